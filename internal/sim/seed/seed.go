@@ -85,7 +85,7 @@ func Run(ctx context.Context, binary string, plan Plan, out io.Writer, env ...st
 	cmd.Stdout = io.MultiWriter(&output, out)
 	cmd.Stderr = cmd.Stdout
 	// The simulation collects garbage itself, at fixed points.
-	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=off", PlanVariable+"="+string(encoded), RuntimeVariable+"="+strconv.FormatUint(plan.Seed, 10))
+	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=off", "GODEBUG=gcshrinkstackoff=1", PlanVariable+"="+string(encoded), RuntimeVariable+"="+strconv.FormatUint(plan.Seed, 10))
 	cmd.Env = append(cmd.Env, env...)
 	if err := cmd.Start(); err != nil {
 		return Result{}, err

@@ -30,6 +30,9 @@ func (o overlay) seedRuntime() error {
 		{"proc.go", "if pp.schedtick%61 == 0 && !sched.runq.empty() {", "if false {"},
 		{"sema.go", "func internal_sync_nanotime() int64 {\n\treturn nanotime()", "func internal_sync_nanotime() int64 {\n\treturn 1"},
 		{"mheap.go", "func runtime_debug_freeOSMemory() {", "func runtime_debug_freeOSMemory() { if getg().bubble != nil { return }"},
+		// These two edits only save time: the heap uses huge pages, and few stacks need to grow.
+		{"mem_linux.go", "\tif debug.disablethp != 0 {\n\t\tsysNoHugePageOS(v, n)", "\tif debug.disablethp == 0 {\n\t\tsysHugePageOS(v, n)"},
+		{"stack.go", "startingStackSize = uint32(round2(int32(avg)))", "startingStackSize = 16 << 10"},
 		// Simulated time also passes while a goroutine waits for a mutex.
 		{"runtime2.go", "var isIdleInSynctest = [len(waitReasonStrings)]bool{",
 			"var isIdleInSynctest = [len(waitReasonStrings)]bool{ waitReasonSyncMutexLock: true, waitReasonSyncRWMutexRLock: true, waitReasonSyncRWMutexLock: true,"},

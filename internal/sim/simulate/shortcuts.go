@@ -1,12 +1,14 @@
 package main
 
-// addShortcuts removes two costs that would take a third of the simulation's time and change no history.
+// addShortcuts removes costs that would take more than a third of the simulation's time and test nothing.
 func (o overlay) addShortcuts(root string) error {
 	return o.apply(root, []edit{
 		// Each start hashes a random password with Argon2. The simulation has no users.
 		{"identity/users.go", `cfg.Passwords.Hash(context.Background(), "", randomID())`, `"", error(nil)`},
 		// A node verifies each peer's certificate chain every second. The signatures need only one check.
 		{"cluster/transport/tls.go", "leaf.Verify(x509.VerifyOptions{", "verifyOnce(leaf, x509.VerifyOptions{"},
+		// Nodes connect again after most faults. P-256 is the cheapest key exchange.
+		{"cluster/transport/tls.go", "SessionTicketsDisabled: true,", "SessionTicketsDisabled: true, CurvePreferences: []tls.CurveID{tls.CurveP256},"},
 		{file: "cluster/transport/verify_once.go", new: `package transport
 import ("crypto/x509"; "sync")
 var verified sync.Map
