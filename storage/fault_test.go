@@ -14,6 +14,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/keyraft/keyraft/internal/require"
 )
 
 // fatalRecorder records calls of Options.Fatal.
@@ -167,6 +169,29 @@ func TestFirstWriteErrorBreaksTheStore(t *testing.T) {
 				t.Errorf("Fatal was called %d times", n)
 			}
 		})
+	}
+}
+
+// A flush that writes no table fails without touching the disk, once the manifest has failed. Pebble v2 repeats
+// that flush at once and for ever. The simulation found the loop with seed 100050.
+func TestAFailedManifestCausesNoBusyLoop(t *testing.T) {
+	t.Parallel()
+	inject := &errorfs.Toggle{Injector: errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpFileWrite && strings.Contains(op.Path, "MANIFEST") {
+			return syscall.EIO
+		}
+		return nil
+	})}
+	db := open(t, "db", Options{FS: errorfs.Wrap(vfs.NewMem(), inject), Fatal: newFatalRecorder().call})
+	inject.On()
+	begun := time.Now()
+	if err := db.Flush(); !errors.Is(err, ErrBroken) {
+		t.Fatalf("flush: %v", err)
+	}
+	require.Eventually(t, time.Minute, "Pebble to repeat the flush", func() bool { return db.counters.backgroundErrors.Load() >= 3 })
+	attempts := db.counters.backgroundErrors.Load()
+	if most := 1 + uint64(time.Since(begun)/retryPause); attempts > most { // a slow machine only raises the bound
+		t.Errorf("%d attempts, but the pauses allow only %d", attempts, most)
 	}
 }
 
