@@ -36,13 +36,13 @@ func (w *world) checkRejoin(n *node, reason error) {
 	w.countEffect("rejoin")
 }
 
-// settle waits until all nodes are ready and have applied the leader's whole log, and then compares them.
-func (h *history) settle() {
+// settle waits until all nodes are ready and have applied the leader's whole log, and may then compare them.
+func (h *history) settle(compare bool) {
 	h.await("the nodes to agree", func() bool {
 		for _, n := range h.nodes {
 			n.start() // a node may halt after the fault has ended
 		}
-		return h.haveNodesAgreed() && h.compareNodes()
+		return h.haveNodesAgreed() && (!compare || h.compareNodes())
 	})
 	h.model.change(func() {
 		for _, r := range h.model.restores {

@@ -446,7 +446,7 @@ func (h *history) stopForAnHour() {
 	time.Sleep(outage)
 	h.change(func() { h.skipped += outage })
 	h.heal()
-	h.settle()
+	h.settle(true)
 	h.await("the expired rows to be deleted", func() bool {
 		running := h.leader().running()
 		if running == nil {

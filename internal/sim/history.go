@@ -52,7 +52,7 @@ func (w *world) runHistory(number int) {
 	h.heal()
 	close(over)
 	h.pending.Wait()
-	h.settle()
+	h.settle(number%compareEvery == 0 || number == w.plan.Histories)
 	h.checkTokens(firstToken)
 	w.change(func() { w.result.Histories++ })
 }

@@ -31,7 +31,10 @@ const (
 	issuer     = "https://keyraft.test"
 	clientHost = "10.0.2.1"
 	// collectEvery is the number of histories between two garbage collections.
-	collectEvery = 15
+	collectEvery = 25
+	// compareEvery is the number of histories between two comparisons of whole stores. A comparison reads every
+	// row, and a wrong row stays wrong.
+	compareEvery = 3
 )
 
 // world holds everything that one seed simulates.
@@ -116,7 +119,7 @@ func (w *world) createCluster(d *dice) {
 	if w.model.signer == nil {
 		w.fail("progress", "a healthy cluster did not create a client")
 	}
-	h.settle()
+	h.settle(true)
 }
 
 // awaitJoin waits until a new node is ready and has its vote.

@@ -29,6 +29,10 @@ func TestOneSeed(t *testing.T) {
 	// The system ends an endless loop. A limit of real time would end healthy runs on a busy machine.
 	limit := uint64(120 + 2*plan.Histories)
 	require.NoError(t, syscall.Setrlimit(syscall.RLIMIT_CPU, &syscall.Rlimit{Cur: limit, Max: limit}))
+	if plan.Exact { // an endless loop also allocates without end, because it lets no garbage collection run
+		memory := uint64(1000+4*plan.Histories) << 20
+		require.NoError(t, syscall.Setrlimit(syscall.RLIMIT_DATA, &syscall.Rlimit{Cur: memory, Max: memory}))
+	}
 	go watchClock(regexp.MustCompile(`(?m)^goroutine \d+ \[([^,\]]+).*synctest bubble`))
 	stop := make(chan struct{})
 	stopped := make(chan struct{})
