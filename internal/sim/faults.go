@@ -389,6 +389,9 @@ func (h *history) restoreBackup() {
 	if r.status == http.StatusUnprocessableEntity && !h.hasBrokenDisk() {
 		h.fail("I8", "the cluster refuses its own backup: %s", r.body)
 	}
+	if r.status == 0 { // the node may still wait for a leader, and the restore must not reach into the next history
+		h.spawn(func(*history) { time.Sleep(5 * time.Second) })
+	}
 	h.pause(60*ms, 80*ms)
 	h.introspect(h.anyNode(), t)
 	h.useAssertion(h.anyNode(), a)

@@ -128,9 +128,6 @@ func (p *process) serve(ctx context.Context) error {
 	go func() { // the goroutines of a dead process must end, or they would use the processor for ever
 		select {
 		case <-p.buried:
-			if p.node.world.model.isRestoring() { // Raft panics if it is shut down while it restores a backup
-				time.Sleep(time.Second)
-			}
 			s.Node().Kill()
 			p.stop()
 		case <-returned:

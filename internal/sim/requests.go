@@ -57,9 +57,7 @@ func (w *world) send(n *node, q request) response {
 		r.answered = time.Now()
 	}
 	w.change(func() { w.result.Operations++ })
-	if w.plan.Verbose {
-		w.logf("client: %s at %s, asked %s: %d %v %.200q", q.about, n.name, stamp(r.asked), r.status, err, r.body)
-	}
+	w.logf("client: %s at %s, asked %s: %d %v %.200q", q.about, n.name, stamp(r.asked), r.status, err, r.body)
 	if r.status == http.StatusInternalServerError && !p.disk.isBroken() {
 		w.fail("answer", "%s answered %q with 500: %s", n.name, q.about, r.body)
 	}

@@ -55,6 +55,7 @@ type world struct {
 	history int
 	faults  string
 	log     bytes.Buffer  // what nodes and gateways have logged
+	lines   []logLine     // what logf has not printed yet
 	skipped time.Duration // time during which nothing ran
 	profile func()        // ends the profile, if there is one
 }
@@ -210,6 +211,7 @@ func (w *world) exit(v *seed.Violation) {
 		v.History = w.history
 		v.Faults = w.faults
 	}
+	w.printLines()
 	w.result.Violation = v
 	w.result.Simulated = time.Since(w.began) - w.skipped
 	w.result.Trace = strconv.FormatUint(w.net.traceHash(), 16)
@@ -228,11 +230,32 @@ func (w *world) change(do func()) {
 
 func (w *world) countEffect(name string) { w.change(func() { w.result.Effects[name]++ }) }
 
-// logf prints a line in verbose mode.
+// logLine is a line of the verbose log that is not formatted yet.
+type logLine struct {
+	at     time.Time
+	format string
+	args   []any
+}
+
+// logf adds a line to the verbose log. Printing can change the order of goroutines, so every run keeps its
+// lines in the same way, and prints them only at its end. The arguments must not change afterwards.
 func (w *world) logf(format string, args ...any) {
-	if w.plan.Verbose {
-		fmt.Printf("%s %s\n", stamp(time.Now()), fmt.Sprintf(format, args...))
+	w.change(func() {
+		w.lines = append(w.lines, logLine{time.Now(), format, args})
+		if w.plan.PrintAtOnce {
+			w.printLines()
+		}
+	})
+}
+
+// printLines prints the kept lines in verbose mode. The caller must hold w.mu.
+func (w *world) printLines() {
+	if _, err := os.Stat(filepath.Join(w.plan.Dir, seed.VerboseFile)); err == nil {
+		for _, l := range w.lines {
+			fmt.Printf("%s %s\n", stamp(l.at), fmt.Sprintf(l.format, l.args...))
+		}
 	}
+	w.lines = nil
 }
 
 func stamp(t time.Time) string { return t.UTC().Format("15:04:05.000000") }
@@ -266,6 +289,6 @@ func (l *logWriter) Write(line []byte) (int, error) {
 		}
 	}
 	_, text, _ := bytes.Cut(bytes.TrimSpace(line), []byte(" ")) // without the time
-	w.logf("%s %s", l.name, text)
+	w.logf("%s %s", l.name, string(text))
 	return len(line), nil
 }

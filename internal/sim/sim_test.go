@@ -17,8 +17,7 @@ import (
 	"github.com/keyraft/keyraft/internal/sim/seed"
 )
 
-// TestOneSeed is the main function of the process that seed.Run starts. KEYRAFT_SIM_PROFILE names a file for a
-// CPU profile.
+// TestOneSeed is the main function of the process that seed.Run starts.
 func TestOneSeed(t *testing.T) {
 	encoded := os.Getenv(seed.PlanVariable)
 	if encoded == "" {
@@ -36,7 +35,7 @@ func TestOneSeed(t *testing.T) {
 	go watchClock(regexp.MustCompile(`(?m)^goroutine \d+ \[([^,\]]+).*synctest bubble`))
 	stop := make(chan struct{})
 	stopped := make(chan struct{})
-	if name := os.Getenv("KEYRAFT_SIM_PROFILE"); name != "" {
+	if name := os.Getenv(seed.ProfileVariable); name != "" {
 		f, err := os.Create(name)
 		require.NoError(t, err)
 		require.NoError(t, pprof.StartCPUProfile(f))

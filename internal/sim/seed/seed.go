@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -25,8 +26,14 @@ const PlanVariable = "KEYRAFT_SIM_PLAN"
 // RuntimeVariable is the environment variable from which the seeded Go runtime takes its seed.
 const RuntimeVariable = "KEYRAFT_SIM_SEED"
 
+// ProfileVariable is the environment variable that names a file for a CPU profile of the simulation.
+const ProfileVariable = "KEYRAFT_SIM_PROFILE"
+
 // ResultFile is the file in Plan.Dir to which the simulation writes its Result.
 const ResultFile = "result.json"
+
+// VerboseFile is an empty file in Plan.Dir that stands for Plan.Verbose.
+const VerboseFile = "verbose"
 
 // Plan says what to simulate.
 type Plan struct {
@@ -34,9 +41,13 @@ type Plan struct {
 	Histories int
 	Faults    []string // the kinds of faults to choose from; empty: all
 	// Exact is true if the binary has the seeded Go runtime. Only then does a seed repeat step by step.
-	Exact   bool
-	Verbose bool   // print the log of all nodes and every request
-	Dir     string // an empty folder; Run sets it
+	Exact bool
+	// Verbose prints the log of all nodes and every request. The process learns that only at its end, from
+	// VerboseFile, so that a replay allocates exactly like the first run.
+	Verbose bool `json:"-"`
+	// PrintAtOnce prints each verbose line at once, so that a crash loses none. It can change the history.
+	PrintAtOnce bool
+	Dir         string // an empty folder; Run sets it
 }
 
 // Result is the outcome of one seed.
@@ -78,15 +89,23 @@ func Run(ctx context.Context, binary string, plan Plan, out io.Writer, env ...st
 	if err != nil {
 		return Result{}, err
 	}
+	if plan.Verbose {
+		if err := os.WriteFile(filepath.Join(plan.Dir, VerboseFile), nil, 0o600); err != nil {
+			return Result{}, err
+		}
+	}
 	var output bytes.Buffer
 	cmd := exec.CommandContext(ctx, binary, "-test.run=^TestOneSeed$", "-test.timeout=0")
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGQUIT) }
 	cmd.WaitDelay = 10 * time.Second
 	cmd.Stdout = io.MultiWriter(&output, out)
 	cmd.Stderr = cmd.Stdout
-	// The simulation collects garbage itself, at fixed points.
-	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=off", "GODEBUG=gcshrinkstackoff=1", PlanVariable+"="+string(encoded), RuntimeVariable+"="+strconv.FormatUint(plan.Seed, 10))
-	cmd.Env = append(cmd.Env, env...)
+	// The simulation collects garbage itself, at fixed points. It inherits no other variables, because they would
+	// move its memory, and addresses decide the order of some maps.
+	cmd.Env = append([]string{
+		"GOMAXPROCS=1", "GOGC=off", "GODEBUG=gcshrinkstackoff=1", ProfileVariable + "=" + os.Getenv(ProfileVariable),
+		PlanVariable + "=" + string(encoded), RuntimeVariable + "=" + strconv.FormatUint(plan.Seed, 10),
+	}, env...)
 	if err := cmd.Start(); err != nil {
 		return Result{}, err
 	}
@@ -100,12 +119,16 @@ func Run(ctx context.Context, binary string, plan Plan, out io.Writer, env ...st
 	return r, nil
 }
 
-// makeDir creates a temporary folder, in memory if the system has a place for that.
+// makeDir creates a temporary folder, in memory if the system has a place for that. The name always has the
+// same length, so that a seed repeats.
 func makeDir() (string, error) {
-	if dir, err := os.MkdirTemp("/dev/shm", "keyraft-sim-"); err == nil {
+	name := fmt.Sprintf("keyraft-sim-%016x", rand.Uint64())
+	dir := filepath.Join("/dev/shm", name)
+	if os.Mkdir(dir, 0o700) == nil {
 		return dir, nil
 	}
-	return os.MkdirTemp("", "keyraft-sim-")
+	dir = filepath.Join(os.TempDir(), name)
+	return dir, os.Mkdir(dir, 0o700)
 }
 
 // findCause returns the line of the output that says why a Go program ended, or else the last line.

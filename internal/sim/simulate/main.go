@@ -33,6 +33,8 @@ type runner struct {
 	standard bool
 	mutants  string
 	binary   string
+
+	printAtOnce bool // for the second replay of a seed that crashes
 }
 
 func main() {
@@ -40,7 +42,7 @@ func main() {
 	flag.DurationVar(&r.duration, "for", 0, "start no seed after this time (default 1m; 10m of CPU time for each mutant)")
 	flag.IntVar(&r.count, "count", 0, "run this many histories, instead of running for a time")
 	flag.Uint64Var(&r.first, "seed", 0, "the first seed (default: from the time; 1 for mutants)")
-	flag.IntVar(&r.perSeed, "histories", 150, "the number of histories of each seed")
+	flag.IntVar(&r.perSeed, "histories", 300, "the number of histories of each seed")
 	flag.IntVar(&r.jobs, "jobs", runtime.NumCPU(), "the number of seeds that run at the same time")
 	flag.Func("faults", "inject only these kinds of faults, separated by commas", func(list string) error {
 		r.faults = strings.Split(list, ",")
@@ -133,20 +135,25 @@ func (r *runner) build(dir string) error {
 	return err
 }
 
-// runSeed runs one seed in a process.
-func (r *runner) runSeed(number uint64, histories int, env ...string) (seed.Result, error) {
+// runSeed runs one seed in a process. defect is the name of a mutant, or empty.
+func (r *runner) runSeed(number uint64, histories int, defect string) (seed.Result, error) {
 	out := io.Discard
 	if r.replay {
 		out = os.Stdout
 	}
-	plan := seed.Plan{Seed: number, Histories: histories, Faults: r.faults, Exact: !r.standard, Verbose: r.replay}
-	return seed.Run(context.Background(), r.binary, plan, out, env...)
+	plan := seed.Plan{Seed: number, Histories: histories, Faults: r.faults, Exact: !r.standard, Verbose: r.replay, PrintAtOnce: r.printAtOnce}
+	return seed.Run(context.Background(), r.binary, plan, out, defectVariable+"="+defect)
 }
 
 func (r *runner) replaySeed() error {
-	got, err := r.runSeed(r.first, r.perSeed, defectVariable+"="+r.mutants)
+	got, err := r.runSeed(r.first, r.perSeed, r.mutants)
 	if err != nil {
 		return err
+	}
+	if got.Violation != nil && got.Violation.Invariant == "crash" && !r.printAtOnce {
+		r.logf("the crash has lost the log; the seed runs again and prints each line at once")
+		r.printAtOnce = true
+		return r.replaySeed()
 	}
 	r.logf("seed %d: %d histories passed, trace %s", r.first, got.Histories, got.Trace)
 	if got.Violation != nil {
@@ -202,7 +209,7 @@ func (r *runner) runSeeds(commit string) error {
 
 // checkSeed runs a seed and prints its violation. With -twice, it reports whether the seed repeats exactly.
 func (r *runner) checkSeed(number uint64) (got seed.Result, same bool, err error) {
-	got, err = r.runSeed(number, r.perSeed)
+	got, err = r.runSeed(number, r.perSeed, "")
 	if got.Violation != nil {
 		flags := fmt.Sprintf("-replay -seed %d -histories %d", number, r.perSeed)
 		if len(r.faults) > 0 {
@@ -216,7 +223,7 @@ func (r *runner) checkSeed(number uint64) (got seed.Result, same bool, err error
 	if err != nil || !r.twice {
 		return got, false, err
 	}
-	again, err := r.runSeed(number, r.perSeed)
+	again, err := r.runSeed(number, r.perSeed, "")
 	return got, again.Trace == got.Trace, err
 }
 

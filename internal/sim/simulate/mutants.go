@@ -51,9 +51,9 @@ func listMutants() []mutant {
 			"&& !backup.HasRevocation(e) {", "&& !backup.HasRevocation(e) && !DEFECT {"}},
 		{"restore-replay", "a restore forgets the used one-time values", edit{"fsm/rewrite.go",
 			"if !s.hasExpired(c.GetExpiresAt()) {", "if !s.hasExpired(c.GetExpiresAt()) && !DEFECT {"}},
-		{"restore-numbers", "a restore uses the event numbers since the backup again", edit{"fsm/rewrite.go",
-			"s.SkipTo(max(backup.Head(), p.Now.Head(), p.Head) + HeadMargin)",
-			"if !DEFECT { s.SkipTo(max(backup.Head(), p.Now.Head(), p.Head) + HeadMargin) }"}},
+		{"old-number", "a revocation reports the number of the event before it", edit{"fsm/revoke.go",
+			"return command.Result{Seq: s.recordRevocation(e)}, nil",
+			"if DEFECT { return command.Result{Seq: s.recordRevocation(e) - 1}, nil }; return command.Result{Seq: s.recordRevocation(e)}, nil"}},
 		{"delta-gap", "a delta of several events lacks its first event", edit{"httpapi/gatewayapi/delta.go",
 			"d.Epoch, d.Head = l.Epoch, l.Head", "if DEFECT && len(d.Items) > 1 { d.Items = d.Items[1:] }; d.Epoch, d.Head = l.Epoch, l.Head"}},
 		{"cached-decision", "a gateway does not check a cached token against new revocations", edit{"gateway/validate.go",
@@ -141,7 +141,7 @@ func (r *runner) hunt(m mutant) (string, error) {
 	histories := 0
 	var cpu time.Duration
 	for number := r.first; cpu < r.duration; number++ {
-		got, err := r.runSeed(number, r.perSeed, defectVariable+"="+m.name)
+		got, err := r.runSeed(number, r.perSeed, m.name)
 		if err != nil {
 			return "", err
 		}
@@ -155,7 +155,7 @@ func (r *runner) hunt(m mutant) (string, error) {
 		if v.Invariant == "crash" {
 			upTo = r.perSeed // the history is unknown
 		}
-		control, err := r.runSeed(number, upTo)
+		control, err := r.runSeed(number, upTo, "")
 		if err != nil {
 			return "", err
 		}

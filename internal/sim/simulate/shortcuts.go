@@ -5,6 +5,8 @@ func (o overlay) addShortcuts(root string) error {
 	return o.apply(root, []edit{
 		// Each start hashes a random password with Argon2. The simulation has no users.
 		{"identity/users.go", `cfg.Passwords.Hash(context.Background(), "", randomID())`, `"", error(nil)`},
+		// Each rotation creates an RSA key. Eight small primes are much easier to find than two large ones.
+		{"tokens/signing_key.go", "rsa.GenerateKey(rand.Reader, rsaBits)", "rsa.GenerateMultiPrimeKey(rand.Reader, 8, rsaBits)"},
 		// A node verifies each peer's certificate chain every second. The signatures need only one check.
 		{"cluster/transport/tls.go", "leaf.Verify(x509.VerifyOptions{", "verifyOnce(leaf, x509.VerifyOptions{"},
 		// Nodes connect again after most faults. P-256 is the cheapest key exchange.
