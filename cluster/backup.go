@@ -277,6 +277,9 @@ func (n *Node) restoreAsLeader(ctx context.Context, r io.Reader, how member.Rest
 	}
 	n.installingBackup.Store(true)
 	defer n.installingBackup.Store(false)
+	if n.ctx.Err() != nil { // shutdownRaft may have missed the flag
+		return member.RestoreResult{}, fmt.Errorf("%w: this node is stopping", command.ErrUnavailable)
+	}
 	if err := n.raft.Restore(&raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Size: size}, file, restoreTimeout); err != nil {
 		return member.RestoreResult{}, fmt.Errorf("%w: %w", command.ErrOutcomeUnknown, err)
 	}

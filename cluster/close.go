@@ -56,6 +56,10 @@ func (n *Node) Kill() {
 
 func (n *Node) shutdownRaft() raft.Future {
 	if n.stopping == nil {
+		// hashicorp/raft v1.8.0 panics if it is shut down while the state machine installs a backup.
+		for n.installingBackup.Load() && n.latch.Err() == nil {
+			time.Sleep(10 * time.Millisecond)
+		}
 		n.stopping = n.raft.Shutdown()
 	}
 	return n.stopping

@@ -4,16 +4,22 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/cluster/member"
 	"github.com/keyraft/keyraft/fsm"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testcluster"
 )
 
@@ -255,4 +261,46 @@ func TestK11RestoreThatLostItsMajority(t *testing.T) {
 		t.Errorf("the others are at epoch %d, the backup was of %d", next.Epoch, h.Epoch)
 	}
 	c.EqualChecksums()
+}
+
+// TestANodeStopsDuringARestore stops a node while its state machine installs a backup. hashicorp/raft v1.8.0
+// panics if it is shut down at that moment.
+func TestANodeStopsDuringARestore(t *testing.T) {
+	t.Parallel()
+	c := testcluster.StartWith(t, 1, testcluster.Options{})
+	n := c.AwaitLeader()
+	mustRevoke(t, n, "kept")
+	old, h := mustBackup(t, n)
+	var armed atomic.Bool
+	installing := make(chan struct{})
+	slowInstall := errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpMkdirAll && strings.HasPrefix(op.Path, filepath.Join(n.Dir, "state", "db-")) && armed.CompareAndSwap(true, false) {
+			close(installing)
+			time.Sleep(500 * time.Millisecond)
+		}
+		return nil
+	})
+	n.Stop()
+	require.NoError(t, n.TryRestartWith(func(c *cluster.Config) { c.Storage.FS = errorfs.Wrap(vfs.Default, slowInstall) }))
+	n.AwaitReady()
+	armed.Store(true)
+	running := n.RunningNode()
+	restored := make(chan error, 1)
+	go func() {
+		_, err := running.Restore(timeoutContext(t, time.Minute), bytes.NewReader(old), member.RestoreOptions{})
+		restored <- err
+	}()
+	select {
+	case <-installing:
+	case err := <-restored:
+		t.Fatalf("the restore ended before it installed the backup: %v", err)
+	}
+	n.Stop()
+	<-restored // the outcome may be unknown to the caller
+	n.Restart()
+	n.AwaitReady()
+	assertRevokedAt(t, n, "kept")
+	if epoch := n.RunningNode().LocalView().Epoch(); epoch != h.Epoch+1 {
+		t.Errorf("the epoch is %d after a restore in epoch %d", epoch, h.Epoch)
+	}
 }
