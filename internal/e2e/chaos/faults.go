@@ -241,6 +241,7 @@ func (r *round) replaceNode(ctx context.Context, f fault) bool {
 		sleep(ctx, f.duration())
 		r.endProcess(m)
 		m.id += "-new"
+		m.bin = r.bin // an upgraded cluster refuses a new node with the old program
 		if removeDurably(m.dir) == nil {
 			emptied = m
 		}
