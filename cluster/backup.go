@@ -277,7 +277,7 @@ func (n *Node) restoreAsLeader(ctx context.Context, r io.Reader, how member.Rest
 	}
 	n.installingBackup.Store(true)
 	defer n.installingBackup.Store(false)
-	if n.ctx.Err() != nil { // shutdownRaft may have missed the flag
+	if n.ctx.Err() != nil { // a stop that began earlier does not wait for this restore
 		return member.RestoreResult{}, fmt.Errorf("%w: this node is stopping", command.ErrUnavailable)
 	}
 	if err := n.raft.Restore(&raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Size: size}, file, restoreTimeout); err != nil {

@@ -75,12 +75,13 @@ func (n *Node) release() error {
 	var errs []error
 	switch {
 	case n.raft != nil:
+		// Raft waits for its calls to other nodes, and a restore waits for the followers. A silent node would
+		// outlast the shutdown timeout.
+		cutOff := time.AfterFunc(raftStopGrace, func() { _ = n.mux.Close() })
 		stopping := n.shutdownRaft()
 		if n.latch.Err() != nil {
 			errs = append(errs, n.store.Close())
 		}
-		// Raft waits for its calls to other nodes. Calls to a silent node would outlast the shutdown timeout.
-		cutOff := time.AfterFunc(raftStopGrace, func() { _ = n.mux.Close() })
 		errs = append(errs, stopping.Error())
 		cutOff.Stop()
 	case n.transport != nil:

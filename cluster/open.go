@@ -64,6 +64,7 @@ func (n *Node) open(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("start raft: %w", err)
 	}
+	n.transport.Attach(n.raft)
 	return nil
 }
 

@@ -43,6 +43,7 @@ func (t *RaftTransport) forwardRPCs() {
 				t.wg.Go(func() { t.trackInstall(rpc) })
 				continue
 			}
+			t.matchSnapshotEnd(rpc)
 			select {
 			case t.out <- rpc:
 			default:

@@ -87,6 +87,7 @@ type RaftTransport struct {
 	out        chan raft.RPC        // to raft's main loop
 	sends      snapshotSends
 	room       Room
+	raft       atomic.Pointer[raft.Raft] // nil before Attach
 	installing atomic.Pointer[install]
 	done       chan struct{}
 	closing    sync.Once

@@ -1,0 +1,28 @@
+package transport
+
+import (
+	"strconv"
+
+	"github.com/hashicorp/raft"
+)
+
+// Attach gives the transport the raft instance that it serves. Call it once, after raft.NewRaft.
+func (t *RaftTransport) Attach(r *raft.Raft) { t.raft.Store(r) }
+
+// matchSnapshotEnd performs the consistency check of an append (Raft paper, §5.3 and §7) if the previous entry
+// is the last entry of this node's snapshot. It then clears the previous index, so that raft skips its own check.
+//
+// Raft v1.8.0 looks for that entry only in the log, unless the log is empty. A follower whose log begins with
+// an uncommitted entry just after its snapshot would therefore refuse every append.
+func (t *RaftTransport) matchSnapshotEnd(rpc raft.RPC) {
+	q, ok := rpc.Command.(*raft.AppendEntriesRequest)
+	r := t.raft.Load()
+	if !ok || r == nil || len(q.Entries) == 0 || q.PrevLogEntry >= r.LastIndex() || t.installing.Load() != nil {
+		return
+	}
+	stats := r.Stats()
+	if stats["last_snapshot_index"] == strconv.FormatUint(q.PrevLogEntry, 10) && stats["last_snapshot_term"] == strconv.FormatUint(q.PrevLogTerm, 10) {
+		q.PrevLogEntry = 0
+		q.PrevLogTerm = 0
+	}
+}
