@@ -14,11 +14,12 @@ import (
 // never block. An ordinary system call wakes the scheduler's monitor thread if the process was idle, and a
 // gateway is idle before most requests. That wakeup costs about as much as the rest of a validation.
 //
-// Only one goroutine may read and write. Deadlines and Close work as usual.
+// Read and Write must not run at the same time. Deadlines and Close work as usual.
 type directConn struct {
 	*net.TCPConn
 	raw  syscall.RawConn
 	call func(fd uintptr) bool // tryCall, stored so that a request allocates nothing
+	busy int                   // reads since the connection last had to wait
 
 	// The arguments and results of the current system call.
 	number uintptr
@@ -26,6 +27,10 @@ type directConn struct {
 	count  int
 	errno  syscall.Errno
 }
+
+// busyReads is the number of reads without a wait after which a directConn makes an ordinary system call. Only
+// the monitor thread can interrupt a goroutine, so a client that never pauses would otherwise delay all others.
+const busyReads = 16
 
 // makeDirect returns a directConn for a TCP connection, and any other connection as it is.
 func makeDirect(conn net.Conn) net.Conn {
@@ -46,17 +51,23 @@ func makeDirect(conn net.Conn) net.Conn {
 func (c *directConn) tryCall(fd uintptr) bool {
 	for {
 		count, _, errno := syscall.RawSyscall(c.number, fd, uintptr(unsafe.Pointer(&c.buffer[0])), uintptr(len(c.buffer)))
-		if errno != syscall.EINTR {
+		switch errno {
+		case syscall.EINTR:
+		case syscall.EAGAIN:
+			c.busy = 0
+			return false
+		default:
 			c.count = int(count)
 			c.errno = errno
-			return errno != syscall.EAGAIN
+			return true
 		}
 	}
 }
 
 func (c *directConn) Read(p []byte) (int, error) {
-	if len(p) == 0 {
-		return 0, nil
+	c.busy++
+	if len(p) == 0 || c.busy%busyReads == 0 {
+		return c.TCPConn.Read(p)
 	}
 	c.number = syscall.SYS_READ
 	c.buffer = p
