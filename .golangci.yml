@@ -1,7 +1,7 @@
 version: "2"
 run:
   build-tags: [hashicorpmetrics]
-  timeout: 10m
+  timeout: 30m
 linters:
   default: standard
   enable:

@@ -238,6 +238,7 @@ func (r *round) damageFile(ctx context.Context, f fault) bool {
 	r.onDisks(ctx, f, func(m *member, _ *proc.Process) bool {
 		r.endProcess(m)
 		m.damaged.Store(true)
+		m.bin = r.bin // the old program may have no command to repair a folder
 		what, err := damageRandomFile(m.dir, rand.New(rand.NewPCG(uint64(f.Amount), 0)))
 		r.logf("damage at %s: %s %v", m.name, what, err)
 		if err == nil {
