@@ -109,7 +109,8 @@ func newEventListener(log *slog.Logger, t *faultReporter, c *counters) *pebble.E
 				t.start.giveUp(err)
 			}
 			_ = t.reportFault(fmt.Errorf("flush or compaction: %w", err))
-			_ = t.checkWritable() // pauses; after a failed manifest write, a retry may never reach the disk
+			// Pause here too. After a failed manifest write, Pebble may retry without touching the disk.
+			_ = t.checkWritable()
 		},
 		DataCorruption: func(i pebble.DataCorruptionInfo) {
 			_ = t.reportFault(fmt.Errorf("corrupt file %s: %w", i.Path, i.Details))

@@ -33,7 +33,7 @@ const (
 	// collectEvery is the number of histories between two garbage collections.
 	collectEvery = 25
 	// compareEvery is the number of histories between two comparisons of whole stores. A comparison reads every
-	// row, and a wrong row stays wrong.
+	// row. A difference goes unseen only if a restart or a snapshot removes it before the next comparison.
 	compareEvery = 3
 )
 

@@ -32,7 +32,7 @@ const ProfileVariable = "KEYRAFT_SIM_PROFILE"
 // ResultFile is the file in Plan.Dir to which the simulation writes its Result.
 const ResultFile = "result.json"
 
-// VerboseFile is an empty file in Plan.Dir that stands for Plan.Verbose.
+// VerboseFile is an empty file that exists in Plan.Dir if Plan.Verbose is true.
 const VerboseFile = "verbose"
 
 // Plan says what to simulate.

@@ -153,7 +153,7 @@ func (r *runner) replaySeed() error {
 	if got.Violation != nil && got.Violation.Invariant == "crash" && !r.printAtOnce {
 		r.logf("the crash has lost the log; the seed runs again and prints each line at once")
 		r.printAtOnce = true
-		return r.replaySeed()
+		return errors.Join(errors.New(got.Violation.String()), r.replaySeed())
 	}
 	r.logf("seed %d: %d histories passed, trace %s", r.first, got.Histories, got.Trace)
 	if got.Violation != nil {
