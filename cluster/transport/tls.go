@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 
 	"github.com/keyraft/keyraft/cluster/ca"
@@ -91,8 +92,20 @@ func (m *Mux) verify(cs tls.ConnectionState, usage x509.ExtKeyUsage, node string
 func (m *Mux) dial(ctx context.Context, addr, proto, node string) (*conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.HandshakeTimeout)
 	defer cancel()
+	go func() { // raft waits for its dials at a shutdown, and an unreachable machine never answers
+		select {
+		case <-m.done:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
 	raw, err := m.dialTCP(ctx, addr)
 	if err != nil {
+		select {
+		case <-m.done:
+			err = net.ErrClosed
+		default:
+		}
 		return nil, fmt.Errorf("dial the cluster port of %s: %w", addr, err)
 	}
 	c := &conn{Conn: tls.Client(raw, m.clientConfig(proto, node)), mux: m, usage: x509.ExtKeyUsageServerAuth}

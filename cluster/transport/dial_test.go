@@ -1,0 +1,31 @@
+package transport_test
+
+import (
+	"context"
+	"errors"
+	"net"
+	"testing"
+	"time"
+)
+
+// TestCloseEndsADialToASilentMachine closes the Mux while raft dials a machine that drops all packets. Such
+// dials made a leader miss its shutdown timeout. The simulation found this with seed 110511.
+func TestCloseEndsADialToASilentMachine(t *testing.T) {
+	t.Parallel()
+	cfg := newCluster(t, "c1").config(t, "a")
+	cfg.HandshakeTimeout = time.Minute
+	dialing := make(chan struct{})
+	cfg.Dial = func(ctx context.Context, _ string) (net.Conn, error) {
+		close(dialing)
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	m := listen(t, cfg)
+	go func() {
+		<-dialing
+		_ = m.Close()
+	}()
+	if _, err := m.RaftLayer().Dial("127.0.0.1:1", time.Minute); !errors.Is(err, net.ErrClosed) {
+		t.Errorf("the dial ended with %v", err)
+	}
+}
