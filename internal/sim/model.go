@@ -92,11 +92,18 @@ func (m *model) findRevocation(t *token, known func(*revocation) bool) *revocati
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, r := range m.covering(t) {
-		if !r.answered.IsZero() && !t.answered.After(r.asked) && known(r) {
+		if !r.answered.IsZero() && !t.answered.After(r.asked) && known(r) && !m.followsUnknownRotation(r) {
 			return r
 		}
 	}
 	return nil
+}
+
+// followsUnknownRotation reports whether r is a rotation that came after a rotation without an answer. The earlier
+// request may have caused an ordinary rotation, and r revokes only the key that signs. The caller must hold m.mu.
+func (m *model) followsUnknownRotation(r *revocation) bool {
+	earlier := m.rotations[:max(slices.Index(m.rotations, r), 0)]
+	return slices.ContainsFunc(earlier, func(other *revocation) bool { return other.answered.IsZero() })
 }
 
 // clockMargin covers the error that a node's clock may have before the node stops serving.
