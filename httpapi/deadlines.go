@@ -6,6 +6,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/keyraft/keyraft/internal/listen"
 )
 
 // fasthttp sets three deadlines per request. Each one updates a runtime timer, and the next request usually
@@ -22,7 +24,7 @@ func (l lazyListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	conn := &lazyConn{Conn: c}
+	conn := &lazyConn{Conn: listen.Direct(c)}
 	conn.read.arm, conn.write.arm = c.SetReadDeadline, c.SetWriteDeadline
 	return conn, nil
 }

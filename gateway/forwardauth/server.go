@@ -47,6 +47,7 @@ import (
 
 	"github.com/keyraft/keyraft/gateway"
 	"github.com/keyraft/keyraft/internal/clientcert"
+	"github.com/keyraft/keyraft/internal/listen"
 )
 
 // Limits per request and connection.
@@ -168,7 +169,7 @@ type directListener struct{ net.Listener }
 
 func (l directListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
-	return makeDirect(conn), err
+	return listen.Direct(conn), err
 }
 
 // ServeGRPC handles the requests of Envoy's gRPC ext_authz filter on ln until Shutdown is called.

@@ -1,4 +1,5 @@
-// Package listen keeps a server running when it gets more connections than it has file descriptors.
+// Package listen keeps a server running when it gets more connections than it has file descriptors. It also
+// makes reads and writes of accepted connections cheaper.
 package listen
 
 import (

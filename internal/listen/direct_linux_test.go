@@ -1,6 +1,6 @@
 //go:build !race
 
-package forwardauth
+package listen
 
 import "testing"
 

@@ -1,4 +1,4 @@
-package forwardauth
+package listen
 
 import (
 	"bytes"
@@ -12,7 +12,7 @@ import (
 	"github.com/keyraft/keyraft/internal/require"
 )
 
-// connectDirectly returns both ends of a TCP connection that a directListener has accepted.
+// connectDirectly returns both ends of a TCP connection. The accepted end is direct.
 func connectDirectly(t *testing.T) (accepted net.Conn, dialed *net.TCPConn) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -20,10 +20,10 @@ func connectDirectly(t *testing.T) (accepted net.Conn, dialed *net.TCPConn) {
 	dialed, err = net.DialTCP("tcp", nil, ln.Addr().(*net.TCPAddr))
 	require.NoError(t, err)
 	t.Cleanup(func() { dialed.Close() })
-	accepted, err = directListener{ln}.Accept()
+	accepted, err = ln.Accept()
 	require.NoError(t, err)
 	t.Cleanup(func() { accepted.Close() })
-	return accepted, dialed
+	return Direct(accepted), dialed
 }
 
 // The data is larger than the socket's buffers, so reads and writes are partial and must wait.
@@ -75,5 +75,18 @@ func TestADirectConnectionReportsItsEnd(t *testing.T) {
 	go accepted.Close()
 	if _, err := accepted.Read(make([]byte, 1)); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("a read of a closed connection returned %v", err)
+	}
+}
+
+// TLS writes its closing alert while another goroutine waits in Read.
+func TestADirectConnectionWritesDuringARead(t *testing.T) {
+	accepted, dialed := connectDirectly(t)
+	go io.Copy(dialed, dialed)
+	want := make([]byte, 8<<20)
+	rand.Read(want)
+	go accepted.Write(want)
+	got := make([]byte, len(want))
+	if _, err := io.ReadFull(accepted, got); err != nil || !bytes.Equal(got, want) {
+		t.Errorf("the echo differs from the bytes that were sent: %v", err)
 	}
 }
