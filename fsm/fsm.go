@@ -61,6 +61,7 @@ func Open(cfg Config) (*FSM, error) {
 		cfg.Observe = func(*state.View) {}
 	}
 	f := &FSM{cfg: cfg, swap: setCurrent}
+	f.cfg.Storage.CachedTables = state.CachedTables()
 	if f.cfg.Storage.Latch == nil {
 		f.cfg.Storage.Latch = storage.NewLatch(f.haltOnce)
 	}

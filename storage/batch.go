@@ -16,6 +16,7 @@ type Batch struct {
 	err    error // the first error, or errBatchDone
 
 	indexed bool // the index is built on the first read
+	cached  cacheChanges
 }
 
 var (
@@ -60,6 +61,12 @@ func (b *Batch) Get(key []byte) ([]byte, error) {
 		return nil, err
 	}
 	defer b.db.guard.endCall()
+	if b.db.cache.covers(key) && !b.cached.wipes {
+		if row := b.cached.rows[string(key)]; row != nil {
+			return row.copyValue()
+		}
+		return b.db.getCommitted(key)
+	}
 	if err := b.ensureIndexed(); err != nil {
 		return nil, err
 	}
@@ -87,12 +94,18 @@ func (b *Batch) Set(key, value []byte) {
 	if b.err == nil {
 		b.err = b.pebble.Set(key, value, nil)
 	}
+	if b.db.cache.covers(key) {
+		b.cached.record(key, value, rowPresent)
+	}
 }
 
 // Delete removes a row if it exists.
 func (b *Batch) Delete(key []byte) {
 	if b.err == nil && len(key) > 0 {
 		b.err = b.pebble.Delete(key, nil)
+	}
+	if b.db.cache.covers(key) {
+		b.cached.record(key, nil, rowMissing)
 	}
 }
 
@@ -105,6 +118,7 @@ func (b *Batch) DeleteRange(lower, upper []byte) {
 		b.err = errNoUpper
 	case bytes.Compare(lower, upper) < 0:
 		b.err = b.pebble.DeleteRange(lower, upper, nil)
+		b.cached.wipes = b.cached.wipes || b.db.cache.overlaps(lower, upper)
 	}
 }
 
@@ -119,7 +133,7 @@ func (b *Batch) Commit() error {
 	}
 	defer b.db.guard.endCall()
 	b.err = errBatchDone
-	return b.db.checkResult("commit", commitBatch(b.pebble))
+	return b.db.checkResult("commit", b.db.cache.commit(&b.cached, func() error { return commitBatch(b.pebble) }))
 }
 
 func commitBatch(p *pebble.Batch) (err error) {

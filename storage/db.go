@@ -49,6 +49,7 @@ type Options struct {
 	MemTableBytes int64         // one memtable; at most four are live; 0: 16 MiB
 	Logger        *slog.Logger  // nil: discard
 	ReadOnly      bool          // changes no file, and starts no background work
+	CachedTables  []byte        // first key bytes of the rows that Get keeps in memory after their use
 }
 
 func (o Options) withDefaults() Options {
@@ -88,6 +89,7 @@ type DB struct {
 	faults   *faultReporter
 	counters *counters
 	guard    *guard
+	cache    *rowCache
 	release  func()
 
 	readerOptions sstable.ReaderOptions // for Scrub
@@ -111,7 +113,7 @@ func Open(dir string, o Options) (*DB, error) {
 	}
 	db := &DB{
 		dir: dir, opts: o, faults: newFaultReporter(o.Latch), counters: new(counters),
-		guard: newGuard(), snapshots: map[*Snapshot]struct{}{}, end: make(chan struct{}),
+		guard: newGuard(), cache: newRowCache(o.CachedTables), snapshots: map[*Snapshot]struct{}{}, end: make(chan struct{}),
 	}
 	if err := makeDir(o.FS, dir); err != nil {
 		return nil, fmt.Errorf("create the directory of the store: %w", err)
@@ -178,7 +180,26 @@ func (d *DB) Get(key []byte) ([]byte, error) {
 		return nil, err
 	}
 	defer d.guard.endCall()
-	return d.get(d.pebble, key)
+	return d.getCommitted(key)
+}
+
+// getCommitted returns the committed value of key, from the cache if possible.
+func (d *DB) getCommitted(key []byte) ([]byte, error) {
+	if !d.cache.covers(key) {
+		return d.get(d.pebble, key)
+	}
+	if row := d.cache.findRow(key); row != nil {
+		return row.copyValue()
+	}
+	commits := d.cache.commits.Load()
+	value, err := d.get(d.pebble, key)
+	switch {
+	case err == nil:
+		d.cache.add(key, value, rowPresent, commits)
+	case errors.Is(err, ErrNotFound):
+		d.cache.add(key, nil, rowMissing, commits)
+	}
+	return value, err
 }
 
 func (d *DB) get(r pebble.Reader, key []byte) (value []byte, err error) {
@@ -217,6 +238,29 @@ func (d *DB) Scan(lower, upper []byte, fn func(key, value []byte) error) error {
 	}
 	defer d.guard.endCall()
 	return d.scan(d.pebble, lower, upper, fn)
+}
+
+// ScanPrefix is Scan for the rows whose keys begin with prefix. In a cached table, it remembers a prefix that
+// has no rows.
+func (d *DB) ScanPrefix(prefix []byte, fn func(key, value []byte) error) error {
+	if err := d.beginCall(); err != nil {
+		return err
+	}
+	defer d.guard.endCall()
+	cached := d.cache.covers(prefix)
+	if cached && d.cache.isEmpty(prefix) {
+		return nil
+	}
+	commits := d.cache.commits.Load()
+	found := false
+	err := d.scan(d.pebble, prefix, PrefixEnd(prefix), func(key, value []byte) error {
+		found = true
+		return fn(key, value)
+	})
+	if cached && err == nil && !found {
+		d.cache.add(prefix, nil, emptyPrefix, commits)
+	}
+	return err
 }
 
 func (d *DB) scan(r pebble.Reader, lower, upper []byte, fn func(key, value []byte) error) error {

@@ -8,6 +8,12 @@ import (
 	"github.com/keyraft/keyraft/storage"
 )
 
+// CachedTables returns the tables on disk whose rows a sign-in or a refresh reads more than once. The store
+// keeps the recently used rows of these tables in memory (ADR 90).
+func CachedTables() []byte {
+	return []byte{tableUsers, tableSessions, tableConsents, tableFamilies, tableCredentials}
+}
+
 // Credential returns one credential of a user, such as a passkey or TOTP secret.
 func (v *View) Credential(tenant, user, id string) (*Credential, error) {
 	return rowAt(v, &Credential{}, tableCredentials, tenant, user, id)
@@ -15,7 +21,8 @@ func (v *View) Credential(tenant, user, id string) (*Credential, error) {
 
 // CredentialsOf returns all credentials of a user, ordered by ID. The number per user is limited.
 func (v *View) CredentialsOf(tenant, user string) ([]*Credential, error) {
-	return credentialsOf(v.db.Scan, tenant, user)
+	scan := func(prefix, _ []byte, fn func(key, value []byte) error) error { return v.db.ScanPrefix(prefix, fn) }
+	return credentialsOf(scan, tenant, user)
 }
 
 // UserByPasskey returns the id of the user whose passkey has this id.
