@@ -94,9 +94,18 @@ func (r *Events) firstToday(e Event) bool {
 }
 
 // ObserveCommand counts the security event, if any, that the applied command c represents, such as a failed
-// login. v is the state after c was applied. address is the caller's network address.
-func (r *Events) ObserveCommand(ctx context.Context, v *state.View, c command.Command, result command.Result, address string) {
+// login. v is the state after c was applied. addressOf returns the caller's network address.
+func (r *Events) ObserveCommand(ctx context.Context, v *state.View, c command.Command, result command.Result, addressOf func(context.Context) string) {
+	switch c.(type) { // the most frequent commands are no events, so skip the lookups below
+	case *command.IssueOpaque, *command.Consume:
+		return
+	case *command.RotateRefresh, *command.Redeem:
+		if result.Reject == command.Accepted {
+			return
+		}
+	}
 	origin, _ := ctx.Value(originKey{}).(Origin)
+	address := addressOf(ctx)
 	e := Event{Actor: origin.Actor, Address: address}
 	switch c := c.(type) {
 	case *command.RecordAttempt:

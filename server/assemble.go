@@ -140,7 +140,7 @@ func (s *Services) Propose(ctx context.Context, c command.Command) (command.Resu
 	}
 	result, err := s.node.Propose(ctx, audited)
 	if err == nil {
-		s.Events.ObserveCommand(ctx, s.node.LocalView(), c, result, httpapi.ClientIPFrom(ctx))
+		s.Events.ObserveCommand(ctx, s.node.LocalView(), c, result, httpapi.ClientIPFrom)
 	}
 	return result, err
 }
