@@ -2,7 +2,6 @@ package tokens
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -47,14 +46,16 @@ type ClusterKeys struct {
 	mu   sync.Mutex // held while adding a key
 	keys atomic.Pointer[map[clusterKeyName]*seal.Key]
 
-	newest atomic.Pointer[map[string]newestKey] // cached for one view, because every request needs it
+	// recent holds the versions of each key in SharedKeys for one view, because every request needs them. The
+	// map itself never changes.
+	recent map[string]*atomic.Pointer[keyVersions]
 }
 
-// newestKey caches the latest version of a cluster key. It is valid until the replicated state changes.
-type newestKey struct {
+// keyVersions holds the records of a cluster key in one view, oldest first.
+type keyVersions struct {
 	epoch, index uint64
-	key          *seal.Key
-	version      uint32
+	rows         []*state.ClusterKey
+	opened       []atomic.Pointer[seal.Key] // filled on first use
 }
 
 type clusterKeyName struct {
@@ -65,43 +66,57 @@ type clusterKeyName struct {
 
 // NewClusterKeys returns an empty cache for the keys that all nodes share. ring decrypts the stored keys.
 func NewClusterKeys(ring *seal.Keyring) *ClusterKeys {
-	k := &ClusterKeys{ring: ring}
+	k := &ClusterKeys{ring: ring, recent: map[string]*atomic.Pointer[keyVersions]{}}
 	k.keys.Store(&map[clusterKeyName]*seal.Key{})
-	k.newest.Store(&map[string]newestKey{})
+	for _, name := range SharedKeys() {
+		k.recent[name] = new(atomic.Pointer[keyVersions])
+	}
 	return k
 }
 
 // NewestKey returns the newest active version of the named key, which is used for new values. Repeated calls
 // with the same view do not allocate.
 func (k *ClusterKeys) NewestKey(v *state.View, name string) (*seal.Key, error) {
-	n, err := k.findNewest(v, name)
-	return n.key, err
+	key, _, err := k.NewestKeyAndVersion(v, name)
+	return key, err
 }
 
 // NewestKeyAndVersion returns the newest version of the named key, and that version's number.
 func (k *ClusterKeys) NewestKeyAndVersion(v *state.View, name string) (*seal.Key, uint32, error) {
-	n, err := k.findNewest(v, name)
-	return n.key, n.version, err
+	versions := k.versionsOf(v, name)
+	for i, row := range slices.Backward(versions.rows) {
+		if row.GetStatus() == state.ClusterKeyActive {
+			key, err := k.openVersion(versions, i)
+			return key, row.GetVersion(), err
+		}
+	}
+	return nil, 0, fmt.Errorf("the cluster has no active key %q; it is created at bootstrap, so this state is incomplete", name)
 }
 
-func (k *ClusterKeys) findNewest(v *state.View, name string) (newestKey, error) {
-	if n := (*k.newest.Load())[name]; n.key != nil && n.epoch == v.Epoch() && n.index == v.Index() {
-		return n, nil
-	}
-	for _, row := range slices.Backward(v.ClusterKeys(name)) {
-		if row.GetStatus() != state.ClusterKeyActive {
-			continue
+// versionsOf returns the versions of the named key in v.
+func (k *ClusterKeys) versionsOf(v *state.View, name string) *keyVersions {
+	recent := k.recent[name]
+	if recent != nil {
+		if have := recent.Load(); have != nil && have.epoch == v.Epoch() && have.index == v.Index() {
+			return have
 		}
-		key, err := k.open(v.Epoch(), row)
-		if err != nil {
-			return newestKey{}, err
-		}
-		next := maps.Clone(*k.newest.Load())
-		next[name] = newestKey{v.Epoch(), v.Index(), key, row.GetVersion()}
-		k.newest.Store(&next) // a concurrent update may be lost; it is recomputed later
-		return next[name], nil
 	}
-	return newestKey{}, fmt.Errorf("the cluster has no active key %q; it is created at bootstrap, so this state is incomplete", name)
+	rows := v.ClusterKeys(name)
+	made := &keyVersions{epoch: v.Epoch(), index: v.Index(), rows: rows, opened: make([]atomic.Pointer[seal.Key], len(rows))}
+	if recent != nil {
+		recent.Store(made)
+	}
+	return made
+}
+
+// openVersion returns the decrypted key of versions.rows[i].
+func (k *ClusterKeys) openVersion(versions *keyVersions, i int) (*seal.Key, error) {
+	if key := versions.opened[i].Load(); key != nil {
+		return key, nil
+	}
+	key, err := k.open(versions.epoch, versions.rows[i])
+	versions.opened[i].Store(key)
+	return key, err
 }
 
 // KeyByVersion returns the given version of a key, regardless of its status. It does not allocate after the
@@ -127,16 +142,16 @@ func (k *ClusterKeys) ForEachVersion(v *state.View, name string, fn func(version
 // forEachVersion calls fn with each decrypted version of the named key, newest first, until fn returns false.
 // It skips retired versions unless retired is true.
 func (k *ClusterKeys) forEachVersion(v *state.View, name string, retired bool, fn func(version uint32, key *seal.Key) bool) error {
-	versions := v.ClusterKeys(name)
-	for i := len(versions) - 1; i >= 0; i-- {
-		if !retired && versions[i].GetStatus() == state.ClusterKeyRetired {
+	versions := k.versionsOf(v, name)
+	for i, row := range slices.Backward(versions.rows) {
+		if !retired && row.GetStatus() == state.ClusterKeyRetired {
 			continue
 		}
-		key, err := k.open(v.Epoch(), versions[i])
+		key, err := k.openVersion(versions, i)
 		if err != nil {
 			return err
 		}
-		if !fn(versions[i].GetVersion(), key) {
+		if !fn(row.GetVersion(), key) {
 			return nil
 		}
 	}

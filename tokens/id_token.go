@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/tokens/verify"
 )
 
@@ -97,7 +98,9 @@ func (m *Minter) AppendIDToken(ctx context.Context, dst []byte, v *state.View, c
 	if alg == "" {
 		alg = DefaultIDTokenAlg
 	}
-	b := appendString([]byte(`{"iss":`), set.issuerFor(v, c.Tenant))
+	buf := m.pool.Get().(*[]byte)
+	defer m.pool.Put(buf)
+	b := appendString(append((*buf)[:0], `{"iss":`...), set.issuerFor(v, c.Tenant))
 	b = appendString(append(b, `,"sub":`...), c.Subject)
 	b = appendString(append(b, `,"aud":`...), c.ClientID)
 	b = strconv.AppendInt(append(b, `,"exp":`...), c.Expires, 10)
@@ -110,7 +113,7 @@ func (m *Minter) AppendIDToken(ctx context.Context, dst []byte, v *state.View, c
 		{"s_hash", halfHash(alg, c.State)}, {"jti", c.ID},
 	} {
 		if t[1] != "" {
-			b = appendString(append(b, `,"`+t[0]+`":`...), t[1])
+			b = appendString(append(append(append(b, `,"`...), t[0]...), `":`...), t[1])
 		}
 	}
 	b = appendList(b, "amr", c.AMR)
@@ -148,8 +151,12 @@ func (m *Minter) appendSigned(ctx context.Context, dst []byte, set *keySet, tena
 		return dst, err
 	}
 	start := len(dst)
-	header := appendString(append(appendString([]byte(`{"typ":`), typ), `,"alg":"`+alg+`","kid":`...), key.id)
-	dst = append(base64.RawURLEncoding.AppendEncode(dst, append(header, '}')), '.')
+	if typ == oauth.TypJWT {
+		dst = append(dst, key.plain...)
+	} else {
+		header := appendString(append(appendString([]byte(`{"typ":`), typ), `,"alg":"`+alg+`","kid":`...), key.id)
+		dst = append(base64.RawURLEncoding.AppendEncode(dst, append(header, '}')), '.')
+	}
 	dst = base64.RawURLEncoding.AppendEncode(dst, payload)
 	end := len(dst)
 	return key.appendSignature(ctx, m.keys.rsaQueue, append(dst, '.'), start, end)

@@ -264,8 +264,24 @@ func (i *Introspector) recognizeToken(v *state.View, token string) (h *ownToken,
 	if err != nil || !ok {
 		return nil, made, err
 	}
+	if g.token.claims.More {
+		g.token.login = loginOf(g.token.claims.Raw)
+	}
 	i.seen.storeEntry(g)
 	return &g.token, true, nil
+}
+
+// findToRevoke is findToken for a token that is about to be revoked. It does not cache a JWT, and it leaves out
+// the JWT's login claims.
+func (i *Introspector) findToRevoke(v *state.View, token string) (*ownToken, error) {
+	if digest := i.seen.digestOf(token); IsOpaque(token) || i.seen.findEntry(&digest) != nil {
+		return i.findToken(v, token)
+	}
+	g := &cacheEntry{}
+	if _, ok, err := i.findJWT(v, token, nowUnix(i.cfg.Now, v), g); err != nil || !ok {
+		return nil, err
+	}
+	return &g.token, nil
 }
 
 // isEntryCurrent reports whether a cached token verification is still valid. For a JWT, the tenant's signing
@@ -291,7 +307,7 @@ func (i *Introspector) findJWT(v *state.View, token string, now int64, g *cacheE
 		return false, false, err
 	}
 	key, ok := g.set.public.Lookup(t.Header.KeyID)
-	if !ok || t.Verify(key) != nil {
+	if !ok || !i.cfg.Signing.isSignedHere(g.set, &t.Header, token) && t.Verify(key) != nil {
 		return false, false, nil
 	}
 	// Check allows for clock skew, but local tokens expire exactly on time.
@@ -299,9 +315,6 @@ func (i *Introspector) findJWT(v *state.View, token string, now int64, g *cacheE
 		return true, false, nil
 	}
 	g.token = ownToken{tenant: tenant, claims: t.Claims}
-	if t.Claims.More {
-		g.token.login = loginOf(t.Claims.Raw)
-	}
 	return true, true, nil
 }
 

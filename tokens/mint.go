@@ -94,10 +94,14 @@ func (m *Minter) AppendJWT(ctx context.Context, dst []byte, v *state.View, c *Cl
 	dst = append(dst, '.')
 	// Sign the text before the dot and append the signature after it.
 	dst, err = key.appendSignature(ctx, m.keys.rsaQueue, dst, start, end)
-	if err == nil && len(dst)-start > verify.MaxSize { // such a token could be neither verified nor revoked
+	if err != nil {
+		return dst, err
+	}
+	if len(dst)-start > verify.MaxSize { // such a token could be neither verified nor revoked
 		return dst[:start], errTooLong
 	}
-	return dst, err
+	m.keys.issued.add(key, dst[start:])
+	return dst, nil
 }
 
 var errTooLong = oauth.InvalidRequest.Withf("the access token would be longer than %d bytes, which verifiers reject; ask for fewer resources, authorization_details or claims", verify.MaxSize)

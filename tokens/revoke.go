@@ -40,7 +40,7 @@ func (r *Revoker) RevokeToken(ctx context.Context, v *state.View, client *state.
 	if IsRefresh(token) {
 		return r.endGrant(ctx, v, client, token)
 	}
-	h, err := r.tokens.findToken(v, token)
+	h, err := r.tokens.findToRevoke(v, token)
 	if err != nil || h == nil || h.tenant != client.GetTenant() {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/fairshare"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/seal"
 	"github.com/keyraft/keyraft/tokens/verify"
 )
 
@@ -26,6 +27,8 @@ type signer struct {
 	plain  []byte // the same header with the typ JWT
 	id     string // kid
 	tenant string
+
+	fingerprintKey seal.Key // see issuedTokens
 
 	// Exactly one of these keys is set.
 	ec  *ecdsa.PrivateKey
@@ -47,6 +50,7 @@ func newSigner(row *state.SigningKey, private crypto.Signer) (*signer, error) {
 	default:
 		return nil, fmt.Errorf("signing key %s is of a type that can't sign tokens: rotate it", row.GetId())
 	}
+	rand.Read(s.fingerprintKey[:]) // never fails: crypto/rand ends the process instead
 	s.header = encodeHeader(row, oauth.TypAccessToken)
 	s.plain = encodeHeader(row, oauth.TypJWT)
 	return s, nil

@@ -19,6 +19,7 @@ import (
 type SigningKeys struct {
 	ring     *seal.Keyring
 	rsaQueue *fairshare.Queue
+	issued   *issuedTokens
 	// EnsureKey, if set, creates a tenant's first key for an algorithm on demand and returns a view that
 	// contains it. Set it before first use.
 	EnsureKey func(ctx context.Context, tenant, alg string) (*state.View, error)
@@ -29,7 +30,7 @@ type SigningKeys struct {
 
 // NewSigningKeys returns an empty signing key cache. ring decrypts the stored private keys.
 func NewSigningKeys(ring *seal.Keyring) *SigningKeys {
-	s := &SigningKeys{ring: ring, rsaQueue: newRSAQueue()}
+	s := &SigningKeys{ring: ring, rsaQueue: newRSAQueue(), issued: new(issuedTokens)}
 	s.sets.Store(&map[string]*keySet{})
 	return s
 }
@@ -45,6 +46,7 @@ func (s *SigningKeys) RSALoad() (queued int, refused uint64) {
 type keySet struct {
 	epoch, generation uint64
 	cluster           *state.Cluster
+	currentAt         atomic.Uint64 // applied index of the last view that had these keys
 
 	issuer  string
 	public  *verify.KeySet // next, active and retired
@@ -60,11 +62,16 @@ func (s *SigningKeys) keySetOf(v *state.View, tenant string) (*keySet, error) {
 	if !ok {
 		return nil, oauth.TemporarilyUnavailable.With("the cluster is not bootstrapped yet; try again shortly").WithRetryAfter(1)
 	}
+	have := (*s.sets.Load())[tenant]
+	fits := have != nil && have.epoch == v.Epoch() && have.cluster == cluster
+	if fits && have.currentAt.Load() == v.Index() {
+		return have, nil
+	}
 	// Each key change emits a "keys" event, and the latest is stored like a revocation. Its sequence number
 	// serves as the generation of the keys.
 	generation, _ := v.IsRevoked(tenant, "", "keys", tenant, 0, 0)
-	have := (*s.sets.Load())[tenant]
-	if have != nil && have.epoch == v.Epoch() && have.generation == generation && have.cluster == cluster {
+	if fits && have.generation == generation {
+		have.currentAt.Store(v.Index())
 		return have, nil
 	}
 	made, err := newKeySet(v, tenant, cluster, generation)

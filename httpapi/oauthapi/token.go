@@ -89,12 +89,19 @@ func (t *token) release(w *tokenWork) {
 	clear(w.answer.Refresh)
 	clear(w.answer.ID)
 	clear(w.body)
-	answer, body := w.answer.Token[:0], w.body[:0]
-	*w = tokenWork{}
-	if cap(answer) <= maxPooledBuffer && cap(body) <= maxPooledBuffer {
-		w.answer.Token, w.body = answer, body
+	*w = tokenWork{
+		answer: grants.Response{Token: emptyBuffer(w.answer.Token), Refresh: emptyBuffer(w.answer.Refresh), ID: emptyBuffer(w.answer.ID)},
+		body:   emptyBuffer(w.body),
 	}
 	t.pool.Put(w)
+}
+
+// emptyBuffer returns b without its contents, or nil if b is too large to keep.
+func emptyBuffer(b []byte) []byte {
+	if cap(b) > maxPooledBuffer {
+		return nil
+	}
+	return b[:0]
 }
 
 // maxPooledBuffer is the largest buffer, in bytes, that is reused between requests.
