@@ -105,6 +105,15 @@ func decodeParts(token string) (header, payload string, t *Token, err error) {
 	return header, payload, t, nil
 }
 
+// isBase64URL marks the alphabet of RFC 4648 §5. A table is several times faster than comparisons, because the
+// processor cannot predict whether the next character is a letter or a digit.
+var isBase64URL = func() (table [256]bool) {
+	for _, c := range "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_" {
+		table[c] = true
+	}
+	return table
+}()
+
 // checkText returns the positions of the two dots in a compact JWS. It rejects characters outside the
 // base64url alphabet.
 func checkText(token string) (dot1, dot2 int, err error) {
@@ -114,7 +123,7 @@ func checkText(token string) (dot1, dot2 int, err error) {
 	dot1, dot2 = -1, -1
 	for i := range len(token) {
 		switch c := token[i]; {
-		case 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', '0' <= c && c <= '9', c == '-', c == '_':
+		case isBase64URL[c]:
 		case c != '.':
 			return 0, 0, l10n.Errorf("%w: byte %d is not of the base64url alphabet; send the compact form without spaces", ErrMalformed, i)
 		case dot1 < 0:
