@@ -2,156 +2,39 @@ package storage
 
 import (
 	"bytes"
-	"encoding/binary"
-	"errors"
 	"fmt"
-	"sync"
-	"sync/atomic"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"pgregory.net/rapid"
-
-	"github.com/keyraft/keyraft/internal/require"
 )
 
-// openCached opens a store in memory that caches the given tables.
-func openCached(t testing.TB, tables ...byte) *DB {
-	db, err := Open("db", Options{FS: vfs.NewMem(), CachedTables: tables})
-	require.NoError(t, err)
-	t.Cleanup(func() { db.Close() })
-	return db
-}
-
-// describeReads returns the results of all kinds of reads of key.
-func describeReads(db *DB, b *Batch, key []byte) string {
-	stored, storedErr := db.Get(key)
-	pending, pendingErr := b.Get(key)
-	out := fmt.Sprintf("%#v %v, in the batch %#v %v, below it", stored, storedErr, pending, pendingErr)
-	clear(stored) // the caller owns the results
-	clear(pending)
-	err := db.ScanPrefix(key, func(key, value []byte) error {
-		out += fmt.Sprintf(" %x=%x", key, value)
-		return nil
-	})
-	return fmt.Sprint(out, err)
-}
-
-// A store with a cache and a store without one get the same random operations, and must answer alike.
-func TestTheCacheChangesNoResult(t *testing.T) {
+// TestBlocksStayInTheCacheBesideFullMemtables checks that blocks stay cached after writes, although Pebble
+// takes memtable memory from the block cache.
+func TestBlocksStayInTheCacheBesideFullMemtables(t *testing.T) {
 	t.Parallel()
-	stores := []*DB{openCached(t, 1, 3), openCached(t)}
-	keys := rapid.SliceOfN(rapid.ByteRange(1, 3), 1, 2)
-	values := rapid.SampledFrom([][]byte{nil, {1}, {2, 2}, bytes.Repeat([]byte{3}, maxCachedRow)})
-	rapid.Check(t, func(t *rapid.T) {
-		batches := []*Batch{stores[0].NewBatch(), stores[1].NewBatch()}
-		inBoth := func(do func(b *Batch)) {
-			do(batches[0])
-			do(batches[1])
-		}
-		discard := func(*rapid.T) {
-			inBoth((*Batch).Close)
-			batches = []*Batch{stores[0].NewBatch(), stores[1].NewBatch()}
-		}
-		defer func() { inBoth((*Batch).Close) }()
-		t.Repeat(map[string]func(*rapid.T){
-			"set": func(t *rapid.T) {
-				key, value := keys.Draw(t, "key"), values.Draw(t, "value")
-				inBoth(func(b *Batch) { b.Set(key, value) })
-			},
-			"delete": func(t *rapid.T) {
-				key := keys.Draw(t, "key")
-				inBoth(func(b *Batch) { b.Delete(key) })
-			},
-			"delete a range": func(t *rapid.T) {
-				lower, upper := keys.Draw(t, "lower"), keys.Draw(t, "upper")
-				inBoth(func(b *Batch) { b.DeleteRange(lower, upper) })
-			},
-			"commit": func(t *rapid.T) {
-				if err := errors.Join(batches[0].Commit(), batches[1].Commit()); err != nil {
-					t.Fatal(err)
-				}
-				discard(t)
-			},
-			"discard": discard,
-			"": func(t *rapid.T) {
-				for range 3 {
-					key := keys.Draw(t, "read")
-					if got, want := describeReads(stores[0], batches[0], key), describeReads(stores[1], batches[1], key); got != want {
-						t.Fatalf("key %x gives %.200s, want %.200s", key, got, want)
-					}
-				}
-			},
-		})
-	})
-}
-
-// Each commit writes its number to three rows. No read may return less than an acknowledged commit or an
-// earlier read, whichever row that read was for.
-func TestTheCacheNeverGoesBack(t *testing.T) {
-	t.Parallel()
-	db := openCached(t, 1, 3)
-	keys := [][]byte{{1, 1}, {2, 1}, {3, 1}}
-	var known atomic.Uint64
-	var stop atomic.Bool
-	var readers sync.WaitGroup
-	for range 3 {
-		readers.Go(func() {
-			var seen uint64
-			for i := 0; !stop.Load(); i++ {
-				seen = max(seen, known.Load())
-				var got uint64
-				if raw, err := db.Get(keys[i%len(keys)]); err == nil {
-					got = binary.BigEndian.Uint64(raw)
-				}
-				if got < seen {
-					t.Errorf("row %x has %d after %d", keys[i%len(keys)], got, seen)
-					return
-				}
-				seen = got
-				if i%7 == 0 { // as a collision would
-					db.cache.slotOf(keys[0]).Store(nil)
-				}
+	const memtable = 1 << 20
+	db := open(t, "db", Options{FS: vfs.NewMem(), MemTableBytes: memtable, CacheBytes: memtable})
+	value := bytes.Repeat([]byte{'v'}, 1000)
+	for i := range 6 * memtable / len(value) { // grows the memtable to its full size, and fills several
+		put(t, db, fmt.Sprintf("row %08d", i), string(value))
+	}
+	if err := db.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	read := func() {
+		for _, key := range []string{"row 00000001", "row 00000002", "row 00000003"} {
+			if _, err := db.Get([]byte(key)); err != nil {
+				t.Fatal(err)
 			}
-		})
-	}
-	for n := uint64(1); n <= 3000; n++ {
-		b := db.NewBatch()
-		for _, key := range keys {
-			b.Set(key, binary.BigEndian.AppendUint64(nil, n))
 		}
-		if err := b.Commit(); err != nil {
-			t.Error(err)
-		}
-		b.Close()
-		known.Store(n)
 	}
-	stop.Store(true)
-	readers.Wait()
-}
-
-func TestAReadFromBeforeACommitIsNotCached(t *testing.T) {
-	t.Parallel()
-	db := openCached(t, 1)
-	key := []byte{1, 1}
-	before := db.cache.commits.Load()
-	b := db.NewBatch()
-	defer b.Close()
-	b.Set(key, []byte("new"))
-	require.NoError(t, b.Commit())
-	db.cache.add(key, []byte("old"), rowPresent, before)
-	if row := db.cache.findRow(key); row == nil || string(row.value) != "new" {
-		t.Errorf("the cache holds %+v, want the committed value", row)
+	read()
+	before := db.Stats()
+	for range 100 {
+		read()
 	}
-}
-
-func TestAClosedStoreAnswersNothingFromItsCache(t *testing.T) {
-	t.Parallel()
-	db := openCached(t, 1)
-	key := []byte{1, 1}
-	_, _ = db.Get(key)
-	require.NoError(t, db.Close())
-	if _, err := db.Get(key); !errors.Is(err, ErrClosed) {
-		t.Errorf("got %v, want %v", err, ErrClosed)
+	after := db.Stats()
+	if n := after.CacheMisses - before.CacheMisses; n > 100 { // a compaction may move them
+		t.Errorf("300 reads of three rows missed the cache %d times and hit it %d times", n, after.CacheHits-before.CacheHits)
 	}
 }

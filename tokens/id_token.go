@@ -118,6 +118,8 @@ func (m *Minter) AppendIDToken(ctx context.Context, dst []byte, v *state.View, c
 	}
 	b = appendList(b, "amr", c.AMR)
 	b = append(appendClaims(b, c.Extra), '}')
+	defer clear(b) // it holds the user's claims
+	*buf = b
 	return m.appendSigned(ctx, dst, set, c.Tenant, alg, idTokenType, b)
 }
 

@@ -85,10 +85,6 @@ func keepPolling(c *fasthttp.RequestCtx) *oauth.Error {
 
 // release wipes the tokens in w and returns it to the pool. It keeps buffers up to maxPooledBuffer.
 func (t *token) release(w *tokenWork) {
-	clear(w.answer.Token)
-	clear(w.answer.Refresh)
-	clear(w.answer.ID)
-	clear(w.body)
 	*w = tokenWork{
 		answer: grants.Response{Token: emptyBuffer(w.answer.Token), Refresh: emptyBuffer(w.answer.Refresh), ID: emptyBuffer(w.answer.ID)},
 		body:   emptyBuffer(w.body),
@@ -96,8 +92,9 @@ func (t *token) release(w *tokenWork) {
 	t.pool.Put(w)
 }
 
-// emptyBuffer returns b without its contents, or nil if b is too large to keep.
+// emptyBuffer wipes b and returns it empty. It returns nil if b is too large to keep.
 func emptyBuffer(b []byte) []byte {
+	clear(b[:cap(b)]) // a failed request can leave a token beyond the length
 	if cap(b) > maxPooledBuffer {
 		return nil
 	}
