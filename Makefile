@@ -12,9 +12,10 @@ LDFLAGS  := -s -w -X main.buildVersion=$(VERSION)
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 15
 
-build: ## build bin/keyraft
+build: ## build bin/keyraft, and bin/keyraft-signer for external signers
 	@mkdir -p bin
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/keyraft ./cmd/keyraft
+	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w' -o bin/keyraft-signer ./cmd/keyraft-signer
 
 run: build ## start one node in ./keyraft-data; Ctrl-C stops it and keeps the data
 	@./bin/keyraft server --dev

@@ -4590,7 +4590,8 @@ paths:
       summary: Rotate a signing key
       description: |-
         A planned rotation publishes the next key, which starts signing after all caches have it. With `emergency`, the
-        new key signs immediately and all tokens signed with the old key are rejected.
+        new key signs immediately and all tokens signed with the old key are rejected. The status is 503 if the new key needs a
+        device that is down; name another `signer` then.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
@@ -4617,6 +4618,34 @@ paths:
         '413': {$ref: '#/components/responses/P413'}
         '415': {$ref: '#/components/responses/P415'}
         '422': {$ref: '#/components/responses/P422'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/signers:
+    get:
+      operationId: listSigners
+      tags: [Keys]
+      summary: List the signers that the tenant may choose for a new signing key
+      description: The list shows the signers of the node that answers. An operator adds signers with the setting `keys.signers`.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/Limit'
+        - $ref: '#/components/parameters/Cursor'
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        '200':
+          description: One page of the list
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/SignerList'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
         '500': {$ref: '#/components/responses/P500'}
         '503': {$ref: '#/components/responses/P503'}
   /admin/v1/saml-keys:
@@ -11079,17 +11108,36 @@ components:
           type: array
           items:
             type: object
-            required: [kid, alg, state, created_at]
+            required: [kid, alg, state, signer, created_at]
             properties:
               kid: {type: string}
               alg: {type: string, enum: [ES256, EdDSA, PS256, RS256]}
               state: {type: string, enum: [next, active, retired, revoked]}
+              signer: {type: string, description: 'Name of the signer. `builtin` means that the nodes sign themselves'}
+              device_id: {type: string, description: 'CKA_ID in hex, if the private key is in a PKCS #11 device'}
               created_at: {type: integer, format: int64}
               active_at: {type: integer, format: int64, description: 'When the key started signing, or is scheduled to start'}
               retires_at: {type: integer, format: int64, description: 'When the key stops signing. For the active key, this is the next scheduled rotation'}
               gone_at: {type: integer, format: int64, description: When the key's last token expires and the key is no longer published}
               jwk: {$ref: '#/components/schemas/JWK'}
         next_cursor: {type: string}
+    SignerList:
+      type: object
+      required: [items]
+      properties:
+        items:
+          type: array
+          items:
+            type: object
+            required: [name, kind, algs, available]
+            properties:
+              name: {type: string}
+              kind: {type: string, enum: [builtin, openssl, pkcs11]}
+              algs: {type: array, items: {type: string, enum: [ES256, EdDSA, PS256, RS256]}, description: Empty for a device that has not answered since the node started}
+              available: {type: boolean, description: Whether the signer works on the node that answers}
+            additionalProperties: false
+        next_cursor: {type: string}
+      additionalProperties: false
     SamlKey:
       type: object
       required: [state, certificate, created_at, signs_from]
@@ -11110,6 +11158,7 @@ components:
       type: object
       properties:
         alg: {type: string, enum: [ES256, EdDSA, PS256, RS256]}
+        signer: {type: string, description: 'The signer of the new key and of its successors, from `/admin/v1/signers`. By default, the signer stays the same'}
         emergency: {type: boolean}
       additionalProperties: false
     RotatedKey:

@@ -72,7 +72,7 @@ func (d commandGen) command() command.Command {
 	case 13, 14:
 		return &command.Consume{Tenant: tenant, ValueKind: d.pick("value kind", "code", "jti"), Id: id, ExpiresAt: d.expiry()}
 	case 15:
-		return &command.PutSigningKey{Key: signingKey(id, d.pick("alg", "ES256", "EdDSA")), Expect: d.generation() % 3}
+		return &command.PutSigningKey{Key: signingKey(id, d.pick("alg", "ES256", "EdDSA")), Expect: d.generation() % 3, Follows: d.pick("follows", "", "", "a", "b")}
 	case 16:
 		return &command.RotateSigningKey{Tenant: tenant, Alg: "ES256", To: id, RevokeOld: d.flag("revoke old"), LongestLifetime: rapid.Int64Range(-1, 60).Draw(d.T, "longest")}
 	case 17:

@@ -56,6 +56,8 @@ func goldenCases() []goldenCase {
 		{name: "consume", after: "bootstrap", make: &command.Consume{Tenant: "default", ValueKind: "assertion", Id: "jti-1", ExpiresAt: seconds(300)}},
 		{name: "put_signing_key", after: "bootstrap", make: &command.PutSigningKey{Key: signingKey("k1", "ES256")}},
 		{name: "put_next_signing_key", after: "bootstrap put_signing_key", make: &command.PutSigningKey{Key: next}},
+		{name: "replace_next_signing_key", after: "bootstrap put_signing_key put_next_signing_key", make: &command.PutSigningKey{Follows: "k2", Key: &state.SigningKey{
+			Tenant: "default", Id: "k3", Alg: "ES256", Sealed: []byte("sealed k3"), PublicKey: []byte("public k3"), Signer: "hsm", DeviceId: []byte("id")}}},
 		{name: "rotate_signing_key", after: "bootstrap put_signing_key put_next_signing_key",
 			make: &command.RotateSigningKey{Tenant: "default", Alg: "ES256", To: "k2", LongestLifetime: 7200, RevokeOld: true}},
 		{name: "clock_far", after: "bootstrap", make: &command.ClockAdvance{To: t0 + 86_400_000}},

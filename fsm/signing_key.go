@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"cmp"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -26,7 +28,8 @@ func (s step) keyWith(tenant, alg, status string) *state.SigningKey {
 }
 
 // putSigningKey adds a signing key or stores a re-encrypted copy of an existing one. The first key of an
-// algorithm becomes active at once. Later keys have the status "next" until a rotation.
+// algorithm becomes active at once. Later keys have the status "next" until a rotation. A new key
+// replaces the next key only if the command names that key.
 func (s step) putSigningKey(c *command.PutSigningKey) (command.Result, error) {
 	k := c.GetKey()
 	if k.GetId() == "" || k.GetAlg() == "" || !fitsKey(k.GetTenant(), k.GetId()) || len(k.GetSealed()) == 0 || len(k.GetPublicKey()) == 0 {
@@ -47,15 +50,20 @@ func (s step) putSigningKey(c *command.PutSigningKey) (command.Result, error) {
 	if c.GetExpect() != 0 {
 		return reject(command.NotFound) // resealing must not bring back a dropped key
 	}
-	if s.keyWith(k.GetTenant(), k.GetAlg(), statusNext) != nil {
+	next, active := s.keyWith(k.GetTenant(), k.GetAlg(), statusNext), s.keyWith(k.GetTenant(), k.GetAlg(), statusActive)
+	// A new key inherits its signer. After a change of the signer, an outdated proposal must not undo that.
+	if (next != nil || c.GetFollows() != "") && c.GetFollows() != cmp.Or(next, active).GetId() {
 		return reject(command.Exists)
+	}
+	if next != nil {
+		s.DeleteSigningKey(next.GetTenant(), next.GetId()) // it has signed nothing
 	}
 	k.Status = statusNext
 	k.CreatedAt = s.now
 	k.RetiredAt = 0
 	k.GoneAt = 0
 	k.Generation = s.index
-	if s.keyWith(k.GetTenant(), k.GetAlg(), statusActive) == nil {
+	if active == nil {
 		k.Status, k.SignsFrom = statusActive, s.now
 	}
 	s.PutSigningKey(k)

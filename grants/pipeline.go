@@ -1,6 +1,7 @@
 package grants
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -200,11 +201,23 @@ func (p *Pipeline) prepareMint(ctx context.Context, v *state.View, tenant *state
 	if err := x.decideAudience(); err != nil {
 		return err
 	}
+	if err := p.checkDevice(v, tenant, client, x); err != nil {
+		return err
+	}
 	if x.extra, err = p.customClaims(v, tenant, client, &x.out); err != nil || client.GetAccessTokenEncryptedAlg() == "" {
 		return err
 	}
 	x.recipientKey, err = p.recipientKey(ctx, v, client, x.out.Audience)
 	return err
+}
+
+// checkDevice refuses a request for a user's access token if the key's device is down. The user's code or
+// refresh token then stays valid.
+func (p *Pipeline) checkDevice(v *state.View, tenant *state.Tenant, client *state.Client, x *tokenRequest) error {
+	if x.out.Authorization == nil || client.GetAccessTokenFormat() == formatOpaque {
+		return nil
+	}
+	return p.cfg.Keys.CheckDevice(v, tenant.GetId(), cmp.Or(client.GetSigningAlg(), tenant.GetSettings().GetSigningAlg()))
 }
 
 func (p *Pipeline) mintTokens(ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, x *tokenRequest, out *Response) error {

@@ -63,6 +63,7 @@ type Services struct {
 	// Set by buildKeys and buildTokens.
 	ClusterKeys   *tokens.ClusterKeys
 	SigningKeys   *tokens.SigningKeys
+	DeviceSweeper *tokens.DeviceSweeper
 	Sealer        *tokens.Sealer // for short-lived values, such as codes and cookies
 	Minter        *tokens.Minter
 	Introspector  *tokens.Introspector
@@ -173,7 +174,7 @@ func (s *Services) rotationConfig() tokens.KeyJobConfig {
 	return tokens.KeyJobConfig{
 		View: s.View, Propose: s.Propose, Ring: s.node.Keyring(), Now: s.cfg.Now,
 		Rotation: s.cfg.Keys.RotationPeriod, Lead: s.cfg.Keys.PublicationLead, CacheFor: s.cfg.Keys.JWKSMaxAge,
-		MinPublication: s.cfg.Keys.ManualLead(),
+		MinPublication: s.cfg.Keys.ManualLead(), Signers: s.cfg.signers, DefaultSigner: s.cfg.Keys.DefaultSigner,
 	}
 }
 
@@ -182,6 +183,8 @@ func (s *Services) buildKeys() error {
 	ring := s.node.Keyring()
 	s.ClusterKeys = tokens.NewClusterKeys(ring)
 	s.SigningKeys = tokens.NewSigningKeys(ring)
+	s.SigningKeys.Signers = s.cfg.signers
+	s.DeviceSweeper = &tokens.DeviceSweeper{View: s.View, Signers: s.cfg.signers}
 	s.Sealer = tokens.NewSealer(s.ClusterKeys, tokens.KeyCode)
 	s.storageSealer = s.Sealer.ForStorage()
 	s.samlKeys = &federation.Keys{Ring: ring, Propose: s.Propose, View: s.View, Now: s.cfg.Now, Making: fairshare.New(1, 256)}

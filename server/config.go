@@ -10,6 +10,7 @@ import (
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/config"
+	"github.com/keyraft/keyraft/internal/signers"
 	"github.com/keyraft/keyraft/keymanagers"
 )
 
@@ -31,7 +32,8 @@ type Config struct {
 	// Hooks lets the simulation replace the network and the disk.
 	Hooks Hooks
 
-	log *slog.Logger
+	log     *slog.Logger
+	signers signers.Set // started by New
 	// admitPasswordCheck refuses logins while the disk is full. It is nil without a real node.
 	admitPasswordCheck func() error
 }

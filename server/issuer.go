@@ -15,6 +15,7 @@ func (s *Server) checkIssuer() error {
 // listWarnings returns the problems that an operator should fix, although the node works.
 func (s *Server) listWarnings() []string {
 	warnings := append(s.ids.ListWarnings(), s.settings.ListWarnings()...)
+	warnings = append(warnings, s.listSignerWarnings()...)
 	if err := s.checkIssuer(); err != nil {
 		warnings = append(warnings, err.Error())
 	}

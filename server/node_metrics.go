@@ -26,7 +26,7 @@ func (s *Server) registerMetrics() {
 			dir: s.cfg.Data, connections: s.http.ConnectionCounts, rsaQueue: svc.SigningKeys.RSALoad, passwords: svc.Passwords.Load,
 			view: s.node.LocalView, keys: svc.keyJob, proofs: svc.DPoP, apps: svc.apps,
 		},
-		tableBytes{s.node.LocalView},
+		tableBytes{s.node.LocalView}, signerMetrics{s},
 		&gatewayMetrics{pollers: svc.pollers, head: func() uint64 { return s.node.LocalView().Head() }},
 	)
 }

@@ -34,6 +34,7 @@ import (
 	"github.com/keyraft/keyraft/internal/config"
 	"github.com/keyraft/keyraft/internal/listen"
 	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/signers"
 	"github.com/keyraft/keyraft/keymanagers/connectors"
 	"github.com/keyraft/keyraft/keymanagers/connectors/plugin"
 	"github.com/keyraft/keyraft/storage"
@@ -65,7 +66,8 @@ type Server struct {
 	url               string // advertised URL of the API
 	node              *cluster.Node
 	plugins           *plugin.Host // connector plug-ins
-	adminTokenUnshown bool         // creds.AdminToken was generated and saved, but not printed yet
+	helpers           []*signers.Helper
+	adminTokenUnshown bool // creds.AdminToken was generated and saved, but not printed yet
 
 	services  *Services
 	assembled chan struct{} // closed when services is set
@@ -100,6 +102,9 @@ func New(ctx context.Context, cfg Config) (_ *Server, err error) {
 		s.log.Warn(w)
 	}
 	if err := s.startPlugins(ctx); err != nil {
+		return nil, err
+	}
+	if err := s.startSigners(ctx); err != nil {
 		return nil, err
 	}
 	if err := s.startNode(ctx); err != nil {
@@ -201,9 +206,12 @@ func (s *Server) openResources(ctx context.Context) error {
 	return nil
 }
 
-// releaseResources stops the plug-ins and closes the listeners.
+// releaseResources stops the plug-ins and signers, and closes the listeners.
 func (s *Server) releaseResources() {
 	s.plugins.Close()
+	for _, h := range s.helpers {
+		h.Close()
+	}
 	for _, l := range []net.Listener{s.api, s.ops} {
 		if l != nil {
 			_ = l.Close()

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/keyraft/keyraft/internal/config"
+	"github.com/keyraft/keyraft/internal/signers"
 )
 
 const (
@@ -34,6 +36,7 @@ func sharedSettings(c *config.Config) map[string]string {
 		"keys.rotation_period":   c.Keys.RotationPeriod.String(),
 		"keys.publication_lead":  c.Keys.PublicationLead.String(),
 		"keys.jwks_max_age":      c.Keys.JWKSMaxAge.String(),
+		"keys.default_signer":    cmp.Or(c.Keys.DefaultSigner, signers.BuiltIn),
 		"raft.heartbeat_timeout": c.Raft.HeartbeatTimeout.String(),
 		"raft.election_timeout":  c.Raft.ElectionTimeout.String(),
 		"outbound_allow":         "[" + strings.Join(slices.Sorted(slices.Values(c.OutboundAllow)), " ") + "]",

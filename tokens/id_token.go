@@ -165,8 +165,11 @@ func (m *Minter) EnsureSigner(ctx context.Context, v *state.View, tenant, alg st
 	if alg == "" {
 		alg = DefaultIDTokenAlg
 	}
-	_, err = m.keys.ensureSigner(ctx, set, tenant, alg)
-	return err
+	key, err := m.keys.ensureSigner(ctx, set, tenant, alg)
+	if err != nil {
+		return err
+	}
+	return key.checkAvailable()
 }
 
 // appendList writes ,"name":[…] unless the list is empty.

@@ -31,7 +31,7 @@ func (j *KeyJob) EnsureKey(ctx context.Context, tenant, alg string) (*state.View
 	if keyWith(v.SigningKeys(tenant), alg, keyActive) != nil {
 		return v, nil
 	}
-	if err := j.first.do(ctx, tenant, alg, func() error { return j.add(ctx, tenant, alg) }); err != nil {
+	if err := j.first.do(ctx, tenant, alg, func() error { return j.add(ctx, v, tenant, alg, "") }); err != nil {
 		return nil, fmt.Errorf("create the first signing key %s of tenant %q: %w", alg, tenant, err)
 	}
 	return j.cfg.View(ctx, state.Linearizable)
@@ -87,13 +87,13 @@ func (f *keyCreations) do(ctx context.Context, tenant, alg string, create func()
 
 // addInShare creates a signing key for a manual rotation. It first waits for the tenant's turn in the key
 // generation queue, which all tenants share.
-func (j *KeyJob) addInShare(ctx context.Context, tenant, alg string) error {
+func (j *KeyJob) addInShare(ctx context.Context, v *state.View, tenant, alg, signer string) error {
 	leave, err := j.first.queue.AcquireSlot(ctx, tenant, 1)
 	if err != nil {
 		return err
 	}
 	defer leave()
-	return j.add(ctx, tenant, alg)
+	return j.add(ctx, v, tenant, alg, signer)
 }
 
 // tenantAlg returns the tenant's default signing algorithm for access tokens.

@@ -1,6 +1,7 @@
 package tokens
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/keyraft/keyraft/internal/fairshare"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/signers"
 )
 
 // The statuses of a signing key, in lifecycle order.
@@ -35,6 +37,9 @@ type KeyJobConfig struct {
 	// MinPublication is the shortest time for which a successor is published, also in a manual rotation. It is
 	// meant for verifiers that ignore Cache-Control. 0: twice CacheFor.
 	MinPublication time.Duration
+
+	Signers       signers.Set // the node's external signers
+	DefaultSigner string      // name of the signer for first keys; "": the built-in signer
 }
 
 func (c KeyJobConfig) withDefaults() (KeyJobConfig, error) {
@@ -119,6 +124,7 @@ func (j *KeyJob) run(ctx context.Context, v *state.View) error {
 	if err := j.ensureSharedKeys(ctx, v); err != nil {
 		return err
 	}
+	var postponed error // a signer that is down must not hold up the keys of other signers
 	for _, algs := range [][]string{SigningAlgs()[:2], SigningAlgs()[2:]} {
 		for _, t := range v.Tenants() {
 			keys := v.SigningKeys(t.GetId())
@@ -127,12 +133,16 @@ func (j *KeyJob) run(ctx context.Context, v *state.View) error {
 					continue
 				}
 				if err := j.advanceRotation(ctx, v, t.GetId(), alg, keys); err != nil {
-					return fmt.Errorf("signing key %s of tenant %q: %w", alg, t.GetId(), err)
+					err = fmt.Errorf("signing key %s of tenant %q: %w", alg, t.GetId(), err)
+					if !errors.Is(err, oauth.TemporarilyUnavailable) {
+						return err
+					}
+					postponed = cmp.Or(postponed, err)
 				}
 			}
 		}
 	}
-	return j.dropExpiredKeys(ctx, v)
+	return errors.Join(j.dropExpiredKeys(ctx, v), postponed)
 }
 
 // ensureSharedKeys creates any missing symmetric keys that all nodes share, such as the secret-hashing key.
@@ -162,15 +172,22 @@ func (j *KeyJob) advanceRotation(ctx context.Context, v *state.View, tenant, alg
 	active, next := keyWith(keys, alg, keyActive), keyWith(keys, alg, keyNext)
 	now := j.cfg.Now().UnixMilli()
 	if active == nil {
-		return j.add(ctx, tenant, alg)
+		return j.add(ctx, v, tenant, alg, "")
 	}
 	if now < j.stepAt(active, next) {
 		return nil
 	}
 	if next == nil {
-		return j.add(ctx, tenant, alg)
+		return j.add(ctx, v, tenant, alg, "")
 	}
-	_, err := j.proposeRotation(ctx, v, next, false)
+	usable, err := j.isUsable(ctx, next)
+	if err != nil {
+		return err
+	}
+	if !usable {
+		return j.add(ctx, v, tenant, alg, "")
+	}
+	_, err = j.proposeRotation(ctx, v, next, false)
 	if errors.Is(err, command.NotReady) {
 		return nil // the cluster's clock is behind; retry on the next run
 	}
@@ -217,17 +234,28 @@ func keyWith(keys []*state.SigningKey, alg, status string) *state.SigningKey {
 }
 
 // add generates and stores a signing key. The first key of an algorithm becomes active; a later one becomes
-// the next key. A concurrent addition is not an error.
-func (j *KeyJob) add(ctx context.Context, tenant, alg string) error {
+// the next key, and replaces the next key that v has. signer is as in RotateKeyTo. A concurrent addition is not
+// an error.
+func (j *KeyJob) add(ctx context.Context, v *state.View, tenant, alg, signer string) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	k, err := NewSigningKey(j.cfg.Ring, tenant, alg)
+	keys := v.SigningKeys(tenant)
+	newest := cmp.Or(keyWith(keys, alg, keyNext), keyWith(keys, alg, keyActive))
+	at, err := j.placeKey(tenant, alg, signer, newest)
+	if err != nil {
+		return err
+	}
+	k, err := j.generateAt(ctx, v, tenant, alg, at)
 	if err != nil {
 		return err
 	}
 	k.SignsFrom = j.cfg.Now().Add(j.cfg.minPublication()).UnixMilli()
-	result, err := j.cfg.Propose(ctx, &command.PutSigningKey{Key: k})
+	put := &command.PutSigningKey{Key: k}
+	if v.Counters().Level >= signerLevel && (len(j.cfg.Signers) > 0 || newest.GetSigner() != "") {
+		put.Follows = newest.GetId()
+	}
+	result, err := j.cfg.Propose(ctx, put)
 	if err != nil {
 		return err
 	}
@@ -277,10 +305,22 @@ type Rotated struct {
 // starts signing once all caches have it. With emergency, the successor signs immediately and all tokens of
 // the old key are revoked.
 func (j *KeyJob) RotateKey(ctx context.Context, tenant, alg string, emergency bool) (Rotated, error) {
+	return j.RotateKeyTo(ctx, tenant, alg, "", emergency)
+}
+
+// RotateKeyTo is like RotateKey, but the named signer gets the new key. An empty name keeps the signer. It
+// returns invalid_request if the tenant may not choose the signer, and temporarily_unavailable if the new key
+// needs a device that is down.
+func (j *KeyJob) RotateKeyTo(ctx context.Context, tenant, alg, signer string, emergency bool) (Rotated, error) {
 	if algIndex(alg) < 0 {
 		return Rotated{}, oauth.InvalidRequest.Withf("alg must be one of %v", SigningAlgs()).WithField("alg")
 	}
-	v, next, err := j.ensureSuccessor(ctx, tenant, alg)
+	if signer != "" {
+		if err := j.checkChoice(tenant, alg, signer); err != nil {
+			return Rotated{}, err
+		}
+	}
+	v, next, err := j.ensureSuccessor(ctx, tenant, alg, signer)
 	if err != nil {
 		return Rotated{}, err
 	}
@@ -305,8 +345,8 @@ func (j *KeyJob) RotateKey(ctx context.Context, tenant, alg string, emergency bo
 
 // ensureSuccessor returns the signing key that will replace the active key, creating it if needed. It also
 // returns a view of the state that contains that key. If the tenant had no key for alg, the new key is active
-// at once and the returned key is nil.
-func (j *KeyJob) ensureSuccessor(ctx context.Context, tenant, alg string) (*state.View, *state.SigningKey, error) {
+// at once and the returned key is nil. It replaces a successor that has the wrong signer or cannot sign.
+func (j *KeyJob) ensureSuccessor(ctx context.Context, tenant, alg, signer string) (*state.View, *state.SigningKey, error) {
 	for made := false; ; made = true {
 		v, err := j.cfg.View(ctx, state.Linearizable)
 		if err != nil {
@@ -317,13 +357,20 @@ func (j *KeyJob) ensureSuccessor(ctx context.Context, tenant, alg string) (*stat
 		}
 		keys := v.SigningKeys(tenant)
 		next := keyWith(keys, alg, keyNext)
-		if next != nil || made && keyWith(keys, alg, keyActive) != nil {
+		newest := cmp.Or(next, keyWith(keys, alg, keyActive))
+		fits := (next != nil || made && newest != nil) && (signer == "" || signer == SignerName(newest))
+		if fits && next != nil {
+			if fits, err = j.isUsable(ctx, next); err != nil {
+				return nil, nil, err
+			}
+		}
+		if fits {
 			return v, next, nil
 		}
 		if made {
 			return nil, nil, oauth.TemporarilyUnavailable.With("the new key is not there yet; try again").WithRetryAfter(1)
 		}
-		if err := j.addInShare(ctx, tenant, alg); err != nil {
+		if err := j.addInShare(ctx, v, tenant, alg, signer); err != nil {
 			return nil, nil, fmt.Errorf("create the successor: %w", err)
 		}
 	}

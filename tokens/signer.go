@@ -27,15 +27,24 @@ type signer struct {
 	id     string // kid
 	tenant string
 
-	// Exactly one of these keys is set.
+	external *externalKey // nil if the node itself signs
+
+	// Exactly one of these keys is set, unless the key is in a device.
 	ec  *ecdsa.PrivateKey
 	ed  ed25519.PrivateKey
 	rsa *rsa.PrivateKey
 	pss bool
 }
 
-func newSigner(row *state.SigningKey, private crypto.Signer) (*signer, error) {
+func newKeylessSigner(row *state.SigningKey) *signer {
 	s := &signer{id: row.GetId(), tenant: row.GetTenant(), pss: row.GetAlg() == verify.PS256}
+	s.header = encodeHeader(row, oauth.TypAccessToken)
+	s.plain = encodeHeader(row, oauth.TypJWT)
+	return s
+}
+
+func newSigner(row *state.SigningKey, private crypto.Signer) (*signer, error) {
+	s := newKeylessSigner(row)
 	switch k := private.(type) {
 	case *ecdsa.PrivateKey:
 		s.ec = k
@@ -47,8 +56,6 @@ func newSigner(row *state.SigningKey, private crypto.Signer) (*signer, error) {
 	default:
 		return nil, fmt.Errorf("signing key %s is of a type that can't sign tokens: rotate it", row.GetId())
 	}
-	s.header = encodeHeader(row, oauth.TypAccessToken)
-	s.plain = encodeHeader(row, oauth.TypJWT)
 	return s, nil
 }
 
@@ -60,6 +67,9 @@ func encodeHeader(row *state.SigningKey, typ string) []byte {
 
 // appendSignature signs dst[start:end] and appends the signature in base64url. l throttles RSA signing.
 func (s *signer) appendSignature(ctx context.Context, l *fairshare.Queue, dst []byte, start, end int) ([]byte, error) {
+	if s.external != nil {
+		return s.appendExternal(ctx, l, dst, start, end)
+	}
 	if s.ed != nil {
 		return base64.RawURLEncoding.AppendEncode(dst, ed25519.Sign(s.ed, dst[start:end])), nil
 	}

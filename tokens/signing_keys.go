@@ -11,6 +11,7 @@ import (
 	"github.com/keyraft/keyraft/internal/fairshare"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/signers"
 	"github.com/keyraft/keyraft/tokens/verify"
 )
 
@@ -22,6 +23,8 @@ type SigningKeys struct {
 	// EnsureKey, if set, creates a tenant's first key for an algorithm on demand and returns a view that
 	// contains it. Set it before first use.
 	EnsureKey func(ctx context.Context, tenant, alg string) (*state.View, error)
+	// Signers holds the node's external signers. Set it before first use.
+	Signers signers.Set
 
 	mu   sync.Mutex // held while replacing an entry
 	sets atomic.Pointer[map[string]*keySet]
@@ -51,6 +54,8 @@ type keySet struct {
 	jwks    []byte
 	active  [algCount]*state.SigningKey
 	signers [algCount]atomic.Pointer[signer]
+
+	usesDevice bool // an active key is in a device
 }
 
 // keySetOf returns the tenant's signing keys as they are in v, even if newer keys are cached. A request thus
@@ -88,6 +93,7 @@ func newKeySet(v *state.View, tenant string, cluster *state.Cluster, generation 
 		case keyActive:
 			if i := algIndex(row.GetAlg()); i >= 0 {
 				set.active[i] = row
+				set.usesDevice = set.usesDevice || isInDevice(row)
 			}
 		case keyNext, keyRetired:
 		default:
@@ -146,11 +152,7 @@ func (s *SigningKeys) activeSigner(set *keySet, alg string) (*signer, error) {
 	if opened := set.signers[i].Load(); opened != nil {
 		return opened, nil
 	}
-	private, err := openSigningKey(s.ring, set.active[i])
-	if err != nil {
-		return nil, err
-	}
-	opened, err := newSigner(set.active[i], private)
+	opened, err := openSigner(s.ring, s.Signers, set.active[i])
 	if err != nil {
 		return nil, err
 	}
@@ -203,7 +205,7 @@ func (s *keySet) issuerFor(v *state.View, tenant string) string {
 }
 
 // CheckReady returns an error unless this node can sign with the tenant's default algorithm. It is part of
-// the node's readiness check.
+// the node's readiness check. A device that is down does not count, because the node still serves all other keys.
 func (s *SigningKeys) CheckReady(v *state.View, tenant string) error {
 	set, err := s.keySetOf(v, tenant)
 	if err != nil {

@@ -14,9 +14,21 @@ func newKeyListCommand(dial dialer) *cobra.Command {
 		Example: "  keyraft operator key list\n  keyraft operator key list --output json",
 		Args:    requireArgs(),
 		RunE: runList(dial, func([]string) string { return "/admin/v1/keys" }, []column{
-			{"KID", "kid", nil}, {"ALG", "alg", nil}, {"STATE", "state", nil},
+			{"KID", "kid", nil}, {"ALG", "alg", nil}, {"STATE", "state", nil}, {"SIGNER", "signer", nil},
 			{"CREATED", "created_at", formatUnixTime}, {"SIGNS FROM", "active_at", formatUnixTime}, {"RETIRES", "retires_at", formatUnixTime},
 		}, "no keys"),
+	}
+}
+
+func newKeySignersCommand(dial dialer) *cobra.Command {
+	return &cobra.Command{
+		Use:     "signers",
+		Short:   "List the signers that a new key can have, as one node sees them",
+		Example: "  keyraft operator key signers",
+		Args:    requireArgs(),
+		RunE: runList(dial, func([]string) string { return "/admin/v1/signers" }, []column{
+			{"NAME", "name", nil}, {"KIND", "kind", nil}, {"ALGS", "algs", nil}, {"AVAILABLE", "available", nil},
+		}, "no signers"),
 	}
 }
 
@@ -66,9 +78,9 @@ func (k rotation) buildCommand(io console, dial dialer, cmd *cobra.Command) *cob
 }
 
 func newKeyRotateCommand(io console, dial dialer) *cobra.Command {
-	var alg string
+	var alg, signer string
 	cmd := rotation{
-		at: func([]string) string { return "/admin/v1/keys/rotate" }, members: map[string]*string{"alg": &alg},
+		at: func([]string) string { return "/admin/v1/keys/rotate" }, members: map[string]*string{"alg": &alg, "signer": &signer},
 		emergency: "the key is compromised: revoke all tokens that it signed", done: "the signing key was rotated",
 		warning: "Nodes and gateways will refuse every token that the current key signed. Clients must get new tokens.",
 	}.buildCommand(io, dial, &cobra.Command{
@@ -77,10 +89,11 @@ func newKeyRotateCommand(io console, dial dialer) *cobra.Command {
 		Long: `Activate the next signing key and publish its successor. The old key stays in the JWKS until
 the last token that it signed expires. --emergency revokes the old key immediately: nodes
 and gateways then refuse every token that it signed.`,
-		Example: "  keyraft operator key rotate\n  keyraft operator key rotate --alg RS256\n  keyraft operator key rotate --emergency",
+		Example: "  keyraft operator key rotate\n  keyraft operator key rotate --alg RS256\n  keyraft operator key rotate --alg RS256 --signer hsm\n  keyraft operator key rotate --emergency",
 		Args:    requireArgs(),
 	})
 	cmd.Flags().StringVar(&alg, "alg", "", "rotate the key of this algorithm: ES256, EdDSA, PS256 or RS256 (default: the tenant's default algorithm)")
+	cmd.Flags().StringVar(&signer, "signer", "", "give the new key to this signer, from 'keyraft operator key signers' (default: keep the signer)")
 	return cmd
 }
 

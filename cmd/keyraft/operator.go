@@ -29,7 +29,7 @@ func newOperatorCommand(io console, dial dialer, d deps) *cobra.Command {
 		newParentCommand("snapshot", "Save, restore and inspect snapshots", "  keyraft operator snapshot save cluster.snap",
 			newSnapshotSaveCommand(dial, d.InspectSnapshot), newSnapshotRestoreCommand(io, dial, d.InspectSnapshot),
 			newSnapshotInspectCommand(io, d.InspectSnapshot), newSnapshotRescueCommand(io, d)),
-		newParentCommand("key", "Manage token signing keys", "  keyraft operator key list", newKeyListCommand(dial), newKeyRotateCommand(io, dial)),
+		newParentCommand("key", "Manage token signing keys", "  keyraft operator key list", newKeyListCommand(dial), newKeySignersCommand(dial), newKeyRotateCommand(io, dial)),
 		newParentCommand("saml-key", "Manage a tenant's SAML signing keys", "  keyraft operator saml-key rotate", newSAMLKeyListCommand(dial), newSAMLKeyRotateCommand(io, dial)),
 		newParentCommand("gossip-key", "Manage the keys of the gossip pools", "  keyraft operator gossip-key rotate", newGossipKeyRotateCommand(dial)),
 		newParentCommand("cluster-key", "Manage the keys that all nodes share", "  keyraft operator cluster-key rotate hash", newClusterKeyListCommand(dial), newClusterKeyRotateCommand(io, dial)),

@@ -722,9 +722,12 @@ func (x *Consume) GetExpiresAt() int64 {
 }
 
 type PutSigningKey struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Key           *state.SigningKey      `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	Expect        uint64                 `protobuf:"varint,2,opt,name=expect,proto3" json:"expect,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Key    *state.SigningKey      `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Expect uint64                 `protobuf:"varint,2,opt,name=expect,proto3" json:"expect,omitempty"`
+	// kid of the next key, or else of the active key, that the proposer saw. If it is set, the command is
+	// rejected when the keys have changed since, and otherwise replaces the next key. Level 2.
+	Follows       string `protobuf:"bytes,3,opt,name=follows,proto3" json:"follows,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -771,6 +774,13 @@ func (x *PutSigningKey) GetExpect() uint64 {
 		return x.Expect
 	}
 	return 0
+}
+
+func (x *PutSigningKey) GetFollows() string {
+	if x != nil {
+		return x.Follows
+	}
+	return ""
 }
 
 // RotateSigningKey atomically activates the next signing key and retires the active key.
@@ -1397,10 +1407,11 @@ const file_fsm_command_commands_proto_rawDesc = "" +
 	"value_kind\x18\x02 \x01(\tR\tvalueKind\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\tR\x02id\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\x04 \x01(\x03R\texpiresAt:\x04\x88\xb5\x18\v\"]\n" +
+	"expires_at\x18\x04 \x01(\x03R\texpiresAt:\x04\x88\xb5\x18\v\"w\n" +
 	"\rPutSigningKey\x12.\n" +
 	"\x03key\x18\x01 \x01(\v2\x1c.keyraft.state.v1.SigningKeyR\x03key\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18\f\"\x9c\x01\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect\x12\x18\n" +
+	"\afollows\x18\x03 \x01(\tR\afollows:\x04\x88\xb5\x18\f\"\x9c\x01\n" +
 	"\x10RotateSigningKey\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
 	"\x03alg\x18\x02 \x01(\tR\x03alg\x12\x0e\n" +

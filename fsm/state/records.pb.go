@@ -2204,6 +2204,8 @@ type SigningKey struct {
 	RetiredAt     int64                  `protobuf:"varint,9,opt,name=retired_at,json=retiredAt,proto3" json:"retired_at,omitempty"`
 	GoneAt        int64                  `protobuf:"varint,10,opt,name=gone_at,json=goneAt,proto3" json:"gone_at,omitempty"` // when the last token it signed has expired
 	Generation    uint64                 `protobuf:"varint,11,opt,name=generation,proto3" json:"generation,omitempty"`
+	Signer        string                 `protobuf:"bytes,12,opt,name=signer,proto3" json:"signer,omitempty"`                     // name of the external signer; empty: the node signs; level 2
+	DeviceId      []byte                 `protobuf:"bytes,13,opt,name=device_id,json=deviceId,proto3" json:"device_id,omitempty"` // CKA_ID of a key that stays in a device; sealed then holds this ID; level 2
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2313,6 +2315,20 @@ func (x *SigningKey) GetGeneration() uint64 {
 		return x.Generation
 	}
 	return 0
+}
+
+func (x *SigningKey) GetSigner() string {
+	if x != nil {
+		return x.Signer
+	}
+	return ""
+}
+
+func (x *SigningKey) GetDeviceId() []byte {
+	if x != nil {
+		return x.DeviceId
+	}
+	return nil
 }
 
 // ClusterKey is a sealed secret that all nodes share: ca, gossip, gateway-gossip, hash, tag, code
@@ -3196,7 +3212,7 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\x04data\x18\b \x01(\fR\x04data\x12#\n" +
 	"\rdecided_after\x18\t \x01(\x04R\fdecidedAfter\x12!\n" +
 	"\fissued_after\x18\n" +
-	" \x01(\x03R\vissuedAfter\"\xab\x02\n" +
+	" \x01(\x03R\vissuedAfter\"\xe0\x02\n" +
 	"\n" +
 	"SigningKey\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
@@ -3216,7 +3232,9 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	" \x01(\x03R\x06goneAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\v \x01(\x04R\n" +
-	"generation\"\xaa\x01\n" +
+	"generation\x12\x16\n" +
+	"\x06signer\x18\f \x01(\tR\x06signer\x12\x1b\n" +
+	"\tdevice_id\x18\r \x01(\fR\bdeviceId\"\xaa\x01\n" +
 	"\n" +
 	"ClusterKey\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +

@@ -1,6 +1,7 @@
 package adminapi
 
 import (
+	"encoding/hex"
 	"encoding/json"
 	"time"
 
@@ -17,6 +18,7 @@ func (a *api) keyEndpoints() []endpoint {
 	return []endpoint{
 		{method: "GET", path: "/admin/v1/keys", tenanted: true, offersStale: true, query: []string{"limit", "cursor"}, serve: a.listKeys},
 		{method: "POST", path: "/admin/v1/keys/rotate", tenanted: true, idempotent: true, timeout: rotateTimeout, serve: a.rotateKey},
+		{method: "GET", path: "/admin/v1/signers", tenanted: true, offersStale: true, query: []string{"limit", "cursor"}, serve: a.listSigners},
 	}
 }
 
@@ -25,6 +27,8 @@ type keyLine struct {
 	KID       string          `json:"kid"`
 	Alg       string          `json:"alg"`
 	State     string          `json:"state"` // next, active, retired, revoked
+	Signer    string          `json:"signer"`
+	DeviceID  string          `json:"device_id,omitempty"` // CKA_ID in hex, if the key is in a device
 	CreatedAt int64           `json:"created_at"`
 	ActiveAt  int64           `json:"active_at,omitempty"`  // when it starts signing
 	RetiresAt int64           `json:"retires_at,omitempty"` // when it stops signing; the planned time for the active key
@@ -55,6 +59,7 @@ func (a *api) listKeys(r *request) error {
 		l := keyLine{
 			KID: k.GetId(), Alg: k.GetAlg(), State: k.GetStatus(), CreatedAt: toSeconds(k.GetCreatedAt()), ActiveAt: toSeconds(k.GetSignsFrom()),
 			RetiresAt: toSeconds(k.GetRetiredAt()), GoneAt: toSeconds(k.GetGoneAt()), JWK: public[k.GetId()],
+			Signer: tokens.SignerName(k), DeviceID: hex.EncodeToString(k.GetDeviceId()),
 		}
 		switch planned := toSeconds(a.keys.NextRotation(keys, k.GetAlg())); l.State {
 		case "next":
@@ -71,11 +76,32 @@ func (a *api) listKeys(r *request) error {
 	return r.writeJSON(fasthttp.StatusOK, p)
 }
 
+// signerLine is the list entry for a signer. It omits the signer's paths and errors, which are for operators.
+type signerLine struct {
+	Name      string   `json:"name"`
+	Kind      string   `json:"kind"`
+	Algs      []string `json:"algs"`
+	Available bool     `json:"available"` // on the node that answers
+}
+
+func (a *api) listSigners(r *request) error {
+	var lines []signerLine
+	for _, s := range a.keys.ListSigners(r.tenant) {
+		lines = append(lines, signerLine{Name: s.Name, Kind: s.Kind, Algs: append([]string{}, s.Algs...), Available: s.Err == nil})
+	}
+	p, err := pageOf(a, r, "signers", lines, func(l *signerLine) string { return l.Name })
+	if err != nil {
+		return err
+	}
+	return r.writeJSON(fasthttp.StatusOK, p)
+}
+
 // rotateKey rotates a tenant's signing key. Normally the next key starts signing once all JWKS caches have
 // it. An emergency rotation is immediate and revokes all tokens of the old key.
 func (a *api) rotateKey(r *request) error {
 	var in struct {
 		Alg       string `json:"alg"`
+		Signer    string `json:"signer"`
 		Emergency bool   `json:"emergency"`
 	}
 	if err := r.decodeOptional(&in); err != nil {
@@ -90,7 +116,7 @@ func (a *api) rotateKey(r *request) error {
 			in.Alg = tokens.DefaultAlg
 		}
 	}
-	done, err := a.keys.RotateKey(r.ctx, r.tenant, in.Alg, in.Emergency)
+	done, err := a.keys.RotateKeyTo(r.ctx, r.tenant, in.Alg, in.Signer, in.Emergency)
 	if err != nil {
 		return err
 	}

@@ -37,7 +37,7 @@ var allowedImports = map[string][]string{
 	"fsm/state":            {"storage"},
 	"l10n":                 {},
 	"storage":              {},
-	"tokens":               {"tokens/verify", "fsm/state", "fsm/command", "internal/oauth", "internal/seal", "internal/fairshare"},
+	"tokens":               {"tokens/verify", "fsm/state", "fsm/command", "internal/oauth", "internal/seal", "internal/signers", "internal/fairshare"},
 	"tokens/verify":        {"internal/oauth", "internal/fairshare"},
 	"clients":              {"tokens/verify", "fsm/state", "fsm/command", "internal/clientcert", "internal/oauth", "internal/seal", "internal/window", "internal/fairshare"},
 	"identity":             {"identity/directory", "identity/kerberos", "identity/ntlm", "fsm/state", "fsm/command", "internal/destination", "internal/oauth", "internal/seal"},
@@ -73,7 +73,7 @@ var allowedImports = map[string][]string{
 	"internal/listen":      {},
 	"internal/window":      {},
 	"internal/bounded":     {},
-	"internal/config":      {"internal/oauth"},
+	"internal/config":      {"internal/oauth", "internal/signers"},
 	"internal/arch":        {},
 	"internal/testcluster": {"*"},
 	"internal/testnode":    {"*"}, // links Pebble and fasthttp: no test of gateway may import it
@@ -93,6 +93,11 @@ var allowedImports = map[string][]string{
 	"internal/bench/suite": {"*"},
 	"internal/bench/k6run": {"internal/bench", "internal/e2e/proc"},
 	"internal/bench/peers": {"internal/e2e/proc", "internal/seal"},
+	// External signers. Only keyraft-signer links native, so that keyraft stays static.
+	"internal/signers":        {"internal/signers/wire", "internal/fairshare"},
+	"internal/signers/wire":   {},
+	"internal/signers/native": {"internal/signers/wire"},
+	"internal/testsigner":     {},
 	// A separate module built on third-party code.
 	"internal/bench/peers/zitadel": {},
 	"internal/bench/gobench":       {}, // for test files only
@@ -125,6 +130,7 @@ var libraryOwners = map[string][]string{
 	"github.com/hashicorp/memberlist":  {"cluster/gossip"},
 	"github.com/valyala/fasthttp":      {"httpapi", "httpapi/access", "httpapi/devapi", "httpapi/oauthapi", "httpapi/adminapi", "httpapi/gatewayapi", "httpapi/opsapi", "httpapi/pages", "httpapi/portal", "gateway/forwardauth", "internal/bench", "internal/bench/ceiling"},
 	"github.com/spf13/cobra":           {"cmd/keyraft"},
+	"github.com/ebitengine/purego":     {"internal/signers/native"},
 	"github.com/HdrHistogram":          {"internal/bench"},
 	"google.golang.org/grpc":           {"cluster", "cluster/transport", "cluster/peer", "keymanagers/plugin", "keymanagers/connectors/plugin", "examples/hydra", "gateway/forwardauth"},
 	"github.com/envoyproxy":            {"gateway/forwardauth"},
@@ -345,5 +351,13 @@ func TestGatewayLinksLittle(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// TestServerLoadsNoCLibrary checks that keyraft does not link purego, which would make it a dynamic binary.
+func TestServerLoadsNoCLibrary(t *testing.T) {
+	out, err := exec.Command("go", "list", "-deps", module+"cmd/keyraft").Output()
+	if err != nil || strings.Contains(string(out), "purego") {
+		t.Errorf("keyraft links purego, or go list failed: %v", err)
 	}
 }

@@ -117,11 +117,16 @@ type Tokens struct {
 	SigningAlg          string        `key:"signing_alg" default:"ES256" oneof:"ES256 EdDSA PS256 RS256" help:"Signing algorithm for JWT access tokens (RFC 7518, RFC 8037)."`
 }
 
-// Keys configures the rotation schedule of signing keys.
+// Keys configures the rotation schedule of signing keys, and the external signers.
 type Keys struct {
 	RotationPeriod  time.Duration `key:"rotation_period" default:"720h" min:"1m" max:"87600h" help:"How long a signing key is used before a new key replaces it."`
 	PublicationLead time.Duration `key:"publication_lead" default:"24h" min:"1s" max:"8760h" help:"How long a new signing key appears in the JWKS before a scheduled rotation starts using it. publication_lead must be at least twice jwks_max_age. A manual rotation starts using the new key after five times jwks_max_age, or after publication_lead if that is shorter."`
 	JWKSMaxAge      time.Duration `key:"jwks_max_age" default:"15m" min:"1s" max:"24h" help:"Cache-Control max-age of the JWKS."`
+
+	Signers       []string      `key:"signers" help:"External signers of this node, each as NAME=openssl or NAME=pkcs11:token=LABEL?module-path=/PATH&pin-source=/FILE (RFC 7512). Give every node the same signers. See docs/signers.md."`
+	DefaultSigner string        `key:"default_signer" help:"Name of the signer for a tenant's first key of each algorithm. Later keys stay with the signer of the key that they replace. Without default_signer, the node itself signs."`
+	SignerProgram string        `key:"signer_program" help:"Path of the program keyraft-signer, which loads the library of an external signer. The default is the file keyraft-signer in the folder of the program keyraft."`
+	SignerTimeout time.Duration `key:"signer_timeout" default:"2s" min:"100ms" max:"1m" help:"How long a request waits for a free session of an external signer, and then for the signature, before the request fails with 503."`
 }
 
 // ManualLead returns how long a key is published before a manual rotation activates it. The default settings

@@ -244,6 +244,7 @@ func (c Config) validateTimes(k *checker) {
 	if c.Raft.ElectionTimeout < c.Raft.HeartbeatTimeout {
 		k.addError("raft.election_timeout", formatDuration(c.Raft.ElectionTimeout)+" is shorter than raft.heartbeat_timeout "+formatDuration(c.Raft.HeartbeatTimeout), "make it at least as long", "raft.heartbeat_timeout")
 	}
+	c.Keys.checkSigners(k)
 	if c.Keys.PublicationLead < 2*c.Keys.JWKSMaxAge {
 		k.addError("keys.publication_lead", formatDuration(c.Keys.PublicationLead)+" is less than twice keys.jwks_max_age "+formatDuration(c.Keys.JWKSMaxAge), "raise it, or verifiers will receive tokens before they have the key", "keys.jwks_max_age")
 	}

@@ -412,6 +412,9 @@ func (h *openAPISuite) checkRevocations() {
 func (h *openAPISuite) checkKeysAndTenants() {
 	h.checkAdmin("GET", "keys", nil, 200)
 	h.checkAdmin("GET", "keys?limit=x", nil, 400)
+	h.checkAdmin("GET", "signers", nil, 200)
+	h.checkAdmin("GET", "signers?limit=x", nil, 400)
+	h.checkAdmin("POST", "keys/rotate", map[string]any{"signer": "builtin"}, 200)
 	h.checkAdmin("POST", "keys/rotate", nil, 200)
 	h.checkAdmin("POST", "keys/rotate", map[string]any{"alg": "EdDSA", "emergency": true}, 200)
 	h.checkAdmin("POST", "keys/rotate", map[string]any{"alg": "HS256"}, 400)

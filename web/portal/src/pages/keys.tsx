@@ -31,11 +31,12 @@ const Keys = () => {
           <Rows rows={keys.data.items} rowKey={(k) => k.kid} columns={[
             { head: 'kid', cell: (k) => <Text size="sm" ff="monospace" miw={{ base: 150, md: 380 }} style={{ wordBreak: 'break-all' }}>{k.kid}</Text> },
             { head: 'alg', cell: (k) => k.alg },
+            { head: t('keys.signer'), cell: (k) => k.signer },
             { head: t('common.status'), cell: (k) => <Badge variant="light" color={colours[k.state]}>{t(`keys.state.${k.state}`)}</Badge> },
             { head: t('common.created'), cell: (k) => moment(t, k.created_at) },
             { head: t('keys.next'), cell: (k) => future(t, k) },
           ]} />
-          {asking && <Rotate algs={algsOf(keys.data.items)} onClose={() => setAsking(false)} />}
+          {asking && <Rotate algs={algsOf(keys.data.items)} external={keys.data.items.some((k) => k.signer !== 'builtin')} onClose={() => setAsking(false)} />}
         </>
       )}
       <Saml />
@@ -113,11 +114,16 @@ const Timeline = ({ keys, now }: { keys: Key[]; now: number }) => {
   )
 }
 
-const Rotate = ({ algs, onClose }: { algs: Key['alg'][]; onClose: () => void }) => {
+const Rotate = ({ algs, external, onClose }: { algs: Key['alg'][]; external: boolean; onClose: () => void }) => {
   const t = useText()
   const [alg, setAlg] = useState<Key['alg']>(algs.includes('ES256') ? 'ES256' : algs[0])
   const [emergency, setEmergency] = useState(false)
-  const rotate = useAct(() => call('post', '/admin/v1/keys/rotate', { body: { alg, emergency } }), ['keys'])
+  const [chosen, setChosen] = useState('')
+  const signers = useQuery({ queryKey: ['signers'], queryFn: ({ signal }) => call('get', '/admin/v1/signers', { query: { limit: 1000 }, signal }) })
+  const offered = (signers.data?.items ?? []).filter((s) => s.algs.includes(alg))
+  const signer = offered.find((s) => s.name === chosen)?.name // the choice may not support another algorithm
+  const choices = offered.map((s) => ({ value: s.name, label: s.available ? s.name : t('keys.signer_down', { name: s.name }) }))
+  const rotate = useAct(() => call('post', '/admin/v1/keys/rotate', { body: { alg, signer, emergency } }), ['keys'])
   const done = rotate.data
   return (
     <Dialog opened title={t('keys.rotate')} onClose={onClose}>
@@ -131,6 +137,9 @@ const Rotate = ({ algs, onClose }: { algs: Key['alg'][]; onClose: () => void }) 
           <Stack>
             <Text>{t('keys.rotate_help')}</Text>
             <NativeSelect label={t('keys.alg')} data={algs} value={alg} onChange={(e) => setAlg(e.currentTarget.value as Key['alg'])} data-autofocus />
+            {(external || offered.length > 1) && (
+              <NativeSelect label={t('keys.signer')} data={[{ value: '', label: t('keys.signer_keep') }, ...choices]} value={signer ?? ''} onChange={(e) => setChosen(e.currentTarget.value)} />
+            )}
             <Checkbox label={t('keys.emergency')} checked={emergency} onChange={(e) => setEmergency(e.currentTarget.checked)} />
             <Submit error={rotate.error} busy={rotate.isPending} label={t('keys.rotate')} />
           </Stack>
