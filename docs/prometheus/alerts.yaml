@@ -125,6 +125,15 @@ groups:
           description: "The leader should have created or activated a new signing key {{ $value | humanizeDuration }} ago."
           runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftSigningKeyOverdue.md
 
+      - alert: KeyraftSignerDown
+        expr: keyraft_signer_up == 0 or sum without (result) (rate(keyraft_signer_signatures_total{result="failed"}[1m])) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The signer {{ $labels.signer }} fails on Keyraft node {{ $labels.instance }}"
+          description: "Requests that need a key in this signer's device get status 503. If the signer is OpenSSL, the node signs itself and needs more CPU time."
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftSignerDown.md
+
   - name: keyraft-machines
     rules:
       - alert: KeyraftDiskSlow

@@ -302,6 +302,22 @@ tests:
           - {labels: '{alertname="KeyraftSigningKeyOverdue", alg="ES256"}', value: 1}
           - {labels: '{alertname="KeyraftCertificateExpires", certificate="api"}', value: 1}
 
+  - name: a signer that is down or has lost a key triggers an alert, and a restart does not
+    interval: 15s
+    input_series:
+      - {series: 'keyraft_signer_up{job="keyraft", instance="down", signer="hsm"}', values: '1x8 0x32'}
+      - {series: 'keyraft_signer_up{job="keyraft", instance="restarted", signer="hsm"}', values: '1x18 0 1x20'}
+      - {series: 'keyraft_signer_signatures_total{job="keyraft", instance="restarted", signer="hsm", result="failed"}', values: '0x18 9x21'}
+      - {series: 'keyraft_signer_up{job="keyraft", instance="lost", signer="hsm"}', values: '1x40'}
+      - {series: 'keyraft_signer_signatures_total{job="keyraft", instance="lost", signer="hsm", result="failed"}', values: '0x8 0+5x32'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 3m, exp_samples: []}
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 7m
+        exp_samples:
+          - {labels: '{alertname="KeyraftSignerDown", instance="down"}', value: 1}
+          - {labels: '{alertname="KeyraftSignerDown", instance="lost"}', value: 1}
+
   - name: gateways receive no updates
     interval: 5s
     input_series:

@@ -170,7 +170,7 @@ func seriesExists(kinds map[string]string, name string) bool {
 // returns their metrics.
 func scrapeNodeAndGateway(t *testing.T) (ofNode, ofGateway metrics) {
 	t.Helper()
-	w, n := startSingleNode(t, "--ops-addr", "127.0.0.1:0")
+	w, n := startSingleNode(t, "--ops-addr", "127.0.0.1:0", "--keys-signers", "fast=openssl") // a signer has its series even if it is down
 	token := must(n.IssueToken(w.stepContext(), w.client, ""))(t)
 	if _, err := n.IssueToken(w.stepContext(), proc.Client{ID: w.client.ID, Secret: "wrong"}, ""); err == nil {
 		t.Fatal("a wrong secret gets a token")

@@ -174,7 +174,7 @@ func TestKeysMoveBetweenSigners(t *testing.T) {
 	}
 	token := c.expectSigned(auth, "ES256")
 	backup := c.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
-	c.Await(200, "POST", "/admin/v1/revocations", map[string]any{"kid": first.KID})
+	c.Await(200, "POST", "/admin/v1/revocations", map[string]any{"key_id": first.KID})
 	second := c.findKey("ES256", "active")
 	if r := c.As(auth).Expect(200, "POST", "/oauth2/introspect", "token="+token); second.Signer != "hsm" || second.KID == first.KID || r.JSON["active"] != false {
 		t.Fatalf("after the revocation, %+v is active, and the token is %s", second, r.Body)

@@ -85,6 +85,7 @@ func allMetrics(o options) []metricSpec {
 		loginMetrics(),
 		clusterMetrics(),
 		peerMetrics(o), // F15
+		signerMetrics(o),
 		memoryMetrics(o),
 		tenantMetrics(),
 		overloadMetrics(), // F16
@@ -197,6 +198,7 @@ func (s *testbed) rowSetups() []rowSetup {
 		{"jwt_client_credentials_eddsa", node(jwt("EdDSA"), load{mix: issue})},
 		{"ceiling_rs256", ceiling("RS256", "jwt", load{mix: issue})},
 		{"jwt_client_credentials_rs256", node(jwt("RS256"), load{mix: issue})},
+		{opensslRow, s.prepareOpenSSL},
 		{"sig_alone", s.prepareGoBenchmark("tokens", "BenchmarkSignatureAlone")},
 		{"jwt_mint", s.prepareGoBenchmark("tokens", "BenchmarkMintWithoutSignature")},
 		{"ceiling_opaque", ceiling("ES256", "opaque", load{mix: issue, connections: writeConnections})},

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -161,6 +162,7 @@ func (v *runningServer) register(ctx context.Context, members map[string]any) (p
 type load struct {
 	server      *runningServer
 	others      []*runningServer // nodes of the same cluster: their CPU time counts too
+	helpers     []int            // IDs of further processes whose CPU time counts
 	spread      bool             // spread the connections over all nodes
 	client      proc.Client
 	token       string // path of the token endpoint; empty: the usual one
@@ -183,7 +185,7 @@ func (l load) targetURLs() []string {
 // serverProcess returns a Process that measures the combined CPU time of the main server and the other
 // servers under load.
 func (l load) serverProcess() *bench.Process {
-	p := &bench.Process{PID: l.server.proc.PID()}
+	p := &bench.Process{PID: l.server.proc.PID(), With: slices.Clone(l.helpers)}
 	for _, o := range l.others {
 		p.With = append(p.With, o.proc.PID())
 	}
