@@ -4,7 +4,95 @@ import (
 	"testing"
 
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
 )
+
+// keyStatuses returns the status of each signing key, ordered by ID.
+func (n *testNode) keyStatuses() (out string) {
+	for _, k := range n.View().SigningKeys("default") {
+		out += k.GetId() + "=" + k.GetStatus() + " "
+	}
+	return out
+}
+
+// TestLifeOfASigningKey checks that exactly one key is active. The next key must be published long enough
+// first, except in an emergency. No key is deleted before its last token expires (Y1).
+func TestLifeOfASigningKey(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	want := func(s string) {
+		t.Helper()
+		if n.keyStatuses() != s {
+			t.Errorf("keys %q, want %q", n.keyStatuses(), s)
+		}
+	}
+	rotate := func(to string) *command.RotateSigningKey {
+		return &command.RotateSigningKey{Tenant: "default", Alg: "ES256", To: to}
+	}
+	n.must(&command.PutSigningKey{Key: signingKey("k1", "ES256")})
+	n.must(&command.PutSigningKey{Key: signingKey("e1", "EdDSA")})
+	next := signingKey("k2", "ES256")
+	next.SignsFrom = t0 + 60_000
+	n.must(&command.PutSigningKey{Key: next})
+	want("e1=active k1=active k2=next ")
+	n.mustReject(&command.PutSigningKey{Key: signingKey("k3", "ES256")}, command.Exists)
+	n.mustReject(&command.PutSigningKey{Key: signingKey("k1", "ES256")}, command.Exists)
+	n.now += 59_999
+	n.mustReject(rotate("k2"), command.NotReady)
+	n.mustReject(rotate("k1"), command.NotFound)
+	n.mustReject(rotate("e1"), command.NotFound)
+	n.now++
+	got := n.do(rotate("k2"), rotate("k2"))
+	if got[0].Reject != command.Accepted || got[1].Reject != command.NotFound {
+		t.Errorf("two rotations at once: %v", rejectCodes(got))
+	}
+	want("e1=active k1=retired k2=active ")
+	if got[0].Seq != got[0].Head {
+		t.Errorf("no event tells gateways of the rotation: %+v", got[0])
+	}
+	k1, _ := n.View().SigningKey("default", "k1")
+	if k1.GetGoneAt() < n.now+(state.DefaultLifetime+state.RevocationGrace)*1000 {
+		t.Errorf("k1 goes %d ms after the rotation: before its last token", k1.GetGoneAt()-n.now)
+	}
+	n.mustReject(&command.DropSigningKey{Tenant: "default", Id: "k2"}, command.NotReady)
+	n.now = k1.GetGoneAt() - 1
+	n.mustReject(&command.DropSigningKey{Tenant: "default", Id: "k1"}, command.NotReady)
+	n.now++
+	n.must(&command.DropSigningKey{Tenant: "default", Id: "k1"})
+	want("e1=active k2=active ")
+	n.mustReject(&command.PutSigningKey{Key: signingKey("k1", "ES256"), Expect: k1.GetGeneration()}, command.NotFound)
+}
+
+func TestEmergencyRotation(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	n.must(&command.PutSigningKey{Key: signingKey("k1", "ES256")})
+	next := signingKey("k2", "ES256")
+	next.SignsFrom = t0 + 60_000
+	n.must(&command.PutSigningKey{Key: next})
+	n.mustReject(&command.RotateSigningKey{Tenant: "default", Alg: "ES256", To: "k2", RevokeOld: true, LongestLifetime: -1}, command.Invalid)
+	r := n.must(&command.RotateSigningKey{Tenant: "default", Alg: "ES256", To: "k2", RevokeOld: true})
+	if n.keyStatuses() != "k1=revoked k2=active " {
+		t.Errorf("keys %q", n.keyStatuses())
+	}
+	if _, ok := n.View().IsRevoked("default", "", "key", "k1", r.Seq-2, seconds(1000)); !ok {
+		t.Error("tokens of the old key are not revoked")
+	}
+}
+
+func TestSealingAKeyAnew(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	gen := n.must(&command.PutSigningKey{Key: signingKey("k1", "ES256")}).Generation
+	again := signingKey("k1", "RS256")
+	again.Sealed, again.PublicKey = []byte("anew"), []byte("another")
+	n.must(&command.PutSigningKey{Key: again, Expect: gen})
+	k, _ := n.View().SigningKey("default", "k1")
+	if string(k.GetSealed()) != "anew" || string(k.GetPublicKey()) != "public k1" || k.GetAlg() != "ES256" || k.GetStatus() != statusActive {
+		t.Errorf("sealing anew changed more than the seal: %v", k)
+	}
+	n.mustReject(&command.PutSigningKey{Key: again, Expect: gen}, command.Exists)
+}
 
 // TestNewKeyFollowsTheNewest checks that only a proposal that has seen the newest key is accepted, and that
 // it replaces only a next key.

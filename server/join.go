@@ -10,6 +10,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"os"
 	"strings"
 	"time"
 
@@ -89,4 +90,22 @@ func fetchClusterAddr(ctx context.Context, client *http.Client, at string) (stri
 		return "", errors.New("its response is invalid: is it a Keyraft node?")
 	}
 	return out.ClusterAddr, nil
+}
+
+// joinToken reads the token for joining a cluster from the configuration. key names the setting that supplied
+// it: join_token or join_token_file.
+func joinToken(cfg *config.Config) (key, token string, err error) {
+	key, token = "join_token", cfg.JoinToken.Reveal()
+	if cfg.JoinTokenFile != "" {
+		key = "join_token_file"
+		raw, err := os.ReadFile(cfg.JoinTokenFile)
+		if err != nil {
+			return "", "", config.NewError(key, "can't be read: "+err.Error(), "name a file with the token on one line")
+		}
+		token = strings.TrimSpace(string(raw))
+	}
+	if token == "" {
+		return "", "", config.NewError(key, "is missing or empty", "create one on a member with 'keyraft operator join-token' and pass it with --join-token or --join-token-file")
+	}
+	return key, token, nil
 }

@@ -329,24 +329,6 @@ func (s *Server) planFirstStart(ctx context.Context, c *cluster.Config) error {
 	return err
 }
 
-// joinToken reads the token for joining a cluster from the configuration. key names the setting that supplied
-// it: join_token or join_token_file.
-func joinToken(cfg *config.Config) (key, token string, err error) {
-	key, token = "join_token", cfg.JoinToken.Reveal()
-	if cfg.JoinTokenFile != "" {
-		key = "join_token_file"
-		raw, err := os.ReadFile(cfg.JoinTokenFile)
-		if err != nil {
-			return "", "", config.NewError(key, "can't be read: "+err.Error(), "name a file with the token on one line")
-		}
-		token = strings.TrimSpace(string(raw))
-	}
-	if token == "" {
-		return "", "", config.NewError(key, "is missing or empty", "create one on a member with 'keyraft operator join-token' and pass it with --join-token or --join-token-file")
-	}
-	return key, token, nil
-}
-
 // buildBootstrap builds the first Raft command of a new cluster. Package cluster fills in the remaining fields.
 func (s *Server) buildBootstrap() (*command.Bootstrap, error) {
 	issuer := cmp.Or(s.cfg.Issuer, s.url)

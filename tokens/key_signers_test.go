@@ -1,0 +1,96 @@
+package tokens_test
+
+import (
+	"errors"
+	"log/slog"
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/internal/signers"
+	"github.com/keyraft/keyraft/internal/testnode"
+	"github.com/keyraft/keyraft/internal/testsigner"
+	"github.com/keyraft/keyraft/tokens"
+)
+
+func startSigner(t *testing.T, program, entry string) *signers.Helper {
+	t.Helper()
+	specs, err := signers.ParseSpecs([]string{entry})
+	require.NoError(t, err)
+	h := signers.Start(specs[0], signers.Options{Program: program, Environ: os.Environ(), Timeout: time.Minute, Log: slog.New(slog.DiscardHandler)})
+	t.Cleanup(h.Close)
+	h.AwaitStart(t.Context())
+	return h
+}
+
+// TestScheduleWaitsForDevice checks that a device that is down holds up only the rotation of its own keys.
+func TestScheduleWaitsForDevice(t *testing.T) {
+	t.Parallel()
+	const day = 24 * time.Hour
+	d := testsigner.New(t, func() (string, error) { return testsigner.Build(t.TempDir()) })
+	h := startSigner(t, d.Program, "hsm="+d.URI)
+	set := signers.Set{"hsm": h}
+	k := newTokenEnv(t, tokens.KeyJobConfig{Rotation: 30 * day, Lead: 2 * day, Signers: set})
+	k.keys.Signers = set
+	k.addClient(t, &state.Client{Id: "orders"})
+	_, err := k.job.RotateKeyTo(t.Context(), "default", "ES256", "hsm", false)
+	require.NoError(t, err)
+	k.runKeyJob(t)
+	k.advanceClock(29 * day)
+	k.runKeyJob(t)
+	active, next, other := k.keyIDs("ES256", "active"), k.keyIDs("ES256", "next"), k.keyIDs("EdDSA", "next")
+
+	h.Close()
+	k.advanceClock(2 * day)
+	if err := k.job.Run(t.Context()); !errors.Is(err, oauth.TemporarilyUnavailable) {
+		t.Errorf("the job returns %v", err)
+	}
+	if !slices.Equal(k.keyIDs("ES256", "active"), active) || !slices.Equal(k.keyIDs("EdDSA", "active"), other) {
+		t.Fatal("the device's key has rotated, or the other key has not")
+	}
+
+	set["hsm"] = startSigner(t, d.Program, "hsm="+d.URI)
+	k.runKeyJob(t)
+	row, _ := k.view().SigningKey("default", next[0])
+	if row.GetStatus() != "active" || row.GetSigner() != "hsm" || !k.isActive(t, k.mustMintJWT(t, k.claims("orders"))) {
+		t.Fatalf("the successor is %s at signer %q, or does not sign", row.GetStatus(), row.GetSigner())
+	}
+
+	// A record that is copied to another tenant, as in an edited backup, must not reach the key.
+	k.must(t, &command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
+	stolen := proto.CloneOf(row)
+	stolen.Tenant = "acme"
+	k.must(t, &command.PutSigningKey{Key: stolen})
+	if _, err := k.minter.AppendSigned(t.Context(), nil, k.view(), "acme", "ES256", "JWT", []byte("{}")); err == nil {
+		t.Error("another tenant signs with the key")
+	}
+}
+
+// TestSignersWaitForUpgrade checks that no command has a field on which a node of feature level 1 would halt.
+func TestSignersWaitForUpgrade(t *testing.T) {
+	t.Parallel()
+	n := testnode.New(t, testnode.Options{FeatureLevel: 1, Before: func(c command.Command) error {
+		if put, ok := c.(*command.PutSigningKey); ok && (put.GetFollows() != "" || put.GetKey().GetSigner() != "") {
+			t.Error("a command has a field of level 2")
+		}
+		return nil
+	}})
+	job, err := tokens.NewKeyJob(tokens.KeyJobConfig{
+		View: n.View, Propose: n.Propose, Ring: n.Ring, Now: n.Now, Signers: signers.Set{"fast": startSigner(t, "/missing", "fast=openssl")},
+	})
+	require.NoError(t, err)
+	if _, err := job.RotateKeyTo(t.Context(), "default", "RS256", "fast", true); !errors.Is(err, oauth.TemporarilyUnavailable) {
+		t.Errorf("a rotation to a signer returns %v", err)
+	}
+	for range 2 {
+		_, err = job.RotateKey(t.Context(), "default", "ES256", true)
+		require.NoError(t, err)
+	}
+}
