@@ -70,6 +70,20 @@ func TestBrowserBehindProxy(t *testing.T) {
 	}
 }
 
+// TestBrowserChoosesSigner tests the portal of a server that has an external signer. The signer is down,
+// which does not matter for OpenSSL.
+func TestBrowserChoosesSigner(t *testing.T) {
+	requirePrograms(t, "node", chromium())
+	requireNodeModules(t, "browser")
+	s := start(t, "--keys-signers", "fast=openssl")
+	api := proc.API{Base: s.URL, Token: s.AdminToken, HTTP: proc.NewHTTP()}
+	// The portal offers only algorithms that have a key, and a new server may not have made this one yet.
+	if err := api.Write(t.Context(), "POST", "/admin/v1/keys/rotate", map[string]any{"alg": "RS256", "emergency": true}, nil); err != nil {
+		t.Fatal(err)
+	}
+	runNode(t, "browser", s.env(), "signers.mjs")
+}
+
 // TestNodeClients tests openid-client and oauth4webapi. Over TLS they also use client certificates.
 func TestNodeClients(t *testing.T) {
 	requirePrograms(t, "node")

@@ -115,6 +115,7 @@ func TestDeviceSignsEverything(t *testing.T) {
 	verifyJWT(t, p.requestsTo("/logout")[0].PostForm.Get("logout_token"), "RS256", "", keys)
 
 	earlier := p.expectSigned(clients["ES256"], "ES256")
+	access = fmt.Sprint(p.requestTokens(200, p.codeForm(p.runFlow(p.authParams()).Get("code")))["access_token"])
 	codes := []string{p.runFlow(p.authParams()).Get("code"), p.runFlow(p.authParams("scope", "profile")).Get("code")} // with and without an ID token
 	plugIn := d.Unplug()
 	p.awaitMetric(`keyraft_signer_up{signer="hsm"} 0`)
@@ -125,7 +126,8 @@ func TestDeviceSignsEverything(t *testing.T) {
 	for _, code := range codes {
 		p.requestTokens(503, p.codeForm(code))
 	}
-	p.As("Bearer "+access).Expect(401, "GET", "/oauth2/userinfo", nil) // the logout has ended it
+	p.As("Bearer "+access).Expect(503, "GET", "/oauth2/userinfo", nil)
+	party.Expect(503, "POST", "/oauth2/introspect", "token="+access, "Accept", "application/token-introspection+jwt")
 	if page := p.openAuthorize(p.authParams("response_mode", "jwt")); page.Status != 503 {
 		t.Errorf("a signed authorization response without its key: %d %v", page.Status, page.ExternalURL)
 	}

@@ -1,0 +1,29 @@
+// The portal chooses and shows the signer of a key. The server has the OpenSSL signer "fast".
+
+import assert from 'node:assert/strict'
+import { after, before, test } from 'node:test'
+import { address } from '../lib/keyraft.mjs'
+import { heading, launch, quit, visit } from './browser.mjs'
+
+before(launch)
+after(quit)
+
+test('a rotation gives the next key to a signer that supports its algorithm', async (t) => {
+  const window = await visit(t)
+  await window.goto(`${address}/portal`)
+  await window.getByLabel('Admin token', { exact: true }).fill(process.env.KEYRAFT_TOKEN)
+  await window.getByRole('button', { name: 'Use an admin token' }).click()
+  await heading(window, 'Welcome')
+  await window.getByRole('link', { name: 'Signing keys', exact: true }).click()
+  await window.getByRole('button', { name: 'Rotate now', exact: true }).click()
+  const dialog = window.getByRole('dialog')
+  await dialog.getByLabel('Algorithm').selectOption('RS256')
+  await dialog.getByLabel('Signer').selectOption('fast')
+  await dialog.getByLabel('Algorithm').selectOption('ES256')
+  assert.equal(await dialog.getByLabel('Signer').count(), 0) // only the node itself signs with ES256
+  await dialog.getByLabel('Algorithm').selectOption('RS256')
+  await dialog.getByRole('button', { name: 'Rotate now' }).click()
+  await dialog.getByText(/is published and signs from/).waitFor()
+  await window.keyboard.press('Escape')
+  await window.getByRole('row').filter({ hasText: 'RS256' }).filter({ hasText: 'fast' }).waitFor()
+})
