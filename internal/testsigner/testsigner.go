@@ -102,7 +102,7 @@ func (d *Device) SignalLatest(signal string) {
 	pids := strings.Fields(string(text))
 	pid, err := strconv.Atoi(pids[len(pids)-1])
 	d.check(err)
-	d.run("sh", "-c", fmt.Sprintf("kill -%s %d", signal, pid))
+	d.run("sh", "-c", fmt.Sprintf("kill -%s %d || true", signal, pid)) // on a busy machine, a timeout may have ended it
 }
 
 // ReadEnviron returns the environment that Program got at its last start.

@@ -233,6 +233,7 @@ func TestNodeWithoutSigners(t *testing.T) {
 	d := testsigner.New(t, buildSigner)
 	first := Start(t, signerFlags(d, nil)).Admin(t)
 	first.awaitKeys()
+	first.awaitMetric(`keyraft_signer_up{signer="fast"} 1`)
 	first.rotateKey(400, "ES256", "fast", true)
 	first.rotateKey(200, "ES256", "hsm", true)
 	first.rotateKey(200, "RS256", "fast", true)
@@ -274,6 +275,7 @@ func TestTenantReachesOnlyItsSigners(t *testing.T) {
 	c := StartWith(t, signerFlags(d, map[string]string{"keys-default-signer": "hsm"}), func(cfg *server.Config) {
 		cfg.Environ = []string{"VENDOR_CONF=/etc/vendor", "KEYRAFT_JOIN_TOKEN=secret"}
 	}).Admin(t)
+	c.awaitMetric(`keyraft_signer_up{signer="fast"} 1`)
 	if env := d.ReadEnviron(); !strings.Contains(env, "VENDOR_CONF") || strings.Contains(env, "KEYRAFT_") {
 		t.Errorf("the environment is %s", env)
 	}
