@@ -52,7 +52,8 @@ func (s step) putSigningKey(c *command.PutSigningKey) (command.Result, error) {
 	}
 	next, active := s.keyWith(k.GetTenant(), k.GetAlg(), statusNext), s.keyWith(k.GetTenant(), k.GetAlg(), statusActive)
 	// A new key inherits its signer. After a change of the signer, an outdated proposal must not undo that.
-	if (next != nil || c.GetFollows() != "") && c.GetFollows() != cmp.Or(next, active).GetId() {
+	mustFollow := next != nil || c.GetFollows() != "" || active.GetSigner() != ""
+	if mustFollow && c.GetFollows() != cmp.Or(next, active).GetId() {
 		return reject(command.Exists)
 	}
 	if next != nil {

@@ -118,3 +118,15 @@ func TestNewKeyFollowsTheNewest(t *testing.T) {
 		t.Errorf("the keys are %s", got)
 	}
 }
+
+// TestOutdatedKeyCannotLeaveSigner checks the proposal of a node that saw no key yet. As the next key, it would
+// take the tenant out of its device.
+func TestOutdatedKeyCannotLeaveSigner(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	inDevice := signingKey("k1", "ES256")
+	inDevice.Signer, inDevice.DeviceId = "hsm", []byte("id")
+	n.must(&command.PutSigningKey{Key: inDevice})
+	n.mustReject(&command.PutSigningKey{Key: signingKey("k2", "ES256")}, command.Exists)
+	n.must(&command.PutSigningKey{Key: signingKey("k2", "ES256"), Follows: "k1"})
+}
