@@ -266,14 +266,19 @@ func (h *Helper) GenerateKey(ctx context.Context, key *Key) error {
 	key.ID = make([]byte, 16)
 	rand.Read(key.ID) // never fails
 	reply, err := h.call(ctx, key.Tenant, &wire.Request{Op: wire.Generate, Alg: key.Alg, Key: key.ID, Label: key.Label}, h.slowTimeout())
-	if err == nil {
-		key.Public, err = x509.ParsePKIXPublicKey(reply.Data)
-	}
 	if err != nil {
 		h.logFailure(key, err)
 		return err
 	}
-	return CheckKey(ctx, h, key)
+	if key.Public, err = x509.ParsePKIXPublicKey(reply.Data); err == nil {
+		err = CheckKey(ctx, h, key)
+	}
+	if err != nil {
+		h.logFailure(key, err)
+		// The leader tries again every second, and would soon reach the tenant's limit of keys.
+		_ = h.DestroyKey(ctx, key) // if this fails, the leader's cleanup removes the key
+	}
+	return err
 }
 
 // CheckKey returns an error unless s can sign with the key now.

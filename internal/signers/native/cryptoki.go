@@ -22,7 +22,7 @@ const (
 	cFinalize          function = 1
 	cGetSlotList       function = 4
 	cGetTokenInfo      function = 6
-	cGetMechanismInfo  function = 8
+	cGetMechanismList  function = 7
 	cOpenSession       function = 12
 	cGetSessionInfo    function = 15
 	cLogin             function = 18

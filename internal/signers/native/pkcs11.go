@@ -76,8 +76,12 @@ func loadPKCS11(setup wire.Setup) (_ *library, err error) {
 	if err := m.logIn(handle, setup.PINFile); err != nil { // one login covers all sessions
 		return nil, err
 	}
+	mechanisms, err := m.listMechanisms(slot)
+	if err != nil {
+		return nil, err
+	}
 	for _, name := range slices.Sorted(maps.Keys(algorithms)) {
-		if m.hasMechanism(slot, algorithms[name].generate) && m.hasMechanism(slot, algorithms[name].sign) {
+		if slices.Contains(mechanisms, algorithms[name].generate) && slices.Contains(mechanisms, algorithms[name].sign) {
 			lib.algs = append(lib.algs, name)
 		}
 	}
@@ -113,9 +117,18 @@ func (m *module) readTokenLabel(slot uintptr) (string, error) {
 	return strings.TrimRight(string(info.label[:]), " \x00"), err
 }
 
-func (m *module) hasMechanism(slot, mechanism uintptr) bool {
-	var info [3]uintptr // CK_MECHANISM_INFO
-	return m.call(cGetMechanismInfo, slot, mechanism, uintptr(unsafe.Pointer(&info))) == nil
+// listMechanisms returns the token's mechanisms. A failure must not look like a missing algorithm, because the
+// node would then generate first keys outside the device.
+func (m *module) listMechanisms(slot uintptr) ([]uintptr, error) {
+	var count uintptr
+	if err := m.call(cGetMechanismList, slot, 0, uintptr(unsafe.Pointer(&count))); err != nil {
+		return nil, fmt.Errorf("count the mechanisms: %w", err)
+	}
+	mechanisms := make([]uintptr, count+1)
+	if err := m.call(cGetMechanismList, slot, uintptr(unsafe.Pointer(&mechanisms[0])), uintptr(unsafe.Pointer(&count))); err != nil {
+		return nil, fmt.Errorf("list the mechanisms: %w", err)
+	}
+	return mechanisms[:count], nil
 }
 
 func (m *module) logIn(session uintptr, pinFile string) error {
