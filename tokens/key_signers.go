@@ -127,13 +127,13 @@ func (j *KeyJob) isUsable(ctx context.Context, row *state.SigningKey) (bool, err
 	}
 	key, err := openDeviceKey(j.cfg.Ring, row)
 	s := findSigner(j.cfg.Signers, row)
-	if err != nil || s == nil {
-		return false, err
+	if err == nil && s != nil {
+		err = signers.CheckKey(ctx, s, &key)
 	}
-	if err = signers.CheckKey(ctx, s, &key); errors.Is(err, signers.ErrBusy) {
+	if errors.Is(err, signers.ErrBusy) {
 		return false, errSignerBusy
 	}
-	return err == nil, nil
+	return err == nil && s != nil, nil
 }
 
 // unusedKeyGrace is how long a key stays in its device after it was first seen unused. The time covers a key
@@ -149,10 +149,11 @@ type DeviceSweeper struct {
 
 	mu          sync.Mutex                      // held during a run
 	unusedSince map[string]map[string]time.Time // by signer and CKA_ID
+	term, epoch uint64                          // in which unusedSince was filled
 }
 
-// Run destroys the keys that have been unused in all runs for an hour up to now. A device that fails does not
-// stop the work on the others.
+// Run destroys the keys that have been unused in all runs for an hour up to now. The hour starts again after an
+// election or a restore. A device that fails does not stop the work on the others.
 func (d *DeviceSweeper) Run(ctx context.Context, now time.Time) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -177,6 +178,14 @@ func (d *DeviceSweeper) sweepDevice(ctx context.Context, name string, s signers.
 	if err != nil {
 		return err
 	}
+	// A slow device lists for a long time, and a restore may bring keys back meanwhile.
+	if v, err = d.View(ctx, state.Linearizable); err != nil {
+		return err
+	}
+	// A key may have been in use while another node was the leader, so its hour starts again.
+	if term := v.Applied().Term; d.unusedSince == nil || d.term != term || d.epoch != v.Epoch() {
+		d.unusedSince, d.term, d.epoch = map[string]map[string]time.Time{}, term, v.Epoch()
+	}
 	needed := map[string]bool{} // of all signers, because two names may stand for one device
 	for _, row := range v.SigningKeys("") {
 		if maySign(row) {
@@ -188,9 +197,6 @@ func (d *DeviceSweeper) sweepDevice(ctx context.Context, name string, s signers.
 		if id := string(key.ID); !needed[id] {
 			unused[id] = cmp.Or(d.unusedSince[name][id], now)
 		}
-	}
-	if d.unusedSince == nil {
-		d.unusedSince = map[string]map[string]time.Time{}
 	}
 	d.unusedSince[name] = unused
 	for _, key := range present {
