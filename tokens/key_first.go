@@ -1,6 +1,7 @@
 package tokens
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/fairshare"
+	"github.com/keyraft/keyraft/internal/signers"
 )
 
 // A new tenant gets only the key for its access token algorithm. Other keys are created when a client needs
@@ -31,19 +33,17 @@ func (j *KeyJob) EnsureKey(ctx context.Context, tenant, alg string) (*state.View
 	if keyWith(v.SigningKeys(tenant), alg, keyActive) != nil {
 		return v, nil
 	}
-	if err := j.first.do(ctx, tenant, alg, func() error { return j.add(ctx, v, tenant, alg, "") }); err != nil {
+	if err := j.first.do(ctx, tenant, alg, func() error { return j.addInShare(ctx, v, tenant, alg, "") }); err != nil {
 		return nil, fmt.Errorf("create the first signing key %s of tenant %q: %w", alg, tenant, err)
 	}
 	return j.cfg.View(ctx, state.Linearizable)
 }
 
 // keyCreations tracks the signing keys that are being generated, so that concurrent requests for the same
-// missing key wait for one result. Each tenant generates one key at a time, so it cannot starve other
-// tenants.
+// missing key wait for one result.
 type keyCreations struct {
-	mu    sync.Mutex
-	made  map[string]*keyCreation // by tenant and algorithm
-	queue *fairshare.Queue        // also used by manual rotations
+	mu   sync.Mutex
+	made map[string]*keyCreation // by tenant and algorithm
 }
 
 // maxKeyCreations limits the number of queued key generations.
@@ -75,20 +75,31 @@ func (f *keyCreations) do(ctx context.Context, tenant, alg string, create func()
 		f.mu.Unlock()
 		close(mine.done)
 	}()
-	leave, err := f.queue.AcquireSlot(ctx, tenant, 1)
-	if err != nil {
-		mine.err = err
-		return err
-	}
-	defer leave()
 	mine.err = create()
 	return mine.err
 }
 
-// addInShare creates a signing key for a manual rotation. It first waits for the tenant's turn in the key
-// generation queue, which all tenants share.
+// newGenerationQueues returns a queue for each device, and one under "" for the keys that the node generates. A
+// slow device thus delays only its own keys. In a queue, each tenant generates one key at a time, so it cannot
+// starve other tenants.
+func newGenerationQueues(all signers.Set) map[string]*fairshare.Queue {
+	queues := map[string]*fairshare.Queue{"": fairshare.New(1, maxKeyCreations)}
+	for name, s := range all {
+		if s.Describe().HoldsKeys() {
+			queues[name] = fairshare.New(1, maxKeyCreations)
+		}
+	}
+	return queues
+}
+
+// addInShare creates a signing key for a request. It first waits for the tenant's turn in a key generation
+// queue.
 func (j *KeyJob) addInShare(ctx context.Context, v *state.View, tenant, alg, signer string) error {
-	leave, err := j.first.queue.AcquireSlot(ctx, tenant, 1)
+	at, err := j.placeKey(tenant, alg, signer, findNewestKey(v.SigningKeys(tenant), alg))
+	if err != nil {
+		return err
+	}
+	leave, err := cmp.Or(j.queues[at.signer], j.queues[""]).AcquireSlot(ctx, tenant, 1)
 	if err != nil {
 		return err
 	}

@@ -75,8 +75,9 @@ const DefaultJWKSCache = 5 * time.Minute
 // KeyJob creates, rotates and removes the signing keys of all tenants, as a leader job and for the admin API.
 // All its state is replicated, so any node can continue the work.
 type KeyJob struct {
-	cfg   KeyJobConfig
-	first keyCreations
+	cfg    KeyJobConfig
+	first  keyCreations
+	queues map[string]*fairshare.Queue // see newGenerationQueues
 
 	// Run skips its scan until idleUntil (Unix milliseconds), unless the epoch changes. Only the goroutine
 	// that calls Run uses these fields.
@@ -90,7 +91,7 @@ func NewKeyJob(cfg KeyJobConfig) (*KeyJob, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &KeyJob{cfg: cfg, first: keyCreations{made: make(map[string]*keyCreation), queue: fairshare.New(1, maxKeyCreations)}}, nil
+	return &KeyJob{cfg: cfg, first: keyCreations{made: make(map[string]*keyCreation)}, queues: newGenerationQueues(cfg.Signers)}, nil
 }
 
 // Run performs all key maintenance that is due and returns. It creates missing keys (fast algorithms first),
@@ -233,6 +234,11 @@ func keyWith(keys []*state.SigningKey, alg, status string) *state.SigningKey {
 	return nil
 }
 
+// findNewestKey returns the next key for alg, or else the active key, or nil.
+func findNewestKey(keys []*state.SigningKey, alg string) *state.SigningKey {
+	return cmp.Or(keyWith(keys, alg, keyNext), keyWith(keys, alg, keyActive))
+}
+
 // add generates and stores a signing key. The first key of an algorithm becomes active; a later one becomes
 // the next key, and replaces the next key that v has. signer is as in RotateKeyTo. A concurrent addition is not
 // an error.
@@ -240,8 +246,7 @@ func (j *KeyJob) add(ctx context.Context, v *state.View, tenant, alg, signer str
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	keys := v.SigningKeys(tenant)
-	newest := cmp.Or(keyWith(keys, alg, keyNext), keyWith(keys, alg, keyActive))
+	newest := findNewestKey(v.SigningKeys(tenant), alg)
 	at, err := j.placeKey(tenant, alg, signer, newest)
 	if err != nil {
 		return err
@@ -347,6 +352,7 @@ func (j *KeyJob) RotateKeyTo(ctx context.Context, tenant, alg, signer string, em
 // returns a view of the state that contains that key. If the tenant had no key for alg, the new key is active
 // at once and the returned key is nil. It replaces a successor that has the wrong signer or cannot sign.
 func (j *KeyJob) ensureSuccessor(ctx context.Context, tenant, alg, signer string) (*state.View, *state.SigningKey, error) {
+	activeBefore := "" // this key is no successor, even if the new key was rejected
 	for made := false; ; made = true {
 		v, err := j.cfg.View(ctx, state.Linearizable)
 		if err != nil {
@@ -357,8 +363,8 @@ func (j *KeyJob) ensureSuccessor(ctx context.Context, tenant, alg, signer string
 		}
 		keys := v.SigningKeys(tenant)
 		next := keyWith(keys, alg, keyNext)
-		newest := cmp.Or(next, keyWith(keys, alg, keyActive))
-		fits := (next != nil || made && newest != nil) && (signer == "" || signer == SignerName(newest))
+		newest := findNewestKey(keys, alg)
+		fits := (next != nil || made && newest != nil && newest.GetId() != activeBefore) && (signer == "" || signer == SignerName(newest))
 		if fits && next != nil {
 			if fits, err = j.isUsable(ctx, next); err != nil {
 				return nil, nil, err
@@ -370,6 +376,7 @@ func (j *KeyJob) ensureSuccessor(ctx context.Context, tenant, alg, signer string
 		if made {
 			return nil, nil, oauth.TemporarilyUnavailable.With("the new key is not there yet; try again").WithRetryAfter(1)
 		}
+		activeBefore = keyWith(keys, alg, keyActive).GetId()
 		if err := j.addInShare(ctx, v, tenant, alg, signer); err != nil {
 			return nil, nil, fmt.Errorf("create the successor: %w", err)
 		}

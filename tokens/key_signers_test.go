@@ -73,6 +73,28 @@ func TestScheduleWaitsForDevice(t *testing.T) {
 	}
 }
 
+// TestSlowDeviceDelaysNoOtherRotation stops the helper while two tenants generate keys. Two generations fill a
+// queue.
+func TestSlowDeviceDelaysNoOtherRotation(t *testing.T) {
+	t.Parallel()
+	d := testsigner.New(t, func() (string, error) { return testsigner.Build(t.TempDir()) })
+	h := startSigner(t, d.Program, "hsm="+d.URI+"&tenant=*")
+	k := newTokenEnv(t, tokens.KeyJobConfig{Signers: signers.Set{"hsm": h}})
+	d.SignalLatest("STOP")
+	slow := make(chan error, 2)
+	for _, tenant := range []string{"acme", "bravo"} {
+		k.must(t, &command.PutTenant{Tenant: &state.Tenant{Id: tenant}})
+		go func() {
+			_, err := k.job.RotateKeyTo(t.Context(), tenant, "ES256", "hsm", false)
+			slow <- err
+		}()
+	}
+	require.Eventually(t, time.Minute, "both generations", func() bool { return h.ReadCounts().Queued == 2 })
+	_, err := k.job.RotateKey(t.Context(), "default", "ES256", true)
+	d.SignalLatest("CONT")
+	require.NoError(t, errors.Join(err, <-slow, <-slow))
+}
+
 // TestSignersWaitForUpgrade checks that no command has a field on which a node of feature level 1 would halt.
 func TestSignersWaitForUpgrade(t *testing.T) {
 	t.Parallel()
