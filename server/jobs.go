@@ -29,7 +29,12 @@ func (s *Server) leaderJobs() []cluster.Job {
 	origin := audit.Origin{Actor: "keyraft"}
 	return []cluster.Job{
 		job("signing-keys", time.Second, func(ctx context.Context) error { return s.services.keyJob.Run(audit.WithOrigin(ctx, origin)) }),
-		job("device-keys", 10*time.Minute, func(ctx context.Context) error { return s.services.DeviceSweeper.Run(ctx, time.Now()) }),
+		job("device-keys", 10*time.Minute, func(ctx context.Context) error {
+			if !s.cfg.Keys.SignerCleanup {
+				return nil
+			}
+			return s.services.DeviceSweeper.Run(ctx, time.Now())
+		}),
 		job("audit-retention", 10*time.Minute, func(ctx context.Context) error { return s.services.trimmer.Run(ctx) }),
 		job("key-manager-keys", time.Second, func(ctx context.Context) error { return s.services.managerKeys.Run(ctx) }),
 		job("deleted-tenants", time.Second, func(ctx context.Context) error {

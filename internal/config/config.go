@@ -126,6 +126,7 @@ type Keys struct {
 	Signers       []string      `key:"signers" help:"External signers of this node, each as NAME=openssl or NAME=pkcs11:token=LABEL?module-path=/PATH&pin-source=/FILE (RFC 7512). Give every node the same signers. See docs/signers.md."`
 	DefaultSigner string        `key:"default_signer" help:"Name of the signer for a tenant's first key of each algorithm. Later keys stay with the signer of the key that they replace. Without default_signer, the node itself signs."`
 	SignerProgram string        `key:"signer_program" help:"Path of the program keyraft-signer, which loads the library of an external signer. The default is the file keyraft-signer in the folder of the program keyraft."`
+	SignerCleanup bool          `key:"signer_cleanup" help:"Let the leader destroy this cluster's keys in a PKCS#11 device an hour after their last use. Destroying a key cannot be undone, so never set signer_cleanup for a copy of a data folder."`
 	SignerTimeout time.Duration `key:"signer_timeout" default:"2s" min:"100ms" max:"1m" help:"How long a request waits for a free session of an external signer, and then for the signature, before the request fails with 503."`
 }
 
