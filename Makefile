@@ -7,7 +7,7 @@ VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev
 LDFLAGS  := -s -w -X main.buildVersion=$(VERSION)
 
 .DEFAULT_GOAL := help
-.PHONY: help build run cluster bench scale test race fuzz lint loadtest interop neighbours proxy-latency conformance portal proto translations release-check clean
+.PHONY: help build run cluster bench targets targets-page scale test race fuzz lint loadtest interop neighbours proxy-latency conformance portal proto translations release-check clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 15
@@ -43,7 +43,7 @@ RUNBENCH = KEYRAFT_COMMIT=$$(git rev-parse --short HEAD 2>/dev/null) $(GO) run .
 .PHONY: bin/bench
 bin/bench: build
 	CGO_ENABLED=0 $(GO) build -trimpath -o bin/ceiling ./internal/bench/ceiling
-	CGO_ENABLED=0 $(GO) test -c -trimpath -o bin/ ./tokens ./cluster/logstore ./gateway ./fsm
+	CGO_ENABLED=0 $(GO) test -c -trimpath -o bin/ ./tokens ./cluster/logstore ./gateway ./fsm ./server
 
 # The page is generated from the JSON files. After a short or filtered run, it is written to build/.
 bench: bin/bench ## run the benchmarks and write build/bench.json and docs/performance.md; BASE=binary compares two builds instead
@@ -53,6 +53,14 @@ else
 	$(RUNBENCH) $(BENCH)
 	$(RUNBENCH) -doc docs/performance.md -scale build/scale.json
 endif
+
+targets: bin/bench ## measure only the table of targets and put it into docs/performance.md; BASE=the binary of commit 18cc050
+	@test -n "$(BASE)" || { echo "set BASE to the binary of commit 18cc050"; exit 2; }
+	$(RUNBENCH) -base $(BASE) -out build/compare.json -only targets $(BENCH)
+	$(MAKE) targets-page
+
+targets-page: ## write the table of targets again, from build/compare.json or else from the published results
+	$(RUNBENCH) -doc docs/performance.md -targets $(firstword $(wildcard build/compare.json) docs/performance/targets.json)
 
 scale: bin/bench ## measure rate, latency and memory with growing numbers of clients, tokens, revocations, gateways, connections
 	$(RUNBENCH) -scale build/scale.json $(BENCH)

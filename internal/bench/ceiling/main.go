@@ -11,6 +11,7 @@ package main
 
 import (
 	"bufio"
+	"crypto/tls"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -38,6 +39,8 @@ func run() error {
 	clients := flag.Int("clients", 100_000, "number of clients")
 	sign := flag.Bool("sign", false, "measure and print the CPU time of one signature, then exit")
 	long := flag.Duration("for", time.Second, "how long -sign takes")
+	cert := flag.String("cert", "", "PEM file with a certificate; turns TLS on")
+	key := flag.String("key", "", "PEM file with the key of -cert")
 	flag.Parse()
 	signer, err := newSigner(*alg)
 	if err != nil {
@@ -54,8 +57,17 @@ func run() error {
 	if err != nil {
 		return err
 	}
+	scheme := "http://"
+	if *cert != "" {
+		pair, err := tls.LoadX509KeyPair(*cert, *key)
+		if err != nil {
+			return err
+		}
+		scheme = "https://"
+		ln = tls.NewListener(ln, &tls.Config{Certificates: []tls.Certificate{pair}, NextProtos: []string{"http/1.1"}})
+	}
 	ready, err := json.Marshal(map[string]string{
-		"msg": "ready", "url": "http://" + ln.Addr().String(), "api_addr": ln.Addr().String(), "client_id": s.id, "client_secret": s.secret,
+		"msg": "ready", "url": scheme + ln.Addr().String(), "api_addr": ln.Addr().String(), "client_id": s.id, "client_secret": s.secret,
 	})
 	if err != nil {
 		return err

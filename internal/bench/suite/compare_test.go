@@ -77,7 +77,7 @@ func TestRunInTurnsCancelsDrift(t *testing.T) {
 		return bench.Metrics{"cpu_us": cost}, nil
 	}
 	results := round{}
-	require.NoError(t, runInTurns(t.Context(), [2]bench.Row{{Name: "new", Run: run}, {Name: "base", Run: run}}, 0, 4, results))
+	require.NoError(t, runInTurns(t.Context(), []bench.Row{{Name: "new", Run: run}, {Name: "base", Run: run}}, 0, 4, results))
 	if results["new"]["cpu_us"] != 4.5 || results["base"]["cpu_us"] != 4.5 {
 		t.Errorf("%v", results)
 	}

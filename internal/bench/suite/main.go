@@ -39,6 +39,7 @@ type options struct {
 	strict, small     bool
 	peers             string // none, some, all
 	scale             string // file for the scale curves
+	targets           string // results of a comparison, to put on the page
 	doc, from, readme string // the page to write, its input file, and the README to update
 }
 
@@ -56,12 +57,13 @@ func run() int {
 	flag.DurationVar(&o.turn, "turn", 200*time.Millisecond, "with -base: how long one build is measured before the other takes over")
 	flag.DurationVar(&o.warmup, "warmup", 300*time.Millisecond, "duration of the unmeasured warm-up before each benchmark")
 	flag.IntVar(&o.connections, "connections", 64, "default number of connections")
-	flag.StringVar(&only, "only", "", "regular expression: run only the matching benchmarks and their reference limits")
+	flag.StringVar(&only, "only", "", "regular expression: run only the matching benchmarks and their reference limits; with -base, 'targets' selects the table of targets and 'targets/NAME' one row")
 	flag.BoolVar(&o.small, "small", false, "smoke test with short warm-ups and small data sets; the results are not meaningful")
 	flag.StringVar(&o.peers, "peers", "some", "other servers to measure (docs/peers.md): none, some (all but Keycloak, which takes minutes) or all")
 	flag.StringVar(&o.scale, "scale", "", "measure the scale curves (about ten minutes) into this file instead of the table; with -doc, read them from it")
 	flag.StringVar(&o.doc, "doc", "", "write this page and its plots from earlier results, without measuring")
 	flag.StringVar(&o.from, "from", filepath.Join("build", "bench.json"), "with -doc: the results file")
+	flag.StringVar(&o.targets, "targets", "", "with -doc: update only the table of targets, from these results of a run with -base")
 	flag.StringVar(&o.readme, "readme", "README.md", "with -doc: the file that gets the summary table between its markers; empty for none")
 	flag.BoolVar(&o.strict, "strict", false, "exit with 1 if a result is below its floor")
 	flag.Parse()
@@ -71,10 +73,13 @@ func run() int {
 		fmt.Fprintf(os.Stderr, "bench: %v; see -help\n", errors.Join(err, errors.New("invalid flags")))
 		return 2
 	}
+	if o.doc != "" && o.targets != "" {
+		return exitCode(publishTargets(o))
+	}
 	if o.doc != "" {
 		return exitCode(publishPage(o))
 	}
-	programs := []string{o.bin, o.ceiling, o.testBinary("tokens"), o.testBinary("logstore"), o.testBinary("gateway"), o.testBinary("fsm")}
+	programs := []string{o.bin, o.ceiling, o.testBinary("tokens"), o.testBinary("logstore"), o.testBinary("gateway"), o.testBinary("fsm"), o.testBinary("server")}
 	if o.base != "" {
 		programs = append(programs, o.base)
 	}

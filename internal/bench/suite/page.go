@@ -27,9 +27,10 @@ const (
 
 // page holds the benchmark and scale results from which docs/performance.md is generated.
 type page struct {
-	Bench  *document
-	Curves *curves // nil: not measured
-	dir    string  // of the plots, beside the page
+	Bench   *document
+	Curves  *curves             // nil: not measured
+	Targets *comparisonDocument // nil: not measured
+	dir     string              // of the plots, beside the page
 }
 
 // publishPage writes the performance page, its plots and the README's table. For a short, partial or filtered
@@ -46,6 +47,9 @@ func publishPage(o options) error {
 		} else if err != nil {
 			return err
 		}
+	}
+	if err := readResults(targetsFile(o.doc), &p.Targets); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
 	}
 	at, readme := o.doc, o.readme
 	if why := p.Bench.whyUnpublishable(); why != "" {
@@ -152,6 +156,10 @@ func (p page) renderFiles() (map[string]string, error) {
 			out[plot.file] = plot.SVG()
 		}
 	}
+	targets, err := renderTargets(p.Targets)
+	if err != nil {
+		return nil, err
+	}
 	t, err := template.New("page").Parse(pageText)
 	if err != nil {
 		return nil, err
@@ -160,6 +168,7 @@ func (p page) renderFiles() (map[string]string, error) {
 	err = t.Execute(&b, map[string]any{
 		"Bench": p.Bench, "Curves": p.Curves, "Dir": p.dir, "Connections": p.describeLoad(), "Table": p.resultsTable(), "Failing": p.floorSummary(),
 		"Goals": p.goalsTable(), "Peers": p.peersTable(), "Contests": contests, "RS256": p.rs256Summary(), "Rows": p.rowsTable(), "Sweeps": sweeps, "Model": p.capacityModel(),
+		"Targets": targets,
 	})
 	out[""] = b.String()
 	return out, err

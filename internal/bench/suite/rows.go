@@ -87,6 +87,7 @@ func allMetrics(o options) []metricSpec {
 		peerMetrics(o), // F15
 		memoryMetrics(o),
 		tenantMetrics(),
+		tlsMetrics(),
 		overloadMetrics(), // F16
 	)
 }
@@ -209,6 +210,7 @@ func (s *testbed) rowSetups() []rowSetup {
 		s.peerSetups(),
 		s.memorySetups(),
 		s.tenantSetups(),
+		s.tlsSetups(),
 		s.overloadSetups(),
 	)
 }

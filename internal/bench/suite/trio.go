@@ -2,8 +2,10 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 
@@ -17,6 +19,7 @@ type threeNodes struct {
 	s           *testbed
 	name        string        // of the cluster's folder
 	flags       []string      // of every node
+	trust       *tls.Config   // of a client, if the flags turn TLS on
 	c           *proc.Cluster // nil: not started yet
 	opaque, jwt proc.Client
 }
@@ -31,6 +34,9 @@ func (t *threeNodes) start(ctx context.Context) error {
 		return err
 	}
 	t.c.Flags = t.flags
+	if t.trust != nil {
+		t.c.HTTP.Transport = &http.Transport{TLSClientConfig: t.trust.Clone()}
+	}
 	ctx, cancel := context.WithTimeout(ctx, 2*readyTimeout)
 	defer cancel()
 	err = t.c.Run(ctx)
