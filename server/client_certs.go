@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"os"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/keyraft/keyraft/httpapi"
@@ -16,11 +16,13 @@ import (
 // clientCAs holds the CAs for client certificates and reloads them when the file changes. If a reload fails,
 // the previous CAs stay in use.
 type clientCAs struct {
-	file string
-	log  *slog.Logger
+	file   string
+	log    *slog.Logger
+	loaded atomic.Pointer[loadedCAs] // no lock, because every request with a client certificate reads it
+}
 
-	mu      sync.Mutex
-	changed time.Time
+type loadedCAs struct {
+	changed time.Time // of the file
 	pool    *x509.CertPool
 }
 
@@ -30,7 +32,7 @@ func newClientCAs(file string, log *slog.Logger) (*clientCAs, error) {
 	if file == "" {
 		return c, nil
 	}
-	if err := c.read(); err != nil {
+	if _, err := c.read(); err != nil {
 		return nil, config.NewError("tls.client_ca_file", err.Error(), "give a PEM file with the CAs of client certificates")
 	}
 	return c, nil
@@ -41,29 +43,34 @@ func (c *clientCAs) get() *x509.CertPool {
 	if c.file == "" {
 		return nil
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if err := c.read(); err != nil {
+	pool, err := c.read()
+	if err != nil {
 		c.log.Error("cannot reload the client CAs; the previous CAs stay in use", "file", c.file, "err", err)
+		return c.loaded.Load().pool
 	}
-	return c.pool
+	return pool
 }
 
-func (c *clientCAs) read() error {
+// read returns the CAs in the file. It parses the file only if its time has changed.
+func (c *clientCAs) read() (*x509.CertPool, error) {
+	old := c.loaded.Load()
 	info, err := os.Stat(c.file)
-	if err != nil || c.pool != nil && info.ModTime().Equal(c.changed) {
-		return err
+	if err != nil {
+		return nil, err
+	}
+	if old != nil && info.ModTime().Equal(old.changed) {
+		return old.pool, nil
 	}
 	text, err := os.ReadFile(c.file)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(text) {
-		return errors.New("it holds no certificate")
+		return nil, errors.New("it holds no certificate")
 	}
-	c.pool, c.changed = pool, info.ModTime()
-	return nil
+	c.loaded.CompareAndSwap(old, &loadedCAs{info.ModTime(), pool}) // a slow reader must not undo a newer one
+	return pool, nil
 }
 
 // clientCerts returns the source of client certificates (TLS or a proxy header), or nil if they are disabled.

@@ -40,7 +40,7 @@ func RunGateway(ctx context.Context, cfg config.Gateway, process Process) error 
 	if err != nil {
 		return err
 	}
-	serverConfig, err := serverTLS(&config.Config{TLS: config.ServerTLS{CertFile: cfg.TLS.CertFile, KeyFile: cfg.TLS.KeyFile}})
+	serverConfig, _, err := serverTLS(&config.Config{TLS: config.ServerTLS{CertFile: cfg.TLS.CertFile, KeyFile: cfg.TLS.KeyFile}}, log)
 	if err != nil {
 		return err
 	}
@@ -123,9 +123,10 @@ func startGatewayListeners(listeners []gatewayListener, failed chan<- error, std
 
 // NewGateway creates a gateway.Gateway from the settings of "keyraft gateway". log may be nil.
 func NewGateway(cfg config.Gateway, log *slog.Logger) (*gateway.Gateway, error) {
-	certs := &certFiles{cert: cfg.ClientCertFile, key: cfg.ClientKeyFile}
+	var certs *certFiles
 	if cfg.ClientCertFile != "" {
-		if _, err := certs.get(nil); err != nil {
+		var err error
+		if certs, err = loadCertFiles(cfg.ClientCertFile, cfg.ClientKeyFile, log); err != nil {
 			return nil, config.NewError("client_cert_file", err.Error(), "give the PEM files of a client certificate and its private key")
 		}
 	} else if _, err := os.ReadFile(cfg.CredentialFile); err != nil {

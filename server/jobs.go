@@ -8,6 +8,7 @@ import (
 	"github.com/keyraft/keyraft/audit"
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/httpapi/gatewayapi"
+	"github.com/keyraft/keyraft/internal/tickets"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/tenants"
 	"github.com/keyraft/keyraft/tokens"
@@ -50,13 +51,17 @@ func (s *Server) topicHandlers() map[string]cluster.Topic {
 			return handler()(ctx, from, body)
 		}
 	}
-	return map[string]cluster.Topic{
+	topics := map[string]cluster.Topic{
 		topicSettings:           s.answerSettings,
 		topicMetrics:            lazy(func() cluster.Topic { return s.localCounters }),
 		gatewayapi.TopicPollers: lazy(func() cluster.Topic { return s.services.pollers.HandleQuery }),
 		keymanagers.TopicKeys:   lazy(func() cluster.Topic { return s.services.managerKeys.HandleRefresh }),
 		tokens.TopicProofs:      lazy(func() cluster.Topic { return s.services.DPoP.HandleQuery }),
 	}
+	if s.tickets != nil {
+		topics[tickets.Topic] = s.tickets.HandleExchange
+	}
+	return topics
 }
 
 // reportedHead returns the highest event number that any gateway has reported as received, to any node.

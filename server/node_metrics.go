@@ -21,6 +21,7 @@ func (s *Server) registerMetrics() {
 		s.rows, svc.metrics, svc.gatewayDelay, &svc.writes, logoutMetrics{svc.logouts.DeliveryCounts},
 		newBuildInfo(s.cfg.Version), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		certificateMetrics{"node": s.node.CertificateExpires, "api": listenerExpires(s.tls)},
+		tlsMetrics{s.tickets, s.certFiles},
 		admissionMetrics(s.http.AdmissionLoad),
 		&nodeMetrics{
 			dir: s.cfg.Data, connections: s.http.ConnectionCounts, rsaQueue: svc.SigningKeys.RSALoad, passwords: svc.Passwords.Load,

@@ -34,6 +34,7 @@ import (
 	"github.com/keyraft/keyraft/internal/config"
 	"github.com/keyraft/keyraft/internal/listen"
 	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/tickets"
 	"github.com/keyraft/keyraft/keymanagers/connectors"
 	"github.com/keyraft/keyraft/keymanagers/connectors/plugin"
 	"github.com/keyraft/keyraft/storage"
@@ -66,6 +67,9 @@ type Server struct {
 	node              *cluster.Node
 	plugins           *plugin.Host // connector plug-ins
 	adminTokenUnshown bool         // creds.AdminToken was generated and saved, but not printed yet
+
+	tickets   *tickets.Keyring // nil without TLS
+	certFiles *certFiles       // nil without certificate files
 
 	services  *Services
 	assembled chan struct{} // closed when services is set
@@ -175,7 +179,7 @@ func (s *Server) openResources(ctx context.Context) error {
 		}
 		s.adminTokenUnshown = s.creds.AdminToken != ""
 	}
-	if s.tls, err = serverTLS(&s.cfg.Config); err != nil {
+	if err := s.openTLS(); err != nil {
 		return err
 	}
 	if s.api, err = s.cfg.listenAPI(); err != nil {
@@ -391,6 +395,9 @@ func (s *Server) Run(ctx context.Context) error {
 			s.ids.Run(opsCtx)
 		}
 	})
+	if s.tickets != nil {
+		background.Go(func() { s.tickets.Run(opsCtx, s.node) })
+	}
 	if s.ops != nil {
 		background.Go(func() { serveOps(opsCtx, s.ops, opsapi.Handler(s.opsDeps()), s.log) })
 	}

@@ -10,43 +10,51 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/big"
 	"net"
-	"os"
 	"path/filepath"
-	"sync"
 	"time"
 
 	"github.com/keyraft/keyraft/internal/config"
+	"github.com/keyraft/keyraft/internal/tickets"
 )
 
-// serverTLS returns the TLS configuration of the API, or nil for plain HTTP.
-func serverTLS(cfg *config.Config) (*tls.Config, error) {
-	conf, err := certificateTLS(cfg)
-	if conf != nil && cfg.TLS.RequestsClientCerts() {
-		// Package clients validates the certificate for each request. The handshake only verifies that the
-		// peer holds the private key.
+// openTLS prepares the API's certificate and session tickets. It does nothing for plain HTTP.
+func (s *Server) openTLS() (err error) {
+	var conf *tls.Config
+	if conf, s.certFiles, err = serverTLS(&s.cfg.Config, s.log); conf == nil {
+		return err
+	}
+	if s.cfg.TLS.RequestsClientCerts() {
+		// Package clients validates the certificate for each request, also in a resumed session. The handshake
+		// only verifies that the peer holds the private key.
 		conf.ClientAuth = tls.RequestClientCert
 	}
-	return conf, err
+	conf.NextProtos = []string{"http/1.1"}
+	s.tickets = tickets.NewKeyring()
+	s.tls = s.tickets.Attach(conf)
+	return nil
 }
 
-func certificateTLS(cfg *config.Config) (*tls.Config, error) {
+// serverTLS returns the TLS settings of a listener, or nil for plain HTTP. It also returns the files that the
+// certificate is reloaded from, or nil.
+func serverTLS(cfg *config.Config, log *slog.Logger) (*tls.Config, *certFiles, error) {
 	switch {
 	case cfg.TLS.IsEnabled():
-		files := &certFiles{cert: cfg.TLS.CertFile, key: cfg.TLS.KeyFile}
-		if _, err := files.get(nil); err != nil {
-			return nil, config.NewError("tls.cert_file", err.Error(), "give the PEM files of a certificate and of its private key")
+		files, err := loadCertFiles(cfg.TLS.CertFile, cfg.TLS.KeyFile, log)
+		if err != nil {
+			return nil, nil, config.NewError("tls.cert_file", err.Error(), "give the PEM files of a certificate and of its private key")
 		}
-		return &tls.Config{MinVersion: tls.VersionTLS12, CipherSuites: tls12CipherSuites(), GetCertificate: files.get}, nil
+		return &tls.Config{MinVersion: tls.VersionTLS12, CipherSuites: tls12CipherSuites(), GetCertificate: files.get}, files, nil
 	case cfg.DevTLS:
 		cert, err := loadDevCertificate(cfg)
 		if err != nil {
-			return nil, fmt.Errorf("create a certificate for --dev-tls: %w", err)
+			return nil, nil, fmt.Errorf("create a certificate for --dev-tls: %w", err)
 		}
-		return &tls.Config{MinVersion: tls.VersionTLS12, CipherSuites: tls12CipherSuites(), Certificates: []tls.Certificate{*cert}}, nil
+		return &tls.Config{MinVersion: tls.VersionTLS12, CipherSuites: tls12CipherSuites(), Certificates: []tls.Certificate{*cert}}, nil, nil
 	}
-	return nil, nil
+	return nil, nil, nil
 }
 
 // tls12CipherSuites returns the TLS 1.2 cipher suites that RFC 9325 §4.2 recommends and FAPI 2.0 §5.2.2.1
@@ -56,39 +64,6 @@ func tls12CipherSuites() []uint16 {
 		tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
 		tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384, tls.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,
 	}
-}
-
-// certFiles reloads a certificate when its file changes, so that a renewal needs no restart.
-type certFiles struct {
-	cert, key string
-
-	mu      sync.Mutex
-	changed time.Time
-	loaded  *tls.Certificate
-}
-
-func (f *certFiles) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	info, err := os.Stat(f.cert)
-	if err != nil {
-		if f.loaded != nil {
-			return f.loaded, nil // the file is being replaced; keep using the old certificate
-		}
-		return nil, err
-	}
-	if f.loaded != nil && info.ModTime().Equal(f.changed) {
-		return f.loaded, nil
-	}
-	pair, err := tls.LoadX509KeyPair(f.cert, f.key)
-	if err != nil {
-		if f.loaded != nil {
-			return f.loaded, nil
-		}
-		return nil, err
-	}
-	f.loaded, f.changed = &pair, info.ModTime()
-	return f.loaded, nil
 }
 
 // Files that --dev-tls creates in the data folder. Clients trust the certificate through KEYRAFT_CACERT.

@@ -71,6 +71,7 @@ var allowedImports = map[string][]string{
 	"internal/destination": {"fsm/state"},
 	"internal/outbound":    {},
 	"internal/listen":      {},
+	"internal/tickets":     {},
 	"internal/window":      {},
 	"internal/bounded":     {},
 	"internal/config":      {"internal/oauth"},
