@@ -7,7 +7,7 @@ VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev
 LDFLAGS  := -s -w -X main.buildVersion=$(VERSION)
 
 .DEFAULT_GOAL := help
-.PHONY: help build run cluster bench targets targets-page scale test race fuzz lint loadtest interop neighbours proxy-latency conformance portal proto translations release-check clean
+.PHONY: help build run cluster bench targets targets-page scale scale-page test race fuzz lint loadtest interop neighbours proxy-latency conformance portal proto translations release-check clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 15
@@ -64,6 +64,9 @@ targets-page: ## write the table of targets again, from build/compare.json or el
 
 scale: bin/bench ## measure rate, latency and memory with growing numbers of clients, tokens, revocations, gateways, connections
 	$(RUNBENCH) -scale build/scale.json $(BENCH)
+
+scale-page: ## put only the curves of build/scale.json into docs/performance.md, such as after BENCH="-only 'connections|gateways'"
+	$(RUNBENCH) -doc docs/performance.md -curves build/scale.json
 
 test: ## run all tests that need only Go; the others are skipped
 	$(GO) vet ./...

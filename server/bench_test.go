@@ -2,7 +2,6 @@ package server
 
 import (
 	"bytes"
-	"context"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -10,15 +9,19 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/keyraft/keyraft/internal/bench"
+	"github.com/keyraft/keyraft/internal/bench/gobench"
 	"github.com/keyraft/keyraft/internal/require"
 )
 
@@ -45,78 +48,64 @@ func (l *memoryListener) Accept() (net.Conn, error) {
 	}
 }
 
-// repeatingConn is the server's end of a connection whose client repeats one request until stop is set. No
-// client runs, so all CPU time goes to the server.
-type repeatingConn struct {
-	net.Conn   // nil; the server calls only the methods below
-	request    []byte
-	stop       *atomic.Bool
-	ok, failed int
-	done       func()
-	_          [64]byte // keeps the counters of two connections in different cache lines
+// memoryConn is the server's end of a connection whose client repeats one request. No client runs, so all CPU
+// time goes to the server.
+type memoryConn struct {
+	request  []byte
+	await    func() bool // waits until the client sends its next request; false: the client has closed
+	answered func(ok bool)
+	closed   func()
 }
 
-func (c *repeatingConn) Read(p []byte) (int, error) {
-	if c.stop.Load() {
+func (c *memoryConn) Read(p []byte) (int, error) {
+	if !c.await() {
 		return 0, io.EOF
 	}
 	return copy(p, c.request), nil
 }
 
-func (c *repeatingConn) Write(p []byte) (int, error) {
-	if bytes.HasPrefix(p, []byte("HTTP/1.1 200")) {
-		c.ok++
-	} else {
-		c.failed++
-	}
+func (c *memoryConn) Write(p []byte) (int, error) {
+	c.answered(bytes.HasPrefix(p, []byte("HTTP/1.1 200")))
 	return len(p), nil
 }
 
-func (c *repeatingConn) Close() error                     { c.done(); return nil }
-func (c *repeatingConn) LocalAddr() net.Addr              { return (*memoryListener).Addr(nil) }
-func (c *repeatingConn) RemoteAddr() net.Addr             { return (*memoryListener).Addr(nil) }
-func (c *repeatingConn) SetDeadline(time.Time) error      { return nil }
-func (c *repeatingConn) SetReadDeadline(time.Time) error  { return nil }
-func (c *repeatingConn) SetWriteDeadline(time.Time) error { return nil }
+func (c *memoryConn) Close() error                     { c.closed(); return nil }
+func (c *memoryConn) LocalAddr() net.Addr              { return (*memoryListener).Addr(nil) }
+func (c *memoryConn) RemoteAddr() net.Addr             { return (*memoryListener).Addr(nil) }
+func (c *memoryConn) SetDeadline(time.Time) error      { return nil }
+func (c *memoryConn) SetReadDeadline(time.Time) error  { return nil }
+func (c *memoryConn) SetWriteDeadline(time.Time) error { return nil }
 
-// startInMemory runs a whole node whose API has no socket. It returns a function that requests ES256 tokens over
-// one new connection until stop is set, and returns their number.
-func startInMemory(tb testing.TB) (requestTokens func(stop *atomic.Bool) int) {
-	tb.Helper()
-	cfg, err := LoadConfig(map[string]string{"dev": "true", "data-dir": tb.TempDir(), "log-level": "error"})
-	require.NoError(tb, err)
+// startInMemory runs a whole node whose API has no socket. The returned function opens a connection on which the
+// client requests ES256 tokens.
+func startInMemory(b *testing.B) (open func(*memoryConn)) {
+	b.Helper()
+	cfg, err := LoadConfig(map[string]string{
+		"dev": "true", "data-dir": b.TempDir(), "log-level": "error", "limits-concurrency": "1000000", "limits-conns-per-ip": "1000000",
+	})
+	require.NoError(b, err)
 	l := &memoryListener{conns: make(chan net.Conn), closed: make(chan struct{})}
 	out := make(firstLine, 1)
 	cfg.Stdout, cfg.Stderr = out, io.Discard
 	cfg.Hooks.Listen = func(string) (net.Listener, error) { return l, nil }
-	s, err := New(tb.Context(), cfg)
-	require.NoError(tb, err)
+	s, err := New(b.Context(), cfg)
+	require.NoError(b, err)
 	ended := make(chan error, 1)
-	ctx, cancel := context.WithCancel(context.Background())
-	go func() { ended <- s.Run(ctx) }()
+	go func() { ended <- s.Run(b.Context()) }()
 	var ready map[string]string
 	select {
 	case line := <-out:
-		require.NoError(tb, json.Unmarshal(line, &ready))
+		require.NoError(b, json.Unmarshal(line, &ready))
 	case err := <-ended:
-		tb.Fatalf("the node ended: %v", err)
+		b.Fatalf("the node ended: %v", err)
 	}
-	tb.Cleanup(func() {
-		cancel()
-		require.NoError(tb, <-ended)
-	})
+	b.Cleanup(func() { require.NoError(b, <-ended) })
 	const form = "grant_type=client_credentials"
 	request := fmt.Appendf(nil, "POST /oauth2/token HTTP/1.1\r\nHost: %s\r\nAuthorization: Basic %s\r\nContent-Type: application/x-www-form-urlencoded\r\nContent-Length: %d\r\n\r\n%s",
 		l.Addr(), base64.StdEncoding.EncodeToString([]byte(ready["client_id"]+":"+ready["client_secret"])), len(form), form)
-	return func(stop *atomic.Bool) int {
-		done := make(chan struct{})
-		c := &repeatingConn{request: request, stop: stop, done: sync.OnceFunc(func() { close(done) })}
+	return func(c *memoryConn) {
+		c.request = request
 		l.conns <- c
-		<-done
-		if c.failed > 0 {
-			tb.Errorf("%d of %d token requests failed", c.failed, c.failed+c.ok)
-		}
-		return c.ok
 	}
 }
 
@@ -140,7 +129,25 @@ func measureRate(cores int, work func(stop *atomic.Bool) int) float64 {
 // measurements alternate, because the speed of a shared machine changes within seconds. Run it with
 // -mutexprofile to look for a lock that requests share.
 func BenchmarkTwoCores(b *testing.B) {
-	requestTokens := startInMemory(b)
+	open := startInMemory(b)
+	requestTokens := func(stop *atomic.Bool) int {
+		var count struct {
+			n int
+			_ [128]byte // keeps the counters of two connections in different cache lines
+		}
+		done := make(chan struct{})
+		open(&memoryConn{
+			await: func() bool { return !stop.Load() },
+			answered: func(ok bool) {
+				if count.n++; !ok && !stop.Swap(true) {
+					b.Error("a token request failed")
+				}
+			},
+			closed: sync.OnceFunc(func() { close(done) }),
+		})
+		<-done
+		return count.n
+	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(b, err)
 	sign := func(stop *atomic.Bool) (n int) {
@@ -163,4 +170,54 @@ func BenchmarkTwoCores(b *testing.B) {
 	b.ReportMetric(tokens[2]/float64(b.N), "jwt/s")
 	b.ReportMetric(tokens[2]/tokens[1], "jwt-gain")
 	b.ReportMetric(signatures[2]/signatures[1], "sig-gain")
+}
+
+var openConnections = flag.Int("connections", 1000, "number of connections in BenchmarkOpenConnections")
+
+// BenchmarkOpenConnections holds more connections than a process may have files. The connections take turns, and
+// 64 of them have a request under way. It reports the CPU time of a request and the memory of the process.
+func BenchmarkOpenConnections(b *testing.B) {
+	open := startInMemory(b)
+	underWay := make(chan struct{}, 64)
+	var failed atomic.Int64
+	turns := make([]chan struct{}, *openConnections)
+	request := func(i int) {
+		underWay <- struct{}{}
+		turns[i%len(turns)] <- struct{}{}
+	}
+	for i := range turns {
+		turn := make(chan struct{})
+		turns[i] = turn
+		defer close(turn)
+		open(&memoryConn{
+			await: func() bool {
+				_, more := <-turn
+				return more
+			},
+			answered: func(ok bool) {
+				if !ok {
+					failed.Add(1)
+				}
+				<-underWay
+			},
+			closed: func() {},
+		})
+		request(i) // the first request allocates the connection's buffers
+	}
+	end := gobench.MeasureCPU(b)
+	// Each iteration uses every connection, so the garbage collector's work on all of them is measured.
+	perTurn := max(len(turns), 1000)
+	for b.Loop() {
+		for i := range perTurn {
+			request(i)
+		}
+	}
+	end(perTurn)
+	held, _, err := (&bench.Process{PID: os.Getpid()}).ReadMemory()
+	if err == nil {
+		b.ReportMetric(float64(held), "rss-bytes")
+	}
+	if n := failed.Load(); n > 0 {
+		b.Errorf("%d token requests failed", n)
+	}
 }

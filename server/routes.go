@@ -56,7 +56,10 @@ func (s *Server) buildHTTP() error {
 		return err
 	}
 	s.routes = slices.Concat(oauthRoutes, web.Routes(), pageRoutes, adminRoutes, devRoutes, gatewayRoutes, opsapi.Routes(s.opsDeps(), s.cfg.Dev))
-	connections := listen.FitConnections(s.cfg.Limits.Concurrency) // the node exits if its store cannot open a file
+	connections := s.cfg.Limits.Concurrency
+	if s.cfg.Hooks.Listen == nil { // simulated connections need no files
+		connections = listen.FitConnections(connections) // the node exits if its store cannot open a file
+	}
 	if connections < s.cfg.Limits.Concurrency {
 		s.log.Info("the limit of open files allows fewer connections than limits.concurrency; raise it with ulimit -n", "connections", connections)
 	}

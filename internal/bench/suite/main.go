@@ -39,7 +39,7 @@ type options struct {
 	strict, small     bool
 	peers             string // none, some, all
 	scale             string // file for the scale curves
-	targets           string // results of a comparison, to put on the page
+	targets, curves   string // results that replace only their part of the page
 	doc, from, readme string // the page to write, its input file, and the README to update
 }
 
@@ -64,6 +64,7 @@ func run() int {
 	flag.StringVar(&o.doc, "doc", "", "write this page and its plots from earlier results, without measuring")
 	flag.StringVar(&o.from, "from", filepath.Join("build", "bench.json"), "with -doc: the results file")
 	flag.StringVar(&o.targets, "targets", "", "with -doc: update only the table of targets, from these results of a run with -base")
+	flag.StringVar(&o.curves, "curves", "", "with -doc: update only the curves in these results of a run with -scale")
 	flag.StringVar(&o.readme, "readme", "README.md", "with -doc: the file that gets the summary table between its markers; empty for none")
 	flag.BoolVar(&o.strict, "strict", false, "exit with 1 if a result is below its floor")
 	flag.Parse()
@@ -75,6 +76,9 @@ func run() int {
 	}
 	if o.doc != "" && o.targets != "" {
 		return exitCode(publishTargets(o))
+	}
+	if o.doc != "" && o.curves != "" {
+		return exitCode(publishCurves(o))
 	}
 	if o.doc != "" {
 		return exitCode(publishPage(o))

@@ -43,6 +43,11 @@ func describeCurve(name string) (title, text string, columns []column) {
 	switch name {
 	case "connections":
 		return "Connections", "Each connection requests one ES256 token after another. A few dozen connections are enough to keep the server's one CPU core fully busy. Once the server's CPU core is fully busy, more connections increase the latency but not the request rate. Each open connection uses some of the server's memory for buffers.", defaultColumns()
+	case "simulated_connections":
+		return "Simulated connections", "A whole node serves connections that exist only in its memory, so the limit of open files does not apply. The connections take turns to request an ES256 token, and 64 requests are under way at any time. The results leave out the kernel's work and memory for sockets, and TLS.", []column{
+			{"cpu_us", "µs CPU", formatShort, true, 0},
+			{"rss_bytes", "memory MiB", formatMiB, true, 1 << 20},
+		}
 	case "gateways":
 		return "Gateways", "The load generator simulates the gateways, and each gateway keeps one long poll open. The load generator sends up to 20 revocations a second. *Delivery* is the time from the revocation request until a gateway has the revocation, measured over all gateways and revocations. The simulated gateways all compete for one core, so real gateways would get a revocation at least as fast as measured here. The column *µs CPU per revocation* is the node's CPU time to deliver one revocation to all gateways.", []column{
 			{"told_p50_us", "delivery, p50", bench.FormatMicroseconds, false, 0},
@@ -193,7 +198,7 @@ func (p page) capacityModel() string {
 // modelCPU writes the section of the performance page that estimates the cores and nodes needed for a million
 // requests a second. It prints with the printf-style function say.
 func (p page) modelCPU(say func(string, ...any)) {
-	say("**One million requests a second.** At this rate, a cluster needs one fully loaded core for every microsecond of CPU time that a request takes. A fully loaded core cannot respond quickly, so our capacity estimates assume an average core utilization of %g. The estimates assume cores like those of the benchmark machine, and a load that is spread evenly over the nodes. Our capacity estimates assume that throughput grows linearly with the number of cores. We measured only one core, but JWT requests share no lock that would limit the use of more cores. Our capacity estimates do not include the CPU cost of TLS.\n\n", busy)
+	say("**One million requests a second.** At this rate, a cluster needs one fully loaded core for every microsecond of CPU time that a request takes. A fully loaded core cannot respond quickly, so our capacity estimates assume an average core utilization of %g. The estimates assume cores like those of the benchmark machine, and a load that is spread evenly over the nodes. Our capacity estimates assume that throughput grows linearly with the number of cores. We measured only two cores (`jwt_two_cores`), but JWT requests share no lock that would limit the use of more cores. The table below leaves out TLS; the [cost model](benchmarking.md#a-million-tokens-a-second) includes it.\n\n", busy)
 	say("%s", tableHeader("a million a second of", "µs CPU each:", "busy cores:", "cores needed:", "as nodes of 32 cores:"))
 	for _, row := range []string{"jwt_client_credentials_es256", "jwt_client_credentials_eddsa", "jwt_client_credentials_rs256", "introspect_linearizable", "opaque_issue_1voter"} {
 		cpu, ok := p.rowMedian(row, "cpu_us")

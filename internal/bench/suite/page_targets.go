@@ -60,7 +60,7 @@ func publishTargets(o options) error {
 	if err != nil {
 		return err
 	}
-	if err := replaceSection(o.doc, targetsHeading, text); err != nil {
+	if err := replaceSection(o.doc, targetsHeading, text, "## The table"); err != nil {
 		return err
 	}
 	return save(targetsFile(o.doc), d)
@@ -84,16 +84,48 @@ func (d *comparisonDocument) keepOtherTargets(earlier comparisonDocument) {
 	}
 }
 
+// publishCurves puts the curves in the file o.curves on the page o.doc. It leaves the rest of the page as it is,
+// so a run of some curves can be published.
+func publishCurves(o options) error {
+	plots := strings.TrimSuffix(o.doc, filepath.Ext(o.doc))
+	p := page{Curves: &curves{}, dir: filepath.Base(plots)}
+	if err := readResults(o.curves, p.Curves); err != nil {
+		return err
+	}
+	if p.Curves.Small {
+		return fmt.Errorf("%s is from a smoke test; measure the curves with make scale", o.curves)
+	}
+	for _, s := range p.curveSections() {
+		parts := []string{s.Text + " This curve was measured at commit " + p.Curves.Commit + ".", s.Table}
+		if s.Skipped != "" {
+			parts = append(parts, "Larger sizes are missing: "+s.Skipped+".")
+		}
+		if err := replaceSection(o.doc, "### "+s.Title, strings.Join(append(parts, s.Images), "\n\n"), "## Where the next limit is"); err != nil {
+			return err
+		}
+		for _, plot := range s.plots {
+			if err := os.WriteFile(filepath.Join(plots, plot.file), []byte(plot.SVG()), 0o644); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
 // replaceSection replaces the text under a heading of a Markdown file, up to the next heading of the same or
-// a higher level.
-func replaceSection(path, heading, text string) error {
+// a higher level. If the file lacks the heading, the section is added before the heading `next`.
+func replaceSection(path, heading, text, next string) error {
 	page, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
 	before, rest, found := strings.Cut(string(page), "\n"+heading+"\n")
 	if !found {
-		return fmt.Errorf("%s has no heading %q; write the whole page with make bench", path, heading)
+		at := strings.Index(before, "\n"+next+"\n")
+		if at < 0 {
+			return fmt.Errorf("%s has no heading %q; write the whole page with make bench", path, next)
+		}
+		before, rest = before[:at], before[at:]
 	}
 	end := len(rest)
 	for level := strings.Index(heading, " "); level > 1; level-- {

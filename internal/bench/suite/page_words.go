@@ -73,6 +73,7 @@ func describeMetric(name string) string {
 		"overload_es256_recovery":                 "from the end of the ES256 flood until the node is back at 80 % of its peak",
 		"overload_es256_neighbour":                "share of another client's requests that succeed during the ES256 flood",
 		"overload_es256_neighbour_p99":            "p99 latency of another client during the ES256 flood",
+		"tls_kept":                                "an ES256 token over a TLS connection that stays open",
 		"tls_full":                                "an ES256 token over a new TLS connection, ECDSA certificate",
 		"tls_resumed":                             "the same over a session that another node began",
 		"tls_full_rsa":                            "an ES256 token over a new TLS connection, RSA certificate",

@@ -33,6 +33,7 @@ func tlsMetrics() []metricSpec {
 		return costMetric(name, "µs CPU", limit, 0, cpuMetric(name), cpuMetric(bare), name, bare)
 	}
 	return []metricSpec{
+		connection("tls_kept", "without TLS", "jwt_client_credentials_es256"),
 		connection("tls_full", "bare handshake", "tls_bare"),
 		connection("tls_resumed", "bare resumption", "tls_bare_resumed"),
 		connection("tls_full_rsa", "bare handshake", "tls_bare_rsa"),
@@ -53,6 +54,7 @@ func (s *testbed) tlsSetups() []rowSetup {
 		return rsa.GenerateKey(rand.Reader, 2048)
 	})
 	return []rowSetup{
+		{"tls_kept", p256.prepareKept},
 		{"tls_bare", p256.prepareBare(false)},
 		{"tls_full", p256.prepareNode(false)},
 		{"tls_bare_resumed", p256.prepareBare(true)},
@@ -131,14 +133,30 @@ func (t *tlsServers) prepareBare(resume bool) func(context.Context) (runner, err
 	}
 }
 
+func (t *tlsServers) startNodes(ctx context.Context) (err error) {
+	if t.nodes.trust, err = t.trust(); err != nil {
+		return err
+	}
+	return t.nodes.start(ctx)
+}
+
+// prepareKept prepares the benchmark in which ES256 tokens are requested from a follower over TLS connections
+// that stay open.
+func (t *tlsServers) prepareKept(ctx context.Context) (runner, error) {
+	return func(ctx context.Context) (bench.Metrics, error) {
+		nodes, err := t.nodes.orderNodes(ctx, atFollower)
+		if err != nil {
+			return nil, err
+		}
+		return t.s.measureLoad(ctx, load{server: t.nodes.serversOf(nodes[0])[0], client: t.nodes.jwt, mix: bench.Mix{Issue: 1}, trust: t.nodes.trust})
+	}, t.startNodes(ctx)
+}
+
 // prepareNode returns the setup of the benchmark in which each ES256 token is requested over a new
 // connection to a follower. If resume is set, the connections use a ticket that the other follower issued.
 func (t *tlsServers) prepareNode(resume bool) func(context.Context) (runner, error) {
-	return func(ctx context.Context) (_ runner, err error) {
-		if t.nodes.trust, err = t.trust(); err != nil {
-			return nil, err
-		}
-		if err := t.nodes.start(ctx); err != nil {
+	return func(ctx context.Context) (runner, error) {
+		if err := t.startNodes(ctx); err != nil {
 			return nil, err
 		}
 		client := t.nodes.jwt

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/bench"
 	"github.com/keyraft/keyraft/internal/e2e/proc"
+	"github.com/keyraft/keyraft/internal/listen"
 )
 
 // curves is the content of scale.json: how the results change as data and load grow.
@@ -49,7 +51,7 @@ type point struct {
 type sweep struct {
 	name  string
 	sizes []int
-	share float64 // fraction of the total time budget
+	share float64 // of the time budget, relative to the other selected sweeps
 	begin func(ctx context.Context) (at func(ctx context.Context, n int) (bench.Metrics, error), err error)
 }
 
@@ -58,7 +60,7 @@ type sweep struct {
 const maxSmallSize = 1000
 
 // budget is the approximate total time allowed for all scaling benchmarks.
-const budget = 12 * time.Minute
+const budget = 13 * time.Minute
 
 func powersOfTen(from, to float64) (out []int) {
 	for e := from; e <= to; e++ {
@@ -69,8 +71,9 @@ func powersOfTen(from, to float64) (out []int) {
 
 func (s *testbed) allSweeps() []sweep {
 	return []sweep{
-		{"connections", []int{1, 4, 16, 64, 256, 1024, 4096}, 0.05, s.sweepConnections},
-		{"gateways", []int{1, 10, 100, 300, 1000}, 0.07, s.sweepGateways},
+		{"connections", []int{1, 4, 16, 64, 256, 1024, 4096, 16_000}, 0.05, s.sweepConnections},
+		{"simulated_connections", powersOfTen(3, 5), 0.05, s.sweepSimulatedConnections},
+		{"gateways", []int{1, 10, 100, 300, 1000, 5000}, 0.07, s.sweepGateways},
 		{"clients", powersOfTen(3, 6), 0.13, s.sweepClients},
 		{"tenants", powersOfTen(1, 4), 0.16, s.sweepTenants},
 		{"opaque_tokens", powersOfTen(3, 6), 0.21, s.sweepTokens},
@@ -88,12 +91,13 @@ func measureScale(ctx context.Context, o options) (err error) {
 	defer func() { err = errors.Join(err, s.stop()) }()
 	d := curves{Machine: bench.Machine(), Commit: buildCommit(), Small: o.small, Curves: []curve{}}
 	saved := time.Duration(0) // unused time carries over to the next curve
-	for _, w := range s.allSweeps() {
-		allowed, begun := saved+time.Duration(w.share*float64(budget)), time.Now()
-		if !o.only.MatchString(w.name) {
-			saved = allowed
-			continue
-		}
+	sweeps := slices.DeleteFunc(s.allSweeps(), func(w sweep) bool { return !o.only.MatchString(w.name) })
+	shares := 0.0
+	for _, w := range sweeps {
+		shares += w.share
+	}
+	for _, w := range sweeps {
+		allowed, begun := saved+time.Duration(w.share/shares*float64(budget)), time.Now()
 		c, failed := w.run(ctx, o, allowed)
 		saved = max(0, allowed-time.Since(begun))
 		if len(c.Points) > 0 {
@@ -145,6 +149,10 @@ func (w sweep) run(ctx context.Context, o options, allowed time.Duration) (curve
 		f, err := at(within, n)
 		late := within.Err() != nil && ctx.Err() == nil
 		cancel()
+		if errors.Is(err, errFewFiles) {
+			c.Skipped = fmt.Sprintf("for %s, %s", formatGrouped(float64(n)), err)
+			break
+		}
 		if err != nil && late {
 			c.Skipped = fmt.Sprintf("%s took more than %s", formatGrouped(float64(n)), limit.Round(time.Second))
 			break
@@ -187,14 +195,32 @@ func save(path string, v any) error {
 // sweepConnections starts a node and returns a benchmark function for it. The function measures JWT issuance
 // over the given number of concurrent connections.
 func (s *testbed) sweepConnections(ctx context.Context) (func(context.Context, int) (bench.Metrics, error), error) {
-	v, err := s.startNode(ctx, "connections", "--limits-conns-per-ip=8192", "--limits-queue-time=1m")
+	v, err := s.startNode(ctx, "connections", "--limits-conns-per-ip=16384", "--limits-queue-time=1m")
 	if err != nil {
 		return nil, err
 	}
 	client, err := v.register(ctx, map[string]any{"access_token_signed_response_alg": "ES256"})
 	return func(ctx context.Context, n int) (bench.Metrics, error) {
-		return s.measureLoad(ctx, load{server: v, client: client, mix: bench.Mix{Issue: 1}, connections: n})
+		if listen.FitConnections(n) < n {
+			return nil, errFewFiles
+		}
+		// Each connection should get an answer during the warm-up, and several during the measurement.
+		const slowRequest = 100 * time.Microsecond
+		longer := *s
+		longer.o.warmup = max(s.o.warmup, time.Duration(n)*2*slowRequest)
+		longer.o.long = max(s.o.long, time.Duration(n)*3*slowRequest)
+		return longer.measureLoad(ctx, load{server: v, client: client, mix: bench.Mix{Issue: 1}, connections: n})
 	}, err
+}
+
+var errFewFiles = errors.New("the limit of open files is too low (ulimit -n)")
+
+// sweepSimulatedConnections returns a function that measures a whole node whose connections are in memory. They
+// need no files and no ports, so their number is not limited by this machine.
+func (s *testbed) sweepSimulatedConnections(context.Context) (func(context.Context, int) (bench.Metrics, error), error) {
+	return func(ctx context.Context, n int) (bench.Metrics, error) {
+		return s.goBenchmark(ctx, []int{s.serverCore}, s.o.long, "server", "BenchmarkOpenConnections", "-connections", strconv.Itoa(n))
+	}, nil
 }
 
 // activeClients limits how many OAuth clients request tokens in the benchmark that scales the number of

@@ -17,6 +17,7 @@ import (
 	"github.com/keyraft/keyraft/gateway"
 	"github.com/keyraft/keyraft/internal/bench"
 	"github.com/keyraft/keyraft/internal/e2e/proc"
+	"github.com/keyraft/keyraft/internal/listen"
 )
 
 // syncTimeout is how long a gateway may take to load all revocations.
@@ -212,6 +213,9 @@ func (s *testbed) sweepGateways(ctx context.Context) (func(context.Context, int)
 	api := v.adminAPI()
 	credential, err := api.RegisterGateway(ctx, "scale")
 	return func(ctx context.Context, n int) (bench.Metrics, error) {
+		if listen.FitConnections(n) < n {
+			return nil, errFewFiles
+		}
 		ctx, stop := context.WithCancel(ctx)
 		c := &simulatedGateways{url: v.ready.URL, credential: credential.Credential, http: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: n}}}
 		defer c.http.CloseIdleConnections()
@@ -231,8 +235,12 @@ func (s *testbed) sweepGateways(ctx context.Context) (func(context.Context, int)
 			return nil, fmt.Errorf("the first revocation: %s", o.Kind)
 		}
 		r.all.Reset()
+		rate, long := min(20, 5000/float64(n)), s.o.long
+		if !s.o.small {
+			long = max(long, time.Duration(10/rate*float64(time.Second))) // at least ten revocations
+		}
 		f, err := resultsOf(bench.Run(ctx, bench.Load{
-			Ops: []string{"revoke"}, Workers: []bench.Worker{r}, Rate: min(20, 5000/float64(n)), Warmup: s.o.warmup, Duration: s.o.long,
+			Ops: []string{"revoke"}, Workers: []bench.Worker{r}, Rate: rate, Warmup: s.o.warmup, Duration: long,
 			GiveUp: 30 * time.Second, Server: &bench.Process{PID: v.proc.PID()},
 		}))
 		if failed := c.failed.Load(); failed != nil {

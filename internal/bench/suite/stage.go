@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -167,6 +168,7 @@ type load struct {
 	mix         bench.Mix
 	tokens      int
 	connections int
+	trust       *tls.Config // for servers with TLS
 }
 
 // targetURLs returns the URLs of the servers that receive the load.
@@ -194,7 +196,7 @@ func (l load) serverProcess() *bench.Process {
 func (s *testbed) measureLoad(ctx context.Context, l load) (bench.Metrics, error) {
 	l.connections = cmp.Or(l.connections, s.o.connections)
 	target := bench.Target{
-		Servers: l.targetURLs(), Token: l.token,
+		Servers: l.targetURLs(), Token: l.token, TLS: l.trust,
 		Client: bench.Credentials{ID: l.client.ID, Secret: l.client.Secret, Form: true},
 	}
 	if l.token == "" { // the node's own clients use the header
@@ -312,7 +314,7 @@ func (s *testbed) goBenchmark(ctx context.Context, cores []int, long time.Durati
 	if ns, ok := reported["cpu-ns/op"]; ok {
 		f["cpu_us"] = ns / 1000
 	}
-	for unit, figure := range map[string]string{"allocs/op": "allocs", "ns/row": "wall_ns_row", "B/row": "row_bytes", "B/revocation": "each_bytes", "p50-us": "p50_us", "p99-us": "p99_us"} {
+	for unit, figure := range map[string]string{"allocs/op": "allocs", "ns/row": "wall_ns_row", "B/row": "row_bytes", "B/revocation": "each_bytes", "p50-us": "p50_us", "p99-us": "p99_us", "rss-bytes": "rss_bytes"} {
 		if v, ok := reported[unit]; ok {
 			f[figure] = v
 		}

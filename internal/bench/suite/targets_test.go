@@ -128,3 +128,25 @@ func TestPublishTargets(t *testing.T) {
 		t.Error("a smoke test was published")
 	}
 }
+
+// TestPublishCurves checks that a run of some curves replaces one curve, adds another and keeps the rest.
+func TestPublishCurves(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	o := options{doc: filepath.Join(dir, "performance.md"), curves: filepath.Join(dir, "scale.json")}
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "performance"), 0o700))
+	require.NoError(t, os.WriteFile(o.doc, []byte("\n### Connections\n\nstale\n\n### Clients\n\nkept\n\n## Where the next limit is\n\nend\n"), 0o600))
+	c := sampleCurves()
+	c.Curves = c.Curves[:2]
+	require.NoError(t, save(o.curves, c))
+	require.NoError(t, publishCurves(o))
+	text, err := os.ReadFile(o.doc)
+	require.NoError(t, err)
+	for _, want := range []string{"| 16,000 |", ".svg)\n\n### Clients\n\nkept\n\n### Simulated connections\n", "| 100,000 |", ".svg)\n\n## Where the next limit is\n\nend\n"} {
+		if !strings.Contains(string(text), want) || strings.Contains(string(text), "stale") {
+			t.Errorf("want %q and no stale text in:\n%s", want, text)
+		}
+	}
+	_, err = os.Stat(filepath.Join(dir, "performance", "scale_simulated_connections_cpu.svg"))
+	require.NoError(t, err)
+}
