@@ -100,12 +100,16 @@ type delivery struct {
 	at   time.Time
 }
 
+// instancesPerCredential stays below the 1024 long polls that a node allows for one credential.
+const instancesPerCredential = 1000
+
 // simulatedGateways long-poll like real gateways, but read only the latest event number from a response.
 type simulatedGateways struct {
-	url, credential string
-	http            *http.Client
-	moved           []chan delivery // one per gateway
-	failed          atomic.Pointer[error]
+	url         string
+	credentials []string // one for each instancesPerCredential gateways
+	http        *http.Client
+	moved       []chan delivery // one per gateway
+	failed      atomic.Pointer[error]
 }
 
 // pollLoop long-polls as gateway i until ctx is done. It sends each new latest event number to c.moved[i].
@@ -134,7 +138,7 @@ func (c *simulatedGateways) pollOnce(ctx context.Context, i int, since uint64, w
 	if err != nil {
 		return 0, err
 	}
-	req.Header.Set("Authorization", "Bearer "+c.credential)
+	req.Header.Set("Authorization", "Bearer "+c.credentials[i/instancesPerCredential])
 	resp, err := c.http.Do(req)
 	if err != nil {
 		return 0, err
@@ -211,13 +215,20 @@ func (s *testbed) sweepGateways(ctx context.Context) (func(context.Context, int)
 		return nil, err
 	}
 	api := v.adminAPI()
-	credential, err := api.RegisterGateway(ctx, "scale")
+	var credentials []string
 	return func(ctx context.Context, n int) (bench.Metrics, error) {
 		if listen.FitConnections(n) < n {
 			return nil, errFewFiles
 		}
+		for len(credentials)*instancesPerCredential < n {
+			g, err := api.RegisterGateway(ctx, "scale-"+strconv.Itoa(len(credentials)))
+			if err != nil {
+				return nil, err
+			}
+			credentials = append(credentials, g.Credential)
+		}
 		ctx, stop := context.WithCancel(ctx)
-		c := &simulatedGateways{url: v.ready.URL, credential: credential.Credential, http: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: n}}}
+		c := &simulatedGateways{url: v.ready.URL, credentials: credentials, http: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: n}}}
 		defer c.http.CloseIdleConnections()
 		var polling sync.WaitGroup
 		defer polling.Wait()
@@ -252,5 +263,5 @@ func (s *testbed) sweepGateways(ctx context.Context) (func(context.Context, int)
 		f["told_p50_us"], f["told_p99_us"] = float64(r.all.At(50))/1e3, float64(r.all.At(99))/1e3
 		f["cpu_us_each"] = f["cpu_us"] / float64(n)
 		return f, nil
-	}, err
+	}, nil
 }
