@@ -81,7 +81,7 @@ func (w tlsEnv) dial(n *node, conf *tls.Config) keptConn {
 // send sends one request, and returns the status of the response. With a form, it requests a token.
 func (c keptConn) send(t *testing.T, form string) int {
 	t.Helper()
-	req := must(http.NewRequest(http.MethodGet, "https://127.0.0.1/healthz", nil))(t)
+	req := must(http.NewRequest(http.MethodGet, "https://127.0.0.1/livez", nil))(t)
 	if form != "" {
 		req = must(http.NewRequest(http.MethodPost, "https://127.0.0.1/oauth2/token", strings.NewReader(form)))(t)
 		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
@@ -137,7 +137,7 @@ func (w tlsEnv) checkOpenSSL(t *testing.T, nodes []*node) {
 		connect := func(n *node, want string, args ...string) {
 			t.Helper()
 			args = append([]string{"s_client", version, "-connect", n.addr, "-CAfile", "first.pem", "-verify_return_error", "-ign_eof", "-alpn", "h2,http/1.1"}, args...)
-			out := must(w.openssl(w.stepContext(), "GET /healthz HTTP/1.1\r\nHost: first.example\r\nConnection: close\r\n\r\n", args...))(t)
+			out := must(w.openssl(w.stepContext(), "GET /livez HTTP/1.1\r\nHost: first.example\r\nConnection: close\r\n\r\n", args...))(t)
 			if !strings.Contains(out, "\n"+want+", TLS") || !strings.Contains(out, "HTTP/1.1 200") || !strings.Contains(out, "ALPN protocol: http/1.1") {
 				t.Errorf("%v at %s: want a session that is %s:\n%s", args, n.name, want, out)
 			}
