@@ -54,7 +54,7 @@ type target struct {
 }
 
 // externalSignerRow is the benchmark of RS256 tokens whose key is in the external signer.
-const externalSignerRow = "jwt_client_credentials_rs256_external"
+const externalSignerRow = "jwt_client_credentials_rs256_openssl"
 
 // allTargets returns the table of targets. Readers of the JSON results rely on the names.
 func allTargets() []target {
