@@ -96,7 +96,7 @@ func publishCurves(o options) error {
 		return fmt.Errorf("%s is from a smoke test; measure the curves with make scale", o.curves)
 	}
 	for _, s := range p.curveSections() {
-		parts := []string{s.Text + " This curve was measured at commit " + p.Curves.Commit + ".", s.Table}
+		parts := []string{s.Text + " This curve was measured at commit " + p.Curves.Commit + ", on " + p.Curves.Machine + ".", s.Table}
 		if s.Skipped != "" {
 			parts = append(parts, "Larger sizes are missing: "+s.Skipped+".")
 		}
