@@ -138,6 +138,10 @@ func cutIntoTurns(o options, rows []string) (each options, turns int) {
 		return o, 1
 	case slices.Contains(rows, "jwt_two_cores"): // it alternates by itself
 		return o, 1
+	case slices.Contains(rows, "jwt_client_credentials_rs256"), slices.Contains(rows, "introspect_linearizable"), slices.Contains(rows, "introspect_leader"):
+		// One RS256 token for each connection can take a whole turn. Each turn of introspections first issues
+		// its tokens, and the node needs a moment to finish those writes.
+		o.turn *= 5
 	}
 	turns = max(1, int(o.long/o.turn))
 	o.long /= time.Duration(turns)
