@@ -12,7 +12,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -35,6 +34,7 @@ import (
 	"github.com/keyraft/keyraft/internal/listen"
 	"github.com/keyraft/keyraft/internal/seal"
 	"github.com/keyraft/keyraft/internal/signers"
+	"github.com/keyraft/keyraft/internal/tickets"
 	"github.com/keyraft/keyraft/keymanagers/connectors"
 	"github.com/keyraft/keyraft/keymanagers/connectors/plugin"
 	"github.com/keyraft/keyraft/storage"
@@ -68,6 +68,9 @@ type Server struct {
 	plugins           *plugin.Host // connector plug-ins
 	helpers           []*signers.Helper
 	adminTokenUnshown bool // creds.AdminToken was generated and saved, but not printed yet
+
+	tickets   *tickets.Keyring // nil without TLS
+	certFiles *certFiles       // nil without certificate files
 
 	services  *Services
 	assembled chan struct{} // closed when services is set
@@ -180,7 +183,7 @@ func (s *Server) openResources(ctx context.Context) error {
 		}
 		s.adminTokenUnshown = s.creds.AdminToken != ""
 	}
-	if s.tls, err = serverTLS(&s.cfg.Config); err != nil {
+	if err := s.openTLS(); err != nil {
 		return err
 	}
 	if s.api, err = s.cfg.listenAPI(); err != nil {
@@ -381,6 +384,9 @@ func (s *Server) Run(ctx context.Context) error {
 			s.ids.Run(opsCtx)
 		}
 	})
+	if s.tickets != nil {
+		background.Go(func() { s.tickets.Run(opsCtx, s.node) })
+	}
 	if s.ops != nil {
 		background.Go(func() { serveOps(opsCtx, s.ops, opsapi.Handler(s.opsDeps()), s.log) })
 	}
@@ -536,52 +542,4 @@ func (s *Server) updateIssuer(ctx context.Context) error {
 		s.log.Warn("this node has changed the issuer of the whole cluster; set the same issuer on every node", "old", c.GetIssuer(), "new", want)
 	}
 	return r.Err()
-}
-
-// printReady prints the JSON line that announces the node's readiness and, with --dev, usage instructions.
-func (s *Server) printReady() error {
-	issuer, err := s.services.SigningKeys.Issuer(s.node.LocalView(), tokens.DefaultTenant)
-	if err != nil {
-		return err
-	}
-	line := map[string]any{
-		"msg": "ready", "issuer": issuer, "url": s.url, "api_addr": s.apiAddr(), "cluster_addr": s.node.ClusterAddr(),
-		"gossip_addr": s.addrs.GossipAddr, "gateway_gossip_addr": s.addrs.GatewayGossip,
-		"node_id": s.node.ID(), "cluster_id": s.node.ClusterID(), "data_dir": s.cfg.Data,
-	}
-	if s.cfg.DevTLS {
-		line["cacert"] = filepath.Join(s.cfg.Data, devCertFile) // for KEYRAFT_CACERT
-	}
-	if s.ops != nil {
-		line["ops_addr"] = s.ops.Addr().String()
-	}
-	if s.creds.AdminToken != "" && (s.cfg.Dev || s.cfg.AdminTokenFile == "" || s.adminTokenUnshown) {
-		line["admin_token"] = s.creds.AdminToken
-	}
-	if s.cfg.Dev {
-		for name, value := range map[string]string{
-			"client_id": s.creds.ClientID, "client_secret": s.creds.ClientSecret,
-			"gateway_credential": s.creds.GatewayCredential, "gossip_key": s.creds.GossipKey,
-		} {
-			if value != "" {
-				line[name] = value
-			}
-		}
-	}
-	raw, err := json.Marshal(line)
-	if err != nil {
-		return err
-	}
-	if _, err := s.cfg.Stdout.Write(append(raw, '\n')); err != nil {
-		return fmt.Errorf("print the ready line: %w", err)
-	}
-	if s.adminTokenUnshown {
-		if err := os.Remove(filepath.Join(s.cfg.Data, adminFile)); err != nil {
-			return fmt.Errorf("remove the saved admin token: %w", err)
-		}
-	}
-	if s.cfg.Dev {
-		s.printHelp()
-	}
-	return nil
 }

@@ -88,6 +88,7 @@ func allMetrics(o options) []metricSpec {
 		signerMetrics(o),
 		memoryMetrics(o),
 		tenantMetrics(),
+		tlsMetrics(),
 		overloadMetrics(), // F16
 	)
 }
@@ -211,6 +212,7 @@ func (s *testbed) rowSetups() []rowSetup {
 		s.peerSetups(),
 		s.memorySetups(),
 		s.tenantSetups(),
+		s.tlsSetups(),
 		s.overloadSetups(),
 	)
 }
