@@ -36,7 +36,7 @@ const (
 )
 
 // Nodes is the part of a cluster node that a Keyring uses. Ask must encrypt the message and must reach only
-// members of the cluster.
+// the named node.
 type Nodes interface {
 	ID() string
 	NodeIDs() []string
@@ -77,11 +77,13 @@ type Keyring struct {
 	mu     sync.Mutex
 	own    []*key
 	others map[string][]*key // by node ID
+	nodes  Nodes             // nil before Run
+	told   map[string]bool   // the nodes that were sent this node's keys
 }
 
 // NewKeyring returns a Keyring with one key. Run shares and rotates the keys.
 func NewKeyring() *Keyring {
-	r := &Keyring{others: map[string][]*key{}}
+	r := &Keyring{others: map[string][]*key{}, told: map[string]bool{}}
 	r.replaceAllKeys()
 	return r
 }
@@ -114,6 +116,7 @@ func (r *Keyring) replaceAllKeys() {
 	r.change(func() {
 		r.own = []*key{fresh}
 		clear(r.others)
+		clear(r.told)
 	})
 	r.current.Store(fresh)
 }
@@ -121,13 +124,15 @@ func (r *Keyring) replaceAllKeys() {
 // Run rotates this node's key and exchanges keys with the other nodes, until ctx is done. It needs no leader.
 // A node that is down, cut off or older only causes full handshakes. Call Run once.
 func (r *Keyring) Run(ctx context.Context, nodes Nodes) {
+	r.change(func() { r.nodes = nodes })
 	var members []string
 	var pause time.Duration
 	var due time.Time // of the next exchange
 	for {
 		was := members
+		told := r.listTold() // a node may join and be removed between two checks
 		members = nodes.NodeIDs()
-		if slices.ContainsFunc(was, func(id string) bool { return !slices.Contains(members, id) }) {
+		if slices.ContainsFunc(slices.Concat(was, told), func(id string) bool { return !slices.Contains(members, id) }) {
 			r.replaceAllKeys() // the removed node knows all of them
 		}
 		next := r.current.Load()
@@ -156,6 +161,12 @@ func (r *Keyring) Run(ctx context.Context, nodes Nodes) {
 	}
 }
 
+func (r *Keyring) listTold() []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Collect(maps.Keys(r.told))
+}
+
 // exchangeKeys sends this node's keys to each other member, and stores the keys in the answer.
 func (r *Keyring) exchangeKeys(ctx context.Context, nodes Nodes, members []string) {
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
@@ -166,7 +177,7 @@ func (r *Keyring) exchangeKeys(ctx context.Context, nodes Nodes, members []strin
 			continue
 		}
 		asked.Go(func() {
-			answer, err := nodes.Ask(ctx, id, Topic, r.encodeOwnKeys())
+			answer, err := nodes.Ask(ctx, id, Topic, r.encodeOwnKeys(id))
 			if err != nil || r.storeKeys(id, answer) != nil {
 				r.counts.failedExchanges.Add(1)
 			}
@@ -176,12 +187,25 @@ func (r *Keyring) exchangeKeys(ctx context.Context, nodes Nodes, members []strin
 }
 
 // HandleExchange stores the keys that the node `from` has sent, and returns this node's keys. It is the handler
-// of Topic. The caller must have authenticated the node.
+// of Topic. The caller must have authenticated the node. HandleExchange fails before Run has started, and if this
+// node does not know the sender as a member.
 func (r *Keyring) HandleExchange(_ context.Context, from string, body []byte) ([]byte, error) {
+	// A connection does not prove membership. A node that may be outdated accepts unknown peers, and the connection
+	// of a removed node stays open for a moment.
+	if !r.isMember(from) {
+		return nil, errors.New("this node does not know the sender as a member of the cluster")
+	}
 	if err := r.storeKeys(from, body); err != nil {
 		return nil, err
 	}
-	return r.encodeOwnKeys(), nil
+	return r.encodeOwnKeys(from), nil
+}
+
+func (r *Keyring) isMember(id string) bool {
+	r.mu.Lock()
+	nodes := r.nodes
+	r.mu.Unlock()
+	return nodes != nil && slices.Contains(nodes.NodeIDs(), id)
 }
 
 // sentKey is a key in a message between nodes.
@@ -192,9 +216,11 @@ type sentKey struct {
 	LeftMillis int64 `json:"left_ms"`
 }
 
-func (r *Keyring) encodeOwnKeys() []byte {
+// encodeOwnKeys returns the message for the node `to`, and notes who has received the keys.
+func (r *Keyring) encodeOwnKeys(to string) []byte {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.told[to] = true
 	var sent []sentKey
 	for _, k := range r.own {
 		sent = append(sent, sentKey{k.id[:], k.secret[:], time.Until(k.expires).Milliseconds()})

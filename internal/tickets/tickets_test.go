@@ -222,6 +222,39 @@ func TestRemovalReplacesAllKeys(t *testing.T) {
 	})
 }
 
+// TestOnlyMembersExchangeKeys checks that a peer outside the cluster can neither read keys nor add its own.
+func TestOnlyMembersExchangeKeys(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		running := newTestCluster(t).start("a", tls.NoClientCert).ring
+		for name, ring := range map[string]*Keyring{"running": running, "starting": NewKeyring()} {
+			answer, err := ring.HandleExchange(t.Context(), "stranger", NewKeyring().encodeOwnKeys("a"))
+			if err == nil || answer != nil || ring.Counts().Keys != 1 {
+				t.Errorf("a %s node answers %d bytes and %v, and has %d keys", name, len(answer), err, ring.Counts().Keys)
+			}
+		}
+	})
+}
+
+// TestBriefMemberKeepsNoKey lets a node join and leave between two checks of the member list.
+func TestBriefMemberKeepsNoKey(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t)
+		a, brief := c.start("a", tls.NoClientCert), c.start("brief", tls.NoClientCert)
+		known := a.ring.current.Load().id
+		if (*brief.ring.byID.Load())[known] == nil {
+			t.Fatal("the new member did not get the key")
+		}
+		brief.stop()
+		c.change(func() { delete(c.rings, "brief") })
+		time.Sleep(2 * checkEvery)
+		if (*a.ring.byID.Load())[known] != nil || a.ring.Counts().Keys != 1 {
+			t.Error("a key that the removed node knows is still in use")
+		}
+	})
+}
+
 // TestOlderNode checks that tickets of crypto/tls and of a Keyring only cause a full handshake at the other.
 func TestOlderNode(t *testing.T) {
 	forBothVersions(t, func(t *testing.T, c *testCluster, client *tls.Config) {
@@ -252,7 +285,7 @@ func FuzzDecryptTicket(f *testing.F) {
 
 // FuzzStoreKeys checks that a message cannot make a node keep many keys, or keep a key for long.
 func FuzzStoreKeys(f *testing.F) {
-	valid := NewKeyring().encodeOwnKeys()
+	valid := NewKeyring().encodeOwnKeys("other")
 	for _, seed := range [][]byte{valid, bytes.Replace(valid, []byte(`"left_ms":`), []byte(`"left_ms":99999999999`), 1), []byte(`[{"id":"AA=="}]`), []byte("{")} {
 		f.Add(seed)
 	}
