@@ -184,6 +184,7 @@ func (w tlsEnv) checkRenewal(t *testing.T, nodes []*node) {
 	n, fresh := nodes[0], &tls.Config{RootCAs: w.roots}
 	resuming := &tls.Config{RootCAs: w.roots, ClientSessionCache: tls.NewLRUClientSessionCache(1)}
 	open := w.dial(n, resuming)
+	open.send(t, "") // a node soon closes a connection that has never sent a request
 	presented := func() string {
 		if status := open.send(t, ""); status != http.StatusOK {
 			t.Fatalf("the open connection gets status %d", status)
