@@ -48,6 +48,9 @@ func (n *Node) open(ctx context.Context) error {
 	if err := n.claimFolder(); err != nil {
 		return err
 	}
+	if err := n.moveLog(); err != nil {
+		return err
+	}
 	n.committedEpoch.Store(max(n.fsm.View().Epoch(), 1)) // a leader confirms this state before it is served (R13)
 	n.chains.forget()                                    // a snapshot may have replaced the state
 	n.chains.record(pointOf(n.fsm.View()))
@@ -112,11 +115,12 @@ func (n *Node) openStores() error {
 	n.latch = storage.NewLatch(n.haltForStore)
 	logs := logstore.Options{
 		Latch: n.latch, Stall: n.cfg.Storage.Stall, Logger: raftLogger(n.log),
-		Observe: n.observeDisk,
-		Fault:   n.cfg.LogFault,
+		Observe:      n.observeDisk,
+		Fault:        n.cfg.LogFault,
+		SegmentBytes: n.cfg.SegmentBytes,
 	}
 	var err error
-	if n.store, err = logstore.Open(filepath.Join(n.cfg.DataDir, "raft.db"), logs); err != nil {
+	if n.store, err = logstore.Open(filepath.Join(n.cfg.DataDir, logFile), logs); err != nil {
 		return err
 	}
 	files, err := logstore.NewSnapshots(n.cfg.DataDir, 2, logs)

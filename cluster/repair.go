@@ -28,7 +28,7 @@ func CheckIdentityFile(dir string) error {
 		}
 	case !errors.Is(err, os.ErrNotExist):
 		return fmt.Errorf("read this node's identity: %w", err)
-	case hasAny(dir, logFile, stateDir, snapshotsDir, rejoinFile):
+	case hasAny(dir, logFile, walDir, stateDir, snapshotsDir, rejoinFile):
 		return identityError(dir, fmt.Errorf("it holds a node's data, but %s is missing", identityFile))
 	}
 	return nil
@@ -58,7 +58,7 @@ func (n *Node) checkLogFile() error {
 	switch {
 	case hasAny(dir, logFile, rejoinFile, bootstrapFile):
 		return nil
-	case n.id.IntroducerID == "" || hasAny(dir, stateDir, snapshotsDir):
+	case n.id.IntroducerID == "" || hasAny(dir, walDir, stateDir, snapshotsDir):
 		return n.dataFolderError("the raft log %s is missing or empty", logFile)
 	}
 	// The first start may have ended right after the join. There is nothing to set aside.
@@ -167,7 +167,11 @@ func (f *folderFacts) raiseLogEnd(term, index uint64) {
 }
 
 func (f *folderFacts) readLog(dir string) error {
-	store, err := logstore.Open(filepath.Join(dir, logFile), logstore.Options{})
+	store, openErr := logstore.Open(filepath.Join(dir, logFile), logstore.Options{})
+	err := openErr
+	if logstore.IsDamaged(openErr) { // the vote survives damage in the segments
+		store, err = logstore.OpenVote(filepath.Join(dir, logFile))
+	}
 	if err != nil {
 		return err
 	}
@@ -183,8 +187,8 @@ func (f *folderFacts) readLog(dir string) error {
 	if err != nil {
 		return err
 	}
-	if f.vote, err = store.ReadVote(); err != nil {
-		return err
+	if f.vote, err = store.ReadVote(); err != nil || openErr != nil {
+		return errors.Join(openErr, err)
 	}
 	if err := store.Verify(); err != nil {
 		return err
@@ -276,7 +280,7 @@ func repairFolder(dir string, out *RepairResult) (folder string, err error) {
 	if earlier != nil {
 		plan = earlier
 	}
-	if plan.Moved && hasAny(dir, logFile, stateDir) { // the data that was fetched since is damaged too
+	if plan.Moved && hasAny(dir, logFile, walDir, stateDir) { // the data that was fetched since is damaged too
 		plan.Moved = false
 		plan.Folder = ""
 	}

@@ -42,7 +42,7 @@ func RescueData(dir, scratch string, w io.Writer, log *slog.Logger) (RescueResul
 	if err != nil {
 		return RescueResult{}, fmt.Errorf("%s holds no node's state: %w", dir, err)
 	}
-	for _, name := range []string{"raft.db", "snapshots", "state"} {
+	for _, name := range []string{logFile, walDir, snapshotsDir, stateDir} {
 		if err := copyTree(filepath.Join(scratch, name), filepath.Join(dir, name)); err != nil {
 			return RescueResult{}, fmt.Errorf("copy %s: %w", filepath.Join(dir, name), err)
 		}

@@ -35,22 +35,32 @@ func (s *Store) Verify() error {
 		}
 		last, err := s.engine.LastIndex()
 		for index := first; err == nil && index != 0 && index <= last; index++ {
-			if err = s.readEntry(index, &raft.Log{}); err != nil {
-				err = fmt.Errorf("entry %d of the raft log %s is damaged: %w", index, s.path, err)
+			if _, err = readEntry(s.engine, index); err != nil {
+				err = fmt.Errorf("entry %d of the raft log %s is damaged: %w", index, s.entriesPath(), err)
 			}
 		}
 		return err
 	})
 }
 
-func (s *Store) readEntry(index uint64, entry *raft.Log) error {
-	if err := s.engine.GetLog(index, entry); err != nil {
-		return err
+// entriesPath returns the file or folder that holds the entries.
+func (s *Store) entriesPath() string {
+	if s.Kind() == WAL {
+		return s.stores.dir
+	}
+	return s.path
+}
+
+// readEntry reads and verifies one entry, and returns the size of its data in bytes.
+func readEntry(from raft.LogStore, index uint64) (size int, err error) {
+	var entry raft.Log
+	if err := from.GetLog(index, &entry); err != nil {
+		return 0, err
 	}
 	if entry.Index != index {
-		return errSealSum
+		return 0, errSealSum
 	}
-	return check(entry)
+	return len(entry.Data), check(&entry)
 }
 
 // ReadVote returns the stored term and vote. They are zero in a new store. An error does not trip the latch.

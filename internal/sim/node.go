@@ -26,6 +26,7 @@ const (
 	writeTimeout   = 700 * time.Millisecond
 	stallLimit     = 4 * time.Second
 	trailingLogs   = 4
+	segmentBytes   = 8 << 10
 )
 
 // node is a machine with a data folder. It runs one process at a time.
@@ -38,9 +39,10 @@ type node struct {
 	joinToken string       // empty for the first node
 	offset    atomic.Int64 // of the wall clock, in nanoseconds
 
-	mu     sync.Mutex
-	starts int // names the data folder
-	proc   *process
+	mu       sync.Mutex
+	starts   int    // names the data folder
+	logStore string // of the last start
+	proc     *process
 }
 
 // process is one run of a whole server, from its start to its crash or exit.
@@ -159,6 +161,8 @@ func (p *process) configureNode(c *cluster.Config) {
 	c.Storage.FS = p.disk
 	c.Storage.MemTableBytes = 64 << 10
 	c.LogFault = func(op string) error { return p.disk.beforeWrite("log "+op, true) }
+	c.LogStore = p.node.chooseLogStore()
+	c.SegmentBytes = segmentBytes
 	c.BeforeApply = p.beforeApply
 	if c.Bootstrap != nil && p.node.joinToken != "" {
 		c.Bootstrap = nil
@@ -173,6 +177,20 @@ func (p *process) configureNode(c *cluster.Config) {
 			rejoin(err)
 		}
 	}
+}
+
+// chooseLogStore returns the store of the log for the next start. Some starts move the log into the other store.
+func (n *node) chooseLogStore() string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	before := n.logStore
+	if before == "" || n.world.dice.chance(25) {
+		n.logStore = pick(n.world.dice, []string{"wal", "wal", "bolt"})
+	}
+	if before != "" && before != n.logStore {
+		n.world.countEffect("log moved to " + n.logStore)
+	}
+	return n.logStore
 }
 
 func (p *process) beforeApply(uint64) {
