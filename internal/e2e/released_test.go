@@ -55,14 +55,15 @@ func assertLogMovesBack(t *testing.T, w *testEnv, n *node) {
 	if got := w.cli(nil, "", "operator", "move-log", n.dir, "--to", "bolt"); got.code != 2 || !strings.Contains(got.err, "in use") {
 		t.Errorf("the move under a running node: exit code %d: %s", got.code, got.err)
 	}
-	n.proc.Kill()
-	got := w.cli(nil, "", "operator", "move-log", n.dir, "--to", "bolt", "--format", "json")
+	n.kill()
+	got := w.cli(nil, "", "operator", "move-log", n.dir, "--to", "bolt", "--output", "json")
 	var moved struct{ From, To string }
 	if err := json.Unmarshal([]byte(got.out), &moved); err != nil || got.code != 0 || moved.From != "wal" || moved.To != "bolt" {
 		t.Fatalf("the move: exit code %d: %s%s", got.code, got.out, got.err)
 	}
 	require.NoError(t, os.RemoveAll(filepath.Join(n.dir, "state"))) // the start must read the whole log
-	n.run("--raft-log-store", "bolt")
+	n.flags = append(n.flags, "--raft-log-store", "bolt")
+	n.run()
 	if ids := must(n.ClientIDs(w.stepContext()))(t); !ids["kept-4"] || !ids["later"] {
 		t.Errorf("the clients after the move: %v", ids)
 	}
