@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/internal/bounded"
@@ -55,38 +54,13 @@ func decodeClient(row string) *Client {
 // ClientName holds a client's ID and display name.
 type ClientName struct{ ID, Name string }
 
-// Protobuf field numbers of a Client's ID and name. The function clientName uses them to read these two
-// fields without decoding the whole record.
-const (
-	fieldClientID   protowire.Number = 2
-	fieldClientName protowire.Number = 3
-)
-
-func clientName(row string) (c ClientName) {
-	for rest := []byte(rowValue(row)); len(rest) > 0; {
-		number, _, n := protowire.ConsumeTag(rest)
-		if n < 0 || number > fieldClientName {
-			break
-		}
-		value, m := protowire.ConsumeBytes(rest[n:])
-		if m < 0 {
-			break
-		}
-		switch number {
-		case fieldClientID:
-			c.ID = string(value)
-		case fieldClientName:
-			c.Name = string(value)
-		}
-		rest = rest[n+m:]
-	}
-	return c
-}
+// unpackedExtra is about how many bytes the common fields of a client add to its row.
+const unpackedExtra = 96
 
 // decodeInto decodes a client row into c. It panics on error, because rows are validated when they are
 // loaded.
 func decodeInto(c *Client, row string) {
-	if err := proto.Unmarshal([]byte(rowValue(row)), c); err != nil {
+	if err := proto.Unmarshal(unpackClient(make([]byte, 0, len(row)+unpackedExtra), row), c); err != nil {
 		panic(fmt.Sprintf("the row of a client can't be decoded, though it could before: %v", err))
 	}
 }

@@ -160,16 +160,22 @@ func encode(m proto.Message) []byte {
 	return out
 }
 
-// checkRow detects a corrupt OAuth client or revocation record while the database is loaded into memory.
-func checkRow(key, value []byte) error {
-	if key[0] == tableRevocations {
-		_, err := decodeRevocation(value)
-		return err
+// appendRow appends the form in which memory holds a client or a revocation: the key, the value, and the key's
+// length in two bytes. A client's value is packed. It returns an error if the value is malformed.
+func appendRow(dst, key, value []byte) (row []byte, err error) {
+	dst = append(dst, key...)
+	switch key[0] {
+	case tableClients:
+		if dst, err = appendPacked(dst, key, value); err != nil {
+			return dst, fmt.Errorf("row of table %#x: %w: the store is damaged", key[0], err)
+		}
+	case tableRevocations:
+		_, err = decodeRevocation(value)
+		fallthrough
+	default:
+		dst = append(dst, value...)
 	}
-	if err := checkMessage(value, clientFields()); err != nil {
-		return fmt.Errorf("row of table %#x: %w: the store is damaged", key[0], err)
-	}
-	return nil
+	return binary.BigEndian.AppendUint16(dst, uint16(len(key))), err
 }
 
 // revocationOf decodes a validated revocation row. It panics if the row is malformed.

@@ -27,16 +27,15 @@ type node struct {
 // must copy any other node before changing it.
 type owner struct{ _ byte }
 
-// makeRow puts key and value into one string: key, value, and the key's length in
-// two bytes.
+// makeRow returns the row that appendRow builds. It panics if the value is malformed, because the state
+// machine has just encoded the value.
 func makeRow(key, value []byte) string {
-	var b strings.Builder
-	b.Grow(len(key) + len(value) + 2)
-	b.Write(key)
-	b.Write(value)
-	b.WriteByte(byte(len(key) >> 8))
-	b.WriteByte(byte(len(key)))
-	return b.String()
+	var buf [512]byte
+	row, err := appendRow(buf[:0], key, value)
+	if err != nil {
+		panic(err)
+	}
+	return string(row)
 }
 
 func keyLength(row string) int {

@@ -94,11 +94,11 @@ func Load(db *storage.DB) (*View, error) {
 
 // load reads the tables that are kept in memory from the database into v.
 func (v *View) load() error {
-	txn, change := iradix.New[any]().Txn(), &owner{}
+	txn := iradix.New[any]().Txn()
+	var large rowsBuilder
 	fill := func(key, value []byte) error {
 		if isLargeTable(key) {
-			v.largeTables = v.largeTables.put(change, key, makeRow(key, value))
-			return checkRow(key, value)
+			return large.add(key, value)
 		}
 		row, err := decodeInMemory(key, value)
 		if err != nil {
@@ -114,6 +114,7 @@ func (v *View) load() error {
 	if err != nil {
 		return fmt.Errorf("build the memory views: %w", err)
 	}
+	v.largeTables = large.finish()
 	v.tree = txn.CommitOnly()
 	v.cluster, _ = getRecord[*Cluster](v, keyCluster)
 	return nil

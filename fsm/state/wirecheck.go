@@ -13,12 +13,10 @@ import (
 // Decoding a million rows would dominate the startup time.
 type wireFields []wireField
 
-// wireField describes the expected encoding of a protobuf field. The zero value means an unknown field.
+// wireField describes the expected encoding of a protobuf field. The zero value accepts any content.
 type wireField struct {
-	known bool
-	wire  protowire.Type
-	text  bool       // must be UTF-8
-	sub   wireFields // fields of a nested message
+	text bool       // must be UTF-8
+	sub  wireFields // fields of a nested message
 }
 
 // clientFields returns the expected protobuf encoding of each Client field. It is computed on first use,
@@ -34,14 +32,12 @@ func fieldsOf(d protoreflect.MessageDescriptor) wireFields {
 		for len(out) <= int(f.Number()) {
 			out = append(out, wireField{})
 		}
-		w := wireField{known: true, wire: protowire.VarintType}
+		w := wireField{}
 		switch f.Kind() {
 		case protoreflect.StringKind:
-			w.wire, w.text = protowire.BytesType, true
-		case protoreflect.BytesKind:
-			w.wire = protowire.BytesType
+			w.text = true
 		case protoreflect.MessageKind:
-			w.wire, w.sub = protowire.BytesType, fieldsOf(f.Message())
+			w.sub = fieldsOf(f.Message())
 		}
 		out[f.Number()] = w
 	}
@@ -53,45 +49,45 @@ var errWire = errors.New("the record is malformed")
 // checkMessage returns an error if raw is not a valid protobuf message with these fields.
 func checkMessage(raw []byte, fields wireFields) error {
 	for len(raw) > 0 {
-		number, wire, n := protowire.ConsumeTag(raw)
-		if n < 0 {
-			return protowire.ParseError(n)
+		size, err := checkField(raw, fields)
+		if err != nil {
+			return err
 		}
-		if number > protowire.MaxValidNumber {
-			return errWire
-		}
-		raw = raw[n:]
-		var f wireField
-		if int(number) < len(fields) {
-			f = fields[number]
-		}
-		if !f.known || f.wire != wire {
-			if n = protowire.ConsumeFieldValue(number, wire, raw); n < 0 {
-				return protowire.ParseError(n)
-			}
-			raw = raw[n:]
-			continue
-		}
-		if wire == protowire.VarintType {
-			if _, n = protowire.ConsumeVarint(raw); n < 0 {
-				return protowire.ParseError(n)
-			}
-			raw = raw[n:]
-			continue
-		}
-		value, n := protowire.ConsumeBytes(raw)
-		if n < 0 {
-			return protowire.ParseError(n)
-		}
-		if f.text && !utf8.Valid(value) {
-			return errWire
-		}
-		if f.sub != nil {
-			if err := checkMessage(value, f.sub); err != nil {
-				return err
-			}
-		}
-		raw = raw[n:]
+		raw = raw[size:]
 	}
 	return nil
+}
+
+// checkField checks the first field of raw, which must not be empty, and returns its size in bytes.
+func checkField(raw []byte, fields wireFields) (int, error) {
+	number, wire, tag := protowire.Number(raw[0]>>3), protowire.Type(raw[0]&7), 1
+	if raw[0] >= 0x80 || number == 0 { // most tags have one byte, and need no call
+		number, wire, tag = protowire.ConsumeTag(raw)
+	}
+	if tag < 0 || number > protowire.MaxValidNumber {
+		return 0, errWire
+	}
+	raw = raw[tag:]
+	if wire != protowire.BytesType {
+		n := protowire.ConsumeFieldValue(number, wire, raw)
+		return tag + n, protowire.ParseError(n)
+	}
+	var value []byte
+	var n int
+	if len(raw) > 0 && raw[0] < 0x80 && int(raw[0]) < len(raw) { // most lengths have one byte, too
+		n = 1 + int(raw[0])
+		value = raw[1:n]
+	} else if value, n = protowire.ConsumeBytes(raw); n < 0 {
+		return 0, protowire.ParseError(n)
+	}
+	if int(number) >= len(fields) {
+		return tag + n, nil
+	}
+	switch f := &fields[number]; {
+	case f.text && !utf8.Valid(value):
+		return 0, errWire
+	case f.sub != nil:
+		return tag + n, checkMessage(value, f.sub)
+	}
+	return tag + n, nil
 }

@@ -20,6 +20,8 @@ func sampleClient() *Client {
 func TestARowThatCantBeDecodedIsFoundAtStart(t *testing.T) {
 	whole := encode(sampleClient())
 	key := []byte{tableClients}
+	buf := make([]byte, 0, 512)
+	checkRow := func(key, value []byte) error { _, err := appendRow(buf, key, value); return err }
 	if err := checkRow(key, whole); err != nil {
 		t.Errorf("a whole row: %v", err)
 	}

@@ -1,0 +1,87 @@
+package state
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keyraft/keyraft/storage"
+)
+
+// TestCommonFieldsTakeOneByte also checks the field numbers that packing knows against the schema.
+func TestCommonFieldsTakeOneByte(t *testing.T) {
+	t.Parallel()
+	c := &Client{
+		Tenant: "default", Id: "app", AuthMethod: "private_key_jwt", Scopes: []string{"openid"}, AccessTokenFormat: "opaque",
+		GrantTypes: []string{"authorization_code", "refresh_token"}, ResponseTypes: []string{"code"},
+	}
+	row := makeRow(storage.Key(tableClients, "default", "app"), encode(c))
+	if len(rowValue(row)) != 8 || !proto.Equal(decodeClient(row), c) {
+		t.Errorf("the row %q holds %v", row, decodeClient(row))
+	}
+	if n := len(clientPacking().common); n > 1<<5 {
+		t.Errorf("%d codes do not fit into five bits", n)
+	}
+}
+
+func TestTheNameOfAPackedClient(t *testing.T) {
+	t.Parallel()
+	for _, want := range []ClientName{{"app", ""}, {"app", "Ein Käufer"}, {strings.Repeat("i", 200), strings.Repeat("n", 300)}} {
+		c := sampleClient()
+		c.Id = want.ID
+		c.Name = want.Name
+		if got := clientName(makeRow(storage.Key(tableClients, c.GetTenant(), c.GetId()), encode(c))); got != want {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	}
+}
+
+// FuzzPackClient checks that exactly the records that can be decoded are packed, and that no byte is lost.
+func FuzzPackClient(f *testing.F) {
+	f.Add("default", "app", encode(sampleClient()))
+	f.Add("other", strings.Repeat("i", 200), encode(&Client{Tenant: "default", Id: strings.Repeat("i", 200)}))
+	f.Add("", "", []byte{0x0a, 0x00, 0x12, 0x00})
+	f.Add("a", "b", []byte{0x0a, 0x81, 0x00, 'a', 0x9b, 0x06, 0x08, 0x07, 0x9c, 0x06, 0x7d, 7, 7, 7, 7}) // a long length, a group, a fixed32
+	f.Add("a", "b", []byte{codeTenant})
+	f.Fuzz(func(t *testing.T, tenant, id string, record []byte) {
+		if len(tenant)+len(id) > 1000 {
+			t.Skip()
+		}
+		key := storage.Key(tableClients, tenant, id)
+		row, err := appendRow(nil, key, record)
+		if decodes := proto.Unmarshal(record, &Client{}); (err == nil) != (decodes == nil) {
+			t.Fatalf("packing says %v, the decoder %v", err, decodes)
+		}
+		if err == nil && (!bytes.Equal(unpackClient(nil, string(row)), record) || clientName(string(row)).ID != id) {
+			t.Errorf("%q comes back as %q", record, unpackClient(nil, string(row)))
+		}
+	})
+}
+
+// TestABuiltTreeCanChange builds trees of up to three levels, and then inserts and removes rows.
+func TestABuiltTreeCanChange(t *testing.T) {
+	t.Parallel()
+	for _, count := range []int{0, 1, fanout, fanout + 1, fanout * fanout, fanout*fanout + 1} {
+		var builder rowsBuilder
+		var built model
+		for i := range count {
+			key := fmt.Appendf(nil, "%05d", 2*i)
+			if err := builder.add(key, key); err != nil {
+				t.Fatal(err)
+			}
+			built = append(built, makeRow(key, key))
+		}
+		first := builder.finish()
+		tree, m, change := first, built, &owner{}
+		for i := 2*count - 2; i >= 0; i -= 50 {
+			added, removed := fmt.Sprintf("%05d", i+1), fmt.Sprintf("%05d", i)
+			tree = tree.remove(change, []byte(removed)).put(change, []byte(added), makeRow([]byte(added), nil))
+			m = m.remove(removed).put(added, "")
+		}
+		checkTree(t, fmt.Sprint(count, " rows, changed"), tree, m)
+		checkTree(t, fmt.Sprint(count, " rows, as built"), first, built)
+	}
+}
