@@ -91,6 +91,7 @@ type DB struct {
 	release  func()
 
 	readerOptions sstable.ReaderOptions // for Scrub
+	blockCache    *pebble.Cache         // for ScanOnce
 
 	mu        sync.Mutex
 	snapshots map[*Snapshot]struct{} // open ones, closed by Close
@@ -122,6 +123,7 @@ func Open(dir string, o Options) (*DB, error) {
 	opts, release := pebbleOptions(o, db.faults, db.counters)
 	db.release = release
 	db.readerOptions = opts.MakeReaderOptions()
+	db.blockCache = opts.Cache
 	err := db.faults.start.run(func() (err error) {
 		db.pebble, err = pebble.Open(dir, opts)
 		return err

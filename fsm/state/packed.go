@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"strings"
 	"sync"
+	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protowire"
 )
@@ -76,34 +77,40 @@ func appendPacked(dst, key, record []byte) ([]byte, error) {
 	tenant, id := splitClientKey(key)
 	copied := 0 // the bytes of record before this offset are in dst
 	for at := 0; at < len(record); {
-		size, err := checkField(record[at:], p.fields)
+		rest := record[at:]
+		if size := shortText(rest); size > 0 {
+			if code := p.findCode(rest[:size], tenant, id); code != 0 {
+				if copied < at {
+					dst = append(dst, record[copied:at]...)
+				}
+				dst = append(dst, code)
+				at += size
+				copied = at
+				continue
+			}
+		}
+		size, err := checkField(rest, p.fields)
 		if err != nil {
 			return dst, err
-		}
-		if code := p.findCode(record[at:at+size], tenant, id); code != 0 {
-			dst = append(append(dst, record[copied:at]...), code)
-			copied = at + size
 		}
 		at += size
 	}
 	return append(dst, record[copied:]...), nil
 }
 
-// findCode returns the code that replaces a valid encoded field, or 0 if there is none.
+// findCode returns the code that replaces a field that shortText has measured, or 0 if there is none. A field
+// with a code is valid.
 func (p *packing) findCode(field, tenant, id []byte) byte {
-	number := protowire.Number(field[0] >> 3)
-	if number > fieldTokenFormat || protowire.Type(field[0]&codeMask) != protowire.BytesType || field[1] >= 0x80 {
-		return 0 // only short texts have codes
-	}
-	switch {
-	case number == fieldClientTenant && string(field[2:]) == string(tenant):
+	switch number := protowire.Number(field[0] >> 3); {
+	case number == fieldClientTenant && string(field[2:]) == string(tenant) && utf8.Valid(tenant):
 		return codeTenant
-	case number == fieldClientID && string(field[2:]) == string(id):
+	case number == fieldClientID && string(field[2:]) == string(id) && utf8.Valid(id):
 		return codeID
-	}
-	for _, code := range p.codes[number] {
-		if p.common[code>>3] == string(field) {
-			return code
+	case number <= fieldTokenFormat:
+		for _, code := range p.codes[number] {
+			if p.common[code>>3] == string(field) {
+				return code
+			}
 		}
 	}
 	return 0

@@ -46,6 +46,7 @@ func FuzzPackClient(f *testing.F) {
 	f.Add("", "", []byte{0x0a, 0x00, 0x12, 0x00})
 	f.Add("a", "b", []byte{0x0a, 0x81, 0x00, 'a', 0x9b, 0x06, 0x08, 0x07, 0x9c, 0x06, 0x7d, 7, 7, 7, 7}) // a long length, a group, a fixed32
 	f.Add("a", "b", []byte{codeTenant})
+	f.Add("\xff", "b", []byte{0x0a, 0x01, 0xff})
 	f.Fuzz(func(t *testing.T, tenant, id string, record []byte) {
 		if len(tenant)+len(id) > 1000 {
 			t.Skip()
@@ -83,5 +84,16 @@ func TestABuiltTreeCanChange(t *testing.T) {
 		}
 		checkTree(t, fmt.Sprint(count, " rows, changed"), tree, m)
 		checkTree(t, fmt.Sprint(count, " rows, as built"), first, built)
+	}
+}
+
+func BenchmarkLoadClient(b *testing.B) {
+	key, record := storage.Key(tableClients, "default", "app"), encode(sampleClient())
+	var builder rowsBuilder
+	for b.Loop() {
+		if err := builder.add(key, record); err != nil {
+			b.Fatal(err)
+		}
+		builder.leaves = builder.leaves[:0]
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// rows is a copy-on-write B+ tree of encoded rows, for tables with millions of entries. Each row has about 20
+// rows is a copy-on-write B+ tree of encoded rows, for tables with millions of entries. Each row has 6 to 20
 // bytes of overhead and contains no pointers for the garbage collector. A change returns a new tree that
 // shares all unchanged nodes.
 type rows struct{ root *node }
@@ -14,11 +14,12 @@ type rows struct{ root *node }
 // KiB per level.
 const fanout = 64
 
-// node is a B+ tree node. A leaf has rows, and an inner node has children. least[i] is the separator key
+// node is a B+ tree node. A leaf has rows or a block, and an inner node has children. least[i] is the separator key
 // between child i-1 and child i; least[0] is unused.
 type node struct {
 	owner    *owner
 	rows     []string
+	block    string // the rows of a full leaf that has not changed since rowsBuilder made it
 	children []*node
 	least    []string
 }
@@ -52,7 +53,7 @@ func (t rows) get(key []byte) (row string, ok bool) {
 	if !ok {
 		return "", false
 	}
-	return n.rows[i], true
+	return n.row(i), true
 }
 
 // findLeaf returns the leaf and index where key is stored or would be inserted. The leaf is nil for an empty
@@ -78,10 +79,11 @@ func (t rows) getAdjacent(leaf *node, at int, found bool, key []byte) (row strin
 	if found {
 		at++
 	}
-	if at == len(leaf.rows) {
+	if at == leaf.size() {
 		return t.get(key)
 	}
-	return leaf.rows[at], rowKey(leaf.rows[at]) == string(key)
+	row = leaf.row(at)
+	return row, rowKey(row) == string(key)
 }
 
 // scanFrom calls fn for each row from key onward, in order, until fn returns false.
@@ -106,15 +108,15 @@ func (t rows) scanChanged(old rows, prefix []byte, fn func(row string)) {
 	}
 	before := old.leavesFor(prefix)
 	for _, leaf := range t.leavesFor(prefix) {
-		for len(before) > 0 && before[0] != leaf && before[0].rows[0] < leaf.rows[0] {
+		for len(before) > 0 && before[0] != leaf && before[0].row(0) < leaf.row(0) {
 			before = before[1:]
 		}
 		if len(before) > 0 && before[0] == leaf {
 			before = before[1:]
 			continue
 		}
-		for _, row := range leaf.rows {
-			if strings.HasPrefix(row, string(prefix)) {
+		for i := range leaf.size() {
+			if row := leaf.row(i); strings.HasPrefix(row, string(prefix)) {
 				fn(row)
 			}
 		}
@@ -128,7 +130,7 @@ func (t rows) leavesFor(prefix []byte) (out []*node) {
 	walk = func(n *node) bool {
 		if n.children == nil {
 			out = append(out, n)
-			last := n.rows[len(n.rows)-1]
+			last := n.row(n.size() - 1)
 			return last < string(prefix) || strings.HasPrefix(last, string(prefix))
 		}
 		for _, kid := range n.children[n.childIndex(prefix):] {
@@ -173,15 +175,15 @@ func (t rows) remove(o *owner, key []byte) rows {
 
 // findRow returns the index in a leaf where key is stored or would be inserted.
 func (n *node) findRow(key []byte) (at int, found bool) {
-	low, high := 0, len(n.rows)
+	low, high := 0, n.size()
 	for low < high {
-		if mid := int(uint(low+high) >> 1); rowKey(n.rows[mid]) < string(key) {
+		if mid := int(uint(low+high) >> 1); rowKey(n.row(mid)) < string(key) {
 			low = mid + 1
 		} else {
 			high = mid
 		}
 	}
-	return low, low < len(n.rows) && rowKey(n.rows[low]) == string(key)
+	return low, low < n.size() && rowKey(n.row(low)) == string(key)
 }
 
 // childIndex returns the index of the child whose subtree covers key.
@@ -200,8 +202,8 @@ func (n *node) childIndex(key []byte) int {
 func (n *node) scanFrom(key []byte, fn func(row string) bool) bool {
 	if n.children == nil {
 		i, _ := n.findRow(key)
-		for ; i < len(n.rows); i++ {
-			if !fn(n.rows[i]) {
+		for ; i < n.size(); i++ {
+			if !fn(n.row(i)) {
 				return false
 			}
 		}
@@ -219,6 +221,13 @@ func (n *node) scanFrom(key []byte, fn func(row string) bool) bool {
 func (n *node) mutableFor(o *owner) *node {
 	if n.owner == o {
 		return n
+	}
+	if n.block != "" {
+		split := make([]string, fanout)
+		for i := range split {
+			split[i] = n.row(i)
+		}
+		return &node{owner: o, rows: split}
 	}
 	if n.children == nil {
 		return &node{owner: o, rows: cloneForInsert(n.rows)}
@@ -352,4 +361,10 @@ func (n *node) mergeChildren(o *owner, i int) {
 	n.dropChild(i + 1)
 }
 
-func (n *node) size() int { return len(n.rows) + len(n.children) }
+// size returns the number of rows or children.
+func (n *node) size() int {
+	if n.block != "" {
+		return fanout
+	}
+	return len(n.rows) + len(n.children)
+}

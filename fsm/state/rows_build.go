@@ -1,48 +1,61 @@
 package state
 
 import (
+	"encoding/binary"
 	"slices"
 	"strings"
 )
 
+// blockHead is the size of the offsets at the start of a leaf's block. Offset i is where row i begins, and
+// offset fanout is the end. Each has four bytes. The rows follow.
+//
+// A block has no pointers, so the garbage collector's work does not grow with the number of rows. A block stays
+// in memory until all its rows are replaced or removed.
+const blockHead = 4 * (fanout + 1)
+
+// row returns row i of a leaf.
+func (n *node) row(i int) string {
+	if n.block == "" {
+		return n.rows[i]
+	}
+	offsets := binary.LittleEndian.Uint64([]byte(n.block[4*i : 4*i+8]))
+	return n.block[uint32(offsets) : offsets>>32]
+}
+
 // rowsBuilder builds a tree from rows that arrive in key order, without searching the tree for each row. The
-// rows of a leaf share one allocation, which stays in memory until all of them are replaced or removed. The
 // zero value is ready.
 type rowsBuilder struct {
 	leaves []*node
-	data   []byte // the rows of the next leaf
-	ends   []int  // of these rows in data
+	block  []byte // of the next leaf
+	count  int    // rows in block
 }
 
 // add checks and appends a row. Its key must be greater than all earlier keys.
 func (b *rowsBuilder) add(key, value []byte) (err error) {
-	if b.data, err = appendRow(b.data, key, value); err != nil {
+	if b.count == 0 {
+		b.block = append(b.block[:0], make([]byte, blockHead)...)
+		binary.LittleEndian.PutUint32(b.block, blockHead)
+	}
+	if b.block, err = appendRow(b.block, key, value); err != nil {
 		return err
 	}
-	b.ends = append(b.ends, len(b.data))
-	if len(b.ends) == fanout {
-		b.endLeaf()
+	b.count++
+	binary.LittleEndian.PutUint32(b.block[4*b.count:], uint32(len(b.block))) // a row has at most some MiB
+	if b.count == fanout {
+		b.leaves = append(b.leaves, &node{block: string(b.block)})
+		b.count = 0
 	}
 	return nil
 }
 
-func (b *rowsBuilder) endLeaf() {
-	data := string(b.data)
-	leaf := &node{rows: make([]string, len(b.ends))}
-	begin := 0
-	for i, end := range b.ends {
-		leaf.rows[i] = data[begin:end]
-		begin = end
-	}
-	b.leaves = append(b.leaves, leaf)
-	b.data = b.data[:0]
-	b.ends = b.ends[:0]
-}
-
 // finish returns the tree. The builder must not be used afterwards.
 func (b *rowsBuilder) finish() rows {
-	if len(b.ends) > 0 {
-		b.endLeaf()
+	if b.count > 0 {
+		rest, last := &node{block: string(b.block)}, &node{}
+		for i := range b.count {
+			last.rows = append(last.rows, rest.row(i))
+		}
+		b.leaves = append(b.leaves, last)
 	}
 	level := b.leaves
 	if len(level) == 0 {
@@ -67,5 +80,5 @@ func (n *node) firstKey() string {
 	for n.children != nil {
 		n = n.children[0]
 	}
-	return rowKey(n.rows[0])
+	return rowKey(n.row(0))
 }

@@ -305,6 +305,11 @@ func TestChangedRows(t *testing.T) {
 		for n := range rapid.IntRange(0, 900).Draw(rt, "rows") {
 			full = full.put(o, key(n), makeRow(key(n), nil))
 		}
+		if rapid.Bool().Draw(rt, "as after a start") {
+			var builder rowsBuilder
+			full.scanFrom(nil, func(row string) bool { return builder.add([]byte(rowKey(row)), nil) == nil })
+			full = builder.finish()
+		}
 		old := change(full, rapid.IntRange(0, 20).Draw(rt, "before"), "before")
 		now := change(old, rapid.IntRange(0, 20).Draw(rt, "after"), "after")
 		for _, prefix := range []string{"a", "b", "c", "d", ""} {

@@ -107,7 +107,7 @@ func (v *View) load() error {
 		txn.Insert(bytes.Clone(key), row)
 		return nil
 	}
-	err := v.db.Scan([]byte{firstInMemory}, []byte{lastInMemory + 1}, fill)
+	err := v.db.ScanOnce([]byte{firstInMemory}, []byte{lastInMemory + 1}, fill)
 	if err == nil {
 		err = v.db.Scan([]byte{firstInMemory2}, []byte{lastInMemory2 + 1}, fill)
 	}
@@ -321,7 +321,7 @@ func (v *View) IsRevoked(tenant, issuer, kind, target string, head uint64, iat i
 	}
 	leaf, at, found := v.largeTables.findLeaf(key)
 	if found {
-		if r := revocationOf(leaf.rows[at]); r.coversToken(head, iat) {
+		if r := revocationOf(leaf.row(at)); r.coversToken(head, iat) {
 			return r.Seq, true
 		}
 	}

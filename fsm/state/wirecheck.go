@@ -58,36 +58,62 @@ func checkMessage(raw []byte, fields wireFields) error {
 	return nil
 }
 
-// checkField checks the first field of raw, which must not be empty, and returns its size in bytes.
+// shortText returns the size of the first field of raw if its tag and its length have one byte each, as in
+// most fields. Otherwise it returns 0.
+func shortText(raw []byte) int {
+	if len(raw) < 2 || raw[0]&0x87 != byte(protowire.BytesType) || raw[0] < 1<<3 || raw[1] >= 0x80 || int(raw[1])+2 > len(raw) {
+		return 0
+	}
+	return int(raw[1]) + 2
+}
+
+// checkField checks the first field of raw, and returns its size in bytes.
 func checkField(raw []byte, fields wireFields) (int, error) {
-	number, wire, tag := protowire.Number(raw[0]>>3), protowire.Type(raw[0]&7), 1
-	if raw[0] >= 0x80 || number == 0 { // most tags have one byte, and need no call
-		number, wire, tag = protowire.ConsumeTag(raw)
+	if size := shortText(raw); size > 0 {
+		return size, fields.checkContent(protowire.Number(raw[0]>>3), raw[2:size])
 	}
-	if tag < 0 || number > protowire.MaxValidNumber {
+	if size := shortNumber(raw); size > 0 {
+		return size, nil
+	}
+	number, wire, size := protowire.ConsumeField(raw)
+	if size < 0 || number > protowire.MaxValidNumber {
 		return 0, errWire
 	}
-	raw = raw[tag:]
 	if wire != protowire.BytesType {
-		n := protowire.ConsumeFieldValue(number, wire, raw)
-		return tag + n, protowire.ParseError(n)
+		return size, nil
 	}
-	var value []byte
-	var n int
-	if len(raw) > 0 && raw[0] < 0x80 && int(raw[0]) < len(raw) { // most lengths have one byte, too
-		n = 1 + int(raw[0])
-		value = raw[1:n]
-	} else if value, n = protowire.ConsumeBytes(raw); n < 0 {
-		return 0, protowire.ParseError(n)
+	_, _, tag := protowire.ConsumeTag(raw)
+	content, _ := protowire.ConsumeBytes(raw[tag:])
+	return size, fields.checkContent(number, content)
+}
+
+// shortNumber returns the size of the first field of raw if that is a varint field of at most ten bytes with a
+// field number below 2048. Otherwise it returns 0. raw must not be empty.
+func shortNumber(raw []byte) int {
+	tag := 1
+	if raw[0] >= 0x80 {
+		tag = 2
 	}
-	if int(number) >= len(fields) {
-		return tag + n, nil
+	if raw[0]&7 != byte(protowire.VarintType) || len(raw) <= tag || raw[tag-1] == 0 || raw[tag-1] >= 0x80 {
+		return 0
 	}
-	switch f := &fields[number]; {
-	case f.text && !utf8.Valid(value):
-		return 0, errWire
-	case f.sub != nil:
-		return tag + n, checkMessage(value, f.sub)
+	for i, b := range raw[tag:min(len(raw), 10)] {
+		if b < 0x80 {
+			return tag + i + 1
+		}
 	}
-	return tag + n, nil
+	return 0
+}
+
+// checkContent checks the content of a field that has a length.
+func (fields wireFields) checkContent(number protowire.Number, content []byte) error {
+	switch {
+	case int(number) >= len(fields):
+		return nil
+	case fields[number].sub != nil:
+		return checkMessage(content, fields[number].sub)
+	case fields[number].text && !utf8.Valid(content):
+		return errWire
+	}
+	return nil
 }
