@@ -52,25 +52,21 @@ type UsersConfig struct {
 // local record at their first login.
 type Users struct {
 	cfg   UsersConfig
-	dummy string // hash of a random password, checked for unknown users
+	dummy string // a hash that no password matches, checked for unknown users
 
 	reported bounded.Map[[2]string, bool] // keys of the warnings in reportDropped that were logged
 }
 
-// NewUsers validates cfg and returns a Users. It computes one password hash, which takes time.
+// NewUsers validates cfg and returns a Users.
 func NewUsers(cfg UsersConfig) (*Users, error) {
 	if cfg.Propose == nil || cfg.View == nil || cfg.Passwords == nil || cfg.Now == nil || cfg.TokensEnd == nil {
 		return nil, errors.New("identity: UsersConfig needs Propose, View, Passwords, Now and TokensEnd")
 	}
 	cfg.Policy.setDefaults()
-	dummy, err := cfg.Passwords.Hash(context.Background(), "", randomID())
-	if err != nil {
-		return nil, err
-	}
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	return &Users{cfg: cfg, dummy: dummy}, nil
+	return &Users{cfg: cfg, dummy: seal.NewDummyHash()}, nil
 }
 
 // userIDs returns candidate IDs for a new user: normally one random ID. With an Idempotency-Key, it hashes

@@ -90,6 +90,15 @@ func newHash(password string) string {
 	return h.String()
 }
 
+// NewDummyHash returns a hash that no known password matches. Verifying a password against it costs as much as
+// against a result of Hash. Making it costs nothing, because its bytes are random.
+func NewDummyHash() string {
+	h := phc{memory: hashMemory, time: hashTime, lanes: hashLanes, salt: make([]byte, saltSize), hash: make([]byte, hashSize)}
+	rand.Read(h.salt) // never fails: crypto/rand ends the process instead
+	rand.Read(h.hash)
+	return h.String()
+}
+
 // Verify reports whether password matches the stored hash. If it matches but the hash is outdated, fresh is a
 // new hash to store. Concurrent checks are limited, so Verify may wait until ctx is done. It returns ErrBusy
 // if too many checks are waiting, and ErrPasswordHash if stored is invalid.

@@ -183,3 +183,13 @@ func BenchmarkPasswordVerify(b *testing.B) {
 		}
 	}
 }
+
+// TestTheDummyHashCostsAsMuchAsARealOne compares the parameters and sizes, which decide the cost of a check.
+func TestTheDummyHashCostsAsMuchAsARealOne(t *testing.T) {
+	t.Parallel()
+	dummy, hashed := NewDummyHash(), newHash("a password")
+	parameters := func(hash string) string { return strings.Join(strings.Split(hash, "$")[:4], "$") }
+	if _, _, err := verifierOf(dummy); err != nil || len(dummy) != len(hashed) || parameters(dummy) != parameters(hashed) || dummy == NewDummyHash() {
+		t.Errorf("the dummy is %s, a real hash %s: %v", dummy, hashed, err)
+	}
+}

@@ -3,8 +3,6 @@ package main
 // addShortcuts removes costs that would take more than a third of the simulation's time and test nothing.
 func (o overlay) addShortcuts(root string) error {
 	return o.apply(root, []edit{
-		// Each start hashes a random password with Argon2. The simulation has no users.
-		{"identity/users.go", `cfg.Passwords.Hash(context.Background(), "", randomID())`, `"", error(nil)`},
 		// Each rotation creates an RSA key. Eight small primes are much easier to find than two large ones.
 		{"tokens/signing_key.go", "rsa.GenerateKey(rand.Reader, rsaBits)", "rsa.GenerateMultiPrimeKey(rand.Reader, 8, rsaBits)"},
 		// A node verifies each peer's certificate chain every second. The signatures need only one check.
