@@ -183,12 +183,8 @@ func (p *process) configureNode(c *cluster.Config) {
 func (n *node) chooseLogStore() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	before := n.logStore
-	if before == "" || n.world.dice.chance(25) {
+	if n.logStore == "" || n.world.dice.chance(25) {
 		n.logStore = pick(n.world.dice, []string{"wal", "wal", "bolt"})
-	}
-	if before != "" && before != n.logStore {
-		n.world.countEffect("log moved to " + n.logStore)
 	}
 	return n.logStore
 }

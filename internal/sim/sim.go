@@ -262,6 +262,7 @@ func stamp(t time.Time) string { return t.UTC().Format("15:04:05.000000") }
 
 // loggedEffects maps messages of nodes and gateways to the effects that they prove.
 var loggedEffects = [][2]string{
+	{"moves its raft log", "log moved into the other store"},
 	{"msg=leading", "new leader"},
 	{"nstalled remote snapshot", "snapshot installed on a follower"},
 	{"was restored from it", "snapshot restored at a start"},
