@@ -88,7 +88,12 @@ func TestABuiltTreeCanChange(t *testing.T) {
 }
 
 func BenchmarkLoadClient(b *testing.B) {
-	key, record := storage.Key(tableClients, "default", "app"), encode(sampleClient())
+	c := &Client{
+		Tenant: "default", Id: "client-0000001", Name: "Client 1", AuthMethod: "client_secret_basic", Scopes: []string{"read", "write"},
+		Secrets:    []*SecretHash{{Id: "s1", Hash: make([]byte, 32), KeyVersion: 1, CreatedAt: 1 << 40}},
+		GrantTypes: []string{"client_credentials"}, CreatedAt: 1 << 40, UpdatedAt: 1 << 40, Generation: 1000,
+	}
+	key, record := storage.Key(tableClients, c.GetTenant(), c.GetId()), encode(c)
 	var builder rowsBuilder
 	for b.Loop() {
 		if err := builder.add(key, record); err != nil {

@@ -39,10 +39,9 @@ type node struct {
 	joinToken string       // empty for the first node
 	offset    atomic.Int64 // of the wall clock, in nanoseconds
 
-	mu       sync.Mutex
-	starts   int    // names the data folder
-	logStore string // of the last start
-	proc     *process
+	mu     sync.Mutex
+	starts int // names the data folder
+	proc   *process
 }
 
 // process is one run of a whole server, from its start to its crash or exit.
@@ -161,7 +160,7 @@ func (p *process) configureNode(c *cluster.Config) {
 	c.Storage.FS = p.disk
 	c.Storage.MemTableBytes = 64 << 10
 	c.LogFault = func(op string) error { return p.disk.beforeWrite("log "+op, true) }
-	c.LogStore = p.node.chooseLogStore()
+	c.LogStore = pick(p.node.world.dice, []string{"wal", "wal", "bolt"}) // so some starts move the log
 	c.SegmentBytes = segmentBytes
 	c.BeforeApply = p.beforeApply
 	if c.Bootstrap != nil && p.node.joinToken != "" {
@@ -177,16 +176,6 @@ func (p *process) configureNode(c *cluster.Config) {
 			rejoin(err)
 		}
 	}
-}
-
-// chooseLogStore returns the store of the log for the next start. Some starts move the log into the other store.
-func (n *node) chooseLogStore() string {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.logStore == "" || n.world.dice.chance(25) {
-		n.logStore = pick(n.world.dice, []string{"wal", "wal", "bolt"})
-	}
-	return n.logStore
 }
 
 func (p *process) beforeApply(uint64) {
