@@ -74,7 +74,7 @@ func (s *Store) Scrub(ctx context.Context, upTo uint64, pace func(bytes int)) (d
 		}
 	}()
 	onDisk, err := s.stores.wal.openForScrub(s.stores.dir)
-	if IsDamaged(err) {
+	if IsDamaged(err) && !s.IsFileGone() { // a deleted segment is not repaired here
 		return upTo, s.checkUsable()
 	}
 	if err != nil {
