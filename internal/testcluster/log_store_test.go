@@ -74,13 +74,14 @@ func TestTheLogGoesOnAfterAGap(t *testing.T) {
 func TestTheLogMovesAtTheStart(t *testing.T) {
 	t.Parallel()
 	c := testcluster.StartWith(t, 3, testcluster.Options{LogStore: "bolt"})
+	mustRevoke(t, c.AnyNode(), "before")
 	stop := startWriteLoad(t, c)
 	for _, n := range c.Nodes() {
 		n.Kill()
 		require.NoError(t, n.TryRestartWith(func(cfg *cluster.Config) { cfg.LogStore = "wal" }))
 		n.AwaitReady()
 	}
-	acked := stop()
+	acked := append(stop(), "before")
 	for _, n := range c.Nodes() {
 		n.Kill()
 	}
@@ -90,6 +91,9 @@ func TestTheLogMovesAtTheStart(t *testing.T) {
 		}
 		require.NoError(t, os.RemoveAll(filepath.Join(n.Dir, "state"))) // the start must read the whole log
 		n.Restart()                                                     // moves it back
+	}
+	for _, n := range c.Nodes() {
+		assertRevokedAt(t, n, "before") // waits until the node has replayed its log
 	}
 	assertWritesKept(t, c, acked)
 }
