@@ -94,11 +94,11 @@ func Load(db *storage.DB) (*View, error) {
 
 // load reads the tables that are kept in memory from the database into v.
 func (v *View) load() error {
-	txn, change := iradix.New[any]().Txn(), &owner{}
+	txn := iradix.New[any]().Txn()
+	var large rowsBuilder
 	fill := func(key, value []byte) error {
 		if isLargeTable(key) {
-			v.largeTables = v.largeTables.put(change, key, makeRow(key, value))
-			return checkRow(key, value)
+			return large.add(key, value)
 		}
 		row, err := decodeInMemory(key, value)
 		if err != nil {
@@ -107,13 +107,14 @@ func (v *View) load() error {
 		txn.Insert(bytes.Clone(key), row)
 		return nil
 	}
-	err := v.db.Scan([]byte{firstInMemory}, []byte{lastInMemory + 1}, fill)
+	err := v.db.ScanOnce([]byte{firstInMemory}, []byte{lastInMemory + 1}, fill)
 	if err == nil {
 		err = v.db.Scan([]byte{firstInMemory2}, []byte{lastInMemory2 + 1}, fill)
 	}
 	if err != nil {
 		return fmt.Errorf("build the memory views: %w", err)
 	}
+	v.largeTables = large.finish()
 	v.tree = txn.CommitOnly()
 	v.cluster, _ = getRecord[*Cluster](v, keyCluster)
 	return nil
@@ -320,7 +321,7 @@ func (v *View) IsRevoked(tenant, issuer, kind, target string, head uint64, iat i
 	}
 	leaf, at, found := v.largeTables.findLeaf(key)
 	if found {
-		if r := revocationOf(leaf.rows[at]); r.coversToken(head, iat) {
+		if r := revocationOf(leaf.row(at)); r.coversToken(head, iat) {
 			return r.Seq, true
 		}
 	}
