@@ -2,6 +2,7 @@ package transport
 
 import (
 	"bytes"
+	"errors"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -22,7 +23,8 @@ func (t *RaftTransport) Consumer() <-chan raft.RPC { return t.out }
 // Close closes the transport and its stream layer. It can be called more than once.
 func (t *RaftTransport) Close() error {
 	t.closing.Do(func() { close(t.done) })
-	err := t.NetworkTransport.Close()
+	t.notices.close()
+	err := errors.Join(t.side.Close(), t.NetworkTransport.Close())
 	t.wg.Wait()
 	return err
 }
@@ -36,7 +38,7 @@ func (t *RaftTransport) forwardRPCs() {
 		case <-t.done:
 			return
 		case rpc := <-in:
-			if t.refuseVote(rpc) || t.forgetSilentLeader(rpc) || t.refuseData(rpc) {
+			if t.answerTermQuery(rpc) || t.refuseVote(rpc) || t.forgetSilentLeader(rpc) || t.refuseData(rpc) {
 				continue
 			}
 			if _, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {

@@ -80,6 +80,11 @@ type RaftTransport struct {
 	// Embed the concrete type to keep its optional interfaces. Without them, raft silently disables pre-vote.
 	*raft.NetworkTransport
 
+	// side sends commit notices and term queries. It has its own connections, so that raft never has to try
+	// more dead connections after a network fault.
+	side    *raft.NetworkTransport
+	notices notices
+
 	route      Route
 	ballot     Ballot
 	timeout    func() time.Duration // RaftConfig.LeaderTimeout
@@ -117,7 +122,7 @@ func NewRaft(layer raft.StreamLayer, cfg RaftConfig) (*RaftTransport, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = hclog.NewNullLogger()
 	}
-	t := &RaftTransport{out: make(chan raft.RPC), done: make(chan struct{}), NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+	network := raft.NetworkTransportConfig{
 		ServerAddressProvider:   cfg.Addresses,
 		Logger:                  cfg.Logger,
 		Stream:                  layer,
@@ -125,7 +130,10 @@ func NewRaft(layer raft.StreamLayer, cfg RaftConfig) (*RaftTransport, error) {
 		MaxRPCsInFlight:         cfg.MaxInFlight,
 		Timeout:                 cfg.Timeout,
 		MsgpackUseNewTimeFormat: true,
-	})}
+	}
+	t := &RaftTransport{out: make(chan raft.RPC), done: make(chan struct{}), NetworkTransport: raft.NewNetworkTransportWithConfig(&network)}
+	network.Stream = dialOnly{layer, make(chan struct{})}
+	t.side = raft.NewNetworkTransportWithConfig(&network)
 	t.route = cfg.Route
 	t.ballot = cfg.Ballot
 	t.timeout = cfg.LeaderTimeout

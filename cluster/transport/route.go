@@ -46,7 +46,7 @@ func (t *RaftTransport) AppendEntries(id raft.ServerID, at raft.ServerAddress, q
 	if err != nil {
 		return err
 	}
-	return t.NetworkTransport.AppendEntries(id, at, q, a)
+	return t.appendAndTrack(id, at, q, a)
 }
 
 // AppendEntriesPipeline opens a pipeline to the node id.
