@@ -234,7 +234,7 @@ func (n *Node) prepareClock(ctx context.Context, term uint64) error {
 		}
 		ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 		defer cancel()
-		_ = n.confirmQuorum(ctx, voters, term) // reads the clocks; without them, the cluster time stands still
+		_, _ = n.confirmQuorum(ctx, voters, term) // reads the clocks; without them, the cluster time stands still
 	}
 	return n.advanceClock(0)
 }

@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"context"
+	"slices"
+	"time"
 
 	"github.com/keyraft/keyraft/cluster/peer"
 )
@@ -20,3 +22,15 @@ const (
 
 // Forwardable exports the leader's validation of forwarded batches.
 var Forwardable = validateBatch
+
+// ConfirmWith runs one round that asks only the voters with the given IDs to confirm the term.
+func (n *Node) ConfirmWith(ids []string, term uint64, patience time.Duration) bool {
+	q := &quorum{term: term, patience: patience}
+	voters, _ := n.raftVoters()
+	for _, v := range voters {
+		if slices.Contains(ids, string(v.ID)) {
+			q.fastest = append(q.fastest, v)
+		}
+	}
+	return n.confirmWithFastest(q)
+}

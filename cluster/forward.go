@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/raft"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -274,6 +275,7 @@ func (n *Node) proposeForwarded(ctx context.Context, from string, b *peer.Batch)
 	out := n.batcher.submitUnit(ctx, u)
 	switch {
 	case out.err == nil:
+		n.transport.AnnounceCommit(raft.ServerID(from), lastResultIndex(out)) // the sender answers after it has applied
 		for _, r := range out.results {
 			o.Results = r.AppendTo(o.Results)
 		}

@@ -64,6 +64,10 @@ func (n *Node) leaderLoop(ctx context.Context) {
 // leaderWork runs while this node is the Raft leader. It commits the first entry of the term, finishes
 // creating the cluster if needed, and then runs the leader-only background jobs.
 func (n *Node) leaderWork(ctx context.Context) {
+	var announcing sync.WaitGroup
+	defer announcing.Wait()
+	announcing.Go(func() { n.announceEvents(ctx) })
+	announcing.Go(func() { n.announceCommits(ctx) })
 	term, err := n.startTerm(ctx)
 	for err != nil && ctx.Err() == nil {
 		n.log.Error("this leader can't commit its first command; handing over", "error", err)

@@ -184,9 +184,7 @@ func (n *Node) raftConfig() *raft.Config {
 	c.HeartbeatTimeout, c.ElectionTimeout = n.cfg.HeartbeatTimeout, n.cfg.ElectionTimeout
 	// No read relies on the lease (R2). A short lease would only make the leader step down after a short pause.
 	c.LeaderLeaseTimeout = max(n.cfg.HeartbeatTimeout/2, min(n.cfg.HeartbeatTimeout, 150*time.Millisecond))
-	// An idle leader sends its commit index after this delay, and a single write at a follower waits for it.
-	// A value of 5 ms costs an idle node about 1% of a core.
-	c.CommitTimeout = min(10*time.Millisecond, n.cfg.HeartbeatTimeout/10)
+	c.CommitTimeout = n.cfg.CommitTimeout // no request waits for it; see commits.go
 	// Use no buffer: at shutdown, raft never completes buffered futures, so their callers would hang.
 	c.BatchApplyCh = false
 	c.NoLegacyTelemetry = true

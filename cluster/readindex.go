@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/keyraft/keyraft/cluster/peer"
+	"github.com/keyraft/keyraft/cluster/transport"
 	"github.com/keyraft/keyraft/fsm/command"
 )
 
@@ -22,7 +23,8 @@ const roundTimeout = 2 * time.Second
 // reader asks the leader for the log index that linearizable reads must wait for (Raft's read index). All
 // callers that arrive while a query is running share the next query (R2; docs/adr/0001).
 type reader struct {
-	node *Node
+	node   *Node
+	quorum quorum
 
 	mu      sync.Mutex
 	next    *round // the round that new requests join; nil if none is waiting
@@ -143,7 +145,7 @@ func (n *Node) confirmLead(ctx context.Context) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	if err := n.confirmQuorum(ctx, voters, term); err != nil {
+	if err := n.confirmTerm(ctx, voters, term); err != nil {
 		return 0, err
 	}
 	if now, ok := n.activeTerm(); !ok || now != term {
@@ -169,40 +171,43 @@ func (n *Node) raftVoters() ([]raft.Server, error) {
 
 var errNoMajority = errors.New("no majority of the voters confirmed the leader in time")
 
-// confirmQuorum checks that a majority of voters, including this node, is in the given Raft term. Non-voters
-// do not count (R18).
-func (n *Node) confirmQuorum(ctx context.Context, voters []raft.Server, term uint64) error {
+// confirmQuorum asks all voters, and checks that a majority, including this node, is in the given Raft term.
+// It returns the other voters of that majority. Non-voters do not count (R18).
+func (n *Node) confirmQuorum(ctx context.Context, voters []raft.Server, term uint64) ([]raft.Server, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	need := len(voters)/2 + 1
-	confirmed := 0
-	answers := make(chan *peer.ConfirmAnswer, len(voters))
+	answers := make(chan *raft.Server, len(voters)) // nil from a voter that does not confirm
 	asked := 0
 	for _, v := range voters {
 		if string(v.ID) == n.id.NodeID {
-			confirmed++
+			need--
 			continue
 		}
 		asked++
-		go func() { answers <- n.queryTerm(ctx, v, term) }()
+		go func() {
+			if a := n.queryTerm(ctx, v, term); a != nil && a.GetTerm() == term {
+				answers <- &v
+				return
+			}
+			answers <- nil
+		}()
 	}
-	for range asked {
-		if confirmed >= need {
-			break
-		}
+	var confirmed []raft.Server
+	for ; asked > 0 && len(confirmed) < need; asked-- {
 		select {
-		case a := <-answers:
-			if a != nil && a.GetTerm() == term {
-				confirmed++
+		case v := <-answers:
+			if v != nil {
+				confirmed = append(confirmed, *v)
 			}
 		case <-ctx.Done():
-			return errNoMajority
+			return nil, errNoMajority
 		}
 	}
-	if confirmed < need {
-		return errNoMajority
+	if len(confirmed) < need {
+		return nil, errNoMajority
 	}
-	return nil
+	return confirmed, nil
 }
 
 // queryTerm asks one voter for its term and clock. It returns nil on an error or a nonce mismatch.
@@ -238,6 +243,9 @@ func (s *server) ReadIndex(ctx context.Context, q *peer.ReadIndexRequest) (*peer
 	got, err := s.node.reader.awaitIndex(ctx)
 	if err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
+	}
+	if from, err := transport.PeerIdentity(ctx); err == nil {
+		s.node.transport.AnnounceCommit(raft.ServerID(from.NodeID), got.index)
 	}
 	if s.node.installingBackup.Load() { // this leader's epoch and log are no measure for the caller now
 		return &peer.ReadIndexAnswer{Index: got.index, Clock: s.node.cfg.Now().UnixMilli()}, nil

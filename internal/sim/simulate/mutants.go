@@ -36,7 +36,7 @@ func listMutants() []mutant {
 		{"S11", "a restore keeps the old clients and revocations in memory", edit{"fsm/restore.go",
 			"f.replayed = 0", `if DEFECT && f.View().Index() > 0 { copyField(v, f.View(), "largeTables") }; f.replayed = 0`}},
 		{"no-quorum", "the leader confirms a read without asking the voters", edit{"cluster/readindex.go",
-			"if err := n.confirmQuorum(ctx, voters, term); err != nil {", "if err := n.confirmQuorum(ctx, voters, term); err != nil && !DEFECT {"}},
+			"if err := n.confirmTerm(ctx, voters, term); err != nil {", "if err := n.confirmTerm(ctx, voters, term); err != nil && !DEFECT {"}},
 		{"early-read", "a read does not wait until its index is applied", edit{"cluster/freshness.go",
 			"!n.progress.waitBriefly(&n.timers, asked.index)", "!DEFECT && !n.progress.waitBriefly(&n.timers, asked.index)"}},
 		{"never-stale", "a node without a leader issues tokens for ever", edit{"cluster/freshness.go",

@@ -1,0 +1,38 @@
+package cluster
+
+import (
+	"context"
+	"time"
+)
+
+// Raft tells the followers of a commit only with the next entries, or after Config.CommitTimeout. The leader
+// therefore sends commit notices (docs/adr/0085). A node that has forwarded a write or asked for a read index
+// gets its notice from that call's handler. The loops in this file serve all other nodes.
+
+// announceEvents tells all nodes at once of each commit that holds an event, such as a revocation. Their
+// gateways wait for it. announceEvents returns when ctx ends.
+func (n *Node) announceEvents(ctx context.Context) {
+	for {
+		moved := n.HeadMoved()
+		n.transport.AnnounceCommitToAll(n.fsm.View().Index())
+		select {
+		case <-ctx.Done():
+			return
+		case <-moved:
+		}
+	}
+}
+
+// announceCommits tells all nodes of every commit after a short delay. On a busy cluster it sends nothing,
+// because the next entries have carried the commit index by then. It returns when ctx ends.
+func (n *Node) announceCommits(ctx context.Context) {
+	for index := uint64(0); n.progress.wait(ctx, index+1) == nil; {
+		index = n.fsm.View().Index()
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(n.cfg.CommitTimeout / 10):
+		}
+		n.transport.AnnounceCommitToAll(index)
+	}
+}
