@@ -131,6 +131,16 @@ func Context(c *fasthttp.RequestCtx) context.Context {
 	return &r.deadline
 }
 
+// Stopping returns a channel that is closed when the server's shutdown cancels the request of ctx. A handler
+// with its own timer can wait for it instead of ctx.Done, which costs a timer and the reuse of the context. If
+// ctx is not a result of Context, Stopping returns ctx.Done().
+func Stopping(ctx context.Context) <-chan struct{} {
+	if x, ok := ctx.(*requestContext); ok {
+		return x.base.Done()
+	}
+	return ctx.Done()
+}
+
 // BearerToken returns a copy of the token in "Authorization: Bearer …" (RFC 6750 §2.1). It fails with
 // invalid_token. If the request has no credentials, the challenge has no error code (§3.1).
 func BearerToken(c *fasthttp.RequestCtx) (string, error) {

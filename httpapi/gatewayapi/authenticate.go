@@ -73,6 +73,9 @@ func (w *caller) recheckIn(v *state.View) (*caller, error) {
 	if !ok || !bytes.Equal(row.GetCredential(), w.credential) {
 		return nil, errCredential
 	}
+	if slices.Equal(row.GetTenants(), w.tenants) {
+		return w, nil
+	}
 	return &caller{w.gateway, w.credential, row.GetTenants()}, nil
 }
 

@@ -48,6 +48,11 @@ func (d *deltaCache) get(ctx context.Context, key deltaKey, build func() ([]byte
 	if have != nil {
 		d.mu.Unlock()
 		select {
+		case <-have.done: // the usual case needs no ctx.Done, which starts a timer
+			return have.body, have.err
+		default:
+		}
+		select {
 		case <-have.done:
 			return have.body, have.err
 		case <-ctx.Done():

@@ -198,6 +198,9 @@ func (p *Pollers) localReport() (*report, <-chan struct{}) {
 		}
 		r.Items = append(r.Items, s)
 	}
+	if p.moved == nil {
+		p.moved = make(chan struct{})
+	}
 	return r, p.moved
 }
 

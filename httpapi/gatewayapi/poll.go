@@ -17,7 +17,7 @@ import (
 // handleRevocations handles GET /gateway/v1/revocations. It returns the revocations and signing key changes
 // that follow the event log position in the "since" query parameter.
 func (a *api) handleRevocations(c *fasthttp.RequestCtx, _ *state.View) error {
-	return a.servePoll(c, revocationKinds+","+keysKind, true)
+	return a.servePoll(c, defaultKinds, true)
 }
 
 // handleEvents handles GET /gateway/v1/events, which returns events of every kind. These polls do not count
@@ -40,7 +40,7 @@ func (a *api) servePoll(c *fasthttp.RequestCtx, kinds string, acknowledges bool)
 		q.kinds = kinds
 	}
 	if q.also && q.kinds != "" {
-		q.kinds += "," + registryKinds
+		q.kinds = addRegistryKinds(q.kinds)
 		c.Response.Header.Set(wire.HeaderAlso, registryKinds)
 	}
 	var active *activePoll
@@ -70,6 +70,14 @@ func (a *api) servePoll(c *fasthttp.RequestCtx, kinds string, acknowledges bool)
 	}
 	c.Response.SetBodyRaw(body) // shared between polls and never modified
 	return nil
+}
+
+// addRegistryKinds appends the kinds of key manager and API events. It does not allocate for the usual poll.
+func addRegistryKinds(kinds string) string {
+	if kinds == defaultKinds {
+		return defaultKinds + "," + registryKinds
+	}
+	return kinds + "," + registryKinds
 }
 
 // awaitDelta waits for new events for a gateway's poll and returns the encoded response. If reading the
@@ -115,7 +123,7 @@ func (a *api) awaitEvents(ctx context.Context, who *caller, q *pollRequest, acti
 		return nil, err
 	}
 	defer hold.release()
-	timer := time.NewTimer(q.wait)
+	timer := time.NewTimer(q.wait) // ends before the request's deadline
 	defer timer.Stop()
 	for {
 		over := false
@@ -123,7 +131,7 @@ func (a *api) awaitEvents(ctx context.Context, who *caller, q *pollRequest, acti
 		case <-moved:
 		case <-timer.C:
 			over = true
-		case <-ctx.Done(): // on shutdown, respond as if the wait had timed out
+		case <-httpapi.Stopping(ctx): // respond as if the wait had timed out
 			over, ctx = true, context.WithoutCancel(ctx)
 		case <-hold.ended:
 			return nil, errCredential

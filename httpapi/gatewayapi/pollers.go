@@ -51,7 +51,7 @@ type Pollers struct {
 	mu        sync.Mutex
 	known     map[instanceKey]*poller
 	held      map[string]*group     // by credential's hash
-	moved     chan struct{}         // closed on each acknowledgement and each new instance
+	moved     chan struct{}         // closed on each acknowledgement and each new instance; nil if nobody waits
 	peers     map[string]*peerState // by node
 	marks     []headMark            // arrival times of recent events, ordered by seq
 	snapshots map[string]int        // running snapshot streams, by owner
@@ -100,7 +100,7 @@ func NewPollers(cfg PollersConfig) (*Pollers, error) {
 	}
 	return &Pollers{
 		cfg: cfg, known: make(map[instanceKey]*poller), held: make(map[string]*group),
-		moved: make(chan struct{}), peers: make(map[string]*peerState), snapshots: make(map[string]int),
+		peers: make(map[string]*peerState), snapshots: make(map[string]int),
 	}, nil
 }
 
@@ -211,8 +211,10 @@ func (t *activePoll) done() {
 
 // wakeWaiters wakes the goroutines that wait for acknowledgements. The caller must hold mu.
 func (p *Pollers) wakeWaiters() {
-	close(p.moved)
-	p.moved = make(chan struct{})
+	if p.moved != nil {
+		close(p.moved)
+		p.moved = nil
+	}
 }
 
 // pollSlot is a reservation for one long-poll; each gateway credential may hold a limited number.

@@ -32,6 +32,7 @@ type pollRequest struct {
 const (
 	revocationKinds = "apikey,application,client,grant,key,keymanager,root,subject,token"
 	keysKind        = wire.KindKeys
+	defaultKinds    = revocationKinds + "," + keysKind
 )
 
 func parsePollRequest(c *fasthttp.RequestCtx) (*pollRequest, error) {
@@ -62,7 +63,8 @@ func parsePollRequest(c *fasthttp.RequestCtx) (*pollRequest, error) {
 	if q.process, err = readProcessID(c); err != nil {
 		return nil, err
 	}
-	q.proto = prefersProto(string(bytes.Join(c.Request.Header.PeekAll(fasthttp.HeaderAccept), []byte(","))))
+	accept := c.Request.Header.PeekAll(fasthttp.HeaderAccept)
+	q.proto = len(accept) == 1 && string(accept[0]) == wire.TypeProto || prefersProto(string(bytes.Join(accept, []byte(","))))
 	return q, q.parseFailMode(string(c.Request.Header.Peek(wire.HeaderFailMode)), string(c.Request.Header.Peek(wire.HeaderBound)))
 }
 
@@ -131,7 +133,12 @@ func wantsRegistry(list string) bool {
 }
 
 func isValidInstanceName(s string) bool {
-	return len(s) <= 64 && strings.Trim(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.") == ""
+	for _, c := range []byte(s) {
+		if !(c|0x20 >= 'a' && c|0x20 <= 'z' || c >= '0' && c <= '9' || c == '-' || c == '_' || c == '.') {
+			return false
+		}
+	}
+	return len(s) <= 64
 }
 
 // prefersProto reports whether the Accept header (RFC 9110 §12.5.1) ranks protobuf above JSON. On a tie, the
