@@ -26,6 +26,13 @@ const (
 	pingTimeout = 5 * time.Second
 )
 
+// gRPC flow control windows in bytes. Without fixed windows, gRPC estimates the bandwidth with a ping after
+// nearly every message, which doubles the packets of a small call.
+const (
+	streamWindow = 4 << 20
+	connWindow   = 16 << 20
+)
+
 // ListenerForGRPC returns the listener and credentials for a grpc.Server on the cluster port. The listener's
 // connections have already passed mutual TLS, so the credentials only expose the peer's identity. See also
 // ServerOptions.
@@ -39,6 +46,8 @@ func ServerOptions() []grpc.ServerOption {
 		grpc.MaxRecvMsgSize(MaxMessage),
 		grpc.MaxSendMsgSize(MaxMessage),
 		grpc.MaxConcurrentStreams(1024),
+		grpc.StaticStreamWindowSize(streamWindow),
+		grpc.StaticConnWindowSize(connWindow),
 		grpc.MaxHeaderListSize(16 << 10),
 		grpc.ConnectionTimeout(defaultHandshake),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingEvery, Timeout: pingTimeout}),
@@ -77,6 +86,8 @@ func (m *Mux) DialGRPC(addr, nodeID string) (*grpc.ClientConn, error) {
 		}),
 		grpc.WithTransportCredentials(muxCredentials{}),
 		grpc.WithAuthority(ca.DNSName(nodeID)),
+		grpc.WithStaticStreamWindowSize(streamWindow),
+		grpc.WithStaticConnWindowSize(connWindow),
 		grpc.WithNoProxy(),
 		grpc.WithDisableRetry(),
 		grpc.WithDisableServiceConfig(),

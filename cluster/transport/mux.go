@@ -221,8 +221,20 @@ func (m *Mux) JoinListener() net.Listener { return m.join }
 // RecheckPeers closes the connections of peers that no longer pass certificate verification or Config.Check.
 // Call it periodically and after every membership change.
 func (m *Mux) RecheckPeers() {
+	type use struct {
+		certificate string
+		usage       x509.ExtKeyUsage
+	}
+	accepted := map[use]bool{} // a peer has many connections, and each check verifies a signature
 	for _, c := range m.peerConns() {
-		if err := m.verify(c.ConnectionState(), c.usage, ""); err != nil {
+		state := c.ConnectionState()
+		key := use{string(state.PeerCertificates[0].Raw), c.usage}
+		if accepted[key] {
+			continue
+		}
+		err := m.verify(state, c.usage, "")
+		accepted[key] = err == nil
+		if err != nil {
 			m.cfg.Logger.Warn("closing the connection of a peer that is no longer accepted",
 				"peer", c.peer.NodeID, "addr", c.RemoteAddr().String(), "reason", err)
 			c.forceClose()
