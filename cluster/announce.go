@@ -134,16 +134,25 @@ func (n *Node) peerAddrs() map[string]string {
 	return out
 }
 
+// gossipPause is the least time between two announcements of a node's head. Every member of a pool repeats
+// each announcement several times. A member needs one only if its own source of events has failed.
+const gossipPause = 500 * time.Millisecond
+
 // gossipLoop starts gossip once its encryption keys are available. It then gossips this node's status after
-// each new event, such as a revocation, and at least once a minute.
+// new events, such as revocations, and at least once a minute.
 func (n *Node) gossipLoop(ctx context.Context) {
 	for ctx.Err() == nil {
 		moved := n.HeadMoved()
 		wait := 200 * time.Millisecond
-		if n.startPools() {
-			wait = time.Minute
-		}
+		started := n.startPools()
 		n.pools.announceAll()
+		if started {
+			wait = time.Minute
+			select {
+			case <-ctx.Done():
+			case <-time.After(gossipPause):
+			}
+		}
 		select {
 		case <-ctx.Done():
 		case <-moved:
