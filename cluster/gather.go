@@ -10,7 +10,8 @@ import (
 // gatherer briefly delays a Raft log entry so that requests already waiting on sockets can be added to it.
 //
 // A busy Go scheduler rarely polls the network, so these requests would otherwise need another entry and
-// another disk sync. The delay lasts for one network poll, not for a fixed time.
+// another disk sync. A round of linearizable reads is delayed in the same way. The delay lasts for one
+// network poll, not for a fixed time.
 type gatherer struct {
 	from, to *os.File
 	polled   chan struct{} // receives a value for each byte read from the pipe
@@ -19,7 +20,7 @@ type gatherer struct {
 func newGatherer() (*gatherer, error) {
 	from, to, err := os.Pipe()
 	if err != nil {
-		return nil, fmt.Errorf("create the pipe for batching proposals: %w", err)
+		return nil, fmt.Errorf("create the pipe for batching requests: %w", err)
 	}
 	return &gatherer{from: from, to: to, polled: make(chan struct{}, 1)}, nil
 }
@@ -33,7 +34,10 @@ func (g *gatherer) run() {
 		if _, err := g.from.Read(b[:]); err != nil {
 			return
 		}
-		g.polled <- struct{}{}
+		select {
+		case g.polled <- struct{}{}:
+		default: // wait has given up, because the node stops
+		}
 	}
 }
 

@@ -259,7 +259,7 @@ func (n *Node) run() {
 	} {
 		n.wg.Go(func() { loop(n.ctx) })
 	}
-	for _, loop := range []func(context.Context){n.clockLoop, n.compareLoop, n.finishRejoin, n.searchLoop} {
+	for _, loop := range []func(context.Context){n.clockLoop, n.compareLoop, n.finishRejoin, n.searchLoop, n.reader.runGatherer} {
 		n.wg.Go(func() { loop(n.ctx) })
 	}
 	n.wg.Go(func() { n.spaceLoop(n.ctx) })

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -25,6 +26,7 @@ const roundTimeout = 2 * time.Second
 type reader struct {
 	node   *Node
 	quorum quorum
+	gather atomic.Pointer[gatherer] // nil while there is none
 
 	mu      sync.Mutex
 	next    *round // the round that new requests join; nil if none is waiting
@@ -78,10 +80,14 @@ func (r *reader) awaitIndex(ctx context.Context) (readResult, error) {
 // runRounds asks the leader for the log index that linearizable reads must wait for (Raft's read index).
 // Waiting reads share one query. It repeats until no read is waiting.
 func (r *reader) runRounds() {
-	for {
+	for waiting := 0; ; {
 		runtime.Gosched() // let runnable callers join this round
+		if g := r.gather.Load(); g != nil && waiting >= gatherFrom {
+			g.wait(r.node.ctx)
+		}
 		r.mu.Lock()
-		now, waiting := r.next, r.waiting
+		now := r.next
+		waiting = r.waiting
 		r.next, r.waiting = nil, 0
 		if now == nil {
 			r.running = false
@@ -94,6 +100,23 @@ func (r *reader) runRounds() {
 		r.node.metrics.reads.Add(float64(waiting))
 		close(now.done)
 	}
+}
+
+// gatherFrom is the number of readers in a round from which the next round first waits for one network poll.
+const gatherFrom = 8
+
+// runGatherer lets rounds wait for the requests that are ready on their sockets. It returns when ctx ends.
+func (r *reader) runGatherer(ctx context.Context) {
+	g, err := r.node.cfg.openGatherer()
+	if err != nil {
+		r.node.log.Warn("cannot poll the network before confirming reads; expect more messages under load", "error", err)
+	}
+	if g == nil {
+		return
+	}
+	r.gather.Store(g)
+	context.AfterFunc(ctx, g.close)
+	g.run()
 }
 
 func (r *reader) runRound() readResult {
