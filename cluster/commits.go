@@ -31,7 +31,7 @@ func (n *Node) announceCommits(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(n.cfg.CommitTimeout / 10):
+		case <-time.After(n.cfg.CommitTimeout / 5):
 		}
 		n.transport.AnnounceCommitToAll(index)
 	}

@@ -91,8 +91,8 @@ type Config struct {
 	// BeforeApply runs before each entry.
 	LogFault    func(op string) error
 	BeforeApply func(index uint64)
-	// CommitTimeout is how long an idle leader waits until it repeats its commit index, which matters only if a
-	// commit notice was lost. 0: 100 ms, or a tenth of HeartbeatTimeout if that is less.
+	// CommitTimeout is how long an idle leader waits until it repeats its commit index, in case a commit notice
+	// was lost. 0: 50 ms, or HeartbeatTimeout/20 if that is less.
 	CommitTimeout time.Duration
 	// Listen, if set, opens the cluster port on a simulated network. Dial must then be set too.
 	Listen func(addr string) (net.Listener, error)
@@ -190,7 +190,7 @@ func (c *Config) applyDefaults() error {
 	}
 	set(&c.HeartbeatTimeout, time.Second)
 	set(&c.ElectionTimeout, time.Second)
-	set(&c.CommitTimeout, min(100*time.Millisecond, c.HeartbeatTimeout/10))
+	set(&c.CommitTimeout, min(50*time.Millisecond, c.HeartbeatTimeout/20))
 	set(&c.StalenessBound, 5*time.Second)
 	set(&c.WriteTimeout, 5*time.Second)
 	set(&c.ScrubEvery, 12*time.Hour)
