@@ -384,6 +384,7 @@ func TestShutdown(t *testing.T) {
 	s := start(t, httpapi.Config{Routes: []httpapi.Route{
 		{Method: "GET", Path: "/poll", Poll: true, Timeout: time.Minute, Class: httpapi.Gateway, Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
 			began <- "poll"
+			<-httpapi.Stopping(httpapi.Context(c))
 			<-httpapi.Context(c).Done()
 			return httpapi.WriteJSON(c, 200, []int{})
 		}},

@@ -32,7 +32,8 @@ func assertReadsOwnWrite(t *testing.T, n *cluster.Node, in input, r command.Resu
 }
 
 // startWithoutCommitTimeout starts three voters and a non-voter. The followers learn of the last commit only
-// from a commit notice, so a missing notice is a failure and not a delay.
+// from a commit notice. Each node's background read also brings a notice, once a second. A test must therefore
+// wait for more notices than its deadline has seconds.
 func startWithoutCommitTimeout(t *testing.T) *testcluster.Cluster {
 	t.Helper()
 	return testcluster.StartWith(t, 3, testcluster.Options{
@@ -46,10 +47,11 @@ func startWithoutCommitTimeout(t *testing.T) *testcluster.Cluster {
 func TestEveryNodeReadsItsOwnWrites(t *testing.T) {
 	t.Parallel()
 	c := startWithoutCommitTimeout(t)
-	write := func(n *testcluster.Node, name string) {
-		for i := range 30 {
+	write := func(n *testcluster.Node, name string, count int) {
+		ctx := timeoutContext(t, 30*time.Second)
+		for i := range count {
 			in := input{op: i % 3, key: fmt.Sprint(name, n.Name, "-", i)}
-			r, err := n.Propose(t.Context(), commandOf(in))
+			r, err := n.Propose(ctx, commandOf(in))
 			if err != nil || r.Err() != nil {
 				t.Errorf("write %s: %v %v", in.key, err, r.Err())
 				return
@@ -58,12 +60,12 @@ func TestEveryNodeReadsItsOwnWrites(t *testing.T) {
 		}
 	}
 	for _, n := range c.Nodes() {
-		write(n, "alone-")
+		write(n, "alone-", 60)
 	}
 	var wg sync.WaitGroup
 	for _, n := range c.Nodes() {
-		wg.Go(func() { write(n, "first-") })
-		wg.Go(func() { write(n, "second-") })
+		wg.Go(func() { write(n, "first-", 15) })
+		wg.Go(func() { write(n, "second-", 15) })
 	}
 	wg.Wait()
 
@@ -79,5 +81,25 @@ func TestEveryNodeReadsItsOwnWrites(t *testing.T) {
 			return err == nil
 		})
 	}
+	assertEventsReachAll(t, c)
 	c.EqualChecksums()
+}
+
+// assertEventsReachAll checks that revocations reach the nodes that have asked for nothing.
+func assertEventsReachAll(t *testing.T, c *testcluster.Cluster) {
+	t.Helper()
+	ctx := timeoutContext(t, 30*time.Second)
+	leader := c.AwaitLeader()
+	for i := range 60 {
+		r := mustRevoke(t, leader, fmt.Sprint("event-", i))
+		for _, n := range c.Nodes() {
+			for moved := n.HeadMoved(); n.LocalView().Head() < r.Head; moved = n.HeadMoved() {
+				select {
+				case <-moved:
+				case <-ctx.Done():
+					t.Fatalf("%s still waits for revocation %d", n.Name, i)
+				}
+			}
+		}
+	}
 }
