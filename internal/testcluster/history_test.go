@@ -109,7 +109,9 @@ func (h *history) do(t *testing.T, client int, n *cluster.Node, in input) {
 		t.Errorf("a write failed with %v", err)
 	case r.Reject == command.Accepted:
 		h.add(client, in, call, h.now(), gotDone)
-		assertReadsOwnWrite(t, n, in, r)
+		if in.op != opConsume { // a node that applies too late answers it from the result alone
+			assertReadsOwnWrite(t, n, in, r)
+		}
 		if in.op == opRevoke {
 			h.checkSeq(t, r.Seq, in.key)
 		}
