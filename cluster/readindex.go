@@ -82,7 +82,7 @@ func (r *reader) awaitIndex(ctx context.Context) (readResult, error) {
 func (r *reader) runRounds() {
 	for waiting := 0; ; {
 		runtime.Gosched() // let runnable callers join this round
-		if g := r.gather.Load(); g != nil && waiting >= gatherFrom {
+		if g := r.gather.Load(); g != nil && waiting >= gatherFrom && !r.isOnlyVoter() {
 			g.wait(r.node.ctx)
 		}
 		r.mu.Lock()
@@ -104,6 +104,10 @@ func (r *reader) runRounds() {
 
 // gatherFrom is the number of readers in a round from which the next round first waits for one network poll.
 const gatherFrom = 8
+
+// isOnlyVoter reports whether this node needed no other node for its last round. Such rounds cost too little
+// to wait for more readers.
+func (r *reader) isOnlyVoter() bool { return len(r.quorum.voters) == 1 && r.node.isLeader() }
 
 // runGatherer lets rounds wait for the requests that are ready on their sockets. It returns when ctx ends.
 func (r *reader) runGatherer(ctx context.Context) {
