@@ -94,6 +94,9 @@ type Config struct {
 	BeforeApply func(index uint64)
 	// SegmentBytes is the size of a file in the store "wal"; 0: an eighth of SnapshotLog, but at most 16 MiB.
 	SegmentBytes int
+	// CommitTimeout is how long an idle leader waits until it repeats its commit index, in case a commit notice
+	// was lost. 0: 50 ms, or HeartbeatTimeout/20 if that is less.
+	CommitTimeout time.Duration
 	// Listen, if set, opens the cluster port on a simulated network. Dial must then be set too.
 	Listen func(addr string) (net.Listener, error)
 }
@@ -190,6 +193,7 @@ func (c *Config) applyDefaults() error {
 	}
 	set(&c.HeartbeatTimeout, time.Second)
 	set(&c.ElectionTimeout, time.Second)
+	set(&c.CommitTimeout, min(50*time.Millisecond, c.HeartbeatTimeout/20))
 	set(&c.StalenessBound, 5*time.Second)
 	set(&c.WriteTimeout, 5*time.Second)
 	set(&c.ScrubEvery, 12*time.Hour)
@@ -260,7 +264,7 @@ func (n *Node) run() {
 	} {
 		n.wg.Go(func() { loop(n.ctx) })
 	}
-	for _, loop := range []func(context.Context){n.clockLoop, n.compareLoop, n.finishRejoin, n.searchLoop} {
+	for _, loop := range []func(context.Context){n.clockLoop, n.compareLoop, n.finishRejoin, n.searchLoop, n.reader.runGatherer} {
 		n.wg.Go(func() { loop(n.ctx) })
 	}
 	n.wg.Go(func() { n.spaceLoop(n.ctx) })
