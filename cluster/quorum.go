@@ -25,6 +25,7 @@ type quorum struct {
 	fastest  []raft.Server // without the leader
 	term     uint64
 	until    time.Duration // progress.sinceStart
+	resume   time.Duration // before this time, every round asks all voters
 	patience time.Duration
 	running  atomic.Int32 // queries that have not returned yet
 }
@@ -34,8 +35,13 @@ type quorum struct {
 func (n *Node) confirmTerm(ctx context.Context, voters []raft.Server, term uint64) error {
 	q := &n.reader.quorum
 	begun := n.progress.sinceStart()
-	if q.term == term && begun < q.until && slices.Equal(q.voters, voters) && n.confirmWithFastest(q) {
-		return nil
+	if q.term == term && q.resume <= begun && begun < q.until && slices.Equal(q.voters, voters) {
+		if n.confirmWithFastest(q) {
+			return nil
+		}
+		// A node of an older version answers a term query behind its disk, but a full round at once. The next
+		// full round could choose that node again.
+		q.resume = n.progress.sinceStart() + quorumLife
 	}
 	q.term = 0
 	begun = n.progress.sinceStart()

@@ -115,7 +115,9 @@ func (t *RaftTransport) commitToAnnounce(f *follower) uint64 {
 		return 0
 	}
 	// Read the commit index before the term. It is then no index that a later leader has committed.
-	commit := min(r.CommitIndex(), f.matched.PrevLogEntry)
+	// Announce no more than was asked for, which the leader has applied. A read at the follower must not see a
+	// write that a later read at the leader misses.
+	commit := min(r.CommitIndex(), f.matched.PrevLogEntry, f.wanted)
 	if r.State() != raft.Leader || r.CurrentTerm() != f.matched.Term {
 		return 0
 	}

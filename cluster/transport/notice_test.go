@@ -89,8 +89,11 @@ func TestANoticeBringsTheCommit(t *testing.T) {
 	t.Parallel()
 	leader, voter, nonVoter := startBareNodes(t)
 	index := leader.commitEntry(t)
-	if voter.CommitIndex() >= index {
-		t.Fatal("raft itself has announced the commit, so notices may no longer be needed")
+	for tries := 0; voter.CommitIndex() >= index; tries++ { // raft sometimes sends an empty append
+		if tries == 50 {
+			t.Fatal("raft itself announces every commit, so notices may no longer be needed")
+		}
+		index = leader.commitEntry(t)
 	}
 	leader.trans.AnnounceCommit(voter.id, index)
 	voter.awaitCommit(t, index)
