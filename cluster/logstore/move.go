@@ -84,6 +84,15 @@ func (s *stores) findLog(path string, segmentBytes int) error {
 	return nil
 }
 
+// Set stores a value twice. Raft's last write of a vote is such a value. bbolt silently falls back to the
+// previous transaction if its newest meta page is damaged, and that transaction must hold the vote too.
+func (s *stores) Set(key, value []byte) error {
+	if err := s.bolt.Set(key, value); err != nil {
+		return err
+	}
+	return s.bolt.Set(key, value)
+}
+
 // SetUint64 stores a number. The end mark gets a copy of the term, by which a start can recognize an older
 // copy of the bbolt file. With such a copy, the node could vote twice in one term.
 func (s *stores) SetUint64(key []byte, value uint64) error {

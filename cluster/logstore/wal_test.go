@@ -377,3 +377,23 @@ func assertOlderReleaseIsSafe(t *testing.T, path string, first, last uint64) {
 		assertLog(t, old.LogStore(), first, last)
 	}
 }
+
+func TestAVoteSurvivesOneDamagedMetaPage(t *testing.T) {
+	t.Parallel()
+	for page := range 2 {
+		path := logPath(t)
+		s := openStore(t, WAL, path, Options{})
+		key := []byte("LastVoteCand")
+		require.NoError(t, s.StableStore().Set(key, []byte("n1")))
+		require.NoError(t, s.StableStore().Set(key, []byte("n2")))
+		require.NoError(t, s.Close())
+		file, err := os.ReadFile(path)
+		require.NoError(t, err)
+		file[page*os.Getpagesize()+64] ^= 1 // the transaction ID, which the page's checksum covers
+		require.NoError(t, os.WriteFile(path, file, 0o600))
+		vote, err := openStore(t, WAL, path, Options{}).StableStore().Get(key)
+		if err != nil || string(vote) != "n2" {
+			t.Errorf("meta page %d: the vote is %q, %v; want n2", page, vote, err)
+		}
+	}
+}
