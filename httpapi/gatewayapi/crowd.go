@@ -36,6 +36,32 @@ func (p *Pollers) countCrowd(now time.Time) {
 	p.crowd.Store(crowd)
 }
 
+// Events often come in bursts. For example, revoking a delegation tree takes two commits. If burstCrowd or
+// more long-polls are open, they wait burstWait after an event, so that each gateway polls once for the burst.
+const (
+	burstCrowd = 16
+	burstWait  = 10 * time.Millisecond
+)
+
+// joinBurst returns a channel that is closed when the long-polls that an event has woken may answer. All of
+// them share one timer. joinBurst returns nil if they may answer at once.
+func (p *Pollers) joinBurst() <-chan struct{} {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.burst == nil && p.open >= burstCrowd {
+		p.burst = make(chan struct{})
+		time.AfterFunc(burstWait, p.endBurst)
+	}
+	return p.burst
+}
+
+func (p *Pollers) endBurst() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	close(p.burst)
+	p.burst = nil
+}
+
 // maxSnapshots limits concurrent snapshot streams, because each keeps old store files from being deleted.
 const maxSnapshots = 32
 

@@ -163,3 +163,24 @@ func TestDeltasAreBounded(t *testing.T) {
 	}()
 	get(1<<40, 1) // a panic leaves no caller waiting
 }
+
+func TestOnlyACrowdWaitsForABurst(t *testing.T) {
+	t.Parallel()
+	p := &Pollers{held: map[string]*group{}}
+	var last *pollSlot
+	for open := range burstCrowd {
+		if p.joinBurst() != nil {
+			t.Fatalf("%d long-polls wait for more events", open)
+		}
+		last, _ = p.acquireSlot(&caller{}, burstCrowd)
+	}
+	burst := p.joinBurst()
+	if burst == nil {
+		t.Fatal("a crowd does not wait for more events")
+	}
+	<-burst
+	last.release()
+	if p.joinBurst() != nil {
+		t.Error("the wait goes on after the crowd has become smaller")
+	}
+}

@@ -129,6 +129,9 @@ func (a *api) awaitEvents(ctx context.Context, who *caller, q *pollRequest, acti
 		over := false
 		select {
 		case <-moved:
+			if burst := a.Pollers.joinBurst(); burst != nil {
+				<-burst
+			}
 		case <-timer.C:
 			over = true
 		case <-httpapi.Stopping(ctx): // respond as if the wait had timed out

@@ -55,6 +55,8 @@ type Pollers struct {
 	peers     map[string]*peerState // by node
 	marks     []headMark            // arrival times of recent events, ordered by seq
 	snapshots map[string]int        // running snapshot streams, by owner
+	open      int                   // long-polls that hold a slot
+	burst     chan struct{}         // see joinBurst; nil between bursts
 
 	crowd atomic.Int64 // see countCrowd
 }
@@ -239,6 +241,7 @@ func (p *Pollers) acquireSlot(who *caller, most int) (*pollSlot, error) {
 			WithStatus(429).WithRetryAfter(1)
 	}
 	g.waiting++
+	p.open++
 	return &pollSlot{p, g, g.ended}, nil
 }
 
@@ -246,6 +249,7 @@ func (h *pollSlot) release() {
 	p := h.pollers
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.open--
 	if h.group.waiting--; h.group.waiting == 0 && p.held[string(h.group.who.credential)] == h.group {
 		delete(p.held, string(h.group.who.credential))
 	}
