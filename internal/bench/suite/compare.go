@@ -103,6 +103,9 @@ func compareBuilds(ctx context.Context, o options) (err error) {
 		}
 		err = errors.Join(err, save(o.out, d))
 	}
+	if o.strict {
+		err = errors.Join(err, d.checkFloors())
+	}
 	return errors.Join(err, ctx.Err(), d.printTable(os.Stdout))
 }
 

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -89,6 +91,21 @@ func allTargets() []target {
 	}
 }
 
+// floor returns the worst ratio that a later build may have. It is the goal, unless reachedFloors names another.
+func (t target) floor() float64 { return cmp.Or(reachedFloors[t.name], t.goal) }
+
+// reachedFloors holds the floors of the targets that were missed or clearly exceeded. Each floor is what was
+// reached, with a margin for the noise of a shared machine.
+var reachedFloors = map[string]float64{
+	"single_write_1voter": 0.6, "opaque_tokens": 0.95, "gateway_delivery": 0.75, "sign_in": 1, "refresh": 1.05, "es256": 1.05,
+	"start": 0.85, "memory": 0.45, "tls_full": 1.3, "tls_resumed": 1, "tls_resumed_rsa": 0.35,
+}
+
+// isWorse reports whether ratio is on the wrong side of limit.
+func (t target) isWorse(ratio, limit float64) bool {
+	return t.atLeast && ratio < limit || !t.atLeast && ratio > limit
+}
+
 // targetPrefix lets the flag -only tell targets from other metrics. "-only targets" selects all targets.
 const targetPrefix = "targets/"
 
@@ -149,15 +166,17 @@ func (t target) evaluate(table *bench.Table) targetResult {
 
 // targetLine holds the cells of one row of the table of targets.
 type targetLine struct {
-	Name, What, Today, Goal, Reached, Range, Met, Since string
-	Missed                                              bool
+	Name, What, Today, Goal, Reached, Range, Met, Since, Floor string
+	Missed, BelowFloor                                         bool
 }
 
 // formatLine returns the cells that show r.
 func (t target) formatLine(r targetResult) targetLine {
 	l := targetLine{Name: t.name, What: t.what, Today: t.today, Reached: "not measured"}
 	if t.goal > 0 {
-		l.Goal = map[bool]string{true: "≥ ", false: "≤ "}[t.atLeast] + formatShort(t.goal)
+		sign := map[bool]string{true: "≥ ", false: "≤ "}[t.atLeast]
+		l.Goal = sign + formatShort(t.goal)
+		l.Floor = sign + formatShort(t.floor())
 	}
 	if r.Ratio.N == 0 {
 		return l
@@ -165,7 +184,8 @@ func (t target) formatLine(r targetResult) targetLine {
 	l.Reached = formatShort(r.Ratio.Median)
 	l.Range = formatShort(r.Ratio.Min) + "–" + formatShort(r.Ratio.Max)
 	if t.goal > 0 {
-		l.Missed = t.atLeast && r.Ratio.Median < t.goal || !t.atLeast && r.Ratio.Median > t.goal
+		l.Missed = t.isWorse(r.Ratio.Median, t.goal)
+		l.BelowFloor = t.isWorse(r.Ratio.Median, t.floor())
 		l.Met = map[bool]string{true: "no", false: "yes"}[l.Missed]
 	}
 	value, by := formatGrouped(r.Value.Median), formatGrouped(r.By.Median)
@@ -188,6 +208,16 @@ func (d comparisonDocument) ListTargetLines() (lines []targetLine) {
 		}
 	}
 	return lines
+}
+
+// checkFloors returns an error for each measured target that is worse than its floor.
+func (d comparisonDocument) checkFloors() (err error) {
+	for _, l := range d.ListTargetLines() {
+		if l.BelowFloor {
+			err = errors.Join(err, fmt.Errorf("%s is %s, but its floor is %s", l.Name, l.Reached, l.Floor))
+		}
+	}
+	return err
 }
 
 func (d comparisonDocument) printTargets(w io.Writer) error {

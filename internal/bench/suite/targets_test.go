@@ -64,6 +64,15 @@ func TestTargetLines(t *testing.T) {
 	}
 }
 
+func TestOnlyABrokenFloorIsAnError(t *testing.T) {
+	t.Parallel()
+	err := sampleTargets().checkFloors()
+	want := "single_write_3voters is 0.8, but its floor is ≤ 0.7\nrs256 is 0.9, but its floor is ≥ 0.95"
+	if err == nil || err.Error() != want {
+		t.Errorf("got %v, want %s", err, want)
+	}
+}
+
 func TestGroupRows(t *testing.T) {
 	t.Parallel()
 	got := groupRows([][]string{{"a", "b"}, {"c"}, {"d", "e"}, {"b", "e"}, {"c"}})
