@@ -97,7 +97,7 @@ func (t target) floor() float64 { return cmp.Or(reachedFloors[t.name], t.goal) }
 // reachedFloors holds the floors of the targets that were missed or clearly exceeded. Each floor is what was
 // reached, with a margin for the noise of a shared machine.
 var reachedFloors = map[string]float64{
-	"single_write_1voter": 0.6, "opaque_tokens": 0.95, "gateway_delivery": 0.75, "sign_in": 1, "refresh": 1.05, "es256": 1.05,
+	"single_write_1voter": 0.6, "opaque_tokens": 0.95, "gateway_delivery": 0.75, "sign_in": 1.05, "refresh": 1.05, "es256": 1.1,
 	"start": 0.85, "memory": 0.45, "tls_full": 1.3, "tls_resumed": 1, "tls_resumed_rsa": 0.35,
 }
 
