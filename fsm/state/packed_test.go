@@ -49,7 +49,7 @@ func FuzzPackClient(f *testing.F) {
 	f.Add("\xff", "b", []byte{0x0a, 0x01, 0xff})
 	f.Fuzz(func(t *testing.T, tenant, id string, record []byte) {
 		if len(tenant)+len(id) > 1000 {
-			t.Skip()
+			t.Skip("this fuzz test covers only IDs of up to 1,000 bytes")
 		}
 		key := storage.Key(tableClients, tenant, id)
 		row, err := appendRow(nil, key, record)
