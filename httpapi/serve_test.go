@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"regexp"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -467,5 +468,36 @@ func TestStreamRoutesTakeLongBodies(t *testing.T) {
 	got = sendOne(t, s.addr, rawRequest("POST /upload HTTP/1.1", "Host: a", "Transfer-Encoding: chunked", "", "zz\r\n"))
 	if got.status != 400 || !got.close {
 		t.Errorf("malformed chunks: %d, close %v", got.status, got.close)
+	}
+}
+
+// TestShutdownWhileServeStarts checks that Serve returns whenever Shutdown is called. fasthttp closes only the
+// listeners that it knows already, so a shutdown during the start once left the server running.
+func TestShutdownWhileServeStarts(t *testing.T) {
+	t.Parallel()
+	for range 300 {
+		s, err := httpapi.New(httpapi.Config{View: nilView, Routes: routes()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		ln, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		starting, served := make(chan struct{}), make(chan error, 1)
+		go func() { close(starting); served <- s.Serve(ln) }()
+		<-starting
+		runtime.Gosched()
+		if err := s.Shutdown(t.Context()); err != nil {
+			t.Fatalf("Shutdown: %v", err)
+		}
+		select {
+		case err := <-served:
+			if err != nil {
+				t.Fatalf("Serve: %v", err)
+			}
+		case <-time.After(30 * time.Second):
+			t.Fatal("Serve did not return after Shutdown")
+		}
 	}
 }

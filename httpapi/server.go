@@ -16,6 +16,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/admission"
 	"github.com/keyraft/keyraft/internal/clientcert"
+	"github.com/keyraft/keyraft/internal/listen"
 )
 
 // DefaultTarget is the default maximum length of an HTTP request target (path and query), in bytes. URLs that
@@ -204,17 +205,13 @@ func (s *Server) newHTTPServer() *fasthttp.Server {
 // Serve accepts connections until the listener fails or Shutdown is called. After Shutdown it returns nil. It
 // closes the listener. Call it only once.
 func (s *Server) Serve(ln net.Listener) error {
-	if s.polls.Err() != nil { // Shutdown came first
-		_ = ln.Close()
-		return nil
-	}
 	stopAdmission, err := s.admission.Start(s.polls)
 	if err != nil {
 		_ = ln.Close()
 		return err
 	}
 	defer stopAdmission()
-	ln = lazyListener{ln}
+	ln = lazyListener{listen.Until(s.polls, ln)}
 	if s.cfg.TLS != nil {
 		conf := s.cfg.TLS.Clone()
 		conf.MinVersion = max(conf.MinVersion, tls.VersionTLS12)

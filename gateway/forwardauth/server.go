@@ -92,6 +92,8 @@ type Server struct {
 	extAuthz *fasthttp.Server
 	grpc     *grpc.Server
 	metrics  *metrics
+	running  context.Context // ends when Shutdown is called
+	stop     context.CancelFunc
 
 	certWarnings clientcert.Warnings
 }
@@ -113,6 +115,7 @@ func New(cfg Config) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{cfg: cfg, names: inputNames(&cfg), metrics: m}
+	s.running, s.stop = context.WithCancel(context.Background())
 	s.http = s.newHTTPServer(s.route)
 	s.extAuthz = s.newHTTPServer(s.handleExtAuthz)
 	s.grpc = s.newGRPCServer()
@@ -150,7 +153,7 @@ func (s *Server) newHTTPServer(handle fasthttp.RequestHandler) *fasthttp.Server 
 
 // Serve handles /validate and the status endpoints on ln until Shutdown is called.
 func (s *Server) Serve(ln net.Listener) error {
-	if err := s.http.Serve(directListener{ln}); err != nil {
+	if err := s.http.Serve(directListener{listen.Until(s.running, ln)}); err != nil {
 		return fmt.Errorf("forward-auth server on %s: %w", ln.Addr(), err)
 	}
 	return nil
@@ -158,7 +161,7 @@ func (s *Server) Serve(ln net.Listener) error {
 
 // ServeExtAuthz handles the requests of Envoy's HTTP ext_authz filter on ln until Shutdown is called.
 func (s *Server) ServeExtAuthz(ln net.Listener) error {
-	if err := s.extAuthz.Serve(directListener{ln}); err != nil {
+	if err := s.extAuthz.Serve(directListener{listen.Until(s.running, ln)}); err != nil {
 		return fmt.Errorf("ext_authz server on %s: %w", ln.Addr(), err)
 	}
 	return nil
@@ -182,6 +185,7 @@ func (s *Server) ServeGRPC(ln net.Listener) error {
 
 // Shutdown closes all listeners and waits for active requests until ctx ends.
 func (s *Server) Shutdown(ctx context.Context) error {
+	s.stop()
 	var validateErr, extAuthzErr error
 	var wg sync.WaitGroup
 	wg.Go(func() { validateErr = s.http.ShutdownWithContext(ctx) })

@@ -341,3 +341,18 @@ func TestNewNeedsAGateway(t *testing.T) {
 		t.Error("made without one")
 	}
 }
+
+// TestShutdownBeforeServe checks that a listener that starts after Shutdown does not keep the gateway running.
+func TestShutdownBeforeServe(t *testing.T) {
+	t.Parallel()
+	s, err := forwardauth.New(forwardauth.Config{Validate: (&testServer{}).validate, Status: func() gateway.Status { return gateway.Status{} }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Shutdown(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(s.Serve(fasthttputil.NewInmemoryListener()), s.ServeExtAuthz(fasthttputil.NewInmemoryListener())); err != nil {
+		t.Fatal(err)
+	}
+}

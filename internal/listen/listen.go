@@ -3,6 +3,7 @@
 package listen
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"net"
@@ -55,6 +56,33 @@ func (l *retrying) Close() error {
 	defer l.closing.Do(func() { close(l.closed) })
 	return l.Listener.Close()
 }
+
+// Until returns a listener that closes l at the first call of Accept after ctx has ended. Close may be called
+// more than once, and from any goroutine.
+//
+// fasthttp's Shutdown closes only the listeners that Serve has registered already. End ctx before you call
+// Shutdown, so that a Serve that is still starting returns too.
+func Until(ctx context.Context, l net.Listener) net.Listener {
+	return &until{Listener: l, ended: ctx.Err, close: sync.OnceValue(l.Close)}
+}
+
+type until struct {
+	net.Listener
+	ended func() error
+	close func() error
+}
+
+// Accept returns the next connection, or net.ErrClosed if the context had ended before the call.
+func (l *until) Accept() (net.Conn, error) {
+	if l.ended() != nil {
+		_ = l.Close()
+		return nil, net.ErrClosed
+	}
+	return l.Listener.Accept()
+}
+
+// Close closes the listener once, and returns the same result to every caller.
+func (l *until) Close() error { return l.close() }
 
 // canPass reports whether err comes from the operating system and leaves the listener usable. accept(2)
 // reports a lack of resources in this way, and also the network errors of a single connection.
