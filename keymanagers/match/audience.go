@@ -26,6 +26,8 @@ type AudienceCheck struct {
 // token that is meant for Keyraft or for no particular recipient is accepted.
 func (t *Table) AcceptsAudience(c AudienceCheck) bool {
 	switch {
+	case c.API != nil && c.API.MCP != nil:
+		return oauth.ShareAudience(c.Audience, c.API.mcpRoutes().audiences)
 	case c.API != nil && len(c.API.Audience) > 0:
 		return oauth.ShareAudience(c.API.Audience, c.Audience)
 	case len(c.Gateway) > 0:

@@ -71,6 +71,8 @@ type API struct {
 	Context     string     // path below which it is served
 	Resources   []Resource // empty: every path is allowed
 
+	MCP *MCPServer // nil unless the API is an MCP server
+
 	routes *routes
 }
 
@@ -100,6 +102,7 @@ type Table struct {
 	own      index[*Manager]  // built-in ones: by issuer
 	options  index[[]*option] // by tenant (or global), in configured order
 	apis     index[*API]      // by tenant and name
+	mcp      *mcpIndex
 }
 
 // New builds a Table for looking up the given key managers and APIs. It rejects duplicate names and issuers
@@ -238,6 +241,9 @@ func (t *Table) WithChange(c Change) (*Table, error) {
 	next.own = own.done()
 	next.options = options.done()
 	next.apis = apis.done()
+	if len(c.APIs)+len(c.GoneAPIs) > 0 {
+		next.mcp = &mcpIndex{}
+	}
 	return &next, nil
 }
 

@@ -67,6 +67,8 @@ type Request struct {
 	URL string
 	// ContextRemoved is true if a proxy has stripped the API's context from URL.
 	ContextRemoved bool
+	// MCP holds the request's MCP headers and body, or is nil. Only MCP servers use it.
+	MCP *MCPRequest
 }
 
 // routes holds an API's resources (methods and paths) as a tree of path segments. The tree is built on first
@@ -80,6 +82,7 @@ type routes struct {
 	public  bool       // a resource is public
 	methods []string   // the methods that resources name
 	all     [][]string // the scopes of every resource, for requests without a URL
+	mcp     mcpRoutes
 }
 
 // node is one path segment in the route tree.
@@ -212,11 +215,19 @@ func (c caller) mayUse(r *Resource) bool {
 // applies the API's own scopes and then the rules for r's path, relative to the API's base path. If the
 // verdict is InsufficientScope, needs lists the required scopes.
 func (a *API) CheckScopes(scope string, r Request) (needs []string, v Verdict) {
+	if a.MCP != nil {
+		return a.checkMCP(scope, r)
+	}
 	for _, one := range a.Scopes {
 		if !hasScope(scope, one) {
 			return a.Scopes, InsufficientScope
 		}
 	}
+	return a.checkResources(scope, r)
+}
+
+// checkResources applies the rules for the method and path of r.
+func (a *API) checkResources(scope string, r Request) (needs []string, v Verdict) {
 	if len(a.Resources) == 0 {
 		return nil, Allowed
 	}

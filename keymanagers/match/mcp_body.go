@@ -1,0 +1,136 @@
+package match
+
+import (
+	"bytes"
+	"encoding/json"
+	"mime"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+const maxBatch = 100 // messages in one JSON-RPC batch
+
+const notJSONRPC = "the body must be a JSON-RPC message in UTF-8, or a list of 1 to 100 messages"
+
+// mcpBody holds the operations in the body of a request.
+type mcpBody struct {
+	calls      []mcpCall
+	batch      bool
+	hasRequest bool // a call has an id, so it is no notification
+}
+
+// WithBody records the operations in a JSON-RPC body and returns m, or a new MCPRequest if m is nil. The rules
+// then apply to the body, and the headers must agree with it. contentType and contentEncoding are the request's
+// headers, with repeated values joined by commas. An empty body changes nothing. The caller limits the size.
+//
+// A body that two JSON parsers could read as different operations makes the request fail.
+func (m *MCPRequest) WithBody(body []byte, contentType, contentEncoding string) *MCPRequest {
+	if len(body) == 0 {
+		return m
+	}
+	if m == nil {
+		m = &MCPRequest{}
+	}
+	m.body = &mcpBody{}
+	if !isPlainJSON(contentType, contentEncoding) {
+		m.problem = "send the body as application/json in UTF-8, without Content-Encoding"
+	} else if problem := m.body.readMessages(body); problem != "" {
+		m.problem = problem
+	}
+	return m
+}
+
+// isPlainJSON reports whether a server will read the body's bytes as they are. Some servers decode other
+// character sets, in which the same bytes name another tool.
+func isPlainJSON(contentType, contentEncoding string) bool {
+	media, parameters, err := mime.ParseMediaType(contentType)
+	charset, named := parameters["charset"]
+	return err == nil && media == "application/json" && (contentEncoding == "" || strings.EqualFold(contentEncoding, "identity")) &&
+		(len(parameters) == 0 || len(parameters) == 1 && named && strings.EqualFold(charset, "utf-8") && !strings.Contains(contentType, "*"))
+}
+
+func (b *mcpBody) readMessages(body []byte) (problem string) {
+	if !utf8.Valid(body) || !json.Valid(body) {
+		return notJSONRPC
+	}
+	if b.batch = bytes.TrimSpace(body)[0] == '['; !b.batch {
+		return b.readMessage(body)
+	}
+	d := json.NewDecoder(bytes.NewReader(body))
+	if _, err := d.Token(); err != nil || !d.More() {
+		return notJSONRPC
+	}
+	for count := 1; d.More(); count++ {
+		var message json.RawMessage
+		if count > maxBatch || d.Decode(&message) != nil {
+			return notJSONRPC
+		}
+		if problem := b.readMessage(message); problem != "" {
+			return problem
+		}
+	}
+	return ""
+}
+
+func (b *mcpBody) readMessage(message []byte) (problem string) {
+	members, problem := readMembers(message, "method", "params", "id", "result", "error")
+	switch {
+	case problem != "":
+		return problem
+	case members["method"] == nil && (members["result"] != nil || members["error"] != nil):
+		return "" // an older client answers a request of the server
+	}
+	var call mcpCall
+	if json.Unmarshal(members["method"], &call.method) != nil || !isWord(call.method) {
+		return "the member method must hold one method in plain ASCII"
+	}
+	if member := nameMember(call.method); member != "" {
+		params, problem := readMembers(members["params"], member)
+		if problem != "" {
+			return problem
+		}
+		if json.Unmarshal(params[member], &call.name) != nil || !isClearName(call.name) {
+			return "params." + member + " must be a string without control characters"
+		}
+	}
+	b.hasRequest = b.hasRequest || members["id"] != nil
+	b.calls = append(b.calls, call)
+	return ""
+}
+
+// readMembers returns the wanted members of a JSON object. It refuses an object in which one of them appears
+// twice or in another spelling, because parsers disagree on which one counts.
+func readMembers(object []byte, wanted ...string) (members map[string]json.RawMessage, problem string) {
+	d := json.NewDecoder(bytes.NewReader(object))
+	if start, err := d.Token(); err != nil || start != json.Delim('{') {
+		return nil, "a JSON-RPC message and its params must be objects"
+	}
+	members = make(map[string]json.RawMessage, len(wanted))
+	for d.More() {
+		token, err := d.Token()
+		var value json.RawMessage
+		if err != nil || d.Decode(&value) != nil {
+			return nil, notJSONRPC
+		}
+		key, _ := token.(string)
+		bare := strings.Map(dropSeparator, key)
+		resembles := slices.ContainsFunc(wanted, func(name string) bool { return strings.EqualFold(name, bare) })
+		if strings.ContainsFunc(key, unicode.IsControl) || key == "__proto__" || resembles && (members[key] != nil || !slices.Contains(wanted, key)) {
+			return nil, "a member of the message appears twice or in an unusual spelling; send each once, in lower case"
+		}
+		if resembles {
+			members[key] = value
+		}
+	}
+	return members, ""
+}
+
+// dropSeparator removes the characters that some parsers ignore in the name of a member.
+func dropSeparator(c rune) rune {
+	if c == '_' || c == '-' {
+		return -1
+	}
+	return c
+}

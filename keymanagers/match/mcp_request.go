@@ -1,0 +1,198 @@
+package match
+
+import (
+	"encoding/base64"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+)
+
+// The request headers of MCP's Streamable HTTP transport.
+const (
+	headerMCPMethod  = "Mcp-Method"
+	headerMCPName    = "Mcp-Name"
+	headerMCPVersion = "Mcp-Protocol-Version"
+	headerMCPSession = "Mcp-Session-Id"
+)
+
+const (
+	// ToolsCall is the MCP method that runs a tool.
+	ToolsCall = "tools/call"
+	// firstHeaderVersion is the first MCP revision whose clients must send Mcp-Method and Mcp-Name.
+	firstHeaderVersion = "2026-07-28"
+	resourcesRead      = "resources/read"
+	encodedPrefix      = "=?base64?"
+	encodedSuffix      = "?="
+	maxMCPMethod       = 255
+	maxMCPName         = 8 << 10
+)
+
+// mcpCall is one JSON-RPC request or notification. name is set only for the methods of nameMember.
+type mcpCall struct{ method, name string }
+
+// nameMember returns the member of params that Mcp-Name repeats, or "" if rules cannot name the method's target.
+func nameMember(method string) string {
+	switch strings.ToLower(method) {
+	case ToolsCall, "prompts/get":
+		return "name"
+	case resourcesRead:
+		return "uri"
+	}
+	return ""
+}
+
+// MCPRequest holds what a request says about its MCP operation (MCP 2026-07-28, Streamable HTTP, "Request
+// Metadata"). A nil MCPRequest stands for a request without MCP headers. Fill it in one goroutine. After that,
+// it is safe for concurrent use.
+type MCPRequest struct {
+	method, name, version string // header values as they were sent
+	session               bool
+	problem               string // why the request must be refused; never quotes the request
+
+	body *mcpBody // nil if the body is unknown
+}
+
+// NewMCPRequest returns the MCPRequest of a client that calls method. name is the tool, prompt or resource,
+// either plain or in the encoding of Mcp-Name. The result is nil if both are empty.
+func NewMCPRequest(method, name string) *MCPRequest {
+	if method == "" && name == "" {
+		return nil
+	}
+	if name != "" && !strings.HasPrefix(name, "=?") {
+		name = encodedPrefix + base64.StdEncoding.EncodeToString([]byte(name)) + encodedSuffix
+	}
+	return &MCPRequest{method: method, name: name}
+}
+
+// IsMCPHeader reports whether a request header must be passed to WithHeader.
+func IsMCPHeader[Text string | []byte](name Text) bool {
+	return len(name) > 4 && name[0]|0x20 == 'm' && name[1]|0x20 == 'c' && name[2]|0x20 == 'p' && (name[3] == '-' || name[3] == '_')
+}
+
+// WithHeader records one request header and returns m, or a new MCPRequest if m is nil. Call it once for each
+// value. It ignores headers that select no rule.
+func (m *MCPRequest) WithHeader(name, value string) *MCPRequest {
+	if m == nil {
+		m = &MCPRequest{}
+	}
+	var field *string
+	switch plain := strings.ReplaceAll(name, "_", "-"); {
+	case strings.EqualFold(plain, headerMCPMethod):
+		field = &m.method
+	case strings.EqualFold(plain, headerMCPName):
+		field = &m.name
+	case strings.EqualFold(plain, headerMCPVersion):
+		field = &m.version
+	default:
+		m.session = m.session || strings.EqualFold(plain, headerMCPSession)
+		return m
+	}
+	value = strings.Trim(value, " \t")
+	switch {
+	case strings.Contains(name, "_"): // CGI-style servers read it as the real header
+		m.problem = "the name of an MCP header has an underscore; write it with hyphens"
+	case *field != "":
+		m.problem = "an MCP header appears more than once; send it once"
+	case value == "":
+		m.problem = "an MCP header is empty; give it a value or leave it out"
+	}
+	*field = value
+	return m
+}
+
+// HasSession reports whether the request has the header Mcp-Session-Id.
+func (m *MCPRequest) HasSession() bool { return m != nil && m.session }
+
+// listCalls returns the operations of a request to the MCP server s. There are none for an older client whose
+// body is unknown. problem is not empty if the request must be refused.
+func (m *MCPRequest) listCalls(s *MCPServer, httpMethod string) (calls []mcpCall, problem string) {
+	if m == nil {
+		return nil, ""
+	}
+	stated, problem := m.readHeaders()
+	if problem != "" {
+		return nil, problem
+	}
+	mustState := m.version != "" && !isOlderVersion(m.version)
+	const missing = "this protocol version needs the header Mcp-Method"
+	switch b := m.body; {
+	case b != nil && m.method == "" && mustState && b.hasRequest: // the revision demands no headers for notifications
+		return nil, missing
+	case b != nil && m.method != "" && (b.batch || len(b.calls) != 1 || b.calls[0] != stated):
+		return nil, "Mcp-Method or Mcp-Name differs from the body; send the same values in both"
+	case b != nil:
+		return b.calls, ""
+	case m.method == "" && mustState && (httpMethod == "" || strings.EqualFold(httpMethod, "POST")):
+		return nil, missing
+	case m.method == "":
+		return nil, ""
+	case strings.Contains(m.name, ",") && (m.method != resourcesRead || s.hasNameRule(resourcesRead)):
+		// A proxy joins repeated headers with commas. URIs often have commas, so they pass where no rule depends on them.
+		return nil, "Mcp-Name has a comma; send the header once, and encode such a name as =?base64?...?="
+	}
+	return []mcpCall{stated}, ""
+}
+
+// readHeaders validates and decodes the headers.
+func (m *MCPRequest) readHeaders() (call mcpCall, problem string) {
+	switch {
+	case m.problem != "":
+		return call, m.problem
+	case m.version != "" && !isWord(m.version):
+		return call, "MCP-Protocol-Version must hold one version"
+	case m.method == "" && m.name != "":
+		return call, "Mcp-Name needs the header Mcp-Method"
+	case m.method == "":
+		return call, ""
+	case !isWord(m.method):
+		return call, "Mcp-Method must hold one method in plain ASCII"
+	}
+	name, ok := decodeName(m.name)
+	if m.name != "" && !ok {
+		return call, "Mcp-Name must be plain ASCII, or UTF-8 without control characters in the form =?base64?...?="
+	}
+	call.method = m.method
+	if nameMember(m.method) == "" {
+		return call, ""
+	}
+	if name == "" {
+		return call, "this method needs the header Mcp-Name"
+	}
+	call.name = name
+	return call, ""
+}
+
+// isOlderVersion reports whether version is the date of a revision without Mcp-Method.
+func isOlderVersion(version string) bool {
+	_, err := time.Parse(time.DateOnly, version)
+	return err == nil && version < firstHeaderVersion
+}
+
+// isWord reports whether s can be a method or a version: visible ASCII that is no list and is not encoded.
+func isWord(s string) bool {
+	return s != "" && len(s) <= maxMCPMethod && !strings.HasPrefix(s, "=?") &&
+		!strings.ContainsFunc(s, func(c rune) bool { return c <= ' ' || c > '~' || c == ',' })
+}
+
+// decodeName returns the name that a value of Mcp-Name stands for. It refuses every value that only resembles
+// the encoding, because a more generous server would decode it.
+func decodeName(value string) (name string, ok bool) {
+	if strings.ContainsFunc(value, func(c rune) bool { return c < ' ' || c > '~' }) {
+		return "", false
+	}
+	if !strings.HasPrefix(value, "=?") {
+		return value, isClearName(value)
+	}
+	text, hasPrefix := strings.CutPrefix(value, encodedPrefix)
+	text, hasSuffix := strings.CutSuffix(text, encodedSuffix)
+	raw, err := base64.StdEncoding.Strict().DecodeString(text)
+	return string(raw), hasPrefix && hasSuffix && err == nil && isClearName(string(raw))
+}
+
+// isClearName reports whether all servers read name alike. Decoders drop a byte order mark, and C ends a
+// string at a zero byte.
+func isClearName(name string) bool {
+	unclear := func(c rune) bool { return unicode.IsControl(c) || c == '\ufeff' || c == utf8.RuneError }
+	return name != "" && len(name) <= maxMCPName && !strings.ContainsFunc(name, unclear)
+}
