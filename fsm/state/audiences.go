@@ -81,7 +81,7 @@ func (b *Batch) indexAudiences(old, next *API) {
 		}
 	}
 	if next.AcceptsOwnTokens() {
-		rule := &AudienceRule{Access: next.GetAudienceAccess(), AccessTokenTyp: next.GetAccessTokenTyp()}
+		rule := &AudienceRule{Access: next.GetAudienceAccess(), AccessTokenTyp: next.GetAccessTokenTyp(), Mcp: next.mcpScopes()}
 		for _, audience := range next.GetNormalAudience() {
 			b.put(storage.Key(tableAudienceRules, next.GetTenant(), ruleOfAPI, audience, next.GetName()), rule)
 		}

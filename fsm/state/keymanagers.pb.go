@@ -716,7 +716,8 @@ type API struct {
 	KeyManagers     []*KeyManagerRef       `protobuf:"bytes,7,rep,name=key_managers,json=keyManagers,proto3" json:"key_managers,omitempty"` // accepted key managers unless every_key_manager is set; empty: none
 	Audience        []string               `protobuf:"bytes,8,rep,name=audience,proto3" json:"audience,omitempty"`                          // a token must have one of these audiences; empty: the gateway decides
 	Resources       []*APIResource         `protobuf:"bytes,9,rep,name=resources,proto3" json:"resources,omitempty"`
-	Scopes          []string               `protobuf:"bytes,10,rep,name=scopes,proto3" json:"scopes,omitempty"` // required if no resource matches
+	Scopes          []string               `protobuf:"bytes,10,rep,name=scopes,proto3" json:"scopes,omitempty"` // required if no resource matches; an MCP server always requires all of them
+	Kind            string                 `protobuf:"bytes,510,opt,name=kind,proto3" json:"kind,omitempty"`    // "" or "mcp"; level 2
 	CreatedAt       int64                  `protobuf:"varint,11,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	UpdatedAt       int64                  `protobuf:"varint,12,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
 	Generation      uint64                 `protobuf:"varint,13,opt,name=generation,proto3" json:"generation,omitempty"`
@@ -825,6 +826,13 @@ func (x *API) GetScopes() []string {
 		return x.Scopes
 	}
 	return nil
+}
+
+func (x *API) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
 }
 
 func (x *API) GetCreatedAt() int64 {
@@ -937,6 +945,7 @@ type AudienceRule struct {
 	Access          *AudienceAccess        `protobuf:"bytes,1,opt,name=access,proto3" json:"access,omitempty"`                                          // of an API
 	AccessTokenTyp  string                 `protobuf:"bytes,2,opt,name=access_token_typ,json=accessTokenTyp,proto3" json:"access_token_typ,omitempty"`  // of an API
 	DefaultAudience string                 `protobuf:"bytes,3,opt,name=default_audience,json=defaultAudience,proto3" json:"default_audience,omitempty"` // of an application
+	Mcp             *MCPScopes             `protobuf:"bytes,510,opt,name=mcp,proto3" json:"mcp,omitempty"`                                              // of an API that is an MCP server
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -992,6 +1001,66 @@ func (x *AudienceRule) GetDefaultAudience() string {
 	return ""
 }
 
+func (x *AudienceRule) GetMcp() *MCPScopes {
+	if x != nil {
+		return x.Mcp
+	}
+	return nil
+}
+
+// MCPScopes lists the scopes of an MCP server. Level 2.
+type MCPScopes struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ServerWide    []string               `protobuf:"bytes,1,rep,name=server_wide,json=serverWide,proto3" json:"server_wide,omitempty"`
+	All           []string               `protobuf:"bytes,2,rep,name=all,proto3" json:"all,omitempty"` // of every rule, sorted
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MCPScopes) Reset() {
+	*x = MCPScopes{}
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MCPScopes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MCPScopes) ProtoMessage() {}
+
+func (x *MCPScopes) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MCPScopes.ProtoReflect.Descriptor instead.
+func (*MCPScopes) Descriptor() ([]byte, []int) {
+	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *MCPScopes) GetServerWide() []string {
+	if x != nil {
+		return x.ServerWide
+	}
+	return nil
+}
+
+func (x *MCPScopes) GetAll() []string {
+	if x != nil {
+		return x.All
+	}
+	return nil
+}
+
 // KeyManagerRef refers to a key manager by name and id, so it does not match a recreated key
 // manager with the same name. Level 1.
 type KeyManagerRef struct {
@@ -1004,7 +1073,7 @@ type KeyManagerRef struct {
 
 func (x *KeyManagerRef) Reset() {
 	*x = KeyManagerRef{}
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[9]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1016,7 +1085,7 @@ func (x *KeyManagerRef) String() string {
 func (*KeyManagerRef) ProtoMessage() {}
 
 func (x *KeyManagerRef) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[9]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1029,7 +1098,7 @@ func (x *KeyManagerRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyManagerRef.ProtoReflect.Descriptor instead.
 func (*KeyManagerRef) Descriptor() ([]byte, []int) {
-	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{9}
+	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *KeyManagerRef) GetName() string {
@@ -1049,17 +1118,20 @@ func (x *KeyManagerRef) GetId() uint64 {
 // APIResource lists the scopes that a part of an API requires. Level 1.
 type APIResource struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Method        string                 `protobuf:"bytes,1,opt,name=method,proto3" json:"method,omitempty"`    // "" or *: any
-	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`        // for example /orders/{id} or /orders/*
-	Scopes        []string               `protobuf:"bytes,3,rep,name=scopes,proto3" json:"scopes,omitempty"`    // a token needs one of these scopes; empty: none is required
-	Public        bool                   `protobuf:"varint,360,opt,name=public,proto3" json:"public,omitempty"` // a request needs no token. Level 2.
+	Method        string                 `protobuf:"bytes,1,opt,name=method,proto3" json:"method,omitempty"`                          // "" or *: any
+	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`                              // for example /orders/{id} or /orders/*
+	Scopes        []string               `protobuf:"bytes,3,rep,name=scopes,proto3" json:"scopes,omitempty"`                          // a token needs one of these scopes; empty: none is required
+	McpMethod     string                 `protobuf:"bytes,510,opt,name=mcp_method,json=mcpMethod,proto3" json:"mcp_method,omitempty"` // instead of method and path; a token then needs all scopes. Level 2.
+	McpName       string                 `protobuf:"bytes,511,opt,name=mcp_name,json=mcpName,proto3" json:"mcp_name,omitempty"`       // with mcp_method; "": any. Level 2.
+	Tool          string                 `protobuf:"bytes,512,opt,name=tool,proto3" json:"tool,omitempty"`                            // short for the mcp_method tools/call with this mcp_name. Level 2.
+	Public        bool                   `protobuf:"varint,360,opt,name=public,proto3" json:"public,omitempty"`                       // a request needs no token. Level 2.
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *APIResource) Reset() {
 	*x = APIResource{}
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[10]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1071,7 +1143,7 @@ func (x *APIResource) String() string {
 func (*APIResource) ProtoMessage() {}
 
 func (x *APIResource) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[10]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1084,7 +1156,7 @@ func (x *APIResource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use APIResource.ProtoReflect.Descriptor instead.
 func (*APIResource) Descriptor() ([]byte, []int) {
-	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{10}
+	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *APIResource) GetMethod() string {
@@ -1106,6 +1178,27 @@ func (x *APIResource) GetScopes() []string {
 		return x.Scopes
 	}
 	return nil
+}
+
+func (x *APIResource) GetMcpMethod() string {
+	if x != nil {
+		return x.McpMethod
+	}
+	return ""
+}
+
+func (x *APIResource) GetMcpName() string {
+	if x != nil {
+		return x.McpName
+	}
+	return ""
+}
+
+func (x *APIResource) GetTool() string {
+	if x != nil {
+		return x.Tool
+	}
+	return ""
 }
 
 func (x *APIResource) GetPublic() bool {
@@ -1200,7 +1293,7 @@ const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"\x02id\x18\x03 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04jwks\x18\x04 \x01(\fR\x04jwks\x12\x1d\n" +
 	"\n" +
-	"fetched_at\x18\x05 \x01(\x03R\tfetchedAt\"\xe1\x04\n" +
+	"fetched_at\x18\x05 \x01(\x03R\tfetchedAt\"\xf6\x04\n" +
 	"\x03API\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1212,7 +1305,8 @@ const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"\baudience\x18\b \x03(\tR\baudience\x12;\n" +
 	"\tresources\x18\t \x03(\v2\x1d.keyraft.state.v1.APIResourceR\tresources\x12\x16\n" +
 	"\x06scopes\x18\n" +
-	" \x03(\tR\x06scopes\x12\x1d\n" +
+	" \x03(\tR\x06scopes\x12\x13\n" +
+	"\x04kind\x18\xfe\x03 \x01(\tR\x04kind\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\v \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
@@ -1226,18 +1320,27 @@ const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"\x0eAudienceAccess\x12\x10\n" +
 	"\x03all\x18\x01 \x01(\bR\x03all\x12\x14\n" +
 	"\x05roles\x18\x02 \x03(\tR\x05roles\x12\"\n" +
-	"\fapplications\x18\x03 \x03(\tR\fapplications\"\x9d\x01\n" +
+	"\fapplications\x18\x03 \x03(\tR\fapplications\"\xcd\x01\n" +
 	"\fAudienceRule\x128\n" +
 	"\x06access\x18\x01 \x01(\v2 .keyraft.state.v1.AudienceAccessR\x06access\x12(\n" +
 	"\x10access_token_typ\x18\x02 \x01(\tR\x0eaccessTokenTyp\x12)\n" +
-	"\x10default_audience\x18\x03 \x01(\tR\x0fdefaultAudience\"3\n" +
+	"\x10default_audience\x18\x03 \x01(\tR\x0fdefaultAudience\x12.\n" +
+	"\x03mcp\x18\xfe\x03 \x01(\v2\x1b.keyraft.state.v1.MCPScopesR\x03mcp\">\n" +
+	"\tMCPScopes\x12\x1f\n" +
+	"\vserver_wide\x18\x01 \x03(\tR\n" +
+	"serverWide\x12\x10\n" +
+	"\x03all\x18\x02 \x03(\tR\x03all\"3\n" +
 	"\rKeyManagerRef\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\x04R\x02id\"j\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\"\xbb\x01\n" +
 	"\vAPIResource\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n" +
-	"\x06scopes\x18\x03 \x03(\tR\x06scopes\x12\x17\n" +
+	"\x06scopes\x18\x03 \x03(\tR\x06scopes\x12\x1e\n" +
+	"\n" +
+	"mcp_method\x18\xfe\x03 \x01(\tR\tmcpMethod\x12\x1a\n" +
+	"\bmcp_name\x18\xff\x03 \x01(\tR\amcpName\x12\x13\n" +
+	"\x04tool\x18\x80\x04 \x01(\tR\x04tool\x12\x17\n" +
 	"\x06public\x18\xe8\x02 \x01(\bR\x06publicB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (
@@ -1252,7 +1355,7 @@ func file_fsm_state_keymanagers_proto_rawDescGZIP() []byte {
 	return file_fsm_state_keymanagers_proto_rawDescData
 }
 
-var file_fsm_state_keymanagers_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_fsm_state_keymanagers_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_fsm_state_keymanagers_proto_goTypes = []any{
 	(*KeyManager)(nil),          // 0: keyraft.state.v1.KeyManager
 	(*KeyManagerEndpoints)(nil), // 1: keyraft.state.v1.KeyManagerEndpoints
@@ -1263,25 +1366,27 @@ var file_fsm_state_keymanagers_proto_goTypes = []any{
 	(*API)(nil),                 // 6: keyraft.state.v1.API
 	(*AudienceAccess)(nil),      // 7: keyraft.state.v1.AudienceAccess
 	(*AudienceRule)(nil),        // 8: keyraft.state.v1.AudienceRule
-	(*KeyManagerRef)(nil),       // 9: keyraft.state.v1.KeyManagerRef
-	(*APIResource)(nil),         // 10: keyraft.state.v1.APIResource
-	(*ClaimMapping)(nil),        // 11: keyraft.state.v1.ClaimMapping
+	(*MCPScopes)(nil),           // 9: keyraft.state.v1.MCPScopes
+	(*KeyManagerRef)(nil),       // 10: keyraft.state.v1.KeyManagerRef
+	(*APIResource)(nil),         // 11: keyraft.state.v1.APIResource
+	(*ClaimMapping)(nil),        // 12: keyraft.state.v1.ClaimMapping
 }
 var file_fsm_state_keymanagers_proto_depIdxs = []int32{
 	1,  // 0: keyraft.state.v1.KeyManager.endpoints:type_name -> keyraft.state.v1.KeyManagerEndpoints
-	11, // 1: keyraft.state.v1.KeyManager.claim_mappings:type_name -> keyraft.state.v1.ClaimMapping
+	12, // 1: keyraft.state.v1.KeyManager.claim_mappings:type_name -> keyraft.state.v1.ClaimMapping
 	2,  // 2: keyraft.state.v1.KeyManager.token_handling:type_name -> keyraft.state.v1.TokenHandling
 	3,  // 3: keyraft.state.v1.KeyManager.connection:type_name -> keyraft.state.v1.ConnectorSetting
 	4,  // 4: keyraft.state.v1.KeyManager.constraints:type_name -> keyraft.state.v1.FieldConstraint
-	9,  // 5: keyraft.state.v1.API.key_managers:type_name -> keyraft.state.v1.KeyManagerRef
-	10, // 6: keyraft.state.v1.API.resources:type_name -> keyraft.state.v1.APIResource
+	10, // 5: keyraft.state.v1.API.key_managers:type_name -> keyraft.state.v1.KeyManagerRef
+	11, // 6: keyraft.state.v1.API.resources:type_name -> keyraft.state.v1.APIResource
 	7,  // 7: keyraft.state.v1.API.audience_access:type_name -> keyraft.state.v1.AudienceAccess
 	7,  // 8: keyraft.state.v1.AudienceRule.access:type_name -> keyraft.state.v1.AudienceAccess
-	9,  // [9:9] is the sub-list for method output_type
-	9,  // [9:9] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	9,  // 9: keyraft.state.v1.AudienceRule.mcp:type_name -> keyraft.state.v1.MCPScopes
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_keymanagers_proto_init() }
@@ -1296,7 +1401,7 @@ func file_fsm_state_keymanagers_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_keymanagers_proto_rawDesc), len(file_fsm_state_keymanagers_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
