@@ -86,6 +86,8 @@ func ExplainRefused(reason Reason, keyManager, scope string, api *match.API) Exp
 		e.Detail = l10n.Format("the API accepts only tokens from %s", strings.Join(api.KeyManagers, ", "))
 	case reason == WrongAudience:
 		e.Detail = l10n.Format("the API requires a token with the audience %s", strings.Join(api.Audience, " or "))
+	case reason == InsufficientScope && api.MCP != nil:
+		e.Detail = l10n.Format("the client must ask for all of these scopes: %s", strings.ReplaceAll(scope, " ", ", "))
 	case reason == InsufficientScope && scope != "":
 		e.Detail = l10n.Format("the resource requires one of these scopes: %s", strings.ReplaceAll(scope, " ", ", "))
 	}
@@ -127,5 +129,5 @@ var checks = map[Reason]string{
 	UnknownIssuer: "issuer", KeyManagerDisabled: "key_manager", KeyManagerNotAtAPI: "api", ExchangeNeeded: "key_manager", UnknownKey: "signing_key",
 	BadSignature: "signature", WrongType: "claims", Expired: "claims", NotYetValid: "claims", WrongAudience: "audience", Inactive: "introspection",
 	Revoked: "revocation", Bound: "possession", Unbound: "possession", BadProof: "possession", ProofUsed: "possession", ProofsFull: "possession",
-	AmbiguousPath: "resource", UnknownResource: "resource", InsufficientScope: "scope", Unreachable: "introspection", Internal: "internal",
+	AmbiguousPath: "resource", UnknownResource: "resource", BadMCPRequest: "resource", InsufficientScope: "scope", Unreachable: "introspection", Internal: "internal",
 }

@@ -25,6 +25,10 @@ type Request struct {
 	// Access-Control-Request-Method. Browsers send no token with a preflight, so Validate accepts it as
 	// anonymous. The backend must answer a preflight without data.
 	Preflight bool
+	// MCP selects the rules for tools if the API is an MCP server. See ReadMCPHeaders.
+	MCP *MCPRequest
+
+	skipProof bool // set by Recheck
 }
 
 // Identity describes the subject and client of a valid token. It is shared and must not be modified.

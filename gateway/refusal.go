@@ -48,11 +48,13 @@ type Refusal struct {
 	Reason  Reason
 	Status  int    // HTTP status for the caller: 401, 403, or 503 if the gateway cannot decide now
 	Code    string // OAuth error code (RFC 6750 §3.1), empty when no token came
-	Scope   string // the required scopes, for insufficient_scope
+	Scope   string // the scopes to ask for: with insufficient_scope, and with every 401 of an MCP server
 	Scheme  string // challenge scheme: DPoP, or empty for Bearer
 	Message string // advice for the caller; never quotes the token
 
 	KeyManager string // the token's key manager, if known
+	// ResourceMetadata is the URL of an MCP server's metadata (RFC 9728 §5.1), or empty.
+	ResourceMetadata string
 }
 
 // withManager sets the name of the token's key manager, if m is not nil, and returns r.
@@ -87,7 +89,7 @@ const (
 func allReasons() []Reason {
 	return []Reason{NoToken, BadScheme, NotSynced, Stale, Malformed, UnknownAPI, APIDisabled, UnknownIssuer, KeyManagerDisabled,
 		KeyManagerNotAtAPI, ExchangeNeeded, AmbiguousPath, UnknownResource, UnknownKey, BadSignature, WrongType, Expired, NotYetValid, WrongAudience, Inactive, Revoked,
-		Bound, Unbound, BadProof, ProofUsed, ProofsFull, InsufficientScope, Unreachable, Internal}
+		Bound, Unbound, BadProof, ProofUsed, ProofsFull, BadMCPRequest, InsufficientScope, Unreachable, Internal}
 }
 
 // newRefusal returns a Refusal with the HTTP status, error code and message for a reason. It allocates only
@@ -127,6 +129,10 @@ func newRefusal(reason Reason) *Refusal {
 		r.Status = 403
 		r.Code = codeInvalidRequest
 		r.Message = "the API has no resource with this method and path"
+	case BadMCPRequest:
+		r.Status = 403
+		r.Code = codeInvalidRequest
+		r.Message = "the request does not clearly name its MCP method and name"
 	case UnknownIssuer:
 		r.Message = "no key manager is configured for the token's issuer"
 	case KeyManagerDisabled:

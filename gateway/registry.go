@@ -172,6 +172,7 @@ func (k *keyring) registryEvents(yield func(*wire.Event) bool) {
 		for _, r := range a.Resources {
 			out.Resources = append(out.Resources, wire.Resource{Method: r.Method, Path: r.Path, Scopes: r.Scopes, Public: r.Public})
 		}
+		out.CopyMCPRules(a)
 		data, ok := wire.EncodeData(out)
 		if !ok {
 			data, _ = wire.EncodeData(wire.API{Tenant: a.Tenant, Name: a.Name})

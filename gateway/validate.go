@@ -28,7 +28,7 @@ func (g *Gateway) Validate(ctx context.Context, r Request) (who *Identity, err e
 	e, refusal := g.decideSafely(ctx, &r)
 	if refusal != nil {
 		g.counts.countDecision(refusal)
-		return nil, refusal
+		return nil, g.addMCPChallenge(refusal, &r)
 	}
 	g.counts.countDecision(nil)
 	return &e.identity, nil
@@ -112,7 +112,7 @@ func (g *Gateway) needsNoToken(u *resolvedRequest) bool {
 
 // apiRequest returns the parts of a request that select a resource of its API.
 func (g *Gateway) apiRequest(u *resolvedRequest) match.Request {
-	return match.Request{Method: u.Method, Override: u.MethodOverride, URL: u.URL, ContextRemoved: g.cfg.ContextRemoved}
+	return match.Request{Method: u.Method, Override: u.MethodOverride, URL: u.URL, ContextRemoved: g.cfg.ContextRemoved, MCP: u.MCP}
 }
 
 // resolveToken validates the request's token and returns its cache entry. On a cache miss, it verifies the

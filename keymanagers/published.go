@@ -93,6 +93,9 @@ func PublishedAPI(a *state.API) wire.API {
 	for _, r := range a.GetResources() {
 		out.Resources = append(out.Resources, wire.Resource{Method: cmp.Or(r.GetMethod(), "*"), Path: r.GetPath(), Scopes: append([]string{}, r.GetScopes()...), Public: r.GetPublic()})
 	}
+	if a.IsMCP() {
+		return withMCPRules(out, a)
+	}
 	if len(a.GetScopes()) > 0 && !slices.ContainsFunc(out.Resources, func(r wire.Resource) bool { return r.Path == "/*" && r.Method == "*" }) {
 		out.Resources = append(out.Resources, wire.Resource{Method: "*", Path: "/*", Scopes: a.GetScopes()})
 	}

@@ -59,6 +59,7 @@ type TokenHandling struct {
 type API struct {
 	Tenant        string      `json:"tenant"`
 	Name          string      `json:"name"`
+	MCP           *MCP        `json:"mcp,omitempty"`
 	Version       string      `json:"version,omitempty"`
 	Context       string      `json:"context,omitempty"`
 	Enabled       bool        `json:"enabled"`

@@ -53,5 +53,6 @@ func (a *API) BuildRules() *match.API {
 	for _, r := range a.Resources {
 		out.Resources = append(out.Resources, match.Resource{Method: r.Method, Path: r.Path, Scopes: r.Scopes, Public: r.Public})
 	}
+	a.addMCPRules(out)
 	return out
 }

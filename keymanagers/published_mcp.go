@@ -1,0 +1,26 @@
+package keymanagers
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/gateway/wire"
+	"github.com/keyraft/keyraft/keymanagers/match"
+)
+
+// withMCPRules completes the published form of an MCP server. out has all of a's resources. The rules for MCP
+// operations, which have no path, move to out.MCP.
+func withMCPRules(out wire.API, a *state.API) wire.API {
+	out.MCP = &wire.MCP{Enabled: out.Enabled, Scopes: a.GetScopes()}
+	out.Enabled = false
+	out.Resources = slices.DeleteFunc(out.Resources, func(r wire.Resource) bool { return r.Path == "" })
+	for _, r := range a.GetResources() {
+		if r.GetPath() == "" {
+			out.MCP.Rules = append(out.MCP.Rules, wire.MCPRule{
+				Method: cmp.Or(r.GetMcpMethod(), match.ToolsCall), Name: cmp.Or(r.GetTool(), r.GetMcpName()), Scopes: append([]string{}, r.GetScopes()...),
+			})
+		}
+	}
+	return out
+}
