@@ -44,10 +44,18 @@ func RunGateway(ctx context.Context, cfg config.Gateway, process Process) error 
 	if err != nil {
 		return err
 	}
+	var proxy *forwardauth.ProxyConfig
+	if cfg.ProxyListen != "" {
+		proxy = &forwardauth.ProxyConfig{Gateway: g, MaxBody: int64(cfg.ProxyMaxBody)}
+		if proxy.Upstreams, err = cfg.Upstreams(); err != nil {
+			return err
+		}
+	}
 	srv, err := forwardauth.New(forwardauth.Config{
 		Validate: g.Validate, Status: g.Status, Logger: log,
 		ClientCertHeader: cfg.ClientCertHeader, TenantHeader: cfg.TenantHeader, ErrorProfile: cfg.ErrorProfile,
 		CheckPreflights: cfg.Preflights == "check", ExtAuthzPrefix: cfg.ExtAuthzPrefix, GRPCTLS: serverConfig,
+		Metadata: g.BuildMetadata, Proxy: proxy,
 		Collectors: []prometheus.Collector{newBuildInfo(process.Version), certificateMetrics{"api": listenerExpires(serverConfig)}},
 	})
 	if err != nil {
@@ -57,6 +65,7 @@ func RunGateway(ctx context.Context, cfg config.Gateway, process Process) error 
 		{"listen", cfg.Listen, serverConfig, srv.Serve},
 		{"ext_authz_listen", cfg.ExtAuthzListen, serverConfig, srv.ServeExtAuthz},
 		{"ext_authz_grpc_listen", cfg.ExtAuthzGRPCListen, nil, srv.ServeGRPC}, // gRPC does its own TLS handshake
+		{"proxy_listen", cfg.ProxyListen, serverConfig, srv.ServeProxy},
 	}
 	failed := make(chan error, len(listeners))
 	// The sync outlives ctx, because the requests that are being drained need current revocations.

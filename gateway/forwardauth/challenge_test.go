@@ -16,7 +16,7 @@ func TestBEA05AChallengeIsOneHeader(t *testing.T) {
 		{Reason: gateway.InsufficientScope, Status: 403, Code: "insufficient_scope", Scope: "a\r\nSet-Cookie: x=y", Message: "b\nc\x00d\x7f\u00e9"},
 		{Reason: gateway.Bound, Status: 401, Code: `in"valid`, Scheme: "DPoP", Message: "\\"},
 	} {
-		c := buildChallenge(r)
+		c := r.Challenge()
 		inside, escaped := false, false
 		for i := range len(c) {
 			switch {

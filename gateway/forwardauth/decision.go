@@ -5,11 +5,9 @@ import (
 	"fmt"
 	"net/http"
 	"runtime/debug"
-	"strings"
 	"time"
 
 	"github.com/keyraft/keyraft/gateway"
-	"github.com/keyraft/keyraft/tokens/verify"
 )
 
 // Names of the X-Keyraft headers. A response reports the token's identity or the reason for a denial in them.
@@ -108,7 +106,7 @@ type refusalResponse struct {
 func (s *Server) buildRefusal(r *gateway.Refusal, fromBrowser bool) refusalResponse {
 	out := refusalResponse{
 		status:  r.Status,
-		headers: []header{{"Cache-Control", "no-store"}, {headerReason, string(r.Reason)}, {"WWW-Authenticate", buildChallenge(r)}},
+		headers: []header{{"Cache-Control", "no-store"}, {headerReason, string(r.Reason)}, {"WWW-Authenticate", r.Challenge()}},
 	}
 	switch r.Status {
 	case http.StatusUnauthorized:
@@ -125,23 +123,6 @@ func (s *Server) buildRefusal(r *gateway.Refusal, fromBrowser bool) refusalRespo
 	}
 	s.addFault(&out, r.Reason)
 	return out
-}
-
-// buildChallenge returns the WWW-Authenticate value for a rejection (RFC 6750 §3, RFC 9449 §7.1). It has no
-// error code if no token was sent.
-func buildChallenge(r *gateway.Refusal) string {
-	v := `Bearer realm="keyraft"`
-	if r.Scheme != "" {
-		v = r.Scheme + ` realm="keyraft", algs=` + quoteString(strings.Join(verify.ProofAlgs(), " "))
-	}
-	if r.Code == "" {
-		return v
-	}
-	v += `, error=` + quoteString(r.Code) + `, error_description=` + quoteString(r.Error())
-	if r.Scope != "" {
-		v += `, scope=` + quoteString(r.Scope)
-	}
-	return v
 }
 
 // isHeaderSafe reports whether s contains no control characters.

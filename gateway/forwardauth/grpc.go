@@ -64,6 +64,9 @@ func (a *authorizationService) Check(ctx context.Context, check *authv3.CheckReq
 		in.proxy = proxy.Addr
 	}
 	a.server.readCheck(check.GetAttributes(), &in)
+	if metadata := a.server.findMetadata(&in); metadata != nil {
+		return buildDenied(asDirectResponse(metadata)), nil
+	}
 	who, refused := a.server.decide(&in)
 	if refused != nil {
 		return buildDenied(a.server.buildRefusal(refused, in.values[inOrigin] != "")), nil

@@ -8,6 +8,7 @@ import (
 
 	"github.com/keyraft/keyraft/gateway"
 	"github.com/keyraft/keyraft/internal/clientcert"
+	"github.com/keyraft/keyraft/keymanagers/match"
 )
 
 // input identifies a request header, such as Authorization, that is used to allow or deny a request. A
@@ -58,6 +59,7 @@ type inputs struct {
 	seen     [inputCount]bool
 	override string // the method from a method override header
 	problem  string // why the request is ambiguous; empty if it is not
+	mcp      *gateway.MCPRequest
 }
 
 // readHeader copies a request header's value to `in` if the gateway needs it to allow or deny the request. It
@@ -72,6 +74,10 @@ func readHeader[Text string | []byte](s *Server, in *inputs, name, value Text) {
 		}
 		in.seen[i] = true
 		in.values[i] = string(value)
+		return
+	}
+	if match.IsMCPHeader(name) {
+		in.mcp = in.mcp.WithHeader(string(name), string(value))
 		return
 	}
 	if isOverrideHeader(name) && len(value) > 0 {
@@ -139,6 +145,7 @@ func (s *Server) buildRequest(in *inputs) (r gateway.Request, problem string) {
 		}
 		r.URL = v[inProto] + "://" + v[inHost] + r.URL
 	}
+	r.MCP = in.mcp
 	r.Preflight = !s.cfg.CheckPreflights && r.Method == "OPTIONS" && in.hasPreflightHeaders()
 	certs, err := clientcert.ParseHeader(v[inCertificate])
 	if err != nil {

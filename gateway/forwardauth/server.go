@@ -1,5 +1,5 @@
 // Package forwardauth implements the reference gateway, a server that authorizes requests for a proxy. It has
-// three listeners, which decide alike.
+// four listeners, which decide alike.
 //
 // Serve answers nginx, Traefik, Caddy, HAProxy and APISIX:
 //
@@ -11,6 +11,10 @@
 //	GET /livez     200 while the process runs
 //	GET /readyz    200 while tokens can be validated, or 503 with the reason
 //	GET /metrics   Prometheus metrics
+//	GET /.well-known/oauth-protected-resource[/PATH]
+//	               the metadata of an MCP server (RFC 9728)
+//
+// ServeProxy is a reverse proxy for clients. It needs no other proxy, and also checks the bodies of MCP requests.
 //
 // ServeExtAuthz answers the HTTP ext_authz filter of Envoy and Istio. It checks every request, whatever its
 // path, and accepts with 200. ServeGRPC answers the same filter by gRPC. The route's context_extensions name
@@ -37,7 +41,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"strings"
 	"sync"
 	"time"
 
@@ -82,6 +85,10 @@ type Config struct {
 	ExtAuthzPrefix string
 	// GRPCTLS, if set, makes ServeGRPC use TLS. For the other listeners, pass a TLS listener instead.
 	GRPCTLS *tls.Config
+	// Metadata is Gateway.BuildMetadata. If it is nil, the server publishes no metadata of MCP servers.
+	Metadata func(gateway.MetadataRequest) gateway.MetadataResponse
+	// Proxy is needed only for ServeProxy.
+	Proxy *ProxyConfig
 }
 
 // Server handles the requests in which a proxy asks whether a client's request may pass.
@@ -91,6 +98,7 @@ type Server struct {
 	http     *fasthttp.Server
 	extAuthz *fasthttp.Server
 	grpc     *grpc.Server
+	proxy    *proxy // nil without Config.Proxy
 	metrics  *metrics
 	running  context.Context // ends when Shutdown is called
 	stop     context.CancelFunc
@@ -115,6 +123,11 @@ func New(cfg Config) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{cfg: cfg, names: inputNames(&cfg), metrics: m}
+	if cfg.Proxy != nil {
+		if s.proxy, err = newProxy(s, *cfg.Proxy); err != nil {
+			return nil, err
+		}
+	}
 	s.running, s.stop = context.WithCancel(context.Background())
 	s.http = s.newHTTPServer(s.route)
 	s.extAuthz = s.newHTTPServer(s.handleExtAuthz)
@@ -186,15 +199,16 @@ func (s *Server) ServeGRPC(ln net.Listener) error {
 // Shutdown closes all listeners and waits for active requests until ctx ends.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.stop()
-	var validateErr, extAuthzErr error
+	var validateErr, extAuthzErr, proxyErr error
 	var wg sync.WaitGroup
 	wg.Go(func() { validateErr = s.http.ShutdownWithContext(ctx) })
 	wg.Go(func() { extAuthzErr = s.extAuthz.ShutdownWithContext(ctx) })
+	wg.Go(func() { proxyErr = s.proxy.shutdown(ctx) })
 	cancelStop := context.AfterFunc(ctx, s.grpc.Stop)
 	defer cancelStop()
 	s.grpc.GracefulStop()
 	wg.Wait()
-	return errors.Join(validateErr, extAuthzErr)
+	return errors.Join(validateErr, extAuthzErr, proxyErr)
 }
 
 // redactingLogger replaces fasthttp's log messages with a generic line, because they may quote a request.
@@ -204,6 +218,10 @@ func (q redactingLogger) Printf(string, ...any) { q.log.Debug("a connection fail
 
 func (s *Server) route(c *fasthttp.RequestCtx) {
 	path := string(c.URI().PathOriginal()) // as it was sent: nothing here is decoded
+	if s.cfg.Metadata != nil && gateway.IsMetadataPath(path) {
+		s.handleMetadata(c)
+		return
+	}
 	if path != "/validate" && !c.IsGet() && !c.IsHead() {
 		setIdentityHeaders(c, &gateway.Identity{})
 		c.Response.Header.Set("Allow", "GET, HEAD")
@@ -270,24 +288,4 @@ func writeText(c *fasthttp.RequestCtx, status int, body string) {
 	c.SetContentType("text/plain; charset=utf-8")
 	c.SetStatusCode(status)
 	c.SetBodyString(body)
-}
-
-// quoteString returns s as a quoted-string (RFC 9110 §5.6.4). It replaces bytes outside printable ASCII with
-// '?'.
-func quoteString(s string) string {
-	var b strings.Builder
-	b.WriteByte('"')
-	for i := range len(s) {
-		switch ch := s[i]; {
-		case ch < ' ' || ch > '~':
-			b.WriteByte('?')
-		case ch == '"' || ch == '\\':
-			b.WriteByte('\\')
-			b.WriteByte(ch)
-		default:
-			b.WriteByte(ch)
-		}
-	}
-	b.WriteByte('"')
-	return b.String()
 }

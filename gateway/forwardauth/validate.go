@@ -62,6 +62,10 @@ func readAPIParameter(c *fasthttp.RequestCtx, in *inputs) {
 
 // respond decides about a request and writes the response. accepted is the status for an accepted request.
 func (s *Server) respond(c *fasthttp.RequestCtx, in *inputs, accepted int) {
+	if metadata := s.findMetadata(in); metadata != nil {
+		writeMetadata(c, metadata, accepted)
+		return
+	}
 	who, refused := s.decide(in)
 	if refused != nil {
 		s.writeRefusal(c, refused, in.values[inOrigin] != "")

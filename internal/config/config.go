@@ -176,11 +176,15 @@ type Gateway struct {
 	CACert         string   `key:"cacert" help:"PEM file with the CAs that signed the nodes' certificates. By default, the gateway trusts the system's CAs."`
 	Name           string   `key:"name" help:"Name of this gateway process, as shown in gateway lists and in confirmations of a revocation. The default is the host name with a random suffix."`
 	Listen         string   `key:"listen" default:"127.0.0.1:9768" help:"Address on which the gateway serves /validate and /status."`
-	TLS            TLS      `key:"tls" help:"The TLS certificate that the gateway presents on the addresses listen, ext_authz_listen and ext_authz_grpc_listen. Without a certificate, the gateway's listeners do not use TLS."`
+	TLS            TLS      `key:"tls" help:"The TLS certificate that the gateway presents on the addresses listen, ext_authz_listen, ext_authz_grpc_listen and proxy_listen. Without a certificate, the gateway's listeners do not use TLS."`
 
 	ExtAuthzListen     string `key:"ext_authz_listen" help:"Address for the HTTP ext_authz requests of Envoy and Istio. Every request to this address is checked, and an accepted request gets 200. If empty, there is no such listener."`
 	ExtAuthzPrefix     string `key:"ext_authz_prefix" default:"/validate" help:"The path_prefix of Envoy or Istio. The gateway removes it from the paths that arrive at ext_authz_listen. Set it to / if the proxy adds no prefix."`
 	ExtAuthzGRPCListen string `key:"ext_authz_grpc_listen" help:"Address for the gRPC ext_authz requests of Envoy and Istio. If empty, there is no such listener."`
+
+	ProxyListen  string   `key:"proxy_listen" help:"Address on which the gateway serves clients as a reverse proxy. It checks each request, and passes it to an upstream without the token. If empty, there is no such listener."`
+	Upstream     []string `key:"upstream" help:"Backends of the reverse proxy, each as NAME=URL with the name of an API. A single URL without a name serves the tenant's only MCP server. A path in the URL replaces the API's base path."`
+	ProxyMaxBody Bytes    `key:"proxy_max_body" default:"4MiB" min:"64KiB" max:"1GiB" help:"Largest body of a request that the reverse proxy passes to an MCP server. The proxy holds the body in memory to check it."`
 
 	Audience   []string      `key:"audience" help:"Audiences of this gateway. A token's aud must contain one of them, unless the API has its own audience. If empty, only tokens that are meant for no particular recipient are accepted. * accepts every audience."`
 	ClockSkew  time.Duration `key:"clock_skew" default:"60s" min:"1s" max:"10m" help:"How far the gateway's clock may differ from the clock of a token's issuer. The gateway accepts a token for this long after the token has expired."`

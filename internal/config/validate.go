@@ -276,6 +276,7 @@ func (g Gateway) Validate() error {
 		k.addError("name", fmt.Sprintf("%q is not a name", truncateLine(g.Name)), "use 1 to 64 of a-z, 0-9 and the hyphen")
 	}
 	g.validateListeners(k)
+	g.validateProxy(k)
 	if slices.Contains(g.Audience, "") {
 		k.addError("audience", "has an empty item", "write the audiences with commas between them")
 	}
@@ -301,7 +302,7 @@ func (g Gateway) Validate() error {
 func (g Gateway) validateListeners(k *checker) {
 	k.listen("listen", g.Listen)
 	taken := map[string]string{g.Listen: "listen"}
-	for _, a := range []struct{ key, addr string }{{"ext_authz_listen", g.ExtAuthzListen}, {"ext_authz_grpc_listen", g.ExtAuthzGRPCListen}} {
+	for _, a := range []struct{ key, addr string }{{"ext_authz_listen", g.ExtAuthzListen}, {"ext_authz_grpc_listen", g.ExtAuthzGRPCListen}, {"proxy_listen", g.ProxyListen}} {
 		if a.addr == "" || !k.listen(a.key, a.addr) || strings.HasSuffix(a.addr, ":0") {
 			continue
 		}

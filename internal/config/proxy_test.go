@@ -1,0 +1,38 @@
+package config
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestProxySettings(t *testing.T) {
+	for _, tt := range []struct{ listen, upstream, want string }{
+		{":8080", "http://a:1", ""},
+		{":8080", "http://a:1/x=y", ""},
+		{":8080", "a=http://a:1/mcp,b=https://b", ""},
+		{":8080", "", "is missing although proxy_listen"},
+		{"", "http://a:1", "is missing although upstream"},
+		{":8080", "a:1", "item 1 is not"},
+		{":8080", "a=http://user:hidden@a", "item 1 is not"},
+		{":8080", "a=http://a,http://b", "item 2 names no API"},
+		{":8080", "a=http://a,a=http://b", "item 2 names the same API"},
+	} {
+		_, _, err := LoadGateway(Sources{Flags: map[string]string{"nodes": "http://n:1", "credential-file": "c", "proxy-listen": tt.listen, "upstream": tt.upstream}})
+		if (err == nil) != (tt.want == "") || err != nil && (!strings.Contains(err.Error(), tt.want) || strings.Contains(err.Error(), "hidden")) {
+			t.Errorf("%+v: %v", tt, err)
+		}
+	}
+}
+
+func FuzzUpstreams(f *testing.F) {
+	f.Add("a=http://a:1/mcp")
+	f.Add("=://=")
+	f.Fuzz(func(t *testing.T, item string) {
+		all, _ := Gateway{Upstream: []string{item}}.Upstreams()
+		for _, u := range all {
+			if u.Host == "" || u.User != nil || u.RawQuery != "" {
+				t.Errorf("%q gives %v", item, u)
+			}
+		}
+	})
+}
