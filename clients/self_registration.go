@@ -399,7 +399,7 @@ func (r *Registry) selfClient(ctx context.Context, v *state.View, tenant, id str
 	if err != nil {
 		return nil, err
 	}
-	if _, ok := whole["scope"]; !ok {
+	if _, ok := whole["scope"]; !ok || asksOnlyForMCPScopes(v, tenant, reg.Scope, scopes, old) {
 		reg.Scope = strings.Join(scopes, " ")
 	}
 	if err := reg.applyRegistrationPolicy(old, policy, scopes); err != nil {

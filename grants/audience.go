@@ -102,12 +102,13 @@ func narrowAudience(in *Input, allowed []string) ([]string, error) {
 	if in.Audience == nil {
 		return allowed, nil
 	}
-	for _, target := range in.Audience {
+	targets := respellTargets(in, allowed)
+	for _, target := range targets {
 		if !oauth.HasAudience(allowed, target) {
 			return nil, oauth.InvalidTarget.Withf("%.200s is not among the resources of this grant; name it in the authorization request", target)
 		}
 	}
-	return in.Audience, nil
+	return targets, nil
 }
 
 // decideAudience completes the audience of a token after the grant has decided on the token's subject. It

@@ -96,7 +96,11 @@ func (p *Pipeline) validateStart(ctx context.Context, v *state.View, req *StartR
 func (s *validStart) parseAccess(form Form) (err error) {
 	v, client := s.auth.View, s.auth.Client
 	tenant, _ := v.Tenant(client.GetTenant())
-	if s.scope, err = NarrowScope(v, tenant, client, nil, form.Get("scope")); err != nil {
+	targets, err := readTargets(form)
+	if err != nil {
+		return err
+	}
+	if s.scope, err = NarrowScopeFor(v, tenant, client, nil, form.Get("scope"), targets); err != nil {
 		return err
 	}
 	s.details, err = ParseDetails(tenant, client, form.Get("authorization_details"))

@@ -31,12 +31,12 @@ func NarrowScope(v *state.View, tenant *state.Tenant, client *state.Client, user
 }
 
 // remainingScope returns the part of a previously granted scope that the client and the user may still have.
-// It returns invalid_scope if nothing remains.
-func remainingScope(v *state.View, tenant *state.Tenant, client *state.Client, user *state.User, granted string) (string, error) {
+// audience is that of the new token. It returns invalid_scope if nothing remains.
+func remainingScope(v *state.View, tenant *state.Tenant, client *state.Client, user *state.User, granted string, audience []string) (string, error) {
 	if granted == "" {
 		return "", nil
 	}
-	return policy{v: v, tenant: tenant, client: client, user: user, drop: true}.narrowScope(granted)
+	return policy{v: v, tenant: tenant, client: client, user: user, drop: true, offer: findOffer(v, client, audience)}.narrowScope(granted)
 }
 
 // OperatesCluster reports whether the tenant's administrators also have the privileges of cluster operators.
@@ -115,6 +115,7 @@ type policy struct {
 	client *state.Client
 	user   *state.User // nil if not known yet
 	drop   bool        // omit forbidden scopes instead of failing
+	offer  *mcpOffer   // nil unless the token is only for MCP servers
 }
 
 // defaultScope returns the scope that is granted when the request has none.
@@ -136,6 +137,9 @@ func (p *policy) defaultScope() (string, error) {
 }
 
 func (p *policy) clientMayHave(item string) bool {
+	if p.offer.includes(item) {
+		return true
+	}
 	if len(p.client.GetScopes()) == 0 {
 		return isStandardScope(item) || p.allowsUnregistered(item)
 	}
@@ -204,7 +208,7 @@ func (p *policy) userMayHave(item string) (bool, error) {
 		s, ok := p.v.Scope(p.tenant.GetId(), wide)
 		return ok && wide != item && p.hasRequiredRole(item, s.GetRoles()) && p.v.ScopeImplies(p.tenant.GetId(), wide, item)
 	}
-	if registered && slices.ContainsFunc(p.client.GetScopes(), wider) {
+	if registered && (slices.ContainsFunc(p.client.GetScopes(), wider) || p.offer != nil && slices.ContainsFunc(p.offer.all, wider)) {
 		return true, nil
 	}
 	return p.matchesPattern(item)

@@ -82,7 +82,7 @@ func (p *Pipeline) checkAuthorization(ctx context.Context, v *state.View, tenant
 		return err
 	}
 	// Drop the scopes that the client or the user has lost since the grant.
-	if d.Scope, err = remainingScope(v, tenant, client, user, d.Scope); err != nil {
+	if d.Scope, err = remainingScope(v, tenant, client, user, d.Scope, d.Audience); err != nil {
 		return err
 	}
 	return p.checkConsent(v, client, d, seen)
@@ -94,7 +94,7 @@ func downgradeOffline(v *state.View, tenant *state.Tenant, client *state.Client,
 	if !d.Offline {
 		return nil
 	}
-	_, err := remainingScope(v, tenant, client, user, "offline_access")
+	_, err := remainingScope(v, tenant, client, user, "offline_access", d.Audience)
 	if errors.Is(err, oauth.InvalidScope) {
 		d.Offline, err = false, nil
 	}

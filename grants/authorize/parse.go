@@ -290,7 +290,7 @@ func (e *Engine) parseResources(ctx context.Context, v *state.View, r *state.Aut
 // narrowScope sets the request's scope to the requested scopes that the client and, if known, the user may
 // have. It also refuses resources that the user may not have.
 func narrowScope(v *state.View, tenant *state.Tenant, client *state.Client, user *state.User, r *state.AuthorizationRequest, asked string) error {
-	scope, err := grants.NarrowScope(v, tenant, client, user, asked)
+	scope, err := grants.NarrowScopeFor(v, tenant, client, user, asked, r.GetResources())
 	if err == nil && user != nil {
 		err = grants.CheckUserTargets(v, tenant, client, user, r.GetResources())
 	}

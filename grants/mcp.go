@@ -1,0 +1,117 @@
+package grants
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
+)
+
+// mcpOffer holds the scopes that a client may ask for because its token is only for MCP servers that use them
+// (ADR 92). They are never stored with the client, so no other audience and no grant without a user gets them.
+type mcpOffer struct {
+	serverWide []string
+	all        []string
+}
+
+// NarrowScopeFor is NarrowScope for a request that a user approves, and whose tokens are for the audiences in
+// targets. If these are MCP servers, a client that registered itself may also have their scopes and
+// offline_access. The user's roles apply as usual. An empty request then yields the server-wide scopes.
+func NarrowScopeFor(v *state.View, tenant *state.Tenant, client *state.Client, user *state.User, asked string, targets []string) (string, error) {
+	p := policy{v: v, tenant: tenant, client: client, user: user, drop: tenant.GetSettings().GetNarrowScopes(), offer: findOffer(v, client, targets)}
+	scope, err := p.narrowScope(asked)
+	if err != nil || p.offer == nil {
+		return scope, err
+	}
+	granted := scopeItems(scope)
+	if asked == "" { // an MCP client has no use for the user's profile
+		granted = slices.DeleteFunc(granted, isStandardScope)
+	}
+	// Gateways do not know which scope includes which, so the token must name the included scopes.
+	held := strings.Join(granted, " ")
+	in := &Input{View: v, Tenant: tenant}
+	for _, item := range p.offer.all {
+		wanted := asked == "" && slices.Contains(p.offer.serverWide, item) || coversScope(held, item, in)
+		if !wanted || slices.Contains(granted, item) || len(granted) >= maxScopes {
+			continue
+		}
+		may, err := p.userMayHave(item)
+		if err != nil {
+			return "", err
+		}
+		if may {
+			granted = append(granted, item)
+		}
+	}
+	return strings.Join(granted, " "), nil
+}
+
+// takesOffers reports whether nobody chose the client's scopes for it, and its users are asked for consent.
+func takesOffers(c *state.Client) bool {
+	if c.SkipsConsent() || c.GetSharedBy() != "" || c.BelongsToApplication() {
+		return false
+	}
+	return c.GetSelfRegistered() || !c.IsVetted()
+}
+
+// findOffer returns the scopes that all targets offer to the client. It returns nil unless every target is an
+// MCP server, because each target accepts the whole token.
+func findOffer(v *state.View, client *state.Client, targets []string) *mcpOffer {
+	if len(targets) == 0 || !takesOffers(client) {
+		return nil
+	}
+	var offer *mcpOffer
+	for _, target := range targets {
+		scopes := findMCPScopes(v, client.GetTenant(), target)
+		if scopes == nil {
+			return nil
+		}
+		if offer == nil {
+			offer = &mcpOffer{serverWide: scopes.GetServerWide(), all: slices.Clone(scopes.GetAll())}
+		}
+		offer.all = slices.DeleteFunc(offer.all, func(item string) bool { return !slices.Contains(scopes.GetAll(), item) })
+	}
+	// Who may manage APIs must not thereby hand out Keyraft's own scopes, or the users' claims.
+	offer.all = slices.DeleteFunc(offer.all, func(item string) bool {
+		scope, _ := v.Scope(client.GetTenant(), item)
+		return strings.HasPrefix(item, oauth.OwnScopes) || len(scope.GetClaims()) > 0 && !isStandardScope(item)
+	})
+	return offer
+}
+
+// findMCPScopes returns the scopes of the MCP server with this address. It returns nil if there is none, or if
+// another API has the same audience and would accept the token too.
+func findMCPScopes(v *state.View, tenant, address string) (scopes *state.MCPScopes) {
+	count := 0
+	v.EachAudienceRule(tenant, oauth.NormalizeAudience(address), func(rule *state.AudienceRule) bool {
+		scopes = rule.GetMcp()
+		count++
+		return count == 1
+	})
+	if count != 1 {
+		return nil
+	}
+	return scopes
+}
+
+// includes reports whether the offer has the scope. o may be nil.
+func (o *mcpOffer) includes(item string) bool {
+	return o != nil && (item == "offline_access" || slices.Contains(o.all, item))
+}
+
+// respellTargets returns the requested audiences. If one names an MCP server of the grant with another ending,
+// the grant's spelling replaces it.
+func respellTargets(in *Input, allowed []string) []string {
+	targets := in.Audience
+	for i, target := range in.Audience {
+		if oauth.HasAudience(allowed, target) {
+			continue
+		}
+		if other := oauth.OtherEnding(target); oauth.HasAudience(allowed, other) && findMCPScopes(in.View, in.Tenant.GetId(), other) != nil {
+			targets = slices.Clone(targets)
+			targets[i] = other
+		}
+	}
+	return targets
+}
