@@ -10205,6 +10205,14 @@ components:
               version: {type: string}
               context: {type: string}
               enabled: {type: boolean}
+              mcp:
+                type: object
+                description: 'The rules of an MCP server. Its outer `enabled` is always false, so that a gateway without support for these rules rejects all tokens'
+                required: [enabled]
+                properties:
+                  enabled: {type: boolean}
+                  scopes: {type: array, items: {type: string}, description: Every request needs all of these scopes}
+                  rules: {type: array, items: {$ref: '#/components/schemas/APIResource'}}
               key_managers: {description: '"all", or a list of names'}
               key_manager_ids: {type: array, items: {type: integer, format: int64}, description: 'IDs of the key managers in `key_managers`, in the same order'}
               audience: {type: array, items: {type: string}}
@@ -11040,6 +11048,9 @@ components:
         api: {type: string, description: 'The API where the token is used. If omitted, the token is checked without the rules of an API'}
         method: {type: string, description: 'HTTP method of the API request. If omitted, the token must be valid for every method'}
         url: {type: string, description: 'The full URL or path, as the client sent it. If omitted, the token must be valid for every resource'}
+        mcp_method: {type: string, description: 'The method of a request to an MCP server. If omitted, only the server-wide scopes apply'}
+        mcp_name: {type: string, description: 'The tool, prompt or resource URI, plain or encoded as in the header Mcp-Name'}
+        tool: {type: string, description: 'Short for the `mcp_method` tools/call with this `mcp_name`'}
         context_removed: {type: boolean, description: "If true, `url` does not include the API's context, as for a gateway with the setting `context_removed`"}
         audience:
           description: The setting `audience` of the gateway
@@ -11471,8 +11482,11 @@ components:
     APIResource:
       type: object
       additionalProperties: false
-      required: [path]
+      description: 'Either `path` with an optional `method`, or for an MCP server `tool`, or `mcp_method` with an optional `mcp_name`'
       properties:
+        tool: {type: string, maxLength: 1000, description: 'Short for the `mcp_method` tools/call with this `mcp_name`'}
+        mcp_method: {type: string, maxLength: 255, description: 'An MCP method. A token needs all scopes of such a rule, and the server-wide scopes'}
+        mcp_name: {type: string, maxLength: 1000, description: 'The tool, prompt or resource URI. A * at the end matches the rest. If omitted, the rule applies to all names without a closer rule'}
         method: {type: string, maxLength: 20, description: The HTTP method. Omit it or use * to match any method}
         path: {type: string, minLength: 1, maxLength: 1000, description: 'A path pattern such as /orders/{id}. /orders/* matches all paths under /orders'}
         scopes: {type: array, nullable: true, maxItems: 100, items: {type: string}, description: 'A token needs one of these scopes. If omitted, no scope is required'}
@@ -11490,6 +11504,8 @@ components:
       type: object
       additionalProperties: false
       properties:
+        kind: {type: string, enum: [http, mcp], description: 'mcp for a server of the Model Context Protocol, whose audience is its address. The default is http'}
+        scopes: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: Only for an MCP server. Every request needs all of these scopes}
         name: {type: string, minLength: 1, maxLength: 255, description: Required on creation}
         version: {type: string, maxLength: 255}
         context: {type: string, maxLength: 1000, description: "The base path of the API. {version} is replaced with the API's version"}
@@ -11513,6 +11529,8 @@ components:
       type: object
       required: [name, key_managers, enabled, created_at]
       properties:
+        kind: {type: string, enum: [http, mcp], description: 'mcp for a server of the Model Context Protocol, whose audience is its address. The default is http'}
+        scopes: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: Only for an MCP server. Every request needs all of these scopes}
         name: {type: string, minLength: 1, maxLength: 255}
         version: {type: string, maxLength: 255}
         context: {type: string, maxLength: 1000, description: "The base path of the API. {version} is replaced with the API's version"}

@@ -12,18 +12,21 @@ func newAPICommand(c console, dial dialer) *cobra.Command {
 		noun: "API", use: "api", path: "/admin/v1/apis",
 		example: "orders --context /orders --key-manager resident --key-manager okta --resource \"GET /orders/{id}=orders:read\"",
 		fields: []resourceFlag{
+			{"kind", "kind", "http (the default), or mcp for an MCP server, whose --audience is its address", false},
+			{"scope", "scopes", "scopes that every request to an MCP server requires", true},
 			{"version", "version", "API version; replaces {version} in the context", false},
 			{"context", "context", "base path of the API", false},
 			{"audience", "audience", "accepted token audiences; if empty, the gateway's audience setting decides", true},
 			{"token-typ", "access_token_typ", "typ header of tokens for the audience: at+jwt, or JWT if the API accepts nothing else; such an API must check aud", false},
 		},
-		columns: []column{{"NAME", "name", nil}, {"VERSION", "version", nil}, {"CONTEXT", "context", nil}, {"KEY MANAGERS", "key_managers", nil}, {"ENABLED", "enabled", nil}},
+		columns: []column{{"NAME", "name", nil}, {"KIND", "kind", nil}, {"VERSION", "version", nil}, {"CONTEXT", "context", nil}, {"KEY MANAGERS", "key_managers", nil}, {"ENABLED", "enabled", nil}},
 		warning: "Gateways will refuse every token for this API.",
 		flags:   addAPIFlags, more: setAPIFields,
 	}.buildCommand(c, dial)
 }
 
 func addAPIFlags(cmd *cobra.Command) {
+	addMCPFlags(cmd)
 	f := cmd.Flags()
 	f.StringSlice("key-manager", nil, "key managers whose tokens the API accepts; the default is all (key_managers)")
 	f.StringArray("resource", nil, `"METHOD PATH=SCOPE,SCOPE": a resource that requires one of the scopes; * matches any method; may be repeated (resources)`)
@@ -60,7 +63,7 @@ func setAPIFields(cmd *cobra.Command, members map[string]any) error {
 			return err
 		}
 	}
-	if !f.Changed("resource") && !f.Changed("public") {
+	if !f.Changed("resource") && !f.Changed("public") && !f.Changed("tool") && !f.Changed("mcp-rule") {
 		return nil
 	}
 	given, err := f.GetStringArray("resource")
@@ -91,8 +94,8 @@ func setAPIFields(cmd *cobra.Command, members map[string]any) error {
 		}
 		resources = append(resources, map[string]any{"method": method, "path": path, "scopes": []string{}, "public": true})
 	}
-	members["resources"] = resources
-	return nil
+	members["resources"], err = appendMCPRules(cmd, resources)
+	return err
 }
 
 // parseAudienceAccess converts the values of --audience-access to the JSON field audience_access. The result

@@ -20,12 +20,14 @@ func newGatewayCommand(io console, dial dialer, runGateway func(context.Context,
 		Short: "Run the reference gateway, or register gateways",
 		Long: `Run the reference gateway. GET /validate checks the token of a request and returns 204, 401,
 403 or 503, for nginx, Traefik, Caddy, HAProxy and APISIX. Envoy and Istio use the listeners
---ext-authz-listen and --ext-authz-grpc-listen. The gateway receives revocations automatically.
+--ext-authz-listen and --ext-authz-grpc-listen. With --proxy-listen and --upstream, the gateway
+is itself the reverse proxy of an API or an MCP server. It receives revocations automatically.
 
 Every setting is available as a flag, a KEYRAFT_GATEWAY_... variable and a key in the YAML
 file.`,
 		Example: `  keyraft gateway register edge1 --credential-out edge1.credential
-  keyraft gateway --nodes http://127.0.0.1:9763 --credential-file edge1.credential --listen 127.0.0.1:9768`,
+  keyraft gateway --nodes http://127.0.0.1:9763 --credential-file edge1.credential --listen 127.0.0.1:9768
+  keyraft gateway --nodes http://127.0.0.1:9763 --credential-file edge1.credential --proxy-listen 127.0.0.1:8080 --upstream orders=http://127.0.0.1:3000`,
 		SuggestionsMinimumDistance: 2,
 	}
 	settings := addSettings(cmd, config.GatewayFields(), "KEYRAFT_GATEWAY_CONFIG")

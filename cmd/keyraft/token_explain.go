@@ -10,6 +10,7 @@ import (
 // newTokenExplainCommand builds "keyraft token explain", which shows why a token is accepted or rejected.
 func newTokenExplainCommand(c console, dial dialer) *cobra.Command {
 	var api, method, url string
+	var tool, mcpMethod, mcpName string
 	var contextRemoved bool
 	var audience []string
 	cmd := &cobra.Command{
@@ -18,8 +19,9 @@ func newTokenExplainCommand(c console, dial dialer) *cobra.Command {
 		Long: `Explain why a gateway would accept or refuse a token now. The command checks which key
 manager issued the token, whether the API allows that key manager, and whether the token has
 the required scopes.`,
-		Example: "  keyraft token explain \"$TOKEN\" --api orders\n  keyraft token explain \"$TOKEN\" --api orders --method DELETE --url /orders/5",
-		Args:    cobra.MaximumNArgs(1),
+		Example: "  keyraft token explain \"$TOKEN\" --api orders\n  keyraft token explain \"$TOKEN\" --api orders --method DELETE --url /orders/5\n" +
+			"  keyraft token explain \"$TOKEN\" --api orders-mcp --tool delete_order",
+		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			token, err := tokenArgument(c, args)
 			if err != nil {
@@ -28,11 +30,19 @@ the required scopes.`,
 			if api == "" && (method != "" || url != "") {
 				return usageErrorf("--method and --url belong to an API; name it with --api")
 			}
+			if api == "" && tool+mcpMethod+mcpName != "" {
+				return usageErrorf("--tool, --mcp-method and --mcp-name belong to an MCP server; name it with --api")
+			}
 			server, err := dial(cmd)
 			if err != nil {
 				return err
 			}
 			body := map[string]any{"token": token, "api": api, "method": method, "url": url}
+			for member, value := range map[string]string{"tool": tool, "mcp_method": mcpMethod, "mcp_name": mcpName} {
+				if value != "" {
+					body[member] = value
+				}
+			}
 			if contextRemoved {
 				body["context_removed"] = true
 			}
@@ -49,6 +59,9 @@ the required scopes.`,
 	cmd.Flags().StringVar(&api, "api", "", "name of the API that receives the token")
 	cmd.Flags().StringVar(&method, "method", "", "HTTP method of the API request")
 	cmd.Flags().StringVar(&url, "url", "", "URL or path of the API request; if omitted, the token must be valid for every resource")
+	cmd.Flags().StringVar(&tool, "tool", "", "tool that the request calls at an MCP server")
+	cmd.Flags().StringVar(&mcpMethod, "mcp-method", "", "MCP method of the request, such as resources/read; if omitted, only the server-wide scopes apply")
+	cmd.Flags().StringVar(&mcpName, "mcp-name", "", "name of the tool or prompt, or URI of the resource, for --mcp-method")
 	cmd.Flags().StringSliceVar(&audience, "audience", nil, "the audience setting of the gateway")
 	cmd.Flags().BoolVar(&contextRemoved, "context-removed", false, "the URL omits the API's context, as at a gateway with context_removed")
 	return cmd

@@ -88,10 +88,14 @@ func (b *apiBody) storeAudienceRule(s *state.API) {
 	if b.Access.word != accessListed {
 		s.AudienceAccess = &state.AudienceAccess{All: b.Access.word == accessAll, Roles: b.Access.lists.Roles, Applications: b.Access.lists.Applications}
 	}
-	if s.AudienceAccess == nil && s.AccessTokenTyp == "" {
+	if s.AudienceAccess == nil && s.AccessTokenTyp == "" && !s.IsMCP() {
 		return // the token endpoint needs nothing of this API
 	}
-	for _, audience := range b.Audience {
+	audiences := b.Audience
+	if s.IsMCP() {
+		audiences = oauth.WithBothEndings(audiences)
+	}
+	for _, audience := range audiences {
 		if normal := oauth.NormalizeAudience(audience); !slices.Contains(s.NormalAudience, normal) {
 			s.NormalAudience = append(s.NormalAudience, normal)
 		}

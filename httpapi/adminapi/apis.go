@@ -23,6 +23,8 @@ const (
 
 // apiBody is the JSON form of an API that gateways protect.
 type apiBody struct {
+	Kind        string           `json:"kind,omitempty"`
+	Scopes      []string         `json:"scopes,omitempty"`
 	Version     string           `json:"version,omitempty"`
 	Context     string           `json:"context,omitempty"`
 	KeyManagers wire.KeyManagers `json:"key_managers"`
@@ -38,9 +40,13 @@ type apiBody struct {
 
 type apiResource struct {
 	Method string   `json:"method,omitempty"`
-	Path   string   `json:"path"`
+	Path   string   `json:"path,omitempty"`
 	Scopes []string `json:"scopes"`
 	Public bool     `json:"public,omitempty"`
+
+	MCPMethod string `json:"mcp_method,omitempty"`
+	MCPName   string `json:"mcp_name,omitempty"`
+	Tool      string `json:"tool,omitempty"`
 }
 
 // apiEndpoints returns the endpoints that manage a tenant's APIs, with their key managers and required
@@ -92,7 +98,7 @@ func (a *api) listAPIs(r *request) error {
 
 func apiRow(s *state.API) row[apiBody] {
 	enabled := !s.GetDisabled()
-	b := apiBody{Version: s.GetVersion(), Context: s.GetContext(), Audience: s.GetAudience(), Enabled: &enabled}
+	b := apiBody{Kind: s.GetKind(), Scopes: s.GetScopes(), Version: s.GetVersion(), Context: s.GetContext(), Audience: s.GetAudience(), Enabled: &enabled}
 	b.showAudienceRule(s)
 	if !s.GetEveryKeyManager() {
 		b.KeyManagers = wire.KeyManagers{}
@@ -101,19 +107,19 @@ func apiRow(s *state.API) row[apiBody] {
 		}
 	}
 	for _, x := range s.GetResources() {
-		b.Resources = append(b.Resources, apiResource{x.GetMethod(), x.GetPath(), append([]string{}, x.GetScopes()...), x.GetPublic()})
+		b.Resources = append(b.Resources, apiResource{x.GetMethod(), x.GetPath(), append([]string{}, x.GetScopes()...), x.GetPublic(), x.GetMcpMethod(), x.GetMcpName(), x.GetTool()})
 	}
 	return row[apiBody]{s.GetName(), b, toSeconds(s.GetCreatedAt()), s.GetGeneration(), ""}
 }
 
 func (b *apiBody) toRecord(tenant, name string) *state.API {
 	s := &state.API{
-		Tenant: tenant, Name: name, Version: b.Version, Context: b.Context, Disabled: b.Enabled != nil && !*b.Enabled,
+		Tenant: tenant, Name: name, Kind: b.Kind, Scopes: b.Scopes, Version: b.Version, Context: b.Context, Disabled: b.Enabled != nil && !*b.Enabled,
 		EveryKeyManager: b.KeyManagers == nil, KeyManagers: b.refs, Audience: b.Audience,
 	}
 	b.storeAudienceRule(s)
 	for _, x := range b.Resources {
-		s.Resources = append(s.Resources, &state.APIResource{Method: x.Method, Path: x.Path, Scopes: x.Scopes, Public: x.Public})
+		s.Resources = append(s.Resources, &state.APIResource{Method: x.Method, Path: x.Path, Scopes: x.Scopes, Public: x.Public, McpMethod: x.MCPMethod, McpName: x.MCPName, Tool: x.Tool})
 	}
 	return s
 }
@@ -124,6 +130,9 @@ func checkAPI(r *request, name string, in *apiBody) error {
 	}
 	if len(in.Version) > maxNameLength || strings.ContainsFunc(in.Version, func(c rune) bool { return c <= ' ' || c == '/' || c > '~' }) {
 		return invalidField("version", "at most 255 visible ASCII characters without a slash")
+	}
+	if err := r.checkKind(name, in); err != nil {
+		return err
 	}
 	if in.Context != "" {
 		if err := (&match.Resource{Path: strings.ReplaceAll(in.Context, "{version}", "v")}).Check(); err != nil || strings.ContainsAny(strings.ReplaceAll(in.Context, "{version}", ""), "{}*") {
@@ -139,7 +148,10 @@ func checkAPI(r *request, name string, in *apiBody) error {
 	if err := r.checkKeyManagers(in); err != nil {
 		return err
 	}
-	return in.checkResources(r.view)
+	if err := in.checkResources(r.view); err != nil {
+		return err
+	}
+	return in.checkPublishedMCP(r.tenant, name)
 }
 
 // checkKeyManagers verifies that the key managers named in an API definition exist; they may be disabled. It
@@ -191,6 +203,9 @@ func (in *apiBody) checkResources(v *state.View) error {
 	seen := make(map[[2]string]bool, len(in.Resources))
 	for i := range in.Resources {
 		x := &in.Resources[i]
+		if x.isMCPRule() {
+			continue // see checkMCPRules
+		}
 		field := fmt.Sprintf("resources[%d]", i)
 		if err := (&match.Resource{Method: x.Method, Path: x.Path}).Check(); err != nil {
 			return invalidField(field, "%s", err)

@@ -36,6 +36,10 @@ type explainQuery struct {
 	ContextRemoved bool `json:"context_removed"`
 	// Audience is the audience setting of the gateway.
 	Audience stringList `json:"audience"`
+	// MCPMethod and MCPName name an operation of an MCP server. Tool is short for tools/call with this name.
+	MCPMethod string `json:"mcp_method"`
+	MCPName   string `json:"mcp_name"`
+	Tool      string `json:"tool"`
 
 	tenant  string
 	rules   *match.Table
@@ -45,7 +49,7 @@ type explainQuery struct {
 
 // apiRequest returns the parts of the query that select a resource of the API.
 func (q *explainQuery) apiRequest() match.Request {
-	return match.Request{Method: q.Method, URL: q.URL, ContextRemoved: q.ContextRemoved}
+	return match.Request{Method: q.Method, URL: q.URL, ContextRemoved: q.ContextRemoved, MCP: match.NewMCPRequest(q.MCPMethod, q.MCPName)}
 }
 
 // explainRefusal returns the explanation for a rejected token. needs lists the required scopes.
@@ -89,6 +93,13 @@ func (a *api) handleExplain(r *request) error {
 	}
 	if err := checkList("audience", q.Audience); err != nil {
 		return err
+	}
+	if q.Tool != "" {
+		if q.MCPMethod+q.MCPName != "" {
+			return invalidField("tool", "send either tool, or mcp_method and mcp_name")
+		}
+		q.MCPMethod = match.ToolsCall
+		q.MCPName = q.Tool
 	}
 	if err := a.rulesFor(r, q); err != nil {
 		return err
@@ -183,6 +194,10 @@ func (q *explainQuery) checkAPIRules(clientID string, audience []string, scope s
 	}
 	if needs, verdict := q.api.CheckScopes(scope, q.apiRequest()); verdict != match.Allowed {
 		refused := q.explainRefusal(gateway.Reason(verdict), needs...)
+		if verdict == match.BadMCPRequest {
+			_, problem := q.api.MCPScopes(q.apiRequest())
+			return refused.withDetail("%s", problem)
+		}
 		if verdict == match.UnknownResource && q.repeatsContext() {
 			return refused.withDetail("paths of resources begin after the API's context; leave the context out of them")
 		}

@@ -1,0 +1,159 @@
+package adminapi
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/gateway/wire"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/match"
+	"github.com/keyraft/keyraft/tokens"
+)
+
+const (
+	// mcpLevel is the cluster feature level from which an API can be an MCP server.
+	mcpLevel     = 2
+	kindHTTP     = "http" // the default kind of an API
+	maxAddresses = 10     // of one MCP server
+	// maxMCPScopes limits the different scopes of one MCP server, so that a challenge with all of them stays usable.
+	maxMCPScopes = 200
+)
+
+// isMCPRule reports whether the resource names an MCP operation instead of a path.
+func (x *apiResource) isMCPRule() bool { return x.MCPMethod != "" || x.MCPName != "" || x.Tool != "" }
+
+// checkKind validates the members that belong to an MCP server, and sets its default context.
+func (r *request) checkKind(name string, in *apiBody) error {
+	if in.Kind == kindHTTP {
+		in.Kind = ""
+	}
+	switch {
+	case in.Kind != "" && in.Kind != state.KindMCP:
+		return invalidField("kind", `must be "http" or "mcp"`)
+	case in.Kind == "" && len(in.Scopes) > 0:
+		return invalidField("scopes", `only an MCP server has server-wide scopes; set kind to "mcp", or add a resource with the path /*`)
+	case in.Kind == "" && slices.ContainsFunc(in.Resources, func(x apiResource) bool { return x.isMCPRule() }):
+		return invalidField("resources", `only an MCP server has rules for tools and MCP methods; set kind to "mcp"`)
+	case in.Kind == "":
+		return nil
+	case r.view.Counters().Level < mcpLevel:
+		return conflictError("not_ready", "kind", "a member of this cluster still runs an older version; finish the upgrade, then set this field")
+	}
+	if err := r.checkAddresses(in.Audience); err != nil {
+		return err
+	}
+	// A context that came from the old address follows the new one.
+	old, _ := r.view.API(r.tenant, name)
+	if in.Context == "" || old.IsMCP() && in.Context == contextOf(old.GetAudience()[0]) {
+		in.Context = contextOf(in.Audience[0])
+	}
+	return in.checkMCPRules()
+}
+
+// contextOf returns the path of an MCP server's address, without a slash at its end.
+func contextOf(address string) string {
+	_, path := oauth.SplitAddress(address)
+	return strings.TrimSuffix(path, "/")
+}
+
+// checkAddresses validates the audience of an MCP server (RFC 9728 §1.2).
+func (r *request) checkAddresses(addresses []string) error {
+	if len(addresses) == 0 || len(addresses) > maxAddresses {
+		return invalidField("audience", "an MCP server needs 1 to %d addresses, such as https://mcp.example.com/mcp", maxAddresses)
+	}
+	for _, address := range addresses {
+		u, err := url.Parse(address)
+		_, path := oauth.SplitAddress(address)
+		if err != nil || !oauth.ValidAudience(address) || u.Scheme != "https" && u.Scheme != "http" || u.Hostname() == "" || u.User != nil ||
+			strings.ContainsAny(address, "?{}*") || (&match.Resource{Path: cmp.Or(path, "/")}).Check() != nil {
+			return invalidField("audience", "the address of an MCP server is an https or http URL without user, query and fragment")
+		}
+		if contextOf(address) != contextOf(addresses[0]) {
+			return invalidField("audience", "all addresses of an MCP server must have the same path")
+		}
+		// Every API without an audience accepts tokens for the issuer, and would accept the server's scopes.
+		for _, form := range oauth.WithBothEndings([]string{oauth.NormalizeAudience(address)}) {
+			if _, isIssuer := tokens.TenantOf(r.view, form); isIssuer {
+				return invalidField("audience", "this is the address of Keyraft itself; give the address of the MCP server")
+			}
+		}
+	}
+	return nil
+}
+
+func (in *apiBody) checkMCPRules() error {
+	all := map[string]bool{}
+	if err := checkMCPScopes("scopes", in.Scopes, all); err != nil {
+		return err
+	}
+	seen := map[[2]string]bool{}
+	for i, x := range in.Resources {
+		field := fmt.Sprintf("resources[%d]", i)
+		if err := checkMCPScopes(field+".scopes", x.Scopes, all); err != nil {
+			return err
+		}
+		if !x.isMCPRule() {
+			continue
+		}
+		rule := match.MCPRule{Method: x.MCPMethod, Name: x.MCPName}
+		if x.Tool != "" {
+			rule = match.MCPRule{Method: match.ToolsCall, Name: x.Tool}
+		}
+		if x.Method != "" || x.Path != "" || x.Public || x.Tool != "" && x.MCPMethod+x.MCPName != "" {
+			return invalidField(field, "a resource has either tool, or mcp_method and mcp_name, or method and path; only a path can be public")
+		}
+		if err := rule.Check(); err != nil {
+			return invalidField(field, "%s", err)
+		}
+		at := [2]string{rule.Method, cmp.Or(rule.Name, "*")}
+		if seen[at] {
+			return invalidField(field, "this MCP method and name appear twice")
+		}
+		seen[at] = true
+	}
+	return nil
+}
+
+// checkMCPScopes validates a list of scopes and adds them to all, the scopes of the whole server.
+func checkMCPScopes(field string, scopes []string, all map[string]bool) error {
+	if err := checkList(field, scopes); err != nil {
+		return err
+	}
+	for _, scope := range scopes {
+		all[scope] = true
+		switch {
+		case !oauth.ValidScope(scope):
+			return invalidField(field, "at most 100 scopes, of printable ASCII without spaces, quotes and backslashes")
+		case scope == "offline_access" || strings.HasPrefix(scope, oauth.OwnScopes):
+			return invalidField(field, "an MCP server cannot require the scope %s; choose another name", scope)
+		case len(all) > maxMCPScopes:
+			return invalidField(field, "an MCP server can have at most %d different scopes", maxMCPScopes)
+		}
+	}
+	return nil
+}
+
+// checkPublishedMCP validates an MCP server in the form that gateways get. All other checks must have passed.
+func (in *apiBody) checkPublishedMCP(tenant, name string) error {
+	if in.Kind != state.KindMCP {
+		return nil
+	}
+	form := keymanagers.PublishedAPI(in.toRecord(tenant, name))
+	if _, ok := wire.EncodeData(form); !ok {
+		return invalidField("resources", "the API definition is larger than 256 KiB; combine paths by ending them in *")
+	}
+	api := form.BuildRules()
+	api.Disabled = false
+	if _, err := new(match.Table).WithChange(match.Change{APIs: []*match.API{api}}); err != nil {
+		return err
+	}
+	if api.IsPublic(match.Request{Method: "POST", URL: in.Audience[0]}) {
+		return invalidField("resources", "a public resource covers the MCP server's address, so no rule would apply; make only other paths public")
+	}
+	return nil
+}
