@@ -10,6 +10,7 @@ import { Danger, Failure, Listing, Loading, Page, Section, State, Submit, useAct
 import { useRights } from '../parts/session'
 import { TypSelect, type Typ } from '../parts/typ'
 import { useText } from '../text/text'
+import { MCPServer } from './mcp'
 
 const lists = ['apis'] as const
 type API = components['schemas']['API']
@@ -17,6 +18,7 @@ type API = components['schemas']['API']
 const APIs = () => (
   <Routes>
     <Route path="/apis/new"><Edit now={{ name: '', key_managers: 'all', enabled: true }} /></Route>
+    <Route path="/apis/new/mcp"><MCPServer /></Route>
     <Route path="/apis/:id">{({ id }) => <One id={decodeURIComponent(id)} />}</Route>
     <Route><All /></Route>
   </Routes>
@@ -27,10 +29,10 @@ const All = () => {
   const t = useText()
   const { admin } = useRights()
   return (
-    <Page title={t('apis.title')} intro={t('apis.intro')} actions={<Button component={Link} href="/apis/new">{t('apis.new')}</Button>}>
+    <Page title={t('apis.title')} intro={t('apis.intro')} actions={<><Button component={Link} href="/apis/new/mcp" variant="light">{t('mcp.new')}</Button><Button component={Link} href="/apis/new">{t('apis.new')}</Button></>}>
       <Listing of={['apis']} ask={(page, signal) => call('get', '/admin/v1/apis', { query: page, signal })} search={t('common.search_names')} rowKey={(a) => a.name} empty={t('apis.empty')} columns={[
         { head: t('common.name'), cell: (a) => <Anchor component={Link} href={`/apis/${idOf(a.name)}`}>{a.name}</Anchor> },
-        { head: t('apis.context'), cell: (a) => a.context ?? '' },
+        { head: t('apis.context'), cell: (a) => (a.kind === 'mcp' ? `${t('mcp.server')}: ${a.audience?.[0]}` : (a.context ?? '')) },
         { head: t('managers.title'), cell: (a) => (typeof a.key_managers === 'string' ? t('managers.all_grants') : a.key_managers.join(', ')) },
         { head: t('common.status'), cell: (a) => <State on={a.enabled} /> },
       ]} />
@@ -44,6 +46,7 @@ const One = ({ id }: { id: string }) => {
   const api = useQuery({ queryKey: ['apis', id], queryFn: ({ signal }) => call('get', '/admin/v1/apis/{id}', { path: { id }, signal }) })
   if (api.isPending) return <Loading />
   if (api.isError) return <Page title={id}><Failure error={api.error} /><Link href="/apis">{t('common.back')}</Link></Page>
+  if (api.data.kind === 'mcp') return <MCPServer now={api.data} key={JSON.stringify(api.data)} />
   return <Edit now={api.data} exists key={JSON.stringify(api.data)} />
 }
 
@@ -55,7 +58,7 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
   const form = useForm({
     audience_access: typeof rule === 'string' ? rule : ('some' as const), roles: admitted.roles ?? [], applications: admitted.applications ?? [], access_token_typ: (now.access_token_typ ?? '') as Typ,
     name: now.name, context: now.context ?? '', version: now.version ?? '', enabled: now.enabled, all: typeof now.key_managers === 'string', key_managers: typeof now.key_managers === 'string' ? [] : now.key_managers,
-    audience: now.audience ?? [], resources: (now.resources ?? []).map((r) => ({ method: r.method || '*', path: r.path, scopes: (r.scopes ?? []).join(' '), public: r.public ?? false })),
+    audience: now.audience ?? [], resources: (now.resources ?? []).map((r) => ({ method: r.method || '*', path: r.path ?? '', scopes: (r.scopes ?? []).join(' '), public: r.public ?? false })),
   })
   const v = form.values
   const resource = (i: number, change: Partial<(typeof v.resources)[number]>) => form.set('resources', v.resources.map((r, at) => (at === i ? { ...r, ...change } : r)))

@@ -1,7 +1,9 @@
 import { identity } from './de-identity'
+import { mcp } from './de-mcp'
 
 export const de: Record<string, string> = {
   ...identity,
+  ...mcp,
 
   'app.name': 'Keyraft',
   'app.skip': 'Zum Inhalt springen',

@@ -1,9 +1,11 @@
 import { identity } from './en-identity'
+import { mcp } from './en-mcp'
 
 // Every text of the portal. {name} is filled in. A text without a translation stays in English;
 // `make translations` lists such texts.
 export const en = {
   ...identity,
+  ...mcp,
 
   'app.name': 'Keyraft',
   'app.skip': 'Skip to the content',

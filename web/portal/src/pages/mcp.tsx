@@ -1,0 +1,129 @@
+import { ActionIcon, Alert, Anchor, Autocomplete, Button, Checkbox, Group, NativeSelect, Stack, Switch, TagsInput, Text, TextInput } from '@mantine/core'
+import { useQuery } from '@tanstack/react-query'
+import { useState } from 'react'
+import { Link, useLocation } from 'wouter'
+import { base, call, Problem, root } from '../api/client'
+import type { components } from '../api/schema'
+import { useForm, words } from '../parts/form'
+import { idOf } from '../parts/mapping'
+import { Copyable, Danger, Page, Section, Submit, useAct } from '../parts/parts'
+import { useRights } from '../parts/session'
+import { useText } from '../text/text'
+
+type API = components['schemas']['API']
+type Rule = { method: string; name: string; scopes: string }
+
+const toolsCall = 'tools/call'
+const lists = ['apis', 'scopes', 'registration'] as const
+const wide = { flex: 1, minWidth: 160 }
+
+/** createScope registers a scope, unless it exists. */
+const createScope = async (name: string) => {
+  try {
+    await call('post', '/admin/v1/scopes', { body: { name } })
+  } catch (error) {
+    if (!(error instanceof Problem && error.code === 'exists')) throw error
+  }
+}
+
+const resourceOf = ({ method, name, scopes }: Rule) => ({ ...(method === toolsCall && name ? { tool: name } : { mcp_method: method, mcp_name: name || undefined }), scopes: words(scopes) })
+
+/** MCPServer connects a new MCP server, or edits the server `now`. Settings that the form does not show are kept. */
+export const MCPServer = ({ now }: { now?: API }) => {
+  const t = useText()
+  const { admin } = useRights()
+  const [, go] = useLocation()
+  const access = now?.audience_access ?? 'all'
+  const admitted = typeof access === 'string' ? {} : access
+  const paths = (now?.resources ?? []).filter((r) => r.path)
+  const form = useForm({
+    name: now?.name ?? '', audience: now?.audience?.[0] ?? '', scopes: (now?.scopes ?? []).join(' '), enabled: now?.enabled ?? true, open: false,
+    audience_access: typeof access === 'string' ? access : ('some' as const), roles: admitted.roles ?? [], applications: admitted.applications ?? [],
+    resources: (now?.resources ?? []).filter((r) => !r.path).map((r): Rule => ({ method: r.mcp_method ?? toolsCall, name: r.tool ?? r.mcp_name ?? '', scopes: (r.scopes ?? []).join(' ') })),
+  })
+  const v = form.values
+  const policy = useQuery({ queryKey: ['registration'], enabled: admin, queryFn: ({ signal }) => call('get', '/admin/v1/registration-policy', { signal }) })
+  const change = (i: number, part: Partial<Rule>) => form.set('resources', v.resources.with(i, { ...v.resources[i], ...part }))
+  // A later step can fail after the server is stored. The next attempt must then update it.
+  const [stored, setStored] = useState(Boolean(now))
+  const save = useAct(
+    async () => {
+      const rules = v.resources.map(resourceOf)
+      const body = {
+        name: v.name, kind: 'mcp' as const, audience: [v.audience.trim(), ...(now?.audience ?? []).slice(1)], scopes: words(v.scopes), enabled: v.enabled, resources: [...rules, ...paths],
+        audience_access: v.audience_access === 'some' ? { roles: v.roles, applications: v.applications } : v.audience_access,
+      }
+      await (stored ? call('put', '/admin/v1/apis/{id}', { path: { id: idOf(v.name) }, body: { ...now, ...body } }) : call('post', '/admin/v1/apis', { body }))
+      setStored(true)
+      if (!admin) return
+      for (const name of new Set([...body.scopes, ...rules.flatMap((r) => r.scopes)])) await createScope(name)
+      if (v.open) await call('put', '/admin/v1/registration-policy', { body: { ...(await call('get', '/admin/v1/registration-policy')), open: true } })
+    },
+    lists,
+    () => go(`/apis/${idOf(v.name)}`),
+  )
+  return (
+    <Page title={now?.name ?? t('mcp.new')} intro={t('mcp.intro')} actions={<>{now && <Button component={Link} href={`/explain?${new URLSearchParams({ api: now.name })}`} variant="light">{t('apis.try')}</Button>}<Button component={Link} href="/apis" variant="default">{t('common.back')}</Button></>}>
+      {now && <Setup api={now} />}
+      <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+        <Stack>
+          <Section title={t('mcp.server')}>
+            <Stack>
+              <TextInput label={t('common.name')} description={t('apis.name_help')} required disabled={stored} {...form.text('name')} />
+              <TextInput label={t('mcp.address')} description={t('mcp.address_help')} placeholder="https://mcp.example.com/mcp" type="url" required {...form.text('audience')} />
+              <NativeSelect label={t('mcp.who')} data={[{ value: 'all', label: t('mcp.who_all') }, { value: 'some', label: t('apis.access_some') }, { value: 'listed', label: t('apis.access_listed') }]} value={v.audience_access} onChange={(e) => form.set('audience_access', e.currentTarget.value as 'all')} error={form.errorOf('audience_access')} />
+              {v.audience_access === 'some' && <TagsInput label={t('apis.access_roles')} {...form.pick('roles')} />}
+              {v.audience_access === 'some' && <TagsInput label={t('apis.access_applications')} {...form.pick('applications')} />}
+              {policy.data?.open === false && <Checkbox label={t('mcp.open')} description={t('mcp.open_help')} {...form.flag('open')} />}
+              {now && <Switch label={t('common.enabled')} description={t('apis.enabled_help')} {...form.flag('enabled')} />}
+            </Stack>
+          </Section>
+          <Section title={t('apis.scopes')} intro={t(admin ? 'mcp.scopes_created' : 'mcp.scopes_ask')}>
+            <Stack>
+              <TextInput label={t('mcp.wide')} description={t('mcp.wide_help')} placeholder="orders:read" {...form.text('scopes')} />
+              {v.resources.map((r, i) => (
+                <Group key={i} align="flex-end" wrap="wrap">
+                  <Autocomplete label={t('mcp.method')} required data={[toolsCall, 'resources/read', 'prompts/get']} filter={({ options }) => options} value={r.method} onChange={(method) => change(i, { method })} />
+                  <TextInput label={t(r.method === toolsCall ? 'mcp.tool' : 'mcp.target')} placeholder={t('mcp.any')} value={r.name} onChange={(e) => change(i, { name: e.currentTarget.value })} style={wide} />
+                  <TextInput label={t('mcp.further')} placeholder="orders:admin" value={r.scopes} onChange={(e) => change(i, { scopes: e.currentTarget.value })} style={wide} />
+                  <ActionIcon variant="subtle" color="red" size="lg" aria-label={`${t('common.delete')}: ${r.method} ${r.name}`} onClick={() => form.set('resources', v.resources.toSpliced(i, 1))}>×</ActionIcon>
+                </Group>
+              ))}
+              {form.errorOf('resources') && <Text c="red" size="sm" role="alert">{form.errorOf('resources')}</Text>}
+              <Group>
+                <Button variant="default" onClick={() => form.set('resources', [...v.resources, { method: toolsCall, name: '', scopes: '' }])}>{t('mcp.add')}</Button>
+                {now && admin && <Anchor component={Link} href="/access" size="sm">{t('mcp.roles')}</Anchor>}
+              </Group>
+            </Stack>
+          </Section>
+          <Submit error={form.rest} busy={save.isPending} label={now ? undefined : t('mcp.connect')} />
+        </Stack>
+      </form>
+      {now && <Group><Danger label={t('common.delete')} title={now.name} text={t('apis.delete_help')} word={now.name} act={() => call('delete', '/admin/v1/apis/{id}', { path: { id: idOf(now.name) } })} changes={lists} done={() => go('/apis')} /></Group>}
+    </Page>
+  )
+}
+
+/** quote makes a value safe to paste into a shell. Other people may have chosen it. */
+const quote = (value: string) => (/^[\w.:/=@-]+$/.test(value) ? value : `'${value.replaceAll("'", `'\\''`)}'`)
+
+/** Setup shows what to paste into the proxy and into a client. */
+const Setup = ({ api }: { api: API }) => {
+  const t = useText()
+  const address = api.audience?.[0] ?? ''
+  const tenant = base.slice(root.length).replace('/t/', '') || 'default'
+  const gateway = [
+    `keyraft gateway register mcp --tenants ${tenant} --credential-out gateway.cred`,
+    `keyraft gateway --nodes ${location.origin + root} --credential-file gateway.cred --tenant ${tenant} \\`,
+    `    --proxy-listen 127.0.0.1:8080 --upstream ${quote(`${api.name}=http://127.0.0.1:3000`)}`,
+  ].join('\n')
+  return (
+    <Section title={t('mcp.setup')} intro={t('mcp.setup_help', { address })}>
+      <Stack>
+        <Copyable label={t('mcp.gateway')} value={gateway} />
+        <Copyable label={t('mcp.client')} value={JSON.stringify({ mcpServers: { [api.name]: { type: 'http', url: address } } }, null, 2)} />
+        <Alert color="blue" variant="light" role="note">{t('mcp.own_proxy')}</Alert>
+      </Stack>
+    </Section>
+  )
+}
