@@ -101,7 +101,7 @@ func (c *Client) Check(raw string) error {
 	if u.Scheme != "https" && (u.Scheme != "http" || !c.cfg.Loopback || addressErr != nil || !address.IsLoopback()) {
 		return ErrURL
 	}
-	if name := strings.TrimSuffix(strings.ToLower(u.Hostname()), "."); !c.cfg.Loopback && (name == "localhost" || strings.HasSuffix(name, ".localhost")) {
+	if name := strings.TrimSuffix(strings.ToLower(u.Hostname()), "."); (name == "localhost" || strings.HasSuffix(name, ".localhost")) && !c.allowsLoopback() {
 		return ErrAddress
 	}
 	if addressErr == nil && !c.isAllowed(address) {
