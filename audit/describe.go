@@ -111,7 +111,7 @@ func firstStringField(m protoreflect.Message, names ...protoreflect.Name) string
 // none. If the lookup also needs a parent ID, such as a credential's user, it reads it from command c.
 func storedRecord(v *state.View, kind, tenant, id string, c protoreflect.Message) proto.Message {
 	switch kind {
-	case "client":
+	case "client", "document client":
 		return messageIfFound(v.Client(tenant, id))
 	case "tenant":
 		return messageIfFound(v.Tenant(id))

@@ -148,6 +148,18 @@ func (r *Events) ObserveCommand(ctx context.Context, v *state.View, c command.Co
 			e.Target = c.GetTarget()
 		}
 		e.Actor = cmp.Or(e.Actor, Server)
+	case *command.PutDocumentClient: // a document can change often; a user's consent has its own row
+		if origin.Actor != "" && !origin.Counted || result.Reject != command.Accepted {
+			return
+		}
+		e.Tenant = c.GetClient().GetTenant()
+		e.Action = "update"
+		if c.GetRevoke() {
+			e.Action = "revoke"
+		}
+		e.Kind = "document client"
+		e.Target = c.GetClient().GetId()
+		e.Actor = Server
 	case *command.EndGrant:
 		if origin.Actor != "" && !origin.Counted || result.Reject != command.Accepted {
 			return

@@ -143,6 +143,8 @@ func clientChange(view func() *state.View, c command.Command) change {
 		return change{c.GetTenant(), Register}
 	case *command.RegisterClient:
 		return change{c.GetClient().GetTenant(), Register}
+	case *command.PutDocumentClient:
+		return change{c.GetClient().GetTenant(), Register}
 	case *command.PutInitialAccessToken:
 		return change{c.GetToken().GetTenant(), Register}
 	case *command.PutApplication:

@@ -25,6 +25,8 @@ func worstLevelFor(c command.Command) spaceLevel {
 		return spaceLow
 	case *command.PutClient: // disabling revokes
 		return lowIf(c.GetClient().GetDisabled())
+	case *command.PutDocumentClient:
+		return lowIf(c.GetRevoke())
 	case *command.PutUser:
 		return lowIf(c.GetUser().GetDisabled() || c.GetEndLogins())
 	case *command.PutTenant:

@@ -126,7 +126,13 @@ func (d commandGen) command() command.Command {
 
 func (d commandGen) registration(tenant, id string) command.Command {
 	token, hash := d.pick("initial token", "1", "2"), digest(d.pick("initial token hash", "1", "1", "2"))
-	switch rapid.IntRange(0, 5).Draw(d.T, "registration command") {
+	switch rapid.IntRange(0, 7).Draw(d.T, "registration command") {
+	case 6:
+		return documentTenant(d.generation(), d.pick("document host", "*", "a", "b"))
+	case 7:
+		c := documentCommand("https://"+id+"/c", d.generation())
+		c.Revoke = d.flag("revoke")
+		return c
 	case 0:
 		return &command.DeleteInitialAccessToken{Tenant: tenant, Id: token}
 	case 1, 2:

@@ -33,6 +33,7 @@ func (s step) checkNewRequest(tenant, client string, generation uint64, hash []b
 	}
 	t, there := s.Tenant(tenant)
 	c, known := s.Client(tenant, client)
+	known = known || generation == 0 && t.AllowsDocument(client) // such a client has no row until a user consents
 	switch {
 	case !there || !known:
 		return command.NotFound

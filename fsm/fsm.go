@@ -368,6 +368,8 @@ func (s step) run(c command.Command) (command.Result, error) {
 		return s.registerClient(c)
 	case *command.DeleteInitialAccessToken:
 		return s.deleteInitialAccessToken(c)
+	case *command.PutDocumentClient:
+		return s.putDocumentClient(c)
 	case *command.UseClient:
 		return s.useClient(c)
 	case *command.Audited:

@@ -141,6 +141,9 @@ func goldenCases() []goldenCase {
 			Settings: &state.TenantSettings{Registration: &state.RegistrationPolicy{Open: true}}}}, rem: true},
 		{name: "register_without_token", after: "bootstrap open_registration", make: &command.RegisterClient{
 			Client: unusedFor("own", 600), Limit: 10}, rem: true},
+		{name: "allow_documents", after: "bootstrap revoke_level", make: documentTenant(0, "a.example")},
+		{name: "put_document_client", after: "bootstrap revoke_level allow_documents", make: documentCommand("https://a.example/c", 0)},
+		{name: "disallow_documents", after: "bootstrap revoke_level allow_documents put_document_client", make: documentTenant(3)},
 		{name: "use_client", after: "bootstrap open_registration register_without_token", make: &command.UseClient{Tenant: "default", Id: "own"}},
 		{name: "expire_unused", after: "bootstrap open_registration register_without_token clock_far", make: &command.Expire{UpTo: t0 + 86_400_000, Limit: 100}},
 		{name: "delete_initial_access_token", after: "bootstrap put_initial_access_token", make: &command.DeleteInitialAccessToken{Tenant: "default", Id: "t1"}, rem: true},

@@ -109,7 +109,7 @@ func (s step) dropClient(c *state.Client) uint64 {
 		s.endCopy(tenant, c.GetId())
 	}
 	s.DeleteClient(c.GetTenant(), c.GetId())
-	if c.GetSelfRegistered() {
+	if c.IsCountedAsRegistered() {
 		s.countRegistered(c.GetTenant(), -1)
 	}
 	t, _ := s.Tenant(c.GetTenant())

@@ -71,6 +71,8 @@ func fillTables(n *testNode) {
 	n.must(tenantToken("acme", "ops"))
 	n.must(initialToken(2))
 	n.must(registerCommand("own"))
+	n.must(documentTenant(0, "a.example"))
+	n.must(documentCommand("https://a.example/c", 0))
 	native := client("native")
 	native.RedirectUris = []string{"com.example.app:/cb"}
 	n.must(&command.PutClient{Client: native})

@@ -62,7 +62,9 @@ func (s step) putTenant(c *command.PutTenant) (command.Result, error) {
 	} else if ok && set.GetDefaultAudience() != old.GetSettings().GetDefaultAudience() && s.atLevel(2) {
 		r.Seq = s.keysChanged(t.GetId()) // gateways receive the default audience together with the keys
 	}
-	return r, nil
+	revoked, err := s.revokeDisallowedDocuments(old, t)
+	r.Seq = max(r.Seq, revoked)
+	return r, err
 }
 
 // tenantChanged tells gateways that a tenant's enabled state or hosts changed. It returns the event number.

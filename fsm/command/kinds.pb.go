@@ -88,6 +88,7 @@ const (
 	KindPutServiceProvider       Kind = 112
 	KindDeleteServiceProvider    Kind = 113
 	KindResetClock               Kind = 141
+	KindPutDocumentClient        Kind = 142
 )
 
 func (*Bootstrap) Kind() Kind                { return KindBootstrap }
@@ -174,6 +175,7 @@ func (*DeleteIdentityProvider) Kind() Kind   { return KindDeleteIdentityProvider
 func (*PutServiceProvider) Kind() Kind       { return KindPutServiceProvider }
 func (*DeleteServiceProvider) Kind() Kind    { return KindDeleteServiceProvider }
 func (*ResetClock) Kind() Kind               { return KindResetClock }
+func (*PutDocumentClient) Kind() Kind        { return KindPutDocumentClient }
 
 // newPayload returns an empty command of kind k, or nil if k is unknown.
 func newPayload(k Kind) Command {
@@ -346,6 +348,8 @@ func newPayload(k Kind) Command {
 		return &DeleteServiceProvider{}
 	case KindResetClock:
 		return &ResetClock{}
+	case KindPutDocumentClient:
+		return &PutDocumentClient{}
 	}
 	return nil
 }

@@ -137,6 +137,7 @@ func (b *Batch) PutClient(c *Client) {
 	key := storage.Key(tableClients, c.GetTenant(), c.GetId())
 	old, _ := b.Client(c.GetTenant(), c.GetId())
 	b.indexSchemes(c.GetTenant(), c.GetId(), old, c)
+	b.indexDocument(c.GetTenant(), c.GetId(), old, c)
 	b.set(key, encode(c), nil)
 	if c.GetUnusedUntil() != 0 {
 		b.queueExpiry(c.GetUnusedUntil(), key)
@@ -147,6 +148,7 @@ func (b *Batch) PutClient(c *Client) {
 func (b *Batch) DeleteClient(tenant, id string) {
 	old, _ := b.Client(tenant, id)
 	b.indexSchemes(tenant, id, old, nil)
+	b.indexDocument(tenant, id, old, nil)
 	b.delete(storage.Key(tableClients, tenant, id))
 }
 

@@ -65,7 +65,7 @@ func (b *Batch) expireRow(key []byte, now int64) error {
 		b.DeleteSession(r)
 	case *Client:
 		b.DeleteClient(r.GetTenant(), r.GetId())
-		if n := b.RegistrationCount(r.GetTenant()); r.GetSelfRegistered() && n > 0 {
+		if n := b.RegistrationCount(r.GetTenant()); r.IsCountedAsRegistered() && n > 0 {
 			b.PutRegistrations(r.GetTenant(), &Registrations{Clients: n - 1})
 		}
 	case *DeviceRequest:

@@ -413,10 +413,11 @@ type DeviceRequest struct {
 	Generation       uint64                 `protobuf:"varint,11,opt,name=generation,proto3" json:"generation,omitempty"`
 	ClientGeneration uint64                 `protobuf:"varint,12,opt,name=client_generation,json=clientGeneration,proto3" json:"client_generation,omitempty"` // the client's generation when the request was created
 	Jkt              string                 `protobuf:"bytes,13,opt,name=jkt,proto3" json:"jkt,omitempty"`
-	CreatedAt        int64                  `protobuf:"varint,14,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"` // milliseconds
-	Address          string                 `protobuf:"bytes,15,opt,name=address,proto3" json:"address,omitempty"`                       // network address of the device
-	PolledBy         string                 `protobuf:"bytes,16,opt,name=polled_by,json=polledBy,proto3" json:"polled_by,omitempty"`     // node that tracks later polls
-	DecidedAt        int64                  `protobuf:"varint,17,opt,name=decided_at,json=decidedAt,proto3" json:"decided_at,omitempty"` // milliseconds
+	CreatedAt        int64                  `protobuf:"varint,14,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`                // milliseconds
+	UnstoredClient   *Client                `protobuf:"bytes,500,opt,name=unstored_client,json=unstoredClient,proto3" json:"unstored_client,omitempty"` // see AuthorizationRequest; level 2
+	Address          string                 `protobuf:"bytes,15,opt,name=address,proto3" json:"address,omitempty"`                                      // network address of the device
+	PolledBy         string                 `protobuf:"bytes,16,opt,name=polled_by,json=polledBy,proto3" json:"polled_by,omitempty"`                    // node that tracks later polls
+	DecidedAt        int64                  `protobuf:"varint,17,opt,name=decided_at,json=decidedAt,proto3" json:"decided_at,omitempty"`                // milliseconds
 	Epoch            uint64                 `protobuf:"varint,18,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	ScopeGiven       bool                   `protobuf:"varint,19,opt,name=scope_given,json=scopeGiven,proto3" json:"scope_given,omitempty"` // scope came from the request, not from the client's registration
 	Details          []byte                 `protobuf:"bytes,20,opt,name=details,proto3" json:"details,omitempty"`                          // authorization_details, JSON
@@ -551,6 +552,13 @@ func (x *DeviceRequest) GetCreatedAt() int64 {
 		return x.CreatedAt
 	}
 	return 0
+}
+
+func (x *DeviceRequest) GetUnstoredClient() *Client {
+	if x != nil {
+		return x.UnstoredClient
+	}
+	return nil
 }
 
 func (x *DeviceRequest) GetAddress() string {
@@ -1366,11 +1374,12 @@ type AuthorizationRequest struct {
 	ProviderSubject  string                 `protobuf:"bytes,41,opt,name=provider_subject,json=providerSubject,proto3" json:"provider_subject,omitempty"` // see Session for the three provider_ fields
 	ProviderSession  string                 `protobuf:"bytes,42,opt,name=provider_session,json=providerSession,proto3" json:"provider_session,omitempty"`
 	ProviderName     string                 `protobuf:"bytes,43,opt,name=provider_name,json=providerName,proto3" json:"provider_name,omitempty"`
-	Shown            []byte                 `protobuf:"bytes,37,opt,name=shown,proto3" json:"shown,omitempty"`                         // digest of the approval page's content and of the user who saw it
-	Login            uint64                 `protobuf:"varint,220,opt,name=login,proto3" json:"login,omitempty"`                       // generation of the session created or renewed in this flow; 0: none; level 2
-	Vouched          bool                   `protobuf:"varint,221,opt,name=vouched,proto3" json:"vouched,omitempty"`                   // an external provider or a ticket supplied the first factor, at proved_at; level 2
-	ProvedAt         int64                  `protobuf:"varint,222,opt,name=proved_at,json=provedAt,proto3" json:"proved_at,omitempty"` // seconds; 0: unknown; level 2
-	Head             uint64                 `protobuf:"varint,200,opt,name=head,proto3" json:"head,omitempty"`                         // head of the event log when the client sent the request
+	Shown            []byte                 `protobuf:"bytes,37,opt,name=shown,proto3" json:"shown,omitempty"`                                          // digest of the approval page's content and of the user who saw it
+	UnstoredClient   *Client                `protobuf:"bytes,500,opt,name=unstored_client,json=unstoredClient,proto3" json:"unstored_client,omitempty"` // part of a client by document that had no row at the start; level 2
+	Login            uint64                 `protobuf:"varint,220,opt,name=login,proto3" json:"login,omitempty"`                                        // generation of the session created or renewed in this flow; 0: none; level 2
+	Vouched          bool                   `protobuf:"varint,221,opt,name=vouched,proto3" json:"vouched,omitempty"`                                    // an external provider or a ticket supplied the first factor, at proved_at; level 2
+	ProvedAt         int64                  `protobuf:"varint,222,opt,name=proved_at,json=provedAt,proto3" json:"proved_at,omitempty"`                  // seconds; 0: unknown; level 2
+	Head             uint64                 `protobuf:"varint,200,opt,name=head,proto3" json:"head,omitempty"`                                          // head of the event log when the client sent the request
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -1685,6 +1694,13 @@ func (x *AuthorizationRequest) GetShown() []byte {
 	return nil
 }
 
+func (x *AuthorizationRequest) GetUnstoredClient() *Client {
+	if x != nil {
+		return x.UnstoredClient
+	}
+	return nil
+}
+
 func (x *AuthorizationRequest) GetLogin() uint64 {
 	if x != nil {
 		return x.Login
@@ -1834,7 +1850,7 @@ var File_fsm_state_grants_proto protoreflect.FileDescriptor
 
 const file_fsm_state_grants_proto_rawDesc = "" +
 	"\n" +
-	"\x16fsm/state/grants.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/tenants.proto\"\xb5\x04\n" +
+	"\x16fsm/state/grants.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/records.proto\x1a\x17fsm/state/tenants.proto\"\xb5\x04\n" +
 	"\rAuthorization\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1b\n" +
 	"\tclient_id\x18\x02 \x01(\tR\bclientId\x12\x12\n" +
@@ -1883,7 +1899,7 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"generation\x18\r \x01(\x04R\n" +
 	"generation\x12\x12\n" +
 	"\x04idle\x18\x0e \x01(\x03R\x04idle\x12\x12\n" +
-	"\x04head\x18\x0f \x01(\x04R\x04head\"\x85\x05\n" +
+	"\x04head\x18\x0f \x01(\x04R\x04head\"\xc9\x05\n" +
 	"\rDeviceRequest\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1b\n" +
 	"\tclient_id\x18\x02 \x01(\tR\bclientId\x12\x1b\n" +
@@ -1903,7 +1919,8 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"\x11client_generation\x18\f \x01(\x04R\x10clientGeneration\x12\x10\n" +
 	"\x03jkt\x18\r \x01(\tR\x03jkt\x12\x1d\n" +
 	"\n" +
-	"created_at\x18\x0e \x01(\x03R\tcreatedAt\x12\x18\n" +
+	"created_at\x18\x0e \x01(\x03R\tcreatedAt\x12B\n" +
+	"\x0funstored_client\x18\xf4\x03 \x01(\v2\x18.keyraft.state.v1.ClientR\x0eunstoredClient\x12\x18\n" +
 	"\aaddress\x18\x0f \x01(\tR\aaddress\x12\x1b\n" +
 	"\tpolled_by\x18\x10 \x01(\tR\bpolledBy\x12\x1d\n" +
 	"\n" +
@@ -1999,7 +2016,7 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"created_at\x18\x05 \x01(\x03R\tcreatedAt\x12\x1c\n" +
 	"\tunlimited\x18\x06 \x01(\bR\tunlimited\x12\x12\n" +
 	"\x04hash\x18\a \x01(\fR\x04hash\x12\x19\n" +
-	"\bhash_key\x18\b \x01(\rR\ahashKey\"\x95\n" +
+	"\bhash_key\x18\b \x01(\rR\ahashKey\"\xd9\n" +
 	"\n" +
 	"\x14AuthorizationRequest\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1b\n" +
@@ -2047,7 +2064,8 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"\x10provider_subject\x18) \x01(\tR\x0fproviderSubject\x12)\n" +
 	"\x10provider_session\x18* \x01(\tR\x0fproviderSession\x12#\n" +
 	"\rprovider_name\x18+ \x01(\tR\fproviderName\x12\x14\n" +
-	"\x05shown\x18% \x01(\fR\x05shown\x12\x15\n" +
+	"\x05shown\x18% \x01(\fR\x05shown\x12B\n" +
+	"\x0funstored_client\x18\xf4\x03 \x01(\v2\x18.keyraft.state.v1.ClientR\x0eunstoredClient\x12\x15\n" +
 	"\x05login\x18\xdc\x01 \x01(\x04R\x05login\x12\x19\n" +
 	"\avouched\x18\xdd\x01 \x01(\bR\avouched\x12\x1c\n" +
 	"\tproved_at\x18\xde\x01 \x01(\x03R\bprovedAt\x12\x13\n" +
@@ -2091,24 +2109,27 @@ var file_fsm_state_grants_proto_goTypes = []any{
 	(*AuthorizationRequest)(nil), // 9: keyraft.state.v1.AuthorizationRequest
 	(*AuthorizationCode)(nil),    // 10: keyraft.state.v1.AuthorizationCode
 	(*Attribute)(nil),            // 11: keyraft.state.v1.Attribute
-	(*BoundClaim)(nil),           // 12: keyraft.state.v1.BoundClaim
+	(*Client)(nil),               // 12: keyraft.state.v1.Client
+	(*BoundClaim)(nil),           // 13: keyraft.state.v1.BoundClaim
 }
 var file_fsm_state_grants_proto_depIdxs = []int32{
 	11, // 0: keyraft.state.v1.Authorization.attributes:type_name -> keyraft.state.v1.Attribute
 	0,  // 1: keyraft.state.v1.RefreshFamily.authorization:type_name -> keyraft.state.v1.Authorization
 	0,  // 2: keyraft.state.v1.DeviceRequest.authorization:type_name -> keyraft.state.v1.Authorization
-	0,  // 3: keyraft.state.v1.BackchannelRequest.authorization:type_name -> keyraft.state.v1.Authorization
-	7,  // 4: keyraft.state.v1.TrustedIssuer.claim_mapping:type_name -> keyraft.state.v1.ClaimMapping
-	7,  // 5: keyraft.state.v1.TrustedIssuer.role_mapping:type_name -> keyraft.state.v1.ClaimMapping
-	12, // 6: keyraft.state.v1.TrustedIssuer.bound_claims:type_name -> keyraft.state.v1.BoundClaim
-	6,  // 7: keyraft.state.v1.TrustedIssuer.client_mapping:type_name -> keyraft.state.v1.ClientRule
-	12, // 8: keyraft.state.v1.ClientRule.bound_claims:type_name -> keyraft.state.v1.BoundClaim
-	0,  // 9: keyraft.state.v1.AuthorizationCode.authorization:type_name -> keyraft.state.v1.Authorization
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	12, // 3: keyraft.state.v1.DeviceRequest.unstored_client:type_name -> keyraft.state.v1.Client
+	0,  // 4: keyraft.state.v1.BackchannelRequest.authorization:type_name -> keyraft.state.v1.Authorization
+	7,  // 5: keyraft.state.v1.TrustedIssuer.claim_mapping:type_name -> keyraft.state.v1.ClaimMapping
+	7,  // 6: keyraft.state.v1.TrustedIssuer.role_mapping:type_name -> keyraft.state.v1.ClaimMapping
+	13, // 7: keyraft.state.v1.TrustedIssuer.bound_claims:type_name -> keyraft.state.v1.BoundClaim
+	6,  // 8: keyraft.state.v1.TrustedIssuer.client_mapping:type_name -> keyraft.state.v1.ClientRule
+	13, // 9: keyraft.state.v1.ClientRule.bound_claims:type_name -> keyraft.state.v1.BoundClaim
+	12, // 10: keyraft.state.v1.AuthorizationRequest.unstored_client:type_name -> keyraft.state.v1.Client
+	0,  // 11: keyraft.state.v1.AuthorizationCode.authorization:type_name -> keyraft.state.v1.Authorization
+	12, // [12:12] is the sub-list for method output_type
+	12, // [12:12] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_grants_proto_init() }
@@ -2117,6 +2138,7 @@ func file_fsm_state_grants_proto_init() {
 		return
 	}
 	file_fsm_state_identity_proto_init()
+	file_fsm_state_records_proto_init()
 	file_fsm_state_tenants_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -881,6 +881,7 @@ type Consent struct {
 	GrantedAt     int64                  `protobuf:"varint,6,opt,name=granted_at,json=grantedAt,proto3" json:"granted_at,omitempty"`
 	Generation    uint64                 `protobuf:"varint,7,opt,name=generation,proto3" json:"generation,omitempty"`
 	Claims        []string               `protobuf:"bytes,8,rep,name=claims,proto3" json:"claims,omitempty"`
+	Approvals     []string               `protobuf:"bytes,500,rep,name=approvals,proto3" json:"approvals,omitempty"` // of a client by document: hashes of document, scope and resource; level 2
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -967,6 +968,13 @@ func (x *Consent) GetGeneration() uint64 {
 func (x *Consent) GetClaims() []string {
 	if x != nil {
 		return x.Claims
+	}
+	return nil
+}
+
+func (x *Consent) GetApprovals() []string {
+	if x != nil {
+		return x.Approvals
 	}
 	return nil
 }
@@ -1351,7 +1359,7 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\x12SessionApplication\x12\x1b\n" +
 	"\tentity_id\x18\x01 \x01(\tR\bentityId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
-	"\x06format\x18\x03 \x01(\tR\x06format\"\xdf\x01\n" +
+	"\x06format\x18\x03 \x01(\tR\x06format\"\xfe\x01\n" +
 	"\aConsent\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x1b\n" +
@@ -1363,7 +1371,8 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\a \x01(\x04R\n" +
 	"generation\x12\x16\n" +
-	"\x06claims\x18\b \x03(\tR\x06claims\"\x93\x01\n" +
+	"\x06claims\x18\b \x03(\tR\x06claims\x12\x1d\n" +
+	"\tapprovals\x18\xf4\x03 \x03(\tR\tapprovals\"\x93\x01\n" +
 	"\x04Role\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +

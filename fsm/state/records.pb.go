@@ -494,6 +494,7 @@ type TenantSettings struct {
 	MaxApplicationKeys      uint32                 `protobuf:"varint,51,opt,name=max_application_keys,json=maxApplicationKeys,proto3" json:"max_application_keys,omitempty"` // per application
 	Wso2Compatibility       bool                   `protobuf:"varint,60,opt,name=wso2_compatibility,json=wso2Compatibility,proto3" json:"wso2_compatibility,omitempty"`      // enable behavior that only clients written for WSO2 servers need
 	OperatesCluster         bool                   `protobuf:"varint,61,opt,name=operates_cluster,json=operatesCluster,proto3" json:"operates_cluster,omitempty"`            // default tenant only: its administrators are cluster operators
+	DocumentHosts           []string               `protobuf:"bytes,500,rep,name=document_hosts,json=documentHosts,proto3" json:"document_hosts,omitempty"`                  // hosts whose Client ID Metadata Documents are accepted; "*": all; empty: none. Level 2
 	SessionManagement       bool                   `protobuf:"varint,400,opt,name=session_management,json=sessionManagement,proto3" json:"session_management,omitempty"`     // OpenID Connect Session Management. Level 2
 	unknownFields           protoimpl.UnknownFields
 	sizeCache               protoimpl.SizeCache
@@ -709,6 +710,13 @@ func (x *TenantSettings) GetOperatesCluster() bool {
 		return x.OperatesCluster
 	}
 	return false
+}
+
+func (x *TenantSettings) GetDocumentHosts() []string {
+	if x != nil {
+		return x.DocumentHosts
+	}
+	return nil
 }
 
 func (x *TenantSettings) GetSessionManagement() bool {
@@ -1027,6 +1035,7 @@ type Client struct {
 	IdTokenLifetime                   int64                  `protobuf:"varint,70,opt,name=id_token_lifetime,json=idTokenLifetime,proto3" json:"id_token_lifetime,omitempty"`                   // seconds
 	BackchannelDelivery               string                 `protobuf:"bytes,71,opt,name=backchannel_delivery,json=backchannelDelivery,proto3" json:"backchannel_delivery,omitempty"`          // CIBA: "" or poll
 	BackchannelRequestAlg             string                 `protobuf:"bytes,400,opt,name=backchannel_request_alg,json=backchannelRequestAlg,proto3" json:"backchannel_request_alg,omitempty"` // if set, CIBA requests must be signed with it. Level 2
+	Document                          *ClientDocument        `protobuf:"bytes,500,opt,name=document,proto3" json:"document,omitempty"`                                                          // set if the record comes from a metadata document. Level 2
 	SelfRegistered                    bool                   `protobuf:"varint,72,opt,name=self_registered,json=selfRegistered,proto3" json:"self_registered,omitempty"`
 	RegistrationToken                 []byte                 `protobuf:"bytes,73,opt,name=registration_token,json=registrationToken,proto3" json:"registration_token,omitempty"`              // keyed hash (RFC 7592)
 	RegistrationTokenKey              uint32                 `protobuf:"varint,74,opt,name=registration_token_key,json=registrationTokenKey,proto3" json:"registration_token_key,omitempty"`  // version of the hash key
@@ -1588,6 +1597,13 @@ func (x *Client) GetBackchannelRequestAlg() string {
 		return x.BackchannelRequestAlg
 	}
 	return ""
+}
+
+func (x *Client) GetDocument() *ClientDocument {
+	if x != nil {
+		return x.Document
+	}
+	return nil
 }
 
 func (x *Client) GetSelfRegistered() bool {
@@ -2939,7 +2955,7 @@ var File_fsm_state_records_proto protoreflect.FileDescriptor
 
 const file_fsm_state_records_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/records.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/options.proto\x1a\x17fsm/state/tenants.proto\"\x9d\x02\n" +
+	"\x17fsm/state/records.proto\x12\x10keyraft.state.v1\x1a\x19fsm/state/documents.proto\x1a\x17fsm/state/options.proto\x1a\x17fsm/state/tenants.proto\"\x9d\x02\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -2990,7 +3006,7 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\bjwks_uri\x18\x03 \x01(\tR\ajwksUri\x12\x10\n" +
 	"\x03alg\x18\x04 \x01(\tR\x03alg\x12!\n" +
 	"\fsoftware_ids\x18\x05 \x03(\tR\vsoftwareIds\x12@\n" +
-	"\fbound_claims\x18\xf0\x01 \x03(\v2\x1c.keyraft.state.v1.BoundClaimR\vboundClaims\"\xb1\n" +
+	"\fbound_claims\x18\xf0\x01 \x03(\v2\x1c.keyraft.state.v1.BoundClaimR\vboundClaims\"\xd9\n" +
 	"\n" +
 	"\x0eTenantSettings\x12\x1f\n" +
 	"\vsigning_alg\x18\x01 \x01(\tR\n" +
@@ -3023,7 +3039,8 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\x10max_applications\x182 \x01(\rR\x0fmaxApplications\x120\n" +
 	"\x14max_application_keys\x183 \x01(\rR\x12maxApplicationKeys\x12-\n" +
 	"\x12wso2_compatibility\x18< \x01(\bR\x11wso2Compatibility\x12)\n" +
-	"\x10operates_cluster\x18= \x01(\bR\x0foperatesCluster\x12.\n" +
+	"\x10operates_cluster\x18= \x01(\bR\x0foperatesCluster\x12&\n" +
+	"\x0edocument_hosts\x18\xf4\x03 \x03(\tR\rdocumentHosts\x12.\n" +
 	"\x12session_management\x18\x90\x03 \x01(\bR\x11sessionManagementB\x10\n" +
 	"\x0e_refresh_graceB\x13\n" +
 	"\x11_refresh_rotation\"\xb0\x01\n" +
@@ -3050,7 +3067,7 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"created_at\x18\x05 \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
 	"expires_at\x18\x06 \x01(\x03R\texpiresAt\x12\x16\n" +
-	"\x06sealed\x18\a \x01(\fR\x06sealed\"\x8f%\n" +
+	"\x06sealed\x18\a \x01(\fR\x06sealed\"\xd4%\n" +
 	"\x06Client\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\x90\xb5\x18\x01R\x06tenant\x12\x14\n" +
 	"\x02id\x18\x02 \x01(\tB\x04\x90\xb5\x18\x01R\x02id\x12\x18\n" +
@@ -3137,7 +3154,8 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\x15refresh_idle_lifetime\x18E \x01(\x03B\x04\x90\xb5\x18\x04R\x13refreshIdleLifetime\x120\n" +
 	"\x11id_token_lifetime\x18F \x01(\x03B\x04\x90\xb5\x18\x04R\x0fidTokenLifetime\x127\n" +
 	"\x14backchannel_delivery\x18G \x01(\tB\x04\x90\xb5\x18\x02R\x13backchannelDelivery\x12=\n" +
-	"\x17backchannel_request_alg\x18\x90\x03 \x01(\tB\x04\x90\xb5\x18\x02R\x15backchannelRequestAlg\x12-\n" +
+	"\x17backchannel_request_alg\x18\x90\x03 \x01(\tB\x04\x90\xb5\x18\x02R\x15backchannelRequestAlg\x12C\n" +
+	"\bdocument\x18\xf4\x03 \x01(\v2 .keyraft.state.v1.ClientDocumentB\x04\x90\xb5\x18\x01R\bdocument\x12-\n" +
 	"\x0fself_registered\x18H \x01(\bB\x04\x90\xb5\x18\x01R\x0eselfRegistered\x123\n" +
 	"\x12registration_token\x18I \x01(\fB\x04\x90\xb5\x18\x01R\x11registrationToken\x12:\n" +
 	"\x16registration_token_key\x18J \x01(\rB\x04\x90\xb5\x18\x01R\x14registrationTokenKey\x121\n" +
@@ -3345,6 +3363,7 @@ var file_fsm_state_records_proto_goTypes = []any{
 	(*Branding)(nil),           // 20: keyraft.state.v1.Branding
 	(*TenantDeletion)(nil),     // 21: keyraft.state.v1.TenantDeletion
 	(*BoundClaim)(nil),         // 22: keyraft.state.v1.BoundClaim
+	(*ClientDocument)(nil),     // 23: keyraft.state.v1.ClientDocument
 }
 var file_fsm_state_records_proto_depIdxs = []int32{
 	4,  // 0: keyraft.state.v1.Tenant.settings:type_name -> keyraft.state.v1.TenantSettings
@@ -3356,13 +3375,14 @@ var file_fsm_state_records_proto_depIdxs = []int32{
 	2,  // 6: keyraft.state.v1.TenantSettings.registration:type_name -> keyraft.state.v1.RegistrationPolicy
 	5,  // 7: keyraft.state.v1.TenantSettings.passwords:type_name -> keyraft.state.v1.PasswordPolicy
 	7,  // 8: keyraft.state.v1.Client.secrets:type_name -> keyraft.state.v1.SecretHash
-	6,  // 9: keyraft.state.v1.Client.access_token_claims:type_name -> keyraft.state.v1.ClaimRule
-	9,  // 10: keyraft.state.v1.Client.vetting:type_name -> keyraft.state.v1.Vetting
-	11, // [11:11] is the sub-list for method output_type
-	11, // [11:11] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	23, // 9: keyraft.state.v1.Client.document:type_name -> keyraft.state.v1.ClientDocument
+	6,  // 10: keyraft.state.v1.Client.access_token_claims:type_name -> keyraft.state.v1.ClaimRule
+	9,  // 11: keyraft.state.v1.Client.vetting:type_name -> keyraft.state.v1.Vetting
+	12, // [12:12] is the sub-list for method output_type
+	12, // [12:12] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_records_proto_init() }
@@ -3370,6 +3390,7 @@ func file_fsm_state_records_proto_init() {
 	if File_fsm_state_records_proto != nil {
 		return
 	}
+	file_fsm_state_documents_proto_init()
 	file_fsm_state_options_proto_init()
 	file_fsm_state_tenants_proto_init()
 	file_fsm_state_records_proto_msgTypes[4].OneofWrappers = []any{}

@@ -55,6 +55,7 @@ const (
 	tableAudit                byte = 0x2b
 	tableAuditHeads           byte = 0x2c
 	tableClientsByScheme      byte = 0x2d
+	tableDocumentClients      byte = 0x36
 	tableScopes               byte = 0x40
 	tableRoles                byte = 0x41
 	tableGroups               byte = 0x42
@@ -174,6 +175,7 @@ var tables = []Table{
 	{Number: tableApplicationKeys, Name: "key of application", Key: "tenant|application|id", Record: &ApplicationKey{}, content: holdsConfig, owner: perTenantLate},
 	{Number: tablePendingChanges, Name: "errand", Key: "tenant|application|key", Record: &PendingChange{}, content: holdsHistory, owner: perTenantLate},
 	{Number: tableClientsByScheme, Name: "client by scheme", Key: "tenant|scheme|client id", content: holdsIndex, owner: perTenant},
+	{Number: tableDocumentClients, Name: "client by document", Key: "tenant|client id", content: holdsIndex, owner: perTenant},
 	{Number: tableUserStores, Name: "user store", Key: "tenant|lower-case name", Record: &UserStore{}, content: holdsConfig, owner: perTenant,
 		resource: "user_stores"},
 	{Number: tableKerberosRealms, Name: "kerberos realm", Key: "tenant|name", Record: &KerberosRealm{}, content: holdsConfig, owner: perTenant},

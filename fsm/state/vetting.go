@@ -37,9 +37,10 @@ func (c *Client) SkipsConsent() bool { return c.GetSkipConsent() && c.IsVetted()
 
 // IsAudience reports whether audience, a value of a token's aud claim, is this client's ID. For a client
 // shared by another tenant, it returns false until an administrator approves the client. That tenant chose
-// the ID, and could have picked the audience of one of this tenant's APIs.
+// the ID, and could have picked the audience of one of this tenant's APIs. A client by document also
+// chose its ID, so it is never an audience.
 func (c *Client) IsAudience(audience string) bool {
-	return audience == c.GetId() && (c.GetSharedBy() == "" || c.IsVetted())
+	return audience == c.GetId() && !c.HasDocument() && (c.GetSharedBy() == "" || c.IsVetted())
 }
 
 // FieldKind is the category of a Client field, such as one that grants access or a privilege. It determines

@@ -1,0 +1,59 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+// putDocumentClient creates or replaces a client from its metadata document. It never replaces another kind of
+// client or a disabled client (REG-23).
+func (s step) putDocumentClient(c *command.PutDocumentClient) (command.Result, error) {
+	next := c.GetClient()
+	if !next.HasDocument() || !next.GetSelfRegistered() || next.IsVetted() || next.GetDisabled() || len(next.GetSecrets()) > 0 ||
+		next.GetApplication() != "" || !fitsKey(next.GetTenant(), next.GetId()) {
+		return reject(command.Invalid)
+	}
+	tenant, _ := s.Tenant(next.GetTenant())
+	old, exists := s.Client(next.GetTenant(), next.GetId())
+	switch {
+	case exists && !old.HasDocument():
+		return reject(command.Conflict)
+	case tenant.GetDisabled() || old.GetDisabled() || !tenant.AllowsDocument(next.GetId()):
+		return reject(command.Disabled)
+	case !exists:
+		ids, err := s.DocumentClients(next.GetTenant())
+		if err != nil {
+			return command.Result{}, err
+		}
+		if uint64(len(ids)) >= min(c.GetLimit(), state.MaxDocumentClients) {
+			return reject(command.NotReady)
+		}
+	}
+	r, err := s.putClient(&command.PutClient{Client: next, Expect: c.GetExpect()})
+	if err == nil && r.Reject == command.Accepted && c.GetRevoke() {
+		r.Seq = s.revokeClient(tenant, next)
+	}
+	return r, err
+}
+
+// revokeDisallowedDocuments revokes the tokens of each client by document that the tenant allowed before a
+// change and no longer allows. Gateways do not know the policy, so they need these revocations. It returns the
+// last revocation's sequence number, or 0.
+func (s step) revokeDisallowedDocuments(old, next *state.Tenant) (seq uint64, err error) {
+	before := old.GetSettings().GetDocumentHosts()
+	if len(before) == 0 || slices.Equal(before, next.GetSettings().GetDocumentHosts()) {
+		return 0, nil
+	}
+	ids, err := s.DocumentClients(next.GetId())
+	if err != nil {
+		return 0, err
+	}
+	for _, id := range ids {
+		if c, ok := s.Client(next.GetId(), id); ok && old.AllowsDocument(id) && !next.AllowsDocument(id) {
+			seq = s.revokeClient(next, c)
+		}
+	}
+	return seq, nil
+}
