@@ -29,6 +29,8 @@ type Request struct {
 	// Linearizable means that the view passed with the request is linearizable, so a rejection is not
 	// rechecked.
 	Linearizable bool
+	// EndsAccess marks a revocation request. A client by document may send it even if its document is gone.
+	EndsAccess bool
 }
 
 // HasCredential reports whether the request carries a secret or an assertion.
@@ -70,6 +72,7 @@ type Authenticator struct {
 	keys verify.KeySets
 
 	workloads WorkloadVerifier // nil: no workload's JWT authenticates a client
+	documents *Documents       // nil: there are no clients by document
 }
 
 // NewAuthenticator returns an Authenticator, or an error if cfg lacks a required field.
@@ -123,10 +126,13 @@ func (a *Authenticator) Authenticate(ctx context.Context, v *state.View, r *Requ
 			return auth, err
 		}
 	}
-	if claimed.malformed || len(claimed.id) > maxID {
+	if claimed.malformed || len(claimed.id) > maxURLID {
 		return Authenticated{}, errRefused // invalid in any state
 	}
 	client, known := v.Client(r.Tenant, claimed.id)
+	if (!known || client.HasDocument()) && a.mayHaveDocument(&claimed) {
+		return a.authenticateByURL(ctx, v, r, &claimed)
+	}
 	err = a.verifyCredentials(ctx, v, r, client, &claimed)
 	if err != nil && errors.Is(err, oauth.InvalidClient) && !r.Linearizable {
 		fresh, viewErr := a.cfg.View(ctx, state.Linearizable)
@@ -273,10 +279,10 @@ func (a *Authenticator) verifyCredentials(ctx context.Context, v *state.View, r 
 	return nil
 }
 
-// isEnabled reports whether the client and its tenant are enabled.
+// isEnabled reports whether the client and its tenant are enabled, and the tenant allows the client's document.
 func isEnabled(v *state.View, client *state.Client) bool {
 	tenant, found := v.Tenant(client.GetTenant())
-	return found && !tenant.GetDisabled() && !client.GetDisabled()
+	return found && !tenant.GetDisabled() && !client.GetDisabled() && (!client.HasDocument() || tenant.AllowsDocument(client.GetId()))
 }
 
 // takesSecretEitherWay reports whether the client may use both client_secret_basic and client_secret_post. A

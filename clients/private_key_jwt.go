@@ -184,7 +184,7 @@ func (a *Authenticator) consumeJTI(ctx context.Context, checked *state.View, c *
 func (a *Authenticator) KeySet(ctx context.Context, client *state.Client, kid string) (*verify.KeySet, error) {
 	switch {
 	case client.GetJwksUri() != "" && a.cfg.Remote != nil:
-		return a.cfg.Remote.GetKeySet(ctx, client.GetTenant(), client.GetJwksUri(), kid)
+		return a.cfg.Remote.GetKeySet(ctx, keyFetchShare(client), client.GetJwksUri(), kid)
 	case len(client.GetJwks()) == 0:
 		return nil, verify.ErrNoSet
 	}

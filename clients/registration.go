@@ -141,6 +141,8 @@ type Registered struct {
 	Generation uint64 `json:"generation"`          // the ETag, for conditional updates
 	// SelfRegistered is true if the client used dynamic registration (RFC 7591).
 	SelfRegistered bool `json:"self_registered,omitempty"`
+	// ByDocument is true if the client comes from the Client ID Metadata Document at its ID.
+	ByDocument bool `json:"client_id_metadata_document,omitempty"`
 	// VettedBy and VettedAt record who approved the client and when (Unix seconds).
 	VettedBy string `json:"vetted_by,omitempty"`
 	VettedAt int64  `json:"vetted_at,omitempty"`
@@ -206,7 +208,7 @@ func FromClient(c *state.Client) *Registered {
 	r.Vetted = &vetted
 	out := &Registered{
 		Registration: r, IssuedAt: c.GetCreatedAt() / 1000, UpdatedAt: c.GetUpdatedAt() / 1000, Generation: c.GetGeneration(),
-		SelfRegistered: c.GetSelfRegistered(), SoftwareStatement: c.GetSoftwareStatement(),
+		SelfRegistered: c.GetSelfRegistered(), ByDocument: c.HasDocument(), SoftwareStatement: c.GetSoftwareStatement(),
 		VettedBy: c.GetVetting().GetBy(), VettedAt: c.GetVetting().GetAt() / 1000, SharedBy: c.GetSharedBy(),
 	}
 	for _, w := range r.collectWarnings() {

@@ -112,6 +112,9 @@ func (r *Registry) buildClient(v *state.View, tenant string, old *state.Client, 
 		return nil, err
 	}
 	c.Vetting = reg.decideVetting(v, old, c)
+	if err := checkURLClient(c, old); err != nil {
+		return nil, err
+	}
 	return c, nil
 }
 
@@ -169,6 +172,9 @@ func (r *Registry) AssignApplication(ctx context.Context, v *state.View, tenant,
 	}
 	c := proto.CloneOf(old)
 	c.Application = application
+	if err := checkURLClient(c, old); err != nil {
+		return err
+	}
 	if v.Counters().Level >= vettingLevel {
 		c.Vetting = inheritVetting(old, c)
 	}

@@ -69,11 +69,12 @@ func (r *Registration) check(old *state.Client, served []oauth.GrantType) error 
 }
 
 // rulesFor returns the validation checks for r. served lists the supported grant types, and old is the stored
-// client, if any. If old is a copy of another tenant's client, the checks report only errors that old does
-// not already have.
+// client, if any. If old is a copy of another tenant's client or comes from a metadata document, the checks
+// report only errors that old does not already have.
 func (r *Registration) rulesFor(old *state.Client, served []oauth.GrantType) []func() error {
+	r.Author.MayChooseURL = r.Author.MayChooseURL || old != nil // an existing ID stays valid
 	rules := append(r.allRules(served), func() error { return r.checkInitiateLogin(old) })
-	if old.GetSharedBy() == "" {
+	if old.GetSharedBy() == "" && !old.HasDocument() {
 		return rules
 	}
 	var known []FieldError
@@ -109,9 +110,13 @@ func fieldErrorf(field, format string, args ...any) error {
 	return &FieldError{field, l10n.Format(format, args...)}
 }
 
-// checkID restricts client IDs to characters that are safe in paths, logs and Basic headers.
+// checkID restricts client IDs to characters that are safe in paths, logs and Basic headers. The admin API
+// also accepts an https URL.
 func (r *Registration) checkID() error {
 	id := r.ClientID
+	if IsURLID(id) && r.Author.MayChooseURL {
+		return checkURLID(id)
+	}
 	if id == "" || len(id) > maxID {
 		return fieldErrorf("client_id", "1 to %d characters are needed", maxID)
 	}

@@ -377,6 +377,12 @@ func (r *Registry) selfClient(ctx context.Context, v *state.View, tenant, id str
 	if err != nil {
 		return nil, err
 	}
+	return r.buildSelfClient(ctx, v, t, id, old, statement, members)
+}
+
+// buildSelfClient is selfClient for members to which the software statement, if any, was already applied.
+func (r *Registry) buildSelfClient(ctx context.Context, v *state.View, t *state.Tenant, id string, old *state.Client, statement string, members map[string]json.RawMessage) (*state.Client, error) {
+	tenant := t.GetId()
 	whole := map[string]json.RawMessage{}
 	if old != nil {
 		kept, err := json.Marshal(FromClient(old).Registration)

@@ -18,6 +18,9 @@ type Author struct {
 	// Developer marks an author who cannot approve clients. Their new clients are not vetted, and a client
 	// loses its approval when they widen its access.
 	Developer bool
+	// MayChooseURL lets the author register a client whose ID is a URL. Such a client replaces the metadata
+	// document at that URL, so only administrators may do that.
+	MayChooseURL bool
 }
 
 // vettingLevel is the lowest cluster feature level (version of the replication rules) at which client records

@@ -3239,7 +3239,7 @@ paths:
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
-        - $ref: '#/components/parameters/Id'
+        - $ref: '#/components/parameters/ClientId'
         - $ref: '#/components/parameters/Consistency'
       responses:
         '200':
@@ -3267,7 +3267,7 @@ paths:
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
-        - $ref: '#/components/parameters/Id'
+        - $ref: '#/components/parameters/ClientId'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
       requestBody:
@@ -3305,7 +3305,7 @@ paths:
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
-        - $ref: '#/components/parameters/Id'
+        - $ref: '#/components/parameters/ClientId'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
       requestBody:
@@ -3343,7 +3343,7 @@ paths:
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
-        - $ref: '#/components/parameters/Id'
+        - $ref: '#/components/parameters/ClientId'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
       responses:
@@ -3403,7 +3403,7 @@ paths:
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
-        - $ref: '#/components/parameters/Id'
+        - $ref: '#/components/parameters/ClientId'
       requestBody:
         required: true
         content:
@@ -3437,7 +3437,7 @@ paths:
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
-        - $ref: '#/components/parameters/Id'
+        - $ref: '#/components/parameters/ClientId'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
       requestBody:
@@ -4290,7 +4290,7 @@ paths:
       security: [{adminToken: []}]
       parameters:
         - $ref: '#/components/parameters/Id'
-        - {name: client, in: path, required: true, schema: {type: string, minLength: 1}}
+        - {name: client, in: path, required: true, description: 'The client ID. If it is a URL, send `~` followed by the URL in unpadded base64url', schema: {type: string, minLength: 1}}
       responses:
         '204':
           description: Success
@@ -9729,6 +9729,7 @@ components:
     KeyId: {name: key, in: path, required: true, schema: {type: string, minLength: 1}}
     SecretId: {name: secret, in: path, required: true, schema: {type: string, minLength: 1}}
     Id: {name: id, in: path, required: true, schema: {type: string, minLength: 1}}
+    ClientId: {name: id, in: path, required: true, description: 'The client ID. If it is a URL, send `~` followed by the URL in unpadded base64url', schema: {type: string, minLength: 1}}
     RegistryName: {name: id, in: path, required: true, description: 'The name. If it cannot appear in a path, send `~` followed by the name in unpadded base64url. Examples are names with a slash, a percent sign or a leading `~`', schema: {type: string, minLength: 1}}
     Since: {name: since, in: query, required: true, description: Position up to which the gateway has all events. Send 0 in the first poll, schema: {type: integer, format: int64, minimum: 0}}
     Epoch: {name: epoch, in: query, description: The epoch that `since` belongs to. Send it as soon as it is known, schema: {type: integer, format: int64, minimum: 0}}
@@ -10069,6 +10070,7 @@ components:
         authorization_endpoint: {type: string}
         pushed_authorization_request_endpoint: {type: string}
         end_session_endpoint: {type: string}
+        client_id_metadata_document_supported: {type: boolean, description: Present unless the tenant's `client_id_metadata_documents` is `off`}
         check_session_iframe: {type: string, description: Present if the tenant has `session_management`}
         device_authorization_endpoint: {type: string}
         backchannel_authentication_endpoint: {type: string}
@@ -10456,7 +10458,7 @@ components:
       properties:
         # Add a new client field here. The schemas of the responses merge these fields.
         <<: &client-fields
-          client_id: {type: string, maxLength: 120}
+          client_id: {type: string, maxLength: 512, description: 'A name of at most 120 characters. An administrator may also choose an https URL with a path'}
           client_name: {type: string, maxLength: 256}
           enabled: {type: boolean}
           token_endpoint_auth_method: {type: string, enum: [client_secret_basic, client_secret_post, client_secret_jwt, private_key_jwt, tls_client_auth, self_signed_tls_client_auth, workload_jwt, none], description: "Defaults to client_secret_basic. A workload_jwt client has no credentials of its own, and the JWTs of a trusted issuer authenticate it"}
@@ -10548,6 +10550,7 @@ components:
         client_id_issued_at: {description: 'Read-only. An update may repeat the value that a GET returns'}
         updated_at: {description: 'Read-only. An update may repeat the value that a GET returns'}
         generation: {description: 'Read-only. An update may repeat the value that a GET returns'}
+        client_id_metadata_document: {description: 'Read-only. An update may repeat the value that a GET returns'}
         self_registered: {description: 'Read-only. An update may repeat the value that a GET returns'}
         software_statement: {description: 'Read-only. An update may repeat the value that a GET returns'}
         warnings: {description: 'Read-only. An update may repeat the value that a GET returns'}
@@ -10577,6 +10580,7 @@ components:
           updated_at: {type: integer, format: int64}
           generation: {type: integer, format: int64, description: The version number in the ETag}
           self_registered: {type: boolean}
+          client_id_metadata_document: {type: boolean, description: The client comes from the metadata document at its ID}
           software_statement: {type: string, description: The software statement that the client registered with}
           warnings: {type: array, items: {type: string}, description: Warnings about risky settings that were accepted}
         vetted_by: {type: string, description: 'The administrator who approved the client, as named in the audit log'}
@@ -11170,6 +11174,12 @@ components:
         active: {type: boolean}
         signs_from: {type: integer, format: int64}
         seq: {type: integer, format: int64}
+    ClientDocumentPolicy:
+      description: 'The hosts from which the tenant accepts Client ID Metadata Documents: `off` (the default), `all`, or a list such as `["app.example", "*.partner.example"]`. Removing a host revokes the tokens of its clients'
+      nullable: true
+      oneOf:
+        - {type: string, enum: ['off', all]}
+        - {type: array, maxItems: 64, items: {type: string}}
     ClaimRule:
       type: object
       required: [claim, source]
@@ -12164,6 +12174,7 @@ components:
         dpop_bound_access_tokens: {type: boolean, nullable: true, description: 'Requires DPoP from all clients, except clients that bind their tokens to a certificate'}
         wso2_compatibility: {type: boolean, nullable: true, description: 'Enables features that only WSO2 clients need, such as old paths, revocation headers and `aut` in introspection. docs/from-wso2.md lists them'}
         session_management: {type: boolean, nullable: true, description: 'Enables `session_state` and the `check_session_iframe` of OpenID Connect Session Management'}
+        client_id_metadata_documents: {$ref: '#/components/schemas/ClientDocumentPolicy'}
         operates_cluster: {type: boolean, nullable: true, description: "Lets the tenant's administrators operate the whole cluster with the scope `keyraft:cluster`. Applies only to the default tenant. Only operators can change it"}
         access_token_claims: {type: array, nullable: true, maxItems: 30, items: {$ref: '#/components/schemas/ClaimRule'}}
         scope_patterns: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 200}, description: RE2 patterns that must match the whole scope. Users need no role for matching scopes}
@@ -12206,6 +12217,7 @@ components:
         dpop_bound_access_tokens: {type: boolean, nullable: true, description: 'Requires DPoP from all clients, except clients that bind their tokens to a certificate'}
         wso2_compatibility: {type: boolean, nullable: true, description: 'Enables features that only WSO2 clients need, such as old paths, revocation headers and `aut` in introspection. docs/from-wso2.md lists them'}
         session_management: {type: boolean, nullable: true, description: 'Enables `session_state` and the `check_session_iframe` of OpenID Connect Session Management'}
+        client_id_metadata_documents: {$ref: '#/components/schemas/ClientDocumentPolicy'}
         operates_cluster: {type: boolean, nullable: true, description: "Lets the tenant's administrators operate the whole cluster with the scope `keyraft:cluster`. Applies only to the default tenant. Only operators can change it"}
         access_token_claims: {type: array, nullable: true, maxItems: 30, items: {$ref: '#/components/schemas/ClaimRule'}}
         scope_patterns: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 200}, description: RE2 patterns that must match the whole scope. Users need no role for matching scopes}
@@ -12255,6 +12267,7 @@ components:
         dpop_bound_access_tokens: {type: boolean, nullable: true, description: 'Requires DPoP from all clients, except clients that bind their tokens to a certificate'}
         wso2_compatibility: {type: boolean, nullable: true, description: 'Enables features that only WSO2 clients need, such as old paths, revocation headers and `aut` in introspection. docs/from-wso2.md lists them'}
         session_management: {type: boolean, nullable: true, description: 'Enables `session_state` and the `check_session_iframe` of OpenID Connect Session Management'}
+        client_id_metadata_documents: {$ref: '#/components/schemas/ClientDocumentPolicy'}
         operates_cluster: {type: boolean, nullable: true, description: "Lets the tenant's administrators operate the whole cluster with the scope `keyraft:cluster`. Applies only to the default tenant. Only operators can change it"}
         access_token_claims: {type: array, nullable: true, maxItems: 30, items: {$ref: '#/components/schemas/ClaimRule'}}
         scope_patterns: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 200}, description: RE2 patterns that must match the whole scope. Users need no role for matching scopes}
@@ -12290,6 +12303,7 @@ components:
         dpop_bound_access_tokens: {type: boolean}
         wso2_compatibility: {type: boolean}
         session_management: {type: boolean}
+        client_id_metadata_documents: {$ref: '#/components/schemas/ClientDocumentPolicy'}
         operates_cluster: {type: boolean}
         access_token_claims: {type: array, maxItems: 30, items: {$ref: '#/components/schemas/ClaimRule'}, description: Rules that add user data to access tokens as claims}
         scope_patterns: {type: array, items: {type: string}}
@@ -12360,6 +12374,7 @@ components:
         dpop_bound_access_tokens: {type: boolean}
         wso2_compatibility: {type: boolean}
         session_management: {type: boolean}
+        client_id_metadata_documents: {$ref: '#/components/schemas/ClientDocumentPolicy'}
         operates_cluster: {type: boolean}
         access_token_claims: {type: array, maxItems: 30, items: {$ref: '#/components/schemas/ClaimRule'}, description: Rules that add user data to access tokens as claims}
         scope_patterns: {type: array, items: {type: string}}

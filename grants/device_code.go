@@ -55,7 +55,7 @@ func (p *Pipeline) StartDevice(ctx context.Context, v *state.View, req *StartReq
 	}
 	d := &state.DeviceRequest{
 		Tenant: client.GetTenant(), ClientId: client.GetId(), ClientGeneration: client.GetGeneration(), Scope: start.scope, Resources: resources,
-		ScopeGiven: req.Form.Get("scope") != "", Details: start.details, Jkt: jkt, Address: req.Address,
+		ScopeGiven: req.Form.Get("scope") != "", Details: start.details, Jkt: jkt, Address: req.Address, UnstoredClient: clients.CopyUnstored(client, ""),
 	}
 	code, err := p.cfg.Pending.StartDevice(ctx, v, d)
 	if err != nil {
@@ -131,8 +131,10 @@ func (g deviceCode) Authorize(ctx context.Context, in *Input, out *Decision) err
 	if err != nil {
 		return err
 	}
-	// A recreated client with the same id is a different client (TOK-42).
-	if d == nil || d.GetClientId() != in.Client.GetId() || in.Client.GetCreatedAt() > d.GetCreatedAt() {
+	// A recreated client with the same id is a different client (TOK-42). But the row of a client by document
+	// may have been created by the approval of this request.
+	storedLater := d.GetUnstoredClient() != nil && in.Client.HasDocument()
+	if d == nil || d.GetClientId() != in.Client.GetId() || in.Client.GetCreatedAt() > d.GetCreatedAt() && !storedLater {
 		return errDevice
 	}
 	if d.GetJkt() != "" && d.GetJkt() != in.Binding.JKT {

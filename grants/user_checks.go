@@ -163,6 +163,8 @@ func (p *Pipeline) checkConsent(v *state.View, client *state.Client, d *Decision
 		}
 	}
 	seen.Consent, d.consentedClaims = consent.GetGeneration(), consent.GetClaims()
-	d.consentedResources = consent.GetResources()
+	if !client.HasDocument() { // its scopes count only at the resources that the same request named
+		d.consentedResources = consent.GetResources()
+	}
 	return nil
 }

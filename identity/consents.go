@@ -38,8 +38,9 @@ func (c *Consents) AddConsent(ctx context.Context, allowed *state.Consent) error
 		next := &state.Consent{
 			Tenant: allowed.GetTenant(), User: allowed.GetUser(), ClientId: allowed.GetClientId(), Scopes: mergeUnique(old.GetScopes(), allowed.GetScopes()),
 			Resources: mergeUnique(old.GetResources(), allowed.GetResources()), Claims: mergeUnique(old.GetClaims(), allowed.GetClaims()),
+			Approvals: mergeApprovals(old.GetApprovals(), allowed.GetApprovals()),
 		}
-		if old != nil && len(next.GetScopes()) == len(old.GetScopes()) && len(next.GetResources()) == len(old.GetResources()) && len(next.GetClaims()) == len(old.GetClaims()) {
+		if old != nil && slices.Equal(next.GetApprovals(), old.GetApprovals()) && len(next.GetScopes()) == len(old.GetScopes()) && len(next.GetResources()) == len(old.GetResources()) && len(next.GetClaims()) == len(old.GetClaims()) {
 			return nil // it was allowed before
 		}
 		if !next.FitsLimits() { // too large: drop the older consent; the user is asked again when needed
@@ -56,6 +57,15 @@ func (c *Consents) AddConsent(ctx context.Context, allowed *state.Consent) error
 		}
 	}
 	return fmt.Errorf("remember a consent: %w", command.Stale)
+}
+
+// maxApprovals limits the approvals in one consent. The user is asked again for those that were dropped.
+const maxApprovals = 256
+
+// mergeApprovals returns the newest approvals of both lists.
+func mergeApprovals(have, more []string) []string {
+	all := mergeUnique(have, more)
+	return all[max(0, len(all)-maxApprovals):]
 }
 
 func mergeUnique(have, more []string) []string {

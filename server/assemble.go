@@ -77,6 +77,7 @@ type Services struct {
 	// Set by buildClients.
 	Clients       *clients.Registry
 	authenticator *clients.Authenticator
+	documents     *clients.Documents
 	clientCAs     *clientCAs
 
 	// Set by buildUsers and buildLogins.
@@ -114,7 +115,7 @@ func Assemble(node Node, cfg Config) (*Services, error) {
 		return nil, err
 	}
 	s := &Services{cfg: cfg, node: node, log: cfg.log, metrics: newRequestMetrics(grants.SupportedTypes())}
-	s.outbound = outbound.New(outbound.Config{Allow: networks, Loopback: cfg.Dev})
+	s.outbound = outbound.New(outbound.Config{Allow: networks, Loopback: cfg.Dev, RootCAs: cfg.OutboundCAs})
 	s.Events = audit.NewEvents(s.Propose, s.log)
 	s.trimmer = &audit.Trimmer{View: s.View, Propose: s.Propose, Keep: cfg.AuditRetention}
 	// Each step uses services that earlier steps have created.
@@ -246,7 +247,12 @@ func (s *Services) buildClients() (err error) {
 		Propose: s.Propose, View: s.View, Keys: keys, Now: s.cfg.Now, Grants: grants.SupportedTypes(),
 		OutboundURL: s.outbound.Check, Fetch: remote.Fetch, Remote: remote, Issuer: s.SigningKeys.Issuer, Stored: s.publishClientKeys,
 	})
-	return err
+	if err != nil {
+		return err
+	}
+	s.documents = clients.NewDocuments(s.Clients, s.outbound.GetCacheable, httpapi.ClientIPFrom)
+	s.authenticator.AcceptDocuments(s.documents)
+	return nil
 }
 
 // buildGrants creates the logic of the token endpoint and the authorization endpoint.
@@ -288,6 +294,7 @@ func (s *Services) buildGrants() error {
 	s.Engine, err = authorize.New(authorize.Config{
 		Propose: s.Propose, View: s.View, Keys: s.SigningKeys, Sealer: s.Sealer, Now: s.cfg.Now, Subjects: s.subjects,
 		Minter: s.Minter, Pipeline: s.Pipeline, ClientKeys: s.authenticator.KeySet, FetchObject: s.chooseFetch(s.outbound.GetJWT),
+		Documents: s.documents,
 	})
 	return err
 }

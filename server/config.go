@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"io"
 	"log/slog"
 	"time"
@@ -23,6 +24,8 @@ type Config struct {
 	Now func() time.Time
 	// Fetch, if set, replaces the download of key sets, SAML metadata and request objects.
 	Fetch FetchFunc
+	// OutboundCAs, if set, replaces the system's root certificates for calls to other servers.
+	OutboundCAs *x509.CertPool
 	// Vendors lists the types of external key managers. New defaults to all connectors and plug-ins.
 	Vendors []keymanagers.Vendor
 	// UserPolicy overrides the default password and lockout rules.

@@ -63,6 +63,9 @@ func (s *Subjects) ForClient(v *state.View, client *state.Client, user string) (
 // §8.1). A client with neither, or with a loopback host, gets its own sector.
 func sectorOf(client *state.Client) (string, error) {
 	own := "client " + client.GetId() // cannot collide with a host name
+	if client.HasDocument() {         // a document can list anybody's redirect URIs
+		return own, nil
+	}
 	uris := client.GetRedirectUris()
 	if uri := client.GetSectorIdentifierUri(); uri != "" {
 		uris = []string{uri}

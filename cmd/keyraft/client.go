@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -216,7 +217,15 @@ func newClientGetCommand(dial dialer) *cobra.Command {
 	}
 }
 
-func clientPath(id string) string { return clientsPath + "/" + url.PathEscape(id) }
+func clientPath(id string) string { return clientsPath + "/" + escapePathID(id) }
+
+// escapePathID returns an ID as a path segment. A client ID that is a URL becomes "~" and its base64url.
+func escapePathID(id string) string {
+	if strings.HasPrefix(id, "https://") {
+		return "~" + base64.RawURLEncoding.EncodeToString([]byte(id))
+	}
+	return url.PathEscape(id)
+}
 
 func newClientUpdateCommand(c console, dial dialer) *cobra.Command {
 	var f clientFlags

@@ -110,6 +110,8 @@ func TestCommands(t *testing.T) {
 		{name: "role delete by force", args: "role delete clerk --force --yes", method: "DELETE", target: "/admin/v1/roles/~Y2xlcms?force=true", status: 204, shows: []string{"deleted clerk"}},
 		{name: "group create", args: "group create staff --role clerk", method: "POST", target: "/admin/v1/groups", sends: `{"name":"staff","roles":["clerk"]}`, status: 201, answer: `{"name":"staff"}`, shows: []string{"staff"}},
 		{name: "tenant list", args: "tenant list", method: "GET", target: "/admin/v1/tenants", answer: `{"items":[{"id":"acme","enabled":true}]}`, shows: []string{"acme"}},
+		{name: "tenant set of client documents", args: `tenant set acme client_id_metadata_documents=all`, method: "PATCH", target: "/admin/v1/tenants/acme", sends: `{"client_id_metadata_documents":"all"}`, answer: `{"id":"acme"}`, shows: []string{"acme"}},
+		{name: "client get of a URL", args: "client get https://a.example/c", method: "GET", target: "/admin/v1/clients/~aHR0cHM6Ly9hLmV4YW1wbGUvYw", answer: `{"client_id":"https://a.example/c"}`, shows: []string{"https://a.example/c"}},
 		{name: "tenant set", args: `tenant set acme refresh_idle_lifetime=8h narrow_scopes=true refresh_grace=null`, method: "PATCH", target: "/admin/v1/tenants/acme",
 			sends: `{"refresh_idle_lifetime":"8h","narrow_scopes":true,"refresh_grace":null}`, answer: `{"id":"acme"}`, shows: []string{"acme"}},
 		{name: "tenant create", args: "tenant create acme --display-name Acme --host login.acme.example --accent #0a7d32 access_token_lifetime=10m", method: "POST", target: "/admin/v1/tenants",

@@ -142,6 +142,8 @@ func newTenantSetCommand(dial dialer) *cobra.Command {
 		Long: `Change settings of a tenant. A single word needs no quotes; null resets a setting to its
 default. The settings are described in docs/tenants.md and docs/openapi.yaml.`,
 		Example: "  keyraft tenant set default refresh_token_lifetime=24h narrow_scopes=true\n" +
+			"  keyraft tenant set default client_id_metadata_documents=all\n" +
+			"  keyraft tenant set default 'client_id_metadata_documents=[\"app.example\"]'\n" +
 			"  keyraft tenant set default 'scope_patterns=[\"device_.*\"]' refresh_grace=null",
 		Args: cobra.MinimumNArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {

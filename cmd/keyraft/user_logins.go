@@ -1,8 +1,6 @@
 package main
 
 import (
-	"net/url"
-
 	"github.com/spf13/cobra"
 )
 
@@ -73,7 +71,7 @@ func newUserPartRemoveCommand(p userPart, c console, dial dialer) *cobra.Command
 			}
 			return changeUser(cmd, dial, args[0], oneLine(args[1])+" "+p.removedText,
 				func(path string) request {
-					return request{method: "DELETE", path: path + p.path + "/" + url.PathEscape(args[1])}
+					return request{method: "DELETE", path: path + p.path + "/" + escapePathID(args[1])}
 				})
 		},
 	}

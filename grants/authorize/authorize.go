@@ -26,7 +26,7 @@ import (
 	"github.com/keyraft/keyraft/tokens/verify"
 )
 
-// Config configures the protocol logic of the authorization endpoint. All fields are required.
+// Config configures the protocol logic of the authorization endpoint. Only Documents is optional.
 type Config struct {
 	Propose  command.Propose
 	View     state.ViewFunc
@@ -41,6 +41,8 @@ type Config struct {
 	ClientKeys func(ctx context.Context, client *state.Client, kid string) (*verify.KeySet, error)
 	// FetchObject downloads a request object from a client's registered URL, up to limit bytes.
 	FetchObject func(ctx context.Context, url string, limit int64) ([]byte, error)
+	// Documents finds clients by their metadata documents. Nil disables such clients.
+	Documents *clients.Documents
 }
 
 // Engine implements the protocol logic of the authorization endpoint.
@@ -52,7 +54,7 @@ type Engine struct {
 // New validates the configuration and returns an Engine.
 func New(cfg Config) (*Engine, error) {
 	if cfg.Propose == nil || cfg.View == nil || cfg.Keys == nil || cfg.Sealer == nil || cfg.Now == nil || cfg.Subjects == nil || cfg.Minter == nil || cfg.Pipeline == nil || cfg.ClientKeys == nil || cfg.FetchObject == nil {
-		return nil, errors.New("authorize: every field of Config is required")
+		return nil, errors.New("authorize: every field of Config except Documents is required")
 	}
 	return &Engine{cfg, fairshare.New(maxFetching, 0)}, nil
 }
@@ -82,6 +84,9 @@ func (e *Engine) nowUnix(v *state.View) int64 { return max(e.cfg.Now().Unix(), v
 // findClient looks up a client in v and, if it is missing there, in the cluster's latest state. It also
 // returns the view of the state that it used.
 func (e *Engine) findClient(ctx context.Context, v *state.View, tenant, id string) (*state.View, *state.Client, error) {
+	if e.cfg.Documents != nil && clients.IsURLID(id) {
+		return e.findURLClient(ctx, v, tenant, id)
+	}
 	if c, ok := v.Client(tenant, id); ok {
 		return v, c, nil
 	}

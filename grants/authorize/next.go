@@ -59,8 +59,8 @@ func (e *Engine) Next(v *state.View, r *state.AuthorizationRequest, who CurrentL
 	if r.GetWaiting() != "" && r.GetClientId() == "" {
 		return e.nextWithoutClient(v, r, who)
 	}
-	client, ok := v.Client(r.GetTenant(), r.GetClientId())
-	if !ok || client.GetDisabled() || client.GetCreatedAt() != r.GetClientCreatedAt() || r.GetEpoch() != v.Epoch() ||
+	client := v.ClientOf(r)
+	if !isClientOf(v, r, client) || r.GetEpoch() != v.Epoch() ||
 		e.nowUnix(v) >= r.GetStartedAt()+FlowLifetime {
 		return 0, &Failure{Err: oauth.InvalidRequest.With("this login has taken too long, or its client is gone; start again at the application")}
 	}
@@ -114,7 +114,7 @@ func MarkAuthenticated(r *state.AuthorizationRequest, s *state.Session) {
 // and prompt=login (OpenID Connect Core §3.1.2.1, §3.1.3.7). `at` is the login time in Unix seconds, or 0 if
 // unknown. fresh means that the login happened during this authorization request.
 func (e *Engine) AcceptsAuthTime(v *state.View, r *state.AuthorizationRequest, at int64, fresh bool) bool {
-	client, _ := v.Client(r.GetTenant(), r.GetClientId())
+	client := v.ClientOf(r)
 	switch {
 	case fresh:
 		return true
@@ -171,6 +171,9 @@ func NeedsStepUp(r *state.AuthorizationRequest, amr []string) bool {
 // needsConsent reports whether the consent page must be shown. A stored consent is enough unless the request
 // has prompt=consent.
 func (e *Engine) needsConsent(v *state.View, client *state.Client, r *state.AuthorizationRequest, who CurrentLogin) (bool, error) {
+	if client.HasDocument() && client.GetGeneration() == 0 { // only a consent creates its row
+		return true, nil
+	}
 	if r.GetConsentedAt() != 0 {
 		return e.exceedsStoredConsent(v, r, who)
 	}
@@ -179,6 +182,11 @@ func (e *Engine) needsConsent(v *state.View, client *state.Client, r *state.Auth
 	}
 	if client.SkipsConsent() {
 		return false, nil
+	}
+	if client.HasDocument() {
+		if needed, err := needsDocumentConsent(v, client, r, who); needed || err != nil {
+			return needed, err
+		}
 	}
 	if len(r.GetDetails()) > 0 { // authorization details need consent every time (RFC 9396 §11.2)
 		return true, nil
@@ -225,7 +233,7 @@ func (e *Engine) exceedsStoredConsent(v *state.View, r *state.AuthorizationReque
 // administrator has approved the client, they also include the claims that the tenant adds to access tokens.
 func ConsentClaims(v *state.View, r *state.AuthorizationRequest, user *state.User) []string {
 	names := requestedClaims(v, r, user)
-	if client, ok := v.Client(r.GetTenant(), r.GetClientId()); ok && !client.IsVetted() {
+	if client := v.ClientOf(r); client != nil && !client.IsVetted() {
 		tenant, _ := v.Tenant(r.GetTenant())
 		names = append(names, grants.TenantClaims(v, tenant, user, r.GetScope())...)
 	}
@@ -239,7 +247,7 @@ func requestedClaims(v *state.View, r *state.AuthorizationRequest, user *state.U
 		return nil
 	}
 	brought := identity.ScopeClaims(v, r.GetTenant(), r.GetScope())
-	client, _ := v.Client(r.GetTenant(), r.GetClientId())
+	client := v.ClientOf(r)
 	var names []string
 	for _, asked := range slices.Concat(request.Userinfo, grants.IDTokenClaims(client, request)) {
 		if !slices.Contains(brought, asked.Name) && !slices.Contains(names, asked.Name) {
@@ -264,6 +272,7 @@ func WasShown(v *state.View, r *state.AuthorizationRequest, who CurrentLogin) bo
 
 func consentDigest(v *state.View, r *state.AuthorizationRequest, who CurrentLogin) []byte {
 	h := sha256.New()
+	_, _ = h.Write(v.ClientOf(r).GetDocument().GetDigest()) // empty for other clients
 	for _, part := range append([]string{who.Session.GetId(), who.User.GetId(), r.GetScope()}, ConsentClaims(v, r, who.User)...) {
 		_, _ = fmt.Fprintf(h, "%d:%s", len(part), part) // writes to a hash cannot fail
 	}
@@ -442,7 +451,7 @@ func (e *Engine) openPushed(v *state.View, client *state.Client, uri string) (*s
 	if err != nil {
 		return nil, err
 	}
-	if r == nil || r.GetClientId() != client.GetId() || r.GetClientCreatedAt() != client.GetCreatedAt() || r.GetEpoch() != v.Epoch() ||
+	if r == nil || r.GetClientId() != client.GetId() || !isClientOf(v, r, client) || r.GetEpoch() != v.Epoch() ||
 		e.nowUnix(v) >= r.GetStartedAt()+PushedLifetime || tokens.ClientRevokedSince(v, client, r.GetHead(), r.GetStartedAt()) || !clients.RedirectMatches(client.GetRedirectUris(), r.GetRedirectUri()) {
 		return nil, refused
 	}

@@ -129,6 +129,7 @@ func (e *Engine) parse(ctx context.Context, v *state.View, tenant *state.Tenant,
 	if refusal := parseRedirectURI(r, tenant, client, form); refusal != nil {
 		return nil, &Failure{Err: refusal}
 	}
+	r.UnstoredClient = clients.CopyUnstored(client, r.GetRedirectUri())
 	// The redirect URI is valid, so later errors may be sent to the client.
 	if s := form.Get("state"); len(s) <= maxState {
 		r.State = s
@@ -171,7 +172,7 @@ func (e *Engine) parse(ctx context.Context, v *state.View, tenant *state.Tenant,
 func parseRedirectURI(r *state.AuthorizationRequest, tenant *state.Tenant, client *state.Client, form Form) *oauth.Error {
 	asked := form.Get("redirect_uri")
 	switch {
-	case asked != "" && !clients.RedirectMatches(client.GetRedirectUris(), asked):
+	case asked != "" && !clients.AllowsRedirect(client, asked):
 		return oauth.InvalidRequest.With("redirect_uri does not exactly match one that the client has registered")
 	case asked != "":
 		r.RedirectUri, r.RedirectUriGiven = asked, true

@@ -40,6 +40,7 @@ func (e *Engine) AttachDevice(v *state.View, r *state.AuthorizationRequest, who 
 	r.ScopeGiven = d.GetScopeGiven()
 	r.Resources = d.GetResources()
 	r.Details = d.GetDetails()
+	r.UnstoredClient = d.GetUnstoredClient()
 	return e.attachClient(v, r, who, d.GetClientId(), d.GetCreatedAt())
 }
 
@@ -59,15 +60,15 @@ func (e *Engine) AttachBackchannel(v *state.View, r *state.AuthorizationRequest,
 // with this id, and the current user so that no other user can complete r. It fails if the client no longer
 // exists or was created after `since`, the start of the device or CIBA flow.
 func (e *Engine) attachClient(v *state.View, r *state.AuthorizationRequest, who CurrentLogin, id string, since int64) error {
-	client, ok := v.Client(r.GetTenant(), id)
-	if !ok || client.GetCreatedAt() > since {
+	r.ClientId = id
+	client := v.ClientOf(r)
+	if client == nil || client.GetCreatedAt() > since && r.GetUnstoredClient() == nil {
 		return &Failure{Err: oauth.InvalidRequest.With("the client that asked is gone; start again at the device")}
 	}
 	sub, err := e.cfg.Subjects.ForClient(v, client, who.User.GetId())
 	if err != nil {
 		return err
 	}
-	r.ClientId = id
 	r.ClientCreatedAt = client.GetCreatedAt()
 	r.HintSubject = sub.Subject
 	if client.GetDefaultMaxAge() > 0 {

@@ -1,8 +1,11 @@
 package adminapi
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"errors"
+	"strings"
+	"unicode/utf8"
 
 	"github.com/valyala/fasthttp"
 
@@ -56,12 +59,13 @@ func (a *api) importClient(r *request, reg *clients.Registration, secret clients
 		return nil, err // required even for an application's client, whose developers have fewer rights
 	}
 	reg.Author.Name = r.caller.ID
+	reg.Author.MayChooseURL = true
 	made, err := a.Clients.ImportClient(r.ctx, r.view, r.tenant, reg, secret)
 	if errors.Is(err, command.Exists) {
 		return nil, conflictError("exists", "client_id", "a client of this id is registered; change it with PUT or PATCH, or choose another id")
 	}
 	if err == nil {
-		r.Response.Header.Set(fasthttp.HeaderLocation, r.tenantURLPath(clientsPath+"/"+escapeID(made.ClientID)))
+		r.Response.Header.Set(fasthttp.HeaderLocation, r.tenantURLPath(clientsPath+"/"+encodePathName(made.ClientID)))
 	}
 	return made, err
 }
@@ -112,9 +116,21 @@ func (a *api) listClients(r *request) error {
 	})
 }
 
+// pathClientID returns the client ID in the named path segment. An ID that is a URL is sent as "~" followed
+// by its base64url. A malformed value is returned unchanged, and matches no client.
+func (r *request) pathClientID(segment string) string {
+	id := httpapi.PathParam(r.RequestCtx, segment)
+	if coded, ok := strings.CutPrefix(id, "~"); ok {
+		if raw, err := base64.RawURLEncoding.Strict().DecodeString(coded); err == nil && utf8.Valid(raw) && clients.IsURLID(string(raw)) {
+			return string(raw)
+		}
+	}
+	return id
+}
+
 // pathClient returns the client named by the {id} path segment, or a 404 error.
 func (r *request) pathClient() (*clients.Registered, error) {
-	c, ok := r.view.Client(r.tenant, httpapi.PathParam(r.RequestCtx, "id"))
+	c, ok := r.view.Client(r.tenant, r.pathClientID("id"))
 	if !ok {
 		return nil, notFound("there is no such client")
 	}
@@ -202,6 +218,7 @@ func (a *api) previewClient(r *request) error {
 	if err := httpapi.DecodeJSON(r.RequestCtx, in); err != nil {
 		return err
 	}
+	in.Author.MayChooseURL = true
 	return a.writeClientPreview(r, nil, &in.Registration, in.importedSecret())
 }
 
@@ -312,7 +329,7 @@ func (a *api) prepareRetry(r *request, cond access.Precondition, attempt int, co
 }
 
 func (a *api) deleteClient(r *request) error {
-	id := httpapi.PathParam(r.RequestCtx, "id")
+	id := r.pathClientID("id")
 	var expect uint64 // 0 matches any generation
 	c, err := r.pathClient()
 	if err == nil {

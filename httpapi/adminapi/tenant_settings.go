@@ -196,6 +196,10 @@ const sessionManagementLevel = 2
 func (r *request) applySettings(tenant string, s *state.TenantSettings, patch map[string]json.RawMessage) error {
 	known := settingSetters()
 	maps.Copy(known, passwordSettings())
+	known["client_id_metadata_documents"] = func(s *state.TenantSettings, _ string, raw json.RawMessage) (err error) {
+		s.DocumentHosts, err = clients.ParseDocumentPolicy(r.view, raw)
+		return err
+	}
 	if r.caller.Tenant == "" {
 		known["allow_never_expires"] = valueSetter(func(s *state.TenantSettings, on bool) error { s.AllowNeverExpires = on; return nil })
 		known["operates_cluster"] = valueSetter(func(s *state.TenantSettings, on bool) error {
@@ -260,6 +264,7 @@ type settingsLine struct {
 	MaxApplications      uint32   `json:"max_applications,omitempty"`
 	MaxApplicationKeys   uint32   `json:"max_application_keys,omitempty"`
 
+	ClientDocuments   any                 `json:"client_id_metadata_documents"` // "off", "all" or a list of hosts
 	DefaultAudience   string              `json:"default_audience,omitempty"`
 	SigningAlg        string              `json:"access_token_signed_response_alg,omitempty"`
 	AccessTokenClaims []clients.ClaimRule `json:"access_token_claims,omitempty"`
@@ -276,6 +281,7 @@ func settingsOf(s *state.TenantSettings) settingsLine {
 		RequirePAR: s.GetRequirePar(), RequirePKCE: s.GetRequirePkce(), RequireRequestObject: s.GetRequireRequestObject(), DPoPBound: s.GetDpopBound(), WSO2Compatibility: s.GetWso2Compatibility(), OperatesCluster: s.GetOperatesCluster(),
 		MaxApplications: s.GetMaxApplications(), MaxApplicationKeys: s.GetMaxApplicationKeys(), DefaultAudience: s.GetDefaultAudience(), SessionManagement: s.GetSessionManagement(),
 	}
+	line.ClientDocuments = clients.DescribeDocumentPolicy(s.GetDocumentHosts())
 	if s != nil {
 		line.RefreshGrace, line.RefreshRotation = s.RefreshGrace, s.RefreshRotation
 	}

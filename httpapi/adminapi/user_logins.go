@@ -147,7 +147,7 @@ func (a *api) forgetConsent(r *request) error {
 	if err != nil {
 		return err
 	}
-	err = a.Consents.RevokeConsent(r.ctx, r.tenant, u.GetId(), httpapi.PathParam(r.RequestCtx, "client"))
+	err = a.Consents.RevokeConsent(r.ctx, r.tenant, u.GetId(), r.pathClientID("client"))
 	if errors.Is(err, command.NotFound) {
 		return notFound("the user has given no consent to this client")
 	}

@@ -33,6 +33,7 @@ type authorizeMetadata struct {
 	ResponseModes       []string `json:"response_modes_supported"`
 	Challenges          []string `json:"code_challenge_methods_supported"`
 	IssuerInResponse    bool     `json:"authorization_response_iss_parameter_supported"`
+	ClientDocuments     bool     `json:"client_id_metadata_document_supported,omitempty"`
 	Prompts             []string `json:"prompt_values_supported"`
 	ACRValues           []string `json:"acr_values_supported"`
 	ClaimTypes          []string `json:"claim_types_supported"`
@@ -52,6 +53,7 @@ func newAuthorizeMetadata(issuer string, tenant *state.Tenant, p PagesMetadata) 
 		ResponseModes: authorize.ResponseModes(), Challenges: []string{"S256"}, IssuerInResponse: true,
 		Prompts: authorize.PromptValues(), ACRValues: []string{authorize.ACRPassword, authorize.ACRFactors}, ClaimTypes: []string{"normal"}, BackchannelLogout: true, BackchannelSession: true, FrontchannelLogout: true, FrontchannelSession: true, Locales: p.Locales,
 	}
+	m.ClientDocuments = len(tenant.GetSettings().GetDocumentHosts()) > 0
 	if tenant.GetSettings().GetSessionManagement() {
 		m.CheckSession = oauth.EndpointURL(issuer, p.CheckSessionPath)
 	}

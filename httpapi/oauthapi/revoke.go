@@ -25,6 +25,7 @@ func (h *revoke) serve(c *fasthttp.RequestCtx, v *state.View) error {
 	}
 	r := clientCredentials(c, &form)
 	r.Linearizable = true
+	r.EndsAccess = true
 	auth, err := h.clients.Authenticate(httpapi.Context(c), v, &r)
 	if err != nil {
 		return err

@@ -9,6 +9,6 @@ type clientLinks struct{ Policy, Terms string }
 // clientLinksOf returns the policy and terms links of the request's client. They are empty if there is no
 // client.
 func (x *pageRequest) clientLinksOf(r *state.AuthorizationRequest) clientLinks {
-	c, _ := x.view.Client(r.GetTenant(), r.GetClientId())
+	c := x.view.ClientOf(r)
 	return clientLinks{c.GetPolicyUri(), c.GetTosUri()}
 }

@@ -228,7 +228,7 @@ func (x *pageRequest) listConsents(m *accountPage, user *state.User) error {
 		}
 		name := id
 		if client, ok := x.view.Client(x.tenant, id); ok {
-			name = clientName(client)
+			name = clientLabel(client)
 		}
 		m.Consents = append(m.Consents, consentLine{
 			ID: id, Name: name, Since: formatTime(c.GetGrantedAt()), Scopes: x.describeScopes(strings.Join(c.GetScopes(), " ")), Claims: x.describeClaims(c.GetClaims()), Resources: c.GetResources(),

@@ -2,7 +2,6 @@ package pages
 
 import (
 	"encoding/base64"
-	"strings"
 
 	"github.com/valyala/fasthttp"
 
@@ -22,6 +21,7 @@ type approvalPage struct {
 	Shared                     bool // the client belongs to another tenant
 	Scopes, Claims             []scope
 	Details, Resources         []string
+	Facts                      clientFacts
 }
 
 // decidedPage is the template data for the page shown after a device or CIBA approval or denial.
@@ -65,9 +65,9 @@ func (x *pageRequest) renderDeviceApproval(r *state.AuthorizationRequest, who au
 }
 
 func (x *pageRequest) newApprovalPage(r *state.AuthorizationRequest, who authorize.CurrentLogin, flow string) *approvalPage {
-	client, _ := x.view.Client(r.GetTenant(), r.GetClientId())
+	client := x.view.ClientOf(r)
 	return &approvalPage{
-		Flow: flow, Client: clientName(client), Unapproved: !client.IsVetted(), SelfRegistered: client.GetSelfRegistered(), Shared: client.GetSharedBy() != "", User: who.User.GetUsername(),
+		Flow: flow, Client: clientName(client), Unapproved: !client.IsVetted(), SelfRegistered: client.GetSelfRegistered(), Shared: client.GetSharedBy() != "", User: who.User.GetUsername(), Facts: x.clientFactsOf(r),
 		Scopes: x.describeScopes(r.GetScope()), Claims: x.describeClaims(authorize.ConsentClaims(x.view, r, who.User)), Details: formatDetails(r.GetDetails()), Resources: r.GetResources(),
 	}
 }
@@ -110,10 +110,7 @@ func (x *pageRequest) storeDecision(r *state.AuthorizationRequest, who authorize
 	}
 	var a *state.Authorization
 	if allow {
-		if err := x.p.Consents.AddConsent(x.ctx, &state.Consent{
-			Tenant: x.tenant, User: who.User.GetId(), ClientId: r.GetClientId(), Scopes: strings.Fields(r.GetScope()), Resources: r.GetResources(),
-			Claims: authorize.ConsentClaims(x.view, r, who.User),
-		}); err != nil {
+		if err := x.storeConsent(r, who.User); err != nil {
 			return err
 		}
 		if a, err = x.p.Engine.ApproveRequest(x.view, r, who); err != nil {

@@ -88,14 +88,14 @@ func (x *pageRequest) showNextStep(r *state.AuthorizationRequest, who authorize.
 	if err != nil {
 		return err
 	}
-	client, _ := x.view.Client(r.GetTenant(), r.GetClientId())
+	client := x.view.ClientOf(r)
 	if step == authorize.Page {
 		return x.showApproval(r, who, flow)
 	}
 	return x.renderPage(fasthttp.StatusOK, "consent", originOf(r.GetRedirectUri()), &consentPage{
 		Action: x.tenantPath(consentPath), Flow: flow, Client: clientName(client), Unapproved: !client.IsVetted(), SelfRegistered: client.GetSelfRegistered(), Shared: client.GetSharedBy() != "", About: x.clientLinksOf(r),
 		User: who.User.GetUsername(), Scopes: x.describeScopes(r.GetScope()), Claims: x.describeClaims(authorize.ConsentClaims(x.view, r, who.User)), Resources: r.GetResources(),
-		Details: formatDetails(r.GetDetails()), Where: originOf(r.GetRedirectUri()),
+		Details: formatDetails(r.GetDetails()), Where: describeDestination(r.GetRedirectUri()), Facts: x.clientFactsOf(r),
 	})
 }
 
@@ -140,8 +140,7 @@ func (x *pageRequest) requesterName(r *state.AuthorizationRequest) string {
 	case r.GetWaiting() != "" && r.GetClientId() == "":
 		return x.localText(r.GetWaiting() + ".title")
 	}
-	client, _ := x.view.Client(r.GetTenant(), r.GetClientId())
-	return clientName(client)
+	return clientLabel(x.view.ClientOf(r))
 }
 
 // redirectToPage redirects to a path within the tenant. The path must not come from user input (WEB-10).
@@ -355,10 +354,7 @@ func (p *pages) handleConsent(x *pageRequest) error {
 	if step != authorize.Consent || !authorize.WasShown(x.view, r, who) {
 		return x.showNextStep(r, who, "")
 	}
-	if err := p.Consents.AddConsent(x.ctx, &state.Consent{
-		Tenant: x.tenant, User: who.User.GetId(), ClientId: r.GetClientId(),
-		Scopes: strings.Fields(r.GetScope()), Resources: r.GetResources(), Claims: authorize.ConsentClaims(x.view, r, who.User),
-	}); err != nil {
+	if err := x.storeConsent(r, who.User); err != nil {
 		return err
 	}
 	if x.view, err = p.View(x.ctx, state.Linearizable); err != nil {

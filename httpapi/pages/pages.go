@@ -243,8 +243,8 @@ func (x *pageRequest) handleError(err error) error {
 // has not seen a page yet. prompt=none errors are exempt inside an iframe, after the user has consented, and
 // for self-registered clients.
 func (x *pageRequest) isUnsafeRedirect(f *authorize.Failure) bool {
-	client, _ := x.view.Client(f.Request.GetTenant(), f.Request.GetClientId())
-	if client.IsVetted() || x.relativePath() != AuthorizePath {
+	client := x.view.ClientOf(f.Request)
+	if client != nil && client.IsVetted() || x.relativePath() != AuthorizePath {
 		return false
 	}
 	switch f.Err.Code() {
@@ -257,9 +257,9 @@ func (x *pageRequest) isUnsafeRedirect(f *authorize.Failure) bool {
 // allowsSilentError reports whether a prompt=none error, such as login_required, may be redirected to a
 // client that no administrator has approved. It may if the request comes from an iframe or the user has
 // consented to the client. It also may if the client registered itself, as OpenID Connect conformance
-// requires.
+// requires. Anybody can publish a metadata document, so that does not count as registering.
 func (x *pageRequest) allowsSilentError(client *state.Client) bool {
-	if string(x.Request.Header.Peek("Sec-Fetch-Dest")) == "iframe" || client.GetSelfRegistered() && client.GetApplication() == "" {
+	if string(x.Request.Header.Peek("Sec-Fetch-Dest")) == "iframe" || client.GetSelfRegistered() && !client.HasDocument() && client.GetApplication() == "" {
 		return true
 	}
 	who, err := x.currentSession()

@@ -46,6 +46,7 @@ type (
 		Claims                            []scope
 		Resources                         []string
 		Details                           []string // authorization_details as indented JSON
+		Facts                             clientFacts
 	}
 	logoutPage struct{ Action, Browser, Back, Hint, ClientID, State string }
 	formPost   struct {

@@ -43,7 +43,7 @@ func testPageModels() map[string]any {
 			SessionsNext: hostile, ConsentsNext: hostile, Later: true,
 		},
 		"login":      &loginPage{Action: "/login", Flow: "f", About: clientLinks{"https://app.example/?" + hostile, "https://app.example/tos"}, Client: hostile, Hint: hostile, Wrong: "login.wrong", Passkey: form},
-		"consent":    &consentPage{Action: "/consent", Flow: "f", About: clientLinks{"https://app.example/?" + hostile, ""}, Client: hostile, User: hostile, Where: "https://app.example", Unapproved: true, Claims: []scope{{hostile, ""}, {hostile, hostile}}, Details: []string{hostile}, Scopes: []scope{{"openid", "x"}, {hostile, ""}}, Resources: []string{hostile}},
+		"consent":    &consentPage{Action: "/consent", Flow: "f", About: clientLinks{"https://app.example/?" + hostile, ""}, Client: hostile, User: hostile, Where: "https://app.example", Unapproved: true, Facts: clientFacts{Host: hostile, Local: true, APIs: map[string]string{hostile: hostile}}, Claims: []scope{{hostile, ""}, {hostile, hostile}}, Details: []string{hostile}, Scopes: []scope{{"openid", "x"}, {hostile, ""}}, Resources: []string{hostile}},
 		"logout":     &logoutPage{Action: "/oauth2/logout", Browser: "b", Back: hostile, Hint: hostile, ClientID: hostile, State: hostile},
 		"logged_out": &loggedOutPage{Label: "logged_out.back", Back: "https://app.example/?" + hostile, Frames: []string{"https://app.example/?" + hostile}},
 		"error":      &errorPage{refusal: refusal{Detail: hostile, Code: "invalid_request", Lang: "en"}, Where: hostile, Link: "https://app.example/cb?state=x", Action: "https://app.example/cb", Params: [][2]string{{"state", hostile}}},

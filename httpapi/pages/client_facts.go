@@ -1,0 +1,68 @@
+package pages
+
+import (
+	"net/url"
+	"strings"
+
+	"github.com/keyraft/keyraft/audit"
+	"github.com/keyraft/keyraft/clients"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/grants/authorize"
+	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/internal/oauth"
+)
+
+// clientFacts is what a consent page says about a request, apart from the name that the client gave itself
+// (REG-25).
+type clientFacts struct {
+	Host      string            // where the client's metadata document is; "" for other clients
+	Local     bool              // nobody has approved the client, and the response goes to a program on the user's device
+	OtherHost bool              // the response goes to another web site than the document's
+	APIs      map[string]string // resource → names of the APIs with that audience
+}
+
+func (x *pageRequest) clientFactsOf(r *state.AuthorizationRequest) clientFacts {
+	client, uri := x.view.ClientOf(r), r.GetRedirectUri()
+	facts := clientFacts{Local: !client.IsVetted() && clients.IsLocalRedirect(uri), APIs: map[string]string{}}
+	if client.HasDocument() {
+		facts.Host = state.DocumentHost(client.GetId())
+		facts.OtherHost = uri != "" && !facts.Local && oauth.Origin(uri) != oauth.Origin(client.GetId())
+	}
+	for _, resource := range r.GetResources() {
+		facts.APIs[resource] = strings.Join(x.view.APINames(x.tenant, oauth.NormalizeAudience(resource)), ", ")
+	}
+	return facts
+}
+
+// clientLabel returns the name of a client for a page that has no room for clientFacts. The name of a client
+// by document follows its host, so that a long or misleading name cannot hide the host.
+func clientLabel(c *state.Client) string {
+	if c.HasDocument() {
+		return state.DocumentHost(c.GetId()) + " (" + clientName(c) + ")"
+	}
+	return clientName(c)
+}
+
+// describeDestination returns the scheme and host of a redirect URI, or only its private-use scheme.
+func describeDestination(uri string) string {
+	if u, err := url.Parse(uri); err == nil && (u.Scheme == "http" || u.Scheme == "https") {
+		return u.Scheme + "://" + u.Host
+	}
+	return originOf(uri)
+}
+
+// storeConsent stores the user's consent to r. If r's client is a client by document without a row, it first
+// stores the client, and x.view then includes it.
+func (x *pageRequest) storeConsent(r *state.AuthorizationRequest, user *state.User) error {
+	consent := &state.Consent{
+		Tenant: x.tenant, User: user.GetId(), ClientId: r.GetClientId(), Scopes: strings.Fields(r.GetScope()), Resources: r.GetResources(),
+		Claims: authorize.ConsentClaims(x.view, r, user), Approvals: authorize.ConsentApprovals(x.view, r),
+	}
+	by := audit.Origin{Tenant: x.tenant, Actor: "user " + user.GetUsername(), Address: httpapi.ClientIP(x.RequestCtx), Request: httpapi.RequestID(x.RequestCtx)}
+	v, err := x.p.Engine.StoreClient(audit.WithOrigin(x.ctx, by), x.view, r, user)
+	if err != nil {
+		return err
+	}
+	x.view = v
+	return x.p.Consents.AddConsent(x.ctx, consent)
+}
