@@ -82,10 +82,14 @@ let ended = () => {}
 /** onEnd registers a callback that runs when the session ends. */
 export const onEnd = (tell: () => void) => (ended = tell)
 
+/** segmentOf encodes a value for a path. A URL, such as the ID of a client by document, becomes a tilde and its base64url. */
+export const segmentOf = (value: string) =>
+  /^https:\/\/[!-~]+$/.test(value) ? `~${btoa(value).replace(/\+/g, '-').replace(/\//g, '_').replace(/=+$/, '')}` : encodeURIComponent(value)
+
 /** call sends an API request. It throws a Problem on failure. */
 export const call = async <P extends keyof paths, M extends Method>(method: M, path: P, o: Options<Operation<P, M>> = {}): Promise<Answer<Operation<P, M>>> => {
   const params = (o.path ?? {}) as Record<string, string>
-  let at = (path as string).replace(/\{(\w+)\}/g, (_, name: string) => encodeURIComponent(params[name] ?? ''))
+  let at = (path as string).replace(/\{(\w+)\}/g, (_, name: string) => segmentOf(params[name] ?? ''))
   const query = new URLSearchParams()
   for (const [name, value] of Object.entries((o.query ?? {}) as Record<string, unknown>)) {
     if (value !== undefined && value !== '' && value !== null) query.set(name, String(value))

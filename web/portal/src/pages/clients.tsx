@@ -2,7 +2,7 @@ import { Anchor, Button, Group, NativeSelect, SimpleGrid, Stack, Switch, Tabs, T
 import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
-import { base, call } from '../api/client'
+import { base, call, segmentOf } from '../api/client'
 import { Callbacks, written } from '../parts/callbacks'
 import { numberOf, useForm, words } from '../parts/form'
 import { Copyable, Danger, Dialog, Failure, Listing, Loading, Once, Page, RevokeThese, Section, State, Submit, useAct, Warnings } from '../parts/parts'
@@ -39,7 +39,7 @@ const All = () => {
         rowKey={(c) => c.client_id}
         empty={t('clients.empty')}
         columns={[
-          { head: t('clients.id'), cell: (c) => <Anchor component={Link} href={`/clients/${encodeURIComponent(c.client_id)}`}>{c.client_id}</Anchor> },
+          { head: t('clients.id'), cell: (c) => <Anchor component={Link} href={`/clients/${segmentOf(c.client_id)}`}>{c.client_id}</Anchor> },
           { head: t('common.name'), cell: (c) => c.client_name ?? '' },
           { head: t('clients.grants'), cell: (c) => (c.grant_types ?? []).map((g) => g.split(':').pop()).join(', ') },
           { head: t('common.created'), cell: (c) => moment(t, c.client_id_issued_at) },
@@ -69,7 +69,7 @@ const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
     (c) => {
       onClose()
       if (c.client_secret) setMade({ id: c.client_id, secret: c.client_secret })
-      else go(`/clients/${encodeURIComponent(c.client_id)}`)
+      else go(`/clients/${segmentOf(c.client_id)}`)
     },
   )
   return (
@@ -105,15 +105,15 @@ const One = ({ id }: { id: string }) => {
   const issuer = location.origin + base
   const hasSecret = (c.token_endpoint_auth_method ?? 'client_secret_basic').startsWith('client_secret')
   return (
-    <Page title={c.client_name || id} intro={id} actions={<Button component={Link} href="/clients" variant="default">{t('common.back')}</Button>}>
+    <Page title={c.client_name || c.client_id} intro={c.client_id} actions={<Button component={Link} href="/clients" variant="default">{t('common.back')}</Button>}>
       <Section title={t('common.status')}>
         <Stack>
           <Group justify="space-between">
             <Switch label={t('common.enabled')} description={t('clients.disable_help')} checked={change.isPending ? change.variables : c.enabled} onChange={(e) => change.mutate(e.currentTarget.checked)} />
-            <Group>{hasSecret && <Button variant="light" loading={rotate.isPending} onClick={() => rotate.mutate()}>{t('clients.rotate')}</Button>}<RevokeThese of={{ client_id: id }} /></Group>
+            <Group>{hasSecret && <Button variant="light" loading={rotate.isPending} onClick={() => rotate.mutate()}>{t('clients.rotate')}</Button>}<RevokeThese of={{ client_id: c.client_id }} /></Group>
           </Group>
           {hasSecret && <Text size="sm" c="dimmed">{t('clients.rotate_help')}</Text>}
-          <Switch label={t('clients.vetted')} description={t('clients.vetted_help')} checked={vet.isPending ? vet.variables : Boolean(c.vetted)} onChange={(e) => vet.mutate(e.currentTarget.checked)} />
+          {c.client_id_metadata_document ? <Text size="sm">{t('documents.client')}</Text> : <Switch label={t('clients.vetted')} description={t('clients.vetted_help')} checked={vet.isPending ? vet.variables : Boolean(c.vetted)} onChange={(e) => vet.mutate(e.currentTarget.checked)} />}
           {c.vetted_by && <Text size="sm" c="dimmed">{t('clients.vetted_by', { who: c.vetted_by, when: moment(t, c.vetted_at) })}</Text>}
           {c.waiting && <><Text size="sm">{t('clients.waiting', { tenant: c.shared_by ?? '' })}</Text><Copyable label="JSON" value={JSON.stringify(c.waiting, null, 2)} /></>}
           <Failure error={change.error ?? vet.error ?? rotate.error} />
@@ -121,16 +121,18 @@ const One = ({ id }: { id: string }) => {
         </Stack>
       </Section>
       <Settings id={id} now={c} key={c.generation} />
-      <Section title={t('clients.snippets')}>
-        <Tabs defaultValue="curl">
-          <Tabs.List>{Object.keys(snippets).map((s) => <Tabs.Tab key={s} value={s}>{s}</Tabs.Tab>)}</Tabs.List>
-          {Object.entries(snippets).map(([name, write]) => (
-            <Tabs.Panel key={name} value={name} pt="sm"><Copyable label={name} value={write({ token: `${issuer}/oauth2/token`, id, scope: c.scope ?? '' })} /></Tabs.Panel>
-          ))}
-        </Tabs>
-      </Section>
+      {!c.client_id_metadata_document && (
+        <Section title={t('clients.snippets')}>
+          <Tabs defaultValue="curl">
+            <Tabs.List>{Object.keys(snippets).map((s) => <Tabs.Tab key={s} value={s}>{s}</Tabs.Tab>)}</Tabs.List>
+            {Object.entries(snippets).map(([name, write]) => (
+              <Tabs.Panel key={name} value={name} pt="sm"><Copyable label={name} value={write({ token: `${issuer}/oauth2/token`, id: c.client_id, scope: c.scope ?? '' })} /></Tabs.Panel>
+            ))}
+          </Tabs>
+        </Section>
+      )}
       <Section title={t('clients.raw')}><Copyable label="JSON" value={JSON.stringify(c, null, 2)} /></Section>
-      <Group><Danger label={t('common.delete')} title={id} text={t('clients.delete_help')} word={id} act={() => call('delete', '/admin/v1/clients/{id}', { path: { id } })} changes={lists} done={() => go('/clients')} /></Group>
+      <Group><Danger label={t('common.delete')} title={c.client_id} text={t('clients.delete_help')} word={c.client_id} act={() => call('delete', '/admin/v1/clients/{id}', { path: { id } })} changes={lists} done={() => go('/clients')} /></Group>
       {secret && <Once title={t('clients.secret')} values={[{ label: t('clients.secret'), value: secret }]} onClose={() => setSecret(undefined)} />}
     </Page>
   )

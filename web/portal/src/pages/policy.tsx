@@ -1,8 +1,8 @@
-import { Checkbox, SimpleGrid, Stack, TextInput } from '@mantine/core'
+import { Checkbox, NativeSelect, SimpleGrid, Stack, Textarea, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
-import { useContext } from 'react'
+import { useContext, useState } from 'react'
 import { call } from '../api/client'
-import { numberOf, useForm } from '../parts/form'
+import { numberOf, useForm, words } from '../parts/form'
 import { Failure, Loading, Page, Section, Submit, useAct } from '../parts/parts'
 import { SessionContext } from '../parts/session'
 import type { Key } from '../text/en'
@@ -40,10 +40,13 @@ const Form = ({ now }: { now: Tenant }) => {
   const t = useText()
   const text = (names: readonly (keyof Tenant)[]) => Object.fromEntries(names.map((n) => [n, now[n] === undefined ? '' : String(now[n])]))
   const flags = (names: readonly (keyof Tenant)[]) => Object.fromEntries(names.map((n) => [n, Boolean(now[n])]))
-  const form = useForm<Record<string, string | boolean>>({ ...text([...times, ...numbers, 'default_audience']), ...flags([...demands, ...scopes, ...others]) })
+  const allowed = now.client_id_metadata_documents ?? 'off'
+  const [documents, setDocuments] = useState<'off' | 'listed' | 'all'>(Array.isArray(allowed) ? 'listed' : allowed)
+  const form = useForm<Record<string, string | boolean>>({ client_id_metadata_documents: Array.isArray(allowed) ? allowed.join('\n') : '', ...text([...times, ...numbers, 'default_audience']), ...flags([...demands, ...scopes, ...others]) })
   const save = useAct(() => {
     const body = Object.fromEntries(Object.entries(form.values).map(([name, v]) => [name, typeof v === 'boolean' ? v : v === '' ? null : name === 'default_audience' ? v.trim() : numberOf(v)]))
-    return call('patch', '/admin/v1/tenants/{id}', { path: { id: now.id }, body })
+    const hosts = words(String(form.values.client_id_metadata_documents))
+    return call('patch', '/admin/v1/tenants/{id}', { path: { id: now.id }, body: { ...body, client_id_metadata_documents: documents === 'listed' ? hosts : documents } })
   }, lists)
   const preset = (name: string) => {
     if (name === 'refresh_idle_lifetime') return t('policy.default_idle')
@@ -61,6 +64,16 @@ const Form = ({ now }: { now: Tenant }) => {
         <Section title={t('policy.lifetimes')}><SimpleGrid cols={{ base: 1, sm: 2 }}>{times.map(field)}</SimpleGrid></Section>
         <Section title={t('policy.demands')}><Stack gap="sm">{demands.map(box)}</Stack></Section>
         <Section title={t('policy.scopes')}><Stack gap="sm">{scopes.map(box)}<TextInput label={t('audience.default')} description={t('audience.default_help')} placeholder={now.issuer} {...form.text('default_audience')} /></Stack></Section>
+        <Section title={t('documents.title')}>
+          <Stack gap="sm">
+            <NativeSelect
+              label={t('documents.policy')} description={t('documents.policy_help')} value={documents} onChange={(e) => setDocuments(e.currentTarget.value as typeof documents)}
+              data={(['off', 'listed', 'all'] as const).map((value) => ({ value, label: t(`documents.${value}`) }))}
+              error={documents !== 'listed' && form.errorOf('client_id_metadata_documents')}
+            />
+            {documents === 'listed' && <Textarea label={t('documents.hosts')} description={t('documents.hosts_help')} rows={3} {...form.text('client_id_metadata_documents')} />}
+          </Stack>
+        </Section>
         <Section title={t('policy.others')}><Stack gap="sm">{others.map(box)}</Stack></Section>
         <Section title={t('policy.passwords')}><SimpleGrid cols={{ base: 1, sm: 2 }}>{numbers.map(field)}</SimpleGrid></Section>
         <Submit error={form.rest} busy={save.isPending} />

@@ -1,6 +1,8 @@
+import { documents } from './de-documents'
 import { identity } from './de-identity'
 
 export const de: Record<string, string> = {
+  ...documents,
   ...identity,
 
   'app.name': 'Keyraft',

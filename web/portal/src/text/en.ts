@@ -1,8 +1,10 @@
+import { documents } from './en-documents'
 import { identity } from './en-identity'
 
 // Every text of the portal. {name} is filled in. A text without a translation stays in English;
 // `make translations` lists such texts.
 export const en = {
+  ...documents,
   ...identity,
 
   'app.name': 'Keyraft',
