@@ -3239,7 +3239,7 @@ paths:
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
-        - $ref: '#/components/parameters/ClientId'
+        - $ref: '#/components/parameters/ClientIdOrUrl'
         - $ref: '#/components/parameters/Consistency'
       responses:
         '200':
@@ -3267,7 +3267,7 @@ paths:
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
-        - $ref: '#/components/parameters/ClientId'
+        - $ref: '#/components/parameters/ClientIdOrUrl'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
       requestBody:
@@ -3305,7 +3305,7 @@ paths:
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
-        - $ref: '#/components/parameters/ClientId'
+        - $ref: '#/components/parameters/ClientIdOrUrl'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
       requestBody:
@@ -3343,7 +3343,7 @@ paths:
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
-        - $ref: '#/components/parameters/ClientId'
+        - $ref: '#/components/parameters/ClientIdOrUrl'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
       responses:
@@ -3403,7 +3403,7 @@ paths:
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
-        - $ref: '#/components/parameters/ClientId'
+        - $ref: '#/components/parameters/ClientIdOrUrl'
       requestBody:
         required: true
         content:
@@ -3437,7 +3437,7 @@ paths:
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
-        - $ref: '#/components/parameters/ClientId'
+        - $ref: '#/components/parameters/ClientIdOrUrl'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
       requestBody:
@@ -9729,7 +9729,7 @@ components:
     KeyId: {name: key, in: path, required: true, schema: {type: string, minLength: 1}}
     SecretId: {name: secret, in: path, required: true, schema: {type: string, minLength: 1}}
     Id: {name: id, in: path, required: true, schema: {type: string, minLength: 1}}
-    ClientId: {name: id, in: path, required: true, description: 'The client ID. If it is a URL, send `~` followed by the URL in unpadded base64url', schema: {type: string, minLength: 1}}
+    ClientIdOrUrl: {name: id, in: path, required: true, description: 'The client ID. If it is a URL, send `~` followed by the URL in unpadded base64url', schema: {type: string, minLength: 1}}
     RegistryName: {name: id, in: path, required: true, description: 'The name. If it cannot appear in a path, send `~` followed by the name in unpadded base64url. Examples are names with a slash, a percent sign or a leading `~`', schema: {type: string, minLength: 1}}
     Since: {name: since, in: query, required: true, description: Position up to which the gateway has all events. Send 0 in the first poll, schema: {type: integer, format: int64, minimum: 0}}
     Epoch: {name: epoch, in: query, description: The epoch that `since` belongs to. Send it as soon as it is known, schema: {type: integer, format: int64, minimum: 0}}
