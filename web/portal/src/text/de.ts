@@ -1,7 +1,9 @@
+import { documents } from './de-documents'
 import { identity } from './de-identity'
 import { mcp } from './de-mcp'
 
 export const de: Record<string, string> = {
+  ...documents,
   ...identity,
   ...mcp,
 

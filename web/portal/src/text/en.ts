@@ -1,9 +1,11 @@
+import { documents } from './en-documents'
 import { identity } from './en-identity'
 import { mcp } from './en-mcp'
 
 // Every text of the portal. {name} is filled in. A text without a translation stays in English;
 // `make translations` lists such texts.
 export const en = {
+  ...documents,
   ...identity,
   ...mcp,
 
