@@ -162,6 +162,10 @@ func clientChange(view func() *state.View, c command.Command) change {
 			effects |= Secrets
 		}
 		return change{next.GetTenant(), effects}
+	case *command.PutAPIKey:
+		return change{c.GetKey().GetTenant(), OwnApplications | Secrets}
+	case *command.ReviewAPIKeys:
+		return change{"", Upkeep}
 	case *command.DeleteApplicationKey:
 		return change{c.GetTenant(), OwnApplications}
 	case *command.PutPendingChange:

@@ -27,6 +27,8 @@ func worstLevelFor(c command.Command) spaceLevel {
 		return lowIf(c.GetClient().GetDisabled())
 	case *command.PutUser:
 		return lowIf(c.GetUser().GetDisabled() || c.GetEndLogins())
+	case *command.ReviewAPIKeys: // it finishes revocations
+		return spaceLow
 	case *command.PutTenant:
 		return lowIf(c.GetTenant().GetDisabled())
 	}

@@ -29,7 +29,7 @@ func (s step) runAudited(c *command.Audited) (command.Result, error) {
 	if s.isTenantClosed(inner) {
 		return reject(command.NotFound)
 	}
-	result, err := s.run(inner)
+	result, err := s.runAndReview(inner)
 	if err != nil || result.Reject != command.Accepted {
 		return result, err
 	}

@@ -208,7 +208,11 @@ func (d commandGen) application(tenant, manager string, managerID uint64) comman
 	if d.flag("resident") {
 		manager, managerID = state.ResidentKeyManager, 0
 	}
-	switch rapid.IntRange(0, 8).Draw(d.T, "application command") {
+	switch rapid.IntRange(0, 10).Draw(d.T, "application command") {
+	case 9:
+		return &command.PutAPIKey{Key: &state.APIKey{Tenant: tenant, Id: key, Hash: digest(key), Application: id, Api: d.pick("api", "a1", "a2"), Replaces: d.pick("replaced key", "", "a")}}
+	case 10:
+		return &command.ReviewAPIKeys{Tenant: tenant, Limit: 1}
 	case 0:
 		return &command.DeleteApplication{Tenant: tenant, Id: id}
 	case 1:

@@ -240,7 +240,7 @@ func (s step) applyCommand(h command.Header, e command.Envelope, c command.Comma
 	if s.isTenantClosed(c) {
 		return command.Result{Reject: command.NotFound}, nil
 	}
-	r, err := s.run(c)
+	r, err := s.runAndReview(c)
 	if err != nil || r.Reject != command.Accepted && !e.Brief || !e.Remember {
 		return r, err
 	}
@@ -386,6 +386,10 @@ func (s step) run(c command.Command) (command.Result, error) {
 		return s.putAPI(c)
 	case *command.DeleteAPI:
 		return s.deleteAPI(c)
+	case *command.PutAPIKey:
+		return s.putAPIKey(c)
+	case *command.ReviewAPIKeys:
+		return s.reviewAPIKeys(c)
 	case *command.PutUserStore:
 		return s.putUserStore(c)
 	case *command.DeleteUserStore:

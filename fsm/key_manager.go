@@ -210,6 +210,7 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 	if old != nil {
 		next.CreatedAt = old.GetCreatedAt()
 	}
+	next.KeyBinding = old.GetKeyBinding()
 	s.PutAPI(old, next)
 	return command.Result{Generation: s.index, Seq: s.emitChanged(next.GetTenant(), eventAPI, next.GetName())}, nil
 }

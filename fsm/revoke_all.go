@@ -11,7 +11,7 @@ const maxSharedScan = 10_000
 // revokeAll records the revocation e and also revokes what belongs to its target. For a user, that is their
 // sessions and their other subject identifiers. For a client, it is the client's copies in other tenants. For
 // an application, it is the application's clients. For a whole tenant, it is the tenant's sessions. revokeAll
-// returns the highest event sequence number written.
+// returns the sequence number of e. It also deletes the API keys that e covers.
 //
 // Codes, refresh tokens and pending requests are not deleted. They are rejected when next used.
 func (s step) revokeAll(e *state.Event) (seq uint64, err error) {
@@ -26,11 +26,14 @@ func (s step) revokeAll(e *state.Event) (seq uint64, err error) {
 		err = s.revokeApplicationClients(e)
 	case "keymanager":
 		s.endTenantSessions(e)
+	case revokedAPIKey:
+		e.ExpiresAt = max(e.GetExpiresAt(), s.now/1000+state.APIKeyRetention)
 	}
 	if err != nil {
 		return 0, err
 	}
-	return s.recordRevocation(e), nil
+	seq = s.recordRevocation(e)
+	return seq, s.endAPIKeys(e)
 }
 
 // revokeUser ends the sessions of the user whose sub is e.Target, and revokes the tokens issued under that

@@ -61,6 +61,8 @@ func (b *Batch) expireRow(key []byte, now int64) error {
 		b.delete(key)
 	case *RefreshFamily:
 		b.DeleteFamily(r)
+	case *APIKey:
+		return b.DeleteAPIKey(r)
 	case *Session:
 		b.DeleteSession(r)
 	case *Client:

@@ -723,6 +723,9 @@ type API struct {
 	AudienceAccess  *AudienceAccess        `protobuf:"bytes,320,opt,name=audience_access,json=audienceAccess,proto3" json:"audience_access,omitempty"`   // unset: only clients that list the audience in their resources; level 2
 	AccessTokenTyp  string                 `protobuf:"bytes,321,opt,name=access_token_typ,json=accessTokenTyp,proto3" json:"access_token_typ,omitempty"` // typ header of tokens for the audience; "": the client's; level 2
 	NormalAudience  []string               `protobuf:"bytes,322,rep,name=normal_audience,json=normalAudience,proto3" json:"normal_audience,omitempty"`   // the audience in the form of oauth.NormalizeAudience; level 2
+	KeyBinding      uint64                 `protobuf:"varint,550,opt,name=key_binding,json=keyBinding,proto3" json:"key_binding,omitempty"`              // set by the state machine at the first API key; level 2
+	KeysOff         bool                   `protobuf:"varint,551,opt,name=keys_off,json=keysOff,proto3" json:"keys_off,omitempty"`                       // API keys are refused; level 2
+	KeyHeader       string                 `protobuf:"bytes,552,opt,name=key_header,json=keyHeader,proto3" json:"key_header,omitempty"`                  // header that holds an API key; "": the gateway decides; level 2
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -867,6 +870,27 @@ func (x *API) GetNormalAudience() []string {
 		return x.NormalAudience
 	}
 	return nil
+}
+
+func (x *API) GetKeyBinding() uint64 {
+	if x != nil {
+		return x.KeyBinding
+	}
+	return 0
+}
+
+func (x *API) GetKeysOff() bool {
+	if x != nil {
+		return x.KeysOff
+	}
+	return false
+}
+
+func (x *API) GetKeyHeader() string {
+	if x != nil {
+		return x.KeyHeader
+	}
+	return ""
 }
 
 // AudienceAccess says who may get tokens for the audience of an API. Level 2.
@@ -1200,7 +1224,7 @@ const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"\x02id\x18\x03 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04jwks\x18\x04 \x01(\fR\x04jwks\x12\x1d\n" +
 	"\n" +
-	"fetched_at\x18\x05 \x01(\x03R\tfetchedAt\"\xe1\x04\n" +
+	"fetched_at\x18\x05 \x01(\x03R\tfetchedAt\"\xbf\x05\n" +
 	"\x03API\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1222,7 +1246,12 @@ const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"generation\x12J\n" +
 	"\x0faudience_access\x18\xc0\x02 \x01(\v2 .keyraft.state.v1.AudienceAccessR\x0eaudienceAccess\x12)\n" +
 	"\x10access_token_typ\x18\xc1\x02 \x01(\tR\x0eaccessTokenTyp\x12(\n" +
-	"\x0fnormal_audience\x18\xc2\x02 \x03(\tR\x0enormalAudience\"\\\n" +
+	"\x0fnormal_audience\x18\xc2\x02 \x03(\tR\x0enormalAudience\x12 \n" +
+	"\vkey_binding\x18\xa6\x04 \x01(\x04R\n" +
+	"keyBinding\x12\x1a\n" +
+	"\bkeys_off\x18\xa7\x04 \x01(\bR\akeysOff\x12\x1e\n" +
+	"\n" +
+	"key_header\x18\xa8\x04 \x01(\tR\tkeyHeader\"\\\n" +
 	"\x0eAudienceAccess\x12\x10\n" +
 	"\x03all\x18\x01 \x01(\bR\x03all\x12\x14\n" +
 	"\x05roles\x18\x02 \x03(\tR\x05roles\x12\"\n" +

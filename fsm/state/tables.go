@@ -55,6 +55,10 @@ const (
 	tableAudit                byte = 0x2b
 	tableAuditHeads           byte = 0x2c
 	tableClientsByScheme      byte = 0x2d
+	tableAPIKeys              byte = 0x32
+	tableAPIKeysByHolder      byte = 0x33
+	tableAPIKeyCounts         byte = 0x34
+	tableAPIKeyReviews        byte = 0x35
 	tableScopes               byte = 0x40
 	tableRoles                byte = 0x41
 	tableGroups               byte = 0x42
@@ -167,6 +171,11 @@ var tables = []Table{
 	{Number: tableBackchannelsByUser, Name: "backchannel by user", Key: "tenant|user id|id", content: holdsIndex, owner: perTenant},
 	{Number: tableAPIs, Name: "api", Key: "tenant|name", Record: &API{}, content: holdsConfig, owner: perTenant,
 		resource: "apis"},
+	{Number: tableAPIKeys, Name: "api key", Key: "tenant|id", Record: &APIKey{}, content: holdsIdentity, owner: perTenant,
+		expiry: apiKeyExpiry},
+	{Number: tableAPIKeysByHolder, Name: "api key by holder", Key: "tenant|holder|id", content: holdsIndex, owner: perTenant},
+	{Number: tableAPIKeyCounts, Name: "count of api keys", Key: "tenant", Record: &APIKeyCount{}, content: holdsHistory, owner: perTenant},
+	{Number: tableAPIKeyReviews, Name: "review of api keys", Key: "tenant", Record: &APIKeyReview{}, content: holdsHistory, owner: perTenant},
 	{Number: tableTenantTokens, Name: "admin token of tenant", Key: "tenant|id", content: holdsIndex, owner: perTenant},
 	{Number: tableApplications, Name: "application", Key: "tenant|id", Record: &Application{}, content: holdsConfig, owner: perTenantLate,
 		resource: "applications"},

@@ -1,0 +1,153 @@
+package fsm
+
+import (
+	"crypto/sha256"
+	"errors"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+// maxAPIKey is the maximum encoded size of a new API key in bytes.
+const maxAPIKey = 8 << 10
+
+// revokedAPIKey is the kind of the revocation of an API key.
+const revokedAPIKey = "apikey"
+
+// putAPIKey creates an API key, and revokes the key that it replaces. It returns Disabled if the API does not
+// admit the application with all of the key's scopes, and NotReady if a limit is reached.
+func (s step) putAPIKey(c *command.PutAPIKey) (command.Result, error) {
+	k := c.GetKey()
+	if r := s.checkCommonFields(k.GetTenant(), k.GetId(), k.GetName()); r != command.Accepted {
+		return reject(r)
+	}
+	if len(k.GetId()) > maxID || len(k.GetHash()) != sha256.Size || proto.Size(k) > maxAPIKey || !validLifetimes(k.GetLifetime()) ||
+		!validNames(k.GetScopes()) || !validNames(k.GetNetworks()) || !fitsKey(k.GetApplication(), k.GetApi(), k.GetReplaces()) {
+		return reject(command.Invalid)
+	}
+	same, errSame := s.APIKey(k.GetTenant(), k.GetId())
+	replaced, errReplaced := s.APIKey(k.GetTenant(), k.GetReplaces())
+	app, errApp := s.Application(k.GetTenant(), k.GetApplication())
+	api, errAPI := s.API(k.GetTenant(), k.GetApi())
+	if err := errors.Join(errSame, errReplaced, errApp, errAPI); err != nil {
+		return command.Result{}, err
+	}
+	switch {
+	case same != nil:
+		return reject(command.Exists)
+	case app == nil, api == nil, k.GetReplaces() != "" && replaced.GetApplication() != app.GetId():
+		return reject(command.NotFound)
+	}
+	owner, active, err := s.findOwner(app)
+	if err != nil {
+		return command.Result{}, err
+	}
+	s.applyRules(k, app, owner, api)
+	if !active || !api.AcceptsOwnTokens() || api.GetKeysOff() || k.GetSuspended() || len(k.GetWithheld()) > 0 {
+		return reject(command.Disabled)
+	}
+	if replaced != nil {
+		err = s.revokeAPIKey(replaced)
+	} else if full, err := s.hasNoRoomFor(k); err != nil || full {
+		return command.Result{Reject: command.NotReady}, err
+	}
+	if err != nil {
+		return command.Result{}, err
+	}
+	k.Binding = s.bindKeysTo(api)
+	k.CreatedAt = s.now
+	k.Head = s.Head()
+	k.ExpiresAt = 0
+	if k.GetLifetime() != 0 {
+		k.ExpiresAt = (s.now+999)/1000 + k.GetLifetime()
+	}
+	err = s.PutAPIKey(nil, k)
+	return command.Result{Seq: k.GetSeq()}, err
+}
+
+// hasNoRoomFor reports whether the application or the tenant of k has reached its limit of API keys.
+func (s step) hasNoRoomFor(k *state.APIKey) (bool, error) {
+	ids, errIDs := s.APIKeysHeldBy(k.GetTenant(), state.HeldByApplication(k.GetApplication()), state.MaxAPIKeysOfApplication)
+	count, errCount := s.APIKeyCount(k.GetTenant())
+	return len(ids) >= state.MaxAPIKeysOfApplication || count.GetKeys() >= state.MaxAPIKeysOfTenant, errors.Join(errIDs, errCount)
+}
+
+// bindKeysTo returns the number that ties keys to this API, and not to a later API with the same name. The
+// number is the sequence number of an event, so it never repeats. An API gets it with its first key.
+func (s step) bindKeysTo(api *state.API) uint64 {
+	if api.GetKeyBinding() == 0 {
+		api.KeyBinding = s.emitChanged(api.GetTenant(), eventAPI, api.GetName())
+		s.PutAPI(api, api)
+	}
+	return api.GetKeyBinding()
+}
+
+// revokeAPIKey deletes an API key and tells gateways.
+func (s step) revokeAPIKey(k *state.APIKey) error {
+	s.recordRevocation(&state.Event{Tenant: k.GetTenant(), Kind: revokedAPIKey, Target: k.GetId(), ExpiresAt: s.now/1000 + state.APIKeyRetention})
+	return s.DeleteAPIKey(k)
+}
+
+// endAPIKeys deletes the API keys that the recorded revocation e covers. Gateways refuse these keys as soon as
+// they have e.
+func (s step) endAPIKeys(e *state.Event) error {
+	switch e.GetKind() {
+	case revokedAPIKey:
+		k, err := s.APIKey(e.GetTenant(), e.GetTarget())
+		if k == nil {
+			return err
+		}
+		return s.DeleteAPIKey(k)
+	case "application":
+		return s.reviewKeysOf(e.GetTenant(), state.HeldByApplication(e.GetTarget()))
+	case "keymanager":
+		return s.startReview(e.GetTenant())
+	}
+	return nil
+}
+
+// withdrawAPIKeys makes gateways drop the API keys of a tenant whose deletion begins. The tenant's events are
+// erased with it, so only a snapshot is sure to reach every gateway.
+func (s step) withdrawAPIKeys(tenant string) error {
+	count, err := s.APIKeyCount(tenant)
+	if count != nil {
+		s.RequireSnapshot()
+	}
+	return err
+}
+
+// dropRevokedAPIKeys removes the revoked API keys from a backup that is being restored. now is the state before
+// the restore. The revocation of a key is stored only for a week, but the key may be valid for years. So a key
+// from this cluster's past stays only if the cluster still has it.
+func (s step) dropRevokedAPIKeys(tenant string, now *state.View, backup Header) error {
+	cluster, _ := now.Cluster()
+	for after := ""; ; {
+		ids, err := s.APIKeyIDs(tenant, after, keysInBackground)
+		if err != nil {
+			return err
+		}
+		if len(ids) == 0 {
+			return s.startReview(tenant)
+		}
+		for _, id := range ids {
+			k, err := s.APIKey(tenant, id)
+			if err != nil {
+				return err
+			}
+			_, revoked := s.Revocation(tenant, "", revokedAPIKey, id, 0)
+			if !revoked && backup.Cluster == cluster.GetId() && k.GetHead() < now.Head() {
+				_, err = now.APIKey(tenant, id)
+				revoked = errors.Is(err, state.ErrNotFound)
+			}
+			if revoked {
+				err = s.revokeAPIKey(k)
+			}
+			if err != nil {
+				return err
+			}
+			after = id
+		}
+	}
+}

@@ -1,0 +1,196 @@
+package fsm
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+// A review compares API keys with the rules that apply to a client credentials token of their application
+// (ADR 95). These limits keep a review from stalling Apply. The leader continues an unfinished review.
+const (
+	keysAtOnce       = 256  // of a tenant, in the command that changes its rules
+	keysInBackground = 512  // of a tenant, in one ReviewAPIKeys command
+	keysOfHolder     = 4096 // of an owner, in the command that changes the owner
+)
+
+// runAndReview applies a command, and then reviews the API keys that the command may affect.
+func (s step) runAndReview(c command.Command) (command.Result, error) {
+	r, err := s.run(c)
+	if err != nil || r.Reject != command.Accepted {
+		return r, err
+	}
+	switch c := c.(type) {
+	case *command.PutApplication:
+		err = s.reviewKeysOf(c.GetApplication().GetTenant(), state.HeldByApplication(c.GetApplication().GetId()))
+	case *command.DeleteApplication:
+		err = s.reviewKeysOf(c.GetTenant(), state.HeldByApplication(c.GetId()))
+	case *command.PutUser:
+		err = s.reviewKeysOf(c.GetUser().GetTenant(), state.HeldByOwner(c.GetUser().GetId()))
+	case *command.DeleteUser:
+		err = s.reviewKeysOf(c.GetTenant(), state.HeldByOwner(c.GetId()))
+	case *command.PutClient:
+		if c.GetClient().GetDisabled() {
+			err = s.reviewKeysOf(c.GetClient().GetTenant(), state.HeldByOwner(clientOwner+c.GetClient().GetId()))
+		}
+	case *command.DeleteClient:
+		err = s.reviewKeysOf(c.GetTenant(), state.HeldByOwner(clientOwner+c.GetId()))
+	case *command.PutTenant:
+		err = s.startReview(c.GetTenant().GetId())
+	case *command.DeleteTenant:
+		err = s.withdrawAPIKeys(c.GetId())
+	case *command.PutAPI, *command.DeleteAPI, *command.PutScope, *command.DeleteScope,
+		*command.PutRole, *command.DeleteRole, *command.PutGroup, *command.DeleteGroup,
+		*command.PutIdentityProvider, *command.DeleteIdentityProvider, *command.PutUserStore, *command.DeleteUserStore,
+		*command.PutKerberosRealm, *command.DeleteKerberosRealm: // the last three kinds of record map roles
+		err = s.startReview(tenantOf(c))
+	}
+	return r, err
+}
+
+// reviewKeysOf reviews the API keys of an application or an owner.
+func (s step) reviewKeysOf(tenant, holder string) error {
+	if count, err := s.APIKeyCount(tenant); count.GetKeys() == 0 {
+		return err
+	}
+	ids, err := s.APIKeysHeldBy(tenant, holder, keysOfHolder)
+	if err == nil {
+		err = s.reviewKeys(tenant, ids)
+	}
+	if err != nil || len(ids) < keysOfHolder {
+		return err
+	}
+	return s.startReview(tenant)
+}
+
+// startReview begins to review all API keys of a tenant. A review that is in progress is not started anew,
+// because frequent changes would then keep it from reaching the last keys.
+func (s step) startReview(tenant string) error {
+	if count, err := s.APIKeyCount(tenant); count.GetKeys() == 0 {
+		return err
+	}
+	review, err := s.APIKeyReview(tenant)
+	switch {
+	case err != nil:
+		return err
+	case review == nil:
+		return s.continueReview(tenant, nil, keysAtOnce)
+	}
+	review.Again = true
+	s.PutAPIKeyReview(review)
+	return nil
+}
+
+// reviewAPIKeys reviews the next API keys of a tenant.
+func (s step) reviewAPIKeys(c *command.ReviewAPIKeys) (command.Result, error) {
+	if c.GetTenant() == "" || !fitsKey(c.GetTenant()) || c.GetLimit() == 0 {
+		return reject(command.Invalid)
+	}
+	review, err := s.APIKeyReview(c.GetTenant())
+	if err == nil {
+		err = s.continueReview(c.GetTenant(), review, int(min(c.GetLimit(), keysInBackground)))
+	}
+	return command.Result{}, err
+}
+
+// continueReview reviews up to limit keys and stores the progress. review is nil at the start.
+func (s step) continueReview(tenant string, review *state.APIKeyReview, limit int) error {
+	ids, err := s.APIKeyIDs(tenant, review.GetAfter(), limit+1)
+	if err != nil {
+		return err
+	}
+	switch {
+	case len(ids) > limit:
+		ids = ids[:limit]
+		s.PutAPIKeyReview(&state.APIKeyReview{Tenant: tenant, After: ids[limit-1], Again: review.GetAgain()})
+	case review.GetAgain():
+		s.PutAPIKeyReview(&state.APIKeyReview{Tenant: tenant})
+	case review != nil:
+		s.DeleteAPIKeyReview(tenant)
+	}
+	return s.reviewKeys(tenant, ids)
+}
+
+// reviewKeys reviews the API keys with the given IDs.
+func (s step) reviewKeys(tenant string, ids []string) error {
+	var apis []*state.API // many keys share an API, and its record can be large
+	for _, id := range ids {
+		k, err := s.APIKey(tenant, id)
+		if err != nil {
+			return err
+		}
+		var api *state.API
+		if i := slices.IndexFunc(apis, func(a *state.API) bool { return a.GetName() == k.GetApi() }); i >= 0 {
+			api = apis[i]
+		} else if api, err = s.API(tenant, k.GetApi()); api != nil && len(apis) < keysAtOnce {
+			apis = append(apis, api)
+		}
+		if err == nil {
+			err = s.reviewKey(k, api)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// reviewKey revokes a key whose API, application or owner has ended. Otherwise it updates what the key may do.
+// api is nil if the key's API was deleted.
+func (s step) reviewKey(k *state.APIKey, api *state.API) error {
+	app, errApp := s.Application(k.GetTenant(), k.GetApplication())
+	owner, active, errOwner := s.findOwner(app)
+	if err := errors.Join(errApp, errOwner); err != nil {
+		return err
+	}
+	if app == nil || !active || api.GetKeyBinding() != k.GetBinding() ||
+		s.isRevokedWith(k, "application", k.GetApplication()) || s.isRevokedWith(k, "keymanager", state.ResidentKeyManager) {
+		return s.revokeAPIKey(k)
+	}
+	next := cloneOf(k)
+	s.applyRules(next, app, owner, api)
+	if next.GetOwner() == k.GetOwner() && next.GetSuspended() == k.GetSuspended() && slices.Equal(next.GetWithheld(), k.GetWithheld()) {
+		return nil
+	}
+	return s.PutAPIKey(k, next)
+}
+
+// isRevokedWith reports whether a revocation of the key's application or tenant covers the key.
+func (s step) isRevokedWith(k *state.APIKey, kind, target string) bool {
+	all, _ := s.Revocation(k.GetTenant(), "", kind, target, 0)
+	before, _ := s.Revocation(k.GetTenant(), "", kind, target, 1)
+	return k.GetHead() < all.Seq || k.GetHead() < before.Seq && k.GetCreatedAt()/1000 <= before.IssuedBefore
+}
+
+// applyRules sets the fields of k that follow from the current rules.
+func (s step) applyRules(k *state.APIKey, app *state.Application, owner *state.User, api *state.API) {
+	tenant, _ := s.Tenant(k.GetTenant())
+	k.Owner = app.GetOwner()
+	k.Suspended = !tenant.AllowsAPIKeys() || !s.IsSubscribed(api, app.GetId(), owner)
+	k.Withheld = nil
+	for _, scope := range k.GetScopes() {
+		if !s.MayHaveScope(app, owner, scope) {
+			k.Withheld = append(k.Withheld, scope)
+		}
+	}
+}
+
+// clientOwner is the prefix of an application's owner that is a client.
+const clientOwner = "client "
+
+// findOwner returns the user who owns an application, or nil if no user does. active is false if the owner, a
+// user or a client, is disabled or deleted.
+func (s step) findOwner(app *state.Application) (user *state.User, active bool, err error) {
+	if app.GetOwner() == "" {
+		return nil, true, nil
+	}
+	if id, isClient := strings.CutPrefix(app.GetOwner(), clientOwner); isClient {
+		client, ok := s.Client(app.GetTenant(), id)
+		return nil, ok && !client.GetDisabled(), nil
+	}
+	user, err = s.User(app.GetTenant(), app.GetOwner())
+	return user, user != nil && !user.GetDisabled(), err
+}

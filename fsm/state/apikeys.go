@@ -1,0 +1,211 @@
+package state
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keyraft/keyraft/storage"
+)
+
+// KindAPIKeyHash is the kind of the event that announces an API key to gateways. Each key has one such event.
+const KindAPIKeyHash = "apikey_hash"
+
+// Limits of API keys. The state machine enforces them, so changing one requires a new feature level.
+const (
+	// MaxAPIKeysOfApplication and MaxAPIKeysOfTenant limit the stored keys, because gateways hold them in
+	// memory.
+	MaxAPIKeysOfApplication = 100
+	MaxAPIKeysOfTenant      = 200_000
+	// APIKeyRetention is how many seconds an expired key and the revocation of a key stay in the store.
+	APIKeyRetention = 7 * 24 * 3600
+)
+
+// HeldByApplication returns the index key that lists the API keys of an application. HeldByOwner returns the
+// index key for the API keys of all applications of an owner.
+func HeldByApplication(id string) string { return "application " + id }
+
+// APIKey returns one API key. The error is storage.ErrNotFound when there is none.
+func (v *View) APIKey(tenant, id string) (*APIKey, error) {
+	return rowAt(v, &APIKey{}, tableAPIKeys, tenant, id)
+}
+
+// ListAPIKeys returns up to limit API keys of a tenant, starting after the given ID.
+func (v *View) ListAPIKeys(tenant, after string, limit int) ([]*APIKey, error) {
+	return rowsAfter[APIKey](v, tableAPIKeys, tenant, after, limit)
+}
+
+// APIKeysOf returns all API keys of an application, ordered by ID.
+func (v *View) APIKeysOf(tenant, application string) ([]*APIKey, error) {
+	ids, err := v.lastParts(tableAPIKeysByHolder, "", MaxAPIKeysOfApplication, tenant, HeldByApplication(application))
+	if err != nil {
+		return nil, err
+	}
+	keys := make([]*APIKey, 0, len(ids))
+	for _, id := range ids {
+		k, err := v.APIKey(tenant, id)
+		if errors.Is(err, storage.ErrNotFound) { // revoked since the index was read
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		keys = append(keys, k)
+	}
+	return keys, nil
+}
+
+// APIKeyReviews returns the IDs of up to limit tenants whose API keys are being reviewed.
+func (v *View) APIKeyReviews(limit int) ([]string, error) {
+	return v.lastParts(tableAPIKeyReviews, "", limit)
+}
+
+// APIKey returns an API key from the database snapshot that l reads. It returns nil if there is no such key,
+// or if the key's tenant is being deleted.
+func (l *Log) APIKey(tenant, id string) (*APIKey, error) {
+	t, err := rowIn(l, &Tenant{}, tableTenants, tenant)
+	if t == nil || t.GetDeletion() != nil {
+		return nil, err
+	}
+	return rowIn(l, &APIKey{}, tableAPIKeys, tenant, id)
+}
+
+// AllowsAPIKeys reports whether the tenant's clients may get bearer tokens for themselves. An API key stands
+// for such a token.
+func (t *Tenant) AllowsAPIKeys() bool {
+	grants := t.GetSettings().GetGrantTypes()
+	return !t.GetSettings().GetDpopBound() && (len(grants) == 0 || slices.Contains(grants, "client_credentials"))
+}
+
+// IsSubscribed reports whether the API's audience_access admits the application, by its ID or by a role of its
+// owner. owner is nil unless a user owns the application. If other APIs have the same audience, their rules
+// must admit the application too, as they must for a token.
+//
+// The state machine calls IsSubscribed and MayHaveScope. Changing their results requires a new feature level.
+func (v *View) IsSubscribed(api *API, application string, owner *User) bool {
+	admits := func(access *AudienceAccess) bool {
+		return access.AdmitsApplication("", application) || owner != nil && v.HasRole(api.GetTenant(), owner, access.GetRoles()...)
+	}
+	if !admits(api.GetAudienceAccess()) {
+		return false
+	}
+	return len(api.GetNormalAudience()) == 0 || slices.ContainsFunc(api.GetNormalAudience(), func(audience string) bool {
+		admitted := true
+		v.EachAudienceRule(api.GetTenant(), audience, func(rule *AudienceRule) bool {
+			admitted = rule.GetAccess() == nil || admits(rule.GetAccess())
+			return admitted
+		})
+		return admitted
+	})
+}
+
+// MayHaveScope reports whether the application meets the role requirement of a scope. owner is nil unless a
+// user owns the application. An application without an owner belongs to the administrators, and meets every
+// requirement.
+func (v *View) MayHaveScope(app *Application, owner *User, name string) bool {
+	scope, _ := v.Scope(app.GetTenant(), name)
+	return len(scope.GetRoles()) == 0 || app.GetOwner() == "" || owner != nil && v.HasRole(app.GetTenant(), owner, scope.GetRoles()...)
+}
+
+// GrantedScopes returns the scopes that the key has at present.
+func (k *APIKey) GrantedScopes() []string {
+	return slices.DeleteFunc(slices.Clone(k.GetScopes()), func(scope string) bool { return slices.Contains(k.GetWithheld(), scope) })
+}
+
+// APIKey returns an API key, or nil if it does not exist. It sees the batch's own writes.
+func (b *Batch) APIKey(tenant, id string) (*APIKey, error) {
+	k := &APIKey{}
+	return nilIfNotFound(k, b.read(storage.Key(tableAPIKeys, tenant, id), k))
+}
+
+// APIKeyIDs returns up to limit IDs of a tenant's API keys, starting after the given ID.
+func (b *Batch) APIKeyIDs(tenant, after string, limit int) ([]string, error) {
+	return lastParts(b.w.Scan, tableAPIKeys, after, limit, tenant)
+}
+
+// APIKeysHeldBy returns up to limit IDs of API keys. Build holder with HeldByApplication or HeldByOwner.
+func (b *Batch) APIKeysHeldBy(tenant, holder string, limit int) ([]string, error) {
+	return lastParts(b.w.Scan, tableAPIKeysByHolder, "", limit, tenant, holder)
+}
+
+// APIKeyCount returns the number of a tenant's API keys, or nil if the tenant has never had a key.
+func (b *Batch) APIKeyCount(tenant string) (*APIKeyCount, error) {
+	c := &APIKeyCount{}
+	return nilIfNotFound(c, b.read(storage.Key(tableAPIKeyCounts, tenant), c))
+}
+
+// PutAPIKey writes an API key and the event that announces it to gateways. It sets k.Seq. old is the previous
+// record, or nil.
+func (b *Batch) PutAPIKey(old, k *APIKey) error {
+	key := storage.Key(tableAPIKeys, k.GetTenant(), k.GetId())
+	if old != nil {
+		b.unlistAPIKey(old)
+	} else {
+		count, err := b.APIKeyCount(k.GetTenant())
+		if err != nil {
+			return err
+		}
+		b.set(storage.Key(tableAPIKeyCounts, k.GetTenant()), encode(&APIKeyCount{Keys: count.GetKeys() + 1}), nil)
+		if k.GetExpiresAt() != 0 {
+			b.queueExpiry(apiKeyExpiry(k), key)
+		}
+	}
+	k.Seq = b.PutEvent(&Event{Tenant: k.GetTenant(), Kind: KindAPIKeyHash, Target: k.GetId()})
+	b.set(key, encode(k), nil)
+	for _, index := range k.indexKeys() {
+		b.set(index, nil, nil)
+	}
+	return nil
+}
+
+// DeleteAPIKey removes an API key with its event. The caller must tell gateways, unless the key has expired.
+func (b *Batch) DeleteAPIKey(k *APIKey) error {
+	key := storage.Key(tableAPIKeys, k.GetTenant(), k.GetId())
+	b.unlistAPIKey(k)
+	b.delete(key)
+	if k.GetExpiresAt() != 0 { // the entry would otherwise stay in the queue for years
+		b.delete(expiryKey(ExpiryMinute(apiKeyExpiry(k)), key))
+	}
+	count, err := b.APIKeyCount(k.GetTenant())
+	if err != nil {
+		return fmt.Errorf("count the API keys: %w", err)
+	}
+	if count.GetKeys() > 0 {
+		b.set(storage.Key(tableAPIKeyCounts, k.GetTenant()), encode(&APIKeyCount{Keys: count.GetKeys() - 1}), nil)
+	}
+	return nil
+}
+
+// unlistAPIKey removes the event and the index rows of an API key.
+func (b *Batch) unlistAPIKey(k *APIKey) {
+	b.DeleteEvent(k.GetSeq())
+	for _, index := range k.indexKeys() {
+		b.delete(index)
+	}
+}
+
+func (k *APIKey) indexKeys() [][]byte {
+	keys := [][]byte{storage.Key(tableAPIKeysByHolder, k.GetTenant(), HeldByApplication(k.GetApplication()), k.GetId())}
+	if k.GetOwner() != "" {
+		keys = append(keys, storage.Key(tableAPIKeysByHolder, k.GetTenant(), HeldByOwner(k.GetOwner()), k.GetId()))
+	}
+	return keys
+}
+
+func apiKeyExpiry(m proto.Message) int64 { return expiryInSeconds(m) + APIKeyRetention }
+
+// APIKeyReview returns the review of a tenant's API keys that is in progress, or nil.
+func (b *Batch) APIKeyReview(tenant string) (*APIKeyReview, error) {
+	r := &APIKeyReview{}
+	return nilIfNotFound(r, b.read(storage.Key(tableAPIKeyReviews, tenant), r))
+}
+
+// PutAPIKeyReview stores the progress of a review.
+func (b *Batch) PutAPIKeyReview(r *APIKeyReview) {
+	b.set(storage.Key(tableAPIKeyReviews, r.GetTenant()), encode(r), nil)
+}
+
+// DeleteAPIKeyReview marks the review of a tenant's API keys as finished.
+func (b *Batch) DeleteAPIKeyReview(tenant string) { b.delete(storage.Key(tableAPIKeyReviews, tenant)) }
