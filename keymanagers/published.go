@@ -84,6 +84,7 @@ func PublishedAPI(a *state.API) wire.API {
 		Tenant: a.GetTenant(), Name: a.GetName(), Version: a.GetVersion(), Enabled: !a.GetDisabled(), Audience: a.GetAudience(),
 		Context: strings.ReplaceAll(a.GetContext(), "{version}", a.GetVersion()),
 	}
+	out.Keys = match.APIKeyRule{Binding: a.GetKeyBinding(), Off: a.GetKeysOff(), Header: a.GetKeyHeader()}
 	if !a.GetEveryKeyManager() {
 		out.KeyManagers = wire.KeyManagers{}
 		for _, ref := range a.GetKeyManagers() {

@@ -70,6 +70,7 @@ type API struct {
 	Scopes      []string   // a token must have all of them
 	Context     string     // path below which it is served
 	Resources   []Resource // empty: every path is allowed
+	Keys        APIKeyRule
 
 	routes *routes
 }

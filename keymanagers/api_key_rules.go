@@ -1,0 +1,178 @@
+package keymanagers
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/keymanagers/match"
+	"github.com/keyraft/keyraft/l10n"
+)
+
+// APIKeyLevel is the cluster feature level from which API keys and their settings can be stored.
+const APIKeyLevel = 2
+
+// Limits of one API key. Gateways hold every key in memory.
+const (
+	maxKeyNetworks   = 32
+	maxKeyScopes     = 100
+	maxKeyScopeBytes = 2048
+	maxAPIName       = 255
+)
+
+// APIKeyInput holds the settings of a new API key.
+type APIKeyInput struct {
+	Name     string
+	API      string
+	Scopes   []string // nil: every scope that the API names and that the application may have
+	Networks []string // addresses or CIDR networks; empty: every address
+	Lifetime int64    // seconds; 0: the key never expires
+
+	withheld []string // scopes to leave out
+}
+
+// KeyApplicant is an application for which a developer may create API keys.
+type KeyApplicant struct {
+	v     *state.View
+	who   *Developer
+	app   *state.Application
+	owner *state.User // nil unless a user owns the application
+}
+
+// FindApplicant returns the application if the developer may create API keys for it. An API key stands for a
+// client credentials token, so the developer must be allowed to create a client that gets such tokens.
+func (s *APIKeys) FindApplicant(v *state.View, who *Developer, application string) (*KeyApplicant, error) {
+	app, m, err := s.Applications.loadAppAndManager(v, who, application, match.Resident)
+	if err != nil {
+		return nil, err
+	}
+	tenant, _ := v.Tenant(who.Tenant)
+	grants := m.GetGrantTypes()
+	switch {
+	case v.Counters().Level < APIKeyLevel:
+		return nil, &Refused{CodeConflict, l10n.New("a member of this cluster still runs an older version; finish the upgrade, then create API keys")}
+	case !tenant.AllowsAPIKeys():
+		return nil, &Refused{CodeForbidden, l10n.New("the tenant requires DPoP or does not allow client_credentials, so it has no API keys; use an OAuth client")}
+	case !who.Admin && (!m.GetRegistration() || len(grants) > 0 && !slices.Contains(grants, string(oauth.GrantClientCredentials))):
+		return nil, &Refused{CodeForbidden, l10n.New("developers may not create clients for client_credentials at the built-in key manager; ask an administrator for an API key")}
+	}
+	owner, err := v.User(who.Tenant, app.GetOwner())
+	if err != nil && !errors.Is(err, state.ErrNotFound) {
+		return nil, err
+	}
+	return &KeyApplicant{v: v, who: who, app: app, owner: owner}, nil
+}
+
+// CheckAPI returns a *Refused unless the application may have keys for the API.
+func (p *KeyApplicant) CheckAPI(api *state.API) error {
+	switch {
+	case api.GetDisabled():
+		return &Refused{CodeConflict, l10n.Format("the API %q is disabled", api.GetName())}
+	case api.GetKeysOff() || !api.AcceptsOwnTokens():
+		return &Refused{CodeForbidden, l10n.Format("the API %q accepts no API keys; use an access token, or ask an administrator", api.GetName())}
+	case !p.v.IsSubscribed(api, p.app.GetId(), p.owner):
+		return &Refused{CodeForbidden, l10n.Format("the API %q does not admit this application; ask an administrator to add the application to its audience_access", api.GetName())}
+	}
+	return nil
+}
+
+// checkScope returns a *FieldError unless a client credentials token of the application could have the scope.
+func (p *KeyApplicant) checkScope(scope string) error {
+	if strings.HasPrefix(scope, oauth.OwnScopes) || scope == "openid" || scope == "offline_access" {
+		return fieldErrorf("scopes", "an API key cannot have the scope %s", scope)
+	}
+	return checkScopes(p.v, p.who, p.app, &KeyInput{Scopes: []string{scope}})
+}
+
+// OfferedScopes returns the scopes that the API names and that a key of the application may have, sorted.
+func (p *KeyApplicant) OfferedScopes(api *state.API) ([]string, error) {
+	named := slices.Clone(api.GetScopes())
+	for _, r := range api.GetResources() {
+		named = append(named, r.GetScopes()...)
+	}
+	slices.Sort(named)
+	offered := []string{}
+	for _, scope := range slices.Compact(named) {
+		err := p.checkScope(scope)
+		if err == nil {
+			offered = append(offered, scope)
+		} else if _, refused := errors.AsType[*FieldError](err); !refused {
+			return nil, err
+		}
+	}
+	return offered, nil
+}
+
+// chooseScopes validates the scopes of a new key, and returns them sorted.
+func (p *KeyApplicant) chooseScopes(api *state.API, in *APIKeyInput) (scopes []string, err error) {
+	if scopes = slices.Clone(in.Scopes); scopes == nil {
+		if scopes, err = p.OfferedScopes(api); err != nil {
+			return nil, err
+		}
+	}
+	slices.Sort(scopes)
+	scopes = slices.DeleteFunc(slices.Compact(scopes), func(scope string) bool { return slices.Contains(in.withheld, scope) })
+	if len(scopes) > maxKeyScopes || len(strings.Join(scopes, " ")) > maxKeyScopeBytes {
+		return nil, fieldErrorf("scopes", "an API key has at most %d scopes of %d bytes in all; name the scopes that it needs", maxKeyScopes, maxKeyScopeBytes)
+	}
+	if err := checkTokens("scopes", scopes); err != nil {
+		return nil, err
+	}
+	for _, scope := range scopes {
+		if err := p.checkScope(scope); err != nil {
+			return nil, err
+		}
+	}
+	return scopes, nil
+}
+
+// buildRecord validates the settings of a new API key and returns its record, without the key.
+func (s *APIKeys) buildRecord(v *state.View, who *Developer, application string, in *APIKeyInput) (*state.APIKey, error) {
+	applicant, err := s.FindApplicant(v, who, application)
+	if err != nil {
+		return nil, err
+	}
+	switch {
+	case in.API == "" || len(in.API) > maxAPIName:
+		return nil, fieldErrorf("api", "name the API that the key is for")
+	case len([]rune(in.Name)) > maxApplicationName || !isDisplaySafe(in.Name):
+		return nil, fieldErrorf("name", "at most %d characters without control characters", maxApplicationName)
+	case in.Lifetime < 0 || in.Lifetime > state.Never:
+		return nil, fieldErrorf("expires_in", "give up to a hundred years in seconds, or leave it out for a key that never expires")
+	}
+	networks, err := parseNetworks(in.Networks)
+	if err != nil {
+		return nil, err
+	}
+	api, err := v.API(who.Tenant, in.API)
+	if errors.Is(err, state.ErrNotFound) {
+		return nil, fieldErrorf("api", "there is no such API; GET …/apis lists those that you may use")
+	}
+	if err == nil {
+		err = applicant.CheckAPI(api)
+	}
+	if err != nil {
+		return nil, err
+	}
+	scopes, err := applicant.chooseScopes(api, in)
+	return &state.APIKey{Tenant: who.Tenant, Application: application, Api: in.API, Name: in.Name, Scopes: scopes, Networks: networks, Lifetime: in.Lifetime}, err
+}
+
+// parseNetworks returns the networks in CIDR notation, without duplicates.
+func parseNetworks(given []string) (networks []string, err error) {
+	if len(given) > maxKeyNetworks {
+		return nil, fieldErrorf("networks", "at most %d", maxKeyNetworks)
+	}
+	for _, text := range given {
+		network, err := match.ParseNetwork(text)
+		if err != nil {
+			return nil, fieldErrorf("networks", "%s", err)
+		}
+		if !slices.Contains(networks, network.String()) {
+			networks = append(networks, network.String())
+		}
+	}
+	return networks, nil
+}

@@ -1,0 +1,274 @@
+package keymanagers
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/keymanagers/match"
+	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/tokens/verify"
+)
+
+// APIKeys manages the API keys of applications (ADR 95). It is safe for concurrent use. Its methods return the
+// same kinds of error as those of Applications.
+type APIKeys struct {
+	Applications *Applications
+	// EachSecret calls fn with each version of a secret cluster key, until fn returns false.
+	EachSecret func(v *state.View, fn func(*seal.Key) bool) error
+}
+
+// NewAPIKey is an API key that was just created. Its text is not stored anywhere.
+type NewAPIKey struct {
+	*state.APIKey
+	Text   seal.Secret
+	Result command.Result // its Seq is the event that announces the key to gateways
+}
+
+// Create creates an API key for an application.
+func (s *APIKeys) Create(ctx context.Context, v *state.View, who *Developer, application string, in *APIKeyInput) (*NewAPIKey, error) {
+	k, err := s.buildRecord(v, who, application, in)
+	if err != nil {
+		return nil, err
+	}
+	return s.store(ctx, v, k)
+}
+
+// Regenerate revokes an API key and creates another with the same settings, in one change. The lifetime of the
+// new key starts now. The new key lacks the scopes that are withheld from the old key.
+func (s *APIKeys) Regenerate(ctx context.Context, v *state.View, who *Developer, application, id string) (*NewAPIKey, error) {
+	old, err := s.Get(v, who, application, id)
+	if errors.Is(err, command.NotFound) && command.HasKey(ctx) { // the first try has revoked the old key
+		if _, err := s.Applications.getForUpdate(v, who, application); err != nil {
+			return nil, err
+		}
+		if made, err := s.findRetried(ctx, v, who.Tenant, application); made != nil || err != nil {
+			return made, err
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	k, err := s.buildRecord(v, who, application, &APIKeyInput{
+		Name: old.GetName(), API: old.GetApi(), Scopes: append([]string{}, old.GetScopes()...), Networks: old.GetNetworks(), Lifetime: old.GetLifetime(), withheld: old.GetWithheld(),
+	})
+	if err != nil {
+		return nil, err
+	}
+	k.Replaces = id
+	return s.store(ctx, v, k)
+}
+
+// store gives k a new key and commits it.
+func (s *APIKeys) store(ctx context.Context, v *state.View, k *state.APIKey) (*NewAPIKey, error) {
+	text := match.FormatAPIKey(seal.GenerateKey())
+	if idem, ok := command.KeyFrom(ctx); ok {
+		// The salt is new each time. Otherwise, reusing an Idempotency-Key could bring a revoked key back.
+		salt := seal.GenerateKey()
+		k.Salt = salt[:16]
+		err := s.EachSecret(v, func(secret *seal.Key) bool {
+			text = deriveAPIKey(secret, idem.Key, k.GetSalt())
+			return false
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	sum := sha256.Sum256([]byte(text))
+	k.Hash = sum[:]
+	k.Id = hashOf(k).ID()
+	result, err := s.Applications.cfg.Propose(ctx, &command.PutAPIKey{Key: k})
+	if err == nil {
+		err = explainRejection(result)
+	}
+	if err == nil {
+		v, err = s.Applications.cfg.View(ctx, state.Stale) // includes the write
+	}
+	if err != nil {
+		return nil, err
+	}
+	stored, err := v.APIKey(k.GetTenant(), k.GetId())
+	if !errors.Is(err, state.ErrNotFound) {
+		return &NewAPIKey{APIKey: stored, Text: seal.Secret(text), Result: result}, err
+	}
+	// The result is that of an earlier try, or the key has already ended.
+	if made, err := s.findRetried(ctx, v, k.GetTenant(), k.GetApplication()); made != nil || err != nil {
+		return made, err
+	}
+	return nil, &Refused{CodeConflict, l10n.New("the API key of this request has been revoked; create another one, with a new Idempotency-Key")}
+}
+
+func explainRejection(r command.Result) error {
+	switch r.Reject {
+	case command.NotReady:
+		return &Refused{CodeLimit, l10n.Format("an application has at most %d API keys, and a tenant at most %d; revoke keys that are unused or have expired",
+			state.MaxAPIKeysOfApplication, state.MaxAPIKeysOfTenant)}
+	case command.Disabled:
+		return &Refused{CodeConflict, l10n.New("the application's owner is disabled or deleted, or the API's rules have just changed; ask an administrator")}
+	}
+	return r.Err()
+}
+
+// deriveAPIKey returns the key for a request with an Idempotency-Key, so that a retry can get the same key.
+func deriveAPIKey(secret *seal.Key, request command.Key, salt []byte) string {
+	mac := hmac.New(sha256.New, secret[:])
+	mac.Write([]byte("keyraft api key\x00"))
+	mac.Write(request[:])
+	mac.Write(salt)
+	return match.FormatAPIKey([32]byte(mac.Sum(nil)))
+}
+
+// findRetried returns the application's key that an earlier request with the same Idempotency-Key has created,
+// or nil.
+func (s *APIKeys) findRetried(ctx context.Context, v *state.View, tenant, application string) (made *NewAPIKey, err error) {
+	idem, ok := command.KeyFrom(ctx)
+	if !ok {
+		return nil, nil
+	}
+	keys, err := v.APIKeysOf(tenant, application)
+	if err != nil {
+		return nil, err
+	}
+	err = s.EachSecret(v, func(secret *seal.Key) bool {
+		for _, k := range keys {
+			text := deriveAPIKey(secret, idem.Key, k.GetSalt())
+			if sum := sha256.Sum256([]byte(text)); hmac.Equal(sum[:], k.GetHash()) {
+				made = &NewAPIKey{APIKey: k, Text: seal.Secret(text), Result: command.Result{Epoch: v.Epoch(), Seq: k.GetSeq(), Head: k.GetSeq()}}
+			}
+		}
+		return made == nil
+	})
+	return made, err
+}
+
+// List returns the API keys of an application, ordered by ID.
+func (s *APIKeys) List(v *state.View, who *Developer, application string) ([]*state.APIKey, error) {
+	if _, err := s.Applications.getForUpdate(v, who, application); err != nil {
+		return nil, err
+	}
+	return v.APIKeysOf(who.Tenant, application)
+}
+
+// Get returns one API key of an application. The error is command.NotFound if there is none.
+func (s *APIKeys) Get(v *state.View, who *Developer, application, id string) (*state.APIKey, error) {
+	keys, err := s.List(v, who, application)
+	if err != nil {
+		return nil, err
+	}
+	if i := slices.IndexFunc(keys, func(k *state.APIKey) bool { return k.GetId() == id }); i >= 0 {
+		return keys[i], nil
+	}
+	return nil, command.NotFound
+}
+
+// Revoke revokes an API key of an application. The result names the revocation's event. If the request has an
+// Idempotency-Key and the key is already revoked, the result names the earlier revocation.
+func (s *APIKeys) Revoke(ctx context.Context, v *state.View, who *Developer, application, id string) (command.Result, error) {
+	if _, err := s.Applications.getForUpdate(v, who, application); err != nil {
+		return command.Result{}, err
+	}
+	if _, err := s.Get(v, who, application, id); err != nil {
+		if earlier, ok := v.Revocation(who.Tenant, "", verify.KindAPIKey, id, 0); ok && command.HasKey(ctx) {
+			return command.Result{Epoch: v.Epoch(), Seq: earlier.Seq, Head: v.Head()}, nil
+		}
+		return command.Result{}, err
+	}
+	now := max(s.Applications.cfg.Now().UnixMilli(), v.Clock()) / 1000
+	result, err := s.Applications.cfg.Propose(ctx, &command.Revoke{Tenant: who.Tenant, TargetKind: verify.KindAPIKey, Target: id, ExpiresAt: now + state.APIKeyRetention})
+	if err != nil {
+		return command.Result{}, err
+	}
+	return result, result.Err()
+}
+
+// Limits of one round of RunReviews.
+const (
+	reviewedTenants = 1024
+	reviewedKeys    = 512
+)
+
+// RunReviews finishes the reviews of API keys that the state machine has begun. A review suspends, narrows or
+// revokes the keys that a change of rules affects. The leader calls RunReviews periodically.
+func (s *APIKeys) RunReviews(ctx context.Context) error {
+	for proposed := true; proposed; {
+		v, err := s.Applications.cfg.View(ctx, state.Stale)
+		if err != nil {
+			return err
+		}
+		tenants, err := v.APIKeyReviews(reviewedTenants)
+		if err != nil {
+			return err
+		}
+		proposed = false
+		for _, tenant := range tenants {
+			if t, ok := v.Tenant(tenant); !ok || t.GetDeletion() != nil {
+				continue // the review is erased with the tenant
+			}
+			result, err := s.Applications.cfg.Propose(ctx, &command.ReviewAPIKeys{Tenant: tenant, Limit: reviewedKeys})
+			if err != nil {
+				return fmt.Errorf("review the API keys of tenant %q: %w", tenant, err)
+			}
+			proposed = proposed || result.Reject == command.Accepted
+		}
+	}
+	return nil
+}
+
+func hashOf(k *state.APIKey) match.APIKeyHash {
+	return match.APIKeyHash(hex.EncodeToString(k.GetHash()))
+}
+
+// PublishedAPIKey converts an API key to the form sent to gateways.
+func PublishedAPIKey(k *state.APIKey) *match.APIKey {
+	out := &match.APIKey{
+		Hash: hashOf(k), Tenant: k.GetTenant(), Application: k.GetApplication(), API: k.GetApi(), Binding: k.GetBinding(),
+		Scope: strings.Join(k.GrantedScopes(), " "), Suspended: k.GetSuspended(), CreatedAt: k.GetCreatedAt() / 1000, ExpiresAt: k.GetExpiresAt(), Head: k.GetHead(),
+	}
+	for _, text := range k.GetNetworks() {
+		network, _ := netip.ParsePrefix(text) // an invalid network contains no address
+		out.Networks = append(out.Networks, network)
+	}
+	return out
+}
+
+// APIKeyInfo is the JSON form of an API key in the management APIs. It does not contain the key or its hash.
+// Times are Unix seconds.
+type APIKeyInfo struct {
+	ID          string   `json:"id"`
+	Name        string   `json:"name,omitempty"`
+	Application string   `json:"application"`
+	API         string   `json:"api"`
+	State       string   `json:"state"` // active, suspended or expired
+	Scopes      []string `json:"scopes"`
+	Withheld    []string `json:"withheld_scopes,omitempty"`
+	Networks    []string `json:"networks"`
+	CreatedAt   int64    `json:"created_at"`
+	ExpiresAt   int64    `json:"expires_at,omitempty"`
+}
+
+// DescribeAPIKey returns the JSON form of k at the given time. The key is suspended while its API refuses it.
+func DescribeAPIKey(v *state.View, k *state.APIKey, now time.Time) APIKeyInfo {
+	info := APIKeyInfo{
+		ID: k.GetId(), Name: k.GetName(), Application: k.GetApplication(), API: k.GetApi(), State: "active",
+		Scopes: append([]string{}, k.GrantedScopes()...), Withheld: k.GetWithheld(), Networks: append([]string{}, k.GetNetworks()...),
+		CreatedAt: k.GetCreatedAt() / 1000, ExpiresAt: k.GetExpiresAt(),
+	}
+	api, _ := v.API(k.GetTenant(), k.GetApi())
+	switch {
+	case k.GetExpiresAt() != 0 && now.Unix() >= k.GetExpiresAt():
+		info.State = "expired"
+	case k.GetSuspended() || !api.AcceptsOwnTokens() || api.GetKeysOff():
+		info.State = "suspended"
+	}
+	return info
+}
