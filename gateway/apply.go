@@ -69,6 +69,9 @@ func (g *Gateway) applyLocked(d *wire.Delta, since *uint64) (moved bool, err err
 		default:
 			next.keys.normalizeIssuer(e)
 			adds = append(adds, e)
+			if e.Kind == verify.KindAPIKey && (e.Issuer == "" || e.Issuer == ownIssuer) {
+				changed = append(changed, e)
+			}
 		}
 	}
 	if len(adds) > 0 && v.set.len()+len(adds) > g.cfg.MaxRevocations {
@@ -148,6 +151,7 @@ func (g *Gateway) sweepExpired() {
 	next := *g.view.Load()
 	next.swept = max(next.swept, cutoff)
 	next.windows = next.windows.withoutExpired(cutoff)
+	next.keys = next.keys.withoutExpiredAPIKeys(cutoff)
 	g.publishView(next)
 	next.set.sweepExpired(cutoff)
 }

@@ -20,19 +20,19 @@ import (
 
 // Format of the cache file:
 //
-//	magic "KRGWC" | version byte 2
+//	magic "KRGWC" | version byte 3
 //	int64 write time in Unix seconds, not before the time up to which expired revocations were dropped
 //	uint64 epoch (raised by each restore) | uint64 last event number | 32-byte key for hashing targets
 //	byte: 1 if any revocation has an issuer | byte: 1 if any has no issuer
 //	uint32 length, key document with the cluster ID (wire.Keys as JSON)
 //	uint32 length, revocations caused by backup restores (wire.Delta)
-//	repeated: uint32 length, key managers and APIs (wire.Delta); ends with length 0
+//	repeated: uint32 length, key managers, APIs and hashes of API keys (wire.Delta); ends with length 0
 //	uint64 count, 32-byte revocations: target hash (two words), event number, issued before, expires
 //	SHA-256 of all preceding bytes
 //
 // Integers are big-endian. The file is replaced atomically. An invalid file is ignored completely.
 const (
-	cacheMagic   = "KRGWC\x02"
+	cacheMagic   = "KRGWC\x03"
 	recordSize   = 32
 	maxCacheAge  = 24 * time.Hour // older files would need a snapshot anyway
 	maxFromAhead = 5 * time.Minute
@@ -136,7 +136,7 @@ func readCache(r io.Reader, limit int) (*cacheFile, error) {
 		return nil, err
 	}
 	if string(head[:len(cacheMagic)]) != cacheMagic {
-		return nil, fmt.Errorf("%w: its format is not version 2", errCache)
+		return nil, fmt.Errorf("%w: its format is not version 3", errCache)
 	}
 	b := head[len(cacheMagic):]
 	c := &cacheFile{

@@ -84,7 +84,10 @@ type nodeResponse struct {
 }
 
 // registryKinds lists the event kinds that polls and snapshots request in addition to revocations and keys.
-const registryKinds = wire.KindManager + "," + wire.KindAPI
+const registryKinds = olderRegistryKinds + "," + wire.KindAPIKeyHash
+
+// olderRegistryKinds lists those that an older node knows. A cluster with such a node has no API keys.
+const olderRegistryKinds = wire.KindManager + "," + wire.KindAPI
 
 // do sends an authenticated request. If the node rejects the credential, it reloads the credential and
 // retries once if it has changed.
@@ -147,7 +150,7 @@ func (c *client) get(ctx context.Context, clock Clock, address, accept string, l
 	if a.body, err = readBounded(resp.Body, limit); err != nil {
 		return nil, err
 	}
-	a.status, a.hasRegistry = resp.StatusCode, resp.Header.Get(wire.HeaderAlso) == registryKinds
+	a.status, a.hasRegistry = resp.StatusCode, strings.HasPrefix(resp.Header.Get(wire.HeaderAlso), olderRegistryKinds)
 	if ms, err := strconv.ParseUint(resp.Header.Get(wire.HeaderAge), 10, 32); err == nil { // older nodes send none
 		a.age = time.Duration(ms) * time.Millisecond
 	}
@@ -245,7 +248,7 @@ func (c *client) snapshot(ctx context.Context, clock Clock, node string, put fun
 	if clusterTime, err := strconv.ParseInt(resp.Header.Get(wire.HeaderClock), 10, 64); err == nil && clusterTime > 0 {
 		at.made = clusterTime
 	}
-	at.hasRegistry = resp.Header.Get(wire.HeaderAlso) == registryKinds
+	at.hasRegistry = strings.HasPrefix(resp.Header.Get(wire.HeaderAlso), olderRegistryKinds)
 	at.Snapshot, err = wire.DecodeSnapshot(&idleTimeoutReader{resp.Body, idle}, put)
 	return at, err
 }

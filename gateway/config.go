@@ -63,6 +63,9 @@ type Config struct {
 	// ContextRemoved means that the proxy strips the API's context path from the URL. Otherwise, a URL
 	// outside the context path matches none of the API's resources.
 	ContextRemoved bool
+	// APIKeyHeaders names the headers that may hold an API key, unless the API names its own. The default is
+	// ApiKey and X-API-Key. See Gateway.APIKeyHeaders.
+	APIKeyHeaders []string
 	// Skew is the allowed clock difference. Default 60 s, maximum 10 min.
 	Skew time.Duration
 	// OpaqueTTL is how long the introspection result of an opaque token is cached. Default 5 s, maximum 60 s.
@@ -147,6 +150,9 @@ func (c *Config) applyDefaults() error {
 	}
 	if strings.Trim(c.Instance, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.") != "" || len(c.Instance) > 64 {
 		return errors.New("gateway: the instance may have 64 letters, digits, '-', '_' and '.'")
+	}
+	if len(c.APIKeyHeaders) == 0 {
+		c.APIKeyHeaders = []string{match.HeaderAPIKey, match.HeaderXAPIKey}
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)

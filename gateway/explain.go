@@ -40,6 +40,9 @@ func (g *Gateway) Explain(ctx context.Context, r Request) Explanation {
 	if e == g.anonymous {
 		return ExplainAnonymous()
 	}
+	if r.UsesAPIKey() {
+		return explainAPIKeyDecision(refusal)
+	}
 	if refusal == nil {
 		return ExplainAccepted(rules, tenant, r.Token, e.claims.verifier.manager)
 	}
@@ -118,6 +121,9 @@ func (g *Gateway) decideSafely(ctx context.Context, r *Request) (e *entry, refus
 			e, refusal = nil, newRefusal(Internal)
 		}
 	}()
+	if r.UsesAPIKey() {
+		return g.decideAPIKey(r)
+	}
 	return g.decideRequest(ctx, r)
 }
 

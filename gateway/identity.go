@@ -2,13 +2,14 @@ package gateway
 
 import (
 	"log/slog"
+	"net/netip"
 	"strings"
 
 	"github.com/keyraft/keyraft/tokens/verify"
 )
 
-// Request describes a token and the HTTP request that presented it. Token is required, except for a
-// public resource and a CORS preflight. The other fields enable further checks.
+// Request describes a token and the HTTP request that presented it. Token or APIKey is required, except
+// for a public resource and a CORS preflight. The other fields enable further checks.
 type Request struct {
 	Scheme string // Authorization scheme: Bearer (the default) or DPoP
 	Token  string
@@ -16,6 +17,11 @@ type Request struct {
 	Tenant string // tenant of the API and key managers; default Config.Tenant
 	Method string // HTTP method, for resource matching and DPoP
 	URL    string // the URL that the client requested; a path is enough except for DPoP
+	// APIKey is the value of a header that Gateway.APIKeyHeaders names. It is ignored if the request has a token.
+	APIKey string
+	// ClientAddress is the client's IP address, from a source that the client cannot forge. Without it, an API
+	// key that is limited to networks is rejected.
+	ClientAddress netip.Addr
 	// MethodOverride is the optional value of a header such as X-HTTP-Method-Override. The token must be
 	// valid for both this method and Method.
 	MethodOverride string
@@ -38,7 +44,7 @@ type Identity struct {
 	Issuer     string `json:"issuer"`
 	Subject    string `json:"subject"`
 	// Principal is the kind of subject: "user", "client", or "workload" for a trusted issuer's subject
-	// without an account. It is empty for third-party tokens.
+	// without an account. It is PrincipalAPIKey for an API key, and empty for third-party tokens.
 	Principal   string   `json:"principal,omitempty"`
 	ClientID    string   `json:"client_id"`
 	Application string   `json:"application,omitempty"`

@@ -23,6 +23,7 @@ type keyring struct {
 	apis      []match.API     // from Config.APIs
 	only      string          // the credential's tenant; empty if it covers several or all
 	at        uint64
+	apiKeys   apiKeySet
 }
 
 // verifier holds a key manager with the keys and rules for verifying its tokens.

@@ -85,7 +85,8 @@ const (
 
 // allReasons returns every Reason value.
 func allReasons() []Reason {
-	return []Reason{NoToken, BadScheme, NotSynced, Stale, Malformed, UnknownAPI, APIDisabled, UnknownIssuer, KeyManagerDisabled,
+	return []Reason{UnknownAPIKey, WrongAPI, APIKeysOff, NotSubscribed, WrongNetwork,
+		NoToken, BadScheme, NotSynced, Stale, Malformed, UnknownAPI, APIDisabled, UnknownIssuer, KeyManagerDisabled,
 		KeyManagerNotAtAPI, ExchangeNeeded, AmbiguousPath, UnknownResource, UnknownKey, BadSignature, WrongType, Expired, NotYetValid, WrongAudience, Inactive, Revoked,
 		Bound, Unbound, BadProof, ProofUsed, ProofsFull, InsufficientScope, Unreachable, Internal}
 }

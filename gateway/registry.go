@@ -11,8 +11,10 @@ import (
 	"github.com/keyraft/keyraft/tokens/verify"
 )
 
-// isRegistryKind reports whether events of this kind describe a key manager or an API.
-func isRegistryKind(kind string) bool { return kind == wire.KindManager || kind == wire.KindAPI }
+// isRegistryKind reports whether events of this kind describe a key manager, an API or an API key.
+func isRegistryKind(kind string) bool {
+	return kind == wire.KindManager || kind == wire.KindAPI || kind == wire.KindAPIKeyHash
+}
 
 // withRegistry applies the key manager and API changes in events and returns the resulting keyring. It does
 // not modify k. A key manager or API whose new definition is invalid is disabled.
@@ -25,8 +27,10 @@ func (k *keyring) withRegistry(events []*wire.Event, log *slog.Logger) (*keyring
 		last[[3]string{e.Kind, e.Tenant, e.Target}] = i
 	}
 	c := k.beginChange()
+	c.next.apiKeys = k.apiKeys.withEvents(events, log)
 	for i, e := range events {
 		switch {
+		case isAPIKeyKind(e.Kind):
 		case last[[3]string{e.Kind, e.Tenant, e.Target}] != i:
 		case e.Kind == wire.KindAPI:
 			c.applyAPI(e, log)
@@ -154,6 +158,9 @@ func (k *keyring) registryEvents(yield func(*wire.Event) bool) {
 		e.Seq = seq
 		return yield(&e)
 	}
+	if !k.apiKeys.putEvents(put) {
+		return
+	}
 	for tenant := range k.off {
 		if !put(wire.Event{Tenant: tenant, Kind: wire.KindManager, Target: match.Resident, Data: []byte(`{"enabled":false}`)}) {
 			return
@@ -172,6 +179,7 @@ func (k *keyring) registryEvents(yield func(*wire.Event) bool) {
 		for _, r := range a.Resources {
 			out.Resources = append(out.Resources, wire.Resource{Method: r.Method, Path: r.Path, Scopes: r.Scopes, Public: r.Public})
 		}
+		out.Keys = a.Keys
 		data, ok := wire.EncodeData(out)
 		if !ok {
 			data, _ = wire.EncodeData(wire.API{Tenant: a.Tenant, Name: a.Name})

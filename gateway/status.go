@@ -52,6 +52,7 @@ type Counts struct {
 	Revocations    int               `json:"revocations"`
 	Issuers        int               `json:"issuers"`
 	Keys           int               `json:"keys"`
+	APIKeys        int               `json:"api_keys"`
 	CachedTokens   int64             `json:"cached_tokens"`
 	CacheBytes     int64             `json:"cache_bytes"`
 	Accepted       uint64            `json:"accepted"`
@@ -100,7 +101,7 @@ func (g *Gateway) countsNow(v *view) Counts {
 	c := &g.counts
 	issuers, keys := v.keys.count()
 	out := Counts{
-		Revocations: v.set.len() + v.windows.len(), Issuers: issuers, Keys: keys,
+		Revocations: v.set.len() + v.windows.len(), Issuers: issuers, Keys: keys, APIKeys: v.keys.apiKeys.count,
 		CachedTokens: g.cache.entries.Load(), CacheBytes: g.cache.bytes.Load(),
 		Accepted: c.accepted.Load(), AcceptedStale: c.open.Load(), CacheMisses: c.misses.Load(),
 		Refused: make(map[Reason]uint64), Polls: c.polls.Load(), Deltas: c.pages.Load(), Snapshots: c.snapshots.Load(),

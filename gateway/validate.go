@@ -133,6 +133,11 @@ func (g *Gateway) resolveToken(ctx context.Context, u *resolvedRequest, v *view)
 	if strings.HasPrefix(u.Token, opaquePrefix) {
 		return g.resolveOpaque(ctx, id, &miss, nil)
 	}
+	if match.LooksLikeAPIKey(u.Token) { // it must not be introspected at a third party
+		refusal := newRefusal(WrongType)
+		refusal.Message = "this is an API key; send it in the API's key header, such as ApiKey"
+		return nil, nil, refusal
+	}
 	return g.verify(ctx, id, &miss, v)
 }
 

@@ -19,7 +19,7 @@ const (
 	headerClient  = "X-Keyraft-Client"
 	headerScope   = "X-Keyraft-Scope"
 	headerIssuer  = "X-Keyraft-Issuer"    // a subject is unique only within its issuer (RFC 7519 §4.1.2)
-	headerKind    = "X-Keyraft-Principal" // user, client or workload; empty for other issuers' tokens
+	headerKind    = "X-Keyraft-Principal" // user, client, workload or apikey; empty for other issuers' tokens
 	headerReason  = "X-Keyraft-Reason"
 	headerAPI     = "X-Keyraft-Api"
 )

@@ -81,6 +81,7 @@ func (s *Server) readCheck(attributes *authv3.AttributeContext, in *inputs) {
 	for _, h := range request.GetHeaderMap().GetHeaders() { // used instead of the map with encode_raw_headers
 		readHeader(s, in, h.GetKey(), cmp.Or(string(h.GetRawValue()), h.GetValue()))
 	}
+	s.readSourceAddress(attributes, in)
 	in.setTarget(request.GetMethod(), request.GetScheme(), request.GetHost(), request.GetPath())
 	// Envoy sends all headers of the client, so only the route's configuration may name the API.
 	extensions := attributes.GetContextExtensions()

@@ -3,6 +3,7 @@ package forwardauth
 import (
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -58,6 +59,9 @@ type inputs struct {
 	seen     [inputCount]bool
 	override string // the method from a method override header
 	problem  string // why the request is ambiguous; empty if it is not
+
+	keys    keyHeaders
+	address netip.Addr // of the client; read only for a request with an API key
 }
 
 // readHeader copies a request header's value to `in` if the gateway needs it to allow or deny the request. It
@@ -74,6 +78,7 @@ func readHeader[Text string | []byte](s *Server, in *inputs, name, value Text) {
 		in.values[i] = string(value)
 		return
 	}
+	noteAPIKey(&in.keys, name, value)
 	if isOverrideHeader(name) && len(value) > 0 {
 		method := string(value)
 		if in.override != "" && !strings.EqualFold(in.override, method) || strings.Contains(method, ",") {
@@ -131,6 +136,9 @@ func (s *Server) buildRequest(in *inputs) (r gateway.Request, problem string) {
 	r.Token = strings.TrimLeft(r.Token, " ")
 	if isTokenScheme(r.Scheme) && hasSeparator(r.Token) {
 		return r, "the Authorization header holds more than one token"
+	}
+	if problem = s.addAPIKey(in, &r); problem != "" {
+		return r, problem
 	}
 	if strings.HasPrefix(r.URL, "/") && v[inProto] != "" && v[inHost] != "" {
 		// The client chooses the host. A host with a delimiter would change the path that is checked.

@@ -102,6 +102,7 @@ func allSeries() []series {
 		one("synced", "1 while the age of the head is within the staleness limit.", gauge, func(s *gateway.Status) float64 { return boolToFloat(s.State == gateway.Synced) }),
 		one("revocations", "Live revocations.", gauge, func(s *gateway.Status) float64 { return float64(s.Counts.Revocations) }),
 		one("keys", "Verification keys.", gauge, func(s *gateway.Status) float64 { return float64(s.Counts.Keys) }),
+		one("api_keys", "API keys that the gateway holds.", gauge, func(s *gateway.Status) float64 { return float64(s.Counts.APIKeys) }),
 		one("cached_tokens", "Tokens in the decision cache.", gauge, func(s *gateway.Status) float64 { return float64(s.Counts.CachedTokens) }),
 		one("cache_bytes", "Bytes of the decision cache.", gauge, func(s *gateway.Status) float64 { return float64(s.Counts.CacheBytes) }),
 		one("accepted_total", "Tokens accepted.", counter, func(s *gateway.Status) float64 { return float64(s.Counts.Accepted) }),

@@ -73,6 +73,13 @@ type Config struct {
 	// TenantHeader optionally names the header in which the proxy sends the API's tenant. The proxy must
 	// overwrite any client value, because the tenant selects the trusted issuers.
 	TenantHeader string
+	// APIKeyHeaders is Gateway.APIKeyHeaders. If it is nil, API keys are ignored.
+	APIKeyHeaders func(tenant, api string) []string
+	// ClientAddressHeader names the header to which the proxy adds the client's address. The default is
+	// X-Forwarded-For. TrustedHops is the number of proxies that add to it; the default is 1. The address
+	// matters only for API keys that are limited to networks.
+	ClientAddressHeader string
+	TrustedHops         int
 	// ErrorProfile is ProfileWSO2, or "none" (the default) for rejections without a body.
 	ErrorProfile string
 	// CheckPreflights makes CORS preflights need a token, like other requests. By default preflights pass,

@@ -12,6 +12,7 @@ import (
 func (s *Server) handleValidate(c *fasthttp.RequestCtx) {
 	var in inputs
 	s.readHeaders(c, &in)
+	s.readClientAddress(c, &in)
 	readAPIParameter(c, &in)
 	if in.values[inMethod] == "" && c.IsOptions() && in.hasPreflightHeaders() {
 		in.values[inMethod] = fasthttp.MethodOptions // the proxy has kept the client's method

@@ -5,6 +5,8 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
+
+	"github.com/keyraft/keyraft/keymanagers/match"
 )
 
 // Event kinds that carry the current definition of a key manager or API. Data is a Manager or an API, or null
@@ -66,6 +68,8 @@ type API struct {
 	KeyManagerIDs []uint64    `json:"key_manager_ids,omitempty"` // in the same order as KeyManagers
 	Audience      []string    `json:"audience,omitempty"`
 	Resources     []Resource  `json:"resources,omitempty"`
+
+	Keys match.APIKeyRule `json:"api_keys,omitzero"`
 }
 
 // Resource lists the scopes for one method and path of an API. A token needs any one of them.

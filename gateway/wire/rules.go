@@ -50,6 +50,7 @@ func (a *API) BuildRules() *match.API {
 		Tenant: a.Tenant, Name: a.Name, Disabled: !a.Enabled || a.KeyManagers != nil && len(a.KeyManagers) == 0,
 		KeyManagers: a.KeyManagers, IDs: a.KeyManagerIDs, Audience: a.Audience, Context: a.Context,
 	}
+	out.Keys = a.Keys
 	for _, r := range a.Resources {
 		out.Resources = append(out.Resources, match.Resource{Method: r.Method, Path: r.Path, Scopes: r.Scopes, Public: r.Public})
 	}

@@ -203,6 +203,10 @@ type Gateway struct {
 
 	ClientCertHeader string `key:"client_cert_header" help:"Header in which the proxy passes the client certificate, such as Client-Cert (RFC 9440). The proxy must overwrite the certificate header in client requests. Without client_cert_header, the gateway rejects certificate-bound tokens."`
 
+	APIKeyHeader        []string `key:"api_key_header" help:"Headers that may hold an API key, unless the API names its own header. If empty, the gateway reads ApiKey and X-API-Key."`
+	ClientAddressHeader string   `key:"client_address_header" default:"X-Forwarded-For" help:"Header in which the proxy passes the client's IP address, for API keys that are limited to networks. The proxy must overwrite the header, or add the address at its end."`
+	TrustedHops         int      `key:"trusted_hops" default:"1" min:"1" max:"16" help:"Number of your proxies that each add an address to client_address_header. The gateway counts this many entries from the right."`
+
 	LogFormat       string        `key:"log_format" default:"text" oneof:"text json" help:"Format of the log on standard error."`
 	LogLevel        string        `key:"log_level" default:"info" oneof:"debug info warn error" help:"Minimum level of logged messages."`
 	ShutdownTimeout time.Duration `key:"shutdown_timeout" default:"15s" min:"1s" max:"10m" help:"Time that the gateway has after SIGTERM to finish its requests."`

@@ -282,6 +282,10 @@ func (g Gateway) Validate() error {
 	k.checkTLS(g.TLS)
 	k.checkHeader("client_cert_header", g.ClientCertHeader)
 	k.checkHeader("tenant_header", g.TenantHeader)
+	k.checkHeader("client_address_header", g.ClientAddressHeader)
+	for _, name := range g.APIKeyHeader {
+		k.checkHeader("api_key_header", name)
+	}
 	if g.GossipAddr == "" {
 		if g.GossipAdvertise != "" || g.GossipKeyFile != "" {
 			k.addError("gossip_addr", "is missing although other gossip settings are there", "set it, or remove them", "gossip_advertise_addr", "gossip_key_file")

@@ -1,0 +1,20 @@
+package forwardauth
+
+import "testing"
+
+// FuzzPickAddress checks that nothing a client puts into X-Forwarded-For changes the address that proxies added.
+func FuzzPickAddress(f *testing.F) {
+	for _, seed := range []string{"", ",", "10.0.0.1", "10.0.0.1, [::1]:80,", "unknown"} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, forged string) {
+		one := pickAddress([]string{forged + ", ::ffff:192.0.2.7"}, 1)
+		two := pickAddress([]string{forged, "192.0.2.7:4711, 10.0.0.2"}, 2)
+		if one.String() != "192.0.2.7" || two != one {
+			t.Errorf("%q gives %v and %v", forged, one, two)
+		}
+		if got := pickAddress([]string{"192.0.2.7"}, 2); got.IsValid() {
+			t.Errorf("a list that is too short gives %v", got)
+		}
+	})
+}

@@ -1,0 +1,20 @@
+package wire
+
+import (
+	"strings"
+	"testing"
+)
+
+func FuzzParseAPIKey(f *testing.F) {
+	id := strings.Repeat("a", 24)
+	start := `{"hash":"` + strings.Repeat("a", 64) + `","tenant":"default","binding":1`
+	for _, seed := range []string{"", "null", start + `}`, start + `,"networks":["192.0.2.0/24"]}`, start + `,"referrers":["a"]}`} {
+		f.Add([]byte(seed))
+	}
+	f.Fuzz(func(t *testing.T, data []byte) {
+		k, err := ParseAPIKey(&Event{Tenant: "default", Target: id, Data: data})
+		if err == nil && (k.Hash.ID() != id || k.Tenant != "default" || string(data) == start+`,"referrers":["a"]}`) {
+			t.Errorf("accepted %s", data)
+		}
+	})
+}
