@@ -8601,6 +8601,189 @@ paths:
         '500': {$ref: '#/components/responses/P500'}
         '502': {$ref: '#/components/responses/P502'}
         '503': {$ref: '#/components/responses/P503'}
+  /devportal/v1/applications/{id}/apis:
+    get:
+      operationId: listApplicationAPIs
+      tags: [Applications]
+      summary: List the APIs for which the application may have API keys
+      x-keyraft-tenanted: true
+      security: [{developer: []}]
+      parameters:
+        - $ref: '#/components/parameters/Id'
+        - $ref: '#/components/parameters/Limit'
+        - $ref: '#/components/parameters/Cursor'
+        - $ref: '#/components/parameters/Search'
+      responses:
+        '200':
+          description: The list
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/OfferedAPIList'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+  /devportal/v1/applications/{id}/api-keys:
+    get:
+      operationId: listApplicationAPIKeys
+      tags: [Applications]
+      summary: List the application's API keys
+      x-keyraft-tenanted: true
+      security: [{developer: []}]
+      parameters:
+        - $ref: '#/components/parameters/Id'
+      responses:
+        '200':
+          description: The list
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/APIKeyList'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+    post:
+      operationId: createAPIKey
+      tags: [Applications]
+      summary: Create an API key for one API
+      description: The key is shown only once. The server waits up to 2 s until the gateways have it. Fails with 403 if the API does not admit the application.
+      x-keyraft-tenanted: true
+      security: [{developer: []}]
+      parameters:
+        - $ref: '#/components/parameters/Id'
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/WaitGateways'
+        - $ref: '#/components/parameters/Timeout'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/APIKeyRequest'}
+      responses:
+        '201':
+          description: The key
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+            Location: {$ref: '#/components/headers/Location'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/NewAPIKey'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '409': {$ref: '#/components/responses/P409'}
+        '413': {$ref: '#/components/responses/P413'}
+        '415': {$ref: '#/components/responses/P415'}
+        '422': {$ref: '#/components/responses/P422'}
+        '429': {$ref: '#/components/responses/P429'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+  /devportal/v1/applications/{id}/api-keys/{key}:
+    get:
+      operationId: getAPIKey
+      tags: [Applications]
+      summary: Get an API key, without its text
+      x-keyraft-tenanted: true
+      security: [{developer: []}]
+      parameters:
+        - $ref: '#/components/parameters/Id'
+        - $ref: '#/components/parameters/KeyId'
+      responses:
+        '200':
+          description: The key
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/APIKey'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+    delete:
+      operationId: revokeAPIKey
+      tags: [Applications]
+      summary: Revoke an API key
+      x-keyraft-tenanted: true
+      security: [{developer: []}]
+      parameters:
+        - $ref: '#/components/parameters/Id'
+        - $ref: '#/components/parameters/KeyId'
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/WaitGateways'
+        - $ref: '#/components/parameters/Timeout'
+      responses:
+        '200':
+          description: The receipt, if one was requested
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Revocation'}
+        '204':
+          description: Revoked
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '409': {$ref: '#/components/responses/P409'}
+        '413': {$ref: '#/components/responses/P413'}
+        '415': {$ref: '#/components/responses/P415'}
+        '422': {$ref: '#/components/responses/P422'}
+        '429': {$ref: '#/components/responses/P429'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+  /devportal/v1/applications/{id}/api-keys/{key}/regenerate:
+    post:
+      operationId: regenerateAPIKey
+      tags: [Applications]
+      summary: Revoke an API key and create another with the same settings
+      x-keyraft-tenanted: true
+      security: [{developer: []}]
+      parameters:
+        - $ref: '#/components/parameters/Id'
+        - $ref: '#/components/parameters/KeyId'
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/WaitGateways'
+        - $ref: '#/components/parameters/Timeout'
+      responses:
+        '200':
+          description: The new key, which has a new ID
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/NewAPIKey'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '409': {$ref: '#/components/responses/P409'}
+        '413': {$ref: '#/components/responses/P413'}
+        '415': {$ref: '#/components/responses/P415'}
+        '422': {$ref: '#/components/responses/P422'}
+        '429': {$ref: '#/components/responses/P429'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
   /api/am/devportal/v3/applications:
     get:
       operationId: listWSO2Applications
@@ -9524,6 +9707,34 @@ paths:
         '422': {$ref: '#/components/responses/P422'}
         '500': {$ref: '#/components/responses/P500'}
         '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/api-keys:
+    get:
+      operationId: listAPIKeys
+      tags: [Applications]
+      summary: List the API keys of all of the tenant's applications
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/Limit'
+        - $ref: '#/components/parameters/Cursor'
+        - $ref: '#/components/parameters/Search'
+        - {name: api, in: query, schema: {type: string}}
+        - {name: application, in: query, schema: {type: string}}
+      responses:
+        '200':
+          description: The list
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/APIKeyList'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/pending-changes:
     get:
       operationId: listPendingChanges
@@ -9735,7 +9946,7 @@ components:
     Wait: {name: wait, in: query, description: 'How long to wait for new events, in seconds or as a duration such as `30s`. The maximum is one minute', schema: {type: string}}
     Instance: {name: instance, in: query, description: Name of this gateway process in receipts, schema: {type: string, pattern: '^[A-Za-z0-9_.-]{0,64}$'}}
     Kinds: {name: kinds, in: query, description: Comma-separated event kinds to return. A poll that omits any revocation kind does not acknowledge events., schema: {type: string}}
-    Also: {name: also, in: query, description: 'Additional event kinds to return: `manager,api` for key managers and APIs. The response header `X-Keyraft-Also` lists the included kinds. Older nodes omit these events', schema: {type: string}}
+    Also: {name: also, in: query, description: 'Additional event kinds to return: `manager,api` for key managers and APIs, and `apikey_hash` for API keys. The response header `X-Keyraft-Also` lists the included kinds. Older nodes omit these events', schema: {type: string}}
     FailMode: {name: X-Keyraft-Fail-Mode, in: header, description: 'How the gateway behaves when its revocation data is stale. If omitted, receipts assume `open`', schema: {type: string, enum: [closed, open]}}
     Bound: {name: X-Keyraft-Bound-Ms, in: header, description: "Age of the gateway's head, in milliseconds, at which its fail mode applies", schema: {type: integer, minimum: 1}}
     Require: {name: require, in: query, description: 'With `leader`, the check also fails if no leader is reachable', schema: {type: string, enum: [leader]}}
@@ -10099,7 +10310,7 @@ components:
         seq: {type: integer, format: int64, minimum: 1}
         tenant: {type: string}
         issuer: {type: string, description: The current name of the issuer. The event also applies to the names in former_issuers of GatewayKeys}
-        kind: {type: string, enum: [token, grant, root, client, subject, application, apikey, keymanager, key, keys, manager, api]}
+        kind: {type: string, enum: [token, grant, root, client, subject, application, apikey, keymanager, key, keys, manager, api, apikey_hash]}
         target: {type: string}
         issued_before: {type: integer, format: int64, description: '0 means not set'}
         expires_at: {type: integer, format: int64, description: '0 means that the event applies until it is replaced'}
@@ -10207,6 +10418,12 @@ components:
               enabled: {type: boolean}
               key_managers: {description: '"all", or a list of names'}
               key_manager_ids: {type: array, items: {type: integer, format: int64}, description: 'IDs of the key managers in `key_managers`, in the same order'}
+              api_keys:
+                type: object
+                properties:
+                  binding: {type: integer, format: int64, description: A number that each of the API's keys has too}
+                  'off': {type: boolean}
+                  header: {type: string}
               audience: {type: array, items: {type: string}}
               resources: {type: array, items: {$ref: '#/components/schemas/APIResource'}}
         next_cursor: {type: string}
@@ -10959,6 +11176,84 @@ components:
       properties:
         keep: {$ref: '#/components/schemas/Duration'}
       additionalProperties: false
+    APIKeyRequest:
+      type: object
+      required: [api]
+      properties:
+        api: {type: string, description: Name of the API}
+        name: {type: string, description: Where the key is used}
+        scopes: {type: array, maxItems: 100, items: {type: string}, description: Defaults to all scopes of the API that the application may have}
+        networks: {type: array, maxItems: 32, items: {type: string}, description: IP addresses or CIDR networks from which the key may be used. Defaults to all}
+        expires_in:
+          description: Seconds, or a duration such as `720h`. If omitted or 0, the key never expires
+          oneOf:
+            - {type: integer, format: int64, minimum: 0}
+            - {type: string}
+      additionalProperties: false
+    APIKey:
+      type: object
+      required: [id, application, api, state, scopes, networks, created_at]
+      properties:
+        id: {type: string, description: The first 24 hexadecimal digits of the key's SHA-256}
+        name: {type: string}
+        application: {type: string}
+        api: {type: string}
+        state: {type: string, enum: [active, suspended, expired], description: A key is suspended while its API refuses it}
+        scopes: {type: array, items: {type: string}}
+        withheld_scopes: {type: array, items: {type: string}, description: Scopes of the key that the application may not have at present}
+        networks: {type: array, items: {type: string}}
+        created_at: {type: integer, format: int64}
+        expires_at: {type: integer, format: int64, description: Absent if the key never expires}
+    NewAPIKey:
+      type: object
+      required: [id, application, api, state, scopes, networks, created_at, key, header]
+      properties:
+        id: {type: string, description: The first 24 hexadecimal digits of the key's SHA-256}
+        name: {type: string}
+        application: {type: string}
+        api: {type: string}
+        state: {type: string, enum: [active, suspended, expired], description: A key is suspended while its API refuses it}
+        scopes: {type: array, items: {type: string}}
+        withheld_scopes: {type: array, items: {type: string}, description: Scopes of the key that the application may not have at present}
+        networks: {type: array, items: {type: string}}
+        created_at: {type: integer, format: int64}
+        expires_at: {type: integer, format: int64, description: Absent if the key never expires}
+        key: {type: string, pattern: '^krk1_[0-9A-Za-z]{49}$'}
+        header: {type: string, description: The request header to send the key in}
+        seq: {type: integer, format: int64, description: 'Only with `wait=gateways`, like head, receipt and complete'}
+        head: {type: integer, format: int64}
+        receipt:
+          type: array
+          items:
+            type: object
+            required: [gateway, head, ms, ok]
+            properties:
+              gateway: {type: string}
+              instance: {type: string}
+              head: {type: integer, format: int64}
+              ms: {type: integer, nullable: true}
+              ok: {type: boolean}
+        complete: {type: boolean}
+    APIKeyList:
+      type: object
+      required: [items]
+      properties:
+        items: {type: array, items: {$ref: '#/components/schemas/APIKey'}}
+        next_cursor: {type: string}
+    OfferedAPIList:
+      type: object
+      required: [items]
+      properties:
+        items:
+          type: array
+          items:
+            type: object
+            required: [name, scopes]
+            properties:
+              name: {type: string}
+              context: {type: string}
+              scopes: {type: array, items: {type: string}, description: Scopes of the API that the application may have}
+        next_cursor: {type: string}
     RevocationRequest:
       type: object
       description: Exactly one target, and optionally issued_before
@@ -10967,6 +11262,7 @@ components:
         client_id: {type: string, description: 'Revokes everything issued to this client, including in tenants that it is shared with'}
         subject: {type: string, description: 'Revokes everything issued for a user, identified by ID, user name or any subject that a client knows. Also accepts other subjects of valid tokens'}
         application: {type: string, description: Revokes everything issued to this application's clients}
+        api_key: {type: string, description: 'Revokes an API key, identified by its ID or its text. `token` accepts the text too'}
         key_id: {type: string, description: Revokes all tokens signed with this key}
         root: {type: string, description: 'Revokes all tokens in a delegation tree, identified by the jti of its first token'}
         all: {type: boolean, description: 'Revokes everything in the tenant. All users must sign in again, and all clients need new tokens'}
@@ -11040,6 +11336,7 @@ components:
         api: {type: string, description: 'The API where the token is used. If omitted, the token is checked without the rules of an API'}
         method: {type: string, description: 'HTTP method of the API request. If omitted, the token must be valid for every method'}
         url: {type: string, description: 'The full URL or path, as the client sent it. If omitted, the token must be valid for every resource'}
+        address: {type: string, description: "The client's IP address, if `token` is an API key that is limited to networks"}
         context_removed: {type: boolean, description: "If true, `url` does not include the API's context, as for a gateway with the setting `context_removed`"}
         audience:
           description: The setting `audience` of the gateway
@@ -11506,6 +11803,8 @@ components:
         resources: {type: array, maxItems: 1000, items: {$ref: '#/components/schemas/APIResource'}, description: 'If the list is not empty, requests that match no resource are rejected'}
         enabled: {type: boolean, description: 'If false, all tokens are rejected for this API'}
         audience_access: {$ref: '#/components/schemas/AudienceAccess'}
+        api_keys: {type: boolean, description: Whether the API accepts API keys. Defaults to true}
+        api_key_header: {type: string, description: 'The only header that may hold an API key. By default, gateways read ApiKey and X-API-Key'}
         access_token_typ: {type: string, enum: [at+jwt, JWT], description: 'The typ header of access tokens for the audience. It overrides the setting of the client. With JWT, an API that does not check aud also accepts ID tokens'}
         warnings: {type: array, items: {type: string}, description: Read-only. Settings that are risky or have no effect}
         created_at: {description: 'Read-only. An update may repeat the value that a GET returns'}
@@ -11525,6 +11824,8 @@ components:
         resources: {type: array, maxItems: 1000, items: {$ref: '#/components/schemas/APIResource'}, description: 'If the list is not empty, requests that match no resource are rejected'}
         enabled: {type: boolean, description: 'If false, all tokens are rejected for this API'}
         audience_access: {$ref: '#/components/schemas/AudienceAccess'}
+        api_keys: {type: boolean, description: Whether the API accepts API keys. Defaults to true}
+        api_key_header: {type: string, description: 'The only header that may hold an API key. By default, gateways read ApiKey and X-API-Key'}
         access_token_typ: {type: string, enum: [at+jwt, JWT], description: 'The typ header of access tokens for the audience. It overrides the setting of the client. With JWT, an API that does not check aud also accepts ID tokens'}
         warnings: {type: array, items: {type: string}, description: Read-only. Settings that are risky or have no effect}
         created_at: {type: integer, format: int64}

@@ -101,6 +101,7 @@ type Services struct {
 	managers     *keymanagers.Registry
 	managerKeys  *keymanagers.Keys
 	apps         *keymanagers.Applications
+	apiKeys      *keymanagers.APIKeys
 	pollers      *gatewayapi.Pollers
 	gatewayDelay prometheus.Histogram
 }

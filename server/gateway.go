@@ -47,6 +47,7 @@ func RunGateway(ctx context.Context, cfg config.Gateway, process Process) error 
 	srv, err := forwardauth.New(forwardauth.Config{
 		Validate: g.Validate, Status: g.Status, Logger: log,
 		ClientCertHeader: cfg.ClientCertHeader, TenantHeader: cfg.TenantHeader, ErrorProfile: cfg.ErrorProfile,
+		APIKeyHeaders: g.APIKeyHeaders, ClientAddressHeader: cfg.ClientAddressHeader, TrustedHops: cfg.TrustedHops,
 		CheckPreflights: cfg.Preflights == "check", ExtAuthzPrefix: cfg.ExtAuthzPrefix, GRPCTLS: serverConfig,
 		Collectors: []prometheus.Collector{newBuildInfo(process.Version), certificateMetrics{"api": listenerExpires(serverConfig)}},
 	})
@@ -136,6 +137,7 @@ func NewGateway(cfg config.Gateway, log *slog.Logger) (*gateway.Gateway, error) 
 		CredentialFile: cfg.CredentialFile, Instance: cfg.Name, CacheFile: cfg.CacheFile, Tenant: cfg.Tenant, ForeignTTL: cfg.ForeignTTL, FailMode: gateway.FailMode(cfg.FailMode),
 		MaxStaleness: cfg.MaxStaleness, CacheBytes: int64(cfg.DecisionCache), ContextRemoved: cfg.ContextRemoved, Audience: cfg.Audience, Skew: cfg.ClockSkew, Logger: log,
 	}
+	c.APIKeyHeaders = cfg.APIKeyHeader
 	for _, n := range cfg.Nodes {
 		if !strings.Contains(n, "://") {
 			n = "http://" + n

@@ -42,6 +42,7 @@ func (s *Server) leaderJobs() []cluster.Job {
 			return (&tenants.Eraser{View: s.services.View, Propose: s.services.Propose}).Run(audit.WithOrigin(ctx, origin))
 		}),
 		job("pending-changes", 2*time.Second, func(ctx context.Context) error { return s.services.apps.RunPendingChanges(ctx) }),
+		job("api-key-reviews", time.Second, func(ctx context.Context) error { return s.services.apiKeys.RunReviews(ctx) }),
 		job("compare-key-managers", 10*time.Minute, func(ctx context.Context) error { return s.services.apps.RunCompare(ctx) }),
 	}
 }

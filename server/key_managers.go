@@ -35,5 +35,8 @@ func (s *Services) buildKeyManagers() (err error) {
 	s.apps, err = keymanagers.NewApplications(keymanagers.ApplicationsConfig{
 		Registry: s.managers, View: s.View, Propose: s.Propose, Now: s.cfg.Now, Seal: s.storageSealer.Seal, Open: s.storageSealer.Open, Log: s.log,
 	})
+	s.apiKeys = &keymanagers.APIKeys{Applications: s.apps, EachSecret: func(v *state.View, fn func(*seal.Key) bool) error {
+		return s.ClusterKeys.ForEachVersion(v, tokens.KeyHash, func(_ uint32, key *seal.Key) bool { return fn(key) })
+	}}
 	return err
 }

@@ -125,6 +125,7 @@ func (s *Services) developerDeps() devapi.Deps {
 	return devapi.Deps{
 		View: s.View, Applications: s.apps, Registry: s.managers, WriteTimeout: s.cfg.WriteTimeout,
 		Callers: s.newCallerFinder(), Cursors: access.Cursors{Shared: s.ClusterKeys, Now: s.cfg.Now},
+		APIKeys: s.apiKeys, Receipt: s.pollers.AwaitReceipt,
 	}
 }
 

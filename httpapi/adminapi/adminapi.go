@@ -183,6 +183,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		a.providerEndpoints(), a.applicationEndpoints(), a.samlKeyEndpoints(),
 		a.clusterEndpoints(), a.clusterKeyEndpoints(), a.snapshotEndpoints(),
 		a.userStoreEndpoints(), a.wso2Endpoints(), a.wso2KeyManagerEndpoints(),
+		a.apiKeyEndpoints(),
 	} {
 		for _, e := range group {
 			routes = append(routes, a.buildRoute(e))

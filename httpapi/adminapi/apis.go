@@ -32,6 +32,7 @@ type apiBody struct {
 	Resources   []apiResource    `json:"resources,omitempty"`
 	Enabled     *bool            `json:"enabled,omitempty"`
 	Warnings    []string         `json:"warnings,omitempty"` // read-only
+	apiKeySettings
 
 	refs []*state.KeyManagerRef // KeyManagers, resolved during validation
 }
@@ -94,6 +95,7 @@ func apiRow(s *state.API) row[apiBody] {
 	enabled := !s.GetDisabled()
 	b := apiBody{Version: s.GetVersion(), Context: s.GetContext(), Audience: s.GetAudience(), Enabled: &enabled}
 	b.showAudienceRule(s)
+	b.apiKeySettings = apiKeySettingsOf(s)
 	if !s.GetEveryKeyManager() {
 		b.KeyManagers = wire.KeyManagers{}
 		for _, ref := range s.GetKeyManagers() {
@@ -112,6 +114,8 @@ func (b *apiBody) toRecord(tenant, name string) *state.API {
 		EveryKeyManager: b.KeyManagers == nil, KeyManagers: b.refs, Audience: b.Audience,
 	}
 	b.storeAudienceRule(s)
+	s.KeysOff = b.keysOff()
+	s.KeyHeader = b.KeyHeader
 	for _, x := range b.Resources {
 		s.Resources = append(s.Resources, &state.APIResource{Method: x.Method, Path: x.Path, Scopes: x.Scopes, Public: x.Public})
 	}
@@ -134,6 +138,9 @@ func checkAPI(r *request, name string, in *apiBody) error {
 		return err
 	}
 	if err := r.checkAudienceRule(in); err != nil {
+		return err
+	}
+	if err := in.checkKeySettings(r.view); err != nil {
 		return err
 	}
 	if err := r.checkKeyManagers(in); err != nil {

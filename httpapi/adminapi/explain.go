@@ -36,6 +36,8 @@ type explainQuery struct {
 	ContextRemoved bool `json:"context_removed"`
 	// Audience is the audience setting of the gateway.
 	Audience stringList `json:"audience"`
+	// Address is the client's IP address, for an API key that is limited to networks.
+	Address string `json:"address"`
 
 	tenant  string
 	rules   *match.Table
@@ -146,6 +148,9 @@ func (a *api) rulesFor(r *request, q *explainQuery) error {
 func (a *api) explainToken(r *request, q *explainQuery) (explanation, error) {
 	if q.API != "" && q.api == nil {
 		return q.explainRefusal(gateway.UnknownAPI), nil
+	}
+	if match.LooksLikeAPIKey(q.Token) {
+		return a.explainAPIKey(r, q)
 	}
 	if tokens.IsOpaque(q.Token) {
 		return a.explainOpaque(r, q)

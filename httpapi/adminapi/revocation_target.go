@@ -31,6 +31,9 @@ type resolvedTarget struct {
 func (a *api) resolveTarget(r *request, t *tokens.Target, force bool) (*resolvedTarget, error) {
 	n := &resolvedTarget{targets: []tokens.Target{*t}}
 	switch {
+	case namesAPIKey(t):
+		err := r.findAPIKey(t)
+		return &resolvedTarget{targets: []tokens.Target{*t}}, err
 	case t.KeyID != "":
 		if err := authz.CheckEffectsIn(r.ctx, r.tenant, authz.SigningKeys); err != nil {
 			return nil, err

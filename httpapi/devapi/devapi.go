@@ -21,6 +21,7 @@ import (
 	"github.com/keyraft/keyraft/authz"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/gateway/wire"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -35,6 +36,9 @@ type Deps struct {
 	Registry     *keymanagers.Registry
 	Callers      access.Authenticator
 	Cursors      access.Cursors
+	APIKeys      *keymanagers.APIKeys
+	// Receipt waits until the tenant's gateways have confirmed an event, as in the admin API.
+	Receipt func(ctx context.Context, r wire.Revocation, timeout time.Duration, tell func([]wire.Confirmation)) ([]wire.Confirmation, bool)
 	// WriteTimeout limits requests that call no key manager. The default is 5 s.
 	WriteTimeout time.Duration
 }
@@ -52,10 +56,11 @@ const (
 
 // endpoint declares one developer API endpoint.
 type endpoint struct {
-	method, path    string
-	callsKeyManager bool
-	query           []string // allowed query parameters
-	serve           func(r *request) error
+	method, path     string
+	callsKeyManager  bool
+	waitsForGateways bool
+	query            []string // allowed query parameters
+	serve            func(r *request) error
 }
 
 // keyManagerTimeout limits requests that call a key manager. Unfinished work is reported as pending.
@@ -66,19 +71,26 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 	if d.View == nil || d.Applications == nil || d.Registry == nil || d.Callers.Shared == nil || d.Cursors.Shared == nil {
 		return nil, errors.New("devapi: Deps needs View, Applications, Registry, Callers and Cursors")
 	}
+	if d.APIKeys == nil || d.Receipt == nil {
+		return nil, errors.New("devapi: Deps needs APIKeys and Receipt")
+	}
 	if d.WriteTimeout == 0 {
 		d.WriteTimeout = 5 * time.Second
 	}
 	a := &api{d}
 	var routes []httpapi.Route
-	for _, e := range slices.Concat(a.applicationEndpoints(), a.keyEndpoints(), a.wso2Endpoints()) {
+	for _, e := range slices.Concat(a.applicationEndpoints(), a.keyEndpoints(), a.apiKeyEndpoints(), a.wso2Endpoints()) {
 		timeout := a.WriteTimeout
 		if e.callsKeyManager {
 			timeout = keyManagerTimeout
 		}
+		if e.waitsForGateways {
+			timeout += maxReceiptTimeout + 2*time.Second
+		}
 		routes = append(routes, httpapi.Route{
 			Method: e.method, Path: e.path, Tenanted: true, Class: httpapi.Admin, Timeout: timeout, NoView: true,
-			Serve: func(c *fasthttp.RequestCtx, _ *state.View) error { return access.MapError(a.serve(&e, c)) },
+			Revokes: e.waitsForGateways && e.method == "DELETE",
+			Serve:   func(c *fasthttp.RequestCtx, _ *state.View) error { return access.MapError(a.serve(&e, c)) },
 		})
 	}
 	return httpapi.SetDefaultPower(authz.Read, routes), nil

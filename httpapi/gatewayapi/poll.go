@@ -39,9 +39,9 @@ func (a *api) servePoll(c *fasthttp.RequestCtx, kinds string, acknowledges bool)
 	if q.kinds == "" {
 		q.kinds = kinds
 	}
-	if q.also && q.kinds != "" {
-		q.kinds = addRegistryKinds(q.kinds)
-		c.Response.Header.Set(wire.HeaderAlso, registryKinds)
+	if q.also != "" && q.kinds != "" {
+		q.kinds = addRegistryKinds(q.kinds, q.also)
+		c.Response.Header.Set(wire.HeaderAlso, q.also)
 	}
 	var active *activePoll
 	if acknowledges {
@@ -72,12 +72,12 @@ func (a *api) servePoll(c *fasthttp.RequestCtx, kinds string, acknowledges bool)
 	return nil
 }
 
-// addRegistryKinds appends the kinds of key manager and API events. It does not allocate for the usual poll.
-func addRegistryKinds(kinds string) string {
-	if kinds == defaultKinds {
-		return defaultKinds + "," + registryKinds
+// addRegistryKinds appends the additional kinds `also`. It does not allocate for the usual poll.
+func addRegistryKinds(kinds, also string) string {
+	if kinds == defaultKinds && also == registryAndKeyKinds {
+		return defaultKinds + "," + registryAndKeyKinds
 	}
-	return kinds + "," + registryKinds
+	return kinds + "," + also
 }
 
 // awaitDelta waits for new events for a gateway's poll and returns the encoded response. If reading the

@@ -21,7 +21,7 @@ type pollRequest struct {
 	instance string
 	process  string // see wire.HeaderProcess
 	kinds    string // sorted and comma-separated; "" selects the endpoint's default
-	also     bool   // also send key manager and API events
+	also     string // additional kinds; see selectRegistryKinds
 	proto    bool
 	failOpen bool
 	declared bool // the gateway declared its fail mode
@@ -56,7 +56,7 @@ func parsePollRequest(c *fasthttp.RequestCtx) (*pollRequest, error) {
 	if q.kinds, err = parseKinds(values.Get("kinds")); err != nil {
 		return nil, err
 	}
-	q.also = wantsRegistry(values.Get(wire.ParamAlso))
+	q.also = selectRegistryKinds(values.Get(wire.ParamAlso))
 	if !isValidInstanceName(q.instance) {
 		return nil, badRequest("instance", "up to 64 letters, digits, '-', '_' and '.'")
 	}
@@ -104,7 +104,7 @@ func parseKinds(text string) (string, error) {
 	if text == "" {
 		return "", nil
 	}
-	const known = revocationKinds + "," + keysKind + "," + registryKinds
+	const known = revocationKinds + "," + keysKind + "," + registryAndKeyKinds
 	var kept []string
 	asked := strings.Split(text, ",")
 	for _, k := range strings.Split(known, ",") {

@@ -19,13 +19,18 @@ import (
 const registryKinds = wire.KindManager + "," + wire.KindAPI
 
 // isRegistryKind reports whether events of this kind describe a change to a key manager (a token issuer) or
-// to an API definition.
-func isRegistryKind(kind string) bool { return kind == wire.KindManager || kind == wire.KindAPI }
+// to an API or API key.
+func isRegistryKind(kind string) bool {
+	return kind == wire.KindManager || kind == wire.KindAPI || kind == wire.KindAPIKeyHash
+}
 
 // fillRegistryEvent adds the current definition of the key manager or API to item, so that a gateway needs no
 // further request. A definition that is too large is sent as disabled.
 func (a *api) fillRegistryEvent(l *state.Log, e *state.Event, item *wire.Event) error {
 	item.Data = []byte("null")
+	if e.GetKind() == wire.KindAPIKeyHash {
+		return fillAPIKey(l, item)
+	}
 	if e.GetKind() == wire.KindAPI {
 		row, err := l.API(e.GetTenant(), e.GetTarget())
 		if row == nil || err != nil {

@@ -25,9 +25,9 @@ func (a *api) handleSnapshot(c *fasthttp.RequestCtx, v *state.View, who *caller)
 	if err != nil {
 		return err
 	}
-	also := wantsRegistry(values.Get(wire.ParamAlso))
-	if also {
-		c.Response.Header.Set(wire.HeaderAlso, registryKinds)
+	also := selectRegistryKinds(values.Get(wire.ParamAlso))
+	if also != "" {
+		c.Response.Header.Set(wire.HeaderAlso, also)
 	}
 	c.SetStatusCode(fasthttp.StatusOK)
 	c.SetContentType(wire.TypeSnapshot)
@@ -79,14 +79,14 @@ func (s *responseStream) Close() error {
 	return err
 }
 
-// snapshotEvents iterates over the revocation events in log that the gateway `who` may see. If the flag
-// `also` is true, the result includes one event with the definition of each key manager and API.
-func (a *api) snapshotEvents(v *state.View, log *state.Log, who *caller, also bool) iter.Seq2[wire.Event, error] {
+// snapshotEvents iterates over the revocation events in log that the gateway `who` may see. The result
+// includes one event with the definition of each key manager, API and API key, if `also` lists its kind.
+func (a *api) snapshotEvents(v *state.View, log *state.Log, who *caller, also string) iter.Seq2[wire.Event, error] {
 	const kinds = "," + revocationKinds + ","
 	return func(yield func(wire.Event, error) bool) {
 		more := true
 		err := log.EachAfter(0, func(e *state.Event) bool {
-			ofRegistry := also && isRegistryKind(e.GetKind())
+			ofRegistry := isRegistryKind(e.GetKind()) && strings.Contains(also, e.GetKind())
 			if !who.canSeeEvent(v, e) || !ofRegistry && !strings.Contains(kinds, ","+e.GetKind()+",") {
 				return true
 			}

@@ -63,6 +63,7 @@ func TestOpenAPI(t *testing.T) {
 	h.checkTenants()
 	h.checkAudit()
 	h.checkApplications()
+	h.checkAPIKeys()
 	h.checkWSO2Applications()
 	h.checkWSO2Admin()
 	h.checkOperations()

@@ -159,6 +159,7 @@ func (w *permissionEnv) populateTenant(id string) *permissionTenant {
 
 	w.mustSend("POST", admin+"roles", `{"name":"publisher"}`)
 	w.mustSend("POST", admin+"roles", `{"name":"admin"}`)
+	w.mustSend("POST", admin+"apis", `{"name":"keyed"}`)
 	w.mustSend("POST", admin+"scopes", `{"name":"keyraft:apis","roles":["publisher"]}`)
 	w.mustSend("POST", admin+"clients", `{"client_id":"console","scope":"openid keyraft:admin keyraft:apis keyraft:applications"}`)
 	for name, p := range userKinds {

@@ -1,0 +1,158 @@
+package adminapi
+
+import (
+	"errors"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/valyala/fasthttp"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/gateway"
+	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/match"
+	"github.com/keyraft/keyraft/tokens"
+	"github.com/keyraft/keyraft/tokens/verify"
+)
+
+func (a *api) apiKeyEndpoints() []endpoint {
+	return []endpoint{
+		{method: "GET", path: "/admin/v1/api-keys", tenanted: true, query: []string{"limit", "cursor", "search", "api", "application"}, serve: a.listAPIKeys},
+	}
+}
+
+// listAPIKeys handles GET /admin/v1/api-keys, which lists the API keys of all of a tenant's applications.
+func (a *api) listAPIKeys(r *request) error {
+	list := access.Listing[*state.APIKey]{
+		Read: func(after string, n int) ([]*state.APIKey, bool, error) {
+			rows, err := r.view.ListAPIKeys(r.tenant, after, n)
+			return rows, len(rows) == n, err
+		},
+		Cursor: (*state.APIKey).GetId,
+		Names:  func(k *state.APIKey) []string { return []string{k.GetId(), k.GetName()} },
+	}
+	if api, application := r.query.Get("api"), r.query.Get("application"); api != "" || application != "" {
+		list.Filter = func(k *state.APIKey) bool {
+			return (api == "" || k.GetApi() == api) && (application == "" || k.GetApplication() == application)
+		}
+	}
+	return writeListPage(a, r, "api-keys", list, func(k *state.APIKey) keymanagers.APIKeyInfo { return keymanagers.DescribeAPIKey(r.view, k, a.Now()) })
+}
+
+// apiKeySettings holds the fields of an API that concern API keys.
+type apiKeySettings struct {
+	AcceptsKeys *bool  `json:"api_keys,omitempty"`
+	KeyHeader   string `json:"api_key_header,omitempty"`
+}
+
+func apiKeySettingsOf(s *state.API) apiKeySettings {
+	accepts := !s.GetKeysOff()
+	return apiKeySettings{AcceptsKeys: &accepts, KeyHeader: s.GetKeyHeader()}
+}
+
+func (b *apiKeySettings) keysOff() bool { return b.AcceptsKeys != nil && !*b.AcceptsKeys }
+
+var (
+	keyHeaderName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9-]{0,63}$`)
+	// reservedHeader matches the headers that have another meaning for proxies or gateways.
+	reservedHeader = regexp.MustCompile(`(?i)^(?:(?:x-keyraft|x-forwarded|content|access-control|proxy|mcp)-.*|host|cookie|connection|origin|dpop|forwarded|transfer-encoding)$`)
+)
+
+func (b *apiKeySettings) checkKeySettings(v *state.View) error {
+	switch {
+	case b.KeyHeader != "" && (!keyHeaderName.MatchString(b.KeyHeader) || reservedHeader.MatchString(b.KeyHeader)):
+		return invalidField("api_key_header", "name a header without another meaning, in up to 64 letters, digits and hyphens, such as X-Shop-Key")
+	case (b.KeyHeader != "" || b.keysOff()) && v.Counters().Level < keymanagers.APIKeyLevel:
+		return conflictError("not_ready", "api_keys", "a member of this cluster still runs an older version; finish the upgrade, then set api_keys or api_key_header")
+	}
+	return nil
+}
+
+// namesAPIKey reports whether a revocation names an API key, by its ID or by its text.
+func namesAPIKey(t *tokens.Target) bool { return t.APIKey != "" || match.LooksLikeAPIKey(t.Token) }
+
+// findAPIKey replaces the API key in t with the key's ID, so that the key's text reaches no log. It returns 404
+// if the tenant has no such key and has not revoked it lately.
+func (r *request) findAPIKey(t *tokens.Target) error {
+	id := t.APIKey + t.Token // only one is set
+	field := "api_key"
+	if t.Token != "" {
+		field = "token"
+	}
+	if t.IssuedBefore != 0 {
+		return invalidField("issued_before", "an API key can only be revoked completely; omit this field")
+	}
+	if match.LooksLikeAPIKey(id) {
+		hash, ok := match.HashAPIKey(id)
+		if !ok {
+			return invalidField(field, "the API key is not well-formed; copy the whole key")
+		}
+		id = hash.ID()
+	}
+	*t = tokens.Target{APIKey: id}
+	if _, err := r.view.APIKey(r.tenant, id); !errors.Is(err, state.ErrNotFound) {
+		return err
+	}
+	if r.revokedBefore(verify.KindAPIKey, id) {
+		return nil
+	}
+	if tenant := r.findTenantOfAPIKey(id); tenant != "" {
+		return httpapi.NewProblem(fasthttp.StatusNotFound, "not_found", field, "the API key belongs to the tenant %s; repeat the request there", tenant)
+	}
+	return httpapi.NewProblem(fasthttp.StatusNotFound, "not_found", field, "the tenant has no such API key, so nothing was revoked")
+}
+
+// findTenantOfAPIKey returns the tenant that has the key, or "". Only a cluster operator gets an answer. A
+// leaked key does not show its tenant.
+func (r *request) findTenantOfAPIKey(id string) string {
+	if r.caller.Tenant != "" {
+		return ""
+	}
+	all := r.view.Tenants()
+	i := slices.IndexFunc(all, func(t *state.Tenant) bool {
+		_, err := r.view.APIKey(t.GetId(), id)
+		return err == nil
+	})
+	if i < 0 {
+		return ""
+	}
+	return all[i].GetId()
+}
+
+// explainAPIKey explains whether a gateway would accept the API key in q.Token.
+func (a *api) explainAPIKey(r *request, q *explainQuery) (explanation, error) {
+	explain := func(reason gateway.Reason, needs ...string) explanation {
+		return explanation{Explanation: gateway.ExplainAPIKey(reason, strings.Join(needs, " "))}
+	}
+	address, err := netip.ParseAddr(q.Address)
+	if err != nil && q.Address != "" {
+		return explanation{}, invalidField("address", "an IP address is needed, such as 192.0.2.7")
+	}
+	hash, ok := match.HashAPIKey(q.Token)
+	if !ok {
+		return explain(gateway.Malformed), nil
+	}
+	if revocation, ok := r.view.Revocation(r.tenant, "", verify.KindAPIKey, hash.ID(), 0); ok {
+		e := explain(gateway.Revoked)
+		e.Seq = revocation.Seq
+		return e, nil
+	}
+	row, err := r.view.APIKey(r.tenant, hash.ID())
+	if err != nil && !errors.Is(err, state.ErrNotFound) {
+		return explanation{}, err
+	}
+	k := keymanagers.PublishedAPIKey(row)
+	if !k.Matches(r.tenant, hash) {
+		return explain(gateway.UnknownAPIKey), nil
+	}
+	needs, verdict := q.rules.CheckAPIKey(k, match.APIKeyUse{API: q.api, Request: q.apiRequest(), Address: address, Audience: q.Audience, Now: a.Now().Unix()})
+	e := explain(gateway.Reason(verdict), needs...)
+	if verdict == match.WrongNetwork {
+		return e.withDetail("the key's networks are %s", strings.Join(row.GetNetworks(), ", ")), nil
+	}
+	return e.withDetail("the key %s belongs to the application %s and the API %s", row.GetId(), k.Application, k.API), nil
+}

@@ -1,0 +1,239 @@
+package devapi
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"strconv"
+	"time"
+
+	"github.com/valyala/fasthttp"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/gateway/wire"
+	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/match"
+)
+
+const (
+	apiKeysPath = applicationPath + "/api-keys"
+	apiKeyPath  = apiKeysPath + "/{key}"
+)
+
+// How long a request waits for gateways.
+const (
+	// deliveryTimeout applies to a new key. A developer expects that the key works as soon as it is shown.
+	deliveryTimeout       = 2 * time.Second
+	defaultReceiptTimeout = 5 * time.Second
+	maxReceiptTimeout     = 60 * time.Second
+)
+
+func (a *api) apiKeyEndpoints() []endpoint {
+	wait := []string{"wait", "timeout"}
+	return []endpoint{
+		{method: "GET", path: applicationPath + "/apis", query: []string{"limit", "cursor", "search"}, serve: a.listAPIs},
+		{method: "GET", path: apiKeysPath, serve: a.listAPIKeys},
+		{method: "POST", path: apiKeysPath, query: wait, waitsForGateways: true, serve: a.createAPIKey},
+		{method: "GET", path: apiKeyPath, serve: a.getAPIKey},
+		{method: "POST", path: apiKeyPath + "/regenerate", query: wait, waitsForGateways: true, serve: a.regenerateAPIKey},
+		{method: "DELETE", path: apiKeyPath, query: wait, waitsForGateways: true, serve: a.revokeAPIKey},
+	}
+}
+
+// apiLine is the JSON form of an API for which an application may have keys.
+type apiLine struct {
+	Name    string   `json:"name"`
+	Context string   `json:"context,omitempty"`
+	Scopes  []string `json:"scopes"`
+}
+
+func (a *api) listAPIs(r *request) error {
+	applicant, err := a.APIKeys.FindApplicant(r.view, r.developer, r.applicationID())
+	if err != nil {
+		return err
+	}
+	list := access.Listing[*state.API]{
+		Read: func(after string, n int) ([]*state.API, bool, error) {
+			rows, err := r.view.ListAPIs(r.developer.Tenant, after, n)
+			return rows, len(rows) == n, err
+		},
+		Cursor: (*state.API).GetName,
+		Names:  func(row *state.API) []string { return []string{row.GetName()} },
+		Filter: func(row *state.API) bool { return applicant.CheckAPI(row) == nil },
+	}
+	found, err := list.QueryPage(r.view, a.Cursors, "apis/"+r.developer.Tenant+"/"+r.applicationID(), r.query)
+	if err != nil {
+		return err
+	}
+	p := access.Page[apiLine]{Items: []apiLine{}, Next: found.Next}
+	for _, row := range found.Items {
+		scopes, err := applicant.OfferedScopes(row)
+		if err != nil {
+			return err
+		}
+		p.Items = append(p.Items, apiLine{Name: row.GetName(), Context: keymanagers.PublishedAPI(row).Context, Scopes: scopes})
+	}
+	return r.writeJSON(fasthttp.StatusOK, p)
+}
+
+func (a *api) listAPIKeys(r *request) error {
+	keys, err := a.APIKeys.List(r.view, r.developer, r.applicationID())
+	if err != nil {
+		return err
+	}
+	p := access.Page[keymanagers.APIKeyInfo]{Items: []keymanagers.APIKeyInfo{}}
+	for _, k := range keys {
+		p.Items = append(p.Items, keymanagers.DescribeAPIKey(r.view, k, a.Callers.Now()))
+	}
+	return r.writeJSON(fasthttp.StatusOK, p)
+}
+
+func (a *api) getAPIKey(r *request) error {
+	k, err := a.APIKeys.Get(r.view, r.developer, r.applicationID(), r.keyID())
+	if err != nil {
+		return err
+	}
+	return r.writeJSON(fasthttp.StatusOK, keymanagers.DescribeAPIKey(r.view, k, a.Callers.Now()))
+}
+
+func (a *api) createAPIKey(r *request) error {
+	var body struct {
+		API       string          `json:"api"`
+		Name      string          `json:"name"`
+		Scopes    []string        `json:"scopes"`
+		Networks  []string        `json:"networks"`
+		ExpiresIn json.RawMessage `json:"expires_in"`
+	}
+	if err := httpapi.DecodeJSON(r.RequestCtx, &body); err != nil {
+		return err
+	}
+	in := &keymanagers.APIKeyInput{API: body.API, Name: body.Name, Scopes: body.Scopes, Networks: body.Networks}
+	if text := string(body.ExpiresIn); text != "" && text != "null" {
+		_ = json.Unmarshal(body.ExpiresIn, &text) // a number stays as it is
+		lifetime, err := parseDuration("expires_in", text)
+		if err != nil {
+			return err
+		}
+		in.Lifetime = int64((lifetime + time.Second - 1) / time.Second) // rounded up, because 0 means for ever
+	}
+	return a.issueAPIKey(r, fasthttp.StatusCreated, func(ctx context.Context) (*keymanagers.NewAPIKey, error) {
+		return a.APIKeys.Create(ctx, r.view, r.developer, r.applicationID(), in)
+	})
+}
+
+func (a *api) regenerateAPIKey(r *request) error {
+	return a.issueAPIKey(r, fasthttp.StatusOK, func(ctx context.Context) (*keymanagers.NewAPIKey, error) {
+		return a.APIKeys.Regenerate(ctx, r.view, r.developer, r.applicationID(), r.keyID())
+	})
+}
+
+// newAPIKey is the response that shows an API key, once.
+type newAPIKey struct {
+	keymanagers.APIKeyInfo
+	Key    string `json:"key"`
+	Header string `json:"header"`
+	*receipt
+}
+
+// issueAPIKey creates a key, waits until the gateways have it, and sends it.
+func (a *api) issueAPIKey(r *request, status int, create func(context.Context) (*keymanagers.NewAPIKey, error)) error {
+	timeout, err := r.receiptTimeout()
+	if err != nil {
+		return err
+	}
+	began := time.Now()
+	ctx, cancel := context.WithDeadline(r.ctx, r.Time().Add(a.WriteTimeout)) // leave the remaining time for the gateways
+	defer cancel()
+	made, err := create(ctx)
+	if err != nil {
+		return err
+	}
+	api, _ := r.view.API(made.GetTenant(), made.GetApi())
+	out := newAPIKey{
+		APIKeyInfo: keymanagers.DescribeAPIKey(r.view, made.APIKey, a.Callers.Now()),
+		Key:        made.Text.Reveal(), Header: cmp.Or(api.GetKeyHeader(), match.HeaderAPIKey),
+	}
+	if confirmed := a.awaitReceipt(r, made.Result, began, cmp.Or(timeout, deliveryTimeout)); timeout != 0 {
+		out.receipt = confirmed
+	}
+	if status == fasthttp.StatusCreated {
+		r.Response.Header.Set(fasthttp.HeaderLocation, r.tenantURLPath(Path+"/"+r.applicationID()+"/api-keys/"+made.GetId()))
+	}
+	return r.writeJSON(status, out)
+}
+
+func (a *api) revokeAPIKey(r *request) error {
+	timeout, err := r.receiptTimeout()
+	if err != nil {
+		return err
+	}
+	began := time.Now()
+	ctx, cancel := context.WithDeadline(r.ctx, r.Time().Add(a.WriteTimeout))
+	defer cancel()
+	result, err := a.APIKeys.Revoke(ctx, r.view, r.developer, r.applicationID(), r.keyID())
+	if err != nil || timeout == 0 {
+		return httpapi.NoContentOr(r.RequestCtx, err)
+	}
+	return r.writeJSON(fasthttp.StatusOK, a.awaitReceipt(r, result, began, timeout))
+}
+
+// receipt lists the gateways that have confirmed a change. It has the form of the admin API's receipt.
+type receipt struct {
+	Seq      uint64         `json:"seq"`
+	Head     uint64         `json:"head"`
+	Gateways []confirmation `json:"receipt"`
+	Complete bool           `json:"complete"`
+}
+
+type confirmation struct {
+	Gateway  string `json:"gateway"`
+	Instance string `json:"instance,omitempty"`
+	Head     uint64 `json:"head"`
+	MS       *int64 `json:"ms"` // null: not confirmed
+	OK       bool   `json:"ok"`
+}
+
+func (a *api) awaitReceipt(r *request, result command.Result, began time.Time, timeout time.Duration) *receipt {
+	lines, complete := a.Receipt(r.ctx, wire.Revocation{Tenant: r.developer.Tenant, Epoch: result.Epoch, Seq: result.Seq, At: began}, timeout, nil)
+	out := &receipt{Seq: result.Seq, Head: result.Head, Gateways: []confirmation{}, Complete: complete}
+	for _, l := range lines {
+		c := confirmation{Gateway: cmp.Or(l.Gateway, l.Instance), Instance: l.Instance, Head: l.Head, OK: l.OK}
+		if l.OK {
+			c.MS = &l.MS
+		}
+		out.Gateways = append(out.Gateways, c)
+	}
+	return out
+}
+
+// receiptTimeout returns how long to wait for a receipt. It returns 0 unless the query has wait=gateways.
+func (r *request) receiptTimeout() (time.Duration, error) {
+	switch r.query.Get("wait") {
+	case "":
+		return 0, nil
+	case "gateways":
+	default:
+		return 0, access.InvalidField("wait", "gateways, or leave it out")
+	}
+	text := r.query.Get("timeout")
+	if text == "" {
+		return defaultReceiptTimeout, nil
+	}
+	timeout, err := parseDuration("timeout", text)
+	return min(max(timeout, time.Millisecond), maxReceiptTimeout), err
+}
+
+// parseDuration parses seconds or a Go duration, up to a hundred years.
+func parseDuration(field, text string) (time.Duration, error) {
+	if _, err := strconv.ParseUint(text, 10, 64); err == nil {
+		text += "s"
+	}
+	d, err := time.ParseDuration(text)
+	if err != nil || d < 0 || d > time.Duration(state.Never)*time.Second {
+		return 0, access.InvalidField(field, `a duration of at most a hundred years is needed, in seconds or such as "720h"`)
+	}
+	return d, nil
+}

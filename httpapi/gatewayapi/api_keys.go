@@ -1,0 +1,39 @@
+package gatewayapi
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/gateway/wire"
+	"github.com/keyraft/keyraft/keymanagers"
+)
+
+// registryAndKeyKinds lists the event kinds for changes to key managers, APIs and API keys.
+const registryAndKeyKinds = registryKinds + "," + wire.KindAPIKeyHash
+
+// selectRegistryKinds returns the additional event kinds that a gateway gets, or "". list holds the
+// comma-separated kinds that the gateway asks for. Only a gateway that asks for the hashes of API keys gets them.
+func selectRegistryKinds(list string) string {
+	switch {
+	case list == registryAndKeyKinds: // the usual poll
+		return registryAndKeyKinds
+	case !wantsRegistry(list):
+		return ""
+	case slices.Contains(strings.Split(list, ","), wire.KindAPIKeyHash):
+		return registryAndKeyKinds
+	}
+	return registryKinds
+}
+
+// fillAPIKey adds the hash and the current rules of an API key to item. It adds nothing if the key is gone.
+func fillAPIKey(l *state.Log, item *wire.Event) error {
+	row, err := l.APIKey(item.Tenant, item.Target)
+	if row == nil || err != nil {
+		return err
+	}
+	if data, ok := wire.EncodeData(keymanagers.PublishedAPIKey(row)); ok {
+		item.Data = data
+	}
+	return nil
+}

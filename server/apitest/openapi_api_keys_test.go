@@ -1,0 +1,28 @@
+package apitest
+
+func (h *openAPISuite) checkAPIKeys() {
+	dev := func(method, path string, body any, status int) Response {
+		h.t.Helper()
+		return h.check(apiCall{method: method, path: "/devportal/v1/applications" + path, body: body, auth: "Bearer " + h.node.AdminToken(), status: status})
+	}
+	h.checkAdmin("POST", "/admin/v1/apis", map[string]any{"name": "keyed", "context": "/keyed", "api_keys": true, "api_key_header": "X-Shop-Key"}, 201)
+	at := "/" + dev("POST", "", map[string]any{"name": "Keyed"}, 201).Field("id")
+	dev("GET", at+"/apis", nil, 200)
+	dev("GET", "/none/apis", nil, 404)
+	keys := at + "/api-keys"
+	made := dev("POST", keys, map[string]any{"api": "keyed", "name": "ci", "expires_in": 600, "networks": []string{"192.0.2.0/24"}}, 201)
+	dev("POST", keys, map[string]any{"api": "keyed", "networks": []string{"everywhere"}}, 400)
+	dev("GET", keys, nil, 200)
+	dev("GET", "/none/api-keys", nil, 404)
+	dev("GET", keys+"/"+made.Field("id"), nil, 200)
+	dev("GET", keys+"/none", nil, 404)
+	h.checkAdmin("GET", "/admin/v1/api-keys?api=keyed", nil, 200)
+	h.checkAdmin("GET", "/admin/v1/api-keys?limit=x", nil, 400)
+	h.checkAdmin("POST", "/admin/v1/explain", map[string]any{"token": made.Field("key"), "api": "keyed", "address": "10.0.0.1"}, 200)
+	made = dev("POST", keys+"/"+made.Field("id")+"/regenerate?wait=gateways&timeout=10ms", nil, 200)
+	dev("POST", keys+"/none/regenerate", nil, 404)
+	dev("DELETE", keys+"/"+made.Field("id")+"?wait=gateways&timeout=10ms", nil, 200)
+	dev("DELETE", keys+"/none", nil, 404)
+	dev("DELETE", at, nil, 204)
+	h.checkAdmin("DELETE", "/admin/v1/apis/keyed", nil, 204)
+}
