@@ -15,6 +15,7 @@ func newAPICommand(c console, dial dialer) *cobra.Command {
 			{"version", "version", "API version; replaces {version} in the context", false},
 			{"context", "context", "base path of the API", false},
 			{"audience", "audience", "accepted token audiences; if empty, the gateway's audience setting decides", true},
+			{"api-key-header", "api_key_header", "header that holds an API key; by default, the gateway reads ApiKey and X-API-Key", false},
 			{"token-typ", "access_token_typ", "typ header of tokens for the audience: at+jwt, or JWT if the API accepts nothing else; such an API must check aud", false},
 		},
 		columns: []column{{"NAME", "name", nil}, {"VERSION", "version", nil}, {"CONTEXT", "context", nil}, {"KEY MANAGERS", "key_managers", nil}, {"ENABLED", "enabled", nil}},
@@ -29,6 +30,7 @@ func addAPIFlags(cmd *cobra.Command) {
 	f.StringArray("resource", nil, `"METHOD PATH=SCOPE,SCOPE": a resource that requires one of the scopes; * matches any method; may be repeated (resources)`)
 	f.StringArray("public", nil, `"METHOD PATH": a resource that needs no token; may be repeated; --public and --resource together replace all resources (resources)`)
 	f.StringSlice("audience-access", nil, "who may get tokens for the audience: all (the default), listed, or a list of role:NAME and application:ID (audience_access)")
+	f.Bool("api-keys", true, "set to false to refuse API keys for this API (api_keys)")
 	f.Bool("enabled", true, "set to false to refuse every token for this API (enabled)")
 }
 
@@ -41,6 +43,13 @@ func setAPIFields(cmd *cobra.Command, members map[string]any) error {
 			return err
 		}
 		members["enabled"] = on
+	}
+	if f.Changed("api-keys") {
+		on, err := f.GetBool("api-keys")
+		if err != nil {
+			return err
+		}
+		members["api_keys"] = on
 	}
 	if f.Changed("key-manager") {
 		names, err := f.GetStringSlice("key-manager")

@@ -54,6 +54,8 @@ func TestCommands(t *testing.T) {
 		{name: "gossip key rotate", args: "operator gossip-key rotate --pool gateways", method: "POST", target: "/admin/v1/cluster/gossip-keys/rotate", sends: `{"pool":"gateways"}`, status: 204, shows: []string{"the gossip key was rotated"}},
 		{name: "application create", args: "application create Orders --description Sells --group staff --share-with acme --attribute cost=42", method: "POST", target: "/devportal/v1/applications",
 			sends: `{"name":"Orders","description":"Sells","groups":["staff"],"tenants":["acme"],"attributes":{"cost":"42"}}`, status: 201, answer: `{"id":"a1","name":"Orders"}`, shows: []string{"id    a1"}},
+		{name: "api-key list", args: "api-key list a1", method: "GET", target: "/devportal/v1/applications/a1/api-keys", answer: `{"items":[{"id":"k1","api":"orders","state":"active"}]}`, shows: []string{"k1", "orders"}},
+		{name: "api-key regenerate", args: "api-key regenerate a1 k1 --yes", method: "POST", target: "/devportal/v1/applications/a1/api-keys/k1/regenerate", answer: `{"id":"k2","key":"krk1_new"}`, shows: []string{"krk1_new"}},
 		{name: "application update", args: "application update a1 --name Other", method: "PATCH", target: "/devportal/v1/applications/a1", sends: `{"name":"Other"}`, answer: `{"id":"a1"}`, shows: []string{"a1"}},
 		{name: "application key create", args: "application key create a1 --key-manager kc --type SANDBOX --grant client_credentials --scope read --set pkceMandatory=true", method: "POST", target: "/devportal/v1/applications/a1/keys",
 			sends:  `{"key_manager":"kc","key_type":"SANDBOX","grant_types":["client_credentials"],"redirect_uris":null,"scopes":["read"],"additional_properties":{"pkceMandatory":true}}`,

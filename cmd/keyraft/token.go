@@ -169,6 +169,7 @@ type revocation struct {
 	ClientID     string `json:"client_id,omitempty"`
 	Subject      string `json:"subject,omitempty"`
 	Application  string `json:"application,omitempty"`
+	APIKey       string `json:"api_key,omitempty"`
 	KeyID        string `json:"key_id,omitempty"`
 	Root         string `json:"root,omitempty"`
 	All          bool   `json:"all,omitempty"`
@@ -179,7 +180,7 @@ type revocation struct {
 // countTargets returns the number of revocation targets that are set. A valid request has exactly one.
 func (r revocation) countTargets() int {
 	n := 0
-	for _, t := range []string{r.Token, r.ClientID, r.Subject, r.Application, r.KeyID, r.Root} {
+	for _, t := range []string{r.Token, r.ClientID, r.Subject, r.Application, r.APIKey, r.KeyID, r.Root} {
 		if t != "" {
 			n++
 		}
@@ -218,7 +219,7 @@ still applies.`,
 				}
 			}
 			if n := target.countTargets(); n != 1 {
-				return usageErrorf("name one of TOKEN, --client-id, --subject, --application, --key-id, --root and --all, not %d", n)
+				return usageErrorf("name one of TOKEN, --client-id, --subject, --application, --api-key, --key-id, --root and --all, not %d", n)
 			}
 			if target.All {
 				if err := ask.promptUser(c, fixedText("This signs out every user of the tenant and revokes every token, including yours. It cannot be undone.")); err != nil {
@@ -254,6 +255,7 @@ still applies.`,
 	f.StringVar(&target.ClientID, "client-id", "", "revoke all tokens of this client")
 	f.StringVar(&target.Subject, "subject", "", "revoke all tokens of this user, given by id, name or the subject of any of their tokens")
 	f.StringVar(&target.Application, "application", "", "revoke all tokens of this application's clients")
+	f.StringVar(&target.APIKey, "api-key", "", "revoke the API key with this ID; a leaked key can also be given as TOKEN")
 	f.StringVar(&target.KeyID, "key-id", "", "revoke every token that this signing key signed")
 	f.StringVar(&target.Root, "root", "", "revoke a delegation tree, by its root")
 	f.BoolVar(&target.All, "all", false, "revoke all tokens of the tenant")

@@ -9,7 +9,7 @@ import (
 
 // newTokenExplainCommand builds "keyraft token explain", which shows why a token is accepted or rejected.
 func newTokenExplainCommand(c console, dial dialer) *cobra.Command {
-	var api, method, url string
+	var api, method, url, address string
 	var contextRemoved bool
 	var audience []string
 	cmd := &cobra.Command{
@@ -17,7 +17,7 @@ func newTokenExplainCommand(c console, dial dialer) *cobra.Command {
 		Short: "Explain why a gateway accepts or refuses a token",
 		Long: `Explain why a gateway would accept or refuse a token now. The command checks which key
 manager issued the token, whether the API allows that key manager, and whether the token has
-the required scopes.`,
+the required scopes. TOKEN may also be an API key.`,
 		Example: "  keyraft token explain \"$TOKEN\" --api orders\n  keyraft token explain \"$TOKEN\" --api orders --method DELETE --url /orders/5",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -36,6 +36,9 @@ the required scopes.`,
 			if contextRemoved {
 				body["context_removed"] = true
 			}
+			if address != "" {
+				body["address"] = address
+			}
 			if len(audience) > 0 {
 				body["audience"] = audience
 			}
@@ -49,6 +52,7 @@ the required scopes.`,
 	cmd.Flags().StringVar(&api, "api", "", "name of the API that receives the token")
 	cmd.Flags().StringVar(&method, "method", "", "HTTP method of the API request")
 	cmd.Flags().StringVar(&url, "url", "", "URL or path of the API request; if omitted, the token must be valid for every resource")
+	cmd.Flags().StringVar(&address, "address", "", "IP address of the client, for an API key that is limited to networks")
 	cmd.Flags().StringSliceVar(&audience, "audience", nil, "the audience setting of the gateway")
 	cmd.Flags().BoolVar(&contextRemoved, "context-removed", false, "the URL omits the API's context, as at a gateway with context_removed")
 	return cmd

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/keyraft/keyraft/keymanagers/match"
 	"github.com/keyraft/keyraft/tokens/verify"
 )
 
@@ -35,7 +36,9 @@ func newTokenInspectCommand(c console, dial dialer) *cobra.Command {
 		Long: `Decode a JWT locally. By default, nothing is sent and nothing is verified. To verify the
 signature, pass --jwks with a file or URL, or --addr with a node. The exit code is then 1 if
 the signature is wrong or the token is not currently valid. To check for revocation, use
-'keyraft token introspect'.`,
+'keyraft token introspect'.
+
+For an API key, the command checks the checksum and prints the key's ID.`,
 		Example: "  keyraft token inspect \"$TOKEN\"\n  keyraft token inspect \"$TOKEN\" --jwks jwks.json\n" +
 			"  keyraft token inspect --addr http://127.0.0.1:9763 - < token",
 		Args: requireArgs("[TOKEN]"),
@@ -47,6 +50,9 @@ the signature is wrong or the token is not currently valid. To check for revocat
 			api, err := dial(cmd)
 			if err != nil {
 				return err
+			}
+			if match.LooksLikeAPIKey(token) {
+				return inspectAPIKey(api.out, token)
 			}
 			seen, parsed, err := decodeToken(token, time.Now())
 			if err != nil {
