@@ -55,6 +55,7 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
   const form = useForm({
     audience_access: typeof rule === 'string' ? rule : ('some' as const), roles: admitted.roles ?? [], applications: admitted.applications ?? [], access_token_typ: (now.access_token_typ ?? '') as Typ,
     name: now.name, context: now.context ?? '', version: now.version ?? '', enabled: now.enabled, all: typeof now.key_managers === 'string', key_managers: typeof now.key_managers === 'string' ? [] : now.key_managers,
+    api_keys: now.api_keys ?? true, api_key_header: now.api_key_header ?? '',
     audience: now.audience ?? [], resources: (now.resources ?? []).map((r) => ({ method: r.method || '*', path: r.path, scopes: (r.scopes ?? []).join(' '), public: r.public ?? false })),
   })
   const v = form.values
@@ -64,6 +65,7 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
       const body = {
         name: v.name, context: v.context || undefined, version: v.version || undefined, enabled: v.enabled, key_managers: v.all ? ('all' as const) : v.key_managers, audience: v.audience,
         audience_access: v.audience_access === 'some' ? { roles: v.roles, applications: v.applications } : v.audience_access, access_token_typ: v.access_token_typ || undefined,
+        api_keys: v.api_keys, api_key_header: v.api_key_header || undefined,
         resources: v.resources.map((r) => ({ method: r.method === '*' ? undefined : r.method, path: r.path, scopes: r.public ? [] : words(r.scopes), public: r.public || undefined })),
       }
       return exists ? call('put', '/admin/v1/apis/{id}', { path: { id: idOf(v.name) }, body }) : call('post', '/admin/v1/apis', { body })
@@ -94,6 +96,12 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
               {v.audience_access === 'some' && <TagsInput label={t('apis.access_roles')} {...form.pick('roles')} />}
               {v.audience_access === 'some' && <TagsInput label={t('apis.access_applications')} {...form.pick('applications')} />}
               <TypSelect value={v.access_token_typ} onChange={(typ) => form.set('access_token_typ', typ)} error={form.errorOf('access_token_typ')} />
+            </Stack>
+          </Section>
+          <Section title={t('api_keys.title')}>
+            <Stack>
+              <Switch label={t('api_keys.accept')} description={t('api_keys.accept_help')} {...form.flag('api_keys')} />
+              {v.api_keys && <TextInput label={t('api_keys.header')} description={t('api_keys.header_help')} {...form.text('api_key_header')} />}
             </Stack>
           </Section>
           <Section title={t('apis.resources')} intro={t('apis.resources_help')}>

@@ -4,6 +4,7 @@ import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { useEffect, useState } from 'react'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { base, call } from '../api/client'
+import { APIKeys } from '../parts/api-keys'
 import { ApplicationSettings } from '../parts/application-settings'
 import { Callbacks, written } from '../parts/callbacks'
 import { WouldPass } from '../parts/carried'
@@ -137,6 +138,7 @@ const Ours = ({ a }: { a: Application }) => {
           ]} />
         )}
       </Section>
+      <APIKeys id={a.id} />
       <ApplicationSettings now={a} key={a.generation} />
       <Sharing a={a} />
       <Group><Danger label={t('common.delete')} title={a.name} text={t('apps.delete_help')} word={a.name} act={() => call('delete', '/devportal/v1/applications/{id}', { path: { id } })} changes={lists} done={() => go('/applications')} /></Group>

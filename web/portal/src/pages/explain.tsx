@@ -11,11 +11,11 @@ import { useText } from '../text/text'
 /** Explain shows why a token is accepted or rejected. The URL can preselect the API, as in ?api=orders. */
 const Explain = () => {
   const t = useText()
-  const form = useForm({ token: useCarried(), api: new URLSearchParams(useSearch()).get('api') ?? '', method: 'GET', url: '' })
+  const form = useForm({ token: useCarried(), api: new URLSearchParams(useSearch()).get('api') ?? '', method: 'GET', url: '', address: '' })
   const v = form.values
   const [search] = useDebouncedValue(v.api, 200)
   const apis = useQuery({ queryKey: ['apis', 'names', search], placeholderData: keepPreviousData, queryFn: ({ signal }) => call('get', '/admin/v1/apis', { query: { limit: 50, search: search || undefined }, signal }) })
-  const ask = useAct(() => call('post', '/admin/v1/explain', { body: { token: v.token.trim(), api: v.api || undefined, ...(v.url && { method: v.method, url: v.url }) } }), [])
+  const ask = useAct(() => call('post', '/admin/v1/explain', { body: { token: v.token.trim(), api: v.api || undefined, address: v.address || undefined, ...(v.url && { method: v.method, url: v.url }) } }), [])
   const answer = ask.data
   return (
     <Page title={t('explain.title')} intro={t('explain.intro')}>
@@ -26,6 +26,7 @@ const Explain = () => {
             <TextInput label={t('explain.api')} description={t('explain.api_help')} placeholder={t('common.optional')} list="apis" autoComplete="off" {...form.text('api')} />
             <NativeSelect label={t('apis.method')} description={t('explain.method_help')} data={methods} value={v.method} onChange={(e) => form.set('method', e.currentTarget.value)} />
             <TextInput label={t('apis.context')} description={t('explain.path_help')} placeholder="/orders/7" {...form.text('url')} />
+            {v.token.trim().startsWith('krk1_') && <TextInput label={t('api_keys.address')} placeholder="192.0.2.7" {...form.text('address')} />}
           </SimpleGrid>
           <datalist id="apis">{apis.data?.items.map((a) => <option key={a.name} value={a.name} />)}</datalist>
           <Submit error={form.rest} busy={ask.isPending} label={t('explain.do')} />

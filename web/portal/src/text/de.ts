@@ -1,6 +1,8 @@
+import { apiKeys } from './de-api-keys'
 import { identity } from './de-identity'
 
 export const de: Record<string, string> = {
+  ...apiKeys,
   ...identity,
 
   'app.name': 'Keyraft',

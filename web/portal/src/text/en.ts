@@ -1,8 +1,10 @@
+import { apiKeys } from './en-api-keys'
 import { identity } from './en-identity'
 
 // Every text of the portal. {name} is filled in. A text without a translation stays in English;
 // `make translations` lists such texts.
 export const en = {
+  ...apiKeys,
   ...identity,
 
   'app.name': 'Keyraft',

@@ -1,0 +1,46 @@
+// API keys in the portal: create one, see it once, regenerate it, and revoke it with a receipt.
+
+import assert from 'node:assert/strict'
+import { after, before, test } from 'node:test'
+import { address, admin } from '../lib/keyraft.mjs'
+import { heading, launch, quit, visit } from './browser.mjs'
+
+before(launch)
+after(quit)
+
+test('an API key is shown once, regenerated and revoked', async (t) => {
+  const api = `keyed-${Date.now()}`
+  const token = process.env.KEYRAFT_TOKEN
+  await admin('POST', '/apis', { name: api, context: `/${api}` })
+  const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' }
+  const app = await (await fetch(`${address}/devportal/v1/applications`, { method: 'POST', headers, body: JSON.stringify({ name: api }) })).json()
+
+  const window = await visit(t)
+  await window.goto(`${address}/portal/applications/${app.id}`)
+  await window.getByLabel('Admin token', { exact: true }).fill(token)
+  await window.getByRole('button', { name: 'Use an admin token' }).click()
+  await heading(window, api)
+
+  const dialog = window.getByRole('dialog')
+  const shown = async () => {
+    const once = dialog.filter({ hasText: 'This value is shown only once.' })
+    await once.waitFor()
+    const [key, curl] = await once.locator('pre').allInnerTexts()
+    assert.match(key, /^krk1_[0-9A-Za-z]{49}$/)
+    assert.ok(curl.includes(`ApiKey: ${key}`), curl)
+    await once.getByRole('button', { name: 'Close' }).last().click()
+    return key
+  }
+  await window.getByRole('button', { name: 'New API key' }).click()
+  await dialog.locator('input[list=offered-apis]').fill(api)
+  await dialog.getByRole('button', { name: 'Create' }).click()
+  const first = await shown()
+
+  await window.getByRole('button', { name: 'Regenerate' }).click()
+  await dialog.getByRole('button', { name: 'Regenerate' }).click()
+  assert.notEqual(await shown(), first)
+
+  await window.getByRole('button', { name: 'Revoke key' }).click()
+  await dialog.getByRole('button', { name: 'Revoke key' }).click()
+  await window.getByText('No API keys yet.').waitFor()
+})
