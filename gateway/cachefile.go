@@ -26,7 +26,7 @@ import (
 //	byte: 1 if any revocation has an issuer | byte: 1 if any has no issuer
 //	uint32 length, key document with the cluster ID (wire.Keys as JSON)
 //	uint32 length, revocations caused by backup restores (wire.Delta)
-//	repeated: uint32 length, key managers and APIs (wire.Delta); ends with length 0
+//	repeated: uint32 length, key managers, APIs and hashes of API keys (wire.Delta); ends with length 0
 //	uint64 count, 32-byte revocations: target hash (two words), event number, issued before, expires
 //	SHA-256 of all preceding bytes
 //

@@ -102,6 +102,7 @@ type Services struct {
 	managers     *keymanagers.Registry
 	managerKeys  *keymanagers.Keys
 	apps         *keymanagers.Applications
+	apiKeys      *keymanagers.APIKeys
 	pollers      *gatewayapi.Pollers
 	gatewayDelay prometheus.Histogram
 }

@@ -9,7 +9,7 @@ import (
 
 // newTokenExplainCommand builds "keyraft token explain", which shows why a token is accepted or rejected.
 func newTokenExplainCommand(c console, dial dialer) *cobra.Command {
-	var api, method, url string
+	var api, method, url, address string
 	var tool, mcpMethod, mcpName string
 	var contextRemoved bool
 	var audience []string
@@ -18,7 +18,7 @@ func newTokenExplainCommand(c console, dial dialer) *cobra.Command {
 		Short: "Explain why a gateway accepts or refuses a token",
 		Long: `Explain why a gateway would accept or refuse a token now. The command checks which key
 manager issued the token, whether the API allows that key manager, and whether the token has
-the required scopes.`,
+the required scopes. TOKEN may also be an API key.`,
 		Example: "  keyraft token explain \"$TOKEN\" --api orders\n  keyraft token explain \"$TOKEN\" --api orders --method DELETE --url /orders/5\n" +
 			"  keyraft token explain \"$TOKEN\" --api orders-mcp --tool delete_order",
 		Args: cobra.MaximumNArgs(1),
@@ -46,6 +46,9 @@ the required scopes.`,
 			if contextRemoved {
 				body["context_removed"] = true
 			}
+			if address != "" {
+				body["address"] = address
+			}
 			if len(audience) > 0 {
 				body["audience"] = audience
 			}
@@ -62,6 +65,7 @@ the required scopes.`,
 	cmd.Flags().StringVar(&tool, "tool", "", "tool that the request calls at an MCP server")
 	cmd.Flags().StringVar(&mcpMethod, "mcp-method", "", "MCP method of the request, such as resources/read; if omitted, only the server-wide scopes apply")
 	cmd.Flags().StringVar(&mcpName, "mcp-name", "", "name of the tool or prompt, or URI of the resource, for --mcp-method")
+	cmd.Flags().StringVar(&address, "address", "", "IP address of the client, for an API key that is limited to networks")
 	cmd.Flags().StringSliceVar(&audience, "audience", nil, "the audience setting of the gateway")
 	cmd.Flags().BoolVar(&contextRemoved, "context-removed", false, "the URL omits the API's context, as at a gateway with context_removed")
 	return cmd

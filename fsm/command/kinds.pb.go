@@ -89,6 +89,8 @@ const (
 	KindDeleteServiceProvider    Kind = 113
 	KindResetClock               Kind = 141
 	KindPutDocumentClient        Kind = 142
+	KindPutAPIKey                Kind = 154
+	KindReviewAPIKeys            Kind = 155
 )
 
 func (*Bootstrap) Kind() Kind                { return KindBootstrap }
@@ -176,6 +178,8 @@ func (*PutServiceProvider) Kind() Kind       { return KindPutServiceProvider }
 func (*DeleteServiceProvider) Kind() Kind    { return KindDeleteServiceProvider }
 func (*ResetClock) Kind() Kind               { return KindResetClock }
 func (*PutDocumentClient) Kind() Kind        { return KindPutDocumentClient }
+func (*PutAPIKey) Kind() Kind                { return KindPutAPIKey }
+func (*ReviewAPIKeys) Kind() Kind            { return KindReviewAPIKeys }
 
 // newPayload returns an empty command of kind k, or nil if k is unknown.
 func newPayload(k Kind) Command {
@@ -350,6 +354,10 @@ func newPayload(k Kind) Command {
 		return &ResetClock{}
 	case KindPutDocumentClient:
 		return &PutDocumentClient{}
+	case KindPutAPIKey:
+		return &PutAPIKey{}
+	case KindReviewAPIKeys:
+		return &ReviewAPIKeys{}
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package forwardauth
 import (
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -60,6 +61,9 @@ type inputs struct {
 	override string // the method from a method override header
 	problem  string // why the request is ambiguous; empty if it is not
 	mcp      *gateway.MCPRequest
+
+	keys    keyHeaders
+	address netip.Addr // of the client; read only for a request with an API key
 }
 
 // readHeader copies a request header's value to `in` if the gateway needs it to allow or deny the request. It
@@ -80,6 +84,7 @@ func readHeader[Text string | []byte](s *Server, in *inputs, name, value Text) {
 		in.mcp = in.mcp.WithHeader(string(name), string(value))
 		return
 	}
+	noteAPIKey(&in.keys, name, value)
 	if isOverrideHeader(name) && len(value) > 0 {
 		method := string(value)
 		if in.override != "" && !strings.EqualFold(in.override, method) || strings.Contains(method, ",") {
@@ -137,6 +142,9 @@ func (s *Server) buildRequest(in *inputs) (r gateway.Request, problem string) {
 	r.Token = strings.TrimLeft(r.Token, " ")
 	if isTokenScheme(r.Scheme) && hasSeparator(r.Token) {
 		return r, "the Authorization header holds more than one token"
+	}
+	if problem = s.addAPIKey(in, &r); problem != "" {
+		return r, problem
 	}
 	if strings.HasPrefix(r.URL, "/") && v[inProto] != "" && v[inHost] != "" {
 		// The client chooses the host. A host with a delimiter would change the path that is checked.

@@ -1,9 +1,11 @@
 import { documents } from './de-documents'
+import { apiKeys } from './de-api-keys'
 import { identity } from './de-identity'
 import { mcp } from './de-mcp'
 
 export const de: Record<string, string> = {
   ...documents,
+  ...apiKeys,
   ...identity,
   ...mcp,
 

@@ -1,4 +1,5 @@
 import { documents } from './en-documents'
+import { apiKeys } from './en-api-keys'
 import { identity } from './en-identity'
 import { mcp } from './en-mcp'
 
@@ -6,6 +7,7 @@ import { mcp } from './en-mcp'
 // `make translations` lists such texts.
 export const en = {
   ...documents,
+  ...apiKeys,
   ...identity,
   ...mcp,
 
