@@ -113,6 +113,10 @@ func storedRecord(v *state.View, kind, tenant, id string, c protoreflect.Message
 	switch kind {
 	case "client":
 		return messageIfFound(v.Client(tenant, id))
+	case "agent":
+		if _, whole := c.Interface().(*state.Client); whole { // a stop names the agent, but carries no record
+			return messageIfFound(v.Client(tenant, id))
+		}
 	case "tenant":
 		return messageIfFound(v.Tenant(id))
 	case "role":

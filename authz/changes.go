@@ -36,6 +36,10 @@ func changeOf(view func() *state.View, c command.Command) change {
 		return change{c.GetTenant(), Withdraw}
 	case *command.EndGrant:
 		return change{c.GetTenant(), Withdraw}
+	case *command.StopAgent:
+		return change{c.GetTenant(), Withdraw}
+	case *command.StopUserAgents:
+		return change{c.GetTenant(), Withdraw}
 	case *command.EndSession:
 		return change{c.GetTenant(), Withdraw}
 	case *command.DeleteConsent:
@@ -136,6 +140,15 @@ func clientChange(view func() *state.View, c command.Command) change {
 		next := c.GetClient()
 		old, _ := view().Client(next.GetTenant(), next.GetId())
 		return change{next.GetTenant(), clientEffects(old, next, c.GetExpect())}
+	case *command.PutAgent:
+		next := c.GetClient()
+		old, _ := view().Client(next.GetTenant(), next.GetId())
+		if old == nil {
+			return change{next.GetTenant(), Register}
+		}
+		return change{next.GetTenant(), clientEffects(old, next, c.GetExpect())}
+	case *command.ResumeAgent:
+		return change{c.GetTenant(), Register}
 	case *command.DeleteClient:
 		if old, _ := view().Client(c.GetTenant(), c.GetId()); old.GetApplication() != "" {
 			return change{c.GetTenant(), OwnApplications}

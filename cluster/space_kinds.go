@@ -64,7 +64,7 @@ func isEssential(k command.Kind) bool {
 	switch k {
 	case command.KindExpire, command.KindTrimAudit, command.KindEraseTenant, command.KindResetClock:
 		return true // expiry
-	case command.KindRevoke, command.KindEndSession, command.KindEndGrant,
+	case command.KindRevoke, command.KindEndSession, command.KindEndGrant, command.KindStopAgent, command.KindStopUserAgents,
 		command.KindDeleteClient, command.KindDeleteGateway, command.KindDeleteUser, command.KindDeleteRole,
 		command.KindDeleteGroup, command.KindDeleteScope, command.KindDeleteConsent, command.KindDeleteCredential,
 		command.KindDeleteTrustedIssuer, command.KindDeleteInitialAccessToken, command.KindDeleteKeyManager,

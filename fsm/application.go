@@ -141,7 +141,11 @@ func (s step) deleteApplication(c *command.DeleteApplication) (command.Result, e
 	}
 	seq := s.revokeDeletedApplication(old, keys, c.GetByDeveloper())
 	for _, k := range keys {
-		seq = max(seq, s.dropKey(k))
+		dropped, err := s.dropKey(k)
+		if err != nil {
+			return command.Result{}, err
+		}
+		seq = max(seq, dropped)
 	}
 	s.DeleteApplication(old)
 	return command.Result{Seq: seq}, nil

@@ -136,18 +136,19 @@ func (s step) deleteApplicationKey(c *command.DeleteApplicationKey) (command.Res
 	if !s.canQueueChanges(c.GetTenant(), 1) {
 		return reject(command.NotReady)
 	}
-	return command.Result{Seq: s.dropKey(old)}, nil
+	seq, err := s.dropKey(old)
+	return command.Result{Seq: seq}, err
 }
 
 // dropKey removes k, the record that links an application to an OAuth client. It also deletes the client
 // (later, if on an external server) and revokes its tokens. An imported client is only unlinked from the
 // application. It returns the sequence number of the revocation event, or 0 if there is none.
-func (s step) dropKey(k *state.ApplicationKey) (seq uint64) {
+func (s step) dropKey(k *state.ApplicationKey) (seq uint64, err error) {
 	s.removeKeyRow(k)
 	client, resident := s.residentClient(k)
 	switch {
 	case resident && !k.GetMapped():
-		return s.dropClient(client)
+		return s.dropClient(client), nil
 	case resident:
 		next := cloneOf(client)
 		if s.atLevel(2) && client.GetVetting() == nil && !client.IsVetted() { // without its application it would look vetted
@@ -157,9 +158,9 @@ func (s step) dropKey(k *state.ApplicationKey) (seq uint64) {
 		next.Generation = s.index
 		next.UpdatedAt = s.now
 		s.PutClient(next)
-		return s.shareClient(next, "", nil, nil)
+		return s.shareClient(next, "", nil, nil), nil
 	case k.GetKeyManagerId() == 0 || k.GetMapped():
-		return 0
+		return 0, nil
 	}
 	return s.revokeForeignClient(k, 0)
 }

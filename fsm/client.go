@@ -43,9 +43,9 @@ func toMillis(seconds int64) int64 { return min(seconds, math.MaxInt64/1000) * 1
 
 func cloneOf[T proto.Message](m T) T { return proto.Clone(m).(T) }
 
-// putClient creates or replaces a client. Disabling a client also revokes its tokens, so that gateways reject
+// storeClient creates or replaces a client. Disabling a client also revokes its tokens, so that gateways reject
 // them.
-func (s step) putClient(c *command.PutClient) (command.Result, error) {
+func (s step) storeClient(c *command.PutClient) (command.Result, error) {
 	next := c.GetClient()
 	if next.GetId() == "" || next.GetTenant() == "" || !fitsKey(next.GetTenant(), next.GetId()) || !fitsKey(next.PrivateSchemes()...) ||
 		len(next.GetSecrets()) > 2 || next.GetUnusedUntil() < 0 || next.GetUnusedUntil() > maxClock/1000 ||
@@ -115,6 +115,9 @@ func (s step) deleteClient(c *command.DeleteClient) (command.Result, error) {
 	}
 	if old.GetSharedBy() != "" {
 		return reject(command.Conflict)
+	}
+	if err := s.dropDescendants(old); err != nil {
+		return command.Result{}, err
 	}
 	return command.Result{Seq: s.dropClient(old)}, nil
 }

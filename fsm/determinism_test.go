@@ -41,7 +41,7 @@ func (d commandGen) expiry() int64 {
 
 func (d commandGen) command() command.Command {
 	tenant, id := d.tenant(), d.id()
-	switch rapid.IntRange(1, 50).Draw(d.T, "kind") {
+	switch rapid.IntRange(1, 53).Draw(d.T, "kind") {
 	case 1:
 		return bootstrap()
 	case 2:
@@ -115,6 +115,8 @@ func (d commandGen) command() command.Command {
 		return d.keyManager(tenant)
 	case 49, 50:
 		return d.audit(tenant)
+	case 51, 52, 53:
+		return d.agent(tenant, id)
 	case 46, 47:
 		return d.directory(tenant)
 	case 48:

@@ -274,6 +274,14 @@ func (s step) run(c command.Command) (command.Result, error) {
 		return s.putClient(c)
 	case *command.DeleteClient:
 		return s.deleteClient(c)
+	case *command.PutAgent:
+		return s.putAgent(c)
+	case *command.StopAgent:
+		return s.stopAgent(c)
+	case *command.ResumeAgent:
+		return s.resumeAgent(c)
+	case *command.StopUserAgents:
+		return s.stopUserAgents(c)
 	case *command.IssueOpaque:
 		return s.issueOpaque(c)
 	case *command.Revoke:
@@ -361,7 +369,7 @@ func (s step) run(c command.Command) (command.Result, error) {
 	case *command.PutTrustedIssuer:
 		return s.putTrustedIssuer(c)
 	case *command.DeleteTrustedIssuer:
-		return deleteRecord(c.GetTenant(), c.GetIssuer(), c.GetExpect(), s.TrustedIssuer, s.DeleteTrustedIssuer)
+		return s.deleteTrustedIssuer(c)
 	case *command.PutInitialAccessToken:
 		return s.putInitialAccessToken(c)
 	case *command.RegisterClient:

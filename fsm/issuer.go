@@ -45,7 +45,19 @@ func (s step) putTrustedIssuer(c *command.PutTrustedIssuer) (command.Result, err
 		next.CreatedAt = old.GetCreatedAt()
 	}
 	s.PutTrustedIssuer(next)
+	if ok && next.GetDisabled() && !old.GetDisabled() {
+		return command.Result{Generation: s.index}, s.revokeIssuerLink(next.GetIssuer(), next.GetTenant())
+	}
 	return command.Result{Generation: s.index}, nil
+}
+
+// deleteTrustedIssuer removes a trusted issuer, and revokes the tokens that were exchanged from its tokens.
+func (s step) deleteTrustedIssuer(c *command.DeleteTrustedIssuer) (command.Result, error) {
+	r, err := deleteRecord(c.GetTenant(), c.GetIssuer(), c.GetExpect(), s.TrustedIssuer, s.DeleteTrustedIssuer)
+	if err != nil || r.Reject != command.Accepted {
+		return r, err
+	}
+	return r, s.revokeIssuerLink(c.GetIssuer(), c.GetTenant())
 }
 
 // validBoundClaims reports whether a trusted issuer's conditions on token claims are complete and within the

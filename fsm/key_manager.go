@@ -88,6 +88,9 @@ func (s step) putKeyManager(c *command.PutKeyManager) (command.Result, error) {
 			return reject(command.Conflict)
 		}
 	}
+	if err := s.revokeUntrustedIssuers(old, next); err != nil {
+		return command.Result{}, err
+	}
 	if old != nil && old.GetGlobal() != next.GetGlobal() {
 		s.emitDeleted(eventTenantOf(old), eventKeyManager, old.GetName())
 	}
@@ -159,6 +162,9 @@ func (s step) deleteKeyManager(c *command.DeleteKeyManager) (command.Result, err
 	}
 	if used && !c.GetForce() {
 		return reject(command.Conflict)
+	}
+	if err := s.revokeUntrustedIssuers(old, nil); err != nil {
+		return command.Result{}, err
 	}
 	s.DeleteKeyManager(old)
 	return command.Result{Seq: s.emitDeleted(eventTenantOf(old), eventKeyManager, old.GetName())}, nil

@@ -44,6 +44,9 @@ func (s step) isNewSubjectOfClient(a *state.Authorization) (bool, error) {
 // copyableTo returns the listed tenants that client c can be shared with. A tenant qualifies if the client's
 // ID is unused there, or if it already has a copy of this client.
 func (s step) copyableTo(c *state.Client, with []string) ([]string, error) {
+	if c.GetAgent() != nil { // its owner and its end belong to one tenant
+		return nil, nil
+	}
 	var can []string
 	for _, tenant := range with {
 		if !s.canCopy(c, []string{tenant}) {

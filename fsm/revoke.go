@@ -43,8 +43,12 @@ func (s step) revokeTarget(c *command.Revoke) (command.Result, error) {
 		Tenant: c.GetTenant(), Issuer: c.GetIssuer(), Kind: c.GetTargetKind(), Target: c.GetTarget(),
 		IssuedBefore: before, ExpiresAt: c.GetExpiresAt(),
 	}
-	if c.GetIssuer() != "" || !s.atLevel(2) { // external subjects and clients have no dependent state here
+	if !s.atLevel(2) {
 		return command.Result{Seq: s.recordRevocation(e)}, nil
+	}
+	if c.GetIssuer() != "" {
+		seq, err := s.revokeExternal(e)
+		return command.Result{Seq: seq}, err
 	}
 	seq, err := s.revokeAll(e)
 	return command.Result{Seq: seq}, err

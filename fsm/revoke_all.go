@@ -99,8 +99,11 @@ func (s step) revokeApplicationClients(e *state.Event) error {
 			continue
 		}
 		if k.GetKeyManagerId() != 0 {
-			if owner == e.GetTenant() {
-				s.revokeForeignClient(k, e.GetIssuedBefore())
+			if owner != e.GetTenant() {
+				continue
+			}
+			if _, err := s.revokeForeignClient(k, e.GetIssuedBefore()); err != nil {
+				return err
 			}
 			continue
 		}
@@ -134,21 +137,21 @@ func (s step) ownerOfApplication(tenant, id string) (string, error) {
 // revokeForeignClient revokes the tokens that an external key manager issued to k's OAuth client. It returns
 // the revocation's sequence number, or 0 if there is nothing to revoke. The lifetime of those tokens is
 // unknown, so the revocation is kept for 30 days (foreignTokenLifetime).
-func (s step) revokeForeignClient(k *state.ApplicationKey, issuedBefore int64) uint64 {
+func (s step) revokeForeignClient(k *state.ApplicationKey, issuedBefore int64) (uint64, error) {
 	m, ok := s.KeyManager(k.GetTenant(), k.GetKeyManager())
 	if !ok || m.GetId() != k.GetKeyManagerId() || m.GetIssuer() == "" || k.GetConsumerKey() == "" {
-		return 0
+		return 0, nil
 	}
 	// Gateways look up the revocations of a global key manager in that key manager's tenant. Such a revocation
 	// reaches every tenant, so a key that merely maps somebody's client must not cause it.
 	tenant := k.GetTenant()
 	if m.GetGlobal() && s.atLevel(2) {
 		if k.GetMapped() && !k.GetManaged() {
-			return 0
+			return 0, nil
 		}
 		tenant = m.GetTenant()
 	}
-	return s.recordRevocation(&state.Event{
+	return s.revokeExternal(&state.Event{
 		Tenant: tenant, Issuer: m.GetIssuer(), Kind: "client", Target: k.GetConsumerKey(), IssuedBefore: issuedBefore,
 		ExpiresAt: s.now/1000 + foreignTokenLifetime,
 	})

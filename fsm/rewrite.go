@@ -88,6 +88,9 @@ func rewriteState(w io.Writer, db *storage.DB, backup *state.View, header Header
 		if err := s.keepUsedValues(p.Now, t.GetId()); err != nil {
 			return 0, err
 		}
+		if err := s.keepStops(p.Now, t.GetId()); err != nil {
+			return 0, err
+		}
 		lifetime := max(backup.LongestTenantLifetime(t.GetId()), p.Now.LongestTenantLifetime(t.GetId()))
 		s.restoreRevocation(&state.Event{
 			Tenant: t.GetId(), Kind: "keymanager", Target: "resident",

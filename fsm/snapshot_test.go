@@ -74,6 +74,8 @@ func fillTables(n *testNode) {
 	native := client("native")
 	native.RedirectUris = []string{"com.example.app:/cb"}
 	n.must(&command.PutClient{Client: native})
+	n.must(agentCommand("planner"))
+	n.mustStartChild("planner", "helper")
 }
 
 // openMemoryNode returns a node with an in-memory store, for tests that restore many times.

@@ -88,6 +88,10 @@ const (
 	KindPutServiceProvider       Kind = 112
 	KindDeleteServiceProvider    Kind = 113
 	KindResetClock               Kind = 141
+	KindPutAgent                 Kind = 146
+	KindStopAgent                Kind = 147
+	KindResumeAgent              Kind = 148
+	KindStopUserAgents           Kind = 149
 )
 
 func (*Bootstrap) Kind() Kind                { return KindBootstrap }
@@ -174,6 +178,10 @@ func (*DeleteIdentityProvider) Kind() Kind   { return KindDeleteIdentityProvider
 func (*PutServiceProvider) Kind() Kind       { return KindPutServiceProvider }
 func (*DeleteServiceProvider) Kind() Kind    { return KindDeleteServiceProvider }
 func (*ResetClock) Kind() Kind               { return KindResetClock }
+func (*PutAgent) Kind() Kind                 { return KindPutAgent }
+func (*StopAgent) Kind() Kind                { return KindStopAgent }
+func (*ResumeAgent) Kind() Kind              { return KindResumeAgent }
+func (*StopUserAgents) Kind() Kind           { return KindStopUserAgents }
 
 // newPayload returns an empty command of kind k, or nil if k is unknown.
 func newPayload(k Kind) Command {
@@ -346,6 +354,14 @@ func newPayload(k Kind) Command {
 		return &DeleteServiceProvider{}
 	case KindResetClock:
 		return &ResetClock{}
+	case KindPutAgent:
+		return &PutAgent{}
+	case KindStopAgent:
+		return &StopAgent{}
+	case KindResumeAgent:
+		return &ResumeAgent{}
+	case KindStopUserAgents:
+		return &StopUserAgents{}
 	}
 	return nil
 }

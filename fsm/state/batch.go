@@ -137,16 +137,18 @@ func (b *Batch) PutClient(c *Client) {
 	key := storage.Key(tableClients, c.GetTenant(), c.GetId())
 	old, _ := b.Client(c.GetTenant(), c.GetId())
 	b.indexSchemes(c.GetTenant(), c.GetId(), old, c)
+	b.indexAgent(old, c)
 	b.set(key, encode(c), nil)
 	if c.GetUnusedUntil() != 0 {
 		b.queueExpiry(c.GetUnusedUntil(), key)
 	}
 }
 
-// DeleteClient removes a client and its entries in the redirect scheme index.
+// DeleteClient removes a client and its index entries.
 func (b *Batch) DeleteClient(tenant, id string) {
 	old, _ := b.Client(tenant, id)
 	b.indexSchemes(tenant, id, old, nil)
+	b.indexAgent(old, nil)
 	b.delete(storage.Key(tableClients, tenant, id))
 }
 

@@ -118,5 +118,6 @@ func expiryInMillis(m proto.Message) int64  { return wholeSeconds(m.(expiringRec
 func requestExpiry(m proto.Message) int64   { return expiryInSeconds(m) + expiredRequestTTL }
 
 func unusedClientExpiry(m proto.Message) int64 {
-	return cmp.Or(m.(*Client).GetUnusedUntil(), math.MaxInt64)
+	c := m.(*Client)
+	return cmp.Or(c.GetUnusedUntil(), childExpiry(c))
 }

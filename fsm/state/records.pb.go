@@ -1043,6 +1043,7 @@ type Client struct {
 	AccessTokenEncryptedFor           string                 `protobuf:"bytes,98,opt,name=access_token_encrypted_for,json=accessTokenEncryptedFor,proto3" json:"access_token_encrypted_for,omitempty"` // client id of the resource server to encrypt to; "": this client
 	SharedBy                          string                 `protobuf:"bytes,110,opt,name=shared_by,json=sharedBy,proto3" json:"shared_by,omitempty"`                                                 // in a copy: the tenant that owns the original client
 	SharedWith                        []string               `protobuf:"bytes,111,rep,name=shared_with,json=sharedWith,proto3" json:"shared_with,omitempty"`                                           // tenants that have a copy
+	Agent                             *Agent                 `protobuf:"bytes,530,opt,name=agent,proto3" json:"agent,omitempty"`                                                                       // set if the client is an agent; level 2
 	AccessTokenProfile                string                 `protobuf:"bytes,120,opt,name=access_token_profile,json=accessTokenProfile,proto3" json:"access_token_profile,omitempty"`                 // claims in addition to RFC 9068: "" or wso2
 	PkcePlainAllowed                  bool                   `protobuf:"varint,121,opt,name=pkce_plain_allowed,json=pkcePlainAllowed,proto3" json:"pkce_plain_allowed,omitempty"`                      // it may send its code_verifier as the code_challenge
 	SecretPostAllowed                 bool                   `protobuf:"varint,130,opt,name=secret_post_allowed,json=secretPostAllowed,proto3" json:"secret_post_allowed,omitempty"`                   // with client_secret_basic: also accept the secret in the form
@@ -1698,6 +1699,13 @@ func (x *Client) GetSharedBy() string {
 func (x *Client) GetSharedWith() []string {
 	if x != nil {
 		return x.SharedWith
+	}
+	return nil
+}
+
+func (x *Client) GetAgent() *Agent {
+	if x != nil {
+		return x.Agent
 	}
 	return nil
 }
@@ -2939,7 +2947,7 @@ var File_fsm_state_records_proto protoreflect.FileDescriptor
 
 const file_fsm_state_records_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/records.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/options.proto\x1a\x17fsm/state/tenants.proto\"\x9d\x02\n" +
+	"\x17fsm/state/records.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/agents.proto\x1a\x17fsm/state/options.proto\x1a\x17fsm/state/tenants.proto\"\x9d\x02\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -3050,7 +3058,7 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"created_at\x18\x05 \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
 	"expires_at\x18\x06 \x01(\x03R\texpiresAt\x12\x16\n" +
-	"\x06sealed\x18\a \x01(\fR\x06sealed\"\x8f%\n" +
+	"\x06sealed\x18\a \x01(\fR\x06sealed\"\xc5%\n" +
 	"\x06Client\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\x90\xb5\x18\x01R\x06tenant\x12\x14\n" +
 	"\x02id\x18\x02 \x01(\tB\x04\x90\xb5\x18\x01R\x02id\x12\x18\n" +
@@ -3154,7 +3162,8 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\x1aaccess_token_encrypted_for\x18b \x01(\tB\x04\x90\xb5\x18\x02R\x17accessTokenEncryptedFor\x12!\n" +
 	"\tshared_by\x18n \x01(\tB\x04\x90\xb5\x18\x01R\bsharedBy\x12%\n" +
 	"\vshared_with\x18o \x03(\tB\x04\x90\xb5\x18\x01R\n" +
-	"sharedWith\x126\n" +
+	"sharedWith\x124\n" +
+	"\x05agent\x18\x92\x04 \x01(\v2\x17.keyraft.state.v1.AgentB\x04\x90\xb5\x18\x01R\x05agent\x126\n" +
 	"\x14access_token_profile\x18x \x01(\tB\x04\x90\xb5\x18\x02R\x12accessTokenProfile\x122\n" +
 	"\x12pkce_plain_allowed\x18y \x01(\bB\x04\x90\xb5\x18\x02R\x10pkcePlainAllowed\x125\n" +
 	"\x13secret_post_allowed\x18\x82\x01 \x01(\bB\x04\x90\xb5\x18\x02R\x11secretPostAllowed\x12.\n" +
@@ -3345,6 +3354,7 @@ var file_fsm_state_records_proto_goTypes = []any{
 	(*Branding)(nil),           // 20: keyraft.state.v1.Branding
 	(*TenantDeletion)(nil),     // 21: keyraft.state.v1.TenantDeletion
 	(*BoundClaim)(nil),         // 22: keyraft.state.v1.BoundClaim
+	(*Agent)(nil),              // 23: keyraft.state.v1.Agent
 }
 var file_fsm_state_records_proto_depIdxs = []int32{
 	4,  // 0: keyraft.state.v1.Tenant.settings:type_name -> keyraft.state.v1.TenantSettings
@@ -3357,12 +3367,13 @@ var file_fsm_state_records_proto_depIdxs = []int32{
 	5,  // 7: keyraft.state.v1.TenantSettings.passwords:type_name -> keyraft.state.v1.PasswordPolicy
 	7,  // 8: keyraft.state.v1.Client.secrets:type_name -> keyraft.state.v1.SecretHash
 	6,  // 9: keyraft.state.v1.Client.access_token_claims:type_name -> keyraft.state.v1.ClaimRule
-	9,  // 10: keyraft.state.v1.Client.vetting:type_name -> keyraft.state.v1.Vetting
-	11, // [11:11] is the sub-list for method output_type
-	11, // [11:11] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	23, // 10: keyraft.state.v1.Client.agent:type_name -> keyraft.state.v1.Agent
+	9,  // 11: keyraft.state.v1.Client.vetting:type_name -> keyraft.state.v1.Vetting
+	12, // [12:12] is the sub-list for method output_type
+	12, // [12:12] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_records_proto_init() }
@@ -3370,6 +3381,7 @@ func file_fsm_state_records_proto_init() {
 	if File_fsm_state_records_proto != nil {
 		return
 	}
+	file_fsm_state_agents_proto_init()
 	file_fsm_state_options_proto_init()
 	file_fsm_state_tenants_proto_init()
 	file_fsm_state_records_proto_msgTypes[4].OneofWrappers = []any{}

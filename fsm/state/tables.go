@@ -55,6 +55,9 @@ const (
 	tableAudit                byte = 0x2b
 	tableAuditHeads           byte = 0x2c
 	tableClientsByScheme      byte = 0x2d
+	tableAgents               byte = 0x2e
+	tableAgentsByOwner        byte = 0x2f
+	tableAgentsByAncestor     byte = 0x30
 	tableScopes               byte = 0x40
 	tableRoles                byte = 0x41
 	tableGroups               byte = 0x42
@@ -196,6 +199,9 @@ var tables = []Table{
 	{Number: tableAudit, Name: "audit row", Key: "tenant|seq:uint", Record: &AuditRow{}, content: holdsHistory, owner: perTenant},
 	{Number: tableAuditHeads, Name: "end of audit log", Key: "tenant", Record: &AuditHead{}, content: holdsHistory, owner: perTenant},
 	{Number: tableAudienceRules, Name: "audience rule", Key: "tenant|api or application|audience of api|name", Record: &AudienceRule{}, content: holdsIndex, owner: perTenant},
+	{Number: tableAgents, Name: "agent", Key: "tenant|client id", content: holdsIndex, owner: perTenant},
+	{Number: tableAgentsByOwner, Name: "agent by owner", Key: "tenant|user id|client id", content: holdsIndex, owner: perTenant},
+	{Number: tableAgentsByAncestor, Name: "agent by ancestor", Key: "tenant|ancestor|client id", content: holdsIndex, owner: perTenant},
 	// Revocations are the last per-tenant table, so that gateways learn of all other deletions.
 	{Number: tableRevocations, Name: "revocation", Key: "tenant|issuer|kind|target|class", content: holdsHistory, owner: perTenant,
 		metric: "revocations"},

@@ -1,0 +1,337 @@
+package fsm
+
+import (
+	"math"
+	"slices"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+// An agent is a client with an agent record (ADR 94). It is stopped while the client is disabled. These rules
+// always hold: a running child has a running parent, the same owner, no later end and no more rights.
+
+// putClient creates or replaces a client. It never changes who is an agent, and it never resumes an agent.
+func (s step) putClient(c *command.PutClient) (command.Result, error) {
+	next := c.GetClient()
+	if next == nil || !fitsKey(next.GetTenant(), next.GetId()) {
+		return reject(command.Invalid)
+	}
+	old, _ := s.Client(next.GetTenant(), next.GetId())
+	if old.GetAgent() == nil {
+		next.Agent = nil
+		return s.storeClient(c)
+	}
+	next.Agent = cloneOf(old.GetAgent())
+	return s.putAgent(&command.PutAgent{Client: next, Expect: c.GetExpect()})
+}
+
+// putAgent creates or replaces an agent, or makes a client an agent. It rejects a missing owner with NotFound,
+// a disabled owner or stopped parent with Disabled, and a full tree with NotReady.
+func (s step) putAgent(c *command.PutAgent) (command.Result, error) {
+	next := c.GetClient()
+	a := next.GetAgent()
+	if a.GetOwner() == "" || !fitsKey(next.GetTenant(), next.GetId(), a.GetOwner(), a.GetPurpose()) || !fitsKey(a.GetAncestors()...) ||
+		a.GetExpiresAt() <= 0 || a.GetExpiresAt() > maxClock/1000 {
+		return reject(command.Invalid)
+	}
+	old, _ := s.Client(next.GetTenant(), next.GetId())
+	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
+		return reject(r)
+	}
+	if old.GetSharedBy() != "" || len(old.GetSharedWith()) > 0 || next.GetId() == portalClient { // a copy would not be an agent
+		return reject(command.Conflict)
+	}
+	if old != nil {
+		a.Ancestors = old.GetAgent().GetAncestors()
+	}
+	a.CreatedAt = s.now
+	a.StoppedAt = 0
+	a.StopReason = ""
+	if before := old.GetAgent(); before != nil {
+		a.CreatedAt = before.GetCreatedAt()
+		a.StoppedAt = before.GetStoppedAt()
+		a.StopReason = before.GetStopReason()
+		next.Disabled = next.GetDisabled() || old.GetDisabled()
+	} else if s.hasExpired(a.GetExpiresAt()) {
+		return reject(command.AlreadyExpired)
+	}
+	if next.GetDisabled() {
+		s.markStopped(next, state.StoppedDirectly)
+	}
+	next.UnusedUntil = 0
+	if r := s.checkParent(old, next, c.GetParentGeneration()); r != command.Accepted {
+		return reject(r)
+	}
+	surplus, verdict, err := s.findRoom(old, next)
+	if err != nil || verdict != command.Accepted {
+		return command.Result{Reject: verdict}, err
+	}
+	r, err := s.storeClient(&command.PutClient{Client: next, Expect: c.GetExpect()})
+	if err != nil || r.Reject != command.Accepted {
+		return r, err
+	}
+	for _, gone := range surplus {
+		s.DeleteClient(gone.GetTenant(), gone.GetId())
+	}
+	if old == nil {
+		return r, nil
+	}
+	r.Seq = max(r.Seq, s.revokeOutdated(old, next))
+	seq, err := s.updateDescendants(next)
+	r.Seq = max(r.Seq, seq)
+	return r, err
+}
+
+// checkParent checks a child agent against its parent. old is nil for a new child. Its parent must then still
+// have the generation with which it authenticated.
+func (s step) checkParent(old, next *state.Client, generation uint64) command.Reject {
+	ancestors := next.GetAgent().GetAncestors()
+	if len(ancestors) == 0 || old != nil && next.GetDisabled() {
+		return command.Accepted
+	}
+	parent, _ := s.Client(next.GetTenant(), next.GetAgent().Parent())
+	switch {
+	case parent.GetAgent() == nil || parent.GetDisabled():
+		return command.Disabled
+	case old == nil && parent.GetGeneration() != generation:
+		return command.Stale
+	case !fitsParent(next, parent) || !slices.Equal(parent.GetAgent().GetAncestors(), ancestors[:len(ancestors)-1]):
+		return command.Invalid
+	}
+	return command.Accepted
+}
+
+// fitsParent reports whether child may run below parent, which may be nil.
+func fitsParent(child, parent *state.Client) bool {
+	return parent.MayStartAgents() && !parent.GetDisabled() && child.ExceedsParent(parent) == ""
+}
+
+// checkOwner returns NotFound or Disabled unless the owner of the agent c may have running agents.
+func (s step) checkOwner(c *state.Client) (command.Reject, error) {
+	owner, err := s.User(c.GetTenant(), c.GetAgent().GetOwner())
+	switch {
+	case err != nil || owner == nil:
+		return command.NotFound, err
+	case owner.GetDisabled():
+		return command.Disabled, nil
+	}
+	return command.Accepted, nil
+}
+
+// findRoom checks that the owner and the tree can take the agent next, if it is new to them. If they are full,
+// it returns the tree's stopped and ended children. The caller must delete those.
+func (s step) findRoom(old, next *state.Client) (surplus []*state.Client, verdict command.Reject, err error) {
+	tenant, a := next.GetTenant(), next.GetAgent()
+	if old.GetAgent().GetOwner() == a.GetOwner() {
+		return nil, command.Accepted, nil
+	}
+	if verdict, err := s.checkOwner(next); err != nil || verdict != command.Accepted {
+		return nil, verdict, err
+	}
+	owned, err := s.AgentIDs(tenant, a.GetOwner(), "", math.MaxInt)
+	if err != nil {
+		return nil, command.Accepted, err
+	}
+	isNewChild := old == nil && a.Parent() != ""
+	top := next.GetId()
+	if isNewChild {
+		top = a.GetAncestors()[0]
+	}
+	tree, err := s.DescendantIDs(tenant, top)
+	if err != nil {
+		return nil, command.Accepted, err
+	}
+	excess := len(owned) + len(tree) + 1 - state.MaxAgentsOfOwner // a new owner gets the descendants too
+	if isNewChild {
+		excess = max(len(owned)+1-state.MaxAgentsOfOwner, len(tree)+1-state.MaxDescendants)
+	}
+	if excess > 0 && isNewChild {
+		surplus = slices.DeleteFunc(s.Agents(tenant, tree), func(c *state.Client) bool {
+			return !c.GetDisabled() && !s.hasExpired(c.GetAgent().GetExpiresAt())
+		})
+	}
+	if excess > len(surplus) {
+		return nil, command.NotReady, nil
+	}
+	return surplus, command.Accepted, nil
+}
+
+// revokeOutdated revokes an agent's tokens if they no longer fit its record, which changed from old to next. It
+// returns the sequence number, or 0. The tokens of a client that was no agent lack the act claim.
+func (s step) revokeOutdated(old, next *state.Client) uint64 {
+	tenant, _ := s.Tenant(next.GetTenant())
+	before, after := old.GetAgent(), next.GetAgent()
+	mayOutlive := after.GetExpiresAt() < min(before.GetExpiresAt(), state.RevocationExpiry(s.now/1000, state.LongestLifetime(tenant, next)))
+	if next.GetDisabled() || before.GetOwner() == after.GetOwner() && !mayOutlive {
+		return 0
+	}
+	return s.revokeClient(tenant, next)
+}
+
+// updateDescendants passes the owner, the end and a stop of the stored agent c on to its descendants. It stops
+// a child that has more rights than its parent now. It returns the last sequence number, or 0.
+func (s step) updateDescendants(c *state.Client) (seq uint64, err error) {
+	ids, err := s.DescendantIDs(c.GetTenant(), c.GetId())
+	if err != nil {
+		return 0, err
+	}
+	all := s.Agents(c.GetTenant(), ids)
+	state.SortByDepth(all)
+	for _, old := range all {
+		parent, _ := s.Client(old.GetTenant(), old.GetAgent().Parent())
+		next := old
+		if above, own := parent.GetAgent(), old.GetAgent(); above != nil && (above.GetOwner() != own.GetOwner() || above.GetExpiresAt() < own.GetExpiresAt()) {
+			next = cloneOf(old)
+			next.Agent.Owner = above.GetOwner()
+			next.Agent.ExpiresAt = min(own.GetExpiresAt(), above.GetExpiresAt())
+			s.writeAgent(next)
+			seq = max(seq, s.revokeOutdated(old, next))
+		}
+		if !next.GetDisabled() && !fitsParent(next, parent) {
+			seq = s.stopOne(next, state.StoppedForParent)
+		}
+	}
+	return seq, nil
+}
+
+// writeAgent stores a changed copy of an agent under a new generation. Requests in progress then decide again.
+func (s step) writeAgent(c *state.Client) {
+	c.Generation = s.index
+	c.UpdatedAt = s.now
+	s.PutClient(c)
+}
+
+// markStopped disables the agent c in memory. An agent that is already stopped keeps its time and reason.
+func (s step) markStopped(c *state.Client, reason string) {
+	c.Disabled = true
+	if c.GetAgent().GetStoppedAt() == 0 {
+		c.Agent.StoppedAt = s.now
+		c.Agent.StopReason = reason
+	}
+}
+
+// stopOne stops one agent, revokes its tokens and returns the sequence number. It ignores descendants.
+func (s step) stopOne(c *state.Client, reason string) uint64 {
+	if !c.GetDisabled() {
+		c = cloneOf(c)
+		s.markStopped(c, reason)
+		s.writeAgent(c)
+	}
+	tenant, _ := s.Tenant(c.GetTenant())
+	return s.revokeClient(tenant, c)
+}
+
+// findAgent returns an agent, or nil if there is none.
+func (s step) findAgent(tenant, id string) *state.Client {
+	if !fitsKey(tenant, id) {
+		return nil
+	}
+	if c, _ := s.Client(tenant, id); c.GetAgent() != nil {
+		return c
+	}
+	return nil
+}
+
+// stopAgent stops an agent and its descendants. A repeated stop writes a new event, so it has a receipt too.
+func (s step) stopAgent(c *command.StopAgent) (command.Result, error) {
+	agent := s.findAgent(c.GetTenant(), c.GetId())
+	if agent == nil {
+		return reject(command.NotFound)
+	}
+	own := s.stopOne(agent, state.StoppedDirectly)
+	seq, err := s.updateDescendants(agent)
+	return command.Result{Seq: max(own, seq)}, err
+}
+
+// resumeAgent enables a stopped agent. It rejects an ended agent with AlreadyExpired, a disabled or deleted
+// owner with Disabled, and a child that does not fit its parent with Conflict.
+func (s step) resumeAgent(c *command.ResumeAgent) (command.Result, error) {
+	old := s.findAgent(c.GetTenant(), c.GetId())
+	if old == nil {
+		return reject(command.NotFound)
+	}
+	if s.hasExpired(old.GetAgent().GetExpiresAt()) {
+		return reject(command.AlreadyExpired)
+	}
+	if verdict, err := s.checkOwner(old); err != nil || verdict != command.Accepted {
+		return command.Result{Reject: command.Disabled}, err
+	}
+	if parent := old.GetAgent().Parent(); parent != "" && !fitsParent(old, s.findAgent(c.GetTenant(), parent)) {
+		return reject(command.Conflict)
+	}
+	next := cloneOf(old)
+	next.Disabled = false
+	next.Agent.StoppedAt = 0
+	next.Agent.StopReason = ""
+	s.writeAgent(next)
+	return command.Result{Generation: s.index}, nil
+}
+
+// stopAgentsOf stops the running agents that a user owns. Children have the owner of their parent, so this
+// includes all descendants.
+func (s step) stopAgentsOf(tenant, user string) error {
+	ids, err := s.AgentIDs(tenant, user, "", math.MaxInt)
+	for _, c := range s.Agents(tenant, ids) {
+		if !c.GetDisabled() {
+			s.stopOne(c, state.StoppedForOwner)
+		}
+	}
+	return err
+}
+
+// stopUserAgents stops a person's agents, and revokes every token and session of the person. Tokens that other
+// issuers gave the person up to now can no longer be exchanged.
+func (s step) stopUserAgents(c *command.StopUserAgents) (r command.Result, err error) {
+	subjects := append([]string{c.GetUser()}, c.GetSubjects()...)
+	if c.GetTenant() == "" || slices.Contains(subjects, "") || len(subjects) > maxNames || !fitsKey(c.GetTenant()) || !fitsKey(subjects...) ||
+		c.GetRevokeUntil() < 0 || c.GetRevokeUntil() > maxClock/1000 {
+		return reject(command.Invalid)
+	}
+	if err := s.stopAgentsOf(c.GetTenant(), c.GetUser()); err != nil {
+		return command.Result{}, err
+	}
+	now := s.now / 1000
+	for _, subject := range subjects {
+		s.recordRevocation(&state.Event{
+			Tenant: c.GetTenant(), Kind: state.LinkKind, Target: state.StopLink(subject), IssuedBefore: max(now, 1), ExpiresAt: now + foreignTokenLifetime,
+		})
+		until := max(c.GetRevokeUntil(), now+state.DefaultLifetime) + state.RevocationGrace
+		if r.Seq, err = s.revokeAll(&state.Event{Tenant: c.GetTenant(), Kind: "subject", Target: subject, ExpiresAt: until}); err != nil {
+			return command.Result{}, err
+		}
+	}
+	return r, nil
+}
+
+// dropDescendants deletes the agents below c, and revokes their tokens.
+func (s step) dropDescendants(c *state.Client) error {
+	if c.GetAgent() == nil {
+		return nil
+	}
+	ids, err := s.DescendantIDs(c.GetTenant(), c.GetId())
+	for _, child := range s.Agents(c.GetTenant(), ids) {
+		s.dropClient(child)
+	}
+	return err
+}
+
+// keepStops stops the agents of a backup that the running cluster, now, has stopped or deleted. Otherwise a
+// restore would let them get new tokens.
+func (s step) keepStops(now *state.View, tenant string) error {
+	ids, err := s.AgentIDs(tenant, "", "", math.MaxInt)
+	if err != nil {
+		return err
+	}
+	for _, id := range ids {
+		running, _ := now.Client(tenant, id)
+		_, revoked := now.Revocation(tenant, "", "client", id, 0)
+		if stopped := running.GetDisabled() || running == nil && revoked; !stopped || s.findAgent(tenant, id).GetDisabled() {
+			continue
+		}
+		if _, err := s.stopAgent(&command.StopAgent{Tenant: tenant, Id: id}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
