@@ -270,6 +270,9 @@ func (a *Authenticator) verifyCredentials(ctx context.Context, v *state.View, r 
 	if !ok || !isEnabled(v, client) || client.GetAuthMethod() != string(method) {
 		return errRefused
 	}
+	if a.hasEnded(v, client) {
+		return ErrAgentEnded
+	}
 	return nil
 }
 

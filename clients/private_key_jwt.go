@@ -73,6 +73,8 @@ func (a *Authenticator) verifyAssertion(ctx context.Context, v *state.View, clie
 		return err
 	case !ok || !isEnabled(v, client):
 		return errRefused
+	case a.hasEnded(v, client):
+		return ErrAgentEnded
 	case client.GetAuthMethod() != string(c.method): // the registration's method counts (TOK-09)
 		return refused.Withf("the client is registered for %s, not for %s; use that method, or change token_endpoint_auth_method", client.GetAuthMethod(), c.method)
 	case alg != "" && alg != c.assertion.Header.Alg:

@@ -143,6 +143,9 @@ func (r *Registry) Update(ctx context.Context, v *state.View, tenant, id string,
 		changed.Vetting = c.GetVetting()
 		return r.put(ctx, changed, expect, "")
 	}
+	if err := checkAgentChange(v, old, c); err != nil {
+		return nil, err
+	}
 	c.UnusedUntil = 0 // an operator edited it, so it no longer expires when unused
 	secret := ""
 	switch {
@@ -290,8 +293,21 @@ func clientForUpdate(v *state.View, tenant, id string, expect *uint64) (*state.C
 // put stores client c through Raft if the record's version equals expect, and returns the stored client.
 // secret is the newly generated secret to include in the result, or "".
 func (r *Registry) put(ctx context.Context, c *state.Client, expect uint64, secret string) (*Registered, error) {
-	err := r.cfg.Propose.Commit(ctx, &command.PutClient{Client: c, Expect: expect})
-	if expect == 0 && errors.Is(err, command.Conflict) { // a user with this ID was just created
+	return r.store(ctx, &command.PutClient{Client: c, Expect: expect}, secret)
+}
+
+// clientWrite is a command that creates or replaces a client.
+type clientWrite interface {
+	command.Command
+	GetClient() *state.Client
+	GetExpect() uint64
+}
+
+// store commits a write and returns the stored client, as put does.
+func (r *Registry) store(ctx context.Context, write clientWrite, secret string) (*Registered, error) {
+	c := write.GetClient()
+	err := r.cfg.Propose.Commit(ctx, write)
+	if write.GetExpect() == 0 && errors.Is(err, command.Conflict) { // a user with this ID was just created
 		return nil, errUserID
 	}
 	if err != nil {

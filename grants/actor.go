@@ -39,6 +39,9 @@ func buildActClaim(in *Input, s, a *presentedToken) ([]byte, error) {
 	if err := checkMayAct(in, s, next, a); err != nil {
 		return nil, err
 	}
+	if in.Client.GetAgent() != nil {
+		return agentActClaim(in, s, next, depth)
+	}
 	if a == nil && (in.Client.GetExchangeImpersonation() && in.Client.IsVetted() || s.client == in.Client.GetId()) {
 		next = before
 		depth--
@@ -107,6 +110,9 @@ func parseActor(raw []byte, issuer string, depth int) (*actor, int, error) {
 		if value, ok := claims[name]; ok && json.Unmarshal(value, to) != nil {
 			return nil, 0, errChain
 		}
+	}
+	if a.Issuer == "" { // with an empty iss, another issuer could name an actor of this server
+		a.Issuer = issuer
 	}
 	if a.Subject == "" && a.ClientID == "" || len(a.Subject) > maxSubject || len(a.ClientID) > maxSubject || len(a.Issuer) > maxIssuer {
 		return nil, 0, errChain

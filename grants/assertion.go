@@ -225,6 +225,7 @@ func (a *assertions) resolveSubject(in *Input, out *assertion, code oauth.Code) 
 	if err := a.checkClient(in, out, code); err != nil {
 		return err
 	}
+	in.assertions = append(in.assertions, out)
 	claims := out.fields
 	claim := out.issuer.GetSubjectClaim()
 	if claim == "" {

@@ -63,6 +63,8 @@ type Input struct {
 	assertedUser  *state.User       // the subject of a trusted issuer's assertion, with its roles
 	workload      *clients.Workload // set if a workload's JWT authenticated the client
 	withoutClient bool              // the client was not authenticated, but derived from the grant's assertion
+
+	assertions []*assertion // the third parties' tokens that the grant has accepted
 }
 
 // isPublic reports whether the request came without client authentication.
@@ -119,6 +121,10 @@ type Decision struct {
 	consentedClaims    []string    // names of the claims that the user consented to; set by checkConsent
 	consentedResources []string    // set by checkConsent
 	user               *state.User // the local user, if any; set by checkAuthorization
+
+	agent       *state.Client // the agent that gets the token, or else an agent that passed it on
+	exchangedID string        // jti of the subject token, if an agent takes part
+	delegated   bool          // an agent acts for its owner, or continues its own or its parent's delegation
 }
 
 // limitExpiry returns the earlier of expires and d.Until, in Unix seconds.
@@ -187,6 +193,10 @@ type Config struct {
 	Introspector *tokens.Introspector
 	// IsRevokedExternal, if set, reports whether a revocation covers a token of one of the tenant's key managers.
 	IsRevokedExternal func(v *state.View, tenant string, claims *verify.Claims) bool
+	// ReadExternal, if set, returns the revocation issuer and the mapped claims of a key manager's token.
+	ReadExternal func(m *state.KeyManager, claims *verify.Claims) (issuer string, read verify.Claims)
+	// Activity, if set, remembers the latest tokens of agents.
+	Activity *Activity
 	// Fetch downloads the key sets of trusted issuers. If nil, JWKS URLs are not supported.
 	Fetch Fetch
 	// FetchMetadata downloads the SAML metadata of trusted issuers. If nil, metadata URLs are not supported.

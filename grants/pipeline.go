@@ -21,6 +21,7 @@ type Pipeline struct {
 	grants map[string]Grant
 	pool   sync.Pool // *tokenRequest
 	noted  recordedSubjects
+	linked linkedIssuers
 }
 
 // tokenRequest holds the working state of one token request. Values are pooled.
@@ -36,6 +37,7 @@ type tokenRequest struct {
 	dpopProof       tokens.PresentedProof // JKT is empty until the proof has been verified
 	used            bool                  // the DPoP proof has been consumed
 	seen            command.Decided
+	issuedID        string // jti of the new token; set only if an agent takes part
 
 	encryptTo []byte // key set of the client, for its ID token
 }
@@ -174,6 +176,9 @@ func (p *Pipeline) authorizeAndMint(ctx context.Context, v *state.View, tenant *
 	if err := grant.Authorize(ctx, &x.in, &x.out); err != nil {
 		return err
 	}
+	if err := p.linkSources(ctx, &x.in, &x.out, grant.Type()); err != nil {
+		return err
+	}
 	if err := p.checkAuthorization(ctx, v, tenant, client, &x.out, &x.seen); err != nil {
 		return err
 	}
@@ -195,6 +200,9 @@ func (p *Pipeline) authorizeAndMint(ctx context.Context, v *state.View, tenant *
 // prepareMint decides the audience, and loads the keys and custom claims needed to create the tokens. It runs
 // early, so that a failure does not use up a single-use code.
 func (p *Pipeline) prepareMint(ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, x *tokenRequest) (err error) {
+	if err := p.applyAgentRules(v, client, &x.out); err != nil {
+		return err
+	}
 	if err := p.prepareIDTokenKeys(ctx, v, tenant, client, x); err != nil || x.out.Only == FrontID {
 		return err
 	}
@@ -254,6 +262,9 @@ func (p *Pipeline) mintTokens(ctx context.Context, v *state.View, tenant *state.
 	x.claims.Details = d.Details
 	out.Details = d.Details
 	x.claims.Extra = x.extra
+	if d.agent != nil {
+		x.claims.IssuedID = &x.issuedID
+	}
 	var err error
 	if x.claims.Userinfo, err = p.userinfoClaimNames(v, tenant, client, d); err != nil {
 		return err
@@ -277,6 +288,9 @@ func (p *Pipeline) mintTokens(ctx context.Context, v *state.View, tenant *state.
 	// Check freshness again: a node that was paused while signing must not return the token (R13).
 	if _, err := p.cfg.View(ctx, state.Local); err != nil {
 		return clients.WrapViewError(err)
+	}
+	if x.issuedID != "" {
+		p.cfg.Activity.record(v, x, p.cfg.Now())
 	}
 	out.ExpiresIn, out.Scope = life, d.Scope
 	out.DPoP, out.IssuedTokenType = x.claims.JKT != "", d.IssuedTokenType

@@ -96,7 +96,7 @@ func (p *Pipeline) newRefreshFamily(v *state.View, tenant *state.Tenant, client 
 	now := p.nowUnix(v)
 	f := &state.RefreshFamily{
 		Id: d.Grant, Hash: hash[:], Head: v.Head(), Offline: d.Offline, Idle: refreshIdle(tenant, client),
-		EndsAt: now + refreshLifetime(tenant, client), Fixed: !rotatesRefreshTokens(tenant, client, x.in.Binding),
+		EndsAt: limitToAgent(client, now+refreshLifetime(tenant, client)), Fixed: !rotatesRefreshTokens(tenant, client, x.in.Binding),
 	}
 	f.ExpiresAt = f.EndsAt
 	if f.Idle != 0 {

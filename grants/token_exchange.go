@@ -77,6 +77,9 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 	if out.Audience, err = exchangedAudience(in, s); err != nil {
 		return err
 	}
+	if err := narrowForAgents(in, s, actor, out); err != nil {
+		return err
+	}
 	out.Subject = out.Authorization.GetSubject()
 	out.PreAuthenticated = true
 	out.IssuedTokenType = issued
@@ -180,7 +183,7 @@ func (g tokenExchange) readPresented(ctx context.Context, in *Input, role string
 		return nil, err
 	}
 	if s.local != nil {
-		if s.local.Tenant != in.Tenant.GetId() || !mayExchange(in.Client, s) {
+		if s.local.Tenant != in.Tenant.GetId() || !mayExchange(in.Client, s) && (role != "subject" || !isHandedToAgent(in.Client, s)) {
 			return nil, errNotExchangeable(role)
 		}
 		if err := checkPossession(s.local.Bound, s.local.JKT, s.local.X5T, in, oauth.InvalidRequest); err != nil {
@@ -307,8 +310,8 @@ func (g tokenExchange) checkActor(in *Input, actor *presentedToken) error {
 }
 
 // resolvePrincipal returns the user or the client ID that s, a token issued by this server, represents. It
-// fails if that user or client is disabled or deleted, or if s represents a workload. role is "subject" or
-// "actor" and names the token in errors.
+// fails if that user or client is disabled or deleted. It also fails for a workload, unless an agent passes the
+// token on. role is "subject" or "actor" and names the token in errors.
 func (g tokenExchange) resolvePrincipal(in *Input, s *presentedToken, role string) (user *state.User, client string, err error) {
 	if !s.isIDToken && s.local.Principal() == verify.PrincipalClient {
 		of, ok := in.View.Client(in.Tenant.GetId(), s.subject)
@@ -318,6 +321,9 @@ func (g tokenExchange) resolvePrincipal(in *Input, s *presentedToken, role strin
 		return nil, of.GetId(), nil
 	}
 	if !s.isIDToken && s.local.Principal() == verify.PrincipalWorkload { // the client must get a new assertion from the issuer
+		if role == "subject" && continuesDelegation(in.Client, s) {
+			return nil, "", nil
+		}
 		return nil, "", errNotExchangeable(role)
 	}
 	user, err = in.View.UserBySubject(in.Tenant.GetId(), s.subject)

@@ -29,7 +29,7 @@ func (p *Pipeline) checkAuthorization(ctx context.Context, v *state.View, tenant
 		return checkSubjectClient(v, tenant, d)
 	}
 	if a.GetUser() == "" {
-		if d.AssertedBy == nil {
+		if d.AssertedBy == nil && !d.delegated {
 			return oauth.InvalidGrant.With("the grant does not identify who authorized it; start again")
 		}
 		if hasScope(d.Scope, "openid") { // otherwise the token could read the userinfo of a local user with the same subject
@@ -147,7 +147,7 @@ func (p *Pipeline) checkSession(v *state.View, user *state.User, a *state.Author
 func (p *Pipeline) checkConsent(v *state.View, client *state.Client, d *Decision, seen *command.Decided) error {
 	a, scope := d.Authorization, d.Scope
 	// Even an empty scope needs consent if the client is not vetted, or if the user has not seen the client.
-	if client.SkipsConsent() || scope == "" && !d.PreAuthenticated && client.IsVetted() {
+	if client.SkipsConsent() || d.delegated || scope == "" && !d.PreAuthenticated && client.IsVetted() {
 		return nil
 	}
 	consent, err := v.ValidConsent(a.GetTenant(), a.GetUser(), client.GetId())

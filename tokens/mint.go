@@ -35,6 +35,8 @@ type Claims struct {
 	Userinfo     []string // claims that userinfo returns in addition to those of the scope
 	Extra        []Claim
 	WSO2         bool // add WSO2's extra claims
+
+	IssuedID *string // if set, it receives the jti of the new token
 }
 
 // userinfoClaims is a private claim. It lists the claims that the client requested with the claims parameter
@@ -122,6 +124,9 @@ func (m *Minter) appendUnsigned(dst []byte, issuer string, v *state.View, key *s
 // appendPayload appends an access token's JSON payload: the claims of RFC 9068 §2.2 and Keyraft's own.
 func (m *Minter) appendPayload(dst []byte, issuer string, v *state.View, c *Claims) []byte {
 	n := m.next.Add(1)
+	if c.IssuedID != nil {
+		*c.IssuedID = string(m.appendID(nil, n))
+	}
 	dst = appendString(append(dst, `{"iss":`...), issuer)
 	dst = appendString(append(dst, `,"sub":`...), c.Subject)
 	dst = appendAudience(append(dst, `,"aud":`...), c.Audience)

@@ -72,6 +72,9 @@ func (o *Opaque) AppendToken(ctx context.Context, dst []byte, v *state.View, t *
 	start := len(dst)
 	dst = appendOpaque(dst, tagKey, state.ExpiryMinute(c.Expires))
 	id := o.minter.NextID()
+	if c.IssuedID != nil {
+		*c.IssuedID = id
+	}
 	grant := c.Grant
 	if grant == "" {
 		grant = id

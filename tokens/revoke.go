@@ -155,6 +155,15 @@ func (r *Revoker) RevokeTarget(ctx context.Context, v *state.View, tenant string
 	return r.proposeRevocation(ctx, tenant, kind, h.claims.JTI, t.IssuedBefore, h.claims.Expires+state.RevocationGrace)
 }
 
+// RevokeTree revokes the access token with the given jti and every token that was derived from it. One event
+// covers them all (ADR 18). JWTs are not stored, so it cannot check that the token exists.
+func (r *Revoker) RevokeTree(ctx context.Context, v *state.View, tenant, id string) (Revoked, error) {
+	if err := (&Target{Root: id}).Check(); err != nil {
+		return Revoked{}, err
+	}
+	return r.revokeAll(ctx, v, tenant, verify.KindToken, id, 0)
+}
+
 // maxExtensions limits how often one revocation is written. It is rewritten with a later expiry if a token
 // lifetime was raised concurrently.
 const maxExtensions = 4

@@ -101,6 +101,18 @@ type linkedAccount struct {
 	Subject  string `json:"subject"`
 }
 
+// LinkedSubjects returns the subjects that the user has at external identity providers.
+func (l *Broker) LinkedSubjects(v *state.View, user *state.User) (subjects []string, err error) {
+	links, err := l.LinkedAccounts(v, user)
+	for _, c := range links {
+		var link linkedAccount
+		if json.Unmarshal(c.GetPublic(), &link) == nil && link.Subject != "" {
+			subjects = append(subjects, link.Subject)
+		}
+	}
+	return subjects, err
+}
+
 // linkID returns the ID of the credential that links an external account to a user. The same account always
 // gives the same ID, so it cannot be linked to two users of a tenant.
 func linkID(provider, subject string) string {
