@@ -49,6 +49,10 @@ type Identity struct {
 	IssuedAt    int64    `json:"issued_at"`
 	Expires     int64    `json:"expires"`
 	Opaque      bool     `json:"opaque,omitempty"`
+	// Actors lists who acts for the subject, from the act claim (RFC 8693 §4.1). The current actor is first, and
+	// spaces separate the actors. An actor of another issuer has the form issuer|subject. The characters %, | and
+	// space, and all but printable ASCII, are percent-encoded. It is empty for third-party tokens.
+	Actors string `json:"actors,omitempty"`
 
 	payload string // JSON of a JWT's claims
 }

@@ -128,6 +128,9 @@ func (g *Gateway) introspectAndCache(ctx context.Context, id digest, u *resolved
 	}
 	e := g.newEntry(id, u, c, from)
 	e.identity.Opaque = true
+	if from.manager.Own {
+		e.identity.Actors = formatActors(answer.Act)
+	}
 	e.until = u.now.Add(ttl).Unix()
 	e.gen.Store(v.gen)
 	if v.isRevoked(e) {
@@ -202,6 +205,7 @@ type introspection struct {
 	NotBefore   int64           `json:"nbf"`
 	IssuedAt    int64           `json:"iat"`
 	Bound       json.RawMessage `json:"cnf"`
+	Act         json.RawMessage `json:"act"`
 	audience    []string
 }
 

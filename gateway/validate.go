@@ -340,6 +340,7 @@ func (g *Gateway) newEntry(id digest, u *resolvedRequest, c verify.Claims, from 
 	}
 	if m.Own {
 		e.identity.Principal = string(c.Principal())
+		e.identity.Actors = actorsOfJWT(&c)
 	}
 	return e
 }

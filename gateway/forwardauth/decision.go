@@ -20,6 +20,7 @@ const (
 	headerScope   = "X-Keyraft-Scope"
 	headerIssuer  = "X-Keyraft-Issuer"    // a subject is unique only within its issuer (RFC 7519 §4.1.2)
 	headerKind    = "X-Keyraft-Principal" // user, client or workload; empty for other issuers' tokens
+	headerActors  = "X-Keyraft-Actors"    // see gateway.Identity.Actors
 	headerReason  = "X-Keyraft-Reason"
 	headerAPI     = "X-Keyraft-Api"
 )
@@ -93,8 +94,8 @@ func (s *Server) logPanic(p any) {
 }
 
 // identityHeaders returns the headers that tell the backend who is calling. A value may be empty.
-func identityHeaders(who *gateway.Identity) [5]header {
-	return [...]header{{headerSubject, who.Subject}, {headerClient, who.ClientID}, {headerScope, who.Scope}, {headerIssuer, who.Issuer}, {headerKind, who.Principal}}
+func identityHeaders(who *gateway.Identity) [6]header {
+	return [...]header{{headerSubject, who.Subject}, {headerClient, who.ClientID}, {headerScope, who.Scope}, {headerIssuer, who.Issuer}, {headerKind, who.Principal}, {headerActors, who.Actors}}
 }
 
 // refusalResponse is the HTTP response that a client gets for a refused request.

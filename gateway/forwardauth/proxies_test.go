@@ -203,7 +203,7 @@ func TestExtAuthzByGRPC(t *testing.T) {
 	}
 	ok := resp.GetOkResponse()
 	if resp.GetStatus().GetCode() != 0 || toMap(ok.GetHeaders())["X-Keyraft-Subject"] != "alice" ||
-		!reflect.DeepEqual(ok.GetHeadersToRemove(), []string{"x-keyraft-issuer", "x-keyraft-principal"}) {
+		!reflect.DeepEqual(ok.GetHeadersToRemove(), []string{"x-keyraft-issuer", "x-keyraft-principal", "x-keyraft-actors"}) {
 		t.Errorf("a good token: %v", resp)
 	}
 	check(withToken("good"), nil)

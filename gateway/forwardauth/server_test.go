@@ -176,7 +176,7 @@ func TestValidate(t *testing.T) {
 			if got := h.Get("X-Keyraft-Reason"); got != tt.reason {
 				t.Errorf("reason %q, want %q", got, tt.reason)
 			}
-			for _, name := range []string{"X-Keyraft-Subject", "X-Keyraft-Client", "X-Keyraft-Scope", "X-Keyraft-Issuer", "X-Keyraft-Principal"} {
+			for _, name := range []string{"X-Keyraft-Subject", "X-Keyraft-Client", "X-Keyraft-Scope", "X-Keyraft-Issuer", "X-Keyraft-Principal", "X-Keyraft-Actors"} {
 				if len(h.Values(name)) != 1 {
 					t.Errorf("%s comes %d times, want once", name, len(h.Values(name)))
 				}

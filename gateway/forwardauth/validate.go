@@ -73,7 +73,7 @@ func (s *Server) respond(c *fasthttp.RequestCtx, in *inputs, accepted int) {
 	c.SetStatusCode(accepted)
 }
 
-// setIdentityHeaders sets the subject, client, scope, issuer and principal response headers, even if empty.
+// setIdentityHeaders sets all identity headers of the response, even if empty.
 func setIdentityHeaders(c *fasthttp.RequestCtx, who *gateway.Identity) {
 	for _, h := range identityHeaders(who) {
 		c.Response.Header.Set(h.name, h.value)
