@@ -39,6 +39,8 @@ tags:
     description: Endpoints that gateways call with their credential as a bearer token. With `--dev`, an admin token also works.
   - name: Operations
   - name: Clients
+  - name: Agents
+    description: Clients that act for people. Each has an owner, a purpose and an end, and can be stopped with everything that it started.
   - name: Users
   - name: Directories
     description: LDAP directories and Kerberos realms that provide users for a tenant.
@@ -3165,6 +3167,418 @@ paths:
             text/plain:
               schema: {type: string}
         '400': {$ref: '#/components/responses/P400'}
+  /admin/v1/agents:
+    post:
+      operationId: createAgent
+      tags: [Agents]
+      summary: Create an agent, or make a client an agent
+      description: |-
+        An agent is a client with an owner, a purpose and an end. `name`, `owner`, `purpose` and `expires_at` are enough.
+        The agent then has a secret, and the grants client credentials and token exchange. The body also accepts the
+        fields of a client. If `client_id` names a client, that client becomes the agent, and its tokens are revoked.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/AgentRequest'}
+      responses:
+        '201':
+          description: Created
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+            ETag: {$ref: '#/components/headers/ETag'}
+            Location: {$ref: '#/components/headers/Location'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Agent'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '409': {$ref: '#/components/responses/P409'}
+        '412': {$ref: '#/components/responses/P412'}
+        '413': {$ref: '#/components/responses/P413'}
+        '415': {$ref: '#/components/responses/P415'}
+        '422': {$ref: '#/components/responses/P422'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+    get:
+      operationId: listAgents
+      tags: [Agents]
+      summary: List agents by ID
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/Limit'
+        - $ref: '#/components/parameters/Cursor'
+        - $ref: '#/components/parameters/Search'
+        - $ref: '#/components/parameters/Consistency'
+        - {name: owner, in: query, description: Lists only the agents of the user with this ID or name, schema: {type: string}}
+      responses:
+        '200':
+          description: One page of the list
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/AgentList'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/agents/{id}:
+    get:
+      operationId: getAgent
+      tags: [Agents]
+      summary: Get an agent
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/RegistryName'
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        '200':
+          description: The agent
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+            ETag: {$ref: '#/components/headers/ETag'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Agent'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+    patch:
+      operationId: patchAgent
+      tags: [Agents]
+      summary: Update fields of an agent (RFC 7396)
+      description: |-
+        A new owner, or an earlier end that a token could outlive, revokes the agent's tokens. Both pass on to its
+        descendants. A child that now has more rights than its parent is stopped.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/RegistryName'
+        - $ref: '#/components/parameters/IfMatch'
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/AgentPatch'}
+          application/merge-patch+json:
+            schema: {$ref: '#/components/schemas/AgentPatch'}
+      responses:
+        '200':
+          description: Updated
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+            ETag: {$ref: '#/components/headers/ETag'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Agent'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '409': {$ref: '#/components/responses/P409'}
+        '412': {$ref: '#/components/responses/P412'}
+        '413': {$ref: '#/components/responses/P413'}
+        '415': {$ref: '#/components/responses/P415'}
+        '422': {$ref: '#/components/responses/P422'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+    delete:
+      operationId: deleteAgent
+      tags: [Agents]
+      summary: Delete an agent and its descendants, and revoke their tokens
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/RegistryName'
+        - $ref: '#/components/parameters/IfMatch'
+        - $ref: '#/components/parameters/IdempotencyKey'
+      responses:
+        '204':
+          description: Deleted
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '409': {$ref: '#/components/responses/P409'}
+        '412': {$ref: '#/components/responses/P412'}
+        '413': {$ref: '#/components/responses/P413'}
+        '415': {$ref: '#/components/responses/P415'}
+        '422': {$ref: '#/components/responses/P422'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/agents/{id}/tree:
+    get:
+      operationId: getAgentTree
+      tags: [Agents]
+      summary: Get an agent with its descendants and their latest tokens
+      description: |-
+        The list of agents is complete. The list of tokens is not, because JWTs are not stored. Each node remembers the
+        last 50 tokens of each agent in memory, until it restarts. The response has at most 500 tokens.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/RegistryName'
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        '200':
+          description: The tree
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/AgentTree'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/agents/{id}/stop:
+    post:
+      operationId: stopAgent
+      tags: [Agents]
+      summary: Stop an agent and its descendants
+      description: |-
+        One write disables these agents and revokes their tokens, and all tokens that were derived from those. The
+        response is that of `POST /admin/v1/revocations`.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/RegistryName'
+        - $ref: '#/components/parameters/WaitGateways'
+        - $ref: '#/components/parameters/Timeout'
+        - $ref: '#/components/parameters/IdempotencyKey'
+      responses:
+        '200':
+          description: Stopped
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Revocation'}
+            text/event-stream: {schema: {type: string}}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '409': {$ref: '#/components/responses/P409'}
+        '412': {$ref: '#/components/responses/P412'}
+        '413': {$ref: '#/components/responses/P413'}
+        '415': {$ref: '#/components/responses/P415'}
+        '422': {$ref: '#/components/responses/P422'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/agents/{id}/resume:
+    post:
+      operationId: resumeAgent
+      tags: [Agents]
+      summary: Let a stopped agent get tokens again
+      description: |-
+        Its earlier tokens stay revoked, and its descendants stay stopped. 409 means that the agent has ended, that its
+        owner is disabled, or that its parent is stopped.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/RegistryName'
+        - $ref: '#/components/parameters/IdempotencyKey'
+      responses:
+        '200':
+          description: Resumed
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+            ETag: {$ref: '#/components/headers/ETag'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Agent'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '409': {$ref: '#/components/responses/P409'}
+        '412': {$ref: '#/components/responses/P412'}
+        '413': {$ref: '#/components/responses/P413'}
+        '415': {$ref: '#/components/responses/P415'}
+        '422': {$ref: '#/components/responses/P422'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/stops:
+    post:
+      operationId: createStop
+      tags: [Agents]
+      summary: Stop everything that a person started, or a tree of tokens
+      description: |-
+        The request must have exactly one target. The stop is one write. The response is that of
+        `POST /admin/v1/revocations`.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/WaitGateways'
+        - $ref: '#/components/parameters/Timeout'
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/StopRequest'}
+      responses:
+        '200':
+          description: Stopped
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Revocation'}
+            text/event-stream: {schema: {type: string}}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '409': {$ref: '#/components/responses/P409'}
+        '412': {$ref: '#/components/responses/P412'}
+        '413': {$ref: '#/components/responses/P413'}
+        '415': {$ref: '#/components/responses/P415'}
+        '422': {$ref: '#/components/responses/P422'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+  /oauth2/agents:
+    post:
+      operationId: startChildAgent
+      tags: [Agents]
+      summary: Start an agent below the calling agent
+      description: |-
+        The caller is an agent, and authenticates as at the token endpoint. The child has the same owner, no more rights
+        and no later end. It may exchange its parent's tokens. An omitted parameter has the value of the caller.
+      x-keyraft-tenanted: true
+      security: [{clientBasic: []}, {}]
+      requestBody:
+        required: true
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              type: object
+              properties:
+                name: {type: string}
+                purpose: {type: string}
+                scope: {type: string, description: Some of the caller's scopes. The scopes of Keyraft's own APIs are never passed on}
+                resource: {type: array, items: {type: string}, description: Some of the caller's resources}
+                audience: {type: array, items: {type: string}, description: The same as resource}
+                expires_in: {type: string, description: Seconds until the child ends. It never ends later than the caller}
+                client_id: {type: string}
+                client_secret: {type: string, format: password}
+                client_assertion: {type: string}
+                client_assertion_type: {type: string}
+      responses:
+        '201':
+          description: Started
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/ChildAgent'}
+        '400': {$ref: '#/components/responses/O400'}
+        '401': {$ref: '#/components/responses/O401'}
+        '404': {$ref: '#/components/responses/O404'}
+        '405': {$ref: '#/components/responses/O405'}
+        '413': {$ref: '#/components/responses/O413'}
+        '415': {$ref: '#/components/responses/O415'}
+        '500': {$ref: '#/components/responses/O500'}
+        '503': {$ref: '#/components/responses/O503'}
+  /oauth2/agents/stop:
+    post:
+      operationId: stopChildAgent
+      tags: [Agents]
+      summary: Stop the calling agent, or an agent below it
+      x-keyraft-tenanted: true
+      security: [{clientBasic: []}, {}]
+      requestBody:
+        required: true
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              type: object
+              properties:
+                agent_id: {type: string, description: The client_id of the agent to stop}
+                client_id: {type: string}
+                client_secret: {type: string, format: password}
+                client_assertion: {type: string}
+                client_assertion_type: {type: string}
+      responses:
+        '200':
+          description: Stopped
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+        '400': {$ref: '#/components/responses/O400'}
+        '401': {$ref: '#/components/responses/O401'}
+        '404': {$ref: '#/components/responses/O404'}
+        '405': {$ref: '#/components/responses/O405'}
+        '413': {$ref: '#/components/responses/O413'}
+        '415': {$ref: '#/components/responses/O415'}
+        '500': {$ref: '#/components/responses/O500'}
+        '503': {$ref: '#/components/responses/O503'}
+  /account/agents:
+    post:
+      operationId: accountAgents
+      tags: [Login]
+      summary: Stop one of the user's own agents
+      x-keyraft-tenanted: true
+      security: []
+      requestBody:
+        required: true
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              type: object
+              properties:
+                token: {type: string, description: Binds the form to the session and browser that displayed it}
+                stop: {type: string, description: The ID of the agent}
+      responses:
+        '200':
+          description: Same response as for GET /account
+          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          content:
+            text/html: {schema: {type: string}}
+        '303':
+          description: Redirect to the account page
+          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
+        '400': {$ref: '#/components/responses/H400'}
+        '403': {$ref: '#/components/responses/H403'}
+        '404': {$ref: '#/components/responses/H404'}
+        '405': {$ref: '#/components/responses/H405'}
+        '413': {$ref: '#/components/responses/H413'}
+        '415': {$ref: '#/components/responses/H415'}
+        '500': {$ref: '#/components/responses/H500'}
+        '503': {$ref: '#/components/responses/H503'}
   /admin/v1/clients:
     post:
       operationId: createClient
@@ -10735,6 +11149,85 @@ components:
         <<: *admin-client-fields
         client_secret: {type: string, format: password, description: Included only in the response that creates the secret}
         client_secret_expires_at: {type: integer, format: int64, description: '0 means that the secret never expires'}
+    AgentRequest:
+      type: object
+      required: [owner, purpose, expires_at]
+      properties:
+        <<: *client-fields
+        name: {type: string, maxLength: 256, description: Defaults to the client_name or the client_id}
+        owner: {type: string, description: The ID or name of a user}
+        purpose: {type: string, maxLength: 256}
+        expires_at: {oneOf: [{type: number}, {type: string}], description: 'The end, in Unix seconds or as an RFC 3339 time. No token outlives it'}
+        may_start_agents: {type: boolean, description: Defaults to true}
+    AgentPatch:
+      type: object
+      description: Any fields of AgentRequest. `null` resets a field of the client to its default
+      additionalProperties: true
+    Agent:
+      type: object
+      required: [id, client_id, name, status, owner, purpose, expires_at, may_start_agents, enabled, generation]
+      properties:
+        <<: *admin-client-fields
+        id: {type: string, description: The same as client_id}
+        name: {type: string}
+        status: {type: string, enum: [active, stopped, ended]}
+        owner: {type: string, description: The ID of a user}
+        owner_name: {type: string}
+        purpose: {type: string}
+        expires_at: {type: integer, format: int64}
+        parent: {type: string, description: The agent that started this one}
+        may_start_agents: {type: boolean}
+        stopped_at: {type: integer, format: int64}
+        stop_reason: {type: string, enum: [direct, parent, owner]}
+        last_token: {$ref: '#/components/schemas/AgentToken'}
+        client_secret: {type: string, format: password, description: Included only in the response that creates the secret}
+    AgentList:
+      type: object
+      required: [items]
+      properties:
+        items: {type: array, items: {$ref: '#/components/schemas/Agent'}}
+        next_cursor: {type: string}
+    AgentToken:
+      type: object
+      description: A token that a node remembers in memory. A long scope or audience is shortened
+      required: [id, root, client_id, subject, grant_type, scope, audience, issued_at, expires_at]
+      properties:
+        id: {type: string, description: The jti}
+        parent: {type: string, description: The jti of the token that it was exchanged from}
+        root: {type: string, description: The jti of the first token of its tree}
+        client_id: {type: string}
+        subject: {type: string}
+        subject_name: {type: string, description: 'The name of the user, if the subject is one'}
+        grant_type: {type: string}
+        scope: {type: string}
+        audience: {type: array, items: {type: string}}
+        issued_at: {type: integer, format: int64}
+        expires_at: {type: integer, format: int64}
+        status: {type: string, enum: [active, revoked, expired], description: Only in the tokens of a tree}
+    AgentTree:
+      type: object
+      required: [agents, tokens, all_nodes_answered]
+      properties:
+        agents: {type: array, items: {$ref: '#/components/schemas/Agent'}, description: Parents come before their children}
+        tokens: {type: array, items: {$ref: '#/components/schemas/AgentToken'}, description: Newest first}
+        all_nodes_answered: {type: boolean}
+    ChildAgent:
+      type: object
+      required: [client_id, client_secret, name, grant_types, expires_at]
+      properties:
+        client_id: {type: string}
+        client_secret: {type: string, format: password}
+        name: {type: string}
+        scope: {type: string}
+        resources: {type: array, items: {type: string}}
+        grant_types: {type: array, items: {type: string}}
+        expires_at: {type: integer, format: int64}
+    StopRequest:
+      type: object
+      properties:
+        user: {type: string, description: "A user's ID or name, or the subject of a person at another issuer. Stops the person's agents, and revokes all tokens and sessions of the person"}
+        root: {type: string, description: The jti of an access token. Revokes that token and all tokens derived from it}
+        token: {type: string, description: "A token of this tenant, or a third party's JWT. Revokes that token and all tokens derived from it"}
     ClientList:
       type: object
       required: [items]

@@ -96,6 +96,7 @@ type Services struct {
 	Pipeline *grants.Pipeline
 	Engine   *authorize.Engine
 	Pending  *pending.Requests
+	activity grants.Activity
 
 	// Set by buildKeyManagers and buildPollers.
 	managers     *keymanagers.Registry
@@ -269,6 +270,10 @@ func (s *Services) buildGrants() error {
 		IsRevokedExternal: func(v *state.View, tenant string, claims *verify.Claims) bool {
 			return s.managers.IsRevoked(v, tenant, claims) // buildKeyManagers runs later
 		},
+		ReadExternal: func(m *state.KeyManager, claims *verify.Claims) (string, verify.Claims) {
+			return s.managers.ReadTargets(m, claims)
+		},
+		Activity: &s.activity,
 		IssuerOpen: func(tenant, issuer string) {
 			if _, logged := openIssuers.LoadOrStore(tenant+" "+issuer, true); !logged {
 				s.log.Warn("a trusted issuer signs tokens for all of its customers, and its record accepts all of them; add bound_claims", "tenant", tenant, "issuer", issuer)

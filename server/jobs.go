@@ -60,6 +60,7 @@ func (s *Server) topicHandlers() map[string]cluster.Topic {
 	topics := map[string]cluster.Topic{
 		topicSettings:           s.answerSettings,
 		topicMetrics:            lazy(func() cluster.Topic { return s.localCounters }),
+		topicActivity:           lazy(func() cluster.Topic { return s.services.answerActivity }),
 		gatewayapi.TopicPollers: lazy(func() cluster.Topic { return s.services.pollers.HandleQuery }),
 		keymanagers.TopicKeys:   lazy(func() cluster.Topic { return s.services.managerKeys.HandleRefresh }),
 		tokens.TopicProofs:      lazy(func() cluster.Topic { return s.services.DPoP.HandleQuery }),

@@ -76,6 +76,10 @@ type Deps struct {
 	Cluster  Cluster
 	Gateways Gateways
 
+	// AgentActivity, if set, asks all nodes which tokens they have issued to agents. complete is false if a node
+	// did not answer.
+	AgentActivity func(ctx context.Context, q *grants.ActivityQuery) (seen grants.ActivityReport, complete bool)
+
 	// Backups tracks this node's backups and restores, which Cluster.Metrics reports.
 	Backups *Backups
 	// Origins returns the origins of the members' API addresses and of the issuer. Pages from these origins
@@ -182,6 +186,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		a.registrationEndpoints(), a.issuerEndpoints(), a.keyManagerEndpoints(), a.auditEndpoints(), a.apiEndpoints(), a.pendingChangeEndpoints(), a.realmEndpoints(),
 		a.providerEndpoints(), a.applicationEndpoints(), a.samlKeyEndpoints(),
 		a.clusterEndpoints(), a.clusterKeyEndpoints(), a.snapshotEndpoints(),
+		a.agentEndpoints(),
 		a.userStoreEndpoints(), a.wso2Endpoints(), a.wso2KeyManagerEndpoints(),
 	} {
 		for _, e := range group {

@@ -79,6 +79,12 @@ func (a *api) handleRevoke(r *request) error {
 	if err != nil {
 		return err
 	}
+	return a.writeReceipt(r, done, began, timeout)
+}
+
+// writeReceipt sends the response to a revocation that was requested at the time began. It first waits up to
+// timeout for the gateways to confirm. A timeout of 0 leaves the receipt out.
+func (a *api) writeReceipt(r *request, done revokeResponse, began time.Time, timeout time.Duration) error {
 	if timeout == 0 {
 		return r.writeJSON(fasthttp.StatusOK, done)
 	}

@@ -26,6 +26,7 @@ const (
 	AccountPath       = "/account"
 	sessionsPath      = "/account/sessions"
 	consentsPath      = "/account/consents"
+	agentsPath        = "/account/agents"
 	authenticatorPath = "/account/authenticator"
 	addPasskeyPath    = "/account/passkey"
 	recoveryPath      = "/account/recovery"
@@ -62,6 +63,7 @@ type (
 		HasPassword       bool
 		Sessions          []sessionLine
 		Consents          []consentLine
+		Agents            []agentLine
 		Authenticator     *factorLine
 		Passkeys          []factorLine
 		CanPasskey        bool
@@ -82,6 +84,7 @@ func (p *pages) accountRoutes(route func(method, path string, read state.Freshne
 		route("GET", AccountPath, state.Linearizable, withUser(AccountPath, anyAge, p.handleAccount)),
 		route("POST", sessionsPath, state.Linearizable, withUserForm(AccountPath, anyAge, p.endSessions)),
 		route("POST", consentsPath, state.Linearizable, withUserForm(AccountPath, anyAge, p.forgetConsent)),
+		route("POST", agentsPath, state.Linearizable, withUserForm(AccountPath, anyAge, p.stopOwnAgent)),
 		route("GET", authenticatorPath, state.Linearizable, withUser(authenticatorPath, stepUpPageAge, p.showAuthenticator)),
 		route("POST", authenticatorPath, state.Linearizable, withUserForm(authenticatorPath, stepUpFormAge, p.addAuthenticator)),
 		route("GET", addPasskeyPath, state.Linearizable, withUser(addPasskeyPath, stepUpPageAge, p.showPasskey)),
@@ -183,7 +186,7 @@ func (p *pages) handleAccount(x *pageRequest, who authorize.CurrentLogin) error 
 	if c, ok := x.view.Client(x.tenant, oauth.PortalClient); ok && !c.GetDisabled() {
 		m.Portal = x.tenantPath("/portal")
 	}
-	if err := errors.Join(x.listSessions(m, who), x.listConsents(m, who.User), x.listFactors(m, who.User), x.listLinkedAccounts(m, who.User)); err != nil {
+	if err := errors.Join(x.listSessions(m, who), x.listConsents(m, who.User), x.listAgents(m, who.User), x.listFactors(m, who.User), x.listLinkedAccounts(m, who.User)); err != nil {
 		return err
 	}
 	return x.renderPage(fasthttp.StatusOK, "account", "", m)

@@ -22,6 +22,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/authz"
+	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants/authorize"
 	"github.com/keyraft/keyraft/grants/pending"
@@ -54,6 +55,7 @@ const (
 
 // Deps holds the services that the pages call. All fields are required.
 type Deps struct {
+	Clients    *clients.Registry
 	Engine     *authorize.Engine
 	View       state.ViewFunc
 	Keys       *tokens.SigningKeys
@@ -76,7 +78,7 @@ type pages struct {
 
 // Routes validates d and returns the routes of all pages.
 func Routes(d Deps) ([]httpapi.Route, error) {
-	if d.Engine == nil || d.View == nil || d.Keys == nil || d.Users == nil || d.Sessions == nil || d.Consents == nil || d.Browsers == nil || d.Factors == nil || d.Resets == nil || d.Pending == nil || d.Federation == nil || d.Realms == nil {
+	if d.Clients == nil || d.Engine == nil || d.View == nil || d.Keys == nil || d.Users == nil || d.Sessions == nil || d.Consents == nil || d.Browsers == nil || d.Factors == nil || d.Resets == nil || d.Pending == nil || d.Federation == nil || d.Realms == nil {
 		return nil, errors.New("pages: every field of Deps is required")
 	}
 	render, err := newRenderer()

@@ -85,6 +85,7 @@ func (w *isolationSuite) populateTenant(tenant, word string) {
 	at := "/t/" + tenant + "/admin/v1/"
 	secret := w.mustSend("POST", at+"clients", `{"client_id":"client-`+word+`","scope":"read keyraft:admin keyraft:applications","grant_types":["client_credentials"],"introspection":"any"}`)["client_secret"].(string)
 	w.mustSend("POST", at+"users", `{"username":"user-`+word+`","password":"correct horse battery staple"}`)
+	w.mustSend("POST", at+"agents", `{"client_id":"agent-`+word+`","owner":"user-`+word+`","purpose":"`+word+`","expires_at":4102444800}`)
 	w.mustSend("POST", at+"roles", `{"name":"role-`+word+`"}`)
 	w.mustSend("POST", at+"groups", `{"name":"group-`+word+`"}`)
 	w.mustSend("POST", at+"scopes", `{"name":"scope-`+word+`"}`)

@@ -26,6 +26,7 @@ func (h *openAPISuite) checkAccount() {
 	}
 	post("/account/sessions")
 	post("/account/consents")
+	post("/account/agents")
 
 	first := h.check(apiCall{method: "GET", path: "/account", status: 200})
 	cookie, _, _ := strings.Cut(first.Header.Get("Set-Cookie"), ";")

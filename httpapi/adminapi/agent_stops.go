@@ -1,0 +1,168 @@
+package adminapi
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/valyala/fasthttp"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/grants"
+	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/tokens"
+	"github.com/keyraft/keyraft/tokens/verify"
+)
+
+// runStop runs a stop, and answers as POST /admin/v1/revocations does.
+func (a *api) runStop(r *request, stop func(ctx context.Context) (tokens.Revoked, error)) error {
+	timeout, err := r.receiptTimeout()
+	if err != nil {
+		return err
+	}
+	began := time.Now()
+	ctx, cancel := context.WithDeadline(r.ctx, r.Time().Add(a.WriteTimeout)) // leave the remaining time for the receipt
+	defer cancel()
+	done, err := stop(ctx)
+	if err != nil {
+		return err
+	}
+	return a.writeReceipt(r, revokeResponse{Revoked: done}, began, timeout)
+}
+
+// commitStop proposes a command that revokes tokens, and returns the position of its last event.
+func (a *api) commitStop(ctx context.Context, c command.Command) (tokens.Revoked, error) {
+	result, err := a.Propose(ctx, c)
+	if err == nil {
+		err = result.Err()
+	}
+	return tokens.Revoked{Epoch: result.Epoch, Seq: result.Seq, Head: result.Head}, err
+}
+
+// stopAgent handles POST /admin/v1/agents/{id}/stop.
+func (a *api) stopAgent(r *request) error {
+	c, err := r.pathAgent()
+	if err != nil {
+		return err
+	}
+	return a.runStop(r, func(ctx context.Context) (tokens.Revoked, error) {
+		return a.commitStop(ctx, &command.StopAgent{Tenant: r.tenant, Id: c.GetId()})
+	})
+}
+
+// stopUserOrTree handles POST /admin/v1/stops. It stops everything that a person started, or a tree of tokens.
+func (a *api) stopUserOrTree(r *request) error {
+	var in struct {
+		User  string `json:"user"`
+		Root  string `json:"root"`
+		Token string `json:"token"`
+	}
+	if err := httpapi.DecodeJSON(r.RequestCtx, &in); err != nil {
+		return err
+	}
+	if given := slices.DeleteFunc([]string{in.User, in.Root, in.Token}, func(s string) bool { return s == "" }); len(given) != 1 {
+		return invalidField("", "give exactly one of user, root and token, not empty")
+	}
+	return a.runStop(r, func(ctx context.Context) (tokens.Revoked, error) {
+		switch {
+		case in.User != "":
+			return a.stopUser(ctx, r, in.User)
+		case in.Root != "":
+			return a.Revoker.RevokeTree(ctx, r.view, r.tenant, in.Root)
+		}
+		if t, err := verify.Parse(in.Token); err == nil && !a.Introspector.IsOwnIssuer(r.view, t.Claims.Issuer) {
+			return a.stopExternalTree(ctx, r, &t.Claims)
+		}
+		return a.Revoker.RevokeTarget(ctx, r.view, r.tenant, &tokens.Target{Token: in.Token})
+	})
+}
+
+var errNoPerson = httpapi.NewProblem(fasthttp.StatusNotFound, "not_found", "user",
+	"nothing was stopped: the tenant has no user with this id or name, and issued no tokens to such a subject of another issuer")
+
+// stopUser stops the agents of a person, and revokes the person's tokens and sessions. name is a user's ID or
+// name, or the subject of a person who has an account only at another issuer.
+func (a *api) stopUser(ctx context.Context, r *request, name string) (tokens.Revoked, error) {
+	user, err := r.findUser(name)
+	if err != nil {
+		return tokens.Revoked{}, err
+	}
+	c := &command.StopUserAgents{Tenant: r.tenant, User: user.GetId(), RevokeUntil: a.Revoker.TokensEnd(r.view, r.tenant)}
+	if user == nil {
+		c.User = name
+		known, err := tokens.IsKnownExternalSubject(r.view, r.tenant, name)
+		if err == nil && !known {
+			err = errNoPerson
+		}
+		if err != nil {
+			return tokens.Revoked{}, err
+		}
+		return a.commitStop(ctx, c)
+	}
+	if c.Subjects, err = a.findExternalSubjects(r, user); err != nil {
+		return tokens.Revoked{}, err
+	}
+	done, err := a.commitStop(ctx, c)
+	if err == nil {
+		err = a.Users.NotifyEndedSessions(ctx, user)
+	}
+	return done, err
+}
+
+// findExternalSubjects returns the subjects under which the user may have tokens from other issuers. They are
+// the subjects of her linked accounts, and her name if an issuer has asserted it.
+func (a *api) findExternalSubjects(r *request, user *state.User) ([]string, error) {
+	candidates, err := a.Federation.LinkedSubjects(r.view, user)
+	if err != nil {
+		return nil, err
+	}
+	asserted, err := tokens.IsKnownExternalSubject(r.view, r.tenant, user.GetUsername())
+	if err != nil {
+		return nil, err
+	}
+	if asserted {
+		candidates = append(candidates, user.GetUsername())
+	}
+	var subjects []string
+	for _, subject := range candidates {
+		// A provider chooses these values. It must not be able to name another user, or a client.
+		_, isClient := r.view.Client(r.tenant, subject)
+		_, err := r.view.UserBySubject(r.tenant, subject)
+		if err != nil && !errors.Is(err, state.ErrNotFound) {
+			return nil, err
+		}
+		if err != nil && !isClient && !slices.Contains(subjects, subject) {
+			subjects = append(subjects, subject)
+		}
+	}
+	return subjects, nil
+}
+
+// stopExternalTree revokes the tokens that were exchanged from a third party's JWT, and prevents further
+// exchanges of it. If the JWT belongs to one of the tenant's own key managers, gateways refuse it too.
+func (a *api) stopExternalTree(ctx context.Context, r *request, claims *verify.Claims) (tokens.Revoked, error) {
+	issuer := grants.IssuerOf(claims)
+	m, managed := r.view.KeyManagerOf(r.tenant, issuer)
+	if _, trusted := r.view.TrustedIssuer(r.tenant, issuer); !managed && !trusted {
+		return tokens.Revoked{}, invalidField("token", "its issuer is neither a key manager nor a trusted issuer of this tenant, so there is nothing to stop")
+	}
+	if claims.JTI == "" {
+		return tokens.Revoked{}, invalidField("token", "the token has no jti to identify it; stop its user")
+	}
+	if managed {
+		issuer = m.GetIssuer()
+	}
+	c := &command.Revoke{Tenant: r.tenant, ExpiresAt: r.Time().Add(keymanagers.LongestTokens).Unix()}
+	if managed && !m.GetGlobal() { // the state machine also revokes the link
+		c.Issuer = issuer
+		c.TargetKind = verify.KindToken
+		c.Target = claims.JTI
+	} else {
+		c.TargetKind = state.LinkKind
+		c.Target = state.SourceLink(issuer, verify.KindToken, claims.JTI)
+	}
+	return a.commitStop(ctx, c)
+}

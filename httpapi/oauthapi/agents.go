@@ -1,0 +1,127 @@
+package oauthapi
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/valyala/fasthttp"
+
+	"github.com/keyraft/keyraft/audit"
+	"github.com/keyraft/keyraft/clients"
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/internal/oauth"
+)
+
+// Paths where an agent starts and stops further agents, below a tenant's issuer.
+const (
+	AgentsPath    = "/oauth2/agents"
+	StopAgentPath = "/oauth2/agents/stop"
+)
+
+// agentHandler lets agents manage their children (ADR 94). An agent authenticates as at the token endpoint.
+type agentHandler struct {
+	clients  *clients.Authenticator
+	registry *clients.Registry
+}
+
+func (h *agentHandler) routes() []httpapi.Route {
+	return []httpapi.Route{
+		{Method: "POST", Path: AgentsPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Linearizable, Serve: h.handleStart},
+		{Method: "POST", Path: StopAgentPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Linearizable, Revokes: true, Serve: h.handleStop},
+	}
+}
+
+// agentRequest is the request of an authenticated agent.
+type agentRequest struct {
+	ctx  context.Context // names the agent in the audit log
+	form httpapi.Values
+	auth clients.Authenticated
+}
+
+// authenticateAgent parses the form and checks that the caller is an agent with credentials.
+func (h *agentHandler) authenticateAgent(c *fasthttp.RequestCtx, v *state.View) (*agentRequest, error) {
+	form, err := httpapi.ParseForm(c)
+	if err != nil {
+		return nil, err
+	}
+	credentials := clientCredentials(c, &form)
+	credentials.Linearizable = true
+	auth, err := h.clients.Authenticate(httpapi.Context(c), v, &credentials)
+	if err != nil {
+		return nil, err
+	}
+	if auth.Client.GetAgent() == nil || auth.Client.GetAuthMethod() == string(oauth.AuthNone) {
+		return nil, oauth.UnauthorizedClient.With("only an agent with credentials may call this endpoint; ask the tenant's administrator")
+	}
+	if err := h.clients.ConsumeAssertion(httpapi.Context(c), &auth); err != nil {
+		return nil, err
+	}
+	origin := audit.Origin{Tenant: auth.Client.GetTenant(), Actor: "client " + auth.Client.GetId(), Address: httpapi.ClientIP(c), Request: httpapi.RequestID(c)}
+	return &agentRequest{audit.WithOrigin(httpapi.Context(c), origin), form, auth}, nil
+}
+
+// handleStart handles POST /oauth2/agents, which creates a child of the calling agent.
+func (h *agentHandler) handleStart(c *fasthttp.RequestCtx, v *state.View) error {
+	r, err := h.authenticateAgent(c, v)
+	if err != nil {
+		return err
+	}
+	if r.auth.Workload != nil { // a secret would outlive the JWT, and escape the limits of its issuer
+		return oauth.UnauthorizedClient.With("an agent that a workload's JWT authenticates may not start agents; give it credentials of its own")
+	}
+	ask := &clients.ChildRequest{
+		Name: strings.Clone(r.form.Get("name")), Purpose: strings.Clone(r.form.Get("purpose")), Scope: r.form.Get("scope"),
+		Resources: slices.Concat(r.form.All("resource"), r.form.All("audience")),
+	}
+	if text := r.form.Get("expires_in"); text != "" {
+		if ask.Lifetime, err = strconv.ParseInt(text, 10, 64); err != nil || ask.Lifetime < 1 {
+			return oauth.InvalidRequest.With("expires_in must be a positive number of seconds; leave it out for the end of the calling agent")
+		}
+	}
+	child, end, err := h.registry.StartChild(r.ctx, r.auth.View, r.auth.Client, ask)
+	if err != nil {
+		return err
+	}
+	return httpapi.WriteJSON(c, fasthttp.StatusCreated, struct {
+		ID        string   `json:"client_id"`
+		Secret    string   `json:"client_secret"`
+		Name      string   `json:"name"`
+		Scope     string   `json:"scope,omitempty"`
+		Resources []string `json:"resources,omitempty"`
+		Grants    []string `json:"grant_types"`
+		ExpiresAt int64    `json:"expires_at"`
+	}{child.ClientID, child.Secret(), child.ClientName, child.Scope, child.Resources, child.GrantTypes, end})
+}
+
+var errNotDescendant = oauth.InvalidRequest.With("agent_id must be the client_id of the calling agent, or of an agent below it")
+
+// handleStop handles POST /oauth2/agents/stop, which stops the calling agent or one of its descendants.
+func (h *agentHandler) handleStop(c *fasthttp.RequestCtx, v *state.View) error {
+	r, err := h.authenticateAgent(c, v)
+	if err != nil {
+		return err
+	}
+	caller := r.auth.Client
+	var target *state.Client
+	if id := r.form.Get("agent_id"); len(id) <= maxAgentID {
+		target, _ = r.auth.View.Client(caller.GetTenant(), id)
+	}
+	if target.GetId() != caller.GetId() && !slices.Contains(target.GetAgent().GetAncestors(), caller.GetId()) {
+		return errNotDescendant
+	}
+	if !target.GetDisabled() { // a repeated call writes nothing
+		if _, err := h.registry.StopAgent(r.ctx, caller.GetTenant(), target.GetId()); err != nil && !errors.Is(err, command.NotFound) {
+			return err
+		}
+	}
+	c.SetStatusCode(fasthttp.StatusOK)
+	return nil
+}
+
+// maxAgentID is the length in bytes above which no client ID is stored.
+const maxAgentID = 1024

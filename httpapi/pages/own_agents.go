@@ -1,0 +1,51 @@
+package pages
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/grants/authorize"
+)
+
+// agentLine is the template data for one of the user's agents.
+type agentLine struct {
+	ID, Name, Purpose string
+	Until, Stopped    string // Stopped is "" while the agent runs
+	Scopes            []scope
+}
+
+// listAgents lists the user's top-level agents that have not ended. Stopping one also stops its descendants.
+func (x *pageRequest) listAgents(m *accountPage, user *state.User) error {
+	ids, err := x.view.AgentIDs(x.tenant, user.GetId(), "", state.MaxAgentsOfOwner)
+	for _, c := range x.view.Agents(x.tenant, ids) {
+		a := c.GetAgent()
+		if a.Parent() != "" || a.HasEnded(x.Time().Unix()) {
+			continue
+		}
+		m.Agents = append(m.Agents, agentLine{
+			ID: c.GetId(), Name: clientName(c), Purpose: a.GetPurpose(), Until: formatTime(a.GetExpiresAt() * 1000), Stopped: formatTime(a.GetStoppedAt()),
+			Scopes: x.describeScopes(strings.Join(c.GetScopes(), " ")),
+		})
+	}
+	return err
+}
+
+// stopOwnAgent handles POST /account/agents. It stops the agent in the "stop" field, if the user owns it.
+func (p *pages) stopOwnAgent(x *pageRequest, who authorize.CurrentLogin) error {
+	ids, err := x.view.AgentIDs(x.tenant, who.User.GetId(), "", state.MaxAgentsOfOwner)
+	if err != nil {
+		return err
+	}
+	asked := x.form.Get("stop")
+	for _, id := range ids {
+		if id != asked {
+			continue
+		}
+		if _, err := p.Clients.StopAgent(x.ctx, x.tenant, id); err != nil && !errors.Is(err, command.NotFound) {
+			return err
+		}
+	}
+	return x.redirectToAccount()
+}
