@@ -103,6 +103,11 @@ func clusterMetrics() []metricSpec {
 			value: rowMetric("propagation_p99", "reach_p99_ms"), less: true,
 			bound: func(r round) float64 { return 3*r["propagation_p99"]["commit_p99_ms"] + 50 },
 		},
+		{
+			name: "propagation_tree_p99", unit: "ms", limit: "1.5 x propagation_p99", floor: 1, needs: []string{"propagation_tree_p99", "propagation_p99"},
+			value: rowMetric("propagation_tree_p99", "reach_p99_ms"), less: true,
+			bound: func(r round) float64 { return 1.5 * r["propagation_p99"]["reach_p99_ms"] },
+		},
 		failover, worst, // F11
 		share("failover_writes", "kept", "of writes"),
 		share("failover_writes", "served", "of JWTs"),
@@ -144,6 +149,7 @@ func (s *testbed) clusterSetups() []rowSetup {
 		{"revoke", s.prepareRevoke},
 		{"delta_100_gateways", t.prepareDelta},
 		{"propagation_p99", t.preparePropagation},
+		{"propagation_tree_p99", t.prepareTreeStops},
 		{"handover", three(t.measureHandover)},
 		{"failover_writes", three(t.measureFailover)},
 		{"failover_lan", s.prepareLANFailover},
