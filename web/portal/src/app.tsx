@@ -29,6 +29,7 @@ const sections: { label: Key; entries: Entry[] }[] = [
       { path: '/apis', label: 'apis.title', may: apis, page: lazy(() => import('./pages/apis')) },
       { path: '/key-managers', label: 'managers.title', may: admin, page: lazy(() => import('./pages/key-managers')) },
       { path: '/clients', label: 'clients.title', may: admin, page: lazy(() => import('./pages/clients')) },
+      { path: '/agents', label: 'agents.title', may: admin, page: lazy(() => import('./pages/agents')) },
       { path: '/registration', label: 'registration.title', may: admin, page: lazy(() => import('./pages/registration')) },
     ],
   },

@@ -72,7 +72,7 @@ const Affected = ({ target }: { target: Record<string, string> }) => {
 }
 
 /** Receipt shows each gateway as it confirms the revocation. */
-const Receipt = ({ of, waiting }: { of: Revocation; waiting: boolean }) => {
+export const Receipt = ({ of, waiting }: { of: Revocation; waiting: boolean }) => {
   const t = useText()
   const gateways = of.receipt ?? []
   const confirmed = gateways.filter((g) => g.ok).length

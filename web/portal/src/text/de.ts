@@ -1,6 +1,8 @@
+import { agents } from './de-agents'
 import { identity } from './de-identity'
 
 export const de: Record<string, string> = {
+  ...agents,
   ...identity,
 
   'app.name': 'Keyraft',

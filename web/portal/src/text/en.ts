@@ -1,8 +1,10 @@
+import { agents } from './en-agents'
 import { identity } from './en-identity'
 
 // Every text of the portal. {name} is filled in. A text without a translation stays in English;
 // `make translations` lists such texts.
 export const en = {
+  ...agents,
   ...identity,
 
   'app.name': 'Keyraft',
