@@ -178,7 +178,6 @@ func TestEndedChildrenAreDeleted(t *testing.T) {
 	t.Parallel()
 	n := newAgentNode(t)
 	n.now = (seconds(86_400+state.EndedChildTTL) + 120) * 1000
-	n.must(&command.ClockAdvance{To: n.now})
 	n.must(&command.Expire{UpTo: n.now, Limit: 100})
 	below, err := n.View().DescendantIDs("default", "a")
 	if got := n.describeAgents(t); got != " a: other:" || len(below) != 0 || err != nil {

@@ -165,7 +165,7 @@ func TestAgents(t *testing.T) {
 
 func testAgentCreation(t *testing.T, f agentFixture) {
 	body := map[string]any{"name": "Planner", "owner": "alice", "purpose": "Plans trips", "expires_at": "2099-01-01T00:00:00Z"}
-	key := []string{"Idempotency-Key", "the same"}
+	key := []string{"Idempotency-Key", "the-same"}
 	made := f.Expect(201, "POST", "/admin/v1/agents", body, key...)
 	planner := f.asAgent(made.JSON)
 	if made.Field("id") != planner.id || made.Field("owner_name") != "alice" || made.JSON["expires_at"] != 4070908800.0 {
