@@ -89,6 +89,10 @@ const (
 	KindDeleteServiceProvider    Kind = 113
 	KindResetClock               Kind = 141
 	KindPutDocumentClient        Kind = 142
+	KindPutAgent                 Kind = 146
+	KindStopAgent                Kind = 147
+	KindResumeAgent              Kind = 148
+	KindStopUserAgents           Kind = 149
 	KindPutAPIKey                Kind = 154
 	KindReviewAPIKeys            Kind = 155
 )
@@ -178,6 +182,10 @@ func (*PutServiceProvider) Kind() Kind       { return KindPutServiceProvider }
 func (*DeleteServiceProvider) Kind() Kind    { return KindDeleteServiceProvider }
 func (*ResetClock) Kind() Kind               { return KindResetClock }
 func (*PutDocumentClient) Kind() Kind        { return KindPutDocumentClient }
+func (*PutAgent) Kind() Kind                 { return KindPutAgent }
+func (*StopAgent) Kind() Kind                { return KindStopAgent }
+func (*ResumeAgent) Kind() Kind              { return KindResumeAgent }
+func (*StopUserAgents) Kind() Kind           { return KindStopUserAgents }
 func (*PutAPIKey) Kind() Kind                { return KindPutAPIKey }
 func (*ReviewAPIKeys) Kind() Kind            { return KindReviewAPIKeys }
 
@@ -354,6 +362,14 @@ func newPayload(k Kind) Command {
 		return &ResetClock{}
 	case KindPutDocumentClient:
 		return &PutDocumentClient{}
+	case KindPutAgent:
+		return &PutAgent{}
+	case KindStopAgent:
+		return &StopAgent{}
+	case KindResumeAgent:
+		return &ResumeAgent{}
+	case KindStopUserAgents:
+		return &StopUserAgents{}
 	case KindPutAPIKey:
 		return &PutAPIKey{}
 	case KindReviewAPIKeys:

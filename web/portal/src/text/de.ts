@@ -1,11 +1,13 @@
 import { documents } from './de-documents'
 import { apiKeys } from './de-api-keys'
+import { agents } from './de-agents'
 import { identity } from './de-identity'
 import { mcp } from './de-mcp'
 
 export const de: Record<string, string> = {
   ...documents,
   ...apiKeys,
+  ...agents,
   ...identity,
   ...mcp,
 

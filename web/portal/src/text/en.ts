@@ -1,5 +1,6 @@
 import { documents } from './en-documents'
 import { apiKeys } from './en-api-keys'
+import { agents } from './en-agents'
 import { identity } from './en-identity'
 import { mcp } from './en-mcp'
 
@@ -8,6 +9,7 @@ import { mcp } from './en-mcp'
 export const en = {
   ...documents,
   ...apiKeys,
+  ...agents,
   ...identity,
   ...mcp,
 
