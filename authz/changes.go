@@ -249,6 +249,12 @@ func trustChange(view func() *state.View, c command.Command) change {
 		return change{next.GetTenant(), effectIfChanged(old, next, c.GetExpect(), Trust)}
 	case *command.DeleteTrustedIssuer:
 		return change{c.GetTenant(), Trust}
+	case *command.PutCrossAppRule:
+		next := c.GetRule()
+		old, _ := view().CrossAppRule(next.GetTenant(), next.GetName())
+		return change{next.GetTenant(), effectIfChanged(old, next, c.GetExpect(), Trust)}
+	case *command.DeleteCrossAppRule:
+		return change{c.GetTenant(), Trust}
 	case *command.PutIdentityProvider:
 		next := c.GetProvider()
 		old, _ := view().IdentityProvider(next.GetTenant(), next.GetName())

@@ -230,10 +230,16 @@ func (d commandGen) application(tenant, manager string, managerID uint64) comman
 	}
 }
 
-// provider draws a command that changes identity providers or service providers.
+// provider draws a command that changes identity providers, service providers or cross-app access.
 func (d commandGen) provider(tenant string) command.Command {
 	name := d.pick("provider", "corp", "lab")
-	switch rapid.IntRange(0, 4).Draw(d.T, "provider command") {
+	switch rapid.IntRange(0, 7).Draw(d.T, "provider command") {
+	case 5:
+		return &command.PutCrossAppRule{Expect: d.generation() % 3, Rule: crossAppRule(name, d.pick("rule's client", "a", "b"))}
+	case 6:
+		return &command.DeleteCrossAppRule{Tenant: tenant, Name: name}
+	case 7:
+		return linkCommand()
 	case 0:
 		return &command.DeleteIdentityProvider{Tenant: tenant, Name: name, Expect: d.generation() % 3}
 	case 1:

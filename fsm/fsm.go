@@ -358,6 +358,10 @@ func (s step) run(c command.Command) (command.Result, error) {
 		return s.decideBackchannel(c)
 	case *command.PollBackchannel:
 		return s.pollBackchannel(c)
+	case *command.PutCrossAppRule:
+		return s.putCrossAppRule(c)
+	case *command.DeleteCrossAppRule:
+		return s.deleteCrossAppRule(c)
 	case *command.PutTrustedIssuer:
 		return s.putTrustedIssuer(c)
 	case *command.DeleteTrustedIssuer:

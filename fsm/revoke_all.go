@@ -40,6 +40,9 @@ func (s step) revokeUser(e *state.Event) error {
 	if err != nil || user == nil {
 		return err
 	}
+	if err := s.revokeIDJAGTokens(e.GetTenant(), user.GetId()); err != nil {
+		return err
+	}
 	subjects, err := s.subjectsOf(e.GetTenant(), user.GetId())
 	if err != nil {
 		return err

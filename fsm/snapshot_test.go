@@ -62,6 +62,7 @@ func fillTables(n *testNode) {
 	n.must(&command.PutUserStore{Store: userStore("CORP")})
 	n.must(&command.PutIdentityProvider{Provider: identityProvider("corp")})
 	n.must(&command.PutServiceProvider{Provider: serviceProvider("urn:wiki")})
+	n.must(&command.PutCrossAppRule{Rule: crossAppRule("chat", "app")})
 	n.must(&command.PutKerberosRealm{Realm: kerberosRealm("EXAMPLE.COM")})
 	n.must(&command.PutApplication{Application: testApplication("a1")})
 	n.must(&command.PutApplicationKey{Key: applicationKey("k1", "okta", m.GetId())})

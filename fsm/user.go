@@ -50,6 +50,9 @@ func (s step) putUser(c *command.PutUser) (command.Result, error) {
 	}
 	r := command.Result{Generation: s.index}
 	if old != nil && (c.GetEndLogins() || next.GetDisabled() && !old.GetDisabled()) {
+		if err := s.revokeIDJAGTokens(next.GetTenant(), next.GetId()); err != nil {
+			return command.Result{}, err
+		}
 		next.SessionsAfter = s.sessionsEnd(old.GetSessionsAfter(), 0)
 		r.Seq = s.revokeSubjects(next.GetTenant(), subjects, c.GetRevokeUntil())
 	}
@@ -75,6 +78,9 @@ func (s step) deleteUser(c *command.DeleteUser) (command.Result, error) {
 	}
 	subjects, err := s.subjectsOf(c.GetTenant(), c.GetId())
 	if err != nil {
+		return command.Result{}, err
+	}
+	if err := s.revokeIDJAGTokens(c.GetTenant(), c.GetId()); err != nil {
 		return command.Result{}, err
 	}
 	s.DeleteUser(old, subjects[1:])

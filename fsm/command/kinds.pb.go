@@ -88,6 +88,8 @@ const (
 	KindPutServiceProvider       Kind = 112
 	KindDeleteServiceProvider    Kind = 113
 	KindResetClock               Kind = 141
+	KindPutCrossAppRule          Kind = 162
+	KindDeleteCrossAppRule       Kind = 163
 )
 
 func (*Bootstrap) Kind() Kind                { return KindBootstrap }
@@ -174,6 +176,8 @@ func (*DeleteIdentityProvider) Kind() Kind   { return KindDeleteIdentityProvider
 func (*PutServiceProvider) Kind() Kind       { return KindPutServiceProvider }
 func (*DeleteServiceProvider) Kind() Kind    { return KindDeleteServiceProvider }
 func (*ResetClock) Kind() Kind               { return KindResetClock }
+func (*PutCrossAppRule) Kind() Kind          { return KindPutCrossAppRule }
+func (*DeleteCrossAppRule) Kind() Kind       { return KindDeleteCrossAppRule }
 
 // newPayload returns an empty command of kind k, or nil if k is unknown.
 func newPayload(k Kind) Command {
@@ -346,6 +350,10 @@ func newPayload(k Kind) Command {
 		return &DeleteServiceProvider{}
 	case KindResetClock:
 		return &ResetClock{}
+	case KindPutCrossAppRule:
+		return &PutCrossAppRule{}
+	case KindDeleteCrossAppRule:
+		return &DeleteCrossAppRule{}
 	}
 	return nil
 }

@@ -55,6 +55,8 @@ const (
 	tableAudit                byte = 0x2b
 	tableAuditHeads           byte = 0x2c
 	tableClientsByScheme      byte = 0x2d
+	tableCrossAppRules        byte = 0x38
+	tableCrossAppByClient     byte = 0x39
 	tableScopes               byte = 0x40
 	tableRoles                byte = 0x41
 	tableGroups               byte = 0x42
@@ -196,6 +198,8 @@ var tables = []Table{
 	{Number: tableAudit, Name: "audit row", Key: "tenant|seq:uint", Record: &AuditRow{}, content: holdsHistory, owner: perTenant},
 	{Number: tableAuditHeads, Name: "end of audit log", Key: "tenant", Record: &AuditHead{}, content: holdsHistory, owner: perTenant},
 	{Number: tableAudienceRules, Name: "audience rule", Key: "tenant|api or application|audience of api|name", Record: &AudienceRule{}, content: holdsIndex, owner: perTenant},
+	{Number: tableCrossAppRules, Name: "cross-app rule", Key: "tenant|name", Record: &CrossAppRule{}, content: holdsConfig, owner: perTenant},
+	{Number: tableCrossAppByClient, Name: "cross-app rule by client", Key: "tenant|client id|name", content: holdsIndex, owner: perTenant},
 	// Revocations are the last per-tenant table, so that gateways learn of all other deletions.
 	{Number: tableRevocations, Name: "revocation", Key: "tenant|issuer|kind|target|class", content: holdsHistory, owner: perTenant,
 		metric: "revocations"},

@@ -1,0 +1,74 @@
+package fsm
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+// maxCrossAppRule is the maximum encoded size of a cross-app rule in bytes.
+const maxCrossAppRule = 128 << 10
+
+// putCrossAppRule creates or replaces a rule that lets a client get ID-JAGs.
+func (s step) putCrossAppRule(c *command.PutCrossAppRule) (command.Result, error) {
+	next := c.GetRule()
+	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), next.GetDescription(), next.GetAudience()); r != command.Accepted {
+		return reject(r)
+	}
+	if next.GetClientId() == "" || next.GetAudience() == "" || !fitsKey(next.GetClientId()) || proto.Size(next) > maxCrossAppRule {
+		return reject(command.Invalid)
+	}
+	old, err := s.CrossAppRule(next.GetTenant(), next.GetName())
+	if err != nil {
+		return command.Result{}, err
+	}
+	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
+		return reject(r)
+	}
+	next.CreatedAt = old.GetCreatedAt()
+	if old == nil {
+		count, err := s.CountCrossAppRules(next.GetTenant())
+		if err != nil || count >= state.MaxCrossAppRules {
+			return command.Result{Reject: command.NotReady}, err
+		}
+		next.CreatedAt = s.now
+	}
+	next.Generation = s.index
+	next.UpdatedAt = s.now
+	s.PutCrossAppRule(old, next)
+	return command.Result{Generation: s.index}, nil
+}
+
+// deleteCrossAppRule removes a rule. ID-JAGs that were already issued stay valid until they expire.
+func (s step) deleteCrossAppRule(c *command.DeleteCrossAppRule) (command.Result, error) {
+	if !fitsKey(c.GetTenant(), c.GetName()) {
+		return reject(command.Invalid)
+	}
+	old, err := s.CrossAppRule(c.GetTenant(), c.GetName())
+	if err != nil {
+		return command.Result{}, err
+	}
+	if r := checkRemovable(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
+		return reject(r)
+	}
+	s.DeleteCrossAppRule(old)
+	return command.Result{}, nil
+}
+
+// revokeIDJAGTokens revokes the tokens that other tenants made from a user's ID-JAGs. Call it before the
+// user's own revocation, so that the sequence number of that revocation stays the highest.
+func (s step) revokeIDJAGTokens(tenant, user string) error {
+	links, err := s.IDJAGLinks(tenant, user)
+	if err != nil {
+		return err
+	}
+	for _, link := range links {
+		if _, ok := s.Tenant(link.Receiver); ok {
+			// Such a token expires with its ID-JAG, which is long before DefaultLifetime.
+			end := state.RevocationExpiry(s.now/1000, state.DefaultLifetime)
+			s.recordRevocation(&state.Event{Tenant: link.Receiver, Kind: "grant", Target: link.Grant(), ExpiresAt: end})
+		}
+	}
+	return nil
+}

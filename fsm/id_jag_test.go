@@ -1,0 +1,46 @@
+package fsm
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+func crossAppRule(name, client string) *state.CrossAppRule {
+	return &state.CrossAppRule{Tenant: "default", Name: name, ClientId: client, Audience: "https://auth.chat.example", Scopes: []string{"read"}, AllUsers: true}
+}
+
+// linkCommand returns the command that links the user u1 to the tenant acme.
+func linkCommand() *command.Consume {
+	kind, id, end := state.IDJAGLink{Provider: "default", User: "u1", Receiver: "acme", Subject: "a pairwise sub"}.Row(seconds(300))
+	return &command.Consume{Tenant: "default", ValueKind: kind, Id: id, ExpiresAt: end}
+}
+
+func TestCrossAppRulesAreIndexedAndLimited(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	expectRules := func(client string, want int) {
+		t.Helper()
+		if rules, err := n.View().CrossAppRulesOf("default", client); err != nil || len(rules) != want {
+			t.Errorf("%s has %d rules, want %d: %v", client, len(rules), want, err)
+		}
+	}
+	first := n.must(&command.PutCrossAppRule{Rule: crossAppRule("chat", "a")}).Generation
+	n.mustReject(&command.PutCrossAppRule{Rule: crossAppRule("chat", "a")}, command.Exists)
+	n.mustReject(&command.PutCrossAppRule{Rule: crossAppRule("other", "")}, command.Invalid)
+	n.must(&command.PutCrossAppRule{Rule: crossAppRule("chat", "b"), Expect: first})
+	expectRules("a", 0)
+	expectRules("b", 1)
+	n.mustReject(&command.DeleteCrossAppRule{Tenant: "default", Name: "chat", Expect: first}, command.Stale)
+	n.must(&command.DeleteCrossAppRule{Tenant: "default", Name: "chat"})
+
+	var all []command.Command
+	for i := range state.MaxCrossAppRules {
+		all = append(all, &command.PutCrossAppRule{Rule: crossAppRule(fmt.Sprint(i), "a")})
+	}
+	n.do(all...)
+	expectRules("a", state.MaxCrossAppRules)
+	n.mustReject(&command.PutCrossAppRule{Rule: crossAppRule("one more", "a")}, command.NotReady)
+}
