@@ -338,13 +338,7 @@ func usedID(parts ...string) string {
 // grantedScope narrows the requested scope to what the client, the user and the assertion's issuer allow. If
 // the assertion's subject is not a local user, its roles are those that the issuer asserted.
 func (x *assertion) grantedScope(in *Input) (string, error) {
-	user := x.user
-	if user == nil {
-		user = &state.User{Tenant: in.Tenant.GetId(), Roles: x.roles, StoreRoles: x.roles}
-		if len(x.issuer.GetRoleMapping()) > 0 {
-			user.MappedRoles = x.roles
-		}
-	}
+	user := x.holder(in)
 	in.assertedUser = user
 	scope, err := NarrowScope(in.View, in.Tenant, in.Client, user, in.Scope)
 	if err != nil {
@@ -355,6 +349,18 @@ func (x *assertion) grantedScope(in *Input) (string, error) {
 	return limitScope(scope, drop, func(item string) bool {
 		return item != "offline_access" && (len(most) == 0 || slices.Contains(most, item))
 	})
+}
+
+// holder returns the assertion's local user. If there is none, it returns a user with the asserted roles.
+func (x *assertion) holder(in *Input) *state.User {
+	if x.user != nil {
+		return x.user
+	}
+	user := &state.User{Tenant: in.Tenant.GetId(), Roles: x.roles, StoreRoles: x.roles}
+	if len(x.issuer.GetRoleMapping()) > 0 {
+		user.MappedRoles = x.roles
+	}
+	return user
 }
 
 // limitScope returns the space-separated scopes that the callback allows. Any other scope causes

@@ -116,6 +116,9 @@ type Decision struct {
 	// Rotated is the refresh token family to continue. Only the refresh grant sets it.
 	Rotated *rotation
 
+	skipsConsent     bool // an identity provider's administrator decided in place of the user
+	reportsResources bool // the response lists the audience as resource
+
 	consentedClaims    []string    // names of the claims that the user consented to; set by checkConsent
 	consentedResources []string    // set by checkConsent
 	user               *state.User // the local user, if any; set by checkAuthorization
@@ -149,6 +152,8 @@ type Response struct {
 	DPoP            bool   // token_type is DPoP
 	IssuedTokenType oauth.TokenType
 	Details         []byte // authorization_details, JSON
+
+	Resources []string // the granted resources; set only when an ID-JAG is issued or accepted
 }
 
 // Config configures the processing of token requests. Observe, Locked, Subject, Fetch, FetchMetadata,

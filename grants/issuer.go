@@ -41,7 +41,7 @@ func CheckIssuer(i *state.TrustedIssuer, own string, url func(string) error) err
 	switch {
 	case iss == "" || len(iss) > maxIssuer || strings.ContainsFunc(iss, func(c rune) bool { return c <= ' ' || c >= 0x7f }):
 		return badIssuer("issuer", "must exactly match the iss of its tokens: 1 to %d bytes of printable ASCII without spaces", maxIssuer)
-	case iss == own || strings.HasPrefix(own, iss+"/t/"):
+	case iss == own:
 		return badIssuer("issuer", "it is this server; its own tokens need no trust")
 	case i.GetKind() != KindJWT && i.GetKind() != KindSAML:
 		return badIssuer("kind", "%s or %s", KindJWT, KindSAML)

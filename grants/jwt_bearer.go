@@ -5,6 +5,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/tokens"
 )
 
 // grantAssertion is the label under which a used JWT from a trusted external issuer is recorded, to prevent
@@ -20,6 +21,7 @@ var asGrant = jwtUse{findIssuer: (*state.View).TrustedIssuer, fits: grantKind, c
 type jwtBearer struct {
 	assertions *assertions
 	subject    SubjectFunc
+	sealer     *tokens.Sealer
 }
 
 func (jwtBearer) Type() oauth.GrantType { return oauth.GrantJWTBearer }
@@ -36,9 +38,12 @@ func (g jwtBearer) Authorize(ctx context.Context, in *Input, out *Decision) erro
 	if text == "" {
 		return oauth.InvalidRequest.With("assertion is missing")
 	}
-	x, err := g.assertions.read(ctx, in, text, asGrant)
+	x, err := g.assertions.read(ctx, in, text, asGrantOrIDJAG)
 	if err != nil {
 		return err
+	}
+	if x.claims.IsIDJAG() {
+		return g.authorizeIDJAG(in, x, out)
 	}
 	return x.authorize(in, out, g.subject)
 }

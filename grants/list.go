@@ -9,7 +9,7 @@ func DefaultGrants(cfg *Config) []Grant {
 		clientCredentials{},
 		authorizationCode{cfg.Sealer},
 		refreshToken{cfg.Refresh},
-		jwtBearer{trusted, cfg.Subject},
+		jwtBearer{trusted, cfg.Subject, cfg.Sealer},
 		newSAMLBearer(cfg, trusted),
 		tokenExchange{trusted, cfg.Introspector, cfg.Subject},
 		password{cfg.Check, cfg.Subject, cfg.nowUnix},

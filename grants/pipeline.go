@@ -161,8 +161,10 @@ func (p *Pipeline) authorizeAndMint(ctx context.Context, v *state.View, tenant *
 		return err
 	}
 	policy := audiencePolicy{v: v, tenant: tenant, client: client, issuer: issuer}
-	audience, err := policy.parseTargets(req.Form)
-	if err != nil {
+	var audience []string
+	if asksForIDJAG(grant, req.Form) { // its targets belong to another server
+		grant = idJAGExchange{&p.cfg}
+	} else if audience, err = policy.parseTargets(req.Form); err != nil {
 		return err
 	}
 	x.in = Input{View: v, Tenant: tenant, Client: client, Issuer: issuer, Scope: req.Scope, Audience: audience, Form: req.Form}
@@ -176,6 +178,9 @@ func (p *Pipeline) authorizeAndMint(ctx context.Context, v *state.View, tenant *
 	}
 	if err := p.checkAuthorization(ctx, v, tenant, client, &x.out, &x.seen); err != nil {
 		return err
+	}
+	if x.out.IssuedTokenType == oauth.TypeIDJAG {
+		return p.issueIDJAG(ctx, x, out)
 	}
 	if err := p.prepareMint(ctx, v, tenant, client, x); err != nil {
 		return err
@@ -253,6 +258,7 @@ func (p *Pipeline) mintTokens(ctx context.Context, v *state.View, tenant *state.
 	}
 	x.claims.Details = d.Details
 	out.Details = d.Details
+	out.Resources = d.reportedResources()
 	x.claims.Extra = x.extra
 	var err error
 	if x.claims.Userinfo, err = p.userinfoClaimNames(v, tenant, client, d); err != nil {

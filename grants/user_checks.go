@@ -147,7 +147,7 @@ func (p *Pipeline) checkSession(v *state.View, user *state.User, a *state.Author
 func (p *Pipeline) checkConsent(v *state.View, client *state.Client, d *Decision, seen *command.Decided) error {
 	a, scope := d.Authorization, d.Scope
 	// Even an empty scope needs consent if the client is not vetted, or if the user has not seen the client.
-	if client.SkipsConsent() || scope == "" && !d.PreAuthenticated && client.IsVetted() {
+	if client.SkipsConsent() || d.skipsConsent || scope == "" && !d.PreAuthenticated && client.IsVetted() {
 		return nil
 	}
 	consent, err := v.ValidConsent(a.GetTenant(), a.GetUser(), client.GetId())

@@ -89,6 +89,7 @@ type metadata struct {
 	RequestURI        bool              `json:"request_uri_parameter_supported"`
 	RequestURINamed   bool              `json:"require_request_uri_registration"`
 	openIDMetadata
+	idJAGMetadata
 	authorizeMetadata
 	decoupledMetadata
 }
@@ -131,6 +132,7 @@ func (p *discovery) handleMetadata(c *fasthttp.RequestCtx, v *state.View) error 
 		SubjectTypes: []string{"public", tokens.SubjectPairwise}, IDTokenAlgs: tokens.SigningAlgs(), DPoPAlgs: verify.ProofAlgs(), CertificateBound: p.certs,
 		RequestURI: true, RequestURINamed: true,
 		openIDMetadata:    newOpenIDMetadata(issuer, allowed),
+		idJAGMetadata:     newIDJAGMetadata(allowed),
 		authorizeMetadata: newAuthorizeMetadata(issuer, t, p.pages),
 		decoupledMetadata: newDecoupledMetadata(issuer),
 	})

@@ -109,9 +109,12 @@ const maxPooledBuffer = 64 << 10
 // omitted if empty.
 func appendTokenResponse(dst []byte, a *grants.Response) []byte {
 	dst = append(append(dst, `{"access_token":"`...), a.Token...)
-	if a.DPoP {
+	switch {
+	case a.IssuedTokenType == oauth.TypeIDJAG: // not an access token (RFC 8693 §2.2.1)
+		dst = append(dst, `","token_type":"N_A","expires_in":`...)
+	case a.DPoP:
 		dst = append(dst, `","token_type":"DPoP","expires_in":`...)
-	} else {
+	default:
 		dst = append(dst, `","token_type":"Bearer","expires_in":`...)
 	}
 	dst = strconv.AppendInt(dst, a.ExpiresIn, 10)
@@ -123,6 +126,9 @@ func appendTokenResponse(dst []byte, a *grants.Response) []byte {
 	}
 	if a.IssuedTokenType != "" {
 		dst = append(append(append(dst, `,"issued_token_type":"`...), a.IssuedTokenType...), '"')
+	}
+	if len(a.Resources) > 0 {
+		dst = tokens.AppendResources(append(dst, `,"resource":`...), a.Resources)
 	}
 	if len(a.Details) > 0 {
 		dst = append(append(dst, `,"authorization_details":`...), a.Details...)

@@ -242,6 +242,9 @@ func (l *Broker) verifyToken(ctx context.Context, p *state.IdentityProvider, d *
 	if err != nil {
 		return nil, fmt.Errorf("its token is malformed: %w", err)
 	}
+	if t.Claims.IsIDJAG() {
+		return nil, errors.New("its token is an ID-JAG, which is only for the token endpoint")
+	}
 	set, err := l.keySets.GetKeySet(ctx, p.GetTenant(), d.JWKS, t.Header.KeyID)
 	if err != nil {
 		return nil, fmt.Errorf("its keys are unavailable: %w", err)

@@ -3,6 +3,8 @@ package verify
 import (
 	"slices"
 	"strings"
+
+	"github.com/keyraft/keyraft/internal/oauth"
 )
 
 // Kind is the purpose of a JWT, such as access token or ID token. One kind must not be accepted as another
@@ -18,6 +20,7 @@ const (
 	SecurityEvent         Kind = "security event token" // a logout token, too
 	ClientAssertion       Kind = "client assertion"
 	AuthorizationGrant    Kind = "authorization grant"
+	IDJAG                 Kind = "ID-JAG"
 	RequestObject         Kind = "request object"
 	AuthorizationResponse Kind = "authorization response"
 	IntrospectionResponse Kind = "introspection response"
@@ -30,7 +33,7 @@ const (
 var kindsByType = map[string]Kind{
 	"at+jwt": AccessToken, "logout+jwt": SecurityEvent, "secevent+jwt": SecurityEvent, "client-authentication+jwt": ClientAssertion,
 	"authorization-grant+jwt": AuthorizationGrant, "oauth-authz-req+jwt": RequestObject, "token-introspection+jwt": IntrospectionResponse,
-	"software-statement+jwt": SoftwareStatement,
+	"software-statement+jwt": SoftwareStatement, oauth.TypIDJAG: IDJAG,
 }
 
 // kindsByWord maps vendors' names for token types, in lower case and without "_token", to a Kind. They appear
@@ -119,6 +122,9 @@ func (c *Claims) Kind() Kind {
 	}
 	return Unknown
 }
+
+// IsIDJAG reports whether the typ header marks the JWT as an Identity Assertion JWT Authorization Grant.
+func (c *Claims) IsIDJAG() bool { return kindOfType(c.Type) == IDJAG }
 
 // GrantsAccess reports whether the claims look like those of an access token. They do if they have a scope,
 // or a client ID that is not in the audience (an ID token's audience includes its client).

@@ -1,0 +1,189 @@
+package grants
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/tokens"
+	"github.com/keyraft/keyraft/tokens/verify"
+)
+
+// This file is the resource authorization server's half of the Identity Assertion JWT Authorization Grant
+// (draft-ietf-oauth-identity-assertion-authz-grant §4.4, ADR 93).
+
+// asGrantOrIDJAG is asGrant for a request that names its client. Only such a request may present an ID-JAG.
+var asGrantOrIDJAG = jwtUse{findIssuer: asGrant.findIssuer, code: asGrant.code, fits: func(c *verify.Claims) (verify.Kind, bool) {
+	kind, ok := grantKind(c)
+	return kind, ok || kind == verify.IDJAG
+}}
+
+// authorizeIDJAG fills in out from an ID-JAG that has passed all checks of an ordinary assertion. The token gets
+// at most what the ID-JAG, the request and the tenant's own rules all allow.
+func (g jwtBearer) authorizeIDJAG(in *Input, x *assertion, out *Decision) (err error) {
+	if err := checkIDJAG(in, x); err != nil {
+		return err
+	}
+	if out.DerivedFrom, err = g.findIDJAGSource(in, x.claims); err != nil {
+		return err
+	}
+	if out.Audience, err = narrowIDJAGResources(in, x.fields["resource"]); err != nil {
+		return err
+	}
+	if out.Scope, err = narrowIDJAGScope(in, x); err != nil {
+		return err
+	}
+	granted, err := ParseDetails(in.Tenant, in.Client, string(x.fields["authorization_details"]))
+	if err != nil {
+		return err
+	}
+	if out.Details, err = narrowDetails(in, granted); err != nil {
+		return err
+	}
+	// auth_time, acr and amr are not copied: another server's word must not count as a recent or strong login.
+	if out.Authorization, err = x.newAuthorization(in, g.subject); err != nil {
+		return err
+	}
+	if out.Authorization.Act, err = readIDJAGActor(x); err != nil {
+		return err
+	}
+	// The provider's administrator decides in place of the user, but never about Keyraft's own APIs.
+	out.skipsConsent = (in.Client.IsVetted() || isNamedByIssuer(in, x)) && !hasOwnScope(out.Scope)
+	if out.skipsConsent {
+		out.Authorization.Resources = out.Audience
+	}
+	out.reportsResources = out.Audience != nil
+	out.Subject = out.Authorization.GetSubject()
+	out.AssertedBy = x.issuer
+	out.PreAuthenticated = true
+	out.Use = x.use
+	out.Until = x.expires // RFC 7521 §4.1
+	return nil
+}
+
+// checkIDJAG checks what the draft demands of an ID-JAG beyond RFC 7523 (§3.1, §4.4.1, §9.1).
+func checkIDJAG(in *Input, x *assertion) error {
+	c := x.claims
+	switch {
+	case c.Issuer == "" || c.Subject == "" || c.JTI == "" || c.IssuedAt == 0:
+		return oauth.InvalidGrant.With("an ID-JAG needs the claims iss, sub, jti and iat; have its issuer add them")
+	case len(c.Audience) != 1 || c.Audience[0] != in.Issuer:
+		return oauth.InvalidGrant.Withf("the aud of an ID-JAG must be %q and nothing else; ask its issuer for that audience", in.Issuer)
+	case c.ClientID != in.Client.GetId():
+		return oauth.InvalidGrant.With("the client_id claim of the ID-JAG does not name this client; ask its issuer for an ID-JAG for this client")
+	case in.withoutClient || in.isPublic() && c.JKT == "" && !isNamedByIssuer(in, x):
+		return oauth.InvalidGrant.With("a public client can present an ID-JAG only if it is bound to a DPoP key, or if the trusted issuer lists the client; otherwise register the client with a secret or a key")
+	case x.user != nil && in.View.SessionsAfter(x.user) >= c.IssuedAt*1000:
+		return errIDJAGRevoked
+	}
+	return nil
+}
+
+var errIDJAGRevoked = oauth.InvalidGrant.With("the ID-JAG was revoked, or is older than the trust in its issuer; get a new one")
+
+// isNamedByIssuer reports whether an administrator listed the request's client in the trusted issuer's record.
+func isNamedByIssuer(in *Input, x *assertion) bool {
+	return slices.Contains(x.issuer.GetClients(), in.Client.GetId())
+}
+
+// findIDJAGSource returns the derived_from claim for a token that is made from the ID-JAG of another tenant of
+// this cluster. It refuses the ID-JAG if that tenant has revoked it. It returns nil for other issuers.
+func (g jwtBearer) findIDJAGSource(in *Input, c *verify.Claims) ([]string, error) {
+	provider, ours := tokens.TenantOf(in.View, c.Issuer)
+	if !ours {
+		return nil, nil
+	}
+	if provider == in.Tenant.GetId() { // draft §9.3
+		return nil, oauth.InvalidGrant.With("a server does not accept its own ID-JAG; present it to the server that it was made for")
+	}
+	user, err := tokens.UserOfIDJAG(g.sealer, in.View, provider, c)
+	if err != nil {
+		return nil, err
+	}
+	link := state.IDJAGLink{Provider: provider, User: user, Receiver: in.Tenant.GetId(), Subject: c.Subject}
+	kind, id, _ := link.Row(c.Expires)
+	// With the link in this view, every later revocation of the user reaches the new token.
+	linked, err := in.View.IsConsumed(provider, kind, id)
+	if err != nil {
+		return nil, err
+	}
+	if user == "" || !linked {
+		return nil, errIDJAGRevoked
+	}
+	return []string{verify.KindGrant + ":" + link.Grant()}, nil
+}
+
+// narrowIDJAGResources returns the token's audience: the resources of the ID-JAG, or those of them that the
+// request names. The pipeline then applies the tenant's rules for audiences.
+func narrowIDJAGResources(in *Input, claim json.RawMessage) ([]string, error) {
+	if claim == nil {
+		return in.Audience, nil
+	}
+	resources, ok := parseResourceClaim(claim)
+	if !ok {
+		return nil, oauth.InvalidGrant.Withf("the resource claim of the ID-JAG must be an absolute URI, or an array of 1 to %d of them", maxTargets)
+	}
+	if in.Audience == nil {
+		return resources, nil
+	}
+	for _, target := range in.Audience {
+		if !oauth.HasAudience(resources, target) {
+			return nil, oauth.InvalidTarget.Withf("%.200s is not a resource of the ID-JAG; ask its issuer for an ID-JAG for this resource", target)
+		}
+	}
+	return in.Audience, nil
+}
+
+// parseResourceClaim reads a JSON string or array of resources, without duplicates. It returns false unless
+// there are 1 to maxTargets valid resources.
+func parseResourceClaim(claim []byte) ([]string, bool) {
+	list := make([]string, 1)
+	if json.Unmarshal(claim, &list[0]) != nil && json.Unmarshal(claim, &list) != nil {
+		return nil, false
+	}
+	if len(list) == 0 || len(list) > maxTargets || slices.ContainsFunc(list, func(s string) bool { return !isValidResource(s) }) {
+		return nil, false
+	}
+	return keepShared(list, list), true
+}
+
+// narrowIDJAGScope returns the requested scopes that the ID-JAG and the tenant's rules allow. It drops the
+// others, because MCP clients repeat their first request even if the provider granted less. It returns
+// invalid_scope if nothing remains. An ID-JAG without a scope claim grants no scope.
+func narrowIDJAGScope(in *Input, x *assertion) (string, error) {
+	in.assertedUser = x.holder(in) // the rules of APIs need it even if there is no scope
+	asked := cmp.Or(in.Scope, strings.Join(scopeItems(x.claims.Scope), " "))
+	one := *in
+	return narrowToAllowed(asked, nil, true, isUserOnlyScope, func(item string) bool {
+		one.Scope = item
+		granted, err := x.grantedScope(&one)
+		return err == nil && granted == item && coversScope(x.claims.Scope, item, in)
+	})
+}
+
+// readIDJAGActor returns the act claim of an ID-JAG for the new token, or nil. An actor without iss gets the
+// ID-JAG's issuer, so that it cannot pass for a client of this tenant.
+func readIDJAGActor(x *assertion) ([]byte, error) {
+	a, _, err := parseActor(x.fields["act"], x.claims.Issuer, 0)
+	if err != nil {
+		return nil, oauth.InvalidGrant.With(err.Error())
+	}
+	if a == nil {
+		return nil, nil
+	}
+	for link := a; link != nil; link = link.Act {
+		link.Issuer = cmp.Or(link.Issuer, x.claims.Issuer)
+	}
+	return json.Marshal(a)
+}
+
+// reportedResources returns the resources for the token response (draft §4.4.1), or nil for other grants.
+func (d *Decision) reportedResources() []string {
+	if !d.reportsResources {
+		return nil
+	}
+	return d.Audience
+}

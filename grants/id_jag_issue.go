@@ -1,0 +1,230 @@
+package grants
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+
+	"github.com/keyraft/keyraft/clients"
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/tokens"
+)
+
+// This file is the identity provider's half of the Identity Assertion JWT Authorization Grant
+// (draft-ietf-oauth-identity-assertion-authz-grant §4.3, ADR 93).
+
+// idJAGLifetime is the longest lifetime of an ID-JAG, in seconds. Another server cannot learn of a revocation.
+const idJAGLifetime = 300
+
+// asksForIDJAG reports whether a token request is a token exchange for an ID-JAG.
+func asksForIDJAG(grant Grant, form Form) bool {
+	return grant.Type() == oauth.GrantTokenExchange && form.Get("requested_token_type") == string(oauth.TypeIDJAG)
+}
+
+// idJAGExchange replaces tokenExchange for a request that asks for an ID-JAG. It only identifies the user's
+// login. The pipeline checks that login as for any grant, and then calls issueIDJAG.
+type idJAGExchange struct{ cfg *Config }
+
+func (idJAGExchange) Type() oauth.GrantType { return oauth.GrantTokenExchange }
+
+// Freshness returns Linearizable, as for every token exchange.
+func (idJAGExchange) Freshness() state.Freshness { return state.Linearizable }
+
+// Authorize validates the subject token, which is the client's own ID token or refresh token. It returns
+// invalid_request for an invalid subject token (RFC 8693 §2.2.2), or unauthorized_client.
+func (g idJAGExchange) Authorize(ctx context.Context, in *Input, out *Decision) (err error) {
+	if in.Form.Get("actor_token") != "" || in.Form.Get("actor_token_type") != "" {
+		return oauth.InvalidRequest.With("a request for an ID-JAG takes no actor_token; leave it out")
+	}
+	text, kind := in.Form.Get("subject_token"), oauth.TokenType(in.Form.Get("subject_token_type"))
+	switch {
+	case text == "":
+		return oauth.InvalidRequest.With("subject_token is missing; send the user's ID token or refresh token")
+	case kind == oauth.TypeIDToken:
+		err = g.readIDToken(in, text, out)
+	case kind == oauth.TypeRefreshToken:
+		err = g.readRefreshToken(ctx, in, text, out)
+	default:
+		return oauth.InvalidRequest.With("for an ID-JAG, subject_token_type must be that of an id_token or a refresh_token")
+	}
+	if err != nil {
+		return err
+	}
+	// Without a secret or a key, whoever has seen the subject token could act as the client (draft §9.1).
+	if in.withoutClient || in.isPublic() && out.Authorization.GetJkt() == "" {
+		return oauth.UnauthorizedClient.With("a public client gets an ID-JAG only for a refresh token that is bound to a DPoP key; otherwise register the client with a secret or a key")
+	}
+	out.PreAuthenticated = true
+	out.IssuedTokenType = oauth.TypeIDJAG
+	return nil
+}
+
+func (g idJAGExchange) readIDToken(in *Input, text string, out *Decision) error {
+	found, err := g.cfg.Introspector.VerifyIDToken(in.View, in.Tenant.GetId(), text)
+	if err != nil {
+		return err
+	}
+	if found == nil || found.ClientID != in.Client.GetId() {
+		return errNotExchangeable("subject")
+	}
+	user, _, err := tokenExchange{}.resolvePrincipal(in, &presentedToken{subject: found.Subject, local: found, isIDToken: true}, "subject")
+	if err != nil {
+		return err
+	}
+	out.Authorization = &state.Authorization{
+		User: user.GetId(), Subject: found.Subject, Session: found.SessionID, AuthTime: found.AuthTime, Acr: found.ACR, Amr: found.AMR, Act: found.Act,
+	}
+	out.Subject = found.Subject
+	out.Grant = found.Grant
+	out.Until = found.Expires
+	return nil
+}
+
+// refreshForm presents a subject token as the only parameter of a refresh request.
+type refreshForm string
+
+func (f refreshForm) Get(name string) string {
+	if name == "refresh_token" {
+		return string(f)
+	}
+	return ""
+}
+
+func (refreshForm) All(string) []string { return nil }
+
+// readRefreshToken validates a refresh token as the refresh grant does. It does not rotate the token or restart
+// its idle lifetime.
+func (g idJAGExchange) readRefreshToken(ctx context.Context, in *Input, text string, out *Decision) error {
+	if err := checkAllowed(in.Tenant, in.Client, oauth.GrantRefreshToken); err != nil {
+		return err
+	}
+	refresh := *in
+	refresh.Form = refreshForm(text)
+	refresh.Scope = ""
+	err := refreshToken{g.cfg.Refresh}.Authorize(ctx, &refresh, out)
+	if errors.Is(err, oauth.InvalidGrant) {
+		return errNotExchangeable("subject")
+	}
+	if err != nil {
+		return err
+	}
+	// The refresh grant leaves these two checks to its write.
+	f := out.Rotated.family
+	if string(out.Rotated.hash[:]) != string(f.GetHash()) || g.cfg.nowUnix(in.View) >= f.GetExpiresAt() {
+		return errNotExchangeable("subject")
+	}
+	if out.Authorization.GetUser() == "" || !hasScope(out.Scope, "openid") {
+		return oauth.InvalidRequest.With("the refresh token is not from a login with the scope openid; sign the user in with that scope")
+	}
+	out.Scope = "openid" // the client and the user's consent must still have it
+	out.Until = f.GetExpiresAt()
+	return nil
+}
+
+// issueIDJAG applies the tenant's cross-app rules and writes the ID-JAG to out. It takes the place of the
+// pipeline's last steps, after checkAuthorization has accepted the user's login.
+func (p *Pipeline) issueIDJAG(ctx context.Context, x *tokenRequest, out *Response) error {
+	in, d := &x.in, &x.out
+	access, err := decideCrossAppAccess(in, d.user)
+	if err != nil {
+		return err
+	}
+	claims, err := p.buildIDJAGClaims(in, d, access)
+	if err != nil {
+		return err
+	}
+	if err := p.cfg.Minter.EnsureSigner(ctx, in.View, claims.Tenant, claims.Alg); err != nil {
+		return err
+	}
+	if err := p.useProof(ctx, x); err != nil {
+		return err
+	}
+	if err := p.cfg.Clients.ConsumeAssertion(ctx, &x.auth); err != nil {
+		return err
+	}
+	// Without a session and a refresh token, commitGrant only records a pairwise subject.
+	d.Rotated = nil
+	d.Authorization.Session = ""
+	if err := p.commitGrant(ctx, in.View, in.Tenant, in.Client, x, out); err != nil {
+		return err
+	}
+	if err := p.linkIDJAG(ctx, in, d, claims); err != nil {
+		return err
+	}
+	if err := p.markClientUsed(ctx, in.Client); err != nil {
+		return err
+	}
+	if out.Token, err = p.cfg.Minter.AppendIDJAG(ctx, out.Token[:0], in.View, claims); err != nil {
+		return err
+	}
+	// Check freshness again: a node that was paused while signing must not return the ID-JAG (R13).
+	if _, err := p.cfg.View(ctx, state.Local); err != nil {
+		return clients.WrapViewError(err)
+	}
+	*out = Response{
+		Token: out.Token, Refresh: out.Refresh, ID: out.ID, IssuedTokenType: oauth.TypeIDJAG,
+		ExpiresIn: claims.Expires - claims.IssuedAt, Scope: claims.Scope, Details: claims.Details, Resources: claims.Resources,
+	}
+	return nil
+}
+
+// buildIDJAGClaims returns the claims of the ID-JAG. It sets the subject in d.Authorization to the one that the
+// other server knows.
+func (p *Pipeline) buildIDJAGClaims(in *Input, d *Decision, access *crossAppAccess) (*tokens.IDJAGClaims, error) {
+	a, rule := d.Authorization, access.rule
+	server, err := findSSOClient(in.View, in.Client, rule)
+	if err != nil {
+		return nil, oauth.InvalidTarget.With("the cross-app rule for this request cannot be used; ask the tenant's administrator to correct its sso_client_id")
+	}
+	if err := p.cfg.Subject.setSubject(a, &Input{View: in.View, Client: server}, a.GetUser()); err != nil {
+		return nil, err
+	}
+	now := p.cfg.Now().Unix()
+	c := &tokens.IDJAGClaims{
+		Tenant: in.Tenant.GetId(), Subject: a.GetSubject(), Audience: rule.GetAudience(), ClientID: audienceClientID(rule), ID: rand.Text(),
+		IssuedAt: now, Expires: d.limitExpiry(now + idJAGLifetime), Resources: access.resources, Scope: access.scope,
+		JKT: in.Binding.JKT, Alg: cmp.Or(server.GetIdTokenAlg(), tokens.DefaultIDTokenAlg),
+		Login: tokens.Login{AuthTime: a.GetAuthTime(), ACR: a.GetAcr(), AMR: a.GetAmr(), Act: a.GetAct(), Details: access.details},
+	}
+	if c.Expires <= now {
+		return nil, errNotExchangeable("subject")
+	}
+	if access.includeEmail {
+		c.Email = identity.FieldJSON(in.View, d.user, "email") // nil unless it is verified
+	}
+	return c, nil
+}
+
+// linkIDJAG prepares an ID-JAG for another tenant of this cluster, so that revoking the user also ends the
+// tokens made from it. It replaces c.ID. It costs one write an hour for each user and receiving tenant.
+func (p *Pipeline) linkIDJAG(ctx context.Context, in *Input, d *Decision, c *tokens.IDJAGClaims) (err error) {
+	receiver, ours := tokens.TenantOf(in.View, c.Audience)
+	if !ours {
+		return nil
+	}
+	// A tenant must not cause events in a tenant that does not trust it.
+	if _, trusted := in.View.TrustedIssuer(receiver, in.Issuer); !trusted {
+		return nil
+	}
+	origin := tokens.IDJAGOrigin{Head: in.View.Head(), User: d.user.GetId(), Client: in.Client.GetId(), Grant: d.Grant}
+	if c.ID, err = tokens.SealIDJAGOrigin(p.cfg.Sealer, in.View, c.Tenant, origin); err != nil {
+		return err
+	}
+	kind, id, end := state.IDJAGLink{Provider: c.Tenant, User: origin.User, Receiver: receiver, Subject: c.Subject}.Row(c.Expires)
+	if known, err := in.View.IsConsumed(c.Tenant, kind, id); known || err != nil {
+		return err
+	}
+	result, err := p.cfg.Propose(ctx, &command.Consume{Tenant: c.Tenant, ValueKind: kind, Id: id, ExpiresAt: end})
+	if err == nil && result.Reject != command.Accepted && result.Reject != command.AlreadyUsed {
+		err = result.Reject
+	}
+	if err != nil {
+		return fmt.Errorf("link an ID-JAG to its user: %w", err)
+	}
+	return nil
+}
