@@ -53,6 +53,8 @@ tags:
     description: External servers where users sign in, and SAML applications whose users sign in at Keyraft.
   - name: Trusted issuers
     description: External issuers whose assertions about subjects a tenant trusts.
+  - name: Cross-app access
+    description: Rules that say which clients and users may get an ID-JAG for another authorization server.
   - name: Key managers
     description: Built-in and third-party authorization servers whose tokens a tenant accepts, and their types.
   - name: Applications
@@ -6515,6 +6517,201 @@ paths:
         '422': {$ref: '#/components/responses/P422'}
         '500': {$ref: '#/components/responses/P500'}
         '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/cross-app-rules:
+    post:
+      operationId: createCrossAppRule
+      tags: [Cross-app access]
+      summary: Add a cross-app rule
+      description: |-
+        The rule lets a client exchange a user's ID token or refresh token for an ID-JAG, which is an assertion for
+        another authorization server. Without a rule, no client gets an ID-JAG.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/CrossAppRuleMembers'}
+      responses:
+        '201':
+          description: Added
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+            ETag: {$ref: '#/components/headers/ETag'}
+            Location: {$ref: '#/components/headers/Location'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/CrossAppRule'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '409': {$ref: '#/components/responses/P409'}
+        '413': {$ref: '#/components/responses/P413'}
+        '415': {$ref: '#/components/responses/P415'}
+        '422': {$ref: '#/components/responses/P422'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+    get:
+      operationId: listCrossAppRules
+      tags: [Cross-app access]
+      summary: List cross-app rules by name
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/Limit'
+        - $ref: '#/components/parameters/Cursor'
+        - $ref: '#/components/parameters/Search'
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        '200':
+          description: One page of the list
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/CrossAppRuleList'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/cross-app-rules/{id}:
+    get:
+      operationId: getCrossAppRule
+      tags: [Cross-app access]
+      summary: Get a cross-app rule
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/RegistryName'
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        '200':
+          description: The cross-app rule
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+            ETag: {$ref: '#/components/headers/ETag'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/CrossAppRule'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+    put:
+      operationId: replaceCrossAppRule
+      tags: [Cross-app access]
+      summary: Replace a cross-app rule
+      description: |-
+        Omitted fields are reset to their defaults. The name does not change.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/RegistryName'
+        - $ref: '#/components/parameters/IfMatch'
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/CrossAppRuleMembers'}
+      responses:
+        '200':
+          description: Updated
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+            ETag: {$ref: '#/components/headers/ETag'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/CrossAppRule'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '409': {$ref: '#/components/responses/P409'}
+        '412': {$ref: '#/components/responses/P412'}
+        '413': {$ref: '#/components/responses/P413'}
+        '415': {$ref: '#/components/responses/P415'}
+        '422': {$ref: '#/components/responses/P422'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+    patch:
+      operationId: patchCrossAppRule
+      tags: [Cross-app access]
+      summary: Update fields of a cross-app rule (RFC 7396)
+      description: |-
+        Omitted fields keep their values. `null` resets a field to its default.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/RegistryName'
+        - $ref: '#/components/parameters/IfMatch'
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/RegistryPatch'}
+          application/merge-patch+json:
+            schema: {$ref: '#/components/schemas/RegistryPatch'}
+      responses:
+        '200':
+          description: Updated
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+            ETag: {$ref: '#/components/headers/ETag'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/CrossAppRule'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '409': {$ref: '#/components/responses/P409'}
+        '412': {$ref: '#/components/responses/P412'}
+        '413': {$ref: '#/components/responses/P413'}
+        '415': {$ref: '#/components/responses/P415'}
+        '422': {$ref: '#/components/responses/P422'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+    delete:
+      operationId: deleteCrossAppRule
+      tags: [Cross-app access]
+      summary: Delete a cross-app rule
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/RegistryName'
+        - $ref: '#/components/parameters/IfMatch'
+        - $ref: '#/components/parameters/IdempotencyKey'
+      responses:
+        '204':
+          description: Deleted
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '409': {$ref: '#/components/responses/P409'}
+        '412': {$ref: '#/components/responses/P412'}
+        '422': {$ref: '#/components/responses/P422'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/roles:
     post:
       operationId: createRole
@@ -9910,10 +10107,10 @@ components:
         kerberos_token: {type: string, format: password, description: 'A single-use GSS-API token for this service in base64, for the kerberos grant'}
         windows_token: {type: string, format: password, description: 'An NTLM message in base64, for the iwa:ntlm grant. The response to the first message has a challenge in WWW-Authenticate'}
         subject_token: {type: string, format: password, description: 'The token to exchange, for the token-exchange grant (RFC 8693). That grant also uses `actor_token` and the `*_token_type` fields'}
-        subject_token_type: {type: string, enum: ['urn:ietf:params:oauth:token-type:access_token', 'urn:ietf:params:oauth:token-type:id_token', 'urn:ietf:params:oauth:token-type:jwt']}
+        subject_token_type: {type: string, enum: ['urn:ietf:params:oauth:token-type:refresh_token', 'urn:ietf:params:oauth:token-type:access_token', 'urn:ietf:params:oauth:token-type:id_token', 'urn:ietf:params:oauth:token-type:jwt']}
         actor_token: {type: string, format: password, description: Token of the party that acts for the subject}
         actor_token_type: {type: string, enum: ['urn:ietf:params:oauth:token-type:access_token', 'urn:ietf:params:oauth:token-type:id_token', 'urn:ietf:params:oauth:token-type:jwt']}
-        requested_token_type: {type: string, enum: ['urn:ietf:params:oauth:token-type:access_token', 'urn:ietf:params:oauth:token-type:jwt']}
+        requested_token_type: {type: string, enum: ['urn:ietf:params:oauth:token-type:id-jag', 'urn:ietf:params:oauth:token-type:access_token', 'urn:ietf:params:oauth:token-type:jwt']}
         username: {type: string, description: 'For the password grant, together with `password`. Both the tenant and the client must enable this grant'}
         password: {type: string, format: password}
         scope: {type: string, description: Space-separated scopes. Defaults to all scopes of the client. A scope that the client does not have causes `invalid_scope`.}
@@ -9929,7 +10126,8 @@ components:
       properties:
         authorization_details: {type: array, items: {type: object}, description: The granted authorization details (RFC 9396 §7)}
         access_token: {type: string, description: 'A JWT (RFC 9068), or an opaque token that starts with `kr1_`'}
-        token_type: {type: string, enum: [Bearer, DPoP]}
+        token_type: {type: string, enum: [Bearer, DPoP, N_A], description: '`N_A` means that `access_token` holds an ID-JAG'}
+        resource: {oneOf: [{type: string}, {type: array, items: {type: string}}], description: 'The granted resources, if an ID-JAG was issued or accepted'}
         expires_in: {type: integer, minimum: 1}
         refresh_token: {type: string, description: Starts with `krr1_`}
         id_token: {type: string, description: 'A JWT, included if the user granted the scope `openid`. It is encrypted if the client is registered for encryption'}
@@ -10070,6 +10268,8 @@ components:
         pushed_authorization_request_endpoint: {type: string}
         end_session_endpoint: {type: string}
         check_session_iframe: {type: string, description: Present if the tenant has `session_management`}
+        identity_chaining_requested_token_types_supported: {type: array, items: {type: string}}
+        authorization_grant_profiles_supported: {type: array, items: {type: string}}
         device_authorization_endpoint: {type: string}
         backchannel_authentication_endpoint: {type: string}
         backchannel_authentication_request_signing_alg_values_supported: {type: array, items: {type: string}}
@@ -12021,6 +12221,50 @@ components:
       properties:
         client_id: {type: string, minLength: 1, maxLength: 120}
         bound_claims: {$ref: '#/components/schemas/BoundClaims'}
+    CrossAppRuleMembers:
+      type: object
+      additionalProperties: false
+      properties:
+        name: {type: string, minLength: 1, maxLength: 255}
+        description: {type: string, maxLength: 2000}
+        enabled: {type: boolean}
+        client_id: {type: string, description: The client that may ask for ID-JAGs. An administrator must have approved it}
+        audience: {type: string, description: The issuer identifier of the other authorization server}
+        audience_client_id: {type: string, description: "The client's ID at the other server. Defaults to `client_id`"}
+        resources: {type: array, maxItems: 16, items: {type: string}, description: 'The resources that the client may ask for. If omitted, the ID-JAG names no resource'}
+        scopes: {type: array, maxItems: 100, items: {type: string}, description: The scopes of the other server that the client may ask for}
+        authorization_details_types: {type: array, maxItems: 100, items: {type: string}}
+        all_users: {type: boolean, description: 'Covers all users. Set either this field, or `roles` or `groups`'}
+        roles: {type: array, maxItems: 100, items: {type: string}}
+        groups: {type: array, maxItems: 100, items: {type: string}}
+        sso_client_id: {type: string, description: "The client with which the other server signs users in here. The ID-JAG gets the `sub` of that client's ID tokens"}
+        include_email: {type: boolean, description: "Puts the user's e-mail address into the ID-JAG, if it is verified"}
+        created_at: {description: 'Read-only. An update may repeat the value that a GET returns'}
+    CrossAppRule:
+      type: object
+      required: [name, enabled, client_id, audience, created_at]
+      properties:
+        name: {type: string, minLength: 1, maxLength: 255}
+        description: {type: string, maxLength: 2000}
+        enabled: {type: boolean}
+        client_id: {type: string, description: The client that may ask for ID-JAGs. An administrator must have approved it}
+        audience: {type: string, description: The issuer identifier of the other authorization server}
+        audience_client_id: {type: string, description: "The client's ID at the other server. Defaults to `client_id`"}
+        resources: {type: array, maxItems: 16, items: {type: string}, description: 'The resources that the client may ask for. If omitted, the ID-JAG names no resource'}
+        scopes: {type: array, maxItems: 100, items: {type: string}, description: The scopes of the other server that the client may ask for}
+        authorization_details_types: {type: array, maxItems: 100, items: {type: string}}
+        all_users: {type: boolean, description: 'Covers all users. Set either this field, or `roles` or `groups`'}
+        roles: {type: array, maxItems: 100, items: {type: string}}
+        groups: {type: array, maxItems: 100, items: {type: string}}
+        sso_client_id: {type: string, description: "The client with which the other server signs users in here. The ID-JAG gets the `sub` of that client's ID tokens"}
+        include_email: {type: boolean, description: "Puts the user's e-mail address into the ID-JAG, if it is verified"}
+        created_at: {type: integer, format: int64}
+    CrossAppRuleList:
+      type: object
+      required: [items]
+      properties:
+        items: {type: array, items: {$ref: '#/components/schemas/CrossAppRule'}}
+        next_cursor: {type: string}
     TrustedIssuerMembers:
       type: object
       additionalProperties: false

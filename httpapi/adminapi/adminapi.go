@@ -181,6 +181,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		a.clientEndpoints(), a.userEndpoints(), a.userLoginEndpoints(), a.resetEndpoints(), a.revocationEndpoints(), a.previewEndpoints(), a.gatewayEndpoints(), a.keyEndpoints(), a.tenantEndpoints(), a.registryEndpoints(),
 		a.registrationEndpoints(), a.issuerEndpoints(), a.keyManagerEndpoints(), a.auditEndpoints(), a.apiEndpoints(), a.pendingChangeEndpoints(), a.realmEndpoints(),
 		a.providerEndpoints(), a.applicationEndpoints(), a.samlKeyEndpoints(),
+		a.crossAppEndpoints(),
 		a.clusterEndpoints(), a.clusterKeyEndpoints(), a.snapshotEndpoints(),
 		a.userStoreEndpoints(), a.wso2Endpoints(), a.wso2KeyManagerEndpoints(),
 	} {
