@@ -55,6 +55,7 @@ func TestOpenAPI(t *testing.T) {
 	h.checkKeysAndTenants()
 	h.checkRegistry()
 	h.checkTrustedIssuers()
+	h.checkCrossAppRuleRoutes()
 	h.checkUserStores()
 	h.checkFederation()
 	h.checkKerberosRealms()

@@ -42,6 +42,7 @@ func createOneOfEachKind(t *testing.T, s *fixture) []string {
 		"access_token_lifetime": "5m", "narrow_scopes": true, "password_min_length": 14, "lockout_time": 60, "refresh_grace": 0, "default_audience": mcp,
 	}})
 	add("trusted-issuers", object{"issuer": "https://ci.example", "jwks": jwks, "bound_claims": object{"repository": []string{"acme/*"}}, "max_lifetime": "10m"})
+	add("cross-app-rules", object{"name": "chat", "client_id": "web", "audience": "https://auth.chat.example", "groups": []string{"staff"}, "scopes": []string{"read"}})
 	add("identity-providers", object{"name": "corp", "issuer": "https://127.0.0.1:1", "client_id": "x", "client_secret": "a secret", "roles_claim": "groups", "role_mapping": pair})
 	add("identity-providers", object{"name": "partner", "kind": "saml", "metadata": metadata})
 	add("service-providers", object{"entity_id": "urn:wiki", "metadata": metadata, "name_format": "email"})
