@@ -64,6 +64,15 @@ const jobs = {
     await by.button('Save')
     await saved
   },
+  async 'Cross-app access'(by, window) {
+    const name = own('editor')
+    await admin('POST', '/clients', { client_id: name })
+    await by.link('New rule')
+    await by.write({ Name: name, Client: name, 'Authorization server': 'https://auth.chat.example' })
+    await by.tick('All users')
+    await by.button('Save')
+    await heading(window, name)
+  },
   async 'Self-registration'(by, window) {
     await by.button('New invitation')
     await by.write({ 'Number of clients': '2' })

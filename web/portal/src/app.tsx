@@ -41,6 +41,7 @@ const sections: { label: Key; entries: Entry[] }[] = [
       { path: '/identity-providers', label: 'providers.title', may: admin, page: lazy(() => import('./pages/identity-providers')) },
       { path: '/kerberos', label: 'kerberos.title', may: admin, page: lazy(() => import('./pages/kerberos')) },
       { path: '/issuers', label: 'issuers.title', may: admin, page: lazy(() => import('./pages/issuers')) },
+      { path: '/cross-app', label: 'cross.title', may: admin, page: lazy(() => import('./pages/cross-app')) },
     ],
   },
   {

@@ -1,6 +1,8 @@
+import { crossApp } from './de-cross-app'
 import { identity } from './de-identity'
 
 export const de: Record<string, string> = {
+  ...crossApp,
   ...identity,
 
   'app.name': 'Keyraft',

@@ -1,8 +1,10 @@
+import { crossApp } from './en-cross-app'
 import { identity } from './en-identity'
 
 // Every text of the portal. {name} is filled in. A text without a translation stays in English;
 // `make translations` lists such texts.
 export const en = {
+  ...crossApp,
   ...identity,
 
   'app.name': 'Keyraft',

@@ -1,0 +1,98 @@
+import { Anchor, Button, Checkbox, Group, Stack, Switch, TagsInput, TextInput } from '@mantine/core'
+import { useQuery } from '@tanstack/react-query'
+import { Link, Route, Switch as Routes, useLocation } from 'wouter'
+import { call } from '../api/client'
+import type { components } from '../api/schema'
+import { useForm } from '../parts/form'
+import { idOf } from '../parts/mapping'
+import { NamesInput } from '../parts/names'
+import { Danger, Failure, Listing, Loading, Page, Section, State, Submit, useAct } from '../parts/parts'
+import { useText } from '../text/text'
+
+const lists = ['cross-app-rules'] as const
+type Rule = components['schemas']['CrossAppRule']
+
+const pageOf = (name: string) => `/cross-app/rules/${idOf(name)}`
+
+const CrossApp = () => (
+  <Routes>
+    <Route path="/cross-app/new"><Edit now={{}} /></Route>
+    <Route path="/cross-app/rules/:id">{({ id }) => <One id={decodeURIComponent(id)} />}</Route>
+    <Route><All /></Route>
+  </Routes>
+)
+export default CrossApp
+
+const All = () => {
+  const t = useText()
+  return (
+    <Page title={t('cross.title')} intro={t('cross.intro')} actions={<Button component={Link} href="/cross-app/new">{t('cross.new')}</Button>}>
+      <Listing of={lists} ask={(page, signal) => call('get', '/admin/v1/cross-app-rules', { query: page, signal })} search={t('common.search_names')} rowKey={(r) => r.name} empty={t('cross.empty')} columns={[
+        { head: t('common.name'), cell: (r) => <Anchor component={Link} href={pageOf(r.name)}>{r.name}</Anchor> },
+        { head: t('cross.client'), cell: (r) => r.client_id },
+        { head: t('cross.users'), cell: (r) => (r.all_users ? t('cross.all_users') : [...(r.groups ?? []), ...(r.roles ?? [])].join(', ')) },
+        { head: t('cross.server'), cell: (r) => r.audience },
+        { head: t('cross.scopes'), cell: (r) => r.scopes?.join(' ') },
+        { head: t('common.status'), cell: (r) => <State on={r.enabled} /> },
+      ]} />
+    </Page>
+  )
+}
+
+const One = ({ id }: { id: string }) => {
+  const rule = useQuery({ queryKey: [...lists, id], queryFn: ({ signal }) => call('get', '/admin/v1/cross-app-rules/{id}', { path: { id }, signal }) })
+  if (rule.isPending) return <Loading />
+  if (rule.isError) return <Page title={id}><Failure error={rule.error} /></Page>
+  return <Edit now={rule.data} exists key={JSON.stringify(rule.data)} />
+}
+
+const Edit = ({ now, exists }: { now: Partial<Rule>; exists?: boolean }) => {
+  const t = useText()
+  const [, go] = useLocation()
+  const form = useForm({
+    name: now.name ?? '', description: now.description ?? '', enabled: now.enabled ?? true,
+    client_id: now.client_id ?? '', all_users: now.all_users ?? false, groups: now.groups ?? [], roles: now.roles ?? [],
+    audience: now.audience ?? '', resources: now.resources ?? [], scopes: now.scopes ?? [], authorization_details_types: now.authorization_details_types ?? [],
+    audience_client_id: now.audience_client_id ?? '', sso_client_id: now.sso_client_id ?? '', include_email: now.include_email ?? false,
+  })
+  const v = form.values
+  const path = { id: idOf(v.name) }
+  const body = v.all_users ? { ...v, groups: [], roles: [] } : v
+  const save = useAct(() => (exists ? call('patch', '/admin/v1/cross-app-rules/{id}', { path, body }) : call('post', '/admin/v1/cross-app-rules', { body })), lists, () => go(pageOf(v.name)))
+  return (
+    <Page title={exists ? v.name : t('cross.new')} intro={t('cross.intro')} actions={<Button component={Link} href="/cross-app" variant="default">{t('common.back')}</Button>}>
+      <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+        <Stack>
+          <Section title={t('cross.who')}>
+            <Stack>
+              <TextInput label={t('common.name')} required disabled={exists} {...form.text('name')} />
+              <TextInput label={t('common.description')} {...form.text('description')} />
+              <TextInput label={t('cross.client')} description={t('cross.client_help')} required {...form.text('client_id')} />
+              <Checkbox label={t('cross.all_users')} description={t('cross.all_users_help')} {...form.flag('all_users')} />
+              <NamesInput of="groups" label={t('users.groups')} disabled={v.all_users} {...form.pick('groups')} />
+              <NamesInput of="roles" label={t('users.roles')} disabled={v.all_users} {...form.pick('roles')} />
+            </Stack>
+          </Section>
+          <Section title={t('cross.what')}>
+            <Stack>
+              <TextInput type="url" label={t('cross.server')} description={t('cross.server_help')} required {...form.text('audience')} />
+              <TagsInput label={t('cross.resources')} description={t('cross.resources_help')} {...form.pick('resources')} />
+              <TagsInput label={t('cross.scopes')} description={t('cross.scopes_help')} splitChars={[' ']} {...form.pick('scopes')} />
+              <TagsInput label={t('cross.details')} {...form.pick('authorization_details_types')} />
+            </Stack>
+          </Section>
+          <Section title={t('cross.told')}>
+            <Stack>
+              <TextInput label={t('cross.other_id')} description={t('cross.other_id_help')} {...form.text('audience_client_id')} />
+              <TextInput label={t('cross.sso')} description={t('cross.sso_help')} {...form.text('sso_client_id')} />
+              <Checkbox label={t('cross.email')} {...form.flag('include_email')} />
+              <Switch label={t('common.enabled')} {...form.flag('enabled')} />
+              <Submit error={form.rest} busy={save.isPending} />
+            </Stack>
+          </Section>
+        </Stack>
+      </form>
+      {exists && <Group><Danger label={t('common.delete')} title={v.name} text={t('cross.delete_help')} act={() => call('delete', '/admin/v1/cross-app-rules/{id}', { path })} changes={lists} done={() => go('/cross-app')} /></Group>}
+    </Page>
+  )
+}
