@@ -114,7 +114,7 @@ func narrowForAgents(in *Input, s, actor *presentedToken, out *Decision) error {
 	}
 	forOwner := agent != nil && in.Client.IsVetted() && out.Authorization.GetUser() == agent.GetOwner()
 	inherited := continuesDelegation(in.Client, s) && (agent.Parent() != "" || out.Authorization.GetUser() == "")
-	out.delegated = forOwner || inherited
+	out.skipsConsent = forOwner || inherited
 	if len(chain) > 0 {
 		out.agent = chain[0]
 	}

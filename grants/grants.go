@@ -118,13 +118,16 @@ type Decision struct {
 	// Rotated is the refresh token family to continue. Only the refresh grant sets it.
 	Rotated *rotation
 
+	skipsConsent     bool // an administrator decided in place of the user, or an agent continues a delegation
+	fromIDJAG        bool // the grant is an ID-JAG
+	reportsResources bool // the response lists the audience as resource
+
 	consentedClaims    []string    // names of the claims that the user consented to; set by checkConsent
 	consentedResources []string    // set by checkConsent
 	user               *state.User // the local user, if any; set by checkAuthorization
 
 	agent       *state.Client // the agent that gets the token, or else an agent that passed it on
 	exchangedID string        // jti of the subject token, if an agent takes part
-	delegated   bool          // an agent acts for its owner, or continues its own or its parent's delegation
 }
 
 // limitExpiry returns the earlier of expires and d.Until, in Unix seconds.
@@ -155,6 +158,8 @@ type Response struct {
 	DPoP            bool   // token_type is DPoP
 	IssuedTokenType oauth.TokenType
 	Details         []byte // authorization_details, JSON
+
+	Resources []string // the granted resources; set only when an ID-JAG is issued or accepted
 }
 
 // Config configures the processing of token requests. Observe, Locked, Subject, Fetch, FetchMetadata,

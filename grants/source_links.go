@@ -23,10 +23,10 @@ type linkedIssuer struct {
 
 // linkSources links a new token to the third parties' tokens that it is issued for. Revoking such a token, its
 // client, its subject or its issuer then revokes the new token too (ADR 94). It applies to every token exchange,
-// and to the assertion grants of agents. It returns command.Stale if the request must be decided again.
+// to ID-JAGs, and to the assertion grants of agents. It returns command.Stale if the request must be decided again.
 func (p *Pipeline) linkSources(ctx context.Context, in *Input, d *Decision, grant oauth.GrantType) error {
 	isExchange := grant == oauth.GrantTokenExchange
-	if len(in.assertions) == 0 || !isExchange && in.Client.GetAgent() == nil || in.View.Counters().Level < derivedFromLevel {
+	if len(in.assertions) == 0 || !isExchange && !d.fromIDJAG && in.Client.GetAgent() == nil || in.View.Counters().Level < derivedFromLevel {
 		return nil
 	}
 	code := oauth.InvalidGrant

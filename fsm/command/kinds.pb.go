@@ -95,6 +95,8 @@ const (
 	KindStopUserAgents           Kind = 149
 	KindPutAPIKey                Kind = 154
 	KindReviewAPIKeys            Kind = 155
+	KindPutCrossAppRule          Kind = 162
+	KindDeleteCrossAppRule       Kind = 163
 )
 
 func (*Bootstrap) Kind() Kind                { return KindBootstrap }
@@ -188,6 +190,8 @@ func (*ResumeAgent) Kind() Kind              { return KindResumeAgent }
 func (*StopUserAgents) Kind() Kind           { return KindStopUserAgents }
 func (*PutAPIKey) Kind() Kind                { return KindPutAPIKey }
 func (*ReviewAPIKeys) Kind() Kind            { return KindReviewAPIKeys }
+func (*PutCrossAppRule) Kind() Kind          { return KindPutCrossAppRule }
+func (*DeleteCrossAppRule) Kind() Kind       { return KindDeleteCrossAppRule }
 
 // newPayload returns an empty command of kind k, or nil if k is unknown.
 func newPayload(k Kind) Command {
@@ -374,6 +378,10 @@ func newPayload(k Kind) Command {
 		return &PutAPIKey{}
 	case KindReviewAPIKeys:
 		return &ReviewAPIKeys{}
+	case KindPutCrossAppRule:
+		return &PutCrossAppRule{}
+	case KindDeleteCrossAppRule:
+		return &DeleteCrossAppRule{}
 	}
 	return nil
 }

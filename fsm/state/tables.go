@@ -63,6 +63,8 @@ const (
 	tableAPIKeyCounts         byte = 0x34
 	tableAPIKeyReviews        byte = 0x35
 	tableDocumentClients      byte = 0x36
+	tableCrossAppRules        byte = 0x38
+	tableCrossAppByClient     byte = 0x39
 	tableScopes               byte = 0x40
 	tableRoles                byte = 0x41
 	tableGroups               byte = 0x42
@@ -213,6 +215,8 @@ var tables = []Table{
 	{Number: tableAgents, Name: "agent", Key: "tenant|client id", content: holdsIndex, owner: perTenant},
 	{Number: tableAgentsByOwner, Name: "agent by owner", Key: "tenant|user id|client id", content: holdsIndex, owner: perTenant},
 	{Number: tableAgentsByAncestor, Name: "agent by ancestor", Key: "tenant|ancestor|client id", content: holdsIndex, owner: perTenant},
+	{Number: tableCrossAppRules, Name: "cross-app rule", Key: "tenant|name", Record: &CrossAppRule{}, content: holdsConfig, owner: perTenant},
+	{Number: tableCrossAppByClient, Name: "cross-app rule by client", Key: "tenant|client id|name", content: holdsIndex, owner: perTenant},
 	// Revocations are the last per-tenant table, so that gateways learn of all other deletions.
 	{Number: tableRevocations, Name: "revocation", Key: "tenant|issuer|kind|target|class", content: holdsHistory, owner: perTenant,
 		metric: "revocations"},

@@ -56,6 +56,7 @@ func TestOpenAPI(t *testing.T) {
 	h.checkRegistry()
 	h.checkTrustedIssuers()
 	h.checkAgents()
+	h.checkCrossAppRuleRoutes()
 	h.checkUserStores()
 	h.checkFederation()
 	h.checkKerberosRealms()

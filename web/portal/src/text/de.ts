@@ -1,13 +1,15 @@
-import { documents } from './de-documents'
-import { apiKeys } from './de-api-keys'
 import { agents } from './de-agents'
+import { apiKeys } from './de-api-keys'
+import { crossApp } from './de-cross-app'
+import { documents } from './de-documents'
 import { identity } from './de-identity'
 import { mcp } from './de-mcp'
 
 export const de: Record<string, string> = {
-  ...documents,
-  ...apiKeys,
   ...agents,
+  ...apiKeys,
+  ...crossApp,
+  ...documents,
   ...identity,
   ...mcp,
 

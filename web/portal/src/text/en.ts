@@ -1,15 +1,17 @@
-import { documents } from './en-documents'
-import { apiKeys } from './en-api-keys'
 import { agents } from './en-agents'
+import { apiKeys } from './en-api-keys'
+import { crossApp } from './en-cross-app'
+import { documents } from './en-documents'
 import { identity } from './en-identity'
 import { mcp } from './en-mcp'
 
 // Every text of the portal. {name} is filled in. A text without a translation stays in English;
 // `make translations` lists such texts.
 export const en = {
-  ...documents,
-  ...apiKeys,
   ...agents,
+  ...apiKeys,
+  ...crossApp,
+  ...documents,
   ...identity,
   ...mcp,
 
