@@ -1,1 +1,0 @@
-import{A as e,Cn as t,On as n,k as r,n as i,nt as a,qt as o}from"./index-C5voQFhp.js";var s=n(t(),1),c=o(),l=``,u=()=>{let[e]=s.useState(l);return s.useEffect(()=>{l=``},[]),e},d=({token:t})=>{let n=r();return i().apis&&c.jsx(a,{component:e,href:`/explain`,variant:`light`,onClick:()=>l=t,children:n(`explain.title`)})};export{u as n,d as t};
