@@ -280,13 +280,7 @@ func (r *Registry) buildDocumentClient(ctx context.Context, v *state.View, tenan
 			if subjectType == subjectPairwise {
 				c.SubjectType = subjectPairwise
 			}
-			// MCP clients add offline_access to their requests, whatever their document lists.
-			if slices.Contains(c.GetGrantTypes(), string(oauth.GrantRefreshToken)) && !slices.Contains(c.GetScopes(), "offline_access") {
-				c.Scopes = append(c.Scopes, "offline_access")
-			}
-			c.RequirePkce = true
-			c.Vetting = &state.Vetting{}
-			c.Document = &state.ClientDocument{Digest: digestForConsent(c)}
+			completeDocumentClient(c, old)
 			return c, nil
 		}
 		var invalid *FieldError
@@ -298,6 +292,21 @@ func (r *Registry) buildDocumentClient(ctx context.Context, v *state.View, tenan
 			return nil, err
 		}
 		delete(d, name)
+	}
+}
+
+// completeDocumentClient sets the values of c that its document does not decide. old is the stored client, or nil.
+func completeDocumentClient(c, old *state.Client) {
+	// MCP clients add offline_access to their requests, whatever their document lists.
+	if slices.Contains(c.GetGrantTypes(), string(oauth.GrantRefreshToken)) && !slices.Contains(c.GetScopes(), "offline_access") {
+		c.Scopes = append(c.Scopes, "offline_access")
+	}
+	c.RequirePkce = true
+	c.Vetting = &state.Vetting{}
+	c.Document = &state.ClientDocument{Digest: digestForConsent(c)}
+	// People find an agent by its name when they must stop it, so its document cannot rename it.
+	if old.GetAgent() != nil {
+		c.Name = old.GetName()
 	}
 }
 
