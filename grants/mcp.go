@@ -55,6 +55,11 @@ func takesOffers(c *state.Client) bool {
 	return c.GetSelfRegistered() || !c.IsVetted()
 }
 
+// HasMCPOffer reports whether the client may ask for the scopes of the targets because they are MCP servers.
+func HasMCPOffer(v *state.View, client *state.Client, targets []string) bool {
+	return findOffer(v, client, targets) != nil
+}
+
 // findOffer returns the scopes that all targets offer to the client. It returns nil unless every target is an
 // MCP server, because each target accepts the whole token.
 func findOffer(v *state.View, client *state.Client, targets []string) *mcpOffer {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -53,26 +54,32 @@ func (e *Engine) StoreClient(ctx context.Context, v *state.View, r *state.Author
 	return e.cfg.View(ctx, state.Linearizable)
 }
 
-// needsDocumentConsent reports whether a client by document needs a consent that the user's stored scopes and
-// resources do not show (REG-24).
-func needsDocumentConsent(v *state.View, client *state.Client, r *state.AuthorizationRequest, who CurrentLogin) (bool, error) {
-	// Everybody knows the ID of such a client. Any local program could use a remembered consent (RFC 8252 §8.6).
-	if client.GetAuthMethod() == string(oauth.AuthNone) && clients.IsLocalRedirect(r.GetRedirectUri()) {
+// needsNewApproval reports whether the user must consent to r, even if the stored consent has all of its scopes
+// and resources (REG-24).
+func needsNewApproval(v *state.View, client *state.Client, r *state.AuthorizationRequest, who CurrentLogin) (bool, error) {
+	// A client by document has a well-known ID. Any local program could use a remembered consent (RFC 8252 §8.6).
+	if client.HasDocument() && client.GetAuthMethod() == string(oauth.AuthNone) && clients.IsLocalRedirect(r.GetRedirectUri()) {
 		return true, nil
+	}
+	approvals := ConsentApprovals(v, r)
+	if len(approvals) == 0 {
+		return false, nil
 	}
 	c, err := v.ValidConsent(r.GetTenant(), who.User.GetId(), r.GetClientId())
 	if errors.Is(err, state.ErrNotFound) {
 		return true, nil
 	}
-	return !containsAll(c.GetApprovals(), ConsentApprovals(v, r)), err
+	return !containsAll(c.GetApprovals(), approvals), err
 }
 
-// ConsentApprovals returns what a consent to r must remember if its client is a client by document, and nil
-// otherwise. Each item stands for one scope at one resource, under one version of the document (Client ID
-// Metadata Document §10.5, §10.12).
+// ConsentApprovals returns what a consent to r must remember, besides its scopes and resources. Each item stands
+// for one scope at one resource, because two MCP servers can use the same scope name. For a client by document,
+// an item also depends on the document's version (Client ID Metadata Document §10.5, §10.12).
+//
+// The result is nil unless the client has a document, or gets its scopes from MCP servers (ADR 92).
 func ConsentApprovals(v *state.View, r *state.AuthorizationRequest) (approvals []string) {
-	document := v.ClientOf(r).GetDocument()
-	if document == nil {
+	client := v.ClientOf(r)
+	if !client.HasDocument() && !grants.HasMCPOffer(v, client, r.GetResources()) {
 		return nil
 	}
 	resources := r.GetResources()
@@ -81,7 +88,7 @@ func ConsentApprovals(v *state.View, r *state.AuthorizationRequest) (approvals [
 	}
 	for _, resource := range resources {
 		for _, scope := range append(strings.Fields(r.GetScope()), "") {
-			sum := sha256.Sum256(fmt.Appendf(nil, "%x %s %s", document.GetDigest(), scope, oauth.NormalizeAudience(resource)))
+			sum := sha256.Sum256(fmt.Appendf(nil, "%x %s %s", client.GetDocument().GetDigest(), scope, oauth.NormalizeAudience(resource)))
 			approvals = append(approvals, base64.RawURLEncoding.EncodeToString(sum[:16]))
 		}
 	}

@@ -183,10 +183,8 @@ func (e *Engine) needsConsent(v *state.View, client *state.Client, r *state.Auth
 	if client.SkipsConsent() {
 		return false, nil
 	}
-	if client.HasDocument() {
-		if needed, err := needsDocumentConsent(v, client, r, who); needed || err != nil {
-			return needed, err
-		}
+	if needed, err := needsNewApproval(v, client, r, who); needed || err != nil {
+		return needed, err
 	}
 	if len(r.GetDetails()) > 0 { // authorization details need consent every time (RFC 9396 §11.2)
 		return true, nil
