@@ -34,6 +34,10 @@ func TestClientsByDocument(t *testing.T) {
 	w.run(t, "caches of two nodes", checkDocumentCaches)
 	w.run(t, "a document disappears", checkVanishingDocument)
 	w.run(t, "a device", checkDocumentDevice)
+	w.run(t, "documents of editors and chat services", checkCommonDocuments)
+	w.run(t, "MCP servers", checkDocumentAtMCPServers)
+	w.run(t, "an agent", checkDocumentAgent)
+	w.run(t, "logout", checkDocumentLogout)
 	w.run(t, "administrators decide", checkDocumentAdministration)
 }
 
