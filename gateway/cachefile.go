@@ -31,7 +31,7 @@ import (
 //	SHA-256 of all preceding bytes
 //
 // Integers are big-endian. The file is replaced atomically. An invalid file is ignored completely. Version 2
-// has the same layout, but its writers stored MCP servers as disabled APIs without their rules.
+// has the same layout, but it lacks the API keys and the rules of MCP servers.
 const (
 	cacheMagic   = "KRGWC\x03"
 	recordSize   = 32

@@ -41,7 +41,7 @@ func (g *Gateway) Explain(ctx context.Context, r Request) Explanation {
 		return ExplainAnonymous()
 	}
 	if r.UsesAPIKey() {
-		return explainAPIKeyDecision(refusal)
+		return explainAPIKeyDecision(refusal).WithKeyScopes(api)
 	}
 	if refusal == nil {
 		return ExplainAccepted(rules, tenant, r.Token, e.claims.verifier.manager)
@@ -93,6 +93,15 @@ func ExplainRefused(reason Reason, keyManager, scope string, api *match.API) Exp
 		e.Detail = l10n.Format("the client must ask for all of these scopes: %s", strings.ReplaceAll(scope, " ", ", "))
 	case reason == InsufficientScope && scope != "":
 		e.Detail = l10n.Format("the resource requires one of these scopes: %s", strings.ReplaceAll(scope, " ", ", "))
+	}
+	return e
+}
+
+// WithKeyScopes corrects the Explanation for an API key that lacks scopes at an MCP server. Such a server needs
+// all the listed scopes, and other APIs need one. api may be nil.
+func (e Explanation) WithKeyScopes(api *match.API) Explanation {
+	if e.Reason == InsufficientScope && api != nil && api.MCP != nil {
+		e.Detail = l10n.Format("the API key must have all of these scopes: %s", strings.ReplaceAll(e.Scope, " ", ", "))
 	}
 	return e
 }

@@ -34,7 +34,7 @@ type Request struct {
 	// MCP selects the rules for tools if the API is an MCP server. See ReadMCPHeaders.
 	MCP *MCPRequest
 
-	skipProof bool // set by Recheck
+	isRecheck bool // set by Recheck
 }
 
 // Identity describes the subject and client of a valid token. It is shared and must not be modified.

@@ -3,6 +3,8 @@ package gateway
 import (
 	"context"
 	"net/http"
+	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -31,12 +33,15 @@ func ReadMCPHeaders(header http.Header) *MCPRequest {
 	return m
 }
 
-// Recheck reports whether the token of a request still allows it. Call it while a long response is open. It
-// returns nil or a *Refusal, and is not counted as a decision in the metrics.
+// Recheck reports whether the token or API key of a request still allows it. Call it while a long response is
+// open. It returns nil or a *Refusal, and is not counted as a decision in the metrics.
+//
+// Recheck refuses an invalid token or key even for a public resource, because the response may be meant for
+// that identity. If Validate has returned an anonymous identity, leave both out.
 //
 // Recheck does not replace Validate, because it checks no DPoP proof or certificate: a proof works only once.
 func (g *Gateway) Recheck(ctx context.Context, r Request) error {
-	r.skipProof = true
+	r.isRecheck = true
 	if _, refusal := g.decideSafely(ctx, &r); refusal != nil {
 		return g.addMCPChallenge(refusal, &r)
 	}
@@ -104,7 +109,8 @@ type Route struct {
 // tenant. An MCP server with an address on the host comes first, then the longest context. Without names, the
 // tenant must have exactly one MCP server, because a client must not choose whose rules apply.
 //
-// The error is a *Refusal. Its reason is UnknownAPI if no API fits, or if several fit equally well.
+// The error is a *Refusal. Its reason is UnknownAPI if no API fits, or if several fit equally well. It is
+// AmbiguousPath if a server could take the path for that of an API with a longer context.
 func (g *Gateway) FindRoute(names []string, host, path string) (Route, error) {
 	keys := g.view.Load().keys
 	tenant, _ := g.resolveTenant(keys, "")
@@ -118,7 +124,7 @@ func (g *Gateway) FindRoute(names []string, host, path string) (Route, error) {
 	bestRank, ties := -1, 0
 	for _, api := range apis {
 		route := Route{API: api.Name, Context: strings.TrimSuffix(api.Context, "/"), MCP: api.MCP != nil}
-		if rest, below := strings.CutPrefix(path, route.Context); !below || rest != "" && rest[0] != '/' {
+		if !isBelow(path, route.Context) {
 			continue
 		}
 		rank := len(route.Context)
@@ -139,6 +145,9 @@ func (g *Gateway) FindRoute(names []string, host, path string) (Route, error) {
 		}
 	}
 	if bestRank >= 0 && ties == 0 {
+		if mayMeanInnerAPI(apis, best.Context, path) {
+			return Route{}, newRefusal(AmbiguousPath)
+		}
 		return best, nil
 	}
 	if outdated := g.checkFreshness(g.cfg.Clock.Now(), false); outdated != "" {
@@ -147,6 +156,36 @@ func (g *Gateway) FindRoute(names []string, host, path string) (Route, error) {
 	refusal := newRefusal(UnknownAPI)
 	refusal.Message = "the gateway has no API for this host and path"
 	return Route{}, refusal
+}
+
+// isBelow reports whether path is base or lies below it. base has no slash at its end.
+func isBelow(path, base string) bool {
+	rest, found := strings.CutPrefix(path, base)
+	return found && (rest == "" || rest[0] == '/')
+}
+
+// mayMeanInnerAPI reports whether path is another spelling of a path of an API whose context lies below outer.
+// Both APIs may have the same server. A path such as /%6dcp would then reach /mcp under the rules of /.
+func mayMeanInnerAPI(apis []*match.API, outer, path string) bool {
+	return slices.ContainsFunc(apis, func(api *match.API) bool {
+		inner := strings.TrimSuffix(api.Context, "/")
+		return len(inner) > len(outer) && isBelow(inner, outer) && !isBelow(path, inner) && isBelow(foldPath(path), foldPath(inner))
+	})
+}
+
+// foldPath returns a path as a generous server reads it: decoded, in lower case, and without parameters, empty
+// segments and "." segments.
+func foldPath(path string) string {
+	if decoded, err := url.PathUnescape(path); err == nil {
+		path = decoded
+	}
+	var folded strings.Builder
+	for segment := range strings.FieldsFuncSeq(strings.ToLower(path), func(c rune) bool { return c == '/' || c == '\\' }) {
+		if name, _, _ := strings.Cut(segment, ";"); name != "" && name != "." {
+			folded.WriteString("/" + name)
+		}
+	}
+	return folded.String()
 }
 
 // findAPIs returns the tenant's APIs with these names. Without names, it returns the tenant's MCP servers.

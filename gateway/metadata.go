@@ -17,10 +17,7 @@ import (
 const MetadataPath = "/.well-known/oauth-protected-resource"
 
 // IsMetadataPath reports whether path is MetadataPath or lies below it.
-func IsMetadataPath(path string) bool {
-	rest, found := strings.CutPrefix(path, MetadataPath)
-	return found && (rest == "" || rest[0] == '/')
-}
+func IsMetadataPath(path string) bool { return isBelow(path, MetadataPath) }
 
 // metadataURL returns the URL of the metadata of the server with this address (RFC 9728 §3.1).
 func metadataURL(address string) string {

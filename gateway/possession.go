@@ -17,7 +17,7 @@ const schemeDPoP = "DPoP"
 func (g *Gateway) checkPossession(c *verify.Claims, r *Request) *Refusal {
 	dpop := strings.EqualFold(r.Scheme, schemeDPoP)
 	switch {
-	case r.skipProof:
+	case r.isRecheck:
 		return nil
 	case c.Bound && c.JKT == "" && c.X5T == "": // unknown confirmation method
 		return newRefusal(Bound)

@@ -103,6 +103,9 @@ func checkTokenPresent(r *Request) *Refusal {
 
 // needsNoToken reports whether the request is a CORS preflight or asks for a public resource.
 func (g *Gateway) needsNoToken(u *resolvedRequest) bool {
+	if u.isRecheck && (u.Token != "" || u.APIKey != "") {
+		return false
+	}
 	preflight := u.Preflight && u.Method == "OPTIONS" && u.Token == "" && u.MethodOverride == ""
 	if u.api == nil {
 		return preflight && u.API == ""

@@ -72,7 +72,7 @@ func findOffer(v *state.View, client *state.Client, targets []string) *mcpOffer 
 		}
 		offer.all = slices.DeleteFunc(offer.all, func(item string) bool { return !slices.Contains(scopes.GetAll(), item) })
 	}
-	// Who may manage APIs must not thereby hand out Keyraft's own scopes, or the users' claims.
+	// A user who manages APIs must not be able to offer Keyraft's own scopes, or the users' claims.
 	offer.all = slices.DeleteFunc(offer.all, func(item string) bool {
 		scope, _ := v.Scope(client.GetTenant(), item)
 		return strings.HasPrefix(item, oauth.OwnScopes) || len(scope.GetClaims()) > 0 && !isStandardScope(item)
@@ -81,7 +81,7 @@ func findOffer(v *state.View, client *state.Client, targets []string) *mcpOffer 
 }
 
 // findMCPScopes returns the scopes of the MCP server with this address. It returns nil if there is none, or if
-// another API has the same audience and would accept the token too.
+// another API has a rule for the same audience and would accept the token too.
 func findMCPScopes(v *state.View, tenant, address string) (scopes *state.MCPScopes) {
 	count := 0
 	v.EachAudienceRule(tenant, oauth.NormalizeAudience(address), func(rule *state.AudienceRule) bool {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/keyraft/keyraft/gateway"
 	"github.com/keyraft/keyraft/internal/listen"
+	"github.com/keyraft/keyraft/keymanagers/match"
 )
 
 const (
@@ -35,7 +36,7 @@ const (
 
 // ProxyConfig configures the reverse proxy of ServeProxy.
 type ProxyConfig struct {
-	// Gateway finds the API of each request, and rechecks the tokens of open responses.
+	// Gateway finds the API of each request, and rechecks the tokens and API keys of open responses.
 	Gateway *gateway.Gateway
 	// Upstreams maps API names to the URLs of their backends. If the only name is "", the API is the tenant's
 	// only MCP server. A path in the URL replaces the API's context.
@@ -49,6 +50,7 @@ type proxy struct {
 	ProxyConfig
 	server    *Server
 	names     []string // of the APIs; empty for the tenant's only MCP server
+	removed   []string // headers that no backend gets
 	http      *http.Server
 	transport *http.Transport
 }
@@ -62,6 +64,10 @@ func newProxy(s *Server, cfg ProxyConfig) (*proxy, error) {
 	if cfg.Upstreams[""] == nil {
 		p.names = slices.Sorted(maps.Keys(cfg.Upstreams))
 	}
+	p.removed = slices.Concat(cfg.Gateway.APIKeyHeaders("", ""), []string{
+		s.names[inAuthorization], s.names[inDPoP], s.names[inTenant], s.names[inCertificate],
+		match.HeaderAPIKey, match.HeaderXAPIKey, s.addressHeader(), "X-Real-IP",
+	})
 	p.transport = &http.Transport{
 		DialContext: (&net.Dialer{Timeout: readTimeout}).DialContext, TLSHandshakeTimeout: readTimeout, ForceAttemptHTTP2: true,
 		MaxIdleConnsPerHost: maxIdle, DisableCompression: true,
@@ -150,6 +156,11 @@ func (p *proxy) readRequest(r *http.Request, route gateway.Route) *inputs {
 	in.values[inAPI] = route.API
 	in.values[inTenant] = ""
 	in.values[inCertificate] = ""
+	if in.mayHaveAPIKey() {
+		// This proxy is the last of the trusted hops. With one hop, no header of the client counts.
+		lines := append(slices.Clone(r.Header.Values(p.server.addressHeader())), r.RemoteAddr)
+		in.address = pickAddress(lines, p.server.trustedHops())
+	}
 	if strings.Contains(strings.ReplaceAll(r.URL.Path, `\`, "/"), "/..") { // it could leave the upstream's path
 		in.problem = "the path has a dot segment; send it without"
 	}
@@ -202,6 +213,10 @@ func (p *proxy) checkToken(ctx context.Context, in *inputs) *gateway.Refusal {
 // forward sends an accepted request to its upstream, and streams the response for as long as the token is valid.
 func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route gateway.Route, who *gateway.Identity, in *inputs) {
 	request, _ := p.server.buildRequest(in) // decide has accepted it
+	if who.Anonymous {                      // the request has passed without its credentials, so their end must not stop it
+		request.Token = ""
+		request.APIKey = ""
+	}
 	guard := p.startGuard(r.Context(), w, request)
 	defer guard.stop()
 	upstream := cmp.Or(p.Upstreams[route.API], p.Upstreams[""])
@@ -247,15 +262,17 @@ func setUpstream(pr *httputil.ProxyRequest, upstream *url.URL, apiContext string
 
 // replaceHeaders removes the client's credentials and every header that a backend might trust, and adds the identity.
 func (p *proxy) replaceHeaders(out *http.Request, route gateway.Route, who *gateway.Identity) {
+	removed := slices.Concat(p.removed, p.Gateway.APIKeyHeaders("", route.API))
 	for name := range out.Header {
 		plain := strings.ToLower(strings.ReplaceAll(name, "_", "-"))
-		i := slices.IndexFunc(p.server.names[:], func(known string) bool { return strings.EqualFold(known, plain) })
-		if i >= 0 && input(i) != inOrigin && input(i) != inRequestMethod || strings.HasPrefix(plain, "x-keyraft-") || strings.HasPrefix(plain, "x-forwarded-") || plain == "x-real-ip" {
+		isRemoved := slices.ContainsFunc(removed, func(known string) bool { return strings.EqualFold(known, plain) || strings.EqualFold(known, name) })
+		if isRemoved || strings.HasPrefix(plain, "x-keyraft-") || strings.HasPrefix(plain, "x-forwarded-") {
 			delete(out.Header, name)
 		}
 	}
 	out.Trailer = nil
-	if route.MCP { // the proxy could not see the calls on an upgraded connection
+	// The proxy cannot check what a client sends on an upgraded connection, such as MCP calls or HTTP/2 requests.
+	if route.MCP || !strings.EqualFold(out.Header.Get("Upgrade"), "websocket") {
 		out.Header.Del("Upgrade")
 		out.Header.Del("Connection")
 	}

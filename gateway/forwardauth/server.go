@@ -80,7 +80,7 @@ type Config struct {
 	APIKeyHeaders func(tenant, api string) []string
 	// ClientAddressHeader names the header to which the proxy adds the client's address. The default is
 	// X-Forwarded-For. TrustedHops is the number of proxies that add to it; the default is 1. The address
-	// matters only for API keys that are limited to networks.
+	// matters only for API keys that are limited to networks. ServeProxy counts itself as the last proxy.
 	ClientAddressHeader string
 	TrustedHops         int
 	// ErrorProfile is ProfileWSO2, or "none" (the default) for rejections without a body.
