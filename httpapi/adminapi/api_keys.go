@@ -126,7 +126,7 @@ func (r *request) findTenantOfAPIKey(id string) string {
 // explainAPIKey explains whether a gateway would accept the API key in q.Token.
 func (a *api) explainAPIKey(r *request, q *explainQuery) (explanation, error) {
 	explain := func(reason gateway.Reason, needs ...string) explanation {
-		return explanation{Explanation: gateway.ExplainAPIKey(reason, strings.Join(needs, " "))}
+		return explanation{Explanation: gateway.ExplainAPIKey(reason, strings.Join(needs, " ")).WithKeyScopes(q.api)}
 	}
 	address, err := netip.ParseAddr(q.Address)
 	if err != nil && q.Address != "" {

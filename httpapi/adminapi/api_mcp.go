@@ -152,7 +152,9 @@ func (in *apiBody) checkPublishedMCP(tenant, name string) error {
 	if _, err := new(match.Table).WithChange(match.Change{APIs: []*match.API{api}}); err != nil {
 		return err
 	}
-	if api.IsPublic(match.Request{Method: "POST", URL: in.Audience[0]}) {
+	// GET reads the events of a session, and DELETE ends it.
+	isPublic := func(method string) bool { return api.IsPublic(match.Request{Method: method, URL: in.Audience[0]}) }
+	if slices.ContainsFunc([]string{"POST", "GET", "DELETE"}, isPublic) {
 		return invalidField("resources", "a public resource covers the MCP server's address, so no rule would apply; make only other paths public")
 	}
 	return nil
