@@ -39,6 +39,8 @@ type mcpFixture struct {
 	acme, machine *Client
 	addr          map[string]string // the gateway's ready line
 	backend       string
+	node          string      // URL
+	credential    string      // file of the gateway
 	events        chan string // what the backend sends on an event stream
 	stop          func()
 }
@@ -48,7 +50,8 @@ func newMCPFixture(t *testing.T) *mcpFixture {
 	s.create("tenants", map[string]any{"id": "acme"})
 	f := &mcpFixture{acme: s.forTenant("acme"), events: make(chan string)}
 	for _, api := range []string{
-		shopAPI, otherAPI, `{"name":"second","kind":"mcp","audience":"https://other.example.com/second/"}`, `{"name":"plain","context":"/plain","audience":"` + mcp + `/plain"}`,
+		shopAPI, otherAPI, `{"name":"second","kind":"mcp","audience":"https://other.example.com/second/"}`,
+		`{"name":"plain","context":"/plain","api_key_header":"X-Plain-Key","audience":"` + mcp + `/plain"}`, `{"name":"inner","context":"/plain/inner"}`,
 	} {
 		f.acme.Await(201, "POST", "/admin/v1/apis", api)
 	}
@@ -59,11 +62,13 @@ func newMCPFixture(t *testing.T) *mcpFixture {
 	f.backend = backend.URL
 	file := filepath.Join(t.TempDir(), "credential")
 	require.NoError(t, os.WriteFile(file, []byte(text(s.create("gateways", map[string]any{"name": "edge"}), "credential")), 0o600))
+	f.node = s.node.URL
+	f.credential = file
 	const free = "127.0.0.1:0"
 	cfg, _, err := config.LoadGateway(config.Sources{Flags: map[string]string{
 		"nodes": s.node.URL, "credential-file": file, "tenant": "acme", "log-level": "error", "audience": "*", "tenant-header": "X-Tenant", "shutdown-timeout": "1m",
-		"listen": free, "ext-authz-listen": free, "ext-authz-grpc-listen": free, "proxy-listen": free, "proxy-max-body": "128KiB",
-		"upstream": fmt.Sprintf("shop=%s/shop,other=%[1]s/other,plain=%[1]s", backend.URL),
+		"listen": free, "ext-authz-listen": free, "ext-authz-grpc-listen": free, "proxy-listen": free, "proxy-max-body": "128KiB", "api-key-header": "ApiKey,X-Flag-Key",
+		"upstream": fmt.Sprintf("shop=%s/shop,other=%[1]s/other,plain=%[1]s,inner=%[1]s", backend.URL),
 	}})
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -113,10 +118,10 @@ func (f *mcpFixture) issue(scope, resource string, header ...string) string {
 }
 
 // openStream opens an event stream through the proxy, and reads the first event.
-func (f *mcpFixture) openStream(t *testing.T, token string) *bufio.Reader {
+func (f *mcpFixture) openStream(t *testing.T, path string, header ...string) *bufio.Reader {
 	t.Helper()
 	client := http.Client{Timeout: 50 * time.Second}
-	response, err := client.Do(f.at(t, "proxy_listen").As("Bearer "+token).newRequest("GET", "/mcp", nil, "Host", mcpHost, "Accept", "text/event-stream"))
+	response, err := client.Do(f.at(t, "proxy_listen").newRequest("GET", path, nil, append(header, "Host", mcpHost, "Accept", "text/event-stream")...))
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = response.Body.Close() })
 	stream := bufio.NewReader(response.Body)
@@ -263,10 +268,13 @@ func TestMCPServerBehindTheGateway(t *testing.T) {
 	t.Run("nginx", func(t *testing.T) {
 		nginx := f.startNginx(t)
 		f.checkMode(t, 200, func(method, path string, header ...string) Response { return nginx.Send(method, path, nil, header...) })
-		got := nginx.As("Bearer "+f.issue("orders:read", mcp)).Expect(200, "POST", "/mcp", listTools, "X-Keyraft-Subject", "root").Field("header")
-		if strings.Contains(got, "Bearer") || !strings.Contains(got, `"X-Keyraft-Subject":["machine"]`) {
+		got := nginx.As("Bearer "+f.issue("orders:read", mcp)).Expect(200, "POST", "/mcp", listTools,
+			"X-Keyraft-Subject", "forged", "X-Keyraft-Actors", "forged", "ApiKey", "forged", "X-API-Key", "forged").Field("header")
+		if strings.Contains(got, "Bearer") || strings.Contains(got, "forged") || !strings.Contains(got, `"X-Keyraft-Subject":["machine"]`) {
 			t.Errorf("the backend got %s", got)
 		}
+		far, _ := f.createKey("far", object{"api": "shop", "networks": []string{"192.0.2.0/24"}})
+		expectChallenge(t, "a forged address", nginx.Send("POST", "/mcp", listTools, "ApiKey", far, "X-Forwarded-For", "192.0.2.7"), 403, "wrong_network")
 	})
 	t.Run("proxy", func(t *testing.T) {
 		f.checkMode(t, 200, func(method, path string, header ...string) Response {
@@ -276,7 +284,9 @@ func TestMCPServerBehindTheGateway(t *testing.T) {
 	t.Run("metadata", f.checkMetadata)
 	t.Run("bodies", f.checkBodies)
 	t.Run("upstreams", f.checkUpstreams)
-	t.Run("streams", f.checkStreams)
+	t.Run("API keys", f.checkAPIKeys)
+	t.Run("streams", f.checkStreams) // stops the gateway
+	t.Run("expiry", f.checkExpiry)
 }
 
 func (f *mcpFixture) checkMetadata(t *testing.T) {
@@ -333,7 +343,7 @@ func (f *mcpFixture) checkUpstreams(t *testing.T) {
 	bound := f.issue("orders:read", mcp, "DPoP", proof(tokenURL, map[string]any{"nonce": nonce}))
 	proxy.As("DPoP "+bound).Expect(401, "POST", "/mcp", listTools, "Host", mcpHost)
 	r := proxy.As("DPoP "+bound).Expect(200, "POST", "/mcp", listTools, "Host", mcpHost, "DPoP", proof(mcp, map[string]any{"ath": testproof.Hash(bound)}),
-		"X-Keyraft-Subject", "forged", "X-Keyraft-Other", "forged", "X-Keyraft-Api", "forged", "X-Tenant", "forged", "X-Forwarded-Host", "forged", "X_Forwarded_For", "forged",
+		"X-Keyraft-Subject", "forged", "X-Keyraft-Actors", "forged", "X-Keyraft-Other", "forged", "X-Keyraft-Api", "forged", "X-Tenant", "forged", "X-Forwarded-Host", "forged", "X_Forwarded_For", "forged",
 		"Connection", "X-Keyraft-Subject, Upgrade", "Upgrade", "forged", "Mcp-Session-Id", "kept")
 	got := r.Field("header")
 	if r.Field("path") != "/shop" || strings.Contains(got, "forged") || strings.Contains(got, "eyJ") || !strings.Contains(got, `"X-Keyraft-Subject":["machine"]`) || !strings.Contains(got, "kept") {
@@ -348,33 +358,50 @@ func (f *mcpFixture) checkUpstreams(t *testing.T) {
 	other.Expect(401, "POST", "/mcp/../mcp/../shop", deleteOrder, "Host", "other.example.com")
 	other.Expect(404, "POST", "/mcp", deleteOrder, "Host", "evil.example")
 	other.Expect(404, "POST", "/second", deleteOrder, "Host", "other.example.com")
-	if r = proxy.As("Bearer "+f.issue("other:use", mcp+"/plain")).Expect(200, "POST", "/plain/a", "a=b"); r.Field("path") != "/plain/a" || r.Field("body") != "a=b" {
+	plain := proxy.As("Bearer " + f.issue("other:use", mcp+"/plain"))
+	if r = plain.Expect(200, "POST", "/plain/a", "a=b"); r.Field("path") != "/plain/a" || r.Field("body") != "a=b" {
 		t.Errorf("an API that is no MCP server: %s", r.Body)
+	}
+	for protocol, passes := range map[string]bool{"websocket": true, "h2c": false} {
+		if r = plain.Expect(200, "GET", "/plain/a", nil, "Connection", "Upgrade", "Upgrade", protocol); strings.Contains(r.Field("header"), protocol) != passes {
+			t.Errorf("an upgrade to %s: %s", protocol, r.Body)
+		}
+	}
+	for _, path := range []string{"/plain/%69nner", "/plain/INNER/a", "/plain//inner", "/plain/./inner;a"} {
+		expectChallenge(t, "another spelling of the inner API, "+path, plain.Send("GET", path, nil), 403, "ambiguous_path")
 	}
 }
 
 func (f *mcpFixture) checkStreams(t *testing.T) {
 	token := f.issue("orders:read", mcp)
-	stream := f.openStream(t, token)
+	stream := f.openStream(t, "/mcp", "Authorization", "Bearer "+token)
 	f.events <- "second"
 	if line, err := stream.ReadString('\n'); line != "data: second\n" {
 		t.Errorf("the second event: %q, %v", line, err)
 	}
 	_, err := stream.Discard(1)
 	require.NoError(t, err)
-	silent := f.openStream(t, token)
+	silent := f.openStream(t, "/mcp", "Authorization", "Bearer "+token)
+	public := f.openStream(t, "/mcp/health", "Authorization", "Bearer "+token)
 	f.machine.Await(200, "POST", "/oauth2/revoke", newForm("token", token))
 	require.Eventually(t, time.Minute, "the revocation", func() bool {
 		return f.at(t, "proxy_listen").As("Bearer "+token).Send("GET", "/mcp", nil, "Host", mcpHost).Status == 401
 	})
 	select {
 	case f.events <- "after the revocation":
-	default: // the gateway has already closed both streams
+	default: // the gateway has already closed the streams
 	}
 	expectStreamEnd(t, stream)
 	expectStreamEnd(t, silent)
+	expectStreamEnd(t, public)
+	f.at(t, "proxy_listen").As("Bearer "+token).Expect(200, "GET", "/mcp/health", nil, "Host", mcpHost)
 
-	stream = f.openStream(t, f.issue("orders:read", mcp))
+	key, path := f.createKey("listener", object{"api": "shop"})
+	stream = f.openStream(t, "/mcp", "ApiKey", key)
+	f.acme.expectJSON(200, "DELETE", path+"?wait=gateways&timeout=30", nil)
+	expectStreamEnd(t, stream)
+
+	stream = f.openStream(t, "/mcp", "Authorization", "Bearer "+f.issue("orders:read", mcp))
 	f.stop()
 	expectStreamEnd(t, stream)
 }

@@ -36,6 +36,7 @@ func TestMCPServersAreValidated(t *testing.T) {
 		server + `"resources":[{"mcp_method":"tools/list","mcp_name":"a"}]`:     "resources[0]",
 		server + `"resources":[{"tool":"*"},{"mcp_method":"tools/call"}]`:       "resources[1]",
 		server + `"resources":[{"tool":"a"},{"path":"/*","public":true}]`:       "resources",
+		server + `"resources":[{"method":"GET","path":"/","public":true}]`:      "resources",
 	} {
 		if r := b.Send("POST", "/admin/v1/apis", `{"name":"bad",`+members+`}`); r.Status != 400 || r.Field("field") != field {
 			t.Errorf("%s: %d %s, want the field %s", members, r.Status, r.Body, field)
