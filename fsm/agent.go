@@ -269,15 +269,18 @@ func (s step) resumeAgent(c *command.ResumeAgent) (command.Result, error) {
 }
 
 // stopAgentsOf stops the running agents that a user owns. Children have the owner of their parent, so this
-// includes all descendants.
+// includes all descendants. The API keys that these agents own end too.
 func (s step) stopAgentsOf(tenant, user string) error {
 	ids, err := s.AgentIDs(tenant, user, "", math.MaxInt)
+	if err != nil {
+		return err
+	}
 	for _, c := range s.Agents(tenant, ids) {
 		if !c.GetDisabled() {
 			s.stopOne(c, state.StoppedForOwner)
 		}
 	}
-	return err
+	return s.reviewKeysOfClients(tenant, ids)
 }
 
 // stopUserAgents stops a person's agents, and revokes every token and session of the person. Tokens that other

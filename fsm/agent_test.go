@@ -123,6 +123,36 @@ func TestAgentChangesReachDescendants(t *testing.T) {
 	}
 }
 
+// TestAStopEndsTheAPIKeysOfAgents also checks that the keys of the agent's owner stay valid.
+func TestAStopEndsTheAPIKeysOfAgents(t *testing.T) {
+	t.Parallel()
+	for name, stop := range map[string]func(*testNode) command.Command{
+		"the agent": func(*testNode) command.Command { return &command.StopAgent{Tenant: "default", Id: "a"} },
+		"the owner": func(*testNode) command.Command { return &command.StopUserAgents{Tenant: "default", User: "u1"} },
+		"an update": func(n *testNode) command.Command {
+			return n.changedAgent("a", func(c *state.Client) { c.Disabled = true })
+		},
+	} {
+		n := newNodeForAPIKeys(t)
+		n.must(agentCommand("a"))
+		n.mustStartChild("a", "b")
+		n.must(putAPIKeyCommand("hers"))
+		for _, agent := range []string{"a", "b"} {
+			app, key := testApplication("app-"+agent), putAPIKeyCommand(agent)
+			app.Name, app.Owner, key.Key.Application = app.GetId(), clientOwner+agent, app.GetId()
+			n.must(&command.PutApplication{Application: app})
+			n.must(key)
+		}
+		r := n.must(stop(n))
+		if n.apiKey("a") != nil || n.apiKey("b") != nil || n.apiKey("hers") == nil {
+			t.Errorf("%s: the keys are %v, %v and %v", name, n.apiKey("a"), n.apiKey("b"), n.apiKey("hers"))
+		}
+		if name != "an update" && r.Seq != r.Head { // an update has no receipt
+			t.Errorf("%s: the receipt would wait for event %d, but the last is %d", name, r.Seq, r.Head)
+		}
+	}
+}
+
 // TestNoChildEscapesAStop applies commands that were prepared before a stop, as a lagging node sends them.
 func TestNoChildEscapesAStop(t *testing.T) {
 	t.Parallel()

@@ -34,8 +34,15 @@ func (s step) runAndReview(c command.Command) (command.Result, error) {
 		err = s.reviewKeysOf(c.GetTenant(), state.HeldByOwner(c.GetId()))
 	case *command.PutClient:
 		if c.GetClient().GetDisabled() {
-			err = s.reviewKeysOf(c.GetClient().GetTenant(), state.HeldByOwner(clientOwner+c.GetClient().GetId()))
+			err = s.reviewKeysOfClient(c.GetClient().GetTenant(), c.GetClient().GetId())
 		}
+	case *command.PutAgent:
+		if c.GetClient().GetDisabled() {
+			err = s.reviewKeysOfClient(c.GetClient().GetTenant(), c.GetClient().GetId())
+		}
+	case *command.StopAgent:
+		err = s.reviewKeysOfClient(c.GetTenant(), c.GetId())
+		r.Seq = s.Head() // the receipt covers the keys too
 	case *command.DeleteClient:
 		err = s.reviewKeysOf(c.GetTenant(), state.HeldByOwner(clientOwner+c.GetId()))
 	case *command.PutTenant:
@@ -64,6 +71,36 @@ func (s step) reviewKeysOf(tenant, holder string) error {
 		return err
 	}
 	return s.startReview(tenant)
+}
+
+// reviewKeysOfClient reviews the API keys that a client owns. For an agent, it includes the agents below it.
+func (s step) reviewKeysOfClient(tenant, id string) error {
+	below, err := s.DescendantIDs(tenant, id)
+	if err != nil {
+		return err
+	}
+	return s.reviewKeysOfClients(tenant, append([]string{id}, below...))
+}
+
+// reviewKeysOfClients reviews the API keys of the applications that these clients own.
+func (s step) reviewKeysOfClients(tenant string, clients []string) error {
+	if count, err := s.APIKeyCount(tenant); count.GetKeys() == 0 {
+		return err
+	}
+	left := keysOfHolder
+	for _, id := range clients {
+		ids, err := s.APIKeysHeldBy(tenant, state.HeldByOwner(clientOwner+id), left)
+		if err == nil {
+			err = s.reviewKeys(tenant, ids)
+		}
+		if err != nil {
+			return err
+		}
+		if left -= len(ids); left == 0 {
+			return s.startReview(tenant)
+		}
+	}
+	return nil
 }
 
 // startReview begins to review all API keys of a tenant. A review that is in progress is not started anew,

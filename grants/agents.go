@@ -12,7 +12,7 @@ import (
 
 // applyAgentRules applies the rules for agents to the decision of any grant (ADR 94). No token outlives the
 // agent, and a token for a person names the agent in act. It does nothing if client is not an agent.
-func (p *Pipeline) applyAgentRules(v *state.View, client *state.Client, d *Decision) (err error) {
+func (p *Pipeline) applyAgentRules(v *state.View, client *state.Client, d *Decision) error {
 	agent := client.GetAgent()
 	if agent == nil {
 		return nil
@@ -22,9 +22,19 @@ func (p *Pipeline) applyAgentRules(v *state.View, client *state.Client, d *Decis
 	}
 	d.agent = client
 	d.Until = d.limitExpiry(agent.GetExpiresAt())
-	if a := d.Authorization; a != nil && d.SubjectClient == "" && len(a.GetAct()) == 0 {
-		a.Act, err = json.Marshal(actor{Subject: client.GetId()})
+	a := d.Authorization
+	hasActors := len(a.GetAct()) > 0
+	if a == nil || d.SubjectClient != "" || hasActors && !d.fromIDJAG { // an exchange or a refresh already names the agent
+		return nil
 	}
+	var err error
+	own := actor{Subject: client.GetId()}
+	if hasActors { // those of the ID-JAG's issuer
+		if own.Act, _, err = parseActor(a.GetAct(), "", 1); err != nil {
+			return oauth.InvalidGrant.With(err.Error())
+		}
+	}
+	a.Act, err = json.Marshal(own)
 	return err
 }
 
@@ -112,7 +122,8 @@ func narrowForAgents(in *Input, s, actor *presentedToken, out *Decision) error {
 	if agent == nil && len(chain) == 0 {
 		return nil
 	}
-	forOwner := agent != nil && in.Client.IsVetted() && out.Authorization.GetUser() == agent.GetOwner()
+	// An administrator chooses the owner. That choice must not give the agent the owner's rights in Keyraft itself.
+	forOwner := agent != nil && in.Client.IsVetted() && out.Authorization.GetUser() == agent.GetOwner() && !hasOwnScope(out.Scope)
 	inherited := continuesDelegation(in.Client, s) && (agent.Parent() != "" || out.Authorization.GetUser() == "")
 	out.skipsConsent = forOwner || inherited
 	if len(chain) > 0 {

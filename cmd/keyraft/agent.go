@@ -164,7 +164,7 @@ With ID, the agent and the agents below it get no more tokens until you resume t
 tokens are revoked, and so is every token that was exchanged from those.
 
 With --user, all agents of that user stop. Every token and session of the user ends too. The
-user can sign in again.
+user can sign in again. The API keys of the user's applications stay valid.
 
 With --tree or --tree-of, one token and all tokens exchanged from it are revoked. The agents
 keep running.

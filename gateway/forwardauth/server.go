@@ -3,10 +3,11 @@
 //
 // Serve answers nginx, Traefik, Caddy, HAProxy and APISIX:
 //
-//	GET /validate  204 with X-Keyraft-Subject, -Client, -Scope, -Issuer and
-//	               -Principal; or 401, 403 or 503 with X-Keyraft-Reason and
-//	               WWW-Authenticate; ?api=NAME names the API; other methods
-//	               work too, because some proxies keep the original method
+//	GET /validate  204 with X-Keyraft-Subject, -Client, -Scope, -Issuer,
+//	               -Principal and -Actors; or 401, 403 or 503 with
+//	               X-Keyraft-Reason and WWW-Authenticate; ?api=NAME names the
+//	               API; other methods work too, because some proxies keep the
+//	               original method
 //	GET /status    the gateway's status as JSON
 //	GET /livez     200 while the process runs
 //	GET /readyz    200 while tokens can be validated, or 503 with the reason

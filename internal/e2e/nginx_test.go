@@ -173,7 +173,7 @@ func TestG13Nginx(t *testing.T) {
 func (w *testEnv) testForgedHeaders(addr, token string, api *upstream) {
 	w.t.Helper()
 	for name, lines := range map[string]string{
-		"the plain name":             "X-Keyraft-Subject: root\r\nX-Keyraft-Client: root\r\nX-Keyraft-Issuer: root\r\nX-Keyraft-Principal: root\r\nX-Keyraft-Scope: admin\r\n",
+		"the plain name":             "X-Keyraft-Subject: root\r\nX-Keyraft-Client: root\r\nX-Keyraft-Issuer: root\r\nX-Keyraft-Principal: root\r\nX-Keyraft-Actors: root\r\nX-Keyraft-Scope: admin\r\n",
 		"another case":               "x-KEYRAFT-subject: root\r\nx-keyraft-SCOPE: admin\r\n",
 		"an underscore":              "X_Keyraft_Subject: root\r\nx_keyraft_scope: admin\r\n",
 		"a space before the colon":   "X-Keyraft-Subject : root\r\n",

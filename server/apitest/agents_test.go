@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/gateway"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/testproof"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -118,8 +120,13 @@ func (f agentFixture) expectActors(token string, want ...string) {
 // userToken returns a token of a user that the client web holds, without a login. mayAct may be "".
 func (f agentFixture) userToken(user, mayAct string, audience ...string) string {
 	f.t.Helper()
+	return f.userTokenWithScope(user, "read write", mayAct, audience...)
+}
+
+func (f agentFixture) userTokenWithScope(user, scope, mayAct string, audience ...string) string {
+	f.t.Helper()
 	c := &tokens.Claims{
-		Tenant: "default", Subject: f.userID(user), ClientID: "web", Scope: "read write", Audience: audience,
+		Tenant: "default", Subject: f.userID(user), ClientID: "web", Scope: scope, Audience: audience,
 		Grant: tokens.NewGrantID(), IssuedAt: time.Now().Unix(), Expires: time.Now().Unix() + 600,
 	}
 	if mayAct != "" {
@@ -154,6 +161,7 @@ func TestAgents(t *testing.T) {
 		{"act", testAgentActClaim}, {"who may exchange", testAgentExchanges}, {"audiences", testAgentAudiences}, {"children", testAgentChildren},
 		{"stop an agent", testStopAgent}, {"stop a person", testStopPerson}, {"stop a tree", testStopTree},
 		{"third parties", testAgentsOfThirdParties}, {"trusted issuers", testAgentsOfTrustedIssuers}, {"account page", testOwnAgents},
+		{"Keyraft's own scopes", testAgentOwnScopes}, {"an ID-JAG with actors", testAgentActClaimOfIDJAG},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			own := *shared
@@ -270,6 +278,26 @@ func testAgentActClaim(_ *testing.T, f agentFixture) {
 		f.expectActors(service.exchange(child.exchange(held)), child.id, agent.id)
 		f.expectActors(agent.exchange(user, "actor_token", service.ownToken(), "actor_token_type", agentAccess), service.id, agent.id)
 	}
+}
+
+// testAgentActClaimOfIDJAG checks that another server's actors do not hide the agent.
+func testAgentActClaimOfIDJAG(t *testing.T, f agentFixture) {
+	s := idJAGReceiver{fixture: f.fixture, key: testproof.New(t)}
+	f.create("trusted-issuers", jsonObject{"issuer": corpIssuer, "jwks": json.RawMessage(s.key.JWKS(t, "k1"))})
+	agent := f.newAgent("receiver", "alice", map[string]any{"grant_types": []oauth.GrantType{oauth.GrantJWTBearer}, "resources": []string{chatAPI}})
+	jag := s.sign(jsonObject{"client_id": agent.id, "act": jsonObject{"sub": "web"}})
+	token := agent.Await(200, "POST", "/oauth2/token", assertionForm(jag)).Field("access_token")
+	expectMembers(t, "token", jwtClaims(t, token), jsonObject{"act": jsonObject{"sub": agent.id, "act": jsonObject{"iss": corpIssuer, "sub": "web"}}})
+}
+
+// testAgentOwnScopes checks that an agent needs its owner's consent for the scopes of Keyraft's own APIs.
+func testAgentOwnScopes(_ *testing.T, f agentFixture) {
+	const scope = "read keyraft:admin"
+	f.create("users", map[string]any{"username": "boss", "roles": []string{"admin"}})
+	agent := f.newAgent("deputy", "boss", map[string]any{"scope": scope, "token_exchange_subjects": []string{f.issuer}})
+	user := f.userTokenWithScope("boss", scope, "", f.issuer)
+	agent.exchange(user, "scope", "read")
+	agent.expectRefusal("invalid_grant", "/oauth2/token", agentExchangeForm(user, "scope", scope))
 }
 
 func testAgentExchanges(_ *testing.T, f agentFixture) {

@@ -23,7 +23,7 @@ const (
 	grpcPort     = 9770
 )
 
-var identityHeaders = []string{"X-Keyraft-Subject", "X-Keyraft-Client", "X-Keyraft-Scope", "X-Keyraft-Issuer", "X-Keyraft-Principal"}
+var identityHeaders = []string{"X-Keyraft-Subject", "X-Keyraft-Client", "X-Keyraft-Scope", "X-Keyraft-Issuer", "X-Keyraft-Principal", "X-Keyraft-Actors"}
 
 // proxyGuide is a page about a proxy that asks `keyraft gateway`. All such pages protect the same API.
 type proxyGuide struct {
@@ -119,11 +119,11 @@ func (p *proxyGuide) checkProxy() {
 	})
 }
 
-const anonymous = "|||||"
+const anonymous = "||||||"
 
 // identity returns the identity headers that the API gets for a token of the page's client.
 func (p *proxyGuide) identity(scope string) string {
-	return "shop|shop|" + scope + "|" + p.node.Issuer + "|client|"
+	return "shop|shop|" + scope + "|" + p.node.Issuer + "|client||"
 }
 
 func (p *proxyGuide) checkRules() {
