@@ -54,17 +54,26 @@ func continuesDelegation(client *state.Client, s *presentedToken) bool {
 }
 
 // isHandedToAgent reports whether an agent may exchange the access token s, although s is not addressed to it.
-// The token must belong to the agent's parent, or name the agent in may_act (RFC 8693 §4.4).
-func isHandedToAgent(client *state.Client, s *presentedToken) bool {
+// The token must belong to the agent's parent, be a plain token of its owner, or name the agent in may_act
+// (RFC 8693 §4.4).
+func isHandedToAgent(in *Input, s *presentedToken) bool {
+	client := in.Client
 	if client.GetAgent() == nil || s.isIDToken {
 		return false
 	}
-	if continuesDelegation(client, s) {
+	if continuesDelegation(client, s) || isPlainTokenOfOwner(in, s) {
 		return true
 	}
 	var named actor // checkMayAct compares the other fields
 	raw, err := jsonField(s.raw, "may_act")
 	return err == nil && json.Unmarshal(raw, &named) == nil && (named.Subject == client.GetId() || named.ClientID == client.GetId())
+}
+
+// isPlainTokenOfOwner reports whether s is a token of the agent's owner that names no API. Only a top-level agent
+// that an administrator has approved may exchange it. Children get their tokens through their parent.
+func isPlainTokenOfOwner(in *Input, s *presentedToken) bool {
+	agent := in.Client.GetAgent()
+	return agent.Parent() == "" && in.Client.IsVetted() && s.subject == agent.GetOwner() && slices.Equal(s.local.Audience, []string{in.Issuer})
 }
 
 // agentActClaim returns the act claim for an exchange by an agent. next is the new actor, whose Act holds the

@@ -183,7 +183,7 @@ func (g tokenExchange) readPresented(ctx context.Context, in *Input, role string
 		return nil, err
 	}
 	if s.local != nil {
-		if s.local.Tenant != in.Tenant.GetId() || !mayExchange(in.Client, s) && (role != "subject" || !isHandedToAgent(in.Client, s)) {
+		if s.local.Tenant != in.Tenant.GetId() || !mayExchange(in.Client, s) && (role != "subject" || !isHandedToAgent(in, s)) {
 			return nil, errNotExchangeable(role)
 		}
 		if err := checkPossession(s.local.Bound, s.local.JKT, s.local.X5T, in, oauth.InvalidRequest); err != nil {

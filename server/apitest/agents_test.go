@@ -294,7 +294,7 @@ func testAgentActClaimOfIDJAG(t *testing.T, f agentFixture) {
 func testAgentOwnScopes(_ *testing.T, f agentFixture) {
 	const scope = "read keyraft:admin"
 	f.create("users", map[string]any{"username": "boss", "roles": []string{"admin"}})
-	agent := f.newAgent("deputy", "boss", map[string]any{"scope": scope, "token_exchange_subjects": []string{f.issuer}})
+	agent := f.newAgent("deputy", "boss", map[string]any{"scope": scope})
 	user := f.userTokenWithScope("boss", scope, "", f.issuer)
 	agent.exchange(user, "scope", "read")
 	agent.expectRefusal("invalid_grant", "/oauth2/token", agentExchangeForm(user, "scope", scope))
@@ -305,7 +305,13 @@ func testAgentExchanges(_ *testing.T, f agentFixture) {
 	child, sibling := agent.startChild(), agent.startChild()
 	held := agent.exchange(f.userToken("alice", "", agent.id), "scope", "read")
 	agent.exchange(f.userToken("alice", agent.id, "orders"))
-	for _, stolen := range []string{f.userToken("alice", "", f.issuer), f.userToken("alice", other.id, "orders"), other.ownToken(), child.ownToken()} {
+	plain := f.userToken("alice", "", f.issuer)
+	f.expectActors(other.exchange(agent.exchange(plain)), other.id, agent.id)
+	child.expectRefusal("invalid_request", "/oauth2/token", agentExchangeForm(plain))
+	for _, stolen := range []string{
+		f.userToken("alice", "", "orders"), f.userToken("alice", other.id, f.issuer), f.userToken("alice", other.id, "orders"),
+		f.userToken(f.newPerson("passer-by"), "", f.issuer), other.ownToken(), child.ownToken(),
+	} {
 		agent.expectRefusal("invalid_request", "/oauth2/token", agentExchangeForm(stolen))
 	}
 	sibling.expectRefusal("invalid_request", "/oauth2/token", agentExchangeForm(child.ownToken()))
