@@ -12,7 +12,7 @@ import (
 
 // applyAgentRules applies the rules for agents to the decision of any grant (ADR 94). No token outlives the
 // agent, and a token for a person names the agent in act. It does nothing if client is not an agent.
-func (p *Pipeline) applyAgentRules(v *state.View, client *state.Client, d *Decision) (err error) {
+func (p *Pipeline) applyAgentRules(v *state.View, client *state.Client, d *Decision) error {
 	agent := client.GetAgent()
 	if agent == nil {
 		return nil
@@ -22,9 +22,19 @@ func (p *Pipeline) applyAgentRules(v *state.View, client *state.Client, d *Decis
 	}
 	d.agent = client
 	d.Until = d.limitExpiry(agent.GetExpiresAt())
-	if a := d.Authorization; a != nil && d.SubjectClient == "" && len(a.GetAct()) == 0 {
-		a.Act, err = json.Marshal(actor{Subject: client.GetId()})
+	a := d.Authorization
+	hasActors := len(a.GetAct()) > 0
+	if a == nil || d.SubjectClient != "" || hasActors && !d.fromIDJAG { // an exchange or a refresh already names the agent
+		return nil
 	}
+	var err error
+	own := actor{Subject: client.GetId()}
+	if hasActors { // those of the ID-JAG's issuer
+		if own.Act, _, err = parseActor(a.GetAct(), "", 1); err != nil {
+			return oauth.InvalidGrant.With(err.Error())
+		}
+	}
+	a.Act, err = json.Marshal(own)
 	return err
 }
 
@@ -44,17 +54,26 @@ func continuesDelegation(client *state.Client, s *presentedToken) bool {
 }
 
 // isHandedToAgent reports whether an agent may exchange the access token s, although s is not addressed to it.
-// The token must belong to the agent's parent, or name the agent in may_act (RFC 8693 §4.4).
-func isHandedToAgent(client *state.Client, s *presentedToken) bool {
+// The token must belong to the agent's parent, be a plain token of its owner, or name the agent in may_act
+// (RFC 8693 §4.4).
+func isHandedToAgent(in *Input, s *presentedToken) bool {
+	client := in.Client
 	if client.GetAgent() == nil || s.isIDToken {
 		return false
 	}
-	if continuesDelegation(client, s) {
+	if continuesDelegation(client, s) || isPlainTokenOfOwner(in, s) {
 		return true
 	}
 	var named actor // checkMayAct compares the other fields
 	raw, err := jsonField(s.raw, "may_act")
 	return err == nil && json.Unmarshal(raw, &named) == nil && (named.Subject == client.GetId() || named.ClientID == client.GetId())
+}
+
+// isPlainTokenOfOwner reports whether s is a token of the agent's owner that names no API. Only a top-level agent
+// that an administrator has approved may exchange it. Children get their tokens through their parent.
+func isPlainTokenOfOwner(in *Input, s *presentedToken) bool {
+	agent := in.Client.GetAgent()
+	return agent.Parent() == "" && in.Client.IsVetted() && s.subject == agent.GetOwner() && slices.Equal(s.local.Audience, []string{in.Issuer})
 }
 
 // agentActClaim returns the act claim for an exchange by an agent. next is the new actor, whose Act holds the
@@ -112,7 +131,8 @@ func narrowForAgents(in *Input, s, actor *presentedToken, out *Decision) error {
 	if agent == nil && len(chain) == 0 {
 		return nil
 	}
-	forOwner := agent != nil && in.Client.IsVetted() && out.Authorization.GetUser() == agent.GetOwner()
+	// An administrator chooses the owner. That choice must not give the agent the owner's rights in Keyraft itself.
+	forOwner := agent != nil && in.Client.IsVetted() && out.Authorization.GetUser() == agent.GetOwner() && !hasOwnScope(out.Scope)
 	inherited := continuesDelegation(in.Client, s) && (agent.Parent() != "" || out.Authorization.GetUser() == "")
 	out.skipsConsent = forOwner || inherited
 	if len(chain) > 0 {
