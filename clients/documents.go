@@ -279,6 +279,12 @@ func CopyUnstored(c *state.Client, redirectURI string) *state.Client {
 // AcceptDocuments lets clients by document authenticate. Call it before the Authenticator is used.
 func (a *Authenticator) AcceptDocuments(d *Documents) { a.documents = d }
 
+// StoreDocumentClient creates the row of an authenticated client by document that gets a token without a consent.
+// issuer is the trusted issuer that lists the client. The errors are those of Documents.StoreClient.
+func (a *Authenticator) StoreDocumentClient(ctx context.Context, v *state.View, client *state.Client, issuer string) error {
+	return a.documents.StoreClient(ctx, v, client, issuer)
+}
+
 // mayHaveDocument reports whether the credentials could be those of a client by document.
 func (a *Authenticator) mayHaveDocument(c *credentials) bool {
 	return a.documents != nil && IsURLID(c.id) && (c.method == oauth.AuthNone || c.method == oauth.AuthPrivateKeyJWT)

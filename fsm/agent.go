@@ -77,7 +77,11 @@ func (s step) putAgent(c *command.PutAgent) (command.Result, error) {
 	if old == nil {
 		return r, nil
 	}
-	r.Seq = max(r.Seq, s.revokeOutdated(old, next))
+	if r.Seq = max(r.Seq, s.revokeOutdated(old, next)); r.Seq != 0 {
+		if err := s.revokeAgentIDJAGTokens(old); err != nil {
+			return command.Result{}, err
+		}
+	}
 	seq, err := s.updateDescendants(next)
 	r.Seq = max(r.Seq, seq)
 	return r, err
@@ -239,6 +243,9 @@ func (s step) stopAgent(c *command.StopAgent) (command.Result, error) {
 	if agent == nil {
 		return reject(command.NotFound)
 	}
+	if err := s.revokeAgentIDJAGTokens(agent); err != nil {
+		return command.Result{}, err
+	}
 	own := s.stopOne(agent, state.StoppedDirectly)
 	seq, err := s.updateDescendants(agent)
 	return command.Result{Seq: max(own, seq)}, err
@@ -273,9 +280,13 @@ func (s step) resumeAgent(c *command.ResumeAgent) (command.Result, error) {
 func (s step) stopAgentsOf(tenant, user string) error {
 	ids, err := s.AgentIDs(tenant, user, "", math.MaxInt)
 	for _, c := range s.Agents(tenant, ids) {
-		if !c.GetDisabled() {
-			s.stopOne(c, state.StoppedForOwner)
+		if c.GetDisabled() {
+			continue
 		}
+		if err := s.revokeAgentIDJAGTokens(c); err != nil {
+			return err
+		}
+		s.stopOne(c, state.StoppedForOwner)
 	}
 	return err
 }

@@ -116,6 +116,9 @@ func (s step) deleteClient(c *command.DeleteClient) (command.Result, error) {
 	if old.GetSharedBy() != "" {
 		return reject(command.Conflict)
 	}
+	if err := s.revokeAgentIDJAGTokens(old); err != nil {
+		return command.Result{}, err
+	}
 	if err := s.dropDescendants(old); err != nil {
 		return command.Result{}, err
 	}

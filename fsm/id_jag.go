@@ -72,3 +72,12 @@ func (s step) revokeIDJAGTokens(tenant, user string) error {
 	}
 	return nil
 }
+
+// revokeAgentIDJAGTokens is revokeIDJAGTokens for the ID-JAGs that an agent got. It does nothing if c is nil or
+// not an agent.
+func (s step) revokeAgentIDJAGTokens(c *state.Client) error {
+	if c.GetAgent() == nil {
+		return nil
+	}
+	return s.revokeIDJAGTokens(c.GetTenant(), c.GetId())
+}

@@ -21,6 +21,7 @@ func (s step) revokeAll(e *state.Event) (seq uint64, err error) {
 	case "client":
 		if client, ok := s.Client(e.GetTenant(), e.GetTarget()); ok {
 			s.revokeCopies(client, e.GetIssuedBefore())
+			err = s.revokeAgentIDJAGTokens(client)
 		}
 	case "application":
 		err = s.revokeApplicationClients(e)

@@ -56,6 +56,8 @@ type assertion struct {
 	user         *state.User // the subject's local user; nil unless the issuer maps subjects to users
 	mappedClaims []*state.Attribute
 	roles        []string // roles from the issuer, for a subject that is not a local user
+
+	offer *mcpOffer // further scopes for the client; set only for an ID-JAG
 }
 
 // grantKind returns the token type that a JWT declares, and whether the JWT may be used as an authorization
@@ -341,7 +343,8 @@ func usedID(parts ...string) string {
 func (x *assertion) grantedScope(in *Input) (string, error) {
 	user := x.holder(in)
 	in.assertedUser = user
-	scope, err := NarrowScope(in.View, in.Tenant, in.Client, user, in.Scope)
+	rules := policy{v: in.View, tenant: in.Tenant, client: in.Client, user: user, drop: in.Tenant.GetSettings().GetNarrowScopes(), offer: x.offer}
+	scope, err := rules.narrowScope(in.Scope)
 	if err != nil {
 		return "", err
 	}

@@ -23,6 +23,8 @@ func checkAllowed(tenant *state.Tenant, client *state.Client, grant oauth.GrantT
 		return oauth.InvalidClient.With("the client is disabled or gone; ask its owner")
 	case !tenantAllows(tenant, grant):
 		return oauth.UnauthorizedClient.Withf("the tenant does not allow the grant type %s; ask its administrator", grant)
+	case grant == oauth.GrantJWTBearer && client.HasDocument(): // the trusted issuer decides; see jwtBearer.Authorize
+		return nil
 	case !slices.Contains(client.GetGrantTypes(), string(grant)) && client.GetSharedBy() != "":
 		return oauth.UnauthorizedClient.Withf("this tenant has not accepted the grant type %s for the client, which another tenant shares; ask its administrator to accept the application again", grant)
 	case !slices.Contains(client.GetGrantTypes(), string(grant)):

@@ -2,10 +2,12 @@ package grants
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"slices"
 	"strings"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/tokens"
@@ -33,6 +35,9 @@ func (g jwtBearer) authorizeIDJAG(in *Input, x *assertion, out *Decision) (err e
 	if out.Audience, err = narrowIDJAGResources(in, x.fields["resource"]); err != nil {
 		return err
 	}
+	if isNamedByIssuer(in, x) { // the administrator's list takes the place of the consent that an offer needs
+		x.offer = findOffer(in.View, in.Client, out.Audience)
+	}
 	if out.Scope, err = narrowIDJAGScope(in, x); err != nil {
 		return err
 	}
@@ -47,7 +52,7 @@ func (g jwtBearer) authorizeIDJAG(in *Input, x *assertion, out *Decision) (err e
 	if out.Authorization, err = x.newAuthorization(in, g.subject); err != nil {
 		return err
 	}
-	if out.Authorization.Act, err = readIDJAGActor(x); err != nil {
+	if out.Authorization.Act, err = buildIDJAGActClaim(in, x); err != nil {
 		return err
 	}
 	// The provider's administrator decides in place of the user, but never about Keyraft's own APIs.
@@ -100,21 +105,27 @@ func (g jwtBearer) findIDJAGSource(in *Input, c *verify.Claims) ([]string, error
 	if provider == in.Tenant.GetId() { // draft §9.3
 		return nil, oauth.InvalidGrant.With("a server does not accept its own ID-JAG; present it to the server that it was made for")
 	}
-	user, err := tokens.UserOfIDJAG(g.sealer, in.View, provider, c)
+	origin, err := tokens.OpenIDJAGOrigin(g.sealer, in.View, provider, c)
 	if err != nil {
 		return nil, err
 	}
-	link := state.IDJAGLink{Provider: provider, User: user, Receiver: in.Tenant.GetId(), Subject: c.Subject}
-	kind, id, _ := link.Row(c.Expires)
-	// With the link in this view, every later revocation of the user reaches the new token.
-	linked, err := in.View.IsConsumed(provider, kind, id)
-	if err != nil {
-		return nil, err
-	}
-	if user == "" || !linked {
+	if origin == nil {
 		return nil, errIDJAGRevoked
 	}
-	return []string{verify.KindGrant + ":" + link.Grant()}, nil
+	var derivedFrom []string
+	for _, link := range buildIDJAGLinks(in.View, provider, in.Tenant.GetId(), c.Subject, origin) {
+		kind, id, _ := link.Row(c.Expires)
+		// With the link in this view, every later revocation at the provider reaches the new token.
+		linked, err := in.View.IsConsumed(provider, kind, id)
+		if err != nil {
+			return nil, err
+		}
+		if !linked {
+			return nil, errIDJAGRevoked
+		}
+		derivedFrom = append(derivedFrom, verify.KindGrant+":"+link.Grant())
+	}
+	return derivedFrom, nil
 }
 
 // narrowIDJAGResources returns the token's audience: the resources of the ID-JAG, or those of them that the
@@ -165,20 +176,38 @@ func narrowIDJAGScope(in *Input, x *assertion) (string, error) {
 	})
 }
 
-// readIDJAGActor returns the act claim of an ID-JAG for the new token, or nil. An actor without iss gets the
-// ID-JAG's issuer, so that it cannot pass for a client of this tenant.
-func readIDJAGActor(x *assertion) ([]byte, error) {
-	a, _, err := parseActor(x.fields["act"], x.claims.Issuer, 0)
+// buildIDJAGActClaim returns the act claim for the new token, or nil. It keeps the actors of the ID-JAG. An actor
+// without iss gets the ID-JAG's issuer, so that it cannot pass for a client of this tenant. If the client is an
+// agent, it becomes the current actor (ADR 94).
+func buildIDJAGActClaim(in *Input, x *assertion) ([]byte, error) {
+	isAgent := in.Client.GetAgent() != nil
+	depth := 0
+	if isAgent {
+		depth = 1
+	}
+	a, _, err := parseActor(x.fields["act"], x.claims.Issuer, depth)
 	if err != nil {
 		return nil, oauth.InvalidGrant.With(err.Error())
+	}
+	if isAgent {
+		a = &actor{Subject: in.Client.GetId(), Act: a}
 	}
 	if a == nil {
 		return nil, nil
 	}
-	for link := a; link != nil; link = link.Act {
-		link.Issuer = cmp.Or(link.Issuer, x.claims.Issuer)
-	}
 	return json.Marshal(a)
+}
+
+// storeDocumentClient creates the row of a client by document whose first ID-JAG was just accepted. It then
+// returns command.Stale, so that the request is decided again with that row. It does nothing for other requests.
+func (p *Pipeline) storeDocumentClient(ctx context.Context, in *Input, d *Decision) error {
+	if !d.fromIDJAG || !in.Client.HasDocument() || in.Client.GetGeneration() != 0 {
+		return nil
+	}
+	if err := p.cfg.Clients.StoreDocumentClient(ctx, in.View, in.Client, d.AssertedBy.GetIssuer()); err != nil {
+		return err
+	}
+	return command.Stale
 }
 
 // reportedResources returns the resources for the token response (draft §4.4.1), or nil for other grants.

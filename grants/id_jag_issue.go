@@ -200,8 +200,8 @@ func (p *Pipeline) buildIDJAGClaims(in *Input, d *Decision, access *crossAppAcce
 	return c, nil
 }
 
-// linkIDJAG prepares an ID-JAG for another tenant of this cluster, so that revoking the user also ends the
-// tokens made from it. It replaces c.ID. It costs one write an hour for each user and receiving tenant.
+// linkIDJAG prepares an ID-JAG for another tenant of this cluster, so that revoking the user or stopping the agent
+// also ends the tokens made from it. It replaces c.ID. It costs one write an hour for each link.
 func (p *Pipeline) linkIDJAG(ctx context.Context, in *Input, d *Decision, c *tokens.IDJAGClaims) (err error) {
 	receiver, ours := tokens.TenantOf(in.View, c.Audience)
 	if !ours {
@@ -215,16 +215,36 @@ func (p *Pipeline) linkIDJAG(ctx context.Context, in *Input, d *Decision, c *tok
 	if c.ID, err = tokens.SealIDJAGOrigin(p.cfg.Sealer, in.View, c.Tenant, origin); err != nil {
 		return err
 	}
-	kind, id, end := state.IDJAGLink{Provider: c.Tenant, User: origin.User, Receiver: receiver, Subject: c.Subject}.Row(c.Expires)
-	if known, err := in.View.IsConsumed(c.Tenant, kind, id); known || err != nil {
+	for _, link := range buildIDJAGLinks(in.View, c.Tenant, receiver, c.Subject, &origin) {
+		if err := p.storeIDJAGLink(ctx, in.View, link, c.Expires); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// buildIDJAGLinks returns the links that an ID-JAG for another tenant needs: one for the user, and one for the
+// client if it is an agent. subject is the ID-JAG's sub.
+func buildIDJAGLinks(v *state.View, provider, receiver, subject string, origin *tokens.IDJAGOrigin) []state.IDJAGLink {
+	links := []state.IDJAGLink{{Provider: provider, User: origin.User, Receiver: receiver, Subject: subject}}
+	if client, _ := v.Client(provider, origin.Client); client.GetAgent() != nil {
+		links = append(links, state.IDJAGLink{Provider: provider, User: origin.Client, Receiver: receiver, Subject: origin.Client})
+	}
+	return links
+}
+
+// storeIDJAGLink writes the row that covers an ID-JAG with the given exp, unless it exists.
+func (p *Pipeline) storeIDJAGLink(ctx context.Context, v *state.View, link state.IDJAGLink, exp int64) error {
+	kind, id, end := link.Row(exp)
+	if known, err := v.IsConsumed(link.Provider, kind, id); known || err != nil {
 		return err
 	}
-	result, err := p.cfg.Propose(ctx, &command.Consume{Tenant: c.Tenant, ValueKind: kind, Id: id, ExpiresAt: end})
+	result, err := p.cfg.Propose(ctx, &command.Consume{Tenant: link.Provider, ValueKind: kind, Id: id, ExpiresAt: end})
 	if err == nil && result.Reject != command.Accepted && result.Reject != command.AlreadyUsed {
 		err = result.Reject
 	}
 	if err != nil {
-		return fmt.Errorf("link an ID-JAG to its user: %w", err)
+		return fmt.Errorf("link an ID-JAG to its user or agent: %w", err)
 	}
 	return nil
 }

@@ -31,8 +31,8 @@ func (jwtBearer) Type() oauth.GrantType { return oauth.GrantJWTBearer }
 func (jwtBearer) Freshness() state.Freshness { return state.Linearizable }
 
 // Authorize validates the JWT assertion. The access token expires no later than the assertion. It returns
-// invalid_request if the assertion is missing, invalid_grant, invalid_scope, or temporarily_unavailable if
-// the issuer's keys cannot be fetched.
+// invalid_request if the assertion is missing, invalid_grant, invalid_scope, unauthorized_client, or
+// temporarily_unavailable if the issuer's keys cannot be fetched.
 func (g jwtBearer) Authorize(ctx context.Context, in *Input, out *Decision) error {
 	text := in.Form.Get("assertion")
 	if text == "" {
@@ -41,6 +41,10 @@ func (g jwtBearer) Authorize(ctx context.Context, in *Input, out *Decision) erro
 	x, err := g.assertions.read(ctx, in, text, asGrantOrIDJAG)
 	if err != nil {
 		return err
+	}
+	// Anybody can publish a document, so an administrator must have chosen this client.
+	if in.Client.HasDocument() && (!x.claims.IsIDJAG() || !isNamedByIssuer(in, x)) {
+		return oauth.UnauthorizedClient.With("a client by document can present only ID-JAGs, and only if the trusted issuer lists it in clients; ask the tenant's administrator")
 	}
 	if x.claims.IsIDJAG() {
 		return g.authorizeIDJAG(in, x, out)

@@ -178,7 +178,8 @@ func (p *Pipeline) authorizeAndMint(ctx context.Context, v *state.View, tenant *
 	if err := grant.Authorize(ctx, &x.in, &x.out); err != nil {
 		return err
 	}
-	if err := p.linkSources(ctx, &x.in, &x.out, grant.Type()); err != nil {
+	// Both steps run, because each may ask for the request's only retry.
+	if err := cmp.Or(p.storeDocumentClient(ctx, &x.in, &x.out), p.linkSources(ctx, &x.in, &x.out, grant.Type())); err != nil {
 		return err
 	}
 	if err := p.checkAuthorization(ctx, v, tenant, client, &x.out, &x.seen); err != nil {

@@ -80,26 +80,26 @@ func SealIDJAGOrigin(sealer *Sealer, v *state.View, tenant string, origin IDJAGO
 	return sealer.Seal(v, idJAGLabel(tenant), plain)
 }
 
-// UserOfIDJAG returns the ID of the user for whom tenant issued the verified ID-JAG c. It returns "" if the
+// OpenIDJAGOrigin returns the origin of the verified ID-JAG c, which tenant issued. It returns nil if the
 // tenant, or the ID-JAG's user, client, grant or signing key, has been disabled or revoked since. It also
-// returns "" if the jti is not from SealIDJAGOrigin. v must be linearizable.
-func UserOfIDJAG(sealer *Sealer, v *state.View, tenant string, c *verify.Claims) (string, error) {
+// returns nil if the jti is not from SealIDJAGOrigin. v must be linearizable.
+func OpenIDJAGOrigin(sealer *Sealer, v *state.View, tenant string, c *verify.Claims) (*IDJAGOrigin, error) {
 	plain, err := sealer.Open(v, idJAGLabel(tenant), c.JTI)
 	var origin IDJAGOrigin
 	if err != nil || json.Unmarshal(plain, &origin) != nil {
-		return "", err
+		return nil, err
 	}
 	t, hasTenant := v.Tenant(tenant)
 	client, hasClient := v.Client(tenant, origin.Client)
 	if !hasTenant || t.GetDisabled() || !hasClient || client.GetDisabled() {
-		return "", nil
+		return nil, nil
 	}
 	source := &verify.Claims{
 		Subject: origin.User, ClientID: origin.Client, Application: client.GetApplication(), Grant: origin.Grant,
 		KeyID: c.KeyID, Head: origin.Head, IssuedAt: c.IssuedAt,
 	}
 	if IsRevoked(v, tenant, source) {
-		return "", nil
+		return nil, nil
 	}
-	return origin.User, nil
+	return &origin, nil
 }

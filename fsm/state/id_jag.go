@@ -80,6 +80,9 @@ func crossAppIndexKey(r *CrossAppRule) []byte {
 // IDJAGLink records that a user has got ID-JAGs for another tenant of this cluster. A revocation of the user
 // follows the link, and ends the tokens that the other tenant made from those ID-JAGs (ADR 93).
 //
+// An agent that asked for ID-JAGs has a link too. User and Subject then hold its client ID, which never equals a
+// user's ID or sub.
+//
 // A link is a row among the provider's used one-time values, so it expires by itself.
 type IDJAGLink struct {
 	Provider, User string // the tenant that issued the ID-JAGs, and the user's ID there

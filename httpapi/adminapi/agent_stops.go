@@ -73,7 +73,8 @@ func (a *api) stopUserOrTree(r *request) error {
 		case in.Root != "":
 			return a.Revoker.RevokeTree(ctx, r.view, r.tenant, in.Root)
 		}
-		if t, err := verify.Parse(in.Token); err == nil && !a.Introspector.IsOwnIssuer(r.view, t.Claims.Issuer) {
+		// An ID-JAG is a third party's token even if another tenant of this cluster issued it.
+		if t, err := verify.Parse(in.Token); err == nil && (t.Claims.IsIDJAG() || !a.Introspector.IsOwnIssuer(r.view, t.Claims.Issuer)) {
 			return a.stopExternalTree(ctx, r, &t.Claims)
 		}
 		return a.Revoker.RevokeTarget(ctx, r.view, r.tenant, &tokens.Target{Token: in.Token})

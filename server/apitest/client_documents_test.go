@@ -33,6 +33,7 @@ func TestClientsByDocument(t *testing.T) {
 	w.run(t, "keys", checkDocumentKeys)
 	w.run(t, "caches of two nodes", checkDocumentCaches)
 	w.run(t, "a document disappears", checkVanishingDocument)
+	w.run(t, "ID-JAGs", checkDocumentIDJAGs)
 	w.run(t, "a device", checkDocumentDevice)
 	w.run(t, "administrators decide", checkDocumentAdministration)
 }

@@ -4,10 +4,12 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"net/url"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/testpeer"
 	"github.com/keyraft/keyraft/internal/testproof"
 )
 
@@ -53,7 +55,8 @@ func TestIDJAGAsReceiver(t *testing.T) {
 		name string
 		run  func(idJAGReceiver)
 	}{
-		{"tokens", checkTokensOfIDJAGs}, {"attacks", checkBadIDJAGs}, {"keys", checkBoundIDJAGs}, {"workloads", checkIDJAGIsNoWorkloadToken}, {"users", checkIDJAGsOfUsers},
+		{"tokens", checkTokensOfIDJAGs}, {"attacks", checkBadIDJAGs}, {"keys", checkBoundIDJAGs}, {"workloads", checkIDJAGIsNoWorkloadToken},
+		{"revocations", checkRevokedIDJAGs}, {"users", checkIDJAGsOfUsers},
 	} {
 		t.Run(step.name, func(t *testing.T) { step.run(idJAGReceiver{s.forTest(t), s.key, s.editor}) })
 	}
@@ -158,6 +161,64 @@ func checkIDJAGIsNoWorkloadToken(s idJAGReceiver) {
 	expectTokenError(anybody, "no client", "invalid_grant", assertionForm(s.sign(nil)))
 	expectTokenError(anybody, "no secret", "invalid_grant", assertionForm(s.sign(nil), "client_id", "editor"))
 	expectTokenError(anybody, "as a client assertion", "invalid_client", assertionForm(s.sign(nil), "client_assertion", s.sign(nil), "client_assertion_type", oauth.ClientAssertionJWT))
+}
+
+// checkRevokedIDJAGs checks that a token stays linked to its ID-JAG, whose issuer is also a key manager here.
+func checkRevokedIDJAGs(s idJAGReceiver) {
+	editor, peer := s.As(s.editor), testpeer.NewIssuer(s.t, "corp", "corp_.+")
+	s.create("key-managers", peer.KeyManager(jsonObject{"order": 1, "kind": "reference", "value": "corp_"}))
+	at := s.Await(201, "POST", "/admin/v1/trusted-issuers", jsonObject{"issuer": peer.URL, "jwks": json.RawMessage(s.key.JWKS(s.t, "k1"))}).Header.Get("Location")
+	redeem := func(subject string) (jag, token string) {
+		jag = s.sign(jsonObject{"iss": peer.URL, "sub": subject})
+		return jag, editor.Await(200, "POST", "/oauth2/token", assertionForm(jag)).Field("access_token")
+	}
+	expectActive := func(name, token string, want bool) {
+		expectMembers(s.t, name, editor.Expect(200, "POST", "/oauth2/introspect", newForm("token", token)).JSON, jsonObject{"active": want})
+	}
+	_, kept := redeem("bystander")
+	for _, tt := range []struct{ subject, path, body string }{
+		{"s1", "revocations", `{"key_manager":"corp","subject":"s1"}`},
+		{"s2", "revocations", `{"key_manager":"corp","token":"$token"}`},
+		{"s3", "stops", `{"token":"$token"}`},
+		{"s4", "stops", `{"user":"s4"}`},
+	} {
+		jag, token := redeem(tt.subject)
+		s.Await(200, "POST", "/admin/v1/"+tt.path, strings.ReplaceAll(tt.body, "$token", jag))
+		expectActive(tt.body, token, false)
+		expectTokenError(editor, tt.body, "invalid_grant", assertionForm(jag))
+	}
+	expectActive("another subject", kept, true)
+	s.Expect(204, "DELETE", at, nil)
+	expectActive("a deleted issuer", kept, false)
+}
+
+// checkDocumentIDJAGs checks that a client by document gets an MCP server's scopes for an ID-JAG, but only if the
+// trusted issuer lists the client.
+func checkDocumentIDJAGs(t *testing.T, w *documentWorld) {
+	s, id := idJAGReceiver{fixture: w.fixture, key: testproof.New(t)}, w.publish("/enterprise", `{}`)
+	w.create("apis", jsonObject{"name": "chat", "kind": "mcp", "audience": chatAPI, "scopes": []string{"chat.read"}, "audience_access": "all"})
+	w.create("trusted-issuers", jsonObject{"issuer": corpIssuer, "jwks": json.RawMessage(s.key.JWKS(t, "k1"))})
+	claims := jsonObject{"client_id": id, "scope": "chat.read chat.unknown"}
+	present := func(status int, assertion string, want jsonObject) Response {
+		t.Helper()
+		got := w.post(status, "token", id, "grant_type", string(oauth.GrantJWTBearer), "assertion", assertion)
+		expectMembers(t, "response", got.JSON, want)
+		return got
+	}
+	refused := jsonObject{"error": "unauthorized_client"}
+	present(400, s.sign(claims), refused)
+	w.patch(corpIssuerPath, 200, toJSON(jsonObject{"clients": []string{id}}))
+	present(400, s.signAs("JWT", claims), refused)
+	present(400, s.sign(nil), jsonObject{"error": "invalid_grant"}) // it names another client
+	w.Expect(404, "GET", urlClientPath(id), nil)
+
+	for range 2 { // the first request stores the client
+		w.expectActive(present(200, s.sign(claims), jsonObject{"scope": "chat.read", "resource": chatAPI}), true)
+	}
+	w.Await(200, "GET", urlClientPath(id), nil)
+	present(400, s.sign(jsonObject{"client_id": id, "scope": "chat.read", "resource": nil}), jsonObject{"error": "invalid_scope"})
+	w.patch(corpIssuerPath, 200, `{"clients":null}`)
+	present(400, s.sign(claims), refused)
 }
 
 func checkIDJAGsOfUsers(s idJAGReceiver) {

@@ -317,8 +317,8 @@ func checkIDJAGRefresh(s idJAGProvider, login jsonObject) {
 	expectTokenError(s.web(), "a revoked refresh token", "invalid_request", idJAGForm(offline))
 }
 
-// TestIDJAGBetweenTenants runs both halves in one cluster, up to a gateway. Revoking the user at the provider
-// ends the other tenant's tokens (TOK-62).
+// TestIDJAGBetweenTenants runs both halves in one cluster, up to a gateway. Revoking the user or stopping
+// the agent at the provider ends the other tenant's tokens (TOK-62).
 func TestIDJAGBetweenTenants(t *testing.T) {
 	t.Parallel()
 	s := newIDJAGProvider(t)
@@ -363,6 +363,7 @@ func TestIDJAGBetweenTenants(t *testing.T) {
 
 	for user, end := range map[string]func(id string){
 		"revoked":  func(id string) { s.Expect(200, "POST", "/admin/v1/revocations", jsonObject{"subject": id}) },
+		"stopped":  func(id string) { s.Expect(200, "POST", "/admin/v1/stops", jsonObject{"user": id}) },
 		"disabled": func(id string) { s.patch("users/"+id, 200, `{"enabled":false}`) },
 		"deleted":  func(id string) { s.Expect(204, "DELETE", "/admin/v1/users/"+id, nil) },
 	} {
@@ -376,6 +377,10 @@ func TestIDJAGBetweenTenants(t *testing.T) {
 		expectTokenError(acme, user+": the ID-JAG", "invalid_grant", assertionForm(c.jag))
 		expectTokenError(s.web(), user+": the ID token", "invalid_request", idJAGForm(c.id, "audience", acme.base))
 		expectTokenError(s.web(), user+": the refresh token", "invalid_request", idJAGForm(c.refresh, "audience", acme.base))
+	}
+	checkIDJAGsOfAgents(s, s.forTenant("acme"), edge)
+	if !isActive(alice.token) {
+		t.Error("the stop of an agent has ended the token of another client")
 	}
 	acme.Expect(200, "POST", "/oauth2/token", assertionForm(alice.jag))
 	s.Expect(200, "POST", "/admin/v1/revocations", jsonObject{"client_id": "web"})
