@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/command"
-	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/tokens"
 	"github.com/keyraft/keyraft/tokens/verify"
