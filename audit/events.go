@@ -153,9 +153,13 @@ func (r *Events) ObserveCommand(ctx context.Context, v *state.View, c command.Co
 			return
 		}
 		e.Tenant = c.GetClient().GetTenant()
-		e.Action = "update"
-		if c.GetRevoke() {
+		switch {
+		case c.GetRevoke():
 			e.Action = "revoke"
+		case c.GetExpect() == 0: // stored for an ID-JAG
+			e.Action = "create"
+		default:
+			e.Action = "update"
 		}
 		e.Kind = "document client"
 		e.Target = c.GetClient().GetId()
