@@ -33,6 +33,7 @@ func TestClientsByDocument(t *testing.T) {
 	w.run(t, "keys", checkDocumentKeys)
 	w.run(t, "caches of two nodes", checkDocumentCaches)
 	w.run(t, "a document disappears", checkVanishingDocument)
+	w.run(t, "ID-JAGs", checkDocumentIDJAGs)
 	w.run(t, "a device", checkDocumentDevice)
 	w.run(t, "documents of editors and chat services", checkCommonDocuments)
 	w.run(t, "MCP servers", checkDocumentAtMCPServers)
