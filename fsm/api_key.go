@@ -49,12 +49,11 @@ func (s step) putAPIKey(c *command.PutAPIKey) (command.Result, error) {
 		return reject(command.Disabled)
 	}
 	if replaced != nil {
-		err = s.revokeAPIKey(replaced)
+		if err := s.revokeAPIKey(replaced); err != nil {
+			return command.Result{}, err
+		}
 	} else if full, err := s.hasNoRoomFor(k); err != nil || full {
 		return command.Result{Reject: command.NotReady}, err
-	}
-	if err != nil {
-		return command.Result{}, err
 	}
 	k.Binding = s.bindKeysTo(api)
 	k.CreatedAt = s.now

@@ -36,6 +36,8 @@ func (s step) runAndReview(c command.Command) (command.Result, error) {
 		if c.GetClient().GetDisabled() {
 			err = s.reviewKeysOf(c.GetClient().GetTenant(), state.HeldByOwner(clientOwner+c.GetClient().GetId()))
 		}
+	case *command.PutAgent:
+		err = s.reviewKeysOf(c.GetClient().GetTenant(), state.HeldByOwner(clientOwner+c.GetClient().GetId()))
 	case *command.DeleteClient:
 		err = s.reviewKeysOf(c.GetTenant(), state.HeldByOwner(clientOwner+c.GetId()))
 	case *command.PutTenant:
@@ -182,14 +184,15 @@ func (s step) applyRules(k *state.APIKey, app *state.Application, owner *state.U
 const clientOwner = "client "
 
 // findOwner returns the user who owns an application, or nil if no user does. active is false if the owner, a
-// user or a client, is disabled or deleted.
+// user or a client, is disabled or deleted. It is also false for an agent, because a key would outlive the
+// agent's stop and its end.
 func (s step) findOwner(app *state.Application) (user *state.User, active bool, err error) {
 	if app.GetOwner() == "" {
 		return nil, true, nil
 	}
 	if id, isClient := strings.CutPrefix(app.GetOwner(), clientOwner); isClient {
 		client, ok := s.Client(app.GetTenant(), id)
-		return nil, ok && !client.GetDisabled(), nil
+		return nil, ok && !client.GetDisabled() && client.GetAgent() == nil, nil
 	}
 	user, err = s.User(app.GetTenant(), app.GetOwner())
 	return user, user != nil && !user.GetDisabled(), err

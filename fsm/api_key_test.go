@@ -58,6 +58,40 @@ func TestAPIKeysFollowTheirOwner(t *testing.T) {
 	}
 }
 
+func TestAPIKeysEndWithTheClientThatOwnsThem(t *testing.T) {
+	t.Parallel()
+	for name, end := range map[string]func(n *testNode){
+		"it becomes an agent": func(n *testNode) {
+			n.must(n.changedAgent("robot", func(c *state.Client) { c.Agent = agentCommand("robot").GetClient().GetAgent() }))
+		},
+		"its own application is deleted": func(n *testNode) {
+			app, _ := n.View().Application("default", "a1")
+			n.must(&command.DeleteApplication{Tenant: "default", Id: "a1", Expect: app.GetGeneration()})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := newNodeForAPIKeys(t)
+			n.must(&command.PutClient{Client: client("robot")})
+			n.must(&command.PutApplicationKey{Key: applicationKey("robot", state.ResidentKeyManager, 0)})
+			owned := testApplication("a2")
+			owned.Owner = clientOwner + "robot"
+			n.must(&command.PutApplication{Application: owned})
+			put := func(id string) *command.PutAPIKey {
+				c := putAPIKeyCommand(id)
+				c.Key.Application = "a2"
+				return c
+			}
+			n.must(put("k1"))
+			end(n)
+			if n.apiKey("k1") != nil {
+				t.Error("the key is still stored")
+			}
+			n.mustReject(put("k2"), command.Disabled)
+		})
+	}
+}
+
 func TestManyAPIKeysAreReviewedInBatches(t *testing.T) {
 	t.Parallel()
 	n := newNodeForAPIKeys(t)

@@ -148,7 +148,8 @@ func (s step) dropKey(k *state.ApplicationKey) (seq uint64, err error) {
 	client, resident := s.residentClient(k)
 	switch {
 	case resident && !k.GetMapped():
-		return s.dropClient(client), nil
+		seq = s.dropClient(client)
+		return seq, s.reviewKeysOf(client.GetTenant(), state.HeldByOwner(clientOwner+client.GetId()))
 	case resident:
 		next := cloneOf(client)
 		if s.atLevel(2) && client.GetVetting() == nil && !client.IsVetted() { // without its application it would look vetted

@@ -114,7 +114,7 @@ func explainRejection(r command.Result) error {
 		return &Refused{CodeLimit, l10n.Format("an application has at most %d API keys, and a tenant at most %d; revoke keys that are unused or have expired",
 			state.MaxAPIKeysOfApplication, state.MaxAPIKeysOfTenant)}
 	case command.Disabled:
-		return &Refused{CodeConflict, l10n.New("the application's owner is disabled or deleted, or the API's rules have just changed; ask an administrator")}
+		return &Refused{CodeConflict, l10n.New("the application's owner is disabled, deleted or an agent, or the API's rules have just changed; ask an administrator")}
 	}
 	return r.Err()
 }

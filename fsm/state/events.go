@@ -34,7 +34,8 @@ func (v *View) EachChange(since uint64, fn func(*Event) bool) (epoch, head uint6
 // concurrent use.
 type Log struct {
 	Epoch, Head uint64
-	Clock       int64 // cluster time of the snapshot, in milliseconds
+	Floor       uint64 // see Counters.Floor
+	Clock       int64  // cluster time of the snapshot, in milliseconds
 	rows        *storage.Snapshot
 }
 
@@ -60,6 +61,7 @@ func (v *View) OpenLog() (*Log, error) {
 	}
 	l.Epoch = c.Epoch
 	l.Head = c.Head
+	l.Floor = c.Floor
 	l.Clock = c.Clock
 	return l, nil
 }

@@ -35,7 +35,7 @@ func wso2FaultOf(reason gateway.Reason) wso2Fault {
 		return wso2Fault{"900907", "The requested API is temporarily blocked", "Try again later, or ask its publisher"}
 	case gateway.UnknownAPI:
 		return wso2Fault{"900908", "Resource forbidden", "The gateway knows no such API"}
-	case gateway.WrongAPI, gateway.NotSubscribed, gateway.WrongNetwork:
+	case gateway.WrongAPI, gateway.APIKeysOff, gateway.NotSubscribed, gateway.WrongNetwork:
 		return wso2Fault{"900908", "Resource forbidden", "The API key may not be used for this API or from this address"}
 	case gateway.InsufficientScope:
 		return wso2Fault{"900910", "The access token does not allow you to access the requested resource", "Ask for a token with the scope that the resource needs"}

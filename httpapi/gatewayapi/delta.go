@@ -118,6 +118,10 @@ func (a *api) collectEvents(v *state.View, who *caller, q *pollRequest) (*wire.D
 		return nil, err
 	}
 	defer l.Close()
+	// The log may be newer than v. A gateway that skipped this snapshot would keep a deleted tenant's API keys.
+	if l.Epoch == v.Epoch() && q.since < l.Floor {
+		return nil, compactedError(v)
+	}
 	size := 0
 	var unreadable error
 	err = l.EachAfter(q.since, func(e *state.Event) bool {

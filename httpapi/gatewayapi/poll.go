@@ -170,9 +170,14 @@ func (a *api) viewForPoll(ctx context.Context, q *pollRequest) (*state.View, err
 	case v.Head() < q.since:
 		return nil, positionError(v, fasthttp.StatusConflict, wire.Ahead, `"since" is greater than the head of the log; load the snapshot and continue from its head`)
 	case q.since < v.Counters().Floor:
-		return nil, positionError(v, fasthttp.StatusGone, wire.Compacted, `the log no longer reaches back to "since"; load the snapshot and continue from its head`)
+		return nil, compactedError(v)
 	}
 	return v, nil
+}
+
+// compactedError tells a gateway that it has missed events, and must load a snapshot.
+func compactedError(v *state.View) error {
+	return positionError(v, fasthttp.StatusGone, wire.Compacted, `the log no longer reaches back to "since"; load the snapshot and continue from its head`)
 }
 
 // stalePositionError builds an error response for a gateway's poll. The response includes this node's

@@ -46,7 +46,7 @@ func newAPIKeyFixture(t *testing.T) *apiKeyFixture {
 
 // listen starts the gateway's three listeners.
 func (b *apiKeyFixture) listen() {
-	s, err := forwardauth.New(forwardauth.Config{Validate: b.g.Validate, Status: b.g.Status, APIKeyHeaders: b.g.APIKeyHeaders})
+	s, err := forwardauth.New(forwardauth.Config{Validate: b.g.Validate, Status: b.g.Status, APIKeyHeaders: b.g.APIKeyHeaders, ErrorProfile: forwardauth.ProfileWSO2})
 	if err != nil {
 		b.t.Fatal(err)
 	}
@@ -170,6 +170,7 @@ func TestAPIKeyAtTheListeners(t *testing.T) {
 			t.Errorf("%s: %d %q, want %q", c.name, got.Status, reason, c.want)
 		}
 	}
+	b.checkWSO2Codes(proxy, free.APIKey, bound.APIKey, own.APIKey)
 	h := NewClient(t, "http://"+b.extAuthz, "").Send("GET", "/orders/1", nil, "X-Keyraft-Api", "orders", "ApiKey", free.APIKey).Header
 	if h.Get("X-Keyraft-Principal") != "apikey" || h.Get("X-Keyraft-Client") != id || h.Get("X-Keyraft-Subject") != path.Base(b.app) {
 		t.Errorf("ext_authz over HTTP: %v", h)
@@ -194,6 +195,29 @@ func TestAPIKeyAtTheListeners(t *testing.T) {
 	}
 	bound.ClientAddress = netip.MustParseAddr("198.51.100.1")
 	b.checkKey("outside the network", bound, gateway.WrongNetwork)
+}
+
+// checkWSO2Codes checks the error codes of the profile wso2. The keys free and bound belong to the API orders.
+func (b *apiKeyFixture) checkWSO2Codes(proxy *Client, free, bound, ofOther string) {
+	b.t.Helper()
+	b.Await(200, "PATCH", "/admin/v1/apis/other", object{"api_keys": false})
+	b.awaitReason(gateway.APIKeysOff, gateway.Request{APIKey: ofOther, API: "other"})
+	for _, c := range []struct {
+		name, api, header, key, code string
+		status                       int
+	}{
+		{"no key", "orders", "X-Unknown", free, "900902", 401},
+		{"a damaged key", "orders", "ApiKey", free[:50], "900901", 401},
+		{"an unknown key", "orders", "ApiKey", match.FormatAPIKey([32]byte{}), "900901", 401},
+		{"another API", "orders", "ApiKey", ofOther, "900908", 403},
+		{"another network", "orders", "ApiKey", bound, "900908", 403},
+		{"keys are off", "other", "X-Shop-Key", ofOther, "900908", 403},
+	} {
+		got := proxy.Send("GET", "/validate", nil, "X-Keyraft-Api", c.api, c.header, c.key)
+		if got.Status != c.status || got.Header.Get("X-Keyraft-Code") != c.code || got.Field("code") != c.code {
+			b.t.Errorf("%s: %d %s, want %d with %s", c.name, got.Status, got.Body, c.status, c.code)
+		}
+	}
 }
 
 func TestAPIKeyGivesNoMoreThanAToken(t *testing.T) {
@@ -262,4 +286,45 @@ func TestWhatEndsAnAPIKey(t *testing.T) {
 	b.checkKey("another tenant's key", r, gateway.UnknownAPIKey)
 	r.Tenant = "acme"
 	ends("suspending the tenant", r, func() { b.Await(200, "PATCH", "/admin/v1/tenants/acme", object{"enabled": false}) })
+
+	b.Await(202, "DELETE", "/admin/v1/tenants/acme?force=true", nil)
+	eventually(t, func() bool { return b.Send("GET", "/admin/v1/tenants/acme", nil).Status == 404 }, func() string { return "the tenant is not deleted" })
+	b.create("tenants", object{"id": "acme"})
+	acme.Await(201, "POST", "/admin/v1/apis", object{"name": "orders"})
+	_, fresh = b.newKey(acme, acme.createApp("Shop"), object{"api": "orders"})
+	fresh.Tenant = "acme"
+	b.awaitReason("", fresh)
+	if got := b.reason(r); got != gateway.UnknownAPIKey {
+		t.Errorf("the key of a deleted tenant, in a new tenant with the same ID: %q", got)
+	}
+}
+
+// TestWhoGetsTheHashesOfAPIKeys checks that neither an older gateway nor the gateway of another tenant gets them.
+func TestWhoGetsTheHashesOfAPIKeys(t *testing.T) {
+	t.Parallel()
+	root := StartDev(t).Admin(t)
+	root.createTenant("acme")
+	root.Await(201, "POST", "/admin/v1/apis", object{"name": "orders"})
+	id := root.Await(201, "POST", root.createApp("Shop")+"/api-keys", object{"api": "orders"}).Field("id")
+	gatewayOf := func(tenant string) *Client {
+		made := root.Await(201, "POST", "/admin/v1/gateways", object{"name": tenant, "tenants": []string{tenant}})
+		return root.As("Bearer " + made.Field("credential"))
+	}
+	own, foreign := gatewayOf("default"), gatewayOf("acme")
+	for _, c := range []struct {
+		name string
+		who  *Client
+		also string
+		gets bool
+	}{
+		{"a current gateway", own, "manager,api,apikey_hash", true},
+		{"an older gateway", own, "manager,api", false},
+		{"another tenant's gateway", foreign, "manager,api,apikey_hash", false},
+	} {
+		for _, at := range []string{"revocations?since=0&wait=0&also=", "revocations/snapshot?also="} {
+			if got := c.who.Await(200, "GET", "/gateway/v1/"+at+c.also, nil); strings.Contains(got.Body, id) != c.gets {
+				t.Errorf("%s, %s: has the key: %v, want %v", c.name, at, !c.gets, c.gets)
+			}
+		}
+	}
 }

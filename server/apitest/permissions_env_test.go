@@ -71,7 +71,7 @@ type permissionResult struct {
 var backgroundCommands = []command.Command{
 	&command.AppendAudit{}, &command.TrimAudit{}, &command.Expire{}, &command.ClockAdvance{}, &command.TermStart{}, &command.SetFeatureLevel{},
 	&command.PutSigningKey{}, &command.DropSigningKey{}, &command.PutClusterKey{}, &command.PutKeyManagerKeys{}, &command.EraseTenant{},
-	&command.PutPendingChange{}, &command.DeletePendingChange{}, &command.RecordAttempt{},
+	&command.PutPendingChange{}, &command.DeletePendingChange{}, &command.RecordAttempt{}, &command.ReviewAPIKeys{},
 }
 
 func newPermissionEnv(t *testing.T, rows []permission) *permissionEnv {
