@@ -215,6 +215,7 @@ func TestFault_G4(t *testing.T) {
 	cred := n.mustCreateGateway("g1")
 	short := n.must(&command.Revoke{Tenant: "default", TargetKind: "token", Target: "t1", ExpiresAt: time.Now().Unix() + 1}).Seq
 	last := n.mustRevokeClient("default", "c1")
+	before := n.fsm.View()
 	waitUntil(t, "the first revocation to expire", func() bool {
 		n.must(&command.Expire{UpTo: time.Now().Add(3 * time.Minute).UnixMilli(), Limit: 100})
 		_ = n.must(&command.ClockAdvance{To: n.fsm.View().Clock() + 60_000})
@@ -225,6 +226,11 @@ func TestFault_G4(t *testing.T) {
 	if p := a.object(t); a.status != 410 || p["code"] != "compacted" || p["snapshot"] != "/gateway/v1/revocations/snapshot" {
 		t.Errorf("below the floor: %d %s", a.status, a.body)
 	}
+	n.lagging.Store(before)
+	if a := n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, floor-1)); a.status != 410 {
+		t.Errorf("below a floor that has moved since the view was taken: %d %s", a.status, a.body)
+	}
+	n.lagging.Store(nil)
 	if d := mustParseDelta(t, n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, floor))); len(d.Items) != 1 || d.Items[0].Seq != last {
 		t.Errorf("at the floor: %+v", d)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/keymanagers/match"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -36,6 +37,9 @@ func (h *revoke) serve(c *fasthttp.RequestCtx, v *state.View) error {
 	}
 	if tokens.IsEncrypted(token) { // RFC 7009 §2.2.1
 		return oauth.UnsupportedTokenType.With("the token is encrypted to its resource server's key, so this server cannot identify it; revoke the refresh token of its grant, or the signed token inside")
+	}
+	if match.LooksLikeAPIKey(token) { // a 200 would wrongly say that the key no longer works
+		return oauth.UnsupportedTokenType.With("this is an API key; revoke it in the portal, or with the command keyraft api-key revoke")
 	}
 	if err := h.clients.ConsumeAssertion(httpapi.Context(c), &auth); err != nil {
 		return err

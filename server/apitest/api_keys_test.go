@@ -19,6 +19,7 @@ import (
 
 	"github.com/keyraft/keyraft/gateway"
 	"github.com/keyraft/keyraft/gateway/forwardauth"
+	"github.com/keyraft/keyraft/gateway/wire"
 	"github.com/keyraft/keyraft/keymanagers/match"
 )
 
@@ -103,6 +104,9 @@ func TestAPIKeyFromCreationToRevocation(t *testing.T) {
 	b.checkKey("new", r, "")
 	b.checkKey("another API", gateway.Request{APIKey: key, API: "other", Method: "GET", URL: "https://api.example/other"}, gateway.WrongAPI)
 	b.checkKey("no API", gateway.Request{APIKey: key}, gateway.WrongAPI)
+	if got := b.As(BasicAuth("web", b.secret)).Send("POST", "/oauth2/revoke", "token="+key); got.Field("error") != "unsupported_token_type" {
+		t.Errorf("RFC 7009 must not confirm a revocation that has no effect: %d %s", got.Status, got.Body)
+	}
 	b.checkKey("cut short", gateway.Request{APIKey: key[:50], API: "orders"}, gateway.Malformed)
 
 	b.close()
@@ -321,10 +325,14 @@ func TestWhoGetsTheHashesOfAPIKeys(t *testing.T) {
 		{"an older gateway", own, "manager,api", false},
 		{"another tenant's gateway", foreign, "manager,api,apikey_hash", false},
 	} {
-		for _, at := range []string{"revocations?since=0&wait=0&also=", "revocations/snapshot?also="} {
-			if got := c.who.Await(200, "GET", "/gateway/v1/"+at+c.also, nil); strings.Contains(got.Body, id) != c.gets {
-				t.Errorf("%s, %s: has the key: %v, want %v", c.name, at, !c.gets, c.gets)
-			}
+		polled := strings.Contains(c.who.Await(200, "GET", "/gateway/v1/revocations?since=0&also="+c.also, nil).Body, id)
+		snapshot, loaded := c.who.Await(200, "GET", "/gateway/v1/revocations/snapshot?also="+c.also, nil).Body, false
+		_, err := wire.DecodeSnapshot(strings.NewReader(snapshot), func(e *wire.Event) error {
+			loaded = loaded || e.Target == id
+			return nil
+		})
+		if err != nil || polled != c.gets || loaded != c.gets {
+			t.Errorf("%s gets the key in a poll: %v, in a snapshot: %v (%v); want %v", c.name, polled, loaded, err, c.gets)
 		}
 	}
 }
