@@ -276,12 +276,9 @@ func (s step) resumeAgent(c *command.ResumeAgent) (command.Result, error) {
 }
 
 // stopAgentsOf stops the running agents that a user owns. Children have the owner of their parent, so this
-// includes all descendants. The API keys that these agents own end too.
+// includes all descendants.
 func (s step) stopAgentsOf(tenant, user string) error {
 	ids, err := s.AgentIDs(tenant, user, "", math.MaxInt)
-	if err != nil {
-		return err
-	}
 	for _, c := range s.Agents(tenant, ids) {
 		if c.GetDisabled() {
 			continue
@@ -291,7 +288,7 @@ func (s step) stopAgentsOf(tenant, user string) error {
 		}
 		s.stopOne(c, state.StoppedForOwner)
 	}
-	return s.reviewKeysOfClients(tenant, ids)
+	return err
 }
 
 // stopUserAgents stops a person's agents, and revokes every token and session of the person. Tokens that other

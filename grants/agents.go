@@ -22,19 +22,11 @@ func (p *Pipeline) applyAgentRules(v *state.View, client *state.Client, d *Decis
 	}
 	d.agent = client
 	d.Until = d.limitExpiry(agent.GetExpiresAt())
-	a := d.Authorization
-	hasActors := len(a.GetAct()) > 0
-	if a == nil || d.SubjectClient != "" || hasActors && !d.fromIDJAG { // an exchange or a refresh already names the agent
-		return nil
-	}
 	var err error
-	own := actor{Subject: client.GetId()}
-	if hasActors { // those of the ID-JAG's issuer
-		if own.Act, _, err = parseActor(a.GetAct(), "", 1); err != nil {
-			return oauth.InvalidGrant.With(err.Error())
-		}
+	// An exchange, a refresh and an ID-JAG have named the agent already.
+	if a := d.Authorization; a != nil && d.SubjectClient == "" && len(a.GetAct()) == 0 {
+		a.Act, err = json.Marshal(actor{Subject: client.GetId()})
 	}
-	a.Act, err = json.Marshal(own)
 	return err
 }
 

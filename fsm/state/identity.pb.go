@@ -881,7 +881,7 @@ type Consent struct {
 	GrantedAt     int64                  `protobuf:"varint,6,opt,name=granted_at,json=grantedAt,proto3" json:"granted_at,omitempty"`
 	Generation    uint64                 `protobuf:"varint,7,opt,name=generation,proto3" json:"generation,omitempty"`
 	Claims        []string               `protobuf:"bytes,8,rep,name=claims,proto3" json:"claims,omitempty"`
-	Approvals     []string               `protobuf:"bytes,500,rep,name=approvals,proto3" json:"approvals,omitempty"` // of a client by document: hashes of document, scope and resource; level 2
+	Approvals     []string               `protobuf:"bytes,500,rep,name=approvals,proto3" json:"approvals,omitempty"` // of a self-registered client or a client by document: hashes of document, scope and resource; level 2
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
