@@ -107,8 +107,10 @@ loadtest: build bin/k6 bin/loadtest ## run the k6 scripts briefly against three 
 	@bin/loadtest
 
 NPM_CI = npm ci --engine-strict --ignore-scripts --no-audit --no-fund
-interop: ## test a browser and client libraries against a server (needs npm and chromium)
+# test/mcp brings its own Node, so the machine's Node may be older than its packages require.
+interop: ## test a browser, client libraries and the MCP SDKs against a server (needs npm and chromium)
 	@if command -v npm >/dev/null; then for suite in browser clients; do (cd test/$$suite && $(NPM_CI)) || exit 1; done; \
+	cd test/mcp && $(NPM_CI) --no-engine-strict; \
 	else echo "no npm: the suites in JavaScript skip"; fi
 	KEYRAFT_INTEROP=1 $(GO) test -count=1 -timeout 60m ./test
 

@@ -160,26 +160,32 @@ func requireNodeModules(t *testing.T, suite string) {
 	}
 }
 
-// lockedVersions returns the package versions in an npm lock file, by folder.
+// lockedVersions returns the package versions in an npm lock file, by folder. It leaves out optional packages,
+// because npm installs them only on some systems.
 func lockedVersions(file string) (map[string]string, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
 	}
 	var lock struct {
-		Packages map[string]struct{ Version string }
+		Packages map[string]struct {
+			Version  string
+			Optional bool
+		}
 	}
 	err = json.Unmarshal(text, &lock)
 	versions := map[string]string{}
 	for folder, p := range lock.Packages {
-		versions[folder] = p.Version
+		if !p.Optional {
+			versions[folder] = p.Version
+		}
 	}
 	return versions, err
 }
 
 // TestLockFilesNameNoRegistry checks that lock files leave the choice of registry to the machine.
 func TestLockFilesNameNoRegistry(t *testing.T) {
-	for _, suite := range []string{"browser", "clients"} {
+	for _, suite := range []string{"browser", "clients", "mcp"} {
 		text, err := os.ReadFile(filepath.Join(suite, "package-lock.json"))
 		if err != nil {
 			t.Fatal(err)

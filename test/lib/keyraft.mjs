@@ -56,11 +56,11 @@ export function newClient(members = {}) {
 // signIn goes to a URL as a browser without script would, fills in whatever pages come,
 // and gives the first URL outside of the server, the request of a form that goes there, or
 // the last page of the server's own, at which there is nothing to send any more.
-export async function signIn(url, user, { decision = 'allow', jar = new Map() } = {}) {
+export async function signIn(url, user, { decision = 'allow', jar = new Map(), origin = new URL(address).origin } = {}) {
   let request = { url: new URL(url), method: 'GET' }
   let decided = false
   for (let hop = 0; hop < 12; hop++) {
-    if (request.url.origin !== new URL(address).origin) return request.body ? new Request(request.url, request) : request.url
+    if (request.url.origin !== origin) return request.body ? new Request(request.url, request) : request.url
     const answer = await send(request, jar)
     const to = answer.headers.get('location')
     if (to) {
