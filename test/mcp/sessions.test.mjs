@@ -57,7 +57,6 @@ for (const tenant of ['default', 'acme']) {
           await t.test('steps up to a second tool', async () => {
             if (sdk === sdk1) { // see findings/mcp-sdk-refreshes-instead-of-step-up.sh
               await expectBlocked(() => session.call('delete_order'), /403 after trying upscoping/)
-              await session.call('list_orders') // the SDK forgets the failed attempt only after a success
               session.provider.invalidateCredentials('tokens')
             }
             assert.deepEqual(await session.call('delete_order'), { tool: 'delete_order', ...caller })
