@@ -95,9 +95,11 @@ scenario('basic-cimd', async ({ t, open }) => {
 })
 
 scenario('pre-registration', async ({ open }) => {
-  const scope = 'orders:read offline_access' // client 2.6 adds offline_access by itself
+  const scope = 'orders:read' // client 2.6 also asks for offline_access, which Keyraft must drop
   const { client_id, client_secret } = await root.admin('POST', '/clients', describeClient({ token_endpoint_auth_method: 'client_secret_basic', scope }))
-  assert.equal((await (await open({ client: { client_id, client_secret } })).call('list_orders')).client, client_id)
+  const session = await open({ client: { client_id, client_secret } })
+  assert.equal((await session.call('list_orders')).client, client_id)
+  assert.equal(session.saved.tokens.scope, scope)
 })
 
 scenario('scope-from-www-authenticate', async ({ open }) => {
