@@ -3,7 +3,7 @@
 
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
-import { address, admin, newClient } from '../lib/keyraft.mjs'
+import { address, admin, newClient, newUser } from '../lib/keyraft.mjs'
 import { heading, launch, quit, visit } from './browser.mjs'
 import { hands } from './keyboard.mjs'
 
@@ -27,6 +27,21 @@ const jobs = {
     await by.write({ 'Redirect URI 2': 'https://shop.example/second' })
     await by.button('Save')
     await window.getByRole('button', { name: 'Save' }).and(window.locator(':focus')).waitFor() // the form is drawn anew
+  },
+  async Agents(by, window) {
+    const [name, { username }] = [own('planner'), await newUser()]
+    await by.button('New agent')
+    await by.write({ Name: name, Owner: username })
+    await window.getByRole('option', { name: username, exact: true }).waitFor()
+    await window.keyboard.press('ArrowDown')
+    await window.keyboard.press('Enter')
+    await by.write({ Purpose: 'Plans trips' })
+    await by.button('Create')
+    await window.getByText('This value is shown only once.').waitFor()
+    await by.button('Close')
+    await heading(window, name)
+    await by.button('Stop this agent')
+    await window.getByRole('button', { name: 'Resume' }).waitFor()
   },
   async 'User stores'(by, window) {
     const name = `D${Date.now()}`
