@@ -2,7 +2,7 @@ import { Alert, Anchor, Button, Group, SimpleGrid, Stack, Text, TextInput } from
 import { useQuery } from '@tanstack/react-query'
 import { useEffect, useRef, useState, type ReactNode } from 'react'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
-import { call, stream } from '../api/client'
+import { call, segmentOf, stream } from '../api/client'
 import type { components } from '../api/schema'
 import { useForm } from '../parts/form'
 import { UserSelect } from '../parts/names'
@@ -62,10 +62,11 @@ const Status = ({ of }: { of: Agent }) => {
 
 const Name = ({ of }: { of: Agent }) => <Anchor component={Link} href={`/agents/${segment(of.id)}`}>{of.name}</Anchor>
 
-const didLast = (t: Texts, token?: Token) => {
+/** didLast describes an agent's last token. names holds the names of agents by ID. */
+const didLast = (t: Texts, token?: Token, names?: Map<string, string>) => {
   if (!token) return t('agents.nothing_seen')
-  const time = moment(t, token.issued_at)
-  return token.subject === token.client_id ? t('agents.own_token', { time }) : t('agents.token_for', { time, name: token.subject_name ?? token.subject })
+  const what = token.subject === token.client_id ? t('agents.own_token') : t('agents.token_for', { name: token.subject_name ?? names?.get(token.subject) ?? token.subject })
+  return <>{what}<Text size="xs" c="dimmed">{moment(t, token.issued_at)}</Text></>
 }
 
 const All = () => {
@@ -77,7 +78,7 @@ const All = () => {
     <Page title={t('agents.title')} intro={t('agents.intro')} actions={<Button onClick={() => setMaking(true)}>{t('agents.new')}</Button>}>
       {stop.outcome}
       <Listing of={['agents']} ask={(page, signal) => call('get', '/admin/v1/agents', { query: page, signal })} rowKey={(a) => a.id} empty={t('agents.empty')} search={t('agents.search')} columns={[
-        { head: t('common.name'), cell: (a) => <><Name of={a} /><Text size="xs" c="dimmed">{a.purpose}</Text></> },
+        { head: t('common.name'), cell: (a) => <><Name of={a} /><Text size="xs" c="dimmed">{a.purpose}</Text>{a.parent && <Text size="xs" c="dimmed" fs="italic">{t('agents.child')}</Text>}</> },
         { head: t('agents.owner'), cell: (a) => a.owner_name ?? a.owner },
         { head: t('agents.may'), cell: (a) => a.scope || '–' },
         { head: t('agents.last'), cell: (a) => didLast(t, a.last_token) },
@@ -138,7 +139,9 @@ const nest = <T extends { id: string; parent?: string }>(rows: T[]) => {
   return below('', 0)
 }
 
-const Indent = ({ depth, children }: { depth: number; children: ReactNode }) => <div style={{ paddingInlineStart: Math.min(depth, 8) * 16 }}>{depth > 0 && <span aria-hidden>↳ </span>}{children}</div>
+const Indent = ({ depth, children }: { depth: number; children: ReactNode }) => (
+  <Group gap={4} wrap="nowrap" align="flex-start" ps={Math.max(Math.min(depth, 8) - 1, 0) * 16}>{depth > 0 && <span aria-hidden>↳</span>}<div>{children}</div></Group>
+)
 
 const Fact = ({ name, children }: { name: string; children: ReactNode }) => (
   <div><Text size="xs" c="dimmed">{name}</Text><Text component="div" size="sm" style={{ overflowWrap: 'anywhere' }}>{children || '–'}</Text></div>
@@ -153,7 +156,7 @@ const One = ({ id }: { id: string }) => {
   const resume = useAct(() => call('post', '/admin/v1/agents/{id}/resume', { path: { id } }), lists)
   if (tree.isPending) return <Loading />
   const agent = tree.data?.agents[0]
-  if (!tree.data || !agent) return <Failure error={tree.error} />
+  if (!tree.data || !agent) return <Page title={t('agents.title')}><Failure error={tree.error} /><Link href="/agents">{t('common.back')}</Link></Page>
   const { agents, tokens, all_nodes_answered } = tree.data
   const names = new Map(agents.map((a) => [a.id, a.name]))
   const owner = agent.owner_name ?? agent.owner
@@ -162,18 +165,19 @@ const One = ({ id }: { id: string }) => {
       {agent.status === 'active' && <Button color="red" disabled={stop.running} onClick={() => stop.agent(agent.id)}>{t('agents.stop_this')}</Button>}
       {agent.status === 'stopped' && <Button variant="default" loading={resume.isPending} onClick={() => resume.mutate(undefined)}>{t('agents.resume')}</Button>}
       <Danger label={t('common.delete')} title={agent.name} text={t('agents.delete_help')} act={() => call('delete', '/admin/v1/agents/{id}', { path: { id } })} changes={['clients']} done={() => go('/agents')} />
+      <Button component={Link} href="/agents" variant="default">{t('common.back')}</Button>
     </>}>
       <Failure error={resume.error} />
       {stop.outcome}
-      <Section title={t('agents.may')}>
+      <Section title={t('nav.overview')}>
         <SimpleGrid cols={{ base: 1, sm: 3 }}>
           <Fact name={t('common.status')}><Status of={agent} /> {agent.stop_reason && t(`agents.reason.${agent.stop_reason}`, { time: moment(t, agent.stopped_at) })}</Fact>
           <Fact name={t('agents.end')}>{moment(t, agent.expires_at)}</Fact>
-          <Fact name={t('agents.last')}>{didLast(t, agent.last_token)}</Fact>
+          <Fact name={t('agents.last')}>{didLast(t, agent.last_token, names)}</Fact>
           <Fact name={t('agents.scopes')}>{agent.scope}</Fact>
           <Fact name={t('agents.audiences')}>{[agent.default_audience, ...(agent.resources ?? [])].filter(Boolean).join(', ')}</Fact>
           <Fact name={t('clients.grants')}>{(agent.grant_types ?? []).map((g) => g.split(':').pop()).join(', ')}</Fact>
-          <Fact name={t('agents.client_id')}><Anchor component={Link} size="sm" href={`/clients/${encodeURIComponent(agent.id)}`}>{agent.id}</Anchor></Fact>
+          <Fact name={t('agents.client_id')}><Anchor component={Link} size="sm" href={`/clients/${segmentOf(agent.id)}`}>{agent.id}</Anchor></Fact>
           {agent.parent && <Fact name={t('agents.parent')}><Anchor component={Link} size="sm" href={`/agents/${segment(agent.parent)}`}>{agent.parent}</Anchor></Fact>}
         </SimpleGrid>
       </Section>
@@ -187,7 +191,7 @@ const One = ({ id }: { id: string }) => {
         <Rows rows={nest(agents)} rowKey={(a) => a.id} columns={[
           { head: t('common.name'), cell: (a) => <Indent depth={a.depth}><Name of={a} /></Indent> },
           { head: t('agents.may'), cell: (a) => a.scope || '–' },
-          { head: t('agents.last'), cell: (a) => didLast(t, a.last_token) },
+          { head: t('agents.last'), cell: (a) => didLast(t, a.last_token, names) },
           { head: t('agents.end'), cell: (a) => moment(t, a.expires_at) },
           { head: t('common.status'), cell: (a) => <Status of={a} /> },
           { head: `!${t('common.actions')}`, end: true, cell: (a) => a.status === 'active' && <Stop label={t('agents.stop')} of={a.name} onClick={() => stop.agent(a.id)} disabled={stop.running} /> },

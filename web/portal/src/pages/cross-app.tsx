@@ -63,10 +63,15 @@ const Edit = ({ now, exists }: { now: Partial<Rule>; exists?: boolean }) => {
     <Page title={exists ? v.name : t('cross.new')} intro={t('cross.intro')} actions={<Button component={Link} href="/cross-app" variant="default">{t('common.back')}</Button>}>
       <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
         <Stack>
-          <Section title={t('cross.who')}>
+          <Section title={t('cross.rule')}>
             <Stack>
               <TextInput label={t('common.name')} required disabled={exists} {...form.text('name')} />
               <TextInput label={t('common.description')} {...form.text('description')} />
+              <Switch label={t('common.enabled')} {...form.flag('enabled')} />
+            </Stack>
+          </Section>
+          <Section title={t('cross.who')}>
+            <Stack>
               <TextInput label={t('cross.client')} description={t('cross.client_help')} required {...form.text('client_id')} />
               <Checkbox label={t('cross.all_users')} description={t('cross.all_users_help')} {...form.flag('all_users')} />
               <NamesInput of="groups" label={t('users.groups')} disabled={v.all_users} {...form.pick('groups')} />
@@ -75,10 +80,10 @@ const Edit = ({ now, exists }: { now: Partial<Rule>; exists?: boolean }) => {
           </Section>
           <Section title={t('cross.what')}>
             <Stack>
-              <TextInput type="url" label={t('cross.server')} description={t('cross.server_help')} required {...form.text('audience')} />
+              <TextInput type="url" label={t('cross.server')} description={t('cross.server_help')} placeholder="https://auth.chat.example" required {...form.text('audience')} />
               <TagsInput label={t('cross.resources')} description={t('cross.resources_help')} {...form.pick('resources')} />
               <TagsInput label={t('cross.scopes')} description={t('cross.scopes_help')} splitChars={[' ']} {...form.pick('scopes')} />
-              <TagsInput label={t('cross.details')} {...form.pick('authorization_details_types')} />
+              <TagsInput label={t('cross.details')} description={t('cross.details_help')} {...form.pick('authorization_details_types')} />
             </Stack>
           </Section>
           <Section title={t('cross.told')}>
@@ -86,10 +91,9 @@ const Edit = ({ now, exists }: { now: Partial<Rule>; exists?: boolean }) => {
               <TextInput label={t('cross.other_id')} description={t('cross.other_id_help')} {...form.text('audience_client_id')} />
               <TextInput label={t('cross.sso')} description={t('cross.sso_help')} {...form.text('sso_client_id')} />
               <Checkbox label={t('cross.email')} {...form.flag('include_email')} />
-              <Switch label={t('common.enabled')} {...form.flag('enabled')} />
-              <Submit error={form.rest} busy={save.isPending} />
             </Stack>
           </Section>
+          <Submit error={form.rest} busy={save.isPending} />
         </Stack>
       </form>
       {exists && <Group><Danger label={t('common.delete')} title={v.name} text={t('cross.delete_help')} act={() => call('delete', '/admin/v1/cross-app-rules/{id}', { path })} changes={lists} done={() => go('/cross-app')} /></Group>}

@@ -1,21 +1,22 @@
 import { ActionIcon, Alert, Anchor, Autocomplete, Button, Checkbox, Group, NativeSelect, Stack, Switch, TagsInput, Text, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
-import { useState } from 'react'
+import { useContext, useState } from 'react'
 import { Link, useLocation } from 'wouter'
 import { base, call, Problem, root } from '../api/client'
 import type { components } from '../api/schema'
 import { useForm, words } from '../parts/form'
 import { idOf } from '../parts/mapping'
 import { Copyable, Danger, Page, Section, Submit, useAct } from '../parts/parts'
-import { useRights } from '../parts/session'
+import { SessionContext, useRights } from '../parts/session'
 import { useText } from '../text/text'
 
 type API = components['schemas']['API']
 type Rule = { method: string; name: string; scopes: string }
 
 const toolsCall = 'tools/call'
-const lists = ['apis', 'scopes', 'registration'] as const
+const lists = ['apis', 'scopes', 'registration', 'tenants'] as const
 const wide = { flex: 1, minWidth: 160 }
+const ruled = { borderTop: '1px solid var(--mantine-color-default-border)' } // on a phone, a rule takes several lines
 
 /** createScope registers a scope, unless it exists. */
 const createScope = async (name: string) => {
@@ -37,12 +38,14 @@ export const MCPServer = ({ now }: { now?: API }) => {
   const admitted = typeof access === 'string' ? {} : access
   const paths = (now?.resources ?? []).filter((r) => r.path)
   const form = useForm({
-    name: now?.name ?? '', audience: now?.audience?.[0] ?? '', scopes: (now?.scopes ?? []).join(' '), enabled: now?.enabled ?? true, open: false,
+    name: now?.name ?? '', audience: now?.audience?.[0] ?? '', scopes: (now?.scopes ?? []).join(' '), enabled: now?.enabled ?? true, open: false, documents: false,
     audience_access: typeof access === 'string' ? access : ('some' as const), roles: admitted.roles ?? [], applications: admitted.applications ?? [],
     resources: (now?.resources ?? []).filter((r) => !r.path).map((r): Rule => ({ method: r.mcp_method ?? toolsCall, name: r.tool ?? r.mcp_name ?? '', scopes: (r.scopes ?? []).join(' ') })),
   })
   const v = form.values
   const policy = useQuery({ queryKey: ['registration'], enabled: admin, queryFn: ({ signal }) => call('get', '/admin/v1/registration-policy', { signal }) })
+  const path = { id: useContext(SessionContext).tenant }
+  const tenant = useQuery({ queryKey: ['tenants', path.id], enabled: admin, queryFn: ({ signal }) => call('get', '/admin/v1/tenants/{id}', { path, signal }) })
   const change = (i: number, part: Partial<Rule>) => form.set('resources', v.resources.with(i, { ...v.resources[i], ...part }))
   // A later step can fail after the server is stored. The next attempt must then update it.
   const [stored, setStored] = useState(Boolean(now))
@@ -57,6 +60,7 @@ export const MCPServer = ({ now }: { now?: API }) => {
       setStored(true)
       if (!admin) return
       for (const name of new Set([...body.scopes, ...rules.flatMap((r) => r.scopes)])) await createScope(name)
+      if (v.documents) await call('patch', '/admin/v1/tenants/{id}', { path, body: { client_id_metadata_documents: 'all' } })
       if (v.open) await call('put', '/admin/v1/registration-policy', { body: { ...(await call('get', '/admin/v1/registration-policy')), open: true } })
     },
     lists,
@@ -74,6 +78,7 @@ export const MCPServer = ({ now }: { now?: API }) => {
               <NativeSelect label={t('mcp.who')} data={[{ value: 'all', label: t('mcp.who_all') }, { value: 'some', label: t('apis.access_some') }, { value: 'listed', label: t('apis.access_listed') }]} value={v.audience_access} onChange={(e) => form.set('audience_access', e.currentTarget.value as 'all')} error={form.errorOf('audience_access')} />
               {v.audience_access === 'some' && <TagsInput label={t('apis.access_roles')} {...form.pick('roles')} />}
               {v.audience_access === 'some' && <TagsInput label={t('apis.access_applications')} {...form.pick('applications')} />}
+              {tenant.data?.client_id_metadata_documents === 'off' && <Checkbox label={t('mcp.documents')} description={t('mcp.documents_help')} {...form.flag('documents')} />}
               {policy.data?.open === false && <Checkbox label={t('mcp.open')} description={t('mcp.open_help')} {...form.flag('open')} />}
               {now && <Switch label={t('common.enabled')} description={t('apis.enabled_help')} {...form.flag('enabled')} />}
             </Stack>
@@ -82,8 +87,8 @@ export const MCPServer = ({ now }: { now?: API }) => {
             <Stack>
               <TextInput label={t('mcp.wide')} description={t('mcp.wide_help')} placeholder="orders:read" {...form.text('scopes')} />
               {v.resources.map((r, i) => (
-                <Group key={i} align="flex-end" wrap="wrap">
-                  <Autocomplete label={t('mcp.method')} required data={[toolsCall, 'resources/read', 'prompts/get']} filter={({ options }) => options} value={r.method} onChange={(method) => change(i, { method })} />
+                <Group key={i} align="flex-end" wrap="wrap" pt="sm" style={ruled}>
+                  <Autocomplete label={t('mcp.method')} required data={[toolsCall, 'resources/read', 'prompts/get']} filter={({ options }) => options} value={r.method} onChange={(method) => change(i, { method })} style={wide} />
                   <TextInput label={t(r.method === toolsCall ? 'mcp.tool' : 'mcp.target')} placeholder={t('mcp.any')} value={r.name} onChange={(e) => change(i, { name: e.currentTarget.value })} style={wide} />
                   <TextInput label={t('mcp.further')} placeholder="orders:admin" value={r.scopes} onChange={(e) => change(i, { scopes: e.currentTarget.value })} style={wide} />
                   <ActionIcon variant="subtle" color="red" size="lg" aria-label={`${t('common.delete')}: ${r.method} ${r.name}`} onClick={() => form.set('resources', v.resources.toSpliced(i, 1))}>×</ActionIcon>

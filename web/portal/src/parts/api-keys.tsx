@@ -42,8 +42,8 @@ export const APIKeys = ({ id }: { id: string }) => {
             { head: t('api_keys.networks'), cell: (k) => k.networks.join(', ') || t('api_keys.anywhere') },
             { head: t('api_keys.expires'), cell: (k) => (k.expires_at ? moment(t, k.expires_at) : t('common.never')) },
             { head: t('common.status'), cell: (k) => <State on={k.state === 'active'} yes={t('api_keys.active')} no={t(`api_keys.${k.state}`)} /> },
-            { head: t('common.actions'), end: true, cell: (k) => (
-              <Group gap="xs" justify="flex-end">
+            { head: `!${t('common.actions')}`, end: true, cell: (k) => (
+              <Group gap={4} display="inline-flex" justify="flex-end">
                 <Danger subtle label={t('api_keys.regenerate')} title={k.name || k.id} text={t('api_keys.regenerate_help')} act={() => regenerate(k.id)} changes={lists} />
                 <Danger subtle label={t('api_keys.revoke')} title={k.name || k.id} text={t('api_keys.revoke_help')} act={() => revoke(k.id)} changes={lists} />
               </Group>
