@@ -47,7 +47,7 @@ func TestRowSizes(t *testing.T) {
 	require.NoError(t, err)
 	_, section, _ := strings.Cut(string(page), "\n### Tables\n")
 	section, _, _ = strings.Cut(section, "\n#")
-	label := regexp.MustCompile("`([a-z_]+)`")
+	label := regexp.MustCompile("`([a-z_-]+)`")
 	for line := range strings.Lines(section) {
 		cells := strings.Split(line, " | ") // what, tables, bound, bytes each, ...
 		if len(cells) < 5 {
