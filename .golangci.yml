@@ -1,6 +1,5 @@
 version: "2"
 run:
-  build-tags: [hashicorpmetrics]
   timeout: 30m
 linters:
   default: standard

@@ -1,7 +1,6 @@
-# The build needs only Go and make. The build tag exports raft-boltdb's metrics; see
-# docs/adr and docs/architecture.md, "Dependencies".
+# The build needs only Go and make.
 GO       ?= go
-GOFLAGS  += -tags=hashicorpmetrics -buildvcs=false -trimpath
+GOFLAGS  += -buildvcs=false -trimpath
 export GOFLAGS GOTOOLCHAIN = local
 VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS  := -s -w -X main.buildVersion=$(VERSION)
@@ -28,7 +27,7 @@ CHAOS ?=
 
 .PHONY: chaos chaos-replay bin/chaos
 bin/chaos:
-	CGO_ENABLED=0 $(GO) build -tags hashicorpmetrics,faults -ldflags '$(LDFLAGS)' -o bin/keyraft-faults ./cmd/keyraft
+	CGO_ENABLED=0 $(GO) build -tags faults -ldflags '$(LDFLAGS)' -o bin/keyraft-faults ./cmd/keyraft
 	CGO_ENABLED=0 $(GO) build -ldflags '-X main.commit=$(VERSION)' -o bin/chaos ./internal/e2e/chaos
 
 chaos: bin/chaos ## run real clusters under random faults for 5 minutes and check the invariants (Linux)

@@ -187,7 +187,7 @@ func (f *checkedFiler) Create(info types.SegmentInfo) (types.SegmentWriter, erro
 }
 
 // unseal replaces the newest segment with a copy that accepts entries, and closes tail. A crash can leave a
-// segment that is sealed, or partly sealed, but has no successor. raft-wal v0.4.2 then refuses all appends.
+// segment that is sealed, or partly sealed, but has no successor. raft-wal v0.4.1 then refuses all appends.
 func (f *checkedFiler) unseal(info types.SegmentInfo, tail types.SegmentWriter) error {
 	var entries []types.LogEntry
 	for index := info.BaseIndex; index <= tail.LastIndex(); index++ {

@@ -46,7 +46,7 @@ type Process struct {
 
 // BuildBinary compiles the keyraft program to the file bin.
 func BuildBinary(bin string, flags ...string) error {
-	args := append([]string{"build", "-buildvcs=false", "-tags=hashicorpmetrics", "-o", bin}, flags...)
+	args := append([]string{"build", "-buildvcs=false", "-o", bin}, flags...)
 	if out, err := exec.Command("go", append(args, "github.com/keyraft/keyraft/cmd/keyraft")...).CombinedOutput(); err != nil {
 		return fmt.Errorf("build the program: %w\n%s", err, out)
 	}
