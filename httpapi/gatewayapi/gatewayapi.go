@@ -77,6 +77,8 @@ const (
 	maxWait = 60 * time.Second
 	// readIndexTimeout limits the wait for the leader to confirm freshness before a poll is rejected.
 	readIndexTimeout = 750 * time.Millisecond
+	// applyTimeout limits the wait for an event that a gateway has already seen.
+	applyTimeout = 500 * time.Millisecond
 )
 
 // api holds the state that all gateway handlers share.

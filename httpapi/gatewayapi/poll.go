@@ -158,9 +158,8 @@ func (a *api) viewForPoll(ctx context.Context, q *pollRequest) (*state.View, err
 	if err != nil {
 		return nil, a.stalePositionError(ctx, fasthttp.StatusConflict, wire.Behind, "this node cannot confirm that its state is up to date; use another node")
 	}
-	if v.Head() < q.since || q.hasEpoch && v.Epoch() < q.epoch {
-		// Only a read index shows whether the gateway is ahead or this node is behind.
-		if v, err = a.linearizableView(ctx); err != nil {
+	if q.isAheadOf(v) {
+		if v, err = a.catchUp(ctx, q); err != nil {
 			return nil, a.stalePositionError(ctx, fasthttp.StatusConflict, wire.Behind, "this node has seen less of the log than the gateway; use another node")
 		}
 	}
@@ -173,6 +172,34 @@ func (a *api) viewForPoll(ctx context.Context, q *pollRequest) (*state.View, err
 		return nil, compactedError(v)
 	}
 	return v, nil
+}
+
+// isAheadOf reports whether the poll names a later position in the event log than v has.
+func (q *pollRequest) isAheadOf(v *state.View) bool {
+	return v.Head() < q.since || q.hasEpoch && v.Epoch() < q.epoch
+}
+
+// catchUp returns the state that shows whether a gateway is ahead, or only this node was behind. The read
+// index covers all acknowledged writes. But a gateway can see a committed event before the leader has applied
+// and acknowledged it. So catchUp also waits up to applyTimeout for the gateway's position.
+func (a *api) catchUp(ctx context.Context, q *pollRequest) (*state.View, error) {
+	v, err := a.linearizableView(ctx)
+	if err != nil || !q.isAheadOf(v) {
+		return v, err
+	}
+	timer := time.NewTimer(applyTimeout)
+	defer timer.Stop()
+	for {
+		moved := a.HeadMoved()
+		if v, err = a.View(ctx, state.Stale); err != nil || !q.isAheadOf(v) {
+			return v, err
+		}
+		select {
+		case <-moved:
+		case <-timer.C:
+			return v, nil
+		}
+	}
 }
 
 // compactedError tells a gateway that it has missed events, and must load a snapshot.

@@ -8,11 +8,13 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/keyraft/keyraft/fsm"
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/gateway/wire"
 	"github.com/keyraft/keyraft/httpapi/gatewayapi"
 	"github.com/keyraft/keyraft/storage"
@@ -184,6 +186,32 @@ func TestFault_G1(t *testing.T) {
 	a := n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, seq))
 	if p := a.object(t); a.status != 409 || p["code"] != "behind" {
 		t.Errorf("without a leader: %d %s", a.status, a.body)
+	}
+}
+
+// TestAGatewayThatSawAnEventFirstIsNotAhead checks a poll that arrives while the leader still applies the
+// event that the gateway has just received. The read index does not cover that event yet.
+func TestAGatewayThatSawAnEventFirstIsNotAhead(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	var unpublished atomic.Pointer[state.View] // the old state, until a read index has returned it
+	n := startServer(w, options{deps: func(d *gatewayapi.Deps) {
+		d.View = func(ctx context.Context, f state.Freshness) (*state.View, error) {
+			old := unpublished.Load()
+			if old == nil {
+				return w.View(ctx, f)
+			}
+			if f == state.Linearizable {
+				unpublished.Store(nil)
+			}
+			return old, nil
+		}
+	}})
+	cred := n.mustCreateGateway("g1")
+	unpublished.Store(n.fsm.View())
+	seq := n.mustRevokeClient("default", "c1")
+	if d := mustParseDelta(t, n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, seq))); d.Head != seq {
+		t.Errorf("the head is %d, want %d", d.Head, seq)
 	}
 }
 
