@@ -2,7 +2,6 @@ package outbound
 
 import (
 	"context"
-	"io"
 	"net/http"
 	"net/netip"
 )
@@ -37,14 +36,11 @@ func (c *Client) GetCacheable(ctx context.Context, url, etag string, limit int64
 	if resp.Header.Get("Content-Encoding") != "" || !isJSON(resp.Header.Get("Content-Type")) {
 		return nil, newResponseError(resp)
 	}
-	body, err := io.ReadAll(io.LimitReader(resp.Body, limit+1))
-	switch {
-	case err != nil:
-		return nil, classifyError(ctx, err)
-	case int64(len(body)) > limit:
-		return nil, ErrTooLarge
+	body, err := readBody(ctx, resp, limit)
+	if err != nil {
+		return nil, err
 	}
-	answer.Body = trimByteOrderMark(body)
+	answer.Body = body
 	return answer, nil
 }
 

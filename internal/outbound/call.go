@@ -7,7 +7,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"time"
@@ -64,14 +63,11 @@ func (c *Client) Call(ctx context.Context, r Request) (*Response, error) {
 	if resp.Header.Get("Content-Encoding") != "" {
 		return nil, ErrResponse // compression was not requested and could expand without limit
 	}
-	body, err := io.ReadAll(io.LimitReader(resp.Body, r.Limit+1))
-	switch {
-	case err != nil:
-		return nil, classifyError(ctx, err)
-	case int64(len(body)) > r.Limit:
-		return nil, ErrTooLarge
+	body, err := readBody(ctx, resp, r.Limit)
+	if err != nil {
+		return nil, err
 	}
-	answer := &Response{Status: resp.StatusCode, Header: resp.Header, Body: trimByteOrderMark(body)}
+	answer := &Response{Status: resp.StatusCode, Header: resp.Header, Body: body}
 	if resp.TLS != nil && len(resp.TLS.PeerCertificates) > 0 {
 		answer.CertificateExpiry = resp.TLS.PeerCertificates[0].NotAfter
 	}

@@ -134,10 +134,20 @@ func (c *Client) get(ctx context.Context, raw string, limit int64, accept string
 	if resp.StatusCode != http.StatusOK || resp.Header.Get("Content-Encoding") != "" || !takes(resp.Header.Get("Content-Type")) {
 		return nil, newResponseError(resp)
 	}
+	return readBody(ctx, resp, limit)
+}
+
+// readBody reads a body of at most limit bytes, and removes its byte order mark. ctx must be the request's
+// context. A body that ends after ctx has ended is an error: net/http then closes the connection, and a
+// server may react by ending the incomplete body properly.
+func readBody(ctx context.Context, resp *http.Response, limit int64) ([]byte, error) {
 	body, err := io.ReadAll(io.LimitReader(resp.Body, limit+1))
+	if err == nil {
+		err = ctx.Err()
+	}
 	switch {
 	case err != nil:
-		return nil, ErrUnreachable
+		return nil, classifyError(ctx, err)
 	case int64(len(body)) > limit:
 		return nil, ErrTooLarge
 	}
