@@ -208,7 +208,7 @@ func TestMissR17SilentDNS(t *testing.T) {
 	old, others := c.AwaitLeader(), c.Followers()
 	silent.Store(true)
 	old.Kill()
-	mustRevoke(t, awaitNewLeader(t, c, others...), "r17")
+	mustRevoke(t, awaitNewLeader(t, others...), "r17")
 	old.Restart()
 	old.AwaitReady()
 	assertRevokedAt(t, old, "r17")

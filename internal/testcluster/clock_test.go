@@ -63,7 +63,7 @@ func TestLeaderWithAClockAhead(t *testing.T) {
 			assertRefuses(t, wrong, "ahead of the other voters")
 			revokeMany(t, others[0], "ahead", 130)
 			assertClusterTime(t, others[0])
-			awaitNewLeader(t, c, others...)
+			awaitNewLeader(t, others...)
 			others[0].AwaitReady()
 
 			clocks.set(wrong.Name, 0)

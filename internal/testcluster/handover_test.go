@@ -38,7 +38,7 @@ func TestMissR16NobodyCanConnectToTheLeader(t *testing.T) {
 	for _, n := range others {
 		c.Net.CutLink(n.Name, old.Name)
 	}
-	awaitNewLeader(t, c, others...)
+	awaitNewLeader(t, others...)
 	mustRevoke(t, others[0], "r16")
 	assertRevokedAt(t, others[1], "r16")
 }

@@ -37,7 +37,7 @@ func TestK14CommittedButLeadershipLost(t *testing.T) {
 		got <- answer{r, err}
 	}()
 	c.WaitFor("the followers to store it", func() bool { return others[0].Status().LastIndex > before })
-	leader := awaitNewLeader(t, c, others...)
+	leader := awaitNewLeader(t, others...)
 	c.WaitFor("the new leader to apply it", func() bool { return leader.FSM().View().Index() > before })
 	c.Net.HealAll()
 	if a := <-got; a.err != nil || a.r.Err() != nil {
@@ -106,7 +106,7 @@ func TestK17HungLogStore(t *testing.T) {
 	close(hang)
 	disk.set("", nil)
 	old.Kill()
-	mustRevoke(t, awaitNewLeader(t, c, others...), "k17")
+	mustRevoke(t, awaitNewLeader(t, others...), "k17")
 	old.Restart()
 	old.AwaitReady()
 	assertRevokedAt(t, old, "k17")
@@ -127,7 +127,7 @@ func TestK18LogStoreError(t *testing.T) {
 	}
 	disk.set("", nil)
 	old.Kill()
-	mustRevoke(t, awaitNewLeader(t, c, others...), "k18")
+	mustRevoke(t, awaitNewLeader(t, others...), "k18")
 	old.Restart()
 	old.AwaitReady()
 	assertRevokedAt(t, old, "k18")
@@ -148,7 +148,7 @@ func TestK15TransferBesideStepDown(t *testing.T) {
 			_ = node.TransferLeader(context.Background(), others[0].Name) // either way
 		}()
 		c.Net.IsolateNode(old.Name)
-		awaitNewLeader(t, c, others...)
+		awaitNewLeader(t, others...)
 		c.Net.HealAll()
 		<-done
 		c.WaitFor("the old leader to follow", func() bool { return old.Status().LeaderID != "" })

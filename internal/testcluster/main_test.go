@@ -15,6 +15,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testcluster"
 )
 
@@ -121,10 +122,11 @@ func assertReadBlocked(t testing.TB, got <-chan readResult, why string) {
 }
 
 // awaitNewLeader waits until one of nodes leads and has started its term.
-func awaitNewLeader(t testing.TB, c *testcluster.Cluster, nodes ...*testcluster.Node) *testcluster.Node {
+func awaitNewLeader(t testing.TB, nodes ...*testcluster.Node) *testcluster.Node {
 	t.Helper()
 	var got *testcluster.Node
-	c.WaitFor("a new leader", func() bool {
+	// With a heartbeat of 4 s, an election may rightly take 20 s. A busy machine adds further rounds.
+	require.Eventually(t, 90*time.Second, "a new leader", func() bool {
 		for _, n := range nodes {
 			if n.Status().State == "leader" {
 				got = n

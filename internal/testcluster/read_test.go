@@ -44,7 +44,7 @@ func TestK2NonVoterDoesNotConfirmTheLeader(t *testing.T) {
 	if reads < 2 {
 		t.Errorf("only %d reads were tried before the lease ended", reads)
 	}
-	leader := awaitNewLeader(t, c, voters...)
+	leader := awaitNewLeader(t, voters...)
 	mustRevoke(t, leader, "k2")
 	ctx, cancel := ctxFor(100 * time.Millisecond)
 	defer cancel()
@@ -68,7 +68,7 @@ func TestK3LateAnswersNeverConfirm(t *testing.T) {
 			c.Net.CutLink(o.Name, old.Name)
 		}
 		early := startRead(t, old) // its requests arrive, but the responses are delayed
-		mustRevoke(t, awaitNewLeader(t, c, others...), "k3")
+		mustRevoke(t, awaitNewLeader(t, others...), "k3")
 		late := startRead(t, old)
 		assertReadBlocked(t, late, "the leader hears nobody")
 		c.Net.HealAll()
@@ -176,7 +176,7 @@ func TestN1IsolatedLeaderRefuses(t *testing.T) {
 	if old.Status().Healthy {
 		t.Error("I7: an isolated node calls itself ready")
 	}
-	mustRevoke(t, awaitNewLeader(t, c, others...), "majority")
+	mustRevoke(t, awaitNewLeader(t, others...), "majority")
 	c.Net.HealAll()
 	assertRevokedAt(t, old, "majority")
 	c.EqualChecksums()
@@ -190,7 +190,7 @@ func TestN3OneWayLoss(t *testing.T) {
 	c := testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: time.Second})
 	old, others := c.AwaitLeader(), c.Followers()
 	c.Net.MuteNode(old.Name)
-	leader := awaitNewLeader(t, c, others...)
+	leader := awaitNewLeader(t, others...)
 	mustRevoke(t, leader, "n3")
 	c.WaitFor("the old leader to step down", func() bool { return old.Status().State != "leader" })
 	c.Net.HealAll()

@@ -193,7 +193,7 @@ func TestShorterSnapshotThanTheLog(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 	}
-	leader := awaitNewLeader(t, c, others...)
+	leader := awaitNewLeader(t, others...)
 	c.WaitFor("the new term to start", func() bool {
 		_, err := leader.View(timeoutContext(t, time.Second), state.Linearizable)
 		return err == nil

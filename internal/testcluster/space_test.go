@@ -94,7 +94,7 @@ func TestD1OneDiskFills(t *testing.T) {
 	disks.set(lowSpace, n)
 	awaitWatermarks(t, c, n, 1, 0)
 	awaitRefusal(t, c, n, ordinaryWrite(), "ask another node")
-	awaitNewLeader(t, c, others...)
+	awaitNewLeader(t, others...)
 	mustRevoke(t, n, "first watermark")
 	awaitOrdinaryWrite(t, c, others[0])
 
@@ -105,7 +105,7 @@ func TestD1OneDiskFills(t *testing.T) {
 	assertRevokedAt(t, n, "second watermark") // it still follows, so its JWTs go on
 	n.AwaitReady()
 
-	awaitNewLeader(t, c, others...) // a leader stores entries on any disk
+	awaitNewLeader(t, others...) // a leader stores entries on any disk
 	disks.set(noSpace, n)
 	mustRevoke(t, others[0], "no space")
 	c.WaitFor("the node to stop serving old data", func() bool {

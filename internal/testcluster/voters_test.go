@@ -47,7 +47,7 @@ func TestM1NoVoterIsMadeBesideOneThatLags(t *testing.T) {
 	for _, n := range c.Nodes()[1:] {
 		c.Net.CutBoth(old.Name, n.Name)
 	}
-	mustRevoke(t, awaitNewLeader(t, c, c.Nodes()[1:]...), "elected")
+	mustRevoke(t, awaitNewLeader(t, c.Nodes()[1:]...), "elected")
 	c.Net.HealAll()
 	c.EqualChecksums()
 }
