@@ -129,6 +129,8 @@ func storedRecord(v *state.View, kind, tenant, id string, c protoreflect.Message
 		return messageIfFound(v.TrustedIssuer(tenant, id))
 	case "cross app rule":
 		return messageIfNoError(v.CrossAppRule(tenant, id))
+	case "ownership":
+		return messageIfNoError(v.Ownership(tenant, id))
 	case "key manager":
 		return messageIfFound(v.KeyManager(tenant, id))
 	case "user":

@@ -319,8 +319,22 @@ func trustChange(view func() *state.View, c command.Command) change {
 		return change{c.GetApi().GetTenant(), GuardedAPIs}
 	case *command.DeleteAPI:
 		return change{c.GetTenant(), GuardedAPIs}
+	case *command.PutOwnership:
+		next := c.GetOwnership()
+		return change{next.GetTenant(), ownershipEffect(next.GetName())}
+	case *command.DeleteOwnership:
+		return change{c.GetTenant(), ownershipEffect(c.GetName())}
 	}
 	return change{}
+}
+
+// ownershipEffect returns the permission needed to change the ownership record of this name. The record can
+// make "keyraft apply --prune" delete its object, so it needs as much power as that deletion.
+func ownershipEffect(name string) Effect {
+	if state.IsOwnershipOfAPI(name) {
+		return GuardedAPIs
+	}
+	return Trust
 }
 
 // clusterChange returns the tenant and the kinds of data that the command c changes, for permission checks.

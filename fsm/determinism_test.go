@@ -242,10 +242,14 @@ func (d commandGen) application(tenant, manager string, managerID uint64) comman
 	}
 }
 
-// provider draws a command that changes identity providers, service providers or cross-app access.
+// provider draws a command that changes identity providers, service providers, cross-app access or ownership.
 func (d commandGen) provider(tenant string) command.Command {
 	name := d.pick("provider", "corp", "lab")
-	switch rapid.IntRange(0, 7).Draw(d.T, "provider command") {
+	switch rapid.IntRange(0, 9).Draw(d.T, "provider command") {
+	case 8:
+		return &command.PutOwnership{Expect: d.generation() % 3, Ownership: ownership("Role/" + name)}
+	case 9:
+		return &command.DeleteOwnership{Tenant: tenant, Name: "Role/" + name}
 	case 5:
 		return &command.PutCrossAppRule{Expect: d.generation() % 3, Rule: crossAppRule(name, d.pick("rule's client", "a", "b"))}
 	case 6:

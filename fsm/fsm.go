@@ -370,6 +370,10 @@ func (s step) run(c command.Command) (command.Result, error) {
 		return s.putCrossAppRule(c)
 	case *command.DeleteCrossAppRule:
 		return s.deleteCrossAppRule(c)
+	case *command.PutOwnership:
+		return s.putOwnership(c)
+	case *command.DeleteOwnership:
+		return s.deleteOwnership(c)
 	case *command.PutTrustedIssuer:
 		return s.putTrustedIssuer(c)
 	case *command.DeleteTrustedIssuer:

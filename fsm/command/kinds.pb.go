@@ -97,6 +97,8 @@ const (
 	KindReviewAPIKeys            Kind = 155
 	KindPutCrossAppRule          Kind = 162
 	KindDeleteCrossAppRule       Kind = 163
+	KindPutOwnership             Kind = 180
+	KindDeleteOwnership          Kind = 181
 )
 
 func (*Bootstrap) Kind() Kind                { return KindBootstrap }
@@ -192,6 +194,8 @@ func (*PutAPIKey) Kind() Kind                { return KindPutAPIKey }
 func (*ReviewAPIKeys) Kind() Kind            { return KindReviewAPIKeys }
 func (*PutCrossAppRule) Kind() Kind          { return KindPutCrossAppRule }
 func (*DeleteCrossAppRule) Kind() Kind       { return KindDeleteCrossAppRule }
+func (*PutOwnership) Kind() Kind             { return KindPutOwnership }
+func (*DeleteOwnership) Kind() Kind          { return KindDeleteOwnership }
 
 // newPayload returns an empty command of kind k, or nil if k is unknown.
 func newPayload(k Kind) Command {
@@ -382,6 +386,10 @@ func newPayload(k Kind) Command {
 		return &PutCrossAppRule{}
 	case KindDeleteCrossAppRule:
 		return &DeleteCrossAppRule{}
+	case KindPutOwnership:
+		return &PutOwnership{}
+	case KindDeleteOwnership:
+		return &DeleteOwnership{}
 	}
 	return nil
 }

@@ -65,6 +65,7 @@ const (
 	tableDocumentClients      byte = 0x36
 	tableCrossAppRules        byte = 0x38
 	tableCrossAppByClient     byte = 0x39
+	tableOwnerships           byte = 0x3e
 	tableScopes               byte = 0x40
 	tableRoles                byte = 0x41
 	tableGroups               byte = 0x42
@@ -217,6 +218,7 @@ var tables = []Table{
 	{Number: tableAgentsByAncestor, Name: "agent by ancestor", Key: "tenant|ancestor|client id", content: holdsIndex, owner: perTenant},
 	{Number: tableCrossAppRules, Name: "cross-app rule", Key: "tenant|name", Record: &CrossAppRule{}, content: holdsConfig, owner: perTenant},
 	{Number: tableCrossAppByClient, Name: "cross-app rule by client", Key: "tenant|client id|name", content: holdsIndex, owner: perTenant},
+	{Number: tableOwnerships, Name: "ownership", Key: "tenant|kind/name", Record: &Ownership{}, content: holdsConfig, owner: perTenant},
 	// Revocations are the last per-tenant table, so that gateways learn of all other deletions.
 	{Number: tableRevocations, Name: "revocation", Key: "tenant|issuer|kind|target|class", content: holdsHistory, owner: perTenant,
 		metric: "revocations"},

@@ -1,0 +1,56 @@
+package state
+
+import (
+	"strings"
+
+	"github.com/keyraft/keyraft/storage"
+)
+
+// MaxOwnerships limits the ownership records of a tenant.
+const MaxOwnerships = 10_000
+
+// IsOwnershipOfAPI reports whether the ownership record of this name belongs to an API.
+func IsOwnershipOfAPI(name string) bool { return strings.HasPrefix(name, "API/") }
+
+// Ownership returns one ownership record, or ErrNotFound. It reads from disk.
+func (v *View) Ownership(tenant, name string) (*Ownership, error) {
+	return rowAt(v, &Ownership{}, tableOwnerships, tenant, name)
+}
+
+// ListOwnerships returns up to limit ownership records of a tenant, starting after the given name. Shorter
+// names come first. It reads from disk.
+func (v *View) ListOwnerships(tenant, after string, limit int) ([]*Ownership, error) {
+	names, err := v.lastParts(tableOwnerships, after, limit, tenant)
+	if err != nil {
+		return nil, err
+	}
+	out := make([]*Ownership, len(names))
+	for i, name := range names {
+		if out[i], err = v.Ownership(tenant, name); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+// Ownership returns one ownership record, or nil if there is none.
+func (b *Batch) Ownership(tenant, name string) (*Ownership, error) {
+	o := &Ownership{}
+	return nilIfNotFound(o, b.read(storage.Key(tableOwnerships, tenant, name), o))
+}
+
+// CountOwnerships returns the number of a tenant's ownership records.
+func (b *Batch) CountOwnerships(tenant string) (int, error) {
+	names, err := lastParts(b.w.Scan, tableOwnerships, "", MaxOwnerships, tenant)
+	return len(names), err
+}
+
+// PutOwnership writes an ownership record.
+func (b *Batch) PutOwnership(o *Ownership) {
+	b.set(storage.Key(tableOwnerships, o.GetTenant(), o.GetName()), encode(o), nil)
+}
+
+// DeleteOwnership removes an ownership record.
+func (b *Batch) DeleteOwnership(tenant, name string) {
+	b.delete(storage.Key(tableOwnerships, tenant, name))
+}
