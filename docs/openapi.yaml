@@ -57,6 +57,8 @@ tags:
     description: External issuers whose assertions about subjects a tenant trusts.
   - name: Cross-app access
     description: Rules that say which clients and users may get an ID-JAG for another authorization server.
+  - name: Configuration files
+    description: The records that say which folder of `keyraft apply` manages an object.
   - name: Key managers
     description: Built-in and third-party authorization servers whose tokens a tenant accepts, and their types.
   - name: Applications
@@ -3983,6 +3985,7 @@ paths:
             X-Request-Id: {$ref: '#/components/headers/RequestId'}
             Cache-Control: {$ref: '#/components/headers/NoStore'}
             X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+            ETag: {$ref: '#/components/headers/ETag'}
           content:
             application/json:
               schema: {$ref: '#/components/schemas/RegistrationPolicy'}
@@ -4001,6 +4004,7 @@ paths:
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
+        - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
       requestBody:
         required: true
@@ -4021,6 +4025,7 @@ paths:
         '403': {$ref: '#/components/responses/P403'}
         '404': {$ref: '#/components/responses/P404'}
         '409': {$ref: '#/components/responses/P409'}
+        '412': {$ref: '#/components/responses/P412'}
         '413': {$ref: '#/components/responses/P413'}
         '415': {$ref: '#/components/responses/P415'}
         '422': {$ref: '#/components/responses/P422'}
@@ -7105,6 +7110,163 @@ paths:
       operationId: deleteCrossAppRule
       tags: [Cross-app access]
       summary: Delete a cross-app rule
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/RegistryName'
+        - $ref: '#/components/parameters/IfMatch'
+        - $ref: '#/components/parameters/IdempotencyKey'
+      responses:
+        '204':
+          description: Deleted
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '409': {$ref: '#/components/responses/P409'}
+        '412': {$ref: '#/components/responses/P412'}
+        '422': {$ref: '#/components/responses/P422'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/ownerships:
+    post:
+      operationId: createOwnership
+      tags: [Configuration files]
+      summary: Add an ownership record
+      description: |-
+        `keyraft apply` writes one record for each object that a folder of files manages. The server never acts on
+        the record. The scope `keyraft:apis` is sufficient for the records of APIs.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/OwnershipMembers'}
+      responses:
+        '201':
+          description: Added
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+            ETag: {$ref: '#/components/headers/ETag'}
+            Location: {$ref: '#/components/headers/Location'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Ownership'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '409': {$ref: '#/components/responses/P409'}
+        '413': {$ref: '#/components/responses/P413'}
+        '415': {$ref: '#/components/responses/P415'}
+        '422': {$ref: '#/components/responses/P422'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+    get:
+      operationId: listOwnerships
+      tags: [Configuration files]
+      summary: List ownership records
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/Limit'
+        - $ref: '#/components/parameters/Cursor'
+        - $ref: '#/components/parameters/Search'
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        '200':
+          description: One page of the list
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/OwnershipList'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/ownerships/{id}:
+    get:
+      operationId: getOwnership
+      tags: [Configuration files]
+      summary: Get an ownership record
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/RegistryName'
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        '200':
+          description: The ownership record
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+            ETag: {$ref: '#/components/headers/ETag'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Ownership'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+    patch:
+      operationId: patchOwnership
+      tags: [Configuration files]
+      summary: Update fields of an ownership record (RFC 7396)
+      description: |-
+        Omitted fields keep their values. `null` resets a field to its default.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/RegistryName'
+        - $ref: '#/components/parameters/IfMatch'
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/RegistryPatch'}
+          application/merge-patch+json:
+            schema: {$ref: '#/components/schemas/RegistryPatch'}
+      responses:
+        '200':
+          description: Updated
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+            ETag: {$ref: '#/components/headers/ETag'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Ownership'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '409': {$ref: '#/components/responses/P409'}
+        '412': {$ref: '#/components/responses/P412'}
+        '413': {$ref: '#/components/responses/P413'}
+        '415': {$ref: '#/components/responses/P415'}
+        '422': {$ref: '#/components/responses/P422'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+    delete:
+      operationId: deleteOwnership
+      tags: [Configuration files]
+      summary: Delete an ownership record
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
@@ -13086,6 +13248,32 @@ components:
       required: [items]
       properties:
         items: {type: array, items: {$ref: '#/components/schemas/CrossAppRule'}}
+        next_cursor: {type: string}
+    OwnershipMembers:
+      type: object
+      additionalProperties: false
+      required: [name, owner]
+      properties:
+        name: {type: string, maxLength: 1024, description: 'The kind and the name of the object, as in `Client/shop`'}
+        owner: {type: string, minLength: 1, maxLength: 100, description: The name in the Owner document of the folder}
+        object_created_at: {type: integer, format: int64, description: When the object was created. A later object of the same name is not owned}
+        marks: {type: array, maxItems: 200, items: {type: string, maxLength: 64}, description: What the command remembers between runs. It holds no secrets}
+        generation: {description: 'Read-only. An update may repeat the value that a GET returns'}
+    Ownership:
+      type: object
+      required: [name, owner, generation, created_at]
+      properties:
+        name: {type: string}
+        owner: {type: string}
+        object_created_at: {type: integer, format: int64}
+        marks: {type: array, items: {type: string}}
+        generation: {type: integer, format: int64}
+        created_at: {type: integer, format: int64}
+    OwnershipList:
+      type: object
+      required: [items]
+      properties:
+        items: {type: array, items: {$ref: '#/components/schemas/Ownership'}}
         next_cursor: {type: string}
     TrustedIssuerMembers:
       type: object

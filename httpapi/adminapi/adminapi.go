@@ -186,6 +186,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		a.registrationEndpoints(), a.issuerEndpoints(), a.keyManagerEndpoints(), a.auditEndpoints(), a.apiEndpoints(), a.pendingChangeEndpoints(), a.realmEndpoints(),
 		a.providerEndpoints(), a.applicationEndpoints(), a.samlKeyEndpoints(),
 		a.crossAppEndpoints(),
+		a.ownershipEndpoints(),
 		a.clusterEndpoints(), a.clusterKeyEndpoints(), a.snapshotEndpoints(),
 		a.agentEndpoints(),
 		a.userStoreEndpoints(), a.wso2Endpoints(), a.wso2KeyManagerEndpoints(),

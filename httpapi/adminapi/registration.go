@@ -146,6 +146,7 @@ func (a *api) getRegistrationPolicy(r *request) error {
 	if err != nil {
 		return err
 	}
+	r.Response.Header.Set(fasthttp.HeaderETag, entityTag(t.GetGeneration())) // the policy is part of the tenant's record
 	return r.writeJSON(fasthttp.StatusOK, policyOf(t))
 }
 
@@ -175,6 +176,10 @@ func (a *api) putRegistrationPolicy(r *request) error {
 		if err != nil {
 			return err
 		}
+		cond, err := r.ifMatch(old.GetGeneration())
+		if err != nil {
+			return err
+		}
 		next := proto.CloneOf(old)
 		if next.Settings == nil {
 			next.Settings = &state.TenantSettings{}
@@ -184,14 +189,14 @@ func (a *api) putRegistrationPolicy(r *request) error {
 			StatementIssuers: issuers, RequireStatement: in.RequireStatement, AllowedOrigins: in.AllowedOrigins,
 		}
 		next.Settings.Registration = policy
-		err = a.Propose.Commit(r.ctx, &command.PutTenant{Tenant: next, Expect: old.GetGeneration()})
+		err = a.Propose.Commit(r.ctx, &command.PutTenant{Tenant: next, Expect: cond.Expect})
 		if err == nil {
 			return r.writeJSON(fasthttp.StatusOK, policyOf(next))
 		}
-		if !errors.Is(err, command.Stale) || attempt == maxAttempts {
+		if !errors.Is(err, command.Stale) {
 			return err
 		}
-		if err := a.refreshView(r); err != nil {
+		if err := a.prepareRetry(r, cond, attempt, err); err != nil {
 			return err
 		}
 	}

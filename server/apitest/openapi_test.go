@@ -57,6 +57,7 @@ func TestOpenAPI(t *testing.T) {
 	h.checkTrustedIssuers()
 	h.checkAgents()
 	h.checkCrossAppRuleRoutes()
+	h.checkOwnerships()
 	h.checkUserStores()
 	h.checkFederation()
 	h.checkKerberosRealms()

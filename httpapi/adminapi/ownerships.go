@@ -1,0 +1,113 @@
+package adminapi
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/keyraft/keyraft/authz"
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi/access"
+)
+
+const (
+	ownershipsPath = "/admin/v1/ownerships"
+	maxOwnerLength = 100
+	maxMarks       = 200
+	maxMarkLength  = 64
+)
+
+// ownershipBody is the JSON form of the record that says which folder of "keyraft apply" manages an object
+// (ADR 99).
+type ownershipBody struct {
+	Owner           string   `json:"owner"`
+	ObjectCreatedAt int64    `json:"object_created_at,omitempty"`
+	Marks           []string `json:"marks,omitempty"`
+	Generation      uint64   `json:"generation"` // read-only; lets a caller send If-Match after reading the list
+}
+
+// ownershipEndpoints returns the endpoints that manage a tenant's ownership records.
+//
+// The rows are on disk. So each request gets its own collection, and a failed read replaces its result.
+func (a *api) ownershipEndpoints() []endpoint {
+	all := ownershipCollection(nil, nil).buildEndpoints(a)
+	for i, e := range all {
+		all[i].apiScope = true
+		all[i].serve = func(r *request) error {
+			if e.method == "GET" && e.path == ownershipsPath {
+				return a.listOwnerships(r)
+			}
+			var readErr error
+			err := ownershipCollection(r.maySeeOwnership, &readErr).buildEndpoints(a)[i].serve(r)
+			return cmp.Or(readErr, err)
+		}
+	}
+	return slices.DeleteFunc(all, func(e endpoint) bool { return e.method == "PUT" })
+}
+
+// maySeeOwnership reports whether the caller may read the ownership record of this name. A caller who only
+// manages APIs must not learn the names of other objects.
+func (r *request) maySeeOwnership(name string) bool {
+	p, _ := authz.PrincipalFrom(r.ctx)
+	return p.Power&(authz.Tenant|authz.Cluster) != 0 || state.IsOwnershipOfAPI(name)
+}
+
+// ownershipCollection returns the collection of the ownership records that are visible. It stores the error of a
+// failed read in *readErr.
+func ownershipCollection(isVisible func(name string) bool, readErr *error) *collection[ownershipBody] {
+	return &collection[ownershipBody]{
+		path: ownershipsPath, list: "ownerships", noun: "ownership record",
+		row: func(v *state.View, tenant, name string) (row[ownershipBody], bool) {
+			if len(name) > maxID || !isVisible(name) {
+				return row[ownershipBody]{}, false
+			}
+			o, err := v.Ownership(tenant, name)
+			if !errors.Is(err, state.ErrNotFound) {
+				*readErr = cmp.Or(*readErr, err)
+			}
+			return ownershipRowOf(o), err == nil
+		},
+		check: checkOwnership,
+		put: func(tenant string, in *row[ownershipBody], expect uint64) command.Command {
+			return &command.PutOwnership{Expect: expect, Ownership: &state.Ownership{
+				Tenant: tenant, Name: in.Name, Owner: in.Body.Owner, ObjectCreatedAt: in.Body.ObjectCreatedAt, Marks: in.Body.Marks,
+			}}
+		},
+		remove: func(r *request, name string, expect uint64) (command.Command, error) {
+			return &command.DeleteOwnership{Tenant: r.tenant, Name: name, Expect: expect}, nil
+		},
+	}
+}
+
+func (a *api) listOwnerships(r *request) error {
+	return writeListPage(a, r, "ownerships", access.Listing[*state.Ownership]{
+		Read: func(after string, n int) ([]*state.Ownership, bool, error) {
+			rows, err := r.view.ListOwnerships(r.tenant, after, n)
+			return rows, len(rows) == n, err
+		},
+		Filter: func(o *state.Ownership) bool { return r.maySeeOwnership(o.GetName()) },
+		Cursor: (*state.Ownership).GetName,
+		Names:  func(o *state.Ownership) []string { return []string{o.GetName(), o.GetOwner()} },
+	}, ownershipRowOf)
+}
+
+func checkOwnership(_ *request, name string, in *ownershipBody) error {
+	kind, object, _ := strings.Cut(name, "/")
+	switch {
+	case kind == "" || object == "" || len(name) > maxID || strings.ContainsFunc(name, unicode.IsControl):
+		return invalidField("name", "the kind and the name of an object are needed, as in Client/shop")
+	case in.Owner == "" || len(in.Owner) > maxOwnerLength || strings.ContainsFunc(in.Owner, unicode.IsControl):
+		return invalidField("owner", "1 to %d bytes of UTF-8 without control characters are needed", maxOwnerLength)
+	case len(in.Marks) > maxMarks || slices.ContainsFunc(in.Marks, func(mark string) bool { return len(mark) > maxMarkLength }):
+		return invalidField("marks", "at most %d values of up to %d bytes each", maxMarks, maxMarkLength)
+	}
+	return nil
+}
+
+func ownershipRowOf(o *state.Ownership) row[ownershipBody] {
+	body := ownershipBody{Owner: o.GetOwner(), ObjectCreatedAt: o.GetObjectCreatedAt(), Marks: o.GetMarks(), Generation: o.GetGeneration()}
+	return row[ownershipBody]{Name: o.GetName(), Body: body, Created: toSeconds(o.GetCreatedAt()), Generation: o.GetGeneration()}
+}
