@@ -76,6 +76,7 @@ var allowedImports = map[string][]string{
 	"internal/window":      {},
 	"internal/bounded":     {},
 	"internal/config":      {"internal/oauth", "internal/signers"},
+	"internal/apply":       {"internal/config"},
 	"internal/arch":        {},
 	"internal/testcluster": {"*"},
 	"internal/testnode":    {"*"}, // links Pebble and fasthttp: no test of gateway may import it

@@ -69,8 +69,8 @@ func (e Errors) Unwrap() []error {
 	return all
 }
 
-// closestMatch returns the candidate most similar to word, or "" if none is close enough to be a typo.
-func closestMatch(word string, candidates []string) string {
+// ClosestMatch returns the candidate most similar to word, or "" if none is close enough to be a typo.
+func ClosestMatch(word string, candidates []string) string {
 	if len(word) > 80 { // no key is this long; limits the cost of a hostile file
 		return ""
 	}

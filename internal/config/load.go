@@ -183,7 +183,7 @@ func UnknownEnv(environ []string) []string {
 			continue
 		}
 		line := fmt.Sprintf("environment %s is not a setting", truncateLine(name))
-		if best := closestMatch(name, known); best != "" {
+		if best := ClosestMatch(name, known); best != "" {
 			line += "; did you mean " + best + "?"
 		}
 		out = append(out, line)

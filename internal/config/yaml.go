@@ -185,7 +185,7 @@ func (f *fileParser) readScalar(key string, n *yaml.Node) (string, bool) {
 func (f *fileParser) reportUnknown(n *yaml.Node, key string) {
 	known := slices.Sorted(maps.Keys(f.byKey))
 	known = append(known, slices.Sorted(maps.Keys(f.schema.sections))...)
-	best := closestMatch(key, known)
+	best := ClosestMatch(key, known)
 	if best == "" { // right name, wrong section
 		leaf := key[strings.LastIndexByte(key, '.')+1:]
 		for _, k := range known {

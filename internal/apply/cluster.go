@@ -1,0 +1,299 @@
+package apply
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+)
+
+// Request is one call of the admin API.
+type Request struct {
+	Method  string
+	Path    string // below the node's address, with the tenant's prefix and the query
+	Body    any    // sent as JSON; nil for none
+	IfMatch string // the If-Match header, or ""
+}
+
+// Response is a successful response.
+type Response struct {
+	Body []byte
+	ETag string
+}
+
+// Refusal is an error response of the server.
+type Refusal struct {
+	Status int
+	Code   string // such as "exists"
+	Field  string // the member that the server names, or ""
+	Text   string // one line for a person
+}
+
+// Error returns the text.
+func (r *Refusal) Error() string { return r.Text }
+
+// Caller sends a request with the user's credentials. It returns a *Refusal if the status is not 2xx.
+type Caller func(ctx context.Context, r Request) (Response, error)
+
+func hasStatus(err error, status ...int) bool {
+	var refused *Refusal
+	return errors.As(err, &refused) && slices.Contains(status, refused.Status)
+}
+
+// cluster reads objects through the admin API.
+type cluster struct {
+	call         Caller
+	schemas      schemas
+	applications map[string][]object // by tenant; cleared when an application changes
+	connectors   []connector
+}
+
+// connector is a type of key manager, with the members of its "connection".
+type connector struct {
+	Type       string
+	Connection []struct {
+		Name   string
+		Secret bool
+	}
+}
+
+// connect reads the server's OpenAPI document. It describes the members that this very server accepts.
+func connect(ctx context.Context, call Caller) (*cluster, error) {
+	c := &cluster{call: call, applications: map[string][]object{}}
+	var doc struct{ Components struct{ Schemas schemas } }
+	if err := c.get(ctx, "/openapi.json", &doc); err != nil {
+		return nil, fmt.Errorf("read the description of the API: %w", err)
+	}
+	c.schemas = doc.Components.Schemas
+	if c.schemas["Ownership"] == nil || slices.ContainsFunc(kinds, func(k *kind) bool { return c.schemas[k.schema] == nil }) {
+		return nil, errors.New("the server is older than this program; upgrade it, or use the program of its version")
+	}
+	return c, nil
+}
+
+func (c *cluster) get(ctx context.Context, path string, into any) error {
+	answer, err := c.call(ctx, Request{Method: http.MethodGet, Path: path})
+	if err != nil {
+		return err
+	}
+	return decodeJSON(answer.Body, into)
+}
+
+// listAll reads every page of a list.
+func listAll[T any](ctx context.Context, c *cluster, path string) ([]T, error) {
+	var all []T
+	query := url.Values{"limit": {"200"}} // 200 SAML documents still fit into one response
+	for {
+		var page struct {
+			Items []T
+			Next  string `json:"next_cursor"`
+		}
+		if err := c.get(ctx, path+"?"+query.Encode(), &page); err != nil {
+			return nil, err
+		}
+		if all = append(all, page.Items...); page.Next == "" {
+			return all, nil
+		}
+		query.Set("cursor", page.Next)
+	}
+}
+
+// stored is an object as the cluster has it.
+type stored struct {
+	name      string
+	members   object // those that a file may have
+	createdAt int64  // Unix seconds; 0 for permanent objects
+	path      string
+	etag      string
+	newSecret bool // the response carried a client secret
+}
+
+// read returns an object, or nil if it does not exist.
+func (c *cluster) read(ctx context.Context, t target) (*stored, error) {
+	path := tenantPrefix(t.tenant) + t.kind.path
+	switch {
+	case t.kind.name == kindApplication:
+		id, err := c.findApplication(ctx, t.tenant, t.name)
+		if err != nil || id == "" {
+			return nil, err
+		}
+		path += "/" + encodeName(id)
+	case t.kind.key != "":
+		path += "/" + encodeName(t.name)
+	}
+	answer, err := c.call(ctx, Request{Method: http.MethodGet, Path: path})
+	if hasStatus(err, http.StatusNotFound) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	found, err := c.decodeStored(ctx, t, answer)
+	if found != nil {
+		found.path = path
+	}
+	return found, err
+}
+
+// decodeStored converts a response to the form that files have. It returns nil for a global key manager that
+// the tenant only inherits.
+func (c *cluster) decodeStored(ctx context.Context, t target, answer Response) (*stored, error) {
+	var raw object
+	if err := decodeJSON(answer.Body, &raw); err != nil {
+		return nil, err
+	}
+	if isInherited(t, raw) {
+		return nil, nil
+	}
+	found := &stored{name: t.name, etag: answer.ETag, newSecret: raw["client_secret"] != nil}
+	if name, ok := raw[t.kind.key].(string); ok {
+		found.name = name
+	}
+	for _, member := range []string{"client_id_issued_at", "created_at"} {
+		if at, ok := raw[member].(json.Number); ok && !t.isPermanent() {
+			found.createdAt, _ = at.Int64()
+		}
+	}
+	var err error
+	found.members, err = c.toFileForm(ctx, t, raw)
+	return found, err
+}
+
+func isInherited(t target, raw object) bool {
+	return t.kind.name == kindKeyManager && raw["global"] == true && t.tenant != defaultTenant
+}
+
+// toFileForm returns the members of a response that a file may have. It replaces generated IDs with names,
+// because another cluster has other IDs.
+func (c *cluster) toFileForm(ctx context.Context, t target, raw object) (object, error) {
+	members, _ := c.schemas.keepWritable(c.schemas[t.kind.schema], raw).(object)
+	maps.DeleteFunc(members, func(name string, _ any) bool { return name == t.kind.key || t.kind.omitted[name] != "" })
+	if t.kind.name == kindAgent && raw["owner_name"] != nil {
+		members["owner"] = raw["owner_name"]
+	}
+	return members, c.translateApplications(ctx, t, members, "id", "name")
+}
+
+// admittedApplications returns the applications in the audience_access of an API.
+func admittedApplications(t target, members object) []any {
+	if t.kind.name != kindAPI {
+		return nil
+	}
+	access, _ := members["audience_access"].(object)
+	admitted, _ := access["applications"].([]any)
+	return admitted
+}
+
+// translateApplications changes the applications that an API admits from IDs to names, or back. from and to are
+// "id" and "name". Applications that files cannot manage keep their IDs.
+func (c *cluster) translateApplications(ctx context.Context, t target, members object, from, to string) error {
+	admitted := admittedApplications(t, members)
+	if len(admitted) == 0 {
+		return nil
+	}
+	all, err := c.listApplications(ctx, t.tenant)
+	if hasStatus(err, http.StatusForbidden) { // the caller manages only APIs
+		return nil
+	}
+	for i, entry := range admitted {
+		for _, app := range all {
+			if app[from] == entry && len(selectApplications(all, app["name"])) == 1 && isManageable(app) {
+				admitted[i] = app[to]
+			}
+		}
+	}
+	return err
+}
+
+// isManageable reports whether a file may describe an application. Developers choose the names of their own
+// applications, so they could take a name that an API admits.
+func isManageable(app object) bool { return app["owner"] == nil && app["owner_tenant"] == nil }
+
+func selectApplications(all []object, name any) []object {
+	return slices.DeleteFunc(slices.Clone(all), func(app object) bool { return app["name"] != name || !isManageable(app) })
+}
+
+func (c *cluster) listApplications(ctx context.Context, tenant string) ([]object, error) {
+	if all, ok := c.applications[tenant]; ok {
+		return all, nil
+	}
+	all, err := listAll[object](ctx, c, findKind(kindApplication).collectionPath(tenant))
+	if hasStatus(err, http.StatusNotFound) { // the tenant does not exist yet
+		return nil, nil
+	}
+	if err == nil {
+		c.applications[tenant] = all
+	}
+	return all, err
+}
+
+// findApplication returns the ID of the application of this name that has no owner, or "".
+func (c *cluster) findApplication(ctx context.Context, tenant, name string) (string, error) {
+	all, err := c.listApplications(ctx, tenant)
+	switch found := selectApplications(all, name); {
+	case err != nil || len(found) == 0:
+		return "", err
+	case len(found) > 1:
+		return "", errors.New("several applications have this name; rename all but one")
+	default:
+		id, _ := found[0]["id"].(string)
+		return id, nil
+	}
+}
+
+// schemaOf returns the schema for a document. The members of a key manager's connection depend on its type.
+func (c *cluster) schemaOf(ctx context.Context, d *document, problems *Problems) (*schema, error) {
+	s := c.schemas[d.kind.schema]
+	if d.kind.name != kindKeyManager || d.spec["connection"] == nil && d.spec["type"] == nil || d.name == residentManager {
+		return s, nil
+	}
+	if c.connectors == nil {
+		err := c.get(ctx, tenantPrefix(d.tenant)+"/admin/v1/connectors", &c.connectors)
+		if hasStatus(err, http.StatusNotFound) { // the tenant does not exist yet, and all tenants have the same types
+			err = c.get(ctx, "/admin/v1/connectors", &c.connectors)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read the types of key managers: %w", err)
+		}
+	}
+	var types []string
+	for _, known := range c.connectors {
+		if types = append(types, known.Type); known.Type != d.spec["type"] {
+			continue
+		}
+		connection := &schema{Type: "object", Properties: map[string]*schema{}}
+		for _, field := range known.Connection {
+			connection.Properties[field.Name] = &schema{}
+			if field.Secret {
+				connection.Properties[field.Name].Format = "password"
+			}
+		}
+		typed := *s
+		typed.Properties = maps.Clone(s.Properties)
+		typed.Properties["connection"] = connection
+		return &typed, nil
+	}
+	given, _ := d.spec["type"].(string)
+	problems.add(d.locate("type"), "type: %s", suggest(given, types, "the type of the key manager is needed"))
+	return s, nil
+}
+
+// ownership is the server's record of the folder that manages an object.
+type ownership struct {
+	Name       string   `json:"name"`
+	Owner      string   `json:"owner"`
+	CreatedAt  int64    `json:"object_created_at"`
+	Marks      []string `json:"marks"`
+	Generation uint64   `json:"generation,omitempty"`
+}
+
+func (o *ownership) etag() string { return `"` + strconv.FormatUint(o.Generation, 10) + `"` }
+
+func ownershipPath(id identity) string {
+	return tenantPrefix(id.tenant) + ownershipsPath + "/" + encodeName(id.record)
+}

@@ -1,0 +1,183 @@
+package apply
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/json"
+	"maps"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Change is a difference between a file and the cluster in one member. It never holds a secret.
+type Change struct {
+	Member string `json:"member"`           // with the names of its parents, as in "branding.name"
+	From   any    `json:"from,omitempty"`   // nil if the member is not set
+	To     any    `json:"to,omitempty"`     // nil if the file clears the member
+	Secret string `json:"secret,omitempty"` // for a secret: where its new value comes from
+
+	top string // the member of spec that contains it
+}
+
+// mark identifies the pair of values in an ownership record. It says that the server stores To as From.
+func (c Change) mark() string { return markOf("value", c.Member, c.From, c.To) }
+
+func markOf(prefix string, parts ...any) string {
+	text, _ := json.Marshal(parts) // cannot fail for JSON values
+	sum := sha256.Sum256(text)
+	return prefix + ":" + base64.RawURLEncoding.EncodeToString(sum[:16])
+}
+
+// compare returns the members that the document names and that have another value in live. It skips secrets.
+func (d *document) compare(live object) []Change {
+	var changes []Change
+	for _, name := range slices.Sorted(maps.Keys(d.spec)) {
+		want := d.spec[name]
+		if slices.Contains(d.kind.zeroCounts, name) && want != nil && live[name] == nil {
+			changes = append(changes, Change{Member: name, To: want, top: name})
+			continue
+		}
+		changes = appendChanges(changes, name, name, want, live[name])
+	}
+	return changes
+}
+
+// listMembers returns the changes that create the object, without its secrets.
+func (d *document) listMembers() []Change {
+	var changes []Change
+	members, _ := buildBody(d.spec, nil, false).(object)
+	for _, name := range slices.Sorted(maps.Keys(members)) {
+		changes = append(changes, Change{Member: name, To: members[name], top: name})
+	}
+	return changes
+}
+
+// appendChanges compares one member by the rules of a JSON merge patch (RFC 7396).
+func appendChanges(changes []Change, top, path string, want, have any) []Change {
+	if _, isSecret := want.(*secretRef); isSecret {
+		return changes
+	}
+	wanted, isObject := want.(object)
+	if members, isMerged := have.(object); isObject && (isMerged || have == nil) {
+		for _, name := range slices.Sorted(maps.Keys(wanted)) {
+			changes = appendChanges(changes, top, joinPath(path, name), wanted[name], members[name])
+		}
+		return changes
+	}
+	// null selects the default, which may be true. So it never equals a value that the server shows.
+	if want == nil && have != nil || !isSame(want, have) {
+		changes = append(changes, Change{Member: path, From: have, To: buildBody(want, nil, false), top: top})
+	}
+	return changes
+}
+
+// isSame reports whether the server would store want as have. Responses leave out most empty values, give
+// durations and times in seconds, and give a list where a request may have one text.
+func isSame(want, have any) bool {
+	if have == nil || want == nil {
+		return isEmpty(want) && isEmpty(have)
+	}
+	switch have := have.(type) {
+	case object:
+		wanted, ok := want.(object)
+		for _, name := range slices.Concat(slices.Collect(maps.Keys(wanted)), slices.Collect(maps.Keys(have))) {
+			ok = ok && isSame(wanted[name], have[name])
+		}
+		return ok
+	case []any:
+		items, isList := want.([]any)
+		if !isList {
+			items = []any{want}
+		}
+		return slices.EqualFunc(items, have, isSame)
+	case json.Number:
+		seconds, ok := parseSeconds(want)
+		if text, isText := want.(string); isText && !ok {
+			at, err := time.Parse(time.RFC3339, text)
+			return err == nil && strconv.FormatInt(at.Unix(), 10) == have.String()
+		}
+		return want == have || ok && strconv.FormatInt(seconds, 10) == have.String()
+	case string:
+		text, ok := want.(string)
+		return ok && strings.TrimRight(text, "\n") == strings.TrimRight(have, "\n")
+	}
+	return reflect.DeepEqual(want, have)
+}
+
+func isEmpty(v any) bool {
+	switch v := v.(type) {
+	case object:
+		return len(v) == 0
+	case []any:
+		return len(v) == 0
+	}
+	return v == nil || v == false || v == "" || v == json.Number("0")
+}
+
+// parseSeconds reads a whole number, or a Go duration of whole seconds.
+func parseSeconds(v any) (int64, bool) {
+	text, _ := v.(string)
+	if number, ok := v.(json.Number); ok {
+		text = number.String()
+	}
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
+		return n, true
+	}
+	d, err := time.ParseDuration(text)
+	return int64(d / time.Second), err == nil && d%time.Second == 0
+}
+
+// buildBody returns a copy of v for a request. It has the values of the secrets in send, and no other secrets.
+// It keeps null only if isPatch is set, and never inside a list.
+func buildBody(v any, send []*secretRef, isPatch bool) any {
+	switch v := v.(type) {
+	case []any:
+		items := make([]any, len(v))
+		for i, item := range v {
+			items[i] = buildBody(item, nil, false)
+		}
+		return items
+	case object:
+		members := object{}
+		for name, value := range v {
+			switch secret, isSecret := value.(*secretRef); {
+			case isSecret && slices.Contains(send, secret):
+				members[name] = *secret.value
+			case !isSecret && (value != nil || isPatch):
+				members[name] = buildBody(value, send, isPatch)
+			}
+		}
+		return members
+	}
+	return v
+}
+
+// mergePatch returns base with the JSON merge patch applied (RFC 7396).
+func mergePatch(base, patch object) object {
+	merged := object{}
+	maps.Copy(merged, base)
+	for name, value := range patch {
+		inner, isObject := value.(object)
+		switch {
+		case value == nil:
+			delete(merged, name)
+		case isObject:
+			before, _ := merged[name].(object)
+			merged[name] = mergePatch(before, inner)
+		default:
+			merged[name] = value
+		}
+	}
+	return merged
+}
+
+// decodeJSON decodes a response and keeps its numbers exact.
+func decodeJSON(data []byte, into any) error {
+	d := json.NewDecoder(bytes.NewReader(data))
+	d.UseNumber()
+	return d.Decode(into)
+}

@@ -1,0 +1,285 @@
+package apply
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v4"
+)
+
+// ExportOptions selects what Export reads.
+type ExportOptions struct {
+	Tenant string   // "" for all tenants that the caller may list
+	Kinds  []string // empty for all; each must be one of Kinds()
+	Owner  string   // if set, the export has an Owner document of this name
+}
+
+// Exported is one document of an export.
+type Exported struct {
+	Kind   string         `json:"kind" yaml:"kind"`
+	Name   string         `json:"name,omitempty" yaml:"name,omitempty"`
+	Tenant string         `json:"tenant,omitempty" yaml:"tenant,omitempty"`
+	Spec   map[string]any `json:"spec,omitempty" yaml:"spec,omitempty"`
+
+	file string
+}
+
+// Export is the configuration of a cluster. It holds no secrets.
+type Export struct {
+	Documents []Exported `json:"items"`
+	// Variables lists the environment variables that the documents name instead of secrets.
+	Variables []string `json:"variables,omitempty"`
+	// Skipped counts the objects that are not configuration, by the reason.
+	Skipped map[string]int `json:"skipped,omitempty"`
+
+	cluster *cluster
+}
+
+// NewExport reads the configuration. Two exports of the same configuration are equal byte for byte. The export
+// is not a snapshot: it may contain only some of the changes that others make while it runs.
+//
+// The error is of type Problems if the options are wrong.
+func NewExport(ctx context.Context, call Caller, o ExportOptions) (*Export, error) {
+	for _, name := range o.Kinds {
+		if findKind(name) == nil {
+			return nil, Problems{"--kind: " + suggest(name, Kinds(), "there is no such kind")}
+		}
+	}
+	e := &Export{Documents: []Exported{}, Skipped: map[string]int{}}
+	if o.Owner != "" {
+		if !isOwnerName(o.Owner) {
+			return nil, Problems{"--owner: the name needs 1 to 100 letters, digits and . _ - /"}
+		}
+		e.Documents = append(e.Documents, Exported{Kind: kindOwner, Name: o.Owner, file: "owner.yaml"})
+	}
+	var err error
+	if e.cluster, err = connect(ctx, call); err != nil {
+		return nil, err
+	}
+	tenants, err := e.listTenants(ctx, o.Tenant)
+	if err != nil {
+		return nil, fmt.Errorf("list the tenants: %w", err)
+	}
+	for _, tenant := range tenants {
+		for _, k := range kinds {
+			if len(o.Kinds) > 0 && !slices.Contains(o.Kinds, k.name) {
+				continue
+			}
+			if err := e.addKind(ctx, k, tenant); err != nil {
+				return nil, fmt.Errorf("export the kind %s of tenant %s: %w", k.name, formatValue(tenant), err)
+			}
+		}
+	}
+	return e, nil
+}
+
+// tenantID matches what is safe as the name of a folder. Every valid ID of a tenant matches.
+var tenantID = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]*$`)
+
+var errTenantID = errors.New("a tenant's ID has only a-z, 0-9, '-' and '.'")
+
+func (e *Export) listTenants(ctx context.Context, only string) ([]string, error) {
+	tenants := []string{only}
+	if only == "" {
+		all, err := listAll[struct{ ID, State string }](ctx, e.cluster, findKind(kindTenant).path)
+		if hasStatus(err, http.StatusForbidden) { // the caller administers one tenant
+			return []string{defaultTenant}, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		tenants = nil
+		for _, t := range all {
+			if t.State != "deleting" {
+				tenants = append(tenants, t.ID)
+			}
+		}
+	}
+	if slices.ContainsFunc(tenants, func(id string) bool { return !tenantID.MatchString(id) }) {
+		return nil, errTenantID
+	}
+	return slices.Sorted(slices.Values(tenants)), nil
+}
+
+// readAll returns the responses for all objects of a kind in a tenant, sorted by name.
+func (e *Export) readAll(ctx context.Context, k *kind, tenant string) ([]object, error) {
+	at := tenantPrefix(tenant) + k.path
+	if k.name == kindTenant {
+		at += "/" + tenant
+	} else if k.key != "" {
+		all, err := listAll[object](ctx, e.cluster, at)
+		slices.SortFunc(all, func(a, b object) int { return strings.Compare(fmt.Sprint(a[k.key]), fmt.Sprint(b[k.key])) })
+		return all, err
+	}
+	var one object
+	err := e.cluster.get(ctx, at, &one)
+	return []object{one}, err
+}
+
+func (e *Export) addKind(ctx context.Context, k *kind, tenant string) error {
+	all, err := e.readAll(ctx, k, tenant)
+	if err == nil && k.name == kindClient {
+		all, err = e.dropDerivedClients(ctx, all, tenant)
+	}
+	if err != nil {
+		return err
+	}
+	for _, raw := range all {
+		name, _ := raw[k.key].(string)
+		t := target{k, tenant, name}
+		if isInherited(t, raw) { // the default tenant's files have it
+			continue
+		}
+		if reason := reasonToSkip(t, raw, all); reason != "" {
+			e.Skipped[reason]++
+			continue
+		}
+		members, err := e.cluster.toFileForm(ctx, t, raw)
+		if err != nil {
+			return err
+		}
+		e.addDocument(t, members)
+	}
+	return nil
+}
+
+// dropDerivedClients removes the clients that are agents or the keys of applications.
+func (e *Export) dropDerivedClients(ctx context.Context, clients []object, tenant string) ([]object, error) {
+	agents, err := e.readAll(ctx, findKind(kindAgent), tenant)
+	if err != nil {
+		return nil, err
+	}
+	applications, err := e.cluster.listApplications(ctx, tenant)
+	isAgent := map[any]bool{}
+	for _, agent := range agents {
+		isAgent[agent["client_id"]] = true
+	}
+	isApplication := map[any]bool{}
+	for _, app := range applications {
+		isApplication[app["id"]] = true
+	}
+	return slices.DeleteFunc(clients, func(client object) bool {
+		if isApplication[client["application"]] && !isAgent[client["client_id"]] {
+			e.Skipped["keys of applications"]++
+			return true
+		}
+		return isAgent[client["client_id"]] || client["client_id"] == portalClient // the portal registers its client itself
+	}), err
+}
+
+// reasonToSkip says why an object is not configuration, or returns "". all holds the objects of its kind.
+func reasonToSkip(t target, raw object, all []object) string {
+	switch {
+	case t.kind.name == kindApplication && !isManageable(raw):
+		return "applications of developers or of other tenants"
+	case t.kind.name == kindApplication && len(selectApplications(all, t.name)) > 1:
+		return "applications that share their name"
+	case t.kind.name == kindAgent && (raw["parent"] != nil || raw["status"] != "active"):
+		return "agents that are stopped, have ended, or were started by an agent"
+	case raw["self_registered"] == true || raw["client_id_metadata_document"] == true:
+		return "clients that registered themselves"
+	case raw["shared_by"] != nil:
+		return "clients that another tenant shares"
+	}
+	return ""
+}
+
+func (e *Export) addDocument(t target, members object) {
+	if t.kind.name == kindKeyManager && t.name == residentManager { // the server derives these from its address
+		for _, name := range []string{"issuer", "well_known_url", "endpoints", "certificates", "consumer_key_claim", "scopes_claim"} {
+			delete(members, name)
+		}
+	}
+	if t.kind.storedSecret != nil {
+		if name := t.kind.storedSecret(members); name != "" {
+			members[name] = object{"set": true}
+		}
+	}
+	doc := Exported{Kind: t.kind.name, Name: t.name, Tenant: t.tenant, file: path.Join(t.tenant, path.Base(t.kind.path)+".yaml")}
+	doc.Spec, _ = e.convertValue(members, []string{"secret", t.tenant, t.kind.noun, t.name}).(object)
+	if t.kind.name == kindTenant {
+		doc.Tenant = ""
+		doc.file = path.Join(t.tenant, "tenant.yaml")
+	}
+	e.Documents = append(e.Documents, doc)
+}
+
+var notInVariable = regexp.MustCompile(`[^A-Z0-9]+`)
+
+// convertValue returns v with numbers that YAML can write, and with a reference for each secret. words are the
+// parts of the name of such a secret's variable.
+func (e *Export) convertValue(v any, words []string) any {
+	switch v := v.(type) {
+	case json.Number:
+		if n, err := v.Int64(); err == nil {
+			return n
+		}
+		fraction, _ := v.Float64()
+		return fraction
+	case []any:
+		for i, item := range v {
+			v[i] = e.convertValue(item, words)
+		}
+	case object:
+		if isSecretPlaceholder(v) {
+			return object{"env": e.addVariable(words)}
+		}
+		for _, name := range slices.Sorted(maps.Keys(v)) {
+			v[name] = e.convertValue(v[name], append(slices.Clip(words), name))
+		}
+	}
+	return v
+}
+
+// addVariable returns an unused name for an environment variable. Two secrets must never share one.
+func (e *Export) addVariable(words []string) string {
+	base := notInVariable.ReplaceAllString(strings.ToUpper(strings.Join(words, "_")), "_")
+	name := base
+	for n := 2; slices.Contains(e.Variables, name); n++ {
+		name = base + "_" + strconv.Itoa(n)
+	}
+	e.Variables = append(e.Variables, name)
+	return name
+}
+
+// Files returns the text of each YAML file by its path, which has slashes. Each tenant has a folder with one file
+// for each kind.
+func (e *Export) Files() (map[string][]byte, error) {
+	byFile := map[string][]Exported{}
+	for _, doc := range e.Documents {
+		byFile[doc.file] = append(byFile[doc.file], doc)
+	}
+	files := map[string][]byte{}
+	for name, docs := range byFile {
+		var err error
+		if files[name], err = encodeDocuments(docs); err != nil {
+			return nil, err
+		}
+	}
+	return files, nil
+}
+
+// YAML returns all documents as one YAML stream.
+func (e *Export) YAML() ([]byte, error) { return encodeDocuments(e.Documents) }
+
+func encodeDocuments(docs []Exported) ([]byte, error) {
+	texts := make([][]byte, len(docs))
+	for i, doc := range docs {
+		var err error
+		if texts[i], err = yaml.Dump(doc, yaml.WithIndent(2), yaml.WithLineWidth(-1)); err != nil {
+			return nil, fmt.Errorf("encode the %s %s: %w", doc.Kind, cmp.Or(doc.Name, doc.Tenant), err)
+		}
+	}
+	return bytes.Join(texts, []byte("---\n")), nil
+}

@@ -1,0 +1,311 @@
+package apply
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// Options says how far a plan may go.
+type Options struct {
+	// Prune deletes the objects that the folder owns and no longer describes.
+	Prune bool
+	// TakeOver makes the folder the owner of objects that another folder owns.
+	TakeOver bool
+	// UpdateSecrets sends every secret that the files refer to, even if its reference has not changed.
+	UpdateSecrets bool
+	// HasAccessToken says that the caller has an access token and not an admin token.
+	HasAccessToken bool
+}
+
+// Action is what a step does with its object.
+type Action string
+
+// The actions of steps.
+const (
+	Create  Action = "create"
+	Update  Action = "update"
+	Delete  Action = "delete"
+	Keep    Action = "keep"    // the object stays as it is; its ownership record may change
+	Release Action = "release" // the folder stops owning the object, which stays if it still exists
+)
+
+// Step is the plan for one object.
+type Step struct {
+	Action  Action   `json:"action"`
+	Kind    string   `json:"kind"`
+	Name    string   `json:"name"`
+	Tenant  string   `json:"tenant"`
+	Changes []Change `json:"changes,omitempty"`
+	Notes   []string `json:"notes,omitempty"` // Run may add more
+	Done    bool     `json:"done"`
+
+	target
+	doc    *document  // nil if the files do not describe the object
+	live   *stored    // nil if the object does not exist
+	record *ownership // nil if no folder owns the object
+	send   []*secretRef
+}
+
+// IsChange reports whether the step changes the configuration.
+func (s *Step) IsChange() bool { return s.Action != Keep && s.Action != Release }
+
+func (s *Step) addNote(format string, args ...any) {
+	s.Notes = append(s.Notes, fmt.Sprintf(format, args...))
+}
+
+func newStep(action Action, t target) *Step {
+	return &Step{Action: action, Kind: t.kind.name, Name: t.name, Tenant: t.tenant, target: t}
+}
+
+// Plan lists the steps that make the cluster equal to the files, in the order in which they run.
+type Plan struct {
+	Owner string  `json:"owner,omitempty"`
+	Steps []*Step `json:"steps"`
+
+	cluster    *cluster
+	options    Options
+	records    map[identity]*ownership
+	newTenants map[string]bool
+	described  map[identity]*Step
+	problems   Problems
+}
+
+// NewPlan checks the documents of f and compares them with the cluster. It changes nothing and reads no secret.
+// A folder can be planned only once.
+//
+// The error is of type Problems if the files have mistakes.
+func NewPlan(ctx context.Context, call Caller, f *Folder, o Options) (*Plan, error) {
+	switch {
+	case f.owner == "" && (o.Prune || o.TakeOver):
+		return nil, Problems{"--prune and --take-over need to know whose objects these are; add a document with 'kind: Owner' and a name to the folder"}
+	case o.Prune && !f.hasFolder:
+		return nil, Problems{"--prune needs the whole folder, because it deletes what the files do not describe; name the folder with -f"}
+	}
+	c, err := connect(ctx, call)
+	if err != nil {
+		return nil, err
+	}
+	p := &Plan{
+		Owner: f.owner, Steps: []*Step{}, cluster: c, options: o,
+		records: map[identity]*ownership{}, newTenants: map[string]bool{}, described: map[identity]*Step{},
+	}
+	for _, stage := range []func(context.Context, *Folder) error{p.checkDocuments, p.readTenants, p.planDocuments, p.planLeftovers, p.checkSteps} {
+		if err := cmp.Or(stage(ctx, f), p.problems.orNil()); err != nil {
+			return nil, err
+		}
+	}
+	return p, nil
+}
+
+func (p *Plan) checkDocuments(ctx context.Context, f *Folder) error {
+	for _, d := range f.documents {
+		s, err := p.cluster.schemaOf(ctx, d, &p.problems)
+		if err != nil {
+			return err
+		}
+		p.cluster.schemas.checkDocument(d, s, &p.problems)
+		for _, secret := range d.secrets {
+			if secret.version != "" && p.Owner == "" {
+				p.problems.add(d.locate(secret.member()), "%s: the cluster remembers a version only for an owner; add a document with 'kind: Owner' and a name", secret.member())
+			}
+		}
+	}
+	return nil
+}
+
+// readTenants reads the ownership records of the tenants that the files mention. Other tenants are never pruned,
+// so one folder can be applied to several tenants in turn.
+func (p *Plan) readTenants(ctx context.Context, f *Folder) error {
+	first := map[string]*document{} // the tenant's own document, if there is one
+	for _, d := range f.documents {
+		if first[d.tenant] == nil || d.kind.name == kindTenant {
+			first[d.tenant] = d
+		}
+	}
+	if len(first) == 0 {
+		first[f.tenant] = nil
+	}
+	for _, tenant := range slices.Sorted(maps.Keys(first)) {
+		records, err := listAll[*ownership](ctx, p.cluster, tenantPrefix(tenant)+ownershipsPath)
+		if d := first[tenant]; d != nil && hasStatus(err, http.StatusNotFound) {
+			err = p.addNewTenant(ctx, d)
+		}
+		if err != nil {
+			return fmt.Errorf("read tenant %s: %w", formatValue(tenant), err)
+		}
+		for _, record := range records {
+			p.records[identity{tenant, record.Name}] = record
+		}
+	}
+	return nil
+}
+
+// addNewTenant handles a tenant that the caller cannot see. d is a document of that tenant.
+func (p *Plan) addNewTenant(ctx context.Context, d *document) error {
+	err := p.cluster.get(ctx, findKind(kindTenant).path+"?limit=1", new(object))
+	switch {
+	case hasStatus(err, http.StatusForbidden, http.StatusNotFound):
+		p.problems.add(d.locate(""), "there is no tenant %s, or your token is for another tenant; check tenant and --tenant", formatValue(d.tenant))
+	case err != nil:
+		return err
+	case d.kind.name != kindTenant:
+		p.problems.add(d.locate(""), "there is no tenant %s; correct the name, or add a document with 'kind: Tenant'", formatValue(d.tenant))
+	}
+	p.newTenants[d.tenant] = true
+	return nil
+}
+
+func (p *Plan) planDocuments(ctx context.Context, f *Folder) error {
+	for _, d := range f.documents {
+		s := newStep(Create, d.target)
+		s.doc = d
+		s.record = p.records[d.identify()]
+		if !p.newTenants[d.tenant] {
+			var err error
+			if s.live, err = p.cluster.read(ctx, d.target); err != nil {
+				return fmt.Errorf("%s: read %s: %w", d.locate(""), d.target, err)
+			}
+		}
+		p.planChanges(s)
+		p.checkOwner(s)
+		p.described[d.identify()] = s
+		p.Steps = append(p.Steps, s)
+	}
+	p.Steps = p.sortSteps(p.Steps)
+	return nil
+}
+
+// planChanges decides the action of a described object.
+func (p *Plan) planChanges(s *Step) {
+	d := s.doc
+	if s.live == nil {
+		s.Changes = d.listMembers()
+		s.send = d.secrets
+	} else {
+		if s.live.name != d.name { // the server ignores case, and --prune would take the two names for two objects
+			p.problems.add(d.locate(""), "name: the cluster spells this name %s; use the same spelling", formatValue(s.live.name))
+		}
+		s.Changes = s.compareWith(s.live)
+		p.chooseSecrets(s)
+		if s.Action = Update; len(s.Changes)+len(s.send) == 0 {
+			s.Action = Keep
+		}
+	}
+	for _, secret := range s.send {
+		s.Changes = append(s.Changes, Change{Member: secret.member(), Secret: secret.source(), top: secret.path[0]})
+	}
+}
+
+// compareWith returns the differences to live, without those that the server is known to make itself.
+func (s *Step) compareWith(live *stored) []Change {
+	return slices.DeleteFunc(s.doc.compare(live.members), func(c Change) bool { return s.hasMark(c.mark()) })
+}
+
+func (s *Step) hasMark(mark string) bool {
+	return s.record != nil && slices.Contains(s.record.Marks, mark)
+}
+
+func (p *Plan) owns(s *Step) bool { return s.record != nil && s.record.Owner == p.Owner }
+
+// chooseSecrets decides which secrets of an existing object to send. The server does not show secrets, so only a
+// changed reference says that somebody wants a new one.
+func (p *Plan) chooseSecrets(s *Step) {
+	for _, secret := range s.doc.secrets {
+		isWanted := p.options.UpdateSecrets || p.owns(s) && !s.hasMark(secret.mark())
+		connection, _ := s.live.members["connection"].(object)
+		isMissing := secret.path[0] == "connection" && connection[secret.path[len(secret.path)-1]] == nil
+		switch {
+		case isWanted && s.kind.name == kindClient:
+			s.addNote("%s is used only to create a client, so the client keeps its secret; 'keyraft client rotate-secret' makes a new one", secret.member())
+		case isWanted || isMissing:
+			s.send = append(s.send, secret)
+		case !p.owns(s) && s.kind.name != kindClient:
+			s.addNote("%s stays as it is stored; --update-secrets would replace it", secret.member())
+		}
+	}
+}
+
+// checkOwner refuses to touch an object of another folder.
+func (p *Plan) checkOwner(s *Step) {
+	switch {
+	case p.owns(s):
+	case s.record == nil:
+		if s.live != nil && p.Owner != "" {
+			s.addNote("%s becomes its owner", formatValue(p.Owner))
+		}
+	case p.options.TakeOver:
+		s.addNote("%s takes it over from %s", formatValue(p.Owner), formatValue(s.record.Owner))
+	case p.Owner != "" || s.IsChange():
+		p.problems.add(s.doc.locate(""), "%s belongs to the folder %s; change it there, or give this folder an Owner and move it here with --take-over", s.target, formatValue(s.record.Owner))
+	}
+}
+
+// planLeftovers plans the objects that the folder owns and no longer describes. They go last, and in the reverse
+// order of creation, so that nothing refers to them any more.
+func (p *Plan) planLeftovers(ctx context.Context, _ *Folder) error {
+	var steps []*Step
+	for id, record := range p.records {
+		kindName, name, _ := strings.Cut(record.Name, "/")
+		t := target{findKind(kindName), id.tenant, name}
+		if record.Owner != p.Owner || p.described[id] != nil || t.kind == nil || t.identify() != id {
+			continue
+		}
+		s := newStep(Keep, t)
+		s.record = record
+		steps = append(steps, s)
+		if !p.options.Prune {
+			s.addNote("the files no longer describe it; --prune would remove it from this folder")
+			continue
+		}
+		var err error
+		if s.live, err = p.cluster.read(ctx, t); err != nil {
+			return fmt.Errorf("read %s: %w", t, err)
+		}
+		s.Action = Release
+		switch {
+		case s.live == nil:
+			s.addNote("it is already deleted")
+		case t.isPermanent():
+			s.addNote("it stays as it is, because --prune never deletes a tenant or a built-in object")
+		case s.live.createdAt != record.CreatedAt || s.live.name != name:
+			s.addNote("it stays, because somebody else has created it again")
+		default:
+			s.Action = Delete
+		}
+	}
+	steps = p.sortSteps(steps)
+	slices.Reverse(steps)
+	p.Steps = append(p.Steps, steps...)
+	return nil
+}
+
+// CountChanges returns the number of objects that the plan creates, changes or deletes.
+func (p *Plan) CountChanges() int {
+	n := 0
+	for _, s := range p.Steps {
+		if s.IsChange() {
+			n++
+		}
+	}
+	return n
+}
+
+// ReadSecrets reads the secrets that the plan sends, and no others. Call it before Run. The error is of type
+// Problems.
+func (p *Plan) ReadSecrets(lookupEnv func(name string) (string, bool)) error {
+	var problems Problems
+	for _, s := range p.Steps {
+		for _, secret := range s.send {
+			if err := secret.read(filepath.Dir(s.doc.file), lookupEnv); err != nil {
+				problems.add(s.doc.locate(secret.member()), "%s: %v", secret.member(), err)
+			}
+		}
+	}
+	return problems.orNil()
+}

@@ -1,0 +1,230 @@
+package apply
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"reflect"
+	"slices"
+	"strings"
+)
+
+// errChanged stops a run whose plan is out of date.
+var errChanged = errors.New("somebody else has changed it since the plan was made, and that change was kept; look at a new plan with --dry-run")
+
+// Run makes the changes of the plan in order, and calls done after each step. It stops at the first error, which
+// names the object and its file. The steps before it have Done set, and a new plan contains only the rest.
+func (p *Plan) Run(ctx context.Context, done func(*Step)) error {
+	for _, s := range p.Steps {
+		err := p.runStep(ctx, s)
+		if s.Done = s.Done || err == nil; s.Done { // an object may be changed although its record is not
+			done(s)
+		}
+		if err != nil {
+			return s.explain(err)
+		}
+	}
+	return nil
+}
+
+func (p *Plan) runStep(ctx context.Context, s *Step) error {
+	if slices.ContainsFunc(s.send, func(r *secretRef) bool { return r.value == nil }) {
+		return errors.New("its secrets were not read")
+	}
+	if s.kind.name == kindApplication && s.IsChange() {
+		defer clear(p.cluster.applications)
+	}
+	switch s.Action {
+	case Delete:
+		return p.deleteObject(ctx, s)
+	case Release:
+		return p.deleteRecord(ctx, s)
+	}
+	if s.doc == nil {
+		return nil
+	}
+	// Claiming an object first lets only one of two folders change it. A new object needs no claim, because the
+	// server lets only one caller create it.
+	if s.live != nil && (!p.owns(s) || s.Action == Keep) {
+		if err := p.saveRecord(ctx, s, s.live, nil); err != nil {
+			return err
+		}
+	}
+	if s.Action == Keep {
+		return nil
+	}
+	result, sent, err := p.writeObject(ctx, s)
+	if err != nil {
+		return err
+	}
+	if result.newSecret && len(s.send) == 0 {
+		s.addNote("the server has generated a secret, which is not shown; 'keyraft client rotate-secret' prints a new one")
+	}
+	s.Done = true
+	return p.saveRecord(ctx, s, result, sent)
+}
+
+// writeObject creates or changes the object. It returns the object as it is afterwards, and the members it sent.
+func (p *Plan) writeObject(ctx context.Context, s *Step) (*stored, object, error) {
+	r := Request{Method: http.MethodPost, Path: s.kind.collectionPath(s.tenant)}
+	sent := s.buildCreation(s.send)
+	if s.live != nil || s.isBuiltIn() {
+		now, err := p.cluster.read(ctx, s.target)
+		if err != nil {
+			return nil, nil, err
+		}
+		if now == nil || s.live != nil && !s.isUnchanged(now) {
+			return nil, nil, errChanged
+		}
+		changes := s.Changes
+		if s.live == nil { // its tenant has just been created
+			changes = s.compareWith(now)
+		}
+		if len(changes) == 0 {
+			return now, nil, nil
+		}
+		sent = s.buildPatch(changes, s.send)
+		r = Request{Method: http.MethodPatch, Path: now.path, IfMatch: now.etag}
+		if s.kind.name == kindPolicy { // it has no PATCH
+			r.Method = http.MethodPut
+			r.Body = mergePatch(now.members, sent)
+		}
+	}
+	if r.Body == nil {
+		r.Body = sent
+	}
+	if err := p.cluster.translateApplications(ctx, s.target, sent, "name", "id"); err != nil {
+		return nil, nil, err
+	}
+	answer, err := p.cluster.call(ctx, r)
+	if err != nil {
+		return nil, nil, err
+	}
+	result, err := p.cluster.decodeStored(ctx, s.target, answer)
+	if err == nil && result == nil {
+		err = errChanged
+	}
+	return result, sent, err
+}
+
+// isUnchanged reports whether the object is still the planned one, with the same values in the members that the
+// file names. Other members may have changed, because the request leaves them alone.
+func (s *Step) isUnchanged(now *stored) bool {
+	return now.createdAt == s.live.createdAt && reflect.DeepEqual(s.doc.compare(now.members), s.doc.compare(s.live.members))
+}
+
+// buildCreation returns the body that creates the object.
+func (s *Step) buildCreation(send []*secretRef) object {
+	body, _ := buildBody(s.doc.spec, send, false).(object)
+	body[s.kind.key] = s.name
+	return body
+}
+
+// buildPatch returns the merge patch with the members that contain a change. Sending fewer members needs fewer
+// permissions: for example, only operators may send a tenant's hosts.
+func (s *Step) buildPatch(changes []Change, send []*secretRef) object {
+	members := maps.Clone(s.doc.options)
+	for _, c := range changes {
+		members[c.top] = s.doc.spec[c.top]
+	}
+	patch, _ := buildBody(members, send, true).(object)
+	return patch
+}
+
+// saveRecord writes the ownership record of an object, unless it is up to date or the folder has no owner. sent
+// holds the members that the server has just received.
+func (p *Plan) saveRecord(ctx context.Context, s *Step, now *stored, sent object) error {
+	next := &ownership{Name: s.identify().record, Owner: p.Owner, CreatedAt: now.createdAt, Marks: []string{}}
+	for _, secret := range s.doc.secrets {
+		if sent != nil || !slices.Contains(s.send, secret) { // a failed update must send its secrets again
+			next.Marks = append(next.Marks, secret.mark())
+		}
+	}
+	for _, c := range s.doc.compare(now.members) {
+		_, isSent := sent[c.top]
+		if isSent || s.hasMark(c.mark()) || s.live == nil && c.To == nil { // a new object has the default that null asks for
+			next.Marks = append(next.Marks, c.mark())
+		}
+		if isSent && (c.To != nil || p.Owner == "") {
+			s.addNote("the server has stored %s as %s%s", formatPath(c.Member), formatShort(c.From), p.adviseOnForm())
+		}
+	}
+	r := Request{Method: http.MethodPost, Path: tenantPrefix(s.tenant) + ownershipsPath, Body: next}
+	switch {
+	case p.Owner == "", p.owns(s) && s.record.CreatedAt == next.CreatedAt && slices.Equal(s.record.Marks, next.Marks):
+		return nil
+	case s.record != nil:
+		r = Request{Method: http.MethodPatch, Path: ownershipPath(s.identify()), Body: next, IfMatch: s.record.etag()}
+	}
+	answer, err := p.cluster.call(ctx, r)
+	if err != nil {
+		return err
+	}
+	s.record = new(ownership)
+	return decodeJSON(answer.Body, s.record)
+}
+
+func (p *Plan) adviseOnForm() string {
+	if p.Owner != "" {
+		return ""
+	}
+	return "; write it that way or add an Owner, or every plan will show this change again"
+}
+
+// deleteObject deletes an object that is still as the plan saw it, and then its record.
+func (p *Plan) deleteObject(ctx context.Context, s *Step) error {
+	var record ownership
+	if err := p.cluster.get(ctx, ownershipPath(s.identify()), &record); err != nil && !hasStatus(err, http.StatusNotFound) {
+		return err
+	}
+	now, err := p.cluster.read(ctx, s.target)
+	switch {
+	case err != nil:
+		return err
+	case record.Generation != s.record.Generation:
+		return errChanged
+	case now == nil:
+	case now.createdAt != s.live.createdAt || !reflect.DeepEqual(now.members, s.live.members):
+		return errChanged
+	default:
+		if _, err := p.cluster.call(ctx, Request{Method: http.MethodDelete, Path: now.path, IfMatch: now.etag}); err != nil {
+			return err
+		}
+	}
+	s.Done = true
+	return p.deleteRecord(ctx, s)
+}
+
+func (p *Plan) deleteRecord(ctx context.Context, s *Step) error {
+	_, err := p.cluster.call(ctx, Request{Method: http.MethodDelete, Path: ownershipPath(s.identify()), IfMatch: s.record.etag()})
+	if hasStatus(err, http.StatusNotFound) {
+		return nil
+	}
+	return err
+}
+
+// explain adds the object, its file and its line to the error of a step, and removes secrets from it.
+func (s *Step) explain(err error) error {
+	if errors.Is(err, context.Canceled) {
+		return err
+	}
+	refused := &Refusal{}
+	if errors.As(err, &refused) && (refused.Status == http.StatusPreconditionFailed || refused.Code == "exists") {
+		err = errChanged
+	}
+	text := fmt.Sprintf("cannot %s: %v", s.Title(), err)
+	if !s.IsChange() || s.Done {
+		text = fmt.Sprintf("cannot change the ownership record of %s: %v", s.target, err)
+	}
+	if s.doc == nil {
+		return errors.New(text)
+	}
+	for _, secret := range s.doc.secrets {
+		if strings.Contains(refused.Text, secret.path[len(secret.path)-1]) && !slices.Contains(s.send, secret) {
+			text += "; to send " + secret.member() + " again, raise its version or use --update-secrets"
+		}
+	}
+	return errors.New(s.doc.locate(refused.Field) + ": " + hideSecrets(text, s.send))
+}
