@@ -21,6 +21,7 @@ import (
 type apiError struct {
 	status     int
 	code       string // "invalid_client", "not_found" …; may be empty
+	field      string // the member that the server names; may be empty
 	text       string
 	retryAfter time.Duration // negative if the server sent no Retry-After
 }
@@ -40,6 +41,7 @@ func (a *api) parseError(r request, resp *http.Response, answer []byte) error {
 		return e
 	}
 	e.code = cmp.Or(doc.Error, doc.Code)
+	e.field = doc.Field
 	text := cmp.Or(doc.Description, doc.Detail, doc.Title, doc.Error, doc.Code)
 	if doc.Field != "" && !strings.HasPrefix(text, doc.Field) {
 		text = doc.Field + ": " + text

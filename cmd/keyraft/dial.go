@@ -243,6 +243,8 @@ type request struct {
 	form         url.Values
 	authorize    func(*http.Request) // if nil, the admin token is sent as a bearer token
 	basic        bool                // the Authorization header holds a client's credentials, not the admin token
+	ifMatch      string              // the If-Match header, if any
+	etag         *string             // if set, it receives the ETag of the response
 }
 
 func (a *api) get(ctx context.Context, path string) (json.RawMessage, error) {
@@ -319,9 +321,15 @@ func (a *api) callOnce(ctx context.Context, r request, key string) (json.RawMess
 	if r.method == http.MethodPost && r.form == nil {
 		req.Header.Set("Idempotency-Key", key)
 	}
+	if r.ifMatch != "" {
+		req.Header.Set("If-Match", r.ifMatch)
+	}
 	resp, err := a.http.Do(req)
 	if err != nil {
 		return nil, a.explainConnError(err)
+	}
+	if r.etag != nil {
+		*r.etag = resp.Header.Get("ETag")
 	}
 	defer func() { _ = resp.Body.Close() }() // only read
 	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes+1))

@@ -1,0 +1,126 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/internal/apply"
+	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/server/apitest"
+)
+
+// TestExportAndApply takes every kind from files to a cluster, back to files, and to an empty cluster.
+func TestExportAndApply(t *testing.T) {
+	t.Parallel()
+	source := startWatchedNode(t).newEnv(t)
+	dir, keytab := writeEveryKind(t)
+	source.run(2, "apply", "-f", dir).says(`owner: there is no user "alice"`).wroteNothing()
+	alice := source.Expect(201, "POST", "/admin/v1/users", `{"username":"alice"}`).Field("id")
+	source.run(3, "apply", "-f", dir, "--dry-run").says(`Create client "backend" of tenant "shop"`, "set enabled to false").wroteNothing()
+	source.run(0, "apply", "-f", dir)
+	source.Await(200, "POST", "/t/shop/oauth2/token", "grant_type=client_credentials", "Authorization", apitest.BasicAuth("backend", source.env["SHOP_BACKEND_SECRET"]))
+	source.run(0, "apply", "-f", dir, "--prune").says("No changes").wroteNothing()
+
+	// A developer's application and its key are no configuration.
+	app := source.Expect(201, "POST", "/devportal/v1/applications", `{"name":"Private","owner":"`+alice+`"}`).Field("id")
+	key := source.Expect(201, "POST", "/devportal/v1/applications/"+app+"/keys", `{"key_type":"PRODUCTION","grant_types":["client_credentials"]}`).Field("consumer_key")
+
+	exported := t.TempDir()
+	source.run(0, "export", "--dir", exported).says("applications of developers", "keys of applications (1)", "SECRET_SHOP_USER_STORE_CORP_BIND_PASSWORD")
+	source.run(2, "export", "--dir", exported).says("is not empty")
+	source.run(0, "apply", "-f", exported, "--dry-run")
+	source.run(0, "apply", "-f", exported).says("No changes").wroteNothing()
+
+	stream := source.run(0, "export").out
+	for _, hidden := range []string{keytab[:40], key, alice, "created_at", source.node.URL} {
+		if strings.Contains(stream, hidden) {
+			t.Errorf("the export contains %q", hidden)
+		}
+	}
+	var export apply.Export
+	require.NoError(t, json.Unmarshal([]byte(source.run(0, "export", "-o", "json").out), &export))
+	for _, kind := range apply.Kinds() {
+		if !slices.ContainsFunc(export.Documents, func(d apply.Exported) bool { return d.Kind == kind }) {
+			t.Errorf("the export has no %s; add one to testdata/apply_more.yaml", kind)
+		}
+	}
+
+	empty := startWatchedNode(t).newEnv(t)
+	empty.Expect(201, "POST", "/admin/v1/users", `{"username":"alice"}`)
+	empty.run(2, "apply", "-f", exported).says("user-stores.yaml:", "SECRET_SHOP_USER_STORE_CORP_BIND_PASSWORD is missing").wroteNothing()
+	for _, name := range export.Variables {
+		if empty.env[name] = secretMark + name; strings.HasSuffix(name, "_KEYTAB") {
+			empty.env[name] = keytab
+		}
+	}
+	empty.run(0, "apply", "-f", exported).says("the server has generated a secret")
+	empty.run(0, "apply", "-f", exported).says("No changes").wroteNothing()
+	if again := empty.run(0, "export").out; again != stream {
+		t.Errorf("the export of the second cluster is\n%s\nand that of the first\n%s", again, stream)
+	}
+	compareClusters(source, empty)
+
+	t.Run("empty values", func(t *testing.T) { checkEmptyValues(empty.newEnv(t), export.Documents) })
+}
+
+// compareClusters compares responses, because two exports would agree on a member that both lose.
+func compareClusters(a, b *applyEnv) {
+	for _, path := range []string{
+		"/admin/v1/tenants/default", "/admin/v1/tenants/paused", "/admin/v1/tenants/shop", "/t/shop/admin/v1/registration-policy",
+		"/admin/v1/key-managers/okta", "/admin/v1/apis/closed", "/t/shop/admin/v1/apis/orders", "/admin/v1/clients/editor", "/admin/v1/clients/unvetted",
+		"/admin/v1/agents/helper", "/t/shop/admin/v1/user-stores/CORP", "/admin/v1/identity-providers/corp", "/admin/v1/cross-app-rules/chat",
+	} {
+		var both [2]map[string]any
+		for i, e := range []*applyEnv{a, b} {
+			require.NoError(a.t, json.Unmarshal([]byte(strings.ReplaceAll(e.Expect(200, "GET", path, nil).Body, e.node.URL, "")), &both[i]))
+			maps.DeleteFunc(both[i], func(name string, _ any) bool {
+				return strings.HasSuffix(name, "_at") || name == "generation" || name == "owner" || name == "vetted_by"
+			})
+		}
+		if !reflect.DeepEqual(both[0], both[1]) {
+			a.t.Errorf("%s differs:\n%v\n%v", path, both[0], both[1])
+		}
+	}
+	partner := b.Expect(200, "GET", "/t/shop/devportal/v1/applications", nil).JSON["items"].([]any)[0].(map[string]any)["id"].(string)
+	if api := b.Expect(200, "GET", "/t/shop/admin/v1/apis/stock", nil).Body; !strings.Contains(api, `"applications":["`+partner+`"]`) {
+		a.t.Errorf("the API does not admit the second cluster's application %s: %s", partner, api)
+	}
+}
+
+// checkEmptyValues finds members for which apply would miss a change. Apply takes false, 0 and [] for equal to a
+// member that the server does not show. That is wrong if the server shows the member after it has been set so.
+func checkEmptyValues(e *applyEnv, documents []apply.Exported) {
+	schemas := e.Expect(200, "GET", "/openapi.json", nil).JSON["components"].(map[string]any)["schemas"].(map[string]any)
+	for _, probe := range []struct{ kind, name, tenant, path, schema string }{
+		{"Tenant", "shop", "shop", "tenants/shop", "TenantSettings"},
+		{"Client", "backend", "shop", "clients/backend", "ClientRegistration"},
+		{"API", "orders", "shop", "apis/orders", "APIMembers"},
+		{"UserStore", "CORP", "shop", "user-stores/CORP", "UserStoreMembers"},
+		{"KeyManager", "okta", "default", "key-managers/okta", "KeyManagerMembers"},
+		{"IdentityProvider", "corp", "default", "identity-providers/corp", "IdentityProviderMembers"},
+		{"CrossAppRule", "chat", "default", "cross-app-rules/chat", "CrossAppRuleMembers"},
+	} {
+		path := strings.TrimPrefix("/t/"+probe.tenant, "/t/default") + "/admin/v1/" + probe.path
+		before := e.Expect(200, "GET", path, nil).JSON
+		shown := documents[slices.IndexFunc(documents, func(d apply.Exported) bool { return d.Kind == probe.kind && d.Name == probe.name })].Spec
+		for member, schema := range schemas[probe.schema].(map[string]any)["properties"].(map[string]any) {
+			value, ok := map[any]string{"boolean": "false", "array": "[]", "integer": "0", nil: "0"}[schema.(map[string]any)["type"]]
+			if !ok || shown[member] != nil || before[member] != nil {
+				continue
+			}
+			if r := e.Send("PATCH", path, `{"`+member+`":`+value+`}`); r.Status != 200 || r.JSON[member] == nil {
+				continue
+			}
+			e.Expect(200, "PATCH", path, `{"`+member+`":null}`)
+			file := fmt.Sprintf("{kind: %s, name: %s, tenant: %s, spec: {%s: %s}}", probe.kind, probe.name, probe.tenant, member, value)
+			if got := (cliCall{args: []string{"apply", "-f", "-", "--dry-run"}, env: e.env, stdin: file}).run(e.t); got.code != exitDrift {
+				e.t.Errorf("%s: exit code %d; add the member to zeroCounts in internal/apply/kinds.go\n%s", file, got.code, got.err)
+			}
+		}
+	}
+}
