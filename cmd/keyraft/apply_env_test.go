@@ -1,7 +1,10 @@
 package main
 
 import (
+	"bytes"
 	"encoding/base64"
+	"encoding/json"
+	"io"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -20,11 +23,12 @@ import (
 
 // watchedNode is a real node behind a proxy that records the writes of the command line.
 type watchedNode struct {
-	node  *apitest.Node
-	proxy *httptest.Server
+	node    *apitest.Node
+	proxy   *httptest.Server
+	schemas []byte // if set, it replaces the node's OpenAPI document
 
 	mu     sync.Mutex
-	writes []string                         // "METHOD path"
+	writes []string                         // "METHOD path body"
 	before func(request string) (drop bool) // runs before each request is passed on
 }
 
@@ -36,9 +40,11 @@ func startWatchedNode(t *testing.T) *watchedNode {
 	forward := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(to) }}
 	w.proxy = httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		request := r.Method + " " + r.URL.Path
+		body, _ := io.ReadAll(r.Body) // the node refuses a body that is cut short
+		r.Body = io.NopCloser(bytes.NewReader(body))
 		w.mu.Lock()
 		if r.Method != http.MethodGet && !strings.HasSuffix(request, "/preview") {
-			w.writes = append(w.writes, request)
+			w.writes = append(w.writes, request+" "+string(body))
 		}
 		drop := w.before != nil && w.before(request)
 		w.mu.Unlock()
@@ -46,10 +52,26 @@ func startWatchedNode(t *testing.T) *watchedNode {
 			out.WriteHeader(http.StatusBadGateway)
 			return
 		}
+		if request == "GET /openapi.json" && w.schemas != nil {
+			_, _ = out.Write(w.schemas)
+			return
+		}
 		forward.ServeHTTP(out, r)
 	}))
 	t.Cleanup(w.proxy.Close)
 	return w
+}
+
+// shortenOpenAPI keeps only the schemas of the node's OpenAPI document, without those of lists and of WSO2. Parsing
+// the whole document would take most of the time of a test that runs many commands.
+func (w *watchedNode) shortenOpenAPI(t *testing.T) {
+	all := w.node.Admin(t).Expect(200, "GET", "/openapi.json", nil).JSON["components"].(map[string]any)["schemas"].(map[string]any)
+	maps.DeleteFunc(all, func(name string, _ any) bool {
+		return strings.HasSuffix(name, "List") || strings.HasPrefix(name, "WSO2")
+	})
+	var err error
+	w.schemas, err = json.Marshal(map[string]any{"components": map[string]any{"schemas": all}})
+	require.NoError(t, err)
 }
 
 // interfere calls do once, just before the first request that starts with prefix. If do returns true, the request
@@ -139,6 +161,11 @@ func (r applyResult) says(texts ...string) applyResult {
 		}
 	}
 	return r
+}
+
+// sent reports whether a request of the command contained the text.
+func (r applyResult) sent(text string) bool {
+	return strings.Contains(strings.Join(r.writes, "\n"), text)
 }
 
 func (r applyResult) wroteNothing() applyResult {

@@ -4,7 +4,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -16,6 +15,7 @@ import (
 func TestApply(t *testing.T) {
 	t.Parallel()
 	node := startWatchedNode(t)
+	node.shortenOpenAPI(t)
 	for name, check := range map[string]func(*applyEnv){
 		"example": checkApplyExample, "members": checkApplyMembers, "mistakes": checkApplyMistakes, "owners": checkApplyOwners,
 		"prune": checkApplyPrune, "secrets": checkApplySecrets, "conflicts": checkApplyConflicts, "halfway": checkApplyHalfway,
@@ -81,6 +81,14 @@ Plan: 0 to create, 3 to update, 0 to delete, 0 unchanged.
 		applyResult{t: e.t, text: e.Expect(200, "GET", path, nil).Body}.says(parts...)
 	}
 	e.apply(0, files).wroteNothing()
+
+	// A condition with the value false is not the same as no condition.
+	issuer := func(claims string) string {
+		return "{kind: TrustedIssuer, name: 'https://ci.example', spec: {jwks_uri: 'https://ci.example/keys', bound_claims: {" + claims + "}}}"
+	}
+	e.apply(0, issuer("repository: shop"))
+	e.apply(0, issuer("fork: false")).says("set bound_claims.fork to false")
+	applyResult{t: e.t, text: e.Expect(200, "GET", "trusted-issuers", nil).Body}.says(`"fork"`, `"repository"`)
 
 	// The server changes this value. Only a folder with an owner can remember that.
 	const folded = "{kind: Tenant, name: for-members, spec: {hosts: [Members.Example]}}"
@@ -167,14 +175,12 @@ func checkApplySecrets(e *applyEnv) {
 			"{kind: UserStore, name: CORP, spec: {type: ldap, display_name: "+name+", urls: ['ldaps://"+host+"'], user_base: 'dc=a', bind_dn: 'cn=a', bind_password: {env: LDAP_PASSWORD, version: "+version+"}}}",
 			"{kind: Client, name: app, spec: {client_name: "+name+", client_secret: {env: SHOP_BACKEND_SECRET, version: "+version+"}}}")
 	}
-	// The audit log shows whether the sealed password has changed.
-	countPasswords := func() int { return strings.Count(e.Expect(200, "GET", "audit/export", nil).Body, `bind_password"`) }
-	e.apply(0, files("a.example", "1", "One"))
-	first := countPasswords()
+	if !e.apply(0, files("a.example", "1", "One")).sent(`"bind_password":"` + e.env["LDAP_PASSWORD"] + `"`) {
+		e.t.Error("the directory was created without its password")
+	}
 	without := e.with("LDAP_PASSWORD", "").with("SHOP_BACKEND_SECRET", "")
-	without.apply(0, files("a.example", "1", "Two")).says("Applied 2 of 2")
-	if countPasswords() != first {
-		e.t.Error("an update without the secret has changed the password")
+	if r := without.apply(0, files("a.example", "1", "Two")).says("Applied 2 of 2"); r.sent("bind_password") || r.sent("client_secret") {
+		e.t.Errorf("an update of other members has sent a secret: %v", r.writes)
 	}
 	e.with("LDAP_PASSWORD", secretMark+"-other").apply(0, files("a.example", "1", "Two")).wroteNothing()
 	e.apply(3, files("a.example", "1", "Two"), "--update-secrets", "--dry-run").says("set the secret bind_password from the environment variable LDAP_PASSWORD")
@@ -289,7 +295,7 @@ func checkApplyAgents(e *applyEnv) {
 	}
 	e.apply(0, joinDocuments(ownerA, "{kind: Client, name: bot}"))
 	r := e.apply(0, agent("Reads"), "--prune").says("becomes the agent")
-	if slices.ContainsFunc(r.writes, func(w string) bool { return strings.HasPrefix(w, "DELETE") }) {
+	if r.sent("DELETE ") {
 		e.t.Errorf("the client that became an agent was pruned: %v", r.writes)
 	}
 	e.Expect(200, "POST", "agents/bot/stop", nil)

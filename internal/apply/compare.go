@@ -32,6 +32,10 @@ func markOf(prefix string, parts ...any) string {
 	return prefix + ":" + base64.RawURLEncoding.EncodeToString(sum[:16])
 }
 
+// mapEntry is an empty value in an object whose member names the user chooses. It differs from a missing member:
+// for example, false in bound_claims is a condition.
+type mapEntry struct{ value any }
+
 // compare returns the members that the document names and that have another value in live. It skips secrets.
 func (d *document) compare(live object) []Change {
 	var changes []Change
@@ -78,8 +82,14 @@ func appendChanges(changes []Change, top, path string, want, have any) []Change 
 // isSame reports whether the server would store want as have. Responses leave out most empty values, give
 // durations and times in seconds, and give a list where a request may have one text.
 func isSame(want, have any) bool {
-	if have == nil || want == nil {
-		return isEmpty(want) && isEmpty(have)
+	if have == nil {
+		return isEmpty(want)
+	}
+	if want == nil {
+		return isEmpty(have) && have != false && have != json.Number("0")
+	}
+	if entry, ok := want.(mapEntry); ok {
+		want = entry.value
 	}
 	switch have := have.(type) {
 	case object:
@@ -135,6 +145,8 @@ func parseSeconds(v any) (int64, bool) {
 // It keeps null only if isPatch is set, and never inside a list.
 func buildBody(v any, send []*secretRef, isPatch bool) any {
 	switch v := v.(type) {
+	case mapEntry:
+		return v.value
 	case []any:
 		items := make([]any, len(v))
 		for i, item := range v {

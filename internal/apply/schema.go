@@ -204,6 +204,9 @@ func (c checker) checkMembers(s *schema, members object, parents []string, path 
 			members[name] = c.readSecretRef(members[name], names, at)
 		case members[name] != nil:
 			c.checkValue(member, members[name], names, at, isWhole)
+			if value := members[name]; !isKnown && isEmpty(value) && typeOf(value) != "object" {
+				members[name] = mapEntry{value}
+			}
 		}
 	}
 	for _, name := range s.Required {
