@@ -41,6 +41,8 @@ type joinRequest struct {
 	WantSealKeys bool   `json:"want_seal_keys"`          // the joining node has no sealing key configured
 	MemberSerial string `json:"member_serial,omitempty"` // if set, only asks whether this member was removed
 	SealCheck    []byte `json:"seal_check,omitempty"`    // check value of the joiner's own sealing key
+
+	Check *joinCheck `json:"check,omitempty"` // if set, only asks the member to connect to this node
 }
 
 type joinResponse struct {
@@ -56,6 +58,8 @@ type joinResponse struct {
 	Index      uint64 `json:"index,omitempty"`   // log index of the Join command
 	NodeID     string `json:"node_id,omitempty"` // the responding member
 	Addr       string `json:"addr,omitempty"`
+
+	Check *joinCheckResult `json:"check,omitempty"` // answers a joinCheck
 }
 
 // String returns a placeholder, so that the secret never appears in logs.
@@ -119,10 +123,23 @@ func requestJoin(ctx context.Context, cfg *Config, plan JoinPlan) (*joinResult, 
 		q.SealCheck = cfg.Keyring.CheckValue()
 	}
 	var a joinResponse
+	checked := !plan.CheckBothWays
 	for try := range joinTries {
-		if a, err = sendJoinRequest(ctx, cfg, token, q); err == nil {
-			break
+		if !checked {
+			err = checkBothWays(ctx, cfg, token)
+			checked = err == nil
 		}
+		if errors.Is(err, errCannotJoin) {
+			return nil, err
+		}
+		if checked {
+			if a, err = sendJoinRequest(ctx, cfg, token, q); err == nil {
+				break
+			}
+		}
+		tried := token.Addr
+		var failed net.Error
+		silent := !checked && errors.As(err, &failed) && failed.Timeout()
 		if plan.Find != nil {
 			if addr, findErr := plan.Find(ctx, token.Fingerprint); findErr == nil {
 				token.Addr = addr
@@ -130,13 +147,16 @@ func requestJoin(ctx context.Context, cfg *Config, plan JoinPlan) (*joinResult, 
 				err = fmt.Errorf("%w; %w", err, findErr)
 			}
 		}
+		if silent && token.Addr == tried { // a firewall drops the packets, and the operator is waiting
+			break
+		}
 		select {
 		case <-ctx.Done():
 		case <-time.After(time.Duration(try+1) * 200 * time.Millisecond):
 		}
 	}
 	if err != nil {
-		return nil, fmt.Errorf("no member answers: %w. Check that the node that created the token is running and its cluster port is reachable, or name another member with --join", err)
+		return nil, explainNoMember(token.Addr, plan.MemberHost, err)
 	}
 	if a.Error != "" {
 		return nil, errors.New(a.Error)
@@ -204,6 +224,10 @@ func (n *Node) acceptJoins(l net.Listener) {
 			defer cancel()
 			if q.MemberSerial != "" {
 				_ = writeMessage(conn, n.handleRemovalQuery(q))
+				return
+			}
+			if q.Check != nil {
+				_ = writeMessage(conn, n.handleJoinCheck(ctx, q, conn.RemoteAddr()))
 				return
 			}
 			a, err := n.handleJoin(ctx, q)

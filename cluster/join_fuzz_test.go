@@ -13,6 +13,9 @@ func FuzzJoinMessage(f *testing.F) {
 	var good bytes.Buffer
 	require.NoError(f, writeMessage(&good, joinRequest{NodeID: "n2", Secret: make([]byte, 32), CSR: []byte{1}}))
 	f.Add(good.Bytes())
+	var check bytes.Buffer
+	require.NoError(f, writeMessage(&check, joinRequest{NodeID: "n2", Check: &joinCheck{Addr: "10.0.0.2:9764", Nonce: "n"}}))
+	f.Add(check.Bytes())
 	f.Add([]byte{0, 0, 0, 2, '{', '}'})
 	f.Add([]byte{0xff, 0xff, 0xff, 0xff, '{'})
 	f.Add([]byte{0, 0, 0, 0})

@@ -109,6 +109,9 @@ type JoinPlan struct {
 	// Find, if set, returns another member's cluster address when the token's issuer does not respond. The
 	// address is untrusted: the member must present the CA that matches the fingerprint.
 	Find func(ctx context.Context, fingerprint [32]byte) (addr string, err error)
+	// CheckBothWays makes the join fail, with the token unused, if the member cannot reach this node.
+	CheckBothWays bool
+	MemberHost    string // host of the member's API, for advice in errors; optional
 }
 
 // Node is one member of a cluster.

@@ -261,6 +261,8 @@ func (n *Node) ownTopic(name string) Topic {
 		return n.answerDigest
 	case topicHello:
 		return n.answerHello
+	case topicContacts:
+		return n.answerContacts
 	case topicCopy:
 		return n.answerCopy
 	}

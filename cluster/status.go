@@ -148,10 +148,16 @@ func (n *Node) ListMembers(ctx context.Context) ([]member.Node, error) {
 		out = append(out, m)
 	}
 	var wg sync.WaitGroup
+	contacts := make([]map[string]int64, len(out))
 	for i := range out {
-		wg.Go(func() { n.fillStatus(ctx, &out[i]) })
+		wg.Go(func() {
+			if n.fillStatus(ctx, &out[i]); out[i].State != "unreachable" {
+				contacts[i] = n.askContacts(ctx, out[i].ID)
+			}
+		})
 	}
 	wg.Wait()
+	fillLastContacts(out, contacts)
 	return out, nil
 }
 

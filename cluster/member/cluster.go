@@ -24,6 +24,8 @@ type Status struct {
 	ClockMillis int64    `json:"clock_ms"` // the node's local clock
 	LastContact int64    `json:"last_contact_ms"`
 	Chain       string   `json:"chain"` // hex hash; equal on all nodes at the same applied index (I4)
+
+	*Quorum // set only by the admin API, and only if the leader answers
 }
 
 // Node describes one cluster member in the member list.

@@ -38,6 +38,9 @@ func (t *RaftTransport) forwardRPCs() {
 		case <-t.done:
 			return
 		case rpc := <-in:
+			if q, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && len(q.ID) > 0 {
+				t.contacts.note(string(q.ID))
+			}
 			if t.answerTermQuery(rpc) || t.refuseVote(rpc) || t.forgetSilentLeader(rpc) || t.refuseData(rpc) {
 				continue
 			}

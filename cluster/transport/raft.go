@@ -85,6 +85,8 @@ type RaftTransport struct {
 	side    *raft.NetworkTransport
 	notices notices
 
+	contacts contacts
+
 	route      Route
 	ballot     Ballot
 	timeout    func() time.Duration // RaftConfig.LeaderTimeout

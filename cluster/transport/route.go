@@ -46,7 +46,11 @@ func (t *RaftTransport) AppendEntries(id raft.ServerID, at raft.ServerAddress, q
 	if err != nil {
 		return err
 	}
-	return t.appendAndTrack(id, at, q, a)
+	if err := t.appendAndTrack(id, at, q, a); err != nil {
+		return err
+	}
+	t.contacts.note(string(id))
+	return nil
 }
 
 // AppendEntriesPipeline opens a pipeline to the node id.
