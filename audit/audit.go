@@ -3,7 +3,7 @@
 // A change by an administrator or a developer is proposed in one command with its audit row, so both are
 // stored or neither is. An action that does not change the state (removing a member, taking a snapshot) gets
 // its own row before it runs. Frequent events (wrong passwords, revoked tokens) are counted and written as
-// summaries: see Events.
+// summaries: see Events. A sign-in has its row in the command that creates its session: see ProposeSession.
 //
 // Each tenant has its own hash chain of rows. A row is one JSON object on one line. Its last field is the
 // SHA-256 of the other fields, which include the hash of the previous row. Verify checks such lines from any
@@ -29,7 +29,9 @@ import (
 // Origin identifies the caller and the HTTP request that caused an audited action.
 type Origin struct {
 	Tenant  string // tenant in the request path; "" is the cluster, which is audited in the tenant "default"
-	Actor   string // name of the caller, such as "token ops" or "client console ann"
+	Actor   string // name of the caller, such as "token ops" or "user ann"
+	ActorID string // the ID of a user, which stays when the name changes
+	Client  string // the client through which a user acts
 	Address string
 	Request string // request ID
 	Method  string // HTTP method
@@ -73,12 +75,15 @@ const (
 type row struct {
 	Tenant  string         `json:"tenant,omitempty"`
 	Actor   string         `json:"actor"`
+	ActorID string         `json:"actor_id,omitempty"`
+	Client  string         `json:"client,omitempty"`
 	Address string         `json:"address,omitempty"`
 	Request string         `json:"request,omitempty"`
 	Action  string         `json:"action"`
 	Kind    string         `json:"kind"`
 	Target  string         `json:"target,omitempty"`
 	Count   int            `json:"count,omitempty"`
+	User    string         `json:"user,omitempty"` // name of the user whom the target belongs to
 	Before  map[string]any `json:"before,omitempty"`
 	After   map[string]any `json:"after,omitempty"`
 }
@@ -95,6 +100,7 @@ const (
 func (r *row) encodeLine() []byte {
 	r.Actor = cmp.Or(r.Actor, Anonymous)
 	r.Actor = truncateString(r.Actor)
+	r.Client = truncateString(r.Client)
 	r.Target = truncateString(r.Target)
 	r.Address = truncateString(r.Address)
 	out, err := json.Marshal(r)
@@ -161,6 +167,9 @@ func WrapCommand(ctx context.Context, view func() *state.View, c command.Command
 		r.Tenant = origin.Tenant
 	}
 	r.Actor = origin.Actor
+	r.ActorID = origin.ActorID
+	r.Client = origin.Client
+	r.User = affectedUser(v, c, r.Tenant)
 	r.Address = origin.Address
 	r.Request = origin.Request
 	chain := chainOf(r.Tenant)
@@ -201,7 +210,7 @@ func RecordAction(ctx context.Context, propose command.Propose, action, kind, ta
 	if !ok {
 		origin.Actor = Server
 	}
-	r := row{Tenant: origin.Tenant, Actor: origin.Actor, Address: origin.Address, Request: origin.Request, Action: action, Kind: kind, Target: target}
+	r := row{Tenant: origin.Tenant, Actor: origin.Actor, ActorID: origin.ActorID, Client: origin.Client, Address: origin.Address, Request: origin.Request, Action: action, Kind: kind, Target: target}
 	plain := command.WithoutKey(context.WithValue(ctx, originKey{}, nil)) // do not audit the audit row itself
 	result, err := propose(plain, &command.AppendAudit{Tenant: chainOf(origin.Tenant), Rows: [][]byte{r.encodeLine()}})
 	if err != nil {

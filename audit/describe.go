@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"reflect"
@@ -59,6 +60,34 @@ func describeCommand(v *state.View, c command.Command) row {
 		}
 	}
 	return r
+}
+
+// affectedUser returns the name of the user whose tokens, session, consent or credential c changes. The
+// command itself has only the user's ID. The result is "" if c concerns no user.
+func affectedUser(v *state.View, c command.Command, tenant string) string {
+	var id string
+	switch c := c.(type) {
+	case *command.Revoke:
+		if c.GetTargetKind() != "subject" || c.GetIssuer() != "" {
+			return ""
+		}
+		user, _ := v.UserBySubject(tenant, c.GetTarget()) // a subject need not be a user
+		return user.GetUsername()
+	case *command.EndSession:
+		session, _ := v.Session(tenant, c.GetId()) // it may have ended
+		id = session.GetUser()
+	default:
+		m := c.ProtoReflect()
+		if record := recordOf(m); record != nil {
+			id = stringField(record, "user")
+		}
+		id = cmp.Or(id, stringField(m, "user"))
+	}
+	if id == "" {
+		return ""
+	}
+	user, _ := v.User(tenant, id) // it may have been deleted
+	return user.GetUsername()
 }
 
 // splitCommandName splits a command's name into its verb and the rest: "DeleteKeyManager" gives "delete" and

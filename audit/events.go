@@ -44,6 +44,8 @@ type Events struct {
 
 	day   int64 // the day that daily covers, in days since 1970
 	daily map[Event]bool
+
+	signIns signIns
 }
 
 // NewEvents returns an empty event counter. Call Run to write its rows.
@@ -209,17 +211,19 @@ func (r *Events) Run(ctx context.Context) {
 			return
 		case <-every.C:
 		}
-		if time.Since(began) >= window {
+		minuteOver := time.Since(began) >= window
+		r.flushSignIns(ctx, minuteOver)
+		if minuteOver {
 			began, left = time.Now(), maxEarlyRows
 		} else if r.pendingRows() > left {
 			continue
 		}
 		left -= r.pendingRows()
-		r.Flush(ctx)
+		r.flushCounts(ctx)
 	}
 }
 
-// pendingRows returns the number of rows that Flush would write now.
+// pendingRows returns the number of rows that flushCounts would write now.
 func (r *Events) pendingRows() (n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -231,6 +235,11 @@ func (r *Events) pendingRows() (n int) {
 
 // Flush writes rows for the events counted so far. It first waits for any concurrent Flush to finish.
 func (r *Events) Flush(ctx context.Context) {
+	r.flushSignIns(ctx, true)
+	r.flushCounts(ctx)
+}
+
+func (r *Events) flushCounts(ctx context.Context) {
 	r.writing.Lock()
 	defer r.writing.Unlock()
 	r.mu.Lock()
