@@ -25,6 +25,7 @@ const (
 )
 
 // Finding is the readable result of one step in a key manager's connection test. Fix suggests a remedy.
+// A step with both OK and Fix has not failed, but is untested or needs attention.
 type Finding struct {
 	Step   l10n.Text `json:"step"`
 	OK     bool      `json:"ok"`
@@ -177,7 +178,7 @@ func (r *Registry) checkKeySet(ctx context.Context, out *report, m *state.KeyMan
 	}
 	out.addOK(step, "%d for signatures: %s", len(set.Keys), strings.Join(algs, ", "))
 	for _, key := range set.Skipped {
-		out.addOK(step, "%s", key.Message())
+		out.addNote(step, "if the server signs tokens with this key, ask its administrator for another key", "%s", key.Message())
 	}
 	return a
 }
@@ -235,26 +236,33 @@ func (r *Registry) checkCredentials(ctx context.Context, out *report, v *state.V
 		out.addProblem(step, "correct the connection", "%v", err)
 		return
 	}
-	prober, ok := c.(Prober)
-	if !ok {
-		out.addOK(step, "this connector has no way to try its credentials without changing anything")
-		return
+	if probeCredentials(ctx, out, c) && m.GetRegistration() {
+		checkRegistration(ctx, out, c)
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*checkTime)
-	defer cancel()
-	if err := prober.ProbeConnection(ctx); err != nil {
-		fix := "look at the connection's credentials and what they may do there"
-		if errors.Is(err, ErrUnreachable) || errors.Is(err, ErrBusy) {
-			fix = "try again when the server answers"
-		}
-		out.addProblem(step, fix, "%v", err)
-		return
+}
+
+// probeCredentials tests the credentials of a connection. It returns false if they have failed.
+func probeCredentials(ctx context.Context, out *report, c Connector) bool {
+	const step = "token"
+	err := ErrNotTested
+	if prober, ok := c.(Prober); ok {
+		ctx, cancel := context.WithTimeout(ctx, 2*checkTime)
+		defer cancel()
+		err = prober.ProbeConnection(ctx)
 	}
-	if m.GetType() == genericType && m.GetRegistration() { // RFC 7591 has no way to test this
-		out.addOK(step, "the connection works as far as it can be tested; the first key will show whether it may register clients")
-		return
+	switch {
+	case err == nil:
+		out.addOK(step, "the connection's credentials are valid")
+	case errors.Is(err, ErrNotTested):
+		out.addNote(step, "create a key for an application to test it", "this connector has no way to try its credentials without changing anything")
+	case errors.Is(err, ErrUnreachable) || errors.Is(err, ErrBusy):
+		out.addProblem(step, "try again when the server answers", "%v", err)
+		return false
+	default:
+		out.addProblem(step, "look at the connection's credentials and what they may do there", "%v", err)
+		return false
 	}
-	out.addOK(step, "the connection's credentials are valid")
+	return true
 }
 
 func (r *Registry) checkProduct(out *report, m *state.KeyManager) {

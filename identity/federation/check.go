@@ -39,7 +39,7 @@ func (l *Broker) Check(ctx context.Context, v *state.View, p *state.IdentityProv
 		return append(out, Finding{l10n.New("registration"), true, l10n.Format("the provider must know this server as %s, and send its responses to %s", oauth.EndpointURL(issuer, saml.MetadataPath), oauth.EndpointURL(issuer, ConsumerPath)), l10n.Format("give it the metadata at %s", oauth.EndpointURL(issuer, saml.MetadataPath))}), nil
 	}
 	out := append(l.checkOIDC(ctx, v, p), l.lastLogin(p)...)
-	return append(out, Finding{l10n.New("registration"), true, l10n.Format("the provider must have the client %q with the redirect URI %s", p.GetClientId(), oauth.EndpointURL(issuer, CallbackPath)+p.GetName()), l10n.Text{}}), nil
+	return append(out, Finding{l10n.New("registration"), true, l10n.Format("the provider must have the client %q with the redirect URI %s", p.GetClientId(), oauth.EndpointURL(issuer, CallbackPath)+p.GetName()), l10n.New("sign in through this provider once to test the client and its secret")}), nil
 }
 
 // lastLogin returns a finding for the configuration check if the last login through identity provider p on
@@ -88,7 +88,7 @@ func (l *Broker) CheckKeySet(ctx context.Context, url string, document []byte) [
 	}
 	out := []Finding{{l10n.New("keys"), true, l10n.New("its keys can be read"), l10n.Text{}}}
 	for _, key := range set.Skipped {
-		out = append(out, Finding{l10n.New("keys"), true, key.Message(), l10n.Text{}})
+		out = append(out, Finding{l10n.New("keys"), true, key.Message(), l10n.New("if the server signs tokens with this key, ask its administrator for another key")})
 	}
 	return out
 }

@@ -215,7 +215,7 @@ func (c *Connector) mergeManagement(answer Metadata, old map[string]string) map[
 // ProbeConnection checks the connection's client credentials, if there are any.
 func (c *Connector) ProbeConnection(ctx context.Context) error {
 	if c.Login.ID == "" {
-		return nil // credentials cannot be tested without registering a client
+		return keymanagers.ErrNotTested // credentials cannot be tested without registering a client
 	}
 	return c.Server.ProbeLogin(ctx, c.Login)
 }

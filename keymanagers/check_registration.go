@@ -1,0 +1,43 @@
+package keymanagers
+
+import (
+	"context"
+	"errors"
+
+	"github.com/keyraft/keyraft/l10n"
+)
+
+// ErrNotTested is the result of a probe that has found no fault, but could not prove that the call works.
+var ErrNotTested = l10n.NewError("this cannot be tested without changing something")
+
+// RegistrationProber is a connector that can test whether the key manager lets it register clients.
+type RegistrationProber interface {
+	// ProbeRegistration leaves no client behind. The error is ErrNotTested if the result proves nothing.
+	ProbeRegistration(ctx context.Context) error
+}
+
+// addNote adds a step that has not failed, but that the administrator should look at. Only such steps have
+// both OK and Fix.
+func (r *report) addNote(step, fix, format string, args ...any) {
+	*r = append(*r, Finding{Step: l10n.New(step), OK: true, Detail: l10n.Format(format, args...), Fix: l10n.New(fix)})
+}
+
+// checkRegistration reports whether developers can get keys from the key manager. Valid credentials do not
+// prove that, because the right to create clients is usually a separate one.
+func checkRegistration(ctx context.Context, out *report, c Connector) {
+	const step = "registration"
+	err := ErrNotTested
+	if prober, ok := c.(RegistrationProber); ok {
+		ctx, cancel := context.WithTimeout(ctx, 2*checkTime)
+		defer cancel()
+		err = prober.ProbeRegistration(ctx)
+	}
+	switch {
+	case err == nil:
+		out.addOK(step, "the server lets this connection create clients")
+	case errors.Is(err, ErrNotTested):
+		out.addNote(step, "create a key for an application to test it", "not tested: whether the server lets this connection create clients")
+	default:
+		out.addProblem(step, "check endpoints.register, and give the connection the right to create clients", "developers would get no keys: %v", err)
+	}
+}
