@@ -1613,6 +1613,23 @@ paths:
         '415': {$ref: '#/components/responses/H415'}
         '500': {$ref: '#/components/responses/H500'}
         '503': {$ref: '#/components/responses/H503'}
+  /:
+    get:
+      operationId: portalEntry
+      tags: [Portal]
+      summary: Go to the web portal
+      x-keyraft-tenanted: true
+      security: []
+      responses:
+        '303':
+          description: Redirect to the portal
+          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
+        '400': {$ref: '#/components/responses/H400'}
+        '403': {$ref: '#/components/responses/H403'}
+        '404': {$ref: '#/components/responses/H404'}
+        '405': {$ref: '#/components/responses/H405'}
+        '500': {$ref: '#/components/responses/H500'}
+        '503': {$ref: '#/components/responses/H503'}
   /portal:
     get:
       operationId: portal
@@ -7533,6 +7550,7 @@ paths:
         - {name: since, in: query, description: 'Earliest time, in seconds since 1970 or in RFC 3339 format', schema: {type: string}}
         - {name: until, in: query, description: 'Latest time, in the same format as `since`', schema: {type: string}}
         - {name: actor, in: query, description: Any part of the actor's name, schema: {type: string}}
+        - {name: hide_logins, in: query, description: Leaves out accepted and refused sign-ins, schema: {type: boolean}}
         - {name: action, in: query, schema: {type: string}}
         - {name: kind, in: query, schema: {type: string}}
         - {name: target, in: query, schema: {type: string}}
@@ -7569,6 +7587,7 @@ paths:
         - {name: since, in: query, description: 'Earliest time, in seconds since 1970 or in RFC 3339 format', schema: {type: string}}
         - {name: until, in: query, description: 'Latest time, in the same format as `since`', schema: {type: string}}
         - {name: actor, in: query, description: Any part of the actor's name, schema: {type: string}}
+        - {name: hide_logins, in: query, description: Leaves out accepted and refused sign-ins, schema: {type: boolean}}
         - {name: action, in: query, schema: {type: string}}
         - {name: kind, in: query, schema: {type: string}}
         - {name: target, in: query, schema: {type: string}}
@@ -13486,12 +13505,15 @@ components:
         prev: {type: string, description: '`hash` of the previous row'}
         tenant: {type: string}
         actor: {type: string}
+        actor_id: {type: string, description: ID of the user who acted}
+        client: {type: string, description: The client through which the user acted}
+        user: {type: string, description: Name of the user whom the affected object belongs to}
         address: {type: string, description: Source address of the request}
         request: {type: string, description: X-Request-Id of the request}
         action: {type: string}
         kind: {type: string, description: Kind of the affected object}
         target: {type: string, description: Name or ID of the affected object}
-        count: {type: integer, description: Number of rejected attempts}
+        count: {type: integer, description: Number of events that this row stands for}
         before: {type: object, additionalProperties: true, description: The old values of the changed fields}
         after: {type: object, additionalProperties: true, description: 'The new values of the changed fields. Binary values appear as length and fingerprint, and secrets appear as `set`'}
         hash: {type: string, pattern: '^[0-9a-f]{64}$'}
@@ -13518,6 +13540,9 @@ components:
         healthy: {type: boolean}
         reason: {type: string}
         warnings: {type: array, items: {type: string}, description: 'Problems that do not stop the node but should be fixed, such as a client with the same ID as a user'}
+        voters: {type: integer, description: Number of voters. Omitted if the leader does not answer}
+        missing_voters: {type: array, items: {type: string}, description: The voters that do not answer the leader}
+        spare_voters: {type: integer, description: 'How many more voters may fail. At 0, the next failure stops all writes'}
         cluster_id: {type: string}
         version: {type: string}
         queued_writes: {type: integer}
@@ -13576,7 +13601,7 @@ components:
         cluster_addr: {type: string}
         gossip_addr: {type: string}
         applied_index: {type: integer, format: int64}
-        last_contact_ms: {type: integer, format: int64}
+        last_contact_ms: {type: integer, format: int64, description: 'Milliseconds since the last contact with the leader, or with any node if the member is unreachable. -1 if no running node knows'}
         version: {type: string}
         feature_level: {type: integer}
         revocation_head: {type: integer, format: int64}
@@ -13611,6 +13636,7 @@ components:
         token: {type: string, format: password}
         expires_at: {type: integer, format: int64}
         command: {type: string, description: The command that starts the new node}
+        warnings: {type: array, items: {type: string}, description: What to know or add before running the command}
     TransferRequest:
       type: object
       properties:

@@ -51,6 +51,9 @@ func cutIssuerPath(path []byte, issuer string) (rest []byte, ok bool) {
 		}
 		return slices.Concat([]byte(document), tenant), true
 	}
+	if base != "" && string(path) == base {
+		return rootPath, true
+	}
 	if base == "" || !bytes.HasPrefix(path, []byte(base+"/")) {
 		return nil, false
 	}

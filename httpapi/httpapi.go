@@ -76,6 +76,8 @@ type Route struct {
 	// Aliases are additional paths for the route. A segment "{tenant}" sets TenantID, as in RFC 8414's
 	// /.well-known/oauth-authorization-server/t/{tenant}.
 	Aliases []string
+	// TrailingSlash routes also serve their path with a slash at the end. The path must have no "{name}".
+	TrailingSlash bool
 	// Tenanted routes are served below /t/{tenant} too, and at the tenants' own hosts.
 	Tenanted bool
 	// AnyHost routes belong to no tenant but are also served on the tenants' own hosts.

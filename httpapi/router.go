@@ -74,7 +74,7 @@ func newRouter(routes []Route) (*router, error) {
 			return nil, fmt.Errorf("route %s %q: %w", route.Method, route.Path, err)
 		}
 		first := string(firstSegment([]byte(route.Path)))
-		if have, ok := r.classes[first]; !ok || have == Page { // prefer an API class: most wrong paths come from programs
+		if have, ok := r.classes[first]; first != "" && (!ok || have == Page) { // prefer an API class: most wrong paths come from programs
 			r.classes[first] = route.Class
 		}
 		for _, path := range append([]string{route.Path}, route.Aliases...) {
@@ -117,6 +117,9 @@ func (r *router) add(exact map[string]*endpoint, tree *segment, path, pattern st
 			exact[path] = &endpoint{pattern: pattern}
 		}
 		e = exact[path]
+		if route.TrailingSlash {
+			exact[path+"/"] = e
+		}
 	} else {
 		at := tree
 		for _, s := range strings.Split(path[1:], "/") {
@@ -227,10 +230,12 @@ func (r *router) findRoot(httpMethod, path []byte, m *match) {
 
 func (r *router) findTenant(httpMethod, rest []byte, m *match) {
 	slash := bytes.IndexByte(rest, '/')
+	path := rootPath // a tenant's issuer has no slash at the end
 	if slash < 0 {
-		return
+		slash = len(rest)
+	} else {
+		path = rest[slash:]
 	}
-	path := rest[slash:]
 	m.class, m.path = r.classOf(path), path
 	if string(rest[:slash]) == oauth.WSO2Tenant && (m.class == OAuth || m.class == Page || bytes.HasPrefix(path, wso2Operations)) {
 		r.findRoot(httpMethod, path, m)
@@ -248,6 +253,9 @@ func (r *router) findTenant(httpMethod, rest []byte, m *match) {
 		m.set(e, httpMethod)
 	}
 }
+
+// rootPath is the path "/". It must not be modified.
+var rootPath = []byte("/")
 
 // wso2Operations is the path prefix of the key manager operations that WSO2 API Manager calls.
 var wso2Operations = []byte("/keymanager-operations/")

@@ -6,6 +6,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -71,7 +72,16 @@ func (c *Caller) toPrincipal(now time.Time) authz.Principal {
 // the audit log. tenant is the tenant in the request path.
 func (f *Authenticator) WithCaller(ctx context.Context, c *fasthttp.RequestCtx, tenant string, who *Caller) context.Context {
 	ctx = authz.WithPrincipal(ctx, who.toPrincipal(f.Now()))
-	return audit.WithOrigin(ctx, audit.Origin{Tenant: tenant, Actor: who.ID, Address: httpapi.ClientIP(c), Request: httpapi.RequestID(c), Method: string(c.Method()), Path: string(c.Path())})
+	origin := audit.Origin{Tenant: tenant, Actor: who.ID, Address: httpapi.ClientIP(c), Request: httpapi.RequestID(c), Method: string(c.Method()), Path: string(c.Path())}
+	if who.Kind == verify.PrincipalUser && who.User != nil {
+		origin.Actor = "user " + who.User.GetUsername()
+		origin.ActorID = who.User.GetId()
+		origin.Client = who.Token.ClientID
+		if home := who.User.GetTenant(); home != cmp.Or(tenant, state.GlobalTenant) { // the tenant may have a user of the same name
+			origin.Actor += " (tenant " + home + ")"
+		}
+	}
+	return audit.WithOrigin(ctx, origin)
 }
 
 // Authenticator identifies the callers of the management APIs. All fields are required.

@@ -97,7 +97,9 @@ type Deps struct {
 // command.ErrUnavailable or command.ErrOutcomeUnknown.
 type Cluster struct {
 	Status    func() member.Status
-	Warnings  func() []string // problems that operators should fix; optional
+	Warnings  func() []string                          // problems that operators should fix; optional
+	Quorum    func(ctx context.Context) *member.Quorum // optional; nil if the leader does not answer
+	Setup     NodeSetup                                // for join commands
 	Members   func(ctx context.Context) ([]member.Node, error)
 	Remove    func(ctx context.Context, id string, force bool) error
 	Promote   func(ctx context.Context, id string) error

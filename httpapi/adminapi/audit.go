@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/valyala/fasthttp"
+
+	"github.com/keyraft/keyraft/audit"
 )
 
 const (
@@ -27,16 +29,20 @@ func (a *api) auditEndpoints() []endpoint {
 	}
 }
 
-var auditFilters = []string{"since", "until", "actor", "action", "kind", "target"}
+var auditFilters = []string{"since", "until", "actor", "action", "kind", "target", "hide_logins"}
 
 // auditFilter holds the query parameters that select audit rows.
 type auditFilter struct {
 	since, until                float64 // Unix seconds; 0 means no limit
 	actor, action, kind, target string
+	hideLogins                  bool
 }
 
 func (r *request) auditFilter() (f auditFilter, err error) {
 	f = auditFilter{actor: r.query.Get("actor"), action: r.query.Get("action"), kind: r.query.Get("kind"), target: r.query.Get("target")}
+	if f.hideLogins, err = r.boolParam("hide_logins"); err != nil {
+		return f, err
+	}
 	if f.since, err = r.timeParam("since"); err == nil {
 		f.until, err = r.timeParam("until")
 	}
@@ -65,8 +71,9 @@ func (f *auditFilter) matchRow(line []byte) (yes, older bool) {
 		return true, true
 	}
 	row := struct {
-		Time                        float64
-		Actor, Action, Kind, Target string
+		Time                                      float64
+		Actor, Action, Kind, Target, Client, User string
+		ActorID                                   string `json:"actor_id"`
 	}{}
 	if json.Unmarshal(line, &row) != nil {
 		return true, true // include corrupt rows so that they are noticed
@@ -75,7 +82,11 @@ func (f *auditFilter) matchRow(line []byte) (yes, older bool) {
 		return false, false
 	}
 	is := func(want, have string) bool { return want == "" || want == have }
-	return (f.until == 0 || row.Time <= f.until) && strings.Contains(row.Actor, f.actor) && is(f.action, row.Action) && is(f.kind, row.Kind) && is(f.target, row.Target), true
+	if f.hideLogins && strings.HasPrefix(row.Kind, audit.KindLogin) || f.until != 0 && row.Time > f.until {
+		return false, true
+	}
+	byActor := strings.Contains(row.Actor, f.actor) || f.actor == row.ActorID || f.actor == row.Client
+	return byActor && is(f.action, row.Action) && is(f.kind, row.Kind) && (is(f.target, row.Target) || f.target == row.User), true
 }
 
 // listAudit returns a page of audit rows, newest first. Rows are sent as stored, so their hashes can be

@@ -1,6 +1,7 @@
 package adminapi
 
 import (
+	"context"
 	"encoding/hex"
 	"encoding/json"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/keyraft/keyraft/cluster/member"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/l10n"
 )
 
 const clusterPath = "/admin/v1/cluster"
@@ -36,11 +38,22 @@ func (a *api) clusterEndpoints() []endpoint {
 }
 
 func (a *api) getStatus(r *request) error {
+	return r.writeJSON(fasthttp.StatusOK, a.readStatus(r.ctx))
+}
+
+// readStatus returns this node's status with the state of the quorum and all warnings.
+func (a *api) readStatus(ctx context.Context) member.Status {
 	s := a.Cluster.Status()
-	if a.Cluster.Warnings != nil {
-		s.Warnings = a.Cluster.Warnings()
+	if a.Cluster.Quorum != nil {
+		s.Quorum = a.Cluster.Quorum(ctx)
 	}
-	return r.writeJSON(fasthttp.StatusOK, s)
+	if warning := s.Quorum.Warning(); warning != "" {
+		s.Warnings = append(s.Warnings, warning)
+	}
+	if a.Cluster.Warnings != nil {
+		s.Warnings = append(s.Warnings, a.Cluster.Warnings()...)
+	}
+	return s
 }
 
 func (a *api) listMembers(r *request) error {
@@ -112,9 +125,10 @@ const (
 
 // joinToken is the response with a token and a command line that let a new node join the cluster.
 type joinToken struct {
-	Token     string `json:"token"`
-	ExpiresAt int64  `json:"expires_at"`
-	Command   string `json:"command"`
+	Token     string      `json:"token"`
+	ExpiresAt int64       `json:"expires_at"`
+	Command   string      `json:"command"`
+	Warnings  []l10n.Text `json:"warnings,omitempty"`
 }
 
 func (a *api) createJoinToken(r *request) error {
@@ -170,14 +184,8 @@ func (a *api) issueJoinToken(r *request, nodeID, suffrage string, rawTTL json.Ra
 		return err
 	}
 	here, _ := r.view.Node(a.Cluster.Status().NodeID)
-	command := "keyraft server --join " + here.GetApiAddr() + " --join-token " + token
-	if nodeID != "" {
-		command += " --node-id " + nodeID
-	}
-	if suffrage == "nonvoter" {
-		command += " --non-voter"
-	}
-	return r.writeJSON(fasthttp.StatusCreated, joinToken{token, expires.Unix(), command})
+	command := a.Cluster.Setup.formatCommand(here.GetApiAddr(), token, nodeID, suffrage == "nonvoter")
+	return r.writeTranslated(fasthttp.StatusCreated, joinToken{token, expires.Unix(), command, a.Cluster.Setup.listWarnings()}, "warnings")
 }
 
 func (a *api) rotateGossipKeys(r *request) error {

@@ -113,9 +113,11 @@ func (a *api) streamMetrics(r *request, events int, slots chan struct{}, authori
 			}
 			members := make(chan []member.Node, 1)
 			go func() { members <- a.pollMembers(ctx) }()
+			status := make(chan member.Status, 1)
+			go func() { status <- a.readStatus(ctx) }()
 			next, now := a.Cluster.Metrics(ctx), a.Now()
 			f := computeRates(last, next, now, now.Sub(at))
-			f.Status, f.Members = a.Cluster.Status(), <-members
+			f.Status, f.Members = <-status, <-members
 			if v, err := a.View(ctx, state.Stale); err != nil || !authorized(v) {
 				return err
 			}

@@ -87,6 +87,9 @@ func roleCollection() *collection[roleBody] {
 			return &command.PutRole{Expect: expect, Role: &state.Role{Tenant: tenant, Name: in.Name, Description: in.Body.Description}}
 		},
 		remove: func(r *request, name string, expect uint64) (command.Command, error) {
+			if name == adminRole { // its users would stay administrators, because the role needs no registration
+				return nil, conflictError("built_in", "", "the role admin is built in and cannot be deleted; take it away from users and groups instead")
+			}
 			force, err := r.boolParam("force")
 			return &command.DeleteRole{Tenant: r.tenant, Name: name, Expect: expect, Force: force}, err
 		},

@@ -156,7 +156,7 @@ func (x *pageRequest) requireUserForm(page string, maxAge int64) (authorize.Curr
 	if subtle.ConstantTimeCompare([]byte(x.form.Get("token")), []byte(x.csrfToken(who.Session))) != 1 {
 		return who, oauth.AccessDenied.With("this form belongs to another login; open the page again").WithStatus(fasthttp.StatusForbidden)
 	}
-	x.ctx = audit.WithOrigin(x.ctx, audit.Origin{Tenant: x.tenant, Actor: "user " + who.User.GetUsername(), Address: httpapi.ClientIP(x.RequestCtx), Request: string(x.Response.Header.Peek("X-Request-Id"))})
+	x.ctx = audit.WithOrigin(x.ctx, audit.Origin{Tenant: x.tenant, Actor: "user " + who.User.GetUsername(), ActorID: who.User.GetId(), Address: httpapi.ClientIP(x.RequestCtx), Request: string(x.Response.Header.Peek("X-Request-Id"))})
 	// If maxAge is set, requireUser has just checked that the login is recent.
 	x.ctx = authz.WithPrincipal(x.ctx, authz.Principal{Power: authz.Protocol, Tenant: x.tenant, Person: true, Recent: maxAge != anyAge})
 	return who, nil

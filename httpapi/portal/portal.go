@@ -28,7 +28,7 @@ import (
 // Path is the portal's base path, relative to a tenant's issuer.
 const Path = "/portal"
 
-// Deps holds the services and files that the portal uses. All fields are required.
+// Deps holds the services and files that the portal uses. All fields but SignedIn are required.
 type Deps struct {
 	View     state.ViewFunc
 	Pipeline *grants.Pipeline
@@ -39,6 +39,8 @@ type Deps struct {
 	Now      func() time.Time
 	// Operator returns the record of an admin token, or nil if the token is not valid.
 	Operator func(v *state.View, token string) (*state.AdminToken, error)
+	// SignedIn, if set, is called after a sign-in with an admin token. It must not block.
+	SignedIn func(tenant, tokenID, address string)
 	// Origins returns the origins that the cluster page may call when this node is down.
 	Origins func(v *state.View) []string
 	// Files holds the built assets: index.html and the files that it references.
@@ -85,9 +87,23 @@ func (p *Portal) Routes() []httpapi.Route {
 		route("POST", "/session/token", httpapi.Admin, state.Linearizable, p.signInWithToken),
 		route("POST", "/session/end", httpapi.Admin, state.Linearizable, p.endSession),
 	}
+	routes = append(routes,
+		httpapi.Route{Method: "GET", Path: "/", Tenanted: true, Class: httpapi.Page, NoView: true, Serve: p.handleEntry},
+		httpapi.Route{Method: "GET", Path: Path, TrailingSlash: true, Tenanted: true, Class: httpapi.Page, NoView: true, Serve: p.handleEntry})
 	// The portal is a single-page application, so every page path serves index.html.
-	for _, path := range []string{"", "/{a}", "/{a}/{b}", "/{a}/{b}/{c}", "/{a}/{b}/{c}/{d}"} {
+	for _, path := range []string{"/{a}", "/{a}/{b}", "/{a}/{b}/{c}", "/{a}/{b}/{c}/{d}"} {
 		routes = append(routes, httpapi.Route{Method: "GET", Path: Path + path, Tenanted: true, Class: httpapi.Page, NoView: true, Serve: p.handleIndex})
 	}
 	return httpapi.SetDefaultPower(authz.Protocol, routes)
+}
+
+// handleEntry serves the portal's first page at Path. It redirects the addresses that people try instead, "/"
+// and "/portal/", to that page.
+func (p *Portal) handleEntry(c *fasthttp.RequestCtx, v *state.View) error {
+	if httpapi.RelativePath(c) == Path {
+		return p.handleIndex(c, v)
+	}
+	httpapi.SetPageHeaders(&c.Response.Header)
+	redirectTo(c, httpapi.TenantPrefix(c)+Path)
+	return nil
 }

@@ -255,6 +255,9 @@ func (p *Portal) signInWithToken(c *fasthttp.RequestCtx, v *state.View) error {
 	if err := p.saveSession(c, v, tenant, issuer, s); err != nil {
 		return err
 	}
+	if p.SignedIn != nil {
+		p.SignedIn(tenant, admin.GetId(), httpapi.ClientIP(c))
+	}
 	return p.writeSession(c, v, s)
 }
 
