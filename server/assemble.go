@@ -138,6 +138,9 @@ func (s *Services) Propose(ctx context.Context, c command.Command) (command.Resu
 		return command.Result{}, err
 	}
 	s.writes.count(c)
+	if login, ok := c.(*command.PutSession); ok {
+		return s.Events.ProposeSession(ctx, s.node.LocalView(), login, s.node.Propose)
+	}
 	audited, err := audit.WrapCommand(ctx, s.node.LocalView, c)
 	if err != nil {
 		return command.Result{}, err
@@ -272,7 +275,7 @@ func (s *Services) buildGrants() error {
 		Propose: s.Propose, View: s.View, Now: s.cfg.Now, Observe: s.metrics.observeToken, TokenPath: oauthapi.TokenPath,
 		Clients: s.authenticator, Keys: s.SigningKeys, Minter: s.Minter, Opaque: opaque, Refresh: tokens.NewRefreshTokens(s.ClusterKeys),
 		Sealer: s.Sealer, Proofs: s.DPoP, Pending: s.Pending, Subject: s.subjects.ForClient, Introspector: s.Introspector,
-		Locked: s.Users.IsLocked, Check: s.Users.Check, RefreshUser: s.Users.RefreshUser, Ticket: s.realms.Accept, NTLM: s.ntlm.Accept,
+		Locked: s.Users.IsLocked, Check: s.checkPassword, RefreshUser: s.Users.RefreshUser, Ticket: s.acceptTicket, NTLM: s.ntlm.Accept,
 		Fetch: s.chooseFetch(s.outbound.Get), FetchMetadata: s.chooseFetch(s.outbound.GetXML), SAMLKeys: s.samlKeys.DecryptionKeys,
 		IsRevokedExternal: func(v *state.View, tenant string, claims *verify.Claims) bool {
 			return s.managers.IsRevoked(v, tenant, claims) // buildKeyManagers runs later

@@ -19,6 +19,8 @@ import (
 type Config struct {
 	config.Config // the settings of docs/configuration.md
 	Process
+	// Origins tells which settings have their default values. If it is nil, a joining node changes no address.
+	Origins config.Settings
 
 	// Now is the clock of the node and its services. The default is time.Now.
 	Now func() time.Time
@@ -36,6 +38,7 @@ type Config struct {
 	Hooks Hooks
 
 	log     *slog.Logger
+	heldLog *heldLog    // nil unless the log waits for the welcome lines
 	signers signers.Set // started by New
 	// admitPasswordCheck refuses logins while the disk is full. It is nil without a real node.
 	admitPasswordCheck func() error
@@ -50,13 +53,15 @@ type Process struct {
 	Stdout  io.Writer // receives the ready line
 	Stderr  io.Writer // receives the log
 	Environ []string  // "NAME=value"; unknown KEYRAFT_ variables cause a warning
+	// Terminal means that a person reads Stdout, which then gets plain lines instead of the ready line.
+	Terminal bool
 }
 
 // LoadConfig returns a validated Config. The keys of flags are the flag names of
 // "keyraft server", such as "data-dir". All other settings have their default values.
 func LoadConfig(flags map[string]string) (Config, error) {
-	settings, _, err := config.Load(config.Sources{Flags: flags})
-	return Config{Config: settings}, err
+	settings, origins, err := config.Load(config.Sources{Flags: flags})
+	return Config{Config: settings, Origins: origins}, err
 }
 
 func (c *Config) setDefaults() {

@@ -34,6 +34,13 @@ type savedAddrs struct {
 	ClusterAddr   string `json:"cluster_addr,omitempty"`
 	GossipAddr    string `json:"gossip_addr,omitempty"`
 	GatewayGossip string `json:"gateway_gossip_addr,omitempty"`
+	// Host is the IP address that replaces loopback in the default listen addresses. See chooseAddrs.
+	Host      string `json:"host,omitempty"`
+	APIOnHost bool   `json:"api_on_host,omitempty"` // Host also applies to an API without TLS
+}
+
+func (s *Server) saveAddrs() error {
+	return writeJSON(filepath.Join(s.cfg.Data, savedAddrsFile), s.addrs)
 }
 
 var errDamagedFile = errors.New("is damaged")

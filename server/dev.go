@@ -82,29 +82,3 @@ func (s *Server) demoGateway(ctx context.Context, creds *credentials) error {
 	creds.GossipKey = base64.StdEncoding.EncodeToString(gossip)
 	return nil
 }
-
-func (s *Server) printHelp() {
-	if s.creds.AdminToken == "" {
-		_, _ = fmt.Fprintf(s.cfg.Stderr, "\nKeyraft node %s serves at %s (joined; credentials are the first node's)\n\n", s.node.ID(), s.url)
-		return
-	}
-	insecure := ""
-	if s.tls != nil {
-		insecure = " -k"
-	}
-	_, _ = fmt.Fprintf(s.cfg.Stderr, `
-Keyraft is ready: %[1]s   (development mode; data in %[2]s)
-
-  admin token    %[3]s
-  demo client    %[4]s  %[5]s
-
-Get a token, introspect it and revoke it:
-
-  TOKEN=$(curl%[6]s -s -u '%[4]s:%[5]s' -d grant_type=client_credentials %[1]s/oauth2/token | sed 's/.*"access_token":"\([^"]*\)".*/\1/')
-  curl%[6]s -s -u '%[4]s:%[5]s' -d "token=$TOKEN" %[1]s/oauth2/introspect -w '\n'
-  curl%[6]s -s -u '%[4]s:%[5]s' -d "token=$TOKEN" %[1]s/oauth2/revoke -w '%%{http_code}\n'
-
-Ctrl-C stops it; the data stays.
-
-`, s.url, s.cfg.Data, s.creds.AdminToken, s.creds.ClientID, s.creds.ClientSecret, insecure)
-}

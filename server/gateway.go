@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -74,7 +73,7 @@ func RunGateway(ctx context.Context, cfg config.Gateway, process Process) error 
 	defer stop()
 	synced := make(chan error, 1) // receives when the SDK has saved its cache and ended
 	go func() { synced <- g.Run(run) }()
-	if err = startGatewayListeners(listeners, failed, process.Stdout, log); err == nil {
+	if err = startGatewayListeners(listeners, failed, process, log); err == nil {
 		select {
 		case <-ctx.Done():
 		case err = <-failed:
@@ -103,7 +102,7 @@ func RunGateway(ctx context.Context, cfg config.Gateway, process Process) error 
 
 // startGatewayListeners opens all configured addresses, serves them and prints the ready line. Each listener
 // sends its result to failed when it ends. If one address cannot be opened, no listener is served.
-func startGatewayListeners(listeners []gatewayListener, failed chan<- error, stdout io.Writer, log *slog.Logger) error {
+func startGatewayListeners(listeners []gatewayListener, failed chan<- error, process Process, log *slog.Logger) error {
 	listeners = slices.DeleteFunc(slices.Clone(listeners), func(l gatewayListener) bool { return l.addr == "" })
 	ready := map[string]string{"msg": "ready"}
 	var opened []net.Listener
@@ -125,7 +124,17 @@ func startGatewayListeners(listeners []gatewayListener, failed chan<- error, std
 	for i, l := range listeners {
 		go func() { failed <- l.serve(opened[i]) }()
 	}
-	if err := json.NewEncoder(stdout).Encode(ready); err != nil {
+	var err error
+	if process.Terminal {
+		text := "The gateway is running."
+		for _, l := range listeners {
+			text += "\n  " + l.key + ": " + ready[l.key]
+		}
+		_, err = fmt.Fprintln(process.Stdout, text)
+	} else {
+		err = json.NewEncoder(process.Stdout).Encode(ready)
+	}
+	if err != nil {
 		return fmt.Errorf("print the ready line: %w", err)
 	}
 	return nil

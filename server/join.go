@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/hex"
@@ -8,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -18,47 +20,89 @@ import (
 	"github.com/keyraft/keyraft/internal/config"
 )
 
-// findTimeout limits the request for a member's cluster address.
-const findTimeout = 5 * time.Second
+// findTimeout limits the request for a member's cluster address, and findDialTimeout its connection.
+const (
+	findTimeout     = 5 * time.Second
+	findDialTimeout = 3 * time.Second
+)
 
-// findMember returns a function that asks the API at the --join address for its node-to-node address. It
-// skips TLS verification there, because the later connection to the returned address is verified against the
-// CA pinned in the join token.
+// findMember returns a function that asks the API at the --join address for its node-to-node address.
 func findMember(api string) func(ctx context.Context, fingerprint [32]byte) (string, error) {
+	return func(ctx context.Context, fingerprint [32]byte) (string, error) {
+		member, err := askMember(ctx, api, fingerprint)
+		return member.clusterAddr, err
+	}
+}
+
+// foundMember holds the addresses of the member through which a node joins.
+type foundMember struct {
+	clusterAddr string
+	plainAPI    string // host:port of its API, if that has answered without TLS
+}
+
+// askMember asks the API at the --join address for its node-to-node address. It skips TLS verification there,
+// because the later connection to the returned address is verified against the CA pinned in the join token.
+func askMember(ctx context.Context, api string, fingerprint [32]byte) (member foundMember, err error) {
 	schemes := []string{""}
 	if !strings.Contains(api, "://") {
 		schemes = []string{"http://", "https://"}
 	}
 	client := &http.Client{
-		Timeout:       findTimeout,
-		Transport:     &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12}, DisableKeepAlives: true},
+		Timeout: findTimeout,
+		Transport: &http.Transport{
+			DialContext:     (&net.Dialer{Timeout: findDialTimeout}).DialContext,
+			TLSClientConfig: &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12}, DisableKeepAlives: true,
+		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
-	return func(ctx context.Context, fingerprint [32]byte) (addr string, err error) {
-		for _, scheme := range schemes {
-			at := scheme + strings.TrimSuffix(api, "/") + "/cluster/v1/port?ca=" + hex.EncodeToString(fingerprint[:])
-			if addr, err = fetchClusterAddr(ctx, client, at); err == nil {
-				return addr, nil
+	for _, scheme := range schemes {
+		base := scheme + strings.TrimSuffix(api, "/")
+		if member.clusterAddr, err = fetchClusterAddr(ctx, client, base+"/cluster/v1/port?ca="+hex.EncodeToString(fingerprint[:])); err == nil {
+			if at, err := url.Parse(base); err == nil && at.Scheme == "http" {
+				member.plainAPI = net.JoinHostPort(at.Hostname(), cmp.Or(at.Port(), "80"))
 			}
+			return member, nil
 		}
-		return "", fmt.Errorf("request the cluster address from %s: %w", api, err)
+		var failed *net.OpError
+		if errors.Is(err, errOtherCluster) || errors.As(err, &failed) && failed.Op == "dial" {
+			break // the other scheme would change nothing
+		}
 	}
+	return foundMember{}, fmt.Errorf("request the cluster address from %s: %w", api, err)
+}
+
+// joinHost returns the host in the value of --join.
+func joinHost(api string) string {
+	if !strings.Contains(api, "://") {
+		api = "http://" + api
+	}
+	at, err := url.Parse(api)
+	if err != nil {
+		return ""
+	}
+	return at.Hostname()
 }
 
 // errOtherCluster means that the member at --join belongs to a different cluster than the join token.
 var errOtherCluster = errors.New("the join token was made by another cluster than the one that --join names")
 
-// checkJoin rejects a join token that is malformed or is not for the cluster of the node at the address api
-// (E1). key names the setting that supplied the token. It is not an error if that node is unreachable.
-func checkJoin(ctx context.Context, api, key, token string) error {
+// checkJoin rejects a join token that is malformed or is not for the cluster of the node at --join (E1). It
+// returns that node's addresses. If that node is unreachable, it returns the address in the token.
+func checkJoin(ctx context.Context, cfg *config.Config) (foundMember, error) {
+	key, token, err := joinToken(cfg)
+	if err != nil {
+		return foundMember{}, err
+	}
 	t, err := ca.ParseJoinToken(token)
 	if err != nil {
-		return config.NewError(key, err.Error(), "create one on a member with 'keyraft operator join-token'")
+		return foundMember{}, config.NewError(key, err.Error(), "create one on a member with 'keyraft operator join-token'")
 	}
-	if _, err := findMember(api)(ctx, t.Fingerprint); errors.Is(err, errOtherCluster) {
-		return config.NewError(key, err.Error(), "create a token on a member of that cluster, or correct --join")
+	member, err := askMember(ctx, cfg.Join, t.Fingerprint)
+	if errors.Is(err, errOtherCluster) {
+		return foundMember{}, config.NewError(key, err.Error(), "create a token on a member of that cluster, or correct --join")
 	}
-	return nil
+	member.clusterAddr = cmp.Or(member.clusterAddr, t.Addr)
+	return member, nil
 }
 
 func fetchClusterAddr(ctx context.Context, client *http.Client, at string) (string, error) {

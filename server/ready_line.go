@@ -9,7 +9,8 @@ import (
 	"github.com/keyraft/keyraft/tokens"
 )
 
-// printReady prints the JSON line that announces the node's readiness and, with --dev, usage instructions.
+// printReady announces that the node serves. A terminal gets the welcome lines. Any other standard output gets
+// one line of JSON; with --dev, the welcome lines then go to standard error.
 func (s *Server) printReady() error {
 	issuer, err := s.services.SigningKeys.Issuer(s.node.LocalView(), tokens.DefaultTenant)
 	if err != nil {
@@ -43,7 +44,14 @@ func (s *Server) printReady() error {
 	if err != nil {
 		return err
 	}
-	if _, err := s.cfg.Stdout.Write(append(raw, '\n')); err != nil {
+	shown, _ := line["admin_token"].(string)
+	welcome := "\n" + s.formatWelcome(issuer, shown) + "\n"
+	out := append(raw, '\n')
+	if s.cfg.Terminal {
+		out = []byte(welcome)
+	}
+	defer s.cfg.heldLog.release()
+	if _, err := s.cfg.Stdout.Write(out); err != nil {
 		return fmt.Errorf("print the ready line: %w", err)
 	}
 	if s.adminTokenUnshown {
@@ -51,8 +59,8 @@ func (s *Server) printReady() error {
 			return fmt.Errorf("remove the saved admin token: %w", err)
 		}
 	}
-	if s.cfg.Dev {
-		s.printHelp()
+	if s.cfg.Dev && !s.cfg.Terminal {
+		_, _ = fmt.Fprint(s.cfg.Stderr, welcome) // nowhere left to report a failing standard error
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 // RunNode starts it again in this process, so that it rejoins without a supervisor (ADR 73). The API and the
 // operations port keep their addresses.
 func RunNode(ctx context.Context, cfg Config) error {
+	defer cfg.holdLog()()
 	for {
 		s, err := New(ctx, cfg)
 		if err != nil {

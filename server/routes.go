@@ -41,6 +41,7 @@ func (s *Server) buildHTTP() error {
 	web, err := portal.New(portal.Deps{
 		View: svc.View, Pipeline: svc.Pipeline, Clients: svc.Clients, Keys: svc.SigningKeys, Sealer: svc.Sealer, Revoker: svc.Revoker,
 		Now: s.cfg.Now, Operator: finder.LookupAdminToken, Origins: s.nodeOrigins, Files: webportal.Files(), OpenAPI: docs.OpenAPI,
+		SignedIn: svc.auditTokenSignIn,
 	})
 	if err != nil {
 		return err
@@ -178,6 +179,8 @@ func (s *Server) clusterOperations() adminapi.Cluster {
 			_, err := n.Backup(ctx, w)
 			return err
 		},
+		Quorum:     n.ReadQuorum,
+		Setup:      s.describeSetup(),
 		Metrics:    s.collectCounters,
 		ResetClock: s.resetClock,
 		RotateGossipKey: func(ctx context.Context, pool string) error {

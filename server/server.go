@@ -171,6 +171,9 @@ func (s *Server) openResources(ctx context.Context) error {
 	if fresh && !s.cfg.Bootstrap && s.cfg.Join == "" {
 		return config.NewError("bootstrap", "is off, and the data folder "+s.cfg.Data+" is empty", "create a cluster with --bootstrap, join one with --join ADDR --join-token TOKEN, or try Keyraft with --dev")
 	}
+	if err := s.chooseAddrs(ctx, fresh); err != nil {
+		return err
+	}
 	if err := readJSON(filepath.Join(s.cfg.Data, devFile), &s.creds); err != nil {
 		return fmt.Errorf("%w; it only holds the credentials that --dev prints, so you can delete it and start again", err)
 	}
@@ -271,7 +274,7 @@ func (s *Server) startNode(ctx context.Context) error {
 	if s.cfg.Join != "" {
 		c.FindMember = findMember(s.cfg.Join)
 	}
-	if err := s.planFirstStart(ctx, &c); err != nil {
+	if err := s.planFirstStart(&c); err != nil {
 		return err
 	}
 	node, err := cluster.Start(ctx, s.cfg.Hooks.changeNode(c))
@@ -294,21 +297,20 @@ func (s *Server) inUse(err error) error {
 }
 
 // planFirstStart configures c to join or bootstrap a cluster if the data folder is empty.
-func (s *Server) planFirstStart(ctx context.Context, c *cluster.Config) error {
+func (s *Server) planFirstStart(c *cluster.Config) error {
 	if hasState(s.cfg.Data) {
 		return nil
 	}
 	if s.cfg.Join != "" {
-		key, token, err := joinToken(&s.cfg.Config)
+		_, token, err := joinToken(&s.cfg.Config)
 		if err != nil {
-			return err
-		}
-		if err := checkJoin(ctx, s.cfg.Join, key, token); err != nil {
 			return err
 		}
 		c.Join = &cluster.JoinPlan{Token: token, Find: findMember(s.cfg.Join), SaveSealKeys: func(text string) error {
 			return writePrivate(filepath.Join(s.cfg.Data, sealKeyFile), []byte(text))
 		}}
+		c.Join.CheckBothWays = s.cfg.Hooks.Listen == nil
+		c.Join.MemberHost = joinHost(s.cfg.Join)
 		return nil
 	}
 	var err error
@@ -463,7 +465,7 @@ func (s *Server) becomeReady(ctx context.Context) error {
 	s.awaitMembership(ctx)
 	s.addrs.ClusterAddr = s.node.ClusterAddr()
 	s.addrs.GossipAddr, s.addrs.GatewayGossip = s.node.GossipAddrs()
-	if err := writeJSON(filepath.Join(s.cfg.Data, savedAddrsFile), s.addrs); err != nil {
+	if err := s.saveAddrs(); err != nil {
 		return err
 	}
 	if err := s.updateIssuer(ctx); err != nil {

@@ -50,7 +50,7 @@ func TestReadyLine(t *testing.T) {
 		}
 	}
 	w.await("lines to copy on standard error", func(context.Context) error {
-		if log := n.proc.ReadLog(); !strings.Contains(log, "/oauth2/introspect") || !strings.Contains(log, "curl") {
+		if log := n.proc.ReadLog(); !strings.Contains(log, "/portal") || !strings.Contains(log, "curl") {
 			return errors.New(log)
 		}
 		return nil

@@ -33,7 +33,7 @@ func TestARecognisedProduct(t *testing.T) {
 	found["name"] = "corp"
 	root.expectJSON(201, "POST", "/admin/v1/key-managers", found)
 	got := root.runCLI("key-manager", "check", "corp")
-	for _, part := range []string{advice, "the first key will show whether it may register clients"} {
+	for _, part := range []string{advice, "create a key for an application to test it"} {
 		if !strings.Contains(got.out, part) {
 			t.Errorf("the check doesn't say %q: %+v", part, got)
 		}

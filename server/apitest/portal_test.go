@@ -225,6 +225,8 @@ func (h *openAPISuite) checkPortal() {
 		h.check(apiCall{method: "GET", path: path, status: 200})
 		h.check(apiCall{method: "GET", path: path + "%ff", status: 400})
 	}
+	h.check(apiCall{method: "GET", path: "/", status: 303})
+	h.check(apiCall{method: "GET", path: "/", header: []string{"Content_Length", "1"}, status: 400})
 	h.check(apiCall{method: "GET", path: "/portal?x=%ff", status: 200})
 	h.check(apiCall{method: "GET", path: "/portal", header: []string{"Content_Length", "1"}, status: 400})
 	asset := regexp.MustCompile(`/portal/assets/index-[\w-]+\.js`).FindString(first.Body)

@@ -1,0 +1,34 @@
+package server
+
+import (
+	"context"
+
+	"github.com/keyraft/keyraft/audit"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/identity"
+)
+
+// checkPassword checks a password that a client sends instead of a browser, and audits a success. Such a
+// sign-in has no session, whose command could carry the audit row.
+func (s *Services) checkPassword(ctx context.Context, v *state.View, tenant, username, password, browser string) (*state.User, error) {
+	user, err := s.Users.Check(ctx, v, tenant, username, password, browser)
+	if err == nil {
+		s.Events.QueueSignIn(audit.SignInOf(user, httpapi.ClientIPFrom(ctx), "password"))
+	}
+	return user, err
+}
+
+// acceptTicket checks a Kerberos ticket at the token endpoint, and audits a success.
+func (s *Services) acceptTicket(ctx context.Context, v *state.View, tenant, realm string, token []byte) (*identity.TicketLogin, error) {
+	login, err := s.realms.Accept(ctx, v, tenant, realm, token)
+	if err == nil {
+		s.Events.QueueSignIn(audit.SignInOf(login.User, httpapi.ClientIPFrom(ctx), "kerberos"))
+	}
+	return login, err
+}
+
+// auditTokenSignIn audits that somebody has signed in to a tenant's portal with an admin token.
+func (s *Services) auditTokenSignIn(tenant, tokenID, address string) {
+	s.Events.QueueSignIn(audit.SignIn{Tenant: tenant, Actor: "token " + tokenID, Address: address, Via: "portal"})
+}
