@@ -25,13 +25,14 @@ func newAuditCommand(c console, dial dialer) *cobra.Command {
 // auditFilters lists the filter flags. Each is sent as the query parameter of the same name.
 var auditFilters = []struct{ name, help string }{
 	{"since", "earliest time, as Unix seconds or as 2026-12-19T08:00:00Z"}, {"until", "latest time, in the same format as --since"},
-	{"actor", "any part of the actor's name"}, {"action", "create, update, delete, refuse, lock …"}, {"kind", "kind of target: client, user, key manager …"}, {"target", "name or id of the target"},
+	{"actor", "any part of the actor's name, or a user's ID, or the client that a user has used"}, {"action", "create, update, delete, refuse, lock …"}, {"kind", "kind of target: client, user, key manager …"}, {"target", "name or id of the target"},
 }
 
 func addAuditFilters(cmd *cobra.Command) {
 	for _, f := range auditFilters {
 		cmd.Flags().String(f.name, "", f.help)
 	}
+	cmd.Flags().Bool("hide-logins", false, "leave out accepted and refused sign-ins")
 }
 
 // withAuditFilters returns path with the given filter flags as query parameters.
@@ -41,6 +42,9 @@ func withAuditFilters(cmd *cobra.Command, path string) string {
 		if value, err := cmd.Flags().GetString(f.name); err == nil && value != "" {
 			query.Set(f.name, value)
 		}
+	}
+	if hide, err := cmd.Flags().GetBool("hide-logins"); err == nil && hide {
+		query.Set("hide_logins", "true")
 	}
 	if len(query) > 0 {
 		path += "?" + query.Encode()
@@ -57,7 +61,7 @@ func newAuditListCommand(dial dialer) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return api.out.printTable(items, []column{{"SEQ", "seq", nil}, {"TIME", "time", formatUnixTime}, {"ACTOR", "actor", nil}, {"ACTION", "action", nil}, {"KIND", "kind", nil}, {"TARGET", "target", nil}, {"FROM", "address", nil}}, "no matching entries")
+			return api.out.printTable(items, []column{{"SEQ", "seq", nil}, {"TIME", "time", formatUnixTime}, {"ACTOR", "actor", nil}, {"ACTION", "action", nil}, {"KIND", "kind", nil}, {"TARGET", "target", nil}, {"FROM", "address", nil}, {"USER", "user", nil}, {"COUNT", "count", nil}}, "no matching entries")
 		}),
 	}
 	addAuditFilters(cmd)

@@ -44,6 +44,7 @@ func start() int {
 		Env:          os.LookupEnv,
 		Environ:      os.Environ(),
 		Interactive:  term.IsTerminal(int(os.Stdin.Fd())),
+		Terminal:     term.IsTerminal(int(os.Stdout.Fd())),
 		Redraw:       term.IsTerminal(int(os.Stderr.Fd())),
 		RetryTimeout: 10 * time.Second,
 	}, defaultDeps())
@@ -57,6 +58,7 @@ type console struct {
 	Env          func(name string) (string, bool)
 	Environ      []string      // "NAME=value", for config check
 	Interactive  bool          // In is a terminal, so commands may prompt
+	Terminal     bool          // Out is a terminal, so a server prints lines for people instead of JSON
 	Redraw       bool          // Err is a terminal, so the progress line may be redrawn
 	RetryTimeout time.Duration // how long to retry while the cluster returns 503
 }

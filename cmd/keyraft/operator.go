@@ -163,6 +163,7 @@ func removalConsequence(ctx context.Context, a *api, id string) (string, error) 
 	var ids []string
 	var target *node
 	voters := 0
+	down := 0 // among the voters that remain
 	for _, item := range items {
 		var n node
 		if err := json.Unmarshal(item, &n); err != nil {
@@ -171,6 +172,9 @@ func removalConsequence(ctx context.Context, a *api, id string) (string, error) 
 		ids = append(ids, n.ID)
 		if n.Suffrage == "voter" {
 			voters++
+		}
+		if n.Suffrage == "voter" && n.State == "unreachable" && n.ID != id {
+			down++
 		}
 		if n.ID == id {
 			target = &n
@@ -186,10 +190,15 @@ func removalConsequence(ctx context.Context, a *api, id string) (string, error) 
 	} else {
 		left := voters - 1
 		text += fmt.Sprintf(" leaves %d of %d voters", left, voters)
-		if left == 0 {
+		switch need := left/2 + 1; {
+		case left == 0:
 			text += ": the cluster ends."
-		} else {
-			text += fmt.Sprintf(": writes need %d of them, so %d more may fail.", left/2+1, left-left/2-1)
+		case left-down < need:
+			text += fmt.Sprintf(": writes need %d of them and only %d can be reached, so all writes stop.", need, left-down)
+		case down > 0:
+			text += fmt.Sprintf(": writes need %d of them and %d can be reached, so %d more may fail.", need, left-down, left-down-need)
+		default:
+			text += fmt.Sprintf(": writes need %d of them, so %d more may fail.", need, left-need)
 		}
 	}
 	if target.Role == "leader" {

@@ -76,6 +76,13 @@ func (p printer) printObject(answer json.RawMessage) error {
 	var b strings.Builder
 	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	for _, m := range members {
+		var warnings []json.RawMessage
+		if m.name == "warnings" && json.Unmarshal(m.value, &warnings) == nil && len(warnings) > 0 {
+			for _, w := range warnings { // sentences need a line each
+				_, _ = fmt.Fprintf(t, "warnings\t%s\n", formatCell(w))
+			}
+			continue
+		}
 		show := formatCell
 		if (strings.HasSuffix(m.name, "_at") || m.name == "signs_from") && !strings.HasPrefix(string(m.value), `"`) {
 			show = formatUnixTime // show timestamps in readable form

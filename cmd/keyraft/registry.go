@@ -56,7 +56,7 @@ func newRoleCommand(c console, dial dialer) *cobra.Command {
 		fields:    []resourceFlag{{"description", "description", "description of the role", false}},
 		columns:   []column{{"NAME", "name", nil}, {"DESCRIPTION", "description", nil}},
 		forceHelp: "delete the role even if it is in use; a scope that requires it stays restricted",
-		warning:   "Users lose the scopes that this role grants.",
+		warning:   "Users get no new tokens with the scopes that require this role. Access tokens that they already have stay valid until they expire.",
 	}.buildCommand(c, dial)
 }
 
@@ -66,7 +66,7 @@ func newGroupCommand(c console, dial dialer) *cobra.Command {
 		noun: "group", path: "/admin/v1/groups", example: "staff --role clerk",
 		fields:  []resourceFlag{{"description", "description", "description of the group", false}, {"role", "roles", "roles of its members", true}},
 		columns: []column{{"NAME", "name", nil}, {"ROLES", "roles", nil}, {"DESCRIPTION", "description", nil}},
-		warning: "Its members lose the roles that this group grants.",
+		warning: "Its members lose the roles that this group grants. Access tokens that they already have stay valid until they expire.",
 	}.buildCommand(c, dial)
 }
 

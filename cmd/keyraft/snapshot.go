@@ -40,7 +40,7 @@ need the cluster's sealing key to restore it.`,
 			if api.out.json {
 				return api.out.value(map[string]any{"file": args[0], "bytes": size})
 			}
-			return api.out.write(fmt.Sprintf("saved %s (%s)\n", args[0], humanBytes(size)))
+			return api.out.write(fmt.Sprintf("saved %s (%s)\nA restore on other machines also needs the cluster's sealing key (seal.key_file, or seal.key in the data folder).\nThe file does not contain that key. Keep a copy of the key in a separate place.\n", args[0], humanBytes(size)))
 		}),
 	}
 }

@@ -37,7 +37,7 @@ func TestSnapshotSave(t *testing.T) {
 	path := filepath.Join(dir, "a.snap")
 	n := newFakeNode(t, map[string][]fakeResponse{"GET /admin/v1/cluster/snapshot": {{200, snapshotText, nil}, {200, snapshotText[:10], nil}}})
 	got := n.runCLI(t, snapshotCall("save", path))
-	if got.code != 0 || !strings.Contains(got.out, "saved "+path+" (28 B)") {
+	if got.code != 0 || !strings.Contains(got.out, "saved "+path+" (28 B)") || !strings.Contains(got.out, "needs the cluster's sealing key") {
 		t.Fatalf("exit code %d: %s%s", got.code, got.out, got.err)
 	}
 	text, err := os.ReadFile(path)

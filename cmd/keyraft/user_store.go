@@ -135,6 +135,8 @@ func printCheckReport(a *api, answer json.RawMessage) error {
 		mark := "ok   "
 		if !s.OK {
 			mark, failed = "WRONG", failed+1
+		} else if s.Fix != "" { // untested, or in need of attention
+			mark = "note "
 		}
 		fmt.Fprintf(&b, "%s  %s: %s\n", mark, oneLine(s.Step), oneLine(s.Detail))
 		if s.Fix != "" {

@@ -20,8 +20,8 @@ func defaultDeps() deps {
 }
 
 // runServer runs a node until ctx is canceled.
-func runServer(ctx context.Context, cfg config.Config, _ config.Settings, io console) error {
-	node := server.Config{Config: cfg, Process: newProcess(io)}
+func runServer(ctx context.Context, cfg config.Config, settings config.Settings, io console) error {
+	node := server.Config{Config: cfg, Origins: settings, Process: newProcess(io)}
 	if err := injectFaults(&node, io); err != nil {
 		return err
 	}
@@ -34,7 +34,7 @@ func runGateway(ctx context.Context, cfg config.Gateway, _ config.Settings, io c
 }
 
 func newProcess(io console) server.Process {
-	return server.Process{Version: readVersion().Version, Stdout: io.Out, Stderr: io.Err, Environ: io.Environ}
+	return server.Process{Version: readVersion().Version, Stdout: io.Out, Stderr: io.Err, Environ: io.Environ, Terminal: io.Terminal}
 }
 
 // inspectSnapshot verifies a snapshot stream and returns its header and row count.
