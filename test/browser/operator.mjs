@@ -248,6 +248,8 @@ test('the leader dies under the open page: it goes on by itself from another nod
   assert.ok(window.url().startsWith(address))
   const row = (id) => window.getByRole('row').filter({ hasText: id })
   await row(leader).getByText('not reachable').waitFor()
+  await window.getByRole('alert').filter({ hasText: 'The next failure stops all writes' }).getByText(`Only 2 of 3 voters answer. Start or replace ${leader}.`).waitFor()
+  await row(leader).getByRole('cell', { name: /^\d+ (ms|secs?|mins?)$/ }).waitFor() // its last contact
   await window.waitForFunction((dead) => ![dead, 'none now'].includes([...document.querySelectorAll('p')].find((p) => p.textContent === 'Leader').nextSibling.textContent), leader)
   // Points keep arriving: they tell of tokens that are given now.
   const end = new AbortController()
@@ -265,6 +267,8 @@ test('the leader dies under the open page: it goes on by itself from another nod
   await heading(window, 'Cluster') // signed in there, too: the browser tells nodes of one host apart by port, cookies don't
   assert.ok(!window.url().startsWith(address))
   await window.getByText('not reachable').waitFor()
+  await window.getByRole('link', { name: 'Overview', exact: true }).click()
+  await window.getByRole('alert').filter({ hasText: 'The next failure stops all writes' }).getByRole('link', { name: 'Show the nodes' }).click()
   await window.getByRole('button', { name: 'Add a node' }).click()
   await window.getByRole('button', { name: 'Create join command' }).click()
   await window.locator('pre', { hasText: 'join-token' }).waitFor({ timeout: 60_000 }) // a write, by the new leader

@@ -37,14 +37,14 @@ const Access = () => {
         <Listing of={['roles']} ask={(page, signal) => call('get', '/admin/v1/roles', { query: page, signal })} search={t('common.search_names')} rowKey={(r) => r.name} empty={t('access.roles_empty')} columns={[
           { head: t('common.name'), cell: (now) => name({ kind: 'role', now }) },
           { head: t('common.description'), cell: (r) => r.description ?? '' },
-          { head: `!${t('common.actions')}`, end: true, cell: (r) => <Danger subtle label={t('common.delete')} title={r.name} text={t('access.delete_role')} force={t('access.delete_role_used')} act={({ force }) => call('delete', '/admin/v1/roles/{id}', { path: { id: idOf(r.name) }, query: { force } })} changes={lists} /> },
+          { head: `!${t('common.actions')}`, end: true, cell: (r) => r.name === 'admin' ? t('access.built_in') : <Danger subtle label={t('common.delete')} title={r.name} text={`${t('access.delete_role')} ${t('access.tokens_stay')}`} force={t('access.delete_role_used')} act={({ force }) => call('delete', '/admin/v1/roles/{id}', { path: { id: idOf(r.name) }, query: { force } })} changes={lists} /> },
         ]} />
       </Section>
       <Section title={t('access.groups')} actions={<Button size="xs" onClick={() => choose({ kind: 'group' })}>{t('access.new_group')}</Button>}>
         <Listing of={['groups']} ask={(page, signal) => call('get', '/admin/v1/groups', { query: page, signal })} search={t('common.search_names')} rowKey={(g) => g.name} empty={t('access.groups_empty')} columns={[
           { head: t('common.name'), cell: (now) => name({ kind: 'group', now }) },
           { head: t('access.gives'), cell: (g) => (g.roles ?? []).join(', ') },
-          { head: `!${t('common.actions')}`, end: true, cell: (g) => <Danger subtle label={t('common.delete')} title={g.name} text={t('access.delete_group')} act={(query) => call('delete', '/admin/v1/groups/{id}', { path: { id: idOf(g.name) }, query })} changes={lists} /> },
+          { head: `!${t('common.actions')}`, end: true, cell: (g) => <Danger subtle label={t('common.delete')} title={g.name} text={`${t('access.delete_group')} ${t('access.tokens_stay')}`} act={(query) => call('delete', '/admin/v1/groups/{id}', { path: { id: idOf(g.name) }, query })} changes={lists} /> },
         ]} />
       </Section>
       {chosen?.kind === 'scope' && <Scope now={chosen.now} onClose={shut} />}

@@ -1,4 +1,4 @@
-import { Button, Code, Group, SimpleGrid, Stack, Text, TextInput } from '@mantine/core'
+import { Button, Checkbox, Code, Group, SimpleGrid, Stack, Text, TextInput } from '@mantine/core'
 import { useState, type ChangeEvent } from 'react'
 import { call, save, stamp } from '../api/client'
 import { Failure, Listing, Page, useAct } from '../parts/parts'
@@ -17,7 +17,8 @@ const Audit = () => {
   const t = useText()
   const [typed, setTyped] = useState<Filter>({})
   const [asked, setAsked] = useState<Filter>({})
-  const query = new URLSearchParams(asked).toString()
+  const [hideLogins, setHideLogins] = useState(false)
+  const query = new URLSearchParams({ ...asked, ...(hideLogins && { hide_logins: 'true' }) }).toString()
   const download = useAct(() => save(`/admin/v1/audit/export${query && `?${query}`}`, `keyraft-audit-${stamp()}.ndjson`), [])
   const field = (name: keyof Filter) => ({ label: t(`audit.${name}`), value: typed[name] ?? '', onChange: (e: ChangeEvent<HTMLInputElement>) => setTyped({ ...typed, [name]: e.currentTarget.value }) })
   return (
@@ -29,12 +30,12 @@ const Audit = () => {
             {times.map((name) => <TextInput key={name} type="datetime-local" max="9999-12-31T23:59" {...field(name)} />)}
             {filters.map((name) => <TextInput key={name} {...field(name)} />)}
           </SimpleGrid>
-          <Group><Button type="submit" variant="light">{t('common.search')}</Button></Group>
+          <Group><Button type="submit" variant="light">{t('common.search')}</Button><Checkbox label={t('audit.hide_logins')} checked={hideLogins} onChange={(e) => setHideLogins(e.currentTarget.checked)} /></Group>
         </Stack>
       </form>
-      <Listing of={['audit', asked]} ask={(page, signal) => call('get', '/admin/v1/audit', { query: { ...asked, ...page }, signal })} rowKey={(r) => String(r.seq)} empty={t('audit.empty')} columns={[
+      <Listing of={['audit', asked, hideLogins]} ask={(page, signal) => call('get', '/admin/v1/audit', { query: { ...asked, ...(hideLogins && { hide_logins: true }), ...page }, signal })} rowKey={(r) => String(r.seq)} empty={t('audit.empty')} columns={[
         { head: t('audit.time'), cell: (r) => moment(t, r.time) },
-        { head: t('audit.actor'), cell: (r) => <>{r.actor}<Text size="xs" c="dimmed">{r.address}</Text></> },
+        { head: t('audit.actor'), cell: (r) => <>{r.actor}<Text size="xs" c="dimmed">{[r.address, r.client && t('audit.through', { client: r.client })].filter(Boolean).join(', ')}</Text></> },
         { head: t('audit.what'), cell: (r) => <What row={r} /> },
       ]} />
     </Page>
@@ -47,7 +48,9 @@ const read = () => call('get', '/admin/v1/audit')
 
 /** What summarises an audit row in one line, and shows the changed fields on request. */
 const What = ({ row }: { row: Row }) => {
-  const line = [row.action, row.kind, row.target, row.count && `× ${row.count}`].filter(Boolean).join(' ')
+  const t = useText()
+  const what = row.action === 'accept' && row.kind === 'login' ? [t('audit.signed_in')] : [row.action, row.kind, row.target, row.user && `(${row.user})`]
+  const line = [...what, row.count && `× ${row.count}`].filter(Boolean).join(' ')
   const names = [...new Set([...Object.keys(row.before ?? {}), ...Object.keys(row.after ?? {})])]
   if (!names.length) return line
   const show = (v: unknown) => (v === undefined ? '–' : typeof v === 'string' ? v : JSON.stringify(v))

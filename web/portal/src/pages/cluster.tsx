@@ -7,6 +7,7 @@ import type { components } from '../api/schema'
 import { AdminTokens } from '../parts/admin-tokens'
 import { Copyable, Danger, Dialog, Failure, Loading, Page, Rows, Section, Submit, useAct } from '../parts/parts'
 import { Plot, type Line } from '../parts/plot'
+import { QuorumWarning } from '../parts/quorum'
 import { Rotation } from '../parts/rotation'
 import { useWork } from '../parts/work'
 import { count, moment, span, useText } from '../text/text'
@@ -75,7 +76,7 @@ const Cluster = () => {
   return (
     <Page title={t('cluster.title')} intro={t('cluster.intro')} actions={<Button onClick={() => setJoining(true)}>{t('cluster.join')}</Button>}>
       {from !== 'here' && <Lost teller={from === 'elsewhere' ? s.node_id : undefined} nodes={nodes.filter((n) => n.state !== 'unreachable').map((n) => n.api_addr)} />}
-      {!s.leader_id && <Alert color="red" variant="light" role="alert">{t('cluster.quorum_lost')}</Alert>}
+      <QuorumWarning status={s} />
       <SimpleGrid cols={{ base: 2, md: 4 }}>
         <Figure name={t('cluster.leader')} value={s.leader_id || t('cluster.none')} />
         <Figure name={t('cluster.term')} value={count(t, s.term)} />
@@ -88,8 +89,8 @@ const Cluster = () => {
         { head: t('cluster.node'), cell: (n) => <><Text size="sm" fw={n.role === 'leader' ? 700 : 400}>{n.id}</Text><Text size="xs" c="dimmed">{n.api_addr}</Text></> },
         { head: t('common.status'), cell: (n) => <Badge variant="light" color={colours[n.state]} title={n.reason}>{t(`cluster.state.${n.state}`)}</Badge> },
         { head: t('cluster.votes'), cell: (n) => (n.suffrage === 'voter' ? t('common.yes') : t('common.no')) },
-        { head: t('cluster.lag'), end: true, cell: (n) => count(t, Math.max(0, s.commit_index - n.applied_index)) },
-        { head: t('cluster.contact'), end: true, cell: (n) => (n.last_contact_ms < 0 ? t('common.never') : span(t, n.last_contact_ms)) },
+        { head: t('cluster.lag'), end: true, cell: (n) => (n.role === 'unknown' ? '–' : count(t, Math.max(0, s.commit_index - n.applied_index))) },
+        { head: t('cluster.contact'), end: true, cell: (n) => (n.last_contact_ms < 0 ? t('cluster.contact_unknown') : span(t, n.last_contact_ms)) },
         { head: t('cluster.disk'), end: true, cell: (n) => (n.disk_size_bytes ? <Text size="sm" fw={scarce(n) ? 700 : 400} c={scarce(n) ? 'var(--mantine-color-red-light-color)' : undefined}>{t('cluster.disk_free', { free: gibibytes(t.language, n.disk_free_bytes ?? 0), whole: gibibytes(t.language, n.disk_size_bytes) })}</Text> : '') },
         { head: t('cluster.version'), cell: (n) => n.version ?? '' },
         {
@@ -154,7 +155,13 @@ const Join = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => 
   }
   return (
     <Dialog opened={opened} title={t('cluster.join')} onClose={shut}>
-      {make.data ? <Stack><Text>{t('cluster.join_help')}</Text><Copyable label={t('cluster.join')} value={make.data.command} /></Stack> : (
+      {make.data ? (
+        <Stack>
+          <Text>{t('cluster.join_help')}</Text>
+          <Copyable label={t('cluster.join')} value={make.data.command} />
+          {make.data.warnings?.map((warning) => <Alert key={warning} color="yellow" variant="light" role="note">{warning[0].toUpperCase() + warning.slice(1)}</Alert>)}
+        </Stack>
+      ) : (
         <form onSubmit={(e) => { e.preventDefault(); make.mutate() }}>
           <Stack>
             <Checkbox label={t('cluster.join_voter')} description={t('cluster.join_voter_help')} checked={votes} onChange={(e) => setVotes(e.currentTarget.checked)} />
@@ -204,8 +211,9 @@ const Keys = () => {
 const Backups = ({ all }: { all: Backup[] }) => {
   const t = useText()
   const [file, setFile] = useState<File | null>(null)
+  const [foreign, setForeign] = useState(false)
   const download = useAct(() => saveLarge('/admin/v1/cluster/snapshot', `keyraft-${stamp()}.snapshot`), [])
-  const restore = useWork('restore', (body: File) => send('/admin/v1/cluster/snapshot', { method: 'POST', headers: { 'Content-Type': 'application/octet-stream' }, body }), ['everything'])
+  const restore = useWork('restore', (body: File) => send(`/admin/v1/cluster/snapshot${foreign ? '?foreign=true' : ''}`, { method: 'POST', headers: { 'Content-Type': 'application/octet-stream' }, body }), ['everything'])
   const size = (bytes: number) => (bytes < 2 ** 20 ? `${count(t, Math.ceil(bytes / 2 ** 10))} KiB` : `${(bytes / 2 ** 20).toLocaleString(t.language, { maximumFractionDigits: 1 })} MiB`)
   const way = (b: Backup) => {
     if (b.state === 'failed') return `${t(b.kind === 'save' ? 'cluster.download' : 'cluster.restore')}: ${b.error}`
@@ -217,11 +225,13 @@ const Backups = ({ all }: { all: Backup[] }) => {
   return (
     <Section title={t('cluster.snapshot')} intro={t('cluster.snapshot_help')}>
       <Stack>
+        <Text size="sm">{t('cluster.snapshot_key')}</Text>
         <Group>
           <Button variant="light" loading={download.isPending} onClick={() => download.mutate()}>{t('cluster.download')}</Button>
           <FileButton onChange={setFile}>{(props) => <Button {...props} variant="default">{file?.name ?? t('cluster.restore')}</Button>}</FileButton>
-          {file && <Danger label={t('cluster.restore')} title={t('cluster.restore')} text={t('cluster.restore_help')} word={file.name} act={async () => void restore.begin(file)} changes={[]} done={() => setFile(null)} />}
+          {file && <Danger label={t('cluster.restore')} title={t('cluster.restore')} text={t('cluster.restore_help')} word={file.name} act={async () => void restore.begin(file)} changes={[]} done={() => { setFile(null); setForeign(false) }} />}
         </Group>
+        {file && <Checkbox label={t('cluster.restore_foreign')} description={t('cluster.restore_foreign_help')} checked={foreign} onChange={(e) => setForeign(e.currentTarget.checked)} />}
         <Stack gap="xs" role="status">
           {all.map((b) => (
             <div key={`${b.node_id} ${b.id}`}>

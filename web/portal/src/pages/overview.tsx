@@ -3,6 +3,7 @@ import { useQuery } from '@tanstack/react-query'
 import { Link } from 'wouter'
 import { call } from '../api/client'
 import { Page, State } from '../parts/parts'
+import { QuorumWarning } from '../parts/quorum'
 import { useRights } from '../parts/session'
 import type { Key } from '../text/en'
 import { useText } from '../text/text'
@@ -25,9 +26,11 @@ const steps: Step[] = [
 const Overview = () => {
   const t = useText()
   const rights = useRights()
+  const status = useQuery({ queryKey: ['cluster', 'status'], enabled: rights.cluster, refetchInterval: 5000, queryFn: ({ signal }) => call('get', '/admin/v1/cluster/status', { signal }) })
   const mine = steps.filter((s) => rights[s.who])
   return (
     <Page title={t('overview.title')} intro={t(mine.length ? 'overview.intro' : 'overview.nothing')}>
+      <QuorumWarning status={status.data} link />
       <SimpleGrid cols={{ base: 1, sm: 2, lg: 3 }}>{mine.map((s, i) => <One key={s.to} of={s} number={i + 1} />)}</SimpleGrid>
     </Page>
   )

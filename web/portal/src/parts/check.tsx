@@ -5,6 +5,9 @@ import { Failure, Section, useAct } from './parts'
 
 type Step = { step: string; ok: boolean; detail?: string; fix?: string }
 
+/** mark gives a tick only to a step that is proven. A step that is ok but has advice is untested or needs attention. */
+const mark = (s: Step) => (!s.ok ? '✗' : s.fix ? '!' : '✓')
+
 /** Check asks the server to test an external service, and shows each step's result with advice. */
 export const Check = ({ intro, act, children }: { intro: string; act: () => Promise<Step[]>; children?: ReactNode }) => {
   const t = useText()
@@ -16,10 +19,11 @@ export const Check = ({ intro, act, children }: { intro: string; act: () => Prom
       {check.data && (
         <List role="status" listStyleType="none">
           {check.data.map((s) => (
-            <List.Item key={s.step}><Text span size="sm" fw={600}>{s.ok ? '✓' : '✗'} {s.step}</Text> <Text span size="sm">{s.detail}</Text>{s.fix && <Text size="sm" c="dimmed">{s.fix}</Text>}</List.Item>
+            <List.Item key={s.step}><Text span size="sm" fw={600}>{mark(s)} {s.step}</Text> <Text span size="sm">{s.detail}</Text>{s.fix && <Text size="sm" c="dimmed">{s.fix}</Text>}</List.Item>
           ))}
         </List>
       )}
+      {check.data?.every((s) => s.ok) && check.data.some((s) => s.fix) && <Text size="sm" mt="xs">{t('check.notes')}</Text>}
     </Section>
   )
 }

@@ -55,7 +55,7 @@ export const identity = {
   'access.claims_help': 'Was eine Anwendung von einem Benutzer erfährt, der ihn erlaubt.',
   'access.role_help': 'Benutzer bekommen Rollen auf ihrer eigenen Seite oder durch eine Gruppe.',
   'access.delete_scope': 'Sein Eintrag geht, und mit ihm die Rollen, die er braucht. Danach darf ihn jeder Benutzer haben, wenn die Token-Regeln nicht registrierte Scopes nicht ablehnen.',
-  'access.delete_role': 'Wer sie hat, verliert sofort, was sie erlaubt.',
+  'access.delete_role': 'Benutzer mit dieser Rolle erhalten keine neuen Tokens mit den Scopes, die sie verlangen.',
   'access.delete_role_used': 'Löschen; Scopes, die sie nennen, bleiben zu',
   'access.delete_group': 'Ihre Mitglieder verlieren die Rollen, die sie gibt.',
 

@@ -2,6 +2,7 @@ import { agents } from './de-agents'
 import { apiKeys } from './de-api-keys'
 import { crossApp } from './de-cross-app'
 import { documents } from './de-documents'
+import { operations } from './de-operations'
 import { identity } from './de-identity'
 import { mcp } from './de-mcp'
 
@@ -10,6 +11,7 @@ export const de: Record<string, string> = {
   ...apiKeys,
   ...crossApp,
   ...documents,
+  ...operations,
   ...identity,
   ...mcp,
 

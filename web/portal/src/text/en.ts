@@ -2,6 +2,7 @@ import { agents } from './en-agents'
 import { apiKeys } from './en-api-keys'
 import { crossApp } from './en-cross-app'
 import { documents } from './en-documents'
+import { operations } from './en-operations'
 import { identity } from './en-identity'
 import { mcp } from './en-mcp'
 
@@ -12,6 +13,7 @@ export const en = {
   ...apiKeys,
   ...crossApp,
   ...documents,
+  ...operations,
   ...identity,
   ...mcp,
 

@@ -1,0 +1,19 @@
+import { Alert, Anchor } from '@mantine/core'
+import { Link } from 'wouter'
+import type { components } from '../api/schema'
+import { useText } from '../text/text'
+
+/** QuorumWarning warns if the cluster has lost its leader, or cannot lose another voter. `link` adds the way to the cluster page. */
+export const QuorumWarning = ({ status, link }: { status?: components['schemas']['Status']; link?: boolean }) => {
+  const t = useText()
+  if (!status) return null
+  const more = link && <> <Anchor component={Link} href="/cluster" size="sm" c="inherit" underline="always">{t('quorum.open')}</Anchor></>
+  if (!status.leader_id) return <Alert color="red" variant="light" role="alert">{t('cluster.quorum_lost')}{more}</Alert>
+  const { voters = 0, spare_voters: spare = 1, missing_voters: missing = [] } = status
+  if (voters < 2 || spare > 0) return null
+  return (
+    <Alert color="yellow" variant="light" role="alert" title={t('quorum.title')}>
+      {missing.length ? t('quorum.missing', { answering: voters - missing.length, voters, missing: missing.join(', ') }) : t('quorum.two')}{more}
+    </Alert>
+  )
+}
