@@ -44,10 +44,10 @@ groups:
           runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftNoLeader.md
 
       - alert: KeyraftNoSpareVoter
-        # With even fewer ready voters, KeyraftNoLeader fires instead.
+        # With even fewer ready voters, KeyraftNoLeader fires instead. A cluster of two voters always needs both.
         expr: |
           cluster:keyraft_voters_ready:sum == floor(max by (cluster, job) (keyraft_voters) / 2) + 1
-            and max by (cluster, job) (keyraft_voters) >= 3
+            and max by (cluster, job) (keyraft_voters) >= 2
         for: 5m
         labels: {severity: critical}
         annotations:

@@ -109,6 +109,20 @@ tests:
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 14m, exp_samples: []}
 
+  - name: a cluster of two voters has no spare voter
+    interval: 15s
+    input_series:
+      - {series: 'keyraft_ready{job="keyraft", instance="n1"}', values: '1x60'}
+      - {series: 'keyraft_ready{job="keyraft", instance="n2"}', values: '1x60'}
+      - {series: 'keyraft_voter{job="keyraft", instance="n1"}', values: '1x60'}
+      - {series: 'keyraft_voter{job="keyraft", instance="n2"}', values: '1x60'}
+      - {series: 'keyraft_voters{job="keyraft", instance="n1"}', values: '2x60'}
+    promql_expr_test:
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 14m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="KeyraftNoSpareVoter", alertstate="firing", job="keyraft", severity="critical"}', value: 1}
+
   - name: non-voters do not count as spare voters
     interval: 15s
     input_series:
