@@ -193,7 +193,7 @@ func redactedFields(m protoreflect.Message) map[string]any {
 
 // isSecretField reports whether the named field holds a secret, such as a password or a token.
 func isSecretField(name protoreflect.Name) bool {
-	return name == "keytab" || strings.HasSuffix(string(name), "password") || strings.HasSuffix(string(name), "secret") || strings.HasSuffix(string(name), "_token")
+	return name == "keytab" || name == "phc" || strings.HasSuffix(string(name), "password") || strings.HasSuffix(string(name), "secret") || strings.HasSuffix(string(name), "_token")
 }
 
 func redactedValue(f protoreflect.FieldDescriptor, value protoreflect.Value) any {

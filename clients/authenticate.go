@@ -41,8 +41,8 @@ func (r *Request) HasCredential() bool {
 // String returns a text that is safe to log because it omits the credentials.
 func (r Request) String() string { return "credentials of client " + r.ID + " " + hiddenSecret }
 
-// AuthenticatorConfig configures OAuth client authentication. Only ClientCAs, Remote, OldAudience and Proven
-// are optional.
+// AuthenticatorConfig configures OAuth client authentication. Only ClientCAs, Remote, OldAudience, Proven
+// and VerifySlowHash are optional.
 type AuthenticatorConfig struct {
 	Propose command.Propose
 	View    state.ViewFunc
@@ -64,6 +64,8 @@ type AuthenticatorConfig struct {
 	OldAudience func(ctx context.Context, client *state.Client)
 	// Proven, if set, is called for each client that has presented a valid secret or assertion.
 	Proven func(ctx context.Context, client *state.Client, bySecret bool)
+	// VerifySlowHash checks a secret against an imported bcrypt or PBKDF2 hash. If nil, no such hash matches.
+	VerifySlowHash func(ctx context.Context, tenant, stored, secret string) (bool, error)
 }
 
 // Authenticator checks client credentials.
@@ -258,6 +260,9 @@ func (a *Authenticator) verifyCredentials(ctx context.Context, v *state.View, r 
 		}
 		if takesSecretEitherWay(client) {
 			method = oauth.AuthMethod(client.GetAuthMethod())
+		}
+		if err == nil && !ok && client.GetAuthMethod() == string(method) && hasSlowHash(client) {
+			ok, err = a.verifySlowHash(ctx, v, client, c, now)
 		}
 	case oauth.AuthPrivateKeyJWT, oauth.AuthSecretJWT:
 		return a.verifyAssertion(ctx, v, client, c)

@@ -33,7 +33,7 @@ func (r *Registry) PreviewRegistration(v *state.View, tenant string, old *state.
 	case old == nil && taken && reg.ClientID != "":
 		p.Problems = append(p.Problems, &FieldError{"client_id", l10n.New("a client with this id is already registered; choose another id")})
 	}
-	rules := append(whole.rulesFor(old, r.cfg.Grants), func() error { return named.checkCopy(old) }, func() error { return checkImported(whole.AuthMethod, has) }, func() error {
+	rules := append(whole.rulesFor(old, r.cfg.Grants), func() error { return named.checkCopy(old) }, func() error { return checkImported(v, whole.AuthMethod, has) }, func() error {
 		_, err := r.buildClient(v, tenant, old, &named) // repeats the first problem, or finds a remaining one
 		return err
 	})
@@ -83,6 +83,10 @@ func (r *Registration) collectWarnings() []*FieldError {
 // Describe converts a stored client to its API form, with the warnings that depend on the tenant's scopes.
 func Describe(v *state.View, c *state.Client) *Registered {
 	out := FromClient(c)
+	if hasSlowHash(c) {
+		w := l10n.New("client_secret: the secret still has the slow hash of another server; its first use replaces the hash, unless the secret has fewer than 20 characters")
+		out.Warnings = append(out.Warnings, w.String())
+	}
 	for _, name := range c.GetScopes() {
 		if _, registered := v.Scope(c.GetTenant(), name); !registered && (name == "groups" || name == "roles") {
 			w := l10n.Format("scope: the scope %s releases no claim until the tenant defines it; run 'keyraft scope create %s --claim %s'", name, name, name)

@@ -78,7 +78,7 @@ func (r *Registry) ImportClient(ctx context.Context, v *state.View, tenant strin
 	}
 	c, err := r.buildClient(v, tenant, nil, &named)
 	if err == nil {
-		err = checkImported(c.GetAuthMethod(), has)
+		err = checkImported(v, c.GetAuthMethod(), has)
 	}
 	if err != nil {
 		return nil, err

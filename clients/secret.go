@@ -40,9 +40,9 @@ type generator struct {
 	imported Secret // the existing secret of an imported client
 }
 
-// Secret is a client secret imported from another server: either the text or its unsalted SHA-256 in hex, as
-// WSO2 stores it. The zero value means no secret.
-type Secret struct{ Text, SHA256 string }
+// Secret is a client secret imported from another server: the text, its unsalted SHA-256 in hex as WSO2
+// stores it, or a hash that seal.CheckSecretHash accepts. The zero value means no secret.
+type Secret struct{ Text, SHA256, SlowHash string }
 
 // String hides the secret.
 func (Secret) String() string { return hiddenSecret }
@@ -86,16 +86,23 @@ func (m generator) newSecret(now time.Time) (string, *state.SecretHash) {
 	}
 	name := m.bytes("client secret id")
 	hash := seal.HashDigest(m.hash, &digest)
-	return text, &state.SecretHash{
-		Id: base64.RawURLEncoding.EncodeToString(name[:6]), Hash: hash[:], KeyVersion: m.version, CreatedAt: now.UnixMilli(),
+	row := &state.SecretHash{Id: base64.RawURLEncoding.EncodeToString(name[:6]), KeyVersion: m.version, CreatedAt: now.UnixMilli()}
+	if m.imported.SlowHash != "" {
+		row.Phc = m.imported.SlowHash
+		return "", row
 	}
+	row.Hash = hash[:]
+	return text, row
 }
 
 // minSecret is the minimum length of an imported secret. Secrets are stored with a fast hash, so a short one
 // could be found by brute force. WSO2 secrets have 28 characters.
 const minSecret = 20
 
-func checkImported(method string, has Secret) error {
+func checkImported(v *state.View, method string, has Secret) error {
+	if has.SlowHash != "" {
+		return checkSlowHash(v, method, has)
+	}
 	field := "client_secret"
 	if has.SHA256 != "" {
 		field = "client_secret_sha256"

@@ -177,7 +177,7 @@ func (u *Users) applyPassword(ctx context.Context, v *state.View, tenant string,
 		return false, fieldErrorf("password_hash", "the hash is too expensive to verify; the limits are 1500000 iterations for PBKDF2, and 65536 KiB of memory, 10 passes and 4 lanes for argon2id; give the user a new password")
 	}
 	if err != nil {
-		return false, fieldErrorf("password_hash", "must be a PHC string of argon2id, pbkdf2-sha256, pbkdf2-sha512, sha256 or sha512 with a salt of 8 to 64 bytes; for other hashes, give the user a new password")
+		return false, fieldErrorf("password_hash", "must be a PHC string of argon2id, pbkdf2-sha1, pbkdf2-sha256, pbkdf2-sha512, sha256 or sha512 with a salt of 8 to 64 bytes; for other hashes, give the user a new password")
 	}
 	u.setHash(row, p.PasswordHash)
 	return true, nil

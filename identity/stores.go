@@ -7,6 +7,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/seal"
 )
 
 // store is a source of users: the built-in store or a directory.
@@ -195,10 +196,14 @@ func (b builtin) verifyPassword(ctx context.Context, v *state.View, name, passwo
 		stored = user.GetPassword()
 	}
 	folded, err := foldPassword(password)
+	unusual := err == nil && folded != password
 	if err != nil {
 		folded = randomID() // never matches, and costs the same as any wrong password
 	}
 	right, fresh, err := b.cfg.Passwords.Verify(ctx, b.tenant, stored, folded)
+	if err == nil && !right && unusual && seal.NeedsRehash(stored) {
+		right, fresh, err = b.verifyAsTyped(ctx, b.tenant, stored, password, folded)
+	}
 	switch {
 	case err != nil:
 		return passwordMatch{}, err

@@ -236,6 +236,9 @@ func (s *Services) buildClients() (err error) {
 		Proven: func(ctx context.Context, client *state.Client, bySecret bool) {
 			httpapi.NoteCaller(ctx, client.GetTenant(), client.GetId(), bySecret)
 		},
+		VerifySlowHash: func(ctx context.Context, tenant, stored, secret string) (bool, error) {
+			return s.Passwords.VerifySecret(ctx, tenant, stored, secret) // a later step builds the pool
+		},
 		OldAudience: func(ctx context.Context, client *state.Client) {
 			s.Events.CountDaily(audit.Event{
 				Tenant: client.GetTenant(), Actor: "client " + client.GetId(), Action: "accept", Kind: "assertion for the token endpoint", Address: httpapi.ClientIPFrom(ctx),

@@ -3,10 +3,12 @@ package main
 import (
 	"cmp"
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"net/http"
 	"net/url"
 	"os"
@@ -25,7 +27,8 @@ const importWorkers = 64
 
 // newImportCommand builds "keyraft import", which imports clients and users from other servers.
 func newImportCommand(c console, dial dialer) *cobra.Command {
-	cmd := newParentCommand("import", "Import clients and users from another server", "  keyraft import wso2 --clients apps.csv --users users.csv", newImportWSO2Command(c, dial))
+	cmd := newParentCommand("import", "Import clients and users from another server", "  keyraft import keycloak export/ --dry-run\n  keyraft import hydra clients.json --secrets secrets.csv\n  keyraft import wso2 --clients apps.csv --users users.csv",
+		newImportKeycloakCommand(c, dial), newImportHydraCommand(c, dial), newImportWSO2Command(c, dial))
 	addClientFlags(cmd)
 	return cmd
 }
@@ -85,13 +88,14 @@ is 1 if a row differs or was refused.`,
 	return cmd
 }
 
-// importRow is a client or user converted from another server's export, with the result of its import.
+// importRow is a record, such as a client or user, converted from another server's export, with the result of its import.
 type importRow struct {
-	Line    int      `json:"line"`
-	Kind    string   `json:"kind"` // client or user
-	Name    string   `json:"name"`
-	Result  string   `json:"result"`
-	Details []string `json:"details,omitempty"` // adjustments made, or the reason for refusal
+	Line    int         `json:"line,omitempty"`
+	Kind    string      `json:"kind"` // one of importKinds, or kindServer
+	Name    string      `json:"name"`
+	Result  string      `json:"result,omitempty"`
+	Details []string    `json:"details,omitempty"` // adjustments made, or the reason for refusal
+	Gaps    []importGap `json:"gaps,omitempty"`    // used by a migration in place of Details
 
 	body  map[string]any
 	roles []string // users only
@@ -120,6 +124,7 @@ func (r *importRow) markRefused(format string, args ...any) {
 type importer struct {
 	api             api
 	dry             bool
+	migration       *migration // if set, it stores the rows and prints the table
 	done            atomic.Int64
 	mu              sync.Mutex
 	count           map[string]map[string]int // by kind and result
@@ -146,6 +151,23 @@ func (m *importer) importFile(ctx context.Context, c console, path, kind string,
 	if err != nil {
 		return usageErrorf("%s: %v", path, err)
 	}
+	err = m.sendRows(ctx, pr, func(emit func(*importRow) bool) {
+		read(t, func(r *importRow) {
+			r.Kind = kind
+			if !emit(r) {
+				t.stop()
+			}
+		})
+	}, func(r *importRow) string { return fmt.Sprintf("line %d of %s", r.Line, path) })
+	if err == nil && t.err != nil {
+		return fmt.Errorf("%s: %w", path, t.err)
+	}
+	return err
+}
+
+// sendRows imports rows concurrently. It stops at the first error that would affect the following rows too.
+// locate names a row in that error.
+func (m *importer) sendRows(ctx context.Context, pr *progress, all iter.Seq[*importRow], locate func(*importRow) string) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	rows := make(chan *importRow)
@@ -154,38 +176,38 @@ func (m *importer) importFile(ctx context.Context, c console, path, kind string,
 		workers.Go(func() {
 			for r := range rows {
 				if err := m.send(ctx, r); err != nil {
-					stop(fmt.Errorf("stopped at line %d of %s: %w; run it again to resume", r.Line, path, err))
+					stop(fmt.Errorf("stopped at %s: %w; run it again to resume", locate(r), err))
 				}
 				pr.setStatus(fmt.Sprintf("%d rows", m.done.Add(1)))
 			}
 		})
 	}
-	read(t, func(r *importRow) {
-		r.Kind = kind
+	all(func(r *importRow) bool {
 		select {
 		case rows <- r:
+			return true
 		case <-ctx.Done():
-			t.stop()
+			return false
 		}
 	})
 	close(rows)
 	workers.Wait()
-	if cause := context.Cause(ctx); cause != nil {
-		return cause
-	}
-	if t.err != nil {
-		return fmt.Errorf("%s: %w", path, t.err)
-	}
-	return nil
+	return context.Cause(ctx)
 }
 
 // send imports one row and records the result. It returns only errors that would affect the following rows
 // too.
 func (m *importer) send(ctx context.Context, r *importRow) error {
-	if r.Result == "" && !m.dry {
-		if err := m.createRecord(ctx, r); err != nil {
-			return err
-		}
+	var err error
+	switch {
+	case r.Result != "":
+	case m.migration != nil:
+		err = m.migration.storeRow(ctx, r)
+	case !m.dry:
+		err = m.createRecord(ctx, r)
+	}
+	if err != nil {
+		return err
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -197,7 +219,7 @@ func (m *importer) send(ctx context.Context, r *importRow) error {
 		m.count[r.Kind] = map[string]int{}
 	}
 	m.count[r.Kind][r.Result]++
-	if len(r.Details) > 0 && r.Result != resultExists {
+	if len(r.Details)+len(r.Gaps) > 0 && r.Result != resultExists {
 		r.body = nil // it may hold a secret, and is no longer needed
 		m.rows = append(m.rows, r)
 	}
@@ -298,46 +320,80 @@ func (m *importer) ensureRole(ctx context.Context, name string) error {
 	return err
 }
 
-// compare handles a row whose import failed with a conflict. It notes in r whether the existing client or
-// user matches the row, ignoring secrets and passwords. If no record has that name, the row is rejected.
+// compare handles a row whose import failed with a conflict. If no record has the row's name, the row is
+// rejected.
 func (m *importer) compare(ctx context.Context, r *importRow, conflict error) error {
-	path := clientPath(r.Name)
-	if r.Kind == "user" {
-		path = usersPath + "?username=" + url.QueryEscape(r.Name)
-	}
-	answer, err := m.api.get(ctx, path)
-	if r.Kind == "user" && err == nil {
-		var items []json.RawMessage
-		if items, _, err = readPage(answer); len(items) > 0 {
-			answer = items[0]
-		} else if err == nil {
-			err = &apiError{status: http.StatusNotFound}
-		}
-	}
-	if refused := new(apiError); errors.As(err, &refused) && refused.status == http.StatusNotFound {
+	there, err := m.findRecord(ctx, r)
+	switch {
+	case err != nil:
+		return err
+	case there == nil:
 		r.markRefused("%v", conflict) // the conflict is not about the name
 		return nil
 	}
+	differs, err := r.listDifferences(there)
+	if r.Result = resultExists; len(differs) > 0 {
+		r.Result, r.Details = resultDiffers, []string{describeDifferences(differs)}
+	}
+	return err
+}
+
+func describeDifferences(fields []string) string {
+	return "it already exists with a different " + strings.Join(fields, ", ") + " and was not changed"
+}
+
+// findRecord returns the existing record with the row's kind and name, or nil.
+func (m *importer) findRecord(ctx context.Context, r *importRow) (map[string]any, error) {
+	path := collectionOf(r.Kind) + "/~" + base64.RawURLEncoding.EncodeToString([]byte(r.Name))
+	switch r.Kind {
+	case kindClient:
+		path = clientPath(r.Name)
+	case kindUser:
+		path = usersPath + "?username=" + url.QueryEscape(r.Name)
+	}
+	answer, err := m.api.get(ctx, path)
+	if r.Kind == kindUser && err == nil {
+		var items []json.RawMessage
+		if items, _, err = readPage(answer); len(items) == 0 {
+			return nil, err
+		}
+		answer = items[0]
+	}
+	if refused := new(apiError); errors.As(err, &refused) && refused.status == http.StatusNotFound {
+		return nil, nil
+	}
 	if err != nil {
-		return err
+		return nil, err
 	}
-	there, wanted := map[string]any{}, map[string]any{}
+	there := map[string]any{}
+	if err := json.Unmarshal(answer, &there); err != nil {
+		return nil, fmt.Errorf("decode the response for %s: %w", r.Name, err)
+	}
+	return there, nil
+}
+
+// listDifferences returns the sorted names of the row's fields that differ in an existing record. It ignores
+// secrets, passwords and descriptions.
+func (r *importRow) listDifferences(there map[string]any) (differs []string, err error) {
+	wanted := map[string]any{}
 	text, err := json.Marshal(r.body)
-	if err = errors.Join(err, json.Unmarshal(text, &wanted), json.Unmarshal(answer, &there)); err != nil {
-		return fmt.Errorf("decode the response for %s: %w", r.Name, err)
+	if err = errors.Join(err, json.Unmarshal(text, &wanted)); err != nil {
+		return nil, fmt.Errorf("encode %s: %w", r.Name, err)
 	}
-	var differs []string
-	unseen := []string{"client_secret", "client_secret_sha256", "password_hash", "must_change_password"}
+	if imported, ok := wanted["imported"].(map[string]any); ok && imported["id"] != nil {
+		wanted["id"] = imported["id"]
+		if wanted["password_hash"] != nil { // an interrupted import leaves a user without a password
+			wanted["has_password"] = true
+		}
+	}
+	unseen := []string{"client_secret", "client_secret_sha256", "client_secret_hash", "password_hash", "must_change_password", "imported", "description"}
 	for name, value := range wanted {
 		if !slices.Contains(unseen, name) && !sameValue(value, there[name]) {
 			differs = append(differs, name)
 		}
 	}
-	if r.Result = resultExists; len(differs) > 0 {
-		slices.Sort(differs)
-		r.Result, r.Details = resultDiffers, []string{"it already exists with a different " + strings.Join(differs, ", ") + " and was not changed"}
-	}
-	return nil
+	slices.Sort(differs)
+	return differs, nil
 }
 
 // sameValue reports whether two JSON values are equal. A missing value equals an empty one.
@@ -357,7 +413,7 @@ func (m *importer) printReport(out printer) error {
 		if x.Kind != y.Kind {
 			return strings.Compare(x.Kind, y.Kind)
 		}
-		return x.Line - y.Line
+		return cmp.Or(x.Line-y.Line, strings.Compare(x.Name, y.Name))
 	})
 	bad := 0
 	for _, results := range m.count {
@@ -385,7 +441,11 @@ func (m *importer) printResults(out printer) error {
 		}
 		lines = append(lines, text)
 	}
-	if len(lines) > 0 {
+	if m.migration != nil {
+		if err := printGaps(out, m.rows); err != nil {
+			return err
+		}
+	} else if len(lines) > 0 {
 		columns := []column{{"LINE", "line", nil}, {"KIND", "kind", nil}, {"NAME", "name", nil}, {"RESULT", "result", nil}, {"DETAILS", "details", formatDetails}}
 		if err := out.printTable(lines, columns, ""); err != nil {
 			return err
@@ -395,7 +455,7 @@ func (m *importer) printResults(out printer) error {
 	if m.dry {
 		verb = "would be "
 	}
-	for _, kind := range []string{"client", "user"} {
+	for _, kind := range importKinds() {
 		if n := m.count[kind]; n != nil {
 			if err := out.write(fmt.Sprintf("%ss: %d %screated, %d already exist, %d differ, %d refused\n", kind, n[resultCreated], verb, n[resultExists], n[resultDiffers], n[resultRefused])); err != nil {
 				return err

@@ -36,10 +36,11 @@ type newClient struct {
 	clients.Registration
 	Secret string `json:"client_secret"`        // for a client imported from another server
 	SHA256 string `json:"client_secret_sha256"` // alternative if that server stored only a hash
+	Hash   string `json:"client_secret_hash"`   // the same, for bcrypt or PBKDF2
 }
 
 func (c *newClient) importedSecret() clients.Secret {
-	return clients.Secret{Text: c.Secret, SHA256: c.SHA256}
+	return clients.Secret{Text: c.Secret, SHA256: c.SHA256, SlowHash: c.Hash}
 }
 
 func (a *api) createClient(r *request) error {

@@ -83,11 +83,11 @@ func (r *request) writeUser(status int, u *state.User) error {
 const maxLocked = 10_000
 
 func (a *api) createUser(r *request) error {
-	p := new(identity.Profile)
-	if err := httpapi.DecodeJSON(r.RequestCtx, p); err != nil {
+	in := new(newUser)
+	if err := httpapi.DecodeJSON(r.RequestCtx, in); err != nil {
 		return err
 	}
-	made, err := a.Users.Create(r.ctx, r.tenant, p)
+	made, err := a.storeNewUser(r, in)
 	if err != nil {
 		return nameTaken(err)
 	}

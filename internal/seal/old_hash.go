@@ -2,6 +2,7 @@ package seal
 
 import (
 	"crypto/pbkdf2"
+	"crypto/sha1"
 	"crypto/sha256"
 	"crypto/sha512"
 	"crypto/subtle"
@@ -19,7 +20,7 @@ const (
 
 // legacyHash is a parsed password hash imported from another server. The supported PHC strings are:
 //
-//	$pbkdf2-sha256$i=10000$salt$hash  PBKDF2 (RFC 8018); also pbkdf2-sha512
+//	$pbkdf2-sha256$i=10000$salt$hash  PBKDF2 (RFC 8018); also pbkdf2-sha512 and pbkdf2-sha1
 //	$sha256$salt$hash                 digest of the password followed by the salt; also sha512
 type legacyHash struct {
 	digest     func() hash.Hash
@@ -34,7 +35,7 @@ func NeedsRehash(stored string) bool {
 }
 
 // CheckPasswordHash checks that Verify supports an imported hash. It returns ErrPasswordHash, or
-// ErrPasswordCost if the hash is too expensive. MD5, SHA-1 and unsalted digests are rejected as too weak.
+// ErrPasswordCost if the hash is too expensive. MD5, plain SHA-1 and unsalted digests are too weak.
 func CheckPasswordHash(stored string) error {
 	_, _, err := verifierOf(stored)
 	return err
@@ -47,10 +48,12 @@ func parseLegacyHash(s string) (*legacyHash, error) {
 	}
 	h := new(legacyHash)
 	name, slow := strings.CutPrefix(part[1], "pbkdf2-")
-	switch name {
-	case "sha256":
+	switch {
+	case name == "sha1" && slow: // HMAC is not weakened by the collisions of SHA-1
+		h.digest = sha1.New
+	case name == "sha256":
 		h.digest = sha256.New
-	case "sha512":
+	case name == "sha512":
 		h.digest = sha512.New
 	default:
 		return nil, ErrPasswordHash

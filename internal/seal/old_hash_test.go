@@ -47,7 +47,7 @@ func TestPasswordsRefuseOldHashes(t *testing.T) {
 	for name, change := range map[string][3]string{
 		"MD5":                      {old256, "sha256", "md5"},
 		"SHA-1":                    {old256, "sha256", "sha1"},
-		"PBKDF2 of SHA-1":          {oldSlow, "pbkdf2-sha256", "pbkdf2-sha1"},
+		"two blocks of PBKDF2":     {oldSlow, "pbkdf2-sha256", "pbkdf2-sha1"},
 		"another case":             {old256, "sha256", "SHA256"},
 		"no salt":                  {old256, oldSalt, "$$"},
 		"a short salt":             {old256, oldSalt, "$MDEy$"},

@@ -1,0 +1,161 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/keyraft/keyraft/internal/oauth"
+)
+
+// Lengths of a client secret that the server accepts.
+const (
+	minImportedSecret = 20
+	maxImportedSecret = 128
+)
+
+// setSecret gives an imported client its secret in clear text, if the text is a usable secret.
+func (m *migration) setSecret(r *importRow, secret string) {
+	switch {
+	case secret == "":
+		m.dropSecret(r, "the export does not contain its secret", "export it with its secret")
+	case isMasked(secret):
+		m.dropSecret(r, "the export contains a mask or a placeholder in place of its secret", "make an export that has the secrets")
+	case len(secret) < minImportedSecret:
+		m.dropSecret(r, "its secret has fewer than 20 characters, which is too easy to guess", "give it a longer secret at the old server")
+	case len(secret) > maxImportedSecret || strings.ContainsFunc(secret, func(c rune) bool { return c <= ' ' || c > '~' }):
+		m.dropSecret(r, "its secret is not 20 to 128 visible ASCII characters", "give it a new secret at the old server")
+	default:
+		r.body["client_secret"] = secret
+	}
+}
+
+// isMasked reports whether a text stands for a secret that is kept elsewhere, such as ********** or ${vault.shop}.
+func isMasked(secret string) bool {
+	return secret != "" && strings.Trim(secret, "*") == "" || strings.Contains(secret, "${")
+}
+
+// dropSecret handles a client whose secret cannot come along. Without --new-secrets it refuses the client, so
+// that a later run with a better export can still bring the secret.
+func (m *migration) dropSecret(r *importRow, why, fix string) {
+	if m.newSecrets {
+		r.noteGap(why, "run 'keyraft client rotate-secret ID', and give the application the new secret")
+		return
+	}
+	r.refuse(why, fix+", or import with --new-secrets")
+}
+
+// setLifetime stores a lifetime in seconds, cut to most. For zero or less, the tenant's default applies.
+func (r *importRow) setLifetime(field string, seconds, most int64) {
+	if seconds > most {
+		r.noteGap(fmt.Sprintf("%s is cut to %d seconds", field, most), "make sure that the application renews its tokens")
+	}
+	if seconds > 0 {
+		r.body[field] = min(seconds, most)
+	}
+}
+
+// setTexts copies the values that are not empty into the row's body.
+func (r *importRow) setTexts(values map[string]string) {
+	for field, value := range values {
+		if value != "" {
+			r.body[field] = value
+		}
+	}
+}
+
+// keepOrigins returns the web origins that the server accepts, and notes the others.
+func (r *importRow) keepOrigins(origins []string) []string {
+	var kept []string
+	for _, origin := range origins {
+		if strings.Contains(origin, "*") || strings.HasPrefix(origin, "http:") && !safeCallback(origin) {
+			r.noteGap(fmt.Sprintf("the web origin %.200q is a wildcard or does not use https", origin), "list the exact https origins in the client's allowed_origins")
+			continue
+		}
+		kept = append(kept, strings.TrimSuffix(origin, "/"))
+	}
+	return sortedSet(kept)
+}
+
+// fitClient asks the server what is wrong with a client, and leaves out addresses and descriptions until the
+// server accepts it. Any other problem refuses the client, because leaving out a restriction would give it more
+// rights. exists tells whether the tenant has a client with this ID.
+func (m *migration) fitClient(ctx context.Context, r *importRow, exists bool) error {
+	for r.Result == "" {
+		r.dropCodeGrantWithoutRedirect()
+		body := maps.Clone(r.body)
+		if exists {
+			delete(body, "client_id") // its only problem would be that it exists
+		}
+		answer, err := m.api.post(ctx, "/admin/v1/registrations/preview", body)
+		if err != nil {
+			return err
+		}
+		var preview struct {
+			Problems []struct{ Field, Detail string }
+		}
+		if err := json.Unmarshal(answer, &preview); err != nil {
+			return fmt.Errorf("read the preview: %w", err)
+		}
+		if len(preview.Problems) == 0 {
+			return nil
+		}
+		first := preview.Problems[0]
+		if dropped, ok := r.dropField(first.Field); ok {
+			r.noteGap(dropped+" is left out", first.Detail)
+		} else {
+			r.refuse(first.Field+": "+first.Detail, fixSource)
+		}
+	}
+	return nil
+}
+
+// dropField removes a field, or a list item such as "redirect_uris[2]", and describes it. ok is false if the
+// client cannot do without it.
+func (r *importRow) dropField(field string) (dropped string, ok bool) {
+	name, index, _ := strings.Cut(strings.TrimSuffix(field, "]"), "[")
+	switch name {
+	case "redirect_uris", "post_logout_redirect_uris":
+		list, _ := r.body[name].([]string)
+		i, err := strconv.Atoi(index)
+		if err != nil || i < 0 || i >= len(list) {
+			return "", false
+		}
+		dropped = fmt.Sprintf("%.200q in %s", list[i], name)
+		r.body[name] = slices.Delete(list, i, i+1)
+		return dropped, true
+	case "frontchannel_logout_uri", "backchannel_logout_uri":
+		delete(r.body, strings.TrimSuffix(name, "uri")+"session_required")
+	case "client_name", "client_uri", "logo_uri", "policy_uri", "tos_uri", "contacts", "allowed_origins", "resources", "default_audience", "request_uris":
+	default:
+		return "", false
+	}
+	_, ok = r.body[name]
+	delete(r.body, name)
+	return name, ok
+}
+
+// dropCodeGrantWithoutRedirect removes the grant authorization_code from a client that has no redirect URI left.
+func (r *importRow) dropCodeGrantWithoutRedirect() {
+	redirects, _ := r.body["redirect_uris"].([]string)
+	grants, _ := r.body["grant_types"].([]string)
+	if i := slices.Index(grants, string(oauth.GrantAuthorizationCode)); i >= 0 && len(redirects) == 0 {
+		r.body["grant_types"] = slices.Delete(grants, i, i+1)
+		r.noteGap("the grant authorization_code is left out, because there is no usable redirect URI", "if users sign in to it, add the grant and an exact URI with 'keyraft client update'")
+	}
+}
+
+// noteImplicit reports that a client loses the implicit flow.
+func (r *importRow) noteImplicit() {
+	r.noteGap("the implicit flow is left out (RFC 9700)", "change the application to the authorization code flow with PKCE")
+}
+
+// notePairwise makes a client's subjects pairwise, and reports that their values change.
+func (r *importRow) notePairwise() {
+	r.body["subject_type"] = "pairwise"
+	r.noteGap("its pairwise sub values change", "let the application match its users by another claim once")
+}

@@ -1,0 +1,392 @@
+package main
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/keyraft/keyraft/clients"
+	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/internal/oauth"
+)
+
+// attributeMapper is the type of Keycloak's protocol mapper that copies a user attribute into a claim.
+const attributeMapper = "oidc-usermodel-attribute-mapper"
+
+func (k *keycloak) convertClients() (rows []*importRow) {
+	for i := range k.realm.Clients {
+		if c := &k.realm.Clients[i]; !k.isBuiltinClient(c.ClientID) {
+			rows = append(rows, k.convertClient(c))
+		}
+	}
+	return rows
+}
+
+func (c *keycloakClient) isOn(attribute string) bool { return c.Attributes[attribute] == "true" }
+
+// getSeconds returns a numeric attribute, or 0 if it is not set.
+func (c *keycloakClient) getSeconds(attribute string) int64 {
+	n, _ := strconv.ParseInt(c.Attributes[attribute], 10, 64)
+	return max(n, 0)
+}
+
+// resolveURL puts the client's root URL before a relative address.
+func (c *keycloakClient) resolveURL(address string) string {
+	if strings.HasPrefix(address, "/") {
+		return strings.TrimSuffix(c.RootURL, "/") + address
+	}
+	return address
+}
+
+func (k *keycloak) convertClient(c *keycloakClient) *importRow {
+	r := &importRow{Name: c.ClientID}
+	r.body = map[string]any{
+		"client_id": c.ClientID, "enabled": c.Enabled && k.realm.Enabled, "skip_consent": !c.ConsentRequired,
+		"require_pkce":                               c.PublicClient || c.Attributes["pkce.code.challenge.method"] != "",
+		"require_pushed_authorization_requests":      c.isOn("require.pushed.authorization.requests"),
+		"require_signed_request_object":              cmp.Or(c.Attributes["request.object.required"], "not required") != "not required",
+		"dpop_bound_access_tokens":                   c.isOn("dpop.bound.access.tokens"),
+		"tls_client_certificate_bound_access_tokens": c.isOn("tls.client.certificate.bound.access.tokens"),
+	}
+	switch cmp.Or(c.Protocol, "openid-connect") {
+	case "openid-connect":
+	case "saml":
+		r.refuse("it is a SAML application", "add it with its metadata: 'keyraft service-provider create'")
+	default:
+		r.refuse(fmt.Sprintf("it uses the protocol %.32s", c.Protocol), "keep it at Keycloak, or change it to OpenID Connect")
+	}
+	r.setTexts(map[string]string{
+		"client_name": cleanDescription(c.Name), "client_uri": c.resolveURL(c.BaseURL),
+		"logo_uri": c.Attributes["logoUri"], "policy_uri": c.Attributes["policyUri"], "tos_uri": c.Attributes["tosUri"],
+	})
+	if len(c.AuthenticationFlowBindingOverrides) > 0 || c.Attributes["minimum.acr.value"] != "" || c.Attributes["default.acr.values"] != "" {
+		r.body["enabled"] = false
+		r.noteGap("its own login flow or ACR values, so it is disabled", "restrict it with scopes and default_acr_values, then enable it")
+	}
+	if c.AuthorizationServicesEnabled {
+		r.noteGap("its authorization services (UMA)", "protect the API with scopes and roles: 'keyraft api create'")
+	}
+	k.convertAuthentication(r, c)
+	k.convertAlgorithms(r, c)
+	grants := k.convertGrants(r, c)
+	forUsers := slices.ContainsFunc(grants, func(g string) bool { return g != string(oauth.GrantClientCredentials) })
+	if slices.Contains(grants, string(oauth.GrantAuthorizationCode)) {
+		convertAddresses(r, c)
+	}
+	scopes := k.convertClientScopes(r, c, slices.Contains(grants, string(oauth.GrantClientCredentials)), forUsers)
+	k.convertMappers(r, c, forUsers)
+	k.convertLifetimes(r, c, forUsers, slices.Contains(scopes, offlineAccess))
+	r.body["allowed_origins"] = r.keepOrigins(slices.DeleteFunc(slices.Clone(c.WebOrigins), func(o string) bool { return o == "+" || o == "" }))
+	r.body["grant_types"] = grants
+	r.body["scope"] = strings.Join(scopes, " ")
+	return r
+}
+
+func (k *keycloak) convertAuthentication(r *importRow, c *keycloakClient) {
+	const method = "token_endpoint_auth_method"
+	switch {
+	case c.isOn("use.jwks.url"):
+		r.setTexts(map[string]string{"jwks_uri": c.resolveURL(c.Attributes["jwks.url"])})
+	case c.isOn("use.jwks.string") && json.Valid([]byte(c.Attributes["jwks.string"])):
+		r.body["jwks"] = json.RawMessage(c.Attributes["jwks.string"])
+	}
+	switch kind := cmp.Or(c.ClientAuthenticatorType, "client-secret"); {
+	case c.PublicClient:
+		r.body[method] = string(oauth.AuthNone)
+		if c.StandardFlowEnabled && c.Attributes["pkce.code.challenge.method"] != "S256" {
+			r.noteGap("logins without PKCE: a public client must send it here", "make sure that the application uses code_challenge_method=S256")
+		}
+	case kind == "client-secret":
+		only := c.Attributes["client.secret.authentication.allowed.method"]
+		r.body[method] = cmp.Or(only, string(oauth.AuthSecretBasic))
+		r.body["client_secret_post_allowed"] = only == ""
+		k.convertSecret(r, c)
+	case kind == "client-secret-jwt":
+		r.body[method] = string(oauth.AuthSecretJWT)
+		r.body["assertion_audience_token_endpoint"] = true // as at Keycloak
+		k.convertSecret(r, c)
+	case kind == "client-jwt" && (r.body["jwks"] != nil || r.body["jwks_uri"] != nil):
+		r.body[method] = string(oauth.AuthPrivateKeyJWT)
+		r.body["assertion_audience_token_endpoint"] = true
+		r.setTexts(map[string]string{"token_endpoint_auth_signing_alg": c.Attributes["token.endpoint.auth.signing.alg"]})
+	case kind == "client-jwt":
+		r.refuse("its key is a certificate, not a key set", "give it a JWKS or a JWKS URL in Keycloak, or register it by hand")
+	case kind == "client-x509":
+		// The same subject from another of this cluster's CAs would be accepted.
+		r.refuse("it authenticates with a certificate", "trust its CA, then register it by hand with tls_client_auth")
+	default:
+		r.refuse(fmt.Sprintf("it authenticates with %.64q", kind), "register it by hand")
+	}
+}
+
+func (k *keycloak) convertSecret(r *importRow, c *keycloakClient) {
+	ends := c.getSeconds("client.secret.expiration.time")
+	if ends > 0 && ends <= time.Now().Unix() {
+		k.dropSecret(r, "its secret has expired", "give it a new secret in Keycloak")
+		return
+	}
+	k.setSecret(r, c.Secret)
+	if ends > 0 {
+		r.noteGap("the expiry of its secret", "run 'keyraft client rotate-secret ID' when it is due")
+	}
+	if c.Attributes["client.secret.rotated"] != "" {
+		r.noteGap("its previous secret", "make sure that the application uses the newest secret")
+	}
+}
+
+// convertAlgorithms keeps the algorithms of signatures and encryption, so that the client's libraries need no
+// change.
+func (k *keycloak) convertAlgorithms(r *importRow, c *keycloakClient) {
+	for _, field := range [][3]string{
+		{"access_token_signed_response_alg", "access.token.signed.response.alg", k.realm.DefaultSignatureAlgorithm},
+		{"id_token_signed_response_alg", "id.token.signed.response.alg", k.realm.DefaultSignatureAlgorithm},
+		{"userinfo_signed_response_alg", "user.info.response.signature.alg", ""},
+	} {
+		switch alg := cmp.Or(c.Attributes[field[1]], field[2]); alg {
+		case "", "unsigned":
+		case "RS256", "PS256", "ES256", "EdDSA":
+			r.body[field[0]] = alg
+		default:
+			r.body[field[0]] = "RS256"
+			r.noteGap(fmt.Sprintf("the algorithm %.16s; RS256 takes its place", alg), "make sure that the application and its APIs accept RS256")
+		}
+	}
+	r.setTexts(map[string]string{
+		"id_token_encrypted_response_alg": c.Attributes["id.token.encrypted.response.alg"], "id_token_encrypted_response_enc": c.Attributes["id.token.encrypted.response.enc"],
+		"userinfo_encrypted_response_alg": c.Attributes["user.info.encrypted.response.alg"], "userinfo_encrypted_response_enc": c.Attributes["user.info.encrypted.response.enc"],
+	})
+}
+
+func (k *keycloak) convertGrants(r *importRow, c *keycloakClient) []string {
+	grants := []string{}
+	if c.BearerOnly { // an API; Keycloak ignores its flows
+		return grants
+	}
+	if c.StandardFlowEnabled {
+		grants = append(grants, string(oauth.GrantAuthorizationCode))
+	}
+	if c.DirectAccessGrantsEnabled {
+		grants = append(grants, string(oauth.GrantPassword))
+		r.noteGap("the password grant works only if the tenant allows it", "if the application uses it, add password to the tenant's grant_types")
+	}
+	if c.isOn("oauth2.device.authorization.grant.enabled") {
+		grants = append(grants, string(oauth.GrantDeviceCode))
+	}
+	if len(grants) > 0 && c.Attributes["use.refresh.tokens"] != "false" {
+		grants = append(grants, string(oauth.GrantRefreshToken))
+	}
+	switch account := k.accounts[c.ClientID]; {
+	case !c.ServiceAccountsEnabled || c.PublicClient:
+	case account == nil:
+		r.noteGap("the grant client_credentials, because the export lacks the service account", "export the realm with its users")
+	case !account.Enabled:
+		r.noteGap("the grant client_credentials, because the service account is disabled", "add the grant if the client should work again")
+	default:
+		grants = append(grants, string(oauth.GrantClientCredentials))
+		r.noteGap("the sub of its service account: its own tokens have the client ID as sub", "let APIs identify it by client_id")
+		roles := k.allRolesOf(account)
+		k.noteAdminRoles(r, roles)
+		if slices.ContainsFunc(roles, func(ref roleRef) bool { return k.roles[ref] != nil && ref.name != offlineAccess }) {
+			r.noteGap("the roles of its service account: its own tokens have scopes, but no roles", "let APIs check scopes, and give the client those scopes")
+		}
+	}
+	if c.ImplicitFlowEnabled {
+		r.noteImplicit()
+	}
+	if c.isOn("oidc.ciba.grant.enabled") || c.isOn("standard.token.exchange.enabled") || c.isOn("oauth2.jwt.authorization.grant.enabled") {
+		r.noteGap("its CIBA, token exchange or JWT bearer grant, whose rules differ here", "add the grant by hand; see docs/trusted-issuers.md and docs/device.md")
+	}
+	return grants
+}
+
+// noteAdminRoles reports it if one of the roles administers Keycloak.
+func (k *keycloak) noteAdminRoles(r *importRow, roles []roleRef) {
+	if slices.ContainsFunc(roles, func(ref roleRef) bool { return k.isAdminClient(ref.client) }) {
+		r.noteGap("its rights to administer Keycloak", "make it an administrator by hand if you intend that; see docs/permissions.md")
+	}
+}
+
+// convertAddresses sets the redirect and logout addresses of a client that users sign in to.
+func convertAddresses(r *importRow, c *keycloakClient) {
+	redirects := convertRedirects(r, c, c.RedirectURIs)
+	r.body["redirect_uris"] = redirects
+	afterLogout := strings.Split(cmp.Or(c.Attributes["post.logout.redirect.uris"], "+"), "##")
+	if slices.Contains(afterLogout, "+") {
+		afterLogout = append(afterLogout, redirects...)
+	}
+	r.body["post_logout_redirect_uris"] = convertRedirects(r, c, slices.DeleteFunc(afterLogout, func(s string) bool { return s == "+" || s == "-" }))
+	channel := "backchannel"
+	if c.FrontchannelLogout { // Keycloak uses only one of the two
+		channel = "frontchannel"
+	}
+	if address := c.Attributes[channel+".logout.url"]; address != "" {
+		r.body[channel+"_logout_uri"] = c.resolveURL(address)
+		r.body[channel+"_logout_session_required"] = c.Attributes[channel+".logout.session.required"] != "false"
+	}
+}
+
+// convertRedirects returns exact URIs that the given patterns match. It never returns a URI that Keycloak
+// would have refused.
+func convertRedirects(r *importRow, c *keycloakClient, patterns []string) []string {
+	const fix = "add each URI that the application sends with 'keyraft client update'"
+	var kept []string
+	for _, pattern := range patterns {
+		pattern = c.resolveURL(pattern)
+		exact := pattern
+		if strings.HasSuffix(pattern, "/*") {
+			exact = strings.TrimSuffix(pattern, "*")
+		}
+		switch {
+		case pattern == "":
+		case strings.Contains(exact, "*") || strings.HasSuffix(exact, "://"):
+			r.noteGap(fmt.Sprintf("the wildcard URI %.200q", pattern), fix)
+		case !safeCallback(exact):
+			r.noteGap(fmt.Sprintf("the URI %.200q", pattern), "use a whole URI with https, http on a loopback host, or a scheme with a dot")
+		default:
+			if exact != pattern {
+				r.noteGap(fmt.Sprintf("the wildcard in %.200q; only the URI before it is allowed", pattern), fix)
+			}
+			kept = append(kept, exact)
+		}
+	}
+	return sortedSet(kept)
+}
+
+// convertClientScopes returns the scopes that a client may request. This server gives a client all of them with
+// client_credentials, so a client with that grant loses those that Keycloak withholds from its service account.
+func (k *keycloak) convertClientScopes(r *importRow, c *keycloakClient, forItself, forUsers bool) []string {
+	scopes := []string{"openid"}
+	for _, name := range slices.Concat(c.DefaultClientScopes, c.OptionalClientScopes) {
+		required := k.requiredRolesOf(name)
+		switch row := k.scopes[name]; {
+		case row == nil && (!isStandardScope(name) || len(required) > 0):
+		case row != nil && !row.isUsable():
+			r.noteGap(fmt.Sprintf("the scope %.100s, which was refused or differs here", name), "see the line of that scope")
+		case forItself && name != offlineAccess && len(required) > 0 && !k.hasAnyRole(k.accounts[c.ClientID], required):
+			if forUsers {
+				r.noteGap(fmt.Sprintf("the scope %.100s, because its service account lacks the role", name), "use one client for users and one for the service")
+			}
+		default:
+			scopes = append(scopes, name)
+			if row != nil && forUsers && slices.Contains(c.DefaultClientScopes, name) {
+				r.noteGap(fmt.Sprintf("the default scope %.100s is not added to a request that names other scopes", name), "let the application ask for it")
+			}
+		}
+	}
+	return sortedSet(scopes)
+}
+
+func (k *keycloak) hasAnyRole(u *keycloakUser, required []roleRef) bool {
+	has := k.allRolesOf(u)
+	return slices.ContainsFunc(k.expandRoles(required), func(ref roleRef) bool { return slices.Contains(has, ref) })
+}
+
+// convertMappers sets a client's audiences and the claims of its access tokens. It takes them from the client's
+// own protocol mappers, and from those of the default scopes that every user gets.
+func (k *keycloak) convertMappers(r *importRow, c *keycloakClient, forUsers bool) {
+	mappers := slices.Clone(c.ProtocolMappers)
+	for _, s := range k.realm.ClientScopes {
+		always := slices.Contains(c.DefaultClientScopes, s.Name) && len(k.requiredRolesOf(s.Name)) == 0
+		switch {
+		case always && (isStandardScope(s.Name) || isTechnicalScope(s.Name)):
+			mappers = append(mappers, builtinMappersOf(s)...)
+		case always:
+			mappers = append(mappers, s.ProtocolMappers...)
+		case k.scopes[s.Name] != nil && len(s.ProtocolMappers) > 0 && slices.Contains(slices.Concat(c.DefaultClientScopes, c.OptionalClientScopes), s.Name):
+			r.noteGap(fmt.Sprintf("what the mappers of the scope %.100s add to access tokens", s.Name), "set access_token_claims or resources if all its tokens may have that")
+		}
+	}
+	var audiences []string
+	rules := []clients.ClaimRule{}
+	for _, m := range mappers {
+		rule := clients.ClaimRule{Claim: m.Config["claim.name"], Source: claimSourceOf(m)}
+		inToken := m.Config["access.token.claim"] == "true"
+		switch {
+		case m.ProtocolMapper == "oidc-sha256-pairwise-sub-mapper":
+			r.notePairwise()
+			r.setTexts(map[string]string{"sector_identifier_uri": m.Config["sectorIdentifierUri"]})
+		case m.ProtocolMapper == "oidc-audience-mapper" && inToken:
+			audiences = append(audiences, cmp.Or(m.Config["included.client.audience"], m.Config["included.custom.audience"]))
+		case m.ProtocolMapper == "oidc-usersessionmodel-note-mapper" && slices.Contains([]string{"client_id", "clientId", "clientHost", "clientAddress"}, rule.Claim):
+		case rule.Source != "" && !forUsers, slices.Contains(rules, rule):
+		case rule.Source == "roles" && !c.FullScopeAllowed:
+			r.noteGap("the claim with roles, because the client may see only some roles", "add the claim roles to access_token_claims if it may see all")
+		case inToken && !strings.Contains(rule.Claim, ".") && clients.CheckClaims(append(slices.Clone(rules), rule)) == nil:
+			rules = append(rules, rule)
+		default:
+			r.noteGap(fmt.Sprintf("the mapper %.64q (%.64s)", m.Name, m.ProtocolMapper), "see \"Custom claims\" in docs/scopes.md")
+		}
+	}
+	slices.SortFunc(rules, func(x, y clients.ClaimRule) int { return strings.Compare(x.Claim, y.Claim) })
+	r.body["access_token_claims"] = rules
+	audiences = sortedSet(audiences)
+	r.body["resources"] = audiences
+	if len(audiences) > 0 {
+		r.body["default_audience"] = audiences[0]
+	}
+	if len(audiences) > 1 {
+		r.noteGap("tokens have only the first of its audiences by default", "let the application send the parameter resource or audience")
+	}
+}
+
+// builtinMappersOf returns the mappers that matter in one of Keycloak's own scopes: the user name, the email
+// address, the roles, and audiences that an administrator has added.
+func builtinMappersOf(s keycloakScope) (mappers []keycloakMapper) {
+	for _, m := range s.ProtocolMappers {
+		switch claim := m.Config["claim.name"]; {
+		case m.Config["access.token.claim"] != "true":
+		case claim == "realm_access.roles":
+			m.Config = map[string]string{"claim.name": "roles", "access.token.claim": "true"}
+			mappers = append(mappers, m)
+		case claim == "preferred_username", claim == "email", m.ProtocolMapper == "oidc-audience-mapper":
+			mappers = append(mappers, m)
+		}
+	}
+	return mappers
+}
+
+// claimSourceOf returns the source of a claim rule that does the work of a mapper, or "".
+func claimSourceOf(m keycloakMapper) string {
+	switch m.ProtocolMapper {
+	case "oidc-group-membership-mapper":
+		return "groups"
+	case "oidc-usermodel-realm-role-mapper":
+		return "roles"
+	case attributeMapper, "oidc-usermodel-property-mapper":
+		name := m.Config["user.attribute"]
+		own := map[string]string{"username": "username", "email": "email", "firstName": "given_name", "lastName": "family_name", "locale": "locale", "phoneNumber": "phone_number"}
+		if own[name] == "" && m.ProtocolMapper == attributeMapper && identity.IsCustomClaim(name) {
+			return clients.AttributeSource + name
+		}
+		return own[name]
+	}
+	return ""
+}
+
+// convertLifetimes sets a client's token lifetimes. A client has one lifetime for all its refresh tokens here,
+// so one that may ask for offline tokens gets their lifetime.
+func (k *keycloak) convertLifetimes(r *importRow, c *keycloakClient, forUsers, offline bool) {
+	realm := k.realm
+	access := cmp.Or(c.getSeconds("access.token.lifespan"), realm.AccessTokenLifespan)
+	r.setLifetime("access_token_lifetime", access, maxAccessLifetime)
+	if !forUsers {
+		return
+	}
+	r.setLifetime("user_access_token_lifetime", access, maxAccessLifetime)
+	r.setLifetime("id_token_lifetime", access, maxAccessLifetime)
+	idle := cmp.Or(c.getSeconds("client.session.idle.timeout"), realm.SSOSessionIdleTimeout)
+	most := cmp.Or(c.getSeconds("client.session.max.lifespan"), realm.SSOSessionMaxLifespan)
+	if offline {
+		idle = cmp.Or(c.getSeconds("client.offline.session.idle.timeout"), realm.OfflineSessionIdleTimeout)
+		most = 0 // no limit at Keycloak; the tenant's default applies
+		if realm.OfflineSessionMaxLifespanEnabled {
+			most = cmp.Or(c.getSeconds("client.offline.session.max.lifespan"), realm.OfflineSessionMaxLifespan)
+		}
+	}
+	r.setLifetime("refresh_token_idle_lifetime", idle, maxRefreshLifetime)
+	r.setLifetime("refresh_token_lifetime", most, maxRefreshLifetime)
+}

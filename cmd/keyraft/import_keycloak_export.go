@@ -1,0 +1,215 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// keycloakRealm holds the parts of a Keycloak realm export that the import reads. A users file has the same
+// form, with only the realm's name and users. Field names match the JSON without regard to case.
+type keycloakRealm struct {
+	Realm                            string
+	Enabled                          bool
+	VerifyEmail                      bool
+	RegistrationAllowed              bool
+	DefaultSignatureAlgorithm        string
+	PasswordPolicy                   string
+	BrowserFlow                      string
+	AccessTokenLifespan              int64 // seconds, like the following
+	SSOSessionIdleTimeout            int64
+	SSOSessionMaxLifespan            int64
+	OfflineSessionIdleTimeout        int64
+	OfflineSessionMaxLifespan        int64
+	OfflineSessionMaxLifespanEnabled bool
+
+	Roles struct {
+		Realm  []keycloakRole
+		Client map[string][]keycloakRole
+	}
+	DefaultRole             struct{ Name string }
+	Groups                  []keycloakGroup
+	ClientScopes            []keycloakScope
+	ScopeMappings           []keycloakScopeMapping            // to realm roles
+	ClientScopeMappings     map[string][]keycloakScopeMapping // to the roles of the client in the key
+	Clients                 []keycloakClient
+	Users                   []keycloakUser
+	IdentityProviders       []keycloakProvider
+	IdentityProviderMappers []struct{ IdentityProviderAlias string }
+	AuthenticationFlows     []keycloakFlow
+	Components              map[string][]struct{ Name, ProviderID string }
+	ClientPolicies          struct{ Policies []struct{} }
+	SMTPServer              struct{ Host string }
+	Organizations           []struct{}
+	FederatedUsers          []struct{}
+}
+
+type keycloakRole struct {
+	Name, Description string
+	Composites        struct {
+		Realm  []string
+		Client map[string][]string
+	}
+}
+
+type keycloakGroup struct {
+	Name, Path  string
+	RealmRoles  []string
+	ClientRoles map[string][]string
+	SubGroups   []keycloakGroup
+}
+
+type keycloakScope struct {
+	Name, Description, Protocol string
+	Attributes                  map[string]string
+	ProtocolMappers             []keycloakMapper
+}
+
+type keycloakScopeMapping struct {
+	ClientScope string // empty if the mapping is about a client
+	Roles       []string
+}
+
+type keycloakMapper struct {
+	Name, ProtocolMapper string
+	Config               map[string]string
+}
+
+type keycloakClient struct {
+	ClientID, Name, Protocol, RootURL, BaseURL string
+	ClientAuthenticatorType, Secret            string
+
+	Enabled, PublicClient, BearerOnly, ConsentRequired, FullScopeAllowed, FrontchannelLogout bool
+
+	StandardFlowEnabled, ImplicitFlowEnabled, DirectAccessGrantsEnabled, ServiceAccountsEnabled, AuthorizationServicesEnabled bool
+
+	RedirectURIs, WebOrigins, DefaultClientScopes, OptionalClientScopes []string
+	Attributes, AuthenticationFlowBindingOverrides                      map[string]string
+	ProtocolMappers                                                     []keycloakMapper
+}
+
+type keycloakUser struct {
+	ID, Username, Email, FirstName, LastName string
+	ServiceAccountClientID, FederationLink   string
+	Enabled, EmailVerified                   bool
+	RealmRoles, Groups, RequiredActions      []string
+	ClientRoles, Attributes                  map[string][]string
+	Credentials                              []keycloakCredential
+	FederatedIdentities                      []struct{ IdentityProvider, UserID string }
+}
+
+// keycloakCredential is a password or a second factor. SecretData and CredentialData are JSON texts.
+type keycloakCredential struct{ Type, SecretData, CredentialData string }
+
+type keycloakProvider struct {
+	Alias, DisplayName, ProviderID                      string
+	FirstBrokerLoginFlowAlias, PostBrokerLoginFlowAlias string
+	Enabled, TrustEmail, LinkOnly                       bool
+	Config                                              map[string]string
+}
+
+type keycloakFlow struct {
+	Alias                    string
+	AuthenticationExecutions []struct{ Authenticator, FlowAlias, Requirement string }
+}
+
+// keycloakUsersFile matches the end of the name of a users file, such as shop-users-0.json.
+var keycloakUsersFile = regexp.MustCompile(`^-(federated-)?users-\d+\.json$`)
+
+// readKeycloakExport reads one realm from a file or folder of "kc.sh export". name chooses among several realms
+// and may be "". If path is the realm file in an export's folder, the users files beside it are read too.
+func readKeycloakExport(path, name string) (*keycloakRealm, error) {
+	folder := filepath.Dir(path)
+	if entries, err := os.ReadDir(path); err == nil {
+		var names []string
+		for _, entry := range entries {
+			if realm, ok := strings.CutSuffix(entry.Name(), "-realm.json"); ok {
+				names = append(names, realm)
+			}
+		}
+		i, err := chooseRealm(names, name)
+		if err != nil {
+			return nil, usageErrorf("%s: %v", path, err)
+		}
+		folder = path
+		path = filepath.Join(folder, names[i]+"-realm.json")
+	}
+	realm, err := readKeycloakFile(path, name)
+	if err != nil || filepath.Base(path) != realm.Realm+"-realm.json" {
+		return realm, err
+	}
+	entries, err := os.ReadDir(folder)
+	if err != nil {
+		return nil, usageErrorf("%v; the users files are expected there", err)
+	}
+	for _, entry := range entries {
+		if rest, ok := strings.CutPrefix(entry.Name(), realm.Realm); !ok || !keycloakUsersFile.MatchString(rest) {
+			continue
+		}
+		more, err := readKeycloakFile(filepath.Join(folder, entry.Name()), "")
+		if err != nil {
+			return nil, err
+		}
+		if more.Realm == realm.Realm { // shop-federated-users-0.json may belong to the realm shop-federated
+			realm.Users = append(realm.Users, more.Users...)
+			realm.FederatedUsers = append(realm.FederatedUsers, more.FederatedUsers...)
+		}
+	}
+	return realm, nil
+}
+
+func readKeycloakFile(path, name string) (*keycloakRealm, error) {
+	text, err := readLimited(path, maxExportFile)
+	if err != nil {
+		return nil, err
+	}
+	realm, err := parseKeycloakRealm(text, name)
+	if err != nil {
+		return nil, usageErrorf("%s: %v", path, err)
+	}
+	return realm, nil
+}
+
+// parseKeycloakRealm parses one realm, or a list of realms from which name chooses.
+func parseKeycloakRealm(text []byte, name string) (*keycloakRealm, error) {
+	realms := make([]keycloakRealm, 1)
+	var into any = &realms[0]
+	if text = bytes.TrimLeft(text, "\ufeff \t\r\n"); bytes.HasPrefix(text, []byte("[")) {
+		into = &realms
+	}
+	if err := json.Unmarshal(text, into); err != nil {
+		return nil, fmt.Errorf("it is not a realm export of Keycloak: %w", err)
+	}
+	names := make([]string, len(realms))
+	for i := range realms {
+		names[i] = realms[i].Realm
+	}
+	i, err := chooseRealm(names, name)
+	if err != nil {
+		return nil, err
+	}
+	return &realms[i], nil
+}
+
+// chooseRealm returns the index of the wanted realm. Without a wish, it takes the only realm besides master.
+func chooseRealm(names []string, wanted string) (int, error) {
+	if len(names) == 0 || slices.Contains(names, "") {
+		return 0, errors.New("it contains no realm; see docs/from-keycloak.md for the command that exports one")
+	}
+	if wanted == "" && len(names) == 1 {
+		return 0, nil
+	}
+	if master := slices.Index(names, "master"); wanted == "" && len(names) == 2 && master >= 0 {
+		return 1 - master, nil
+	}
+	if i := slices.Index(names, wanted); i >= 0 {
+		return i, nil
+	}
+	return 0, fmt.Errorf("it contains the realms %.200q; choose one with --realm", names)
+}
