@@ -11386,6 +11386,7 @@ components:
           vetted: {type: boolean, description: 'Whether an administrator has approved the client. `skip_consent`, `introspection`, `token_exchange_*` and `access_token_claims` take effect only for approved clients. Users see a warning for other clients. An administrator approves a client by registering it or setting one of these fields'}
         client_secret: {type: string, minLength: 20, maxLength: 128, writeOnly: true, description: 'The existing secret of a client migrated from another server. Accepted only on creation. If omitted, a secret is generated'}
         client_secret_sha256: {type: string, pattern: '^[0-9A-Fa-f]{64}$', writeOnly: true, description: Alternative to client_secret if the other server stored only an unsalted SHA-256 hash. Does not work with client_secret_jwt}
+        client_secret_hash: {type: string, maxLength: 256, writeOnly: true, description: Alternative to client_secret if the other server stored a bcrypt or PBKDF2 hash. The first use of the secret replaces the hash. Does not work with client_secret_jwt}
         client_id_issued_at: {description: 'Read-only. An update may repeat the value that a GET returns'}
         updated_at: {description: 'Read-only. An update may repeat the value that a GET returns'}
         generation: {description: 'Read-only. An update may repeat the value that a GET returns'}
@@ -11670,6 +11671,25 @@ components:
         username: {type: string}
         password: {type: string, format: password, description: Password login is not possible until a password is set}
         password_hash: {type: string, maxLength: 256, writeOnly: true, description: 'A hash from another server as a PHC string. Alternative to password. The formats are $argon2id$…, $pbkdf2-sha256$i=10000$salt$hash and $sha256$salt$hash; sha512 can replace sha256. The last format hashes the password followed by the salt. The limits are 1500000 iterations for PBKDF2 and m=65536,t=10,p=4 for argon2id. The first login replaces the hash with an argon2id hash'}
+        imported:
+          type: object
+          writeOnly: true
+          description: What a user brings from another server. Accepted only on creation
+          properties:
+            id: {type: string, description: The ID that the user keeps as sub. It must be a UUID in lower case}
+            totp_secret: {type: string, description: 'The base32 secret of an authenticator app that uses SHA-1, 6 digits and 30 seconds'}
+            links:
+              type: array
+              maxItems: 10
+              description: Accounts at identity providers of the tenant that the user can sign in with
+              items:
+                type: object
+                required: [provider, subject]
+                properties:
+                  provider: {type: string}
+                  subject: {type: string}
+                additionalProperties: false
+          additionalProperties: false
         enabled: {type: boolean}
         email: {type: string}
         email_verified: {type: boolean}

@@ -85,3 +85,14 @@ func FuzzPasswordHash(f *testing.F) {
 		}
 	})
 }
+
+func FuzzSecretHash(f *testing.F) {
+	f.Add(oldSlow)
+	f.Add("$2a$10$" + strings.Repeat("a", 53))
+	f.Add("$2a$31$" + strings.Repeat("a", 53))
+	f.Fuzz(func(t *testing.T, s string) {
+		if _, cost, err := secretVerifierOf(s); err == nil && (cost == 0 || cost > maxRounds) {
+			t.Fatalf("%q costs %d", s, cost)
+		}
+	})
+}

@@ -1,0 +1,322 @@
+package main
+
+import (
+	"encoding/base32"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/testbrowser"
+	"github.com/keyraft/keyraft/internal/testfactor"
+	"github.com/keyraft/keyraft/server/apitest"
+)
+
+// A real Keycloak wrote the files in testdata/keycloak; see TestWriteKeycloakExport in the package test.
+const (
+	keycloakData = "testdata/keycloak/"
+	eveSecret    = "Hq3vTn8WcY5kLm2PzR7d"
+)
+
+// copyKeycloakExport copies the real export. The identity provider gets an address that needs no name server.
+func copyKeycloakExport(t *testing.T) (folder string) {
+	t.Helper()
+	folder = t.TempDir()
+	files, _ := filepath.Glob(keycloakData + "export/*")
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		if err == nil {
+			text = []byte(strings.ReplaceAll(string(text), "https://login.corp.example", "https://127.0.0.1:1"))
+			err = os.WriteFile(filepath.Join(folder, filepath.Base(file)), text, 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	return folder
+}
+
+func runMigration(t *testing.T, o *apitest.Client, code int, args ...string) importReport {
+	t.Helper()
+	got := cliCall{args: slices.Concat([]string{"import"}, args, []string{"--output", "json"}), env: o.Env()}.run(t)
+	var r importReport
+	if err := json.Unmarshal([]byte(got.out), &r); err != nil || got.code != code {
+		t.Fatalf("exit code %d, want %d: %s%s", got.code, code, got.out, got.err)
+	}
+	for _, secret := range []string{"$argon2", "$pbkdf2", "$2a$", eveSecret, "secret-of-the-shop"} {
+		if strings.Contains(got.out+got.err, secret) {
+			t.Errorf("the report shows %s", secret)
+		}
+	}
+	return r
+}
+
+// expectGaps checks that the gaps of each named record mention the given words.
+func expectGaps(t *testing.T, r importReport, want map[string][]string) {
+	t.Helper()
+	all := map[string]string{}
+	for _, row := range r.Rows {
+		all[row.Name] += fmt.Sprint(row.Gaps)
+	}
+	for name, words := range want {
+		for _, word := range words {
+			if !strings.Contains(all[name], word) {
+				t.Errorf("the report about %s lacks %q: %s", name, word, all[name])
+			}
+		}
+	}
+}
+
+// expectFields checks that a resource of the admin API contains the texts, and none of those that begin with "!".
+func expectFields(t *testing.T, o *apitest.Client, path string, texts ...string) {
+	t.Helper()
+	if !strings.HasPrefix(path, "/") {
+		path = "/admin/v1/" + path
+	}
+	body := o.Send("GET", path, nil).Body
+	for _, text := range texts {
+		if wanted, absent := strings.CutPrefix(text, "!"); strings.Contains(body, wanted) == absent {
+			t.Errorf("%s: want %s in %s", path, text, body)
+		}
+	}
+}
+
+func TestImportKeycloakExport(t *testing.T) {
+	t.Parallel()
+	node := apitest.StartDev(t)
+	o := node.Admin(t)
+	folder := copyKeycloakExport(t)
+	realm, err := readKeycloakExport(folder, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ids, secrets := map[string]string{}, map[string]string{}
+	for _, u := range realm.Users {
+		ids[u.Username] = u.ID
+	}
+	for _, c := range realm.Clients {
+		secrets[c.ClientID] = c.Secret
+	}
+	table := cliCall{args: []string{"import", "keycloak", folder, "--dry-run"}, env: o.Env()}.run(t)
+	t.Log(table.out)
+	if table.code != 1 || !strings.Contains(table.out, "WHAT TO DO") || !strings.Contains(table.out, "users: 11 would be created") {
+		t.Errorf("a dry run: %d %s", table.code, table.err)
+	}
+	dry := runMigration(t, o, 1, "keycloak", folder, "--dry-run")
+	expectFields(t, o, "roles", "!clerk")
+	first := runMigration(t, o, 1, "keycloak", folder)
+	const want = "map[client:map[created:10 refused:2] group:map[created:3] identity provider:map[created:1 refused:1] role:map[created:7] scope:map[created:4 refused:1] user:map[created:11]]"
+	if fmt.Sprint(first.Count) != want || fmt.Sprint(dry.Count) != want {
+		t.Errorf("imported %v; a dry run said %v", first, dry.Count)
+	}
+	expectGaps(t, first, map[string][]string{
+		"shop/admin": {"own rights"}, "root": {"administer Keycloak"}, "odd": {"lost second factor"}, "weak": {"--new-secrets"}, "github": {"github"},
+		"web": {"wildcard", "intranet.example", "plan"}, "anywhere": {`"*"`, "authorization_code"}, "paused": {"disabled"}, "spa": {"PKCE", "some roles"},
+	})
+
+	token := func(client, form string) apitest.Response {
+		return o.As(apitest.BasicAuth(client, secrets[client])).Send("POST", "/oauth2/token", form)
+	}
+	login := func(name, password, scope string) apitest.Response {
+		return token("web", url.Values{"grant_type": {"password"}, "username": {name}, "password": {password}, "scope": {scope}}.Encode())
+	}
+	o.Expect(200, "PATCH", "/admin/v1/tenants/default", `{"grant_types":["password","client_credentials","refresh_token","authorization_code"]}`)
+	o.As(apitest.BasicAuth("billing", secrets["billing"])).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials") // waits for the RSA key
+
+	t.Run("clients keep their secrets and gain nothing", func(t *testing.T) {
+		for client, want := range map[string]string{"billing": "200 true", "reports": "200 false", "retired": "401 false", "paused": "400 false", "weak": "401 false"} {
+			w := token(client, "grant_type=client_credentials")
+			if got := fmt.Sprint(w.Status, strings.Contains(w.Body, "orders:write")); got != want || strings.Contains(w.Body, "shop:manage") || strings.Contains(w.Body, "keyraft:admin") {
+				t.Errorf("%s: %d %s", client, w.Status, w.Body)
+			}
+		}
+		expectFields(t, o, "clients/web", `"redirect_uris":["https://shop.example/app/","https://shop.example/callback"]`, `"require_pkce":true`, "!keyraft:admin",
+			`{"claim":"office","source":"attribute:office"}`, `"allowed_origins":["https://cdn.shop.example"]`, `"backchannel_logout_uri":"https://shop.example/logout"`)
+		expectFields(t, o, "clients/billing", `"access_token_lifetime":120`, `"default_audience":"https://orders.example"`)
+		expectFields(t, o, "clients/spa", "!skip_consent", `!"source":"roles"`)
+		expectFields(t, o, "clients/signed", "private_key_jwt", "https://signed.example/jwks")
+		expectFields(t, o, "clients", "!admin-cli")
+	})
+
+	t.Run("users keep their passwords and gain nothing", func(t *testing.T) {
+		for _, c := range []struct {
+			name, scope string
+			status      int
+		}{
+			{"ann", "orders:write offline_access", 200}, {"bob", "orders:write", 200}, {"cat", "catalog", 200}, {"dan", "openid", 200}, {"root", "shop:manage", 200},
+			{"cat", "orders:write", 400}, {"cat", "offline_access", 400}, {"ann", "shop:manage", 400}, {"root", "keyraft:admin", 400},
+			{"off", "openid", 400}, {"new", "openid", 400}, {"eve", "openid", 400}, {"odd", "openid", 400},
+		} {
+			if w := login(c.name, c.name+" at the shop", c.scope); w.Status != c.status {
+				t.Errorf("%s asks for %s: %d %s", c.name, c.scope, w.Status, w.Body)
+			}
+		}
+		const zoe = "zoe\u0308\u00a0at the shop" // not normalized, as Keycloak hashed it
+		if got := fmt.Sprint(login("zoe", zoe+"!", "openid").Status, login("zoe", zoe, "openid").Status, login("zoe", zoe, "openid").Status); got != "400 200 200" {
+			t.Errorf("zoe: %s", got)
+		}
+		expectFields(t, o, "users?old_password_hash=true", `"off"`, `!"ann"`, `!"bob"`, `!"cat"`, `!"dan"`, `!"zoe"`)
+		expectFields(t, o, "users/"+ids["ann"], `"roles":["clerk","manager","offline_access","orders/read","orders/write"]`, `"office":"Oslo"`, `"locale":"de"`)
+		expectFields(t, o, "users/"+ids["root"], `"roles":["shop/admin"]`, `"groups":["owners"]`)
+		expectFields(t, o, "groups", `"name":"staff/sales","roles":["clerk","orders/read"]`, `!"admin"`)
+		expectFields(t, o, "users/"+ids["new"], `"must_change_password":true`, `"second_factor":true`)
+		expectFields(t, o, "users/"+ids["odd"], `"has_password":false`, `"second_factor":true`)
+		expectFields(t, o, "users/"+ids["fed"]+"/credentials", "external", "corp")
+	})
+
+	browser := testbrowser.New(http.DefaultClient, node.URL, func() string { return node.URL })
+	isSignedIn := func(p *testbrowser.Page) bool {
+		return p.Status == 200 && p.URL.Path == "/account" && !strings.Contains(p.Text, `action="/login"`)
+	}
+	t.Run("an authenticator app goes on working", func(t *testing.T) {
+		p := browser.SubmitForm(t, browser.Open(t, "/account"), "username", "eve", "password", "eve at the shop")
+		code := testfactor.CodeAt(t, base32.StdEncoding.EncodeToString([]byte(eveSecret)), time.Now())
+		if p = browser.SubmitTo(t, p, "/factor", "code", code); !isSignedIn(p) {
+			t.Errorf("%d at %s: %s", p.Status, p.URL, p.Text)
+		}
+	})
+
+	t.Run("a second run changes nothing and revives no session", func(t *testing.T) {
+		o.Expect(204, "DELETE", "/admin/v1/users/"+ids["eve"], nil)
+		o.Expect(200, "PATCH", "/admin/v1/users/"+ids["bob"], `{"enabled":false}`)
+		again := runMigration(t, o, 1, "keycloak", filepath.Join(folder, "shop-realm.json"))
+		if want := strings.Replace(strings.ReplaceAll(want, "created", "exists"), "exists:11", "created:1 differs:1 exists:9", 1); fmt.Sprint(again.Count) != want {
+			t.Errorf("a second run: %v", again)
+		}
+		expectFields(t, o, "users/"+ids["bob"], `"enabled":false`)
+		if isSignedIn(browser.Open(t, "/account")) {
+			t.Error("the session of the deleted user is valid again")
+		}
+	})
+
+	t.Run("names that have rights in the tenant give none", func(t *testing.T) {
+		const at = "/t/used/admin/v1/"
+		o.Expect(201, "POST", "/admin/v1/tenants", `{"id":"used"}`)
+		for _, record := range [][2]string{
+			{"roles", `{"name":"clerk"}`}, {"groups", `{"name":"staff/sales","roles":["clerk"]}`}, {"scopes", `{"name":"catalog","roles":["clerk"]}`}, {"scopes", `{"name":"shop:manage"}`},
+			{"identity-providers", `{"name":"corp","issuer":"https://127.0.0.1:2","client_id":"x"}`}, {"users", `{"username":"ann"}`},
+		} {
+			o.Expect(201, "POST", at+record[0], record[1])
+		}
+		expectGaps(t, runMigration(t, o, 1, "keycloak", folder, "--tenant", "used"), map[string][]string{"ann": {"already exists"}, "fed": {"link"}})
+		expectFields(t, o, at+"users/"+ids["bob"], `"roles":["orders/read","shop/clerk"]`, "!groups")
+		expectFields(t, o, at+"users?username=ann", `"has_password":false`, "!roles")
+		expectFields(t, o, at+"clients/web", "orders:write", "!catalog", "!shop:manage")
+		expectFields(t, o, at+"users/"+ids["fed"]+"/credentials", "items", "!external")
+	})
+
+	t.Run("masks are no secrets", func(t *testing.T) {
+		o.Expect(201, "POST", "/admin/v1/tenants", `{"id":"masked"}`)
+		r := runMigration(t, o, 1, "keycloak", keycloakData+"partial.json", "--tenant", "masked", "--dry-run")
+		expectGaps(t, r, map[string][]string{"billing": {"mask"}, "corp": {"mask"}, "shop": {"no users"}})
+		if r.Count["client"][resultCreated] != 3 { // those that use no secret
+			t.Errorf("%v", r)
+		}
+	})
+
+	t.Run("the admin API checks what a user brings", func(t *testing.T) {
+		for imported, status := range map[string]int{
+			`{"id":"billing"}`: 400, `{"id":"` + ids["ann"] + `"}`: 409, `{"totp_secret":"AAAA"}`: 400,
+			`{"links":[{"provider":"none","subject":"x"}]}`: 400, `{"links":[{"provider":"corp","subject":"corp-4711"}]}`: 400,
+		} {
+			if w := o.Send("POST", "/admin/v1/users", `{"username":"mallory","imported":`+imported+`}`); w.Status != status {
+				t.Errorf("%s: %d %s", imported, w.Status, w.Body)
+			}
+		}
+		const body = `{"username":"mallory","name":"M","imported":{"totp_secret":"MFRGGZDFMZTWQ2LK"}}`
+		made := o.Expect(201, "POST", "/admin/v1/users", body, "Idempotency-Key", "once")
+		if retried := o.Expect(201, "POST", "/admin/v1/users", body, "Idempotency-Key", "once"); retried.Body != made.Body {
+			t.Errorf("a retry gives %s, not %s", retried.Body, made.Body)
+		}
+	})
+}
+
+func TestKeycloakPasswordsAreBounded(t *testing.T) {
+	t.Parallel()
+	const secret = `{"value":"AkMF2fytOsozVOtPaIuFLYZLt/cAEDXeil1qbM4xwoI=","salt":"sLLONRHqgwfITO//H5DiLQ=="}`
+	const good = `{"hashIterations":5,"algorithm":"argon2","additionalParameters":{"memory":["7168"],"type":["id"],"version":["1.3"],"parallelism":["1"]}}`
+	for data, want := range map[string]string{
+		good: "<nil>", `{"hashIterations":1300000,"algorithm":"pbkdf2"}`: "<nil>", "": "no readable",
+		strings.Replace(good, "7168", "4194304", 1):                 "too much",
+		strings.Replace(good, ":5,", ":500,", 1):                    "too much",
+		strings.Replace(good, `"id"`, `"d"`, 1):                     "neither",
+		`{"hashIterations":2000000000,"algorithm":"pbkdf2-sha512"}`: "too much",
+		`{"hashIterations":1,"algorithm":"pbkdf2-sha256"}`:          "too weak",
+	} {
+		if _, err := convertKeycloakPassword(keycloakCredential{"password", secret, data}); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: %v, want %s", data, err, want)
+		}
+	}
+}
+
+// TestKeycloakRestrictionsStay changes the real export in ways that must disable a record or require more of it.
+func TestKeycloakRestrictionsStay(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		change       func(*keycloakRealm, *keycloakUser, *keycloakClient)
+		user, client string
+	}{
+		"a disabled realm":      {func(r *keycloakRealm, _ *keycloakUser, _ *keycloakClient) { r.Enabled = false }, "enabled:false", "enabled:false"},
+		"an unverified address": {func(r *keycloakRealm, _ *keycloakUser, _ *keycloakClient) { r.VerifyEmail = true }, "enabled:false", "enabled:true"},
+		"a directory's user":    {func(_ *keycloakRealm, u *keycloakUser, _ *keycloakClient) { u.FederationLink = "ldap" }, "refused", ""},
+		"a long mask":           {func(_ *keycloakRealm, _ *keycloakUser, c *keycloakClient) { c.Secret = strings.Repeat("*", 32) }, "", "refused"},
+		"a vault's key": {func(_ *keycloakRealm, _ *keycloakUser, c *keycloakClient) {
+			c.Secret = "${vault.secret-of-the-web-shop}"
+		}, "", "refused"},
+		"an expired secret": {func(_ *keycloakRealm, _ *keycloakUser, c *keycloakClient) {
+			c.Attributes["client.secret.expiration.time"] = "9"
+		}, "", "refused"},
+		"a flow of its own": {func(_ *keycloakRealm, _ *keycloakUser, c *keycloakClient) {
+			c.AuthenticationFlowBindingOverrides["browser"] = "x"
+		}, "", "enabled:false"},
+		"a code for everybody": {func(r *keycloakRealm, _ *keycloakUser, _ *keycloakClient) {
+			for _, flow := range r.AuthenticationFlows {
+				for i := range flow.AuthenticationExecutions {
+					flow.AuthenticationExecutions[i].Requirement = "REQUIRED"
+				}
+			}
+		}, "second_factor:true", ""},
+	} {
+		realm, err := readKeycloakExport(keycloakData+"export", "shop")
+		if err != nil {
+			t.Fatal(err)
+		}
+		user := &realm.Users[slices.IndexFunc(realm.Users, func(u keycloakUser) bool { return u.Username == "cat" })]
+		client := &realm.Clients[slices.IndexFunc(realm.Clients, func(c keycloakClient) bool { return c.ClientID == "web" })]
+		c.change(realm, user, client)
+		k := newKeycloak(&migration{}, realm)
+		k.checkRealm()
+		for want, r := range map[*string]*importRow{&c.user: k.convertUser(user), &c.client: k.convertClient(client)} {
+			if got := fmt.Sprint(r.Result, r.body); !strings.Contains(got, *want) {
+				t.Errorf("%s: want %s in %s", name, *want, got)
+			}
+		}
+	}
+}
+
+func FuzzKeycloakRealm(f *testing.F) {
+	users, _ := os.ReadFile(keycloakData + "export/shop-users-0.json")
+	f.Add(users)
+	f.Add([]byte(`[{"realm":"master"},{"realm":"a","browserFlow":"f","authenticationFlows":[{"alias":"f","authenticationExecutions":[{"flowAlias":"f"}]}],
+		"roles":{"realm":[{"name":"r","composites":{"realm":["r"]}}]},"users":[{"username":"u","realmRoles":["r"]}],"clients":[{"clientId":"c","standardFlowEnabled":true,"redirectUris":["https://*/*"]}]}]`))
+	f.Fuzz(func(t *testing.T, text []byte) {
+		realm, err := parseKeycloakRealm(text, "")
+		if err != nil {
+			return
+		}
+		k := newKeycloak(&migration{}, realm)
+		k.checkRealm()
+		for _, r := range slices.Concat(k.convertGroups(), k.convertScopes(), k.convertProviders(), k.convertClients(), k.convertUsers()) {
+			if hash, ok := r.body["password_hash"].(string); ok && seal.CheckPasswordHash(hash) != nil || strings.Contains(fmt.Sprint(r.body["redirect_uris"]), "*") {
+				t.Fatalf("%s gets %v", r.Name, r.body)
+			}
+		}
+	})
+}
