@@ -47,7 +47,7 @@ func TestPasswordsRefuseOldHashes(t *testing.T) {
 	for name, change := range map[string][3]string{
 		"MD5":                      {old256, "sha256", "md5"},
 		"SHA-1":                    {old256, "sha256", "sha1"},
-		"PBKDF2 of SHA-1":          {oldSlow, "pbkdf2-sha256", "pbkdf2-sha1"},
+		"two blocks of PBKDF2":     {oldSlow, "pbkdf2-sha256", "pbkdf2-sha1"},
 		"another case":             {old256, "sha256", "SHA256"},
 		"no salt":                  {old256, oldSalt, "$$"},
 		"a short salt":             {old256, oldSalt, "$MDEy$"},
@@ -82,6 +82,17 @@ func FuzzPasswordHash(f *testing.F) {
 	f.Fuzz(func(t *testing.T, s string) {
 		if h, err := parseLegacyHash(s); err == nil && (h.rounds > maxRounds || len(h.salt) < 8 || len(h.hash) < 16) {
 			t.Fatalf("%q is out of bounds", s)
+		}
+	})
+}
+
+func FuzzSecretHash(f *testing.F) {
+	f.Add(oldSlow)
+	f.Add("$2a$10$" + strings.Repeat("a", 53))
+	f.Add("$2a$31$" + strings.Repeat("a", 53))
+	f.Fuzz(func(t *testing.T, s string) {
+		if _, cost, err := secretVerifierOf(s); err == nil && (cost == 0 || cost > maxRounds) {
+			t.Fatalf("%q costs %d", s, cost)
 		}
 	})
 }
