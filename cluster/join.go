@@ -234,7 +234,8 @@ func (n *Node) handleJoin(ctx context.Context, q joinRequest) (*joinResponse, er
 		return nil, joinRefusal(command.NotFound, q.NodeID)
 	}
 	if q.FeatureLevel < uint32(v.Counters().Level) {
-		return nil, fmt.Errorf("the cluster is at feature level %d, but the joining node supports only %d: use a newer binary", v.Counters().Level, q.FeatureLevel)
+		return nil, fmt.Errorf("the cluster is at feature level %d, but the joining node supports only %d: install the cluster's release (%s) on that node, then start it with the same token",
+			v.Counters().Level, q.FeatureLevel, n.cfg.Version)
 	}
 	if err := n.readClock().ownError(); err != nil { // the certificate would have wrong dates
 		return nil, fmt.Errorf("member %s admits no node: %w", n.id.NodeID, err)

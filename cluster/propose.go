@@ -28,9 +28,8 @@ func (n *Node) Propose(ctx context.Context, c command.Command) (command.Result, 
 		}
 	}
 	level := n.fsm.View().Counters().Level
-	if need := command.LevelOf(c); need > max(level, 1) { // an older leader would break the stream of all writes
-		return command.Result{}, newRefusal(http.StatusConflict, "feature_level",
-			"this change needs feature level %d, but the cluster is at level %d; upgrade every node first", need, level)
+	if err := checkCommandLevel(c, level); err != nil {
+		return command.Result{}, err
 	}
 	envelope, err := command.EncodeProposal(c, idem, ok, level)
 	if err != nil {
@@ -48,6 +47,19 @@ func (n *Node) Propose(ctx context.Context, c command.Command) (command.Result, 
 		return command.Result{}, err
 	}
 	return results[0], nil
+}
+
+// checkCommandLevel refuses a command with a kind or a field that a member may not know yet (U1). An older
+// follower would halt on it, and an older leader would break the stream of all writes.
+func checkCommandLevel(c command.Command, level uint64) error {
+	if level >= command.Level {
+		return nil
+	}
+	if need := command.LevelOf(c); need > max(level, 1) {
+		return newRefusal(http.StatusConflict, "feature_level",
+			"this change needs feature level %d, but the cluster is at level %d; upgrade every node first", need, level)
+	}
+	return nil
 }
 
 // errNotApplied means that a proposal is committed and has results, but this node has not applied it in time.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/keyraft/keyraft/cluster/logstore"
 	"github.com/keyraft/keyraft/fsm"
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/storage"
 )
 
@@ -72,7 +73,7 @@ func isDamage(err error) bool {
 		return true
 	}
 	var errno syscall.Errno
-	return !logstore.IsLocked(err) && !errors.Is(err, fsm.ErrNewerState) && !errors.Is(err, storage.ErrBroken) &&
+	return !logstore.IsLocked(err) && !errors.Is(err, command.ErrNewer) && !errors.Is(err, storage.ErrBroken) &&
 		(!errors.As(err, &errno) || errno == syscall.ENOENT)
 }
 

@@ -87,7 +87,7 @@ func (s step) raiseLevel(level uint32) error {
 
 func checkLevel(level uint32) error {
 	if level > command.Level {
-		return fmt.Errorf("the cluster goes to feature level %d, this binary understands %d: start a newer one", level, command.Level)
+		return fmt.Errorf("the cluster goes to feature level %d, this binary understands %d: %w", level, command.Level, command.ErrNewer)
 	}
 	return nil
 }

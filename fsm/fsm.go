@@ -80,8 +80,9 @@ func Open(cfg Config) (*FSM, error) {
 		return nil, fmt.Errorf("open the state: %w", err)
 	}
 	v, err := state.Load(f.db)
-	if err == nil && v.Counters().Level > command.Level {
-		err = fmt.Errorf("the state has feature level %d, this binary understands %d: %w", v.Counters().Level, command.Level, ErrNewerState)
+	if v != nil && v.Counters().Level > command.Level { // newer rows may have failed the load, and are no damage
+		err = fmt.Errorf("a newer release wrote the data in %s, which is intact: it has feature level %d, this binary understands %d: %w",
+			cfg.Dir, v.Counters().Level, command.Level, command.ErrNewer)
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.db.CloseDirty())

@@ -87,9 +87,6 @@ func removeStaleStores(dir, live string) error {
 	return nil
 }
 
-// ErrNewerState means that the state on disk needs a newer binary. The state is not damaged.
-var ErrNewerState = errors.New("start a newer one")
-
 var errHalted = errors.New("this node has halted: start it again")
 
 // Restore atomically replaces the whole state with a snapshot. It verifies the stream and builds the new
@@ -101,7 +98,7 @@ func (f *FSM) Restore(r io.Reader) error {
 		return err
 	}
 	if s.Header.FeatureLevel > command.Level {
-		return fmt.Errorf("the snapshot has feature level %d, this binary understands %d: start a newer one", s.Header.FeatureLevel, command.Level)
+		return fmt.Errorf("the snapshot has feature level %d, this binary understands %d: %w", s.Header.FeatureLevel, command.Level, command.ErrNewer)
 	}
 	f.lifecycleMu.Lock()
 	defer f.lifecycleMu.Unlock()

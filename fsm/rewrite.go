@@ -52,8 +52,8 @@ func RewriteBackup(r io.Reader, w io.Writer, dir string, o storage.Options, p Re
 	if in.Header.Cluster != cluster.GetId() && !p.Foreign {
 		return 0, fmt.Errorf("%w: it says %q, this is %q; restore it with --foreign (?foreign=true) if that is meant", ErrForeign, in.Header.Cluster, cluster.GetId())
 	}
-	if in.Header.FeatureLevel > command.Level {
-		return 0, fmt.Errorf("the backup has feature level %d, this binary understands %d: start a newer one", in.Header.FeatureLevel, command.Level)
+	if err := checkBackupLevel(in.Header.FeatureLevel, p.Now.Counters().Level); err != nil {
+		return 0, err
 	}
 	path := filepath.Join(dir, "scratch")
 	db, backup, err := buildStore(path, o, in)
@@ -62,6 +62,18 @@ func RewriteBackup(r io.Reader, w io.Writer, dir string, o storage.Options, p Re
 	}
 	size, err := rewriteState(w, db, backup, in.Header, p)
 	return size, errors.Join(err, db.CloseDirty(), remove(dir, o))
+}
+
+// checkBackupLevel refuses a backup that some member may not understand. During an upgrade, the leader may
+// understand a backup that its older followers could never install.
+func checkBackupLevel(backup, cluster uint64) error {
+	switch {
+	case backup > command.Level:
+		return fmt.Errorf("a newer release made the backup: it has feature level %d, this binary understands %d; upgrade every node first, or restore a backup from before the upgrade", backup, command.Level)
+	case backup > cluster:
+		return fmt.Errorf("the backup has feature level %d, but the cluster is still at level %d; upgrade every node first, or restore a backup from before the upgrade", backup, cluster)
+	}
+	return nil
 }
 
 func rewriteState(w io.Writer, db *storage.DB, backup *state.View, header Header, p RestorePlan) (int64, error) {

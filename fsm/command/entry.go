@@ -108,7 +108,7 @@ func ParseEntry(data []byte) (Header, []Envelope, error) {
 		return Header{}, nil, fmt.Errorf("%w: %d bytes are too few for a header", ErrEntry, len(data))
 	}
 	if data[0] != entryVersion || data[1] != 0 {
-		return Header{}, nil, fmt.Errorf("%w: form %d.%d is unknown to this binary (feature level %d)", ErrEntry, data[0], data[1], Level)
+		return Header{}, nil, fmt.Errorf("%w: form %d.%d is unknown to this binary (feature level %d): %w", ErrEntry, data[0], data[1], Level, ErrNewer)
 	}
 	count := int(binary.BigEndian.Uint16(data[2:]))
 	h := Header{
@@ -144,7 +144,7 @@ func CutEnvelope(data []byte) (Envelope, []byte, error) {
 		return Envelope{}, nil, fmt.Errorf("%w: a command claims %d bytes of %d", ErrEntry, size, len(data)-envelopeSize)
 	}
 	if data[3]&^flagRemember != 0 && data[3] != flagRemember|flagBrief {
-		return Envelope{}, nil, fmt.Errorf("%w: flags %#x are unknown to this binary (feature level %d)", ErrEntry, data[3], Level)
+		return Envelope{}, nil, fmt.Errorf("%w: flags %#x are unknown to this binary (feature level %d): %w", ErrEntry, data[3], Level, ErrNewer)
 	}
 	e := Envelope{
 		Kind:     Kind(binary.BigEndian.Uint16(data)),
@@ -173,7 +173,7 @@ func (e Envelope) Decode() (Command, error) {
 		return nil, fmt.Errorf("%w: payload of kind %d: %v", ErrEntry, e.Kind, err)
 	}
 	if hasUnknown(c.ProtoReflect()) {
-		return nil, fmt.Errorf("command kind %d has a field that is unknown to this binary (feature level %d): start a newer one", e.Kind, Level)
+		return nil, fmt.Errorf("command kind %d has a field that is unknown to this binary (feature level %d): %w", e.Kind, Level, ErrNewer)
 	}
 	return c, nil
 }

@@ -20,7 +20,7 @@ type Kind uint16
 
 // Level is the highest feature level (version of the replication rules) that this binary supports. The leader
 // raises the cluster to a level once all members support it.
-const Level = 2
+const Level = 3
 
 // Version is the payload version that this binary writes for all command kinds.
 const Version = 1
@@ -35,11 +35,11 @@ type Command interface {
 // halt, because skipping a command would make replicas diverge.
 func New(k Kind, version uint8) (Command, error) {
 	if version != Version {
-		return nil, fmt.Errorf("command kind %d version %d is unknown to this binary (feature level %d): start a newer one", k, version, Level)
+		return nil, fmt.Errorf("command kind %d version %d is unknown to this binary (feature level %d): %w", k, version, Level, ErrNewer)
 	}
 	c := newPayload(k)
 	if c == nil {
-		return nil, fmt.Errorf("command kind %d is unknown to this binary (feature level %d): start a newer one", k, Level)
+		return nil, fmt.Errorf("command kind %d is unknown to this binary (feature level %d): %w", k, Level, ErrNewer)
 	}
 	return c, nil
 }

@@ -3,6 +3,10 @@ package command
 import (
 	"slices"
 	"testing"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/keyraft/keyraft/fsm/state"
 )
 
 // releasedKinds lists the command kinds of each released feature level. Never change a list. Add the list of
@@ -13,6 +17,7 @@ var releasedKinds = map[uint64][]Kind{
 		40, 41, 42, 43, 44, 45, 46, 47, 50, 51, 52, 53, 54, 55, 56, 57, 58, 60, 61, 65, 66, 67, 68, 70, 71, 72, 73, 74,
 		76, 77, 78, 79, 80, 81, 82, 83, 84, 85, 86, 90, 91, 92, 95, 100, 101, 102, 103, 110, 111, 112, 113,
 	},
+	2: {141, 142, 146, 147, 148, 149, 154, 155, 162, 163},
 }
 
 // TestEveryKindHasItsLevel fails if a new command kind gets a level whose nodes do not know it (MISS-R9).
@@ -36,5 +41,34 @@ func TestEveryKindHasItsLevel(t *testing.T) {
 	}
 	if got := LevelOf(&Audited{Of: uint32(KindResetClock)}); got != 2 {
 		t.Errorf("an audited command has level %d, not the level of its content", got)
+	}
+}
+
+// TestU1FieldsHaveALevel checks that a new field raises the level of its command, wherever the field is. The
+// test declares the fields from number 6 on as new, so it must not run in parallel.
+func TestU1FieldsHaveALevel(t *testing.T) {
+	if FieldLevel(firstFields[Level]) != Level || FieldLevel(firstFields[Level]-1) >= Level || firstFields[Level] <= firstFields[Level-1] {
+		t.Fatalf("add the first field number of level %d to firstFields", Level)
+	}
+	defer func(first protoreflect.FieldNumber) { firstFields[Level] = first }(firstFields[Level])
+	firstFields[Level] = 6
+	tenant := &PutTenant{Tenant: &state.Tenant{Id: "acme", Settings: &state.TenantSettings{}}}
+	audited, err := WithAudit("acme", []byte(`{"actor":"ops"}`), tenant)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, c := range map[string]struct {
+		Command
+		want uint64
+	}{
+		"old fields":             {&PutTenant{Tenant: &state.Tenant{Id: "acme"}}, 1},
+		"an empty new message":   {tenant, Level},
+		"in an audited command":  {audited, Level},
+		"old fields in a list":   {&Bootstrap{Keys: []*state.ClusterKey{{Name: "ca"}}}, 1},
+		"in a list's later item": {&Bootstrap{Keys: []*state.ClusterKey{{Name: "ca"}, {CreatedAt: 1}}}, Level},
+	} {
+		if got := LevelOf(c.Command); got != c.want {
+			t.Errorf("%s: level %d, want %d", name, got, c.want)
+		}
 	}
 }

@@ -178,3 +178,17 @@ func TestM3HalfJoinedIDIsFreed(t *testing.T) {
 		t.Errorf("another key pair half a minute later: %s", refusal)
 	}
 }
+
+// TestU3AnOlderReleaseCannotJoin checks that the refusal says what to do, and that the token stays usable.
+func TestU3AnOlderReleaseCannotJoin(t *testing.T) {
+	t.Parallel()
+	token, err := ca.ParseJoinToken(testcluster.Start(t, 1).AnyNode().JoinTokenText(false))
+	require.NoError(t, err)
+	refusal := sendJoinRequestAt(t, token, newCSR(t, "old"), "old", 2)
+	if !strings.Contains(refusal, "supports only 2: install the cluster's release") {
+		t.Errorf("an older release: %q", refusal)
+	}
+	if refusal := sendJoinRequest(t, token, newCSR(t, "old"), "old"); refusal != "" {
+		t.Errorf("after its upgrade: %q", refusal)
+	}
+}

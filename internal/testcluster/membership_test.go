@@ -106,11 +106,17 @@ func TestM1JoinsUnderLoad(t *testing.T) {
 // sendJoinRequest runs the join protocol directly, as another binary would.
 func sendJoinRequest(t *testing.T, token ca.JoinToken, csr []byte, node string) (refusal string) {
 	t.Helper()
+	return sendJoinRequestAt(t, token, csr, node, command.Level)
+}
+
+// sendJoinRequestAt is like sendJoinRequest, for a binary with the given feature level.
+func sendJoinRequestAt(t *testing.T, token ca.JoinToken, csr []byte, node string, level int) (refusal string) {
+	t.Helper()
 	conn, err := transport.DialJoin(timeoutContext(t, 10*time.Second), token.Addr, token.Fingerprint)
 	require.NoError(t, err)
 	defer func() { _ = conn.Close() }()
 	raw, err := json.Marshal(map[string]any{
-		"secret": token.Secret[:], "csr": csr, "node_id": node, "non_voter": false, "feature_level": command.Level, "version": "test",
+		"secret": token.Secret[:], "csr": csr, "node_id": node, "non_voter": false, "feature_level": level, "version": "test",
 	})
 	require.NoError(t, err)
 	if _, err := conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(raw))), raw...)); err != nil {
