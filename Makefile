@@ -36,6 +36,14 @@ chaos: bin/chaos ## run real clusters under random faults for 5 minutes and chec
 chaos-replay: bin/chaos ## replay the schedules of faults that once broke an invariant (Linux)
 	KEYRAFT_CHAOS=$(CURDIR)/bin $(GO) test -count=1 -timeout 60m -v -run '^TestReplay' ./internal/e2e/chaos
 
+.PHONY: upgrade-test upgrade-data
+upgrade-test: build ## upgrade a cluster of the last release under load; builds that release from the Git history
+	KEYRAFT_UPGRADE=$(CURDIR)/bin/keyraft $(GO) test -count=1 -timeout 30m -v -run '^TestU1RollingUpgrade$$' ./internal/e2e/upgrade
+
+upgrade-data: ## record a data folder and a backup of the release TAG as test data (Linux)
+	@test -n "$(TAG)" || { echo "name the release, such as: make upgrade-data TAG=v1.0.0"; exit 2; }
+	KEYRAFT_RECORD=$(TAG) $(GO) test -count=1 -timeout 30m -run '^TestRecordRelease$$' ./internal/e2e/upgrade
+
 # Extra flags for the benchmark suite, such as BENCH="-rounds 7 -for 5s" or BENCH="-only jwt".
 BENCH ?=
 RUNBENCH = KEYRAFT_COMMIT=$$(git rev-parse --short HEAD 2>/dev/null) $(GO) run ./internal/bench/suite

@@ -91,6 +91,7 @@ var allowedImports = map[string][]string{
 	"internal/e2e":         {"*"},
 	"internal/e2e/proc":    {},
 	"internal/e2e/chaos":   {"internal/e2e/proc"},
+	"internal/e2e/upgrade": {}, // for test files only
 	"internal/bench":       {"*"},
 	"internal/bench/suite": {"*"},
 	"internal/bench/k6run": {"internal/bench", "internal/e2e/proc"},
