@@ -50,6 +50,11 @@ func TestU1RollingUpgrade(t *testing.T) {
 	u.load.awaitProgress()
 	n2.restart(u.newBin)
 
+	t.Log("a node of the new build joins through a node of the old release")
+	early := n1.invite("early", "127.0.0.1", "nonvoter")
+	early.start(u.newBin)
+	early.stop()
+
 	t.Log("the new build leads two nodes of the old release")
 	u.makeLeader(n2)
 	u.work("b", n2, n1)
