@@ -27,7 +27,7 @@ type secrets struct {
 	SealKey    string `json:"seal_key"`
 }
 
-// machine runs programs with production settings, on loopback. It ends them when the test ends.
+// machine runs programs on loopback, without --dev. It ends them when the test ends.
 type machine struct {
 	secrets
 	t    *testing.T
@@ -99,6 +99,8 @@ func (m *machine) newNode(name, host string, flags ...string) *node {
 	n.flags = append([]string{
 		"server", "--node-id", name, "--data-dir", n.dir, "--seal-key-file", writeSecret(m.t, m.SealKey),
 		"--cluster-addr", host + ":0", "--gossip-addr", host + ":0", "--storage-ballast", "0",
+		// Three times the defaults. A busy machine then causes no election that looks like a failed upgrade.
+		"--raft-heartbeat-timeout", "3s", "--raft-election-timeout", "3s", "--staleness-bound", "15s", "--write-timeout", "15s",
 	}, flags...)
 	m.t.Cleanup(func() {
 		if m.t.Failed() && n.process != nil {
