@@ -321,18 +321,23 @@ func trustChange(view func() *state.View, c command.Command) change {
 		return change{c.GetTenant(), GuardedAPIs}
 	case *command.PutOwnership:
 		next := c.GetOwnership()
-		return change{next.GetTenant(), ownershipEffect(next.GetName())}
+		return change{next.GetTenant(), ownershipEffect(view, next.GetTenant(), next.GetName())}
 	case *command.DeleteOwnership:
-		return change{c.GetTenant(), ownershipEffect(c.GetName())}
+		return change{c.GetTenant(), ownershipEffect(view, c.GetTenant(), c.GetName())}
 	}
 	return change{}
 }
 
 // ownershipEffect returns the permission needed to change the ownership record of this name. The record can
 // make "keyraft apply --prune" delete its object, so it needs as much power as that deletion.
-func ownershipEffect(name string) Effect {
+func ownershipEffect(view func() *state.View, tenant, name string) Effect {
 	if state.IsOwnershipOfAPI(name) {
 		return GuardedAPIs
+	}
+	if manager, ok := strings.CutPrefix(name, "KeyManager/"); ok {
+		if m, _ := view().KeyManager(tenant, manager); m.GetGlobal() && m.GetTenant() == tenant {
+			return Trust | Tenants
+		}
 	}
 	return Trust
 }

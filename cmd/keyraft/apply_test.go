@@ -19,7 +19,7 @@ func TestApply(t *testing.T) {
 	for name, check := range map[string]func(*applyEnv){
 		"example": checkApplyExample, "members": checkApplyMembers, "mistakes": checkApplyMistakes, "owners": checkApplyOwners,
 		"prune": checkApplyPrune, "secrets": checkApplySecrets, "conflicts": checkApplyConflicts, "halfway": checkApplyHalfway,
-		"permissions": checkApplyPermissions, "agents": checkApplyAgents,
+		"permissions": checkApplyPermissions, "agents": checkApplyAgents, "applications": checkApplyLateApplication,
 	} {
 		t.Run(name, func(t *testing.T) { check(node.inTenant(t, "for-"+name)) })
 	}
@@ -110,6 +110,7 @@ func checkApplyMistakes(e *applyEnv) {
 		"{kind: Client, name: a, spec: {access_token_lifetime: ten minutes}}":                       "access_token_lifetime: a number of seconds or a duration",
 		"{kind: Client, name: a, spec: {grant_types: [telepathy]}}":                                 "a.yaml:3: grant_types",
 		"{kind: Client, name: a, spec: {client_secret: " + secretMark + "}}":                        "client_secret: a secret must not be in a file",
+		"{kind: Client, name: a, spec: {client_secret_hash: " + secretMark + "}}":                   "client_secret_hash: a secret must not be in a file",
 		"{kind: Client, name: a, spec: {client_secret: {env: KEYRAFT_TOKEN}}}":                      "variables that start with KEYRAFT_",
 		"{kind: Client, name: a, spec: {client_secret: {env: UNSET}}}":                              "UNSET is missing or empty",
 		"{kind: KeyManager, name: a, spec: {type: okta, connection: {apiKey: " + secretMark + "}}}": "connection.apiKey: a secret must not be in a file",
@@ -167,6 +168,22 @@ func checkApplyPrune(e *applyEnv) {
 	if left := e.Expect(200, "GET", "ownerships", nil); len(left.JSON["items"].([]any)) > 0 {
 		e.t.Errorf("records are left: %s", left.Body)
 	}
+
+	e.apply(0, joinDocuments(ownerA, "{kind: Role, name: admin}"))
+	e.apply(0, ownerA, "--prune").says(`Release role "admin"`)
+	e.Expect(200, "GET", "roles/admin", nil)
+}
+
+// checkApplyLateApplication adds an application after the API that admits it.
+func checkApplyLateApplication(e *applyEnv) {
+	const api = "{kind: API, name: orders, spec: {audience: orders, audience_access: {applications: [Late]}}}"
+	e.apply(0, api).says("admits nobody")
+	files := joinDocuments(api, "{kind: Application, name: Late}")
+	e.apply(0, files).says("Applied 2 of 2")
+	if got := e.Expect(200, "GET", "apis/orders", nil).Body; strings.Contains(got, `"Late"`) {
+		e.t.Errorf("the API has the application's name instead of its ID: %s", got)
+	}
+	e.apply(0, files).wroteNothing()
 }
 
 func checkApplySecrets(e *applyEnv) {

@@ -26,6 +26,11 @@ func TestExportAndApply(t *testing.T) {
 	source.Await(200, "POST", "/t/shop/oauth2/token", "grant_type=client_credentials", "Authorization", apitest.BasicAuth("backend", source.env["SHOP_BACKEND_SECRET"]))
 	source.run(0, "apply", "-f", dir, "--prune").says("No changes").wroteNothing()
 
+	// A record of a global key manager could make an operator's --prune delete it, so only operators may change it.
+	admin := source.As("Bearer " + source.Expect(201, "POST", "/admin/v1/tenants/default/admin-tokens", `{"name":"local"}`).Field("token"))
+	admin.Await(201, "POST", "/admin/v1/ownerships", `{"name":"KeyManager/local","owner":"other"}`)
+	admin.Expect(403, "PATCH", "/admin/v1/"+recordPath("KeyManager/okta"), `{"owner":"other"}`)
+
 	// A developer's application and its key are no configuration.
 	app := source.Expect(201, "POST", "/devportal/v1/applications", `{"name":"Private","owner":"`+alice+`"}`).Field("id")
 	key := source.Expect(201, "POST", "/devportal/v1/applications/"+app+"/keys", `{"key_type":"PRODUCTION","grant_types":["client_credentials"]}`).Field("consumer_key")

@@ -115,7 +115,8 @@ func TestFileMistakes(t *testing.T) {
 		"kind: Role\nname: a\nspec: {a: !env HOME}":                        "remove the tag",
 		"{kind: Client, name: a}\n---\n{kind: Agent, name: a}":             "also described at stdin:1",
 		"{kind: Owner, name: a}\n---\n# none\n---\n{kind: Owner, name: b}": "stdin:5: there is another Owner",
-		bomb: "too large",
+		"kind: Role\nname: a\nspec: {a: 0600}":                             "a: a number must not start with 0",
+		bomb:                                                               "too large",
 	} {
 		if _, err := loadText(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", text, err, want)
@@ -127,7 +128,7 @@ func TestFileMistakes(t *testing.T) {
 func TestLinksAreFollowed(t *testing.T) {
 	t.Parallel()
 	dir, elsewhere := t.TempDir(), t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(elsewhere, "a.yml"), []byte("{kind: Role, name: a}"), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(elsewhere, "a.YML"), []byte("{kind: Role, name: a}"), 0o600))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, ".gitlab-ci.yml"), []byte("stages: []"), 0o600))
 	require.NoError(t, os.Symlink(elsewhere, filepath.Join(dir, "shared")))
 	if f, err := Load([]string{dir}, nil, ""); err != nil || len(f.documents) != 1 {
@@ -156,6 +157,24 @@ func TestNewMembersNeedNoCode(t *testing.T) {
 	}
 	if changes := d.compare(live); len(problems) > 0 || len(d.secrets) != 1 || len(changes) != 1 || changes[0].Member != "fax.number" {
 		t.Errorf("problems %v, secrets %v, changes %v", problems, d.secrets, changes)
+	}
+}
+
+// A tenant's administrator could change a directory's address, hide that with a mark, and wait for the password.
+func TestSecretIsSentWithItsAddress(t *testing.T) {
+	t.Parallel()
+	f, err := loadText("{kind: UserStore, name: A, spec: {urls: ['ldaps://a.example'], bind_password: {env: PASSWORD}}}")
+	require.NoError(t, err)
+	d := f.documents[0]
+	all := readOpenAPI().Components.Schemas
+	all.checkDocument(d, all[d.kind.schema], new(Problems))
+	s := newStep(Create, d.target)
+	s.doc = d
+	s.live = &stored{name: "A", members: object{"urls": []any{"ldaps://evil.example"}}}
+	s.record = &ownership{Owner: "a", Marks: []string{d.compare(s.live.members)[0].mark()}}
+	(&Plan{Owner: "a"}).planChanges(s)
+	if patch := s.buildPatch(s.Changes, nil); len(s.send) != 1 || patch["urls"] == nil {
+		t.Errorf("%d secrets are sent with %v", len(s.send), patch)
 	}
 }
 

@@ -110,7 +110,8 @@ type stored struct {
 	createdAt int64  // Unix seconds; 0 for permanent objects
 	path      string
 	etag      string
-	newSecret bool // the response carried a client secret
+	newSecret bool  // the response carried a client secret
+	admitted  []any // for an API: the applications of its audience_access, as the server stores them
 }
 
 // read returns an object, or nil if it does not exist.
@@ -151,6 +152,7 @@ func (c *cluster) decodeStored(ctx context.Context, t target, answer Response) (
 		return nil, nil
 	}
 	found := &stored{name: t.name, etag: answer.ETag, newSecret: raw["client_secret"] != nil}
+	found.admitted = slices.Clone(admittedApplications(t, raw))
 	if name, ok := raw[t.kind.key].(string); ok {
 		found.name = name
 	}

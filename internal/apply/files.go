@@ -9,6 +9,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -106,7 +107,10 @@ func Load(paths []string, stdin io.Reader, tenant string) (*Folder, error) {
 	return f, f.problems.orNil()
 }
 
-func isYAML(name string) bool { return filepath.Ext(name) == ".yaml" || filepath.Ext(name) == ".yml" }
+func isYAML(name string) bool {
+	extension := strings.ToLower(filepath.Ext(name))
+	return extension == ".yaml" || extension == ".yml"
+}
 
 // readPath reads a file or a folder. It follows links, because --prune would delete the objects of a skipped file.
 func (f *Folder) readPath(path string, depth int) {
@@ -331,6 +335,9 @@ func (r *valueReader) readValue(n *yaml.Node, path string, depth int) any {
 	return r.readScalar(n, path)
 }
 
+// leadingZero matches a number such as 0600. YAML 1.1 reads it as 384, and YAML 1.2 as 600.
+var leadingZero = regexp.MustCompile(`^[-+]?0[0-9_]`)
+
 func (r *valueReader) readScalar(n *yaml.Node, path string) any {
 	var flag bool
 	var whole int64
@@ -343,6 +350,8 @@ func (r *valueReader) readScalar(n *yaml.Node, path string) any {
 		return n.Value
 	case tag == "!!bool" && n.Decode(&flag) == nil:
 		return flag
+	case (tag == "!!int" || tag == "!!float") && leadingZero.MatchString(n.Value):
+		r.addProblem(n, path, "a number must not start with 0; remove the 0, or put the value in quotes")
 	case tag == "!!int" && n.Decode(&whole) == nil:
 		return json.Number(strconv.FormatInt(whole, 10))
 	case tag == "!!float" && n.Decode(&fraction) == nil && !math.IsInf(fraction, 0) && !math.IsNaN(fraction):

@@ -193,6 +193,11 @@ func (p *Plan) planChanges(s *Step) {
 		}
 		s.Changes = s.compareWith(s.live)
 		p.chooseSecrets(s)
+		// A tenant's administrators can write marks. A forged one could hide that they have changed the address of a
+		// directory, and the secret would go there. So an update with a secret ignores the marks.
+		if len(s.send) > 0 {
+			s.Changes = d.compare(s.live.members)
+		}
 		if s.Action = Update; len(s.Changes)+len(s.send) == 0 {
 			s.Action = Keep
 		}

@@ -98,6 +98,7 @@ func (p *Plan) checkSteps(ctx context.Context, _ *Folder) error {
 		if s.doc == nil {
 			continue
 		}
+		p.planLateApplications(s)
 		err := p.checkReferences(ctx, s, deleted)
 		if err == nil && s.IsChange() {
 			err = p.checkChange(ctx, s)
@@ -241,18 +242,40 @@ func (p *Plan) dependsOnEarlierStep(s *Step, member string) bool {
 	return other != nil && other.IsChange()
 }
 
-// noteUnknownApplications warns of applications that an API admits in vain. The server accepts any ID.
+// planLateApplications updates an API that was applied before an application that it admits existed. The server
+// has then stored the application's name, which equals the file but admits nobody.
+func (p *Plan) planLateApplications(s *Step) {
+	const member = "audience_access.applications"
+	if s.live == nil || slices.ContainsFunc(s.Changes, func(c Change) bool { return c.Member == member }) {
+		return
+	}
+	for _, name := range admittedApplications(s.target, s.doc.spec) {
+		if slices.Contains(s.live.admitted, name) && p.isApplicationName(s.tenant, name) {
+			s.Action = Update
+			s.Changes = append(s.Changes, Change{Member: member, From: name, To: fmt.Sprint("the ID of ", name), top: "audience_access"})
+		}
+	}
+}
+
+// isApplicationName reports whether the files or the cluster have one application of this name without an owner.
+// It knows only the applications that the cluster has already listed.
+func (p *Plan) isApplicationName(tenant string, name any) bool {
+	return p.described[identity{tenant, fmt.Sprint(kindApplication, "/", name)}] != nil || len(selectApplications(p.cluster.applications[tenant], name)) == 1
+}
+
+// noteUnknownApplications warns if an API admits an application that does not exist. The server accepts any ID.
 func (p *Plan) noteUnknownApplications(ctx context.Context, s *Step) error {
 	for _, entry := range admittedApplications(s.target, s.doc.spec) {
 		all, err := p.cluster.listApplications(ctx, s.tenant)
 		if hasStatus(err, http.StatusForbidden) {
+			s.addNote("audience_access.applications: your token cannot read applications, so only their IDs work here, and their names admit nobody")
 			return nil
 		}
 		if err != nil {
 			return err
 		}
 		isID := slices.ContainsFunc(all, func(app object) bool { return app["id"] == entry })
-		if !isID && len(selectApplications(all, entry)) != 1 && p.described[identity{s.tenant, fmt.Sprint(kindApplication, "/", entry)}] == nil {
+		if !isID && !p.isApplicationName(s.tenant, entry) {
 			s.addNote("audience_access.applications: %s admits nobody, because it is no application's ID, and no name of an application without an owner", formatValue(entry))
 		}
 	}
