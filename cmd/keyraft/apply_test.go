@@ -150,7 +150,7 @@ func checkApplyPrune(e *applyEnv) {
 	const group = "{kind: Group, name: g, spec: {roles: [r]}}"
 	e.Expect(201, "POST", "roles", `{"name":"adopted"}`)
 	e.apply(0, joinDocuments(ownerA, group, "{kind: Role, name: r}", "{kind: Role, name: again}", "{kind: Role, name: gone}", "{kind: Role, name: adopted}",
-		"{kind: Tenant, name: for-prune}", "{kind: KeyManager, name: resident}", "{kind: Application, name: App}",
+		"{kind: Tenant, name: for-prune}", "{kind: KeyManager, name: resident}", "{kind: Role, name: admin}", "{kind: Application, name: App}",
 		"{kind: Scope, name: a, spec: {includes: [b]}}", "{kind: Scope, name: b}", "{kind: Scope, name: c, spec: {includes: [b], roles: [r]}}",
 	)).says(`"team-a" becomes its owner`)
 	e.apply(2, joinDocuments(ownerA, group), "--prune").says(`--prune would delete "r"`).wroteNothing()
@@ -161,7 +161,7 @@ func checkApplyPrune(e *applyEnv) {
 	e.Expect(204, "DELETE", "roles/gone", nil)
 	e.Expect(200, "PATCH", recordPath("Role/again"), `{"object_created_at":1}`) // as if the role had been deleted and created again
 	e.apply(0, ownerA, "--prune").says("somebody else has created it again", "never deletes a tenant", `done: delete application "App"`, "Applied 7 of 7")
-	for path, status := range map[string]int{"roles/again": 200, "roles/adopted": 404, "roles/r": 404, "scopes/b": 404, "tenants/for-prune": 200} {
+	for path, status := range map[string]int{"roles/admin": 200, "roles/again": 200, "roles/adopted": 404, "roles/r": 404, "scopes/b": 404, "tenants/for-prune": 200} {
 		e.Expect(status, "GET", path, nil)
 	}
 	if left := e.Expect(200, "GET", "ownerships", nil); len(left.JSON["items"].([]any)) > 0 {

@@ -19,6 +19,7 @@ const (
 	defaultTenant   = "default"
 	residentManager = "resident"
 	portalClient    = "keyraft-portal"
+	adminRole       = "admin"
 	ownershipsPath  = "/admin/v1/ownerships"
 )
 
@@ -27,6 +28,7 @@ const (
 	kindOwner       = "Owner"
 	kindTenant      = "Tenant"
 	kindPolicy      = "RegistrationPolicy"
+	kindRole        = "Role"
 	kindKeyManager  = "KeyManager"
 	kindApplication = "Application"
 	kindAPI         = "API"
@@ -66,14 +68,14 @@ var kinds = []*kind{
 		zeroCounts: []string{"refresh_grace", "refresh_token_rotation"},
 	},
 	{name: kindPolicy, noun: "registration policy", path: "/admin/v1/registration-policy", schema: "RegistrationPolicyRequest"},
-	{name: "Role", noun: "role", path: "/admin/v1/roles", schema: "RoleMembers", key: "name"},
+	{name: kindRole, noun: "role", path: "/admin/v1/roles", schema: "RoleMembers", key: "name"},
 	{
 		name: "Group", noun: "group", path: "/admin/v1/groups", schema: "GroupMembers", key: "name",
-		references: []reference{{"roles", "Role"}},
+		references: []reference{{"roles", kindRole}},
 	},
 	{
 		name: "Scope", noun: "scope", path: "/admin/v1/scopes", schema: "ScopeMembers", key: "name",
-		references: []reference{{"roles", "Role"}, {"includes", "Scope"}},
+		references: []reference{{"roles", kindRole}, {"includes", "Scope"}},
 	},
 	{name: kindKeyManager, noun: "key manager", path: "/admin/v1/key-managers", schema: "KeyManagerMembers", key: "name"},
 	{
@@ -119,7 +121,7 @@ var kinds = []*kind{
 	},
 	{
 		name: "CrossAppRule", noun: "cross-app rule", path: "/admin/v1/cross-app-rules", schema: "CrossAppRuleMembers", key: "name",
-		references: []reference{{"client_id", kindClient}, {"sso_client_id", kindClient}, {"roles", "Role"}, {"groups", "Group"}},
+		references: []reference{{"client_id", kindClient}, {"sso_client_id", kindClient}, {"roles", kindRole}, {"groups", "Group"}},
 	},
 }
 
@@ -170,7 +172,10 @@ func (t target) isBuiltIn() bool {
 }
 
 // isPermanent reports whether --prune must leave the object. Deleting a tenant would delete its users too.
-func (t target) isPermanent() bool { return t.isBuiltIn() || t.kind.name == kindTenant }
+// The server refuses to delete the role admin.
+func (t target) isPermanent() bool {
+	return t.isBuiltIn() || t.kind.name == kindTenant || t.kind.name == kindRole && t.name == adminRole
+}
 
 // String names the object in a message.
 func (t target) String() string {
