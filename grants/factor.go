@@ -31,3 +31,10 @@ func checkPasswordChange(user *state.User, d *Decision) error {
 	}
 	return nil
 }
+
+// IsSignInComplete reports whether the methods amr (RFC 8176) are enough to sign the user in. They are not if
+// the user still needs a second factor or a new password. Grants then refuse the user.
+func IsSignInComplete(v *state.View, user *state.User, amr ...string) bool {
+	d := &Decision{Authorization: &state.Authorization{Amr: amr}}
+	return checkSecondFactor(v, user, d) == nil && checkPasswordChange(user, d) == nil
+}

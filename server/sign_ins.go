@@ -5,6 +5,7 @@ import (
 
 	"github.com/keyraft/keyraft/audit"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/identity"
 )
@@ -13,7 +14,7 @@ import (
 // sign-in has no session, whose command could carry the audit row.
 func (s *Services) checkPassword(ctx context.Context, v *state.View, tenant, username, password, browser string) (*state.User, error) {
 	user, err := s.Users.Check(ctx, v, tenant, username, password, browser)
-	if err == nil {
+	if err == nil && grants.IsSignInComplete(v, user, identity.AMRPassword) {
 		s.Events.QueueSignIn(audit.SignInOf(user, httpapi.ClientIPFrom(ctx), "password"))
 	}
 	return user, err
@@ -22,7 +23,7 @@ func (s *Services) checkPassword(ctx context.Context, v *state.View, tenant, use
 // acceptTicket checks a Kerberos ticket at the token endpoint, and audits a success.
 func (s *Services) acceptTicket(ctx context.Context, v *state.View, tenant, realm string, token []byte) (*identity.TicketLogin, error) {
 	login, err := s.realms.Accept(ctx, v, tenant, realm, token)
-	if err == nil {
+	if err == nil && grants.IsSignInComplete(v, login.User, identity.AMRWindows) {
 		s.Events.QueueSignIn(audit.SignInOf(login.User, httpapi.ClientIPFrom(ctx), "kerberos"))
 	}
 	return login, err

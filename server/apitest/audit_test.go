@@ -29,6 +29,12 @@ func TestAuditTellsOfSecurity(t *testing.T) {
 	stranger := s.newBrowser()
 	stranger.SubmitForm(t, stranger.Open(t, "/account"), "username", "alice", "password", "wrong")
 	stranger.SubmitForm(t, stranger.Open(t, "/account"), "username", "nobody-here", "password", "wrong")
+	// A password alone signs nobody in who has a second factor.
+	s.Await(200, "PATCH", "/admin/v1/tenants/default", `{"grant_types":["password","authorization_code","refresh_token","client_credentials"]}`)
+	old := s.create("clients", map[string]any{"client_id": "old", "grant_types": []string{"password"}})["client_secret"].(string)
+	if got := s.As(BasicAuth("old", old)).Await(400, "POST", "/oauth2/token", newForm("grant_type", "password", "username", "alice", "password", phrase)); !strings.Contains(got.Body, "second factor") {
+		t.Errorf("the password grant: %s", got.Body)
+	}
 	// One client revokes a token, and one presents a wrong secret.
 	id, secret := s.node.ready["client_id"], s.node.ready["client_secret"]
 	token := s.As(BasicAuth(id, secret)).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials").JSON["access_token"].(string)
@@ -63,6 +69,9 @@ func TestAuditTellsOfSecurity(t *testing.T) {
 		if !hasRow(log.out, row) {
 			t.Errorf("%s: no row with %q", what, row)
 		}
+	}
+	if hasRow(log.out, []string{`"action":"accept"`, `"via":"password"`}) {
+		t.Error("the log reports a sign-in that was refused")
 	}
 	for _, secret := range append(codes, token, s.secret, phrase, key["consumer_secret"].(string), renewed["consumer_secret"].(string), s.node.AdminToken()) {
 		if strings.Contains(log.out, secret) {
