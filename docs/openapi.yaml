@@ -5699,8 +5699,8 @@ paths:
       tags: [Key managers]
       summary: Test a key manager and report problems
       description: |-
-        The test changes nothing at the key manager. Its steps are discovery, issuer, endpoints, keys, clock,
-        certificate, token and product. Steps that cannot be evaluated are omitted.
+        The test may create a client at the key manager, which it then deletes. Its steps are discovery, issuer,
+        endpoints, keys, clock, certificate, token, registration and product. Steps that cannot be evaluated are omitted.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:

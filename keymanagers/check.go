@@ -45,7 +45,8 @@ func (r *report) addProblem(step, fix, format string, args ...any) {
 }
 
 // Check tests the discovery document, signing keys, clock and credentials of the key manager (authorization
-// server) m, and returns the findings. It changes nothing on that server. now is this node's current time.
+// server) m, and returns the findings. It may create a client on that server, which it then deletes. now is this
+// node's current time.
 func (r *Registry) Check(ctx context.Context, v *state.View, m *state.KeyManager, now time.Time) []Finding {
 	out := &report{}
 	if m.GetName() == match.Resident {

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -32,7 +33,7 @@ func TestPages(t *testing.T) {
 		{"clients", 10, []string{`"scope": "openid orders"`, `"Shop"`, "true"}},
 		{"applications", 15, []string{"3600", "corp", "/t/acme", "no pending changes"}},
 		{"tenants", 15, []string{"/t/acme", "suspended acme", "deleted acme", "login.acme.example", "https://acme.example/logo.svg"}},
-		{"key-managers", 15, []string{"Our partner", "prt_", "Nobody loses access", "disabled partner", "deleted partner"}},
+		{"key-managers", 15, []string{"create a key for an application to test it", "Our partner", "prt_", "Nobody loses access", "disabled partner", "deleted partner"}},
 		{"apis", 8, []string{"accepted\nrule:        issuer\nkey manager: partner", "the resource requires one of these scopes: admin", "refused: key_manager_not_at_api", "Resident Key Manager"}},
 		{"from-wso2", 5, []string{"shop.example", "clients: 1 would be created", "clients: 1 created", "users: 1 created", "ann", "access_token_profile"}},
 		{"audit", 9, []string{"rows verified", "last hash", `"kind": "role"`}},
@@ -59,7 +60,10 @@ func runPage(t *testing.T, name string, commands int, prints []string) {
 	addresses := []string{"http://127.0.0.1:9763", n.Base}
 	const partner = "https://id.partner.example"
 	if strings.Contains(string(page), partner) { // another server of ours is the third party
-		_, other := startSingleNode(t)
+		theirs, other := startSingleNode(t)
+		var initial struct{ Token string }
+		require.NoError(t, other.Write(theirs.stepContext(), http.MethodPost, "/admin/v1/initial-access-tokens", map[string]any{"ttl": "1h", "uses": 1}, &initial))
+		env = append(env, "INITIAL_ACCESS_TOKEN="+initial.Token)
 		addresses = append(addresses, partner, other.Base)
 		env = append(env, "CLIENT_ID="+other.ready.ClientID, "CLIENT_SECRET="+other.ready.ClientSecret, "NEW_SECRET="+other.ready.ClientSecret)
 	}

@@ -27,7 +27,10 @@ func (c *Connector) ProbeRegistration(ctx context.Context) error {
 	}
 	made, err := c.call(ctx, keymanagers.Call{Method: http.MethodPost, URL: c.Server.Endpoints.Register, Auth: c.register, JSON: invalid}, keymanagers.Client{})
 	if err == nil {
-		return c.Delete(ctx, made)
+		if err := c.Delete(ctx, made); err != nil {
+			return &keymanagers.LeftClientError{ClientID: made.ID, Cause: err}
+		}
+		return nil
 	}
 	refused := new(keymanagers.Error)
 	if errors.As(err, &refused) && (refused.Status == http.StatusBadRequest || refused.Status == http.StatusUnprocessableEntity || refused.Status == http.StatusInternalServerError) {
