@@ -101,7 +101,7 @@ func New(ctx context.Context, cfg Config) (_ *Server, err error) {
 	if err := s.openResources(ctx); err != nil {
 		return nil, err
 	}
-	for _, w := range append(cfg.Warnings(), config.UnknownEnv(cfg.Environ)...) {
+	for _, w := range append(s.cfg.Warnings(), config.UnknownEnv(cfg.Environ)...) { // s.cfg has the addresses that a join has chosen
 		s.log.Warn(w)
 	}
 	if err := s.startPlugins(ctx); err != nil {

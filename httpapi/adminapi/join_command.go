@@ -32,6 +32,9 @@ func (s *NodeSetup) formatCommand(apiAddr, token, nodeID string, nonVoter bool) 
 		host, _, _ = net.SplitHostPort(s.ClusterAddr)
 		apiAddr = net.JoinHostPort(host, port)
 	}
+	if s.TLS || s.DevTLS { // without a scheme, the new node would try plain HTTP first, and copy it if anybody answered
+		apiAddr = "https://" + apiAddr
+	}
 	command := "keyraft server --join " + apiAddr + " --join-token " + token
 	if nodeID != "" {
 		command += " --node-id " + nodeID

@@ -95,9 +95,15 @@ func TestJoinFromAnotherMachine(t *testing.T) {
 		{"a restart without --join", map[string]string{"dev": "true", "data-dir": dir}},
 	} {
 		t.Run(start.name, func(t *testing.T) {
+			var log sharedLog
+			start.flags["log-level"] = "warn"
 			second := StartWith(t, start.flags, func(c *server.Config) { // the free port counts as the default
 				c.Origins = slices.DeleteFunc(c.Origins, func(s config.Setting) bool { return s.Key == "api_addr" })
+				c.Stderr = &log
 			})
+			if !strings.Contains(log.String(), "serves plain HTTP beyond this machine") {
+				t.Errorf("no warning about plain HTTP:\n%s", log.String())
+			}
 			for _, name := range []string{"api_addr", "cluster_addr", "gossip_addr", "gateway_gossip_addr"} {
 				if !strings.HasPrefix(second.ready[name], ip+":") {
 					t.Errorf("%s is %q, want it on %s", name, second.ready[name], ip)
@@ -201,7 +207,10 @@ func TestPeopleAndMessages(t *testing.T) {
 				w.WriteHeader(int(status.Load()))
 				fmt.Fprint(w, `{"client_id":"made"}`)
 			case "DELETE /register/made":
-				deleted.Add(1)
+				if deleted.Add(1) > 1 {
+					w.WriteHeader(http.StatusForbidden)
+					return
+				}
 				w.WriteHeader(http.StatusNoContent)
 			default:
 				fmt.Fprintf(w, `{"issuer":"%[1]s","token_endpoint":"%[1]s/token","registration_endpoint":"%[1]s/register","jwks_uri":"%[1]s/jwks"}`, "http://"+r.Host)
@@ -225,6 +234,10 @@ func TestPeopleAndMessages(t *testing.T) {
 		}
 		if deleted.Load() != 1 {
 			t.Errorf("the check has deleted %d clients, want the one that it created", deleted.Load())
+		}
+		status.Store(201)
+		if report := s.Expect(200, "POST", "/admin/v1/key-managers/corp/check", nil).Body; !strings.Contains(report, `"ok":false,"detail":"the check has created the client \"made\", but could not delete it`) {
+			t.Errorf("the server refuses the deletion, and the check says %s", report)
 		}
 	})
 }
