@@ -99,6 +99,7 @@ func (d commandGen) command() command.Command {
 	case 27:
 		u := testUser(d.pick("user id", "u", "u1"), d.pick("user name", "alice", "bob"))
 		u.Tenant, u.Disabled = tenant, d.flag("disabled")
+		u.EmailKey = d.pick("address", "", "a@example.com", "b@example.com")
 		return &command.PutUser{User: u, Expect: d.generation(), EndLogins: d.flag("end logins"), RevokeUntil: max(0, d.expiry()>>12)}
 	case 28:
 		if d.flag("delete") {

@@ -83,6 +83,9 @@ func goldenCases() []goldenCase {
 		{name: "disable_user", after: "bootstrap put_client put_user redeem", make: &command.PutUser{Expect: 3, RevokeUntil: seconds(7200),
 			User: &state.User{Tenant: "default", Id: "u1", Username: "Alice", Key: "alicia", Disabled: true}}},
 		{name: "delete_user", after: "bootstrap put_user", make: &command.DeleteUser{Tenant: "default", Id: "u1", RevokeUntil: seconds(7200)}},
+		{name: "put_user_with_address", after: "bootstrap", make: &command.PutUser{
+			User: &state.User{Tenant: "default", Id: "u1", Username: "alice", Key: "alice", Email: "A@example.com", EmailVerified: true, EmailKey: "a@example.com", LinkVersion: 1}}},
+		{name: "delete_user_with_address", after: "bootstrap put_user_with_address", make: &command.DeleteUser{Tenant: "default", Id: "u1"}},
 		{name: "record_attempt", after: "bootstrap put_user", make: attemptCommand("u1", false)},
 		{name: "put_role", after: "bootstrap", make: &command.PutRole{Role: &state.Role{Tenant: "default", Name: "clerk", Description: "Takes orders"}}, rem: true},
 		{name: "delete_role", after: "bootstrap put_role", make: &command.DeleteRole{Tenant: "default", Name: "clerk", Expect: 2, Force: true}},

@@ -27,7 +27,9 @@ func newFilledNode(t testing.TB) *testNode {
 func fillTables(n *testNode) {
 	n.must(issueOpaqueCommand("o"))
 	n.must(consumeCode("used"))
-	alice := n.must(&command.PutUser{User: testUser("u1", "alice")}).Generation
+	user := testUser("u1", "alice")
+	user.EmailKey = "alice@example.com"
+	alice := n.must(&command.PutUser{User: user}).Generation
 	n.must(&command.PutSession{Session: testSession("of-u1", "cookie"), UserGeneration: alice})
 	n.must(&command.PutConsent{Consent: testConsent("read")})
 	n.must(&command.PutCredential{Credential: testCredential("u1", "p1", "passkey")})

@@ -11,7 +11,7 @@ const maxWindow = 10 * 366 * 86_400_000
 // putUser creates or replaces a user. The case-folded name must be unique in the tenant.
 func (s step) putUser(c *command.PutUser) (command.Result, error) {
 	next := c.GetUser()
-	if next.GetId() == "" || next.GetTenant() == "" || next.GetKey() == "" || !fitsKey(next.GetTenant(), next.GetId(), next.GetKey()) ||
+	if next.GetId() == "" || next.GetTenant() == "" || next.GetKey() == "" || !fitsKey(next.GetTenant(), next.GetId(), next.GetKey(), next.GetEmailKey()) ||
 		c.GetRevokeUntil() < 0 || c.GetRevokeUntil() > maxClock/1000 {
 		return reject(command.Invalid)
 	}

@@ -106,14 +106,16 @@ type User struct {
 	PhoneNumberVerified bool                   `protobuf:"varint,23,opt,name=phone_number_verified,json=phoneNumberVerified,proto3" json:"phone_number_verified,omitempty"`
 	Locale              string                 `protobuf:"bytes,24,opt,name=locale,proto3" json:"locale,omitempty"`
 	Entitlements        []string               `protobuf:"bytes,25,rep,name=entitlements,proto3" json:"entitlements,omitempty"`
-	ResetHash           []byte                 `protobuf:"bytes,26,opt,name=reset_hash,json=resetHash,proto3" json:"reset_hash,omitempty"`        // keyed hash of the password reset link; level 1
-	ResetUntil          int64                  `protobuf:"varint,27,opt,name=reset_until,json=resetUntil,proto3" json:"reset_until,omitempty"`    // seconds: when the reset link expires; level 1
-	Store               string                 `protobuf:"bytes,28,opt,name=store,proto3" json:"store,omitempty"`                                 // id of the user's store or realm; "": built-in; level 1
-	StoreUser           string                 `protobuf:"bytes,29,opt,name=store_user,json=storeUser,proto3" json:"store_user,omitempty"`        // the user's immutable id in that store; level 1
-	StoreRoles          []string               `protobuf:"bytes,30,rep,name=store_roles,json=storeRoles,proto3" json:"store_roles,omitempty"`     // subset of roles that comes from that store
-	StoreGroups         []string               `protobuf:"bytes,31,rep,name=store_groups,json=storeGroups,proto3" json:"store_groups,omitempty"`  // subset of groups that comes from that store
-	MappedRoles         []string               `protobuf:"bytes,220,rep,name=mapped_roles,json=mappedRoles,proto3" json:"mapped_roles,omitempty"` // subset of store_roles that an administrator's role_mapping assigns; level 2
-	MappedBy            []*MappingRule         `protobuf:"bytes,420,rep,name=mapped_by,json=mappedBy,proto3" json:"mapped_by,omitempty"`          // the rules of role_mapping that matched at the last login; level 2
+	ResetHash           []byte                 `protobuf:"bytes,26,opt,name=reset_hash,json=resetHash,proto3" json:"reset_hash,omitempty"`         // keyed hash of the password reset link; level 1
+	ResetUntil          int64                  `protobuf:"varint,27,opt,name=reset_until,json=resetUntil,proto3" json:"reset_until,omitempty"`     // seconds: when the reset link expires; level 1
+	Store               string                 `protobuf:"bytes,28,opt,name=store,proto3" json:"store,omitempty"`                                  // id of the user's store or realm; "": built-in; level 1
+	StoreUser           string                 `protobuf:"bytes,29,opt,name=store_user,json=storeUser,proto3" json:"store_user,omitempty"`         // the user's immutable id in that store; level 1
+	StoreRoles          []string               `protobuf:"bytes,30,rep,name=store_roles,json=storeRoles,proto3" json:"store_roles,omitempty"`      // subset of roles that comes from that store
+	StoreGroups         []string               `protobuf:"bytes,31,rep,name=store_groups,json=storeGroups,proto3" json:"store_groups,omitempty"`   // subset of groups that comes from that store
+	MappedRoles         []string               `protobuf:"bytes,220,rep,name=mapped_roles,json=mappedRoles,proto3" json:"mapped_roles,omitempty"`  // subset of store_roles that an administrator's role_mapping assigns; level 2
+	MappedBy            []*MappingRule         `protobuf:"bytes,420,rep,name=mapped_by,json=mappedBy,proto3" json:"mapped_by,omitempty"`           // the rules of role_mapping that matched at the last login; level 2
+	EmailKey            string                 `protobuf:"bytes,600,opt,name=email_key,json=emailKey,proto3" json:"email_key,omitempty"`           // the verified address in lower case, if the user can sign in with it; level 2
+	LinkVersion         uint64                 `protobuf:"varint,601,opt,name=link_version,json=linkVersion,proto3" json:"link_version,omitempty"` // grows when the links in earlier mails must stop working; level 2
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -377,6 +379,20 @@ func (x *User) GetMappedBy() []*MappingRule {
 		return x.MappedBy
 	}
 	return nil
+}
+
+func (x *User) GetEmailKey() string {
+	if x != nil {
+		return x.EmailKey
+	}
+	return ""
+}
+
+func (x *User) GetLinkVersion() uint64 {
+	if x != nil {
+		return x.LinkVersion
+	}
+	return 0
 }
 
 // MappingRule is a rule of a role_mapping that gave a role to a user.
@@ -1257,7 +1273,7 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\x18fsm/state/identity.proto\x12\x10keyraft.state.v1\"3\n" +
 	"\tAttribute\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04json\x18\x02 \x01(\fR\x04json\"\xc9\b\n" +
+	"\x04json\x18\x02 \x01(\fR\x04json\"\x8b\t\n" +
 	"\x04User\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1a\n" +
@@ -1304,7 +1320,9 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"storeRoles\x12!\n" +
 	"\fstore_groups\x18\x1f \x03(\tR\vstoreGroups\x12\"\n" +
 	"\fmapped_roles\x18\xdc\x01 \x03(\tR\vmappedRoles\x12;\n" +
-	"\tmapped_by\x18\xa4\x03 \x03(\v2\x1d.keyraft.state.v1.MappingRuleR\bmappedBy\"9\n" +
+	"\tmapped_by\x18\xa4\x03 \x03(\v2\x1d.keyraft.state.v1.MappingRuleR\bmappedBy\x12\x1c\n" +
+	"\temail_key\x18\xd8\x04 \x01(\tR\bemailKey\x12\"\n" +
+	"\flink_version\x18\xd9\x04 \x01(\x04R\vlinkVersion\"9\n" +
 	"\vMappingRule\x12\x16\n" +
 	"\x06remote\x18\x01 \x01(\tR\x06remote\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\"\x8a\x01\n" +

@@ -490,12 +490,15 @@ type TenantSettings struct {
 	UserAccessTokenLifetime int64                  `protobuf:"varint,20,opt,name=user_access_token_lifetime,json=userAccessTokenLifetime,proto3" json:"user_access_token_lifetime,omitempty"` // seconds; 0: same as access_token_lifetime
 	Registration            *RegistrationPolicy    `protobuf:"bytes,30,opt,name=registration,proto3" json:"registration,omitempty"`
 	Passwords               *PasswordPolicy        `protobuf:"bytes,40,opt,name=passwords,proto3" json:"passwords,omitempty"`
-	MaxApplications         uint32                 `protobuf:"varint,50,opt,name=max_applications,json=maxApplications,proto3" json:"max_applications,omitempty"`            // per user; 0: the built-in default
-	MaxApplicationKeys      uint32                 `protobuf:"varint,51,opt,name=max_application_keys,json=maxApplicationKeys,proto3" json:"max_application_keys,omitempty"` // per application
-	Wso2Compatibility       bool                   `protobuf:"varint,60,opt,name=wso2_compatibility,json=wso2Compatibility,proto3" json:"wso2_compatibility,omitempty"`      // enable behavior that only clients written for WSO2 servers need
-	OperatesCluster         bool                   `protobuf:"varint,61,opt,name=operates_cluster,json=operatesCluster,proto3" json:"operates_cluster,omitempty"`            // default tenant only: its administrators are cluster operators
-	DocumentHosts           []string               `protobuf:"bytes,500,rep,name=document_hosts,json=documentHosts,proto3" json:"document_hosts,omitempty"`                  // hosts whose Client ID Metadata Documents are accepted; "*": all; empty: none. Level 2
-	SessionManagement       bool                   `protobuf:"varint,400,opt,name=session_management,json=sessionManagement,proto3" json:"session_management,omitempty"`     // OpenID Connect Session Management. Level 2
+	MaxApplications         uint32                 `protobuf:"varint,50,opt,name=max_applications,json=maxApplications,proto3" json:"max_applications,omitempty"`                      // per user; 0: the built-in default
+	MaxApplicationKeys      uint32                 `protobuf:"varint,51,opt,name=max_application_keys,json=maxApplicationKeys,proto3" json:"max_application_keys,omitempty"`           // per application
+	Wso2Compatibility       bool                   `protobuf:"varint,60,opt,name=wso2_compatibility,json=wso2Compatibility,proto3" json:"wso2_compatibility,omitempty"`                // enable behavior that only clients written for WSO2 servers need
+	OperatesCluster         bool                   `protobuf:"varint,61,opt,name=operates_cluster,json=operatesCluster,proto3" json:"operates_cluster,omitempty"`                      // default tenant only: its administrators are cluster operators
+	DocumentHosts           []string               `protobuf:"bytes,500,rep,name=document_hosts,json=documentHosts,proto3" json:"document_hosts,omitempty"`                            // hosts whose Client ID Metadata Documents are accepted; "*": all; empty: none. Level 2
+	SessionManagement       bool                   `protobuf:"varint,400,opt,name=session_management,json=sessionManagement,proto3" json:"session_management,omitempty"`               // OpenID Connect Session Management. Level 2
+	PasswordHelpUrl         string                 `protobuf:"bytes,600,opt,name=password_help_url,json=passwordHelpUrl,proto3" json:"password_help_url,omitempty"`                    // page that helps with a forgotten password. Level 2
+	PasswordHelpText        string                 `protobuf:"bytes,601,opt,name=password_help_text,json=passwordHelpText,proto3" json:"password_help_text,omitempty"`                 // text that helps with a forgotten password. Level 2
+	DisableForgotPassword   bool                   `protobuf:"varint,602,opt,name=disable_forgot_password,json=disableForgotPassword,proto3" json:"disable_forgot_password,omitempty"` // users cannot ask for a password reset mail themselves. Level 2
 	unknownFields           protoimpl.UnknownFields
 	sizeCache               protoimpl.SizeCache
 }
@@ -722,6 +725,27 @@ func (x *TenantSettings) GetDocumentHosts() []string {
 func (x *TenantSettings) GetSessionManagement() bool {
 	if x != nil {
 		return x.SessionManagement
+	}
+	return false
+}
+
+func (x *TenantSettings) GetPasswordHelpUrl() string {
+	if x != nil {
+		return x.PasswordHelpUrl
+	}
+	return ""
+}
+
+func (x *TenantSettings) GetPasswordHelpText() string {
+	if x != nil {
+		return x.PasswordHelpText
+	}
+	return ""
+}
+
+func (x *TenantSettings) GetDisableForgotPassword() bool {
+	if x != nil {
+		return x.DisableForgotPassword
 	}
 	return false
 }
@@ -3014,8 +3038,7 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\bjwks_uri\x18\x03 \x01(\tR\ajwksUri\x12\x10\n" +
 	"\x03alg\x18\x04 \x01(\tR\x03alg\x12!\n" +
 	"\fsoftware_ids\x18\x05 \x03(\tR\vsoftwareIds\x12@\n" +
-	"\fbound_claims\x18\xf0\x01 \x03(\v2\x1c.keyraft.state.v1.BoundClaimR\vboundClaims\"\xd9\n" +
-	"\n" +
+	"\fbound_claims\x18\xf0\x01 \x03(\v2\x1c.keyraft.state.v1.BoundClaimR\vboundClaims\"\xee\v\n" +
 	"\x0eTenantSettings\x12\x1f\n" +
 	"\vsigning_alg\x18\x01 \x01(\tR\n" +
 	"signingAlg\x122\n" +
@@ -3049,7 +3072,10 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\x12wso2_compatibility\x18< \x01(\bR\x11wso2Compatibility\x12)\n" +
 	"\x10operates_cluster\x18= \x01(\bR\x0foperatesCluster\x12&\n" +
 	"\x0edocument_hosts\x18\xf4\x03 \x03(\tR\rdocumentHosts\x12.\n" +
-	"\x12session_management\x18\x90\x03 \x01(\bR\x11sessionManagementB\x10\n" +
+	"\x12session_management\x18\x90\x03 \x01(\bR\x11sessionManagement\x12+\n" +
+	"\x11password_help_url\x18\xd8\x04 \x01(\tR\x0fpasswordHelpUrl\x12-\n" +
+	"\x12password_help_text\x18\xd9\x04 \x01(\tR\x10passwordHelpText\x127\n" +
+	"\x17disable_forgot_password\x18\xda\x04 \x01(\bR\x15disableForgotPasswordB\x10\n" +
 	"\x0e_refresh_graceB\x13\n" +
 	"\x11_refresh_rotation\"\xb0\x01\n" +
 	"\x0ePasswordPolicy\x12\x1d\n" +

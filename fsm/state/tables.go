@@ -65,6 +65,7 @@ const (
 	tableDocumentClients      byte = 0x36
 	tableCrossAppRules        byte = 0x38
 	tableCrossAppByClient     byte = 0x39
+	tableUsersByAddress       byte = 0x3b
 	tableScopes               byte = 0x40
 	tableRoles                byte = 0x41
 	tableGroups               byte = 0x42
@@ -153,6 +154,7 @@ var tables = []Table{
 	{Number: tableUsers, Name: "user", Key: "tenant|user id", Record: &User{}, content: holdsIdentity, owner: perTenant,
 		resource: "users"},
 	{Number: tableUsersByName, Name: "user by name", Key: "tenant|normalized name", content: holdsIndex, owner: perTenant},
+	{Number: tableUsersByAddress, Name: "user by address", Key: "tenant|address in lower case|user id", content: holdsIndex, owner: perTenant},
 	{Number: tableSessions, Name: "session", Key: "tenant|sid", Record: &Session{}, content: holdsGrants, owner: perTenant,
 		expiry: expiryInSeconds, metric: "sessions"},
 	{Number: tableSessionsByUser, Name: "session by user", Key: "tenant|user id|sid", content: holdsIndex, owner: perTenant},

@@ -8,7 +8,7 @@ import (
 	"github.com/keyraft/keyraft/storage"
 )
 
-// PutUser writes a user and updates the name index. old is the previous record, or nil.
+// PutUser writes a user and updates the name and address indexes. old is the previous record, or nil.
 func (b *Batch) PutUser(old, u *User) {
 	if old != nil && old.GetKey() != u.GetKey() {
 		b.delete(storage.Key(tableUsersByName, old.GetTenant(), old.GetKey()))
@@ -17,6 +17,25 @@ func (b *Batch) PutUser(old, u *User) {
 	if old == nil || old.GetKey() != u.GetKey() {
 		b.set(storage.Key(tableUsersByName, u.GetTenant(), u.GetKey()), []byte(u.GetId()), nil)
 	}
+	b.indexAddress(old, u)
+}
+
+// indexAddress updates the address index when a user changes from old to next. Either may be nil.
+func (b *Batch) indexAddress(old, next *User) {
+	if old.GetEmailKey() == next.GetEmailKey() {
+		return
+	}
+	if old.GetEmailKey() != "" {
+		b.delete(storage.Key(tableUsersByAddress, old.GetTenant(), old.GetEmailKey(), old.GetId()))
+	}
+	if next.GetEmailKey() != "" {
+		b.set(storage.Key(tableUsersByAddress, next.GetTenant(), next.GetEmailKey(), next.GetId()), nil, nil)
+	}
+}
+
+// UsersByAddress returns the IDs of up to limit users whose email_key is key.
+func (v *View) UsersByAddress(tenant, key string, limit int) ([]string, error) {
+	return v.lastParts(tableUsersByAddress, "", limit, tenant, key)
 }
 
 // DeleteUser removes a user and their index rows. subjects lists the user's pairwise subjects, which are
@@ -27,6 +46,7 @@ func (b *Batch) DeleteUser(u *User, subjects []string) {
 	}
 	b.delete(storage.Key(tableUsers, u.GetTenant(), u.GetId()))
 	b.delete(storage.Key(tableUsersByName, u.GetTenant(), u.GetKey()))
+	b.indexAddress(u, nil)
 	prefix := storage.Key(tableSectors, u.GetTenant(), u.GetId())
 	b.deleteRange(prefix, storage.PrefixEnd(prefix))
 }
