@@ -61,6 +61,7 @@ type Config struct {
 	Proxy   Proxy     `key:"proxy" help:"These settings describe the proxies that terminate TLS in front of Keyraft's API."`
 	Seal    Seal      `key:"seal" help:"Source of the sealing key, which encrypts keys and secrets at rest. Set at most one of key_file, key_env and key_exec. By default, the first node generates a sealing key in its data folder, and joining nodes get the key from the cluster."`
 	NTLM    NTLM      `key:"ntlm" help:"NTLM logins (grant_type=iwa:ntlm). NTLM is weak and off by default; prefer Kerberos."`
+	SMTP    SMTP      `key:"smtp" help:"The mail server for password resets, invitations, address verification and alerts. Give every node the same settings. See docs/mail.md."`
 	Tokens  Tokens    `key:"tokens" help:"These token settings apply to every client that does not have its own."`
 	Keys    Keys      `key:"keys" help:"Signing keys."`
 	Limits  Limits    `key:"limits" help:"Limits of the API listener."`

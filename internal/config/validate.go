@@ -98,6 +98,7 @@ func (c Config) Validate() error {
 	k.checkTLS(TLS{c.TLS.CertFile, c.TLS.KeyFile})
 	c.validateProxy(k)
 	c.validateNTLM(k)
+	c.SMTP.validate(k)
 	c.validateSeal(k)
 	c.validateTimes(k)
 	if c.Storage.FullSpace > c.Storage.LowSpace {
@@ -147,6 +148,9 @@ func (c Config) Warnings() []string {
 	}
 	if c.Bootstrap && !c.Dev && c.Seal.KeyFile == "" && c.Seal.KeyEnv == "" && len(c.Seal.KeyExec) == 0 {
 		out = append(out, "no sealing key is configured, so one is kept in the data folder, beside what it protects: set seal.key_file, seal.key_env or seal.key_exec")
+	}
+	if c.SMTP.isExposed() {
+		out = append(out, "smtp.security is none, so password reset links cross the network in clear text: use starttls or tls")
 	}
 	if len(c.NTLM.Helper) > 0 {
 		out = append(out, "ntlm.helper is set, so users can sign in by NTLM, which is open to relay attacks and offline guessing: use Kerberos, and remove this setting once no client needs it")

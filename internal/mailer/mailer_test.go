@@ -1,0 +1,177 @@
+package mailer
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/internal/testpeer"
+)
+
+func newTestMailer(t *testing.T, cfg Config) *Mailer {
+	t.Helper()
+	cfg.From, cfg.Timeout = "Anmeldung für alle <login@example.com>", time.Minute
+	m, err := New(cfg)
+	require.NoError(t, err)
+	return m
+}
+
+// startQueue runs the queue of m. The result stops it and waits for its end.
+func startQueue(t *testing.T, m *Mailer) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		m.Run(ctx)
+	}()
+	stop = func() {
+		cancel()
+		<-done
+	}
+	t.Cleanup(stop)
+	return stop
+}
+
+func messageTo(to string) Message {
+	return Message{Tenant: "acme", To: to, Subject: "Grüße", Body: "Öffnen Sie\n.\n" + strings.Repeat("a=b", 100) + "\n", Language: "de"}
+}
+
+// TestWithARealServer sends mails to aiosmtpd.
+func TestWithARealServer(t *testing.T) {
+	t.Parallel()
+	server := testpeer.StartSMTP(t)
+	secure := Config{Addr: server.StartTLS, Security: StartTLS, CAFile: server.CAFile, Username: testpeer.SMTPUsername, PasswordFile: server.PasswordFile}
+	changed := func(change func(*Config)) Config {
+		cfg := secure
+		change(&cfg)
+		return cfg
+	}
+
+	t.Run("each kind of connection", func(t *testing.T) {
+		for _, cfg := range []Config{secure, changed(func(c *Config) { c.Addr, c.Security = server.TLS, ImplicitTLS }), {Addr: server.Plain, Security: NoTLS}} {
+			msg := messageTo(cfg.Security + "@example.com")
+			require.NoError(t, newTestMailer(t, cfg).Send(t.Context(), msg))
+			got := server.Next(t, msg.To)
+			if want := cfg.Security != NoTLS; got.Encrypted != want || got.Authenticated != want {
+				t.Errorf("%s: encrypted %v, authenticated %v", cfg.Security, got.Encrypted, got.Authenticated)
+			}
+			if got.From != "login@example.com" || got.Subject != msg.Subject || strings.ReplaceAll(got.Body, "\r", "") != msg.Body ||
+				got.Header.Get("Auto-Submitted") != "auto-generated" || !strings.HasSuffix(got.Header.Get("Message-ID"), "@example.com>") {
+				t.Errorf("%s: %s", cfg.Security, got.Raw)
+			}
+		}
+	})
+
+	t.Run("no mail without the demanded protection", func(t *testing.T) {
+		for want, cfg := range map[string]Config{
+			"does not support STARTTLS": {Addr: server.Plain, Security: StartTLS},
+			"certificate":               changed(func(c *Config) { c.CAFile = "" }),
+			"x509":                      changed(func(c *Config) { c.Addr, c.Security, c.CAFile = server.TLS, ImplicitTLS, "" }),
+			"530":                       changed(func(c *Config) { c.Username = "" }),
+		} {
+			if err := newTestMailer(t, cfg).Send(t.Context(), messageTo("a@example.com")); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("error %v, want %q", err, want)
+			}
+		}
+	})
+
+	t.Run("a new password needs no restart", func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "password")
+		require.NoError(t, os.WriteFile(file, []byte("an old secret\n"), 0o600))
+		m := newTestMailer(t, changed(func(c *Config) { c.PasswordFile = file }))
+		if err := m.Send(t.Context(), messageTo("b@example.com")); err == nil || isPermanent(err) || strings.Contains(err.Error(), "an old secret") {
+			t.Errorf("with a wrong password: %v", err)
+		}
+		require.NoError(t, os.WriteFile(file, []byte(testpeer.SMTPPassword), 0o600))
+		require.NoError(t, m.Send(t.Context(), messageTo("b@example.com")))
+	})
+
+	t.Run("no header injection", func(t *testing.T) {
+		m := newTestMailer(t, secure)
+		for _, msg := range []Message{
+			{To: "a@example.com\r\nBcc: b@example.com"}, {To: "a@example.com, b@example.com"}, {To: "A <a@example.com>"},
+			{To: "a@example.com", Subject: "x\r\nBcc: b@example.com"},
+		} {
+			if m.Send(t.Context(), msg) == nil {
+				t.Errorf("%+v was sent", msg)
+			}
+		}
+	})
+
+	t.Run("the queue repeats only temporary failures", func(t *testing.T) {
+		m := newTestMailer(t, changed(func(c *Config) { c.Pauses = []time.Duration{0, 0} }))
+		startQueue(t, m)
+		m.Enqueue(messageTo("later@example.com"))
+		m.Enqueue(messageTo("unknown@example.com"))
+		require.Eventually(t, time.Minute, "an empty queue", func() bool { return m.Stats().Queued == 0 })
+		server.Next(t, "later@example.com")
+		if got := m.Stats(); got != (Stats{Sent: 1, Retried: 1, Failed: 1}) {
+			t.Errorf("%+v", got)
+		}
+	})
+
+	t.Run("a stop does not wait for a pause", func(t *testing.T) {
+		m := newTestMailer(t, changed(func(c *Config) { c.Pauses = []time.Duration{time.Hour} }))
+		stop := startQueue(t, m)
+		m.Enqueue(messageTo("later2@example.com"))
+		require.Eventually(t, time.Minute, "a failed attempt", func() bool { return m.Stats().Retried == 1 })
+		stop()
+		if got := m.Stats(); got.Queued != 0 || got.Sent+got.Failed != 1 {
+			t.Errorf("%+v", got)
+		}
+	})
+}
+
+func TestTheQueueIsBoundedForEachTenant(t *testing.T) {
+	t.Parallel()
+	m := newTestMailer(t, Config{Addr: "127.0.0.1:1", Security: NoTLS})
+	for tenant := range MaxQueued/MaxQueuedPerTenant + 1 {
+		accepted := 0
+		for range MaxQueuedPerTenant + 1 {
+			if m.Enqueue(Message{Tenant: fmt.Sprint(tenant)}) {
+				accepted++
+			}
+		}
+		if want := min(MaxQueuedPerTenant, MaxQueued-tenant*MaxQueuedPerTenant); accepted != want {
+			t.Errorf("tenant %d queued %d mails, want %d", tenant, accepted, want)
+		}
+	}
+}
+
+// TestASilentServerIsLeft checks that the end of the context closes the connection.
+func TestASilentServerIsLeft(t *testing.T) {
+	t.Parallel()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer listener.Close()
+	m := newTestMailer(t, Config{Addr: listener.Addr().String(), Security: StartTLS})
+	m.cfg.Timeout = time.Hour
+	ctx, cancel := context.WithCancel(t.Context())
+	result := make(chan error)
+	go func() { result <- m.Send(ctx, messageTo("a@example.com")) }()
+	conn, err := listener.Accept()
+	require.NoError(t, err)
+	defer conn.Close()
+	cancel()
+	if <-result == nil {
+		t.Error("a mail counts as sent")
+	}
+	io.Copy(io.Discard, conn) // ends when the client has closed the connection
+}
+
+func TestNewNamesTheWrongSetting(t *testing.T) {
+	t.Parallel()
+	for want, cfg := range map[string]Config{"smtp.ca_file": {CAFile: os.DevNull}, "smtp.password_file": {Username: "u", PasswordFile: os.DevNull}} {
+		cfg.Addr, cfg.From = "mail.example:587", "a@example.com"
+		if _, err := New(cfg); err == nil || !strings.HasPrefix(err.Error(), want) {
+			t.Errorf("error %v, want %s", err, want)
+		}
+	}
+}
