@@ -89,7 +89,7 @@ func (u *Users) Check(ctx context.Context, v *state.View, tenant, username, pass
 		// Do a dummy write of the same cost that neither sets nor extends a lock.
 		account, right = lockedAccount, false
 	}
-	if !right || lock.counted {
+	if !right || lock.counted && !isAddressOfOther(v, account, username, user) {
 		if err := u.RecordAttempt(ctx, v, tenant, account, class, right); err != nil {
 			return nil, err
 		}

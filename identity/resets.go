@@ -18,7 +18,7 @@ import (
 
 // Resets manages the single-use password reset links that administrators create. A user has at most one link,
 // valid for an hour. The user record holds a keyed hash of the link's token, so one write both sets the
-// password and invalidates the link.
+// password and invalidates the link. Resets also creates and checks the links in mails: see mail_links.go.
 type Resets struct {
 	Users *Users
 	// Hashes returns the keyed hashes of a generated secret, newest key first.
@@ -60,7 +60,7 @@ func (s *Resets) New(ctx context.Context, v *state.View, tenant, id string) (Res
 	return ResetToken{id + "." + secret, until}, s.set(ctx, v, tenant, id, hashes[0][:], until)
 }
 
-// RevokeLink revokes the user's password reset link, if any.
+// RevokeLink revokes the user's password reset link, if any, and the links in all mails to the user.
 func (s *Resets) RevokeLink(ctx context.Context, v *state.View, tenant, id string) error {
 	return s.set(ctx, v, tenant, id, nil, 0)
 }
@@ -74,6 +74,9 @@ func (s *Resets) set(ctx context.Context, v *state.View, tenant, id string, hash
 		return command.Disabled
 	}
 	row := proto.CloneOf(user)
+	if until == 0 {
+		endLinks(v, row)
+	}
 	row.ResetHash, row.ResetUntil = hash, until
 	_, err = s.Users.put(ctx, row, user.GetGeneration(), false)
 	return err
@@ -86,6 +89,9 @@ func (s *Resets) nowSeconds(v *state.View) int64 {
 // UserForToken verifies a reset token and returns its user. v should be linearizable. Every rejection is
 // invalid_grant with the same text.
 func (s *Resets) UserForToken(v *state.View, tenant, token string) (*state.User, error) {
+	if strings.HasPrefix(token, mailLinkPrefix) {
+		return s.userForMailLink(v, tenant, token)
+	}
 	id, secret, ok := strings.Cut(token, ".")
 	if !ok || len(token) > 256 {
 		return nil, errReset

@@ -46,25 +46,33 @@ func domainOf(v *state.View, tenant, username string) (*state.UserStore, string)
 // storesFor returns the user stores to search, in order, and username without its domain. If username
 // includes a domain, only that domain's store is returned. Otherwise the built-in store comes first.
 func (u *Users) storesFor(v *state.View, tenant, username string) ([]store, string) {
+	alone := []store{builtin{u, tenant, findBuiltinByLogin}}
 	if u.cfg.Directories == nil {
-		return []store{builtin{u, tenant}}, username
+		return alone, username
 	}
 	if s, name := domainOf(v, tenant, username); s != nil {
 		return []store{&directoryStore{u, s}}, name
 	}
-	out := []store{builtin{u, tenant}}
+	out := []store{builtin{u, tenant, findBuiltinByName}}
 	for _, s := range v.UserStores(tenant) {
 		if !s.GetDisabled() {
 			out = append(out, &directoryStore{u, s})
 		}
 	}
+	if len(out) == 1 {
+		return alone, username
+	}
+	if FoldAddress(username) != "" { // last, so that an address never hides a name in a directory
+		out = append(out, builtin{u, tenant, findByAddress})
+	}
 	return out, username
 }
 
 // FindByName returns the stored user with the given name, or a not-found error. A domain prefix selects that
-// directory. Otherwise it tries built-in users, then directory users who have signed in before.
+// directory. Otherwise it tries built-in users, then directory users who have signed in before, and then
+// the verified addresses of built-in users.
 func (u *Users) FindByName(v *state.View, tenant, username string) (*state.User, error) {
-	return findByName(v, tenant, username)
+	return findByLogin(v, tenant, username)
 }
 
 func findByName(v *state.View, tenant, username string) (*state.User, error) {
@@ -173,6 +181,7 @@ func verifyInStores(ctx context.Context, v *state.View, stores []store, name, pa
 type builtin struct {
 	*Users
 	tenant string
+	find   func(v *state.View, tenant, name string) (*state.User, error) // by name, by address, or by both
 }
 
 func (builtin) isBuiltin() bool                   { return true }
@@ -181,11 +190,7 @@ func (builtin) ownsName(*state.View, string) bool { return false }
 // verifyPassword checks a built-in user's password. It returns the user, and a replacement hash if the stored
 // hash was imported. It computes a hash even for an unknown user, to avoid a timing leak.
 func (b builtin) verifyPassword(ctx context.Context, v *state.View, name, password string) (passwordMatch, error) {
-	key, err := FoldName(name)
-	if err != nil {
-		key = ""
-	}
-	user, err := v.UserByName(b.tenant, key)
+	user, err := b.find(v, b.tenant, name)
 	if err != nil && !errors.Is(err, state.ErrNotFound) {
 		return passwordMatch{}, err
 	}

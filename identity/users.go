@@ -294,6 +294,9 @@ func (u *Users) Update(ctx context.Context, v *state.View, tenant, id string, p 
 	if err != nil {
 		return nil, err
 	}
+	if row.GetEmail() != old.GetEmail() || row.GetEmailVerified() != old.GetEmailVerified() {
+		endLinks(v, row)
+	}
 	if expect == 0 {
 		expect = old.GetGeneration()
 	}
@@ -349,6 +352,7 @@ func (u *Users) put(ctx context.Context, row *state.User, expect uint64, endLogi
 	if err != nil {
 		return nil, err
 	}
+	row.EmailKey = addressKey(v, row)
 	change := &command.PutUser{User: row, Expect: expect, EndLogins: endLogins}
 	if endLogins || row.GetDisabled() { // only when revoking, because TokensEnd is slow with many clients
 		change.RevokeUntil = u.cfg.TokensEnd(v, row.GetTenant())

@@ -1,0 +1,134 @@
+// Package accountmail decides which mails users get: password resets, invitations, address verification and
+// alerts of account changes.
+//
+// A mail contains only fixed text and the tenant's issuer URL. Tenants and users supply no text, not even a
+// name, so they cannot use the operator's mail server for their own messages. Limits for each recipient, user,
+// tenant and IP address stop floods (ADR 96).
+//
+// Everything is safe for concurrent use.
+package accountmail
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/keyraft/keyraft/audit"
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/internal/mailer"
+	"github.com/keyraft/keyraft/internal/window"
+)
+
+// The reasons why a mail is not sent.
+var (
+	ErrOff         = errors.New("this tenant cannot send mail")
+	ErrLimit       = errors.New("too many mails were sent")
+	ErrAddress     = errors.New("the address is missing or unusable")
+	ErrExternal    = errors.New("a directory or provider manages the user")
+	ErrDisabled    = errors.New("the user is disabled")
+	ErrUnverified  = errors.New("the address is not verified")
+	ErrVerified    = errors.New("the address is already verified")
+	ErrHasPassword = errors.New("the user already has a password")
+	ErrNoPassword  = errors.New("the user has no password")
+	ErrNotSent     = errors.New("the mail server did not accept the mail")
+)
+
+// Config configures a Service. All fields but Mailer and Tenants are required.
+type Config struct {
+	Mailer      *mailer.Mailer // nil: no mail is sent
+	Tenants     []string       // tenants that may send mail; empty: all
+	TenantLimit int            // mails of one kind for each tenant, hour and node
+
+	Propose command.Propose
+	View    state.ViewFunc
+	Now     func() time.Time
+	Resets  *identity.Resets
+	Issuer  func(v *state.View, tenant string) (string, error)
+	Count   func(audit.Event)
+	Log     *slog.Logger
+
+	// The pages that mails link to, relative to a tenant's issuer.
+	ResetPath, VerifyPath, AccountPath string
+}
+
+// Service sends the mails of one node. Create it with New, and call Run.
+type Service struct {
+	cfg    Config
+	texts  map[string]*texts // by language
+	resets chan resetRequest
+
+	byIP    window.Window
+	mu      sync.Mutex // makes the check and the update of hourly one step
+	hourly  window.Window
+	limited atomic.Uint64
+}
+
+// New returns a Service. It starts no goroutine.
+func New(cfg Config) (*Service, error) {
+	texts, err := loadTexts()
+	if err != nil {
+		return nil, err
+	}
+	s := &Service{cfg: cfg, texts: texts, byIP: window.Window{Duration: ipWindow}, hourly: window.Window{Duration: time.Hour}}
+	if cfg.Mailer != nil {
+		s.resets = make(chan resetRequest, maxWaitingResets)
+	}
+	return s, nil
+}
+
+// Run answers requests for password resets and sends queued mails, until ctx is done.
+func (s *Service) Run(ctx context.Context) {
+	if s.cfg.Mailer == nil {
+		return
+	}
+	var sending sync.WaitGroup
+	defer sending.Wait()
+	sending.Go(func() { s.cfg.Mailer.Run(ctx) })
+	for {
+		select {
+		case r := <-s.resets:
+			if err := s.answerReset(ctx, r); err != nil {
+				s.cfg.Log.Warn("a request for a password reset got no mail", "tenant", r.tenant, "err", err)
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// IsOn reports whether this node sends mail for the tenant.
+func (s *Service) IsOn(v *state.View, tenant string) bool {
+	return s.cfg.Mailer != nil && v.Counters().Level >= identity.MailLevel && (len(s.cfg.Tenants) == 0 || slices.Contains(s.cfg.Tenants, tenant))
+}
+
+// Stats counts what happened to this node's mails since the start.
+type Stats struct {
+	mailer.Stats
+	Limited uint64 // mails and requests that a limit stopped
+}
+
+// Stats returns the current counts.
+func (s *Service) Stats() Stats {
+	if s.cfg.Mailer == nil {
+		return Stats{}
+	}
+	return Stats{s.cfg.Mailer.Stats(), s.limited.Load()}
+}
+
+// SendTest sends a test mail and waits for the mail server's answer. issuer names the cluster in the mail.
+// Errors: ErrOff, ErrAddress, or the mail server's error, which only operators may see.
+func (s *Service) SendTest(ctx context.Context, issuer, to string) error {
+	if s.cfg.Mailer == nil {
+		return ErrOff
+	}
+	if identity.FoldAddress(to) == "" {
+		return ErrAddress
+	}
+	return s.cfg.Mailer.Send(ctx, s.compose(draft{kind: kindTest, to: to, issuer: issuer, language: languageOf(ctx, nil)}))
+}

@@ -1,0 +1,98 @@
+package accountmail
+
+import (
+	"cmp"
+	"context"
+	"embed"
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi/i18n"
+	"github.com/keyraft/keyraft/internal/mailer"
+)
+
+//go:embed texts/*.json
+var textFiles embed.FS
+
+// Kinds of mails. The others are the values of identity.LinkKind, and a kind of credential followed by "_added"
+// or "_removed".
+const (
+	kindTest            = "test"
+	kindPasswordChanged = "password_changed"
+	kindAddressChanged  = "address_changed"
+)
+
+// texts holds all mails in one language. A text may contain {host}, {issuer}, {link} and {time}.
+type texts struct {
+	Mails map[string]struct {
+		Subject    string   `json:"subject"`
+		Paragraphs []string `json:"paragraphs"`
+		IsAlert    bool     `json:"alert"`
+	} `json:"mails"`
+	AlertEnd []string `json:"alert_end"` // the last paragraphs of every alert
+}
+
+// loadTexts reads the texts of all languages. A language without a file is left out.
+func loadTexts() (map[string]*texts, error) {
+	all := map[string]*texts{}
+	for _, language := range i18n.Languages() {
+		data, err := textFiles.ReadFile("texts/" + language + ".json")
+		if err != nil {
+			continue
+		}
+		all[language] = &texts{}
+		if err := json.Unmarshal(data, all[language]); err != nil {
+			return nil, fmt.Errorf("mail texts in %s: %w", language, err)
+		}
+	}
+	return all, nil
+}
+
+type languageKey struct{}
+
+// WithLanguage returns a context that names the language of the request. Mails use it for users who have no
+// locale.
+func WithLanguage(ctx context.Context, language string) context.Context {
+	return context.WithValue(ctx, languageKey{}, language)
+}
+
+// languageOf returns the language for a mail: the user's locale, then the request's language, then English.
+// user may be nil.
+func languageOf(ctx context.Context, user *state.User) string {
+	asked, _ := ctx.Value(languageKey{}).(string)
+	return strings.Clone(i18n.Language(strings.ReplaceAll(user.GetLocale(), "_", "-"), asked))
+}
+
+// draft holds the facts of one mail.
+type draft struct {
+	kind     string
+	tenant   string
+	to       string
+	issuer   string
+	language string
+	link     string
+	time     time.Time // when the link expires, or when the account changed
+}
+
+// compose fills the facts of d into the text for its kind and language.
+func (s *Service) compose(d draft) mailer.Message {
+	if s.texts[d.language] == nil {
+		d.language = i18n.English
+	}
+	all := s.texts[d.language]
+	text := all.Mails[d.kind]
+	body := strings.Join(text.Paragraphs, "\n\n")
+	if text.IsAlert {
+		body += "\n\n" + strings.Join(all.AlertEnd, "\n\n")
+	}
+	host := d.issuer
+	if u, err := url.Parse(d.issuer); err == nil {
+		host = cmp.Or(u.Hostname(), host)
+	}
+	fill := strings.NewReplacer("{host}", host, "{issuer}", d.issuer, "{link}", d.link, "{time}", d.time.UTC().Format("2006-01-02 15:04 UTC"))
+	return mailer.Message{Tenant: d.tenant, To: d.to, Subject: fill.Replace(text.Subject), Body: fill.Replace(body) + "\n", Language: d.language}
+}

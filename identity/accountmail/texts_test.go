@@ -1,0 +1,33 @@
+package accountmail
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi/i18n"
+	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/internal/require"
+)
+
+func TestEveryMailHasATextInEveryLanguage(t *testing.T) {
+	t.Parallel()
+	s, err := New(Config{})
+	require.NoError(t, err)
+	kinds := []string{
+		string(identity.LinkInvitation), string(identity.LinkPasswordReset), string(identity.LinkVerification),
+		kindTest, kindPasswordChanged, kindAddressChanged, state.KindRecovery + "_added",
+	}
+	for _, credential := range []string{state.KindTOTP, state.KindPasskey, state.KindExternal} {
+		kinds = append(kinds, credential+"_added", credential+"_removed")
+	}
+	for _, language := range i18n.Languages() {
+		for _, kind := range kinds {
+			m := s.compose(draft{kind: kind, language: language, issuer: "https://id.example/t/acme", link: "https://id.example/link"})
+			hasLink := strings.Contains(m.Body, "\nhttps://id.example/link\n")
+			if m.Language != language || !strings.Contains(m.Subject, "id.example") || strings.Contains(m.Subject+m.Body, "{") || hasLink == (kind == kindTest) {
+				t.Errorf("%s in %s: %+v", kind, language, m)
+			}
+		}
+	}
+}

@@ -1,0 +1,122 @@
+package identity
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+// MailLevel is the cluster feature level from which users have an address index, and links in mails work.
+const MailLevel = 2
+
+// maxAddress is the longest address in bytes (RFC 5321 §4.5.3.1.3).
+const maxAddress = 254
+
+// FoldAddress returns an email address in lower case, or "" if Keyraft cannot send mail to it.
+//
+// Only ASCII is allowed, because Unicode case folding maps different mailboxes to one text. Quotes, "%" and "!"
+// are not allowed, because mail servers may route such an address to another domain (RFC 5321 §3.6.1).
+func FoldAddress(address string) string {
+	local, domain, _ := strings.Cut(address, "@")
+	if len(address) > maxAddress || !isDotted(local, "#$&'*+-/=?^_`{|}~") || !isDotted(domain, "-") {
+		return ""
+	}
+	return strings.ToLower(address)
+}
+
+// isDotted reports whether s consists of parts between dots, each of ASCII letters, digits and symbols.
+func isDotted(s, symbols string) bool {
+	isOther := func(r rune) bool {
+		return !('a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || strings.ContainsRune(symbols, r))
+	}
+	for part := range strings.SplitSeq(s, ".") {
+		if part == "" || strings.ContainsFunc(part, isOther) {
+			return false
+		}
+	}
+	return true
+}
+
+// addressKey returns the key under which the address index lists a user, or "". Only the verified address of
+// an enabled built-in user counts. A directory or provider could give its users any address.
+func addressKey(v *state.View, user *state.User) string {
+	if v.Counters().Level < MailLevel || user.GetStore() != "" || user.GetDisabled() {
+		return ""
+	}
+	return FoldAddress(VerifiedEmail(user))
+}
+
+// UsersByAddress returns up to limit enabled built-in users who have this verified address.
+func UsersByAddress(v *state.View, tenant, address string, limit int) ([]*state.User, error) {
+	key := FoldAddress(address)
+	if key == "" {
+		return nil, nil
+	}
+	ids, err := v.UsersByAddress(tenant, key, limit)
+	if err != nil {
+		return nil, err
+	}
+	var users []*state.User
+	for _, id := range ids {
+		user, err := v.User(tenant, id)
+		if err != nil && !errors.Is(err, state.ErrNotFound) {
+			return nil, err
+		}
+		if user.GetEmailKey() == key { // the user may have changed since the index was read
+			users = append(users, user)
+		}
+	}
+	return users, nil
+}
+
+// findByAddress returns the only user with this verified address, or state.ErrNotFound. An address that
+// several users share identifies nobody.
+func findByAddress(v *state.View, tenant, address string) (*state.User, error) {
+	users, err := UsersByAddress(v, tenant, address, 2)
+	if err != nil {
+		return nil, err
+	}
+	if len(users) != 1 {
+		return nil, state.ErrNotFound
+	}
+	return users[0], nil
+}
+
+// findBuiltinByName returns the user with this name, without looking for it in the domains of directories.
+func findBuiltinByName(v *state.View, tenant, name string) (*state.User, error) {
+	key, err := FoldName(name)
+	if err != nil {
+		key = "" // matches no user
+	}
+	return v.UserByName(tenant, key)
+}
+
+// findBuiltinByLogin is findByLogin for a tenant without directories.
+func findBuiltinByLogin(v *state.View, tenant, login string) (*state.User, error) {
+	user, err := findBuiltinByName(v, tenant, login)
+	if errors.Is(err, state.ErrNotFound) {
+		return findByAddress(v, tenant, login)
+	}
+	return user, err
+}
+
+// findByLogin returns the user for the text that somebody typed at login. A name wins over an address, so
+// that nobody can take over a name by verifying an address.
+func findByLogin(v *state.View, tenant, login string) (*state.User, error) {
+	user, err := findByName(v, tenant, login)
+	if errors.Is(err, state.ErrNotFound) {
+		return findByAddress(v, tenant, login)
+	}
+	return user, err
+}
+
+// isAddressOfOther reports whether signedIn has used a directory name that is also the address of another user,
+// whose ID is account. Such a login must not clear that user's count of wrong passwords.
+func isAddressOfOther(v *state.View, account, login string, signedIn *state.User) bool {
+	if account == signedIn.GetId() {
+		return false
+	}
+	owner, _ := findByAddress(v, signedIn.GetTenant(), login) // nil after an error
+	return owner.GetId() == account
+}

@@ -1,0 +1,175 @@
+package identity
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
+)
+
+// LinkKind says what a link in a mail is for.
+type LinkKind string
+
+// The kinds of links in mails.
+const (
+	LinkPasswordReset LinkKind = "password_reset" // sets a new password
+	LinkInvitation    LinkKind = "invitation"     // sets the first password, and verifies the address
+	LinkVerification  LinkKind = "verification"   // verifies an address for a user who is signed in
+)
+
+// lifetime returns how long a link of this kind is valid, in seconds.
+func (k LinkKind) lifetime() int64 {
+	switch k {
+	case LinkInvitation:
+		return 3 * 86_400
+	case LinkVerification:
+		return 86_400
+	}
+	return ResetLifetime
+}
+
+const (
+	mailLinkPrefix = "m." // no user has the ID "m", so an administrator's reset token never starts like this
+	mailLinkLabel  = "mail link\x00"
+	maxMailLink    = 1024 // bytes
+)
+
+// mailLink is the sealed content of a link in a mail. The server stores nothing for it, so a stranger who asks
+// for a link cannot change the account or end an earlier link (ADR 96).
+type mailLink struct {
+	Kind    LinkKind `json:"k"`
+	User    string   `json:"u"`
+	Address string   `json:"a,omitempty"` // the address to verify
+	Issued  int64    `json:"t"`           // Unix milliseconds
+	State   []byte   `json:"s"`           // linkState at that time
+}
+
+// linkState returns a hash of the facts that a link depends on. Using a link changes one of them, so each link
+// works once. A new password, a new address and the end of all logins change them too.
+func linkState(v *state.View, user *state.User) []byte {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %t %d %d", user.GetPassword(), user.GetEmail(), user.GetEmailVerified(), user.GetLinkVersion(), v.SessionsAfter(user)))
+	return sum[:16]
+}
+
+// endLinks changes row so that all earlier links of the user stop working. The version never goes back, so a
+// link stays invalid when an old address returns.
+func endLinks(v *state.View, row *state.User) {
+	row.ResetHash, row.ResetUntil = nil, 0
+	if v.Counters().Level >= MailLevel {
+		row.LinkVersion++
+	}
+}
+
+// EndLinks makes all earlier links of the user invalid, and returns the changed user. It returns
+// command.Stale if the user has changed meanwhile.
+func (s *Resets) EndLinks(ctx context.Context, v *state.View, user *state.User) (*state.User, error) {
+	row := proto.CloneOf(user)
+	endLinks(v, row)
+	changed, err := s.Users.put(ctx, row, user.GetGeneration(), false)
+	if err == nil && changed.GetLinkVersion() != row.GetLinkVersion() {
+		return nil, command.Stale // a link for this record could go to an address that the caller has not seen
+	}
+	return changed, err
+}
+
+// NewMailLink creates the token of a link for a mail to address. It writes nothing. The caller decides whether
+// the user may get such a link, and must send it only to address.
+func (s *Resets) NewMailLink(v *state.View, user *state.User, kind LinkKind, address string) (ResetToken, error) {
+	link := mailLink{Kind: kind, User: user.GetId(), Issued: s.Users.clusterNow(v).UnixMilli(), State: linkState(v, user)}
+	if kind == LinkVerification {
+		link.Address = address
+	}
+	plain, err := json.Marshal(link)
+	if err != nil {
+		return ResetToken{}, err
+	}
+	sealed, err := s.Seal(v, mailLinkLabel+user.GetTenant(), plain)
+	return ResetToken{Token: mailLinkPrefix + sealed, Until: link.Issued/1000 + kind.lifetime()}, err
+}
+
+// openMailLink verifies the token of a link and returns its content and its user. Every rejection is errReset.
+func (s *Resets) openMailLink(v *state.View, tenant, token string) (*mailLink, *state.User, error) {
+	sealed, ok := strings.CutPrefix(token, mailLinkPrefix)
+	if !ok || len(token) > maxMailLink {
+		return nil, nil, errReset
+	}
+	plain, err := s.Open(v, mailLinkLabel+tenant, sealed)
+	if err != nil {
+		return nil, nil, err
+	}
+	link := &mailLink{}
+	if json.Unmarshal(plain, link) != nil {
+		return nil, nil, errReset
+	}
+	user, err := v.User(tenant, link.User)
+	if errors.Is(err, state.ErrNotFound) {
+		return nil, nil, errReset
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	expired := link.Issued/1000+link.Kind.lifetime() <= s.nowSeconds(v)
+	// A restore brings back the state from before a link was used (R15).
+	if expired || v.PredatesRestore(link.Issued) || user.GetDisabled() || user.GetStore() != "" || string(link.State) != string(linkState(v, user)) {
+		return nil, nil, errReset
+	}
+	return link, user, nil
+}
+
+// userForMailLink returns the user whose password a link may set. The address is verified in the result,
+// because the link was sent there.
+func (s *Resets) userForMailLink(v *state.View, tenant, token string) (*state.User, error) {
+	link, user, err := s.openMailLink(v, tenant, token)
+	if err != nil {
+		return nil, err
+	}
+	if link.Kind != LinkPasswordReset && link.Kind != LinkInvitation {
+		return nil, errReset
+	}
+	user = proto.CloneOf(user)
+	user.EmailVerified = true
+	return user, nil
+}
+
+var errOtherAccount = oauth.InvalidGrant.With("this link belongs to another account; sign out, and open the link again")
+
+// AddressForLink returns the address that a verification link proves for the signed-in user.
+//
+// The link alone is not enough. Otherwise an attacker could enter a victim's address, and the victim's click
+// would verify it for the attacker's account. Every rejection is invalid_grant.
+func (s *Resets) AddressForLink(v *state.View, signedIn *state.User, token string) (string, error) {
+	link, user, err := s.openMailLink(v, signedIn.GetTenant(), token)
+	switch {
+	case err != nil:
+		return "", err
+	case link.Kind != LinkVerification:
+		return "", errReset
+	case user.GetId() != signedIn.GetId():
+		return "", errOtherAccount
+	}
+	return link.Address, nil
+}
+
+// VerifyAddress makes the address of a verification link the verified address of the signed-in user. The same
+// write ends all of the user's links. It returns invalid_grant for an invalid link, and command.Stale if the
+// user has changed meanwhile.
+func (s *Resets) VerifyAddress(ctx context.Context, v *state.View, signedIn *state.User, token string) error {
+	address, err := s.AddressForLink(v, signedIn, token)
+	if err != nil {
+		return err
+	}
+	row := proto.CloneOf(signedIn)
+	row.Email = address
+	row.EmailVerified = true
+	endLinks(v, row)
+	_, err = s.Users.put(ctx, row, signedIn.GetGeneration(), false)
+	return err
+}

@@ -1,0 +1,156 @@
+package identity_test
+
+import (
+	"errors"
+	"net/mail"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/require"
+)
+
+// importedHash saves a test from hashing a password.
+const importedHash = "$sha256$cTh2SjBzVHpLcDJnTjV5WHcxYUJjQT09$lhZ/pupNZrvEHtPGEBXpEhA3zyVGGJczqhQAnS9Lmpk"
+
+// changeProfile updates the stored profile of a user.
+func (w *testEnv) changeProfile(user *state.User, change func(*identity.Profile)) {
+	w.t.Helper()
+	now, err := w.view().User(tenant, user.GetId())
+	require.NoError(w.t, err)
+	p := identity.ProfileOf(now)
+	change(p)
+	_, err = w.users.Update(w.t.Context(), w.view(), tenant, user.GetId(), p, 0)
+	require.NoError(w.t, err)
+}
+
+// TestWEB15MailLinksEnd checks every event that must end a link, and that other changes do not.
+func TestWEB15MailLinksEnd(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	r := w.newResets()
+	for name, end := range map[string]func(*state.User){
+		"time":     func(*state.User) { w.AdvanceClock(time.Hour) },
+		"password": func(u *state.User) { w.changeProfile(u, func(p *identity.Profile) { p.PasswordHash = importedHash }) },
+		"address-and-back": func(u *state.User) {
+			w.changeProfile(u, func(p *identity.Profile) { p.Email = "b@example.com" })
+			w.changeProfile(u, func(p *identity.Profile) { p.Email = "a@example.com" })
+		},
+		"disabled-and-enabled": func(u *state.User) {
+			w.changeProfile(u, func(p *identity.Profile) { *p.Enabled = false })
+			w.changeProfile(u, func(p *identity.Profile) { *p.Enabled = true })
+		},
+		"withdrawn": func(u *state.User) { require.NoError(t, r.RevokeLink(t.Context(), w.view(), tenant, u.GetId())) },
+		"deleted":   func(u *state.User) { require.NoError(t, w.users.Delete(t.Context(), w.view(), tenant, u.GetId(), 0)) },
+	} {
+		user, err := w.users.Create(t.Context(), tenant, &identity.Profile{Username: name, PasswordHash: importedHash, Email: "a@example.com", EmailVerified: true})
+		require.NoError(t, err)
+		link, err := r.NewMailLink(w.view(), user, identity.LinkPasswordReset, user.GetEmail())
+		require.NoError(t, err)
+		admins := w.mustCreateResetToken(r, user.GetId())
+		w.changeProfile(user, func(p *identity.Profile) { p.Name = "Another Name" })
+		if _, err := r.UserForToken(w.view(), tenant, link.Token); err != nil {
+			t.Errorf("%s: the link ends too early: %v", name, err)
+		}
+		if _, err := r.UserForToken(w.view(), "acme", link.Token); !errors.Is(err, oauth.InvalidGrant) {
+			t.Errorf("%s: in another tenant: %v", name, err)
+		}
+		if _, err := r.AddressForLink(w.view(), user, link.Token); !errors.Is(err, oauth.InvalidGrant) {
+			t.Errorf("%s: as a verification link: %v", name, err)
+		}
+		end(user)
+		if _, err := r.UserForToken(w.view(), tenant, link.Token); !errors.Is(err, oauth.InvalidGrant) {
+			t.Errorf("%s: the link still works: %v", name, err)
+		}
+		if _, err := r.UserForToken(w.view(), tenant, admins); name == "address-and-back" && err == nil {
+			t.Error("an administrator's link works after a change of the address")
+		}
+	}
+}
+
+// TestWEB18SignInByAddress checks whom an address identifies, and that it shares the name's lockout.
+func TestWEB18SignInByAddress(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	kim, bob := w.mustCreateUser("kim"), w.mustCreateUser("bob")
+	setAddress := func(u *state.User, address string, verified bool) {
+		w.changeProfile(u, func(p *identity.Profile) { p.Email, p.EmailVerified = address, verified })
+	}
+	expectOwner := func(why, login string, want *state.User) {
+		t.Helper()
+		if got, _ := w.users.FindByName(w.view(), tenant, login); got.GetId() != want.GetId() {
+			t.Errorf("%s: %s is %q, want %q", why, login, got.GetUsername(), want.GetUsername())
+		}
+	}
+	setAddress(kim, "Kim@example.com", false)
+	expectOwner("unverified", "kim@example.com", nil)
+	setAddress(kim, "Kim@example.com", true)
+	w.assertLoginSucceeds("kim@EXAMPLE.com", testPassword, "")
+	expectOwner("the Kelvin sign", "\u212aim@example.com", nil)
+
+	setAddress(bob, "kim@example.com", true)
+	expectOwner("shared", "kim@example.com", nil)
+	w.changeProfile(bob, func(p *identity.Profile) { *p.Enabled = false })
+	expectOwner("shared with a disabled user", "kim@example.com", kim)
+	_, err := w.users.ProvisionUser(t.Context(), w.view(), &identity.ExternalUser{Tenant: tenant, Store: "s1", ID: "1", Username: "idp/kim", Email: "kim@example.com", EmailVerified: true})
+	require.NoError(t, err)
+	expectOwner("claimed by a provider", "kim@example.com", kim)
+
+	named, err := w.users.Create(t.Context(), tenant, &identity.Profile{Username: "kim@example.com"})
+	require.NoError(t, err)
+	expectOwner("also a name", "kim@example.com", named)
+	w.assertLoginFails("kim@example.com", testPassword, "")
+	require.NoError(t, w.users.Delete(t.Context(), w.view(), tenant, named.GetId(), 0))
+
+	for _, login := range []string{"kim", "kim@example.com", "kim"} {
+		w.assertLoginFails(login, "a wrong password", "")
+	}
+	w.assertLoginFails("kim@example.com", testPassword, "")
+
+	require.NoError(t, w.users.Delete(t.Context(), w.view(), tenant, kim.GetId(), 0))
+	if ids, err := w.view().UsersByAddress(tenant, "kim@example.com", 9); err != nil || len(ids) != 0 {
+		t.Errorf("the index still has %v: %v", ids, err)
+	}
+}
+
+func TestLogoutTicketsExpire(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	r := w.newResets()
+	tickets := &identity.LogoutTickets{Seal: r.Seal, Open: r.Open, Now: w.Now}
+	ticket, err := tickets.New(w.view(), tenant, "u1")
+	require.NoError(t, err)
+	allows := func(user string) bool {
+		ok, err := tickets.Allows(w.view(), &state.Session{Tenant: tenant, User: user}, ticket)
+		require.NoError(t, err)
+		return ok
+	}
+	if !allows("u1") || allows("u2") {
+		t.Error("a ticket must work for its own user only")
+	}
+	if w.AdvanceClock(time.Minute); allows("u1") {
+		t.Error("a ticket works after a minute")
+	}
+}
+
+// FuzzFoldAddress checks that an accepted address is exactly one plain mailbox.
+func FuzzFoldAddress(f *testing.F) {
+	for _, seed := range []string{
+		"O'Neil+x@Example.com", "a@b\r\nBcc: c@d", "a@b@c", `"a b"@c`, "a%evil.example@b", "evil!a@b", "a@b,c@d", "<a@b>", "a..b@c", "ı@b", "@", "a", "a@[127.0.0.1]",
+	} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, address string) {
+		key := identity.FoldAddress(address)
+		if key == "" {
+			return
+		}
+		parsed, err := mail.ParseAddress(address)
+		if err != nil || parsed.Address != address || strings.ContainsAny(address, "%!\r\n ") || len(key) != len(address) || identity.FoldAddress(key) != key {
+			t.Errorf("%q gives %q; the parser says %v, %v", address, key, parsed, err)
+		}
+	})
+}
