@@ -23,6 +23,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi/gatewayapi"
 	"github.com/keyraft/keyraft/httpapi/oauthapi"
 	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/identity/accountmail"
 	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/internal/bounded"
 	"github.com/keyraft/keyraft/internal/fairshare"
@@ -86,6 +87,7 @@ type Services struct {
 	Sessions    *identity.Sessions
 	Consents    *identity.Consents
 	Factors     *identity.Factors
+	Mail        *accountmail.Service
 	resets      *identity.Resets
 	directories *identity.Directories
 	realms      *identity.Realms
@@ -122,7 +124,7 @@ func Assemble(node Node, cfg Config) (*Services, error) {
 	s.trimmer = &audit.Trimmer{View: s.View, Propose: s.Propose, Keep: cfg.AuditRetention}
 	// Each step uses services that earlier steps have created.
 	for _, build := range []func() error{
-		s.buildKeys, s.buildTokens, s.buildClients, s.buildUsers, s.buildLogins, s.buildGrants, s.buildKeyManagers, s.buildPollers,
+		s.buildKeys, s.buildTokens, s.buildClients, s.buildUsers, s.buildLogins, s.buildMail, s.buildGrants, s.buildKeyManagers, s.buildPollers,
 	} {
 		if err := build(); err != nil {
 			return nil, err
@@ -142,8 +144,10 @@ func (s *Services) Propose(ctx context.Context, c command.Command) (command.Resu
 	if err != nil {
 		return command.Result{}, err
 	}
+	alert := s.Mail.PrepareAlert(s.node, c)
 	result, err := s.node.Propose(ctx, audited)
 	if err == nil {
+		s.Mail.SendAlert(ctx, alert, result)
 		s.Events.ObserveCommand(ctx, s.node.LocalView(), c, result, httpapi.ClientIPFrom)
 	}
 	return result, err

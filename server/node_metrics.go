@@ -22,6 +22,7 @@ func (s *Server) registerMetrics() {
 		newBuildInfo(s.cfg.Version), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		certificateMetrics{"node": s.node.CertificateExpires, "api": listenerExpires(s.tls)},
 		tlsMetrics{s.tickets, s.certFiles},
+		mailMetrics{svc.Mail},
 		admissionMetrics(s.http.AdmissionLoad),
 		&nodeMetrics{
 			dir: s.cfg.Data, connections: s.http.ConnectionCounts, rsaQueue: svc.SigningKeys.RSALoad, passwords: svc.Passwords.Load,

@@ -107,7 +107,7 @@ func (s *Services) AdminDeps(operations adminapi.Cluster, origins func(*state.Vi
 	return adminapi.Deps{
 		View: s.View, Propose: s.Propose, Now: s.cfg.Now, WriteTimeout: s.cfg.WriteTimeout, Cluster: operations, Origins: origins, Backups: &s.Backups,
 		Clients: s.Clients, Revoker: s.Revoker, Introspector: s.Introspector, Signing: s.SigningKeys, Shared: s.ClusterKeys, Proofs: s.DPoP, Rotation: s.rotationConfig(),
-		Users: s.Users, Sessions: s.Sessions, Consents: s.Consents, Factors: s.Factors, Resets: s.resets, ResetPath: pages.ResetPath,
+		Users: s.Users, Sessions: s.Sessions, Consents: s.Consents, Factors: s.Factors, Resets: s.resets, ResetPath: pages.ResetPath, Mail: s.Mail,
 		AgentActivity: s.collectActivity, Federation: s.broker, Directories: s.directories, Realms: s.realms, NTLM: s.ntlm,
 		OutboundURL: s.outbound.Check, Fetch: s.chooseFetch(s.outbound.Get), KeyManagers: s.managers, Applications: s.apps, RefreshKeys: s.managerKeys.RequestRefresh,
 		Gateways: adminapi.Gateways{Instances: s.pollers.AllInstances, Receipt: s.pollers.AwaitReceipt},
@@ -118,6 +118,7 @@ func (s *Services) pageDeps() pages.Deps {
 	return pages.Deps{
 		Clients: s.Clients, Engine: s.Engine, View: s.View, Keys: s.SigningKeys, Users: s.Users, Sessions: s.Sessions, Consents: s.Consents, Factors: s.Factors,
 		Browsers: &identity.Browsers{Seal: s.Sealer.Seal, Open: s.Sealer.Open}, Resets: s.resets, Pending: s.Pending, Federation: s.broker, Realms: s.realms,
+		Mail: s.Mail, LogoutTickets: &identity.LogoutTickets{Seal: s.Sealer.Seal, Open: s.Sealer.Open, Now: s.cfg.Now},
 	}
 }
 

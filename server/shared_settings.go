@@ -39,6 +39,7 @@ func sharedSettings(c *config.Config) map[string]string {
 		"keys.default_signer":    cmp.Or(c.Keys.DefaultSigner, signers.BuiltIn),
 		"raft.heartbeat_timeout": c.Raft.HeartbeatTimeout.String(),
 		"raft.election_timeout":  c.Raft.ElectionTimeout.String(),
+		"smtp":                   describeSMTP(c.SMTP),
 		"outbound_allow":         "[" + strings.Join(slices.Sorted(slices.Values(c.OutboundAllow)), " ") + "]",
 	}
 }

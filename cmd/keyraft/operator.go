@@ -27,6 +27,7 @@ func newOperatorCommand(io console, dial dialer, d deps) *cobra.Command {
 		newPromoteCommand(dial),
 		newTransferLeaderCommand(dial),
 		newResetClockCommand(io, dial),
+		newTestMailCommand(dial),
 		newParentCommand("snapshot", "Save, restore and inspect snapshots", "  keyraft operator snapshot save cluster.snap",
 			newSnapshotSaveCommand(dial, d.InspectSnapshot), newSnapshotRestoreCommand(io, dial, d.InspectSnapshot),
 			newSnapshotInspectCommand(io, d.InspectSnapshot), newSnapshotRescueCommand(io, d)),

@@ -20,6 +20,7 @@ func newUserCommand(c console, dial dialer) *cobra.Command {
 		newUserCreateCommand(c, dial), newUserListCommand(dial), newUserGetCommand(dial), newUserUpdateCommand(c, dial), newUserSetPasswordCommand(c, dial), newUserResetPasswordCommand(dial),
 		newUserUnlockCommand(dial), newUserEndLoginsCommand(c, dial), newUserDeleteCommand(c, dial))
 	cmd.AddCommand(newUserParts(c, dial)...)
+	cmd.AddCommand(newUserInviteCommand(dial), newUserVerifyEmailCommand(dial))
 	addClientFlags(cmd)
 	return cmd
 }

@@ -34,6 +34,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/identity/accountmail"
 	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/tokens"
@@ -60,6 +61,7 @@ type Deps struct {
 	Factors    *identity.Factors
 	Resets     *identity.Resets
 	Federation *federation.Broker
+	Mail       *accountmail.Service
 	// Fetch, if set, downloads the discovery documents of trusted issuers.
 	Fetch grants.Fetch
 	// ResetPath is the path of password reset links, relative to a tenant's issuer.
@@ -139,6 +141,8 @@ func (d *Deps) check() error {
 		return errors.New("adminapi: Deps needs View, Propose, Clients, Revoker, Introspector, Signing, Shared, Proofs, Now, Users, Sessions, Consents, Factors, Resets and ResetPath")
 	case d.OutboundURL == nil || d.KeyManagers == nil || d.Applications == nil || d.Directories == nil || d.Federation == nil || d.Realms == nil || d.NTLM == nil:
 		return errors.New("adminapi: Deps needs OutboundURL, KeyManagers, Applications, Directories, Outside, Realms and NTLM")
+	case d.Mail == nil:
+		return errors.New("adminapi: Deps needs Mail")
 	case d.Backups == nil || d.Origins == nil:
 		return errors.New("adminapi: Deps needs Backups and Origins")
 	case d.Gateways.Instances == nil || d.Gateways.Receipt == nil:
@@ -186,6 +190,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		a.registrationEndpoints(), a.issuerEndpoints(), a.keyManagerEndpoints(), a.auditEndpoints(), a.apiEndpoints(), a.pendingChangeEndpoints(), a.realmEndpoints(),
 		a.providerEndpoints(), a.applicationEndpoints(), a.samlKeyEndpoints(),
 		a.crossAppEndpoints(),
+		a.mailEndpoints(),
 		a.clusterEndpoints(), a.clusterKeyEndpoints(), a.snapshotEndpoints(),
 		a.agentEndpoints(),
 		a.userStoreEndpoints(), a.wso2Endpoints(), a.wso2KeyManagerEndpoints(),

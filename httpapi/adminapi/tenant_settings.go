@@ -196,6 +196,7 @@ const sessionManagementLevel = 2
 func (r *request) applySettings(tenant string, s *state.TenantSettings, patch map[string]json.RawMessage) error {
 	known := settingSetters()
 	maps.Copy(known, passwordSettings())
+	maps.Copy(known, passwordHelpSettings(r.view))
 	known["client_id_metadata_documents"] = func(s *state.TenantSettings, _ string, raw json.RawMessage) (err error) {
 		s.DocumentHosts, err = clients.ParseDocumentPolicy(r.view, raw)
 		return err
@@ -269,6 +270,7 @@ type settingsLine struct {
 	SigningAlg        string              `json:"access_token_signed_response_alg,omitempty"`
 	AccessTokenClaims []clients.ClaimRule `json:"access_token_claims,omitempty"`
 	passwordLine
+	passwordHelpLine
 }
 
 func settingsOf(s *state.TenantSettings) settingsLine {
@@ -281,6 +283,7 @@ func settingsOf(s *state.TenantSettings) settingsLine {
 		RequirePAR: s.GetRequirePar(), RequirePKCE: s.GetRequirePkce(), RequireRequestObject: s.GetRequireRequestObject(), DPoPBound: s.GetDpopBound(), WSO2Compatibility: s.GetWso2Compatibility(), OperatesCluster: s.GetOperatesCluster(),
 		MaxApplications: s.GetMaxApplications(), MaxApplicationKeys: s.GetMaxApplicationKeys(), DefaultAudience: s.GetDefaultAudience(), SessionManagement: s.GetSessionManagement(),
 	}
+	line.passwordHelpLine = passwordHelpOf(s)
 	line.ClientDocuments = clients.DescribeDocumentPolicy(s.GetDocumentHosts())
 	if s != nil {
 		line.RefreshGrace, line.RefreshRotation = s.RefreshGrace, s.RefreshRotation

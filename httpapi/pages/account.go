@@ -61,6 +61,7 @@ type (
 		Portal            string // link to the portal, if the tenant has one
 		Done              string // selects the confirmation message
 		HasPassword       bool
+		Email             emailLine
 		Sessions          []sessionLine
 		Consents          []consentLine
 		Agents            []agentLine
@@ -156,10 +157,15 @@ func (x *pageRequest) requireUserForm(page string, maxAge int64) (authorize.Curr
 	if subtle.ConstantTimeCompare([]byte(x.form.Get("token")), []byte(x.csrfToken(who.Session))) != 1 {
 		return who, oauth.AccessDenied.With("this form belongs to another login; open the page again").WithStatus(fasthttp.StatusForbidden)
 	}
-	x.ctx = audit.WithOrigin(x.ctx, audit.Origin{Tenant: x.tenant, Actor: "user " + who.User.GetUsername(), Address: httpapi.ClientIP(x.RequestCtx), Request: string(x.Response.Header.Peek("X-Request-Id"))})
+	x.ctx = audit.WithOrigin(x.ctx, x.auditOrigin("user "+who.User.GetUsername()))
 	// If maxAge is set, requireUser has just checked that the login is recent.
 	x.ctx = authz.WithPrincipal(x.ctx, authz.Principal{Power: authz.Protocol, Tenant: x.tenant, Person: true, Recent: maxAge != anyAge})
 	return who, nil
+}
+
+// auditOrigin describes this request and its actor for the audit log.
+func (x *pageRequest) auditOrigin(actor string) audit.Origin {
+	return audit.Origin{Tenant: x.tenant, Actor: actor, Address: httpapi.ClientIP(x.RequestCtx), Request: string(x.Response.Header.Peek("X-Request-Id"))}
 }
 
 // csrfToken returns the token that binds a form to a session and a browser. It is derived from the browser's
@@ -181,7 +187,7 @@ func formatTime(millis int64) string {
 func (p *pages) handleAccount(x *pageRequest, who authorize.CurrentLogin) error {
 	m := &accountPage{
 		Base: x.tenantPath(AccountPath), Token: x.csrfToken(who.Session), User: who.User.GetUsername(), Done: x.form.Get("done"),
-		HasPassword: who.User.GetPassword() != "",
+		HasPassword: who.User.GetPassword() != "", Email: x.describeEmail(who.User),
 	}
 	if c, ok := x.view.Client(x.tenant, oauth.PortalClient); ok && !c.GetDisabled() {
 		m.Portal = x.tenantPath("/portal")

@@ -21,6 +21,7 @@ type (
 		Action, Back, Token, Wrong string
 		Value, Secret              string
 		QR                         template.HTML
+		AppLink                    template.URL
 		Replaces                   bool
 	}
 	addPasskeyPage struct {
@@ -29,6 +30,7 @@ type (
 	}
 	recoveryPage struct {
 		Action, Back, Token string
+		Next                string // the next step of a login, which replaces Back
 		Codes               []string
 		Replaces            bool
 	}
@@ -62,7 +64,7 @@ func (x *pageRequest) renderAuthenticator(who authorize.CurrentLogin, e *identit
 	}
 	return x.renderPage(fasthttp.StatusOK, "authenticator", "", &authenticatorPage{
 		Action: x.tenantPath(authenticatorPath), Back: x.tenantPath(AccountPath), Token: x.csrfToken(who.Session), Wrong: errKey,
-		Value: e.Value, Secret: e.Secret(), QR: image, Replaces: held.TOTP != nil,
+		Value: e.Value, Secret: e.Secret(), QR: image, AppLink: appLinkOf(e), Replaces: held.TOTP != nil,
 	})
 }
 

@@ -4,6 +4,8 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/valyala/fasthttp"
+
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants/authorize"
 	"github.com/keyraft/keyraft/grants/pending"
@@ -17,7 +19,7 @@ func (x *pageRequest) advanceFlow(r *state.AuthorizationRequest, who authorize.C
 		return err
 	}
 	// A form_post response is a page, so it needs the redirect too.
-	if step == authorize.Done && (r.GetPage() != "" || !strings.HasPrefix(r.GetResponseMode(), "form_post")) {
+	if step == authorize.Done && x.enrolled == nil && (r.GetPage() != "" || !strings.HasPrefix(r.GetResponseMode(), "form_post")) {
 		return x.finishFlow(r, who)
 	}
 	if moved, err := x.redirectToNextStep(r); moved || err != nil {
@@ -39,7 +41,7 @@ func (x *pageRequest) redirectOrResume(r *state.AuthorizationRequest) error {
 // The URL carries r encrypted and bound to this browser's cookie, so a leaked URL is useless.
 func (x *pageRequest) redirectToNextStep(r *state.AuthorizationRequest) (bool, error) {
 	if r.GetWaiting() == authorize.PageRequests && r.GetClientId() == "" && len(r.GetAmr()) == 0 {
-		return true, x.redirectToPage(pending.RequestsPath)
+		return true, x.goToNextStep(x.tenantPath(pending.RequestsPath))
 	}
 	flow, err := x.p.Engine.SealFlow(x.view, r, x.browserID())
 	if err != nil {
@@ -49,8 +51,21 @@ func (x *pageRequest) redirectToNextStep(r *state.AuthorizationRequest) (bool, e
 	if len(to) > maxRedirectBytes {
 		return false, nil
 	}
-	x.redirectTo(to)
-	return true, nil
+	return true, x.goToNextStep(to)
+}
+
+// goToNextStep redirects to the next step of a login. A user who has just set up a second factor first gets
+// recovery codes, on a page that links to that step.
+func (x *pageRequest) goToNextStep(to string) error {
+	if x.enrolled == nil {
+		x.redirectTo(to)
+		return nil
+	}
+	codes, err := x.p.Factors.NewRecoveryCodes(x.ctx, x.view, x.enrolled)
+	if err != nil {
+		return err
+	}
+	return x.renderPage(fasthttp.StatusOK, "recovery", "", &recoveryPage{Next: to, Codes: codes})
 }
 
 // handleContinue handles GET /continue, which shows the next step of an authorization flow.

@@ -34,6 +34,7 @@ type (
 		Action, Flow, Client, Wrong string
 		Value, Secret               string
 		QR                          template.HTML
+		AppLink                     template.URL
 		Passkey                     *passkeyForm
 	}
 )
@@ -105,7 +106,7 @@ func (x *pageRequest) showSetUp(r *state.AuthorizationRequest, user *state.User,
 		return err
 	}
 	return x.renderPage(fasthttp.StatusOK, "setup", originOf(r.GetRedirectUri()), &setupPage{
-		Action: x.tenantPath(setupPath), Flow: flow, Client: x.requesterName(r), Wrong: errKey, Value: e.Value, Secret: e.Secret(), QR: image,
+		Action: x.tenantPath(setupPath), Flow: flow, Client: x.requesterName(r), Wrong: errKey, Value: e.Value, Secret: e.Secret(), QR: image, AppLink: appLinkOf(e),
 		Passkey: x.newPasskeyForm(setupPath, flow, ceremony),
 	})
 }
@@ -244,6 +245,7 @@ func (p *pages) setUp(x *pageRequest) error {
 	case err != nil:
 		return err
 	}
+	x.enrolled = user
 	return x.continueLogin(r, user, addFactorAMR(login.amr, method))
 }
 

@@ -13,7 +13,7 @@ import (
 )
 
 // handleLogout handles GET and POST /oauth2/logout (RP-Initiated Logout §2). It ends the browser's session at
-// once if id_token_hint matches that session. Otherwise it asks for confirmation, so a crafted link cannot
+// once if id_token_hint or the portal's ticket matches it. Otherwise it asks for confirmation, so a crafted link cannot
 // sign users out (AUT-29). A request without the session cookie ends no session.
 func (p *pages) handleLogout(x *pageRequest) error {
 	who, err := x.currentSession()
@@ -23,6 +23,9 @@ func (p *pages) handleLogout(x *pageRequest) error {
 	s := who.Session
 	params, err := x.parseLogoutParams(s)
 	if err != nil {
+		return err
+	}
+	if err := x.applyPortalTicket(s, &params); err != nil {
 		return err
 	}
 	if s == nil && x.isServerPost() {
@@ -39,7 +42,7 @@ func (p *pages) handleLogout(x *pageRequest) error {
 	if s != nil && !params.hinted && !confirmed {
 		return x.renderPage(fasthttp.StatusOK, "logout", originOf(params.back), &logoutPage{
 			Action: x.tenantPath(LogoutPath), Browser: x.browserID(), Back: x.form.Get("post_logout_redirect_uri"), Hint: x.form.Get("id_token_hint"),
-			ClientID: x.form.Get("client_id"), State: x.form.Get("state"),
+			ClientID: x.form.Get("client_id"), State: x.form.Get("state"), Ticket: x.form.Get(portalTicket), Stay: x.tenantPath(AccountPath),
 		})
 	}
 	return x.signOut(s, logoutPlan{back: params.back, linkOnly: params.linkOnly})
@@ -171,6 +174,9 @@ func (x *pageRequest) frontchannelURLs(s *state.Session) ([]string, error) {
 // sends the browser on when the iframes have loaded, or after a few seconds. Without JavaScript it shows a
 // link instead.
 func (x *pageRequest) renderLoggedOut(m *loggedOutPage) error {
+	if m.Back == "" && !m.Confirmed {
+		m.Home, m.HomeLabel = x.homeAfterLogout()
+	}
 	to := ""
 	if m.Form != nil {
 		to = originOf(m.Back)
@@ -226,6 +232,7 @@ func (x *pageRequest) parseLogoutParams(s *state.Session) (logoutParams, error) 
 	uri := x.form.Get("post_logout_redirect_uri")
 	if uri == "" {
 		client, _ := x.view.Client(x.tenant, clientID)
+		x.loggedOutFor = clientID
 		return logoutParams{hinted: hinted, session: session, hidesSession: hinted && session == "" && client.GetIdTokenOmitSid()}, nil
 	}
 	linkOnly := hint != "" && clientID == ""

@@ -29,6 +29,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/i18n"
 	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/identity/accountmail"
 	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/internal/fairshare"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -68,6 +69,9 @@ type Deps struct {
 	Pending    *pending.Requests
 	Federation *federation.Broker
 	Realms     *identity.Realms
+	Mail       *accountmail.Service
+
+	LogoutTickets *identity.LogoutTickets
 }
 
 type pages struct {
@@ -78,7 +82,8 @@ type pages struct {
 
 // Routes validates d and returns the routes of all pages.
 func Routes(d Deps) ([]httpapi.Route, error) {
-	if d.Clients == nil || d.Engine == nil || d.View == nil || d.Keys == nil || d.Users == nil || d.Sessions == nil || d.Consents == nil || d.Browsers == nil || d.Factors == nil || d.Resets == nil || d.Pending == nil || d.Federation == nil || d.Realms == nil {
+	if d.Clients == nil || d.Engine == nil || d.View == nil || d.Keys == nil || d.Users == nil || d.Sessions == nil || d.Consents == nil || d.Browsers == nil || d.Factors == nil || d.Resets == nil || d.Pending == nil || d.Federation == nil || d.Realms == nil ||
+		d.Mail == nil || d.LogoutTickets == nil {
 		return nil, errors.New("pages: every field of Deps is required")
 	}
 	render, err := newRenderer()
@@ -116,7 +121,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		route("POST", passkeyPath, state.Linearizable, p.passkeyLogin),
 		route("POST", factorPath, state.Linearizable, p.secondFactor),
 		route("POST", setupPath, state.Linearizable, p.setUp),
-	}, slices.Concat(p.accountRoutes(route), p.federationRoutes(route))...)), nil
+	}, slices.Concat(p.accountRoutes(route), p.mailRoutes(route), p.federationRoutes(route))...)), nil
 }
 
 // pageRequest is one browser request with its tenant, parameters, language and view of the state.
@@ -132,6 +137,9 @@ type pageRequest struct {
 	lang       string
 
 	passwordChangeURL string // the login page links to this address; set after a directory demanded a new password
+
+	enrolled     *state.User // has just set up a first second factor, and gets recovery codes before the next step
+	loggedOutFor string      // ID of the client that asked for the logout
 }
 
 // wrapHandler adapts a page handler to a route. It parses the request, and turns errors into an error page or
@@ -142,6 +150,7 @@ func (p *pages) wrapHandler(serve func(*pageRequest) error) func(*fasthttp.Reque
 		x.lang = i18n.Language("", string(c.Request.Header.Peek(fasthttp.HeaderAcceptLanguage)))
 		moved, err := x.parseRequest()
 		if err == nil && !moved {
+			x.ctx = accountmail.WithLanguage(x.ctx, x.lang)
 			err = serve(x)
 		}
 		return x.handleError(err)

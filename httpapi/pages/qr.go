@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/boombuler/barcode/qr"
+
+	"github.com/keyraft/keyraft/identity"
 )
 
 // quietZone is the width of a QR code's empty border, in modules (ISO/IEC 18004 §5.3.8).
@@ -30,4 +32,10 @@ func qrCode(text, label string) (template.HTML, error) {
 	whole := size + 2*quietZone
 	return template.HTML(fmt.Sprintf(`<svg class="qr" role="img" aria-label="%s" xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" shape-rendering="crispEdges"><rect width="%d" height="%d" fill="#fff"/><path fill="#000" d="%s"/></svg>`,
 		template.HTMLEscapeString(label), whole, whole, whole, whole, path.String())), nil
+}
+
+// appLinkOf returns the otpauth:// link of a new authenticator. A phone cannot scan its own screen, so the
+// user opens this link there.
+func appLinkOf(e *identity.Enrolment) template.URL {
+	return template.URL(e.URI()) //nolint:gosec // the server builds the URI, with a fixed scheme
 }

@@ -35,6 +35,7 @@ type (
 		Passkey                           *passkeyForm
 		Providers                         []providerLink
 		ChangeURL                         string // where the user changes their directory password
+		Help                              passwordHelp
 	}
 	scope       struct{ Name, Text string }
 	consentPage struct {
@@ -48,7 +49,7 @@ type (
 		Details                           []string // authorization_details as indented JSON
 		Facts                             clientFacts
 	}
-	logoutPage struct{ Action, Browser, Back, Hint, ClientID, State string }
+	logoutPage struct{ Action, Browser, Back, Hint, ClientID, State, Ticket, Stay string }
 	formPost   struct {
 		Action string
 		Params [][2]string
@@ -68,7 +69,9 @@ type (
 		Label          string      // message key for the link to Back
 		Frames         []string
 		LogoutMessages []federation.LogoutMessage
-		Confirmed      bool // this page is inside a frame and confirms one logout request
+		Confirmed      bool   // this page is inside a frame and confirms one logout request
+		Home           string // where the user can go if there is no Back
+		HomeLabel      string // message key for the link to Home
 	}
 )
 
@@ -179,7 +182,7 @@ func (x *pageRequest) renderPage(status int, name, to string, model any) error {
 	if to != "" {
 		httpapi.AllowFormRedirects(&x.Response.Header)
 	}
-	if at := x.relativePath(); strings.HasPrefix(at, AccountPath) || at == ResetPath {
+	if at := x.relativePath(); strings.HasPrefix(at, AccountPath) || at == ResetPath || at == forgotPath {
 		httpapi.IsolateWindow(&x.Response.Header)
 	}
 	if t, _ := x.view.Tenant(x.tenant); t.GetBranding() != nil {

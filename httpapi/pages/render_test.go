@@ -35,6 +35,9 @@ func testPageModels() map[string]any {
 		"remove":        &removePage{Action: "/a", Back: "/account", Token: hostile, ID: hostile, Name: hostile, Last: true},
 		"password":      &passwordPage{Action: "/a", Back: "/account", Token: hostile, Wrong: "password.short", User: hostile, HasPassword: true, Rules: hostile},
 		"new_password":  &newPasswordPage{Action: "/a", Name: "flow", Value: hostile, Why: "new_password.must", Client: hostile, User: hostile, Rules: hostile, Wrong: "password.same", Cancel: true},
+		"forgot":        &forgotPage{Action: "/forgot", Flow: hostile, Back: "/account", Wrong: "forgot.many", CanSend: true, Help: passwordHelp{URL: "https://help.example/?" + hostile, Text: hostile}},
+		"email":         &emailPage{Action: "/a", Back: "/account", Token: hostile, Address: hostile, Wrong: "email.wrong"},
+		"verify":        &verifyPage{Action: "/a", Back: "/account", Token: hostile, Link: hostile, Address: hostile, User: hostile},
 		"password_set":  &passwordSetPage{Account: "/account"},
 		"account": &accountPage{
 			Base: "/account", Token: hostile, User: hostile, Done: "yes", HasPassword: true, CanPasskey: true, Factors: true, Codes: 3, Authenticator: &line, Passkeys: []factorLine{line},
@@ -132,7 +135,7 @@ func TestCatalogues(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, m := range regexp.MustCompile(`"((?:login|factor|totp|passkey|add_passkey|password|new_password|account|outside|logged_out)\.[a-z_]+)"`).FindAllStringSubmatch(string(text), -1) {
+		for _, m := range regexp.MustCompile(`"((?:login|factor|totp|passkey|add_passkey|password|new_password|account|outside|forgot|email|logged_out)\.[a-z_]+)"`).FindAllStringSubmatch(string(text), -1) {
 			used = append(used, m[1])
 		}
 	}

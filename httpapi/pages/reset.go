@@ -4,6 +4,8 @@ import (
 	"net/url"
 
 	"github.com/valyala/fasthttp"
+
+	"github.com/keyraft/keyraft/audit"
 )
 
 // ResetPath is the path of password reset links.
@@ -71,6 +73,7 @@ func (p *pages) resetPassword(x *pageRequest) error {
 	if x.form.Get("new") != x.form.Get("again") {
 		return x.renderReset("password.differ")
 	}
+	x.ctx = audit.WithOrigin(x.ctx, x.auditOrigin("password reset link"))
 	user, err := p.Resets.ResetPassword(x.ctx, x.view, x.tenant, token, x.form.Get("new"))
 	if text := passwordErrorKey(err); text != "" {
 		return x.renderReset(text)

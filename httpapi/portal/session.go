@@ -259,7 +259,7 @@ func (p *Portal) signInWithToken(c *fasthttp.RequestCtx, v *state.View) error {
 }
 
 // endSession handles POST /portal/session/end. It deletes the cookie and revokes the session's tokens. The
-// user stays signed in at the authorization server, whose logout URL is in the response.
+// response has the URL that also ends the login at the authorization server, and then returns to the portal.
 func (p *Portal) endSession(c *fasthttp.RequestCtx, v *state.View) error {
 	if !isPortalRequest(c) {
 		return errNotPortal
@@ -278,7 +278,9 @@ func (p *Portal) endSession(c *fasthttp.RequestCtx, v *state.View) error {
 		Logout string `json:"logout,omitempty"`
 	}{}
 	if s != nil && !s.Operator {
-		answer.Logout = oauth.EndpointURL(issuer, "/oauth2/logout")
+		if answer.Logout, err = p.logoutURL(v, tenant, issuer, s); err != nil {
+			return err
+		}
 		if client, there := v.Client(tenant, oauth.PortalClient); there && s.Refresh != "" {
 			if err := p.Revoker.RevokeToken(httpapi.Context(c), v, client, s.Refresh); err != nil {
 				return err

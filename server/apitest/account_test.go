@@ -186,7 +186,7 @@ func TestStepUp(t *testing.T) {
 	if totpSecret(t, p) != secret {
 		t.Error("a wrong first code makes another secret")
 	}
-	up := idTokenClaims(t, s.redeem(200, callbackParams(t, s.SubmitTo(t, p, "/factor/setup", "code", testfactor.CodeAt(t, secret, time.Now()))).Get("code")))
+	up := idTokenClaims(t, s.redeem(200, callbackParams(t, passRecoveryCodes(t, s.Browser, s.SubmitTo(t, p, "/factor/setup", "code", testfactor.CodeAt(t, secret, time.Now())))).Get("code")))
 	if fmt.Sprint(up["amr"]) != "[pwd otp mfa]" || up["acr"] != two || up["sid"] != first["sid"] {
 		t.Errorf("amr %v, acr %v, the session is the same: %v", up["amr"], up["acr"], up["sid"] == first["sid"])
 	}

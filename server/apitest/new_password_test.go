@@ -260,7 +260,7 @@ func TestSetUpOffersAPasskey(t *testing.T) {
 		return s.SubmitTo(t, &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{*asked}}, "/factor/setup", "answer", from.Create(t, asked.Data["options"]))
 	}
 	expectFormError(t, create(&testfactor.Authenticator{Origin: "https://evil.example"}), "passkey was not accepted")
-	done := create(key)
+	done := passRecoveryCodes(t, s.Browser, create(key))
 	claims := idTokenClaims(t, s.redeem(200, s.giveConsent(s.Browser, done).Get("code")))
 	if fmt.Sprint(claims["amr"]) != "[pwd pop mfa]" || claims["acr"] != "urn:keyraft:acr:2fa" {
 		t.Errorf("amr %v, acr %v", claims["amr"], claims["acr"])

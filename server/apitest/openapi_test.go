@@ -47,6 +47,7 @@ func TestOpenAPI(t *testing.T) {
 	h.checkOpenID()
 	h.checkLogin()
 	h.checkAccount()
+	h.checkMail()
 	h.checkPortal()
 	h.checkDeviceAndCIBA()
 	h.checkDynamicRegistration()

@@ -90,7 +90,7 @@ func TestPortalSession(t *testing.T) {
 	for name, value := range s.Cookies {
 		old.Cookies[name] = value
 	}
-	if status, answer := sendAsPortal(t, s.Browser, "POST", "/portal/session/end", ""); status != 200 || answer["logout"] != s.issuer+"/oauth2/logout" {
+	if status, answer := sendAsPortal(t, s.Browser, "POST", "/portal/session/end", ""); status != 200 || !strings.HasPrefix(answer["logout"].(string), s.issuer+"/oauth2/logout?portal=") {
 		t.Errorf("%d: the end says %v", status, answer)
 	}
 	if status, _ := sendAsPortal(t, s.Browser, "GET", "/admin/v1/users", ""); status != 401 {

@@ -111,7 +111,7 @@ func TestMISSE1RequestedAuthnContext(t *testing.T) {
 	}
 
 	p := s.askSAML(wiki, mfa)
-	s.expectSAMLOutcome("after the step-up", s.SubmitTo(t, p, "/factor/setup", "code", testfactor.CodeAt(t, totpSecret(t, p), time.Now())), classMFA)
+	s.expectSAMLOutcome("after the step-up", passRecoveryCodes(t, s.Browser, s.SubmitTo(t, p, "/factor/setup", "code", testfactor.CodeAt(t, totpSecret(t, p), time.Now()))), classMFA)
 	s.expectSAMLOutcome("exactly a password", s.askSAML(wiki, requestedContext("exact", classPassword)), classPassword)
 	s.expectSAMLOutcome("at most a password", s.askSAML(wiki, requestedContext("maximum", classPassword)), classPassword)
 	s.expectSAMLOutcome("better than a password", s.askSAML(wiki, requestedContext("better", classPassword)), classMFA)

@@ -68,6 +68,12 @@ export async function addAuthenticator(window) {
   return app
 }
 
+// keepCodes passes the recovery codes that follow a setup during a login.
+export async function keepCodes(window, title = 'Recovery codes', link = 'I have saved the codes') {
+  await heading(window, title)
+  await window.getByRole('link', { name: link }).click()
+}
+
 // secondStep types a code on the page that wants one.
 export async function secondStep(window, code) {
   await heading(window, 'Two-step verification')

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { address, admin, newUser } from '../lib/keyraft.mjs'
-import { enter, heading, launch, press, quit, visit } from './browser.mjs'
+import { enter, heading, launch, quit, visit } from './browser.mjs'
 
 before(launch)
 after(quit)
@@ -39,9 +39,9 @@ test('an administrator signs in to the portal, opens its pages and the account, 
   await window.getByText(user.username).first().waitFor()
   await window.goto(`${address}/portal`)
   await window.getByRole('button', { name: 'Sign out', exact: true }).first().click()
-  await heading(window, 'Sign out?')
-  await press(window, 'Sign out')
-  await heading(window, 'You are signed out')
+  await heading(window, 'Sign in to Keyraft') // back at the portal, without a question
+  await window.getByRole('link', { name: 'Sign in' }).click()
+  await heading(window, 'Sign in')
 })
 
 test("an operator watches the cluster and opens a tenant's portal", async (t) => {

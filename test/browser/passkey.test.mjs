@@ -7,7 +7,7 @@ import { after, before, test } from 'node:test'
 import { address, newUser } from '../lib/keyraft.mjs'
 import { startApp } from './app.mjs'
 import { enter, heading, launch, press, quit, told, visit } from './browser.mjs'
-import { addAuthenticator, openAccount, plugPasskeys } from './factors.mjs'
+import { addAuthenticator, keepCodes, openAccount, plugPasskeys } from './factors.mjs'
 
 let app
 before(async () => { await launch(); app = await startApp({ skip_consent: true }) })
@@ -123,6 +123,7 @@ if (!named) {
     await enter(window, user)
     await heading(window, 'Set up two-step verification')
     await press(window, 'Add a passkey')
+    await keepCodes(window)
     await heading(window, 'Signed in')
     assert.deepEqual(proof(), [user.id, acr2, 'mfa pop pwd'])
     const { window: other } = await another(t, await device.keys())

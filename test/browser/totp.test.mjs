@@ -5,7 +5,7 @@ import { after, before, describe, test } from 'node:test'
 import { newUser } from '../lib/keyraft.mjs'
 import { startApp } from './app.mjs'
 import { eachWay, enter, heading, launch, press, quit, refusedWith, told, visit, withoutScript } from './browser.mjs'
-import { addAuthenticator, openAccount, scan, secondStep } from './factors.mjs'
+import { addAuthenticator, keepCodes, openAccount, scan, secondStep } from './factors.mjs'
 
 let app
 before(async () => { await launch(); app = await startApp({ skip_consent: true }) })
@@ -68,6 +68,7 @@ for (const { way, ...options } of eachWay) {
       await told(window, 'The code is wrong. Check that the clock')
       await window.getByLabel('6-digit code').fill(phone.code())
       await press(window, 'Confirm')
+      await keepCodes(window)
       await heading(window, 'Signed in')
       assert.deepEqual(proof(), [acr2, 'mfa otp pwd'])
       const other = await login(t, user)
@@ -126,6 +127,7 @@ for (const { way, ...options } of withoutScript) {
       const phone = await scan(window)
       await window.getByLabel('6-digit code').fill(phone.code())
       await press(window, 'Confirm')
+      await keepCodes(window)
       await heading(window, 'Signed in')
       assert.deepEqual(proof(), [acr2, 'mfa otp pwd'])
       await window.goto(app.start({ acr_values: acr2, prompt: 'none' }))

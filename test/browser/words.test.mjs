@@ -5,7 +5,7 @@ import { after, before, describe, test } from 'node:test'
 import { newUser } from '../lib/keyraft.mjs'
 import { startApp } from './app.mjs'
 import { enter, heading, launch, press, quit, visit, withoutScript } from './browser.mjs'
-import { addAuthenticator, openAccount, scan } from './factors.mjs'
+import { addAuthenticator, keepCodes, openAccount, scan } from './factors.mjs'
 import { newBank, newDevice } from './waiting.mjs'
 
 let app, tv, bank
@@ -33,12 +33,13 @@ for (const { way, ...options } of withoutScript) {
       await sign(window, user)
       await german(window, 'Zweiten Schritt einrichten')
       const phone = await scan(window, 'Geheimnis:')
-      await window.getByLabel('Code der App').fill(phone.wrong())
+      await window.getByLabel('6-stelliger Code').fill(phone.wrong())
       await press(window, 'Bestätigen')
       await window.getByRole('alert').filter({ hasText: 'Das ist nicht der Code' }).waitFor()
       assert.equal(await window.locator('html').getAttribute('lang'), 'de')
-      await window.getByLabel('Code der App').fill(phone.code())
+      await window.getByLabel('6-stelliger Code').fill(phone.code())
       await press(window, 'Bestätigen')
+      await keepCodes(window, 'Wiederherstellungscodes', 'Ich habe die Codes gesichert')
       await german(window, 'Zugriff erlauben?')
       await press(window, 'Erlauben')
       await heading(window, 'Signed in')
