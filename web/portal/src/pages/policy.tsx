@@ -12,6 +12,7 @@ const times = ['access_token_lifetime', 'user_access_token_lifetime', 'refresh_t
 const numbers = ['password_min_length', 'lockout_failures'] as const
 const demands = ['require_pkce', 'require_pushed_authorization_requests', 'require_signed_request_object', 'dpop_bound_access_tokens'] as const
 const scopes = ['narrow_scopes', 'refuse_unknown_scopes'] as const
+const texts = ['default_audience', 'password_help_url', 'password_help_text'] as const
 const others = ['wso2_compatibility', 'session_management'] as const
 
 /** written formats a number of seconds in the largest unit that fits. */
@@ -42,9 +43,9 @@ const Form = ({ now }: { now: Tenant }) => {
   const flags = (names: readonly (keyof Tenant)[]) => Object.fromEntries(names.map((n) => [n, Boolean(now[n])]))
   const allowed = now.client_id_metadata_documents ?? 'off'
   const [documents, setDocuments] = useState<'off' | 'listed' | 'all'>(Array.isArray(allowed) ? 'listed' : allowed)
-  const form = useForm<Record<string, string | boolean>>({ client_id_metadata_documents: Array.isArray(allowed) ? allowed.join('\n') : '', ...text([...times, ...numbers, 'default_audience']), ...flags([...demands, ...scopes, ...others]) })
+  const form = useForm<Record<string, string | boolean>>({ client_id_metadata_documents: Array.isArray(allowed) ? allowed.join('\n') : '', ...text([...times, ...numbers, ...texts]), ...flags([...demands, ...scopes, ...others, 'disable_forgot_password']) })
   const save = useAct(() => {
-    const body = Object.fromEntries(Object.entries(form.values).map(([name, v]) => [name, typeof v === 'boolean' ? v : v === '' ? null : name === 'default_audience' ? v.trim() : numberOf(v)]))
+    const body = Object.fromEntries(Object.entries(form.values).map(([name, v]) => [name, typeof v === 'boolean' ? v : v === '' ? null : (texts as readonly string[]).includes(name) ? v.trim() : numberOf(v)]))
     const hosts = words(String(form.values.client_id_metadata_documents))
     return call('patch', '/admin/v1/tenants/{id}', { path: { id: now.id }, body: { ...body, client_id_metadata_documents: documents === 'listed' ? hosts : documents } })
   }, lists)
@@ -75,6 +76,13 @@ const Form = ({ now }: { now: Tenant }) => {
           </Stack>
         </Section>
         <Section title={t('policy.others')}><Stack gap="sm">{others.map(box)}</Stack></Section>
+        <Section title={t('mail.forgotten')} intro={t('mail.forgotten_help')}>
+          <Stack gap="sm">
+            <TextInput label={t('mail.help_url')} {...form.text('password_help_url')} />
+            <TextInput label={t('mail.help_text')} {...form.text('password_help_text')} />
+            {box('disable_forgot_password')}
+          </Stack>
+        </Section>
         <Section title={t('policy.passwords')}><SimpleGrid cols={{ base: 1, sm: 2 }}>{numbers.map(field)}</SimpleGrid></Section>
         <Submit error={form.rest} busy={save.isPending} />
       </Stack>

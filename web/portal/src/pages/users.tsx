@@ -6,6 +6,7 @@ import { call } from '../api/client'
 import { sure, useForm } from '../parts/form'
 import { NamesInput } from '../parts/names'
 import { Danger, Dialog, Failure, Listing, Loading, Once, Page, RevokeThese, Rows, Section, State, Submit, useAct, Warnings } from '../parts/parts'
+import { UserMail } from '../parts/user-mail'
 import type { Key } from '../text/en'
 import { moment, useText } from '../text/text'
 
@@ -144,6 +145,7 @@ const One = ({ id }: { id: string }) => {
         </Stack>
       </Section>
       <Profile id={id} now={u} key={u.generation} />
+      <UserMail user={u} key={`mail ${id}`} />
       <Section title={t('users.sessions')} actions={<Danger subtle label={t('users.end_sessions')} title={u.username} text={t('users.end_sessions_help')} act={() => call('delete', '/admin/v1/users/{id}/logins', { path })} changes={lists} />}>
         <Failure error={sessions.error} />
         {sessions.data?.items.length === 0 ? <Text c="dimmed">{t('users.no_sessions')}</Text> : (

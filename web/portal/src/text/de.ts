@@ -3,6 +3,7 @@ import { apiKeys } from './de-api-keys'
 import { crossApp } from './de-cross-app'
 import { documents } from './de-documents'
 import { identity } from './de-identity'
+import { mail } from './de-mail'
 import { mcp } from './de-mcp'
 
 export const de: Record<string, string> = {
@@ -11,6 +12,7 @@ export const de: Record<string, string> = {
   ...crossApp,
   ...documents,
   ...identity,
+  ...mail,
   ...mcp,
 
   'app.name': 'Keyraft',

@@ -3,6 +3,7 @@ import { apiKeys } from './en-api-keys'
 import { crossApp } from './en-cross-app'
 import { documents } from './en-documents'
 import { identity } from './en-identity'
+import { mail } from './en-mail'
 import { mcp } from './en-mcp'
 
 // Every text of the portal. {name} is filled in. A text without a translation stays in English;
@@ -13,6 +14,7 @@ export const en = {
   ...crossApp,
   ...documents,
   ...identity,
+  ...mail,
   ...mcp,
 
   'app.name': 'Keyraft',

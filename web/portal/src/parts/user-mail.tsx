@@ -1,0 +1,32 @@
+import { Button, Group, Stack, Text } from '@mantine/core'
+import { useQuery } from '@tanstack/react-query'
+import { call } from '../api/client'
+import { moment, useText } from '../text/text'
+import { Failure, Section, useAct } from './parts'
+
+type Kind = 'invitation' | 'password_reset' | 'verification'
+type User = { id: string; email?: string; email_verified?: boolean; has_password?: boolean; user_store?: string }
+
+/** kindFor returns the one mail that helps this user next. */
+const kindFor = (u: User): Kind => (!u.has_password ? 'invitation' : u.email_verified ? 'password_reset' : 'verification')
+
+/** UserMail sends an invitation, a verification link or a password reset link to a built-in user. */
+export const UserMail = ({ user }: { user: User }) => {
+  const t = useText()
+  const status = useQuery({ queryKey: ['mail'], queryFn: ({ signal }) => call('get', '/admin/v1/mail', { signal }) })
+  const send = useAct((kind: Kind) => call('post', '/admin/v1/users/{id}/mail', { path: { id: user.id }, body: { kind } }), ['users'])
+  if (user.user_store || !status.data) return null
+  const kind = kindFor(user)
+  const ready = status.data.enabled && Boolean(user.email)
+  return (
+    <Section title={t('mail.title')} intro={!status.data.enabled ? t('mail.off') : user.email ? t(`mail.${kind}_help`, { address: user.email }) : t('mail.no_address')}>
+      {ready && (
+        <Stack>
+          <Group><Button variant="light" loading={send.isPending} onClick={() => send.mutate(kind)}>{t(`mail.${kind}`)}</Button></Group>
+          {send.data && <Text size="sm" role="status">{t('mail.sent', { address: send.data.to, time: moment(t, send.data.expires_at) })}</Text>}
+          <Failure error={send.error} />
+        </Stack>
+      )}
+    </Section>
+  )
+}
