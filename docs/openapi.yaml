@@ -2203,6 +2203,168 @@ paths:
         '415': {$ref: '#/components/responses/H415'}
         '500': {$ref: '#/components/responses/H500'}
         '503': {$ref: '#/components/responses/H503'}
+  /forgot:
+    get:
+      operationId: forgotPassword
+      tags: [Login]
+      summary: Show the page for forgotten passwords
+      x-keyraft-tenanted: true
+      security: []
+      parameters:
+        - {name: flow, in: query, schema: {type: string}}
+        - {name: sent, in: query, schema: {type: string}}
+        - {name: ui_locales, in: query, schema: {type: string}}
+      responses:
+        '200':
+          description: The requested page
+          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          content:
+            text/html: {schema: {type: string}}
+        '400': {$ref: '#/components/responses/H400'}
+        '403': {$ref: '#/components/responses/H403'}
+        '404': {$ref: '#/components/responses/H404'}
+        '405': {$ref: '#/components/responses/H405'}
+        '500': {$ref: '#/components/responses/H500'}
+        '503': {$ref: '#/components/responses/H503'}
+    post:
+      operationId: requestPasswordReset
+      tags: [Login]
+      summary: Ask for a password reset mail
+      description: The response is the same whether or not the account exists.
+      x-keyraft-tenanted: true
+      security: []
+      requestBody:
+        required: true
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              type: object
+              properties:
+                username: {type: string}
+                flow: {type: string}
+                ui_locales: {type: string}
+      responses:
+        '200':
+          description: The same page with an error message
+          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          content:
+            text/html: {schema: {type: string}}
+        '303':
+          description: The request was accepted
+          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
+        '400': {$ref: '#/components/responses/H400'}
+        '403': {$ref: '#/components/responses/H403'}
+        '404': {$ref: '#/components/responses/H404'}
+        '405': {$ref: '#/components/responses/H405'}
+        '413': {$ref: '#/components/responses/H413'}
+        '415': {$ref: '#/components/responses/H415'}
+        '500': {$ref: '#/components/responses/H500'}
+        '503': {$ref: '#/components/responses/H503'}
+  /account/email:
+    get:
+      operationId: accountEmail
+      tags: [Login]
+      summary: Show the form for a new e-mail address
+      x-keyraft-tenanted: true
+      security: []
+      parameters:
+        - {name: ui_locales, in: query, schema: {type: string}}
+      responses:
+        '200':
+          description: The requested page, or the login page if the user must sign in or authenticate again
+          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          content:
+            text/html: {schema: {type: string}}
+        '303':
+          description: Redirect to the account page
+          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
+        '400': {$ref: '#/components/responses/H400'}
+        '403': {$ref: '#/components/responses/H403'}
+        '404': {$ref: '#/components/responses/H404'}
+        '405': {$ref: '#/components/responses/H405'}
+        '500': {$ref: '#/components/responses/H500'}
+        '503': {$ref: '#/components/responses/H503'}
+    post:
+      operationId: requestVerification
+      tags: [Login]
+      summary: Send a verification link to an address
+      x-keyraft-tenanted: true
+      security: []
+      requestBody:
+        required: true
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              type: object
+              properties:
+                token: {type: string}
+                email: {type: string}
+      responses:
+        '200':
+          description: The same page with an error message
+          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          content:
+            text/html: {schema: {type: string}}
+        '303':
+          description: Redirect to the account page
+          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
+        '400': {$ref: '#/components/responses/H400'}
+        '403': {$ref: '#/components/responses/H403'}
+        '404': {$ref: '#/components/responses/H404'}
+        '405': {$ref: '#/components/responses/H405'}
+        '413': {$ref: '#/components/responses/H413'}
+        '415': {$ref: '#/components/responses/H415'}
+        '500': {$ref: '#/components/responses/H500'}
+        '503': {$ref: '#/components/responses/H503'}
+  /account/verify:
+    get:
+      operationId: openVerificationLink
+      tags: [Login]
+      summary: Open a verification link
+      x-keyraft-tenanted: true
+      security: []
+      parameters:
+        - {name: link, in: query, schema: {type: string}}
+        - {name: ui_locales, in: query, schema: {type: string}}
+      responses:
+        '200':
+          description: The requested page, or the login page if the user must sign in or authenticate again
+          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          content:
+            text/html: {schema: {type: string}}
+        '400': {$ref: '#/components/responses/H400'}
+        '403': {$ref: '#/components/responses/H403'}
+        '404': {$ref: '#/components/responses/H404'}
+        '405': {$ref: '#/components/responses/H405'}
+        '500': {$ref: '#/components/responses/H500'}
+        '503': {$ref: '#/components/responses/H503'}
+    post:
+      operationId: verifyAddress
+      tags: [Login]
+      summary: Store the address of a verification link as verified
+      x-keyraft-tenanted: true
+      security: []
+      requestBody:
+        required: true
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              type: object
+              properties:
+                token: {type: string}
+                link: {type: string}
+      responses:
+        '303':
+          description: Redirect to the account page
+          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
+        '400': {$ref: '#/components/responses/H400'}
+        '403': {$ref: '#/components/responses/H403'}
+        '404': {$ref: '#/components/responses/H404'}
+        '405': {$ref: '#/components/responses/H405'}
+        '413': {$ref: '#/components/responses/H413'}
+        '415': {$ref: '#/components/responses/H415'}
+        '500': {$ref: '#/components/responses/H500'}
+        '503': {$ref: '#/components/responses/H503'}
   /account/password:
     get:
       operationId: accountPassword
@@ -2271,6 +2433,7 @@ paths:
       parameters:
         - {name: id_token_hint, in: query, schema: {type: string}}
         - {name: post_logout_redirect_uri, in: query, schema: {type: string}}
+        - {name: portal, in: query, schema: {type: string}, description: 'Ticket from the portal. A valid ticket replaces the confirmation, and the browser returns to the portal'}
         - {name: client_id, in: query, schema: {type: string}}
         - {name: state, in: query, schema: {type: string}}
         - {name: ui_locales, in: query, schema: {type: string}}
@@ -2304,6 +2467,7 @@ paths:
               properties:
                 id_token_hint: {type: string}
                 post_logout_redirect_uri: {type: string}
+                portal: {type: string}
                 client_id: {type: string}
                 state: {type: string}
                 ui_locales: {type: string}
@@ -2336,6 +2500,7 @@ paths:
       parameters:
         - {name: id_token_hint, in: query, schema: {type: string}}
         - {name: post_logout_redirect_uri, in: query, schema: {type: string}}
+        - {name: portal, in: query, schema: {type: string}, description: 'Ticket from the portal. A valid ticket replaces the confirmation, and the browser returns to the portal'}
         - {name: client_id, in: query, schema: {type: string}}
         - {name: state, in: query, schema: {type: string}}
         - {name: ui_locales, in: query, schema: {type: string}}
@@ -2369,6 +2534,7 @@ paths:
               properties:
                 id_token_hint: {type: string}
                 post_logout_redirect_uri: {type: string}
+                portal: {type: string}
                 client_id: {type: string}
                 state: {type: string}
                 ui_locales: {type: string}
@@ -4501,6 +4667,83 @@ paths:
         '415': {$ref: '#/components/responses/P415'}
         '422': {$ref: '#/components/responses/P422'}
         '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/mail:
+    get:
+      operationId: getMailStatus
+      tags: [Users]
+      summary: Check whether this node sends mail for the tenant
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      responses:
+        '200':
+          description: The status
+          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/MailStatus'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/users/{id}/mail:
+    post:
+      operationId: sendUserMail
+      tags: [Users]
+      summary: Send an invitation, a password reset link or a verification link
+      description: The call waits for the mail server. The response does not contain the link. A repeated request sends another mail.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/Id'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/UserMailRequest'}
+      responses:
+        '200':
+          description: The mail server accepted the mail
+          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/SentMail'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '409': {$ref: '#/components/responses/P409'}
+        '413': {$ref: '#/components/responses/P413'}
+        '415': {$ref: '#/components/responses/P415'}
+        '429': {description: The address or the tenant has reached its limit of mails, headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}, content: {application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}}}
+        '500': {$ref: '#/components/responses/P500'}
+        '502': {description: The mail server did not accept the mail, headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}, content: {application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}}}
+        '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/cluster/test-mail:
+    post:
+      operationId: sendTestMail
+      tags: [Cluster]
+      summary: Send a test mail from this node
+      security: [{adminToken: []}]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/TestMailRequest'}
+      responses:
+        '204':
+          description: The mail server accepted the mail
+          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '409': {$ref: '#/components/responses/P409'}
+        '413': {$ref: '#/components/responses/P413'}
+        '415': {$ref: '#/components/responses/P415'}
+        '500': {$ref: '#/components/responses/P500'}
+        '502': {description: The mail server did not accept the mail, headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}, content: {application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}}}
         '503': {$ref: '#/components/responses/P503'}
   /admin/v1/users/{id}/reset-link:
     post:
@@ -11870,6 +12113,27 @@ components:
         password: {type: string, format: password}
         must_change_password: {type: boolean, description: The user must choose a new password at the next password login}
       additionalProperties: false
+    MailStatus:
+      type: object
+      required: [enabled]
+      properties:
+        enabled: {type: boolean}
+    UserMailRequest:
+      type: object
+      required: [kind]
+      properties:
+        kind: {type: string, enum: [invitation, password_reset, verification]}
+    SentMail:
+      type: object
+      required: [to, expires_at]
+      properties:
+        to: {type: string}
+        expires_at: {type: integer, format: int64, description: In seconds}
+    TestMailRequest:
+      type: object
+      required: [to]
+      properties:
+        to: {type: string}
     ResetLink:
       type: object
       required: [url, expires_at]
@@ -13242,6 +13506,9 @@ components:
         lockout_failures: {type: integer, nullable: true, minimum: 3, maximum: 1000, description: Number of wrong passwords within lockout_window that locks an account. Defaults to 10}
         lockout_window: {nullable: true, description: 'Seconds, or a duration such as `15m`, from one minute to one day. null means 15 minutes'}
         lockout_time: {nullable: true, description: 'How long an account stays locked. Has the same format, range and default as lockout_window'}
+        password_help_url: {type: string, nullable: true, maxLength: 500, description: An https or mailto URL that helps users with a forgotten password}
+        password_help_text: {type: string, nullable: true, maxLength: 500, description: A text that helps users with a forgotten password}
+        disable_forgot_password: {type: boolean, nullable: true, description: Stops users from asking for a password reset mail themselves}
         access_token_signed_response_alg: {type: string, nullable: true, enum: [ES256, EdDSA, PS256, RS256, null], description: 'Signing algorithm for access tokens, unless the client has its own setting. Defaults to ES256'}
     TenantChange:
       type: object
@@ -13285,6 +13552,9 @@ components:
         lockout_failures: {type: integer, nullable: true, minimum: 3, maximum: 1000, description: Number of wrong passwords within lockout_window that locks an account. Defaults to 10}
         lockout_window: {nullable: true, description: 'Seconds, or a duration such as `15m`, from one minute to one day. null means 15 minutes'}
         lockout_time: {nullable: true, description: 'How long an account stays locked. Has the same format, range and default as lockout_window'}
+        password_help_url: {type: string, nullable: true, maxLength: 500, description: An https or mailto URL that helps users with a forgotten password}
+        password_help_text: {type: string, nullable: true, maxLength: 500, description: A text that helps users with a forgotten password}
+        disable_forgot_password: {type: boolean, nullable: true, description: Stops users from asking for a password reset mail themselves}
         access_token_signed_response_alg: {type: string, nullable: true, enum: [ES256, EdDSA, PS256, RS256, null], description: 'Signing algorithm for access tokens, unless the client has its own setting. Defaults to ES256'}
         state: {description: 'Read-only. An update may repeat the value that a GET returns'}
         issuer: {description: 'Read-only. An update may repeat the value that a GET returns'}
@@ -13335,6 +13605,9 @@ components:
         lockout_failures: {type: integer, nullable: true, minimum: 3, maximum: 1000, description: Number of wrong passwords within lockout_window that locks an account. Defaults to 10}
         lockout_window: {nullable: true, description: 'Seconds, or a duration such as `15m`, from one minute to one day. null means 15 minutes'}
         lockout_time: {nullable: true, description: 'How long an account stays locked. Has the same format, range and default as lockout_window'}
+        password_help_url: {type: string, nullable: true, maxLength: 500, description: An https or mailto URL that helps users with a forgotten password}
+        password_help_text: {type: string, nullable: true, maxLength: 500, description: A text that helps users with a forgotten password}
+        disable_forgot_password: {type: boolean, nullable: true, description: Stops users from asking for a password reset mail themselves}
         access_token_signed_response_alg: {type: string, nullable: true, enum: [ES256, EdDSA, PS256, RS256, null], description: 'Signing algorithm for access tokens, unless the client has its own setting. Defaults to ES256'}
     TenantSettingsNow:
       type: object
@@ -13370,6 +13643,9 @@ components:
         lockout_failures: {type: integer, description: Omitted if the default applies}
         lockout_window: {type: integer, format: int64, description: In seconds. Omitted if the default applies}
         lockout_time: {type: integer, format: int64, description: In seconds. Omitted if the default applies}
+        password_help_url: {type: string, maxLength: 500, description: An https or mailto URL that helps users with a forgotten password}
+        password_help_text: {type: string, maxLength: 500, description: A text that helps users with a forgotten password}
+        disable_forgot_password: {type: boolean, description: Stops users from asking for a password reset mail themselves}
         access_token_signed_response_alg: {type: string}
     Tenant:
       type: object
@@ -13441,6 +13717,9 @@ components:
         lockout_failures: {type: integer, description: Omitted if the default applies}
         lockout_window: {type: integer, format: int64, description: In seconds. Omitted if the default applies}
         lockout_time: {type: integer, format: int64, description: In seconds. Omitted if the default applies}
+        password_help_url: {type: string, maxLength: 500, description: An https or mailto URL that helps users with a forgotten password}
+        password_help_text: {type: string, maxLength: 500, description: A text that helps users with a forgotten password}
+        disable_forgot_password: {type: boolean, description: Stops users from asking for a password reset mail themselves}
         access_token_signed_response_alg: {type: string}
     TenantTokenRequest:
       type: object
