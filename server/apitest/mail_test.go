@@ -154,7 +154,7 @@ func checkResetRecipients(t *testing.T, s *mailFixture) {
 	s.addUser("twins@example.com", map[string]any{"password_hash": oldHash, "email": "namesake@example.com", "email_verified": true, "locale": "de_AT"})
 
 	want := s.forget("nobody")
-	for _, login := range []string{"unverified", "unverified@example.com", "disabled", "kiosk", "twins@example.com\r\nBcc: x@example.com", "twins@example.com"} {
+	for _, login := range []string{"unverified", "unverified@example.com", "disabled", "kiosk", "twins@example.com,x@example.com", "twins@example.com"} {
 		got := s.forget(login)
 		if got.Status != want.Status || got.Body != want.Body || got.Header.Get("Location") != want.Header.Get("Location") {
 			t.Errorf("%q gets another answer than an unknown name: %d %v", login, got.Status, got.Header)
@@ -252,7 +252,7 @@ func checkAlerts(t *testing.T, s *mailFixture) {
 	}
 	s.patch(user, 200, `{"name":"Anna"}`)
 	for range 2 { // the repeated request changes nothing
-		s.Expect(200, "PATCH", "/admin/v1/"+user, map[string]any{"password_hash": oldHash}, "Idempotency-Key", "one change")
+		s.Expect(200, "PATCH", "/admin/v1/"+user, map[string]any{"password_hash": oldHash}, "Idempotency-Key", "one-change")
 	}
 	s.nextLink(to, "Your password")
 	s.patch(user, 200, `{"email_verified":false}`) // the first step of a silent change
