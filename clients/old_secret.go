@@ -15,7 +15,7 @@ import (
 
 const (
 	// oldSecretLevel is the feature level from which all nodes verify slow hashes of secrets.
-	oldSecretLevel = 2
+	oldSecretLevel = 3
 	// rehashTimeout limits how long a request waits for the replacement of a slow hash.
 	rehashTimeout = time.Second
 )

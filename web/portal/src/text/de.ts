@@ -4,6 +4,7 @@ import { crossApp } from './de-cross-app'
 import { documents } from './de-documents'
 import { operations } from './de-operations'
 import { identity } from './de-identity'
+import { mail } from './de-mail'
 import { mcp } from './de-mcp'
 
 export const de: Record<string, string> = {
@@ -13,6 +14,7 @@ export const de: Record<string, string> = {
   ...documents,
   ...operations,
   ...identity,
+  ...mail,
   ...mcp,
 
   'app.name': 'Keyraft',

@@ -4,6 +4,7 @@ import { crossApp } from './en-cross-app'
 import { documents } from './en-documents'
 import { operations } from './en-operations'
 import { identity } from './en-identity'
+import { mail } from './en-mail'
 import { mcp } from './en-mcp'
 
 // Every text of the portal. {name} is filled in. A text without a translation stays in English;
@@ -15,6 +16,7 @@ export const en = {
   ...documents,
   ...operations,
   ...identity,
+  ...mail,
   ...mcp,
 
   'app.name': 'Keyraft',
