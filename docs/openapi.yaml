@@ -11851,7 +11851,7 @@ components:
       properties:
         username: {type: string}
         password: {type: string, format: password, description: Password login is not possible until a password is set}
-        password_hash: {type: string, maxLength: 256, writeOnly: true, description: 'A hash from another server as a PHC string. Alternative to password. The formats are $argon2id$…, $pbkdf2-sha256$i=10000$salt$hash and $sha256$salt$hash; sha512 can replace sha256. The last format hashes the password followed by the salt. The limits are 1500000 iterations for PBKDF2 and m=65536,t=10,p=4 for argon2id. The first login replaces the hash with an argon2id hash'}
+        password_hash: {type: string, maxLength: 256, writeOnly: true, description: 'A hash from another server as a PHC string. Alternative to password. The formats are $argon2id$…, $pbkdf2-sha256$i=10000$salt$hash and $sha256$salt$hash; sha512 can replace sha256, and PBKDF2 may also use sha1. The last format hashes the password followed by the salt. The limits are 1500000 iterations for PBKDF2 and m=65536,t=10,p=4 for argon2id. The first login replaces the hash with an argon2id hash'}
         imported:
           type: object
           writeOnly: true

@@ -57,19 +57,19 @@ func (f *Factors) ImportUser(ctx context.Context, v *state.View, tenant string, 
 	if _, err := u.applyPassword(ctx, v, tenant, whole, p); err != nil {
 		return nil, err
 	}
-	// A deleted user with this ID may have left sessions, which must not become valid again.
-	var left []string
+	hasLogins := false
 	if id == "" {
 		id = userIDs(ctx, v)[0]
-	} else if left, err = v.SessionsOf(tenant, id, "", 1); err != nil {
+	} else if hasLogins, err = hasOldLogins(v, tenant, id); err != nil {
 		return nil, err
 	}
 	whole.Tenant = tenant
 	whole.Id = id
-	if secret == nil && len(left) == 0 {
+	if secret == nil && !hasLogins {
 		return u.put(ctx, whole, 0, false)
 	}
-	bare := &state.User{Tenant: tenant, Id: id, Username: whole.GetUsername(), Key: whole.GetKey()}
+	// The user is disabled until the old logins have ended, so that they never become valid again.
+	bare := &state.User{Tenant: tenant, Id: id, Username: whole.GetUsername(), Key: whole.GetKey(), Disabled: hasLogins}
 	made, err := u.put(ctx, proto.CloneOf(bare), 0, false)
 	if err != nil {
 		return nil, err
@@ -77,16 +77,36 @@ func (f *Factors) ImportUser(ctx context.Context, v *state.View, tenant string, 
 	bare.Generation = made.GetGeneration()
 	bare.CreatedAt = made.GetCreatedAt()
 	bare.UpdatedAt = made.GetCreatedAt()
+	if hasLogins && made.GetSessionsAfter() != 0 { // an earlier attempt has ended them
+		bare.Disabled = false
+		bare.SessionsAfter = made.GetSessionsAfter()
+		bare.UpdatedAt = made.GetUpdatedAt()
+	}
 	if !proto.Equal(bare, made) { // an earlier attempt has finished
 		return made, nil
 	}
 	ctx = command.WithoutKey(ctx)
+	if bare.GetDisabled() {
+		bare.Disabled = false
+		if made, err = u.put(ctx, bare, made.GetGeneration(), true); err != nil {
+			return nil, err
+		}
+	}
 	if secret != nil {
 		if err := f.importTOTP(ctx, made, secret); err != nil {
 			return nil, err
 		}
 	}
-	return u.put(ctx, whole, made.GetGeneration(), len(left) > 0)
+	return u.put(ctx, whole, made.GetGeneration(), false)
+}
+
+// hasOldLogins reports whether a deleted user with this ID has left sessions or refresh tokens.
+func hasOldLogins(v *state.View, tenant, id string) (bool, error) {
+	left, err := v.SessionsOf(tenant, id, "", 1)
+	if err == nil && len(left) == 0 {
+		left, err = v.FamiliesOf(tenant, id, "", 1)
+	}
+	return len(left) > 0, err
 }
 
 // importTOTP stores an authenticator for the user, unless an earlier attempt has stored it.

@@ -8,7 +8,6 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -41,14 +40,14 @@ func TestImportKeycloak(t *testing.T) {
 		s.runCLI(0, "api", "create", "orders", "--context", "/orders", "--audience", "https://orders.example", "--key-manager", "keycloak", "--key-manager", "resident")
 		s.awaitStatus("Keycloak's token", old.requestToken(clientForm("billing", secrets["billing"])), "orders", http.StatusNoContent)
 	})
-	file := filepath.Join(t.TempDir(), "realms.json")
-	old.export("--file", file)
+	folder := t.TempDir()
+	old.export("--realm", "shop", "--dir", folder)
 
 	// The realm's file has a client with a short secret and a SAML client, which are refused.
 	for _, step := range [][2]string{{"--dry-run", "created"}, {"--dry-run=false", "created"}, {"--dry-run=false", "exists"}} {
 		var report struct{ Count map[string]map[string]int }
 		began := time.Now()
-		must(t, json.Unmarshal(s.runCLI(1, "import", "keycloak", file, step[0], "--output", "json"), &report))
+		must(t, json.Unmarshal(s.runCLI(1, "import", "keycloak", folder, step[0], "--output", "json"), &report))
 		t.Logf("%s took %s: %v", step[0], time.Since(began).Round(time.Millisecond), report.Count)
 		if report.Count["client"][step[1]] != 298 || report.Count["user"][step[1]] != 1000 {
 			t.Errorf("want 298 clients and 1000 users as %s", step[1])

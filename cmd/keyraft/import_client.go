@@ -2,6 +2,9 @@ package main
 
 import (
 	"context"
+	"crypto/pbkdf2"
+	"crypto/rand"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -18,6 +21,35 @@ const (
 	maxImportedSecret = 128
 )
 
+const (
+	// minHashedSecret is the least length of a secret that is imported as a slow hash.
+	minHashedSecret = 8
+	// slowHashRounds is a compromise: a client with a short secret waits for this hash in every request.
+	slowHashRounds = 100_000
+)
+
+// hashSlowly returns a PBKDF2 hash of a password or a short secret, as a PHC string.
+func hashSlowly(text string) (string, error) {
+	salt := []byte(rand.Text())
+	hash, err := pbkdf2.Key(sha256.New, text, salt, slowHashRounds, sha256.Size)
+	if err != nil {
+		return "", fmt.Errorf("it cannot be hashed: %w", err)
+	}
+	return formatPHC(fmt.Sprintf("pbkdf2-sha256$i=%d", slowHashRounds), salt, hash), nil
+}
+
+// setShortSecret gives a client a secret that is too short for the server's fast hash.
+func (m *migration) setShortSecret(r *importRow, secret string) {
+	if len(secret) >= minHashedSecret && r.body["token_endpoint_auth_method"] != string(oauth.AuthSecretJWT) {
+		if hash, err := hashSlowly(secret); err == nil {
+			r.body["client_secret_hash"] = hash
+			r.noteGap("its secret has fewer than 20 characters, so each request needs a slow hash", "run 'keyraft client rotate-secret ID' soon")
+			return
+		}
+	}
+	m.dropSecret(r, "its secret is too short, and so too easy to guess", "give it a secret of at least 20 characters at the old server")
+}
+
 // setSecret gives an imported client its secret in clear text, if the text is a usable secret.
 func (m *migration) setSecret(r *importRow, secret string) {
 	switch {
@@ -26,7 +58,7 @@ func (m *migration) setSecret(r *importRow, secret string) {
 	case isMasked(secret):
 		m.dropSecret(r, "the export contains a mask or a placeholder in place of its secret", "make an export that has the secrets")
 	case len(secret) < minImportedSecret:
-		m.dropSecret(r, "its secret has fewer than 20 characters, which is too easy to guess", "give it a longer secret at the old server")
+		m.setShortSecret(r, secret)
 	case len(secret) > maxImportedSecret || strings.ContainsFunc(secret, func(c rune) bool { return c <= ' ' || c > '~' }):
 		m.dropSecret(r, "its secret is not 20 to 128 visible ASCII characters", "give it a new secret at the old server")
 	default:

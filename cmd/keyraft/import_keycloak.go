@@ -36,8 +36,8 @@ code is 1 if a record differs from the existing one or was refused.`,
 			if err != nil {
 				return err
 			}
-			if len(realm.Clients) == 0 && len(realm.Roles.Realm) == 0 {
-				return usageErrorf("%s has neither clients nor roles; name the whole export of 'kc.sh export', not a users file", args[0])
+			if keycloakUsersFile.MatchString(args[0]) && len(realm.Clients) == 0 {
+				return usageErrorf("%s holds only a part of the users; name the folder that 'kc.sh export' has written", args[0])
 			}
 			return flags.run(cmd, c, dial, func(ctx context.Context, m *migration) error { return newKeycloak(m, realm).migrate(ctx) })
 		},
@@ -89,6 +89,7 @@ func newKeycloak(m *migration, realm *keycloakRealm) *keycloak {
 		}
 	}
 	k.collectGroups("", nil, realm.Groups)
+	k.defineUsedRoles()
 	for i := range realm.Users {
 		if u := &realm.Users[i]; u.ServiceAccountClientID != "" {
 			k.accounts[u.ServiceAccountClientID] = u
@@ -299,7 +300,7 @@ func (r *importRow) checkNameAndRoles(roles []string) {
 // collectGroups records the roles of groups and of their subgroups. inherited holds the parent's roles.
 func (k *keycloak) collectGroups(parent string, inherited []roleRef, groups []keycloakGroup) {
 	for _, g := range groups {
-		path := cmp.Or(g.Path, parent+"/"+g.Name)
+		path := absoluteGroupPath(cmp.Or(g.Path, parent+"/"+g.Name))
 		refs := slices.Concat(inherited, refsOf(g.RealmRoles, g.ClientRoles))
 		if _, twice := k.groupRoles[path]; twice { // a slash in a name can give two groups one path
 			k.groupRoles[path] = nil

@@ -179,15 +179,16 @@ func (k *keycloak) convertGrants(r *importRow, c *keycloakClient) []string {
 	if len(grants) > 0 && c.Attributes["use.refresh.tokens"] != "false" {
 		grants = append(grants, string(oauth.GrantRefreshToken))
 	}
-	switch account := k.accounts[c.ClientID]; {
+	switch account := k.serviceAccountOf(c); {
 	case !c.ServiceAccountsEnabled || c.PublicClient:
-	case account == nil:
-		r.noteGap("the grant client_credentials, because the export lacks the service account", "export the realm with its users")
 	case !account.Enabled:
 		r.noteGap("the grant client_credentials, because the service account is disabled", "add the grant if the client should work again")
 	default:
 		grants = append(grants, string(oauth.GrantClientCredentials))
 		r.noteGap("the sub of its service account: its own tokens have the client ID as sub", "let APIs identify it by client_id")
+		if k.accounts[c.ClientID] == nil {
+			r.noteGap("its service account is not in the export, so it counts as enabled and without roles", "if that is wrong, export the realm with its users")
+		}
 		roles := k.allRolesOf(account)
 		k.noteAdminRoles(r, roles)
 		if slices.ContainsFunc(roles, func(ref roleRef) bool { return k.roles[ref] != nil && ref.name != offlineAccess }) {
@@ -201,6 +202,11 @@ func (k *keycloak) convertGrants(r *importRow, c *keycloakClient) []string {
 		r.noteGap("its CIBA, token exchange or JWT bearer grant, whose rules differ here", "add the grant by hand; see docs/trusted-issuers.md and docs/device.md")
 	}
 	return grants
+}
+
+// serviceAccountOf returns a client's service account. Keycloak creates one if the realm file has none.
+func (k *keycloak) serviceAccountOf(c *keycloakClient) *keycloakUser {
+	return cmp.Or(k.accounts[c.ClientID], &keycloakUser{Enabled: true})
 }
 
 // noteAdminRoles reports it if one of the roles administers Keycloak.
@@ -264,9 +270,12 @@ func (k *keycloak) convertClientScopes(r *importRow, c *keycloakClient, forItsel
 		required := k.requiredRolesOf(name)
 		switch row := k.scopes[name]; {
 		case row == nil && (!isStandardScope(name) || len(required) > 0):
+			if !isTechnicalScope(name) && !slices.ContainsFunc(k.realm.ClientScopes, func(s keycloakScope) bool { return s.Name == name }) {
+				r.noteGap(fmt.Sprintf("the scope %.100s, which the export does not define", name), "add it to clientScopes in the export")
+			}
 		case row != nil && !row.isUsable():
 			r.noteGap(fmt.Sprintf("the scope %.100s, which was refused or differs here", name), "see the line of that scope")
-		case forItself && name != offlineAccess && len(required) > 0 && !k.hasAnyRole(k.accounts[c.ClientID], required):
+		case forItself && name != offlineAccess && len(required) > 0 && !k.hasAnyRole(k.serviceAccountOf(c), required):
 			if forUsers {
 				r.noteGap(fmt.Sprintf("the scope %.100s, because its service account lacks the role", name), "use one client for users and one for the service")
 			}

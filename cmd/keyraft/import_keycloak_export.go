@@ -33,6 +33,8 @@ type keycloakRealm struct {
 		Realm  []keycloakRole
 		Client map[string][]keycloakRole
 	}
+	DefaultDefaultClientScopes, DefaultOptionalClientScopes []string // for clients that name no scopes
+
 	DefaultRole             struct{ Name string }
 	Groups                  []keycloakGroup
 	ClientScopes            []keycloakScope
@@ -67,7 +69,7 @@ type keycloakGroup struct {
 
 type keycloakScope struct {
 	Name, Description, Protocol string
-	Attributes                  map[string]string
+	Attributes                  keycloakSettings
 	ProtocolMappers             []keycloakMapper
 }
 
@@ -78,7 +80,7 @@ type keycloakScopeMapping struct {
 
 type keycloakMapper struct {
 	Name, ProtocolMapper string
-	Config               map[string]string
+	Config               keycloakSettings
 }
 
 type keycloakClient struct {
@@ -90,7 +92,7 @@ type keycloakClient struct {
 	StandardFlowEnabled, ImplicitFlowEnabled, DirectAccessGrantsEnabled, ServiceAccountsEnabled, AuthorizationServicesEnabled bool
 
 	RedirectURIs, WebOrigins, DefaultClientScopes, OptionalClientScopes []string
-	Attributes, AuthenticationFlowBindingOverrides                      map[string]string
+	Attributes, AuthenticationFlowBindingOverrides                      keycloakSettings
 	ProtocolMappers                                                     []keycloakMapper
 }
 
@@ -99,19 +101,24 @@ type keycloakUser struct {
 	ServiceAccountClientID, FederationLink   string
 	Enabled, EmailVerified                   bool
 	RealmRoles, Groups, RequiredActions      []string
-	ClientRoles, Attributes                  map[string][]string
+	ClientRoles                              map[string][]string
+	Attributes                               map[string]keycloakValues
 	Credentials                              []keycloakCredential
 	FederatedIdentities                      []struct{ IdentityProvider, UserID string }
 }
 
 // keycloakCredential is a password or a second factor. SecretData and CredentialData are JSON texts.
-type keycloakCredential struct{ Type, SecretData, CredentialData string }
+// A file that was written by hand may have the password itself in Value.
+type keycloakCredential struct {
+	Type, SecretData, CredentialData, Value string
+	Temporary                               bool
+}
 
 type keycloakProvider struct {
 	Alias, DisplayName, ProviderID                      string
 	FirstBrokerLoginFlowAlias, PostBrokerLoginFlowAlias string
 	Enabled, TrustEmail, LinkOnly                       bool
-	Config                                              map[string]string
+	Config                                              keycloakSettings
 }
 
 type keycloakFlow struct {
@@ -120,7 +127,7 @@ type keycloakFlow struct {
 }
 
 // keycloakUsersFile matches the end of the name of a users file, such as shop-users-0.json.
-var keycloakUsersFile = regexp.MustCompile(`^-(federated-)?users-\d+\.json$`)
+var keycloakUsersFile = regexp.MustCompile(`-(federated-)?users-\d+\.json$`)
 
 // readKeycloakExport reads one realm from a file or folder of "kc.sh export". name chooses among several realms
 // and may be "". If path is the realm file in an export's folder, the users files beside it are read too.
@@ -149,7 +156,7 @@ func readKeycloakExport(path, name string) (*keycloakRealm, error) {
 		return nil, usageErrorf("%v; the users files are expected there", err)
 	}
 	for _, entry := range entries {
-		if rest, ok := strings.CutPrefix(entry.Name(), realm.Realm); !ok || !keycloakUsersFile.MatchString(rest) {
+		if rest, ok := strings.CutPrefix(entry.Name(), realm.Realm); !ok || rest == "" || keycloakUsersFile.FindString(rest) != rest {
 			continue
 		}
 		more, err := readKeycloakFile(filepath.Join(folder, entry.Name()), "")

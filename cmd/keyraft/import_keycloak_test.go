@@ -25,6 +25,14 @@ const (
 	eveSecret    = "Hq3vTn8WcY5kLm2PzR7d"
 )
 
+// handWrittenRealm leaves out most members, and uses the short forms that Keycloak accepts.
+const handWrittenRealm = `{"realm":"hand","groups":[{"name":"team"}],"roles":{"realm":[{"name":"editor"}]},
+ "clientScopes":[{"name":"read"},{"name":"write"}],"scopeMappings":[{"clientScope":"write","roles":["editor"]}],
+ "clients":[{"clientId":"job","secret":"secret-of-job","serviceAccountsEnabled":true,"defaultClientScopes":["read","write","unknown"]},
+  {"clientId":"app","publicClient":true,"directAccessGrantsEnabled":true,"redirectUris":["https://app.example/cb"],"attributes":{"access.token.lifespan":90}}],
+ "users":[{"username":"amy","realmRoles":["buyer"],"groups":["team"],"attributes":{"office":"Oslo"},"credentials":[{"type":"password","value":"pw"}]},
+  {"username":"ben","credentials":[{"type":"password","value":"pw","temporary":true}]}]}`
+
 // copyKeycloakExport copies the real export. The identity provider gets an address that needs no name server.
 func copyKeycloakExport(t *testing.T) (folder string) {
 	t.Helper()
@@ -196,6 +204,21 @@ func TestImportKeycloakExport(t *testing.T) {
 		}
 	})
 
+	t.Run("a user who comes back has no refresh tokens", func(t *testing.T) {
+		var issued struct {
+			Token string `json:"refresh_token"`
+		}
+		if w := login("ann", "ann at the shop", "offline_access"); json.Unmarshal([]byte(w.Body), &issued) != nil || issued.Token == "" {
+			t.Fatalf("%d %s", w.Status, w.Body)
+		}
+		o.Expect(204, "DELETE", "/admin/v1/users/"+ids["ann"], nil)
+		runMigration(t, o, 1, "keycloak", folder)
+		if w := token("web", "grant_type=refresh_token&refresh_token="+url.QueryEscape(issued.Token)); w.Status != 400 {
+			t.Errorf("the old refresh token: %d %s", w.Status, w.Body)
+		}
+		expectFields(t, o, "users/"+ids["ann"], `"enabled":true`, `"has_password":true`)
+	})
+
 	t.Run("names that have rights in the tenant give none", func(t *testing.T) {
 		const at = "/t/used/admin/v1/"
 		o.Expect(201, "POST", "/admin/v1/tenants", `{"id":"used"}`)
@@ -219,6 +242,19 @@ func TestImportKeycloakExport(t *testing.T) {
 		if r.Count["client"][resultCreated] != 3 { // those that use no secret
 			t.Errorf("%v", r)
 		}
+	})
+
+	t.Run("a realm that was written by hand", func(t *testing.T) {
+		o.Expect(201, "POST", "/admin/v1/tenants", `{"id":"hand"}`)
+		o.Expect(200, "PATCH", "/admin/v1/tenants/hand", `{"grant_types":["password","client_credentials","refresh_token","authorization_code"]}`)
+		r := runMigration(t, o, 0, "keycloak", writeTempCSV(t, handWrittenRealm), "--tenant", "hand")
+		expectGaps(t, r, map[string][]string{"job": {"slow hash", "without roles", "does not define"}})
+		o.As(apitest.BasicAuth("job", "secret-of-job")).Await(200, "POST", "/t/hand/oauth2/token", "grant_type=client_credentials&scope=read")
+		o.As(apitest.BasicAuth("job", "secret-of-job")).Expect(400, "POST", "/t/hand/oauth2/token", "grant_type=client_credentials&scope=write")
+		o.As("").Expect(200, "POST", "/t/hand/oauth2/token", "grant_type=password&client_id=app&username=amy&password=pw&scope=email")
+		expectFields(t, o, "/t/hand/admin/v1/clients/app", "authorization_code", `"access_token_lifetime":90`)
+		expectFields(t, o, "/t/hand/admin/v1/users?username=amy", `"roles":["buyer"]`, `"groups":["team"]`, `"office":"Oslo"`)
+		expectFields(t, o, "/t/hand/admin/v1/users?username=ben", `"must_change_password":true`)
 	})
 
 	t.Run("the admin API checks what a user brings", func(t *testing.T) {
@@ -250,7 +286,7 @@ func TestKeycloakPasswordsAreBounded(t *testing.T) {
 		`{"hashIterations":2000000000,"algorithm":"pbkdf2-sha512"}`: "too much",
 		`{"hashIterations":1,"algorithm":"pbkdf2-sha256"}`:          "too weak",
 	} {
-		if _, err := convertKeycloakPassword(keycloakCredential{"password", secret, data}); !strings.Contains(fmt.Sprint(err), want) {
+		if _, err := convertKeycloakPassword(keycloakCredential{Type: "password", SecretData: secret, CredentialData: data}); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: %v, want %s", data, err, want)
 		}
 	}
@@ -304,6 +340,7 @@ func TestKeycloakRestrictionsStay(t *testing.T) {
 func FuzzKeycloakRealm(f *testing.F) {
 	users, _ := os.ReadFile(keycloakData + "export/shop-users-0.json")
 	f.Add(users)
+	f.Add([]byte(handWrittenRealm))
 	f.Add([]byte(`[{"realm":"master"},{"realm":"a","browserFlow":"f","authenticationFlows":[{"alias":"f","authenticationExecutions":[{"flowAlias":"f"}]}],
 		"roles":{"realm":[{"name":"r","composites":{"realm":["r"]}}]},"users":[{"username":"u","realmRoles":["r"]}],"clients":[{"clientId":"c","standardFlowEnabled":true,"redirectUris":["https://*/*"]}]}]`))
 	f.Fuzz(func(t *testing.T, text []byte) {

@@ -56,7 +56,7 @@ func (k *keycloak) convertUser(u *keycloakUser) *importRow {
 	imported := map[string]any{}
 	if identity.IsImportableID(u.ID) {
 		imported["id"] = u.ID
-	} else {
+	} else if u.ID != "" {
 		r.noteGap("the user's sub, which is not a UUID", "let applications match this user by name once")
 	}
 	if secret := convertCredentials(r, u, p); secret != "" {
@@ -124,7 +124,7 @@ func convertAttributes(r *importRow, u *keycloakUser, p *identity.Profile) {
 			p.Locale = values[0]
 		case name == "phoneNumber":
 			p.PhoneNumber = values[0]
-			p.PhoneVerified = slices.Equal(u.Attributes["phoneNumberVerified"], []string{"true"})
+			p.PhoneVerified = slices.Equal(u.Attributes["phoneNumberVerified"], keycloakValues{"true"})
 		case name == "phoneNumberVerified":
 		case !identity.IsCustomClaim(name) || name == "address": // an address is an object here
 			r.noteGap(fmt.Sprintf("the attribute %.64q, whose name is reserved", name), "store it under another name")
@@ -149,6 +149,7 @@ func convertCredentials(r *importRow, u *keycloakUser, p *identity.Profile) (tot
 				r.noteGap("the password, because "+err.Error(), fixPassword)
 			}
 			p.PasswordHash = hash
+			p.MustChange = p.MustChange || c.Temporary
 		case "password-history":
 		case "otp":
 			if secret := convertKeycloakOTP(c); secret != "" && totp == "" {
@@ -180,6 +181,9 @@ func convertCredentials(r *importRow, u *keycloakUser, p *identity.Profile) (tot
 // convertKeycloakPassword converts a password credential to a PHC string that the server accepts. Its errors
 // never contain the hash.
 func convertKeycloakPassword(c keycloakCredential) (string, error) {
+	if c.Value != "" && !isMasked(c.Value) {
+		return hashSlowly(c.Value)
+	}
 	var secret struct{ Value, Salt []byte }
 	var data struct {
 		Algorithm            string
