@@ -40,10 +40,9 @@ func (c *keycloakClient) UnmarshalJSON(text []byte) error {
 	return json.Unmarshal(text, (*plain)(c))
 }
 
-// UnmarshalJSON reads a user, who is enabled by default.
+// UnmarshalJSON reads a user. A user without the member enabled is disabled, as in Keycloak.
 func (u *keycloakUser) UnmarshalJSON(text []byte) error {
 	type plain keycloakUser
-	*u = keycloakUser{Enabled: true}
 	err := json.Unmarshal(text, (*plain)(u))
 	for i, path := range u.Groups {
 		u.Groups[i] = absoluteGroupPath(path)

@@ -30,8 +30,8 @@ const handWrittenRealm = `{"realm":"hand","groups":[{"name":"team"}],"roles":{"r
  "clientScopes":[{"name":"read"},{"name":"write"}],"scopeMappings":[{"clientScope":"write","roles":["editor"]}],
  "clients":[{"clientId":"job","secret":"secret-of-job","serviceAccountsEnabled":true,"defaultClientScopes":["read","write","unknown"]},
   {"clientId":"app","publicClient":true,"directAccessGrantsEnabled":true,"redirectUris":["https://app.example/cb"],"attributes":{"access.token.lifespan":90}}],
- "users":[{"username":"amy","realmRoles":["buyer"],"groups":["team"],"attributes":{"office":"Oslo"},"credentials":[{"type":"password","value":"pw"}]},
-  {"username":"ben","credentials":[{"type":"password","value":"pw","temporary":true}]}]}`
+ "users":[{"username":"amy","enabled":true,"realmRoles":["buyer"],"groups":["team"],"attributes":{"office":"Oslo"},"credentials":[{"type":"password","value":"pw"}]},
+  {"username":"ben","enabled":true,"credentials":[{"type":"password","value":"pw","temporary":true}]}]}`
 
 // copyKeycloakExport copies the real export. The identity provider gets an address that needs no name server.
 func copyKeycloakExport(t *testing.T) (folder string) {

@@ -114,8 +114,8 @@ type User struct {
 	StoreGroups         []string               `protobuf:"bytes,31,rep,name=store_groups,json=storeGroups,proto3" json:"store_groups,omitempty"`   // subset of groups that comes from that store
 	MappedRoles         []string               `protobuf:"bytes,220,rep,name=mapped_roles,json=mappedRoles,proto3" json:"mapped_roles,omitempty"`  // subset of store_roles that an administrator's role_mapping assigns; level 2
 	MappedBy            []*MappingRule         `protobuf:"bytes,420,rep,name=mapped_by,json=mappedBy,proto3" json:"mapped_by,omitempty"`           // the rules of role_mapping that matched at the last login; level 2
-	EmailKey            string                 `protobuf:"bytes,600,opt,name=email_key,json=emailKey,proto3" json:"email_key,omitempty"`           // the verified address in lower case, if the user can sign in with it; level 2
-	LinkVersion         uint64                 `protobuf:"varint,601,opt,name=link_version,json=linkVersion,proto3" json:"link_version,omitempty"` // grows when the links in earlier mails must stop working; level 2
+	EmailKey            string                 `protobuf:"bytes,600,opt,name=email_key,json=emailKey,proto3" json:"email_key,omitempty"`           // the verified address in lower case, if the user can sign in with it; level 3
+	LinkVersion         uint64                 `protobuf:"varint,601,opt,name=link_version,json=linkVersion,proto3" json:"link_version,omitempty"` // grows when the links in earlier mails must stop working; level 3
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }

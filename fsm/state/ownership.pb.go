@@ -24,7 +24,7 @@ const (
 )
 
 // Ownership says which folder of configuration files manages an object (ADR 99). It gives no access, and
-// the server never acts on it. Level 2.
+// the server never acts on it. Level 3.
 type Ownership struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Tenant string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`

@@ -496,9 +496,9 @@ type TenantSettings struct {
 	OperatesCluster         bool                   `protobuf:"varint,61,opt,name=operates_cluster,json=operatesCluster,proto3" json:"operates_cluster,omitempty"`                      // default tenant only: its administrators are cluster operators
 	DocumentHosts           []string               `protobuf:"bytes,500,rep,name=document_hosts,json=documentHosts,proto3" json:"document_hosts,omitempty"`                            // hosts whose Client ID Metadata Documents are accepted; "*": all; empty: none. Level 2
 	SessionManagement       bool                   `protobuf:"varint,400,opt,name=session_management,json=sessionManagement,proto3" json:"session_management,omitempty"`               // OpenID Connect Session Management. Level 2
-	PasswordHelpUrl         string                 `protobuf:"bytes,600,opt,name=password_help_url,json=passwordHelpUrl,proto3" json:"password_help_url,omitempty"`                    // page that helps with a forgotten password. Level 2
-	PasswordHelpText        string                 `protobuf:"bytes,601,opt,name=password_help_text,json=passwordHelpText,proto3" json:"password_help_text,omitempty"`                 // text that helps with a forgotten password. Level 2
-	DisableForgotPassword   bool                   `protobuf:"varint,602,opt,name=disable_forgot_password,json=disableForgotPassword,proto3" json:"disable_forgot_password,omitempty"` // users cannot ask for a password reset mail themselves. Level 2
+	PasswordHelpUrl         string                 `protobuf:"bytes,600,opt,name=password_help_url,json=passwordHelpUrl,proto3" json:"password_help_url,omitempty"`                    // page that helps with a forgotten password. Level 3
+	PasswordHelpText        string                 `protobuf:"bytes,601,opt,name=password_help_text,json=passwordHelpText,proto3" json:"password_help_text,omitempty"`                 // text that helps with a forgotten password. Level 3
+	DisableForgotPassword   bool                   `protobuf:"varint,602,opt,name=disable_forgot_password,json=disableForgotPassword,proto3" json:"disable_forgot_password,omitempty"` // users cannot ask for a password reset mail themselves. Level 3
 	unknownFields           protoimpl.UnknownFields
 	sizeCache               protoimpl.SizeCache
 }
