@@ -28,7 +28,7 @@ const oldHashes = "old_password_hash"
 func (a *api) userEndpoints() []endpoint {
 	return []endpoint{
 		{method: "POST", path: usersPath, tenanted: true, idempotent: true, serve: a.createUser},
-		{method: "GET", path: usersPath, tenanted: true, offersStale: true, query: []string{"limit", "cursor", "search", "username", "locked", oldHashes}, serve: a.listUsers},
+		{method: "GET", path: usersPath, tenanted: true, offersStale: true, query: []string{"limit", "cursor", "search", "order", "username", "locked", oldHashes}, serve: a.listUsers},
 		{method: "GET", path: usersPath + "/{id}", tenanted: true, offersStale: true, serve: a.getUser},
 		{method: "PUT", path: usersPath + "/{id}", tenanted: true, idempotent: true, query: []string{confirmLockout}, serve: a.putUser},
 		{method: "PATCH", path: usersPath + "/{id}", tenanted: true, idempotent: true, query: []string{confirmLockout}, serve: a.patchUser},
@@ -138,6 +138,18 @@ func (a *api) listUsers(r *request) error {
 			return u, u != nil, err
 		},
 	}
+	label := "users"
+	switch r.query.Get("order") {
+	case "", "id":
+	case "name":
+		label = "users by name" // a cursor of one order is not valid in the other
+		list.Cursor = (*state.User).GetKey
+		list.Read = func(after string, n int) ([]*state.User, bool, error) {
+			return r.view.UsersInNameOrder(r.tenant, after, n)
+		}
+	default:
+		return invalidField("order", "must be id or name")
+	}
 	if old {
 		list.Filter = func(u *state.User) bool { return seal.NeedsRehash(u.GetPassword()) }
 	}
@@ -146,9 +158,9 @@ func (a *api) listUsers(r *request) error {
 		if err != nil {
 			return err
 		}
-		list.Read, list.Lookup = access.SliceReader(all, (*state.User).GetId), nil
+		list.Read, list.Lookup = access.SliceReader(all, list.Cursor), nil
 	}
-	return writeListPage(a, r, "users", list, func(u *state.User) *user {
+	return writeListPage(a, r, label, list, func(u *state.User) *user {
 		line := r.userOf(u)
 		until, _ := a.Users.LockedUntil(r.view, r.tenant, u.GetId()) // list the user even if the lockout record is unreadable
 		line.LockedUntil = until / 1000
