@@ -4308,6 +4308,7 @@ paths:
         - $ref: '#/components/parameters/Cursor'
         - $ref: '#/components/parameters/Search'
         - {name: username, in: query, description: 'Return only the user with this name, compared after normalization', schema: {type: string}}
+        - {name: order, in: query, description: Sort the users by ID or by user name, schema: {type: string, enum: [id, name], default: id}}
         - {name: locked, in: query, description: Return only users who are locked out after wrong passwords, schema: {type: boolean}}
         - {name: old_password_hash, in: query, description: 'If true, return only users who have an imported password hash and have not signed in since the import', schema: {type: boolean}}
         - $ref: '#/components/parameters/Consistency'
@@ -9212,6 +9213,33 @@ paths:
         '500': {$ref: '#/components/responses/P500'}
         '502': {$ref: '#/components/responses/P502'}
         '503': {$ref: '#/components/responses/P503'}
+  /devportal/v1/apis:
+    get:
+      operationId: listCatalogue
+      tags: [Applications]
+      summary: List the APIs that the caller may use, with their scopes
+      description: Developers see an API if it admits them or one of their applications, and accepts a key manager that they may use.
+      x-keyraft-tenanted: true
+      security: [{developer: []}]
+      parameters:
+        - $ref: '#/components/parameters/Limit'
+        - $ref: '#/components/parameters/Cursor'
+        - $ref: '#/components/parameters/Search'
+      responses:
+        '200':
+          description: One page of the list, sorted by name
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Catalogue'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
   /devportal/v1/applications/{id}/apis:
     get:
       operationId: listApplicationAPIs
@@ -11945,6 +11973,43 @@ components:
       properties:
         items: {type: array, items: {$ref: '#/components/schemas/APIKey'}}
         next_cursor: {type: string}
+    Catalogue:
+      type: object
+      required: [items]
+      properties:
+        items: {type: array, items: {$ref: '#/components/schemas/CatalogueEntry'}}
+        next_cursor: {type: string}
+    CatalogueEntry:
+      type: object
+      required: [name, key_managers, self_service, scopes, operations]
+      properties:
+        name: {type: string}
+        kind: {type: string, enum: [mcp]}
+        version: {type: string}
+        context: {type: string, description: The base path}
+        audience: {type: array, items: {type: string}, description: A token must have one of these audiences}
+        key_managers: {type: array, items: {type: string}, description: Key managers that the API accepts and the caller may use}
+        self_service: {type: boolean, description: True if the API admits a new application of the caller}
+        scopes:
+          type: array
+          items:
+            type: object
+            required: [name]
+            properties:
+              name: {type: string}
+              display_name: {type: string}
+              description: {type: string}
+              restricted: {type: boolean, description: True if the caller may not have this scope in a key for client_credentials}
+        operations:
+          type: array
+          items:
+            type: object
+            required: [method, target, scopes]
+            properties:
+              method: {type: string, description: 'An HTTP method or an MCP method. * is any'}
+              target: {type: string, description: 'A path, or the name of an MCP tool, prompt or resource'}
+              scopes: {type: array, items: {type: string}, description: A token needs one of these scopes. An MCP method needs all of them}
+              public: {type: boolean, description: True if the operation needs no token}
     OfferedAPIList:
       type: object
       required: [items]
@@ -12604,7 +12669,7 @@ components:
         description: {type: string, maxLength: 512}
         attributes: {type: object, additionalProperties: {type: string}}
         groups: {type: array, description: Groups whose members have the same rights as the owner, items: {type: string}}
-        tenants: {type: array, description: Tenants that the application is shared with. Their issuers sign tokens for its consumer keys, items: {type: string}}
+        tenants: {type: array, description: Tenants that the application is shared with. Their issuers sign tokens for its clients, items: {type: string}}
         owner: {type: string, description: 'User ID of the new owner. Only administrators can set it. If omitted, the owner does not change'}
         access_token_format: {type: string, enum: [jwt, opaque], description: Default token format for the application's keys at the built-in key manager}
         default_audience: {type: string, maxLength: 2048, description: The aud of access tokens if a request names none. A developer can choose only the audience of an API that admits the application}

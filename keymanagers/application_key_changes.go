@@ -462,7 +462,7 @@ func confirmClient(ctx context.Context, connector Connector, c Client, allowUnve
 // those credentials.
 func asSecretFieldError(err error) error {
 	if errors.Is(err, ErrCredentials) {
-		return fieldErrorf("consumer_secret", "the secret and the consumer key don't belong together")
+		return fieldErrorf("consumer_secret", "the secret and the client ID don't belong together")
 	}
 	return err
 }

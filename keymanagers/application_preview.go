@@ -77,7 +77,7 @@ func checkShareConflict(v *state.View, app *state.Application, m *state.KeyManag
 	}
 	for _, tenant := range app.ActiveShares() {
 		if c, there := v.Client(tenant, keys[i].GetConsumerKey()); there && c.GetSharedBy() != app.GetTenant() {
-			return &Refused{CodeConflict, l10n.Format("the tenant %s, which shares the application, has a client of its own under this consumer key; end that share, or delete the key and get a new one", tenant)}
+			return &Refused{CodeConflict, l10n.Format("the tenant %s, which shares the application, has a client of its own under this client ID; end that share, or delete the key and get a new one", tenant)}
 		}
 	}
 	return nil

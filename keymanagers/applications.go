@@ -339,7 +339,7 @@ func (a *Applications) put(ctx context.Context, c *command.PutApplication) error
 	case errors.Is(err, command.Invalid):
 		return fieldErrorf("tenants", "one of the tenants does not exist or is suspended")
 	case errors.Is(err, command.Conflict):
-		return &Refused{CodeConflict, l10n.New("one of the tenants has a client or a user of its own under a consumer key of this application; regenerate that key first")}
+		return &Refused{CodeConflict, l10n.New("one of the tenants has a client or a user of its own under a client ID of this application; regenerate that key first")}
 	case err != nil:
 		return fmt.Errorf("store application %q: %w", c.GetApplication().GetId(), err)
 	}
@@ -450,7 +450,7 @@ func (a *Applications) decideShare(ctx context.Context, v *state.View, who *Deve
 		return &Refused{CodeConflict, l10n.Format("this tenant has ended its share of the application; ask the tenant %s to share it again, then accept it", app.GetTenant())}
 	}
 	if errors.Is(err, command.Conflict) {
-		return &Refused{CodeConflict, l10n.New("a client or a user of this tenant has the application's consumer key as its id; delete it first")}
+		return &Refused{CodeConflict, l10n.New("a client or a user of this tenant has the application's client ID as its id; delete it first")}
 	}
 	return err
 }

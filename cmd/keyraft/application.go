@@ -75,7 +75,7 @@ func (f *applicationFlags) add(cmd *cobra.Command) {
 	fl.StringVar(&f.description, "description", "", "description of the application (description)")
 	fl.StringVar(&f.owner, "owner", "", "user id of the new owner; administrators only (owner)")
 	fl.StringSliceVar(&f.groups, "group", nil, "groups whose members have the same rights as the owner (groups)")
-	fl.StringSliceVar(&f.tenants, "share-with", nil, "other tenants that also issue tokens for the application's consumer keys; each must accept the share unless the cluster operator creates it (tenants)")
+	fl.StringSliceVar(&f.tenants, "share-with", nil, "other tenants that also issue tokens for the application's clients; each must accept the share unless the cluster operator creates it (tenants)")
 	fl.StringArrayVar(&f.labels, "attribute", nil, "custom attribute as NAME=VALUE (attributes)")
 }
 
@@ -244,7 +244,7 @@ changed.`,
 				same = "every key has its client at the key manager"
 				cmd.PrintErrln("note: this key manager cannot list its clients, so orphaned clients are not detected")
 			}
-			if err := api.out.printTable(found.Items, []column{{"ONLY", "only", nil}, {"CONSUMER KEY", "consumer_key", nil}, {"CLIENT", "client_name", nil}, {"APPLICATION", "application", nil}, {"KEY", "key", nil}, {"REPAIRED", "repaired", nil}, {"ERROR", "error", nil}}, same); err != nil {
+			if err := api.out.printTable(found.Items, []column{{"ONLY", "only", nil}, {"CLIENT ID", "consumer_key", nil}, {"CLIENT", "client_name", nil}, {"APPLICATION", "application", nil}, {"KEY", "key", nil}, {"REPAIRED", "repaired", nil}, {"ERROR", "error", nil}}, same); err != nil {
 				return err
 			}
 			return failedLines(found.Items, notRepaired, failed)

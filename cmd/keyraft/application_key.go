@@ -28,7 +28,7 @@ func newApplicationKeyCommand(c console, dial dialer) *cobra.Command {
 func newApplicationKeyListCommand(dial dialer) *cobra.Command {
 	return &cobra.Command{
 		Use: "list APPLICATION", Short: "List the keys of an application", Example: "  keyraft application key list APPLICATION", Args: requireArgs("APPLICATION"),
-		RunE: runList(dial, func(args []string) string { return applicationPath(args[0], "keys") }, []column{{"ID", "id", nil}, {"KEY MANAGER", "key_manager", nil}, {"TYPE", "key_type", nil}, {"STATE", "state", nil}, {"CONSUMER KEY", "consumer_key", nil}, {"ERROR", "error", nil}}, "no keys; get one with 'keyraft application key create'"),
+		RunE: runList(dial, func(args []string) string { return applicationPath(args[0], "keys") }, []column{{"ID", "id", nil}, {"KEY MANAGER", "key_manager", nil}, {"TYPE", "key_type", nil}, {"STATE", "state", nil}, {"CLIENT ID", "consumer_key", nil}, {"ERROR", "error", nil}}, "no keys; get one with 'keyraft application key create'"),
 	}
 }
 
@@ -74,7 +74,7 @@ func newSecretCallCommand(dial dialer, use, short, example string, args []string
 	cmd.RunE = runRequest(dial, func(_ *cobra.Command, args []string) (request, error) { return ask(args) }, func(api *api, answer json.RawMessage) error {
 		return out.printWithoutSecret(api, answer, "consumer_secret")
 	})
-	out.add(cmd, "secret-out", "consumer secret")
+	out.add(cmd, "secret-out", "client secret")
 	return cmd
 }
 
@@ -112,7 +112,7 @@ func newKeyMapCommand(dial dialer) *cobra.Command {
 	var f keyFlags
 	var file string
 	managed := false
-	cmd := newCallCommand(dial, "map", "Use an existing client at a key manager as a key", "key map APPLICATION CONSUMER-KEY --key-manager keycloak --secret-file secret.txt", []string{"APPLICATION", "CONSUMER-KEY"}, "", func(_ *cobra.Command, args []string) (request, error) {
+	cmd := newCallCommand(dial, "map", "Use an existing client at a key manager as a key", "key map APPLICATION CLIENT-ID --key-manager keycloak --secret-file secret.txt", []string{"APPLICATION", "CLIENT-ID"}, "", func(_ *cobra.Command, args []string) (request, error) {
 		m := map[string]any{"key_type": f.kind, "consumer_key": args[1]}
 		if f.manager != "" {
 			m["key_manager"] = f.manager

@@ -79,7 +79,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 	}
 	a := &api{d}
 	var routes []httpapi.Route
-	for _, e := range slices.Concat(a.applicationEndpoints(), a.keyEndpoints(), a.apiKeyEndpoints(), a.wso2Endpoints()) {
+	for _, e := range slices.Concat(a.applicationEndpoints(), a.keyEndpoints(), a.apiKeyEndpoints(), a.catalogueEndpoints(), a.wso2Endpoints()) {
 		timeout := a.WriteTimeout
 		if e.callsKeyManager {
 			timeout = keyManagerTimeout

@@ -7,6 +7,9 @@ func (h *openAPISuite) checkAPIKeys() {
 	}
 	h.checkAdmin("POST", "apis", map[string]any{"name": "keyed", "context": "/keyed", "api_keys": true, "api_key_header": "X-Shop-Key"}, 201)
 	at := "/" + dev("POST", "", map[string]any{"name": "Keyed"}, 201).Field("id")
+	for query, status := range map[string]int{"search=keyed": 200, "limit=x": 400} {
+		h.check(apiCall{method: "GET", path: "/devportal/v1/apis?" + query, auth: "Bearer " + h.node.AdminToken(), status: status})
+	}
 	dev("GET", at+"/apis", nil, 200)
 	dev("GET", "/none/apis", nil, 404)
 	keys := at + "/api-keys"

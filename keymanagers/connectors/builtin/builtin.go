@@ -319,7 +319,7 @@ func (c *Connector) Verify(ctx context.Context, of keymanagers.Client) error {
 	}
 	ok, err := c.cfg.Clients.VerifySecret(now.view, now.Client, of.Secret.Reveal())
 	if err == nil && !ok {
-		err = l10n.Errorf("%w: consumer key and secret don't belong together", keymanagers.ErrCredentials)
+		err = l10n.Errorf("%w: client ID and secret don't belong together", keymanagers.ErrCredentials)
 	}
 	return err
 }

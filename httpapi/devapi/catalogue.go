@@ -1,0 +1,57 @@
+package devapi
+
+import (
+	"errors"
+
+	"github.com/valyala/fasthttp"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/keymanagers"
+)
+
+// maxSearchedName limits the text that is looked up as a key of the store, in bytes. No API has a longer name.
+const maxSearchedName = 1024
+
+func (a *api) catalogueEndpoints() []endpoint {
+	return []endpoint{{method: "GET", path: "/devportal/v1/apis", query: []string{"limit", "cursor", "search"}, serve: a.listCatalogue}}
+}
+
+// listCatalogue lists the APIs that the developer may see, sorted by name. An API whose name is exactly the
+// search text comes first.
+func (a *api) listCatalogue(r *request) error {
+	catalogue, err := a.Applications.OpenCatalogue(r.view, r.developer)
+	if err != nil {
+		return err
+	}
+	tenant := r.developer.Tenant
+	list := access.Listing[*state.API]{
+		Read:   func(after string, n int) ([]*state.API, bool, error) { return r.view.APIsInNameOrder(tenant, after, n) },
+		Cursor: (*state.API).GetName,
+		Names:  func(row *state.API) []string { return []string{row.GetName(), row.GetContext()} },
+		Filter: catalogue.Shows,
+		Lookup: func(name string) (*state.API, bool, error) {
+			if len(name) > maxSearchedName {
+				return nil, false, nil
+			}
+			row, err := r.view.API(tenant, name)
+			if errors.Is(err, state.ErrNotFound) {
+				return nil, false, nil
+			}
+			return row, err == nil, err
+		},
+	}
+	found, err := list.QueryPage(r.view, a.Cursors, "catalogue/"+tenant, r.query)
+	if err != nil {
+		return err
+	}
+	p := access.Page[keymanagers.CatalogueEntry]{Items: []keymanagers.CatalogueEntry{}, Next: found.Next}
+	for _, row := range found.Items {
+		entry, err := catalogue.Describe(row)
+		if err != nil {
+			return err
+		}
+		p.Items = append(p.Items, entry)
+	}
+	return r.writeJSON(fasthttp.StatusOK, p)
+}

@@ -1,0 +1,152 @@
+package keymanagers
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/keymanagers/match"
+)
+
+// maxCatalogueApplications limits how many of a developer's applications are read to decide what they may see.
+const maxCatalogueApplications = 1000
+
+// Catalogue is the set of APIs that one developer may see (ADR 102). It serves one request, and is not safe for
+// concurrent use.
+type Catalogue struct {
+	v            *state.View
+	who          *Developer
+	managers     []*state.KeyManager // where the developer may get keys
+	applications []string            // IDs of the developer's applications
+	audiences    []string            // the resources of these applications' clients
+}
+
+// OpenCatalogue returns the developer's catalogue. It fails only if the store cannot be read.
+func (a *Applications) OpenCatalogue(v *state.View, who *Developer) (*Catalogue, error) {
+	c := &Catalogue{v: v, who: who, managers: a.OfferedManagers(v, who)}
+	if who.Admin {
+		return c, nil
+	}
+	apps, _, err := a.listAccessible(v, who, "", maxCatalogueApplications)
+	if err != nil {
+		return nil, err
+	}
+	for _, app := range apps {
+		c.applications = append(c.applications, app.GetId())
+		keys, err := v.ApplicationKeys(who.Tenant, app.GetId())
+		if err != nil {
+			return nil, err
+		}
+		for _, k := range keys {
+			if k.GetKeyManager() != match.Resident {
+				continue
+			}
+			if client, ok := v.Client(who.Tenant, k.GetConsumerKey()); ok {
+				c.audiences = append(c.audiences, client.GetResources()...)
+			}
+		}
+	}
+	return c, nil
+}
+
+// Shows reports whether the developer may see the API. Administrators see every enabled API. Other developers
+// must be able to get a key that the API accepts, and the API must admit them or one of their applications.
+func (c *Catalogue) Shows(api *state.API) bool {
+	switch {
+	case api.GetDisabled():
+		return false
+	case c.who.Admin:
+		return true
+	case len(c.acceptedManagers(api)) == 0:
+		return false
+	}
+	return c.admitsNewApplication(api) ||
+		slices.ContainsFunc(c.applications, func(id string) bool { return api.GetAudienceAccess().AdmitsApplication("", id) }) ||
+		slices.ContainsFunc(api.GetAudience(), func(audience string) bool { return oauth.HasAudience(c.audiences, audience) })
+}
+
+// admitsNewApplication reports whether the API admits every application of the developer.
+func (c *Catalogue) admitsNewApplication(api *state.API) bool {
+	access := api.GetAudienceAccess()
+	return access.GetAll() || slices.ContainsFunc(access.GetRoles(), func(role string) bool { return slices.Contains(c.who.Roles, role) })
+}
+
+// acceptedManagers returns the names of the key managers that the API accepts and the developer may use.
+func (c *Catalogue) acceptedManagers(api *state.API) []string {
+	names := []string{}
+	for _, m := range c.managers {
+		isNamed := func(ref *state.KeyManagerRef) bool {
+			return ref.GetName() == m.GetName() && (ref.GetId() == m.GetId() || m.GetName() == match.Resident)
+		}
+		if api.GetEveryKeyManager() || slices.ContainsFunc(api.GetKeyManagers(), isNamed) {
+			names = append(names, m.GetName())
+		}
+	}
+	return names
+}
+
+// CatalogueEntry is the JSON form of an API for developers. It names no roles and no applications.
+type CatalogueEntry struct {
+	Name        string               `json:"name"`
+	Kind        string               `json:"kind,omitempty"`
+	Version     string               `json:"version,omitempty"`
+	Context     string               `json:"context,omitempty"`
+	Audience    []string             `json:"audience,omitempty"`
+	KeyManagers []string             `json:"key_managers"`
+	SelfService bool                 `json:"self_service"` // the API admits a new application of the developer
+	Scopes      []CatalogueScope     `json:"scopes"`
+	Operations  []CatalogueOperation `json:"operations"`
+}
+
+// CatalogueScope describes a scope that an API requires.
+type CatalogueScope struct {
+	Name        string `json:"name"`
+	DisplayName string `json:"display_name,omitempty"`
+	Description string `json:"description,omitempty"`
+	Restricted  bool   `json:"restricted,omitempty"` // the developer may not have it in a key for client_credentials
+}
+
+// CatalogueOperation is an HTTP operation, or a method of an MCP server.
+type CatalogueOperation struct {
+	Method string   `json:"method"`
+	Target string   `json:"target"` // a path, or the name of an MCP tool, prompt or resource; "*" is any
+	Scopes []string `json:"scopes"`
+	Public bool     `json:"public,omitempty"`
+}
+
+// Describe returns the entry for an API that Shows has accepted. It fails only if the store cannot be read.
+func (c *Catalogue) Describe(api *state.API) (CatalogueEntry, error) {
+	published := PublishedAPI(api)
+	e := CatalogueEntry{
+		Name: api.GetName(), Kind: api.GetKind(), Version: api.GetVersion(), Context: published.Context, Audience: api.GetAudience(),
+		KeyManagers: c.acceptedManagers(api), SelfService: c.admitsNewApplication(api), Scopes: []CatalogueScope{}, Operations: []CatalogueOperation{},
+	}
+	for _, r := range published.Resources {
+		e.Operations = append(e.Operations, CatalogueOperation{Method: r.Method, Target: r.Path, Scopes: r.Scopes, Public: r.Public})
+	}
+	if mcp := published.MCP; mcp != nil {
+		if len(mcp.Scopes) > 0 {
+			e.Operations = append(e.Operations, CatalogueOperation{Method: "*", Target: "*", Scopes: mcp.Scopes})
+		}
+		for _, r := range mcp.Rules {
+			e.Operations = append(e.Operations, CatalogueOperation{Method: r.Method, Target: cmp.Or(r.Name, "*"), Scopes: r.Scopes})
+		}
+	}
+	var names []string
+	for _, o := range e.Operations {
+		names = append(names, o.Scopes...)
+	}
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		err := checkScopes(c.v, c.who, nil, &KeyInput{Scopes: []string{name}})
+		_, restricted := errors.AsType[*FieldError](err)
+		if err != nil && !restricted {
+			return CatalogueEntry{}, err
+		}
+		scope, _ := c.v.Scope(c.who.Tenant, name)
+		e.Scopes = append(e.Scopes, CatalogueScope{Name: name, DisplayName: scope.GetDisplayName(), Description: scope.GetDescription(), Restricted: restricted})
+	}
+	return e, nil
+}
