@@ -5,8 +5,10 @@ import { lazy, Suspense, useEffect, useRef, useState, type ComponentType, type L
 import { Link, Route, Router, Switch, useLocation } from 'wouter'
 import { base, onEnd, send } from './api/client'
 import { Door, Person, Sun } from './parts/icons'
+import { Notice } from './parts/notice'
 import { Failure, IconButton, Loading, Page } from './parts/parts'
 import { session, SessionContext, useRights, type Session } from './parts/session'
+import { NoAccess } from './pages/no-access'
 import { SignIn } from './pages/sign-in'
 import type { Key } from './text/en'
 import { languages, load, preferred, textOf, TextContext, useText, type Language, type Text as Texts } from './text/text'
@@ -25,6 +27,7 @@ const sections: { label: Key; entries: Entry[] }[] = [
   {
     label: 'nav.develop',
     entries: [
+      { path: '/catalogue', label: 'catalogue.title', may: developer, page: lazy(() => import('./pages/catalogue')) },
       { path: '/applications', label: 'apps.title', may: developer, page: lazy(() => import('./pages/applications')) },
       { path: '/apis', label: 'apis.title', may: apis, page: lazy(() => import('./pages/apis')) },
       { path: '/key-managers', label: 'managers.title', may: admin, page: lazy(() => import('./pages/key-managers')) },
@@ -123,7 +126,8 @@ const Shell = ({ who, language }: { who: Session; language: (l: Language) => voi
   useEffect(() => {
     close()
     document.querySelector('nav [aria-current=page]')?.scrollIntoView({ block: 'nearest' })
-    document.getElementById('content')?.focus({ preventScroll: true })
+    const content = document.getElementById('content')
+    if (!document.activeElement?.matches('main [data-autofocus]')) content?.focus({ preventScroll: true })
     window.scrollTo(0, 0)
   }, [at, close])
   // The session ends when the user is inactive. Background requests do not count as activity.
@@ -138,6 +142,8 @@ const Shell = ({ who, language }: { who: Session; language: (l: Language) => voi
     kinds.forEach((kind) => addEventListener(kind, used, { passive: true }))
     return () => kinds.forEach((kind) => removeEventListener(kind, used))
   }, [queries])
+  // Administrators of the default tenant often set the cluster up. The menu tells them why they cannot operate it.
+  const mayOperate = rights.admin && who.tenant === 'default'
   const leave = async () => {
     const { logout } = (await (await send('/portal/session/end', { method: 'POST' })).json()) as { logout?: string }
     location.assign(logout ?? `${base}/portal`) // leaving the page clears all cached data
@@ -166,13 +172,13 @@ const Shell = ({ who, language }: { who: Session; language: (l: Language) => voi
         <ScrollArea type="auto" scrollbarSize={6} offsetScrollbars="y">
           <NavLink component={Link} href={home} label={t('nav.overview')} active={at === '/'} aria-current={at === '/' ? 'page' : undefined} />
           {sections.map(({ label, entries }) => {
-            const seen = entries.filter((e) => e.may(rights))
+            const seen = entries.filter((e) => e.may(rights) || (e.path === '/cluster' && mayOperate))
             return seen.length > 0 && (
               <div key={label} role="group" aria-label={t(label)}>
                 <Text size="xs" fw={700} c="dimmed" tt="uppercase" mt="md" mb={4} px="sm" aria-hidden>{t(label)}</Text>
                 {seen.map((e) => {
                   const here = at === e.path || at.startsWith(`${e.path}/`)
-                  return <NavLink key={e.path} component={Link} href={e.path} label={t(e.label)} active={here} aria-current={here ? 'page' : undefined} />
+                  return <NavLink key={e.path} component={Link} href={e.path} label={t(e.label)} description={e.may(rights) ? undefined : t('no_access.menu')} active={here} aria-current={here ? 'page' : undefined} />
                 })}
               </div>
             )
@@ -183,11 +189,14 @@ const Shell = ({ who, language }: { who: Session; language: (l: Language) => voi
         <Suspense fallback={<Loading />}>
           <Switch>
             <Route path="/"><Overview /></Route>
-            {sections.flatMap(({ entries }) => entries).filter((e) => e.may(rights)).map((e) => <Route key={e.path} path={`${e.path}/*?`} component={e.page} />)}
+            {sections.flatMap(({ entries }) => entries).map((e) => (
+              <Route key={e.path} path={`${e.path}/*?`}>{e.may(rights) ? <e.page /> : <NoAccess title={t(e.label)} mayOperate={mayOperate && e.may === cluster} />}</Route>
+            ))}
             <Route><Page title={t('app.not_found')}><Link href={home}>{t('app.home')}</Link></Page></Route>
           </Switch>
         </Suspense>
       </AppShell.Main>
+      <Notice />
     </AppShell>
   )
 }

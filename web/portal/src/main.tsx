@@ -13,6 +13,9 @@ if (!location.pathname.startsWith(`${root}/`)) location.replace(root + location.
 // Dialogs insert a style element. The Content Security Policy allows it only with the response's nonce.
 setNonce(nonce)
 
+// A dropdown covers what is below its field. So the error is above the input.
+const withDropdown = { defaultProps: { inputWrapperOrder: ['label', 'description', 'error', 'input'] } }
+
 const theme = createTheme({
   primaryColor: 'teal',
   primaryShade: 9,
@@ -21,7 +24,10 @@ const theme = createTheme({
   fontFamily: 'system-ui, -apple-system, "Segoe UI", Roboto, "Noto Sans", sans-serif',
   fontFamilyMonospace: 'ui-monospace, SFMono-Regular, Menlo, Consolas, monospace',
   respectReducedMotion: true,
-  components: { ModalHeader: { defaultProps: { role: 'none' } } }, // otherwise screen readers report a second page banner
+  components: {
+    ModalHeader: { defaultProps: { role: 'none' } }, // otherwise screen readers report a second page banner
+    TagsInput: withDropdown, MultiSelect: withDropdown, Select: withDropdown, Autocomplete: withDropdown,
+  },
 })
 
 // Mantine's dimmed text and its text on tinted backgrounds have too little contrast for WCAG 2.2 AA.

@@ -1,11 +1,15 @@
-import { ActionIcon, Anchor, Button, Checkbox, Group, NativeSelect, Stack, Switch, TagsInput, Text, TextInput } from '@mantine/core'
+import { ActionIcon, Anchor, Button, Checkbox, Group, NativeSelect, SimpleGrid, Stack, Switch, TagsInput, Text, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
+import { useState } from 'react'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
-import { call } from '../api/client'
+import { call, Problem } from '../api/client'
 import type { components } from '../api/schema'
+import { entryPage } from '../parts/catalogue'
 import { methods, useForm, words } from '../parts/form'
 import { idOf } from '../parts/mapping'
-import { NamesInput } from '../parts/names'
+import { findMissing, MissingNames, replaceWord } from '../parts/missing'
+import { NamesInput, RolesInput } from '../parts/names'
+import { NextStep } from '../parts/next-step'
 import { Danger, Failure, Listing, Loading, Page, Section, State, Submit, useAct } from '../parts/parts'
 import { useRights } from '../parts/session'
 import { TypSelect, type Typ } from '../parts/typ'
@@ -33,7 +37,7 @@ const All = () => {
       <Listing of={['apis']} ask={(page, signal) => call('get', '/admin/v1/apis', { query: page, signal })} search={t('common.search_names')} rowKey={(a) => a.name} empty={t('apis.empty')} columns={[
         { head: t('common.name'), cell: (a) => <Anchor component={Link} href={`/apis/${idOf(a.name)}`}>{a.name}</Anchor> },
         { head: t('apis.context'), cell: (a) => (a.kind === 'mcp' ? `${t('mcp.server')}: ${a.audience?.[0]}` : (a.context ?? '')) },
-        { head: t('managers.title'), cell: (a) => (typeof a.key_managers === 'string' ? t('managers.all_grants') : a.key_managers.join(', ')) },
+        { head: t('managers.title'), cell: (a) => (typeof a.key_managers === 'string' ? t('managers.all_grants') : a.key_managers.map((name) => (name === 'resident' ? t('managers.built_in') : name)).join(', ')) },
         { head: t('common.status'), cell: (a) => <State on={a.enabled} /> },
       ]} />
       {admin && <Group gap="xs"><Text size="sm" c="dimmed">{t('apis.others')}</Text><Anchor component={Link} href="/access" size="sm">{t('access.title')}</Anchor></Group>}
@@ -50,9 +54,13 @@ const One = ({ id }: { id: string }) => {
   return <Edit now={api.data} exists key={JSON.stringify(api.data)} />
 }
 
+/** pathFor suggests a base path for a new API. */
+const pathFor = (name: string) => (/^\w[\w.-]*$/.test(name) ? `/${name}` : '')
+
 const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabled'> & Partial<API>; exists?: boolean }) => {
   const t = useText()
   const [, go] = useLocation()
+  const { developer } = useRights()
   const rule = now.audience_access ?? 'all'
   const admitted = typeof rule === 'string' ? {} : rule
   const form = useForm({
@@ -63,8 +71,23 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
   })
   const v = form.values
   const resource = (i: number, change: Partial<(typeof v.resources)[number]>) => form.set('resources', v.resources.map((r, at) => (at === i ? { ...r, ...change } : r)))
+  const scopes = v.resources.flatMap((r) => (r.public ? [] : words(r.scopes)))
+  const [added, setAdded] = useState<number>() // the operation that gets the focus
+  const add = () => {
+    setAdded(v.resources.length)
+    form.set('resources', [...v.resources, { method: 'GET', path: v.resources.length ? '' : '/*', scopes: '', public: false }])
+  }
+  // The server accepts unregistered scopes, because other key managers have their own. So the form asks before it saves a new one.
+  const [doubted, setDoubted] = useState<string>()
+  const confirmed = doubted === scopes.join(' ')
   const save = useAct(
-    () => {
+    async () => {
+      const stored = now.resources?.flatMap((r) => r.scopes ?? []) ?? []
+      const missing = confirmed ? [] : await findMissing('scopes', scopes.filter((s) => !stored.includes(s)))
+      if (missing.length) {
+        setDoubted(scopes.join(' '))
+        throw new Problem(400, 'unregistered_scope', t('missing.not_saved', { names: missing.map((m) => m.name).join(', ') }))
+      }
       const body = {
         name: v.name, context: v.context || undefined, version: v.version || undefined, enabled: v.enabled, key_managers: v.all ? ('all' as const) : v.key_managers, audience: v.audience,
         audience_access: v.audience_access === 'some' ? { roles: v.roles, applications: v.applications } : v.audience_access, access_token_typ: v.access_token_typ || undefined,
@@ -76,16 +99,26 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
     lists,
     () => go(`/apis/${idOf(v.name)}`),
   )
+  const replaceScope = (name: string, by: string) => {
+    setDoubted(undefined)
+    form.setProblem(undefined)
+    form.set('resources', v.resources.map((r) => ({ ...r, scopes: replaceWord(r.scopes, name, by) })))
+  }
+  const rename = (name: string) => {
+    if (v.context === pathFor(v.name)) form.set('context', pathFor(name))
+    form.set('name', name)
+  }
   return (
     <Page title={exists ? now.name : t('apis.new')} intro={t('apis.intro')} actions={<>{exists && <Button component={Link} href={`/explain?${new URLSearchParams({ api: now.name })}`} variant="light">{t('apis.try')}</Button>}<Button component={Link} href="/apis" variant="default">{t('common.back')}</Button></>}>
+      {exists && now.enabled && developer && <NextStep text={t('next.key')} label={t('catalogue.get_key')} to={`${entryPage(now.name)}&key`} />}
       <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
         <Stack>
           <Section title={t('managers.about')}>
             <Stack>
-              <Group grow align="flex-start">
-                <TextInput label={t('common.name')} description={t('apis.name_help')} required disabled={exists} {...form.text('name')} />
+              <SimpleGrid cols={{ base: 1, sm: 2 }}>
+                <TextInput label={t('common.name')} description={t('apis.name_help')} required disabled={exists} autoFocus={!exists} data-autofocus {...form.text('name')} onChange={(e) => rename(e.currentTarget.value)} />
                 <TextInput label={t('apis.context')} description={t('apis.context_help')} placeholder="/orders/{version}" {...form.text('context')} />
-              </Group>
+              </SimpleGrid>
               <TextInput label={t('cluster.version')} {...form.text('version')} />
               <Switch label={t('common.enabled')} description={t('apis.enabled_help')} {...form.flag('enabled')} />
             </Stack>
@@ -96,7 +129,7 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
               {!v.all && <NamesInput of="key-managers" label={t('managers.title')} {...form.pick('key_managers')} />}
               <TagsInput label={t('apis.audience')} description={t('apis.audience_help')} {...form.pick('audience')} />
               <NativeSelect label={t('apis.access')} description={t('apis.access_help')} data={(['all', 'some', 'listed'] as const).map((value) => ({ value, label: t(`apis.access_${value}`) }))} value={v.audience_access} onChange={(e) => form.set('audience_access', e.currentTarget.value as 'all')} error={form.errorOf('audience_access')} />
-              {v.audience_access === 'some' && <TagsInput label={t('apis.access_roles')} {...form.pick('roles')} />}
+              {v.audience_access === 'some' && <RolesInput label={t('apis.access_roles')} {...form.pick('roles')} />}
               {v.audience_access === 'some' && <TagsInput label={t('apis.access_applications')} {...form.pick('applications')} />}
               <TypSelect value={v.access_token_typ} onChange={(typ) => form.set('access_token_typ', typ)} error={form.errorOf('access_token_typ')} />
             </Stack>
@@ -112,17 +145,18 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
               {v.resources.map((r, i) => (
                 <Group key={i} align="flex-end" wrap="wrap">
                   <NativeSelect label={t('apis.method')} data={['*', ...methods]} value={r.method} onChange={(e) => resource(i, { method: e.currentTarget.value })} />
-                  <TextInput label={t('apis.path')} placeholder="/{id}" required value={r.path} onChange={(e) => resource(i, { path: e.currentTarget.value })} style={{ flex: 1, minWidth: 160 }} />
-                  <TextInput label={t('apis.scopes')} disabled={r.public} value={r.public ? '' : r.scopes} onChange={(e) => resource(i, { scopes: e.currentTarget.value })} style={{ flex: 1, minWidth: 160 }} />
+                  <TextInput label={t('apis.path')} placeholder="/{id}" required autoFocus={i === added && i > 0} value={r.path} onChange={(e) => resource(i, { path: e.currentTarget.value })} style={{ flex: 1, minWidth: 160 }} />
+                  <TextInput label={t('apis.scopes')} placeholder="orders:read" autoFocus={i === added && i === 0} disabled={r.public} value={r.public ? '' : r.scopes} onChange={(e) => resource(i, { scopes: e.currentTarget.value })} style={{ flex: 1, minWidth: 160 }} />
                   <Checkbox label={t('apis.public')} checked={r.public} onChange={(e) => resource(i, { public: e.currentTarget.checked })} pb={8} />
                   <ActionIcon variant="subtle" color="red" size="lg" aria-label={`${t('common.delete')}: ${r.method} ${r.path}`} onClick={() => form.set('resources', v.resources.filter((_, at) => at !== i))}>×</ActionIcon>
                 </Group>
               ))}
+              <MissingNames of="scopes" names={scopes} replace={replaceScope} />
               {form.errorOf('resources') && <Text c="red" size="sm" role="alert">{form.errorOf('resources')}</Text>}
-              <Group><Button variant="default" onClick={() => form.set('resources', [...v.resources, { method: 'GET', path: '', scopes: '', public: false }])}>{t('apis.add')}</Button></Group>
+              <Group><Button variant="default" onClick={add}>{t('apis.add')}</Button></Group>
             </Stack>
           </Section>
-          <Submit error={form.rest} busy={save.isPending} />
+          <Submit error={form.rest} busy={save.isPending} label={confirmed ? t('missing.save_anyway') : undefined} />
         </Stack>
       </form>
       {exists && <Group><Danger label={t('common.delete')} title={now.name} text={t('apis.delete_help')} word={now.name} act={() => call('delete', '/admin/v1/apis/{id}', { path: { id: idOf(now.name) } })} changes={lists} done={() => go('/apis')} /></Group>}

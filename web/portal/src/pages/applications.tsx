@@ -1,18 +1,21 @@
-import { Alert, Anchor, Button, Group, NativeSelect, PasswordInput, Stack, Tabs, TagsInput, Text, Textarea, TextInput } from '@mantine/core'
+import { Alert, Anchor, Button, Group, NativeSelect, PasswordInput, Stack, TagsInput, Text, Textarea, TextInput } from '@mantine/core'
 import { useDebouncedValue } from '@mantine/hooks'
 import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { useEffect, useState } from 'react'
-import { Link, Route, Switch as Routes, useLocation } from 'wouter'
-import { base, call } from '../api/client'
+import { Link, Route, Switch as Routes, useLocation, useSearch } from 'wouter'
+import { call } from '../api/client'
 import { APIKeys } from '../parts/api-keys'
 import { ApplicationSettings } from '../parts/application-settings'
 import { Callbacks, written } from '../parts/callbacks'
 import { WouldPass } from '../parts/carried'
+import { useCatalogueScopes, useEntry, type Entry } from '../parts/catalogue'
+import { Addresses, Examples, firstRequest, useOwnServer } from '../parts/examples'
 import { FewFields, type Values } from '../parts/fields'
 import { useForm } from '../parts/form'
+import { ConnectGatewayNext } from '../parts/next-step'
 import { Copyable, Danger, Dialog, Empty, Failure, Listing, Loading, Once, Page, RevokeThese, Rows, Section, Submit, useAct, Warnings } from '../parts/parts'
 import { useRights } from '../parts/session'
-import { snippets } from '../parts/snippets'
+import type { Client, Server } from '../parts/snippets'
 import { useWork } from '../parts/work'
 import { moment, useText } from '../text/text'
 
@@ -107,17 +110,22 @@ const Theirs = ({ a }: { a: Application }) => {
   )
 }
 
+/** Ours shows an application of this tenant. ?api=orders starts getting a key for that API. */
 const Ours = ({ a }: { a: Application }) => {
   const t = useText()
   const [, go] = useLocation()
   const { id } = a
-  const [dialog, setDialog] = useState<'key' | 'map'>()
+  const forAPI = new URLSearchParams(useSearch()).get('api')
+  const api = useEntry(forAPI)
+  const [dialog, setDialog] = useState<'key' | 'map' | undefined>(forAPI ? 'key' : undefined)
+  useOwnServer() // the dialog with the secret needs it at once
   const making = useWork(`key of ${id}`, async (k: KeyBody, tell: (made: Made) => void) => tell(await register(id, k)), lists)
   const keys = useKeys(id)
   const managers = useManagers(id)
   const made = making.told
   const shut = () => {
     setDialog(undefined)
+    if (forAPI) go(at(id), { replace: true })
     if (making.error) making.forget() // the user has already seen the error
   }
   return (
@@ -142,9 +150,9 @@ const Ours = ({ a }: { a: Application }) => {
       <ApplicationSettings now={a} key={a.generation} />
       <Sharing a={a} />
       <Group><Danger label={t('common.delete')} title={a.name} text={t('apps.delete_help')} word={a.name} act={() => call('delete', '/devportal/v1/applications/{id}', { path: { id } })} changes={lists} done={() => go('/applications')} /></Group>
-      {dialog === 'key' && managers.data && <NewKey id={id} first={managers.data.items} onClose={shut} making={making} />}
+      {dialog === 'key' && managers.data && !api.isLoading && <NewKey id={id} api={api.data ?? undefined} first={managers.data.items} onClose={shut} making={making} />}
       {dialog === 'map' && managers.data && <MapKey id={id} first={managers.data.items} onClose={shut} />}
-      {made?.consumer_secret && !dialog && <Secret made={made} onClose={() => { making.forget(); go(at(id, made.id)) }} />}
+      {made?.consumer_secret && !dialog && <Secret made={made} managers={managers.data?.items} onClose={() => { making.forget(); go(at(id, made.id)) }} />}
     </Page>
   )
 }
@@ -202,12 +210,28 @@ const Offer = ({ a, onClose }: { a: Application; onClose: () => void }) => {
 }
 
 type ApplicationKey = NonNullable<ReturnType<typeof useKeys>['data']>[number]
-type Made = { id: string; consumer_key?: string; consumer_secret?: string }
+type Made = ApplicationKey & { consumer_secret?: string }
+
+/** useServer returns the addresses of a key manager. */
+const useServer = (m?: Manager): Server | undefined => {
+  const own = useOwnServer()
+  return m?.type === 'resident' ? own : m && { issuer: m.issuer, ...m.endpoints }
+}
+
+/** forExamples describes a key for the snippets. The built-in key manager accepts a key's secret in the header and in the form. */
+const forExamples = (k: ApplicationKey, m?: Manager): Client => {
+  const setting = (name: string) => String(k.additional_properties[name] ?? m?.application.find((f) => f.name === name)?.default ?? '')
+  const method = setting('bypassClientCredentials') === 'true' ? 'none' : setting('token_endpoint_auth_method') || 'client_secret_basic'
+  return { id: k.consumer_key ?? '', method, eitherWay: m?.type === 'resident', grants: k.grant_types, scopes: k.scopes, redirect: k.redirect_uris[0] }
+}
 
 /** Secret shows a key's credentials, which the server returns only once. */
-const Secret = ({ made, onClose }: { made: Made; onClose: () => void }) => {
+const Secret = ({ made, managers, onClose }: { made: Made; managers?: Manager[]; onClose: () => void }) => {
   const t = useText()
-  return <Once title={t('apps.consumer_secret')} values={[{ label: t('apps.consumer_key'), value: made.consumer_key ?? '' }, { label: t('apps.consumer_secret'), value: made.consumer_secret ?? '' }]} onClose={onClose} />
+  const manager = managers?.find((m) => m.name === made.key_manager)
+  const secret = made.consumer_secret ?? ''
+  const request = firstRequest(t, useServer(manager), forExamples(made, manager), secret)
+  return <Once title={t('apps.consumer_secret')} values={[{ label: t('apps.consumer_key'), value: made.consumer_key ?? '' }, { label: t('apps.consumer_secret'), value: secret }, ...request]} onClose={onClose} />
 }
 
 const types = ['PRODUCTION', 'SANDBOX'] as const
@@ -264,7 +288,7 @@ const KeyFields = ({ form, manager }: { form: ReturnType<typeof useKeyForm>; man
       <TagsInput label={t('clients.grants')} data={manager.grant_types?.length ? manager.grant_types : ['client_credentials', 'authorization_code', 'refresh_token']} {...form.pick('grant_types')} />
       <Warnings of={form.warningsAt('grant_types')} />
       {byBrowser(v) && <Callbacks value={v.redirect_uris} onChange={(x) => form.set('redirect_uris', x)} form={form} required />}
-      <TagsInput label={t('clients.scope')} {...form.pick('scopes')} />
+      <TagsInput label={t('clients.scope')} data={useCatalogueScopes()} limit={20} {...form.pick('scopes')} />
       <FewFields key={manager.name} fields={manager.application} values={v.additional_properties} onChange={(x) => form.set('additional_properties', x)} errorOf={(name) => form.errorAt(`additional_properties.${name}`)} />
     </>
   )
@@ -274,10 +298,12 @@ const registers = (m: Manager) => m.registration
 const maps = (m: Manager) => m.out_of_band
 
 type Making = { running: boolean; run: (k: KeyBody) => Promise<void> }
-const NewKey = ({ id, first, onClose, making }: { id: string; first: Manager[]; onClose: () => void; making: Making }) => {
+const NewKey = ({ id, api, first, onClose, making }: { id: string; api?: Entry; first: Manager[]; onClose: () => void; making: Making }) => {
   const t = useText()
-  const [manager, setManager] = useState(first.find((m) => registers(m) && m.type === 'resident') ?? first.find(registers)) // the built-in key manager needs no further input
-  const form = useKeyForm(id, { key_manager: manager?.name ?? '', key_type: 'PRODUCTION', grant_types: ['client_credentials'], redirect_uris: [], scopes: [], additional_properties: {} })
+  const fitting = first.filter((m) => registers(m) && (!api || api.key_managers.includes(m.name)))
+  const scopes = api?.scopes.filter((s) => !s.restricted).map((s) => s.name) ?? []
+  const [manager, setManager] = useState(fitting.find((m) => m.type === 'resident') ?? fitting.at(0) ?? first.find(registers)) // the built-in key manager needs no further input
+  const form = useKeyForm(id, { key_manager: manager?.name ?? '', key_type: 'PRODUCTION', grant_types: ['client_credentials'], redirect_uris: [], scopes, additional_properties: {} })
   const v = form.values
   const create = useAct(() => making.run(keyOf(v)), [], onClose)
   return (
@@ -329,15 +355,16 @@ const OneKey = ({ id, keyId }: { id: string; keyId: string }) => {
   const managers = useManagers(id, key.data?.key_manager)
   const again = useAct((k: ApplicationKey) => renewing.run(() => register(id, { key_manager: k.key_manager, key_type: k.key_type, grant_types: k.grant_types, redirect_uris: k.redirect_uris, scopes: k.scopes, additional_properties: k.additional_properties })), [])
   const trial = useAct(() => call('post', '/devportal/v1/applications/{id}/keys/{key}/token', { path, body: {} }), [])
+  const manager = managers.data?.items.find((m) => m.name === key.data?.key_manager)
+  const server = useServer(manager)
   if (key.isPending) return <Loading />
   const back = <Button component={Link} href={at(id)} variant="default">{t('common.back')}</Button>
   if (key.isError) return <Page title={keyId} actions={back}><Failure error={key.error} /></Page>
   const k = key.data
-  const manager = managers.data?.items.find((m) => m.name === k.key_manager)
-  const token = manager?.endpoints.token ?? (manager?.type === 'resident' ? `${location.origin}${base}/oauth2/token` : '')
   return (
     <Page title={manager?.display_name || k.key_manager} intro={`${t('apps.for')}: ${t(`apps.type.${k.key_type}`)}`} actions={back}>
       <Failure error={asking ? undefined : renewing.error} />
+      {k.state === 'created' && <ConnectGatewayNext />}
       {k.state !== 'created' && (
         <Alert color={k.state === 'failed' ? 'red' : 'yellow'} variant="light" title={t(`apps.state.${k.state}`)}>
           <Stack align="flex-start">
@@ -357,20 +384,13 @@ const OneKey = ({ id, keyId }: { id: string; keyId: string }) => {
           </Stack>
         </Section>
       )}
-      {k.consumer_key && manager?.token_generation && (
+      {k.consumer_key && manager?.token_generation && (manager.type !== 'resident' || k.grant_types.includes('client_credentials')) && (
         <Section title={t('apps.token')} actions={<Button variant="light" loading={trial.isPending} onClick={() => trial.mutate()}>{t('apps.test')}</Button>}>
           <Failure error={trial.error} />
           {trial.data && <Stack><Copyable label={t('apps.token')} value={trial.data.access_token} /><Group><WouldPass token={trial.data.access_token} /></Group></Stack>}
         </Section>
       )}
-      {k.consumer_key && token && (
-        <Section title={t('clients.snippets')}>
-          <Tabs defaultValue="curl">
-            <Tabs.List>{Object.keys(snippets).map((s) => <Tabs.Tab key={s} value={s}>{s}</Tabs.Tab>)}</Tabs.List>
-            {Object.entries(snippets).map(([name, write]) => <Tabs.Panel key={name} value={name} pt="sm"><Copyable label={name} value={write({ token, id: k.consumer_key!, scope: k.scopes.join(' ') })} /></Tabs.Panel>)}
-          </Tabs>
-        </Section>
-      )}
+      {k.consumer_key && server && <><Addresses server={server} client={forExamples(k, manager)} /><Examples server={server} client={forExamples(k, manager)} /></>}
       {k.state === 'created' && manager && <ChangeKey id={id} now={k} manager={manager} key={k.updated_at} />}
       <Group><Danger label={t('common.delete')} title={k.consumer_key ?? keyId} text={t('apps.delete_key_help')} act={() => call('delete', '/devportal/v1/applications/{id}/keys/{key}', { path })} changes={lists} done={() => go(at(id))} /></Group>
       {asking && (
@@ -379,7 +399,7 @@ const OneKey = ({ id, keyId }: { id: string; keyId: string }) => {
           if (renewing.error) renewing.forget() // the user has already seen the error
         }} />
       )}
-      {renewing.told?.consumer_secret && !asking && <Secret made={renewing.told} onClose={renewing.forget} />}
+      {renewing.told?.consumer_secret && !asking && <Secret made={renewing.told} managers={managers.data?.items} onClose={renewing.forget} />}
     </Page>
   )
 }

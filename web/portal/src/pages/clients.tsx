@@ -1,21 +1,22 @@
-import { Anchor, Button, Group, NativeSelect, SimpleGrid, Stack, Switch, Tabs, TagsInput, Text, TextInput } from '@mantine/core'
+import { Anchor, Button, Group, NativeSelect, SimpleGrid, Stack, Switch, TagsInput, Text, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
-import { base, call, segmentOf } from '../api/client'
+import { call, segmentOf } from '../api/client'
 import { Callbacks, written } from '../parts/callbacks'
+import { Addresses, Examples, firstRequest, useOwnServer } from '../parts/examples'
 import { numberOf, useForm, words } from '../parts/form'
 import { Copyable, Danger, Dialog, Failure, Listing, Loading, Once, Page, RevokeThese, Section, State, Submit, useAct, Warnings } from '../parts/parts'
-import { snippets } from '../parts/snippets'
 import { TypSelect, type Typ } from '../parts/typ'
 import { moment, useText } from '../text/text'
 
 const lists = ['clients'] as const
 
-// The kind of client determines its authentication method and its grants (RFC 6749 §2.1).
+// The kind of client determines its authentication method and its grants (RFC 6749 §2.1). A secret may also be sent
+// in the form, because that is the default of some libraries, such as openid-client.
 const kinds = {
-  service: { grant_types: ['client_credentials'], token_endpoint_auth_method: 'client_secret_basic' },
-  web: { grant_types: ['authorization_code', 'refresh_token'], token_endpoint_auth_method: 'client_secret_basic' },
+  service: { grant_types: ['client_credentials'], token_endpoint_auth_method: 'client_secret_basic', client_secret_post_allowed: true },
+  web: { grant_types: ['authorization_code', 'refresh_token'], token_endpoint_auth_method: 'client_secret_basic', client_secret_post_allowed: true },
   spa: { grant_types: ['authorization_code', 'refresh_token'], token_endpoint_auth_method: 'none' },
 } as const
 type Kind = keyof typeof kinds
@@ -62,13 +63,14 @@ const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
   const [, go] = useLocation()
   const form = useForm(nothing, opened ? (v, signal) => call('post', '/admin/v1/registrations/preview', { body: registration(v), signal }) : undefined)
   const v = form.values
-  const [made, setMade] = useState<{ id: string; secret?: string }>()
+  const [made, setMade] = useState<Client & { client_secret?: string }>()
+  const server = useOwnServer()
   const create = useAct(
     () => call('post', '/admin/v1/clients', { body: registration(v) }),
     lists,
     (c) => {
       onClose()
-      if (c.client_secret) setMade({ id: c.client_id, secret: c.client_secret })
+      if (c.client_secret) setMade(c)
       else go(`/clients/${segmentOf(c.client_id)}`)
     },
   )
@@ -86,7 +88,7 @@ const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
           </Stack>
         </form>
       </Dialog>
-      {made && <Once title={t('clients.secret')} values={[{ label: t('clients.id'), value: made.id }, { label: t('clients.secret'), value: made.secret! }]} onClose={() => { setMade(undefined); go(`/clients/${encodeURIComponent(made.id)}`) }} />}
+      {made && <Once title={t('clients.secret')} values={[{ label: t('clients.id'), value: made.client_id }, { label: t('clients.secret'), value: made.client_secret! }, ...firstRequest(t, server, forExamples(made), made.client_secret!)]} onClose={() => { setMade(undefined); go(`/clients/${encodeURIComponent(made.client_id)}`) }} />}
     </>
   )
 }
@@ -99,10 +101,10 @@ const One = ({ id }: { id: string }) => {
   const change = useAct((enabled: boolean) => call('patch', '/admin/v1/clients/{id}', { path: { id }, body: { enabled } }), lists)
   const vet = useAct((vetted: boolean) => call('patch', '/admin/v1/clients/{id}', { path: { id }, body: { vetted } }), lists)
   const rotate = useAct(() => call('post', '/admin/v1/clients/{id}/secret', { path: { id } }), lists, (c) => setSecret(c.client_secret))
+  const server = useOwnServer()
   if (client.isPending) return <Loading />
   if (client.isError) return <Page title={id}><Failure error={client.error} /></Page>
   const c = client.data
-  const issuer = location.origin + base
   const hasSecret = (c.token_endpoint_auth_method ?? 'client_secret_basic').startsWith('client_secret')
   return (
     <Page title={c.client_name || c.client_id} intro={c.client_id} actions={<Button component={Link} href="/clients" variant="default">{t('common.back')}</Button>}>
@@ -121,16 +123,8 @@ const One = ({ id }: { id: string }) => {
         </Stack>
       </Section>
       <Settings id={id} now={c} key={c.generation} />
-      {!c.client_id_metadata_document && (
-        <Section title={t('clients.snippets')}>
-          <Tabs defaultValue="curl">
-            <Tabs.List>{Object.keys(snippets).map((s) => <Tabs.Tab key={s} value={s}>{s}</Tabs.Tab>)}</Tabs.List>
-            {Object.entries(snippets).map(([name, write]) => (
-              <Tabs.Panel key={name} value={name} pt="sm"><Copyable label={name} value={write({ token: `${issuer}/oauth2/token`, id: c.client_id, scope: c.scope ?? '' })} /></Tabs.Panel>
-            ))}
-          </Tabs>
-        </Section>
-      )}
+      {server && <Addresses server={server} client={forExamples(c)} />}
+      {server && !c.client_id_metadata_document && <Examples server={server} client={forExamples(c)} />}
       <Section title={t('clients.raw')}><Copyable label="JSON" value={JSON.stringify(c, null, 2)} /></Section>
       <Group><Danger label={t('common.delete')} title={c.client_id} text={t('clients.delete_help')} word={c.client_id} act={() => call('delete', '/admin/v1/clients/{id}', { path: { id } })} changes={lists} done={() => go('/clients')} /></Group>
       {secret && <Once title={t('clients.secret')} values={[{ label: t('clients.secret'), value: secret }]} onClose={() => setSecret(undefined)} />}
@@ -140,6 +134,13 @@ const One = ({ id }: { id: string }) => {
 
 type Client = Awaited<ReturnType<typeof read>>
 const read = (id: string) => call('get', '/admin/v1/clients/{id}', { path: { id } })
+
+/** forExamples describes a client for the snippets. They cannot make DPoP proofs, pushed requests or signed requests. */
+const forExamples = (c: Client) => ({
+  id: c.client_id, method: c.dpop_bound_access_tokens || c.tls_client_certificate_bound_access_tokens ? '' : (c.token_endpoint_auth_method ?? 'client_secret_basic'),
+  eitherWay: Boolean(c.client_secret_post_allowed), grants: c.grant_types ?? [], scopes: words(c.scope ?? ''),
+  redirect: c.require_pushed_authorization_requests || c.require_signed_request_object ? undefined : c.redirect_uris?.[0],
+})
 
 const settingsOf = (c: Client) => ({
   client_name: c.client_name ?? '', redirect_uris: c.redirect_uris ?? [], allowed_origins: c.allowed_origins ?? [], scope: c.scope ?? '',

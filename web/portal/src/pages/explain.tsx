@@ -26,7 +26,7 @@ const Explain = () => {
           <SimpleGrid cols={{ base: 1, sm: 3 }}>
             <TextInput label={t('explain.api')} description={t('explain.api_help')} placeholder={t('common.optional')} list="apis" autoComplete="off" {...form.text('api')} />
             <NativeSelect label={t('apis.method')} description={t('explain.method_help')} data={methods} value={v.method} onChange={(e) => form.set('method', e.currentTarget.value)} />
-            <TextInput label={t('apis.context')} description={t('explain.path_help')} placeholder="/orders/7" {...form.text('url')} />
+            <TextInput label={t('apis.path')} description={t('explain.path_help')} placeholder="/orders/7" {...form.text('url')} />
             {v.token.trim().startsWith('krk1_') && <TextInput label={t('api_keys.address')} placeholder="192.0.2.7" {...form.text('address')} />}
           </SimpleGrid>
           {mcp && <TextInput label={t('mcp.tool')} description={t('mcp.explain_help')} {...form.text('tool')} />}
@@ -39,7 +39,7 @@ const Explain = () => {
           <Alert role="status" color={answer.accepted ? 'green' : 'red'} variant="light">{answer.detail}</Alert>
           {answer.scope && <Text size="sm" mt="sm">{t('explain.enough')}: {answer.scope}</Text>}
           <Text size="sm" mt="sm">{t('explain.rule')}: {answer.rule}</Text>
-          {answer.key_manager && <Text size="sm">{t('explain.key_manager')}: {answer.key_manager}</Text>}
+          {answer.key_manager && <Text size="sm">{t('explain.key_manager')}: {answer.key_manager === 'resident' ? t('managers.built_in') : answer.key_manager}</Text>}
         </Section>
       )}
     </Page>

@@ -1,31 +1,38 @@
-import { Button, Stack, TextInput } from '@mantine/core'
+import { Button, NativeSelect, Stack, TextInput } from '@mantine/core'
+import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
+import { useSearch } from 'wouter'
 import { call, root } from '../api/client'
 import { useForm } from '../parts/form'
-import { Danger, Dialog, Listing, Once, Page, State, Submit, useAct } from '../parts/parts'
+import { NextStep } from '../parts/next-step'
+import { Copyable, Danger, Dialog, Listing, Once, Page, Section, State, Submit, useAct } from '../parts/parts'
+import { quote } from '../parts/snippets'
 import { count, span, useText } from '../text/text'
 
 const lists = ['gateways'] as const
 
+/** Gateways lists and registers gateways. ?new opens the registration. */
 const Gateways = () => {
   const t = useText()
-  const [making, setMaking] = useState(false)
+  const [making, setMaking] = useState(new URLSearchParams(useSearch()).has('new'))
   const form = useForm({ name: '', certificate_name: '' })
   const create = useAct(() => call('post', '/admin/v1/gateways', { body: { name: form.values.name, certificate_name: form.values.certificate_name || undefined } }), lists, () => setMaking(false))
   const made = create.data
-  const [proof, how] = made?.credential ? ['--credential-file credential', t('gateways.command')] : ['--client-cert-file cert.pem --client-key-file key.pem', t('gateways.certified')]
-  const command = `keyraft gateway --nodes ${location.origin}${root} ${proof} --listen 127.0.0.1:9768`
+  const start = `keyraft gateway --nodes ${quote(location.origin + root)}`
+  const how = t(made?.credential ? 'gateways.command' : 'gateways.certified')
+  const command = made?.credential ? `(umask 077; echo ${quote(made.credential)} > gateway.credential)\n${start} --credential-file gateway.credential` : `${start} --client-cert-file cert.pem --client-key-file key.pem`
   return (
     <Page title={t('gateways.title')} intro={t('gateways.intro')} actions={<Button onClick={() => setMaking(true)}>{t('gateways.new')}</Button>}>
-      <Listing of={['gateways']} ask={(page, signal) => call('get', '/admin/v1/gateways', { query: page, signal })} rowKey={(g) => `${g.id} ${g.instance}`} empty={t('gateways.empty')} columns={[
+      <Listing of={['gateways']} refresh={3000} ask={(page, signal) => call('get', '/admin/v1/gateways', { query: page, signal })} rowKey={(g) => `${g.id} ${g.instance}`} empty={t('gateways.empty')} columns={[
         { head: t('common.name'), cell: (g) => g.instance || g.name || g.id },
-        { head: t('common.status'), cell: (g) => <State on={g.live} yes="✓" no="–" /> },
+        { head: t('common.status'), cell: (g) => <State on={g.live} yes={t('gateways.connected')} no={t('gateways.disconnected')} /> },
         { head: t('gateways.head'), end: true, cell: (g) => count(t, g.head) },
         { head: t('gateways.age'), end: true, cell: (g) => (g.instance ? span(t, g.head_age_ms) : '–') },
         { head: t('gateways.seen'), end: true, cell: (g) => (g.instance ? t('common.ago', { time: span(t, g.last_seen_ms) }) : t('common.never')) },
         { head: t('gateways.mode'), cell: (g) => (g.fail_mode ? t(`gateways.mode.${g.fail_mode}`) : '') },
         { head: `!${t('common.actions')}`, end: true, cell: (g) => <Danger subtle label={t('common.delete')} title={g.name || g.id} text={t('gateways.delete_help')} act={() => call('delete', '/admin/v1/gateways/{id}', { path: { id: g.id } })} changes={lists} /> },
       ]} />
+      <Try />
       <Dialog opened={making} title={t('gateways.new')} onClose={() => setMaking(false)}>
         <form onSubmit={(e) => { e.preventDefault(); create.mutate(undefined, { onError: form.setProblem }) }}>
           <Stack>
@@ -40,3 +47,30 @@ const Gateways = () => {
   )
 }
 export default Gateways
+
+/** Try shows a request that asks a gateway about a token, for the first operation of an API that needs one. */
+const Try = () => {
+  const t = useText()
+  const [name, setName] = useState<string>()
+  const apis = useQuery({ queryKey: ['apis', 'first', 'page'], queryFn: ({ signal }) => call('get', '/admin/v1/apis', { signal }) }).data?.items
+  if (!apis) return null
+  if (!apis.length) return <NextStep text={t('next.api')} label={t('overview.step.api')} to="/apis/new" />
+  const usable = apis.filter((a) => a.enabled && a.kind !== 'mcp')
+  const api = usable.find((a) => a.name === name) ?? usable.at(0)
+  if (!api) return null
+  const operation = api.resources?.find((r) => !r.public)
+  const path = (api.context ?? '').replaceAll('{version}', api.version ?? '').replace(/\/$/, '') + (operation?.path ?? '/').replace(/\{[^}]*\}|\*/g, '1')
+  const request = [
+    `curl -sSi ${quote(`http://127.0.0.1:9768/validate?api=${encodeURIComponent(api.name)}`)}`, '-H "Authorization: Bearer ${TOKEN:?}"',
+    `-H ${quote(`X-Forwarded-Method: ${operation?.method || 'GET'}`)} -H ${quote(`X-Forwarded-Uri: ${path}`)}`,
+  ].join(' \\\n  ')
+  return (
+    <Section title={t('gateways.try')} intro={t('gateways.try_help')}>
+      <Stack>
+        {usable.length > 1 && <NativeSelect label={t('explain.api')} maw={420} data={usable.map((a) => a.name)} value={api.name} onChange={(e) => setName(e.currentTarget.value)} />}
+        <Copyable label={t('gateways.request')} value={request} />
+        <NextStep text={t('next.revoke')} label={t('overview.step.revoke')} to="/revoke" />
+      </Stack>
+    </Section>
+  )
+}

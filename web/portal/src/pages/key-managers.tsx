@@ -72,7 +72,7 @@ const PendingChanges = () => {
 const Settle = ({ of: e }: { of: components['schemas']['PendingChange'] }) => {
   const t = useText()
   const path = { id: e.application, key: e.key }
-  const retry = useAct(() => call('post', '/admin/v1/pending-changes/{id}/{key}/retry', { path }), debts)
+  const retry = useAct(() => call('post', '/admin/v1/pending-changes/{id}/{key}/retry', { path }), debts, undefined, false)
   return (
     <>
       <Group gap={4} justify="flex-end">

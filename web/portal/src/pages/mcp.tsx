@@ -6,8 +6,11 @@ import { base, call, Problem, root } from '../api/client'
 import type { components } from '../api/schema'
 import { useForm, words } from '../parts/form'
 import { idOf } from '../parts/mapping'
+import { MissingNames, replaceWord } from '../parts/missing'
+import { RolesInput } from '../parts/names'
 import { Copyable, Danger, Page, Section, Submit, useAct } from '../parts/parts'
 import { SessionContext, useRights } from '../parts/session'
+import { quote } from '../parts/snippets'
 import { useText } from '../text/text'
 
 type API = components['schemas']['API']
@@ -76,7 +79,7 @@ export const MCPServer = ({ now }: { now?: API }) => {
               <TextInput label={t('common.name')} description={t('apis.name_help')} required disabled={stored} {...form.text('name')} />
               <TextInput label={t('mcp.address')} description={t('mcp.address_help')} placeholder="https://mcp.example.com/mcp" type="url" required {...form.text('audience')} />
               <NativeSelect label={t('mcp.who')} data={[{ value: 'all', label: t('mcp.who_all') }, { value: 'some', label: t('apis.access_some') }, { value: 'listed', label: t('apis.access_listed') }]} value={v.audience_access} onChange={(e) => form.set('audience_access', e.currentTarget.value as 'all')} error={form.errorOf('audience_access')} />
-              {v.audience_access === 'some' && <TagsInput label={t('apis.access_roles')} {...form.pick('roles')} />}
+              {v.audience_access === 'some' && <RolesInput label={t('apis.access_roles')} {...form.pick('roles')} />}
               {v.audience_access === 'some' && <TagsInput label={t('apis.access_applications')} {...form.pick('applications')} />}
               {tenant.data?.client_id_metadata_documents === 'off' && <Checkbox label={t('mcp.documents')} description={t('mcp.documents_help')} {...form.flag('documents')} />}
               {policy.data?.open === false && <Checkbox label={t('mcp.open')} description={t('mcp.open_help')} {...form.flag('open')} />}
@@ -94,6 +97,8 @@ export const MCPServer = ({ now }: { now?: API }) => {
                   <ActionIcon variant="subtle" color="red" size="lg" aria-label={`${t('common.delete')}: ${r.method} ${r.name}`} onClick={() => form.set('resources', v.resources.toSpliced(i, 1))}>×</ActionIcon>
                 </Group>
               ))}
+              <MissingNames of="scopes" onlyTypos={admin} names={[v.scopes, ...v.resources.map((r) => r.scopes)].flatMap(words)}
+                replace={(name, by) => form.setValues({ ...v, scopes: replaceWord(v.scopes, name, by), resources: v.resources.map((r) => ({ ...r, scopes: replaceWord(r.scopes, name, by) })) })} />
               {form.errorOf('resources') && <Text c="red" size="sm" role="alert">{form.errorOf('resources')}</Text>}
               <Group>
                 <Button variant="default" onClick={() => form.set('resources', [...v.resources, { method: toolsCall, name: '', scopes: '' }])}>{t('mcp.add')}</Button>
@@ -108,9 +113,6 @@ export const MCPServer = ({ now }: { now?: API }) => {
     </Page>
   )
 }
-
-/** quote makes a value safe to paste into a shell. Other people may have chosen it. */
-const quote = (value: string) => (/^[\w.:/=@-]+$/.test(value) ? value : `'${value.replaceAll("'", `'\\''`)}'`)
 
 /** Setup shows what to paste into the proxy and into a client. */
 const Setup = ({ api }: { api: API }) => {

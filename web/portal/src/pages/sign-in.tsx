@@ -12,12 +12,34 @@ import { useText, type Language } from '../text/text'
 export const SignIn = ({ language }: { language: (l: Language) => void }) => {
   const t = useText()
   const [at] = useLocation()
-  const [busy, setBusy] = useState(false)
-  const form = useForm({ token: '' })
   const wrong = `sign_in.error.${new URLSearchParams(location.search).get('error')}`
   useEffect(() => {
     document.title = t('sign_in.title')
   }, [t])
+  return (
+    <Center component="main" mih="100vh" p="md">
+      <Stack w="100%" maw={420}>
+        <Group justify="flex-end" gap="xs"><LanguageChoice choose={language} /><Theme /></Group>
+        <Paper withBorder p="xl" shadow="sm">
+          <Stack>
+            <Title order={1} size="h3">{t('sign_in.title')}</Title>
+            {wrong in en && <Alert color="yellow" variant="light" role="alert">{t(wrong as Key)}</Alert>}
+            <Button component="a" size="md" href={`${base}/portal/login?${new URLSearchParams({ to: at === '/' ? '' : at, locale: t.language })}`}>{t('sign_in.user')}</Button>
+            <Text size="sm" c="dimmed">{t('sign_in.user_help')}</Text>
+            <Divider />
+            <TokenForm help={t('sign_in.token_help')} />
+          </Stack>
+        </Paper>
+      </Stack>
+    </Center>
+  )
+}
+
+/** TokenForm signs in with an admin token, and stays at the current address. */
+export const TokenForm = ({ help }: { help?: string }) => {
+  const t = useText()
+  const [busy, setBusy] = useState(false)
+  const form = useForm({ token: '' })
   const withToken = async (e: FormEvent) => {
     e.preventDefault()
     setBusy(true)
@@ -30,26 +52,12 @@ export const SignIn = ({ language }: { language: (l: Language) => void }) => {
     }
   }
   return (
-    <Center component="main" mih="100vh" p="md">
-      <Stack w="100%" maw={420}>
-        <Group justify="flex-end" gap="xs"><LanguageChoice choose={language} /><Theme /></Group>
-        <Paper withBorder p="xl" shadow="sm">
-          <Stack>
-            <Title order={1} size="h3">{t('sign_in.title')}</Title>
-            {wrong in en && <Alert color="yellow" variant="light" role="alert">{t(wrong as Key)}</Alert>}
-            <Button component="a" size="md" href={`${base}/portal/login?${new URLSearchParams({ to: at === '/' ? '' : at, locale: t.language })}`}>{t('sign_in.user')}</Button>
-            <Text size="sm" c="dimmed">{t('sign_in.user_help')}</Text>
-            <Divider />
-            <form onSubmit={withToken}>
-              <Stack>
-                <PasswordInput label={t('sign_in.token_label')} description={t('sign_in.token_help')} autoComplete="off" required withAsterisk={false} {...form.text('token')} />
-                <Failure error={form.rest} />
-                <Button type="submit" variant="default" loading={busy}>{t('sign_in.token')}</Button>
-              </Stack>
-            </form>
-          </Stack>
-        </Paper>
+    <form onSubmit={withToken}>
+      <Stack>
+        <PasswordInput label={t('sign_in.token_label')} description={help} autoComplete="off" required withAsterisk={false} {...form.text('token')} />
+        <Failure error={form.rest} />
+        <Button type="submit" variant="default" loading={busy}>{t('sign_in.token')}</Button>
       </Stack>
-    </Center>
+    </form>
   )
 }

@@ -71,7 +71,7 @@ const One = ({ id }: { id: string }) => {
     refetchInterval: (q) => (q.state.data?.state === 'deleting' && !q.state.error ? 1000 : false),
   })
   const resume = useAct(() => call('post', '/admin/v1/tenants/{id}/resume', { path: { id } }), lists)
-  const remove = useAct((sure: { force?: true }) => call('delete', '/admin/v1/tenants/{id}', { path: { id }, query: sure }), lists)
+  const remove = useAct((sure: { force?: true }) => call('delete', '/admin/v1/tenants/{id}', { path: { id }, query: sure }), lists, undefined, false) // the page shows the progress
   const holds = remove.error instanceof Problem && (remove.error.members.holds as Record<string, number> | undefined)
   const back = <Button component={Link} href="/tenants" variant="default">{t('common.back')}</Button>
   if (tenant.isPending) return <Loading />

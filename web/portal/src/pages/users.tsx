@@ -26,7 +26,7 @@ const All = () => {
     <Page title={t('users.title')} intro={t('users.intro')} actions={<Button onClick={() => setMaking(true)}>{t('users.new')}</Button>}>
       <Listing
         of={['users']}
-        ask={(page, signal) => call('get', '/admin/v1/users', { query: page, signal })} search={t('users.search')}
+        ask={(page, signal) => call('get', '/admin/v1/users', { query: { ...page, order: 'name' }, signal })} search={t('users.search')}
         rowKey={(u) => u.id}
         empty={t('users.empty')}
         columns={[
@@ -48,8 +48,8 @@ const unlocking = (id: string) => call('delete', '/admin/v1/users/{id}/lockout',
 /** Locked lists any accounts that are locked after too many wrong passwords. */
 const Locked = () => {
   const t = useText()
-  const list = useQuery({ queryKey: ['users', 'locked'], queryFn: ({ signal }) => call('get', '/admin/v1/users', { query: { locked: true, limit: 50 }, signal }), refetchInterval: 30_000 })
-  const unlock = useAct(unlocking, lists)
+  const list = useQuery({ queryKey: ['users', 'locked'], queryFn: ({ signal }) => call('get', '/admin/v1/users', { query: { locked: true, order: 'name', limit: 50 }, signal }), refetchInterval: 30_000 })
+  const unlock = useAct(unlocking, lists, undefined, 'users.unlocked')
   if (!list.data?.items.length) return null
   return (
     <Section title={t('users.locked')} intro={t('users.locked_help')}>
@@ -119,7 +119,7 @@ const One = ({ id }: { id: string }) => {
   const consents = useQuery({ queryKey: ['users', id, 'consents'], queryFn: ({ signal }) => call('get', '/admin/v1/users/{id}/consents', { path, signal }) })
   const factors = useQuery({ queryKey: ['users', id, 'credentials'], queryFn: ({ signal }) => call('get', '/admin/v1/users/{id}/credentials', { path, signal }) })
   const change = useAct(({ enabled, ...query }: { enabled: boolean } & ReturnType<typeof sure>) => call('patch', '/admin/v1/users/{id}', { path, query, body: { enabled } }), lists)
-  const unlock = useAct(() => unlocking(id), lists)
+  const unlock = useAct(() => unlocking(id), lists, undefined, 'users.unlocked')
   const reset = useAct(() => call('post', '/admin/v1/users/{id}/reset-link', { path }), lists, (r) => setLink(r.url))
   if (user.isPending) return <Loading />
   if (user.isError) return <Page title={id}><Failure error={user.error} /></Page>
@@ -138,7 +138,6 @@ const One = ({ id }: { id: string }) => {
           </Group>
           {u.locked_until && <Alert color="yellow" variant="light" role="status">{t('users.is_locked', { time: moment(t, u.locked_until) })}</Alert>}
           <Warnings of={u.warnings} />
-          {unlock.isSuccess && <Text size="sm" role="status">{t('users.unlocked')}</Text>}
           <Failure error={change.error ?? unlock.error ?? reset.error} />
           {sure(change.error).confirm_lockout && <Group><Button color="red" onClick={() => change.mutate({ enabled: false, ...sure(change.error) })}>{t('common.confirm_lockout')}</Button></Group>}
         </Stack>

@@ -4,10 +4,12 @@ import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { call } from '../api/client'
 import { useText } from '../text/text'
+import { MissingNames } from './missing'
+import { useRights } from './session'
 
 type List = 'roles' | 'groups' | 'scopes' | 'key-managers'
 
-/** NamesInput edits a list of names, with suggestions from a server-side search. */
+/** NamesInput edits a list of names, with suggestions from a server-side search. A missing role can be created in place. */
 export const NamesInput = ({ of, ...rest }: TagsInputProps & { of: List }) => {
   const [typed, setTyped] = useState('')
   const [search] = useDebouncedValue(typed.trim(), 200)
@@ -15,8 +17,14 @@ export const NamesInput = ({ of, ...rest }: TagsInputProps & { of: List }) => {
     queryKey: [of, 'names', search], placeholderData: keepPreviousData,
     queryFn: async ({ signal }) => (await call('get', `/admin/v1/${of}`, { query: { limit: 50, search: search || undefined }, signal })).items.map((x) => x.name),
   })
-  return <TagsInput data={found.data ?? []} searchValue={typed} onSearchChange={setTyped} {...rest} />
+  const input = <TagsInput data={found.data ?? []} searchValue={typed} onSearchChange={setTyped} {...rest} />
+  if (of !== 'roles') return input
+  const names = rest.value ?? []
+  return <div>{input}<MissingNames of="roles" names={names} replace={(name, by) => rest.onChange?.([...new Set(names.map((n) => (n === name ? by : n)))])} /></div>
 }
+
+/** RolesInput edits a list of roles on a page that is also open to users who may not list roles. */
+export const RolesInput = (props: TagsInputProps) => (useRights().admin ? <NamesInput of="roles" {...props} /> : <TagsInput {...props} />)
 
 type Choice = { value: string; label: string }
 
@@ -28,7 +36,7 @@ export const UserSelect = ({ now, ...rest }: SelectProps & { now?: Choice }) => 
   const search = rested === now?.label ? '' : rested
   const found = useQuery({
     queryKey: ['users', 'names', search], placeholderData: keepPreviousData,
-    queryFn: async ({ signal }) => (await call('get', '/admin/v1/users', { query: { limit: 50, search: search || undefined }, signal })).items.map((u) => ({ value: u.id, label: u.username })),
+    queryFn: async ({ signal }) => (await call('get', '/admin/v1/users', { query: { order: 'name', limit: 50, search: search || undefined }, signal })).items.map((u) => ({ value: u.id, label: u.username })),
   })
   const users = found.data ?? []
   const data = search || !now ? users : [now, ...users.filter((u) => u.value !== now.value)]

@@ -4,8 +4,10 @@ import { keepPreviousData, useInfiniteQuery, useMutation, useQueryClient } from 
 import { useEffect, useState, type ReactNode } from 'react'
 import { Link } from 'wouter'
 import { base, Problem } from '../api/client'
+import type { Key } from '../text/en'
 import { useText } from '../text/text'
 import { sure, useExplain } from './form'
+import { announce } from './notice'
 
 /** Page is the layout of every page: a single h1, an introduction and action buttons. */
 export const Page = ({ title, intro, actions, children }: { title: string; intro?: string; actions?: ReactNode; children: ReactNode }) => {
@@ -70,13 +72,16 @@ export type Asked = { cursor?: string; search?: string }
 // The server searches a long list in parts. The portal keeps requesting parts until it has this many rows.
 const enough = 20
 
-/** Listing shows a paginated list, or guidance if the list is empty. Setting `search` enables server-side search. */
-export const Listing = <T,>({ of, ask, columns, empty, rowKey, search }: { of: readonly unknown[]; ask: (page: Asked, signal: AbortSignal) => Promise<Items<T>>; columns: Column<T>[]; empty: ReactNode; rowKey: (row: T) => string; search?: string }) => {
+/**
+ * Listing shows a paginated list, or guidance if the list is empty. Setting `search` enables server-side search.
+ * `refresh` reloads the list at that interval, in milliseconds.
+ */
+export const Listing = <T,>({ of, ask, columns, empty, rowKey, search, refresh }: { of: readonly unknown[]; ask: (page: Asked, signal: AbortSignal) => Promise<Items<T>>; columns: Column<T>[]; empty: ReactNode; rowKey: (row: T) => string; search?: string; refresh?: number }) => {
   const t = useText()
   const [typed, setTyped] = useState('')
   const [wanted] = useDebouncedValue(typed.trim(), 250)
   const list = useInfiniteQuery({
-    queryKey: wanted ? [...of, 'search', wanted] : of, initialPageParam: undefined as string | undefined, placeholderData: keepPreviousData,
+    queryKey: wanted ? [...of, 'search', wanted] : of, initialPageParam: undefined as string | undefined, placeholderData: keepPreviousData, refetchInterval: refresh,
     queryFn: ({ pageParam, signal }) => ask({ cursor: pageParam, search: wanted || undefined }, signal), getNextPageParam: (last) => last.next_cursor || undefined,
   })
   const rows = list.data?.pages.flatMap((p) => p.items) ?? []
@@ -171,6 +176,12 @@ const here = () => {
   return at
 }
 
+/** closeDropdown closes the dropdown of the focused field, so that it hides no error. Mantine offers only Escape for that. */
+const closeDropdown = () => {
+  const at = document.activeElement
+  if (at instanceof HTMLInputElement && at.dataset.expanded) at.dispatchEvent(new KeyboardEvent('keydown', { key: 'Escape', bubbles: true }))
+}
+
 /**
  * stay restores the focus after an action, because busy buttons and re-rendered forms lose it. If the request was
  * rejected, stay focuses the invalid field.
@@ -181,6 +192,7 @@ const stay = (at: Element | null) => setTimeout(() => {
   const again = at.closest('[role=dialog]') ? opener?.isConnected && opener : [...document.querySelectorAll(at.tagName)].find((e) => e.textContent === at.textContent)
   const back = (at.isConnected ? wrong ?? at : again) || document.getElementById('content')
   if (back instanceof HTMLElement) back.focus()
+  setTimeout(closeDropdown) // the focus opens it
 }, 300) // long enough for a dialog to close
 
 /**
@@ -193,14 +205,22 @@ const useReturn = (opened = true) => useEffect(() => {
   return () => void stay(opener)
 }, [opened])
 
-/** useAct runs an action that changes server state, then refetches the queries named in `changes`. */
-export const useAct = <A, R>(act: (argument: A) => Promise<R>, changes: readonly string[], done?: (result: R, argument: A) => void) => {
+/**
+ * useAct runs an action, then refetches the queries named in `changes`. An action with changes is confirmed to the user
+ * with the text `said`.
+ */
+export const useAct = <A, R>(act: (argument: A) => Promise<R>, changes: readonly string[], done?: (result: R, argument: A) => void, said: Key | false = changes.length > 0 && 'common.saved') => {
   const client = useQueryClient()
   return useMutation({
     mutationFn: act,
-    onMutate: here,
+    onMutate: () => {
+      announce() // an earlier confirmation must not stand beside an error
+      return here()
+    },
+    onError: closeDropdown,
     onSettled: (_, __, ___, at) => void stay(at ?? null),
     onSuccess: async (result, argument) => {
+      if (said) announce(said)
       await (changes.includes('everything') ? client.invalidateQueries() : Promise.all(changes.map((name) => client.invalidateQueries({ queryKey: [name] }))))
       done?.(result, argument)
     },
@@ -221,7 +241,7 @@ export const Danger = ({ label, title, text, word, act, changes, done, subtle, f
     setOpen(false)
     setTyped('')
     done?.()
-  })
+  }, changes.length > 0 && (label === t('common.delete') ? 'common.deleted' : 'notice.done'))
   const again = sure(run.error, Boolean(force))
   return (
     <>
@@ -243,11 +263,11 @@ export const Danger = ({ label, title, text, word, act, changes, done, subtle, f
   )
 }
 
-/** Dialog shows a creation form in a modal window. */
+/** Dialog shows a creation form in a modal window. A click beside it does not close it, because the input would be lost. */
 export const Dialog = ({ title, opened, onClose, children }: { title: string; opened: boolean; onClose: () => void; children: ReactNode }) => {
   const t = useText()
   useReturn(opened)
-  return <Modal opened={opened} onClose={onClose} title={title} size="lg" closeButtonProps={{ 'aria-label': t('common.close') }}>{children}</Modal>
+  return <Modal opened={opened} onClose={onClose} title={title} size="lg" closeOnClickOutside={false} closeButtonProps={{ 'aria-label': t('common.close') }}>{children}</Modal>
 }
 
 /** Submit renders a form's error message and its submit button. */

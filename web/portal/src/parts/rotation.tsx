@@ -11,7 +11,7 @@ export const Rotation = ({ title, text, leaked, act, changes, subtle }: { title:
   const t = useText()
   const [open, setOpen] = useState(false)
   const [emergency, setEmergency] = useState(false)
-  const rotate = useAct(() => act(emergency), changes, () => setOpen(false))
+  const rotate = useAct(() => act(emergency), changes, () => setOpen(false), 'notice.done')
   const begin = () => {
     rotate.reset()
     setEmergency(false)

@@ -72,7 +72,7 @@ export const identity = {
   'issuers.workloads_help': 'A token that belongs to a client needs no client secret. Whoever has such a token can act as that client.',
   'issuers.client_id': 'Client that the tokens belong to',
   'issuers.client_mapping': 'Other clients, by claim',
-  'issuers.client_mapping_help': 'One per line: client: claim = value. Neighbouring lines of one client form a rule. The first matching rule counts.',
+  'issuers.client_mapping_help': 'One per line: client: claim = value. Lines that follow each other and name the same client form one rule. The first matching rule applies.',
   'issuers.exchange': 'Allow token exchange (RFC 8693)',
   'issuers.who': 'General',
   'issuers.kind.jwt': 'JWT',

@@ -1,0 +1,98 @@
+import { Alert, Anchor, Button, Group, SimpleGrid, Stack, Text, TextInput } from '@mantine/core'
+import { useState } from 'react'
+import { Link, useLocation, useSearch } from 'wouter'
+import { call } from '../api/client'
+import { entryPage, useEntry, type Entry } from '../parts/catalogue'
+import { useForm } from '../parts/form'
+import { Copyable, Dialog, Empty, Failure, Listing, Loading, Page, Rows, Section, Submit, useAct } from '../parts/parts'
+import { useRights } from '../parts/session'
+import { useText } from '../text/text'
+
+const mostScopes = 8 // in a row of the list
+
+/** Catalogue shows developers the APIs that they may use. ?api=orders shows one API, and &key starts getting a key for it. */
+const Catalogue = () => {
+  const asked = new URLSearchParams(useSearch())
+  const name = asked.get('api')
+  return name ? <One name={name} wantsKey={asked.has('key')} key={name} /> : <All />
+}
+export default Catalogue
+
+const All = () => {
+  const t = useText()
+  const { apis } = useRights()
+  const empty = <>{t(apis ? 'catalogue.empty_admin' : 'catalogue.empty')} <Anchor component={Link} href={apis ? '/apis/new' : '/applications'} underline="always">{t(apis ? 'apis.new' : 'overview.step.application')}</Anchor></>
+  return (
+    <Page title={t('catalogue.title')} intro={t('catalogue.intro')}>
+      <Listing of={['apis', 'catalogue', 'list']} ask={(page, signal) => call('get', '/devportal/v1/apis', { query: page, signal })} search={t('common.search_names')} rowKey={(a) => a.name} empty={empty} columns={[
+        { head: t('common.name'), cell: (a) => <Anchor component={Link} href={entryPage(a.name)}>{a.name}</Anchor> },
+        { head: t('cluster.version'), cell: (a) => a.version ?? '' },
+        { head: t('apis.context'), cell: (a) => (a.kind === 'mcp' ? `${t('mcp.server')}: ${a.audience?.[0]}` : (a.context ?? '')) },
+        { head: t('apis.scopes'), cell: (a) => a.scopes.slice(0, mostScopes).map((s) => s.name).join(', ') + (a.scopes.length > mostScopes ? ' …' : '') },
+      ]} />
+    </Page>
+  )
+}
+
+const One = ({ name, wantsKey }: { name: string; wantsKey: boolean }) => {
+  const t = useText()
+  const entry = useEntry(name)
+  const [asking, setAsking] = useState(wantsKey)
+  const back = <Button component={Link} href="/catalogue" variant="default">{t('common.back')}</Button>
+  if (entry.isPending) return <Loading />
+  const api = entry.data
+  if (!api) return <Page title={name} actions={back}>{entry.isError ? <Failure error={entry.error} /> : <Empty>{t('catalogue.unknown')}</Empty>}</Page>
+  const open = api.self_service && api.key_managers.length > 0
+  return (
+    <Page title={api.name} intro={api.version && `${t('cluster.version')} ${api.version}`} actions={<>{open && <Button onClick={() => setAsking(true)}>{t('catalogue.get_key')}</Button>}{back}</>}>
+      {!open && <Alert variant="light" role="note">{t('catalogue.closed')} <Anchor component={Link} href="/applications" size="sm" c="inherit" underline="always">{t('catalogue.your_applications')}</Anchor></Alert>}
+      {(api.context || api.audience) && (
+        <Section title={t('managers.about')} intro={api.audience && t('catalogue.audience_help')}>
+          <SimpleGrid cols={{ base: 1, md: 2 }}>
+            {api.context && <Copyable label={t('apis.context')} value={api.context} />}
+            {api.audience && <Copyable label={t('catalogue.audience')} value={api.audience[0]} />}
+          </SimpleGrid>
+        </Section>
+      )}
+      <Section title={t('apis.scopes')}>
+        {api.scopes.length === 0 ? <Text c="dimmed">{t('catalogue.no_scopes')}</Text> : (
+          <Rows rows={api.scopes} rowKey={(s) => s.name} columns={[
+            { head: t('common.name'), cell: (s) => s.name },
+            { head: t('common.description'), cell: (s) => (s.display_name || s.description) && <>{s.display_name}{s.description && <Text size="sm" c="dimmed">{s.description}</Text>}</> },
+            { head: t('catalogue.access'), cell: (s) => t(s.restricted ? 'catalogue.restricted' : 'catalogue.available') },
+          ]} />
+        )}
+      </Section>
+      {api.operations.length > 0 && (
+        <Section title={t('apis.resources')} intro={t(api.kind === 'mcp' ? 'catalogue.all_scopes' : 'catalogue.one_scope')}>
+          <Rows rows={api.operations} rowKey={(o) => `${o.method} ${o.target}`} columns={[
+            { head: t('apis.method'), cell: (o) => o.method },
+            { head: t(api.kind === 'mcp' ? 'common.name' : 'apis.path'), cell: (o) => o.target },
+            { head: t('apis.scopes'), cell: (o) => (o.public ? t('apis.public') : o.scopes.join(', ') || '–') },
+          ]} />
+        </Section>
+      )}
+      {asking && open && <NewApplication api={api} onClose={() => setAsking(false)} />}
+    </Page>
+  )
+}
+
+/** NewApplication creates an application whose tokens are for the API, and continues with its first key. */
+const NewApplication = ({ api, onClose }: { api: Entry; onClose: () => void }) => {
+  const t = useText()
+  const [, go] = useLocation()
+  const form = useForm({ name: '' })
+  const create = useAct(() => call('post', '/devportal/v1/applications', { body: { name: form.values.name, default_audience: api.audience?.[0] } }), ['applications'],
+    (a) => go(`/applications/${encodeURIComponent(a.id)}?${new URLSearchParams({ api: api.name })}`))
+  return (
+    <Dialog opened title={t('apps.new')} onClose={onClose}>
+      <form onSubmit={(e) => { e.preventDefault(); create.mutate(undefined, { onError: form.setProblem }) }}>
+        <Stack>
+          <TextInput label={t('common.name')} description={t('catalogue.application_help', { api: api.name })} required data-autofocus {...form.text('name')} />
+          <Group gap={6}><Text size="sm" c="dimmed">{t('catalogue.existing')}</Text><Anchor component={Link} href="/applications" size="sm">{t('catalogue.your_applications')}</Anchor></Group>
+          <Submit error={form.rest} busy={create.isPending} label={t('common.create')} />
+        </Stack>
+      </form>
+    </Dialog>
+  )
+}

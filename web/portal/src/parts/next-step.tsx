@@ -1,0 +1,24 @@
+import { Button, Group, Paper, Text } from '@mantine/core'
+import { useQuery } from '@tanstack/react-query'
+import { Link } from 'wouter'
+import { call } from '../api/client'
+import { useText } from '../text/text'
+import { useRights } from './session'
+
+/** NextStep says what usually comes after this page, and leads there. */
+export const NextStep = ({ text, label, to }: { text: string; label: string; to: string }) => (
+  <Paper p="md" bg="var(--mantine-color-teal-light)">
+    <Group justify="space-between">
+      <Text size="sm" style={{ flex: '1 1 16rem' }}>{text}</Text>
+      <Button component={Link} href={to} size="xs">{label}</Button>
+    </Group>
+  </Paper>
+)
+
+/** ConnectGatewayNext leads an operator to the first gateway. It shows nothing once a gateway is connected. */
+export const ConnectGatewayNext = () => {
+  const t = useText()
+  const { cluster } = useRights()
+  const gateways = useQuery({ queryKey: ['gateways', 'live'], enabled: cluster, queryFn: ({ signal }) => call('get', '/admin/v1/gateways', { signal }) })
+  return gateways.data?.items.some((g) => g.live) === false && <NextStep text={t('next.gateway')} label={t('overview.step.gateway')} to="/gateways?new" />
+}
