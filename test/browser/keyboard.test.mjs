@@ -14,7 +14,21 @@ const inStory = ['Users', 'Gateways', 'Key managers', 'Scopes and roles', 'APIs'
 const jobs = {
   async Overview(by, window) {
     await by.link(/^1\. /)
-    await heading(window, 'Users')
+    await heading(window, 'Add an API')
+  },
+  async 'API catalogue'(by, window) {
+    const name = own('birds')
+    await admin('POST', '/apis', { name, resources: [{ path: '/*', scopes: ['sing'] }] })
+    await window.reload()
+    await by.link(name)
+    await by.button('Get a key for this API')
+    await by.write({ Name: own('watcher') })
+    await by.button('Create')
+    await window.getByRole('dialog', { name: 'Get a key' }).waitFor()
+    await by.button('Get a key')
+    await window.getByText('This value is shown only once.').waitFor()
+    await by.button('Close')
+    await window.getByRole('heading', { name: 'Issuer and endpoints' }).waitFor()
   },
   async 'OAuth clients'(by, window) {
     await by.button('New client')

@@ -26,7 +26,7 @@ test('one form registers an MCP server and its scopes, and shows what to paste',
   await window.getByLabel('Scopes for every request').fill(`${name}:read`)
   await window.getByRole('button', { name: 'Add a rule for a tool' }).click()
   await window.getByLabel('Tool', { exact: true }).fill('delete_order')
-  await window.getByLabel('Further scopes').fill(`${name}:admin`)
+  await window.getByLabel('Additional scopes').fill(`${name}:admin`)
   await window.getByRole('button', { name: 'Connect', exact: true }).click()
   await heading(window, name)
   await window.getByText(`--upstream ${name}=http://127.0.0.1:3000`).waitFor()

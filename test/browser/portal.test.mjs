@@ -77,7 +77,7 @@ test('a new cluster: an admin token makes the first administrator, who signs in 
 
   const own = await byAccount(t, { username: name, password: 'correct horse battery staple' })
   await open(own, 'Users')
-  assert.equal(await own.getByRole('link', { name: 'Cluster' }).count(), 0) // the cluster is the operators'
+  await own.getByRole('link', { name: 'Cluster needs an admin token' }).waitFor() // the cluster is the operators'
 })
 
 test('a client is made, its secret is shown once and works, and turning it off is felt at once', async (t) => {
@@ -325,7 +325,7 @@ test('an application changes over to a new secret in peace, and the old one is e
     await window.getByRole('dialog').getByText('This value is shown only once.').waitFor()
     const both = await window.getByRole('dialog').locator('pre').allInnerTexts()
     await window.getByRole('dialog').getByRole('button', { name: 'Close' }).last().click()
-    return both.join(':')
+    return both.slice(0, 2).join(':')
   }
   const ask = async (key) => (await fetch(`${address}/oauth2/token`, { method: 'POST', headers: { authorization: `Basic ${btoa(key)}` }, body: new URLSearchParams({ grant_type: 'client_credentials' }) })).status
   const first = await shown()
@@ -563,7 +563,7 @@ test('administrators operate the cluster with their accounts, once an operator l
   assert.ok(await button(window).isChecked())
   await button(window).click({ force: true }) // it is meant
   await heading(window, 'Welcome')
-  await window.getByRole('link', { name: 'Cluster' }).waitFor({ state: 'detached' })
+  await window.getByRole('link', { name: 'Cluster needs an admin token' }).waitFor()
 })
 
 test('what a key manager was not told of is tried again or forgotten; one that is in use goes at the second press', async (t) => {
@@ -730,7 +730,7 @@ test('what the server says is German, too: a refusal, a live check, the chapters
   await open(window, 'Vertrauenswürdige Aussteller')
   await window.getByRole('link', { name: 'Einem Aussteller vertrauen' }).click()
   await window.getByLabel(/^Aussteller/).fill('https://partner.example')
-  await window.getByLabel('URL seiner Schlüssel').fill('https://partner.example/jwks')
+  await window.getByLabel('JWKS-URL').fill('https://partner.example/jwks')
   await window.getByLabel('Längste Lebensdauer seiner Tokens in Sekunden').fill('86401')
   await window.getByRole('button', { name: 'Speichern' }).click()
   await window.getByText('0 bis 86400 Sekunden').waitFor()

@@ -1,0 +1,113 @@
+// Every example beside a key or a client runs as it is copied, and prints a token.
+
+import assert from 'node:assert/strict'
+import { after, before, test } from 'node:test'
+import { address, admin, newClient, newUser, redirect, signIn } from '../lib/keyraft.mjs'
+import { heading, launch, quit, visit } from './browser.mjs'
+import { clipboard, copied, paste, tokensIn } from './terminal.mjs'
+
+const device = 'urn:ietf:params:oauth:grant-type:device_code'
+const exchange = 'urn:ietf:params:oauth:grant-type:token-exchange'
+const hostile = "it's$(false)`x`&${y}" // a valid scope, which a shell must not interpret
+
+let user
+before(async () => {
+  await launch()
+  user = await newUser()
+})
+after(quit)
+
+const post = async (path, body, headers) => {
+  const answer = await fetch(address + path, { method: 'POST', headers, body })
+  assert.ok(answer.ok, await answer.clone().text())
+  return answer.json()
+}
+const devportal = (path, body) => post(`/devportal/v1/applications${path}`, JSON.stringify(body), { authorization: `Bearer ${process.env.KEYRAFT_TOKEN}`, 'content-type': 'application/json' })
+
+async function open(t, page) {
+  const window = await visit(t, clipboard)
+  await window.goto(`${address}/portal${page}`)
+  await window.getByLabel('Admin token', { exact: true }).fill(process.env.KEYRAFT_TOKEN)
+  await window.getByRole('button', { name: 'Use an admin token' }).click()
+  return window
+}
+
+// copyAll copies the examples of a page: of every grant and tool, or of the tools in `only`.
+async function copyAll(window, only) {
+  const section = window.locator('section', { has: window.getByRole('heading', { name: 'Try it' }) })
+  await section.getByRole('tab').first().waitFor()
+  const grants = await section.locator('option').evaluateAll((all) => all.map((o) => o.value))
+  const examples = []
+  for (const grant of grants.length ? grants : ['']) {
+    if (grant) await section.getByLabel('Example for').selectOption(grant)
+    for (const tool of (await section.getByRole('tab').allInnerTexts()).filter((name) => only?.includes(name) ?? true)) {
+      await section.getByRole('tab', { name: tool }).dispatchEvent('click') // a real click waits for two frames
+      await section.getByRole('button', { name: `Copy: ${tool}` }).dispatchEvent('click')
+      const hints = await section.getByRole('tabpanel').innerText()
+      examples.push({ grant, tool, code: await copied(window), variables: /variables: (.*)/.exec(hints)?.[1].split(' ') ?? [], run: /then run: (?:npm install .* && )?(.*)/.exec(hints)?.[1] })
+    }
+  }
+  return examples
+}
+
+// runAll runs examples as their hints say. It sets only the variables that the hints name.
+const runAll = (t, examples, values) => Promise.all(examples.map(({ grant, tool, code, variables, run }) => t.test(`${grant} ${tool}`, async (t) => {
+  if (tool === 'k6' && process.env.KEYRAFT_REQUIRE !== 'all' && !(await paste(t, 'command -v k6').output)) return t.skip('no k6: run make bin/k6')
+  const env = {}
+  for (const name of variables) env[name] = await values[name]()
+  const program = run ? paste(t, run, { env, files: { [run.split(' ').at(-1)]: code } }) : paste(t, code, { env })
+  if (grant === 'authorization_code') program.type(await signIn((await program.prints(/(http\S+)\n/))[1], user))
+  if (grant === 'device_code') {
+    const [, userCode] = await program.prints(/(?:"user_code":"|enter the code )([A-Z-]+)["\n]/)
+    await signIn(`${address}/oauth2/device?user_code=${userCode}`, user)
+    program.type('')
+  }
+  const { scope } = tokensIn(await program.output)
+  if (grant === 'client_credentials' && tool !== 'k6') assert.deepEqual(scope.split(' ').sort(), [hostile, 'read'])
+})))
+
+test('a key has its issuer, its endpoints, and examples for each of its grants', { concurrency: 4 }, async (t) => {
+  const { id } = await devportal('', { name: `Examples ${Date.now()}` })
+  const key = await devportal(`/${id}/keys`, {
+    key_type: 'PRODUCTION', grant_types: ['client_credentials', 'authorization_code', 'refresh_token', 'password', device, exchange], redirect_uris: [redirect], scopes: ['openid', 'read', hostile],
+  })
+  const window = await open(t, `/applications/${id}/${key.id}`)
+  const addresses = window.locator('section', { has: window.getByRole('heading', { name: 'Issuer and endpoints' }) })
+  await addresses.waitFor()
+  const metadata = await (await fetch(`${address}/.well-known/openid-configuration`)).json()
+  const shown = await addresses.locator('pre').allInnerTexts()
+  for (const name of ['issuer', 'token_endpoint', 'authorization_endpoint', 'jwks_uri']) assert.ok(shown.includes(metadata[name]), name)
+
+  const examples = await copyAll(window)
+  assert.equal(examples.length, 23)
+  assert.doesNotMatch(examples.find((e) => e.tool === 'openid-client').code, /ClientSecret/, 'a key needs no setting in openid-client')
+  const login = () => post('/oauth2/token', new URLSearchParams({ grant_type: 'password', username: user.username, password: user.password, scope: 'read', client_id: key.consumer_key, client_secret: key.consumer_secret }))
+  await runAll(t, examples.sort((a, b) => (b.grant === 'device_code') - (a.grant === 'device_code')), { // a device waits five seconds
+    CLIENT_SECRET: () => key.consumer_secret, LOGIN_NAME: () => user.username, LOGIN_PASSWORD: () => user.password,
+    REFRESH_TOKEN: async () => (await login()).refresh_token, SUBJECT_TOKEN: async () => (await login()).access_token,
+  })
+})
+
+test('examples authenticate as the client is registered', { concurrency: 4 }, async (t) => {
+  const service = { grant_types: ['client_credentials'], redirect_uris: undefined, response_types: undefined, scope: 'read' }
+  const window = await open(t, '/clients')
+  await window.getByRole('button', { name: 'New client' }).click()
+  await window.getByRole('button', { name: 'Create' }).click()
+  await window.getByRole('button', { name: 'Copy: Get a token now' }).click()
+  tokensIn(await paste(t, await copied(window)).output)
+  const [id] = await window.getByRole('dialog').locator('pre').allInnerTexts()
+  assert.equal((await admin('GET', `/clients/${id}`)).client_secret_post_allowed, true) // the default of openid-client
+
+  for (const [members, only] of [
+    [{ ...service, token_endpoint_auth_method: 'client_secret_basic' }, ['openid-client']],
+    [{ ...service, token_endpoint_auth_method: 'client_secret_post' }, ['curl', 'JavaScript', 'openid-client', 'Python']],
+    [{ grant_types: ['authorization_code'], scope: 'openid', token_endpoint_auth_method: 'none' }],
+  ]) {
+    const client = await newClient({ ...members, client_name: members.token_endpoint_auth_method })
+    await window.goto(`${address}/portal/clients/${client.client_id}`)
+    await heading(window, client.client_name)
+    const examples = (await copyAll(window, only)).map((e) => ({ ...e, grant: client.client_secret ? client.client_name : 'authorization_code' }))
+    assert.equal(examples.length, only?.length ?? 3)
+    await runAll(t, examples, { CLIENT_SECRET: () => client.client_secret })
+  }
+})
