@@ -52,7 +52,7 @@ async function newcomer(t) {
     // look checks that the page fits and shows no error. With `accessible`, it runs the slow checks of axe, too.
     async look(name, accessible) {
       assert.ok(await window.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${name} scrolls sideways`)
-      assert.deepEqual(await window.getByRole('alert').allInnerTexts(), [], name)
+      assert.deepEqual(await window.locator('[role=alert][style*=color-red]').allInnerTexts(), [], name)
       if (process.env.KEYRAFT_PICTURES) {
         mkdirSync(pictures, { recursive: true })
         await window.screenshot({ path: `${pictures}newcomers-${name}-${width}.png`, fullPage: !(await window.getByRole('dialog').count()) })

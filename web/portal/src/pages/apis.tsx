@@ -123,6 +123,22 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
               <Switch label={t('common.enabled')} description={t('apis.enabled_help')} {...form.flag('enabled')} />
             </Stack>
           </Section>
+          <Section title={t('apis.resources')} intro={t('apis.resources_help')}>
+            <Stack>
+              {v.resources.map((r, i) => (
+                <Group key={i} align="flex-end" wrap="wrap">
+                  <NativeSelect label={t('apis.method')} data={['*', ...methods]} value={r.method} onChange={(e) => resource(i, { method: e.currentTarget.value })} />
+                  <TextInput label={t('apis.path')} placeholder="/{id}" required autoFocus={i === added && i > 0} value={r.path} onChange={(e) => resource(i, { path: e.currentTarget.value })} style={{ flex: 1, minWidth: 160 }} />
+                  <TextInput label={t('apis.scopes')} placeholder="orders:read" autoFocus={i === added && i === 0} disabled={r.public} value={r.public ? '' : r.scopes} onChange={(e) => resource(i, { scopes: e.currentTarget.value })} style={{ flex: 1, minWidth: 160 }} />
+                  <Checkbox label={t('apis.public')} checked={r.public} onChange={(e) => resource(i, { public: e.currentTarget.checked })} pb={8} />
+                  <ActionIcon variant="subtle" color="red" size="lg" aria-label={`${t('common.delete')}: ${r.method} ${r.path}`} onClick={() => form.set('resources', v.resources.filter((_, at) => at !== i))}>×</ActionIcon>
+                </Group>
+              ))}
+              <MissingNames of="scopes" names={scopes} replace={replaceScope} />
+              {form.errorOf('resources') && <Text c="red" size="sm" role="alert">{form.errorOf('resources')}</Text>}
+              <Group><Button variant="default" onClick={add}>{t('apis.add')}</Button></Group>
+            </Stack>
+          </Section>
           <Section title={t('apis.accepts')} intro={t('apis.accepts_help')}>
             <Stack>
               <Checkbox label={t('apis.all')} {...form.flag('all')} />
@@ -138,22 +154,6 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
             <Stack>
               <Switch label={t('api_keys.accept')} description={t('api_keys.accept_help')} {...form.flag('api_keys')} />
               {v.api_keys && <TextInput label={t('api_keys.header')} description={t('api_keys.header_help')} {...form.text('api_key_header')} />}
-            </Stack>
-          </Section>
-          <Section title={t('apis.resources')} intro={t('apis.resources_help')}>
-            <Stack>
-              {v.resources.map((r, i) => (
-                <Group key={i} align="flex-end" wrap="wrap">
-                  <NativeSelect label={t('apis.method')} data={['*', ...methods]} value={r.method} onChange={(e) => resource(i, { method: e.currentTarget.value })} />
-                  <TextInput label={t('apis.path')} placeholder="/{id}" required autoFocus={i === added && i > 0} value={r.path} onChange={(e) => resource(i, { path: e.currentTarget.value })} style={{ flex: 1, minWidth: 160 }} />
-                  <TextInput label={t('apis.scopes')} placeholder="orders:read" autoFocus={i === added && i === 0} disabled={r.public} value={r.public ? '' : r.scopes} onChange={(e) => resource(i, { scopes: e.currentTarget.value })} style={{ flex: 1, minWidth: 160 }} />
-                  <Checkbox label={t('apis.public')} checked={r.public} onChange={(e) => resource(i, { public: e.currentTarget.checked })} pb={8} />
-                  <ActionIcon variant="subtle" color="red" size="lg" aria-label={`${t('common.delete')}: ${r.method} ${r.path}`} onClick={() => form.set('resources', v.resources.filter((_, at) => at !== i))}>×</ActionIcon>
-                </Group>
-              ))}
-              <MissingNames of="scopes" names={scopes} replace={replaceScope} />
-              {form.errorOf('resources') && <Text c="red" size="sm" role="alert">{form.errorOf('resources')}</Text>}
-              <Group><Button variant="default" onClick={add}>{t('apis.add')}</Button></Group>
             </Stack>
           </Section>
           <Submit error={form.rest} busy={save.isPending} label={confirmed ? t('missing.save_anyway') : undefined} />
