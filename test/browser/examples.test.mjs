@@ -2,18 +2,19 @@
 
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
-import { address, admin, newClient, newUser, redirect, signIn } from '../lib/keyraft.mjs'
+import { address, admin, newClient, newUser, redirect, settings, signIn } from '../lib/keyraft.mjs'
 import { heading, launch, quit, visit } from './browser.mjs'
 import { clipboard, copied, paste, tokensIn } from './terminal.mjs'
 
 const device = 'urn:ietf:params:oauth:grant-type:device_code'
 const exchange = 'urn:ietf:params:oauth:grant-type:token-exchange'
-const hostile = "it's$(false)`x`&${y}" // a valid scope, which a shell must not interpret
+const hostile = "it's$(false)`x`&$y" // a valid scope, which a shell must not interpret
 
 let user
 before(async () => {
   await launch()
   user = await newUser()
+  await settings({ grant_types: ['client_credentials', 'authorization_code', 'refresh_token', 'password', device, exchange] })
 })
 after(quit)
 

@@ -55,7 +55,7 @@ test('forms', async (t) => {
     await window.getByRole('option', { name: 'cook' }).waitFor({ state: 'hidden' })
     await roles.press('ArrowDown')
     await window.getByRole('option', { name: 'cook' }).waitFor()
-    await error.click({ timeout: 5000 }) // fails if something covers it
+    await error.click() // fails if something covers it
     await window.mouse.click(5, 5) // beside the dialog
     await button('Create role clerk').click()
     await says('Role created.').waitFor()

@@ -121,7 +121,7 @@ test(`an administrator gets from an empty cluster to a revoked token that a gate
   await ada.look('gateway-command')
   await ada.button('Close')
   await window.getByRole('dialog').waitFor({ state: 'detached' })
-  await window.getByText('connected', { exact: true }).waitFor()
+  await window.getByRole('row').filter({ hasText: 'edge' }).getByText('connected', { exact: true }).waitFor()
   const request = await ada.copy('Test request')
   const askGateway = () => paste(t, request, { env: { TOKEN: token }, files: { '.curlrc': `connect-to = 127.0.0.1:9768:${listen}\n` } }).output
   assert.match(await askGateway(), /^HTTP\/1.1 204/)

@@ -59,7 +59,7 @@ async function becomes(ask, want) {
 let pictured = 0
 // picture saves two screenshots if KEYRAFT_PICTURES is set. They are slow, and nothing checks them.
 const picture = async (window, name) => {
-  if (!process.env.KEYRAFT_PICTURES) return
+  if (!process.env.KEYRAFT_PICTURES) return window.setViewportSize({ width: 1280, height: 900 })
   mkdirSync(pictures, { recursive: true })
   const number = String(++pictured).padStart(2, '0')
   for (const [width, colorScheme] of [[1280, 'light'], [360, 'dark']]) {

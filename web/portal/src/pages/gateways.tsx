@@ -1,4 +1,4 @@
-import { Button, NativeSelect, Stack, TextInput } from '@mantine/core'
+import { Button, NativeSelect, Stack, Text, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { useSearch } from 'wouter'
@@ -24,7 +24,7 @@ const Gateways = () => {
   return (
     <Page title={t('gateways.title')} intro={t('gateways.intro')} actions={<Button onClick={() => setMaking(true)}>{t('gateways.new')}</Button>}>
       <Listing of={['gateways']} refresh={3000} ask={(page, signal) => call('get', '/admin/v1/gateways', { query: page, signal })} rowKey={(g) => `${g.id} ${g.instance}`} empty={t('gateways.empty')} columns={[
-        { head: t('common.name'), cell: (g) => g.instance || g.name || g.id },
+        { head: t('common.name'), cell: (g) => <>{g.name || g.id}{g.instance !== g.name && <Text size="xs" c="dimmed">{g.instance}</Text>}</> },
         { head: t('common.status'), cell: (g) => <State on={g.live} yes={t('gateways.connected')} no={t('gateways.disconnected')} /> },
         { head: t('gateways.head'), end: true, cell: (g) => count(t, g.head) },
         { head: t('gateways.age'), end: true, cell: (g) => (g.instance ? span(t, g.head_age_ms) : '–') },

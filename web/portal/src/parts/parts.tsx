@@ -144,9 +144,9 @@ export const Copyable = ({ value, label, block }: { value: string; label: string
   const t = useText()
   return (
     <Box>
-      <Group justify="space-between" mb={4}>
+      <Group justify="space-between" wrap="nowrap" mb={4}>
         <Text size="sm" fw={500}>{label}</Text>
-        <CopyButton value={value}>{({ copied, copy }) => <Button size="compact-xs" variant="subtle" onClick={copy} aria-label={`${t('common.copy')}: ${label}`}>{copied ? t('common.copied') : t('common.copy')}</Button>}</CopyButton>
+        <CopyButton value={value}>{({ copied, copy }) => <Button size="compact-xs" variant="subtle" flex="none" onClick={copy} aria-label={`${t('common.copy')}: ${label}`}>{copied ? t('common.copied') : t('common.copy')}</Button>}</CopyButton>
       </Group>
       <Code block={block ?? true} tabIndex={0} style={{ overflowWrap: 'anywhere', whiteSpace: 'pre-wrap' }}>{value}</Code>
     </Box>
