@@ -50,7 +50,7 @@ export const Examples = ({ server, client }: { server: Server; client: Client })
             <Stack gap="xs">
               {example.variables.length > 0 && <Text size="sm">{t('examples.variables')} <Code>{example.variables.join(' ')}</Code></Text>}
               {snippet.run && <Text size="sm">{t('examples.run', { file: snippet.run.split(' ').at(-1)! })} <Code>{snippet.run}</Code></Text>}
-              <Copyable label={snippet.tool} value={snippet.code} />
+              <Copyable key={snippet.code} label={snippet.tool} value={snippet.code} />
             </Stack>
           </Tabs.Panel>
         </Tabs>

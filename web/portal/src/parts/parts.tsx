@@ -146,7 +146,7 @@ export const Copyable = ({ value, label, block }: { value: string; label: string
     <Box>
       <Group justify="space-between" wrap="nowrap" mb={4}>
         <Text size="sm" fw={500}>{label}</Text>
-        <CopyButton value={value}>{({ copied, copy }) => <Button size="compact-xs" variant="subtle" flex="none" onClick={copy} aria-label={`${t('common.copy')}: ${label}`}>{copied ? t('common.copied') : t('common.copy')}</Button>}</CopyButton>
+        <CopyButton value={value}>{({ copied, copy }) => <Button size="compact-xs" variant="subtle" flex="none" onClick={copy} aria-label={`${t(copied ? 'common.copied' : 'common.copy')}: ${label}`}>{copied ? t('common.copied') : t('common.copy')}</Button>}</CopyButton>
       </Group>
       <Code block={block ?? true} tabIndex={0} style={{ overflowWrap: 'anywhere', whiteSpace: 'pre-wrap' }}>{value}</Code>
     </Box>
