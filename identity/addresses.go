@@ -92,17 +92,9 @@ func findBuiltinByName(v *state.View, tenant, name string) (*state.User, error) 
 	return v.UserByName(tenant, key)
 }
 
-// findBuiltinByLogin is findByLogin for a tenant without directories.
-func findBuiltinByLogin(v *state.View, tenant, login string) (*state.User, error) {
-	user, err := findBuiltinByName(v, tenant, login)
-	if errors.Is(err, state.ErrNotFound) {
-		return findByAddress(v, tenant, login)
-	}
-	return user, err
-}
-
 // findByLogin returns the user for the text that somebody typed at login. A name wins over an address, so
-// that nobody can take over a name by verifying an address.
+// that nobody can take over a name by verifying an address. The lockout and the password check must both use
+// it. Otherwise guesses at one user's password would count for another user.
 func findByLogin(v *state.View, tenant, login string) (*state.User, error) {
 	user, err := findByName(v, tenant, login)
 	if errors.Is(err, state.ErrNotFound) {

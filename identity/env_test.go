@@ -35,8 +35,14 @@ type testEnv struct {
 
 func newTestEnv(t testing.TB) *testEnv {
 	t.Helper()
+	return newTestEnvAtLevel(t, command.Level)
+}
+
+// newTestEnvAtLevel is newTestEnv for a cluster with the given feature level.
+func newTestEnvAtLevel(t testing.TB, level uint32) *testEnv {
+	t.Helper()
 	w := &testEnv{t: t}
-	w.Node = testnode.New(t, testnode.Options{Before: func(c command.Command) error {
+	w.Node = testnode.New(t, testnode.Options{FeatureLevel: level, Before: func(c command.Command) error {
 		w.mu.Lock()
 		w.proposed = append(w.proposed, c)
 		w.mu.Unlock()

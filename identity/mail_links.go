@@ -53,9 +53,11 @@ type mailLink struct {
 }
 
 // linkState returns a hash of the facts that a link depends on. Using a link changes one of them, so each link
-// works once. A new password, a new address and the end of all logins change them too.
+// works once. A new password, a new address and the end of all logins change them too. The time of creation
+// tells a deleted user from a new import with the same ID.
 func linkState(v *state.View, user *state.User) []byte {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %t %d %d", user.GetPassword(), user.GetEmail(), user.GetEmailVerified(), user.GetLinkVersion(), v.SessionsAfter(user)))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %t %d %d %d",
+		user.GetPassword(), user.GetEmail(), user.GetEmailVerified(), user.GetLinkVersion(), v.SessionsAfter(user), user.GetCreatedAt()))
 	return sum[:16]
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -45,6 +46,11 @@ func TestWEB15MailLinksEnd(t *testing.T) {
 		},
 		"withdrawn": func(u *state.User) { require.NoError(t, r.RevokeLink(t.Context(), w.view(), tenant, u.GetId())) },
 		"deleted":   func(u *state.User) { require.NoError(t, w.users.Delete(t.Context(), w.view(), tenant, u.GetId(), 0)) },
+		"deleted-and-imported": func(u *state.User) {
+			require.NoError(t, w.users.Delete(t.Context(), w.view(), tenant, u.GetId(), 0))
+			w.AdvanceClock(time.Second)
+			w.MustPropose(t, &command.PutUser{User: u})
+		},
 	} {
 		user, err := w.users.Create(t.Context(), tenant, &identity.Profile{Username: name, PasswordHash: importedHash, Email: "a@example.com", EmailVerified: true})
 		require.NoError(t, err)
@@ -114,6 +120,18 @@ func TestWEB18SignInByAddress(t *testing.T) {
 	if ids, err := w.view().UsersByAddress(tenant, "kim@example.com", 9); err != nil || len(ids) != 0 {
 		t.Errorf("the index still has %v: %v", ids, err)
 	}
+}
+
+// TestWEB18AddressIsAnOldDirectoryName checks an address that is also the name of a user in a disabled directory.
+// Failures count for that user, so the address would give more guesses at its owner's password.
+func TestWEB18AddressIsAnOldDirectoryName(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	w.changeProfile(w.mustCreateUser("kim"), func(p *identity.Profile) { p.Email, p.EmailVerified = "kim@example.com", true })
+	w.MustPropose(t, &command.PutUserStore{Store: &state.UserStore{Tenant: tenant, Name: "corp", Id: "s1", Type: "ldap", Disabled: true}})
+	w.assertLoginSucceeds("kim@example.com", testPassword, "")
+	w.MustPropose(t, &command.PutUser{User: &state.User{Tenant: tenant, Id: "u1", Username: "corp/kim@example.com", Key: "corp/kim@example.com", Store: "s1"}})
+	w.assertLoginFails("kim@example.com", testPassword, "")
 }
 
 func TestLogoutTicketsExpire(t *testing.T) {

@@ -47,7 +47,7 @@ func domainOf(v *state.View, tenant, username string) (*state.UserStore, string)
 // storesFor returns the user stores to search, in order, and username without its domain. If username
 // includes a domain, only that domain's store is returned. Otherwise the built-in store comes first.
 func (u *Users) storesFor(v *state.View, tenant, username string) ([]store, string) {
-	alone := []store{builtin{u, tenant, findBuiltinByLogin}}
+	alone := []store{builtin{u, tenant, findByLogin}}
 	if u.cfg.Directories == nil {
 		return alone, username
 	}
@@ -64,7 +64,7 @@ func (u *Users) storesFor(v *state.View, tenant, username string) ([]store, stri
 		return alone, username
 	}
 	if FoldAddress(username) != "" { // last, so that an address never hides a name in a directory
-		out = append(out, builtin{u, tenant, findByAddress})
+		out = append(out, builtin{u, tenant, findByLogin})
 	}
 	return out, username
 }
@@ -182,7 +182,7 @@ func verifyInStores(ctx context.Context, v *state.View, stores []store, name, pa
 type builtin struct {
 	*Users
 	tenant string
-	find   func(v *state.View, tenant, name string) (*state.User, error) // by name, by address, or by both
+	find   func(v *state.View, tenant, name string) (*state.User, error) // findBuiltinByName or findByLogin
 }
 
 func (builtin) isBuiltin() bool                   { return true }

@@ -1,0 +1,74 @@
+package identity_test
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/internal/require"
+)
+
+// TestUserChangesBeforeMailLevel checks that ordinary changes set no field that an older node lacks (ADR 100).
+func TestUserChangesBeforeMailLevel(t *testing.T) {
+	t.Parallel()
+	w := newTestEnvAtLevel(t, identity.MailLevel-1)
+	r := w.newResets()
+	kim := w.mustCreateWithHash("kim", importedHash)
+	w.changeProfile(kim, func(p *identity.Profile) { p.Email, p.EmailVerified = "kim@example.com", true })
+	require.NoError(t, r.RevokeLink(t.Context(), w.view(), tenant, kim.GetId()))
+	token := w.mustCreateResetToken(r, kim.GetId())
+	_, err := r.ResetPassword(t.Context(), w.view(), tenant, token, testPassword)
+	require.NoError(t, err)
+	for _, c := range w.proposed {
+		if put, ok := c.(*command.PutUser); ok && (put.GetUser().GetEmailKey() != "" || put.GetUser().GetLinkVersion() != 0) {
+			t.Errorf("a change has a field of the next level: %v", put)
+		}
+	}
+}
+
+// TestOldAddressesAreIndexed checks that an address from before an upgrade signs in, also after the restore of
+// an old backup.
+func TestOldAddressesAreIndexed(t *testing.T) {
+	t.Parallel()
+	w := newTestEnvAtLevel(t, identity.MailLevel-1)
+	kim, bob := w.mustCreateWithHash("kim", importedHash), w.mustCreateWithHash("bob", importedHash)
+	w.changeProfile(kim, func(p *identity.Profile) { p.Email, p.EmailVerified = "Kim@example.com", true })
+	backup := w.Backup(t)
+	var indexer identity.AddressIndexer
+	expectIndexed := func(when string, want bool) {
+		t.Helper()
+		for range 2 {
+			require.NoError(t, indexer.Run(t.Context(), w.users))
+		}
+		if got, _ := w.users.FindByName(w.view(), tenant, "kim@example.com"); (got.GetId() == kim.GetId()) != want {
+			t.Errorf("%s: the address belongs to %q", when, got.GetUsername())
+		}
+	}
+	expectIndexed("during the upgrade", false)
+	w.MustPropose(t, &command.SetFeatureLevel{Level: identity.MailLevel})
+	expectIndexed("after the upgrade", true)
+	if w.mustGetUser(bob.GetId()).GetGeneration() != bob.GetGeneration() {
+		t.Error("a user without an address was changed")
+	}
+	if w.mustGetUser(kim.GetId()).GetSessionsAfter() != 0 {
+		t.Error("the user was signed out")
+	}
+	w.Restore(t, backup)
+	expectIndexed("after a restore", true)
+}
+
+// TestPBKDF2WithSHA1NeedsItsLevel checks that no user gets a hash that an older node cannot verify.
+func TestPBKDF2WithSHA1NeedsItsLevel(t *testing.T) {
+	t.Parallel()
+	const hash = "$pbkdf2-sha1$i=1000$MDEyMzQ1Njc4OWFiY2RlZg$MDEyMzQ1Njc4OWFiY2RlZg"
+	w := newTestEnvAtLevel(t, 2)
+	_, err := w.users.Create(t.Context(), tenant, &identity.Profile{Username: "kim", PasswordHash: hash})
+	var field *identity.FieldError
+	if !errors.As(err, &field) || field.Field != "password_hash" {
+		t.Errorf("during the upgrade: %v, want password_hash named", err)
+	}
+	w.mustCreateWithHash("bob", oldSlow)
+	w.MustPropose(t, &command.SetFeatureLevel{Level: 3})
+	w.mustCreateWithHash("kim", hash)
+}
