@@ -8,6 +8,7 @@ import (
 	"github.com/keyraft/keyraft/cluster/member"
 	"github.com/keyraft/keyraft/fsm"
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/require"
 )
 
@@ -29,4 +30,21 @@ func TestNoCommandBeforeEveryNodeKnowsIt(t *testing.T) {
 			t.Errorf("%T: %v", c, err)
 		}
 	}
+}
+
+// TestU1CommandsOfLevel3Wait checks that the kinds and fields of level 3 never reach a node of level 2.
+func TestU1CommandsOfLevel3Wait(t *testing.T) {
+	t.Parallel()
+	for _, c := range []command.Command{
+		&command.PutOwnership{},
+		&command.DeleteOwnership{},
+		&command.PutUser{User: &state.User{EmailKey: "a@example.com"}},
+		&command.PutUser{User: &state.User{LinkVersion: 1}},
+		&command.PutTenant{Tenant: &state.Tenant{Settings: &state.TenantSettings{DisableForgotPassword: true}}},
+	} {
+		if checkCommandLevel(c, 2) == nil || checkCommandLevel(c, 3) != nil {
+			t.Errorf("%T %v does not need exactly level 3", c, c)
+		}
+	}
+	require.NoError(t, checkCommandLevel(&command.PutUser{User: &state.User{Email: "a@example.com", EmailVerified: true}}, 2))
 }

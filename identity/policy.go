@@ -179,9 +179,15 @@ func (u *Users) applyPassword(ctx context.Context, v *state.View, tenant string,
 	if err != nil {
 		return false, fieldErrorf("password_hash", "must be a PHC string of argon2id, pbkdf2-sha1, pbkdf2-sha256, pbkdf2-sha512, sha256 or sha512 with a salt of 8 to 64 bytes; for other hashes, give the user a new password")
 	}
+	if strings.HasPrefix(p.PasswordHash, "$pbkdf2-sha1$") && v.Counters().Level < pbkdf2SHA1Level {
+		return false, fieldErrorf("password_hash", "a member of this cluster still runs an older version, which does not know this value; finish the upgrade first")
+	}
 	u.setHash(row, p.PasswordHash)
 	return true, nil
 }
+
+// pbkdf2SHA1Level is the feature level from which all nodes verify password hashes of PBKDF2 with SHA-1.
+const pbkdf2SHA1Level = 3
 
 func errDirectoryManaged(field string) error {
 	return fieldErrorf(field, "it is managed by the user's directory; change it there")
