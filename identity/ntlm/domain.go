@@ -10,7 +10,6 @@ import (
 	"io"
 	"os/exec"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/keyraft/keyraft/internal/fairshare"
@@ -111,8 +110,7 @@ func (d *Domain) run(ctx context.Context, tenant, question string) (map[string]s
 	cmd.Stdin = strings.NewReader(question)
 	cmd.Stdout = &limited{&output}
 	cmd.Stderr = &limited{&stderr}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) } // also kills its children
+	killChildrenOnCancel(cmd)
 	cmd.WaitDelay = time.Second
 	err = cmd.Run()
 	members := map[string]string{}
