@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 
 	"github.com/keyraft/keyraft/cluster"
 )
@@ -12,6 +13,15 @@ import (
 // RunNode starts it again in this process, so that it rejoins without a supervisor (ADR 73). The API and the
 // operations port keep their addresses.
 func RunNode(ctx context.Context, cfg Config) error {
+	if runtime.GOOS == "windows" { // Windows cannot sync a folder, so a power failure could lose a vote
+		return errors.New("a node does not run on Windows; run it on Linux or macOS, or in WSL. The gateway and all other commands work here")
+	}
+	if err := cfg.chooseFirstStart(ctx); err != nil {
+		if ctx.Err() != nil {
+			return nil // stopped while it waited for its peers
+		}
+		return err
+	}
 	for {
 		s, err := New(ctx, cfg)
 		if err != nil {

@@ -94,6 +94,7 @@ func (c Config) Validate() error {
 	}
 	c.validateIssuer(k)
 	c.validateStart(k)
+	c.validatePeers(k)
 	c.validateAddresses(k)
 	k.checkTLS(TLS{c.TLS.CertFile, c.TLS.KeyFile})
 	c.validateProxy(k)

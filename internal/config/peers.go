@@ -1,0 +1,27 @@
+package config
+
+import "fmt"
+
+// IsFirstPeer reports whether this node is the first of its peers. Only that node may create the cluster.
+func (c Config) IsFirstPeer() bool { return len(c.Peers) > 0 && c.Peers[0] == c.APIAdvertise }
+
+// validatePeers checks the settings of nodes that form a cluster by themselves.
+func (c Config) validatePeers(k *checker) {
+	if len(c.Peers) == 0 {
+		return
+	}
+	for i, peer := range c.Peers {
+		if host, err := splitAddr(peer); err != nil || isUnspecified(host) {
+			k.addError("peers", fmt.Sprintf("item %d, %q, is not the host:port of a node", i+1, truncateLine(peer)), "write each node's api_advertise_addr, such as node1.example.com:9443")
+		}
+	}
+	if c.Bootstrap || c.Join != "" || c.Dev {
+		k.addError("peers", "is set together with bootstrap, join or dev", "remove those, because the peers decide which node creates the cluster")
+	}
+	if c.AdminTokenFile == "" {
+		k.addError("admin_token_file", "is missing although peers is set", "give every node a file with the same admin token", "peers")
+	}
+	if c.NonVoter && c.IsFirstPeer() {
+		k.addError("non_voter", "is on at the first peer", "the first node of a cluster must be a voter: put another node first", "peers")
+	}
+}
