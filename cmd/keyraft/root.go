@@ -38,6 +38,7 @@ and --cacert, or KEYRAFT_ADDR, KEYRAFT_TOKEN and KEYRAFT_CACERT.`,
 		newCrossAppRuleCommand(io, dial),
 		newBenchCommand(io),
 		newConfigCommand(io),
+		newManPagesCommand(io),
 		newVersionCommand(io),
 	)
 	root.InitDefaultHelpCmd()
