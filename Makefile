@@ -144,7 +144,29 @@ translations: ## list missing and stale translations
 
 release-check: ## fail if a translation is missing or stale; run it before a release
 	$(GO) run ./cmd/translations -strict
-	KEYRAFT_RELEASE=1 $(GO) test -run '^TestOpenAPI$$' ./...
+	KEYRAFT_RELEASE=1 $(GO) test -run '^TestOpenAPI$$' ./server/apitest
+
+# cosign's private key: a file outside the repository, or a KMS address. COSIGN_PASSWORD holds its password.
+RELEASE_KEY ?=
+# Builds only some platforms, such as PLATFORMS=linux/amd64.
+PLATFORMS ?=
+RELEASE_TOOLS ?= $(CURDIR)/build/release-tools
+WITH_TOOLS = PATH="$(RELEASE_TOOLS)/bin:$$PATH" CGO_ENABLED=0
+
+.PHONY: release release-tools release-test install-test
+release: release-check ## build binaries, packages, image, chart, SBOMs and signed checksums from the tag at HEAD into dist/
+	cd packaging && CGO_ENABLED=0 $(GO) build -o ../bin/release .
+	$(WITH_TOOLS) bin/release -key "$(RELEASE_KEY)" -platforms "$(PLATFORMS)"
+
+release-tools: ## install the programs of packaging/tools.yaml into build/release-tools (needs micromamba)
+	@command -v micromamba >/dev/null || { echo "install micromamba, or put the programs of packaging/tools.yaml on your PATH"; exit 2; }
+	micromamba create --yes --quiet --prefix "$(RELEASE_TOOLS)" --file packaging/tools.yaml
+
+release-test: ## build a release for this machine, and run its packages, image and chart (Linux, root; see docs/releasing.md)
+	cd packaging && $(WITH_TOOLS) $(GO) test -count=1 -timeout 40m -v -skip '^TestGoInstall$$' .
+
+install-test: ## try "go install …/cmd/keyraft@latest" from a local module proxy
+	cd packaging && CGO_ENABLED=0 $(GO) test -count=1 -timeout 40m -run '^TestGoInstall$$' .
 
 clean: ## remove the build output
-	rm -rf bin build
+	rm -rf bin build dist

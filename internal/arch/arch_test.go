@@ -100,8 +100,9 @@ var allowedImports = map[string][]string{
 	"internal/signers/wire":   {},
 	"internal/signers/native": {"internal/signers/wire"},
 	"internal/testsigner":     {},
-	// A separate module built on third-party code.
+	// Separate modules built on third-party code.
 	"internal/bench/peers/zitadel": {},
+	"packaging":                    {},
 	"internal/bench/gobench":       {}, // for test files only
 	"test":                         {}, // for test files only, as is the module below it
 	"test/neighbours":              {},

@@ -1,0 +1,117 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/santhosh-tekuri/jsonschema/v6"
+	"go.yaml.in/yaml/v3"
+)
+
+// kubernetesModule has the OpenAPI schema of the oldest Kubernetes that the chart supports.
+const kubernetesModule = "k8s.io/kubernetes@v1.30.0"
+
+// render returns the chart's manifests for the release "login" in the namespace "auth".
+func render(chart string, args ...string) (string, error) {
+	return try(append([]string{"helm", "template", "login", chart, "--namespace", "auth", "--kube-version", "1.30.0",
+		"--set", "issuer=https://login.example.com,existingSecret=keys"}, args...)...)
+}
+
+// decodeAll decodes each YAML document of manifests.
+func decodeAll[T any](t *testing.T, manifests string) (objects []T) {
+	t.Helper()
+	for decoder := yaml.NewDecoder(strings.NewReader(manifests)); ; {
+		var object T
+		err := decoder.Decode(&object)
+		if errors.Is(err, io.EOF) {
+			return objects
+		}
+		check(t, err)
+		objects = append(objects, object)
+	}
+}
+
+// loadKubernetesSchema returns Kubernetes' own schema, changed so that it also refuses unknown fields.
+func loadKubernetesSchema(t *testing.T) *jsonschema.Compiler {
+	t.Helper()
+	var module struct{ Dir string }
+	check(t, json.Unmarshal([]byte(run(t, "go", "-C", t.TempDir(), "mod", "download", "-json", kubernetesModule)), &module))
+	var api struct{ Definitions map[string]any }
+	check(t, json.Unmarshal([]byte(readFile(t, module.Dir+"/api/openapi-spec/swagger.json")), &api))
+	for name, value := range api.Definitions {
+		definition := value.(map[string]any)
+		if definition["properties"] != nil {
+			definition["additionalProperties"] = false
+		}
+		if strings.HasSuffix(name, ".IntOrString") || strings.HasSuffix(name, ".Quantity") {
+			definition["type"] = []any{"string", "number"}
+		}
+	}
+	compiler := jsonschema.NewCompiler()
+	compiler.DefaultDraft(jsonschema.Draft4)
+	check(t, compiler.AddResource("kubernetes.json", map[string]any{"definitions": api.Definitions}))
+	return compiler
+}
+
+// TestChart renders the chart with few and with all values, and validates each object.
+func TestChart(t *testing.T) {
+	needPrograms(t, "helm")
+	const chart = "helm/keyraft"
+	schemas := loadKubernetesSchema(t)
+	validate := func(object map[string]any) error {
+		version := strings.NewReplacer("networking.k8s.io", "networking", "/", ".").Replace(object["apiVersion"].(string))
+		if version == "v1" {
+			version = "core.v1"
+		}
+		schema, err := schemas.Compile(fmt.Sprintf("kubernetes.json#/definitions/io.k8s.api.%s.%s", version, object["kind"]))
+		check(t, err)
+		return schema.Validate(object)
+	}
+	if validate(map[string]any{"apiVersion": "apps/v1", "kind": "StatefulSet", "spce": 1}) == nil {
+		t.Error("the schema accepts an unknown field")
+	}
+	run(t, "helm", "lint", "--strict", chart, "--values", "testdata/all-values.yaml")
+	mustRender := func(args ...string) string {
+		t.Helper()
+		manifests, err := render(chart, args...)
+		check(t, err)
+		for _, object := range decodeAll[map[string]any](t, manifests) {
+			if err := validate(object); err != nil {
+				t.Errorf("%s with %v: %v", object["kind"], args, err)
+			}
+		}
+		return manifests
+	}
+	plain := mustRender()
+	wantText(t, plain, "kind: PodDisruptionBudget", "maxUnavailable: 1", "clusterIP: None", "publishNotReadyAddresses: true",
+		"podManagementPolicy: Parallel", "sleep: { seconds: 5 }", "terminationGracePeriodSeconds: 30", "enableServiceLinks: false")
+	wantText(t, mustRender("--values", "testdata/all-values.yaml"), "kind: Ingress", "kind: NetworkPolicy", `host: "login.example.com"`,
+		"example.com/keyraft@sha256:", "request_client_cert: true", "key_file: /etc/keyraft/tls/tls.key", "priorityClassName: high")
+
+	podTemplate := func(manifests string) string {
+		_, template, _ := strings.Cut(manifests, "\n  template:")
+		return template
+	}
+	if podTemplate(mustRender("--set", "replicas=5")) != podTemplate(plain) {
+		t.Error("adding nodes restarts the existing pods")
+	}
+	if podTemplate(mustRender("--set", "config.log_level=debug")) == podTemplate(plain) {
+		t.Error("a changed setting does not restart the pods")
+	}
+	for value, want := range map[string]string{
+		"issuer=":               "set issuer to",
+		"issuer=example.com":    "issuer",
+		"existingSecret=":       "set existingSecret to",
+		"replica=5":             "replica",
+		"replicas=0":            "replicas",
+		"config.bootstrap=true": "remove config.bootstrap",
+	} {
+		if _, err := render(chart, "--set", value); err == nil || !strings.Contains(strings.SplitN(err.Error(), "\n", 2)[1], want) {
+			t.Errorf("--set %s: got %v, want an error with %q", value, err, want)
+		}
+	}
+}

@@ -1,0 +1,95 @@
+# The guide is docs/install.md in Keyraft's repository.
+
+# Required. The URL at which clients reach Keyraft, such as https://login.example.com.
+issuer: ""
+
+# Required. The name of a Secret with two keys:
+#   admin-token  The cluster's first admin token. A new pod uses it to get a join token.
+#   seal-key     The sealing key. Keep a copy: a backup is useless without it.
+# The chart does not generate these, because a second rendering would replace them.
+existingSecret: ""
+
+# Number of nodes. All of them vote. Three survive one failure, and five survive two.
+replicas: 3
+
+image:
+  repository: ghcr.io/keyraft/keyraft
+  tag: "" # the default is the chart's appVersion
+  digest: "" # sha256:..., used instead of the tag
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# Further settings of docs/configuration.md, such as "proxy: {trusted: [10.0.0.0/8]}".
+# The chart sets the addresses, the data folder and the files of the Secrets itself.
+config:
+  log_format: json
+
+tls:
+  # The name of a Secret of type kubernetes.io/tls. Without it, the API uses plain HTTP.
+  existingSecret: ""
+
+service:
+  type: ClusterIP
+  port: null # the default is 443 with TLS, and 80 without
+  annotations: {}
+
+ingress:
+  enabled: false # serves the host of the issuer
+  className: ""
+  annotations: {}
+  tlsSecret: ""
+
+networkPolicy:
+  enabled: false # lets only Keyraft's own pods reach the ports between nodes
+  # Who may reach the metrics, as NetworkPolicy peers. This port also serves pprof.
+  opsFrom: []
+
+persistence:
+  size: 10Gi
+  storageClass: "" # must be block storage; a node refuses a network file system
+
+drain:
+  # A stopping pod keeps serving this long, until the proxies have stopped sending requests to it.
+  delaySeconds: 5
+  # Then it has this long to finish its requests and to transfer leadership.
+  timeoutSeconds: 15
+
+podDisruptionBudget:
+  enabled: true # lets Kubernetes evict one pod at a time
+
+# "required" puts each pod on another machine. "preferred" also works with fewer machines than pods.
+antiAffinity: preferred
+
+# Set no CPU limit: throttling can cause elections.
+resources:
+  requests:
+    cpu: 250m
+    memory: 256Mi
+
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
+
+clusterDomain: cluster.local
+fullnameOverride: ""
+serviceAccountName: ""
+priorityClassName: ""
+podAnnotations: {}
+podLabels: {}
+nodeSelector: {}
+tolerations: []
+affinity: {} # replaces antiAffinity
+topologySpreadConstraints: []
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []

@@ -1,0 +1,241 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// manifest has the fields of a ConfigMap and a StatefulSet that the test acts on.
+type manifest struct {
+	Kind     string
+	Metadata struct{ Name, Namespace string }
+	Data     map[string]string
+	Spec     struct {
+		ServiceName string `yaml:"serviceName"`
+		Template    struct {
+			Spec struct {
+				SecurityContext struct {
+					User  int `yaml:"runAsUser"`
+					Group int `yaml:"fsGroup"`
+				} `yaml:"securityContext"`
+				Containers []container
+				Volumes    []volume
+			}
+		}
+	}
+}
+
+type container struct {
+	Args []string
+	Env  []struct {
+		Name, Value string
+		From        struct {
+			Field struct {
+				Path string `yaml:"fieldPath"`
+			} `yaml:"fieldRef"`
+			Secret struct{ Name, Key string } `yaml:"secretKeyRef"`
+		} `yaml:"valueFrom"`
+	}
+	Ports []struct {
+		Name   string
+		Number int `yaml:"containerPort"`
+	}
+	Mounts []struct {
+		Name string
+		Path string `yaml:"mountPath"`
+	} `yaml:"volumeMounts"`
+	Startup   probe `yaml:"startupProbe"`
+	Liveness  probe `yaml:"livenessProbe"`
+	Readiness probe `yaml:"readinessProbe"`
+}
+
+type probe struct {
+	Get struct{ Path, Port string } `yaml:"httpGet"`
+}
+
+type volume struct {
+	Name      string
+	ConfigMap struct{ Name string } `yaml:"configMap"`
+	Secret    struct {
+		Name string      `yaml:"secretName"`
+		Mode os.FileMode `yaml:"defaultMode"`
+	}
+}
+
+// kubelet runs the pods of a rendered chart as Kubernetes would: with the image's files as their root, and with
+// the chart's user, arguments, variables, volumes and DNS names. Each pod has its own network namespace.
+type kubelet struct {
+	t        *testing.T
+	networks []string
+	roots    []string                     // the root folder of each pod
+	files    map[string]map[string]string // the keys of each Secret and ConfigMap
+	image    string                       // a tar archive with the image's files
+	command  []string                     // the image's entry point
+	set      manifest
+}
+
+// apply loads a release's image and chart, like "helm upgrade --install". It restarts no pod.
+func (k *kubelet) apply(d dist) {
+	t := k.t
+	dir := t.TempDir()
+	run(t, "tar", "-xf", d.path("oci.tar"), "-C", dir)
+	registry := start(t, "crane", "registry", "serve", "--address", "127.0.0.1:0")
+	defer registry.stop()
+	registry.awaitOutput(t, "serving on port")
+	name := "127.0.0.1:" + regexp.MustCompile(`serving on port (\d+)`).FindStringSubmatch(readFile(t, registry.log))[1] + "/keyraft:" + d.version
+	run(t, "crane", "push", dir, name)
+	k.image = filepath.Join(t.TempDir(), "files.tar")
+	run(t, "crane", "export", "--platform", "linux/"+runtime.GOARCH, name, k.image)
+	var image struct {
+		Config struct {
+			Entrypoint []string
+			User       string
+		}
+	}
+	check(t, json.Unmarshal([]byte(run(t, "crane", "config", "--platform", "linux/"+runtime.GOARCH, name)), &image))
+	k.command = image.Config.Entrypoint
+	wantText(t, image.Config.User, "65532")
+
+	manifests, err := render(filepath.Join(d.dir, "keyraft-"+d.version+".tgz"), "--set", "tls.existingSecret=certificate,config.storage.ballast=0")
+	check(t, err)
+	wantText(t, manifests, "/keyraft:"+d.version+`"`)
+	for _, m := range decodeAll[manifest](t, manifests) {
+		switch m.Kind {
+		case "ConfigMap":
+			k.files[m.Metadata.Name] = m.Data
+		case "StatefulSet":
+			k.set = m
+		}
+	}
+}
+
+func (k *kubelet) podName(i int) string { return fmt.Sprint(k.set.Metadata.Name, "-", i) }
+
+// startPod starts pod i. Its data volume keeps what an earlier pod has written.
+func (k *kubelet) startPod(i int) *process {
+	t, root, spec := k.t, k.roots[i], k.set.Spec.Template.Spec
+	check(t, os.Chmod(root, 0o755))
+	run(t, "tar", "--numeric-owner", "-xf", k.image, "-C", root)
+	hosts := "127.0.0.1 login.example.com\n"
+	for pod := range k.roots {
+		hosts += fmt.Sprintf("10.0.0.%d %s.%s.%s.svc.cluster.local\n", pod+1, k.podName(pod), k.set.Spec.ServiceName, k.set.Metadata.Namespace)
+	}
+	putFile(t, root+"/etc/hosts", hosts)
+	for _, mount := range spec.Containers[0].Mounts {
+		at := slices.IndexFunc(spec.Volumes, func(v volume) bool { return v.Name == mount.Name })
+		if at < 0 { // the claim
+			continue
+		}
+		v := spec.Volumes[at]
+		for key, text := range k.files[v.ConfigMap.Name+v.Secret.Name] {
+			path := filepath.Join(root, mount.Path, key)
+			putFile(t, path, text)
+			if v.Secret.Name != "" {
+				check(t, errors.Join(os.Chown(path, 0, spec.SecurityContext.Group), os.Chmod(path, v.Secret.Mode)))
+			}
+		}
+	}
+	fields := map[string]string{"metadata.name": k.podName(i), "status.podIP": fmt.Sprint("10.0.0.", i+1)}
+	var env, references []string
+	for _, e := range spec.Containers[0].Env {
+		value := strings.NewReplacer(references...).Replace(e.Value) + fields[e.From.Field.Path] + k.files[e.From.Secret.Name][e.From.Secret.Key]
+		references = append(references, "$("+e.Name+")", value)
+		env = append(env, e.Name+"="+value)
+	}
+	return start(t, k.commandIn(i, env, spec.Containers[0].Args)...)
+}
+
+// commandIn returns the command line that runs the image's program in pod i.
+func (k *kubelet) commandIn(i int, env, args []string) []string {
+	user := k.set.Spec.Template.Spec.SecurityContext
+	chroot := []string{"/usr/sbin/chroot", fmt.Sprintf("--userspec=%d:%d", user.User, user.Group), k.roots[i]}
+	return slices.Concat([]string{"nsenter", "--net=/run/netns/" + k.networks[i], "env", "-i"}, env, chroot, k.command, args)
+}
+
+// exec runs a keyraft command in pod i, like "kubectl exec".
+func (k *kubelet) exec(i int, args string) (string, error) {
+	env := []string{"KEYRAFT_ADDR=https://login.example.com:9443", "KEYRAFT_CACERT=/etc/keyraft/tls/tls.crt", "KEYRAFT_TOKEN=" + k.files["keys"]["admin-token"]}
+	return try(k.commandIn(i, env, strings.Fields(args))...)
+}
+
+// awaitProbes waits until all probes of pod i succeed.
+func (k *kubelet) awaitProbes(i int) {
+	c := k.set.Spec.Template.Spec.Containers[0]
+	ports := map[string]int{}
+	for _, port := range c.Ports {
+		ports[port.Name] = port.Number
+	}
+	for _, p := range []probe{c.Startup, c.Liveness, c.Readiness} {
+		eventually(k.t, func() error {
+			_, err := try("nsenter", "--net=/run/netns/"+k.networks[i], "curl", "-fsS", "--noproxy", "*", fmt.Sprintf("http://10.0.0.%d:%d%s", i+1, ports[p.Get.Port], p.Get.Path))
+			return err
+		})
+	}
+}
+
+func (k *kubelet) awaitVoters(version string) {
+	k.t.Helper()
+	eventually(k.t, func() error {
+		list, err := k.exec(0, "operator members --output json")
+		return errors.Join(err, checkVoters(list, 3, version))
+	})
+}
+
+// testPods installs the chart, upgrades it, and replaces the disk of the first pod.
+func testPods(t *testing.T, older, newer dist) {
+	need(t, os.Geteuid() == 0, "root")
+	needPrograms(t, "ip", "openssl", "curl")
+	certificate := newCertificate(t, "login.example.com") // like a public certificate, it names no pod
+	k := &kubelet{t: t, networks: newNetwork(t, "pod", 3), roots: []string{t.TempDir(), t.TempDir(), t.TempDir()}, files: map[string]map[string]string{
+		"keys":        {"admin-token": run(t, "openssl", "rand", "-hex", "32"), "seal-key": run(t, "openssl", "rand", "-base64", "32")},
+		"certificate": {"tls.crt": readFile(t, certificate+"/tls.crt"), "tls.key": readFile(t, certificate+"/tls.key")},
+	}}
+	k.apply(older)
+	pods := []*process{k.startPod(0), k.startPod(1), k.startPod(2)}
+	k.awaitVoters(older.version)
+	if programs := run(t, "find", k.roots[0], "-type", "f", "-perm", "/111", "-printf", "%P\n"); programs != "usr/bin/keyraft\n" {
+		t.Errorf("the image has these programs: %s", programs)
+	}
+	wantText(t, readFile(t, k.roots[0]+"/etc/ssl/certs/ca-certificates.crt"), "BEGIN CERTIFICATE")
+	_, err := k.exec(1, "client create --id orders --name Orders --scope read --secret-out /tmp/orders.secret")
+	check(t, err)
+
+	k.apply(newer)
+	for i, pod := range slices.Backward(pods) {
+		if code := pod.stop(); code != 0 {
+			t.Errorf("pod %d has stopped with exit code %d", i, code)
+		}
+		pods[i] = k.startPod(i)
+		k.awaitProbes(i)
+	}
+	k.awaitVoters(newer.version)
+
+	// The first pod loses its disk while the others are down. It must not create a second cluster.
+	for _, pod := range pods {
+		pod.stop()
+	}
+	check(t, os.RemoveAll(k.roots[0]+"/var/lib/keyraft"))
+	pods[0] = k.startPod(0)
+	pods[0].awaitOutput(t, "waits for its peers")
+	k.startPod(1)
+	k.startPod(2)
+	pods[0].awaitOutput(t, "remove that member first")
+	eventually(t, func() error {
+		_, err := k.exec(1, "operator remove --yes "+k.podName(0))
+		return err
+	})
+	pods[0].stop()
+	k.startPod(0)
+	k.awaitVoters(newer.version)
+	token, err := k.exec(1, "token issue --client-id orders --client-secret-file /tmp/orders.secret")
+	check(t, err)
+	wantText(t, token, "eyJ")
+}
