@@ -71,7 +71,8 @@ func (r *release) buildPackages() error {
 		return err
 	}
 	// A snapshot needs no Git remote and publishes nothing. readTag has done goreleaser's checks of the tag.
-	if _, err := r.run("goreleaser", "release", "--snapshot", "--timeout", "2h", "--config", config); err != nil {
+	// Parallel builds would put the binaries into an archive in the order in which they finish.
+	if _, err := r.run("goreleaser", "release", "--snapshot", "--parallelism", "1", "--timeout", "2h", "--config", config); err != nil {
 		return err
 	}
 	list, err := os.ReadFile(workDir + "/goreleaser/artifacts.json")
