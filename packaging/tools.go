@@ -28,6 +28,7 @@ func checkTools() error {
 		switch {
 		case err != nil:
 			missing = append(missing, fmt.Errorf("%s is missing; run 'make release-tools', or get version %s from %s", tool.program, want, tool.home))
+		case strings.Contains(string(got), "v0.0.0-"): // conda-forge's goreleaser does not know its version
 		case !strings.Contains(string(got), want):
 			fmt.Fprintf(os.Stderr, "warning: %s is not version %s, so others may fail to reproduce this release\n", tool.program, want)
 		}

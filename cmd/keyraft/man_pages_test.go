@@ -36,7 +36,7 @@ func TestManPages(t *testing.T) {
 		})
 		page := unescape.Replace(string(raw))
 		for word := range strings.FieldsSeq(help) {
-			if len(word) > 2 && !strings.Contains(page, word) { // shorter words may be the marks of a list
+			if strings.Trim(word, "#-") != "" && !strings.Contains(page, word) { // marks of headings and lists become formatting
 				t.Errorf("%s lacks %q", name, word)
 			}
 		}
