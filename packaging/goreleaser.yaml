@@ -1,5 +1,6 @@
 # Binaries, archives and Linux packages. Use "make release", which prepares build/release/extra and sets the
 # variables. Every file has a fixed owner, mode and time, so that two builds give the same bytes.
+# The time comes from variables, because goreleaser ignores the commit if the repository has no remote.
 version: 2
 project_name: keyraft
 dist: build/release/goreleaser
@@ -14,14 +15,14 @@ builds:
     targets: [linux_amd64, linux_arm64, darwin_amd64, darwin_arm64, windows_amd64]
     flags: [-trimpath, -buildvcs=false]
     ldflags: ["-s -w -X main.buildVersion=v{{ .Version }}"]
-    mod_timestamp: "{{ .CommitTimestamp }}"
+    mod_timestamp: "{{ .Env.SOURCE_DATE_EPOCH }}"
   - id: keyraft-signer
     main: ./cmd/keyraft-signer
     binary: keyraft-signer
     targets: [linux_amd64, linux_arm64, darwin_amd64, darwin_arm64]
     flags: [-trimpath, -buildvcs=false]
     ldflags: [-s -w]
-    mod_timestamp: "{{ .CommitTimestamp }}"
+    mod_timestamp: "{{ .Env.SOURCE_DATE_EPOCH }}"
 
 archives:
   - name_template: "keyraft_{{ .Version }}_{{ .Os }}_{{ .Arch }}"
@@ -29,10 +30,10 @@ archives:
     formats: [tar.gz]
     format_overrides:
       - { goos: windows, formats: [zip] }
-    builds_info: { owner: root, group: root, mode: 0755, mtime: "{{ .CommitDate }}" }
+    builds_info: { owner: root, group: root, mode: 0755, mtime: "{{ .Env.RELEASE_DATE }}" }
     files:
       - src: README.md
-        info: &text { owner: root, group: root, mode: 0644, mtime: "{{ .CommitDate }}" }
+        info: &text { owner: root, group: root, mode: 0644, mtime: "{{ .Env.RELEASE_DATE }}" }
       - { src: LICENSE*, info: *text }
       - { src: build/release/extra/completions/*, dst: completions, info: *text }
       - { src: build/release/extra/man/*, dst: man/man1, info: *text }
@@ -48,7 +49,7 @@ nfpms:
       later. This package has the node, the gateway and the command line.
     section: net
     priority: optional
-    mtime: "{{ .CommitDate }}"
+    mtime: "{{ .Env.RELEASE_DATE }}"
     umask: 0o022
     recommends: [ca-certificates]
     deb:
@@ -64,18 +65,18 @@ nfpms:
       preremove: packaging/linux/preremove.sh
       postremove: packaging/linux/postremove.sh
     contents:
-      - { dst: /etc/keyraft, type: dir, file_info: { mode: 0755, mtime: "{{ .CommitDate }}" } }
+      - { dst: /etc/keyraft, type: dir, file_info: { mode: 0755, mtime: "{{ .Env.RELEASE_DATE }}" } }
       - src: packaging/linux/keyraft.yaml
         dst: /etc/keyraft/keyraft.yaml
         type: config|noreplace
-        file_info: { mode: 0640, group: keyraft, mtime: "{{ .CommitDate }}" }
+        file_info: { mode: 0640, group: keyraft, mtime: "{{ .Env.RELEASE_DATE }}" }
       - src: packaging/linux/gateway.yaml
         dst: /etc/keyraft/gateway.yaml
         type: config|noreplace
-        file_info: { mode: 0640, group: keyraft-gateway, mtime: "{{ .CommitDate }}" }
+        file_info: { mode: 0640, group: keyraft-gateway, mtime: "{{ .Env.RELEASE_DATE }}" }
       - src: packaging/linux/*.service
         dst: /usr/lib/systemd/system/
-        file_info: &file { mode: 0644, mtime: "{{ .CommitDate }}" }
+        file_info: &file { mode: 0644, mtime: "{{ .Env.RELEASE_DATE }}" }
       - { src: build/release/extra/man/*, dst: /usr/share/man/man1/, file_info: *file }
       - { src: build/release/extra/completions/keyraft.bash, dst: /usr/share/bash-completion/completions/keyraft, file_info: *file }
       - { src: build/release/extra/completions/keyraft.fish, dst: /usr/share/fish/vendor_completions.d/keyraft.fish, file_info: *file }

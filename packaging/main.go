@@ -125,7 +125,7 @@ func (r *release) run(program string, args ...string) (string, error) {
 		"CGO_ENABLED=0", "GOFLAGS=-trimpath -buildvcs=false", "GOWORK=off", "GOAMD64=v1", "GOARM64=v8.0",
 		"GOOS="+runtime.GOOS, "GOARCH="+runtime.GOARCH, "TZ=UTC",
 		"SOURCE_DATE_EPOCH="+strconv.FormatInt(r.date.Unix(), 10), "RELEASE_VERSION="+r.version,
-		"SYFT_CHECK_FOR_APP_UPDATE=false")
+		"RELEASE_DATE="+r.date.Format(time.RFC3339), "SYFT_CHECK_FOR_APP_UPDATE=false")
 	cmd.Stdout = &stdout
 	cmd.Stderr = &stderr
 	if err := cmd.Run(); err != nil {
