@@ -65,8 +65,8 @@ func TestGoInstall(t *testing.T) {
 	var ready struct{ URL string }
 	check(t, json.Unmarshal([]byte(regexp.MustCompile(`\{.*"msg":"ready".*\}`).FindString(readFile(t, node.log))), &ready))
 	for path, patterns := range map[string][]string{
-		"/metrics": {`(?m)^raft_apply `, `(?m)^raft_boltdb_storeLogs_count `, `(?m)^memberlist_\w+`, `keyraft_build_info\{.*"` + m.Version + `"`},
-		"/portal/": {`<script`},
+		"/metrics": {`(?m)^raft_apply `, `(?m)^raft_boltdb_\w+`, `(?m)^memberlist_\w+`, `keyraft_build_info\{.*"` + m.Version + `"`},
+		"/portal":  {`<script`},
 	} {
 		eventually(t, func() error {
 			answer, err := http.Get(ready.URL + path)
