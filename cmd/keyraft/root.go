@@ -39,6 +39,7 @@ and --cacert, or KEYRAFT_ADDR, KEYRAFT_TOKEN and KEYRAFT_CACERT.`,
 		newApplyCommand(io, dial), newExportCommand(io, dial),
 		newBenchCommand(io),
 		newConfigCommand(io),
+		newManPagesCommand(io),
 		newVersionCommand(io),
 	)
 	root.InitDefaultHelpCmd()
