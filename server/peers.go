@@ -19,8 +19,11 @@ import (
 )
 
 const (
-	// emptyNodeHeader marks the answers of a node that has no data and waits for its peers.
+	// emptyNodeHeader marks the answers of a node that has no data and waits for its peers. Its value is that
+	// node's api_advertise_addr.
 	emptyNodeHeader = "X-Keyraft-Empty-Node"
+	// firstPeerHeader names the first of that node's peers.
+	firstPeerHeader = "X-Keyraft-First-Peer"
 	// peerPollInterval is the pause between two rounds of questions to the peers.
 	peerPollInterval = 500 * time.Millisecond
 )
@@ -74,17 +77,17 @@ func (c *Config) askPeers(ctx context.Context, peers peerClient) error {
 			continue
 		}
 		empty, err := peers.checkReady(ctx, peer)
-		if empty {
-			continue
+		if empty != nil {
+			err = c.checkEmptyPeer(peer, empty)
+		} else if err == nil {
+			if err = c.planJoin(ctx, peers, peer); err == nil {
+				c.log.Info("this node joins the cluster of a peer", "peer", peer)
+				return nil
+			}
 		}
-		if err == nil {
-			err = c.planJoin(ctx, peers, peer)
+		if err != nil {
+			obstacles = append(obstacles, fmt.Errorf("%s: %w", peer, err))
 		}
-		if err == nil {
-			c.log.Info("this node joins the cluster of a peer", "peer", peer)
-			return nil
-		}
-		obstacles = append(obstacles, fmt.Errorf("%s: %w", peer, err))
 	}
 	if len(obstacles) > 0 {
 		return errors.Join(obstacles...)
@@ -94,6 +97,24 @@ func (c *Config) askPeers(ctx context.Context, peers peerClient) error {
 	}
 	c.log.Info("no peer has data, so this node creates the cluster")
 	c.Bootstrap = true
+	return nil
+}
+
+// emptyPeer is what a node without data says about itself.
+type emptyPeer struct {
+	addr      string // its api_advertise_addr
+	firstPeer string
+}
+
+// checkEmptyPeer returns an error if trusting the answer could create a second cluster. An old DNS record can
+// lead to another node, which says nothing about the peer's data. And two nodes must not both be the first.
+func (c *Config) checkEmptyPeer(peer string, answer *emptyPeer) error {
+	if answer.addr != peer {
+		return fmt.Errorf("a node with the api_advertise_addr %.300q answers there; wait for DNS, or write that address in peers", answer.addr)
+	}
+	if answer.firstPeer != c.Peers[0] {
+		return fmt.Errorf("its peers begin with %.300q, not with %q; give every node the same list", answer.firstPeer, c.Peers[0])
+	}
 	return nil
 }
 
@@ -136,10 +157,12 @@ func (c *Config) announceEmptyNode(ownTLS *tls.Config) (stop func(), err error) 
 	if ownTLS != nil {
 		l = tls.NewListener(l, ownTLS)
 	}
+	addr, firstPeer := c.APIAdvertise, c.Peers[0]
 	srv := &http.Server{
 		ReadTimeout: findTimeout, MaxHeaderBytes: 16 << 10, ErrorLog: slog.NewLogLogger(c.log.Handler(), slog.LevelDebug),
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set(emptyNodeHeader, "true")
+			w.Header().Set(emptyNodeHeader, addr)
+			w.Header().Set(firstPeerHeader, firstPeer)
 			w.Header().Set("Retry-After", "1")
 			http.Error(w, "this node has no data and waits for its peers", http.StatusServiceUnavailable)
 		}),
@@ -168,21 +191,25 @@ func newPeerClient(ownTLS *tls.Config) peerClient {
 	return peerClient{scheme: "https://", ownTLS: ownTLS}
 }
 
-// checkReady returns no error if the peer is a ready member of a cluster. empty is true if the peer has no data.
-func (p peerClient) checkReady(ctx context.Context, peer string) (empty bool, err error) {
+// checkReady returns no error if the peer is a ready member of a cluster. If the peer has no data, it returns the
+// peer's answer together with the error.
+func (p peerClient) checkReady(ctx context.Context, peer string) (*emptyPeer, error) {
 	q, err := http.NewRequestWithContext(ctx, http.MethodGet, p.scheme+peer+"/readyz", nil)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	a, err := p.send(q)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	defer func() { _ = a.Body.Close() }()
-	if a.StatusCode != http.StatusOK {
-		return a.Header.Get(emptyNodeHeader) == "true", errors.New("it is not ready")
+	if addr := a.Header.Get(emptyNodeHeader); addr != "" {
+		return &emptyPeer{addr: addr, firstPeer: a.Header.Get(firstPeerHeader)}, errors.New("it has no data")
 	}
-	return false, nil
+	if a.StatusCode != http.StatusOK {
+		return nil, errors.New("it is not ready")
+	}
+	return nil, nil
 }
 
 // createJoinToken asks the peer's admin API for a single-use join token.

@@ -32,17 +32,18 @@ func newPeerConfig(t *testing.T, self string, peers ...string) *Config {
 // other peer has said that it has no data. "make release-test" runs whole clusters with this setting.
 func TestPeersCreateOnlyOneCluster(t *testing.T) {
 	t.Parallel()
-	const self, silent = "self.invalid:1", "127.0.0.1:1"
+	const self, silent = "127.0.0.1:2", "127.0.0.1:1"
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	empty := l.Addr().String()
-	waiting := newPeerConfig(t, empty, silent, empty)
+	waiting := newPeerConfig(t, empty, self, empty)
 	waiting.Hooks.Listen = func(string) (net.Listener, error) { return l, nil }
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- waiting.chooseFirstStart(ctx) }()
 	notReady := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }))
 	defer notReady.Close()
+	alias := strings.Replace(empty, "127.0.0.1", "localhost", 1)
 
 	for _, tt := range []struct {
 		name    string
@@ -53,6 +54,7 @@ func TestPeersCreateOnlyOneCluster(t *testing.T) {
 		{"the first of empty peers", []string{self, empty}, true},
 		{"the second of empty peers", []string{empty, self}, false},
 		{"a node that is not listed", []string{empty}, false},
+		{"a peer's name leads to another empty node", []string{self, empty, alias}, false},
 		{"a peer is silent", []string{self, empty, silent}, false},
 		{"a peer has data but no quorum", []string{self, empty, notReady.Listener.Addr().String()}, false},
 	} {
@@ -60,6 +62,10 @@ func TestPeersCreateOnlyOneCluster(t *testing.T) {
 		if err := c.askPeers(t.Context(), newPeerClient(nil)); c.Bootstrap != tt.creates || (err == nil) != tt.creates {
 			t.Errorf("%s: bootstrap is %t, error %v", tt.name, c.Bootstrap, err)
 		}
+	}
+	rival := newPeerConfig(t, silent, silent, empty)
+	if err := rival.askPeers(t.Context(), newPeerClient(nil)); err == nil || !strings.Contains(err.Error(), "the same list") || rival.Bootstrap {
+		t.Errorf("two nodes disagree about the first peer: bootstrap is %t, error %v", rival.Bootstrap, err)
 	}
 	cancel()
 	if err := <-ended; !errors.Is(err, context.Canceled) || waiting.Bootstrap {

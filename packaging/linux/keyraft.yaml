@@ -1,5 +1,6 @@
 # Settings of keyraft.service. "keyraft config example" prints all settings, and "man keyraft-server" the flags.
 # After a change, run: systemctl restart keyraft
+# To send mail, add the section smtp. The user keyraft must be able to read every file that a setting names.
 
 data_dir: /var/lib/keyraft
 ops_addr: 127.0.0.1:9767
@@ -12,7 +13,8 @@ admin_token_file: /var/lib/keyraft/admin.token
 #join: https://node1.example.com:9443
 #join_token_file: /etc/keyraft/join.token
 
-# Without the settings below, the node is reachable only from this machine, at http://127.0.0.1:9763.
+# Without the settings below, the first node is reachable only from this machine, at http://127.0.0.1:9763.
+# A joining node then listens on the IP address by which it reaches the cluster.
 #node_id: node1
 #issuer: https://login.example.com
 #api_addr: 0.0.0.0:9443

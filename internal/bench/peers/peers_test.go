@@ -75,20 +75,20 @@ func TestAPeerWhoseProgramIsMissingSaysWhich(t *testing.T) {
 }
 
 // TestPeersServeWhatTheySay installs and starts the real peers, so it runs only
-// on demand: KEYRAFT_PEERS=1 for those that install in seconds, KEYRAFT_PEERS=all
+// on demand: KEYRAFT_BENCH_PEERS=1 for those that install in seconds, KEYRAFT_BENCH_PEERS=all
 // for Keycloak too (170 MB, and minutes to build and start).
 func TestPeersServeWhatTheySay(t *testing.T) {
-	wanted := os.Getenv("KEYRAFT_PEERS")
+	wanted := os.Getenv("KEYRAFT_BENCH_PEERS")
 	if wanted == "" {
 		// It downloads, so it is asked for by name, whatever KEYRAFT_REQUIRE says; .ci/run
 		// asks for it.
-		t.Skip("set KEYRAFT_PEERS=1 (or all) to install and start the peers")
+		t.Skip("set KEYRAFT_BENCH_PEERS=1 (or all) to install and start the peers")
 	}
 	for _, p := range peers.All() {
 		t.Run(p.Name, func(t *testing.T) {
 			if p.Name == "keycloak" && wanted != "all" {
 				// This takes minutes and 170 MB, so KEYRAFT_REQUIRE alone does not enable it.
-				t.Skip("set KEYRAFT_PEERS=all to fetch, build and start Keycloak")
+				t.Skip("set KEYRAFT_BENCH_PEERS=all to fetch, build and start Keycloak")
 			}
 			if missing := p.MissingProgram(); missing != "" {
 				if os.Getenv("KEYRAFT_REQUIRE") == "all" {
