@@ -89,7 +89,7 @@ var allowedImports = map[string][]string{
 	"internal/testbrowser": {},
 	"internal/testsaml":    {"identity/saml"},
 	"internal/testfactor":  {},
-	"internal/testpeer":    {},
+	"internal/testpeer":    {"internal/require"},
 	"internal/testokta":    {"keymanagers/contract", "internal/seal"},
 	"internal/e2e":         {"*"},
 	"internal/e2e/proc":    {},

@@ -470,15 +470,15 @@ func (c *Cluster) EqualChecksums() {
 	c.WaitFor("one applied index with equal checksums", func() bool {
 		got = got[:0]
 		for _, n := range c.LiveNodes() {
-			chain := n.Status().Chain
+			status := n.Status()
 			index, sum, err := n.FSM().Checksum()
 			if err != nil {
 				c.t.Fatalf("checksum of %s: %v", n.Name, err)
 			}
-			if chain != n.Status().Chain {
-				return false // the node applied another entry
+			if status.AppliedIndex != index {
+				return false // the store has an entry that the status does not show yet
 			}
-			got = append(got, at{index, sum, chain})
+			got = append(got, at{index, sum, status.Chain})
 		}
 		for _, g := range got {
 			if g.index != got[0].index {
