@@ -85,10 +85,11 @@ const seen = (walk) => async (t) => {
 const open = (window, page) => hands(window).open(page)
 const button = (window, name) => window.getByRole('button', { name, exact: true })
 const field = (window, label) => window.locator('input, select, textarea').and(window.getByLabel(new RegExp(`^${label.replace(/[()]/g, '\\$&')}( \\*)?$`))) // the star of what is needed
-const closed = (window) => window.getByRole('dialog').waitFor({ state: 'detached' })
+const closed = (window) => window.getByRole('dialog').first().waitFor({ state: 'detached' })
 // shown are the values that a dialog shows this once.
 const shown = async (window, by) => {
   await window.getByRole('dialog').getByText('This value is shown only once.').waitFor()
+  await window.getByRole('dialog').nth(1).waitFor({ state: 'detached' }) // the form's dialog fades out
   const values = await window.getByRole('dialog').last().locator('pre').allInnerTexts()
   await by.button('Close')
   await closed(window)
