@@ -52,7 +52,7 @@ async function reach(window, target) {
   }
   await element.evaluate(() => { globalThis.keyboardPassed = undefined })
   for (let looks = 0; await element.evaluate(seen) === before; looks++) { // borders change colour softly
-    assert.ok(looks < 20, `nobody sees that ${target} has the focus`)
+    if (looks === 100) assert.fail(`nobody sees that ${target} has the focus; it is at ${(await element.evaluate(where)).at}`)
     await window.waitForTimeout(20)
   }
   assert.ok(!(await element.evaluate(covered)), `${target} has the focus, but is out of sight`)
