@@ -18,7 +18,9 @@ const seen = (element) => {
 }
 
 // step is one press of Tab, towards the element; it tells what has the focus then.
-const where = (element) => {
+const where = async (element) => {
+  // Mantine 9.9 checks the focus on a timer after Tab in a date field, and takes it back if another Tab came first.
+  await new Promise((resolve) => setTimeout(resolve))
   const at = document.activeElement
   const name = (e) => `${e.tagName.toLowerCase()} “${(e.getAttribute('aria-label') ?? e.labels?.[0]?.textContent ?? e.textContent ?? '').trim().slice(0, 40)}”`
   const passed = (globalThis.keyboardPassed ??= { of: undefined, stops: [] })
