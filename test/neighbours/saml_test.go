@@ -2,6 +2,7 @@ package neighbours
 
 import (
 	"fmt"
+	"html"
 	"net/http"
 	"path/filepath"
 	"regexp"
@@ -39,7 +40,12 @@ func TestGuideShibbolethSP(t *testing.T) {
 		if secret == nil {
 			t.Fatalf("MISS-E1 a password alone leads to %s\n%s", p.url, p.body)
 		}
-		if p = b.submit(p, "code", testfactor.CodeAt(t, secret[1], time.Now())); !strings.Contains(p.body, "the admin page") {
+		p = b.submit(p, "code", testfactor.CodeAt(t, secret[1], time.Now()))
+		next := regexp.MustCompile(`href="([^"]+)">I have saved the codes<`).FindStringSubmatch(p.body)
+		if next == nil {
+			t.Fatalf("the setup shows no recovery codes: %d at %s\n%s", p.status, p.url, p.body)
+		}
+		if p = b.open(p.url.Scheme + "://" + p.url.Host + html.UnescapeString(next[1])); !strings.Contains(p.body, "the admin page") {
 			t.Errorf("%d at %s\n%s", p.status, p.url, p.body)
 		}
 	})
