@@ -103,7 +103,7 @@ func checkApplyMistakes(e *applyEnv) {
 	const good = "{kind: Role, name: fine}"
 	for file, want := range map[string]string{
 		"kind: Client\nname: a\nspec:\n  scope: a\n  redirect_uri: [x]":                             "a.yaml:7: redirect_uri: there is no such member; did you mean redirect_uris?",
-		"{kind: Tenant, name: for-mistakes, spec: {branding: {nmae: x}}}":                           "a.yaml:3: branding.nmae: there is no such member",
+		"{kind: Tenant, name: for-mistakes, spec: {branding: {naem: x}}}":                           "a.yaml:3: branding.naem: there is no such member",
 		"{kind: API, name: a, spec: {resources: [{path: /, scope: [a]}]}}":                          "resources[0].scope: there is no such member",
 		"{kind: API, name: a, spec: {version: 1.0}}":                                                "version: the value must be a text",
 		"{kind: Role, name: a, spec: {created_at: 1}}":                                              "created_at: only the server sets",

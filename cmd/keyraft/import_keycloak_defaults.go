@@ -78,9 +78,13 @@ type keycloakValues []string
 
 // UnmarshalJSON also accepts a single value in place of a list.
 func (v *keycloakValues) UnmarshalJSON(text []byte) error {
+	if text[0] != '[' && string(text) != "null" {
+		*v = keycloakValues{jsonAsText(text)}
+		return nil
+	}
 	var values []json.RawMessage
-	if json.Unmarshal(text, &values) != nil {
-		values = []json.RawMessage{text}
+	if err := json.Unmarshal(text, &values); err != nil {
+		return err
 	}
 	*v = nil
 	for _, value := range values {
