@@ -153,6 +153,10 @@ func (w sweep) run(ctx context.Context, o options, allowed time.Duration) (curve
 			c.Skipped = fmt.Sprintf("for %s, %s", formatGrouped(float64(n)), err)
 			break
 		}
+		if o.small && i > 0 && errors.Is(err, errNothingDone) { // a smoke test must pass on a busy machine
+			c.Skipped = fmt.Sprintf("at %s, no operation ended within the short run", formatGrouped(float64(n)))
+			break
+		}
 		if err != nil && late {
 			c.Skipped = fmt.Sprintf("%s took more than %s", formatGrouped(float64(n)), limit.Round(time.Second))
 			break

@@ -217,6 +217,9 @@ func (s *testbed) measureLoad(ctx context.Context, l load) (bench.Metrics, error
 	return r.ToMetrics(), nil
 }
 
+// errNothingDone means that no operation failed, but none ended within the time of the measurement.
+var errNothingDone = errors.New("nothing was done")
+
 // requireSuccess returns an error unless the run completed and every operation succeeded. Requests that a
 // fixed-rate load had not yet sent do not count as failures.
 func requireSuccess(r *bench.Result, err error) (*bench.Result, error) {
@@ -228,7 +231,7 @@ func requireSuccess(r *bench.Result, err error) (*bench.Result, error) {
 	case r.Failed() > r.Unsent:
 		return nil, fmt.Errorf("%d operations failed: %+v", r.Failed(), r.Failures())
 	case r.OK() == 0:
-		return nil, errors.New("nothing was done")
+		return nil, errNothingDone
 	}
 	return r, nil
 }
