@@ -100,7 +100,7 @@ func TestTheClusterIsChangedByOperatorsAlone(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	guarded := adminapi.GuardCluster(w.fakeCluster(), w.Propose)
-	reads := []string{"Status", "Warnings", "Quorum", "Members", "Checksum", "Metrics", "GatewayGossipKey"}
+	reads := []string{"Status", "Warnings", "Quorum", "Setup", "Members", "Checksum", "Metrics", "GatewayGossipKey"}
 	ctx := authz.WithPrincipal(t.Context(), authz.Principal{Power: authz.Tenant, Tenant: "acme"})
 	all := reflect.ValueOf(guarded)
 	for i := range all.NumField() {
