@@ -13,10 +13,10 @@ import (
 // can be cut or delayed. Faults affect both raft and gRPC traffic.
 type Network struct {
 	mu    sync.Mutex
-	names map[string]string               // address → node
-	cut   map[link]bool                   // from → to
-	held  map[flow]chan struct{}          // closed when the traffic is released
-	conns map[link]map[*linkConn]struct{} // open ones
+	names map[string]string      // address → node
+	cut   map[link]bool          // from → to
+	held  map[flow]chan struct{} // closed when the traffic is released
+	conns map[*linkConn]struct{} // open ones
 }
 
 type link struct{ from, to string }
@@ -31,24 +31,37 @@ var errCut = errors.New("the link is cut")
 
 func newNetwork() *Network {
 	return &Network{
-		names: map[string]string{}, cut: map[link]bool{}, held: map[flow]chan struct{}{}, conns: map[link]map[*linkConn]struct{}{},
+		names: map[string]string{}, cut: map[link]bool{}, held: map[flow]chan struct{}{}, conns: map[*linkConn]struct{}{},
 	}
 }
 
+// name records which node listens at addr. The address is known only after the node has started, so other nodes
+// may already have connections to it. All faults apply to these connections from now on.
 func (w *Network) name(node, addr string) {
 	w.mu.Lock()
-	defer w.mu.Unlock()
 	w.names[addr] = node
+	w.mu.Unlock()
+	w.closeCutConns()
 }
+
+// findLink returns the link of a connection from a node to an address. The caller must hold w.mu.
+func (w *Network) findLink(from, addr string) link { return link{from, w.names[addr]} }
 
 // CutLink closes the connections that node "from" opened to node "to", and blocks new ones.
 func (w *Network) CutLink(from, to string) {
 	w.mu.Lock()
+	w.cut[link{from, to}] = true
+	w.mu.Unlock()
+	w.closeCutConns()
+}
+
+func (w *Network) closeCutConns() {
+	w.mu.Lock()
 	var open []*linkConn
-	l := link{from, to}
-	w.cut[l] = true
-	for c := range w.conns[l] {
-		open = append(open, c)
+	for c := range w.conns {
+		if w.cut[w.findLink(c.from, c.addr)] {
+			open = append(open, c)
+		}
 	}
 	w.mu.Unlock()
 	for _, c := range open {
@@ -124,8 +137,7 @@ func (w *Network) HealAll() {
 
 func (w *Network) dial(ctx context.Context, from, addr string) (net.Conn, error) {
 	w.mu.Lock()
-	l := link{from, w.names[addr]}
-	cut := w.cut[l]
+	cut := w.cut[w.findLink(from, addr)]
 	w.mu.Unlock()
 	if cut {
 		return nil, errCut
@@ -134,17 +146,14 @@ func (w *Network) dial(ctx context.Context, from, addr string) (net.Conn, error)
 	if err != nil {
 		return nil, err
 	}
-	out := &linkConn{Conn: c, net: w, link: l, closed: make(chan struct{})}
+	out := &linkConn{Conn: c, net: w, from: from, addr: addr, closed: make(chan struct{})}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.cut[l] {
+	if w.cut[w.findLink(from, addr)] {
 		_ = c.Close()
 		return nil, errCut
 	}
-	if w.conns[l] == nil {
-		w.conns[l] = map[*linkConn]struct{}{}
-	}
-	w.conns[l][out] = struct{}{}
+	w.conns[out] = struct{}{}
 	return out, nil
 }
 
@@ -152,7 +161,8 @@ func (w *Network) dial(ctx context.Context, from, addr string) (net.Conn, error)
 type linkConn struct {
 	net.Conn
 	net    *Network
-	link   link
+	from   string // the dialing node
+	addr   string
 	once   sync.Once
 	closed chan struct{}
 
@@ -181,7 +191,7 @@ func (c *linkConn) Write(p []byte) (int, error) {
 func (c *linkConn) waitWhileHeld(answers bool) error {
 	for {
 		c.net.mu.Lock()
-		held := c.net.held[flow{c.link, answers}]
+		held := c.net.held[flow{c.net.findLink(c.from, c.addr), answers}]
 		c.net.mu.Unlock()
 		if held == nil {
 			return nil
@@ -235,7 +245,7 @@ func (c *linkConn) Close() error {
 		close(c.closed)
 		c.net.mu.Lock()
 		defer c.net.mu.Unlock()
-		delete(c.net.conns[c.link], c)
+		delete(c.net.conns, c)
 	})
 	return err
 }
