@@ -63,6 +63,11 @@ func publishPage(o options) error {
 	if err != nil {
 		return err
 	}
+	if p.Curves == nil && at == o.doc {
+		if err := keepPublishedCurves(o.doc, files); err != nil {
+			return err
+		}
+	}
 	with := ""
 	if readme != "" { // validate it before writing anything
 		text, err := os.ReadFile(readme)

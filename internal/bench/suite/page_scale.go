@@ -226,10 +226,10 @@ func (p page) modelCPU(say func(string, ...any)) {
 // revocations, connections and gateways a node can handle. It prints with the printf-style function say.
 func (p page) modelGrowth(say func(string, ...any)) {
 	if p.Curves == nil {
-		say("The limits for memory and gateways are computed from the scale curves, which were not measured. Run `make scale`.\n")
+		say("%s\n", noCapacityText)
 		return
 	}
-	say("**Capacity estimates.** The following figures are extrapolated from the two largest sizes of each benchmark:\n\n")
+	say("%s The following figures are extrapolated from the two largest sizes of each benchmark:\n\n", capacityLead)
 	for _, grows := range []struct{ name, figure, says string }{
 		{"clients", "rss_bytes", "A client takes %s bytes of a node's memory, so %s fit into 8 GiB of memory"},
 		{"opaque_tokens", "rss_bytes", "An unexpired opaque token is stored on disk and takes at most %s bytes of a node's memory, including caches. At least %s opaque tokens fit into 8 GiB"},

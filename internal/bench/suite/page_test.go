@@ -184,7 +184,18 @@ func TestPublish(t *testing.T) {
 	if err := publishPage(o); err != nil || !strings.Contains(read(o.doc), "Not measured yet") {
 		t.Errorf("curves of a short run were published (%v)", err)
 	}
+	c.Small = false
+	text, err = json.Marshal(c)
+	require.NoError(t, err)
+	write(o.scale, string(text))
+	require.NoError(t, publishPage(o))
+	withCurves := read(o.doc)
 	require.NoError(t, os.Remove(o.scale))
+	require.NoError(t, publishPage(o))
+	plots, err := filepath.Glob(filepath.Join(filepath.Dir(plot), "scale_*.svg"))
+	if err != nil || len(plots) == 0 || read(o.doc) != withCurves {
+		t.Errorf("a run without curves changed the published curves: %d plots are left (%v)", len(plots), err)
+	}
 	write(o.readme, "no marks")
 	if err := publishPage(o); err == nil || !strings.Contains(err.Error(), tableBegins) {
 		t.Errorf("no marks: %v", err)
