@@ -13437,6 +13437,7 @@ components:
         issuer: {type: string, maxLength: 512, description: "The exact issuer of the provider's ID tokens, or its entity ID for SAML"}
         client_id: {type: string, maxLength: 512, description: Keyraft's client ID at the provider}
         client_secret: {type: string, format: password, writeOnly: true, description: 'Never returned. If omitted, the stored secret is kept. Send it again when the issuer changes'}
+        confidential: {type: boolean, description: Read-only. True if a client secret is stored. An update ignores it}
         scope: {type: string, description: Defaults to `openid profile email`}
         metadata: {type: string, description: The SAML metadata document or its HTTPS URL}
         clients: {type: array, maxItems: 100, items: {type: string}, description: Clients whose login page offers this provider. Defaults to all clients}
@@ -13462,6 +13463,7 @@ components:
         order: {type: integer, description: Position on the login page}
         issuer: {type: string, maxLength: 512, description: "The exact issuer of the provider's ID tokens, or its entity ID for SAML"}
         client_id: {type: string, maxLength: 512, description: Keyraft's client ID at the provider}
+        confidential: {type: boolean, description: True if a client secret is stored}
         scope: {type: string, description: Defaults to `openid profile email`}
         metadata: {type: string, description: The SAML metadata document or its HTTPS URL}
         clients: {type: array, maxItems: 100, items: {type: string}, description: Clients whose login page offers this provider. Defaults to all clients}

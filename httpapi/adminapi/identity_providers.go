@@ -24,6 +24,7 @@ type providerBody struct {
 	Issuer        string         `json:"issuer,omitempty"`
 	ClientID      string         `json:"client_id,omitempty"`
 	ClientSecret  string         `json:"client_secret,omitempty"` // write-only
+	Confidential  bool           `json:"confidential,omitempty"`  // read-only: a client secret is stored
 	Scope         string         `json:"scope,omitempty"`
 	Metadata      string         `json:"metadata,omitempty"`
 	Clients       []string       `json:"clients,omitempty"`
@@ -181,7 +182,7 @@ func providerBodyOf(p *state.IdentityProvider) providerBody {
 		Kind: p.GetKind(), DisplayName: p.GetDisplayName(), Enabled: &enabled, Order: p.GetOrder(), Issuer: p.GetIssuer(), ClientID: p.GetClientId(), Scope: p.GetScope(),
 		Metadata: p.GetMetadataUri(), Clients: p.GetClients(), Provision: p.GetProvision(), LinkEmail: p.GetLinkEmail(), TrustEmail: p.GetTrustEmail(),
 		SubjectClaim: p.GetSubjectClaim(), UsernameClaim: p.GetUsernameClaim(), RolesClaim: p.GetRolesClaim(), RoleMapping: mappingsOf(p.GetRoleMapping()), ClaimMapping: mappingsOf(p.GetClaimMapping()),
-		TrustAuthTime: p.GetTrustAuthTime(),
+		TrustAuthTime: p.GetTrustAuthTime(), Confidential: p.GetClientSecret() != "",
 	}
 	if len(p.GetMetadata()) > 0 {
 		b.Metadata = string(p.GetMetadata())

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -152,6 +153,12 @@ func (h *tokenHandling) toRecord(i int) (*state.TokenHandling, error) {
 		}
 		if body, only := claims["body"].(map[string]any); only && len(claims) == 1 { // WSO2's format
 			claims = body
+		}
+		for _, value := range claims {
+			// A number such as 1e17 would be stored with all its digits, and every later update would refuse it.
+			if n, _ := value.(float64); math.Abs(n) >= 1<<53 {
+				return nil, invalidField("token_handling", "the number is too large to be exact; send it as a string or a smaller one")
+			}
 		}
 		sortedClaims, err := json.Marshal(claims)
 		if err != nil {
