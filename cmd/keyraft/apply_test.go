@@ -20,6 +20,7 @@ func TestApply(t *testing.T) {
 		"example": checkApplyExample, "members": checkApplyMembers, "mistakes": checkApplyMistakes, "owners": checkApplyOwners,
 		"prune": checkApplyPrune, "secrets": checkApplySecrets, "conflicts": checkApplyConflicts, "halfway": checkApplyHalfway,
 		"permissions": checkApplyPermissions, "agents": checkApplyAgents, "applications": checkApplyLateApplication,
+		"addresses": checkApplyAddresses, "circles": checkApplyCircles, "numbers": checkApplyNumbers,
 	} {
 		t.Run(name, func(t *testing.T) { check(node.inTenant(t, "for-"+name)) })
 	}
@@ -87,7 +88,7 @@ Plan: 0 to create, 3 to update, 0 to delete, 0 unchanged.
 		return "{kind: TrustedIssuer, name: 'https://ci.example', spec: {jwks_uri: 'https://ci.example/keys', bound_claims: {" + claims + "}}}"
 	}
 	e.apply(0, issuer("repository: shop"))
-	e.apply(0, issuer("fork: false")).says("set bound_claims.fork to false")
+	e.apply(0, issuer("fork: false")).says(`set bound_claims.fork to "false"`)
 	applyResult{t: e.t, text: e.Expect(200, "GET", "trusted-issuers", nil).Body}.says(`"fork"`, `"repository"`)
 
 	// The server changes this value. Only a folder with an owner can remember that.
@@ -102,24 +103,29 @@ Plan: 0 to create, 3 to update, 0 to delete, 0 unchanged.
 func checkApplyMistakes(e *applyEnv) {
 	const good = "{kind: Role, name: fine}"
 	for file, want := range map[string]string{
-		"kind: Client\nname: a\nspec:\n  scope: a\n  redirect_uri: [x]":                             "a.yaml:7: redirect_uri: there is no such member; did you mean redirect_uris?",
-		"{kind: Tenant, name: for-mistakes, spec: {branding: {naem: x}}}":                           "a.yaml:3: branding.naem: there is no such member",
-		"{kind: API, name: a, spec: {resources: [{path: /, scope: [a]}]}}":                          "resources[0].scope: there is no such member",
-		"{kind: API, name: a, spec: {version: 1.0}}":                                                "version: the value must be a text",
-		"{kind: Role, name: a, spec: {created_at: 1}}":                                              "created_at: only the server sets",
-		"{kind: Client, name: a, spec: {access_token_lifetime: ten minutes}}":                       "access_token_lifetime: a number of seconds or a duration",
-		"{kind: Client, name: a, spec: {grant_types: [telepathy]}}":                                 "a.yaml:3: grant_types",
-		"{kind: Client, name: a, spec: {client_secret: " + secretMark + "}}":                        "client_secret: a secret must not be in a file",
-		"{kind: Client, name: a, spec: {client_secret_hash: " + secretMark + "}}":                   "client_secret_hash: a secret must not be in a file",
-		"{kind: Client, name: a, spec: {client_secret: {env: KEYRAFT_TOKEN}}}":                      "variables that start with KEYRAFT_",
-		"{kind: Client, name: a, spec: {client_secret: {env: UNSET}}}":                              "UNSET is missing or empty",
-		"{kind: KeyManager, name: a, spec: {type: okta, connection: {apiKey: " + secretMark + "}}}": "connection.apiKey: a secret must not be in a file",
-		"{kind: KeyManager, name: a, spec: {connection: {apiKey: " + secretMark + "}}}":             "the type of the key manager is needed",
-		"{kind: Group, name: a, spec: {roles: [fine, nobody]}}":                                     `there is no role "nobody"`,
-		"{kind: Scope, name: a, spec: {includes: [a]}}":                                             "in a circle",
-		"{kind: Role, name: a, tenant: nowhere}":                                                    `there is no tenant "nowhere"`,
-		"{kind: Agent, name: a}":                                                                    "a new agent needs the member purpose",
-		"{kind: Role, name: fine}":                                                                  "is also described at",
+		"kind: Client\nname: a\nspec:\n  scope: a\n  redirect_uri: [x]":                              "a.yaml:7: redirect_uri: there is no such member; did you mean redirect_uris?",
+		"{kind: Tenant, name: for-mistakes, spec: {branding: {naem: x}}}":                            "a.yaml:3: branding.naem: there is no such member",
+		"{kind: API, name: a, spec: {resources: [{path: /, scope: [a]}]}}":                           "resources[0].scope: there is no such member",
+		"{kind: API, name: a, spec: {version: 1.0}}":                                                 "version: the value must be a text",
+		"{kind: Role, name: a, spec: {created_at: 1}}":                                               "created_at: only the server sets",
+		"{kind: Client, name: a, spec: {access_token_lifetime: ten minutes}}":                        "access_token_lifetime: a number of seconds or a duration",
+		"{kind: Client, name: a, spec: {grant_types: [telepathy]}}":                                  "a.yaml:3: grant_types",
+		"{kind: Client, name: a, spec: {client_secret: " + secretMark + "}}":                         "client_secret: a secret must not be in a file",
+		"{kind: Client, name: a, spec: {client_secret_hash: " + secretMark + "}}":                    "client_secret_hash: a secret must not be in a file",
+		"{kind: Client, name: a, spec: {client_secret: {env: KEYRAFT_TOKEN}}}":                       "variables that start with KEYRAFT_",
+		"{kind: Client, name: a, spec: {client_secret: {env: UNSET}}}":                               "UNSET is missing or empty",
+		"{kind: KeyManager, name: a, spec: {type: okta, connection: {apiKey: " + secretMark + "}}}":  "connection.apiKey: a secret must not be in a file",
+		"{kind: KeyManager, name: a, spec: {connection: {apiKey: " + secretMark + "}}}":              "the type of the key manager is needed",
+		"{kind: Group, name: a, spec: {roles: [fine, nobody]}}":                                      `there is no role "nobody"`,
+		"{kind: Scope, name: a, spec: {includes: [a]}}":                                              "in a circle",
+		"{kind: Role, name: a, tenant: nowhere}":                                                     `there is no tenant "nowhere"`,
+		"{kind: Agent, name: a}":                                                                     "a new agent needs the member purpose",
+		"{kind: Application, name: a, spec: {tenants: [nowhere]}}":                                   `tenants: there is no tenant "nowhere"`,
+		"{kind: KerberosRealm, name: A, spec: {trusted_realms: [B]}}":                                `there is no Kerberos realm "B"`,
+		"{kind: TrustedIssuer, name: a, spec: {jwks: {keys: [{kty: EC, d: " + secretMark + "}]}}}":   "jwks.keys[0]: this is a private key",
+		"{kind: TrustedIssuer, name: a, spec: {pem: -----BEGIN PRIVATE KEY-----" + secretMark + "}}": "pem: this is a private key",
+		"{kind: Client, name: a, spec: {client_secret:" + secretMark + "}}":                          "put a space after the colon",
+		"{kind: Role, name: fine}":                                                                   "is also described at",
 	} {
 		e.apply(2, joinDocuments(good, file)).says(want).wroteNothing()
 	}
@@ -184,6 +190,8 @@ func checkApplyLateApplication(e *applyEnv) {
 		e.t.Errorf("the API has the application's name instead of its ID: %s", got)
 	}
 	e.apply(0, files).wroteNothing()
+	e.apply(0, joinDocuments(ownerA, files))
+	e.apply(2, joinDocuments(ownerA, api), "--prune").says(`--prune would delete "Late"`).wroteNothing()
 }
 
 func checkApplySecrets(e *applyEnv) {
@@ -201,6 +209,11 @@ func checkApplySecrets(e *applyEnv) {
 	}
 	e.with("LDAP_PASSWORD", secretMark+"-other").apply(0, files("a.example", "1", "Two")).wroteNothing()
 	e.apply(3, files("a.example", "1", "Two"), "--update-secrets", "--dry-run").says("set the secret bind_password from the environment variable LDAP_PASSWORD")
+
+	// A folder without an owner sends a secret that the object does not have yet.
+	const open = "{kind: UserStore, name: OPEN, spec: {type: ldap, urls: ['ldaps://a.example'], user_base: 'dc=a'}}"
+	e.apply(0, open)
+	e.apply(0, strings.Replace(open, "type:", "bind_dn: 'cn=a', bind_password: {env: LDAP_PASSWORD}, type:", 1)).says("set the secret bind_password")
 
 	// The server keeps a password only for the directory that it was given for.
 	e.apply(1, files("b.example", "1", "Two")).says("a.yaml:3:", "raise its version")

@@ -42,7 +42,7 @@ func TestExportAndApply(t *testing.T) {
 	source.run(0, "apply", "-f", exported).says("No changes").wroteNothing()
 
 	stream := source.run(0, "export").out
-	for _, hidden := range []string{keytab[:40], key, alice, "created_at", source.node.URL} {
+	for _, hidden := range []string{keytab[:40], key, alice, "created_at", source.node.URL, "ZZ_EXAMPLE_KEYTAB", "PUBLIC_CLIENT_SECRET"} {
 		if strings.Contains(stream, hidden) {
 			t.Errorf("the export contains %q", hidden)
 		}
@@ -94,6 +94,9 @@ func compareClusters(a, b *applyEnv) {
 	partner := b.Expect(200, "GET", "/t/shop/devportal/v1/applications", nil).JSON["items"].([]any)[0].(map[string]any)["id"].(string)
 	if api := b.Expect(200, "GET", "/t/shop/admin/v1/apis/stock", nil).Body; !strings.Contains(api, `"applications":["`+partner+`"]`) {
 		a.t.Errorf("the API does not admit the second cluster's application %s: %s", partner, api)
+	}
+	if api := b.Expect(200, "GET", "/admin/v1/apis/shared", nil).Body; !strings.Contains(api, `"applications":["shop/`+partner+`"]`) {
+		a.t.Errorf("the API does not admit the shared application %s: %s", partner, api)
 	}
 }
 

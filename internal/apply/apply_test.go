@@ -82,6 +82,9 @@ func TestEveryResourceIsAKind(t *testing.T) {
 			t.Errorf("docs/apply.md does not list the kind %s", k.name)
 		}
 		members := slices.Concat(slices.Collect(maps.Keys(k.omitted)), k.zeroCounts)
+		for _, path := range k.addresses {
+			members = append(members, strings.Split(path, ".")[0])
+		}
 		for _, r := range k.references {
 			members = append(members, strings.Split(r.path, ".")[0])
 			if r.kind != kindUser && !slices.Contains(Kinds()[:i+1], r.kind) {
@@ -116,6 +119,9 @@ func TestFileMistakes(t *testing.T) {
 		"{kind: Client, name: a}\n---\n{kind: Agent, name: a}":             "also described at stdin:1",
 		"{kind: Owner, name: a}\n---\n# none\n---\n{kind: Owner, name: b}": "stdin:5: there is another Owner",
 		"kind: Role\nname: a\nspec: {a: 0600}":                             "a: a number must not start with 0",
+		"{kind: Client, name: a, spec: {client_secret:hunter2}}":           "stdin:1: spec: a member has no value; put a space",
+		"{items: [{kind: Role, name: a}], kind: Role, name: b}":            "items: a document has only",
+		"{items: [{kind: Role}], variables: []}":                           "the name of the role is needed",
 		bomb:                                                               "too large",
 	} {
 		if _, err := loadText(text); err == nil || !strings.Contains(err.Error(), want) {
@@ -178,6 +184,49 @@ func TestSecretIsSentWithItsAddress(t *testing.T) {
 	}
 }
 
+func TestNumbersAreNotRounded(t *testing.T) {
+	t.Parallel()
+	all := readOpenAPI().Components.Schemas
+	check := func(text string) (object, error) {
+		f, err := loadText(text)
+		if err != nil {
+			return nil, err
+		}
+		var problems Problems
+		d := f.documents[0]
+		all.checkDocument(d, all[d.kind.schema], &problems)
+		return d.spec, problems.orNil()
+	}
+	for _, c := range []struct{ written, text, number string }{ // number is "" if it is too large
+		{"9007199254740991", "9007199254740991", "9007199254740991"},
+		{"9007199254740993", "9007199254740993", ""},
+		{"-9007199254740993", "-9007199254740993", ""},
+		{"9007199254740993.0", "9007199254740993.0", ""},
+		{"18446744073709551615", "18446744073709551615", ""},
+		{"123456789012345678901234567890", "123456789012345678901234567890", ""},
+		{"1.10", "1.10", "1.1"},
+		{"1e3", "1e3", "1000"},
+		{"1_000", "1000", "1000"},
+		{".5", "0.5", "0.5"},
+	} {
+		spec, err := check("{kind: TrustedIssuer, name: a, spec: {bound_claims: {id: " + c.written + "}}}")
+		if got := valueAt(spec, "bound_claims.id"); err != nil || got != c.text {
+			t.Errorf("%s as a text: %v, %v", c.written, got, err)
+		}
+		spec, err = check("{kind: KeyManager, name: a, spec: {token_handling: [{kind: jwt, value: {id: " + c.written + "}}]}}")
+		if c.number == "" {
+			if err == nil || !strings.Contains(err.Error(), "stdin:1: token_handling[0].value.id: the number is too large") {
+				t.Errorf("%s as a number: %v", c.written, err)
+			}
+		} else if got := formatValue(spec); err != nil || !strings.Contains(got, `{"id":`+c.number+"}") {
+			t.Errorf("%s as a number: %s, %v", c.written, got, err)
+		}
+	}
+	if _, err := check("{kind: TrustedIssuer, name: a, spec: {bound_claims: {id: +123456789012345678901234567890}}}"); err == nil {
+		t.Error("a large number with a sign was rounded")
+	}
+}
+
 func TestServerErrorsShowNoSecret(t *testing.T) {
 	t.Parallel()
 	s := newStep(Create, target{findKind(kindClient), defaultTenant, "a"})
@@ -195,6 +244,7 @@ func FuzzDocuments(f *testing.F) {
 		"kind: Client\nname: a\nspec:\n  client_secret: {env: A, version: 1}\n  jwks: {keys: [{kty: EC}]}\n  access_token_lifetime: 1h",
 		"{kind: API, name: a, spec: {audience_access: {roles: [a]}, resources: [{path: /}], enabled: null}}\n---\n{kind: Owner, name: a}",
 		"kind: Tenant\nname: a\nspec: &s {branding: *s}", "kind: Role\nname: a\nspec: {<<: {a: .inf}}", "? [a]\n: b", "",
+		"{items: [{kind: TrustedIssuer, name: a, spec: {bound_claims: {a: [123456789012345678901234567890, .5, false]}, jwks: {a: 1e-7}}}]}",
 	} {
 		f.Add(seed)
 	}

@@ -45,6 +45,14 @@ func hasStatus(err error, status ...int) bool {
 	return errors.As(err, &refused) && slices.Contains(status, refused.Status)
 }
 
+// ignoreStatus returns nil if err is a refusal with one of the statuses, and err otherwise.
+func ignoreStatus(err error, status ...int) error {
+	if hasStatus(err, status...) {
+		return nil
+	}
+	return err
+}
+
 // cluster reads objects through the admin API.
 type cluster struct {
 	call         Caller
@@ -56,11 +64,17 @@ type cluster struct {
 // connector is a type of key manager, with the members of its "connection".
 type connector struct {
 	Type       string
-	Connection []struct {
-		Name   string
-		Secret bool
-	}
+	Connection []connectorField
 }
+
+// connectorField is one member of a key manager's "connection".
+type connectorField struct {
+	Name, Kind string
+	Default    []string
+	Secret     bool
+}
+
+func (f connectorField) isText() bool { return f.Kind != "flag" && f.Kind != "number" }
 
 // connect reads the server's OpenAPI document. It describes the members that this very server accepts.
 func connect(ctx context.Context, call Caller) (*cluster, error) {
@@ -110,8 +124,9 @@ type stored struct {
 	createdAt int64  // Unix seconds; 0 for permanent objects
 	path      string
 	etag      string
-	newSecret bool  // the response carried a client secret
-	admitted  []any // for an API: the applications of its audience_access, as the server stores them
+	secret    string // the member of a secret that is stored, but not shown; "" for none
+	newSecret bool   // the response carried a client secret
+	admitted  []any  // for an API: the applications of its audience_access, as the server stores them
 }
 
 // read returns an object, or nil if it does not exist.
@@ -151,7 +166,7 @@ func (c *cluster) decodeStored(ctx context.Context, t target, answer Response) (
 	if isInherited(t, raw) {
 		return nil, nil
 	}
-	found := &stored{name: t.name, etag: answer.ETag, newSecret: raw["client_secret"] != nil}
+	found := &stored{name: t.name, etag: answer.ETag, secret: t.kind.findSecret(raw), newSecret: raw["client_secret"] != nil}
 	found.admitted = slices.Clone(admittedApplications(t, raw))
 	if name, ok := raw[t.kind.key].(string); ok {
 		found.name = name
@@ -181,77 +196,10 @@ func (c *cluster) toFileForm(ctx context.Context, t target, raw object) (object,
 	return members, c.translateApplications(ctx, t, members, "id", "name")
 }
 
-// admittedApplications returns the applications in the audience_access of an API.
-func admittedApplications(t target, members object) []any {
-	if t.kind.name != kindAPI {
-		return nil
-	}
-	access, _ := members["audience_access"].(object)
-	admitted, _ := access["applications"].([]any)
-	return admitted
-}
-
-// translateApplications changes the applications that an API admits from IDs to names, or back. from and to are
-// "id" and "name". Applications that files cannot manage keep their IDs.
-func (c *cluster) translateApplications(ctx context.Context, t target, members object, from, to string) error {
-	admitted := admittedApplications(t, members)
-	if len(admitted) == 0 {
-		return nil
-	}
-	all, err := c.listApplications(ctx, t.tenant)
-	if hasStatus(err, http.StatusForbidden) { // the caller manages only APIs
-		return nil
-	}
-	for i, entry := range admitted {
-		for _, app := range all {
-			if app[from] == entry && len(selectApplications(all, app["name"])) == 1 && isManageable(app) {
-				admitted[i] = app[to]
-			}
-		}
-	}
-	return err
-}
-
-// isManageable reports whether a file may describe an application. Developers choose the names of their own
-// applications, so they could take a name that an API admits.
-func isManageable(app object) bool { return app["owner"] == nil && app["owner_tenant"] == nil }
-
-func selectApplications(all []object, name any) []object {
-	return slices.DeleteFunc(slices.Clone(all), func(app object) bool { return app["name"] != name || !isManageable(app) })
-}
-
-func (c *cluster) listApplications(ctx context.Context, tenant string) ([]object, error) {
-	if all, ok := c.applications[tenant]; ok {
-		return all, nil
-	}
-	all, err := listAll[object](ctx, c, findKind(kindApplication).collectionPath(tenant))
-	if hasStatus(err, http.StatusNotFound) { // the tenant does not exist yet
-		return nil, nil
-	}
-	if err == nil {
-		c.applications[tenant] = all
-	}
-	return all, err
-}
-
-// findApplication returns the ID of the application of this name that has no owner, or "".
-func (c *cluster) findApplication(ctx context.Context, tenant, name string) (string, error) {
-	all, err := c.listApplications(ctx, tenant)
-	switch found := selectApplications(all, name); {
-	case err != nil || len(found) == 0:
-		return "", err
-	case len(found) > 1:
-		return "", errors.New("several applications have this name; rename all but one")
-	default:
-		id, _ := found[0]["id"].(string)
-		return id, nil
-	}
-}
-
 // schemaOf returns the schema for a document. The members of a key manager's connection depend on its type.
 func (c *cluster) schemaOf(ctx context.Context, d *document, problems *Problems) (*schema, error) {
 	s := c.schemas[d.kind.schema]
-	if d.kind.name != kindKeyManager || d.spec["connection"] == nil && d.spec["type"] == nil || d.name == residentManager {
+	if d.kind.name != kindKeyManager || d.name == residentManager {
 		return s, nil
 	}
 	if c.connectors == nil {
@@ -263,6 +211,9 @@ func (c *cluster) schemaOf(ctx context.Context, d *document, problems *Problems)
 			return nil, fmt.Errorf("read the types of key managers: %w", err)
 		}
 	}
+	if d.spec["connection"] == nil && d.spec["type"] == nil {
+		return s, nil
+	}
 	var types []string
 	for _, known := range c.connectors {
 		if types = append(types, known.Type); known.Type != d.spec["type"] {
@@ -270,7 +221,7 @@ func (c *cluster) schemaOf(ctx context.Context, d *document, problems *Problems)
 		}
 		connection := &schema{Type: "object", Properties: map[string]*schema{}}
 		for _, field := range known.Connection {
-			connection.Properties[field.Name] = &schema{}
+			connection.Properties[field.Name] = &schema{storesText: field.isText() && !field.Secret}
 			if field.Secret {
 				connection.Properties[field.Name].Format = "password"
 			}

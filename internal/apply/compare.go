@@ -33,7 +33,7 @@ func markOf(prefix string, parts ...any) string {
 }
 
 // mapEntry is an empty value in an object whose member names the user chooses. It differs from a missing member:
-// for example, false in bound_claims is a condition.
+// for example, false among the claims of a token_handling rule is a condition.
 type mapEntry struct{ value any }
 
 // compare returns the members that the document names and that have another value in live. It skips secrets.
@@ -105,12 +105,15 @@ func isSame(want, have any) bool {
 		}
 		return slices.EqualFunc(items, have, isSame)
 	case json.Number:
+		if number, isNumber := want.(json.Number); isNumber {
+			return isSameNumber(number, have)
+		}
 		seconds, ok := parseSeconds(want)
 		if text, isText := want.(string); isText && !ok {
 			at, err := time.Parse(time.RFC3339, text)
 			return err == nil && strconv.FormatInt(at.Unix(), 10) == have.String()
 		}
-		return want == have || ok && strconv.FormatInt(seconds, 10) == have.String()
+		return ok && strconv.FormatInt(seconds, 10) == have.String()
 	case string:
 		text, ok := want.(string)
 		return ok && strings.TrimRight(text, "\n") == strings.TrimRight(have, "\n")

@@ -149,6 +149,9 @@ func (e *Export) addKind(ctx context.Context, k *kind, tenant string) error {
 		if err != nil {
 			return err
 		}
+		if secret := k.findSecret(raw); secret != "" {
+			members[secret] = object{"set": true}
+		}
 		e.addDocument(t, members)
 	}
 	return nil
@@ -199,11 +202,6 @@ func (e *Export) addDocument(t target, members object) {
 	if t.kind.name == kindKeyManager && t.name == residentManager { // the server derives these from its address
 		for _, name := range []string{"issuer", "well_known_url", "endpoints", "certificates", "consumer_key_claim", "scopes_claim"} {
 			delete(members, name)
-		}
-	}
-	if t.kind.storedSecret != nil {
-		if name := t.kind.storedSecret(members); name != "" {
-			members[name] = object{"set": true}
 		}
 	}
 	doc := Exported{Kind: t.kind.name, Name: t.name, Tenant: t.tenant, file: path.Join(t.tenant, path.Base(t.kind.path)+".yaml")}

@@ -2,11 +2,9 @@ package apply
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -164,9 +162,31 @@ func (f *Folder) readStream(name string, r io.Reader) {
 			return
 		}
 		for _, n := range root.Content {
-			f.readDocument(name, n)
+			for _, item := range splitExport(n) {
+				f.readDocument(name, item)
+			}
 		}
 	}
+}
+
+// splitExport returns the documents in the output of "keyraft export --output json". It returns any other node
+// as the only document.
+func splitExport(n *yaml.Node) []*yaml.Node {
+	documents := []*yaml.Node{n}
+	if n.Kind != yaml.MappingNode {
+		return documents
+	}
+	hasItems := false
+	for pair := range slices.Chunk(n.Content, 2) {
+		switch key := pair[0].Value; {
+		case key == "items" && pair[1].Kind == yaml.SequenceNode && !hasItems:
+			documents = pair[1].Content
+			hasItems = true
+		case key != "variables" && key != "skipped":
+			return []*yaml.Node{n}
+		}
+	}
+	return documents
 }
 
 func (f *Folder) addSyntaxProblem(name string, err error) {
@@ -296,6 +316,8 @@ func (r *valueReader) readMembers(n *yaml.Node, path string, visit func(key stri
 		switch key := pair[0]; {
 		case key.Kind != yaml.ScalarNode || key.ShortTag() == "!!merge":
 			r.addProblem(key, path, "the name of a member must be plain text; << is not supported")
+		case isBlank(pair[1]) && strings.Contains(key.Value, ":"): // in {a:b}, the name includes b, which may be a secret
+			r.addProblem(key, path, "a member has no value; put a space after the colon that ends its name")
 		case seen[key.Value]:
 			r.addProblem(key, joinPath(path, key.Value), "the member is set twice; keep one of the two")
 		default:
@@ -340,8 +362,6 @@ var leadingZero = regexp.MustCompile(`^[-+]?0[0-9_]`)
 
 func (r *valueReader) readScalar(n *yaml.Node, path string) any {
 	var flag bool
-	var whole int64
-	var fraction float64
 	switch tag := n.ShortTag(); {
 	case isBlank(n): // YAML would mean null, and a forgotten value would clear the member
 		r.addProblem(n, path, "the value is missing; write null to clear the member, or remove the line to leave it as it is")
@@ -352,11 +372,12 @@ func (r *valueReader) readScalar(n *yaml.Node, path string) any {
 		return flag
 	case (tag == "!!int" || tag == "!!float") && leadingZero.MatchString(n.Value):
 		r.addProblem(n, path, "a number must not start with 0; remove the 0, or put the value in quotes")
-	case tag == "!!int" && n.Decode(&whole) == nil:
-		return json.Number(strconv.FormatInt(whole, 10))
-	case tag == "!!float" && n.Decode(&fraction) == nil && !math.IsInf(fraction, 0) && !math.IsNaN(fraction):
-		return json.Number(strconv.FormatFloat(fraction, 'f', -1, 64))
 	default:
+		if tag == "!!int" || tag == "!!float" {
+			if number, ok := readNumber(n); ok {
+				return number
+			}
+		}
 		r.addProblem(n, path, "JSON has no such value; remove the tag, or put the value in quotes")
 	}
 	return nil

@@ -34,6 +34,7 @@ const (
 	kindAPI         = "API"
 	kindClient      = "Client"
 	kindAgent       = "Agent"
+	kindRealm       = "KerberosRealm"
 	kindUser        = "User" // only the target of a reference
 )
 
@@ -50,11 +51,15 @@ type kind struct {
 	// zeroCounts lists the members for which false, 0 or an empty value differs from a missing member.
 	zeroCounts []string
 	references []reference
-	// storedSecret returns the secret member that an object has, although responses do not show it, or "".
-	storedSecret func(members object) string
+	// textMember names a member, at any depth, in which the server stores all numbers and booleans as texts.
+	textMember string
+	// storedSecret returns the secret member that an object has, although its response does not show it, or "".
+	storedSecret func(response object) string
+	// addresses lists the members that decide which servers receive the object's secrets.
+	addresses []string
 }
 
-// reference is a member that names other objects of the same tenant. The server refuses unknown names.
+// reference is a member that names tenants, or other objects of the same tenant. The server refuses unknown names.
 type reference struct {
 	path string // member names, separated by dots; it passes through lists
 	kind string
@@ -67,7 +72,10 @@ var kinds = []*kind{
 		omitted:    map[string]string{"settings": "write each setting directly below spec"},
 		zeroCounts: []string{"refresh_grace", "refresh_token_rotation"},
 	},
-	{name: kindPolicy, noun: "registration policy", path: "/admin/v1/registration-policy", schema: "RegistrationPolicyRequest"},
+	{
+		name: kindPolicy, noun: "registration policy", path: "/admin/v1/registration-policy", schema: "RegistrationPolicyRequest",
+		textMember: "bound_claims",
+	},
 	{name: kindRole, noun: "role", path: "/admin/v1/roles", schema: "RoleMembers", key: "name"},
 	{
 		name: "Group", noun: "group", path: "/admin/v1/groups", schema: "GroupMembers", key: "name",
@@ -77,10 +85,15 @@ var kinds = []*kind{
 		name: "Scope", noun: "scope", path: "/admin/v1/scopes", schema: "ScopeMembers", key: "name",
 		references: []reference{{"roles", kindRole}, {"includes", "Scope"}},
 	},
-	{name: kindKeyManager, noun: "key manager", path: "/admin/v1/key-managers", schema: "KeyManagerMembers", key: "name"},
+	{
+		name: kindKeyManager, noun: "key manager", path: "/admin/v1/key-managers", schema: "KeyManagerMembers", key: "name",
+		textMember: "constraints",
+		addresses:  keyManagerAddresses,
+	},
 	{
 		name: kindApplication, noun: "application", path: "/devportal/v1/applications", schema: "ApplicationMembers", key: "name",
-		omitted: map[string]string{"owner": "files manage only applications without an owner; share it with groups instead"},
+		omitted:    map[string]string{"owner": "files manage only applications without an owner; share it with groups instead"},
+		references: []reference{{"tenants", kindTenant}},
 	},
 	{
 		name: kindAPI, noun: "API", path: "/admin/v1/apis", schema: "APIMembers", key: "name",
@@ -103,26 +116,37 @@ var kinds = []*kind{
 	},
 	{
 		name: "UserStore", noun: "user store", path: "/admin/v1/user-stores", schema: "UserStoreMembers", key: "name",
-		storedSecret: func(members object) string { return secretIf(members["bind_dn"] != nil, "bind_password") },
+		storedSecret: func(response object) string { return secretIf(response["bind_dn"] != nil, "bind_password") },
+		addresses:    []string{"urls", "server_name", "certificates"},
 	},
 	{
-		name: "KerberosRealm", noun: "Kerberos realm", path: "/admin/v1/kerberos-realms", schema: "KerberosRealmMembers", key: "name",
-		references:   []reference{{"user_store", "UserStore"}},
-		storedSecret: func(object) string { return "keytab" },
+		name: kindRealm, noun: "Kerberos realm", path: "/admin/v1/kerberos-realms", schema: "KerberosRealmMembers", key: "name",
+		references:   []reference{{"user_store", "UserStore"}, {"trusted_realms", kindRealm}},
+		storedSecret: func(response object) string { return secretIf(!isEmpty(response["services"]), "keytab") },
 	},
 	{
 		name: "IdentityProvider", noun: "identity provider", path: "/admin/v1/identity-providers", schema: "IdentityProviderMembers", key: "name",
-		storedSecret: func(members object) string { return secretIf(members["kind"] == "oidc", "client_secret") },
+		storedSecret: func(response object) string { return secretIf(response["confidential"] == true, "client_secret") },
+		addresses:    []string{"issuer"},
 	},
 	{name: "ServiceProvider", noun: "service provider", path: "/admin/v1/service-providers", schema: "ServiceProviderMembers", key: "entity_id"},
 	{
 		name: "TrustedIssuer", noun: "trusted issuer", path: "/admin/v1/trusted-issuers", schema: "TrustedIssuerMembers", key: "issuer",
 		references: []reference{{"client_id", kindClient}, {"client_mapping.client_id", kindClient}},
+		textMember: "bound_claims",
 	},
 	{
 		name: "CrossAppRule", noun: "cross-app rule", path: "/admin/v1/cross-app-rules", schema: "CrossAppRuleMembers", key: "name",
 		references: []reference{{"client_id", kindClient}, {"sso_client_id", kindClient}, {"roles", kindRole}, {"groups", "Group"}},
 	},
+}
+
+// findSecret returns the secret member that an object has, although its response does not show it, or "".
+func (k *kind) findSecret(response object) string {
+	if k.storedSecret == nil {
+		return ""
+	}
+	return k.storedSecret(response)
 }
 
 func secretIf(isStored bool, member string) string {

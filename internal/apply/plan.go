@@ -50,6 +50,9 @@ type Step struct {
 	live   *stored    // nil if the object does not exist
 	record *ownership // nil if no folder owns the object
 	send   []*secretRef
+
+	postponed string // a member that a second step sets, because it names an object that is created later
+	first     *Step  // of such a second step: the step that has left the member out
 }
 
 // IsChange reports whether the step changes the configuration.
@@ -225,6 +228,7 @@ func (p *Plan) chooseSecrets(s *Step) {
 		isWanted := p.options.UpdateSecrets || p.owns(s) && !s.hasMark(secret.mark())
 		connection, _ := s.live.members["connection"].(object)
 		isMissing := secret.path[0] == "connection" && connection[secret.path[len(secret.path)-1]] == nil
+		isMissing = isMissing || s.kind.storedSecret != nil && s.live.secret == ""
 		switch {
 		case isWanted && s.kind.name == kindClient:
 			s.addNote("%s is used only to create a client, so the client keeps its secret; 'keyraft client rotate-secret' makes a new one", secret.member())

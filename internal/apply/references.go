@@ -36,8 +36,17 @@ func collectTexts(v any, path []string) (texts []string) {
 	return texts
 }
 
-// sortSteps orders steps so that each object comes after those that it refers to. It reports a circle of
-// references as a problem.
+// identify returns the object that an object of the tenant means by name.
+func (r reference) identify(tenant, name string) identity {
+	if r.kind == kindTenant {
+		tenant = name
+	}
+	return identity{tenant, r.kind + "/" + name}
+}
+
+// sortSteps orders steps so that each object comes after those that it refers to. Clients may encrypt tokens for
+// each other, and realms may trust each other: one of them then gets a second step. Any other circle of references
+// is a problem.
 func (p *Plan) sortSteps(steps []*Step) []*Step {
 	slices.SortFunc(steps, func(a, b *Step) int {
 		return cmp.Or(cmp.Compare(slices.Index(kinds, a.kind), slices.Index(kinds, b.kind)), strings.Compare(a.tenant, b.tenant), strings.Compare(a.name, b.name))
@@ -48,6 +57,7 @@ func (p *Plan) sortSteps(steps []*Step) []*Step {
 	}
 	sorted := make([]*Step, 0, len(steps))
 	isSorted := map[*Step]bool{} // false while the step's references are being visited
+	var later []*Step
 	var visit func(s *Step)
 	visit = func(s *Step) {
 		if _, seen := isSorted[s]; seen {
@@ -56,13 +66,17 @@ func (p *Plan) sortSteps(steps []*Step) []*Step {
 		isSorted[s] = false
 		for _, r := range s.kind.references {
 			for _, name := range r.namesIn(s.finalMembers()) {
-				other := byIdentity[identity{s.tenant, r.kind + "/" + name}]
-				if other == nil {
+				other := byIdentity[r.identify(s.tenant, name)]
+				if other == nil || r.kind == kindRealm && other.live != nil {
 					continue
 				}
 				visit(other)
-				// Clients may encrypt tokens for themselves or for each other, once they exist.
-				if !isSorted[other] && s.doc != nil && (r.kind != kindClient || other != s && other.live == nil && s.live == nil) {
+				mayBeMutual := r.kind == kindClient || r.kind == kindRealm && other != s
+				switch {
+				case isSorted[other] || s.doc == nil:
+				case mayBeMutual && other != s && other.live == nil && s.postponed == "" && s.doc.spec[r.path] != nil:
+					later = append(later, s.postpone(r.path))
+				case !mayBeMutual:
 					p.problems.add(s.doc.locate(r.path), "%s: %s and %s depend on each other in a circle; remove one of the references", r.path, s.target, other.target)
 				}
 			}
@@ -73,7 +87,21 @@ func (p *Plan) sortSteps(steps []*Step) []*Step {
 	for _, s := range steps {
 		visit(s)
 	}
-	return sorted
+	return append(sorted, later...)
+}
+
+// postpone takes a member out of the step, and returns a second step that sets it.
+func (s *Step) postpone(member string) *Step {
+	s.postponed = member
+	second := newStep(Update, s.target)
+	second.doc = s.doc
+	second.first = s
+	second.Changes = []Change{{Member: member, To: s.doc.spec[member], top: member}}
+	s.Changes = slices.DeleteFunc(s.Changes, func(c Change) bool { return c.top == member })
+	if s.live != nil && len(s.Changes) == 0 {
+		s.Action = Keep
+	}
+	return second
 }
 
 // finalMembers returns the members that the object has after the step, or before its deletion.
@@ -95,11 +123,11 @@ func (p *Plan) checkSteps(ctx context.Context, _ *Folder) error {
 		deleted[s.identify()] = s.Action == Delete
 	}
 	for _, s := range p.Steps {
-		if s.doc == nil {
+		if s.doc == nil || s.first != nil {
 			continue
 		}
-		p.planLateApplications(s)
-		err := p.checkReferences(ctx, s, deleted)
+		p.checkUnnamedMembers(s)
+		err := cmp.Or(p.checkApplications(ctx, s, deleted), p.checkReferences(ctx, s, deleted))
 		if err == nil && s.IsChange() {
 			err = p.checkChange(ctx, s)
 		}
@@ -117,7 +145,7 @@ func (p *Plan) checkReferences(ctx context.Context, s *Step, deleted map[identit
 	}
 	for _, r := range s.kind.references {
 		for _, name := range r.namesIn(members) {
-			id := identity{s.tenant, r.kind + "/" + name}
+			id := r.identify(s.tenant, name)
 			if deleted[id] {
 				p.problems.add(s.doc.locate(r.path), "%s: --prune would delete %s, which this %s still uses; remove it here too", r.path, formatValue(name), s.kind.noun)
 				continue
@@ -130,6 +158,8 @@ func (p *Plan) checkReferences(ctx context.Context, s *Step, deleted map[identit
 			case hasStatus(err, http.StatusForbidden): // the caller may name the object, but not read it
 			case err != nil:
 				return err
+			case !isThere && r.kind == kindUser && p.newTenants[s.tenant]:
+				p.problems.add(s.doc.locate(r.path), "%s: there is no user %s; files do not describe users, so run 'keyraft tenant create %s' and create or import the user first", r.path, formatValue(name), s.tenant)
 			case !isThere && r.kind == kindUser:
 				p.problems.add(s.doc.locate(r.path), "%s: there is no user %s; files do not describe users, so create or import the user first", r.path, formatValue(name))
 			case !isThere:
@@ -149,6 +179,11 @@ func (p *Plan) exists(ctx context.Context, tenant, kindName, name string) (bool,
 			return isThere, err
 		}
 		return p.isFound(ctx, users+"/"+encodeName(name), new(object))
+	}
+	if kindName == kindTenant { // only operators can tell a missing tenant from one that they may not see
+		if err := p.cluster.get(ctx, findKind(kindTenant).path+"?limit=1", new(object)); err != nil {
+			return true, ignoreStatus(err, http.StatusNotFound)
+		}
 	}
 	if kindName == kindKeyManager {
 		shared := p.described[identity{defaultTenant, kindName + "/" + name}]
@@ -182,8 +217,6 @@ func (p *Plan) checkChange(ctx context.Context, s *Step) error {
 	switch {
 	case s.kind.name == kindClient:
 		return p.previewClient(ctx, s)
-	case s.kind.name == kindAPI:
-		return p.noteUnknownApplications(ctx, s)
 	case s.kind.name == kindApplication && s.live == nil && p.options.HasAccessToken:
 		p.problems.add(s.doc.locate(""), "an application that an access token creates gets an owner, so the next run would not find it; use an admin token")
 	case s.kind.name == kindAgent && s.live == nil:
@@ -240,44 +273,4 @@ func (p *Plan) dependsOnEarlierStep(s *Step, member string) bool {
 	}
 	other := p.described[identity{s.tenant, needed}]
 	return other != nil && other.IsChange()
-}
-
-// planLateApplications updates an API that was applied before an application that it admits existed. The server
-// has then stored the application's name, which equals the file but admits nobody.
-func (p *Plan) planLateApplications(s *Step) {
-	const member = "audience_access.applications"
-	if s.live == nil || slices.ContainsFunc(s.Changes, func(c Change) bool { return c.Member == member }) {
-		return
-	}
-	for _, name := range admittedApplications(s.target, s.doc.spec) {
-		if slices.Contains(s.live.admitted, name) && p.isApplicationName(s.tenant, name) {
-			s.Action = Update
-			s.Changes = append(s.Changes, Change{Member: member, From: name, To: fmt.Sprint("the ID of ", name), top: "audience_access"})
-		}
-	}
-}
-
-// isApplicationName reports whether the files or the cluster have one application of this name without an owner.
-// It knows only the applications that the cluster has already listed.
-func (p *Plan) isApplicationName(tenant string, name any) bool {
-	return p.described[identity{tenant, fmt.Sprint(kindApplication, "/", name)}] != nil || len(selectApplications(p.cluster.applications[tenant], name)) == 1
-}
-
-// noteUnknownApplications warns if an API admits an application that does not exist. The server accepts any ID.
-func (p *Plan) noteUnknownApplications(ctx context.Context, s *Step) error {
-	for _, entry := range admittedApplications(s.target, s.doc.spec) {
-		all, err := p.cluster.listApplications(ctx, s.tenant)
-		if hasStatus(err, http.StatusForbidden) {
-			s.addNote("audience_access.applications: your token cannot read applications, so only their IDs work here, and their names admit nobody")
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		isID := slices.ContainsFunc(all, func(app object) bool { return app["id"] == entry })
-		if !isID && !p.isApplicationName(s.tenant, entry) {
-			s.addNote("audience_access.applications: %s admits nobody, because it is no application's ID, and no name of an application without an owner", formatValue(entry))
-		}
-	}
-	return nil
 }

@@ -45,6 +45,9 @@ func (p *Plan) runStep(ctx context.Context, s *Step) error {
 	if s.doc == nil {
 		return nil
 	}
+	if s.first != nil {
+		s.record = s.first.record
+	}
 	// Claiming an object first lets only one of two folders change it. A new object needs no claim, because the
 	// server lets only one caller create it.
 	if s.live != nil && (!p.owns(s) || s.Action == Keep) {
@@ -70,16 +73,16 @@ func (p *Plan) runStep(ctx context.Context, s *Step) error {
 func (p *Plan) writeObject(ctx context.Context, s *Step) (*stored, object, error) {
 	r := Request{Method: http.MethodPost, Path: s.kind.collectionPath(s.tenant)}
 	sent := s.buildCreation(s.send)
-	if s.live != nil || s.isBuiltIn() {
+	if s.live != nil || s.first != nil || s.isBuiltIn() {
 		now, err := p.cluster.read(ctx, s.target)
 		if err != nil {
 			return nil, nil, err
 		}
-		if now == nil || s.live != nil && !s.isUnchanged(now) {
+		if now == nil || s.live != nil && !s.isUnchanged(now) || len(p.listUnnamedMembers(s, now)) > 0 {
 			return nil, nil, errChanged
 		}
 		changes := s.Changes
-		if s.live == nil { // its tenant has just been created
+		if s.live == nil && s.first == nil { // its tenant has just been created
 			changes = s.compareWith(now)
 		}
 		if len(changes) == 0 {
@@ -119,6 +122,7 @@ func (s *Step) isUnchanged(now *stored) bool {
 func (s *Step) buildCreation(send []*secretRef) object {
 	body, _ := buildBody(s.doc.spec, send, false).(object)
 	body[s.kind.key] = s.name
+	delete(body, s.postponed)
 	return body
 }
 
@@ -199,10 +203,7 @@ func (p *Plan) deleteObject(ctx context.Context, s *Step) error {
 
 func (p *Plan) deleteRecord(ctx context.Context, s *Step) error {
 	_, err := p.cluster.call(ctx, Request{Method: http.MethodDelete, Path: ownershipPath(s.identify()), IfMatch: s.record.etag()})
-	if hasStatus(err, http.StatusNotFound) {
-		return nil
-	}
-	return err
+	return ignoreStatus(err, http.StatusNotFound)
 }
 
 // explain adds the object, its file and its line to the error of a step, and removes secrets from it.

@@ -28,6 +28,8 @@ type schema struct {
 	MaxItems    int
 	ReadOnly    bool
 	WriteOnly   bool
+
+	storesText bool // the server stores a number or a boolean as a text
 }
 
 // additionalMembers is the schema of the values of a map. It is nil if the document has only true or false.
@@ -170,6 +172,7 @@ func (all schemas) checkDocument(d *document, s *schema, problems *Problems) {
 			c.addProblem(name, "the name at the top of the document sets this member; leave it out of spec")
 		}
 	}
+	c.convertScalars(s, d.spec, "", false)
 	c.checkMembers(s, d.spec, nil, "", false)
 	for name, value := range d.spec {
 		if member := all.resolve(s.Properties[name]); member.WriteOnly && !member.isSecret() {
@@ -228,6 +231,10 @@ func (c checker) checkValue(declared *schema, v any, parents []string, path stri
 		}
 		return
 	}
+	if isPrivateKey(v) { // a plan would show it
+		c.addProblem(path, "this is a private key; use only the public key here, and replace the pair if others can read this file")
+		return
+	}
 	s, types := c.choose(declared, v)
 	if s == nil {
 		for i, name := range types {
@@ -251,10 +258,10 @@ func (c checker) checkValue(declared *schema, v any, parents []string, path stri
 	case json.Number:
 		n, _ := v.Float64()
 		if n != 0 && s.Minimum != nil && n < *s.Minimum { // the server decides whether 0 selects the default
-			c.addProblem(path, "the number must be at least %v", *s.Minimum)
+			c.addProblem(path, "the number must be at least %s", formatNumber(*s.Minimum))
 		}
 		if s.Maximum != nil && n > *s.Maximum {
-			c.addProblem(path, "the number must be at most %v", *s.Maximum)
+			c.addProblem(path, "the number must be at most %s", formatNumber(*s.Maximum))
 		}
 	}
 }

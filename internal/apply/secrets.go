@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 )
 
@@ -40,6 +41,15 @@ func (r *secretRef) mark() string { return markOf("secret", r.path, r.env, r.fil
 func isSecretPlaceholder(v any) bool {
 	members, _ := v.(object)
 	return len(members) == 1 && members["set"] == true
+}
+
+var privatePEM = regexp.MustCompile(`-----BEGIN [A-Z ]*PRIVATE KEY-----`)
+
+// isPrivateKey reports whether v is a private or symmetric JWK (RFC 7518 §6), or a text with a private key as PEM.
+func isPrivateKey(v any) bool {
+	text, _ := v.(string)
+	key, _ := v.(object)
+	return privatePEM.MatchString(text) || key["kty"] != nil && (key["d"] != nil || key["k"] != nil)
 }
 
 // readSecretRef checks the value of a secret member, and adds it to the document's secrets. It returns nil after

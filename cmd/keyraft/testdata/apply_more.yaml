@@ -36,6 +36,7 @@ name: Partner
 tenant: shop
 spec:
   attributes: {team: "123"}
+  tenants: [default]
 ---
 kind: API
 name: stock
@@ -51,6 +52,10 @@ spec:
 kind: API
 name: closed
 spec: {audience: closed, audience_access: {}}
+---
+kind: API
+name: shared
+spec: {audience: shared, audience_access: {applications: [shop/Partner]}}
 ---
 kind: Client
 name: editor
@@ -70,6 +75,14 @@ spec:
   services: [HTTP/localhost]
   keytab: {file: http.keytab, base64: true}
   clock_skew: 2m
+  trusted_realms: [ZZ.EXAMPLE]
+---
+kind: KerberosRealm
+name: ZZ.EXAMPLE
+---
+kind: IdentityProvider
+name: public
+spec: {issuer: "https://127.0.0.1:2", client_id: keyraft}
 ---
 kind: IdentityProvider
 name: corp

@@ -1,0 +1,81 @@
+package apply
+
+import (
+	"slices"
+	"strings"
+)
+
+// A file may leave members out, and a tenant's administrator may then set them. The checks in this file keep an
+// update from lending the pipeline's secrets or permissions to such members (docs/threats.md, ADM-22).
+
+// keyManagerAddresses lists the members of a key manager that may receive its secrets, besides those of its
+// connection. The server has the same list in keymanagers/destination.go.
+var keyManagerAddresses = []string{
+	"issuer", "well_known_url",
+	"endpoints.token", "endpoints.introspect", "endpoints.revoke", "endpoints.userinfo", "endpoints.register", "endpoints.scopes",
+}
+
+// keyManagerTrust lists the further members that decide which tokens a key manager accepts.
+var keyManagerTrust = []string{"further_issuers", "certificates.kind", "certificates.value", "endpoints.jwks", "token_handling"}
+
+// checkUnnamedMembers refuses an update that depends on addresses or keys that only the cluster has.
+func (p *Plan) checkUnnamedMembers(s *Step) {
+	for _, path := range p.listUnnamedMembers(s, s.live) {
+		reason := "the secret could go there"
+		if len(s.send) == 0 || slices.Contains(keyManagerTrust, path) {
+			reason = "all tenants would trust it"
+		}
+		p.problems.add(s.doc.locate(path), "%s: the cluster has the value %s, which this file does not name, and %s; if the value is right, add it to the file, and if not, write null",
+			formatPath(path), formatShort(valueAt(s.live.members, path)), reason)
+	}
+}
+
+// listUnnamedMembers returns the members of live that the file must name before the step may run.
+func (p *Plan) listUnnamedMembers(s *Step, live *stored) []string {
+	if live == nil {
+		return nil
+	}
+	becomesGlobal := s.kind.name == kindKeyManager && s.doc.spec["global"] == true && live.members["global"] != true
+	if len(s.send) == 0 && !becomesGlobal {
+		return nil
+	}
+	paths := slices.Clone(s.kind.addresses)
+	if s.kind.name == kindKeyManager {
+		paths = append(paths, p.cluster.listConnectionAddresses(live.members)...)
+	}
+	if becomesGlobal {
+		paths = append(paths, keyManagerTrust...)
+	}
+	after := mergePatch(live.members, s.doc.spec)
+	return slices.DeleteFunc(paths, func(path string) bool {
+		return isEmpty(valueAt(after, path)) || valueAt(s.doc.spec, path) != nil
+	})
+}
+
+// listConnectionAddresses returns the members of a key manager's connection that may be addresses, and that do
+// not have their default. A plug-in may read an address from any text.
+func (c *cluster) listConnectionAddresses(members object) (paths []string) {
+	for _, known := range c.connectors {
+		if known.Type != members["type"] {
+			continue
+		}
+		for _, field := range known.Connection {
+			path := "connection." + field.Name
+			isAddress := field.Kind == "url" || known.Type == "plugin" && field.isText()
+			if isAddress && !field.Secret && !slices.Equal(collectTexts(valueAt(members, path), nil), field.Default) {
+				paths = append(paths, path)
+			}
+		}
+	}
+	return paths
+}
+
+// valueAt returns the member "name" or "parent.name" of an object, or nil. Only the first dot separates names.
+func valueAt(members object, path string) any {
+	parent, name, isNested := strings.Cut(path, ".")
+	if !isNested {
+		return members[path]
+	}
+	inner, _ := members[parent].(object)
+	return inner[name]
+}
