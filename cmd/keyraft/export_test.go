@@ -27,9 +27,13 @@ func TestExportAndApply(t *testing.T) {
 	source.run(0, "apply", "-f", dir, "--prune").says("No changes").wroteNothing()
 
 	// A record of a global key manager could make an operator's --prune delete it, so only operators may change it.
-	admin := source.As("Bearer " + source.Expect(201, "POST", "/admin/v1/tenants/default/admin-tokens", `{"name":"local"}`).Field("token"))
+	token := source.Expect(201, "POST", "/admin/v1/tenants/default/admin-tokens", `{"name":"local"}`).Field("token")
+	admin := source.As("Bearer " + token)
 	admin.Await(201, "POST", "/admin/v1/ownerships", `{"name":"KeyManager/local","owner":"other"}`)
 	admin.Expect(403, "PATCH", "/admin/v1/"+recordPath("KeyManager/okta"), `{"owner":"other"}`)
+
+	// This administrator cannot look up the name of another tenant's application, and must not store that name.
+	source.with("KEYRAFT_TOKEN", token).apply(2, "{kind: API, name: other, spec: {audience: other, audience_access: {applications: [shop/Partner]}}}").says("write shop/ and its ID").wroteNothing()
 
 	// A developer's application and its key are no configuration.
 	app := source.Expect(201, "POST", "/devportal/v1/applications", `{"name":"Private","owner":"`+alice+`"}`).Field("id")

@@ -130,6 +130,16 @@ func TestFileMistakes(t *testing.T) {
 	}
 }
 
+func TestJSONKeepsItsCharacters(t *testing.T) {
+	t.Parallel()
+	const description = "a\u0085b\u007f\u2028 c"
+	f, err := loadText(`{"items": [{"kind": "Role", "name": "a", "spec": {"description": "` + description + `"}}]}`)
+	require.NoError(t, err)
+	if got := f.documents[0].spec["description"]; got != description {
+		t.Errorf("got %q", got)
+	}
+}
+
 // A file that is skipped by mistake would make --prune delete its objects.
 func TestLinksAreFollowed(t *testing.T) {
 	t.Parallel()

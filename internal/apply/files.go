@@ -2,6 +2,7 @@ package apply
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -140,6 +141,9 @@ func (f *Folder) readPath(path string, depth int) {
 	}
 }
 
+// onlyInJSON matches the characters that a JSON text may contain, but that YAML refuses or takes for a line break.
+var onlyInJSON = regexp.MustCompile(`[\x{7f}-\x{9f}\x{2028}\x{2029}\x{feff}\x{fffe}\x{ffff}]`)
+
 func (f *Folder) readStream(name string, r io.Reader) {
 	text, err := io.ReadAll(io.LimitReader(r, maxFileBytes+1))
 	switch {
@@ -149,6 +153,9 @@ func (f *Folder) readStream(name string, r io.Reader) {
 	case len(text) > maxFileBytes:
 		f.problems.add(name, "is larger than 64 MiB; split it")
 		return
+	}
+	if json.Valid(text) {
+		text = onlyInJSON.ReplaceAllFunc(text, func(c []byte) []byte { return fmt.Appendf(nil, `\u%04x`, bytes.Runes(c)[0]) })
 	}
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	for {
