@@ -39,7 +39,7 @@ func awaitAddresses(c *testcluster.Cluster) {
 func TestMissR7AtTheAddressOfADeadNode(t *testing.T) {
 	skipIfRaceDetector(t)
 	t.Parallel()
-	c := testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: patientHeartbeat})
+	c := testcluster.Start(t, 3)
 	n1, n2, n3 := c.Nodes()[0], c.Nodes()[1], c.Nodes()[2]
 	addr := n3.ClusterAddr()
 	n3.Kill()

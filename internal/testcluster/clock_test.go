@@ -52,7 +52,7 @@ func TestLeaderWithAClockAhead(t *testing.T) {
 	for _, name := range []string{"all voters run", "one voter is down"} {
 		t.Run(name, func(t *testing.T) {
 			var clocks nodeClocks
-			c := testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: time.Second, Now: clocks.now})
+			c := testcluster.StartWith(t, 3, testcluster.Options{Now: clocks.now})
 			wrong := c.AwaitLeader()
 			others := without(c.Nodes(), wrong)
 			if name == "one voter is down" {
@@ -88,7 +88,7 @@ func without(nodes []*testcluster.Node, n *testcluster.Node) (out []*testcluster
 func TestNodeWithAWrongClock(t *testing.T) {
 	t.Parallel()
 	var clocks nodeClocks
-	c := testcluster.StartWith(t, 3, testcluster.Options{NonVoters: 1, Heartbeat: time.Second, Now: clocks.now})
+	c := testcluster.StartWith(t, 3, testcluster.Options{NonVoters: 1, Now: clocks.now})
 	right := c.Nodes()[0]
 	for _, n := range c.Nodes()[2:] {
 		for offset, text := range map[time.Duration]string{-time.Hour: "behind the other voters", time.Minute: "ahead of the other voters"} {
@@ -120,7 +120,7 @@ func TestNodeWithAWrongClock(t *testing.T) {
 func TestClusterTimeIsSetBack(t *testing.T) {
 	t.Parallel()
 	var all offsetClock
-	c := testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: time.Second, Now: func(string) time.Time { return all.now() }})
+	c := testcluster.StartWith(t, 3, testcluster.Options{Now: func(string) time.Time { return all.now() }})
 	n := c.Followers()[0]
 	if _, err := n.ClockReset(); err == nil {
 		t.Error("a right cluster time can be reset")
@@ -150,7 +150,7 @@ func TestClusterTimeIsSetBack(t *testing.T) {
 func TestClusterTimeCatchesUp(t *testing.T) {
 	t.Parallel()
 	var all offsetClock
-	c := testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: time.Second, Now: func(string) time.Time { return all.now() }})
+	c := testcluster.StartWith(t, 3, testcluster.Options{Now: func(string) time.Time { return all.now() }})
 	for _, n := range c.Nodes() {
 		n.Kill()
 	}

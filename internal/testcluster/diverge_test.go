@@ -17,9 +17,6 @@ import (
 	"github.com/keyraft/keyraft/internal/testcluster"
 )
 
-// patientHeartbeat keeps a leader on a busy machine in tests where it depends on a single follower.
-const patientHeartbeat = time.Second
-
 // copyFolder returns a copy of a stopped node's data folder.
 func copyFolder(t *testing.T, n *testcluster.Node) string {
 	t.Helper()
@@ -73,7 +70,7 @@ func TestMissR1OlderCopyOfAFolder(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := testcluster.StartWith(t, 3, testcluster.Options{Trailing: 1, Heartbeat: patientHeartbeat})
+			c := testcluster.StartWith(t, 3, testcluster.Options{Trailing: 1})
 			n1, n2, n3 := c.Nodes()[0], c.Nodes()[1], c.Nodes()[2]
 			n2.Stop()
 			older := copyFolder(t, n2)
@@ -177,7 +174,7 @@ func TestMissR1TheOddNodeRejoins(t *testing.T) {
 func TestMissR1NoMajorityDecides(t *testing.T) {
 	t.Parallel()
 	spoil := &spoiler{t: t}
-	c := testcluster.StartWith(t, 3, testcluster.Options{BeforeApply: spoil.beforeApply, Heartbeat: patientHeartbeat})
+	c := testcluster.StartWith(t, 3, testcluster.Options{BeforeApply: spoil.beforeApply})
 	third := c.Followers()[0]
 	third.Stop()
 	odd := c.Followers()[0]
@@ -202,7 +199,7 @@ func TestMissR1NoMajorityDecides(t *testing.T) {
 // other is down. The emptied node must not elect the third node, which lacks the write (I1).
 func TestARejoiningNodeElectsNoLeaderThatLacksItsWrites(t *testing.T) {
 	t.Parallel()
-	c := testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: patientHeartbeat})
+	c := testcluster.Start(t, 3)
 	holder, emptied, behind := c.Nodes()[0], c.Nodes()[1], c.Nodes()[2]
 	behind.Stop()
 	mustRevoke(t, emptied, "held by two")
@@ -212,7 +209,7 @@ func TestARejoiningNodeElectsNoLeaderThatLacksItsWrites(t *testing.T) {
 	require.NoError(t, err)
 	emptied.Restart()
 	behind.Restart()
-	for until := time.Now().Add(4 * patientHeartbeat); time.Now().Before(until); time.Sleep(10 * time.Millisecond) {
+	for until := time.Now().Add(4 * time.Second); time.Now().Before(until); time.Sleep(10 * time.Millisecond) {
 		if behind.HasLeader() || emptied.HasLeader() {
 			t.Fatal("the two nodes without the write have elected a leader")
 		}

@@ -15,7 +15,7 @@ import (
 func TestMissR6SlowDiskAtTheLeader(t *testing.T) {
 	t.Parallel()
 	var disk diskFaults
-	c := testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: patientHeartbeat, LogFault: disk.inject})
+	c := testcluster.StartWith(t, 3, testcluster.Options{LogFault: disk.inject})
 	old, others := c.AwaitLeader(), c.Followers()
 	disk.set(old.Name, func(string) error {
 		time.Sleep(time.Second)
@@ -33,7 +33,7 @@ func TestMissR6SlowDiskAtTheLeader(t *testing.T) {
 // leader must hand over by itself (MISS-R16, N5).
 func TestMissR16NobodyCanConnectToTheLeader(t *testing.T) {
 	t.Parallel()
-	c := testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: patientHeartbeat})
+	c := testcluster.Start(t, 3)
 	old, others := c.AwaitLeader(), c.Followers()
 	for _, n := range others {
 		c.Net.CutLink(n.Name, old.Name)
@@ -47,7 +47,7 @@ func TestMissR16NobodyCanConnectToTheLeader(t *testing.T) {
 // answer must not claim that nothing changed, and its advice must work (MISS-R18, E7).
 func TestMissR18ForcedRemovalSaysWhatWasProposed(t *testing.T) {
 	t.Parallel()
-	c := testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: patientHeartbeat})
+	c := testcluster.Start(t, 3)
 	dead := c.Followers()[0]
 	dead.Kill()
 	leader, living := c.AwaitLeader(), c.Followers()[0]

@@ -216,7 +216,7 @@ const (
 
 func runHistory(t *testing.T, seed uint64) bool {
 	t.Helper()
-	c := testcluster.Start(t, 3)
+	c := testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: quickHeartbeat})
 	h := &history{began: time.Now(), seqs: map[uint64]string{}}
 	var wg sync.WaitGroup
 	for client := range clients {

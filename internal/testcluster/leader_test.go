@@ -138,7 +138,7 @@ func TestK18LogStoreError(t *testing.T) {
 // all writes (R12).
 func TestK15TransferBesideStepDown(t *testing.T) {
 	t.Parallel()
-	c := testcluster.Start(t, 3)
+	c := testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: quickHeartbeat})
 	for range seedCount(3) {
 		old, others := c.AwaitLeader(), c.Followers()
 		done := make(chan struct{})

@@ -27,6 +27,9 @@ func TestMain(m *testing.M) {
 
 const tenant = "default"
 
+// quickHeartbeat is for tests that need many elections, and that tolerate a leader change at any time.
+const quickHeartbeat = 300 * time.Millisecond
+
 // seedCount returns the number of seeds for a random test. KEYRAFT_SEEDS overrides it for nightly runs.
 func seedCount(normal int) int {
 	if n, err := strconv.Atoi(os.Getenv("KEYRAFT_SEEDS")); err == nil && n > 0 {

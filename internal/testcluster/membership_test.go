@@ -291,7 +291,7 @@ func TestM4RemovedNodeStaysOut(t *testing.T) {
 	for name, away := range map[string]bool{"it has heard": false, "it was cut off": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := testcluster.StartWith(t, 4, testcluster.Options{Heartbeat: patientHeartbeat})
+			c := testcluster.Start(t, 4)
 			leader, x := c.AwaitLeader(), c.Followers()[0]
 			if away {
 				c.Net.IsolateNode(x.Name)

@@ -40,7 +40,7 @@ func assertCutOff(t *testing.T, nodes ...*testcluster.Node) {
 // TestN2OnlyAMajorityCommits splits five voters in two groups, then in five, and then into a ring.
 func TestN2OnlyAMajorityCommits(t *testing.T) {
 	t.Parallel()
-	c := testcluster.StartWith(t, 5, testcluster.Options{Heartbeat: patientHeartbeat})
+	c := testcluster.Start(t, 5)
 	all := c.Nodes()
 	minority, majority := all[:2], all[2:]
 	for _, a := range minority {
@@ -68,7 +68,7 @@ func TestN2OnlyAMajorityCommits(t *testing.T) {
 // TestN4FlappingLinks cuts and heals random links while every node takes writes.
 func TestN4FlappingLinks(t *testing.T) {
 	t.Parallel()
-	c := testcluster.Start(t, 3)
+	c := testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: quickHeartbeat})
 	all := c.Nodes()
 	random := rand.New(rand.NewPCG(4, 4))
 	mustRevoke(t, all[0], "before")
@@ -124,7 +124,7 @@ func slowLinks(delay *atomic.Int64) func(*cluster.Config) {
 func TestN6SlowLinks(t *testing.T) {
 	t.Parallel()
 	var delay atomic.Int64
-	c := testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: 2 * patientHeartbeat, Change: slowLinks(&delay)})
+	c := testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: 2 * time.Second, Change: slowLinks(&delay)})
 	delay.Store(int64(200 * time.Millisecond))
 	all := c.Nodes()
 	for i, n := range all {
@@ -139,11 +139,11 @@ func TestN6SlowLinks(t *testing.T) {
 // become a majority of their own.
 func TestM2DeadVotersStayMembers(t *testing.T) {
 	t.Parallel()
-	c := testcluster.StartWith(t, 5, testcluster.Options{Heartbeat: patientHeartbeat})
+	c := testcluster.Start(t, 5)
 	dead := c.Followers()[:3]
 	dead[0].Kill()
 	dead[1].Kill()
-	for until := time.Now().Add(3 * patientHeartbeat); time.Now().Before(until); time.Sleep(200 * time.Millisecond) {
+	for until := time.Now().Add(3 * time.Second); time.Now().Before(until); time.Sleep(200 * time.Millisecond) {
 		mustRevoke(t, dead[2], "three of five")
 	}
 	dead[2].Kill()
@@ -175,7 +175,7 @@ func TestM6ANonVoterNeverStands(t *testing.T) {
 // TestK16TransferRefusesABadTarget names a non-voter and a dead voter as the next leader.
 func TestK16TransferRefusesABadTarget(t *testing.T) {
 	t.Parallel()
-	c := testcluster.StartWith(t, 3, testcluster.Options{NonVoters: 1, Heartbeat: patientHeartbeat})
+	c := testcluster.StartWith(t, 3, testcluster.Options{NonVoters: 1})
 	nonVoter := c.Nodes()[3]
 	dead := c.Followers()[0]
 	dead.Kill()
@@ -200,7 +200,7 @@ func TestK16TransferRefusesABadTarget(t *testing.T) {
 // TestP10RapidRestarts kills a follower again and again, right after its start or a moment later.
 func TestP10RapidRestarts(t *testing.T) {
 	t.Parallel()
-	c := testcluster.StartWith(t, 3, testcluster.Options{Trailing: 1, Heartbeat: patientHeartbeat})
+	c := testcluster.StartWith(t, 3, testcluster.Options{Trailing: 1})
 	victim, writer := c.Followers()[0], c.Followers()[1]
 	var acked []string
 	for round := range seedCount(20) {
@@ -224,7 +224,7 @@ func (endlessConn) SetWriteDeadline(time.Time) error { return nil }
 // this with the seed 10003.
 func TestALeaderStopsAlthoughAFollowerIsSilent(t *testing.T) {
 	t.Parallel()
-	c := testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: patientHeartbeat, Change: func(cfg *cluster.Config) {
+	c := testcluster.StartWith(t, 3, testcluster.Options{Change: func(cfg *cluster.Config) {
 		dial := cfg.Dial
 		cfg.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
 			conn, err := dial(ctx, addr)

@@ -186,8 +186,7 @@ func TestN1IsolatedLeaderRefuses(t *testing.T) {
 // receives nothing does not raise the term.
 func TestN3OneWayLoss(t *testing.T) {
 	t.Parallel()
-	// A one-second heartbeat keeps a busy machine from causing elections.
-	c := testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: time.Second})
+	c := testcluster.Start(t, 3)
 	old, others := c.AwaitLeader(), c.Followers()
 	c.Net.MuteNode(old.Name)
 	leader := awaitNewLeader(t, others...)

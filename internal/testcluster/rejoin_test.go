@@ -18,7 +18,7 @@ func TestARejoiningNodeVotesWhenItsLeaderDies(t *testing.T) {
 	resume := make(chan struct{})
 	release := sync.OnceFunc(func() { close(resume) })
 	defer release()
-	c := testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: patientHeartbeat, BeforeApply: func(node string, _ uint64) {
+	c := testcluster.StartWith(t, 3, testcluster.Options{BeforeApply: func(node string, _ uint64) {
 		if held.Load() == node {
 			<-resume
 		}

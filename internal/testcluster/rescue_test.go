@@ -96,7 +96,7 @@ func TestE4TwoRescuesStayApart(t *testing.T) {
 	t.Parallel()
 	keys, err := seal.NewKeyring(seal.GenerateKey())
 	require.NoError(t, err)
-	opts := testcluster.Options{Keys: keys, Heartbeat: patientHeartbeat}
+	opts := testcluster.Options{Keys: keys}
 	old := testcluster.StartWith(t, 3, opts)
 	survivors := old.Followers()
 	for _, n := range survivors {

@@ -179,7 +179,7 @@ func TestBackupBesideWrites(t *testing.T) {
 func TestShorterSnapshotThanTheLog(t *testing.T) {
 	t.Parallel()
 	// The old leader must keep its lease until it has appended its own entries.
-	c := testcluster.StartWith(t, 3, testcluster.Options{Trailing: 1, Heartbeat: 3 * patientHeartbeat})
+	c := testcluster.StartWith(t, 3, testcluster.Options{Trailing: 1, Heartbeat: 3 * time.Second})
 	old, others := c.AwaitLeader(), c.Followers()
 	revokeMany(t, old, "common", 5)
 	for _, o := range others {

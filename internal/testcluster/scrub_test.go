@@ -115,7 +115,7 @@ func TestE10FilesAreDeletedUnderARunningNode(t *testing.T) {
 	} {
 		t.Run(test.why, func(t *testing.T) {
 			t.Parallel()
-			c := testcluster.StartWith(t, test.voters, testcluster.Options{Heartbeat: patientHeartbeat, LogStore: storeOf(test.pattern), Change: scrubOften})
+			c := testcluster.StartWith(t, test.voters, testcluster.Options{LogStore: storeOf(test.pattern), Change: scrubOften})
 			n := c.Nodes()[test.voters-1]
 			mustRevoke(t, n, "before")
 			damageFiles(t, n, test.pattern, os.Remove)

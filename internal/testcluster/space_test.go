@@ -88,7 +88,7 @@ func awaitRefusal(t *testing.T, c *testcluster.Cluster, n *testcluster.Node, cmd
 func TestD1OneDiskFills(t *testing.T) {
 	t.Parallel()
 	var disks injectedDisks
-	c := testcluster.StartWith(t, 3, testcluster.Options{Change: disks.configure, Trailing: 1, Heartbeat: patientHeartbeat})
+	c := testcluster.StartWith(t, 3, testcluster.Options{Change: disks.configure, Trailing: 1})
 	n, others := c.AwaitLeader(), c.Followers()
 
 	disks.set(lowSpace, n)
@@ -131,7 +131,7 @@ func TestD1OneDiskFills(t *testing.T) {
 func TestD1TheMajorityDecides(t *testing.T) {
 	t.Parallel()
 	var disks injectedDisks
-	c := testcluster.StartWith(t, 3, testcluster.Options{Change: disks.configure, Heartbeat: patientHeartbeat})
+	c := testcluster.StartWith(t, 3, testcluster.Options{Change: disks.configure})
 	n, others := c.AwaitLeader(), c.Followers()
 	var backup bytes.Buffer
 	c.WaitFor("a backup", func() bool {

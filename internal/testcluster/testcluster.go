@@ -34,7 +34,7 @@ import (
 // Options configures the test cluster that StartWith starts. The zero value uses the defaults.
 type Options struct {
 	NonVoters int
-	Heartbeat time.Duration // 0: 300 ms, so that tests need not wait long
+	Heartbeat time.Duration // 0: the default; with less, a busy machine causes elections
 	Staleness time.Duration // 0: the default
 	Jobs      []cluster.Job
 	Trailing  uint64        // log entries retained after a snapshot; 0: the default
@@ -87,9 +87,6 @@ func Start(t testing.TB, voters int) *Cluster { return StartWith(t, voters, Opti
 // StartWith starts a test cluster with the given number of voting nodes and the given options.
 func StartWith(t testing.TB, voters int, opts Options) *Cluster {
 	t.Helper()
-	if opts.Heartbeat == 0 {
-		opts.Heartbeat = 300 * time.Millisecond
-	}
 	if opts.Keys == nil {
 		keys, err := seal.NewKeyring(seal.GenerateKey())
 		require.NoError(t, err)
