@@ -14,15 +14,6 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// ErrAgentEnded refuses a request of an agent after its end.
-var ErrAgentEnded = oauth.InvalidClient.With("the agent has reached its end (expires_at); ask its owner")
-
-// hasEnded reports whether client is an agent whose end has come. It reads no clock for other clients.
-func (a *Authenticator) hasEnded(v *state.View, client *state.Client) bool {
-	agent := client.GetAgent()
-	return agent != nil && agent.HasEnded(max(a.cfg.Now().Unix(), v.Clock()/1000))
-}
-
 // maxAgentEnd is the latest end of an agent: the year 2200, in Unix seconds. It catches times in milliseconds.
 const maxAgentEnd = 7_258_118_400
 

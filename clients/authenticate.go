@@ -87,7 +87,7 @@ func NewAuthenticator(cfg AuthenticatorConfig) (*Authenticator, error) {
 
 // errRefused is the single error for an unknown client, wrong secret, wrong method, wrong signature, or
 // disabled client or tenant. It does not reveal the cause. More specific errors are returned only after the
-// signature of a client assertion has been verified.
+// signature of a client assertion has been verified, or to an agent whose credentials are valid.
 var errRefused = oauth.InvalidClient.With("client authentication failed; check the client's id, its registered authentication method and its credentials")
 
 // credentials holds the unverified client ID and credential that a request presents.
@@ -278,13 +278,14 @@ func (a *Authenticator) verifyCredentials(ctx context.Context, v *state.View, r 
 		return err
 	}
 	// The registration's method counts, not the request's (TOK-09).
-	if !ok || !isEnabled(v, client) || client.GetAuthMethod() != string(method) {
+	if !ok || !isEnabled(v, client) && !isStoppedAgent(v, client) || client.GetAuthMethod() != string(method) {
 		return errRefused
 	}
-	if a.hasEnded(v, client) {
-		return ErrAgentEnded
+	err = a.checkAgentRuns(v, client)
+	if err != nil && method == oauth.AuthNone { // anybody can name a public client
+		return errRefused
 	}
-	return nil
+	return err
 }
 
 // isEnabled reports whether the client and its tenant are enabled, and the tenant allows the client's document.

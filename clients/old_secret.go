@@ -46,7 +46,7 @@ func hasSlowHash(c *state.Client) bool {
 // verifySlowHash reports whether the presented secret matches an unexpired slow hash of the client. After a
 // match, it replaces that hash with the usual keyed hash (ADR 98).
 func (a *Authenticator) verifySlowHash(ctx context.Context, v *state.View, client *state.Client, c *credentials, now int64) (bool, error) {
-	if a.cfg.VerifySlowHash == nil || !isEnabled(v, client) {
+	if a.cfg.VerifySlowHash == nil || !isEnabled(v, client) && !isStoppedAgent(v, client) {
 		return false, nil
 	}
 	for i, s := range client.GetSecrets() {
@@ -75,7 +75,7 @@ func (a *Authenticator) verifySlowHash(ctx context.Context, v *state.View, clien
 // protection against guessing. A copy of a shared client changes only with its original.
 func (a *Authenticator) replaceSlowHash(ctx context.Context, v *state.View, client *state.Client, i int, secret string) {
 	key, version, err := a.cfg.Keys.Newest(v)
-	if err != nil || len(secret) < minSecret || client.GetSharedBy() != "" {
+	if err != nil || len(secret) < minSecret || client.GetSharedBy() != "" || client.GetDisabled() {
 		return
 	}
 	next := proto.CloneOf(client)

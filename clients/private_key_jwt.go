@@ -71,10 +71,8 @@ func (a *Authenticator) verifyAssertion(ctx context.Context, v *state.View, clie
 	switch alg := client.GetAssertionAlg(); {
 	case err != nil:
 		return err
-	case !ok || !isEnabled(v, client):
+	case !ok || !isEnabled(v, client) && !isStoppedAgent(v, client):
 		return errRefused
-	case a.hasEnded(v, client):
-		return ErrAgentEnded
 	case client.GetAuthMethod() != string(c.method): // the registration's method counts (TOK-09)
 		return refused.Withf("the client is registered for %s, not for %s; use that method, or change token_endpoint_auth_method", client.GetAuthMethod(), c.method)
 	case alg != "" && alg != c.assertion.Header.Alg:
@@ -82,7 +80,10 @@ func (a *Authenticator) verifyAssertion(ctx context.Context, v *state.View, clie
 	case c.formID != "" && c.formID != c.id:
 		return refused.With("client_id differs from sub of the client assertion; send the client's id in both")
 	}
-	return a.checkAssertionClaims(v, client, c.assertion)
+	if err := a.checkAssertionClaims(v, client, c.assertion); err != nil {
+		return err
+	}
+	return a.checkAgentRuns(v, client) // last, because an expired assertion must not reveal a stop
 }
 
 // checkAssertionClaims checks the claims of a client assertion whose signature is verified. The only audience

@@ -281,6 +281,9 @@ func (r *Registry) UpdateOwn(ctx context.Context, v *state.View, tenant, id, tok
 	if err != nil {
 		return nil, err
 	}
+	if old.GetAgent() != nil { // people find an agent by its name when they must stop it
+		c.Name = old.GetName()
+	}
 	m, err := r.cfg.Keys.newGenerator(ctx, v)
 	if err != nil {
 		return nil, err

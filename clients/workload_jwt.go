@@ -59,8 +59,11 @@ func (a *Authenticator) verifyWorkload(ctx context.Context, v *state.View, r *Re
 	if err != nil {
 		return Authenticated{}, err
 	}
-	if !isEnabled(v, w.Client) {
+	if !isEnabled(v, w.Client) && !isStoppedAgent(v, w.Client) {
 		return Authenticated{}, errRefused
+	}
+	if err := a.checkAgentRuns(v, w.Client); err != nil {
+		return Authenticated{}, err
 	}
 	return Authenticated{Client: w.Client, View: v, Workload: w, tenant: r.Tenant}, nil
 }

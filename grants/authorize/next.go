@@ -60,7 +60,7 @@ func (e *Engine) Next(v *state.View, r *state.AuthorizationRequest, who CurrentL
 		return e.nextWithoutClient(v, r, who)
 	}
 	client := v.ClientOf(r)
-	if !isClientOf(v, r, client) || r.GetEpoch() != v.Epoch() ||
+	if !isClientOf(v, r, client) || client.GetAgent().HasEnded(e.nowUnix(v)) || r.GetEpoch() != v.Epoch() ||
 		e.nowUnix(v) >= r.GetStartedAt()+FlowLifetime {
 		return 0, &Failure{Err: oauth.InvalidRequest.With("this login has taken too long, or its client is gone; start again at the application")}
 	}

@@ -78,7 +78,7 @@ func (e *Engine) Parse(ctx context.Context, v *state.View, tenant string, form F
 		return nil, err
 	}
 	t, _ := v.Tenant(tenant)
-	if client == nil || client.GetDisabled() || t == nil || t.GetDisabled() {
+	if client == nil || client.GetDisabled() || client.GetAgent().HasEnded(e.nowUnix(v)) || t == nil || t.GetDisabled() {
 		return nil, &Failure{Err: oauth.InvalidRequest.With("there is no such client here, or it is disabled")}
 	}
 	if uri := form.Get("request_uri"); uri != "" {
