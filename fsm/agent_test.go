@@ -10,6 +10,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/storage"
 )
 
 // agentCommand creates an agent of the user u1 that ends in a day.
@@ -182,6 +183,32 @@ func TestEndedChildrenAreDeleted(t *testing.T) {
 	below, err := n.View().DescendantIDs("default", "a")
 	if got := n.describeAgents(t); got != " a: other:" || len(below) != 0 || err != nil {
 		t.Errorf("left: %q, and below a: %v, %v", got, below, err)
+	}
+}
+
+// TestDeletedChildrenLeaveTheExpiryQueue also checks that level 2 keeps the entry, so that old logs replay alike.
+func TestDeletedChildrenLeaveTheExpiryQueue(t *testing.T) {
+	t.Parallel()
+	n := newAgentNode(t)
+	countQueued := func(id string) (count int) {
+		client := storage.Key(0, "default", id)[1:] // without the table
+		for _, row := range n.rows() {
+			// An entry has its table, eight bytes for the minute, and the key of the row.
+			if key := row[0]; len(key) > 10 && bytes.Equal(key[10:], client) && state.TableByNumber(key[0]).Name == "expiry" {
+				count++
+			}
+		}
+		return count
+	}
+	n.must(&command.DeleteClient{Tenant: "default", Id: "c"})
+	n.must(&command.SetFeatureLevel{Level: 3})
+	n.must(n.changedAgent("b", func(c *state.Client) { c.Agent.ExpiresAt = seconds(7200) }))
+	if old, changed := countQueued("c"), countQueued("b"); old != 1 || changed != 1 {
+		t.Errorf("%d entries after a deletion at level 2, and %d after a new end; want one each", old, changed)
+	}
+	n.must(&command.DeleteClient{Tenant: "default", Id: "b"})
+	if left := countQueued("b"); left != 0 {
+		t.Errorf("a deleted child has left %d entries", left)
 	}
 }
 

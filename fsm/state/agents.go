@@ -92,7 +92,7 @@ func agentIndexKeys(c *Client) []string {
 }
 
 // indexAgent updates the indexes of agents when a client changes from old to next. Either may be nil. It also
-// schedules the removal of a child agent.
+// schedules or cancels the removal of a child agent.
 func (b *Batch) indexAgent(old, next *Client) {
 	before, after := agentIndexKeys(old), agentIndexKeys(next)
 	for _, key := range before {
@@ -105,10 +105,21 @@ func (b *Batch) indexAgent(old, next *Client) {
 			b.set([]byte(key), nil, nil)
 		}
 	}
-	if at := childExpiry(next); at != childExpiry(old) && at != math.MaxInt64 {
+	was, at := childExpiry(old), childExpiry(next)
+	if at == was {
+		return
+	}
+	// The end may be years away. Without this deletion, each replaced child would leave a row until then.
+	if was != math.MaxInt64 && b.Counters().Level >= cancelExpiryLevel {
+		b.delete(expiryKey(ExpiryMinute(was), storage.Key(tableClients, old.GetTenant(), old.GetId())))
+	}
+	if at != math.MaxInt64 {
 		b.queueExpiry(at, storage.Key(tableClients, next.GetTenant(), next.GetId()))
 	}
 }
+
+// cancelExpiryLevel is the feature level from which a child's entry in the expiry queue is deleted with the child.
+const cancelExpiryLevel = 3
 
 // childExpiry returns when a child agent is deleted, in Unix seconds. It returns math.MaxInt64 for any other
 // client.
