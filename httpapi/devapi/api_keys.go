@@ -14,6 +14,7 @@ import (
 	"github.com/keyraft/keyraft/gateway/wire"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/match"
 )
@@ -138,10 +139,26 @@ type newAPIKey struct {
 	*receipt
 }
 
+const defaultNewAPIKeys = 1000
+
+// countNewKey counts one attempt to create an API key, and returns a 429 error above the developer's limit. The
+// limit on live keys is not enough, because gateways hold the revocation of each replaced key for a week.
+func (a *api) countNewKey(who *keymanagers.Developer) error {
+	now, limit := a.Callers.Now(), cmp.Or(a.NewAPIKeys, defaultNewAPIKeys)
+	if who.Admin || a.newKeys.Add(now, who.Tenant+"\x00"+who.Owner, "") <= limit {
+		return nil
+	}
+	return oauth.SlowDown.Withf("a developer may create %d API keys in an hour; try again later, or ask an administrator", limit).
+		WithStatus(fasthttp.StatusTooManyRequests).WithRetryAfter(a.newKeys.SecondsLeft(now))
+}
+
 // issueAPIKey creates a key, waits until the gateways have it, and sends it.
 func (a *api) issueAPIKey(r *request, status int, create func(context.Context) (*keymanagers.NewAPIKey, error)) error {
 	timeout, err := r.receiptTimeout()
 	if err != nil {
+		return err
+	}
+	if err := a.countNewKey(r.developer); err != nil {
 		return err
 	}
 	began := time.Now()

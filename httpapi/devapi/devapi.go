@@ -25,6 +25,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/window"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/tokens/verify"
 )
@@ -41,9 +42,14 @@ type Deps struct {
 	Receipt func(ctx context.Context, r wire.Revocation, timeout time.Duration, tell func([]wire.Confirmation)) ([]wire.Confirmation, bool)
 	// WriteTimeout limits requests that call no key manager. The default is 5 s.
 	WriteTimeout time.Duration
+	// NewAPIKeys limits the API keys that one developer creates in an hour at this node. The default is 1,000.
+	NewAPIKeys int
 }
 
-type api struct{ Deps }
+type api struct {
+	Deps
+	newKeys window.Window // by developer
+}
 
 // Path is the URL path of the applications collection.
 const Path = "/devportal/v1/applications"
@@ -77,7 +83,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 	if d.WriteTimeout == 0 {
 		d.WriteTimeout = 5 * time.Second
 	}
-	a := &api{d}
+	a := &api{Deps: d, newKeys: window.Window{Duration: time.Hour}}
 	var routes []httpapi.Route
 	for _, e := range slices.Concat(a.applicationEndpoints(), a.keyEndpoints(), a.apiKeyEndpoints(), a.catalogueEndpoints(), a.wso2Endpoints()) {
 		timeout := a.WriteTimeout

@@ -1,11 +1,13 @@
 package oauthapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/valyala/fasthttp"
 
@@ -15,6 +17,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/window"
 )
 
 // Paths where an agent starts and stops further agents, below a tenant's issuer.
@@ -27,6 +30,17 @@ const (
 type agentHandler struct {
 	clients  *clients.Authenticator
 	registry *clients.Registry
+	now      func() time.Time
+
+	started   window.Window // by tree
+	maxStarts int           // in one window
+}
+
+func newAgentHandler(d *Deps) *agentHandler {
+	return &agentHandler{
+		clients: d.Clients, registry: d.Registry, now: d.Now,
+		started: window.Window{Duration: time.Hour}, maxStarts: cmp.Or(d.Limits.ChildAgents, defaultChildAgents),
+	}
 }
 
 func (h *agentHandler) routes() []httpapi.Route {
@@ -83,6 +97,9 @@ func (h *agentHandler) handleStart(c *fasthttp.RequestCtx, v *state.View) error 
 			return oauth.InvalidRequest.With("expires_in must be a positive number of seconds; leave it out for the end of the calling agent")
 		}
 	}
+	if err := h.countStart(r.auth.Client); err != nil {
+		return err
+	}
 	child, end, err := h.registry.StartChild(r.ctx, r.auth.View, r.auth.Client, ask)
 	if err != nil {
 		return err
@@ -96,6 +113,21 @@ func (h *agentHandler) handleStart(c *fasthttp.RequestCtx, v *state.View) error 
 		Grants    []string `json:"grant_types"`
 		ExpiresAt int64    `json:"expires_at"`
 	}{child.ClientID, child.Secret(), child.ClientName, child.Scope, child.Resources, child.GrantTypes, end})
+}
+
+// countStart counts one attempt of parent to start a child, and returns a 429 error above the limit. The whole
+// tree shares the limit, because each new child would otherwise bring a limit of its own.
+func (h *agentHandler) countStart(parent *state.Client) error {
+	top := parent.GetId()
+	if ancestors := parent.GetAgent().GetAncestors(); len(ancestors) > 0 {
+		top = ancestors[0]
+	}
+	now := h.now()
+	if h.started.Add(now, parent.GetTenant()+"\x00"+top, "") <= h.maxStarts {
+		return nil
+	}
+	return oauth.SlowDown.Withf("this tree of agents may start %d agents in an hour; reuse the running agents, or try again later", h.maxStarts).
+		WithStatus(fasthttp.StatusTooManyRequests).WithRetryAfter(h.started.SecondsLeft(now))
 }
 
 var errNotDescendant = oauth.InvalidRequest.With("agent_id must be the client_id of the calling agent, or of an agent below it")

@@ -9,19 +9,24 @@ import (
 	"github.com/keyraft/keyraft/internal/window"
 )
 
-// Limits holds rate limits per caller, minute and node. Zero selects the default, which is far above normal
-// use.
+// Limits holds rate limits per caller and node. They count per minute, unless a field says otherwise. Zero
+// selects the default, which is far above normal use.
 type Limits struct {
 	// Pushed limits the pushed authorization requests per client and IP address (RFC 9126 §2.3).
 	Pushed int
 	// Guesses limits a client's introspections of tokens that this cluster never issued. Real tokens are
 	// never limited, so an attacker cannot disable an API by sending it garbage.
 	Guesses int
+	// ChildAgents limits the agents that one tree of agents starts in an hour. A full tree can replace its
+	// children, and each child leaves audit rows and a revocation.
+	ChildAgents int
 }
 
 const (
 	defaultPushed  = 6000
 	defaultGuesses = 6000
+
+	defaultChildAgents = 1000
 )
 
 // rateLimiter limits one kind of request per caller and minute.

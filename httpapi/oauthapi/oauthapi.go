@@ -90,7 +90,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 	var routes []httpapi.Route
 	if d.Registry != nil {
 		routes = registrationRoutes(d.Registry, d.Keys, d.View, d.Pipeline)
-		routes = append(routes, (&agentHandler{d.Clients, d.Registry}).routes()...)
+		routes = append(routes, newAgentHandler(&d).routes()...)
 	}
 	routes = append(routes, (&decoupledHandler{d.Pipeline}).routes()...)
 	revoked := &revoke{d.Clients, d.Revoker}

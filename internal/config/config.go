@@ -148,6 +148,8 @@ type Limits struct {
 	QueueTime   time.Duration `key:"queue_time" default:"500ms" min:"10ms" max:"1m" help:"How long a request may wait for its turn on an overloaded node before the node refuses the request. The node refuses requests only while more than 512 requests of one class are waiting."`
 	Pushed      int           `key:"pushed_requests" default:"6000" min:"1" max:"1000000000" help:"Maximum number of pushed authorization requests per minute, for one client from one IP address. Requests over the limit get status 429."`
 	Guesses     int           `key:"token_guesses" default:"6000" min:"1" max:"1000000000" help:"How many unknown tokens, which this cluster never issued, one client may introspect per minute. Requests over the limit get status 429."`
+	ChildAgents int           `key:"child_agents" default:"1000" min:"1" max:"1000000000" help:"How many agents one tree of agents may start per hour at this node. Requests over the limit get status 429."`
+	NewAPIKeys  int           `key:"new_api_keys" default:"1000" min:"1" max:"1000000000" help:"How many API keys one developer may create or regenerate per hour at this node. Administrators have no limit. Requests over the limit get status 429."`
 }
 
 // Storage configures the on-disk store in the data folder.

@@ -41,6 +41,13 @@ func (w *Window) Count(now time.Time, tenant, address string) int {
 	return w.counts[w.key(now, tenant, address)]
 }
 
+// SecondsLeft returns the whole seconds until the current window ends, and at least 1. Use it for Retry-After.
+func (w *Window) SecondsLeft(now time.Time) int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return max(int((w.ends.Sub(now)+time.Second-1)/time.Second), 1)
+}
+
 // key returns the rate limit counter's key for a tenant and IP address. It first resets all counters if the
 // time window has ended. IPv6 addresses are grouped by /64 (RFC 6177). Once there are MaxRemembered counters,
 // new addresses share one.
