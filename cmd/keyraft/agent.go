@@ -211,7 +211,7 @@ time, the exit code is 1, but the stop still applies.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&user, "user", "", "stop everything that this user started, given by name or id")
+	f.StringVar(&user, "user", "", "stop everything that this user started, given by name, id or verified e-mail address")
 	f.StringVar(&root, "tree", "", "stop the tree of the token with this id (jti), as 'keyraft agent tree' shows it")
 	f.StringVar(&token, "tree-of", "", "stop the tree of this token, which may be a third party's JWT (- for standard input)")
 	f.StringVar(&wait, "wait", "gateways", "gateways waits for their confirmation and shows the receipt; none does not wait")

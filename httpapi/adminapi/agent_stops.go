@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -12,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/tokens"
 	"github.com/keyraft/keyraft/tokens/verify"
@@ -84,10 +86,26 @@ func (a *api) stopUserOrTree(r *request) error {
 var errNoPerson = httpapi.NewProblem(fasthttp.StatusNotFound, "not_found", "user",
 	"nothing was stopped: the tenant has no user with this id or name, and issued no tokens to such a subject of another issuer")
 
-// stopUser stops the agents of a person, and revokes the person's tokens and sessions. name is a user's ID or
-// name, or the subject of a person who has an account only at another issuer.
+// findPerson returns the user with the given ID, name or verified address, or nil. It returns an error if several
+// users have the address, because stopping only one of them would look like a success.
+func (r *request) findPerson(name string) (*state.User, error) {
+	if user, err := r.findUser(name); user != nil || err != nil {
+		return user, err
+	}
+	users, err := identity.UsersByAddress(r.view, r.tenant, name, 2)
+	switch {
+	case err != nil || len(users) == 0:
+		return nil, err
+	case len(users) > 1:
+		return nil, invalidField("user", "nothing was stopped: several users have this address; give the id or name of one")
+	}
+	return users[0], nil
+}
+
+// stopUser stops the agents of a person, and revokes the person's tokens and sessions. name is a user's ID, name
+// or verified address, or the subject of a person who has an account only at another issuer.
 func (a *api) stopUser(ctx context.Context, r *request, name string) (tokens.Revoked, error) {
-	user, err := r.findUser(name)
+	user, err := r.findPerson(name)
 	if err != nil {
 		return tokens.Revoked{}, err
 	}
@@ -103,7 +121,7 @@ func (a *api) stopUser(ctx context.Context, r *request, name string) (tokens.Rev
 		}
 		return a.commitStop(ctx, c)
 	}
-	if c.Subjects, err = a.findExternalSubjects(r, user); err != nil {
+	if c.Subjects, err = a.findExternalSubjects(r, user, name); err != nil {
 		return tokens.Revoked{}, err
 	}
 	done, err := a.commitStop(ctx, c)
@@ -114,18 +132,26 @@ func (a *api) stopUser(ctx context.Context, r *request, name string) (tokens.Rev
 }
 
 // findExternalSubjects returns the subjects under which the user may have tokens from other issuers. They are
-// the subjects of her linked accounts, and her name if an issuer has asserted it.
-func (a *api) findExternalSubjects(r *request, user *state.User) ([]string, error) {
+// the subjects of her linked accounts, and her name and verified address if an issuer has asserted them. typed is
+// the administrator's spelling, because issuers differ in the case of letters.
+func (a *api) findExternalSubjects(r *request, user *state.User, typed string) ([]string, error) {
 	candidates, err := a.Federation.LinkedSubjects(r.view, user)
 	if err != nil {
 		return nil, err
 	}
-	asserted, err := tokens.IsKnownExternalSubject(r.view, r.tenant, user.GetUsername())
-	if err != nil {
-		return nil, err
+	names := []string{user.GetUsername(), typed}
+	// A directory or a provider could give its users any address.
+	if address := identity.VerifiedEmail(user); address != "" && user.GetStore() == "" {
+		names = append(names, address, strings.ToLower(address))
 	}
-	if asserted {
-		candidates = append(candidates, user.GetUsername())
+	for _, name := range names {
+		asserted, err := tokens.IsKnownExternalSubject(r.view, r.tenant, name)
+		if err != nil {
+			return nil, err
+		}
+		if asserted {
+			candidates = append(candidates, name)
+		}
 	}
 	var subjects []string
 	for _, subject := range candidates {
