@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/tokens"
 	"github.com/keyraft/keyraft/tokens/verify"
 )
 
@@ -41,6 +43,8 @@ type IssuedToken struct {
 	Head                                 uint64
 	Grant, Root, RootClient, Application string
 	DerivedFrom                          []string
+
+	isIDJAG bool // another server accepts it, so it has no tree that an administrator here could stop
 }
 
 // ToClaims returns the claims by which the token can be revoked.
@@ -149,6 +153,17 @@ func (a *Activity) record(v *state.View, x *tokenRequest, now time.Time) {
 	a.add(activityKey{c.Tenant, KeyOfAgent(x.out.agent)}, t)
 }
 
+// recordIDJAG remembers an ID-JAG as the latest token of the agent that has just got it. a may be nil.
+func (a *Activity) recordIDJAG(agent *state.Client, c *tokens.IDJAGClaims, now time.Time) {
+	if a == nil || agent == nil {
+		return
+	}
+	a.add(activityKey{c.Tenant, KeyOfAgent(agent)}, &IssuedToken{
+		At: now.UnixMilli(), GrantType: string(oauth.GrantTokenExchange), ID: c.ID, ClientID: agent.GetId(), Subject: strings.Clone(c.Subject),
+		Scope: shorten(c.Scope), Audience: []string{shorten(c.Audience)}, Expires: c.Expires, isIDJAG: true,
+	})
+}
+
 // shorten returns a copy of the ASCII text with at most maxShownText bytes and an ellipsis.
 func shorten(text string) string {
 	if len(text) > maxShownText {
@@ -208,6 +223,6 @@ func (a *Activity) Report(q *ActivityQuery) *ActivityReport {
 		}
 	}
 	a.mu.Unlock()
-	r.Recent = keepNewest(r.Recent)
+	r.Recent = keepNewest(slices.DeleteFunc(r.Recent, func(t *IssuedToken) bool { return t.isIDJAG }))
 	return r
 }

@@ -166,6 +166,7 @@ func (p *Pipeline) issueIDJAG(ctx context.Context, x *tokenRequest, out *Respons
 	if _, err := p.cfg.View(ctx, state.Local); err != nil {
 		return clients.WrapViewError(err)
 	}
+	p.cfg.Activity.recordIDJAG(d.agent, claims, p.cfg.Now())
 	*out = Response{
 		Token: out.Token, Refresh: out.Refresh, ID: out.ID, IssuedTokenType: oauth.TypeIDJAG,
 		ExpiresIn: claims.Expires - claims.IssuedAt, Scope: claims.Scope, Details: claims.Details, Resources: claims.Resources,
