@@ -67,7 +67,7 @@ func (x *pageRequest) renderDeviceApproval(r *state.AuthorizationRequest, who au
 func (x *pageRequest) newApprovalPage(r *state.AuthorizationRequest, who authorize.CurrentLogin, flow string) *approvalPage {
 	client := x.view.ClientOf(r)
 	return &approvalPage{
-		Flow: flow, Client: clientName(client), Unapproved: !client.IsVetted(), SelfRegistered: client.GetSelfRegistered(), Shared: client.GetSharedBy() != "", User: who.User.GetUsername(), Facts: x.clientFactsOf(r),
+		Flow: flow, Client: clientName(client), Unapproved: !client.IsVetted(), SelfRegistered: client.GetSelfRegistered(), Shared: client.GetSharedBy() != "", User: who.User.GetUsername(), Facts: x.clientFactsOf(r, who.User),
 		Scopes: x.describeScopes(r.GetScope()), Claims: x.describeClaims(authorize.ConsentClaims(x.view, r, who.User)), Details: formatDetails(r.GetDetails()), Resources: r.GetResources(),
 	}
 }

@@ -95,7 +95,7 @@ func (x *pageRequest) showNextStep(r *state.AuthorizationRequest, who authorize.
 	return x.renderPage(fasthttp.StatusOK, "consent", originOf(r.GetRedirectUri()), &consentPage{
 		Action: x.tenantPath(consentPath), Flow: flow, Client: clientName(client), Unapproved: !client.IsVetted(), SelfRegistered: client.GetSelfRegistered(), Shared: client.GetSharedBy() != "", About: x.clientLinksOf(r),
 		User: who.User.GetUsername(), Scopes: x.describeScopes(r.GetScope()), Claims: x.describeClaims(authorize.ConsentClaims(x.view, r, who.User)), Resources: r.GetResources(),
-		Details: formatDetails(r.GetDetails()), Where: describeDestination(r.GetRedirectUri()), Facts: x.clientFactsOf(r),
+		Details: formatDetails(r.GetDetails()), Where: describeDestination(r.GetRedirectUri()), Facts: x.clientFactsOf(r, who.User),
 	})
 }
 

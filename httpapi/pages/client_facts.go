@@ -19,14 +19,27 @@ type clientFacts struct {
 	Local     bool              // nobody has approved the client, and the response goes to a program on the user's device
 	OtherHost bool              // the response goes to another web site than the document's
 	APIs      map[string]string // resource → names of the APIs with that audience
+	Agent     *agentFacts       // nil unless the client is an agent
 }
 
-func (x *pageRequest) clientFactsOf(r *state.AuthorizationRequest) clientFacts {
+// agentFacts is what a consent page says about an agent. An administrator has chosen these values.
+type agentFacts struct {
+	Purpose, Until string
+	OfOther        bool // another user owns it
+	StartsAgents   bool // its children get the user's tokens without another consent
+}
+
+func (x *pageRequest) clientFactsOf(r *state.AuthorizationRequest, user *state.User) clientFacts {
 	client, uri := x.view.ClientOf(r), r.GetRedirectUri()
 	facts := clientFacts{Local: !client.IsVetted() && clients.IsLocalRedirect(uri), APIs: map[string]string{}}
 	if client.HasDocument() {
 		facts.Host = state.DocumentHost(client.GetId())
 		facts.OtherHost = uri != "" && !facts.Local && oauth.Origin(uri) != oauth.Origin(client.GetId())
+	}
+	if a := client.GetAgent(); a != nil {
+		facts.Agent = &agentFacts{
+			Purpose: a.GetPurpose(), Until: formatTime(a.GetExpiresAt() * 1000), OfOther: a.GetOwner() != user.GetId(), StartsAgents: client.MayStartAgents(),
+		}
 	}
 	for _, resource := range r.GetResources() {
 		facts.APIs[resource] = strings.Join(x.view.APINames(x.tenant, oauth.NormalizeAudience(resource)), ", ")
