@@ -162,6 +162,8 @@ func TestAgents(t *testing.T) {
 		{"stop an agent", testStopAgent}, {"stop a person", testStopPerson}, {"stop a tree", testStopTree},
 		{"third parties", testAgentsOfThirdParties}, {"trusted issuers", testAgentsOfTrustedIssuers}, {"account page", testOwnAgents},
 		{"Keyraft's own scopes", testAgentOwnScopes}, {"an ID-JAG with actors", testAgentActClaimOfIDJAG},
+		{"agents are told", testAgentsAreTold}, {"agents with keys are told", testAgentsWithKeysAreTold}, {"consent", testAgentConsent},
+		{"an agent keeps its name", testAgentKeepsItsName}, {"stop by address", testStopByAddress},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			own := *shared
