@@ -3698,6 +3698,7 @@ paths:
         '405': {$ref: '#/components/responses/O405'}
         '413': {$ref: '#/components/responses/O413'}
         '415': {$ref: '#/components/responses/O415'}
+        '429': {$ref: '#/components/responses/O429'}
         '500': {$ref: '#/components/responses/O500'}
         '503': {$ref: '#/components/responses/O503'}
   /oauth2/agents/stop:
@@ -11083,7 +11084,7 @@ components:
     P413: {description: The body is too large, headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}, content: {application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}}}
     P415: {description: The content type is not supported, headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}, content: {application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}}}
     P422: {description: 'The Idempotency-Key was used for a different request, or the snapshot is invalid', headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}, content: {application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}}}
-    P429: {description: Too many concurrent requests, headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Retry-After: {$ref: '#/components/headers/RetryAfter'}}, content: {application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}}}
+    P429: {description: Too many requests, headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Retry-After: {$ref: '#/components/headers/RetryAfter'}}, content: {application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}}}
     P500: {description: Internal error. Search the node's log for the request ID, headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}, content: {application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}}}
     P502: {description: The request to the key manager failed. The problem document has its name and error message, headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}, content: {application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}}}
     P503: {description: Temporarily unavailable. Retry on this node or another node, headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Retry-After: {$ref: '#/components/headers/RetryAfter'}}, content: {application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}}}
@@ -12107,7 +12108,7 @@ components:
     StopRequest:
       type: object
       properties:
-        user: {type: string, description: "A user's ID or name, or the subject of a person at another issuer. Stops the person's agents, and revokes all tokens and sessions of the person"}
+        user: {type: string, description: "A user's ID, name or verified address, or the subject of a person at another issuer. Stops the person's agents, and revokes all tokens and sessions of the person"}
         root: {type: string, description: The jti of an access token. Revokes that token and all tokens derived from it}
         token: {type: string, description: "A token of this tenant, or a third party's JWT. Revokes that token and all tokens derived from it"}
     ClientList:
