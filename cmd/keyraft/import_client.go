@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/keyraft/keyraft/internal/oauth"
 )
@@ -38,14 +39,21 @@ func hashSlowly(text string) (string, error) {
 	return formatPHC(fmt.Sprintf("pbkdf2-sha256$i=%d", slowHashRounds), salt, hash), nil
 }
 
+// setSlowSecret gives a client a slow hash of its secret. It reports false if the client cannot work with a hash.
+func (r *importRow) setSlowSecret(secret string) bool {
+	hash, err := hashSlowly(secret)
+	if err != nil || r.body["token_endpoint_auth_method"] == string(oauth.AuthSecretJWT) {
+		return false
+	}
+	r.body["client_secret_hash"] = hash
+	return true
+}
+
 // setShortSecret gives a client a secret that is too short for the server's fast hash.
 func (m *migration) setShortSecret(r *importRow, secret string) {
-	if len(secret) >= minHashedSecret && r.body["token_endpoint_auth_method"] != string(oauth.AuthSecretJWT) {
-		if hash, err := hashSlowly(secret); err == nil {
-			r.body["client_secret_hash"] = hash
-			r.noteGap("its secret has fewer than 20 characters, so each request needs a slow hash", "run 'keyraft client rotate-secret ID' soon")
-			return
-		}
+	if len(secret) >= minHashedSecret && r.setSlowSecret(secret) {
+		r.noteGap("its secret has fewer than 20 characters, so each request needs a slow hash", "run 'keyraft client rotate-secret ID' soon")
+		return
 	}
 	m.dropSecret(r, "its secret is too short, and so too easy to guess", "give it a secret of at least 20 characters at the old server")
 }
@@ -59,8 +67,12 @@ func (m *migration) setSecret(r *importRow, secret string) {
 		m.dropSecret(r, "the export contains a mask or a placeholder in place of its secret", "make an export that has the secrets")
 	case len(secret) < minImportedSecret:
 		m.setShortSecret(r, secret)
-	case len(secret) > maxImportedSecret || strings.ContainsFunc(secret, func(c rune) bool { return c <= ' ' || c > '~' }):
-		m.dropSecret(r, "its secret is not 20 to 128 visible ASCII characters", "give it a new secret at the old server")
+	case len(secret) > maxImportedSecret || strings.ContainsFunc(secret, unicode.IsControl):
+		m.dropSecret(r, "its secret has more than 128 bytes, or control characters", "give it a new secret at the old server")
+	case strings.ContainsFunc(secret, func(c rune) bool { return c == ' ' || c > '~' }):
+		if !r.setSlowSecret(secret) { // the server takes such a secret only as a hash
+			m.dropSecret(r, "its secret is not visible ASCII", "give it a new secret at the old server")
+		}
 	default:
 		r.body["client_secret"] = secret
 	}
@@ -117,31 +129,80 @@ func (r *importRow) keepOrigins(origins []string) []string {
 // server accepts it. Any other problem refuses the client, because leaving out a restriction would give it more
 // rights. exists tells whether the tenant has a client with this ID.
 func (m *migration) fitClient(ctx context.Context, r *importRow, exists bool) error {
+	if r.Name == oauth.PortalClient {
+		r.refuse("its ID belongs to this server's portal", fixClientID)
+	}
 	for r.Result == "" {
 		r.dropCodeGrantWithoutRedirect()
-		body := maps.Clone(r.body)
-		if exists {
-			delete(body, "client_id") // its only problem would be that it exists
-		}
-		answer, err := m.api.post(ctx, "/admin/v1/registrations/preview", body)
-		if err != nil {
+		problems, err := m.previewClient(ctx, r, exists)
+		if err != nil || len(problems) == 0 {
 			return err
 		}
-		var preview struct {
-			Problems []struct{ Field, Detail string }
-		}
-		if err := json.Unmarshal(answer, &preview); err != nil {
-			return fmt.Errorf("read the preview: %w", err)
-		}
-		if len(preview.Problems) == 0 {
-			return nil
-		}
-		first := preview.Problems[0]
-		if dropped, ok := r.dropField(first.Field); ok {
+		first := problems[0]
+		if list, _ := r.body[first.Field].([]string); len(list) > 0 && isOptionalList(first.Field) {
+			if err := m.dropRefusedItems(ctx, r, exists, first); err != nil {
+				return err
+			}
+		} else if dropped, ok := r.dropField(first.Field); ok {
 			r.noteGap(dropped+" is left out", first.Detail)
+		} else if first.Field == "client_id" {
+			r.refuse(first.Field+": "+first.Detail, fixClientID)
 		} else {
 			r.refuse(first.Field+": "+first.Detail, fixSource)
 		}
+	}
+	return nil
+}
+
+// fixClientID is the advice for a client whose ID cannot come along.
+const fixClientID = "give it another ID in the export and in the application"
+
+// clientProblem is a reason why the server would refuse a client.
+type clientProblem struct{ Field, Detail string }
+
+// previewClient asks the server for the problems of the row's client.
+func (m *migration) previewClient(ctx context.Context, r *importRow, exists bool) ([]clientProblem, error) {
+	body := maps.Clone(r.body)
+	if exists {
+		delete(body, "client_id") // its only problem would be that it exists
+	}
+	answer, err := m.api.post(ctx, "/admin/v1/registrations/preview", body)
+	if err != nil {
+		return nil, err
+	}
+	var preview struct{ Problems []clientProblem }
+	if err := json.Unmarshal(answer, &preview); err != nil {
+		return nil, fmt.Errorf("read the preview: %w", err)
+	}
+	return preview.Problems, nil
+}
+
+// isOptionalList reports whether a client gains no rights when this list loses an item.
+func isOptionalList(field string) bool {
+	return slices.Contains([]string{"redirect_uris", "post_logout_redirect_uris", "request_uris", "allowed_origins", "resources", "contacts"}, field)
+}
+
+// dropRefusedItems removes the items of a list that the server refuses. The problem names only the list, so the
+// items are added one at a time.
+func (m *migration) dropRefusedItems(ctx context.Context, r *importRow, exists bool, problem clientProblem) error {
+	field := problem.Field
+	list, _ := r.body[field].([]string)
+	kept := []string{}
+	for _, item := range list {
+		r.body[field] = append(slices.Clone(kept), item)
+		problems, err := m.previewClient(ctx, r, exists)
+		if err != nil {
+			return err
+		}
+		if i := slices.IndexFunc(problems, func(p clientProblem) bool { return p.Field == field }); i >= 0 {
+			r.noteGap(fmt.Sprintf("%.200q in %s is left out", item, field), problems[i].Detail)
+		} else {
+			kept = append(kept, item)
+		}
+	}
+	r.body[field] = kept
+	if len(kept) == len(list) { // the server has changed its answer; do not ask for ever
+		r.refuse(field+": "+problem.Detail, fixSource)
 	}
 	return nil
 }
@@ -162,13 +223,25 @@ func (r *importRow) dropField(field string) (dropped string, ok bool) {
 		return dropped, true
 	case "frontchannel_logout_uri", "backchannel_logout_uri":
 		delete(r.body, strings.TrimSuffix(name, "uri")+"session_required")
-	case "client_name", "client_uri", "logo_uri", "policy_uri", "tos_uri", "contacts", "allowed_origins", "resources", "default_audience", "request_uris":
+	case "client_name", "client_uri", "logo_uri", "policy_uri", "tos_uri", "default_audience":
+	case "jwks", "jwks_uri":
+		if r.body["token_endpoint_auth_method"] == string(oauth.AuthPrivateKeyJWT) {
+			return "", false
+		}
+		r.dropRequestObjects()
 	default:
 		return "", false
 	}
 	_, ok = r.body[name]
 	delete(r.body, name)
 	return name, ok
+}
+
+// dropRequestObjects removes the settings for request objects from a client without keys. The URIs go too,
+// because this server would accept unsigned objects from them.
+func (r *importRow) dropRequestObjects() {
+	delete(r.body, "request_object_signing_alg")
+	delete(r.body, "request_uris")
 }
 
 // dropCodeGrantWithoutRedirect removes the grant authorization_code from a client that has no redirect URI left.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -131,6 +132,8 @@ func (k *keycloak) checkRealm() {
 		{true, "the claims realm_access and resource_access", "let APIs read the claim roles, where a client role is CLIENT/ROLE"},
 		{realm.PasswordPolicy != "", "the password policy", "set password_min_length and password_refused with 'keyraft tenant set'"},
 		{realm.RegistrationAllowed, "users cannot register themselves", "create users through the admin API"},
+		{k.hasDefaultRights(), "the default roles and groups for new users; imported users keep theirs", "name the roles and groups when you create a user"},
+		{hasGroupAttributes(realm.Groups), "the attributes of groups", "set them as claims of the members, if tokens need them"},
 		{realm.SMTPServer.Host != "", "the mail server", "configure it in the settings of the nodes"},
 		{len(realm.ClientPolicies.Policies) > 0, "client policies", "set the same rules, such as require_pkce, with 'keyraft tenant set'"},
 		{len(realm.Organizations) > 0, "organizations", "use groups or tenants"},
@@ -144,6 +147,16 @@ func (k *keycloak) checkRealm() {
 		k.noteServerGap(realm.Realm, fmt.Sprintf("the user federation %.64q (%.32s)", store.Name, store.ProviderID), "connect the directory with 'keyraft user-store create'")
 	}
 	k.checkFlow(realm.BrowserFlow, true, map[string]bool{})
+}
+
+// hasDefaultRights reports whether Keycloak gives each new user a group, or a role that is not built in.
+func (k *keycloak) hasDefaultRights() bool {
+	roles := k.expandRoles([]roleRef{{"", k.realm.DefaultRole.Name}})
+	return len(k.realm.DefaultGroups) > 0 || slices.ContainsFunc(roles, func(ref roleRef) bool { return !k.isBuiltinRole(ref) && ref.name != offlineAccess })
+}
+
+func hasGroupAttributes(groups []keycloakGroup) bool {
+	return slices.ContainsFunc(groups, func(g keycloakGroup) bool { return len(g.Attributes) > 0 || hasGroupAttributes(g.SubGroups) })
 }
 
 // checkFlow looks for steps of the login flow that this server does not take by itself. always is false inside a
@@ -438,6 +451,7 @@ func (k *keycloak) convertProvider(p keycloakProvider) *importRow {
 	default:
 		r.refuse(fmt.Sprintf("the type %.32s is not OpenID Connect or SAML", p.ProviderID), "use the provider's OpenID Connect endpoint, if it has one")
 	}
+	checkProviderNames(r)
 	if p.LinkOnly || p.PostBrokerLoginFlowAlias != "" || p.Config["hostedDomain"] != "" || p.Config["filteredByClaim"] == "true" {
 		r.body["enabled"] = false
 		r.noteGap("its limits on who may sign in, so it is disabled", "enable it if everybody at the provider may sign in")
@@ -449,4 +463,21 @@ func (k *keycloak) convertProvider(p keycloakProvider) *importRow {
 		r.noteGap("its mappers; imported users keep the roles that they have now", "set roles_claim, role_mapping and claim_mapping for new users")
 	}
 	return r
+}
+
+// providerName matches the names that the server accepts for an identity provider.
+var providerName = regexp.MustCompile(`^[\w.-]{1,64}$`)
+
+// checkProviderNames refuses a provider whose name or address the server would refuse, so that a dry run shows it.
+func checkProviderNames(r *importRow) {
+	if !providerName.MatchString(r.Name) {
+		r.refuse("its alias is not 1 to 64 letters, digits, dots, hyphens and underscores", "change the alias everywhere in the export, also in the users' links")
+	}
+	field := "issuer"
+	if r.body["kind"] == "saml" {
+		field = "metadata"
+	}
+	if address, _ := r.body[field].(string); !safeCallback(address) {
+		r.refuse("its "+field+" is not an https URL", fixSource)
+	}
 }

@@ -28,6 +28,16 @@ func (k *keycloak) convertClients() (rows []*importRow) {
 
 func (c *keycloakClient) isOn(attribute string) bool { return c.Attributes[attribute] == "true" }
 
+// hasOwnFlow reports whether the client replaces a login flow of the realm. An empty value replaces nothing.
+func (c *keycloakClient) hasOwnFlow() bool {
+	for _, flow := range c.AuthenticationFlowBindingOverrides {
+		if flow != "" {
+			return true
+		}
+	}
+	return false
+}
+
 // getSeconds returns a numeric attribute, or 0 if it is not set.
 func (c *keycloakClient) getSeconds(attribute string) int64 {
 	n, _ := strconv.ParseInt(c.Attributes[attribute], 10, 64)
@@ -63,9 +73,12 @@ func (k *keycloak) convertClient(c *keycloakClient) *importRow {
 		"client_name": cleanDescription(c.Name), "client_uri": c.resolveURL(c.BaseURL),
 		"logo_uri": c.Attributes["logoUri"], "policy_uri": c.Attributes["policyUri"], "tos_uri": c.Attributes["tosUri"],
 	})
-	if len(c.AuthenticationFlowBindingOverrides) > 0 || c.Attributes["minimum.acr.value"] != "" || c.Attributes["default.acr.values"] != "" {
+	if c.hasOwnFlow() || c.Attributes["minimum.acr.value"] != "" || c.Attributes["default.acr.values"] != "" {
 		r.body["enabled"] = false
 		r.noteGap("its own login flow or ACR values, so it is disabled", "restrict it with scopes and default_acr_values, then enable it")
+	}
+	if c.Attributes["pkce.code.challenge.method"] == "plain" {
+		r.noteGap("PKCE with the method plain", "make sure that the application uses code_challenge_method=S256")
 	}
 	if c.AuthorizationServicesEnabled {
 		r.noteGap("its authorization services (UMA)", "protect the API with scopes and roles: 'keyraft api create'")
@@ -97,7 +110,7 @@ func (k *keycloak) convertAuthentication(r *importRow, c *keycloakClient) {
 	switch kind := cmp.Or(c.ClientAuthenticatorType, "client-secret"); {
 	case c.PublicClient:
 		r.body[method] = string(oauth.AuthNone)
-		if c.StandardFlowEnabled && c.Attributes["pkce.code.challenge.method"] != "S256" {
+		if c.StandardFlowEnabled && c.Attributes["pkce.code.challenge.method"] == "" {
 			r.noteGap("logins without PKCE: a public client must send it here", "make sure that the application uses code_challenge_method=S256")
 		}
 	case kind == "client-secret":
@@ -124,6 +137,9 @@ func (k *keycloak) convertAuthentication(r *importRow, c *keycloakClient) {
 }
 
 func (k *keycloak) convertSecret(r *importRow, c *keycloakClient) {
+	if c.BearerOnly && c.Secret == "" { // an API has no secret to lose, so the server generates one
+		return
+	}
 	ends := c.getSeconds("client.secret.expiration.time")
 	if ends > 0 && ends <= time.Now().Unix() {
 		k.dropSecret(r, "its secret has expired", "give it a new secret in Keycloak")
@@ -186,6 +202,9 @@ func (k *keycloak) convertGrants(r *importRow, c *keycloakClient) []string {
 	default:
 		grants = append(grants, string(oauth.GrantClientCredentials))
 		r.noteGap("the sub of its service account: its own tokens have the client ID as sub", "let APIs identify it by client_id")
+		if c.isOn("client_credentials.use_refresh_token") {
+			r.noteGap("refresh tokens for client_credentials", "let the application request a new token with its credentials")
+		}
 		if k.accounts[c.ClientID] == nil {
 			r.noteGap("its service account is not in the export, so it counts as enabled and without roles", "if that is wrong, export the realm with its users")
 		}
@@ -334,8 +353,8 @@ func (k *keycloak) convertMappers(r *importRow, c *keycloakClient, forUsers bool
 	r.body["access_token_claims"] = rules
 	audiences = sortedSet(audiences)
 	r.body["resources"] = audiences
-	if len(audiences) > 0 {
-		r.body["default_audience"] = audiences[0]
+	if i := slices.IndexFunc(audiences, oauth.ValidAudience); i >= 0 {
+		r.body["default_audience"] = audiences[i]
 	}
 	if len(audiences) > 1 {
 		r.noteGap("tokens have only the first of its audiences by default", "let the application send the parameter resource or audience")

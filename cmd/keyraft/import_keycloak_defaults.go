@@ -12,7 +12,7 @@ import (
 // UnmarshalJSON reads a realm and fills in its defaults.
 func (r *keycloakRealm) UnmarshalJSON(text []byte) error {
 	type plain keycloakRealm
-	*r = keycloakRealm{Enabled: true, DefaultDefaultClientScopes: []string{"profile", "email"}, DefaultOptionalClientScopes: []string{"address", "phone"}}
+	*r = keycloakRealm{Enabled: true, LoginWithEmailAllowed: true, DefaultDefaultClientScopes: []string{"profile", "email"}, DefaultOptionalClientScopes: []string{"address", "phone"}}
 	if err := json.Unmarshal(text, (*plain)(r)); err != nil {
 		return err
 	}

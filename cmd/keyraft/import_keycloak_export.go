@@ -18,6 +18,7 @@ type keycloakRealm struct {
 	Realm                            string
 	Enabled                          bool
 	VerifyEmail                      bool
+	LoginWithEmailAllowed            bool
 	RegistrationAllowed              bool
 	DefaultSignatureAlgorithm        string
 	PasswordPolicy                   string
@@ -36,6 +37,7 @@ type keycloakRealm struct {
 	DefaultDefaultClientScopes, DefaultOptionalClientScopes []string // for clients that name no scopes
 
 	DefaultRole             struct{ Name string }
+	DefaultGroups           []string
 	Groups                  []keycloakGroup
 	ClientScopes            []keycloakScope
 	ScopeMappings           []keycloakScopeMapping            // to realm roles
@@ -64,6 +66,7 @@ type keycloakGroup struct {
 	Name, Path  string
 	RealmRoles  []string
 	ClientRoles map[string][]string
+	Attributes  map[string]keycloakValues
 	SubGroups   []keycloakGroup
 }
 
@@ -134,11 +137,16 @@ var keycloakUsersFile = regexp.MustCompile(`-(federated-)?users-\d+\.json$`)
 func readKeycloakExport(path, name string) (*keycloakRealm, error) {
 	folder := filepath.Dir(path)
 	if entries, err := os.ReadDir(path); err == nil {
-		var names []string
+		var names, others []string
 		for _, entry := range entries {
 			if realm, ok := strings.CutSuffix(entry.Name(), "-realm.json"); ok {
 				names = append(names, realm)
+			} else if filepath.Ext(entry.Name()) == ".json" && !keycloakUsersFile.MatchString(entry.Name()) {
+				others = append(others, entry.Name())
 			}
+		}
+		if len(names) == 0 && len(others) == 1 { // such as realm-export.json
+			return readKeycloakFile(filepath.Join(path, others[0]), name)
 		}
 		i, err := chooseRealm(names, name)
 		if err != nil {

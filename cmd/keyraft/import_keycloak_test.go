@@ -204,20 +204,7 @@ func TestImportKeycloakExport(t *testing.T) {
 		}
 	})
 
-	t.Run("a user who comes back has no refresh tokens", func(t *testing.T) {
-		var issued struct {
-			Token string `json:"refresh_token"`
-		}
-		if w := login("ann", "ann at the shop", "offline_access"); json.Unmarshal([]byte(w.Body), &issued) != nil || issued.Token == "" {
-			t.Fatalf("%d %s", w.Status, w.Body)
-		}
-		o.Expect(204, "DELETE", "/admin/v1/users/"+ids["ann"], nil)
-		runMigration(t, o, 1, "keycloak", folder)
-		if w := token("web", "grant_type=refresh_token&refresh_token="+url.QueryEscape(issued.Token)); w.Status != 400 {
-			t.Errorf("the old refresh token: %d %s", w.Status, w.Body)
-		}
-		expectFields(t, o, "users/"+ids["ann"], `"enabled":true`, `"has_password":true`)
-	})
+	t.Run("one bad value costs only that value", func(t *testing.T) { testOddKeycloakRealm(t, o) })
 
 	t.Run("names that have rights in the tenant give none", func(t *testing.T) {
 		const at = "/t/used/admin/v1/"

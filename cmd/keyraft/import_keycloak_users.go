@@ -65,8 +65,9 @@ func (k *keycloak) convertUser(u *keycloakUser) *importRow {
 	if links := k.convertLinks(r, u, enabled); len(links) > 0 {
 		imported["links"] = links
 	}
-	if err := p.Check(); err != nil {
-		r.refuse(err.Error(), fixSource)
+	fitProfile(r, p)
+	if k.realm.LoginWithEmailAllowed && p.PasswordHash != "" && p.Email != "" && !p.EmailVerified && !strings.EqualFold(p.Email, p.Username) {
+		r.noteGap("signing in with the email address, because it is not verified", "the user signs in with the user name; or set email_verified if you trust the address")
 	}
 	// Empty fields are listed too, so that a repeated run reports rights that were taken away in Keycloak.
 	r.body = map[string]any{"roles": []string{}, "groups": []string{}, "second_factor": false, "imported": imported}
@@ -75,6 +76,28 @@ func (k *keycloak) convertUser(u *keycloakUser) *importRow {
 		r.refuse(err.Error(), fixSource)
 	}
 	return r
+}
+
+// fitProfile leaves out the descriptive fields that the server would refuse. Any other problem refuses the user.
+func fitProfile(r *importRow, p *identity.Profile) {
+	texts := map[string]*string{"email": &p.Email, "name": &p.Name, "given_name": &p.GivenName, "family_name": &p.FamilyName, "phone_number": &p.PhoneNumber, "locale": &p.Locale}
+	for err := p.Check(); err != nil; err = p.Check() {
+		broken := new(identity.FieldError)
+		switch isField := errors.As(err, &broken); {
+		case isField && texts[broken.Field] != nil && *texts[broken.Field] != "":
+			*texts[broken.Field] = ""
+			r.noteGap("the field "+broken.Field, err.Error())
+		case isField && broken.Field == "claims" && len(p.Claims) > 0:
+			largest := slices.MaxFunc(slices.Sorted(maps.Keys(p.Claims)), func(x, y string) int { return len(p.Claims[x]) - len(p.Claims[y]) })
+			delete(p.Claims, largest)
+			r.noteGap(fmt.Sprintf("the attribute %.64q", largest), err.Error())
+		default:
+			r.refuse(err.Error(), fixSource)
+			return
+		}
+		p.EmailVerified = p.EmailVerified && p.Email != ""
+		p.PhoneVerified = p.PhoneVerified && p.PhoneNumber != ""
+	}
 }
 
 // convertRequiredActions keeps the conditions that Keycloak puts before a user's next login.

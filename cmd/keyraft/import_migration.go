@@ -125,7 +125,7 @@ func (m *migration) importRows(ctx context.Context, kind string, rows []*importR
 // affect the following rows too.
 func (m *migration) storeRow(ctx context.Context, r *importRow) error {
 	there, err := m.findRecord(ctx, r)
-	if err == nil && r.Kind == kindClient {
+	if r.Kind == kindClient && (err == nil || isRowError(err)) { // the preview explains an ID that no path can hold
 		err = m.fitClient(ctx, r, there != nil)
 	}
 	switch {
