@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -166,6 +167,9 @@ func (h *hydra) migrate(ctx context.Context, m *migration) error {
 	if h.partial {
 		m.noteServerGap("Hydra", "the file ends with a page that is not the last", "export the other pages with --page-token, and import them too")
 	}
+	if missing := h.listMissing(); len(missing) > 0 {
+		m.noteServerGap("Hydra", fmt.Sprintf("clients that are only in the file of secrets: %d, such as %.64q", len(missing), missing[0]), "export the other pages too, unless you have left these clients out on purpose")
+	}
 	var rows []*importRow
 	forUsers := false
 	for _, c := range h.clients {
@@ -179,6 +183,16 @@ func (h *hydra) migrate(ctx context.Context, m *migration) error {
 		m.noteServerGap("Hydra", "the rules of your consent application: here every user may get a scope that requires no role", "restrict scopes with 'keyraft scope create NAME --role ROLE' before users sign in")
 	}
 	return m.importRows(ctx, kindClient, rows)
+}
+
+// listMissing returns the sorted IDs that have a hash but no client. The admin API's pages do not say in their
+// body that more follow, so this is the only sign of a forgotten page.
+func (h *hydra) listMissing() []string {
+	missing := maps.Clone(h.hashes)
+	for _, c := range h.clients {
+		delete(missing, c.getText("client_id"))
+	}
+	return slices.Sorted(maps.Keys(missing))
 }
 
 // convertClient converts a client. scopes holds the scopes that the tenant defines.
@@ -202,6 +216,9 @@ func (h *hydra) convertClient(m *migration, c hydraClient, scopes map[string]nam
 	}
 	if keys, _ := c["jwks"].(map[string]any); !sameValue(keys["keys"], nil) { // Hydra writes {} for no keys
 		r.body["jwks"] = keys
+	} else if c.getText("jwks_uri") == "" {
+		// Hydra takes no request objects from a client without keys. Its command line still sets the algorithm.
+		r.dropRequestObjects()
 	}
 	if c.getText("subject_type") == "pairwise" {
 		r.notePairwise()
@@ -210,15 +227,25 @@ func (h *hydra) convertClient(m *migration, c hydraClient, scopes map[string]nam
 		r.noteGap("its owner and metadata are left out", "keep them elsewhere if you need them")
 	}
 	r.setTexts(map[string]string{"access_token_format": c.getText("access_token_strategy")})
+	if c.getText("access_token_strategy") == "jwt" { // as at Hydra, so that the APIs' libraries need no change
+		r.body["access_token_signed_response_alg"] = "RS256"
+	}
 	r.body["resources"] = c.getList("audience")
 	r.body["allowed_origins"] = r.keepOrigins(c.getList("allowed_cors_origins"))
+	grants := convertHydraGrants(r, c.getList("grant_types"), method)
+	r.body["grant_types"] = grants
 	r.body["scope"] = convertHydraScope(r, c.getText("scope"), scopes)
-	r.body["grant_types"] = convertHydraGrants(r, c.getList("grant_types"), method)
+	if slices.Contains(grants, string(oauth.GrantRefreshToken)) && slices.Contains(strings.Fields(c.getText("scope")), "offline") {
+		r.noteGap("the scope offline is called offline_access here", "let the application ask for offline_access")
+	}
 	userGrants := []string{"authorization_code", "refresh_token", "device_authorization"}
 	r.setLifetime("access_token_lifetime", c.getLifespan("access", "client_credentials"), maxAccessLifetime)
 	r.setLifetime("user_access_token_lifetime", c.getLifespan("access", userGrants...), maxAccessLifetime)
 	r.setLifetime("id_token_lifetime", c.getLifespan("id", userGrants...), maxAccessLifetime)
 	r.setLifetime("refresh_token_lifetime", c.getLifespan("refresh", userGrants...), maxRefreshLifetime)
+	if slices.ContainsFunc(userGrants, func(g string) bool { return strings.HasPrefix(c.getText(g+"_grant_refresh_token_lifespan"), "-") }) {
+		r.noteGap("refresh tokens that never expire", "set the client's refresh_token_lifetime, and let the application handle their end")
+	}
 	switch oauth.AuthMethod(method) {
 	case oauth.AuthSecretBasic, oauth.AuthSecretPost:
 		h.convertSecret(m, r, c.getText("client_secret"))
@@ -263,9 +290,6 @@ func convertHydraScope(r *importRow, scope string, defined map[string]namedRecor
 		switch {
 		case name == "offline":
 			kept = append(kept, "offline_access")
-			if !slices.Contains(strings.Fields(scope), "offline_access") {
-				r.noteGap("the scope offline is called offline_access here", "let the application ask for offline_access")
-			}
 		case strings.HasPrefix(name, oauth.OwnScopes) || len(defined[name].Includes) > 0:
 			r.noteGap(fmt.Sprintf("the scope %.100s is left out, because it gives other rights here", name), "add it by hand if you intend that")
 		case strings.Contains(name, "*") || !oauth.ValidScope(name):
