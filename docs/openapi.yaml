@@ -3337,6 +3337,35 @@ paths:
               schema: {$ref: '#/components/schemas/ClusterPort'}
         '400': {$ref: '#/components/responses/P400'}
         '404': {$ref: '#/components/responses/P404'}
+  /cluster/v1/peers:
+    post:
+      operationId: askPeer
+      tags: [Operations]
+      summary: Ask this node for its state or for a join token, as one of its peers
+      description: |-
+        Only nodes with the setting `peers` call this. The request and the response are encrypted with the sealing key and the admin token (ADR 103). A node without that setting answers 404.
+      security: []
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/PeerEnvelope'}
+      responses:
+        '200':
+          description: The encrypted answer
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/PeerEnvelope'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '404': {$ref: '#/components/responses/P404'}
+        '413': {$ref: '#/components/responses/P413'}
+        '415': {$ref: '#/components/responses/P415'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
   /metrics:
     get:
       operationId: metrics
@@ -11739,6 +11768,11 @@ components:
               name: {type: string}
               ok: {type: boolean}
               reason: {type: string}
+    PeerEnvelope:
+      type: object
+      required: [sealed]
+      properties:
+        sealed: {type: string, description: 'The encrypted message, in base64url'}
     ClusterPort:
       type: object
       required: [cluster_addr]

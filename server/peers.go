@@ -3,8 +3,8 @@ package server
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,14 +16,13 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/internal/config"
+	"github.com/keyraft/keyraft/internal/peerproof"
+	"github.com/keyraft/keyraft/internal/seal"
 )
 
 const (
-	// emptyNodeHeader marks the answers of a node that has no data and waits for its peers. Its value is that
-	// node's api_advertise_addr.
-	emptyNodeHeader = "X-Keyraft-Empty-Node"
-	// firstPeerHeader names the first of that node's peers.
-	firstPeerHeader = "X-Keyraft-First-Peer"
+	// maxPeerMessage limits the body of a question or an answer, in bytes.
+	maxPeerMessage = 16 << 10
 	// peerPollInterval is the pause between two rounds of questions to the peers.
 	peerPollInterval = 500 * time.Millisecond
 )
@@ -43,15 +42,22 @@ func (c *Config) chooseFirstStart(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	stop, err := c.announceEmptyNode(ownTLS)
+	sealing, _, err := sealingKeys(ctx, &c.Config, c.log) // peers requires a configured key, so none is generated
+	if err != nil {
+		return err
+	}
+	stop, err := c.announceEmptyNode(ownTLS, sealing)
 	if err != nil {
 		return err
 	}
 	defer stop()
-	peers := newPeerClient(ownTLS)
+	scheme := "http://"
+	if ownTLS != nil {
+		scheme = "https://"
+	}
 	logged := ""
 	for {
-		err := c.askPeers(ctx, peers)
+		err := c.askPeers(ctx, scheme, sealing)
 		if err == nil {
 			return nil
 		}
@@ -70,20 +76,27 @@ func (c *Config) chooseFirstStart(ctx context.Context) error {
 // askPeers asks each peer once, and sets c.Join or c.Bootstrap. Its error says why the node must wait.
 //
 // A silent peer prevents a new cluster, because that peer may hold the data of an existing one.
-func (c *Config) askPeers(ctx context.Context, peers peerClient) error {
+func (c *Config) askPeers(ctx context.Context, scheme string, sealing *seal.Keyring) error {
+	keys, err := c.loadPeerKeys(sealing)
+	if err != nil {
+		return err
+	}
+	peers := peerClient{scheme: scheme, keys: keys, self: c.APIAdvertise}
 	var obstacles []error
 	for _, peer := range c.Peers {
 		if peer == c.APIAdvertise {
 			continue
 		}
-		empty, err := peers.checkReady(ctx, peer)
-		if empty != nil {
-			err = c.checkEmptyPeer(peer, empty)
-		} else if err == nil {
-			if err = c.planJoin(ctx, peers, peer); err == nil {
+		a, err := peers.ask(ctx, peer, "")
+		switch {
+		case err != nil:
+		case !a.Empty:
+			if err = c.planJoin(ctx, peers, peer, a.Challenge); err == nil {
 				c.log.Info("this node joins the cluster of a peer", "peer", peer)
 				return nil
 			}
+		case a.FirstPeer != c.Peers[0]: // two nodes must not both be the first
+			err = fmt.Errorf("its peers begin with %.300q, not with %q; give every node the same list", a.FirstPeer, c.Peers[0])
 		}
 		if err != nil {
 			obstacles = append(obstacles, fmt.Errorf("%s: %w", peer, err))
@@ -100,37 +113,28 @@ func (c *Config) askPeers(ctx context.Context, peers peerClient) error {
 	return nil
 }
 
-// emptyPeer is what a node without data says about itself.
-type emptyPeer struct {
-	addr      string // its api_advertise_addr
-	firstPeer string
-}
-
-// checkEmptyPeer returns an error if trusting the answer could create a second cluster. An old DNS record can
-// lead to another node, which says nothing about the peer's data. And two nodes must not both be the first.
-func (c *Config) checkEmptyPeer(peer string, answer *emptyPeer) error {
-	if answer.addr != peer {
-		return fmt.Errorf("a node with the api_advertise_addr %.300q answers there; wait for DNS, or write that address in peers", answer.addr)
-	}
-	if answer.firstPeer != c.Peers[0] {
-		return fmt.Errorf("its peers begin with %.300q, not with %q; give every node the same list", answer.firstPeer, c.Peers[0])
-	}
-	return nil
-}
-
 // planJoin gets a join token from a ready peer, and stores it in c.
-func (c *Config) planJoin(ctx context.Context, peers peerClient, peer string) error {
-	adminToken, err := c.readAdminToken() // read each time, so that a corrected file needs no restart
+func (c *Config) planJoin(ctx context.Context, peers peerClient, peer, challenge string) error {
+	a, err := peers.ask(ctx, peer, challenge)
 	if err != nil {
 		return err
 	}
-	token, err := peers.createJoinToken(ctx, peer, adminToken)
-	if err != nil {
-		return err
+	if a.JoinToken == "" {
+		return errors.New("it gave no join token")
 	}
 	c.Join = peers.scheme + peer
-	c.JoinToken = config.Secret(token)
+	c.JoinToken = config.Secret(a.JoinToken)
 	return nil
+}
+
+// loadPeerKeys returns the keys for messages between peers. It reads the admin token each time, so that a
+// corrected file needs no restart.
+func (c *Config) loadPeerKeys(sealing *seal.Keyring) (peerproof.Keys, error) {
+	adminToken, err := c.readAdminToken()
+	if err != nil {
+		return peerproof.Keys{}, err
+	}
+	return peerproof.NewKeys(sealing, adminToken)
 }
 
 // readAdminToken reads admin_token_file. With peers, no node generates the token, because all need the same.
@@ -147,9 +151,9 @@ func (c *Config) readAdminToken() (string, error) {
 	return token, nil
 }
 
-// announceEmptyNode answers every request at the API address with 503 and emptyNodeHeader. The port is free
-// again when stop returns.
-func (c *Config) announceEmptyNode(ownTLS *tls.Config) (stop func(), err error) {
+// announceEmptyNode tells the peers at the API address that this node has no data. The port is free again when
+// stop returns.
+func (c *Config) announceEmptyNode(ownTLS *tls.Config, sealing *seal.Keyring) (stop func(), err error) {
 	l, err := c.listenAPI()
 	if err != nil {
 		return nil, config.NewError("api_addr", err.Error(), "stop the process that uses the address, or choose another address")
@@ -157,15 +161,10 @@ func (c *Config) announceEmptyNode(ownTLS *tls.Config) (stop func(), err error) 
 	if ownTLS != nil {
 		l = tls.NewListener(l, ownTLS)
 	}
-	addr, firstPeer := c.APIAdvertise, c.Peers[0]
+	own := *c // a request can outlast stop, and the caller then changes c
 	srv := &http.Server{
 		ReadTimeout: findTimeout, MaxHeaderBytes: 16 << 10, ErrorLog: slog.NewLogLogger(c.log.Handler(), slog.LevelDebug),
-		Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set(emptyNodeHeader, addr)
-			w.Header().Set(firstPeerHeader, firstPeer)
-			w.Header().Set("Retry-After", "1")
-			http.Error(w, "this node has no data and waits for its peers", http.StatusServiceUnavailable)
-		}),
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { own.answerAsEmptyNode(w, r, sealing) }),
 	}
 	done := make(chan struct{})
 	go func() {
@@ -178,95 +177,94 @@ func (c *Config) announceEmptyNode(ownTLS *tls.Config) (stop func(), err error) 
 	}, nil
 }
 
-// peerClient calls the API of peers. It uses TLS if this node does.
+// answerAsEmptyNode answers a peer's question. Every other request gets 503.
+func (c *Config) answerAsEmptyNode(w http.ResponseWriter, r *http.Request, sealing *seal.Keyring) {
+	var sealed peerproof.Envelope
+	if r.URL.Path != peerproof.Path || json.NewDecoder(io.LimitReader(r.Body, maxPeerMessage)).Decode(&sealed) != nil {
+		w.Header().Set("Retry-After", "1")
+		http.Error(w, "this node has no data and waits for its peers", http.StatusServiceUnavailable)
+		return
+	}
+	sealed, err := c.sealEmptyAnswer(sealed, sealing)
+	if err != nil {
+		http.Error(w, peerproof.ErrNoProof.Error(), http.StatusUnauthorized)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(sealed) // fails only if the caller has disconnected
+}
+
+func (c *Config) sealEmptyAnswer(question peerproof.Envelope, sealing *seal.Keyring) (peerproof.Envelope, error) {
+	keys, err := c.loadPeerKeys(sealing)
+	if err != nil {
+		return peerproof.Envelope{}, err
+	}
+	q, err := keys.OpenQuestion(question)
+	if err != nil {
+		return peerproof.Envelope{}, err
+	}
+	return keys.SealAnswer(q, peerproof.Answer{Addr: c.APIAdvertise, Empty: true, FirstPeer: c.Peers[0]})
+}
+
+// peerClient sends questions to the API of peers.
 type peerClient struct {
-	scheme string // "http://" or "https://"
-	ownTLS *tls.Config
+	scheme string // "https://" if this node uses TLS, else "http://"
+	keys   peerproof.Keys
+	self   string // this node's api_advertise_addr
 }
 
-func newPeerClient(ownTLS *tls.Config) peerClient {
-	if ownTLS == nil {
-		return peerClient{scheme: "http://"}
+// ask sends one question. With a challenge, it asks for a join token. It returns an error unless the answer is
+// new, comes from that very peer, and is no refusal.
+func (p peerClient) ask(ctx context.Context, peer, challenge string) (peerproof.Answer, error) {
+	q := peerproof.Question{Nonce: rand.Text(), Challenge: challenge, Node: p.self}
+	sealed, err := p.keys.SealQuestion(q)
+	if err != nil {
+		return peerproof.Answer{}, err
 	}
-	return peerClient{scheme: "https://", ownTLS: ownTLS}
+	if sealed, err = postEnvelope(ctx, p.scheme+peer+peerproof.Path, sealed); err != nil {
+		return peerproof.Answer{}, err
+	}
+	a, err := p.keys.OpenAnswer(q, sealed)
+	switch {
+	case err != nil:
+		return peerproof.Answer{}, fmt.Errorf("%w; check which program answers at that address", err)
+	case a.Addr != peer: // an old DNS record or a relay leads to another node, which says nothing about this peer
+		return peerproof.Answer{}, fmt.Errorf("a node with the api_advertise_addr %.300q answers there; wait for DNS, or write that address in peers", a.Addr)
+	case a.Refusal != "":
+		return peerproof.Answer{}, errors.New(a.Refusal)
+	}
+	return a, nil
 }
 
-// checkReady returns no error if the peer is a ready member of a cluster. If the peer has no data, it returns the
-// peer's answer together with the error.
-func (p peerClient) checkReady(ctx context.Context, peer string) (*emptyPeer, error) {
-	q, err := http.NewRequestWithContext(ctx, http.MethodGet, p.scheme+peer+"/readyz", nil)
+// postEnvelope sends one request, without a proxy and without following redirects. It does not verify a TLS
+// certificate: the envelopes protect themselves, and a node's certificate often names only the public host.
+func postEnvelope(ctx context.Context, url string, question peerproof.Envelope) (answer peerproof.Envelope, err error) {
+	body, err := json.Marshal(question)
 	if err != nil {
-		return nil, err
+		return answer, err
 	}
-	a, err := p.send(q)
+	q, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
 	if err != nil {
-		return nil, err
+		return answer, err
 	}
-	defer func() { _ = a.Body.Close() }()
-	if addr := a.Header.Get(emptyNodeHeader); addr != "" {
-		return &emptyPeer{addr: addr, firstPeer: a.Header.Get(firstPeerHeader)}, errors.New("it has no data")
-	}
-	if a.StatusCode != http.StatusOK {
-		return nil, errors.New("it is not ready")
-	}
-	return nil, nil
-}
-
-// createJoinToken asks the peer's admin API for a single-use join token.
-func (p peerClient) createJoinToken(ctx context.Context, peer, adminToken string) (string, error) {
-	q, err := http.NewRequestWithContext(ctx, http.MethodPost, p.scheme+peer+"/admin/v1/cluster/join-tokens", strings.NewReader(`{"ttl":"5m"}`))
-	if err != nil {
-		return "", err
-	}
-	q.Header.Set("Authorization", "Bearer "+adminToken)
 	q.Header.Set("Content-Type", "application/json")
-	a, err := p.send(q)
-	if err != nil {
-		return "", err
-	}
-	defer func() { _ = a.Body.Close() }()
-	if a.StatusCode == http.StatusUnauthorized || a.StatusCode == http.StatusForbidden {
-		return "", errors.New("it refuses the token in admin_token_file; put a valid admin token of the cluster into that file")
-	}
-	var out struct {
-		Token string `json:"token"`
-	}
-	if err := json.NewDecoder(io.LimitReader(a.Body, 16<<10)).Decode(&out); err != nil || out.Token == "" {
-		return "", fmt.Errorf("it gave no join token, and answered %s", a.Status)
-	}
-	return out.Token, nil
-}
-
-// send sends one request. It uses no proxy and follows no redirect, so the admin token reaches only the peer.
-func (p peerClient) send(q *http.Request) (*http.Response, error) {
 	client := &http.Client{
 		Timeout:       findTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{
-			MinVersion:         tls.VersionTLS12,
-			InsecureSkipVerify: true, // VerifyConnection does the check
-			VerifyConnection: func(s tls.ConnectionState) error {
-				return p.verifyPeer(q.URL.Hostname(), s.PeerCertificates)
-			},
-		}},
+		Transport:     &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12}},
 	}
-	return client.Do(q)
-}
-
-// verifyPeer accepts this node's own certificate, because peers often share one that names only the public host.
-// Any other certificate must be valid for host under the system's CAs.
-func (p peerClient) verifyPeer(host string, chain []*x509.Certificate) error {
-	own, err := p.ownTLS.GetCertificate(&tls.ClientHelloInfo{})
+	a, err := client.Do(q)
 	if err != nil {
-		return err
+		return answer, err
 	}
-	if bytes.Equal(chain[0].Raw, own.Certificate[0]) {
-		return nil
+	defer func() { _ = a.Body.Close() }()
+	switch {
+	case a.StatusCode == http.StatusUnauthorized:
+		return answer, errors.New("it does not accept this node; give every node the same sealing key, and the same token in admin_token_file")
+	case a.StatusCode == http.StatusNotFound:
+		return answer, errors.New("it answers no peers; give that node the setting peers too")
+	case a.StatusCode != http.StatusOK || json.NewDecoder(io.LimitReader(a.Body, maxPeerMessage)).Decode(&answer) != nil:
+		return answer, fmt.Errorf("it gave no answer, and the HTTP status %d", a.StatusCode)
 	}
-	intermediates := x509.NewCertPool()
-	for _, cert := range chain[1:] {
-		intermediates.AddCert(cert)
-	}
-	_, err = chain[0].Verify(x509.VerifyOptions{DNSName: host, Intermediates: intermediates})
-	return err
+	return answer, nil
 }

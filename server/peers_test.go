@@ -1,38 +1,72 @@
 package server
 
 import (
+	"bytes"
 	"context"
-	"crypto/tls"
+	"encoding/base64"
+	"encoding/json"
 	"errors"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/keyraft/keyraft/cluster/ca"
+	"github.com/keyraft/keyraft/internal/peerproof"
 	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/internal/seal"
+)
+
+const (
+	peerAdminToken = "the-admin-token-of-all-the-peers"
+	peerSealKey    = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+	// Nothing listens at these addresses.
+	selfPeer   = "127.0.0.1:2"
+	silentPeer = "127.0.0.1:1"
 )
 
 // newPeerConfig returns the configuration of an empty node whose address is self.
 func newPeerConfig(t *testing.T, self string, peers ...string) *Config {
 	t.Helper()
-	tokenFile := filepath.Join(t.TempDir(), "admin.token")
-	require.NoError(t, os.WriteFile(tokenFile, []byte("the-admin-token-of-all-the-peers\n"), 0o600))
+	tokenFile, keyFile := filepath.Join(t.TempDir(), "admin.token"), filepath.Join(t.TempDir(), "seal.key")
+	require.NoError(t, os.WriteFile(tokenFile, []byte(peerAdminToken+"\n"), 0o600))
+	require.NoError(t, os.WriteFile(keyFile, []byte(peerSealKey), 0o600))
 	c := &Config{Config: nodeConfig(t, map[string]string{
-		"bootstrap": "false", "data-dir": t.TempDir(), "admin-token-file": tokenFile, "api-advertise-addr": self, "peers": strings.Join(peers, ","),
+		"bootstrap": "false", "data-dir": t.TempDir(), "admin-token-file": tokenFile, "seal-key-file": keyFile,
+		"api-advertise-addr": self, "peers": strings.Join(peers, ","),
 	})}
 	c.setDefaults()
 	return c
+}
+
+// askOnce lets the node ask its peers for one round.
+func askOnce(t *testing.T, c *Config) error {
+	t.Helper()
+	sealing, _, err := sealingKeys(t.Context(), &c.Config, c.log)
+	require.NoError(t, err)
+	return c.askPeers(t.Context(), "http://", sealing)
+}
+
+// wantWaiting checks that the node neither joins nor creates a cluster, and that it gives the reason.
+func wantWaiting(t *testing.T, c *Config, reason string) {
+	t.Helper()
+	if err := askOnce(t, c); err == nil || !strings.Contains(err.Error(), reason) || c.Bootstrap || c.Join != "" {
+		t.Errorf("bootstrap is %t, join is %q, error %v; want the reason %q", c.Bootstrap, c.Join, err, reason)
+	}
 }
 
 // TestPeersCreateOnlyOneCluster checks that a node creates a cluster only if it is the first peer, and every
 // other peer has said that it has no data. "make release-test" runs whole clusters with this setting.
 func TestPeersCreateOnlyOneCluster(t *testing.T) {
 	t.Parallel()
-	const self, silent = "127.0.0.1:2", "127.0.0.1:1"
+	const self, silent = selfPeer, silentPeer
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	empty := l.Addr().String()
@@ -56,52 +90,227 @@ func TestPeersCreateOnlyOneCluster(t *testing.T) {
 		{"a node that is not listed", []string{empty}, false},
 		{"a peer's name leads to another empty node", []string{self, empty, alias}, false},
 		{"a peer is silent", []string{self, empty, silent}, false},
-		{"a peer has data but no quorum", []string{self, empty, notReady.Listener.Addr().String()}, false},
+		{"a peer answers 503", []string{self, empty, notReady.Listener.Addr().String()}, false},
 	} {
 		c := newPeerConfig(t, self, tt.peers...)
-		if err := c.askPeers(t.Context(), newPeerClient(nil)); c.Bootstrap != tt.creates || (err == nil) != tt.creates {
+		if err := askOnce(t, c); c.Bootstrap != tt.creates || (err == nil) != tt.creates {
 			t.Errorf("%s: bootstrap is %t, error %v", tt.name, c.Bootstrap, err)
 		}
 	}
-	rival := newPeerConfig(t, silent, silent, empty)
-	if err := rival.askPeers(t.Context(), newPeerClient(nil)); err == nil || !strings.Contains(err.Error(), "the same list") || rival.Bootstrap {
-		t.Errorf("two nodes disagree about the first peer: bootstrap is %t, error %v", rival.Bootstrap, err)
-	}
+	wantWaiting(t, newPeerConfig(t, silent, silent, empty), "the same list")
+	stranger := newPeerConfig(t, self, self, empty)
+	require.NoError(t, os.WriteFile(stranger.AdminTokenFile, []byte("a-wrong-token"), 0o600))
+	wantWaiting(t, stranger, "does not accept this node")
 	cancel()
 	if err := <-ended; !errors.Is(err, context.Canceled) || waiting.Bootstrap {
 		t.Errorf("the waiting node: bootstrap is %t, error %v", waiting.Bootstrap, err)
 	}
-
-	member := newPeerConfig(t, self, self, silent).Config
-	member.Peers = nil
-	member.APIAdvertise = member.APIAddr
-	member.Bootstrap = true
-	runUntilReady(t, member, func(ready map[string]any) {
-		addr, _ := ready["api_addr"].(string)
-		c := newPeerConfig(t, self, self, silent, addr)
-		require.NoError(t, c.chooseFirstStart(t.Context()))
-		if _, err := ca.ParseJoinToken(c.JoinToken.Reveal()); err != nil || c.Bootstrap || c.Join != "http://"+addr {
-			t.Errorf("the first peer has lost its disk: bootstrap is %t, join is %q, token: %v", c.Bootstrap, c.Join, err)
-		}
-		c = newPeerConfig(t, self, self, addr)
-		require.NoError(t, os.WriteFile(c.AdminTokenFile, []byte("a-wrong-token"), 0o600))
-		if err := c.askPeers(t.Context(), newPeerClient(nil)); err == nil || !strings.Contains(err.Error(), "refuses the token in admin_token_file") || c.Bootstrap {
-			t.Errorf("a wrong admin token: bootstrap is %t, error %v", c.Bootstrap, err)
-		}
-	})
 }
 
-// TestPeersVerifyCertificates checks that the admin token goes only to a peer with a trusted certificate.
-func TestPeersVerifyCertificates(t *testing.T) {
-	t.Parallel()
-	peer := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(`{"token":"t"}`)) }))
-	defer peer.Close()
-	other, err := devCertificate("127.0.0.1:1")
-	require.NoError(t, err)
-	for own, accepted := range map[*tls.Certificate]bool{&peer.TLS.Certificates[0]: true, other: false} {
-		client := newPeerClient(&tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return own, nil }})
-		if _, err := client.createJoinToken(t.Context(), peer.Listener.Addr().String(), "secret"); (err == nil) != accepted {
-			t.Errorf("the peer has this node's certificate: %t; error: %v", accepted, err)
+// impostor answers at a peer's address, and records all that it sees.
+type impostor struct {
+	addr string
+
+	mu        sync.Mutex
+	reply     func(question []byte) []byte
+	questions [][]byte
+	seen      []byte // whole requests, and the replies
+}
+
+func startImpostor(t *testing.T) *impostor {
+	t.Helper()
+	m := &impostor{}
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		request, _ := httputil.DumpRequest(r, true)
+		question, _ := io.ReadAll(r.Body)
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		reply := m.reply(question)
+		m.questions = append(m.questions, question)
+		m.seen = append(append(m.seen, request...), reply...)
+		for _, body := range [][]byte{question, reply} {
+			var e peerproof.Envelope
+			_ = json.Unmarshal(body, &e)
+			decoded, _ := base64.RawURLEncoding.DecodeString(e.Sealed)
+			m.seen = append(m.seen, decoded...)
 		}
+		_, _ = w.Write(reply)
+	}))
+	t.Cleanup(srv.Close)
+	m.addr = srv.Listener.Addr().String()
+	return m
+}
+
+func (m *impostor) setReply(reply func(question []byte) []byte) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.reply = reply
+}
+
+func (m *impostor) lastQuestion() []byte {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.questions[len(m.questions)-1]
+}
+
+// wantNoSecrets fails if the impostor has seen a secret of the peers, or any join token.
+func (m *impostor) wantNoSecrets(t *testing.T) {
+	t.Helper()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, secret := range []string{peerAdminToken, peerSealKey, "krj1_", "Authorization"} {
+		if len(m.seen) == 0 || bytes.Contains(m.seen, []byte(secret)) {
+			t.Errorf("the impostor has seen %d bytes, with %q", len(m.seen), secret)
+		}
+	}
+}
+
+func newPeerKeys(t *testing.T, sealKey, adminToken string) peerproof.Keys {
+	t.Helper()
+	sealing, err := seal.ParseKeyring([]byte(sealKey))
+	require.NoError(t, err)
+	keys, err := peerproof.NewKeys(sealing, adminToken)
+	require.NoError(t, err)
+	return keys
+}
+
+// TestPeersDistrustAnImpostor checks that a false peer learns no secret. It can neither lead a node into a
+// foreign cluster, nor make the node create a second one.
+func TestPeersDistrustAnImpostor(t *testing.T) {
+	t.Parallel()
+	m := startImpostor(t)
+	genuine := newPeerKeys(t, peerSealKey, peerAdminToken)
+	// answerWith is stronger than a real impostor, because it even knows the nonce.
+	answerWith := func(keys peerproof.Keys, a peerproof.Answer) func([]byte) []byte {
+		return func(question []byte) []byte {
+			var e peerproof.Envelope
+			_ = json.Unmarshal(question, &e)
+			q, _ := genuine.OpenQuestion(e)
+			e, _ = keys.SealAnswer(q, a)
+			reply, _ := json.Marshal(e)
+			return reply
+		}
+	}
+	for _, claim := range []peerproof.Answer{
+		{Addr: m.addr, Empty: true, FirstPeer: selfPeer},
+		{Addr: m.addr, Challenge: "challenge", JoinToken: "a token of a foreign cluster"},
+	} {
+		m.setReply(answerWith(genuine, claim))
+		if err := askOnce(t, newPeerConfig(t, selfPeer, selfPeer, m.addr)); err != nil {
+			t.Errorf("a peer with both secrets: %v", err)
+		}
+		recorded := answerWith(genuine, claim)(m.lastQuestion())
+		for name, reply := range map[string]func([]byte) []byte{
+			"has only the admin token": answerWith(newPeerKeys(t, strings.Repeat("1", 64), peerAdminToken), claim),
+			"has only the sealing key": answerWith(newPeerKeys(t, peerSealKey, "a-guess"), claim),
+			"repeats a real answer":    func([]byte) []byte { return recorded },
+			"returns the question":     func(question []byte) []byte { return question },
+			"answers in clear text":    func([]byte) []byte { reply, _ := json.Marshal(claim); return reply },
+		} {
+			t.Run(name, func(t *testing.T) {
+				m.setReply(reply)
+				wantWaiting(t, newPeerConfig(t, selfPeer, selfPeer, m.addr), "does not prove")
+			})
+		}
+	}
+	m.wantNoSecrets(t)
+}
+
+// callMember sends a request to a node's API, and returns the response body. An empty token is not sent.
+func callMember(t *testing.T, method, url, token string, body []byte) []byte {
+	t.Helper()
+	q, _ := http.NewRequestWithContext(t.Context(), method, url, bytes.NewReader(body))
+	q.Header.Set("Content-Type", "application/json")
+	if token != "" {
+		q.Header.Set("Authorization", "Bearer "+token)
+	}
+	a, err := http.DefaultClient.Do(q)
+	if err != nil {
+		t.Error(err)
+		return nil
+	}
+	defer func() { _ = a.Body.Close() }()
+	answer, _ := io.ReadAll(a.Body)
+	return answer
+}
+
+// TestPeersJoinThroughARelay puts an attacker between an empty node and a real member.
+func TestPeersJoinThroughARelay(t *testing.T) {
+	t.Parallel()
+	relay := startImpostor(t)
+	cfg := newPeerConfig(t, relay.addr, relay.addr)
+	require.NoError(t, cfg.chooseFirstStart(t.Context()))
+	out, ended := make(firstLine, 1), make(chan error, 1)
+	cfg.Stdout = out
+	member, err := New(t.Context(), *cfg)
+	require.NoError(t, err)
+	ctx, cancel := context.WithCancel(t.Context())
+	go func() { ended <- member.Run(ctx) }()
+	defer func() {
+		cancel()
+		require.NoError(t, <-ended)
+	}()
+	select {
+	case <-out:
+	case <-time.After(time.Minute):
+		t.Fatal("the member is not ready")
+	}
+	direct := member.api.Addr().String()
+	forward := func(question []byte) []byte {
+		return callMember(t, "POST", "http://"+direct+peerproof.Path, "", question)
+	}
+	relay.setReply(forward)
+	countRows := func(text string) int {
+		member.services.Events.Flush(t.Context())
+		return bytes.Count(callMember(t, "GET", "http://"+direct+"/admin/v1/audit/export", peerAdminToken, nil), []byte(text))
+	}
+	const created = `"action":"create","kind":"join token","target":"` + selfPeer + `"`
+
+	// The first peer has lost its disk. Its token pins the real cluster's CA.
+	c := newPeerConfig(t, selfPeer, selfPeer, silentPeer, relay.addr)
+	require.NoError(t, askOnce(t, c))
+	token, err := ca.ParseJoinToken(c.JoinToken.Reveal())
+	if err != nil || !member.node.MatchesCA(token.Fingerprint) || c.Bootstrap || c.Join != "http://"+relay.addr {
+		t.Errorf("bootstrap is %t, join is %q, token: %v", c.Bootstrap, c.Join, err)
+	}
+	forward(relay.lastQuestion())
+	if n := countRows(created); n != 1 {
+		t.Errorf("one request and its replay have created %d join tokens", n)
+	}
+	relay.wantNoSecrets(t)
+
+	wantWaiting(t, newPeerConfig(t, selfPeer, selfPeer, direct), "answers there") // not the node that peers names
+	c = newPeerConfig(t, selfPeer, selfPeer, relay.addr)
+	require.NoError(t, os.WriteFile(c.AdminTokenFile, []byte("a-wrong-token"), 0o600))
+	wantWaiting(t, c, "does not prove")
+	if countRows(`"action":"refuse","kind":"credentials","target":"`+peerproof.Path) == 0 {
+		t.Error("the audit log lacks the stranger")
+	}
+
+	// Equal files are not enough: the token must be valid, and for the whole cluster.
+	var ofTenant struct{ Token string }
+	answer := callMember(t, "POST", "http://"+direct+"/admin/v1/tenants/default/admin-tokens", peerAdminToken, []byte(`{"name":"one"}`))
+	if json.Unmarshal(answer, &ofTenant) != nil || ofTenant.Token == "" {
+		t.Fatalf("create a tenant's admin token: %s", answer)
+	}
+	for _, refused := range []string{"a-deleted-token", ofTenant.Token} {
+		for _, file := range []string{c.AdminTokenFile, cfg.AdminTokenFile} {
+			require.NoError(t, os.WriteFile(file, []byte(refused), 0o600))
+		}
+		wantWaiting(t, c, "refuses the token in admin_token_file")
+	}
+	if countRows(`"action":"refuse","kind":"join token"`) == 0 {
+		t.Error("the audit log lacks the refused admin token")
+	}
+	require.NoError(t, os.WriteFile(cfg.AdminTokenFile, []byte(peerAdminToken), 0o600))
+
+	// A window may end during the loop, so the limit applies after two windows at the latest.
+	c = newPeerConfig(t, selfPeer, selfPeer, relay.addr)
+	err = nil
+	for i := 0; i <= 2*maxPeerTokens && err == nil; i++ {
+		err = askOnce(t, c)
+	}
+	if err == nil || !strings.Contains(err.Error(), "too many join tokens") {
+		t.Errorf("a flood of requests: %v", err)
 	}
 }

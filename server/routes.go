@@ -57,6 +57,7 @@ func (s *Server) buildHTTP() error {
 		return err
 	}
 	s.routes = slices.Concat(oauthRoutes, web.Routes(), pageRoutes, adminRoutes, devRoutes, gatewayRoutes, opsapi.Routes(s.opsDeps(), s.cfg.Dev))
+	s.routes = append(s.routes, opsapi.PeerRoutes(s.newPeerAnswerer())...)
 	connections := s.cfg.Limits.Concurrency
 	if s.cfg.Hooks.Listen == nil { // simulated connections need no files
 		connections = listen.FitConnections(connections) // the node exits if its store cannot open a file

@@ -30,7 +30,7 @@ type Config struct {
 	JoinTokenFile string `key:"join_token_file" help:"File with the join token on one line."`
 	NonVoter      bool   `key:"non_voter" help:"Join as a non-voter, which serves all requests but does not count towards quorum."`
 
-	Peers []string `key:"peers" help:"API addresses (host:port) of nodes that form a cluster by themselves, instead of bootstrap and join. A node with an empty data folder asks a ready peer for a join token, using the token in admin_token_file. The first peer creates the cluster, but only when all other peers report an empty data folder. Give every node the same list."`
+	Peers []string `key:"peers" help:"API addresses (host:port) of nodes that form a cluster by themselves, instead of bootstrap and join. A node with an empty data folder asks a ready peer for a join token. The first peer creates the cluster, but only when all other peers report an empty data folder. Give every node the same list, the same sealing key and the same token in admin_token_file. Peers prove to each other that they have both secrets, and never send them."`
 
 	APIAddr          string `key:"api_addr" default:"127.0.0.1:9763" help:"Address of the HTTP API. Port 0 picks a free port. With TLS, the default API address is 127.0.0.1:9443."`
 	APIAdvertise     string `key:"api_advertise_addr" help:"host:port at which other nodes and gateways reach the API. The default is the value of api_addr. Port 0 stands for the port that the process listens on."`

@@ -21,6 +21,9 @@ func (c Config) validatePeers(k *checker) {
 	if c.AdminTokenFile == "" {
 		k.addError("admin_token_file", "is missing although peers is set", "give every node a file with the same admin token", "peers")
 	}
+	if c.Seal.KeyFile == "" && c.Seal.KeyEnv == "" && len(c.Seal.KeyExec) == 0 {
+		k.addError("peers", "is set without a sealing key", "give every node the same key with seal.key_file, seal.key_env or seal.key_exec, because peers recognize each other by it")
+	}
 	if c.NonVoter && c.IsFirstPeer() {
 		k.addError("non_voter", "is on at the first peer", "the first node of a cluster must be a voter: put another node first", "peers")
 	}

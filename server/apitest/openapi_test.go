@@ -72,6 +72,7 @@ func TestOpenAPI(t *testing.T) {
 	h.checkWSO2Admin()
 	h.checkOperations()
 	h.checkCluster()
+	h.checkPeers()
 	h.checkClockReset()
 	h.checkSnapshots()
 	h.checkCoverage()
