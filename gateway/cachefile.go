@@ -305,8 +305,8 @@ func (c *cacheFile) readRecords(s *checksumReader, limit int) error {
 // saveCacheFile atomically writes the revocations and signing keys in v to the file that the gateway loads
 // after a restart. It omits revocations that arrived after v was created.
 func (g *Gateway) saveCacheFile(v *view) error {
-	dir, name := filepath.Split(g.cfg.CacheFile)
-	f, err := os.CreateTemp(dir, name+".*") // mode 0600
+	// The temporary file must be in the same folder, because a rename works only within one file system.
+	f, err := os.CreateTemp(filepath.Dir(g.cfg.CacheFile), filepath.Base(g.cfg.CacheFile)+".*") // mode 0600
 	if err != nil {
 		return fmt.Errorf("write the cache file: %w", err)
 	}

@@ -10,6 +10,23 @@ import (
 	"github.com/keyraft/keyraft/internal/require"
 )
 
+// TestCacheFileWithoutAFolder checks that a bare file name does not depend on the system's temporary folder,
+// which can be on another drive.
+func TestCacheFileWithoutAFolder(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	t.Setenv("TMPDIR", filepath.Join(dir, "missing"))
+	c := newFakeCluster(t, "c1")
+	cfg := c.config(c.start())
+	cfg.CacheFile = "cache"
+	c.revoke("client", "orders")
+	g, stop := startGateway(t, cfg)
+	waitForSync(t, g, c)
+	stop()
+	_, err := os.Stat(filepath.Join(dir, "cache"))
+	require.NoError(t, err)
+}
+
 // TestG6CacheFile checks that a restart resumes from the cache file, and that the fail mode applies until the
 // first contact. A file that is truncated, belongs elsewhere or has an implausible time is discarded.
 func TestG6CacheFile(t *testing.T) {
