@@ -94,6 +94,9 @@ func retryAfter(resp *http.Response) time.Duration {
 	return time.Duration(n) * time.Second
 }
 
+// errRefusedOnWindows is WSAECONNREFUSED. On Windows, a refused connection does not match syscall.ECONNREFUSED.
+const errRefusedOnWindows = syscall.Errno(10061)
+
 // explainConnError converts a transport error to a one-line error that suggests a fix.
 func (a *api) explainConnError(err error) error {
 	var dns *net.DNSError
@@ -105,7 +108,7 @@ func (a *api) explainConnError(err error) error {
 	switch {
 	case errors.Is(err, context.Canceled):
 		return context.Canceled
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, errRefusedOnWindows):
 		return fmt.Errorf("nothing listens at %s; start a node with 'keyraft server --dev', or point --addr or KEYRAFT_ADDR to one", a.node)
 	case errors.As(err, &dns):
 		return fmt.Errorf("the host of %s is not known; check --addr or KEYRAFT_ADDR", a.node)

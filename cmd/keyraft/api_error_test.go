@@ -130,6 +130,13 @@ func TestUnreachable(t *testing.T) {
 	}
 }
 
+func TestRefusedConnectionOnWindows(t *testing.T) {
+	err := new(api).explainConnError(&net.OpError{Op: "dial", Err: os.NewSyscallError("connectex", errRefusedOnWindows)})
+	if !strings.Contains(err.Error(), "nothing listens") {
+		t.Error(err)
+	}
+}
+
 func pemOf(c *x509.Certificate) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})
 }
