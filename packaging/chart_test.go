@@ -92,6 +92,12 @@ func TestChart(t *testing.T) {
 	wantText(t, mustRender("--values", "testdata/all-values.yaml"), "kind: Ingress", "kind: NetworkPolicy", `host: "login.example.com"`,
 		"example.com/keyraft@sha256:", "request_client_cert: true", "key_file: /etc/keyraft/tls/tls.key", "priorityClassName: high")
 
+	_, spread, _ := strings.Cut(mustRender("--values", "testdata/all-values.yaml"), "topologySpreadConstraints:")
+	spread, _, _ = strings.Cut(spread, "affinity:")
+	wantText(t, spread, "labelSelector:", "app.kubernetes.io/instance: login", "maxSkew: 1")
+
+	wantText(t, run(t, "helm", "template", "2nd", chart, "--kube-version", "1.30.0", "--values", "testdata/all-values.yaml"), "name: keyraft-2nd-nodes\n")
+
 	podTemplate := func(manifests string) string {
 		_, template, _ := strings.Cut(manifests, "\n  template:")
 		return template

@@ -4,8 +4,9 @@
 issuer: ""
 
 # Required. The name of a Secret with two keys:
-#   admin-token  The cluster's first admin token. A new pod uses it to get a join token.
+#   admin-token  The cluster's first admin token.
 #   seal-key     The sealing key. Keep a copy: a backup is useless without it.
+# A new pod gets its join token by proving that it has both. It never sends them. Give each cluster its own.
 # The chart does not generate these, because a second rendering would replace them.
 existingSecret: ""
 
@@ -44,6 +45,7 @@ networkPolicy:
   # Who may reach the metrics, as NetworkPolicy peers. This port also serves pprof.
   opsFrom: []
 
+# Kubernetes refuses a later change of these values. The guide shows how to enlarge the disks.
 persistence:
   size: 10Gi
   storageClass: "" # must be block storage; a node refuses a network file system
@@ -89,7 +91,7 @@ podLabels: {}
 nodeSelector: {}
 tolerations: []
 affinity: {} # replaces antiAffinity
-topologySpreadConstraints: []
+topologySpreadConstraints: [] # without a labelSelector, a constraint applies to Keyraft's pods
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []

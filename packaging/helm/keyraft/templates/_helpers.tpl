@@ -1,6 +1,7 @@
 {{/* The name of all objects. A pod's name is its node ID, so the name has no dot and leaves room for suffixes. */}}
 {{- define "keyraft.name" -}}
 {{- $name := ternary .Release.Name (printf "%s-keyraft" .Release.Name) (contains "keyraft" .Release.Name) -}}
+{{- if regexMatch "^[0-9]" $name }}{{ $name = printf "keyraft-%s" .Release.Name }}{{ end -}}{{/* a Service's name starts with a letter */}}
 {{- default $name .Values.fullnameOverride | replace "." "-" | trunc 52 | trimSuffix "-" -}}
 {{- end }}
 
