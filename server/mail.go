@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"slices"
 	"strings"
 
@@ -30,6 +31,21 @@ func (s *Services) buildMail() (err error) {
 		Propose: s.Propose, View: s.View, Now: s.cfg.Now, Resets: s.resets, Issuer: s.SigningKeys.Issuer, Count: s.Events.Count, Log: s.log,
 		ResetPath: pages.ResetPath, VerifyPath: pages.VerifyPath, AccountPath: pages.AccountPath,
 	})
+	return err
+}
+
+// closeNodeAndMail closes the node and sends the remaining mails, before the deadline of ctx. Requests for
+// password resets come first, because they need the cluster. The queue comes last, so that a slow mail server
+// does not delay the transfer of leadership.
+func (s *Server) closeNodeAndMail(ctx context.Context) error {
+	resets, cancelResets := context.WithTimeout(ctx, s.cfg.ShutdownTimeout/5)
+	defer cancelResets()
+	s.services.Mail.FinishResets(resets)
+	err := s.node.Close(ctx)
+	end, _ := ctx.Deadline()
+	queue, cancelQueue := context.WithDeadline(ctx, end.Add(-s.cfg.ShutdownTimeout/10)) // the process needs time to exit
+	defer cancelQueue()
+	s.services.Mail.Drain(queue)
 	return err
 }
 

@@ -440,7 +440,7 @@ func (s *Server) drainAndClose() error {
 	if err := s.http.Shutdown(half); err != nil {
 		s.log.Warn("requests were aborted during shutdown", "error", err)
 	}
-	err := s.node.Close(ctx)
+	err := s.closeNodeAndMail(ctx)
 	s.log.Info("stopped", "after", time.Since(begun).Round(time.Millisecond).String())
 	return err
 }

@@ -28,6 +28,7 @@ import (
 // The reasons why a mail is not sent.
 var (
 	ErrOff         = errors.New("this tenant cannot send mail")
+	ErrUpgrade     = errors.New("the cluster has not reached the feature level for mail")
 	ErrLimit       = errors.New("too many mails were sent")
 	ErrAddress     = errors.New("the address is missing or unusable")
 	ErrExternal    = errors.New("a directory or provider manages the user")
@@ -93,7 +94,9 @@ func (s *Service) Run(ctx context.Context) {
 	for {
 		select {
 		case r := <-s.resets:
-			if err := s.answerReset(ctx, r); err != nil {
+			if r.reached != nil {
+				close(r.reached)
+			} else if err := s.answerReset(ctx, r); err != nil {
 				s.cfg.Log.Warn("a request for a password reset got no mail", "tenant", r.tenant, "err", err)
 			}
 		case <-ctx.Done():
@@ -102,10 +105,48 @@ func (s *Service) Run(ctx context.Context) {
 	}
 }
 
-// IsOn reports whether this node sends mail for the tenant.
-func (s *Service) IsOn(v *state.View, tenant string) bool {
-	return s.cfg.Mailer != nil && v.Counters().Level >= identity.MailLevel && (len(s.cfg.Tenants) == 0 || slices.Contains(s.cfg.Tenants, tenant))
+// FinishResets waits until Run has answered the waiting requests for password resets, or ctx is done. A stopping
+// node calls it before it leaves the cluster, because each answer needs a write.
+func (s *Service) FinishResets(ctx context.Context) {
+	if s.cfg.Mailer == nil {
+		return
+	}
+	reached := make(chan struct{})
+	select {
+	case s.resets <- resetRequest{reached: reached}:
+	case <-ctx.Done():
+	}
+	select {
+	case <-reached:
+	case <-ctx.Done():
+		s.cfg.Log.Warn("this node stops before it has answered all requests for password resets; the users must ask again")
+	}
 }
+
+// Drain gives each queued mail a last attempt, and waits for the results until ctx is done. Run must be
+// running. Call Drain only once.
+func (s *Service) Drain(ctx context.Context) {
+	if s.cfg.Mailer == nil {
+		return
+	}
+	if left := s.cfg.Mailer.Drain(ctx); left > 0 {
+		s.cfg.Log.Warn("this node stops before it has sent all mails; check the mail server, or raise shutdown_timeout", "mails", left)
+	}
+}
+
+// CheckOn returns nil if this node sends mail for the tenant. Otherwise it returns ErrOff or ErrUpgrade.
+func (s *Service) CheckOn(v *state.View, tenant string) error {
+	switch {
+	case s.cfg.Mailer == nil, len(s.cfg.Tenants) > 0 && !slices.Contains(s.cfg.Tenants, tenant):
+		return ErrOff
+	case v.Counters().Level < identity.MailLevel:
+		return ErrUpgrade
+	}
+	return nil
+}
+
+// IsOn reports whether this node sends mail for the tenant.
+func (s *Service) IsOn(v *state.View, tenant string) bool { return s.CheckOn(v, tenant) == nil }
 
 // Stats counts what happened to this node's mails since the start.
 type Stats struct {

@@ -76,8 +76,8 @@ func (s *Service) SendLink(ctx context.Context, v *state.View, user *state.User,
 	if err := authz.CheckEffectsIn(ctx, user.GetTenant(), authz.Passwords|authz.Factors); err != nil {
 		return 0, err
 	}
-	if !s.IsOn(v, user.GetTenant()) {
-		return 0, ErrOff
+	if err := s.CheckOn(v, user.GetTenant()); err != nil {
+		return 0, err
 	}
 	if err := checkRecipient(user, kind); err != nil {
 		return 0, err
@@ -148,6 +148,8 @@ type resetRequest struct {
 	issuer   string
 	ip       string
 	language string
+
+	reached chan struct{} // if set, this is no request but a mark of FinishResets, which Run closes
 }
 
 const (

@@ -70,6 +70,8 @@ type Mailer struct {
 
 	direct, background chan struct{} // one element for each open connection
 	queue              chan Message
+	draining           chan struct{} // closed by Drain
+	emptied            chan struct{} // gets an element when the last queued mail has ended
 
 	mu       sync.Mutex
 	queued   int            // mails that wait, are being sent, or wait for a retry
@@ -97,6 +99,7 @@ func New(cfg Config) (*Mailer, error) {
 		cfg: cfg, host: host, from: from, tls: &tls.Config{ServerName: host, MinVersion: tls.VersionTLS12},
 		direct: make(chan struct{}, maxConnections), background: make(chan struct{}, maxConnections),
 		queue: make(chan Message, MaxQueued), byTenant: map[string]int{},
+		draining: make(chan struct{}), emptied: make(chan struct{}, 1),
 	}
 	if cfg.CAFile != "" {
 		pem, err := os.ReadFile(cfg.CAFile)

@@ -119,14 +119,33 @@ func TestWithARealServer(t *testing.T) {
 
 	t.Run("a stop does not wait for a pause", func(t *testing.T) {
 		m := newTestMailer(t, changed(func(c *Config) { c.Pauses = []time.Duration{time.Hour} }))
-		stop := startQueue(t, m)
+		startQueue(t, m)
 		m.Enqueue(messageTo("later2@example.com"))
 		require.Eventually(t, time.Minute, "a failed attempt", func() bool { return m.Stats().Retried == 1 })
-		stop()
-		if got := m.Stats(); got.Queued != 0 || got.Sent+got.Failed != 1 {
-			t.Errorf("%+v", got)
+		if left := m.Drain(t.Context()); left != 0 || m.Stats().Sent != 1 {
+			t.Errorf("%d left: %+v", left, m.Stats())
 		}
 	})
+}
+
+func TestASilentServerDoesNotHoldUpAStop(t *testing.T) {
+	t.Parallel()
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer silent.Close()
+	m := newTestMailer(t, Config{Addr: silent.Addr().String(), Security: NoTLS})
+	stop := startQueue(t, m)
+	m.Enqueue(messageTo("alice@example.com"))
+	conn, err := silent.Accept()
+	require.NoError(t, err)
+	defer conn.Close()
+	limit, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+	defer cancel()
+	left := m.Drain(limit)
+	stop()
+	if got := m.Stats(); left != 1 || got != (Stats{Failed: 1}) {
+		t.Errorf("%d left: %+v", left, got)
+	}
 }
 
 func TestTheQueueIsBoundedForEachTenant(t *testing.T) {

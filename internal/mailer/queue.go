@@ -2,6 +2,7 @@ package mailer
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 )
@@ -11,9 +12,6 @@ const (
 	MaxQueued          = 2000
 	MaxQueuedPerTenant = 500
 )
-
-// stopGrace is how long queued mails may still take after Run is told to stop.
-const stopGrace = 3 * time.Second
 
 // Stats counts what happened to mails since the start.
 type Stats struct {
@@ -53,36 +51,50 @@ func (m *Mailer) release(tenant string) {
 	if m.byTenant[tenant] == 0 {
 		delete(m.byTenant, tenant)
 	}
+	if m.queued == 0 {
+		select {
+		case m.emptied <- struct{}{}:
+		default:
+		}
+	}
 }
 
-// Run sends queued mails until ctx is done. Each remaining mail then gets a last attempt, within stopGrace.
+// Run sends queued mails until ctx is done. It then gives up the remaining mails, so call Drain first.
 func (m *Mailer) Run(ctx context.Context) {
-	sending, abort := context.WithCancel(context.WithoutCancel(ctx))
-	defer abort()
 	var deliveries sync.WaitGroup
-	start := func(msg Message) {
-		deliveries.Go(func() {
-			defer m.release(msg.Tenant)
-			m.recordResult(msg, m.deliver(sending, ctx.Done(), msg))
-		})
-	}
-	for ctx.Err() == nil {
+	defer deliveries.Wait()
+	for {
 		select {
 		case msg := <-m.queue:
-			start(msg)
+			deliveries.Go(func() {
+				defer m.release(msg.Tenant)
+				m.recordResult(msg, m.deliver(ctx, msg))
+			})
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// Drain gives each queued mail a last attempt without a pause. It waits until the queue is empty or ctx is
+// done, and returns the number of mails that are still queued. Run must be running. Call Drain only once.
+func (m *Mailer) Drain(ctx context.Context) (left int) {
+	close(m.draining)
+	for m.Stats().Queued > 0 && ctx.Err() == nil {
+		select {
+		case <-m.emptied:
 		case <-ctx.Done():
 		}
 	}
-	for len(m.queue) > 0 {
-		start(<-m.queue)
-	}
-	defer time.AfterFunc(stopGrace, abort).Stop()
-	deliveries.Wait()
+	return m.Stats().Queued
 }
 
-// deliver sends msg, and repeats the attempt after each of the configured pauses. When stop is closed, it
-// makes at most one more attempt.
-func (m *Mailer) deliver(ctx context.Context, stop <-chan struct{}, msg Message) error {
+// errStopped is the result of a mail that was still queued when Run ended.
+var errStopped = errors.New("the node stopped before the mail server accepted the mail")
+
+// deliver sends msg, and repeats the attempt after each of the configured pauses. After Drain, it makes at
+// most one more attempt.
+func (m *Mailer) deliver(ctx context.Context, msg Message) error {
 	built, err := m.build(msg)
 	if err != nil {
 		return err
@@ -92,14 +104,19 @@ func (m *Mailer) deliver(ctx context.Context, stop <-chan struct{}, msg Message)
 		if err == nil || isPermanent(err) {
 			return err
 		}
+		if ctx.Err() != nil {
+			return errStopped
+		}
 		m.retried.Add(1)
 		if i == 0 {
 			m.cfg.Log.Warn("a mail is delayed and will be sent again", "tenant", msg.Tenant, "subject", msg.Subject, "err", err)
 		}
 		select {
 		case <-time.After(pause):
-		case <-stop:
+		case <-m.draining:
 			return m.attempt(ctx, m.background, built)
+		case <-ctx.Done():
+			return errStopped
 		}
 	}
 	return m.attempt(ctx, m.background, built)
