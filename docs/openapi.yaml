@@ -12347,6 +12347,7 @@ components:
       required: [enabled]
       properties:
         enabled: {type: boolean}
+        awaits_upgrade: {type: boolean, description: 'Mail is set up, but stays off until all nodes are upgraded.'}
     UserMailRequest:
       type: object
       required: [kind]

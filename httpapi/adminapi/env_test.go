@@ -37,8 +37,9 @@ const (
 
 // testEnv serves the admin API of one node.
 type testEnv struct {
-	svc      *server.Services
-	loopback bool // allows key managers on loopback after the next call to serve
+	svc        *server.Services
+	loopback   bool   // allows key managers on loopback after the next call to serve
+	mailServer string // smtp.addr
 	*testnode.Node
 	t        testing.TB
 	ring     *seal.Keyring
@@ -174,6 +175,8 @@ func (w *testEnv) serve() {
 	w.t.Helper()
 	cfg := server.Config{Vendors: []keymanagers.Vendor{vendor}}
 	cfg.Dev = w.loopback
+	cfg.SMTP.Addr = w.mailServer
+	cfg.SMTP.From = "login@example.com"
 	var err error
 	if w.svc, err = server.Assemble(w.Node, cfg); err != nil {
 		w.t.Fatal(err)
