@@ -45,8 +45,8 @@ func (p *pages) mailRoutes(route func(method, path string, read state.Freshness,
 		route("POST", forgotPath, state.Linearizable, p.requestReset),
 		route("GET", emailPath, state.Linearizable, withUser(emailPath, stepUpPageAge, p.showEmail)),
 		route("POST", emailPath, state.Linearizable, withUserForm(emailPath, stepUpFormAge, p.requestVerification)),
-		route("GET", VerifyPath, state.Linearizable, p.showVerify),
-		route("POST", VerifyPath, state.Linearizable, p.verifyAddress),
+		route("GET", VerifyPath, state.Linearizable, withEndedLink(p.showVerify)),
+		route("POST", VerifyPath, state.Linearizable, withEndedLink(p.verifyAddress)),
 	}
 }
 

@@ -20,6 +20,7 @@ type newPasswordPage struct {
 	Why, Client, User   string
 	Rules, Wrong        string
 	Cancel              bool
+	First               bool // the user has no password yet, as after an invitation
 }
 
 // passwordRules returns a localized description of the tenant's password policy.

@@ -38,6 +38,7 @@ func testPageModels() map[string]any {
 		"forgot":        &forgotPage{Action: "/forgot", Flow: hostile, Back: "/account", Wrong: "forgot.many", CanSend: true, Help: passwordHelp{URL: "https://help.example/?" + hostile, Text: hostile}},
 		"email":         &emailPage{Action: "/a", Back: "/account", Token: hostile, Address: hostile, Wrong: "email.wrong"},
 		"verify":        &verifyPage{Action: "/a", Back: "/account", Token: hostile, Link: hostile, Address: hostile, User: hostile},
+		"ended_link":    &endedLinkPage{Account: "/account", Forgot: "/forgot"},
 		"password_set":  &passwordSetPage{Account: "/account"},
 		"account": &accountPage{
 			Base: "/account", Token: hostile, User: hostile, Done: "yes", HasPassword: true, CanPasskey: true, Factors: true, Codes: 3, Authenticator: &line, Passkeys: []factorLine{line},

@@ -116,7 +116,7 @@ func passRecoveryCodes(t *testing.T, b *testbrowser.Browser, p *testbrowser.Page
 
 func expectDeadLink(t *testing.T, b *testbrowser.Browser, why, link string) {
 	t.Helper()
-	if p := b.Open(t, link); p.Status != 400 || len(p.Forms) != 0 {
+	if p := b.Open(t, link); p.Status != 400 || len(p.Forms) != 0 || !strings.Contains(p.Text, "This link does not work") {
 		t.Errorf("%s: %d %s", why, p.Status, p.Text)
 	}
 }
