@@ -49,6 +49,13 @@ test('an operator comes in at the root, and each page says what is true', async 
   await window.getByText('! registration').waitFor()
   await admin('DELETE', `/key-managers/${name}`)
 
+  await open(window, '/catalogue', 'API catalogue')
+  assert.equal(await window.getByRole('link', { name: 'Add an API' }).evaluate((link) => getComputedStyle(link).textDecorationLine), 'underline', 'a link in a sentence looks like text')
+
+  await fetch(`${address}/devportal/v1/applications`, { method: 'POST', headers: { authorization: `Bearer ${process.env.KEYRAFT_TOKEN}`, 'content-type': 'application/json' }, body: '{"name":"Shop"}' })
+  await open(window, '/audit', 'Audit log')
+  await window.getByText(/^create application \w+ \(Shop\)$/).waitFor()
+
   await open(window, '/cluster', 'Cluster')
   await window.getByText(/also needs the cluster’s sealing key/).waitFor()
   await window.getByRole('button', { name: 'Add a node' }).click()

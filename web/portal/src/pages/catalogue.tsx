@@ -49,8 +49,8 @@ const One = ({ name, wantsKey }: { name: string; wantsKey: boolean }) => {
       {(api.context || api.audience) && (
         <Section title={t('managers.about')} intro={api.audience && t('catalogue.audience_help')}>
           <SimpleGrid cols={{ base: 1, md: 2 }}>
-            {api.context && <Copyable label={t('apis.context')} value={api.context} />}
             {api.audience && <Copyable label={t('catalogue.audience')} value={api.audience[0]} />}
+            {api.context && <Copyable label={t('apis.context')} value={api.context} />}
           </SimpleGrid>
         </Section>
       )}

@@ -61,8 +61,8 @@ const Cluster = () => {
   const status = useQuery({ queryKey: ['cluster', 'status'], queryFn: ({ signal }) => call('get', '/admin/v1/cluster/status', { signal }) })
   const members = useQuery({ queryKey: ['cluster', 'members'], queryFn: ({ signal }) => call('get', '/admin/v1/cluster/members', { signal }) })
   const { figures, from } = useWatch()
-  const promote = useAct((id: string) => call('post', '/admin/v1/cluster/members/{id}/promote', { path: { id } }), lists)
-  const transfer = useAct((id: string) => call('post', '/admin/v1/cluster/transfer-leader', { body: { id } }), lists)
+  const promote = useAct((id: string) => call('post', '/admin/v1/cluster/members/{id}/promote', { path: { id } }), lists, undefined, 'notice.done')
+  const transfer = useAct((id: string) => call('post', '/admin/v1/cluster/transfer-leader', { body: { id } }), lists, undefined, 'notice.done')
   const s = status.data
   const nodes = members.data?.items ?? []
   const voters = nodes.filter((n) => n.suffrage === 'voter')

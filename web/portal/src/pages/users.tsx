@@ -87,7 +87,7 @@ const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
           <TextInput label={t('users.username')} required autoComplete="off" data-autofocus {...form.text('username')} />
           <TextInput label={t('users.full_name')} autoComplete="off" {...form.text('name')} />
           <TextInput label={t('users.email')} type="email" autoComplete="off" {...form.text('email')} />
-          <PasswordInput label={t('users.password')} autoComplete="new-password" {...form.text('password')} />
+          <PasswordInput label={t('users.password')} description={t('mail.no_password')} autoComplete="new-password" {...form.text('password')} />
           <Checkbox label={t('users.must_change')} {...form.flag('must_change_password')} />
           <Checkbox label={t('users.admin')} description={t('users.admin_help')} {...form.flag('admin')} />
           <Submit error={form.rest} busy={create.isPending} label={t('common.create')} />
@@ -143,8 +143,8 @@ const One = ({ id }: { id: string }) => {
           {sure(change.error).confirm_lockout && <Group><Button color="red" onClick={() => change.mutate({ enabled: false, ...sure(change.error) })}>{t('common.confirm_lockout')}</Button></Group>}
         </Stack>
       </Section>
+      <UserMail user={u} key={`mail ${id} ${u.email}`} />
       <Profile id={id} now={u} key={u.generation} />
-      <UserMail user={u} key={`mail ${id}`} />
       <Section title={t('users.sessions')} actions={<Danger subtle label={t('users.end_sessions')} title={u.username} text={t('users.end_sessions_help')} act={() => call('delete', '/admin/v1/users/{id}/logins', { path })} changes={lists} />}>
         <Failure error={sessions.error} />
         {sessions.data?.items.length === 0 ? <Text c="dimmed">{t('users.no_sessions')}</Text> : (
@@ -184,16 +184,23 @@ const read = (id: string) => call('get', '/admin/v1/users/{id}', { path: { id } 
 
 const Profile = ({ id, now }: { id: string; now: Awaited<ReturnType<typeof read>> }) => {
   const t = useText()
-  const form = useForm({ name: now.name ?? '', email: now.email ?? '', roles: now.roles ?? [], groups: now.groups ?? [] })
+  const form = useForm({ name: now.name ?? '', email: now.email ?? '', email_verified: Boolean(now.email_verified), roles: now.roles ?? [], groups: now.groups ?? [] })
   const v = form.values
-  const save = useAct((query: ReturnType<typeof sure>) => call('patch', '/admin/v1/users/{id}', { path: { id }, query, match: `"${now.generation}"`, body: { ...v, name: v.name || null, email: v.email || null } }), lists)
+  const save = useAct((query: ReturnType<typeof sure>) => call('patch', '/admin/v1/users/{id}', { path: { id }, query, match: `"${now.generation}"`, body: { ...v, name: v.name || null, email: v.email || null, email_verified: now.user_store ? undefined : v.email_verified } }), lists)
+  const changeAddress = (email: string) => {
+    form.set('email', email)
+    form.set('email_verified', email === now.email && Boolean(now.email_verified)) // nobody has verified a new address
+  }
   return (
     <Section title={t('common.advanced')}>
       <form onSubmit={(e) => { e.preventDefault(); save.mutate(sure(save.error), { onError: form.setProblem }) }}>
         <Stack>
           <SimpleGrid cols={{ base: 1, sm: 2 }}>
             <TextInput label={t('users.full_name')} {...form.text('name')} />
-            <TextInput label={t('users.email')} type="email" {...form.text('email')} />
+            <Stack gap="xs">
+              <TextInput label={t('users.email')} type="email" {...form.text('email')} onChange={(e) => changeAddress(e.currentTarget.value)} />
+              {v.email && !now.user_store && <Checkbox label={t('mail.verified')} description={t('mail.verified_help')} {...form.flag('email_verified')} />}
+            </Stack>
             <NamesInput of="roles" label={t('users.roles')} {...form.pick('roles')} />
             <NamesInput of="groups" label={t('users.groups')} {...form.pick('groups')} />
           </SimpleGrid>
