@@ -1,0 +1,72 @@
+// An invitation and a forgotten password, on a phone. KEYRAFT_INBOX lists the mails that an address has got.
+// This file is no *.test.mjs, because it needs a server that sends mail.
+
+import assert from 'node:assert/strict'
+import { after, before, test } from 'node:test'
+import { setTimeout as pause } from 'node:timers/promises'
+import { address, admin, newUser } from '../lib/keyraft.mjs'
+import { enter, heading, launch, press, quit, visit } from './browser.mjs'
+
+const phone = { viewport: { width: 390, height: 844 }, reducedMotion: 'reduce' }
+const patience = 60_000 // ms; a bound for a busy machine, not an expectation
+
+before(launch)
+after(quit)
+
+// linkIn waits for a mail that contains the text, and returns the link in it.
+async function linkIn(to, text) {
+  for (const end = Date.now() + patience; Date.now() < end; await pause(50)) {
+    const mails = await (await fetch(`${process.env.KEYRAFT_INBOX}?${new URLSearchParams({ to })}`)).json()
+    const mail = mails.find((body) => body.includes(text))
+    if (mail) return /^http\S+/m.exec(mail)[0]
+  }
+  assert.fail(`${to} got no mail with "${text}"`)
+}
+
+async function choose(window, password) {
+  await window.getByLabel('New password', { exact: true }).fill(password)
+  await window.getByLabel('Confirm new password').fill(password)
+  await press(window, 'Set the password')
+  await heading(window, 'The password is set')
+}
+
+test('an invited user chooses a password, and the used link leads to a new one', async (t) => {
+  const user = await newUser({ password: undefined, email_verified: false, locale: 'en' })
+
+  // The administrator reads German, which has the longest buttons.
+  const portal = await visit(t, { ...phone, locale: 'de-DE' })
+  await portal.goto(`${address}/portal/users/${user.id}`)
+  await portal.getByLabel('Admin-Token', { exact: true }).fill(process.env.KEYRAFT_TOKEN)
+  await portal.getByRole('button', { name: 'Admin-Token benutzen' }).click()
+  await portal.getByRole('button', { name: 'Einladung senden' }).click()
+  await portal.getByText(`An ${user.email} gesendet.`).waitFor()
+  assert.equal(await portal.getByText('Gespeichert.').count(), 0)
+  assert.ok(await portal.evaluate(() => document.documentElement.scrollWidth <= innerWidth), 'the page scrolls sideways')
+
+  const window = await visit(t, { ...phone, allowed: /status of 400/ })
+  const invitation = await linkIn(user.email, 'has created an account')
+  await window.goto(invitation)
+  await window.getByText('Choose your first password.').waitFor()
+  await choose(window, 'the first phrase of mine')
+
+  await window.goto(invitation)
+  await heading(window, 'This link does not work')
+  await press(window, window.getByRole('link', { name: 'Forgot password?' }))
+  await window.getByLabel('User name or e-mail address').fill(user.email)
+  await press(window, 'Send link')
+  await window.goto(await linkIn(user.email, 'asked for a new password'))
+  await choose(window, 'the second phrase of mine')
+  await press(window, window.getByRole('link', { name: 'Your account' }))
+  await window.getByRole('link', { name: 'Forgot password?' }).waitFor()
+  await enter(window, { username: user.email }, 'the second phrase of mine')
+  await heading(window, 'Your account')
+
+  // The portal shows the address as verified, but does not carry that over to another address.
+  await portal.reload()
+  const verified = portal.getByLabel('Die Adresse ist bestätigt')
+  assert.ok(await verified.isChecked())
+  await portal.getByRole('textbox', { name: 'E-Mail', exact: true }).fill('other@example.com')
+  await portal.getByRole('button', { name: 'Speichern' }).click()
+  await portal.getByText('Gespeichert.').waitFor()
+  assert.ok(!(await admin('GET', `/users/${user.id}`)).email_verified)
+})
