@@ -28,3 +28,14 @@ func TestMailOffNamesItsCause(t *testing.T) {
 		t.Errorf("the status after the upgrade: %v", got)
 	}
 }
+
+func TestUserWarningsAreTranslated(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	path := "/admin/v1/users/" + w.expectJSON(201, "POST", "/admin/v1/users", `{"username":"alice","email":"alice@example.com"}`)["id"].(string)
+	for language, want := range map[string]string{"en": "is not verified", "de": "ist nicht bestätigt"} {
+		if got := w.call("GET", path, "", "Accept-Language", language); !strings.Contains(string(got.body), want) {
+			t.Errorf("in %s: %s", language, got.body)
+		}
+	}
+}

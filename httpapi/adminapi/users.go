@@ -14,6 +14,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/httpapi/i18n"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/seal"
 )
@@ -64,7 +65,8 @@ func (r *request) userOf(u *state.User) *user {
 	}
 	var warnings []string
 	for _, w := range identity.UserWarnings(r.view, u) {
-		warnings = append(warnings, w.String())
+		text, _ := i18n.Translate(i18n.Language("", string(r.Request.Header.Peek(fasthttp.HeaderAcceptLanguage))), w)
+		warnings = append(warnings, text)
 	}
 	return &user{
 		Warnings: warnings,
