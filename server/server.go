@@ -440,7 +440,9 @@ func (s *Server) drainAndClose() error {
 	if err := s.http.Shutdown(half); err != nil {
 		s.log.Warn("requests were aborted during shutdown", "error", err)
 	}
+	wait := s.finishAudit(ctx)
 	err := s.closeNodeAndMail(ctx)
+	wait()
 	s.log.Info("stopped", "after", time.Since(begun).Round(time.Millisecond).String())
 	return err
 }
