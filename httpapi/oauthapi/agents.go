@@ -118,6 +118,9 @@ func (h *agentHandler) handleStart(c *fasthttp.RequestCtx, v *state.View) error 
 // countStart counts one attempt of parent to start a child, and returns a 429 error above the limit. The whole
 // tree shares the limit, because each new child would otherwise bring a limit of its own.
 func (h *agentHandler) countStart(parent *state.Client) error {
+	if !parent.MayStartAgents() { // StartChild refuses it, and it must not use up the limit of its tree
+		return nil
+	}
 	top := parent.GetId()
 	if ancestors := parent.GetAgent().GetAncestors(); len(ancestors) > 0 {
 		top = ancestors[0]

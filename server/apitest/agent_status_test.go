@@ -36,7 +36,7 @@ func testAgentsAreTold(t *testing.T, f agentFixture) {
 	own := newForm("grant_type", "client_credentials")
 	agent, owned := f.newAgent("told", "alice", nil), f.newAgent("told-of-owner", f.newPerson("leaver"), nil)
 	child, ended := agent.startChild(), agent.startChild()
-	f.Expect(200, "PATCH", "/admin/v1/agents/"+ended.id, `{"expires_at":1}`)
+	f.Expect(200, "PATCH", "/admin/v1/agents/"+ended.id, jsonObject{"expires_at": time.Now().Unix() - 60}) // a sweep deletes a child that ended a day ago
 	expectTold(t, ended.Client, "/oauth2/token", own, "ask the agent that started it")
 	f.Expect(200, "POST", "/admin/v1/agents/told/stop", nil)
 	f.Expect(204, "DELETE", "/admin/v1/users/"+f.userID("leaver"), nil)
@@ -169,6 +169,12 @@ func TestCreationsAreLimited(t *testing.T) {
 	expectLimit(child.Send("POST", "/oauth2/agents", "name=more"))
 	top.Expect(200, "POST", "/oauth2/agents/stop", newForm("agent_id", child.id))
 	s.newAgent("calm", "alice", nil).startChild()
+	alone := s.newAgent("alone", "alice", jsonObject{"may_start_agents": false})
+	for range 3 {
+		if got := alone.Send("POST", "/oauth2/agents", "name=more"); got.Field("error") != "unauthorized_client" {
+			t.Errorf("an agent that may start no agents: %d %s", got.Status, got.Body)
+		}
+	}
 	acme := s.createTenant("acme")
 	acme.Await(201, "POST", "/admin/v1/users", jsonObject{"username": "alice"})
 	acme.newAgent("busy", "alice", nil).startChild()
