@@ -248,6 +248,41 @@ func TestServerErrorsShowNoSecret(t *testing.T) {
 	}
 }
 
+func TestPasswordsInURLsAreNotShown(t *testing.T) {
+	t.Parallel()
+	const address = "https://ann:hunter2@a.example/x"
+	_, nameErr := loadText("{kind: TrustedIssuer, name: '" + address + "'}")
+	f, err := loadText("{kind: Client, name: a, spec: {resources: ['" + address + "']}}")
+	require.NoError(t, err)
+	var problems Problems
+	all := readOpenAPI().Components.Schemas
+	all.checkDocument(f.documents[0], all[f.documents[0].kind.schema], &problems)
+	for _, err := range []error{nameErr, problems.orNil()} {
+		if err == nil || !strings.Contains(err.Error(), urlPasswordProblem) || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("a file with a password: %v", err)
+		}
+	}
+
+	// The cluster may store such a URL.
+	change := Change{Member: "resources", From: []any{address}}
+	encoded, err := json.Marshal(change)
+	require.NoError(t, err)
+	var export Export
+	export.addDocument(target{findKind("TrustedIssuer"), defaultTenant, address}, object{"audiences": []any{address}})
+	exported, err := export.YAML()
+	require.NoError(t, err)
+	for _, text := range []string{change.describe(), formatValue(address), string(encoded), string(exported)} {
+		if strings.Contains(text, "hunter2") || !strings.Contains(text, "https://ann:(hidden)@a.example/x") {
+			t.Errorf("got %s", text)
+		}
+	}
+
+	const harmless = `["https://a.example:8443/@ann?to=a:b@c","https://a.example:8443","ann@a.example","ssh://git@a.example"]`
+	if got := HideURLPasswords(harmless); got != harmless {
+		t.Errorf("got %s", got)
+	}
+}
+
 // FuzzDocuments checks that no file causes a panic, and that a valid document equals the object that it creates.
 func FuzzDocuments(f *testing.F) {
 	for _, seed := range []string{

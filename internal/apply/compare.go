@@ -23,6 +23,12 @@ type Change struct {
 	top string // the member of spec that contains it
 }
 
+// MarshalJSON encodes the change without the passwords of URLs that the cluster stores.
+func (c Change) MarshalJSON() ([]byte, error) {
+	type plain Change
+	return []byte(formatValue(plain(c))), nil
+}
+
 // mark identifies the pair of values in an ownership record. It says that the server stores To as From.
 func (c Change) mark() string { return markOf("value", c.Member, c.From, c.To) }
 

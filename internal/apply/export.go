@@ -204,7 +204,7 @@ func (e *Export) addDocument(t target, members object) {
 			delete(members, name)
 		}
 	}
-	doc := Exported{Kind: t.kind.name, Name: t.name, Tenant: t.tenant, file: path.Join(t.tenant, path.Base(t.kind.path)+".yaml")}
+	doc := Exported{Kind: t.kind.name, Name: HideURLPasswords(t.name), Tenant: t.tenant, file: path.Join(t.tenant, path.Base(t.kind.path)+".yaml")}
 	doc.Spec, _ = e.convertValue(members, []string{"secret", t.tenant, t.kind.noun, t.name}).(object)
 	if t.kind.name == kindTenant {
 		doc.Tenant = ""
@@ -219,6 +219,8 @@ var notInVariable = regexp.MustCompile(`[^A-Z0-9]+`)
 // parts of the name of such a secret's variable.
 func (e *Export) convertValue(v any, words []string) any {
 	switch v := v.(type) {
+	case string:
+		return HideURLPasswords(v)
 	case json.Number:
 		if n, err := v.Int64(); err == nil {
 			return n

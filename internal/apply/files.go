@@ -267,6 +267,8 @@ func (f *Folder) addDocument(d *document, kindName, name, tenant string) {
 		d.name = d.tenant
 	case name == "":
 		f.problems.add(at, "name: the name of the %s is needed", d.kind.noun)
+	case urlPassword.MatchString(name):
+		f.problems.add(at, "name: %s", urlPasswordProblem)
 	case d.kind.name == kindTenant && tenant != "" && tenant != name:
 		f.problems.add(at, "tenant: a tenant's ID is its name; leave tenant out")
 	case d.kind.name == kindTenant:

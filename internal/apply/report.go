@@ -77,16 +77,16 @@ func describeListChange(member string, before, after []any) string {
 	return strings.Join(lines, "\n    ")
 }
 
-// formatValue returns a value on one line, without control characters.
+// formatValue returns a value on one line, without control characters and without the passwords of URLs.
 func formatValue(v any) string {
 	if text, ok := v.(string); ok {
-		return strconv.Quote(text)
+		return strconv.Quote(HideURLPasswords(text))
 	}
 	var b strings.Builder
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
 	_ = e.Encode(v) // cannot fail for a JSON value
-	return strings.TrimSpace(b.String())
+	return HideURLPasswords(strings.TrimSpace(b.String()))
 }
 
 func formatShort(v any) string {

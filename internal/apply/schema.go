@@ -267,6 +267,9 @@ func (c checker) checkValue(declared *schema, v any, parents []string, path stri
 }
 
 func (c checker) checkText(s *schema, text, path string) {
+	if urlPassword.MatchString(text) {
+		c.addProblem(path, "%s", urlPasswordProblem)
+	}
 	var allowed []string
 	for _, value := range s.Enum {
 		if word, ok := value.(string); ok {

@@ -52,6 +52,15 @@ func isPrivateKey(v any) bool {
 	return privatePEM.MatchString(text) || key["kty"] != nil && (key["d"] != nil || key["k"] != nil)
 }
 
+// urlPassword matches the user name and password of a URL (RFC 3986 §3.2.1).
+var urlPassword = regexp.MustCompile(`(://[^\s/?#"<>:]*:)[^\s/?#"<>]+@`)
+
+// urlPasswordProblem is the problem of a file with such a URL.
+const urlPasswordProblem = "a URL in a file must not contain a password; remove it, and replace it if others can read this file"
+
+// HideURLPasswords replaces the password of each URL in text with "(hidden)".
+func HideURLPasswords(text string) string { return urlPassword.ReplaceAllString(text, "${1}(hidden)@") }
+
 // readSecretRef checks the value of a secret member, and adds it to the document's secrets. It returns nil after
 // reporting a problem.
 func (c checker) readSecretRef(v any, names []string, path string) any {
