@@ -228,7 +228,7 @@ func (r *importRow) dropField(field string) (dropped string, ok bool) {
 		if r.body["token_endpoint_auth_method"] == string(oauth.AuthPrivateKeyJWT) {
 			return "", false
 		}
-		r.dropRequestObjects()
+		r.dropRequestObjects() // a client that requires signed requests or encryption is then refused by the server
 	default:
 		return "", false
 	}

@@ -65,7 +65,7 @@ func (k *keycloak) convertUser(u *keycloakUser) *importRow {
 	if links := k.convertLinks(r, u, enabled); len(links) > 0 {
 		imported["links"] = links
 	}
-	fitProfile(r, p)
+	k.fitProfile(r, p)
 	if k.realm.LoginWithEmailAllowed && p.PasswordHash != "" && p.Email != "" && !p.EmailVerified && !strings.EqualFold(p.Email, p.Username) {
 		r.noteGap("signing in with the email address, because it is not verified", "the user signs in with the user name; or set email_verified if you trust the address")
 	}
@@ -79,16 +79,21 @@ func (k *keycloak) convertUser(u *keycloakUser) *importRow {
 }
 
 // fitProfile leaves out the descriptive fields that the server would refuse. Any other problem refuses the user.
-func fitProfile(r *importRow, p *identity.Profile) {
+func (k *keycloak) fitProfile(r *importRow, p *identity.Profile) {
 	texts := map[string]*string{"email": &p.Email, "name": &p.Name, "given_name": &p.GivenName, "family_name": &p.FamilyName, "phone_number": &p.PhoneNumber, "locale": &p.Locale}
 	for err := p.Check(); err != nil; err = p.Check() {
 		broken := new(identity.FieldError)
-		switch isField := errors.As(err, &broken); {
+		isField := errors.As(err, &broken)
+		var spare []string
+		if isField && broken.Field == "claims" {
+			spare = slices.DeleteFunc(slices.Sorted(maps.Keys(p.Claims)), k.mayRestrict)
+		}
+		switch {
 		case isField && texts[broken.Field] != nil && *texts[broken.Field] != "":
 			*texts[broken.Field] = ""
 			r.noteGap("the field "+broken.Field, err.Error())
-		case isField && broken.Field == "claims" && len(p.Claims) > 0:
-			largest := slices.MaxFunc(slices.Sorted(maps.Keys(p.Claims)), func(x, y string) int { return len(p.Claims[x]) - len(p.Claims[y]) })
+		case len(spare) > 0:
+			largest := slices.MaxFunc(spare, func(x, y string) int { return len(p.Claims[x]) - len(p.Claims[y]) })
 			delete(p.Claims, largest)
 			r.noteGap(fmt.Sprintf("the attribute %.64q", largest), err.Error())
 		default:
@@ -98,6 +103,17 @@ func fitProfile(r *importRow, p *identity.Profile) {
 		p.EmailVerified = p.EmailVerified && p.Email != ""
 		p.PhoneVerified = p.PhoneVerified && p.PhoneNumber != ""
 	}
+}
+
+// mayRestrict reports whether a mapper puts a custom attribute into tokens. An API may read a restriction from that
+// claim, such as a list of blocked regions. The user would then gain rights without it.
+func (k *keycloak) mayRestrict(attribute string) bool {
+	if _, standard := identity.StandardScopes(); slices.Contains(standard, attribute) {
+		return false
+	}
+	reads := func(m keycloakMapper) bool { return m.Config["user.attribute"] == attribute }
+	return slices.ContainsFunc(k.realm.Clients, func(c keycloakClient) bool { return slices.ContainsFunc(c.ProtocolMappers, reads) }) ||
+		slices.ContainsFunc(k.realm.ClientScopes, func(s keycloakScope) bool { return slices.ContainsFunc(s.ProtocolMappers, reads) })
 }
 
 // convertRequiredActions keeps the conditions that Keycloak puts before a user's next login.

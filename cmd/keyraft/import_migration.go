@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/keyraft/keyraft/internal/apply"
 )
 
 // Kinds of imported records.
@@ -39,9 +41,14 @@ type importGap struct {
 	Fix  string `json:"fix"`
 }
 
+// newGap returns a gap without the passwords of URLs. Both texts may quote a URL of the export.
+func newGap(what, fix string) importGap {
+	return importGap{apply.HideURLPasswords(what), apply.HideURLPasswords(fix)}
+}
+
 // noteGap records what the import leaves out or changes in this row.
 func (r *importRow) noteGap(what, fix string) {
-	if gap := (importGap{what, fix}); r.Result != resultRefused && !slices.Contains(r.Gaps, gap) {
+	if gap := newGap(what, fix); r.Result != resultRefused && !slices.Contains(r.Gaps, gap) {
 		r.Gaps = append(r.Gaps, gap)
 	}
 }
@@ -50,7 +57,7 @@ func (r *importRow) noteGap(what, fix string) {
 func (r *importRow) refuse(what, fix string) {
 	if r.Result != resultRefused {
 		r.Result = resultRefused
-		r.Gaps = []importGap{{what, fix}}
+		r.Gaps = []importGap{newGap(what, fix)}
 	}
 }
 
