@@ -1,6 +1,7 @@
 package apitest
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"net/url"
@@ -224,6 +225,10 @@ var volatileValues = regexp.MustCompile(`"request_id":"[^"]*"|<p>Request [^<]*</
 
 // sameResponse compares two responses, ignoring the given names and values that always differ.
 func sameResponse(a, b Response, names ...string) bool {
+	// A name may contain a shorter name. Replace the longest first, or it would no longer be found.
+	names = slices.SortedFunc(slices.Values(names), func(x, y string) int {
+		return cmp.Or(cmp.Compare(len(y), len(x)), cmp.Compare(x, y))
+	})
 	text := func(s string) string {
 		for _, name := range names {
 			s = strings.ReplaceAll(strings.ReplaceAll(s, name, "?"), url.QueryEscape(name), "?")
@@ -231,6 +236,20 @@ func sameResponse(a, b Response, names ...string) bool {
 		return volatileValues.ReplaceAllString(s, "?")
 	}
 	return a.Status == b.Status && text(a.Body) == text(b.Body)
+}
+
+// TestSameResponseIgnoresOrderOfNames guards the comparison above, because its names come from a map.
+func TestSameResponseIgnoresOrderOfNames(t *testing.T) {
+	t.Parallel()
+	page := func(flow string) Response { return Response{Status: 200, Body: "/continue?flow=" + flow} }
+	for _, names := range [][]string{{"xx", "xxxxx", "token"}, {"token", "xxxxx", "xx"}} {
+		if !sameResponse(page("token"), page("xxxxx"), names...) {
+			t.Errorf("names %v: responses that differ only in a name count as different", names)
+		}
+		if sameResponse(page("token"), page("other"), names...) {
+			t.Errorf("names %v: different responses count as the same", names)
+		}
+	}
 }
 
 // checkOtherTenant sends the first tenant's credentials to the second tenant. The response must be
