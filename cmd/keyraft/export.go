@@ -105,6 +105,9 @@ func summarizeExport(export *apply.Export) string {
 	for _, reason := range slices.Sorted(maps.Keys(export.Skipped)) {
 		_, _ = fmt.Fprintf(&b, "Left out: %s (%d).\n", reason, export.Skipped[reason]) // writes to memory cannot fail
 	}
+	for _, dependent := range export.Dependents {
+		b.WriteString("Left out: " + dependent + ".\n")
+	}
 	if len(export.Variables) > 0 {
 		b.WriteString("To create these objects in another cluster, set:\n  " + strings.Join(export.Variables, "\n  ") + "\n")
 	}

@@ -136,3 +136,34 @@ func checkEmptyValues(e *applyEnv, documents []apply.Exported) {
 		}
 	}
 }
+
+// TestExportWithStoppedAgent applies such an export to its own cluster and to an empty one.
+func TestExportWithStoppedAgent(t *testing.T) {
+	t.Parallel()
+	source := startWatchedNode(t).newEnv(t)
+	source.shortenOpenAPI(t)
+	source.Expect(201, "POST", "/admin/v1/users", `{"username":"alice"}`)
+	source.apply(0, joinDocuments(ownerA, "{kind: Client, name: jobs}",
+		"{kind: Agent, name: bot, spec: {owner: alice, purpose: Reads, expires_at: 4102444800}}",
+		"{kind: CrossAppRule, name: of-bot, spec: {client_id: bot, audience: 'https://chat.example', all_users: true}}",
+		"{kind: CrossAppRule, name: of-jobs, spec: {client_id: jobs, audience: 'https://chat.example', all_users: true}}",
+		"{kind: TrustedIssuer, name: 'https://ci.example', spec: {jwks_uri: 'https://ci.example/keys', client_id: jobs, "+
+			"client_mapping: [{client_id: bot, bound_claims: {sub: bot}}]}}"))
+	source.Expect(200, "POST", "/admin/v1/agents/bot/stop", nil)
+
+	dir := t.TempDir()
+	source.run(0, "export", "--dir", dir, "--owner", "team-a").says("agents that are stopped",
+		`Left out: cross-app rule "of-bot", because it names the client "bot"`, `Left out: trusted issuer "https://ci.example"`)
+	source.run(0, "apply", "-f", dir).says("No changes")
+	source.run(0, "apply", "-f", dir, "--prune").says("No changes", "a Keep document names it").wroteNothing()
+	expectFields(t, source.Client, "agents/bot", `"status":"stopped"`)
+	expectFields(t, source.Client, "cross-app-rules", "of-bot", "of-jobs")
+	expectFields(t, source.Client, "trusted-issuers", `"client_id":"bot"`)
+
+	empty := startWatchedNode(t).newEnv(t)
+	empty.shortenOpenAPI(t)
+	empty.run(0, "apply", "-f", dir, "--prune")
+	empty.Expect(404, "GET", "/admin/v1/clients/bot", nil)
+	expectFields(t, empty.Client, "cross-app-rules", "!of-bot", "of-jobs")
+	expectFields(t, empty.Client, "trusted-issuers", "items", "!ci.example")
+}

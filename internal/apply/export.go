@@ -42,6 +42,8 @@ type Export struct {
 	Variables []string `json:"variables,omitempty"`
 	// Skipped counts the objects that are not configuration, by the reason.
 	Skipped map[string]int `json:"skipped,omitempty"`
+	// Dependents names each object that is left out because of a client that it names, with the reason.
+	Dependents []string `json:"dependents,omitempty"`
 
 	cluster *cluster
 }
@@ -72,13 +74,8 @@ func NewExport(ctx context.Context, call Caller, o ExportOptions) (*Export, erro
 		return nil, fmt.Errorf("list the tenants: %w", err)
 	}
 	for _, tenant := range tenants {
-		for _, k := range kinds {
-			if len(o.Kinds) > 0 && !slices.Contains(o.Kinds, k.name) {
-				continue
-			}
-			if err := e.addKind(ctx, k, tenant); err != nil {
-				return nil, fmt.Errorf("export the kind %s of tenant %s: %w", k.name, formatValue(tenant), err)
-			}
+		if err := e.addTenant(ctx, tenant, o.Kinds); err != nil {
+			return nil, err
 		}
 	}
 	return e, nil
@@ -127,75 +124,74 @@ func (e *Export) readAll(ctx context.Context, k *kind, tenant string) ([]object,
 	return []object{one}, err
 }
 
-func (e *Export) addKind(ctx context.Context, k *kind, tenant string) error {
-	all, err := e.readAll(ctx, k, tenant)
-	if err == nil && k.name == kindClient {
-		all, err = e.dropDerivedClients(ctx, all, tenant)
-	}
-	if err != nil {
-		return err
-	}
-	for _, raw := range all {
-		name, _ := raw[k.key].(string)
-		t := target{k, tenant, name}
-		if isInherited(t, raw) { // the default tenant's files have it
+// addTenant adds a tenant's objects of the named kinds, or of all kinds if only is empty.
+func (e *Export) addTenant(ctx context.Context, tenant string, only []string) error {
+	from := &selection{export: e, tenant: tenant, byKind: map[*kind][]*candidate{}}
+	var all []*candidate
+	for _, k := range kinds {
+		if len(only) > 0 && !slices.Contains(only, k.name) {
 			continue
 		}
-		if reason := reasonToSkip(t, raw, all); reason != "" {
-			e.Skipped[reason]++
-			continue
+		found, err := from.selectKind(ctx, k)
+		if err == nil {
+			err = e.addCandidates(ctx, found)
 		}
-		members, err := e.cluster.toFileForm(ctx, t, raw)
 		if err != nil {
-			return err
+			return fmt.Errorf("export the kind %s of tenant %s: %w", k.name, formatValue(tenant), err)
 		}
-		if secret := k.findSecret(raw); secret != "" {
-			members[secret] = object{"set": true}
+		all = append(all, found...)
+	}
+	return e.addKeepDocuments(ctx, tenant, all)
+}
+
+func (e *Export) addCandidates(ctx context.Context, all []*candidate) error {
+	for _, c := range all {
+		switch {
+		case c.reason != "":
+			e.Skipped[c.reason]++
+		case c.missing != "":
+			e.Dependents = append(e.Dependents, fmt.Sprintf("%s, because it names the client %s, which is left out or deleted", c.target, formatValue(c.missing)))
+		default:
+			members, err := e.cluster.toFileForm(ctx, c.target, c.raw)
+			if err != nil {
+				return err
+			}
+			if secret := c.kind.findSecret(c.raw); secret != "" {
+				members[secret] = object{"set": true}
+			}
+			e.addDocument(c.target, members)
 		}
-		e.addDocument(t, members)
 	}
 	return nil
 }
 
-// dropDerivedClients removes the clients that are agents or the keys of applications.
-func (e *Export) dropDerivedClients(ctx context.Context, clients []object, tenant string) ([]object, error) {
-	agents, err := e.readAll(ctx, findKind(kindAgent), tenant)
-	if err != nil {
-		return nil, err
+// addKeepDocuments adds a Keep document for each object that is left out, but that a folder owns. Without it,
+// applying the export with --prune would delete the object.
+func (e *Export) addKeepDocuments(ctx context.Context, tenant string, all []*candidate) error {
+	if !slices.ContainsFunc(all, (*candidate).isLeftOut) {
+		return nil
 	}
-	applications, err := e.cluster.listApplications(ctx, tenant)
-	isAgent := map[any]bool{}
-	for _, agent := range agents {
-		isAgent[agent["client_id"]] = true
+	records, err := listAll[ownership](ctx, e.cluster, tenantPrefix(tenant)+ownershipsPath)
+	if err := ignoreStatus(err, http.StatusForbidden); err != nil { // such a caller cannot apply files either
+		return fmt.Errorf("read the ownership records of tenant %s: %w", formatValue(tenant), err)
 	}
-	isApplication := map[any]bool{}
-	for _, app := range applications {
-		isApplication[app["id"]] = true
+	isAtRisk := map[string]bool{}
+	for _, record := range records {
+		isAtRisk[record.Name] = true
 	}
-	return slices.DeleteFunc(clients, func(client object) bool {
-		if isApplication[client["application"]] && !isAgent[client["client_id"]] {
-			e.Skipped["keys of applications"]++
-			return true
+	for _, c := range all {
+		if !c.isLeftOut() { // a developer's application may have the name of an exported one
+			delete(isAtRisk, c.identify().record)
 		}
-		return isAgent[client["client_id"]] || client["client_id"] == portalClient // the portal registers its client itself
-	}), err
-}
-
-// reasonToSkip says why an object is not configuration, or returns "". all holds the objects of its kind.
-func reasonToSkip(t target, raw object, all []object) string {
-	switch {
-	case t.kind.name == kindApplication && !isManageable(raw):
-		return "applications of developers or of other tenants"
-	case t.kind.name == kindApplication && len(selectApplications(all, t.name)) > 1:
-		return "applications that share their name"
-	case t.kind.name == kindAgent && (raw["parent"] != nil || raw["status"] != "active"):
-		return "agents that are stopped, have ended, or were started by an agent"
-	case raw["self_registered"] == true || raw["client_id_metadata_document"] == true:
-		return "clients that registered themselves"
-	case raw["shared_by"] != nil:
-		return "clients that another tenant shares"
 	}
-	return ""
+	for _, c := range all {
+		if record := c.identify().record; isAtRisk[record] {
+			delete(isAtRisk, record) // several applications may have this name
+			name := HideURLPasswords(c.kind.name + "/" + c.name)
+			e.Documents = append(e.Documents, Exported{Kind: kindKeep, Name: name, Tenant: tenant, file: path.Join(tenant, "keep.yaml")})
+		}
+	}
+	return nil
 }
 
 func (e *Export) addDocument(t target, members object) {

@@ -71,8 +71,9 @@ type Folder struct {
 	owner     string // "" if there is no Owner document
 	ownerAt   string
 	documents []*document
-	tenant    string // of documents that name none
-	hasFolder bool   // at least one path was a folder
+	kept      map[identity]bool // the objects that Keep documents name
+	tenant    string            // of documents that name none
+	hasFolder bool              // at least one path was a folder
 	problems  Problems
 }
 
@@ -81,7 +82,7 @@ type Folder struct {
 //
 // The error is of type Problems.
 func Load(paths []string, stdin io.Reader, tenant string) (*Folder, error) {
-	f := &Folder{tenant: tenant}
+	f := &Folder{tenant: tenant, kept: map[identity]bool{}}
 	if tenant == "" {
 		f.tenant = defaultTenant
 	}
@@ -100,7 +101,7 @@ func Load(paths []string, stdin io.Reader, tenant string) (*Folder, error) {
 		}
 		first[d.identify()] = d
 	}
-	if len(f.problems) == 0 && len(f.documents) == 0 && f.owner == "" {
+	if len(f.problems) == 0 && len(f.documents)+len(f.kept) == 0 && f.owner == "" {
 		f.problems.add(strings.Join(paths, ", "), "no document was found; files must end in .yaml or .yml")
 	}
 	return f, f.problems.orNil()
@@ -189,7 +190,7 @@ func splitExport(n *yaml.Node) []*yaml.Node {
 		case key == "items" && pair[1].Kind == yaml.SequenceNode && !hasItems:
 			documents = pair[1].Content
 			hasItems = true
-		case key != "variables" && key != "skipped":
+		case key != "variables" && key != "skipped" && key != "dependents":
 			return []*yaml.Node{n}
 		}
 	}
@@ -258,8 +259,11 @@ func (f *Folder) addDocument(d *document, kindName, name, tenant string) {
 	case kindName == kindOwner:
 		f.setOwner(at, name, tenant != "" || len(d.spec) > 0)
 		return
+	case kindName == kindKeep:
+		f.addKeep(d)
+		return
 	case d.kind == nil:
-		f.problems.add(at, "kind: %s", suggest(kindName, append(Kinds(), kindOwner), "there is no such kind"))
+		f.problems.add(at, "kind: %s", suggest(kindName, append(Kinds(), kindOwner, kindKeep), "there is no such kind"))
 		return
 	case d.kind.key == "" && name != "":
 		f.problems.add(at, "name: a tenant has only one %s, so it has no name", d.kind.noun)
@@ -278,6 +282,20 @@ func (f *Folder) addDocument(d *document, kindName, name, tenant string) {
 		f.problems.add(at, "%v", errTenantID)
 	}
 	f.documents = append(f.documents, d)
+}
+
+// addKeep checks a Keep document, and records the object that it names.
+func (f *Folder) addKeep(d *document) {
+	kindName, name, _ := strings.Cut(d.name, "/")
+	t := target{findKind(kindName), d.tenant, name}
+	switch {
+	case t.kind == nil || name == "" || len(d.spec) > 0:
+		f.problems.add(d.locate(""), "a Keep has no spec, and its name is KIND/NAME, such as Agent/helper")
+	case !tenantID.MatchString(d.tenant):
+		f.problems.add(d.locate(""), "%v", errTenantID)
+	default:
+		f.kept[t.identify()] = true
+	}
 }
 
 func (f *Folder) setOwner(at, name string, hasMore bool) {

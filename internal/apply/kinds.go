@@ -23,9 +23,11 @@ const (
 	ownershipsPath  = "/admin/v1/ownerships"
 )
 
-// The names of the kinds that need special handling. An Owner document names a folder, and is no object.
+// The names of the kinds that need special handling. Owner and Keep documents describe no object: the first names a
+// folder, and the second protects an object from --prune.
 const (
 	kindOwner       = "Owner"
+	kindKeep        = "Keep"
 	kindTenant      = "Tenant"
 	kindPolicy      = "RegistrationPolicy"
 	kindRole        = "Role"

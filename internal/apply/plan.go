@@ -257,7 +257,7 @@ func (p *Plan) checkOwner(s *Step) {
 
 // planLeftovers plans the objects that the folder owns and no longer describes. They go last, and in the reverse
 // order of creation, so that nothing refers to them any more.
-func (p *Plan) planLeftovers(ctx context.Context, _ *Folder) error {
+func (p *Plan) planLeftovers(ctx context.Context, f *Folder) error {
 	var steps []*Step
 	for id, record := range p.records {
 		kindName, name, _ := strings.Cut(record.Name, "/")
@@ -268,6 +268,10 @@ func (p *Plan) planLeftovers(ctx context.Context, _ *Folder) error {
 		s := newStep(Keep, t)
 		s.record = record
 		steps = append(steps, s)
+		if f.kept[id] {
+			s.addNote("it stays as it is, because a Keep document names it")
+			continue
+		}
 		if !p.options.Prune {
 			s.addNote("the files no longer describe it; --prune would remove it from this folder")
 			continue

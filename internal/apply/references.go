@@ -138,9 +138,15 @@ func (p *Plan) checkSteps(ctx context.Context, _ *Folder) error {
 	return nil
 }
 
+// mayNameMissingObjects reports whether the server skips the check of an object's references. It does so for a
+// disabled cross-app rule, so that a rule can always be turned off.
+func mayNameMissingObjects(k *kind, members object) bool {
+	return k.name == "CrossAppRule" && members["enabled"] == false
+}
+
 func (p *Plan) checkReferences(ctx context.Context, s *Step, deleted map[identity]bool) error {
 	members := s.finalMembers()
-	if s.kind.name == "CrossAppRule" && members["enabled"] == false { // a disabled rule may name deleted objects
+	if mayNameMissingObjects(s.kind, members) {
 		return nil
 	}
 	for _, r := range s.kind.references {

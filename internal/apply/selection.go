@@ -1,0 +1,174 @@
+package apply
+
+import (
+	"context"
+	"slices"
+)
+
+// candidate is an object of the cluster that an export may have.
+type candidate struct {
+	target
+	raw     object
+	reason  string // why it is no configuration, or ""
+	missing string // a client that it names and that the export lacks, or ""
+}
+
+func (c *candidate) isLeftOut() bool { return c.reason != "" || c.missing != "" }
+
+// selection decides which objects of one tenant an export has. It reads each kind once, so that an agent that is
+// stopped meanwhile has the same state in all decisions.
+type selection struct {
+	export  *Export
+	tenant  string
+	byKind  map[*kind][]*candidate
+	clients map[string]bool // the IDs of the clients and agents that a whole export has; nil until it is needed
+}
+
+// selectKind returns the objects of a kind, sorted by name, and marks those that the export leaves out.
+//
+// An object that names a missing client is left out whole, because removing only the name could widen it. For
+// example, a trusted issuer gives the tokens of a removed client_mapping rule to its client_id.
+func (s *selection) selectKind(ctx context.Context, k *kind) ([]*candidate, error) {
+	all, err := s.readKind(ctx, k)
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range all {
+		if c.isLeftOut() || len(c.listNeededClients()) == 0 {
+			continue
+		}
+		if err := s.selectClients(ctx); err != nil {
+			return nil, err
+		}
+		c.markMissing(s.clients)
+	}
+	return all, nil
+}
+
+// selectClients sets s.clients. It ignores the kinds that the caller has chosen, because other files may have
+// the clients.
+func (s *selection) selectClients(ctx context.Context) error {
+	if s.clients != nil {
+		return nil
+	}
+	clients, err := s.readKind(ctx, findKind(kindClient))
+	if err != nil {
+		return err
+	}
+	agents, err := s.readKind(ctx, findKind(kindAgent))
+	if err != nil {
+		return err
+	}
+	all := slices.Concat(clients, agents)
+	s.clients = map[string]bool{}
+	for _, c := range all {
+		s.clients[c.name] = !c.isLeftOut()
+	}
+	for isChanged := true; isChanged; { // another client may encrypt its tokens for one that has just been left out
+		isChanged = false
+		for _, c := range all {
+			if c.markMissing(s.clients) {
+				s.clients[c.name] = false
+				isChanged = true
+			}
+		}
+	}
+	return nil
+}
+
+// markMissing leaves the object out if it needs a client that is not exported. It reports whether that is new.
+func (c *candidate) markMissing(isExported map[string]bool) bool {
+	if c.isLeftOut() {
+		return false
+	}
+	for _, id := range c.listNeededClients() {
+		if !isExported[id] {
+			c.missing = id
+			return true
+		}
+	}
+	return false
+}
+
+// listNeededClients returns the clients that must exist before a server creates the object.
+func (c *candidate) listNeededClients() (ids []string) {
+	if mayNameMissingObjects(c.kind, c.raw) {
+		return nil
+	}
+	for _, r := range c.kind.references {
+		if r.kind == kindClient {
+			ids = append(ids, r.namesIn(c.raw)...)
+		}
+	}
+	return ids
+}
+
+// readKind returns the objects of a kind, and marks those that are no configuration.
+func (s *selection) readKind(ctx context.Context, k *kind) ([]*candidate, error) {
+	if found, ok := s.byKind[k]; ok {
+		return found, nil
+	}
+	all, err := s.export.readAll(ctx, k, s.tenant)
+	if err != nil {
+		return nil, err
+	}
+	var found []*candidate
+	for _, raw := range all {
+		name, _ := raw[k.key].(string)
+		if t := (target{k, s.tenant, name}); !isInherited(t, raw) { // the default tenant's files have an inherited one
+			found = append(found, &candidate{target: t, raw: raw, reason: reasonToSkip(t, raw, all)})
+		}
+	}
+	if k.name == kindClient {
+		if found, err = s.sortOutDerivedClients(ctx, found); err != nil {
+			return nil, err
+		}
+	}
+	s.byKind[k] = found
+	return found, nil
+}
+
+// sortOutDerivedClients removes the clients that are agents, and marks the keys of applications.
+func (s *selection) sortOutDerivedClients(ctx context.Context, clients []*candidate) ([]*candidate, error) {
+	agents, err := s.readKind(ctx, findKind(kindAgent))
+	if err != nil {
+		return nil, err
+	}
+	applications, err := s.export.cluster.listApplications(ctx, s.tenant)
+	if err != nil {
+		return nil, err
+	}
+	isAgent := map[string]bool{}
+	for _, agent := range agents {
+		isAgent[agent.name] = true
+	}
+	isApplication := map[any]bool{}
+	for _, app := range applications {
+		isApplication[app["id"]] = true
+	}
+	for _, c := range clients {
+		if isApplication[c.raw["application"]] {
+			c.reason = "keys of applications"
+		}
+	}
+	return slices.DeleteFunc(clients, func(c *candidate) bool {
+		return isAgent[c.name] || c.name == portalClient // the portal registers its client itself
+	}), nil
+}
+
+// reasonToSkip says why an object is not configuration, or returns "". all holds the objects of its kind.
+func reasonToSkip(t target, raw object, all []object) string {
+	switch {
+	case t.kind.name == kindApplication && !isManageable(raw):
+		return "applications of developers or of other tenants"
+	case t.kind.name == kindApplication && len(selectApplications(all, t.name)) > 1:
+		return "applications that share their name"
+	case t.kind.name == kindAgent && (raw["parent"] != nil || raw["status"] != "active"):
+		return "agents that are stopped, have ended, or were started by an agent"
+	case raw["self_registered"] == true || raw["client_id_metadata_document"] == true:
+		return "clients that registered themselves"
+	case raw["shared_by"] != nil:
+		return "clients that another tenant shares"
+	}
+	return ""
+}
