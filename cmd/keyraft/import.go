@@ -409,7 +409,8 @@ func sameValue(x, y any) bool {
 // printReport prints the import results. It returns an error if any row was refused or differs from the
 // existing record.
 func (m *importer) printReport(out printer) error {
-	slices.SortFunc(m.rows, func(x, y *importRow) int {
+	// The rows about the server have one name, so only a stable sort keeps their order.
+	slices.SortStableFunc(m.rows, func(x, y *importRow) int {
 		if x.Kind != y.Kind {
 			return strings.Compare(x.Kind, y.Kind)
 		}

@@ -240,9 +240,23 @@ func (r *importRow) dropField(field string) (dropped string, ok bool) {
 // dropRequestObjects removes the settings for request objects from a client without keys. The URIs go too,
 // because this server would accept unsigned objects from them.
 func (r *importRow) dropRequestObjects() {
+	uris, _ := r.body["request_uris"].([]string)
+	r.noteRequestURIs(uris, "give the client keys, then set request_object_signing_alg and request_uris with 'keyraft client update'")
 	delete(r.body, "request_object_signing_alg")
 	delete(r.body, "request_uris")
 }
+
+// noteRequestURIs reports that a client loses these URIs of request objects.
+func (r *importRow) noteRequestURIs(uris []string, fix string) {
+	for _, uri := range uris {
+		if uri != "" {
+			r.noteGap(fmt.Sprintf("%.200q in request_uris is left out", uri), fix)
+		}
+	}
+}
+
+// fixAudience is the advice for tokens whose aud falls back to the default audience.
+const fixAudience = "set default_audience for each client whose APIs check aud; see docs/audiences.md"
 
 // dropCodeGrantWithoutRedirect removes the grant authorization_code from a client that has no redirect URI left.
 func (r *importRow) dropCodeGrantWithoutRedirect() {

@@ -170,6 +170,9 @@ func (h *hydra) migrate(ctx context.Context, m *migration) error {
 	if missing := h.listMissing(); len(missing) > 0 {
 		m.noteServerGap("Hydra", fmt.Sprintf("clients that are only in the file of secrets: %d, such as %.64q", len(missing), missing[0]), "export the other pages too, unless you have left these clients out on purpose")
 	}
+	m.noteServerGap("Hydra", "an empty aud: a token without a requested audience gets the tenant's default audience, or else the issuer", fixAudience)
+	m.noteServerGap("Hydra", "tokens, consents, signing keys and older, rotated secrets", "clients get new tokens with their newest secret; let gateways accept both servers meanwhile")
+	m.noteServerGap("Hydra", "the global lifespans and token strategy, which are not in the export", "compare them with the tenant's settings")
 	var rows []*importRow
 	forUsers := false
 	for _, c := range h.clients {
@@ -231,6 +234,7 @@ func (h *hydra) convertClient(m *migration, c hydraClient, scopes map[string]nam
 		r.body["access_token_signed_response_alg"] = "RS256"
 	}
 	r.body["resources"] = c.getList("audience")
+	c.noteLostSettings(r)
 	r.body["allowed_origins"] = r.keepOrigins(c.getList("allowed_cors_origins"))
 	grants := convertHydraGrants(r, c.getList("grant_types"), method)
 	r.body["grant_types"] = grants
@@ -238,12 +242,11 @@ func (h *hydra) convertClient(m *migration, c hydraClient, scopes map[string]nam
 	if slices.Contains(grants, string(oauth.GrantRefreshToken)) && slices.Contains(strings.Fields(c.getText("scope")), "offline") {
 		r.noteGap("the scope offline is called offline_access here", "let the application ask for offline_access")
 	}
-	userGrants := []string{"authorization_code", "refresh_token", "device_authorization"}
 	r.setLifetime("access_token_lifetime", c.getLifespan("access", "client_credentials"), maxAccessLifetime)
-	r.setLifetime("user_access_token_lifetime", c.getLifespan("access", userGrants...), maxAccessLifetime)
-	r.setLifetime("id_token_lifetime", c.getLifespan("id", userGrants...), maxAccessLifetime)
-	r.setLifetime("refresh_token_lifetime", c.getLifespan("refresh", userGrants...), maxRefreshLifetime)
-	if slices.ContainsFunc(userGrants, func(g string) bool { return strings.HasPrefix(c.getText(g+"_grant_refresh_token_lifespan"), "-") }) {
+	r.setLifetime("user_access_token_lifetime", c.getLifespan("access", hydraUserGrants...), maxAccessLifetime)
+	r.setLifetime("id_token_lifetime", c.getLifespan("id", hydraUserGrants...), maxAccessLifetime)
+	r.setLifetime("refresh_token_lifetime", c.getLifespan("refresh", hydraUserGrants...), maxRefreshLifetime)
+	if slices.ContainsFunc(hydraUserGrants, func(g string) bool { return strings.HasPrefix(c.getText(g+"_grant_refresh_token_lifespan"), "-") }) {
 		r.noteGap("refresh tokens that never expire", "set the client's refresh_token_lifetime, and let the application handle their end")
 	}
 	switch oauth.AuthMethod(method) {
@@ -258,6 +261,28 @@ func (h *hydra) convertClient(m *migration, c hydraClient, scopes map[string]nam
 	}
 	return r
 }
+
+// noteLostSettings reports the settings that the import does not convert, or that mean less here.
+func (c hydraClient) noteLostSettings(r *importRow) {
+	if slices.ContainsFunc(c.getList("audience"), func(a string) bool { return strings.Contains(a, "://") }) {
+		r.noteGap("the paths below its audiences; only the exact values are allowed", "add each path that it asks for to the client's resources")
+	}
+	if slices.ContainsFunc(c.getList("response_types"), func(t string) bool { return t != "code" }) {
+		r.noteGap("its response types other than code", "change the application to response_type=code")
+	}
+	if c["skip_logout_consent"] == true {
+		r.noteGap("skip_logout_consent is left out", "let the application send id_token_hint when it signs a user out")
+	}
+	for _, token := range []string{"access", "id", "refresh"} {
+		shortest := c.getLifespan(token, hydraUserGrants...)
+		if slices.ContainsFunc(hydraUserGrants, func(grant string) bool { return c.getLifespan(token, grant) > shortest }) {
+			r.noteGap("its different lifespans of "+token+" tokens by grant; the shortest applies", "raise the client's lifetime if that is too short")
+		}
+	}
+}
+
+// hydraUserGrants lists the grants for users, as Hydra spells them in the names of lifespans.
+var hydraUserGrants = []string{"authorization_code", "refresh_token", "device_authorization"}
 
 // hydraKeyLength matches the key length that Hydra adds to the iterations of a PBKDF2 hash.
 var hydraKeyLength = regexp.MustCompile(`^(\$pbkdf2-\w+\$i=\d+),l=\d+\$`)

@@ -83,6 +83,7 @@ func (k *keycloak) convertClient(c *keycloakClient) *importRow {
 	if c.AuthorizationServicesEnabled {
 		r.noteGap("its authorization services (UMA)", "protect the API with scopes and roles: 'keyraft api create'")
 	}
+	c.noteLostSettings(r)
 	k.convertAuthentication(r, c)
 	k.convertAlgorithms(r, c)
 	grants := k.convertGrants(r, c)
@@ -97,6 +98,22 @@ func (k *keycloak) convertClient(c *keycloakClient) *importRow {
 	r.body["grant_types"] = grants
 	r.body["scope"] = strings.Join(scopes, " ")
 	return r
+}
+
+// noteLostSettings reports the attributes that the import does not convert.
+func (c *keycloakClient) noteLostSettings(r *importRow) {
+	// Keycloak allows wildcards in these URIs, and this server would accept unsigned objects from them.
+	r.noteRequestURIs(strings.Split(c.Attributes["request.uris"], "##"), "set request_object_signing_alg and the exact request_uris with 'keyraft client update'")
+	for _, lost := range []struct{ attribute, what, fix string }{
+		{"request.object.signature.alg", "the required algorithm of its request objects", "set request_object_signing_alg"},
+		{"request.object.encryption.alg", "the encryption of its request objects", "let the application push its requests (PAR)"},
+		{"authorization.signed.response.alg", "the algorithm of its signed authorization responses", "set authorization_signed_response_alg"},
+		{"authorization.encrypted.response.alg", "the encryption of its authorization responses", "let the application accept responses that are only signed"},
+	} {
+		if value := c.Attributes[lost.attribute]; value != "" && value != "any" {
+			r.noteGap(lost.what, lost.fix)
+		}
+	}
 }
 
 func (k *keycloak) convertAuthentication(r *importRow, c *keycloakClient) {
@@ -355,9 +372,11 @@ func (k *keycloak) convertMappers(r *importRow, c *keycloakClient, forUsers bool
 	r.body["resources"] = audiences
 	if i := slices.IndexFunc(audiences, oauth.ValidAudience); i >= 0 {
 		r.body["default_audience"] = audiences[i]
-	}
-	if len(audiences) > 1 {
-		r.noteGap("tokens have only the first of its audiences by default", "let the application send the parameter resource or audience")
+		if len(audiences) > 1 {
+			r.noteGap(fmt.Sprintf("several audiences in one token: by default, tokens have only %.200q", audiences[i]), "let the application send the parameter resource or audience")
+		}
+	} else if len(audiences) > 0 {
+		r.noteGap("all its audiences: tokens get the tenant's default audience, or else the issuer", fixAudience)
 	}
 }
 
