@@ -45,3 +45,19 @@ func TestY5CertificateIsRenewed(t *testing.T) {
 	c.AwaitVoters(3)
 	c.EqualChecksums()
 }
+
+// TestY5TheOnlyVoterRenewsAnExpiredCertificate starts a node that was off for longer than its certificate lasts.
+// It needs no peer, so it must serve and renew. The data folders of old releases in our tests rely on this.
+func TestY5TheOnlyVoterRenewsAnExpiredCertificate(t *testing.T) {
+	t.Parallel()
+	var ahead atomic.Int64
+	now := func(string) time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
+	c := testcluster.StartWith(t, 1, testcluster.Options{Now: now})
+	n := c.AnyNode()
+	n.Stop()
+	ahead.Store(int64(400 * 24 * time.Hour))
+	n.Restart()
+	c.AwaitVoters(1)
+	c.WaitFor("a valid certificate", func() bool { return n.CertificateExpires().After(now(n.Name)) })
+	mustRevoke(t, n, "after the long pause")
+}
