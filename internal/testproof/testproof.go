@@ -149,3 +149,16 @@ func Hash(token string) string {
 }
 
 func base64URL(b []byte) string { return base64.RawURLEncoding.EncodeToString(b) }
+
+// Tamper returns a token that differs from the given one near its end. The token must end in base64url.
+// A fixed replacement would not do, because a random token sometimes has that text already.
+func Tamper(token string) string {
+	b := []byte(token)
+	i := len(b) - 2 // the last character can have unused bits, but every bit of this one counts
+	if b[i] == 'A' {
+		b[i] = 'B'
+	} else {
+		b[i] = 'A'
+	}
+	return string(b)
+}
