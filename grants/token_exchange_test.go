@@ -168,7 +168,7 @@ func TestBadSubjectTokens(t *testing.T) {
 		"revoked":                  typed(string(revoked.Token), access),
 		"of an unknown issuer":     typed(evil.sign(t, map[string]any{"alg": "ES256", "kid": "k1"}, w.assertionClaims("iss", evil.issuer)), plainJWT),
 		"a foreign one, no alg":    typed("eyJhbGciOiJub25lIn0.eyJpc3MiOiJodHRwczovL2lkcC5leGFtcGxlIn0.", plainJWT),
-		"changed":                  typed(good[:len(good)-2]+"AA", access),
+		"changed":                  typed(testproof.Tamper(good), access),
 		"a line end":               typed(good+"\n", access),
 		"a JWT of another service": typed(w.signAssertion("aud", "https://other.example"), plainJWT),
 	} {
