@@ -14,6 +14,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi/oauthapi"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/testproof"
 )
 
 // TestTOK12AFullPoolSaysComeAgain checks that a full hashing pool gives 503 with Retry-After.
@@ -73,7 +74,7 @@ func TestINT02GuessesAreLimited(t *testing.T) {
 	opaque.ClientID, opaque.AccessTokenFormat = "opaque", "opaque"
 	other := n.createClient(t, opaque)
 	jwt, row := n.token(t, "orders", secret, ""), n.token(t, "opaque", other, "")
-	guesses := []string{"x", row[:len(row)-2] + "AA", jwt[:len(jwt)-6] + "AAAAAA", row + "x", "kr1_"}
+	guesses := []string{"x", testproof.Tamper(row), jwt[:len(jwt)-6] + "AAAAAA", row + "x", "kr1_"}
 	for _, guess := range guesses {
 		n.introspect(t, "orders", secret, guess).wantInactive(t)
 	}
