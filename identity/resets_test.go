@@ -12,6 +12,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/testproof"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -188,7 +189,7 @@ func TestWEB06APageOfALinkIsOfOneBrowser(t *testing.T) {
 	}
 	for _, tt := range []struct{ name, tenant, value, browser, want string }{
 		{"here", tenant, value, testBrowser, "alice.secret"}, {"at another browser", tenant, value, "another", ""}, {"at another tenant", "acme", value, testBrowser, ""},
-		{"changed", tenant, value[:len(value)-2] + "AA", testBrowser, ""}, {"nothing", tenant, "", testBrowser, ""}, {"the token itself", tenant, "alice.secret", testBrowser, ""},
+		{"changed", tenant, testproof.Tamper(value), testBrowser, ""}, {"nothing", tenant, "", testBrowser, ""}, {"the token itself", tenant, "alice.secret", testBrowser, ""},
 	} {
 		if got, err := r.OpenToken(w.view(), tt.tenant, tt.value, tt.browser); err != nil || got != tt.want {
 			t.Errorf("%s: %q, %v", tt.name, got, err)
