@@ -267,7 +267,9 @@ func checkMailRefusals(t *testing.T, s *mailFixture) {
 	s.sendMail(409, user, "password_reset")
 	s.sendMail(400, user, "advertisement")
 	s.sendMail(409, s.addUser("routed", map[string]any{"email": "a%evil.example@example.com"}), "invitation")
-	if got := s.sendMail(502, s.addUser("unknown", map[string]any{}), "invitation"); strings.Contains(got.Body, "550") {
+	got := s.sendMail(502, s.addUser("unknown", map[string]any{}), "invitation")
+	// The request ID is random, so it can contain the mail server's status code by chance.
+	if strings.Contains(strings.ReplaceAll(got.Body, got.Field("request_id"), ""), "550") {
 		t.Errorf("a tenant sees the mail server's answer: %s", got.Body)
 	}
 	if got := s.Expect(502, "POST", "/admin/v1/cluster/test-mail", `{"to":"unknown@example.com"}`); !strings.Contains(got.Body, "no such mailbox") {
