@@ -199,9 +199,11 @@ func TestAUT20BadPushedRequests(t *testing.T) {
 }
 
 // forgedHeaders claim that a request was sent to a different address.
+// Each forged host and path contains "evil.example". The dot matters: the sealed values of a page are random
+// base64url, so they can contain a short word by chance.
 var forgedHeaders = map[string]string{
-	"X-Forwarded-Host": "evil.example", "X-Forwarded-Proto": "https", "X-Forwarded-Prefix": "/evil", "X-Forwarded-Port": "4443", "X-Forwarded-For": "203.0.113.9",
-	"Forwarded": `host=evil.example;proto=https;for="203.0.113.9"`, "X-Host": "evil.example", "X-Original-URL": "/evil", "X-Rewrite-URL": "/evil", "X-Forwarded-Server": "evil.example",
+	"X-Forwarded-Host": "evil.example", "X-Forwarded-Proto": "https", "X-Forwarded-Prefix": "/evil.example", "X-Forwarded-Port": "4443", "X-Forwarded-For": "203.0.113.9",
+	"Forwarded": `host=evil.example;proto=https;for="203.0.113.9"`, "X-Host": "evil.example", "X-Original-URL": "/evil.example", "X-Rewrite-URL": "/evil.example", "X-Forwarded-Server": "evil.example",
 }
 
 // TestAUT28WhatARequestSaysOfItsPlaceCountsForNothing checks that a forged host or scheme does not affect
@@ -240,7 +242,7 @@ func TestAUT28WhatARequestSaysOfItsPlaceCountsForNothing(t *testing.T) {
 		for _, host := range []string{"sts.example", "evil.example", "evil.example:80", "STS.example", "127.0.0.1", "[::1]:9"} {
 			for _, with := range []map[string]string{nil, forgedHeaders} {
 				s2, h2, t2 := get(path, host, with)
-				if s2 != status || stable(t2) != stable(text) || h2.Get("Location") != header.Get("Location") || strings.Contains(t2+h2.Get("Location")+strings.Join(h2["Set-Cookie"], ""), "evil") {
+				if s2 != status || stable(t2) != stable(text) || h2.Get("Location") != header.Get("Location") || strings.Contains(t2+h2.Get("Location")+strings.Join(h2["Set-Cookie"], ""), "evil.example") {
 					t.Errorf("%s at %s: %d %s", path, host, s2, h2.Get("Location"))
 				}
 				for _, cookie := range h2["Set-Cookie"] {
