@@ -34,13 +34,17 @@ func (s *Services) buildMail() (err error) {
 	return err
 }
 
-// closeNodeAndMail closes the node and sends the remaining mails, before the deadline of ctx. Requests for
-// password resets come first, because they need the cluster. The queue comes last, so that a slow mail server
-// does not delay the transfer of leadership.
+// finishResets answers the waiting requests for password resets, within a fifth of the shutdown timeout. Call it
+// before finishAudit, because each answer counts an audit event.
+func (s *Server) finishResets(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.ShutdownTimeout/5)
+	defer cancel()
+	s.services.Mail.FinishResets(ctx)
+}
+
+// closeNodeAndMail closes the node and sends the remaining mails, before the deadline of ctx. The mails come
+// last, so that a slow mail server does not delay the transfer of leadership.
 func (s *Server) closeNodeAndMail(ctx context.Context) error {
-	resets, cancelResets := context.WithTimeout(ctx, s.cfg.ShutdownTimeout/5)
-	defer cancelResets()
-	s.services.Mail.FinishResets(resets)
 	err := s.node.Close(ctx)
 	end, _ := ctx.Deadline()
 	queue, cancelQueue := context.WithDeadline(ctx, end.Add(-s.cfg.ShutdownTimeout/10)) // the process needs time to exit

@@ -440,6 +440,7 @@ func (s *Server) drainAndClose() error {
 	if err := s.http.Shutdown(half); err != nil {
 		s.log.Warn("requests were aborted during shutdown", "error", err)
 	}
+	s.finishResets(ctx)
 	wait := s.finishAudit(ctx)
 	err := s.closeNodeAndMail(ctx)
 	wait()
