@@ -285,7 +285,7 @@ func (p *Portal) endSession(c *fasthttp.RequestCtx, v *state.View) error {
 			return err
 		}
 		if client, there := v.Client(tenant, oauth.PortalClient); there && s.Refresh != "" {
-			if err := p.Revoker.RevokeToken(httpapi.Context(c), v, client, s.Refresh); err != nil {
+			if err := p.Revoker.RevokeToken(signOutContext(c, v, s), v, client, s.Refresh); err != nil {
 				return err
 			}
 		}

@@ -104,6 +104,21 @@ func TestPortalSession(t *testing.T) {
 	}
 }
 
+// TestPortalSignOutNamesTheUser checks that the audit log attributes a sign-out to the user, not to the server.
+func TestPortalSignOutNamesTheUser(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.signInToPortal(s.Browser)
+	if status, answer := sendAsPortal(t, s.Browser, "POST", "/portal/session/end", ""); status != 200 {
+		t.Fatalf("%d: the end says %v", status, answer)
+	}
+	s.node.Events.Flush(t.Context())
+	log := s.Expect(200, "GET", "/admin/v1/audit/export?action=revoke", nil).Body
+	if !hasRow(log, []string{`"actor":"user alice"`, `"address":"127.0.0.1"`, `"kind":"grant"`, `"target":"client keyraft-portal"`}) {
+		t.Errorf("no row names alice:\n%s", log)
+	}
+}
+
 // TestPortalLoginIsOfOneBrowser checks that another browser cannot complete a portal login, and that the
 // login never redirects outside the portal.
 func TestPortalLoginIsOfOneBrowser(t *testing.T) {
