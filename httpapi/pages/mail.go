@@ -68,7 +68,7 @@ func (x *pageRequest) loginHelp(flow string) passwordHelp {
 // user can return to the same login.
 func (x *pageRequest) forgotURL(flow string, query url.Values) string {
 	query.Set("ui_locales", x.lang)
-	if flow != "" && len(flow) <= maxRedirectBytes {
+	if flow != "" && len(url.QueryEscape(flow)) <= maxRedirectBytes {
 		query.Set("flow", flow)
 	}
 	return x.tenantPath(forgotPath) + "?" + query.Encode()

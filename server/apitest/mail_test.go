@@ -349,6 +349,19 @@ func TestWEB18ADirectoryNameWinsOverAnAddress(t *testing.T) {
 	expectAccountPage(t, p)
 }
 
+// TestForgotLeavesOutAFlowThatDoesNotFit sends a flow that grows when it is escaped. The redirect must stay short
+// enough for servers and proxies.
+func TestForgotLeavesOutAFlowThatDoesNotFit(t *testing.T) {
+	t.Parallel()
+	node := Start(t, map[string]string{"dev": "true", "smtp-addr": "127.0.0.1:1", "smtp-security": "none", "smtp-from": "login@id.example"})
+	for flow, kept := range map[string]bool{strings.Repeat("a", 3000): true, strings.Repeat("<", 3000): false} {
+		to := NewClient(t, node.URL, "").Await(303, "POST", "/forgot", newForm("username", "nobody", "flow", flow)).Header.Get("Location")
+		if strings.Contains(to, "flow=") != kept {
+			t.Errorf("a flow of %q leads to a URL of %d bytes", flow[:1], len(to))
+		}
+	}
+}
+
 // TestSignOutLeadsBack checks where a logout ends, and that only the portal's own ticket saves the question
 // (AUT-29).
 func TestSignOutLeadsBack(t *testing.T) {
