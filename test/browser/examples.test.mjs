@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { address, admin, newClient, newUser, redirect, settings, signIn } from '../lib/keyraft.mjs'
 import { heading, launch, quit, visit } from './browser.mjs'
-import { clipboard, copied, paste, tokensIn } from './terminal.mjs'
+import { clipboard, copy, paste, tokensIn } from './terminal.mjs'
 
 const device = 'urn:ietf:params:oauth:grant-type:device_code'
 const exchange = 'urn:ietf:params:oauth:grant-type:token-exchange'
@@ -43,9 +43,10 @@ async function copyAll(window, only) {
     if (grant) await section.getByLabel('Example for').selectOption(grant)
     for (const tool of (await section.getByRole('tab').allInnerTexts()).filter((name) => only?.includes(name) ?? true)) {
       await section.getByRole('tab', { name: tool }).dispatchEvent('click') // a real click waits for two frames
-      await section.getByRole('button', { name: `Copy: ${tool}` }).dispatchEvent('click')
+      const button = section.getByRole('button', { name: `Copy: ${tool}` })
+      const code = await copy(button, () => button.dispatchEvent('click'))
       const hints = await section.getByRole('tabpanel').innerText()
-      examples.push({ grant, tool, code: await copied(window), variables: /variables: (.*)/.exec(hints)?.[1].split(' ') ?? [], run: /then run: (?:npm install .* && )?(.*)/.exec(hints)?.[1] })
+      examples.push({ grant, tool, code, variables: /variables: (.*)/.exec(hints)?.[1].split(' ') ?? [], run: /then run: (?:npm install .* && )?(.*)/.exec(hints)?.[1] })
     }
   }
   return examples
@@ -94,8 +95,7 @@ test('examples authenticate as the client is registered', { concurrency: 4 }, as
   const window = await open(t, '/clients')
   await window.getByRole('button', { name: 'New client' }).click()
   await window.getByRole('button', { name: 'Create' }).click()
-  await window.getByRole('button', { name: 'Copy: Get a token now' }).click()
-  tokensIn(await paste(t, await copied(window)).output)
+  tokensIn(await paste(t, await copy(window.getByRole('button', { name: 'Copy: Get a token now' }))).output)
   const [id] = await window.getByRole('dialog').locator('pre').allInnerTexts()
   assert.equal((await admin('GET', `/clients/${id}`)).client_secret_post_allowed, true) // the default of openid-client
 

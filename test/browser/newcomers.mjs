@@ -9,7 +9,7 @@ import { createRequire } from 'node:module'
 import { after, before, test } from 'node:test'
 import { address, admin, newUser } from '../lib/keyraft.mjs'
 import { enter, heading, launch, press, quit, visit } from './browser.mjs'
-import { clipboard, copied, paste, tokensIn } from './terminal.mjs'
+import { clipboard, copy, paste, tokensIn } from './terminal.mjs'
 
 const width = Number(process.env.KEYRAFT_WIDTH ?? 1280)
 const mostClicks = 20
@@ -45,10 +45,7 @@ async function newcomer(t) {
       await field(label).click()
       await person.type(label, text)
     },
-    async copy(label) {
-      await (await within()).getByRole('button', { name: `Copy: ${label}` }).click()
-      return copied(window)
-    },
+    copy: async (label) => copy((await within()).getByRole('button', { name: `Copy: ${label}` })),
     // look checks that the page fits and shows no error. With `accessible`, it runs the slow checks of axe, too.
     async look(name, accessible) {
       assert.ok(await window.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${name} scrolls sideways`)

@@ -5,10 +5,24 @@ import { spawn } from 'node:child_process'
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
 
 // clipboard holds the options of a window whose clipboard a test reads.
 export const clipboard = { permissions: ['clipboard-read', 'clipboard-write'] }
-export const copied = (window) => window.evaluate(() => navigator.clipboard.readText())
+
+const patience = 20_000 // ms; a bound for a busy machine, not an expectation
+
+// copy presses a copy button, and returns the clipboard's text. The browser writes the clipboard some time after the
+// click. So copy waits until the clipboard holds the text below the button.
+export async function copy(button, press = () => button.click()) {
+  const element = await button.elementHandle()
+  await press()
+  for (const end = Date.now() + patience; ; await pause(20)) {
+    const [copied, shown] = await element.evaluate(async (b) => [await navigator.clipboard.readText(), b.parentElement.nextElementSibling.textContent])
+    if (copied === shown) return copied
+    if (Date.now() > end) assert.fail(`${button} does not copy the text below it`)
+  }
+}
 
 // tokensIn returns the token response in a program's output. k6 escapes the quotes in its log.
 export function tokensIn(output) {
@@ -25,6 +39,7 @@ export function paste(t, text, { env, files = {} } = {}) {
   const PATH = [process.env.KEYRAFT_BIN && dirname(process.env.KEYRAFT_BIN), new URL('../../bin', import.meta.url).pathname, process.env.PATH].filter(Boolean).join(':')
   const inherited = Object.entries(process.env).filter(([name]) => !/^(KEYRAFT|NODE_TEST)_/.test(name))
   const shell = spawn('sh', ['-c', text], { cwd: folder, detached: true, env: { ...Object.fromEntries(inherited), PATH, CURL_HOME: folder, K6_NO_USAGE_REPORT: 'true', ...env } })
+  shell.stdin.on('error', (err) => assert.equal(err.code, 'EPIPE')) // a program that polls may end before the test types
   let printed = ''
   let running = true
   const waiting = new Set()
