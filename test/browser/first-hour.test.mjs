@@ -23,6 +23,7 @@ test('an operator comes in at the root, and each page says what is true', async 
 
   const client = await newClient()
   await open(window, `/revoke?client_id=${client.client_id}`, 'Revoke tokens')
+  await window.locator('form').getByRole('status').first().waitFor() // the preview moves the button below it
   await window.getByRole('button', { name: 'Revoke', exact: true }).click()
   const receipt = window.getByText(/^Revoked \(event/)
   await receipt.waitFor()

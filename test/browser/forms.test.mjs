@@ -27,10 +27,12 @@ test('forms', async (t) => {
   await t.test('saving says so, in a live region that was there before; a refusal does not', async () => {
     await open('Token policy')
     const region = await window.locator('.notice[role=status]:empty').elementHandle()
-    await window.getByLabel('ID tokens').fill('600')
+    const firstField = await window.getByLabel('ID tokens').elementHandle()
+    await firstField.fill('600')
     await button('Save').click()
     await says('Saved.').waitFor()
     assert.equal(await region.textContent(), 'Saved.')
+    await firstField.waitForElementState('hidden') // a new form replaces this one after the notice
     await window.getByLabel('ID tokens').fill('long')
     await button('Save').click()
     await window.getByText('a duration is needed').waitFor()
@@ -50,7 +52,8 @@ test('forms', async (t) => {
     const error = dialog.locator('.mantine-InputWrapper-error')
     await error.waitFor()
     await window.getByRole('option', { name: 'cook' }).waitFor({ state: 'hidden' })
-    await button('Create').click()
+    await Promise.all([window.waitForResponse((r) => r.request().method() === 'POST' && r.url().endsWith('/scopes')), button('Create').click()])
+    await button('Create').and(window.locator(':enabled')).waitFor() // the refusal has arrived, so it closes no later dropdown
     await roles.and(window.locator(':focus')).waitFor() // the focus returns to the field, and its dropdown closes again
     await window.getByRole('option', { name: 'cook' }).waitFor({ state: 'hidden' })
     await roles.press('ArrowDown')
@@ -59,6 +62,7 @@ test('forms', async (t) => {
     await window.mouse.click(5, 5) // beside the dialog
     await button('Create role clerk').click()
     await says('Role created.').waitFor()
+    await dialog.getByRole('note').waitFor({ state: 'detached' }) // the button below it moves
     await button('Create').click()
     await dialog.waitFor({ state: 'detached' })
     assert.deepEqual((await ask('GET', '/scopes/orders:read')).roles, ['clerk'])

@@ -10,6 +10,13 @@ import { hands } from './keyboard.mjs'
 const own = (word) => `${word}-${Date.now()}`
 const inStory = ['Users', 'Gateways', 'Key managers', 'Scopes and roles', 'APIs', 'Applications', 'Would this token pass?', 'Revoke tokens']
 
+// closeSecret closes the dialog that shows a new secret. The form's dialog fades out first, and has a button Close too.
+async function closeSecret(by, window) {
+  await window.getByText('This value is shown only once.').waitFor()
+  await window.getByRole('dialog').nth(1).waitFor({ state: 'detached' })
+  await by.button('Close')
+}
+
 // Each is given the hands, at the page, and the window for looking.
 const jobs = {
   async Overview(by, window) {
@@ -26,8 +33,7 @@ const jobs = {
     await by.button('Create')
     await window.getByRole('dialog', { name: 'Get a key' }).waitFor()
     await by.button('Get a key')
-    await window.getByText('This value is shown only once.').waitFor()
-    await by.button('Close')
+    await closeSecret(by, window)
     await window.getByRole('heading', { name: 'Issuer and endpoints' }).waitFor()
   },
   async 'OAuth clients'(by, window) {
@@ -35,8 +41,7 @@ const jobs = {
     await by.choose('Client type', 'A web application with a server')
     await by.write({ Name: own('shop'), 'Redirect URI 1': 'https://shop.example/cb', 'Redirect URI 2': 'https://shop.example/other' })
     await by.button('Create')
-    await window.getByText('This value is shown only once.').waitFor()
-    await by.button('Close')
+    await closeSecret(by, window)
     await window.getByLabel('Redirect URI 2').waitFor()
     await by.write({ 'Redirect URI 2': 'https://shop.example/second' })
     await by.button('Save')
@@ -51,8 +56,7 @@ const jobs = {
     await window.keyboard.press('Enter')
     await by.write({ Purpose: 'Plans trips' })
     await by.button('Create')
-    await window.getByText('This value is shown only once.').waitFor()
-    await by.button('Close')
+    await closeSecret(by, window)
     await heading(window, name)
     await by.button('Stop this agent')
     await window.getByRole('button', { name: 'Resume' }).waitFor()
