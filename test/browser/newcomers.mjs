@@ -7,12 +7,14 @@ import { mkdirSync, readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { createRequire } from 'node:module'
 import { after, before, test } from 'node:test'
+import { setTimeout as pause } from 'node:timers/promises'
 import { address, admin, newUser } from '../lib/keyraft.mjs'
 import { enter, heading, launch, press, quit, visit } from './browser.mjs'
 import { clipboard, copy, paste, tokensIn } from './terminal.mjs'
 
 const width = Number(process.env.KEYRAFT_WIDTH ?? 1280)
 const mostClicks = 20
+const patience = 20_000 // ms; a bound for a busy machine, not an expectation
 const pictures = new URL('../../build/browser/', import.meta.url).pathname
 const axe = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8')
 const tags = ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'wcag22aa', 'best-practice']
@@ -60,6 +62,14 @@ async function newcomer(t) {
       assert.deepEqual(violations.map((v) => `${name}: ${v.id}: ${v.nodes.map((n) => n.target).join(', ')}`), [])
     },
   })
+}
+
+// awaitReady waits until a gateway has loaded its first data. The portal shows it as connected before that.
+async function awaitReady(listen) {
+  for (const end = Date.now() + patience; Date.now() < end; await pause(50)) {
+    if ((await fetch(`http://${listen}/readyz`)).ok) return
+  }
+  assert.fail('the gateway does not become ready')
 }
 
 async function signedIn(t, user) {
@@ -119,6 +129,7 @@ test(`an administrator gets from an empty cluster to a revoked token that a gate
   await ada.button('Close')
   await window.getByRole('dialog').waitFor({ state: 'detached' })
   await window.getByRole('row').filter({ hasText: 'edge' }).getByText('connected', { exact: true }).waitFor()
+  await awaitReady(listen)
   const request = await ada.copy('Test request')
   const askGateway = () => paste(t, request, { env: { TOKEN: token }, files: { '.curlrc': `connect-to = 127.0.0.1:9768:${listen}\n` } }).output
   assert.match(await askGateway(), /^HTTP\/1.1 204/)
