@@ -267,7 +267,9 @@ func checkMailRefusals(t *testing.T, s *mailFixture) {
 	s.sendMail(409, user, "password_reset")
 	s.sendMail(400, user, "advertisement")
 	s.sendMail(409, s.addUser("routed", map[string]any{"email": "a%evil.example@example.com"}), "invitation")
-	if got := s.sendMail(502, s.addUser("unknown", map[string]any{}), "invitation"); strings.Contains(got.Body, "550") {
+	got := s.sendMail(502, s.addUser("unknown", map[string]any{}), "invitation")
+	// The request ID is random, so it can contain the mail server's status code by chance.
+	if strings.Contains(strings.ReplaceAll(got.Body, got.Field("request_id"), ""), "550") {
 		t.Errorf("a tenant sees the mail server's answer: %s", got.Body)
 	}
 	if got := s.Expect(502, "POST", "/admin/v1/cluster/test-mail", `{"to":"unknown@example.com"}`); !strings.Contains(got.Body, "no such mailbox") {
@@ -347,6 +349,19 @@ func TestWEB18ADirectoryNameWinsOverAnAddress(t *testing.T) {
 	s.patch(carol, 200, `{"email":"carol@example.net","email_verified":true}`)
 	_, p = s.signInAs("carol@example.net", otherPhrase)
 	expectAccountPage(t, p)
+}
+
+// TestForgotLeavesOutAFlowThatDoesNotFit sends a flow that grows when it is escaped. The redirect must stay short
+// enough for servers and proxies.
+func TestForgotLeavesOutAFlowThatDoesNotFit(t *testing.T) {
+	t.Parallel()
+	node := Start(t, map[string]string{"dev": "true", "smtp-addr": "127.0.0.1:1", "smtp-security": "none", "smtp-from": "login@id.example"})
+	for flow, kept := range map[string]bool{strings.Repeat("a", 3000): true, strings.Repeat("<", 3000): false} {
+		to := NewClient(t, node.URL, "").Await(303, "POST", "/forgot", newForm("username", "nobody", "flow", flow)).Header.Get("Location")
+		if strings.Contains(to, "flow=") != kept {
+			t.Errorf("a flow of %q leads to a URL of %d bytes", flow[:1], len(to))
+		}
+	}
 }
 
 // TestSignOutLeadsBack checks where a logout ends, and that only the portal's own ticket saves the question
