@@ -469,6 +469,9 @@ func (c *Cluster) EqualChecksums() {
 		for _, n := range c.LiveNodes() {
 			status := n.Status()
 			index, sum, err := n.FSM().Checksum()
+			if errors.Is(err, storage.ErrClosed) {
+				return false // a snapshot from the leader has just replaced the store
+			}
 			if err != nil {
 				c.t.Fatalf("checksum of %s: %v", n.Name, err)
 			}
