@@ -73,5 +73,12 @@ func TestLockoutOverAllNodes(t *testing.T) {
 	}
 	locked("at once")
 	c.AwaitLeader().Kill()
+	// A read gives up after 3 s. The followers may need that long just to miss their leader.
+	for _, n := range c.LiveNodes() {
+		c.WaitFor("a new leader to answer "+n.Name, func() bool {
+			_, err := n.View(ctx, state.Linearizable)
+			return err == nil
+		})
+	}
 	locked("after the leader died")
 }
