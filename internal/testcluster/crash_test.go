@@ -192,7 +192,7 @@ func TestT2OneTimeValueOnAllNodes(t *testing.T) {
 	t.Parallel()
 	c := testcluster.StartWith(t, 3, shortLog)
 	use := func(n *testcluster.Node, id string) error {
-		r, err := n.Propose(timeoutContext(t, 20*time.Second), &command.Consume{Tenant: tenant, ValueKind: "jti", Id: id, ExpiresAt: time.Now().Unix() + 600})
+		r, err := proposeWithRetry(t, n, &command.Consume{Tenant: tenant, ValueKind: "jti", Id: id, ExpiresAt: time.Now().Unix() + 600})
 		if err != nil {
 			t.Fatalf("consume at %s: %v", n.Name, err)
 		}

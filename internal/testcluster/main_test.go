@@ -49,22 +49,29 @@ func revocation(target string) *command.Revoke {
 	return &command.Revoke{Tenant: tenant, TargetKind: "token", Target: target, ExpiresAt: math.MaxInt32}
 }
 
-// mustRevoke commits a revocation. It retries with the same key if there is no leader or the outcome is
-// unknown.
-func mustRevoke(t testing.TB, n *testcluster.Node, target string) command.Result {
+// proposeWithRetry proposes a command as a client would. It retries with the same key if there is no leader or
+// the outcome is unknown. A single Propose ends at the node's write timeout, which an election can outlast.
+func proposeWithRetry(t testing.TB, n *testcluster.Node, cmd command.Command) (command.Result, error) {
 	t.Helper()
 	var key command.Key
 	_, _ = rand.Read(key[:]) // never fails
 	for ctx := command.WithKey(timeoutContext(t, 20*time.Second), key, [8]byte{}); ; {
-		r, err := n.Propose(ctx, revocation(target))
+		r, err := n.Propose(ctx, cmd)
 		if again := errors.Is(err, command.ErrUnavailable) || errors.Is(err, command.ErrOutcomeUnknown); again && ctx.Err() == nil {
 			continue
 		}
-		if err != nil || r.Err() != nil {
-			t.Fatalf("revoke %s at %s: %v %v", target, n.Name, err, r.Err())
-		}
-		return r
+		return r, err
 	}
+}
+
+// mustRevoke commits a revocation. When it returns, n has applied the revocation.
+func mustRevoke(t testing.TB, n *testcluster.Node, target string) command.Result {
+	t.Helper()
+	r, err := proposeWithRetry(t, n, revocation(target))
+	if err != nil || r.Err() != nil {
+		t.Fatalf("revoke %s at %s: %v %v", target, n.Name, err, r.Err())
+	}
+	return r
 }
 
 func isRevoked(v *state.View, target string) bool {

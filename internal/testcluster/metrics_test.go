@@ -71,7 +71,8 @@ func TestMetricsOfWrites(t *testing.T) {
 	leader, other := c.AwaitLeader(), c.Followers()[0]
 	before := r.value(t, leader.Name, "keyraft_raft_entry_commands", "")
 	revoke := &command.Revoke{Tenant: tenant, TargetKind: "client", Target: "m", ExpiresAt: time.Now().Unix() + 600}
-	if _, err := leader.Propose(t.Context(), revoke); err != nil {
+	// The short write timeout is meant for the last step. One slow sync of the disk can exceed it.
+	if _, err := proposeWithRetry(t, leader, revoke); err != nil {
 		t.Fatal(err)
 	}
 	if got := r.value(t, leader.Name, "keyraft_raft_entry_commands", ""); got < before+1 {
