@@ -241,11 +241,12 @@ func TestFault_G4(t *testing.T) {
 	t.Parallel()
 	n := startServer(newTestEnv(t), options{})
 	cred := n.mustCreateGateway("g1")
-	short := n.must(&command.Revoke{Tenant: "default", TargetKind: "token", Target: "t1", ExpiresAt: time.Now().Unix() + 1}).Seq
+	// A revocation that ends in the next second would be rejected if that second began before it was applied.
+	short := n.must(&command.Revoke{Tenant: "default", TargetKind: "token", Target: "t1", ExpiresAt: time.Now().Unix() + 60}).Seq
 	last := n.mustRevokeClient("default", "c1")
 	before := n.fsm.View()
 	waitUntil(t, "the first revocation to expire", func() bool {
-		n.must(&command.Expire{UpTo: time.Now().Add(3 * time.Minute).UnixMilli(), Limit: 100})
+		n.must(&command.Expire{UpTo: time.Now().Add(4 * time.Minute).UnixMilli(), Limit: 100})
 		_ = n.must(&command.ClockAdvance{To: n.fsm.View().Clock() + 60_000})
 		return n.fsm.View().Counters().Floor >= short
 	})
