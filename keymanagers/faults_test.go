@@ -13,6 +13,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httptrace"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -68,12 +69,11 @@ func TestFaults(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			var calls atomic.Int64
-			_, at := serve(t, func(w http.ResponseWriter, r *http.Request) {
-				calls.Add(1)
-				tt.fault(w, r)
-			})
+			// The client counts the calls. On a busy machine, a short attempt can end before the handler runs.
+			ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{GetConn: func(string) { calls.Add(1) }})
+			_, at := serve(t, tt.fault)
 			into := map[string]any{}
-			err := client(t, tt.attempt).Do(t.Context(), keymanagers.Call{Method: http.MethodGet, URL: at}, &into)
+			err := client(t, tt.attempt).Do(ctx, keymanagers.Call{Method: http.MethodGet, URL: at}, &into)
 			if !errors.Is(err, tt.want) || err != nil && !strings.Contains(err.Error(), tt.text) {
 				t.Errorf("%v; want %v, with %q", err, tt.want, tt.text)
 			}
