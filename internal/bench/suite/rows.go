@@ -135,7 +135,7 @@ func (s *testbed) runRounds(ctx context.Context) (*bench.Table, error) {
 		s.rows = append(s.rows, bench.Row{Name: m.row, Run: func(ctx context.Context) (bench.Metrics, error) {
 			done++
 			fmt.Fprintf(os.Stderr, "round %d of %d: %s\n", done, s.o.rounds, m.row)
-			return run(ctx)
+			return s.o.repeatIfNothingDone(ctx, run)
 		}})
 	}
 	return bench.RunRounds(ctx, s.o.rounds, s.rows)
@@ -143,6 +143,16 @@ func (s *testbed) runRounds(ctx context.Context) (*bench.Table, error) {
 
 // runner runs one benchmark once and returns its results.
 type runner func(ctx context.Context) (bench.Metrics, error)
+
+// repeatIfNothingDone runs a benchmark. A smoke test runs it up to four times, until an operation has ended.
+// One slow disk write can outlast such a short measurement.
+func (o options) repeatIfNothingDone(ctx context.Context, run runner) (bench.Metrics, error) {
+	f, err := run(ctx)
+	for tries := 1; o.small && tries < 4 && errors.Is(err, errNothingDone); tries++ {
+		f, err = run(ctx)
+	}
+	return f, err
+}
 
 // rowSetup names a benchmark and holds the function that starts its server and registers its client.
 type rowSetup struct {

@@ -146,10 +146,7 @@ func (w sweep) run(ctx context.Context, o options, allowed time.Duration) (curve
 		// Give up after twice the remaining time.
 		limit := max(30*time.Second, 2*(allowed-time.Since(begun)))
 		within, cancel := context.WithTimeout(ctx, limit)
-		f, err := at(within, n)
-		for tries := 1; o.small && tries < 4 && errors.Is(err, errNothingDone); tries++ {
-			f, err = at(within, n) // one slow disk write can outlast a smoke test's measurement
-		}
+		f, err := o.repeatIfNothingDone(within, func(ctx context.Context) (bench.Metrics, error) { return at(ctx, n) })
 		late := within.Err() != nil && ctx.Err() == nil
 		cancel()
 		if errors.Is(err, errFewFiles) {
