@@ -52,7 +52,7 @@ func sampleCurves() *curves {
 }
 
 // TestPage checks that the page contains every result, curve and goal, that its plots exist and are
-// well-formed, and that it is deterministic.
+// well-formed, that the linked pages exist, and that it is deterministic.
 func TestPage(t *testing.T) {
 	t.Parallel()
 	p := page{Bench: sampleDocument(), Curves: sampleCurves(), dir: "performance"}
@@ -80,9 +80,15 @@ func TestPage(t *testing.T) {
 		t.Error("the page has a hole")
 	}
 	named := map[string]bool{"": true}
-	for _, m := range regexp.MustCompile(`\]\(performance/([^)]*)\)`).FindAllStringSubmatch(text, -1) {
-		named[m[1]] = true
-		assertWellFormedXML(t, m[1], files[m[1]])
+	for _, m := range regexp.MustCompile(`\]\(([^)#:]+)(#[^)]*)?\)`).FindAllStringSubmatch(text, -1) {
+		if filepath.Ext(m[1]) == ".md" { // written by hand, so it is not among the generated files
+			_, err := os.Stat(filepath.Join("../../../docs", m[1]))
+			require.NoError(t, err)
+			continue
+		}
+		plot, inFolder := strings.CutPrefix(m[1], "performance/")
+		named[plot] = inFolder
+		assertWellFormedXML(t, plot, files[plot])
 	}
 	for name := range files {
 		if !named[name] {
