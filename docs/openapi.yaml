@@ -4805,7 +4805,7 @@ paths:
       summary: Create a single-use password reset link that is valid for one hour
       description: |-
         The link replaces any earlier link and points to the configured issuer. It is shown only once, because the
-        server stores only a keyed hash of its token.
+        server stores only a keyed hash of its token. Ending all of the user's logins also ends the link.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:

@@ -56,8 +56,8 @@ type mailLink struct {
 // works once. A new password, a new address and the end of all logins change them too. The time of creation
 // tells a deleted user from a new import with the same ID.
 func linkState(v *state.View, user *state.User) []byte {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %t %d %d %d",
-		user.GetPassword(), user.GetEmail(), user.GetEmailVerified(), user.GetLinkVersion(), v.SessionsAfter(user), user.GetCreatedAt()))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %t %d %s %d",
+		user.GetPassword(), user.GetEmail(), user.GetEmailVerified(), user.GetLinkVersion(), computeStamp(v, user), user.GetCreatedAt()))
 	return sum[:16]
 }
 

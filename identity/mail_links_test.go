@@ -67,12 +67,15 @@ func TestWEB15MailLinksEnd(t *testing.T) {
 		if _, err := r.AddressForLink(w.view(), user, link.Token); !errors.Is(err, oauth.InvalidGrant) {
 			t.Errorf("%s: as a verification link: %v", name, err)
 		}
+		if _, err := r.UserForToken(w.view(), tenant, admins); err != nil {
+			t.Errorf("%s: an administrator's link ends too early: %v", name, err)
+		}
 		end(user)
 		if _, err := r.UserForToken(w.view(), tenant, link.Token); !errors.Is(err, oauth.InvalidGrant) {
 			t.Errorf("%s: the link still works: %v", name, err)
 		}
-		if _, err := r.UserForToken(w.view(), tenant, admins); name == "address-and-back" && err == nil {
-			t.Error("an administrator's link works after a change of the address")
+		if _, err := r.UserForToken(w.view(), tenant, admins); !errors.Is(err, oauth.InvalidGrant) {
+			t.Errorf("%s: an administrator's link still works: %v", name, err)
 		}
 	}
 }

@@ -3,10 +3,12 @@ package identity
 import (
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -46,38 +48,50 @@ type ResetToken struct {
 	Until int64 // expiry in Unix seconds
 }
 
-// New creates a reset token for a user and replaces any previous token.
+// New creates a reset token for a user and replaces any previous token. The token has the form
+// ID.RANDOM.STAMP, and the stored hash covers all three parts.
 // Errors: command.NotFound, command.Disabled.
 func (s *Resets) New(ctx context.Context, v *state.View, tenant, id string) (ResetToken, error) {
+	user, err := s.Users.getUser(v, tenant, id)
+	if err != nil {
+		return ResetToken{}, err
+	}
+	if user.GetDisabled() {
+		return ResetToken{}, command.Disabled
+	}
 	var raw [32]byte
 	rand.Read(raw[:]) // never fails: crypto/rand ends the process instead
-	secret := base64.RawURLEncoding.EncodeToString(raw[:])
+	secret := base64.RawURLEncoding.EncodeToString(raw[:]) + "." + computeStamp(v, user)
 	hashes, err := s.hashToken(v, tenant, id, secret)
 	if err != nil {
 		return ResetToken{}, err
 	}
 	until := s.nowSeconds(v) + ResetLifetime
-	return ResetToken{id + "." + secret, until}, s.set(ctx, v, tenant, id, hashes[0][:], until)
+	row := proto.CloneOf(user)
+	row.ResetHash = hashes[0][:]
+	row.ResetUntil = until
+	_, err = s.Users.put(ctx, row, user.GetGeneration(), false)
+	return ResetToken{id + "." + secret, until}, err
+}
+
+// computeStamp returns the revocation stamp that every link carries. The stamp changes when all logins of the
+// user or of the tenant end, and after a restore or a reset of the cluster time. The two cutoffs count
+// separately, because their maximum can hide a change of the smaller one.
+func computeStamp(v *state.View, user *state.User) string {
+	tenant, _ := v.Tenant(user.GetTenant())
+	cluster, _ := v.Cluster()
+	sum := sha256.Sum256(fmt.Appendf(nil, "%d %d %d", user.GetSessionsAfter(), tenant.GetSessionsAfter(), cluster.GetRestoredAt()))
+	return base64.RawURLEncoding.EncodeToString(sum[:9])
 }
 
 // RevokeLink revokes the user's password reset link, if any, and the links in all mails to the user.
 func (s *Resets) RevokeLink(ctx context.Context, v *state.View, tenant, id string) error {
-	return s.set(ctx, v, tenant, id, nil, 0)
-}
-
-func (s *Resets) set(ctx context.Context, v *state.View, tenant, id string, hash []byte, until int64) error {
 	user, err := s.Users.getUser(v, tenant, id)
 	if err != nil {
 		return err
 	}
-	if until != 0 && user.GetDisabled() {
-		return command.Disabled
-	}
 	row := proto.CloneOf(user)
-	if until == 0 {
-		endLinks(v, row)
-	}
-	row.ResetHash, row.ResetUntil = hash, until
+	endLinks(v, row)
 	_, err = s.Users.put(ctx, row, user.GetGeneration(), false)
 	return err
 }
@@ -113,7 +127,9 @@ func (s *Resets) UserForToken(v *state.View, tenant, token string) (*state.User,
 	}
 	// A restore brings back a link that was used since its backup (R15).
 	old := v.PredatesRestore((user.GetResetUntil() - ResetLifetime) * 1000)
-	if good != 1 || old || user.GetDisabled() || user.GetResetUntil() <= s.nowSeconds(v) {
+	_, stamp, hasStamp := strings.Cut(secret, ".") // a token from an older node has none
+	revoked := hasStamp && stamp != computeStamp(v, user)
+	if good != 1 || old || revoked || user.GetDisabled() || user.GetResetUntil() <= s.nowSeconds(v) {
 		return nil, errReset
 	}
 	return user, nil

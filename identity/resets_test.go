@@ -12,6 +12,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testproof"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -101,6 +102,62 @@ func TestWEB06ResetLinks(t *testing.T) {
 	if _, err := r.New(t.Context(), w.view(), tenant, bob.GetId()); !errors.Is(err, command.Disabled) {
 		t.Errorf("a link for one: %v", err)
 	}
+}
+
+// mustRevoke revokes all tokens and sessions of a target.
+func (w *testEnv) mustRevoke(kind, target string) {
+	w.t.Helper()
+	w.MustPropose(w.t, &command.Revoke{Tenant: tenant, TargetKind: kind, Target: target, ExpiresAt: w.Now().Unix() + 3600})
+}
+
+// TestWEB06ARevocationEndsOnlyEarlierLinks creates both kinds of links before each event. All revocations have
+// the same cluster time. Removing the stamp from a token must not bring the link back.
+func TestWEB06ARevocationEndsOnlyEarlierLinks(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	r := w.newResets()
+	id := w.mustCreateUser("alice").GetId()
+	expectEnded := func(name string, event func()) {
+		t.Helper()
+		admins := w.mustCreateResetToken(r, id)
+		user, err := r.UserForToken(w.view(), tenant, admins)
+		require.NoError(t, err)
+		mailed, err := r.NewMailLink(w.view(), user, identity.LinkPasswordReset, "")
+		require.NoError(t, err)
+		_, err = r.UserForToken(w.view(), tenant, mailed.Token)
+		require.NoError(t, err)
+		event()
+		for kind, token := range map[string]string{"administrator's": admins, "shortened": admins[:strings.LastIndex(admins, ".")], "mailed": mailed.Token} {
+			if _, err := r.UserForToken(w.view(), tenant, token); !errors.Is(err, oauth.InvalidGrant) {
+				t.Errorf("%s: the %s link still works: %v", name, kind, err)
+			}
+		}
+	}
+	revokeTenant := func() { w.mustRevoke("keymanager", state.ResidentKeyManager) }
+	expectEnded("tenant", revokeTenant)
+	expectEnded("user after tenant", func() { w.mustRevoke("subject", id) })
+	expectEnded("all logins", func() { require.NoError(t, w.users.EndLogins(t.Context(), w.view(), tenant, id)) })
+	expectEnded("tenant after user", revokeTenant)
+
+	w.AdvanceClock(25 * time.Hour)
+	expectEnded("clock reset", func() {
+		w.AdvanceClock(-24 * time.Hour)
+		w.MustPropose(t, &command.ResetClock{To: w.Now().UnixMilli()})
+	})
+}
+
+// TestAResetLinkOfAnOlderNodeWorks checks a token without a revocation stamp, as during a rolling upgrade.
+func TestAResetLinkOfAnOlderNodeWorks(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	r := w.newResets()
+	user := &state.User{Tenant: tenant, Id: "u1", Username: "alice", Key: "alice", ResetUntil: w.Now().Unix() + identity.ResetLifetime}
+	hashes, err := r.Hashes(w.view(), []byte("password reset\x00"+tenant+"\x00u1\x00secret"))
+	require.NoError(t, err)
+	user.ResetHash = hashes[0][:]
+	w.MustPropose(t, &command.PutUser{User: user})
+	_, err = r.UserForToken(w.view(), tenant, "u1.secret")
+	require.NoError(t, err)
 }
 
 // TestWEB06ARestoreBringsNoLinkBack checks that a used link stays invalid after restoring a backup from

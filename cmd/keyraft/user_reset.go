@@ -12,6 +12,7 @@ func newUserResetPasswordCommand(dial dialer) *cobra.Command {
 		Long: `Create a single-use password reset link that is valid for one hour. It replaces any earlier
 link. Anyone with the link can take over the account unless it has a second factor, so send
 the link over a private channel. Setting the password ends all existing logins.
+Revoking or disabling the user ends the link, so create the link afterwards.
 With --mail, the server sends a link to the user's verified address instead.`,
 		Example: "  keyraft user reset-password @alice --link\n  keyraft user reset-password @alice --mail\n  keyraft user reset-password @alice --withdraw",
 		Args:    requireArgs("ID|@NAME"),
