@@ -85,10 +85,13 @@ func newKeyRotateCommand(io console, dial dialer) *cobra.Command {
 		warning: "Nodes and gateways will refuse every token that the current key signed. Clients must get new tokens.",
 	}.buildCommand(io, dial, &cobra.Command{
 		Use:   "rotate",
-		Short: "Activate the next signing key and publish its successor",
-		Long: `Activate the next signing key and publish its successor. The old key stays in the JWKS until
-the last token that it signed expires. --emergency revokes the old key immediately: nodes
-and gateways then refuse every token that it signed.`,
+		Short: "Replace the signing key of one algorithm",
+		Long: `Publish a new signing key. By default it starts to sign after 75 minutes, so that all
+verifiers can fetch it first. The old key stays in the JWKS until its last token expires.
+
+--emergency switches at once and revokes the old key: nodes and gateways then refuse every
+token that it signed. If a next key exists already, that key takes over. Retired keys stay
+valid. If those keys may be stolen too, first revoke them with 'keyraft token revoke --key-id'.`,
 		Example: "  keyraft operator key rotate\n  keyraft operator key rotate --alg RS256\n  keyraft operator key rotate --alg RS256 --signer hsm\n  keyraft operator key rotate --emergency",
 		Args:    requireArgs(),
 	})
