@@ -246,7 +246,8 @@ test('the leader dies under the open page: it goes on by itself from another nod
   await window.getByText(/This data comes from/).waitFor()
   t.diagnostic(`it told of the cluster after ${Date.now() - died} ms`)
   assert.ok(window.url().startsWith(address))
-  const row = (id) => window.getByRole('row').filter({ hasText: id })
+  // hasText would join the cells of a row, and find "n1" in a gateway's "1 min" and "1 min ago".
+  const row = (id) => window.getByRole('row').filter({ has: window.getByText(id, { exact: true }) })
   await row(leader).getByText('not reachable').waitFor()
   await window.getByRole('alert').filter({ hasText: 'The next failure stops all writes' }).getByText(`Only 2 of 3 voters answer. Start or replace ${leader}.`).waitFor()
   await row(leader).getByRole('cell', { name: /^\d+ (ms|secs?|mins?)$/ }).waitFor() // its last contact
