@@ -1,4 +1,4 @@
-package keycloak_test
+package connectors_test
 
 import (
 	"context"
@@ -17,9 +17,9 @@ import (
 	"github.com/keyraft/keyraft/keymanagers/contract"
 )
 
-// realm imitates Keycloak's admin API for client scopes, their roles, and clients. test/keycloak_test.go runs
+// fakeKeycloak imitates Keycloak's admin API for client scopes, their roles, and clients. test/keycloak_test.go runs
 // the full contract against a real Keycloak.
-type realm struct {
+type fakeKeycloak struct {
 	contract.OAuth
 	t               *testing.T
 	scopes, clients contract.Table
@@ -31,31 +31,31 @@ type realm struct {
 	open   bool                // set if a scope included in tokens ever had no role
 }
 
-const base = "/admin/realms/main"
+const keycloakBase = "/admin/realms/main"
 
-func start(t *testing.T) (*realm, *keycloak.Connector) {
-	r := &realm{t: t, roles: []string{"buyer", "seller"}, bound: map[string][]string{}}
+func startKeycloak(t *testing.T) (*fakeKeycloak, *keycloak.Connector) {
+	r := &fakeKeycloak{t: t, roles: []string{"buyer", "seller"}, bound: map[string][]string{}}
 	r.Put("keyraft", "wrench")
 	r.scopes.Set("s-profile", map[string]any{"id": "s-profile", "name": "profile"})
 	mux := http.NewServeMux()
 	mux.HandleFunc("/realms/main/protocol/openid-connect/token", r.HandleToken)
-	mux.HandleFunc("GET "+base+"/client-scopes", func(w http.ResponseWriter, _ *http.Request) { contract.WriteJSON(w, http.StatusOK, r.scopes.All()) })
-	mux.HandleFunc("POST "+base+"/client-scopes", r.createScope)
-	mux.HandleFunc("PUT "+base+"/client-scopes/{id}", func(w http.ResponseWriter, q *http.Request) {
+	mux.HandleFunc("GET "+keycloakBase+"/client-scopes", func(w http.ResponseWriter, _ *http.Request) { contract.WriteJSON(w, http.StatusOK, r.scopes.All()) })
+	mux.HandleFunc("POST "+keycloakBase+"/client-scopes", r.createScope)
+	mux.HandleFunc("PUT "+keycloakBase+"/client-scopes/{id}", func(w http.ResponseWriter, q *http.Request) {
 		r.scopes.Set(q.PathValue("id"), contract.ReadBody(t, q, "id", "name!", "description", "protocol", "attributes"))
 		w.WriteHeader(http.StatusNoContent)
 	})
-	mux.HandleFunc("DELETE "+base+"/client-scopes/{id}", func(w http.ResponseWriter, q *http.Request) {
+	mux.HandleFunc("DELETE "+keycloakBase+"/client-scopes/{id}", func(w http.ResponseWriter, q *http.Request) {
 		r.scopes.Delete(q.PathValue("id"))
 		w.WriteHeader(http.StatusNoContent)
 	})
-	mux.HandleFunc(base+"/client-scopes/{id}/scope-mappings/realm", r.handleRoleBindings)
-	mux.HandleFunc("GET "+base+"/client-scopes/{id}/scope-mappings/realm/available", func(w http.ResponseWriter, q *http.Request) {
+	mux.HandleFunc(keycloakBase+"/client-scopes/{id}/scope-mappings/realm", r.handleRoleBindings)
+	mux.HandleFunc("GET "+keycloakBase+"/client-scopes/{id}/scope-mappings/realm/available", func(w http.ResponseWriter, q *http.Request) {
 		r.writeRoles(w, func(name string) bool { return !slices.Contains(r.bound[q.PathValue("id")], name) })
 	})
-	mux.HandleFunc("GET "+base+"/default-optional-client-scopes", func(w http.ResponseWriter, _ *http.Request) { contract.WriteJSON(w, http.StatusOK, []any{}) })
-	mux.HandleFunc("GET "+base+"/clients", func(w http.ResponseWriter, _ *http.Request) { contract.WriteJSON(w, http.StatusOK, r.clients.All()) })
-	mux.HandleFunc("PUT "+base+"/clients/{id}", r.changeClient)
+	mux.HandleFunc("GET "+keycloakBase+"/default-optional-client-scopes", func(w http.ResponseWriter, _ *http.Request) { contract.WriteJSON(w, http.StatusOK, []any{}) })
+	mux.HandleFunc("GET "+keycloakBase+"/clients", func(w http.ResponseWriter, _ *http.Request) { contract.WriteJSON(w, http.StatusOK, r.clients.All()) })
+	mux.HandleFunc("PUT "+keycloakBase+"/clients/{id}", r.changeClient)
 	mux.Handle("/", contract.FailUnexpected(t))
 	h := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
 		r.mu.Lock()
@@ -77,7 +77,7 @@ func start(t *testing.T) (*realm, *keycloak.Connector) {
 }
 
 // detectUnguardedScope records whether any scope included in tokens has no role.
-func (r *realm) detectUnguardedScope() {
+func (r *fakeKeycloak) detectUnguardedScope() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, s := range r.scopes.All() {
@@ -86,14 +86,14 @@ func (r *realm) detectUnguardedScope() {
 	}
 }
 
-func (r *realm) createScope(w http.ResponseWriter, q *http.Request) {
+func (r *fakeKeycloak) createScope(w http.ResponseWriter, q *http.Request) {
 	body := contract.ReadBody(r.t, q, "name!", "description", "protocol!", "attributes")
 	body["id"] = "s-" + body["name"].(string)
 	r.scopes.Set(body["id"].(string), body)
 	w.WriteHeader(http.StatusCreated)
 }
 
-func (r *realm) writeRoles(w http.ResponseWriter, has func(string) bool) {
+func (r *fakeKeycloak) writeRoles(w http.ResponseWriter, has func(string) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	out := []any{}
@@ -105,7 +105,7 @@ func (r *realm) writeRoles(w http.ResponseWriter, has func(string) bool) {
 	contract.WriteJSON(w, http.StatusOK, out)
 }
 
-func (r *realm) handleRoleBindings(w http.ResponseWriter, q *http.Request) {
+func (r *fakeKeycloak) handleRoleBindings(w http.ResponseWriter, q *http.Request) {
 	id := q.PathValue("id")
 	if q.Method == http.MethodGet {
 		r.writeRoles(w, func(name string) bool { return slices.Contains(r.bound[id], name) })
@@ -124,7 +124,7 @@ func (r *realm) handleRoleBindings(w http.ResponseWriter, q *http.Request) {
 }
 
 // changeClient keeps the fields that a PUT omits. The response has no body; a GET returns the secret.
-func (r *realm) changeClient(w http.ResponseWriter, q *http.Request) {
+func (r *fakeKeycloak) changeClient(w http.ResponseWriter, q *http.Request) {
 	body := contract.ReadBody(r.t, q, "clientId!", "name", "publicClient", "clientAuthenticatorType", "standardFlowEnabled", "implicitFlowEnabled", "directAccessGrantsEnabled", "serviceAccountsEnabled", "redirectUris", "attributes")
 	now, _ := r.clients.Get(q.PathValue("id"))
 	maps.Copy(now, body)
@@ -135,18 +135,18 @@ func (r *realm) changeClient(w http.ResponseWriter, q *http.Request) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
-func (r *realm) scopeNames() (out []string) {
+func (r *fakeKeycloak) scopeNames() (out []string) {
 	for _, s := range r.scopes.All() {
 		out = append(out, s["name"].(string))
 	}
 	return out
 }
 
-// TestScopesAreNeverUnguarded checks that a role-restricted scope is never available without its roles, even
+// TestKeycloakScopesAreNeverUnguarded checks that a role-restricted scope is never available without its roles, even
 // briefly (MISS-P16).
-func TestScopesAreNeverUnguarded(t *testing.T) {
+func TestKeycloakScopesAreNeverUnguarded(t *testing.T) {
 	t.Parallel()
-	r, c := start(t)
+	r, c := startKeycloak(t)
 	put := func(name string, good bool, roles ...string) {
 		t.Helper()
 		err := c.PutScope(context.Background(), name, "Buy", roles)
@@ -158,7 +158,7 @@ func TestScopesAreNeverUnguarded(t *testing.T) {
 
 	put("buy", false, "clerk")
 	put("buy", false, "buyer", "clerk")
-	set(func() { r.refuse = "POST " + base + "/client-scopes/s-buy/scope-mappings" }) // the connection may not bind it
+	set(func() { r.refuse = "POST " + keycloakBase + "/client-scopes/s-buy/scope-mappings" }) // the connection may not bind it
 	put("buy", false, "buyer")
 	if names := r.scopeNames(); !slices.Equal(names, []string{"profile"}) {
 		t.Errorf("the realm has the scopes %q", names)
@@ -168,7 +168,7 @@ func TestScopesAreNeverUnguarded(t *testing.T) {
 
 	// When the role changes, the old role is removed only after the new one is bound.
 	put("buy", false, "clerk")
-	set(func() { r.refuse = "POST " + base + "/client-scopes/s-buy/scope-mappings" })
+	set(func() { r.refuse = "POST " + keycloakBase + "/client-scopes/s-buy/scope-mappings" })
 	put("buy", false, "seller")
 	if !slices.Equal(r.bound["s-buy"], []string{"buyer"}) {
 		t.Errorf("after changes that failed the scope has the roles %q", r.bound["s-buy"])
@@ -183,7 +183,7 @@ func TestScopesAreNeverUnguarded(t *testing.T) {
 	}
 
 	// A scope that can be neither completed nor removed appears in no token until a retry succeeds.
-	set(func() { r.refuse = "POST " + base + "/client-scopes/s-sell/scope-mappings" })
+	set(func() { r.refuse = "POST " + keycloakBase + "/client-scopes/s-sell/scope-mappings" })
 	r.scopes.Set("s-sell", map[string]any{"id": "s-sell", "name": "sell", "attributes": map[string]any{"include.in.token.scope": "false", "keyraft.unfinished": "true"}})
 	put("sell", false, "seller")
 	set(func() { r.refuse = "" })
@@ -194,11 +194,11 @@ func TestScopesAreNeverUnguarded(t *testing.T) {
 	put("free", true)
 }
 
-// TestUpdatesRepeatNoSecret checks that an update does not return the secret, which Keycloak shows to any
+// TestKeycloakUpdatesRepeatNoSecret checks that an update does not return the secret, which Keycloak shows to any
 // reader, and does not clear unknown fields (MISS-P18).
-func TestUpdatesRepeatNoSecret(t *testing.T) {
+func TestKeycloakUpdatesRepeatNoSecret(t *testing.T) {
 	t.Parallel()
-	r, c := start(t)
+	r, c := startKeycloak(t)
 	r.clients.Set("1", map[string]any{"id": "1", "clientId": "payroll", "name": "Payroll", "secret": "of-payroll", "clientAuthenticatorType": "client-jwt"})
 	r.clients.Set("2", map[string]any{"id": "2", "clientId": "page", "name": "Page", "publicClient": true})
 	now, err := c.Read(context.Background(), keymanagers.Client{ID: "payroll"})

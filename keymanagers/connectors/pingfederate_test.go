@@ -1,4 +1,4 @@
-package pingfederate_test
+package connectors_test
 
 import (
 	"net/http"
@@ -10,18 +10,18 @@ import (
 	"github.com/keyraft/keyraft/keymanagers/contract"
 )
 
-// fakeServer imitates Ping Identity's OAuth Client Management Service. Clients are wrapped in a list, PUT
+// fakePingFederate imitates Ping Identity's OAuth Client Management Service. Clients are wrapped in a list, PUT
 // replaces them, and secrets are write-only.
-type fakeServer struct {
+type fakePingFederate struct {
 	contract.OAuth
 	t       *testing.T
 	clients contract.Table
 }
 
-const password = "2FederateM0re"
+const pingFederatePassword = "2FederateM0re"
 
-func start(t *testing.T) (*fakeServer, string) {
-	s := &fakeServer{t: t}
+func startPingFederate(t *testing.T) (*fakePingFederate, string) {
+	s := &fakePingFederate{t: t}
 	s.Put("keyraft", "the-secret-of-keyraft")
 	mux := http.NewServeMux()
 	mux.HandleFunc("/as/token.oauth2", s.HandleToken)
@@ -51,9 +51,9 @@ func start(t *testing.T) (*fakeServer, string) {
 	return s, h.URL
 }
 
-func (s *fakeServer) requireAdmin(h http.HandlerFunc) http.HandlerFunc {
+func (s *fakePingFederate) requireAdmin(h http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if user, pass, ok := r.BasicAuth(); !ok || user != "admin" || pass != password {
+		if user, pass, ok := r.BasicAuth(); !ok || user != "admin" || pass != pingFederatePassword {
 			w.WriteHeader(http.StatusUnauthorized)
 			return
 		}
@@ -61,7 +61,7 @@ func (s *fakeServer) requireAdmin(h http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-func (s *fakeServer) put(w http.ResponseWriter, r *http.Request) {
+func (s *fakePingFederate) put(w http.ResponseWriter, r *http.Request) {
 	body := contract.ReadBody(s.t, r, "client!")
 	list, ok := body["client"].([]any)
 	if !ok || len(list) != 1 {
@@ -92,8 +92,9 @@ func (s *fakeServer) put(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func TestContract(t *testing.T) {
-	s, url := start(t)
+func TestPingFederateContract(t *testing.T) {
+	t.Parallel()
+	s, url := startPingFederate(t)
 	contract.Run(t, contract.Subject{
 		Vendor: pingfederate.Vendor(), Server: url, Wrong: keymanagers.Settings{"password": {"wrong-password"}}, Scopes: []string{"orders"},
 		Config: func(base string) keymanagers.Config {
@@ -101,7 +102,7 @@ func TestContract(t *testing.T) {
 				Issuer: base, Endpoints: keymanagers.Endpoints{
 					Token: base + "/as/token.oauth2", Introspect: base + "/as/introspect.oauth2", Revoke: base + "/as/revoke_token.oauth2", Register: base + "/as/clients.oauth2",
 				},
-				Settings: keymanagers.Settings{"username": {"admin"}, "password": {password}, "client_id": {"keyraft"}, "client_secret": {"the-secret-of-keyraft"}},
+				Settings: keymanagers.Settings{"username": {"admin"}, "password": {pingFederatePassword}, "client_id": {"keyraft"}, "client_secret": {"the-secret-of-keyraft"}},
 			}
 		},
 		Client:  keymanagers.Client{GrantTypes: []string{"client_credentials", "authorization_code"}, RedirectURIs: []string{"https://app.example/cb"}, Scopes: []string{"orders"}},
@@ -112,13 +113,14 @@ func TestContract(t *testing.T) {
 	})
 }
 
-// TestNoScopesMeansNone checks that a new client without scopes is restricted. PingFederate gives an unrestricted
+// TestPingFederateNoScopesMeansNone checks that a new client without scopes is restricted. PingFederate gives an unrestricted
 // client every common scope, including those that need a role in Keyraft (MISS-P20).
-func TestNoScopesMeansNone(t *testing.T) {
-	s, url := start(t)
+func TestPingFederateNoScopesMeansNone(t *testing.T) {
+	t.Parallel()
+	s, url := startPingFederate(t)
 	c, err := pingfederate.New(keymanagers.Config{
 		HTTP: contract.NewHTTP(t), Issuer: url, Endpoints: keymanagers.Endpoints{Register: url + "/as/clients.oauth2"},
-		Settings: keymanagers.Settings{"username": {"admin"}, "password": {password}},
+		Settings: keymanagers.Settings{"username": {"admin"}, "password": {pingFederatePassword}},
 	})
 	if err != nil {
 		t.Fatal(err)

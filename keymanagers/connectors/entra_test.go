@@ -1,4 +1,4 @@
-package entra_test
+package connectors_test
 
 import (
 	"maps"
@@ -29,17 +29,17 @@ type fakeGraph struct {
 	principals map[string]bool
 }
 
-const client, secret = "11111111-2222-3333-4444-555555555555", "the~secret.of-keyraft"
+const entraClient, entraSecret = "11111111-2222-3333-4444-555555555555", "the~secret.of-keyraft"
 
-func start(t *testing.T) (*fakeGraph, string) {
+func startEntra(t *testing.T) (*fakeGraph, string) {
 	e := &fakeGraph{t: t, apps: map[string]map[string]any{}, seen: map[string]map[string]any{}, behind: map[string]int{}, principals: map[string]bool{}}
-	e.Put(client, secret)
+	e.Put(entraClient, entraSecret)
 	h := httptest.NewServer(http.HandlerFunc(e.serve))
 	t.Cleanup(h.Close)
 	return e, h.URL
 }
 
-func writeError(w http.ResponseWriter, status int, code, message string) {
+func writeEntraError(w http.ResponseWriter, status int, code, message string) {
 	contract.WriteJSON(w, status, map[string]any{"error": map[string]any{"code": code, "message": message, "innerError": map[string]any{"request-id": "x"}}})
 }
 
@@ -50,8 +50,8 @@ func (e *fakeGraph) serve(w http.ResponseWriter, r *http.Request) {
 		e.token(w, r)
 		return
 	}
-	if by, scope, ok := e.LookupBearer(r); !ok || by != client || !strings.HasSuffix(scope, "/.default") || strings.HasPrefix(scope, "api:") {
-		writeError(w, http.StatusUnauthorized, "InvalidAuthenticationToken", "Access token is empty or of another audience.")
+	if by, scope, ok := e.LookupBearer(r); !ok || by != entraClient || !strings.HasSuffix(scope, "/.default") || strings.HasPrefix(scope, "api:") {
+		writeEntraError(w, http.StatusUnauthorized, "InvalidAuthenticationToken", "Access token is empty or of another audience.")
 		return
 	}
 	at := graphPath.FindStringSubmatch(r.URL.Path)
@@ -70,12 +70,12 @@ func (e *fakeGraph) serve(w http.ResponseWriter, r *http.Request) {
 			contract.WriteJSON(w, http.StatusOK, app)
 			return
 		}
-		writeNotFound(w, at[3])
+		writeEntraNotFound(w, at[3])
 	case "PATCH applications appId ", "PATCH applications uniqueName ":
 		e.updateApp(w, r, at[2], at[3])
 	case "DELETE applications appId ":
 		if e.findApp("appId", at[3]) == nil || e.apps[at[3]] == nil {
-			writeNotFound(w, at[3])
+			writeEntraNotFound(w, at[3])
 			return
 		}
 		delete(e.apps, at[3])
@@ -85,7 +85,7 @@ func (e *fakeGraph) serve(w http.ResponseWriter, r *http.Request) {
 	case "PATCH servicePrincipals appId ":
 		contract.ReadBody(e.t, r, "displayName")
 		if r.Header.Get("Prefer") != "create-if-missing" || e.findApp("appId", at[3]) == nil {
-			writeNotFound(w, at[3])
+			writeEntraNotFound(w, at[3])
 			return
 		}
 		e.principals[at[3]] = true
@@ -97,8 +97,8 @@ func (e *fakeGraph) serve(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func writeNotFound(w http.ResponseWriter, id string) {
-	writeError(w, http.StatusNotFound, "Request_ResourceNotFound", "Resource '"+id+"' does not exist or one of its queried reference-property objects are not present.")
+func writeEntraNotFound(w http.ResponseWriter, id string) {
+	writeEntraError(w, http.StatusNotFound, "Request_ResourceNotFound", "Resource '"+id+"' does not exist or one of its queried reference-property objects are not present.")
 }
 
 // findApp looks up an application in the lagging copy, and advances that copy.
@@ -132,7 +132,7 @@ func (e *fakeGraph) updateApp(w http.ResponseWriter, r *http.Request, key, value
 		}
 	}
 	if key != "uniqueName" || r.Header.Get("Prefer") != "create-if-missing" {
-		writeNotFound(w, value)
+		writeEntraNotFound(w, value)
 		return
 	}
 	id := strings.ToLower(seal.NewSecret().Reveal()[:8]) + "-0000-4000-8000-000000000000"
@@ -152,14 +152,14 @@ func (e *fakeGraph) updateApp(w http.ResponseWriter, r *http.Request, key, value
 func (e *fakeGraph) changeSecret(w http.ResponseWriter, r *http.Request, id string, add bool) {
 	app := e.apps[id]
 	if app == nil || e.findApp("appId", id) == nil {
-		writeNotFound(w, id)
+		writeEntraNotFound(w, id)
 		return
 	}
 	has := app["passwordCredentials"].([]any)
 	if add {
 		body := contract.ReadBody(e.t, r, "passwordCredential!")["passwordCredential"].(map[string]any)
 		if len(has) >= 2 {
-			writeError(w, http.StatusBadRequest, "CredentialLimitExceeded", "The credential limit has been reached.")
+			writeEntraError(w, http.StatusBadRequest, "CredentialLimitExceeded", "The credential limit has been reached.")
 			return
 		}
 		text := seal.NewSecret().Reveal()
@@ -187,7 +187,7 @@ func (e *fakeGraph) changeSecret(w http.ResponseWriter, r *http.Request, id stri
 func (e *fakeGraph) list(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	if q.Has("$filter") && (r.Header.Get("ConsistencyLevel") != "eventual" || q.Get("$count") != "true") {
-		writeError(w, http.StatusBadRequest, "Request_UnsupportedQuery", "Unsupported or invalid query filter clause specified for property 'tags'.")
+		writeEntraError(w, http.StatusBadRequest, "Request_UnsupportedQuery", "Unsupported or invalid query filter clause specified for property 'tags'.")
 		return
 	}
 	e.findApp("", "")
@@ -208,7 +208,7 @@ func (e *fakeGraph) list(w http.ResponseWriter, r *http.Request) {
 func (e *fakeGraph) token(w http.ResponseWriter, r *http.Request) {
 	id, scope := r.PostFormValue("client_id"), r.PostFormValue("scope")
 	e.mu.Lock()
-	known := id == client || e.principals[id] && scope == "api://"+id+"/.default"
+	known := id == entraClient || e.principals[id] && scope == "api://"+id+"/.default"
 	e.mu.Unlock()
 	if !known {
 		contract.WriteError(w, http.StatusBadRequest, "invalid_request", "AADSTS500011: The resource principal was not found in the tenant")
@@ -217,15 +217,16 @@ func (e *fakeGraph) token(w http.ResponseWriter, r *http.Request) {
 	e.HandleToken(w, r)
 }
 
-func TestContract(t *testing.T) {
-	e, url := start(t)
+func TestEntraContract(t *testing.T) {
+	t.Parallel()
+	e, url := startEntra(t)
 	contract.Run(t, contract.Subject{
 		Vendor: entra.Vendor(), Server: url, Wrong: keymanagers.Settings{"azure_ad_client_secret": {"wrong-secret"}}, OldSecret: true,
 		Config: func(base string) keymanagers.Config {
 			return keymanagers.Config{
 				Issuer: base + "/corp/v2.0", Endpoints: keymanagers.Endpoints{Token: base + "/corp/oauth2/v2.0/token"},
 				Settings: keymanagers.Settings{
-					"azure_ad_client_id": {client}, "azure_ad_client_secret": {secret}, "microsoft_graph_api_endpoint": {base},
+					"azure_ad_client_id": {entraClient}, "azure_ad_client_secret": {entraSecret}, "microsoft_graph_api_endpoint": {base},
 					"polling_initial_delay_ms": {"1"}, "polling_max_wait_time_ms": {"500"},
 				},
 			}

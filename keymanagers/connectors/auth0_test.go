@@ -1,4 +1,4 @@
-package auth0_test
+package connectors_test
 
 import (
 	"errors"
@@ -24,9 +24,9 @@ type fakeAuth0 struct {
 	grants  contract.Table
 }
 
-const api = "https://api.example/orders"
+const auth0API = "https://api.example/orders"
 
-func start(t *testing.T) (*fakeAuth0, string) {
+func startAuth0(t *testing.T) (*fakeAuth0, string) {
 	a := &fakeAuth0{t: t}
 	a.Put("keyraft", "the-secret-of-keyraft")
 	a.clients.Set("AAglobal", map[string]any{"client_id": "AAglobal", "name": "All Applications", "global": true})
@@ -60,7 +60,7 @@ func start(t *testing.T) (*fakeAuth0, string) {
 	return a, h.URL
 }
 
-func writeError(w http.ResponseWriter, status int, message, code string) {
+func writeAuth0Error(w http.ResponseWriter, status int, message, code string) {
 	contract.WriteJSON(w, status, map[string]any{"statusCode": status, "error": http.StatusText(status), "message": message, "errorCode": code})
 }
 
@@ -71,7 +71,7 @@ func (a *fakeAuth0) token(w http.ResponseWriter, r *http.Request) {
 		id = basic
 	}
 	_, granted := a.grants.Get(id)
-	if management := strings.HasSuffix(audience, "/api/v2/"); management != (id == "keyraft") || !management && (audience != api || !granted) {
+	if management := strings.HasSuffix(audience, "/api/v2/"); management != (id == "keyraft") || !management && (audience != auth0API || !granted) {
 		contract.WriteError(w, http.StatusForbidden, "access_denied", "Client is not authorized to access "+strconv.Quote(audience))
 		return
 	}
@@ -81,17 +81,17 @@ func (a *fakeAuth0) token(w http.ResponseWriter, r *http.Request) {
 func (a *fakeAuth0) requireAdmin(h http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if client, _, ok := a.LookupBearer(r); !ok || client != "keyraft" {
-			writeError(w, http.StatusUnauthorized, "Invalid token", "invalid_token")
+			writeAuth0Error(w, http.StatusUnauthorized, "Invalid token", "invalid_token")
 			return
 		}
 		h(w, r)
 	}
 }
 
-var clientFields = []string{"name!", "app_type!", "callbacks!", "grant_types!", "token_endpoint_auth_method", "description", "logo_uri"}
+var auth0ClientFields = []string{"name!", "app_type!", "callbacks!", "grant_types!", "token_endpoint_auth_method", "description", "logo_uri"}
 
 func (a *fakeAuth0) create(w http.ResponseWriter, r *http.Request) {
-	body := contract.ReadBody(a.t, r, clientFields...)
+	body := contract.ReadBody(a.t, r, auth0ClientFields...)
 	id, secret := seal.NewSecret().Reveal()[:32], seal.NewSecret().Reveal()
 	body["client_id"], body["client_secret"], body["global"] = id, secret, false
 	a.clients.Set(id, body)
@@ -104,7 +104,7 @@ func (a *fakeAuth0) list(w http.ResponseWriter, r *http.Request) {
 	page, err1 := strconv.Atoi(q.Get("page"))
 	size, err2 := strconv.Atoi(q.Get("per_page"))
 	if err1 != nil || err2 != nil || size > 100 || q.Get("include_fields") != "true" {
-		writeError(w, http.StatusBadRequest, "Query validation error", "invalid_query_string")
+		writeAuth0Error(w, http.StatusBadRequest, "Query validation error", "invalid_query_string")
 		return
 	}
 	all, out := a.clients.All(), []map[string]any{}
@@ -123,12 +123,12 @@ func (a *fakeAuth0) getClient(w http.ResponseWriter, r *http.Request) {
 		contract.WriteJSON(w, http.StatusOK, client)
 		return
 	}
-	writeError(w, http.StatusNotFound, "The client does not exist", "inexistent_client")
+	writeAuth0Error(w, http.StatusNotFound, "The client does not exist", "inexistent_client")
 }
 
 func (a *fakeAuth0) updateClient(w http.ResponseWriter, r *http.Request) {
 	if _, ok := a.clients.Get(r.PathValue("id")); ok {
-		a.clients.Set(r.PathValue("id"), contract.ReadBody(a.t, r, clientFields...))
+		a.clients.Set(r.PathValue("id"), contract.ReadBody(a.t, r, auth0ClientFields...))
 	}
 	a.getClient(w, r)
 }
@@ -154,7 +154,7 @@ func (a *fakeAuth0) createGrant(w http.ResponseWriter, r *http.Request) {
 	body := contract.ReadBody(a.t, r, "client_id!", "audience!", "scope!")
 	id := body["client_id"].(string)
 	if _, there := a.grants.Get(id); there {
-		writeError(w, http.StatusConflict, "A resource server with the same identifier already exists", "conflict")
+		writeAuth0Error(w, http.StatusConflict, "A resource server with the same identifier already exists", "conflict")
 		return
 	}
 	body["id"] = "cgr_" + id
@@ -162,7 +162,7 @@ func (a *fakeAuth0) createGrant(w http.ResponseWriter, r *http.Request) {
 	contract.WriteJSON(w, http.StatusCreated, body)
 }
 
-func subject(a *fakeAuth0, at string) contract.Subject {
+func auth0Subject(a *fakeAuth0, at string) contract.Subject {
 	return contract.Subject{
 		Vendor: auth0.Vendor(), Server: at, Wrong: keymanagers.Settings{"client_secret": {"wrong-secret"}}, Scopes: []string{"read:orders"},
 		Config: func(base string) keymanagers.Config {
@@ -173,7 +173,7 @@ func subject(a *fakeAuth0, at string) contract.Subject {
 		},
 		Client: keymanagers.Client{
 			GrantTypes: []string{"client_credentials"}, Scopes: []string{"read:orders"},
-			Settings: keymanagers.Settings{"audience_of_api": {api}, "token_endpoint_auth_method": {"client_secret_post"}},
+			Settings: keymanagers.Settings{"audience_of_api": {auth0API}, "token_endpoint_auth_method": {"client_secret_post"}},
 		},
 		Changed: func(c *keymanagers.Client) { c.RedirectURIs = []string{"https://app.example/cb"} },
 		Foreign: func(_ *testing.T, id string) func() bool {
@@ -182,15 +182,17 @@ func subject(a *fakeAuth0, at string) contract.Subject {
 	}
 }
 
-func TestContract(t *testing.T) {
-	a, at := start(t)
-	contract.Run(t, subject(a, at))
+func TestAuth0Contract(t *testing.T) {
+	t.Parallel()
+	a, at := startAuth0(t)
+	contract.Run(t, auth0Subject(a, at))
 }
 
-// TestAnAPIIsNeeded checks that a token request needs an API audience, and that the error names the field.
-func TestAnAPIIsNeeded(t *testing.T) {
-	a, at := start(t)
-	cfg := subject(a, at).Config(at)
+// TestAuth0NeedsAnAPI checks that a token request needs an API audience, and that the error names the field.
+func TestAuth0NeedsAnAPI(t *testing.T) {
+	t.Parallel()
+	a, at := startAuth0(t)
+	cfg := auth0Subject(a, at).Config(at)
 	cfg.HTTP = contract.NewHTTP(t)
 	c, err := auth0.New(cfg)
 	require.NoError(t, err)

@@ -1,4 +1,4 @@
-package oidc_test
+package connectors_test
 
 import (
 	"maps"
@@ -14,9 +14,9 @@ import (
 	"github.com/keyraft/keyraft/keymanagers/contract"
 )
 
-// fakeServer strictly implements RFC 7591 and RFC 7592. It rotates the registration access token in each
+// fakeOIDC strictly implements RFC 7591 and RFC 7592. It rotates the registration access token in each
 // response. A PUT drops omitted fields and must not contain server-managed fields.
-type fakeServer struct {
+type fakeOIDC struct {
 	contract.OAuth
 	t                  *testing.T
 	mu                 sync.Mutex
@@ -24,10 +24,10 @@ type fakeServer struct {
 	registrationTokens map[string]string // registration access token of a client
 }
 
-const initial = "initial-access-token"
+const initialAccessToken = "initial-access-token"
 
-func newFakeServer(t *testing.T) (*fakeServer, string) {
-	s := &fakeServer{t: t, clients: map[string]map[string]any{}, registrationTokens: map[string]string{}}
+func startOIDC(t *testing.T) (*fakeOIDC, string) {
+	s := &fakeOIDC{t: t, clients: map[string]map[string]any{}, registrationTokens: map[string]string{}}
 	s.Put("keyraft", "keyraft's secret: +/&")
 	mux := http.NewServeMux()
 	mux.HandleFunc("/token", s.HandleToken)
@@ -41,8 +41,8 @@ func newFakeServer(t *testing.T) (*fakeServer, string) {
 	return s, h.URL
 }
 
-func (s *fakeServer) register(w http.ResponseWriter, r *http.Request) {
-	if _, scope, ok := s.LookupBearer(r); r.Header.Get("Authorization") != "Bearer "+initial && (!ok || scope != "register") {
+func (s *fakeOIDC) register(w http.ResponseWriter, r *http.Request) {
+	if _, scope, ok := s.LookupBearer(r); r.Header.Get("Authorization") != "Bearer "+initialAccessToken && (!ok || scope != "register") {
 		contract.WriteError(w, http.StatusUnauthorized, "invalid_token", "Registration needs an initial access token")
 		return
 	}
@@ -56,7 +56,7 @@ func (s *fakeServer) register(w http.ResponseWriter, r *http.Request) {
 	s.writeClient(w, r, http.StatusCreated, id)
 }
 
-func (s *fakeServer) writeClient(w http.ResponseWriter, r *http.Request, status int, id string) {
+func (s *fakeOIDC) writeClient(w http.ResponseWriter, r *http.Request, status int, id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	answer := maps.Clone(s.clients[id])
@@ -65,7 +65,7 @@ func (s *fakeServer) writeClient(w http.ResponseWriter, r *http.Request, status 
 	contract.WriteJSON(w, status, answer)
 }
 
-func (s *fakeServer) manageClient(w http.ResponseWriter, r *http.Request) {
+func (s *fakeOIDC) manageClient(w http.ResponseWriter, r *http.Request) {
 	id := r.PathValue("id")
 	s.mu.Lock()
 	own, old := s.registrationTokens[id], s.clients[id]
@@ -101,7 +101,7 @@ func (s *fakeServer) manageClient(w http.ResponseWriter, r *http.Request) {
 	s.writeClient(w, r, http.StatusOK, id)
 }
 
-func (s *fakeServer) changeExternally(_ *testing.T, id string) func() bool {
+func (s *fakeOIDC) changeExternally(_ *testing.T, id string) func() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.clients[id]["logo_uri"] = "https://app.example/logo.png"
@@ -112,7 +112,7 @@ func (s *fakeServer) changeExternally(_ *testing.T, id string) func() bool {
 	}
 }
 
-func subject(s *fakeServer, url string, settings, wrong keymanagers.Settings) contract.Subject {
+func oidcSubject(s *fakeOIDC, url string, settings, wrong keymanagers.Settings) contract.Subject {
 	return contract.Subject{
 		Vendor: oidc.Vendor(), Server: url, Wrong: wrong, Foreign: s.changeExternally, Nameless: true, Scopes: []string{"read"},
 		Config: func(base string) keymanagers.Config {
@@ -128,22 +128,24 @@ func subject(s *fakeServer, url string, settings, wrong keymanagers.Settings) co
 	}
 }
 
-// TestContract runs the contract with a connection client that registers others using its own token.
-func TestContract(t *testing.T) {
-	s, url := newFakeServer(t)
-	contract.Run(t, subject(s, url,
+// TestOIDCContract runs the contract with a connection client that registers others using its own token.
+func TestOIDCContract(t *testing.T) {
+	t.Parallel()
+	s, url := startOIDC(t)
+	contract.Run(t, oidcSubject(s, url,
 		keymanagers.Settings{"client_id": {"keyraft"}, "client_secret": {"keyraft's secret: +/&"}, "registration_scope": {"register"}},
 		keymanagers.Settings{"client_secret": {"wrong-secret"}}))
 }
 
-// TestInitialAccessToken runs the contract with an initial access token for registration.
-func TestInitialAccessToken(t *testing.T) {
-	s, url := newFakeServer(t)
-	x := subject(s, url, keymanagers.Settings{"initial_access_token": {initial}, "client_id": {"keyraft"}, "client_secret": {"keyraft's secret: +/&"}}, nil)
+// TestOIDCInitialAccessToken runs the contract with an initial access token for registration.
+func TestOIDCInitialAccessToken(t *testing.T) {
+	t.Parallel()
+	s, url := startOIDC(t)
+	x := oidcSubject(s, url, keymanagers.Settings{"initial_access_token": {initialAccessToken}, "client_id": {"keyraft"}, "client_secret": {"keyraft's secret: +/&"}}, nil)
 	contract.Run(t, x)
 }
 
-func TestSeconds(t *testing.T) {
+func TestOIDCSeconds(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]oidc.Seconds{`300`: 300, `"3599"`: 3599, `299.5`: 299, `null`: 0, `-1`: 0, `1e30`: 366 * 86400, `"soon"`: 0, `"NaN"`: 0} {
 		var got oidc.Seconds

@@ -1,4 +1,4 @@
-package forgerock_test
+package connectors_test
 
 import (
 	"net/http"
@@ -20,8 +20,8 @@ type fakePingAM struct {
 	t *testing.T
 }
 
-// clientFields lists the fields of a registration request.
-var clientFields = []string{
+// forgeRockClientFields lists the fields of a registration request.
+var forgeRockClientFields = []string{
 	"client_name!", "redirect_uris!", "grant_types!", "response_types!", "scope", "token_endpoint_auth_method", "application_type",
 	"access_token_lifetime", "refresh_token_lifetime", "authorization_code_lifetime", "default_scopes",
 }
@@ -31,7 +31,7 @@ func (p *fakePingAM) register(w http.ResponseWriter, r *http.Request) {
 		contract.WriteError(w, http.StatusUnauthorized, "access_denied", "Access Token not valid")
 		return
 	}
-	client := contract.ReadBody(p.t, r, clientFields...)
+	client := contract.ReadBody(p.t, r, forgeRockClientFields...)
 	id, secret := "c-"+seal.NewSecret().Reveal(), seal.NewSecret().Reveal()
 	client["client_id"], client["client_secret"], client["own"] = id, secret, seal.NewSecret().Reveal()
 	p.Table.Set(id, client)
@@ -56,7 +56,7 @@ func (p *fakePingAM) manageClient(w http.ResponseWriter, r *http.Request) {
 	}
 	switch r.Method {
 	case http.MethodPut:
-		next := contract.ReadBody(p.t, r, append(slices.Clone(clientFields), "client_id!", "client_secret", "contacts")...)
+		next := contract.ReadBody(p.t, r, append(slices.Clone(forgeRockClientFields), "client_id!", "client_secret", "contacts")...)
 		if next["client_id"] != id || next["client_secret"] != old["client_secret"] {
 			contract.WriteError(w, http.StatusBadRequest, "invalid_client_metadata", "")
 			return
@@ -72,7 +72,7 @@ func (p *fakePingAM) manageClient(w http.ResponseWriter, r *http.Request) {
 	p.writeClient(w, r, http.StatusOK, id)
 }
 
-func TestContract(t *testing.T) {
+func TestForgeRockContract(t *testing.T) {
 	t.Parallel()
 	p := &fakePingAM{t: t}
 	p.Put("keyraft", "secret-of-keyraft")

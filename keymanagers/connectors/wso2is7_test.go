@@ -1,4 +1,4 @@
-package wso2is7_test
+package connectors_test
 
 import (
 	"net/http"
@@ -14,18 +14,18 @@ import (
 	"github.com/keyraft/keyraft/keymanagers/contract"
 )
 
-// fakeServer imitates WSO2 Identity Server 7: dynamic registration 1.1, the application and API resource
+// fakeWSO2IS7 imitates WSO2 Identity Server 7: dynamic registration 1.1, the application and API resource
 // APIs, and SCIM roles. Updates replace all of a role's permissions.
-type fakeServer struct {
+type fakeWSO2IS7 struct {
 	contract.OAuth
 	t                                *testing.T
 	clients, resources, scopes, role contract.Table
 }
 
-const password = "admin-of-wso2"
+const wso2is7Password = "admin-of-wso2"
 
-func start(t *testing.T) (*fakeServer, string) {
-	s := &fakeServer{t: t}
+func startWSO2IS7(t *testing.T) (*fakeWSO2IS7, string) {
+	s := &fakeWSO2IS7{t: t}
 	s.role.Set("r1", map[string]any{"id": "r1", "displayName": "buyer", "permissions": []any{map[string]any{"value": "internal_login"}}})
 	mux := http.NewServeMux()
 	mux.HandleFunc("/oauth2/token", s.HandleToken)
@@ -77,9 +77,9 @@ func start(t *testing.T) (*fakeServer, string) {
 	return s, h.URL
 }
 
-func (s *fakeServer) requireAdmin(h http.HandlerFunc) http.HandlerFunc {
+func (s *fakeWSO2IS7) requireAdmin(h http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if user, pass, ok := r.BasicAuth(); !ok || user != "admin" || pass != password {
+		if user, pass, ok := r.BasicAuth(); !ok || user != "admin" || pass != wso2is7Password {
 			w.WriteHeader(http.StatusUnauthorized)
 			return
 		}
@@ -87,13 +87,13 @@ func (s *fakeServer) requireAdmin(h http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-var clientFields = []string{
+var wso2is7ClientFields = []string{
 	"client_name!", "redirect_uris!", "grant_types!", "ext_application_token_lifetime", "ext_user_token_lifetime", "ext_refresh_token_lifetime",
 	"ext_id_token_lifetime", "ext_pkce_mandatory", "ext_pkce_support_plain", "ext_public_client", "backchannel_logout_uri",
 }
 
-func (s *fakeServer) register(w http.ResponseWriter, r *http.Request) {
-	body := contract.ReadBody(s.t, r, append(clientFields, "ext_param_client_id!")...)
+func (s *fakeWSO2IS7) register(w http.ResponseWriter, r *http.Request) {
+	body := contract.ReadBody(s.t, r, append(wso2is7ClientFields, "ext_param_client_id!")...)
 	id := body["ext_param_client_id"].(string)
 	if _, there := s.clients.Get(id); there {
 		contract.WriteError(w, http.StatusBadRequest, "invalid_client_metadata", "Application with the client id already exist in the system")
@@ -107,7 +107,7 @@ func (s *fakeServer) register(w http.ResponseWriter, r *http.Request) {
 	contract.WriteJSON(w, http.StatusCreated, body)
 }
 
-func (s *fakeServer) getClient(w http.ResponseWriter, r *http.Request) {
+func (s *fakeWSO2IS7) getClient(w http.ResponseWriter, r *http.Request) {
 	if c, ok := s.clients.Get(r.PathValue("id")); ok {
 		contract.WriteJSON(w, http.StatusOK, c)
 		return
@@ -115,14 +115,14 @@ func (s *fakeServer) getClient(w http.ResponseWriter, r *http.Request) {
 	contract.WriteError(w, http.StatusNotFound, "not_found", "Application not available for given client key")
 }
 
-func (s *fakeServer) update(w http.ResponseWriter, r *http.Request) {
+func (s *fakeWSO2IS7) update(w http.ResponseWriter, r *http.Request) {
 	if _, ok := s.clients.Get(r.PathValue("id")); ok {
-		s.clients.Set(r.PathValue("id"), contract.ReadBody(s.t, r, append(clientFields, "client_id!", "client_secret")...))
+		s.clients.Set(r.PathValue("id"), contract.ReadBody(s.t, r, append(wso2is7ClientFields, "client_id!", "client_secret")...))
 	}
 	s.getClient(w, r)
 }
 
-func (s *fakeServer) remove(w http.ResponseWriter, r *http.Request) {
+func (s *fakeWSO2IS7) remove(w http.ResponseWriter, r *http.Request) {
 	if !s.clients.Delete(r.PathValue("id")) {
 		s.getClient(w, r)
 		return
@@ -131,7 +131,7 @@ func (s *fakeServer) remove(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
-func (s *fakeServer) listApplications(w http.ResponseWriter, r *http.Request) {
+func (s *fakeWSO2IS7) listApplications(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	all := []map[string]any{{"id": "console", "name": "Console"}} // not created by Keyraft
 	for _, c := range s.clients.All() {
@@ -149,7 +149,7 @@ func (s *fakeServer) listApplications(w http.ResponseWriter, r *http.Request) {
 	contract.WriteJSON(w, http.StatusOK, map[string]any{"totalResults": len(all), "startIndex": offset + 1, "count": len(page), "applications": page})
 }
 
-func (s *fakeServer) rotateSecret(w http.ResponseWriter, r *http.Request) {
+func (s *fakeWSO2IS7) rotateSecret(w http.ResponseWriter, r *http.Request) {
 	id := strings.TrimPrefix(r.PathValue("id"), "app-")
 	secret := seal.NewSecret().Reveal()
 	s.Put(id, secret)
@@ -157,7 +157,7 @@ func (s *fakeServer) rotateSecret(w http.ResponseWriter, r *http.Request) {
 	contract.WriteJSON(w, http.StatusOK, map[string]any{"clientId": id, "clientSecret": secret, "state": "ACTIVE"})
 }
 
-func (s *fakeServer) addScopes(w http.ResponseWriter, r *http.Request) {
+func (s *fakeWSO2IS7) addScopes(w http.ResponseWriter, r *http.Request) {
 	for _, one := range contract.ReadBody(s.t, r, "addedScopes!")["addedScopes"].([]any) {
 		scope := one.(map[string]any)
 		if _, there := s.scopes.Get(scope["name"].(string)); there {
@@ -169,7 +169,7 @@ func (s *fakeServer) addScopes(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
-func (s *fakeServer) listRoles(w http.ResponseWriter, _ *http.Request) {
+func (s *fakeWSO2IS7) listRoles(w http.ResponseWriter, _ *http.Request) {
 	all := s.role.All()
 	for _, r := range all {
 		delete(r, "permissions")
@@ -177,7 +177,7 @@ func (s *fakeServer) listRoles(w http.ResponseWriter, _ *http.Request) {
 	contract.WriteJSON(w, http.StatusOK, map[string]any{"totalResults": len(all), "Resources": all})
 }
 
-func (s *fakeServer) patchRole(w http.ResponseWriter, r *http.Request) {
+func (s *fakeWSO2IS7) patchRole(w http.ResponseWriter, r *http.Request) {
 	body := contract.ReadBody(s.t, r, "schemas!", "Operations!")
 	op := body["Operations"].([]any)[0].(map[string]any)
 	if op["op"] != "replace" || op["path"] != "permissions" {
@@ -190,13 +190,14 @@ func (s *fakeServer) patchRole(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusOK)
 }
 
-func TestContract(t *testing.T) {
-	s, url := start(t)
+func TestWSO2IS7Contract(t *testing.T) {
+	t.Parallel()
+	s, url := startWSO2IS7(t)
 	contract.Run(t, contract.Subject{
 		Vendor: wso2is7.Vendor(), Server: url, Wrong: keymanagers.Settings{"Password": {"wrong-password"}}, Scopes: []string{"orders"}, Roles: []string{"Internal/buyer"}, NoRole: "clerk",
 		Config: func(base string) keymanagers.Config {
 			return keymanagers.Config{
-				Issuer: base + "/oauth2/token", Settings: keymanagers.Settings{"Username": {"admin"}, "Password": {password}},
+				Issuer: base + "/oauth2/token", Settings: keymanagers.Settings{"Username": {"admin"}, "Password": {wso2is7Password}},
 				Endpoints: keymanagers.Endpoints{
 					Token: base + "/oauth2/token", Introspect: base + "/oauth2/introspect", Revoke: base + "/oauth2/revoke", Register: base + "/api/identity/oauth2/dcr/v1.1/register",
 				},

@@ -1,4 +1,4 @@
-package wso2is_test
+package connectors_test
 
 import (
 	"net/http"
@@ -13,19 +13,19 @@ import (
 	"github.com/keyraft/keyraft/keymanagers/contract"
 )
 
-// fakeServer imitates WSO2's keymanager-operations.yaml and scope API. Callers may choose IDs of 15 to 30
+// fakeWSO2IS imitates WSO2's keymanager-operations.yaml and scope API. Callers may choose IDs of 15 to 30
 // characters, and several redirect URIs become one pattern. Errors have a code, message and description.
-type fakeServer struct {
+type fakeWSO2IS struct {
 	contract.OAuth
 	t       *testing.T
 	clients contract.Table
 	scopes  contract.Table
 }
 
-const password = "admin-of-wso2"
+const wso2isPassword = "admin-of-wso2"
 
-func start(t *testing.T) (*fakeServer, string) {
-	s := &fakeServer{t: t}
+func startWSO2IS(t *testing.T) (*fakeWSO2IS, string) {
+	s := &fakeWSO2IS{t: t}
 	mux := http.NewServeMux()
 	mux.HandleFunc("/oauth2/token", s.HandleToken)
 	mux.HandleFunc("/oauth2/revoke", s.HandleRevoke)
@@ -46,7 +46,7 @@ func start(t *testing.T) (*fakeServer, string) {
 	mux.HandleFunc("PUT "+scopes+"/name/{name}", s.requireAdmin(s.changeScope))
 	mux.HandleFunc("DELETE "+scopes+"/name/{name}", s.requireAdmin(func(w http.ResponseWriter, r *http.Request) {
 		if !s.scopes.Delete(r.PathValue("name")) {
-			writeError(w, http.StatusNotFound, "41003", "Scope not found")
+			writeWSO2ISError(w, http.StatusNotFound, "41003", "Scope not found")
 			return
 		}
 		w.WriteHeader(http.StatusNoContent)
@@ -57,13 +57,13 @@ func start(t *testing.T) (*fakeServer, string) {
 	return s, h.URL
 }
 
-func writeError(w http.ResponseWriter, status int, code, message string) {
+func writeWSO2ISError(w http.ResponseWriter, status int, code, message string) {
 	contract.WriteJSON(w, status, map[string]any{"code": code, "message": message, "description": ""})
 }
 
-func (s *fakeServer) requireAdmin(h http.HandlerFunc) http.HandlerFunc {
+func (s *fakeWSO2IS) requireAdmin(h http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if user, pass, ok := r.BasicAuth(); !ok || user != "admin@corp.example" || pass != password {
+		if user, pass, ok := r.BasicAuth(); !ok || user != "admin@corp.example" || pass != wso2isPassword {
 			w.Header().Set("WWW-Authenticate", "Basic realm=WSO2")
 			w.WriteHeader(http.StatusUnauthorized)
 			return
@@ -72,14 +72,14 @@ func (s *fakeServer) requireAdmin(h http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-// clientFields lists the fields of RegistrationRequest and UpdateRequest that connectors may send.
-var clientFields = []string{
+// wso2isClientFields lists the fields of RegistrationRequest and UpdateRequest that connectors may send.
+var wso2isClientFields = []string{
 	"client_name!", "redirect_uris!", "grant_types", "ext_application_owner", "ext_application_token_lifetime", "ext_user_token_lifetime", "ext_refresh_token_lifetime",
 	"ext_id_token_lifetime", "pkceMandatory", "pkceSupportPlain", "bypassClientCredentials", "application_scopes", "backchannel_logout_uri", "token_type_extension",
 }
 
 // storeClient stores a client as the server does: several redirect URIs are one pattern.
-func (s *fakeServer) storeClient(id string, body map[string]any) {
+func (s *fakeWSO2IS) storeClient(id string, body map[string]any) {
 	delete(body, "ext_param_client_id")
 	body["client_id"] = id
 	if uris := body["redirect_uris"].([]any); len(uris) > 1 {
@@ -92,15 +92,15 @@ func (s *fakeServer) storeClient(id string, body map[string]any) {
 	s.clients.Set(id, body)
 }
 
-func (s *fakeServer) register(w http.ResponseWriter, r *http.Request) {
-	body := contract.ReadBody(s.t, r, append(clientFields, "ext_param_client_id!")...)
+func (s *fakeWSO2IS) register(w http.ResponseWriter, r *http.Request) {
+	body := contract.ReadBody(s.t, r, append(wso2isClientFields, "ext_param_client_id!")...)
 	id := body["ext_param_client_id"].(string)
 	if !regexp.MustCompile(`^[a-zA-Z0-9_]{15,30}$`).MatchString(id) {
-		writeError(w, http.StatusBadRequest, "invalid_client_metadata", "The client ID must match the pattern")
+		writeWSO2ISError(w, http.StatusBadRequest, "invalid_client_metadata", "The client ID must match the pattern")
 		return
 	}
 	if _, there := s.clients.Get(id); there {
-		writeError(w, http.StatusConflict, "conflict", "Client id already exists")
+		writeWSO2ISError(w, http.StatusConflict, "conflict", "Client id already exists")
 		return
 	}
 	secret := seal.NewSecret().Reveal()
@@ -110,28 +110,28 @@ func (s *fakeServer) register(w http.ResponseWriter, r *http.Request) {
 	s.writeClient(w, http.StatusCreated, id)
 }
 
-func (s *fakeServer) writeClient(w http.ResponseWriter, status int, id string) {
+func (s *fakeWSO2IS) writeClient(w http.ResponseWriter, status int, id string) {
 	client, ok := s.clients.Get(id)
 	if !ok {
-		writeError(w, http.StatusNotFound, "not_found", "Application not available for given client key: "+id)
+		writeWSO2ISError(w, http.StatusNotFound, "not_found", "Application not available for given client key: "+id)
 		return
 	}
 	contract.WriteJSON(w, status, client)
 }
 
-func (s *fakeServer) getClient(w http.ResponseWriter, r *http.Request) {
+func (s *fakeWSO2IS) getClient(w http.ResponseWriter, r *http.Request) {
 	s.writeClient(w, http.StatusOK, r.PathValue("id"))
 }
 
-func (s *fakeServer) update(w http.ResponseWriter, r *http.Request) {
+func (s *fakeWSO2IS) update(w http.ResponseWriter, r *http.Request) {
 	id := r.PathValue("id")
 	if _, ok := s.clients.Get(id); ok {
-		s.storeClient(id, contract.ReadBody(s.t, r, append(clientFields, "client_id!", "client_secret")...))
+		s.storeClient(id, contract.ReadBody(s.t, r, append(wso2isClientFields, "client_id!", "client_secret")...))
 	}
 	s.getClient(w, r)
 }
 
-func (s *fakeServer) remove(w http.ResponseWriter, r *http.Request) {
+func (s *fakeWSO2IS) remove(w http.ResponseWriter, r *http.Request) {
 	if !s.clients.Delete(r.PathValue("id")) {
 		s.getClient(w, r)
 		return
@@ -140,7 +140,7 @@ func (s *fakeServer) remove(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
-func (s *fakeServer) rotateSecret(w http.ResponseWriter, r *http.Request) {
+func (s *fakeWSO2IS) rotateSecret(w http.ResponseWriter, r *http.Request) {
 	id := r.PathValue("id")
 	if _, ok := s.clients.Get(id); ok {
 		secret := seal.NewSecret().Reveal()
@@ -150,33 +150,34 @@ func (s *fakeServer) rotateSecret(w http.ResponseWriter, r *http.Request) {
 	s.getClient(w, r)
 }
 
-func (s *fakeServer) addScope(w http.ResponseWriter, r *http.Request) {
+func (s *fakeWSO2IS) addScope(w http.ResponseWriter, r *http.Request) {
 	body := contract.ReadBody(s.t, r, "name!", "displayName!", "description", "bindings")
 	if _, there := s.scopes.Get(body["name"].(string)); there {
-		writeError(w, http.StatusConflict, "41002", "Scope already exists")
+		writeWSO2ISError(w, http.StatusConflict, "41002", "Scope already exists")
 		return
 	}
 	s.scopes.Set(body["name"].(string), body)
 	contract.WriteJSON(w, http.StatusCreated, body)
 }
 
-func (s *fakeServer) changeScope(w http.ResponseWriter, r *http.Request) {
+func (s *fakeWSO2IS) changeScope(w http.ResponseWriter, r *http.Request) {
 	body := contract.ReadBody(s.t, r, "displayName!", "description", "bindings")
 	if _, there := s.scopes.Get(r.PathValue("name")); !there {
-		writeError(w, http.StatusNotFound, "41003", "Scope not found")
+		writeWSO2ISError(w, http.StatusNotFound, "41003", "Scope not found")
 		return
 	}
 	s.scopes.Set(r.PathValue("name"), body)
 	contract.WriteJSON(w, http.StatusOK, body)
 }
 
-func TestContract(t *testing.T) {
-	s, url := start(t)
+func TestWSO2ISContract(t *testing.T) {
+	t.Parallel()
+	s, url := startWSO2IS(t)
 	contract.Run(t, contract.Subject{
 		Vendor: wso2is.Vendor(), Server: url, Wrong: keymanagers.Settings{"Password": {"wrong-password"}}, Scopes: []string{"orders"}, Roles: []string{"Internal/buyer"},
 		Config: func(base string) keymanagers.Config {
 			return keymanagers.Config{
-				Issuer: base + "/oauth2/token", Settings: keymanagers.Settings{"Username": {"admin@corp.example"}, "Password": {password}, "enable_application_scopes": {"true"}},
+				Issuer: base + "/oauth2/token", Settings: keymanagers.Settings{"Username": {"admin@corp.example"}, "Password": {wso2isPassword}, "enable_application_scopes": {"true"}},
 				Endpoints: keymanagers.Endpoints{
 					Token: base + "/oauth2/token", Introspect: base + "/oauth2/introspect", Revoke: base + "/oauth2/revoke", Register: base + "/keymanager-operations/dcr/register",
 				},

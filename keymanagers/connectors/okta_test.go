@@ -1,4 +1,4 @@
-package okta_test
+package connectors_test
 
 import (
 	"errors"
@@ -11,7 +11,7 @@ import (
 	"github.com/keyraft/keyraft/keymanagers/contract"
 )
 
-func subject(o *testokta.Organisation) contract.Subject {
+func oktaSubject(o *testokta.Organisation) contract.Subject {
 	return contract.Subject{
 		Vendor: okta.Vendor(), Server: o.URL, Wrong: keymanagers.Settings{"apiKey": {"wrong-token"}}, Scopes: []string{"orders"},
 		Config: func(base string) keymanagers.Config {
@@ -33,14 +33,16 @@ func subject(o *testokta.Organisation) contract.Subject {
 	}
 }
 
-func TestContract(t *testing.T) {
-	contract.Run(t, subject(testokta.Start(t)))
+func TestOktaContract(t *testing.T) {
+	t.Parallel()
+	contract.Run(t, oktaSubject(testokta.Start(t)))
 }
 
-// TestRateLimit checks that Okta's own rate limit reset header is honored.
-func TestRateLimit(t *testing.T) {
+// TestOktaRateLimit checks that Okta's own rate limit reset header is honored.
+func TestOktaRateLimit(t *testing.T) {
+	t.Parallel()
 	o := testokta.Start(t)
-	cfg := subject(o).Config(o.URL)
+	cfg := oktaSubject(o).Config(o.URL)
 	cfg.HTTP = contract.NewHTTP(t)
 	c, err := okta.New(cfg)
 	require.NoError(t, err)
