@@ -10,7 +10,7 @@ import (
 const fastPathTimeout = 100 * time.Millisecond
 
 // timers is a pool of reusable timers, which avoids an allocation for each short wait.
-type timers struct{ pool sync.Pool }
+type timers struct{ pool *sync.Pool }
 
 // receiveBriefly receives from c. It returns false if nothing arrives within fastPathTimeout.
 func receiveBriefly[T any](t *timers, c <-chan T) (got T, ok bool) {

@@ -222,7 +222,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	n := &Node{
 		cfg: cfg, keys: cfg.Keyring, log: cfg.Logger,
 		progress: newProgress(), leadership: newLeadership(), metrics: newMetrics(cfg.Registerer),
-		ended: make(chan struct{}),
+		ended: make(chan struct{}), timers: timers{new(sync.Pool)}, units: units{new(sync.Pool)},
 	}
 	for _, j := range n.leaderJobs() {
 		n.metrics.jobFailures.WithLabelValues(j.Name) // export the series from the start

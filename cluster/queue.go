@@ -54,7 +54,7 @@ func newUnit(tenant string, epoch uint64, count int, envelopes []byte) *unit {
 
 // units is a pool of reusable unit values (groups of commands proposed to Raft). A unit that was canceled or
 // forwarded to the leader is never put back, because it may still be referenced.
-type units struct{ pool sync.Pool }
+type units struct{ pool *sync.Pool }
 
 func (p *units) get(tenant string, epoch uint64, count int, envelopes []byte) *unit {
 	u, _ := p.pool.Get().(*unit)

@@ -19,7 +19,7 @@ import (
 type Pipeline struct {
 	cfg    Config
 	grants map[string]Grant
-	pool   sync.Pool // *tokenRequest
+	pool   *sync.Pool // *tokenRequest
 	noted  recordedSubjects
 	linked linkedIssuers
 }
@@ -58,7 +58,7 @@ func New(cfg Config) (*Pipeline, error) {
 		}
 		p.grants[string(g.Type())] = g
 	}
-	p.pool.New = func() any { return new(tokenRequest) }
+	p.pool = &sync.Pool{New: func() any { return new(tokenRequest) }}
 	return p, nil
 }
 

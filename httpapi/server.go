@@ -134,7 +134,7 @@ type Server struct {
 	http   *fasthttp.Server
 	log    *slog.Logger
 	ids    *idGenerator
-	pool   sync.Pool // *request
+	pool   *sync.Pool // *request
 
 	admission *admission.Controller
 	callers   *admission.Callers
@@ -145,6 +145,7 @@ type Server struct {
 	endBase  context.CancelFunc
 	polls    context.Context // cancelled when the shutdown begins
 	endPolls context.CancelFunc
+	stopOnce sync.Once
 }
 
 // New checks the configuration and compiles the routing table. It starts nothing.
@@ -169,7 +170,7 @@ func New(cfg Config) (*Server, error) {
 	}
 	s.admission = admission.New(cfg.Admission)
 	s.callers = admission.NewCallers()
-	s.pool.New = func() any { return new(request) }
+	s.pool = &sync.Pool{New: func() any { return new(request) }}
 	s.base, s.endBase = context.WithCancel(context.Background())
 	s.polls, s.endPolls = context.WithCancel(s.base)
 	s.http = s.newHTTPServer()
@@ -235,8 +236,26 @@ const cancelGrace = 2 * time.Second
 
 // Shutdown stops accepting connections, cancels long-polls and waits for active requests. If ctx is done
 // first, it cancels the requests and waits another cancelGrace. If some are still running then, it returns
-// ctx's error.
-func (s *Server) Shutdown(ctx context.Context) error {
+// ctx's error. Further calls only wait for the first.
+func (s *Server) Shutdown(ctx context.Context) (err error) {
+	s.stopOnce.Do(func() {
+		if err = s.drain(ctx); err == nil {
+			s.dropHandlers()
+		}
+	})
+	return err
+}
+
+// dropHandlers lets the garbage collector free all that the routes point to. fasthttp's own server outlives its
+// shutdown, because the cleaner of its workers sleeps for ten seconds. No connection may be open.
+func (s *Server) dropHandlers() {
+	s.http.Handler = nil
+	s.http.ExpectHandler = nil
+	s.http.HeaderReceived = nil
+	s.http.ErrorHandler = nil
+}
+
+func (s *Server) drain(ctx context.Context) error {
 	s.endPolls()
 	defer s.endBase()
 	hard, cancel := context.WithCancel(context.WithoutCancel(ctx))

@@ -48,7 +48,7 @@ type Minter struct {
 	keys   *SigningKeys
 	prefix string // node id and boot nonce
 	next   atomic.Uint64
-	pool   sync.Pool // *[]byte: payloads
+	pool   *sync.Pool // *[]byte: payloads
 }
 
 // NewMinter returns the JWT issuer for a node. Its token IDs consist of the node ID, a random startup nonce
@@ -60,7 +60,7 @@ func NewMinter(keys *SigningKeys, node string) (*Minter, error) {
 	var nonce [9]byte
 	rand.Read(nonce[:]) // never fails: crypto/rand ends the process instead
 	m := &Minter{keys: keys, prefix: node + "." + base64.RawURLEncoding.EncodeToString(nonce[:]) + "."}
-	m.pool.New = func() any { buf := make([]byte, 0, 1024); return &buf }
+	m.pool = &sync.Pool{New: func() any { buf := make([]byte, 0, 1024); return &buf }}
 	return m, nil
 }
 

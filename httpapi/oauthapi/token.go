@@ -17,7 +17,7 @@ import (
 type token struct {
 	pipeline *grants.Pipeline
 	proofs   *tokens.DPoPVerifier
-	pool     sync.Pool // *tokenWork
+	pool     *sync.Pool // *tokenWork
 }
 
 // tokenWork holds the buffers for one token request. It is pooled to avoid allocations on the hot path.
@@ -30,7 +30,7 @@ type tokenWork struct {
 
 func newToken(p *grants.Pipeline, proofs *tokens.DPoPVerifier) *token {
 	t := &token{pipeline: p, proofs: proofs}
-	t.pool.New = func() any { return new(tokenWork) }
+	t.pool = &sync.Pool{New: func() any { return new(tokenWork) }}
 	return t
 }
 
