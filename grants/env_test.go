@@ -21,6 +21,7 @@ import (
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/testkey"
 	"github.com/keyraft/keyraft/internal/testnode"
 	"github.com/keyraft/keyraft/internal/testpeer"
 	"github.com/keyraft/keyraft/internal/testproof"
@@ -44,7 +45,7 @@ const (
 
 // phraseHash returns the hash of phrase. It is computed once, because hashing is slow.
 var phraseHash = sync.OnceValues(func() (string, error) {
-	p, err := seal.NewPasswords(1, 1)
+	p, err := seal.NewPasswords(1, 1, testkey.PasswordCost)
 	if err != nil {
 		return "", err
 	}
@@ -86,6 +87,7 @@ func newTestEnvAtLevel(t testing.TB, level uint32, before func(command.Command))
 		return nil
 	}})
 	w.svc = must(server.Assemble(w.Node, server.Config{
+		RSAKeys: testkey.GenerateRSA, PasswordCost: testkey.PasswordCost,
 		Now:        w.Now,
 		Fetch:      func(_ context.Context, url string, _ int64) ([]byte, error) { return w.fetched(url) },
 		UserPolicy: identity.Policy{Failures: 3},

@@ -8,6 +8,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/testkey"
 	"github.com/keyraft/keyraft/server"
 )
 
@@ -20,7 +21,7 @@ func TestT8ACodeStaysUsedWhenTheNodeFails(t *testing.T) {
 	redemption := []string{"code", w.newCode("app", "openid"), "redirect_uri", "https://app.example/cb"}
 	healthy := w.svc
 	committed := false
-	w.svc = must(server.Assemble(w.Node, server.Config{Now: w.Now, ConfigureGrants: func(c *grants.Config) {
+	w.svc = must(server.Assemble(w.Node, server.Config{Now: w.Now, PasswordCost: testkey.PasswordCost, ConfigureGrants: func(c *grants.Config) {
 		propose := c.Propose
 		c.Propose = func(ctx context.Context, cmd command.Command) (command.Result, error) {
 			result, err := propose(ctx, cmd)

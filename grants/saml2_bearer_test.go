@@ -2,7 +2,6 @@ package grants_test
 
 import (
 	"crypto/rand"
-	"crypto/rsa"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/base64"
@@ -21,6 +20,7 @@ import (
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/testkey"
 	"github.com/keyraft/keyraft/internal/testnode"
 )
 
@@ -30,7 +30,7 @@ const samlBearer = "urn:ietf:params:oauth:grant-type:saml2-bearer"
 var samlKeys, otherKeys = sync.OnceValue(newSAMLKeys), sync.OnceValue(newSAMLKeys)
 
 func newSAMLKeys() *saml.Signer {
-	key, err := rsa.GenerateKey(rand.Reader, 2048)
+	key, err := testkey.GenerateRSA(2048)
 	if err != nil {
 		panic(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/testkey"
 	"github.com/keyraft/keyraft/internal/testnode"
 )
 
@@ -51,7 +52,7 @@ func newTestEnvAtLevel(t testing.TB, level uint32) *testEnv {
 		}
 		return nil
 	}})
-	passwords, err := seal.NewPasswords(2, 16)
+	passwords, err := seal.NewPasswords(2, 16, testkey.PasswordCost)
 	if err != nil {
 		t.Fatal(err)
 	}

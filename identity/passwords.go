@@ -12,7 +12,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/internal/seal"
 )
 
 // sameName reports whether password, normalized like a user name, equals key, a normalized user name.
@@ -95,7 +94,7 @@ func (u *Users) Check(ctx context.Context, v *state.View, tenant, username, pass
 		}
 	}
 	switch {
-	case right && result.fresh != "" && seal.NeedsRehash(user.GetPassword()):
+	case right && result.fresh != "" && u.HasOldHash(user):
 		return u.upgradeHash(ctx, user, result.fresh)
 	case right:
 		return user, nil
@@ -133,7 +132,7 @@ func (u *Users) recheckUser(v *state.View, checked *state.User) (*state.User, er
 	case user.GetDisabled():
 		return nil, nil
 	case user.GetPassword() != checked.GetPassword() &&
-		(!seal.NeedsRehash(checked.GetPassword()) || user.GetPassword() == "" || user.GetPasswordChangedAt() != checked.GetPasswordChangedAt()):
+		(!u.HasOldHash(checked) || user.GetPassword() == "" || user.GetPasswordChangedAt() != checked.GetPasswordChangedAt()):
 		return nil, nil
 	}
 	return user, nil
@@ -247,3 +246,8 @@ func (u *Users) Unlock(ctx context.Context, tenant, user string) error {
 
 // unlockPage is the number of an account's failed-login counters that Unlock reads at a time.
 const unlockPage = 100
+
+// HasOldHash reports whether the user's password is stored as an imported hash, which the next login replaces.
+func (u *Users) HasOldHash(user *state.User) bool {
+	return u.cfg.Passwords.NeedsRehash(user.GetPassword())
+}

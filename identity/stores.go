@@ -7,7 +7,6 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/internal/seal"
 )
 
 // store is a source of users: the built-in store or a directory.
@@ -206,7 +205,7 @@ func (b builtin) verifyPassword(ctx context.Context, v *state.View, name, passwo
 		folded = randomID() // never matches, and costs the same as any wrong password
 	}
 	right, fresh, err := b.cfg.Passwords.Verify(ctx, b.tenant, stored, folded)
-	if err == nil && !right && unusual && seal.NeedsRehash(stored) {
+	if err == nil && !right && unusual && b.cfg.Passwords.NeedsRehash(stored) {
 		right, fresh, err = b.verifyAsTyped(ctx, b.tenant, stored, password, folded)
 	}
 	switch {

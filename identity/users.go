@@ -66,7 +66,7 @@ func NewUsers(cfg UsersConfig) (*Users, error) {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	return &Users{cfg: cfg, dummy: seal.NewDummyHash()}, nil
+	return &Users{cfg: cfg, dummy: cfg.Passwords.NewDummyHash()}, nil
 }
 
 // userIDs returns candidate IDs for a new user: normally one random ID. With an Idempotency-Key, it hashes

@@ -182,7 +182,7 @@ func (s *Services) logSkippedKey(url string, key verify.SkippedKey) {
 // rotationConfig returns the schedule for rotating signing keys.
 func (s *Services) rotationConfig() tokens.KeyJobConfig {
 	return tokens.KeyJobConfig{
-		View: s.View, Propose: s.Propose, Ring: s.node.Keyring(), Now: s.cfg.Now,
+		View: s.View, Propose: s.Propose, Ring: s.node.Keyring(), Now: s.cfg.Now, RSAKeys: s.cfg.RSAKeys,
 		Rotation: s.cfg.Keys.RotationPeriod, Lead: s.cfg.Keys.PublicationLead, CacheFor: s.cfg.Keys.JWKSMaxAge,
 		MinPublication: s.cfg.Keys.ManualLead(), Signers: s.cfg.signers, DefaultSigner: s.cfg.Keys.DefaultSigner,
 	}
@@ -197,7 +197,7 @@ func (s *Services) buildKeys() error {
 	s.DeviceSweeper = &tokens.DeviceSweeper{View: s.View, Signers: s.cfg.signers}
 	s.Sealer = tokens.NewSealer(s.ClusterKeys, tokens.KeyCode)
 	s.storageSealer = s.Sealer.ForStorage()
-	s.samlKeys = &federation.Keys{Ring: ring, Propose: s.Propose, View: s.View, Now: s.cfg.Now, Making: fairshare.New(1, 256)}
+	s.samlKeys = &federation.Keys{Ring: ring, Propose: s.Propose, View: s.View, Now: s.cfg.Now, RSAKeys: s.cfg.RSAKeys, Making: fairshare.New(1, 256)}
 	onDemand, err := tokens.NewKeyJob(s.rotationConfig())
 	if err != nil {
 		return err

@@ -8,11 +8,15 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/config"
+	"github.com/keyraft/keyraft/internal/seal"
 	"github.com/keyraft/keyraft/internal/signers"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/tokens"
 )
 
 // Config configures New and Assemble. Only the node's settings (config.Config) are required.
@@ -32,10 +36,23 @@ type Config struct {
 	Vendors []keymanagers.Vendor
 	// UserPolicy overrides the default password and lockout rules.
 	UserPolicy identity.Policy
+	// RSAKeys and PasswordCost let tests save the work of real keys and hashes. No setting reaches them, and
+	// their zero values are the secure ones.
+	RSAKeys      tokens.RSAKeySource
+	PasswordCost seal.PasswordCost
 	// ConfigureGrants, if set, can replace dependencies of the token endpoint. It is meant for tests.
 	ConfigureGrants func(*grants.Config)
 	// Hooks lets the simulation replace the network and the disk.
 	Hooks Hooks
+
+	// LibraryMetrics, if set, is exported with the node's metrics. Raft and memberlist report to one sink for
+	// the whole process, so only the program can collect their series.
+	LibraryMetrics prometheus.Collector
+	// OnStart, if set, runs in the background once the node has loaded its data. It must return when ctx is done.
+	OnStart func(ctx context.Context)
+	// OnFatal, if set, is called after an error that the node cannot survive. Run then returns that error, unless
+	// it hangs too, for example on a dead disk. OnFatal must not block.
+	OnFatal func()
 
 	log     *slog.Logger
 	heldLog *heldLog    // nil unless the log waits for the welcome lines
@@ -68,6 +85,9 @@ func (c *Config) setDefaults() {
 	c.Process.setDefaults()
 	if c.Now == nil {
 		c.Now = time.Now
+	}
+	if c.RSAKeys == nil {
+		c.RSAKeys = tokens.GenerateRSAKey
 	}
 	if c.log == nil {
 		c.log = newLogger(c.LogFormat, c.LogLevel, c.Stderr)

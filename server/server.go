@@ -3,9 +3,7 @@
 // Assemble creates the services on top of a Node and starts nothing. New and Server.Run add
 // the data folder, the Raft node, the HTTP listeners and the background jobs (ADR 51).
 //
-// A Server affects its whole process. It tunes the garbage collector unless GOGC is set, and
-// it installs the global metrics sink of the Raft library. After a fatal node error, it exits
-// the process within five seconds.
+// A Server changes nothing that belongs to the whole process, so a test can run many of them.
 package server
 
 import (
@@ -95,8 +93,8 @@ func New(ctx context.Context, cfg Config) (_ *Server, err error) {
 			s.releaseResources()
 		}
 	}()
-	if err := registerLibraryMetrics(s.reg); err != nil {
-		return nil, err
+	if cfg.LibraryMetrics != nil {
+		s.reg.MustRegister(cfg.LibraryMetrics)
 	}
 	if err := s.openResources(ctx); err != nil {
 		return nil, err
@@ -267,7 +265,9 @@ func (s *Server) startNode(ctx context.Context) error {
 			default:
 			}
 			s.log.Error("this node must stop", "error", err)
-			time.AfterFunc(5*time.Second, func() { os.Exit(1) }) // exit even if the shutdown hangs
+			if s.cfg.OnFatal != nil {
+				s.cfg.OnFatal()
+			}
 		},
 		Removed: sync.OnceFunc(func() { close(s.removed) }),
 	}
@@ -379,7 +379,6 @@ func (s *Server) Run(ctx context.Context) error {
 	background.Go(func() { s.services.Mail.Run(opsCtx) })
 	background.Go(func() { s.services.apps.Run(opsCtx) })
 	background.Go(func() { s.services.Events.Run(opsCtx) })
-	background.Go(func() { tuneGC(opsCtx) })
 	background.Go(func() { s.rows.Run(opsCtx) })
 	background.Go(func() { s.settings.Run(opsCtx) })
 	background.Go(func() {
@@ -387,6 +386,9 @@ func (s *Server) Run(ctx context.Context) error {
 			s.ids.Run(opsCtx)
 		}
 	})
+	if s.cfg.OnStart != nil {
+		background.Go(func() { s.cfg.OnStart(opsCtx) })
+	}
 	if s.tickets != nil {
 		background.Go(func() { s.tickets.Run(opsCtx, s.node) })
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/keyraft/keyraft/internal/config"
+	"github.com/keyraft/keyraft/internal/testkey"
 )
 
 // brokenWriter simulates a closed standard output.
@@ -53,7 +54,7 @@ func nodeConfig(t *testing.T, flags map[string]string) config.Config {
 }
 
 func runServer(ctx context.Context, cfg config.Config, stdout io.Writer) error {
-	s, err := New(ctx, Config{Config: cfg, Process: Process{Stdout: stdout}})
+	s, err := New(ctx, Config{Config: cfg, Process: Process{Stdout: stdout}, RSAKeys: testkey.GenerateRSA})
 	if err != nil {
 		return err
 	}

@@ -30,6 +30,7 @@ type KeyJobConfig struct {
 	Propose command.Propose
 	Ring    *seal.Keyring
 	Now     func() time.Time
+	RSAKeys RSAKeySource // nil: GenerateRSAKey
 
 	Rotation time.Duration // how long a key signs; 0: 90 days
 	Lead     time.Duration // how long before rotation the successor is published; 0: 7 days
@@ -48,6 +49,9 @@ func (c KeyJobConfig) withDefaults() (KeyJobConfig, error) {
 	}
 	if c.Rotation < 0 || c.Lead < 0 || c.CacheFor < 0 {
 		return c, errors.New("tokens: rotation, lead and cache time of signing keys must not be negative")
+	}
+	if c.RSAKeys == nil {
+		c.RSAKeys = GenerateRSAKey
 	}
 	if c.Rotation == 0 {
 		c.Rotation = 90 * 24 * time.Hour

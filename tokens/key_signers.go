@@ -90,7 +90,7 @@ func (j *KeyJob) generateAt(ctx context.Context, v *state.View, tenant, alg stri
 		return nil, oauth.TemporarilyUnavailable.With("external signers need a newer version on all nodes; finish the upgrade first").WithRetryAfter(5)
 	}
 	if !at.inDevice {
-		row, err := NewSigningKey(j.cfg.Ring, tenant, alg)
+		row, err := newSigningKey(j.cfg.Ring, tenant, alg, j.cfg.RSAKeys)
 		if err == nil {
 			row.Signer = at.signer
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/internal/testkey"
 	"github.com/keyraft/keyraft/tokens"
 	"github.com/keyraft/keyraft/tokens/verify"
 )
@@ -40,6 +41,7 @@ func newTokenEnv(t testing.TB, rotation tokens.KeyJobConfig) *tokenEnv {
 	k.intro, errs[2] = tokens.NewIntrospector(tokens.IntrospectorConfig{Signing: k.keys, Shared: k.shared, Now: w.now})
 	k.revoke, errs[3] = tokens.NewRevoker(k.intro, w.View, w.Propose)
 	rotation.View, rotation.Propose, rotation.Ring, rotation.Now = w.View, w.Propose, w.ring, w.now
+	rotation.RSAKeys = testkey.GenerateRSA
 	k.job, errs[4] = tokens.NewKeyJob(rotation)
 	require.NoError(t, errors.Join(errs[:]...))
 	return k

@@ -23,7 +23,18 @@ const rsaBits = 2048
 // NewSigningKey generates a key pair for a tenant and algorithm, with the private key sealed. The key id is
 // its thumbprint (RFC 7638). The caller sets the activation time and stores it.
 func NewSigningKey(ring *seal.Keyring, tenant, alg string) (*state.SigningKey, error) {
-	private, err := generateKey(alg)
+	return newSigningKey(ring, tenant, alg, GenerateRSAKey)
+}
+
+// GenerateRSAKey returns a new random key whose modulus has the given number of bits.
+func GenerateRSAKey(bits int) (*rsa.PrivateKey, error) { return rsa.GenerateKey(rand.Reader, bits) }
+
+// RSAKeySource is GenerateRSAKey, or a cheaper function in a test. It must be safe for concurrent use and
+// never return a key twice.
+type RSAKeySource func(bits int) (*rsa.PrivateKey, error)
+
+func newSigningKey(ring *seal.Keyring, tenant, alg string, rsaKeys RSAKeySource) (*state.SigningKey, error) {
+	private, err := generateKey(alg, rsaKeys)
 	if err != nil {
 		return nil, fmt.Errorf("generate a signing key for %s: %w", alg, err)
 	}
@@ -53,7 +64,7 @@ func signingKeyLabel(tenant, kid, alg string) string {
 	return fmt.Sprintf("signing-key/%d:%s/%s/%s", len(tenant), tenant, alg, kid)
 }
 
-func generateKey(alg string) (crypto.Signer, error) {
+func generateKey(alg string, rsaKeys RSAKeySource) (crypto.Signer, error) {
 	switch alg {
 	case verify.ES256:
 		return ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -61,7 +72,7 @@ func generateKey(alg string) (crypto.Signer, error) {
 		_, private, err := ed25519.GenerateKey(rand.Reader)
 		return private, err
 	case verify.PS256, verify.RS256:
-		return rsa.GenerateKey(rand.Reader, rsaBits)
+		return rsaKeys(rsaBits)
 	}
 	return nil, fmt.Errorf("algorithm %q is none of %v", alg, SigningAlgs())
 }

@@ -4,7 +4,9 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/fsm"
@@ -19,9 +21,22 @@ func defaultDeps() deps {
 	return deps{RunServer: runServer, RunGateway: runGateway, InspectSnapshot: inspectSnapshot, RescueSnapshot: rescueSnapshot, RepairFolder: repairFolder, MoveLog: moveLog}
 }
 
-// runServer runs a node until ctx is canceled.
+// fatalGrace is how long a node may take to stop after a fatal error, before the process exits anyway.
+const fatalGrace = 5 * time.Second
+
+// runServer runs a node until ctx is canceled. It takes over the process: the garbage collector, the global
+// metrics sink, and the exit after a fatal error.
 func runServer(ctx context.Context, cfg config.Config, settings config.Settings, io console) error {
-	node := server.Config{Config: cfg, Origins: settings, Process: newProcess(io)}
+	libraryMetrics, err := collectLibraryMetrics()
+	if err != nil {
+		return err
+	}
+	node := server.Config{
+		Config: cfg, Origins: settings, Process: newProcess(io),
+		LibraryMetrics: libraryMetrics,
+		OnStart:        tuneGC,
+		OnFatal:        func() { time.AfterFunc(fatalGrace, func() { os.Exit(1) }) },
+	}
 	if err := injectFaults(&node, io); err != nil {
 		return err
 	}

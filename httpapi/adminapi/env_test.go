@@ -20,6 +20,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/adminapi"
 	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/testkey"
 	"github.com/keyraft/keyraft/internal/testnode"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/server"
@@ -173,7 +174,7 @@ func (w *testEnv) fakeCluster() adminapi.Cluster {
 
 func (w *testEnv) serve() {
 	w.t.Helper()
-	cfg := server.Config{Vendors: []keymanagers.Vendor{vendor}}
+	cfg := server.Config{Vendors: []keymanagers.Vendor{vendor}, RSAKeys: testkey.GenerateRSA, PasswordCost: testkey.PasswordCost}
 	cfg.Dev = w.loopback
 	cfg.SMTP.Addr = w.mailServer
 	cfg.SMTP.From = "login@example.com"

@@ -16,7 +16,6 @@ import (
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/httpapi/i18n"
 	"github.com/keyraft/keyraft/identity"
-	"github.com/keyraft/keyraft/internal/seal"
 )
 
 const usersPath = "/admin/v1/users"
@@ -58,7 +57,7 @@ type user struct {
 	LockedUntil int64    `json:"locked_until,omitempty"` // Unix seconds; omitted unless failed logins have locked the account
 }
 
-func (r *request) userOf(u *state.User) *user {
+func (a *api) userOf(r *request, u *state.User) *user {
 	store := ""
 	if u.GetStore() != "" {
 		store, _, _ = strings.Cut(u.GetUsername(), "/")
@@ -70,15 +69,15 @@ func (r *request) userOf(u *state.User) *user {
 	}
 	return &user{
 		Warnings: warnings,
-		ID:       u.GetId(), Profile: *identity.ProfileOf(u), HasPassword: u.GetPassword() != "", OldHash: seal.NeedsRehash(u.GetPassword()), UserStore: store,
+		ID:       u.GetId(), Profile: *identity.ProfileOf(u), HasPassword: u.GetPassword() != "", OldHash: a.Users.HasOldHash(u), UserStore: store,
 		ProviderRoles: slices.DeleteFunc(slices.Clone(u.GetStoreRoles()), func(role string) bool { return slices.Contains(u.GetMappedRoles(), role) }),
 		CreatedAt:     u.GetCreatedAt() / 1000, UpdatedAt: u.GetUpdatedAt() / 1000, Generation: u.GetGeneration(),
 	}
 }
 
-func (r *request) writeUser(status int, u *state.User) error {
+func (a *api) writeUser(r *request, status int, u *state.User) error {
 	r.Response.Header.Set(fasthttp.HeaderETag, entityTag(u.GetGeneration()))
-	return r.writeJSON(status, r.userOf(u))
+	return r.writeJSON(status, a.userOf(r, u))
 }
 
 // maxLocked limits the number of locked accounts that are listed.
@@ -94,7 +93,7 @@ func (a *api) createUser(r *request) error {
 		return nameTaken(err)
 	}
 	r.Response.Header.Set(fasthttp.HeaderLocation, r.tenantURLPath(usersPath+"/"+escapeID(made.GetId())))
-	return r.writeUser(fasthttp.StatusCreated, made)
+	return a.writeUser(r, fasthttp.StatusCreated, made)
 }
 
 // nameTaken converts the rejection of a duplicate username to a 409 error. It returns other errors unchanged.
@@ -113,7 +112,7 @@ func (a *api) listUsers(r *request) error {
 			return err
 		}
 		if u != nil {
-			p.Items = append(p.Items, r.userOf(u))
+			p.Items = append(p.Items, a.userOf(r, u))
 		}
 		return r.writeJSON(fasthttp.StatusOK, p)
 	}
@@ -153,7 +152,7 @@ func (a *api) listUsers(r *request) error {
 		return invalidField("order", "must be id or name")
 	}
 	if old {
-		list.Filter = func(u *state.User) bool { return seal.NeedsRehash(u.GetPassword()) }
+		list.Filter = a.Users.HasOldHash
 	}
 	if locked {
 		all, err := a.Users.AllLocked(r.view, r.tenant, maxLocked)
@@ -163,7 +162,7 @@ func (a *api) listUsers(r *request) error {
 		list.Read, list.Lookup = access.SliceReader(all, list.Cursor), nil
 	}
 	return writeListPage(a, r, label, list, func(u *state.User) *user {
-		line := r.userOf(u)
+		line := a.userOf(r, u)
 		until, _ := a.Users.LockedUntil(r.view, r.tenant, u.GetId()) // list the user even if the lockout record is unreadable
 		line.LockedUntil = until / 1000
 		return line
@@ -197,7 +196,7 @@ func (a *api) getUser(r *request) error {
 	if err != nil {
 		return err
 	}
-	answer := r.userOf(u)
+	answer := a.userOf(r, u)
 	until, err := a.Users.LockedUntil(r.view, r.tenant, u.GetId())
 	if err != nil {
 		return err
@@ -214,7 +213,7 @@ func (a *api) dropReadOnlyOfUser(r *request) error {
 	if err != nil {
 		return err
 	}
-	return access.DropReadOnly(r.RequestCtx, r.userOf(u), identity.Profile{})
+	return access.DropReadOnly(r.RequestCtx, a.userOf(r, u), identity.Profile{})
 }
 
 func (a *api) putUser(r *request) error {
@@ -294,7 +293,7 @@ func (a *api) changeUser(r *request, change func(*state.User) (*identity.Profile
 		changed, err := a.Users.Update(r.ctx, r.view, r.tenant, u.GetId(), p, cond.Expect)
 		switch {
 		case err == nil:
-			return r.writeUser(fasthttp.StatusOK, changed)
+			return a.writeUser(r, fasthttp.StatusOK, changed)
 		case !errors.Is(err, command.Stale):
 			return nameTaken(err)
 		}

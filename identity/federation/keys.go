@@ -46,6 +46,7 @@ type Keys struct {
 	Propose command.Propose
 	View    state.ViewFunc
 	Now     func() time.Time
+	RSAKeys func(bits int) (*rsa.PrivateKey, error) // generates a key
 	// Making limits concurrent key generation per tenant. Nil means no limit.
 	Making *fairshare.Queue
 
@@ -224,7 +225,7 @@ func (k *Keys) EnsureSigner(ctx context.Context, v *state.View, tenant string) (
 }
 
 func (k *Keys) generateKey(tenant string, version uint32) (*state.ClusterKey, error) {
-	private, err := rsa.GenerateKey(rand.Reader, keyBits)
+	private, err := k.RSAKeys(keyBits)
 	if err != nil {
 		return nil, l10n.Errorf("create a SAML key: %w", err)
 	}

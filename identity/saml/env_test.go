@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/identity/saml"
+	"github.com/keyraft/keyraft/internal/testkey"
 )
 
 const (
@@ -23,7 +24,7 @@ const (
 // newSigner makes a key with its certificate.
 func newSigner(t testing.TB) *saml.Signer {
 	t.Helper()
-	key, err := rsa.GenerateKey(rand.Reader, 2048)
+	key, err := testkey.GenerateRSA(2048)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,16 +28,10 @@ type legacyHash struct {
 	salt, hash []byte
 }
 
-// NeedsRehash reports whether a stored hash uses another algorithm or other parameters than new hashes. Such
-// imported hashes are replaced at the user's next login.
-func NeedsRehash(stored string) bool {
-	return stored != "" && !strings.HasPrefix(stored, hashKind)
-}
-
 // CheckPasswordHash checks that Verify supports an imported hash. It returns ErrPasswordHash, or
 // ErrPasswordCost if the hash is too expensive. MD5, plain SHA-1 and unsalted digests are too weak.
 func CheckPasswordHash(stored string) error {
-	_, _, err := verifierOf(stored)
+	_, err := parsePasswordHash(stored)
 	return err
 }
 
@@ -84,16 +78,12 @@ func parseLegacyHash(s string) (*legacyHash, error) {
 	return h, nil
 }
 
-// verify checks the password against an imported hash and, on a match, returns an argon2id replacement. It
-// runs argon2id even for a wrong password, so that timing does not reveal whether the user exists.
-func (h *legacyHash) verify(password string) (right bool, fresh string, err error) {
-	made := newHash(password)
+func (h *legacyHash) matches(password string) (bool, error) {
 	got, err := h.deriveKey(password)
-	if err != nil || subtle.ConstantTimeCompare(got, h.hash) != 1 {
-		return false, "", err
-	}
-	return true, made, nil
+	return err == nil && subtle.ConstantTimeCompare(got, h.hash) == 1, err
 }
+
+func (h *legacyHash) work() uint64 { return uint64(h.rounds) }
 
 func (h *legacyHash) deriveKey(password string) ([]byte, error) {
 	if h.rounds > 0 {

@@ -24,11 +24,11 @@ func TestPasswordsVerifyOldHashes(t *testing.T) {
 		{"$sha512" + oldSalt + "HUf6mXWREJADo6iBhaBrVe/qyWH7FHIe35ePclU0Q7WnVP6rNlYmI3XBOKRHE0xM72+q1QY8dpFpTOmby+UMhg", "wso2carbon"},
 		{"$pbkdf2-sha512$i=2000" + oldSalt + "EsOuw7ramTBkvwsjHDaEi8q+mAusRJmj55eK0NiesYXOFVgu4/m7popL05lDm4vSxnwpcVHu+GVz8MJ8mA/fDA", "wso2carbon"},
 	} {
-		if err := CheckPasswordHash(v.stored); err != nil || !NeedsRehash(v.stored) {
+		if err := CheckPasswordHash(v.stored); err != nil || !p.NeedsRehash(v.stored) {
 			t.Errorf("%s: %v", v.stored, err)
 		}
 		right, fresh, err := p.Verify(t.Context(), "a", v.stored, v.password)
-		if err != nil || !right || fresh == "" || NeedsRehash(fresh) {
+		if err != nil || !right || fresh == "" || p.NeedsRehash(fresh) {
 			t.Fatalf("%s: right %v, fresh %q, %v", v.stored, right, fresh, err)
 		}
 		if right, again, err := p.Verify(t.Context(), "a", fresh, v.password); err != nil || !right || again != "" {

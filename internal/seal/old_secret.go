@@ -2,7 +2,6 @@ package seal
 
 import (
 	"context"
-	"crypto/subtle"
 	"regexp"
 	"strings"
 
@@ -46,7 +45,7 @@ func (p *Passwords) VerifySecret(ctx context.Context, tenant, stored, secret str
 	return matches(secret), nil
 }
 
-// secretVerifierOf parses an imported hash of a client secret. cost is in the unit of newHashCost.
+// secretVerifierOf parses an imported hash of a client secret. cost is in the unit of passwordHash.work.
 func secretVerifierOf(stored string) (matches func(secret string) bool, cost uint64, err error) {
 	if bcryptForm.MatchString(stored) {
 		exponent, err := bcrypt.Cost([]byte(stored))
@@ -68,7 +67,7 @@ func secretVerifierOf(stored string) (matches func(secret string) bool, cost uin
 		return nil, 0, ErrPasswordHash
 	}
 	return func(secret string) bool {
-		got, err := h.deriveKey(secret)
-		return err == nil && subtle.ConstantTimeCompare(got, h.hash) == 1
-	}, uint64(h.rounds), nil
+		right, err := h.matches(secret)
+		return err == nil && right
+	}, h.work(), nil
 }

@@ -1,6 +1,7 @@
 package seal
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/subtle"
@@ -28,12 +29,17 @@ var (
 	ErrPassword = errors.New("the password is empty or longer than 1024 bytes; choose another")
 )
 
-// Parameters of new hashes: the OWASP minimum of 19 MiB, two passes and one lane.
+// PasswordCost is the work of a new argon2id hash, which always has one lane.
+type PasswordCost struct {
+	MemoryKiB uint32
+	Passes    uint32
+}
+
+// defaultPasswordCost is the OWASP minimum.
+var defaultPasswordCost = PasswordCost{MemoryKiB: 19 << 10, Passes: 2}
+
+// Sizes in bytes.
 const (
-	hashMemory  = 19 << 10 // KiB
-	hashTime    = 2
-	hashLanes   = 1
-	hashKind    = "$argon2id$v=19$m=19456,t=2,p=1$" // prefix of new hashes
 	saltSize    = 16
 	hashSize    = 32
 	maxPassword = 1024
@@ -52,18 +58,29 @@ const (
 	safeHashQueue = 128
 )
 
-// Passwords hashes and verifies passwords with argon2id (RFC 9106). Each hash takes about 40 ms and 19 MiB,
-// so it limits concurrent hashes and shares that capacity fairly among tenants. It is safe for concurrent
-// use.
-type Passwords struct{ queue *fairshare.Queue }
+// Passwords hashes and verifies passwords with argon2id (RFC 9106). By default a hash takes about 40 ms and
+// 19 MiB, so it limits concurrent hashes and shares that capacity fairly among tenants. It is safe for
+// concurrent use.
+type Passwords struct {
+	queue  *fairshare.Queue
+	params phc    // of new hashes, without salt and hash
+	prefix string // of new hashes
+}
 
 // NewPasswords returns a pool for hashing passwords. slots limits the concurrent hashes per tenant; the limit
-// for all tenants together is twice that. queue limits the number of waiting callers.
-func NewPasswords(slots, queue int) (*Passwords, error) {
+// for all tenants together is twice that. queue limits the number of waiting callers. The zero cost stands
+// for 19 MiB and two passes; only tests should pass another.
+func NewPasswords(slots, queue int, cost PasswordCost) (*Passwords, error) {
 	if slots < 1 || queue < 0 {
 		return nil, fmt.Errorf("%d password slots with a queue of %d: at least one slot and no negative queue", slots, queue)
 	}
-	return &Passwords{fairshare.New(slots, queue).LimitWait(hashQueueTime, safeHashQueue)}, nil
+	cost = cmp.Or(cost, defaultPasswordCost)
+	params := phc{memory: cost.MemoryKiB, time: cost.Passes, lanes: 1}
+	p := &Passwords{queue: fairshare.New(slots, queue).LimitWait(hashQueueTime, safeHashQueue), params: params, prefix: params.prefix()}
+	if CheckPasswordHash(p.NewDummyHash()) != nil {
+		return nil, fmt.Errorf("a password hash with %d KiB and %d passes could not be verified", cost.MemoryKiB, cost.Passes)
+	}
+	return p, nil
 }
 
 // Load returns the number of hashes in progress or queued, and the total number refused.
@@ -75,16 +92,17 @@ func (p *Passwords) Hash(ctx context.Context, tenant, password string) (string, 
 	if password == "" || len(password) > maxPassword {
 		return "", ErrPassword
 	}
-	done, err := p.acquireSlot(ctx, tenant, newHashCost)
+	done, err := p.acquireSlot(ctx, tenant, p.params.work())
 	if err != nil {
 		return "", err
 	}
 	defer done()
-	return newHash(password), nil
+	return p.newHash(password), nil
 }
 
-func newHash(password string) string {
-	h := phc{memory: hashMemory, time: hashTime, lanes: hashLanes, salt: make([]byte, saltSize)}
+func (p *Passwords) newHash(password string) string {
+	h := p.params
+	h.salt = make([]byte, saltSize)
 	rand.Read(h.salt) // never fails: crypto/rand ends the process instead
 	h.hash = h.deriveKey(password, hashSize)
 	return h.String()
@@ -92,8 +110,10 @@ func newHash(password string) string {
 
 // NewDummyHash returns a hash that no known password matches. Verifying a password against it costs as much as
 // against a result of Hash. Making it costs nothing, because its bytes are random.
-func NewDummyHash() string {
-	h := phc{memory: hashMemory, time: hashTime, lanes: hashLanes, salt: make([]byte, saltSize), hash: make([]byte, hashSize)}
+func (p *Passwords) NewDummyHash() string {
+	h := p.params
+	h.salt = make([]byte, saltSize)
+	h.hash = make([]byte, hashSize)
 	rand.Read(h.salt) // never fails: crypto/rand ends the process instead
 	rand.Read(h.hash)
 	return h.String()
@@ -103,48 +123,51 @@ func NewDummyHash() string {
 // new hash to store. Concurrent checks are limited, so Verify may wait until ctx is done. It returns ErrBusy
 // if too many checks are waiting, and ErrPasswordHash if stored is invalid.
 func (p *Passwords) Verify(ctx context.Context, tenant, stored, password string) (right bool, fresh string, err error) {
-	verify, cost, err := verifierOf(stored)
+	hash, err := parsePasswordHash(stored)
 	if err != nil {
 		return false, "", err
 	}
 	if len(password) > maxPassword {
 		return false, "", nil // Hash never accepts such a long password
 	}
-	done, err := p.acquireSlot(ctx, tenant, cost)
+	outdated := p.NeedsRehash(stored)
+	work := hash.work()
+	if outdated {
+		work += p.params.work()
+	}
+	done, err := p.acquireSlot(ctx, tenant, work)
 	if err != nil {
 		return false, "", err
 	}
 	defer done()
-	return verify(password)
+	if outdated {
+		fresh = p.newHash(password) // even for a wrong password, or a quick answer would reveal that the user exists
+	}
+	if right, err = hash.matches(password); !right {
+		return false, "", err
+	}
+	return true, fresh, nil
 }
 
-// verifier reports whether a password matches a stored hash. If it matches and that hash is outdated, fresh
-// is a new hash of the password to store instead.
-type verifier func(password string) (right bool, fresh string, err error)
+// NeedsRehash reports whether a stored hash uses another algorithm or other parameters than new hashes. Such
+// imported hashes are replaced at the user's next login.
+func (p *Passwords) NeedsRehash(stored string) bool {
+	return stored != "" && !strings.HasPrefix(stored, p.prefix)
+}
 
-// newHashCost estimates the work of creating a new password hash, so that tenants can get fair shares of
-// hashing time. The unit is about a microsecond: one argon2id pass over 1 KiB, or one PBKDF2 iteration.
-const newHashCost = hashMemory * hashTime
+// passwordHash is a parsed hash of any supported algorithm.
+type passwordHash interface {
+	matches(password string) (bool, error)
+	// work estimates the cost of matches, so that tenants can get fair shares of hashing time. The unit is
+	// about a microsecond: one argon2id pass over 1 KiB, or one PBKDF2 iteration.
+	work() uint64
+}
 
-// verifierOf parses a stored password hash and returns a function that checks a password against it. cost
-// estimates the work of one check, roughly in microseconds.
-func verifierOf(stored string) (verify verifier, cost uint64, err error) {
-	if !strings.HasPrefix(stored, "$argon2id$") {
-		h, err := parseLegacyHash(stored)
-		if err != nil {
-			return nil, 0, err
-		}
-		return h.verify, newHashCost + uint64(h.rounds), nil
+func parsePasswordHash(stored string) (passwordHash, error) {
+	if strings.HasPrefix(stored, "$argon2id$") {
+		return parsePHC(stored)
 	}
-	h, err := parsePHC(stored)
-	if err != nil {
-		return nil, 0, err
-	}
-	cost = uint64(h.memory) * uint64(h.time)
-	if NeedsRehash(stored) {
-		return h.verifyAndRehash, newHashCost + cost, nil
-	}
-	return h.verify, cost, nil
+	return parseLegacyHash(stored)
 }
 
 // acquireSlot waits until the tenant may compute a password hash; concurrent hashes are limited. cost is the
@@ -171,25 +194,21 @@ func (h *phc) deriveKey(password string, size uint32) []byte {
 	return argon2.IDKey([]byte(password), h.salt, h.time, h.memory, h.lanes, size)
 }
 
-func (h *phc) verify(password string) (right bool, _ string, _ error) {
-	return subtle.ConstantTimeCompare(h.deriveKey(password, uint32(len(h.hash))), h.hash) == 1, "", nil
+func (h *phc) matches(password string) (bool, error) {
+	return subtle.ConstantTimeCompare(h.deriveKey(password, uint32(len(h.hash))), h.hash) == 1, nil
 }
 
-// verifyAndRehash checks the password against an imported argon2id hash. If it is correct, it returns a new
-// hash with the current parameters.
-func (h *phc) verifyAndRehash(password string) (right bool, fresh string, err error) {
-	made := newHash(password)
-	if right, _, err = h.verify(password); !right {
-		return false, "", err
-	}
-	return true, made, nil
+func (h *phc) work() uint64 { return uint64(h.memory) * uint64(h.time) }
+
+// prefix returns the part of the PHC string before the salt.
+func (h *phc) prefix() string {
+	return fmt.Sprintf("$argon2id$v=%d$m=%d,t=%d,p=%d$", argon2.Version, h.memory, h.time, h.lanes)
 }
 
 // String returns the hash as a PHC string.
 func (h *phc) String() string {
 	b := base64.RawStdEncoding
-	return fmt.Sprintf("$argon2id$v=%d$m=%d,t=%d,p=%d$%s$%s", argon2.Version,
-		h.memory, h.time, h.lanes, b.EncodeToString(h.salt), b.EncodeToString(h.hash))
+	return h.prefix() + b.EncodeToString(h.salt) + "$" + b.EncodeToString(h.hash)
 }
 
 // parsePHC parses an argon2id PHC string and checks its parameters against the limits.

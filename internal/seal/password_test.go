@@ -9,11 +9,13 @@ import (
 	"testing"
 
 	"golang.org/x/crypto/argon2"
+
+	"github.com/keyraft/keyraft/internal/require"
 )
 
 func mustPasswordPool(t *testing.T, slots, queue int) *Passwords {
 	t.Helper()
-	p, err := NewPasswords(slots, queue)
+	p, err := NewPasswords(slots, queue, PasswordCost{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,7 +64,7 @@ func TestPasswordsVerifiesForeignHash(t *testing.T) {
 		raw.EncodeToString(argon2.IDKey([]byte("pw"), salt, 3, 64, 2, 24))
 	p := mustPasswordPool(t, 1, 0)
 	ok, fresh, err := p.Verify(t.Context(), "a", stored, "pw")
-	if err != nil || !ok || !NeedsRehash(stored) || NeedsRehash(fresh) {
+	if err != nil || !ok || !p.NeedsRehash(stored) || p.NeedsRehash(fresh) {
 		t.Fatalf("verify: %v, %v; in its place comes %q", ok, err, fresh)
 	}
 	if ok, again, err := p.Verify(t.Context(), "a", fresh, "pw"); err != nil || !ok || again != "" {
@@ -168,7 +170,7 @@ func FuzzParsePHC(f *testing.F) {
 }
 
 func BenchmarkPasswordVerify(b *testing.B) {
-	p, err := NewPasswords(1, 0)
+	p, err := NewPasswords(1, 0, PasswordCost{})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -187,9 +189,29 @@ func BenchmarkPasswordVerify(b *testing.B) {
 // TestTheDummyHashCostsAsMuchAsARealOne compares the parameters and sizes, which decide the cost of a check.
 func TestTheDummyHashCostsAsMuchAsARealOne(t *testing.T) {
 	t.Parallel()
-	dummy, hashed := NewDummyHash(), newHash("a password")
+	p := mustPasswordPool(t, 1, 0)
+	dummy, hashed := p.NewDummyHash(), p.newHash("a password")
 	parameters := func(hash string) string { return strings.Join(strings.Split(hash, "$")[:4], "$") }
-	if _, _, err := verifierOf(dummy); err != nil || len(dummy) != len(hashed) || parameters(dummy) != parameters(hashed) || dummy == NewDummyHash() {
+	if err := CheckPasswordHash(dummy); err != nil || len(dummy) != len(hashed) || parameters(dummy) != parameters(hashed) || dummy == p.NewDummyHash() {
 		t.Errorf("the dummy is %s, a real hash %s: %v", dummy, hashed, err)
+	}
+}
+
+func TestAHashOfAnotherCostIsReplaced(t *testing.T) {
+	t.Parallel()
+	cheap, err := NewPasswords(1, 0, PasswordCost{MemoryKiB: 8, Passes: 1})
+	require.NoError(t, err)
+	stored, err := cheap.Hash(t.Context(), "a", "pw")
+	require.NoError(t, err)
+	if cheap.NeedsRehash(stored) {
+		t.Errorf("the pool wants to replace its own hash %s", stored)
+	}
+	_, fresh, err := mustPasswordPool(t, 1, 0).Verify(t.Context(), "a", stored, "pw")
+	require.NoError(t, err)
+	if want := "$argon2id$v=19$m=19456,t=2,p=1$"; !strings.HasPrefix(fresh, want) {
+		t.Errorf("the default pool replaces it with %q, want the prefix %s", fresh, want)
+	}
+	if _, err := NewPasswords(1, 0, PasswordCost{MemoryKiB: 8}); err == nil {
+		t.Error("a cost of no passes was accepted")
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/keyraft/keyraft/cluster"
+	"github.com/keyraft/keyraft/internal/testkey"
 	"github.com/keyraft/keyraft/server"
 )
 
@@ -144,6 +145,7 @@ func (p *process) configure() server.Config {
 	c.NodeID = n.name
 	c.APIAddr = n.apiAddr()
 	c.NonVoter = !n.voter
+	c.RSAKeys = testkey.GenerateRSA
 	c.Raft.HeartbeatTimeout = n.timeout
 	c.Raft.ElectionTimeout = n.timeout
 	c.Stderr = &logWriter{world: n.world, name: n.name, muted: &p.dead}

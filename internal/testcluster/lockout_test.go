@@ -11,12 +11,13 @@ import (
 	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/seal"
 	"github.com/keyraft/keyraft/internal/testcluster"
+	"github.com/keyraft/keyraft/internal/testkey"
 )
 
 // newUserService returns a user service backed by node n.
 func newUserService(t *testing.T, n *testcluster.Node) *identity.Users {
 	t.Helper()
-	passwords, err := seal.NewPasswords(1, 16)
+	passwords, err := seal.NewPasswords(1, 16, testkey.PasswordCost)
 	require.NoError(t, err)
 	users, err := identity.NewUsers(identity.UsersConfig{
 		Propose: n.Propose, View: n.View, Passwords: passwords, Now: time.Now,

@@ -15,6 +15,8 @@ import (
 	"maps"
 	"math/big"
 	"testing"
+
+	"github.com/keyraft/keyraft/internal/testkey"
 )
 
 // Key is a client's signing key.
@@ -28,7 +30,7 @@ type Key struct {
 // NewRSA generates a key for RS256 or PS256.
 func NewRSA(t testing.TB, alg string) *Key {
 	t.Helper()
-	private, err := rsa.GenerateKey(rand.Reader, 2048)
+	private, err := testkey.GenerateRSA(2048)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,7 +3,6 @@ package testsaml
 
 import (
 	"crypto/rand"
-	"crypto/rsa"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/base64"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/identity/saml"
+	"github.com/keyraft/keyraft/internal/testkey"
 )
 
 // Server is a fake SAML entity with an ID and a signing key.
@@ -23,7 +23,7 @@ type Server struct {
 // New creates a Server with the given entity ID and a certificate that is valid for an hour.
 func New(t testing.TB, id string) *Server {
 	t.Helper()
-	key, err := rsa.GenerateKey(rand.Reader, 2048)
+	key, err := testkey.GenerateRSA(2048)
 	if err != nil {
 		t.Fatal(err)
 	}

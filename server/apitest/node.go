@@ -14,6 +14,7 @@ import (
 
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/internal/testkey"
 	"github.com/keyraft/keyraft/server"
 )
 
@@ -28,7 +29,7 @@ type Node struct {
 }
 
 // Start runs a node with the given flags of "keyraft server" and waits until it is ready.
-// The node stops when the test ends.
+// The node stops when the test ends. It uses the cheap keys and password hashes of package testkey.
 func Start(t *testing.T, flags map[string]string) *Node {
 	t.Helper()
 	return StartWith(t, flags, func(*server.Config) {})
@@ -45,6 +46,8 @@ func StartWith(t *testing.T, flags map[string]string, change func(*server.Config
 	}
 	out, in := io.Pipe()
 	cfg.Stdout = in
+	cfg.RSAKeys = testkey.GenerateRSA
+	cfg.PasswordCost = testkey.PasswordCost
 	change(&cfg)
 	s, err := server.New(t.Context(), cfg)
 	if err != nil {

@@ -3,8 +3,6 @@ package main
 // addShortcuts removes costs that would take more than a third of the simulation's time and test nothing.
 func (o overlay) addShortcuts(root string) error {
 	return o.apply(root, []edit{
-		// Each rotation creates an RSA key. Eight small primes are much easier to find than two large ones.
-		{"tokens/signing_key.go", "rsa.GenerateKey(rand.Reader, rsaBits)", "rsa.GenerateMultiPrimeKey(rand.Reader, 8, rsaBits)"},
 		// A node verifies each peer's certificate chain every second. The signatures need only one check.
 		{"cluster/transport/tls.go", "leaf.Verify(x509.VerifyOptions{", "verifyOnce(leaf, x509.VerifyOptions{"},
 		// Nodes connect again after most faults. P-256 is the cheapest key exchange.

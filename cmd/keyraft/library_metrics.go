@@ -1,4 +1,4 @@
-package server
+package main
 
 import (
 	"fmt"
@@ -10,19 +10,16 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// registerLibraryMetrics exports the metrics of raft, raft-boltdb and memberlist through reg. These libraries
-// share one global sink, so call it once before any of them starts.
-func registerLibraryMetrics(reg prometheus.Registerer) error {
+// collectLibraryMetrics returns the metrics of raft, raft-boltdb and memberlist. These libraries share one
+// global sink, so call it once before any of them starts.
+func collectLibraryMetrics() (prometheus.Collector, error) {
 	sink := &librarySink{series: map[string]*librarySeries{}}
-	if err := reg.Register(sink); err != nil {
-		return fmt.Errorf("register the series of raft: %w", err)
-	}
 	c := metrics.DefaultConfig("")
 	c.EnableHostname, c.EnableRuntimeMetrics = false, false // runtime metrics have their own collector
 	if _, err := metrics.NewGlobal(c, sink); err != nil {
-		return fmt.Errorf("set up the series of raft: %w", err)
+		return nil, fmt.Errorf("set up the series of raft: %w", err)
 	}
-	return nil
+	return sink, nil
 }
 
 // librarySink exports go-metrics series to Prometheus. It stores sums and counts but no quantiles, because
