@@ -1,20 +1,24 @@
 # The build needs only Go and make.
 GO       ?= go
-GOFLAGS  += -buildvcs=false -trimpath
-export GOFLAGS GOTOOLCHAIN = local
+# Programs and tests are compiled in the same way, so Go compiles each package only once.
+override GOFLAGS += -buildvcs=false -trimpath
+export GOFLAGS
+export CGO_ENABLED = 0
 VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS  := -s -w -X main.buildVersion=$(VERSION)
+# Tests start the program that "make build" has linked. go vet is part of "make lint".
+GOTEST   = KEYRAFT_BIN="$(CURDIR)/bin/keyraft" $(GO) test -vet=off
 
 .DEFAULT_GOAL := help
-.PHONY: help build run cluster bench targets targets-page scale scale-page test race fuzz lint loadtest interop neighbours proxy-latency conformance portal proto translations release-check clean
+.PHONY: help build run cluster bench targets targets-page scale scale-page test cluster-test race fuzz lint loadtest neighbours proxy-latency conformance portal proto translations release-check clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 15
 
 build: ## build bin/keyraft, and bin/keyraft-signer for external signers
 	@mkdir -p bin
-	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/keyraft ./cmd/keyraft
-	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w' -o bin/keyraft-signer ./cmd/keyraft-signer
+	$(GO) build -ldflags '$(LDFLAGS)' -o bin/keyraft ./cmd/keyraft
+	$(GO) build -ldflags '-s -w' -o bin/keyraft-signer ./cmd/keyraft-signer
 
 run: build ## start one node in ./keyraft-data; Ctrl-C stops it and keeps the data
 	@./bin/keyraft server --dev
@@ -25,21 +29,15 @@ cluster: build ## run a timed demo with three local nodes and a gateway
 # Extra flags, such as CHAOS="-for 3h -seed 7 -record docs/reliability/chaos.jsonl". bin/chaos -help lists them.
 CHAOS ?=
 
-.PHONY: chaos chaos-replay bin/chaos
+.PHONY: chaos bin/chaos
 bin/chaos:
-	CGO_ENABLED=0 $(GO) build -tags faults -ldflags '$(LDFLAGS)' -o bin/keyraft-faults ./cmd/keyraft
-	CGO_ENABLED=0 $(GO) build -ldflags '-X main.commit=$(VERSION)' -o bin/chaos ./internal/e2e/chaos
+	$(GO) build -tags faults -ldflags '$(LDFLAGS)' -o bin/keyraft-faults ./cmd/keyraft
+	$(GO) build -ldflags '-X main.commit=$(VERSION)' -o bin/chaos ./internal/e2e/chaos
 
 chaos: bin/chaos ## run real clusters under random faults for 5 minutes and check the invariants (Linux)
 	bin/chaos $(CHAOS)
 
-chaos-replay: bin/chaos ## replay the schedules of faults that once broke an invariant (Linux)
-	KEYRAFT_CHAOS=$(CURDIR)/bin $(GO) test -count=1 -timeout 60m -v -run '^TestReplay' ./internal/e2e/chaos
-
-.PHONY: upgrade-test upgrade-data
-upgrade-test: build ## upgrade a cluster of the last release under load; builds that release from the Git history
-	KEYRAFT_UPGRADE=$(CURDIR)/bin/keyraft $(GO) test -count=1 -timeout 30m -v -run '^TestU1RollingUpgrade$$' ./internal/e2e/upgrade
-
+.PHONY: upgrade-data
 upgrade-data: ## record a data folder and a backup of the release TAG as test data (Linux)
 	@test -n "$(TAG)" || { echo "name the release, such as: make upgrade-data TAG=v1.0.0"; exit 2; }
 	KEYRAFT_RECORD=$(TAG) $(GO) test -count=1 -timeout 30m -run '^TestRecordRelease$$' ./internal/e2e/upgrade
@@ -50,8 +48,8 @@ RUNBENCH = KEYRAFT_COMMIT=$$(git rev-parse --short HEAD 2>/dev/null) $(GO) run .
 
 .PHONY: bin/bench
 bin/bench: build
-	CGO_ENABLED=0 $(GO) build -trimpath -o bin/ceiling ./internal/bench/ceiling
-	CGO_ENABLED=0 $(GO) test -c -trimpath -o bin/ ./tokens ./cluster/logstore ./gateway ./fsm ./server
+	$(GO) build -o bin/ceiling ./internal/bench/ceiling
+	$(GO) test -c -o bin/ ./tokens ./cluster/logstore ./gateway ./fsm ./server
 
 # The page is generated from the JSON files. After a short or filtered run, it is written to build/.
 bench: bin/bench ## run the benchmarks and write build/bench.json and docs/performance.md; BASE=binary compares two builds instead
@@ -76,12 +74,21 @@ scale: bin/bench ## measure rate, latency and memory with growing numbers of cli
 scale-page: ## put only the curves of build/scale.json into docs/performance.md, such as after BENCH="-only 'connections|gateways'"
 	$(RUNBENCH) -doc docs/performance.md -curves build/scale.json
 
-test: ## run all tests that need only Go; the others are skipped
-	$(GO) vet ./...
-	$(GO) test -timeout 30m ./...
+# The tests of these packages start whole clusters, so they run with no other package beside them.
+CLUSTER_PACKAGES = ./internal/testcluster ./internal/e2e ./internal/e2e/upgrade ./internal/sim
+# Tests spend much of their time waiting, so more of them run at once than a small machine has cores.
+PARALLEL ?= 8
 
-race: ## run the tests with the race detector
-	$(GO) test -race ./...
+test: PACKAGES = $(filter-out $(shell $(GO) list $(CLUSTER_PACKAGES)),$(shell $(GO) list ./...))
+test: build ## run the quick tests, which need only Go; PACKAGES=./fsm chooses some, GOFLAGS=-count=1 ignores cached results
+	@$(GOTEST) -timeout 30m -parallel $(PARALLEL) $(PACKAGES)
+
+cluster-test: build ## run the tests of whole clusters, in one process and as real processes
+	$(GOTEST) -timeout 30m -parallel $(PARALLEL) -p 1 $(CLUSTER_PACKAGES)
+
+race: PACKAGES = ./...
+race: build ## run the tests with the race detector (needs a C compiler); PACKAGES=./fsm chooses some
+	CGO_ENABLED=1 $(GOTEST) -timeout 60m -race $(PACKAGES)
 
 # Seconds for each fuzz function.
 FUZZ ?= 10
@@ -98,14 +105,14 @@ simulate: ## run seeded histories of faults on simulated clusters and check the 
 mutants: ## put known defects back, one at a time, and check that the simulation finds each
 	$(GO) run ./internal/sim/simulate -mutants all $(SIM)
 
-lint: ## run golangci-lint from the tools module
-	cd tools && GOFLAGS= $(GO) build -o ../bin/golangci-lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint
-	GOFLAGS=-trimpath bin/golangci-lint run ./...
+lint: ## run golangci-lint, which includes go vet
+	cd tools && $(GO) build -o ../bin/golangci-lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+	bin/golangci-lint run ./...
 
 # These targets always run, because go build detects whether they are up to date.
 .PHONY: bin/k6 bin/loadtest
 bin/k6:
-	cd tools && GOFLAGS= $(GO) build -o ../bin/k6 go.k6.io/k6
+	cd tools && $(GO) build -o ../bin/k6 go.k6.io/k6
 
 bin/loadtest:
 	$(GO) build -o bin/loadtest ./internal/bench/k6run
@@ -113,22 +120,14 @@ bin/loadtest:
 loadtest: build bin/k6 bin/loadtest ## run the k6 scripts briefly against three nodes; writes build/loadtest.html
 	@bin/loadtest
 
-NPM_CI = npm ci --engine-strict --ignore-scripts --no-audit --no-fund
-# test/mcp brings its own Node, so the machine's Node may be older than its packages require.
-interop: ## test a browser, client libraries and the MCP SDKs against a server (needs npm and chromium)
-	@if command -v npm >/dev/null; then for suite in browser clients; do (cd test/$$suite && $(NPM_CI)) || exit 1; done; \
-	cd test/mcp && $(NPM_CI) --no-engine-strict; \
-	else echo "no npm: the suites in JavaScript skip"; fi
-	KEYRAFT_INTEROP=1 $(GO) test -count=1 -timeout 60m ./test
-
-# The guide pages to test: all, light (the pages that CI tests), or names such as ONLY=nginx,caddy.
-ONLY ?= all
-neighbours: ## run the guides in docs/neighbours against the real programs; updates docs/neighbours.md
-	cd test/neighbours && KEYRAFT_NEIGHBOURS=$(ONLY) $(GO) test -count=1 -timeout 2h -run '^TestGuide' -update
+# The guide pages to test, such as ONLY=nginx,caddy. The default is all of them.
+ONLY ?=
+neighbours: build ## run the guides in docs/neighbours against the real programs; updates docs/neighbours.md
+	cd test/neighbours && KEYRAFT_SUITE=all KEYRAFT_NEIGHBOURS=$(ONLY) $(GOTEST) -count=1 -timeout 2h -run '^TestGuide' -update
 
 ROUNDS ?= 15
-proxy-latency: ## compare nginx, Traefik, Caddy and Envoy asking the gateway with the same proxies asking an empty responder
-	cd test/neighbours && KEYRAFT_NEIGHBOURS=$(ONLY) KEYRAFT_LATENCY_ROUNDS=$(ROUNDS) $(GO) test -count=1 -timeout 30m -run '^TestMeasureProxyLatency$$'
+proxy-latency: build ## compare nginx, Traefik, Caddy and Envoy asking the gateway with the same proxies asking an empty responder
+	cd test/neighbours && KEYRAFT_NEIGHBOURS=$(ONLY) KEYRAFT_LATENCY_ROUNDS=$(ROUNDS) $(GOTEST) -count=1 -timeout 30m -run '^TestMeasureProxyLatency$$'
 
 # Extra flags, such as CONFORMANCE="-plans fapi2 -java /opt/jdk21/bin/java".
 CONFORMANCE ?=
@@ -136,13 +135,13 @@ conformance: build ## run the OpenID Foundation's certification plans; SUITE=fol
 	$(GO) run ./test/conformance -suite "$(SUITE)" -doc docs/conformance.md -commit $(VERSION) $(CONFORMANCE)
 
 portal: ## rebuild the web portal from its sources (needs npm)
-	cd web/portal && $(NPM_CI) && npm run build
+	cd web/portal && npm ci --engine-strict --ignore-scripts --no-audit --no-fund && npm run build
 
 proto: ## regenerate the protobuf code (needs protoc, Debian: protobuf-compiler libprotobuf-dev)
 	@mkdir -p bin
 	$(GO) build -o bin/protoc-gen-go google.golang.org/protobuf/cmd/protoc-gen-go
 	$(GO) build -o bin/protoc-gen-kinds ./cmd/protoc-gen-kinds
-	GOBIN=$(CURDIR)/bin GOFLAGS= $(GO) install google.golang.org/grpc/cmd/protoc-gen-go-grpc@v1.6.2
+	GOBIN=$(CURDIR)/bin $(GO) install google.golang.org/grpc/cmd/protoc-gen-go-grpc@v1.6.2
 	PATH=$(CURDIR)/bin:$$PATH protoc -I . --kinds_out=. --go_out=. --go_opt=module=github.com/keyraft/keyraft \
 		--go-grpc_out=. --go-grpc_opt=module=github.com/keyraft/keyraft \
 		fsm/state/*.proto fsm/command/*.proto cluster/peer/peer.proto keymanagers/plugin/plugin.proto
@@ -159,11 +158,11 @@ RELEASE_KEY ?=
 # Builds only some platforms, such as PLATFORMS=linux/amd64.
 PLATFORMS ?=
 RELEASE_TOOLS ?= $(CURDIR)/build/release-tools
-WITH_TOOLS = PATH="$(RELEASE_TOOLS)/bin:$$PATH" CGO_ENABLED=0
+WITH_TOOLS = PATH="$(RELEASE_TOOLS)/bin:$$PATH"
 
 .PHONY: release release-tools release-test install-test
-release: release-check ## build binaries, packages, image, chart, SBOMs and signed checksums from the tag at HEAD into dist/
-	cd packaging && CGO_ENABLED=0 $(GO) build -o ../bin/release .
+release: release-check ## build and sign the release of the tag at HEAD into dist/; ".ci/run full" must have passed on that commit
+	cd packaging && $(GO) build -o ../bin/release .
 	$(WITH_TOOLS) bin/release -key "$(RELEASE_KEY)" -platforms "$(PLATFORMS)"
 
 release-tools: ## install the programs of packaging/tools.yaml into build/release-tools (needs micromamba)
@@ -174,7 +173,7 @@ release-test: ## build a release for this machine, and run its packages, image a
 	cd packaging && $(WITH_TOOLS) $(GO) test -count=1 -timeout 40m -v -skip '^TestGoInstall$$' .
 
 install-test: ## try "go install …/cmd/keyraft@latest" from a local module proxy
-	cd packaging && CGO_ENABLED=0 $(GO) test -count=1 -timeout 40m -run '^TestGoInstall$$' .
+	cd packaging && $(GO) test -count=1 -timeout 40m -run '^TestGoInstall$$' .
 
 clean: ## remove the build output
 	rm -rf bin build dist

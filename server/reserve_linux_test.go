@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/internal/testsuite"
 	"github.com/keyraft/keyraft/server/apitest"
 )
 
@@ -20,10 +21,7 @@ func mountSmallDisk(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=48m"); err != nil {
-		if os.Getenv("KEYRAFT_REQUIRE") == "all" {
-			t.Fatalf("this test must mount a tmpfs, which needs root: %v", err)
-		}
-		t.Skipf("this test must mount a tmpfs, which needs root: %v", err)
+		testsuite.Missing(t, "this test must mount a tmpfs, which needs root: %v", err)
 	}
 	t.Cleanup(func() { require.NoError(t, unix.Unmount(dir, unix.MNT_DETACH)) })
 	return dir
@@ -66,6 +64,7 @@ func awaitDiskLine(t *testing.T, c *apitest.Client, text string) {
 // TestD1ARealDiskFills lets another program fill a real file system, and empty it again. The reserve shrinks
 // to 4 MiB of ballast and to watermarks at 8 and 2 MiB (D1, R19, E10).
 func TestD1ARealDiskFills(t *testing.T) {
+	testsuite.Join(t, "operator")
 	t.Parallel()
 	disk := mountSmallDisk(t)
 	ballast := filepath.Join(disk, "data", "ballast")

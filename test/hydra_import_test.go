@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/internal/e2e/proc"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 const (
@@ -68,17 +69,14 @@ type hydraMove struct {
 // TestMoveFromHydra creates clients in a real Ory Hydra and runs the commands of docs/from-hydra.md. It last
 // passed with Hydra v2.3.0, built from its Git tag, and PostgreSQL 15.
 func TestMoveFromHydra(t *testing.T) {
-	mode := os.Getenv("KEYRAFT_HYDRA")
-	if mode != "import" && mode != "write" {
-		t.Skip("KEYRAFT_HYDRA=import asks for this; it needs hydra and PostgreSQL")
-	}
+	testsuite.Join(t, "hydra")
 	s := newScenario(t)
 	h := startHydra(t, s.api)
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	must(t, err)
 	generated := h.createClients(key)
 	h.export()
-	if mode == "write" {
+	if os.Getenv("KEYRAFT_HYDRA") == "write" {
 		h.record()
 	}
 
@@ -113,8 +111,7 @@ func TestMoveFromHydra(t *testing.T) {
 
 // startHydra starts PostgreSQL and Hydra. keyraft is the server that the guide's commands talk to.
 func startHydra(t *testing.T, keyraft proc.API) *hydraMove {
-	bin, err := program()
-	must(t, err)
+	bin := testsuite.Keyraft(t)
 	port := findFreePort(t)
 	h := &hydraMove{t: t, dir: t.TempDir(), env: []string{
 		"PATH=" + filepath.Dir(bin) + string(os.PathListSeparator) + os.Getenv("PATH"), "KEYRAFT_ADDR=" + keyraft.Base, "KEYRAFT_TOKEN=" + keyraft.Token,

@@ -12,15 +12,13 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/internal/e2e/proc"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // TestImportKeycloak lets a real Keycloak make and export a realm with 300 clients and 1,000 users, and imports
 // it. It follows docs/from-keycloak.md.
 func TestImportKeycloak(t *testing.T) {
-	if os.Getenv("KEYRAFT_KEYCLOAK") != "import" {
-		t.Skip("KEYRAFT_KEYCLOAK=import asks for this; it starts Keycloak twice")
-	}
-	go program() // builds while Keycloak starts
+	testsuite.Join(t, "keycloak-import")
 	old := startShop(t, 300, 1000)
 	old.setPasswords("", "user-20", "user-300", "user-600", "user-999")
 	ids, secrets := map[string]string{}, map[string]string{}
@@ -76,8 +74,7 @@ func clientForm(id, secret string) url.Values {
 // runCLI runs a keyraft command as the administrator, requires an exit code and returns standard output.
 func (s *scenario) runCLI(code int, args ...string) []byte {
 	s.t.Helper()
-	bin, err := program()
-	must(s.t, err)
+	bin := testsuite.Keyraft(s.t)
 	cmd := exec.CommandContext(s.t.Context(), bin, args...)
 	cmd.Env = append(os.Environ(), "KEYRAFT_ADDR="+s.api.Base, "KEYRAFT_TOKEN="+s.api.Token)
 	cmd.Stderr = os.Stderr

@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/internal/bench/peers"
 	"github.com/keyraft/keyraft/internal/e2e/proc"
 	"github.com/keyraft/keyraft/internal/testfactor"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // shop is a real Keycloak with the realm in testdata/shop-realm.json.
@@ -160,6 +161,7 @@ func (s *shop) export(args ...string) {
 
 // TestWriteKeycloakExport renews the test data in cmd/keyraft/testdata/keycloak.
 func TestWriteKeycloakExport(t *testing.T) {
+	testsuite.Join(t, "keycloak-import")
 	if os.Getenv("KEYRAFT_KEYCLOAK") != "write" {
 		t.Skip("KEYRAFT_KEYCLOAK=write asks for this")
 	}

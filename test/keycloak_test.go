@@ -12,6 +12,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/bench/peers"
 	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/testsuite"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/keycloak"
 	"github.com/keyraft/keyraft/keymanagers/connectors/oidc"
@@ -20,6 +21,7 @@ import (
 
 // TestKeycloak starts one real Keycloak for all subtests.
 func TestKeycloak(t *testing.T) {
+	testsuite.Join(t, "keycloak")
 	requirePrograms(t, "java", "mvn")
 	t.Parallel() // with OpenAM, because both mostly wait
 	r := startPeer(t, peers.NewKeycloak())

@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"github.com/keyraft/keyraft/internal/testpeer"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // TestBrowserMail follows an invitation and a forgotten password in Chromium, through a real mail server.
 func TestBrowserMail(t *testing.T) {
+	testsuite.Join(t, "mail")
 	requirePrograms(t, "node", chromium())
 	requireNodeModules(t, "browser")
 	t.Parallel()

@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // minNodeForMCP is the oldest major version of Node that runs the MCP conformance suite.
@@ -12,15 +14,13 @@ const minNodeForMCP = 22
 
 // TestMCP runs the official MCP conformance suite, both official SDK clients, and docs/mcp-guide.md.
 func TestMCP(t *testing.T) {
+	testsuite.Join(t, "mcp")
 	requirePrograms(t, "node", "bash", "curl")
 	requireNodeModules(t, "mcp")
 	useNewerNode(t)
 	lender := start(t, "--dev-tls", "--api-addr", "localhost:0") // the suite serves client documents with its certificate
 	t.Setenv("SSL_CERT_FILE", lender.cert())                     // the servers below fetch these documents
-	bin, err := program()
-	if err != nil {
-		t.Fatal(err)
-	}
+	bin := testsuite.Keyraft(t)
 	runEachFile(t, "http", "mcp", listTestFiles(t, "mcp"), func(t *testing.T) []string {
 		return append(lender.withTLSEnv(start(t).env()), "KEYRAFT_PROGRAM="+bin)
 	})
@@ -38,6 +38,6 @@ func useNewerNode(t *testing.T) {
 	version := run(t, "mcp", nil, "node", "--version")
 	var major int
 	if _, err := fmt.Sscanf(version, "v%d", &major); err != nil || major < minNodeForMCP {
-		skipOrFail(t, fmt.Sprintf("install Node %d or later; this is %s", minNodeForMCP, version))
+		testsuite.Missing(t, "install Node %d or later; this is %s", minNodeForMCP, version)
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/bench/peers"
 	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/testsuite"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/openam"
 	"github.com/keyraft/keyraft/keymanagers/contract"
@@ -21,6 +22,7 @@ import (
 
 // TestOpenAM sets up a real OpenAM, as its own configuration tool does.
 func TestOpenAM(t *testing.T) {
+	testsuite.Join(t, "keycloak")
 	requirePrograms(t, "java", "mvn")
 	t.Parallel()
 	r := startPeer(t, peers.NewOpenAM())

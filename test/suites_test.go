@@ -6,7 +6,6 @@ package test
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"io/fs"
 	"maps"
 	"net/http"
@@ -21,11 +20,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/keyraft/keyraft/internal/e2e/proc"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 const (
@@ -36,6 +35,7 @@ const (
 // TestBrowser tests the pages with Chromium, over HTTP at an IP address and over TLS at a host name. Tests
 // that depend on neither run once.
 func TestBrowser(t *testing.T) {
+	testsuite.Join(t, "browser")
 	requirePrograms(t, "node", chromium())
 	requireNodeModules(t, "browser")
 	lender := start(t, "--dev-tls", "--api-addr", "localhost:0") // the suite borrows its certificate
@@ -50,6 +50,7 @@ func TestBrowser(t *testing.T) {
 // TestBrowserBehindProxy tests an issuer with a path in Chromium, behind a proxy that removes the path and
 // behind a proxy that keeps the path (MISS-X1).
 func TestBrowserBehindProxy(t *testing.T) {
+	testsuite.Join(t, "browser")
 	requirePrograms(t, "node", chromium())
 	requireNodeModules(t, "browser")
 	secure := start(t, "--dev-tls", "--api-addr", "localhost:0") // the suite borrows its certificate
@@ -73,6 +74,7 @@ func TestBrowserBehindProxy(t *testing.T) {
 // TestBrowserChoosesSigner tests the portal of a server that has an external signer. The signer is down,
 // which does not matter for OpenSSL.
 func TestBrowserChoosesSigner(t *testing.T) {
+	testsuite.Join(t, "browser")
 	requirePrograms(t, "node", chromium())
 	requireNodeModules(t, "browser")
 	s := start(t, "--keys-signers", "fast=openssl")
@@ -86,6 +88,7 @@ func TestBrowserChoosesSigner(t *testing.T) {
 
 // TestNodeClients tests openid-client and oauth4webapi. Over TLS they also use client certificates.
 func TestNodeClients(t *testing.T) {
+	testsuite.Join(t, "clients")
 	requirePrograms(t, "node")
 	requireNodeModules(t, "clients")
 	files := listTestFiles(t, "clients")
@@ -99,10 +102,10 @@ func TestNodeClients(t *testing.T) {
 
 // TestGoClients tests x/oauth2 with go-oidc, and zitadel/oidc.
 func TestGoClients(t *testing.T) {
-	requireInterop(t)
+	testsuite.Join(t, "clients")
 	s, env := startMutualTLS(t)
-	env = append(env, "GOFLAGS=-buildvcs=false", "GOWORK=off") // the suite is a separate module with its own flags
-	trust := "env SSL_CERT_FILE=" + s.cert()                   // for the tests, not for go's own downloads
+	env = append(env, "GOWORK=off")          // the suite is a separate module
+	trust := "env SSL_CERT_FILE=" + s.cert() // for the tests, not for go's own downloads
 	out := run(t, filepath.Join("clients", "gorp"), env, "go", "test", "-count=1", "-v", "-parallel=16", "-exec", trust, "./...")
 	if !regexp.MustCompile(`(?m)^--- PASS`).MatchString(out) {
 		t.Errorf("no test has run:\n%s", out)
@@ -118,32 +121,12 @@ func startMutualTLS(t *testing.T) (s server, env []string) {
 	return s, append(s.withTLSEnv(s.env()), "KEYRAFT_TEST_CLIENTS="+certs)
 }
 
-// requireInterop skips the test unless KEYRAFT_INTEROP is set, regardless of KEYRAFT_REQUIRE. These tests
-// download modules and take minutes. .ci/run runs them with make interop.
-func requireInterop(t *testing.T) {
-	t.Helper()
-	if os.Getenv("KEYRAFT_INTEROP") == "" {
-		t.Skip("make interop installs what this needs and runs it")
-	}
-}
-
 // requirePrograms skips the test if a program is missing.
 func requirePrograms(t *testing.T, names ...string) {
 	t.Helper()
-	requireInterop(t)
 	for _, name := range names {
-		if _, err := exec.LookPath(name); err != nil {
-			skipOrFail(t, fmt.Sprintf("no %s in PATH; install Debian's package of that name", name))
-		}
+		testsuite.Program(t, name, name)
 	}
-}
-
-func skipOrFail(t *testing.T, why string) {
-	t.Helper()
-	if os.Getenv("KEYRAFT_REQUIRE") == "all" {
-		t.Fatal(why)
-	}
-	t.Skip(why)
 }
 
 // requireNodeModules skips the test unless the installed npm packages match the suite's lock file.
@@ -156,7 +139,7 @@ func requireNodeModules(t *testing.T, suite string) {
 	delete(wanted, "") // the suite itself
 	there, err := lockedVersions(filepath.Join(suite, "node_modules", ".package-lock.json"))
 	if !maps.Equal(wanted, there) {
-		skipOrFail(t, fmt.Sprintf("run npm ci in test/%s, or make interop: %v is installed of %v (%v)", suite, there, wanted, err))
+		testsuite.Missing(t, "run npm ci in test/%s: %v is installed of %v (%v)", suite, there, wanted, err)
 	}
 }
 
@@ -223,32 +206,9 @@ func (s server) withTLSEnv(env []string) []string {
 // cert returns the path of the server's certificate.
 func (s server) cert() string { return filepath.Join(s.dir, "dev-tls.pem") }
 
-// program is the binary under test, built once; main removes it.
-var program = sync.OnceValues(func() (string, error) {
-	dir, err := os.MkdirTemp("", "keyraft-test-bin-")
-	if err != nil {
-		return "", err
-	}
-	bin := filepath.Join(dir, "keyraft")
-	return bin, proc.BuildBinary(bin)
-})
-
-func TestMain(m *testing.M) {
-	code := m.Run()
-	if os.Getenv("KEYRAFT_INTEROP") != "" {
-		if bin, err := program(); err == nil {
-			_ = os.RemoveAll(filepath.Dir(bin)) // in the system's temporary folder anyway
-		}
-	}
-	os.Exit(code)
-}
-
 func start(t *testing.T, flags ...string) server {
 	t.Helper()
-	bin, err := program()
-	if err != nil {
-		t.Fatal(err)
-	}
+	bin := testsuite.Keyraft(t)
 	dir := t.TempDir()
 	data := filepath.Join(dir, "data")
 	p, err := proc.Start(proc.Spec{

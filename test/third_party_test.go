@@ -14,6 +14,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/e2e/proc"
 	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/testsuite"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/oidc"
 	"github.com/keyraft/keyraft/keymanagers/contract"
@@ -33,10 +34,7 @@ func newScenario(t *testing.T) *scenario {
 	if err := os.WriteFile(credential, []byte(s.GatewayCredential+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	bin, err := program()
-	if err != nil {
-		t.Fatal(err)
-	}
+	bin := testsuite.Keyraft(t)
 	p, err := proc.Start(proc.Spec{
 		Bin: bin, Args: []string{"gateway", "--nodes", s.URL, "--credential-file", credential, "--name", "edge", "--listen", "127.0.0.1:0"}, Log: filepath.Join(t.TempDir(), "gateway.log"),
 	})

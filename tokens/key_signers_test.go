@@ -17,6 +17,7 @@ import (
 	"github.com/keyraft/keyraft/internal/signers"
 	"github.com/keyraft/keyraft/internal/testnode"
 	"github.com/keyraft/keyraft/internal/testsigner"
+	"github.com/keyraft/keyraft/internal/testsuite"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -32,9 +33,10 @@ func startSigner(t *testing.T, program, entry string) *signers.Helper {
 
 // TestScheduleWaitsForDevice checks that a device that is down holds up only the rotation of its own keys.
 func TestScheduleWaitsForDevice(t *testing.T) {
+	testsuite.Join(t, "signers")
 	t.Parallel()
 	const day = 24 * time.Hour
-	d := testsigner.New(t, func() (string, error) { return testsigner.Build(t.TempDir()) })
+	d := testsigner.New(t)
 	h := startSigner(t, d.Program, "hsm="+d.URI)
 	set := signers.Set{"hsm": h}
 	k := newTokenEnv(t, tokens.KeyJobConfig{Rotation: 30 * day, Lead: 2 * day, Signers: set})
@@ -76,8 +78,9 @@ func TestScheduleWaitsForDevice(t *testing.T) {
 // TestSlowDeviceDelaysNoOtherRotation stops the helper while two tenants generate keys. Two generations fill a
 // queue.
 func TestSlowDeviceDelaysNoOtherRotation(t *testing.T) {
+	testsuite.Join(t, "signers")
 	t.Parallel()
-	d := testsigner.New(t, func() (string, error) { return testsigner.Build(t.TempDir()) })
+	d := testsigner.New(t)
 	h := startSigner(t, d.Program, "hsm="+d.URI+"&tenant=*")
 	k := newTokenEnv(t, tokens.KeyJobConfig{Signers: signers.Set{"hsm": h}})
 	d.SignalLatest("STOP")

@@ -4,17 +4,17 @@ import (
 	"cmp"
 	"context"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/keyraft/keyraft/httpapi/oauthapi"
 	"github.com/keyraft/keyraft/internal/testnode"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // TestTOK11Timing checks that rejections take equally long for an unknown client and for secrets that differ
-// early or late. It needs several seconds on an idle machine, so it runs only with KEYRAFT_TEST_TIMING=1.
+// early or late. It needs several seconds on an idle machine, so it has a suite of its own.
 // TestCostIsTheSame in package clients always checks that the work is equal.
 //
 // The classes are sampled in random order, so drift affects all equally. They are compared by the probability
@@ -22,11 +22,7 @@ import (
 // error is 0.004 with 10,000 samples each, and the limit is six standard errors. The fourth class repeats the
 // third as a control.
 func TestTOK11Timing(t *testing.T) {
-	if os.Getenv("KEYRAFT_TEST_TIMING") != "1" {
-		// A measurement, not a peer that is missing, so KEYRAFT_REQUIRE has no say: on a
-		// busy machine it would tell of the machine. The equal work is tested always.
-		t.Skip("set KEYRAFT_TEST_TIMING=1 on a quiet machine to measure")
-	}
+	testsuite.Join(t, "timing")
 	const samples, limit = 10_000, 0.025
 	n := start(t)
 	secret := n.createClient(t, orders)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/keyraft/keyraft/identity/directory"
 	"github.com/keyraft/keyraft/internal/testpeer"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -48,6 +49,7 @@ func openDirectory(t *testing.T, s *testpeer.Directory, change func(*directory.C
 
 // TestLDP01LDP02LDP03OpenLDAP runs against a real slapd with ten thousand users.
 func TestLDP01LDP02LDP03OpenLDAP(t *testing.T) {
+	testsuite.Join(t, "directories")
 	t.Parallel()
 	s := testpeer.StartLDAP(t, 10_000)
 	d := openDirectory(t, s, nil)
@@ -120,6 +122,7 @@ func TestLDP01LDP02LDP03OpenLDAP(t *testing.T) {
 
 // TestServersThatFail checks failover to another server, and that a recovered server is used again.
 func TestServersThatFail(t *testing.T) {
+	testsuite.Join(t, "directories")
 	t.Parallel()
 	one, two := testpeer.StartLDAP(t, 0), testpeer.StartLDAP(t, 0)
 	var clock sync.Mutex
@@ -154,6 +157,7 @@ func TestServersThatFail(t *testing.T) {
 // TestLDP04Certificates checks that no password is sent to a server whose certificate does not verify
 // (LDP-04).
 func TestLDP04Certificates(t *testing.T) {
+	testsuite.Join(t, "directories")
 	t.Parallel()
 	s := testpeer.StartLDAP(t, 0)
 	for name, change := range map[string]func(*directory.Config){

@@ -12,6 +12,7 @@ import (
 	"github.com/keyraft/keyraft/identity/directory"
 	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testpeer"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 const (
@@ -83,6 +84,7 @@ func ldapTime(offset time.Duration) string {
 
 // TestMISSE2MISSE8OpenLDAP checks password policies, account dates and kinds of groups in a real slapd.
 func TestMISSE2MISSE8OpenLDAP(t *testing.T) {
+	testsuite.Join(t, "directories")
 	t.Parallel()
 	s := testpeer.StartLDAP(t, 0)
 	d := openAs(t, s, directory.OpenLDAP)
@@ -140,6 +142,7 @@ func TestMISSE2MISSE8OpenLDAP(t *testing.T) {
 
 // TestMISSE2MISSE8DS389 checks users, groups and password policies in a real 389 Directory Server.
 func TestMISSE2MISSE8DS389(t *testing.T) {
+	testsuite.Join(t, "directories")
 	t.Parallel()
 	s := testpeer.StartDS389(t)
 	d := openAs(t, s, directory.DS389)
@@ -183,8 +186,9 @@ func TestMISSE2MISSE8DS389(t *testing.T) {
 // TestFreeIPAPreset checks entries of FreeIPA's form in a real 389 Directory Server, on which FreeIPA is
 // built. Debian has no FreeIPA server, so its plug-ins are not part of this test.
 func TestFreeIPAPreset(t *testing.T) {
+	testsuite.Join(t, "directories")
 	t.Parallel()
-	testpeer.RequireProgram(t, "ns-slapd", "389-ds-base")
+	testsuite.Program(t, "ns-slapd", "389-ds-base")
 	kerberos, err := os.ReadFile("/usr/share/dirsrv/data/60kerberos.ldif")
 	require.NoError(t, err)
 	s := testpeer.StartDS389(t, string(kerberos), `dn: cn=schema

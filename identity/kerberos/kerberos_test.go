@@ -10,6 +10,7 @@ import (
 
 	"github.com/keyraft/keyraft/identity/kerberos"
 	"github.com/keyraft/keyraft/internal/testpeer"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 func mustReadKeytab(t *testing.T, keytab []byte) []kerberos.Key {
@@ -32,6 +33,7 @@ func mustDecodeToken(t *testing.T, token string) []byte {
 
 // TestKRB02KRB05KRB06KRB07TicketsOfMIT validates tickets from a real MIT KDC, as curl sends them.
 func TestKRB02KRB05KRB06KRB07TicketsOfMIT(t *testing.T) {
+	testsuite.Join(t, "directories")
 	t.Parallel()
 	k := testpeer.StartKDC(t, "")
 	keytab := k.ExportKeytab(t, "HTTP/localhost")
@@ -121,6 +123,7 @@ func FuzzKeytab(f *testing.F) {
 // TestKRB04TicketsOfActiveDirectory validates tickets from a Samba domain controller and reads the groups
 // from their PAC.
 func TestKRB04TicketsOfActiveDirectory(t *testing.T) {
+	testsuite.Join(t, "directories")
 	t.Parallel()
 	d := testpeer.StartSamba(t)
 	s := &kerberos.Service{Realm: d.Realm, Names: []string{"HTTP/localhost"}, Keys: mustReadKeytab(t, d.ExportKeytab(t, "HTTP/localhost"))}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/keyraft/keyraft/identity/ntlm"
 	"github.com/keyraft/keyraft/internal/testpeer"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 func mustDecodeBase64(t testing.TB, text string) []byte {
@@ -36,6 +37,7 @@ func runSambaHandshake(t testing.TB, options ...string) (*ntlm.Challenge, []byte
 
 // TestAnswersOfSamba checks that a real client's response echoes all state in the challenge.
 func TestAnswersOfSamba(t *testing.T) {
+	testsuite.Join(t, "directories")
 	t.Parallel()
 	c, answer := runSambaHandshake(t)
 	a, err := ntlm.ReadResponse(answer)
@@ -51,6 +53,7 @@ func TestAnswersOfSamba(t *testing.T) {
 // TestNTL05HelpersThatFail checks that a faulty helper gives a timely error and never authenticates a user
 // (NTL-05).
 func TestNTL05HelpersThatFail(t *testing.T) {
+	testsuite.Join(t, "directories")
 	t.Parallel()
 	c, answer := runSambaHandshake(t)
 	a, err := ntlm.ReadResponse(answer)

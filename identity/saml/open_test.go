@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/keyraft/keyraft/identity/saml"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // TestWhatWeIssueWeTake round-trips a bare assertion, a response, and an encrypted assertion.
@@ -30,13 +31,9 @@ func TestWhatWeIssueWeTake(t *testing.T) {
 
 // TestXMLSec verifies this package's signatures with xmlsec1.
 func TestXMLSec(t *testing.T) {
+	testsuite.Join(t, "saml")
 	t.Parallel()
-	if _, err := exec.LookPath("xmlsec1"); err != nil {
-		if os.Getenv("KEYRAFT_REQUIRE") == "all" {
-			t.Fatal("xmlsec1 is missing (apt-get install xmlsec1)")
-		}
-		t.Skip("xmlsec1 is missing (apt-get install xmlsec1)")
-	}
+	testsuite.Program(t, "xmlsec1", "xmlsec1")
 	dir := t.TempDir()
 	certificate := filepath.Join(dir, "idp.der")
 	if err := os.WriteFile(certificate, trustedSigner().Certificate, 0o600); err != nil {

@@ -24,7 +24,7 @@ const module = "github.com/keyraft/keyraft/"
 var allowedImports = map[string][]string{
 	"cmd/...":              {"*"},
 	"server":               {"*"},
-	"server/apitest":       {"server", "cluster", "httpapi"}, // for tests only
+	"server/apitest":       {"server", "cluster", "httpapi", "internal/testkey"}, // for tests only
 	"cluster":              {"fsm", "fsm/state", "fsm/command", "storage", "internal/seal", "cluster/transport", "cluster/logstore", "cluster/gossip", "cluster/member", "cluster/ca", "cluster/peer"},
 	"cluster/transport":    {"cluster/ca"},
 	"cluster/logstore":     {"storage"},
@@ -87,11 +87,13 @@ var allowedImports = map[string][]string{
 	"internal/require":     {},
 	"internal/sim":         {"*"},
 	"internal/sim/...":     {"internal/sim/seed"},
-	"internal/testproof":   {},
+	"internal/testproof":   {"internal/testkey"},
 	"internal/testbrowser": {},
-	"internal/testsaml":    {"identity/saml"},
+	"internal/testsaml":    {"identity/saml", "internal/testkey"},
 	"internal/testfactor":  {},
-	"internal/testpeer":    {"internal/require"},
+	"internal/testpeer":    {"internal/require", "internal/testsuite"},
+	"internal/testsuite":   {},
+	"internal/testkey":     {"internal/seal"},
 	"internal/testokta":    {"keymanagers/contract", "internal/seal"},
 	"internal/e2e":         {"*"},
 	"internal/e2e/proc":    {},
@@ -105,7 +107,7 @@ var allowedImports = map[string][]string{
 	"internal/signers":        {"internal/signers/wire", "internal/fairshare"},
 	"internal/signers/wire":   {},
 	"internal/signers/native": {"internal/signers/wire"},
-	"internal/testsigner":     {},
+	"internal/testsigner":     {"internal/testsuite"},
 	// Separate modules built on third-party code.
 	"internal/bench/peers/zitadel": {},
 	"packaging":                    {},

@@ -172,7 +172,7 @@ func readBounded(path string) ([]byte, error) {
 // These are not errors, because Kubernetes sets variables such as KEYRAFT_PORT for a service of that name.
 func UnknownEnv(environ []string) []string {
 	known := []string{"KEYRAFT_ADDR", "KEYRAFT_TOKEN", "KEYRAFT_CACERT", "KEYRAFT_TENANT", "KEYRAFT_CLIENT_ID", "KEYRAFT_CLIENT_SECRET", "KEYRAFT_CONFIG", "KEYRAFT_GATEWAY_CONFIG",
-		"KEYRAFT_REQUIRE", "KEYRAFT_BIN", "KEYRAFT_SEEDS", "KEYRAFT_TEST_LOG", "KEYRAFT_E2E_RACE", "KEYRAFT_E2E_KEEP"} // the last line is used by tests
+		"KEYRAFT_REQUIRE", "KEYRAFT_BIN", "KEYRAFT_SEEDS", "KEYRAFT_TEST_LOG", "KEYRAFT_SUITE", "KEYRAFT_E2E_KEEP"} // the last line is used by tests
 	for _, f := range append(ServerFields(), GatewayFields()...) {
 		known = append(known, f.Env)
 	}

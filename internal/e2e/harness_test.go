@@ -16,6 +16,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/e2e/proc"
 	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // These timeouts are generous, to allow for a busy machine. Each test checks its own timing guarantees.
@@ -23,33 +24,6 @@ const (
 	readyTimeout = 30 * time.Second
 	waitTimeout  = 30 * time.Second
 )
-
-// program is the binary under test, built once.
-var program = sync.OnceValues(build)
-
-func build() (string, error) {
-	if bin := os.Getenv("KEYRAFT_BIN"); bin != "" {
-		return filepath.Abs(bin)
-	}
-	dir, err := os.MkdirTemp("", "keyraft-e2e-bin-")
-	if err != nil {
-		return "", err
-	}
-	bin := filepath.Join(dir, "keyraft")
-	var flags []string
-	if os.Getenv("KEYRAFT_E2E_RACE") != "" {
-		flags = append(flags, "-race")
-	}
-	return bin, proc.BuildBinary(bin, flags...)
-}
-
-func TestMain(m *testing.M) {
-	code := m.Run()
-	if bin, err := program(); err == nil && os.Getenv("KEYRAFT_BIN") == "" {
-		_ = os.RemoveAll(filepath.Dir(bin)) // in the system's temporary folder anyway
-	}
-	os.Exit(code)
-}
 
 // testEnv owns all processes and files of one test and removes them when the test ends.
 type testEnv struct {
@@ -71,8 +45,7 @@ type testEnv struct {
 
 func newTestEnv(t *testing.T) *testEnv {
 	t.Helper()
-	bin, err := program()
-	require.NoError(t, err)
+	bin := testsuite.Keyraft(t)
 	w := &testEnv{t: t, bin: bin, dir: t.TempDir(), http: proc.NewHTTP(), dev: true}
 	if keep := os.Getenv("KEYRAFT_E2E_KEEP"); keep != "" {
 		w.dir = filepath.Join(keep, strings.ReplaceAll(t.Name(), "/", "_"))

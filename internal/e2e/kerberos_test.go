@@ -10,11 +10,13 @@ import (
 	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testbrowser"
 	"github.com/keyraft/keyraft/internal/testpeer"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // TestTicketsOnThreeNodes checks that a ticket from a real KDC works on any node. Each authenticator is
 // accepted once per cluster, even after the leader dies (KRB-01).
 func TestTicketsOnThreeNodes(t *testing.T) {
+	testsuite.Join(t, "directories")
 	t.Parallel()
 	kdc := testpeer.StartKDC(t, "")
 	w, nodes := startCluster(t)
@@ -87,6 +89,7 @@ func (w ticketTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 // TestNTLMOnThreeNodes checks that one node's challenge can be completed on another, even after the first
 // dies, and that each response is accepted once (NTL-01).
 func TestNTLMOnThreeNodes(t *testing.T) {
+	testsuite.Join(t, "directories")
 	t.Parallel()
 	d := testpeer.StartSamba(t)
 	w, nodes := newTestEnv(t).startCluster(func(string) []string {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/internal/testpeer"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // apiByPath holds the nginx changes from docs/apis.md that select the API by path.
@@ -22,8 +23,9 @@ var apiByPath = []string{
 // TestKeyManagersBehindNginx runs nginx and the gateway with a thousand APIs and three third-party key
 // managers that issue opaque tokens. Disabling one under load must reject all its tokens and no others.
 func TestKeyManagersBehindNginx(t *testing.T) {
+	testsuite.Join(t, "nginx")
 	t.Parallel()
-	bin := testpeer.RequireProgram(t, "nginx", "nginx-light")
+	bin := testsuite.Program(t, "nginx", "nginx-light")
 	w, n := startSingleNode(t)
 	tokens := map[string][]string{}
 	for i, one := range [][3]string{{"acme", "reference", "at_acme."}, {"globex", "custom", "[0-9a-f]{32}"}, {"initech", "custom", "INI-[A-Z]{4}-[0-9]+"}} {

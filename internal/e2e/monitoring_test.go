@@ -18,6 +18,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/e2e/proc"
 	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // docsPath returns a path in the docs folder.
@@ -344,24 +345,11 @@ func (p panel) check(t *testing.T, variables map[string]bool) {
 	}
 }
 
-// promtool finds Prometheus's own checker, or skips the test.
-func promtool(t *testing.T) string {
-	t.Helper()
-	bin, err := exec.LookPath("promtool")
-	if err == nil {
-		return bin
-	}
-	if os.Getenv("KEYRAFT_REQUIRE") == "all" {
-		t.Fatal("promtool is not installed, and KEYRAFT_REQUIRE=all: it is in Debian's package prometheus; .ci/run takes it out of there without starting a server")
-	}
-	t.Skip("promtool is not installed (Debian: it is in the package prometheus)")
-	return ""
-}
-
 // TestRules validates the rules and runs their unit tests with promtool.
 func TestRules(t *testing.T) {
+	testsuite.Join(t, "operator")
 	t.Parallel()
-	bin := promtool(t)
+	bin := testsuite.Program(t, "promtool", "prometheus")
 	for _, args := range [][]string{
 		{"check", "rules", "recording.yaml", "alerts.yaml"},
 		{"test", "rules", "alerts_test.yaml", "backup_test.yaml"},
@@ -376,8 +364,9 @@ func TestRules(t *testing.T) {
 
 // TestMetricsAreWellFormed lints Keyraft's node and gateway metrics with promtool.
 func TestMetricsAreWellFormed(t *testing.T) {
+	testsuite.Join(t, "operator")
 	t.Parallel()
-	bin := promtool(t)
+	bin := testsuite.Program(t, "promtool", "prometheus")
 	w, n := startSingleNode(t, "--ops-addr", "127.0.0.1:0")
 	e := w.startGateway("edge", []*node{n})
 	for _, url := range []string{"http://" + n.ready.OpsAddr, e.Base} {

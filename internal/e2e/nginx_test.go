@@ -20,7 +20,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/e2e/proc"
 	"github.com/keyraft/keyraft/internal/require"
-	"github.com/keyraft/keyraft/internal/testpeer"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // upstream is the API behind nginx. It records the last request.
@@ -101,8 +101,9 @@ func (w *testEnv) startNginx(bin, gateway, api string, changes ...string) (addr 
 // TestG13Nginx runs nginx, the gateway and three nodes. It tests valid and invalid tokens, forged headers
 // (GW-08), and a node killed under load.
 func TestG13Nginx(t *testing.T) {
+	testsuite.Join(t, "nginx")
 	t.Parallel()
-	bin := testpeer.RequireProgram(t, "nginx", "nginx-light")
+	bin := testsuite.Program(t, "nginx", "nginx-light")
 	w, nodes := startCluster(t)
 	g := w.startGateway("gw1", nodes)
 	api := newUpstream(t)

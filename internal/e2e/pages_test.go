@@ -11,19 +11,16 @@ import (
 
 	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testokta"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // TestPages runs the commands of the operator docs in order in one shell, changing only the addresses. It
 // stops at the first failure.
 func TestPages(t *testing.T) {
+	testsuite.Join(t, "operator")
 	t.Parallel()
 	for _, name := range []string{"bash", "curl", "jq", "openssl"} {
-		if _, err := exec.LookPath(name); err != nil {
-			if os.Getenv("KEYRAFT_REQUIRE") == "all" {
-				t.Fatalf("%v, and KEYRAFT_REQUIRE=all: apt-get install %s", err, name)
-			}
-			t.Skipf("%v: apt-get install %s", err, name)
-		}
+		testsuite.Program(t, name, name)
 	}
 	for _, tt := range []struct {
 		page     string

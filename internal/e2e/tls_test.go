@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // tlsEnv is a cluster whose API uses TLS. openssl makes its certificates.
@@ -95,13 +96,9 @@ func (c keptConn) send(t *testing.T, form string) int {
 // TestTLSOnThreeNodes checks session tickets and certificate renewal on one cluster. Each step needs the state
 // that the previous step leaves.
 func TestTLSOnThreeNodes(t *testing.T) {
+	testsuite.Join(t, "operator")
 	t.Parallel()
-	if _, err := exec.LookPath("openssl"); err != nil {
-		if os.Getenv("KEYRAFT_REQUIRE") == "all" {
-			t.Fatalf("%v, and KEYRAFT_REQUIRE=all: apt-get install openssl", err)
-		}
-		t.Skipf("%v: apt-get install openssl", err)
-	}
+	testsuite.Program(t, "openssl", "openssl")
 	w := tlsEnv{newTestEnv(t), x509.NewCertPool()}
 	for _, name := range []string{"first", "second", "client"} {
 		w.makeCertificate(name)

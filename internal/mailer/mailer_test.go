@@ -13,6 +13,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testpeer"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 func newTestMailer(t *testing.T, cfg Config) *Mailer {
@@ -45,6 +46,7 @@ func messageTo(to string) Message {
 
 // TestWithARealServer sends mails to aiosmtpd.
 func TestWithARealServer(t *testing.T) {
+	testsuite.Join(t, "mail")
 	t.Parallel()
 	server := testpeer.StartSMTP(t)
 	secure := Config{Addr: server.StartTLS, Security: StartTLS, CAFile: server.CAFile, Username: testpeer.SMTPUsername, PasswordFile: server.PasswordFile}

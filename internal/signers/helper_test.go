@@ -19,22 +19,10 @@ import (
 
 	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testsigner"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 const patience = time.Minute
-
-var binDir string
-
-var buildProgram = sync.OnceValues(func() (string, error) { return testsigner.Build(binDir) })
-
-func TestMain(m *testing.M) {
-	var err error
-	if binDir, err = os.MkdirTemp("", "keyraft-signers"); err != nil {
-		panic(err)
-	}
-	defer os.RemoveAll(binDir)
-	m.Run()
-}
 
 func startHelper(t *testing.T, d *testsigner.Device, uri string, timeout time.Duration) *Helper {
 	t.Helper()
@@ -61,8 +49,9 @@ func awaitSignature(t *testing.T, h *Helper, key *Key) {
 // TestOpenSSLSignsLikeGo uses several keys in all sessions at once. RS256 is deterministic, so a reply that
 // reaches the wrong caller or uses the wrong key shows.
 func TestOpenSSLSignsLikeGo(t *testing.T) {
+	testsuite.Join(t, "signers")
 	t.Parallel()
-	h := startHelper(t, testsigner.New(t, buildProgram), "openssl?sessions=4", patience)
+	h := startHelper(t, testsigner.New(t), "openssl?sessions=4", patience)
 	var wg sync.WaitGroup
 	for tenant := range 2 {
 		private, err := rsa.GenerateKey(rand.Reader, 2048)
@@ -91,8 +80,9 @@ func TestOpenSSLSignsLikeGo(t *testing.T) {
 // TestDeviceKeepsKeysApart checks that a key signs only under its own label and public key, and that a failure
 // of one key leaves the signer up.
 func TestDeviceKeepsKeysApart(t *testing.T) {
+	testsuite.Join(t, "signers")
 	t.Parallel()
-	d := testsigner.New(t, buildProgram)
+	d := testsigner.New(t)
 	h := startHelper(t, d, d.URI+"&sessions=2", patience)
 	key, other := generateKey(t, h, "ES256"), generateKey(t, h, "ES256")
 	wrongLabel, wrongPublic := *key, *key
@@ -123,8 +113,9 @@ func TestDeviceKeepsKeysApart(t *testing.T) {
 }
 
 func TestHelperSurvivesCrashAndHang(t *testing.T) {
+	testsuite.Join(t, "signers")
 	t.Parallel()
-	d := testsigner.New(t, buildProgram)
+	d := testsigner.New(t)
 	first := startHelper(t, d, d.URI, patience)
 	key := generateKey(t, first, "EdDSA")
 	first.Close()
@@ -143,8 +134,9 @@ func TestHelperSurvivesCrashAndHang(t *testing.T) {
 
 // TestWaitEndsWithRequest stops the process, so that one signature holds the tenant's only session.
 func TestWaitEndsWithRequest(t *testing.T) {
+	testsuite.Join(t, "signers")
 	t.Parallel()
-	d := testsigner.New(t, buildProgram)
+	d := testsigner.New(t)
 	h := startHelper(t, d, d.URI+"&sessions=2", patience)
 	key := generateKey(t, h, "ES256")
 	d.SignalLatest("STOP")
@@ -162,8 +154,9 @@ func TestWaitEndsWithRequest(t *testing.T) {
 
 // TestWrongPINIsTriedOnce matters because a device locks its token after a few wrong PINs.
 func TestWrongPINIsTriedOnce(t *testing.T) {
+	testsuite.Join(t, "signers")
 	t.Parallel()
-	d := testsigner.New(t, buildProgram)
+	d := testsigner.New(t)
 	require.NoError(t, os.WriteFile(d.PINFile, []byte("not-the-pin"), 0o600))
 	h := startHelper(t, d, d.URI, patience)
 	if err := h.Describe().Err; !errors.Is(err, errWrongPIN) || strings.Contains(err.Error(), "not-the-pin") {

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // StartDS389 starts 389 Directory Server with the users alice and bob; alice is in the group staff. Their
@@ -19,7 +21,7 @@ import (
 // files.
 func StartDS389(t testing.TB, schemas ...string) *Directory {
 	t.Helper()
-	server := RequireProgram(t, "ns-slapd", "389-ds-base")
+	server := testsuite.Program(t, "ns-slapd", "389-ds-base")
 	d := &Directory{dir: shortTempDir(t)}
 	for _, folder := range []string{"schema", "db"} {
 		if err := os.Mkdir(d.filePath(folder), 0o700); err != nil {
@@ -46,12 +48,12 @@ func (d *Directory) importCertificate(t testing.TB) {
 	t.Helper()
 	d.writeCertificate(t, time.Now().Add(24*time.Hour))
 	write(t, d.filePath("ca.pem"), "%s", d.CA)
-	certutil := RequireProgram(t, "certutil", "libnss3-tools")
-	Run(t, nil, RequireProgram(t, "openssl", "openssl"), "pkcs12", "-export", "-name", "Server-Cert", "-passout", "pass:x",
+	certutil := testsuite.Program(t, "certutil", "libnss3-tools")
+	Run(t, nil, testsuite.Program(t, "openssl", "openssl"), "pkcs12", "-export", "-name", "Server-Cert", "-passout", "pass:x",
 		"-in", d.filePath("cert.pem"), "-inkey", d.filePath("key.pem"), "-out", d.filePath("server.p12"))
 	Run(t, nil, certutil, "-N", "-d", d.dir, "--empty-password")
 	Run(t, nil, certutil, "-A", "-d", d.dir, "-n", "CA", "-t", "CT,,", "-a", "-i", d.filePath("ca.pem"))
-	Run(t, nil, RequireProgram(t, "pk12util", "libnss3-tools"), "-d", d.dir, "-W", "x", "-i", d.filePath("server.p12"))
+	Run(t, nil, testsuite.Program(t, "pk12util", "libnss3-tools"), "-d", d.dir, "-W", "x", "-i", d.filePath("server.p12"))
 }
 
 // writeDS389Config fills in the configuration template of the Debian package. The tool dscreate does the

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // Realm is the default Kerberos realm for tests.
@@ -27,8 +29,8 @@ type KDC struct {
 // StartKDC starts a KDC for realm, or for Realm if realm is empty.
 func StartKDC(t testing.TB, realm string) *KDC {
 	t.Helper()
-	krb5kdc, kdb5 := RequireProgram(t, "krb5kdc", "krb5-kdc"), RequireProgram(t, "kdb5_util", "krb5-kdc")
-	RequireProgram(t, "kadmin.local", "krb5-admin-server")
+	krb5kdc, kdb5 := testsuite.Program(t, "krb5kdc", "krb5-kdc"), testsuite.Program(t, "kdb5_util", "krb5-kdc")
+	testsuite.Program(t, "kadmin.local", "krb5-admin-server")
 	if realm == "" {
 		realm = Realm
 	}
@@ -106,7 +108,7 @@ func (k *KDC) run(t testing.TB, program string, args ...string) string {
 // RunKadmin runs a kadmin command.
 func (k *KDC) RunKadmin(t testing.TB, command string) {
 	t.Helper()
-	if out := k.run(t, RequireProgram(t, "kadmin.local", "krb5-admin-server"), "-r", k.Realm, "-q", command); strings.Contains(out, "while") {
+	if out := k.run(t, testsuite.Program(t, "kadmin.local", "krb5-admin-server"), "-r", k.Realm, "-q", command); strings.Contains(out, "while") {
 		t.Fatalf("kadmin %s: %s", command, out)
 	}
 }
@@ -129,13 +131,13 @@ func (k *KDC) SignIn(t testing.TB, name, lifetime string) {
 	t.Helper()
 	write(t, k.filePath("typed"), "%s\n", UserPassword)
 	at := strings.Join(k.commandPrefix, " ")
-	k.run(t, "/bin/sh", "-c", fmt.Sprintf("%s %s -l %s %s < %s && %s %s HTTP/localhost", at, RequireProgram(t, "kinit", "krb5-user"), lifetime, name, k.filePath("typed"), at, RequireProgram(t, "kvno", "krb5-user")))
+	k.run(t, "/bin/sh", "-c", fmt.Sprintf("%s %s -l %s %s < %s && %s %s HTTP/localhost", at, testsuite.Program(t, "kinit", "krb5-user"), lifetime, name, k.filePath("typed"), at, testsuite.Program(t, "kvno", "krb5-user")))
 }
 
 // RunCurl runs curl with the tickets from the last SignIn.
 func (k *KDC) RunCurl(t testing.TB, args ...string) string {
 	t.Helper()
-	return k.run(t, RequireProgram(t, "curl", "curl"), append([]string{"-s", "--negotiate", "-u", ":"}, args...)...)
+	return k.run(t, testsuite.Program(t, "curl", "curl"), append([]string{"-s", "--negotiate", "-u", ":"}, args...)...)
 }
 
 // OpenInChromium loads a page with the tickets from the last SignIn and returns the final DOM. Tickets are
@@ -143,7 +145,7 @@ func (k *KDC) RunCurl(t testing.TB, args ...string) string {
 // ticket.
 func (k *KDC) OpenInChromium(t testing.TB, page string) string {
 	t.Helper()
-	return k.run(t, RequireProgram(t, "chromium", "chromium"), "--headless", "--no-sandbox", "--disable-gpu", "--user-data-dir="+k.filePath("browser"), "--auth-server-allowlist=localhost", "--dump-dom", page)
+	return k.run(t, testsuite.Program(t, "chromium", "chromium"), "--headless", "--no-sandbox", "--disable-gpu", "--user-data-dir="+k.filePath("browser"), "--auth-server-allowlist=localhost", "--dump-dom", page)
 }
 
 // Token returns a real SPNEGO token for HTTP/localhost, captured from curl with MIT's library.

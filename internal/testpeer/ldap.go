@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // Names and passwords in the test LDAP directory.
@@ -42,7 +44,7 @@ type Directory struct {
 // contain each other. A user is subject to the password policy that their pwdPolicySubentry names.
 func StartLDAP(t testing.TB, extraUsers int) *Directory {
 	t.Helper()
-	slapd := RequireProgram(t, "slapd", "slapd")
+	slapd := testsuite.Program(t, "slapd", "slapd")
 	d := &Directory{dir: shortTempDir(t)}
 	d.writeCertificate(t, time.Now().Add(24*time.Hour))
 	if err := os.Mkdir(filepath.Join(d.dir, "db"), 0o700); err != nil {
@@ -116,7 +118,7 @@ func (d *Directory) PauseServer(t testing.TB) (resume func()) {
 func (d *Directory) ApplyLDIF(t testing.TB, ldif string) {
 	t.Helper()
 	write(t, d.filePath("change.ldif"), "%s", ldif)
-	Run(t, nil, RequireProgram(t, "ldapmodify", "ldap-utils"), "-a", "-x", "-H", d.URL, "-D", ManagerDN, "-w", ManagerPassword, "-f", d.filePath("change.ldif"))
+	Run(t, nil, testsuite.Program(t, "ldapmodify", "ldap-utils"), "-a", "-x", "-H", d.URL, "-D", ManagerDN, "-w", ManagerPassword, "-f", d.filePath("change.ldif"))
 }
 
 func (d *Directory) writeUsers(t testing.TB, many int) {

@@ -6,6 +6,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // NTLMClient generates NTLM client messages with Samba's ntlm_auth.
@@ -22,7 +24,7 @@ func NewNTLMClient(t testing.TB, domain, name, password string, options ...strin
 	for _, o := range options {
 		args = append(args, "--option="+o)
 	}
-	cmd := exec.Command(RequireProgram(t, "ntlm_auth", "winbind"), args...)
+	cmd := exec.Command(testsuite.Program(t, "ntlm_auth", "winbind"), args...)
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)

@@ -2,8 +2,7 @@
 // controller. They are the real Debian programs, run on loopback in a temporary folder, and stop when the
 // test ends. Issuer is a fake authorization server.
 //
-// If a program is missing, the test is skipped with the name of the package to install. With
-// KEYRAFT_REQUIRE=all, the test fails instead.
+// A test that starts one must have joined the suite that installs it; see package testsuite.
 package testpeer
 
 import (
@@ -23,26 +22,6 @@ import (
 
 // peerTimeout limits a server's startup and each helper command. It is long because busy machines are slow.
 const peerTimeout = 8 * time.Minute
-
-// RequireProgram returns the path of a program from the Debian package pkg. If the program is missing, it
-// skips the test, or fails it with KEYRAFT_REQUIRE=all.
-func RequireProgram(t testing.TB, program, pkg string) string {
-	t.Helper()
-	path, err := exec.LookPath(program)
-	for _, dir := range []string{"/usr/sbin", "/sbin"} {
-		if err != nil {
-			path, err = exec.LookPath(filepath.Join(dir, program))
-		}
-	}
-	if err == nil {
-		return path
-	}
-	if os.Getenv("KEYRAFT_REQUIRE") == "all" {
-		t.Fatalf("%s is not installed, and KEYRAFT_REQUIRE=all: apt-get install %s", program, pkg)
-	}
-	t.Skipf("%s is not installed: apt-get install %s", program, pkg)
-	return ""
-}
 
 // Run runs a program and returns its combined output. It fails the test on error.
 func Run(t testing.TB, env []string, program string, args ...string) string {

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // Domain is a running Samba Active Directory domain controller, which also acts as a KDC. It has the service
@@ -37,13 +39,10 @@ const domainAdminPassword = "An.Administrators.Phrase1"
 // smb.conf.
 func StartSamba(t testing.TB, settings ...string) *Domain {
 	t.Helper()
-	samba, tool := RequireProgram(t, "samba", "samba"), RequireProgram(t, "samba-tool", "samba")
-	RequireProgram(t, "winbindd", "winbind")
-	if _, err := TryRun(t, nil, RequireProgram(t, "unshare", "util-linux"), "-n", "-m", "true"); err != nil {
-		if os.Getenv("KEYRAFT_REQUIRE") == "all" {
-			t.Fatalf("a domain controller needs its own network namespace, and KEYRAFT_REQUIRE=all: run the tests as root (%v)", err)
-		}
-		t.Skip("a domain controller needs its own network namespace, which this user cannot create: run the test as root")
+	samba, tool := testsuite.Program(t, "samba", "samba"), testsuite.Program(t, "samba-tool", "samba")
+	testsuite.Program(t, "winbindd", "winbind")
+	if _, err := TryRun(t, nil, testsuite.Program(t, "unshare", "util-linux"), "-n", "-m", "true"); err != nil {
+		testsuite.Missing(t, "a domain controller needs its own network namespace, which this user cannot create: run the test as root")
 	}
 	d := &Domain{KDC: KDC{Realm: "LAB.EXAMPLE", dir: shortTempDir(t)}, Name: "LAB"}
 	const address = "10.53.57.1"
@@ -87,10 +86,10 @@ func StartSamba(t testing.TB, settings ...string) *Domain {
 		}
 		d.RunTool(t, args...)
 	}
-	d.running = start(t, nil, RequireProgram(t, "unshare", "util-linux"), "-n", "-m", "/bin/sh", "-c", fmt.Sprintf(
+	d.running = start(t, nil, testsuite.Program(t, "unshare", "util-linux"), "-n", "-m", "/bin/sh", "-c", fmt.Sprintf(
 		"ip link set lo up && ip addr add %s/32 dev lo && mkdir -p /run/samba && mount -t tmpfs none /run/samba && exec %s -i -M single -s %s", address, samba, d.ConfigPath()))
 	p := d.running
-	d.commandPrefix = []string{RequireProgram(t, "nsenter", "util-linux"), "-t", strconv.Itoa(p.cmd.Process.Pid), "-n", "-m"}
+	d.commandPrefix = []string{testsuite.Program(t, "nsenter", "util-linux"), "-t", strconv.Itoa(p.cmd.Process.Pid), "-n", "-m"}
 	d.writeClientConfig(t, address+":88")
 	p.waitFor(t, "nobody can sign in", func() bool {
 		_, err := TryRun(t, nil, d.commandPrefix[0], append(d.NTLMAuthCommand(t)[1:], "--domain="+d.Name, "--username=alice", "--password="+UserPassword)...)
@@ -139,27 +138,27 @@ func (d *Domain) forwardPort(t testing.TB, pid int, address string) string {
 // provisionDomain creates the domain's database and returns the output of samba-tool.
 func (d *Domain) provisionDomain(t testing.TB, tool, address string) string {
 	t.Helper()
-	return Run(t, nil, RequireProgram(t, "unshare", "util-linux"), "-n", tool, "domain", "provision", "--realm="+d.Realm, "--domain="+d.Name, "--server-role=dc", "--dns-backend=NONE",
+	return Run(t, nil, testsuite.Program(t, "unshare", "util-linux"), "-n", tool, "domain", "provision", "--realm="+d.Realm, "--domain="+d.Name, "--server-role=dc", "--dns-backend=NONE",
 		"--host-name=dc1", "--host-ip="+address, "--targetdir="+d.dir, "--option=interfaces="+address+"/32", "--option=bind interfaces only=yes", "--adminpass="+domainAdminPassword)
 }
 
 // RunTool runs a command of samba-tool, such as "user disable alice".
 func (d *Domain) RunTool(t testing.TB, args ...string) {
 	t.Helper()
-	Run(t, nil, RequireProgram(t, "samba-tool", "samba"), append(args, "--configfile="+d.ConfigPath())...)
+	Run(t, nil, testsuite.Program(t, "samba-tool", "samba"), append(args, "--configfile="+d.ConfigPath())...)
 }
 
 // ApplyLDIF applies LDIF changes as the domain's administrator. A record without a changetype adds an entry.
 func (d *Domain) ApplyLDIF(t testing.TB, ldif string) {
 	t.Helper()
 	write(t, d.filePath("change.ldif"), "%s", ldif)
-	Run(t, nil, RequireProgram(t, "ldapmodify", "ldap-utils"), "-a", "-x", "-H", d.URL, "-D", "Administrator@"+d.Realm, "-w", domainAdminPassword, "-f", d.filePath("change.ldif"))
+	Run(t, nil, testsuite.Program(t, "ldapmodify", "ldap-utils"), "-a", "-x", "-H", d.URL, "-D", "Administrator@"+d.Realm, "-w", domainAdminPassword, "-f", d.filePath("change.ldif"))
 }
 
 // NTLMAuthCommand returns the command line that runs ntlm_auth against this domain's winbindd.
 func (d *Domain) NTLMAuthCommand(t testing.TB) []string {
 	t.Helper()
-	return append(slices.Clone(d.commandPrefix), RequireProgram(t, "ntlm_auth", "winbind"), "--configfile="+d.ConfigPath())
+	return append(slices.Clone(d.commandPrefix), testsuite.Program(t, "ntlm_auth", "winbind"), "--configfile="+d.ConfigPath())
 }
 
 // ConfigPath returns the path of the domain controller's smb.conf.
@@ -170,7 +169,7 @@ func (d *Domain) ExportKeytab(t testing.TB, service string) []byte {
 	t.Helper()
 	file := d.filePath("keytab")
 	_ = os.Remove(file) // the export would append to an existing file
-	Run(t, nil, RequireProgram(t, "samba-tool", "samba"), "domain", "exportkeytab", file, "--principal="+service, "--configfile="+d.ConfigPath())
+	Run(t, nil, testsuite.Program(t, "samba-tool", "samba"), "domain", "exportkeytab", file, "--principal="+service, "--configfile="+d.ConfigPath())
 	data, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)

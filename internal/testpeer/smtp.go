@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 //go:embed smtp.py
@@ -61,7 +62,7 @@ type Mail struct {
 // StartSMTP starts a mail server from Debian's package python3-aiosmtpd.
 func StartSMTP(t testing.TB) *MailServer {
 	t.Helper()
-	RequireProgram(t, "/usr/bin/aiosmtpd", "python3-aiosmtpd")
+	testsuite.Program(t, "/usr/bin/aiosmtpd", "python3-aiosmtpd")
 	dir := t.TempDir()
 	s := &MailServer{CAFile: filepath.Join(dir, "cert.pem"), PasswordFile: filepath.Join(dir, "password"), taken: map[string]int{}}
 	keyFile := filepath.Join(dir, "key.pem")

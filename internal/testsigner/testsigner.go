@@ -9,21 +9,12 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // PIN is the user PIN of every token.
 const PIN = "pin-7f3a9c51"
-
-// Build compiles keyraft-signer into dir and returns its path.
-func Build(dir string) (string, error) {
-	bin := filepath.Join(dir, "keyraft-signer")
-	cmd := exec.Command("go", "build", "-ldflags=-s -w", "-o", bin, "github.com/keyraft/keyraft/cmd/keyraft-signer")
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build keyraft-signer: %w\n%s", err, out)
-	}
-	return bin, nil
-}
 
 // Device is a SoftHSM token in a temporary folder.
 type Device struct {
@@ -35,20 +26,13 @@ type Device struct {
 	dir, module string
 }
 
-// New creates an empty token. build returns the path of keyraft-signer. Without SoftHSM and OpenSC, New skips
-// the test, unless KEYRAFT_REQUIRE is "all".
-func New(t *testing.T, build func() (string, error)) *Device {
+// New creates an empty token. The test must have joined the suite "signers".
+func New(t *testing.T) *Device {
 	t.Helper()
 	d := &Device{t: t, dir: t.TempDir(), module: "/usr/lib/softhsm/libsofthsm2.so"}
-	_, noModule := os.Stat(d.module)
-	if _, noTool := exec.LookPath("pkcs11-tool"); noModule != nil || noTool != nil {
-		if os.Getenv("KEYRAFT_REQUIRE") == "all" {
-			t.Fatal("install the Debian packages softhsm2 and opensc")
-		}
-		t.Skip("needs the Debian packages softhsm2 and opensc")
-	}
-	bin, err := build()
-	d.check(err)
+	testsuite.Program(t, "softhsm2-util", "softhsm2")
+	testsuite.Program(t, "pkcs11-tool", "opensc")
+	bin := testsuite.Signer(t)
 	d.Program, d.PINFile = d.path("signer.sh"), d.path("pin")
 	d.URI = "pkcs11:token=test?module-path=" + d.module + "&pin-source=" + d.PINFile
 	d.check(os.Mkdir(d.path("tokens"), 0o700))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/testpeer"
 	"github.com/keyraft/keyraft/internal/testsaml"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // newDirectoryFixture returns a node whose client "web" may use the password grant, and whose accounts lock
@@ -41,6 +42,7 @@ func (s *fixture) addOpenLDAP(d *testpeer.Directory) {
 // TestMISSE2MISSE3DirectoryAccounts checks what users and administrators see of an account's status in a real
 // OpenLDAP.
 func TestMISSE2MISSE3DirectoryAccounts(t *testing.T) {
+	testsuite.Join(t, "directories")
 	t.Parallel()
 	d := testpeer.StartLDAP(t, 0)
 	s := newDirectoryFixture(t)
@@ -95,6 +97,7 @@ func TestMISSE2MISSE3DirectoryAccounts(t *testing.T) {
 
 // TestMISSC12ManyGroups checks that a user keeps all of 275 groups, and that the limit for roles is reported.
 func TestMISSC12ManyGroups(t *testing.T) {
+	testsuite.Join(t, "directories")
 	t.Parallel()
 	d := testpeer.StartLDAP(t, 0)
 	s := newDirectoryFixture(t)
@@ -131,6 +134,7 @@ func TestMISSC12ManyGroups(t *testing.T) {
 
 // TestMISSE3MISSE4MISSE9MISSE10Samba checks the answers of a real Samba domain controller.
 func TestMISSE3MISSE4MISSE9MISSE10Samba(t *testing.T) {
+	testsuite.Join(t, "directories")
 	t.Parallel()
 	d := testpeer.StartSamba(t)
 	s := newDirectoryFixture(t)
@@ -152,7 +156,7 @@ func TestMISSE3MISSE4MISSE9MISSE10Samba(t *testing.T) {
 	set("alice", "thumbnailPhoto", ": /9j/4A==")
 	tokens := s.passwordLogin(200, "LAB/alice", phrase, "openid orders") // MISS-E4: the role comes from the primary group
 	me := s.As("Bearer "+tokens["access_token"].(string)).Await(200, "GET", "/oauth2/userinfo", nil).JSON
-	shown := testpeer.Run(t, nil, testpeer.RequireProgram(t, "samba-tool", "samba"), "user", "show", "alice", "--configfile="+d.ConfigPath())
+	shown := testpeer.Run(t, nil, testsuite.Program(t, "samba-tool", "samba"), "user", "show", "alice", "--configfile="+d.ConfigPath())
 	if !strings.Contains(shown, fmt.Sprintf("objectSid: %s\n", me["ad_sid"])) || !strings.Contains(shown, fmt.Sprintf("objectGUID: %s\n", me["ad_guid"])) || me["photo"] != "/9j/4A==" {
 		t.Errorf("MISS-E9 the claims are %v, but Samba shows\n%s", me, shown)
 	}
@@ -180,6 +184,7 @@ func TestMISSE3MISSE4MISSE9MISSE10Samba(t *testing.T) {
 // TestMISSE10TicketsAtEveryLoginPage checks that a Kerberos ticket signs a user in outside of the
 // authorization endpoint, too.
 func TestMISSE10TicketsAtEveryLoginPage(t *testing.T) {
+	testsuite.Join(t, "directories")
 	t.Parallel()
 	kdc := testpeer.StartKDC(t, "")
 	s := newFixture(t)

@@ -6,11 +6,13 @@ import (
 	"testing"
 
 	"github.com/keyraft/keyraft/internal/testpeer"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // TestMISSP14NamesOfADirectory checks that a username is reassigned only after the directory confirms that
 // its previous owner lost it. The new user inherits nothing else (MISS-P14).
 func TestMISSP14NamesOfADirectory(t *testing.T) {
+	testsuite.Join(t, "directories")
 	t.Parallel()
 	corp := testpeer.StartLDAP(t, 0)
 	s := newFixture(t)

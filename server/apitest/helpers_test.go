@@ -2,43 +2,13 @@ package apitest
 
 import (
 	"net/url"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
-	"github.com/keyraft/keyraft/internal/e2e/proc"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
-
-// binDir is the temporary folder for the keyraft program.
-var binDir string
-
-func TestMain(m *testing.M) {
-	var err error
-	if binDir, err = os.MkdirTemp("", "keyraft-apitest"); err != nil {
-		panic(err)
-	}
-	defer func() { _ = os.RemoveAll(binDir) }()
-	m.Run()
-}
-
-// buildProgram builds the keyraft program once, for scenarios that include the command line.
-var buildProgram = sync.OnceValues(func() (string, error) {
-	bin := filepath.Join(binDir, "keyraft")
-	return bin, proc.BuildBinary(bin, "-ldflags=-s -w")
-})
-
-func programPath(t *testing.T) string {
-	t.Helper()
-	bin, err := buildProgram()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return bin
-}
 
 type cliResult struct {
 	code     int
@@ -48,7 +18,7 @@ type cliResult struct {
 // runCLI runs the keyraft program with the URL and token of c.
 func (c *Client) runCLI(args ...string) cliResult {
 	c.t.Helper()
-	cmd := exec.CommandContext(c.t.Context(), programPath(c.t), args...)
+	cmd := exec.CommandContext(c.t.Context(), testsuite.Keyraft(c.t), args...)
 	for name, value := range c.Env() {
 		cmd.Env = append(cmd.Env, name+"="+value)
 	}

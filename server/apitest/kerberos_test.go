@@ -12,10 +12,12 @@ import (
 	"testing"
 
 	"github.com/keyraft/keyraft/internal/testpeer"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // TestKRB01KRB08KRB09Kerberos uses tickets from a real KDC with the grant and the login page.
 func TestKRB01KRB08KRB09Kerberos(t *testing.T) {
+	testsuite.Join(t, "directories")
 	t.Parallel()
 	kdc, other := testpeer.StartKDC(t, ""), testpeer.StartKDC(t, "OTHER.COM")
 	s := newFixture(t)
@@ -135,6 +137,7 @@ func TestKRB01KRB08KRB09Kerberos(t *testing.T) {
 // TestKRB03ATrustBetweenRealms checks that cross-realm tickets from a real KDC work once the realm is
 // allowed. Users with the same name in different realms stay distinct.
 func TestKRB03ATrustBetweenRealms(t *testing.T) {
+	testsuite.Join(t, "directories")
 	t.Parallel()
 	kdc, sales := testpeer.StartKDC(t, ""), testpeer.StartKDC(t, "SALES.COM")
 	sales.AddCrossRealmTrust(t, kdc)
@@ -176,6 +179,7 @@ func TestKRB03ATrustBetweenRealms(t *testing.T) {
 // TestChromiumSignsInByTicket checks that a browser with a ticket signs in without user interaction. A
 // browser without a ticket shows the form.
 func TestChromiumSignsInByTicket(t *testing.T) {
+	testsuite.Join(t, "directories")
 	t.Parallel()
 	kdc := testpeer.StartKDC(t, "")
 	s := newFixture(t)

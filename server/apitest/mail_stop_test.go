@@ -6,11 +6,13 @@ import (
 
 	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testpeer"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // TestAStoppingNodeSendsItsMails stops a node right after it has promised mails. The mail server refuses the
 // first attempt of each, so all of them are still waiting. Each mail must also get its audit row.
 func TestAStoppingNodeSendsItsMails(t *testing.T) {
+	testsuite.Join(t, "mail")
 	t.Parallel()
 	smtp := testpeer.StartSMTP(t)
 	var addresses []string

@@ -13,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/internal/testbrowser"
 	"github.com/keyraft/keyraft/internal/testfactor"
 	"github.com/keyraft/keyraft/internal/testpeer"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // mailFixture is a fixture whose node sends mail to a real SMTP server.
@@ -30,6 +31,7 @@ func smtpFlags(smtp *testpeer.MailServer) map[string]string {
 
 // TestWEB15WEB16WEB17Mail follows every kind of mail from its cause to the use of its link.
 func TestWEB15WEB16WEB17Mail(t *testing.T) {
+	testsuite.Join(t, "mail")
 	t.Parallel()
 	smtp := testpeer.StartSMTP(t)
 	flags := smtpFlags(smtp)
@@ -332,6 +334,7 @@ func checkMailFloods(t *testing.T, s *mailFixture) {
 
 // TestWEB18ADirectoryNameWinsOverAnAddress uses a real OpenLDAP directory whose users sign in by address.
 func TestWEB18ADirectoryNameWinsOverAnAddress(t *testing.T) {
+	testsuite.Join(t, "directories")
 	t.Parallel()
 	corp := testpeer.StartLDAP(t, 0)
 	s := &mailFixture{fixture: newFixture(t)}

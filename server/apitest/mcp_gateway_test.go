@@ -24,6 +24,7 @@ import (
 	"github.com/keyraft/keyraft/internal/config"
 	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testproof"
+	"github.com/keyraft/keyraft/internal/testsuite"
 	"github.com/keyraft/keyraft/server"
 )
 
@@ -175,9 +176,7 @@ func checkByGRPC(t *testing.T, conn *grpc.ClientConn, method, path string, heade
 
 // startNginx runs nginx with the configuration of docs/mcp.md.
 func (f *mcpFixture) startNginx(t *testing.T) *Client {
-	if _, err := exec.LookPath("nginx"); err != nil {
-		t.Skip("nginx is not installed")
-	}
+	program := testsuite.Program(t, "nginx", "nginx-light")
 	page, err := os.ReadFile("../../docs/mcp.md")
 	require.NoError(t, err)
 	_, conf, _ := strings.Cut(string(page), "```nginx\n")
@@ -190,7 +189,7 @@ func (f *mcpFixture) startNginx(t *testing.T) *Client {
 	conf = "daemon off; master_process off; pid nginx.pid; error_log stderr; events {} http { access_log off; client_body_temp_path a; proxy_temp_path b;" +
 		" fastcgi_temp_path c; uwsgi_temp_path d; scgi_temp_path e;\n" + conf + "}"
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "nginx.conf"), []byte(conf), 0o600))
-	cmd := exec.CommandContext(t.Context(), "nginx", "-p", dir, "-c", "nginx.conf")
+	cmd := exec.CommandContext(t.Context(), program, "-p", dir, "-c", "nginx.conf")
 	cmd.Stderr = t.Output()
 	require.NoError(t, cmd.Start())
 	t.Cleanup(func() { _ = cmd.Wait() })
@@ -240,6 +239,7 @@ func (f *mcpFixture) checkMode(t *testing.T, passes int, ask askFunc) {
 }
 
 func TestMCPServerBehindTheGateway(t *testing.T) {
+	testsuite.JoinInPart(t, "nginx")
 	t.Parallel()
 	f := newMCPFixture(t)
 	t.Run("forward auth", func(t *testing.T) {

@@ -10,11 +10,13 @@ import (
 	"testing"
 
 	"github.com/keyraft/keyraft/internal/testpeer"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // TestNTL01NTL02NTL03NTL04ActiveDirectory signs in users of a Samba domain with a password, Kerberos and
 // NTLM. All three methods must give the same user.
 func TestNTL01NTL02NTL03NTL04ActiveDirectory(t *testing.T) {
+	testsuite.Join(t, "directories")
 	t.Parallel()
 	d := testpeer.StartSamba(t)
 	s := newFixtureWith(t, map[string]string{"dev": "true", "ntlm-helper": strings.Join(d.NTLMAuthCommand(t), ","), "ntlm-domain": d.Name}, http.DefaultClient)
@@ -121,6 +123,7 @@ func TestNTL01NTL02NTL03NTL04ActiveDirectory(t *testing.T) {
 // TestHangingDomainHoldsNobodyUp checks that tokens are still issued while the domain hangs. NTLM logins
 // above the limit are rejected immediately.
 func TestHangingDomainHoldsNobodyUp(t *testing.T) {
+	testsuite.Join(t, "directories")
 	t.Parallel()
 	client := testpeer.NewNTLMClient(t, "LAB", "alice", phrase)
 	s := newFixtureWith(t, map[string]string{"dev": "true", "ntlm-helper": "/bin/sh,-c,sleep 600", "ntlm-domain": "LAB"}, http.DefaultClient)

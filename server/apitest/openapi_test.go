@@ -22,12 +22,14 @@ import (
 	"github.com/keyraft/keyraft/cluster/ca"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/testproof"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // TestOpenAPI compares docs/openapi.yaml with a running server. Both must have the same operations, and each
 // operation gets a valid and an invalid request. Every response must match the documented status, headers and
 // schema, without extra fields.
 func TestOpenAPI(t *testing.T) {
+	testsuite.JoinInPart(t, "mail")
 	t.Parallel()
 	for _, media := range []string{"text/html", "text/css", "text/event-stream", "text/javascript", "application/x-ndjson", "application/samlmetadata+xml"} {
 		openapi3filter.RegisterBodyDecoder(media, openapi3filter.PlainBodyDecoder)

@@ -12,13 +12,12 @@ import (
 
 	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testsigner"
+	"github.com/keyraft/keyraft/internal/testsuite"
 	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/tokens"
 )
 
 const signerPatience = time.Minute
-
-var buildSigner = sync.OnceValues(func() (string, error) { return testsigner.Build(binDir) })
 
 // signerFlags returns the flags of a node with the signers hsm, for the default tenant, and fast, for all.
 func signerFlags(d *testsigner.Device, more map[string]string) map[string]string {
@@ -83,8 +82,9 @@ func (c *Client) awaitMetric(text string) {
 
 // TestDeviceSignsEverything starts a cluster whose keys are all in SoftHSM, and then takes the token away.
 func TestDeviceSignsEverything(t *testing.T) {
+	testsuite.Join(t, "signers")
 	t.Parallel()
-	d := testsigner.New(t, buildSigner)
+	d := testsigner.New(t)
 	p := newRelyingPartyAt(t, newFixtureWith(t, signerFlags(d, map[string]string{"keys-default-signer": "hsm"}), http.DefaultClient))
 	p.awaitKeys()
 	inDevice := d.RunTool("--list-objects")
@@ -151,8 +151,9 @@ func TestDeviceSignsEverything(t *testing.T) {
 
 // TestKeysMoveBetweenSigners follows one algorithm through rotations, a restore and the cleanup of the device.
 func TestKeysMoveBetweenSigners(t *testing.T) {
+	testsuite.Join(t, "signers")
 	t.Parallel()
-	d := testsigner.New(t, buildSigner)
+	d := testsigner.New(t)
 	node := Start(t, signerFlags(d, map[string]string{"keys-signers": "hsm=" + d.URI}))
 	c := node.Admin(t)
 	c.awaitKeys()
@@ -205,8 +206,9 @@ func TestKeysMoveBetweenSigners(t *testing.T) {
 
 // TestSlowDeviceDelaysOnlyItsKeys stops the signer's process while requests wait for it.
 func TestSlowDeviceDelaysOnlyItsKeys(t *testing.T) {
+	testsuite.Join(t, "signers")
 	t.Parallel()
-	d := testsigner.New(t, buildSigner)
+	d := testsigner.New(t)
 	c := Start(t, signerFlags(d, map[string]string{"keys-signers": "hsm=" + d.URI})).Admin(t)
 	c.awaitKeys()
 	c.rotateKey(200, "ES256", "hsm", true)
@@ -229,8 +231,9 @@ func TestSlowDeviceDelaysOnlyItsKeys(t *testing.T) {
 
 // TestNodeWithoutSigners joins a node that has neither the device nor OpenSSL.
 func TestNodeWithoutSigners(t *testing.T) {
+	testsuite.Join(t, "signers")
 	t.Parallel()
-	d := testsigner.New(t, buildSigner)
+	d := testsigner.New(t)
 	first := Start(t, signerFlags(d, nil)).Admin(t)
 	first.awaitKeys()
 	first.awaitMetric(`keyraft_signer_up{signer="fast"} 1`)
@@ -270,8 +273,9 @@ func TestOpenSSLIsMissing(t *testing.T) {
 
 // TestTenantReachesOnlyItsSigners checks what a tenant's administrator and the signer's process get to see.
 func TestTenantReachesOnlyItsSigners(t *testing.T) {
+	testsuite.Join(t, "signers")
 	t.Parallel()
-	d := testsigner.New(t, buildSigner)
+	d := testsigner.New(t)
 	c := StartWith(t, signerFlags(d, map[string]string{"keys-default-signer": "hsm"}), func(cfg *server.Config) {
 		cfg.Environ = []string{"VENDOR_CONF=/etc/vendor", "KEYRAFT_JOIN_TOKEN=secret"}
 	}).Admin(t)

@@ -11,10 +11,12 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/internal/testpeer"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // TestPeopleOfADirectory tests grants, the login page and removal for a user in a real OpenLDAP directory.
 func TestPeopleOfADirectory(t *testing.T) {
+	testsuite.Join(t, "directories")
 	t.Parallel()
 	corp, lab := testpeer.StartLDAP(t, 50), testpeer.StartLDAP(t, 0)
 	s := newFixture(t) // with a built-in alice
@@ -116,6 +118,7 @@ func TestPeopleOfADirectory(t *testing.T) {
 // TestHangingDirectoryHoldsNobodyUp makes a hundred logins wait for a hanging directory. Token requests,
 // built-in users and other directories must keep working.
 func TestHangingDirectoryHoldsNobodyUp(t *testing.T) {
+	testsuite.Join(t, "directories")
 	t.Parallel()
 	corp, lab := testpeer.StartLDAP(t, 0), testpeer.StartLDAP(t, 0)
 	s := newFixture(t)

@@ -14,13 +14,14 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // startOnTerminal runs the program in dir with a pseudo-terminal as its output. The result returns the next
 // line on the screen that is not empty.
 func startOnTerminal(t *testing.T, dir string, args ...string) (nextLine func() string) {
 	t.Helper()
-	bin := programPath(t)
+	bin := testsuite.Keyraft(t)
 	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	require.NoError(t, err)
 	require.NoError(t, unix.IoctlSetPointerInt(int(screen.Fd()), unix.TIOCSPTLCK, 0))
@@ -56,6 +57,7 @@ func startOnTerminal(t *testing.T, dir string, args ...string) (nextLine func() 
 
 // TestFirstMinute runs the program on a terminal, as "make run" does, and uses each line as it is printed.
 func TestFirstMinute(t *testing.T) {
+	testsuite.JoinInPart(t, "operator")
 	t.Parallel()
 	dir := t.TempDir()
 	readLines := func(nextLine func() string, labels ...string) (values []string) {
@@ -77,13 +79,14 @@ func TestFirstMinute(t *testing.T) {
 	first := readLines(startOnTerminal(t, dir, "server", "--dev", "--api-addr", "127.0.0.1:0"), "Portal", "Admin token", "Get a token", "Guide")
 	portal, _, _ := strings.Cut(first[0], " ")
 	NewClient(t, portal, "").Expect(200, "POST", "/session/token", `{"token":"`+first[1]+`"}`, "X-Keyraft-Portal", "1")
-	if _, err := exec.LookPath("curl"); err == nil || os.Getenv("KEYRAFT_REQUIRE") == "all" {
+	t.Run("the command for a token", func(t *testing.T) {
+		testsuite.Program(t, "curl", "curl")
 		cmd := exec.Command("sh", "-c", first[2])
 		cmd.Env = append(os.Environ(), "no_proxy=*")
 		if out, err := cmd.Output(); err != nil || !strings.Contains(string(out), `"access_token"`) {
 			t.Errorf("the command for a token: %v: %s", err, out)
 		}
-	}
+	})
 	_, guide, _ := strings.Cut(first[3], "/main/")
 	if _, err := os.Stat("../../" + guide); err != nil || guide == "" {
 		t.Errorf("the guide %s: %v", first[3], err)

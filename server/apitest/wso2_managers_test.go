@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/internal/e2e/proc"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 const wso2Managers = "/api/am/admin/v4/key-managers"
@@ -114,7 +115,7 @@ func (m *wso2Fixture) startGateway(profile string) *Client {
 		m.t.Fatal(err)
 	}
 	process, err := proc.Start(proc.Spec{
-		Bin: programPath(m.t), Log: filepath.Join(m.t.TempDir(), "gateway.log"),
+		Bin: testsuite.Keyraft(m.t), Log: filepath.Join(m.t.TempDir(), "gateway.log"),
 		Args: []string{"gateway", "--nodes", m.base, "--credential-file", credential, "--listen", "127.0.0.1:0", "--error-profile", profile},
 	})
 	if err != nil {

@@ -3,6 +3,8 @@ package apitest
 import (
 	"strings"
 	"testing"
+
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // wso2Fixture sends the requests of clients, scripts and gateways that were written for WSO2.
@@ -66,6 +68,7 @@ func (m *wso2Fixture) forTest(t *testing.T) *wso2Fixture {
 // TestWSO2Table tests each row of the table in docs/from-wso2.md. Optional features must be rejected unless
 // the tenant enables wso2_compatibility.
 func TestWSO2Table(t *testing.T) {
+	testsuite.JoinInPart(t, "directories")
 	t.Parallel()
 	s := newFixture(t)
 	o := s.node.Admin(t)

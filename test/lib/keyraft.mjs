@@ -6,7 +6,7 @@
 import { randomBytes } from 'node:crypto'
 
 const missing = (name) => {
-  throw new Error(`${name} is not set: start a server (make run prints its address and admin token) and set KEYRAFT_ADDR and KEYRAFT_TOKEN, or run make interop`)
+  throw new Error(`${name} is not set: start a server (make run prints its address and admin token) and set KEYRAFT_ADDR and KEYRAFT_TOKEN, or run the suite with .ci/run`)
 }
 
 export const address = process.env.KEYRAFT_ADDR ?? missing('KEYRAFT_ADDR')

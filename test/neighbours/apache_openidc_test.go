@@ -8,10 +8,12 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 func TestGuideApacheOpenIDC(t *testing.T) {
-	g := openGuide(t, "apache-openidc", heavy, 8080, 9000)
+	testsuite.Join(t, "proxies")
+	g := openGuide(t, "apache-openidc", 8080, 9000)
 	g.requireDebian("libapache2-mod-auth-openidc", "apache2-bin")
 	g.startKeyraft("--dev-tls --outbound-allow 127.0.0.0/8")
 	g.runScript("install -m 644 keyraft-data/dev-tls.pem keyraft-ca.pem; KEYRAFT_CACERT=keyraft-ca.pem")

@@ -17,6 +17,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/e2e/proc"
 	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // apisixPlugin holds the settings of APISIX's plugin forward-auth that the page uses.
@@ -31,7 +32,8 @@ type apisixPlugin struct {
 // TestGuideAPISIX sends the gateway the requests that APISIX's plugin makes for the page's route. APISIX has
 // no package that can be installed here.
 func TestGuideAPISIX(t *testing.T) {
-	g := openGuide(t, "apisix", light, proxyPort, apiPort)
+	testsuite.Join(t, "proxies")
+	g := openGuide(t, "apisix", proxyPort, apiPort)
 	g.setVersion("3.18.0, by recorded requests")
 	p := startProxyGuide(g)
 	var config struct {

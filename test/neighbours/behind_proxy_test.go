@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // proxyCertificates creates the proxy's certificate, a CA for clients and the certificate of one client.
@@ -55,7 +56,8 @@ func (g *guide) checkBehindProxy(proxy, header string) {
 }
 
 func TestGuideBehindNginx(t *testing.T) {
-	g := openGuide(t, "behind-a-proxy", light, 8443)
+	testsuite.Join(t, "nginx")
+	g := openGuide(t, "behind-a-proxy", 8443)
 	g.requireDebian("nginx", "openssl", "curl")
 	g.runScript(proxyCertificates)
 	g.startKeyraft("--config keyraft.yaml")
@@ -94,7 +96,8 @@ func TestGuideBehindNginx(t *testing.T) {
 }
 
 func TestGuideBehindOtherProxies(t *testing.T) {
-	g := openGuide(t, "behind-other-proxies", heavy, 8443)
+	testsuite.Join(t, "proxies")
+	g := openGuide(t, "behind-other-proxies", 8443)
 	g.setVersion("2.6, 3.7.1, 2.4, 1.40.2")
 	g.requireDebian("haproxy", "apache2-bin", "openssl", "curl")
 	g.installConda("traefik", "3.7.1")

@@ -1,9 +1,14 @@
 package neighbours
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/keyraft/keyraft/internal/testsuite"
+)
 
 func TestGuideCaddy(t *testing.T) {
-	g := openGuide(t, "caddy", light, proxyPort, apiPort)
+	testsuite.Join(t, "proxies")
+	g := openGuide(t, "caddy", proxyPort, apiPort)
 	installCaddy(g)
 	p := startProxyGuide(g)
 	g.start("Configure Caddy", proxyPort)

@@ -9,10 +9,12 @@ import (
 
 	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testpeer"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 func TestGuideSambaAD(t *testing.T) {
-	g := openGuide(t, "samba-ad", heavy)
+	testsuite.Join(t, "directories")
+	g := openGuide(t, "samba-ad")
 	g.requireDebian("samba", "samba-ad-provision", "winbind", "openssl")
 	g.replace("/etc/samba/tls", g.dir)
 	g.run("Create a certificate")
@@ -32,7 +34,8 @@ func TestGuideSambaAD(t *testing.T) {
 }
 
 func TestGuide389DS(t *testing.T) {
-	g := openGuide(t, "389-ds", light)
+	testsuite.Join(t, "directories")
+	g := openGuide(t, "389-ds")
 	g.requireDebian("389-ds-base", "ldap-utils", "openssl")
 	d := testpeer.StartDS389(t)
 	g.writeFile("ca.pem", d.CA)

@@ -9,6 +9,6 @@
 //  3. startKeyraft starts a node. run and start then run the page's sh blocks, selected by their heading.
 //  4. checkTokens or check tests what the page promises, and records the result for the table.
 //
-// The variable KEYRAFT_NEIGHBOURS selects the pages: "all", "light" or a comma-separated list of page names.
-// Without the variable, the tests skip. Downloads are kept in the user's cache folder.
+// Each test joins the suite of .ci/run that installs its program. KEYRAFT_NEIGHBOURS narrows a run to a
+// comma-separated list of pages. Downloads are kept in the user's cache folder.
 package neighbours

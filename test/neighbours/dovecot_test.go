@@ -5,10 +5,13 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 func TestGuideDovecot(t *testing.T) {
-	g := openGuide(t, "dovecot", heavy, 1143)
+	testsuite.Join(t, "guides")
+	g := openGuide(t, "dovecot", 1143)
 	g.requireDebian("dovecot-imapd")
 	if os.Geteuid() != 0 {
 		g.skipMissing("run the test as root, because Dovecot changes its user")

@@ -17,18 +17,11 @@ import (
 
 	"github.com/keyraft/keyraft/internal/e2e/proc"
 	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // patience limits each wait for a program. It allows for a JVM on a busy machine.
 const patience = 5 * time.Minute
-
-// weight says whether a page's test runs in CI.
-type weight bool
-
-const (
-	light weight = true  // runs in CI; takes well under a minute, including its downloads
-	heavy weight = false // runs by hand
-)
 
 // guide is one guide page under test. Its commands run in one temporary folder and share their variables.
 type guide struct {
@@ -44,14 +37,14 @@ type guide struct {
 	admin proc.API   // set by startKeyraft
 }
 
-// openGuide reads docs/neighbours/NAME.md and saves the page's files. It skips the test unless
-// KEYRAFT_NEIGHBOURS selects the page. Each of the given ports, and Keyraft's ports 9763 and 9768, is replaced
+// openGuide reads docs/neighbours/NAME.md and saves the page's files. It skips the test if
+// KEYRAFT_NEIGHBOURS lists only others. Each of the given ports, and Keyraft's ports 9763 and 9768, is replaced
 // by a free port everywhere on the page.
-func openGuide(t *testing.T, name string, w weight, ports ...int) *guide {
+func openGuide(t *testing.T, name string, ports ...int) *guide {
 	t.Helper()
 	selected := os.Getenv("KEYRAFT_NEIGHBOURS")
-	if selected != "all" && (selected != "light" || w != light) && !slices.Contains(strings.Split(selected, ","), name) {
-		t.Skip("KEYRAFT_NEIGHBOURS does not select this page; run make neighbours")
+	if selected != "" && !slices.Contains(strings.Split(selected, ","), name) {
+		t.Skip("KEYRAFT_NEIGHBOURS does not select this page")
 	}
 	text, err := os.ReadFile(filepath.Join(pagesFolder, name+".md"))
 	require.NoError(t, err)
@@ -65,8 +58,7 @@ func openGuide(t *testing.T, name string, w weight, ports ...int) *guide {
 		}
 		return number
 	}))
-	bin, err := keyraftProgram()
-	require.NoError(t, err)
+	bin := testsuite.Keyraft(t)
 	g.addToPath(filepath.Dir(bin))
 	g.saveFiles()
 	return g

@@ -1,9 +1,14 @@
 package neighbours
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/keyraft/keyraft/internal/testsuite"
+)
 
 func TestGuideHAProxy(t *testing.T) {
-	g := openGuide(t, "haproxy", light, proxyPort, apiPort)
+	testsuite.Join(t, "proxies")
+	g := openGuide(t, "haproxy", proxyPort, apiPort)
 	g.requireDebian("haproxy")
 	p := startProxyGuide(g)
 	g.start("Configure HAProxy", proxyPort)

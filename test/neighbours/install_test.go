@@ -7,33 +7,16 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 
-	"github.com/keyraft/keyraft/internal/e2e/proc"
 	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
-
-// keyraftProgram builds the program under test once. TestMain removes it.
-var keyraftProgram = sync.OnceValues(func() (string, error) {
-	dir, err := os.MkdirTemp("", "keyraft-neighbours-")
-	if err != nil {
-		return "", err
-	}
-	programFolder = dir
-	bin := filepath.Join(dir, "keyraft")
-	return bin, proc.BuildBinary(bin, "-ldflags=-s -w")
-})
-
-var programFolder string
 
 // skipMissing skips the test because a program is missing. With KEYRAFT_REQUIRE=all it fails instead.
 func (g *guide) skipMissing(reason string) {
 	g.t.Helper()
 	g.result.skipped = reason
-	if os.Getenv("KEYRAFT_REQUIRE") == "all" {
-		g.t.Fatal(reason)
-	}
-	g.t.Skip(reason)
+	testsuite.Missing(g.t, "%s", reason)
 }
 
 // requireProgram skips the test unless a program is on the PATH.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testbrowser"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 const (
@@ -99,7 +100,8 @@ func (g *guide) issueByPage() string {
 }
 
 func TestGuideSpring(t *testing.T) {
-	g := openGuide(t, "spring", heavy, 8080, 8081)
+	testsuite.Join(t, "guides")
+	g := openGuide(t, "spring", 8080, 8081)
 	project := g.buildMaven("spring", "4.2.0", copyJars)
 	g.startKeyraft()
 	g.run("Set up Keyraft")
@@ -160,7 +162,8 @@ func TestGuideSpring(t *testing.T) {
 }
 
 func TestGuideQuarkus(t *testing.T) {
-	g := openGuide(t, "quarkus", heavy, 8080)
+	testsuite.Join(t, "guides")
+	g := openGuide(t, "quarkus", 8080)
 	project := g.buildMaven("quarkus", "3.33.2", "compile quarkus:build")
 	g.startKeyraft()
 	g.run("Set up Keyraft")
@@ -210,7 +213,8 @@ func TestGuideQuarkus(t *testing.T) {
 }
 
 func TestGuideNimbus(t *testing.T) {
-	g := openGuide(t, "nimbus", light)
+	testsuite.Join(t, "guides")
+	g := openGuide(t, "nimbus")
 	project := g.buildMaven("nimbus", "11.39", copyJars)
 	g.startKeyraft()
 	g.run("Set up Keyraft")

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 const kafkaVersion = "4.2.0"
@@ -64,7 +65,8 @@ func signInToKafka(t *testing.T, addr, token string) bool {
 }
 
 func TestGuideKafka(t *testing.T) {
-	g := openGuide(t, "kafka", heavy, 9092, 9093, 9094)
+	testsuite.Join(t, "guides")
+	g := openGuide(t, "kafka", 9092, 9093, 9094)
 	g.installKafka()
 	g.startKeyraft()
 	g.run("Set up Keyraft")

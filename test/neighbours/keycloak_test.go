@@ -10,6 +10,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/bench/peers"
 	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // startKeycloak starts Keycloak with an empty realm "corp", and signs kcadm.sh in. It returns Keycloak's URL.
@@ -42,7 +43,8 @@ func (g *guide) startKeycloak() string {
 }
 
 func TestGuideKeycloak(t *testing.T) {
-	g := openGuide(t, "keycloak", heavy)
+	testsuite.Join(t, "guides")
+	g := openGuide(t, "keycloak")
 	for _, name := range []string{"java", "mvn", "jq", "openssl"} {
 		g.requireProgram(name)
 	}

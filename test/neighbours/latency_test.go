@@ -65,7 +65,7 @@ func TestMeasureProxyLatency(t *testing.T) {
 
 // open prepares the page's files, installs the proxy and starts an API that does no work.
 func (m measuredProxy) open(t *testing.T) *guide {
-	g := openGuide(t, m.page, light, proxyPort, apiPort, extAuthzPort, grpcPort)
+	g := openGuide(t, m.page, proxyPort, apiPort, extAuthzPort, grpcPort)
 	g.result.checks = []string{"latency"}
 	m.install(g)
 	listener, err := net.Listen("tcp", g.addr(apiPort))

@@ -1,9 +1,14 @@
 package neighbours
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/keyraft/keyraft/internal/testsuite"
+)
 
 func TestGuideNginx(t *testing.T) {
-	g := openGuide(t, "nginx", light, proxyPort, apiPort)
+	testsuite.Join(t, "nginx")
+	g := openGuide(t, "nginx", proxyPort, apiPort)
 	g.requireDebian("nginx")
 	p := startProxyGuide(g)
 	startNginx(g)

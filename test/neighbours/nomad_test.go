@@ -9,10 +9,12 @@ import (
 	"testing"
 
 	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 func TestGuideNomad(t *testing.T) {
-	g := openGuide(t, "nomad", heavy, 4646, 4647, 4648)
+	testsuite.Join(t, "guides")
+	g := openGuide(t, "nomad", 4646, 4647, 4648)
 	g.installConda("nomad", "1.11.3")
 	g.startKeyraft()
 	g.setenv("NOMAD_ADDR", "http://"+g.addr(4646))

@@ -9,12 +9,14 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // TestGuideOAuth2Proxy also provokes each failure that the page lists, and checks that Keyraft names the cause
 // (MISS-G5).
 func TestGuideOAuth2Proxy(t *testing.T) {
-	g := openGuide(t, "oauth2-proxy", light, 4180, 9000)
+	testsuite.Join(t, "proxies")
+	g := openGuide(t, "oauth2-proxy", 4180, 9000)
 	g.installConda("oauth2-proxy", "7.15.1")
 	g.startKeyraft()
 	g.createPasswordUser("alice", "")

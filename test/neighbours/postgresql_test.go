@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // signInToPostgreSQL runs a SASL OAUTHBEARER login in PostgreSQL's protocol and reports whether the server
@@ -61,7 +62,8 @@ func (g *guide) signInWithPsql(program string) string {
 }
 
 func TestGuidePostgreSQL(t *testing.T) {
-	g := openGuide(t, "postgresql", heavy, 5432)
+	testsuite.Join(t, "guides")
+	g := openGuide(t, "postgresql", 5432)
 	g.requireProgram("cc")
 	g.installConda("postgresql", "18.6")
 	g.requireDebian("libcurl4-openssl-dev")

@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 func TestGuideRabbitMQ(t *testing.T) {
+	testsuite.Join(t, "guides")
 	const epmd, distribution = 4369, 25672
-	g := openGuide(t, "rabbitmq", heavy, 5672, 15672, epmd, distribution)
+	g := openGuide(t, "rabbitmq", 5672, 15672, epmd, distribution)
 	g.requireProgram("openssl")
 	g.installConda("rabbitmq-server", "4.2.5")
 	g.requireDebian("chromium")

@@ -12,12 +12,14 @@ import (
 
 	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testfactor"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 const samlPassword = "a long phrase of mine"
 
 func TestGuideShibbolethSP(t *testing.T) {
-	g := openGuide(t, "shibboleth-sp", light, 8080)
+	testsuite.Join(t, "saml")
+	g := openGuide(t, "shibboleth-sp", 8080)
 	g.requireDebian("libapache2-mod-shib", "shibboleth-sp-utils", "apache2-bin")
 	// Shibboleth appends its own name to each of these folders.
 	g.runScript("cp -n /etc/shibboleth/*.{xml,html,logger} . || true; ln -s . shibboleth")
@@ -52,7 +54,8 @@ func TestGuideShibbolethSP(t *testing.T) {
 }
 
 func TestGuideModAuthMellon(t *testing.T) {
-	g := openGuide(t, "mod-auth-mellon", heavy, 8080)
+	testsuite.Join(t, "saml")
+	g := openGuide(t, "mod-auth-mellon", 8080)
 	g.requireDebian("libapache2-mod-auth-mellon", "apache2-bin", "openssl")
 	g.replace("/etc/apache2/mellon", g.dir)
 	g.startKeyraftWithUsers()
@@ -62,7 +65,8 @@ func TestGuideModAuthMellon(t *testing.T) {
 }
 
 func TestGuideSimpleSAMLphp(t *testing.T) {
-	g := openGuide(t, "simplesamlphp", light, 8080)
+	testsuite.Join(t, "saml")
+	g := openGuide(t, "simplesamlphp", 8080)
 	g.requireDebian("simplesamlphp", "php-cli", "php-sqlite3", "php-xml", "php-mbstring", "openssl")
 	g.replace("/etc/simplesamlphp", g.dir)
 	g.replace("/var/lib/simplesamlphp", g.dir)
@@ -79,7 +83,8 @@ func TestGuideSimpleSAMLphp(t *testing.T) {
 }
 
 func TestGuidePysaml2(t *testing.T) {
-	g := openGuide(t, "pysaml2", heavy, 8080)
+	testsuite.Join(t, "saml")
+	g := openGuide(t, "pysaml2", 8080)
 	g.setVersion("7.5.5")
 	g.requireDebian("xmlsec1", "openssl")
 	packages := g.installOnce("python3", "python3 -m pip install -q --target . pysaml2==7.5.5")

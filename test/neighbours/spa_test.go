@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // spaDriver uses the page's application in Chromium. It prints the name of each step that has passed.
@@ -53,7 +54,8 @@ await browser.close()
 `
 
 func TestGuideSinglePageApplications(t *testing.T) {
-	g := openGuide(t, "single-page-applications", light, 5173)
+	testsuite.Join(t, "browser")
+	g := openGuide(t, "single-page-applications", 5173)
 	g.setVersion("oidc-client-ts 3.5.0")
 	g.requireProgram("chromium")
 	modules := g.installOnce("npm", "npm install --prefix . --no-audit --no-fund oidc-client-ts@3.5.0 playwright-core@1.65.1")

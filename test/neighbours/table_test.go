@@ -81,7 +81,6 @@ func TestUpdateTable(t *testing.T) {
 
 func TestMain(m *testing.M) {
 	code := m.Run()
-	os.RemoveAll(programFolder)
 	if len(results) > 0 {
 		fmt.Print("\n" + tableHead)
 		for _, r := range results {

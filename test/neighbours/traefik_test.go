@@ -1,9 +1,14 @@
 package neighbours
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/keyraft/keyraft/internal/testsuite"
+)
 
 func TestGuideTraefik(t *testing.T) {
-	g := openGuide(t, "traefik", light, proxyPort, apiPort)
+	testsuite.Join(t, "proxies")
+	g := openGuide(t, "traefik", proxyPort, apiPort)
 	installTraefik(g)
 	p := startProxyGuide(g)
 	g.start("Configure Traefik", proxyPort)

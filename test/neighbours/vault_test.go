@@ -6,10 +6,12 @@ import (
 	"testing"
 
 	"github.com/keyraft/keyraft/internal/testbrowser"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 func TestGuideVault(t *testing.T) {
-	g := openGuide(t, "vault", heavy, 8200)
+	testsuite.Join(t, "guides")
+	g := openGuide(t, "vault", 8200)
 	g.installConda("vault", "2.0.1")
 	g.startKeyraft()
 	vault := "http://" + g.addr(8200)

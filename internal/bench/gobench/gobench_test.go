@@ -2,9 +2,10 @@ package gobench
 
 import (
 	"crypto/sha256"
-	"os"
 	"testing"
 	"time"
+
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // TestCPU checks that only CPU time spent inside the loop is counted.
@@ -12,10 +13,7 @@ func TestCPU(t *testing.T) {
 	burn := func(long time.Duration) {
 		begun, known := used()
 		if !known {
-			if os.Getenv("KEYRAFT_REQUIRE") == "all" {
-				t.Fatal("the CPU time of a process is not known on this system")
-			}
-			t.Skip("the CPU time of a process is not known on this system")
+			testsuite.Missing(t, "the CPU time of a process is not known on this system")
 		}
 		for sum := [32]byte{}; ; sum = sha256.Sum256(sum[:]) {
 			if now, _ := used(); now-begun >= long {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/e2e/proc"
 	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // testTimeout is generous, to allow for a busy machine.
@@ -33,6 +34,7 @@ func (w *testEnv) node() *proc.Node { return w.nodes.Nodes[0] }
 // TestWholeRuns runs the real scripts with k6 against a real node. The subtests set environment variables, so
 // they run sequentially. The last one stops the node.
 func TestWholeRuns(t *testing.T) {
+	testsuite.Join(t, "bench")
 	w := newTestEnv(t)
 	t.Run("a run measures and removes what it made", w.testFullRun)
 	t.Run("without a server or a credential it is one line and exit code 2", w.testSetupErrors)
@@ -45,14 +47,10 @@ func newTestEnv(t *testing.T) *testEnv {
 	root := filepath.Join("..", "..", "..")
 	k6 := filepath.Join(root, "bin", "k6")
 	if _, err := os.Stat(k6); err != nil {
-		if os.Getenv("KEYRAFT_REQUIRE") == "all" {
-			t.Fatalf("%v; build it with 'make bin/k6'", err)
-		}
-		t.Skip("bin/k6 is not built: make bin/k6")
+		testsuite.Missing(t, "bin/k6 is not built: make bin/k6")
 	}
 	dir := t.TempDir()
-	bin := filepath.Join(dir, "keyraft")
-	require.NoError(t, proc.BuildBinary(bin))
+	bin := testsuite.Keyraft(t)
 	nodes, err := proc.NewCluster(bin, filepath.Join(dir, "cluster"), 0)
 	require.NoError(t, err)
 	t.Cleanup(func() {

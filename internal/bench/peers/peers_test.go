@@ -21,6 +21,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/bench/peers"
 	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // discovery is where each peer publishes its metadata.
@@ -74,27 +75,13 @@ func TestAPeerWhoseProgramIsMissingSaysWhich(t *testing.T) {
 	}
 }
 
-// TestPeersServeWhatTheySay installs and starts the real peers, so it runs only
-// on demand: KEYRAFT_BENCH_PEERS=1 for those that install in seconds, KEYRAFT_BENCH_PEERS=all
-// for Keycloak too (170 MB, and minutes to build and start).
+// TestPeersServeWhatTheySay installs and starts the real peers.
 func TestPeersServeWhatTheySay(t *testing.T) {
-	wanted := os.Getenv("KEYRAFT_BENCH_PEERS")
-	if wanted == "" {
-		// It downloads, so it is asked for by name, whatever KEYRAFT_REQUIRE says; .ci/run
-		// asks for it.
-		t.Skip("set KEYRAFT_BENCH_PEERS=1 (or all) to install and start the peers")
-	}
+	testsuite.Join(t, "bench")
 	for _, p := range peers.All() {
 		t.Run(p.Name, func(t *testing.T) {
-			if p.Name == "keycloak" && wanted != "all" {
-				// This takes minutes and 170 MB, so KEYRAFT_REQUIRE alone does not enable it.
-				t.Skip("set KEYRAFT_BENCH_PEERS=all to fetch, build and start Keycloak")
-			}
 			if missing := p.MissingProgram(); missing != "" {
-				if os.Getenv("KEYRAFT_REQUIRE") == "all" {
-					t.Fatalf("no %s in PATH", missing)
-				}
-				t.Skipf("no %s in PATH", missing)
+				testsuite.Missing(t, "no %s in PATH", missing)
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), 25*time.Minute)
 			defer cancel()

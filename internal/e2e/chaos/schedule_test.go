@@ -4,7 +4,6 @@ package main
 
 import (
 	"errors"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"reflect"
@@ -12,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 func TestGenerateSchedule(t *testing.T) {
@@ -96,13 +96,10 @@ func TestKeptSchedulesLoad(t *testing.T) {
 	}
 }
 
-// replay runs a schedule with the programs that "make chaos-replay" builds.
+// replay runs a schedule with the programs that "make bin/chaos" builds.
 func replay(t *testing.T, path string) (output string, code int) {
 	t.Helper()
-	bin := os.Getenv("KEYRAFT_CHAOS")
-	if bin == "" {
-		t.Skip("takes minutes; run make chaos-replay")
-	}
+	bin := filepath.Dir(testsuite.Keyraft(t))
 	command := exec.Command(filepath.Join(bin, "chaos"), "-v", "-bin", filepath.Join(bin, "keyraft-faults"), "-dir", t.TempDir(), "-replay", path)
 	out, err := command.CombinedOutput()
 	if exit := new(exec.ExitError); !errors.As(err, &exit) {
@@ -113,6 +110,7 @@ func replay(t *testing.T, path string) (output string, code int) {
 
 // TestReplayRegressions runs each schedule that once broke an invariant.
 func TestReplayRegressions(t *testing.T) {
+	testsuite.Join(t, "long-chaos")
 	for _, path := range listSchedules(t, "testdata/regressions/*.json") {
 		t.Run(filepath.Base(path), func(t *testing.T) {
 			if output, code := replay(t, path); code != 0 {
@@ -124,6 +122,7 @@ func TestReplayRegressions(t *testing.T) {
 
 // TestReplayNoticesLostWrites makes a real cluster forget its writes. The round must fail.
 func TestReplayNoticesLostWrites(t *testing.T) {
+	testsuite.Join(t, "long-chaos")
 	if output, code := replay(t, "testdata/forget.json"); code != 1 || !strings.Contains(output, "VIOLATION of I1") {
 		t.Errorf("exit code %d:\n%s", code, output)
 	}

@@ -44,15 +44,6 @@ type Process struct {
 	code  int // exit code, valid once ended is closed; -1 if killed by a signal
 }
 
-// BuildBinary compiles the keyraft program to the file bin.
-func BuildBinary(bin string, flags ...string) error {
-	args := append([]string{"build", "-buildvcs=false", "-o", bin}, flags...)
-	if out, err := exec.Command("go", append(args, "github.com/keyraft/keyraft/cmd/keyraft")...).CombinedOutput(); err != nil {
-		return fmt.Errorf("build the program: %w\n%s", err, out)
-	}
-	return nil
-}
-
 // Ready holds the JSON line that a node or gateway prints when it is ready.
 type Ready struct {
 	Msg               string `json:"msg"`

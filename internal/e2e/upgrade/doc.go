@@ -4,5 +4,5 @@
 // "make upgrade-data" records them, and "go test" opens them. Never record a release again: a failure means
 // that this build cannot read its data.
 //
-// "make upgrade-test" builds the last release from the Git history and upgrades a running cluster of it.
+// ".ci/run upgrade" builds the last release from the Git history and upgrades a running cluster of it.
 package upgrade

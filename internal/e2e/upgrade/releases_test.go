@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 const (
@@ -120,11 +121,9 @@ func buildRelease(t *testing.T, release string) string {
 // needGit skips the test if git does not work in dir. With KEYRAFT_REQUIRE=all, the test fails instead.
 func needGit(t *testing.T, dir string) {
 	t.Helper()
-	_, err := runGit(dir, "rev-parse", "HEAD")
-	if err != nil && os.Getenv("KEYRAFT_REQUIRE") != "all" {
-		t.Skipf("this test needs git and a clone: %v", err)
+	if _, err := runGit(dir, "rev-parse", "HEAD"); err != nil {
+		testsuite.Missing(t, "this test needs git and a clone: %v", err)
 	}
-	require.NoError(t, err)
 }
 
 func TestI8EveryTagHasItsData(t *testing.T) {

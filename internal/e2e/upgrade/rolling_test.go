@@ -12,6 +12,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/e2e/proc"
 	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 // rollingUpgrade is a cluster on its way from the last release to this build.
@@ -26,12 +27,9 @@ type rollingUpgrade struct {
 }
 
 // TestU1RollingUpgrade follows docs/upgrading.md with the real binary of the last release, under load.
-// KEYRAFT_UPGRADE names the program of this build.
 func TestU1RollingUpgrade(t *testing.T) {
-	newBin := os.Getenv("KEYRAFT_UPGRADE")
-	if newBin == "" {
-		t.Skip("run make upgrade-test")
-	}
+	testsuite.Join(t, "upgrade")
+	newBin := testsuite.Keyraft(t)
 	release, err := findLastRelease(repository, listRecorded(t))
 	require.NoError(t, err)
 	u := &rollingUpgrade{machine: newMachine(t), oldBin: buildRelease(t, release), newBin: newBin}

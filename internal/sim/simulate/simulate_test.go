@@ -11,6 +11,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/sim/seed"
+	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
 func checkSyntax(t *testing.T, o overlay) {
@@ -43,10 +44,7 @@ func TestRuntimeEditsApply(t *testing.T) {
 	o := overlay{}
 	err = o.seedRuntime()
 	if err != nil && !strings.HasPrefix(version, "go1.26") {
-		if os.Getenv("KEYRAFT_REQUIRE") == "all" {
-			t.Fatalf("`make simulate` needs new edits for %s: %v", version, err)
-		}
-		t.Skipf("`make simulate` needs new edits for %s: %v", version, err)
+		testsuite.Missing(t, "`make simulate` needs new edits for %s: %v", version, err)
 	}
 	require.NoError(t, err)
 	checkSyntax(t, o)

@@ -174,7 +174,7 @@ func TestMutualTLS(t *testing.T) {
 	dir := os.Getenv("KEYRAFT_TEST_CLIENTS")
 	if dir == "" {
 		if os.Getenv("KEYRAFT_REQUIRE") == "all" {
-			t.Fatal("KEYRAFT_TEST_CLIENTS is not set: make interop makes certificates of clients")
+			t.Fatal("KEYRAFT_TEST_CLIENTS is not set: .ci/run clients makes certificates of clients")
 		}
 		t.Skip("KEYRAFT_TEST_CLIENTS is not set")
 	}

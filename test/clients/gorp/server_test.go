@@ -1,6 +1,6 @@
 // Package gorp tests Go relying party libraries against a running server: golang.org/x/oauth2 with
 // coreos/go-oidc, and zitadel/oidc. It is a separate module so that Keyraft does not depend on them.
-// KEYRAFT_ADDR and KEYRAFT_TOKEN select the server; make interop starts one.
+// KEYRAFT_ADDR and KEYRAFT_TOKEN select the server; .ci/run clients starts one.
 package gorp
 
 import (
@@ -28,7 +28,7 @@ func address(t *testing.T) string {
 	t.Helper()
 	at := os.Getenv("KEYRAFT_ADDR")
 	if at == "" || os.Getenv("KEYRAFT_TOKEN") == "" {
-		t.Fatal("KEYRAFT_ADDR and KEYRAFT_TOKEN are not set: start a server (make run prints both), or run make interop")
+		t.Fatal("KEYRAFT_ADDR and KEYRAFT_TOKEN are not set: start a server (make run prints both), or run .ci/run clients")
 	}
 	return at
 }
