@@ -15,7 +15,7 @@ func (n *Node) fileReadings() []reading {
 		}
 	}
 	return []reading{
-		gaugeReading("keyraft_log_file_bytes", "Size of the Raft log: raft.db and the folder wal. raft.db reuses its free space, but never shrinks.", logBytes),
+		gaugeReading("keyraft_log_file_bytes", "Size of the Raft log, raft.db. The file reuses its free space, but never shrinks.", logBytes),
 		gaugeReading("keyraft_snapshot_files_bytes", "Size of the snapshots in the data folder.", snapshotBytes),
 	}
 }

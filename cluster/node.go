@@ -86,14 +86,11 @@ type Config struct {
 	Dial         func(ctx context.Context, addr string) (net.Conn, error)
 	SnapshotLog  int64  // bytes of log after which a snapshot is taken; 0: 64 MiB
 	TrailingLogs uint64 // log entries retained after a snapshot, for lagging followers; 0: 4096
-	LogStore     string // "wal" or "bolt"; the start moves the log into this store; "": "wal"
 
 	// Optional test hooks. LogFault runs before each log write, and its error counts as a disk error.
 	// BeforeApply runs before each entry.
 	LogFault    func(op string) error
 	BeforeApply func(index uint64)
-	// SegmentBytes is the size of a file in the store "wal"; 0: an eighth of SnapshotLog, but at most 16 MiB.
-	SegmentBytes int
 	// CommitTimeout is how long an idle leader waits until it repeats its commit index, in case a commit notice
 	// was lost. 0: 50 ms, or HeartbeatTimeout/20 if that is less.
 	CommitTimeout time.Duration
@@ -208,8 +205,6 @@ func (c *Config) applyDefaults() error {
 	}
 	c.SnapshotLog = cmp.Or(c.SnapshotLog, 64<<20)
 	c.TrailingLogs = cmp.Or(c.TrailingLogs, 4096)
-	c.SegmentBytes = cmp.Or(c.SegmentBytes, int(min(c.SnapshotLog/8, 16<<20))) // only whole segments are deleted
-	c.LogStore = cmp.Or(c.LogStore, string(logstore.WAL))
 	return nil
 }
 

@@ -25,6 +25,9 @@ func (n *Node) open(ctx context.Context) error {
 	if err := os.MkdirAll(n.cfg.DataDir, 0o700); err != nil {
 		return fmt.Errorf("create the data folder: %w", err)
 	}
+	if err := CheckDataFolder(n.cfg.DataDir); err != nil {
+		return err
+	}
 	n.updateOwnLevel(false) // on a full disk, the start needs the space of the ballast
 	if err := n.initIdentity(ctx); err != nil {
 		return err
@@ -46,9 +49,6 @@ func (n *Node) open(ctx context.Context) error {
 		return n.dataFolderError("the state belongs to cluster %s, but %s to cluster %s", c.GetId(), identityFile, n.id.ClusterID)
 	}
 	if err := n.claimFolder(); err != nil {
-		return err
-	}
-	if err := n.moveLog(); err != nil {
 		return err
 	}
 	n.committedEpoch.Store(max(n.fsm.View().Epoch(), 1)) // a leader confirms this state before it is served (R13)
@@ -74,9 +74,6 @@ func (n *Node) open(ctx context.Context) error {
 // initIdentity loads the node's identity. If the data folder is empty, it obtains an identity by creating or
 // joining a cluster.
 func (n *Node) initIdentity(ctx context.Context) error {
-	if err := CheckIdentityFile(n.cfg.DataDir); err != nil {
-		return err
-	}
 	if n.keys != nil {
 		var err error
 		if n.id, err = loadIdentity(n.cfg.DataDir, n.keys); err != nil {
@@ -115,9 +112,8 @@ func (n *Node) openStores() error {
 	n.latch = storage.NewLatch(n.haltForStore)
 	logs := logstore.Options{
 		Latch: n.latch, Stall: n.cfg.Storage.Stall, Logger: raftLogger(n.log),
-		Observe:      n.observeDisk,
-		Fault:        n.cfg.LogFault,
-		SegmentBytes: n.cfg.SegmentBytes,
+		Observe: n.observeDisk,
+		Fault:   n.cfg.LogFault,
 	}
 	var err error
 	if n.store, err = logstore.Open(filepath.Join(n.cfg.DataDir, logFile), logs); err != nil {

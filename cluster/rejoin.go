@@ -23,7 +23,6 @@ var ErrRejoin = errors.New("this node stops serving, sets its data aside and wil
 // Names in the data folder.
 const (
 	logFile      = "raft.db"
-	walDir       = logstore.WALDir
 	stateDir     = "state"
 	snapshotsDir = "snapshots"
 	rejoinFile   = "rejoin.json" // a rejoinPlan
@@ -130,7 +129,7 @@ func (p *rejoinPlan) setDataAside(dir string) error {
 			return err
 		}
 	}
-	if err := moveAside(dir, p.Folder, stateDir, snapshotsDir, walDir, logFile); err != nil {
+	if err := moveAside(dir, p.Folder, stateDir, snapshotsDir, logFile); err != nil {
 		return err
 	}
 	p.Moved = true

@@ -18,9 +18,14 @@ import (
 	"github.com/keyraft/keyraft/storage"
 )
 
-// CheckIdentityFile returns an error if dir holds a node's data, but no readable node.json (MISS-R10). Such a
-// folder must never get a new identity, because its data belongs to the old cluster.
-func CheckIdentityFile(dir string) error {
+// CheckDataFolder returns an error if this build must not write to dir. It changes no file.
+//
+// It refuses a log in another format. It also refuses a node's data without a readable node.json (MISS-R10).
+// Such a folder must never get a new identity, because its data belongs to the old cluster.
+func CheckDataFolder(dir string) error {
+	if err := logstore.CheckFormat(filepath.Join(dir, logFile)); err != nil {
+		return err
+	}
 	raw, err := os.ReadFile(filepath.Join(dir, identityFile))
 	switch {
 	case err == nil:
@@ -29,7 +34,7 @@ func CheckIdentityFile(dir string) error {
 		}
 	case !errors.Is(err, os.ErrNotExist):
 		return fmt.Errorf("read this node's identity: %w", err)
-	case hasAny(dir, logFile, walDir, stateDir, snapshotsDir, rejoinFile):
+	case hasAny(dir, logFile, stateDir, snapshotsDir, rejoinFile):
 		return identityError(dir, fmt.Errorf("it holds a node's data, but %s is missing", identityFile))
 	}
 	return nil
@@ -59,7 +64,7 @@ func (n *Node) checkLogFile() error {
 	switch {
 	case hasAny(dir, logFile, rejoinFile, bootstrapFile):
 		return nil
-	case n.id.IntroducerID == "" || hasAny(dir, walDir, stateDir, snapshotsDir):
+	case n.id.IntroducerID == "" || hasAny(dir, stateDir, snapshotsDir):
 		return n.dataFolderError("the raft log %s is missing or empty", logFile)
 	}
 	// The first start may have ended right after the join. There is nothing to set aside.
@@ -168,11 +173,7 @@ func (f *folderFacts) raiseLogEnd(term, index uint64) {
 }
 
 func (f *folderFacts) readLog(dir string) error {
-	store, openErr := logstore.Open(filepath.Join(dir, logFile), logstore.Options{})
-	err := openErr
-	if logstore.IsDamaged(openErr) { // the vote survives damage in the segments
-		store, err = logstore.OpenVote(filepath.Join(dir, logFile))
-	}
+	store, err := logstore.Open(filepath.Join(dir, logFile), logstore.Options{})
 	if err != nil {
 		return err
 	}
@@ -188,8 +189,8 @@ func (f *folderFacts) readLog(dir string) error {
 	if err != nil {
 		return err
 	}
-	if f.vote, err = store.ReadVote(); err != nil || openErr != nil {
-		return errors.Join(openErr, err)
+	if f.vote, err = store.ReadVote(); err != nil {
+		return err
 	}
 	if err := store.Verify(); err != nil {
 		return err
@@ -235,7 +236,7 @@ type RepairResult struct {
 // node's own snapshot and log. Otherwise RepairFolder sets all data aside, and the next start fetches the
 // data from the leader. It fails if the node would need other nodes but is its cluster's only member.
 func RepairFolder(dir string) (RepairResult, error) {
-	if err := CheckIdentityFile(dir); err != nil {
+	if err := CheckDataFolder(dir); err != nil {
 		return RepairResult{}, err
 	}
 	id := &identity{}
@@ -281,7 +282,7 @@ func repairFolder(dir string, out *RepairResult) (folder string, err error) {
 	if earlier != nil {
 		plan = earlier
 	}
-	if plan.Moved && hasAny(dir, logFile, walDir, stateDir) { // the data that was fetched since is damaged too
+	if plan.Moved && hasAny(dir, logFile, stateDir) { // the data that was fetched since is damaged too
 		plan.Moved = false
 		plan.Folder = ""
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/keyraft/keyraft/cluster/logstore"
 	"github.com/keyraft/keyraft/storage"
 )
 
@@ -34,6 +35,9 @@ type RescueResult struct {
 // Restore the backup into a new cluster as usual (R15). That cluster has its own ID and CA, so old nodes
 // cannot connect to it (R17). It rejects tokens issued after the last rescued log entry.
 func RescueData(dir, scratch string, w io.Writer, log *slog.Logger) (RescueResult, error) {
+	if err := logstore.CheckFormat(filepath.Join(dir, logFile)); err != nil {
+		return RescueResult{}, err
+	}
 	id := &identity{}
 	raw, err := os.ReadFile(filepath.Join(dir, identityFile))
 	if err == nil {
@@ -42,7 +46,7 @@ func RescueData(dir, scratch string, w io.Writer, log *slog.Logger) (RescueResul
 	if err != nil {
 		return RescueResult{}, fmt.Errorf("%s holds no node's state: %w", dir, err)
 	}
-	for _, name := range []string{logFile, walDir, snapshotsDir, stateDir} {
+	for _, name := range []string{logFile, snapshotsDir, stateDir} {
 		if err := copyTree(filepath.Join(scratch, name), filepath.Join(dir, name)); err != nil {
 			return RescueResult{}, fmt.Errorf("copy %s: %w", filepath.Join(dir, name), err)
 		}

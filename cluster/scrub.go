@@ -189,7 +189,7 @@ func (n *Node) noteRepair(message string, args ...any) {
 }
 
 // errLogGone means that the open Raft log is no longer in the data folder.
-var errLogGone = errors.New("a file of the raft log (" + logFile + " or " + walDir + "/) was deleted or replaced while the node ran")
+var errLogGone = errors.New("the raft log " + logFile + " was deleted or replaced while the node ran")
 
 // filesLoop finds files that were deleted under the running node (E10). identity is the content of
 // identityFile at the start.

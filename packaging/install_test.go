@@ -60,7 +60,7 @@ func TestGoInstall(t *testing.T) {
 		"go", "install", "-gcflags="+m.Path+"/...=-N -l -dwarf=false", "-ldflags=-w", m.Path+"/cmd/keyraft@latest")
 	wantText(t, run(t, bin+"/keyraft", "version"), "keyraft "+m.Version+",")
 
-	node := start(t, bin+"/keyraft", "server", "--dev", "--data-dir", t.TempDir(), "--api-addr", "127.0.0.1:0", "--raft-log-store", "bolt")
+	node := start(t, bin+"/keyraft", "server", "--dev", "--data-dir", t.TempDir(), "--api-addr", "127.0.0.1:0")
 	node.awaitOutput(t, `"msg":"ready"`)
 	var ready struct{ URL string }
 	check(t, json.Unmarshal([]byte(regexp.MustCompile(`\{.*"msg":"ready".*\}`).FindString(readFile(t, node.log))), &ready))

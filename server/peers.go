@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/internal/config"
 	"github.com/keyraft/keyraft/internal/peerproof"
 	"github.com/keyraft/keyraft/internal/seal"
@@ -33,6 +34,9 @@ const (
 func (c *Config) chooseFirstStart(ctx context.Context) error {
 	if len(c.Peers) == 0 || hasState(c.Data) {
 		return nil
+	}
+	if err := cluster.CheckDataFolder(c.Data); err != nil { // do not tell the peers that such a folder is empty
+		return err
 	}
 	c.setDefaults()
 	if _, err := c.readAdminToken(); err != nil {

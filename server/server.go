@@ -157,7 +157,7 @@ func (s *Server) openResources(ctx context.Context) error {
 	if err := checkDisk(s.cfg.Data, s.cfg.Storage.AllowNetworkFS); err != nil {
 		return err
 	}
-	if err := cluster.CheckIdentityFile(s.cfg.Data); err != nil {
+	if err := cluster.CheckDataFolder(s.cfg.Data); err != nil {
 		return err
 	}
 	var err error
@@ -255,7 +255,7 @@ func (s *Server) startNode(ctx context.Context) error {
 		HeartbeatTimeout: s.cfg.Raft.HeartbeatTimeout, ElectionTimeout: s.cfg.Raft.ElectionTimeout,
 		StalenessBound: s.cfg.StalenessBound, WriteTimeout: s.cfg.WriteTimeout,
 		Storage:     storage.Options{CacheBytes: int64(s.cfg.Storage.Cache), Stall: s.cfg.Storage.StallLimit},
-		SnapshotLog: int64(s.cfg.Raft.SnapshotLog), TrailingLogs: uint64(s.cfg.Raft.TrailingLogs), LogStore: s.cfg.Raft.LogStore,
+		SnapshotLog: int64(s.cfg.Raft.SnapshotLog), TrailingLogs: uint64(s.cfg.Raft.TrailingLogs),
 		Jobs: s.leaderJobs(), Topics: s.topicHandlers(), ReportedHead: s.reportedHead, Version: s.cfg.Version, Logger: s.log, Registerer: s.reg, Disk: diskSpace,
 		Now: s.cfg.Now, Reserve: reserveOf(s.cfg.Storage), ScrubEvery: s.cfg.Storage.ScrubInterval,
 		Fatal: func(err error) {

@@ -79,9 +79,6 @@ func startVoter(b *testing.B, id raft.ServerID, trans raft.Transport, members ra
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = store.Close() })
-	if err := store.MoveLog(WAL); err != nil {
-		b.Fatal(err)
-	}
 	files, err := NewSnapshots(dir, 1, Options{Fatal: func(err error) { b.Error(err) }})
 	if err != nil {
 		b.Fatal(err)
@@ -106,38 +103,35 @@ type noopFSM struct{ raft.FSM }
 
 func (noopFSM) Apply(*raft.Log) any { return nil }
 
-// BenchmarkStores measures one append of 200 bytes, and the check of 20,000 such entries at a start (ADR 84).
-func BenchmarkStores(b *testing.B) {
-	for _, kind := range []Kind{WAL, Bolt} {
-		open := func(b *testing.B) *Store {
-			b.Helper()
-			store, err := Open(b.TempDir()+"/raft.db", Options{})
-			require.NoError(b, err)
-			b.Cleanup(func() { _ = store.Close() })
-			require.NoError(b, store.MoveLog(kind))
-			return store
-		}
-		b.Run(string(kind)+"/append", func(b *testing.B) {
-			entries := open(b).LogStore()
-			var took []time.Duration
-			for b.Loop() {
-				begun := time.Now()
-				require.NoError(b, entries.StoreLog(&raft.Log{Index: uint64(len(took) + 1), Term: 1, Data: make([]byte, 200)}))
-				took = append(took, time.Since(begun))
-			}
-			slices.Sort(took)
-			b.ReportMetric(float64(took[len(took)/2])/float64(time.Microsecond), "p50-us")
-		})
-		b.Run(string(kind)+"/verify", func(b *testing.B) {
-			store := open(b)
-			entries := newLogEntries(1, 20_000, 1)
-			for _, entry := range entries {
-				entry.Data = make([]byte, 200)
-			}
-			require.NoError(b, store.LogStore().StoreLogs(entries))
-			for b.Loop() {
-				require.NoError(b, store.Verify())
-			}
-		})
+// BenchmarkStore measures one append of 200 bytes, and the check of 20,000 such entries at a start.
+func BenchmarkStore(b *testing.B) {
+	open := func(b *testing.B) *Store {
+		b.Helper()
+		store, err := Open(b.TempDir()+"/raft.db", Options{})
+		require.NoError(b, err)
+		b.Cleanup(func() { _ = store.Close() })
+		return store
 	}
+	b.Run("append", func(b *testing.B) {
+		entries := open(b).LogStore()
+		var took []time.Duration
+		for b.Loop() {
+			begun := time.Now()
+			require.NoError(b, entries.StoreLog(&raft.Log{Index: uint64(len(took) + 1), Term: 1, Data: make([]byte, 200)}))
+			took = append(took, time.Since(begun))
+		}
+		slices.Sort(took)
+		b.ReportMetric(float64(took[len(took)/2])/float64(time.Microsecond), "p50-us")
+	})
+	b.Run("verify", func(b *testing.B) {
+		store := open(b)
+		entries := newLogEntries(1, 20_000, 1)
+		for _, entry := range entries {
+			entry.Data = make([]byte, 200)
+		}
+		require.NoError(b, store.LogStore().StoreLogs(entries))
+		for b.Loop() {
+			require.NoError(b, store.Verify())
+		}
+	})
 }

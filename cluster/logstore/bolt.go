@@ -14,6 +14,18 @@ import (
 	"github.com/keyraft/keyraft/storage"
 )
 
+// boltEngine is raft-boltdb with a safer write of the vote.
+type boltEngine struct{ *raftboltdb.BoltStore }
+
+// Set stores a value twice. Raft's last write of a vote is such a value. bbolt silently falls back to the
+// previous transaction if its newest meta page is damaged, and that transaction must hold the vote too.
+func (e boltEngine) Set(key, value []byte) error {
+	if err := e.BoltStore.Set(key, value); err != nil {
+		return err
+	}
+	return e.BoltStore.Set(key, value)
+}
+
 // openBolt opens the bbolt file. If the file is damaged, it returns an error instead of panicking (K27).
 func openBolt(path string) (*raftboltdb.BoltStore, error) {
 	err := verifyPages(path)

@@ -11,7 +11,7 @@ import (
 func TestK24TheFileReusesItsFreePages(t *testing.T) {
 	t.Parallel()
 	const burst = 500
-	s := openStore(t, Bolt, logPath(t), Options{})
+	s := openStore(t, logPath(t), Options{})
 	log := s.LogStore()
 	var first Stats
 	for round := range uint64(3) {

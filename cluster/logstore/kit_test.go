@@ -1,7 +1,6 @@
 package logstore
 
 import (
-	"cmp"
 	"fmt"
 	"path/filepath"
 	"sync"
@@ -102,39 +101,21 @@ func (f *fatalRecorder) wait(t *testing.T) {
 
 func logPath(t *testing.T) string { return filepath.Join(t.TempDir(), "raft", "log.db") }
 
-// forBothKinds runs a test once for each kind of store, in parallel.
-func forBothKinds(t *testing.T, test func(*testing.T, Kind)) {
+// openStore opens a store, and closes it when the test ends.
+func openStore(t *testing.T, path string, o Options) *Store {
 	t.Helper()
-	for _, kind := range []Kind{WAL, Bolt} {
-		t.Run(string(kind), func(t *testing.T) {
-			t.Parallel()
-			test(t, kind)
-		})
-	}
-}
-
-// openStore opens a store and moves its log into the given kind. Its segments are small, unless o says more.
-func openStore(t *testing.T, kind Kind, path string, o Options) *Store {
-	t.Helper()
-	o.SegmentBytes = cmp.Or(o.SegmentBytes, 4<<10)
 	s, err := Open(path, o)
 	if err != nil {
 		t.Fatalf("open: %v", err)
 	}
 	t.Cleanup(func() { _ = s.Close() })
-	stall := s.opts.Stall
-	s.opts.Stall = time.Minute // a test's short limit is not meant for the move
-	if err := s.MoveLog(kind); err != nil {
-		t.Fatalf("move: %v", err)
-	}
-	s.opts.Stall = stall
 	return s
 }
 
 // openFaulty opens a real store with fault injection. A failed vote write returns immediately.
-func openFaulty(t *testing.T, kind Kind, path string, o Options) (*Store, *faultyEngine) {
+func openFaulty(t *testing.T, path string, o Options) (*Store, *faultyEngine) {
 	t.Helper()
-	s := openStore(t, kind, path, o)
+	s := openStore(t, path, o)
 	f := &faultyEngine{engine: s.engine, torn: -1}
 	s.engine, s.halt = f, time.Millisecond
 	return s, f

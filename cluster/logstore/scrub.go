@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
@@ -48,52 +47,22 @@ func (s *Store) readOwner(want string) (found bool, err error) {
 	return true, err
 }
 
-// IsFileGone reports whether an open file was deleted or replaced. Writes to such a file succeed, but the
+// IsFileGone reports whether the open file was deleted or replaced. Writes to such a file succeed, but the
 // next start does not find them (E10).
 func (s *Store) IsFileGone() bool {
-	return isGone(s.path, s.file) || s.Kind() == WAL && s.stores.wal.files.isAnyGone()
-}
-
-// isGone reports whether path no longer names the opened file. opened is nil if it is unknown.
-func isGone(path string, opened os.FileInfo) bool {
-	now, err := os.Stat(path)
-	return errors.Is(err, os.ErrNotExist) || err == nil && opened != nil && !os.SameFile(now, opened)
+	now, err := os.Stat(s.path)
+	return errors.Is(err, os.ErrNotExist) || err == nil && s.file != nil && !os.SameFile(now, s.file)
 }
 
 // Scrub reads the entries up to the given index, without the cache, and returns the index of the last damaged
 // one, or 0 (D11). It may run beside raft if upTo is committed. It calls pace with the bytes of each entry,
-// and pace may block to limit the rate. If a whole segment cannot be opened, all entries count as damaged.
-// Damage does not trip the latch.
+// and pace may block to limit the rate. Damage does not trip the latch.
 func (s *Store) Scrub(ctx context.Context, upTo uint64, pace func(bytes int)) (damaged uint64, err error) {
-	if s.Kind() == Bolt {
-		return s.scrubEntries(ctx, s.engine, upTo, pace)
-	}
-	defer func() {
-		if damaged != 0 {
-			s.stores.wal.files.sealSoon.Store(true)
-		}
-	}()
-	onDisk, err := s.stores.wal.openForScrub(s.stores.dir)
-	if IsDamaged(err) && !s.IsFileGone() { // a deleted segment is not repaired here
-		return upTo, s.checkUsable()
-	}
-	if err != nil {
-		return 0, err
-	}
-	defer func() { _ = onDisk.Close() }() // only read
-	last, err := onDisk.LastIndex()
-	if err != nil {
-		return 0, err
-	}
-	return s.scrubEntries(ctx, onDisk, min(upTo, last), pace)
-}
-
-func (s *Store) scrubEntries(ctx context.Context, from raft.LogStore, upTo uint64, pace func(bytes int)) (damaged uint64, err error) {
 	first, err := s.log.FirstIndex()
 	for index := first; err == nil && first != 0 && index <= upTo; index++ {
 		size := 0
 		cause := catchPanics(func() (err error) {
-			size, err = readEntry(from, index)
+			size, err = s.readEntry(index)
 			return err
 		})
 		pace(size + entryOverhead)

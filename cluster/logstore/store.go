@@ -1,15 +1,14 @@
-// Package logstore stores a node's Raft log, vote and snapshots. It wraps raft-wal, raft-boltdb and
+// Package logstore stores a node's Raft log, vote and snapshots. It wraps raft-boltdb and
 // raft's file snapshot store, so that a bad disk stops the node instead of harming the cluster.
 //
-// Two stores (ADR 84). A bbolt file holds the term and the vote. The entries are in the segment files of
-// raft-wal beside it, or in the bbolt file too. Store.MoveLog moves them. The rules below hold for both.
+// One bbolt file holds the entries, the term and the vote (ADR 105).
 //
 // Failures (R8). All stores share a storage.Latch. A failed write or sync, a write slower than Options.Stall,
 // or a checksum mismatch trips it. Options.Fatal is then called once on its own goroutine and should exit the
 // process. Later calls return storage.ErrBroken without disk access. Otherwise a node with a failed or hung
 // disk could remain the leader (hashicorp/raft #614, #503).
 //
-// Checksums (R9). Neither library verifies an entry that it reads. Each entry carries a CRC32C of its index,
+// Checksums (R9). raft-boltdb does not verify an entry that it reads. Each entry carries a CRC32C of its index,
 // term, type and data in Log.Extensions. It is verified when the entry is written and when it is read from
 // disk. The cache holds only verified entries.
 //
@@ -18,7 +17,7 @@
 // entries after it installs a snapshot, and FirstIndex is reliable at startup (R4). After a crash, the next
 // append completes that deletion.
 //
-// RestoreCommittedLogs is not supported. Neither library stores the commit index atomically with the
+// RestoreCommittedLogs is not supported. raft-boltdb does not store the commit index atomically with the
 // entries, and a node contacts the leader before serving anyway (R13).
 //
 // All types are safe for concurrent use.
@@ -34,6 +33,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+	"go.etcd.io/bbolt"
 
 	"github.com/keyraft/keyraft/storage"
 )
@@ -42,12 +42,11 @@ import (
 var ErrClosed = errors.New("the log store is closed")
 
 const (
-	defaultStall   = 10 * time.Second // storage.stall_limit of R8
-	defaultCache   = 1024             // entries; covers the normal lag of a follower
-	defaultSegment = 8 << 20          // bytes
-	chunk          = 1000             // entries per delete transaction (R10)
-	lockWait       = time.Second      // K26: a second process fails within 2 s
-	haltWait       = 10 * time.Second // see Store.blockIfBroken
+	defaultStall = 10 * time.Second // storage.stall_limit of R8
+	defaultCache = 1024             // entries; covers the normal lag of a follower
+	chunk        = 1000             // entries per delete transaction (R10)
+	lockWait     = time.Second      // K26: a second process fails within 2 s
+	haltWait     = 10 * time.Second // see Store.blockIfBroken
 )
 
 // Options configures the Raft log and snapshot stores. The zero value is usable.
@@ -55,16 +54,15 @@ type Options struct {
 	Fatal        func(error)                      // called once when the disk failed or hung; unused when Latch is given
 	Latch        *storage.Latch                   // shared by all durable stores of the node; nil creates a new latch
 	Stall        time.Duration                    // a slower write trips the latch; 0: 10 s
-	Observe      func(op string, d time.Duration) // after each operation, for a histogram: store_logs, get_log, delete_range, set, get, move, snapshot_write, snapshot_close; nil: none
+	Observe      func(op string, d time.Duration) // after each operation, for a histogram: store_logs, get_log, delete_range, set, get, snapshot_write, snapshot_close; nil: none
 	Fault        func(op string) error            // optional test hook, called before each write
 	CacheEntries int                              // recent entries kept in memory; 0: 1,024
-	SegmentBytes int                              // size at which raft-wal begins a new file; 0: 8 MiB
 	Logger       hclog.Logger                     // for the file snapshot store; nil discards logs
 }
 
 func (o Options) withDefaults() (Options, error) {
-	if o.Stall < 0 || o.CacheEntries < 0 || o.SegmentBytes < 0 {
-		return o, errors.New("log store: stall limit, cache size and segment size must not be negative")
+	if o.Stall < 0 || o.CacheEntries < 0 {
+		return o, errors.New("log store: stall limit and cache size must not be negative")
 	}
 	if o.Latch == nil {
 		o.Latch = storage.NewLatch(o.Fatal)
@@ -74,9 +72,6 @@ func (o Options) withDefaults() (Options, error) {
 	}
 	if o.CacheEntries == 0 {
 		o.CacheEntries = defaultCache
-	}
-	if o.SegmentBytes == 0 {
-		o.SegmentBytes = defaultSegment
 	}
 	if o.Observe == nil {
 		o.Observe = func(string, time.Duration) {}
@@ -91,13 +86,13 @@ func (o Options) withDefaults() (Options, error) {
 type engine interface {
 	raft.LogStore
 	raft.StableStore
+	Stats() bbolt.Stats
 	Close() error
 }
 
 // Store is the Raft log and the stable store of a node.
 type Store struct {
 	engine engine
-	stores *stores // the engine without the faults of a test
 	path   string
 	file   os.FileInfo // of the open file; nil if unknown
 	opts   Options
@@ -107,8 +102,8 @@ type Store struct {
 	end    chan struct{} // closed by Close
 }
 
-// Open opens or creates the bbolt file at path, including its directory, and finds the entries. It reads the
-// whole file, which takes seconds for several GB.
+// Open opens or creates the bbolt file at path, including its directory. It reads the
+// whole file, which takes seconds for several GB. Opening writes to the file, so call CheckFormat first.
 //
 // It fails within two seconds if another process has the file open. If the file
 // is damaged, move the data folder away and let the node rejoin. Errors are only returned; they do not trigger
@@ -121,28 +116,14 @@ func Open(path string, o Options) (*Store, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, fmt.Errorf("create the directory of the raft log: %w", err)
 	}
-	opened, err := openStores(path, o.SegmentBytes)
-	if err != nil {
-		return nil, err
-	}
-	return newStore(opened, path, o), nil
-}
-
-// OpenVote opens only the bbolt file at path. Use it to read the owner and the vote if Open has found damage.
-func OpenVote(path string) (*Store, error) {
-	o, _ := Options{}.withDefaults() // the zero value is valid
 	bolt, err := openBolt(path)
 	if err != nil {
 		return nil, err
 	}
-	return newStore(&stores{LogStore: bolt, StableStore: bolt, bolt: bolt}, path, o), nil
-}
-
-func newStore(e *stores, path string, o Options) *Store {
-	s := &Store{engine: e, stores: e, path: path, opts: o, halt: haltWait, end: make(chan struct{})}
+	s := &Store{engine: boltEngine{bolt}, path: path, opts: o, halt: haltWait, end: make(chan struct{})}
 	s.log = &log{s: s}
 	s.file, _ = os.Stat(path)
-	return s
+	return s, nil
 }
 
 // checkUsable returns an error if the store is closed or broken.
@@ -210,7 +191,7 @@ func (s *Store) read(op string, do func() error, expected ...error) error {
 
 func (s *Store) observeDuration(op string, start time.Time) { s.opts.Observe(op, time.Since(start)) }
 
-// Stats describes the files of the Raft log. The bbolt file never shrinks, but its free pages are reused.
+// Stats describes the file of the Raft log. The file never shrinks, but its free pages are reused.
 type Stats struct {
 	FileBytes    int64
 	FreePages    int
@@ -221,13 +202,13 @@ type Stats struct {
 	LastIndex    uint64
 }
 
-// Size returns the size of the bbolt file and the segments, in bytes.
+// Size returns the size of the bbolt file, in bytes.
 func (s *Store) Size() (int64, error) {
 	info, err := os.Stat(s.path)
 	if err != nil {
 		return 0, fmt.Errorf("size of the raft log: %w", err)
 	}
-	return info.Size() + folderBytes(s.stores.dir), nil
+	return info.Size(), nil
 }
 
 // Stats returns the current statistics of the Raft log file.
@@ -244,7 +225,7 @@ func (s *Store) Stats() (Stats, error) {
 	if err != nil {
 		return Stats{}, err
 	}
-	b := s.stores.bolt.Stats()
+	b := s.engine.Stats()
 	return Stats{
 		FileBytes: size, FreePages: b.FreePageN, PendingPages: b.PendingPageN, FreeBytes: int64(b.FreeAlloc),
 		OpenReads: b.OpenTxN, FirstIndex: first, LastIndex: last,

@@ -23,98 +23,94 @@ import (
 
 func TestStoreReopenRead(t *testing.T) {
 	t.Parallel()
-	forBothKinds(t, func(t *testing.T, kind Kind) {
-		path := logPath(t)
-		var mu sync.Mutex
-		seen := map[string]int{}
-		s := openStore(t, kind, path, Options{Observe: func(op string, _ time.Duration) { mu.Lock(); seen[op]++; mu.Unlock() }})
-		l, st := s.LogStore(), s.StableStore()
-		if _, err := st.Get([]byte("vote")); err == nil || err.Error() != "not found" {
-			t.Errorf("an absent key: %v; raft knows it by the text \"not found\"", err)
+	path := logPath(t)
+	var mu sync.Mutex
+	seen := map[string]int{}
+	s := openStore(t, path, Options{Observe: func(op string, _ time.Duration) { mu.Lock(); seen[op]++; mu.Unlock() }})
+	l, st := s.LogStore(), s.StableStore()
+	if _, err := st.Get([]byte("vote")); err == nil || err.Error() != "not found" {
+		t.Errorf("an absent key: %v; raft knows it by the text \"not found\"", err)
+	}
+	if n, err := st.GetUint64([]byte("term")); n != 0 || err == nil || err.Error() != "not found" {
+		t.Errorf("an absent number: %d, %v", n, err)
+	}
+	if err := errors.Join(l.StoreLogs(newLogEntries(1, 20, 1)), l.StoreLog(newLogEntries(21, 21, 2)[0]), l.StoreLogs(nil),
+		st.SetUint64([]byte("term"), 7), st.Set([]byte("vote"), []byte("n1"))); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.log.GetLog(99, &raft.Log{}); err != raft.ErrLogNotFound { // raft compares with ==
+		t.Errorf("an absent entry: %v", err)
+	}
+	stats, err := s.Stats()
+	if err != nil || stats.FileBytes == 0 || stats.FirstIndex != 1 || stats.LastIndex != 21 {
+		t.Errorf("stats %+v, %v", stats, err)
+	}
+	require.NoError(t, errors.Join(s.Close(), s.Close()))
+	for what, err := range map[string]error{
+		"store": l.StoreLogs(newLogEntries(22, 22, 2)), "get": l.GetLog(21, &raft.Log{}), "delete": l.DeleteRange(1, 2),
+		"set": st.Set([]byte("k"), nil), "get uint64": func() error { _, err := st.GetUint64([]byte("term")); return err }(),
+	} {
+		if !errors.Is(err, ErrClosed) {
+			t.Errorf("%s after close: %v", what, err)
 		}
-		if n, err := st.GetUint64([]byte("term")); n != 0 || err == nil || err.Error() != "not found" {
-			t.Errorf("an absent number: %d, %v", n, err)
+	}
+	if s.Err() != nil {
+		t.Errorf("calls after close broke the store: %v", s.Err())
+	}
+	mu.Lock()
+	for _, op := range []string{"store_logs", "get_log", "set", "get"} {
+		if seen[op] == 0 {
+			t.Errorf("%s was not observed", op)
 		}
-		if err := errors.Join(l.StoreLogs(newLogEntries(1, 20, 1)), l.StoreLog(newLogEntries(21, 21, 2)[0]), l.StoreLogs(nil),
-			st.SetUint64([]byte("term"), 7), st.Set([]byte("vote"), []byte("n1"))); err != nil {
-			t.Fatal(err)
-		}
-		if err := s.log.GetLog(99, &raft.Log{}); err != raft.ErrLogNotFound { // raft compares with ==
-			t.Errorf("an absent entry: %v", err)
-		}
-		stats, err := s.Stats()
-		if err != nil || stats.FileBytes == 0 || stats.FirstIndex != 1 || stats.LastIndex != 21 {
-			t.Errorf("stats %+v, %v", stats, err)
-		}
-		require.NoError(t, errors.Join(s.Close(), s.Close()))
-		for what, err := range map[string]error{
-			"store": l.StoreLogs(newLogEntries(22, 22, 2)), "get": l.GetLog(21, &raft.Log{}), "delete": l.DeleteRange(1, 2),
-			"set": st.Set([]byte("k"), nil), "get uint64": func() error { _, err := st.GetUint64([]byte("term")); return err }(),
-		} {
-			if !errors.Is(err, ErrClosed) {
-				t.Errorf("%s after close: %v", what, err)
-			}
-		}
-		if s.Err() != nil {
-			t.Errorf("calls after close broke the store: %v", s.Err())
-		}
-		mu.Lock()
-		for _, op := range []string{"store_logs", "get_log", "set", "get"} {
-			if seen[op] == 0 {
-				t.Errorf("%s was not observed", op)
-			}
-		}
-		mu.Unlock()
+	}
+	mu.Unlock()
 
-		again := openStore(t, kind, path, Options{})
-		assertLog(t, again.LogStore(), 1, 21)
-		if n, err := again.StableStore().GetUint64([]byte("term")); n != 7 || err != nil {
-			t.Errorf("term %d, %v", n, err)
-		}
-		if v, err := again.StableStore().Get([]byte("vote")); string(v) != "n1" || err != nil {
-			t.Errorf("vote %q, %v", v, err)
-		}
-		var e raft.Log
-		if err := again.LogStore().GetLog(21, &e); err != nil || e.Term != 2 || string(e.Data) != "command 21 of term 2" || len(e.Extensions) != sealBytes {
-			t.Errorf("entry %+v, %v", e, err)
-		}
-	})
+	again := openStore(t, path, Options{})
+	assertLog(t, again.LogStore(), 1, 21)
+	if n, err := again.StableStore().GetUint64([]byte("term")); n != 7 || err != nil {
+		t.Errorf("term %d, %v", n, err)
+	}
+	if v, err := again.StableStore().Get([]byte("vote")); string(v) != "n1" || err != nil {
+		t.Errorf("vote %q, %v", v, err)
+	}
+	var e raft.Log
+	if err := again.LogStore().GetLog(21, &e); err != nil || e.Term != 2 || string(e.Data) != "command 21 of term 2" || len(e.Extensions) != sealBytes {
+		t.Errorf("entry %+v, %v", e, err)
+	}
 }
 
 // TestK17AHungWriteClosesTheLatchWhileItHangs checks that Fatal is called while the write is still blocked.
 // Other calls must fail immediately, and the late write must not report success.
 func TestK17AHungWriteClosesTheLatchWhileItHangs(t *testing.T) {
 	t.Parallel()
-	forBothKinds(t, func(t *testing.T, kind Kind) {
-		fatal := newFatalRecorder()
-		s, f := openFaulty(t, kind, logPath(t), Options{Fatal: fatal.call, Stall: 100 * time.Millisecond})
-		l := s.LogStore()
-		require.NoError(t, l.StoreLogs(newLogEntries(1, 3, 1)))
-		release, result := make(chan struct{}), make(chan error, 1)
-		f.set(func(string) error { <-release; return nil }, nil)
-		go func() { result <- l.StoreLogs(newLogEntries(4, 4, 1)) }()
-		fatal.wait(t)
-		select {
-		case err := <-result:
-			t.Errorf("the hung write returned early with %v; it may still land", err)
-		default:
-		}
-		writes := f.writes.Load()
-		assertRefused(t, s, l)
-		if n := f.writes.Load(); n != writes {
-			t.Errorf("%d calls reached the hung disk", n-writes)
-		}
-		if err := s.Close(); !errors.Is(err, storage.ErrBroken) {
-			t.Errorf("close: %v", err)
-		}
-		close(release)
-		if err := <-result; !errors.Is(err, storage.ErrBroken) {
-			t.Errorf("the late write: %v", err)
-		}
-		if n := fatal.calls.Load(); n != 1 {
-			t.Errorf("Fatal was called %d times", n)
-		}
-	})
+	fatal := newFatalRecorder()
+	s, f := openFaulty(t, logPath(t), Options{Fatal: fatal.call, Stall: 100 * time.Millisecond})
+	l := s.LogStore()
+	require.NoError(t, l.StoreLogs(newLogEntries(1, 3, 1)))
+	release, result := make(chan struct{}), make(chan error, 1)
+	f.set(func(string) error { <-release; return nil }, nil)
+	go func() { result <- l.StoreLogs(newLogEntries(4, 4, 1)) }()
+	fatal.wait(t)
+	select {
+	case err := <-result:
+		t.Errorf("the hung write returned early with %v; it may still land", err)
+	default:
+	}
+	writes := f.writes.Load()
+	assertRefused(t, s, l)
+	if n := f.writes.Load(); n != writes {
+		t.Errorf("%d calls reached the hung disk", n-writes)
+	}
+	if err := s.Close(); !errors.Is(err, storage.ErrBroken) {
+		t.Errorf("close: %v", err)
+	}
+	close(release)
+	if err := <-result; !errors.Is(err, storage.ErrBroken) {
+		t.Errorf("the late write: %v", err)
+	}
+	if n := fatal.calls.Load(); n != 1 {
+		t.Errorf("Fatal was called %d times", n)
+	}
 }
 
 // assertRefused checks that all store operations fail, including cached reads.
@@ -135,56 +131,54 @@ func assertRefused(t *testing.T, s *Store, l raft.LogStore) {
 
 func TestK18TheFirstWriteErrorClosesTheLatch(t *testing.T) {
 	t.Parallel()
-	forBothKinds(t, func(t *testing.T, kind Kind) {
-		eio := func(string) error { return syscall.EIO }
-		tests := []struct {
-			name          string
-			before, after func(string) error
-			torn          int
-			write         func(s *Store) error
-		}{
-			{"append fails", eio, nil, -1, func(s *Store) error { return s.LogStore().StoreLogs(newLogEntries(4, 6, 1)) }},
-			{"append lands but reports an error", nil, eio, -1, func(s *Store) error { return s.LogStore().StoreLogs(newLogEntries(4, 6, 1)) }},
-			{"append is torn", nil, nil, 1, func(s *Store) error { return s.LogStore().StoreLogs(newLogEntries(4, 6, 1)) }},
-			{"truncation fails", eio, nil, -1, func(s *Store) error { return s.LogStore().DeleteRange(1, 2) }},
-			{"term fails", eio, nil, -1, func(s *Store) error { return s.StableStore().SetUint64([]byte("term"), 2) }},
-			{"vote fails", eio, nil, -1, func(s *Store) error { return s.StableStore().Set([]byte("vote"), nil) }},
-			{"a damaged page makes bbolt panic", func(string) error { panic("assertion failed: Page expected to be: 9") }, nil, -1,
-				func(s *Store) error { return s.LogStore().StoreLogs(newLogEntries(4, 6, 1)) }},
-		}
-		for _, tt := range tests {
-			t.Run(tt.name, func(t *testing.T) {
-				t.Parallel()
-				fatal := newFatalRecorder()
-				path := logPath(t)
-				s, f := openFaulty(t, kind, path, Options{Fatal: fatal.call})
-				require.NoError(t, s.LogStore().StoreLogs(newLogEntries(1, 3, 1)))
-				f.torn = tt.torn
-				f.set(tt.before, tt.after)
-				if err := tt.write(s); !errors.Is(err, storage.ErrBroken) {
-					t.Errorf("the failed write: %v", err)
-				}
-				fatal.wait(t)
-				f.set(nil, nil)
-				f.torn = -1
-				writes := f.writes.Load()
-				assertRefused(t, s, s.LogStore())
-				if n := f.writes.Load(); n != writes {
-					t.Errorf("%d calls reached the disk after the first error", n-writes)
-				}
-				if err := s.Close(); !errors.Is(err, storage.ErrBroken) {
-					t.Errorf("close: %v", err)
-				}
-				if n := fatal.calls.Load(); n != 1 {
-					t.Errorf("Fatal was called %d times", n)
-				}
-				again := openStore(t, kind, path, Options{})
-				last, err := again.LogStore().LastIndex()
-				require.NoError(t, err)
-				assertLog(t, again.LogStore(), 1, last)
-			})
-		}
-	})
+	eio := func(string) error { return syscall.EIO }
+	tests := []struct {
+		name          string
+		before, after func(string) error
+		torn          int
+		write         func(s *Store) error
+	}{
+		{"append fails", eio, nil, -1, func(s *Store) error { return s.LogStore().StoreLogs(newLogEntries(4, 6, 1)) }},
+		{"append lands but reports an error", nil, eio, -1, func(s *Store) error { return s.LogStore().StoreLogs(newLogEntries(4, 6, 1)) }},
+		{"append is torn", nil, nil, 1, func(s *Store) error { return s.LogStore().StoreLogs(newLogEntries(4, 6, 1)) }},
+		{"truncation fails", eio, nil, -1, func(s *Store) error { return s.LogStore().DeleteRange(1, 2) }},
+		{"term fails", eio, nil, -1, func(s *Store) error { return s.StableStore().SetUint64([]byte("term"), 2) }},
+		{"vote fails", eio, nil, -1, func(s *Store) error { return s.StableStore().Set([]byte("vote"), nil) }},
+		{"a damaged page makes bbolt panic", func(string) error { panic("assertion failed: Page expected to be: 9") }, nil, -1,
+			func(s *Store) error { return s.LogStore().StoreLogs(newLogEntries(4, 6, 1)) }},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			fatal := newFatalRecorder()
+			path := logPath(t)
+			s, f := openFaulty(t, path, Options{Fatal: fatal.call})
+			require.NoError(t, s.LogStore().StoreLogs(newLogEntries(1, 3, 1)))
+			f.torn = tt.torn
+			f.set(tt.before, tt.after)
+			if err := tt.write(s); !errors.Is(err, storage.ErrBroken) {
+				t.Errorf("the failed write: %v", err)
+			}
+			fatal.wait(t)
+			f.set(nil, nil)
+			f.torn = -1
+			writes := f.writes.Load()
+			assertRefused(t, s, s.LogStore())
+			if n := f.writes.Load(); n != writes {
+				t.Errorf("%d calls reached the disk after the first error", n-writes)
+			}
+			if err := s.Close(); !errors.Is(err, storage.ErrBroken) {
+				t.Errorf("close: %v", err)
+			}
+			if n := fatal.calls.Load(); n != 1 {
+				t.Errorf("Fatal was called %d times", n)
+			}
+			again := openStore(t, path, Options{})
+			last, err := again.LogStore().LastIndex()
+			require.NoError(t, err)
+			assertLog(t, again.LogStore(), 1, last)
+		})
+	}
 }
 
 // TestK20AFailedVoteIsHeldBack checks that Fatal gets time to stop the process before a failed term or vote
@@ -192,7 +186,7 @@ func TestK18TheFirstWriteErrorClosesTheLatch(t *testing.T) {
 func TestK20AFailedVoteIsHeldBack(t *testing.T) {
 	t.Parallel()
 	fatal := newFatalRecorder()
-	s, f := openFaulty(t, Bolt, logPath(t), Options{Fatal: fatal.call})
+	s, f := openFaulty(t, logPath(t), Options{Fatal: fatal.call})
 	s.halt = time.Hour
 	f.set(func(string) error { return syscall.EIO }, nil)
 	ended := make(chan struct{})
@@ -215,7 +209,7 @@ func TestK20AFailedVoteIsHeldBack(t *testing.T) {
 
 func TestK20TheHoldIsBounded(t *testing.T) {
 	t.Parallel()
-	s, f := openFaulty(t, Bolt, logPath(t), Options{})
+	s, f := openFaulty(t, logPath(t), Options{})
 	f.set(func(string) error { return syscall.EIO }, nil)
 	if err := s.StableStore().Set([]byte("LastVoteCand"), nil); !errors.Is(err, syscall.EIO) {
 		t.Errorf("the failed write: %v", err)
@@ -226,144 +220,134 @@ func TestK20TheHoldIsBounded(t *testing.T) {
 // which stops the node. After a restart the log must be intact and accept the entries.
 func TestK19TruncationWithoutTheReplacement(t *testing.T) {
 	t.Parallel()
-	forBothKinds(t, func(t *testing.T, kind Kind) {
-		fatal := newFatalRecorder()
-		path := logPath(t)
-		s, f := openFaulty(t, kind, path, Options{Fatal: fatal.call})
-		l := s.LogStore()
-		require.NoError(t, l.StoreLogs(newLogEntries(1, 10, 1)))
-		f.set(func(op string) error {
-			if op == "store" {
-				return syscall.EIO
-			}
-			return nil
-		}, nil)
-		if err := l.DeleteRange(6, 10); err != nil {
-			t.Fatalf("truncate: %v", err)
+	fatal := newFatalRecorder()
+	path := logPath(t)
+	s, f := openFaulty(t, path, Options{Fatal: fatal.call})
+	l := s.LogStore()
+	require.NoError(t, l.StoreLogs(newLogEntries(1, 10, 1)))
+	f.set(func(op string) error {
+		if op == "store" {
+			return syscall.EIO
 		}
-		if err := l.StoreLogs(newLogEntries(6, 8, 2)); !errors.Is(err, storage.ErrBroken) {
-			t.Errorf("append: %v", err)
-		}
-		fatal.wait(t)
-		_ = s.Close()
-		again := openStore(t, kind, path, Options{})
-		assertLog(t, again.LogStore(), 1, 5)
-		require.NoError(t, again.LogStore().StoreLogs(newLogEntries(6, 8, 2)))
-		assertLog(t, again.LogStore(), 1, 8)
-	})
+		return nil
+	}, nil)
+	if err := l.DeleteRange(6, 10); err != nil {
+		t.Fatalf("truncate: %v", err)
+	}
+	if err := l.StoreLogs(newLogEntries(6, 8, 2)); !errors.Is(err, storage.ErrBroken) {
+		t.Errorf("append: %v", err)
+	}
+	fatal.wait(t)
+	_ = s.Close()
+	again := openStore(t, path, Options{})
+	assertLog(t, again.LogStore(), 1, 5)
+	require.NoError(t, again.LogStore().StoreLogs(newLogEntries(6, 8, 2)))
+	assertLog(t, again.LogStore(), 1, 8)
 }
 
 func TestK23DeletesAreChunkedAndACrashBetweenThemLeavesNoHole(t *testing.T) {
 	t.Parallel()
-	forBothKinds(t, func(t *testing.T, kind Kind) {
-		tests := []struct {
-			name        string
-			low, high   uint64
-			crashAt     int // the delete transaction that does not happen; 0: none
-			first, last uint64
-			chunks      [][2]uint64
-		}{
-			{"a prefix goes lowest first", 1, 2500, 0, 2501, 3200, [][2]uint64{{1, 1000}, {1001, 2000}, {2001, 2500}}},
-			{"a prefix cut short by a crash", 1, 2500, 3, 2001, 3200, [][2]uint64{{1, 1000}, {1001, 2000}}},
-			{"a suffix goes highest first", 701, 3200, 0, 1, 700, [][2]uint64{{2201, 3200}, {1201, 2200}, {701, 1200}}},
-			{"a suffix cut short by a crash", 701, 3200, 3, 1, 1200, [][2]uint64{{2201, 3200}, {1201, 2200}}},
-			{"exactly one chunk is one transaction", 1, 1000, 0, 1001, 3200, [][2]uint64{{1, 1000}}},
-			{"one entry more makes two", 1, 1001, 0, 1002, 3200, [][2]uint64{{1, 1000}, {1001, 1001}}},
-			{"all of it", 1, 3200, 0, 0, 0, [][2]uint64{{1, 1000}, {1001, 2000}, {2001, 3000}, {3001, 3200}}},
-			{"more than there is", 0, 9999, 0, 0, 0, [][2]uint64{{1, 1000}, {1001, 2000}, {2001, 3000}, {3001, 3200}}},
-			{"above the end is nothing", 3201, 9000, 0, 1, 3200, nil},
-		}
-		for _, tt := range tests {
-			t.Run(tt.name, func(t *testing.T) {
-				t.Parallel()
-				path := logPath(t)
-				s, f := openFaulty(t, kind, path, Options{})
-				require.NoError(t, s.LogStore().StoreLogs(newLogEntries(1, 3200, 1)))
-				done := 0
-				f.set(func(op string) error {
-					if done++; op == "delete" && done == tt.crashAt {
-						return errors.New("power loss")
-					}
-					return nil
-				}, nil)
-				if err := s.LogStore().DeleteRange(tt.low, tt.high); (err != nil) != (tt.crashAt > 0) {
-					t.Fatalf("delete: %v", err)
+	tests := []struct {
+		name        string
+		low, high   uint64
+		crashAt     int // the delete transaction that does not happen; 0: none
+		first, last uint64
+		chunks      [][2]uint64
+	}{
+		{"a prefix goes lowest first", 1, 2500, 0, 2501, 3200, [][2]uint64{{1, 1000}, {1001, 2000}, {2001, 2500}}},
+		{"a prefix cut short by a crash", 1, 2500, 3, 2001, 3200, [][2]uint64{{1, 1000}, {1001, 2000}}},
+		{"a suffix goes highest first", 701, 3200, 0, 1, 700, [][2]uint64{{2201, 3200}, {1201, 2200}, {701, 1200}}},
+		{"a suffix cut short by a crash", 701, 3200, 3, 1, 1200, [][2]uint64{{2201, 3200}, {1201, 2200}}},
+		{"exactly one chunk is one transaction", 1, 1000, 0, 1001, 3200, [][2]uint64{{1, 1000}}},
+		{"one entry more makes two", 1, 1001, 0, 1002, 3200, [][2]uint64{{1, 1000}, {1001, 1001}}},
+		{"all of it", 1, 3200, 0, 0, 0, [][2]uint64{{1, 1000}, {1001, 2000}, {2001, 3000}, {3001, 3200}}},
+		{"more than there is", 0, 9999, 0, 0, 0, [][2]uint64{{1, 1000}, {1001, 2000}, {2001, 3000}, {3001, 3200}}},
+		{"above the end is nothing", 3201, 9000, 0, 1, 3200, nil},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			path := logPath(t)
+			s, f := openFaulty(t, path, Options{})
+			require.NoError(t, s.LogStore().StoreLogs(newLogEntries(1, 3200, 1)))
+			done := 0
+			f.set(func(op string) error {
+				if done++; op == "delete" && done == tt.crashAt {
+					return errors.New("power loss")
 				}
-				if !slices.Equal(f.deletes, tt.chunks) {
-					t.Errorf("transactions %v, want %v", f.deletes, tt.chunks)
-				}
-				_ = s.Close()
-				assertLog(t, openStore(t, kind, path, Options{}).LogStore(), tt.first, tt.last)
-			})
-		}
-	})
+				return nil
+			}, nil)
+			if err := s.LogStore().DeleteRange(tt.low, tt.high); (err != nil) != (tt.crashAt > 0) {
+				t.Fatalf("delete: %v", err)
+			}
+			if !slices.Equal(f.deletes, tt.chunks) {
+				t.Errorf("transactions %v, want %v", f.deletes, tt.chunks)
+			}
+			_ = s.Close()
+			assertLog(t, openStore(t, path, Options{}).LogStore(), tt.first, tt.last)
+		})
+	}
 }
 
 func TestAHoleIsNeverMade(t *testing.T) {
 	t.Parallel()
-	forBothKinds(t, func(t *testing.T, kind Kind) {
-		s := openStore(t, kind, logPath(t), Options{})
-		require.NoError(t, s.LogStore().StoreLogs(newLogEntries(1, 10, 1)))
-		if err := s.LogStore().DeleteRange(4, 6); err == nil || s.Err() != nil {
-			t.Errorf("delete from the middle: %v (store: %v)", err, s.Err())
-		}
-		assertLog(t, s.LogStore(), 1, 10)
-		// A snapshot that covers everything up to 99 was installed, and the process
-		// died before raft removed the older entries.
-		if err := s.LogStore().StoreLogs(newLogEntries(100, 102, 3)); err != nil {
-			t.Fatalf("append after a snapshot: %v", err)
-		}
-		assertLog(t, s.LogStore(), 100, 102)
-		m, ok := s.LogStore().(raft.MonotonicLogStore)
-		if !ok || !m.IsMonotonic() {
-			t.Error("raft must be told that the log is monotonic")
-		}
-	})
+	s := openStore(t, logPath(t), Options{})
+	require.NoError(t, s.LogStore().StoreLogs(newLogEntries(1, 10, 1)))
+	if err := s.LogStore().DeleteRange(4, 6); err == nil || s.Err() != nil {
+		t.Errorf("delete from the middle: %v (store: %v)", err, s.Err())
+	}
+	assertLog(t, s.LogStore(), 1, 10)
+	// A snapshot that covers everything up to 99 was installed, and the process
+	// died before raft removed the older entries.
+	if err := s.LogStore().StoreLogs(newLogEntries(100, 102, 3)); err != nil {
+		t.Fatalf("append after a snapshot: %v", err)
+	}
+	assertLog(t, s.LogStore(), 100, 102)
+	m, ok := s.LogStore().(raft.MonotonicLogStore)
+	if !ok || !m.IsMonotonic() {
+		t.Error("raft must be told that the log is monotonic")
+	}
 }
 
 func TestAppendsThatCanNotBeRightCloseTheLatch(t *testing.T) {
 	t.Parallel()
-	forBothKinds(t, func(t *testing.T, kind Kind) {
-		wrongForm, wrongSum := newLogEntries(11, 11, 1), newLogEntries(11, 11, 1)
-		wrongForm[0].Extensions = []byte("chunk")
-		require.NoError(t, seal(wrongSum[0]))
-		wrongSum[0].Data[0] ^= 1
-		for name, logs := range map[string][]*raft.Log{
-			"entries that do not follow each other":    {newLogEntries(11, 11, 1)[0], newLogEntries(13, 13, 1)[0]},
-			"an entry over a stored one":               newLogEntries(10, 11, 2),
-			"an entry with extensions of another kind": wrongForm,
-			"an entry that changed on its way":         wrongSum,
-		} {
-			t.Run(name, func(t *testing.T) {
-				t.Parallel()
-				fatal := newFatalRecorder()
-				path := logPath(t)
-				s, f := openFaulty(t, kind, path, Options{Fatal: fatal.call})
-				require.NoError(t, s.LogStore().StoreLogs(newLogEntries(1, 10, 1)))
-				writes := f.writes.Load()
-				if err := s.LogStore().StoreLogs(logs); !errors.Is(err, storage.ErrBroken) {
-					t.Errorf("append: %v", err)
-				}
-				if f.writes.Load() != writes {
-					t.Error("it reached the disk")
-				}
-				fatal.wait(t)
-				_ = s.Close()
-				assertLog(t, openStore(t, kind, path, Options{}).LogStore(), 1, 10)
-			})
-		}
-	})
+	wrongForm, wrongSum := newLogEntries(11, 11, 1), newLogEntries(11, 11, 1)
+	wrongForm[0].Extensions = []byte("chunk")
+	require.NoError(t, seal(wrongSum[0]))
+	wrongSum[0].Data[0] ^= 1
+	for name, logs := range map[string][]*raft.Log{
+		"entries that do not follow each other":    {newLogEntries(11, 11, 1)[0], newLogEntries(13, 13, 1)[0]},
+		"an entry over a stored one":               newLogEntries(10, 11, 2),
+		"an entry with extensions of another kind": wrongForm,
+		"an entry that changed on its way":         wrongSum,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			fatal := newFatalRecorder()
+			path := logPath(t)
+			s, f := openFaulty(t, path, Options{Fatal: fatal.call})
+			require.NoError(t, s.LogStore().StoreLogs(newLogEntries(1, 10, 1)))
+			writes := f.writes.Load()
+			if err := s.LogStore().StoreLogs(logs); !errors.Is(err, storage.ErrBroken) {
+				t.Errorf("append: %v", err)
+			}
+			if f.writes.Load() != writes {
+				t.Error("it reached the disk")
+			}
+			fatal.wait(t)
+			_ = s.Close()
+			assertLog(t, openStore(t, path, Options{}).LogStore(), 1, 10)
+		})
+	}
 }
 
 func TestK26ASecondHandleIsToldSoonByWhom(t *testing.T) {
 	t.Parallel()
-	forBothKinds(t, func(t *testing.T, kind Kind) {
-		path := logPath(t)
-		openStore(t, kind, path, Options{})
-		start := time.Now()
-		_, err := Open(path, Options{})
-		assertHeld(t, err, os.Getpid(), start)
-	})
+	path := logPath(t)
+	openStore(t, path, Options{})
+	start := time.Now()
+	_, err := Open(path, Options{})
+	assertHeld(t, err, os.Getpid(), start)
 }
 
 func TestK26ASecondProcessIsToldSoonByWhom(t *testing.T) {
@@ -389,7 +373,7 @@ func TestK26ASecondProcessIsToldSoonByWhom(t *testing.T) {
 	if err := holder.Wait(); err != nil {
 		t.Errorf("the other process: %v", err)
 	}
-	openStore(t, Bolt, path, Options{})
+	openStore(t, path, Options{})
 }
 
 func assertHeld(t *testing.T, err error, pid int, start time.Time) {
@@ -408,7 +392,7 @@ func assertHeld(t *testing.T, err error, pid int, start time.Time) {
 func TestK27ABitFlipInAStoredEntryIsFoundOnRead(t *testing.T) {
 	t.Parallel()
 	path := logPath(t)
-	s := openStore(t, Bolt, path, Options{})
+	s := openStore(t, path, Options{})
 	require.NoError(t, s.LogStore().StoreLogs(newLogEntries(1, 50, 1)))
 	require.NoError(t, s.Close())
 	file, err := os.ReadFile(path)
@@ -419,7 +403,7 @@ func TestK27ABitFlipInAStoredEntryIsFoundOnRead(t *testing.T) {
 	}
 	require.NoError(t, os.WriteFile(path, bytes.ReplaceAll(file, target, []byte("commanD 25 of")), 0o600))
 	fatal := newFatalRecorder()
-	again := openStore(t, Bolt, path, Options{Fatal: fatal.call})
+	again := openStore(t, path, Options{Fatal: fatal.call})
 	l := again.LogStore()
 	got := raft.Log{Index: 7}
 	if err := l.GetLog(24, &raft.Log{}); err != nil {
@@ -458,7 +442,7 @@ func TestK27ADamagedFileIsAnErrorNotACrash(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			path := logPath(t)
-			s := openStore(t, Bolt, path, Options{})
+			s := openStore(t, path, Options{})
 			for i := range uint64(20) { // many transactions, so that pages lie all over the file
 				require.NoError(t, s.LogStore().StoreLogs(newLogEntries(i*100+1, i*100+100, 1)))
 			}

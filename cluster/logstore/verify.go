@@ -35,26 +35,18 @@ func (s *Store) Verify() error {
 		}
 		last, err := s.engine.LastIndex()
 		for index := first; err == nil && index != 0 && index <= last; index++ {
-			if _, err = readEntry(s.engine, index); err != nil {
-				err = fmt.Errorf("entry %d of the raft log %s is damaged: %w", index, s.entriesPath(), err)
+			if _, err = s.readEntry(index); err != nil {
+				err = fmt.Errorf("entry %d of the raft log %s is damaged: %w", index, s.path, err)
 			}
 		}
 		return err
 	})
 }
 
-// entriesPath returns the file or folder that holds the entries.
-func (s *Store) entriesPath() string {
-	if s.Kind() == WAL {
-		return s.stores.dir
-	}
-	return s.path
-}
-
 // readEntry reads and verifies one entry, and returns the size of its data in bytes.
-func readEntry(from raft.LogStore, index uint64) (size int, err error) {
+func (s *Store) readEntry(index uint64) (size int, err error) {
 	var entry raft.Log
-	if err := from.GetLog(index, &entry); err != nil {
+	if err := s.engine.GetLog(index, &entry); err != nil {
 		return 0, err
 	}
 	if entry.Index != index {

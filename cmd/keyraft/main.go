@@ -15,7 +15,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log"
 	"os"
 	"os/signal"
 	"syscall"
@@ -31,9 +30,6 @@ func main() { os.Exit(start()) }
 // start runs the command line and returns the exit code. The first SIGINT or SIGTERM cancels the context; a
 // second one terminates the process.
 func start() int {
-	// A dependency of raft-wal redirects the standard logger when it is loaded (ADR 84).
-	log.SetOutput(os.Stderr)
-	log.SetFlags(log.LstdFlags)
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop) // restore default signal handling
@@ -81,9 +77,6 @@ type deps struct {
 	// RepairFolder sets the damaged files of a stopped node aside and returns a summary, which must encode as
 	// a JSON object.
 	RepairFolder func(dir string) (any, error)
-	// MoveLog moves the Raft log of a stopped node into the named store and returns a summary, which must encode
-	// as a JSON object.
-	MoveLog func(dir, to string) (any, error)
 }
 
 // run executes the command given by args, prints any error and returns the exit code.

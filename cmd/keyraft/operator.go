@@ -23,7 +23,6 @@ func newOperatorCommand(io console, dial dialer, d deps) *cobra.Command {
 		newJoinTokenCommand(dial),
 		newRemoveCommand(io, dial),
 		newRepairCommand(io, d),
-		newMoveLogCommand(io, d),
 		newPromoteCommand(dial),
 		newTransferLeaderCommand(dial),
 		newResetClockCommand(io, dial),

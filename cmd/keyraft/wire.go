@@ -16,7 +16,7 @@ import (
 // defaultDeps returns the real functions that the CLI commands call to run a server or gateway and to inspect
 // or rescue a snapshot.
 func defaultDeps() deps {
-	return deps{RunServer: runServer, RunGateway: runGateway, InspectSnapshot: inspectSnapshot, RescueSnapshot: rescueSnapshot, RepairFolder: repairFolder, MoveLog: moveLog}
+	return deps{RunServer: runServer, RunGateway: runGateway, InspectSnapshot: inspectSnapshot, RescueSnapshot: rescueSnapshot, RepairFolder: repairFolder}
 }
 
 // runServer runs a node until ctx is canceled.
@@ -65,13 +65,4 @@ func repairFolder(dir string) (any, error) {
 		return nil, usageErrorf("%s is in use by process %d; stop that node first", dir, pid)
 	}
 	return cluster.RepairFolder(dir)
-}
-
-// moveLog moves the Raft log of a stopped node into another store, and returns a cluster.MoveResult. It fails
-// if dir is in use.
-func moveLog(dir, to string) (any, error) {
-	if pid := storage.LockHolder(filepath.Join(dir, "raft.db")); pid != 0 {
-		return nil, usageErrorf("%s is in use by process %d; stop that node first", dir, pid)
-	}
-	return cluster.MoveLog(dir, to)
 }

@@ -133,7 +133,6 @@ var allowedImports = map[string][]string{
 var libraryOwners = map[string][]string{
 	"github.com/hashicorp/raft":        {"cluster", "cluster/transport", "cluster/logstore", "internal/testcluster"},
 	"github.com/hashicorp/raft-boltdb": {"cluster/logstore"},
-	"github.com/hashicorp/raft-wal":    {"cluster/logstore"},
 	"go.etcd.io/bbolt":                 {"cluster/logstore"},
 	"github.com/cockroachdb/pebble":    {"storage", "internal/sim"},
 	"github.com/cockroachdb/errors":    {"storage"},

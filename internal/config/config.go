@@ -169,7 +169,6 @@ type Raft struct {
 	ElectionTimeout  time.Duration `key:"election_timeout" default:"1s" min:"50ms" max:"1m" help:"How long a node waits for votes in an election. election_timeout must be at least heartbeat_timeout. With timing set to lan, the default is 200ms."`
 	SnapshotLog      Bytes         `key:"snapshot_log" default:"64MiB" min:"1MiB" max:"1TiB" help:"Amount of new Raft log data that triggers a snapshot. If the database is more than twice as large as snapshot_log, the log may grow to half the database's size instead."`
 	TrailingLogs     int           `key:"trailing_logs" default:"4096" min:"0" max:"100000000" help:"Number of log entries kept after a snapshot, so that a slow follower can catch up without the snapshot."`
-	LogStore         string        `key:"log_store" default:"wal" oneof:"wal bolt" help:"Store of the Raft log. The store wal needs one disk sync for a write, and bolt needs two. The node moves its log into this store when it starts. The nodes of a cluster may use different stores."`
 }
 
 // Gateway is the configuration of the reference gateway (`keyraft gateway`).

@@ -2,11 +2,9 @@ package e2e
 
 import (
 	"context"
-	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/keyraft/keyraft/internal/require"
@@ -45,29 +43,10 @@ func TestI8DataFolderOfTheFirstVersion(t *testing.T) {
 		_, err := n.CreateClient(ctx, map[string]any{"client_id": "later", "token_endpoint_auth_method": "client_secret_jwt"})
 		return err
 	})
-	assertLogMovesBack(t, w, n)
-}
-
-// assertLogMovesBack checks that the start has moved the log of n into the store wal, and moves it back with
-// the command (ADR 84).
-func assertLogMovesBack(t *testing.T, w *testEnv, n *node) {
-	t.Helper()
-	if got := w.cli(nil, "", "operator", "move-log", n.dir, "--to", "bolt"); got.code != 2 || !strings.Contains(got.err, "in use") {
-		t.Errorf("the move under a running node: exit code %d: %s", got.code, got.err)
-	}
 	n.kill()
-	got := w.cli(nil, "", "operator", "move-log", n.dir, "--to", "bolt", "--output", "json")
-	var moved struct{ From, To string }
-	if err := json.Unmarshal([]byte(got.out), &moved); err != nil || got.code != 0 || moved.From != "wal" || moved.To != "bolt" {
-		t.Fatalf("the move: exit code %d: %s%s", got.code, got.out, got.err)
-	}
 	require.NoError(t, os.RemoveAll(filepath.Join(n.dir, "state"))) // the start must read the whole log
-	n.flags = append(n.flags, "--raft-log-store", "bolt")
 	n.run()
 	if ids := must(n.ClientIDs(w.stepContext()))(t); !ids["kept-4"] || !ids["later"] {
-		t.Errorf("the clients after the move: %v", ids)
-	}
-	if _, err := os.Stat(filepath.Join(n.dir, "wal")); err == nil {
-		t.Error("the folder wal is still there")
+		t.Errorf("the clients after a replay of the log: %v", ids)
 	}
 }

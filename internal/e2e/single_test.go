@@ -297,7 +297,6 @@ func TestHTT16Ops(t *testing.T) {
 	resp := must(w.http.Get(operators.Base + "/metrics"))(t)
 	metrics := readAll(t, resp.Body)
 	_ = resp.Body.Close() // only read
-	// With the store wal, raft-boltdb reports only the marker that the first start writes (ADR 84).
 	for _, series := range []string{"keyraft_", "raft_boltdb_", "go_goroutines"} {
 		if !strings.Contains(metrics, series) {
 			t.Errorf("/metrics has no series %s…", series)

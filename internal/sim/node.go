@@ -26,7 +26,6 @@ const (
 	writeTimeout   = 700 * time.Millisecond
 	stallLimit     = 4 * time.Second
 	trailingLogs   = 4
-	segmentBytes   = 8 << 10
 )
 
 // node is a machine with a data folder. It runs one process at a time.
@@ -160,8 +159,6 @@ func (p *process) configureNode(c *cluster.Config) {
 	c.Storage.FS = p.disk
 	c.Storage.MemTableBytes = 64 << 10
 	c.LogFault = func(op string) error { return p.disk.beforeWrite("log "+op, true) }
-	c.LogStore = pick(p.node.world.dice, []string{"wal", "wal", "bolt"}) // so some starts move the log
-	c.SegmentBytes = segmentBytes
 	c.BeforeApply = p.beforeApply
 	if c.Bootstrap != nil && p.node.joinToken != "" {
 		c.Bootstrap = nil

@@ -51,28 +51,22 @@ func assertStartRefused(t *testing.T, n *testcluster.Node, want string) {
 func TestMissR11DamagedFilesNameTheRepair(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, 3)
-	bolt, wal := c.Nodes()[1], c.Nodes()[2]
+	n := c.Nodes()[1]
 	for _, test := range []struct {
-		n             *testcluster.Node
 		name, pattern string
 		change        func(string) error
 		next          string
 	}{
-		{wal, "a bit near the end of a segment", "wal/*.wal", flipBitIn("not-the-last"), "from the leader"},
-		{wal, "the segments are cut short", "wal/*.wal", cutTo(100), "from the leader"},
-		{wal, "the segments are missing", "wal", os.RemoveAll, "from the leader"},
-		{wal, "the vote is missing", "raft.db", os.Remove, "from the leader"},
-		{bolt, "a bit near the end of the log", "raft.db", flipBitIn("not-the-last"), "from the leader"},
-		{bolt, "the log is cut short", "raft.db", cutTo(9000), "from the leader"},
-		{bolt, "the log is empty", "raft.db", cutTo(0), "from the leader"},
-		{bolt, "the log is missing", "raft.db", os.Remove, "from the leader"},
-		{wal, "MANIFEST is cut short", "state/db-*/MANIFEST-*", cutTo(20), "its own snapshot and log"},
-		{wal, "OPTIONS is cut short", "state/db-*/OPTIONS-*", cutTo(15), "its own snapshot and log"},
-		{wal, "CURRENT is empty", "state/CURRENT", cutTo(0), "its own snapshot and log"},
-		{wal, "the tables are missing", "state/db-*/*.sst", os.Remove, "its own snapshot and log"},
+		{"a bit near the end of the log", "raft.db", flipBitIn("not-the-last"), "from the leader"},
+		{"the log is cut short", "raft.db", cutTo(9000), "from the leader"},
+		{"the log is empty", "raft.db", cutTo(0), "from the leader"},
+		{"the log is missing", "raft.db", os.Remove, "from the leader"},
+		{"MANIFEST is cut short", "state/db-*/MANIFEST-*", cutTo(20), "its own snapshot and log"},
+		{"OPTIONS is cut short", "state/db-*/OPTIONS-*", cutTo(15), "its own snapshot and log"},
+		{"CURRENT is empty", "state/CURRENT", cutTo(0), "its own snapshot and log"},
+		{"the tables are missing", "state/db-*/*.sst", os.Remove, "its own snapshot and log"},
 	} {
 		t.Log(test.name)
-		n := test.n
 		mustRevoke(t, n, "not-the-last "+test.name)
 		mustRevoke(t, n, test.name)
 		n.Stop()
@@ -112,7 +106,7 @@ func TestMissR11RepairOfTheOnlyNode(t *testing.T) {
 		t.Errorf("the fourth repair: %v", err)
 	}
 	damageFiles(t, n, "set-aside", os.RemoveAll)
-	damageFiles(t, n, "wal/*.wal", flipBitIn("late-1"))
+	damageFiles(t, n, "raft.db", flipBitIn("late-1"))
 	if _, err := cluster.RepairFolder(n.Dir); err == nil || !strings.Contains(err.Error(), "snapshot restore") || len(setAsideFolders(t, n)) != 0 {
 		t.Errorf("the repair of the only log: %v", err)
 	}

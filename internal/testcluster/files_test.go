@@ -85,14 +85,11 @@ func cutShort(path string) error {
 	if err != nil {
 		return err
 	}
-	if info.Size() > 16<<10 && filepath.Ext(path) != ".wal" { // a segment ends with zeros
+	if info.Size() > 16<<10 {
 		return os.Truncate(path, 9000)
 	}
 	return os.Truncate(path, min(info.Size()/3, 15))
 }
-
-// oneSegment keeps a short log in one file, so that a test knows which file holds a text.
-func oneSegment(cfg *cluster.Config) { cfg.SegmentBytes = 1 << 20 }
 
 // prepareCopies fills the folder of n with every kind of file, and stops n. other is another member.
 func prepareCopies(t *testing.T, n, other *testcluster.Node) (copies folderCopies) {
@@ -129,9 +126,7 @@ func TestD6D8D9D10EveryKindOfFile(t *testing.T) {
 	const no = notPossible
 	kinds := []fileKind{
 		{"node.json", `"generation": 1`, "node.json", needsFile, needsFile, needsFile, no, needsOwnDir},
-		{"raft.db", `"log_id`, "raft.db", needsRepair, needsRepair, needsRepair, needsRepair, needsRepair},
-		{"wal/*.wal", "newer in the log", "wal", needsRepair, needsRepair, needsRepair, needsRepair, needsRepair},
-		{"wal/end", "", "", recovers, recovers, recovers, no, no},
+		{"raft.db", "newer in the log", "raft.db", needsRepair, needsRepair, needsRepair, needsRepair, needsRepair},
 		{"state/CURRENT", "db-000001", "", needsRepair, needsRepair, needsRepair, no, no},
 		{"state/db-*/MANIFEST-*", "", "", needsRepair, needsRepair, needsRepair, no, no},
 		{"state/db-*/OPTIONS-*", "comparer=l", "", needsRepair, needsRepair, recovers, no, no},
@@ -143,21 +138,9 @@ func TestD6D8D9D10EveryKindOfFile(t *testing.T) {
 		{"peers.txt", "127.0.0.1", "peers.txt", recovers, recovers, recovers, no, recovers},
 		{"*", "", ".", no, no, no, recovers, needsOwnDir},
 	}
-	t.Run("wal", func(t *testing.T) {
-		t.Parallel()
-		damageEachKind(t, "wal", kinds)
-	})
-	t.Run("bolt", func(t *testing.T) {
-		t.Parallel()
-		damageEachKind(t, "bolt", []fileKind{{"raft.db", "newer in the log", "raft.db", needsRepair, needsRepair, needsRepair, needsRepair, needsRepair}})
-	})
-}
-
-func damageEachKind(t *testing.T, logStore string, kinds []fileKind) {
-	t.Helper()
 	// The damaged node has no vote, so that its old folders cannot disturb elections. TestMissR1OlderCopyOfAFolder
 	// and TestMissR11DamagedFilesNameTheRepair cover voters.
-	c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: 2, Trailing: 1, LogStore: logStore, Change: oneSegment})
+	c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: 2, Trailing: 1})
 	leader, n := c.Nodes()[0], c.Nodes()[1]
 	copies := prepareCopies(t, n, c.Nodes()[2])
 	for _, kind := range kinds {

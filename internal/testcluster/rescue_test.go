@@ -143,7 +143,6 @@ func TestRescueRefuses(t *testing.T) {
 		n.Kill()
 	}
 	require.NoError(t, os.Remove(filepath.Join(hole.Dir, "raft.db")))
-	require.NoError(t, os.RemoveAll(filepath.Join(hole.Dir, "wal")))
 	require.NoError(t, os.RemoveAll(filepath.Join(hole.Dir, "state")))
 	for dir, want := range map[string]string{
 		t.TempDir(): "holds no node's state",

@@ -31,7 +31,6 @@ func TestD11E10TheScrubRepairs(t *testing.T) {
 		change  func(string) error
 	}{
 		"a bit in an old log entry":  {"raft.db", flipAt("in the log")},
-		"a bit in a segment":         {"wal/*.wal", flipAt("in the log")},
 		"a bit in a snapshot":        {"snapshots/*/state.bin", flipAt("")},
 		"a bit in a list of members": {"snapshots/*/meta.json", flipAt(`"ID":"n1`)},
 		"the snapshot is deleted":    {"snapshots/*", os.RemoveAll},
@@ -41,10 +40,7 @@ func TestD11E10TheScrubRepairs(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := testcluster.StartWith(t, 1, testcluster.Options{Trailing: 1, LogStore: storeOf(test.pattern), Change: func(cfg *cluster.Config) {
-				scrubOften(cfg)
-				oneSegment(cfg)
-			}})
+			c := testcluster.StartWith(t, 1, testcluster.Options{Trailing: 1, Change: scrubOften})
 			n := c.Nodes()[0]
 			revokeMany(t, n, "in a snapshot", 3)
 			snapshot(t, n)
@@ -53,7 +49,7 @@ func TestD11E10TheScrubRepairs(t *testing.T) {
 			damageFiles(t, n, test.pattern, test.change)
 			c.WaitFor("a repair", func() bool { return readMetric(t, n, "keyraft_scrub_repairs_total") > 0 })
 			awaitScrubs(t, c, n)
-			c.WaitFor("node.json", func() bool { return cluster.CheckIdentityFile(n.Dir) == nil })
+			c.WaitFor("node.json", func() bool { return cluster.CheckDataFolder(n.Dir) == nil })
 			n.Kill()
 			require.NoError(t, os.RemoveAll(filepath.Join(n.Dir, "state"))) // the start must read the snapshot and the log
 			n.Restart()
@@ -62,14 +58,6 @@ func TestD11E10TheScrubRepairs(t *testing.T) {
 			}
 		})
 	}
-}
-
-// storeOf returns the store that keeps its entries in the files of the pattern.
-func storeOf(pattern string) string {
-	if pattern == "raft.db" {
-		return "bolt"
-	}
-	return "wal"
 }
 
 // awaitScrubs waits until a whole scrub has run at n.
@@ -109,13 +97,12 @@ func TestE10FilesAreDeletedUnderARunningNode(t *testing.T) {
 		pattern, why string
 	}{
 		{3, "raft.db", "was deleted or replaced"},
-		{3, "wal/*.wal", "was deleted or replaced"},
 		{1, "state/CURRENT", "CURRENT is gone"},
 		{1, "state/db-*/MANIFEST-*", "MANIFEST"},
 	} {
 		t.Run(test.why, func(t *testing.T) {
 			t.Parallel()
-			c := testcluster.StartWith(t, test.voters, testcluster.Options{LogStore: storeOf(test.pattern), Change: scrubOften})
+			c := testcluster.StartWith(t, test.voters, testcluster.Options{Change: scrubOften})
 			n := c.Nodes()[test.voters-1]
 			mustRevoke(t, n, "before")
 			damageFiles(t, n, test.pattern, os.Remove)
@@ -154,22 +141,17 @@ func TestD11AFlipInAColdTable(t *testing.T) {
 // stops (E10, I1).
 func TestE10TheOnlyLogIsDeleted(t *testing.T) {
 	t.Parallel()
-	for _, test := range []struct{ store, pattern string }{{"bolt", "raft.db"}, {"wal", "raft.db"}, {"wal", "wal/*.wal"}} {
-		t.Run(test.store+" "+test.pattern, func(t *testing.T) {
-			t.Parallel()
-			n := testcluster.StartWith(t, 1, testcluster.Options{LogStore: test.store, Change: scrubOften}).Nodes()[0]
-			last := mustRevoke(t, n, "acknowledged")
-			damageFiles(t, n, test.pattern, os.Remove)
-			path := filepath.Join(n.Dir, "last-backup.snap")
-			if err := n.AwaitFatal(scrubPatience); !strings.Contains(err.Error(), path) || !strings.Contains(err.Error(), "snapshot restore") {
-				t.Fatalf("the node stops with: %v", err)
-			}
-			backup, err := os.ReadFile(path)
-			require.NoError(t, err)
-			if h, _, err := fsm.InspectSnapshot(bytes.NewReader(backup)); err != nil || h.Index < last.Index {
-				t.Errorf("the backup: %+v, %v", h, err)
-			}
-		})
+	n := testcluster.StartWith(t, 1, testcluster.Options{Change: scrubOften}).Nodes()[0]
+	last := mustRevoke(t, n, "acknowledged")
+	damageFiles(t, n, "raft.db", os.Remove)
+	path := filepath.Join(n.Dir, "last-backup.snap")
+	if err := n.AwaitFatal(scrubPatience); !strings.Contains(err.Error(), path) || !strings.Contains(err.Error(), "snapshot restore") {
+		t.Fatalf("the node stops with: %v", err)
+	}
+	backup, err := os.ReadFile(path)
+	require.NoError(t, err)
+	if h, _, err := fsm.InspectSnapshot(bytes.NewReader(backup)); err != nil || h.Index < last.Index {
+		t.Errorf("the backup: %+v, %v", h, err)
 	}
 }
 

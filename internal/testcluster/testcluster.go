@@ -39,9 +39,6 @@ type Options struct {
 	Jobs      []cluster.Job
 	Trailing  uint64        // log entries retained after a snapshot; 0: the default
 	Write     time.Duration // write timeout; 0: the default
-	// LogStore is the store of every node's log. If it is "", n2 uses "bolt" and the other nodes use "wal", so
-	// that a test with several nodes covers both.
-	LogStore string
 	// LogFault is called before each write of a node's log store, BeforeApply
 	// before each entry that it applies.
 	LogFault     func(node, op string) error
@@ -220,7 +217,6 @@ func (n *Node) tryStart(change func(*cluster.Config)) error {
 		StalenessBound: n.c.opts.Staleness, Jobs: n.c.opts.Jobs, Version: "test", Storage: n.c.opts.Storage,
 		Logger:       newLogger(n.Name),
 		TrailingLogs: n.c.opts.Trailing, WriteTimeout: n.c.opts.Write,
-		LogStore: n.c.opts.LogStore, SegmentBytes: 16 << 10, // small, so that tests fill many segments
 		Fatal: func(err error) {
 			if !ended.Load() {
 				fatal <- err
@@ -228,9 +224,6 @@ func (n *Node) tryStart(change func(*cluster.Config)) error {
 		},
 		Removed: sync.OnceFunc(func() { close(gone) }),
 		Dial:    func(ctx context.Context, addr string) (net.Conn, error) { return n.c.Net.dial(ctx, n.Name, addr) },
-	}
-	if cfg.LogStore == "" && n.Name == "n2" {
-		cfg.LogStore = "bolt"
 	}
 	if n.c.opts.Gossip {
 		cfg.GossipAddr, cfg.GatewayGossipAddr = "127.0.0.1:0", "127.0.0.1:0"

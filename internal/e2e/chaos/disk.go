@@ -251,7 +251,7 @@ func (r *round) damageFile(ctx context.Context, f fault) bool {
 
 func damageRandomFile(dir string, random *rand.Rand) (string, error) {
 	files := []string{filepath.Join(dir, "raft.db")}
-	_ = filepath.WalkDir(filepath.Join(dir, pick(random, "state", "snapshots", "wal")), func(path string, entry fs.DirEntry, err error) error {
+	_ = filepath.WalkDir(filepath.Join(dir, pick(random, "state", "snapshots")), func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.Type().IsRegular() {
 			files = append(files, path)
 		}

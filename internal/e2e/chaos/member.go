@@ -5,8 +5,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"hash/crc32"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -43,7 +41,6 @@ type member struct {
 	bin      string
 	nonVoter bool
 	logStart int // where the output of the current process begins
-	launches int // how often the process was started
 }
 
 // The bounds within which a node and the gateway may use old data. They are short, so that faults outlast
@@ -99,7 +96,7 @@ func (r *round) addNode(slot int) (string, error) {
 		"--gossip-addr", listenAddr(slot, 2), "--ops-addr", listenAddr(slot, 3),
 		"--staleness-bound", nodeStaleness.String(), "--raft-trailing-logs", strconv.Itoa(r.schedule.TrailingLogs),
 	}
-	if r.schedule.Seed%2 == 0 { // the log then fills many small segments
+	if r.schedule.Seed%2 == 0 { // the node then takes snapshots and cuts its log more often
 		m.args = append(m.args, "--raft-snapshot-log", "1MiB")
 	}
 	return "http://" + apiProxy, err
@@ -145,25 +142,19 @@ func (m *member) isReady(ctx context.Context) error {
 	return nil
 }
 
-// chooseLogStore derives the store of a node's log from the seed. Two of three choices are wal. A choice holds
-// for two starts, so some starts move the log and others do not.
-func chooseLogStore(seed uint64, name string, launches int) string {
-	stream := uint64(crc32.ChecksumIEEE(fmt.Append(nil, name, "/", launches/2)))
-	return pick(rand.New(rand.NewPCG(seed, stream)), "wal", "wal", "bolt")
-}
-
 // launch starts the member's process. The caller holds m.busy.
 func (r *round) launch(m *member, extra ...string) error {
 	args := slices.Concat(m.args, extra)
 	if m != r.gateway {
 		args = append(args, "--node-id", m.id)
 	}
-	if m != r.gateway && m.bin == r.bin { // the old program may not know the setting
-		args = append(args, "--raft-log-store", chooseLogStore(r.schedule.Seed, m.name, m.launches))
+	env := []string{"CHAOS_CLOCK_FILE=" + m.clockFile}
+	if m.bin != r.bin {
+		// Some old programs would choose raft-wal, which this build refuses. The others only warn of the variable.
+		env = append(env, "KEYRAFT_RAFT_LOG_STORE=bolt")
 	}
-	m.launches++
 	m.logStart = len(m.readLog())
-	p, err := proc.Start(proc.Spec{Bin: m.bin, Args: args, Log: m.log, PipeLog: true, Env: []string{"CHAOS_CLOCK_FILE=" + m.clockFile}})
+	p, err := proc.Start(proc.Spec{Bin: m.bin, Args: args, Log: m.log, PipeLog: true, Env: env})
 	m.process.Store(p)
 	return err
 }

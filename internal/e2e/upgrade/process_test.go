@@ -61,7 +61,9 @@ func await(t *testing.T, what string, ok func(context.Context) error) {
 
 func (m *machine) launch(name, bin string, args ...string) *proc.Process {
 	m.t.Helper()
-	p, err := proc.Start(proc.Spec{Bin: bin, Args: args, Log: filepath.Join(m.dir, name+".log"), Env: []string{"KEYRAFT_ADDR=", "KEYRAFT_TOKEN="}})
+	// The first release would choose raft-wal, which this build refuses. Later builds only warn of the variable.
+	env := []string{"KEYRAFT_ADDR=", "KEYRAFT_TOKEN=", "KEYRAFT_RAFT_LOG_STORE=bolt"}
+	p, err := proc.Start(proc.Spec{Bin: bin, Args: args, Log: filepath.Join(m.dir, name+".log"), Env: env})
 	require.NoError(m.t, err)
 	m.t.Cleanup(p.Kill)
 	return p

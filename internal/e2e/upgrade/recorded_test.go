@@ -19,6 +19,10 @@ import (
 	"github.com/keyraft/keyraft/server/apitest"
 )
 
+// movedLogFile holds the raft.db of the first release after that release's own "keyraft operator move-log n1
+// --to bolt". The folder was recorded in the raft-wal format, so an operator must take this step too (ADR 105).
+const movedLogFile = "moved-log.zip"
+
 // recording is an unpacked copy of a release's test data.
 type recording struct {
 	manifest
@@ -33,13 +37,23 @@ func forEachRelease(t *testing.T, test func(*testing.T, *recording)) {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
 			r := &recording{manifest: readManifest(t, release), t: t, dir: t.TempDir()}
-			archive, err := zip.OpenReader(filepath.Join("testdata", release, archiveFile))
-			require.NoError(t, err)
-			defer archive.Close()
-			require.NoError(t, os.CopyFS(r.dir, archive))
+			r.unpack(archiveFile)
+			if release == firstRelease {
+				require.NoError(t, os.RemoveAll(filepath.Join(r.dir, dataFolder, "wal")))
+				require.NoError(t, os.Remove(filepath.Join(r.dir, dataFolder, "raft.db")))
+				r.unpack(movedLogFile)
+			}
 			test(t, r)
 		})
 	}
+}
+
+func (r *recording) unpack(name string) {
+	r.t.Helper()
+	archive, err := zip.OpenReader(filepath.Join("testdata", r.Release, name))
+	require.NoError(r.t, err)
+	defer archive.Close()
+	require.NoError(r.t, os.CopyFS(r.dir, archive))
 }
 
 // start runs a node of this build. Its clock begins five minutes after the recording, so the recorded tokens,
