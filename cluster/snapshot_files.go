@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -27,6 +28,8 @@ const restoreDir = "restore"
 func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration,
 	configurationIndex uint64, trans raft.Transport,
 ) (raft.SnapshotSink, error) {
+	// Raft names a snapshot by its term, index and millisecond. A name that is taken would count as a failed disk.
+	time.Sleep(time.Millisecond)
 	sink, err := s.SnapshotStore.Create(version, index, term, c, configurationIndex, trans)
 	if err != nil {
 		return nil, err
