@@ -276,8 +276,8 @@ func (n *Node) removeAsLeader(ctx context.Context, id string, force bool) error 
 // markRemoved makes a node a non-voter and then marks it as removed. Peers refuse to talk to a removed node.
 // If that node were still one of two voters, the cluster would lose its quorum.
 func (n *Node) markRemoved(ctx context.Context, id string) (command.Result, error) {
-	n.voting.Lock()
-	defer n.voting.Unlock()
+	n.voting <- struct{}{}
+	defer func() { <-n.voting }()
 	if err := n.raft.DemoteVoter(raft.ServerID(id), 0, changeTimeout).Error(); err != nil {
 		return command.Result{}, wrapUnavailable(err)
 	}
@@ -364,8 +364,8 @@ func (n *Node) promoteAsLeader(ctx context.Context, id string) error {
 }
 
 func (n *Node) makeVoter(ctx context.Context, s raft.Server) error {
-	n.voting.Lock()
-	defer n.voting.Unlock()
+	n.voting <- struct{}{}
+	defer func() { <-n.voting }()
 	if row, ok := n.fsm.View().Node(string(s.ID)); !ok || row.GetRemoved() {
 		return newRefusal(http.StatusNotFound, "not_found", "there is no node %q", s.ID)
 	}

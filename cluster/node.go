@@ -150,9 +150,12 @@ type Node struct {
 	logThrottle  logThrottle
 	failedStarts atomic.Int32
 	healthySince sync.Map   // raft.ServerID → time.Duration
-	voting       sync.Mutex // held while a node is promoted, or demoted and removed
 	restoring    sync.Mutex
 	removed      atomic.Bool
+
+	// voting is full while a node is promoted, or demoted and removed. Its holder waits for other nodes, and a
+	// wait for a mutex would stop the fake clock of tests.
+	voting chan struct{}
 
 	installingBackup atomic.Bool   // a follower may hold the restored state before this leader does
 	committedEpoch   atomic.Uint64 // no view up to this epoch waits in awaitRestoreCommit
@@ -217,7 +220,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	n := &Node{
 		cfg: cfg, keys: cfg.Keyring, log: cfg.Logger,
 		progress: newProgress(), leadership: newLeadership(), metrics: newMetrics(cfg.Registerer),
-		ended: make(chan struct{}),
+		ended: make(chan struct{}), voting: make(chan struct{}, 1),
 	}
 	for _, j := range n.leaderJobs() {
 		n.metrics.jobFailures.WithLabelValues(j.Name) // export the series from the start
