@@ -16,6 +16,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/outbound"
+	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testnode"
 	"github.com/keyraft/keyraft/keymanagers"
 )
@@ -47,7 +48,7 @@ func TestKeysOfAServerInTrouble(t *testing.T) {
 	look := func(want string) error {
 		t.Helper()
 		n.AdvanceClock(10 * time.Minute) // nobody has looked for a while
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), require.Patience)
 		defer cancel()
 		_, err := keys.HandleRefresh(ctx, "", question)
 		has, _ := n.FSM.View().KeyManagerKeys("default", "corp")

@@ -16,7 +16,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/keyraft/keyraft/cluster/ca"
 	"github.com/keyraft/keyraft/internal/peerproof"
@@ -250,11 +249,7 @@ func TestPeersJoinThroughARelay(t *testing.T) {
 		cancel()
 		require.NoError(t, <-ended)
 	}()
-	select {
-	case <-out:
-	case <-time.After(time.Minute):
-		t.Fatal("the member is not ready")
-	}
+	require.Receive(t, "the member to be ready", out)
 	direct := member.api.Addr().String()
 	forward := func(question []byte) []byte {
 		return callMember(t, "POST", "http://"+direct+peerproof.Path, "", question)

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -329,14 +328,5 @@ func TestOptionsAreChecked(t *testing.T) {
 		if _, err := Open("db", o); err == nil {
 			t.Errorf("%s: a negative value was taken", name)
 		}
-	}
-}
-
-func waitForSignal(t *testing.T, what string, c <-chan struct{}) {
-	t.Helper()
-	select {
-	case <-c:
-	case <-time.After(20 * time.Second):
-		t.Fatalf("%s did not happen", what)
 	}
 }

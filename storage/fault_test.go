@@ -156,7 +156,7 @@ func TestFirstWriteErrorBreaksTheStore(t *testing.T) {
 			if err := db.Flush(); !errors.Is(err, ErrBroken) || !errors.Is(err, syscall.EIO) {
 				t.Errorf("flush: %v", err)
 			}
-			waitForSignal(t, "Fatal", fatal.first)
+			require.Receive(t, "Fatal", fatal.first)
 			inject.Off()
 			assertBroken(t, db)
 			if n := hits.Load(); n != 1 {
@@ -188,7 +188,7 @@ func TestAFailedManifestCausesNoBusyLoop(t *testing.T) {
 	if err := db.Flush(); !errors.Is(err, ErrBroken) {
 		t.Fatalf("flush: %v", err)
 	}
-	require.Eventually(t, time.Minute, "Pebble to repeat the flush", func() bool { return db.counters.backgroundErrors.Load() >= 3 })
+	require.Eventually(t, "Pebble to repeat the flush", func() bool { return db.counters.backgroundErrors.Load() >= 3 })
 	attempts := db.counters.backgroundErrors.Load()
 	if most := 1 + uint64(time.Since(begun)/retryPause); attempts > most { // a slow machine only raises the bound
 		t.Errorf("%d attempts, but the pauses allow only %d", attempts, most)
@@ -211,7 +211,7 @@ func assertBroken(t *testing.T, db *DB) {
 			t.Errorf("%s of a broken store: %v", what, err)
 		}
 	}
-	waitForSignal(t, "Done", db.Done())
+	require.Receive(t, "Done", db.Done())
 }
 
 // TestAWriteThatHangsBreaksTheStore: the latch closes while the write is blocked,
@@ -227,7 +227,7 @@ func TestAWriteThatHangsBreaksTheStore(t *testing.T) {
 		return nil
 	})}
 	fatal := newFatalRecorder()
-	db := open(t, "db", Options{FS: errorfs.Wrap(vfs.NewMem(), inject), Fatal: fatal.call, Stall: 100 * time.Millisecond})
+	db := open(t, "db", Options{FS: errorfs.Wrap(vfs.NewMem(), inject), Fatal: fatal.call, Stall: 2 * time.Second})
 	free := func() { once.Do(func() { close(release) }) }
 	defer free()
 	put(t, db, "a", "1")
@@ -235,7 +235,7 @@ func TestAWriteThatHangsBreaksTheStore(t *testing.T) {
 	if err := db.Flush(); !errors.Is(err, ErrBroken) {
 		t.Errorf("flush: %v", err)
 	}
-	waitForSignal(t, "Fatal", fatal.first)
+	require.Receive(t, "Fatal", fatal.first)
 	assertBroken(t, db)
 	if err := db.Close(); !errors.Is(err, ErrBroken) {
 		t.Errorf("close: %v", err)
@@ -263,7 +263,7 @@ func TestAReadErrorBreaksTheStore(t *testing.T) {
 	if _, err := db.Get([]byte("a")); !errors.Is(err, ErrBroken) {
 		t.Errorf("get: %v", err)
 	}
-	waitForSignal(t, "Fatal", fatal.first)
+	require.Receive(t, "Fatal", fatal.first)
 	assertBroken(t, db)
 }
 
@@ -290,7 +290,7 @@ func TestABitFlipInATableIsNeverServed(t *testing.T) {
 	if !errors.Is(err, ErrBroken) {
 		t.Errorf("scan over a damaged block: %v", err)
 	}
-	waitForSignal(t, "Fatal", fatal.first)
+	require.Receive(t, "Fatal", fatal.first)
 }
 
 func corruptTable(t *testing.T, disk *vfs.MemFS) {
@@ -347,7 +347,7 @@ func TestLatchIsSharedBetweenStores(t *testing.T) {
 	latch := NewLatch(fatal.call)
 	db := open(t, "db", Options{FS: vfs.NewMem(), Latch: latch})
 	_ = latch.Trip(errors.New("the raft log failed"))
-	waitForSignal(t, "Fatal", fatal.first)
+	require.Receive(t, "Fatal", fatal.first)
 	assertBroken(t, db)
 	if _, err := Open("other", Options{FS: vfs.NewMem(), Latch: latch}); !errors.Is(err, ErrBroken) {
 		t.Errorf("open under a closed latch: %v", err)

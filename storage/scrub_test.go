@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -31,7 +30,7 @@ func openColdStore(t *testing.T) (*DB, string) {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = db.CloseDirty() })
 	// Pebble reads a table's metadata in the background. Load it now, so that only the scrub meets the damage.
-	require.Eventually(t, 30*time.Second, "the statistics of the table", func() bool {
+	require.Eventually(t, "the statistics of the table", func() bool {
 		return db.pebble.Metrics().Table.InitialStatsCollectionComplete
 	})
 	tables, err := db.tableFiles()

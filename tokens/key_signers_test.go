@@ -89,7 +89,7 @@ func TestSlowDeviceDelaysNoOtherRotation(t *testing.T) {
 			slow <- err
 		}()
 	}
-	require.Eventually(t, time.Minute, "both generations", func() bool { return h.ReadCounts().Queued == 2 })
+	require.Eventually(t, "both generations", func() bool { return h.ReadCounts().Queued == 2 })
 	_, err := k.job.RotateKey(t.Context(), "default", "ES256", true)
 	d.SignalLatest("CONT")
 	require.NoError(t, errors.Join(err, <-slow, <-slow))

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
@@ -186,7 +185,7 @@ func TestRSALaneIsBounded(t *testing.T) {
 	ps := k.claims("orders")
 	ps.Alg = "PS256"
 	k.mustMintJWT(t, ps) // opened
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), require.Patience)
 	defer cancel()
 	const callers = 2000
 	results := make(chan error, callers)

@@ -16,6 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/keyraft/keyraft/identity/directory"
+	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testpeer"
 )
 
@@ -32,7 +33,7 @@ func openDirectory(t *testing.T, s *testpeer.Directory, change func(*directory.C
 	t.Helper()
 	cfg := directory.Config{
 		URLs: []string{s.TLSURL}, ServerName: testpeer.LDAPName, Authorities: x509.NewCertPool(), BindDN: testpeer.ReaderDN, BindPassword: testpeer.ReaderPassword,
-		UserBase: "ou=people," + testpeer.BaseDN, GroupBase: "ou=groups," + testpeer.BaseDN, Attributes: []string{"mail"}, Dial: dial, Timeout: 5 * time.Second,
+		UserBase: "ou=people," + testpeer.BaseDN, GroupBase: "ou=groups," + testpeer.BaseDN, Attributes: []string{"mail"}, Dial: dial, Timeout: require.Patience,
 	}
 	cfg.Authorities.AppendCertsFromPEM([]byte(s.CA))
 	if change != nil {

@@ -102,7 +102,7 @@ func TestMISSE2MISSE8OpenLDAP(t *testing.T) {
 
 	setAttributes(t, s, "carol", policy("short", "pwdMaxAge: 1\npwdGraceAuthNLimit: 0\n"))
 	setAttributes(t, s, "carol", "userPassword: "+testPassword)
-	require.Eventually(t, time.Minute, "the password expires", func() bool {
+	require.Eventually(t, "the password expires", func() bool {
 		_, err := d.VerifyPassword(t.Context(), "carol", testPassword)
 		return errors.Is(err, directory.ErrMustChange)
 	})

@@ -123,7 +123,7 @@ func (s *MailServer) Unread(t testing.TB, to string) (mails []Mail) {
 // Next waits for the next mail to a recipient.
 func (s *MailServer) Next(t testing.TB, to string) Mail {
 	t.Helper()
-	require.Eventually(t, time.Minute, "a mail to "+to, func() bool { return len(s.Unread(t, to)) > 0 })
+	require.Eventually(t, "a mail to "+to, func() bool { return len(s.Unread(t, to)) > 0 })
 	m := s.Unread(t, to)[0]
 	s.taken[to]++
 	return m

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/url"
 	"testing"
-	"time"
 
 	"github.com/keyraft/keyraft/internal/require"
 )
@@ -37,7 +36,7 @@ func TestGuideApacheOpenIDC(t *testing.T) {
 	g.check("back-channel logout", func(t *testing.T) {
 		expectText(t, v.signIn(t, site+"/app/", "alice").body, "hello alice")
 		v.submit(t, v.open(t, g.node.URL+"/oauth2/logout"), url.Values{})
-		require.Eventually(t, time.Minute, "Apache asks for a new login", func() bool { return isLoginPage(v.open(t, site+"/app/")) })
+		require.Eventually(t, "Apache asks for a new login", func() bool { return isLoginPage(v.open(t, site+"/app/")) })
 	})
 	g.checkTokens(tokenChecks{
 		clientID: "shop",

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/keyraft/keyraft/internal/require"
 )
@@ -36,7 +35,7 @@ const startApache = `exec apache2 -d "$PWD" -f apache.conf -DFOREGROUND`
 func (g *guide) checkBehindProxy(proxy, header string) {
 	issuer := fmt.Sprintf("https://localhost:%d/auth", g.ports[8443])
 	curl := "curl -sS --cacert server.pem -d client_id=machine -d grant_type=client_credentials " + issuer + "/oauth2/token "
-	require.Eventually(g.t, patience, proxy+" forwards requests", func() bool {
+	require.EventuallyWithin(g.t, patience, proxy+" forwards requests", func() bool {
 		_, err := g.tryScript("curl -sf --cacert server.pem " + issuer + "/oauth2/jwks")
 		return err == nil
 	})
@@ -85,7 +84,7 @@ func TestGuideBehindNginx(t *testing.T) {
 		accepts := func() bool {
 			return send(t, "GET", "http://"+g.addr(9768)+"/validate", answer.Token, "Client-Cert", certificate).status/100 == 2
 		}
-		require.Eventually(t, time.Minute, "the gateway accepts the token", accepts)
+		require.Eventually(t, "the gateway accepts the token", accepts)
 		g.runScript("keyraft token revoke --wait gateways -- " + answer.Token)
 		if accepts() {
 			t.Error("the gateway accepts a revoked token")

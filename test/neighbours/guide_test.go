@@ -235,7 +235,7 @@ func (g *guide) startScript(script string, ports ...int) *proc.Process {
 		}
 	})
 	for _, port := range ports {
-		require.Eventually(g.t, patience, fmt.Sprintf("the page's port %d accepts connections", port), func() bool {
+		require.EventuallyWithin(g.t, patience, fmt.Sprintf("the page's port %d accepts connections", port), func() bool {
 			select {
 			case <-p.Done():
 				g.t.Fatalf("the program ended before it listened on the page's port %d", port)

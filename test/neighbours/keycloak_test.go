@@ -62,7 +62,7 @@ func TestGuideKeycloak(t *testing.T) {
 	// expect waits for a reason, because keys and settings reach the gateway with a short delay.
 	expect := func(t *testing.T, method, token, reason string) {
 		t.Helper()
-		require.Eventually(t, patience, "the gateway gives the reason '"+reason+"'", func() bool {
+		require.EventuallyWithin(t, patience, "the gateway gives the reason '"+reason+"'", func() bool {
 			got := ask(t, method, token)
 			return got.header.Get("X-Keyraft-Reason") == reason && (got.status == http.StatusNoContent) == (reason == "")
 		})

@@ -148,7 +148,7 @@ func newLatencyProbe(t *testing.T, addr string, tokens []string) *latencyProbe {
 	for _, token := range tokens {
 		p.requests = append(p.requests, fmt.Appendf(nil, "GET /orders/5 HTTP/1.1\r\nHost: %s\r\nAuthorization: Bearer %s\r\n\r\n", addr, token))
 	}
-	require.Eventually(t, patience, "the proxy has loaded its routes", func() bool {
+	require.EventuallyWithin(t, patience, "the proxy has loaded its routes", func() bool {
 		return send(t, "GET", "http://"+addr+"/orders/5", tokens[0]).status == fasthttp.StatusOK
 	})
 	p.connect()

@@ -6,7 +6,6 @@ import (
 	"net/url"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/keyraft/keyraft/internal/require"
 )
@@ -48,7 +47,7 @@ func TestGuideOAuth2Proxy(t *testing.T) {
 		v := g.newVisitor()
 		v.signIn(t, app, "alice")
 		expectText(t, v.open(t, app+"/oauth2/sign_out").body, greeting)
-		require.Eventually(t, time.Minute, "the proxy logs that its own logout call failed", func() bool {
+		require.Eventually(t, "the proxy logs that its own logout call failed", func() bool {
 			return strings.Contains(proxy.LogTail(200), "backend logout")
 		})
 		v.submit(t, v.open(t, app+"/oauth2/sign_out?rd="+g.node.URL+"/oauth2/logout"), url.Values{})
@@ -61,7 +60,7 @@ func TestGuideOAuth2Proxy(t *testing.T) {
 		v := g.newVisitor()
 		expectText(t, v.signIn(t, app, "alice").body, greeting)
 		g.runScript("keyraft token revoke --yes --subject alice")
-		require.Eventually(t, patience, "the proxy asks for a new login", func() bool { return isLoginPage(v.open(t, app)) })
+		require.EventuallyWithin(t, patience, "the proxy asks for a new login", func() bool { return isLoginPage(v.open(t, app)) })
 	})
 	g.check("missing scope explained", func(t *testing.T) {
 		g.runScript("keyraft scope delete groups --yes")

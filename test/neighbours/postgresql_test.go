@@ -49,7 +49,7 @@ func (g *guide) signInWithPsql(program string) string {
 		%s`, program, g.commands("Sign in")))
 	prompt := regexp.MustCompile(`enter the code: (\S+)\n`)
 	var found [][]byte
-	require.Eventually(g.t, patience, "psql shows a code", func() bool {
+	require.EventuallyWithin(g.t, patience, "psql shows a code", func() bool {
 		text, _ := os.ReadFile(filepath.Join(g.dir, "psql.err"))
 		found = prompt.FindSubmatch(text)
 		return found != nil

@@ -91,7 +91,7 @@ func (s *site) readLevel() uint64 {
 
 func (s *site) awaitLevel(level uint64) {
 	s.t.Helper()
-	require.Eventually(s.t, patience, fmt.Sprint("feature level ", level), func() bool { return s.readLevel() == level })
+	require.Eventually(s.t, fmt.Sprint("feature level ", level), func() bool { return s.readLevel() == level })
 }
 
 func (s *site) takeBackup() []byte {
@@ -103,7 +103,7 @@ func (s *site) takeBackup() []byte {
 // backup's last two seconds.
 func (s *site) takeBackupOf(c contents) []byte {
 	s.t.Helper()
-	require.Eventually(s.t, patience, "a later second", func() bool { return s.now().Unix() > c.FilledAt.Unix()+2 })
+	require.Eventually(s.t, "a later second", func() bool { return s.now().Unix() > c.FilledAt.Unix()+2 })
 	return s.takeBackup()
 }
 

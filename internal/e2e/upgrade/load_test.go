@@ -161,7 +161,7 @@ func (l *load) awaitProgress() {
 	l.t.Helper()
 	for _, count := range l.steps {
 		goal := count.Load() + 5
-		require.Eventually(l.t, patience, "progress of the load", func() bool { return count.Load() >= goal })
+		require.Eventually(l.t, "progress of the load", func() bool { return count.Load() >= goal })
 	}
 }
 

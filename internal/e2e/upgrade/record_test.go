@@ -132,7 +132,7 @@ func (s *site) causeSnapshot(dir string) {
 	for i := range 60 {
 		s.Await(200, "PATCH", "/admin/v1/clients/large", object{"client_name": fmt.Sprint("Large ", i)})
 	}
-	require.Eventually(s.t, patience, "a Raft snapshot", func() bool {
+	require.Eventually(s.t, "a Raft snapshot", func() bool {
 		found, _ := filepath.Glob(filepath.Join(dir, "snapshots", "*[0-9]")) // an unfinished one ends with .tmp
 		return len(found) > 0
 	})

@@ -159,7 +159,7 @@ func (u *rollingUpgrade) compareData() {
 
 // awaitAnnouncement waits until the cluster has stored that n runs this build.
 func (u *rollingUpgrade) awaitAnnouncement(n *node) {
-	require.Eventually(u.t, patience, "the announcement of "+n.name, func() (announced bool) {
+	require.Eventually(u.t, "the announcement of "+n.name, func() (announced bool) {
 		eachRow(n.site(u.t).takeBackup(), func(key, value []byte) {
 			if table := state.TableByNumber(key[0]); table.Name == "node" {
 				record, err := table.DecodeRecord(value)
