@@ -85,6 +85,7 @@ var allowedImports = map[string][]string{
 	"internal/testcluster": {"*"},
 	"internal/testnode":    {"*"}, // links Pebble and fasthttp: no test of gateway may import it
 	"internal/require":     {},
+	"internal/faketime":    {"internal/require"},
 	"internal/sim":         {"*"},
 	"internal/sim/...":     {"internal/sim/seed"},
 	"internal/testproof":   {},
