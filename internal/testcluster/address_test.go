@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/cluster"
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testcluster"
 )
@@ -39,20 +40,22 @@ func awaitAddresses(c *testcluster.Cluster) {
 func TestMissR7AtTheAddressOfADeadNode(t *testing.T) {
 	skipIfRaceDetector(t)
 	t.Parallel()
-	c := testcluster.Start(t, 3)
-	n1, n2, n3 := c.Nodes()[0], c.Nodes()[1], c.Nodes()[2]
-	addr := n3.ClusterAddr()
-	n3.Kill()
-	n2.Kill()
-	restartAt(t, n2, addr)
-	awaitAddresses(c)
-	mustRevoke(t, n2, "r7")
-	c.WaitFor("the removal of n3", func() bool {
-		_ = n1.Remove(timeoutContext(t, 10*time.Second), n3.Name, false) // a busy machine may refuse it once
-		row, _ := n1.LocalView().Node(n3.Name)
-		return row.GetRemoved()
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.Start(t, 3)
+		n1, n2, n3 := c.Nodes()[0], c.Nodes()[1], c.Nodes()[2]
+		addr := n3.ClusterAddr()
+		n3.Kill()
+		n2.Kill()
+		restartAt(t, n2, addr)
+		awaitAddresses(c)
+		mustRevoke(t, n2, "r7")
+		c.WaitFor("the removal of n3", func() bool {
+			_ = n1.Remove(timeoutContext(t, 10*time.Second), n3.Name, false) // refused during an election
+			row, _ := n1.LocalView().Node(n3.Name)
+			return row.GetRemoved()
+		})
+		c.EqualChecksums()
 	})
-	c.EqualChecksums()
 }
 
 // TestMissR7AddressesChangeAtOnce changes the addresses of several nodes while all nodes are down (MISS-R7).
@@ -66,25 +69,27 @@ func TestMissR7AddressesChangeAtOnce(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := testcluster.Start(t, 3)
-			var old []string
-			for _, n := range c.Nodes() {
-				old = append(old, n.ClusterAddr())
-				n.Kill()
-			}
-			for i, n := range c.Nodes() {
-				if takes != nil {
-					restartAt(t, n, old[takes[i]])
-					continue
+			faketime.Run(t, func(t *testing.T) {
+				c := testcluster.Start(t, 3)
+				var old []string
+				for _, n := range c.Nodes() {
+					old = append(old, n.ClusterAddr())
+					n.Kill()
 				}
-				restartAt(t, n, anyPort)
-				hint := c.Nodes()[0].ClusterAddr() + "\n" // the way out in docs/operating.md
-				require.NoError(t, os.WriteFile(filepath.Join(n.Dir, "peers.txt"), []byte(hint), 0o600))
-			}
-			awaitAddresses(c)
-			c.AwaitVoters(3)
-			mustRevoke(t, c.Nodes()[2], "r7")
-			c.EqualChecksums()
+				for i, n := range c.Nodes() {
+					if takes != nil {
+						restartAt(t, n, old[takes[i]])
+						continue
+					}
+					restartAt(t, n, anyPort)
+					hint := c.Nodes()[0].ClusterAddr() + "\n" // the way out in docs/operating.md
+					require.NoError(t, os.WriteFile(filepath.Join(n.Dir, "peers.txt"), []byte(hint), 0o600))
+				}
+				awaitAddresses(c)
+				c.AwaitVoters(3)
+				mustRevoke(t, c.Nodes()[2], "r7")
+				c.EqualChecksums()
+			})
 		})
 	}
 }
@@ -94,21 +99,23 @@ func TestMissR7AddressesChangeAtOnce(t *testing.T) {
 func TestMissR15WrongAdvertisedAddress(t *testing.T) {
 	skipIfRaceDetector(t)
 	t.Parallel()
-	c := testcluster.Start(t, 3)
-	n := c.Followers()[0]
-	right := n.ClusterAddr()
-	n.Stop()
-	require.NoError(t, n.TryRestartWith(func(cfg *cluster.Config) {
-		cfg.BindAddr = anyPort
-		cfg.AdvertiseAddr = "127.0.0.1:1"
-	}))
-	c.WaitFor("the node to name its mistake", func() bool {
-		return strings.Contains(n.Status().Reason, "at its advertised address 127.0.0.1:1")
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.Start(t, 3)
+		n := c.Followers()[0]
+		right := n.ClusterAddr()
+		n.Stop()
+		require.NoError(t, n.TryRestartWith(func(cfg *cluster.Config) {
+			cfg.BindAddr = anyPort
+			cfg.AdvertiseAddr = "127.0.0.1:1"
+		}))
+		c.WaitFor("the node to name its mistake", func() bool {
+			return strings.Contains(n.Status().Reason, "at its advertised address 127.0.0.1:1")
+		})
+		n.Stop()
+		restartAt(t, n, right)
+		awaitAddresses(c)
+		c.AwaitVoters(3)
 	})
-	n.Stop()
-	restartAt(t, n, right)
-	awaitAddresses(c)
-	c.AwaitVoters(3)
 }
 
 // logText collects a node's log.
@@ -144,21 +151,23 @@ func startCopy(t *testing.T, c *testcluster.Cluster, n *testcluster.Node, dir st
 // keeps its place (MISS-R12, D10).
 func TestMissR12CopyOfARunningNode(t *testing.T) {
 	t.Parallel()
-	c := testcluster.Start(t, 3)
-	n := c.Followers()[0]
-	n.Stop()
-	dir := copyFolder(t, n)
-	var log logText
-	require.NoError(t, n.TryRestartWith(func(cfg *cluster.Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) }))
-	awaitAddresses(c)
-	second := startCopy(t, c, n, dir)
-	if err := second.AwaitFatal(30 * time.Second); !strings.Contains(err.Error(), "runs twice") || !strings.Contains(err.Error(), second.ClusterAddr()) {
-		t.Errorf("the copy stops with: %v", err)
-	}
-	second.Kill()
-	c.WaitFor("the original to log the copy", func() bool { return log.contains("a copy of this node's data folder") })
-	mustRevoke(t, n, "r12")
-	c.AwaitVoters(3)
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.Start(t, 3)
+		n := c.Followers()[0]
+		n.Stop()
+		dir := copyFolder(t, n)
+		var log logText
+		require.NoError(t, n.TryRestartWith(func(cfg *cluster.Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) }))
+		awaitAddresses(c)
+		second := startCopy(t, c, n, dir)
+		if err := second.AwaitFatal(30 * time.Second); !strings.Contains(err.Error(), "runs twice") || !strings.Contains(err.Error(), second.ClusterAddr()) {
+			t.Errorf("the copy stops with: %v", err)
+		}
+		second.Kill()
+		c.WaitFor("the original to log the copy", func() bool { return log.contains("a copy of this node's data folder") })
+		mustRevoke(t, n, "r12")
+		c.AwaitVoters(3)
+	})
 }
 
 // TestMissR12TheOriginalIsTakenBack lets a copy take a node's place while the node is down. The original must
@@ -166,52 +175,51 @@ func TestMissR12CopyOfARunningNode(t *testing.T) {
 func TestMissR12TheOriginalIsTakenBack(t *testing.T) {
 	skipIfRaceDetector(t)
 	t.Parallel()
-	c := testcluster.Start(t, 3)
-	n := c.Followers()[0]
-	addr := n.ClusterAddr()
-	n.Stop()
-	second := startCopy(t, c, n, copyFolder(t, n))
-	awaitAddresses(c)
-	n.Restart()
-	if n.ClusterAddr() != addr {
-		_ = n.AwaitFatal(30 * time.Second) // on another port, the original counts as a copy
-		t.Skip("another test has taken the original's port")
-	}
-	c.WaitFor("the original to name the copy", func() bool { return strings.Contains(n.Status().Reason, "runs twice") })
-	second.Kill()
-	awaitAddresses(c)
-	mustRevoke(t, n, "r12")
-	c.EqualChecksums()
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.Start(t, 3)
+		n := c.Followers()[0]
+		n.Stop()
+		second := startCopy(t, c, n, copyFolder(t, n))
+		awaitAddresses(c)
+		n.Restart()
+		c.WaitFor("the original to name the copy", func() bool { return strings.Contains(n.Status().Reason, "runs twice") })
+		second.Kill()
+		awaitAddresses(c)
+		mustRevoke(t, n, "r12")
+		c.EqualChecksums()
+	})
 }
 
 // TestMissR17SilentDNS kills the leader while DNS does not answer. The others must elect a leader, and the
 // old leader must come back without DNS (MISS-R17).
 func TestMissR17SilentDNS(t *testing.T) {
 	t.Parallel()
-	var silent atomic.Bool
-	c := testcluster.StartWith(t, 3, testcluster.Options{Change: func(cfg *cluster.Config) {
-		cfg.AdvertiseAddr = "localhost:0"
-		cfg.Lookup = func(ctx context.Context, _ string) ([]string, error) {
-			if silent.Load() {
-				<-ctx.Done()
-				return nil, ctx.Err()
+	faketime.Run(t, func(t *testing.T) {
+		var silent atomic.Bool
+		c := testcluster.StartWith(t, 3, testcluster.Options{Change: func(cfg *cluster.Config) {
+			cfg.AdvertiseAddr = "localhost:0"
+			cfg.Lookup = func(ctx context.Context, _ string) ([]string, error) {
+				if silent.Load() {
+					<-ctx.Done()
+					return nil, ctx.Err()
+				}
+				return []string{"127.0.0.1"}, nil
 			}
-			return []string{"127.0.0.1"}, nil
+		}})
+		for _, n := range c.Nodes() {
+			c.WaitFor(n.Name+" to record both other nodes", func() bool {
+				text, _ := os.ReadFile(filepath.Join(n.Dir, "peers.txt"))
+				return strings.Count(string(text), "127.0.0.1:") == 2
+			})
 		}
-	}})
-	for _, n := range c.Nodes() {
-		c.WaitFor(n.Name+" to record both other nodes", func() bool {
-			text, _ := os.ReadFile(filepath.Join(n.Dir, "peers.txt"))
-			return strings.Count(string(text), "127.0.0.1:") == 2
-		})
-	}
-	old, others := c.AwaitLeader(), c.Followers()
-	silent.Store(true)
-	old.Kill()
-	mustRevoke(t, awaitNewLeader(t, others...), "r17")
-	old.Restart()
-	old.AwaitReady()
-	assertRevokedAt(t, old, "r17")
+		old, others := c.AwaitLeader(), c.Followers()
+		silent.Store(true)
+		old.Kill()
+		mustRevoke(t, awaitNewLeader(t, others...), "r17")
+		old.Restart()
+		old.AwaitReady()
+		assertRevokedAt(t, old, "r17")
+	})
 }
 
 // skipIfRaceDetector skips a test that changes a member's address, if the race detector is on. In raft v1.8.0,

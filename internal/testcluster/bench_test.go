@@ -36,7 +36,7 @@ func newIssueCommands(b *testing.B, n *testcluster.Node) func() command.Command 
 // latency.
 func BenchmarkIssueOpaque(b *testing.B) {
 	for _, voters := range []int{1, 3} {
-		c := testcluster.Start(b, voters)
+		c := testcluster.StartWith(b, voters, testcluster.Options{Sockets: true})
 		at := map[string]*testcluster.Node{"leader": c.AwaitLeader()}
 		if voters > 1 {
 			at["follower"] = c.Followers()[0]
@@ -64,7 +64,7 @@ func BenchmarkIssueOpaque(b *testing.B) {
 
 // BenchmarkLinearizableRead measures many readers that share quorum rounds.
 func BenchmarkLinearizableRead(b *testing.B) {
-	c := testcluster.Start(b, 3)
+	c := testcluster.StartWith(b, 3, testcluster.Options{Sockets: true})
 	for where, n := range map[string]*testcluster.Node{"leader": c.AwaitLeader(), "follower": c.Followers()[0]} {
 		for _, clients := range []int{1, 128} {
 			b.Run(fmt.Sprintf("at=%s/clients=%d", where, clients), func(b *testing.B) {

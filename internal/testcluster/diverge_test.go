@@ -13,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/fsm"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testcluster"
 )
@@ -70,41 +71,43 @@ func TestMissR1OlderCopyOfAFolder(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := testcluster.StartWith(t, 3, testcluster.Options{Trailing: 1})
-			n1, n2, n3 := c.Nodes()[0], c.Nodes()[1], c.Nodes()[2]
-			n2.Stop()
-			older := copyFolder(t, n2)
-			n3.Stop()
-			n2.Restart()
-			revokeMany(t, n1, "lost", 20)
-			if test.snapshot {
-				snapshot(t, n1)
-			}
-			lostTerm := n1.Status().Term
-			n2.Kill()
-			n1.Stop()
-			require.NoError(t, os.RemoveAll(n2.Dir))
-			require.NoError(t, os.Rename(older, n2.Dir))
-			n2.Restart()
-			n3.Restart()
-			c.WaitFor("a term above that of the lost writes", func() bool { // or n1 might win, and lose nothing
-				_ = n2.TransferLeader(timeoutContext(t, 5*time.Second), "")
-				return c.AwaitLeader().Status().Term > lostTerm
+			faketime.Run(t, func(t *testing.T) {
+				c := testcluster.StartWith(t, 3, testcluster.Options{Trailing: 1})
+				n1, n2, n3 := c.Nodes()[0], c.Nodes()[1], c.Nodes()[2]
+				n2.Stop()
+				older := copyFolder(t, n2)
+				n3.Stop()
+				n2.Restart()
+				revokeMany(t, n1, "lost", 20)
+				if test.snapshot {
+					snapshot(t, n1)
+				}
+				lostTerm := n1.Status().Term
+				n2.Kill()
+				n1.Stop()
+				require.NoError(t, os.RemoveAll(n2.Dir))
+				require.NoError(t, os.Rename(older, n2.Dir))
+				n2.Restart()
+				n3.Restart()
+				c.WaitFor("a term above that of the lost writes", func() bool { // or n1 might win, and lose nothing
+					_ = n2.TransferLeader(timeoutContext(t, 5*time.Second), "")
+					return c.AwaitLeader().Status().Term > lostTerm
+				})
+				revokeMany(t, n2, "since", test.since)
+				n1.Restart()
+				assertRejoins(t, n1, "lost acknowledged writes")
+				assertRevokedAt(t, n1, "since-0")
+				mustRevoke(t, n1, "afterwards")
+				c.EqualChecksums()
+				kept := setAsideFolders(t, n1)
+				if len(kept) != 1 {
+					t.Fatalf("set aside: %v", kept)
+				}
+				_, backup, err := rescue(t, kept[0])
+				if err != nil || !bytes.Contains(backup, []byte("lost-19")) {
+					t.Errorf("the lost writes cannot be rescued from %s: %v", kept[0], err)
+				}
 			})
-			revokeMany(t, n2, "since", test.since)
-			n1.Restart()
-			assertRejoins(t, n1, "lost acknowledged writes")
-			assertRevokedAt(t, n1, "since-0")
-			mustRevoke(t, n1, "afterwards")
-			c.EqualChecksums()
-			kept := setAsideFolders(t, n1)
-			if len(kept) != 1 {
-				t.Fatalf("set aside: %v", kept)
-			}
-			_, backup, err := rescue(t, kept[0])
-			if err != nil || !bytes.Contains(backup, []byte("lost-19")) {
-				t.Errorf("the lost writes cannot be rescued from %s: %v", kept[0], err)
-			}
 		})
 	}
 }
@@ -151,20 +154,22 @@ func TestMissR1TheOddNodeRejoins(t *testing.T) {
 	for _, role := range []string{"follower", "leader"} {
 		t.Run(role, func(t *testing.T) {
 			t.Parallel()
-			spoil := &spoiler{t: t}
-			c := testcluster.StartWith(t, 3, testcluster.Options{BeforeApply: spoil.beforeApply})
-			odd := c.AwaitLeader()
-			if role == "follower" {
-				odd = c.Followers()[0]
-			}
-			spoil.victim.Store(odd.RunningNode())
-			proposeInBackground(odd)
-			assertRejoins(t, odd, "differs from the data of 2 of the 3 voters")
-			c.AwaitVoters(3)
-			c.EqualChecksums()
-			if _, ok := odd.LocalView().Tenant("only-here"); ok {
-				t.Error("the wrong row has survived")
-			}
+			faketime.Run(t, func(t *testing.T) {
+				spoil := &spoiler{t: t}
+				c := testcluster.StartWith(t, 3, testcluster.Options{BeforeApply: spoil.beforeApply})
+				odd := c.AwaitLeader()
+				if role == "follower" {
+					odd = c.Followers()[0]
+				}
+				spoil.victim.Store(odd.RunningNode())
+				proposeInBackground(odd)
+				assertRejoins(t, odd, "differs from the data of 2 of the 3 voters")
+				c.AwaitVoters(3)
+				c.EqualChecksums()
+				if _, ok := odd.LocalView().Tenant("only-here"); ok {
+					t.Error("the wrong row has survived")
+				}
+			})
 		})
 	}
 }
@@ -173,50 +178,54 @@ func TestMissR1TheOddNodeRejoins(t *testing.T) {
 // its data for as long as no third voter can tell which of the two is right (MISS-R1).
 func TestMissR1NoMajorityDecides(t *testing.T) {
 	t.Parallel()
-	spoil := &spoiler{t: t}
-	c := testcluster.StartWith(t, 3, testcluster.Options{BeforeApply: spoil.beforeApply})
-	third := c.Followers()[0]
-	third.Stop()
-	odd := c.Followers()[0]
-	spoil.victim.Store(odd.RunningNode())
-	mustRevoke(t, c.AwaitLeader(), "spoil")
-	var doubter *testcluster.Node
-	c.WaitFor("the follower to see the difference", func() bool {
-		doubter = c.Followers()[0]
-		return strings.Contains(doubter.Status().Reason, "differs from the leader's")
+	faketime.Run(t, func(t *testing.T) {
+		spoil := &spoiler{t: t}
+		c := testcluster.StartWith(t, 3, testcluster.Options{BeforeApply: spoil.beforeApply})
+		third := c.Followers()[0]
+		third.Stop()
+		odd := c.Followers()[0]
+		spoil.victim.Store(odd.RunningNode())
+		mustRevoke(t, c.AwaitLeader(), "spoil")
+		var doubter *testcluster.Node
+		c.WaitFor("the follower to see the difference", func() bool {
+			doubter = c.Followers()[0]
+			return strings.Contains(doubter.Status().Reason, "differs from the leader's")
+		})
+		assertNotServing(t, doubter)
+		if _, err := os.Stat(filepath.Join(doubter.Dir, "rejoin.json")); err == nil {
+			t.Error("the follower gives up its data on the word of one node")
+		}
+		third.Restart()
+		assertRejoins(t, odd, "differs from the data of 2 of the 3 voters")
+		c.AwaitVoters(3)
+		c.EqualChecksums()
 	})
-	assertNotServing(t, doubter)
-	if _, err := os.Stat(filepath.Join(doubter.Dir, "rejoin.json")); err == nil {
-		t.Error("the follower gives up its data on the word of one node")
-	}
-	third.Restart()
-	assertRejoins(t, odd, "differs from the data of 2 of the 3 voters")
-	c.AwaitVoters(3)
-	c.EqualChecksums()
 }
 
 // TestARejoiningNodeElectsNoLeaderThatLacksItsWrites empties one of the two nodes that hold a write, while the
 // other is down. The emptied node must not elect the third node, which lacks the write (I1).
 func TestARejoiningNodeElectsNoLeaderThatLacksItsWrites(t *testing.T) {
 	t.Parallel()
-	c := testcluster.Start(t, 3)
-	holder, emptied, behind := c.Nodes()[0], c.Nodes()[1], c.Nodes()[2]
-	behind.Stop()
-	mustRevoke(t, emptied, "held by two")
-	holder.Kill()
-	emptied.Stop()
-	_, err := cluster.RepairFolder(emptied.Dir)
-	require.NoError(t, err)
-	emptied.Restart()
-	behind.Restart()
-	for until := time.Now().Add(4 * time.Second); time.Now().Before(until); time.Sleep(10 * time.Millisecond) {
-		if behind.HasLeader() || emptied.HasLeader() {
-			t.Fatal("the two nodes without the write have elected a leader")
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.Start(t, 3)
+		holder, emptied, behind := c.Nodes()[0], c.Nodes()[1], c.Nodes()[2]
+		behind.Stop()
+		mustRevoke(t, emptied, "held by two")
+		holder.Kill()
+		emptied.Stop()
+		_, err := cluster.RepairFolder(emptied.Dir)
+		require.NoError(t, err)
+		emptied.Restart()
+		behind.Restart()
+		for until := time.Now().Add(4 * time.Second); time.Now().Before(until); time.Sleep(10 * time.Millisecond) {
+			if behind.HasLeader() || emptied.HasLeader() {
+				t.Fatal("the two nodes without the write have elected a leader")
+			}
 		}
-	}
-	behind.Stop() // the holder's log is new enough for the emptied node's vote
-	holder.Restart()
-	emptied.AwaitReady()
-	assertRevokedAt(t, emptied, "held by two")
-	c.EqualChecksums()
+		behind.Stop() // the holder's log is new enough for the emptied node's vote
+		holder.Restart()
+		emptied.AwaitReady()
+		assertRevokedAt(t, emptied, "held by two")
+		c.EqualChecksums()
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/keyraft/keyraft/cluster"
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testcluster"
 )
@@ -123,53 +124,55 @@ func prepareCopies(t *testing.T, n, other *testcluster.Node) (copies folderCopie
 // whose advice works, or recover by itself. In the end, the node must have the cluster's data (I1, I4).
 func TestD6D8D9D10EveryKindOfFile(t *testing.T) {
 	t.Parallel()
-	const no = notPossible
-	kinds := []fileKind{
-		{"node.json", `"generation": 1`, "node.json", needsFile, needsFile, needsFile, no, needsOwnDir},
-		{"raft.db", "newer in the log", "raft.db", needsRepair, needsRepair, needsRepair, needsRepair, needsRepair},
-		{"state/CURRENT", "db-000001", "", needsRepair, needsRepair, needsRepair, no, no},
-		{"state/db-*/MANIFEST-*", "", "", needsRepair, needsRepair, needsRepair, no, no},
-		{"state/db-*/OPTIONS-*", "comparer=l", "", needsRepair, needsRepair, recovers, no, no},
-		{"state/db-*/marker.*", "", "", no, no, needsRepair, no, no},
-		{"state/db-*/*.sst", "", "state", needsRepair, needsRepair, needsRepair, recovers, recovers},
-		{"snapshots/*/state.bin", "", "snapshots", recovers, recovers, recovers, needsRepair, recovers},
-		{"snapshots/*/meta.json", `"ID":"n1`, "", needsRepair, needsRepair, needsRepair, no, no},
-		{"snapshots/*/meta.sum", "", "", needsRepair, needsRepair, recovers, no, no},
-		{"peers.txt", "127.0.0.1", "peers.txt", recovers, recovers, recovers, no, recovers},
-		{"*", "", ".", no, no, no, recovers, needsOwnDir},
-	}
-	// The damaged node has no vote, so that its old folders cannot disturb elections. TestMissR1OlderCopyOfAFolder
-	// and TestMissR11DamagedFilesNameTheRepair cover voters.
-	c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: 2, Trailing: 1})
-	leader, n := c.Nodes()[0], c.Nodes()[1]
-	copies := prepareCopies(t, n, c.Nodes()[2])
-	for _, kind := range kinds {
-		for _, test := range []struct {
-			name   string
-			want   startOutcome
-			damage func()
-		}{
-			{"flipped", kind.flipped, func() { damageFiles(t, n, kind.pattern, flipAt(kind.flip)) }},
-			{"cut short", kind.cutShort, func() { damageFiles(t, n, kind.pattern, cutShort) }},
-			{"missing", kind.missing, func() { damageFiles(t, n, kind.pattern, os.Remove) }},
-			{"older", kind.older, func() { replacePath(t, n.Dir, copies.older, kind.whole) }},
-			{"swapped", kind.swapped, func() { replacePath(t, n.Dir, copies.other, kind.whole) }},
-		} {
-			if test.want == notPossible {
-				continue
-			}
-			name := kind.pattern + " is " + test.name
-			t.Log(name)
-			replacePath(t, n.Dir, copies.good, ".")
-			test.damage()
-			followAdvice(t, n, test.want, func() { replacePath(t, n.Dir, copies.good, kind.whole) })
-			mustRevoke(t, leader, name)
-			assertRevokedAt(t, n, name)
-			assertRevokedAt(t, n, "newer at the end")
-			c.EqualChecksums()
-			n.Kill()
+	faketime.Run(t, func(t *testing.T) {
+		const no = notPossible
+		kinds := []fileKind{
+			{"node.json", `"generation": 1`, "node.json", needsFile, needsFile, needsFile, no, needsOwnDir},
+			{"raft.db", "newer in the log", "raft.db", needsRepair, needsRepair, needsRepair, needsRepair, needsRepair},
+			{"state/CURRENT", "db-000001", "", needsRepair, needsRepair, needsRepair, no, no},
+			{"state/db-*/MANIFEST-*", "", "", needsRepair, needsRepair, needsRepair, no, no},
+			{"state/db-*/OPTIONS-*", "comparer=l", "", needsRepair, needsRepair, recovers, no, no},
+			{"state/db-*/marker.*", "", "", no, no, needsRepair, no, no},
+			{"state/db-*/*.sst", "", "state", needsRepair, needsRepair, needsRepair, recovers, recovers},
+			{"snapshots/*/state.bin", "", "snapshots", recovers, recovers, recovers, needsRepair, recovers},
+			{"snapshots/*/meta.json", `"ID":"n1`, "", needsRepair, needsRepair, needsRepair, no, no},
+			{"snapshots/*/meta.sum", "", "", needsRepair, needsRepair, recovers, no, no},
+			{"peers.txt", "127.0.0.1", "peers.txt", recovers, recovers, recovers, no, recovers},
+			{"*", "", ".", no, no, no, recovers, needsOwnDir},
 		}
-	}
+		// The damaged node has no vote, so that its old folders cannot disturb elections. TestMissR1OlderCopyOfAFolder
+		// and TestMissR11DamagedFilesNameTheRepair cover voters.
+		c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: 2, Trailing: 1})
+		leader, n := c.Nodes()[0], c.Nodes()[1]
+		copies := prepareCopies(t, n, c.Nodes()[2])
+		for _, kind := range kinds {
+			for _, test := range []struct {
+				name   string
+				want   startOutcome
+				damage func()
+			}{
+				{"flipped", kind.flipped, func() { damageFiles(t, n, kind.pattern, flipAt(kind.flip)) }},
+				{"cut short", kind.cutShort, func() { damageFiles(t, n, kind.pattern, cutShort) }},
+				{"missing", kind.missing, func() { damageFiles(t, n, kind.pattern, os.Remove) }},
+				{"older", kind.older, func() { replacePath(t, n.Dir, copies.older, kind.whole) }},
+				{"swapped", kind.swapped, func() { replacePath(t, n.Dir, copies.other, kind.whole) }},
+			} {
+				if test.want == notPossible {
+					continue
+				}
+				name := kind.pattern + " is " + test.name
+				t.Log(name)
+				replacePath(t, n.Dir, copies.good, ".")
+				test.damage()
+				followAdvice(t, n, test.want, func() { replacePath(t, n.Dir, copies.good, kind.whole) })
+				mustRevoke(t, leader, name)
+				assertRevokedAt(t, n, name)
+				assertRevokedAt(t, n, "newer at the end")
+				c.EqualChecksums()
+				n.Kill()
+			}
+		}
+	})
 }
 
 // followAdvice starts n, checks the outcome, and does what the error says. n runs afterwards.
@@ -195,21 +198,23 @@ func followAdvice(t *testing.T, n *testcluster.Node, want startOutcome, putBack 
 // say what to do, and must not touch the unfinished snapshot of the first (D10, K26).
 func TestD10AFolderIsStartedTwice(t *testing.T) {
 	t.Parallel()
-	n := testcluster.Start(t, 1).Nodes()[0]
-	unfinished := []string{filepath.Join(n.Dir, "restore"), filepath.Join(n.Dir, "snapshots", "2-9-1.tmp")}
-	exists := func(path string) bool { _, err := os.Stat(path); return err == nil }
-	for _, dir := range unfinished {
-		require.NoError(t, os.Mkdir(dir, 0o700))
-	}
-	assertStartRefused(t, n, "stop that process or choose another data directory")
-	if !exists(unfinished[0]) || !exists(unfinished[1]) {
-		t.Error("the second start has deleted files of the running node")
-	}
-	mustRevoke(t, n, "still running")
-	n.Kill()
-	n.Restart()
-	assertRevokedAt(t, n, "still running")
-	if slices.ContainsFunc(unfinished, exists) {
-		t.Error("what the crash has left is still there")
-	}
+	faketime.Run(t, func(t *testing.T) {
+		n := testcluster.Start(t, 1).Nodes()[0]
+		unfinished := []string{filepath.Join(n.Dir, "restore"), filepath.Join(n.Dir, "snapshots", "2-9-1.tmp")}
+		exists := func(path string) bool { _, err := os.Stat(path); return err == nil }
+		for _, dir := range unfinished {
+			require.NoError(t, os.Mkdir(dir, 0o700))
+		}
+		assertStartRefused(t, n, "stop that process or choose another data directory")
+		if !exists(unfinished[0]) || !exists(unfinished[1]) {
+			t.Error("the second start has deleted files of the running node")
+		}
+		mustRevoke(t, n, "still running")
+		n.Kill()
+		n.Restart()
+		assertRevokedAt(t, n, "still running")
+		if slices.ContainsFunc(unfinished, exists) {
+			t.Error("what the crash has left is still there")
+		}
+	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/testcluster"
 )
 
@@ -200,11 +201,13 @@ func injectRandomFault(c *testcluster.Cluster, random *rand.Rand) (what string) 
 // and tables (I4).
 func TestHistoriesAreLinearizable(t *testing.T) {
 	t.Parallel()
-	for seed := range seedCount(1) {
-		if !runHistory(t, uint64(seed)) {
-			return
+	faketime.Run(t, func(t *testing.T) {
+		for seed := range seedCount(1) {
+			if !runHistory(t, uint64(seed)) {
+				return
+			}
 		}
-	}
+	})
 }
 
 const (

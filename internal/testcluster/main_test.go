@@ -30,6 +30,9 @@ const tenant = "default"
 // quickHeartbeat is for tests that need many elections, and that tolerate a leader change at any time.
 const quickHeartbeat = 300 * time.Millisecond
 
+// loopPause lets the fake clock move in a loop whose calls may return without waiting.
+const loopPause = 2 * time.Millisecond
+
 // seedCount returns the number of seeds for a random test. KEYRAFT_SEEDS overrides it for nightly runs.
 func seedCount(normal int) int {
 	if n, err := strconv.Atoi(os.Getenv("KEYRAFT_SEEDS")); err == nil && n > 0 {
@@ -58,6 +61,7 @@ func proposeWithRetry(t testing.TB, n *testcluster.Node, cmd command.Command) (c
 	for ctx := command.WithKey(timeoutContext(t, 20*time.Second), key, [8]byte{}); ; {
 		r, err := n.Propose(ctx, cmd)
 		if again := errors.Is(err, command.ErrUnavailable) || errors.Is(err, command.ErrOutcomeUnknown); again && ctx.Err() == nil {
+			time.Sleep(loopPause)
 			continue
 		}
 		return r, err
@@ -101,6 +105,7 @@ func assertRevokedAt(t testing.TB, n *testcluster.Node, target string) {
 		if ctx.Err() != nil {
 			t.Fatalf("%s answers no linearizable read: %v", n.Name, err)
 		}
+		time.Sleep(loopPause)
 	}
 }
 
@@ -135,8 +140,8 @@ func assertReadBlocked(t testing.TB, got <-chan readResult, why string) {
 func awaitNewLeader(t testing.TB, nodes ...*testcluster.Node) *testcluster.Node {
 	t.Helper()
 	var got *testcluster.Node
-	// With a heartbeat of 4 s, an election may rightly take 20 s. A busy machine adds further rounds.
-	require.Eventually(t, 90*time.Second, "a new leader", func() bool {
+	// With a heartbeat of 4 s, an election may rightly take 20 s. A split vote adds further rounds.
+	require.EventuallyWithin(t, 90*time.Second, "a new leader", func() bool {
 		for _, n := range nodes {
 			if n.Status().State == "leader" {
 				got = n

@@ -5,6 +5,7 @@ import (
 	"net"
 	"os"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/keyraft/keyraft/internal/require"
@@ -28,29 +29,33 @@ func TestFaultsHitEarlyConnections(t *testing.T) {
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			listener, err := net.Listen("tcp", "127.0.0.1:0")
-			require.NoError(t, err)
-			defer func() { _ = listener.Close() }()
-			w := newNetwork()
-			w.name("n1", "127.0.0.1:1")
-			conn, err := w.dial(t.Context(), "n1", listener.Addr().String())
-			require.NoError(t, err)
-			defer func() { _ = conn.Close() }()
+			synctest.Test(t, func(t *testing.T) {
+				w := newNetwork()
+				listener, err := w.Listen("127.0.0.1:0")
+				require.NoError(t, err)
+				defer func() { _ = listener.Close() }()
+				w.name("n1", "127.0.0.1:1")
+				conn, err := w.dial(t.Context(), "n1", listener.Addr().String())
+				require.NoError(t, err)
+				defer func() { _ = conn.Close() }()
 
-			if c.before != nil {
-				c.before(w)
-			}
-			w.name("n2", listener.Addr().String())
-			if c.after != nil {
-				c.after(w)
-			}
-			if errors.Is(c.want, os.ErrDeadlineExceeded) {
-				// Only the simulated delay gets the deadline, so a write that escapes the delay succeeds.
-				conn.(*linkConn).deadline[1] = time.Now()
-			}
-			if _, err := conn.Write([]byte("x")); !errors.Is(err, c.want) {
-				t.Errorf("the write returned %v, want %v", err, c.want)
-			}
+				if c.before != nil {
+					c.before(w)
+				}
+				w.name("n2", listener.Addr().String())
+				if c.after != nil {
+					c.after(w)
+				}
+				accepted, err := listener.Accept()
+				require.NoError(t, err)
+				require.NoError(t, accepted.SetDeadline(time.Now().Add(time.Hour)))
+				if _, err = conn.Write([]byte("x")); err == nil {
+					_, err = accepted.Read(make([]byte, 1))
+				}
+				if !errors.Is(err, c.want) {
+					t.Errorf("sending a byte returned %v, want %v", err, c.want)
+				}
+			})
 		})
 	}
 }

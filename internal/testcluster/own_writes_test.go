@@ -9,6 +9,7 @@ import (
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testcluster"
 )
@@ -46,43 +47,45 @@ func startWithoutCommitTimeout(t *testing.T) *testcluster.Cluster {
 // wait for raft's CommitTimeout, and each node must read what it has answered (docs/adr/0085).
 func TestEveryNodeReadsItsOwnWrites(t *testing.T) {
 	t.Parallel()
-	c := startWithoutCommitTimeout(t)
-	write := func(n *testcluster.Node, name string, count int) {
-		ctx := timeoutContext(t, 30*time.Second)
-		for i := range count {
-			in := input{op: i % 3, key: fmt.Sprint(name, n.Name, "-", i)}
-			r, err := n.Propose(ctx, commandOf(in))
-			if err != nil || r.Err() != nil {
-				t.Errorf("write %s: %v %v", in.key, err, r.Err())
-				return
+	faketime.Run(t, func(t *testing.T) {
+		c := startWithoutCommitTimeout(t)
+		write := func(n *testcluster.Node, name string, count int) {
+			ctx := timeoutContext(t, 30*time.Second)
+			for i := range count {
+				in := input{op: i % 3, key: fmt.Sprint(name, n.Name, "-", i)}
+				r, err := n.Propose(ctx, commandOf(in))
+				if err != nil || r.Err() != nil {
+					t.Errorf("write %s: %v %v", in.key, err, r.Err())
+					return
+				}
+				assertReadsOwnWrite(t, n.Node, in, r)
 			}
-			assertReadsOwnWrite(t, n.Node, in, r)
 		}
-	}
-	for _, n := range c.Nodes() {
-		write(n, "alone-", 60)
-	}
-	var wg sync.WaitGroup
-	for _, n := range c.Nodes() {
-		wg.Go(func() { write(n, "first-", 15) })
-		wg.Go(func() { write(n, "second-", 15) })
-	}
-	wg.Wait()
+		for _, n := range c.Nodes() {
+			write(n, "alone-", 60)
+		}
+		var wg sync.WaitGroup
+		for _, n := range c.Nodes() {
+			wg.Go(func() { write(n, "first-", 15) })
+			wg.Go(func() { write(n, "second-", 15) })
+		}
+		wg.Wait()
 
-	// Only the reader's own request can bring this commit, because the write is no event.
-	for _, n := range c.Followers() {
-		r, err := c.AwaitLeader().Propose(t.Context(), commandOf(input{opConsume, "read-" + n.Name}))
-		require.NoError(t, err)
-		c.WaitFor("a linearizable read", func() bool {
-			v, err := n.View(t.Context(), state.Linearizable)
-			if err == nil && v.Index() < r.Index {
-				t.Errorf("%s reads index %d after the write at %d", n.Name, v.Index(), r.Index)
-			}
-			return err == nil
-		})
-	}
-	assertEventsReachAll(t, c)
-	c.EqualChecksums()
+		// Only the reader's own request can bring this commit, because the write is no event.
+		for _, n := range c.Followers() {
+			r, err := c.AwaitLeader().Propose(t.Context(), commandOf(input{opConsume, "read-" + n.Name}))
+			require.NoError(t, err)
+			c.WaitFor("a linearizable read", func() bool {
+				v, err := n.View(t.Context(), state.Linearizable)
+				if err == nil && v.Index() < r.Index {
+					t.Errorf("%s reads index %d after the write at %d", n.Name, v.Index(), r.Index)
+				}
+				return err == nil
+			})
+		}
+		assertEventsReachAll(t, c)
+		c.EqualChecksums()
+	})
 }
 
 // assertEventsReachAll checks that revocations reach the nodes that have asked for nothing.

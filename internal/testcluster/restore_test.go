@@ -19,6 +19,7 @@ import (
 	"github.com/keyraft/keyraft/fsm"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testcluster"
 )
@@ -37,120 +38,126 @@ func mustBackup(t *testing.T, n *testcluster.Node) ([]byte, fsm.Header) {
 // revocation may be lost, even one acknowledged during the restore (R15, I2, I4, I5).
 func TestS6RestoreOfAnOlderBackup(t *testing.T) {
 	t.Parallel()
-	c := testcluster.Start(t, 3)
-	leader, follower, away := c.AwaitLeader(), c.Followers()[0], c.Followers()[1]
-	mustRevoke(t, follower, "s6-before")
-	old, h := mustBackup(t, follower)
-	if got, _, err := fsm.InspectSnapshot(bytes.NewReader(old)); err != nil || got != h {
-		t.Fatalf("the backup says %+v, Backup said %+v: %v", got, h, err)
-	}
-	head := mustRevoke(t, follower, "s6-after").Head
-	away.Kill() // comes back later, with the old state
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.Start(t, 3)
+		leader, follower, away := c.AwaitLeader(), c.Followers()[0], c.Followers()[1]
+		mustRevoke(t, follower, "s6-before")
+		old, h := mustBackup(t, follower)
+		if got, _, err := fsm.InspectSnapshot(bytes.NewReader(old)); err != nil || got != h {
+			t.Fatalf("the backup says %+v, Backup said %+v: %v", got, h, err)
+		}
+		head := mustRevoke(t, follower, "s6-after").Head
+		away.Kill() // comes back later, with the old state
 
-	var acked []string
-	var wg sync.WaitGroup
-	stop := make(chan struct{})
-	node := leader.RunningNode()
-	wg.Go(func() {
-		for i := 0; ; i++ {
-			select {
-			case <-stop:
-				return
-			default:
+		var acked []string
+		var wg sync.WaitGroup
+		stop := make(chan struct{})
+		node := leader.RunningNode()
+		wg.Go(func() {
+			for i := 0; ; i++ {
+				select {
+				case <-stop:
+					return
+				case <-time.After(loopPause):
+				}
+				id := "s6-during-" + time.Duration(i).String()
+				if r, err := node.Propose(context.Background(), revocation(id)); err == nil && r.Err() == nil {
+					acked = append(acked, id)
+				}
 			}
-			id := "s6-during-" + time.Duration(i).String()
-			if r, err := node.Propose(context.Background(), revocation(id)); err == nil && r.Err() == nil {
-				acked = append(acked, id)
+		})
+		ctx := timeoutContext(t, 30*time.Second)
+		got, err := follower.Restore(ctx, bytes.NewReader(old), member.RestoreOptions{})
+		for errors.Is(err, command.ErrUnavailable) && ctx.Err() == nil { // the load may change the leader
+			got, err = follower.Restore(ctx, bytes.NewReader(old), member.RestoreOptions{})
+		}
+		close(stop)
+		wg.Wait()
+		if err != nil {
+			t.Fatalf("restore: %v", err)
+		}
+		if got.Epoch != h.Epoch+1 || got.Head <= head+fsm.HeadMargin/2 {
+			t.Errorf("epoch %d after %d, head %d after %d", got.Epoch, h.Epoch, got.Head, head)
+		}
+		away.Restart()
+		away.AwaitReady()
+		for _, n := range c.LiveNodes() {
+			for _, id := range append(acked, "s6-before", "s6-after") {
+				assertRevokedAt(t, n, id)
+			}
+			if e := n.FSM().View().Epoch(); e != got.Epoch {
+				t.Errorf("%s is at epoch %d, want %d", n.Name, e, got.Epoch)
 			}
 		}
+		if next := mustRevoke(t, away, "s6-later"); next.Seq <= got.Head || next.Epoch != got.Epoch {
+			t.Errorf("I5: the next event is %d of epoch %d, the head was %d", next.Seq, next.Epoch, got.Head)
+		}
+		c.EqualChecksums()
+		for _, n := range c.Nodes() {
+			n.Kill()
+		}
+		for _, n := range c.Nodes() {
+			n.Restart()
+		}
+		c.AwaitVoters(3)
+		assertRevokedAt(t, c.AwaitLeader(), "s6-after")
+		c.EqualChecksums()
 	})
-	ctx := timeoutContext(t, 30*time.Second)
-	got, err := follower.Restore(ctx, bytes.NewReader(old), member.RestoreOptions{})
-	for errors.Is(err, command.ErrUnavailable) && ctx.Err() == nil { // the load may change the leader
-		got, err = follower.Restore(ctx, bytes.NewReader(old), member.RestoreOptions{})
-	}
-	close(stop)
-	wg.Wait()
-	if err != nil {
-		t.Fatalf("restore: %v", err)
-	}
-	if got.Epoch != h.Epoch+1 || got.Head <= head+fsm.HeadMargin/2 {
-		t.Errorf("epoch %d after %d, head %d after %d", got.Epoch, h.Epoch, got.Head, head)
-	}
-	away.Restart()
-	away.AwaitReady()
-	for _, n := range c.LiveNodes() {
-		for _, id := range append(acked, "s6-before", "s6-after") {
-			assertRevokedAt(t, n, id)
-		}
-		if e := n.FSM().View().Epoch(); e != got.Epoch {
-			t.Errorf("%s is at epoch %d, want %d", n.Name, e, got.Epoch)
-		}
-	}
-	if next := mustRevoke(t, away, "s6-later"); next.Seq <= got.Head || next.Epoch != got.Epoch {
-		t.Errorf("I5: the next event is %d of epoch %d, the head was %d", next.Seq, next.Epoch, got.Head)
-	}
-	c.EqualChecksums()
-	for _, n := range c.Nodes() {
-		n.Kill()
-	}
-	for _, n := range c.Nodes() {
-		n.Restart()
-	}
-	c.AwaitVoters(3)
-	assertRevokedAt(t, c.AwaitLeader(), "s6-after")
-	c.EqualChecksums()
 }
 
 // TestS10TwoRestoresAtOnce checks that concurrent restores run in sequence or only one succeeds, and that all
 // nodes agree.
 func TestS10TwoRestoresAtOnce(t *testing.T) {
 	t.Parallel()
-	c := testcluster.Start(t, 3)
-	mustRevoke(t, c.AnyNode(), "s10")
-	old, h := mustBackup(t, c.AnyNode())
-	done := make(chan error, 2)
-	for _, n := range c.Followers() {
-		node := n.RunningNode()
-		go func() {
-			_, err := node.Restore(timeoutContext(t, 20*time.Second), bytes.NewReader(old), member.RestoreOptions{})
-			done <- err
-		}()
-	}
-	good := 0
-	for range cap(done) {
-		if err := <-done; err == nil {
-			good++
-		} else {
-			t.Logf("refused: %v", err)
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.Start(t, 3)
+		mustRevoke(t, c.AnyNode(), "s10")
+		old, h := mustBackup(t, c.AnyNode())
+		done := make(chan error, 2)
+		for _, n := range c.Followers() {
+			node := n.RunningNode()
+			go func() {
+				_, err := node.Restore(timeoutContext(t, 20*time.Second), bytes.NewReader(old), member.RestoreOptions{})
+				done <- err
+			}()
 		}
-	}
-	if good == 0 {
-		t.Error("neither restore was done")
-	}
-	assertRevokedAt(t, c.AwaitLeader(), "s10")
-	c.EqualChecksums()
-	if got := c.AwaitLeader().FSM().View().Epoch(); got != h.Epoch+uint64(good) {
-		t.Errorf("epoch %d after %d restores from %d", got, good, h.Epoch)
-	}
+		good := 0
+		for range cap(done) {
+			if err := <-done; err == nil {
+				good++
+			} else {
+				t.Logf("refused: %v", err)
+			}
+		}
+		if good == 0 {
+			t.Error("neither restore was done")
+		}
+		assertRevokedAt(t, c.AwaitLeader(), "s10")
+		c.EqualChecksums()
+		if got := c.AwaitLeader().FSM().View().Epoch(); got != h.Epoch+uint64(good) {
+			t.Errorf("epoch %d after %d restores from %d", got, good, h.Epoch)
+		}
+	})
 }
 
 // TestRestoreRefusesDamage checks that a damaged backup is rejected and changes nothing.
 func TestRestoreRefusesDamage(t *testing.T) {
 	t.Parallel()
-	c := testcluster.Start(t, 1)
-	n := c.Nodes()[0]
-	mustRevoke(t, n, "kept")
-	good, h := mustBackup(t, n)
-	for _, bad := range [][]byte{nil, good[:len(good)-1], good[:len(good)/2], append(bytes.Clone(good), 1), flipBit(good)} {
-		if _, err := n.Restore(timeoutContext(t, 10*time.Second), bytes.NewReader(bad), member.RestoreOptions{}); err == nil {
-			t.Errorf("a stream of %d bytes was restored", len(bad))
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.Start(t, 1)
+		n := c.Nodes()[0]
+		mustRevoke(t, n, "kept")
+		good, h := mustBackup(t, n)
+		for _, bad := range [][]byte{nil, good[:len(good)-1], good[:len(good)/2], append(bytes.Clone(good), 1), flipBit(good)} {
+			if _, err := n.Restore(timeoutContext(t, 10*time.Second), bytes.NewReader(bad), member.RestoreOptions{}); err == nil {
+				t.Errorf("a stream of %d bytes was restored", len(bad))
+			}
 		}
-	}
-	assertRevokedAt(t, n, "kept")
-	if e := n.FSM().View().Epoch(); e != h.Epoch {
-		t.Errorf("epoch %d, want %d", e, h.Epoch)
-	}
+		assertRevokedAt(t, n, "kept")
+		if e := n.FSM().View().Epoch(); e != h.Epoch {
+			t.Errorf("epoch %d, want %d", e, h.Epoch)
+		}
+	})
 }
 
 func flipBit(b []byte) []byte {
@@ -162,145 +169,152 @@ func flipBit(b []byte) []byte {
 // TestBackupBesideWrites checks that a backup taken during writes has a header consistent with its rows.
 func TestBackupBesideWrites(t *testing.T) {
 	t.Parallel()
-	c := testcluster.Start(t, 1)
-	n := c.Nodes()[0]
-	stop := startWriteLoad(t, c)
-	for range 20 {
-		b, _ := mustBackup(t, n)
-		if _, err := n.Restore(timeoutContext(t, 10*time.Second), bytes.NewReader(b), member.RestoreOptions{}); err != nil {
-			t.Fatalf("a backup that was taken under load: %v", err) // Restore compares header and rows
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.Start(t, 1)
+		n := c.Nodes()[0]
+		stop := startWriteLoad(t, c)
+		for range 20 {
+			b, _ := mustBackup(t, n)
+			if _, err := n.Restore(timeoutContext(t, 10*time.Second), bytes.NewReader(b), member.RestoreOptions{}); err != nil {
+				t.Fatalf("a backup that was taken under load: %v", err) // Restore compares header and rows
+			}
 		}
-	}
-	stop()
+		stop()
+	})
 }
 
 // TestShorterSnapshotThanTheLog sends a deposed leader a snapshot shorter than its log. Plain raft would
 // resend it forever. The node must stop and recover on restart.
 func TestShorterSnapshotThanTheLog(t *testing.T) {
 	t.Parallel()
-	// The old leader must keep its lease until it has appended its own entries.
-	c := testcluster.StartWith(t, 3, testcluster.Options{Trailing: 1, Heartbeat: 3 * time.Second})
-	old, others := c.AwaitLeader(), c.Followers()
-	revokeMany(t, old, "common", 5)
-	for _, o := range others {
-		c.Net.CutBoth(old.Name, o.Name)
-	}
-	node := old.RunningNode()
-	for range 4 { // entries that nobody else ever gets
-		go func() { _, _ = node.Propose(context.Background(), revocation("orphan")) }()
-		last := old.Status().LastIndex
-		for until := time.Now().Add(250 * time.Millisecond); old.Status().LastIndex == last && time.Now().Before(until); {
-			time.Sleep(time.Millisecond)
+	faketime.Run(t, func(t *testing.T) {
+		// The old leader must keep its lease until it has appended its own entries.
+		c := testcluster.StartWith(t, 3, testcluster.Options{Trailing: 1, Heartbeat: 3 * time.Second})
+		old, others := c.AwaitLeader(), c.Followers()
+		revokeMany(t, old, "common", 5)
+		for _, o := range others {
+			c.Net.CutBoth(old.Name, o.Name)
 		}
-	}
-	leader := awaitNewLeader(t, others...)
-	c.WaitFor("the new term to start", func() bool {
-		_, err := leader.View(timeoutContext(t, time.Second), state.Linearizable)
-		return err == nil
+		node := old.RunningNode()
+		for range 4 { // entries that nobody else ever gets
+			go func() { _, _ = node.Propose(context.Background(), revocation("orphan")) }()
+			last := old.Status().LastIndex
+			for until := time.Now().Add(250 * time.Millisecond); old.Status().LastIndex == last && time.Now().Before(until); {
+				time.Sleep(time.Millisecond)
+			}
+		}
+		leader := awaitNewLeader(t, others...)
+		c.WaitFor("the new term to start", func() bool {
+			_, err := leader.View(timeoutContext(t, time.Second), state.Linearizable)
+			return err == nil
+		})
+		orphans, at := old.Status().LastIndex, leader.Status().LastIndex
+		if orphans <= at {
+			t.Fatalf("the old leader's log ends at %d, the new one's at %d already", orphans, at)
+		}
+		snapshot(t, leader)
+		c.Net.HealAll()
+		if err := old.AwaitFatal(20 * time.Second); err == nil {
+			t.Fatal("no reason")
+		} else {
+			t.Log(err)
+		}
+		old.Kill()
+		old.Restart()
+		old.AwaitReady()
+		mustRevoke(t, old, "again")
+		c.EqualChecksums()
 	})
-	orphans, at := old.Status().LastIndex, leader.Status().LastIndex
-	if orphans <= at {
-		t.Fatalf("the old leader's log ends at %d, the new one's at %d already", orphans, at)
-	}
-	snapshot(t, leader)
-	c.Net.HealAll()
-	if err := old.AwaitFatal(20 * time.Second); err == nil {
-		t.Fatal("no reason")
-	} else {
-		t.Log(err)
-	}
-	old.Kill()
-	old.Restart()
-	old.AwaitReady()
-	mustRevoke(t, old, "again")
-	c.EqualChecksums()
 }
 
 // TestK11RestoreThatLostItsMajority partitions the leader during a restore. The restore must not report
 // success, and the others keep the old state. The isolated node must stop with a clear error.
 func TestK11RestoreThatLostItsMajority(t *testing.T) {
 	t.Parallel()
-	var c *testcluster.Cluster
-	var armed atomic.Bool
-	// A long lease: on a busy machine the leader had stepped down before it came from
-	// ReportedHead to raft, and then there was nothing to halt for.
-	c = testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: 2 * time.Second, ReportedHead: func(node string) uint64 {
-		if armed.CompareAndSwap(true, false) {
-			c.Net.IsolateNode(node)
+	faketime.Run(t, func(t *testing.T) {
+		var c *testcluster.Cluster
+		var armed atomic.Bool
+		// A long lease, so that the leader still leads when it comes from ReportedHead to raft.
+		c = testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: 2 * time.Second, ReportedHead: func(node string) uint64 {
+			if armed.CompareAndSwap(true, false) {
+				c.Net.IsolateNode(node)
+			}
+			return 0
+		}})
+		mustRevoke(t, c.AnyNode(), "k11")
+		old, h := mustBackup(t, c.AnyNode())
+		lead := c.AwaitLeader()
+		armed.Store(true)
+		if got, err := lead.Restore(timeoutContext(t, 20*time.Second), bytes.NewReader(old), member.RestoreOptions{}); err == nil {
+			t.Errorf("a restore without a majority was reported as done: %+v", got)
 		}
-		return 0
-	}})
-	mustRevoke(t, c.AnyNode(), "k11")
-	old, h := mustBackup(t, c.AnyNode())
-	lead := c.AwaitLeader()
-	armed.Store(true)
-	if got, err := lead.Restore(timeoutContext(t, 20*time.Second), bytes.NewReader(old), member.RestoreOptions{}); err == nil {
-		t.Errorf("a restore without a majority was reported as done: %+v", got)
-	}
-	if armed.Load() {
-		t.Fatal("the leader was never cut off")
-	}
-	// The simulation found this with seed 5001: a gateway took the lost epoch, and then refused every node.
-	if v, err := lead.View(timeoutContext(t, 100*time.Millisecond), state.Local); err == nil && v.Epoch() != h.Epoch {
-		t.Errorf("the isolated node serves epoch %d, which the cluster has not committed", v.Epoch())
-	}
-	var rest []*testcluster.Node
-	for _, n := range c.Nodes() {
-		if n != lead {
-			rest = append(rest, n)
+		if armed.Load() {
+			t.Fatal("the leader was never cut off")
 		}
-	}
-	next := mustRevoke(t, rest[0], "k11-after")
-	c.Net.HealAll()
-	err := lead.AwaitFatal(30 * time.Second)
-	if !strings.Contains(err.Error(), "join again") {
-		t.Errorf("what stops it doesn't say what to do: %v", err)
-	}
-	lead.Kill()
-	if next.Epoch != h.Epoch || rest[1].FSM().View().Epoch() != h.Epoch {
-		t.Errorf("the others are at epoch %d, the backup was of %d", next.Epoch, h.Epoch)
-	}
-	c.EqualChecksums()
+		// The simulation found this with seed 5001: a gateway took the lost epoch, and then refused every node.
+		if v, err := lead.View(timeoutContext(t, 100*time.Millisecond), state.Local); err == nil && v.Epoch() != h.Epoch {
+			t.Errorf("the isolated node serves epoch %d, which the cluster has not committed", v.Epoch())
+		}
+		var rest []*testcluster.Node
+		for _, n := range c.Nodes() {
+			if n != lead {
+				rest = append(rest, n)
+			}
+		}
+		next := mustRevoke(t, rest[0], "k11-after")
+		c.Net.HealAll()
+		err := lead.AwaitFatal(30 * time.Second)
+		if !strings.Contains(err.Error(), "join again") {
+			t.Errorf("what stops it doesn't say what to do: %v", err)
+		}
+		lead.Kill()
+		if next.Epoch != h.Epoch || rest[1].FSM().View().Epoch() != h.Epoch {
+			t.Errorf("the others are at epoch %d, the backup was of %d", next.Epoch, h.Epoch)
+		}
+		c.EqualChecksums()
+	})
 }
 
 // TestANodeStopsDuringARestore stops a node while its state machine installs a backup. hashicorp/raft v1.8.0
 // panics if it is shut down at that moment.
 func TestANodeStopsDuringARestore(t *testing.T) {
 	t.Parallel()
-	c := testcluster.StartWith(t, 1, testcluster.Options{})
-	n := c.AwaitLeader()
-	mustRevoke(t, n, "kept")
-	old, h := mustBackup(t, n)
-	var armed atomic.Bool
-	installing := make(chan struct{})
-	slowInstall := errorfs.InjectorFunc(func(op errorfs.Op) error {
-		if op.Kind == errorfs.OpMkdirAll && strings.HasPrefix(op.Path, filepath.Join(n.Dir, "state", "db-")) && armed.CompareAndSwap(true, false) {
-			close(installing)
-			time.Sleep(500 * time.Millisecond)
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.StartWith(t, 1, testcluster.Options{})
+		n := c.AwaitLeader()
+		mustRevoke(t, n, "kept")
+		old, h := mustBackup(t, n)
+		var armed atomic.Bool
+		installing := make(chan struct{})
+		slowInstall := errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if op.Kind == errorfs.OpMkdirAll && strings.HasPrefix(op.Path, filepath.Join(n.Dir, "state", "db-")) && armed.CompareAndSwap(true, false) {
+				close(installing)
+				time.Sleep(500 * time.Millisecond)
+			}
+			return nil
+		})
+		n.Stop()
+		require.NoError(t, n.TryRestartWith(func(c *cluster.Config) { c.Storage.FS = errorfs.Wrap(vfs.Default, slowInstall) }))
+		n.AwaitReady()
+		armed.Store(true)
+		running := n.RunningNode()
+		restored := make(chan error, 1)
+		go func() {
+			_, err := running.Restore(timeoutContext(t, time.Minute), bytes.NewReader(old), member.RestoreOptions{})
+			restored <- err
+		}()
+		select {
+		case <-installing:
+		case err := <-restored:
+			t.Fatalf("the restore ended before it installed the backup: %v", err)
 		}
-		return nil
+		n.Stop()
+		<-restored // the outcome may be unknown to the caller
+		n.Restart()
+		n.AwaitReady()
+		assertRevokedAt(t, n, "kept")
+		if epoch := n.RunningNode().LocalView().Epoch(); epoch != h.Epoch+1 {
+			t.Errorf("the epoch is %d after a restore in epoch %d", epoch, h.Epoch)
+		}
 	})
-	n.Stop()
-	require.NoError(t, n.TryRestartWith(func(c *cluster.Config) { c.Storage.FS = errorfs.Wrap(vfs.Default, slowInstall) }))
-	n.AwaitReady()
-	armed.Store(true)
-	running := n.RunningNode()
-	restored := make(chan error, 1)
-	go func() {
-		_, err := running.Restore(timeoutContext(t, time.Minute), bytes.NewReader(old), member.RestoreOptions{})
-		restored <- err
-	}()
-	select {
-	case <-installing:
-	case err := <-restored:
-		t.Fatalf("the restore ended before it installed the backup: %v", err)
-	}
-	n.Stop()
-	<-restored // the outcome may be unknown to the caller
-	n.Restart()
-	n.AwaitReady()
-	assertRevokedAt(t, n, "kept")
-	if epoch := n.RunningNode().LocalView().Epoch(); epoch != h.Epoch+1 {
-		t.Errorf("the epoch is %d after a restore in epoch %d", epoch, h.Epoch)
-	}
 }

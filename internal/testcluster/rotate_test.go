@@ -12,7 +12,7 @@ import (
 // the new key and retiring the old key.
 func TestInterruptedGossipKeyRotation(t *testing.T) {
 	t.Parallel()
-	c := testcluster.StartWith(t, 1, testcluster.Options{Gossip: true})
+	c := testcluster.StartWith(t, 1, testcluster.Options{Gossip: true, Write: require.Patience, Staleness: require.Patience})
 	n := c.AwaitLeader()
 	old := n.LocalView().ClusterKeys("gateway-gossip")[0]
 	retired := func() bool { return n.LocalView().ClusterKeys("gateway-gossip")[0].GetStatus() == "retired" }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/fsm"
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testcluster"
 	"github.com/keyraft/keyraft/storage"
@@ -40,22 +41,24 @@ func TestD11E10TheScrubRepairs(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := testcluster.StartWith(t, 1, testcluster.Options{Trailing: 1, Change: scrubOften})
-			n := c.Nodes()[0]
-			revokeMany(t, n, "in a snapshot", 3)
-			snapshot(t, n)
-			mustRevoke(t, n, "in the log")
-			mustRevoke(t, n, "at the end")
-			damageFiles(t, n, test.pattern, test.change)
-			c.WaitFor("a repair", func() bool { return readMetric(t, n, "keyraft_scrub_repairs_total") > 0 })
-			awaitScrubs(t, c, n)
-			c.WaitFor("node.json", func() bool { return cluster.CheckDataFolder(n.Dir) == nil })
-			n.Kill()
-			require.NoError(t, os.RemoveAll(filepath.Join(n.Dir, "state"))) // the start must read the snapshot and the log
-			n.Restart()
-			for _, target := range []string{"in a snapshot-0", "in the log", "at the end"} {
-				assertRevokedAt(t, n, target)
-			}
+			faketime.Run(t, func(t *testing.T) {
+				c := testcluster.StartWith(t, 1, testcluster.Options{Trailing: 1, Change: scrubOften})
+				n := c.Nodes()[0]
+				revokeMany(t, n, "in a snapshot", 3)
+				snapshot(t, n)
+				mustRevoke(t, n, "in the log")
+				mustRevoke(t, n, "at the end")
+				damageFiles(t, n, test.pattern, test.change)
+				c.WaitFor("a repair", func() bool { return readMetric(t, n, "keyraft_scrub_repairs_total") > 0 })
+				awaitScrubs(t, c, n)
+				c.WaitFor("node.json", func() bool { return cluster.CheckDataFolder(n.Dir) == nil })
+				n.Kill()
+				require.NoError(t, os.RemoveAll(filepath.Join(n.Dir, "state"))) // the start must read the snapshot and the log
+				n.Restart()
+				for _, target := range []string{"in a snapshot-0", "in the log", "at the end"} {
+					assertRevokedAt(t, n, target)
+				}
+			})
 		})
 	}
 }
@@ -102,11 +105,13 @@ func TestE10FilesAreDeletedUnderARunningNode(t *testing.T) {
 	} {
 		t.Run(test.why, func(t *testing.T) {
 			t.Parallel()
-			c := testcluster.StartWith(t, test.voters, testcluster.Options{Change: scrubOften})
-			n := c.Nodes()[test.voters-1]
-			mustRevoke(t, n, "before")
-			damageFiles(t, n, test.pattern, os.Remove)
-			assertStopsAndReturns(t, c, n, test.why)
+			faketime.Run(t, func(t *testing.T) {
+				c := testcluster.StartWith(t, test.voters, testcluster.Options{Change: scrubOften})
+				n := c.Nodes()[test.voters-1]
+				mustRevoke(t, n, "before")
+				damageFiles(t, n, test.pattern, os.Remove)
+				assertStopsAndReturns(t, c, n, test.why)
+			})
 		})
 	}
 }
@@ -117,22 +122,24 @@ func TestD11AFlipInAColdTable(t *testing.T) {
 	for others, name := range []string{"the only node", "a node with a peer"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: others})
-			n := c.Nodes()[others]
-			mustRevoke(t, n, "before")
-			writeNoise(t, n, 1)
-			snapshot(t, n)
-			// A state that is built from a snapshot has one table, which no compaction reads or replaces.
-			n.Kill()
-			require.NoError(t, os.RemoveAll(filepath.Join(n.Dir, "state")))
-			n.Restart()
-			n.Kill()
-			damageFiles(t, n, "state/db-*/*.sst", func(path string) error {
-				raw, err := os.ReadFile(path)
-				return errors.Join(err, os.WriteFile(path, flipBit(raw), 0o600)) // the noise fills the middle
+			faketime.Run(t, func(t *testing.T) {
+				c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: others})
+				n := c.Nodes()[others]
+				mustRevoke(t, n, "before")
+				writeNoise(t, n, 1)
+				snapshot(t, n)
+				// A state that is built from a snapshot has one table, which no compaction reads or replaces.
+				n.Kill()
+				require.NoError(t, os.RemoveAll(filepath.Join(n.Dir, "state")))
+				n.Restart()
+				n.Kill()
+				damageFiles(t, n, "state/db-*/*.sst", func(path string) error {
+					raw, err := os.ReadFile(path)
+					return errors.Join(err, os.WriteFile(path, flipBit(raw), 0o600)) // the noise fills the middle
+				})
+				require.NoError(t, n.TryRestartWith(func(cfg *cluster.Config) { cfg.ScrubEvery = 500 * time.Millisecond }))
+				assertStopsAndReturns(t, c, n, "checksum mismatch")
 			})
-			require.NoError(t, n.TryRestartWith(func(cfg *cluster.Config) { cfg.ScrubEvery = 500 * time.Millisecond }))
-			assertStopsAndReturns(t, c, n, "checksum mismatch")
 		})
 	}
 }
@@ -141,66 +148,72 @@ func TestD11AFlipInAColdTable(t *testing.T) {
 // stops (E10, I1).
 func TestE10TheOnlyLogIsDeleted(t *testing.T) {
 	t.Parallel()
-	n := testcluster.StartWith(t, 1, testcluster.Options{Change: scrubOften}).Nodes()[0]
-	last := mustRevoke(t, n, "acknowledged")
-	damageFiles(t, n, "raft.db", os.Remove)
-	path := filepath.Join(n.Dir, "last-backup.snap")
-	if err := n.AwaitFatal(scrubPatience); !strings.Contains(err.Error(), path) || !strings.Contains(err.Error(), "snapshot restore") {
-		t.Fatalf("the node stops with: %v", err)
-	}
-	backup, err := os.ReadFile(path)
-	require.NoError(t, err)
-	if h, _, err := fsm.InspectSnapshot(bytes.NewReader(backup)); err != nil || h.Index < last.Index {
-		t.Errorf("the backup: %+v, %v", h, err)
-	}
+	faketime.Run(t, func(t *testing.T) {
+		n := testcluster.StartWith(t, 1, testcluster.Options{Change: scrubOften}).Nodes()[0]
+		last := mustRevoke(t, n, "acknowledged")
+		damageFiles(t, n, "raft.db", os.Remove)
+		path := filepath.Join(n.Dir, "last-backup.snap")
+		if err := n.AwaitFatal(scrubPatience); !strings.Contains(err.Error(), path) || !strings.Contains(err.Error(), "snapshot restore") {
+			t.Fatalf("the node stops with: %v", err)
+		}
+		backup, err := os.ReadFile(path)
+		require.NoError(t, err)
+		if h, _, err := fsm.InspectSnapshot(bytes.NewReader(backup)); err != nil || h.Index < last.Index {
+			t.Errorf("the backup: %+v, %v", h, err)
+		}
+	})
 }
 
 // TestD11RowsThatDifferAreFound adds a row behind the back of the state machine, so that the hash chain and
 // all block checksums stay right. Only the comparison of all rows can find it (D11, I4).
 func TestD11RowsThatDifferAreFound(t *testing.T) {
 	t.Parallel()
-	c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: 1, Change: scrubOften})
-	leader, odd := c.Nodes()[0], c.Nodes()[1]
-	round := 0
-	writeUntil := func(what string, done func() bool) {
-		c.WaitFor(what, func() bool {
-			round++
-			mustRevoke(t, leader, fmt.Sprint("round-", round))
-			time.Sleep(300 * time.Millisecond) // an idle time lets both nodes capture the same entry
-			return done()
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: 1, Change: scrubOften})
+		leader, odd := c.Nodes()[0], c.Nodes()[1]
+		round := 0
+		writeUntil := func(what string, done func() bool) {
+			c.WaitFor(what, func() bool {
+				round++
+				mustRevoke(t, leader, fmt.Sprint("round-", round))
+				time.Sleep(300 * time.Millisecond) // an idle time lets both nodes capture the same entry
+				return done()
+			})
+		}
+		writeUntil("equal checksums", func() bool { return readMetric(t, odd, "keyraft_scrub_comparisons_total") > 0 })
+		odd.Stop()
+		db, err := storage.Open(filepath.Join(odd.Dir, "state", "db-000001"), storage.Options{})
+		require.NoError(t, err)
+		b := db.NewBatch()
+		b.Set(storage.Key(0x12, tenant, "mallory"), []byte("admin")) // a user name
+		require.NoError(t, errors.Join(b.Commit(), db.Close()))
+		odd.Restart()
+		writeUntil("the odd node to stop", func() bool {
+			err := odd.CheckReady()
+			return err != nil && strings.Contains(err.Error(), "checksum of its rows")
 		})
-	}
-	writeUntil("equal checksums", func() bool { return readMetric(t, odd, "keyraft_scrub_comparisons_total") > 0 })
-	odd.Stop()
-	db, err := storage.Open(filepath.Join(odd.Dir, "state", "db-000001"), storage.Options{})
-	require.NoError(t, err)
-	b := db.NewBatch()
-	b.Set(storage.Key(0x12, tenant, "mallory"), []byte("admin")) // a user name
-	require.NoError(t, errors.Join(b.Commit(), db.Close()))
-	odd.Restart()
-	writeUntil("the odd node to stop", func() bool {
-		err := odd.CheckReady()
-		return err != nil && strings.Contains(err.Error(), "checksum of its rows")
+		assertRejoins(t, odd, "checksum of its rows")
+		c.EqualChecksums()
 	})
-	assertRejoins(t, odd, "checksum of its rows")
-	c.EqualChecksums()
 }
 
 // TestD11TheScrubFindsNothingUnderLoad runs the scrub beside writes, flushes, compactions and snapshots. Files
 // that come and go in the normal way must not look like damage.
 func TestD11TheScrubFindsNothingUnderLoad(t *testing.T) {
 	t.Parallel()
-	c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: 1, Trailing: 1, Change: func(cfg *cluster.Config) { cfg.ScrubEvery = 20 * time.Millisecond }})
-	for round := range 8 {
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: 1, Trailing: 1, Change: func(cfg *cluster.Config) { cfg.ScrubEvery = 20 * time.Millisecond }})
+		for round := range 8 {
+			for _, n := range c.Nodes() {
+				revokeMany(t, n, fmt.Sprint(n.Name, round), 2)
+				snapshot(t, n)
+			}
+		}
 		for _, n := range c.Nodes() {
-			revokeMany(t, n, fmt.Sprint(n.Name, round), 2)
-			snapshot(t, n)
+			awaitScrubs(t, c, n)
+			if repairs := readMetric(t, n, "keyraft_scrub_repairs_total"); repairs != 0 {
+				t.Errorf("%s has made %v repairs", n.Name, repairs)
+			}
 		}
-	}
-	for _, n := range c.Nodes() {
-		awaitScrubs(t, c, n)
-		if repairs := readMetric(t, n, "keyraft_scrub_repairs_total"); repairs != 0 {
-			t.Errorf("%s has made %v repairs", n.Name, repairs)
-		}
-	}
+	})
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/keyraft/keyraft/cluster/member"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testcluster"
 )
@@ -87,128 +88,134 @@ func awaitRefusal(t *testing.T, c *testcluster.Cluster, n *testcluster.Node, cmd
 // the node must return without a restart (D1, R19, I1, I7).
 func TestD1OneDiskFills(t *testing.T) {
 	t.Parallel()
-	var disks injectedDisks
-	c := testcluster.StartWith(t, 3, testcluster.Options{Change: disks.configure, Trailing: 1})
-	n, others := c.AwaitLeader(), c.Followers()
+	faketime.Run(t, func(t *testing.T) {
+		var disks injectedDisks
+		c := testcluster.StartWith(t, 3, testcluster.Options{Change: disks.configure, Trailing: 1})
+		n, others := c.AwaitLeader(), c.Followers()
 
-	disks.set(lowSpace, n)
-	awaitWatermarks(t, c, n, 1, 0)
-	awaitRefusal(t, c, n, ordinaryWrite(), "ask another node")
-	awaitNewLeader(t, others...)
-	mustRevoke(t, n, "first watermark")
-	awaitOrdinaryWrite(t, c, others[0])
+		disks.set(lowSpace, n)
+		awaitWatermarks(t, c, n, 1, 0)
+		awaitRefusal(t, c, n, ordinaryWrite(), "ask another node")
+		awaitNewLeader(t, others...)
+		mustRevoke(t, n, "first watermark")
+		awaitOrdinaryWrite(t, c, others[0])
 
-	disks.set(fullSpace, n)
-	awaitWatermarks(t, c, n, 2, 0)
-	awaitRefusal(t, c, n, revocation("refused"), "ask another node")
-	mustRevoke(t, others[0], "second watermark")
-	assertRevokedAt(t, n, "second watermark") // it still follows, so its JWTs go on
-	n.AwaitReady()
+		disks.set(fullSpace, n)
+		awaitWatermarks(t, c, n, 2, 0)
+		awaitRefusal(t, c, n, revocation("refused"), "ask another node")
+		mustRevoke(t, others[0], "second watermark")
+		assertRevokedAt(t, n, "second watermark") // it still follows, so its JWTs go on
+		n.AwaitReady()
 
-	awaitNewLeader(t, others...) // a leader stores entries on any disk
-	disks.set(noSpace, n)
-	mustRevoke(t, others[0], "no space")
-	c.WaitFor("the node to stop serving old data", func() bool {
-		_, err := n.View(t.Context(), state.Local)
-		return errors.Is(err, cluster.ErrStale)
+		awaitNewLeader(t, others...) // a leader stores entries on any disk
+		disks.set(noSpace, n)
+		mustRevoke(t, others[0], "no space")
+		c.WaitFor("the node to stop serving old data", func() bool {
+			_, err := n.View(t.Context(), state.Local)
+			return errors.Is(err, cluster.ErrStale)
+		})
+		for _, other := range others { // the node now needs a snapshot
+			mustRevoke(t, other, "more")
+			snapshot(t, other)
+		}
+		if v := n.LocalView(); isRevoked(v, "no space") || isRevoked(v, "refused") {
+			t.Error("the node has written on a full disk")
+		}
+
+		disks.set(enoughSpace, n)
+		assertRevokedAt(t, n, "no space")
+		awaitOrdinaryWrite(t, c, n)
+		c.EqualChecksums()
 	})
-	for _, other := range others { // the node now needs a snapshot
-		mustRevoke(t, other, "more")
-		snapshot(t, other)
-	}
-	if v := n.LocalView(); isRevoked(v, "no space") || isRevoked(v, "refused") {
-		t.Error("the node has written on a full disk")
-	}
-
-	disks.set(enoughSpace, n)
-	assertRevokedAt(t, n, "no space")
-	awaitOrdinaryWrite(t, c, n)
-	c.EqualChecksums()
 }
 
 // TestD1TheMajorityDecides fills the disks that a commit needs. All nodes must then refuse writes, and must
 // keep a leader and their local reads, which JWTs need (D1, R19).
 func TestD1TheMajorityDecides(t *testing.T) {
 	t.Parallel()
-	var disks injectedDisks
-	c := testcluster.StartWith(t, 3, testcluster.Options{Change: disks.configure})
-	n, others := c.AwaitLeader(), c.Followers()
-	var backup bytes.Buffer
-	c.WaitFor("a backup", func() bool {
-		backup.Reset()
-		_, err := n.Backup(t.Context(), &backup)
-		return err == nil
+	faketime.Run(t, func(t *testing.T) {
+		var disks injectedDisks
+		c := testcluster.StartWith(t, 3, testcluster.Options{Change: disks.configure})
+		n, others := c.AwaitLeader(), c.Followers()
+		var backup bytes.Buffer
+		c.WaitFor("a backup", func() bool {
+			backup.Reset()
+			_, err := n.Backup(t.Context(), &backup)
+			return err == nil
+		})
+
+		disks.set(lowSpace, others...)
+		awaitWatermarks(t, c, n, 0, 1)
+		awaitRefusal(t, c, n, ordinaryWrite(), "an operator must free")
+		mustRevoke(t, n, "two are low")
+
+		disks.set(fullSpace, c.Nodes()...)
+		for _, each := range c.Nodes() {
+			awaitWatermarks(t, c, each, 2, 2)
+			awaitRefusal(t, c, each, revocation("refused"), "an operator must free")
+		}
+		if _, err := n.Restore(t.Context(), &backup, member.RestoreOptions{}); !errors.Is(err, cluster.ErrNoSpace) {
+			t.Errorf("a restore: %v", err)
+		}
+		dead := c.AwaitLeader()
+		dead.Kill()
+		for _, each := range c.LiveNodes() { // an election still works
+			assertRevokedAt(t, each, "two are low")
+			each.AwaitReady()
+		}
+
+		living := c.LiveNodes()
+		disks.set(enoughSpace, living[0])
+		disks.set(lowSpace, living[1])
+		awaitWatermarks(t, c, living[0], 0, 1) // the dead voter's disk does not count
+		disks.set(enoughSpace, living[1])
+		awaitOrdinaryWrite(t, c, living[1])
+		if isRevoked(living[0].LocalView(), "refused") {
+			t.Error("a refused write was applied")
+		}
+		c.EqualChecksums()
 	})
-
-	disks.set(lowSpace, others...)
-	awaitWatermarks(t, c, n, 0, 1)
-	awaitRefusal(t, c, n, ordinaryWrite(), "an operator must free")
-	mustRevoke(t, n, "two are low")
-
-	disks.set(fullSpace, c.Nodes()...)
-	for _, each := range c.Nodes() {
-		awaitWatermarks(t, c, each, 2, 2)
-		awaitRefusal(t, c, each, revocation("refused"), "an operator must free")
-	}
-	if _, err := n.Restore(t.Context(), &backup, member.RestoreOptions{}); !errors.Is(err, cluster.ErrNoSpace) {
-		t.Errorf("a restore: %v", err)
-	}
-	dead := c.AwaitLeader()
-	dead.Kill()
-	for _, each := range c.LiveNodes() { // an election still works
-		assertRevokedAt(t, each, "two are low")
-		each.AwaitReady()
-	}
-
-	living := c.LiveNodes()
-	disks.set(enoughSpace, living[0])
-	disks.set(lowSpace, living[1])
-	awaitWatermarks(t, c, living[0], 0, 1) // the dead voter's disk does not count
-	disks.set(enoughSpace, living[1])
-	awaitOrdinaryWrite(t, c, living[1])
-	if isRevoked(living[0].LocalView(), "refused") {
-		t.Error("a refused write was applied")
-	}
-	c.EqualChecksums()
 }
 
 // TestO7ASnapshotThatDoesNotFit checks that a snapshot never fills the disk, which would stop the node. The
 // log then keeps its entries, and the first watermark limits its growth (O7, D2).
 func TestO7ASnapshotThatDoesNotFit(t *testing.T) {
 	t.Parallel()
-	var disks injectedDisks
-	var fillsUp atomic.Bool
-	var dir string
-	c := testcluster.StartWith(t, 1, testcluster.Options{Trailing: 1, Change: func(cfg *cluster.Config) {
-		disks.configure(cfg)
-		read := cfg.Disk
-		dir = cfg.DataDir
-		cfg.Disk = func(dir string) (size, free uint64, err error) {
-			if begun, _ := filepath.Glob(filepath.Join(dir, "snapshots", "*.tmp")); fillsUp.Load() && len(begun) > 0 {
-				return math.MaxInt64, noSpace, nil
+	faketime.Run(t, func(t *testing.T) {
+		var disks injectedDisks
+		var fillsUp atomic.Bool
+		var dir string
+		c := testcluster.StartWith(t, 1, testcluster.Options{Trailing: 1, Change: func(cfg *cluster.Config) {
+			disks.configure(cfg)
+			read := cfg.Disk
+			dir = cfg.DataDir
+			cfg.Disk = func(dir string) (size, free uint64, err error) {
+				if begun, _ := filepath.Glob(filepath.Join(dir, "snapshots", "*.tmp")); fillsUp.Load() && len(begun) > 0 {
+					return math.MaxInt64, noSpace, nil
+				}
+				return read(dir)
 			}
-			return read(dir)
+		}})
+		n := c.Nodes()[0]
+		revokeMany(t, n, "kept", 3)
+		fillsUp.Store(true)
+		if err := n.Snapshot(); err == nil || !strings.Contains(err.Error(), "too little free space") {
+			t.Errorf("the disk fills during the snapshot: %v", err)
 		}
-	}})
-	n := c.Nodes()[0]
-	revokeMany(t, n, "kept", 3)
-	fillsUp.Store(true)
-	if err := n.Snapshot(); err == nil || !strings.Contains(err.Error(), "too little free space") {
-		t.Errorf("the disk fills during the snapshot: %v", err)
-	}
-	disks.set(noSpace, n)
-	if err := n.Snapshot(); err == nil || !strings.Contains(err.Error(), "a snapshot needs about") {
-		t.Errorf("the disk is full before the snapshot: %v", err)
-	}
-	if left, _ := filepath.Glob(filepath.Join(dir, "snapshots", "*")); len(left) > 0 {
-		t.Errorf("left behind: %v", left)
-	}
-	fillsUp.Store(false)
-	disks.set(lowSpace, n)
-	awaitWatermarks(t, c, n, 1, 1)
-	awaitRefusal(t, c, n, ordinaryWrite(), "an operator must free")
-	require.NoError(t, n.Snapshot())
-	n.Kill()
-	n.Restart()
-	assertRevokedAt(t, n, "kept-2")
+		disks.set(noSpace, n)
+		if err := n.Snapshot(); err == nil || !strings.Contains(err.Error(), "a snapshot needs about") {
+			t.Errorf("the disk is full before the snapshot: %v", err)
+		}
+		if left, _ := filepath.Glob(filepath.Join(dir, "snapshots", "*")); len(left) > 0 {
+			t.Errorf("left behind: %v", left)
+		}
+		fillsUp.Store(false)
+		disks.set(lowSpace, n)
+		awaitWatermarks(t, c, n, 1, 1)
+		awaitRefusal(t, c, n, ordinaryWrite(), "an operator must free")
+		require.NoError(t, n.Snapshot())
+		n.Kill()
+		n.Restart()
+		assertRevokedAt(t, n, "kept-2")
+	})
 }

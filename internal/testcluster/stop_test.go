@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/testcluster"
 )
 
@@ -13,37 +14,39 @@ import (
 // entries queued for the FSM at shutdown without responding.
 func TestAStopWaitsForNoEntryThatRaftForgot(t *testing.T) {
 	t.Parallel()
-	for range 4 { // raft drops them only sometimes
-		var held atomic.Bool
-		gate, arrived := make(chan struct{}), make(chan struct{}, 64)
-		c := testcluster.StartWith(t, 1, testcluster.Options{BeforeApply: func(string, uint64) {
-			if held.Load() {
-				arrived <- struct{}{}
-				<-gate
+	faketime.Run(t, func(t *testing.T) {
+		for range 4 { // raft drops them only sometimes
+			var held atomic.Bool
+			gate, arrived := make(chan struct{}), make(chan struct{}, 64)
+			c := testcluster.StartWith(t, 1, testcluster.Options{BeforeApply: func(string, uint64) {
+				if held.Load() {
+					arrived <- struct{}{}
+					<-gate
+				}
+			}})
+			n := c.AnyNode()
+			node := n.RunningNode()
+			held.Store(true)
+			var callers sync.WaitGroup
+			for range 4 { // one entry is being applied, the others wait
+				callers.Go(func() { _, _ = node.Propose(t.Context(), revocation("forgotten")) })
+				time.Sleep(20 * time.Millisecond) // an entry of its own for each
 			}
-		}})
-		n := c.AnyNode()
-		node := n.RunningNode()
-		held.Store(true)
-		var callers sync.WaitGroup
-		for range 4 { // one entry is being applied, the others wait
-			callers.Go(func() { _, _ = node.Propose(t.Context(), revocation("forgotten")) })
-			time.Sleep(20 * time.Millisecond) // an entry of its own for each
+			<-arrived
+			ended := make(chan struct{})
+			go func() {
+				defer close(ended)
+				n.Kill()
+			}()
+			time.Sleep(50 * time.Millisecond) // raft has been notified
+			held.Store(false)
+			close(gate)
+			select {
+			case <-ended:
+			case <-time.After(20 * time.Second):
+				t.Fatal("the node doesn't end")
+			}
+			callers.Wait()
 		}
-		<-arrived
-		ended := make(chan struct{})
-		go func() {
-			defer close(ended)
-			n.Kill()
-		}()
-		time.Sleep(50 * time.Millisecond) // raft has been notified
-		held.Store(false)
-		close(gate)
-		select {
-		case <-ended:
-		case <-time.After(20 * time.Second):
-			t.Fatal("the node doesn't end")
-		}
-		callers.Wait()
-	}
+	})
 }

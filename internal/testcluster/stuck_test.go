@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/testcluster"
 )
 
@@ -46,18 +47,20 @@ func TestK15StuckTransfer(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := testcluster.Start(t, 3)
-			mustRevoke(t, c.AnyNode(), "before")
-			stuck := arrange(t, c)
-			if err := stuck.AwaitFatal(10 * time.Second); !strings.Contains(err.Error(), "a leadership transfer never ended") {
-				t.Errorf("it ended with %v", err)
-			}
-			stuck.Kill()
-			mustRevoke(t, c.AnyNode(), "after")
-			stuck.Restart()
-			stuck.AwaitReady()
-			assertRevokedAt(t, stuck, "after")
-			c.EqualChecksums()
+			faketime.Run(t, func(t *testing.T) {
+				c := testcluster.Start(t, 3)
+				mustRevoke(t, c.AnyNode(), "before")
+				stuck := arrange(t, c)
+				if err := stuck.AwaitFatal(10 * time.Second); !strings.Contains(err.Error(), "a leadership transfer never ended") {
+					t.Errorf("it ended with %v", err)
+				}
+				stuck.Kill()
+				mustRevoke(t, c.AnyNode(), "after")
+				stuck.Restart()
+				stuck.AwaitReady()
+				assertRevokedAt(t, stuck, "after")
+				c.EqualChecksums()
+			})
 		})
 	}
 }

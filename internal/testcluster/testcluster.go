@@ -1,5 +1,7 @@
-// Package testcluster runs in-process clusters with real raft, Pebble and TLS on loopback. Each node has its
-// own folder. Tests can kill, partition, pause and restart nodes.
+// Package testcluster runs in-process clusters with real raft, Pebble and TLS on a network in memory. Each node
+// has its own folder. Tests can kill, partition, pause and restart nodes.
+//
+// Run each test inside faketime.Run. Then only the test's own faults cause elections and timeouts.
 //
 // Tests that need a cluster belong here, so that package gateway and its imports do not depend on the cluster
 // code.
@@ -13,10 +15,8 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -34,7 +34,7 @@ import (
 // Options configures the test cluster that StartWith starts. The zero value uses the defaults.
 type Options struct {
 	NonVoters int
-	Heartbeat time.Duration // 0: the default; with less, a busy machine causes elections
+	Heartbeat time.Duration // 0: the default
 	Staleness time.Duration // 0: the default
 	Jobs      []cluster.Job
 	Trailing  uint64        // log entries retained after a snapshot; 0: the default
@@ -46,8 +46,9 @@ type Options struct {
 	Now          func(node string) time.Time
 	ReportedHead func(node string) uint64 // called during a restore
 	Storage      storage.Options
-	FeatureLevel uint32 // initial feature level; 0: the highest
-	Gossip       bool
+	FeatureLevel uint32                                  // initial feature level; 0: the highest
+	Gossip       bool                                    // needs real sockets, and so the real clock
+	Sockets      bool                                    // real TCP, for benchmarks; Cluster.Net then has no effect
 	Metrics      func(node string) prometheus.Registerer // called at each start
 	Keys         *seal.Keyring                           // sealing keys; nil: new ones
 	Change       func(*cluster.Config)                   // called at each start of each node
@@ -190,16 +191,8 @@ func (c *Cluster) Token(nonVoter bool) string {
 
 func (n *Node) start(change func(*cluster.Config)) {
 	n.c.t.Helper()
-	// On a machine that is busy with other things a cluster may be without a leader for a while.
-	for begun := time.Now(); ; time.Sleep(100 * time.Millisecond) {
-		err := n.tryStart(change)
-		if err == nil {
-			return
-		}
-		// The error of a join arrives as text.
-		if !strings.Contains(err.Error(), command.ErrUnavailable.Error()) || time.Since(begun) > time.Minute {
-			n.c.t.Fatalf("start %s: %v", n.Name, err)
-		}
+	if err := n.tryStart(change); err != nil {
+		n.c.t.Fatalf("start %s: %v", n.Name, err)
 	}
 }
 
@@ -223,10 +216,13 @@ func (n *Node) tryStart(change func(*cluster.Config)) error {
 			}
 		},
 		Removed: sync.OnceFunc(func() { close(gone) }),
-		Dial:    func(ctx context.Context, addr string) (net.Conn, error) { return n.c.Net.dial(ctx, n.Name, addr) },
 	}
 	if n.c.opts.Gossip {
 		cfg.GossipAddr, cfg.GatewayGossipAddr = "127.0.0.1:0", "127.0.0.1:0"
+	}
+	if !n.c.opts.Sockets {
+		cfg.Listen = n.c.Net.Listen
+		cfg.Dial = func(ctx context.Context, addr string) (net.Conn, error) { return n.c.Net.dial(ctx, n.Name, addr) }
 	}
 	if n.c.opts.Metrics != nil {
 		cfg.Registerer = n.c.opts.Metrics(n.Name)
@@ -249,16 +245,9 @@ func (n *Node) tryStart(change func(*cluster.Config)) error {
 	if change != nil {
 		change(&cfg)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), require.Patience)
 	defer cancel()
 	node, err := cluster.Start(ctx, cfg)
-	for try := 0; errors.Is(err, syscall.EADDRINUSE) && ctx.Err() == nil; try++ { // another test got the port
-		if try > 10 {
-			cfg.BindAddr = "127.0.0.1:0"
-		}
-		time.Sleep(10 * time.Millisecond)
-		node, err = cluster.Start(ctx, cfg)
-	}
 	if err != nil {
 		return err
 	}
@@ -314,7 +303,7 @@ func newLogger(name string) *slog.Logger {
 // AwaitReady waits until the node can serve requests.
 func (n *Node) AwaitReady() {
 	n.c.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), require.Patience)
 	defer cancel()
 	if err := n.Node.AwaitReady(ctx); err != nil {
 		n.c.t.Fatalf("%s is not ready: %v", n.Name, err)
@@ -441,10 +430,10 @@ func (c *Cluster) AwaitVoters(want int) {
 	})
 }
 
-// WaitFor polls ok until it returns true, and fails the test after 30 s.
+// WaitFor polls ok until it returns true, and fails the test after require.Patience.
 func (c *Cluster) WaitFor(what string, ok func() bool) {
 	c.t.Helper()
-	require.Eventually(c.t, 30*time.Second, what, ok)
+	require.Eventually(c.t, what, ok)
 }
 
 // EqualChecksums waits until all running nodes have applied the same Raft entries. It fails the test if their
