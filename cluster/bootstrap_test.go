@@ -7,7 +7,6 @@ import (
 	"net"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/fsm/command"
@@ -25,7 +24,7 @@ func TestFoundingGoesOnWhereItBroke(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer func() { _ = taken.Close() }()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), require.Patience)
 	defer cancel()
 	cfg := cluster.Config{
 		DataDir: t.TempDir(), NodeID: "n1", BindAddr: taken.Addr().String(), Keyring: keys,

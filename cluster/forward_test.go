@@ -9,6 +9,7 @@ import (
 	"github.com/keyraft/keyraft/cluster/member"
 	"github.com/keyraft/keyraft/cluster/peer"
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testcluster"
 )
@@ -28,28 +29,30 @@ func revokeClient(id string) *command.Revoke {
 // state before a restore (R11).
 func TestABatchDecidedBeforeARestoreIsGone(t *testing.T) {
 	t.Parallel()
-	c := testcluster.Start(t, 1)
-	leader := c.AnyNode()
-	ctx := t.Context()
-	var backup bytes.Buffer
-	if _, err := leader.Backup(ctx, &backup); err != nil {
-		t.Fatal(err)
-	}
-	before := leader.FSM().View().Epoch()
-	restored, err := leader.Restore(ctx, &backup, member.RestoreOptions{})
-	require.NoError(t, err)
-	send := func(epoch uint64, target string) *peer.Outcome {
-		return leader.TakeForwarded(ctx, "n2", &peer.Batch{Id: 7, Count: 1, Epoch: epoch, Envelopes: mustEncode(t, revokeClient(target))})
-	}
-	if o := send(before, "old"); o.GetCode() != cluster.CodeGone || o.GetId() != 7 {
-		t.Errorf("decided at epoch %d, sent at %d: code %d", before, restored.Epoch, o.GetCode())
-	}
-	if o := send(restored.Epoch, "new"); o.GetCode() != cluster.CodeDone || len(o.GetResults()) != command.ResultSize {
-		t.Errorf("decided at the present epoch: code %d, %d bytes of results", o.GetCode(), len(o.GetResults()))
-	}
-	if o := send(0, "unknown"); o.GetCode() != cluster.CodeDone {
-		t.Errorf("decided by a node that knows no epoch yet: code %d", o.GetCode())
-	}
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.Start(t, 1)
+		leader := c.AnyNode()
+		ctx := t.Context()
+		var backup bytes.Buffer
+		if _, err := leader.Backup(ctx, &backup); err != nil {
+			t.Fatal(err)
+		}
+		before := leader.FSM().View().Epoch()
+		restored, err := leader.Restore(ctx, &backup, member.RestoreOptions{})
+		require.NoError(t, err)
+		send := func(epoch uint64, target string) *peer.Outcome {
+			return leader.TakeForwarded(ctx, "n2", &peer.Batch{Id: 7, Count: 1, Epoch: epoch, Envelopes: mustEncode(t, revokeClient(target))})
+		}
+		if o := send(before, "old"); o.GetCode() != cluster.CodeGone || o.GetId() != 7 {
+			t.Errorf("decided at epoch %d, sent at %d: code %d", before, restored.Epoch, o.GetCode())
+		}
+		if o := send(restored.Epoch, "new"); o.GetCode() != cluster.CodeDone || len(o.GetResults()) != command.ResultSize {
+			t.Errorf("decided at the present epoch: code %d, %d bytes of results", o.GetCode(), len(o.GetResults()))
+		}
+		if o := send(0, "unknown"); o.GetCode() != cluster.CodeDone {
+			t.Errorf("decided by a node that knows no epoch yet: code %d", o.GetCode())
+		}
+	})
 }
 
 func TestCLU06ALeaderTakesOnlyWhatNodesPropose(t *testing.T) {
@@ -75,10 +78,12 @@ func TestCLU06ALeaderTakesOnlyWhatNodesPropose(t *testing.T) {
 
 func TestAFollowerTakesNoBatch(t *testing.T) {
 	t.Parallel()
-	c := testcluster.Start(t, 3)
-	f := c.Followers()[0]
-	o := f.TakeForwarded(context.Background(), "n9", &peer.Batch{Id: 1, Count: 1, Envelopes: mustEncode(t, revokeClient("c"))})
-	if o.GetCode() != cluster.CodeNotDone {
-		t.Errorf("code %d: a forwarded batch is never forwarded on", o.GetCode())
-	}
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.Start(t, 3)
+		f := c.Followers()[0]
+		o := f.TakeForwarded(context.Background(), "n9", &peer.Batch{Id: 1, Count: 1, Envelopes: mustEncode(t, revokeClient("c"))})
+		if o.GetCode() != cluster.CodeNotDone {
+			t.Errorf("code %d: a forwarded batch is never forwarded on", o.GetCode())
+		}
+	})
 }

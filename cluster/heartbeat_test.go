@@ -65,12 +65,7 @@ func deposeDuringWrite(t *testing.T, round int) {
 	a, err := raft.NewRaft(config, noopFSM{}, store, store, snaps, trans)
 	require.NoError(t, err)
 	defer func() { _ = a.Shutdown().Error() }()
-	for until := time.Now().Add(10 * time.Second); a.State() != raft.Leader || a.Barrier(0).Error() != nil; {
-		if time.Now().After(until) {
-			t.Fatal("no leader")
-		}
-		time.Sleep(time.Millisecond)
-	}
+	require.Eventually(t, "a leader", func() bool { return a.State() == raft.Leader && a.Barrier(0).Error() == nil })
 	term := a.CurrentTerm()
 	before := a.LastIndex()
 	heartbeat := &raft.AppendEntriesRequest{

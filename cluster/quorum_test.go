@@ -5,30 +5,33 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/testcluster"
 )
 
 // TestR2OnlyAFreshAnswerOfTheSameTermConfirms checks the rounds that ask only the fastest voters.
 func TestR2OnlyAFreshAnswerOfTheSameTermConfirms(t *testing.T) {
 	t.Parallel()
-	c := testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: 2 * time.Second})
-	leader, others := c.AwaitLeader(), c.Followers()
-	term := leader.Status().Term
-	both := []string{others[0].Name, others[1].Name}
-	if !leader.ConfirmWith(both, term, time.Minute) {
-		t.Error("the voters do not confirm their own term")
-	}
-	if leader.ConfirmWith(both, term-1, time.Minute) {
-		t.Error("the voters confirm a past term")
-	}
-	for _, silent := range others { // one of them is the fastest voter
-		c.Net.HoldResponses(leader.Name, silent.Name)
-		if leader.ConfirmWith(both, term, 50*time.Millisecond) {
-			t.Errorf("the leader is confirmed without an answer from %s", silent.Name)
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: 2 * time.Second})
+		leader, others := c.AwaitLeader(), c.Followers()
+		term := leader.Status().Term
+		both := []string{others[0].Name, others[1].Name}
+		if !leader.ConfirmWith(both, term, time.Minute) {
+			t.Error("the voters do not confirm their own term")
 		}
-		if _, err := leader.View(t.Context(), state.Linearizable); err != nil {
-			t.Errorf("a read fails while only %s is silent: %v", silent.Name, err)
+		if leader.ConfirmWith(both, term-1, time.Minute) {
+			t.Error("the voters confirm a past term")
 		}
-		c.Net.HealAll() // the late answer arrives now, and must not count in the next round
-	}
+		for _, silent := range others { // one of them is the fastest voter
+			c.Net.HoldResponses(leader.Name, silent.Name)
+			if leader.ConfirmWith(both, term, 50*time.Millisecond) {
+				t.Errorf("the leader is confirmed without an answer from %s", silent.Name)
+			}
+			if _, err := leader.View(t.Context(), state.Linearizable); err != nil {
+				t.Errorf("a read fails while only %s is silent: %v", silent.Name, err)
+			}
+			c.Net.HealAll() // the late answer arrives now, and must not count in the next round
+		}
+	})
 }

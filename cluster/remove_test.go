@@ -4,7 +4,9 @@ import (
 	"context"
 	"sync"
 	"testing"
+	"time"
 
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testcluster"
 )
@@ -13,22 +15,24 @@ import (
 // connections are rejected. Otherwise the cluster could never elect a leader again.
 func TestOneOfTwoVotersLeaves(t *testing.T) {
 	t.Parallel()
-	c := testcluster.Start(t, 2)
-	leader, x := c.AwaitLeader(), c.Followers()[0]
-	ctx, stop := context.WithCancel(t.Context())
-	var looking sync.WaitGroup
-	looking.Go(func() {
-		for ctx.Err() == nil {
-			if row, ok := leader.FSM().View().Node(x.Name); ok && row.GetRemoved() {
-				c.Net.FreezeNode(x.Name)
-				return
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.Start(t, 2)
+		leader, x := c.AwaitLeader(), c.Followers()[0]
+		ctx, stop := context.WithCancel(t.Context())
+		var looking sync.WaitGroup
+		looking.Go(func() {
+			for ; ctx.Err() == nil; time.Sleep(100 * time.Microsecond) { // quicker than a packet
+				if row, ok := leader.FSM().View().Node(x.Name); ok && row.GetRemoved() {
+					c.Net.FreezeNode(x.Name)
+					return
+				}
 			}
+		})
+		defer looking.Wait()
+		defer stop()
+		require.NoError(t, leader.Remove(ctx, x.Name, false))
+		if _, err := leader.Propose(ctx, revokeClient("afterwards")); err != nil {
+			t.Errorf("the one that is left takes no writes: %v", err)
 		}
 	})
-	defer looking.Wait()
-	defer stop()
-	require.NoError(t, leader.Remove(ctx, x.Name, false))
-	if _, err := leader.Propose(ctx, revokeClient("afterwards")); err != nil {
-		t.Errorf("the one that is left takes no writes: %v", err)
-	}
 }

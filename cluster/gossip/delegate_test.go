@@ -5,11 +5,9 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"runtime"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/memberlist"
 
@@ -58,17 +56,11 @@ func TestOneHeadIsToldOnce(t *testing.T) {
 		meta, err := member.Info{ID: name, Kind: member.KindNode, Head: head}.Encode()
 		require.NoError(t, err)
 		p.delegate.NotifyUpdate(&memberlist.Node{Name: name, Meta: meta})
-		for deadline := time.Now().Add(10 * time.Second); ; runtime.Gosched() {
+		require.Eventually(t, "the head to be taken up", func() bool {
 			p.delegate.mu.Lock()
-			taken := p.delegate.best == position{}
-			p.delegate.mu.Unlock()
-			if taken {
-				return
-			}
-			if time.Now().After(deadline) {
-				t.Fatal("the head was not taken up")
-			}
-		}
+			defer p.delegate.mu.Unlock()
+			return p.delegate.best == position{}
+		})
 	}
 	says("n2", 9)
 	says("n3", 9)

@@ -119,7 +119,7 @@ func startCluster(t *testing.T, n int) []*testNode {
 
 func waitForLeader(t *testing.T, nodes []*testNode) (lead *testNode) {
 	t.Helper()
-	require.Eventually(t, 20*time.Second, "a leader", func() bool {
+	require.Eventually(t, "a leader", func() bool {
 		for _, n := range nodes {
 			if n.raft.State() == raft.Leader {
 				lead = n
@@ -141,7 +141,7 @@ func TestRaftRunsOnIt(t *testing.T) {
 		require.NoError(t, lead.raft.Apply(fmt.Appendf(nil, "line %d", i), 5*time.Second).Error())
 	}
 	for _, n := range nodes {
-		require.Eventually(t, 20*time.Second, "all lines everywhere", func() bool { return n.fsm.count() == 60 })
+			require.Eventually(t, "all lines everywhere", func() bool { return n.fsm.count() == 60 })
 	}
 	snap := lead.raft.Snapshot()
 	require.NoError(t, snap.Error())
@@ -154,7 +154,7 @@ func TestRaftRunsOnIt(t *testing.T) {
 	require.NoError(t, lead.raft.Restore(meta, bytes.NewReader(state), 10*time.Second))
 	require.NoError(t, lead.raft.Apply([]byte("four"), 5*time.Second).Error())
 	for _, n := range nodes {
-		require.Eventually(t, 20*time.Second, "the restored lines everywhere", func() bool { return n.fsm.count() == 4 })
+			require.Eventually(t, "the restored lines everywhere", func() bool { return n.fsm.count() == 4 })
 		first, err1 := n.store.log.FirstIndex()
 		last, err2 := n.store.log.LastIndex()
 		if err1 != nil || err2 != nil || first <= 500 {

@@ -8,15 +8,18 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/keyraft/keyraft/cluster/ca"
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/require"
 )
 
 // failingListener is a listener whose first Accept calls fail with EMFILE.
 type failingListener struct {
 	net.Listener
+	network     *faketime.Network
 	left, calls atomic.Int64
 }
 
@@ -45,9 +48,10 @@ func newFailingMux(t *testing.T, failures int64) (*Mux, *failingListener, *ca.Au
 		Check:       func(ca.Identity) error { return nil },
 	}
 	require.NoError(t, cfg.applyDefaults())
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	network := new(faketime.Network)
+	l, err := network.Listen("127.0.0.1:0")
 	require.NoError(t, err)
-	s := &failingListener{Listener: l}
+	s := &failingListener{Listener: l, network: network}
 	s.left.Store(failures)
 	m, err := serve(cfg, s)
 	require.NoError(t, err)
@@ -57,44 +61,44 @@ func newFailingMux(t *testing.T, failures int64) (*Mux, *failingListener, *ca.Au
 
 func TestAcceptGoesOnAfterRunningOutOfFiles(t *testing.T) {
 	t.Parallel()
-	m, _, a := newFailingMux(t, 5)
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-	defer cancel()
-	taken := make(chan error, 1)
-	go func() {
-		c, err := m.JoinListener().Accept()
-		if err == nil {
-			err = c.Close()
+	synctest.Test(t, func(t *testing.T) {
+		m, s, a := newFailingMux(t, 5)
+		ctx, cancel := context.WithTimeout(t.Context(), require.Patience)
+		defer cancel()
+		taken := make(chan error, 1)
+		go func() {
+			c, err := m.JoinListener().Accept()
+			if err == nil {
+				err = c.Close()
+			}
+			taken <- err
+		}()
+		c, err := DialJoinWith(ctx, s.network.Dial, m.Addr().String(), a.Fingerprint())
+		if err != nil {
+			t.Fatalf("after five failed accepts: %v", err)
 		}
-		taken <- err
-	}()
-	c, err := DialJoin(ctx, m.Addr().String(), a.Fingerprint())
-	if err != nil {
-		t.Fatalf("after five failed accepts: %v", err)
-	}
-	_ = c.Close()
-	if err := <-taken; err != nil {
-		t.Error(err)
-	}
+		_ = c.Close()
+		if err := <-taken; err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 func TestAcceptPausesAndClosesAtOnce(t *testing.T) {
 	t.Parallel()
-	m, s, _ := newFailingMux(t, 1<<40)
-	deadline := time.Now().Add(10 * time.Second)
-	for s.calls.Load() < 4 && time.Now().Before(deadline) {
-		timer := time.NewTimer(time.Millisecond)
-		<-timer.C
-	}
-	started, asked := time.Now(), s.calls.Load()
-	require.NoError(t, m.Close())
-	if d := time.Since(started); d > 900*time.Millisecond {
-		t.Errorf("Close waited %s for the pause to end", d)
-	}
-	// With backoffs of 5, 10, 20, 40 ms, only a few attempts fit before Close.
-	if asked > 12 {
-		t.Errorf("accept was called %d times: the loop spins", asked)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		m, s, _ := newFailingMux(t, 1<<40)
+		require.Eventually(t, "four attempts", func() bool { return s.calls.Load() >= 4 })
+		started, asked := time.Now(), s.calls.Load()
+		require.NoError(t, m.Close())
+		if d := time.Since(started); d > 0 {
+			t.Errorf("Close waited %s for the pause to end", d)
+		}
+		// With backoffs of 5, 10, 20, 40 ms, only a few attempts fit before Close.
+		if asked > 12 {
+			t.Errorf("accept was called %d times: the loop spins", asked)
+		}
+	})
 }
 
 func TestAddressOf(t *testing.T) {

@@ -48,13 +48,13 @@ func TestRaftRunsOnIt(t *testing.T) {
 		}
 		return nil
 	}
-	require.Eventually(t, wait, "a leader", func() bool { return leader() != nil })
-	require.Eventually(t, wait, "a write", func() bool {
+	require.Eventually(t, "a leader", func() bool { return leader() != nil })
+	require.Eventually(t, "a write", func() bool {
 		r := leader() // look up again: a slow machine may elect twice
 		return r != nil && r.Apply([]byte("x"), wait).Error() == nil
 	})
 	for _, r := range nodes {
-		require.Eventually(t, wait, "the write at every node", func() bool {
+		require.Eventually(t, "the write at every node", func() bool {
 			l := leader()
 			return l != nil && r.AppliedIndex() >= l.CommitIndex() && l.CommitIndex() > 1
 		})
@@ -62,6 +62,6 @@ func TestRaftRunsOnIt(t *testing.T) {
 	// Without a write followers hear of their leader by heartbeats alone.
 	quiet := time.Now()
 	for _, r := range nodes {
-		require.Eventually(t, wait, "a heartbeat", func() bool { return r.State() == raft.Leader || r.LastContact().After(quiet) })
+		require.Eventually(t, "a heartbeat", func() bool { return r.State() == raft.Leader || r.LastContact().After(quiet) })
 	}
 }

@@ -14,18 +14,20 @@ import (
 
 	"github.com/keyraft/keyraft/cluster/ca"
 	"github.com/keyraft/keyraft/cluster/transport"
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/require"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // wait is the timeout for all waits in these tests.
-const wait = 10 * time.Second
+const wait = require.Patience
 
 // testCluster holds a cluster's CA and its removed members.
 type testCluster struct {
 	id        string
 	authority *ca.Authority
+	network   *faketime.Network // nil: real sockets
 
 	mu      sync.Mutex
 	removed map[string]bool
@@ -79,13 +81,17 @@ func (c *testCluster) certificate(t testing.TB, node string, at time.Time) *tls.
 func (c *testCluster) config(t testing.TB, node string) transport.Config {
 	t.Helper()
 	cert, pool := c.certificate(t, node, time.Now()), c.pool(t)
-	return transport.Config{
+	cfg := transport.Config{
 		BindAddr:    "127.0.0.1:0",
 		Certificate: func() (*tls.Certificate, error) { return cert, nil },
 		Authorities: func() *x509.CertPool { return pool },
 		ClusterID:   c.id,
 		Check:       c.check,
 	}
+	if c.network != nil {
+		cfg.Listen, cfg.Dial = c.network.Listen, c.network.Dial
+	}
+	return cfg
 }
 
 func listen(t testing.TB, cfg transport.Config) *transport.Mux {

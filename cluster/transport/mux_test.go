@@ -18,12 +18,14 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/keyraft/keyraft/cluster/ca"
 	"github.com/keyraft/keyraft/cluster/transport"
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/require"
 )
 
@@ -328,68 +330,71 @@ func sum(der []byte) [32]byte { return sha256.Sum256(der) }
 // TestIdleAndGarbage tests idle connections and invalid data before the TLS handshake (CLU-04).
 func TestIdleAndGarbage(t *testing.T) {
 	t.Parallel()
-	cluster := newCluster(t, "c1")
-	cfg := cluster.config(t, "n1")
-	cfg.HandshakeTimeout = 300 * time.Millisecond
-	cfg.MaxConnsPerIP = 8
-	m := newEchoMux(t, cfg)
-	addr := m.Addr().String()
-	for name, first := range map[string][]byte{
-		"nothing":              nil,
-		"raw bytes":            []byte("GET / HTTP/1.1\r\n\r\n"),
-		"half a record":        {22, 3, 1, 2, 0, 1},
-		"a 64 kB record":       {22, 3, 1, 0xff, 0xff},
-		"zeros":                make([]byte, 4096),
-		"an alert":             {21, 3, 3, 0, 2, 2, 40},
-		"raft without the TLS": {0, 0xdd, 0xff, 0xff, 0xff, 0xff},
-	} {
-		c, err := net.Dial("tcp", addr)
-		require.NoError(t, err)
-		require.NoError(t, c.SetDeadline(time.Now().Add(wait)))
-		if _, err := c.Write(first); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := io.Copy(io.Discard, c); err != nil {
-			var timeout net.Error
-			if errors.As(err, &timeout) && timeout.Timeout() {
-				t.Errorf("%s: the connection was left open", name)
+	synctest.Test(t, func(t *testing.T) {
+		cluster := newCluster(t, "c1")
+		cluster.network = new(faketime.Network)
+		cfg := cluster.config(t, "n1")
+		cfg.HandshakeTimeout = 300 * time.Millisecond
+		cfg.MaxConnsPerIP = 8
+		m := newEchoMux(t, cfg)
+		addr := m.Addr().String()
+		for name, first := range map[string][]byte{
+			"nothing":              nil,
+			"raw bytes":            []byte("GET / HTTP/1.1\r\n\r\n"),
+			"half a record":        {22, 3, 1, 2, 0, 1},
+			"a 64 kB record":       {22, 3, 1, 0xff, 0xff},
+			"zeros":                make([]byte, 4096),
+			"an alert":             {21, 3, 3, 0, 2, 2, 40},
+			"raft without the TLS": {0, 0xdd, 0xff, 0xff, 0xff, 0xff},
+		} {
+			c, err := cluster.network.Dial(t.Context(), addr)
+			require.NoError(t, err)
+			require.NoError(t, c.SetDeadline(time.Now().Add(wait)))
+			if _, err := c.Write(first); err != nil {
+				t.Fatal(err)
 			}
+			if _, err := io.Copy(io.Discard, c); err != nil {
+				var timeout net.Error
+				if errors.As(err, &timeout) && timeout.Timeout() {
+					t.Errorf("%s: the connection was left open", name)
+				}
+			}
+			_ = c.Close()
 		}
-		_ = c.Close()
-	}
 
-	// One address reaches its limit, so the next connection is closed. Members can connect again once the
-	// idle connections time out.
-	cfg.HandshakeTimeout = 3 * time.Second
-	m = newEchoMux(t, cfg)
-	addr = m.Addr().String()
-	var closed atomic.Int64
-	var wg sync.WaitGroup
-	started := time.Now()
-	for range 40 {
-		c, err := net.Dial("tcp", addr)
-		require.NoError(t, err)
-		wg.Go(func() {
-			defer func() { _ = c.Close() }()
-			_ = c.SetDeadline(time.Now().Add(wait))
-			_, _ = c.Read(make([]byte, 1))
-			if time.Since(started) < 2*time.Second {
-				closed.Add(1)
-			}
-		})
-	}
-	wg.Wait()
-	if got := closed.Load(); got != 32 {
-		t.Errorf("%d of 40 idle connections were closed at once, want the 32 above the limit of 8", got)
-	}
-	peer := listen(t, cluster.config(t, "n2"))
-	require.Eventually(t, wait, "a member comes in after the idle ones have run out", func() bool {
-		c, err := peer.RaftLayer().Dial(raft.ServerAddress(addr), wait)
-		if err != nil {
-			return false
+		// One address reaches its limit, so the next connection is closed. Members can connect again once the
+		// idle connections time out.
+		cfg.HandshakeTimeout = 3 * time.Second
+		m = newEchoMux(t, cfg)
+		addr = m.Addr().String()
+		var closed atomic.Int64
+		var wg sync.WaitGroup
+		started := time.Now()
+		for range 40 {
+			c, err := cluster.network.Dial(t.Context(), addr)
+			require.NoError(t, err)
+			wg.Go(func() {
+				defer func() { _ = c.Close() }()
+				_ = c.SetDeadline(time.Now().Add(wait))
+				_, _ = c.Read(make([]byte, 1))
+				if time.Since(started) < 2*time.Second {
+					closed.Add(1)
+				}
+			})
 		}
-		defer func() { _ = c.Close() }()
-		return checkEcho(c) == nil
+		wg.Wait()
+		if got := closed.Load(); got != 32 {
+			t.Errorf("%d of 40 idle connections were closed at once, want the 32 above the limit of 8", got)
+		}
+		peer := listen(t, cluster.config(t, "n2"))
+		require.Eventually(t, "a member comes in after the idle ones have run out", func() bool {
+			c, err := peer.RaftLayer().Dial(raft.ServerAddress(addr), wait)
+			if err != nil {
+				return false
+			}
+			defer func() { _ = c.Close() }()
+			return checkEcho(c) == nil
+		})
 	})
 }
 
@@ -432,7 +437,7 @@ func TestMembersDontCount(t *testing.T) {
 	for _, c := range joiners {
 		_ = c.Close()
 	}
-	require.Eventually(t, wait, "closed joiners give back their places", func() bool {
+	require.Eventually(t, "closed joiners give back their places", func() bool {
 		c, err := join()
 		if err != nil {
 			return false
@@ -443,32 +448,36 @@ func TestMembersDontCount(t *testing.T) {
 
 func TestCloseEndsEverything(t *testing.T) {
 	t.Parallel()
-	cluster := newCluster(t, "c1")
-	m := newEchoMux(t, cluster.config(t, "n1"))
-	peer := listen(t, cluster.config(t, "n2"))
-	c, err := peer.RaftLayer().Dial(raft.ServerAddress(m.Addr().String()), wait)
-	require.NoError(t, err)
-	require.NoError(t, checkEcho(c))
-	idle, err := net.Dial("tcp", m.Addr().String())
-	require.NoError(t, err)
-	defer func() { _ = idle.Close() }()
-	started := time.Now()
-	require.NoError(t, m.Close())
-	if err := m.Close(); err != nil {
-		t.Errorf("closed again: %v", err)
-	}
-	if d := time.Since(started); d > 5*time.Second {
-		t.Errorf("Close took %s: it waited for a handshake", d)
-	}
-	if err := checkEcho(c); err == nil {
-		t.Error("a connection outlived Close")
-	}
-	if _, err := m.RaftLayer().Dial(raft.ServerAddress(peer.Addr().String()), wait); !errors.Is(err, net.ErrClosed) {
-		t.Errorf("dialling after Close: %v, want net.ErrClosed", err)
-	}
-	if _, err := m.RaftLayer().Accept(); !errors.Is(err, net.ErrClosed) {
-		t.Errorf("accepting after Close: %v, want net.ErrClosed", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		cluster := newCluster(t, "c1")
+		cluster.network = new(faketime.Network)
+		m := newEchoMux(t, cluster.config(t, "n1"))
+		peer := listen(t, cluster.config(t, "n2"))
+		c, err := peer.RaftLayer().Dial(raft.ServerAddress(m.Addr().String()), wait)
+		require.NoError(t, err)
+		require.NoError(t, checkEcho(c))
+		idle, err := cluster.network.Dial(t.Context(), m.Addr().String())
+		require.NoError(t, err)
+		defer func() { _ = idle.Close() }()
+		synctest.Wait() // the handshake has begun
+		started := time.Now()
+		require.NoError(t, m.Close())
+		if err := m.Close(); err != nil {
+			t.Errorf("closed again: %v", err)
+		}
+		if d := time.Since(started); d > 5*time.Second {
+			t.Errorf("Close took %s: it waited for a handshake", d)
+		}
+		if err := checkEcho(c); err == nil {
+			t.Error("a connection outlived Close")
+		}
+		if _, err := m.RaftLayer().Dial(raft.ServerAddress(peer.Addr().String()), wait); !errors.Is(err, net.ErrClosed) {
+			t.Errorf("dialling after Close: %v, want net.ErrClosed", err)
+		}
+		if _, err := m.RaftLayer().Accept(); !errors.Is(err, net.ErrClosed) {
+			t.Errorf("accepting after Close: %v, want net.ErrClosed", err)
+		}
+	})
 }
 
 func TestListenRefuses(t *testing.T) {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/keyraft/keyraft/internal/require"
 )
@@ -40,7 +39,7 @@ func TestMissR17LastGoodAnswer(t *testing.T) {
 	expect("while DNS is silent", "192.0.2.1:9764", "[2001:db8::1]:9764")
 	answers <- nil
 	expect("after a failure", "192.0.2.1:9764", "[2001:db8::1]:9764")
-	require.Eventually(t, time.Minute, "the new address", func() bool {
+	require.Eventually(t, "the new address", func() bool {
 		select {
 		case answers <- []string{"192.0.2.2"}:
 		default:

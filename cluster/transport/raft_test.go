@@ -273,11 +273,5 @@ func TestHeartbeatsWhileASnapshotIsInstalled(t *testing.T) {
 
 func mustReceiveRPC(t *testing.T, at *transport.RaftTransport) raft.RPC {
 	t.Helper()
-	select {
-	case rpc := <-at.Consumer():
-		return rpc
-	case <-time.After(wait):
-		t.Fatal("no message came")
-		return raft.RPC{}
-	}
+	return require.Receive(t, "a message", at.Consumer())
 }
