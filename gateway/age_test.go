@@ -7,6 +7,7 @@ import (
 
 	"github.com/keyraft/keyraft/gateway"
 	"github.com/keyraft/keyraft/gateway/wire"
+	"github.com/keyraft/keyraft/internal/require"
 )
 
 // startAgedNode starts a node that reports data of the given age, in milliseconds.
@@ -31,7 +32,7 @@ func TestTheAgeOfTheNodeCounts(t *testing.T) {
 	cfg.MaxStaleness = 5 * time.Minute
 	g, _ := startGateway(t, cfg)
 	token := c.mint(nil)
-	waitUntil(t, "a token to be accepted", func() bool { return rejectionReason(g, token) == "" })
+	require.Eventually(t, "a token to be accepted", func() bool { return rejectionReason(g, token) == "" })
 	n.stop()
 	k.suspend(61 * time.Second)
 	assertReason(t, g, token, gateway.Stale)
@@ -44,5 +45,5 @@ func TestANodeWithOldDataIsLeft(t *testing.T) {
 	cfg := c.config(startAgedNode(c, "3600000"), startAgedNode(c, "3600000"), startAgedNode(c, "0"))
 	g, _ := startGateway(t, cfg)
 	token := c.mint(nil)
-	waitUntil(t, "a token to be accepted", func() bool { return rejectionReason(g, token) == "" })
+	require.Eventually(t, "a token to be accepted", func() bool { return rejectionReason(g, token) == "" })
 }

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/keyraft/keyraft/gateway"
@@ -13,18 +14,20 @@ import (
 // TestCacheFileWithoutAFolder checks that a bare file name does not depend on the system's temporary folder,
 // which can be on another drive.
 func TestCacheFileWithoutAFolder(t *testing.T) {
-	dir := t.TempDir()
-	t.Chdir(dir)
-	t.Setenv("TMPDIR", filepath.Join(dir, "missing"))
-	c := newFakeCluster(t, "c1")
-	cfg := c.config(c.start())
-	cfg.CacheFile = "cache"
-	c.revoke("client", "orders")
-	g, stop := startGateway(t, cfg)
-	waitForSync(t, g, c)
-	stop()
-	_, err := os.Stat(filepath.Join(dir, "cache"))
-	require.NoError(t, err)
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		t.Chdir(dir)
+		t.Setenv("TMPDIR", filepath.Join(dir, "missing"))
+		c := newFakeCluster(t, "c1")
+		cfg := c.config(c.start())
+		cfg.CacheFile = "cache"
+		c.revoke("client", "orders")
+		g, stop := startGateway(t, cfg)
+		waitForSync(t, g, c)
+		stop()
+		_, err := os.Stat(filepath.Join(dir, "cache"))
+		require.NoError(t, err)
+	})
 }
 
 // TestG6CacheFile checks that a restart resumes from the cache file, and that the fail mode applies until the
@@ -112,33 +115,35 @@ func TestG6CacheFile(t *testing.T) {
 // cluster can reveal.
 func TestG6ForeignAndFutureCacheMeetTheCluster(t *testing.T) {
 	t.Parallel()
-	c := newFakeCluster(t, "c1")
-	cfg := c.config(c.start())
-	cfg.CacheFile = filepath.Join(t.TempDir(), "cache")
-	for range 9 {
-		c.revoke("client", "orders")
-	}
-	g, stop := startGateway(t, cfg)
-	waitForSync(t, g, c)
-	stop()
+	synctest.Test(t, func(t *testing.T) {
+		c := newFakeCluster(t, "c1")
+		cfg := c.config(c.start())
+		cfg.CacheFile = filepath.Join(t.TempDir(), "cache")
+		for range 9 {
+			c.revoke("client", "orders")
+		}
+		g, stop := startGateway(t, cfg)
+		waitForSync(t, g, c)
+		stop()
 
-	future := newFakeCluster(t, "c1") // the same cluster, recreated without a new epoch
-	cfg.Nodes = future.config(future.start()).Nodes
-	g, stop = startGateway(t, cfg)
-	waitForSync(t, g, future)
-	if s := g.Status(); s.Counts.Revocations != 1 {
-		t.Errorf("the revocations of the file are gone: %+v", s.Counts)
-	}
-	assertReason(t, g, future.mint(map[string]any{"client_id": "other"}), "") // and the keys are the new ones
-	stop()
+		future := newFakeCluster(t, "c1") // the same cluster, recreated without a new epoch
+		cfg.Nodes = future.config(future.start()).Nodes
+		g, stop = startGateway(t, cfg)
+		waitForSync(t, g, future)
+		if s := g.Status(); s.Counts.Revocations != 1 {
+			t.Errorf("the revocations of the file are gone: %+v", s.Counts)
+		}
+		assertReason(t, g, future.mint(map[string]any{"client_id": "other"}), "") // and the keys are the new ones
+		stop()
 
-	foreign := newFakeCluster(t, "c9")
-	cfg.Nodes = foreign.config(foreign.start()).Nodes
-	g, _ = startGateway(t, cfg)
-	waitForSync(t, g, foreign)
-	if s := g.Status(); s.Cluster != "c9" || s.Counts.Revocations != 0 {
-		t.Errorf("two clusters were merged: %+v", s)
-	}
+		foreign := newFakeCluster(t, "c9")
+		cfg.Nodes = foreign.config(foreign.start()).Nodes
+		g, _ = startGateway(t, cfg)
+		waitForSync(t, g, foreign)
+		if s := g.Status(); s.Cluster != "c9" || s.Counts.Revocations != 0 {
+			t.Errorf("two clusters were merged: %+v", s)
+		}
+	})
 }
 
 // TestG7FailMode tests each fail mode when all nodes are unreachable beyond the staleness limit (GW-07).
@@ -147,33 +152,35 @@ func TestG7FailMode(t *testing.T) {
 	for _, mode := range []gateway.FailMode{gateway.FailClosed, gateway.FailOpen} {
 		t.Run(string(mode), func(t *testing.T) {
 			t.Parallel()
-			c := newFakeCluster(t, "c1")
-			n := c.start()
-			k := newClock()
-			cfg := c.config(n)
-			cfg.FailMode, cfg.Clock = mode, k.clock()
-			cfg.MaxStaleness = 20 * time.Second
-			g, _ := startGateway(t, cfg)
-			c.revoke("client", "bad")
-			bad, good := c.mint(map[string]any{"client_id": "bad", "ev": "1.0"}), c.mint(nil)
-			waitForSync(t, g, c)
-			n.stop()
-			k.suspend(15 * time.Second)
-			assertReason(t, g, good, "") // within the bound
-			k.suspend(6 * time.Second)
-			s := g.Status()
-			if s.State != gateway.StaleNow || s.HeadAgeMS < 20000 {
-				t.Errorf("status %+v", s)
-			}
-			if mode == gateway.FailClosed {
-				for range 100 {
-					assertReason(t, g, good, gateway.Stale)
+			synctest.Test(t, func(t *testing.T) {
+				c := newFakeCluster(t, "c1")
+				n := c.start()
+				k := newClock()
+				cfg := c.config(n)
+				cfg.FailMode, cfg.Clock = mode, k.clock()
+				cfg.MaxStaleness = 20 * time.Second
+				g, _ := startGateway(t, cfg)
+				c.revoke("client", "bad")
+				bad, good := c.mint(map[string]any{"client_id": "bad", "ev": "1.0"}), c.mint(nil)
+				waitForSync(t, g, c)
+				n.stop()
+				k.suspend(15 * time.Second)
+				assertReason(t, g, good, "") // within the bound
+				k.suspend(6 * time.Second)
+				s := g.Status()
+				if s.State != gateway.StaleNow || s.HeadAgeMS < 20000 {
+					t.Errorf("status %+v", s)
 				}
-				assertReason(t, g, bad, gateway.Stale)
-				return
-			}
-			assertReason(t, g, good, "")
-			assertReason(t, g, bad, gateway.Revoked)
+				if mode == gateway.FailClosed {
+					for range 100 {
+						assertReason(t, g, good, gateway.Stale)
+					}
+					assertReason(t, g, bad, gateway.Stale)
+					return
+				}
+				assertReason(t, g, good, "")
+				assertReason(t, g, bad, gateway.Revoked)
+			})
 		})
 	}
 }
@@ -182,20 +189,22 @@ func TestG7FailMode(t *testing.T) {
 // The first validation afterwards must fail, even if a response from before the pause arrives.
 func TestP6PauseCounts(t *testing.T) {
 	t.Parallel()
-	c := newFakeCluster(t, "c1")
-	n := c.start()
-	k := newClock()
-	cfg := c.config(n)
-	cfg.Clock = k.clock()
-	cfg.UseShortTimeouts()
-	g, _ := startGateway(t, cfg)
-	waitForSync(t, g, c)
-	token := c.mint(nil)
-	assertReason(t, g, token, "")
-	n.freeze()
-	waitUntil(t, "no poll to be answered any more", func() bool { return countFailures(g) > 0 })
-	k.suspend(time.Minute)
-	assertReason(t, g, token, gateway.Stale)
-	n.thaw()
-	waitUntil(t, "a poll sent after the pause", func() bool { return rejectionReason(g, token) == "" })
+	synctest.Test(t, func(t *testing.T) {
+		c := newFakeCluster(t, "c1")
+		n := c.start()
+		k := newClock()
+		cfg := c.config(n)
+		cfg.Clock = k.clock()
+		cfg.UseShortTimeouts()
+		g, _ := startGateway(t, cfg)
+		waitForSync(t, g, c)
+		token := c.mint(nil)
+		assertReason(t, g, token, "")
+		n.freeze()
+		require.Eventually(t, "no poll to be answered any more", func() bool { return countFailures(g) > 0 })
+		k.suspend(time.Minute)
+		assertReason(t, g, token, gateway.Stale)
+		n.thaw()
+		require.Eventually(t, "a poll sent after the pause", func() bool { return rejectionReason(g, token) == "" })
+	})
 }

@@ -34,14 +34,14 @@ func TestG8ForgedHead(t *testing.T) {
 	cfg.Gossip = &gateway.Gossip{BindAddr: "127.0.0.1:0", Key: key, Join: []string{forger.Addr()}}
 	g, stop := startGateway(t, cfg)
 	waitForSync(t, g, c)
-	waitUntil(t, "the pool to see both", func() bool { return len(forger.Members()) == 2 })
-	waitUntil(t, "the node that gossip names", func() bool { return len(g.Status().Nodes) == 2 })
+	require.Eventually(t, "the pool to see both", func() bool { return len(forger.Members()) == 2 })
+	require.Eventually(t, "the node that gossip names", func() bool { return len(g.Status().Nodes) == 2 })
 	token := c.mint(nil)
 	assertReason(t, g, token, "")
 	start, hints := time.Now(), g.Status().Counts.GossipPolls
 	head.Store(math.MaxUint64)
 	forger.AnnounceInfo()
-	waitUntil(t, "gossip to be followed up", func() bool { return g.Status().Counts.GossipPolls > hints })
+	require.Eventually(t, "gossip to be followed up", func() bool { return g.Status().Counts.GossipPolls > hints })
 	if s := g.Status(); s.Head != 0 || s.Epoch != 1 {
 		t.Errorf("a forged head was taken: %d.%d", s.Epoch, s.Head)
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/keyraft/keyraft/cluster/gossip"
 	"github.com/keyraft/keyraft/cluster/member"
@@ -18,53 +19,57 @@ import (
 // over to them without gossip.
 func TestMembersAreLearned(t *testing.T) {
 	t.Parallel()
-	c := newFakeCluster(t, "c1")
-	first, second := c.start(), c.start()
-	c.members = wire.Members{Cluster: "c1", Items: []wire.Member{
-		{ID: "n1", APIAddr: first.srv.Listener.Addr().String()},
-		{ID: "n2", APIAddr: second.srv.Listener.Addr().String()},
-		{ID: "n3", APIAddr: "https://" + second.srv.Listener.Addr().String()}, // another scheme
-		{ID: "n4", APIAddr: "0.0.0.0:1"},
-		{ID: "n5"},
-	}}
-	cfg := c.config(first)
-	cfg.UseShortTimeouts()
-	g, _ := startGateway(t, cfg)
-	waitForSync(t, g, c)
-	waitUntil(t, "the second node to be known", func() bool { return len(g.Status().Nodes) == 2 })
-	for _, n := range g.Status().Nodes {
-		if learned := n.URL == second.srv.URL; n.FromMembers != learned || !learned && n.URL != first.srv.URL {
-			t.Errorf("%+v", n)
+	synctest.Test(t, func(t *testing.T) {
+		c := newFakeCluster(t, "c1")
+		first, second := c.start(), c.start()
+		c.members = wire.Members{Cluster: "c1", Items: []wire.Member{
+			{ID: "n1", APIAddr: first.srv.Listener.Addr().String()},
+			{ID: "n2", APIAddr: second.srv.Listener.Addr().String()},
+			{ID: "n3", APIAddr: "https://" + second.srv.Listener.Addr().String()}, // another scheme
+			{ID: "n4", APIAddr: "0.0.0.0:1"},
+			{ID: "n5"},
+		}}
+		cfg := c.config(first)
+		cfg.UseShortTimeouts()
+		g, _ := startGateway(t, cfg)
+		waitForSync(t, g, c)
+		require.Eventually(t, "the second node to be known", func() bool { return len(g.Status().Nodes) == 2 })
+		for _, n := range g.Status().Nodes {
+			if learned := n.URL == second.srv.URL; n.FromMembers != learned || !learned && n.URL != first.srv.URL {
+				t.Errorf("%+v", n)
+			}
 		}
-	}
-	c.mu.Lock()
-	c.members.Items = c.members.Items[1:2] // the first one has left
-	c.mu.Unlock()
-	first.stop()
-	waitUntil(t, "the second node to be followed", func() bool { return g.Status().Node == second.srv.URL })
-	token := c.mint(nil)
-	c.revoke("client", "orders")
-	waitForSync(t, g, c)
-	assertReason(t, g, token, gateway.Revoked)
-	if n := len(g.Status().Nodes); n != 2 {
-		t.Errorf("%d nodes, want 2: the configured one stays", n)
-	}
+		c.mu.Lock()
+		c.members.Items = c.members.Items[1:2] // the first one has left
+		c.mu.Unlock()
+		first.stop()
+		require.Eventually(t, "the second node to be followed", func() bool { return g.Status().Node == second.srv.URL })
+		token := c.mint(nil)
+		c.revoke("client", "orders")
+		waitForSync(t, g, c)
+		assertReason(t, g, token, gateway.Revoked)
+		if n := len(g.Status().Nodes); n != 2 {
+			t.Errorf("%d nodes, want 2: the configured one stays", n)
+		}
+	})
 }
 
 // TestMembersOfAnotherClusterAreNotTaken checks that a member list from another cluster is ignored (G10).
 func TestMembersOfAnotherClusterAreNotTaken(t *testing.T) {
 	t.Parallel()
-	c := newFakeCluster(t, "c1")
-	c.members = wire.Members{Cluster: "c2", Items: []wire.Member{{ID: "n9", APIAddr: "127.0.0.1:9"}}}
-	var said lockedBuffer
-	cfg := c.config(c.start())
-	cfg.Logger = slog.New(slog.NewTextHandler(&said, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	g, _ := startGateway(t, cfg)
-	waitUntil(t, "the answer to be dropped", func() bool { return strings.Contains(said.String(), "of another cluster") })
-	waitForSync(t, g, c)
-	if nodes := g.Status().Nodes; len(nodes) != 1 {
-		t.Errorf("%+v", nodes)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := newFakeCluster(t, "c1")
+		c.members = wire.Members{Cluster: "c2", Items: []wire.Member{{ID: "n9", APIAddr: "127.0.0.1:9"}}}
+		var said lockedBuffer
+		cfg := c.config(c.start())
+		cfg.Logger = slog.New(slog.NewTextHandler(&said, &slog.HandlerOptions{Level: slog.LevelDebug}))
+		g, _ := startGateway(t, cfg)
+		require.Eventually(t, "the answer to be dropped", func() bool { return strings.Contains(said.String(), "of another cluster") })
+		waitForSync(t, g, c)
+		if nodes := g.Status().Nodes; len(nodes) != 1 {
+			t.Errorf("%+v", nodes)
+		}
+	})
 }
 
 // TestGossipSeedsAreLearned checks that gossip seeds come from the nodes if none are configured.
@@ -82,7 +87,7 @@ func TestGossipSeedsAreLearned(t *testing.T) {
 	cfg := c.config(c.start())
 	cfg.Gossip = &gateway.Gossip{BindAddr: "127.0.0.1:0", Key: key}
 	_, stop := startGateway(t, cfg)
-	waitUntil(t, "the gateway to join the pool", func() bool { return len(pool.Members()) == 2 })
+	require.Eventually(t, "the gateway to join the pool", func() bool { return len(pool.Members()) == 2 })
 	stop()
 }
 

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/keyraft/keyraft/gateway"
 )
@@ -33,7 +34,9 @@ func TestModel(t *testing.T) {
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
-			newModel(t, seed).run()
+			synctest.Test(t, func(t *testing.T) {
+				newModel(t, seed).run()
+			})
 		})
 	}
 }

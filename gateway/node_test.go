@@ -23,6 +23,7 @@ import (
 
 	"github.com/keyraft/keyraft/gateway"
 	"github.com/keyraft/keyraft/gateway/wire"
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/tokens/verify"
 )
@@ -54,6 +55,7 @@ type signingKey struct {
 }
 
 func newFakeCluster(t testing.TB, id string) *fakeCluster {
+	t.Cleanup(func() { time.Sleep(10 * time.Millisecond) }) // under synctest, dials and packets must arrive before the end
 	c := &fakeCluster{t: t, id: id, epoch: 1, credential: "first", opaque: map[string]map[string]any{}, wake: make(chan struct{})}
 	c.addKey("k1")
 	c.published = 1
@@ -161,11 +163,22 @@ type fakeNode struct {
 	frozen         atomic.Pointer[chan struct{}]                                 // requests hang until closed
 }
 
+// network connects the gateways to the fake nodes. It has no sockets, so tests can use synctest.
+var network faketime.Network
+
+func startHTTPServer(t testing.TB, handler http.HandlerFunc) *httptest.Server {
+	t.Helper()
+	listener, err := network.Listen("127.0.0.1:0")
+	require.NoError(t, err)
+	s := &httptest.Server{Listener: listener, Config: &http.Server{Handler: handler}}
+	s.Start()
+	return s
+}
+
 func (c *fakeCluster) start() *fakeNode {
 	n := &fakeNode{c: c}
 	n.limit.Store(1 << 63)
-	n.srv = httptest.NewUnstartedServer(http.HandlerFunc(n.serve))
-	n.srv.Start()
+	n.srv = startHTTPServer(c.t, n.serve)
 	c.t.Cleanup(n.stop)
 	return n
 }
@@ -393,6 +406,8 @@ func (c *fakeCluster) config(nodes ...*fakeNode) gateway.Config {
 	file := filepath.Join(c.t.TempDir(), "credential")
 	require.NoError(c.t, os.WriteFile(file, []byte("first\n"), 0o600))
 	cfg := gateway.Config{CredentialFile: file, CacheBytes: 1 << 20, Audience: []string{"*"}} // audience_test.go has the default
+	cfg.Dial = func(ctx context.Context, _, addr string) (net.Conn, error) { return network.Dial(ctx, addr) }
+	cfg.Clock.Boot = newClock().clock().Boot // the system's boot clock would ignore synctest
 	for _, n := range nodes {
 		cfg.Nodes = append(cfg.Nodes, n.srv.URL)
 	}
@@ -426,28 +441,9 @@ func runGateway(t testing.TB, g *gateway.Gateway) (stop func()) {
 	return stop
 }
 
-// waitUntil waits for a condition, with a deadline.
-func waitUntil(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	if !await(ok) {
-		t.Fatalf("waited 10 s for %s", what)
-	}
-}
-
-func await(ok func() bool) bool {
-	deadline := time.Now().Add(10 * time.Second)
-	for !ok() {
-		if time.Now().After(deadline) {
-			return false
-		}
-		time.Sleep(2 * time.Millisecond) // polling interval
-	}
-	return true
-}
-
 func waitForSync(t testing.TB, g *gateway.Gateway, c *fakeCluster) {
 	t.Helper()
-	waitUntil(t, "the gateway to reach the cluster's head", func() bool {
+	require.Eventually(t, "the gateway to reach the cluster's head", func() bool {
 		s := g.Status()
 		c.mu.Lock()
 		defer c.mu.Unlock()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/keyraft/keyraft/gateway"
 	"github.com/keyraft/keyraft/gateway/wire"
+	"github.com/keyraft/keyraft/internal/require"
 )
 
 // TestClockSetBackRevivesNothing sets the clock a day ahead, so the sweep drops all revocations, and then
@@ -43,7 +44,7 @@ func TestClockSetBackRevivesNothing(t *testing.T) {
 		}
 		return rejectionReason(g, good) == ""
 	}
-	waitUntil(t, "the other tokens to pass again", never)
+	require.Eventually(t, "the other tokens to pass again", never)
 	assertReason(t, g, bad, gateway.Revoked)
 
 	k.wall.Add(int64(24 * time.Hour))
@@ -51,7 +52,7 @@ func TestClockSetBackRevivesNothing(t *testing.T) {
 	stop() // writes the cache file
 	k.wall.Add(-int64(24 * time.Hour))
 	g, _ = startGateway(t, cfg)
-	waitUntil(t, "the other tokens to pass after a restart", never)
+	require.Eventually(t, "the other tokens to pass after a restart", never)
 }
 
 // TestSlowClockMeetsASnapshot starts a gateway with a clock ten minutes behind, after the cluster has dropped

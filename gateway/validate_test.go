@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
@@ -104,143 +105,153 @@ func TestValidate(t *testing.T) {
 // owner decrypts it, the inner token is validated normally.
 func TestAnEncryptedToken(t *testing.T) {
 	t.Parallel()
-	c := newFakeCluster(t, "c1")
-	cfg := c.config(c.start())
-	cfg.Audience = []string{"api"}
-	g, _ := startGateway(t, cfg)
-	waitForSync(t, g, c)
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	require.NoError(t, err)
-	signed := c.mint(nil)
-	encrypter, err := jose.NewEncrypter(jose.A128GCM, jose.Recipient{Algorithm: jose.ECDH_ES, Key: &key.PublicKey}, (&jose.EncrypterOptions{}).WithContentType("JWT"))
-	require.NoError(t, err)
-	object, err := encrypter.Encrypt([]byte(signed))
-	require.NoError(t, err)
-	encrypted, err := object.CompactSerialize()
-	require.NoError(t, err)
-	if who, err := g.Validate(t.Context(), gateway.Request{Token: encrypted}); who != nil || gateway.ReasonOf(err) != gateway.Malformed {
-		t.Errorf("a gateway without the key: %v, %v", who, err)
-	}
-	object, err = jose.ParseEncryptedCompact(encrypted, []jose.KeyAlgorithm{jose.ECDH_ES}, []jose.ContentEncryption{jose.A128GCM})
-	require.NoError(t, err)
-	inner, err := object.Decrypt(key)
-	if err != nil || string(inner) != signed {
-		t.Fatalf("its owner: %v", err)
-	}
-	if who, err := g.Validate(t.Context(), gateway.Request{Token: string(inner)}); err != nil || who.Subject != "alice" {
-		t.Errorf("the token inside: %v, %v", who, err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := newFakeCluster(t, "c1")
+		cfg := c.config(c.start())
+		cfg.Audience = []string{"api"}
+		g, _ := startGateway(t, cfg)
+		waitForSync(t, g, c)
+		key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+		require.NoError(t, err)
+		signed := c.mint(nil)
+		encrypter, err := jose.NewEncrypter(jose.A128GCM, jose.Recipient{Algorithm: jose.ECDH_ES, Key: &key.PublicKey}, (&jose.EncrypterOptions{}).WithContentType("JWT"))
+		require.NoError(t, err)
+		object, err := encrypter.Encrypt([]byte(signed))
+		require.NoError(t, err)
+		encrypted, err := object.CompactSerialize()
+		require.NoError(t, err)
+		if who, err := g.Validate(t.Context(), gateway.Request{Token: encrypted}); who != nil || gateway.ReasonOf(err) != gateway.Malformed {
+			t.Errorf("a gateway without the key: %v, %v", who, err)
+		}
+		object, err = jose.ParseEncryptedCompact(encrypted, []jose.KeyAlgorithm{jose.ECDH_ES}, []jose.ContentEncryption{jose.A128GCM})
+		require.NoError(t, err)
+		inner, err := object.Decrypt(key)
+		if err != nil || string(inner) != signed {
+			t.Fatalf("its owner: %v", err)
+		}
+		if who, err := g.Validate(t.Context(), gateway.Request{Token: string(inner)}); err != nil || who.Subject != "alice" {
+			t.Errorf("the token inside: %v, %v", who, err)
+		}
+	})
 }
 
 func TestExpiryReachesTheCache(t *testing.T) {
 	t.Parallel()
-	c := newFakeCluster(t, "c1")
-	k := newClock()
-	cfg := c.config(c.start())
-	cfg.Clock, cfg.MaxStaleness = k.clock(), time.Hour
-	g, _ := startGateway(t, cfg)
-	waitForSync(t, g, c)
-	token := c.mint(map[string]any{"exp": time.Now().Unix() + 30})
-	assertReason(t, g, token, "")
-	k.suspend(85 * time.Second)
-	assertReason(t, g, token, "")
-	k.suspend(6 * time.Second)
-	assertReason(t, g, token, gateway.Expired)
-	assertReason(t, g, token, gateway.Expired)
+	synctest.Test(t, func(t *testing.T) {
+		c := newFakeCluster(t, "c1")
+		k := newClock()
+		cfg := c.config(c.start())
+		cfg.Clock, cfg.MaxStaleness = k.clock(), time.Hour
+		g, _ := startGateway(t, cfg)
+		waitForSync(t, g, c)
+		token := c.mint(map[string]any{"exp": time.Now().Unix() + 30})
+		assertReason(t, g, token, "")
+		k.suspend(85 * time.Second)
+		assertReason(t, g, token, "")
+		k.suspend(6 * time.Second)
+		assertReason(t, g, token, gateway.Expired)
+		assertReason(t, g, token, gateway.Expired)
+	})
 }
 
 // TestOpaque checks that concurrent callers share one introspection, the result is cached briefly, and a
 // revocation applies immediately.
 func TestOpaque(t *testing.T) {
 	t.Parallel()
-	c := newFakeCluster(t, "c1")
-	n := c.start()
-	k := newClock()
-	cfg := c.config(n)
-	cfg.Clock, cfg.MaxStaleness = k.clock(), time.Hour
-	g, _ := startGateway(t, cfg)
-	waitForSync(t, g, c)
-	now := time.Now().Unix()
-	answer := func(client string) map[string]any {
-		return map[string]any{"active": true, "client_id": client, "sub": "bob", "jti": "j-" + client, "scope": "read", "exp": now + 600, "ev": "1.0", "iss": issuer}
-	}
-	bound := answer("c")
-	bound["cnf"] = map[string]any{"jkt": "x"}
-	c.mu.Lock()
-	c.opaque["kr1_aaaa"], c.opaque["kr1_bbbb"], c.opaque["kr1_cccc"] = answer("a"), answer("b"), bound
-	delete(c.opaque["kr1_bbbb"], "iss")
-	c.mu.Unlock()
+	synctest.Test(t, func(t *testing.T) {
+		c := newFakeCluster(t, "c1")
+		n := c.start()
+		k := newClock()
+		cfg := c.config(n)
+		cfg.Clock, cfg.MaxStaleness = k.clock(), time.Hour
+		g, _ := startGateway(t, cfg)
+		waitForSync(t, g, c)
+		now := time.Now().Unix()
+		answer := func(client string) map[string]any {
+			return map[string]any{"active": true, "client_id": client, "sub": "bob", "jti": "j-" + client, "scope": "read", "exp": now + 600, "ev": "1.0", "iss": issuer}
+		}
+		bound := answer("c")
+		bound["cnf"] = map[string]any{"jkt": "x"}
+		c.mu.Lock()
+		c.opaque["kr1_aaaa"], c.opaque["kr1_bbbb"], c.opaque["kr1_cccc"] = answer("a"), answer("b"), bound
+		delete(c.opaque["kr1_bbbb"], "iss")
+		c.mu.Unlock()
 
-	var wg sync.WaitGroup
-	for range 20 {
-		wg.Go(func() { assertReason(t, g, "kr1_aaaa", "") })
-	}
-	wg.Wait()
-	if got := n.introspections.Load(); got != 1 {
-		t.Errorf("the node was asked %d times for 20 callers, want once", got)
-	}
-	assertReason(t, g, "kr1_bbbb", "")
-	assertReason(t, g, "kr1_cccc", gateway.Bound)
-	assertReason(t, g, "kr1_unknown", gateway.Inactive)
-	assertReason(t, g, "kr1_a b", gateway.Malformed)
-	assertReason(t, g, "kr1_"+strings.Repeat("a", 600), gateway.Malformed)
+		var wg sync.WaitGroup
+		for range 20 {
+			wg.Go(func() { assertReason(t, g, "kr1_aaaa", "") })
+		}
+		wg.Wait()
+		if got := n.introspections.Load(); got != 1 {
+			t.Errorf("the node was asked %d times for 20 callers, want once", got)
+		}
+		assertReason(t, g, "kr1_bbbb", "")
+		assertReason(t, g, "kr1_cccc", gateway.Bound)
+		assertReason(t, g, "kr1_unknown", gateway.Inactive)
+		assertReason(t, g, "kr1_a b", gateway.Malformed)
+		assertReason(t, g, "kr1_"+strings.Repeat("a", 600), gateway.Malformed)
 
-	c.revoke("token", "j-a")
-	c.revoke("client", "b")
-	waitForSync(t, g, c)
-	assertReason(t, g, "kr1_aaaa", gateway.Revoked) // from memory: the node would still say active
-	assertReason(t, g, "kr1_bbbb", gateway.Revoked)
+		c.revoke("token", "j-a")
+		c.revoke("client", "b")
+		waitForSync(t, g, c)
+		assertReason(t, g, "kr1_aaaa", gateway.Revoked) // from memory: the node would still say active
+		assertReason(t, g, "kr1_bbbb", gateway.Revoked)
 
-	asked := n.introspections.Load()
-	c.mu.Lock()
-	c.opaque["kr1_dddd"] = answer("d")
-	c.mu.Unlock()
-	assertReason(t, g, "kr1_dddd", "")
-	c.mu.Lock()
-	delete(c.opaque, "kr1_dddd")
-	c.mu.Unlock()
-	assertReason(t, g, "kr1_dddd", "") // within the bound
-	k.suspend(6 * time.Second)
-	assertReason(t, g, "kr1_dddd", gateway.Inactive)
-	if got := n.introspections.Load() - asked; got != 2 {
-		t.Errorf("the node was asked %d times, want twice", got)
-	}
-	n.stop()
-	assertReason(t, g, "kr1_eeee", gateway.Unreachable)
+		asked := n.introspections.Load()
+		c.mu.Lock()
+		c.opaque["kr1_dddd"] = answer("d")
+		c.mu.Unlock()
+		assertReason(t, g, "kr1_dddd", "")
+		c.mu.Lock()
+		delete(c.opaque, "kr1_dddd")
+		c.mu.Unlock()
+		assertReason(t, g, "kr1_dddd", "") // within the bound
+		k.suspend(6 * time.Second)
+		assertReason(t, g, "kr1_dddd", gateway.Inactive)
+		if got := n.introspections.Load() - asked; got != 2 {
+			t.Errorf("the node was asked %d times, want twice", got)
+		}
+		n.stop()
+		assertReason(t, g, "kr1_eeee", gateway.Unreachable)
+	})
 }
 
 // TestAnOpaqueTokenOfAnotherTenant checks that a gateway accepts only its own tenant's opaque tokens,
 // although it can introspect those of all tenants. Otherwise users with the same name could be confused.
 func TestAnOpaqueTokenOfAnotherTenant(t *testing.T) {
 	t.Parallel()
-	c := newFakeCluster(t, "c1")
-	c.others = []wire.Issuer{{Tenant: "acme", Issuer: issuer + "/t/acme", JWKS: c.jwks()}}
-	g, _ := startGateway(t, c.config(c.start()))
-	waitForSync(t, g, c)
-	for token, iss := range map[string]string{"kr1_acme": issuer + "/t/acme", "kr1_gone": issuer + "/t/gone"} {
-		c.mu.Lock()
-		c.opaque[token] = map[string]any{
-			"active": true, "client_id": "orders", "sub": "alice", "jti": token, "scope": "read", "exp": time.Now().Unix() + 600, "ev": "1.0", "iss": iss,
+	synctest.Test(t, func(t *testing.T) {
+		c := newFakeCluster(t, "c1")
+		c.others = []wire.Issuer{{Tenant: "acme", Issuer: issuer + "/t/acme", JWKS: c.jwks()}}
+		g, _ := startGateway(t, c.config(c.start()))
+		waitForSync(t, g, c)
+		for token, iss := range map[string]string{"kr1_acme": issuer + "/t/acme", "kr1_gone": issuer + "/t/gone"} {
+			c.mu.Lock()
+			c.opaque[token] = map[string]any{
+				"active": true, "client_id": "orders", "sub": "alice", "jti": token, "scope": "read", "exp": time.Now().Unix() + 600, "ev": "1.0", "iss": iss,
+			}
+			c.mu.Unlock()
+			assertReason(t, g, token, gateway.UnknownIssuer)
 		}
-		c.mu.Unlock()
-		assertReason(t, g, token, gateway.UnknownIssuer)
-	}
+	})
 }
 
 // TestAJWTOfAnotherTenant checks that a gateway for acme's APIs accepts only tokens from acme or its key
 // managers. The same username in another tenant is a different user.
 func TestAJWTOfAnotherTenant(t *testing.T) {
 	t.Parallel()
-	c := newFakeCluster(t, "c1")
-	c.others = []wire.Issuer{{Tenant: "acme", Issuer: issuer + "/t/acme", JWKS: c.jwks()}}
-	cfg := c.config(c.start())
-	cfg.Tenant = "acme"
-	g, _ := startGateway(t, cfg)
-	waitForSync(t, g, c)
-	assertReason(t, g, c.mint(map[string]any{"iss": issuer + "/t/acme"}), "")
-	for range 2 { // uncached, then cached
-		assertReason(t, g, c.mint(map[string]any{"jti": "one"}), gateway.UnknownIssuer)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := newFakeCluster(t, "c1")
+		c.others = []wire.Issuer{{Tenant: "acme", Issuer: issuer + "/t/acme", JWKS: c.jwks()}}
+		cfg := c.config(c.start())
+		cfg.Tenant = "acme"
+		g, _ := startGateway(t, cfg)
+		waitForSync(t, g, c)
+		assertReason(t, g, c.mint(map[string]any{"iss": issuer + "/t/acme"}), "")
+		for range 2 { // uncached, then cached
+			assertReason(t, g, c.mint(map[string]any{"jti": "one"}), gateway.UnknownIssuer)
+		}
+	})
 }
 
 // TestWhoseTokensPassWithoutAnAPI checks that naming a tenant, or using a single-tenant credential, restricts
@@ -261,24 +272,26 @@ func TestWhoseTokensPassWithoutAnAPI(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := newFakeCluster(t, "c1")
-			c.others = []wire.Issuer{{Tenant: "acme", Issuer: issuer + "/t/acme", JWKS: c.jwks()}}
-			c.only = tt.credential
-			cfg := c.config(c.start())
-			cfg.Tenant = tt.config
-			cfg.APIs = []match.API{{Name: "local"}}
-			g, _ := startGateway(t, cfg)
-			waitForSync(t, g, c)
-			for iss, reason := range map[string]gateway.Reason{issuer: tt.own, issuer + "/t/acme": tt.acme} {
-				token := c.mint(map[string]any{"iss": iss})
-				for _, api := range []string{"", "", "local"} { // uncached, cached, and at an API of the gateway's own
-					_, err := g.Validate(t.Context(), gateway.Request{Token: token, Tenant: tt.request, API: api})
-					var refusal *gateway.Refusal
-					if errors.As(err, &refusal); refusal != nil && refusal.Reason != reason || refusal == nil && reason != "" {
-						t.Errorf("a token of %s: %v, want %q", iss, err, reason)
+			synctest.Test(t, func(t *testing.T) {
+				c := newFakeCluster(t, "c1")
+				c.others = []wire.Issuer{{Tenant: "acme", Issuer: issuer + "/t/acme", JWKS: c.jwks()}}
+				c.only = tt.credential
+				cfg := c.config(c.start())
+				cfg.Tenant = tt.config
+				cfg.APIs = []match.API{{Name: "local"}}
+				g, _ := startGateway(t, cfg)
+				waitForSync(t, g, c)
+				for iss, reason := range map[string]gateway.Reason{issuer: tt.own, issuer + "/t/acme": tt.acme} {
+					token := c.mint(map[string]any{"iss": iss})
+					for _, api := range []string{"", "", "local"} { // uncached, cached, and at an API of the gateway's own
+						_, err := g.Validate(t.Context(), gateway.Request{Token: token, Tenant: tt.request, API: api})
+						var refusal *gateway.Refusal
+						if errors.As(err, &refusal); refusal != nil && refusal.Reason != reason || refusal == nil && reason != "" {
+							t.Errorf("a token of %s: %v, want %q", iss, err, reason)
+						}
 					}
 				}
-			}
+			})
 		})
 	}
 }
