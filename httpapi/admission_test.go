@@ -117,7 +117,7 @@ func (s *busyServer) overload(clients ...string) {
 		require.NoError(s.t, err)
 		s.read(p)
 	}
-	require.Eventually(s.t, time.Minute, "the probe", s.probing.Load)
+	require.Eventually(s.t, "the probe", s.probing.Load)
 	s.clock.Add(int64(admission.SlowProbe))
 }
 
@@ -137,7 +137,7 @@ func (s *busyServer) queue(lane admission.Lane, count int, raw func(i int) strin
 
 func (s *busyServer) awaitWaiting(lane admission.Lane, want int) {
 	s.t.Helper()
-	require.Eventually(s.t, time.Minute, fmt.Sprint(want, " waiting requests"), func() bool { return s.AdmissionLoad(lane).Waiting == want })
+	require.Eventually(s.t, fmt.Sprint(want, " waiting requests"), func() bool { return s.AdmissionLoad(lane).Waiting == want })
 }
 
 func (s *busyServer) queueOne(lane admission.Lane, path, form string) pendingRequest {

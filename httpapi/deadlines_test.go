@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -66,19 +67,23 @@ func TestALazyDeadlineEndsNeitherEarlyNorNever(t *testing.T) {
 	t.Parallel()
 	t.Run("put off", func(t *testing.T) {
 		t.Parallel()
-		buf := make([]byte, 1)
-		c, _ := newLazyConnPair(t)
-		moved := countTimerResets(&c.read)
-		_ = c.SetReadDeadline(time.Now().Add(20 * time.Millisecond))
-		until := time.Now().Add(200 * time.Millisecond)
-		_ = c.SetReadDeadline(until)
-		_, err := c.Read(buf)
-		if !errors.Is(err, os.ErrDeadlineExceeded) || time.Now().Before(until) || *moved != 2 {
-			t.Errorf("%v, %v before its time, timer moved %d times", err, time.Until(until), *moved)
-		}
-		if _, err := c.Read(buf); !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("the next read: %v", err)
-		}
+		synctest.Test(t, func(t *testing.T) {
+			buf := make([]byte, 1)
+			pipe, _ := net.Pipe()
+			c := &lazyConn{Conn: pipe}
+			c.read.arm = pipe.SetReadDeadline
+			moved := countTimerResets(&c.read)
+			_ = c.SetReadDeadline(time.Now().Add(20 * time.Millisecond))
+			until := time.Now().Add(200 * time.Millisecond)
+			_ = c.SetReadDeadline(until)
+			_, err := c.Read(buf)
+			if !errors.Is(err, os.ErrDeadlineExceeded) || time.Now().Before(until) || *moved != 2 {
+				t.Errorf("%v, %v before its time, timer moved %d times", err, time.Until(until), *moved)
+			}
+			if _, err := c.Read(buf); !errors.Is(err, os.ErrDeadlineExceeded) {
+				t.Errorf("the next read: %v", err)
+			}
+		})
 	})
 	t.Run("brought forward while somebody waits", func(t *testing.T) {
 		t.Parallel()

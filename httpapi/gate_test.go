@@ -10,13 +10,15 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/internal/faketime"
 )
 
 // TestGateRefuses sends malformed requests. The server must close the connection after rejecting one, so a
 // smuggled request gets no response.
 func TestGateRefuses(t *testing.T) {
 	t.Parallel()
-	s := start(t, httpapi.Config{Limits: httpapi.Limits{ReadTimeout: 2 * time.Second}})
+	s := start(t, httpapi.Config{})
+	impatient := start(t, httpapi.Config{Limits: httpapi.Limits{ReadTimeout: 2 * time.Second}})
 	const next = "GET /plain HTTP/1.1\r\nHost: a\r\n\r\n" // the smuggled request
 	get := func(lines ...string) string {
 		return rawRequest(append(append([]string{"GET /plain HTTP/1.1"}, lines...), "", next)...)
@@ -113,7 +115,11 @@ func TestGateRefuses(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			got := sendRaw(t, s.addr, tt.raw, 0)
+			addr := s.addr
+			if slices.Contains(tt.status, 408) { // the request never ends
+				addr = impatient.addr
+			}
+			got := sendRaw(t, addr, tt.raw, 0)
 			if len(got) != 1 {
 				t.Fatalf("%d answers, want one refusal and a closed connection: %+v", len(got), got)
 			}
@@ -204,32 +210,34 @@ func TestHTT07ContinueIsAsked(t *testing.T) {
 // TestHTT07ContinueNeverSends checks that a client that sends Expect but no body is disconnected.
 func TestHTT07ContinueNeverSends(t *testing.T) {
 	t.Parallel()
-	s := start(t, httpapi.Config{Limits: httpapi.Limits{ReadTimeout: time.Second}})
-	began := time.Now()
-	got := sendRaw(t, s.addr, rawTokenRequest("", "Content-Length: 5", "Expect: 100-continue"), 0)
-	if len(got) == 0 || got[0].status != 100 {
-		t.Fatalf("answers %+v, want 100 first", got)
-	}
-	if last := got[len(got)-1]; len(got) != 2 || last.status != 408 && last.status != 400 {
-		t.Errorf("answers %+v, want a refusal after the 100", got)
-	}
-	if took := time.Since(began); took > 5*time.Second {
-		t.Errorf("dropped only after %v", took)
-	}
+	faketime.Run(t, func(t *testing.T) {
+		began := time.Now()
+		got := sendInMemory(t, httpapi.Limits{ReadTimeout: time.Second}, rawTokenRequest("", "Content-Length: 5", "Expect: 100-continue"))
+		if len(got) == 0 || got[0].status != 100 {
+			t.Fatalf("answers %+v, want 100 first", got)
+		}
+		if last := got[len(got)-1]; len(got) != 2 || last.status != 408 && last.status != 400 {
+			t.Errorf("answers %+v, want a refusal after the 100", got)
+		}
+		if took := time.Since(began); took > 5*time.Second {
+			t.Errorf("dropped only after %v", took)
+		}
+	})
 }
 
 // TestHTT09SlowHeadersAndBodyAreDropped: ReadTimeout bounds a whole request.
 func TestHTT09SlowHeadersAndBodyAreDropped(t *testing.T) {
 	t.Parallel()
-	s := start(t, httpapi.Config{Limits: httpapi.Limits{ReadTimeout: time.Second}})
-	for _, raw := range []string{"GET /plain HT", "GET /plain HTTP/1.1\r\nHost: a\r\nX-", rawTokenRequest("a=", "Content-Length: 100"), rawTokenRequest("5\r\na", "Transfer-Encoding: chunked")} {
-		began := time.Now()
-		got := sendRaw(t, s.addr, raw, 0)
-		if len(got) > 1 || len(got) == 1 && got[0].status != 408 && got[0].status != 400 {
-			t.Errorf("%q: answers %+v", raw, got)
+	faketime.Run(t, func(t *testing.T) {
+		for _, raw := range []string{"GET /plain HT", "GET /plain HTTP/1.1\r\nHost: a\r\nX-", rawTokenRequest("a=", "Content-Length: 100"), rawTokenRequest("5\r\na", "Transfer-Encoding: chunked")} {
+			began := time.Now()
+			got := sendInMemory(t, httpapi.Limits{ReadTimeout: time.Second}, raw)
+			if len(got) > 1 || len(got) == 1 && got[0].status != 408 && got[0].status != 400 {
+				t.Errorf("%q: answers %+v", raw, got)
+			}
+			if took := time.Since(began); took > 5*time.Second {
+				t.Errorf("%q: dropped only after %v", raw, took)
+			}
 		}
-		if took := time.Since(began); took > 5*time.Second {
-			t.Errorf("%q: dropped only after %v", raw, took)
-		}
-	}
+	})
 }

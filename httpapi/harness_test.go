@@ -2,12 +2,14 @@ package httpapi_test
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"io"
 	"log/slog"
 	"net"
 	"net/http"
+	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -18,7 +20,9 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/l10n"
 )
 
@@ -77,6 +81,26 @@ func nilView(context.Context, state.Freshness) (*state.View, error) { return nil
 // start serves cfg; routes and view default to the test's table.
 func start(t testing.TB, cfg httpapi.Config) *testServer {
 	t.Helper()
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	return startOn(t, ln, cfg)
+}
+
+// sendInMemory is like start and sendRaw, but needs no socket, and so works on the fake clock.
+func sendInMemory(t testing.TB, limits httpapi.Limits, raw string) []testResponse {
+	t.Helper()
+	var network faketime.Network
+	ln, err := network.Listen("127.0.0.1:0")
+	require.NoError(t, err)
+	cfg := httpapi.Config{Limits: limits}
+	cfg.Admission.Probe = func(context.Context) {} // the real one reads from a pipe
+	conn, err := network.Dial(t.Context(), startOn(t, ln, cfg).addr)
+	require.NoError(t, err)
+	return sendOn(t, conn, raw, 0)
+}
+
+func startOn(t testing.TB, ln net.Listener, cfg httpapi.Config) *testServer {
+	t.Helper()
 	s := &testServer{log: new(lockedBuffer), seen: new(accessRecorder)}
 	if cfg.Routes == nil {
 		cfg.Routes = routes()
@@ -86,11 +110,11 @@ func start(t testing.TB, cfg httpapi.Config) *testServer {
 	}
 	cfg.Logger = slog.New(slog.NewTextHandler(s.log, nil))
 	cfg.Access = s.seen.add
+	// Only a timeout that the test sets can end a connection.
+	cfg.Limits.ReadTimeout = cmp.Or(cfg.Limits.ReadTimeout, time.Hour)
+	cfg.Limits.WriteTimeout = cmp.Or(cfg.Limits.WriteTimeout, time.Hour)
+	cfg.Limits.IdleTimeout = cmp.Or(cfg.Limits.IdleTimeout, time.Hour)
 	srv, err := httpapi.New(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +153,7 @@ func routes() []httpapi.Route {
 		{Method: "GET", Path: "/.well-known/oauth-authorization-server", Aliases: []string{"/.well-known/oauth-authorization-server/t/{tenant}"}, Serve: plain},
 		{Method: "GET", Path: "/fails/{id}", Class: httpapi.OAuth, Serve: serveNamedError},
 		{Method: "GET", Path: "/admin/v1/fails/{id}", Class: httpapi.Admin, Serve: serveNamedError},
-		{Method: "POST", Path: "/upload", Class: httpapi.Admin, Stream: true, Timeout: 5 * time.Second, Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
+		{Method: "POST", Path: "/upload", Class: httpapi.Admin, Stream: true, Timeout: require.Patience, Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
 			n, err := io.Copy(io.Discard, httpapi.BodyReader(c))
 			if err != nil {
 				return httpapi.NewProblem(400, "invalid_request", "", "the upload is cut short")
@@ -198,8 +222,13 @@ func sendRaw(t testing.TB, addr, raw string, want int) []testResponse {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return sendOn(t, conn, raw, want)
+}
+
+func sendOn(t testing.TB, conn net.Conn, raw string, want int) []testResponse {
+	t.Helper()
 	defer func() { _ = conn.Close() }()
-	_ = conn.SetDeadline(time.Now().Add(8 * time.Second))
+	_ = conn.SetDeadline(time.Now().Add(require.Patience))
 	wrote := make(chan struct{})
 	go func() {
 		defer close(wrote)
@@ -209,6 +238,9 @@ func sendRaw(t testing.TB, addr, raw string, want int) []testResponse {
 	in := bufio.NewReader(conn)
 	for want == 0 || len(out) < want {
 		a, err := readResponse(in, raw)
+		if errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("after %d responses, the server neither answers nor closes the connection", len(out))
+		}
 		if err != nil {
 			break
 		}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/internal/faketime"
+	"github.com/keyraft/keyraft/internal/require"
 )
 
 func dial(t *testing.T, addr string) net.Conn {
@@ -17,7 +19,7 @@ func dial(t *testing.T, addr string) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
-	_ = conn.SetDeadline(time.Now().Add(8 * time.Second))
+	_ = conn.SetDeadline(time.Now().Add(require.Patience))
 	return conn
 }
 
@@ -54,14 +56,15 @@ func TestHTT09ConnectionsAreBounded(t *testing.T) {
 	})
 	t.Run("idle", func(t *testing.T) {
 		t.Parallel()
-		s := start(t, httpapi.Config{Limits: httpapi.Limits{IdleTimeout: 100 * time.Millisecond}})
-		began := time.Now()
-		if got := sendRaw(t, s.addr, plain, 0); len(got) != 1 {
-			t.Errorf("answers %+v", got)
-		}
-		if took := time.Since(began); took > 5*time.Second {
-			t.Errorf("closed only after %v", took)
-		}
+		faketime.Run(t, func(t *testing.T) {
+			began := time.Now()
+			if got := sendInMemory(t, httpapi.Limits{IdleTimeout: 100 * time.Millisecond}, plain); len(got) != 1 {
+				t.Errorf("answers %+v", got)
+			}
+			if took := time.Since(began); took > 5*time.Second {
+				t.Errorf("closed only after %v", took)
+			}
+		})
 	})
 	t.Run("half-closed", func(t *testing.T) {
 		t.Parallel()

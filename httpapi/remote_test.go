@@ -5,12 +5,12 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/internal/require"
 )
 
 // TestHTT14WhoIsBelievedAboutAddresses checks that the client address is the rightmost hop that is not a
@@ -21,7 +21,7 @@ func TestHTT14WhoIsBelievedAboutAddresses(t *testing.T) {
 		c.SetBodyString(httpapi.ClientIP(c))
 		return nil
 	}}}
-	client := &http.Client{Timeout: 5 * time.Second}
+	client := &http.Client{Timeout: require.Patience}
 	defer client.CloseIdleConnections()
 	ask := func(s *testServer, lines []string) string {
 		t.Helper()

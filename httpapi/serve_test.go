@@ -19,6 +19,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/require"
 )
 
 // TestErrorForms checks that the route's class determines the error format.
@@ -334,7 +335,7 @@ func TestHTT11NoCanaryOfAnotherRequest(t *testing.T) {
 		return httpapi.WriteJSON(c, 200, map[string]string{"canary": form.Get("canary"), "id": httpapi.PathParam(c, "id"), "tenant": httpapi.TenantID(c)})
 	}
 	s := start(t, httpapi.Config{Routes: []httpapi.Route{{Method: "POST", Path: "/keep/{id}", Tenanted: true, Serve: keep}}})
-	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 4}, Timeout: 10 * time.Second}
+	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 4}, Timeout: require.Patience}
 	defer client.CloseIdleConnections()
 	var wg sync.WaitGroup
 	for worker := range 8 {
@@ -383,7 +384,7 @@ func TestShutdown(t *testing.T) {
 	release := make(chan struct{})
 	began := make(chan string, 2)
 	s := start(t, httpapi.Config{Routes: []httpapi.Route{
-		{Method: "GET", Path: "/poll", Poll: true, Timeout: time.Minute, Class: httpapi.Gateway, Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
+		{Method: "GET", Path: "/poll", Poll: true, Timeout: time.Hour, Class: httpapi.Gateway, Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
 			began <- "poll"
 			<-httpapi.Stopping(httpapi.Context(c))
 			<-httpapi.Context(c).Done()
@@ -408,7 +409,7 @@ func TestShutdown(t *testing.T) {
 	<-began
 	done := make(chan error, 1)
 	go func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), require.Patience)
 		defer cancel()
 		done <- s.Shutdown(ctx)
 	}()
@@ -431,7 +432,7 @@ func TestShutdownEndsRequestsWhenItsTimeIsOver(t *testing.T) {
 	t.Parallel()
 	began := make(chan struct{})
 	s := start(t, httpapi.Config{Routes: []httpapi.Route{
-		{Method: "GET", Path: "/work", Timeout: time.Minute, Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
+		{Method: "GET", Path: "/work", Timeout: time.Hour, Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
 			close(began)
 			<-httpapi.Context(c).Done()
 			return httpapi.Context(c).Err()
@@ -496,7 +497,7 @@ func TestShutdownWhileServeStarts(t *testing.T) {
 			if err != nil {
 				t.Fatalf("Serve: %v", err)
 			}
-		case <-time.After(30 * time.Second):
+		case <-time.After(require.Patience):
 			t.Fatal("Serve did not return after Shutdown")
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi/adminapi"
+	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/seal"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -312,21 +313,15 @@ func TestSnapshotReaderGoesAway(t *testing.T) {
 			t.Fatal(err)
 		}
 		req.Header.Set("Authorization", "Bearer "+adminToken)
-		deadline := time.Now().Add(5 * time.Second)
-		for {
+		require.Eventually(t, "a free slot", func() bool {
 			resp, err := w.http.Do(req)
 			if err != nil {
 				t.Fatal(err)
 			}
 			_, _ = resp.Body.Read(make([]byte, 10))
 			_ = resp.Body.Close()
-			if resp.StatusCode == 200 {
-				break
-			}
-			if time.Now().After(deadline) {
-				t.Fatalf("status %d for 5 s", resp.StatusCode)
-			}
-		}
+			return resp.StatusCode == 200
+		})
 	}
 }
 

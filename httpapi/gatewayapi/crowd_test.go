@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/gateway/wire"
+	"github.com/keyraft/keyraft/internal/require"
 )
 
 // TestO2ANodeTellsACrowdToSpread checks that only a node with many gateways sends the spread.
@@ -22,5 +23,5 @@ func TestO2ANodeTellsACrowdToSpread(t *testing.T) {
 			t.Fatalf("%d gateways get the spread %s", i+1, got)
 		}
 	}
-	waitUntil(t, "the spread of 100 gateways", func() bool { return spreadFor(99) == "100" })
+	require.Eventually(t, "the spread of 100 gateways", func() bool { return spreadFor(99) == "100" })
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/gateway/wire"
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testnode"
 )
@@ -13,52 +14,54 @@ import (
 // no other process (MISS-G7).
 func TestDeregistration(t *testing.T) {
 	t.Parallel()
-	w, all := newTestEnv(t), newFakeNetwork()
-	n1 := startServer(w, options{id: "n1", nodes: all})
-	n2 := startServer(w, options{id: "n2", nodes: all})
-	credential := w.mustCreateGateway("g1")
-	poll := func(n *testServer, process string) {
-		t.Helper()
-		a := n.get(credential, pollPath+"?since=0&instance=one", wire.HeaderFailMode, "open", wire.HeaderBound, "30000", wire.HeaderProcess, process)
-		if a.status != 200 {
-			t.Fatalf("poll: %d %s", a.status, a.body)
+	faketime.Run(t, func(t *testing.T) {
+		w, all := newTestEnv(t), newFakeNetwork()
+		n1 := startServer(w, options{id: "n1", nodes: all})
+		n2 := startServer(w, options{id: "n2", nodes: all})
+		credential := w.mustCreateGateway("g1")
+		poll := func(n *testServer, process string) {
+			t.Helper()
+			a := n.get(credential, pollPath+"?since=0&instance=one", wire.HeaderFailMode, "open", wire.HeaderBound, "30000", wire.HeaderProcess, process)
+			if a.status != 200 {
+				t.Fatalf("poll: %d %s", a.status, a.body)
+			}
 		}
-	}
-	deregister := func(n *testServer, credential, query string, want int) {
-		t.Helper()
-		a, err := testnode.Send(t.Context(), n.http, "DELETE", "http://node/gateway/v1/instances"+query, "", "Authorization", "Bearer "+credential, wire.HeaderProcess, "first")
-		require.NoError(t, err)
-		if a.Status != want {
-			t.Fatalf("deregistration: %d %s, want %d", a.Status, a.Body, want)
+		deregister := func(n *testServer, credential, query string, want int) {
+			t.Helper()
+			a, err := testnode.Send(t.Context(), n.http, "DELETE", "http://node/gateway/v1/instances"+query, "", "Authorization", "Bearer "+credential, wire.HeaderProcess, "first")
+			require.NoError(t, err)
+			if a.Status != want {
+				t.Fatalf("deregistration: %d %s, want %d", a.Status, a.Body, want)
+			}
 		}
-	}
-	assertListed := func(what string, want int) {
-		t.Helper()
-		if got := n2.pollers.AllInstances(t.Context()); len(got) != want {
-			t.Fatalf("MISS-G7 %s: %+v, want %d instances", what, got, want)
+		assertListed := func(what string, want int) {
+			t.Helper()
+			if got := n2.pollers.AllInstances(t.Context()); len(got) != want {
+				t.Fatalf("MISS-G7 %s: %+v, want %d instances", what, got, want)
+			}
 		}
-	}
-	poll(n1, "first")
-	poll(n2, "first")
-	deregister(n1, credential, "", 400)
-	deregister(n1, "wrong-credential-0123456789012345", "?instance=one", 401)
-	deregister(n1, w.mustCreateGateway("g2"), "?instance=one", 204)
-	assertListed("after another gateway has used the name", 1)
+		poll(n1, "first")
+		poll(n2, "first")
+		deregister(n1, credential, "", 400)
+		deregister(n1, "wrong-credential-0123456789012345", "?instance=one", 401)
+		deregister(n1, w.mustCreateGateway("g2"), "?instance=one", 204)
+		assertListed("after another gateway has used the name", 1)
 
-	deregister(n1, credential, "?instance=one", 204)
-	deregister(n2, credential, "?instance=one", 204)
-	assertListed("after the deregistration", 0)
-	poll(n1, "first")
-	assertListed("after a late poll", 0)
-	if got, complete := waitForReceipt(n2, "default", w.mustRevokeClient("default", "c1"), time.Minute); len(got) != 0 || !complete {
-		t.Errorf("MISS-G7: complete %v, %+v", complete, got)
-	}
+		deregister(n1, credential, "?instance=one", 204)
+		deregister(n2, credential, "?instance=one", 204)
+		assertListed("after the deregistration", 0)
+		poll(n1, "first")
+		assertListed("after a late poll", 0)
+		if got, complete := waitForReceipt(n2, "default", w.mustRevokeClient("default", "c1"), time.Minute); len(got) != 0 || !complete {
+			t.Errorf("MISS-G7: complete %v, %+v", complete, got)
+		}
 
-	waitUntil(t, "a successor with the same name to be listed", func() bool {
-		poll(n1, "second")
-		return len(n2.pollers.AllInstances(t.Context())) == 1
+		require.Eventually(t, "a successor with the same name to be listed", func() bool {
+			poll(n1, "second")
+			return len(n2.pollers.AllInstances(t.Context())) == 1
+		})
+		if got, complete := waitForReceipt(n2, "default", w.mustRevokeClient("default", "c2"), 200*time.Millisecond); complete {
+			t.Errorf("the receipt does not wait for the successor: %+v", got)
+		}
 	})
-	if got, complete := waitForReceipt(n2, "default", w.mustRevokeClient("default", "c2"), 200*time.Millisecond); complete {
-		t.Errorf("the receipt does not wait for the successor: %+v", got)
-	}
 }

@@ -228,15 +228,3 @@ func (a testResponse) object(t testing.TB) map[string]any {
 	}
 	return out
 }
-
-// waitUntil waits for a condition.
-func waitUntil(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(10 * time.Second)
-	for !ok() {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited 10 s for %s", what)
-		}
-		time.Sleep(time.Millisecond) // polling interval
-	}
-}

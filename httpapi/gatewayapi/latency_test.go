@@ -6,6 +6,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/keyraft/keyraft/internal/require"
 )
 
 // TestReach checks that an event's delivery time is recorded once for each gateway that receives it from this
@@ -24,9 +26,9 @@ func TestReach(t *testing.T) {
 	}
 	began := time.Now()
 	n.mustRevokeClient("default", "c1")
-	waitUntil(t, "both to acknowledge", func() bool { return count() == 2 })
+	require.Eventually(t, "both to acknowledge", func() bool { return count() == 2 })
 	n.mustRevokeClient("default", "c2")
-	waitUntil(t, "both to acknowledge again", func() bool { return count() == 4 })
+	require.Eventually(t, "both to acknowledge again", func() bool { return count() == 4 })
 	for _, d := range took {
 		if d < 0 || d > time.Since(began) {
 			t.Errorf("%v", took)
@@ -44,12 +46,12 @@ func TestOvertaken(t *testing.T) {
 	p := startFakeGateway(n, credential, "one")
 	seq := n.mustRevokeClient("default", "c1")
 	head := func() uint64 { return n.pollers.AllInstances(context.Background())[0].Head }
-	waitUntil(t, "it to be acknowledged", func() bool { return head() >= seq })
+	require.Eventually(t, "it to be acknowledged", func() bool { return head() >= seq })
 
 	short := fmt.Sprintf("%s?since=%d&instance=one", pollPath, old)
 	if n.get(credential, short); head() < seq {
 		t.Errorf("a late question took the head back from %d to %d", seq, head())
 	}
 	p.stop()
-	waitUntil(t, "the long one to end", func() bool { n.get(credential, short); return head() == old })
+	require.Eventually(t, "the long one to end", func() bool { n.get(credential, short); return head() == old })
 }

@@ -17,6 +17,8 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/gateway/wire"
 	"github.com/keyraft/keyraft/httpapi/gatewayapi"
+	"github.com/keyraft/keyraft/internal/faketime"
+	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/storage"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -239,103 +241,111 @@ func TestFault_G2(t *testing.T) {
 // gives a delta. A different epoch gives 409 with the current epoch (GW-03).
 func TestFault_G4(t *testing.T) {
 	t.Parallel()
-	n := startServer(newTestEnv(t), options{})
-	cred := n.mustCreateGateway("g1")
-	// A revocation that ends in the next second would be rejected if that second began before it was applied.
-	short := n.must(&command.Revoke{Tenant: "default", TargetKind: "token", Target: "t1", ExpiresAt: time.Now().Unix() + 60}).Seq
-	last := n.mustRevokeClient("default", "c1")
-	before := n.fsm.View()
-	waitUntil(t, "the first revocation to expire", func() bool {
-		n.must(&command.Expire{UpTo: time.Now().Add(4 * time.Minute).UnixMilli(), Limit: 100})
-		_ = n.must(&command.ClockAdvance{To: n.fsm.View().Clock() + 60_000})
-		return n.fsm.View().Counters().Floor >= short
+	faketime.Run(t, func(t *testing.T) {
+		n := startServer(newTestEnv(t), options{})
+		cred := n.mustCreateGateway("g1")
+		// A revocation that ends in the next second would be rejected if that second began before it was applied.
+		short := n.must(&command.Revoke{Tenant: "default", TargetKind: "token", Target: "t1", ExpiresAt: time.Now().Unix() + 60}).Seq
+		last := n.mustRevokeClient("default", "c1")
+		before := n.fsm.View()
+		require.Eventually(t, "the first revocation to expire", func() bool {
+			n.must(&command.Expire{UpTo: time.Now().Add(4 * time.Minute).UnixMilli(), Limit: 100})
+			_ = n.must(&command.ClockAdvance{To: n.fsm.View().Clock() + 60_000})
+			return n.fsm.View().Counters().Floor >= short
+		})
+		floor := n.fsm.View().Counters().Floor
+		a := n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, floor-1))
+		if p := a.object(t); a.status != 410 || p["code"] != "compacted" || p["snapshot"] != "/gateway/v1/revocations/snapshot" {
+			t.Errorf("below the floor: %d %s", a.status, a.body)
+		}
+		n.lagging.Store(before)
+		if a := n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, floor-1)); a.status != 410 {
+			t.Errorf("below a floor that has moved since the view was taken: %d %s", a.status, a.body)
+		}
+		n.lagging.Store(nil)
+		if d := mustParseDelta(t, n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, floor))); len(d.Items) != 1 || d.Items[0].Seq != last {
+			t.Errorf("at the floor: %+v", d)
+		}
+		backup := n.backup()
+		n.restore(backup)
+		a = n.get(cred, fmt.Sprintf("%s?since=%d&epoch=1", pollPath, last))
+		if p := a.object(t); a.status != 409 || p["code"] != "epoch" || p["epoch"] != 2.0 {
+			t.Errorf("of the epoch before: %d %s", a.status, a.body)
+		}
 	})
-	floor := n.fsm.View().Counters().Floor
-	a := n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, floor-1))
-	if p := a.object(t); a.status != 410 || p["code"] != "compacted" || p["snapshot"] != "/gateway/v1/revocations/snapshot" {
-		t.Errorf("below the floor: %d %s", a.status, a.body)
-	}
-	n.lagging.Store(before)
-	if a := n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, floor-1)); a.status != 410 {
-		t.Errorf("below a floor that has moved since the view was taken: %d %s", a.status, a.body)
-	}
-	n.lagging.Store(nil)
-	if d := mustParseDelta(t, n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, floor))); len(d.Items) != 1 || d.Items[0].Seq != last {
-		t.Errorf("at the floor: %+v", d)
-	}
-	backup := n.backup()
-	n.restore(backup)
-	a = n.get(cred, fmt.Sprintf("%s?since=%d&epoch=1", pollPath, last))
-	if p := a.object(t); a.status != 409 || p["code"] != "epoch" || p["epoch"] != 2.0 {
-		t.Errorf("of the epoch before: %d %s", a.status, a.body)
-	}
 }
 
 func TestLongPollWakesAtTheRevocation(t *testing.T) {
 	t.Parallel()
-	n := startServer(newTestEnv(t), options{})
-	cred := n.mustCreateGateway("g1")
-	head := n.fsm.View().Head()
-	got := make(chan testResponse, 1)
-	go func() {
-		got <- n.get(cred, fmt.Sprintf("%s?since=%d&wait=30s&instance=i1", pollPath, head))
-	}()
-	waitUntil(t, "the poll to wait", func() bool { return len(n.pollers.AllInstances(context.Background())) == 1 })
-	began := time.Now()
-	seq := n.mustRevokeClient("default", "c1")
-	d := mustParseDelta(t, <-got)
-	if len(d.Items) != 1 || d.Items[0].Seq != seq || time.Since(began) > 2*time.Second {
-		t.Errorf("after %v: %+v", time.Since(began), d)
-	}
-	began = time.Now()
-	if d := mustParseDelta(t, n.get(cred, fmt.Sprintf("%s?since=%d&wait=50ms", pollPath, seq))); len(d.Items) != 0 || d.Head != seq || time.Since(began) > 5*time.Second {
-		t.Errorf("at the end of the wait: %+v", d)
-	}
+	faketime.Run(t, func(t *testing.T) {
+		n := startServer(newTestEnv(t), options{})
+		cred := n.mustCreateGateway("g1")
+		head := n.fsm.View().Head()
+		got := make(chan testResponse, 1)
+		go func() {
+			got <- n.get(cred, fmt.Sprintf("%s?since=%d&wait=30s&instance=i1", pollPath, head))
+		}()
+		require.Eventually(t, "the poll to wait", func() bool { return len(n.pollers.AllInstances(context.Background())) == 1 })
+		began := time.Now()
+		seq := n.mustRevokeClient("default", "c1")
+		d := mustParseDelta(t, <-got)
+		if len(d.Items) != 1 || d.Items[0].Seq != seq || time.Since(began) > 2*time.Second {
+			t.Errorf("after %v: %+v", time.Since(began), d)
+		}
+		began = time.Now()
+		if d := mustParseDelta(t, n.get(cred, fmt.Sprintf("%s?since=%d&wait=50ms", pollPath, seq))); len(d.Items) != 0 || d.Head != seq || time.Since(began) > 5*time.Second {
+			t.Errorf("at the end of the wait: %+v", d)
+		}
+	})
 }
 
 // TestLongPollLooksAgainBeforeItAnswers checks that a long poll confirms freshness again when its wait ends
 // (I7).
 func TestLongPollLooksAgainBeforeItAnswers(t *testing.T) {
 	t.Parallel()
-	n := startServer(newTestEnv(t), options{})
-	cred := n.mustCreateGateway("g1")
-	got := make(chan testResponse, 1)
-	go func() {
-		got <- n.get(cred, fmt.Sprintf("%s?since=%d&wait=300ms&instance=i1", pollPath, n.fsm.View().Head()))
-	}()
-	waitUntil(t, "the poll to wait", func() bool { return len(n.pollers.AllInstances(context.Background())) == 1 })
-	n.unproven.Store(true)
-	n.noLeader.Store(true)
-	if a := <-got; a.status != 409 || a.object(t)["code"] != "behind" {
-		t.Errorf("%d %s", a.status, a.body)
-	}
+	faketime.Run(t, func(t *testing.T) {
+		n := startServer(newTestEnv(t), options{})
+		cred := n.mustCreateGateway("g1")
+		got := make(chan testResponse, 1)
+		go func() {
+			got <- n.get(cred, fmt.Sprintf("%s?since=%d&wait=300ms&instance=i1", pollPath, n.fsm.View().Head()))
+		}()
+		require.Eventually(t, "the poll to wait", func() bool { return len(n.pollers.AllInstances(context.Background())) == 1 })
+		n.unproven.Store(true)
+		n.noLeader.Store(true)
+		if a := <-got; a.status != 409 || a.object(t)["code"] != "behind" {
+			t.Errorf("%d %s", a.status, a.body)
+		}
+	})
 }
 
 // TestFault_G12 checks that revoking a credential ends its long poll within 5 seconds.
 func TestFault_G12(t *testing.T) {
 	t.Parallel()
-	n := startServer(newTestEnv(t), options{})
-	cred, other := n.mustCreateGateway("g1"), n.mustCreateGateway("g2")
-	var wg sync.WaitGroup
-	got, kept := make(chan testResponse, 1), make(chan testResponse, 1)
-	head := n.fsm.View().Head()
-	wg.Go(func() { got <- n.get(cred, fmt.Sprintf("%s?since=%d&wait=60s&instance=i1", pollPath, head)) })
-	wg.Go(func() { kept <- n.get(other, fmt.Sprintf("%s?since=%d&wait=60s&instance=i2", pollPath, head)) })
-	waitUntil(t, "both to wait", func() bool { return len(n.pollers.AllInstances(context.Background())) == 2 })
-	began := time.Now()
-	n.must(&command.DeleteGateway{Id: "g1"})
-	a := <-got
-	if a.status != 401 || !strings.Contains(a.header.Get("WWW-Authenticate"), `error="invalid_token"`) || time.Since(began) > 5*time.Second {
-		t.Errorf("after %v: %d %s", time.Since(began), a.status, a.body)
-	}
-	n.mustRevokeClient("default", "c1")
-	if a := <-kept; a.status != 200 {
-		t.Errorf("another gateway's poll: %d %s", a.status, a.body)
-	}
-	wg.Wait()
-	if a := n.get(cred, pollPath+"?since=0"); a.status != 401 {
-		t.Errorf("the deleted credential: %d", a.status)
-	}
+	faketime.Run(t, func(t *testing.T) {
+		n := startServer(newTestEnv(t), options{})
+		cred, other := n.mustCreateGateway("g1"), n.mustCreateGateway("g2")
+		var wg sync.WaitGroup
+		got, kept := make(chan testResponse, 1), make(chan testResponse, 1)
+		head := n.fsm.View().Head()
+		wg.Go(func() { got <- n.get(cred, fmt.Sprintf("%s?since=%d&wait=60s&instance=i1", pollPath, head)) })
+		wg.Go(func() { kept <- n.get(other, fmt.Sprintf("%s?since=%d&wait=60s&instance=i2", pollPath, head)) })
+		require.Eventually(t, "both to wait", func() bool { return len(n.pollers.AllInstances(context.Background())) == 2 })
+		began := time.Now()
+		n.must(&command.DeleteGateway{Id: "g1"})
+		a := <-got
+		if a.status != 401 || !strings.Contains(a.header.Get("WWW-Authenticate"), `error="invalid_token"`) || time.Since(began) > 5*time.Second {
+			t.Errorf("after %v: %d %s", time.Since(began), a.status, a.body)
+		}
+		n.mustRevokeClient("default", "c1")
+		if a := <-kept; a.status != 200 {
+			t.Errorf("another gateway's poll: %d %s", a.status, a.body)
+		}
+		wg.Wait()
+		if a := n.get(cred, pollPath+"?since=0"); a.status != 401 {
+			t.Errorf("the deleted credential: %d", a.status)
+		}
+	})
 }
 
 func TestCredentialsAreAskedFor(t *testing.T) {
@@ -480,77 +490,83 @@ func TestPagesAreTruncatedAndGoOn(t *testing.T) {
 // (GW-04).
 func TestFloodOfPolls(t *testing.T) {
 	t.Parallel()
-	n := startServer(newTestEnv(t), options{deps: func(d *gatewayapi.Deps) { d.MaxPolls = 3 }})
-	cred, other := n.mustCreateGateway("g1"), n.mustCreateGateway("g2")
-	head := n.fsm.View().Head()
-	got := make(chan testResponse, 3)
-	for i, wait := range []string{"30h", "99999999999999999999", "60"} {
-		go func() {
-			for { // the test's own short poll may briefly hold the last slot
-				if a := n.get(cred, fmt.Sprintf("%s?since=%d&wait=%s&instance=i%d", pollPath, head, wait, i)); a.status != 429 {
-					got <- a
-					return
+	faketime.Run(t, func(t *testing.T) {
+		n := startServer(newTestEnv(t), options{deps: func(d *gatewayapi.Deps) { d.MaxPolls = 3 }})
+		cred, other := n.mustCreateGateway("g1"), n.mustCreateGateway("g2")
+		head := n.fsm.View().Head()
+		got := make(chan testResponse, 3)
+		for i, wait := range []string{"30h", "99999999999999999999", "60"} {
+			go func() {
+				for { // the test's own short poll may briefly hold the last slot
+					if a := n.get(cred, fmt.Sprintf("%s?since=%d&wait=%s&instance=i%d", pollPath, head, wait, i)); a.status != 429 {
+						got <- a
+						return
+					}
 				}
+			}()
+		}
+		require.Eventually(t, "one poll too many to be refused", func() bool {
+			a := n.get(cred, fmt.Sprintf("%s?since=%d&wait=1ms", pollPath, head))
+			return a.status == 429 && a.header.Get("Retry-After") != "" && a.object(t)["code"] == "too_many_requests"
+		})
+		for _, wait := range []string{"-1", "-30h", "0", "0s"} {
+			if a := n.get(cred, fmt.Sprintf("%s?since=%d&wait=%s", pollPath, head, wait)); a.status != 200 {
+				t.Errorf("wait=%s: %d %s", wait, a.status, a.body)
 			}
-		}()
-	}
-	waitUntil(t, "one poll too many to be refused", func() bool {
-		a := n.get(cred, fmt.Sprintf("%s?since=%d&wait=1ms", pollPath, head))
-		return a.status == 429 && a.header.Get("Retry-After") != "" && a.object(t)["code"] == "too_many_requests"
+		}
+		if a := n.get(other, fmt.Sprintf("%s?since=%d&wait=1ms", pollPath, head)); a.status != 200 {
+			t.Errorf("another credential: %d", a.status)
+		}
+		n.mustRevokeClient("default", "c1")
+		for range 3 {
+			if a := <-got; a.status != 200 {
+				t.Errorf("%d %s", a.status, a.body)
+			}
+		}
 	})
-	for _, wait := range []string{"-1", "-30h", "0", "0s"} {
-		if a := n.get(cred, fmt.Sprintf("%s?since=%d&wait=%s", pollPath, head, wait)); a.status != 200 {
-			t.Errorf("wait=%s: %d %s", wait, a.status, a.body)
-		}
-	}
-	if a := n.get(other, fmt.Sprintf("%s?since=%d&wait=1ms", pollPath, head)); a.status != 200 {
-		t.Errorf("another credential: %d", a.status)
-	}
-	n.mustRevokeClient("default", "c1")
-	for range 3 {
-		if a := <-got; a.status != 200 {
-			t.Errorf("%d %s", a.status, a.body)
-		}
-	}
 }
 
 func TestManyWaitersShareOneDelta(t *testing.T) {
 	t.Parallel()
-	n := startServer(newTestEnv(t), options{})
-	cred := n.mustCreateGateway("g1")
-	head := n.fsm.View().Head()
-	const waiters = 50
-	got := make(chan testResponse, waiters)
-	for i := range waiters {
-		go func() {
-			got <- n.get(cred, fmt.Sprintf("%s?since=%d&wait=30s&instance=i%d", pollPath, head, i))
-		}()
-	}
-	waitUntil(t, "all to wait", func() bool { return len(n.pollers.AllInstances(context.Background())) == waiters })
-	n.mustRevokeClient("default", "c1")
-	first := <-got
-	for range waiters - 1 {
-		if a := <-got; a.status != 200 || !bytes.Equal(a.body, first.body) {
-			t.Errorf("another answer: %d %s", a.status, a.body)
+	faketime.Run(t, func(t *testing.T) {
+		n := startServer(newTestEnv(t), options{})
+		cred := n.mustCreateGateway("g1")
+		head := n.fsm.View().Head()
+		const waiters = 50
+		got := make(chan testResponse, waiters)
+		for i := range waiters {
+			go func() {
+				got <- n.get(cred, fmt.Sprintf("%s?since=%d&wait=30s&instance=i%d", pollPath, head, i))
+			}()
 		}
-	}
+		require.Eventually(t, "all to wait", func() bool { return len(n.pollers.AllInstances(context.Background())) == waiters })
+		n.mustRevokeClient("default", "c1")
+		first := <-got
+		for range waiters - 1 {
+			if a := <-got; a.status != 200 || !bytes.Equal(a.body, first.body) {
+				t.Errorf("another answer: %d %s", a.status, a.body)
+			}
+		}
+	})
 }
 
 // TestPollThroughARestore replaces the store during a long poll. The poll must respond from the new state
 // with a specific error code.
 func TestPollThroughARestore(t *testing.T) {
 	t.Parallel()
-	n := startServer(newTestEnv(t), options{})
-	cred := n.mustCreateGateway("g1")
-	backup := n.backup()
-	head := n.fsm.View().Head()
-	got := make(chan testResponse, 1)
-	go func() { got <- n.get(cred, fmt.Sprintf("%s?since=%d&epoch=1&wait=30s&instance=i1", pollPath, head)) }()
-	waitUntil(t, "the poll to wait", func() bool { return len(n.pollers.AllInstances(context.Background())) == 1 })
-	n.restore(backup)
-	if a := <-got; a.status != 409 || a.object(t)["code"] != "epoch" {
-		t.Errorf("%d %s", a.status, a.body)
-	}
+	faketime.Run(t, func(t *testing.T) {
+		n := startServer(newTestEnv(t), options{})
+		cred := n.mustCreateGateway("g1")
+		backup := n.backup()
+		head := n.fsm.View().Head()
+		got := make(chan testResponse, 1)
+		go func() { got <- n.get(cred, fmt.Sprintf("%s?since=%d&epoch=1&wait=30s&instance=i1", pollPath, head)) }()
+		require.Eventually(t, "the poll to wait", func() bool { return len(n.pollers.AllInstances(context.Background())) == 1 })
+		n.restore(backup)
+		if a := <-got; a.status != 409 || a.object(t)["code"] != "epoch" {
+			t.Errorf("%d %s", a.status, a.body)
+		}
+	})
 }
 
 func TestPublishedDocuments(t *testing.T) {

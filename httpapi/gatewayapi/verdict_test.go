@@ -23,6 +23,7 @@ import (
 	"github.com/keyraft/keyraft/gateway"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/gatewayapi"
+	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testnode"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -106,7 +107,7 @@ func (j *validatorPair) startGateway(t testing.TB) {
 		}
 	})
 	t.Cleanup(func() { cancel(); running.Wait(); http.DefaultClient.CloseIdleConnections() })
-	waitUntil(t, "the gateway to catch up", func() bool { return j.gateway.IsFresh() && j.gateway.Status().Head >= head })
+	require.Eventually(t, "the gateway to catch up", func() bool { return j.gateway.IsFresh() && j.gateway.Status().Head >= head })
 }
 
 // sign signs an arbitrary header and payload with the node's key.

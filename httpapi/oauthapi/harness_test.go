@@ -13,7 +13,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
@@ -107,7 +106,6 @@ func serve(t testing.TB, w *testEnv, change ...func(*httpapi.Config)) *node {
 		fn(&cfg)
 	}
 	n.http = testnode.Serve(t, ln, ln.Dial, cfg)
-	n.http.Timeout = 10 * time.Second
 	return n
 }
 

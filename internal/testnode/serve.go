@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -28,6 +29,9 @@ func Main(m *testing.M) {
 // connects through dial. The caller supplies the listener, because only server packages may import fasthttp.
 func Serve(t testing.TB, ln net.Listener, dial func() (net.Conn, error), cfg httpapi.Config) *http.Client {
 	t.Helper()
+	if cfg.Admission.Probe == nil { // the real probe polls sockets through a pipe, which would stop a fake clock
+		cfg.Admission.Probe = func(context.Context) { runtime.Gosched() }
+	}
 	srv, err := httpapi.New(cfg)
 	if err != nil {
 		t.Fatal(err)
