@@ -13,6 +13,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testbrowser"
 	"github.com/keyraft/keyraft/internal/testfactor"
 	"github.com/keyraft/keyraft/tokens"
@@ -471,10 +472,11 @@ func (s *fixture) createAcme() {
 // openAcmeAccount opens the account page of acme as soon as the tenant has keys.
 func (s *fixture) openAcmeAccount() *testbrowser.Page {
 	s.t.Helper()
-	p := s.Open(s.t, "/t/acme/account")
-	for deadline := time.Now().Add(20 * time.Second); p.Status == 503 && time.Now().Before(deadline); p = s.Open(s.t, "/t/acme/account") {
-		<-time.After(200 * time.Millisecond) // the keys are still being created
-	}
+	var p *testbrowser.Page
+	require.Eventually(s.t, "the keys of the tenant", func() bool {
+		p = s.Open(s.t, "/t/acme/account")
+		return p.Status != 503
+	})
 	return p
 }
 

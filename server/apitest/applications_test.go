@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testokta"
 )
 
@@ -218,14 +218,8 @@ func (c *Client) awaitPendingChanges(want int) []any {
 // eventually polls a condition for up to a minute.
 func eventually(t *testing.T, is func() bool, what func() string) {
 	t.Helper()
-	deadline, tick := time.After(60*time.Second), time.NewTicker(50*time.Millisecond)
-	defer tick.Stop()
-	for !is() {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			t.Fatalf("waited in vain: %s", what())
-		}
+	if !require.Poll(is) {
+		t.Fatalf("waited in vain: %s", what())
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testbrowser"
 )
 
@@ -290,12 +291,12 @@ func TestHostWithADot(t *testing.T) {
 // rawStatus sends raw bytes and returns the status of the response.
 func rawStatus(t *testing.T, addr, request string) int {
 	t.Helper()
-	conn, err := net.DialTimeout("tcp", addr, 10*time.Second)
+	conn, err := net.DialTimeout("tcp", addr, require.Patience)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = conn.Close() }() // a close error does not affect the test
-	if err := conn.SetDeadline(time.Now().Add(20 * time.Second)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(require.Patience)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := io.WriteString(conn, request); err != nil {

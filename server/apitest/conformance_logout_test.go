@@ -3,12 +3,11 @@ package apitest
 import (
 	"encoding/base64"
 	"fmt"
-	"net/http"
 	"net/url"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testbrowser"
 )
 
@@ -119,10 +118,8 @@ func TestConformanceChannelLogout(t *testing.T) {
 		if page.ExternalURL == nil || page.ExternalURL.Query().Get("state") != "s" || p.isSignedIn() {
 			t.Fatalf("%d %v", page.Status, page.ExternalURL)
 		}
-		var calls []*http.Request
-		for calls = p.requestsTo("/backchannel_logout"); len(calls) == 0 && t.Context().Err() == nil; calls = p.requestsTo("/backchannel_logout") {
-			<-time.After(20 * time.Millisecond)
-		}
+		require.Eventually(t, "the logout token", func() bool { return len(p.requestsTo("/backchannel_logout")) > 0 })
+		calls := p.requestsTo("/backchannel_logout")
 		id, said := jwtClaims(t, hint), jwtClaims(t, calls[0].PostForm.Get("logout_token"))
 		events, _ := said["events"].(map[string]any)
 		if calls[0].Method != "POST" || len(calls[0].PostForm) != 1 {

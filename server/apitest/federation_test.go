@@ -7,8 +7,8 @@ import (
 	"net/url"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testbrowser"
 )
 
@@ -59,14 +59,10 @@ func newFederationFixture(t *testing.T, kind string, members map[string]any) *fe
 // awaitSigningKeys waits until a new node has created its ID token keys.
 func (s *fixture) awaitSigningKeys() {
 	s.t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); ; <-time.After(100 * time.Millisecond) {
-		if _, keys := s.As("").Send("GET", "/oauth2/jwks", nil).statusAndBody(); strings.Contains(keys, "RS256") {
-			return
-		}
-		if time.Now().After(deadline) {
-			s.t.Fatal("the server has no RS256 key after 30 seconds")
-		}
-	}
+	require.Eventually(s.t, "an RS256 key", func() bool {
+		_, keys := s.As("").Send("GET", "/oauth2/jwks", nil).statusAndBody()
+		return strings.Contains(keys, "RS256")
+	})
 }
 
 // samlMetadata returns the SAML metadata of the first node.
@@ -252,14 +248,9 @@ func TestAProviderEndsLogins(t *testing.T) {
 		}
 	}
 	p.idp.SubmitForm(t, p.idp.Open(t, "/oauth2/logout"), "confirm", "yes")
-	for deadline := time.Now().Add(30 * time.Second); ; <-time.After(100 * time.Millisecond) {
-		if p.Open(t, authorizePath("prompt", "none")).ExternalURL.Query().Get("error") == "login_required" {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatal("the login goes on 30 seconds after the provider has ended it")
-		}
-	}
+	require.Eventually(t, "the end of the login", func() bool {
+		return p.Open(t, authorizePath("prompt", "none")).ExternalURL.Query().Get("error") == "login_required"
+	})
 }
 
 // subjectToken returns an ID token that the provider issued for this node.

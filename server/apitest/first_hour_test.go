@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/keyraft/keyraft/internal/config"
 	"github.com/keyraft/keyraft/internal/require"
@@ -124,7 +123,7 @@ func TestNextFailureIsAnnounced(t *testing.T) {
 	}
 	await := func(at *Client, voters, spare float64, warning string) {
 		at.t.Helper()
-		require.Eventually(at.t, time.Minute, fmt.Sprintf("%v voters and the warning %q", voters, warning), func() bool {
+		require.Eventually(at.t, fmt.Sprintf("%v voters and the warning %q", voters, warning), func() bool {
 			s := at.Send("GET", "/admin/v1/cluster/status", nil)
 			return s.JSON["voters"] == voters && s.JSON["spare_voters"] == spare && strings.Contains(s.Body, warning) &&
 				strings.Contains(s.Body, "the next failure stops all writes") == (warning != "")
@@ -142,7 +141,7 @@ func TestNextFailureIsAnnounced(t *testing.T) {
 			t.Errorf("the stopped node is %v", gone)
 		}
 	}
-	require.Eventually(t, time.Minute, "the warning in the command line", func() bool { return strings.Contains(second.runCLI("operator", "status").out, warning) })
+	require.Eventually(t, "the warning in the command line", func() bool { return strings.Contains(second.runCLI("operator", "status").out, warning) })
 }
 
 // TestPeopleAndMessages checks that the audit log names people, and that messages agree with what happened.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/gateway"
+	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testpeer"
 )
 
@@ -67,18 +68,8 @@ func (b *gatewayFixture) reason(r gateway.Request) gateway.Reason {
 // awaitReason waits until the gateway's decision for r is want.
 func (b *gatewayFixture) awaitReason(want gateway.Reason, r gateway.Request) {
 	b.t.Helper()
-	deadline, tick := time.After(60*time.Second), time.NewTicker(5*time.Millisecond)
-	defer tick.Stop()
-	for {
-		got := b.reason(r)
-		if got == want {
-			return
-		}
-		select {
-		case <-tick.C:
-		case <-deadline:
-			b.t.Fatalf("%q, want %q: %+v", got, want, b.g.Explain(b.t.Context(), r))
-		}
+	if !require.Poll(func() bool { return b.reason(r) == want }) {
+		b.t.Fatalf("%q, want %q: %+v", b.reason(r), want, b.g.Explain(b.t.Context(), r))
 	}
 }
 
@@ -241,8 +232,8 @@ func TestForeignTokensAreRevokedHere(t *testing.T) {
 	revoke(400, fmt.Sprintf(`{"key_manager":"acme","token":%q}`, acme.Token("k1", map[string]any{"jti": nil})))
 }
 
-// TestChangesReachGateways checks that gateways apply key manager, API and scope changes within 100 ms. It
-// uses the best of several attempts to tolerate a busy machine; periodic polling would never be that fast. A
+// TestChangesReachGateways checks that gateways apply key manager, API and scope changes. Each change must
+// be an event, because events reach a gateway within 100 ms (TestEventsArriveAtOnce in package gateway). A
 // restarted gateway must catch up without a snapshot.
 func TestChangesReachGateways(t *testing.T) {
 	t.Parallel()
@@ -263,18 +254,14 @@ func TestChangesReachGateways(t *testing.T) {
 		{"apis/orders", `{"resources":[{"method":"GET","path":"/{id}","scopes":["admin"]}]}`, `{"resources":null}`, gateway.InsufficientScope},
 	}
 	for _, c := range changes {
-		best := time.Hour
-		for range 20 {
-			change(c.path, c.on)
-			begun := time.Now()
-			b.awaitReason(c.refused, bob)
-			best = min(best, time.Since(begun))
-			change(c.path, c.off)
-			b.awaitReason("", bob)
-		}
-		t.Logf("%s %s: obeyed %s after its answer", c.path, c.on, best)
-		if best > 100*time.Millisecond {
-			t.Errorf("%s %s takes %s at best", c.path, c.on, best)
+		for _, step := range []struct {
+			body string
+			want gateway.Reason
+		}{{c.on, c.refused}, {c.off, ""}} {
+			head := b.g.Status().Head
+			change(c.path, step.body)
+			b.awaitReason(step.want, bob)
+			require.Eventually(t, "an event for "+step.body, func() bool { return b.g.Status().Head > head })
 		}
 	}
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/keyraft/keyraft/gateway"
 	"github.com/keyraft/keyraft/internal/config"
+	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/server"
 )
 
@@ -63,12 +64,11 @@ func TestAGatewayWithACertificate(t *testing.T) {
 		made := s.create("clients", map[string]any{"client_id": format, "grant_types": []string{"client_credentials"}, "access_token_format": format})
 		secret, _ := made["client_secret"].(string)
 		token, _ := s.As(BasicAuth(format, secret)).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials").JSON["access_token"].(string)
-		for end := time.Now().Add(20 * time.Second); ; <-time.After(20 * time.Millisecond) {
-			if _, err = g.Validate(ctx, gateway.Request{Token: token}); err == nil || time.Now().After(end) {
-				break
-			}
+		accepts := func() bool {
+			_, err = g.Validate(ctx, gateway.Request{Token: token})
+			return err == nil
 		}
-		if err != nil {
+		if !require.Poll(accepts) {
 			t.Errorf("%s: %v", format, err)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/server"
@@ -46,7 +45,7 @@ func TestAnotherIssuerIsNamed(t *testing.T) {
 	if !namesBoth(log.String()) {
 		t.Errorf("the log of the new node:\n%s", log.String())
 	}
-	require.Eventually(t, 30*time.Second, "a warning in the status of the first node", func() bool {
+	require.Eventually(t, "a warning in the status of the first node", func() bool {
 		return namesBoth(admin.Expect(200, "GET", "/admin/v1/cluster/status", nil).Body)
 	})
 	follower := NewClient(t, second.URL, admin.auth)

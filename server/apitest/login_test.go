@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testbrowser"
 )
 
@@ -304,7 +305,7 @@ func TestApplicationsAreToldOfALogout(t *testing.T) {
 		if strings.Count(form.Get("logout_token"), ".") != 2 {
 			t.Errorf("%v", form)
 		}
-	case <-time.After(20 * time.Second):
+	case <-time.After(require.Patience):
 		t.Error("nobody was told by back channel")
 	}
 }

@@ -1,10 +1,10 @@
 package apitest
 
 import (
-	"net/http"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/keyraft/keyraft/internal/require"
 )
 
 // TestClientsAreToldWhenAllLoginsEnd checks that each user change that ends all sessions also notifies their
@@ -20,13 +20,8 @@ func TestClientsAreToldWhenAllLoginsEnd(t *testing.T) {
 	// wanted waits for the next logout token, which must be of that login.
 	wanted := func(t *testing.T, login map[string]any) {
 		t.Helper()
-		var calls []*http.Request
-		for deadline := time.Now().Add(20 * time.Second); len(calls) <= seen; calls = p.requestsTo(told) {
-			if time.Now().After(deadline) {
-				t.Fatal("the client was not told")
-			}
-			<-time.After(20 * time.Millisecond)
-		}
+		require.Eventually(t, "the logout token", func() bool { return len(p.requestsTo(told)) > seen })
+		calls := p.requestsTo(told)
 		if said := jwtClaims(t, calls[seen].PostForm.Get("logout_token")); said["sid"] != login["sid"] || said["sub"] != login["sub"] {
 			t.Errorf("told of %v, want %v", said, login)
 		}

@@ -85,7 +85,7 @@ func newMCPFixture(t *testing.T) *mcpFixture {
 	})
 	require.NoError(t, json.NewDecoder(out).Decode(&f.addr))
 	token := f.issue("orders:read", mcp)
-	require.Eventually(t, time.Minute, "the gateway's first sync", func() bool {
+	require.Eventually(t, "the gateway's first sync", func() bool {
 		return f.at(t, "proxy_listen").As("Bearer "+token).Send("POST", "/mcp", listTools, "Host", mcpHost).Status == 200
 	})
 	return f
@@ -120,7 +120,7 @@ func (f *mcpFixture) issue(scope, resource string, header ...string) string {
 // openStream opens an event stream through the proxy, and reads the first event.
 func (f *mcpFixture) openStream(t *testing.T, path string, header ...string) *bufio.Reader {
 	t.Helper()
-	client := http.Client{Timeout: 50 * time.Second}
+	client := http.Client{Timeout: require.Patience}
 	response, err := client.Do(f.at(t, "proxy_listen").newRequest("GET", path, nil, append(header, "Host", mcpHost, "Accept", "text/event-stream")...))
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = response.Body.Close() })
@@ -195,7 +195,7 @@ func (f *mcpFixture) startNginx(t *testing.T) *Client {
 	require.NoError(t, cmd.Start())
 	t.Cleanup(func() { _ = cmd.Wait() })
 	dial := func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", socket) }
-	require.Eventually(t, 30*time.Second, "nginx", func() bool {
+	require.Eventually(t, "nginx", func() bool {
 		conn, err := dial(t.Context(), "", "")
 		return err == nil && conn.Close() == nil
 	})
@@ -384,7 +384,7 @@ func (f *mcpFixture) checkStreams(t *testing.T) {
 	silent := f.openStream(t, "/mcp", "Authorization", "Bearer "+token)
 	public := f.openStream(t, "/mcp/health", "Authorization", "Bearer "+token)
 	f.machine.Await(200, "POST", "/oauth2/revoke", newForm("token", token))
-	require.Eventually(t, time.Minute, "the revocation", func() bool {
+	require.Eventually(t, "the revocation", func() bool {
 		return f.at(t, "proxy_listen").As("Bearer "+token).Send("GET", "/mcp", nil, "Host", mcpHost).Status == 401
 	})
 	select {

@@ -84,7 +84,7 @@ func (f *mcpFixture) checkExpiry(t *testing.T) {
 	}
 	streams := map[string]io.Reader{}
 	for name, header := range headers {
-		require.Eventually(t, time.Minute, name, func() bool { return ask(name).Status == 200 })
+		require.Eventually(t, name, func() bool { return ask(name).Status == 200 })
 		streams[name] = second.openStream(t, "/mcp", header...)
 	}
 	ahead.Store(int64(48 * time.Hour))

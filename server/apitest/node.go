@@ -17,6 +17,12 @@ import (
 	"github.com/keyraft/keyraft/server"
 )
 
+// patientFlags keep a slow machine from causing elections, refusals and halts.
+var patientFlags = map[string]string{
+	"raft-heartbeat-timeout": "10s", "raft-election-timeout": "10s",
+	"write-timeout": "1m", "staleness-bound": "1m", "shutdown-timeout": "1m", "storage-stall-limit": "1m",
+}
+
 // Node is a server that runs in the test process.
 type Node struct {
 	*server.Services
@@ -38,6 +44,7 @@ func Start(t *testing.T, flags map[string]string) *Node {
 func StartWith(t *testing.T, flags map[string]string, change func(*server.Config)) *Node {
 	t.Helper()
 	all := map[string]string{"data-dir": t.TempDir(), "api-addr": "127.0.0.1:0", "log-level": "error", "storage-ballast": "0"}
+	maps.Copy(all, patientFlags)
 	maps.Copy(all, flags)
 	cfg, err := server.LoadConfig(all)
 	if err != nil {

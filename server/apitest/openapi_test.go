@@ -21,6 +21,7 @@ import (
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/cluster/ca"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testproof"
 )
 
@@ -522,8 +523,8 @@ func (h *openAPISuite) checkCluster() {
 			h.t.Errorf("the removed node ended with %v", err)
 		}
 		second.done <- nil
-	case <-time.After(30 * time.Second):
-		h.t.Error("the removed node still runs after half a minute")
+	case <-time.After(require.Patience):
+		h.t.Error("the removed node still runs")
 	}
 }
 

@@ -16,8 +16,6 @@ import (
 	"github.com/keyraft/keyraft/tokens"
 )
 
-const signerPatience = time.Minute
-
 var buildSigner = sync.OnceValues(func() (string, error) { return testsigner.Build(binDir) })
 
 // signerFlags returns the flags of a node with the signers hsm, for the default tenant, and fast, for all.
@@ -51,7 +49,7 @@ func (c *Client) findKey(alg, state string) listedKey {
 func (c *Client) awaitKeys() {
 	c.t.Helper()
 	for _, alg := range tokens.SigningAlgs() {
-		require.Eventually(c.t, signerPatience, "a key for "+alg, func() bool { return c.findKey(alg, "active").KID != "" })
+		require.Eventually(c.t, "a key for "+alg, func() bool { return c.findKey(alg, "active").KID != "" })
 	}
 }
 
@@ -78,7 +76,7 @@ func (c *Client) expectSigned(auth, alg string) string {
 // awaitMetric waits until /metrics has a line that starts with the text.
 func (c *Client) awaitMetric(text string) {
 	c.t.Helper()
-	require.Eventually(c.t, signerPatience, text, func() bool { return strings.Contains(c.Send("GET", "/metrics", nil).Body, "\n"+text) })
+	require.Eventually(c.t, text, func() bool { return strings.Contains(c.Send("GET", "/metrics", nil).Body, "\n"+text) })
 }
 
 // TestDeviceSignsEverything starts a cluster whose keys are all in SoftHSM, and then takes the token away.
@@ -111,7 +109,7 @@ func TestDeviceSignsEverything(t *testing.T) {
 	party := p.As(BasicAuth(p.id, p.secret))
 	verifyJWT(t, party.Expect(200, "POST", "/oauth2/introspect", "token="+access, "Accept", "application/token-introspection+jwt").Body, "RS256", "", keys)
 	p.endSession("id_token_hint", id)
-	require.Eventually(t, signerPatience, "a logout token", func() bool { return len(p.requestsTo("/logout")) > 0 })
+	require.Eventually(t, "a logout token", func() bool { return len(p.requestsTo("/logout")) > 0 })
 	verifyJWT(t, p.requestsTo("/logout")[0].PostForm.Get("logout_token"), "RS256", "", keys)
 
 	earlier := p.expectSigned(clients["ES256"], "ES256")

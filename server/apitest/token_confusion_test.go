@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testproof"
 )
 
@@ -49,11 +50,7 @@ func sampleTokens(t *testing.T, s *fixture, key *testproof.Key) map[string]strin
 	all["a client assertion"] = key.Sign(t, map[string]any{"alg": "ES256", "kid": "k1"},
 		map[string]any{"iss": "signs", "sub": "signs", "aud": s.issuer, "jti": "a1", "exp": now + 60, "iat": now})
 	s.PostCrossSite(t, "/oauth2/logout", url.Values{"id_token_hint": {all["an ID token"]}, "post_logout_redirect_uri": {"https://app.example/bye"}})
-	select {
-	case all["a logout token"] = <-told:
-	case <-time.After(20 * time.Second):
-		t.Fatal("nobody was told of the logout")
-	}
+	all["a logout token"] = require.Receive(t, "the logout token", told)
 	for kind, text := range all {
 		if len(text) < 40 {
 			t.Fatalf("%s is %q", kind, text)

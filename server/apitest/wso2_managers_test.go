@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/internal/e2e/proc"
+	"github.com/keyraft/keyraft/internal/require"
 )
 
 const wso2Managers = "/api/am/admin/v4/key-managers"
@@ -130,11 +131,8 @@ func (m *wso2Fixture) startGateway(profile string) *Client {
 		m.t.Fatal(err)
 	}
 	at := NewClient(m.t, "http://"+ready.Listen, "")
-	for deadline := time.Now().Add(20 * time.Second); at.As("Bearer x").Send("GET", "/validate", nil).Header.Get("X-Keyraft-Reason") == "not_synced"; {
-		if time.Now().After(deadline) {
-			m.t.Fatal("the gateway doesn't reach the node")
-		}
-		<-time.After(20 * time.Millisecond)
-	}
+	require.Eventually(m.t, "the gateway to reach the node", func() bool {
+		return at.As("Bearer x").Send("GET", "/validate", nil).Header.Get("X-Keyraft-Reason") != "not_synced"
+	})
 	return at
 }
