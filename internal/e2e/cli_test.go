@@ -9,7 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/keyraft/keyraft/internal/require"
 )
 
 // TestCommandLine runs every client command against a live cluster, with its
@@ -103,7 +104,7 @@ func TestCommandLine(t *testing.T) {
 	run(1, "token", "introspect", token)
 	g.assertResult(t, token, 401, "revoked")
 	byClient := issue()
-	if m := object("token", "revoke", "--client-id", "orders", "--wait", "gateways", "--timeout", "5s"); m["complete"] != true {
+	if m := object("token", "revoke", "--client-id", "orders", "--wait", "gateways", "--timeout", "1m"); m["complete"] != true {
 		t.Errorf("revoke --output json: %v", m)
 	}
 	g.assertResult(t, byClient, 401, "revoked")
@@ -179,7 +180,7 @@ func testOperatorCommands(t *testing.T, w *testEnv, nodes []*node, run func(int,
 	w.awaitVoters(nodes[0], 4)
 	run(1, "operator", "remove", "nobody", "--yes")
 	run(0, "operator", "remove", "x1") // no terminal, so no prompt
-	if code, err := x.proc.Wait(10 * time.Second); err != nil || code != 1 {
+	if code, err := x.proc.Wait(require.Patience); err != nil || code != 1 {
 		t.Errorf("the removed node: exit code %d, %v", code, err)
 	}
 }

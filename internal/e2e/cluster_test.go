@@ -54,7 +54,7 @@ func TestThreeNodesAndAGateway(t *testing.T) {
 		for format, c := range map[string]proc.Client{"JWT": w.client, "opaque": opaque} {
 			token, other := must(nodes[0].IssueToken(w.stepContext(), c, "read"))(t), must(nodes[0].IssueToken(w.stepContext(), c, "read"))(t)
 			g.assertResult(t, token, http.StatusNoContent, "")
-			r := must(follower.RevokeTarget(w.stepContext(), map[string]any{"token": token}, 5*time.Second))(t)
+			r := must(follower.RevokeTarget(w.stepContext(), map[string]any{"token": token}, require.Patience))(t)
 			if v := must(g.Validate(t.Context(), token))(t); v.Status != http.StatusUnauthorized {
 				t.Errorf("%s: the gateway says %d after its receipt", format, v.Status)
 			}
@@ -73,7 +73,7 @@ func TestThreeNodesAndAGateway(t *testing.T) {
 		defer w.useSubtest(t)()
 		c := must(nodes[0].CreateClient(w.stepContext(), nil))(t)
 		old := must(issuer.IssueToken(w.stepContext(), c, ""))(t)
-		r := must(nodes[2].RevokeTarget(w.stepContext(), map[string]any{"client_id": c.ID}, 5*time.Second))(t)
+		r := must(nodes[2].RevokeTarget(w.stepContext(), map[string]any{"client_id": c.ID}, require.Patience))(t)
 		if !r.Complete {
 			t.Errorf("the receipt is not whole: %+v", r)
 		}
@@ -110,7 +110,7 @@ func TestThreeNodesAndAGateway(t *testing.T) {
 		})
 		late.assertResult(t, "", http.StatusUnauthorized, "no_token")
 		late.assertResult(t, "nonsense", http.StatusUnauthorized, "malformed")
-		if code := late.proc.Terminate(15 * time.Second); code != 0 {
+		if code := late.proc.Terminate(require.Patience); code != 0 {
 			t.Errorf("the gateway's exit code is %d", code)
 		}
 	})
@@ -216,9 +216,9 @@ func TestM4RemovedNode(t *testing.T) {
 		gone := rest[0]
 		require.NoError(t, leader.Write(w.stepContext(), http.MethodDelete, "/admin/v1/cluster/members/"+gone.name, nil, nil))
 		removed := false
-		deadline := time.Now().Add(10 * time.Second)
+		deadline := time.Now().Add(require.Patience)
 		for time.Now().Before(deadline) && !removed {
-			err := gone.Call(w.timeoutContext(2*time.Second), http.MethodGet, "/readyz", nil, nil)
+			err := gone.Call(w.timeoutContext(require.Patience), http.MethodGet, "/readyz", nil, nil)
 			removed = proc.StatusOf(err) == http.StatusServiceUnavailable && strings.Contains(err.Error(), "removed")
 			if err != nil && proc.StatusOf(err) == 0 {
 				break // gone already
@@ -228,7 +228,7 @@ func TestM4RemovedNode(t *testing.T) {
 			t.Error("/readyz never said removed")
 		}
 		if code, err := gone.proc.Wait(time.Until(deadline)); err != nil || code != 1 {
-			t.Errorf("exit code %d, %v; want 1 within 10 s", code, err)
+			t.Errorf("exit code %d, %v; want 1", code, err)
 		}
 		w.assertCannotRejoin(gone)
 	})
@@ -258,7 +258,7 @@ func TestM4RemovedNode(t *testing.T) {
 func (w *testEnv) assertCannotRejoin(n *node) {
 	w.t.Helper()
 	n.launch()
-	ctx, cancel := context.WithTimeout(w.t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(w.t.Context(), require.Patience)
 	defer cancel()
 	r, err := n.proc.AwaitReady(ctx)
 	if err == nil {
@@ -266,7 +266,7 @@ func (w *testEnv) assertCannotRejoin(n *node) {
 		n.kill()
 		return
 	}
-	code, err := n.proc.Wait(time.Second)
+	code, err := n.proc.Wait(require.Patience)
 	if err != nil || code != 1 {
 		w.t.Errorf("%s: exit code %d, %v; want 1", n.name, code, err)
 	}
@@ -283,7 +283,7 @@ func TestRestore(t *testing.T) {
 	g := w.startGateway("gw1", nodes)
 	before := must(nodes[0].CreateClient(w.stepContext(), nil))(t)
 	revoked := must(nodes[0].IssueToken(w.stepContext(), w.client, ""))(t)
-	must(nodes[0].RevokeTarget(w.stepContext(), map[string]any{"token": revoked}, 5*time.Second))(t)
+	must(nodes[0].RevokeTarget(w.stepContext(), map[string]any{"token": revoked}, require.Patience))(t)
 
 	file := w.dir + "/cluster.snap"
 	if got := w.cli(nodes[1], "", "operator", "snapshot", "save", file); got.code != 0 {
@@ -291,7 +291,7 @@ func TestRestore(t *testing.T) {
 	}
 	after := must(nodes[0].CreateClient(w.stepContext(), nil))(t)
 	later := must(nodes[0].IssueToken(w.stepContext(), w.client, ""))(t)
-	must(nodes[0].RevokeTarget(w.stepContext(), map[string]any{"token": later}, 5*time.Second))(t)
+	must(nodes[0].RevokeTarget(w.stepContext(), map[string]any{"token": later}, require.Patience))(t)
 	between := must(nodes[0].IssueToken(w.stepContext(), w.client, ""))(t) // issued after the backup
 	old := g.status(t)
 

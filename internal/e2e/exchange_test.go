@@ -75,7 +75,7 @@ func TestExchangeOnThreeNodes(t *testing.T) {
 			}
 		}
 		holds(true)
-		r := must(nodes[2].RevokeTarget(w.stepContext(), map[string]any{"token": root}, 10*time.Second))(t)
+		r := must(nodes[2].RevokeTarget(w.stepContext(), map[string]any{"token": root}, require.Patience))(t)
 		if !r.Complete {
 			t.Fatalf("the gateways did not all confirm: %+v", r)
 		}

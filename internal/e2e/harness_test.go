@@ -18,12 +18,6 @@ import (
 	"github.com/keyraft/keyraft/internal/require"
 )
 
-// These timeouts are generous, to allow for a busy machine. Each test checks its own timing guarantees.
-const (
-	readyTimeout = 30 * time.Second
-	waitTimeout  = 30 * time.Second
-)
-
 // program is the binary under test, built once.
 var program = sync.OnceValues(build)
 
@@ -170,6 +164,9 @@ func (n *node) args() []string {
 			args = append(args, "--cluster-addr", "127.0.0.1:0")
 		}
 	}
+	// With the defaults, a stall of half a second would depose a leader. The test's own flags take precedence.
+	args = append(args, "--raft-heartbeat-timeout", "3s", "--raft-election-timeout", "3s")
+	args = append(args, "--staleness-bound", "20s", "--storage-stall-limit", "1m")
 	args = append(args, n.flags...)
 	if n.addr == "" {
 		args = append(args, n.first...)
@@ -190,7 +187,7 @@ func (n *node) run() *node {
 
 func (n *node) awaitReady() {
 	n.w.t.Helper()
-	ctx, cancel := context.WithTimeout(n.w.t.Context(), readyTimeout)
+	ctx, cancel := context.WithTimeout(n.w.t.Context(), require.Patience)
 	defer cancel()
 	r, err := n.proc.AwaitReady(ctx)
 	if err != nil {
@@ -300,10 +297,10 @@ func (w *testEnv) awaitVoters(at *node, want int) {
 	})
 }
 
-// await calls ok until it returns nil, for at most waitTimeout.
+// await calls ok until it returns nil, for at most require.Patience.
 func (w *testEnv) await(what string, ok func(ctx context.Context) error) time.Duration {
 	w.t.Helper()
-	ctx, cancel := context.WithTimeout(w.t.Context(), waitTimeout)
+	ctx, cancel := context.WithTimeout(w.t.Context(), require.Patience)
 	defer cancel()
 	begun := time.Now()
 	require.NoError(w.t, proc.RetryUntil(ctx, what, ok))
@@ -311,7 +308,7 @@ func (w *testEnv) await(what string, ok func(ctx context.Context) error) time.Du
 }
 
 // stepContext returns a context with the timeout for one test step.
-func (w *testEnv) stepContext() context.Context { return w.timeoutContext(waitTimeout) }
+func (w *testEnv) stepContext() context.Context { return w.timeoutContext(require.Patience) }
 
 func (w *testEnv) timeoutContext(d time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(w.t.Context(), d)
@@ -387,7 +384,7 @@ func (w *testEnv) startGateway(name string, nodes []*node, flags ...string) *gat
 	}
 	args := append([]string{"gateway", "--nodes", strings.Join(urls, ","), "--credential-file", file, "--name", name, "--listen", "127.0.0.1:0"}, flags...)
 	e := &gatewayProcess{proc: w.start(name, args...)}
-	ctx, cancel := context.WithTimeout(w.t.Context(), readyTimeout)
+	ctx, cancel := context.WithTimeout(w.t.Context(), require.Patience)
 	defer cancel()
 	r, err := e.proc.AwaitReady(ctx)
 	if err != nil {
@@ -443,13 +440,12 @@ func must[T any](value T, err error) func(t *testing.T) T {
 type cliResult struct {
 	code     int
 	out, err string
-	took     time.Duration
 }
 
 // cli runs the program to its end, with the admin token of the cluster.
 func (w *testEnv) cli(at *node, stdin string, args ...string) cliResult {
 	w.t.Helper()
-	ctx, cancel := context.WithTimeout(w.t.Context(), waitTimeout)
+	ctx, cancel := context.WithTimeout(w.t.Context(), require.Patience)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, w.bin, args...)
 	cmd.Env = append(os.Environ(), "KEYRAFT_TOKEN="+w.admin)
@@ -459,13 +455,12 @@ func (w *testEnv) cli(at *node, stdin string, args ...string) cliResult {
 	cmd.Stdin = strings.NewReader(stdin)
 	var out, errs strings.Builder
 	cmd.Stdout, cmd.Stderr = &out, &errs
-	begun := time.Now()
 	err := cmd.Run()
 	if ctx.Err() != nil {
-		w.t.Fatalf("keyraft %s did not end in %s: %s", strings.Join(args, " "), waitTimeout, errs.String())
+		w.t.Fatalf("keyraft %s did not end in %s: %s", strings.Join(args, " "), require.Patience, errs.String())
 	}
 	if err != nil && cmd.ProcessState == nil {
 		w.t.Fatal(err)
 	}
-	return cliResult{code: cmd.ProcessState.ExitCode(), out: out.String(), err: errs.String(), took: time.Since(begun)}
+	return cliResult{code: cmd.ProcessState.ExitCode(), out: out.String(), err: errs.String()}
 }

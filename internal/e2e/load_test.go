@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/internal/e2e/proc"
+	"github.com/keyraft/keyraft/internal/require"
 )
 
 // tokenLoad requests JWTs continuously with several workers per node, and records failures.
@@ -91,7 +92,7 @@ func (w *testEnv) startWriteLoad(workers int, nodes ...*node) *writeLoad {
 }
 
 func (g *writeLoad) createClient(ctx context.Context, name string, api proc.API) {
-	try, cancel := context.WithTimeout(ctx, waitTimeout)
+	try, cancel := context.WithTimeout(ctx, require.Patience)
 	defer cancel()
 	c, err := api.CreateClient(try, nil)
 	if err == nil && c.ID == "" {

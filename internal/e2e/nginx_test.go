@@ -185,7 +185,7 @@ func (w *testEnv) testForgedHeaders(addr, token string, api *upstream) {
 		before := api.hits.Load()
 		conn, err := net.Dial("tcp", addr)
 		require.NoError(w.t, err)
-		_ = conn.SetDeadline(time.Now().Add(10 * time.Second))
+		_ = conn.SetDeadline(time.Now().Add(require.Patience))
 		head := "GET /orders HTTP/1.1\r\nHost: api\r\nAuthorization: Bearer " + token + "\r\n" + lines
 		if !strings.Contains(lines, "close") {
 			head += "Connection: close\r\n"
@@ -260,7 +260,7 @@ func (w *testEnv) nginxUnderLoad(front string, nodes []*node, g *gatewayProcess)
 		})
 	}
 	leader.kill()
-	r, err := rest[0].RevokeTarget(w.stepContext(), map[string]any{"token": bad}, 10*time.Second)
+	r, err := rest[0].RevokeTarget(w.stepContext(), map[string]any{"token": bad}, require.Patience)
 	if err == nil && r.Complete {
 		revoked.Store(true)
 	} else {

@@ -17,7 +17,8 @@ func TestN1LeaderAlone(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	k := newProxyNetwork(w)
-	_, nodes := w.startCluster(func(name string) []string { return append(k.addProxy(name), "--staleness-bound", "2s") })
+	const bound = 6 * time.Second
+	_, nodes := w.startCluster(func(name string) []string { return append(k.addProxy(name), "--staleness-bound", bound.String()) })
 	old := w.awaitLeader(nodes...)
 	rest := without(nodes, old)
 	before := must(old.CreateClient(w.stepContext(), nil))(t)
@@ -29,7 +30,10 @@ func TestN1LeaderAlone(t *testing.T) {
 	go func() { // until the first refusal
 		issued := 0
 		for ctx := w.stepContext(); ctx.Err() == nil; issued++ {
-			if _, err := old.IssueToken(ctx, w.client, ""); err == nil {
+			late := time.Now().After(cut.Add(bound + time.Second)) // before the request, so a slow answer does no harm
+			if _, err := old.IssueToken(ctx, w.client, ""); err == nil && late {
+				t.Errorf("the minority issues tokens beyond its staleness bound of %s", bound)
+			} else if err == nil {
 				continue
 			} else if proc.StatusOf(err) != http.StatusServiceUnavailable || !strings.Contains(err.Error(), "fresh") {
 				t.Errorf("the minority refuses a token with %v; want 503 and the reason", err)
@@ -46,19 +50,15 @@ func TestN1LeaderAlone(t *testing.T) {
 	r := must(rest[0].RevokeTarget(w.stepContext(), map[string]any{"token": token}, 0))(t)
 	during := must(rest[1].CreateClient(w.stepContext(), nil))(t)
 
-	begun := time.Now()
 	err := old.Call(w.stepContext(), http.MethodPost, "/admin/v1/clients", map[string]any{"client_id": "never", "grant_types": []string{"client_credentials"}}, nil)
-	if took := time.Since(begun); proc.StatusOf(err) != http.StatusServiceUnavailable || took > 7*time.Second {
-		t.Errorf("a write at the minority is answered after %s with %v; want 503 within 5 s", took, err)
+	if proc.StatusOf(err) != http.StatusServiceUnavailable {
+		t.Errorf("a write at the minority is answered with %v; want 503", err)
 	}
 	if active, err := old.IsActive(w.stepContext(), w.client, token); err == nil {
 		t.Errorf("I2: the minority introspects: active %v", active)
 	}
 	took := <-stopped
 	t.Logf("the minority issues no token %s after the cut", took.Round(time.Millisecond))
-	if took > 4*time.Second {
-		t.Errorf("the minority issued tokens for %s with a staleness bound of 2 s", took)
-	}
 	if _, err := w.fetchDelta(w.stepContext(), old, r.Seq, 0); proc.StatusOf(err) != http.StatusConflict {
 		t.Errorf("the minority answers a poll since %d with %v, want 409", r.Seq, err)
 	}

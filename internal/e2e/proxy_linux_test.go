@@ -5,7 +5,6 @@ import (
 	"net"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/keyraft/keyraft/internal/e2e/proc"
 	"github.com/keyraft/keyraft/internal/require"
@@ -110,7 +109,7 @@ func (p *nodeProxy) forwardConn(conn net.Conn) {
 		return
 	}
 	defer p.forget(conn)
-	to, err := net.DialTimeout("tcp", p.target, 5*time.Second)
+	to, err := net.DialTimeout("tcp", p.target, require.Patience)
 	if err != nil {
 		return
 	}

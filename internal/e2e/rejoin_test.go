@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/keyraft/keyraft/internal/require"
 )
@@ -19,7 +18,7 @@ func TestMissR1MissR11AProcessRejoins(t *testing.T) {
 	t.Parallel()
 	w, nodes := startCluster(t)
 	n1, n2, n3 := nodes[0], nodes[1], nodes[2]
-	stop := func(n *node) { n.proc.Terminate(30 * time.Second) }
+	stop := func(n *node) { n.proc.Terminate(require.Patience) }
 	older := filepath.Join(t.TempDir(), "older")
 	stop(n2)
 	require.NoError(t, os.CopyFS(older, os.DirFS(n2.dir)))

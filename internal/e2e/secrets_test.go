@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/keyraft/keyraft/internal/e2e/proc"
 	"github.com/keyraft/keyraft/internal/require"
@@ -54,12 +53,12 @@ func TestADM12NoSecretIsWritten(t *testing.T) {
 		t.Errorf("snapshot: %s", got.err)
 	}
 	for _, n := range nodes[:2] {
-		if code := n.proc.Terminate(15 * time.Second); code != 0 {
+		if code := n.proc.Terminate(require.Patience); code != 0 {
 			t.Errorf("%s: exit code %d", n.name, code) // flushed; the third is killed without a flush
 		}
 	}
 	nodes[2].kill()
-	g.proc.Terminate(15 * time.Second)
+	g.proc.Terminate(require.Patience)
 	for name, text := range sealKeys(t, nodes) {
 		planted[name] = text
 	}
