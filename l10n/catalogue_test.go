@@ -6,7 +6,8 @@ import (
 	"io"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/keyraft/keyraft/internal/require"
 )
 
 var german = NewCatalogue(map[string]string{
@@ -53,11 +54,18 @@ func TestTranslate(t *testing.T) {
 func TestStoredLimitsWork(t *testing.T) {
 	t.Parallel()
 	for _, part := range []string{"a (", "why: ", "it is down: ", "unknown kind "} {
-		start := time.Now()
-		german.Translate(Stored(strings.Repeat(part, maxStored/len(part))))
-		german.Translate(Stored(strings.Repeat(part, 1<<18)))
-		if took := time.Since(start); took > 5*time.Second {
-			t.Errorf("%q took %s", part, took)
+		done := make(chan struct{})
+		go func() {
+			defer close(done)
+			german.Translate(Stored(strings.Repeat(part, maxStored/len(part))))
+			german.Translate(Stored(strings.Repeat(part, 1<<18)))
+		}()
+		require.Receive(t, "the translation of "+part, done)
+		if german.parseStored(strings.Repeat(part, maxStored), maxDepth).source != nil {
+			t.Errorf("%q is parsed beyond the limit of length", part)
+		}
+		if german.parseStored(part+part, 0).source != nil {
+			t.Errorf("%q is parsed beyond the limit of depth", part)
 		}
 	}
 }

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"golang.org/x/net/html"
 
 	"github.com/keyraft/keyraft/internal/bench"
+	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/server/apitest"
 )
 
@@ -200,7 +200,7 @@ func runWithContext(ctx context.Context, t *testing.T, args []string, env map[st
 // report.
 func TestBenchInterrupted(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), require.Patience)
 	defer cancel()
 	page := filepath.Join(t.TempDir(), "bench.html")
 	url := startOtherServer(t, 100, func(*http.Server) { cancel() })

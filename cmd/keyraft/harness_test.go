@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/keyraft/keyraft/internal/require"
 )
 
 // adminSecret is the token that the tests' node expects.
@@ -98,7 +100,7 @@ type cliResult struct {
 func (c cliCall) run(t *testing.T) cliResult {
 	t.Helper()
 	var out, errs syncBuffer
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), require.Patience)
 	defer cancel()
 	code := run(ctx, c.args, console{
 		In: strings.NewReader(c.stdin), Out: &out, Err: &errs,

@@ -7,7 +7,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/keyraft/keyraft/internal/require"
 )
 
 // TestSecretsGoToFiles checks that a secret that is written to a file is not printed.
@@ -112,34 +115,31 @@ func FuzzMembers(f *testing.F) {
 // TestProgress checks that the progress line appears only after a delay.
 func TestProgress(t *testing.T) {
 	t.Parallel()
-	var quiet syncBuffer
-	startProgress(&quiet, true, "saving", 0, pace{time.Hour, time.Hour, time.Hour}).stop()
-	if quiet.String() != "" {
-		t.Errorf("a quick command shows %q", quiet.String())
-	}
-	for _, redraw := range []bool{true, false} {
-		var shown syncBuffer
-		pr := startProgress(&shown, redraw, "saving a.snap", 4096, pace{time.Millisecond, time.Millisecond, time.Millisecond})
-		moved := 0
-		r := pr.wrapReader(strings.NewReader(strings.Repeat("x", 2048)), func() { moved++ })
-		if n, err := r.Read(make([]byte, 4096)); n != 2048 || err != nil || moved != 1 {
-			t.Fatalf("read %d, %v, moved %d", n, err, moved)
+	synctest.Test(t, func(t *testing.T) {
+		var quiet syncBuffer
+		startProgress(&quiet, true, "saving", 0, pace{time.Hour, time.Hour, time.Hour}).stop()
+		if quiet.String() != "" {
+			t.Errorf("a quick command shows %q", quiet.String())
 		}
-		const want = "keyraft: saving a.snap, 0s, 2.0 KiB of 4.0 KiB (50 %)"
-		for deadline := time.Now().Add(10 * time.Second); !strings.Contains(shown.String(), want); {
-			if time.Now().After(deadline) {
-				t.Fatalf("shown %q", shown.String())
+		for _, redraw := range []bool{true, false} {
+			var shown syncBuffer
+			pr := startProgress(&shown, redraw, "saving a.snap", 4096, pace{time.Millisecond, time.Millisecond, time.Millisecond})
+			moved := 0
+			r := pr.wrapReader(strings.NewReader(strings.Repeat("x", 2048)), func() { moved++ })
+			if n, err := r.Read(make([]byte, 4096)); n != 2048 || err != nil || moved != 1 {
+				t.Fatalf("read %d, %v, moved %d", n, err, moved)
 			}
-			<-time.After(time.Millisecond)
+			const want = "keyraft: saving a.snap, 0s, 2.0 KiB of 4.0 KiB (50 %)"
+			require.Eventually(t, want, func() bool { return strings.Contains(shown.String(), want) })
+			pr.stop()
+			if end := map[bool]string{true: "\r\x1b[K", false: "\n"}[redraw]; !strings.HasSuffix(shown.String(), end) {
+				t.Errorf("ends with %q", shown.String()[max(0, len(shown.String())-10):])
+			}
 		}
-		pr.stop()
-		if end := map[bool]string{true: "\r\x1b[K", false: "\n"}[redraw]; !strings.HasSuffix(shown.String(), end) {
-			t.Errorf("ends with %q", shown.String()[max(0, len(shown.String())-10):])
+		for n, want := range map[int64]string{0: "0 B", 1023: "1023 B", 1536: "1.5 KiB", 5 << 30: "5.0 GiB"} {
+			if got := humanBytes(n); got != want {
+				t.Errorf("humanBytes(%d) = %q, want %q", n, got, want)
+			}
 		}
-	}
-	for n, want := range map[int64]string{0: "0 B", 1023: "1023 B", 1536: "1.5 KiB", 5 << 30: "5.0 GiB"} {
-		if got := humanBytes(n); got != want {
-			t.Errorf("humanBytes(%d) = %q, want %q", n, got, want)
-		}
-	}
+	})
 }

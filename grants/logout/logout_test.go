@@ -15,6 +15,8 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants/logout"
+	"github.com/keyraft/keyraft/internal/faketime"
+	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testnode"
 	"github.com/keyraft/keyraft/tokens"
 	"github.com/keyraft/keyraft/tokens/verify"
@@ -95,12 +97,7 @@ func TestLogoutTokens(t *testing.T) {
 	}
 	notifier, keys, stop := startNotifier(t, n, post)
 	notifier.NotifyLogout(n.FSM.View(), &state.Session{Tenant: "default", Id: "s1", User: "u1"}, []string{"web", "silent", "gone"})
-	var token string
-	select {
-	case token = <-app.received:
-	case <-time.After(20 * time.Second):
-		t.Fatal("nobody was told")
-	}
+	token := require.Receive(t, "the logout token", app.received)
 	stop()
 	if counts := notifier.DeliveryCounts(); counts[1]+counts[2] != 0 {
 		t.Errorf("counts %v", counts)
@@ -130,32 +127,34 @@ func TestLogoutTokens(t *testing.T) {
 // for others, however many of its sessions end.
 func TestSSR07ASlowApplicationHoldsUpNobody(t *testing.T) {
 	t.Parallel()
-	n := testnode.New(t, testnode.Options{})
-	for _, id := range []string{"dead", "good"} {
-		n.MustPropose(t, &command.PutClient{Client: &state.Client{Tenant: "default", Id: id, BackchannelLogoutUri: "https://" + id + ".example/"}})
-	}
-	told := make(chan struct{}, 1)
-	hold := make(chan struct{})
-	notifier, _, stop := startNotifier(t, n, func(ctx context.Context, at string, _ url.Values) error {
-		if at == "https://good.example/" {
-			told <- struct{}{}
-			return nil
+	faketime.Run(t, func(t *testing.T) {
+		n := testnode.New(t, testnode.Options{})
+		for _, id := range []string{"dead", "good"} {
+			n.MustPropose(t, &command.PutClient{Client: &state.Client{Tenant: "default", Id: id, BackchannelLogoutUri: "https://" + id + ".example/"}})
 		}
-		select { // takes the connection and never answers
-		case <-hold:
-		case <-ctx.Done():
+		told := make(chan struct{}, 1)
+		hold := make(chan struct{})
+		notifier, _, stop := startNotifier(t, n, func(ctx context.Context, at string, _ url.Values) error {
+			if at == "https://good.example/" {
+				told <- struct{}{}
+				return nil
+			}
+			select { // takes the connection and never answers
+			case <-hold:
+			case <-ctx.Done():
+			}
+			return errors.New("no answer")
+		})
+		defer stop()
+		defer close(hold)
+		for i := range 200 {
+			notifier.NotifyLogout(n.FSM.View(), &state.Session{Tenant: "default", Id: strconv.Itoa(i), User: "u1"}, []string{"dead"})
 		}
-		return errors.New("no answer")
+		notifier.NotifyLogout(n.FSM.View(), &state.Session{Tenant: "default", Id: "s1", User: "u1"}, []string{"good"})
+		select {
+		case <-told:
+		case <-time.After(8 * time.Second): // less than the delivery timeout
+			t.Error("an application waits for its logout behind those of one that does not answer")
+		}
 	})
-	defer stop()
-	defer close(hold)
-	for i := range 200 {
-		notifier.NotifyLogout(n.FSM.View(), &state.Session{Tenant: "default", Id: strconv.Itoa(i), User: "u1"}, []string{"dead"})
-	}
-	notifier.NotifyLogout(n.FSM.View(), &state.Session{Tenant: "default", Id: "s1", User: "u1"}, []string{"good"})
-	select {
-	case <-told:
-	case <-time.After(8 * time.Second): // less than the delivery timeout
-		t.Error("an application waits for its logout behind those of one that does not answer")
-	}
 }

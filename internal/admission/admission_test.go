@@ -360,7 +360,7 @@ func TestThePipeProbeReturns(t *testing.T) {
 			}
 		})
 	}
-	require.Eventually(t, time.Minute, "all requests to wait", func() bool { return c.Load(Admin).Waiting == SafeLength })
+	require.Eventually(t, "all requests to wait", func() bool { return c.Load(Admin).Waiting == SafeLength })
 	c.checkProbe()
 	wg.Wait()
 }

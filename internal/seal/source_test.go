@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/keyraft/keyraft/internal/require"
 )
 
 func keyFile(t *testing.T, text string, mode os.FileMode) string {
@@ -110,12 +112,15 @@ func TestLoadExecIsBounded(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	start := time.Now()
-	_, err := Source{Exec: []string{"/bin/sh", "-c", "sleep 30"}}.Load(ctx)
+	// The child of the shell ends only when nobody reads its output any more.
+	hook := Source{Exec: []string{"/bin/sh", "-c", "(while echo; do sleep 1; done) & wait"}}
+	ended := make(chan error, 1)
+	go func() {
+		_, err := hook.Load(ctx)
+		ended <- err
+	}()
+	err := require.Receive(t, "Load to give up", ended)
 	if !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("error %v, want the deadline", err)
-	}
-	if took := time.Since(start); took > hookTimeout {
-		t.Errorf("took %s", took)
 	}
 }
