@@ -149,7 +149,7 @@ type Node struct {
 	nonce        atomic.Uint64
 	logThrottle  logThrottle
 	failedStarts atomic.Int32
-	healthySince sync.Map   // raft.ServerID → time.Duration
+	healthySince sync.Map // raft.ServerID → time.Duration
 	restoring    sync.Mutex
 	removed      atomic.Bool
 

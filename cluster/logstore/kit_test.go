@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/keyraft/keyraft/internal/require"
 )
 
 // faultyEngine injects faults before and after writes to the real engine.
@@ -92,11 +94,7 @@ func (f *fatalRecorder) call(error) {
 
 func (f *fatalRecorder) wait(t *testing.T) {
 	t.Helper()
-	select {
-	case <-f.first:
-	case <-time.After(20 * time.Second):
-		t.Fatal("Fatal was not called")
-	}
+	require.Receive(t, "a call of Fatal", f.first)
 }
 
 func logPath(t *testing.T) string { return filepath.Join(t.TempDir(), "raft", "log.db") }

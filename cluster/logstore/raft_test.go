@@ -6,6 +6,7 @@ import (
 	"io"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -135,98 +136,104 @@ func waitForLeader(t *testing.T, nodes []*testNode) (lead *testNode) {
 // after compaction and a user restore (R4, R9, R10).
 func TestRaftRunsOnIt(t *testing.T) {
 	t.Parallel()
-	nodes := startCluster(t, 3)
-	lead := waitForLeader(t, nodes)
-	for i := range 60 {
-		require.NoError(t, lead.raft.Apply(fmt.Appendf(nil, "line %d", i), 5*time.Second).Error())
-	}
-	for _, n := range nodes {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := startCluster(t, 3)
+		lead := waitForLeader(t, nodes)
+		for i := range 60 {
+			require.NoError(t, lead.raft.Apply(fmt.Appendf(nil, "line %d", i), 5*time.Second).Error())
+		}
+		for _, n := range nodes {
 			require.Eventually(t, "all lines everywhere", func() bool { return n.fsm.count() == 60 })
-	}
-	snap := lead.raft.Snapshot()
-	require.NoError(t, snap.Error())
-	first, err := lead.store.LogStore().FirstIndex()
-	if err != nil || first < 40 {
-		t.Errorf("the log begins at %d after compaction, %v", first, err)
-	}
-	state := []byte("one\ntwo\nthree")
-	meta := &raft.SnapshotMeta{Version: 1, Size: int64(len(state)), Index: 500, Term: 1}
-	require.NoError(t, lead.raft.Restore(meta, bytes.NewReader(state), 10*time.Second))
-	require.NoError(t, lead.raft.Apply([]byte("four"), 5*time.Second).Error())
-	for _, n := range nodes {
+		}
+		snap := lead.raft.Snapshot()
+		require.NoError(t, snap.Error())
+		first, err := lead.store.LogStore().FirstIndex()
+		if err != nil || first < 40 {
+			t.Errorf("the log begins at %d after compaction, %v", first, err)
+		}
+		state := []byte("one\ntwo\nthree")
+		meta := &raft.SnapshotMeta{Version: 1, Size: int64(len(state)), Index: 500, Term: 1}
+		require.NoError(t, lead.raft.Restore(meta, bytes.NewReader(state), 10*time.Second))
+		require.NoError(t, lead.raft.Apply([]byte("four"), 5*time.Second).Error())
+		for _, n := range nodes {
 			require.Eventually(t, "the restored lines everywhere", func() bool { return n.fsm.count() == 4 })
-		first, err1 := n.store.log.FirstIndex()
-		last, err2 := n.store.log.LastIndex()
-		if err1 != nil || err2 != nil || first <= 500 {
-			t.Fatalf("after the restore the log is %d to %d, %v, %v", first, last, err1, err2)
+			first, err1 := n.store.log.FirstIndex()
+			last, err2 := n.store.log.LastIndex()
+			if err1 != nil || err2 != nil || first <= 500 {
+				t.Fatalf("after the restore the log is %d to %d, %v, %v", first, last, err1, err2)
+			}
+			assertLog(t, n.store.log, first, last)
+			if n.store.Err() != nil {
+				t.Errorf("a sound store was broken: %v", n.store.Err())
+			}
 		}
-		assertLog(t, n.store.log, first, last)
-		if n.store.Err() != nil {
-			t.Errorf("a sound store was broken: %v", n.store.Err())
-		}
-	}
+	})
 }
 
 // TestK17ALeaderWithAHungLogIsReplaced checks that the latch stops a leader whose log hangs while its
 // heartbeats continue. Disconnecting the node simulates the process exit.
 func TestK17ALeaderWithAHungLogIsReplaced(t *testing.T) {
 	t.Parallel()
-	nodes := startCluster(t, 3)
-	lead := waitForLeader(t, nodes)
-	require.NoError(t, lead.raft.Apply([]byte("before"), 5*time.Second).Error())
-	release := make(chan struct{})
-	lead.fault.set(func(string) error { <-release; return nil }, nil)
-	hung := lead.raft.Apply([]byte("hung"), 5*time.Second)
-	lead.fatal.wait(t)
-	lead.trans.DisconnectAll()
-	var rest []*testNode
-	for _, n := range nodes {
-		if n != lead {
-			n.trans.Disconnect(lead.trans.LocalAddr())
-			rest = append(rest, n)
+	synctest.Test(t, func(t *testing.T) {
+		nodes := startCluster(t, 3)
+		lead := waitForLeader(t, nodes)
+		require.NoError(t, lead.raft.Apply([]byte("before"), 5*time.Second).Error())
+		release := make(chan struct{})
+		lead.fault.set(func(string) error { <-release; return nil }, nil)
+		hung := lead.raft.Apply([]byte("hung"), 5*time.Second)
+		lead.fatal.wait(t)
+		lead.trans.DisconnectAll()
+		var rest []*testNode
+		for _, n := range nodes {
+			if n != lead {
+				n.trans.Disconnect(lead.trans.LocalAddr())
+				rest = append(rest, n)
+			}
 		}
-	}
-	next := waitForLeader(t, rest)
-	if err := next.raft.Apply([]byte("after"), 5*time.Second).Error(); err != nil {
-		t.Errorf("write at the new leader: %v", err)
-	}
-	close(release)
-	if err := hung.Error(); err == nil {
-		t.Error("the leader acknowledged a write that it could not store in time")
-	}
+		next := waitForLeader(t, rest)
+		if err := next.raft.Apply([]byte("after"), 5*time.Second).Error(); err != nil {
+			t.Errorf("write at the new leader: %v", err)
+		}
+		close(release)
+		if err := hung.Error(); err == nil {
+			t.Error("the leader acknowledged a write that it could not store in time")
+		}
+	})
 }
 
 // TestK18ALeaderWithEIOIsNotElectedAgain checks that the first error disables the store, so the node cannot
 // even store a vote for itself.
 func TestK18ALeaderWithEIOIsNotElectedAgain(t *testing.T) {
 	t.Parallel()
-	nodes := startCluster(t, 3)
-	lead := waitForLeader(t, nodes)
-	lead.fault.set(func(op string) error {
-		if op == "store" {
-			return io.ErrUnexpectedEOF
+	synctest.Test(t, func(t *testing.T) {
+		nodes := startCluster(t, 3)
+		lead := waitForLeader(t, nodes)
+		lead.fault.set(func(op string) error {
+			if op == "store" {
+				return io.ErrUnexpectedEOF
+			}
+			return nil
+		}, nil)
+		if err := lead.raft.Apply([]byte("lost"), 5*time.Second).Error(); err == nil {
+			t.Error("a write that could not be stored was acknowledged")
 		}
-		return nil
-	}, nil)
-	if err := lead.raft.Apply([]byte("lost"), 5*time.Second).Error(); err == nil {
-		t.Error("a write that could not be stored was acknowledged")
-	}
-	lead.fatal.wait(t)
-	writes := lead.fault.writes.Load()
-	var rest []*testNode
-	for _, n := range nodes {
-		if n != lead {
-			rest = append(rest, n)
+		lead.fatal.wait(t)
+		writes := lead.fault.writes.Load()
+		var rest []*testNode
+		for _, n := range nodes {
+			if n != lead {
+				rest = append(rest, n)
+			}
 		}
-	}
-	next := waitForLeader(t, rest)
-	if err := next.raft.Apply([]byte("after"), 5*time.Second).Error(); err != nil {
-		t.Errorf("write at the new leader: %v", err)
-	}
-	if n := lead.fault.writes.Load(); n != writes {
-		t.Errorf("%d writes reached the broken disk", n-writes)
-	}
-	if n := lead.fatal.calls.Load(); n != 1 {
-		t.Errorf("Fatal was called %d times", n)
-	}
+		next := waitForLeader(t, rest)
+		if err := next.raft.Apply([]byte("after"), 5*time.Second).Error(); err != nil {
+			t.Errorf("write at the new leader: %v", err)
+		}
+		if n := lead.fault.writes.Load(); n != writes {
+			t.Errorf("%d writes reached the broken disk", n-writes)
+		}
+		if n := lead.fatal.calls.Load(); n != 1 {
+			t.Errorf("Fatal was called %d times", n)
+		}
+	})
 }

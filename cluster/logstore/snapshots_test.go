@@ -6,6 +6,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -99,46 +100,48 @@ func TestSnapshotFaultsCloseTheLatch(t *testing.T) {
 	for _, op := range []string{"create", "write", "close", "cancel", "hang"} {
 		t.Run(op, func(t *testing.T) {
 			t.Parallel()
-			fatal := newFatalRecorder()
-			latch := storage.NewLatch(fatal.call)
-			o := Options{Latch: latch, Stall: 10 * time.Second}
-			if op == "hang" {
-				o.Stall = 100 * time.Millisecond
-			}
-			logs := openStore(t, logPath(t), Options{Latch: latch})
-			made, err := NewSnapshots(t.TempDir(), 1, o)
-			require.NoError(t, err)
-			store := made.(*snapshotStore)
-			release := make(chan struct{})
-			f := &faultySnapshots{SnapshotStore: store.files, fault: func(at string) error {
-				if op == "hang" && at == "write" {
-					<-release
+			synctest.Test(t, func(t *testing.T) {
+				fatal := newFatalRecorder()
+				latch := storage.NewLatch(fatal.call)
+				o := Options{Latch: latch, Stall: 10 * time.Second}
+				if op == "hang" {
+					o.Stall = 100 * time.Millisecond
 				}
-				if at == op {
-					return syscall.EIO
+				logs := openStore(t, logPath(t), Options{Latch: latch})
+				made, err := NewSnapshots(t.TempDir(), 1, o)
+				require.NoError(t, err)
+				store := made.(*snapshotStore)
+				release := make(chan struct{})
+				f := &faultySnapshots{SnapshotStore: store.files, fault: func(at string) error {
+					if op == "hang" && at == "write" {
+						<-release
+					}
+					if at == op {
+						return syscall.EIO
+					}
+					return nil
+				}}
+				if op == "create" {
+					f.create = syscall.EIO
 				}
-				return nil
-			}}
-			if op == "create" {
-				f.create = syscall.EIO
-			}
-			store.files = f
-			result := make(chan error, 1)
-			go func() { result <- snapshotOnce(t, store, op) }()
-			fatal.wait(t)
-			if err := logs.LogStore().StoreLogs(newLogEntries(1, 1, 1)); !errors.Is(err, storage.ErrBroken) {
-				t.Errorf("the log under the same latch: %v", err)
-			}
-			close(release)
-			if err := <-result; !errors.Is(err, storage.ErrBroken) {
-				t.Errorf("the snapshot: %v", err)
-			}
-			if _, err := store.List(); !errors.Is(err, storage.ErrBroken) {
-				t.Errorf("list: %v", err)
-			}
-			if _, err := create(t, store, 9); !errors.Is(err, storage.ErrBroken) {
-				t.Errorf("create: %v", err)
-			}
+				store.files = f
+				result := make(chan error, 1)
+				go func() { result <- snapshotOnce(t, store, op) }()
+				fatal.wait(t)
+				if err := logs.LogStore().StoreLogs(newLogEntries(1, 1, 1)); !errors.Is(err, storage.ErrBroken) {
+					t.Errorf("the log under the same latch: %v", err)
+				}
+				close(release)
+				if err := <-result; !errors.Is(err, storage.ErrBroken) {
+					t.Errorf("the snapshot: %v", err)
+				}
+				if _, err := store.List(); !errors.Is(err, storage.ErrBroken) {
+					t.Errorf("list: %v", err)
+				}
+				if _, err := create(t, store, 9); !errors.Is(err, storage.ErrBroken) {
+					t.Errorf("create: %v", err)
+				}
+			})
 		})
 	}
 }

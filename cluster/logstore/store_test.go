@@ -13,6 +13,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -83,34 +84,36 @@ func TestStoreReopenRead(t *testing.T) {
 // Other calls must fail immediately, and the late write must not report success.
 func TestK17AHungWriteClosesTheLatchWhileItHangs(t *testing.T) {
 	t.Parallel()
-	fatal := newFatalRecorder()
-	s, f := openFaulty(t, logPath(t), Options{Fatal: fatal.call, Stall: 100 * time.Millisecond})
-	l := s.LogStore()
-	require.NoError(t, l.StoreLogs(newLogEntries(1, 3, 1)))
-	release, result := make(chan struct{}), make(chan error, 1)
-	f.set(func(string) error { <-release; return nil }, nil)
-	go func() { result <- l.StoreLogs(newLogEntries(4, 4, 1)) }()
-	fatal.wait(t)
-	select {
-	case err := <-result:
-		t.Errorf("the hung write returned early with %v; it may still land", err)
-	default:
-	}
-	writes := f.writes.Load()
-	assertRefused(t, s, l)
-	if n := f.writes.Load(); n != writes {
-		t.Errorf("%d calls reached the hung disk", n-writes)
-	}
-	if err := s.Close(); !errors.Is(err, storage.ErrBroken) {
-		t.Errorf("close: %v", err)
-	}
-	close(release)
-	if err := <-result; !errors.Is(err, storage.ErrBroken) {
-		t.Errorf("the late write: %v", err)
-	}
-	if n := fatal.calls.Load(); n != 1 {
-		t.Errorf("Fatal was called %d times", n)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		fatal := newFatalRecorder()
+		s, f := openFaulty(t, logPath(t), Options{Fatal: fatal.call, Stall: 100 * time.Millisecond})
+		l := s.LogStore()
+		require.NoError(t, l.StoreLogs(newLogEntries(1, 3, 1)))
+		release, result := make(chan struct{}), make(chan error, 1)
+		f.set(func(string) error { <-release; return nil }, nil)
+		go func() { result <- l.StoreLogs(newLogEntries(4, 4, 1)) }()
+		fatal.wait(t)
+		select {
+		case err := <-result:
+			t.Errorf("the hung write returned early with %v; it may still land", err)
+		default:
+		}
+		writes := f.writes.Load()
+		assertRefused(t, s, l)
+		if n := f.writes.Load(); n != writes {
+			t.Errorf("%d calls reached the hung disk", n-writes)
+		}
+		if err := s.Close(); !errors.Is(err, storage.ErrBroken) {
+			t.Errorf("close: %v", err)
+		}
+		close(release)
+		if err := <-result; !errors.Is(err, storage.ErrBroken) {
+			t.Errorf("the late write: %v", err)
+		}
+		if n := fatal.calls.Load(); n != 1 {
+			t.Errorf("Fatal was called %d times", n)
+		}
+	})
 }
 
 // assertRefused checks that all store operations fail, including cached reads.
@@ -345,15 +348,13 @@ func TestK26ASecondHandleIsToldSoonByWhom(t *testing.T) {
 	t.Parallel()
 	path := logPath(t)
 	openStore(t, path, Options{})
-	start := time.Now()
-	_, err := Open(path, Options{})
-	assertHeld(t, err, os.Getpid(), start)
+	assertHeld(t, path, os.Getpid())
 }
 
 func TestK26ASecondProcessIsToldSoonByWhom(t *testing.T) {
 	t.Parallel()
 	path := logPath(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), require.Patience)
 	defer cancel()
 	holder := exec.CommandContext(ctx, os.Args[0])
 	holder.Env = append(os.Environ(), holdEnv+"="+path)
@@ -366,9 +367,7 @@ func TestK26ASecondProcessIsToldSoonByWhom(t *testing.T) {
 	if _, err := out.Read(said); err != nil || !bytes.HasPrefix(said, []byte("held")) {
 		t.Fatalf("the other process: %q, %v", said, err)
 	}
-	start := time.Now()
-	_, err = Open(path, Options{})
-	assertHeld(t, err, holder.Process.Pid, start)
+	assertHeld(t, path, holder.Process.Pid)
 	_ = in.Close()
 	if err := holder.Wait(); err != nil {
 		t.Errorf("the other process: %v", err)
@@ -376,11 +375,16 @@ func TestK26ASecondProcessIsToldSoonByWhom(t *testing.T) {
 	openStore(t, path, Options{})
 }
 
-func assertHeld(t *testing.T, err error, pid int, start time.Time) {
+func assertHeld(t *testing.T, path string, pid int) {
 	t.Helper()
-	if took := time.Since(start); took > 2*time.Second {
-		t.Errorf("it took %v", took)
-	}
+	var err error
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		_, err = Open(path, Options{})
+		if took := time.Since(start); took > 2*time.Second {
+			t.Errorf("it took %v", took)
+		}
+	})
 	if err == nil || !strings.Contains(err.Error(), "another data directory") {
 		t.Fatalf("open of a held log: %v", err)
 	}
