@@ -86,14 +86,11 @@ type Config struct {
 	Dial         func(ctx context.Context, addr string) (net.Conn, error)
 	SnapshotLog  int64  // bytes of log after which a snapshot is taken; 0: 64 MiB
 	TrailingLogs uint64 // log entries retained after a snapshot, for lagging followers; 0: 4096
-	LogStore     string // "wal" or "bolt"; the start moves the log into this store; "": "wal"
 
 	// Optional test hooks. LogFault runs before each log write, and its error counts as a disk error.
 	// BeforeApply runs before each entry.
 	LogFault    func(op string) error
 	BeforeApply func(index uint64)
-	// SegmentBytes is the size of a file in the store "wal"; 0: an eighth of SnapshotLog, but at most 16 MiB.
-	SegmentBytes int
 	// CommitTimeout is how long an idle leader waits until it repeats its commit index, in case a commit notice
 	// was lost. 0: 50 ms, or HeartbeatTimeout/20 if that is less.
 	CommitTimeout time.Duration
@@ -152,10 +149,13 @@ type Node struct {
 	nonce        atomic.Uint64
 	logThrottle  logThrottle
 	failedStarts atomic.Int32
-	healthySince sync.Map   // raft.ServerID → time.Duration
-	voting       sync.Mutex // held while a node is promoted, or demoted and removed
+	healthySince sync.Map // raft.ServerID → time.Duration
 	restoring    sync.Mutex
 	removed      atomic.Bool
+
+	// voting is full while a node is promoted, or demoted and removed. Its holder waits for other nodes, and a
+	// wait for a mutex would stop the fake clock of tests.
+	voting chan struct{}
 
 	installingBackup atomic.Bool   // a follower may hold the restored state before this leader does
 	committedEpoch   atomic.Uint64 // no view up to this epoch waits in awaitRestoreCommit
@@ -208,8 +208,6 @@ func (c *Config) applyDefaults() error {
 	}
 	c.SnapshotLog = cmp.Or(c.SnapshotLog, 64<<20)
 	c.TrailingLogs = cmp.Or(c.TrailingLogs, 4096)
-	c.SegmentBytes = cmp.Or(c.SegmentBytes, int(min(c.SnapshotLog/8, 16<<20))) // only whole segments are deleted
-	c.LogStore = cmp.Or(c.LogStore, string(logstore.WAL))
 	return nil
 }
 
@@ -222,7 +220,8 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	n := &Node{
 		cfg: cfg, keys: cfg.Keyring, log: cfg.Logger,
 		progress: newProgress(), leadership: newLeadership(), metrics: newMetrics(cfg.Registerer),
-		ended: make(chan struct{}), timers: timers{new(sync.Pool)}, units: units{new(sync.Pool)},
+		ended: make(chan struct{}), voting: make(chan struct{}, 1),
+		timers: timers{new(sync.Pool)}, units: units{new(sync.Pool)},
 	}
 	for _, j := range n.leaderJobs() {
 		n.metrics.jobFailures.WithLabelValues(j.Name) // export the series from the start

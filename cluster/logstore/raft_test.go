@@ -6,6 +6,7 @@ import (
 	"io"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -71,7 +72,7 @@ type testNode struct {
 }
 
 // startCluster runs real raft over this package's stores.
-func startCluster(t *testing.T, kind Kind, n int) []*testNode {
+func startCluster(t *testing.T, n int) []*testNode {
 	t.Helper()
 	var nodes []*testNode
 	var members raft.Configuration
@@ -86,7 +87,7 @@ func startCluster(t *testing.T, kind Kind, n int) []*testNode {
 		}
 		dir := t.TempDir()
 		o := Options{Fatal: nd.fatal.call, Stall: 2 * time.Second, CacheEntries: 8}
-		nd.store, nd.fault = openFaulty(t, kind, dir+"/log.db", o)
+		nd.store, nd.fault = openFaulty(t, dir+"/log.db", o)
 		snapshots, err := NewSnapshots(dir, 1, o)
 		require.NoError(t, err)
 		c := raft.DefaultConfig()
@@ -119,7 +120,7 @@ func startCluster(t *testing.T, kind Kind, n int) []*testNode {
 
 func waitForLeader(t *testing.T, nodes []*testNode) (lead *testNode) {
 	t.Helper()
-	require.Eventually(t, 20*time.Second, "a leader", func() bool {
+	require.Eventually(t, "a leader", func() bool {
 		for _, n := range nodes {
 			if n.raft.State() == raft.Leader {
 				lead = n
@@ -135,14 +136,14 @@ func waitForLeader(t *testing.T, nodes []*testNode) (lead *testNode) {
 // after compaction and a user restore (R4, R9, R10).
 func TestRaftRunsOnIt(t *testing.T) {
 	t.Parallel()
-	forBothKinds(t, func(t *testing.T, kind Kind) {
-		nodes := startCluster(t, kind, 3)
+	synctest.Test(t, func(t *testing.T) {
+		nodes := startCluster(t, 3)
 		lead := waitForLeader(t, nodes)
 		for i := range 60 {
 			require.NoError(t, lead.raft.Apply(fmt.Appendf(nil, "line %d", i), 5*time.Second).Error())
 		}
 		for _, n := range nodes {
-			require.Eventually(t, 20*time.Second, "all lines everywhere", func() bool { return n.fsm.count() == 60 })
+			require.Eventually(t, "all lines everywhere", func() bool { return n.fsm.count() == 60 })
 		}
 		snap := lead.raft.Snapshot()
 		require.NoError(t, snap.Error())
@@ -155,7 +156,7 @@ func TestRaftRunsOnIt(t *testing.T) {
 		require.NoError(t, lead.raft.Restore(meta, bytes.NewReader(state), 10*time.Second))
 		require.NoError(t, lead.raft.Apply([]byte("four"), 5*time.Second).Error())
 		for _, n := range nodes {
-			require.Eventually(t, 20*time.Second, "the restored lines everywhere", func() bool { return n.fsm.count() == 4 })
+			require.Eventually(t, "the restored lines everywhere", func() bool { return n.fsm.count() == 4 })
 			first, err1 := n.store.log.FirstIndex()
 			last, err2 := n.store.log.LastIndex()
 			if err1 != nil || err2 != nil || first <= 500 {
@@ -173,8 +174,8 @@ func TestRaftRunsOnIt(t *testing.T) {
 // heartbeats continue. Disconnecting the node simulates the process exit.
 func TestK17ALeaderWithAHungLogIsReplaced(t *testing.T) {
 	t.Parallel()
-	forBothKinds(t, func(t *testing.T, kind Kind) {
-		nodes := startCluster(t, kind, 3)
+	synctest.Test(t, func(t *testing.T) {
+		nodes := startCluster(t, 3)
 		lead := waitForLeader(t, nodes)
 		require.NoError(t, lead.raft.Apply([]byte("before"), 5*time.Second).Error())
 		release := make(chan struct{})
@@ -204,8 +205,8 @@ func TestK17ALeaderWithAHungLogIsReplaced(t *testing.T) {
 // even store a vote for itself.
 func TestK18ALeaderWithEIOIsNotElectedAgain(t *testing.T) {
 	t.Parallel()
-	forBothKinds(t, func(t *testing.T, kind Kind) {
-		nodes := startCluster(t, kind, 3)
+	synctest.Test(t, func(t *testing.T) {
+		nodes := startCluster(t, 3)
 		lead := waitForLeader(t, nodes)
 		lead.fault.set(func(op string) error {
 			if op == "store" {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -96,17 +97,17 @@ func TestSnapshotRoundTrip(t *testing.T) {
 // disables the raft log (R8).
 func TestSnapshotFaultsCloseTheLatch(t *testing.T) {
 	t.Parallel()
-	forBothKinds(t, func(t *testing.T, kind Kind) {
-		for _, op := range []string{"create", "write", "close", "cancel", "hang"} {
-			t.Run(op, func(t *testing.T) {
-				t.Parallel()
+	for _, op := range []string{"create", "write", "close", "cancel", "hang"} {
+		t.Run(op, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
 				fatal := newFatalRecorder()
 				latch := storage.NewLatch(fatal.call)
 				o := Options{Latch: latch, Stall: 10 * time.Second}
 				if op == "hang" {
 					o.Stall = 100 * time.Millisecond
 				}
-				logs := openStore(t, kind, logPath(t), Options{Latch: latch})
+				logs := openStore(t, logPath(t), Options{Latch: latch})
 				made, err := NewSnapshots(t.TempDir(), 1, o)
 				require.NoError(t, err)
 				store := made.(*snapshotStore)
@@ -141,8 +142,8 @@ func TestSnapshotFaultsCloseTheLatch(t *testing.T) {
 					t.Errorf("create: %v", err)
 				}
 			})
-		}
-	})
+		})
+	}
 }
 
 func snapshotOnce(t *testing.T, s raft.SnapshotStore, op string) error {

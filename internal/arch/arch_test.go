@@ -85,6 +85,7 @@ var allowedImports = map[string][]string{
 	"internal/testcluster": {"*"},
 	"internal/testnode":    {"*"}, // links Pebble and fasthttp: no test of gateway may import it
 	"internal/require":     {},
+	"internal/faketime":    {"internal/require"},
 	"internal/sim":         {"*"},
 	"internal/sim/...":     {"internal/sim/seed"},
 	"internal/testproof":   {"internal/testkey"},
@@ -135,7 +136,6 @@ var allowedImports = map[string][]string{
 var libraryOwners = map[string][]string{
 	"github.com/hashicorp/raft":        {"cluster", "cluster/transport", "cluster/logstore", "internal/testcluster"},
 	"github.com/hashicorp/raft-boltdb": {"cluster/logstore"},
-	"github.com/hashicorp/raft-wal":    {"cluster/logstore"},
 	"go.etcd.io/bbolt":                 {"cluster/logstore"},
 	"github.com/cockroachdb/pebble":    {"storage", "internal/sim"},
 	"github.com/cockroachdb/errors":    {"storage"},
