@@ -8,14 +8,17 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/server"
 )
 
 // TestTOK12OthersDontWaitForAFlood checks that other clients get tokens while wrong passwords fill the
 // hashing queue. The test compares completion order, not durations: the tokens must arrive before the flood
-// ends.
+// ends. It uses real hashes, and runs alone, so that no other test delays the tokens.
 func TestTOK12OthersDontWaitForAFlood(t *testing.T) {
-	t.Parallel()
-	s := newFixture(t)
+	node := StartWith(t, map[string]string{"dev": "true"}, func(c *server.Config) { c.PasswordCost = seal.PasswordCost{} })
+	s := &fixture{Client: *node.Admin(t), node: node}
 	s.Await(200, "PATCH", "/admin/v1/tenants/default", `{"grant_types":["password","client_credentials","authorization_code"]}`)
 	made := s.create("clients", map[string]any{"client_id": "guesses", "grant_types": []string{"password"}, "scope": "read"})
 	secret, _ := made["client_secret"].(string)
