@@ -7,7 +7,6 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -67,7 +66,7 @@ func newSlowWorker(c *fakeClock, takes func(n uint64) time.Duration) *fakeWorker
 
 func mustRun(t *testing.T, l Load) *Result {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), require.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	r, err := Run(ctx, l)
 	require.NoError(t, err)
@@ -197,47 +196,45 @@ func TestAServerChoosesNoEndlessKinds(t *testing.T) {
 	}
 }
 
-// TestAllWorkersShareOneSchedule checks that many concurrent workers run each operation once, at the
+// TestAllWorkersShareOneSchedule checks that many workers on the real clock run each operation once, at the
 // configured total rate.
 func TestAllWorkersShareOneSchedule(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		var mu sync.Mutex
-		seen := map[uint64]int{}
-		workers := make([]Worker, 8)
-		for i := range workers {
-			workers[i] = newFakeWorker(func(n uint64) Outcome {
-				mu.Lock()
-				defer mu.Unlock()
-				seen[n]++
-				return Outcome{}
-			})
+	var mu sync.Mutex
+	seen := map[uint64]int{}
+	workers := make([]Worker, 8)
+	for i := range workers {
+		workers[i] = newFakeWorker(func(n uint64) Outcome {
+			mu.Lock()
+			defer mu.Unlock()
+			seen[n]++
+			return Outcome{}
+		})
+	}
+	progress := 0
+	r := mustRun(t, Load{Ops: []string{"x"}, Workers: workers, Rate: 2000, Warmup: 50 * time.Millisecond, Duration: 250 * time.Millisecond,
+		every: 10 * time.Millisecond, Progress: func(Point) { progress++ }})
+	if len(seen)+int(r.Unsent) != 600 && len(seen) != 600 || r.OK()+r.Unsent != 500 {
+		t.Errorf("%d were handed out, %d measured, %d unsent", len(seen), r.OK(), r.Unsent)
+	}
+	for n, times := range seen {
+		if times != 1 {
+			t.Errorf("%d was handed out %d times", n, times)
 		}
-		progress := 0
-		r := mustRun(t, Load{Ops: []string{"x"}, Workers: workers, Rate: 2000, Warmup: 50 * time.Millisecond, Duration: 250 * time.Millisecond,
-			every: 10 * time.Millisecond, Progress: func(Point) { progress++ }})
-		if len(seen)+int(r.Unsent) != 600 && len(seen) != 600 || r.OK()+r.Unsent != 500 {
-			t.Errorf("%d were handed out, %d measured, %d unsent", len(seen), r.OK(), r.Unsent)
-		}
-		for n, times := range seen {
-			if times != 1 {
-				t.Errorf("%d was handed out %d times", n, times)
-			}
-		}
-		var ok uint64
-		for _, p := range r.Points {
-			ok += p.OK
-		}
-		if progress != len(r.Points) || ok == 0 || ok > uint64(len(seen)) {
-			t.Errorf("%d points, told of %d; they have %d of %d", len(r.Points), progress, ok, r.OK())
-		}
-		if r.Late.Count()+int64(r.Queued) < int64(r.OK()) {
-			t.Errorf("%d measured; of %d the lateness is known, %d were queued", r.OK(), r.Late.Count(), r.Queued)
-		}
-		for _, w := range workers {
-			<-w.(*fakeWorker).closed
-		}
-	})
+	}
+	var ok uint64
+	for _, p := range r.Points {
+		ok += p.OK
+	}
+	if progress != len(r.Points) || ok == 0 || ok > uint64(len(seen)) {
+		t.Errorf("%d points, told of %d; they have %d of %d", len(r.Points), progress, ok, r.OK())
+	}
+	if r.Late.Count()+int64(r.Queued) < int64(r.OK()) {
+		t.Errorf("%d measured; of %d the lateness is known, %d were queued", r.OK(), r.Late.Count(), r.Queued)
+	}
+	for _, w := range workers {
+		<-w.(*fakeWorker).closed
+	}
 }
 
 // TestAnInterruptedRunKeepsWhatItMeasured checks that cancellation keeps the results so far and aborts
