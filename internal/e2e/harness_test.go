@@ -165,7 +165,8 @@ func (n *node) args() []string {
 		}
 	}
 	// With the defaults, a stall of half a second would depose a leader. The test's own flags take precedence.
-	args = append(args, "--raft-heartbeat-timeout", "3s", "--raft-election-timeout", "3s")
+	args = append(args, "--raft-heartbeat-timeout", "2s", "--raft-election-timeout", "2s")
+	args = append(args, "--write-timeout", "10s") // outlasts an election
 	args = append(args, "--staleness-bound", "20s", "--storage-stall-limit", "1m")
 	args = append(args, n.flags...)
 	if n.addr == "" {

@@ -165,6 +165,7 @@ func (r *attemptHistory) attemptConcurrently(t *testing.T, value string, killAft
 		leader.kill()
 		rest := without(nodes, leader)
 		r.v.nodes.Store(&rest)
+		r.v.w.awaitLeader(rest...) // later attempts expect an answer
 	}
 	all.Wait()
 	var wins []attemptResult
