@@ -96,7 +96,7 @@ func cutShort(path string) error {
 func prepareCopies(t *testing.T, n, other *testcluster.Node) (copies folderCopies) {
 	t.Helper()
 	for _, each := range []*testcluster.Node{n, other} {
-		require.Eventually(t, scrubPatience, "peers.txt", func() bool { _, err := os.Stat(filepath.Join(each.Dir, "peers.txt")); return err == nil })
+		require.Eventually(t, "peers.txt", func() bool { _, err := os.Stat(filepath.Join(each.Dir, "peers.txt")); return err == nil })
 	}
 	for i, name := range []string{"older", "newer"} {
 		mustRevoke(t, n, name+" in a snapshot")
