@@ -302,12 +302,21 @@ func (v *loginClient) switchClient(t *testing.T, id string, grace int) {
 	}))(t)
 }
 
+// startQuickCluster uses the default Raft timeouts. With longer ones, most attempts would give up before the
+// next leader could accept a value again.
+func startQuickCluster(t *testing.T) (*testEnv, []*node) {
+	t.Helper()
+	return newTestEnv(t).startCluster(func(string) []string {
+		return []string{"--raft-heartbeat-timeout", "1s", "--raft-election-timeout", "1s"}
+	})
+}
+
 // TestTOK15OnceWhileTheLeaderDies presents one code, request_uri, device code or auth_req_id 200 times
 // concurrently while the leader is killed. Only one attempt may succeed (I3, TOK-15, AUT-19, TOK-40). Reusing
 // a code must revoke its tokens (TOK-14).
 func TestTOK15OnceWhileTheLeaderDies(t *testing.T) {
 	t.Parallel()
-	w, nodes := startCluster(t)
+	w, nodes := startQuickCluster(t)
 	v := newLoginClient(t, w, nodes, "urn:ietf:params:oauth:grant-type:device_code", "urn:openid:params:grant-type:ciba")
 	for _, kind := range []struct {
 		name      string
@@ -381,7 +390,7 @@ func (v *loginClient) preparePushedRequest(t *testing.T) (string, func(*node) at
 // TOK-27, TOK-28).
 func TestTOK28OneSuccessorWhileTheLeaderDies(t *testing.T) {
 	t.Parallel()
-	w, nodes := startCluster(t)
+	w, nodes := startQuickCluster(t)
 	v := newLoginClient(t, w, nodes)
 	show := func(t *testing.T, token string) func(at *node) attemptResult {
 		return func(at *node) attemptResult {

@@ -61,7 +61,7 @@ func (v *loginClient) postSAMLResponse(t *testing.T, at *node, cookies map[strin
 // endpoint, while the leader is killed (I3). A login must complete on another node after its first node dies.
 func TestSAM17OnceWhileTheLeaderDies(t *testing.T) {
 	t.Parallel()
-	w, nodes := startCluster(t)
+	w, nodes := startQuickCluster(t)
 	v := newLoginClient(t, w, nodes, samlGrant)
 	corp := testsaml.New(t, "https://corp.example")
 	for path, record := range map[string]map[string]any{
