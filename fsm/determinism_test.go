@@ -17,7 +17,11 @@ import (
 
 // commandGen generates random commands, some of them invalid. It uses few names, so that commands affect each
 // other.
-type commandGen struct{ *rapid.T }
+type commandGen struct {
+	*rapid.T
+	// anyGrouping limits generations to those that mean the same however the commands are put into entries.
+	anyGrouping bool
+}
 
 func (d commandGen) pick(label string, from ...string) string {
 	return rapid.SampledFrom(from).Draw(d.T, label)
@@ -32,7 +36,14 @@ func (d commandGen) id() string {
 func (d commandGen) flag(label string) bool { return rapid.Bool().Draw(d.T, label) }
 
 // generation draws 0 or an index that may or may not match.
-func (d commandGen) generation() uint64 { return rapid.Uint64Range(0, 14).Draw(d.T, "generation") }
+func (d commandGen) generation() uint64 {
+	if d.anyGrouping {
+		return rapid.SampledFrom([]uint64{0, 0, 0, 1}).Draw(d.T, "generation") // 1 is the bootstrap
+	}
+	return d.smallNumber()
+}
+
+func (d commandGen) smallNumber() uint64 { return rapid.Uint64Range(0, 14).Draw(d.T, "number") }
 
 // expiry draws a time in seconds that is near the test's clock or overflows.
 func (d commandGen) expiry() int64 {
@@ -45,7 +56,7 @@ func (d commandGen) command() command.Command {
 	case 1:
 		return bootstrap()
 	case 2:
-		return &command.TermStart{Node: id, Term: d.generation()}
+		return &command.TermStart{Node: id, Term: d.smallNumber()}
 	case 3:
 		return &command.ClockAdvance{To: rapid.Int64Range(t0-1000, t0+200_000).Draw(d.T, "to")}
 	case 4:
@@ -79,9 +90,9 @@ func (d commandGen) command() command.Command {
 		return &command.DropSigningKey{Tenant: tenant, Id: id}
 	case 18:
 		if d.flag("rotate") {
-			return &command.RotateClusterKey{RetireOld: d.flag("retire"), Key: &state.ClusterKey{Name: id, Version: uint32(d.generation() % 4), Sealed: []byte(id)}}
+			return &command.RotateClusterKey{RetireOld: d.flag("retire"), Key: &state.ClusterKey{Name: id, Version: uint32(d.smallNumber() % 4), Sealed: []byte(id)}}
 		}
-		return &command.PutClusterKey{NewVersion: d.flag("new"), Key: &state.ClusterKey{Name: id, Version: uint32(d.generation() % 3), Sealed: []byte(id)}}
+		return &command.PutClusterKey{NewVersion: d.flag("new"), Key: &state.ClusterKey{Name: id, Version: uint32(d.smallNumber() % 3), Sealed: []byte(id)}}
 	case 19:
 		return d.member(id)
 	case 20:
@@ -239,7 +250,7 @@ func (d commandGen) application(tenant, manager string, managerID uint64) comman
 	default:
 		a := sharedApplication(id, with, said)
 		a.Tenant = tenant
-		return &command.PutApplication{Application: a, Expect: d.generation() % 3, Limit: uint32(d.generation() % 3)}
+		return &command.PutApplication{Application: a, Expect: d.generation() % 3, Limit: uint32(d.smallNumber() % 3)}
 	}
 }
 
@@ -363,7 +374,7 @@ func (d commandGen) login(tenant string) command.Command {
 		return c
 	default:
 		return &command.UseCredential{
-			Tenant: tenant, User: owner, Id: id, Counter: d.generation(), Public: []byte("{}"),
+			Tenant: tenant, User: owner, Id: id, Counter: d.smallNumber(), Public: []byte("{}"),
 			Challenge: d.pick("challenge", "", "c1"), ChallengeEndsAt: d.expiry(), Attempts: d.pick("attempts", "", "factor"),
 		}
 	}
@@ -434,7 +445,7 @@ func TestEqualEntriesGiveEqualStates(t *testing.T) {
 		b.applyRaw(bootstrapEntry(t))
 		for range rapid.IntRange(1, 12).Draw(rt, "entries") {
 			before := a.View()
-			data := commandGen{rt}.entry(t, before.Epoch())
+			data := commandGen{T: rt}.entry(t, before.Epoch())
 			ra, rb := a.applyRaw(data), b.applyRaw(bytes.Clone(data))
 			if !slices.Equal(ra, rb) {
 				rt.Fatalf("results %v and %v", ra, rb)
@@ -501,7 +512,7 @@ func TestReplayAfterACrash(t *testing.T) {
 		steady.applyRaw(log[0])
 		falling.applyRaw(log[0])
 		for range rapid.IntRange(1, 12).Draw(rt, "entries") {
-			data := commandGen{rt}.entry(t, steady.View().Epoch())
+			data := commandGen{T: rt}.entry(t, steady.View().Epoch())
 			log = append(log, data)
 			steady.applyRaw(data)
 			falling.applyRaw(data)

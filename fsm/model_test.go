@@ -283,8 +283,8 @@ func TestGroupingChangesNothing(t *testing.T) {
 			together.now += rapid.Int64Range(0, 90_000).Draw(rt, "time passes")
 			var envelopes [][]byte
 			for range rapid.IntRange(1, 8).Draw(rt, "commands") {
-				c := commandGen{rt}.command()
-				if !clearGeneration(c) {
+				c := commandGen{T: rt, anyGrouping: true}.command()
+				if needsGeneration(c) {
 					continue
 				}
 				envelopes = append(envelopes, mustEncode(t, c, key(fmt.Sprint(e, len(envelopes))), [8]byte{}, false))
@@ -312,49 +312,11 @@ func TestGroupingChangesNothing(t *testing.T) {
 	})
 }
 
-// clearGeneration removes the expected generation from c. It returns false if c requires one.
-func clearGeneration(c command.Command) bool {
-	switch c := c.(type) {
-	case *command.PutTenant:
-		c.Expect = 0
-	case *command.PutClient:
-		c.Expect = 0
-	case *command.DeleteClient:
-		c.Expect = 0
-	case *command.PutSigningKey:
-		c.Expect = 0
-	case *command.PutRole:
-		c.Expect = 0
-	case *command.DeleteRole:
-		c.Expect = 0
-	case *command.PutGroup:
-		c.Expect = 0
-	case *command.DeleteGroup:
-		c.Expect = 0
-	case *command.PutScope:
-		c.Expect = 0
-	case *command.DeleteScope:
-		c.Expect = 0
-	case *command.PutTrustedIssuer:
-		c.Expect = 0
-	case *command.DeleteTrustedIssuer:
-		c.Expect = 0
-	case *command.PutKeyManager:
-		c.Expect = 0
-	case *command.PutAPI:
-		c.Expect = 0
-	case *command.PutUserStore:
-		c.Expect = 0
-	case *command.DeleteUserStore:
-		c.Expect = 0
-	case *command.PutKerberosRealm:
-		c.Expect = 0
-	case *command.PutApplication:
-		c.Expect = 0
-	case *command.PutApplicationKey:
-		c.Expect = 0
+// needsGeneration reports whether c cannot succeed without the index of an earlier entry.
+func needsGeneration(c command.Command) bool {
+	switch c.(type) {
 	case *command.IssueOpaque, *command.Bootstrap, *command.Redeem, *command.RotateRefresh:
-		return false
+		return true
 	}
-	return true
+	return false
 }

@@ -22,7 +22,7 @@ func (d commandGen) tenantCommand(id string) command.Command {
 	case 0:
 		return &command.DeleteTenant{Id: d.pick("tenant's id", "t2", "t2", "default", "no"), Force: d.flag("force"), Expect: d.generation() % 3, TokensEnd: d.expiry(), Abandon: d.flag("abandon")}
 	case 1, 2:
-		return &command.EraseTenant{Id: "t2", Limit: uint32(d.generation()), Last: d.flag("last"), Rows: [][]byte{[]byte(id)}, Settle: d.flag("settle")}
+		return &command.EraseTenant{Id: "t2", Limit: uint32(d.smallNumber()), Last: d.flag("last"), Rows: [][]byte{[]byte(id)}, Settle: d.flag("settle")}
 	case 3:
 		c := tenantToken(d.tenant(), id)
 		c.Token.ExpiresAt = max(0, d.expiry()) % maxClock
