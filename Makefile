@@ -93,8 +93,9 @@ race: build ## run the tests with the race detector (needs a C compiler); PACKAG
 # Seconds for each fuzz function.
 FUZZ ?= 10
 fuzz: ## run every fuzz function for FUZZ seconds
-	@$(GO) test -list '^Fuzz' ./... | awk '/^Fuzz/{f[n++]=$$1} /^ok/{for(i=0;i<n;i++) print $$2, f[i]; n=0}' | \
-	while read -r pkg name; do echo "$$pkg $$name"; $(GO) test -run '^$$' -fuzz "^$$name$$" -fuzztime $(FUZZ)s -fuzzminimizetime 1x "$$pkg" || exit 1; done
+	@list=$$($(GO) test -vet=off -list '^Fuzz' ./...) && echo "$$list" | \
+	awk '/^Fuzz/{f[n++]=$$1} /^ok/{for(i=0;i<n;i++) print $$2, f[i]; n=0}' | \
+	while read -r pkg name; do echo "$$pkg $$name"; $(GO) test -vet=off -run '^$$' -fuzz "^$$name$$" -fuzztime $(FUZZ)s -fuzzminimizetime 1x "$$pkg" || exit 1; done
 
 # Extra flags, such as SIM="-for 1h -record docs/reliability/simulation.jsonl"; SIM=-help lists them.
 SIM ?=
