@@ -42,6 +42,11 @@ func newTestEnv(t testing.TB) *testEnv {
 // newTestEnvAtLevel is newTestEnv for a cluster with the given feature level.
 func newTestEnvAtLevel(t testing.TB, level uint32) *testEnv {
 	t.Helper()
+	return newTestEnvWith(t, level, testkey.PasswordCost)
+}
+
+func newTestEnvWith(t testing.TB, level uint32, cost seal.PasswordCost) *testEnv {
+	t.Helper()
 	w := &testEnv{t: t}
 	w.Node = testnode.New(t, testnode.Options{FeatureLevel: level, Before: func(c command.Command) error {
 		w.mu.Lock()
@@ -52,7 +57,7 @@ func newTestEnvAtLevel(t testing.TB, level uint32) *testEnv {
 		}
 		return nil
 	}})
-	passwords, err := seal.NewPasswords(2, 16, testkey.PasswordCost)
+	passwords, err := seal.NewPasswords(2, 16, cost)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/seal"
 )
@@ -17,8 +18,8 @@ import (
 //
 // The test is not parallel, because other tests' hashes would be counted.
 func TestTOK12AFloodOfPasswordsTakesBoundedMemory(t *testing.T) { //nolint:paralleltest // see above
-	const flood, pool = 2000, 2 + 16 // slots and queue size set by newTestEnv
-	w := newTestEnv(t)
+	const flood, pool = 2000, 2 + 16                           // slots and queue size set by newTestEnv
+	w := newTestEnvWith(t, command.Level, seal.PasswordCost{}) // real hashes
 	w.mustCreateUser("alice")
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)

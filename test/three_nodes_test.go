@@ -13,7 +13,7 @@ import (
 
 // TestTokensAndRevocationsOutliveTheLeader is the story of three real processes that every "make test" tells.
 func TestTokensAndRevocationsOutliveTheLeader(t *testing.T) {
-	c := startThreeNodes(t)
+	c := startThreeNodes(t, "--storage-stall-limit", "1m", "--shutdown-timeout", "1m") // a slow disk must not end a node
 	var opaque proc.Client
 	whenAvailable(t, "create a client", func(ctx context.Context) (err error) {
 		opaque, err = c.Nodes[0].CreateClient(ctx, map[string]any{"access_token_format": "opaque"})
@@ -97,10 +97,11 @@ func findLeader(t *testing.T, c *proc.Cluster) (leader *proc.Node) {
 }
 
 // startThreeNodes starts three voters, which stop when the test ends.
-func startThreeNodes(t *testing.T) *proc.Cluster {
+func startThreeNodes(t *testing.T, flags ...string) *proc.Cluster {
 	t.Helper()
 	c, err := proc.NewCluster(testsuite.Keyraft(t), t.TempDir(), 0, 0, 0)
 	require.NoError(t, err)
+	c.Flags = flags
 	t.Cleanup(func() {
 		if err := c.Stop(); err != nil {
 			t.Error(err)

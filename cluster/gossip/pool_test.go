@@ -55,6 +55,8 @@ func TestCloseDoesNotWaitForTheSilent(t *testing.T) {
 	c, err := silent.Accept()
 	require.NoError(t, err)
 	defer func() { _ = c.Close() }()
+	_, err = c.Read(make([]byte, 1)) // the exchange has begun
+	require.NoError(t, err)
 	require.NoError(t, a.Close())
 	// Had Close waited, the exchange would have ended with its own timeout.
 	if err := require.Receive(t, "the end of the join", ended); err == nil || !strings.Contains(err.Error(), "closed") {

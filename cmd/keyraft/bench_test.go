@@ -41,7 +41,7 @@ func registerClient(t *testing.T, l *apitest.Node, args ...string) (id, secret s
 
 // TestBenchAgainstANode runs every workload against a node of this process.
 func TestBenchAgainstANode(t *testing.T) {
-	t.Parallel()
+	// Not parallel: other tests could take all of a short run.
 	l := apitest.StartDev(t)
 	opaqueID, opaqueSecret := registerClient(t, l, "--name", "opaque", "--token-format", "opaque")
 	jwtID, jwtSecret := registerClient(t, l, "--name", "jwt", "--auth-method", "client_secret_post")

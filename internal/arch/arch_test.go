@@ -24,7 +24,7 @@ const module = "github.com/keyraft/keyraft/"
 var allowedImports = map[string][]string{
 	"cmd/...":              {"*"},
 	"server":               {"*"},
-	"server/apitest":       {"server", "cluster", "httpapi", "internal/testkey"}, // for tests only
+	"server/apitest":       {"server", "cluster", "httpapi", "internal/require", "internal/testkey"}, // for tests only
 	"cluster":              {"fsm", "fsm/state", "fsm/command", "storage", "internal/seal", "cluster/transport", "cluster/logstore", "cluster/gossip", "cluster/member", "cluster/ca", "cluster/peer"},
 	"cluster/transport":    {"cluster/ca"},
 	"cluster/logstore":     {"storage"},

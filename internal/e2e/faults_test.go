@@ -213,7 +213,7 @@ func TestP6GatewayPaused(t *testing.T) {
 	w, n := startSingleNode(t)
 	g := w.startGateway("gw1", []*node{n}, "--max-staleness", "2s")
 	token := must(n.IssueToken(w.stepContext(), w.client, ""))(t)
-	g.assertResult(t, token, http.StatusNoContent, "")
+	require.Eventually(t, "the gateway to accept the token", func() bool { return must(g.Validate(t.Context(), token))(t).Status == http.StatusNoContent })
 	require.NoError(t, g.proc.Signal(syscall.SIGSTOP))
 	must(n.RevokeTarget(w.stepContext(), map[string]any{"token": token}, 0))(t)
 	<-time.After(2500 * time.Millisecond) // the staleness limit must pass during the pause

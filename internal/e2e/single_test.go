@@ -114,25 +114,20 @@ func TestP7Signals(t *testing.T) {
 	})
 	t.Run("the second ends it at once", func(t *testing.T) {
 		defer w.useSubtest(t)()
+		n.flags = append(n.flags, "--shutdown-timeout", "10m", "--limits-read-timeout", "10m")
 		n.run()
-		// An open long poll delays the drain, which leaves time for a second signal.
+		// The drain would wait for the body of this request for longer than the test does.
 		conn := must(net.Dial("tcp", n.addr))(t)
 		defer func() { _ = conn.Close() }()
-		poll := "GET /gateway/v1/revocations?since=0&wait=30s HTTP/1.1\r\nHost: n1\r\nAuthorization: Bearer " + w.gateway + "\r\n\r\n"
-		if _, err := conn.Write([]byte(poll)); err != nil {
-			t.Fatal(err)
+		const request = "POST /oauth2/token HTTP/1.1\r\nHost: n1\r\nContent-Type: application/x-www-form-urlencoded\r\n" +
+			"Content-Length: 10\r\nExpect: 100-continue\r\n\r\n"
+		must(conn.Write([]byte(request)))(t)
+		must(conn.Read(make([]byte, 1)))(t)
+		// A signal merges with an earlier one that is still pending, so two may not be enough.
+		require.Eventually(t, "the end of the process", func() bool { return errors.Is(n.proc.Signal(syscall.SIGTERM), os.ErrProcessDone) })
+		if code := must(n.proc.Wait(require.Patience))(t); code != -1 {
+			t.Errorf("exit code %d, want an end by the signal", code)
 		}
-		n.signal(syscall.SIGTERM)
-		n.signal(syscall.SIGTERM)
-		for range 20 { // a signal merges with an earlier one that is still pending
-			if _, err := n.proc.Wait(50 * time.Millisecond); err == nil {
-				return
-			}
-			if err := n.proc.Signal(syscall.SIGTERM); errors.Is(err, os.ErrProcessDone) {
-				return
-			}
-		}
-		t.Errorf("it still runs a second after the second signal: %s", n.proc.LogTail(5))
 	})
 }
 

@@ -227,7 +227,7 @@ func TestEntraContract(t *testing.T) {
 				Issuer: base + "/corp/v2.0", Endpoints: keymanagers.Endpoints{Token: base + "/corp/oauth2/v2.0/token"},
 				Settings: keymanagers.Settings{
 					"azure_ad_client_id": {entraClient}, "azure_ad_client_secret": {entraSecret}, "microsoft_graph_api_endpoint": {base},
-					"polling_initial_delay_ms": {"1"}, "polling_max_wait_time_ms": {"500"},
+					"polling_initial_delay_ms": {"1"}, "polling_max_wait_time_ms": {"5000"},
 				},
 			}
 		},

@@ -498,14 +498,18 @@ func (x *suite) testServerFaults(t *testing.T) {
 		{"a redirect to a private address", inside.redirectHandler(t), keymanagers.ErrBadResponse},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			c := x.newConnector(t, nil, 300*time.Millisecond)
+			attempt, total := time.Minute, time.Minute
+			if errors.Is(tt.want, keymanagers.ErrUnreachable) { // a timeout gives this error too, so it may come early
+				attempt = 300 * time.Millisecond
+				if x.Plugin { // a plug-in does not know the timeout per attempt
+					total = time.Second
+				}
+			}
+			c := x.newConnector(t, nil, attempt)
 			x.proxy.InterceptAll(tt.fault)
 			defer x.proxy.ForwardAll()
 			for what, call := range map[string]func(context.Context, keymanagers.Client) (keymanagers.Client, error){"read": c.Read, "create": c.Create} {
-				ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-				if x.Plugin { // a plug-in does not know the timeout per attempt
-					ctx, cancel = context.WithTimeout(t.Context(), time.Second)
-				}
+				ctx, cancel := context.WithTimeout(t.Context(), total)
 				of := made
 				if what == "create" {
 					of = x.clientSpec(t)

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/keyraft/keyraft/internal/require"
 )
 
 const formType = "application/x-www-form-urlencoded"
@@ -93,7 +95,7 @@ func (c *Client) Expect(status int, method, path string, body any, header ...str
 }
 
 // Await sends a request and fails the test unless the response has the given status. It retries a 503 for up
-// to 20 seconds, as a new node needs time to create keys. Admin API requests get an idempotency key.
+// to a minute, as a new node needs time to create keys. Admin API requests get an idempotency key.
 func (c *Client) Await(status int, method, path string, body any, header ...string) Response {
 	c.t.Helper()
 	if strings.Contains(path, "/admin/v1/") {
@@ -113,9 +115,9 @@ func (c *Client) RequestToken(tenant, id, secret, more string) Response {
 	return c.As(BasicAuth(id, secret)).Expect(200, "POST", tenant+"/oauth2/token", "grant_type=client_credentials"+more)
 }
 
-// retryUnavailable repeats send for up to 20 seconds while the status is 503, unless want is 503.
+// retryUnavailable repeats send for up to require.Patience while the status is 503, unless want is 503.
 func retryUnavailable(want int, send func() Response) Response {
-	for deadline := time.Now().Add(20 * time.Second); ; <-time.After(200 * time.Millisecond) {
+	for deadline := time.Now().Add(require.Patience); ; <-time.After(200 * time.Millisecond) {
 		if r := send(); r.Status != http.StatusServiceUnavailable || r.Status == want || time.Now().After(deadline) {
 			return r
 		}

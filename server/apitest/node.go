@@ -22,6 +22,7 @@ import (
 var patientFlags = map[string]string{
 	"raft-heartbeat-timeout": "10s", "raft-election-timeout": "10s",
 	"write-timeout": "1m", "staleness-bound": "1m", "shutdown-timeout": "1m", "storage-stall-limit": "1m",
+	"limits-queue-time": "1m",
 }
 
 // Node is a server that runs in the test process.

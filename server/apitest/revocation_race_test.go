@@ -3,6 +3,7 @@ package apitest
 import (
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"testing"
 )
 
@@ -20,18 +21,19 @@ func (e *grantsFixture) tryTokenAs(client string, pairs ...string) (status int, 
 func TestNothingSlipsThroughARevocation(t *testing.T) {
 	t.Parallel()
 	e := newGrantsFixture(t)
-	const most = 1000 // requests per worker before the revocation counts as failed
 	for _, body := range []string{`{"subject":"` + e.alice + `"}`, `{"client_id":"every"}`, `{"application":"shop"}`, `{"subject":"alice"}`, `{"all":true}`} {
 		first := e.obtainTokens(e.newBrowser(), "every")
 		access, _ := first["access_token"].(string)
 		refresh, _ := first["refresh_token"].(string)
+		var revoked atomic.Bool
 		var mu sync.Mutex
 		got := []any{access}
 		var work, busy sync.WaitGroup
 		run := func(next func() (int, map[string]any)) {
 			busy.Add(1)
 			work.Go(func() {
-				for n := range most {
+				for n, late := 0, false; !late; n++ {
+					late = revoked.Load()
 					status, answer := next()
 					if n == 2 {
 						busy.Done()
@@ -46,7 +48,7 @@ func TestNothingSlipsThroughARevocation(t *testing.T) {
 					got = append(got, answer["access_token"])
 					mu.Unlock()
 				}
-				t.Errorf("%s: a worker is given tokens on and on", body)
+				t.Errorf("%s: a worker got a token after the revocation", body)
 			})
 		}
 		run(func() (int, map[string]any) {
@@ -62,6 +64,7 @@ func TestNothingSlipsThroughARevocation(t *testing.T) {
 		})
 		busy.Wait()
 		e.Await(200, "POST", "/admin/v1/revocations", body)
+		revoked.Store(true)
 		work.Wait()
 		if len(got) < 5 {
 			t.Fatalf("%s: only %d tokens were got, so this test tests nothing", body, len(got))

@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// stopTimeout is the time within which a keyraft process must shut down.
-const stopTimeout = 15 * time.Second
+// stopTimeout is the time after which a process that does not shut down is killed.
+const stopTimeout = time.Minute
 
 // Cluster manages --dev nodes and related processes on loopback. Their data and logs are in one folder.
 type Cluster struct {

@@ -73,7 +73,7 @@ func TestNaughtyPlugins(t *testing.T) {
 	require.NoError(t, err)
 	good := program(t, "naughty", own)
 	h := load(t, good)
-	h.all[0].limit = time.Second
+	h.all[0].limit = require.Patience
 	c, err := h.newConnector(keymanagers.Config{Name: "corp", Settings: keymanagers.Settings{pluginField: {"naughty"}}})
 	require.NoError(t, err)
 	if _, ok := c.(keymanagers.SecretRotator); ok {
@@ -101,9 +101,11 @@ func TestNaughtyPlugins(t *testing.T) {
 	}
 	ofNeighbour()
 	first := h.all[0].client
+	h.all[0].limit = time.Second
 	if _, err := read("hangs"); !errors.Is(err, keymanagers.ErrUnreachable) || !first.Exited() {
 		t.Errorf("a plug-in that hangs: %v, ended: %t", err, first.Exited())
 	}
+	h.all[0].limit = require.Patience
 	h.all[0].pause = time.Minute
 	ofNeighbour()
 	if _, err := read("is well"); !errors.Is(err, keymanagers.ErrUnreachable) || !strings.Contains(err.Error(), "started again in") {
