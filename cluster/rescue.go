@@ -51,9 +51,10 @@ func RescueData(dir, scratch string, w io.Writer, log *slog.Logger) (RescueResul
 			return RescueResult{}, fmt.Errorf("copy %s: %w", filepath.Join(dir, name), err)
 		}
 	}
-	var halted error
+	halted, halt := context.WithCancelCause(context.Background()) // the latch halts from a goroutine of its own
+	defer halt(nil)
 	n := &Node{
-		cfg: Config{DataDir: scratch, NodeID: id.NodeID, Logger: log, Now: time.Now, Fatal: func(err error) { halted = errors.Join(halted, err) }},
+		cfg: Config{DataDir: scratch, NodeID: id.NodeID, Logger: log, Now: time.Now, Fatal: halt},
 		id:  &identity{ClusterID: id.ClusterID}, log: log, progress: newProgress(), metrics: newMetrics(nil),
 	}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
@@ -67,7 +68,7 @@ func RescueData(dir, scratch string, w io.Writer, log *slog.Logger) (RescueResul
 	if err == nil {
 		err = n.replayLog(&out)
 	}
-	if err == nil && halted == nil {
+	if err == nil && halted.Err() == nil {
 		err = n.rescueTo(w, &out)
 	}
 	if n.fsm != nil {
@@ -76,7 +77,7 @@ func RescueData(dir, scratch string, w io.Writer, log *slog.Logger) (RescueResul
 	if n.store != nil {
 		err = errors.Join(err, n.store.Close())
 	}
-	return out, errors.Join(halted, err)
+	return out, errors.Join(context.Cause(halted), err)
 }
 
 // replayLog applies the Raft log entries that the state does not contain yet.
