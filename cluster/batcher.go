@@ -19,8 +19,7 @@ var (
 	errEpochChanged = errors.New("gone")     // based on a state that a restore has replaced
 )
 
-// inFlight is the maximum number of uncommitted log entries. While they are written to disk, new commands
-// accumulate for the next entry, so batching needs no timer (docs/performance.md).
+// inFlight is the maximum number of uncommitted log entries. Only full entries overlap; see awaitTurn.
 const inFlight = 4
 
 // enqueueWait limits the wait for raft to accept an entry.
@@ -78,11 +77,15 @@ func (b *batcher) run(ctx context.Context) {
 		b.node.wg.Go(gather.run)
 		defer gather.close()
 	}
+	var finished chan struct{} // closed when the latest entry has its outcome
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-b.queue.wake:
+		}
+		if !b.awaitTurn(ctx, finished) {
+			return
 		}
 		select {
 		case <-ctx.Done():
@@ -105,7 +108,24 @@ func (b *batcher) run(ctx context.Context) {
 			continue
 		}
 		future := b.node.raft.Apply(b.buildEntry(units, epoch), enqueueWait)
-		go b.finish(units, future)
+		finished = make(chan struct{})
+		go b.finish(units, future, finished)
+	}
+}
+
+// awaitTurn waits until the previous entry, if there is one, has finished, unless the queued commands already
+// fill the next. Every entry costs each node two disk syncs, so the commands that arrive meanwhile should share
+// one. Like Nagle's algorithm (RFC 896), this needs no timer and never delays a lone write. It returns false if
+// ctx ends first.
+func (b *batcher) awaitTurn(ctx context.Context, previous <-chan struct{}) bool {
+	if previous == nil || b.queue.queuedCommands() >= command.MaxCommands {
+		return true
+	}
+	select {
+	case <-previous:
+		return true
+	case <-ctx.Done():
+		return false
 	}
 }
 
@@ -159,9 +179,9 @@ func (b *batcher) buildEntry(units []*unit, epoch uint64) []byte {
 }
 
 // finish waits for raft to apply a log entry and sends the results to the waiting proposers (units). It then
-// allows another entry to be submitted. Callers must not wait for finish, because it may never return if raft
-// shuts down.
-func (b *batcher) finish(units []*unit, future raft.ApplyFuture) {
+// frees the entry's slot and closes finished. It may never return if raft shuts down.
+func (b *batcher) finish(units []*unit, future raft.ApplyFuture, finished chan<- struct{}) {
+	defer close(finished)
 	defer func() { <-b.slots }()
 	begun := time.Now()
 	if err := future.Error(); err != nil {

@@ -3,7 +3,9 @@ package testcluster_test
 import (
 	"errors"
 	"math"
+	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -54,6 +56,36 @@ func TestWriteAtANodeThatAppliesLate(t *testing.T) {
 		})
 		if _, ok := late.LocalView().Client(tenant, "late"); !ok {
 			t.Error("the node does not hold the write that it has acknowledged")
+		}
+	})
+}
+
+func TestWritesBehindAnUnfinishedEntryShareTheNext(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		slow := newGate()
+		c := testcluster.StartWith(t, 1, testcluster.Options{BeforeApply: func(string, uint64) { slow.pass() }})
+		leader := c.Nodes()[0]
+		slow.close()
+		const writes = 20
+		indexes := make(chan uint64, writes)
+		for i := range writes {
+			go func() {
+				result, err := leader.Propose(t.Context(), &command.Consume{Tenant: tenant, ValueKind: "jti", Id: strconv.Itoa(i), ExpiresAt: math.MaxInt32})
+				if err != nil {
+					t.Errorf("write %d: %v", i, err)
+				}
+				indexes <- result.Index
+			}()
+			synctest.Wait() // so that the writes arrive one by one
+		}
+		slow.open()
+		entries := map[uint64]bool{}
+		for range writes {
+			entries[<-indexes] = true
+		}
+		if len(entries) > 2 {
+			t.Errorf("%d writes took %d log entries, want at most 2", writes, len(entries))
 		}
 	})
 }
