@@ -113,20 +113,21 @@ func (b *batcher) run(ctx context.Context) {
 	}
 }
 
-// awaitTurn waits until the previous entry, if there is one, has finished, unless the queued commands already
-// fill the next. Every entry costs each node two disk syncs, so the commands that arrive meanwhile should share
-// one. Like Nagle's algorithm (RFC 896), this needs no timer and never delays a lone write. It returns false if
-// ctx ends first.
+// awaitTurn waits until the previous entry, if there is one, has finished, or the queued commands fill the
+// next. Every entry costs each node two disk syncs, so the commands that arrive meanwhile should share one. Like
+// Nagle's algorithm (RFC 896), this needs no timer and never delays a lone write. It returns false if ctx ends
+// first.
 func (b *batcher) awaitTurn(ctx context.Context, previous <-chan struct{}) bool {
-	if previous == nil || b.queue.queuedCommands() >= command.MaxCommands {
-		return true
+	for previous != nil && !b.queue.fillsEntry() {
+		select {
+		case <-previous:
+			return true
+		case <-ctx.Done():
+			return false
+		case <-b.queue.filled:
+		}
 	}
-	select {
-	case <-previous:
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return true
 }
 
 // pauseWrites waits until no entry is in flight and blocks new entries until resume is called.

@@ -89,7 +89,8 @@ type queue struct {
 	turns    []*tenantQueue // non-empty tenant queues, in round-robin order
 	count    int
 	bytes    int
-	wake     chan struct{}
+	wake     chan struct{} // signals that there are proposals
+	filled   chan struct{} // signals that they may fill a log entry
 
 	refusals atomic.Uint64 // commands rejected by push
 }
@@ -140,7 +141,7 @@ func (l *tenantQueue) pop() {
 }
 
 func newQueue() *queue {
-	return &queue{byTenant: map[string]*tenantQueue{}, wake: make(chan struct{}, 1)}
+	return &queue{byTenant: map[string]*tenantQueue{}, wake: make(chan struct{}, 1), filled: make(chan struct{}, 1)}
 }
 
 // hasRoom reports whether u may join the queue of its tenant l.
@@ -185,11 +186,30 @@ func (q *queue) push(u *unit) bool {
 	l.push(u)
 	q.count += u.count
 	q.bytes += len(u.envelopes)
-	select {
-	case q.wake <- struct{}{}:
-	default:
+	notify(q.wake)
+	if q.fillsEntryLocked() {
+		notify(q.filled)
 	}
 	return true
+}
+
+// notify leaves a signal in ch, unless one is waiting there already.
+func notify(ch chan<- struct{}) {
+	select {
+	case ch <- struct{}{}:
+	default:
+	}
+}
+
+// fillsEntry reports whether the queued proposals are enough for a log entry of the largest size.
+func (q *queue) fillsEntry() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.fillsEntryLocked()
+}
+
+func (q *queue) fillsEntryLocked() bool {
+	return q.count >= command.MaxCommands || q.bytes >= command.MaxEntry
 }
 
 // popBatch removes proposals for one log entry, round-robin by tenant, up to maxCommands commands and maxSize
@@ -221,10 +241,7 @@ func (q *queue) popBatch(maxCommands, maxSize int) []*unit {
 		}
 	}
 	if len(q.turns) > 0 {
-		select {
-		case q.wake <- struct{}{}:
-		default:
-		}
+		notify(q.wake)
 	}
 	return out
 }

@@ -197,11 +197,10 @@ func TestShorterSnapshotThanTheLog(t *testing.T) {
 		}
 		node := old.RunningNode()
 		for range 4 { // entries that nobody else ever gets
-			go func() { _, _ = node.Propose(context.Background(), revocation("orphan")) }()
-			last := old.Status().LastIndex
-			for until := time.Now().Add(250 * time.Millisecond); old.Status().LastIndex == last && time.Now().Before(until); {
-				time.Sleep(time.Millisecond)
+			for range command.MaxCommands { // only a full entry follows an uncommitted one
+				go func() { _, _ = node.Propose(context.Background(), revocation("orphan")) }()
 			}
+			time.Sleep(100 * time.Millisecond)
 		}
 		leader := awaitNewLeader(t, others...)
 		c.WaitFor("the new term to start", func() bool {
