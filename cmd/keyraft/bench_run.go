@@ -55,9 +55,9 @@ func benchError(ctx context.Context, r *bench.Result) error {
 
 // runLoad opens the connections and runs the load while showing progress.
 func (r *benchRun) runLoad(ctx context.Context) (*bench.Result, error) {
-	pace := r.nodes[0].pace
-	pace.delay /= 2
-	pr := startProgress(r.io.Err, r.io.Redraw, r.Workload+" at "+r.formatAddresses(), 0, pace)
+	eager := r.io
+	eager.Progress.delay /= 2
+	pr := eager.startProgress(r.Workload+" at "+r.formatAddresses(), 0)
 	defer pr.stop()
 	if r.Tokens > 0 {
 		pr.setStatus(fmt.Sprintf("%d tokens are issued before the run", r.Tokens))

@@ -391,7 +391,7 @@ func TestRemoveAsks(t *testing.T) {
 	}
 }
 
-// TestTenantDeleteWaits checks that the command shows progress and ends when the tenant is gone.
+// TestTenantDeleteWaits checks that the command ends when the tenant is gone.
 func TestTenantDeleteWaits(t *testing.T) {
 	t.Parallel()
 	deleting := fakeResponse{200, `{"id":"acme","deletion":{"removed":7,"remaining":{"users":3,"clients":1}}}`, nil}

@@ -54,7 +54,6 @@ type api struct {
 	http   *http.Client
 	out    printer
 	io     console
-	pace   pace
 	random io.Reader
 }
 
@@ -108,7 +107,7 @@ func newAPI(cmd *cobra.Command, io console, addr string) (*api, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &api{out: out, io: io, pace: defaultPace(), random: rand.Reader}
+	a := &api{out: out, io: io, random: rand.Reader}
 	if a.node, err = nodeURL(addr); err != nil {
 		return nil, err
 	}
@@ -268,7 +267,7 @@ func (a *api) post(ctx context.Context, path string, body any) (json.RawMessage,
 // 503 with Retry-After for a limited time, to outlast a leader election. Retries use the same
 // Idempotency-Key.
 func (a *api) call(ctx context.Context, r request) (json.RawMessage, error) {
-	pr := startProgress(a.io.Err, a.io.Redraw, "waiting for "+a.node, 0, a.pace)
+	pr := a.io.startProgress("waiting for "+a.node, 0)
 	defer pr.stop()
 	key, err := a.idempotencyKey()
 	if err != nil {

@@ -145,7 +145,7 @@ func (m *importer) importFile(ctx context.Context, c console, path, kind string,
 	if err != nil {
 		return fmt.Errorf("read %s: %w", path, err)
 	}
-	pr := startProgress(c.Err, c.Redraw, "importing "+kind+"s", info.Size(), m.api.pace)
+	pr := c.startProgress("importing "+kind+"s", info.Size())
 	defer pr.stop()
 	t, err := readTable(pr.wrapReader(f, func() {}))
 	if err != nil {

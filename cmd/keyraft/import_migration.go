@@ -123,7 +123,7 @@ func (m *migration) importRows(ctx context.Context, kind string, rows []*importR
 		}
 		seen[r.Name] = true
 	}
-	pr := startProgress(m.console.Err, m.console.Redraw, "importing "+kind+"s", 0, m.api.pace)
+	pr := m.console.startProgress("importing "+kind+"s", 0)
 	defer pr.stop()
 	return m.sendRows(ctx, pr, slices.Values(rows), func(r *importRow) string { return fmt.Sprintf("the %s %q", kind, r.Name) })
 }

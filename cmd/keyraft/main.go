@@ -42,6 +42,7 @@ func start() int {
 		Interactive:  term.IsTerminal(int(os.Stdin.Fd())),
 		Terminal:     term.IsTerminal(int(os.Stdout.Fd())),
 		Redraw:       term.IsTerminal(int(os.Stderr.Fd())),
+		Progress:     defaultPace(),
 		RetryTimeout: 10 * time.Second,
 	}, defaultDeps())
 }
@@ -56,6 +57,7 @@ type console struct {
 	Interactive  bool          // In is a terminal, so commands may prompt
 	Terminal     bool          // Out is a terminal, so a server prints lines for people instead of JSON
 	Redraw       bool          // Err is a terminal, so the progress line may be redrawn
+	Progress     pace          // when the progress line is printed; the zero value means never
 	RetryTimeout time.Duration // how long to retry while the cluster returns 503
 }
 

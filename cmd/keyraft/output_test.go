@@ -117,13 +117,14 @@ func TestProgress(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var quiet syncBuffer
-		startProgress(&quiet, true, "saving", 0, pace{time.Hour, time.Hour, time.Hour}).stop()
+		console{Err: &quiet, Redraw: true, Progress: pace{time.Hour, time.Hour, time.Hour}}.startProgress("saving", 0).stop()
 		if quiet.String() != "" {
 			t.Errorf("a quick command shows %q", quiet.String())
 		}
 		for _, redraw := range []bool{true, false} {
 			var shown syncBuffer
-			pr := startProgress(&shown, redraw, "saving a.snap", 4096, pace{time.Millisecond, time.Millisecond, time.Millisecond})
+			c := console{Err: &shown, Redraw: redraw, Progress: pace{time.Millisecond, time.Millisecond, time.Millisecond}}
+			pr := c.startProgress("saving a.snap", 4096)
 			moved := 0
 			r := pr.wrapReader(strings.NewReader(strings.Repeat("x", 2048)), func() { moved++ })
 			if n, err := r.Read(make([]byte, 4096)); n != 2048 || err != nil || moved != 1 {

@@ -26,11 +26,11 @@ func defaultPace() pace {
 	return pace{delay: 2 * time.Second, redraw: 250 * time.Millisecond, repeat: 5 * time.Second}
 }
 
-// startProgress starts printing a progress line labeled `what` to w. If redraw is true, each update
-// overwrites the previous one. The caller must call stop on the result, which waits for the final output.
-func startProgress(w io.Writer, redraw bool, what string, total int64, p pace) *progress {
+// startProgress starts printing a progress line labeled what. The caller must call stop on the result, which
+// waits for the final output.
+func (c console) startProgress(what string, total int64) *progress {
 	pr := &progress{what: what, total: total, quit: make(chan struct{}), ended: make(chan struct{})}
-	go pr.run(w, redraw, p)
+	go pr.run(c.Err, c.Redraw, c.Progress)
 	return pr
 }
 
@@ -41,6 +41,9 @@ func (pr *progress) stop() {
 
 func (pr *progress) run(w io.Writer, redraw bool, p pace) {
 	defer close(pr.ended)
+	if p == (pace{}) {
+		return
+	}
 	begun := time.Now()
 	timer := time.NewTimer(p.delay)
 	defer timer.Stop()

@@ -57,7 +57,7 @@ func rescueInto(c console, d deps, dir, path string) (found any, err error) {
 	}
 	defer func() { _ = os.RemoveAll(scratch) }() // a copy
 	err = writeFileAtomic(path, func(f *os.File) error {
-		pr := startProgress(c.Err, c.Redraw, "reading "+dir, 0, defaultPace())
+		pr := c.startProgress("reading "+dir, 0)
 		found, err = d.RescueSnapshot(dir, scratch, f)
 		pr.stop()
 		if err != nil {
@@ -70,7 +70,7 @@ func rescueInto(c console, d deps, dir, path string) (found any, err error) {
 		if err != nil {
 			return fmt.Errorf("read %s again: %w", path, err)
 		}
-		return verifySnapshot(c, defaultPace(), f, path, size, d.InspectSnapshot)
+		return verifySnapshot(c, f, path, size, d.InspectSnapshot)
 	})
 	return found, err
 }

@@ -55,7 +55,7 @@ func (a *api) saveSnapshot(ctx context.Context, path string, inspect func(io.Rea
 		return 0, err
 	}
 	defer resp.release()
-	pr := startProgress(a.io.Err, a.io.Redraw, "saving "+path, resp.ContentLength, a.pace)
+	pr := a.io.startProgress("saving "+path, resp.ContentLength)
 	err = writeFileAtomic(path, func(f *os.File) error {
 		size, err = io.Copy(f, pr.wrapReader(resp.Body, resp.alive))
 		pr.stop()
@@ -65,7 +65,7 @@ func (a *api) saveSnapshot(ctx context.Context, path string, inspect func(io.Rea
 		if _, err := f.Seek(0, io.SeekStart); err != nil {
 			return fmt.Errorf("read %s again: %w", path, err)
 		}
-		if err := verifySnapshot(a.io, a.pace, f, path, size, inspect); err != nil {
+		if err := verifySnapshot(a.io, f, path, size, inspect); err != nil {
 			return fmt.Errorf("%s sent an incomplete or invalid snapshot (%w); nothing was kept, try again", a.node, err)
 		}
 		return nil
@@ -101,8 +101,8 @@ func writeFileAtomic(path string, fill func(f *os.File) error) error {
 
 // verifySnapshot validates the snapshot in r by passing it to inspect, and shows a progress indicator. path
 // and size are the file name and byte count for that indicator.
-func verifySnapshot(c console, p pace, r io.Reader, path string, size int64, inspect func(io.Reader) (any, error)) error {
-	pr := startProgress(c.Err, c.Redraw, "checking "+path, size, p)
+func verifySnapshot(c console, r io.Reader, path string, size int64, inspect func(io.Reader) (any, error)) error {
+	pr := c.startProgress("checking "+path, size)
 	defer pr.stop()
 	_, err := inspect(pr.wrapReader(r, func() {}))
 	return err
@@ -161,7 +161,7 @@ func (a *api) restoreSnapshot(ctx context.Context, c console, path string, ask c
 		return fmt.Errorf("read %s: %w", path, err)
 	}
 	size := info.Size()
-	if err := verifySnapshot(a.io, a.pace, f, path, size, inspect); err != nil {
+	if err := verifySnapshot(a.io, f, path, size, inspect); err != nil {
 		return fmt.Errorf("%s can't be restored: %w; nothing was sent, use another file", path, err)
 	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
@@ -170,7 +170,7 @@ func (a *api) restoreSnapshot(ctx context.Context, c console, path string, ask c
 	if err := ask.promptUser(c, fixedText("Restoring "+path+" resets the whole cluster at "+a.node+" to that state. All later changes are lost, and every node and gateway reloads its data.")); err != nil {
 		return err
 	}
-	pr := startProgress(a.io.Err, a.io.Redraw, "restoring "+path, size, a.pace)
+	pr := a.io.startProgress("restoring "+path, size)
 	resp, err := a.openStream(ctx, request{method: http.MethodPost, path: snapshotPath + how.queryString()}, func(alive func()) io.Reader { return pr.wrapReader(f, alive) }, size)
 	pr.stop()
 	if err != nil {
@@ -261,7 +261,7 @@ func newSnapshotInspectCommand(c console, inspect func(io.Reader) (any, error)) 
 				return usageErrorf("%v; name a snapshot file", err)
 			}
 			defer func() { _ = f.Close() }() // only read
-			pr := startProgress(c.Err, c.Redraw, "reading "+args[0], 0, defaultPace())
+			pr := c.startProgress("reading "+args[0], 0)
 			header, err := inspect(pr.wrapReader(f, func() {}))
 			pr.stop()
 			if err != nil {

@@ -257,7 +257,7 @@ and records each in the audit log; you can also pass it later.`,
 
 // awaitDeletion waits until the tenant is deleted and shows the progress.
 func (a *api) awaitDeletion(ctx context.Context, id string) error {
-	pr := startProgress(a.io.Err, a.io.Redraw, "deleting "+oneLine(id), 0, a.pace)
+	pr := a.io.startProgress("deleting "+oneLine(id), 0)
 	defer pr.stop()
 	for {
 		answer, err := a.get(ctx, tenantPath(id))
