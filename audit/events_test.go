@@ -12,13 +12,14 @@ import (
 
 	"github.com/keyraft/keyraft/audit"
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/internal/faketime"
 )
 
 // TestCountedEventsAreWrittenSoon checks that a crash loses only seconds of counted events, and that a flood
 // causes no extra rows. It uses synctest's fake clock.
 func TestCountedEventsAreWrittenSoon(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		var rows atomic.Int64
 		var last atomic.Value
 		events := audit.NewEvents(func(_ context.Context, c command.Command) (command.Result, error) {

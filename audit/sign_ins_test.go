@@ -7,19 +7,19 @@ import (
 	"log/slog"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/keyraft/keyraft/audit"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/faketime"
 )
 
 // TestSignInsCannotFloodTheLog checks that a flood of sign-ins costs a limited number of rows, that every
 // sign-in is counted, and that the flood does not hide other users or tenants. It uses synctest's fake clock.
 func TestSignInsCannotFloodTheLog(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		var mu sync.Mutex
 		rows, signIns := map[string]int{}, 0
 		events := audit.NewEvents(func(_ context.Context, c command.Command) (command.Result, error) {

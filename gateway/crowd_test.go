@@ -5,9 +5,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/require"
 )
 
@@ -20,7 +20,7 @@ func answerBusy(w http.ResponseWriter) {
 // room for a long poll.
 func TestO2AGatewayWithoutALongPollStaysCurrent(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
 		n := c.start()
 		var refused atomic.Int64
@@ -48,7 +48,7 @@ func TestO2AGatewayWithoutALongPollStaysCurrent(t *testing.T) {
 // TestO2ARefusedSnapshotWaitsForRetryAfter checks only a lower limit, which a slow machine cannot break.
 func TestO2ARefusedSnapshotWaitsForRetryAfter(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
 		n := c.start()
 		var refusedAt atomic.Pointer[time.Time]

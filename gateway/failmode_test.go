@@ -4,17 +4,17 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/keyraft/keyraft/gateway"
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/require"
 )
 
 // TestCacheFileWithoutAFolder checks that a bare file name does not depend on the system's temporary folder,
 // which can be on another drive.
 func TestCacheFileWithoutAFolder(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		dir := t.TempDir()
 		t.Chdir(dir)
 		t.Setenv("TMPDIR", filepath.Join(dir, "missing"))
@@ -115,7 +115,7 @@ func TestG6CacheFile(t *testing.T) {
 // cluster can reveal.
 func TestG6ForeignAndFutureCacheMeetTheCluster(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
 		cfg := c.config(c.start())
 		cfg.CacheFile = filepath.Join(t.TempDir(), "cache")
@@ -152,7 +152,7 @@ func TestG7FailMode(t *testing.T) {
 	for _, mode := range []gateway.FailMode{gateway.FailClosed, gateway.FailOpen} {
 		t.Run(string(mode), func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			faketime.RunInProcess(t, func(t *testing.T) {
 				c := newFakeCluster(t, "c1")
 				n := c.start()
 				k := newClock()
@@ -189,7 +189,7 @@ func TestG7FailMode(t *testing.T) {
 // The first validation afterwards must fail, even if a response from before the pause arrives.
 func TestP6PauseCounts(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
 		n := c.start()
 		k := newClock()

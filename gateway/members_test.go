@@ -6,12 +6,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 
 	"github.com/keyraft/keyraft/cluster/gossip"
 	"github.com/keyraft/keyraft/cluster/member"
 	"github.com/keyraft/keyraft/gateway"
 	"github.com/keyraft/keyraft/gateway/wire"
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/require"
 )
 
@@ -19,7 +19,7 @@ import (
 // over to them without gossip.
 func TestMembersAreLearned(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
 		first, second := c.start(), c.start()
 		c.members = wire.Members{Cluster: "c1", Items: []wire.Member{
@@ -57,7 +57,7 @@ func TestMembersAreLearned(t *testing.T) {
 // TestMembersOfAnotherClusterAreNotTaken checks that a member list from another cluster is ignored (G10).
 func TestMembersOfAnotherClusterAreNotTaken(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
 		c.members = wire.Members{Cluster: "c2", Items: []wire.Member{{ID: "n9", APIAddr: "127.0.0.1:9"}}}
 		var said lockedBuffer

@@ -6,9 +6,9 @@ import (
 	"net/http"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 
 	"github.com/keyraft/keyraft/gateway"
+	"github.com/keyraft/keyraft/internal/faketime"
 )
 
 // modelToken is a token and what the model knows of it.
@@ -34,7 +34,7 @@ func TestModel(t *testing.T) {
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			faketime.RunInProcess(t, func(t *testing.T) {
 				newModel(t, seed).run()
 			})
 		})

@@ -9,13 +9,13 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
 
 	"github.com/keyraft/keyraft/gateway"
 	"github.com/keyraft/keyraft/gateway/wire"
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/tokens/verify"
 )
@@ -26,7 +26,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // kind arrives.
 func TestRevokedIsRefused(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
 		g, _ := startGateway(t, c.config(c.start()))
 		waitForSync(t, g, c)
@@ -49,7 +49,7 @@ func TestRevokedIsRefused(t *testing.T) {
 
 func TestIssuedBeforeSparesLaterTokens(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
 		now := time.Now().Unix()
 		old, young := c.mint(map[string]any{"iat": now - 100}), c.mint(map[string]any{"iat": now - 10})
@@ -66,7 +66,7 @@ func TestIssuedBeforeSparesLaterTokens(t *testing.T) {
 // its head.
 func TestG1HeadNeverFalls(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
 		a := c.start()
 		token := c.mint(nil)
@@ -101,7 +101,7 @@ func TestG1HeadNeverFalls(t *testing.T) {
 // TestG2ReplayingNodeIsLeft checks that the gateway switches away from a node that reports it is behind.
 func TestG2ReplayingNodeIsLeft(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
 		a, b := c.start(), c.start()
 		c.revoke("token", "x")
@@ -125,7 +125,7 @@ func TestG2ReplayingNodeIsLeft(t *testing.T) {
 // It truncates at every 24th byte; package wire tests every byte.
 func TestG3CutAtEachByte(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		for at := 0; at < 240; at += 24 {
 			c := newFakeCluster(t, "c1")
 			n := c.start()
@@ -166,7 +166,7 @@ func countFailures(g *gateway.Gateway) (n int) {
 // TestG3Pages checks that a paginated delta is applied completely and once.
 func TestG3Pages(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
 		n := c.start()
 		n.page.Store(3)
@@ -189,7 +189,7 @@ func TestG3Pages(t *testing.T) {
 // discarded and another node is used (GW-05).
 func TestG4Compacted(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
 		n := c.start()
 		cfg := c.config(n)
@@ -238,7 +238,7 @@ func TestHostileNodeIsLeft(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			faketime.RunInProcess(t, func(t *testing.T) {
 				elsewhere := startHTTPServer(t, func(http.ResponseWriter, *http.Request) {
 					t.Error("the gateway followed a redirect")
 				})
@@ -280,7 +280,7 @@ func TestHostileNodeIsLeft(t *testing.T) {
 // gateway catches up. Older revocations must apply throughout.
 func TestG5SnapshotAmidRevocations(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
 		n := c.start()
 		early, late := c.mint(map[string]any{"client_id": "early"}), c.mint(map[string]any{"client_id": "late"})
@@ -309,7 +309,7 @@ func TestG5SnapshotAmidRevocations(t *testing.T) {
 
 func TestDamagedSnapshotIsNotTaken(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
 		n := c.start()
 		for i := range 100 {
@@ -339,7 +339,7 @@ func TestDamagedSnapshotIsNotTaken(t *testing.T) {
 // TestG10TwoClusters: a gateway that is pointed at two clusters stays with one.
 func TestG10TwoClusters(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		ours, theirs := newFakeCluster(t, "c1"), newFakeCluster(t, "c2")
 		theirs.revoke("client", "orders")
 		a, b := ours.start(), theirs.start()
@@ -366,7 +366,7 @@ func TestG10TwoClusters(t *testing.T) {
 // the new credential file without a restart.
 func TestG12CredentialRenewed(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
 		n := c.start()
 		cfg := c.config(n)
@@ -397,7 +397,7 @@ func TestG12CredentialRenewed(t *testing.T) {
 // after SIGSTOP.
 func TestSilentNodeIsLeftWithinTwoSeconds(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
 		nodes := []*fakeNode{c.start(), c.start()}
 		g, _ := startGateway(t, c.config(nodes...))
@@ -421,7 +421,7 @@ func TestSilentNodeIsLeftWithinTwoSeconds(t *testing.T) {
 // TestKeysEvent tests a key rotation event with and without embedded keys.
 func TestKeysEvent(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		for _, with := range []bool{true, false} {
 			c := newFakeCluster(t, "c1")
 			var gone atomic.Pointer[string] // a token signed by a removed key
@@ -480,7 +480,7 @@ func TestKeysEvent(t *testing.T) {
 // available.
 func TestHeadWaitsForItsKeys(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
 		n := c.start()
 		g, _ := startGateway(t, c.config(n))
@@ -517,7 +517,7 @@ func TestHeadWaitsForItsKeys(t *testing.T) {
 // TestY3UnknownKey checks that key refreshes caused by unknown key IDs are rate-limited.
 func TestY3UnknownKey(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
 		n := c.start()
 		g, _ := startGateway(t, c.config(n))
@@ -543,7 +543,7 @@ func TestY3UnknownKey(t *testing.T) {
 
 func TestRunTwiceIsRefused(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
 		g, _ := startGateway(t, c.config(c.start()))
 		waitForSync(t, g, c)
@@ -557,7 +557,7 @@ func TestRunTwiceIsRefused(t *testing.T) {
 // proxy. Long polls to it must be no more frequent than short polls.
 func TestANodeThatDoesNotLetPollsWait(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
 		n := c.start()
 		var long, short atomic.Int64
@@ -589,7 +589,7 @@ func TestANodeThatDoesNotLetPollsWait(t *testing.T) {
 // TestEventsArriveAtOnce checks that an event does not wait for the next periodic poll.
 func TestEventsArriveAtOnce(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
 		g, _ := startGateway(t, c.config(c.start()))
 		waitForSync(t, g, c)

@@ -11,13 +11,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
 
 	"github.com/keyraft/keyraft/gateway"
 	"github.com/keyraft/keyraft/gateway/wire"
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/keymanagers/match"
 )
@@ -105,7 +105,7 @@ func TestValidate(t *testing.T) {
 // owner decrypts it, the inner token is validated normally.
 func TestAnEncryptedToken(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
 		cfg := c.config(c.start())
 		cfg.Audience = []string{"api"}
@@ -137,7 +137,7 @@ func TestAnEncryptedToken(t *testing.T) {
 
 func TestExpiryReachesTheCache(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
 		k := newClock()
 		cfg := c.config(c.start())
@@ -158,7 +158,7 @@ func TestExpiryReachesTheCache(t *testing.T) {
 // revocation applies immediately.
 func TestOpaque(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
 		n := c.start()
 		k := newClock()
@@ -220,7 +220,7 @@ func TestOpaque(t *testing.T) {
 // although it can introspect those of all tenants. Otherwise users with the same name could be confused.
 func TestAnOpaqueTokenOfAnotherTenant(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
 		c.others = []wire.Issuer{{Tenant: "acme", Issuer: issuer + "/t/acme", JWKS: c.jwks()}}
 		g, _ := startGateway(t, c.config(c.start()))
@@ -240,7 +240,7 @@ func TestAnOpaqueTokenOfAnotherTenant(t *testing.T) {
 // managers. The same username in another tenant is a different user.
 func TestAJWTOfAnotherTenant(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
 		c.others = []wire.Issuer{{Tenant: "acme", Issuer: issuer + "/t/acme", JWKS: c.jwks()}}
 		cfg := c.config(c.start())
@@ -272,7 +272,7 @@ func TestWhoseTokensPassWithoutAnAPI(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			faketime.RunInProcess(t, func(t *testing.T) {
 				c := newFakeCluster(t, "c1")
 				c.others = []wire.Issuer{{Tenant: "acme", Issuer: issuer + "/t/acme", JWKS: c.jwks()}}
 				c.only = tt.credential

@@ -7,8 +7,9 @@ import (
 	"net"
 	"os"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/keyraft/keyraft/internal/faketime"
 )
 
 // newLazyConnPair returns both ends of a TCP connection. The first uses lazy deadlines.
@@ -67,7 +68,7 @@ func TestALazyDeadlineEndsNeitherEarlyNorNever(t *testing.T) {
 	t.Parallel()
 	t.Run("put off", func(t *testing.T) {
 		t.Parallel()
-		synctest.Test(t, func(t *testing.T) {
+		faketime.RunInProcess(t, func(t *testing.T) {
 			buf := make([]byte, 1)
 			pipe, _ := net.Pipe()
 			c := &lazyConn{Conn: pipe}

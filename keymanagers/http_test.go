@@ -11,10 +11,10 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/keyraft/keyraft/authz"
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/outbound"
 	"github.com/keyraft/keyraft/keymanagers"
 )
@@ -113,7 +113,7 @@ func TestBreakerCloses(t *testing.T) {
 		}
 	}))
 	t.Cleanup(server.Close)
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		h := client(t, 0)
 		ask := func() (reached, fine bool) {
 			before := calls.Load()

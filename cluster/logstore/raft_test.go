@@ -6,12 +6,12 @@ import (
 	"io"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/require"
 )
 
@@ -136,7 +136,7 @@ func waitForLeader(t *testing.T, nodes []*testNode) (lead *testNode) {
 // after compaction and a user restore (R4, R9, R10).
 func TestRaftRunsOnIt(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		nodes := startCluster(t, 3)
 		lead := waitForLeader(t, nodes)
 		for i := range 60 {
@@ -174,7 +174,7 @@ func TestRaftRunsOnIt(t *testing.T) {
 // heartbeats continue. Disconnecting the node simulates the process exit.
 func TestK17ALeaderWithAHungLogIsReplaced(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		nodes := startCluster(t, 3)
 		lead := waitForLeader(t, nodes)
 		require.NoError(t, lead.raft.Apply([]byte("before"), 5*time.Second).Error())
@@ -205,7 +205,7 @@ func TestK17ALeaderWithAHungLogIsReplaced(t *testing.T) {
 // even store a vote for itself.
 func TestK18ALeaderWithEIOIsNotElectedAgain(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		nodes := startCluster(t, 3)
 		lead := waitForLeader(t, nodes)
 		lead.fault.set(func(op string) error {

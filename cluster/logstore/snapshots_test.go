@@ -6,11 +6,11 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/storage"
 )
@@ -100,7 +100,7 @@ func TestSnapshotFaultsCloseTheLatch(t *testing.T) {
 	for _, op := range []string{"create", "write", "close", "cancel", "hang"} {
 		t.Run(op, func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			faketime.RunInProcess(t, func(t *testing.T) {
 				fatal := newFatalRecorder()
 				latch := storage.NewLatch(fatal.call)
 				o := Options{Latch: latch, Stall: 10 * time.Second}

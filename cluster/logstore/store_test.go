@@ -13,11 +13,11 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/storage"
 )
@@ -84,7 +84,7 @@ func TestStoreReopenRead(t *testing.T) {
 // Other calls must fail immediately, and the late write must not report success.
 func TestK17AHungWriteClosesTheLatchWhileItHangs(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		fatal := newFatalRecorder()
 		s, f := openFaulty(t, logPath(t), Options{Fatal: fatal.call, Stall: 100 * time.Millisecond})
 		l := s.LogStore()
@@ -378,7 +378,7 @@ func TestK26ASecondProcessIsToldSoonByWhom(t *testing.T) {
 func assertHeld(t *testing.T, path string, pid int) {
 	t.Helper()
 	var err error
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		start := time.Now()
 		_, err = Open(path, Options{})
 		if took := time.Since(start); took > 2*time.Second {

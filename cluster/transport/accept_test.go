@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/keyraft/keyraft/cluster/ca"
@@ -61,7 +60,7 @@ func newFailingMux(t *testing.T, failures int64) (*Mux, *failingListener, *ca.Au
 
 func TestAcceptGoesOnAfterRunningOutOfFiles(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		m, s, a := newFailingMux(t, 5)
 		ctx, cancel := context.WithTimeout(t.Context(), require.Patience)
 		defer cancel()
@@ -86,7 +85,7 @@ func TestAcceptGoesOnAfterRunningOutOfFiles(t *testing.T) {
 
 func TestAcceptPausesAndClosesAtOnce(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		m, s, _ := newFailingMux(t, 1<<40)
 		require.Eventually(t, "four attempts", func() bool { return s.calls.Load() >= 4 })
 		started, asked := time.Now(), s.calls.Load()

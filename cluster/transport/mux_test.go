@@ -330,7 +330,7 @@ func sum(der []byte) [32]byte { return sha256.Sum256(der) }
 // TestIdleAndGarbage tests idle connections and invalid data before the TLS handshake (CLU-04).
 func TestIdleAndGarbage(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		cluster := newCluster(t, "c1")
 		cluster.network = new(faketime.Network)
 		cfg := cluster.config(t, "n1")
@@ -448,7 +448,7 @@ func TestMembersDontCount(t *testing.T) {
 
 func TestCloseEndsEverything(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		cluster := newCluster(t, "c1")
 		cluster.network = new(faketime.Network)
 		m := newEchoMux(t, cluster.config(t, "n1"))

@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/require"
 )
 
@@ -115,7 +115,7 @@ func FuzzMembers(f *testing.F) {
 // TestProgress checks that the progress line appears only after a delay.
 func TestProgress(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		var quiet syncBuffer
 		console{Err: &quiet, Redraw: true, Progress: pace{time.Hour, time.Hour, time.Hour}}.startProgress("saving", 0).stop()
 		if quiet.String() != "" {

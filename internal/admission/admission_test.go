@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/require"
 )
 
@@ -89,7 +90,7 @@ func (n *testNode) expect(started, refused string) {
 }
 
 func TestNothingQueuesWhileProbesAreQuick(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		n := startTestNode(t, 0)
 		for range 10 {
 			n.arrive()
@@ -105,7 +106,7 @@ func TestNothingQueuesWhileProbesAreQuick(t *testing.T) {
 
 // TestAStarvedNodeWithFewCallersRefusesNothing lets each round take a minute.
 func TestAStarvedNodeWithFewCallersRefusesNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		n := startTestNode(t, time.Millisecond)
 		n.overload()
 		n.send("a", Protocol, Share{1}, SafeLength)
@@ -120,7 +121,7 @@ func TestAStarvedNodeWithFewCallersRefusesNothing(t *testing.T) {
 }
 
 func TestAPauseOfTheProcessIsNoQueueTime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		n := startTestNode(t, 0)
 		n.overload()
 		n.send("a", Protocol, Share{1}, 2*SafeLength)
@@ -131,7 +132,7 @@ func TestAPauseOfTheProcessIsNoQueueTime(t *testing.T) {
 
 // TestO8AFloodDelaysOnlyItsOwnShare sends single requests behind the flood of one client.
 func TestO8AFloodDelaysOnlyItsOwnShare(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		n := startTestNode(t, 0)
 		n.overload()
 		n.send("flood", Protocol, Share{1, 1}, 1000)
@@ -144,7 +145,7 @@ func TestO8AFloodDelaysOnlyItsOwnShare(t *testing.T) {
 }
 
 func TestOnlyALongLaneRefuses(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		n := startTestNode(t, 10*time.Millisecond)
 		n.overload()
 		n.send("flood", Protocol, Share{1}, SafeLength+50)
@@ -158,7 +159,7 @@ func TestOnlyALongLaneRefuses(t *testing.T) {
 }
 
 func TestStopStartsEveryRequest(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		n := startTestNode(t, 0)
 		n.overload()
 		n.send("a", Page, Share{1}, 200)
@@ -259,7 +260,7 @@ func TestO6RefusalsLeaveASlowNodeItsCPU(t *testing.T) {
 }
 
 func TestBatchesStaySmallWhileHandlersRefuseThem(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		n := startTestNode(t, 0)
 		n.overload()
 		n.send("a", Protocol, Share{1}, 400)
@@ -292,7 +293,7 @@ func TestAFinishedFloodIsRefusedNotServed(t *testing.T) {
 }
 
 func TestRefusalsOfHandlersHaveARate(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		c := New(Config{})
 		c.cores = 1
 		begun := time.Now()

@@ -18,19 +18,19 @@ func TestNoTestLimitsRealTime(t *testing.T) {
 			continue
 		}
 		for _, limit := range findTimeLimits(f.ast) {
-			t.Errorf("%s: %s limits real time; assert the cause, or use synctest.Test or faketime.Run", f.path, limit)
+			t.Errorf("%s: %s limits real time; assert the cause, or use package faketime", f.path, limit)
 		}
 	}
 }
 
 func TestFindTimeLimits(t *testing.T) {
 	for body, want := range map[string]int{
-		`if err != nil || time.Since(a) > limit { t.Fatal() }`:                  1,
-		`took := time.Since(a); if took >= limit { t.Errorf("") }`:              1,
-		`best = min(best, time.Since(a)); if best > limit { t.Error() }`:        1,
-		`if time.Since(a) < least { t.Fatal() }`:                                0,
-		`if time.Since(a) > enough { return }`:                                  0,
-		`synctest.Test(t, func(t T) { if time.Since(a) > limit { t.Fatal() }})`: 0,
+		`if err != nil || time.Since(a) > limit { t.Fatal() }`:                          1,
+		`took := time.Since(a); if took >= limit { t.Errorf("") }`:                      1,
+		`best = min(best, time.Since(a)); if best > limit { t.Error() }`:                1,
+		`if time.Since(a) < least { t.Fatal() }`:                                        0,
+		`if time.Since(a) > enough { return }`:                                          0,
+		`faketime.RunInProcess(t, func(t T) { if time.Since(a) > limit { t.Fatal() }})`: 0,
 	} {
 		f, err := parser.ParseFile(token.NewFileSet(), "", "package p; func f() {"+body+"}", 0)
 		require.NoError(t, err)
@@ -41,7 +41,7 @@ func TestFindTimeLimits(t *testing.T) {
 }
 
 var (
-	fakeClockCall = regexp.MustCompile(`^(synctest\.Test|faketime\.Run)$`)
+	fakeClockCall = regexp.MustCompile(`^faketime\.Run(InProcess)?$`)
 	sinceCall     = regexp.MustCompile(`^time\.Since$`)
 	failingCall   = regexp.MustCompile(`\bt\.(Error|Fatal)f?$`)
 )

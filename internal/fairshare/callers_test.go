@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/keyraft/keyraft/internal/faketime"
 )
 
 // TestO4AFloodDelaysOnlyItsOwnCaller fills the queue from one address. Another caller of the same tenant still
@@ -42,7 +44,7 @@ func TestO4AFloodDelaysOnlyItsOwnCaller(t *testing.T) {
 
 // TestO4ASlowQueueIsCut checks that only a queue that is both slow and long refuses its last waiters.
 func TestO4ASlowQueueIsCut(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		b := newTestQueue(t, 1, 10)
 		b.queue.LimitWait(time.Second, 2)
 		b.mustAcquire("a")

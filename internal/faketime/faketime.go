@@ -12,7 +12,9 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"runtime"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -28,7 +30,7 @@ const hangLimit = 10 * require.Patience
 
 // Run is like synctest.Test, but runs test in a process of its own. Pebble and fasthttp keep wait groups and
 // timers in global pools, and the runtime ends a process that uses one of them under two clocks. Tests that
-// need neither library can call synctest.Test.
+// need neither library can call RunInProcess.
 //
 // A test or subtest may call Run once. The code around the call runs in both processes. To debug a single
 // test without a second process, set KEYRAFT_FAKETIME_TEST to its full name.
@@ -43,6 +45,20 @@ func Run(t *testing.T, test func(*testing.T)) {
 		t.Skip("this process runs only the test in " + testVariable)
 	}
 }
+
+// RunInProcess is synctest.Test with the whole process on one thread until test returns. In Go 1.26, the race
+// detector can crash if a fake clock is used from several threads (https://go.dev/issue/78156). It still finds
+// races on one. Parallel tests may call RunInProcess, and then take turns.
+func RunInProcess(t *testing.T, test func(*testing.T)) {
+	t.Helper()
+	threads.Lock()
+	defer threads.Unlock()
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	synctest.Test(t, test)
+}
+
+// threads guards GOMAXPROCS.
+var threads sync.Mutex
 
 func runChild(t *testing.T) {
 	t.Helper()
@@ -85,7 +101,7 @@ func runHere(t *testing.T, test func(*testing.T)) {
 		}
 	}()
 	today := time.Now()
-	synctest.Test(t, func(t *testing.T) {
+	RunInProcess(t, func(t *testing.T) {
 		time.Sleep(time.Until(today.Truncate(time.Second))) // the fake clock starts in the year 2000
 		// The clock stops with the test, so goroutines that end on a timer need their time now.
 		t.Cleanup(func() { time.Sleep(require.Patience) })

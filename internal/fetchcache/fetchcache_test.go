@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/outbound"
 )
 
@@ -209,7 +210,7 @@ func TestMemoryIsBounded(t *testing.T) {
 }
 
 func TestSlowDocumentsShareAFetchAndDelayNoOtherTenant(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		var running atomic.Int32
 		answer := make(chan struct{})
 		c := New(func(_ context.Context, url, _ string, _ int64) (*outbound.Response, error) {

@@ -17,6 +17,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/require"
 )
 
@@ -127,7 +128,7 @@ func forBothVersions(t *testing.T, test func(t *testing.T, c *testCluster, clien
 	t.Parallel()
 	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
 		t.Run(tls.VersionName(version), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { test(t, newTestCluster(t), newClient(version)) })
+			faketime.RunInProcess(t, func(t *testing.T) { test(t, newTestCluster(t), newClient(version)) })
 		})
 	}
 }
@@ -225,7 +226,7 @@ func TestRemovalReplacesAllKeys(t *testing.T) {
 // TestOnlyMembersExchangeKeys checks that a peer outside the cluster can neither read keys nor add its own.
 func TestOnlyMembersExchangeKeys(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		running := newTestCluster(t).start("a", tls.NoClientCert).ring
 		for name, ring := range map[string]*Keyring{"running": running, "starting": NewKeyring()} {
 			answer, err := ring.HandleExchange(t.Context(), "stranger", NewKeyring().encodeOwnKeys("a"))
@@ -239,7 +240,7 @@ func TestOnlyMembersExchangeKeys(t *testing.T) {
 // TestBriefMemberKeepsNoKey lets a node join and leave between two checks of the member list.
 func TestBriefMemberKeepsNoKey(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newTestCluster(t)
 		a, brief := c.start("a", tls.NoClientCert), c.start("brief", tls.NoClientCert)
 		known := a.ring.current.Load().id

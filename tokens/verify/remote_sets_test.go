@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/testproof"
 	"github.com/keyraft/keyraft/tokens/verify"
 )
@@ -87,7 +88,7 @@ func TestRemoteSets(t *testing.T) {
 // TestRemoteSetsAreSharedFairly checks that one tenant can take neither all fetches nor the whole cache.
 func TestRemoteSetsAreSharedFairly(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		body := testproof.New(t).JWKS(t, "k")
 		hang := make(chan struct{})
 		var fetches atomic.Int32
