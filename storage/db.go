@@ -6,8 +6,8 @@
 // Commit has finished. Close also flushes.
 //
 // Failures (R8). A failed write or sync, a write slower than Options.Stall, corruption, or a fatal Pebble
-// error trips the store's Latch. Options.Fatal is then called once and should exit the process. Later calls
-// return an error that wraps ErrBroken. Nothing is retried.
+// error trips the store's Latch. Options.Fatal is then called once and should exit the process. The store
+// closes itself, and later calls return an error that wraps ErrBroken. Nothing is retried.
 //
 // Only BuildStore ingests SSTables, and only into a new directory (K32). In a live store without a WAL, they
 // would become durable before earlier batches.
@@ -18,6 +18,7 @@ package storage
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -122,6 +123,7 @@ func Open(dir string, o Options) (*DB, error) {
 	if err := checkNotNew(o.FS, dir); err != nil {
 		return nil, err
 	}
+	db.faults.idle = db.guard.idle
 	opts, release := pebbleOptions(o, db.faults, db.counters)
 	db.release = release
 	db.readerOptions = opts.MakeReaderOptions()
@@ -135,7 +137,18 @@ func Open(dir string, o Options) (*DB, error) {
 		return nil, openError(o.FS, dir, err)
 	}
 	db.faults.armed.Store(true)
+	go db.closeWhenBroken()
 	return db, nil
+}
+
+// closeWhenBroken closes the store after a disk failure, because Pebble would retry its flushes and compactions
+// for as long as it is open.
+func (d *DB) closeWhenBroken() {
+	select {
+	case <-d.end:
+	case <-d.faults.latch.Done():
+		_ = d.CloseDirty() // the owner gets the same result from its own Close
+	}
 }
 
 func recoverPanic(err *error) {
@@ -158,7 +171,7 @@ func openError(fs vfs.FS, dir string, err error) error {
 // must call d.guard.endCall.
 func (d *DB) beginCall() error {
 	if !d.guard.beginCall() {
-		return ErrClosed
+		return cmp.Or(d.faults.latch.Err(), ErrClosed)
 	}
 	if err := d.faults.latch.Err(); err != nil {
 		d.guard.endCall()
@@ -336,7 +349,7 @@ func (d *DB) Flush() error {
 		case <-flushed: // Close completed the flush
 			return nil
 		default:
-			return ErrClosed
+			return cmp.Or(d.faults.latch.Err(), ErrClosed)
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/keyraft/keyraft/internal/faketime"
 	"github.com/keyraft/keyraft/internal/require"
 )
 
@@ -173,7 +174,7 @@ func TestFirstWriteErrorBreaksTheStore(t *testing.T) {
 }
 
 // A flush that writes no table fails without touching the disk, once the manifest has failed. Pebble v2 repeats
-// that flush at once and for ever. The simulation found the loop with seed 100050.
+// that flush at once, and until it is closed. The simulation found the loop with seed 100050.
 func TestAFailedManifestCausesNoBusyLoop(t *testing.T) {
 	t.Parallel()
 	inject := &errorfs.Toggle{Injector: errorfs.InjectorFunc(func(op errorfs.Op) error {
@@ -182,7 +183,10 @@ func TestAFailedManifestCausesNoBusyLoop(t *testing.T) {
 		}
 		return nil
 	})}
-	db := open(t, "db", Options{FS: errorfs.Wrap(vfs.NewMem(), inject), Fatal: newFatalRecorder().call})
+	db := open(t, "db", Options{FS: errorfs.Wrap(vfs.NewMem(), inject), Fatal: newFatalRecorder().call, Stall: require.Patience})
+	require.NoError(t, db.beginCall()) // such as a stalled commit, which keeps the store from closing
+	endCall := sync.OnceFunc(db.guard.endCall)
+	defer endCall()
 	inject.On()
 	begun := time.Now()
 	if err := db.Flush(); !errors.Is(err, ErrBroken) {
@@ -193,6 +197,30 @@ func TestAFailedManifestCausesNoBusyLoop(t *testing.T) {
 	if most := 1 + uint64(time.Since(begun)/retryPause); attempts > most { // a slow machine only raises the bound
 		t.Errorf("%d attempts, but the pauses allow only %d", attempts, most)
 	}
+	endCall()
+	require.Receive(t, "the store to close itself", db.end)
+	assertBroken(t, db)
+}
+
+// Pebble writes and flushes with its main lock held, so a pause there would also stop all its other goroutines.
+func TestABrokenStoreClosesWithoutAPause(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		inject := &errorfs.Toggle{Injector: errorfs.ErrInjected.If(errorfs.Writes)}
+		db := open(t, "db", Options{FS: errorfs.Wrap(vfs.NewMem(), inject)})
+		put(t, db, "a", "1")
+		inject.On()
+		begun := time.Now()
+		if err := db.Flush(); !errors.Is(err, ErrBroken) {
+			t.Fatalf("flush: %v, want ErrBroken", err)
+		}
+		if err := db.Close(); !errors.Is(err, ErrBroken) {
+			t.Errorf("close: %v, want ErrBroken", err)
+		}
+		if paused := time.Since(begun); paused != 0 {
+			t.Errorf("the store paused for %v on the fake clock", paused)
+		}
+	})
 }
 
 func assertBroken(t *testing.T, db *DB) {

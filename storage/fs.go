@@ -9,10 +9,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// retryPause delays each rejected write after a disk failure. Without it, Pebble would retry a failed flush
-// in a busy loop.
-const retryPause = 50 * time.Millisecond
-
 // latchFS is a file system wrapper that blocks all further writes once a write fails or hangs (R8). It also
 // counts slow writes. It replaces Pebble's disk health checks, which run only every two seconds and can leak
 // goroutines. Errors from Link, Remove, Preallocate and Lock do not count as disk failures.
@@ -35,7 +31,7 @@ func (f *latchFS) write(what, name string, op func() error) error {
 }
 
 // checkWritable returns an error if writes are blocked because of an earlier disk failure.
-func (f *latchFS) checkWritable() error { return f.faults.checkWritable() }
+func (f *latchFS) checkWritable() error { return f.faults.latch.Err() }
 
 func (f *latchFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	return f.open("create", name, func() (vfs.File, error) { return f.FS.Create(name, c) })

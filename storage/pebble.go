@@ -23,6 +23,7 @@ const (
 	defaultStall         = 10 * time.Second // storage.stall_limit of R8
 	slowDisk             = time.Second      // counted and logged, not yet a fault
 	bitsPerKey           = 10               // bloom filter: about 1 % false positives
+	retryPause           = 50 * time.Millisecond
 )
 
 // faultReporter stops the store when Pebble reports a disk error. While the store is being opened or built,
@@ -31,24 +32,27 @@ type faultReporter struct {
 	latch *Latch
 	armed atomic.Bool
 	start startWatch
+	idle  <-chan struct{} // closed when no call keeps the store from closing; nil for a store that is being built
 }
 
 func newFaultReporter(latch *Latch) *faultReporter {
 	return &faultReporter{latch: latch, start: startWatch{gaveUp: make(chan struct{})}}
 }
 
-func (t *faultReporter) checkWritable() error {
-	err := t.latch.Err()
-	if err != nil {
-		time.Sleep(retryPause) // slows down Pebble's endless retries
+// delayRetry keeps Pebble from repeating a failed flush in a busy loop. Only closing Pebble ends that loop, and
+// a broken store does so once its running calls have returned. The delay must end then, because Pebble holds
+// its main lock during it.
+func (t *faultReporter) delayRetry() {
+	if t.latch.Err() == nil {
+		return
 	}
-	return err
+	select {
+	case <-t.idle:
+	case <-time.After(retryPause):
+	}
 }
 
 func (t *faultReporter) write(what string, limit time.Duration, op func() error) error {
-	if err := t.checkWritable(); err != nil {
-		return err
-	}
 	if t.armed.Load() {
 		return t.latch.Write(what, limit, op)
 	}
@@ -109,8 +113,7 @@ func newEventListener(log *slog.Logger, t *faultReporter, c *counters) *pebble.E
 				t.start.giveUp(err)
 			}
 			_ = t.reportFault(fmt.Errorf("flush or compaction: %w", err))
-			// Pause here too. After a failed manifest write, Pebble may retry without touching the disk.
-			_ = t.checkWritable()
+			t.delayRetry()
 		},
 		DataCorruption: func(i pebble.DataCorruptionInfo) {
 			_ = t.reportFault(fmt.Errorf("corrupt file %s: %w", i.Path, i.Details))
