@@ -94,7 +94,7 @@ func checkLevel(level uint32) error {
 
 // atLevel reports whether the cluster's feature level, the version of the state machine's behavior, is at
 // least level. New behavior must depend on this check, so that old log entries replay identically (I8).
-func (s step) atLevel(level uint64) bool { return s.Counters().Level >= level } //nolint:unparam // 2 is the only higher level so far
+func (s step) atLevel(level uint64) bool { return s.Counters().Level >= level }
 
 // formerIssuers is the number of previous issuer URLs that the cluster remembers.
 const formerIssuers = 8

@@ -18,6 +18,7 @@ var releasedKinds = map[uint64][]Kind{
 		76, 77, 78, 79, 80, 81, 82, 83, 84, 85, 86, 90, 91, 92, 95, 100, 101, 102, 103, 110, 111, 112, 113,
 	},
 	2: {141, 142, 146, 147, 148, 149, 154, 155, 162, 163},
+	3: {180, 181},
 }
 
 // TestEveryKindHasItsLevel fails if a new command kind gets a level whose nodes do not know it (MISS-R9).
