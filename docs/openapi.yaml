@@ -2883,6 +2883,7 @@ paths:
       security: [{gatewayCredential: []}]
       parameters:
         - $ref: '#/components/parameters/Since'
+        - {name: confirmed, in: query, description: 'Acknowledges only the events up to this position, which is at most `since`. Send it while later events are not yet saved, or their streams have not yet stopped', schema: {type: integer, format: int64, minimum: 0}}
         - $ref: '#/components/parameters/Epoch'
         - $ref: '#/components/parameters/Wait'
         - $ref: '#/components/parameters/Instance'

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"sync"
 	"time"
@@ -47,10 +48,30 @@ func (g *Gateway) apply(d *wire.Delta, since *uint64) error {
 
 func (g *Gateway) applyLocked(d *wire.Delta, since *uint64) (moved bool, err error) {
 	v := g.view.Load()
-	next := *v
-	next.epoch, next.head = d.Epoch, d.Next()
-	if next.keys, _, err = v.keys.withKeys(d, *since); err != nil { // keys missing from the events were already fetched
+	next, err := v.withDelta(d, *since, &g.cache.hash, &g.cfg)
+	if err != nil {
 		return false, err
+	}
+	g.counts.pages.Add(1)
+	g.confirmed.Store(true)
+	if next.head <= *since {
+		return false, nil
+	}
+	if g.cfg.CacheFile != "" {
+		g.unsaved.add(d, v.keys.at)
+	}
+	*since = next.head
+	g.publishView(next)
+	return true, nil
+}
+
+// withDelta returns the view that follows from the events in d after number since. It adds the revocations to
+// the set that both views share. After an error, nothing has changed.
+func (v *view) withDelta(d *wire.Delta, since uint64, hash *hasher, cfg *Config) (next view, err error) {
+	next = *v
+	next.epoch, next.head = d.Epoch, d.Next()
+	if next.keys, _, err = v.keys.withKeys(d, since); err != nil { // keys missing from the events were already fetched
+		return next, err
 	}
 	var adds []*wire.Event
 	var more []verify.Revocation
@@ -58,7 +79,7 @@ func (g *Gateway) applyLocked(d *wire.Delta, since *uint64) (moved bool, err err
 	for i := range d.Items {
 		e := &d.Items[i]
 		switch {
-		case e.Seq <= *since:
+		case e.Seq <= since:
 		case e.Kind == wire.KindKeys: // handled by withKeys
 		case isRegistryKind(e.Kind):
 			changed = append(changed, e)
@@ -74,26 +95,19 @@ func (g *Gateway) applyLocked(d *wire.Delta, since *uint64) (moved bool, err err
 			}
 		}
 	}
-	if len(adds) > 0 && v.set.len()+len(adds) > g.cfg.MaxRevocations {
-		return false, errFull
+	if len(adds) > 0 && v.set.len()+len(adds) > cfg.MaxRevocations {
+		return next, errFull
 	}
 	if next.windows, err = v.windows.withAdded(more); err != nil {
-		return false, err
+		return next, err
 	}
-	if next.keys, err = next.keys.withRegistry(changed, g.cfg.Logger); err != nil {
-		return false, err
+	if next.keys, err = next.keys.withRegistry(changed, cfg.Logger); err != nil {
+		return next, err
 	}
 	for _, e := range adds {
-		v.set.add(&g.cache.hash, e)
+		v.set.add(hash, e)
 	}
-	g.counts.pages.Add(1)
-	g.confirmed.Store(true)
-	if next.head > *since {
-		*since = next.head
-		g.publishView(next)
-		moved = true
-	}
-	return moved, nil
+	return next, nil
 }
 
 // needsKeys looks in the event batch d, after event number `since`, for signing key changes that omit the
@@ -137,6 +151,7 @@ func (g *Gateway) installSnapshot(at snapshotInfo, set *revset, more []verify.Re
 	set.named.Store(set.named.Load() || v.set.named.Load())
 	set.bare.Store(set.bare.Load() || v.set.bare.Load())
 	g.confirmed.Store(true)
+	g.unsaved = unsaved{whole: true}
 	g.publishView(view{epoch: at.Epoch, head: at.Head, set: set, windows: kept, keys: keys, made: at.made})
 	return nil
 }
@@ -207,6 +222,9 @@ func (g *Gateway) setKeys(doc *wire.Keys) error {
 	if err != nil {
 		g.counts.badAnswers.Add(1)
 		return fmt.Errorf("keys: %w", err)
+	}
+	if keys.only != next.keys.only || !maps.Equal(keys.verifiers, next.keys.verifiers) {
+		g.unsaved = unsaved{whole: true}
 	}
 	next.keys = keys
 	g.publishView(next)

@@ -9,9 +9,8 @@ import (
 	"fmt"
 	"hash"
 	"io"
-	"log/slog"
 	"os"
-	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/keyraft/keyraft/gateway/wire"
@@ -20,7 +19,7 @@ import (
 
 // Format of the cache file:
 //
-//	magic "KRGWC" | version byte 3
+//	magic "KRGWC" | version byte 4 | mark of the tail; see markSize
 //	int64 write time in Unix seconds, not before the time up to which expired revocations were dropped
 //	uint64 epoch (raised by each restore) | uint64 last event number | 32-byte key for hashing targets
 //	byte: 1 if any revocation has an issuer | byte: 1 if any has no issuer
@@ -28,12 +27,13 @@ import (
 //	uint32 length, revocations caused by backup restores (wire.Delta)
 //	repeated: uint32 length, key managers, APIs and hashes of API keys (wire.Delta); ends with length 0
 //	uint64 count, 32-byte revocations: target hash (two words), event number, issued before, expires
-//	SHA-256 of all preceding bytes
+//	SHA-256 of all bytes after the mark
+//	the tail: events that arrived later
 //
-// Integers are big-endian. The file is replaced atomically. An invalid file is ignored completely. Version 2
-// has the same layout, but it lacks the API keys and the rules of MCP servers.
+// Integers are big-endian. An invalid file is ignored completely. So is a file of an earlier version, because
+// it may lack events that the gateway has confirmed.
 const (
-	cacheMagic   = "KRGWC\x03"
+	cacheMagic   = "KRGWC\x04"
 	recordSize   = 32
 	maxCacheAge  = 24 * time.Hour // older files would need a snapshot anyway
 	maxFromAhead = 5 * time.Minute
@@ -59,7 +59,7 @@ func (g *Gateway) loadCacheFile(first *view, key *hasher) *view {
 		}
 		if err == nil {
 			var v *view
-			if v, err = c.buildView(first, g.cfg.Logger); err == nil {
+			if v, err = c.buildView(first, &g.cfg); err == nil {
 				*key = c.hash
 				g.cluster.Store(&c.keys.Cluster)
 				g.cached.Store(true)
@@ -82,6 +82,7 @@ type cacheFile struct {
 	windows     windows
 	registry    []*wire.Event
 	records     []record
+	tail        []*wire.Delta
 }
 
 func (c *cacheFile) check(now int64, cluster string) error {
@@ -97,10 +98,10 @@ func (c *cacheFile) check(now int64, cluster string) error {
 	return nil
 }
 
-func (c *cacheFile) buildView(first *view, log *slog.Logger) (*view, error) {
+func (c *cacheFile) buildView(first *view, cfg *Config) (*view, error) {
 	keys, err := first.keys.withDocument(c.keys)
 	if err == nil {
-		keys, err = keys.withRegistry(c.registry, log)
+		keys, err = keys.withRegistry(c.registry, cfg.Logger)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errCache, err)
@@ -111,7 +112,13 @@ func (c *cacheFile) buildView(first *view, log *slog.Logger) (*view, error) {
 	for _, r := range c.records {
 		set.insertRecord(r)
 	}
-	return &view{gen: 1, epoch: c.epoch, head: c.head, set: set, windows: c.windows, keys: keys, made: c.written}, nil
+	v := view{gen: 1, epoch: c.epoch, head: c.head, set: set, windows: c.windows, keys: keys, made: c.written}
+	for _, d := range c.tail {
+		if v, err = v.withDelta(d, v.head, &c.hash, cfg); err != nil {
+			return nil, fmt.Errorf("%w: %w", errCache, err)
+		}
+	}
+	return &v, nil
 }
 
 // checksumReader hashes all bytes that it reads.
@@ -132,14 +139,18 @@ func (s *checksumReader) readFull(into []byte) error {
 // cause an unbounded allocation.
 func readCache(r io.Reader, limit int) (*cacheFile, error) {
 	s := &checksumReader{bufio.NewReaderSize(r, 64<<10), sha256.New()}
-	var head [len(cacheMagic) + 24 + 32 + 2 + 4]byte
-	if err := s.readFull(head[:]); err != nil {
+	var front [len(cacheMagic) + markSize]byte
+	if err := s.readFull(front[:]); err != nil {
 		return nil, err
 	}
-	if string(head[:len(cacheMagic)]) != cacheMagic {
-		return nil, fmt.Errorf("%w: its format is not version 3", errCache)
+	if string(front[:len(cacheMagic)]) != cacheMagic {
+		return nil, fmt.Errorf("%w: its format is not version 4", errCache)
 	}
-	b := head[len(cacheMagic):]
+	s.sum.Reset()
+	b := make([]byte, 24+32+2+4)
+	if err := s.readFull(b); err != nil {
+		return nil, err
+	}
 	c := &cacheFile{
 		written: int64(binary.BigEndian.Uint64(b)),
 		epoch:   binary.BigEndian.Uint64(b[8:]), head: binary.BigEndian.Uint64(b[16:]),
@@ -172,8 +183,8 @@ func readCache(r io.Reader, limit int) (*cacheFile, error) {
 	if subtle.ConstantTimeCompare(got[:], want) != 1 {
 		return nil, fmt.Errorf("%w: its checksum does not match", errCache)
 	}
-	if _, err := s.r.Read(got[:1]); err != io.EOF {
-		return nil, fmt.Errorf("%w: it has data after its end", errCache)
+	if err := c.readTail(s.r, got, front[len(cacheMagic):]); err != nil {
+		return nil, err
 	}
 	if c.keys, err = wire.ParseKeys(doc); err == nil {
 		err = c.readWindows(restores)
@@ -198,9 +209,6 @@ func (c *cacheFile) readWindows(doc []byte) error {
 	if err != nil {
 		return err
 	}
-	if d.Head > c.head {
-		return errors.New("a revocation from after its head")
-	}
 	var all []verify.Revocation
 	for i := range d.Items {
 		if d.Items[i].IssuedAfter == 0 || !isRevocationKind(d.Items[i].Kind) {
@@ -215,14 +223,13 @@ func (c *cacheFile) readWindows(doc []byte) error {
 // windowsDocument encodes, for the cache file, the revocations that were created when the cluster was
 // restored from a backup. Each one revokes the tokens issued within a time window.
 func (v *view) windowsDocument() []byte {
-	d := &wire.Delta{Epoch: v.epoch, Head: v.head}
+	d := &wire.Delta{Epoch: v.epoch}
 	for _, r := range v.windows.sortedBySeq() {
-		if n := len(d.Items); r.Seq <= v.head && (n == 0 || d.Items[n-1].Seq < r.Seq) {
-			d.Items = append(d.Items, wire.Event{
-				Seq: r.Seq, Tenant: r.Tenant, Issuer: r.Issuer, Kind: r.Kind, Target: r.Target, IssuedBefore: r.IssuedBefore,
-				ExpiresAt: r.ExpiresAt, DecidedAfter: r.DecidedAfter, IssuedAfter: r.IssuedAfter,
-			})
-		}
+		d.Head = max(r.Seq, d.Head+1) // two histories may have used one number, and a higher one revokes no less
+		d.Items = append(d.Items, wire.Event{
+			Seq: d.Head, Tenant: r.Tenant, Issuer: r.Issuer, Kind: r.Kind, Target: r.Target, IssuedBefore: r.IssuedBefore,
+			ExpiresAt: r.ExpiresAt, DecidedAfter: r.DecidedAfter, IssuedAfter: r.IssuedAfter,
+		})
 	}
 	return d.AppendProto(nil)
 }
@@ -294,55 +301,18 @@ func (c *cacheFile) readRecords(s *checksumReader, limit int) error {
 			seq:          binary.BigEndian.Uint64(b[16:]),
 			issuedBefore: binary.BigEndian.Uint32(b[24:]), expires: binary.BigEndian.Uint32(b[28:]),
 		}
-		if r.seq == 0 || r.seq > c.head {
-			return fmt.Errorf("%w: a revocation from after its head", errCache)
+		if r.seq == 0 { // a number above the head is valid: the cluster may have lost events that the gateway knows
+			return fmt.Errorf("%w: a revocation without a number", errCache)
 		}
 		c.records = append(c.records, r)
 	}
 	return nil
 }
 
-// saveCacheFile atomically writes the revocations and signing keys in v to the file that the gateway loads
-// after a restart. It omits revocations that arrived after v was created.
-func (g *Gateway) saveCacheFile(v *view) error {
-	// The temporary file must be in the same folder, because a rename works only within one file system.
-	f, err := os.CreateTemp(filepath.Dir(g.cfg.CacheFile), filepath.Base(g.cfg.CacheFile)+".*") // mode 0600
-	if err != nil {
-		return fmt.Errorf("write the cache file: %w", err)
-	}
-	err = g.writeCache(f, v)
-	if err == nil {
-		err = f.Sync()
-	}
-	if e := f.Close(); err == nil {
-		err = e
-	}
-	if err == nil {
-		err = os.Rename(f.Name(), g.cfg.CacheFile)
-	}
-	if err != nil {
-		_ = os.Remove(f.Name())
-		return fmt.Errorf("write the cache file: %w", err)
-	}
-	return nil
-}
-
-func (g *Gateway) writeCache(w io.Writer, v *view) error {
+// encodeCache returns the cache file for v up to its checksum. The caller must hold g.mu.
+func (g *Gateway) encodeCache(v *view) []byte {
 	doc := v.keys.keyDocument(g.clusterID(), v.epoch, v.head).AppendJSON(nil)
-	var records []byte
-	count := uint64(0)
-	v.set.eachRecord(func(r *record) {
-		if r.seq > v.head {
-			return
-		}
-		count++
-		records = binary.BigEndian.AppendUint64(records, r.id[0])
-		records = binary.BigEndian.AppendUint64(records, r.id[1])
-		records = binary.BigEndian.AppendUint64(records, r.seq)
-		records = binary.BigEndian.AppendUint32(records, r.issuedBefore)
-		records = binary.BigEndian.AppendUint32(records, r.expires)
-	})
-	b := append([]byte(nil), cacheMagic...)
+	b := appendMark([]byte(cacheMagic), 0)
 	b = binary.BigEndian.AppendUint64(b, uint64(max(g.cfg.Clock.Now().Unix(), v.swept, v.made)))
 	b = binary.BigEndian.AppendUint64(b, v.epoch)
 	b = binary.BigEndian.AppendUint64(b, v.head)
@@ -354,16 +324,22 @@ func (g *Gateway) writeCache(w io.Writer, v *view) error {
 	b = binary.BigEndian.AppendUint32(b, uint32(len(restores)))
 	b = append(b, restores...)
 	b = v.keys.registryBlocks(b)
-	b = binary.BigEndian.AppendUint64(b, count)
-	sum := sha256.New()
-	out := io.MultiWriter(w, sum)
-	for _, part := range [][]byte{b, records} {
-		if _, err := out.Write(part); err != nil {
-			return err
-		}
-	}
-	_, err := w.Write(sum.Sum(nil))
-	return err
+	b = binary.BigEndian.AppendUint64(b, uint64(v.set.len()))
+	b = slices.Grow(b, v.set.len()*recordSize+sha256.Size)
+	v.set.eachRecord(func(r *record) {
+		b = binary.BigEndian.AppendUint64(b, r.id[0])
+		b = binary.BigEndian.AppendUint64(b, r.id[1])
+		b = binary.BigEndian.AppendUint64(b, r.seq)
+		b = binary.BigEndian.AppendUint32(b, r.issuedBefore)
+		b = binary.BigEndian.AppendUint32(b, r.expires)
+	})
+	return b
+}
+
+// appendCacheSum completes the result of encodeCache. It is a step of its own, because it needs no lock.
+func appendCacheSum(b []byte) []byte {
+	sum := sha256.Sum256(b[len(cacheMagic)+markSize:])
+	return append(b, sum[:]...)
 }
 
 func boolByte(on bool) byte {

@@ -197,8 +197,9 @@ func (c *client) fetchKeys(ctx context.Context, clock Clock, node string) (*wire
 }
 
 // pollEvents asks a node for the events numbered above since, long-polling for up to wait. epoch counts the
-// cluster's restores from backup. known is false if the gateway has not learned the epoch yet.
-func (c *client) pollEvents(ctx context.Context, clock Clock, node string, epoch, since uint64, known bool, wait time.Duration) (*nodeResponse, error) {
+// cluster's restores from backup. known is false if the gateway has not learned the epoch yet. The poll
+// confirms the events up to since, or only up to `confirmed` if that is lower.
+func (c *client) pollEvents(ctx context.Context, clock Clock, node string, epoch, since, confirmed uint64, known bool, wait time.Duration) (*nodeResponse, error) {
 	limit := c.probeLimit
 	if wait > 0 {
 		limit = wait + pollMargin
@@ -206,6 +207,9 @@ func (c *client) pollEvents(ctx context.Context, clock Clock, node string, epoch
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	q := "?since=" + strconv.FormatUint(since, 10) + "&wait=" + strconv.Itoa(int(wait.Seconds())) + "s&instance=" + url.QueryEscape(c.instance) + "&" + wire.ParamAlso + "=" + registryKinds
+	if confirmed < since {
+		q += "&" + wire.ParamConfirmed + "=" + strconv.FormatUint(confirmed, 10)
+	}
 	if known {
 		q += "&epoch=" + strconv.FormatUint(epoch, 10)
 	}

@@ -50,7 +50,8 @@ type Config struct {
 	// MaxStaleness is how long after the last sync FailMode takes effect. Default 10 s, minimum 2 s.
 	MaxStaleness time.Duration
 	// CacheFile, if set, persists revocations and keys across restarts. It contains no cluster secrets, but
-	// the gateway trusts it, so it has mode 0600.
+	// the gateway trusts it, so it has mode 0600. Each gateway needs its own file. The gateway confirms an event
+	// only when the file holds it.
 	CacheFile string
 
 	// Audience lists this gateway's audiences. A token's aud must contain one of them, unless the request's

@@ -20,10 +20,15 @@ const (
 // it to confirm revocations. From then on Validate rejects every request as Stale, even in FailOpen mode.
 // Call Deregister at shutdown, after the last request has been served and Run has returned.
 //
-// Deregister takes at most one second. It returns an error if no node could be told. The cluster then treats
+// Deregister first stops the streams under Watch, and then takes at most one second. It returns an error if no node could be told. The cluster then treats
 // the process as crashed.
 func (g *Gateway) Deregister(ctx context.Context) error {
 	g.deregistered.Store(true) // first, because the cluster relies on the refusals
+	select {
+	case <-g.stopRefusedStreams():
+	case <-ctx.Done():
+		return fmt.Errorf("gateway: a watched stream has not stopped: %w", ctx.Err())
+	}
 	if g.counts.polls.Load() == 0 {
 		return nil // no node knows this process
 	}

@@ -98,7 +98,6 @@ func TestG6CacheFile(t *testing.T) {
 		flipped[at] ^= 4
 		dropped(t, "a flipped file", flipped, nil)
 	}
-	dropped(t, "a file with something behind it", append(append([]byte(nil), whole...), 0), nil)
 	dropped(t, "a file of another cluster", whole, func(c *gateway.Config) { c.Cluster = "c2" })
 	at := func(d time.Duration) func(*gateway.Config) {
 		return func(c *gateway.Config) {

@@ -37,6 +37,10 @@ type Gateway struct {
 	problem   atomic.Pointer[string] // the current sync error
 	running   atomic.Bool
 
+	unsaved     unsaved                // guarded by mu
+	saveProblem atomic.Pointer[string] // why the cache file cannot be written
+	streams     streams
+
 	deregistered atomic.Bool // the cluster was told that this process accepts no more tokens
 
 	seeds   atomic.Pointer[[]string] // gossip addresses reported by the nodes

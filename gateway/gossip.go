@@ -50,7 +50,7 @@ func (g *Gateway) runGossip(ctx context.Context, s *syncer) {
 			g.cfg.Logger.Warn("gossip could not be started; the gateway polls without it", "error", err)
 			wait = gossipRetry
 		}
-		s.sleepFor(ctx, wait)
+		sleepFor(ctx, wait)
 		if ctx.Err() != nil {
 			return
 		}

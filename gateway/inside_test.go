@@ -162,14 +162,14 @@ func FuzzReadCache(f *testing.F) {
 	g.view.Load().set.add(&g.cache.hash, &wire.Event{Seq: 1, Kind: "token", Target: "x"})
 	v := *g.view.Load()
 	v.head = 5
-	var b bytes.Buffer
-	require.NoError(f, g.writeCache(&b, &v))
-	if _, err := readCache(bytes.NewReader(b.Bytes()), 10); err != nil {
+	b := appendCacheSum(g.encodeCache(&v))
+	if _, err := readCache(bytes.NewReader(b), 10); err != nil {
 		f.Fatal(err)
 	}
-	f.Add(b.Bytes())
+	f.Add(b)
+	f.Add(append(b, 0, 0, 0, 1, 0))
 	f.Fuzz(func(t *testing.T, in []byte) {
-		sum := sha256.Sum256(in) // so that the fuzzer gets past the checksum
+		sum := sha256.Sum256(in[min(len(in), len(cacheMagic)+markSize):]) // so that the fuzzer gets past the checksum
 		for _, file := range [][]byte{in, append(bytes.Clone(in), sum[:]...)} {
 			if c, err := readCache(bytes.NewReader(file), 10); err == nil && (c.keys == nil || len(c.records) > 10) {
 				t.Fatalf("%+v", c)
@@ -322,10 +322,9 @@ func TestRevocationOutlivesTheToken(t *testing.T) {
 	since := uint64(1)
 	d := &wire.Delta{Epoch: 1, Head: 2, Items: []wire.Event{{Seq: 2, Tenant: "default", Kind: "token", Target: "n1-1f2e3d4c-1", ExpiresAt: time.Now().Unix() + 3600}}}
 	require.NoError(t, g.apply(d, &since))
-	s := &syncer{g: g}
 	for minutes := 0; minutes <= 90; minutes++ {
 		offset = time.Duration(minutes) * time.Minute
-		s.sweepAndSave()
+		g.sweepExpired()
 		if who, err := g.Validate(context.Background(), Request{Token: token}); err == nil {
 			t.Fatalf("after %d minutes the revoked token passes: %v", minutes, who)
 		}

@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"context"
 	"net/http"
 	"net/url"
 	"slices"
@@ -31,21 +30,6 @@ func ReadMCPHeaders(header http.Header) *MCPRequest {
 		}
 	}
 	return m
-}
-
-// Recheck reports whether the token or API key of a request still allows it. Call it while a long response is
-// open. It returns nil or a *Refusal, and is not counted as a decision in the metrics.
-//
-// Recheck refuses an invalid token or key even for a public resource, because the response may be meant for
-// that identity. If Validate has returned an anonymous identity, leave both out.
-//
-// Recheck does not replace Validate, because it checks no DPoP proof or certificate: a proof works only once.
-func (g *Gateway) Recheck(ctx context.Context, r Request) error {
-	r.isRecheck = true
-	if _, refusal := g.decideSafely(ctx, &r); refusal != nil {
-		return g.addMCPChallenge(refusal, &r)
-	}
-	return nil
 }
 
 // addMCPChallenge returns the refusal with what a client of an MCP server needs for its next step: where the

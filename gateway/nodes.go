@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -14,6 +15,7 @@ type nodes struct {
 	clock   Clock
 	list    []*node
 	current string
+	turn    int // of nextOther
 }
 
 type node struct {
@@ -69,6 +71,29 @@ func (n *nodes) pickNode() (url string, wait time.Duration) {
 		return "", wait
 	}
 	return best.url, 0
+}
+
+// nextOther returns the nodes other than url in turn, or "" if there is none.
+func (n *nodes) nextOther(url string) string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for range n.list {
+		n.turn++
+		if x := n.list[n.turn%len(n.list)]; x.url != url {
+			return x.url
+		}
+	}
+	return ""
+}
+
+// prefer makes a node the next one that pickNode returns.
+func (n *nodes) prefer(url string) {
+	n.markHealthy(url)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if i := slices.IndexFunc(n.list, func(x *node) bool { return x.url == url }); i > 0 {
+		n.list[0], n.list[i] = n.list[i], n.list[0]
+	}
 }
 
 // setCurrent records the node that the gateway syncs from, or none if url is empty. It reports whether this

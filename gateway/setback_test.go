@@ -49,7 +49,7 @@ func TestClockSetBackRevivesNothing(t *testing.T) {
 
 	k.wall.Add(int64(24 * time.Hour))
 	g.Sweep()
-	stop() // writes the cache file
+	stop()
 	k.wall.Add(-int64(24 * time.Hour))
 	g, _ = startGateway(t, cfg)
 	require.Eventually(t, "the other tokens to pass after a restart", never)

@@ -1,6 +1,9 @@
 package gateway
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // Status describes a gateway's sync state, nodes and counters.
 type Status struct {
@@ -21,7 +24,7 @@ type Status struct {
 	FromCacheFile bool         `json:"from_cache_file"` // loaded from the cache file and not yet confirmed by a node
 	Node          string       `json:"node"`            // the node that the gateway syncs from
 	Nodes         []NodeStatus `json:"nodes"`
-	Problem       string       `json:"problem,omitempty"` // the current sync error
+	Problem       string       `json:"problem,omitempty"` // why the gateway cannot sync, or cannot confirm events
 	Counts        Counts       `json:"counts"`
 }
 
@@ -90,7 +93,7 @@ func (g *Gateway) Status() Status {
 	}
 	s.Refusing = s.State != Synced && g.cfg.FailMode == FailClosed || g.deregistered.Load()
 	s.Node, s.Nodes = g.nodes.listStatus()
-	if p := g.problem.Load(); p != nil {
+	if p := cmp.Or(g.problem.Load(), g.saveProblem.Load()); p != nil {
 		s.Problem = *p
 	}
 	s.Counts = g.countsNow(v)

@@ -11,21 +11,15 @@ import (
 )
 
 const (
-	sweepEvery = time.Minute
-	// The pause between cache file writes is saveCostFactor times the duration of the last write, clamped
-	// between saveEvery and saveAtMost.
-	saveEvery      = time.Second
-	saveCostFactor = 50
-	saveAtMost     = time.Minute
-	hintPause      = 200 * time.Millisecond // minimum time between polls triggered by gossip
-	hintTrust      = 2 * time.Second        // how long a node may lag behind a gossiped head
-	hintMove       = 10 * time.Second       // minimum time between node switches caused by gossip
-	reloadBackoff  = time.Minute            // minimum time between snapshots caused by a clock reset
+	sweepEvery    = time.Minute
+	hintPause     = 200 * time.Millisecond // minimum time between polls triggered by gossip
+	hintTrust     = 2 * time.Second        // how long a node may lag behind a gossiped head
+	hintMove      = 10 * time.Second       // minimum time between node switches caused by gossip
+	reloadBackoff = time.Minute            // minimum time between snapshots caused by a clock reset
 )
 
 var (
 	errBehind       = errors.New("the node has seen less of the log than this gateway")
-	errOldData      = errors.New("the node has not heard from its leader for longer than MaxStaleness")
 	errInconsistent = errors.New("the response is inconsistent")
 	errFull         = errors.New("more live revocations than MaxRevocations; syncing is stopped until the limit is raised")
 )
@@ -45,9 +39,8 @@ type syncer struct {
 	wanted        hint
 	wantedSince   time.Duration
 	lastMove      time.Duration
-	saved         time.Duration // when the cache file was written last
-	saving        time.Duration // how long that took
-	savedHead     uint64
+	confirmer     *confirmer
+	reported      uint64        // the last event that the latest poll has confirmed
 	spread        time.Duration // from the current node; see wire.HeaderSpread
 	reloaded      time.Duration // when a snapshot was loaded because the clock was set back
 }
@@ -56,8 +49,8 @@ type syncer struct {
 // so it only triggers a poll. epoch counts restores from backup, and head is the latest event number.
 type hint struct{ epoch, head uint64 }
 
-// Run keeps the gateway in sync with the cluster until ctx ends. It then writes the cache file and returns
-// any error from that write. Call it only once. At shutdown, call Deregister after Run has returned.
+// Run keeps the gateway in sync with the cluster until ctx ends. It returns an error if the cache file then
+// cannot be written. Call it only once. At shutdown, call Deregister after Run has returned.
 func (g *Gateway) Run(ctx context.Context) error {
 	if g.running.Swap(true) {
 		return errors.New("gateway: Run was called before; create another Gateway")
@@ -70,15 +63,18 @@ func (g *Gateway) Run(ctx context.Context) error {
 		s.epoch = v.epoch
 		s.since = v.head
 	}
+	var stopConfirmer func() error
+	s.confirmer, stopConfirmer = g.startConfirmer(ctx)
 	stop := g.startGossip(ctx, s)
 	defer stop()
 	stopMembers := g.startMembers(ctx, s.ask)
 	defer stopMembers()
 	defer g.client.http.CloseIdleConnections()
 	for ctx.Err() == nil {
+		s.confirmer.wake()
 		url, wait := g.nodes.pickNode()
 		if url == "" {
-			s.sleepFor(ctx, wait)
+			sleepFor(ctx, wait)
 			continue
 		}
 		if g.nodes.setCurrent(url) {
@@ -96,13 +92,16 @@ func (g *Gateway) Run(ctx context.Context) error {
 		}
 		g.nodes.extendBackoff(url, busy)
 		g.reportProblem(url, err)
+		if newer, ok := errors.AsType[*newerNodeError](err); ok {
+			g.nodes.prefer(newer.node)
+		}
 		if pause := reconnectPause(s.spread, left); pause > 0 {
 			s.spread = 0 // the gateways are now spread out, so further failures need no pause
-			s.sleepFor(ctx, pause)
+			sleepFor(ctx, pause)
 		}
 	}
 	g.nodes.setCurrent("")
-	return s.save()
+	return stopConfirmer()
 }
 
 // reportProblem stores a sync error for Status and logs it if it differs from the previous error.
@@ -113,7 +112,7 @@ func (g *Gateway) reportProblem(node string, err error) {
 	}
 }
 
-func (s *syncer) sleepFor(ctx context.Context, wait time.Duration) {
+func sleepFor(ctx context.Context, wait time.Duration) {
 	t := time.NewTimer(wait)
 	defer t.Stop()
 	select {
@@ -125,6 +124,7 @@ func (s *syncer) sleepFor(ctx context.Context, wait time.Duration) {
 // pollResult is the outcome of one poll.
 type pollResult struct {
 	probe        bool
+	scouted      string // the other node that was asked; see startScout
 	epoch, since uint64 // as requested
 	response     *nodeResponse
 	err          error
@@ -133,12 +133,13 @@ type pollResult struct {
 // polls manages two concurrent polls to one node. The long poll delivers events immediately. The short poll,
 // every 700 ms, confirms that the node is alive, no event is missing and the credential is valid.
 type polls struct {
-	s       *syncer
-	node    string
-	results chan pollResult // capacity 2, so a send never blocks
-	running int
-	probing bool // the short poll is running
-	waiting bool // the long poll is running
+	s        *syncer
+	node     string
+	results  chan pollResult // capacity 3, so a send never blocks
+	running  int
+	probing  bool // the short poll is running
+	waiting  bool // the long poll is running
+	scouting bool // a poll to another node is running
 	// noLongPollUntil is the end of the pause after the node has refused a long poll, on the boot clock.
 	noLongPollUntil time.Duration
 }
@@ -156,20 +157,32 @@ func (p *polls) start(ctx context.Context, probe bool) {
 		return
 	}
 	*already = true
+	s.reported = s.confirmer.await(ctx, s.since)
+	p.send(ctx, pollResult{probe: probe}, p.node, wait)
+}
+
+// send polls a node from the gateway's position, and delivers r with the outcome to p.results.
+func (p *polls) send(ctx context.Context, r pollResult, node string, wait time.Duration) {
+	s := p.s
 	p.running++
-	epoch := s.epoch
-	since := s.since
+	r.epoch = s.epoch
+	r.since = s.since
 	known := s.known
+	confirmed := s.confirmer.head()
 	s.g.counts.polls.Add(1)
 	go func() {
-		a, err := s.g.client.pollEvents(ctx, s.g.cfg.Clock, p.node, epoch, since, known, wait)
-		p.results <- pollResult{probe, epoch, since, a, err}
+		r.response, r.err = s.g.client.pollEvents(ctx, s.g.cfg.Clock, node, r.epoch, r.since, confirmed, known, wait)
+		p.results <- r
 	}()
 }
 
 // finishPoll applies a poll's result and starts the next poll if one is needed.
 func (p *polls) finishPoll(ctx context.Context, r pollResult) error {
 	p.running--
+	if r.scouted != "" {
+		p.scouting = false
+		return p.s.judgeScout(r)
+	}
 	if r.probe {
 		p.probing = false
 	} else {
@@ -189,6 +202,8 @@ func (p *polls) finishPoll(ctx context.Context, r pollResult) error {
 	}
 	if more {
 		p.start(ctx, true)
+	} else if r.probe && r.response.age > p.s.g.oldDataAge() {
+		p.startScout(ctx)
 	}
 	return nil
 }
@@ -208,7 +223,7 @@ func (p *polls) awaitAll() {
 // responses one at a time.
 func (s *syncer) followNode(ctx context.Context, node string) error {
 	ctx, cancel := context.WithCancel(ctx)
-	p := &polls{s: s, node: node, results: make(chan pollResult, 2)}
+	p := &polls{s: s, node: node, results: make(chan pollResult, 3)}
 	defer p.awaitAll()
 	defer cancel()
 	var epoch, head uint64 // minimum position of the node
@@ -233,9 +248,14 @@ func (s *syncer) followNode(ctx context.Context, node string) error {
 	members := time.NewTicker(membersEvery)
 	defer members.Stop()
 	for {
+		s.confirmer.wake()
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
+		case <-s.confirmer.progress:
+			if s.confirmer.head() > s.reported {
+				p.start(ctx, true)
+			}
 		case r := <-p.results:
 			if err := p.finishPoll(ctx, r); err != nil {
 				return err
@@ -256,7 +276,7 @@ func (s *syncer) followNode(ctx context.Context, node string) error {
 		case <-members.C:
 			s.askMembers(node)
 		case <-upkeep.C:
-			s.sweepAndSave()
+			s.g.sweepExpired()
 		}
 	}
 }
@@ -357,9 +377,6 @@ func (s *syncer) applyPoll(ctx context.Context, node string, r pollResult) (more
 	}
 	if !d.Truncated {
 		s.g.markFresh(r.response.sent.minus(r.response.age))
-		if r.probe && r.response.age > s.g.cfg.MaxStaleness {
-			return false, errOldData
-		}
 		s.g.nodes.markHealthy(node)
 		s.g.problem.Store(nil)
 	}
@@ -523,28 +540,4 @@ func (s *syncer) checkNodeLag() error {
 	}
 	s.lastMove, s.wanted = now, hint{}
 	return errors.New("gossip names a head that this node has not seen")
-}
-
-func (s *syncer) sweepAndSave() {
-	s.g.sweepExpired()
-	if s.g.cfg.Clock.Boot()-s.saved >= min(max(saveEvery, saveCostFactor*s.saving), saveAtMost) {
-		if err := s.save(); err != nil {
-			s.g.cfg.Logger.Error("the cache file can't be written; after a restart the gateway loads a snapshot", "error", err)
-		}
-	}
-}
-
-// save writes the cache file if the gateway has received new events since the last write.
-func (s *syncer) save() error {
-	v := s.g.view.Load()
-	if s.g.cfg.CacheFile == "" || !s.g.confirmed.Load() || v.head == s.savedHead {
-		return nil
-	}
-	begun := s.g.cfg.Clock.Boot()
-	if err := s.g.saveCacheFile(v); err != nil {
-		return err
-	}
-	s.saved, s.savedHead = s.g.cfg.Clock.Boot(), v.head
-	s.saving = s.saved - begun
-	return nil
 }

@@ -126,8 +126,12 @@ func (g *Gateway) resolveToken(ctx context.Context, u *resolvedRequest, v *view)
 		return nil, nil, newRefusal(Malformed)
 	}
 	id := g.cache.hash.hashBytes(unsafe.Slice(unsafe.StringData(u.Token), len(u.Token))) // read only, not kept
-	if e := g.cache.findEntry(id, u.Token); e != nil && e.tenant == u.tenant {
-		if refusal, known := g.recheckEntry(e, v, u.now); known {
+	e := u.held
+	if e == nil {
+		e = g.cache.findEntry(id, u.Token)
+	}
+	if e != nil && e.tenant == u.tenant {
+		if refusal, known := g.recheckEntry(e, v, u); known {
 			return e, v, refusal
 		}
 	}
@@ -169,12 +173,12 @@ func (g *Gateway) checkFreshness(now time.Time, hasToken bool) Reason {
 
 // recheckEntry checks a cached token against the current time, revocations and keys. known is false if the
 // cache entry cannot be used and the token must be verified again.
-func (g *Gateway) recheckEntry(e *entry, v *view, now time.Time) (refusal *Refusal, known bool) {
+func (g *Gateway) recheckEntry(e *entry, v *view, u *resolvedRequest) (refusal *Refusal, known bool) {
 	if gone := e.finalRefusal.Load(); gone != nil {
 		return gone, true
 	}
-	seconds, skew := now.Unix(), g.skew
-	if e.until != 0 && seconds >= e.until {
+	seconds, skew := u.now.Unix(), g.skew
+	if e.until != 0 && seconds >= e.until && u.held == nil {
 		g.cache.removeEntry(e)
 		return nil, false
 	}

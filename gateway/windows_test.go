@@ -157,11 +157,9 @@ func TestDecisionIsCovers(t *testing.T) {
 			same("after a page", events)
 		}
 		again, _ := newSyncedGateway(t, nil)
-		var file bytes.Buffer
-		require.NoError(rt, g.writeCache(&file, g.view.Load()))
-		c, err := readCache(&file, 1000)
+		c, err := readCache(bytes.NewReader(appendCacheSum(g.encodeCache(g.view.Load()))), 1000)
 		require.NoError(rt, err)
-		v, err := c.buildView(again.view.Load(), again.cfg.Logger)
+		v, err := c.buildView(again.view.Load(), &again.cfg)
 		require.NoError(rt, err)
 		again.cache.hash = c.hash
 		again.view.Store(v)

@@ -30,8 +30,8 @@ type gatewayListener struct {
 	serve func(net.Listener) error
 }
 
-// RunGateway runs the reference gateway until ctx ends. It then drains the requests, saves the cache file and
-// deregisters from the cluster.
+// RunGateway runs the reference gateway until ctx ends. It then drains the requests and deregisters from the
+// cluster.
 func RunGateway(ctx context.Context, cfg config.Gateway, process Process) error {
 	process.setDefaults()
 	log := newLogger(cfg.LogFormat, cfg.LogLevel, process.Stderr)
@@ -86,10 +86,10 @@ func RunGateway(ctx context.Context, cfg config.Gateway, process Process) error 
 	select {
 	case unsaved := <-synced:
 		if unsaved != nil {
-			log.Error("the cache file can't be written; after a restart the gateway loads a snapshot", "error", unsaved)
+			log.Error("the cache file can't be written; it lacks the latest events", "error", unsaved)
 		}
 	case <-drain.Done():
-		shut = errors.Join(shut, errors.New("the gateway did not stop in time; its cache file may be missing"))
+		shut = errors.Join(shut, errors.New("the gateway did not stop in time; its cache file may lack the latest events"))
 	}
 	if untold := g.Deregister(context.Background()); untold != nil {
 		log.Warn("the gateway could not deregister; receipts treat it like a gateway that has crashed", "error", untold)

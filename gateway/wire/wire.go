@@ -57,6 +57,10 @@ const (
 	HeaderBound    = "X-Keyraft-Bound-Ms"  // maximum staleness in milliseconds
 )
 
+// ParamConfirmed is the query parameter with which a poll confirms fewer events than it has received. A gateway
+// sends it while it is still saving those events, or stopping the streams that they end.
+const ParamConfirmed = "confirmed"
+
 // HeaderClock is the response header with the time of a revocation snapshot, in Unix seconds. A gateway must
 // reject tokens that expired two minutes or more before that time, even if its own clock is slow. The
 // snapshot may no longer list the revocations of those tokens.

@@ -171,7 +171,7 @@ func (p *Pollers) evictOldest(gateway string) {
 	}
 }
 
-// recordAck records that the polling gateway has received all events up to event number q.since.
+// recordAck records that the polling gateway enforces all events up to event number q.confirmed.
 func (t *activePoll) recordAck(v *state.View, q *pollRequest) {
 	if t == nil {
 		return
@@ -182,18 +182,18 @@ func (t *activePoll) recordAck(v *state.View, q *pollRequest) {
 	if x.acked && x.epoch == v.Epoch() {
 		// A gateway may run a short and a long poll concurrently, so ignore an outdated short poll.
 		// Long-polls are sequential.
-		if x.head == q.since || x.head > q.since && !t.long && x.waiting > 0 {
+		if x.head == q.confirmed || x.head > q.confirmed && !t.long && x.waiting > 0 {
 			return
 		}
 	}
 	if x.acked && x.epoch == v.Epoch() && p.cfg.Reached != nil {
-		if since, ok := p.eventTime(x, q.since); ok {
+		if since, ok := p.eventTime(x, q.confirmed); ok {
 			p.cfg.Reached(p.cfg.Clock().Sub(since))
 		}
 	}
 	x.acked = true
 	x.epoch = v.Epoch()
-	x.head = q.since
+	x.head = q.confirmed
 	x.headAt = p.cfg.Clock()
 	p.wakeWaiters()
 }

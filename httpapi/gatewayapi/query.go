@@ -14,18 +14,19 @@ import (
 
 // pollRequest holds the parsed parameters and headers of a gateway's poll.
 type pollRequest struct {
-	since    uint64
-	wait     time.Duration
-	epoch    uint64
-	hasEpoch bool
-	instance string
-	process  string // see wire.HeaderProcess
-	kinds    string // sorted and comma-separated; "" selects the endpoint's default
-	also     string // additional kinds; see selectRegistryKinds
-	proto    bool
-	failOpen bool
-	declared bool // the gateway declared its fail mode
-	bound    time.Duration
+	since     uint64
+	confirmed uint64 // at most since; see wire.ParamConfirmed
+	wait      time.Duration
+	epoch     uint64
+	hasEpoch  bool
+	instance  string
+	process   string // see wire.HeaderProcess
+	kinds     string // sorted and comma-separated; "" selects the endpoint's default
+	also      string // additional kinds; see selectRegistryKinds
+	proto     bool
+	failOpen  bool
+	declared  bool // the gateway declared its fail mode
+	bound     time.Duration
 }
 
 // revocationKinds lists the event kinds that are revocations. keysKind is the kind for key changes.
@@ -42,6 +43,9 @@ func parsePollRequest(c *fasthttp.RequestCtx) (*pollRequest, error) {
 	}
 	q := &pollRequest{instance: values.Get("instance")}
 	if q.since, err = parsePosition("since", values.Get("since")); err != nil {
+		return nil, err
+	}
+	if q.confirmed, err = parseConfirmed(values.Get(wire.ParamConfirmed), q.since); err != nil {
 		return nil, err
 	}
 	if text := values.Get("epoch"); text != "" {
@@ -79,6 +83,18 @@ func parsePosition(field, text string) (uint64, error) {
 		return 0, badRequest(field, "a whole number from 0 to 2^63-1 is needed, in digits alone; give 0 the first time")
 	}
 	return n, nil
+}
+
+// parseConfirmed returns the number of the last event that a poll confirms.
+func parseConfirmed(text string, since uint64) (uint64, error) {
+	if text == "" {
+		return since, nil
+	}
+	confirmed, err := parsePosition(wire.ParamConfirmed, text)
+	if err == nil && confirmed > since {
+		return 0, badRequest(wire.ParamConfirmed, `a poll cannot confirm more than it has received; give at most the value of "since"`)
+	}
+	return confirmed, err
 }
 
 // parseWait parses a poll's wait parameter, in seconds or as a Go duration, and clamps it to 0..maxWait.
