@@ -36,7 +36,7 @@ const (
 
 // ProxyConfig configures the reverse proxy of ServeProxy.
 type ProxyConfig struct {
-	// Gateway finds the API of each request, and rechecks the tokens and API keys of open responses.
+	// Gateway finds the API of each request, and watches the tokens and API keys of open responses.
 	Gateway *gateway.Gateway
 	// Upstreams maps API names to the URLs of their backends. If the only name is "", the API is the tenant's
 	// only MCP server. A path in the URL replaces the API's context.
@@ -217,8 +217,12 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route gateway.Ro
 		request.Token = ""
 		request.APIKey = ""
 	}
-	guard := p.startGuard(r.Context(), w, request)
-	defer guard.stop()
+	guard, err := p.startGuard(w, r, request)
+	if err != nil {
+		p.writeRefusal(w, r, asRefusal(err))
+		return
+	}
+	defer guard.finish()
 	upstream := cmp.Or(p.Upstreams[route.API], p.Upstreams[""])
 	reverse := httputil.ReverseProxy{
 		Transport: p.transport, ErrorLog: p.http.ErrorLog, ModifyResponse: guard.watchResponse,
@@ -228,9 +232,13 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route gateway.Ro
 			pr.SetXForwarded()
 			pr.Out.Header.Set("X-Forwarded-Proto", in.values[inProto])
 			pr.Out.Header.Set("X-Forwarded-Host", in.values[inHost])
+			guard.watchRequest(pr.Out, route)
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
 			if refused, ok := errors.AsType[*gateway.Refusal](context.Cause(guard.ctx)); ok {
+				if r.ContentLength != 0 {
+					w.Header().Set("Connection", "close") // the guard may have ended the reading from this connection
+				}
 				p.writeRefusal(w, r, refused)
 				return
 			}

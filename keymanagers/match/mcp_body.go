@@ -18,7 +18,8 @@ const notJSONRPC = "the body must be a JSON-RPC message in UTF-8, or a list of 1
 type mcpBody struct {
 	calls      []mcpCall
 	batch      bool
-	hasRequest bool // a call has an id, so it is no notification
+	hasRequest bool              // a call has an id, so it is no notification
+	ids        []json.RawMessage // of the requests that a client may cancel
 }
 
 // WithBody records the operations in a JSON-RPC body and returns m, or a new MCPRequest if m is nil. The rules
@@ -40,6 +41,15 @@ func (m *MCPRequest) WithBody(body []byte, contentType, contentEncoding string) 
 		m.problem = problem
 	}
 	return m
+}
+
+// IDsToCancel returns the JSON-RPC IDs of the requests in the body that go on when their connection closes.
+// Before MCP 2026-07-28, only the message notifications/cancelled ends a request. m may be nil.
+func (m *MCPRequest) IDsToCancel() []json.RawMessage {
+	if m == nil || m.body == nil || m.version != "" && !isOlderVersion(m.version) {
+		return nil
+	}
+	return m.body.ids
 }
 
 // isPlainJSON reports whether a server will read the body's bytes as they are. Some servers decode other
@@ -96,6 +106,9 @@ func (b *mcpBody) readMessage(message []byte) (problem string) {
 		}
 	}
 	b.hasRequest = b.hasRequest || members["id"] != nil
+	if members["id"] != nil && call.method != "initialize" {
+		b.ids = append(b.ids, members["id"])
+	}
 	b.calls = append(b.calls, call)
 	return ""
 }

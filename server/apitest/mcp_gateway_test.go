@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -44,6 +45,8 @@ type mcpFixture struct {
 	credential    string      // file of the gateway
 	events        chan string // what the backend sends on an event stream
 	stop          func()
+
+	handler atomic.Pointer[http.HandlerFunc] // replaces the backend
 }
 
 func newMCPFixture(t *testing.T) *mcpFixture {
@@ -93,6 +96,10 @@ func newMCPFixture(t *testing.T) *mcpFixture {
 }
 
 func (f *mcpFixture) serveBackend(w http.ResponseWriter, r *http.Request) {
+	if handler := f.handler.Load(); handler != nil {
+		(*handler)(w, r)
+		return
+	}
 	if r.Header.Get("Accept") != "text/event-stream" {
 		body, _ := io.ReadAll(r.Body)
 		_ = json.NewEncoder(w).Encode(map[string]any{"path": r.URL.Path, "body": string(body), "header": toJSON(r.Header)})
