@@ -61,12 +61,12 @@ func (g *Gateway) Watch(ctx context.Context, r Request, stop func(*Refusal)) (re
 
 // stream is one request under Watch.
 type stream struct {
-	g        *Gateway
-	request  Request
-	entry    atomic.Pointer[entry] // from the last check that passed
-	stop     func(*Refusal)
-	ending   atomic.Bool   // stop or release has been called
-	ended    chan struct{} // closed when that call has returned
+	g       *Gateway
+	request Request
+	entry   atomic.Pointer[entry] // from the last check that passed
+	stop    func(*Refusal)
+	ending  atomic.Bool   // stop or release has been called
+	ended   chan struct{} // closed when that call has returned
 }
 
 // streams lists the requests under Watch, each with the timer of its next check.
