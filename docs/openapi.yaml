@@ -11484,6 +11484,14 @@ components:
               pinned: {type: boolean, description: 'The keys have no kid, so any of them may have signed a token'}
               consumer_key_claim: {type: string}
               scopes_claim: {type: string}
+              further_claims:
+                type: object
+                description: Other claims in which the vendor names the client, the subject or scopes. A revocation of any of these names applies to the token
+                properties:
+                  client: {type: array, items: {type: string}}
+                  subject: {type: array, items: {type: string}}
+                  scope: {type: array, items: {type: string}}
+                  needs_client: {type: boolean, description: A token that names no client is refused}
               claim_mappings: {type: array, items: {$ref: '#/components/schemas/ClaimMapping'}}
               token_handling:
                 type: array
@@ -11558,6 +11566,7 @@ components:
         scope: {type: string}
         aud: {type: array, items: {type: string}}
         jti: {type: string, description: The ID that identifies this token in revocations}
+        derived_from: {type: array, items: {type: string}, description: 'Further targets by which the token can be revoked, each as `kind:target`. `client:*` means that the token names no client, so a revocation of any client of its key manager applies'}
         iat: {type: integer, format: int64}
         nbf: {type: integer, format: int64}
         exp: {type: integer, format: int64}

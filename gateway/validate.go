@@ -332,8 +332,11 @@ func (g *Gateway) newEntry(id digest, u *resolvedRequest, c verify.Claims, from 
 	m := from.manager
 	issuer := c.Issuer
 	c.KeyManager = m.Name
-	if c.Issuer = m.RevocationIssuer(); m.Own {
-		c.Issuer = ownIssuer
+	c.Issuer = ownIssuer
+	var otherIssuers []string
+	if !m.Own {
+		all := m.RevocationIssuers()
+		c.Issuer, otherIssuers = all[0], all[1:]
 	}
 	e := &entry{id: id, token: strings.Clone(u.Token), tenant: u.tenant, claims: claims{Claims: c, verifier: from}}
 	e.claims.targets = e.claims.space[:0]
@@ -343,6 +346,12 @@ func (g *Gateway) newEntry(id digest, u *resolvedRequest, c verify.Claims, from 
 			t.bare = g.cache.hash.hashTarget(m.Tenant, "", kind, value)
 		}
 		e.claims.targets = append(e.claims.targets, t)
+		if kind == verify.KindToken || kind == verify.KindClient || kind == verify.KindSubject {
+			for _, other := range otherIssuers {
+				id := g.cache.hash.hashTarget(m.Tenant, other, kind, value)
+				e.claims.targets = append(e.claims.targets, target{kind: kind, value: value, named: id, bare: id})
+			}
+		}
 		return true
 	})
 	e.identity = Identity{

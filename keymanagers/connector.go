@@ -26,6 +26,8 @@ type Vendor struct {
 	Foreign bool
 	// The JWT claims that hold the client ID and the scopes. The defaults are azp and scope.
 	ConsumerKeyClaim, ScopesClaim string
+	// FurtherClaims lists the other claims in which the vendor names the client, the subject or scopes.
+	FurtherClaims FurtherClaims
 	// Unset returns the effective values of omitted Application fields, given the other settings. It is nil
 	// if only the server knows them.
 	Unset func(v *state.View, tenant string, given Settings) Settings

@@ -15,8 +15,8 @@ import (
 var ErrNoIntrospection = l10n.NewError("the connector can't introspect tokens; choose another type, or let its JWTs be validated here")
 
 // IntrospectToken asks the key manager m about a token and applies m's claim rules to the response. active is
-// true only for an active access token. claims.JTI is the ID by which the token can be revoked: a JWT's jti,
-// or else an ID derived from the token.
+// true only for an active access token. claims.JTI is the token's wire.TokenTarget. The claims have the
+// revocation targets of the response and, for a JWT, also those of the token itself.
 func (r *Registry) IntrospectToken(ctx context.Context, v *state.View, m *state.KeyManager, token string) (claims *verify.Claims, active bool, err error) {
 	connector, err := r.ConnectorFor(v, m)
 	if err != nil {
@@ -51,15 +51,19 @@ func (r *Registry) IntrospectToken(ctx context.Context, v *state.View, m *state.
 	if _, there := said.Claims[reading.Scope]; !there {
 		reading.Scope = "" // RFC 7662 §2.2 calls it scope, whatever the server's JWTs do
 	}
+	toldID := claims.JTI
 	if claims.Subject, err = reading.Apply(claims); err != nil {
 		return nil, false, fmt.Errorf("%w: %w", ErrBadResponse, err)
 	}
-	jwt, err := verify.Parse(token)
-	if err == nil && isWrongKind(&jwt.Claims, claims) {
-		return nil, false, nil
-	}
-	if err != nil || claims.JTI == "" {
-		claims.JTI = wire.OpaqueTarget(token)
+	claims.JTI = wire.TokenTarget(token)
+	claims.AddName(verify.KindToken, toldID)
+	claims.AddName(verify.KindToken, wire.OpaqueTarget(token))
+	if jwt, err := verify.Parse(token); err == nil {
+		if isWrongKind(&jwt.Claims, claims) {
+			return nil, false, nil
+		}
+		_, _ = reading.Apply(&jwt.Claims) // the server has accepted the token, so only its names matter
+		claims.AddNamesOf(&jwt.Claims)
 	}
 	return claims, true, nil
 }

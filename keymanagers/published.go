@@ -17,14 +17,13 @@ import (
 // revocations are stored for this long.
 const LongestTokens = 30 * 24 * time.Hour
 
-// ClaimsOf returns the names of the claims that hold the client ID and the scopes in a vendor's tokens.
-type ClaimsOf func(vendor string) (consumerKey, scopes string)
+// ClaimsOf returns the vendor of a type of key manager, for the names of the claims in its tokens.
+type ClaimsOf func(vendor string) Vendor
 
-// ClaimsOf returns the names of the token claims that hold the client ID and the scopes, for key managers of
-// the given type.
-func (r *Registry) ClaimsOf(vendor string) (consumerKey, scopes string) {
+// ClaimsOf implements the function type ClaimsOf. An unknown type gets the default names.
+func (r *Registry) ClaimsOf(vendor string) Vendor {
 	v, _ := r.Vendor(vendor)
-	return v.ClaimNames()
+	return v
 }
 
 // PublishedManager converts a key manager to the form sent to gateways: how to recognize and verify its
@@ -44,8 +43,13 @@ func PublishedManager(m *state.KeyManager, keys *state.KeyManagerKeys, claims Cl
 		out.OwnClientID = ids[0]
 	}
 	if claims != nil {
-		client, scopes := claims(m.GetType())
+		vendor := claims(m.GetType())
+		client, scopes := vendor.ClaimNames()
 		out.ConsumerKeyClaim, out.ScopesClaim = cmp.Or(out.ConsumerKeyClaim, client), cmp.Or(out.ScopesClaim, scopes)
+		out.FurtherClaims = vendor.FurtherClaims
+		if out.ScopesClaim != scopes { // the administrator has chosen which claim grants access
+			out.FurtherClaims.Scope = nil
+		}
 	}
 	for _, c := range m.GetClaimMappings() {
 		out.ClaimMappings = append(out.ClaimMappings, wire.ClaimMapping{Remote: c.GetRemote(), Local: c.GetLocal()})

@@ -2,6 +2,7 @@ package keymanagers
 
 import (
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/keymanagers/match"
 	"github.com/keyraft/keyraft/tokens/verify"
 )
 
@@ -12,13 +13,30 @@ func (r *Registry) IsRevoked(v *state.View, tenant string, claims *verify.Claims
 	if !ok {
 		return false
 	}
-	issuer, read := r.ReadTargets(m, claims)
-	revoked := false
-	verify.ForEachTarget(&read, func(kind, target string) bool {
-		_, revoked = v.IsRevoked(m.GetTenant(), issuer, kind, target, 0, read.IssuedAt)
-		return !revoked
+	published := PublishedManager(m, nil, nil)
+	_, read := r.ReadTargets(m, claims)
+	kind, _ := FindRevocation(v, published.BuildRules().Match, &read)
+	return kind != ""
+}
+
+// FindRevocation returns the kind and event number of a revocation that covers a token of the external key manager
+// m, or "" and 0. m's claim mapping must have read the claims.
+func FindRevocation(v *state.View, m *match.Manager, claims *verify.Claims) (kind string, seq uint64) {
+	issuers := m.RevocationIssuers()
+	verify.ForEachTarget(claims, func(k, target string) bool {
+		for _, issuer := range issuers {
+			at, hit := v.IsRevoked(m.Tenant, issuer, k, target, 0, claims.IssuedAt)
+			if k == verify.KindClient && target == verify.UnknownClient {
+				at, hit = v.IsAnyRevoked(m.Tenant, issuer, k, claims.IssuedAt)
+			}
+			if hit {
+				kind, seq = k, at
+				return false
+			}
+		}
+		return true
 	})
-	return revoked
+	return kind, seq
 }
 
 // ReadTargets applies the claim mappings of the key manager m to one of its JWTs, as a gateway does. It also
@@ -27,6 +45,6 @@ func (r *Registry) ReadTargets(m *state.KeyManager, claims *verify.Claims) (issu
 	published := PublishedManager(m, nil, r.ClaimsOf)
 	rules := published.BuildRules()
 	read = *claims
-	_, _ = rules.Claims.Apply(&read) // with a malformed claim, the token's ID and subject still count
+	_, _ = rules.Claims.Apply(&read) // with a malformed claim, the token's other names still count
 	return rules.Match.RevocationIssuer(), read
 }

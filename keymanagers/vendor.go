@@ -1,6 +1,13 @@
 package keymanagers
 
-import "cmp"
+import (
+	"cmp"
+
+	"github.com/keyraft/keyraft/tokens/verify"
+)
+
+// FurtherClaims lists the claims in which a vendor's tokens also name their client, subject and scopes.
+type FurtherClaims = verify.FurtherClaims
 
 // ClaimNames returns the names of the claims that hold the client ID and the scopes in the vendor's JWTs.
 func (v Vendor) ClaimNames() (client, scopes string) {

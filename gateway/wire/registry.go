@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 
 	"github.com/keyraft/keyraft/keymanagers/match"
+	"github.com/keyraft/keyraft/tokens/verify"
 )
 
 // Event kinds that carry the current definition of a key manager or API. Data is a Manager or an API, or null
@@ -42,6 +43,8 @@ type Manager struct {
 	TokenType        string          `json:"token_type"`        // direct, exchanged, both
 	// OwnClientID is Keyraft's client ID at the key manager. A token with this audience is meant for Keyraft.
 	OwnClientID string `json:"own_client_id,omitempty"`
+	// FurtherClaims adds to ConsumerKeyClaim and ScopesClaim what the connector knows about the vendor's tokens.
+	FurtherClaims verify.FurtherClaims `json:"further_claims,omitzero"`
 }
 
 // ClaimMapping renames a claim in an external issuer's tokens from Remote to Local.
@@ -127,7 +130,15 @@ func EncodeData(v any) (data []byte, ok bool) {
 	return bytes.TrimSpace(b.Bytes()), true
 }
 
-// OpaqueTarget returns the revocation target for a third-party token without a jti. The target is a SHA-256
+// TokenTarget returns the revocation target for a third-party token of any form.
+func TokenTarget(token string) string {
+	if jwt, err := verify.Parse(token); err == nil {
+		return jwt.Claims.TokenID()
+	}
+	return OpaqueTarget(token)
+}
+
+// OpaqueTarget returns the revocation target for a third-party token that is no JWT. The target is a SHA-256
 // hash, so the token is never stored.
 func OpaqueTarget(token string) string {
 	sum := sha256.Sum256([]byte(token))

@@ -31,7 +31,7 @@ func (m *Manager) BuildRules() ManagerRules {
 		}
 		out.Handling = append(out.Handling, one)
 	}
-	reading := &verify.ClaimMapping{ClientID: m.ConsumerKeyClaim, Scope: m.ScopesClaim}
+	reading := &verify.ClaimMapping{ClientID: m.ConsumerKeyClaim, Scope: m.ScopesClaim, Further: m.FurtherClaims}
 	for _, c := range m.ClaimMappings {
 		one := []verify.Rename{{Remote: c.Remote, Local: c.Local}}
 		if err := (&verify.ClaimMapping{Renamed: one}).Check(); err != nil {

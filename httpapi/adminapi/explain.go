@@ -322,19 +322,18 @@ func (a *api) publishedManager(r *request, m *match.Manager) (*wire.Manager, err
 // or "" and 0. m is the key manager that issued the token. Revoking a signing key also covers tokens that
 // claim to be newer than the revocation, because anyone with the key can forge that claim.
 func findRevocation(v *state.View, m *match.Manager, c *verify.Claims) (kind string, seq uint64) {
-	issuer := ""
 	if !m.Own {
-		issuer = m.RevocationIssuer()
+		return keymanagers.FindRevocation(v, m, c)
 	}
 	verify.ForEachTarget(c, func(k, target string) bool {
 		head := c.Head
-		switch {
-		case k == verify.KindKey || !m.Own:
+		switch k {
+		case verify.KindKey:
 			head = 0
-		case k == verify.KindKeyManager:
+		case verify.KindKeyManager:
 			target = tokens.ResidentKeyManager
 		}
-		at, hit := v.IsRevoked(m.Tenant, issuer, k, target, head, c.IssuedAt)
+		at, hit := v.IsRevoked(m.Tenant, "", k, target, head, c.IssuedAt)
 		if hit {
 			kind, seq = k, at
 		}

@@ -202,12 +202,7 @@ func (a *api) revokeExternal(ctx context.Context, r *request, t *tokens.Target) 
 	}
 	switch {
 	case t.Token != "":
-		c.TargetKind, c.Target = verify.KindToken, wire.OpaqueTarget(t.Token)
-		if parsed, err := verify.Parse(t.Token); err == nil {
-			if c.Target = parsed.Claims.JTI; c.Target == "" {
-				return tokens.Revoked{}, invalidField("token", "the token has no jti to identify it; revoke its client_id or subject")
-			}
-		}
+		c.TargetKind, c.Target = verify.KindToken, wire.TokenTarget(t.Token)
 	case t.ClientID != "":
 		c.TargetKind, c.Target = verify.KindClient, t.ClientID
 	case t.Subject != "":

@@ -29,6 +29,8 @@ type introspection struct {
 	NotBefore int64         `json:"nbf,omitempty"`
 	Expires   int64         `json:"exp,omitempty"`
 	Bound     *confirmation `json:"cnf,omitempty"`
+	// DerivedFrom lists the token's other targets of revocations, each as "kind:target".
+	DerivedFrom []string `json:"derived_from,omitempty"`
 }
 
 type confirmation struct {
@@ -39,7 +41,7 @@ type confirmation struct {
 func introspectionOf(c *verify.Claims) introspection {
 	out := introspection{
 		Active: true, Subject: c.Subject, ClientID: c.ClientID, Scope: c.Scope, Audience: c.Audience, JTI: c.JTI,
-		IssuedAt: c.IssuedAt, NotBefore: c.NotBefore, Expires: c.Expires,
+		IssuedAt: c.IssuedAt, NotBefore: c.NotBefore, Expires: c.Expires, DerivedFrom: c.DerivedFrom,
 	}
 	if c.Bound {
 		out.Bound = &confirmation{c.JKT, c.X5T}

@@ -171,10 +171,9 @@ func (n *notice) toRevocation(now time.Time) (*command.Revoke, error) {
 		if r.ExpiresAt = min(end, now.Add(maxEnd).Unix()) + int64(noticeSlack.Seconds()); r.GetExpiresAt() <= now.Unix() {
 			return nil, nil
 		}
-		if r.TargetKind, r.Target = verify.KindToken, n.AccessToken; !strings.EqualFold(n.TokenType, "JWT") {
-			r.Target = wire.OpaqueTarget(n.AccessToken)
-		} else if t, err := verify.Parse(n.AccessToken); err == nil && t.Claims.JTI != "" { // some notifiers send the whole JWT instead of its jti
-			r.Target = t.Claims.JTI
+		r.TargetKind, r.Target = verify.KindToken, wire.TokenTarget(n.AccessToken)
+		if _, err := verify.Parse(n.AccessToken); err != nil && strings.EqualFold(n.TokenType, "JWT") {
+			r.Target = n.AccessToken // most notifiers send only the jti of a JWT
 		}
 		return r, nil
 	case "consumer_app_revocation_event":

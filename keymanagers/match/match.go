@@ -150,11 +150,12 @@ func New(managers []Manager, apis []API) (*Table, error) {
 
 // RevocationIssuer returns the issuer under which revocations of this third-party key manager's tokens are
 // stored. This is m.Issuers[0], or a URN built from m.Name if the list is empty.
-func (m *Manager) RevocationIssuer() string {
-	if len(m.Issuers) == 0 { // its tokens are opaque
-		return "urn:keyraft:key-manager:" + m.Name
-	}
-	return m.Issuers[0]
+func (m *Manager) RevocationIssuer() string { return m.RevocationIssuers()[0] }
+
+// RevocationIssuers returns all issuers under which revocations of this third-party key manager's tokens may be
+// stored. An administrator may have added an issuer or changed their order since a revocation.
+func (m *Manager) RevocationIssuers() []string {
+	return append(slices.Clip(m.Issuers), "urn:keyraft:key-manager:"+m.Name)
 }
 
 // indexTenant returns the tenant under which the key manager is indexed, or "*" if it is global.

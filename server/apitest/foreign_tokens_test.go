@@ -229,7 +229,6 @@ func TestForeignTokensAreRevokedHere(t *testing.T) {
 	}
 	revoke(404, `{"key_manager":"nobody","client_id":"shop"}`)
 	revoke(400, `{"key_manager":"acme","key_id":"k1"}`)
-	revoke(400, fmt.Sprintf(`{"key_manager":"acme","token":%q}`, acme.Token("k1", map[string]any{"jti": nil})))
 }
 
 // TestChangesReachGateways checks that gateways apply key manager, API and scope changes. Each change must

@@ -2,6 +2,9 @@ package verify
 
 import (
 	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/base64"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -15,7 +18,21 @@ type ClaimMapping struct {
 	ClientID string   // claim with the client id; falls back to client_id
 	Scope    string   // claim with the scopes: a string or an array
 	Renamed  []Rename // a renamed claim disappears under its old name
+	Further  FurtherClaims
 }
+
+// FurtherClaims lists the claims in which a vendor's tokens also name their client, subject and scopes.
+type FurtherClaims struct {
+	Client  []string `json:"client,omitempty"`  // the first one names the client if ClaimMapping.ClientID is missing
+	Subject []string `json:"subject,omitempty"` // only for revocations
+	Scope   []string `json:"scope,omitempty"`
+	// NeedsClient means that every access token of the vendor names its client, so any other token is refused.
+	NeedsClient bool `json:"needs_client,omitempty"`
+}
+
+// UnknownClient is the revocation target of a third party's token that names no client. The token may belong to
+// any client of its issuer, so the revocation of each of them must also apply to this target.
+const UnknownClient = "*"
 
 // Rename maps the name of an external issuer's claim (Remote) to the name that Keyraft uses (Local).
 type Rename struct{ Remote, Local string }
@@ -34,13 +51,17 @@ func (r *ClaimMapping) Check() error {
 }
 
 // Apply applies the mapping to the claims of a verified token and returns the mapped subject. Claims.Subject
-// keeps the issuer's value, which revocations refer to. Errors wrap ErrMalformed.
+// keeps the issuer's value. Every name that the token has for its client and subject becomes a target of
+// revocations (see ForEachTarget), even if Apply fails. Errors wrap ErrMalformed.
 func (r *ClaimMapping) Apply(c *Claims) (subject string, err error) {
 	var all map[string]json.RawMessage
 	if err := json.Unmarshal([]byte(c.Raw), &all); err != nil {
 		return "", l10n.Errorf("%w: payload: not an object", ErrMalformed)
 	}
-	if c.ClientID, err = r.readClientID(all); err != nil {
+	c.JTI = c.TokenID()
+	c.ClientID, err = r.readClientID(all)
+	r.addNames(c, all)
+	if err != nil {
 		return "", err
 	}
 	if r.Scope != "" && r.Scope != "scope" {
@@ -48,26 +69,88 @@ func (r *ClaimMapping) Apply(c *Claims) (subject string, err error) {
 			return "", err
 		}
 	}
+	// An ID token may list roles too. They must not make it look like an access token.
+	if (r.Further.NeedsClient || len(r.Further.Scope) > 0) && c.Kind() != IDToken {
+		if r.Further.NeedsClient && c.ClientID == "" {
+			return "", l10n.Errorf("%w: no claim names the client", ErrMalformed)
+		}
+		for _, name := range r.Further.Scope {
+			more, _ := scopesOf(all[name]) // a claim of another form grants nothing
+			c.Scope = strings.TrimSpace(c.Scope + " " + more)
+		}
+	}
 	return r.renameClaims(c, all)
 }
 
-func (r *ClaimMapping) readClientID(all map[string]json.RawMessage) (string, error) {
-	first := r.ClientID
-	if first == "" {
-		first = "azp"
-	}
-	for _, name := range [...]string{first, "client_id"} {
-		raw, there := all[name]
-		if !there {
-			continue
-		}
-		var id string
-		if json.Unmarshal(raw, &id) != nil {
+func (r *ClaimMapping) clientClaims() []string {
+	return slices.Concat([]string{cmp.Or(r.ClientID, "azp")}, r.Further.Client, []string{"client_id"})
+}
+
+func (r *ClaimMapping) readClientID(all map[string]json.RawMessage) (id string, err error) {
+	for _, name := range r.clientClaims() {
+		if raw, there := all[name]; there && json.Unmarshal(raw, &id) != nil {
 			return "", l10n.Errorf("%w: the claim that names the client is not a string", ErrMalformed)
 		}
-		return id, nil
+		if id != "" {
+			break
+		}
 	}
-	return "", nil
+	return id, nil
+}
+
+// addNames makes all names of the token's client and subject targets of revocations.
+func (r *ClaimMapping) addNames(c *Claims, all map[string]json.RawMessage) {
+	add := func(kind string, claims []string) (found bool) {
+		for _, name := range claims {
+			var value string
+			if raw, there := all[name]; there && json.Unmarshal(raw, &value) == nil && value != "" {
+				c.AddName(kind, value)
+				found = true
+			}
+		}
+		return found
+	}
+	add(KindSubject, r.Further.Subject)
+	if add(KindClient, append(r.clientClaims(), "azp")) {
+		return
+	}
+	clients := []string{UnknownClient}
+	if len(c.Audience) > 0 && c.Kind() == IDToken { // OpenID Connect Core §2
+		clients = c.Audience
+	}
+	for _, client := range clients {
+		c.AddName(KindClient, client)
+	}
+}
+
+// AddName makes a revocation of target also apply to a third party's token. An empty target adds nothing.
+func (c *Claims) AddName(kind, target string) {
+	if target != "" && !c.hasTarget(kind, target) {
+		c.DerivedFrom = append(slices.Clip(c.DerivedFrom), kind+":"+target) // copies of c may share the list
+	}
+}
+
+// AddNamesOf adds the revocation targets of another description of the same token, such as the JWT that an
+// introspection response is about. Apply must have read both.
+func (c *Claims) AddNamesOf(other *Claims) {
+	unknown := c.hasTarget(KindClient, UnknownClient) && other.hasTarget(KindClient, UnknownClient)
+	ForEachTarget(other, func(kind, target string) bool {
+		c.AddName(kind, target)
+		return true
+	})
+	if !unknown {
+		c.DerivedFrom = slices.DeleteFunc(slices.Clone(c.DerivedFrom), func(s string) bool { return s == KindClient+":"+UnknownClient })
+	}
+}
+
+// TokenID returns the target by which a third party's JWT is revoked: its jti, or else a hash of its payload.
+// The signature is left out, because anyone can turn an ECDSA signature into another valid one.
+func (c *Claims) TokenID() string {
+	if c.JTI != "" {
+		return c.JTI
+	}
+	sum := sha256.Sum256([]byte(c.Raw))
+	return "payload-" + base64.RawURLEncoding.EncodeToString(sum[:])
 }
 
 // scopesOf converts a scope claim, a JSON string or an array of names, to a space-separated string.

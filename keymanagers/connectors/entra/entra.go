@@ -38,9 +38,11 @@ func Vendor() keymanagers.Vendor {
 			{Name: "polling_max_wait_time_ms", Label: "Longest wait for Graph, ms", Kind: "number", Default: []string{"5000"}},
 		},
 		ScopesClaim: "scp",
-		Recognises:  regexp.MustCompile(`^https://(login\.microsoftonline\.(com|us)|login\.partner\.microsoftonline\.cn|sts\.windows\.net)/`).MatchString,
-		Prototype:   (*Connector)(nil),
-		New:         New,
+		// v1.0 tokens name the client in appid. A service has roles instead of scp. sub differs for each API, but oid does not.
+		FurtherClaims: keymanagers.FurtherClaims{Client: []string{"azp", "appid"}, Subject: []string{"oid"}, Scope: []string{"roles"}, NeedsClient: true},
+		Recognises:    regexp.MustCompile(`^https://(login\.microsoftonline\.(com|us)|login\.partner\.microsoftonline\.cn|sts\.windows\.net)/`).MatchString,
+		Prototype:     (*Connector)(nil),
+		New:           New,
 	}
 }
 

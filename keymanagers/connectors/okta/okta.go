@@ -31,6 +31,7 @@ func Vendor() keymanagers.Vendor {
 		Application:      applicationFields(),
 		ConsumerKeyClaim: "cid",
 		ScopesClaim:      "scp",
+		FurtherClaims:    keymanagers.FurtherClaims{Client: []string{"cid"}, Subject: []string{"uid"}}, // sub is the user's login
 		Recognises:       host.MatchString,
 		Prototype:        (*Connector)(nil),
 		New:              New,
