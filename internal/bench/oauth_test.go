@@ -68,14 +68,9 @@ func respondWith(text string) func(net.Conn, *http.Request) {
 	return func(c net.Conn, _ *http.Request) { _, _ = io.WriteString(c, text) }
 }
 
-// unreachableURL returns a URL where nothing listens.
-func unreachableURL(t *testing.T) string {
-	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	defer ln.Close()
-	return "http://" + ln.Addr().String()
-}
+// unreachableURL is a URL where nothing listens. A port that was just closed would not do, because the server of
+// another test can get it.
+const unreachableURL = "http://127.0.0.1:1"
 
 // newTestWorker returns a worker that is not connected yet.
 func newTestWorker(t *testing.T, target Target, m Mix) *oauthWorker {
@@ -119,7 +114,7 @@ func TestKindsOfAnswers(t *testing.T) {
 			_, _ = io.WriteString(c, rawResponse("200 OK", goodToken)[:60])
 			_ = c.Close()
 		}), want: KindBroken},
-		{name: "nobody", url: unreachableURL(t), want: KindConnect},
+		{name: "nobody", url: unreachableURL, want: KindConnect},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			w := newTestWorker(t, Target{Servers: []string{tt.url}}, Mix{Issue: 1, Revoke: 1})
@@ -147,7 +142,7 @@ func TestSilenceIsATimeout(t *testing.T) {
 // server.
 func TestADeadServerIsLeft(t *testing.T) {
 	t.Parallel()
-	w := newTestWorker(t, Target{Servers: []string{unreachableURL(t), startRawServer(t, respondWith(rawResponse("200 OK", goodToken)))}}, Mix{Issue: 1})
+	w := newTestWorker(t, Target{Servers: []string{unreachableURL, startRawServer(t, respondWith(rawResponse("200 OK", goodToken)))}}, Mix{Issue: 1})
 	if got := w.Do(0); got.Kind != KindConnect {
 		t.Errorf("the first: %q", got.Kind)
 	}
@@ -330,8 +325,8 @@ func TestWorkersRefuse(t *testing.T) {
 		"no operation":         {Target{Servers: []string{good}}, 1, Mix{}, 0},
 		"less than none":       {Target{Servers: []string{good}}, 1, Mix{Issue: 2, Revoke: -1}, 0},
 		"no connection":        {Target{Servers: []string{good}}, 0, Mix{Issue: 1}, 0},
-		"nobody there":         {Target{Servers: []string{unreachableURL(t)}}, 3, Mix{Issue: 1}, 0},
-		"one of two not there": {Target{Servers: []string{good, unreachableURL(t)}}, 4, Mix{Issue: 1}, 0},
+		"nobody there":         {Target{Servers: []string{unreachableURL}}, 3, Mix{Issue: 1}, 0},
+		"one of two not there": {Target{Servers: []string{good, unreachableURL}}, 4, Mix{Issue: 1}, 0},
 		"no TLS there":         {Target{Servers: []string{"https" + strings.TrimPrefix(good, "http")}}, 1, Mix{Issue: 1}, 0},
 		"refused":              {Target{Servers: []string{startRawServer(t, respondWith(rawResponse("401 No", `{"error":"invalid_client"}`)))}}, 2, Mix{Revoke: 1}, 4},
 	} {

@@ -163,9 +163,6 @@ func (w *testEnv) testFullRun(t *testing.T) {
 }
 
 func (w *testEnv) testSetupErrors(t *testing.T) {
-	gone, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	_ = gone.Close() // nobody listens there now
 	other := http.Server{Handler: http.NotFoundHandler()}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -174,7 +171,7 @@ func (w *testEnv) testSetupErrors(t *testing.T) {
 	tests := []struct {
 		name, addr, token, id, secret, says string
 	}{
-		{name: "nobody listens", addr: "http://" + gone.Addr().String(), token: "x", says: "can't be reached"},
+		{name: "nobody listens", addr: "http://127.0.0.1:1", token: "x", says: "can't be reached"},
 		{name: "another program listens", addr: "http://" + l.Addr().String(), token: "x", says: "is it a Keyraft node?"},
 		{name: "an address that is none", addr: "localhost", token: "x", says: "KEYRAFT_ADDR=localhost must be URLs"},
 		{name: "no credential", says: "set KEYRAFT_TOKEN"},
