@@ -22,7 +22,7 @@ type change struct {
 // unknown command gets an empty result and is always denied (see TestEveryKindDeclaresItsEffects).
 func changeOf(view func() *state.View, c command.Command) change {
 	switch c := c.(type) {
-	case *command.IssueOpaque, *command.Consume, *command.Redeem, *command.RotateRefresh, *command.RecordAttempt,
+	case *command.IssueOpaque, *command.Consume, *command.ClaimSubject, *command.Redeem, *command.RotateRefresh, *command.RecordAttempt,
 		*command.PutSession, *command.JoinSession, *command.PutConsent, *command.UseCredential,
 		*command.StartDevice, *command.DecideDevice, *command.PollDevice,
 		*command.StartBackchannel, *command.DecideBackchannel, *command.PollBackchannel:

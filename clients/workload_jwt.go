@@ -15,6 +15,8 @@ type Workload struct {
 	Client  *state.Client // the client that the JWT belongs to
 	Scopes  []string      // the most that the client may get for itself; empty: no limit
 	Expires int64         // exp of the JWT, in Unix seconds
+	Issuer  *state.TrustedIssuer
+	Claims  *verify.Claims
 	// Use marks the JWT as used. It is nil if the JWT may be used again.
 	Use *command.Consume
 }

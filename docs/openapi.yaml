@@ -11280,7 +11280,7 @@ components:
         gid: {type: string}
         root: {type: string}
         root_client: {type: string, description: 'For an exchanged token, the client of the original token'}
-        derived_from: {type: array, maxItems: 64, items: {type: string}, description: 'For an exchanged token, the other revocation targets that it inherits, each as `kind:target`'}
+        derived_from: {type: array, maxItems: 64, items: {type: string}, description: 'Where the token comes from, such as its session or the tokens that it was exchanged from. Each is a revocation target, as `kind:target`'}
         app: {type: string}
     Userinfo:
       type: object
@@ -11409,7 +11409,7 @@ components:
         seq: {type: integer, format: int64, minimum: 1}
         tenant: {type: string}
         issuer: {type: string, description: The current name of the issuer. The event also applies to the names in former_issuers of GatewayKeys}
-        kind: {type: string, enum: [token, grant, root, client, subject, application, apikey, keymanager, key, keys, manager, api, apikey_hash]}
+        kind: {type: string, enum: [token, grant, root, client, subject, session, application, apikey, keymanager, key, keys, manager, api, apikey_hash]}
         target: {type: string}
         issued_before: {type: integer, format: int64, description: '0 means not set'}
         expires_at: {type: integer, format: int64, description: '0 means that the event applies until it is replaced'}
@@ -12542,6 +12542,7 @@ components:
         token: {type: string, description: 'Revokes an access token and the tokens exchanged from it, or a refresh token and its whole grant'}
         client_id: {type: string, description: 'Revokes everything issued to this client, including in tenants that it is shared with'}
         subject: {type: string, description: 'Revokes everything issued for a user, identified by ID, user name or any subject that a client knows. Also accepts other subjects of valid tokens'}
+        session: {type: string, description: 'Ends a login session, identified by its `sid`, and revokes the tokens that came from it'}
         application: {type: string, description: Revokes everything issued to this application's clients}
         api_key: {type: string, description: 'Revokes an API key, identified by its ID or its text. `token` accepts the text too'}
         key_id: {type: string, description: Revokes all tokens signed with this key}
@@ -13712,6 +13713,7 @@ components:
         audiences: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 512}, description: Accepted aud values in addition to Keyraft's issuer and token endpoint}
         subject_claim: {type: string, maxLength: 100, description: The claim that identifies the subject. Defaults to sub}
         map_to_user: {type: boolean, description: Requires the subject to exactly match a user name in the tenant}
+        shares_subjects_with: {type: string, description: 'Another issuer at which each subject of this issuer means the same. Without it, a subject that belongs to another issuer becomes `ISSUER#SUBJECT`'}
         claim_mapping: {type: array, maxItems: 30, items: {$ref: '#/components/schemas/ClaimMapping'}}
         clients: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 512}, description: Clients that can use the issuer's tokens. Defaults to all clients of the tenant}
         scopes: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 512}, description: The maximum set of scopes that the issuer's tokens can grant}
@@ -13743,6 +13745,7 @@ components:
         audiences: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 512}, description: Accepted aud values in addition to Keyraft's issuer and token endpoint}
         subject_claim: {type: string, maxLength: 100, description: The claim that identifies the subject. Defaults to sub}
         map_to_user: {type: boolean, description: Requires the subject to exactly match a user name in the tenant}
+        shares_subjects_with: {type: string, description: 'Another issuer at which each subject of this issuer means the same. Without it, a subject that belongs to another issuer becomes `ISSUER#SUBJECT`'}
         claim_mapping: {type: array, maxItems: 30, items: {$ref: '#/components/schemas/ClaimMapping'}}
         clients: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 512}, description: Clients that can use the issuer's tokens. Defaults to all clients of the tenant}
         scopes: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 512}, description: The maximum set of scopes that the issuer's tokens can grant}

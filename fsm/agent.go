@@ -117,7 +117,7 @@ func (s step) checkOwner(c *state.Client) (command.Reject, error) {
 	switch {
 	case err != nil || owner == nil:
 		return command.NotFound, err
-	case owner.GetDisabled():
+	case owner.GetDisabled() || s.hasEnded(owner, ""):
 		return command.Disabled, nil
 	}
 	return command.Accepted, nil

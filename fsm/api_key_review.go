@@ -184,7 +184,7 @@ func (s step) applyRules(k *state.APIKey, app *state.Application, owner *state.U
 const clientOwner = "client "
 
 // findOwner returns the user who owns an application, or nil if no user does. active is false if the owner, a
-// user or a client, is disabled or deleted. It is also false for an agent, because a key would outlive the
+// user or a client, is disabled or deleted, or if the user's provider is. It is also false for an agent, because a key would outlive the
 // agent's stop and its end.
 func (s step) findOwner(app *state.Application) (user *state.User, active bool, err error) {
 	if app.GetOwner() == "" {
@@ -195,5 +195,5 @@ func (s step) findOwner(app *state.Application) (user *state.User, active bool, 
 		return nil, ok && !client.GetDisabled() && client.GetAgent() == nil, nil
 	}
 	user, err = s.User(app.GetTenant(), app.GetOwner())
-	return user, user != nil && !user.GetDisabled(), err
+	return user, user != nil && !user.GetDisabled() && !s.hasEnded(user, ""), err
 }

@@ -91,7 +91,7 @@ func (s step) storeClient(c *command.PutClient) (command.Result, error) {
 		application = a.GetId()
 	}
 	s.stampVetting(next)
-	next.UpdateLongestLifetime(tenant, old)
+	s.updateLifetimes(tenant, old, next)
 	s.PutClient(next)
 	r := command.Result{Generation: s.index}
 	if next.GetDisabled() && ok && !old.GetDisabled() {
@@ -99,6 +99,17 @@ func (s step) storeClient(c *command.PutClient) (command.Result, error) {
 	}
 	r.Seq = max(r.Seq, s.syncCopies(old, next, application, nil))
 	return r, nil
+}
+
+// updateLifetimes records in next how long the client's tokens can live, also those from earlier settings. old is
+// the previous record, or nil.
+func (s step) updateLifetimes(tenant *state.Tenant, old, next *state.Client) {
+	next.UpdateLongestLifetime(tenant, old)
+	if s.atLevel(state.OriginLevel) {
+		next.LongestAccessLifetime = state.LongestAccessLifetime(tenant, old)
+		next.LongestAccessLifetime = state.LongestAccessLifetime(tenant, next)
+		next.LongestLifetime = max(next.GetLongestLifetime(), next.GetLongestAccessLifetime()) // it counts ID tokens
+	}
 }
 
 // deleteClient removes a client and revokes its tokens.

@@ -162,6 +162,9 @@ func (d commandGen) registration(tenant, id string) command.Command {
 
 func (d commandGen) issuer(tenant string) command.Command {
 	iss := d.pick("trusted issuer", "https://a", "https://b", "")
+	if d.flag("has a subject") {
+		return &command.ClaimSubject{Tenant: tenant, Subject: d.pick("subject", "job", ""), Issuer: iss}
+	}
 	if d.flag("no longer trusted") {
 		return &command.DeleteTrustedIssuer{Tenant: tenant, Issuer: iss, Expect: d.generation() % 2}
 	}

@@ -189,7 +189,7 @@ func (s step) signedIn(a *state.Authorization) (bool, error) {
 		return false, err
 	}
 	session, err := s.Session(a.GetTenant(), a.GetSession())
-	return session.GetCreatedAt() > s.SessionsAfter(user), err
+	return !s.HasSessionEnded(session, user), err
 }
 
 // recordPoll records when, and at which node, a client polled for a device or CIBA request. get loads the

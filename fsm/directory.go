@@ -51,10 +51,10 @@ func (s step) putUserStore(c *command.PutUserStore) (command.Result, error) {
 		next.CreatedAt = old.GetCreatedAt()
 	}
 	s.PutUserStore(next)
-	return command.Result{Generation: s.index}, nil
+	return s.providerReplaced(old, next)
 }
 
-// deleteUserStore removes a user store, so that its users get no new tokens. It returns Conflict if a
+// deleteUserStore removes a user store, and ends its users' access. It returns Conflict if a
 // Kerberos realm uses the store.
 func (s step) deleteUserStore(c *command.DeleteUserStore) (command.Result, error) {
 	if !fitsKey(c.GetTenant(), c.GetName()) {
@@ -69,8 +69,7 @@ func (s step) deleteUserStore(c *command.DeleteUserStore) (command.Result, error
 			return reject(command.Conflict)
 		}
 	}
-	s.DeleteUserStore(c.GetTenant(), c.GetName())
-	return command.Result{}, nil
+	return deleteProvider(s, c.GetTenant(), c.GetName(), c.GetExpect(), s.UserStore, s.DeleteUserStore)
 }
 
 // putKerberosRealm creates or replaces a Kerberos realm. If the realm names a user store, the store must
@@ -102,5 +101,5 @@ func (s step) putKerberosRealm(c *command.PutKerberosRealm) (command.Result, err
 		next.Id, next.CreatedAt = old.GetId(), old.GetCreatedAt()
 	}
 	s.PutKerberosRealm(next)
-	return command.Result{Generation: s.index}, nil
+	return s.providerReplaced(old, next)
 }

@@ -43,7 +43,7 @@ func (s step) putIdentityProvider(c *command.PutIdentityProvider) (command.Resul
 		}
 	}
 	s.PutIdentityProvider(next)
-	return command.Result{Generation: s.index}, nil
+	return s.providerReplaced(old, next)
 }
 
 // putServiceProvider creates or replaces a SAML service provider.

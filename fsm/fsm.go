@@ -379,6 +379,8 @@ func (s step) run(c command.Command) (command.Result, error) {
 		return s.putTrustedIssuer(c)
 	case *command.DeleteTrustedIssuer:
 		return s.deleteTrustedIssuer(c)
+	case *command.ClaimSubject:
+		return s.claimSubject(c)
 	case *command.PutInitialAccessToken:
 		return s.putInitialAccessToken(c)
 	case *command.RegisterClient:
@@ -416,7 +418,7 @@ func (s step) run(c command.Command) (command.Result, error) {
 	case *command.PutKerberosRealm:
 		return s.putKerberosRealm(c)
 	case *command.DeleteKerberosRealm:
-		return deleteRecord(c.GetTenant(), c.GetName(), c.GetExpect(), s.KerberosRealm, s.DeleteKerberosRealm)
+		return deleteProvider(s, c.GetTenant(), c.GetName(), c.GetExpect(), s.KerberosRealm, s.DeleteKerberosRealm)
 	case *command.PutApplication:
 		return s.putApplication(c)
 	case *command.DeleteApplication:
@@ -434,7 +436,7 @@ func (s step) run(c command.Command) (command.Result, error) {
 	case *command.PutIdentityProvider:
 		return s.putIdentityProvider(c)
 	case *command.DeleteIdentityProvider:
-		return deleteRecord(c.GetTenant(), c.GetName(), c.GetExpect(), s.IdentityProvider, s.DeleteIdentityProvider)
+		return deleteProvider(s, c.GetTenant(), c.GetName(), c.GetExpect(), s.IdentityProvider, s.DeleteIdentityProvider)
 	case *command.PutServiceProvider:
 		return s.putServiceProvider(c)
 	case *command.DeleteServiceProvider:

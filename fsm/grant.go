@@ -237,7 +237,7 @@ func (s step) endGrantCommand(c *command.EndGrant) (command.Result, error) {
 }
 
 // endGrant deletes a grant's refresh token family, if any, and revokes all tokens of the grant. The
-// revocation lasts for the client's longest token lifetime. seq is the sequence number of the revocation
+// revocation lasts until the last of them has expired. seq is the sequence number of the revocation
 // event.
 func (s step) endGrant(tenant, client, grant string) (seq uint64, err error) {
 	f, err := s.RefreshFamily(tenant, grant)
@@ -250,5 +250,8 @@ func (s step) endGrant(tenant, client, grant string) (seq uint64, err error) {
 	t, _ := s.Tenant(tenant)
 	c, _ := s.Client(tenant, client)
 	lifetime := state.LongestLifetime(t, c)
+	if s.atLevel(state.OriginLevel) {
+		lifetime = state.LongestAccessLifetime(t, c)
+	}
 	return s.recordRevocation(&state.Event{Tenant: tenant, Kind: "grant", Target: grant, ExpiresAt: state.RevocationExpiry(s.now/1000, lifetime)}), nil
 }

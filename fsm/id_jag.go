@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"slices"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -56,8 +58,24 @@ func (s step) deleteCrossAppRule(c *command.DeleteCrossAppRule) (command.Result,
 	return command.Result{}, nil
 }
 
-// revokeIDJAGTokens revokes the tokens that other tenants made from a user's ID-JAGs. Call it before the
-// user's own revocation, so that the sequence number of that revocation stays the highest.
+// revokeAtReceivers passes a tenant's revocation on to the tenants that have lately got its ID-JAGs.
+func (s step) revokeAtReceivers(tenant, kind, target string) {
+	if !s.atLevel(state.OriginLevel) {
+		return
+	}
+	links, err := s.IDJAGLinks(tenant, "")
+	s.Fail(err)
+	for _, link := range slices.Compact(links) {
+		if t, ok := s.Tenant(link.Receiver); ok && t.GetDeletion() == nil {
+			// Such a token expires with its ID-JAG.
+			end := state.RevocationExpiry(s.now/1000, state.IDJAGLifetime)
+			s.mergeRevocation(&state.Event{Tenant: link.Receiver, Kind: state.LinkKind, Target: link.Target(kind, target), ExpiresAt: end})
+		}
+	}
+}
+
+// revokeIDJAGTokens is revokeAtReceivers for the links of one user, which were written below state.OriginLevel.
+// Call it before the user's own revocation, so that the sequence number of that revocation stays the highest.
 func (s step) revokeIDJAGTokens(tenant, user string) error {
 	links, err := s.IDJAGLinks(tenant, user)
 	if err != nil {

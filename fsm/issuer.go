@@ -17,7 +17,7 @@ const (
 // putTrustedIssuer creates or replaces an external issuer whose assertions a tenant accepts.
 func (s step) putTrustedIssuer(c *command.PutTrustedIssuer) (command.Result, error) {
 	next := c.GetIssuer()
-	if r := s.checkCommonFields(next.GetTenant(), next.GetIssuer(), next.GetJwksUri(), next.GetSubjectClaim(), next.GetKind(), next.GetMetadataUri(), next.GetRolesClaim()); r != command.Accepted {
+	if r := s.checkCommonFields(next.GetTenant(), next.GetIssuer(), next.GetJwksUri(), next.GetSubjectClaim(), next.GetKind(), next.GetMetadataUri(), next.GetRolesClaim(), next.GetSharesSubjectsWith()); r != command.Accepted {
 		return reject(r)
 	}
 	if !validNames(next.GetAudiences()) || !validNames(next.GetClients()) || !validNames(next.GetScopes()) || !keysFit(next) {
@@ -46,18 +46,39 @@ func (s step) putTrustedIssuer(c *command.PutTrustedIssuer) (command.Result, err
 	}
 	s.PutTrustedIssuer(next)
 	if ok && next.GetDisabled() && !old.GetDisabled() {
-		return command.Result{Generation: s.index}, s.revokeIssuerLink(next.GetIssuer(), next.GetTenant())
+		return command.Result{Generation: s.index}, s.revokeTrustedIssuer(old)
 	}
 	return command.Result{Generation: s.index}, nil
 }
 
-// deleteTrustedIssuer removes a trusted issuer, and revokes the tokens that were exchanged from its tokens.
+// deleteTrustedIssuer removes a trusted issuer, and revokes the tokens that were issued for its tokens.
 func (s step) deleteTrustedIssuer(c *command.DeleteTrustedIssuer) (command.Result, error) {
+	if !fitsKey(c.GetTenant(), c.GetIssuer()) {
+		return reject(command.Invalid)
+	}
+	old, _ := s.TrustedIssuer(c.GetTenant(), c.GetIssuer())
 	r, err := deleteRecord(c.GetTenant(), c.GetIssuer(), c.GetExpect(), s.TrustedIssuer, s.DeleteTrustedIssuer)
 	if err != nil || r.Reject != command.Accepted {
 		return r, err
 	}
-	return r, s.revokeIssuerLink(c.GetIssuer(), c.GetTenant())
+	return r, s.revokeTrustedIssuer(old)
+}
+
+// claimSubject gives a sub to an outside issuer, unless it belongs to another one.
+func (s step) claimSubject(c *command.ClaimSubject) (command.Result, error) {
+	if c.GetTenant() == "" || c.GetSubject() == "" || c.GetIssuer() == "" || !fitsKey(c.GetTenant(), c.GetSubject(), c.GetIssuer()) {
+		return reject(command.Invalid)
+	}
+	owner, err := s.IssuerOfSubject(c.GetTenant(), c.GetSubject())
+	switch {
+	case err != nil:
+		return command.Result{}, err
+	case owner == "":
+		s.PutIssuerOfSubject(c.GetTenant(), c.GetSubject(), c.GetIssuer())
+	case !s.ShareSubjects(c.GetTenant(), owner, c.GetIssuer()):
+		return reject(command.Conflict)
+	}
+	return command.Result{}, nil
 }
 
 // validBoundClaims reports whether a trusted issuer's conditions on token claims are complete and within the

@@ -8,7 +8,7 @@ import (
 // isRevocationKind reports whether events of this kind revoke tokens.
 func isRevocationKind(kind string) bool {
 	switch kind {
-	case "token", "grant", "root", "client", "subject", "application", "apikey", "keymanager", "key":
+	case "token", "grant", "root", "client", "subject", "application", "apikey", "keymanager", "key", state.SessionKind:
 		return true
 	}
 	return false
@@ -17,7 +17,8 @@ func isRevocationKind(kind string) bool {
 // revokeTarget records a revocation with the next sequence number (I5). A repeated revocation of a target
 // extends the earlier one and also covers tokens issued in between.
 func (s step) revokeTarget(c *command.Revoke) (command.Result, error) {
-	if !isRevocationKind(c.GetTargetKind()) || c.GetTarget() == "" || c.GetTenant() == "" || c.GetIssuedBefore() < 0 ||
+	// A session ends by EndSession, which also deletes its row.
+	if !isRevocationKind(c.GetTargetKind()) || c.GetTargetKind() == state.SessionKind || c.GetTarget() == "" || c.GetTenant() == "" || c.GetIssuedBefore() < 0 ||
 		!fitsKey(c.GetTenant(), c.GetIssuer(), c.GetTarget()) {
 		return reject(command.Invalid)
 	}
@@ -47,6 +48,9 @@ func (s step) revokeTarget(c *command.Revoke) (command.Result, error) {
 		return command.Result{Seq: s.recordRevocation(e)}, nil
 	}
 	if c.GetIssuer() != "" {
+		if e.GetKind() == "client" || e.GetKind() == "subject" {
+			e.IssuedBefore = s.externalCutoff(before)
+		}
 		seq, err := s.revokeExternal(e)
 		return command.Result{Seq: seq}, err
 	}
@@ -57,6 +61,14 @@ func (s step) revokeTarget(c *command.Revoke) (command.Result, error) {
 // recordRevocation writes a revocation event, merged with any earlier event for the same target, and returns
 // its sequence number. If a single token is already revoked for long enough, it returns the existing number.
 func (s step) recordRevocation(e *state.Event) (seq uint64) {
+	if e.GetIssuer() == "" && e.GetKind() != "token" && e.GetKind() != revokedAPIKey { // no ID-JAG comes from these
+		s.revokeAtReceivers(e.GetTenant(), e.GetKind(), e.GetTarget())
+	}
+	return s.mergeRevocation(e)
+}
+
+// mergeRevocation is recordRevocation for an event that concerns no other tenant.
+func (s step) mergeRevocation(e *state.Event) (seq uint64) {
 	old, ok := s.Revocation(e.GetTenant(), e.GetIssuer(), e.GetKind(), e.GetTarget(), e.GetIssuedBefore())
 	if !ok {
 		return s.PutRevocation(nil, e)

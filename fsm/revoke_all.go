@@ -109,7 +109,7 @@ func (s step) revokeApplicationClients(e *state.Event) error {
 			if owner != e.GetTenant() {
 				continue
 			}
-			if _, err := s.revokeForeignClient(k, e.GetIssuedBefore()); err != nil {
+			if _, err := s.revokeForeignClient(k, s.externalCutoff(e.GetIssuedBefore())); err != nil {
 				return err
 			}
 			continue

@@ -56,7 +56,7 @@ func (s step) putSession(c *command.PutSession) (command.Result, error) {
 	switch {
 	case !there || user == nil || c.GetExpect() != 0 && old == nil:
 		return reject(command.NotFound)
-	case tenant.GetDisabled() || user.GetDisabled():
+	case tenant.GetDisabled() || user.GetDisabled() || s.hasEnded(user, next.GetIdentityProvider()):
 		return reject(command.Disabled)
 	case user.GetGeneration() != c.GetUserGeneration():
 		return reject(command.Stale)
@@ -64,10 +64,13 @@ func (s step) putSession(c *command.PutSession) (command.Result, error) {
 		return reject(command.Exists)
 	case old != nil && old.GetUser() != next.GetUser():
 		return reject(command.Conflict)
-	case old != nil && (old.GetGeneration() != c.GetExpect() || old.GetCreatedAt() <= s.SessionsAfter(user) || s.hasExpired(old.GetExpiresAt())):
+	case old != nil && (old.GetGeneration() != c.GetExpect() || s.HasSessionEnded(old, user) || s.hasExpired(old.GetExpiresAt())):
 		return reject(command.Stale)
 	}
 	next.CreatedAt, next.Generation = max(s.now, s.SessionsAfter(user)+1), s.index
+	if s.atLevel(state.OriginLevel) {
+		next.Head = s.Head()
+	}
 	if old != nil {
 		next.CreatedAt, next.Applications = old.GetCreatedAt(), old.GetApplications()
 		next.ExpiresAt = min(next.GetExpiresAt(), old.GetExpiresAt()) // never extend the expiry time
@@ -97,9 +100,9 @@ func (s step) joinSession(c *command.JoinSession) (command.Result, error) {
 	return command.Result{}, nil
 }
 
-// endSession deletes a session and revokes its refresh tokens, except those with offline_access. One command
-// handles at most endLimit refresh token families. If more remain, it signals that by setting
-// Result.Generation to 1, and the caller must send the command again.
+// endSession deletes a session and revokes the tokens that came from it, except those of grants with
+// offline_access. One command deletes at most endLimit refresh token families. If more remain, it signals that
+// by setting Result.Generation to 1, and the caller must send the command again.
 func (s step) endSession(c *command.EndSession) (command.Result, error) {
 	if c.GetTenant() == "" || c.GetId() == "" || !fitsKey(c.GetTenant(), c.GetId()) {
 		return reject(command.Invalid)
@@ -108,14 +111,17 @@ func (s step) endSession(c *command.EndSession) (command.Result, error) {
 	if err != nil {
 		return command.Result{}, err
 	}
+	var r command.Result
 	if session != nil {
+		if r.Seq, err = s.revokeSession(session); err != nil {
+			return command.Result{}, err
+		}
 		s.DeleteSession(session)
 	}
 	families, err := s.FamiliesOfSession(c.GetTenant(), c.GetId(), endLimit+1)
 	if err != nil {
 		return command.Result{}, err
 	}
-	var r command.Result
 	for i, id := range families {
 		if i == endLimit {
 			r.Generation = 1
@@ -169,8 +175,8 @@ func (s step) putConsent(c *command.PutConsent) (command.Result, error) {
 	return command.Result{Generation: s.index}, nil
 }
 
-// deleteConsent deletes a user's consent for a client, and revokes the related refresh token families that c
-// lists. Any other refresh token that relies on the consent fails at its next use.
+// deleteConsent deletes a user's consent for a client, and revokes the tokens that came from it. It deletes
+// the refresh token families that c lists. Any other one that relies on the consent fails at its next use.
 func (s step) deleteConsent(c *command.DeleteConsent) (command.Result, error) {
 	if c.GetTenant() == "" || c.GetUser() == "" || c.GetClientId() == "" || len(c.GetFamilies()) > endLimit ||
 		!fitsKey(c.GetTenant(), c.GetUser(), c.GetClientId()) || !fitsKey(c.GetFamilies()...) {
@@ -180,10 +186,13 @@ func (s step) deleteConsent(c *command.DeleteConsent) (command.Result, error) {
 	if err != nil {
 		return command.Result{}, err
 	}
+	var r command.Result
 	if old != nil {
+		if r.Seq, err = s.revokeConsent(old); err != nil {
+			return command.Result{}, err
+		}
 		s.DeleteConsent(c.GetTenant(), c.GetUser(), c.GetClientId())
 	}
-	var r command.Result
 	for _, id := range c.GetFamilies() {
 		f, err := s.RefreshFamily(c.GetTenant(), id)
 		if err != nil {

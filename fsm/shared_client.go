@@ -63,7 +63,7 @@ func (s step) syncCopies(before, c *state.Client, application string, accepted [
 			next.Application = "" // the value could match an application of the other tenant
 		}
 		next.Generation = s.index
-		next.UpdateLongestLifetime(tenant, old)
+		s.updateLifetimes(tenant, old, next)
 		s.PutClient(next)
 		if next.GetDisabled() && !old.GetDisabled() && old != nil {
 			seq = max(seq, s.revokeClient(tenant, next))

@@ -56,6 +56,7 @@ func fillTables(n *testNode) {
 	n.must(&command.PutGroup{Group: &state.Group{Tenant: "default", Name: "staff", Roles: []string{"clerk"}}})
 	n.must(&command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "read", Roles: []string{"clerk"}}})
 	n.must(&command.PutTrustedIssuer{Issuer: testIssuer("https://idp.example", 0)})
+	n.must(&command.ClaimSubject{Tenant: "default", Subject: "job", Issuer: "https://idp.example"})
 	n.must(&command.PutKeyManager{KeyManager: keyManager("okta")})
 	m, _ := n.View().KeyManager("default", "okta")
 	n.must(&command.PutKeyManagerKeys{Keys: &state.KeyManagerKeys{Tenant: "default", Name: "okta", Id: m.GetId(), Jwks: []byte("{}")}})

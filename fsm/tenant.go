@@ -51,7 +51,13 @@ func (s step) putTenant(c *command.PutTenant) (command.Result, error) {
 	t.Generation = s.index
 	t.SessionsAfter = old.GetSessionsAfter()
 	t.LongestLifetime = max(t.GetLongestLifetime(), set.GetAccessTokenLifetime(), set.GetUserAccessTokenLifetime(), old.GetLongestLifetime())
+	if s.atLevel(state.OriginLevel) { // an ID token can be exchanged, so revocations must outlast it
+		t.LongestLifetime = max(t.GetLongestLifetime(), set.GetIdTokenLifetime(), old.GetSettings().GetIdTokenLifetime())
+	}
 	s.PutTenant(t)
+	if t.GetDisabled() && !old.GetDisabled() {
+		s.revokeAtReceivers(t.GetId(), "keymanager", state.ResidentKeyManager)
+	}
 	moved := !slices.Equal(old.GetHosts(), t.GetHosts())
 	if moved {
 		s.PutHosts(old, t)
@@ -99,6 +105,7 @@ func (s step) deleteTenant(c *command.DeleteTenant) (command.Result, error) {
 	}
 	next := cloneOf(old)
 	next.Disabled, next.Generation = true, s.index
+	s.revokeAtReceivers(c.GetId(), "keymanager", state.ResidentKeyManager)
 	next.Deletion = &state.TenantDeletion{BeganAt: s.now, TokensEnd: max(c.GetTokensEnd(), state.RevocationExpiry(s.now/1000, state.DefaultLifetime)), Abandoned: c.GetAbandon()}
 	s.PutTenant(next)
 	return command.Result{Generation: s.index, Seq: s.tenantChanged(c.GetId())}, nil

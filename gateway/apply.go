@@ -18,7 +18,7 @@ import (
 func isRevocationKind(kind string) bool {
 	switch kind {
 	case verify.KindToken, verify.KindGrant, verify.KindRoot, verify.KindClient, verify.KindSubject,
-		verify.KindApplication, verify.KindAPIKey, verify.KindKeyManager, verify.KindKey:
+		verify.KindApplication, verify.KindAPIKey, verify.KindKeyManager, verify.KindKey, verify.KindSession:
 		return true
 	}
 	return false

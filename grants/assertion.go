@@ -52,7 +52,9 @@ type assertion struct {
 	use     OneTime                    // zero if the assertion may be used again
 
 	// resolveSubject fills in the following fields.
-	subject      string
+	subject      string      // as its issuer names it
+	sub          string      // as a new token names it, unless it is a local user; see chooseSubject
+	ownsSub      bool        // sub is recorded for its issuer
 	user         *state.User // the subject's local user; nil unless the issuer maps subjects to users
 	mappedClaims []*state.Attribute
 	roles        []string // roles from the issuer, for a subject that is not a local user
@@ -249,15 +251,7 @@ func (a *assertions) resolveSubject(in *Input, out *assertion, code oauth.Code) 
 		out.roles = identity.MapExternalRoles(claims[claim], out.issuer.GetRoleMapping())
 	}
 	if !out.issuer.GetMapToUser() {
-		_, isClient := in.View.Client(tenant, out.subject)
-		_, err := in.View.UserBySubject(tenant, out.subject)
-		if err != nil && !errors.Is(err, state.ErrNotFound) {
-			return err
-		}
-		if isClient || err == nil {
-			return code.With("its subject matches a user or client of this tenant, whom its issuer may not assert")
-		}
-		return nil
+		return out.chooseSubject(in.View, code)
 	}
 	key, err := identity.FoldName(out.subject)
 	if err != nil {

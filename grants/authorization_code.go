@@ -95,6 +95,7 @@ func (g authorizationCode) Authorize(_ context.Context, in *Input, out *Decision
 	out.Refresh, out.Offline = true, code.GetOffline()
 	out.Use = OneTime{Kind: codeKind, ID: code.GetId(), ExpiresAt: code.GetExpiresAt(), RevokeOnReuse: true}
 	out.Nonce = a.GetNonce()
+	out.head = code.GetHead()
 	return nil
 }
 

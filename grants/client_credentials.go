@@ -34,7 +34,6 @@ func (clientCredentials) Authorize(_ context.Context, in *Input, out *Decision) 
 		return err
 	}
 	if w := in.workload; w != nil { // the limits of a trusted issuer apply to every use of its JWTs
-		out.Until = w.Expires
 		drop := in.Scope == "" || in.Tenant.GetSettings().GetNarrowScopes()
 		if scope, err = limitScope(scope, drop, func(item string) bool { return len(w.Scopes) == 0 || slices.Contains(w.Scopes, item) }); err != nil {
 			return err

@@ -201,6 +201,7 @@ func (w *polledRequest) authorizePoll(in *Input, out *Decision, cfg *Config, use
 	out.Grant = a.GetGrant()
 	out.Refresh = true
 	out.Use = OneTime{Kind: w.kind, ID: id, ExpiresAt: w.expiresAt}
+	out.head = w.request.GetHead()
 	return nil
 }
 

@@ -46,9 +46,12 @@ func (p *Pipeline) issueImplicit(ctx context.Context, v *state.View, tenant *sta
 	x := &tokenRequest{in: Input{View: v, Tenant: tenant, Client: client, Issuer: issuer, Audience: audience}}
 	x.out = Decision{
 		Subject: a.GetSubject(), Scope: a.GetScope(), Audience: audience, Grant: a.GetGrant(),
-		Authorization: a, Details: a.GetDetails(), Nonce: a.GetNonce(), Code: code, State: clientState, Only: only,
+		Authorization: a, Details: a.GetDetails(), Nonce: a.GetNonce(), Code: code, State: clientState, Only: only, head: v.Head(),
 	}
 	if err := p.checkAuthorization(ctx, v, tenant, client, &x.out, &x.seen); err != nil {
+		return err
+	}
+	if err := recordOrigin(&x.in, &x.out); err != nil {
 		return err
 	}
 	if err := p.prepareMint(ctx, v, tenant, client, x); err != nil {

@@ -96,7 +96,7 @@ type Decision struct {
 	Audience    []string
 	Grant, Root string   // the gid and root claims; if empty, the token gets its own
 	RootClient  string   // client of the root token, if it is another client
-	DerivedFrom []string // see verify.Claims.DerivedFrom
+	DerivedFrom []string // see verify.Claims.DerivedFrom; set by recordOrigin
 
 	// Authorization records who authorized the grant. It is nil if the client acts for itself. The pipeline
 	// validates and completes it.
@@ -117,6 +117,12 @@ type Decision struct {
 	Until            int64 // latest token expiry in Unix seconds; 0 means no extra limit
 	// Rotated is the refresh token family to continue. Only the refresh grant sets it.
 	Rotated *rotation
+
+	// head is the latest event number when the presented code, token or approval was made. Its origin must not
+	// have ended since. It starts as the current number.
+	head    uint64
+	links   []string         // to the tokens of other issuers; see state.Origin
+	parents []*verify.Claims // the tenant's own tokens that are exchanged
 
 	skipsConsent     bool // an administrator decided in place of the user, or an agent continues a delegation
 	fromIDJAG        bool // the grant is an ID-JAG

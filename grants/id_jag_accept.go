@@ -28,7 +28,7 @@ func (g jwtBearer) authorizeIDJAG(in *Input, x *assertion, out *Decision) (err e
 	if err := checkIDJAG(in, x); err != nil {
 		return err
 	}
-	if out.DerivedFrom, err = g.findIDJAGSource(in, x.claims); err != nil {
+	if out.links, err = g.findIDJAGSource(in, x.claims); err != nil {
 		return err
 	}
 	if out.Audience, err = narrowIDJAGResources(in, x.fields["resource"]); err != nil {
@@ -94,7 +94,7 @@ func isNamedByIssuer(in *Input, x *assertion) bool {
 	return slices.Contains(x.issuer.GetClients(), in.Client.GetId())
 }
 
-// findIDJAGSource returns the derived_from claim for a token that is made from the ID-JAG of another tenant of
+// findIDJAGSource returns the links for a token that is made from the ID-JAG of another tenant of
 // this cluster. It refuses the ID-JAG if that tenant has revoked it. It returns nil for other issuers.
 func (g jwtBearer) findIDJAGSource(in *Input, c *verify.Claims) ([]string, error) {
 	provider, ours := tokens.TenantOf(in.View, c.Issuer)
@@ -111,7 +111,7 @@ func (g jwtBearer) findIDJAGSource(in *Input, c *verify.Claims) ([]string, error
 	if origin == nil {
 		return nil, errIDJAGRevoked
 	}
-	var derivedFrom []string
+	var links []string
 	for _, link := range buildIDJAGLinks(in.View, provider, in.Tenant.GetId(), c.Subject, origin) {
 		kind, id, _ := link.Row(c.Expires)
 		// With the link in this view, every later revocation at the provider reaches the new token.
@@ -122,9 +122,16 @@ func (g jwtBearer) findIDJAGSource(in *Input, c *verify.Claims) ([]string, error
 		if !linked {
 			return nil, errIDJAGRevoked
 		}
-		derivedFrom = append(derivedFrom, verify.KindGrant+":"+link.Grant())
+		if link.User != "" {
+			links = append(links, link.Grant())
+			continue
+		}
+		verify.ForEachTarget(origin.Claims(in.View, provider, c), func(kind, target string) bool {
+			links = append(links, link.Target(kind, target))
+			return true
+		})
 	}
-	return derivedFrom, nil
+	return links, nil
 }
 
 // narrowIDJAGResources returns the token's audience: the resources of the ID-JAG, or those of them that the

@@ -18,9 +18,6 @@ import (
 // This file is the identity provider's half of the Identity Assertion JWT Authorization Grant
 // (draft-ietf-oauth-identity-assertion-authz-grant §4.3, ADR 93).
 
-// idJAGLifetime is the longest lifetime of an ID-JAG, in seconds. Another server cannot learn of a revocation.
-const idJAGLifetime = 300
-
 // asksForIDJAG reports whether a token request is a token exchange for an ID-JAG.
 func asksForIDJAG(grant Grant, form Form) bool {
 	return grant.Type() == oauth.GrantTokenExchange && form.Get("requested_token_type") == string(oauth.TypeIDJAG)
@@ -82,6 +79,7 @@ func (g idJAGExchange) readIDToken(in *Input, text string, out *Decision) error 
 	out.Subject = found.Subject
 	out.Grant = found.Grant
 	out.Until = found.Expires
+	out.head = found.Head
 	return nil
 }
 
@@ -188,7 +186,7 @@ func (p *Pipeline) buildIDJAGClaims(in *Input, d *Decision, access *crossAppAcce
 	now := p.cfg.Now().Unix()
 	c := &tokens.IDJAGClaims{
 		Tenant: in.Tenant.GetId(), Subject: a.GetSubject(), Audience: rule.GetAudience(), ClientID: audienceClientID(rule), ID: rand.Text(),
-		IssuedAt: now, Expires: d.limitExpiry(now + idJAGLifetime), Resources: access.resources, Scope: access.scope,
+		IssuedAt: now, Expires: d.limitExpiry(now + state.IDJAGLifetime), Resources: access.resources, Scope: access.scope,
 		JKT: in.Binding.JKT, Alg: cmp.Or(server.GetIdTokenAlg(), tokens.DefaultIDTokenAlg),
 		Login: tokens.Login{AuthTime: a.GetAuthTime(), ACR: a.GetAcr(), AMR: a.GetAmr(), Act: a.GetAct(), Details: access.details},
 	}
@@ -201,7 +199,7 @@ func (p *Pipeline) buildIDJAGClaims(in *Input, d *Decision, access *crossAppAcce
 	return c, nil
 }
 
-// linkIDJAG prepares an ID-JAG for another tenant of this cluster, so that revoking the user or stopping the agent
+// linkIDJAG prepares an ID-JAG for another tenant of this cluster, so that the end of its origin
 // also ends the tokens made from it. It replaces c.ID. It costs one write an hour for each link.
 func (p *Pipeline) linkIDJAG(ctx context.Context, in *Input, d *Decision, c *tokens.IDJAGClaims) (err error) {
 	receiver, ours := tokens.TenantOf(in.View, c.Audience)
@@ -212,7 +210,7 @@ func (p *Pipeline) linkIDJAG(ctx context.Context, in *Input, d *Decision, c *tok
 	if _, trusted := in.View.TrustedIssuer(receiver, in.Issuer); !trusted {
 		return nil
 	}
-	origin := tokens.IDJAGOrigin{Head: in.View.Head(), User: d.user.GetId(), Client: in.Client.GetId(), Grant: d.Grant}
+	origin := tokens.IDJAGOrigin{Head: in.View.Head(), User: d.user.GetId(), Client: in.Client.GetId(), Grant: d.Grant, DerivedFrom: d.DerivedFrom}
 	if c.ID, err = tokens.SealIDJAGOrigin(p.cfg.Sealer, in.View, c.Tenant, origin); err != nil {
 		return err
 	}
@@ -224,9 +222,11 @@ func (p *Pipeline) linkIDJAG(ctx context.Context, in *Input, d *Decision, c *tok
 	return nil
 }
 
-// buildIDJAGLinks returns the links that an ID-JAG for another tenant needs: one for the user, and one for the
-// client if it is an agent. subject is the ID-JAG's sub.
+// buildIDJAGLinks returns the links that an ID-JAG for another tenant needs. subject is the ID-JAG's sub.
 func buildIDJAGLinks(v *state.View, provider, receiver, subject string, origin *tokens.IDJAGOrigin) []state.IDJAGLink {
+	if v.Counters().Level >= state.OriginLevel {
+		return []state.IDJAGLink{{Provider: provider, Receiver: receiver}}
+	}
 	links := []state.IDJAGLink{{Provider: provider, User: origin.User, Receiver: receiver, Subject: subject}}
 	if client, _ := v.Client(provider, origin.Client); client.GetAgent() != nil {
 		links = append(links, state.IDJAGLink{Provider: provider, User: origin.Client, Receiver: receiver, Subject: origin.Client})
@@ -245,7 +245,7 @@ func (p *Pipeline) storeIDJAGLink(ctx context.Context, v *state.View, link state
 		err = result.Reject
 	}
 	if err != nil {
-		return fmt.Errorf("link an ID-JAG to its user or agent: %w", err)
+		return fmt.Errorf("link an ID-JAG to its origin: %w", err)
 	}
 	return nil
 }

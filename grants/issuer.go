@@ -20,8 +20,8 @@ const (
 	maxMappings    = 30
 	maxIssuerPEM   = 10 // keys
 
-	defaultAssertionLife = 3600
-	maxAssertionLife     = 86_400
+	defaultAssertionLife = state.DefaultAssertionLifetime
+	maxAssertionLife     = state.MaxAssertionLifetime
 )
 
 // Kinds of trusted issuers, by assertion format: JWT (RFC 7523) or SAML 2.0 (RFC 7522).
@@ -39,7 +39,7 @@ func badIssuer(field, format string, args ...any) error {
 func CheckIssuer(i *state.TrustedIssuer, own string, url func(string) error) error {
 	iss := i.GetIssuer()
 	switch {
-	case iss == "" || len(iss) > maxIssuer || strings.ContainsFunc(iss, func(c rune) bool { return c <= ' ' || c >= 0x7f }):
+	case !isValidIssuer(iss):
 		return badIssuer("issuer", "must exactly match the iss of its tokens: 1 to %d bytes of printable ASCII without spaces", maxIssuer)
 	case iss == own:
 		return badIssuer("issuer", "it is this server; its own tokens need no trust")
@@ -49,6 +49,8 @@ func CheckIssuer(i *state.TrustedIssuer, own string, url func(string) error) err
 		return badIssuer("max_lifetime", "0 to %d seconds; 0 is %d", maxAssertionLife, defaultAssertionLife)
 	case i.GetSubjectClaim() != "" && !isValidClaimName(i, i.GetSubjectClaim()):
 		return badIssuer("subject_claim", "the name of a claim or attribute, of at most 100 bytes")
+	case i.GetSharesSubjectsWith() != "" && (!isValidIssuer(i.GetSharesSubjectsWith()) || i.GetSharesSubjectsWith() == own):
+		return badIssuer("shares_subjects_with", "the identifier of another issuer, but not of this server")
 	case i.GetKind() == KindSAML && i.GetTokenExchange():
 		return badIssuer("token_exchange", "SAML assertions cannot be exchanged; use the grant %s", oauth.GrantSAML2Bearer)
 	}
@@ -82,6 +84,10 @@ func CheckIssuer(i *state.TrustedIssuer, own string, url func(string) error) err
 		return err
 	}
 	return checkBound(i)
+}
+
+func isValidIssuer(iss string) bool {
+	return iss != "" && len(iss) <= maxIssuer && !strings.ContainsFunc(iss, func(c rune) bool { return c <= ' ' || c >= 0x7f })
 }
 
 // checkClientMapping validates the rules that assign a trusted issuer's tokens to clients.

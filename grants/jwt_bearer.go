@@ -79,7 +79,7 @@ func (x *assertion) authorize(in *Input, out *Decision, subject SubjectFunc) (er
 // newAuthorization returns the subject and mapped claims for the tokens issued for this assertion. For a
 // local user, it calls the `subject` function to get the sub claim that the requesting client sees.
 func (x *assertion) newAuthorization(in *Input, subject SubjectFunc) (*state.Authorization, error) {
-	a := &state.Authorization{Subject: x.subject, Attributes: x.mappedClaims}
+	a := &state.Authorization{Subject: x.sub, Attributes: x.mappedClaims}
 	if x.user == nil {
 		return a, nil
 	}

@@ -20,7 +20,6 @@ type Pipeline struct {
 	cfg    Config
 	grants map[string]Grant
 	pool   *sync.Pool // *tokenRequest
-	noted  recordedSubjects
 	linked linkedIssuers
 }
 
@@ -174,15 +173,18 @@ func (p *Pipeline) authorizeAndMint(ctx context.Context, v *state.View, tenant *
 	if x.in.Binding, err = p.tokenBinding(v, tenant, client, issuer, req, x); err != nil {
 		return err
 	}
-	x.out = Decision{Audience: audience}
+	x.out = Decision{Audience: audience, head: v.Head()}
 	if err := grant.Authorize(ctx, &x.in, &x.out); err != nil {
 		return err
 	}
 	// Both steps run, because each may ask for the request's only retry.
-	if err := cmp.Or(p.storeDocumentClient(ctx, &x.in, &x.out), p.linkSources(ctx, &x.in, &x.out, grant.Type())); err != nil {
+	if err := cmp.Or(p.storeDocumentClient(ctx, &x.in, &x.out), p.linkOutsiders(ctx, &x.in, &x.out, grant.Type())); err != nil {
 		return err
 	}
 	if err := p.checkAuthorization(ctx, v, tenant, client, &x.out, &x.seen); err != nil {
+		return err
+	}
+	if err := recordOrigin(&x.in, &x.out); err != nil {
 		return err
 	}
 	if x.out.IssuedTokenType == oauth.TypeIDJAG {

@@ -29,7 +29,7 @@ func (p *Pipeline) commitGrant(ctx context.Context, v *state.View, tenant *state
 	if d.Authorization == nil {
 		return nil
 	}
-	if err := p.recordExternalSubject(ctx, v, d); err != nil {
+	if err := p.claimSubject(ctx, &x.in, d); err != nil {
 		return err
 	}
 	if d.Rotated != nil {

@@ -91,6 +91,7 @@ func (g refreshToken) Authorize(_ context.Context, in *Input, out *Decision) err
 	out.Root = a.GetRoot()
 	out.Offline = f.GetOffline()
 	out.Rotated = &rotation{f, token, hash}
+	out.head = f.GetHead()
 	return nil
 }
 

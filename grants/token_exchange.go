@@ -99,7 +99,15 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 			out.RootClient = s.local.ClientID
 		}
 	}
-	return setDerivedFrom(in, out, s, actor)
+	for _, parent := range [...]*presentedToken{s, actor} {
+		if parent != nil && parent.local != nil {
+			out.parents = append(out.parents, &parent.local.Claims)
+		}
+	}
+	if s.local != nil && s.isIDToken { // unlike an access token, it does not carry its origin
+		out.head = s.local.Head
+	}
+	return nil
 }
 
 func (g tokenExchange) verifyWithoutClient(ctx context.Context, v *state.View, tenant string, form Form) (*assertion, error) {
@@ -135,29 +143,6 @@ func findOneTimeToken(subject, actor *presentedToken) (use OneTime, err error) {
 		use = s.external.use
 	}
 	return use, nil
-}
-
-// derivedFromLevel is the cluster feature level from which all nodes support the derived_from claim. Token
-// exchange puts that claim in a new token, so that revoking the subject or actor token also revokes it.
-const derivedFromLevel = 2
-
-// setDerivedFrom links a new token to the tokens exchanged for it, so that revoking them revokes it too. It
-// ignores sources that are nil or from other issuers.
-func setDerivedFrom(in *Input, out *Decision, sources ...*presentedToken) error {
-	if in.View.Counters().Level < derivedFromLevel {
-		return nil
-	}
-	next := verify.Claims{
-		Subject: out.Subject, ClientID: in.Client.GetId(), Application: in.Client.GetApplication(),
-		Grant: out.Grant, Root: out.Root, RootClient: out.RootClient,
-	}
-	for _, s := range sources {
-		if s != nil && s.local != nil && !next.InheritTargets(&s.local.Claims) {
-			return oauth.InvalidRequest.With("the chain of token exchanges is too long; exchange an earlier token")
-		}
-	}
-	out.DerivedFrom = next.DerivedFrom
-	return nil
 }
 
 // requestedType validates and returns requested_token_type. Only access_token (the default) and jwt are
@@ -332,7 +317,9 @@ func (g tokenExchange) resolvePrincipal(in *Input, s *presentedToken, role strin
 		return nil, "", errNotExchangeable(role)
 	case err != nil:
 		return nil, "", err
-	case user.GetDisabled() || s.isIDToken && in.View.SessionsAfter(user) >= s.local.IssuedAt*1000:
+	case user.GetDisabled():
+		return nil, "", errNotExchangeable(role)
+	case s.isIDToken && in.View.SessionsAfter(user)/1000 > s.local.IssuedAt: // within a second, the event numbers decide
 		return nil, "", errNotExchangeable(role)
 	}
 	return user, "", nil

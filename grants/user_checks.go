@@ -136,8 +136,11 @@ func (p *Pipeline) checkSession(v *state.View, user *state.User, a *state.Author
 		return nil
 	}
 	session, err := v.Session(a.GetTenant(), a.GetSession())
-	if errors.Is(err, state.ErrNotFound) || err == nil && (session.GetUser() != a.GetUser() || session.GetCreatedAt() <= v.SessionsAfter(user) || v.PredatesRestore(session.GetCreatedAt()) || session.GetExpiresAt() <= max(p.cfg.Now().Unix(), v.Clock()/1000)) {
+	if errors.Is(err, state.ErrNotFound) || err == nil && (v.HasSessionEnded(session, user) || v.PredatesRestore(session.GetCreatedAt()) || session.GetExpiresAt() <= max(p.cfg.Now().Unix(), v.Clock()/1000)) {
 		return errUserDenied
+	}
+	if a.GetProvider() == "" { // an ID token names only the session
+		a.SetProvider(v, session.GetIdentityProvider())
 	}
 	return err
 }

@@ -182,7 +182,7 @@ func (a *assertions) VerifyWorkload(ctx context.Context, v *state.View, tenant, 
 	if client == nil {
 		return nil, errNotOwned
 	}
-	w := &clients.Workload{Client: client, Scopes: x.issuer.GetScopes(), Expires: x.expires}
+	w := &clients.Workload{Client: client, Scopes: x.issuer.GetScopes(), Expires: x.expires, Issuer: x.issuer, Claims: x.claims}
 	if x.use.Kind != "" {
 		w.Use = &command.Consume{Tenant: tenant, ValueKind: x.use.Kind, Id: x.use.ID, ExpiresAt: x.use.ExpiresAt}
 	}

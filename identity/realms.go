@@ -48,6 +48,7 @@ const (
 // fields as used, and keep that record until the time in the Until field.
 type TicketLogin struct {
 	User     *state.User
+	Realm    string // ID of the Kerberos realm; "" for NTLM
 	Kind, ID string
 	Until    int64 // seconds
 	// AuthTime is when the user authenticated to their domain, in Unix seconds, or 0 if unknown. Tickets and
@@ -89,7 +90,7 @@ func (r *Realms) Accept(ctx context.Context, v *state.View, tenant, realm string
 		if err != nil {
 			return nil, err
 		}
-		return &TicketLogin{User: user, Kind: ticketKind, ID: ticket.ID, Until: ticket.Until.Unix() + 1, AuthTime: max(min(ticket.AuthTime.Unix(), now.Unix()), 0)}, nil
+		return &TicketLogin{User: user, Realm: row.GetId(), Kind: ticketKind, ID: ticket.ID, Until: ticket.Until.Unix() + 1, AuthTime: max(min(ticket.AuthTime.Unix(), now.Unix()), 0)}, nil
 	}
 	r.Log.Info("a Kerberos ticket was refused", "tenant", tenant, "realm", realm, "why", refused)
 	return nil, errTicket

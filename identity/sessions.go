@@ -40,7 +40,7 @@ func NewSessions(cfg SessionsConfig) (*Sessions, error) {
 		return nil, errors.New("identity: SessionsConfig needs Propose, View, Now, Seal, Open and Hashes")
 	}
 	if cfg.Lifetime == 0 {
-		cfg.Lifetime = 12 * time.Hour
+		cfg.Lifetime = state.SessionLifetime * time.Second
 	}
 	if cfg.Idle == 0 {
 		cfg.Idle = 2 * time.Hour
@@ -198,8 +198,8 @@ const maxEnds = 256
 // maxClients is the maximum number of clients notified when a session ends.
 const maxClients = 256
 
-// EndSession ends a session and revokes the refresh token families bound to it. It succeeds if the session
-// has already ended.
+// EndSession ends a session and revokes the tokens that came from it, except those of grants with offline_access.
+// It succeeds if the session has already ended.
 func (s *Sessions) EndSession(ctx context.Context, tenant, sid string) error {
 	v, err := s.cfg.View(ctx, state.Linearizable)
 	if err != nil {

@@ -56,7 +56,7 @@ func (s *Sessions) HasActive(v *state.View, user *state.User, id string) (bool, 
 
 // IsActive reports whether the session belongs to user and is neither expired nor revoked.
 func (s *Sessions) IsActive(v *state.View, row *state.Session, user *state.User) bool {
-	return row.GetExpiresAt() > s.nowSeconds(v) && row.GetCreatedAt() > v.SessionsAfter(user) && row.GetUser() == user.GetId()
+	return row.GetExpiresAt() > s.nowSeconds(v) && !v.HasSessionEnded(row, user)
 }
 
 // EndMatching ends the user's active sessions that satisfy the predicate.

@@ -18,7 +18,7 @@ const (
 )
 
 // ExternalSubjectRecord returns a command that records that tokens were issued for an external issuer's
-// subject (sub). Later revocation requests use the record to tell a known subject from a typo. The command is
+// subject (sub). It takes the place of command.ClaimSubject below state.OriginLevel. The command is
 // rejected with command.AlreadyUsed if it is repeated in the same externalSubjectPeriod. now is in Unix
 // seconds.
 func ExternalSubjectRecord(tenant, subject string, now int64) *command.Consume {
@@ -31,9 +31,12 @@ func externalSubjectID(subject string, period int64) string {
 	return base64.RawURLEncoding.EncodeToString(sum[:]) + " " + strconv.FormatInt(period, 10)
 }
 
-// IsKnownExternalSubject reports whether a subject from an external issuer has received tokens recently. Such
-// tokens may still be valid.
+// IsKnownExternalSubject reports whether a subject from an external issuer has received tokens, which
+// tells it from a typo.
 func IsKnownExternalSubject(v *state.View, tenant, subject string) (bool, error) {
+	if issuer, err := v.IssuerOfSubject(tenant, subject); issuer != "" || err != nil {
+		return err == nil, err
+	}
 	now := v.Clock() / 1000 / externalSubjectPeriod
 	for _, period := range [...]int64{now, now - 1, now + 1} { // a node's clock may be ahead
 		if known, err := v.IsConsumed(tenant, externalSubjectKind, externalSubjectID(subject, period)); known || err != nil {

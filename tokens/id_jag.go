@@ -67,6 +67,17 @@ type IDJAGOrigin struct {
 	User   string `json:"u"`
 	Client string `json:"c"`
 	Grant  string `json:"g"`
+	// DerivedFrom is the rest of the login's origin; see verify.Claims.DerivedFrom.
+	DerivedFrom []string `json:"d,omitempty"`
+}
+
+// Claims returns the values by which tenant can revoke the ID-JAG c, which has this origin.
+func (o *IDJAGOrigin) Claims(v *state.View, tenant string, c *verify.Claims) *verify.Claims {
+	client, _ := v.Client(tenant, o.Client)
+	return &verify.Claims{
+		Subject: o.User, ClientID: o.Client, Application: client.GetApplication(), Grant: o.Grant, DerivedFrom: o.DerivedFrom,
+		KeyID: c.KeyID, Head: o.Head, IssuedAt: c.IssuedAt,
+	}
 }
 
 func idJAGLabel(tenant string) string { return "ID-JAG\x00" + tenant }
@@ -81,7 +92,7 @@ func SealIDJAGOrigin(sealer *Sealer, v *state.View, tenant string, origin IDJAGO
 }
 
 // OpenIDJAGOrigin returns the origin of the verified ID-JAG c, which tenant issued. It returns nil if the
-// tenant, or the ID-JAG's user, client, grant or signing key, has been disabled or revoked since. It also
+// tenant, or the ID-JAG's signing key or any part of its origin, has been disabled or revoked since. It also
 // returns nil if the jti is not from SealIDJAGOrigin. v must be linearizable.
 func OpenIDJAGOrigin(sealer *Sealer, v *state.View, tenant string, c *verify.Claims) (*IDJAGOrigin, error) {
 	plain, err := sealer.Open(v, idJAGLabel(tenant), c.JTI)
@@ -94,11 +105,7 @@ func OpenIDJAGOrigin(sealer *Sealer, v *state.View, tenant string, c *verify.Cla
 	if !hasTenant || t.GetDisabled() || !hasClient || client.GetDisabled() {
 		return nil, nil
 	}
-	source := &verify.Claims{
-		Subject: origin.User, ClientID: origin.Client, Application: client.GetApplication(), Grant: origin.Grant,
-		KeyID: c.KeyID, Head: origin.Head, IssuedAt: c.IssuedAt,
-	}
-	if IsRevoked(v, tenant, source) {
+	if IsRevoked(v, tenant, origin.Claims(v, tenant, c)) {
 		return nil, nil
 	}
 	return &origin, nil

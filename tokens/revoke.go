@@ -95,12 +95,13 @@ func (r *Revoker) endFamily(ctx context.Context, f *state.RefreshFamily) (Revoke
 	return Revoked{Epoch: result.Epoch, Seq: result.Seq, Head: result.Head}, nil
 }
 
-// Target selects the tokens that an operator revokes. Exactly one of Token, ClientID, Subject, Application,
-// APIKey, KeyID, Root and All must be set.
+// Target selects the tokens that an operator revokes. Exactly one of Token, ClientID, Subject, Session,
+// Application, APIKey, KeyID, Root and All must be set.
 type Target struct {
 	Token        string `json:"token,omitempty"`         // an access token, or a refresh token to revoke its grant
 	ClientID     string `json:"client_id,omitempty"`     // all tokens of a client
 	Subject      string `json:"subject,omitempty"`       // all tokens of a user or another subject
+	Session      string `json:"session,omitempty"`       // a login session by its sid; end it with identity.Sessions
 	Application  string `json:"application,omitempty"`   // all tokens of an application's clients
 	APIKey       string `json:"api_key,omitempty"`       // the ID of one API key
 	KeyID        string `json:"key_id,omitempty"`        // every token that a signing key signed
@@ -263,7 +264,7 @@ func (t *Target) kindAndValue() (kind, target string, err error) {
 		{verify.KindToken, "token", t.Token}, {verify.KindClient, "client_id", t.ClientID}, {verify.KindSubject, "subject", t.Subject},
 		{verify.KindApplication, "application", t.Application}, {verify.KindKey, "key_id", t.KeyID}, {verify.KindRoot, "root", t.Root},
 		{verify.KindKeyManager, "all", everything},
-		{verify.KindAPIKey, "api_key", t.APIKey},
+		{verify.KindAPIKey, "api_key", t.APIKey}, {verify.KindSession, "session", t.Session},
 	} {
 		if m.value != "" {
 			kind = m.kind
@@ -274,7 +275,7 @@ func (t *Target) kindAndValue() (kind, target string, err error) {
 	}
 	switch {
 	case count != 1:
-		return "", "", oauth.InvalidRequest.With("give exactly one of token, client_id, subject, application, api_key, key_id, root and all, not empty")
+		return "", "", oauth.InvalidRequest.With("give exactly one of token, client_id, subject, session, application, api_key, key_id, root and all, not empty")
 	case !utf8.ValidString(target) || kind != verify.KindToken && len(target) > maxTarget:
 		return "", "", oauth.InvalidRequest.Withf("the value must be UTF-8 of at most %d bytes", maxTarget).WithField(member)
 	case t.IssuedBefore < 0:

@@ -26,7 +26,7 @@ func newIdentityProviderCommand(c console, dial dialer) *cobra.Command {
 			{"roles-claim", "roles_claim", "claim or attribute with the roles of its users", false},
 		},
 		columns: []column{{"NAME", "name", nil}, {"KIND", "kind", nil}, {"ENABLED", "enabled", nil}, {"ISSUER", "issuer", nil}, {"PROVISION", "provision", nil}},
-		warning: "Its users can no longer sign in or use their refresh tokens. If you recreate the provider with the same name, its users get new ids.",
+		warning: "Its users can no longer sign in, and lose their sessions, tokens, agents and API keys. If you recreate the provider with the same name, its users get new ids.",
 		flags: func(cmd *cobra.Command) {
 			f := cmd.Flags()
 			f.Int("order", 0, "position on the login page (order)")

@@ -21,7 +21,7 @@ func newKerberosRealmCommand(c console, dial dialer) *cobra.Command {
 			{"clock-skew", "clock_skew", "maximum clock skew; defaults to 5m", false},
 		},
 		columns: []column{{"NAME", "name", nil}, {"ENABLED", "enabled", nil}, {"SERVICES", "services", nil}, {"USER STORE", "user_store", nil}, {"SPNEGO", "spnego", nil}},
-		warning: "Its tickets are no longer accepted. Users who exist only in this realm cannot sign in.",
+		warning: "Its tickets are no longer accepted, and the sessions and tokens from them end. Users who exist only in this realm also lose their agents and API keys.",
 		flags: func(cmd *cobra.Command) {
 			f := cmd.Flags()
 			f.String("keytab-file", "", "keytab with the services' keys (keytab)")

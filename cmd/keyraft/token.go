@@ -171,6 +171,7 @@ type revocation struct {
 	Application  string `json:"application,omitempty"`
 	APIKey       string `json:"api_key,omitempty"`
 	KeyID        string `json:"key_id,omitempty"`
+	Session      string `json:"session,omitempty"`
 	Root         string `json:"root,omitempty"`
 	All          bool   `json:"all,omitempty"`
 	IssuedBefore int64  `json:"issued_before,omitempty"`
@@ -180,7 +181,7 @@ type revocation struct {
 // countTargets returns the number of revocation targets that are set. A valid request has exactly one.
 func (r revocation) countTargets() int {
 	n := 0
-	for _, t := range []string{r.Token, r.ClientID, r.Subject, r.Application, r.APIKey, r.KeyID, r.Root} {
+	for _, t := range []string{r.Token, r.ClientID, r.Subject, r.Session, r.Application, r.APIKey, r.KeyID, r.Root} {
 		if t != "" {
 			n++
 		}
@@ -219,7 +220,7 @@ still applies.`,
 				}
 			}
 			if n := target.countTargets(); n != 1 {
-				return usageErrorf("name one of TOKEN, --client-id, --subject, --application, --api-key, --key-id, --root and --all, not %d", n)
+				return usageErrorf("name one of TOKEN, --client-id, --subject, --session, --application, --api-key, --key-id, --root and --all, not %d", n)
 			}
 			if target.All {
 				if err := ask.promptUser(c, fixedText("This signs out every user of the tenant and revokes every token, including yours. It cannot be undone.")); err != nil {
@@ -257,6 +258,7 @@ still applies.`,
 	f.StringVar(&target.Application, "application", "", "revoke all tokens of this application's clients")
 	f.StringVar(&target.APIKey, "api-key", "", "revoke the API key with this ID; a leaked key can also be given as TOKEN")
 	f.StringVar(&target.KeyID, "key-id", "", "revoke every token that this signing key signed")
+	f.StringVar(&target.Session, "session", "", "end a login session by its sid, and revoke the tokens that came from it")
 	f.StringVar(&target.Root, "root", "", "revoke a delegation tree, by its root")
 	f.BoolVar(&target.All, "all", false, "revoke all tokens of the tenant")
 	f.BoolVar(&force, "force", false, "revoke a --subject even if it matches no known user")

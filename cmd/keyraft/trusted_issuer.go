@@ -23,10 +23,11 @@ func newTrustedIssuerCommand(c console, dial dialer) *cobra.Command {
 			{"roles-claim", "roles_claim", "claim or attribute with the roles of subjects that are not local users", false},
 			{"only-client", "clients", "clients that may use the issuer's tokens; defaults to all", true},
 			{"scope", "scopes", "scopes that the issuer's tokens can grant; defaults to the client's scopes", true},
+			{"shares-subjects-with", "shares_subjects_with", "another issuer at which each of this issuer's subjects means the same", false},
 			{"max-lifetime", "max_lifetime", "maximum lifetime of the issuer's tokens, such as 10m", false},
 		},
 		columns: []column{{"ISSUER", "issuer", nil}, {"ENABLED", "enabled", nil}, {"JWKS URI", "jwks_uri", nil}, {"CLIENTS", "clients", nil}, {"EXCHANGE", "token_exchange", nil}},
-		warning: "Its tokens will be refused. Access tokens already issued for them stay valid until they expire.",
+		warning: "Its tokens will be refused, and the access tokens that were issued for them will be revoked.",
 		flags:   addIssuerFlags, more: setIssuerFields,
 	}
 	cmd := g.buildCommand(c, dial)

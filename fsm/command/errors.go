@@ -26,7 +26,7 @@ func KindStoresResult(k Kind) bool {
 	switch k {
 	case KindIssueOpaque, KindConsume, KindRevoke, KindTermStart, KindClockAdvance, KindExpire, KindJoin, KindSetFeatureLevel,
 		KindPutSession, KindEndSession, KindDeleteConsent, KindRedeem, KindRotateRefresh, KindEndGrant, KindRecordAttempt,
-		KindStartDevice, KindDecideDevice, KindPollDevice, KindStartBackchannel, KindDecideBackchannel, KindPollBackchannel, KindUseClient:
+		KindStartDevice, KindDecideDevice, KindPollDevice, KindStartBackchannel, KindDecideBackchannel, KindPollBackchannel, KindUseClient, KindClaimSubject:
 		return false
 	}
 	return true

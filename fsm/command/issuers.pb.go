@@ -141,6 +141,68 @@ func (x *DeleteTrustedIssuer) GetExpect() uint64 {
 	return 0
 }
 
+// ClaimSubject records that a sub belongs to an outside issuer. It is rejected with Conflict if the
+// sub belongs to an issuer with other names. Level 4.
+type ClaimSubject struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Subject       string                 `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`
+	Issuer        string                 `protobuf:"bytes,3,opt,name=issuer,proto3" json:"issuer,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClaimSubject) Reset() {
+	*x = ClaimSubject{}
+	mi := &file_fsm_command_issuers_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClaimSubject) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClaimSubject) ProtoMessage() {}
+
+func (x *ClaimSubject) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_command_issuers_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClaimSubject.ProtoReflect.Descriptor instead.
+func (*ClaimSubject) Descriptor() ([]byte, []int) {
+	return file_fsm_command_issuers_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ClaimSubject) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *ClaimSubject) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *ClaimSubject) GetIssuer() string {
+	if x != nil {
+		return x.Issuer
+	}
+	return ""
+}
+
 var File_fsm_command_issuers_proto protoreflect.FileDescriptor
 
 const file_fsm_command_issuers_proto_rawDesc = "" +
@@ -152,7 +214,11 @@ const file_fsm_command_issuers_proto_rawDesc = "" +
 	"\x13DeleteTrustedIssuer\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
 	"\x06issuer\x18\x02 \x01(\tR\x06issuer\x12\x16\n" +
-	"\x06expect\x18\x03 \x01(\x04R\x06expect:\x04\x88\xb5\x18=B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x06expect\x18\x03 \x01(\x04R\x06expect:\x04\x88\xb5\x18=\"_\n" +
+	"\fClaimSubject\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
+	"\asubject\x18\x02 \x01(\tR\asubject\x12\x16\n" +
+	"\x06issuer\x18\x03 \x01(\tR\x06issuer:\x05\x88\xb5\x18\xd2\x01B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_issuers_proto_rawDescOnce sync.Once
@@ -166,14 +232,15 @@ func file_fsm_command_issuers_proto_rawDescGZIP() []byte {
 	return file_fsm_command_issuers_proto_rawDescData
 }
 
-var file_fsm_command_issuers_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_fsm_command_issuers_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
 var file_fsm_command_issuers_proto_goTypes = []any{
 	(*PutTrustedIssuer)(nil),    // 0: keyraft.command.v1.PutTrustedIssuer
 	(*DeleteTrustedIssuer)(nil), // 1: keyraft.command.v1.DeleteTrustedIssuer
-	(*state.TrustedIssuer)(nil), // 2: keyraft.state.v1.TrustedIssuer
+	(*ClaimSubject)(nil),        // 2: keyraft.command.v1.ClaimSubject
+	(*state.TrustedIssuer)(nil), // 3: keyraft.state.v1.TrustedIssuer
 }
 var file_fsm_command_issuers_proto_depIdxs = []int32{
-	2, // 0: keyraft.command.v1.PutTrustedIssuer.issuer:type_name -> keyraft.state.v1.TrustedIssuer
+	3, // 0: keyraft.command.v1.PutTrustedIssuer.issuer:type_name -> keyraft.state.v1.TrustedIssuer
 	1, // [1:1] is the sub-list for method output_type
 	1, // [1:1] is the sub-list for method input_type
 	1, // [1:1] is the sub-list for extension type_name
@@ -193,7 +260,7 @@ func file_fsm_command_issuers_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_command_issuers_proto_rawDesc), len(file_fsm_command_issuers_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   2,
+			NumMessages:   3,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

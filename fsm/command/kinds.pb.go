@@ -99,6 +99,7 @@ const (
 	KindDeleteCrossAppRule       Kind = 163
 	KindPutOwnership             Kind = 180
 	KindDeleteOwnership          Kind = 181
+	KindClaimSubject             Kind = 210
 )
 
 func (*Bootstrap) Kind() Kind                { return KindBootstrap }
@@ -196,6 +197,7 @@ func (*PutCrossAppRule) Kind() Kind          { return KindPutCrossAppRule }
 func (*DeleteCrossAppRule) Kind() Kind       { return KindDeleteCrossAppRule }
 func (*PutOwnership) Kind() Kind             { return KindPutOwnership }
 func (*DeleteOwnership) Kind() Kind          { return KindDeleteOwnership }
+func (*ClaimSubject) Kind() Kind             { return KindClaimSubject }
 
 // newPayload returns an empty command of kind k, or nil if k is unknown.
 func newPayload(k Kind) Command {
@@ -390,6 +392,8 @@ func newPayload(k Kind) Command {
 		return &PutOwnership{}
 	case KindDeleteOwnership:
 		return &DeleteOwnership{}
+	case KindClaimSubject:
+		return &ClaimSubject{}
 	}
 	return nil
 }

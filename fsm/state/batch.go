@@ -23,7 +23,11 @@ type Batch struct {
 	changes  []byte // input for the chain hash: the previous hash, then all writes
 	row      []byte // reusable buffer for opaque token rows
 	original Counters
+	failed   error // see Fail
 }
+
+// Fail makes Commit return err, unless it is nil. It is for a failed read whose caller returns no error.
+func (b *Batch) Fail(err error) { b.failed = errors.Join(b.failed, err) }
 
 // chainKey is the key for the running hash of all state changes. It need not be secret: the hash only detects
 // accidental differences between nodes.
@@ -45,6 +49,9 @@ func (b *Batch) Close() { b.w.Close() }
 
 // Commit writes the changes together with the applied index and term, and returns the new view.
 func (b *Batch) Commit(index, term uint64) (*View, error) {
+	if b.failed != nil {
+		return nil, b.failed
+	}
 	if b.counters != b.original {
 		raw := b.counters.encode()
 		b.logChange(opSet, keyCounters, raw)

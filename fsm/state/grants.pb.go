@@ -50,6 +50,7 @@ type Authorization struct {
 	Grant         string                 `protobuf:"bytes,20,opt,name=grant,proto3" json:"grant,omitempty"`                           // gid; also the id of the refresh token family, if there is one
 	Attributes    []*Attribute           `protobuf:"bytes,21,rep,name=attributes,proto3" json:"attributes,omitempty"`                 // claims from a trusted issuer
 	AtBrowser     bool                   `protobuf:"varint,22,opt,name=at_browser,json=atBrowser,proto3" json:"at_browser,omitempty"` // granted in a browser session, which may have ended since
+	Provider      string                 `protobuf:"bytes,720,opt,name=provider,proto3" json:"provider,omitempty"`                    // id of the identity provider or realm that the user signed in with; level 4
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -236,6 +237,13 @@ func (x *Authorization) GetAtBrowser() bool {
 		return x.AtBrowser
 	}
 	return false
+}
+
+func (x *Authorization) GetProvider() string {
+	if x != nil {
+		return x.Provider
+	}
+	return ""
 }
 
 // RefreshFamily is the chain of refresh tokens of one grant. Its key is its id, which is the gid
@@ -889,34 +897,35 @@ func (x *PushedRequest) GetExpiresAt() int64 {
 // TrustedIssuer is an external issuer whose assertions a tenant accepts (RFC 7521, 7522, 7523).
 // Level 1.
 type TrustedIssuer struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Issuer        string                 `protobuf:"bytes,2,opt,name=issuer,proto3" json:"issuer,omitempty"`
-	Kind          string                 `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"` // jwt, saml
-	Disabled      bool                   `protobuf:"varint,4,opt,name=disabled,proto3" json:"disabled,omitempty"`
-	JwksUri       string                 `protobuf:"bytes,5,opt,name=jwks_uri,json=jwksUri,proto3" json:"jwks_uri,omitempty"`
-	Jwks          []byte                 `protobuf:"bytes,6,opt,name=jwks,proto3" json:"jwks,omitempty"`
-	Certificates  [][]byte               `protobuf:"bytes,7,rep,name=certificates,proto3" json:"certificates,omitempty"`                     // DER
-	Audiences     []string               `protobuf:"bytes,8,rep,name=audiences,proto3" json:"audiences,omitempty"`                           // accepted besides issuer and token endpoint
-	SubjectClaim  string                 `protobuf:"bytes,9,opt,name=subject_claim,json=subjectClaim,proto3" json:"subject_claim,omitempty"` // "" is sub
-	ClaimMapping  []*ClaimMapping        `protobuf:"bytes,10,rep,name=claim_mapping,json=claimMapping,proto3" json:"claim_mapping,omitempty"`
-	MapToUser     bool                   `protobuf:"varint,11,opt,name=map_to_user,json=mapToUser,proto3" json:"map_to_user,omitempty"` // the subject must name a user of the tenant
-	Clients       []string               `protobuf:"bytes,12,rep,name=clients,proto3" json:"clients,omitempty"`                         // clients that may use it; empty: all clients of the tenant
-	MaxLife       int64                  `protobuf:"varint,13,opt,name=max_life,json=maxLife,proto3" json:"max_life,omitempty"`         // maximum lifetime of an assertion in seconds; 0: the default
-	CreatedAt     int64                  `protobuf:"varint,14,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	UpdatedAt     int64                  `protobuf:"varint,15,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
-	Generation    uint64                 `protobuf:"varint,16,opt,name=generation,proto3" json:"generation,omitempty"`
-	TokenExchange bool                   `protobuf:"varint,17,opt,name=token_exchange,json=tokenExchange,proto3" json:"token_exchange,omitempty"` // its tokens may be exchanged (RFC 8693)
-	Scopes        []string               `protobuf:"bytes,18,rep,name=scopes,proto3" json:"scopes,omitempty"`                                     // scopes that its assertions may grant; empty: the client's scopes
-	MetadataUri   string                 `protobuf:"bytes,19,opt,name=metadata_uri,json=metadataUri,proto3" json:"metadata_uri,omitempty"`        // SAML: URL of the metadata with its certificates
-	RolesClaim    string                 `protobuf:"bytes,20,opt,name=roles_claim,json=rolesClaim,proto3" json:"roles_claim,omitempty"`           // claim or attribute with the roles of a subject that is not a local user
-	RoleMapping   []*ClaimMapping        `protobuf:"bytes,21,rep,name=role_mapping,json=roleMapping,proto3" json:"role_mapping,omitempty"`        // maps its role names to local roles
-	BoundClaims   []*BoundClaim          `protobuf:"bytes,240,rep,name=bound_claims,json=boundClaims,proto3" json:"bound_claims,omitempty"`       // conditions on its tokens; all must be met. level 2
-	OneTime       bool                   `protobuf:"varint,340,opt,name=one_time,json=oneTime,proto3" json:"one_time,omitempty"`                  // each JWT is accepted once; SAML assertions always are. level 2
-	ClientId      string                 `protobuf:"bytes,341,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`                // the client that its tokens belong to (ADR 60). level 2
-	ClientMapping []*ClientRule          `protobuf:"bytes,342,rep,name=client_mapping,json=clientMapping,proto3" json:"client_mapping,omitempty"` // other clients for some of its tokens; the first match counts. level 2
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	Tenant             string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Issuer             string                 `protobuf:"bytes,2,opt,name=issuer,proto3" json:"issuer,omitempty"`
+	Kind               string                 `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"` // jwt, saml
+	Disabled           bool                   `protobuf:"varint,4,opt,name=disabled,proto3" json:"disabled,omitempty"`
+	JwksUri            string                 `protobuf:"bytes,5,opt,name=jwks_uri,json=jwksUri,proto3" json:"jwks_uri,omitempty"`
+	Jwks               []byte                 `protobuf:"bytes,6,opt,name=jwks,proto3" json:"jwks,omitempty"`
+	Certificates       [][]byte               `protobuf:"bytes,7,rep,name=certificates,proto3" json:"certificates,omitempty"`                     // DER
+	Audiences          []string               `protobuf:"bytes,8,rep,name=audiences,proto3" json:"audiences,omitempty"`                           // accepted besides issuer and token endpoint
+	SubjectClaim       string                 `protobuf:"bytes,9,opt,name=subject_claim,json=subjectClaim,proto3" json:"subject_claim,omitempty"` // "" is sub
+	ClaimMapping       []*ClaimMapping        `protobuf:"bytes,10,rep,name=claim_mapping,json=claimMapping,proto3" json:"claim_mapping,omitempty"`
+	MapToUser          bool                   `protobuf:"varint,11,opt,name=map_to_user,json=mapToUser,proto3" json:"map_to_user,omitempty"` // the subject must name a user of the tenant
+	Clients            []string               `protobuf:"bytes,12,rep,name=clients,proto3" json:"clients,omitempty"`                         // clients that may use it; empty: all clients of the tenant
+	MaxLife            int64                  `protobuf:"varint,13,opt,name=max_life,json=maxLife,proto3" json:"max_life,omitempty"`         // maximum lifetime of an assertion in seconds; 0: the default
+	CreatedAt          int64                  `protobuf:"varint,14,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	UpdatedAt          int64                  `protobuf:"varint,15,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
+	Generation         uint64                 `protobuf:"varint,16,opt,name=generation,proto3" json:"generation,omitempty"`
+	TokenExchange      bool                   `protobuf:"varint,17,opt,name=token_exchange,json=tokenExchange,proto3" json:"token_exchange,omitempty"`                  // its tokens may be exchanged (RFC 8693)
+	Scopes             []string               `protobuf:"bytes,18,rep,name=scopes,proto3" json:"scopes,omitempty"`                                                      // scopes that its assertions may grant; empty: the client's scopes
+	MetadataUri        string                 `protobuf:"bytes,19,opt,name=metadata_uri,json=metadataUri,proto3" json:"metadata_uri,omitempty"`                         // SAML: URL of the metadata with its certificates
+	RolesClaim         string                 `protobuf:"bytes,20,opt,name=roles_claim,json=rolesClaim,proto3" json:"roles_claim,omitempty"`                            // claim or attribute with the roles of a subject that is not a local user
+	RoleMapping        []*ClaimMapping        `protobuf:"bytes,21,rep,name=role_mapping,json=roleMapping,proto3" json:"role_mapping,omitempty"`                         // maps its role names to local roles
+	BoundClaims        []*BoundClaim          `protobuf:"bytes,240,rep,name=bound_claims,json=boundClaims,proto3" json:"bound_claims,omitempty"`                        // conditions on its tokens; all must be met. level 2
+	OneTime            bool                   `protobuf:"varint,340,opt,name=one_time,json=oneTime,proto3" json:"one_time,omitempty"`                                   // each JWT is accepted once; SAML assertions always are. level 2
+	ClientId           string                 `protobuf:"bytes,341,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`                                 // the client that its tokens belong to (ADR 60). level 2
+	ClientMapping      []*ClientRule          `protobuf:"bytes,342,rep,name=client_mapping,json=clientMapping,proto3" json:"client_mapping,omitempty"`                  // other clients for some of its tokens; the first match counts. level 2
+	SharesSubjectsWith string                 `protobuf:"bytes,720,opt,name=shares_subjects_with,json=sharesSubjectsWith,proto3" json:"shares_subjects_with,omitempty"` // another issuer at which each of its subjects means the same; level 4
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *TrustedIssuer) Reset() {
@@ -1122,6 +1131,13 @@ func (x *TrustedIssuer) GetClientMapping() []*ClientRule {
 		return x.ClientMapping
 	}
 	return nil
+}
+
+func (x *TrustedIssuer) GetSharesSubjectsWith() string {
+	if x != nil {
+		return x.SharesSubjectsWith
+	}
+	return ""
 }
 
 // ClientRule assigns the tokens of a trusted issuer that meet some conditions to a client. Level 2.
@@ -1850,7 +1866,7 @@ var File_fsm_state_grants_proto protoreflect.FileDescriptor
 
 const file_fsm_state_grants_proto_rawDesc = "" +
 	"\n" +
-	"\x16fsm/state/grants.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/records.proto\x1a\x17fsm/state/tenants.proto\"\xb5\x04\n" +
+	"\x16fsm/state/grants.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/records.proto\x1a\x17fsm/state/tenants.proto\"\xd2\x04\n" +
 	"\rAuthorization\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1b\n" +
 	"\tclient_id\x18\x02 \x01(\tR\bclientId\x12\x12\n" +
@@ -1877,7 +1893,8 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"attributes\x18\x15 \x03(\v2\x1b.keyraft.state.v1.AttributeR\n" +
 	"attributes\x12\x1d\n" +
 	"\n" +
-	"at_browser\x18\x16 \x01(\bR\tatBrowser\"\xbc\x03\n" +
+	"at_browser\x18\x16 \x01(\bR\tatBrowser\x12\x1b\n" +
+	"\bprovider\x18\xd0\x05 \x01(\tR\bprovider\"\xbc\x03\n" +
 	"\rRefreshFamily\x12E\n" +
 	"\rauthorization\x18\x01 \x01(\v2\x1f.keyraft.state.v1.AuthorizationR\rauthorization\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
@@ -1966,7 +1983,7 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"parameters\x18\x03 \x01(\fR\n" +
 	"parameters\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\x04 \x01(\x03R\texpiresAt\"\x85\a\n" +
+	"expires_at\x18\x04 \x01(\x03R\texpiresAt\"\xb8\a\n" +
 	"\rTrustedIssuer\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
 	"\x06issuer\x18\x02 \x01(\tR\x06issuer\x12\x12\n" +
@@ -1998,7 +2015,8 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"\fbound_claims\x18\xf0\x01 \x03(\v2\x1c.keyraft.state.v1.BoundClaimR\vboundClaims\x12\x1a\n" +
 	"\bone_time\x18\xd4\x02 \x01(\bR\aoneTime\x12\x1c\n" +
 	"\tclient_id\x18\xd5\x02 \x01(\tR\bclientId\x12D\n" +
-	"\x0eclient_mapping\x18\xd6\x02 \x03(\v2\x1c.keyraft.state.v1.ClientRuleR\rclientMapping\"j\n" +
+	"\x0eclient_mapping\x18\xd6\x02 \x03(\v2\x1c.keyraft.state.v1.ClientRuleR\rclientMapping\x121\n" +
+	"\x14shares_subjects_with\x18\xd0\x05 \x01(\tR\x12sharesSubjectsWith\"j\n" +
 	"\n" +
 	"ClientRule\x12\x1b\n" +
 	"\tclient_id\x18\x01 \x01(\tR\bclientId\x12?\n" +

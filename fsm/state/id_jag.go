@@ -77,13 +77,12 @@ func crossAppIndexKey(r *CrossAppRule) []byte {
 	return storage.Key(tableCrossAppByClient, r.GetTenant(), r.GetClientId(), r.GetName())
 }
 
-// IDJAGLink records that a user has got ID-JAGs for another tenant of this cluster. A revocation of the user
-// follows the link, and ends the tokens that the other tenant made from those ID-JAGs (ADR 93).
+// IDJAGLink records that a tenant has issued ID-JAGs for another tenant of this cluster. Its revocations follow
+// the link, and end the tokens that the other tenant made from those ID-JAGs (ADR 93). A link is a row among the
+// provider's used one-time values, so it expires by itself.
 //
-// An agent that asked for ID-JAGs has a link too. User and Subject then hold its client ID, which never equals a
-// user's ID or sub.
-//
-// A link is a row among the provider's used one-time values, so it expires by itself.
+// Below OriginLevel, there is one link for each user and each agent, and only their revocations follow it. From
+// then on, User and Subject are empty.
 type IDJAGLink struct {
 	Provider, User string // the tenant that issued the ID-JAGs, and the user's ID there
 	Receiver       string // the tenant that accepts them
@@ -91,6 +90,8 @@ type IDJAGLink struct {
 }
 
 const (
+	// IDJAGLifetime is the longest lifetime of an ID-JAG, in seconds. Another server cannot learn of a revocation.
+	IDJAGLifetime = 300
 	// idJAGLinkPeriod is the time in seconds for which one row covers the ID-JAGs of a link.
 	idJAGLinkPeriod = 3600
 	// maxIDJAGLinks limits the rows that one revocation follows. A link has at most three rows at a time.
@@ -111,7 +112,13 @@ func (l IDJAGLink) Row(exp int64) (kind, id string, expiresAt int64) {
 // the provider can revoke no other tokens with it.
 func (l IDJAGLink) Grant() string { return "id-jag " + l.Provider + " " + l.Subject }
 
-// IDJAGLinks returns the links of a user. A link can appear more than once.
+// Target returns the link that stands at the receiver for a revocation target of the provider.
+func (l IDJAGLink) Target(kind, target string) string {
+	return SourceLink("id-jag "+l.Provider+" "+l.Receiver, kind, target)
+}
+
+// IDJAGLinks returns the links of a user, or those of the whole tenant if user is "". A link can appear more
+// than once.
 func (b *Batch) IDJAGLinks(tenant, user string) ([]IDJAGLink, error) {
 	ids, err := lastParts(b.w.Scan, tableConsumed, "", maxIDJAGLinks, tenant, idJAGLinkKind(user))
 	links := make([]IDJAGLink, 0, len(ids))

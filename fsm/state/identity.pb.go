@@ -666,11 +666,12 @@ type Session struct {
 	UserAgent        string                 `protobuf:"bytes,10,opt,name=user_agent,json=userAgent,proto3" json:"user_agent,omitempty"` // truncated; shown in the user's list of sessions
 	Address          string                 `protobuf:"bytes,11,opt,name=address,proto3" json:"address,omitempty"`                      // shown in the user's list of sessions
 	Generation       uint64                 `protobuf:"varint,12,opt,name=generation,proto3" json:"generation,omitempty"`
-	IdentityProvider string                 `protobuf:"bytes,13,opt,name=identity_provider,json=identityProvider,proto3" json:"identity_provider,omitempty"` // id of the provider that authenticated the user; "": none; level 1
+	IdentityProvider string                 `protobuf:"bytes,13,opt,name=identity_provider,json=identityProvider,proto3" json:"identity_provider,omitempty"` // id of the provider or realm that authenticated the user; "": none; level 1
 	ProviderSubject  string                 `protobuf:"bytes,14,opt,name=provider_subject,json=providerSubject,proto3" json:"provider_subject,omitempty"`    // the user's subject at the provider; level 1
 	ProviderSession  string                 `protobuf:"bytes,15,opt,name=provider_session,json=providerSession,proto3" json:"provider_session,omitempty"`    // the session at the provider: sid or SAML SessionIndex
 	ProviderName     string                 `protobuf:"bytes,16,opt,name=provider_name,json=providerName,proto3" json:"provider_name,omitempty"`             // format of provider_subject
 	Applications     []*SessionApplication  `protobuf:"bytes,17,rep,name=applications,proto3" json:"applications,omitempty"`                                 // SAML service providers that the session signed in to, newest last; level 1
+	Head             uint64                 `protobuf:"varint,720,opt,name=head,proto3" json:"head,omitempty"`                                               // head of the event log at the start; a revocation with a later seq applies; level 4
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -822,6 +823,13 @@ func (x *Session) GetApplications() []*SessionApplication {
 		return x.Applications
 	}
 	return nil
+}
+
+func (x *Session) GetHead() uint64 {
+	if x != nil {
+		return x.Head
+	}
+	return 0
 }
 
 // SessionApplication is a SAML service provider that a session signed in to, with the user's
@@ -1349,7 +1357,7 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\tconfirmed\x18\v \x01(\bR\tconfirmed\x12\x1e\n" +
 	"\n" +
 	"generation\x18\f \x01(\x04R\n" +
-	"generation\"\xa7\x04\n" +
+	"generation\"\xbc\x04\n" +
 	"\aSession\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x12\n" +
@@ -1373,7 +1381,8 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\x10provider_subject\x18\x0e \x01(\tR\x0fproviderSubject\x12)\n" +
 	"\x10provider_session\x18\x0f \x01(\tR\x0fproviderSession\x12#\n" +
 	"\rprovider_name\x18\x10 \x01(\tR\fproviderName\x12H\n" +
-	"\fapplications\x18\x11 \x03(\v2$.keyraft.state.v1.SessionApplicationR\fapplications\"]\n" +
+	"\fapplications\x18\x11 \x03(\v2$.keyraft.state.v1.SessionApplicationR\fapplications\x12\x13\n" +
+	"\x04head\x18\xd0\x05 \x01(\x04R\x04head\"]\n" +
 	"\x12SessionApplication\x12\x1b\n" +
 	"\tentity_id\x18\x01 \x01(\tR\bentityId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +

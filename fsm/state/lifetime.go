@@ -1,15 +1,23 @@
 package state
 
+import "cmp"
+
 // Lifetimes in seconds. The state machine computes stored values from them, so all nodes must agree on them.
 // Changing one requires a new cluster feature level.
 const (
 	// DefaultLifetime is the lifetime of an access token if neither its client nor its tenant
 	// sets one.
 	DefaultLifetime = 3600
+	// SessionLifetime is how long a login session lasts at most.
+	SessionLifetime = 12 * 3600
 	// RevocationGrace is how long a revocation is stored after the last token that it covers
 	// has expired. It allows for clocks that differ by up to a minute in either direction.
 	// Gateways rely on half of it (wire.RevocationRetention).
 	RevocationGrace = 120
+	// DefaultAssertionLifetime and MaxAssertionLifetime limit how long a trusted issuer's token may be valid. A
+	// token that is issued for it ends with it.
+	DefaultAssertionLifetime = 3600
+	MaxAssertionLifetime     = 86_400
 )
 
 // RevocationExpiry returns when a revocation may be deleted, given the time of the revocation
@@ -33,16 +41,29 @@ func (c *Client) UpdateLongestLifetime(t *Tenant, old *Client) {
 	c.LongestLifetime = LongestLifetime(t, c)
 }
 
+// LongestAccessLifetime is LongestLifetime for access tokens and ID tokens alone. A revocation needs to last only
+// this long if the same write ends the refresh tokens in another way.
+func LongestAccessLifetime(t *Tenant, c *Client) int64 {
+	return max(LongestLifetime(t, nil), t.GetSettings().GetIdTokenLifetime(),
+		cmp.Or(c.GetLongestAccessLifetime(), c.GetLongestLifetime()), c.GetAccessTokenLifetime(), c.GetUserAccessTokenLifetime(), c.GetIdTokenLifetime())
+}
+
 // LongestTenantLifetime returns the longest lifetime that any token of the tenant can have, in seconds.
 // Deleted clients do not count, because their tokens are already revoked.
 func (v *View) LongestTenantLifetime(tenant string) int64 {
+	return v.LongestOfClients(tenant, LongestLifetime)
+}
+
+// LongestOfClients returns the highest lifetime of the tenant's clients, and of the tenant itself with a nil
+// client. It decodes every client.
+func (v *View) LongestOfClients(tenant string, lifetime func(*Tenant, *Client) int64) int64 {
 	const pageSize = 512
 	t, _ := v.Tenant(tenant)
-	longest := LongestLifetime(t, nil)
+	longest := lifetime(t, nil)
 	for after := ""; ; {
 		page := v.ListClients(tenant, after, pageSize)
 		for _, c := range page {
-			longest = max(longest, LongestLifetime(t, c))
+			longest = max(longest, lifetime(t, c))
 			after = c.GetId()
 		}
 		if len(page) < pageSize {

@@ -1006,8 +1006,9 @@ type Client struct {
 	RefreshTokenLifetime              int64                  `protobuf:"varint,17,opt,name=refresh_token_lifetime,json=refreshTokenLifetime,proto3" json:"refresh_token_lifetime,omitempty"`
 	SigningAlg                        string                 `protobuf:"bytes,18,opt,name=signing_alg,json=signingAlg,proto3" json:"signing_alg,omitempty"` // "": the tenant's default
 	IntrospectAny                     bool                   `protobuf:"varint,19,opt,name=introspect_any,json=introspectAny,proto3" json:"introspect_any,omitempty"`
-	Generation                        uint64                 `protobuf:"varint,20,opt,name=generation,proto3" json:"generation,omitempty"`                                  // grows with every change (ETag)
-	LongestLifetime                   int64                  `protobuf:"varint,21,opt,name=longest_lifetime,json=longestLifetime,proto3" json:"longest_lifetime,omitempty"` // seconds: longest token lifetime that the client ever had
+	Generation                        uint64                 `protobuf:"varint,20,opt,name=generation,proto3" json:"generation,omitempty"`                                                       // grows with every change (ETag)
+	LongestLifetime                   int64                  `protobuf:"varint,21,opt,name=longest_lifetime,json=longestLifetime,proto3" json:"longest_lifetime,omitempty"`                      // seconds: longest token lifetime that the client ever had
+	LongestAccessLifetime             int64                  `protobuf:"varint,720,opt,name=longest_access_lifetime,json=longestAccessLifetime,proto3" json:"longest_access_lifetime,omitempty"` // the same without refresh tokens; 0: unknown. Level 4
 	CreatedAt                         int64                  `protobuf:"varint,22,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	UpdatedAt                         int64                  `protobuf:"varint,23,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
 	Uri                               string                 `protobuf:"bytes,24,opt,name=uri,proto3" json:"uri,omitempty"`
@@ -1263,6 +1264,13 @@ func (x *Client) GetGeneration() uint64 {
 func (x *Client) GetLongestLifetime() int64 {
 	if x != nil {
 		return x.LongestLifetime
+	}
+	return 0
+}
+
+func (x *Client) GetLongestAccessLifetime() int64 {
+	if x != nil {
+		return x.LongestAccessLifetime
 	}
 	return 0
 }
@@ -3101,7 +3109,7 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"created_at\x18\x05 \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
 	"expires_at\x18\x06 \x01(\x03R\texpiresAt\x12\x16\n" +
-	"\x06sealed\x18\a \x01(\fR\x06sealed\"\x8a&\n" +
+	"\x06sealed\x18\a \x01(\fR\x06sealed\"\xc9&\n" +
 	"\x06Client\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\x90\xb5\x18\x01R\x06tenant\x12\x14\n" +
 	"\x02id\x18\x02 \x01(\tB\x04\x90\xb5\x18\x01R\x02id\x12\x18\n" +
@@ -3129,7 +3137,8 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\x14 \x01(\x04B\x04\x90\xb5\x18\x01R\n" +
 	"generation\x12/\n" +
-	"\x10longest_lifetime\x18\x15 \x01(\x03B\x04\x90\xb5\x18\x01R\x0flongestLifetime\x12#\n" +
+	"\x10longest_lifetime\x18\x15 \x01(\x03B\x04\x90\xb5\x18\x01R\x0flongestLifetime\x12=\n" +
+	"\x17longest_access_lifetime\x18\xd0\x05 \x01(\x03B\x04\x90\xb5\x18\x01R\x15longestAccessLifetime\x12#\n" +
 	"\n" +
 	"created_at\x18\x16 \x01(\x03B\x04\x90\xb5\x18\x01R\tcreatedAt\x12#\n" +
 	"\n" +

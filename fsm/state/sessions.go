@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"math"
 
 	"google.golang.org/protobuf/proto"
 
@@ -11,7 +12,7 @@ import (
 // CachedTables returns the tables on disk whose rows a sign-in or a refresh reads more than once. The store
 // keeps the recently used rows of these tables in memory (ADR 90).
 func CachedTables() []byte {
-	return []byte{tableUsers, tableSessions, tableConsents, tableFamilies, tableCredentials}
+	return []byte{tableUsers, tableSessions, tableConsents, tableFamilies, tableCredentials, tableOutsideSubjects}
 }
 
 // Credential returns one credential of a user, such as a passkey or TOTP secret.
@@ -77,6 +78,11 @@ func (b *Batch) DeleteSession(s *Session) {
 // FamiliesOfSession returns the IDs of up to limit refresh token families created in a session.
 func (b *Batch) FamiliesOfSession(tenant, sid string, limit int) ([]string, error) {
 	return lastParts(b.w.Scan, tableFamiliesBySession, "", limit, tenant, sid)
+}
+
+// ClientsOfSession returns the IDs of all clients that got tokens in a session.
+func (b *Batch) ClientsOfSession(tenant, sid string) ([]string, error) {
+	return lastParts(b.w.Scan, tableSessionClients, "", math.MaxInt, tenant, sid)
 }
 
 // DetachFamily removes a refresh token family from its session's index.

@@ -41,6 +41,7 @@ const (
 	tableCredentials          byte = 0x1c
 	tableCredentialsByPasskey byte = 0x1d // value: user id
 	tablePairwise             byte = 0x1e // value: user id
+	tableOutsideSubjects      byte = 0x1f // value: issuer
 	tableDevices              byte = 0x20
 	tableDevicesByUserCode    byte = 0x21 // value: hash of the device code; pending requests only
 	tableBackchannel          byte = 0x22
@@ -206,6 +207,7 @@ var tables = []Table{
 		resource: "groups"},
 	{Number: tableTrustedIssuers, Name: "trusted issuer", Key: "tenant|iss", Record: &TrustedIssuer{}, content: holdsConfig, owner: perTenant,
 		resource: "trusted_issuers"},
+	{Number: tableOutsideSubjects, Name: "outside subject", Key: "tenant|subject", content: holdsHistory, owner: perTenant},
 	{Number: tableInitialAccessTokens, Name: "initial access token", Key: "tenant|id", Record: &InitialAccessToken{}, content: holdsIdentity, owner: perTenant,
 		expiry: expiryInSeconds, metric: "initial_access_tokens"},
 	{Number: tableRegistrations, Name: "registrations", Key: "tenant", Record: &Registrations{}, content: holdsHistory, owner: perTenant},

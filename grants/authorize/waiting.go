@@ -99,9 +99,11 @@ func (e *Engine) newAuthorization(v *state.View, client *state.Client, r *state.
 	if err != nil {
 		return nil, err
 	}
-	return &state.Authorization{
+	a := &state.Authorization{
 		Tenant: r.GetTenant(), ClientId: r.GetClientId(), User: who.User.GetId(), Subject: sub.Subject, Sector: sub.Sector,
 		Session: who.Session.GetId(), AuthTime: who.Session.GetAuthTime(), Acr: who.Session.GetAcr(), Amr: who.Session.GetAmr(),
 		Scope: r.GetScope(), Resources: r.GetResources(), Nonce: r.GetNonce(), Claims: r.GetClaims(), Details: r.GetDetails(), Jkt: r.GetJkt(),
-	}, nil
+	}
+	a.SetProvider(v, who.Session.GetIdentityProvider())
+	return a, nil
 }

@@ -153,6 +153,18 @@ func (a *api) findExternalSubjects(r *request, user *state.User, typed string) (
 			candidates = append(candidates, name)
 		}
 	}
+	for _, name := range slices.Concat(candidates, names) { // a name that belongs to one issuer is qualified at the others
+		for _, i := range r.view.TrustedIssuers(r.tenant) {
+			qualified := r.view.QualifiedSubject(r.tenant, i.GetIssuer(), name)
+			owner, err := r.view.IssuerOfSubject(r.tenant, qualified)
+			if err != nil {
+				return nil, err
+			}
+			if owner != "" {
+				candidates = append(candidates, qualified)
+			}
+		}
+	}
 	var subjects []string
 	for _, subject := range candidates {
 		// A provider chooses these values. It must not be able to name another user, or a client.

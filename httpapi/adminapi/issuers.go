@@ -27,6 +27,7 @@ type issuerBody struct {
 	PEM           string          `json:"pem,omitempty"`
 	Audiences     []string        `json:"audiences,omitempty"`
 	SubjectClaim  string          `json:"subject_claim,omitempty"`
+	SharesWith    string          `json:"shares_subjects_with,omitempty"`
 	MapToUser     bool            `json:"map_to_user,omitempty"`
 	ClaimMapping  []claimMapping  `json:"claim_mapping,omitempty"`
 	Clients       []string        `json:"clients,omitempty"`
@@ -154,7 +155,7 @@ func (b *issuerBody) toRecord(tenant, issuer string, now int64) (*state.TrustedI
 		Tenant: tenant, Issuer: issuer, Kind: cmp.Or(b.Kind, grants.KindJWT), Disabled: b.Enabled != nil && !*b.Enabled, JwksUri: b.JWKSURI, Audiences: b.Audiences,
 		SubjectClaim: b.SubjectClaim, MapToUser: b.MapToUser, Clients: b.Clients, Scopes: b.Scopes, MaxLife: int64(b.MaxLifetime), TokenExchange: b.TokenExchange,
 		RolesClaim: b.RolesClaim, ClaimMapping: mappingRecords(b.ClaimMapping), RoleMapping: mappingRecords(b.RoleMapping),
-		BoundClaims: b.BoundClaims.ToRecords(), ClientId: b.ClientID,
+		BoundClaims: b.BoundClaims.ToRecords(), ClientId: b.ClientID, SharesSubjectsWith: b.SharesWith,
 	}
 	for _, rule := range b.ClientMapping {
 		i.ClientMapping = append(i.ClientMapping, &state.ClientRule{ClientId: rule.ClientID, BoundClaims: rule.BoundClaims.ToRecords()})
@@ -214,7 +215,7 @@ func issuerBodyOf(i *state.TrustedIssuer) issuerBody {
 		Kind: i.GetKind(), Metadata: i.GetMetadataUri(), RolesClaim: i.GetRolesClaim(), ClaimMapping: mappingsOf(i.GetClaimMapping()), RoleMapping: mappingsOf(i.GetRoleMapping()),
 		Enabled: &enabled, JWKS: i.GetJwks(), JWKSURI: i.GetJwksUri(), Audiences: i.GetAudiences(), SubjectClaim: i.GetSubjectClaim(),
 		MapToUser: i.GetMapToUser(), Clients: i.GetClients(), Scopes: i.GetScopes(), MaxLifetime: clients.Seconds(i.GetMaxLife()), TokenExchange: i.GetTokenExchange(),
-		BoundClaims: clients.BoundClaimsOf(i.GetBoundClaims()), ClientID: i.GetClientId(),
+		BoundClaims: clients.BoundClaimsOf(i.GetBoundClaims()), ClientID: i.GetClientId(), SharesWith: i.GetSharesSubjectsWith(),
 	}
 	if i.GetKind() != grants.KindSAML {
 		oneTime := i.GetOneTime()

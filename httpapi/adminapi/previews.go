@@ -161,6 +161,8 @@ func (a *api) countAffected(x *revocationImpact, t *tokens.Target, n *resolvedTa
 			return nil
 		}
 		return a.countUser(x, n.user)
+	case n.session != nil:
+		return x.countSession(n.session)
 	case t.ClientID != "", t.Application != "":
 		of := map[string]bool{}
 		for _, id := range n.clients {
@@ -198,6 +200,20 @@ func (a *api) countToken(x *revocationImpact, token string) error {
 	if u != nil {
 		x.addUser(u.GetId())
 	}
+	return err
+}
+
+// countSession counts a session, its user and the refresh tokens that end with it.
+func (x *revocationImpact) countSession(s *state.Session) error {
+	x.Sessions++
+	x.addUser(s.GetUser())
+	ids, err := x.r.view.FamiliesOf(x.r.tenant, s.GetUser(), "", x.limit)
+	for _, id := range ids {
+		if f, err := x.r.view.RefreshFamily(x.r.tenant, id); err == nil && f.GetAuthorization().GetSession() == s.GetId() && !f.GetOffline() {
+			x.addFamily(f)
+		}
+	}
+	x.Complete = len(ids) < x.limit
 	return err
 }
 

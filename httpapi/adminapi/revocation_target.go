@@ -21,6 +21,7 @@ const maxClientScan = 100_000
 type resolvedTarget struct {
 	targets  []tokens.Target // to be revoked, in order
 	user     *state.User     // nil: none
+	session  *state.Session
 	clients  []string
 	subjects int // number of sub values that tokens may use for the user, client or external subject
 }
@@ -50,8 +51,32 @@ func (a *api) resolveTarget(r *request, t *tokens.Target, force bool) (*resolved
 		return n, a.findApplication(r, n, t)
 	case t.Subject != "":
 		return n, a.findSubject(r, n, t, force)
+	case t.Session != "":
+		return n, r.findSession(n, t)
 	}
 	return n, nil
+}
+
+// findSession adds the session t.Session and its clients to n. An ended session is still found while its tokens
+// may be valid.
+func (r *request) findSession(n *resolvedTarget, t *tokens.Target) (err error) {
+	switch {
+	case t.IssuedBefore != 0:
+		return invalidField("issued_before", "a session can only be ended completely; omit this field")
+	case r.view.Counters().Level < state.OriginLevel:
+		return conflictError("not_ready", "session", "a member of this cluster still runs an older version; finish the upgrade, or revoke the session's subject")
+	}
+	n.session, err = r.view.Session(r.tenant, t.Session)
+	switch {
+	case err == nil:
+		n.clients, err = r.view.ClientsOfSession(r.tenant, t.Session, "", maxRevokeScan)
+	case !errors.Is(err, state.ErrNotFound):
+	case r.revokedBefore(verify.KindSession, t.Session):
+		n.session, err = nil, nil
+	default:
+		err = httpapi.NewProblem(fasthttp.StatusNotFound, "not_found", "session", "the tenant has no such session, so nothing was revoked; if it has expired, revoke its subject")
+	}
+	return err
 }
 
 // revokedBefore reports whether a revocation is already stored for the target, such as a client or user.

@@ -153,11 +153,26 @@ func (a *api) revokeOwn(ctx context.Context, r *request, t *tokens.Target, force
 	if err != nil {
 		return revokeResponse{}, err
 	}
+	if t.Session != "" {
+		done, err := a.revokeSession(ctx, r, t.Session)
+		return revokeResponse{Revoked: done, Found: met}, err
+	}
 	done, err := a.revokeTargets(ctx, r, n.targets)
 	if err == nil && n.user != nil {
 		err = a.Users.NotifyEndedSessions(ctx, n.user)
 	}
 	return revokeResponse{Revoked: done, Found: met}, err
+}
+
+// revokeSession ends a session. That can take several writes, so the position is read afterwards.
+func (a *api) revokeSession(ctx context.Context, r *request, sid string) (tokens.Revoked, error) {
+	if err := a.Sessions.EndSession(command.WithoutKey(ctx), r.tenant, sid); err != nil {
+		return tokens.Revoked{}, err
+	}
+	if err := a.refreshView(r); err != nil {
+		return tokens.Revoked{}, err
+	}
+	return tokens.Revoked{Epoch: r.view.Epoch(), Seq: r.view.Head(), Head: r.view.Head()}, nil
 }
 
 // revokeTargets revokes the tokens that match the targets. If the first target is the active signing key, it

@@ -31,7 +31,7 @@ type pollRequest struct {
 
 // revocationKinds lists the event kinds that are revocations. keysKind is the kind for key changes.
 const (
-	revocationKinds = "apikey,application,client,grant,key,keymanager,root,subject,token"
+	revocationKinds = "apikey,application,client,grant,key,keymanager,root,session,subject,token"
 	keysKind        = wire.KindKeys
 	defaultKinds    = revocationKinds + "," + keysKind
 )

@@ -261,7 +261,7 @@ func (x *pageRequest) continueLogin(r *state.AuthorizationRequest, user *state.U
 	if r.GetVouched() && !slices.Contains(amr, identity.AMRFactors) { // with a local second factor, the auth time is now
 		how.Earlier, how.AuthTime = true, r.GetProvedAt()
 	}
-	if slices.Contains(amr, identity.AMRExternal) {
+	if slices.Contains(amr, identity.AMRExternal) || slices.Contains(amr, identity.AMRWindows) {
 		how.Provider = r.GetProvider()
 		how.ProviderSubject = r.GetProviderSubject()
 		how.ProviderSession = r.GetProviderSession()

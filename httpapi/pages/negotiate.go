@@ -90,5 +90,6 @@ func (p *pages) handleNegotiate(x *pageRequest) error {
 	if err != nil {
 		return err
 	}
+	r.Provider, r.ProviderSubject, r.ProviderSession, r.ProviderName = login.Realm, "", "", ""
 	return x.acceptExternalLogin(r, login.User, identity.AMRWindows, login.AuthTime, false)
 }

@@ -361,14 +361,19 @@ func TestIDJAGBetweenTenants(t *testing.T) {
 	expectTokenError(receivers["globex"], "another tenant's ID-JAG", "invalid_grant", assertionForm(alice.jag))
 	edge.awaitReason(gateway.WrongType, gateway.Request{Token: alice.jag})
 
+	var c chain
 	for user, end := range map[string]func(id string){
-		"revoked":  func(id string) { s.Expect(200, "POST", "/admin/v1/revocations", jsonObject{"subject": id}) },
-		"stopped":  func(id string) { s.Expect(200, "POST", "/admin/v1/stops", jsonObject{"user": id}) },
-		"disabled": func(id string) { s.patch("users/"+id, 200, `{"enabled":false}`) },
-		"deleted":  func(id string) { s.Expect(204, "DELETE", "/admin/v1/users/"+id, nil) },
+		"revoked":   func(id string) { s.Expect(200, "POST", "/admin/v1/revocations", jsonObject{"subject": id}) },
+		"stopped":   func(id string) { s.Expect(200, "POST", "/admin/v1/stops", jsonObject{"user": id}) },
+		"disabled":  func(id string) { s.patch("users/"+id, 200, `{"enabled":false}`) },
+		"deleted":   func(id string) { s.Expect(204, "DELETE", "/admin/v1/users/"+id, nil) },
+		"unwilling": func(id string) { s.Expect(204, "DELETE", "/admin/v1/users/"+id+"/consents/web", nil) },
+		"signed-out": func(string) {
+			s.Expect(200, "POST", "/admin/v1/revocations", jsonObject{"session": jwtClaims(t, c.id)["sid"]})
+		},
 	} {
 		id := text(s.create("users", jsonObject{"username": user, "password": phrase}), "id")
-		c := walk(user)
+		c = walk(user)
 		end(id)
 		if isActive(c.token) || !isActive(alice.token) {
 			t.Fatalf("%s: the user's token is active, or another user's token is not", user)
@@ -385,4 +390,7 @@ func TestIDJAGBetweenTenants(t *testing.T) {
 	acme.Expect(200, "POST", "/oauth2/token", assertionForm(alice.jag))
 	s.Expect(200, "POST", "/admin/v1/revocations", jsonObject{"client_id": "web"})
 	expectTokenError(acme, "the ID-JAG of a revoked client", "invalid_grant", assertionForm(alice.jag))
+	if isActive(alice.token) {
+		t.Error("the token for the ID-JAG of a revoked client is active")
+	}
 }

@@ -129,7 +129,10 @@ func TestKRB01KRB08KRB09Kerberos(t *testing.T) {
 	if status, away := visit(other, start); status != "200" || away != "" {
 		t.Errorf("it is asked again: %s, to %s", status, away)
 	}
+	holder := s.As("Bearer " + got["access_token"].(string))
+	holder.Expect(200, "GET", "/oauth2/userinfo", nil)
 	cli(0, "kerberos-realm", "update", kdc.Realm, "--enabled=false")
+	holder.Expect(401, "GET", "/oauth2/userinfo", nil)
 	ask(400, kdc.Realm, kdc.Token(t))
 	s.webToken(400, "grant_type", "refresh_token", "refresh_token", got["refresh_token"].(string))
 }

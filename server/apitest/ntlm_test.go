@@ -118,6 +118,14 @@ func TestNTL01NTL02NTL03NTL04ActiveDirectory(t *testing.T) {
 	ticket(400)
 	d.SignIn(t, "bob", "10m")
 	ticket(200)
+
+	// Each token ends with the provider that it came from.
+	byTicket := s.webToken(200, "grant_type", "kerberos", "kerberos_realm", d.Realm, "kerberos_token", d.Token(t), "scope", "openid")
+	s.Await(204, "DELETE", "/admin/v1/kerberos-realms/"+d.Realm, nil)
+	s.As("Bearer "+text(byTicket, "access_token")).Expect(401, "GET", "/oauth2/userinfo", nil)
+	who(got)
+	s.Await(204, "DELETE", "/admin/v1/user-stores/"+d.Name, nil)
+	s.As("Bearer "+text(got, "access_token")).Expect(401, "GET", "/oauth2/userinfo", nil)
 }
 
 // TestHangingDomainHoldsNobodyUp checks that tokens are still issued while the domain hangs. NTLM logins

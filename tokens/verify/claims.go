@@ -46,8 +46,8 @@ type Claims struct {
 	Root        string // root: the delegation tree
 	RootClient  string // root_client: client of the tree's first token
 	Application string // app
-	// DerivedFrom is the derived_from claim of an exchanged token. It lists the revocation targets that the
-	// token inherits and that no other claim names, each as "kind:target" (ADR 18).
+	// DerivedFrom is the derived_from claim: the token's origin, such as its session or the token that it was
+	// exchanged from. It lists the revocation targets that no other claim names, each as "kind:target" (ADR 109).
 	DerivedFrom []string
 
 	Raw string // the payload, JSON, for claims that are not listed here
@@ -176,8 +176,8 @@ func (s *scanner) readConfirmation(c *Claims) bool {
 	})
 }
 
-// readDerivedFrom reads the derived_from claim, which lists the sources of an exchanged token, into c. It
-// keeps up to maxDerivedFrom strings. It skips other value types, because other issuers may use the same
+// readDerivedFrom reads the derived_from claim, which lists where a token comes from, into c. It
+// keeps up to MaxDerivedFrom strings. It skips other value types, because other issuers may use the same
 // claim name. It returns false if it cannot parse the JSON value.
 func (s *scanner) readDerivedFrom(c *Claims) bool {
 	if s.peek() != '[' {
@@ -186,7 +186,7 @@ func (s *scanner) readDerivedFrom(c *Claims) bool {
 	return s.readArray(func(int) bool {
 		var source string
 		ok := s.readPrivateClaim(&source)
-		if source != "" && len(c.DerivedFrom) < maxDerivedFrom {
+		if source != "" && len(c.DerivedFrom) < MaxDerivedFrom {
 			c.DerivedFrom = append(c.DerivedFrom, source)
 		}
 		return ok

@@ -7,7 +7,7 @@ import (
 
 // Kinds of revocation. A revocation has a kind and a target value. It applies to a token if the token's claim
 // or property noted beside the kind equals that value. It also applies if the token's derived_from claim,
-// which records the sources of a token exchange, lists the same kind and value.
+// which records where the token comes from, lists the same kind and value.
 const (
 	KindToken       = "token"       // jti, or root for tokens exchanged from it
 	KindGrant       = "grant"       // gid
@@ -17,6 +17,7 @@ const (
 	KindApplication = "application" // app
 	KindKeyManager  = "keymanager"  // name of the issuer's key manager
 	KindKey         = "key"         // kid
+	KindSession     = "session"     // only in derived_from
 	KindAPIKey      = "apikey"      // id of an API key; never matches a JWT
 )
 
@@ -71,23 +72,28 @@ func (c *Claims) hasTarget(kind, target string) bool {
 	})
 }
 
-// maxDerivedFrom limits the entries in the derived_from claim, which records where an exchanged token came
-// from. The limit allows a chain of eight exchanges with actor tokens.
-const maxDerivedFrom = 64
+// MaxDerivedFrom limits the entries in the derived_from claim. Verifiers ignore further entries, so such a token
+// must not be issued. The limit allows a chain of eight exchanges with actor tokens.
+const MaxDerivedFrom = 64
 
 // InheritTargets makes revocations of the source token also apply to c, by adding the source's IDs to
-// c.DerivedFrom. It returns false if that list gets too long; c must then not be issued.
-func (c *Claims) InheritTargets(source *Claims) bool {
+// c.DerivedFrom.
+func (c *Claims) InheritTargets(source *Claims) {
 	ForEachTarget(source, func(kind, target string) bool {
 		switch kind {
-		case KindToken, KindGrant, KindClient, KindSubject, KindApplication:
-			if !c.hasTarget(kind, target) {
-				c.DerivedFrom = append(c.DerivedFrom, kind+":"+target)
-			}
+		case KindToken, KindGrant, KindClient, KindSubject, KindApplication, KindSession:
+			c.AddTarget(kind, target)
 		}
 		return true
 	})
-	return len(c.DerivedFrom) <= maxDerivedFrom
+}
+
+// AddTarget makes a revocation of target also apply to c. It extends c.DerivedFrom, unless a claim names the
+// target already.
+func (c *Claims) AddTarget(kind, target string) {
+	if !c.hasTarget(kind, target) {
+		c.DerivedFrom = append(c.DerivedFrom, kind+":"+target)
+	}
 }
 
 // MatchesEmptyIssuer reports whether a revocation of the given kind can apply to this token if the revocation

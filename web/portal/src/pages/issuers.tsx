@@ -50,7 +50,7 @@ const Edit = ({ now, exists }: { now: Partial<Issuer>; exists?: boolean }) => {
     issuer: now.issuer ?? '', kind: now.kind ?? 'jwt', enabled: now.enabled ?? true, jwks_uri: now.jwks_uri ?? '', pem: now.pem ?? '', metadata: now.metadata ?? '', certificates: [now.certificates ?? []].flat().join('\n'),
     token_exchange: now.token_exchange ?? false, map_to_user: now.map_to_user ?? false, subject_claim: now.subject_claim ?? '', audiences: now.audiences ?? [], clients: now.clients ?? [], scopes: now.scopes ?? [],
     max_lifetime: now.max_lifetime ? String(now.max_lifetime) : '', roles_claim: now.roles_claim ?? '', role_mapping: pairsToText(now.role_mapping), claim_mapping: pairsToText(now.claim_mapping), bound_claims: boundToText(now.bound_claims),
-    one_time: now.one_time ?? false, client_id: now.client_id ?? '', client_mapping: clientRulesToText(now.client_mapping),
+    one_time: now.one_time ?? false, shares_subjects_with: now.shares_subjects_with ?? '', client_id: now.client_id ?? '', client_mapping: clientRulesToText(now.client_mapping),
   })
   const v = form.values
   const saml = v.kind === 'saml'
@@ -58,7 +58,7 @@ const Edit = ({ now, exists }: { now: Partial<Issuer>; exists?: boolean }) => {
   const body = () => {
     const filled = {
       ...(saml ? { metadata: v.metadata, certificates: v.certificates } : { jwks_uri: v.jwks_uri, pem: v.pem, subject_claim: v.subject_claim, one_time: v.one_time }),
-      client_id: v.client_id, roles_claim: v.roles_claim, max_lifetime: Number(v.max_lifetime) || v.max_lifetime,
+      client_id: v.client_id, shares_subjects_with: v.shares_subjects_with, roles_claim: v.roles_claim, max_lifetime: Number(v.max_lifetime) || v.max_lifetime,
     }
     return {
       kind: v.kind, enabled: v.enabled, token_exchange: v.token_exchange, map_to_user: v.map_to_user, audiences: v.audiences, clients: v.clients, scopes: v.scopes, role_mapping: pairsOf(v.role_mapping), claim_mapping: pairsOf(v.claim_mapping),
@@ -114,6 +114,7 @@ const Edit = ({ now, exists }: { now: Partial<Issuer>; exists?: boolean }) => {
             <Stack>
               <Checkbox label={t('issuers.map_to_user')} {...form.flag('map_to_user')} />
               {!saml && <TextInput label={t('issuers.subject_claim')} placeholder="sub" {...form.text('subject_claim')} />}
+              <TextInput label={t('issuers.shares')} description={t('issuers.shares_help')} {...form.text('shares_subjects_with')} />
               <Textarea label={t('stores.claims')} description={t('stores.mapping_help')} autosize minRows={2} {...form.text('claim_mapping')} />
               <TextInput label={t('providers.roles_claim')} {...form.text('roles_claim')} />
               <Textarea label={t('issuers.roles')} description={t('stores.mapping_help')} autosize minRows={2} {...form.text('role_mapping')} />

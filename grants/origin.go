@@ -2,6 +2,7 @@ package grants
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -21,34 +22,95 @@ type linkedIssuer struct {
 	epoch          uint64 // a restore may have lost the record
 }
 
-// linkSources links a new token to the third parties' tokens that it is issued for. Revoking such a token, its
-// client, its subject or its issuer then revokes the new token too (ADR 94). It applies to every token exchange,
-// to ID-JAGs, and to the assertion grants of agents. It returns command.Stale if the request must be decided again.
-func (p *Pipeline) linkSources(ctx context.Context, in *Input, d *Decision, grant oauth.GrantType) error {
-	isExchange := grant == oauth.GrantTokenExchange
-	if len(in.assertions) == 0 || !isExchange && !d.fromIDJAG && in.Client.GetAgent() == nil || in.View.Counters().Level < derivedFromLevel {
+// derivedFromLevel is the cluster feature level from which all nodes support the derived_from claim.
+const derivedFromLevel = 2
+
+// recordOrigin writes into d.DerivedFrom where the new token comes from, so that ending any of it ends the token
+// (ADR 109). Every grant passes here, after checkAuthorization. It returns invalid_grant if a part of the origin
+// has ended since the presented grant was made.
+func recordOrigin(in *Input, d *Decision) error {
+	if d.Authorization == nil && d.links == nil || in.View.Counters().Level < derivedFromLevel {
 		return nil
 	}
-	code := oauth.InvalidGrant
-	if isExchange {
-		code = oauth.InvalidRequest
+	origin, err := findOrigin(in, d)
+	if err != nil {
+		return err
 	}
-	next := verify.Claims{DerivedFrom: d.DerivedFrom}
-	var issuers []string
-	for _, x := range in.assertions {
-		issuer, links := p.buildLinks(in, x)
-		if isStopped(in, x, issuer) {
-			return code.With("the presented token, or its subject, was stopped; get a new token from its issuer")
-		}
-		for _, link := range links {
-			if !next.InheritTargets(&verify.Claims{Grant: link}) {
-				return code.With("the chain of token exchanges is too long; exchange an earlier token")
-			}
-		}
-		issuers = append(issuers, x.issuer.GetIssuer(), issuer)
+	if in.View.HasEnded(in.Tenant.GetId(), &origin, d.head) {
+		return errUserDenied
+	}
+	origin.Links = d.links
+	next := verify.Claims{
+		Subject: d.Subject, ClientID: in.Client.GetId(), Application: in.Client.GetApplication(),
+		Grant: d.Grant, Root: d.Root, RootClient: d.RootClient,
+	}
+	for _, parent := range d.parents {
+		next.InheritTargets(parent)
+	}
+	for kind, target := range origin.Targets {
+		next.AddTarget(kind, target)
+	}
+	if len(next.DerivedFrom) > verify.MaxDerivedFrom {
+		return oauth.InvalidRequest.With("the chain of token exchanges is too long; exchange an earlier token")
 	}
 	d.DerivedFrom = next.DerivedFrom
-	return p.recordLinkedIssuers(ctx, in, slices.Compact(issuers))
+	return nil
+}
+
+// findOrigin returns the parts of a token's origin that belong to its local user, if it has one.
+func findOrigin(in *Input, d *Decision) (origin state.Origin, err error) {
+	a := d.Authorization
+	if d.user == nil {
+		return origin, nil
+	}
+	origin.Store, origin.Provider = d.user.GetStore(), a.GetProvider()
+	// offline_access lets a grant outlive its session, but only a refresh token makes such a grant.
+	if !d.Offline || !slices.Contains(in.Client.GetGrantTypes(), string(oauth.GrantRefreshToken)) {
+		origin.Session = a.GetSession()
+	}
+	// Even if the client needs no consent, a user who withdraws hers expects its access to end.
+	switch _, err := in.View.Consent(in.Tenant.GetId(), a.GetUser(), in.Client.GetId()); {
+	case err == nil:
+		origin.Consent = state.ConsentLink(d.Subject, in.Client.GetId())
+	case !errors.Is(err, state.ErrNotFound):
+		return origin, err
+	}
+	return origin, nil
+}
+
+// linkOutsiders adds the links to the other issuers' tokens in the request, whether they are its grant or
+// authenticate its client. Revoking such a token, its client, its subject or its issuer then revokes the new
+// token too. It returns command.Stale if the request must be decided again.
+func (p *Pipeline) linkOutsiders(ctx context.Context, in *Input, d *Decision, grant oauth.GrantType) error {
+	presented := in.assertions
+	if w := in.workload; w != nil {
+		presented = append(slices.Clip(presented), &assertion{issuer: w.Issuer, claims: w.Claims, expires: w.Expires})
+		d.Until = d.limitExpiry(w.Expires) // the revocation of an issuer lasts only as long as its tokens
+	}
+	level := in.View.Counters().Level
+	if len(presented) == 0 || level < derivedFromLevel {
+		return nil
+	}
+	var unknown []string // the issuers whose links the state machine revokes only if it is told of them
+	for _, x := range presented {
+		issuer, links := p.buildLinks(in, x)
+		if isStopped(in, x, issuer) {
+			code := oauth.InvalidGrant
+			if grant == oauth.GrantTokenExchange {
+				code = oauth.InvalidRequest
+			} else if !slices.Contains(in.assertions, x) {
+				code = oauth.InvalidClient
+			}
+			return code.With("the presented token, or its subject, was stopped; get a new token from its issuer")
+		}
+		d.links = append(d.links, links...)
+		for _, name := range [...]string{x.issuer.GetIssuer(), issuer} {
+			if _, trusted := in.View.TrustedIssuer(in.Tenant.GetId(), name); !trusted || level < state.OriginLevel {
+				unknown = append(unknown, name)
+			}
+		}
+	}
+	return p.recordLinkedIssuers(ctx, in, slices.Compact(unknown))
 }
 
 // buildLinks returns the links for a third party's token, and the issuer under which the token is revoked.
@@ -82,7 +144,7 @@ func isStopped(in *Input, x *assertion, issuer string) bool {
 		_, revoked := in.View.IsRevoked(in.Tenant.GetId(), "", state.LinkKind, link, 0, issuedAt)
 		return revoked
 	}
-	subject := x.subject
+	subject := x.sub
 	if x.user != nil {
 		subject = x.user.GetId()
 	}

@@ -1,0 +1,241 @@
+package fsm
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+// This file ends the parts of an origin (state.Origin): sessions, consents, providers and other issuers. Each
+// event lasts until the last token that can name its part has expired.
+
+// revokeSession revokes the tokens that came from a session. It returns the sequence number, or 0 if no client
+// got tokens in it.
+func (s step) revokeSession(session *state.Session) (uint64, error) {
+	if !s.atLevel(state.OriginLevel) {
+		return 0, nil
+	}
+	clients, err := s.ClientsOfSession(session.GetTenant(), session.GetId())
+	if err != nil || len(clients) == 0 {
+		return 0, err
+	}
+	return s.recordRevocation(&state.Event{
+		Tenant: session.GetTenant(), Kind: state.SessionKind, Target: session.GetId(), ExpiresAt: s.accessEnd(session.GetTenant(), clients...),
+	}), nil
+}
+
+// revokeConsent revokes the tokens that came from a consent, and returns the last sequence number. The client
+// may have known the user by any of her subjects.
+func (s step) revokeConsent(c *state.Consent) (seq uint64, err error) {
+	if !s.atLevel(state.OriginLevel) {
+		return 0, nil
+	}
+	subjects, err := s.subjectsOf(c.GetTenant(), c.GetUser())
+	for _, subject := range subjects {
+		seq = s.recordRevocation(&state.Event{
+			Tenant: c.GetTenant(), Kind: state.LinkKind, Target: state.ConsentLink(subject, c.GetClientId()), ExpiresAt: s.accessEnd(c.GetTenant(), c.GetClientId()),
+		})
+	}
+	return seq, err
+}
+
+// accessEnd returns when a revocation of the clients' access tokens may be deleted, in Unix seconds. A token that
+// another client got by exchange expires no later.
+func (s step) accessEnd(tenant string, clients ...string) int64 {
+	t, _ := s.Tenant(tenant)
+	var longest int64
+	for _, id := range clients {
+		c, _ := s.Client(tenant, id)
+		longest = max(longest, state.LongestAccessLifetime(t, c))
+	}
+	return state.RevocationExpiry(s.now/1000, longest)
+}
+
+// provider is an identity provider, a directory or a realm.
+type provider interface {
+	GetTenant() string
+	GetId() string
+	GetDisabled() bool
+	GetGeneration() uint64
+}
+
+// hasEnded reports whether the provider of the user's account, or the one that she signs in with, is disabled or
+// deleted. signedInWith may be "".
+func (s step) hasEnded(user *state.User, signedInWith string) bool {
+	return s.atLevel(state.OriginLevel) && s.HasEnded(user.GetTenant(), &state.Origin{Store: user.GetStore(), Provider: signedInWith}, s.Head())
+}
+
+// providerReplaced returns the result of storing next in place of old, which may hold nil. It ends what came from
+// old if next is disabled, or is another provider under the same name.
+func (s step) providerReplaced(old, next provider) (r command.Result, err error) {
+	r.Generation = s.index
+	switch {
+	case old.GetId() == "" || old.GetDisabled():
+	case old.GetId() != next.GetId():
+		r.Seq, err = s.revokeProvider(old, state.LongestAccessLifetime)
+	case next.GetDisabled(): // sessions and refresh tokens must stay ended when it is enabled again
+		r.Seq, err = s.revokeProvider(old, func(t *state.Tenant, c *state.Client) int64 {
+			return max(state.LongestLifetime(t, c), state.LongestAccessLifetime(t, c), state.SessionLifetime)
+		})
+	}
+	return r, err
+}
+
+// deleteProvider is deleteRecord for a provider, and ends what came from it. Its ID is never used again, so
+// sessions and refresh tokens need no event.
+func deleteProvider[P provider](s step, tenant, name string, expect uint64,
+	get func(tenant, name string) (P, bool), remove func(tenant, name string)) (command.Result, error) {
+	if !fitsKey(tenant, name) {
+		return reject(command.Invalid)
+	}
+	old, _ := get(tenant, name)
+	r, err := deleteRecord(tenant, name, expect, get, remove)
+	if err == nil && r.Reject == command.Accepted {
+		r.Seq, err = s.revokeProvider(old, state.LongestAccessLifetime)
+	}
+	return r, err
+}
+
+// revokeProvider ends everything that came from p, which is disabled or deleted by now: the tokens and sessions
+// of its users, their agents and their API keys. lifetime says how long the event must last for a client.
+func (s step) revokeProvider(p provider, lifetime func(*state.Tenant, *state.Client) int64) (uint64, error) {
+	if !s.atLevel(state.OriginLevel) {
+		return 0, nil
+	}
+	tenant := p.GetTenant()
+	if err := s.stopOrphanedAgents(tenant); err != nil {
+		return 0, err
+	}
+	// A review in batches would let the last keys work for some seconds, or for ever if p is enabled again at once.
+	keys, err := s.APIKeyIDs(tenant, "", math.MaxInt)
+	if err == nil {
+		err = s.reviewKeys(tenant, keys)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return s.recordRevocation(&state.Event{
+		Tenant: tenant, Kind: state.LinkKind, Target: state.ProviderLink(p.GetId()),
+		ExpiresAt: state.RevocationExpiry(s.now/1000, s.LongestOfClients(tenant, lifetime)),
+	}), nil
+}
+
+// stopOrphanedAgents stops the tenant's running agents whose owner may no longer have any.
+func (s step) stopOrphanedAgents(tenant string) error {
+	ids, err := s.AgentIDs(tenant, "", "", math.MaxInt)
+	for _, c := range s.Agents(tenant, ids) {
+		if c.GetDisabled() {
+			continue
+		}
+		verdict, err := s.checkOwner(c)
+		if err != nil {
+			return err
+		}
+		if verdict != command.Accepted {
+			s.stopOne(c, state.StoppedForOwner)
+		}
+	}
+	return err
+}
+
+// revokeTrustedIssuer revokes the tokens that were issued for the tokens of i, which is no longer trusted.
+func (s step) revokeTrustedIssuer(i *state.TrustedIssuer) error {
+	if !s.atLevel(state.OriginLevel) {
+		return s.revokeIssuerLink(i.GetIssuer(), i.GetTenant())
+	}
+	end := state.RevocationExpiry(s.now/1000, cmp.Or(i.GetMaxLife(), state.DefaultAssertionLifetime))
+	if i.GetUpdatedAt() != i.GetCreatedAt() { // before the last change, its tokens may have lived longer
+		end = max(end, state.RevocationExpiry(i.GetUpdatedAt()/1000, state.MaxAssertionLifetime))
+	}
+	s.recordRevocation(&state.Event{Tenant: i.GetTenant(), Kind: state.LinkKind, Target: state.IssuerLink(i.GetIssuer()), ExpiresAt: end})
+	return nil
+}
+
+// externalCutoff returns the issued_before of a revocation of another issuer's tokens: the given one, or else the
+// current second. Those tokens carry no event number, so only their iat tells that they were issued later.
+func (s step) externalCutoff(issuedBefore int64) int64 {
+	if issuedBefore != 0 || !s.atLevel(state.OriginLevel) {
+		return issuedBefore
+	}
+	return max(s.now/1000, 1)
+}
+
+// revokeExternal records e, a revocation of another issuer's tokens. It also revokes the tokens that were
+// exchanged from them. It returns the highest sequence number.
+func (s step) revokeExternal(e *state.Event) (seq uint64, err error) {
+	switch e.GetKind() {
+	case "token", "client", "subject":
+		// An exchanged token is newer than its source, so issued_before cannot apply to it.
+		m, _ := s.KeyManagerOf(e.GetTenant(), e.GetIssuer())
+		link := state.SourceLink(e.GetIssuer(), e.GetKind(), e.GetTarget())
+		if seq, err = s.revokeLink(s.tenantsUsing(m, e.GetTenant()), e.GetIssuer(), link, e.GetExpiresAt()); err != nil {
+			return 0, err
+		}
+	}
+	return max(seq, s.recordRevocation(e)), nil
+}
+
+// tenantsUsing returns the tenants that a change of the key manager m affects, if tenant makes that change. m
+// may be nil.
+func (s step) tenantsUsing(m *state.KeyManager, tenant string) []string {
+	if !m.GetGlobal() || m.GetTenant() != tenant {
+		return []string{tenant}
+	}
+	var all []string
+	for _, t := range s.Tenants() {
+		// The check in memory saves three disk reads for each tenant that cannot exchange such tokens.
+		trusted := slices.ContainsFunc(m.AllIssuers(), func(issuer string) bool {
+			_, ok := s.TrustedIssuer(t.GetId(), issuer)
+			return ok
+		})
+		if t.GetDeletion() == nil && (m.AllowsExchange() || trusted) {
+			all = append(all, t.GetId())
+		}
+	}
+	return all
+}
+
+// revokeLink revokes link in each of the tenants that has tokens linked to issuer. until is in Unix seconds. It
+// returns the last sequence number, or 0.
+func (s step) revokeLink(tenants []string, issuer, link string, until int64) (seq uint64, err error) {
+	if s.atLevel(state.OriginLevel) {
+		until = min(until, state.RevocationExpiry(s.now/1000, state.MaxAssertionLifetime))
+	}
+	for _, tenant := range tenants {
+		linked, err := s.HasLinkedIssuer(tenant, issuer)
+		if err != nil {
+			return 0, err
+		}
+		if _, trusted := s.TrustedIssuer(tenant, issuer); linked || trusted && s.atLevel(state.OriginLevel) {
+			seq = s.recordRevocation(&state.Event{Tenant: tenant, Kind: state.LinkKind, Target: link, ExpiresAt: until})
+		}
+	}
+	return seq, nil
+}
+
+// revokeIssuerLink revokes the tenants' tokens that were exchanged from any token of issuer.
+func (s step) revokeIssuerLink(issuer string, tenants ...string) error {
+	_, err := s.revokeLink(tenants, issuer, state.IssuerLink(issuer), s.now/1000+foreignTokenLifetime)
+	return err
+}
+
+// revokeUntrustedIssuers revokes the tokens that were exchanged from the key manager old, as far as its new
+// record next no longer allows that exchange. next is nil for a deletion, and old is nil for a creation.
+func (s step) revokeUntrustedIssuers(old, next *state.KeyManager) error {
+	if old == nil || old.GetDisabled() {
+		return nil
+	}
+	ended := next == nil || next.GetDisabled() || old.AllowsExchange() && !next.AllowsExchange() || old.GetGlobal() && !next.GetGlobal()
+	for _, issuer := range old.AllIssuers() {
+		if !ended && slices.Contains(next.AllIssuers(), issuer) {
+			continue
+		}
+		if err := s.revokeIssuerLink(issuer, s.tenantsUsing(old, old.GetTenant())...); err != nil {
+			return err
+		}
+	}
+	return nil
+}

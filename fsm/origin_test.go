@@ -1,0 +1,127 @@
+package fsm
+
+import (
+	"testing"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+// expectEventLife checks for how many seconds from now a revocation is stored, not counting the grace.
+func (n *testNode) expectEventLife(kind, target string, want int64) {
+	n.t.Helper()
+	row, ok := n.View().Revocation("default", "", kind, target, 0)
+	if got := row.ExpiresAt - n.View().Clock()/1000 - state.RevocationGrace; !ok || got != want {
+		n.t.Errorf("the revocation of the %s %s exists: %t, and lasts %d s, want %d s", kind, target, ok, got, want)
+	}
+}
+
+// signInToApp gives alice a session, a consent and a refresh token of a month at the client "app".
+func (n *testNode) signInToApp() {
+	alice := n.must(&command.PutUser{User: testUser("u1", "alice")}).Generation
+	n.must(&command.PutSession{Session: testSession("s1", "cookie"), UserGeneration: alice})
+	n.must(&command.PutConsent{Consent: testConsent("read")})
+	tenant, _ := n.View().Tenant("default")
+	n.must(&command.Redeem{
+		Authorization: &state.Authorization{Tenant: "default", ClientId: "app", User: "u1", Subject: "u1", Session: "s1", Grant: "g1"},
+		Family:        &state.RefreshFamily{Id: "g1", Hash: digest("r1"), ExpiresAt: seconds(30 * 86_400)},
+		Decided:       &command.Decided{Client: n.mustGetClient("default", "app").GetGeneration(), Tenant: tenant.GetGeneration()},
+	})
+}
+
+func TestEventsLastAsLongAsTheirTokens(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		lifetimes [][2]int64 // of access and ID tokens, in the order in which they are set
+		want      int64
+	}{
+		"the defaults":             {nil, 3600},
+		"a long access token":      {[][2]int64{{7200, 0}}, 7200},
+		"a long ID token":          {[][2]int64{{60, 9000}}, 9000},
+		"a lifetime that was long": {[][2]int64{{86_400, 0}, {60, 0}}, 86_400},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := newLatestLevelNode(t)
+			if _, ok := n.View().Client("default", "app"); !ok {
+				n.must(&command.PutClient{Client: client("app")})
+			}
+			for _, life := range tt.lifetimes {
+				c := client("app")
+				c.AccessTokenLifetime, c.IdTokenLifetime = life[0], life[1]
+				n.must(&command.PutClient{Client: c, Expect: n.mustGetClient("default", "app").GetGeneration()})
+			}
+			n.signInToApp()
+			n.must(&command.EndSession{Tenant: "default", Id: "s1"})
+			n.expectEventLife("session", "s1", tt.want)
+			n.expectEventLife("grant", "g1", tt.want)
+			n.must(&command.DeleteConsent{Tenant: "default", User: "u1", ClientId: "app"})
+			n.expectEventLife("grant", state.ConsentLink("u1", "app"), tt.want)
+
+			corp := identityProvider("corp")
+			n.must(&command.PutIdentityProvider{Provider: corp})
+			n.must(&command.DeleteIdentityProvider{Tenant: "default", Name: "corp"})
+			n.expectEventLife("grant", state.ProviderLink(corp.GetId()), tt.want)
+
+			paused := identityProvider("paused")
+			expect := n.must(&command.PutIdentityProvider{Provider: paused}).Generation
+			paused.Disabled = true
+			n.must(&command.PutIdentityProvider{Provider: paused, Expect: expect})
+			n.expectEventLife("grant", state.ProviderLink(paused.GetId()), n.mustGetClient("default", "app").GetLongestLifetime())
+		})
+	}
+}
+
+func TestAnIssuersEventLastsAsLongAsItsTokens(t *testing.T) {
+	t.Parallel()
+	n := newLatestLevelNode(t)
+	n.must(&command.PutTrustedIssuer{Issuer: testIssuer("https://short.example", 600)})
+	n.must(&command.DeleteTrustedIssuer{Tenant: "default", Issuer: "https://short.example"})
+	n.expectEventLife("grant", state.IssuerLink("https://short.example"), 600)
+
+	expect := n.must(&command.PutTrustedIssuer{Issuer: testIssuer("https://lowered.example", 86_400)}).Generation
+	n.must(&command.ClockAdvance{To: n.View().Clock() + 1000})
+	n.must(&command.PutTrustedIssuer{Issuer: testIssuer("https://lowered.example", 600), Expect: expect})
+	n.must(&command.DeleteTrustedIssuer{Tenant: "default", Issuer: "https://lowered.example"})
+	n.expectEventLife("grant", state.IssuerLink("https://lowered.example"), 86_400)
+}
+
+func TestAnotherIssuersLaterTokensStayValid(t *testing.T) {
+	t.Parallel()
+	n := newLatestLevelNode(t)
+	now := n.View().Clock() / 1000
+	for _, kind := range []string{"subject", "client"} {
+		n.must(&command.Revoke{Tenant: "default", Issuer: "https://idp.example", TargetKind: kind, Target: "x", ExpiresAt: now + 86_400})
+		for iat, want := range map[int64]bool{0: true, now: true, now + 2: false} {
+			if _, got := n.View().IsRevoked("default", "https://idp.example", kind, "x", 0, iat); got != want {
+				t.Errorf("a token of the %s with iat %d is revoked: %t, want %t", kind, iat, got, want)
+			}
+		}
+	}
+}
+
+// TestADeletedUserComesBackWithoutSessions uses the same ID again, as a directory or a provider does.
+func TestADeletedUserComesBackWithoutSessions(t *testing.T) {
+	t.Parallel()
+	n := newLatestLevelNode(t)
+	n.must(revocation("token", "j1", 0, seconds(600)))
+	n.must(&command.PutSession{Session: testSession("old", "cookie"), UserGeneration: n.must(&command.PutUser{User: testUser("u1", "alice")}).Generation})
+	n.must(&command.DeleteUser{Tenant: "default", Id: "u1"})
+	n.must(&command.PutSession{Session: testSession("new", "cookie"), UserGeneration: n.must(&command.PutUser{User: testUser("u1", "alice")}).Generation})
+	user, _ := n.View().User("default", "u1")
+	for id, want := range map[string]bool{"old": true, "new": false} {
+		if session, _ := n.View().Session("default", id); n.View().HasSessionEnded(session, user) != want {
+			t.Errorf("the %s session has ended: %t", id, !want)
+		}
+	}
+}
+
+func TestNoSessionStartsAtAProviderThatHasEnded(t *testing.T) {
+	t.Parallel()
+	n := newLatestLevelNode(t)
+	n.must(&command.PutIdentityProvider{Provider: identityProvider("corp")})
+	login := &command.PutSession{Session: testSession("s1", "cookie"), UserGeneration: n.must(&command.PutUser{User: testUser("u1", "alice")}).Generation}
+	login.Session.IdentityProvider = identityProvider("corp").GetId()
+	n.must(&command.DeleteIdentityProvider{Tenant: "default", Name: "corp"})
+	n.mustReject(login, command.Disabled)
+}

@@ -1,0 +1,143 @@
+package state
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"slices"
+	"strconv"
+
+	"github.com/keyraft/keyraft/storage"
+)
+
+// OriginLevel is the feature level from which the end of a session, a consent or a provider is a revocation.
+const OriginLevel = 4
+
+// Origin says where a token, a session, an API key or an agent comes from. Ending any part of it ends the
+// credential (ADR 109). A token carries its origin in the claim derived_from, together with the origins of the
+// tokens that it was exchanged from. For a stored credential, the origin follows from its record. An empty field
+// is no part of the origin.
+type Origin struct {
+	Store    string   // ID of the directory, realm or identity provider that the user's account comes from
+	Provider string   // ID of the identity provider or realm that the user signed in with
+	Session  string   // sid
+	Consent  string   // see ConsentLink
+	Links    []string // to the tokens of other issuers that the credential was issued for
+}
+
+// Kinds of the revocations that end a part of an origin. All parts but the session are links: hashes that are
+// revoked like the ID of a grant.
+const (
+	SessionKind = "session"
+	LinkKind    = "grant"
+)
+
+// Targets yields the kind and the target of each revocation that ends a part of the origin.
+func (o *Origin) Targets(yield func(kind, target string) bool) {
+	for _, id := range [...]string{o.Store, o.Provider} {
+		if id != "" && !yield(LinkKind, ProviderLink(id)) {
+			return
+		}
+	}
+	if o.Session != "" && !yield(SessionKind, o.Session) || o.Consent != "" && !yield(LinkKind, o.Consent) {
+		return
+	}
+	for _, link := range o.Links {
+		if !yield(LinkKind, link) {
+			return
+		}
+	}
+}
+
+// HasEnded reports whether a part of the origin was revoked after the event number head, or whether one of its
+// providers is disabled or deleted. It reads only memory.
+func (v *View) HasEnded(tenant string, o *Origin, head uint64) bool {
+	for _, id := range [...]string{o.Store, o.Provider} {
+		if id != "" && !v.isProviderEnabled(tenant, id) {
+			return true
+		}
+	}
+	for kind, target := range o.Targets {
+		if _, revoked := v.IsRevoked(tenant, "", kind, target, head, 0); revoked {
+			return true
+		}
+	}
+	return false
+}
+
+func (v *View) isProviderEnabled(tenant, id string) bool {
+	if p, ok := v.IdentityProviderByID(tenant, id); ok {
+		return !p.GetDisabled()
+	}
+	if s, ok := v.UserStoreByID(tenant, id); ok {
+		return !s.GetDisabled()
+	}
+	return slices.ContainsFunc(v.KerberosRealms(tenant), func(r *KerberosRealm) bool { return r.GetId() == id && !r.GetDisabled() })
+}
+
+// HasSessionEnded reports whether the user's session was ended by a change to the user, the tenant or a provider.
+// It does not check the session's expiry, and it reads only memory.
+func (v *View) HasSessionEnded(s *Session, user *User) bool {
+	if s.GetUser() != user.GetId() || s.GetCreatedAt() <= v.SessionsAfter(user) {
+		return true
+	}
+	if v.counters.Level < OriginLevel {
+		return false
+	}
+	// A deleted user of a directory or provider comes back with the same ID, but without the time above.
+	_, revoked := v.IsRevoked(s.GetTenant(), "", "subject", s.GetUser(), s.GetHead(), s.GetCreatedAt()/1000)
+	return revoked && s.GetHead() != 0 || v.HasEnded(s.GetTenant(), &Origin{Store: user.GetStore(), Provider: s.GetIdentityProvider()}, s.GetHead())
+}
+
+// SetProvider records the provider or realm that the user signed in with, if all nodes in v can store it.
+func (a *Authorization) SetProvider(v *View, id string) {
+	if v.counters.Level >= OriginLevel {
+		a.Provider = id
+	}
+}
+
+// ProviderLink returns the link to an identity provider, a directory or a realm.
+func ProviderLink(id string) string { return SourceLink("", "provider", id) }
+
+// ConsentLink returns the link to a user's consent for a client. subject is the sub that the client sees, so the
+// link tells a pairwise client nothing new.
+func ConsentLink(subject, client string) string { return SourceLink("", "consent of "+subject, client) }
+
+// SourceLink returns the link for a revocation target of another issuer. kind is "token", "client" or
+// "subject". The link is a hash, so it reveals none of the issuer's names.
+func SourceLink(issuer, kind, target string) string {
+	sum := sha256.Sum256(storage.Key(0, issuer, kind, target))
+	return "x." + base64.RawURLEncoding.EncodeToString(sum[:16])
+}
+
+// IssuerLink returns the link that all tokens have that were issued for one issuer's tokens.
+func IssuerLink(issuer string) string { return SourceLink(issuer, "issuer", "") }
+
+// StopLink returns the target under which the stop of a person is recorded. No token carries it. Its
+// issued_before tells which of the person's tokens from other issuers can no longer be exchanged.
+func StopLink(subject string) string { return SourceLink("", "stop", subject) }
+
+const (
+	// LinkedIssuerKind marks the one-time values that record which key managers a tenant has linked tokens to.
+	// Without such a record, a revocation at the key manager needs no second event.
+	LinkedIssuerKind = "linked issuer"
+	// linkPeriod is how often the record is renewed, in seconds. No linked token lives that long.
+	linkPeriod = 30 * 86_400
+)
+
+// LinkedIssuerRecord returns the ID and the expiry of the record that a node must write before it links a token
+// to issuer. now and expires are Unix seconds.
+func LinkedIssuerRecord(issuer string, now int64) (id string, expires int64) {
+	period := now / linkPeriod
+	return IssuerLink(issuer) + " " + strconv.FormatInt(period, 10), (period + 2) * linkPeriod
+}
+
+// HasLinkedIssuer reports whether the tenant may have unexpired tokens that are linked to issuer.
+func (b *Batch) HasLinkedIssuer(tenant, issuer string) (bool, error) {
+	for _, shift := range [...]int64{0, -linkPeriod, linkPeriod} { // a node's clock may be ahead
+		id, _ := LinkedIssuerRecord(issuer, b.Clock()/1000+shift)
+		if found, err := b.ConsumedValue(tenant, LinkedIssuerKind, id); found != nil || err != nil {
+			return found != nil, err
+		}
+	}
+	return false, nil
+}

@@ -1,0 +1,51 @@
+package state
+
+import (
+	"errors"
+
+	"github.com/keyraft/keyraft/storage"
+)
+
+// A subject is unique only within its issuer (RFC 7519 §4.1.2), but all tokens of a tenant have the same iss. So
+// a sub that stands for somebody without an account here belongs for ever to the issuer that first asserted it.
+
+// IssuerOfSubject returns the outside issuer that a sub belongs to, or "". It reads from disk.
+func (v *View) IssuerOfSubject(tenant, subject string) (string, error) {
+	issuer, err := v.db.Get(storage.Key(tableOutsideSubjects, tenant, subject))
+	if errors.Is(err, storage.ErrNotFound) {
+		return "", nil
+	}
+	return string(issuer), err
+}
+
+// IssuerOfSubject is View.IssuerOfSubject, and sees the batch's own writes.
+func (b *Batch) IssuerOfSubject(tenant, subject string) (string, error) {
+	return b.readString(storage.Key(tableOutsideSubjects, tenant, subject))
+}
+
+// PutIssuerOfSubject records that a sub belongs to an outside issuer.
+func (b *Batch) PutIssuerOfSubject(tenant, subject, issuer string) {
+	b.set(storage.Key(tableOutsideSubjects, tenant, subject), []byte(issuer), nil)
+}
+
+// SubjectNamespace returns the issuer whose names the given issuer uses. That is the issuer itself, unless an
+// administrator has said otherwise by shares_subjects_with, or has listed it among a key manager's issuers.
+func (v *View) SubjectNamespace(tenant, issuer string) string {
+	if i, _ := v.TrustedIssuer(tenant, issuer); i.GetSharesSubjectsWith() != "" {
+		issuer = i.GetSharesSubjectsWith()
+	}
+	if m, _ := v.KeyManagerOf(tenant, issuer); m.GetIssuer() != "" {
+		return m.GetIssuer()
+	}
+	return issuer
+}
+
+// ShareSubjects reports whether a subject means the same at both issuers.
+func (v *View) ShareSubjects(tenant, a, b string) bool {
+	return a == b || v.SubjectNamespace(tenant, a) == v.SubjectNamespace(tenant, b)
+}
+
+// QualifiedSubject returns the sub for a subject of issuer whose plain name belongs to another issuer.
+func (v *View) QualifiedSubject(tenant, issuer, subject string) string {
+	return v.SubjectNamespace(tenant, issuer) + "#" + subject
+}

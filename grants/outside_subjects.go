@@ -1,0 +1,104 @@
+package grants
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/tokens"
+)
+
+// chooseSubject sets x.sub for an assertion whose subject has no account here. It is the asserted subject if that
+// belongs to the assertion's issuer, or is free. Otherwise it is qualified by the issuer's name, so that two
+// outsiders never yield the same sub (ADR 109). It fails if the sub is that of a local user or client.
+func (x *assertion) chooseSubject(v *state.View, code oauth.Code) error {
+	tenant, issuer := x.issuer.GetTenant(), x.issuer.GetIssuer()
+	x.sub = x.subject
+	if err := checkNotLocal(v, tenant, x.sub, code); err != nil || v.Counters().Level < state.OriginLevel {
+		return err
+	}
+	owner, err := v.IssuerOfSubject(tenant, x.sub)
+	if x.ownsSub = owner != "" && v.ShareSubjects(tenant, owner, issuer); x.ownsSub || err != nil {
+		return err
+	}
+	qualified := v.QualifiedSubject(tenant, issuer, x.subject)
+	ownerOfQualified, err := v.IssuerOfSubject(tenant, qualified)
+	x.ownsSub = ownerOfQualified != "" && v.ShareSubjects(tenant, ownerOfQualified, issuer)
+	switch {
+	case err != nil:
+		return err
+	case !x.ownsSub && owner == "" && !x.isReserved(v):
+		return nil
+	case !x.ownsSub && ownerOfQualified != "":
+		return code.With("its subject belongs to another issuer; if the two use the same names, ask the tenant's administrator to set shares_subjects_with")
+	}
+	x.sub = qualified
+	return checkNotLocal(v, tenant, x.sub, code)
+}
+
+func checkNotLocal(v *state.View, tenant, subject string, code oauth.Code) error {
+	_, isClient := v.Client(tenant, subject)
+	_, err := v.UserBySubject(tenant, subject)
+	if err != nil && !errors.Is(err, state.ErrNotFound) {
+		return err
+	}
+	if isClient || err == nil {
+		return code.With("its subject matches a user or client of this tenant, whom its issuer may not assert")
+	}
+	return nil
+}
+
+// isReserved reports whether another trusted issuer has a better right to the assertion's subject, although it
+// has not used it yet. Otherwise an issuer could take the name of somebody else's workload by asking first.
+func (x *assertion) isReserved(v *state.View) bool {
+	tenant := x.issuer.GetTenant()
+	isOwnName := bindsSubject(x.issuer, x.subject)
+	return slices.ContainsFunc(v.TrustedIssuers(tenant), func(other *state.TrustedIssuer) bool {
+		if other.GetMapToUser() || v.ShareSubjects(tenant, other.GetIssuer(), x.issuer.GetIssuer()) {
+			return false
+		}
+		return strings.HasPrefix(x.subject, v.QualifiedSubject(tenant, other.GetIssuer(), "")) || !isOwnName && bindsSubject(other, x.subject)
+	})
+}
+
+// bindsSubject reports whether the bound_claims of i name this subject, by a pattern that does not match all.
+func bindsSubject(i *state.TrustedIssuer, subject string) bool {
+	claim := cmp.Or(i.GetSubjectClaim(), "sub")
+	value, _ := json.Marshal(subject) // a string always encodes
+	return slices.ContainsFunc(i.GetBoundClaims(), func(b *state.BoundClaim) bool {
+		patterns := slices.DeleteFunc(slices.Clone(b.GetPatterns()), func(p string) bool { return strings.Trim(p, "*") == "" })
+		return b.GetName() == claim && oauth.ClaimMatches(map[string]json.RawMessage{claim: value}, claim, patterns)
+	})
+}
+
+// claimSubject records that the sub of a new token belongs to the outside issuer that asserted it. Only its first
+// token costs a write. It returns command.Stale if another issuer was quicker.
+func (p *Pipeline) claimSubject(ctx context.Context, in *Input, d *Decision) error {
+	if d.AssertedBy == nil || d.Authorization.GetUser() != "" || in.assertions[0].ownsSub {
+		return nil
+	}
+	tenant := in.Tenant.GetId()
+	var c command.Command = &command.ClaimSubject{Tenant: tenant, Subject: d.Subject, Issuer: d.AssertedBy.GetIssuer()}
+	if in.View.Counters().Level < state.OriginLevel {
+		note := tokens.ExternalSubjectRecord(tenant, d.Subject, p.nowUnix(in.View))
+		if known, err := in.View.IsConsumed(tenant, note.GetValueKind(), note.GetId()); known || err != nil {
+			return err
+		}
+		c = note
+	}
+	err := p.cfg.Propose.Commit(ctx, c)
+	switch {
+	case errors.Is(err, command.Conflict):
+		return command.Stale
+	case err != nil && !errors.Is(err, command.AlreadyUsed):
+		return fmt.Errorf("note a subject of another issuer: %w", err)
+	}
+	return nil
+}
