@@ -163,6 +163,9 @@ func (s step) externalCutoff(issuedBefore int64) int64 {
 	return max(s.now/1000, 1)
 }
 
+// unknownClient is verify.UnknownClient: a token that names no client may belong to any.
+const unknownClient = "*"
+
 // revokeExternal records e, a revocation of another issuer's tokens. It also revokes the tokens that were
 // exchanged from them. It returns the highest sequence number.
 func (s step) revokeExternal(e *state.Event) (seq uint64, err error) {
@@ -170,9 +173,15 @@ func (s step) revokeExternal(e *state.Event) (seq uint64, err error) {
 	case "token", "client", "subject":
 		// An exchanged token is newer than its source, so issued_before cannot apply to it.
 		m, _ := s.KeyManagerOf(e.GetTenant(), e.GetIssuer())
-		link := state.SourceLink(e.GetIssuer(), e.GetKind(), e.GetTarget())
-		if seq, err = s.revokeLink(s.tenantsUsing(m, e.GetTenant()), e.GetIssuer(), link, e.GetExpiresAt()); err != nil {
-			return 0, err
+		targets := []string{e.GetTarget()}
+		if e.GetKind() == "client" && s.atLevel(state.OriginLevel) {
+			targets = append(targets, unknownClient)
+		}
+		for _, target := range targets {
+			link := state.SourceLink(e.GetIssuer(), e.GetKind(), target)
+			if seq, err = s.revokeLink(s.tenantsUsing(m, e.GetTenant()), e.GetIssuer(), link, e.GetExpiresAt()); err != nil {
+				return 0, err
+			}
 		}
 	}
 	return max(seq, s.recordRevocation(e)), nil

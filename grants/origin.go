@@ -120,15 +120,16 @@ func (p *Pipeline) buildLinks(in *Input, x *assertion) (issuer string, links []s
 	if x.claims == nil { // a SAML assertion
 		return issuer, links
 	}
-	read := verify.Claims{JTI: x.claims.JTI} // only a key manager has revocations of clients and subjects
+	read := verify.Claims{JTI: x.claims.TokenID()} // only a key manager has revocations of clients and subjects
 	if m, ok := in.View.KeyManagerOf(in.Tenant.GetId(), issuer); ok && p.cfg.ReadExternal != nil {
 		issuer, read = p.cfg.ReadExternal(m, x.claims)
 	}
-	for _, t := range [...][2]string{{verify.KindToken, read.JTI}, {verify.KindClient, read.ClientID}, {verify.KindSubject, read.Subject}} {
-		if t[1] != "" {
-			links = append(links, state.SourceLink(issuer, t[0], t[1]))
+	verify.ForEachTarget(&read, func(kind, target string) bool {
+		if kind == verify.KindToken || kind == verify.KindClient || kind == verify.KindSubject {
+			links = append(links, state.SourceLink(issuer, kind, target))
 		}
-	}
+		return true
+	})
 	return issuer, links
 }
 
@@ -148,7 +149,7 @@ func isStopped(in *Input, x *assertion, issuer string) bool {
 	if x.user != nil {
 		subject = x.user.GetId()
 	}
-	return isRevoked(state.StopLink(subject)) || x.claims != nil && isRevoked(state.SourceLink(issuer, verify.KindToken, x.claims.JTI))
+	return isRevoked(state.StopLink(subject)) || x.claims != nil && isRevoked(state.SourceLink(issuer, verify.KindToken, x.claims.TokenID()))
 }
 
 // recordLinkedIssuers tells the state machine that the tenant links tokens to these issuers. Each node writes

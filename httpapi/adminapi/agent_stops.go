@@ -188,9 +188,6 @@ func (a *api) stopExternalTree(ctx context.Context, r *request, claims *verify.C
 	if _, trusted := r.view.TrustedIssuer(r.tenant, issuer); !managed && !trusted {
 		return tokens.Revoked{}, invalidField("token", "its issuer is neither a key manager nor a trusted issuer of this tenant, so there is nothing to stop")
 	}
-	if claims.JTI == "" {
-		return tokens.Revoked{}, invalidField("token", "the token has no jti to identify it; stop its user")
-	}
 	if managed {
 		issuer = m.GetIssuer()
 	}
@@ -198,10 +195,10 @@ func (a *api) stopExternalTree(ctx context.Context, r *request, claims *verify.C
 	if managed && !m.GetGlobal() { // the state machine also revokes the link
 		c.Issuer = issuer
 		c.TargetKind = verify.KindToken
-		c.Target = claims.JTI
+		c.Target = claims.TokenID()
 	} else {
 		c.TargetKind = state.LinkKind
-		c.Target = state.SourceLink(issuer, verify.KindToken, claims.JTI)
+		c.Target = state.SourceLink(issuer, verify.KindToken, claims.TokenID())
 	}
 	return a.commitStop(ctx, c)
 }

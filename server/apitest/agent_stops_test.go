@@ -90,7 +90,11 @@ func testAgentsOfThirdParties(t *testing.T, f agentFixture) {
 	agent := f.newAgent("importer", "alice", nil)
 	child := agent.startChild()
 	derive := func(name string) (external string, derived []string) {
-		external = acme.Token("k1", map[string]any{"aud": f.issuer, "sub": name, "azp": name})
+		claims := map[string]any{"aud": f.issuer, "sub": name, "azp": name}
+		if lacking, ok := strings.CutPrefix(name, "without-"); ok {
+			claims[lacking] = nil
+		}
+		external = acme.Token("k1", claims)
 		held := agent.exchange(external, "subject_token_type", agentJWT)
 		return external, []string{held, child.exchange(held)}
 	}
@@ -102,6 +106,8 @@ func testAgentsOfThirdParties(t *testing.T, f agentFixture) {
 	_, kept := derive("bystander-at-acme")
 	f.expectActors(kept[1], child.id, agent.id)
 	for _, tt := range []struct{ subject, path, body string }{
+		{"without-azp", "revocations", `{"key_manager":"acme","client_id":"any"}`},
+		{"without-jti", "stops", `{"token":"$token"}`},
 		{"s1", "revocations", `{"key_manager":"acme","token":"$token"}`},
 		{"s2", "revocations", `{"key_manager":"acme","subject":"s2"}`},
 		{"s3", "revocations", `{"key_manager":"acme","client_id":"s3"}`},
