@@ -19,6 +19,7 @@ type proxyNetwork struct {
 	proxies map[string]*nodeProxy // by target node
 	nodes   func() []*node        // to find the sender
 	cut     map[[2]string]bool
+	closed  bool // a connection that was accepted before may still wait to be admitted
 	wg      sync.WaitGroup
 }
 
@@ -81,6 +82,7 @@ func (k *proxyNetwork) heal() {
 
 func (k *proxyNetwork) close() {
 	k.mu.Lock()
+	k.closed = true
 	for _, p := range k.proxies {
 		_ = p.l.Close()
 		for conn := range p.conns {
@@ -127,7 +129,7 @@ func (p *nodeProxy) forwardConn(conn net.Conn) {
 func (p *nodeProxy) admit(conn net.Conn, from string) bool {
 	p.net.mu.Lock()
 	defer p.net.mu.Unlock()
-	if p.net.cut[[2]string{from, p.to}] {
+	if p.net.closed || p.net.cut[[2]string{from, p.to}] {
 		return false
 	}
 	p.conns[conn] = from
