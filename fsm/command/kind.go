@@ -20,7 +20,7 @@ type Kind uint16
 
 // Level is the highest feature level (version of the replication rules) that this binary supports. The leader
 // raises the cluster to a level once all members support it.
-const Level = 4
+const Level = 5
 
 // Version is the payload version that this binary writes for all command kinds.
 const Version = 1

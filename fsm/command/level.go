@@ -12,12 +12,12 @@ var ErrNewer = errors.New("start a newer one; to go back to this release instead
 
 // firstKinds holds the lowest command kind of each feature level. A released level gets no further kinds,
 // so a new kind belongs to the newest level. Add a number here when you raise Level.
-var firstKinds = [Level + 1]Kind{1: 1, 2: 114, 3: 168, 4: 200}
+var firstKinds = [Level + 1]Kind{1: 1, 2: 114, 3: 168, 4: 200, 5: 220}
 
 // firstFields holds the lowest number that each feature level uses for a new field in an older message. Add a
 // number here when you raise Level. The fields of levels 1 and 2 share their numbers, so the code that sets
 // a field of level 2 checks the level itself.
-var firstFields = [Level + 1]protoreflect.FieldNumber{3: 600, 4: 700}
+var firstFields = [Level + 1]protoreflect.FieldNumber{3: 600, 4: 700, 5: 800}
 
 // KindLevel returns the feature level that a cluster must have reached before a node proposes kind k. A node
 // of a lower level does not know the kind, and would halt on it.

@@ -19,6 +19,7 @@ var releasedKinds = map[uint64][]Kind{
 	},
 	2: {141, 142, 146, 147, 148, 149, 154, 155, 162, 163},
 	3: {180, 181},
+	4: {210},
 }
 
 // TestEveryKindHasItsLevel fails if a new command kind gets a level whose nodes do not know it (MISS-R9).
