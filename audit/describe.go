@@ -23,6 +23,9 @@ func describeCommand(v *state.View, c command.Command) row {
 	if kind == "errand" { // the protobuf name of state.PendingChange
 		kind = "pending change"
 	}
+	if rest, ok := strings.CutPrefix(kind, "off "); ok {
+		action, kind = action+" off", rest
+	}
 	r := row{Action: action, Kind: kind}
 	record := recordOf(m)
 	if record == nil {

@@ -27,7 +27,7 @@ func changeOf(view func() *state.View, c command.Command) change {
 		*command.StartDevice, *command.DecideDevice, *command.PollDevice,
 		*command.StartBackchannel, *command.DecideBackchannel, *command.PollBackchannel:
 		return change{"", Step}
-	case *command.UseClient, *command.AppendAudit, *command.PutKeyManagerKeys:
+	case *command.UseClient, *command.AppendAudit, *command.PutKeyManagerKeys, *command.PutGatewayInstance, *command.ReportLostHistory:
 		return change{"", Upkeep}
 	case *command.Revoke:
 		if c.GetTargetKind() == "key" && c.GetIssuer() == "" {
@@ -370,7 +370,7 @@ func clusterChange(view func() *state.View, c command.Command) change {
 		return change{"", Tenants}
 	case *command.PutAdminToken, *command.PutTenantToken, *command.DeleteTenantToken:
 		return change{"", AdminTokens}
-	case *command.PutGateway, *command.DeleteGateway:
+	case *command.PutGateway, *command.DeleteGateway, *command.WriteOffGatewayInstance:
 		return change{"", Gateways}
 	case *command.PutJoinToken, *command.Join, *command.PutNode, *command.RemoveNode, *command.Bootstrap, *command.SetIssuer, *command.SetFeatureLevel,
 		*command.ResetClock:

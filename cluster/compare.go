@@ -115,6 +115,22 @@ func (n *Node) answerChain(ctx context.Context, _ string, body []byte) ([]byte, 
 	return json.Marshal(mine)
 }
 
+// noteAppliedLoop stores the applied index once a second, so that guardedLog still protects the applied entries
+// after a crash.
+func (n *Node) noteAppliedLoop(ctx context.Context) {
+	noted, _ := n.store.ReadApplied()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(time.Second):
+		}
+		if applied := n.fsm.View().Applied(); applied.Index > noted && n.store.WriteApplied(applied.Index, applied.Term) == nil {
+			noted = applied.Index
+		}
+	}
+}
+
 // guardedLog is the log as raft sees it. It protects applied entries, and keeps read errors from raft.
 type guardedLog struct {
 	*watchedLog
@@ -134,6 +150,9 @@ func (g guardedLog) GetLog(index uint64, into *raft.Log) error {
 // store the leader's entries in their place and never apply them (MISS-R1).
 func (g guardedLog) DeleteRange(low, high uint64) error {
 	applied := g.node.fsm.View().Applied()
+	if index, term := g.node.store.ReadApplied(); index > applied.Index { // from before a crash
+		applied.Index, applied.Term = index, term
+	}
 	if low <= applied.Index && applied.Index <= high {
 		first, err := g.FirstIndex()
 		if err != nil {

@@ -266,7 +266,7 @@ func (n *Node) run() {
 	} {
 		n.wg.Go(func() { loop(n.ctx) })
 	}
-	for _, loop := range []func(context.Context){n.clockLoop, n.compareLoop, n.finishRejoin, n.searchLoop, n.reader.runGatherer} {
+	for _, loop := range []func(context.Context){n.clockLoop, n.compareLoop, n.noteAppliedLoop, n.finishRejoin, n.searchLoop, n.reader.runGatherer} {
 		n.wg.Go(func() { loop(n.ctx) })
 	}
 	n.wg.Go(func() { n.spaceLoop(n.ctx) })

@@ -17,6 +17,8 @@ func worstLevelFor(c command.Command) spaceLevel {
 		}
 	case *command.RecordAttempt: // without the count, passwords could be guessed with no lockout
 		return spaceFull
+	case *command.PutGatewayInstance, *command.ReportLostHistory: // a gateway accepts no token before these
+		return spaceFull
 	case *command.AppendAudit: // a backup and a membership change begin with an audit row
 		return spaceFull
 	case *command.Consume: // a client with private_key_jwt needs this write to revoke a token or to get a JWT
@@ -71,7 +73,7 @@ func isEssential(k command.Kind) bool {
 	case command.KindRevoke, command.KindEndSession, command.KindEndGrant, command.KindStopAgent, command.KindStopUserAgents,
 		command.KindDeleteClient, command.KindDeleteGateway, command.KindDeleteUser, command.KindDeleteRole,
 		command.KindDeleteGroup, command.KindDeleteScope, command.KindDeleteConsent, command.KindDeleteCredential,
-		command.KindDeleteCrossAppRule, command.KindDeleteOwnership,
+		command.KindDeleteCrossAppRule, command.KindDeleteOwnership, command.KindWriteOffGatewayInstance,
 		command.KindDeleteTrustedIssuer, command.KindDeleteInitialAccessToken, command.KindDeleteKeyManager,
 		command.KindDeleteAPI, command.KindDeleteTenant, command.KindDeleteTenantToken, command.KindDeleteApplication,
 		command.KindDeleteApplicationKey, command.KindDeleteUserStore, command.KindDeleteKerberosRealm,

@@ -2878,6 +2878,7 @@ paths:
       summary: Poll for revocations and key changes
       description: |-
         A poll with `since` acknowledges all events up to that position. Receipts are based on these acknowledgements.
+        The first poll of a process records it in the cluster, and it must accept no token before a poll has succeeded.
         If the node cannot serve that position, it returns 409 or 410 with an error code, never an empty list. Send
         `Accept: application/x-protobuf` for the compact format.
       security: [{gatewayCredential: []}]
@@ -2885,12 +2886,16 @@ paths:
         - $ref: '#/components/parameters/Since'
         - {name: confirmed, in: query, description: 'Acknowledges only the events up to this position, which is at most `since`. Send it while later events are not yet saved, or their streams have not yet stopped', schema: {type: integer, format: int64, minimum: 0}}
         - $ref: '#/components/parameters/Epoch'
+        - $ref: '#/components/parameters/PositionHash'
         - $ref: '#/components/parameters/Wait'
         - $ref: '#/components/parameters/Instance'
         - $ref: '#/components/parameters/Kinds'
         - $ref: '#/components/parameters/Also'
         - $ref: '#/components/parameters/FailMode'
         - $ref: '#/components/parameters/Bound'
+        - $ref: '#/components/parameters/Process'
+        - $ref: '#/components/parameters/Start'
+        - {name: X-Keyraft-Kinds, in: header, description: 'The kinds of revocation that the gateway enforces, separated by commas. The default is `kinds`, or else all but `session`', schema: {type: string}}
       responses:
         '200':
           description: The events after `since`. The server waits up to `wait` for new events
@@ -2923,6 +2928,7 @@ paths:
       parameters:
         - $ref: '#/components/parameters/Since'
         - $ref: '#/components/parameters/Epoch'
+        - $ref: '#/components/parameters/PositionHash'
         - $ref: '#/components/parameters/Wait'
         - $ref: '#/components/parameters/Instance'
         - $ref: '#/components/parameters/Kinds'
@@ -2968,6 +2974,7 @@ paths:
             X-Request-Id: {$ref: '#/components/headers/RequestId'}
             X-Keyraft-Also: {$ref: '#/components/headers/Also'}
             X-Keyraft-Clock: {$ref: '#/components/headers/Clock'}
+            X-Keyraft-Hash: {description: The hash of the snapshot's position, schema: {type: string}}
           content:
             application/vnd.keyraft.revocations:
               schema: {type: string, format: binary}
@@ -2999,20 +3006,18 @@ paths:
     delete:
       operationId: gatewayDeregister
       tags: [Gateway]
-      summary: Tell a node that a gateway process has stopped
+      summary: Tell the cluster that a gateway process has stopped
       description: |-
-        Revocation receipts no longer wait for the process. Call this operation on every node, and only after
-        the process has stopped accepting tokens. The next poll with the same `instance` registers the name again.
+        Revocation receipts no longer wait for the process. Call this only after it has stopped accepting tokens. A
+        process that sends `X-Keyraft-Start` can sign off even after its credential was deleted.
       security: [{gatewayCredential: []}]
       parameters:
         - {name: instance, in: query, required: true, description: The name that the process used in its polls, schema: {type: string, minLength: 1, maxLength: 64}}
-        - name: X-Keyraft-Process
-          in: header
-          description: A random ID that the process also sent with its polls. The node ignores later polls with this ID
-          schema: {type: string, maxLength: 64}
+        - $ref: '#/components/parameters/Process'
+        - $ref: '#/components/parameters/Start'
       responses:
         '204':
-          description: The node no longer counts the process
+          description: The process has signed off
           headers:
             X-Request-Id: {$ref: '#/components/headers/RequestId'}
             Cache-Control: {$ref: '#/components/headers/NoStore'}
@@ -5250,7 +5255,8 @@ paths:
       tags: [Gateways]
       summary: Revoke a gateway's credential
       description: |-
-        Identify the gateway by its ID or name.
+        Identify the gateway by its ID or name. Its processes close and sign off when they next reach a node. Until
+        then, receipts wait for them.
       security: [{adminToken: []}]
       parameters:
         - $ref: '#/components/parameters/Id'
@@ -5258,6 +5264,33 @@ paths:
       responses:
         '204':
           description: Deleted
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '409': {$ref: '#/components/responses/P409'}
+        '422': {$ref: '#/components/responses/P422'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/gateways/{id}/instances/{instance}:
+    delete:
+      operationId: writeOffGatewayInstance
+      tags: [Gateways]
+      summary: Write off a dead gateway process
+      description: |-
+        Receipts no longer wait for the processes with this name, unless they poll again. Identify the gateway by its
+        ID or name, even if it was deleted.
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/Id'
+        - {name: instance, in: path, required: true, description: The name of the process, schema: {type: string}}
+        - $ref: '#/components/parameters/IdempotencyKey'
+      responses:
+        '204':
+          description: Written off
           headers:
             X-Request-Id: {$ref: '#/components/headers/RequestId'}
             Cache-Control: {$ref: '#/components/headers/NoStore'}
@@ -11040,8 +11073,11 @@ components:
     Epoch: {name: epoch, in: query, description: The epoch that `since` belongs to. Send it as soon as it is known, schema: {type: integer, format: int64, minimum: 0}}
     Wait: {name: wait, in: query, description: 'How long to wait for new events, in seconds or as a duration such as `30s`. The maximum is one minute', schema: {type: string}}
     Instance: {name: instance, in: query, description: Name of this gateway process in receipts, schema: {type: string, pattern: '^[A-Za-z0-9_.-]{0,64}$'}}
-    Kinds: {name: kinds, in: query, description: Comma-separated event kinds to return. A poll that omits any revocation kind does not acknowledge events., schema: {type: string}}
+    Kinds: {name: kinds, in: query, description: Comma-separated event kinds to return. A poll confirms no revocation of another kind, schema: {type: string}}
     Also: {name: also, in: query, description: 'Additional event kinds to return: `manager,api` for key managers and APIs, and `apikey_hash` for API keys. The response header `X-Keyraft-Also` lists the included kinds. Older nodes omit these events', schema: {type: string}}
+    PositionHash: {name: hash, in: query, description: 'The hash that came with the position `since`. If the cluster has another history, the response is 409 `diverged`', schema: {type: string}}
+    Process: {name: X-Keyraft-Process, in: header, description: 'A random ID that tells this process from others with its name. After it has signed off, its polls get 409 `signed_off`', schema: {type: string, maxLength: 64}}
+    Start: {name: X-Keyraft-Start, in: header, description: 'Counts the starts of a process that keeps its ID across restarts. That ID must then be a secret of at least 20 characters', schema: {type: integer, minimum: 1}}
     FailMode: {name: X-Keyraft-Fail-Mode, in: header, description: 'How the gateway behaves when its revocation data is stale. If omitted, receipts assume `open`', schema: {type: string, enum: [closed, open]}}
     Bound: {name: X-Keyraft-Bound-Ms, in: header, description: "Age of the gateway's head, in milliseconds, at which its fail mode applies", schema: {type: integer, minimum: 1}}
     Require: {name: require, in: query, description: 'With `leader`, the check also fails if no leader is reachable', schema: {type: string, enum: [leader]}}
@@ -11423,6 +11459,7 @@ components:
         epoch: {type: integer, format: int64}
         head: {type: integer, format: int64}
         truncated: {type: boolean, description: More events are available. Poll again with the seq of the last item}
+        hash: {type: string, description: Send it with the next poll}
         cluster: {type: string}
         items: {type: array, items: {$ref: '#/components/schemas/Event'}}
     GatewayKeys:
@@ -12466,17 +12503,7 @@ components:
         header: {type: string, description: The request header to send the key in}
         seq: {type: integer, format: int64, description: 'Only with `wait=gateways`, like head, receipt and complete'}
         head: {type: integer, format: int64}
-        receipt:
-          type: array
-          items:
-            type: object
-            required: [gateway, head, ms, ok]
-            properties:
-              gateway: {type: string}
-              instance: {type: string}
-              head: {type: integer, format: int64}
-              ms: {type: integer, nullable: true}
-              ok: {type: boolean}
+        receipt: {type: array, items: {$ref: '#/components/schemas/Confirmation'}}
         complete: {type: boolean}
     APIKeyList:
       type: object
@@ -12558,18 +12585,20 @@ components:
         seq: {type: integer, format: int64, description: Position in the event log. The revocation covers tokens issued at a lower head}
         head: {type: integer, format: int64}
         found: {$ref: '#/components/schemas/Found'}
-        receipt:
-          type: array
-          items:
-            type: object
-            required: [gateway, head, ms, ok]
-            properties:
-              gateway: {type: string}
-              instance: {type: string}
-              head: {type: integer, format: int64}
-              ms: {type: integer, nullable: true, description: Milliseconds from the revocation to the gateway's acknowledgement}
-              ok: {type: boolean}
-        complete: {type: boolean, description: All gateways that could accept an affected token have acknowledged the revocation}
+        receipt: {type: array, items: {$ref: '#/components/schemas/Confirmation'}}
+        complete: {type: boolean, description: "Every recorded gateway process has confirmed the revocation, has signed off or has closed"}
+    Confirmation:
+      type: object
+      required: [gateway, head, ms, ok, fail_mode]
+      properties:
+        gateway: {type: string}
+        instance: {type: string}
+        head: {type: integer, format: int64}
+        ms: {type: integer, nullable: true, description: Milliseconds from the revocation to the gateway's acknowledgement}
+        ok: {type: boolean}
+        fail_mode: {type: string, enum: [closed, open]}
+        reason: {type: string, enum: [unconfirmed, unsupported_kind, unknown_processes], description: Why `ok` is false}
+        closes_at: {type: integer, format: int64, description: 'When a missing gateway stops accepting tokens if it stays silent, in Unix seconds. Omitted if it never does'}
     Found:
       type: object
       description: |-
@@ -12680,6 +12709,9 @@ components:
               last_seen_ms: {type: integer, format: int64}
               live: {type: boolean}
               fail_mode: {type: string, enum: [closed, open]}
+              bound_ms: {type: integer, format: int64, description: The age of its data at which the fail mode applies}
+              kinds: {type: array, items: {type: string}, description: The kinds of revocation that it enforces}
+              deleted: {type: boolean, description: 'The gateway was deleted, but this process has not signed off'}
               created_at: {type: integer, format: int64}
         next_cursor: {type: string}
     KeyList:

@@ -79,6 +79,11 @@ func (s step) setFeatureLevel(c *command.SetFeatureLevel) (command.Result, error
 func (s step) raiseLevel(level uint32) error {
 	before := s.Counters().Level
 	s.SetLevel(level)
+	if before < state.InstanceLevel && s.atLevel(state.InstanceLevel) {
+		if err := s.assumeUnknownInstances(); err != nil {
+			return err
+		}
+	}
 	if before < 2 && s.atLevel(2) {
 		return s.stripCopyPrivileges()
 	}

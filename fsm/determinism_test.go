@@ -60,7 +60,7 @@ func (d commandGen) command() command.Command {
 	case 3:
 		return &command.ClockAdvance{To: rapid.Int64Range(t0-1000, t0+200_000).Draw(d.T, "to")}
 	case 4:
-		return &command.SetFeatureLevel{Level: rapid.Uint32Range(0, 1).Draw(d.T, "level")}
+		return &command.SetFeatureLevel{Level: rapid.Uint32Range(0, command.Level).Draw(d.T, "level")}
 	case 5:
 		return &command.SetIssuer{Issuer: d.pick("issuer", "", "https://a", "https://b"), Fixed: d.flag("fixed")}
 	case 6:
@@ -98,7 +98,7 @@ func (d commandGen) command() command.Command {
 	case 20:
 		return &command.PutGateway{Gateway: &state.Gateway{Id: id, Credential: digest(d.pick("credential", "1", "2"))}}
 	case 21:
-		return &command.DeleteGateway{Id: id}
+		return d.gateway(id)
 	case 22:
 		return &command.PutAdminToken{Hash: digest(id), Token: &state.AdminToken{Id: id}}
 	case 33, 34, 35, 36:
@@ -381,6 +381,21 @@ func (d commandGen) login(tenant string) command.Command {
 			Challenge: d.pick("challenge", "", "c1"), ChallengeEndsAt: d.expiry(), Attempts: d.pick("attempts", "", "factor"),
 		}
 	}
+}
+
+func (d commandGen) gateway(id string) command.Command {
+	switch d.pick("change", "record", "write off", "lose", "delete") {
+	case "record":
+		status := d.pick("status", state.InstanceActive, state.InstanceClosed, state.InstanceSignedOff, "")
+		return &command.PutGatewayInstance{Instance: &state.GatewayInstance{Id: id, Gateway: id, Start: uint64(d.smallNumber() % 2), Status: status}}
+	case "write off":
+		return &command.WriteOffGatewayInstance{Gateway: id}
+	case "lose":
+		if !d.anyGrouping { // events have a time only once their entry is applied
+			return &command.ReportLostHistory{Seq: uint64(d.smallNumber()), Hash: digest(id)[:state.SpanHashSize]}
+		}
+	}
+	return &command.DeleteGateway{Id: id}
 }
 
 func (d commandGen) member(id string) command.Command {

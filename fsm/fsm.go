@@ -188,9 +188,11 @@ func apply(v *state.View, index, term uint64, entry []byte) (*state.View, []comm
 	results := make([]command.Result, len(commands))
 	for i, c := range commands {
 		s.key, s.now = envelopes[i].Key, b.Clock() // ClockAdvance takes effect at once
+		head := b.Head()
 		if results[i], err = s.applyCommand(header, envelopes[i], c); err != nil {
 			return nil, nil, fmt.Errorf("command %d of kind %d: %w", i, envelopes[i].Kind, err)
 		}
+		b.EndCommand(head)
 		results[i].Index = index
 		results[i].Head = b.Head()
 		results[i].Epoch = b.Epoch()
@@ -311,6 +313,12 @@ func (s step) run(c command.Command) (command.Result, error) {
 		return s.putGateway(c)
 	case *command.DeleteGateway:
 		return s.deleteGateway(c)
+	case *command.PutGatewayInstance:
+		return s.putGatewayInstance(c)
+	case *command.WriteOffGatewayInstance:
+		return s.writeOffGatewayInstance(c)
+	case *command.ReportLostHistory:
+		return s.reportLostHistory(c)
 	case *command.PutAdminToken:
 		return s.putAdminToken(c)
 	case *command.Expire:

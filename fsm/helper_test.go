@@ -290,7 +290,7 @@ func (n *testNode) dump() string {
 func rowsOnly(dump string) string {
 	var out []string
 	for _, line := range strings.Split(dump, "\n") {
-		if !strings.HasPrefix(line, "meta ") {
+		if !strings.HasPrefix(line, "meta ") && !strings.HasPrefix(line, "event span ") { // both describe Raft entries
 			out = append(out, line)
 		}
 	}

@@ -49,6 +49,7 @@ func fillTables(n *testNode) {
 	n.must(&command.PutSigningKey{Key: signingKey("k2", "ES256")})
 	n.must(&command.PutJoinToken{Hash: digest("j"), Token: &state.JoinToken{ExpiresAt: t0 + 60_000}})
 	n.must(&command.PutGateway{Gateway: &state.Gateway{Id: "g", Credential: digest("g")}})
+	n.must(&command.PutGatewayInstance{Instance: &state.GatewayInstance{Id: "i", Gateway: "g", Status: state.InstanceActive}})
 	n.must(revocation("subject", "alice", seconds(-1), seconds(600)))
 	n.must(revocation("token", "j1", 0, seconds(600)))
 	n.must(&command.PutRole{Role: &state.Role{Tenant: "default", Name: "clerk"}})
@@ -121,7 +122,9 @@ func blockBoundaries(t *testing.T, stream []byte) (ends []int, seen map[byte]boo
 // TestEveryTableIsInTheSnapshot checks that a snapshot contains rows of every table (S3).
 func TestEveryTableIsInTheSnapshot(t *testing.T) {
 	t.Parallel()
-	_, seen := blockBoundaries(t, newFilledNode(t).snapshot())
+	n := newFilledNode(t)
+	n.must(&command.SetFeatureLevel{Level: command.Level})
+	_, seen := blockBoundaries(t, n.snapshot())
 	for _, table := range state.Tables() {
 		if !seen[table.Number] {
 			t.Errorf("table %q (%#x) is not in the snapshot; add a row to the test state above", table.Name, table.Number)

@@ -15,14 +15,7 @@ import (
 )
 
 // isRevocationKind reports whether events of this kind revoke tokens.
-func isRevocationKind(kind string) bool {
-	switch kind {
-	case verify.KindToken, verify.KindGrant, verify.KindRoot, verify.KindClient, verify.KindSubject,
-		verify.KindApplication, verify.KindAPIKey, verify.KindKeyManager, verify.KindKey, verify.KindSession:
-		return true
-	}
-	return false
-}
+func isRevocationKind(kind string) bool { return wire.HasKind(wire.RevocationKinds, kind) }
 
 // add inserts a revocation event into the set. It must not run concurrently with other writes.
 func (s *revset) add(h *hasher, e *wire.Event) {
@@ -57,7 +50,7 @@ func (g *Gateway) applyLocked(d *wire.Delta, since *uint64) (moved bool, err err
 	}
 	g.counts.pages.Add(1)
 	g.confirmed.Store(true)
-	if next.head <= *since {
+	if next.head < *since || next.head == *since && next.hash == v.hash {
 		return false, nil
 	}
 	if g.cfg.CacheFile != "" {
@@ -73,6 +66,7 @@ func (g *Gateway) applyLocked(d *wire.Delta, since *uint64) (moved bool, err err
 func (v *view) withDelta(d *wire.Delta, since uint64, hash *hasher, cfg *Config) (next view, err error) {
 	next = *v
 	next.epoch, next.head = d.Epoch, d.Next()
+	next.hash = d.Hash
 	if next.keys, _, err = v.keys.withKeys(d, since); err != nil { // keys missing from the events were already fetched
 		return next, err
 	}
@@ -155,7 +149,7 @@ func (g *Gateway) installSnapshot(at snapshotInfo, set *revset, more []verify.Re
 	set.bare.Store(set.bare.Load() || v.set.bare.Load())
 	g.confirmed.Store(true)
 	g.unsaved = unsaved{whole: true}
-	g.publishView(view{epoch: at.Epoch, head: at.Head, set: set, windows: kept, keys: keys, made: at.made})
+	g.publishView(view{epoch: at.Epoch, head: at.Head, hash: at.hash, set: set, windows: kept, keys: keys, made: at.made})
 	return nil
 }
 
@@ -180,7 +174,7 @@ func (g *Gateway) clockWentBack() bool {
 	return g.sweepCutoff()+wire.RevocationRetention < g.view.Load().swept
 }
 
-// resetPosition forgets the position in the cluster's event log that was loaded from the cache file.
+// resetPosition forgets the position in the cluster's event log, but no revocation.
 func (g *Gateway) resetPosition() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -188,6 +182,7 @@ func (g *Gateway) resetPosition() {
 	next := *v
 	next.epoch = 0
 	next.head = 0
+	next.hash = ""
 	next.keys = v.keys.withoutPosition()
 	g.publishView(next)
 }
@@ -234,8 +229,11 @@ func (g *Gateway) setKeys(doc *wire.Keys) error {
 	return nil
 }
 
-// markFresh records an instant at which the gateway's data was up to date.
+// markFresh records an instant at which the gateway's data was up to date. A node answers a poll only after the
+// cluster has recorded its sender, so this also admits the gateway.
 func (g *Gateway) markFresh(sent instant) {
+	g.recordedAs.Store(g.process.current.Load())
+	g.setAdmission(admitted)
 	if old := g.freshAt.Load(); old == nil || sent.boot > old.boot {
 		g.freshAt.Store(&sent)
 	}

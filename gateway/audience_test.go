@@ -16,6 +16,7 @@ func TestTheTenantsDefaultAudience(t *testing.T) {
 	c := newFakeCluster(t, "c1")
 	cfg := c.config(c.start())
 	cfg.Audience = nil
+	cfg.FailMode = gateway.FailOpen
 	cfg.CacheFile = filepath.Join(t.TempDir(), "cache")
 	g, stop := startGateway(t, cfg)
 	waitForSync(t, g, c)
@@ -35,7 +36,6 @@ func TestTheTenantsDefaultAudience(t *testing.T) {
 
 	setDefault("https://apis.example")
 	stop()
-	cfg.FailMode = gateway.FailOpen
 	restarted, err := gateway.New(cfg) // knows only the cache file
 	if err != nil {
 		t.Fatal(err)

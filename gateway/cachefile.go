@@ -24,7 +24,7 @@ import (
 //	uint64 epoch (raised by each restore) | uint64 last event number | 32-byte key for hashing targets
 //	byte: 1 if any revocation has an issuer | byte: 1 if any has no issuer
 //	uint32 length, key document with the cluster ID (wire.Keys as JSON)
-//	uint32 length, revocations caused by backup restores (wire.Delta)
+//	uint32 length, revocations caused by backup restores, and the hash of the position (wire.Delta)
 //	repeated: uint32 length, key managers, APIs and hashes of API keys (wire.Delta); ends with length 0
 //	uint64 count, 32-byte revocations: target hash (two words), event number, issued before, expires
 //	SHA-256 of all bytes after the mark
@@ -76,6 +76,7 @@ func (g *Gateway) loadCacheFile(first *view, key *hasher) *view {
 type cacheFile struct {
 	written     int64
 	epoch, head uint64
+	headHash    string
 	hash        hasher
 	named, bare bool
 	keys        *wire.Keys
@@ -112,7 +113,7 @@ func (c *cacheFile) buildView(first *view, cfg *Config) (*view, error) {
 	for _, r := range c.records {
 		set.insertRecord(r)
 	}
-	v := view{gen: 1, epoch: c.epoch, head: c.head, set: set, windows: c.windows, keys: keys, made: c.written}
+	v := view{gen: 1, epoch: c.epoch, head: c.head, hash: c.headHash, set: set, windows: c.windows, keys: keys, made: c.written}
 	for _, d := range c.tail {
 		if v, err = v.withDelta(d, v.head, &c.hash, cfg); err != nil {
 			return nil, fmt.Errorf("%w: %w", errCache, err)
@@ -209,6 +210,7 @@ func (c *cacheFile) readWindows(doc []byte) error {
 	if err != nil {
 		return err
 	}
+	c.headHash = d.Hash
 	var all []verify.Revocation
 	for i := range d.Items {
 		if d.Items[i].IssuedAfter == 0 || !isRevocationKind(d.Items[i].Kind) {
@@ -223,7 +225,7 @@ func (c *cacheFile) readWindows(doc []byte) error {
 // windowsDocument encodes, for the cache file, the revocations that were created when the cluster was
 // restored from a backup. Each one revokes the tokens issued within a time window.
 func (v *view) windowsDocument() []byte {
-	d := &wire.Delta{Epoch: v.epoch}
+	d := &wire.Delta{Epoch: v.epoch, Hash: v.hash}
 	for _, r := range v.windows.sortedBySeq() {
 		d.Head = max(r.Seq, d.Head+1) // two histories may have used one number, and a higher one revokes no less
 		d.Items = append(d.Items, wire.Event{

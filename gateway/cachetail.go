@@ -99,6 +99,15 @@ func (w *cacheWriter) save() (*view, error) {
 	return v, nil
 }
 
+// saveResumable is like save, and then lets a fail-open restart continue from the file. id is Gateway.recordedAs.
+func (w *cacheWriter) saveResumable(id *processID) (*view, error) {
+	v, err := w.save()
+	if v != nil && id != nil && w.g.cfg.FailMode == FailOpen {
+		err = w.g.process.allowResume(id)
+	}
+	return v, err
+}
+
 // ownsFile reports whether the cache file is still the one that this writer wrote last.
 func (w *cacheWriter) ownsFile() bool {
 	if w.file == nil {

@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"context"
-	"crypto/rand"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -38,13 +37,13 @@ type client struct {
 	http         *http.Client
 	credential   *credential
 	instance     string
-	process      string // random; see wire.HeaderProcess
+	process      *process
 	probeLimit   time.Duration
 	failMode     string
 	maxStaleness string // Config.MaxStaleness in milliseconds
 }
 
-func newClient(cfg *Config) (*client, error) {
+func newClient(cfg *Config, process *process) (*client, error) {
 	cred, err := newCredential(cfg)
 	if err != nil {
 		return nil, err
@@ -66,7 +65,7 @@ func newClient(cfg *Config) (*client, error) {
 			},
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
-		credential: cred, instance: cfg.Instance, process: rand.Text(), probeLimit: cfg.pace.limit,
+		credential: cred, instance: cfg.Instance, process: process, probeLimit: cfg.pace.limit,
 		failMode: string(cfg.FailMode), maxStaleness: strconv.FormatInt(cfg.MaxStaleness.Milliseconds(), 10),
 	}, nil
 }
@@ -92,6 +91,11 @@ const olderRegistryKinds = wire.KindManager + "," + wire.KindAPI
 // do sends an authenticated request. If the node rejects the credential, it reloads the credential and
 // retries once if it has changed.
 func (c *client) do(ctx context.Context, make func() (*http.Request, error)) (*http.Response, error) {
+	return c.doAs(ctx, c.process.current.Load(), make)
+}
+
+// doAs is like do, in the name of the given start of this process. id is nil before Run.
+func (c *client) doAs(ctx context.Context, id *processID, make func() (*http.Request, error)) (*http.Response, error) {
 	for again := true; ; again = false {
 		req, err := make()
 		if err != nil {
@@ -104,7 +108,11 @@ func (c *client) do(ctx context.Context, make func() (*http.Request, error)) (*h
 		if value != "" {
 			req.Header.Set("Authorization", "Bearer "+value)
 		}
-		req.Header.Set(wire.HeaderProcess, c.process)
+		if id != nil {
+			req.Header.Set(wire.HeaderProcess, id.ID)
+			req.Header.Set(wire.HeaderStart, strconv.FormatUint(id.Start, 10))
+		}
+		req.Header.Set(wire.HeaderKinds, wire.RevocationKinds)
 		req.Header.Set(wire.HeaderFailMode, c.failMode)
 		req.Header.Set(wire.HeaderBound, c.maxStaleness)
 		resp, err := c.http.Do(req.WithContext(ctx))
@@ -117,7 +125,7 @@ func (c *client) do(ctx context.Context, make func() (*http.Request, error)) (*h
 		_ = resp.Body.Close()
 		changed, err := c.credential.reloadAfter(ctx, value)
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("%w: %w", errCredential, err)
 		}
 		if !changed || !again {
 			return nil, errCredential
@@ -196,22 +204,32 @@ func (c *client) fetchKeys(ctx context.Context, clock Clock, node string) (*wire
 	return wire.ParseKeys(a.body)
 }
 
-// pollEvents asks a node for the events numbered above since, long-polling for up to wait. epoch counts the
-// cluster's restores from backup. known is false if the gateway has not learned the epoch yet. The poll
-// confirms the events up to since, or only up to `confirmed` if that is lower.
-func (c *client) pollEvents(ctx context.Context, clock Clock, node string, epoch, since, confirmed uint64, known bool, wait time.Duration) (*nodeResponse, error) {
+// position is a place in the cluster's event log.
+type position struct {
+	known bool   // the gateway has learned the epoch
+	epoch uint64 // counts the cluster's restores from backup
+	since uint64 // an event number
+	hash  string // see wire.ParamHash
+}
+
+// pollEvents asks a node for the events after a position, long-polling for up to wait. The poll confirms the
+// events up to that position, or only up to `confirmed` if that is lower.
+func (c *client) pollEvents(ctx context.Context, clock Clock, node string, from position, confirmed uint64, wait time.Duration) (*nodeResponse, error) {
 	limit := c.probeLimit
 	if wait > 0 {
 		limit = wait + pollMargin
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	q := "?since=" + strconv.FormatUint(since, 10) + "&wait=" + strconv.Itoa(int(wait.Seconds())) + "s&instance=" + url.QueryEscape(c.instance) + "&" + wire.ParamAlso + "=" + registryKinds
-	if confirmed < since {
+	q := "?since=" + strconv.FormatUint(from.since, 10) + "&wait=" + strconv.Itoa(int(wait.Seconds())) + "s&instance=" + url.QueryEscape(c.instance) + "&" + wire.ParamAlso + "=" + registryKinds
+	if confirmed < from.since {
 		q += "&" + wire.ParamConfirmed + "=" + strconv.FormatUint(confirmed, 10)
 	}
-	if known {
-		q += "&epoch=" + strconv.FormatUint(epoch, 10)
+	if from.hash != "" {
+		q += "&" + wire.ParamHash + "=" + url.QueryEscape(from.hash)
+	}
+	if from.known {
+		q += "&epoch=" + strconv.FormatUint(from.epoch, 10)
 	}
 	return c.get(ctx, clock, node+"/gateway/v1/revocations"+q, wire.TypeProto, wire.MaxDeltaBytes)
 }
@@ -248,6 +266,9 @@ func (c *client) snapshot(ctx context.Context, clock Clock, node string, put fun
 	if resp.StatusCode != http.StatusOK {
 		return at, statusError(resp)
 	}
+	if hash := resp.Header.Get(wire.HeaderHash); (&wire.Delta{Hash: hash}).Check() == nil {
+		at.hash = hash
+	}
 	at.made = clock.Now().Unix()
 	if clusterTime, err := strconv.ParseInt(resp.Header.Get(wire.HeaderClock), 10, 64); err == nil && clusterTime > 0 {
 		at.made = clusterTime
@@ -260,8 +281,9 @@ func (c *client) snapshot(ctx context.Context, clock Clock, node string, put fun
 // snapshotInfo holds the metadata of a downloaded snapshot.
 type snapshotInfo struct {
 	wire.Snapshot
-	made        int64 // cluster time in seconds, or local time if the node sent none
-	hasRegistry bool  // includes key managers and APIs
+	hash        string // of its position
+	made        int64  // cluster time in seconds, or local time if the node sent none
+	hasRegistry bool   // includes key managers and APIs
 }
 
 // idleTimeoutReader resets an idle timer whenever a read returns data.

@@ -21,7 +21,8 @@ import (
 type FailMode string
 
 // What a gateway does while its revocations may be out of date. FailClosed, the default, rejects every token.
-// FailOpen keeps validating with the last known revocations and keys, and counts those validations.
+// FailOpen keeps validating with the last known revocations and keys, and counts those validations. In both modes,
+// a gateway rejects every token until the cluster has recorded it, and while nodes refuse its credential.
 const (
 	FailClosed FailMode = "closed"
 	FailOpen   FailMode = "open"
@@ -51,7 +52,8 @@ type Config struct {
 	MaxStaleness time.Duration
 	// CacheFile, if set, persists revocations and keys across restarts. It contains no cluster secrets, but
 	// the gateway trusts it, so it has mode 0600. Each gateway needs its own file. The gateway confirms an event
-	// only when the file holds it.
+	// only when the file holds it. A second file with the suffix ".process" lets a restart take over the cluster's
+	// record of this process.
 	CacheFile string
 
 	// Audience lists this gateway's audiences. A token's aud must contain one of them, unless the request's

@@ -19,11 +19,12 @@ const (
 // confirmer decides which events the gateway may confirm to the cluster. Receipts rely on that, so an event
 // must first have stopped the streams that it ends, and must be durable in the cache file.
 type confirmer struct {
-	g        *Gateway
-	settled  atomic.Pointer[view] // the newest view for which both are true
-	work     chan struct{}
-	progress chan struct{} // settled has changed
-	late     bool          // a wait has timed out, and the work is not done yet; only for the sync loop
+	g         *Gateway
+	settled   atomic.Pointer[view]      // the newest view for which both are true
+	settledAs atomic.Pointer[processID] // Gateway.recordedAs before that view
+	work      chan struct{}
+	progress  chan struct{} // settled has changed
+	late      bool          // a wait has timed out, and the work is not done yet; only for the sync loop
 }
 
 // startConfirmer starts the confirmer's goroutine. stop ends it, and writes what the cache file still lacks.
@@ -43,17 +44,18 @@ func (g *Gateway) startConfirmer(ctx context.Context) (c *confirmer, stop func()
 	})
 	return c, func() error {
 		worker.Wait()
-		_, err := file.save()
+		_, err := file.saveResumable(g.recordedAs.Load())
 		return err
 	}
 }
 
 func (c *confirmer) settle(ctx context.Context, file *cacheWriter) {
 	g := c.g
+	id := g.recordedAs.Load()
 	v := g.view.Load()
 	stopped := g.stopRefusedStreams()
 	begun := g.cfg.Clock.Boot()
-	saved, err := file.save() // covers v or a later view
+	saved, err := file.saveResumable(id) // covers v or a later view
 	if err != nil {
 		text := "revocations are enforced but not confirmed: " + err.Error()
 		if g.saveProblem.Swap(&text) == nil {
@@ -69,6 +71,7 @@ func (c *confirmer) settle(ctx context.Context, file *cacheWriter) {
 	case <-ctx.Done():
 	case <-stopped:
 		if saved != nil {
+			c.settledAs.Store(id)
 			c.settled.Store(v)
 			signal(c.progress)
 		}
@@ -84,7 +87,7 @@ func signal(c chan<- struct{}) {
 
 // wake starts the work for the current view, if there is any.
 func (c *confirmer) wake() {
-	if c.settled.Load() != c.g.view.Load() {
+	if c.settled.Load() != c.g.view.Load() || c.settledAs.Load() != c.g.recordedAs.Load() {
 		signal(c.work)
 	}
 }

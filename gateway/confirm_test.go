@@ -78,6 +78,7 @@ func (w *witness) restartWith(file []byte) *gateway.Gateway {
 	require.NoError(w.t, os.WriteFile(cfg.CacheFile, file, 0o600))
 	g, err := gateway.New(cfg)
 	require.NoError(w.t, err)
+	g.AssumeRecorded()
 	return g
 }
 

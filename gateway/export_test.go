@@ -9,3 +9,6 @@ func (c *Config) UseShortTimeouts() {
 
 // Sweep removes expired entries, as the syncer does once a minute.
 func (g *Gateway) Sweep() { g.sweepExpired() }
+
+// AssumeRecorded lets a test see what a copy of a cache file holds, without any contact with a node.
+func (g *Gateway) AssumeRecorded() { g.setAdmission(admitted) }

@@ -40,7 +40,9 @@ func TestG6CacheFile(t *testing.T) {
 	cfg.CacheFile = filepath.Join(t.TempDir(), "cache")
 	token, good := c.mint(nil), c.mint(map[string]any{"client_id": "other"})
 	c.revoke("client", "orders")
-	g, stop := startGateway(t, cfg)
+	first := cfg
+	first.FailMode = gateway.FailOpen
+	g, stop := startGateway(t, first)
 	waitForSync(t, g, c)
 	stop()
 	whole, err := os.ReadFile(cfg.CacheFile)

@@ -41,7 +41,9 @@ type Gateway struct {
 	saveProblem atomic.Pointer[string] // why the cache file cannot be written
 	streams     streams
 
-	deregistered atomic.Bool // the cluster was told that this process accepts no more tokens
+	process    process
+	admission  atomic.Int32              // see admitted
+	recordedAs atomic.Pointer[processID] // set once a node has answered a poll of this start in full
 
 	seeds   atomic.Pointer[[]string] // gossip addresses reported by the nodes
 	refresh refresher
@@ -53,6 +55,7 @@ type Gateway struct {
 type view struct {
 	gen         uint64
 	epoch, head uint64
+	hash        string // of the position; see wire.ParamHash
 	set         *revset
 	windows     windows
 	keys        *keyring
@@ -94,11 +97,19 @@ func New(cfg Config) (*Gateway, error) {
 	}
 	first := &view{set: newRevset(), keys: keys}
 	if cfg.CacheFile != "" {
-		first = g.loadCacheFile(first, &hash)
+		if err := g.process.peek(cfg.CacheFile); err != nil {
+			cfg.Logger.Error("this gateway runs without its cache file", "error", err)
+			g.cfg.CacheFile = ""
+		} else {
+			first = g.loadCacheFile(first, &hash)
+		}
+	}
+	if cfg.FailMode == FailOpen && g.cached.Load() && g.process.isResumable() {
+		g.admission.Store(admitted)
 	}
 	g.view.Store(first)
 	g.cache = newCache(hash, cfg.CacheBytes)
-	g.client, err = newClient(&g.cfg)
+	g.client, err = newClient(&g.cfg, &g.process)
 	if err != nil {
 		return nil, err
 	}

@@ -301,7 +301,7 @@ func TestAgeCountsFromTheRequest(t *testing.T) {
 	boot += time.Minute
 	s := &syncer{g: g, loaded: true, known: true, epoch: 1}
 	a := &nodeResponse{status: 200, media: wire.TypeProto, body: (&wire.Delta{Epoch: 1, Head: 7}).AppendProto(nil), sent: sent}
-	if _, err := s.applyPoll(context.Background(), "http://127.0.0.1:1", pollResult{epoch: 1, response: a}); err != nil {
+	if _, err := s.applyPoll(context.Background(), "http://127.0.0.1:1", pollResult{position: position{epoch: 1}, response: a}); err != nil {
 		t.Fatal(err)
 	}
 	if st := g.Status(); st.Head != 7 || st.State != StaleNow || g.IsFresh() {

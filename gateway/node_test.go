@@ -375,7 +375,6 @@ func (n *fakeNode) truncateResponse(at int) func(http.ResponseWriter, *http.Requ
 			return false
 		}
 		_, _ = conn.Write(raw.Bytes()[:min(at, raw.Len()-1)])
-		_ = conn.(*net.TCPConn).SetLinger(0)
 		_ = conn.Close()
 		return true
 	}

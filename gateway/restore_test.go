@@ -20,6 +20,7 @@ func TestS6RestoreTakesBackWhatCameAfterTheBackup(t *testing.T) {
 	c := newFakeCluster(t, "c1")
 	n := c.start()
 	cfg := c.config(n)
+	cfg.FailMode = gateway.FailOpen
 	cfg.CacheFile = filepath.Join(t.TempDir(), "cache")
 	now := time.Now().Unix()
 	backup := now - 50
@@ -52,7 +53,6 @@ func TestS6RestoreTakesBackWhatCameAfterTheBackup(t *testing.T) {
 	stopCold()
 	stop()
 
-	cfg.FailMode = gateway.FailOpen
 	g, err := gateway.New(cfg) // before any contact
 	require.NoError(t, err)
 	check(g)

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/keyraft/keyraft/gateway/wire"
@@ -35,11 +36,16 @@ func (p *polls) startScout(ctx context.Context) {
 // judgeScout returns a *newerNodeError if the other node's data is clearly newer than the gateway's. Nodes
 // that lost their leader together never are, so the gateway does not move back and forth among them.
 func (s *syncer) judgeScout(r pollResult) error {
+	if errors.Is(r.err, errCredential) { // the current node is too far behind to know
+		return &newerNodeError{r.scouted}
+	}
 	if r.err != nil {
 		return nil
 	}
 	if f := r.response.refused; f != nil {
-		if f.Code == wire.Compacted && f.Head > s.since || f.Code == wire.Epoch && f.Epoch > s.epoch {
+		compacted := f.Code == wire.Compacted && f.Head > s.since
+		restored := f.Code == wire.Epoch && f.Epoch > s.epoch
+		if compacted || restored || f.Code == wire.Diverged {
 			return &newerNodeError{r.scouted}
 		}
 		return nil

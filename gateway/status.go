@@ -11,7 +11,7 @@ type Status struct {
 	Instance string   `json:"instance"`
 	State    State    `json:"state"`
 	FailMode FailMode `json:"fail_mode"`
-	// Refusing is true while the gateway fails closed and rejects all tokens.
+	// Refusing is true while the gateway rejects all tokens, because it fails closed or the cluster has no record of it.
 	Refusing bool   `json:"refusing"`
 	Epoch    uint64 `json:"epoch"`
 	Head     uint64 `json:"head"`
@@ -87,11 +87,11 @@ func (g *Gateway) Status() Status {
 		age := g.cfg.Clock.elapsedSince(*freshAt, now)
 		s.HeadAgeMS = age.Milliseconds()
 		s.State = Synced
-		if age > g.cfg.MaxStaleness {
+		if age > g.cfg.MaxStaleness || g.admission.Load() == expelled {
 			s.State = StaleNow
 		}
 	}
-	s.Refusing = s.State != Synced && g.cfg.FailMode == FailClosed || g.deregistered.Load()
+	s.Refusing = s.State != Synced && g.cfg.FailMode == FailClosed || g.admission.Load() != admitted
 	s.Node, s.Nodes = g.nodes.listStatus()
 	if p := cmp.Or(g.problem.Load(), g.saveProblem.Load()); p != nil {
 		s.Problem = *p

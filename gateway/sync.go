@@ -39,6 +39,8 @@ type syncer struct {
 	wanted        hint
 	wantedSince   time.Duration
 	lastMove      time.Duration
+	mayHaveRecord bool       // the cluster may have a record that this start has to end
+	unsigned      *processID // a start that has ended, but is not signed off yet
 	confirmer     *confirmer
 	reported      uint64        // the last event that the latest poll has confirmed
 	spread        time.Duration // from the current node; see wire.HeaderSpread
@@ -50,13 +52,19 @@ type syncer struct {
 type hint struct{ epoch, head uint64 }
 
 // Run keeps the gateway in sync with the cluster until ctx ends. It returns an error if the cache file then
-// cannot be written. Call it only once. At shutdown, call Deregister after Run has returned.
+// cannot be written, or at once if another process has taken that file since New.
+// Call it only once. At shutdown, call Deregister after Run has returned.
 func (g *Gateway) Run(ctx context.Context) error {
 	if g.running.Swap(true) {
 		return errors.New("gateway: Run was called before; create another Gateway")
 	}
+	defer g.process.unlock()
+	if err := g.process.begin(false, g.admission.Load() == admitted); errors.Is(err, errFileInUse) {
+		g.setAdmission(unrecorded)
+		return fmt.Errorf("gateway: %w", err)
+	}
 	v := g.view.Load()
-	s := &syncer{g: g, kick: make(chan hint, 1), ask: make(chan string, 1)}
+	s := &syncer{g: g, mayHaveRecord: g.process.current.Load().Start > 1, kick: make(chan hint, 1), ask: make(chan string, 1)}
 	if g.cached.Load() {
 		s.loaded = true
 		s.known = true
@@ -92,6 +100,9 @@ func (g *Gateway) Run(ctx context.Context) error {
 		}
 		g.nodes.extendBackoff(url, busy)
 		g.reportProblem(url, err)
+		if errors.Is(err, errCredential) || errors.Is(err, errSignedOff) {
+			s.leaveRecord(ctx, err)
+		}
 		if newer, ok := errors.AsType[*newerNodeError](err); ok {
 			g.nodes.prefer(newer.node)
 		}
@@ -123,11 +134,11 @@ func sleepFor(ctx context.Context, wait time.Duration) {
 
 // pollResult is the outcome of one poll.
 type pollResult struct {
-	probe        bool
-	scouted      string // the other node that was asked; see startScout
-	epoch, since uint64 // as requested
-	response     *nodeResponse
-	err          error
+	probe    bool
+	scouted  string // the other node that was asked; see startScout
+	position        // as requested
+	response *nodeResponse
+	err      error
 }
 
 // polls manages two concurrent polls to one node. The long poll delivers events immediately. The short poll,
@@ -165,13 +176,12 @@ func (p *polls) start(ctx context.Context, probe bool) {
 func (p *polls) send(ctx context.Context, r pollResult, node string, wait time.Duration) {
 	s := p.s
 	p.running++
-	r.epoch = s.epoch
-	r.since = s.since
-	known := s.known
+	r.position = position{s.known, s.epoch, s.since, s.g.view.Load().hash}
+	s.mayHaveRecord = true
 	confirmed := s.confirmer.head()
 	s.g.counts.polls.Add(1)
 	go func() {
-		r.response, r.err = s.g.client.pollEvents(ctx, s.g.cfg.Clock, node, r.epoch, r.since, confirmed, known, wait)
+		r.response, r.err = s.g.client.pollEvents(ctx, s.g.cfg.Clock, node, r.position, confirmed, wait)
 		p.results <- r
 	}()
 }
@@ -230,7 +240,9 @@ func (s *syncer) followNode(ctx context.Context, node string) error {
 	if s.known && s.g.confirmed.Load() {
 		epoch, head = s.epoch, s.since
 	}
-	if err := s.syncKeys(ctx, node, epoch, head); err != nil {
+	// A node that seems to be behind may have lost events. It finds that out from the hash in a poll.
+	err := s.syncKeys(ctx, node, epoch, head)
+	if err != nil && (!errors.Is(err, errBehind) || s.g.view.Load().hash == "") {
 		return err
 	}
 	if !s.loaded {
@@ -325,12 +337,13 @@ func (s *syncer) pinCluster(cluster, node string) error {
 		return nil
 	case g.cfg.Cluster == "" && !g.confirmed.Load():
 		g.cfg.Logger.Error("the cache file is from another cluster; it is dropped", "cache_cluster", known, "cluster", cluster, "node", node)
+		g.setAdmission(unrecorded)
 		g.resetView()
+		s.forgetPosition()
+		if _, err := g.process.end(true); err != nil {
+			return err
+		}
 		g.cluster.Store(&cluster)
-		s.loaded = false
-		s.known = false
-		s.epoch = 0
-		s.since = 0
 		return nil
 	}
 	g.cfg.Logger.Error("ignoring a node of another cluster", "cluster", known, "other", cluster, "node", node)
@@ -406,10 +419,20 @@ func (s *syncer) handleRefusal(ctx context.Context, node string, r pollResult) e
 	confirmed := s.g.confirmed.Load()
 	switch f.Code {
 	case wire.Compacted:
-		if r.since < s.since {
+		if r.since < s.since || r.hash != s.g.view.Load().hash {
 			return nil // an outdated request; the next poll uses a later position
 		}
 		return s.load(ctx, node)
+	case wire.Diverged:
+		if r.hash != s.g.view.Load().hash {
+			return nil // the other poll has already caused a snapshot
+		}
+		s.g.cfg.Logger.Error("the cluster has lost events that this gateway knows; it keeps their revocations and loads the snapshot",
+			"node", node, "head", s.since, "cluster_head", f.Head)
+		s.forgetPosition()
+		return s.load(ctx, node)
+	case wire.SignedOff:
+		return errSignedOff
 	case wire.Epoch:
 		if f.Epoch > s.epoch || !confirmed {
 			return s.reloadSnapshot(ctx, node, confirmed)
@@ -431,13 +454,18 @@ func (s *syncer) handleRefusal(ctx context.Context, node string, r pollResult) e
 func (s *syncer) reloadSnapshot(ctx context.Context, node string, confirmed bool) error {
 	if !confirmed {
 		s.g.cfg.Logger.Warn("the cache file's position does not exist in this cluster; loading the snapshot", "epoch", s.epoch, "head", s.since)
-		s.g.resetPosition()
-		s.loaded = false
-		s.known = false
-		s.epoch = 0
-		s.since = 0
+		s.forgetPosition()
 	}
 	return s.load(ctx, node)
+}
+
+// forgetPosition makes the gateway take the next snapshot, whatever its numbers are.
+func (s *syncer) forgetPosition() {
+	s.g.resetPosition()
+	s.loaded = false
+	s.known = false
+	s.epoch = 0
+	s.since = 0
 }
 
 // load downloads a snapshot and installs it atomically. Until then, tokens are validated with the old data

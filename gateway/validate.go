@@ -148,12 +148,15 @@ func (g *Gateway) resolveToken(ctx context.Context, u *resolvedRequest, v *view)
 	return g.verify(ctx, id, &miss, v)
 }
 
-// checkFreshness returns NotSynced if the gateway has never synced its revocations, Stale if they are out of
-// date, and "" otherwise. FailOpen mode returns "" in those two cases too, and counts the request in a metric
-// if hasToken is true. After Deregister, the result is always Stale.
+// checkFreshness returns NotSynced until the cluster has recorded the gateway, and Stale once that record has
+// ended. In between, it returns Stale if the revocations are out of date, and "" otherwise. FailOpen mode
+// returns "" for old data too, and counts the request in a metric if hasToken is true.
 func (g *Gateway) checkFreshness(now time.Time, hasToken bool) Reason {
-	if g.deregistered.Load() {
-		return Stale // in both fail modes, because receipts no longer wait for this process
+	switch g.admission.Load() {
+	case unrecorded:
+		return NotSynced
+	case expelled, deregistered:
+		return Stale
 	}
 	freshAt := g.freshAt.Load()
 	if freshAt != nil && g.cfg.Clock.isWithin(*freshAt, now, g.cfg.MaxStaleness) {

@@ -319,7 +319,7 @@ func (s *Services) buildGrants() error {
 func (s *Services) buildPollers() (err error) {
 	s.gatewayDelay = newGatewayDelay()
 	s.pollers, err = gatewayapi.NewPollers(gatewayapi.PollersConfig{
-		View: s.View, Nodes: s.node.NodeIDs, Ask: s.node.Ask, Staleness: s.cfg.StalenessBound, HeadMoved: s.node.HeadMoved,
+		View: s.View, Nodes: s.node.NodeIDs, Ask: s.node.Ask, Propose: s.Propose, HeadMoved: s.node.HeadMoved,
 		Reached: func(d time.Duration) { s.gatewayDelay.Observe(d.Seconds()) },
 	})
 	return err

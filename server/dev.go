@@ -69,7 +69,7 @@ func (s *Server) demoGateway(ctx context.Context, creds *credentials) error {
 	secret := seal.NewSecret().Reveal()
 	hash := seal.Hash(key, []byte(secret))
 	result, err := s.services.Propose(ctx, &command.PutGateway{Gateway: &state.Gateway{
-		Id: "dev-gateway", Name: "gateway of --dev", Credential: hash[:], CreatedAt: time.Now().UnixMilli(),
+		Id: state.DevGateway, Name: "gateway of --dev", Credential: hash[:], CreatedAt: time.Now().UnixMilli(),
 	}})
 	if err := errors.Join(err, result.Err()); err != nil {
 		return err
@@ -78,7 +78,7 @@ func (s *Server) demoGateway(ctx context.Context, creds *credentials) error {
 	if err != nil {
 		return err
 	}
-	creds.GatewayID, creds.GatewayCredential = "dev-gateway", secret
+	creds.GatewayID, creds.GatewayCredential = state.DevGateway, secret
 	creds.GossipKey = base64.StdEncoding.EncodeToString(gossip)
 	return nil
 }

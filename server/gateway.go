@@ -67,12 +67,19 @@ func RunGateway(ctx context.Context, cfg config.Gateway, process Process) error 
 		{"ext_authz_grpc_listen", cfg.ExtAuthzGRPCListen, nil, srv.ServeGRPC}, // gRPC does its own TLS handshake
 		{"proxy_listen", cfg.ProxyListen, serverConfig, srv.ServeProxy},
 	}
-	failed := make(chan error, len(listeners))
+	failed := make(chan error, len(listeners)+1)
 	// The sync outlives ctx, because the requests that are being drained need current revocations.
 	run, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	synced := make(chan error, 1) // receives when the SDK has saved its cache and ended
-	go func() { synced <- g.Run(run) }()
+	go func() {
+		err := g.Run(run)
+		if run.Err() == nil { // it could not start
+			failed <- err
+			err = nil
+		}
+		synced <- err
+	}()
 	if err = startGatewayListeners(listeners, failed, process, log); err == nil {
 		select {
 		case <-ctx.Done():

@@ -19,7 +19,7 @@ func (s *Server) listWarnings() []string {
 	if err := s.checkIssuer(); err != nil {
 		warnings = append(warnings, err.Error())
 	}
-	for _, err := range []error{s.node.CheckSpace(), s.checkSealFile()} {
+	for _, err := range []error{s.node.CheckSpace(), s.checkSealFile(), s.checkHistory()} {
 		if err != nil {
 			warnings = append(warnings, err.Error())
 		}

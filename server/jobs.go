@@ -43,6 +43,7 @@ func (s *Server) leaderJobs() []cluster.Job {
 		job("deleted-tenants", time.Second, func(ctx context.Context) error {
 			return (&tenants.Eraser{View: s.services.View, Propose: s.services.Propose}).Run(audit.WithOrigin(ctx, origin))
 		}),
+		job("silent-gateways", 5*time.Second, func(ctx context.Context) error { return s.services.pollers.CloseSilent(ctx) }),
 		job("address-index", 10*time.Second, func(ctx context.Context) error { return addresses.Run(ctx, s.services.Users) }),
 		job("pending-changes", 2*time.Second, func(ctx context.Context) error { return s.services.apps.RunPendingChanges(ctx) }),
 		job("api-key-reviews", time.Second, func(ctx context.Context) error { return s.services.apiKeys.RunReviews(ctx) }),

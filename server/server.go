@@ -138,7 +138,7 @@ func (s *Server) buildServices() (err error) {
 	close(s.assembled)
 	s.ids = &sharedIDs{view: s.node.LocalView, log: s.log}
 	s.settings = &settingsCheck{own: sharedSettings(&s.cfg.Config), nodes: s.node, log: s.log}
-	s.reg.MustRegister(s.settings.newCollector())
+	s.reg.MustRegister(s.settings.newCollector(), s.newHistoryCollector())
 	s.rows = newTableRows(s.node.LocalView)
 	if err := s.buildHTTP(); err != nil {
 		return err

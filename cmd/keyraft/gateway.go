@@ -44,7 +44,7 @@ file.`,
 		}
 		return decided.Locate(runGateway(cmd.Context(), cfg, decided, io))
 	}
-	for _, child := range []*cobra.Command{newGatewayRegisterCommand(dial), newGatewayListCommand(dial), newGatewayDeleteCommand(io, dial)} {
+	for _, child := range []*cobra.Command{newGatewayRegisterCommand(dial), newGatewayListCommand(dial), newGatewayDeleteCommand(io, dial), newGatewayWriteOffCommand(io, dial)} {
 		addClientFlags(child)
 		cmd.AddCommand(child)
 	}
@@ -96,7 +96,8 @@ func newGatewayListCommand(dial dialer) *cobra.Command {
 		Example: "  keyraft gateway list\n  keyraft gateway list --output json",
 		Args:    requireArgs(),
 		RunE: runList(dial, func([]string) string { return gatewaysPath }, []column{
-			{"ID", "id", nil}, {"INSTANCE", "instance", nil}, {"ADDR", "addr", nil}, {"EPOCH", "epoch", nil}, {"HEAD", "head", nil},
+			{"ID", "id", nil}, {"INSTANCE", "instance", nil}, {"ADDR", "addr", nil}, {"FAILS", "fail_mode", nil},
+			{"EPOCH", "epoch", nil}, {"HEAD", "head", nil},
 			{"HEAD AGE", "head_age_ms", formatMillis}, {"LAST SEEN", "last_seen_ms", formatMillis},
 		}, "no gateways; register one with 'keyraft gateway register NAME'"),
 	}
@@ -106,11 +107,11 @@ func newGatewayDeleteCommand(io console, dial dialer) *cobra.Command {
 	var ask confirmation
 	cmd := &cobra.Command{
 		Use:     "delete ID",
-		Short:   "Delete a gateway and revoke its credential; receipts no longer wait for it",
+		Short:   "Delete a gateway and revoke its credential",
 		Example: "  keyraft gateway delete edge1\n  keyraft gateway delete edge1 --yes",
 		Args:    requireArgs("ID"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			if err := ask.promptUser(io, fixedText("Deleting "+oneLine(args[0])+" revokes its credential. Its instances stop receiving revocations. Depending on fail_mode, they refuse requests or continue with stale data.")); err != nil {
+			if err := ask.promptUser(io, fixedText("Deleting "+oneLine(args[0])+" revokes its credential. Its instances refuse all tokens as soon as they reach a node. Receipts still wait for those that are cut off.")); err != nil {
 				return err
 			}
 			answer, err := api.call(cmd.Context(), request{method: "DELETE", path: gatewaysPath + "/" + url.PathEscape(args[0])})
@@ -118,6 +119,33 @@ func newGatewayDeleteCommand(io console, dial dialer) *cobra.Command {
 				return err
 			}
 			return api.printResult(answer, "deleted "+args[0])
+		}),
+	}
+	ask.add(cmd)
+	return cmd
+}
+
+func newGatewayWriteOffCommand(io console, dial dialer) *cobra.Command {
+	var ask confirmation
+	cmd := &cobra.Command{
+		Use:   "write-off GATEWAY INSTANCE",
+		Short: "Declare a gateway process dead, so that receipts no longer wait for it",
+		Long: `Declare a gateway process dead, so that receipts no longer wait for it. You need this for a
+fail-open process that has crashed for good. The audit log records who said so, and a process
+that polls again is recorded again.`,
+		Example: "  keyraft gateway list\n  keyraft gateway write-off edge1 web-3 --yes",
+		Args:    requireArgs("GATEWAY", "INSTANCE"),
+		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
+			warning := "If " + oneLine(args[1]) + " is only cut off, or starts again from its cache file, it accepts revoked tokens although their receipts are complete."
+			if err := ask.promptUser(io, fixedText(warning)); err != nil {
+				return err
+			}
+			path := gatewaysPath + "/" + url.PathEscape(args[0]) + "/instances/" + url.PathEscape(args[1])
+			answer, err := api.call(cmd.Context(), request{method: "DELETE", path: path})
+			if err != nil {
+				return err
+			}
+			return api.printResult(answer, "wrote off "+args[1])
 		}),
 	}
 	ask.add(cmd)

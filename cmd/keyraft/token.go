@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/keyraft/keyraft/gateway/wire"
 	"github.com/keyraft/keyraft/internal/config"
 )
 
@@ -327,7 +328,10 @@ func printReceipt(out printer, answer json.RawMessage, waited bool, note string)
 		if waited {
 			if err := out.printTable(done.Receipt, []column{
 				{"GATEWAY", "gateway", nil}, {"INSTANCE", "instance", nil}, {"CONFIRMED", "ok", nil}, {"HEAD", "head", nil}, {"AFTER", "ms", formatMillis},
-			}, "no gateway is connected"); err != nil {
+			}, "no gateway can accept tokens"); err != nil {
+				return err
+			}
+			if err := out.write(explainMissing(done.Receipt)); err != nil {
 				return err
 			}
 		}
@@ -336,6 +340,33 @@ func printReceipt(out printer, answer json.RawMessage, waited bool, note string)
 		return errors.New("revoked, but not every gateway has confirmed in time; 'keyraft gateway list' shows their status")
 	}
 	return nil
+}
+
+// explainMissing returns a line for each gateway that a receipt misses, which says what will happen or what to do.
+func explainMissing(receipt []json.RawMessage) string {
+	var text strings.Builder
+	for _, raw := range receipt {
+		var line struct {
+			Gateway, Instance, Reason string
+			OK                        bool
+			ClosesAt                  int64 `json:"closes_at"`
+		}
+		if json.Unmarshal(raw, &line) != nil || line.OK {
+			continue
+		}
+		name := oneLine(line.Gateway + " " + line.Instance)
+		switch {
+		case line.ClosesAt != 0:
+			fmt.Fprintf(&text, "%s closes at %s, unless it reaches a node\n", name, time.Unix(line.ClosesAt, 0).UTC().Format(time.RFC3339))
+		case line.Reason == wire.UnsupportedKind:
+			fmt.Fprintf(&text, "%s does not understand this kind of revocation; upgrade it, or revoke the user or the client\n", name)
+		case line.Reason == wire.UnknownProcesses:
+			fmt.Fprintf(&text, "%s may have processes without a record; if none runs: keyraft gateway write-off %s\n", oneLine(line.Gateway), name)
+		default:
+			fmt.Fprintf(&text, "%s fails open and never closes; if it is dead: keyraft gateway write-off %s\n", name, name)
+		}
+	}
+	return text.String()
 }
 
 // revocationFound counts the users, clients, sessions and grants that a revocation matched.

@@ -186,6 +186,14 @@ groups:
           description: "The disks that a commit needs are at watermark {{ $value }} of 2. Logins fail, and at watermark 2 revocations fail too."
           runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftDiskReserve.md
 
+      - alert: KeyraftHistoryLost
+        expr: max by (job) (keyraft_history_lost) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The Keyraft cluster has lost acknowledged writes"
+          description: "A gateway knew events that the cluster lacks. Revoked tokens may be active again."
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftHistoryLost.md
+
       - alert: KeyraftDataSetAside
         expr: keyraft_set_aside_folders > 0
         labels: {severity: warning}

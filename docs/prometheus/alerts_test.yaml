@@ -281,6 +281,21 @@ tests:
         exp_samples:
           - {labels: '{alertname="KeyraftDamageRepaired", instance="n1"}', value: 1}
 
+  - name: a lost history triggers one alert
+    interval: 1m
+    input_series:
+      - {series: 'keyraft_history_lost{job="keyraft", instance="n1"}', values: '0x5 1x5'}
+      - {series: 'keyraft_history_lost{job="keyraft", instance="n2"}', values: '0x5 1x5'}
+    alert_rule_test:
+      - alertname: KeyraftHistoryLost
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: keyraft}
+            exp_annotations:
+              summary: "The Keyraft cluster has lost acknowledged writes"
+              description: "A gateway knew events that the cluster lacks. Revoked tokens may be active again."
+              runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftHistoryLost.md
+
   - name: data that was set aside triggers an alert
     interval: 1m
     input_series:

@@ -25,6 +25,7 @@ func StoresResult(c Command) bool {
 func KindStoresResult(k Kind) bool {
 	switch k {
 	case KindIssueOpaque, KindConsume, KindRevoke, KindTermStart, KindClockAdvance, KindExpire, KindJoin, KindSetFeatureLevel,
+		KindPutGatewayInstance, KindReportLostHistory,
 		KindPutSession, KindEndSession, KindDeleteConsent, KindRedeem, KindRotateRefresh, KindEndGrant, KindRecordAttempt,
 		KindStartDevice, KindDecideDevice, KindPollDevice, KindStartBackchannel, KindDecideBackchannel, KindPollBackchannel, KindUseClient, KindClaimSubject:
 		return false

@@ -100,6 +100,9 @@ const (
 	KindPutOwnership             Kind = 180
 	KindDeleteOwnership          Kind = 181
 	KindClaimSubject             Kind = 210
+	KindPutGatewayInstance       Kind = 220
+	KindWriteOffGatewayInstance  Kind = 221
+	KindReportLostHistory        Kind = 222
 )
 
 func (*Bootstrap) Kind() Kind                { return KindBootstrap }
@@ -198,6 +201,9 @@ func (*DeleteCrossAppRule) Kind() Kind       { return KindDeleteCrossAppRule }
 func (*PutOwnership) Kind() Kind             { return KindPutOwnership }
 func (*DeleteOwnership) Kind() Kind          { return KindDeleteOwnership }
 func (*ClaimSubject) Kind() Kind             { return KindClaimSubject }
+func (*PutGatewayInstance) Kind() Kind       { return KindPutGatewayInstance }
+func (*WriteOffGatewayInstance) Kind() Kind  { return KindWriteOffGatewayInstance }
+func (*ReportLostHistory) Kind() Kind        { return KindReportLostHistory }
 
 // newPayload returns an empty command of kind k, or nil if k is unknown.
 func newPayload(k Kind) Command {
@@ -394,6 +400,12 @@ func newPayload(k Kind) Command {
 		return &DeleteOwnership{}
 	case KindClaimSubject:
 		return &ClaimSubject{}
+	case KindPutGatewayInstance:
+		return &PutGatewayInstance{}
+	case KindWriteOffGatewayInstance:
+		return &WriteOffGatewayInstance{}
+	case KindReportLostHistory:
+		return &ReportLostHistory{}
 	}
 	return nil
 }

@@ -23,7 +23,8 @@ type Batch struct {
 	changes  []byte // input for the chain hash: the previous hash, then all writes
 	row      []byte // reusable buffer for opaque token rows
 	original Counters
-	failed   error // see Fail
+	spans    []*EventSpan // see EndCommand
+	failed   error        // see Fail
 }
 
 // Fail makes Commit return err, unless it is nil. It is for a failed read whose caller returns no error.
@@ -57,6 +58,7 @@ func (b *Batch) Commit(index, term uint64) (*View, error) {
 		b.logChange(opSet, keyCounters, raw)
 		b.w.Set(keyCounters, raw)
 	}
+	b.putSpans()
 	sum := highwayhash.Sum(b.changes, chainKey)
 	next := &View{applied: Applied{Index: index, Term: term, Chain: sum}, counters: b.counters, cluster: b.cluster, largeTables: b.largeTables, decoded: b.decoded, db: b.db}
 	b.w.Set(keyApplied, next.applied.encode())

@@ -19,6 +19,7 @@ func (b *Batch) DeleteExpired(upTo int64, limit int) (int, error) {
 	minute := uint64(max(upTo, 0)) / 60_000 // whole minutes that are over
 	end := storage.AppendUint64([]byte{tableOpaque}, minute+1)
 	b.deleteRange([]byte{tableOpaque}, end)
+	b.trimSpans()
 
 	var due [][]byte
 	err := b.w.Scan([]byte{tableExpiry}, storage.AppendUint64([]byte{tableExpiry}, minute+1), func(key, _ []byte) error {

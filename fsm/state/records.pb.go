@@ -38,9 +38,10 @@ type Cluster struct {
 	CreatedAt     int64                  `protobuf:"varint,4,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	Issuer        string                 `protobuf:"bytes,5,opt,name=issuer,proto3" json:"issuer,omitempty"` // base issuer; tenant t adds /t/{t}
 	FormerIssuers []string               `protobuf:"bytes,6,rep,name=former_issuers,json=formerIssuers,proto3" json:"former_issuers,omitempty"`
-	IssuerFixed   bool                   `protobuf:"varint,7,opt,name=issuer_fixed,json=issuerFixed,proto3" json:"issuer_fixed,omitempty"` // an operator set the issuer, so a restart does not change it
-	RestoredAt    int64                  `protobuf:"varint,8,opt,name=restored_at,json=restoredAt,proto3" json:"restored_at,omitempty"`    // R15: 0 when never restored
-	RefreshKept   bool                   `protobuf:"varint,9,opt,name=refresh_kept,json=refreshKept,proto3" json:"refresh_kept,omitempty"` // offline refresh tokens from before that restore stay valid
+	IssuerFixed   bool                   `protobuf:"varint,7,opt,name=issuer_fixed,json=issuerFixed,proto3" json:"issuer_fixed,omitempty"`  // an operator set the issuer, so a restart does not change it
+	RestoredAt    int64                  `protobuf:"varint,8,opt,name=restored_at,json=restoredAt,proto3" json:"restored_at,omitempty"`     // R15: 0 when never restored
+	RefreshKept   bool                   `protobuf:"varint,9,opt,name=refresh_kept,json=refreshKept,proto3" json:"refresh_kept,omitempty"`  // offline refresh tokens from before that restore stay valid
+	LostHistory   *LostHistory           `protobuf:"bytes,800,opt,name=lost_history,json=lostHistory,proto3" json:"lost_history,omitempty"` // the latest one; level 5
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -138,6 +139,82 @@ func (x *Cluster) GetRefreshKept() bool {
 	return false
 }
 
+func (x *Cluster) GetLostHistory() *LostHistory {
+	if x != nil {
+		return x.LostHistory
+	}
+	return nil
+}
+
+// LostHistory says that a gateway knew events that the cluster lacks. Level 5.
+type LostHistory struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	NoticedAt     int64                  `protobuf:"varint,1,opt,name=noticed_at,json=noticedAt,proto3" json:"noticed_at,omitempty"` // milliseconds
+	Gateway       string                 `protobuf:"bytes,2,opt,name=gateway,proto3" json:"gateway,omitempty"`
+	Seq           uint64                 `protobuf:"varint,3,opt,name=seq,proto3" json:"seq,omitempty"`                              // the gateway's position
+	ResumedAt     uint64                 `protobuf:"varint,4,opt,name=resumed_at,json=resumedAt,proto3" json:"resumed_at,omitempty"` // the head from which the cluster went on
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LostHistory) Reset() {
+	*x = LostHistory{}
+	mi := &file_fsm_state_records_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LostHistory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LostHistory) ProtoMessage() {}
+
+func (x *LostHistory) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_records_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LostHistory.ProtoReflect.Descriptor instead.
+func (*LostHistory) Descriptor() ([]byte, []int) {
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *LostHistory) GetNoticedAt() int64 {
+	if x != nil {
+		return x.NoticedAt
+	}
+	return 0
+}
+
+func (x *LostHistory) GetGateway() string {
+	if x != nil {
+		return x.Gateway
+	}
+	return ""
+}
+
+func (x *LostHistory) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
+func (x *LostHistory) GetResumedAt() uint64 {
+	if x != nil {
+		return x.ResumedAt
+	}
+	return 0
+}
+
 // Tenant is an issuer with its own clients, users and settings. Level 1.
 type Tenant struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
@@ -158,7 +235,7 @@ type Tenant struct {
 
 func (x *Tenant) Reset() {
 	*x = Tenant{}
-	mi := &file_fsm_state_records_proto_msgTypes[1]
+	mi := &file_fsm_state_records_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -170,7 +247,7 @@ func (x *Tenant) String() string {
 func (*Tenant) ProtoMessage() {}
 
 func (x *Tenant) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[1]
+	mi := &file_fsm_state_records_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -183,7 +260,7 @@ func (x *Tenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tenant.ProtoReflect.Descriptor instead.
 func (*Tenant) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{1}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Tenant) GetId() string {
@@ -282,7 +359,7 @@ type RegistrationPolicy struct {
 
 func (x *RegistrationPolicy) Reset() {
 	*x = RegistrationPolicy{}
-	mi := &file_fsm_state_records_proto_msgTypes[2]
+	mi := &file_fsm_state_records_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -294,7 +371,7 @@ func (x *RegistrationPolicy) String() string {
 func (*RegistrationPolicy) ProtoMessage() {}
 
 func (x *RegistrationPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[2]
+	mi := &file_fsm_state_records_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -307,7 +384,7 @@ func (x *RegistrationPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistrationPolicy.ProtoReflect.Descriptor instead.
 func (*RegistrationPolicy) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{2}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *RegistrationPolicy) GetGrantTypes() []string {
@@ -396,7 +473,7 @@ type StatementIssuer struct {
 
 func (x *StatementIssuer) Reset() {
 	*x = StatementIssuer{}
-	mi := &file_fsm_state_records_proto_msgTypes[3]
+	mi := &file_fsm_state_records_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -408,7 +485,7 @@ func (x *StatementIssuer) String() string {
 func (*StatementIssuer) ProtoMessage() {}
 
 func (x *StatementIssuer) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[3]
+	mi := &file_fsm_state_records_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -421,7 +498,7 @@ func (x *StatementIssuer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatementIssuer.ProtoReflect.Descriptor instead.
 func (*StatementIssuer) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{3}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *StatementIssuer) GetIssuer() string {
@@ -505,7 +582,7 @@ type TenantSettings struct {
 
 func (x *TenantSettings) Reset() {
 	*x = TenantSettings{}
-	mi := &file_fsm_state_records_proto_msgTypes[4]
+	mi := &file_fsm_state_records_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -517,7 +594,7 @@ func (x *TenantSettings) String() string {
 func (*TenantSettings) ProtoMessage() {}
 
 func (x *TenantSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[4]
+	mi := &file_fsm_state_records_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -530,7 +607,7 @@ func (x *TenantSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantSettings.ProtoReflect.Descriptor instead.
 func (*TenantSettings) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{4}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *TenantSettings) GetSigningAlg() string {
@@ -766,7 +843,7 @@ type PasswordPolicy struct {
 
 func (x *PasswordPolicy) Reset() {
 	*x = PasswordPolicy{}
-	mi := &file_fsm_state_records_proto_msgTypes[5]
+	mi := &file_fsm_state_records_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -778,7 +855,7 @@ func (x *PasswordPolicy) String() string {
 func (*PasswordPolicy) ProtoMessage() {}
 
 func (x *PasswordPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[5]
+	mi := &file_fsm_state_records_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -791,7 +868,7 @@ func (x *PasswordPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PasswordPolicy.ProtoReflect.Descriptor instead.
 func (*PasswordPolicy) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{5}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PasswordPolicy) GetMinLength() uint32 {
@@ -847,7 +924,7 @@ type ClaimRule struct {
 
 func (x *ClaimRule) Reset() {
 	*x = ClaimRule{}
-	mi := &file_fsm_state_records_proto_msgTypes[6]
+	mi := &file_fsm_state_records_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -859,7 +936,7 @@ func (x *ClaimRule) String() string {
 func (*ClaimRule) ProtoMessage() {}
 
 func (x *ClaimRule) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[6]
+	mi := &file_fsm_state_records_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -872,7 +949,7 @@ func (x *ClaimRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimRule.ProtoReflect.Descriptor instead.
 func (*ClaimRule) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{6}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ClaimRule) GetClaim() string {
@@ -906,7 +983,7 @@ type SecretHash struct {
 
 func (x *SecretHash) Reset() {
 	*x = SecretHash{}
-	mi := &file_fsm_state_records_proto_msgTypes[7]
+	mi := &file_fsm_state_records_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -918,7 +995,7 @@ func (x *SecretHash) String() string {
 func (*SecretHash) ProtoMessage() {}
 
 func (x *SecretHash) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[7]
+	mi := &file_fsm_state_records_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -931,7 +1008,7 @@ func (x *SecretHash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretHash.ProtoReflect.Descriptor instead.
 func (*SecretHash) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{7}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SecretHash) GetId() string {
@@ -1093,7 +1170,7 @@ type Client struct {
 
 func (x *Client) Reset() {
 	*x = Client{}
-	mi := &file_fsm_state_records_proto_msgTypes[8]
+	mi := &file_fsm_state_records_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1105,7 +1182,7 @@ func (x *Client) String() string {
 func (*Client) ProtoMessage() {}
 
 func (x *Client) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[8]
+	mi := &file_fsm_state_records_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1118,7 +1195,7 @@ func (x *Client) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Client.ProtoReflect.Descriptor instead.
 func (*Client) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{8}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Client) GetTenant() string {
@@ -1832,7 +1909,7 @@ type Vetting struct {
 
 func (x *Vetting) Reset() {
 	*x = Vetting{}
-	mi := &file_fsm_state_records_proto_msgTypes[9]
+	mi := &file_fsm_state_records_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1844,7 +1921,7 @@ func (x *Vetting) String() string {
 func (*Vetting) ProtoMessage() {}
 
 func (x *Vetting) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[9]
+	mi := &file_fsm_state_records_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1857,7 +1934,7 @@ func (x *Vetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vetting.ProtoReflect.Descriptor instead.
 func (*Vetting) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{9}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Vetting) GetBy() string {
@@ -1911,7 +1988,7 @@ type OpaqueToken struct {
 
 func (x *OpaqueToken) Reset() {
 	*x = OpaqueToken{}
-	mi := &file_fsm_state_records_proto_msgTypes[10]
+	mi := &file_fsm_state_records_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1923,7 +2000,7 @@ func (x *OpaqueToken) String() string {
 func (*OpaqueToken) ProtoMessage() {}
 
 func (x *OpaqueToken) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[10]
+	mi := &file_fsm_state_records_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1936,7 +2013,7 @@ func (x *OpaqueToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpaqueToken.ProtoReflect.Descriptor instead.
 func (*OpaqueToken) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{10}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *OpaqueToken) GetTenant() string {
@@ -2148,7 +2225,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_fsm_state_records_proto_msgTypes[11]
+	mi := &file_fsm_state_records_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2160,7 +2237,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[11]
+	mi := &file_fsm_state_records_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2173,7 +2250,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{11}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Event) GetSeq() uint64 {
@@ -2268,7 +2345,7 @@ type SigningKey struct {
 
 func (x *SigningKey) Reset() {
 	*x = SigningKey{}
-	mi := &file_fsm_state_records_proto_msgTypes[12]
+	mi := &file_fsm_state_records_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2280,7 +2357,7 @@ func (x *SigningKey) String() string {
 func (*SigningKey) ProtoMessage() {}
 
 func (x *SigningKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[12]
+	mi := &file_fsm_state_records_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2293,7 +2370,7 @@ func (x *SigningKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SigningKey.ProtoReflect.Descriptor instead.
 func (*SigningKey) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{12}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SigningKey) GetTenant() string {
@@ -2403,7 +2480,7 @@ type ClusterKey struct {
 
 func (x *ClusterKey) Reset() {
 	*x = ClusterKey{}
-	mi := &file_fsm_state_records_proto_msgTypes[13]
+	mi := &file_fsm_state_records_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2415,7 +2492,7 @@ func (x *ClusterKey) String() string {
 func (*ClusterKey) ProtoMessage() {}
 
 func (x *ClusterKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[13]
+	mi := &file_fsm_state_records_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2428,7 +2505,7 @@ func (x *ClusterKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterKey.ProtoReflect.Descriptor instead.
 func (*ClusterKey) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{13}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ClusterKey) GetName() string {
@@ -2497,7 +2574,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_fsm_state_records_proto_msgTypes[14]
+	mi := &file_fsm_state_records_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2509,7 +2586,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[14]
+	mi := &file_fsm_state_records_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2522,7 +2599,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{14}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Node) GetId() string {
@@ -2644,7 +2721,7 @@ type JoinToken struct {
 
 func (x *JoinToken) Reset() {
 	*x = JoinToken{}
-	mi := &file_fsm_state_records_proto_msgTypes[15]
+	mi := &file_fsm_state_records_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2656,7 +2733,7 @@ func (x *JoinToken) String() string {
 func (*JoinToken) ProtoMessage() {}
 
 func (x *JoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[15]
+	mi := &file_fsm_state_records_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2669,7 +2746,7 @@ func (x *JoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinToken.ProtoReflect.Descriptor instead.
 func (*JoinToken) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{15}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *JoinToken) GetExpiresAt() int64 {
@@ -2723,7 +2800,7 @@ type Gateway struct {
 
 func (x *Gateway) Reset() {
 	*x = Gateway{}
-	mi := &file_fsm_state_records_proto_msgTypes[16]
+	mi := &file_fsm_state_records_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2735,7 +2812,7 @@ func (x *Gateway) String() string {
 func (*Gateway) ProtoMessage() {}
 
 func (x *Gateway) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[16]
+	mi := &file_fsm_state_records_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2748,7 +2825,7 @@ func (x *Gateway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gateway.ProtoReflect.Descriptor instead.
 func (*Gateway) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{16}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Gateway) GetId() string {
@@ -2814,7 +2891,7 @@ type AdminToken struct {
 
 func (x *AdminToken) Reset() {
 	*x = AdminToken{}
-	mi := &file_fsm_state_records_proto_msgTypes[17]
+	mi := &file_fsm_state_records_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2826,7 +2903,7 @@ func (x *AdminToken) String() string {
 func (*AdminToken) ProtoMessage() {}
 
 func (x *AdminToken) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[17]
+	mi := &file_fsm_state_records_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2839,7 +2916,7 @@ func (x *AdminToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminToken.ProtoReflect.Descriptor instead.
 func (*AdminToken) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{17}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *AdminToken) GetId() string {
@@ -2888,7 +2965,7 @@ type Consumed struct {
 
 func (x *Consumed) Reset() {
 	*x = Consumed{}
-	mi := &file_fsm_state_records_proto_msgTypes[18]
+	mi := &file_fsm_state_records_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2900,7 +2977,7 @@ func (x *Consumed) String() string {
 func (*Consumed) ProtoMessage() {}
 
 func (x *Consumed) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[18]
+	mi := &file_fsm_state_records_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2913,7 +2990,7 @@ func (x *Consumed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Consumed.ProtoReflect.Descriptor instead.
 func (*Consumed) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{18}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Consumed) GetExpiresAt() int64 {
@@ -2942,7 +3019,7 @@ type Answered struct {
 
 func (x *Answered) Reset() {
 	*x = Answered{}
-	mi := &file_fsm_state_records_proto_msgTypes[19]
+	mi := &file_fsm_state_records_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2954,7 +3031,7 @@ func (x *Answered) String() string {
 func (*Answered) ProtoMessage() {}
 
 func (x *Answered) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[19]
+	mi := &file_fsm_state_records_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2967,7 +3044,7 @@ func (x *Answered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answered.ProtoReflect.Descriptor instead.
 func (*Answered) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{19}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Answered) GetBody() []byte {
@@ -2995,7 +3072,7 @@ var File_fsm_state_records_proto protoreflect.FileDescriptor
 
 const file_fsm_state_records_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/records.proto\x12\x10keyraft.state.v1\x1a\x19fsm/state/documents.proto\x1a\x16fsm/state/agents.proto\x1a\x17fsm/state/options.proto\x1a\x17fsm/state/tenants.proto\"\x9d\x02\n" +
+	"\x17fsm/state/records.proto\x12\x10keyraft.state.v1\x1a\x19fsm/state/documents.proto\x1a\x16fsm/state/agents.proto\x1a\x17fsm/state/options.proto\x1a\x17fsm/state/tenants.proto\"\xe0\x02\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -3010,7 +3087,15 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\fissuer_fixed\x18\a \x01(\bR\vissuerFixed\x12\x1f\n" +
 	"\vrestored_at\x18\b \x01(\x03R\n" +
 	"restoredAt\x12!\n" +
-	"\frefresh_kept\x18\t \x01(\bR\vrefreshKept\"\xb3\x03\n" +
+	"\frefresh_kept\x18\t \x01(\bR\vrefreshKept\x12A\n" +
+	"\flost_history\x18\xa0\x06 \x01(\v2\x1d.keyraft.state.v1.LostHistoryR\vlostHistory\"w\n" +
+	"\vLostHistory\x12\x1d\n" +
+	"\n" +
+	"noticed_at\x18\x01 \x01(\x03R\tnoticedAt\x12\x18\n" +
+	"\agateway\x18\x02 \x01(\tR\agateway\x12\x10\n" +
+	"\x03seq\x18\x03 \x01(\x04R\x03seq\x12\x1d\n" +
+	"\n" +
+	"resumed_at\x18\x04 \x01(\x04R\tresumedAt\"\xb3\x03\n" +
 	"\x06Tenant\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12\x1a\n" +
@@ -3382,53 +3467,55 @@ func file_fsm_state_records_proto_rawDescGZIP() []byte {
 	return file_fsm_state_records_proto_rawDescData
 }
 
-var file_fsm_state_records_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_fsm_state_records_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_fsm_state_records_proto_goTypes = []any{
 	(*Cluster)(nil),            // 0: keyraft.state.v1.Cluster
-	(*Tenant)(nil),             // 1: keyraft.state.v1.Tenant
-	(*RegistrationPolicy)(nil), // 2: keyraft.state.v1.RegistrationPolicy
-	(*StatementIssuer)(nil),    // 3: keyraft.state.v1.StatementIssuer
-	(*TenantSettings)(nil),     // 4: keyraft.state.v1.TenantSettings
-	(*PasswordPolicy)(nil),     // 5: keyraft.state.v1.PasswordPolicy
-	(*ClaimRule)(nil),          // 6: keyraft.state.v1.ClaimRule
-	(*SecretHash)(nil),         // 7: keyraft.state.v1.SecretHash
-	(*Client)(nil),             // 8: keyraft.state.v1.Client
-	(*Vetting)(nil),            // 9: keyraft.state.v1.Vetting
-	(*OpaqueToken)(nil),        // 10: keyraft.state.v1.OpaqueToken
-	(*Event)(nil),              // 11: keyraft.state.v1.Event
-	(*SigningKey)(nil),         // 12: keyraft.state.v1.SigningKey
-	(*ClusterKey)(nil),         // 13: keyraft.state.v1.ClusterKey
-	(*Node)(nil),               // 14: keyraft.state.v1.Node
-	(*JoinToken)(nil),          // 15: keyraft.state.v1.JoinToken
-	(*Gateway)(nil),            // 16: keyraft.state.v1.Gateway
-	(*AdminToken)(nil),         // 17: keyraft.state.v1.AdminToken
-	(*Consumed)(nil),           // 18: keyraft.state.v1.Consumed
-	(*Answered)(nil),           // 19: keyraft.state.v1.Answered
-	(*Branding)(nil),           // 20: keyraft.state.v1.Branding
-	(*TenantDeletion)(nil),     // 21: keyraft.state.v1.TenantDeletion
-	(*BoundClaim)(nil),         // 22: keyraft.state.v1.BoundClaim
-	(*ClientDocument)(nil),     // 23: keyraft.state.v1.ClientDocument
-	(*Agent)(nil),              // 24: keyraft.state.v1.Agent
+	(*LostHistory)(nil),        // 1: keyraft.state.v1.LostHistory
+	(*Tenant)(nil),             // 2: keyraft.state.v1.Tenant
+	(*RegistrationPolicy)(nil), // 3: keyraft.state.v1.RegistrationPolicy
+	(*StatementIssuer)(nil),    // 4: keyraft.state.v1.StatementIssuer
+	(*TenantSettings)(nil),     // 5: keyraft.state.v1.TenantSettings
+	(*PasswordPolicy)(nil),     // 6: keyraft.state.v1.PasswordPolicy
+	(*ClaimRule)(nil),          // 7: keyraft.state.v1.ClaimRule
+	(*SecretHash)(nil),         // 8: keyraft.state.v1.SecretHash
+	(*Client)(nil),             // 9: keyraft.state.v1.Client
+	(*Vetting)(nil),            // 10: keyraft.state.v1.Vetting
+	(*OpaqueToken)(nil),        // 11: keyraft.state.v1.OpaqueToken
+	(*Event)(nil),              // 12: keyraft.state.v1.Event
+	(*SigningKey)(nil),         // 13: keyraft.state.v1.SigningKey
+	(*ClusterKey)(nil),         // 14: keyraft.state.v1.ClusterKey
+	(*Node)(nil),               // 15: keyraft.state.v1.Node
+	(*JoinToken)(nil),          // 16: keyraft.state.v1.JoinToken
+	(*Gateway)(nil),            // 17: keyraft.state.v1.Gateway
+	(*AdminToken)(nil),         // 18: keyraft.state.v1.AdminToken
+	(*Consumed)(nil),           // 19: keyraft.state.v1.Consumed
+	(*Answered)(nil),           // 20: keyraft.state.v1.Answered
+	(*Branding)(nil),           // 21: keyraft.state.v1.Branding
+	(*TenantDeletion)(nil),     // 22: keyraft.state.v1.TenantDeletion
+	(*BoundClaim)(nil),         // 23: keyraft.state.v1.BoundClaim
+	(*ClientDocument)(nil),     // 24: keyraft.state.v1.ClientDocument
+	(*Agent)(nil),              // 25: keyraft.state.v1.Agent
 }
 var file_fsm_state_records_proto_depIdxs = []int32{
-	4,  // 0: keyraft.state.v1.Tenant.settings:type_name -> keyraft.state.v1.TenantSettings
-	20, // 1: keyraft.state.v1.Tenant.branding:type_name -> keyraft.state.v1.Branding
-	21, // 2: keyraft.state.v1.Tenant.deletion:type_name -> keyraft.state.v1.TenantDeletion
-	3,  // 3: keyraft.state.v1.RegistrationPolicy.statement_issuers:type_name -> keyraft.state.v1.StatementIssuer
-	22, // 4: keyraft.state.v1.StatementIssuer.bound_claims:type_name -> keyraft.state.v1.BoundClaim
-	6,  // 5: keyraft.state.v1.TenantSettings.access_token_claims:type_name -> keyraft.state.v1.ClaimRule
-	2,  // 6: keyraft.state.v1.TenantSettings.registration:type_name -> keyraft.state.v1.RegistrationPolicy
-	5,  // 7: keyraft.state.v1.TenantSettings.passwords:type_name -> keyraft.state.v1.PasswordPolicy
-	7,  // 8: keyraft.state.v1.Client.secrets:type_name -> keyraft.state.v1.SecretHash
-	23, // 9: keyraft.state.v1.Client.document:type_name -> keyraft.state.v1.ClientDocument
-	6,  // 10: keyraft.state.v1.Client.access_token_claims:type_name -> keyraft.state.v1.ClaimRule
-	24, // 11: keyraft.state.v1.Client.agent:type_name -> keyraft.state.v1.Agent
-	9,  // 12: keyraft.state.v1.Client.vetting:type_name -> keyraft.state.v1.Vetting
-	13, // [13:13] is the sub-list for method output_type
-	13, // [13:13] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	1,  // 0: keyraft.state.v1.Cluster.lost_history:type_name -> keyraft.state.v1.LostHistory
+	5,  // 1: keyraft.state.v1.Tenant.settings:type_name -> keyraft.state.v1.TenantSettings
+	21, // 2: keyraft.state.v1.Tenant.branding:type_name -> keyraft.state.v1.Branding
+	22, // 3: keyraft.state.v1.Tenant.deletion:type_name -> keyraft.state.v1.TenantDeletion
+	4,  // 4: keyraft.state.v1.RegistrationPolicy.statement_issuers:type_name -> keyraft.state.v1.StatementIssuer
+	23, // 5: keyraft.state.v1.StatementIssuer.bound_claims:type_name -> keyraft.state.v1.BoundClaim
+	7,  // 6: keyraft.state.v1.TenantSettings.access_token_claims:type_name -> keyraft.state.v1.ClaimRule
+	3,  // 7: keyraft.state.v1.TenantSettings.registration:type_name -> keyraft.state.v1.RegistrationPolicy
+	6,  // 8: keyraft.state.v1.TenantSettings.passwords:type_name -> keyraft.state.v1.PasswordPolicy
+	8,  // 9: keyraft.state.v1.Client.secrets:type_name -> keyraft.state.v1.SecretHash
+	24, // 10: keyraft.state.v1.Client.document:type_name -> keyraft.state.v1.ClientDocument
+	7,  // 11: keyraft.state.v1.Client.access_token_claims:type_name -> keyraft.state.v1.ClaimRule
+	25, // 12: keyraft.state.v1.Client.agent:type_name -> keyraft.state.v1.Agent
+	10, // 13: keyraft.state.v1.Client.vetting:type_name -> keyraft.state.v1.Vetting
+	14, // [14:14] is the sub-list for method output_type
+	14, // [14:14] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_records_proto_init() }
@@ -3440,15 +3527,15 @@ func file_fsm_state_records_proto_init() {
 	file_fsm_state_agents_proto_init()
 	file_fsm_state_options_proto_init()
 	file_fsm_state_tenants_proto_init()
-	file_fsm_state_records_proto_msgTypes[4].OneofWrappers = []any{}
-	file_fsm_state_records_proto_msgTypes[8].OneofWrappers = []any{}
+	file_fsm_state_records_proto_msgTypes[5].OneofWrappers = []any{}
+	file_fsm_state_records_proto_msgTypes[9].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_records_proto_rawDesc), len(file_fsm_state_records_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   20,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -59,11 +59,13 @@ const (
 	tableAgents               byte = 0x2e
 	tableAgentsByOwner        byte = 0x2f
 	tableAgentsByAncestor     byte = 0x30
+	tableGatewayInstances     byte = 0x31
 	tableAPIKeys              byte = 0x32
 	tableAPIKeysByHolder      byte = 0x33
 	tableAPIKeyCounts         byte = 0x34
 	tableAPIKeyReviews        byte = 0x35
 	tableDocumentClients      byte = 0x36
+	tableEventSpans           byte = 0x37
 	tableCrossAppRules        byte = 0x38
 	tableCrossAppByClient     byte = 0x39
 	tableUsersByAddress       byte = 0x3b
@@ -250,6 +252,9 @@ var tables = []Table{
 	{Number: tableGatewaysByCred, Name: "gateway by credential", Key: "hash:hex", content: holdsIndex, owner: clusterWide},
 	{Number: tableAnswered, Name: "answered", Key: "idempotency key:hex", Record: &Answered{}, content: holdsHistory, owner: clusterWide,
 		expiry: expiryInMillis, metric: "kept_answers"},
+	{Number: tableGatewayInstances, Name: "gateway instance", Key: "id", Record: &GatewayInstance{}, content: holdsHistory, owner: clusterWide,
+		expiry: instanceExpiry},
+	{Number: tableEventSpans, Name: "event span", Key: "last seq:uint", Record: &EventSpan{}, content: holdsHistory, owner: clusterWide},
 	{Number: tableHosts, Name: "tenant by host", Key: "host", content: holdsIndex, owner: clusterWide},
 }
 

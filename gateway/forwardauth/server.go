@@ -284,6 +284,8 @@ func (s *Server) handleReady(c *fasthttp.RequestCtx) {
 	switch {
 	case st.State == gateway.Starting:
 		writeText(c, fasthttp.StatusServiceUnavailable, "not ready: no contact with the cluster yet\n")
+	case st.Refusing && st.HeadAgeMS <= st.MaxStalenessMS, st.Refusing && st.FailMode == gateway.FailOpen:
+		writeText(c, fasthttp.StatusServiceUnavailable, "not ready: the gateway has signed off, or its credential is refused\n")
 	case st.Refusing:
 		writeText(c, fasthttp.StatusServiceUnavailable, fmt.Sprintf("not ready: the head is %d ms old, the limit is %d ms\n", st.HeadAgeMS, st.MaxStalenessMS))
 	default:

@@ -20,6 +20,9 @@ func (d *Delta) AppendJSON(dst []byte) []byte {
 	if d.Cluster != "" {
 		dst = appendField(dst, "cluster", d.Cluster)
 	}
+	if d.Hash != "" {
+		dst = appendField(dst, "hash", d.Hash)
+	}
 	dst = append(dst, `,"items":[`...)
 	for i := range d.Items {
 		if i > 0 {
@@ -96,6 +99,8 @@ func ParseJSON(data []byte) (*Delta, error) {
 			return r.readBool(&d.Truncated)
 		case "cluster":
 			return r.readString(&d.Cluster, MaxName)
+		case "hash":
+			return r.readString(&d.Hash, MaxName)
 		case "items":
 			return r.readArray(MaxItems, func() error {
 				e, err := r.readEvent()

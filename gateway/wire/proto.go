@@ -10,7 +10,7 @@ const (
 	eventIssuedBefore, eventExpiresAt, eventData               = 6, 7, 8
 	eventDecidedAfter, eventIssuedAfter                        = 9, 10
 	deltaEpoch, deltaHead, deltaTruncated, deltaItems          = 1, 2, 3, 4
-	deltaCluster, deltaCount                                   = 5, 6
+	deltaCluster, deltaCount, deltaHash                        = 5, 6, 7
 )
 
 // AppendProto appends this batch of events to dst as protobuf (see delta.proto). d must be valid according to
@@ -23,6 +23,9 @@ func (d *Delta) AppendProto(dst []byte) []byte {
 	}
 	if d.Cluster != "" {
 		dst = appendText(dst, deltaCluster, d.Cluster)
+	}
+	if d.Hash != "" {
+		dst = appendText(dst, deltaHash, d.Hash)
 	}
 	dst = appendUint(dst, deltaCount, uint64(len(d.Items)))
 	for i := range d.Items {
@@ -130,6 +133,8 @@ func ParseProto(data []byte) (*Delta, error) {
 			d.Truncated = v == 1
 		case deltaCluster:
 			d.Cluster, err = f.asString()
+		case deltaHash:
+			d.Hash, err = f.asString()
 		case deltaCount:
 			count, err = f.asUint()
 		case deltaItems:

@@ -1,9 +1,14 @@
 package wire
 
-import "time"
+import (
+	"cmp"
+	"encoding/json"
+	"time"
+)
 
-// Instance describes a gateway process as of its last poll.
+// Instance describes a gateway process as of its last poll. Its ages are -1 if no node remembers that poll.
 type Instance struct {
+	ID       string // of its record
 	Gateway  string // id of the registered gateway; "" for an operator in --dev
 	Instance string // the name that the process gave itself; may be empty
 	Addr     string
@@ -12,7 +17,9 @@ type Instance struct {
 	HeadMS   int64 // time since the gateway first reported this head
 	SeenMS   int64 // since its last poll arrived
 	FailOpen bool
-	Live     bool // it has polled within its staleness limit
+	BoundMS  int64
+	Kinds    string // the kinds of revocation that it enforces, separated by commas
+	Live     bool   // it has polled within its staleness limit
 }
 
 // Revocation identifies a revocation, for checking which gateways have applied it.
@@ -29,4 +36,48 @@ type Confirmation struct {
 	Head     uint64 // that it has reported
 	MS       int64  // time from Revocation.At to the acknowledgement; -1 if unacknowledged
 	OK       bool
+	FailOpen bool
+	Reason   string // why OK is false: Unconfirmed, UnsupportedKind or UnknownProcesses
+	// ClosesAt is when an instance that has not confirmed stops accepting the token, if it stays silent. It is
+	// zero if there is no such time.
+	ClosesAt time.Time
+}
+
+// The reasons why a receipt misses a gateway instance.
+const (
+	Unconfirmed      = "unconfirmed"
+	UnsupportedKind  = "unsupported_kind"  // it does not understand this kind of revocation
+	UnknownProcesses = "unknown_processes" // the gateway may have processes that the cluster has no record of
+)
+
+// FailModeName returns "open" or "closed".
+func FailModeName(open bool) string {
+	if open {
+		return "open"
+	}
+	return "closed"
+}
+
+// MarshalJSON returns the line of a receipt, as the admin and developer APIs send it.
+func (c Confirmation) MarshalJSON() ([]byte, error) {
+	line := struct {
+		Gateway  string `json:"gateway"`
+		Instance string `json:"instance,omitempty"`
+		Head     uint64 `json:"head"`
+		MS       *int64 `json:"ms"`
+		OK       bool   `json:"ok"`
+		FailMode string `json:"fail_mode"`
+		Reason   string `json:"reason,omitempty"`
+		ClosesAt int64  `json:"closes_at,omitempty"`
+	}{
+		Gateway:  cmp.Or(c.Gateway, c.Instance), // a gateway with an admin token in --dev has only an instance name
+		Instance: c.Instance, Head: c.Head, OK: c.OK, FailMode: FailModeName(c.FailOpen), Reason: c.Reason,
+	}
+	if c.OK {
+		line.MS = &c.MS
+	}
+	if !c.ClosesAt.IsZero() {
+		line.ClosesAt = c.ClosesAt.Unix() + 1 // rounded up
+	}
+	return json.Marshal(line)
 }

@@ -4,10 +4,12 @@ import "strconv"
 
 // Error codes with which a node rejects a poll.
 const (
-	Ahead     = "ahead"     // 409: since is above the head
-	Behind    = "behind"    // 409: this node is behind the gateway; use another node
-	Epoch     = "epoch"     // 409: the epochs differ; load the snapshot
-	Compacted = "compacted" // 410: events after since were dropped; load the snapshot
+	Ahead     = "ahead"      // 409: since is above the head
+	Behind    = "behind"     // 409: this node is behind the gateway; use another node
+	Epoch     = "epoch"      // 409: the epochs differ; load the snapshot
+	Diverged  = "diverged"   // 409: the cluster has lost events that the gateway knows; keep them and load the snapshot
+	SignedOff = "signed_off" // 409: this start of the process has ended; it must accept no token
+	Compacted = "compacted"  // 410: events after since were dropped; load the snapshot
 )
 
 // Refusal is the RFC 9457 body (status 409 or 410) with which a node rejects a gateway's poll for events.

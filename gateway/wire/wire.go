@@ -15,6 +15,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 	"unicode/utf8"
 )
@@ -48,6 +49,41 @@ const (
 // HeaderProcess is the request header with a random ID that a gateway process chooses at its start. A node
 // uses the ID to tell a late poll of a stopped process from the first poll of a successor with the same name.
 const HeaderProcess = "X-Keyraft-Process"
+
+// HeaderStart is the request header that counts, from 1, the starts of a process that keeps its HeaderProcess
+// across restarts. That ID then identifies it under any name and credential, so it must be a secret of at least
+// MinProcessID characters.
+const (
+	HeaderStart  = "X-Keyraft-Start"
+	MinProcessID = 20
+)
+
+// HeaderKinds is the request header that lists the kinds of revocation that a gateway enforces. Without it, nodes
+// assume the poll's parameter "kinds", or else BasicKinds.
+const HeaderKinds = "X-Keyraft-Kinds"
+
+// RevocationKinds lists the kinds of event that revoke tokens. Every gateway understands BasicKinds.
+const (
+	BasicKinds      = "apikey,application,client,grant,key,keymanager,root,subject,token"
+	RevocationKinds = BasicKinds + ",session"
+)
+
+// HasKind reports whether a comma-separated list contains the kind.
+func HasKind(list, kind string) bool {
+	for item := range strings.SplitSeq(list, ",") {
+		if item == kind {
+			return true
+		}
+	}
+	return false
+}
+
+// A position in the event log is a number and an opaque hash. A gateway gets the hash in Delta.Hash or in a
+// snapshot's HeaderHash, and sends it back as the query parameter ParamHash.
+const (
+	HeaderHash = "X-Keyraft-Hash"
+	ParamHash  = "hash"
+)
 
 // Request headers in which a gateway reports how long it may go without contact to the cluster, and whether
 // it then rejects all tokens (fails closed). Nodes use them to report whether a gateway that has not
@@ -114,6 +150,7 @@ type Event struct {
 type Delta struct {
 	Cluster     string
 	Epoch, Head uint64
+	Hash        string // of the position Next; empty if the cluster has none
 	Truncated   bool
 	Items       []Event
 }
@@ -133,6 +170,9 @@ func (d *Delta) Check() error {
 		return invalidError("%d items, at most %d are allowed", len(d.Items), MaxItems)
 	}
 	if err := checkText("cluster", d.Cluster, MaxName); err != nil {
+		return err
+	}
+	if err := checkText("hash", d.Hash, MaxName); err != nil {
 		return err
 	}
 	if d.Truncated && len(d.Items) == 0 {

@@ -122,8 +122,8 @@ type Cluster struct {
 
 // Gateways provides the status of the gateways that poll the cluster.
 type Gateways struct {
-	Instances func(ctx context.Context) []Instance
-	// Receipt waits up to timeout for every live gateway to acknowledge a revocation. If tell is not nil, it
+	Instances func(ctx context.Context) ([]Instance, error)
+	// Receipt waits up to timeout for every recorded gateway to acknowledge a revocation. If tell is not nil, it
 	// receives the confirmations so far.
 	Receipt func(ctx context.Context, r Revocation, timeout time.Duration, tell func([]Confirmation)) (receipt []Confirmation, complete bool)
 }

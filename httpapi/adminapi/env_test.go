@@ -185,7 +185,7 @@ func (w *testEnv) serve() {
 	deps := w.svc.AdminDeps(w.fakeCluster(), func(*state.View) []string { return []string{"http://node2:9763"} })
 	deps.Now = func() time.Time { return time.Now().Add(time.Duration(w.clockOffset.Load())) }
 	deps.Gateways = adminapi.Gateways{
-		Instances: func(context.Context) []adminapi.Instance { return w.gateways },
+		Instances: func(context.Context) ([]adminapi.Instance, error) { return w.gateways, nil },
 		Receipt: func(_ context.Context, r adminapi.Revocation, d time.Duration, tell func([]adminapi.Confirmation)) ([]adminapi.Confirmation, bool) {
 			lines, complete := w.receipt(r, d)
 			if tell != nil {

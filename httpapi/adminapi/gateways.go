@@ -2,6 +2,7 @@ package adminapi
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/hex"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/gateway/wire"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 )
@@ -22,6 +24,7 @@ func (a *api) gatewayEndpoints() []endpoint {
 		{method: "POST", path: gatewaysPath, idempotent: true, serve: a.createGateway},
 		{method: "GET", path: gatewaysPath, offersStale: true, query: []string{"limit", "cursor"}, serve: a.listGateways},
 		{method: "DELETE", path: gatewaysPath + "/{id}", idempotent: true, serve: a.deleteGateway},
+		{method: "DELETE", path: gatewaysPath + "/{id}/instances/{instance}", idempotent: true, serve: a.writeOffInstance},
 	}
 }
 
@@ -149,13 +152,21 @@ type gatewayLine struct {
 	LastSeenMS int64    `json:"last_seen_ms"`
 	Live       bool     `json:"live"`
 	FailMode   string   `json:"fail_mode,omitempty"`
+	BoundMS    int64    `json:"bound_ms,omitempty"`
+	Kinds      []string `json:"kinds,omitempty"`
+	Deleted    bool     `json:"deleted,omitempty"` // the credential is gone, but the process has not signed off
 	CreatedAt  int64    `json:"created_at,omitempty"`
+
+	record string // tells processes with the same name apart
 }
 
-func (l *gatewayLine) sortKey() string { return l.ID + "\x00" + l.Instance }
+func (l *gatewayLine) sortKey() string { return l.ID + "\x00" + l.Instance + "\x00" + l.record }
 
 func (a *api) listGateways(r *request) error {
-	seen := a.Gateways.Instances(r.ctx)
+	seen, err := a.Gateways.Instances(r.ctx)
+	if err != nil {
+		return err
+	}
 	var lines []gatewayLine
 	for _, g := range r.view.Gateways() {
 		line := gatewayLine{
@@ -173,8 +184,8 @@ func (a *api) listGateways(r *request) error {
 		}
 	}
 	for _, s := range seen {
-		if s.Gateway == "" {
-			line := gatewayLine{ID: s.Instance, Tenants: []string{}}
+		if _, ok := r.view.Gateway(s.Gateway); !ok {
+			line := gatewayLine{ID: cmp.Or(s.Gateway, s.Instance), Tenants: []string{}, Deleted: s.Gateway != ""}
 			lines = append(lines, line.withInstance(r.view, &s))
 		}
 	}
@@ -192,9 +203,11 @@ func (l gatewayLine) withInstance(v *state.View, s *Instance) gatewayLine {
 	l.Epoch = s.Epoch
 	l.LastSeenMS = s.SeenMS
 	l.Live = s.Live
-	l.FailMode = "closed"
-	if s.FailOpen {
-		l.FailMode = "open"
+	l.FailMode = wire.FailModeName(s.FailOpen)
+	l.BoundMS = s.BoundMS
+	l.record = s.ID
+	if s.Kinds != "" {
+		l.Kinds = strings.Split(s.Kinds, ",")
 	}
 	l.HeadAgeMS = s.HeadMS
 	if s.Epoch == v.Epoch() && s.Head >= v.Head() {
@@ -203,8 +216,8 @@ func (l gatewayLine) withInstance(v *state.View, s *Instance) gatewayLine {
 	return l
 }
 
-// deleteGateway deletes a gateway by ID or name. Its credential stops working, and revocations no longer wait
-// for it.
+// deleteGateway deletes a gateway by ID or name. Its credential stops working, so its processes close and sign off
+// when they next reach a node. Until then, receipts wait for them.
 func (a *api) deleteGateway(r *request) error {
 	id := httpapi.PathParam(r.RequestCtx, "id")
 	if _, ok := r.view.Gateway(id); !ok {
@@ -217,3 +230,32 @@ func (a *api) deleteGateway(r *request) error {
 	}
 	return httpapi.NoContentOr(r.RequestCtx, a.Propose.Commit(r.ctx, &command.DeleteGateway{Id: id}))
 }
+
+// writeOffInstance removes a dead gateway process from receipts. The gateway is given by ID or name, and may
+// have been deleted.
+func (a *api) writeOffInstance(r *request) error {
+	id := httpapi.PathParam(r.RequestCtx, "id")
+	name := httpapi.PathParam(r.RequestCtx, "instance")
+	all, err := r.view.GatewayInstances()
+	if err != nil {
+		return err
+	}
+	var owners []string
+	for _, instance := range all {
+		owner := instance.GetGateway()
+		isMeant := cmp.Or(owner, name) == id || gatewayName(owner) == id
+		if isMeant && instance.GetName() == name && !slices.Contains(owners, owner) {
+			owners = append(owners, owner)
+		}
+	}
+	if len(owners) > 1 {
+		return conflictError("ambiguous", "id", "several gateways had this name; give one of these IDs: %s", strings.Join(owners, ", "))
+	}
+	if len(owners) == 1 {
+		id = owners[0]
+	}
+	return httpapi.NoContentOr(r.RequestCtx, a.Propose.Commit(r.ctx, &command.WriteOffGatewayInstance{Gateway: id, Name: name}))
+}
+
+// gatewayName returns the name from which createGateway has made the ID.
+func gatewayName(id string) string { return id[:max(strings.LastIndexByte(id, '-'), 0)] }

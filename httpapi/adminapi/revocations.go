@@ -32,19 +32,10 @@ func (a *api) revocationEndpoints() []endpoint {
 	}
 }
 
-// confirmation reports whether one gateway instance has acknowledged a revocation.
-type confirmation struct {
-	Gateway  string `json:"gateway"`
-	Instance string `json:"instance,omitempty"`
-	Head     uint64 `json:"head"`
-	MS       *int64 `json:"ms"` // null: not confirmed
-	OK       bool   `json:"ok"`
-}
-
 type revokeResponse struct {
 	tokens.Revoked
 	Found    *revocationCounts `json:"found,omitempty"` // omitted for external tokens, whose holders are unknown
-	Receipt  *[]confirmation   `json:"receipt,omitempty"`
+	Receipt  *[]Confirmation   `json:"receipt,omitempty"`
 	Complete *bool             `json:"complete,omitempty"`
 }
 
@@ -126,17 +117,7 @@ func (a *api) streamReceipt(r *request, done revokeResponse, of Revocation, time
 }
 
 func withReceipt(done revokeResponse, lines []Confirmation, complete bool) revokeResponse {
-	receipt := make([]confirmation, 0, len(lines))
-	for _, l := range lines {
-		c := confirmation{Gateway: l.Gateway, Instance: l.Instance, Head: l.Head, OK: l.OK}
-		if c.Gateway == "" { // an unregistered gateway in --dev mode has only an instance name
-			c.Gateway = l.Instance
-		}
-		if l.OK {
-			c.MS = &l.MS
-		}
-		receipt = append(receipt, c)
-	}
+	receipt := append([]Confirmation{}, lines...)
 	done.Receipt, done.Complete = &receipt, &complete
 	return done
 }

@@ -199,31 +199,15 @@ func (a *api) revokeAPIKey(r *request) error {
 
 // receipt lists the gateways that have confirmed a change. It has the form of the admin API's receipt.
 type receipt struct {
-	Seq      uint64         `json:"seq"`
-	Head     uint64         `json:"head"`
-	Gateways []confirmation `json:"receipt"`
-	Complete bool           `json:"complete"`
-}
-
-type confirmation struct {
-	Gateway  string `json:"gateway"`
-	Instance string `json:"instance,omitempty"`
-	Head     uint64 `json:"head"`
-	MS       *int64 `json:"ms"` // null: not confirmed
-	OK       bool   `json:"ok"`
+	Seq      uint64              `json:"seq"`
+	Head     uint64              `json:"head"`
+	Gateways []wire.Confirmation `json:"receipt"`
+	Complete bool                `json:"complete"`
 }
 
 func (a *api) awaitReceipt(r *request, result command.Result, began time.Time, timeout time.Duration) *receipt {
 	lines, complete := a.Receipt(r.ctx, wire.Revocation{Tenant: r.developer.Tenant, Epoch: result.Epoch, Seq: result.Seq, At: began}, timeout, nil)
-	out := &receipt{Seq: result.Seq, Head: result.Head, Gateways: []confirmation{}, Complete: complete}
-	for _, l := range lines {
-		c := confirmation{Gateway: cmp.Or(l.Gateway, l.Instance), Instance: l.Instance, Head: l.Head, OK: l.OK}
-		if l.OK {
-			c.MS = &l.MS
-		}
-		out.Gateways = append(out.Gateways, c)
-	}
-	return out
+	return &receipt{Seq: result.Seq, Head: result.Head, Gateways: append([]wire.Confirmation{}, lines...), Complete: complete}
 }
 
 // receiptTimeout returns how long to wait for a receipt. It returns 0 unless the query has wait=gateways.

@@ -14,6 +14,7 @@ import (
 // deltaKey is the cache key of a gateway poll response. Polls with the same key get the same response.
 type deltaKey struct {
 	epoch, since, head uint64
+	level              uint64 // older feature levels have no hashes
 	tenants, kinds     string
 	proto              bool
 }
@@ -92,7 +93,7 @@ func (d *deltaCache) storeDelta(key deltaKey, e *encodedDelta) {
 
 // encodeDelta returns the encoded events that answer the poll q, from the cache if possible.
 func (a *api) encodeDelta(ctx context.Context, v *state.View, who *caller, q *pollRequest) ([]byte, error) {
-	key := deltaKey{v.Epoch(), q.since, v.Head(), strings.Join(who.tenants, "\x00"), q.kinds, q.proto}
+	key := deltaKey{v.Epoch(), q.since, v.Head(), v.Counters().Level, strings.Join(who.tenants, "\x00"), q.kinds, q.proto}
 	return a.deltas.get(ctx, key, func() ([]byte, error) {
 		d, err := a.collectEvents(v, who, q)
 		if err != nil {
@@ -111,7 +112,9 @@ func (a *api) collectEvents(v *state.View, who *caller, q *pollRequest) (*wire.D
 	cluster, _ := v.Cluster()
 	d := &wire.Delta{Cluster: cluster.GetId(), Epoch: v.Epoch(), Head: v.Head()}
 	if v.Head() == q.since {
-		return d, nil
+		var err error
+		d.Hash, err = a.hashAt(v, v.SpanAt, who, d.Head)
+		return d, err
 	}
 	l, err := v.OpenLog()
 	if err != nil {
@@ -153,6 +156,9 @@ func (a *api) collectEvents(v *state.View, who *caller, q *pollRequest) (*wire.D
 		return nil, err
 	}
 	d.Epoch, d.Head = l.Epoch, l.Head
+	if d.Hash, err = a.hashAt(v, l.SpanAt, who, d.Next()); err != nil {
+		return nil, err
+	}
 	return d, d.Check()
 }
 

@@ -36,7 +36,7 @@ func TestDeregistration(t *testing.T) {
 		}
 		assertListed := func(what string, want int) {
 			t.Helper()
-			if got := n2.pollers.AllInstances(t.Context()); len(got) != want {
+			if got := n2.instances(); len(got) != want {
 				t.Fatalf("MISS-G7 %s: %+v, want %d instances", what, got, want)
 			}
 		}
@@ -50,7 +50,9 @@ func TestDeregistration(t *testing.T) {
 		deregister(n1, credential, "?instance=one", 204)
 		deregister(n2, credential, "?instance=one", 204)
 		assertListed("after the deregistration", 0)
-		poll(n1, "first")
+		if a := n1.get(credential, pollPath+"?since=0&instance=one", wire.HeaderProcess, "first"); a.object(t)["code"] != wire.SignedOff {
+			t.Errorf("a late poll gets %d %s, want the code signed_off", a.status, a.body)
+		}
 		assertListed("after a late poll", 0)
 		if got, complete := waitForReceipt(n2, "default", w.mustRevokeClient("default", "c1"), time.Minute); len(got) != 0 || !complete {
 			t.Errorf("MISS-G7: complete %v, %+v", complete, got)
@@ -58,7 +60,7 @@ func TestDeregistration(t *testing.T) {
 
 		require.Eventually(t, "a successor with the same name to be listed", func() bool {
 			poll(n1, "second")
-			return len(n2.pollers.AllInstances(t.Context())) == 1
+			return len(n2.instances()) == 1
 		})
 		if got, complete := waitForReceipt(n2, "default", w.mustRevokeClient("default", "c2"), 200*time.Millisecond); complete {
 			t.Errorf("the receipt does not wait for the successor: %+v", got)

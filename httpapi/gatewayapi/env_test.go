@@ -46,10 +46,12 @@ type testEnv struct {
 	head  [2]uint64
 }
 
-func newTestEnv(t testing.TB) *testEnv {
+func newTestEnv(t testing.TB) *testEnv { return newTestEnvAt(t, command.Level) }
+
+func newTestEnvAt(t testing.TB, level uint32) *testEnv {
 	t.Helper()
 	w := &testEnv{t: t, moved: make(chan struct{})}
-	w.Node = testnode.New(t, testnode.Options{Now: time.Now, Observe: w.observe})
+	w.Node = testnode.New(t, testnode.Options{Now: time.Now, Observe: w.observe, FeatureLevel: level})
 	w.ring, w.fsm, w.index = w.Ring, w.FSM, w.FSM.View().Index()
 	w.lagging, w.unproven, w.noLeader = &w.Lagging, &w.Unproven, &w.NoLeader
 	return w
@@ -166,7 +168,7 @@ func startServer(w *testEnv, o options) *testServer {
 	if o.nodes == nil {
 		o.nodes = newFakeNetwork()
 	}
-	pollers, err := gatewayapi.NewPollers(gatewayapi.PollersConfig{View: w.View, Nodes: o.nodes.ids, Ask: o.nodes.callerFor(o.id), Clock: o.clock, HeadMoved: w.HeadMoved, Reached: o.reached})
+	pollers, err := gatewayapi.NewPollers(gatewayapi.PollersConfig{View: w.View, Propose: w.Propose, Nodes: o.nodes.ids, Ask: o.nodes.callerFor(o.id), Clock: o.clock, HeadMoved: w.HeadMoved, Reached: o.reached})
 	if err != nil {
 		w.t.Fatal(err)
 	}

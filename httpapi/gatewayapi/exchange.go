@@ -1,6 +1,8 @@
 package gatewayapi
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -8,6 +10,9 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/gateway/wire"
 )
 
 // TopicPollers is the topic of node-to-node queries for the status of a node's gateways. Pollers.HandleQuery
@@ -22,90 +27,88 @@ const (
 	nodeTimeout = time.Second // added to the wait before a node counts as unreachable
 )
 
-// statusQuery asks a node for the status of its gateways. If Seq is set, the node waits up to WaitMS for all
-// its live gateways to acknowledge that event.
+// statusQuery asks a node for the polls that it has seen. If Seq is set, the node waits up to WaitMS for the
+// tenant's gateways to acknowledge that event.
 type statusQuery struct {
 	Tenant string `json:"tenant,omitempty"`
 	Epoch  uint64 `json:"epoch,omitempty"`
 	Seq    uint64 `json:"seq,omitempty"`
+	Hash   []byte `json:"hash,omitempty"` // of the event span at Seq
 	WaitMS int64  `json:"wait_ms,omitempty"`
-	// Of lists nodes that the sender cannot reach. The response relays their last reports.
-	Of []string `json:"of,omitempty"`
+	For    string `json:"for,omitempty"` // a node that the sender cannot reach; the receiver passes the query on
 }
 
-// report holds the status of one node's gateways, sent in response to another node's statusQuery.
+// report is a node's answer to a statusQuery. Times are ages in milliseconds, so that nodes need not compare
+// clocks.
 type report struct {
 	Items []instanceStatus `json:"items"`
-	Heard []relayedReport  `json:"heard,omitempty"`
+	// Lacks means that the node did not have the query's event before it listed the items. It may still give
+	// gateways data without that event, and their numbers may belong to another history.
+	Lacks bool `json:"lacks,omitempty"`
+	// KnownMS says how far back the items go. Older releases send none.
+	KnownMS int64 `json:"known_ms,omitempty"`
+	// Relayed tells the answer to statusQuery.For from that of an older release, which ignores the field.
+	Relayed bool `json:"relayed,omitempty"`
+
+	arrived time.Time
 }
 
-// relayedReport lists the gateway instances that poll one node, as passed on by a second node. It lets a
-// third node see these gateways when it cannot reach the first.
-type relayedReport struct {
-	Node  string           `json:"node"`
-	AgeMS int64            `json:"age_ms"`
-	Items []instanceStatus `json:"items"`
+func (r *report) timeOf(ageMS int64) time.Time {
+	return r.arrived.Add(-time.Duration(ageMS) * time.Millisecond)
 }
 
-// instanceStatus is the status of one gateway process as seen by one node. Times are ages in milliseconds, so
-// that nodes need not compare clocks.
+// instanceStatus is one gateway process as one node has seen it.
 type instanceStatus struct {
-	Gateway  string   `json:"gateway"`
-	Instance string   `json:"instance"`
-	Addr     string   `json:"addr"`
-	Tenants  []string `json:"tenants,omitempty"`
-	Epoch    uint64   `json:"epoch"`
-	Head     uint64   `json:"head"`
-	Acked    bool     `json:"acked"`
-	HeadMS   int64    `json:"head_ms"`  // time since the gateway first reported this head
-	SeenMS   int64    `json:"seen_ms"`  // since its last poll arrived
-	QuietMS  int64    `json:"quiet_ms"` // time since the last poll at this node; 0 during a poll
-	FailOpen bool     `json:"fail_open"`
-	Declared bool     `json:"declared"`
-	BoundMS  int64    `json:"bound_ms"`
-	Stopped  bool     `json:"stopped,omitempty"` // it has deregistered
+	ID         string   `json:"id,omitempty"`
+	Generation uint64   `json:"generation,omitempty"` // of its record; 0 below state.InstanceLevel
+	Gateway    string   `json:"gateway"`
+	Instance   string   `json:"instance"`
+	Addr       string   `json:"addr"`
+	Tenants    []string `json:"tenants,omitempty"`
+	Kinds      string   `json:"kinds,omitempty"` // only without a record
+	Epoch      uint64   `json:"epoch"`
+	Head       uint64   `json:"head"`
+	Acked      bool     `json:"acked"`
+	HeadMS     int64    `json:"head_ms"`  // time since the gateway first reported this head
+	SeenMS     int64    `json:"seen_ms"`  // since its last poll arrived
+	QuietMS    int64    `json:"quiet_ms"` // time since the last poll at this node; 0 during a poll
+	FailOpen   bool     `json:"fail_open"`
+	BoundMS    int64    `json:"bound_ms"`
+	Stopped    bool     `json:"stopped,omitempty"` // from older releases: it has signed off
 
-	// slack is the possible error of the ages. An unreachable node keeps serving its gateways until its state
-	// is too stale.
-	slack int64
+	seenAt, headAt time.Time // on this node's clock; set by mergeReports
 }
 
-func (s *instanceStatus) servesTenant(tenant string) bool {
-	return tenant == "" || len(s.Tenants) == 0 || slices.Contains(s.Tenants, tenant)
+func servesTenant(tenants []string, tenant string) bool {
+	return tenant == "" || len(tenants) == 0 || slices.Contains(tenants, tenant)
 }
 
-// hasAcked reports whether the gateway instance has acknowledged all events up to number q.Seq. It also
-// returns true if the instance's Epoch (the number of restores from backup) is higher than q.Epoch, because a
-// restore keeps all revocations.
+// hasAcked reports whether the process has acknowledged all events up to q.Seq. A restore keeps the revocations
+// and raises the numbers, so a later epoch counts too.
 func (s *instanceStatus) hasAcked(q *statusQuery) bool {
-	return s.Acked && (s.Epoch > q.Epoch || s.Epoch == q.Epoch && s.Head >= q.Seq)
+	return s.Acked && s.Epoch >= q.Epoch && s.Head >= q.Seq
 }
 
-// isLive reports whether the gateway instance has polled recently enough to count as active. An instance that
-// rejects tokens when its data is stale (fails closed) must have polled within its own staleness limit. An
-// instance that fails open must have polled within defaultBound.
+// isLive reports whether the process has polled within its bound, or within defaultBound if it fails open.
 func (s *instanceStatus) isLive() bool {
-	if s.Stopped {
-		return false
-	}
 	if s.FailOpen {
-		return s.QuietMS-s.slack <= defaultBound.Milliseconds()
+		return s.QuietMS <= defaultBound.Milliseconds()
 	}
-	return s.SeenMS-s.slack <= s.BoundMS
+	return s.SeenMS <= s.BoundMS
 }
 
-// toInstance converts the status to the form that the admin API uses.
-func (s *instanceStatus) toInstance() Instance {
-	return Instance{
-		Gateway: s.Gateway, Instance: s.Instance, Addr: s.Addr,
-		Epoch: s.Epoch, Head: s.Head, HeadMS: s.HeadMS, SeenMS: s.SeenMS,
-		FailOpen: s.FailOpen, Live: s.isLive(),
-	}
+// mustAck reports whether this node can expect the process to acknowledge q's event.
+func (s *instanceStatus) mustAck(q *statusQuery) bool {
+	return servesTenant(s.Tenants, q.Tenant) && s.isLive()
 }
 
-// mustAck reports whether this gateway instance must acknowledge the revocation that q asks about. This is
-// the case if it serves q's tenant and has polled recently.
-func (s *instanceStatus) mustAck(q *statusQuery) bool { return s.servesTenant(q.Tenant) && s.isLive() }
+// assumeRecord returns the record that the process would have if the cluster kept records already.
+func (s *instanceStatus) assumeRecord() *state.GatewayInstance {
+	return &state.GatewayInstance{
+		Id: s.ID, Gateway: s.Gateway, Name: s.Instance, Tenants: s.Tenants, FailOpen: s.FailOpen, Bound: s.BoundMS,
+		Kinds: cmp.Or(s.Kinds, wire.BasicKinds), Status: state.InstanceActive,
+	}
+}
 
 // HandleQuery answers another node's query for the status of the gateways that poll this node. If the query
 // names an event, it first waits briefly for them to acknowledge that event.
@@ -114,60 +117,53 @@ func (p *Pollers) HandleQuery(ctx context.Context, _ string, body []byte) ([]byt
 	if err != nil {
 		return nil, err
 	}
-	timer := time.NewTimer(min(time.Duration(q.WaitMS)*time.Millisecond, maxHold))
-	defer timer.Stop()
-	for {
-		r, moved := p.localReport()
-		done := q.Seq == 0 || !slices.ContainsFunc(r.Items, func(s instanceStatus) bool { return s.mustAck(q) && !s.hasAcked(q) })
-		if !done {
-			select {
-			case <-moved:
-				continue
-			case <-timer.C:
-			case <-ctx.Done():
-			}
+	if node := q.For; node != "" {
+		q.For = ""
+		r, err := p.askNode(ctx, node, q)
+		if err != nil {
+			return nil, err
 		}
-		r.Heard = p.relayReports(q.Of)
+		r.Relayed = true
 		return json.Marshal(r)
 	}
-}
-
-// relayReports returns the latest gateway status report that this node has from each of the given nodes. The
-// reports are passed on to another node that cannot reach those nodes. Nodes that this node cannot reach
-// either are skipped.
-func (p *Pollers) relayReports(nodes []string) (out []relayedReport) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, node := range nodes {
-		if h := p.peers[node]; h != nil && h.report != nil && h.failingSince.IsZero() {
-			out = append(out, relayedReport{node, p.cfg.Clock().Sub(h.began).Milliseconds(), h.report.Items})
+	hold, cancel := context.WithTimeout(ctx, time.Duration(q.WaitMS)*time.Millisecond)
+	defer cancel()
+	lacks := !p.awaitEvent(hold, q)
+	for {
+		r, moved := p.localReport()
+		r.Lacks = lacks
+		if hold.Err() != nil || !slices.ContainsFunc(r.Items, func(s instanceStatus) bool { return s.mustAck(q) && !s.hasAcked(q) }) {
+			return json.Marshal(r)
+		}
+		select {
+		case <-moved:
+		case <-hold.Done():
 		}
 	}
-	return out
 }
 
-// unreachableNodes returns the nodes whose last query failed.
-func (p *Pollers) unreachableNodes() (nodes []string) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for node, h := range p.peers {
-		if !h.failingSince.IsZero() {
-			nodes = append(nodes, node)
+// awaitEvent reports whether this node has the query's event. It waits for that until ctx ends.
+func (p *Pollers) awaitEvent(ctx context.Context, q *statusQuery) bool {
+	for q.Seq != 0 {
+		var moved <-chan struct{}
+		if p.cfg.HeadMoved != nil {
+			moved = p.cfg.HeadMoved()
+		}
+		v, err := p.cfg.View(context.WithoutCancel(ctx), state.Stale)
+		if err != nil {
+			return false
+		}
+		if v.Head() >= q.Seq {
+			span, err := v.SpanAt(q.Seq)
+			return err == nil && v.Epoch() == q.Epoch && bytes.Equal(span.GetHash(), q.Hash)
+		}
+		select {
+		case <-moved:
+		case <-ctx.Done():
+			return false
 		}
 	}
-	return nodes
-}
-
-// mergeRelayed stores second-hand gateway status reports (heard), which one node relayed from other nodes. It
-// keeps a report only if this node cannot reach the report's author and has no newer report from it. began is
-// when the relaying node was queried. The caller must hold mu.
-func (p *Pollers) mergeRelayed(heard []relayedReport, began time.Time) {
-	for _, x := range heard {
-		h, at := p.peers[x.Node], began.Add(-time.Duration(x.AgeMS)*time.Millisecond)
-		if h != nil && !h.failingSince.IsZero() && at.After(h.at) {
-			h.report, h.at = &report{Items: x.Items}, at
-		}
-	}
+	return true
 }
 
 func parseStatusQuery(body []byte) (*statusQuery, error) {
@@ -178,6 +174,7 @@ func parseStatusQuery(body []byte) (*statusQuery, error) {
 	if err := json.Unmarshal(body, q); err != nil || q.WaitMS < 0 {
 		return nil, errors.New("the gateway status query is not well-formed")
 	}
+	q.WaitMS = min(q.WaitMS, maxHold.Milliseconds())
 	return q, nil
 }
 
@@ -186,12 +183,15 @@ func (p *Pollers) localReport() (*report, <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := p.cfg.Clock()
-	r := &report{Items: make([]instanceStatus, 0, len(p.known))}
-	for key, x := range p.known {
+	r := &report{Items: make([]instanceStatus, 0, len(p.known)), KnownMS: now.Sub(p.blindUntil).Milliseconds(), arrived: now}
+	for id, x := range p.known {
 		s := instanceStatus{
-			Gateway: key.gateway, Instance: key.instance, Addr: x.addr, Tenants: x.tenants,
+			ID: id, Generation: x.record.GetGeneration(), Gateway: x.record.GetGateway(), Instance: x.record.GetName(),
+			Tenants: x.record.GetTenants(), FailOpen: x.record.GetFailOpen(), BoundMS: x.record.GetBound(), Addr: x.addr,
 			Epoch: x.epoch, Head: x.head, Acked: x.acked, HeadMS: now.Sub(x.headAt).Milliseconds(), SeenMS: now.Sub(x.seen).Milliseconds(),
-			FailOpen: x.failOpen, Declared: x.declared, BoundMS: x.bound.Milliseconds(), Stopped: x.stopped,
+		}
+		if s.Generation == 0 {
+			s.Kinds = x.record.GetKinds()
 		}
 		if x.active == 0 {
 			s.QuietMS = now.Sub(x.ended).Milliseconds()
@@ -204,53 +204,46 @@ func (p *Pollers) localReport() (*report, <-chan struct{}) {
 	return r, p.moved
 }
 
-// peerState holds the latest gateway report of one node, and whether the node is reachable.
-type peerState struct {
-	report       *report   // possibly relayed; nil until the first report
-	began        time.Time // when the last successful direct query was sent
-	at           time.Time // when the report arrived
-	failingSince time.Time // zero if the node is reachable
-}
-
-// queryNode sends q to one node and records its report or its failure.
-func (p *Pollers) queryNode(ctx context.Context, node string, q *statusQuery) error {
+func (p *Pollers) askNode(ctx context.Context, node string, q *statusQuery) (*report, error) {
 	body, err := json.Marshal(q)
 	if err != nil {
-		return fmt.Errorf("encode gateway status query: %w", err)
+		return nil, fmt.Errorf("encode gateway status query: %w", err)
 	}
-	began := p.cfg.Clock()
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(q.WaitMS)*time.Millisecond+nodeTimeout)
 	defer cancel()
 	raw, err := p.cfg.Ask(ctx, node, TopicPollers, body)
-	var r *report
-	if err == nil {
-		r, err = parseReport(raw)
-	}
-	if errors.Is(ctx.Err(), context.Canceled) {
-		return ctx.Err() // the caller gave up, so this is no failure of the node
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	h := p.peers[node]
-	if h == nil {
-		h = new(peerState)
-		p.peers[node] = h
-	}
-	now := p.cfg.Clock()
 	if err != nil {
-		if h.failingSince.IsZero() {
-			h.failingSince = now
+		return nil, err
+	}
+	r, err := parseReport(raw)
+	if err != nil {
+		return nil, err
+	}
+	r.arrived = p.cfg.Clock()
+	return r, nil
+}
+
+// queryNode returns a node's report, or nil if the node answers neither this node nor any other.
+func (p *Pollers) queryNode(ctx context.Context, node string, q statusQuery) *report {
+	if r, err := p.askNode(ctx, node, &q); err == nil || ctx.Err() != nil {
+		return r
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	q.For = node
+	relays := slices.DeleteFunc(slices.Clone(p.cfg.Nodes()), func(id string) bool { return id == node })
+	answers := make(chan *report, len(relays))
+	for _, relay := range relays {
+		go func() {
+			r, _ := p.askNode(ctx, relay, &q)
+			answers <- r
+		}()
+	}
+	for range relays {
+		if r := <-answers; r != nil && r.Relayed {
+			return r
 		}
-		return err
 	}
-	if !began.Before(h.began) { // ignore a response that is older than the stored one
-		h.report = r
-		h.began = began
-		h.at = now
-		h.failingSince = time.Time{}
-	}
-	p.mergeRelayed(r.Heard, began)
-	r.Heard = nil
 	return nil
 }
 
@@ -265,87 +258,44 @@ func parseReport(raw []byte) (*report, error) {
 	return r, nil
 }
 
-// queryAllNodes fetches the gateway reports of all nodes concurrently.
-func (p *Pollers) queryAllNodes(ctx context.Context) {
-	q := &statusQuery{Of: p.unreachableNodes()}
+// queryAllNodes returns the reports of all nodes, with nil for each that does not answer.
+func (p *Pollers) queryAllNodes(ctx context.Context) []*report {
+	nodes := p.listNodes()
+	reports := make([]*report, len(nodes))
 	var wg sync.WaitGroup
-	for _, node := range p.cfg.Nodes() {
-		wg.Go(func() { _ = p.queryNode(ctx, node, q) }) // failures are recorded in p.peers
+	for i, node := range nodes {
+		wg.Go(func() { reports[i] = p.queryNode(ctx, node, statusQuery{}) })
 	}
 	wg.Wait()
+	return reports
 }
 
-// mergeReports combines the nodes' gateway reports, using the most recent poll of each instance. incomplete
-// is true if a node has sent no report and may still serve gateways that this node does not know.
-func (p *Pollers) mergeReports(nodes []string) (all []instanceStatus, incomplete bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	now := p.cfg.Clock()
-	newest := make(map[instanceKey]int)
-	heads := make(map[instanceKey]uint64)
-	for _, node := range nodes {
-		h := p.peers[node]
-		if h == nil {
-			incomplete = true
+// mergeReports returns the most recent poll of each process, by the ID of its record.
+func mergeReports(reports []*report) map[string]instanceStatus {
+	polls := make(map[string]instanceStatus)
+	for _, r := range reports {
+		if r == nil {
 			continue
 		}
-		if h.report == nil { // no response since this node started
-			incomplete = incomplete || now.Sub(h.failingSince) < defaultBound+p.cfg.Staleness
-			continue
-		}
-		age := now.Sub(h.at).Milliseconds()
-		for _, s := range h.report.Items {
-			s.HeadMS, s.SeenMS = s.HeadMS+age, s.SeenMS+age
-			if s.QuietMS > 0 || !h.failingSince.IsZero() {
-				s.QuietMS += age
+		for _, s := range r.Items {
+			if s.Generation == 0 { // older releases know processes only by name
+				s.ID = s.Gateway + "/" + s.Instance
 			}
-			if !h.failingSince.IsZero() {
-				s.slack = min(age, p.cfg.Staleness.Milliseconds())
-			}
-			key := instanceKey{s.Gateway, s.Instance}
-			heads[key] = max(heads[key], s.Head)
-			i, twice := newest[key]
-			switch {
-			case !twice:
-				newest[key] = len(all)
-				all = append(all, s)
-			case s.SeenMS < all[i].SeenMS:
-				all[i] = s
+			s.seenAt = r.timeOf(s.SeenMS)
+			s.headAt = r.timeOf(s.HeadMS)
+			s.Acked = s.Acked && !r.Lacks
+			if other := polls[s.ID]; cmp.Or(s.seenAt.Compare(other.seenAt), cmp.Compare(s.Head, other.Head)) > 0 {
+				polls[s.ID] = s
 			}
 		}
 	}
-	for key, i := range newest {
-		if all[i].Stopped { // a node that the instance never polled does not know its head
-			all[i].Head = heads[key]
-		}
-	}
-	slices.SortFunc(all, func(a, b instanceStatus) int {
-		if a.Gateway != b.Gateway {
-			return compare(a.Gateway, b.Gateway)
-		}
-		return compare(a.Instance, b.Instance)
-	})
-	return all, incomplete
-}
-
-func compare(a, b string) int {
-	switch {
-	case a < b:
-		return -1
-	case a > b:
-		return 1
-	}
-	return 0
+	return polls
 }
 
 // ReportedHead returns the highest event sequence number that any gateway has acknowledged at any node. A
 // restore from backup continues the numbering above this value, so that no gateway skips new events (R15).
-func (p *Pollers) ReportedHead(ctx context.Context) uint64 {
-	nodes := p.cfg.Nodes()
-	p.queryAllNodes(ctx)
-	all, _ := p.mergeReports(nodes)
-	var head uint64
-	for _, s := range all {
+func (p *Pollers) ReportedHead(ctx context.Context) (head uint64) {
+	for _, s := range mergeReports(p.queryAllNodes(ctx)) {
 		head = max(head, s.Head)
 	}
 	return head

@@ -1,13 +1,14 @@
 // Package gatewayapi implements the API that gateways poll. It serves event log deltas by long-poll,
-// snapshots for gateways that are too far behind, and keys, members, key managers and APIs. Pollers tracks
-// the progress of the gateways on all nodes and builds revocation receipts from it.
+// snapshots for gateways that are too far behind, and keys, members, key managers and APIs. The first poll of a
+// process records it in the replicated state. Pollers builds revocation receipts from these records and from
+// the polls that the nodes have seen (ADR 110).
 //
 // A gateway presents its credential as a bearer token, or a certificate. In --dev mode an admin token also
 // works. A credential that is limited to some tenants gets only their events and keys, but the head is
 // cluster-wide.
 //
 // Errors are never reported as an empty list. If the node cannot serve a position, it responds with 409
-// "ahead", "behind" or "epoch", or 410 "compacted", with its own epoch and head. Responses use only views
+// "ahead", "behind", "diverged" or "epoch", or 410 "compacted", with its own epoch and head. Responses use only views
 // within the node's staleness limit, which is checked again when a long-poll ends.
 //
 // In JSON, an event about a tenant's own tokens names the tenant's issuer. The compact form omits the issuer,

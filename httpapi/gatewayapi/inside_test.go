@@ -1,8 +1,6 @@
 package gatewayapi
 
 import (
-	"context"
-	"errors"
 	"strconv"
 	"strings"
 	"testing"
@@ -50,36 +48,20 @@ func FuzzKinds(f *testing.F) {
 	})
 }
 
-// TestAFullGatewayTakesNobodyElsesPlace checks that no instance is evicted when all of a gateway's instances
-// are polling. An unnamed poller does not count as an instance.
 func TestAFullGatewayTakesNobodyElsesPlace(t *testing.T) {
 	t.Parallel()
-	p, err := NewPollers(PollersConfig{
-		View:  func(context.Context, state.Freshness) (*state.View, error) { return nil, errors.New("no view") },
-		Nodes: func() []string { return nil },
-		Ask:   func(context.Context, string, string, []byte) ([]byte, error) { return nil, nil },
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	poll := func(gateway, instance string) *activePoll {
-		return p.beginPoll(&caller{gateway: gateway}, &pollRequest{instance: instance}, "127.0.0.1")
-	}
-	poll("", "").done()
-	var first *activePoll
+	p := &Pollers{cfg: PollersConfig{Clock: time.Now}, known: map[string]*poller{}}
 	for i := range maxInstances {
-		if v := poll("g", strconv.Itoa(i)); i == 0 {
-			first = v
+		p.beginPoll(&state.GatewayInstance{Id: strconv.Itoa(i), Gateway: "full"}, false, "127.0.0.1").done()
+	}
+	for record, want := range map[*state.GatewayInstance]bool{
+		{Id: "new", Gateway: "full"}:  false,
+		{Id: "0", Gateway: "full"}:    true,
+		{Id: "new", Gateway: "other"}: true,
+	} {
+		if err := p.checkRoom(record); (err == nil) != want {
+			t.Errorf("%v gets the error %v, want room: %t", record, err, want)
 		}
-	}
-	poll("g", "one more")
-	if p.known[instanceKey{}] == nil {
-		t.Error("somebody else was forgotten")
-	}
-	first.done()
-	poll("g", "the last")
-	if p.known[instanceKey{"g", "0"}] != nil || p.known[instanceKey{"g", "the last"}] == nil {
-		t.Error("the silent instance was not the one to go")
 	}
 }
 

@@ -1,7 +1,6 @@
 package gatewayapi_test
 
 import (
-	"context"
 	"fmt"
 	"sync"
 	"testing"
@@ -45,7 +44,7 @@ func TestOvertaken(t *testing.T) {
 	old := n.fsm.View().Head()
 	p := startFakeGateway(n, credential, "one")
 	seq := n.mustRevokeClient("default", "c1")
-	head := func() uint64 { return n.pollers.AllInstances(context.Background())[0].Head }
+	head := func() uint64 { return n.instances()[0].Head }
 	require.Eventually(t, "it to be acknowledged", func() bool { return head() >= seq })
 
 	short := fmt.Sprintf("%s?since=%d&instance=one", pollPath, old)

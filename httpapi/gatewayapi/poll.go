@@ -35,7 +35,7 @@ func (a *api) servePoll(c *fasthttp.RequestCtx, kinds string, acknowledges bool)
 	if err != nil {
 		return err
 	}
-	acknowledges = acknowledges && q.countsAsAck() && (q.instance != "" || q.wait > 0)
+	acknowledges = acknowledges && q.isFromGateway()
 	if q.kinds == "" {
 		q.kinds = kinds
 	}
@@ -45,10 +45,9 @@ func (a *api) servePoll(c *fasthttp.RequestCtx, kinds string, acknowledges bool)
 	}
 	var active *activePoll
 	if acknowledges {
-		if who.gateway == "" && q.instance == "" {
-			q.instance = "operator" // receipts and lists need a name
+		if active, err = a.admitPoll(httpapi.Context(c), who, q, c.RemoteIP().String()); err != nil {
+			return err
 		}
-		active = a.Pollers.beginPoll(who, q, c.RemoteIP().String())
 		defer active.done()
 	}
 	var age time.Duration
@@ -109,6 +108,9 @@ func (a *api) awaitDelta(ctx context.Context, who *caller, q *pollRequest, activ
 // current state. It fails early if the gateway's credential is revoked.
 func (a *api) awaitEvents(ctx context.Context, who *caller, q *pollRequest, active *activePoll) (*state.View, error) {
 	moved := a.HeadMoved() // subscribe before reading, so that no change is missed
+	if err := a.checkHash(ctx, who, q); err != nil {
+		return nil, err
+	}
 	v, err := a.viewForPoll(ctx, q)
 	if err != nil {
 		return nil, err
@@ -156,7 +158,7 @@ func (a *api) awaitEvents(ctx context.Context, who *caller, q *pollRequest, acti
 func (a *api) viewForPoll(ctx context.Context, q *pollRequest) (*state.View, error) {
 	v, err := a.recentView(ctx)
 	if err != nil {
-		return nil, a.stalePositionError(ctx, fasthttp.StatusConflict, wire.Behind, "this node cannot confirm that its state is up to date; use another node")
+		return nil, a.outdatedError(ctx)
 	}
 	if q.isAheadOf(v) {
 		if v, err = a.catchUp(ctx, q); err != nil {
@@ -202,6 +204,11 @@ func (a *api) catchUp(ctx context.Context, q *pollRequest) (*state.View, error) 
 	}
 }
 
+// outdatedError sends a gateway to another node.
+func (a *api) outdatedError(ctx context.Context) error {
+	return a.stalePositionError(ctx, fasthttp.StatusConflict, wire.Behind, "this node cannot confirm that its state is up to date; use another node")
+}
+
 // compactedError tells a gateway that it has missed events, and must load a snapshot.
 func compactedError(v *state.View) error {
 	return positionError(v, fasthttp.StatusGone, wire.Compacted, `the log no longer reaches back to "since"; load the snapshot and continue from its head`)
@@ -227,7 +234,7 @@ func positionError(v *state.View, status int, code, detail string) error {
 		field = "epoch"
 	}
 	members := map[string]any{"epoch": v.Epoch(), "head": v.Head()}
-	if code != wire.Behind {
+	if code != wire.Behind && code != wire.SignedOff {
 		members["snapshot"] = snapshotPath
 	}
 	return httpapi.NewProblemWith(status, code, field, l10n.New(detail), members)

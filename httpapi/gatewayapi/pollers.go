@@ -8,35 +8,27 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// Limits for tracking gateways: how long to wait for a gateway that has stopped polling, how long to remember
-// it, and how many instances of one gateway to track.
 const (
-	// defaultBound is the staleness limit assumed for a gateway that declares none; it is the SDK's default.
-	// Revocations do not wait for a gateway that has been silent for longer.
+	// defaultBound is how long a receipt waits for a fail-open gateway that has stopped polling.
 	defaultBound = 10 * time.Second
-	// retainUndeclared is how long a poller without a declared fail mode is remembered. It may be a manual
-	// request.
-	retainUndeclared = time.Minute
-	retainFailClosed = time.Hour // so that a list still shows it
-	retainFailOpen   = 24 * time.Hour
-	// maxInstances limits the tracked instances per gateway. The instance that has been silent longest is
-	// evicted.
-	maxInstances = 4096
+	// maxInstances limits the processes of one gateway that a node knows, so that a credential cannot fill the state.
+	maxInstances = 16384
 )
 
-// PollersConfig configures the tracking of gateways that poll this node. View, Nodes and Ask are required.
+// PollersConfig configures the tracking of gateways that poll this node. View, Propose, Nodes and Ask are
+// required.
 type PollersConfig struct {
-	View  state.ViewFunc
-	Nodes func() []string // ids of all members, this node's among them
+	View    state.ViewFunc
+	Propose command.Propose
+	Nodes   func() []string // ids of all members, this node's among them
 	// Ask sends a TopicPollers query to a node, which may be this node.
-	Ask func(ctx context.Context, node, topic string, body []byte) ([]byte, error)
-	// Staleness is how long a node serves its gateways without a leader; 0: 5 s.
-	Staleness time.Duration
-	Clock     func() time.Time // nil: time.Now
+	Ask   func(ctx context.Context, node, topic string, body []byte) ([]byte, error)
+	Clock func() time.Time // nil: time.Now
 	// HeadMoved returns a channel that is closed when the head next moves. Reached receives the time from an
 	// event on this node to a gateway's acknowledgement. Both are optional.
 	HeadMoved func() <-chan struct{}
@@ -48,25 +40,27 @@ type PollersConfig struct {
 type Pollers struct {
 	cfg PollersConfig
 
-	mu        sync.Mutex
-	known     map[instanceKey]*poller
-	held      map[string]*group     // by credential's hash
-	moved     chan struct{}         // closed on each acknowledgement and each new instance; nil if nobody waits
-	peers     map[string]*peerState // by node
-	marks     []headMark            // arrival times of recent events, ordered by seq
-	snapshots map[string]int        // running snapshot streams, by owner
-	open      int                   // long-polls that hold a slot
-	burst     chan struct{}         // see joinBurst; nil between bursts
+	mu         sync.Mutex
+	known      map[string]*poller // by the ID of the record
+	held       map[string]*group  // by credential's hash
+	moved      chan struct{}      // closed on each acknowledgement and each new instance; nil if nobody waits
+	members    []string           // see listNodes
+	blindUntil time.Time          // when this node started, or last saw a member leave
+	marks      []headMark         // arrival times of recent events, ordered by seq
+	snapshots  map[string]int     // running snapshot streams, by owner
+	open       int                // long-polls that hold a slot
+	burst      chan struct{}      // see joinBurst; nil between bursts
 
 	crowd atomic.Int64 // see countCrowd
-}
 
-type instanceKey struct{ gateway, instance string }
+	closingMu sync.Mutex
+	firstSeen map[recordVersion]time.Time // by CloseSilent
+}
 
 // poller is one gateway instance as this node has seen it.
 type poller struct {
 	addr        string
-	tenants     []string
+	record      *state.GatewayInstance // has no generation below state.InstanceLevel
 	epoch, head uint64
 	acked       bool      // head is a valid position in epoch
 	headAt      time.Time // when it first reported that head
@@ -74,11 +68,6 @@ type poller struct {
 	ended       time.Time // when its last poll was answered
 	active      int       // polls under way
 	waiting     int       // long-polls among the active polls
-	failOpen    bool
-	declared    bool
-	bound       time.Duration
-	process     string // see wire.HeaderProcess
-	stopped     bool   // it has deregistered
 }
 
 // group counts the waiting long-poll requests that use the same gateway credential. It lets them all be ended
@@ -91,18 +80,15 @@ type group struct {
 
 // NewPollers validates cfg and returns an empty registry of the gateways that poll this node for revocations.
 func NewPollers(cfg PollersConfig) (*Pollers, error) {
-	if cfg.View == nil || cfg.Nodes == nil || cfg.Ask == nil {
-		return nil, errors.New("gatewayapi: PollersConfig needs View, Nodes and Ask")
+	if cfg.View == nil || cfg.Propose == nil || cfg.Nodes == nil || cfg.Ask == nil {
+		return nil, errors.New("gatewayapi: PollersConfig needs View, Propose, Nodes and Ask")
 	}
 	if cfg.Clock == nil {
 		cfg.Clock = time.Now
 	}
-	if cfg.Staleness == 0 {
-		cfg.Staleness = 5 * time.Second
-	}
 	return &Pollers{
-		cfg: cfg, known: make(map[instanceKey]*poller), held: make(map[string]*group),
-		peers: make(map[string]*peerState), snapshots: make(map[string]int),
+		cfg: cfg, known: make(map[string]*poller), held: make(map[string]*group),
+		blindUntil: cfg.Clock(), snapshots: make(map[string]int),
 	}, nil
 }
 
@@ -113,62 +99,45 @@ type activePoll struct {
 	long    bool
 }
 
-// beginPoll records the start of a poll and starts tracking the gateway instance if it is new. It
-// returns nil for a late poll of a process that has deregistered.
-func (p *Pollers) beginPoll(who *caller, q *pollRequest, addr string) *activePoll {
+// beginPoll notes the start of a poll by a recorded process. Call it before the state for the response is read.
+func (p *Pollers) beginPoll(record *state.GatewayInstance, long bool, addr string) *activePoll {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	now, key := p.cfg.Clock(), instanceKey{who.gateway, q.instance}
-	x := p.known[key]
-	if x == nil {
-		p.evictOldest(who.gateway)
+	now := p.cfg.Clock()
+	x := p.known[record.GetId()]
+	if x == nil || x.record.GetGeneration() != record.GetGeneration() { // what an earlier start has confirmed does not count
 		x = &poller{headAt: now}
-		p.known[key] = x
+		p.known[record.GetId()] = x
 		p.wakeWaiters()
 	}
-	if x.stopped {
-		if q.process != "" && q.process == x.process {
-			return nil
-		}
-		x.stopped = false
-		x.acked = false // the successor has confirmed nothing yet
-		p.wakeWaiters()
-	}
-	x.process = q.process
+	x.record = record
 	x.addr = addr
-	x.tenants = who.tenants
 	x.seen = now
-	x.failOpen = q.failOpen
-	x.declared = q.declared
-	x.bound = q.bound
 	x.active++
-	if q.wait > 0 {
+	if long {
 		x.waiting++
 	}
-	return &activePoll{p, x, q.wait > 0}
+	return &activePoll{p, x, long}
 }
 
-// evictOldest makes room if this node tracks maxInstances instances of a gateway. It forgets the idle
-// instance that has gone longest without polling.
-func (p *Pollers) evictOldest(gateway string) {
-	if len(p.known) < maxInstances { // thousands of new instances must not each cause a search
-		return
+// checkRoom returns 429 if the process is new and this node knows too many others of its gateway.
+func (p *Pollers) checkRoom(record *state.GatewayInstance) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.known) < maxInstances || p.known[record.GetId()] != nil {
+		return nil
 	}
 	count := 0
-	var oldest instanceKey
-	var since time.Time
-	for key, x := range p.known {
-		if key.gateway != gateway {
-			continue
-		}
-		count++
-		if x.active == 0 && (since.IsZero() || x.seen.Before(since)) {
-			oldest, since = key, x.seen
+	for _, x := range p.known {
+		if x.record.GetGateway() == record.GetGateway() {
+			count++
 		}
 	}
-	if count >= maxInstances && !since.IsZero() { // since is zero if every instance has an active poll
-		delete(p.known, oldest)
+	if count < maxInstances {
+		return nil
 	}
+	return oauth.Code("too_many_requests").Withf("this gateway has %d processes already; write off the dead ones, or register another gateway", count).
+		WithStatus(429).WithRetryAfter(10)
 }
 
 // recordAck records that the polling gateway enforces all events up to event number q.confirmed.
@@ -255,17 +224,11 @@ func (h *pollSlot) release() {
 	}
 }
 
-// pruneInterval is how often a node ends the long-polls of revoked credentials and fetches the other nodes'
-// gateway status. It is well below the five-second limit of requirement G12.
+// pruneInterval is how often a node ends the long-polls of revoked credentials.
 const pruneInterval = time.Second
 
-// firstContactInterval is how often this node asks the other nodes for the status of their gateways, until
-// every node has answered once. After that, it asks less often.
-const firstContactInterval = 50 * time.Millisecond
-
-// Run periodically ends the long-polls of gateways whose credentials were revoked, and forgets gateways that
-// stopped polling long ago. It also asks the other nodes for the status of their gateways. It returns when
-// ctx is done.
+// Run ends the long-polls of gateways whose credentials were revoked, and forgets the processes that have no
+// record any more. It returns when ctx is done.
 func (p *Pollers) Run(ctx context.Context) {
 	var watching sync.WaitGroup
 	defer watching.Wait()
@@ -273,36 +236,32 @@ func (p *Pollers) Run(ctx context.Context) {
 		watching.Go(func() { p.watchHead(ctx) })
 	}
 	for {
+		p.listNodes()
 		if v, err := p.cfg.View(ctx, state.Stale); err == nil {
-			p.pruneStale(v)
-		}
-		p.queryAllNodes(ctx) // a node's last report is needed if that node fails
-		pause := pruneInterval
-		if p.hasSilentNode() {
-			pause = firstContactInterval
+			p.endRevokedPolls(v)
+			p.followRecords(ctx, v)
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(pause):
+		case <-time.After(pruneInterval):
 		}
 	}
 }
 
-// hasSilentNode reports whether some node, such as a new member, has never reported its gateways. Until it
-// does, this node cannot confirm that a revocation has reached every gateway.
-func (p *Pollers) hasSilentNode() bool {
-	nodes := p.cfg.Nodes()
+// listNodes returns the members, and notes if one has left: the polls that it has answered are now unknown.
+func (p *Pollers) listNodes() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return len(nodes) == 0 || slices.ContainsFunc(nodes, func(node string) bool {
-		h := p.peers[node]
-		return h == nil || h.report == nil
-	})
+	nodes := p.cfg.Nodes()
+	if slices.ContainsFunc(p.members, func(id string) bool { return !slices.Contains(nodes, id) }) {
+		p.blindUntil = p.cfg.Clock()
+	}
+	p.members = nodes
+	return nodes
 }
 
-func (p *Pollers) pruneStale(v *state.View) {
-	nodes := p.cfg.Nodes()
+func (p *Pollers) endRevokedPolls(v *state.View) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for id, g := range p.held {
@@ -311,26 +270,62 @@ func (p *Pollers) pruneStale(v *state.View) {
 			delete(p.held, id)
 		}
 	}
-	now := p.cfg.Clock()
-	p.countCrowd(now)
-	for key, x := range p.known {
-		if x.active > 0 {
-			continue
-		}
-		kept := retainFailClosed
+	p.countCrowd(p.cfg.Clock())
+}
+
+// followRecords forgets the silent processes that have signed off or lost their record. After an upgrade, it
+// records those that only this node's memory knows.
+func (p *Pollers) followRecords(ctx context.Context, v *state.View) {
+	if v.Counters().Level < state.InstanceLevel {
+		return
+	}
+	for _, seen := range p.listSilent() {
+		stored, err := v.GatewayInstance(seen.GetId())
 		switch {
-		case !x.declared:
-			kept = retainUndeclared
-		case x.failOpen:
-			kept = retainFailOpen
-		}
-		if _, ok := v.Gateway(key.gateway); key.gateway != "" && !ok || now.Sub(x.ended) > max(kept, x.bound) {
-			delete(p.known, key)
+		case err != nil:
+			return
+		case stored == nil && seen.GetGeneration() == 0:
+			result, err := p.cfg.Propose(ctx, &command.PutGatewayInstance{Instance: seen})
+			if err != nil {
+				return
+			}
+			p.replaceRecord(seen, withGeneration(seen, result.Generation))
+		case stored == nil || stored.GetStatus() == state.InstanceSignedOff:
+			p.replaceRecord(seen, nil)
+		case seen.GetGeneration() == 0:
+			p.replaceRecord(seen, stored)
 		}
 	}
-	for id := range p.peers {
-		if !slices.Contains(nodes, id) {
-			delete(p.peers, id)
+}
+
+func withGeneration(record *state.GatewayInstance, generation uint64) *state.GatewayInstance {
+	record = record.WithStatus(record.GetStatus())
+	record.Generation = generation
+	return record
+}
+
+func (p *Pollers) listSilent() (records []*state.GatewayInstance) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := p.cfg.Clock()
+	for _, x := range p.known {
+		if now.Sub(x.seen) > pruneInterval {
+			records = append(records, x.record)
 		}
+	}
+	return records
+}
+
+// replaceRecord gives a process another record, or forgets it if next is nil. It does nothing if the process has
+// polled since old was read.
+func (p *Pollers) replaceRecord(old, next *state.GatewayInstance) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch x := p.known[old.GetId()]; {
+	case x == nil || x.record != old:
+	case next == nil:
+		delete(p.known, old.GetId())
+	default:
+		x.record = next
 	}
 }

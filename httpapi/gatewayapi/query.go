@@ -2,6 +2,7 @@ package gatewayapi
 
 import (
 	"bytes"
+	"cmp"
 	"strconv"
 	"strings"
 	"time"
@@ -19,19 +20,20 @@ type pollRequest struct {
 	wait      time.Duration
 	epoch     uint64
 	hasEpoch  bool
-	instance  string
-	process   string // see wire.HeaderProcess
-	kinds     string // sorted and comma-separated; "" selects the endpoint's default
-	also      string // additional kinds; see selectRegistryKinds
-	proto     bool
-	failOpen  bool
-	declared  bool // the gateway declared its fail mode
-	bound     time.Duration
+	hash      string // see wire.ParamHash
+	process
+	enforced string // the kinds of revocation that the gateway asks for and understands
+	kinds    string // sorted and comma-separated; "" selects the endpoint's default
+	also     string // additional kinds; see selectRegistryKinds
+	proto    bool
+	failOpen bool
+	declared bool // the gateway declared its fail mode
+	bound    time.Duration
 }
 
 // revocationKinds lists the event kinds that are revocations. keysKind is the kind for key changes.
 const (
-	revocationKinds = "apikey,application,client,grant,key,keymanager,root,session,subject,token"
+	revocationKinds = wire.RevocationKinds
 	keysKind        = wire.KindKeys
 	defaultKinds    = revocationKinds + "," + keysKind
 )
@@ -41,7 +43,7 @@ func parsePollRequest(c *fasthttp.RequestCtx) (*pollRequest, error) {
 	if err != nil {
 		return nil, err
 	}
-	q := &pollRequest{instance: values.Get("instance")}
+	q := &pollRequest{hash: values.Get(wire.ParamHash)}
 	if q.since, err = parsePosition("since", values.Get("since")); err != nil {
 		return nil, err
 	}
@@ -61,10 +63,8 @@ func parsePollRequest(c *fasthttp.RequestCtx) (*pollRequest, error) {
 		return nil, err
 	}
 	q.also = selectRegistryKinds(values.Get(wire.ParamAlso))
-	if !isValidInstanceName(q.instance) {
-		return nil, badRequest("instance", "up to 64 letters, digits, '-', '_' and '.'")
-	}
-	if q.process, err = readProcessID(c); err != nil {
+	q.enforced = enforcedKinds(q.kinds, string(c.Request.Header.Peek(wire.HeaderKinds)))
+	if q.process, err = readProcess(c, values.Get("instance")); err != nil {
 		return nil, err
 	}
 	accept := c.Request.Header.PeekAll(fasthttp.HeaderAccept)
@@ -187,20 +187,29 @@ func (q *pollRequest) parseFailMode(mode, bound string) error {
 	}
 	q.declared = true
 	q.failOpen = mode == "open"
-	q.bound = min(time.Duration(ms)*time.Millisecond, 24*time.Hour)
+	q.bound = time.Duration(ms) * time.Millisecond
 	return nil
 }
 
-// countsAsAck reports whether the poll requests every kind of revocation. Only such a poll confirms that the
-// gateway has received all earlier revocations.
-func (q *pollRequest) countsAsAck() bool {
-	if q.kinds == "" {
-		return true
+// enforcedKinds returns the kinds of revocation that a gateway both asks for and declares to understand.
+// Either list may be empty; see wire.HeaderKinds.
+func enforcedKinds(asked, declared string) string {
+	declared = cmp.Or(strings.ReplaceAll(declared, " ", ""), asked, wire.BasicKinds)
+	if asked == "" && (declared == revocationKinds || declared == wire.BasicKinds) {
+		return declared
 	}
-	for _, k := range strings.Split(revocationKinds, ",") {
-		if !strings.Contains(","+q.kinds+",", ","+k+",") {
-			return false
+	var kinds []string
+	for kind := range strings.SplitSeq(revocationKinds, ",") {
+		if wire.HasKind(declared, kind) && wire.HasKind(cmp.Or(asked, revocationKinds), kind) {
+			kinds = append(kinds, kind)
 		}
 	}
-	return true
+	return strings.Join(kinds, ",")
+}
+
+// isFromGateway reports whether the poll comes from a process that receipts must account for. Anything else is
+// someone who looks at the log.
+func (q *pollRequest) isFromGateway() bool {
+	followsAll := q.wait > 0 && strings.HasPrefix(q.enforced, wire.BasicKinds)
+	return q.instance != "" || q.declared || followsAll
 }

@@ -1,11 +1,14 @@
 package gatewayapi
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/gateway/wire"
 )
 
@@ -16,99 +19,165 @@ type (
 	Confirmation = wire.Confirmation
 )
 
-// AllInstances queries every node and returns the gateway instances that poll the cluster.
-func (p *Pollers) AllInstances(ctx context.Context) []Instance {
-	nodes := p.cfg.Nodes()
-	p.queryAllNodes(ctx)
-	all, _ := p.mergeReports(nodes)
-	return listRunning(all)
+// AllInstances returns the gateway processes that have not signed off. It asks every node for their last polls.
+func (p *Pollers) AllInstances(ctx context.Context) (all []Instance, err error) {
+	polls := mergeReports(p.queryAllNodes(ctx))
+	v, err := p.cfg.View(ctx, state.Stale)
+	if err != nil {
+		return nil, err
+	}
+	records, err := listRecords(v, polls)
+	for _, record := range records {
+		_, registered := v.Gateway(record.GetGateway())
+		if record.MayAccept() || registered && record.GetStatus() == state.InstanceClosed {
+			all = append(all, describeInstance(record, polls))
+		}
+	}
+	return all, err
 }
 
 // LocalInstances returns the gateway instances that poll this node. It does not query other nodes.
-func (p *Pollers) LocalInstances() []Instance {
-	r, _ := p.localReport()
-	return listRunning(r.Items)
+func (p *Pollers) LocalInstances() (all []Instance) {
+	local, _ := p.localReport()
+	polls := mergeReports([]*report{local})
+	for _, poll := range polls {
+		all = append(all, describeInstance(poll.assumeRecord(), polls))
+	}
+	return all
 }
 
-// listRunning returns the instances that have not deregistered.
-func listRunning(all []instanceStatus) []Instance {
-	out := make([]Instance, 0, len(all))
-	for i := range all {
-		if !all[i].Stopped {
-			out = append(out, all[i].toInstance())
+func describeInstance(record *state.GatewayInstance, polls map[string]instanceStatus) Instance {
+	instance := Instance{
+		ID: record.GetId(), Gateway: record.GetGateway(), Instance: record.GetName(), Addr: record.GetAddr(),
+		FailOpen: record.GetFailOpen(), BoundMS: record.GetBound(), Kinds: record.GetKinds(), HeadMS: -1, SeenMS: -1,
+	}
+	if poll, ok := polls[record.GetId()]; ok {
+		instance.Addr = poll.Addr
+		instance.Epoch, instance.Head = poll.Epoch, poll.Head
+		instance.HeadMS, instance.SeenMS = poll.HeadMS, poll.SeenMS
+		instance.Live = poll.isLive()
+	}
+	return instance
+}
+
+// listRecords returns the records of all gateway processes, by gateway and name. While a cluster is being
+// upgraded to state.InstanceLevel, the nodes' memory stands in for them.
+func listRecords(v *state.View, polls map[string]instanceStatus) ([]*state.GatewayInstance, error) {
+	records, err := v.GatewayInstances()
+	if err != nil {
+		return nil, err
+	}
+	for _, poll := range polls {
+		if poll.Generation == 0 && !poll.Stopped {
+			records = append(records, poll.assumeRecord())
 		}
 	}
-	return out
+	if v.Counters().Level < state.InstanceLevel {
+		records = append(records, v.UnknownInstances(records)...)
+	}
+	slices.SortFunc(records, func(a, b *state.GatewayInstance) int {
+		return cmp.Or(cmp.Compare(a.GetGateway(), b.GetGateway()), cmp.Compare(a.GetName(), b.GetName()), cmp.Compare(a.GetId(), b.GetId()))
+	})
+	return records, nil
 }
 
-// queryWait is how long a queried node may wait for its gateways to acknowledge a revocation.
-const queryWait = 400 * time.Millisecond
+const (
+	queryWait  = 400 * time.Millisecond // how long a queried node may wait for its gateways to acknowledge
+	queryPause = 25 * time.Millisecond  // between two queries to a node
+	judgePause = 100 * time.Millisecond // time alone can close a gateway
+)
 
-// AwaitReceipt waits up to timeout for the tenant's gateways to confirm a revocation, and returns each
-// gateway's status. complete is true only if it is certain that all gateways have confirmed. A gateway that
-// stopped polling but still accepts tokens is listed as unconfirmed and is not waited for. The optional
-// progress callback receives the partial list after each node's response.
+// AwaitReceipt waits up to timeout for the gateways to enforce a committed revocation. complete is true if every
+// recorded process has confirmed it, has signed off or has provably closed. The receipt lists those that have
+// confirmed and those that are missing, and it returns early if none of the missing ones can be expected. The
+// optional progress callback receives the partial lists.
 func (p *Pollers) AwaitReceipt(ctx context.Context, r Revocation, timeout time.Duration, progress func([]Confirmation)) (receipt []Confirmation, complete bool) {
-	q := &statusQuery{Tenant: r.Tenant, Epoch: r.Epoch, Seq: r.Seq, WaitMS: queryWait.Milliseconds()}
-	t := &receiptBuilder{pollers: p, q: q, at: r.At, nodes: p.cfg.Nodes(), asked: make(map[string][]string), after: make(map[instanceKey]int64), news: make(chan struct{}, 1)}
-	if until := p.cfg.Clock().Add(timeout); t.at.IsZero() || t.at.After(until) {
-		t.at = p.cfg.Clock()
-	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	var wg sync.WaitGroup
-	for _, node := range t.nodes {
-		wg.Go(func() { t.followNode(ctx, node) })
-	}
-	for settled := false; !settled && ctx.Err() == nil; {
-		select {
-		case <-t.news:
-			receipt, settled = t.buildReceipt()
-			if progress != nil && !settled {
-				progress(receipt)
-			}
+	b := &receiptBuilder{pollers: p, revocation: r, lines: []Confirmation{}, delays: make(map[string]int64)}
+	for {
+		if err := b.collect(ctx, progress); err == nil {
+			return b.lines, b.complete
+		}
+		select { // a restore has replaced the store, or this node has lost its leader
 		case <-ctx.Done():
+			return b.lines, false
+		case <-time.After(judgePause):
 		}
 	}
-	cancel()
-	wg.Wait()
-	receipt, settled := t.buildReceipt()
-	return receipt, settled && !slices.ContainsFunc(receipt, func(c Confirmation) bool { return !c.OK })
 }
 
 // receiptBuilder collects the gateway acknowledgements of one revocation from all nodes.
 type receiptBuilder struct {
-	pollers *Pollers
-	q       *statusQuery
-	at      time.Time
-	nodes   []string
-	news    chan struct{}
+	pollers    *Pollers
+	revocation Revocation
 
-	mu    sync.Mutex
-	asked map[string][]string   // by node queried since the revocation: the nodes it was asked to relay
-	after map[instanceKey]int64 // milliseconds until each one acknowledged
+	// These fields describe one attempt of collect.
+	view      *state.View
+	committed time.Time // the revocation was committed before this time
+	query     statusQuery
+	events    []*state.Event // all that the revocation has written
+	reports   []*report      // by node; nil until it has answered
+
+	lines    []Confirmation
+	complete bool
+	delays   map[string]int64 // milliseconds until each process acknowledged
 }
 
-// followNode repeatedly asks one node which of its gateways have received the revocation that t is tracking,
-// until ctx is done.
-func (t *receiptBuilder) followNode(ctx context.Context, node string) {
-	for ctx.Err() == nil {
-		q := *t.q
-		q.Of = t.pollers.unreachableNodes()
-		err := t.pollers.queryNode(ctx, node, &q)
-		if ctx.Err() != nil {
-			return
-		}
-		t.mu.Lock()
-		t.asked[node] = q.Of
-		t.mu.Unlock()
+// collect asks the nodes until the receipt is settled or ctx ends.
+func (b *receiptBuilder) collect(ctx context.Context, progress func([]Confirmation)) error {
+	if err := b.findEvents(ctx); err != nil {
+		return err
+	}
+	type answer struct {
+		node   int
+		report *report
+	}
+	answers := make(chan answer)
+	var askers sync.WaitGroup
+	defer askers.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	nodes := b.pollers.listNodes()
+	b.reports = make([]*report, len(nodes))
+	for i, node := range nodes {
+		askers.Go(func() {
+			b.followNode(ctx, node, func(r *report) {
+				select {
+				case answers <- answer{i, r}:
+				case <-ctx.Done():
+				}
+			})
+		})
+	}
+	for {
 		select {
-		case t.news <- struct{}{}:
-		default:
+		case a := <-answers:
+			b.reports[a.node] = a.report
+		case <-time.After(judgePause):
+		case <-ctx.Done():
 		}
-		pause := 25 * time.Millisecond // keep querying: a gateway may still move here from another node
-		if err != nil {
-			pause = 100 * time.Millisecond
+		if settled, err := b.judge(context.WithoutCancel(ctx)); err != nil || settled || ctx.Err() != nil {
+			return err
+		}
+		if progress != nil {
+			progress(b.lines)
+		}
+	}
+}
+
+// followNode passes one node's reports to deliver until ctx is done.
+func (b *receiptBuilder) followNode(ctx context.Context, node string, deliver func(*report)) {
+	query := b.query // the first report comes at once, so that a short timeout still names the right gateways
+	for ctx.Err() == nil {
+		pause := judgePause
+		if r := b.pollers.queryNode(ctx, node, query); r != nil {
+			deliver(r)
+			pause = queryPause
+		}
+		if query.WaitMS == 0 {
+			query.WaitMS = queryWait.Milliseconds()
+			continue
 		}
 		select {
 		case <-ctx.Done():
@@ -117,53 +186,160 @@ func (t *receiptBuilder) followNode(ctx context.Context, node string) {
 	}
 }
 
-// queriedAll reports whether every node has been asked which gateways acknowledged a revocation. Nodes keep
-// copies of each other's answers, so each reachable node must also have been asked for its copies from the
-// unreachable nodes. The caller must hold mu.
-func (t *receiptBuilder) queriedAll(unreachable []string) bool {
-	for _, node := range t.nodes {
-		of, asked := t.asked[node]
-		if !asked {
-			return false
-		}
-		for _, silent := range unreachable {
-			if !slices.Contains(unreachable, node) && !slices.Contains(of, silent) {
-				return false
-			}
+// findEvents looks up what the revocation has written, and the position that gateways must confirm.
+func (b *receiptBuilder) findEvents(ctx context.Context) error {
+	r := b.revocation
+	v, err := b.pollers.cfg.View(ctx, state.Stale)
+	if err != nil || v.Epoch() != r.Epoch || v.Head() < r.Seq {
+		if v, err = b.pollers.cfg.View(ctx, state.Linearizable); err != nil {
+			return err
 		}
 	}
-	return true
+	b.view = v
+	b.committed = b.pollers.cfg.Clock()
+	first, last := r.Seq, r.Seq
+	span, err := v.SpanAt(r.Seq)
+	switch {
+	case err != nil:
+		return err
+	case r.Seq == 0: // an earlier write has ended the access
+		first, last = v.Head()+1, v.Head()
+	case v.Epoch() != r.Epoch || r.Seq < resumedAt(v): // its events have new numbers
+		last = v.Head()
+	case span.GetOneCommand():
+		first, last = span.GetFirst(), span.GetLast()
+	}
+	if span, err = v.SpanAt(last); err != nil {
+		return err
+	}
+	b.query = statusQuery{Tenant: r.Tenant, Epoch: v.Epoch(), Seq: last, Hash: span.GetHash()}
+	b.events = nil
+	_, _, err = v.EachChange(first-1, func(e *state.Event) bool {
+		if e.GetSeq() <= last {
+			b.events = append(b.events, e)
+		}
+		return e.GetSeq() < last
+	})
+	if err == nil && len(b.events) == 0 { // another write has done the same, so any of the tenant's kinds may matter
+		b.events, err = sampleKinds(v, r.Tenant)
+	}
+	return err
 }
 
-// buildReceipt reports, for each gateway instance, whether it has confirmed the revocation so far. settled is
-// true once all live gateways are known and have confirmed.
-func (t *receiptBuilder) buildReceipt() (receipt []Confirmation, settled bool) {
-	unreachable := t.pollers.unreachableNodes()
-	all, incomplete := t.pollers.mergeReports(t.nodes)
-	now := t.pollers.cfg.Clock()
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	settled = !incomplete && t.queriedAll(unreachable)
-	receipt = []Confirmation{}
-	for i := range all {
-		s, key := &all[i], instanceKey{all[i].Gateway, all[i].Instance}
-		if s.Stopped {
-			continue // it accepts no more tokens
+// sampleKinds returns one of the tenant's revocations for each kind.
+func sampleKinds(v *state.View, tenant string) (sample []*state.Event, err error) {
+	seen := make(map[string]bool)
+	err = v.EachRevocation("", func(e *state.Event) {
+		if e.GetTenant() == tenant && !seen[e.GetKind()] {
+			seen[e.GetKind()] = true
+			sample = append(sample, e)
 		}
-		_, before := t.after[key]
-		live := s.mustAck(t.q)
-		if !live && !before && !(s.FailOpen && s.servesTenant(t.q.Tenant)) {
-			continue // it has failed closed, or does not serve the tenant
-		}
-		c := Confirmation{Gateway: s.Gateway, Instance: s.Instance, Head: s.Head, MS: -1, OK: s.hasAcked(t.q)}
-		if c.OK {
-			if !before {
-				t.after[key] = max(now.Add(-time.Duration(s.HeadMS)*time.Millisecond).Sub(t.at).Milliseconds(), 0)
-			}
-			c.MS = t.after[key]
-		}
-		settled = settled && (c.OK || !live)
-		receipt = append(receipt, c)
+	})
+	return sample, err
+}
+
+// resumedAt returns the head from which the cluster went on after it last lost events, or 0.
+func resumedAt(v *state.View) uint64 {
+	cluster, _ := v.Cluster()
+	return cluster.GetLostHistory().GetResumedAt()
+}
+
+// judge builds the receipt from the reports so far. settled means that waiting is of no further use.
+func (b *receiptBuilder) judge(ctx context.Context) (settled bool, err error) {
+	v, err := b.pollers.cfg.View(ctx, state.Stale)
+	if err != nil {
+		return false, err
 	}
-	return slices.Clip(receipt), settled
+	if v.Epoch() != b.view.Epoch() || resumedAt(v) != resumedAt(b.view) {
+		return false, errRenumbered
+	}
+	polls := mergeReports(b.reports)
+	records, err := listRecords(v, polls)
+	if err != nil {
+		return false, err
+	}
+	now := b.pollers.cfg.Clock()
+	blindUntil := b.blindUntil()
+	settled = v.Counters().Level >= state.InstanceLevel || !slices.Contains(b.reports, nil)
+	b.complete = settled
+	b.lines = []Confirmation{}
+	for _, record := range records {
+		concerned, understood := b.concerns(record)
+		if !concerned || !record.MayAccept() {
+			continue
+		}
+		poll, polled := polls[record.GetId()]
+		line := b.newLine(record, &poll, understood)
+		if line.Reason == wire.Unconfirmed && !line.FailOpen {
+			line.ClosesAt = later(poll.seenAt, blindUntil).Add(closingTime(record))
+			if now.After(line.ClosesAt) {
+				continue
+			}
+		}
+		mayBePolling := polled && poll.isLive() || now.Sub(blindUntil) < defaultBound
+		expected := !line.OK && line.Reason != wire.UnsupportedKind && (mayBePolling || !line.FailOpen)
+		settled = settled && !expected
+		b.complete = b.complete && line.OK
+		b.lines = append(b.lines, line)
+	}
+	return settled, nil
+}
+
+var errRenumbered = errors.New("the events have new numbers")
+
+// blindUntil returns the latest time at which a gateway may have got fresh data without the revocation, in a poll
+// that no report shows. A gateway counts the age of its data from the leader's last confirmation, so this is
+// never after the commit, whatever a silent node does.
+func (b *receiptBuilder) blindUntil() (until time.Time) {
+	for _, r := range b.reports {
+		if r == nil || r.Lacks {
+			return b.committed
+		}
+		until = later(until, r.timeOf(r.KnownMS))
+	}
+	if until.IsZero() || until.After(b.committed) {
+		return b.committed
+	}
+	return until
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// concerns reports whether the revocation matters to a process, and whether the process understands it. A
+// revocation can reach into other tenants, such as by a shared application or a global key manager.
+func (b *receiptBuilder) concerns(record *state.GatewayInstance) (concerned, understood bool) {
+	who := caller{tenants: record.GetTenants()}
+	concerned = servesTenant(who.tenants, b.revocation.Tenant)
+	understood = true
+	for _, e := range b.events {
+		if wire.HasKind(revocationKinds, e.GetKind()) && who.canSeeEvent(b.view, e) {
+			concerned = true
+			understood = understood && wire.HasKind(record.GetKinds(), e.GetKind())
+		}
+	}
+	return concerned, understood
+}
+
+func (b *receiptBuilder) newLine(record *state.GatewayInstance, poll *instanceStatus, understood bool) Confirmation {
+	line := Confirmation{Gateway: record.GetGateway(), Instance: record.GetName(), FailOpen: record.GetFailOpen(), Head: poll.Head, MS: -1}
+	switch {
+	case record.GetStatus() == state.InstanceUnknown:
+		line.Reason = wire.UnknownProcesses
+	case !understood:
+		line.Reason = wire.UnsupportedKind
+	case poll.Generation != record.GetGeneration() || !poll.hasAcked(&b.query):
+		line.Reason = wire.Unconfirmed
+	default:
+		if _, ok := b.delays[record.GetId()]; !ok {
+			b.delays[record.GetId()] = max(poll.headAt.Sub(cmp.Or(b.revocation.At, b.committed)).Milliseconds(), 0)
+		}
+		line.OK = true
+		line.MS = b.delays[record.GetId()]
+	}
+	return line
 }

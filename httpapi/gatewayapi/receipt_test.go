@@ -42,8 +42,8 @@ func startFakeGateway(n *testServer, credential, instance string, headers ...str
 	p.stop = sync.OnceFunc(func() { cancel(); wg.Wait() })
 	n.t.Cleanup(p.stop)
 	require.Eventually(n.t, instance+" to poll", func() bool {
-		for _, i := range n.pollers.AllInstances(context.Background()) {
-			if i.Instance == instance {
+		for _, i := range n.instances() {
+			if i.Instance == instance && i.Epoch != 0 {
 				return true
 			}
 		}
@@ -115,7 +115,7 @@ func TestSilentGateways(t *testing.T) {
 		}
 		shift.Store(int64(70 * time.Second)) // the open poll was cut off at the stop; the server's end comes later
 		require.Eventually(t, "both polls to end", func() bool {
-			for _, i := range n.pollers.AllInstances(context.Background()) {
+			for _, i := range n.instances() {
 				if i.Live {
 					return false
 				}
@@ -158,27 +158,6 @@ func TestReceiptAsksTheOtherNodes(t *testing.T) {
 	})
 }
 
-// TestReceiptWithoutANodeThatNeverAnswered checks that a receipt stays incomplete until the unreachable
-// node's gateways must have failed closed.
-func TestReceiptWithoutANodeThatNeverAnswered(t *testing.T) {
-	t.Parallel()
-	faketime.Run(t, func(t *testing.T) {
-		var shift atomic.Int64
-		all := newFakeNetwork()
-		n := startServer(newTestEnv(t), options{nodes: all, skipRun: true, clock: func() time.Time { return time.Now().Add(time.Duration(shift.Load())) }})
-		all.mu.Lock()
-		all.all["n9"], all.down["n9"] = n.pollers, true
-		all.mu.Unlock()
-		if _, complete := waitForReceipt(n, "default", n.mustRevokeClient("default", "c1"), 200*time.Millisecond); complete {
-			t.Error("complete, though a node did not answer")
-		}
-		shift.Store(int64(time.Minute))
-		if _, complete := waitForReceipt(n, "default", n.mustRevokeClient("default", "c1"), 2*time.Second); !complete {
-			t.Error("a node that has been down for a minute is still waited for")
-		}
-	})
-}
-
 // TestReceiptOverACutLink cuts the link between the receipt's node and a gateway's node for a minute. The
 // receipt must wait for that gateway through a third node.
 func TestReceiptOverACutLink(t *testing.T) {
@@ -196,7 +175,7 @@ func TestReceiptOverACutLink(t *testing.T) {
 				t.Fatalf("%d %s", a.status, a.body)
 			}
 		}
-		sees := func(n *testServer) bool { return len(n.pollers.AllInstances(context.Background())) == 1 }
+		sees := func(n *testServer) bool { return len(n.instances()) == 1 }
 		poll(0)
 		require.Eventually(t, "n1 to hear of it", func() bool { return sees(n1) })
 		all.mu.Lock()
@@ -216,13 +195,10 @@ func TestReceiptOverACutLink(t *testing.T) {
 		if !complete || len(got) != 1 || !got[0].OK {
 			t.Errorf("it knows, complete %v: %+v", complete, got)
 		}
-		all.setDown("n3", true)                           // and now it is down for everybody,
-		_ = n2.pollers.AllInstances(context.Background()) // n2 has found out,
-		shift.Store(int64(4 * time.Minute))               // and its staleness limit has passed
-		require.Eventually(t, "a dead node to be left out", func() bool {
-			_, complete := waitForReceipt(n1, "default", w.mustRevokeClient("default", "c2"), 200*time.Millisecond)
-			return complete
-		})
+		all.setDown("n3", true) // and now it is down for everybody
+		if got, complete := waitForReceipt(n1, "default", w.mustRevokeClient("default", "c2"), 62*time.Second); !complete {
+			t.Errorf("after its bound, the receipt still misses %+v", got)
+		}
 	})
 }
 
@@ -247,15 +223,16 @@ func FuzzAnswer(f *testing.F) {
 	f.Add([]byte(`{"wait_ms":-1}`))
 	f.Add([]byte(`{"wait_ms":9223372036854775807}`))
 	f.Add([]byte(`[]`))
+	w := newTestEnv(f)
 	p, err := gatewayapi.NewPollers(gatewayapi.PollersConfig{
-		View: (&testEnv{}).View, Nodes: func() []string { return nil },
+		View: w.View, Propose: w.Propose, Clock: func() time.Time { return time.Time{} }, Nodes: func() []string { return nil },
 		Ask: func(context.Context, string, string, []byte) ([]byte, error) { return nil, nil },
 	})
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		if out, err := p.HandleQuery(t.Context(), "n2", body); err == nil && string(out) != `{"items":[]}` {
+		if out, err := p.HandleQuery(t.Context(), "n2", body); err == nil && string(out) != `{"items":[]}` && string(out) != `{"items":[],"lacks":true}` {
 			t.Errorf("%q", out)
 		}
 	})

@@ -43,6 +43,13 @@ func (a *api) handleSnapshot(c *fasthttp.RequestCtx, v *state.View, who *caller)
 		a.Pollers.endSnapshot(owner)
 		return oauth.TemporarilyUnavailable.With("the state was just replaced, or this node is shutting down; try again").WithRetryAfter(1)
 	}
+	hash, err := a.hashAt(v, log.SpanAt, who, log.Head)
+	if err != nil {
+		log.Close()
+		a.Pollers.endSnapshot(owner)
+		return err
+	}
+	c.Response.Header.Set(wire.HeaderHash, hash)
 	c.Response.Header.Set(wire.HeaderClock, strconv.FormatInt(log.Clock/1000, 10))
 	cluster, _ := v.Cluster()
 	a.streamSnapshot(c, owner, func(to io.Writer) error {

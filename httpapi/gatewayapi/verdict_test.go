@@ -73,7 +73,7 @@ func newValidatorPair(t testing.TB) *validatorPair {
 // startGateway serves the node's gateway API, starts the gateway, and waits until it is synced.
 func (j *validatorPair) startGateway(t testing.TB) {
 	t.Helper()
-	pollers, err := gatewayapi.NewPollers(gatewayapi.PollersConfig{View: j.View, Nodes: func() []string { return []string{"n1"} }, Ask: newFakeNetwork().callerFor("n1")})
+	pollers, err := gatewayapi.NewPollers(gatewayapi.PollersConfig{View: j.View, Propose: j.Propose, Nodes: func() []string { return []string{"n1"} }, Ask: newFakeNetwork().callerFor("n1")})
 	if err != nil {
 		t.Fatal(err)
 	}

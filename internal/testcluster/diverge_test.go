@@ -64,10 +64,12 @@ func TestMissR1OlderCopyOfAFolder(t *testing.T) {
 	for name, test := range map[string]struct {
 		since    int // writes of n2 and n3 before n1 returns
 		snapshot bool
+		crash    bool
 	}{
-		"the cluster's log is shorter":      {1, false},
-		"the cluster's log is longer":       {40, false},
-		"the lost writes are in a snapshot": {40, true},
+		"the cluster's log is shorter":          {since: 1},
+		"the cluster's log is longer":           {since: 40},
+		"the lost writes are in a snapshot":     {since: 40, snapshot: true},
+		"the only node with the writes crashes": {since: 1, crash: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -84,7 +86,12 @@ func TestMissR1OlderCopyOfAFolder(t *testing.T) {
 				}
 				lostTerm := n1.Status().Term
 				n2.Kill()
-				n1.Stop()
+				if test.crash {
+					time.Sleep(2 * time.Second)
+					n1.Kill()
+				} else {
+					n1.Stop()
+				}
 				require.NoError(t, os.RemoveAll(n2.Dir))
 				require.NoError(t, os.Rename(older, n2.Dir))
 				n2.Restart()

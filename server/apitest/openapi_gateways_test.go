@@ -44,6 +44,8 @@ func (h *openAPISuite) checkGateways() {
 	h.checkAdmin("GET", "gateways", nil, 200)
 	h.checkAdmin("GET", "gateways?consistency=perhaps", nil, 400)
 	h.checkAdmin("DELETE", "gateways/"+made.Field("id"), nil, 204)
+	h.checkAdmin("DELETE", "gateways/edge/instances/edge-1", nil, 204)
+	h.checkAdmin("DELETE", "gateways/edge/instances/edge-1", nil, 404)
 	h.checkAdmin("DELETE", "gateways/nobody", nil, 404)
 }
 

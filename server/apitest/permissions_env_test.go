@@ -318,6 +318,10 @@ func (w *permissionEnv) createObject(at *permissionTenant, pattern, collection s
 		}
 		codes := w.mustSend("GET", at.path+collection, "")["items"].([]any)
 		return pathObject{id: codes[0].(map[string]any)["id"].(string)}
+	case "/admin/v1/gateways/{id}/instances":
+		id := strings.Split(collection, "/")[4]
+		w.propose(&command.PutGatewayInstance{Instance: &state.GatewayInstance{Id: id, Gateway: id, Name: "web", Status: state.InstanceClosed}})
+		return pathObject{id: "web"}
 	case "/admin/v1/lockouts":
 		user := w.createObject(at, "/admin/v1/users", "/admin/v1/users", maker)
 		return pathObject{id: w.mustSend("GET", at.path+"/admin/v1/users/"+user.id, "")["username"].(string)}

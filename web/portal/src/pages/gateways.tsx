@@ -27,10 +27,13 @@ const Gateways = () => {
         { head: t('common.name'), cell: (g) => <>{g.name || g.id}{g.instance !== g.name && <Text size="xs" c="dimmed">{g.instance}</Text>}</> },
         { head: t('common.status'), cell: (g) => <State on={g.live} yes={t('gateways.connected')} no={t('gateways.disconnected')} /> },
         { head: t('gateways.head'), end: true, cell: (g) => count(t, g.head) },
-        { head: t('gateways.age'), end: true, cell: (g) => (g.instance ? span(t, g.head_age_ms) : '–') },
-        { head: t('gateways.seen'), end: true, cell: (g) => (g.instance ? t('common.ago', { time: span(t, g.last_seen_ms) }) : t('common.never')) },
+        { head: t('gateways.age'), end: true, cell: (g) => (g.head_age_ms >= 0 ? span(t, g.head_age_ms) : '–') },
+        { head: t('gateways.seen'), end: true, cell: (g) => (g.last_seen_ms >= 0 ? t('common.ago', { time: span(t, g.last_seen_ms) }) : g.instance ? '–' : t('common.never')) },
         { head: t('gateways.mode'), cell: (g) => (g.fail_mode ? t(`gateways.mode.${g.fail_mode}`) : '') },
-        { head: `!${t('common.actions')}`, end: true, cell: (g) => <Danger subtle label={t('common.delete')} title={g.name || g.id} text={t('gateways.delete_help')} act={() => call('delete', '/admin/v1/gateways/{id}', { path: { id: g.id } })} changes={lists} /> },
+        { head: `!${t('common.actions')}`, end: true, cell: (g) => <>
+          {g.instance && !g.live && <Danger subtle label={t('gateways.write_off')} title={g.instance} text={t('gateways.write_off_help')} act={() => call('delete', '/admin/v1/gateways/{id}/instances/{instance}', { path: { id: g.id, instance: g.instance } })} changes={lists} />}
+          {!g.deleted && <Danger subtle label={t('common.delete')} title={g.name || g.id} text={t('gateways.delete_help')} act={() => call('delete', '/admin/v1/gateways/{id}', { path: { id: g.id } })} changes={lists} />}
+        </> },
       ]} />
       <Try />
       <Dialog opened={making} title={t('gateways.new')} onClose={() => setMaking(false)}>

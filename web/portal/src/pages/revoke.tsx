@@ -77,6 +77,10 @@ export const Receipt = ({ of, waiting }: { of: Revocation; waiting: boolean }) =
   const t = useText()
   const gateways = of.receipt ?? []
   const confirmed = gateways.filter((g) => g.ok).length
+  const outlook = (g: (typeof gateways)[number]) => {
+    if (g.closes_at) return t('revoke.closes', { time: new Date(g.closes_at * 1000).toLocaleString(document.documentElement.lang) })
+    return g.reason ? t(`revoke.reason.${g.reason}`) : ''
+  }
   const [colour, text] = of.complete
     ? ['green', t(gateways.length ? 'revoke.complete' : 'revoke.no_gateway')]
     : waiting ? ['blue', t('revoke.so_far', { confirmed, all: gateways.length })] : ['yellow', t('revoke.incomplete')]
@@ -90,6 +94,7 @@ export const Receipt = ({ of, waiting }: { of: Revocation; waiting: boolean }) =
             { head: t('revoke.gateway'), cell: (g) => g.instance || g.gateway },
             { head: t('revoke.after'), cell: (g) => (g.ms === null ? '–' : span(t, g.ms)) },
             { head: t('common.status'), cell: (g) => <State on={g.ok} yes={t('revoke.confirmed')} no={t('revoke.waiting')} /> },
+            ...(waiting || of.complete ? [] : [{ head: t('revoke.outlook'), cell: outlook }]),
           ]} />
         )}
       </Stack>

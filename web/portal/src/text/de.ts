@@ -430,6 +430,11 @@ export const de: Record<string, string> = {
   'revoke.no_gateway': 'Kein Gateway ist verbunden. Die Knoten lehnen diese Tokens ab jetzt ab.',
   'revoke.gateway': 'Gateway',
   'revoke.after': 'Bestätigt nach',
+  'revoke.outlook': 'Wie es weitergeht',
+  'revoke.closes': 'Es lehnt ab {time} alle Tokens ab.',
+  'revoke.reason.unconfirmed': 'Es nimmt die Tokens an, bis es wieder verbunden ist. Läuft es nicht mehr, schreiben Sie es ab.',
+  'revoke.reason.unsupported_kind': 'Es versteht diese Art von Widerruf nicht. Aktualisieren Sie es.',
+  'revoke.reason.unknown_processes': 'Es kann Prozesse haben, die der Cluster nicht kennt. Läuft keiner, schreiben Sie es ab.',
   'revoke.waiting': 'noch nicht',
 
   'cluster.title': 'Cluster',
@@ -516,6 +521,8 @@ export const de: Record<string, string> = {
   'gateways.mode': 'Ohne Verbindung',
   'gateways.mode.closed': 'lehnt Tokens ab',
   'gateways.mode.open': 'nimmt Tokens an',
+  'gateways.write_off': 'Abschreiben',
+  'gateways.write_off_help': 'Widerrufe warten nicht mehr auf diesen Prozess. Ist er nur abgeschnitten, nimmt er widerrufene Tokens womöglich weiter an.',
   'gateways.delete_help': 'Seine Zugangsdaten gelten ab dann nichts mehr.',
 
   'decode.title': 'Token-Leser',

@@ -432,6 +432,11 @@ export const en = {
   'revoke.no_gateway': 'No gateway is connected. Nodes refuse these tokens from now on.',
   'revoke.gateway': 'Gateway',
   'revoke.after': 'Confirmed after',
+  'revoke.outlook': 'What happens next',
+  'revoke.closes': 'It refuses all tokens from {time}.',
+  'revoke.reason.unconfirmed': 'It accepts the tokens until it reconnects. If it is dead, write it off.',
+  'revoke.reason.unsupported_kind': 'It does not understand this kind of revocation. Upgrade it.',
+  'revoke.reason.unknown_processes': 'It may have processes that the cluster does not know. If none runs, write it off.',
   'revoke.waiting': 'not yet',
 
   'cluster.title': 'Cluster',
@@ -518,6 +523,8 @@ export const en = {
   'gateways.mode': 'When disconnected',
   'gateways.mode.closed': 'rejects tokens',
   'gateways.mode.open': 'accepts tokens',
+  'gateways.write_off': 'Write off',
+  'gateways.write_off_help': 'Receipts no longer wait for this process. If it is only cut off, it may go on accepting revoked tokens.',
   'gateways.delete_help': 'The gateway’s credential stops working.',
 
   'decode.title': 'Token decoder',

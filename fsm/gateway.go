@@ -1,0 +1,114 @@
+package fsm
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+// endedInstanceTTL is how many milliseconds the record of a closed or signed-off process stays, so that
+// operators can still see it and a late poll does not record it again.
+const endedInstanceTTL = 3_600_000
+
+func (s step) putGatewayInstance(c *command.PutGatewayInstance) (command.Result, error) {
+	next := c.GetInstance()
+	statuses := []string{state.InstanceActive, state.InstanceClosing, state.InstanceClosed, state.InstanceSignedOff}
+	if next.GetId() == "" || !fitsKey(next.GetId(), state.UnknownInstanceID(next.GetGateway())) || !slices.Contains(statuses, next.GetStatus()) {
+		return reject(command.Invalid)
+	}
+	old, err := s.GatewayInstance(next.GetId())
+	switch {
+	case err != nil:
+		return command.Result{}, err
+	case c.GetExpect() != 0 && c.GetExpect() != old.GetGeneration(), old.Supersedes(next):
+		return reject(command.Stale)
+	case old.Matches(next): // a process sends two polls at once
+		return command.Result{Generation: old.GetGeneration()}, nil
+	}
+	next.Generation = s.index
+	next.ExpiresAt = 0
+	if !next.MayAccept() {
+		next.ExpiresAt = s.now + endedInstanceTTL
+	}
+	s.DeleteGatewayInstance(state.UnknownInstanceID(next.GetGateway()))
+	s.PutGatewayInstance(next)
+	return command.Result{Generation: s.index}, nil
+}
+
+func (s step) writeOffGatewayInstance(c *command.WriteOffGatewayInstance) (command.Result, error) {
+	all, err := s.GatewayInstances()
+	if err != nil {
+		return command.Result{}, err
+	}
+	result := command.Result{Reject: command.NotFound}
+	for _, instance := range all {
+		if instance.GetGateway() == c.GetGateway() && instance.GetName() == c.GetName() && instance.GetStatus() != state.InstanceSignedOff {
+			s.DeleteGatewayInstance(instance.GetId())
+			result = command.Result{}
+		}
+	}
+	return result, nil
+}
+
+// assumeUnknownInstances is for moments at which records may be missing. Receipts then wait for each gateway
+// without a record, until one of its processes polls or an operator writes it off.
+func (s step) assumeUnknownInstances() error {
+	known, err := s.GatewayInstances()
+	if err != nil {
+		return err
+	}
+	for _, instance := range s.UnknownInstances(known) {
+		instance.Generation = s.index
+		s.PutGatewayInstance(instance)
+	}
+	return nil
+}
+
+// reportLostHistory handles the proof that the cluster has lost events. It moves the head above every number
+// that the lost history can have used, and makes all gateways load a snapshot.
+func (s step) reportLostHistory(c *command.ReportLostHistory) (command.Result, error) {
+	span, err := s.SpanAt(c.GetSeq())
+	if err != nil {
+		return command.Result{}, err
+	}
+	cluster, ok := s.Cluster()
+	wellFormed := len(c.GetHash()) == state.SpanHashSize && c.GetSeq() < 1<<62
+	if !ok || !wellFormed || bytes.Equal(span.GetHash(), c.GetHash()) {
+		return reject(command.Invalid)
+	}
+	if resumed := cluster.GetLostHistory().GetResumedAt(); c.GetSeq() < resumed {
+		return command.Result{Seq: resumed}, nil // another gateway has shown this loss
+	}
+	reused, err := s.FirstEventSince(c.GetWrittenAt())
+	if err != nil {
+		return command.Result{}, err
+	}
+	s.SkipTo(max(s.Head(), c.GetSeq()) + HeadMargin)
+	if err := s.renumberRevocations(reused); err != nil {
+		return command.Result{}, err
+	}
+	s.RequireSnapshot()
+	cluster = cloneOf(cluster)
+	cluster.LostHistory = &state.LostHistory{NoticedAt: s.now, Gateway: c.GetGateway(), Seq: c.GetSeq(), ResumedAt: s.Head()}
+	s.PutCluster(cluster)
+	return command.Result{Seq: s.Head()}, s.assumeUnknownInstances()
+}
+
+// renumberRevocations repeats the revocations from the number `first` on. A token from the lost history can
+// carry a higher number than they do, and would seem to have been issued after them.
+func (s step) renumberRevocations(first uint64) error {
+	var events []*state.Event
+	err := s.EachRevocation("", func(e *state.Event) {
+		if isRevocationKind(e.GetKind()) && e.GetSeq() >= first && e.GetIssuedAfter() == 0 {
+			events = append(events, e)
+		}
+	})
+	slices.SortFunc(events, func(a, b *state.Event) int { return cmp.Compare(a.GetSeq(), b.GetSeq()) })
+	for _, e := range events {
+		s.PutRevocation(&state.Revocation{Seq: e.GetSeq()}, e)
+	}
+	return err
+}

@@ -1,0 +1,160 @@
+package gateway
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"sync"
+	"sync/atomic"
+
+	"github.com/keyraft/keyraft/gateway/wire"
+)
+
+// processSuffix turns the name of the cache file into that of the process file.
+const processSuffix = ".process"
+
+var errFileInUse = errors.New("another gateway process uses this cache file; give each process its own")
+
+// processID is the name of this process's record in the cluster; see wire.HeaderStart.
+type processID struct {
+	ID    string `json:"id"`
+	Start uint64 `json:"start"`
+}
+
+// processFile is what a process leaves to the next one that uses its cache file.
+type processFile struct {
+	processID
+	File uint64 `json:"file"` // see lockFile
+	// Resumable means that the cluster has a fail-open record of this ID, and that the cache file holds every
+	// event whose receipt did not wait for it. The next process may then accept tokens before it reaches a node.
+	Resumable bool `json:"resumable"`
+}
+
+// process keeps the ID under which the cluster knows this gateway. A restart takes over the record of its
+// predecessor, so that a crash leaves nothing behind for receipts to wait for. That is safe only if the predecessor
+// is dead, so the file is locked while the gateway runs, and a copy of it is ignored.
+type process struct {
+	current atomic.Pointer[processID]
+
+	mu     sync.Mutex
+	path   string      // "" without a cache file
+	file   *os.File    // nil unless it is locked
+	number uint64      // of file
+	stored processFile // as last read or written
+}
+
+// peek reads the process file without keeping its lock. It returns only errFileInUse, because the cache file
+// reports a folder that cannot be written.
+func (p *process) peek(cacheFile string) error {
+	p.path = cacheFile + processSuffix
+	defer p.unlock()
+	var err error
+	if p.stored, err = p.lock(); errors.Is(err, errFileInUse) {
+		p.path = ""
+		return err
+	}
+	return nil
+}
+
+// lock opens and locks the file. It returns the content, which is empty for a new, torn or copied file.
+func (p *process) lock() (content processFile, err error) {
+	f, err := os.OpenFile(p.path, os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return content, err
+	}
+	if p.number, err = lockFile(f); err != nil {
+		return content, errors.Join(err, f.Close())
+	}
+	p.file = f
+	if json.NewDecoder(io.LimitReader(f, 1024)).Decode(&content) != nil || content.File != p.number || len(content.ID) < wire.MinProcessID {
+		return processFile{}, nil
+	}
+	return content, nil
+}
+
+func (p *process) unlock() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.file != nil {
+		unlockFile(p.file)
+		p.file = nil
+	}
+}
+
+// write stores the ID durably. It fails if another process has used the file since this one last saw it. The
+// caller must hold mu.
+func (p *process) write(id processID, resumable bool) error {
+	if p.path == "" {
+		p.stored.processID = id
+		return nil
+	}
+	if p.file == nil {
+		content, err := p.lock()
+		if err == nil && content != p.stored && content.ID != "" {
+			unlockFile(p.file)
+			p.file = nil
+			err = errFileInUse
+		}
+		if err != nil {
+			return err
+		}
+	}
+	next := processFile{processID: id, File: p.number, Resumable: resumable}
+	text, err := json.Marshal(next)
+	if err != nil {
+		return err
+	}
+	p.stored.Resumable = p.stored.Resumable || resumable // a write that fails may still reach the disk
+	if _, err = p.file.WriteAt(fmt.Appendf(nil, "%-255s\n", text), 0); err == nil {
+		err = p.file.Sync()
+	}
+	if err == nil {
+		p.stored = next
+	}
+	return err
+}
+
+// begin counts a new start. The process gets a new ID if renew is true, or if the start cannot be stored.
+func (p *process) begin(renew, resumable bool) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	next := processID{p.stored.ID, p.stored.Start + 1}
+	if renew || next.ID == "" {
+		next = processID{rand.Text(), 1}
+	}
+	err := p.write(next, resumable)
+	if err != nil {
+		next = processID{rand.Text(), 1}
+	}
+	p.current.Store(&next)
+	return err
+}
+
+// allowResume marks the file as resumable, if id is still the current start.
+func (p *process) allowResume(id *processID) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if id != p.current.Load() || p.stored.Resumable && p.stored.processID == *id {
+		return nil
+	}
+	return p.write(*id, true)
+}
+
+func (p *process) isResumable() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.stored.Resumable
+}
+
+// end closes the current start and returns its ID. It fails if a restart could still accept tokens under that ID,
+// which must then not be signed off.
+func (p *process) end(renew bool) (*processID, error) {
+	ended := p.current.Load()
+	if err := p.begin(renew, false); err != nil && p.isResumable() {
+		return nil, fmt.Errorf("write the process file: %w", err)
+	}
+	return ended, nil
+}

@@ -1,0 +1,213 @@
+package gatewayapi_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/gateway/wire"
+	"github.com/keyraft/keyraft/httpapi/gatewayapi"
+	"github.com/keyraft/keyraft/internal/faketime"
+	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/internal/testnode"
+)
+
+func (n *testServer) instances() []gatewayapi.Instance {
+	n.t.Helper()
+	all, err := n.pollers.AllInstances(n.t.Context())
+	require.NoError(n.t, err)
+	return all
+}
+
+// pollHead confirms all events so far.
+func (n *testServer) pollHead(credential, query string, headers ...string) {
+	n.t.Helper()
+	if a := n.get(credential, fmt.Sprintf("%s?since=%d&%s", pollPath, n.fsm.View().Head(), query), headers...); a.status != 200 {
+		n.t.Fatalf("poll: %d %s, want 200", a.status, a.body)
+	}
+}
+
+// assertMissing checks a receipt, which waits for a second. want lists "INSTANCE REASON" for each missing gateway.
+func (n *testServer) assertMissing(seq uint64, want ...string) []gatewayapi.Confirmation {
+	n.t.Helper()
+	lines, complete := waitForReceipt(n, "default", seq, time.Second)
+	var got []string
+	for _, line := range lines {
+		if !line.OK {
+			got = append(got, line.Instance+" "+line.Reason)
+		}
+	}
+	if !slices.Equal(got, want) || complete != (len(want) == 0) {
+		n.t.Fatalf("the receipt misses %q and has complete=%t, want it to miss %q", got, complete, want)
+	}
+	return lines
+}
+
+func TestReceiptsRememberGatewaysAcrossARestart(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		w := newTestEnv(t)
+		credential := w.mustCreateGateway("g1")
+		before := startServer(w, options{})
+		before.pollHead(credential, "instance=closed", failClosedHeaders(20_000)...)
+		before.pollHead(credential, "instance=open")
+		closes := time.Now().Add(20 * time.Second)
+
+		n := startServer(w, options{})
+		seq := w.mustRevokeClient("default", "c1")
+		lines := n.assertMissing(seq, "closed unconfirmed", "open unconfirmed")
+		if late := lines[0].ClosesAt.Sub(closes); late < 0 || late > 2*time.Second {
+			t.Errorf("the receipt says that the gateway closes at %v, want just after %v", lines[0].ClosesAt, closes)
+		}
+		if !lines[1].ClosesAt.IsZero() {
+			t.Errorf("the fail-open gateway closes at %v, want never", lines[1].ClosesAt)
+		}
+		time.Sleep(21 * time.Second)
+		w.must(&command.DeleteGateway{Id: "g1"})
+		n.assertMissing(seq, "open unconfirmed")
+		w.must(&command.WriteOffGatewayInstance{Gateway: "g1", Name: "open"})
+		n.assertMissing(seq)
+	})
+}
+
+func TestOnlyTheFirstPollIsAWrite(t *testing.T) {
+	t.Parallel()
+	n := startServer(newTestEnv(t), options{})
+	credential := n.mustCreateGateway("g1")
+	before := n.fsm.View().Index()
+	for range 5 {
+		n.pollHead(credential, "instance=one")
+	}
+	if got := n.fsm.View().Index() - before; got != 1 {
+		t.Errorf("five polls took %d writes, want 1", got)
+	}
+	n.noLeader.Store(true)
+	n.pollHead(credential, "instance=one")
+	if a := n.get(credential, pollPath+"?since=0&instance=two"); a.status != 409 {
+		t.Errorf("a process that cannot be recorded gets %d, want 409", a.status)
+	}
+}
+
+func TestAProcessDoesNotConfirmForItsNamesake(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		n := startServer(newTestEnv(t), options{})
+		credential := n.mustCreateGateway("g1")
+		n.pollHead(credential, "instance=web", wire.HeaderProcess, "cut-off")
+		seq := n.mustRevokeClient("default", "c1")
+		n.pollHead(credential, "instance=web", wire.HeaderProcess, "connected")
+		n.assertMissing(seq, "web unconfirmed")
+	})
+}
+
+func TestAGatewayConfirmsOnlyKindsThatItUnderstands(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		n := startServer(newTestEnv(t), options{})
+		credential := n.mustCreateGateway("g1")
+		replaced := n.mustRevokeClient("default", "c1")
+		seq := n.mustRevokeClient("default", "c1")
+		n.pollHead(credential, "instance=asks&kinds=token")
+		n.pollHead(credential, "instance=declares", wire.HeaderKinds, "token, subject")
+		n.pollHead(credential, "instance=enough", wire.HeaderKinds, "client,future")
+		n.assertMissing(seq, "asks unsupported_kind", "declares unsupported_kind")
+		n.assertMissing(replaced, "asks unsupported_kind", "declares unsupported_kind")
+	})
+}
+
+// A node that does not answer may have served the gateway until the revocation was committed.
+func TestASilentNodeDelaysReceiptsUntilTheGatewayIsRecordedAsClosed(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		w, all := newTestEnv(t), newFakeNetwork()
+		n1 := startServer(w, options{id: "n1", nodes: all})
+		n2 := startServer(w, options{id: "n2", nodes: all})
+		all.setDown("n2", true)
+		credential := w.mustCreateGateway("g1")
+		for range 4 { // it polls often enough, though the leader cannot see that
+			n2.pollHead(credential, "instance=far", failClosedHeaders(10_000)...)
+			require.NoError(t, n1.pollers.CloseSilent(t.Context()))
+			n1.assertMissing(w.mustRevokeClient("default", "c1"), "far unconfirmed")
+			time.Sleep(7 * time.Second)
+		}
+		if lines, complete := waitForReceipt(n1, "default", w.mustRevokeClient("default", "c1"), 12*time.Second); !complete {
+			t.Errorf("one bound after the commit, the receipt still misses %+v", lines)
+		}
+		for range 4 {
+			time.Sleep(12 * time.Second)
+			require.NoError(t, n1.pollers.CloseSilent(t.Context()))
+		}
+		n1.assertMissing(w.mustRevokeClient("default", "c1"))
+		n2.pollHead(credential, "instance=far", failClosedHeaders(10_000)...)
+		n1.assertMissing(w.mustRevokeClient("default", "c1"), "far unconfirmed")
+	})
+}
+
+func TestOnlyItsSecretIDSignsOffAProcessWithoutACredential(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		const id = "0123456789abcdefghij"
+		n := startServer(newTestEnv(t), options{})
+		credential := n.mustCreateGateway("g1")
+		n.pollHead(credential, "instance=one", wire.HeaderProcess, id, wire.HeaderStart, "2")
+		n.must(&command.DeleteGateway{Id: "g1"})
+		seq := n.mustRevokeClient("default", "c1")
+		signOff := func(id, start string) {
+			_, err := testnode.Send(t.Context(), n.http, "DELETE", "http://node/gateway/v1/instances?instance=one", "",
+				"Authorization", "Bearer "+credential, wire.HeaderProcess, id, wire.HeaderStart, start)
+			require.NoError(t, err)
+		}
+		signOff(id+"x", "2")
+		signOff(id, "1")
+		n.assertMissing(seq, "one unconfirmed")
+		signOff(id, "2")
+		n.assertMissing(seq)
+	})
+}
+
+func TestAnUpgradeLosesNoGateway(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		n := startServer(newTestEnvAt(t, 4), options{})
+		seen, unseen := n.mustCreateGateway("g1"), n.mustCreateGateway("g2")
+		n.pollHead(seen, "instance=one")
+		seq := n.mustRevokeClient("default", "c1")
+		n.assertMissing(seq, "one unconfirmed", "unknown unknown_processes")
+		n.must(&command.SetFeatureLevel{Level: command.Level})
+		time.Sleep(3 * time.Second)
+
+		n = startServer(n.testEnv, options{})
+		n.assertMissing(seq, "one unconfirmed", "unknown unknown_processes")
+		n.pollHead(seen, "instance=one")
+		n.pollHead(unseen, "instance=two")
+		n.assertMissing(seq)
+	})
+}
+
+func TestAHashCountsOnlyWhereItWasGiven(t *testing.T) {
+	t.Parallel()
+	n := startServer(newTestEnv(t), options{})
+	narrow, wide := n.mustCreateGateway("g1", "default"), n.mustCreateGateway("g2")
+	seq := n.mustRevokeClient("default", "c1")
+	hash := n.get(narrow, pollPath+"?since=0").object(t)["hash"]
+	n.mustRevokeClient("default", "c2")
+	for name, c := range map[string]struct {
+		credential string
+		since      uint64
+		want       int
+	}{
+		"its position":       {narrow, seq, 200},
+		"another position":   {narrow, seq + 1, 410},
+		"an invented future": {narrow, seq + 100, 409},
+		"other tenants":      {wide, seq, 410},
+	} {
+		if a := n.get(c.credential, fmt.Sprintf("%s?since=%d&hash=%s", pollPath, c.since, hash)); a.status != c.want {
+			t.Errorf("%s: %d %s, want %d", name, a.status, a.body, c.want)
+		}
+	}
+	if cluster, _ := n.fsm.View().Cluster(); cluster.GetLostHistory() != nil {
+		t.Error("a gateway has invented a lost history")
+	}
+}

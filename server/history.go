@@ -1,0 +1,34 @@
+package server
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// lostHistoryAlarm is how long status and metrics report that the cluster has lost events.
+const lostHistoryAlarm = 72 * time.Hour
+
+// checkHistory returns an error if a gateway has recently shown that the cluster has lost events.
+func (s *Server) checkHistory() error {
+	cluster, _ := s.node.LocalView().Cluster()
+	loss := cluster.GetLostHistory()
+	noticed := time.UnixMilli(loss.GetNoticedAt())
+	if loss == nil || time.Since(noticed) > lostHistoryAlarm {
+		return nil
+	}
+	return fmt.Errorf("the cluster has lost acknowledged writes: at %s, the gateway %s knew another history up to event %d; repeat recent revocations and deletions (docs/runbooks/KeyraftHistoryLost.md)",
+		noticed.UTC().Format(time.RFC3339), loss.GetGateway(), loss.GetSeq())
+}
+
+func (s *Server) newHistoryCollector() prometheus.Collector {
+	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "keyraft_history_lost", Help: "1 for three days after a gateway has shown that the cluster has lost events.",
+	}, func() float64 {
+		if s.checkHistory() != nil {
+			return 1
+		}
+		return 0
+	})
+}
