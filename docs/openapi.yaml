@@ -5286,7 +5286,7 @@ paths:
       security: [{adminToken: []}]
       parameters:
         - $ref: '#/components/parameters/Id'
-        - {name: instance, in: path, required: true, description: The name of the process, schema: {type: string}}
+        - {name: instance, in: path, required: true, description: 'The name of the process, or `*` for all. Of several with one name, the one that polled last is spared', schema: {type: string}}
         - $ref: '#/components/parameters/IdempotencyKey'
       responses:
         '204':

@@ -389,7 +389,7 @@ func (d commandGen) gateway(id string) command.Command {
 		status := d.pick("status", state.InstanceActive, state.InstanceClosed, state.InstanceSignedOff, "")
 		return &command.PutGatewayInstance{Instance: &state.GatewayInstance{Id: id, Gateway: id, Start: uint64(d.smallNumber() % 2), Status: status}}
 	case "write off":
-		return &command.WriteOffGatewayInstance{Gateway: id}
+		return &command.WriteOffGatewayInstance{Records: []string{id}}
 	case "lose":
 		if !d.anyGrouping { // events have a time only once their entry is applied
 			return &command.ReportLostHistory{Seq: uint64(d.smallNumber()), Hash: digest(id)[:state.SpanHashSize]}

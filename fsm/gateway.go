@@ -33,24 +33,24 @@ func (s step) putGatewayInstance(c *command.PutGatewayInstance) (command.Result,
 	if !next.MayAccept() {
 		next.ExpiresAt = s.now + endedInstanceTTL
 	}
-	s.DeleteGatewayInstance(state.UnknownInstanceID(next.GetGateway()))
+	if next.GetStatus() == state.InstanceActive {
+		s.DeleteGatewayInstance(state.UnknownInstanceID(next.GetGateway()))
+	}
 	s.PutGatewayInstance(next)
 	return command.Result{Generation: s.index}, nil
 }
 
 func (s step) writeOffGatewayInstance(c *command.WriteOffGatewayInstance) (command.Result, error) {
-	all, err := s.GatewayInstances()
-	if err != nil {
-		return command.Result{}, err
+	if !fitsKey(c.GetRecords()...) {
+		return reject(command.Invalid)
 	}
-	result := command.Result{Reject: command.NotFound}
-	for _, instance := range all {
-		if instance.GetGateway() == c.GetGateway() && instance.GetName() == c.GetName() && instance.GetStatus() != state.InstanceSignedOff {
-			s.DeleteGatewayInstance(instance.GetId())
-			result = command.Result{}
-		}
+	if len(c.GetRecords()) == 0 {
+		return reject(command.NotFound)
 	}
-	return result, nil
+	for _, id := range c.GetRecords() {
+		s.DeleteGatewayInstance(id)
+	}
+	return command.Result{}, nil
 }
 
 // assumeUnknownInstances is for moments at which records may be missing. Receipts then wait for each gateway

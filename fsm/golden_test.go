@@ -82,7 +82,7 @@ func goldenCases() []goldenCase {
 			Id: "i1", Gateway: "edge-1", Name: "web", FailOpen: true, Bound: 30_000, Kinds: "token", Start: 1, Status: state.InstanceActive,
 		}}},
 		{name: "write_off_gateway_instance", after: "bootstrap put_shared_gateway level_for_instances put_gateway_instance",
-			make: &command.WriteOffGatewayInstance{Gateway: "edge-1", Name: "web"}},
+			make: &command.WriteOffGatewayInstance{Gateway: "edge-1", Name: "web", Records: []string{"i1"}}},
 		{name: "report_lost_history", after: "bootstrap put_shared_gateway level_for_instances revoke",
 			make: &command.ReportLostHistory{Gateway: "edge-1", Seq: 7, Hash: digest("lost")[:state.SpanHashSize], WrittenAt: 1}},
 		{name: "delete_gateway", after: "bootstrap put_gateway", make: &command.DeleteGateway{Id: "edge-1"}},

@@ -119,7 +119,7 @@ func (c *client) doAs(ctx context.Context, id *processID, make func() (*http.Req
 		if err != nil {
 			return nil, withoutURL(err)
 		}
-		if resp.StatusCode != http.StatusUnauthorized && resp.StatusCode != http.StatusForbidden {
+		if resp.StatusCode != http.StatusUnauthorized { // a 403 comes from a proxy, and must not close the gateway
 			return resp, nil
 		}
 		_ = resp.Body.Close()

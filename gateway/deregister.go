@@ -22,6 +22,7 @@ const (
 const (
 	unrecorded int32 = iota
 	admitted
+	resuming     // under the record of its predecessor; see awaitFirstContact
 	expelled     // a node has refused its credential
 	deregistered // for good
 )
@@ -31,6 +32,16 @@ var errSignedOff = errors.New("the cluster has ended the record of this process,
 func (g *Gateway) setAdmission(next int32) {
 	if old := g.admission.Load(); old != deregistered {
 		g.admission.CompareAndSwap(old, next)
+	}
+	g.endFirstContact()
+}
+
+// awaitFirstContact holds a request at a resuming gateway until it has synced or has failed to. Its record may have
+// been written off, so the cache file is only for the case that no node answers.
+func (g *Gateway) awaitFirstContact() {
+	if g.running.Load() {
+		<-g.firstContact.Done()
+		g.admission.CompareAndSwap(resuming, admitted)
 	}
 }
 

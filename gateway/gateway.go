@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"context"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/ed25519"
@@ -41,9 +42,11 @@ type Gateway struct {
 	saveProblem atomic.Pointer[string] // why the cache file cannot be written
 	streams     streams
 
-	process    process
-	admission  atomic.Int32              // see admitted
-	recordedAs atomic.Pointer[processID] // set once a node has answered a poll of this start in full
+	process         process
+	admission       atomic.Int32              // see admitted
+	recordedAs      atomic.Pointer[processID] // set once a node has answered a poll of this start in full
+	firstContact    context.Context           // see awaitFirstContact
+	endFirstContact context.CancelFunc
 
 	seeds   atomic.Pointer[[]string] // gossip addresses reported by the nodes
 	refresh refresher
@@ -91,6 +94,7 @@ func New(cfg Config) (*Gateway, error) {
 		return nil, err
 	}
 	g := &Gateway{cfg: cfg, skew: int64(cfg.Skew.Seconds()), nodes: newNodes(cfg.Nodes, cfg.Clock), proofs: verify.NewReplayCache(cfg.MaxProofs)}
+	g.firstContact, g.endFirstContact = context.WithCancel(context.Background())
 	g.anonymous = &entry{identity: Identity{Anonymous: true}}
 	if cfg.Cluster != "" {
 		g.cluster.Store(&cfg.Cluster)
@@ -105,7 +109,7 @@ func New(cfg Config) (*Gateway, error) {
 		}
 	}
 	if cfg.FailMode == FailOpen && g.cached.Load() && g.process.isResumable() {
-		g.admission.Store(admitted)
+		g.admission.Store(resuming)
 	}
 	g.view.Store(first)
 	g.cache = newCache(hash, cfg.CacheBytes)

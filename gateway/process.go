@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	mathrand "math/rand/v2"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -28,6 +29,7 @@ type processID struct {
 type processFile struct {
 	processID
 	File uint64 `json:"file"` // see lockFile
+	Host string `json:"host"` // the image of a disk keeps its file numbers
 	// Resumable means that the cluster has a fail-open record of this ID, and that the cache file holds every
 	// event whose receipt did not wait for it. The next process may then accept tokens before it reaches a node.
 	Resumable bool `json:"resumable"`
@@ -40,9 +42,10 @@ type process struct {
 	current atomic.Pointer[processID]
 
 	mu     sync.Mutex
-	path   string      // "" without a cache file
-	file   *os.File    // nil unless it is locked
-	number uint64      // of file
+	path   string   // "" without a cache file
+	file   *os.File // nil unless it is locked
+	number uint64   // of file
+	host   string
 	stored processFile // as last read or written
 }
 
@@ -69,7 +72,10 @@ func (p *process) lock() (content processFile, err error) {
 		return content, errors.Join(err, f.Close())
 	}
 	p.file = f
-	if json.NewDecoder(io.LimitReader(f, 1024)).Decode(&content) != nil || content.File != p.number || len(content.ID) < wire.MinProcessID {
+	p.host, _ = os.Hostname()
+	intact := json.NewDecoder(io.LimitReader(f, 1024)).Decode(&content) == nil
+	original := content.File == p.number && content.Host == p.host
+	if !intact || !original || len(content.ID) < wire.MinProcessID {
 		return processFile{}, nil
 	}
 	return content, nil
@@ -102,13 +108,13 @@ func (p *process) write(id processID, resumable bool) error {
 			return err
 		}
 	}
-	next := processFile{processID: id, File: p.number, Resumable: resumable}
+	next := processFile{processID: id, File: p.number, Host: p.host, Resumable: resumable}
 	text, err := json.Marshal(next)
 	if err != nil {
 		return err
 	}
 	p.stored.Resumable = p.stored.Resumable || resumable // a write that fails may still reach the disk
-	if _, err = p.file.WriteAt(fmt.Appendf(nil, "%-255s\n", text), 0); err == nil {
+	if _, err = p.file.WriteAt(fmt.Appendf(nil, "%-511s\n", text), 0); err == nil {
 		err = p.file.Sync()
 	}
 	if err == nil {
@@ -121,7 +127,7 @@ func (p *process) write(id processID, resumable bool) error {
 func (p *process) begin(renew, resumable bool) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	next := processID{p.stored.ID, p.stored.Start + 1}
+	next := processID{p.stored.ID, p.stored.Start + 1 + mathrand.Uint64N(1<<20)} // two clones of a machine must differ
 	if renew || next.ID == "" {
 		next = processID{rand.Text(), 1}
 	}

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/keyraft/keyraft/gateway"
 	"github.com/keyraft/keyraft/internal/faketime"
@@ -70,4 +71,25 @@ func TestARestartAcceptsTokensOnlyUnderAFailOpenRecord(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestARestartPrefersANodeToItsCacheFile(t *testing.T) {
+	t.Parallel()
+	faketime.RunInProcess(t, func(t *testing.T) {
+		c := newFakeCluster(t, "c1")
+		n := c.start()
+		cfg := c.config(n)
+		cfg.CacheFile = filepath.Join(t.TempDir(), "cache")
+		cfg.FailMode = gateway.FailOpen
+		token := c.mint(nil)
+		g, stop := startGateway(t, cfg)
+		waitForSync(t, g, c)
+		stop()
+		c.revoke("client", "orders")
+		n.freeze()
+		time.AfterFunc(300*time.Millisecond, n.thaw)
+		g, _ = startGateway(t, cfg)
+		time.Sleep(time.Millisecond)
+		assertReason(t, g, token, gateway.Revoked)
+	})
 }

@@ -91,7 +91,9 @@ func (g *Gateway) Status() Status {
 			s.State = StaleNow
 		}
 	}
-	s.Refusing = s.State != Synced && g.cfg.FailMode == FailClosed || g.admission.Load() != admitted
+	admission := g.admission.Load()
+	hasRecord := admission == admitted || admission == resuming
+	s.Refusing = s.State != Synced && g.cfg.FailMode == FailClosed || !hasRecord
 	s.Node, s.Nodes = g.nodes.listStatus()
 	if p := cmp.Or(g.problem.Load(), g.saveProblem.Load()); p != nil {
 		s.Problem = *p

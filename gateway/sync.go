@@ -59,7 +59,9 @@ func (g *Gateway) Run(ctx context.Context) error {
 		return errors.New("gateway: Run was called before; create another Gateway")
 	}
 	defer g.process.unlock()
-	if err := g.process.begin(false, g.admission.Load() == admitted); errors.Is(err, errFileInUse) {
+	defer g.endFirstContact()
+	defer time.AfterFunc(dialTimeout, g.endFirstContact).Stop()
+	if err := g.process.begin(false, g.admission.Load() == resuming); errors.Is(err, errFileInUse) {
 		g.setAdmission(unrecorded)
 		return fmt.Errorf("gateway: %w", err)
 	}
@@ -82,6 +84,7 @@ func (g *Gateway) Run(ctx context.Context) error {
 		s.confirmer.wake()
 		url, wait := g.nodes.pickNode()
 		if url == "" {
+			g.endFirstContact()
 			sleepFor(ctx, wait)
 			continue
 		}

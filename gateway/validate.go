@@ -152,6 +152,9 @@ func (g *Gateway) resolveToken(ctx context.Context, u *resolvedRequest, v *view)
 // ended. In between, it returns Stale if the revocations are out of date, and "" otherwise. FailOpen mode
 // returns "" for old data too, and counts the request in a metric if hasToken is true.
 func (g *Gateway) checkFreshness(now time.Time, hasToken bool) Reason {
+	if g.admission.Load() == resuming {
+		g.awaitFirstContact()
+	}
 	switch g.admission.Load() {
 	case unrecorded:
 		return NotSynced

@@ -132,7 +132,10 @@ func newGatewayWriteOffCommand(io console, dial dialer) *cobra.Command {
 		Short: "Declare a gateway process dead, so that receipts no longer wait for it",
 		Long: `Declare a gateway process dead, so that receipts no longer wait for it. You need this for a
 fail-open process that has crashed for good. The audit log records who said so, and a process
-that polls again is recorded again.`,
+that polls again is recorded again. If its disk still exists, delete its cache file.
+
+Of several processes with one name, the one that polled last is spared. The instance '*'
+writes off all processes of the gateway.`,
 		Example: "  keyraft gateway list\n  keyraft gateway write-off edge1 web-3 --yes",
 		Args:    requireArgs("GATEWAY", "INSTANCE"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {

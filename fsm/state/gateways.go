@@ -56,11 +56,12 @@ func (i *GatewayInstance) Matches(next *GatewayInstance) bool {
 // UnknownInstanceID returns the ID of the record that stands for a gateway's unknown processes.
 func UnknownInstanceID(gateway string) string { return "unknown/" + gateway }
 
-// UnknownInstances returns a record with the status InstanceUnknown for each gateway that has no process among
-// the known ones. It leaves out DevGateway, which nobody has asked for.
+// UnknownInstances returns a record with the status InstanceUnknown for each gateway that has no running process
+// among the known ones. It leaves out DevGateway, which nobody has asked for.
 func (v *View) UnknownInstances(known []*GatewayInstance) (unknown []*GatewayInstance) {
 	for _, g := range v.Gateways() {
-		if g.GetId() == DevGateway || slices.ContainsFunc(known, func(i *GatewayInstance) bool { return i.GetGateway() == g.GetId() }) {
+		runs := func(i *GatewayInstance) bool { return i.GetGateway() == g.GetId() && i.MayAccept() }
+		if g.GetId() == DevGateway || slices.ContainsFunc(known, runs) {
 			continue
 		}
 		unknown = append(unknown, &GatewayInstance{

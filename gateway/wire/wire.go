@@ -50,7 +50,7 @@ const (
 // uses the ID to tell a late poll of a stopped process from the first poll of a successor with the same name.
 const HeaderProcess = "X-Keyraft-Process"
 
-// HeaderStart is the request header that counts, from 1, the starts of a process that keeps its HeaderProcess
+// HeaderStart is the request header with a number that rises at each start of a process that keeps its HeaderProcess
 // across restarts. That ID then identifies it under any name and credential, so it must be a secret of at least
 // MinProcessID characters.
 const (

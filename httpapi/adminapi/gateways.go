@@ -232,29 +232,38 @@ func (a *api) deleteGateway(r *request) error {
 }
 
 // writeOffInstance removes a dead gateway process from receipts. The gateway is given by ID or name, and may
-// have been deleted.
+// have been deleted. The instance "*" stands for all of its processes.
 func (a *api) writeOffInstance(r *request) error {
 	id := httpapi.PathParam(r.RequestCtx, "id")
 	name := httpapi.PathParam(r.RequestCtx, "instance")
-	all, err := r.view.GatewayInstances()
+	instances, err := a.Gateways.Instances(r.ctx)
 	if err != nil {
 		return err
 	}
-	var owners []string
-	for _, instance := range all {
-		owner := instance.GetGateway()
-		isMeant := cmp.Or(owner, name) == id || gatewayName(owner) == id
-		if isMeant && instance.GetName() == name && !slices.Contains(owners, owner) {
-			owners = append(owners, owner)
-		}
+	instances = slices.DeleteFunc(instances, func(i Instance) bool {
+		ofGateway := cmp.Or(i.Gateway, i.Instance) == id || gatewayName(i.Gateway) == id
+		return !ofGateway || name != "*" && name != i.Instance
+	})
+	if name != "*" {
+		instances = withoutSuccessors(instances)
 	}
-	if len(owners) > 1 {
-		return conflictError("ambiguous", "id", "several gateways had this name; give one of these IDs: %s", strings.Join(owners, ", "))
+	writeOff := &command.WriteOffGatewayInstance{Gateway: id, Name: name}
+	for _, instance := range instances {
+		writeOff.Records = append(writeOff.Records, instance.ID)
 	}
-	if len(owners) == 1 {
-		id = owners[0]
+	return httpapi.NoContentOr(r.RequestCtx, a.Propose.Commit(r.ctx, writeOff))
+}
+
+// withoutSuccessors picks the dead among processes that share a name, as after a crash and a restart. It spares
+// the one that polled last and all that are live, but always returns the one that has been silent longest.
+func withoutSuccessors(namesakes []Instance) []Instance {
+	if len(namesakes) < 2 {
+		return namesakes
 	}
-	return httpapi.NoContentOr(r.RequestCtx, a.Propose.Commit(r.ctx, &command.WriteOffGatewayInstance{Gateway: id, Name: name}))
+	slices.SortStableFunc(namesakes, func(a, b Instance) int {
+		return cmp.Compare(uint64(b.SeenMS), uint64(a.SeenMS)) // -1, for never, comes first
+	})
+	return append(namesakes[:1], slices.DeleteFunc(namesakes[1:len(namesakes)-1], func(i Instance) bool { return i.Live })...)
 }
 
 // gatewayName returns the name from which createGateway has made the ID.

@@ -97,6 +97,9 @@ func (a *api) admitPoll(ctx context.Context, who *caller, q *pollRequest, addr s
 		return nil, err
 	}
 	if v.Counters().Level >= state.InstanceLevel {
+		if err := a.Pollers.checkWriteRate(record.GetGateway()); err != nil {
+			return nil, err
+		}
 		result, err := a.proposeForPoll(ctx, &command.PutGatewayInstance{Instance: record})
 		if err == nil && result.Reject == command.Stale {
 			return nil, signedOffError(v)
@@ -164,6 +167,9 @@ func (a *api) signOff(ctx context.Context, record *state.GatewayInstance, refusa
 				return refusal
 			}
 			record.Gateway = stored.GetGateway()
+		}
+		if err := a.Pollers.checkWriteRate(record.GetGateway()); err != nil {
+			return err
 		}
 		result, err := a.Propose(ctx, &command.PutGatewayInstance{Instance: record})
 		if err != nil || result.Reject == command.Stale { // that start has ended already

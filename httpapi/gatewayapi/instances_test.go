@@ -67,7 +67,7 @@ func TestReceiptsRememberGatewaysAcrossARestart(t *testing.T) {
 		time.Sleep(21 * time.Second)
 		w.must(&command.DeleteGateway{Id: "g1"})
 		n.assertMissing(seq, "open unconfirmed")
-		w.must(&command.WriteOffGatewayInstance{Gateway: "g1", Name: "open"})
+		w.must(&command.WriteOffGatewayInstance{Records: []string{n.instances()[1].ID}})
 		n.assertMissing(seq)
 	})
 }

@@ -43,16 +43,16 @@ func (a *api) servePoll(c *fasthttp.RequestCtx, kinds string, acknowledges bool)
 		q.kinds = addRegistryKinds(q.kinds, q.also)
 		c.Response.Header.Set(wire.HeaderAlso, q.also)
 	}
+	var age time.Duration
+	if a.StateAge != nil { // first, so that the events and the sender's record are at least this recent
+		age = a.StateAge(httpapi.Context(c), q.wait <= 0)
+	}
 	var active *activePoll
 	if acknowledges {
 		if active, err = a.admitPoll(httpapi.Context(c), who, q, c.RemoteIP().String()); err != nil {
 			return err
 		}
 		defer active.done()
-	}
-	var age time.Duration
-	if a.StateAge != nil { // before the state is read, so that the state is at least this recent
-		age = a.StateAge(httpapi.Context(c), q.wait <= 0)
 	}
 	body, err := a.awaitDelta(httpapi.Context(c), who, q, active)
 	if err != nil {

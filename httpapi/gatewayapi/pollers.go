@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -18,6 +20,8 @@ const (
 	defaultBound = 10 * time.Second
 	// maxInstances limits the processes of one gateway that a node knows, so that a credential cannot fill the state.
 	maxInstances = 16384
+	// recordRate limits the writes a second that one gateway causes at a node, after a burst of maxInstances.
+	recordRate = 5
 )
 
 // PollersConfig configures the tracking of gateways that poll this node. View, Propose, Nodes and Ask are
@@ -41,15 +45,16 @@ type Pollers struct {
 	cfg PollersConfig
 
 	mu         sync.Mutex
-	known      map[string]*poller // by the ID of the record
-	held       map[string]*group  // by credential's hash
-	moved      chan struct{}      // closed on each acknowledgement and each new instance; nil if nobody waits
-	members    []string           // see listNodes
-	blindUntil time.Time          // when this node started, or last saw a member leave
-	marks      []headMark         // arrival times of recent events, ordered by seq
-	snapshots  map[string]int     // running snapshot streams, by owner
-	open       int                // long-polls that hold a slot
-	burst      chan struct{}      // see joinBurst; nil between bursts
+	known      map[string]*poller       // by the ID of the record
+	held       map[string]*group        // by credential's hash
+	moved      chan struct{}            // closed on each acknowledgement and each new instance; nil if nobody waits
+	members    []string                 // see listNodes
+	blindUntil time.Time                // when this node started, or last saw a member leave
+	marks      []headMark               // arrival times of recent events, ordered by seq
+	snapshots  map[string]int           // running snapshot streams, by owner
+	writes     map[string]*rate.Limiter // by gateway
+	open       int                      // long-polls that hold a slot
+	burst      chan struct{}            // see joinBurst; nil between bursts
 
 	crowd atomic.Int64 // see countCrowd
 
@@ -88,7 +93,7 @@ func NewPollers(cfg PollersConfig) (*Pollers, error) {
 	}
 	return &Pollers{
 		cfg: cfg, known: make(map[string]*poller), held: make(map[string]*group),
-		blindUntil: cfg.Clock(), snapshots: make(map[string]int),
+		blindUntil: cfg.Clock(), writes: make(map[string]*rate.Limiter), snapshots: make(map[string]int),
 	}, nil
 }
 
@@ -138,6 +143,20 @@ func (p *Pollers) checkRoom(record *state.GatewayInstance) error {
 	}
 	return oauth.Code("too_many_requests").Withf("this gateway has %d processes already; write off the dead ones, or register another gateway", count).
 		WithStatus(429).WithRetryAfter(10)
+}
+
+// checkWriteRate returns 429 if the gateway's processes change their records too often.
+func (p *Pollers) checkWriteRate(gateway string) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.writes[gateway] == nil {
+		p.writes[gateway] = rate.NewLimiter(recordRate, maxInstances)
+	}
+	if p.writes[gateway].AllowN(p.cfg.Clock(), 1) {
+		return nil
+	}
+	return oauth.Code("too_many_requests").With("the processes of this gateway start or change too often; send the same name and headers with every poll").
+		WithStatus(429).WithRetryAfter(1)
 }
 
 // recordAck records that the polling gateway enforces all events up to event number q.confirmed.

@@ -22,15 +22,16 @@ import (
 //
 //	hash of the event span | int64 cluster time of the span | tag
 //
-// The tag keeps a gateway from inventing a lost history. It also covers the credential's tenants, because a
-// gateway with other tenants has received other events.
+// The tag keeps a gateway from inventing a lost history. It also covers the number, the epoch and the credential's
+// tenants, because a gateway with other tenants has received other events.
 const (
 	positionSize = state.SpanHashSize + 8
 	tagSize      = 8
 )
 
-func positionTag(key *seal.Key, who *caller, seq uint64, position []byte) [tagSize]byte {
+func positionTag(key *seal.Key, who *caller, epoch, seq uint64, position []byte) [tagSize]byte {
 	text := binary.BigEndian.AppendUint64(bytes.Clone(position), seq)
+	text = binary.BigEndian.AppendUint64(text, epoch)
 	return seal.ComputeTag(key, "position", append(text, strings.Join(who.tenants, " ")...))
 }
 
@@ -45,7 +46,7 @@ func (a *api) hashAt(v *state.View, spanAt func(uint64) (*state.EventSpan, error
 		return "", err
 	}
 	position := binary.BigEndian.AppendUint64(span.GetHash(), uint64(span.GetWrittenAt()))
-	tag := positionTag(key, who, seq, position)
+	tag := positionTag(key, who, v.Epoch(), seq, position)
 	return base64.RawURLEncoding.EncodeToString(append(position, tag[:]...)), nil
 }
 
@@ -56,7 +57,7 @@ func (a *api) openHash(v *state.View, who *caller, q *pollRequest) (position *co
 		return nil, nil
 	}
 	err = a.Shared.ForEachVersion(v, tokens.KeyHash, func(_ uint32, key *seal.Key) bool {
-		tag := positionTag(key, who, q.since, raw[:positionSize])
+		tag := positionTag(key, who, cmp.Or(q.epoch, v.Epoch()), q.since, raw[:positionSize])
 		if subtle.ConstantTimeCompare(tag[:], raw[positionSize:]) == 1 {
 			position = &command.ReportLostHistory{
 				Gateway: cmp.Or(who.gateway, q.instance), Seq: q.since,
@@ -97,6 +98,8 @@ func (a *api) checkHash(ctx context.Context, who *caller, q *pollRequest) error 
 		return compactedError(v)
 	case bytes.Equal(span.GetHash(), position.GetHash()):
 		return nil
+	case q.since < resumedAt(v):
+		return divergedError(v) // another gateway has shown this loss
 	}
 	return a.reportLostHistory(ctx, position)
 }

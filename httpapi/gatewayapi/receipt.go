@@ -82,9 +82,10 @@ func listRecords(v *state.View, polls map[string]instanceStatus) ([]*state.Gatew
 }
 
 const (
-	queryWait  = 400 * time.Millisecond // how long a queried node may wait for its gateways to acknowledge
-	queryPause = 25 * time.Millisecond  // between two queries to a node
-	judgePause = 100 * time.Millisecond // time alone can close a gateway
+	queryWait       = 400 * time.Millisecond // how long a queried node may wait for its gateways to acknowledge
+	queryPause      = 25 * time.Millisecond  // between two queries to a node
+	pausePerProcess = 100 * time.Microsecond // long reports cost more to judge
+	judgePause      = 100 * time.Millisecond // time alone can close a gateway
 )
 
 // AwaitReceipt waits up to timeout for the gateways to enforce a committed revocation. complete is true if every
@@ -116,7 +117,7 @@ type receiptBuilder struct {
 	view      *state.View
 	committed time.Time // the revocation was committed before this time
 	query     statusQuery
-	events    []*state.Event // all that the revocation has written
+	events    []*state.Event // what the revocation has written: one event for each tenant, issuer and kind
 	reports   []*report      // by node; nil until it has answered
 
 	lines    []Confirmation
@@ -173,7 +174,7 @@ func (b *receiptBuilder) followNode(ctx context.Context, node string, deliver fu
 		pause := judgePause
 		if r := b.pollers.queryNode(ctx, node, query); r != nil {
 			deliver(r)
-			pause = queryPause
+			pause = max(queryPause, time.Duration(len(r.Items))*pausePerProcess)
 		}
 		if query.WaitMS == 0 {
 			query.WaitMS = queryWait.Milliseconds()
@@ -214,8 +215,10 @@ func (b *receiptBuilder) findEvents(ctx context.Context) error {
 	}
 	b.query = statusQuery{Tenant: r.Tenant, Epoch: v.Epoch(), Seq: last, Hash: span.GetHash()}
 	b.events = nil
+	seen := make(map[[3]string]bool)
 	_, _, err = v.EachChange(first-1, func(e *state.Event) bool {
-		if e.GetSeq() <= last {
+		if class := [3]string{e.GetTenant(), e.GetIssuer(), e.GetKind()}; e.GetSeq() <= last && !seen[class] {
+			seen[class] = true
 			b.events = append(b.events, e)
 		}
 		return e.GetSeq() < last

@@ -25,6 +25,7 @@ func TestReceiptsFollowFailOpenGatewaysToTheirEnd(t *testing.T) {
 	w, n := startSingleNode(t)
 	flags := []string{"--fail-mode", "open", "--cache-file", filepath.Join(w.dir, "cache")}
 	w.startGateway("dead", []*node{n}, "--fail-mode", "open").proc.Kill()
+	w.startGateway("dead", []*node{n}, "--fail-mode", "open").proc.Kill()
 	w.startGateway("crashed", []*node{n}, flags...).proc.Kill()
 	successor := w.startGateway("successor", []*node{n}, flags...)
 	require.NoError(t, successor.proc.Signal(syscall.SIGSTOP))
@@ -39,7 +40,11 @@ func TestReceiptsFollowFailOpenGatewaysToTheirEnd(t *testing.T) {
 			t.Errorf("the receipt misses %s: %t, want %t\n%s", name, got, want, receipt.out)
 		}
 	}
-	w.cli(n, "", "gateway", "write-off", "dev-gateway", "dead", "--yes")
+	for _, want := range []int{0, 0, 1} { // a namesake may be the living successor, so it takes a command of its own
+		if got := w.cli(n, "", "gateway", "write-off", "dev-gateway", "dead", "--yes"); got.code != want {
+			t.Fatalf("write-off: %+v, want the exit code %d", got, want)
+		}
+	}
 	if audit := w.cli(n, "", "audit", "list").out; !strings.Contains(audit, "write off") {
 		t.Errorf("the audit log lacks the write-off:\n%s", audit)
 	}
