@@ -78,12 +78,13 @@ func (x *PutGatewayInstance) GetExpect() uint64 {
 	return 0
 }
 
-// WriteOffGatewayInstance deletes the records of a gateway's processes with this name, which an operator
-// declares dead.
+// WriteOffGatewayInstance deletes the records of processes that an operator declares dead. The gateway and
+// the name are for the audit log.
 type WriteOffGatewayInstance struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Gateway       string                 `protobuf:"bytes,1,opt,name=gateway,proto3" json:"gateway,omitempty"`
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Records       []string               `protobuf:"bytes,3,rep,name=records,proto3" json:"records,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -130,6 +131,13 @@ func (x *WriteOffGatewayInstance) GetName() string {
 		return x.Name
 	}
 	return ""
+}
+
+func (x *WriteOffGatewayInstance) GetRecords() []string {
+	if x != nil {
+		return x.Records
+	}
+	return nil
 }
 
 // ReportLostHistory presents a position in the event log that a node once gave to a gateway. The result is
@@ -209,10 +217,11 @@ const file_fsm_command_gateways_proto_rawDesc = "" +
 	"\x1afsm/command/gateways.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x18fsm/state/gateways.proto\"r\n" +
 	"\x12PutGatewayInstance\x12=\n" +
 	"\binstance\x18\x01 \x01(\v2!.keyraft.state.v1.GatewayInstanceR\binstance\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x05\x88\xb5\x18\xdc\x01\"N\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x05\x88\xb5\x18\xdc\x01\"h\n" +
 	"\x17WriteOffGatewayInstance\x12\x18\n" +
 	"\agateway\x18\x01 \x01(\tR\agateway\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name:\x05\x88\xb5\x18\xdd\x01\"y\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
+	"\arecords\x18\x03 \x03(\tR\arecords:\x05\x88\xb5\x18\xdd\x01\"y\n" +
 	"\x11ReportLostHistory\x12\x18\n" +
 	"\agateway\x18\x01 \x01(\tR\agateway\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x12\n" +
