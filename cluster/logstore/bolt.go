@@ -2,10 +2,13 @@ package logstore
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"os"
 	"runtime/debug"
+	"slices"
 
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
@@ -14,16 +17,61 @@ import (
 	"github.com/keyraft/keyraft/storage"
 )
 
-// boltEngine is raft-boltdb with a safer write of the vote.
+// boltEngine is raft-boltdb with checksums for the term and the vote, and a safer write of the vote.
 type boltEngine struct{ *raftboltdb.BoltStore }
 
 // Set stores a value twice. Raft's last write of a vote is such a value. bbolt silently falls back to the
 // previous transaction if its newest meta page is damaged, and that transaction must hold the vote too.
 func (e boltEngine) Set(key, value []byte) error {
+	value = withChecksum(key, value)
 	if err := e.BoltStore.Set(key, value); err != nil {
 		return err
 	}
 	return e.BoltStore.Set(key, value)
+}
+
+func (e boltEngine) SetUint64(key []byte, value uint64) error {
+	return e.BoltStore.Set(key, withChecksum(key, binary.BigEndian.AppendUint64(nil, value)))
+}
+
+// Get verifies and removes the checksum. A value from an older release has none.
+func (e boltEngine) Get(key []byte) ([]byte, error) {
+	stored, err := e.BoltStore.Get(key)
+	end := len(stored) - len(checksumMark) - crc32.Size
+	if !isVoteKey(key) || end < 0 || !bytes.HasPrefix(stored[end:], []byte(checksumMark)) {
+		return stored, err
+	}
+	if !bytes.Equal(stored, withChecksum(key, stored[:end])) {
+		return nil, fmt.Errorf("%w: the checksum of %s is wrong", errDamaged, key)
+	}
+	return stored[:end], nil
+}
+
+func (e boltEngine) GetUint64(key []byte) (uint64, error) {
+	value, err := e.Get(key)
+	if err != nil {
+		return 0, err
+	}
+	if len(value) != 8 {
+		return 0, fmt.Errorf("%w: %s is not a number", errDamaged, key)
+	}
+	return binary.BigEndian.Uint64(value), nil
+}
+
+// checksumMark stands between a value and its checksum. An older release reads only the first eight bytes of a
+// number. It does not recognize the candidate, and so refuses to repeat its vote in that term, which is safe.
+const checksumMark = "\x00crc:"
+
+func isVoteKey(key []byte) bool {
+	return string(key) == keyTerm || string(key) == keyVoteTerm || string(key) == keyCandidate
+}
+
+// withChecksum returns a value as it is stored. With a damaged term or vote, a node could vote twice in one term.
+func withChecksum(key, value []byte) []byte {
+	if !isVoteKey(key) {
+		return value
+	}
+	return binary.BigEndian.AppendUint32(slices.Concat(value, []byte(checksumMark)), crc32.ChecksumIEEE(value))
 }
 
 // openBolt opens the bbolt file. If the file is damaged, it returns an error instead of panicking (K27).

@@ -231,3 +231,39 @@ func TestAVoteSurvivesOneDamagedMetaPage(t *testing.T) {
 		}
 	}
 }
+
+func TestAStartFindsADamagedTermOrVote(t *testing.T) {
+	t.Parallel()
+	path := logPath(t)
+	s, err := Open(path, Options{})
+	require.NoError(t, err)
+	defer func() { _ = s.Close() }()
+	appendEach(t, s, 1, 2, 1)
+	require.NoError(t, s.WriteVote(Vote{Term: 7, VoteTerm: 6, Candidate: []byte("10.0.0.1:9764")}))
+	require.NoError(t, openAndVerify(t, copyStore(t, path), 1, 2))
+	const zeros = "\x00\x00\x00\x00\x00\x00\x00"
+	for _, stored := range []string{keyTerm + zeros + "\x07", keyVoteTerm + zeros + "\x06", keyCandidate + "10.0.0.1"} {
+		flipped := []byte(stored)
+		flipped[len(flipped)-1] ^= 2
+		damaged := copyStore(t, path)
+		require.NoError(t, os.WriteFile(damaged, bytes.ReplaceAll(readFile(t, damaged), []byte(stored), flipped), 0o600))
+		if err := openAndVerify(t, damaged, 1, 2); !errors.Is(err, errDamaged) {
+			t.Errorf("a flipped bit in %q gives %v, want %v", stored, err, errDamaged)
+		}
+	}
+}
+
+func TestOlderReleasesShareTheTerm(t *testing.T) {
+	t.Parallel()
+	older, err := openBolt(filepath.Join(t.TempDir(), "raft.db"))
+	require.NoError(t, err)
+	defer func() { _ = older.Close() }()
+	stores := []raft.StableStore{older, boltEngine{older}}
+	for i, writer := range stores {
+		want := uint64(7 + i)
+		require.NoError(t, writer.SetUint64([]byte(keyTerm), want))
+		if got, err := stores[1-i].GetUint64([]byte(keyTerm)); got != want || err != nil {
+			t.Errorf("the term that %T wrote reads as %d, %v; want %d", writer, got, err, want)
+		}
+	}
+}
