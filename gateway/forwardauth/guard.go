@@ -20,6 +20,14 @@ const (
 	cancelTimeout = 2 * time.Second // for an MCP server to accept the cancellation of a call
 )
 
+// Before MCP 2026-07-28, a call goes on when its client leaves, and the proxy cannot see its end. The proxy watches
+// the token for a while longer. A call for which it has no memory left is cancelled at once.
+const (
+	abandonedWatch  = time.Hour
+	abandonedMemory = 64 << 20 // bytes for all such calls
+	callOverhead    = 64 << 10 // bytes that a call is taken to need beside its body
+)
+
 // guard ends a proxied request, in both directions, when its token no longer allows it.
 type guard struct {
 	ctx     context.Context // of the request to the upstream; its cause may be a *gateway.Refusal
@@ -28,8 +36,9 @@ type guard struct {
 	client  *http.ResponseController
 	request gateway.Request
 	release func()
-	call    *http.Request // to an MCP server that does not notice a closed connection; else nil
-	done    chan struct{} // closed when the request has ended at both peers
+	call    *http.Request         // to an MCP server that does not notice a closed connection; else nil
+	done    chan struct{}         // closed when the request has ended at both peers
+	stopped chan *gateway.Refusal // gets the reason from stop
 
 	mu      sync.Mutex
 	ended   bool // client must not be used any more
@@ -39,7 +48,7 @@ type guard struct {
 // startGuard starts to watch the token of an accepted request. Call finish before the handler returns. The
 // error is a *gateway.Refusal.
 func (p *proxy) startGuard(w http.ResponseWriter, r *http.Request, request gateway.Request) (*guard, error) {
-	g := &guard{proxy: p, client: http.NewResponseController(w), request: request, done: make(chan struct{})}
+	g := &guard{proxy: p, client: http.NewResponseController(w), request: request, done: make(chan struct{}), stopped: make(chan *gateway.Refusal, 1)}
 	g.ctx, g.cancel = context.WithCancelCause(r.Context())
 	var err error
 	if g.release, err = p.Gateway.Watch(g.ctx, request, g.stop); err != nil {
@@ -51,6 +60,7 @@ func (p *proxy) startGuard(w http.ResponseWriter, r *http.Request, request gatew
 
 // stop ends the request and waits for that.
 func (g *guard) stop(refused *gateway.Refusal) {
+	g.stopped <- refused
 	g.interrupt(refused)
 	// A write to a blocked HTTP/2 or TLS connection can outlast its deadline. recheck lets nothing new pass.
 	limit := time.NewTimer(clientGrace + cancelTimeout)
@@ -89,30 +99,50 @@ func (g *guard) finish() {
 	g.mu.Lock()
 	g.ended = true
 	g.mu.Unlock()
+	cause := context.Cause(g.ctx) // nil if the response is complete
 	g.cancel(nil)
 	over := func() {
 		g.release()
 		close(g.done)
 	}
-	refused, ok := errors.AsType[*gateway.Refusal](context.Cause(g.ctx))
-	if !ok || g.call == nil {
+	if cause == nil || g.call == nil {
 		over()
 		return
 	}
 	go func() { // the client need not wait for this
 		defer over()
-		g.cancelCalls(refused)
+		if refused, ok := errors.AsType[*gateway.Refusal](cause); ok {
+			g.cancelCalls(refused.Message)
+			return
+		}
+		g.watchAbandonedCall()
 	}()
 }
 
+// watchAbandonedCall cancels a call without a client if its token ends.
+func (g *guard) watchAbandonedCall() {
+	size := g.call.ContentLength + callOverhead
+	defer g.proxy.abandoned.Add(-size)
+	if g.proxy.abandoned.Add(size) > abandonedMemory {
+		g.cancelCalls("the client has left")
+		return
+	}
+	select {
+	case refused := <-g.stopped:
+		g.cancelCalls(refused.Message)
+	case <-time.After(abandonedWatch):
+	case <-g.proxy.server.running.Done():
+	}
+}
+
 // cancelCalls tells the MCP server to stop working on the request (MCP 2025-11-25, "Cancellation").
-func (g *guard) cancelCalls(refused *gateway.Refusal) {
+func (g *guard) cancelCalls(reason string) {
 	ctx, cancel := context.WithTimeout(context.Background(), cancelTimeout)
 	defer cancel()
 	const method = "notifications/cancelled"
 	for _, id := range g.request.MCP.IDsToCancel() {
 		body, _ := json.Marshal(map[string]any{ // the ID is valid JSON
-			"jsonrpc": "2.0", "method": method, "params": map[string]any{"requestId": id, "reason": refused.Message},
+			"jsonrpc": "2.0", "method": method, "params": map[string]any{"requestId": id, "reason": reason},
 		})
 		notice := g.call.Clone(ctx) // with the call's session and identity
 		notice.Body = io.NopCloser(bytes.NewReader(body))

@@ -16,6 +16,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/keyraft/keyraft/gateway"
@@ -53,6 +54,7 @@ type proxy struct {
 	removed   []string // headers that no backend gets
 	http      *http.Server
 	transport *http.Transport
+	abandoned atomic.Int64 // bytes of the calls that are watched without a client
 }
 
 func newProxy(s *Server, cfg ProxyConfig) (*proxy, error) {

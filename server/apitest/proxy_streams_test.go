@@ -162,6 +162,29 @@ func TestProxyStopsStreamsBeforeTheReceipt(t *testing.T) {
 	})
 
 	const call = `{"jsonrpc":"2.0","id":"call-7","method":"tools/call","params":{"name":"slow"}}`
+	t.Run("a tool call whose client has left", func(t *testing.T) {
+		token, got := f.issue("orders:read", mcp), make(chan string, 3)
+		conn := f.sendHead(t, "POST /mcp", token, func(_ http.ResponseWriter, r *http.Request) {
+			body, _ := io.ReadAll(r.Body)
+			got <- string(body)
+			if string(body) == call {
+				<-r.Context().Done()
+				got <- "closed"
+			}
+		}, "MCP-Protocol-Version: 2025-11-25", "Content-Type: application/json", fmt.Sprint("Content-Length: ", len(call)))
+		_, err := io.WriteString(conn, call)
+		require.NoError(t, err)
+		<-got
+		require.NoError(t, conn.Close())
+		f.revoke(t, f.issue("orders:read", mcp))
+		if next := <-got; next != "closed" || len(got) > 0 {
+			t.Fatalf("while the token is valid, the server has got %q and %d more, want only a closed connection", next, len(got))
+		}
+		f.revoke(t, token)
+		if len(got) == 0 || !strings.Contains(<-got, `"requestId":"call-7"`) {
+			t.Error("at the receipt, the server has got no cancellation")
+		}
+	})
 	for version, header := range map[string]string{"2025-11-25": "Mcp-Session-Id: s1", "2026-07-28": "Mcp-Method: tools/call\r\nMcp-Name: slow"} {
 		t.Run("a tool call of "+version, func(t *testing.T) {
 			token := f.issue("orders:read", mcp)
