@@ -266,6 +266,8 @@ func trustChange(view func() *state.View, c command.Command) change {
 		next := c.GetIssuer()
 		old, _ := view().TrustedIssuer(next.GetTenant(), next.GetIssuer())
 		return change{next.GetTenant(), effectIfChanged(old, next, c.GetExpect(), Trust)}
+	case *command.AssignSubject:
+		return change{c.GetTenant(), Trust}
 	case *command.DeleteTrustedIssuer:
 		return change{c.GetTenant(), Trust}
 	case *command.PutCrossAppRule:
@@ -454,7 +456,7 @@ func changedFields(old, next proto.Message) (names []protoreflect.Name) {
 // strictest permission for its record type, so new fields are safe by default.
 var (
 	descriptiveFields = newFieldSet(
-		"tenant", "id", "name", "generation", "created_at", "updated_at", "longest_lifetime", // row metadata
+		"tenant", "id", "name", "generation", "created_at", "updated_at", "longest_lifetime", "sessions_head", // row metadata
 		"display_name", "description", "order", "uri", "logo_uri", "policy_uri", "tos_uri", "contacts", "software_id", "software_version",
 		"access_token_format", "access_token_lifetime", "user_access_token_lifetime", "refresh_token_lifetime", "refresh_idle_lifetime",
 		"refresh_grace", "id_token_lifetime", "signing_alg", "max_applications", "max_application_keys", "unused_until",

@@ -73,7 +73,7 @@ func isEssential(k command.Kind) bool {
 	case command.KindRevoke, command.KindEndSession, command.KindEndGrant, command.KindStopAgent, command.KindStopUserAgents,
 		command.KindDeleteClient, command.KindDeleteGateway, command.KindDeleteUser, command.KindDeleteRole,
 		command.KindDeleteGroup, command.KindDeleteScope, command.KindDeleteConsent, command.KindDeleteCredential,
-		command.KindDeleteCrossAppRule, command.KindDeleteOwnership, command.KindWriteOffGatewayInstance,
+		command.KindDeleteCrossAppRule, command.KindDeleteOwnership, command.KindAssignSubject, command.KindWriteOffGatewayInstance,
 		command.KindDeleteTrustedIssuer, command.KindDeleteInitialAccessToken, command.KindDeleteKeyManager,
 		command.KindDeleteAPI, command.KindDeleteTenant, command.KindDeleteTenantToken, command.KindDeleteApplication,
 		command.KindDeleteApplicationKey, command.KindDeleteUserStore, command.KindDeleteKerberosRealm,

@@ -165,6 +165,9 @@ func (d commandGen) issuer(tenant string) command.Command {
 	if d.flag("has a subject") {
 		return &command.ClaimSubject{Tenant: tenant, Subject: d.pick("subject", "job", ""), Issuer: iss}
 	}
+	if d.flag("is given a subject") {
+		return &command.AssignSubject{Tenant: tenant, Subject: d.pick("subject", "job", ""), Issuer: iss}
+	}
 	if d.flag("no longer trusted") {
 		return &command.DeleteTrustedIssuer{Tenant: tenant, Issuer: iss, Expect: d.generation() % 2}
 	}

@@ -120,6 +120,9 @@ func storeDecision[T pendingRequest](s step, c interface {
 	if err != nil || verdict != command.Accepted || status == "" {
 		return command.Result{Reject: verdict}, err
 	}
+	if approval := c.GetAuthorization(); approval != nil && s.atLevel(5) {
+		approval.Head = s.Head()
+	}
 	store(old, status)
 	return command.Result{Generation: s.index}, nil
 }

@@ -387,6 +387,8 @@ func (s step) run(c command.Command) (command.Result, error) {
 		return s.putTrustedIssuer(c)
 	case *command.DeleteTrustedIssuer:
 		return s.deleteTrustedIssuer(c)
+	case *command.AssignSubject:
+		return s.assignSubject(c)
 	case *command.ClaimSubject:
 		return s.claimSubject(c)
 	case *command.PutInitialAccessToken:

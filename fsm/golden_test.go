@@ -210,6 +210,7 @@ func goldenCases() []goldenCase {
 		{name: "delete_service_provider", after: "bootstrap put_service_provider", make: &command.DeleteServiceProvider{Tenant: "default", EntityId: "urn:wiki", Expect: 2}},
 		{name: "put_cross_app_rule", after: "bootstrap", make: &command.PutCrossAppRule{Rule: crossAppRule("chat", "app")}, rem: true},
 		{name: "delete_cross_app_rule", after: "bootstrap put_cross_app_rule", make: &command.DeleteCrossAppRule{Tenant: "default", Name: "chat", Expect: 2}},
+		{name: "assign_subject", after: "bootstrap put_trusted_issuer", make: &command.AssignSubject{Tenant: "default", Subject: "job", Issuer: "https://idp.example"}},
 		{name: "claim_subject", after: "bootstrap", make: &command.ClaimSubject{Tenant: "default", Subject: "job", Issuer: "https://idp.example"}},
 		{name: "put_ownership", after: "bootstrap", make: &command.PutOwnership{Ownership: ownership("Client/app")}, rem: true},
 		{name: "delete_ownership", after: "bootstrap put_ownership", make: &command.DeleteOwnership{Tenant: "default", Name: "Client/app", Expect: 2}},

@@ -81,6 +81,40 @@ func (s step) claimSubject(c *command.ClaimSubject) (command.Result, error) {
 	return command.Result{}, nil
 }
 
+// assignSubject gives a sub to an outside issuer, whoever had it. It revokes the former owner's tokens, which would
+// now pass for the new owner's. It also revokes those under the new owner's qualified name, because a later
+// revocation of the sub would miss them.
+func (s step) assignSubject(c *command.AssignSubject) (r command.Result, err error) {
+	tenant, subject, issuer := c.GetTenant(), c.GetSubject(), c.GetIssuer()
+	if verdict := s.checkCommonFields(tenant, subject); verdict != command.Accepted {
+		return reject(verdict)
+	}
+	if !slices.Contains(s.OutsideIssuers(tenant), issuer) {
+		return reject(command.NotFound)
+	}
+	qualified := s.QualifiedSubject(tenant, issuer, subject)
+	if !fitsKey(qualified) {
+		return reject(command.Invalid)
+	}
+	user, err := s.UserBySubject(tenant, subject)
+	if err != nil {
+		return r, err
+	}
+	if _, isClient := s.Client(tenant, subject); isClient || user != nil || s.IsQualifiedSubject(tenant, subject) {
+		return reject(command.Conflict)
+	}
+	owner, err := s.IssuerOfSubject(tenant, subject)
+	if err != nil {
+		return r, err
+	}
+	s.PutIssuerOfSubject(tenant, subject, issuer)
+	r.Seq = s.Head() // the receipt of a repeated request must still wait for the first one's events
+	if owner == "" || !s.ShareSubjects(tenant, owner, issuer) {
+		r.Seq = s.revokeSubjects(tenant, []string{subject, qualified}, s.now/1000+state.MaxAssertionLifetime)
+	}
+	return r, nil
+}
+
 // validBoundClaims reports whether a trusted issuer's conditions on token claims are complete and within the
 // size limits. An empty list, as in log entries from older releases, is valid.
 func validBoundClaims(all []*state.BoundClaim) bool {

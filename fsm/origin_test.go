@@ -125,3 +125,47 @@ func TestNoSessionStartsAtAProviderThatHasEnded(t *testing.T) {
 	n.must(&command.DeleteIdentityProvider{Tenant: "default", Name: "corp"})
 	n.mustReject(login, command.Disabled)
 }
+
+// TestASessionEndsByTheOrderOfWrites starts a session between two endings, all in one millisecond. The session must
+// stay ended after their events have expired.
+func TestASessionEndsByTheOrderOfWrites(t *testing.T) {
+	t.Parallel()
+	user := func(n *testNode) *state.User {
+		found, _ := n.View().User("default", "u1")
+		return found
+	}
+	endings := map[string]func(n *testNode){
+		"tenant":         func(n *testNode) { n.must(revocation("keymanager", state.ResidentKeyManager, 0, seconds(600))) },
+		"user":           func(n *testNode) { n.must(revocation("subject", "u1", 0, seconds(600))) },
+		"user until now": func(n *testNode) { n.must(revocation("subject", "u1", seconds(600), seconds(600))) },
+		"password": func(n *testNode) {
+			n.must(&command.PutUser{User: testUser("u1", "alice"), Expect: user(n).GetGeneration(), EndLogins: true})
+		},
+		"deletion": func(n *testNode) {
+			n.must(&command.DeleteUser{Tenant: "default", Id: "u1"})
+			n.must(&command.PutUser{User: testUser("u1", "alice")})
+		},
+	}
+	for first, before := range endings {
+		for second, after := range endings {
+			n := newLatestLevelNode(t)
+			n.must(&command.PutUser{User: testUser("u1", "alice")})
+			n.must(&command.ClockAdvance{To: n.View().Clock() + 30_000}) // the cluster's time stands until the leader's has caught up
+			before(n)
+			n.must(&command.PutSession{Session: testSession("between", "cookie"), UserGeneration: user(n).GetGeneration()})
+			after(n)
+			n.must(&command.PutSession{Session: testSession("later", "cookie"), UserGeneration: user(n).GetGeneration()})
+
+			tenant, _ := n.View().Tenant("default")
+			n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "default"}, Expect: tenant.GetGeneration()})
+			n.must(&command.PutUser{User: testUser("u1", "alice"), Expect: user(n).GetGeneration()})
+			n.must(&command.ClockAdvance{To: seconds(5000) * 1000})
+			n.must(&command.Expire{UpTo: n.View().Clock(), Limit: expireLimit})
+			for id, want := range map[string]bool{"between": true, "later": false} {
+				if session, _ := n.View().Session("default", id); n.View().HasSessionEnded(session, user(n)) != want {
+					t.Errorf("%s, then %s: the session %q has ended: %t, want %t", first, second, id, !want, want)
+				}
+			}
+		}
+	}
+}

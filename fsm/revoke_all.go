@@ -61,6 +61,7 @@ func (s step) revokeUser(e *state.Event) error {
 	}
 	next := cloneOf(user)
 	next.SessionsAfter = s.sessionsEnd(user.GetSessionsAfter(), e.GetIssuedBefore())
+	next.SessionsHead = s.sessionsHead(user.GetSessionsHead(), e.GetIssuedBefore())
 	next.Generation = s.index // forces refreshes and redemptions in progress to validate again
 	s.PutUser(user, next)
 	return nil
@@ -74,6 +75,15 @@ func (s step) sessionsEnd(old, issuedBefore int64) int64 {
 		return max(old, min(s.now, issuedBefore*1000+999))
 	}
 	return max(s.now, old+1)
+}
+
+// sessionsHead is sessionsEnd in event numbers. The caller must record the revocation afterwards. One that reaches
+// only into the past leaves old as it is.
+func (s step) sessionsHead(old uint64, issuedBefore int64) uint64 {
+	if !s.atLevel(5) || issuedBefore != 0 && issuedBefore < s.now/1000 {
+		return old
+	}
+	return s.Head() + 1
 }
 
 // revokeCopies revokes a client's tokens in the other tenants that the client is shared with. It covers
@@ -172,6 +182,7 @@ func (s step) endTenantSessions(e *state.Event) {
 	}
 	next := cloneOf(tenant)
 	next.SessionsAfter = s.sessionsEnd(tenant.GetSessionsAfter(), e.GetIssuedBefore())
+	next.SessionsHead = s.sessionsHead(tenant.GetSessionsHead(), e.GetIssuedBefore())
 	s.PutTenant(next)
 }
 

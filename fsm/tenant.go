@@ -50,6 +50,7 @@ func (s step) putTenant(c *command.PutTenant) (command.Result, error) {
 	}
 	t.Generation = s.index
 	t.SessionsAfter = old.GetSessionsAfter()
+	t.SessionsHead = old.GetSessionsHead()
 	t.LongestLifetime = max(t.GetLongestLifetime(), set.GetAccessTokenLifetime(), set.GetUserAccessTokenLifetime(), old.GetLongestLifetime())
 	if s.atLevel(state.OriginLevel) { // an ID token can be exchanged, so revocations must outlast it
 		t.LongestLifetime = max(t.GetLongestLifetime(), set.GetIdTokenLifetime(), old.GetSettings().GetIdTokenLifetime())

@@ -47,6 +47,9 @@ func (s step) putUser(c *command.PutUser) (command.Result, error) {
 	next.SessionsAfter = 0
 	if old != nil {
 		next.CreatedAt, next.SessionsAfter = old.GetCreatedAt(), old.GetSessionsAfter()
+		next.SessionsHead = old.GetSessionsHead()
+	} else if s.atLevel(5) { // a deleted user of a directory or provider comes back with the same ID
+		next.SessionsHead = s.Head()
 	}
 	r := command.Result{Generation: s.index}
 	if old != nil && next.GetDisabled() && !old.GetDisabled() {
@@ -59,6 +62,7 @@ func (s step) putUser(c *command.PutUser) (command.Result, error) {
 			return command.Result{}, err
 		}
 		next.SessionsAfter = s.sessionsEnd(old.GetSessionsAfter(), 0)
+		next.SessionsHead = s.sessionsHead(old.GetSessionsHead(), 0)
 		r.Seq = s.revokeSubjects(next.GetTenant(), subjects, c.GetRevokeUntil())
 	}
 	s.PutUser(old, next)

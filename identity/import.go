@@ -75,6 +75,7 @@ func (f *Factors) ImportUser(ctx context.Context, v *state.View, tenant string, 
 		return nil, err
 	}
 	bare.Generation = made.GetGeneration()
+	bare.SessionsHead = made.GetSessionsHead()
 	bare.CreatedAt = made.GetCreatedAt()
 	bare.UpdatedAt = made.GetCreatedAt()
 	if hasLogins && made.GetSessionsAfter() != 0 { // an earlier attempt has ended them

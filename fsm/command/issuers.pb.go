@@ -203,6 +203,68 @@ func (x *ClaimSubject) GetIssuer() string {
 	return ""
 }
 
+// AssignSubject gives a sub to an outside issuer, and revokes the tokens that it had under another one. It is
+// rejected with NotFound for an unknown issuer, and with Conflict for a sub that no issuer may assert. Level 5.
+type AssignSubject struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Subject       string                 `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`
+	Issuer        string                 `protobuf:"bytes,3,opt,name=issuer,proto3" json:"issuer,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AssignSubject) Reset() {
+	*x = AssignSubject{}
+	mi := &file_fsm_command_issuers_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AssignSubject) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AssignSubject) ProtoMessage() {}
+
+func (x *AssignSubject) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_command_issuers_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AssignSubject.ProtoReflect.Descriptor instead.
+func (*AssignSubject) Descriptor() ([]byte, []int) {
+	return file_fsm_command_issuers_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *AssignSubject) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *AssignSubject) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *AssignSubject) GetIssuer() string {
+	if x != nil {
+		return x.Issuer
+	}
+	return ""
+}
+
 var File_fsm_command_issuers_proto protoreflect.FileDescriptor
 
 const file_fsm_command_issuers_proto_rawDesc = "" +
@@ -218,7 +280,11 @@ const file_fsm_command_issuers_proto_rawDesc = "" +
 	"\fClaimSubject\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x16\n" +
-	"\x06issuer\x18\x03 \x01(\tR\x06issuer:\x05\x88\xb5\x18\xd2\x01B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x06issuer\x18\x03 \x01(\tR\x06issuer:\x05\x88\xb5\x18\xd2\x01\"`\n" +
+	"\rAssignSubject\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
+	"\asubject\x18\x02 \x01(\tR\asubject\x12\x16\n" +
+	"\x06issuer\x18\x03 \x01(\tR\x06issuer:\x05\x88\xb5\x18\xfa\x01B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_issuers_proto_rawDescOnce sync.Once
@@ -232,15 +298,16 @@ func file_fsm_command_issuers_proto_rawDescGZIP() []byte {
 	return file_fsm_command_issuers_proto_rawDescData
 }
 
-var file_fsm_command_issuers_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_fsm_command_issuers_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_fsm_command_issuers_proto_goTypes = []any{
 	(*PutTrustedIssuer)(nil),    // 0: keyraft.command.v1.PutTrustedIssuer
 	(*DeleteTrustedIssuer)(nil), // 1: keyraft.command.v1.DeleteTrustedIssuer
 	(*ClaimSubject)(nil),        // 2: keyraft.command.v1.ClaimSubject
-	(*state.TrustedIssuer)(nil), // 3: keyraft.state.v1.TrustedIssuer
+	(*AssignSubject)(nil),       // 3: keyraft.command.v1.AssignSubject
+	(*state.TrustedIssuer)(nil), // 4: keyraft.state.v1.TrustedIssuer
 }
 var file_fsm_command_issuers_proto_depIdxs = []int32{
-	3, // 0: keyraft.command.v1.PutTrustedIssuer.issuer:type_name -> keyraft.state.v1.TrustedIssuer
+	4, // 0: keyraft.command.v1.PutTrustedIssuer.issuer:type_name -> keyraft.state.v1.TrustedIssuer
 	1, // [1:1] is the sub-list for method output_type
 	1, // [1:1] is the sub-list for method input_type
 	1, // [1:1] is the sub-list for extension type_name
@@ -260,7 +327,7 @@ func file_fsm_command_issuers_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_command_issuers_proto_rawDesc), len(file_fsm_command_issuers_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -103,6 +103,7 @@ const (
 	KindPutGatewayInstance       Kind = 220
 	KindWriteOffGatewayInstance  Kind = 221
 	KindReportLostHistory        Kind = 222
+	KindAssignSubject            Kind = 250
 )
 
 func (*Bootstrap) Kind() Kind                { return KindBootstrap }
@@ -204,6 +205,7 @@ func (*ClaimSubject) Kind() Kind             { return KindClaimSubject }
 func (*PutGatewayInstance) Kind() Kind       { return KindPutGatewayInstance }
 func (*WriteOffGatewayInstance) Kind() Kind  { return KindWriteOffGatewayInstance }
 func (*ReportLostHistory) Kind() Kind        { return KindReportLostHistory }
+func (*AssignSubject) Kind() Kind            { return KindAssignSubject }
 
 // newPayload returns an empty command of kind k, or nil if k is unknown.
 func newPayload(k Kind) Command {
@@ -406,6 +408,8 @@ func newPayload(k Kind) Command {
 		return &WriteOffGatewayInstance{}
 	case KindReportLostHistory:
 		return &ReportLostHistory{}
+	case KindAssignSubject:
+		return &AssignSubject{}
 	}
 	return nil
 }

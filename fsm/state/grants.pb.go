@@ -51,6 +51,7 @@ type Authorization struct {
 	Attributes    []*Attribute           `protobuf:"bytes,21,rep,name=attributes,proto3" json:"attributes,omitempty"`                 // claims from a trusted issuer
 	AtBrowser     bool                   `protobuf:"varint,22,opt,name=at_browser,json=atBrowser,proto3" json:"at_browser,omitempty"` // granted in a browser session, which may have ended since
 	Provider      string                 `protobuf:"bytes,720,opt,name=provider,proto3" json:"provider,omitempty"`                    // id of the identity provider or realm that the user signed in with; level 4
+	Head          uint64                 `protobuf:"varint,862,opt,name=head,proto3" json:"head,omitempty"`                           // latest event number when a device or CIBA request was approved; level 5
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -244,6 +245,13 @@ func (x *Authorization) GetProvider() string {
 		return x.Provider
 	}
 	return ""
+}
+
+func (x *Authorization) GetHead() uint64 {
+	if x != nil {
+		return x.Head
+	}
+	return 0
 }
 
 // RefreshFamily is the chain of refresh tokens of one grant. Its key is its id, which is the gid
@@ -1866,7 +1874,7 @@ var File_fsm_state_grants_proto protoreflect.FileDescriptor
 
 const file_fsm_state_grants_proto_rawDesc = "" +
 	"\n" +
-	"\x16fsm/state/grants.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/records.proto\x1a\x17fsm/state/tenants.proto\"\xd2\x04\n" +
+	"\x16fsm/state/grants.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/records.proto\x1a\x17fsm/state/tenants.proto\"\xe7\x04\n" +
 	"\rAuthorization\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1b\n" +
 	"\tclient_id\x18\x02 \x01(\tR\bclientId\x12\x12\n" +
@@ -1894,7 +1902,8 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"attributes\x12\x1d\n" +
 	"\n" +
 	"at_browser\x18\x16 \x01(\bR\tatBrowser\x12\x1b\n" +
-	"\bprovider\x18\xd0\x05 \x01(\tR\bprovider\"\xbc\x03\n" +
+	"\bprovider\x18\xd0\x05 \x01(\tR\bprovider\x12\x13\n" +
+	"\x04head\x18\xde\x06 \x01(\x04R\x04head\"\xbc\x03\n" +
 	"\rRefreshFamily\x12E\n" +
 	"\rauthorization\x18\x01 \x01(\v2\x1f.keyraft.state.v1.AuthorizationR\rauthorization\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +

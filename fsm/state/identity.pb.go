@@ -102,6 +102,7 @@ type User struct {
 	Generation          uint64                 `protobuf:"varint,19,opt,name=generation,proto3" json:"generation,omitempty"`                            // grows with every change (ETag)
 	SecondFactor        bool                   `protobuf:"varint,20,opt,name=second_factor,json=secondFactor,proto3" json:"second_factor,omitempty"`    // a password alone is not enough for this user
 	SessionsAfter       int64                  `protobuf:"varint,21,opt,name=sessions_after,json=sessionsAfter,proto3" json:"sessions_after,omitempty"` // milliseconds: earlier sessions and refresh tokens are invalid
+	SessionsHead        uint64                 `protobuf:"varint,860,opt,name=sessions_head,json=sessionsHead,proto3" json:"sessions_head,omitempty"`   // sessions and approvals with a lower head are invalid; level 5
 	PhoneNumber         string                 `protobuf:"bytes,22,opt,name=phone_number,json=phoneNumber,proto3" json:"phone_number,omitempty"`
 	PhoneNumberVerified bool                   `protobuf:"varint,23,opt,name=phone_number_verified,json=phoneNumberVerified,proto3" json:"phone_number_verified,omitempty"`
 	Locale              string                 `protobuf:"bytes,24,opt,name=locale,proto3" json:"locale,omitempty"`
@@ -293,6 +294,13 @@ func (x *User) GetSecondFactor() bool {
 func (x *User) GetSessionsAfter() int64 {
 	if x != nil {
 		return x.SessionsAfter
+	}
+	return 0
+}
+
+func (x *User) GetSessionsHead() uint64 {
+	if x != nil {
+		return x.SessionsHead
 	}
 	return 0
 }
@@ -1281,7 +1289,7 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\x18fsm/state/identity.proto\x12\x10keyraft.state.v1\"3\n" +
 	"\tAttribute\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04json\x18\x02 \x01(\fR\x04json\"\x8b\t\n" +
+	"\x04json\x18\x02 \x01(\fR\x04json\"\xb1\t\n" +
 	"\x04User\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1a\n" +
@@ -1312,7 +1320,8 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"generation\x18\x13 \x01(\x04R\n" +
 	"generation\x12#\n" +
 	"\rsecond_factor\x18\x14 \x01(\bR\fsecondFactor\x12%\n" +
-	"\x0esessions_after\x18\x15 \x01(\x03R\rsessionsAfter\x12!\n" +
+	"\x0esessions_after\x18\x15 \x01(\x03R\rsessionsAfter\x12$\n" +
+	"\rsessions_head\x18\xdc\x06 \x01(\x04R\fsessionsHead\x12!\n" +
 	"\fphone_number\x18\x16 \x01(\tR\vphoneNumber\x122\n" +
 	"\x15phone_number_verified\x18\x17 \x01(\bR\x13phoneNumberVerified\x12\x16\n" +
 	"\x06locale\x18\x18 \x01(\tR\x06locale\x12\"\n" +

@@ -77,15 +77,23 @@ func (v *View) isProviderEnabled(tenant, id string) bool {
 // HasSessionEnded reports whether the user's session was ended by a change to the user, the tenant or a provider.
 // It does not check the session's expiry, and it reads only memory.
 func (v *View) HasSessionEnded(s *Session, user *User) bool {
-	if s.GetUser() != user.GetId() || s.GetCreatedAt() <= v.SessionsAfter(user) {
+	if s.GetUser() != user.GetId() || s.GetCreatedAt() <= v.SessionsAfter(user) || v.HaveLoginsEnded(user, s.GetHead()) {
 		return true
 	}
 	if v.counters.Level < OriginLevel {
 		return false
 	}
-	// A deleted user of a directory or provider comes back with the same ID, but without the time above.
+	// Below level 5, only this event tells that the user was deleted and came back with the same ID.
 	_, revoked := v.IsRevoked(s.GetTenant(), "", "subject", s.GetUser(), s.GetHead(), s.GetCreatedAt()/1000)
 	return revoked && s.GetHead() != 0 || v.HasEnded(s.GetTenant(), &Origin{Store: user.GetStore(), Provider: s.GetIdentityProvider()}, s.GetHead())
+}
+
+// HaveLoginsEnded reports whether all logins of the user or of her tenant were ended after the event number head.
+// That includes the deletion of an earlier user with the same ID. Unlike a time, the number orders the writes of one
+// millisecond, and unlike an event, it never expires.
+func (v *View) HaveLoginsEnded(user *User, head uint64) bool {
+	tenant, _ := v.Tenant(user.GetTenant())
+	return head < max(user.GetSessionsHead(), tenant.GetSessionsHead())
 }
 
 // SetProvider records the provider or realm that the user signed in with, if all nodes in v can store it.

@@ -2,12 +2,15 @@ package state
 
 import (
 	"errors"
+	"slices"
+	"strings"
 
 	"github.com/keyraft/keyraft/storage"
 )
 
 // A subject is unique only within its issuer (RFC 7519 §4.1.2), but all tokens of a tenant have the same iss. So
-// a sub that stands for somebody without an account here belongs for ever to the issuer that first asserted it.
+// a sub that stands for somebody without an account here belongs to the issuer that first asserted it, until an
+// administrator gives it to another.
 
 // IssuerOfSubject returns the outside issuer that a sub belongs to, or "". It reads from disk.
 func (v *View) IssuerOfSubject(tenant, subject string) (string, error) {
@@ -48,4 +51,25 @@ func (v *View) ShareSubjects(tenant, a, b string) bool {
 // QualifiedSubject returns the sub for a subject of issuer whose plain name belongs to another issuer.
 func (v *View) QualifiedSubject(tenant, issuer, subject string) string {
 	return v.SubjectNamespace(tenant, issuer) + "#" + subject
+}
+
+// OutsideIssuers returns the identifiers of the tenant's trusted issuers and of its key managers.
+func (v *View) OutsideIssuers(tenant string) (issuers []string) {
+	for _, i := range v.TrustedIssuers(tenant) {
+		issuers = append(issuers, i.GetIssuer())
+	}
+	for _, m := range v.KeyManagers(tenant) {
+		if m.GetIssuer() != "" {
+			issuers = append(issuers, m.AllIssuers()...)
+		}
+	}
+	return issuers
+}
+
+// IsQualifiedSubject reports whether QualifiedSubject can return this sub for one of the tenant's issuers. No
+// issuer may use it as a plain name.
+func (v *View) IsQualifiedSubject(tenant, subject string) bool {
+	return strings.Contains(subject, "#") && slices.ContainsFunc(v.OutsideIssuers(tenant), func(issuer string) bool {
+		return strings.HasPrefix(subject, v.QualifiedSubject(tenant, issuer, ""))
+	})
 }

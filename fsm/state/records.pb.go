@@ -229,6 +229,7 @@ type Tenant struct {
 	Branding        *Branding              `protobuf:"bytes,9,opt,name=branding,proto3" json:"branding,omitempty"`
 	Deletion        *TenantDeletion        `protobuf:"bytes,10,opt,name=deletion,proto3" json:"deletion,omitempty"`                                  // set while the tenant is being deleted; it is then disabled
 	SessionsAfter   int64                  `protobuf:"varint,200,opt,name=sessions_after,json=sessionsAfter,proto3" json:"sessions_after,omitempty"` // milliseconds: sessions created up to this time are invalid; level 2
+	SessionsHead    uint64                 `protobuf:"varint,861,opt,name=sessions_head,json=sessionsHead,proto3" json:"sessions_head,omitempty"`    // sessions and approvals with a lower head are invalid; level 5
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -336,6 +337,13 @@ func (x *Tenant) GetDeletion() *TenantDeletion {
 func (x *Tenant) GetSessionsAfter() int64 {
 	if x != nil {
 		return x.SessionsAfter
+	}
+	return 0
+}
+
+func (x *Tenant) GetSessionsHead() uint64 {
+	if x != nil {
+		return x.SessionsHead
 	}
 	return 0
 }
@@ -3095,7 +3103,7 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\agateway\x18\x02 \x01(\tR\agateway\x12\x10\n" +
 	"\x03seq\x18\x03 \x01(\x04R\x03seq\x12\x1d\n" +
 	"\n" +
-	"resumed_at\x18\x04 \x01(\x04R\tresumedAt\"\xb3\x03\n" +
+	"resumed_at\x18\x04 \x01(\x04R\tresumedAt\"\xd9\x03\n" +
 	"\x06Tenant\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12\x1a\n" +
@@ -3111,7 +3119,8 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\bbranding\x18\t \x01(\v2\x1a.keyraft.state.v1.BrandingR\bbranding\x12<\n" +
 	"\bdeletion\x18\n" +
 	" \x01(\v2 .keyraft.state.v1.TenantDeletionR\bdeletion\x12&\n" +
-	"\x0esessions_after\x18\xc8\x01 \x01(\x03R\rsessionsAfter\"\xc5\x03\n" +
+	"\x0esessions_after\x18\xc8\x01 \x01(\x03R\rsessionsAfter\x12$\n" +
+	"\rsessions_head\x18\xdd\x06 \x01(\x04R\fsessionsHead\"\xc5\x03\n" +
 	"\x12RegistrationPolicy\x12\x1f\n" +
 	"\vgrant_types\x18\x01 \x03(\tR\n" +
 	"grantTypes\x12\x16\n" +
