@@ -45,11 +45,12 @@ func newAssertions(cfg *Config) *assertions {
 
 // assertion is a validated assertion from a trusted issuer.
 type assertion struct {
-	issuer  *state.TrustedIssuer
-	claims  *verify.Claims             // nil for SAML
-	fields  map[string]json.RawMessage // all claims or attributes by name
-	expires int64                      // Unix seconds
-	use     OneTime                    // zero if the assertion may be used again
+	issuer   *state.TrustedIssuer
+	claims   *verify.Claims             // nil for SAML
+	fields   map[string]json.RawMessage // all claims or attributes by name
+	issuedAt int64                      // Unix seconds; 0 if unknown
+	expires  int64                      // Unix seconds
+	use      OneTime                    // zero if the assertion may be used again
 
 	// resolveSubject fills in the following fields.
 	subject      string      // as its issuer names it
@@ -152,7 +153,7 @@ func (a *assertions) verifyJWT(ctx context.Context, v *state.View, tenant string
 	if a.isRevoked != nil && a.isRevoked(v, tenant, &t.Claims) {
 		return nil, use.code.With("it was revoked; get a new token from its issuer")
 	}
-	x := &assertion{issuer: issuer, claims: &t.Claims, expires: t.Claims.Expires}
+	x := &assertion{issuer: issuer, claims: &t.Claims, issuedAt: t.Claims.IssuedAt, expires: t.Claims.Expires}
 	if err := json.Unmarshal([]byte(t.Claims.Raw), &x.fields); err != nil {
 		return nil, use.code.With("its payload is not a JSON object")
 	}
@@ -182,7 +183,10 @@ func findJWTIssuer(v *state.View, tenant string, c *verify.Claims, use jwtUse) (
 	if _, client := v.Client(tenant, name); client && c.Subject == name {
 		return nil, use.code.With("it is a client authentication assertion and cannot be used as a grant (RFC 7523 §3)")
 	}
-	return issuer, nil
+	if c.IsIDJAG() {
+		return issuer, nil
+	}
+	return issuer, checkOutsideIssuer(v, name, use.code)
 }
 
 func errNoIssuer(code oauth.Code) error {

@@ -123,6 +123,8 @@ type Decision struct {
 	head    uint64
 	links   []string         // to the tokens of other issuers; see state.Origin
 	parents []*verify.Claims // the tenant's own tokens that are exchanged
+	// outsideActor is the actor token of an exchange, if another issuer made it.
+	outsideActor *assertion
 
 	skipsConsent     bool // an administrator decided in place of the user, or an agent continues a delegation
 	fromIDJAG        bool // the grant is an ID-JAG

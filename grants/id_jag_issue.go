@@ -80,6 +80,7 @@ func (g idJAGExchange) readIDToken(in *Input, text string, out *Decision) error 
 	out.Grant = found.Grant
 	out.Until = found.Expires
 	out.head = found.Head
+	out.parents = append(out.parents, &found.Claims)
 	return nil
 }
 

@@ -58,7 +58,7 @@ func (p *Pipeline) mintIDToken(ctx context.Context, v *state.View, tenant *state
 	} else {
 		sid = a.GetSession()
 	}
-	id, err := tokens.SealLogin(p.cfg.Sealer, v, tenant.GetId(), d.Grant, d.Scope, sealedSID)
+	id, err := tokens.SealLogin(p.cfg.Sealer, v, tenant.GetId(), d.Grant, d.Scope, sealedSID, d.DerivedFrom...)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package grants
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/bounded"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/tokens"
 	"github.com/keyraft/keyraft/tokens/verify"
 )
 
@@ -46,6 +48,12 @@ func recordOrigin(in *Input, d *Decision) error {
 	}
 	for _, parent := range d.parents {
 		next.InheritTargets(parent)
+	}
+	if x := d.outsideActor; x != nil {
+		next.AddTarget(verify.KindSubject, x.localSubject())
+		if store := x.user.GetStore(); store != "" {
+			next.AddTarget(state.LinkKind, state.ProviderLink(store))
+		}
 	}
 	for kind, target := range origin.Targets {
 		next.AddTarget(kind, target)
@@ -84,7 +92,7 @@ func findOrigin(in *Input, d *Decision) (origin state.Origin, err error) {
 func (p *Pipeline) linkOutsiders(ctx context.Context, in *Input, d *Decision, grant oauth.GrantType) error {
 	presented := in.assertions
 	if w := in.workload; w != nil {
-		presented = append(slices.Clip(presented), &assertion{issuer: w.Issuer, claims: w.Claims, expires: w.Expires})
+		presented = append(slices.Clip(presented), &assertion{issuer: w.Issuer, claims: w.Claims, issuedAt: w.Claims.IssuedAt, expires: w.Expires})
 		d.Until = d.limitExpiry(w.Expires) // the revocation of an issuer lasts only as long as its tokens
 	}
 	level := in.View.Counters().Level
@@ -133,23 +141,28 @@ func (p *Pipeline) buildLinks(in *Input, x *assertion) (issuer string, links []s
 	return issuer, links
 }
 
+// localSubject returns the name under which the tenant revokes the assertion's subject.
+func (x *assertion) localSubject() string { return cmp.Or(x.user.GetId(), x.sub) }
+
+// checkOutsideIssuer refuses an issuer that is a tenant of this cluster. Of all that a tenant signs, only an ID-JAG
+// takes its origin along to another one. Anything else would yield tokens even after it was revoked.
+func checkOutsideIssuer(v *state.View, issuer string, code oauth.Code) error {
+	if id, ours := tokens.TenantOf(v, issuer); ours && v.HasTenant(id) {
+		return code.With("its issuer is a tenant of this cluster; ask that tenant for an ID-JAG instead")
+	}
+	return nil
+}
+
 // isStopped reports whether an administrator has stopped the tree of a third party's token, or has stopped its
 // subject after it was issued. Without this check, an agent could simply exchange the token again.
 func isStopped(in *Input, x *assertion, issuer string) bool {
 	// A token without iat may be as old as its issuer's longest lifetime.
-	issuedAt := x.expires - firstPositive(x.issuer.GetMaxLife(), defaultAssertionLife)
-	if x.claims != nil && x.claims.IssuedAt != 0 {
-		issuedAt = x.claims.IssuedAt
-	}
+	issuedAt := cmp.Or(x.issuedAt, x.expires-firstPositive(x.issuer.GetMaxLife(), defaultAssertionLife))
 	isRevoked := func(link string) bool {
 		_, revoked := in.View.IsRevoked(in.Tenant.GetId(), "", state.LinkKind, link, 0, issuedAt)
 		return revoked
 	}
-	subject := x.sub
-	if x.user != nil {
-		subject = x.user.GetId()
-	}
-	return isRevoked(state.StopLink(subject)) || x.claims != nil && isRevoked(state.SourceLink(issuer, verify.KindToken, x.claims.TokenID()))
+	return isRevoked(state.StopLink(x.localSubject())) || x.claims != nil && isRevoked(state.SourceLink(issuer, verify.KindToken, x.claims.TokenID()))
 }
 
 // recordLinkedIssuers tells the state machine that the tenant links tokens to these issuers. Each node writes

@@ -25,16 +25,19 @@ func (x *assertion) chooseSubject(v *state.View, code oauth.Code) error {
 		return err
 	}
 	owner, err := v.IssuerOfSubject(tenant, x.sub)
-	if x.ownsSub = owner != "" && v.ShareSubjects(tenant, owner, issuer); x.ownsSub || err != nil {
+	isPlain := !v.IsQualifiedSubject(tenant, x.subject)
+	x.ownsSub = isPlain && owner != "" && v.ShareSubjects(tenant, owner, issuer)
+	if x.ownsSub || err != nil {
 		return err
 	}
 	qualified := v.QualifiedSubject(tenant, issuer, x.subject)
 	ownerOfQualified, err := v.IssuerOfSubject(tenant, qualified)
 	x.ownsSub = ownerOfQualified != "" && v.ShareSubjects(tenant, ownerOfQualified, issuer)
+	isFree := isPlain && owner == ""
 	switch {
 	case err != nil:
 		return err
-	case !x.ownsSub && owner == "" && !x.isReserved(v):
+	case !x.ownsSub && isFree && !x.isReserved(v):
 		return nil
 	case !x.ownsSub && ownerOfQualified != "":
 		return code.With("its subject belongs to another issuer; if the two use the same names, ask the tenant's administrator to set shares_subjects_with")
@@ -59,35 +62,39 @@ func checkNotLocal(v *state.View, tenant, subject string, code oauth.Code) error
 // has not used it yet. Otherwise an issuer could take the name of somebody else's workload by asking first.
 func (x *assertion) isReserved(v *state.View) bool {
 	tenant := x.issuer.GetTenant()
-	isOwnName := bindsSubject(x.issuer, x.subject)
-	return slices.ContainsFunc(v.TrustedIssuers(tenant), func(other *state.TrustedIssuer) bool {
+	return !bindsSubject(x.issuer, x.subject) && slices.ContainsFunc(v.TrustedIssuers(tenant), func(other *state.TrustedIssuer) bool {
 		if other.GetMapToUser() || v.ShareSubjects(tenant, other.GetIssuer(), x.issuer.GetIssuer()) {
 			return false
 		}
-		return strings.HasPrefix(x.subject, v.QualifiedSubject(tenant, other.GetIssuer(), "")) || !isOwnName && bindsSubject(other, x.subject)
+		return bindsSubject(other, x.subject)
 	})
 }
 
-// bindsSubject reports whether the bound_claims of i name this subject, by a pattern that does not match all.
+// bindsSubject reports whether the bound_claims of i, or of one of its client rules, name this subject by a pattern
+// that does not match all.
 func bindsSubject(i *state.TrustedIssuer, subject string) bool {
 	claim := cmp.Or(i.GetSubjectClaim(), "sub")
 	value, _ := json.Marshal(subject) // a string always encodes
-	return slices.ContainsFunc(i.GetBoundClaims(), func(b *state.BoundClaim) bool {
+	conditions := slices.Clip(i.GetBoundClaims())
+	for _, rule := range i.GetClientMapping() {
+		conditions = append(conditions, rule.GetBoundClaims()...)
+	}
+	return slices.ContainsFunc(conditions, func(b *state.BoundClaim) bool {
 		patterns := slices.DeleteFunc(slices.Clone(b.GetPatterns()), func(p string) bool { return strings.Trim(p, "*") == "" })
 		return b.GetName() == claim && oauth.ClaimMatches(map[string]json.RawMessage{claim: value}, claim, patterns)
 	})
 }
 
-// claimSubject records that the sub of a new token belongs to the outside issuer that asserted it. Only its first
+// claimSubject records that the sub of a new token, or of its actor, belongs to the issuer of x. Only its first
 // token costs a write. It returns command.Stale if another issuer was quicker.
-func (p *Pipeline) claimSubject(ctx context.Context, in *Input, d *Decision) error {
-	if d.AssertedBy == nil || d.Authorization.GetUser() != "" || in.assertions[0].ownsSub {
+func (p *Pipeline) claimSubject(ctx context.Context, in *Input, x *assertion) error {
+	if x.user != nil || x.ownsSub {
 		return nil
 	}
 	tenant := in.Tenant.GetId()
-	var c command.Command = &command.ClaimSubject{Tenant: tenant, Subject: d.Subject, Issuer: d.AssertedBy.GetIssuer()}
+	var c command.Command = &command.ClaimSubject{Tenant: tenant, Subject: x.sub, Issuer: x.issuer.GetIssuer()}
 	if in.View.Counters().Level < state.OriginLevel {
-		note := tokens.ExternalSubjectRecord(tenant, d.Subject, p.nowUnix(in.View))
+		note := tokens.ExternalSubjectRecord(tenant, x.sub, p.nowUnix(in.View))
 		if known, err := in.View.IsConsumed(tenant, note.GetValueKind(), note.GetId()); known || err != nil {
 			return err
 		}

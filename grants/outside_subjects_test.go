@@ -88,3 +88,27 @@ func TestTwoIssuersRaceForASubject(t *testing.T) {
 	w.createClient("app", func(*clients.Registration) {})
 	w.expectSub(w.trustOutsider("https://globex.example", nil)("1001"), "https://globex.example#1001")
 }
+
+func TestAQualifiedNameCannotBeAsserted(t *testing.T) {
+	t.Parallel()
+	w := newAssertionEnv(t)
+	acme, globex := w.trustOutsider("https://acme.example", nil), w.trustOutsider("https://globex.example", nil)
+	acme("ann")
+	w.expectSub(globex("ann"), "https://globex.example#ann")
+	w.expectSub(globex("https://globex.example#ann"), "https://globex.example#https://globex.example#ann")
+
+	w.MustPropose(t, &command.PutKeyManager{KeyManager: &state.KeyManager{
+		Tenant: "default", Name: "okta", Type: "okta", Issuer: "https://okta.example", TokenType: "both",
+	}})
+	w.expectSub(acme("https://okta.example#ann"), "https://acme.example#https://okta.example#ann")
+}
+
+func TestClientRulesReserveSubjects(t *testing.T) {
+	t.Parallel()
+	w := newAssertionEnv(t)
+	cluster := w.trustOutsider("https://kubernetes.example", func(i *state.TrustedIssuer) {
+		i.ClientMapping = []*state.ClientRule{{ClientId: "app", BoundClaims: []*state.BoundClaim{{Name: "sub", Patterns: []string{pod}}}}}
+	})
+	w.expectSub(w.trustOutsider("billing-app", nil)(pod), "billing-app#"+pod)
+	w.expectSub(cluster(pod), pod)
+}

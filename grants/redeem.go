@@ -29,8 +29,10 @@ func (p *Pipeline) commitGrant(ctx context.Context, v *state.View, tenant *state
 	if d.Authorization == nil {
 		return nil
 	}
-	if err := p.claimSubject(ctx, &x.in, d); err != nil {
-		return err
+	for _, presented := range x.in.assertions {
+		if err := p.claimSubject(ctx, &x.in, presented); err != nil {
+			return err
+		}
 	}
 	if d.Rotated != nil {
 		return p.rotateRefreshToken(ctx, v, tenant, client, x, out)

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -97,6 +98,7 @@ func (g samlBearer) verifyAssertion(ctx context.Context, v *state.View, tenant, 
 		return nil, oauth.InvalidGrant.With("the grant has expired; start again")
 	}
 	x.fields = a.Claims()
+	x.issuedAt = a.IssuedAt
 	x.expires = ends
 	x.use = OneTime{Kind: saml.ConsumedKind, ID: a.UsedID(), ExpiresAt: ends + assertionSkew}
 	return x, x.checkBoundClaims(oauth.InvalidGrant)
@@ -117,6 +119,9 @@ func (g samlBearer) open(ctx context.Context, v *state.View, tenant string, data
 	issuer, ok := v.TrustedIssuer(tenant, m.Issuer)
 	if !ok || issuer.GetDisabled() || issuer.GetKind() != KindSAML {
 		return nil, nil, oauth.InvalidGrant.With("its issuer is not trusted here; ask the tenant's administrator")
+	}
+	if err := checkOutsideIssuer(v, strings.TrimSuffix(m.Issuer, saml.MetadataPath), oauth.InvalidGrant); err != nil {
+		return nil, nil, err
 	}
 	var decrypt *saml.Decrypter
 	if m.Sealed && g.cfg.SAMLKeys != nil {

@@ -89,6 +89,7 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 	}
 	if actor != nil {
 		out.Until = min(out.Until, actor.expires)
+		out.outsideActor = actor.external
 	}
 	if s.local != nil {
 		out.Grant, out.Root = s.local.Grant, s.local.Root
@@ -104,7 +105,7 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 			out.parents = append(out.parents, &parent.local.Claims)
 		}
 	}
-	if s.local != nil && s.isIDToken { // unlike an access token, it does not carry its origin
+	if s.local != nil && s.isIDToken { // one from an older node does not carry its origin
 		out.head = s.local.Head
 	}
 	return nil
@@ -285,7 +286,8 @@ func mayExchange(client *state.Client, s *presentedToken) bool {
 // checkActor verifies that the user or client behind the actor token is still enabled.
 func (g tokenExchange) checkActor(in *Input, actor *presentedToken) error {
 	if actor.external != nil {
-		if user := actor.external.user; user != nil && user.GetDisabled() {
+		user := actor.external.user
+		if user.GetDisabled() || in.View.HasEnded(in.Tenant.GetId(), &state.Origin{Store: user.GetStore()}, in.View.Head()) {
 			return errNotExchangeable("actor")
 		}
 		return nil

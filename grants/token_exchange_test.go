@@ -260,7 +260,7 @@ func TestNothingIsWidened(t *testing.T) {
 // TestExchangesWithoutActorAreLimited checks the limit of derived_from, which is not used at feature level 1.
 func TestExchangesWithoutActorAreLimited(t *testing.T) {
 	t.Parallel()
-	for level, want := range map[uint32]int{1: 70, 2: 65} {
+	for level, want := range map[uint32]int{1: 70, 2: 64} { // the signing key takes one entry
 		w := newTestEnvAtLevel(t, level, func(command.Command) {})
 		w.createClient("app", func(*clients.Registration) {})
 		out, err := w.requestToken("app", "client_credentials", "scope", "read")

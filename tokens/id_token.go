@@ -51,15 +51,17 @@ type sealedLogin struct {
 	Scope string `json:"s"` // the exchange cannot exceed this scope
 	// Session is set only if the token has no sid claim.
 	Session string `json:"i,omitempty"`
+	// DerivedFrom is the origin of the access token that came with it.
+	DerivedFrom []string `json:"d,omitempty"`
 }
 
 func loginLabel(tenant string) string { return "ID token\x00" + tenant }
 
-// SealLogin encrypts a grant's ID and scope into a unique jti for an ID token. A later token exchange of that
+// SealLogin encrypts a grant's ID, scope and origin into a unique jti for an ID token. A later token exchange of that
 // ID token reads them to check revocation and limit the scope. Pass the session's ID if the token has no sid
 // claim, and otherwise "". sealer must use the cluster key KeyCode.
-func SealLogin(sealer *Sealer, v *state.View, tenant, grant, scope, session string) (string, error) {
-	plain, err := json.Marshal(sealedLogin{Epoch: v.Epoch(), Head: v.Head(), Grant: grant, Scope: scope, Session: session})
+func SealLogin(sealer *Sealer, v *state.View, tenant, grant, scope, session string, derivedFrom ...string) (string, error) {
+	plain, err := json.Marshal(sealedLogin{Epoch: v.Epoch(), Head: v.Head(), Grant: grant, Scope: scope, Session: session, DerivedFrom: derivedFrom})
 	if err != nil {
 		return "", err
 	}
@@ -84,6 +86,7 @@ func openLogin(sealer *Sealer, v *state.View, tenant string, c *TokenInfo) (bool
 	c.Head = login.Head
 	c.Grant = login.Grant
 	c.Scope = login.Scope
+	c.DerivedFrom = login.DerivedFrom
 	c.SessionID = cmp.Or(c.SessionID, login.Session)
 	return true, nil
 }

@@ -192,6 +192,7 @@ type Subject struct {
 	Userinfo                         []string
 	AuthTime                         int64 // last authentication in Unix seconds; 0 if unknown or no user
 	Principal                        verify.Principal
+	Claims                           *verify.Claims // of the token; read only
 }
 
 // UserOf returns the user that a token represents, even if disabled. It returns nil for a client, a workload
@@ -218,7 +219,7 @@ func (i *Introspector) SubjectOf(v *state.View, token string) (*Subject, error) 
 	return &Subject{
 		Tenant: h.tenant, ClientID: c.ClientID, Subject: c.Subject, Scope: c.Scope, Audience: c.Audience,
 		JKT: c.JKT, X5T: c.X5T, Bound: c.Bound, Userinfo: h.login.userinfo, AuthTime: h.login.AuthTime,
-		Principal: c.Principal(),
+		Principal: c.Principal(), Claims: c,
 	}, nil
 }
 

@@ -77,11 +77,11 @@ func (c *Claims) hasTarget(kind, target string) bool {
 const MaxDerivedFrom = 64
 
 // InheritTargets makes revocations of the source token also apply to c, by adding the source's IDs to
-// c.DerivedFrom.
+// c.DerivedFrom. That includes its signing key, whose thief could otherwise exchange a forged token for a real one.
 func (c *Claims) InheritTargets(source *Claims) {
 	ForEachTarget(source, func(kind, target string) bool {
 		switch kind {
-		case KindToken, KindGrant, KindClient, KindSubject, KindApplication, KindSession:
+		case KindToken, KindGrant, KindClient, KindSubject, KindApplication, KindSession, KindKey:
 			c.AddTarget(kind, target)
 		}
 		return true
