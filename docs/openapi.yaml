@@ -6800,6 +6800,53 @@ paths:
         '422': {$ref: '#/components/responses/P422'}
         '500': {$ref: '#/components/responses/P500'}
         '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/trusted-issuers/{id}/subjects:
+    post:
+      operationId: assignSubject
+      tags: [Trusted issuers]
+      summary: Give a subject to an issuer
+      description: |-
+        From now on, only this issuer's tokens yield the `sub`. Unless it had the name already, the earlier tokens
+        with that `sub` are revoked. `id` may also be the issuer of a key manager. The response is that of
+        `POST /admin/v1/revocations`.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/RegistryName'
+        - $ref: '#/components/parameters/WaitGateways'
+        - $ref: '#/components/parameters/Timeout'
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              required: [subject]
+              properties:
+                subject: {type: string, description: The subject as the issuer names it}
+      responses:
+        '200':
+          description: Assigned
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Revocation'}
+            text/event-stream: {schema: {type: string}}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '409': {$ref: '#/components/responses/P409'}
+        '412': {$ref: '#/components/responses/P412'}
+        '413': {$ref: '#/components/responses/P413'}
+        '415': {$ref: '#/components/responses/P415'}
+        '422': {$ref: '#/components/responses/P422'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/trusted-issuers/{id}/check:
     post:
       operationId: checkTrustedIssuer

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"os"
 	"strings"
@@ -31,8 +32,23 @@ func newTrustedIssuerCommand(c console, dial dialer) *cobra.Command {
 		flags:   addIssuerFlags, more: setIssuerFields,
 	}
 	cmd := g.buildCommand(c, dial)
-	cmd.AddCommand(newCheckCommand(dial, g, "https://adfs.example"))
+	cmd.AddCommand(newCheckCommand(dial, g, "https://adfs.example"), newAssignSubjectCommand(dial, g))
 	return cmd
+}
+
+func newAssignSubjectCommand(dial dialer, g resourceKind) *cobra.Command {
+	return &cobra.Command{
+		Use: "assign ISSUER SUBJECT", Short: "Give a subject to this issuer, and revoke its earlier tokens", Args: requireArgs("ISSUER", "SUBJECT"),
+		Example: "  keyraft trusted-issuer assign https://kubernetes.example system:serviceaccount:default:app",
+		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
+			path := g.path + "/~" + base64.RawURLEncoding.EncodeToString([]byte(args[0])) + "/subjects"
+			answer, err := api.post(cmd.Context(), path, map[string]string{"subject": args[1]})
+			if err != nil {
+				return err
+			}
+			return api.printResult(answer, "The subject now belongs to this issuer.")
+		}),
+	}
 }
 
 func addIssuerFlags(cmd *cobra.Command) {

@@ -51,12 +51,13 @@ func TestTrustedIssuer(t *testing.T) {
 		{"half a claim", []string{"create", "https://idp.example", "--claim", "dept"}, 2, "", "", "REMOTE=LOCAL"},
 		{"nothing to change", []string{"update", "https://idp.example"}, 2, "", "", "nothing to change"},
 		{"delete", []string{"delete", "https://idp.example", "--yes"}, 0, "DELETE " + at, "", ""},
+		{"assign", []string{"assign", "https://idp.example", "job"}, 0, "POST " + at + "/subjects", `{"subject":"job"}`, ""},
 		{"get", []string{"get", "https://idp.example"}, 0, "GET " + at, "", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			one := []fakeResponse{{200, `{"issuer":"https://idp.example","enabled":true}`, nil}}
-			n := newFakeNode(t, map[string][]fakeResponse{"POST /admin/v1/trusted-issuers": one, "PATCH " + at: one, "GET " + at: one, "DELETE " + at: {{204, "", nil}}})
+			n := newFakeNode(t, map[string][]fakeResponse{"POST /admin/v1/trusted-issuers": one, "POST " + at + "/subjects": one, "PATCH " + at: one, "GET " + at: one, "DELETE " + at: {{204, "", nil}}})
 			got := n.runCLI(t, cliCall{args: append([]string{"trusted-issuer"}, tt.args...)})
 			if got.code != tt.code || !strings.Contains(got.err, tt.says) {
 				t.Fatalf("exit code %d, want %d with %q:\n%s", got.code, tt.code, tt.says, got.err)

@@ -154,8 +154,8 @@ func (a *api) findExternalSubjects(r *request, user *state.User, typed string) (
 		}
 	}
 	for _, name := range slices.Concat(candidates, names) { // a name that belongs to one issuer is qualified at the others
-		for _, i := range r.view.TrustedIssuers(r.tenant) {
-			qualified := r.view.QualifiedSubject(r.tenant, i.GetIssuer(), name)
+		for _, issuer := range r.view.OutsideIssuers(r.tenant) {
+			qualified := r.view.QualifiedSubject(r.tenant, issuer, name)
 			owner, err := r.view.IssuerOfSubject(r.tenant, qualified)
 			if err != nil {
 				return nil, err

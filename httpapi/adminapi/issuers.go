@@ -2,14 +2,17 @@ package adminapi
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"strings"
+	"time"
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
+	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/l10n"
 	"github.com/keyraft/keyraft/tokens"
@@ -89,7 +92,34 @@ func (a *api) issuerEndpoints() []endpoint {
 			return &command.DeleteTrustedIssuer{Tenant: r.tenant, Issuer: issuer, Expect: expect}, nil
 		},
 	}
-	return g.buildEndpoints(a)
+	return append(g.buildEndpoints(a), endpoint{
+		method: "POST", path: g.path + "/{id}/subjects", tenanted: true, idempotent: true, query: []string{"wait", "timeout"},
+		timeout: a.WriteTimeout + maxReceiptTimeout + 2*time.Second, serve: a.assignSubject,
+	})
+}
+
+// assignSubject handles POST /admin/v1/trusted-issuers/{id}/subjects. It answers as a revocation does.
+func (a *api) assignSubject(r *request) error {
+	issuer, err := r.pathName()
+	if err != nil {
+		return err
+	}
+	var in struct {
+		Subject string `json:"subject"`
+	}
+	if err := httpapi.DecodeJSON(r.RequestCtx, &in); err != nil {
+		return err
+	}
+	return a.runStop(r, func(ctx context.Context) (tokens.Revoked, error) {
+		done, err := a.commitStop(ctx, &command.AssignSubject{Tenant: r.tenant, Subject: in.Subject, Issuer: issuer})
+		switch {
+		case errors.Is(err, command.NotFound):
+			err = notFound("there is no such trusted issuer")
+		case errors.Is(err, command.Invalid), errors.Is(err, command.Conflict):
+			err = invalidField("subject", "give the subject as its issuer names it, without ISSUER#; it must not be the id of a user or client")
+		}
+		return done, err
+	})
 }
 
 func (a *api) checkIssuer(r *request, issuer string, in *issuerBody) error {

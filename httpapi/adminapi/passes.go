@@ -11,6 +11,8 @@ import (
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/tokens"
+	"github.com/keyraft/keyraft/tokens/verify"
 )
 
 const (
@@ -31,6 +33,11 @@ type watchPass struct {
 	By   string `json:"c,omitempty"` // client ID, if the holder is a user
 	User string `json:"u,omitempty"` // user ID
 	Ends int64  `json:"e"`           // expiry in Unix seconds
+
+	// A user's pass ends with the access token that she got it for. These are that token's claims.
+	DerivedFrom []string `json:"d,omitempty"`
+	Head        uint64   `json:"h,omitempty"`
+	IssuedAt    int64    `json:"i,omitempty"`
 }
 
 // createPass handles POST /admin/v1/cluster/passes. It issues a short-lived credential for streaming the
@@ -39,6 +46,16 @@ func (a *api) createPass(r *request) error {
 	p := watchPass{Of: r.caller.ID, Ends: a.Now().Add(passLifetime).Unix()}
 	if r.caller.User != nil {
 		p.By, p.User = r.caller.Token.ClientID, r.caller.User.GetId()
+		token := r.caller.Token.Claims
+		var heir verify.Claims
+		heir.InheritTargets(token)
+		p.DerivedFrom = heir.DerivedFrom
+		p.Head = token.Head
+		p.IssuedAt = token.IssuedAt
+		// The revocation of one token expires with it. The portal's token never leaves its cookie, and ends with its grant.
+		if p.By != oauth.PortalClient {
+			p.Ends = min(p.Ends, token.Expires)
+		}
 	}
 	plain, err := json.Marshal(p)
 	if err != nil {
@@ -63,7 +80,8 @@ func (a *api) isValidPass(v *state.View, text string) (bool, error) {
 		return false, err
 	}
 	if p.User != "" {
-		return grants.IsOperator(v, p.By, p.User), nil
+		revoked := tokens.IsRevoked(v, tokens.DefaultTenant, &verify.Claims{DerivedFrom: p.DerivedFrom, Head: p.Head, IssuedAt: p.IssuedAt})
+		return !revoked && grants.IsOperator(v, p.By, p.User), nil
 	}
 	found := false
 	v.AdminTokens(func(_ [32]byte, t *state.AdminToken) {

@@ -5,8 +5,11 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"io/fs"
 	"net/url"
+	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -28,6 +31,7 @@ const (
 	ofUser    = ofClient + " user account provider consent"
 	ofSession = ofUser + " session"
 	ofOutside = ofClient + " key issuer outsider"
+	ofVouched = ofClient + " key issuer user account" // a local user for whom a trusted issuer vouches
 )
 
 // credentialRow is one kind of credential. It must end with each of the parts that it comes from, and with no other.
@@ -88,6 +92,12 @@ func credentialRows() []credentialRow {
 		bearer("token for an outside token", oauth.GrantTokenExchange, ofOutside, func(w *world) Response {
 			return w.token("web", agentExchangeForm(w.assert(nil, nil), "subject_token_type", agentJWT))
 		}),
+		bearer("token for a vouched user's ID token", oauth.GrantTokenExchange, ofVouched, func(w *world) Response { return w.token("gate", w.vouchedIDTokenForm()) }),
+		bearer("opaque token for a JWT", oauth.GrantTokenExchange, ofClient+" key", func(w *world) Response {
+			return w.token("opaque", agentExchangeForm(w.token("web", own).Field("access_token")))
+		}),
+		bearer("token with an outside actor", oauth.GrantTokenExchange, ofOutside, func(w *world) Response { return w.delegateTo(w.assert(nil, nil)) }),
+		bearer("token with a vouched actor", oauth.GrantTokenExchange, ofVouched, func(w *world) Response { return w.delegateTo(w.vouch()) }),
 		bearer("workload's token", oauth.GrantClientCredentials, ofClient+" key issuer", func(w *world) Response {
 			return w.As("").Await(200, "POST", "/oauth2/token", newForm("grant_type", "client_credentials",
 				"client_assertion_type", "urn:ietf:params:oauth:client-assertion-type:jwt-bearer", "client_assertion", w.assert(nil, nil)))
@@ -109,6 +119,10 @@ func credentialRows() []credentialRow {
 		grant("refresh token", ofSession, func(w *world) url.Values { return refreshForm(w.signIn("web", "read")) }),
 		grant("offline refresh token", ofUser, func(w *world) url.Values { return refreshForm(w.signIn("web", "read offline_access")) }),
 		grant("ID token", ofSession+" key grant", func(w *world) url.Values { return idTokenForm(w.login) }),
+		other("vouched user's ID token", ofVouched, func(w *world) func() bool {
+			form := w.vouchedIDTokenForm()
+			return func() bool { return w.as("gate").Send("POST", "/oauth2/token", form).Status == 200 }
+		}),
 		grant("authorization code", ofSession, func(w *world) url.Values {
 			return codeForm(callbackParams(w.t, w.authorize("web", "read")).Get("code"))
 		}),
@@ -209,6 +223,54 @@ func TestEveryCredentialHasARow(t *testing.T) {
 	}
 }
 
+// sealedRows maps the label of each sealed credential to its row. Such credentials have no table that would
+// give them away.
+var sealedRows = map[string]string{
+	"grants.code": "authorization code", "authorize.pushed": "pushed request", "portal.session": "portal session",
+	"identity.cookie": "session", "tokens.login": "ID token",
+}
+
+// sealedElsewhere lists the sealed credentials that need more than a world has. The named tests end them.
+var sealedElsewhere = map[string]func(*testing.T){"adminapi.pass": TestAPassEndsWithItsLogin, "tokens.idJAG": TestIDJAGBetweenTenants}
+
+// sealedWithoutAccess lists the sealed values that neither an API nor the token endpoint accepts: stored secrets,
+// and the steps of a login, a logout or an account's recovery.
+const sealedWithoutAccess = `clients.secret federation.secret identity.bind identity.keytab identity.totp keymanagers.key keymanagers.seal
+	authorize.flow authorize.sessionState portal.flow federation.loginState federation.ssoRequest federation.providerLogout federation.hint
+	identity.browser identity.challenge identity.enrolment identity.logoutTicket identity.mailLink identity.reset tokens.nonce`
+
+// TestEverySealedCredentialHasARow fails for a new kind of sealed value until one of the lists above has it.
+func TestEverySealedCredentialHasARow(t *testing.T) {
+	t.Parallel()
+	call, rows, found := regexp.MustCompile(`eal\([\w.]+, (\w+)Label\b`), credentialRows(), map[string]bool{}
+	require.NoError(t, filepath.WalkDir("../..", func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || strings.HasSuffix(path, "_test.go") {
+			return err
+		}
+		if entry.Name() == "node_modules" || entry.IsDir() && entry.Name() == ".git" {
+			return fs.SkipDir
+		}
+		if filepath.Ext(path) != ".go" {
+			return nil
+		}
+		source, err := os.ReadFile(path)
+		for _, match := range call.FindAllSubmatch(source, -1) {
+			found[filepath.Base(filepath.Dir(path))+"."+string(match[1])] = true
+		}
+		return err
+	}))
+	for label := range found {
+		if sealedRows[label] == "" && sealedElsewhere[label] == nil && !sharePart(label, sealedWithoutAccess) {
+			t.Errorf("add %s to sealedRows and give it a row, or else to sealedWithoutAccess", label)
+		}
+	}
+	for label, name := range sealedRows {
+		if !found[label] || !slices.ContainsFunc(rows, func(r credentialRow) bool { return r.name == name }) {
+			t.Errorf("nothing is sealed as %s, or credentialRows lacks %q", label, name)
+		}
+	}
+}
+
 func sharePart(a, b string) bool {
 	return slices.ContainsFunc(strings.Fields(a), func(part string) bool { return slices.Contains(strings.Fields(b), part) })
 }
@@ -286,9 +348,9 @@ func newWorld(provider *fakeProvider, edge *gatewayFixture, idp *testsaml.Server
 			code, own, oauth.GrantRefreshToken, oauth.GrantTokenExchange, oauth.GrantDeviceCode, oauth.GrantCIBA, oauth.GrantJWTBearer, oauth.GrantSAML2Bearer,
 		}},
 		"short":    {"grant_types": []oauth.GrantType{code}, "subject_type": "pairwise"},
-		"opaque":   {"grant_types": []oauth.GrantType{code, own}, "access_token_format": "opaque"},
+		"opaque":   {"grant_types": []oauth.GrantType{code, own, oauth.GrantTokenExchange}, "access_token_format": "opaque", "token_exchange_subjects": []string{w.issuer}},
 		"implicit": {"grant_types": []oauth.GrantType{oauth.GrantImplicit}, "response_types": []string{"id_token token"}},
-		"gate": {"grant_types": []oauth.GrantType{oauth.GrantTokenExchange, oauth.GrantPassword}, "token_exchange_subjects": []string{w.issuer},
+		"gate": {"grant_types": []oauth.GrantType{oauth.GrantTokenExchange, oauth.GrantPassword, oauth.GrantJWTBearer}, "token_exchange_subjects": []string{w.issuer},
 			"skip_consent": true, "redirect_uris": nil},
 		"workload": {"grant_types": []oauth.GrantType{own}, "token_endpoint_auth_method": "workload_jwt", "redirect_uris": nil},
 	} {
@@ -297,10 +359,11 @@ func newWorld(provider *fakeProvider, edge *gatewayFixture, idp *testsaml.Server
 			"scope": "openid read offline_access", "id_token_signed_response_alg": "ES256",
 		}, more)), "client_secret")
 	}
-	w.issuers = []string{"urn:" + w.id("jobs"), "urn:" + w.id("idp")}
+	w.issuers = []string{"urn:" + w.id("jobs"), "urn:" + w.id("idp"), "urn:" + w.id("staff")}
 	w.idp.ID = w.issuers[1]
 	w.create("trusted-issuers", object{"issuer": w.issuers[0], "jwks": json.RawMessage(w.key.JWKS(w.t, "k1")), "token_exchange": true, "client_id": w.id("workload")})
 	w.create("trusted-issuers", object{"issuer": w.issuers[1], "kind": "saml", "metadata": w.idp.MetadataAsIDP(w.t), "shares_subjects_with": w.issuers[0]})
+	w.create("trusted-issuers", object{"issuer": w.issuers[2], "jwks": json.RawMessage(w.key.JWKS(w.t, "k1")), "token_exchange": true, "map_to_user": true})
 	w.login = w.signIn("web", "openid read")
 	return w
 }
@@ -347,6 +410,21 @@ func (w *world) assert(header, claims object) string {
 	now := time.Now().Unix()
 	return w.key.Sign(w.t, testproof.WithChanges(object{"alg": "ES256", "kid": "k1"}, header),
 		testproof.WithChanges(object{"iss": w.issuers[0], "sub": w.id("job"), "aud": w.issuer, "jti": rand.Text(), "iat": now, "exp": now + 3000}, claims))
+}
+
+// vouch returns a trusted issuer's JWT for the user with a password.
+func (w *world) vouch() string { return w.assert(nil, object{"iss": w.issuers[2], "sub": w.id("pat")}) }
+
+func (w *world) vouchedIDTokenForm() url.Values {
+	form := assertionForm(w.vouch())
+	form.Set("scope", "openid read")
+	return idTokenForm(w.token("gate", form))
+}
+
+// delegateTo exchanges a client's own token, with a trusted issuer's JWT as the actor token.
+func (w *world) delegateTo(actor string) Response {
+	own := w.token("web", newForm("grant_type", "client_credentials")).Field("access_token")
+	return w.token("web", agentExchangeForm(own, "actor_token", actor, "actor_token_type", agentJWT))
 }
 
 func (w *world) samlForm() url.Values {

@@ -31,6 +31,8 @@ func (h *openAPISuite) checkTrustedIssuers() {
 	h.checkAdmin("PUT", one, map[string]any{"jwks": jwks}, 412, "If-Match", got.Header.Get("ETag"))
 	h.checkAdmin("PATCH", one, map[string]any{"enabled": nil}, 200)
 	h.checkAdmin("PATCH", one, map[string]any{"colour": "red"}, 400)
+	h.checkAdmin("POST", one+"/subjects", map[string]any{"subject": "job"}, 200)
+	h.checkAdmin("POST", one+"/subjects", map[string]any{"subject": ""}, 400)
 	h.checkAdmin("DELETE", one, nil, 204)
 	h.checkAdmin("DELETE", one, nil, 404)
 	h.checkAdmin("GET", one, nil, 404)
