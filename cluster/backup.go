@@ -2,9 +2,11 @@ package cluster
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -12,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -93,6 +96,11 @@ func (n *Node) writeBackup(ctx context.Context, w io.Writer) (fsm.Header, error)
 	if err := n.confirmFresh(ctx); err != nil {
 		return fsm.Header{}, err
 	}
+	return n.writeState(w)
+}
+
+// writeState writes a snapshot of this node's state to w.
+func (n *Node) writeState(w io.Writer) (fsm.Header, error) {
 	s, err := n.fsm.Snapshot(n.cfg.Now().UnixMilli())
 	if err != nil {
 		return fsm.Header{}, err
@@ -109,14 +117,19 @@ const restoreTimeout = 10 * time.Minute
 const chunkSize = 256 << 10
 
 // Restore replaces the state of the whole cluster with a backup. A follower forwards the backup to the
-// leader. Before anything changes, the leader verifies the backup and copies the cluster's current ID, nodes,
-// internal keys and revocations into it (R15).
+// leader. Before anything changes, the leader verifies the backup, merges into it what the cluster has withdrawn
+// since, and saves a safety backup (R15).
 func (n *Node) Restore(ctx context.Context, r io.Reader, how member.RestoreOptions) (member.RestoreResult, error) {
 	if err := n.admitRestore(); err != nil {
 		return member.RestoreResult{}, err
 	}
 	if n.isLeader() {
 		return n.restoreAsLeader(ctx, r, how)
+	}
+	if !how.Exact || how.DryRun {
+		if n.fsm.View().Counters().Level < 5 { // an older leader would restore exactly, even in a dry run
+			return member.RestoreResult{}, newRefusal(http.StatusConflict, "upgrade_running", "the leader may run an older release, which can only restore exactly; finish the upgrade first")
+		}
 	}
 	id, addr := n.currentLeader()
 	if id == "" {
@@ -126,12 +139,12 @@ func (n *Node) Restore(ctx context.Context, r io.Reader, how member.RestoreOptio
 	if err != nil {
 		return member.RestoreResult{}, err
 	}
-	stream, err := client.Restore(ctx)
+	stream, err := client.Restore(ctx, grpc.MaxCallRecvMsgSize(math.MaxInt32)) // the answer lists every changed record
 	if err != nil {
 		return member.RestoreResult{}, fmt.Errorf("%w: %v", command.ErrUnavailable, err)
 	}
 	// Always send a first message, so that the leader also validates an empty backup.
-	if err := stream.Send(&peer.Chunk{Foreign: how.Foreign, KeepRefresh: how.KeepRefresh}); err != nil {
+	if err := stream.Send(&peer.Chunk{Foreign: how.Foreign, KeepRefresh: how.KeepRefresh, Exact: how.Exact, DryRun: how.DryRun}); err != nil {
 		return member.RestoreResult{}, fmt.Errorf("%w: %v", command.ErrUnavailable, err)
 	}
 	buf := make([]byte, chunkSize)
@@ -160,6 +173,11 @@ func (n *Node) Restore(ctx context.Context, r io.Reader, how member.RestoreOptio
 		return member.RestoreResult{}, &member.RefusedError{Status: int(a.GetCode()), Code: a.GetMachineCode(), Reason: l10n.Stored(a.GetReason())}
 	}
 	got := member.RestoreResult{Epoch: a.GetEpoch(), Index: a.GetIndex(), Head: a.GetHead(), Warnings: a.GetWarnings()}
+	if len(a.GetResult()) > 0 {
+		if err := json.Unmarshal(a.GetResult(), &got); err != nil {
+			return got, fmt.Errorf("%w: %v", command.ErrOutcomeUnknown, err)
+		}
+	}
 	return got, n.awaitEpoch(ctx, got.Epoch)
 }
 
@@ -187,7 +205,8 @@ func (s *server) Restore(stream peer.Peer_RestoreServer) error {
 	if !s.node.isLeader() {
 		return status.Error(codes.FailedPrecondition, "not the leader")
 	}
-	got, err := s.node.restoreAsLeader(stream.Context(), &chunkReader{stream: stream, data: first.GetData()}, member.RestoreOptions{Foreign: first.GetForeign(), KeepRefresh: first.GetKeepRefresh()})
+	how := member.RestoreOptions{Foreign: first.GetForeign(), KeepRefresh: first.GetKeepRefresh(), Exact: first.GetExact(), DryRun: first.GetDryRun()}
+	got, err := s.node.restoreAsLeader(stream.Context(), &chunkReader{stream: stream, data: first.GetData()}, how)
 	var refused *member.RefusedError
 	switch {
 	case errors.As(err, &refused):
@@ -197,7 +216,11 @@ func (s *server) Restore(stream peer.Peer_RestoreServer) error {
 	case err != nil:
 		return status.Error(codes.Unavailable, err.Error())
 	}
-	return stream.SendAndClose(&peer.RestoreAnswer{Epoch: got.Epoch, Index: got.Index, Head: got.Head, Warnings: got.Warnings})
+	result, err := json.Marshal(got)
+	if err != nil {
+		return err
+	}
+	return stream.SendAndClose(&peer.RestoreAnswer{Epoch: got.Epoch, Index: got.Index, Head: got.Head, Warnings: got.Warnings, Result: result})
 }
 
 // chunkReader adapts a gRPC stream of backup chunks to io.Reader.
@@ -245,33 +268,37 @@ func (n *Node) restoreAsLeader(ctx context.Context, r io.Reader, how member.Rest
 		return member.RestoreResult{}, err
 	}
 	defer func() { _ = backup.Close() }()
+	if how.DryRun {
+		report, err := n.rewriteBackup(ctx, backup, io.Discard, how)
+		result := n.resultOf(report)
+		result.DryRun = true
+		return result, err
+	}
+	return n.installBackup(ctx, backup, file, how)
+}
+
+// installBackup rewrites a backup into the empty file, saves a safety backup, and replaces the cluster's state.
+func (n *Node) installBackup(ctx context.Context, backup io.Reader, file *os.File, how member.RestoreOptions) (member.RestoreResult, error) {
 	// Pause all writes. A write acknowledged during the rewrite, such as a revocation, would be lost.
 	resume, err := n.batcher.pauseWrites(ctx)
 	if err != nil {
 		return member.RestoreResult{}, fmt.Errorf("%w: %w", command.ErrUnavailable, err)
 	}
 	defer resume()
-	if err := n.confirmFresh(ctx); err != nil {
+	term := n.raft.CurrentTerm()
+	report, err := n.rewriteBackup(ctx, backup, file, how)
+	if err != nil {
 		return member.RestoreResult{}, err
 	}
-	var warnings []string
-	size, err := fsm.RewriteBackup(backup, file, filepath.Join(dir, "scratch"), n.scratchOptions(), fsm.RestorePlan{
-		Now: n.fsm.View(), Head: n.highestHead(ctx), Index: n.raft.LastIndex() + 1, Clock: n.entryTime(), Foreign: how.Foreign, KeepRefresh: how.KeepRefresh,
-		SealCheck: n.keys.Check, Reseal: n.resealKey,
-		OtherIssuer: func(ofBackup, ofCluster string) {
-			warnings = append(warnings, fmt.Sprintf("the backup has the issuer %s, but this cluster keeps its issuer %s; clients and APIs must use the issuer of this cluster", ofBackup, ofCluster))
-		},
-	})
-	if err != nil {
-		n.log.Warn("a backup was refused", "error", err)
-		why := err.Error()
-		if _, cause, ok := strings.Cut(why, filepath.Join(dir, "scratch")); ok { // hide this node's paths from the caller
-			if _, cause, ok = strings.Cut(cause, ": "); ok {
-				why = cause
-			}
-		}
-		return member.RestoreResult{}, newRefusal(http.StatusUnprocessableEntity, "bad_snapshot", "nothing was changed: %s", why)
+	safety, err := n.saveSafetyBackup()
+	if err == nil {
+		err = n.checkRoom((restoreCopies - 1) * uint64(report.Size))
 	}
+	if err != nil {
+		n.log.Error("a restore was refused, because the safety backup failed", "error", err)
+		return member.RestoreResult{}, newRefusal(http.StatusServiceUnavailable, "safety_backup_failed", "the leader could not save a safety backup, so nothing was changed; check its disk and its log")
+	}
+	n.log.Info("saved a safety backup in the data folder", "file", safety)
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
 		return member.RestoreResult{}, err
 	}
@@ -280,15 +307,53 @@ func (n *Node) restoreAsLeader(ctx context.Context, r io.Reader, how member.Rest
 	if n.ctx.Err() != nil { // a stop that began earlier does not wait for this restore
 		return member.RestoreResult{}, fmt.Errorf("%w: this node is stopping", command.ErrUnavailable)
 	}
-	if err := n.raft.Restore(&raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Size: size}, file, restoreTimeout); err != nil {
+	if n.raft.CurrentTerm() != term { // the pause did not hold for a node that led in between
+		return member.RestoreResult{}, fmt.Errorf("%w: the leader changed while the restore was prepared", command.ErrUnavailable)
+	}
+	if err := n.raft.Restore(&raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Size: report.Size}, file, restoreTimeout); err != nil {
 		return member.RestoreResult{}, fmt.Errorf("%w: %w", command.ErrOutcomeUnknown, err)
 	}
-	v := n.fsm.View()
-	n.log.Warn("the state of the cluster was restored from a backup", "epoch", v.Epoch(), "head", v.Head())
-	for _, w := range warnings {
+	result := n.resultOf(report)
+	result.SafetyBackup = &member.SafetyBackup{Node: n.ID(), File: safety}
+	n.log.Warn("the state of the cluster was restored from a backup", "epoch", result.Epoch, "head", result.Head, "exact", how.Exact, "changes", len(result.Changes))
+	for _, w := range result.Warnings {
 		n.log.Warn(w)
 	}
-	return member.RestoreResult{Epoch: v.Epoch(), Index: v.Index(), Head: v.Head(), Warnings: warnings}, nil
+	return result, nil
+}
+
+// rewriteBackup merges a backup with all that the cluster has acknowledged so far, and writes the result to w.
+func (n *Node) rewriteBackup(ctx context.Context, backup io.Reader, w io.Writer, how member.RestoreOptions) (fsm.RestoreReport, error) {
+	if err := n.confirmFresh(ctx); err != nil {
+		return fsm.RestoreReport{}, err
+	}
+	scratch := filepath.Join(n.cfg.DataDir, restoreDir, "scratch")
+	report, err := fsm.RewriteBackup(backup, w, scratch, n.scratchOptions(), fsm.RestorePlan{
+		Now: n.fsm.View(), Head: n.highestHead(ctx), Index: n.raft.LastIndex() + 1, Clock: n.entryTime(),
+		Foreign: how.Foreign, KeepRefresh: how.KeepRefresh, Exact: how.Exact,
+		SealCheck: n.keys.Check, Reseal: n.resealKey,
+	})
+	if err == nil {
+		return report, nil
+	}
+	n.log.Warn("a backup was refused", "error", err)
+	why := err.Error()
+	if _, cause, ok := strings.Cut(why, scratch); ok { // hide this node's paths from the caller
+		if _, cause, ok = strings.Cut(cause, ": "); ok {
+			why = cause
+		}
+	}
+	return fsm.RestoreReport{}, newRefusal(http.StatusUnprocessableEntity, "bad_snapshot", "nothing was changed: %s", why)
+}
+
+// resultOf returns a report together with the node's current position.
+func (n *Node) resultOf(report fsm.RestoreReport) member.RestoreResult {
+	v := n.fsm.View()
+	result := member.RestoreResult{Epoch: v.Epoch(), Index: v.Index(), Head: v.Head(), Warnings: report.Warnings}
+	for _, change := range report.Changes {
+		result.Changes = append(result.Changes, member.RestoreChange(change))
+	}
+	return result
 }
 
 // scratchOptions returns the options for a temporary store used during a restore. If that store fails, for

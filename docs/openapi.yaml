@@ -8991,10 +8991,15 @@ paths:
         The server verifies the whole snapshot before it changes anything. Either all nodes restore it or none do. The
         epoch changes, and everything issued since the backup is revoked. `foreign` allows a snapshot from another
         cluster. `keep_refresh` keeps the snapshot's `offline_access` refresh tokens valid.
+
+        The leader first saves a safety backup, and answers 503 `safety_backup_failed` if it cannot. Access that was
+        withdrawn since the backup stays withdrawn, unless `exact` is set. `dry_run` only lists the changes.
       security: [{adminToken: []}]
       parameters:
         - $ref: '#/components/parameters/Foreign'
         - {name: keep_refresh, in: query, schema: {type: string, enum: ['true', 'false']}}
+        - {name: exact, in: query, schema: {type: string, enum: ['true', 'false']}}
+        - {name: dry_run, in: query, schema: {type: string, enum: ['true', 'false']}}
         - $ref: '#/components/parameters/IdempotencyKey'
       requestBody:
         required: true
@@ -14311,6 +14316,27 @@ components:
       type: object
       required: [epoch, index, revocation_head]
       properties:
+        dry_run: {type: boolean}
+        safety_backup:
+          type: object
+          description: The state that the restore has replaced
+          required: [node_id, file]
+          properties:
+            node_id: {type: string}
+            file: {type: string, description: The path within that node's data folder}
+        changes:
+          type: array
+          description: What becomes of each record that has changed since the backup
+          items:
+            type: object
+            required: [kind, outcome]
+            properties:
+              tenant: {type: string}
+              kind: {type: string}
+              id: {type: string}
+              name: {type: string}
+              outcome: {type: string, enum: [kept, disabled, deleted, removed, reverted, revived]}
+              fields: {type: array, items: {type: string}}
         epoch: {type: integer, format: int64}
         index: {type: integer, format: int64}
         revocation_head: {type: integer, format: int64}

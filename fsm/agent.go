@@ -326,23 +326,3 @@ func (s step) dropDescendants(c *state.Client) error {
 	}
 	return err
 }
-
-// keepStops stops the agents of a backup that the running cluster, now, has stopped or deleted. Otherwise a
-// restore would let them get new tokens.
-func (s step) keepStops(now *state.View, tenant string) error {
-	ids, err := s.AgentIDs(tenant, "", "", math.MaxInt)
-	if err != nil {
-		return err
-	}
-	for _, id := range ids {
-		running, _ := now.Client(tenant, id)
-		_, revoked := now.Revocation(tenant, "", "client", id, 0)
-		if stopped := running.GetDisabled() || running == nil && revoked; !stopped || s.findAgent(tenant, id).GetDisabled() {
-			continue
-		}
-		if _, err := s.stopAgent(&command.StopAgent{Tenant: tenant, Id: id}); err != nil {
-			return err
-		}
-	}
-	return nil
-}

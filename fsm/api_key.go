@@ -116,37 +116,3 @@ func (s step) withdrawAPIKeys(tenant string) error {
 	}
 	return err
 }
-
-// dropRevokedAPIKeys removes the revoked API keys from a backup that is being restored. now is the state before
-// the restore. The revocation of a key is stored only for a week, but the key may be valid for years. So a key
-// from this cluster's past stays only if the cluster still has it.
-func (s step) dropRevokedAPIKeys(tenant string, now *state.View, backup Header) error {
-	cluster, _ := now.Cluster()
-	for after := ""; ; {
-		ids, err := s.APIKeyIDs(tenant, after, keysInBackground)
-		if err != nil {
-			return err
-		}
-		if len(ids) == 0 {
-			return s.startReview(tenant)
-		}
-		for _, id := range ids {
-			k, err := s.APIKey(tenant, id)
-			if err != nil {
-				return err
-			}
-			_, revoked := s.Revocation(tenant, "", revokedAPIKey, id, 0)
-			if !revoked && backup.Cluster == cluster.GetId() && k.GetHead() < now.Head() {
-				_, err = now.APIKey(tenant, id)
-				revoked = errors.Is(err, state.ErrNotFound)
-			}
-			if revoked {
-				err = s.revokeAPIKey(k)
-			}
-			if err != nil {
-				return err
-			}
-			after = id
-		}
-	}
-}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"path/filepath"
 	"slices"
 
@@ -24,44 +25,49 @@ type RestorePlan struct {
 	Index   uint64      // an unused index after the end of the log
 	Clock   int64       // milliseconds
 	Foreign bool        // accept a backup of another cluster
-	// KeepRefresh keeps the backup's offline_access refresh tokens valid, although some may have been used
-	// since.
+	// Exact takes the records of tables with the rule state.RestoreMerged as they are in the backup, even if that
+	// gives access back.
+	Exact bool
+	// KeepRefresh keeps the backup's offline_access refresh tokens valid. With Exact or on new machines, that
+	// includes those that were used since.
 	KeepRefresh bool
 	// SealCheck, if set, checks that this cluster's sealing keys can open the backup's sealed values.
 	SealCheck func(value []byte) error
 	// Reseal seals one of this cluster's keys under a new version, so that it can coexist with the keys of a
 	// foreign backup. It is required with Foreign.
 	Reseal func(k *state.ClusterKey, version uint32) (*state.ClusterKey, error)
-	// OtherIssuer, if set, is called if the backup has another issuer than the running cluster.
-	OtherIssuer func(ofBackup, ofCluster string)
 }
 
 // ErrForeign means that a backup belongs to another cluster.
 var ErrForeign = errors.New("the backup belongs to another cluster")
 
 // RewriteBackup verifies the backup in r and converts it to a snapshot that the running cluster can restore.
-// It writes the snapshot to w and returns the size in bytes. The snapshot keeps this cluster's ID, nodes,
-// internal keys, revocations and used one-time values. It revokes tokens issued after the backup and drops
-// all join tokens. dir is a temporary folder, which is removed afterwards.
-func RewriteBackup(r io.Reader, w io.Writer, dir string, o storage.Options, p RestorePlan) (int64, error) {
+// It writes the snapshot to w. Each table follows its state.RestoreRule, and tokens issued after the backup are
+// revoked. The snapshot may be installed only if nothing was written since p.Now. dir is a temporary folder, which
+// is removed afterwards.
+func RewriteBackup(r io.Reader, w io.Writer, dir string, o storage.Options, p RestorePlan) (RestoreReport, error) {
 	in, err := newReader(r)
 	if err != nil {
-		return 0, err
+		return RestoreReport{}, err
 	}
 	cluster, _ := p.Now.Cluster()
 	if in.Header.Cluster != cluster.GetId() && !p.Foreign {
-		return 0, fmt.Errorf("%w: it says %q, this is %q; restore it with --foreign (?foreign=true) if that is meant", ErrForeign, in.Header.Cluster, cluster.GetId())
+		return RestoreReport{}, fmt.Errorf("%w: it says %q, this is %q; restore it with --foreign (?foreign=true) if that is meant", ErrForeign, in.Header.Cluster, cluster.GetId())
 	}
 	if err := checkBackupLevel(in.Header.FeatureLevel, p.Now.Counters().Level); err != nil {
-		return 0, err
+		return RestoreReport{}, err
 	}
 	path := filepath.Join(dir, "scratch")
 	db, backup, err := buildStore(path, o, in)
 	if err != nil {
-		return 0, errors.Join(fmt.Errorf("read the backup: %w", err), remove(dir, o))
+		return RestoreReport{}, errors.Join(fmt.Errorf("read the backup: %w", err), remove(dir, o))
 	}
-	size, err := rewriteState(w, db, backup, in.Header, p)
-	return size, errors.Join(err, db.CloseDirty(), remove(dir, o))
+	job := newRewrite(backup, in.Header, p)
+	if err = job.run(); err == nil {
+		job.report.Size, err = job.writeSnapshot(w, db)
+	}
+	job.Close()
+	return job.report, errors.Join(err, db.CloseDirty(), remove(dir, o))
 }
 
 // checkBackupLevel refuses a backup that some member may not understand. During an upgrade, the leader may
@@ -76,46 +82,166 @@ func checkBackupLevel(backup, cluster uint64) error {
 	return nil
 }
 
-func rewriteState(w io.Writer, db *storage.DB, backup *state.View, header Header, p RestorePlan) (int64, error) {
-	s := step{Batch: state.NewBatch(backup), index: p.Index, now: max(p.Clock, backup.Clock(), p.Now.Clock())}
-	defer s.Close()
-	s.SetClock(s.now)
-	s.SetEpoch(max(backup.Epoch(), p.Now.Epoch()) + 1)
-	s.SkipTo(max(backup.Head(), p.Now.Head(), p.Head) + HeadMargin)
-	if err := s.raiseLevel(uint32(p.Now.Counters().Level)); err != nil {
-		return 0, err
+// rewrite turns a backup into the state to restore. Its batch lies on top of the backup.
+type rewrite struct {
+	step
+	plan            RestorePlan
+	header          Header // of the backup
+	backup, running *state.View
+	// isOwnPast is true if the running state has grown out of the backup's, so that their differences are the
+	// changes since. It is false on new machines.
+	isOwnPast bool
+	report    RestoreReport
+	apis      []*state.API // the last result of lastingAPIs
+	apisOf    string       // its tenant
+}
+
+func newRewrite(backup *state.View, header Header, p RestorePlan) *rewrite {
+	older, _ := backup.Cluster()
+	newer, _ := p.Now.Cluster()
+	hasSameSource := older.GetSourceId() == newer.GetSourceId() && older.GetSourceIndex() == newer.GetSourceIndex()
+	isSource := header.Cluster == newer.GetSourceId() && header.Index <= newer.GetSourceIndex()
+	return &rewrite{
+		step: step{Batch: state.NewBatch(backup), index: p.Index, now: max(p.Clock, backup.Clock(), p.Now.Clock())},
+		plan: p, header: header, backup: backup, running: p.Now,
+		isOwnPast: header.Cluster == newer.GetId() && hasSameSource || isSource,
 	}
-	if backed, _ := backup.Cluster(); p.SealCheck != nil {
-		if err := p.SealCheck(backed.GetSealCheck()); err != nil {
-			return 0, fmt.Errorf("the backup's sealed values can't be opened here: %w; add its sealing key after this cluster's own", err)
+}
+
+// continues reports whether a tenant of the backup lives on in the running cluster.
+func (r *rewrite) continues(tenant string) bool {
+	running, ok := r.running.Tenant(tenant)
+	if !ok || !r.isOwnPast || running.GetDeletion() != nil {
+		return false
+	}
+	older, ok := r.backup.Tenant(tenant)
+	return ok && (tenant == state.GlobalTenant || older.GetCreatedAt() == running.GetCreatedAt())
+}
+
+func (r *rewrite) run() error {
+	r.SetClock(r.now)
+	r.SetEpoch(max(r.backup.Epoch(), r.running.Epoch()) + 1)
+	r.SkipTo(max(r.backup.Head(), r.running.Head(), r.plan.Head) + HeadMargin)
+	if err := r.raiseLevel(uint32(r.running.Counters().Level)); err != nil {
+		return err
+	}
+	if backed, _ := r.backup.Cluster(); r.plan.SealCheck != nil {
+		if err := r.plan.SealCheck(backed.GetSealCheck()); err != nil {
+			return fmt.Errorf("the backup's sealed values can't be opened here: %w; add its sealing key after this cluster's own", err)
 		}
 	}
-	if err := s.keepCluster(p); err != nil {
-		return 0, err
-	}
-	if err := s.keepRevocations(backup, p.Now); err != nil {
-		return 0, err
-	}
-	for _, t := range s.Tenants() {
-		if err := s.keepUsedValues(p.Now, t.GetId()); err != nil {
-			return 0, err
+	for _, table := range state.Tables() {
+		if err := r.copyRows(&table); err != nil {
+			return err
 		}
-		if err := s.dropRevokedAPIKeys(t.GetId(), p.Now, header); err != nil {
-			return 0, err
-		}
-		if err := s.keepStops(p.Now, t.GetId()); err != nil {
-			return 0, err
-		}
-		lifetime := max(backup.LongestTenantLifetime(t.GetId()), p.Now.LongestTenantLifetime(t.GetId()))
-		s.restoreRevocation(&state.Event{
-			Tenant: t.GetId(), Kind: "keymanager", Target: "resident",
-			// Also revoke tokens from the second of the backup, because iat has no milliseconds.
-			DecidedAfter: header.Head, IssuedAfter: max(header.TakenAt/1000-1, 1),
-			ExpiresAt: state.RevocationExpiry(s.now/1000, lifetime),
-		})
-		s.keysChanged(t.GetId())
 	}
-	v, err := s.Commit(p.Index, p.Now.Applied().Term)
+	if err := r.keepCluster(); err != nil {
+		return err
+	}
+	if err := r.keepRevocations(r.backup, r.running); err != nil {
+		return err
+	}
+	if r.isOwnPast {
+		r.confineGateways()
+		for _, m := range r.mergers() {
+			if err := m.run(); err != nil {
+				return fmt.Errorf("merge the table %q: %w", m.table.Name, err)
+			}
+		}
+	}
+	for _, t := range r.Tenants() {
+		if err := r.finishTenant(t.GetId()); err != nil {
+			return err
+		}
+	}
+	return r.finishReport()
+}
+
+// copyRows applies the restore rules that need not look into a record.
+func (r *rewrite) copyRows(table *state.Table) error {
+	switch table.Restore {
+	case state.RestoreRunning, state.RestoreLocal, state.RestoreBoth, state.RestoreNone:
+	default:
+		return nil
+	}
+	return table.EachPair(r.backup, r.running, func(pair state.RowPair) error {
+		tenant := table.TenantOf(pair.Key)
+		isNewer := tenant == "" && r.isOwnPast || r.continues(tenant)
+		switch {
+		case table.Restore == state.RestoreNone:
+			return r.CopyRow(table, pair.Key, nil)
+		case !pair.Differs(), tenant != "" && !r.HasTenant(tenant):
+			return nil
+		case table.Restore == state.RestoreRunning && !isNewer:
+			return nil
+		case table.Restore == state.RestoreBoth:
+			if pair.Running == nil || pair.Backup != nil && !isNewer {
+				return nil
+			}
+		}
+		return r.CopyRow(table, pair.Key, pair.Running)
+	})
+}
+
+// finishTenant revokes the tokens that a tenant issued after the backup, and ends what its restored records no
+// longer allow.
+func (r *rewrite) finishTenant(tenant string) error {
+	lifetime := max(r.backup.LongestTenantLifetime(tenant), r.running.LongestTenantLifetime(tenant))
+	end := state.RevocationExpiry(r.now/1000, lifetime)
+	if r.isOwnPast {
+		r.keepFetchedKeys(tenant)
+	}
+	if r.isOwnPast && !r.continues(tenant) {
+		// Which keys and tokens were revoked was erased with the tenant. The leader makes new keys.
+		for _, k := range r.SigningKeys(tenant) {
+			r.DeleteSigningKey(tenant, k.GetId())
+		}
+		if _, err := r.revokeAll(&state.Event{Tenant: tenant, Kind: "keymanager", Target: state.ResidentKeyManager, ExpiresAt: end}); err != nil {
+			return err
+		}
+	}
+	if err := errors.Join(r.stopUnfitAgents(tenant), r.dropRevokedAPIKeys(tenant)); err != nil {
+		return err
+	}
+	r.restoreRevocation(&state.Event{
+		Tenant: tenant, Kind: "keymanager", Target: state.ResidentKeyManager, ExpiresAt: end,
+		// Also revoke tokens from the second of the backup, because iat has no milliseconds.
+		DecidedAfter: r.header.Head, IssuedAfter: max(r.header.TakenAt/1000-1, 1),
+	})
+	r.keysChanged(tenant)
+	return r.auditRestore(tenant)
+}
+
+// dropRevokedAPIKeys removes a tenant's revoked API keys, and reviews all others at once. The revocation of a key
+// is stored only for a week, but the key may be valid for years. So a key from this cluster's past stays only if
+// the cluster still has it.
+func (r *rewrite) dropRevokedAPIKeys(tenant string) error {
+	ids, err := r.APIKeyIDs(tenant, "", math.MaxInt)
+	if err != nil {
+		return err
+	}
+	var kept []string
+	for _, id := range ids {
+		k, err := r.APIKey(tenant, id)
+		if err != nil {
+			return err
+		}
+		_, revoked := r.Revocation(tenant, "", revokedAPIKey, id, 0)
+		if !revoked && r.isOwnPast && k.GetHead() < r.running.Head() {
+			revoked = lookUp(r, tenant, id, r.running.APIKey) == nil
+		}
+		if !revoked {
+			kept = append(kept, id)
+		} else if err := r.revokeAPIKey(k); err != nil {
+			return err
+		}
+	}
+	return r.reviewKeys(tenant, kept)
+}
+
+// writeSnapshot commits the batch to the scratch store db, writes that store to w and returns the size in bytes.
+func (r *rewrite) writeSnapshot(w io.Writer, db *storage.DB) (int64, error) {
+	v, err := r.Commit(r.index, r.running.Applied().Term)
 	if err != nil {
 		return 0, err
 	}
@@ -126,35 +252,34 @@ func rewriteState(w io.Writer, db *storage.DB, backup *state.View, header Header
 	flushed := make(chan struct{})
 	close(flushed) // the scratch store need not outlive this call
 	out := Snapshot{Header: headerOf(v), rows: rows, db: db, flushed: flushed}
-	out.Header.TakenAt = p.Clock
+	out.Header.TakenAt = r.plan.Clock
 	defer out.Release()
 	return out.WriteTo(w)
 }
 
 // keepCluster copies the running cluster's identity into a backup that is being restored: its cluster record,
-// nodes, CA, gossip keys and admin tokens. It also copies the other cluster-wide keys, so that hashes made
+// CA, gossip keys and admin tokens. It also copies the other cluster-wide keys, so that hashes made
 // with them, such as those of admin tokens, stay valid.
-func (s step) keepCluster(p RestorePlan) error {
-	now := p.Now
+func (r *rewrite) keepCluster() error {
+	now := r.running
 	c, _ := now.Cluster()
-	if backed, _ := s.Cluster(); p.OtherIssuer != nil && backed.GetIssuer() != c.GetIssuer() {
-		p.OtherIssuer(backed.GetIssuer(), c.GetIssuer())
+	if backed, _ := r.Cluster(); backed.GetIssuer() != c.GetIssuer() {
+		r.warn("the backup has the issuer %s, but this cluster keeps its issuer %s; clients and APIs must use the issuer of this cluster", backed.GetIssuer(), c.GetIssuer())
 	}
 	c = cloneOf(c)
-	c.RestoredAt, c.RefreshKept = s.now, p.KeepRefresh
-	s.PutCluster(c)
-	for _, n := range s.Nodes() {
-		s.DeleteNode(n.GetId())
+	c.RestoredAt = r.now
+	c.RefreshKept = r.plan.KeepRefresh
+	if !r.isOwnPast && r.atLevel(5) {
+		c.SourceId = r.header.Cluster
+		c.SourceIndex = r.header.Index
 	}
-	for _, n := range now.Nodes() {
-		s.PutNode(n)
-	}
+	r.PutCluster(c)
 	for _, name := range []string{"ca", "gossip", "gateway-gossip"} {
-		for _, k := range s.ClusterKeys(name) {
-			s.DeleteClusterKey(name, k.GetVersion())
+		for _, k := range r.ClusterKeys(name) {
+			r.DeleteClusterKey(name, k.GetVersion())
 		}
 		for _, k := range now.ClusterKeys(name) {
-			s.PutClusterKey(k)
+			r.PutClusterKey(k)
 		}
 	}
 	for _, k := range now.AllClusterKeys() {
@@ -162,59 +287,42 @@ func (s step) keepCluster(p RestorePlan) error {
 		case "ca", "gossip", "gateway-gossip":
 			continue
 		}
-		if p.Foreign {
+		if !r.isOwnPast {
 			// Version numbers of two clusters collide. Renumber this cluster's keys as the newest, because
 			// admin tokens are hashed with them.
 			version := uint32(1)
-			for _, theirs := range s.ClusterKeys(k.GetName()) {
+			for _, theirs := range r.ClusterKeys(k.GetName()) {
 				version = max(version, theirs.GetVersion()+1)
 			}
 			var err error
-			if k, err = p.Reseal(k, version); err != nil {
+			if k, err = r.plan.Reseal(k, version); err != nil {
 				return fmt.Errorf("keep this cluster's key %q: %w", k.GetName(), err)
 			}
 		}
-		s.PutClusterKey(k)
+		r.PutClusterKey(k)
 	}
-	if !p.Foreign {
-		s.keepKeysAndGateways(now)
-	}
-	s.DeleteAdminTokens()
+	r.DeleteAdminTokens()
 	now.AdminTokens(func(hash [32]byte, t *state.AdminToken) {
 		if t.GetTenant() == "" {
-			s.PutAdminToken(hash, t)
-		} else if _, ok := s.Tenant(t.GetTenant()); ok && !s.isEarlierTenant(now, t.GetTenant()) {
-			s.PutTenantToken(hash, t)
+			r.PutAdminToken(hash, t)
+		} else if _, ok := r.Tenant(t.GetTenant()); ok && !r.isEarlierTenant(now, t.GetTenant()) {
+			r.PutTenantToken(hash, t)
 		}
 	})
-	s.DeleteJoinTokens()
-	s.DeleteInitialAccessTokens() // the backup's use counts are out of date
 	return nil
 }
 
-// keepKeysAndGateways replaces a backup's signing keys and gateways with those in `now`, the state before the
-// restore. Otherwise the restore could reactivate a leaked key or a deleted gateway credential. Valid tokens
-// keep working, because a key is deleted only after its tokens have expired.
-func (s step) keepKeysAndGateways(now *state.View) {
-	for _, t := range s.Tenants() {
-		if _, ok := now.Tenant(t.GetId()); !ok {
-			continue
-		}
-		for _, k := range s.SigningKeys(t.GetId()) {
-			s.DeleteSigningKey(k.GetTenant(), k.GetId())
-		}
-		for _, k := range now.SigningKeys(t.GetId()) {
-			s.PutSigningKey(k)
-		}
-	}
-	for _, g := range s.Gateways() {
-		s.DeleteGateway(g)
-	}
-	for _, g := range now.Gateways() {
+// confineGateways takes a tenant away from the gateways that were registered for a later tenant with its ID.
+func (r *rewrite) confineGateways() {
+	for _, g := range r.Gateways() {
 		kept := cloneOf(g)
-		kept.Tenants = slices.DeleteFunc(kept.GetTenants(), func(id string) bool { return s.isEarlierTenant(now, id) })
-		if len(kept.GetTenants()) > 0 || len(g.GetTenants()) == 0 { // an empty list means all tenants
-			s.PutGateway(nil, kept)
+		kept.Tenants = slices.DeleteFunc(kept.GetTenants(), func(id string) bool { return r.isEarlierTenant(r.running, id) })
+		switch len(kept.GetTenants()) {
+		case len(g.GetTenants()):
+		case 0: // an empty list would mean all tenants
+			r.DeleteGateway(g)
+		default:
+			r.PutGateway(g, kept)
 		}
 	}
 }
@@ -234,16 +342,6 @@ func (s step) keepRevocations(backup, now *state.View) error {
 		// A new sequence number would make a revocation of the backup cover tokens that were issued after it.
 		if isRevocationKind(e.GetKind()) && (e.GetSeq() > backup.Head() || now.Epoch() != backup.Epoch()) && !backup.HasRevocation(e) {
 			s.restoreRevocation(e)
-		}
-	})
-}
-
-// keepUsedValues adds a tenant's used one-time values from the running cluster to a backup (I3). Refusing the
-// assertions that were issued before the restore is not enough, because an issuer's clock may be ahead.
-func (s step) keepUsedValues(now *state.View, tenant string) error {
-	return now.EachConsumed(tenant, func(kind, id string, c *state.Consumed) {
-		if !s.hasExpired(c.GetExpiresAt()) {
-			s.PutConsumed(tenant, kind, id, c)
 		}
 	})
 }

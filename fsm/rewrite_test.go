@@ -47,11 +47,11 @@ func mustRewrite(t *testing.T, backup []byte, p RestorePlan) []byte {
 	t.Helper()
 	var out bytes.Buffer
 	dir := filepath.Join(t.TempDir(), "scratch")
-	size, err := RewriteBackup(bytes.NewReader(backup), &out, dir, smallStoreOptions(), p)
+	report, err := RewriteBackup(bytes.NewReader(backup), &out, dir, smallStoreOptions(), p)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if size != int64(out.Len()) {
+	if size := report.Size; size != int64(out.Len()) {
 		t.Errorf("size %d, written %d", size, out.Len())
 	}
 	if _, err := os.Stat(dir); !os.IsNotExist(err) {
@@ -143,8 +143,15 @@ func TestARestoreBringsNoLeakedKeyBack(t *testing.T) {
 		n.must(&command.RotateSigningKey{Tenant: "default", Alg: "EdDSA", To: "calmer"})
 		n.must(&command.DeleteGateway{Id: "stolen"})
 		n.must(gateway("new"))
+		if foreign {
+			n = newEmptyNode(t)
+			first := bootstrap()
+			first.Cluster.Id = "c2"
+			n.must(first)
+			n.must(gateway("new"))
+		}
 		p := n.plan()
-		p.Foreign = foreign
+		p.Foreign = true // the flag alone must revive nothing
 		p.Reseal = fakeReseal
 		n.mustRestore(bytes.NewReader(mustRewrite(t, backup, p)))
 		v, status := n.View(), map[string]string{}

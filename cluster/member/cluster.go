@@ -49,19 +49,41 @@ type Node struct {
 	DiskFree     uint64 `json:"disk_free_bytes,omitempty"`
 }
 
-// RestoreOptions relaxes the safety checks of a restore.
+// RestoreOptions says how to restore a backup. The zero value gives no withdrawn access back.
 type RestoreOptions struct {
 	Foreign     bool // accept a backup of another cluster
-	KeepRefresh bool // keep offline_access refresh tokens, although some may have been used since
+	KeepRefresh bool // keep offline_access refresh tokens
+	Exact       bool // take users, clients and rules as they are in the backup, even if that gives access back
+	DryRun      bool // only report what the restore would do
 }
 
-// RestoreResult describes the cluster state after a restore.
+// RestoreResult describes a restore, and the cluster state after it.
 type RestoreResult struct {
-	Epoch uint64 `json:"epoch"`
-	Index uint64 `json:"index"`
-	Head  uint64 `json:"revocation_head"`
+	Epoch  uint64 `json:"epoch"`
+	Index  uint64 `json:"index"`
+	Head   uint64 `json:"revocation_head"`
+	DryRun bool   `json:"dry_run,omitempty"`
+	// SafetyBackup is nil after a dry run.
+	SafetyBackup *SafetyBackup   `json:"safety_backup,omitempty"`
+	Changes      []RestoreChange `json:"changes,omitempty"`
 	// Warnings lists consequences of the restore that the operator may not expect.
 	Warnings []string `json:"warnings,omitempty"`
+}
+
+// SafetyBackup says where to find the state that a restore has replaced.
+type SafetyBackup struct {
+	Node string `json:"node_id"`
+	File string `json:"file"` // within the node's data folder
+}
+
+// RestoreChange says what a restore does with a record that has changed since the backup.
+type RestoreChange struct {
+	Tenant  string   `json:"tenant,omitempty"`
+	Kind    string   `json:"kind"`
+	ID      string   `json:"id,omitempty"`
+	Name    string   `json:"name,omitempty"`
+	Outcome string   `json:"outcome"` // kept, disabled, deleted, removed, reverted or revived
+	Fields  []string `json:"fields,omitempty"`
 }
 
 // RefusedError reports a rejected cluster operation, with the HTTP status and error code for the admin API.

@@ -912,6 +912,8 @@ type Chunk struct {
 	Foreign       bool                   `protobuf:"varint,2,opt,name=foreign,proto3" json:"foreign,omitempty"` // set on the first chunk only
 	Size          int64                  `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
 	KeepRefresh   bool                   `protobuf:"varint,4,opt,name=keep_refresh,json=keepRefresh,proto3" json:"keep_refresh,omitempty"` // set on the first chunk only
+	Exact         bool                   `protobuf:"varint,820,opt,name=exact,proto3" json:"exact,omitempty"`                              // set on the first chunk only
+	DryRun        bool                   `protobuf:"varint,821,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`              // set on the first chunk only
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -974,6 +976,20 @@ func (x *Chunk) GetKeepRefresh() bool {
 	return false
 }
 
+func (x *Chunk) GetExact() bool {
+	if x != nil {
+		return x.Exact
+	}
+	return false
+}
+
+func (x *Chunk) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
 type RestoreAnswer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Epoch         uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
@@ -983,6 +999,7 @@ type RestoreAnswer struct {
 	Reason        string                 `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
 	MachineCode   string                 `protobuf:"bytes,6,opt,name=machine_code,json=machineCode,proto3" json:"machine_code,omitempty"`
 	Warnings      []string               `protobuf:"bytes,460,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Result        []byte                 `protobuf:"bytes,820,opt,name=result,proto3" json:"result,omitempty"` // the whole member.RestoreResult as JSON
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1066,6 +1083,13 @@ func (x *RestoreAnswer) GetWarnings() []string {
 	return nil
 }
 
+func (x *RestoreAnswer) GetResult() []byte {
+	if x != nil {
+		return x.Result
+	}
+	return nil
+}
+
 var File_cluster_peer_peer_proto protoreflect.FileDescriptor
 
 const file_cluster_peer_peer_proto_rawDesc = "" +
@@ -1145,12 +1169,14 @@ const file_cluster_peer_peer_proto_rawDesc = "" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x12\n" +
 	"\x04body\x18\x02 \x01(\fR\x04body\"\x1f\n" +
 	"\tAskAnswer\x12\x12\n" +
-	"\x04body\x18\x01 \x01(\fR\x04body\"l\n" +
+	"\x04body\x18\x01 \x01(\fR\x04body\"\x9d\x01\n" +
 	"\x05Chunk\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x18\n" +
 	"\aforeign\x18\x02 \x01(\bR\aforeign\x12\x12\n" +
 	"\x04size\x18\x03 \x01(\x03R\x04size\x12!\n" +
-	"\fkeep_refresh\x18\x04 \x01(\bR\vkeepRefresh\"\xbb\x01\n" +
+	"\fkeep_refresh\x18\x04 \x01(\bR\vkeepRefresh\x12\x15\n" +
+	"\x05exact\x18\xb4\x06 \x01(\bR\x05exact\x12\x18\n" +
+	"\adry_run\x18\xb5\x06 \x01(\bR\x06dryRun\"\xd4\x01\n" +
 	"\rRestoreAnswer\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x12\n" +
@@ -1158,7 +1184,8 @@ const file_cluster_peer_peer_proto_rawDesc = "" +
 	"\x04code\x18\x04 \x01(\rR\x04code\x12\x16\n" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12!\n" +
 	"\fmachine_code\x18\x06 \x01(\tR\vmachineCode\x12\x1b\n" +
-	"\bwarnings\x18\xcc\x03 \x03(\tR\bwarnings2\xfc\x03\n" +
+	"\bwarnings\x18\xcc\x03 \x03(\tR\bwarnings\x12\x17\n" +
+	"\x06result\x18\xb4\x06 \x01(\fR\x06result2\xfc\x03\n" +
 	"\x04Peer\x12?\n" +
 	"\aForward\x12\x16.keyraft.peer.v1.Batch\x1a\x18.keyraft.peer.v1.Outcome(\x010\x01\x12P\n" +
 	"\tReadIndex\x12!.keyraft.peer.v1.ReadIndexRequest\x1a .keyraft.peer.v1.ReadIndexAnswer\x12J\n" +

@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/keyraft/keyraft/cluster/member"
 	"github.com/keyraft/keyraft/storage"
 )
 
@@ -115,22 +116,28 @@ func newSnapshotRestoreCommand(io console, dial dialer, inspect func(io.Reader) 
 		Use:   "restore FILE",
 		Short: "Restore the cluster from a snapshot",
 		Long: `Restore the cluster from a snapshot. The file is verified locally and again by the node, and
-then all nodes apply it atomically. All changes since the snapshot are lost. The epoch
-changes, and gateways reload all their data.`,
-		Example: "  keyraft operator snapshot restore cluster.snap\n  keyraft operator snapshot restore cluster.snap --yes --keep-refresh",
+then all nodes apply it atomically. The leader first saves a safety backup in its data folder.
+
+What was created since the snapshot is lost, but what was withdrawn stays withdrawn: newer
+secrets, passwords and restrictions are kept, and deleted users, clients and issuers come back
+disabled. The command lists all of it. Revocations, keys and the audit log stay even with
+--exact. A new cluster cannot know what was withdrawn, and restores the snapshot as it is.`,
+		Example: "  keyraft operator snapshot restore cluster.snap --dry-run\n  keyraft operator snapshot restore cluster.snap --yes --keep-refresh",
 		Args:    requireArgs("FILE"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
 			return api.restoreSnapshot(cmd.Context(), io, args[0], ask, how, inspect)
 		}),
 	}
 	cmd.Flags().BoolVar(&how.foreign, "foreign", false, "accept a snapshot of another cluster; this cluster must have its sealing key")
-	cmd.Flags().BoolVar(&how.keepRefresh, "keep-refresh", false, "keep the snapshot's offline_access refresh tokens valid; tokens that were used or stolen since the snapshot become valid again too")
+	cmd.Flags().BoolVar(&how.keepRefresh, "keep-refresh", false, "keep the snapshot's offline_access refresh tokens valid; with --exact or in a new cluster, also those that were used since")
+	cmd.Flags().BoolVar(&how.exact, "exact", false, "restore users, clients and rules as they are in the snapshot, even if that gives withdrawn access back")
+	cmd.Flags().BoolVar(&how.dryRun, "dry-run", false, "list what the restore would do, and change nothing")
 	ask.add(cmd)
 	return cmd
 }
 
 // restoreOptions holds the flags of "snapshot restore".
-type restoreOptions struct{ foreign, keepRefresh bool }
+type restoreOptions struct{ foreign, keepRefresh, exact, dryRun bool }
 
 // queryString returns the enabled options as a URL query with a leading "?", or "".
 func (r restoreOptions) queryString() string {
@@ -140,6 +147,12 @@ func (r restoreOptions) queryString() string {
 	}
 	if r.keepRefresh {
 		q.Set("keep_refresh", "true")
+	}
+	if r.exact {
+		q.Set("exact", "true")
+	}
+	if r.dryRun {
+		q.Set("dry_run", "true")
 	}
 	if len(q) == 0 {
 		return ""
@@ -167,24 +180,61 @@ func (a *api) restoreSnapshot(ctx context.Context, c console, path string, ask c
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return fmt.Errorf("read %s again: %w", path, err)
 	}
-	if err := ask.promptUser(c, fixedText("Restoring "+path+" resets the whole cluster at "+a.node+" to that state. All later changes are lost, and every node and gateway reloads its data.")); err != nil {
+	loss := "Later changes are lost unless they withdrew access"
+	if how.exact || how.foreign {
+		loss = "All later changes are lost, withdrawn access comes back"
+	}
+	ask.yes = ask.yes || how.dryRun
+	if err := ask.promptUser(c, fixedText("Restoring "+path+" resets the whole cluster at "+a.node+" to that state. "+loss+", and every node and gateway reloads its data.")); err != nil {
 		return err
 	}
-	pr := a.io.startProgress("restoring "+path, size)
+	pr := a.io.startProgress("sending "+path, size)
 	resp, err := a.openStream(ctx, request{method: http.MethodPost, path: snapshotPath + how.queryString()}, func(alive func()) io.Reader { return pr.wrapReader(f, alive) }, size)
 	pr.stop()
 	if err != nil {
 		return err
 	}
 	defer resp.release()
-	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
+	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxRestoreReport))
 	if err != nil {
 		return fmt.Errorf("read the response from %s: %w; check 'keyraft operator status'", a.node, err)
 	}
 	if answer = bytes.TrimSpace(answer); !json.Valid(answer) {
 		answer = nil
 	}
-	return a.printResult(answer, "restored "+path)
+	return a.printRestore(answer, path)
+}
+
+// maxRestoreReport limits the response to a restore, in bytes. It may list millions of records.
+const maxRestoreReport = 1 << 30
+
+// printRestore prints the response to a restore: the changed records, the warnings and the result.
+func (a *api) printRestore(answer json.RawMessage, path string) error {
+	var result struct {
+		member.RestoreResult
+		Changes []json.RawMessage `json:"changes"`
+	}
+	if a.out.json || json.Unmarshal(answer, &result) != nil || result.Epoch == 0 {
+		return a.printResult(answer, "restored "+path)
+	}
+	text := ""
+	if len(result.Changes) > 0 {
+		columns := []column{{"TENANT", "tenant", nil}, {"KIND", "kind", nil}, {"ID", "id", nil}, {"NAME", "name", nil}, {"OUTCOME", "outcome", nil}, {"FIELDS", "fields", nil}}
+		if err := a.out.printTable(result.Changes, columns, ""); err != nil {
+			return err
+		}
+		text = "\n"
+	}
+	for _, warning := range result.Warnings {
+		text += "Warning: " + oneLine(warning) + "\n"
+	}
+	if result.DryRun {
+		return a.out.write(text + "This was a dry run; nothing was changed.\n")
+	}
+	if saved := result.SafetyBackup; saved != nil {
+		text += oneLine("The safety backup is "+saved.File+" in the data folder of node "+saved.Node) + ".\n"
+	}
+	return a.out.write(text + fmt.Sprintf("epoch            %d\nindex            %d\nrevocation_head  %d\n", result.Epoch, result.Index, result.Head))
 }
 
 // streamResponse is a response whose request is canceled if no data is transferred for too long.

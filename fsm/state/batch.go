@@ -184,9 +184,6 @@ func (b *Batch) PutNode(n *Node) { b.put(storage.Key(tableNodes, n.GetId()), n) 
 // DeleteNode deletes a member's record completely, for a restore or long after the member's removal.
 func (b *Batch) DeleteNode(id string) { b.delete(storage.Key(tableNodes, id)) }
 
-// DeleteJoinTokens deletes all join tokens.
-func (b *Batch) DeleteJoinTokens() { b.deleteTable(tableJoinTokens) }
-
 // DeleteAdminTokens deletes all cluster and tenant admin tokens.
 func (b *Batch) DeleteAdminTokens() {
 	b.deleteTable(tableAdminTokens)

@@ -38,10 +38,12 @@ type Cluster struct {
 	CreatedAt     int64                  `protobuf:"varint,4,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	Issuer        string                 `protobuf:"bytes,5,opt,name=issuer,proto3" json:"issuer,omitempty"` // base issuer; tenant t adds /t/{t}
 	FormerIssuers []string               `protobuf:"bytes,6,rep,name=former_issuers,json=formerIssuers,proto3" json:"former_issuers,omitempty"`
-	IssuerFixed   bool                   `protobuf:"varint,7,opt,name=issuer_fixed,json=issuerFixed,proto3" json:"issuer_fixed,omitempty"`  // an operator set the issuer, so a restart does not change it
-	RestoredAt    int64                  `protobuf:"varint,8,opt,name=restored_at,json=restoredAt,proto3" json:"restored_at,omitempty"`     // R15: 0 when never restored
-	RefreshKept   bool                   `protobuf:"varint,9,opt,name=refresh_kept,json=refreshKept,proto3" json:"refresh_kept,omitempty"`  // offline refresh tokens from before that restore stay valid
-	LostHistory   *LostHistory           `protobuf:"bytes,800,opt,name=lost_history,json=lostHistory,proto3" json:"lost_history,omitempty"` // the latest one; level 5
+	IssuerFixed   bool                   `protobuf:"varint,7,opt,name=issuer_fixed,json=issuerFixed,proto3" json:"issuer_fixed,omitempty"`   // an operator set the issuer, so a restart does not change it
+	RestoredAt    int64                  `protobuf:"varint,8,opt,name=restored_at,json=restoredAt,proto3" json:"restored_at,omitempty"`      // R15: 0 when never restored
+	RefreshKept   bool                   `protobuf:"varint,9,opt,name=refresh_kept,json=refreshKept,proto3" json:"refresh_kept,omitempty"`   // offline refresh tokens from before that restore stay valid
+	LostHistory   *LostHistory           `protobuf:"bytes,800,opt,name=lost_history,json=lostHistory,proto3" json:"lost_history,omitempty"`  // the latest one; level 5
+	SourceId      string                 `protobuf:"bytes,820,opt,name=source_id,json=sourceId,proto3" json:"source_id,omitempty"`           // the cluster whose backup this state continues; "": none. Level 5
+	SourceIndex   uint64                 `protobuf:"varint,821,opt,name=source_index,json=sourceIndex,proto3" json:"source_index,omitempty"` // the index of that backup. Level 5
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -144,6 +146,20 @@ func (x *Cluster) GetLostHistory() *LostHistory {
 		return x.LostHistory
 	}
 	return nil
+}
+
+func (x *Cluster) GetSourceId() string {
+	if x != nil {
+		return x.SourceId
+	}
+	return ""
+}
+
+func (x *Cluster) GetSourceIndex() uint64 {
+	if x != nil {
+		return x.SourceIndex
+	}
+	return 0
 }
 
 // LostHistory says that a gateway knew events that the cluster lacks. Level 5.
@@ -3072,7 +3088,7 @@ var File_fsm_state_records_proto protoreflect.FileDescriptor
 
 const file_fsm_state_records_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/records.proto\x12\x10keyraft.state.v1\x1a\x19fsm/state/documents.proto\x1a\x16fsm/state/agents.proto\x1a\x17fsm/state/options.proto\x1a\x17fsm/state/tenants.proto\"\xe0\x02\n" +
+	"\x17fsm/state/records.proto\x12\x10keyraft.state.v1\x1a\x19fsm/state/documents.proto\x1a\x16fsm/state/agents.proto\x1a\x17fsm/state/options.proto\x1a\x17fsm/state/tenants.proto\"\xa2\x03\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -3088,7 +3104,9 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\vrestored_at\x18\b \x01(\x03R\n" +
 	"restoredAt\x12!\n" +
 	"\frefresh_kept\x18\t \x01(\bR\vrefreshKept\x12A\n" +
-	"\flost_history\x18\xa0\x06 \x01(\v2\x1d.keyraft.state.v1.LostHistoryR\vlostHistory\"w\n" +
+	"\flost_history\x18\xa0\x06 \x01(\v2\x1d.keyraft.state.v1.LostHistoryR\vlostHistory\x12\x1c\n" +
+	"\tsource_id\x18\xb4\x06 \x01(\tR\bsourceId\x12\"\n" +
+	"\fsource_index\x18\xb5\x06 \x01(\x04R\vsourceIndex\"w\n" +
 	"\vLostHistory\x12\x1d\n" +
 	"\n" +
 	"noticed_at\x18\x01 \x01(\x03R\tnoticedAt\x12\x18\n" +

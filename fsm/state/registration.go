@@ -30,9 +30,6 @@ func (b *Batch) DeleteInitialAccessToken(tenant, id string) {
 	b.delete(storage.Key(tableInitialAccessTokens, tenant, id))
 }
 
-// DeleteInitialAccessTokens deletes the initial access tokens of all tenants.
-func (b *Batch) DeleteInitialAccessTokens() { b.deleteTable(tableInitialAccessTokens) }
-
 // PutRegistrations writes how many clients of a tenant have registered themselves.
 func (b *Batch) PutRegistrations(tenant string, r *Registrations) {
 	b.put(storage.Key(tableRegistrations, tenant), r)

@@ -65,7 +65,11 @@ func GuardCluster(c Cluster, propose command.Propose) Cluster {
 		return c.Backup(ctx, w)
 	}
 	out.Restore = func(ctx context.Context, r io.Reader, how member.RestoreOptions) (member.RestoreResult, error) {
-		if err := begin(ctx, authz.Snapshots); err != nil {
+		err := authz.CheckEffects(ctx, authz.Snapshots)
+		if err == nil && !how.DryRun {
+			err = audit.RecordCall(ctx, propose)
+		}
+		if err != nil {
 			return member.RestoreResult{}, err
 		}
 		return c.Restore(ctx, r, how)

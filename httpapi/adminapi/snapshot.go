@@ -30,7 +30,7 @@ const (
 func (a *api) snapshotEndpoints() []endpoint {
 	return []endpoint{
 		{method: "GET", path: clusterPath + "/snapshot", stream: true, timeout: snapshotTimeout, serve: a.saveSnapshot},
-		{method: "POST", path: clusterPath + "/snapshot", stream: true, timeout: snapshotTimeout, query: []string{"foreign", "keep_refresh"}, serve: a.restoreSnapshot},
+		{method: "POST", path: clusterPath + "/snapshot", stream: true, timeout: snapshotTimeout, query: []string{"foreign", "keep_refresh", "exact", "dry_run"}, serve: a.restoreSnapshot},
 	}
 }
 
@@ -107,12 +107,14 @@ func (s *responseStream) Close() error {
 	return err
 }
 
-// restoreSnapshot verifies an uploaded snapshot and restores the whole cluster from it. ?foreign=true accepts
-// a snapshot of another cluster. ?keep_refresh=true keeps the snapshot's refresh tokens valid.
+// restoreSnapshot verifies an uploaded snapshot and restores the whole cluster from it. The query
+// holds the member.RestoreOptions.
 func (a *api) restoreSnapshot(r *request) error {
 	foreign, err1 := r.boolParam("foreign")
 	keep, err2 := r.boolParam("keep_refresh")
-	if err := errors.Join(err1, err2); err != nil {
+	exact, err3 := r.boolParam("exact")
+	dryRun, err4 := r.boolParam("dry_run")
+	if err := errors.Join(err1, err2, err3, err4); err != nil {
 		return err
 	}
 	media, _, _ := bytes.Cut(r.Request.Header.ContentType(), []byte(";"))
@@ -124,9 +126,13 @@ func (a *api) restoreSnapshot(r *request) error {
 	}
 	size := int64(r.Request.Header.ContentLength()) // negative for a chunked body
 	stream := &upload{in: httpapi.BodyReader(r.RequestCtx), left: size}
-	restoring := a.Backups.beginTransfer("restore", size, a.Now())
+	history := a.Backups
+	if dryRun { // it must not be listed as a restore
+		history = &Backups{}
+	}
+	restoring := history.beginTransfer("restore", size, a.Now())
 	restoring.from = stream
-	restored, err := a.Cluster.Restore(r.ctx, restoring, member.RestoreOptions{Foreign: foreign, KeepRefresh: keep})
+	restored, err := a.Cluster.Restore(r.ctx, restoring, member.RestoreOptions{Foreign: foreign, KeepRefresh: keep, Exact: exact, DryRun: dryRun})
 	if stream.failed != nil && err != nil {
 		err = invalidField("", "the snapshot upload was incomplete; nothing was changed, send it again")
 	}
@@ -134,8 +140,12 @@ func (a *api) restoreSnapshot(r *request) error {
 	if err != nil {
 		return err
 	}
-	if err := audit.RecordAction(r.ctx, a.Propose, "restore", "snapshot", ""); err != nil { // the restore replaced the audit log, so record it again
-		return err
+	if dryRun {
+		return r.writeJSON(fasthttp.StatusOK, restored)
+	}
+	if err := audit.RecordAction(r.ctx, a.Propose, "restore", "snapshot", ""); err != nil { // the restore's own row names no caller
+		// An error would hide the list of changes, and make the operator restore again.
+		restored.Warnings = append(restored.Warnings, "the restore is done, but the audit row with your name may be missing")
 	}
 	return r.writeJSON(fasthttp.StatusOK, restored)
 }

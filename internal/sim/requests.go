@@ -196,7 +196,7 @@ func (h *history) issueToken(n *node, c *client) *token {
 	var disabled, longDisabled bool
 	h.model.change(func() {
 		disabled = c.disabled != nil
-		longDisabled = disabled && c.disabled.endedBefore(r.asked.Add(-stalenessBound)) && !h.model.mayBeUndone(c.disabled.span, 0)
+		longDisabled = disabled && c.disabled.endedBefore(r.asked.Add(-stalenessBound))
 	})
 	if r.status == http.StatusUnauthorized && !disabled && h.model.mustExist(c) {
 		h.fail("I1", "%s refuses %s, whose creation was acknowledged at %s: %s", n.name, c.id, stamp(c.answered), r.body)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -315,5 +316,63 @@ func TestANodeStopsDuringARestore(t *testing.T) {
 		if epoch := n.RunningNode().LocalView().Epoch(); epoch != h.Epoch+1 {
 			t.Errorf("the epoch is %d after a restore in epoch %d", epoch, h.Epoch)
 		}
+	})
+}
+
+func TestARestoreNeedsItsSafetyBackup(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.Start(t, 3)
+		leader, follower := c.AwaitLeader(), c.Followers()[0]
+		old, taken := mustBackup(t, follower)
+		head := mustRevoke(t, follower, "later").Head
+		restore := func(how member.RestoreOptions) (member.RestoreResult, error) {
+			return follower.Restore(timeoutContext(t, time.Minute), bytes.NewReader(old), how)
+		}
+		dir := filepath.Join(leader.Dir, "safety-backups")
+		require.NoError(t, os.WriteFile(dir, nil, 0o600)) // a file is in the folder's way
+		var refused *member.RefusedError
+		if _, err := restore(member.RestoreOptions{}); !errors.As(err, &refused) || refused.Code != "safety_backup_failed" {
+			t.Fatalf("got %v, want safety_backup_failed", err)
+		}
+		if got, err := restore(member.RestoreOptions{DryRun: true}); err != nil || got.Epoch != taken.Epoch {
+			t.Fatalf("the dry run got %+v and %v, want the epoch %d", got, err, taken.Epoch)
+		}
+		require.NoError(t, os.Remove(dir))
+		for range 4 {
+			got, err := restore(member.RestoreOptions{})
+			require.NoError(t, err)
+			saved, err := os.ReadFile(filepath.Join(leader.Dir, got.SafetyBackup.File))
+			require.NoError(t, err)
+			if header, _, err := fsm.InspectSnapshot(bytes.NewReader(saved)); err != nil || header.Head != head {
+				t.Errorf("the safety backup has %+v and %v, want the head %d", header, err, head)
+			}
+			head = got.Head
+		}
+		if files, _ := os.ReadDir(dir); len(files) != 3 {
+			t.Errorf("got the safety backups %v, want three", files)
+		}
+	})
+}
+
+// TestARestoreLosesNoWriteOfAnotherLeader moves the leadership away and back while a restore is prepared.
+func TestARestoreLosesNoWriteOfAnotherLeader(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		var meanwhile func()
+		c := testcluster.StartWith(t, 3, testcluster.Options{ReportedHead: func(string) uint64 { meanwhile(); return 0 }})
+		leader, other := c.AwaitLeader(), c.Followers()[0]
+		old, _ := mustBackup(t, leader)
+		ctx := timeoutContext(t, time.Minute)
+		meanwhile = func() {
+			require.NoError(t, leader.TransferLeadership(ctx, other.ID()))
+			mustRevoke(t, other, "meanwhile")
+			require.NoError(t, other.TransferLeadership(ctx, leader.ID()))
+			c.AwaitLeader()
+		}
+		if _, err := leader.Restore(ctx, bytes.NewReader(old), member.RestoreOptions{}); !errors.Is(err, command.ErrUnavailable) {
+			t.Errorf("got %v, want the restore refused", err)
+		}
+		assertRevokedAt(t, leader, "meanwhile")
 	})
 }

@@ -50,7 +50,7 @@ func listMutants() []mutant {
 		{"restore-forgets", "a restore drops the revocations since the backup", edit{"fsm/rewrite.go",
 			"&& !backup.HasRevocation(e) {", "&& !backup.HasRevocation(e) && !DEFECT {"}},
 		{"restore-replay", "a restore forgets the used one-time values", edit{"fsm/rewrite.go",
-			"if !s.hasExpired(c.GetExpiresAt()) {", "if !s.hasExpired(c.GetExpiresAt()) && !DEFECT {"}},
+			"if pair.Running == nil ||", "if DEFECT || pair.Running == nil ||"}},
 		{"same-number", "two revocations in a row report the same number", edit{"fsm/revoke.go",
 			"seq, err := s.revokeAll(e)", "seq, err := s.revokeAll(e); if DEFECT { seq -= seq % 2 }"}},
 		{"delta-gap", "a delta of several events lacks its first event", edit{"httpapi/gatewayapi/delta.go",

@@ -1,0 +1,418 @@
+package fsm
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+// merger restores a table with the rule state.RestoreMerged.
+type merger struct {
+	table *state.Table
+	run   func() error
+}
+
+// mergers returns the mergers in the order in which they run. Each may read the results of those before it.
+func (r *rewrite) mergers() []merger {
+	return []merger{
+		newMerger(r, r.mergeTenant, r.DeleteTenant, func(t *state.Tenant) {
+			r.PutTenant(t)
+			r.PutHosts(nil, t)
+			r.tenantChanged(t.GetId())
+		}),
+		newMerger(r, r.mergeKeyManager, func(m *state.KeyManager) {
+			r.DeleteKeyManager(m)
+			r.emitDeleted(eventTenantOf(m), eventKeyManager, m.GetName())
+		}, func(m *state.KeyManager) {
+			r.PutKeyManager(nil, m)
+			r.keyManagerChanged(m)
+		}),
+		newMerger(r, r.mergeAPI, r.DeleteAPI, func(a *state.API) {
+			r.PutAPI(nil, a)
+			r.emitChanged(a.GetTenant(), eventAPI, a.GetName())
+		}),
+		newMerger(r, r.mergeRole, nil, r.PutRole),
+		newMerger(r, r.mergeGroup, nil, r.PutGroup),
+		newMerger(r, mergeScope, nil, r.PutScope),
+		newMerger(r, r.mergeIssuer, nil, r.PutTrustedIssuer),
+		newMerger(r, mergeProvider, nil, r.PutIdentityProvider),
+		newMerger(r, mergeProvider, nil, r.PutUserStore),
+		newMerger(r, mergeProvider, nil, r.PutKerberosRealm),
+		newMerger(r, mergeRecord, nil, r.PutServiceProvider),
+		newMerger(r, mergeRecord, r.DeleteCrossAppRule, func(c *state.CrossAppRule) { r.PutCrossAppRule(nil, c) }),
+		newMerger(r, r.mergeUser, r.UnindexUser, func(u *state.User) { r.PutUser(nil, u) }),
+		newMerger(r, r.mergeCredential, r.DeleteCredential, r.PutCredential),
+		newMerger(r, mergeRecord, nil, r.PutConsent),
+		newMerger(r, r.mergeFamily, r.DeleteFamily, func(f *state.RefreshFamily) { r.PutFamily(nil, f) }),
+		newMerger(r, mergeRecord, r.DeleteApplication, func(a *state.Application) { r.PutApplication(nil, a) }),
+		newMerger(r, mergeRecord, r.DeleteApplicationKey, func(k *state.ApplicationKey) { r.PutApplicationKey(nil, k) }),
+		newMerger(r, r.mergePendingChange, nil, r.PutPendingChange),
+		newMerger(r, r.mergeClient, func(c *state.Client) { r.DeleteClient(c.GetTenant(), c.GetId()) }, r.PutClient),
+	}
+}
+
+// newMerger returns the merger for the table of M. merge gets both versions of a record, of which one may be nil,
+// and returns the record to store, or nil. It must not modify them. unindex, if set, removes the index rows of
+// the backup's record, and put stores a record as a new one.
+func newMerger[M proto.Message](r *rewrite, merge func(backup, running M) M, unindex, put func(M)) merger {
+	tables := state.Tables()
+	table := &tables[slices.IndexFunc(tables, func(t state.Table) bool { _, ok := t.Record.(M); return ok })]
+	// An earlier restore may have ended a refresh token without changing its row.
+	_, isFamily := table.Record.(*state.RefreshFamily)
+	return merger{table, func() error {
+		if isFamily && !r.plan.KeepRefresh {
+			return nil // this restore ends them all
+		}
+		var results []M
+		err := table.EachPair(r.backup, r.running, func(pair state.RowPair) error {
+			tenant := table.TenantOf(pair.Key)
+			continues := r.continues(tenant)
+			if continues && !pair.Differs() && !isFamily {
+				return nil
+			}
+			backup, running, err := decodePair(table, pair)
+			if err != nil {
+				return err
+			}
+			var result M
+			if _, isTenant := backup.(*state.Tenant); continues || isTenant {
+				result = merge(backup.(M), running.(M))
+				r.listMerged(table, tenant, backup, running, result)
+			} else {
+				result = withoutShares(backup).(M)
+			}
+			if r.plan.Exact || proto.Equal(result, backup) {
+				return nil
+			}
+			if exists(result) {
+				results = append(results, result)
+			}
+			if exists(backup) && unindex != nil {
+				unindex(backup.(M))
+			}
+			return r.CopyRow(table, pair.Key, nil)
+		})
+		for _, result := range results { // only now, because a unique name may have moved to another record
+			setField(result, "generation", r.index)
+			put(result)
+		}
+		return err
+	}}
+}
+
+// decodePair decodes both rows of a pair. A missing row becomes a nil pointer of the record's type.
+func decodePair(table *state.Table, pair state.RowPair) (backup, running proto.Message, err error) {
+	decode := func(value []byte) (proto.Message, error) {
+		if value == nil {
+			return table.Record.ProtoReflect().Type().Zero().Interface(), nil
+		}
+		return table.DecodeRecord(value)
+	}
+	backup, errBackup := decode(pair.Backup)
+	running, errRunning := decode(pair.Running)
+	return backup, running, errors.Join(errBackup, errRunning)
+}
+
+// mergeRecord is the general rule. A record that was created after the backup goes. One that was deleted comes
+// back disabled, or stays deleted if it cannot be disabled.
+func mergeRecord[M proto.Message](backup, running M) (none M) {
+	switch {
+	case !exists(backup):
+		return none
+	case exists(running):
+		return mergeFields(backup, running)
+	}
+	if disabled := cloneOf(backup); setField(disabled, "disabled", true) {
+		return disabled
+	}
+	return none
+}
+
+// withoutShares returns a record of a deleted tenant without its ties to other tenants. The rest stays as it is
+// in the backup, because the tenant as a whole comes back disabled.
+func withoutShares(record proto.Message) proto.Message {
+	if !exists(record) {
+		return record
+	}
+	record = proto.Clone(record)
+	switch m := record.(type) {
+	case *state.Application:
+		m.Shares = nil
+	case *state.Client:
+		if m.GetSharedBy() != "" {
+			return (*state.Client)(nil)
+		}
+		m.SharedWith = nil
+	}
+	return record
+}
+
+func (r *rewrite) mergeTenant(backup, running *state.Tenant) *state.Tenant {
+	if backup == nil || r.continues(backup.GetId()) {
+		return mergeRecord(backup, running)
+	}
+	t := mergeRecord(backup, nil)
+	t.Hosts = slices.DeleteFunc(t.GetHosts(), func(host string) bool {
+		owner, _ := r.running.TenantByHost([]byte(host))
+		return r.continues(owner)
+	})
+	return t
+}
+
+func (r *rewrite) mergeKeyManager(backup, running *state.KeyManager) *state.KeyManager {
+	switch {
+	case backup == nil:
+		// Without this row, the built-in defaults or a global key manager of the same name would apply.
+		if _, hides := r.backup.KeyManager(running.GetTenant(), running.GetName()); hides || running.GetName() == state.ResidentKeyManager {
+			return running
+		}
+		return nil
+	case running != nil && running.GetId() == backup.GetId():
+		return mergeFields(backup, running)
+	case backup.GetName() == state.ResidentKeyManager:
+		return nil
+	}
+	taken := false
+	for _, issuer := range backup.AllIssuers() {
+		r.running.IssuerOwners(issuer, func(tenant, name string) bool {
+			owner, _ := r.running.KeyManager(tenant, name)
+			older, stays := r.backup.KeyManager(tenant, name)
+			collides := tenant == backup.GetTenant() || backup.GetGlobal() || owner.GetGlobal()
+			taken = taken || stays && collides && older.GetId() != backup.GetId()
+			return !taken
+		})
+	}
+	if taken {
+		return nil
+	}
+	return mergeRecord(backup, nil)
+}
+
+// keepFetchedKeys gives each key manager the public keys that the running cluster has last fetched for it, because
+// their owner may have withdrawn those in the backup. The leader fetches missing keys.
+func (r *rewrite) keepFetchedKeys(tenant string) {
+	for _, m := range r.KeyManagers(tenant) {
+		if m.GetTenant() != tenant {
+			continue
+		}
+		r.DeleteKeyManagerKeys(m)
+		running, _ := r.running.KeyManager(tenant, m.GetName())
+		if keys, ok := r.running.KeyManagerKeys(tenant, m.GetName()); ok && keys.GetId() == m.GetId() && keySource(running) == keySource(m) {
+			r.PutKeyManagerKeys(keys)
+		}
+	}
+}
+
+// mergeAPI keeps a newer API if it may restrict a path or an audience of an older one.
+func (r *rewrite) mergeAPI(backup, running *state.API) *state.API {
+	if backup != nil {
+		return mergeRecord(backup, running)
+	}
+	for _, a := range r.lastingAPIs(running.GetTenant()) {
+		isBelow := a.GetContext() != "" && strings.HasPrefix(running.GetContext()+"/", strings.TrimSuffix(a.GetContext(), "/")+"/")
+		if isBelow || overlaps(a.GetNormalAudience(), running.GetNormalAudience()) {
+			return running
+		}
+	}
+	return nil
+}
+
+// lastingAPIs returns the running versions of the APIs that a tenant has on both sides.
+func (r *rewrite) lastingAPIs(tenant string) []*state.API {
+	if r.apisOf != tenant {
+		all, err := r.running.ListAPIs(tenant, "", math.MaxInt)
+		r.Fail(err)
+		r.apis = slices.DeleteFunc(all, func(a *state.API) bool { return lookUp(r, tenant, a.GetName(), r.backup.API) == nil })
+		r.apisOf = tenant
+	}
+	return r.apis
+}
+
+// mergeIssuer keeps a newer trusted issuer if a key manager would otherwise accept its tokens without its rules.
+func (r *rewrite) mergeIssuer(backup, running *state.TrustedIssuer) *state.TrustedIssuer {
+	if m, _ := r.KeyManagerOf(running.GetTenant(), running.GetIssuer()); backup == nil && m.AllowsExchange() {
+		return running
+	}
+	return mergeRecord(backup, running)
+}
+
+// mergeScope keeps a newer scope that requires a role, because an unregistered scope requires none.
+func mergeScope(backup, running *state.Scope) *state.Scope {
+	if backup == nil && len(running.GetRoles()) > 0 {
+		return running
+	}
+	return mergeRecord(backup, running)
+}
+
+// deniedRoles returns the roles that shut their holders out of a key manager. Losing such a role gives access.
+func (r *rewrite) deniedRoles(tenant string) (roles []string) {
+	for _, m := range r.KeyManagers(tenant) {
+		if m.GetPermission() == "deny" {
+			roles = append(roles, m.GetRoles()...)
+		}
+	}
+	return roles
+}
+
+func (r *rewrite) mergeRole(backup, running *state.Role) *state.Role {
+	if slices.Contains(r.deniedRoles(running.GetTenant()), running.GetName()) {
+		return running
+	}
+	return mergeRecord(backup, running)
+}
+
+func (r *rewrite) mergeGroup(backup, running *state.Group) *state.Group {
+	if overlaps(r.deniedRoles(running.GetTenant()), running.GetRoles()) {
+		return running
+	}
+	return mergeRecord(backup, running)
+}
+
+// mergeProvider treats a provider as deleted if another one has taken its name.
+func mergeProvider[P interface {
+	provider
+	proto.Message
+}](backup, running P) (none P) {
+	if backup.GetId() != running.GetId() {
+		return mergeRecord(backup, none)
+	}
+	return mergeRecord(backup, running)
+}
+
+// keepsUser reports whether a user of the running cluster, who may be nil, outlasts the restore. A newer user of a
+// provider does if she is restricted here, because her next sign-in would create an account without restrictions.
+func (r *rewrite) keepsUser(u *state.User) bool {
+	isRestricted := u.GetDisabled() || u.GetSecondFactor()
+	return u.GetStore() != "" && isRestricted || lookUp(r, u.GetTenant(), u.GetId(), r.backup.User) != nil
+}
+
+func (r *rewrite) mergeUser(backup, running *state.User) *state.User {
+	u := mergeRecord(backup, running)
+	switch {
+	case backup == nil:
+		if r.keepsUser(running) {
+			return running
+		}
+	case running == nil:
+		u.SessionsAfter = r.sessionsEnd(u.GetSessionsAfter(), 0)
+		if r.keepsUser(lookUp(r, u.GetTenant(), u.GetKey(), r.running.UserByName)) {
+			suffix := fmt.Sprintf(".restored-%d", r.index)
+			u.Username += suffix
+			u.Key += suffix
+		}
+	case r.running.HasRole(u.GetTenant(), running, r.deniedRoles(u.GetTenant())...):
+		u.Roles = running.GetRoles()
+		u.Groups = running.GetGroups()
+	}
+	return u
+}
+
+// mergeCredential leaves users the second factors and linked accounts that they have now. A deleted user gets
+// hers back, unless they have passed to somebody else.
+func (r *rewrite) mergeCredential(backup, running *state.Credential) *state.Credential {
+	c := running
+	if c == nil {
+		c = backup
+	}
+	if r.keepsUser(lookUp(r, c.GetTenant(), c.GetUser(), r.running.User)) {
+		return running
+	}
+	holder := lookUp(r, c.GetTenant(), c.GetId(), r.running.UserByPasskey)
+	if c.HasUniqueID() && r.keepsUser(lookUp(r, c.GetTenant(), holder, r.running.User)) {
+		return nil
+	}
+	return backup
+}
+
+func (r *rewrite) mergeFamily(backup, running *state.RefreshFamily) *state.RefreshFamily {
+	if backup == nil || r.running.FamilyPredatesRestore(running) {
+		return nil
+	}
+	return running
+}
+
+// mergePendingChange keeps what the cluster still owes to key managers, except updates of keys that are gone.
+func (r *rewrite) mergePendingChange(_, running *state.PendingChange) *state.PendingChange {
+	keys, err := r.ApplicationKeys(running.GetTenant(), running.GetApplication())
+	r.Fail(err)
+	hasKey := slices.ContainsFunc(keys, func(k *state.ApplicationKey) bool { return k.GetId() == running.GetKeyId() })
+	if hasKey || running.GetAction() == state.PendingChangeDelete {
+		return running
+	}
+	return nil
+}
+
+func (r *rewrite) mergeClient(backup, running *state.Client) *state.Client {
+	var c *state.Client
+	switch {
+	case running.HasDocument() && (backup != nil || running.GetDisabled()):
+		// The record must match its document. Without a record, the next request would create an enabled one.
+		c = cloneOf(running)
+		c.Disabled = running.GetDisabled() || backup.GetDisabled()
+	case backup == nil, backup.GetSharedBy() != "" && !r.continues(backup.GetSharedBy()):
+	case running == nil || running.GetCreatedAt() != backup.GetCreatedAt():
+		c = withoutShares(mergeRecord(backup, nil)).(*state.Client)
+	default:
+		c = mergeFields(backup, running)
+	}
+	if c == nil {
+		return nil
+	}
+	wasKnown := lookUp(r, c.GetTenant(), c.GetApplication(), r.backup.Application) != nil
+	isKnown := lookUp(r, c.GetTenant(), c.GetApplication(), r.running.Application) != nil
+	if wasKnown != isKnown { // its application is gone, and the roles of that one's owner no longer limit it
+		if !c.IsVetted() {
+			c.Vetting = &state.Vetting{}
+		}
+		c.Application = ""
+		c.Disabled = true
+	}
+	if c.GetDisabled() && c.GetAgent() != nil {
+		r.markStopped(c, state.StoppedDirectly)
+	}
+	return c
+}
+
+// stopUnfitAgents stops the agents that no longer fit their restored owner or parent.
+func (r *rewrite) stopUnfitAgents(tenant string) error {
+	ids, err := r.AgentIDs(tenant, "", "", math.MaxInt)
+	agents := r.Agents(tenant, ids)
+	state.SortByDepth(agents)
+	for _, c := range agents {
+		verdict, err := r.checkOwner(c)
+		switch parent := c.GetAgent().Parent(); {
+		case err != nil:
+			return err
+		case c.GetDisabled():
+			continue
+		case verdict != command.Accepted:
+			r.stopOne(c, state.StoppedForOwner)
+		case parent != "" && !fitsParent(c, r.findAgent(tenant, parent)):
+			r.stopOne(c, state.StoppedForParent)
+		default:
+			continue
+		}
+		r.list("agent", tenant, c, outcomeDisabled, nil)
+	}
+	return err
+}
+
+// lookUp returns what read finds, or the zero value. A failed read fails the restore.
+func lookUp[T any](r *rewrite, tenant, id string, read func(tenant, id string) (T, error)) T {
+	found, err := read(tenant, id)
+	if !errors.Is(err, state.ErrNotFound) {
+		r.Fail(err)
+	}
+	return found
+}
+
+func overlaps(a, b []string) bool {
+	return slices.ContainsFunc(a, func(item string) bool { return slices.Contains(b, item) })
+}

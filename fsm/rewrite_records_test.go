@@ -1,0 +1,215 @@
+package fsm
+
+import (
+	"bytes"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/require"
+)
+
+// restoreWith restores a backup, and returns the report with a line for each change and warning.
+func (n *testNode) restoreWith(t *testing.T, backup []byte, change func(*RestorePlan)) []string {
+	t.Helper()
+	plan := n.plan()
+	plan.Reseal = fakeReseal
+	if change != nil {
+		change(&plan)
+	}
+	var out bytes.Buffer
+	report, err := RewriteBackup(bytes.NewReader(backup), &out, filepath.Join(t.TempDir(), "scratch"), smallStoreOptions(), plan)
+	require.NoError(t, err)
+	n.mustRestore(&out)
+	n.now = plan.Clock
+	require.NoError(t, n.View().CheckMemory())
+	lines := report.Warnings
+	for _, c := range report.Changes {
+		lines = append(lines, strings.Join(append([]string{c.Kind, c.ID, c.Outcome}, c.Fields...), " "))
+	}
+	return lines
+}
+
+func assertListed(t *testing.T, report []string, wanted ...string) {
+	t.Helper()
+	for _, line := range wanted {
+		if !slices.Contains(report, line) {
+			t.Errorf("want %q in the report, got:\n%s", line, strings.Join(report, "\n"))
+		}
+	}
+}
+
+func recordOnly[M, Status any](record M, _ Status) M { return record }
+
+func (n *testNode) editUser(id string, change func(*state.User)) {
+	u := recordOnly(n.View().User("default", id))
+	change(u)
+	n.must(&command.PutUser{User: u, Expect: u.GetGeneration()})
+}
+
+func TestEveryTableHasARestoreRule(t *testing.T) {
+	t.Parallel()
+	mergers := (&rewrite{}).mergers()
+	custom := []string{"api key", "key manager's keys", "revocation", "event", "admin token", "meta", "cluster", "cluster key"}
+	for _, table := range state.Tables() {
+		hasMerger := slices.ContainsFunc(mergers, func(m merger) bool { return m.table.Number == table.Number })
+		switch {
+		case table.Restore == 0:
+			t.Errorf("the table %q has no restore rule; choose one in fsm/state/tables.go", table.Name)
+		case hasMerger != (table.Restore == state.RestoreMerged):
+			t.Errorf("the table %q has a merger: %v, want %v", table.Name, hasMerger, !hasMerger)
+		case table.Restore == state.RestoreCustom && !slices.Contains(custom, table.Name):
+			t.Errorf("the table %q needs a step in RewriteBackup; write it, and name the table here", table.Name)
+		}
+	}
+}
+
+func TestDeletedRecordsGiveNoAccessAfterARestore(t *testing.T) {
+	t.Parallel()
+	const tenant = "default"
+	n := newFilledNode(t)
+	backup := n.snapshot()
+	for _, c := range []command.Command{
+		&command.DeleteUser{Tenant: tenant, Id: "u1"}, &command.DeleteClient{Tenant: tenant, Id: "native"},
+		&command.DeleteClient{Tenant: tenant, Id: "planner"}, &command.DeleteApplication{Tenant: tenant, Id: "a1"},
+		&command.DeleteTrustedIssuer{Tenant: tenant, Issuer: "https://idp.example"}, &command.DeleteAPI{Tenant: tenant, Name: "orders"},
+		&command.DeleteKeyManager{Tenant: tenant, Name: "okta", Force: true}, &command.DeleteUserStore{Tenant: tenant, Name: "CORP"},
+		&command.DeleteIdentityProvider{Tenant: tenant, Name: "corp"}, &command.DeleteServiceProvider{Tenant: tenant, EntityId: "urn:wiki"},
+		&command.DeleteKerberosRealm{Tenant: tenant, Name: "EXAMPLE.COM"}, &command.DeleteCrossAppRule{Tenant: tenant, Name: "chat"},
+		&command.DeleteGroup{Tenant: tenant, Name: "staff"}, &command.DeleteScope{Tenant: tenant, Name: "read"},
+		&command.DeleteRole{Tenant: tenant, Name: "clerk"}, &command.DeleteTenant{Id: "acme", Force: true}, &command.DeleteGateway{Id: "g"},
+	} {
+		n.must(c)
+	}
+	withdrawn := n.snapshot()
+	for _, exact := range []bool{false, true} {
+		n.mustRestore(bytes.NewReader(withdrawn))
+		report := n.restoreWith(t, backup, func(p *RestorePlan) { p.Exact = exact })
+		v := n.View()
+		for _, record := range []interface {
+			proto.Message
+			GetDisabled() bool
+		}{
+			recordOnly(v.UserByName(tenant, "alice")), recordOnly(v.Client(tenant, "native")), recordOnly(v.Client(tenant, "helper")),
+			recordOnly(v.TrustedIssuer(tenant, "https://idp.example")), recordOnly(v.API(tenant, "orders")), recordOnly(v.KeyManager(tenant, "okta")),
+			recordOnly(v.UserStore(tenant, "CORP")), recordOnly(v.IdentityProvider(tenant, "corp")), recordOnly(v.ServiceProvider(tenant, "urn:wiki")),
+			recordOnly(v.KerberosRealm(tenant, "EXAMPLE.COM")), recordOnly(v.CrossAppRule(tenant, "chat")), recordOnly(v.Tenant("acme")),
+		} {
+			if !exists(record) || record.GetDisabled() == exact {
+				t.Errorf("exact %v: got the %T %v, want one with disabled %v", exact, record, record, !exact)
+			}
+		}
+		for _, record := range []proto.Message{
+			recordOnly(v.Role(tenant, "clerk")), recordOnly(v.Group(tenant, "staff")), recordOnly(v.Scope(tenant, "read")),
+			recordOnly(v.Application(tenant, "a1")), recordOnly(v.ApplicationKey(tenant, "a1", "k2")), recordOnly(v.Consent(tenant, "u1", "app")),
+		} {
+			if exists(record) != exact {
+				t.Errorf("exact %v: the %T exists: %v, want %v", exact, record, !exact, exact)
+			}
+		}
+		if holder := recordOnly(v.UserByPasskey(tenant, "p1")); holder != "u1" {
+			t.Errorf("exact %v: the passkey belongs to %q, want u1", exact, holder)
+		}
+		assertListed(t, report, "gateway g deleted", "api key key1 deleted")
+		if exact {
+			assertListed(t, report, "user u1 revived", "role clerk revived", "tenant acme revived")
+		} else {
+			assertListed(t, report, "user u1 disabled", "agent helper disabled", "role clerk deleted", "tenant acme disabled")
+		}
+	}
+}
+
+func TestMergedFieldsAllowNoMoreThanTheRunningRecord(t *testing.T) {
+	t.Parallel()
+	list := strings.Fields
+	for _, c := range []struct{ backup, running, want proto.Message }{
+		{&state.User{Name: "old", Password: "old", Roles: list("a b")}, &state.User{Name: "new", Password: "new", Roles: list("b c")}, &state.User{Name: "old", Password: "new", Roles: list("b")}},
+		{&state.User{Groups: list("a")}, &state.User{Disabled: true, SecondFactor: true, Groups: list("b")}, &state.User{Disabled: true, SecondFactor: true}},
+		{&state.Client{Scopes: list("a"), SkipConsent: true}, &state.Client{Scopes: list("b"), IntrospectAny: true}, &state.Client{Scopes: list("b")}},
+		{&state.Client{AccessTokenLifetime: 60}, &state.Client{AccessTokenLifetime: 90, IdTokenLifetime: 5}, &state.Client{AccessTokenLifetime: 60, IdTokenLifetime: 5}},
+		{&state.TrustedIssuer{Jwks: []byte("old")}, &state.TrustedIssuer{Clients: list("a"), OneTime: true}, &state.TrustedIssuer{Clients: list("a"), OneTime: true}},
+		{&state.Tenant{Settings: &state.TenantSettings{OperatesCluster: true, RequirePar: true}}, &state.Tenant{}, &state.Tenant{Settings: &state.TenantSettings{RequirePar: true}}},
+	} {
+		if got := mergeFields(c.backup, c.running); !proto.Equal(got, c.want) {
+			t.Errorf("%v with %v: got %v, want %v", c.backup, c.running, got, c.want)
+		}
+	}
+}
+
+func TestNewerRestrictionsOutlastARestore(t *testing.T) {
+	t.Parallel()
+	n := newFilledNode(t)
+	backup := n.snapshot()
+	banned := testUser("u2", "corp/eve")
+	banned.Store = identityProvider("corp").GetId()
+	banned.Disabled = true
+	n.must(&command.PutUser{User: banned})
+	n.must(&command.PutUser{User: testUser("u3", "carol")})
+	n.must(&command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "pay", Roles: []string{"clerk"}}})
+	n.must(&command.PutAPI{Api: &state.API{Tenant: "default", Name: "strict", NormalAudience: []string{"open"}}})
+	n.must(&command.PutAPI{Api: &state.API{Tenant: "default", Name: "apart"}})
+	n.must(&command.PutCredential{Credential: testCredential("u1", "p2", "passkey")})
+	n.must(&command.DeleteCredential{Tenant: "default", User: "u1", Id: "p1"})
+	const subjects = 300 // more than a page of the comparison
+	for i := range subjects {
+		n.must(&command.ClaimSubject{Tenant: "default", Subject: fmt.Sprint(i), Issuer: "https://other.example"})
+	}
+	assertListed(t, n.restoreWith(t, backup, nil), "user u2 kept", "user u3 removed", "scope pay kept",
+		"api strict kept", "api apart removed", "credential p1 deleted", "credential p2 kept")
+	v := n.View()
+	if u := recordOnly(v.UserByName("default", banned.GetKey())); !u.GetDisabled() {
+		t.Errorf("got the provider's user %v, want her disabled", u)
+	}
+	if got := recordOnly(v.CredentialsOf("default", "u1")); len(got) != 1 || got[0].GetId() != "p2" {
+		t.Errorf("got the passkeys %v, want only p2", got)
+	}
+	for i := range subjects {
+		if got := recordOnly(v.IssuerOfSubject("default", fmt.Sprint(i))); got != "https://other.example" {
+			t.Fatalf("the subject %d belongs to %q, want the issuer that claimed it", i, got)
+		}
+	}
+}
+
+func TestARestoreKeepsUserNamesUnique(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	for _, id := range []string{"a", "b", "c"} {
+		n.must(&command.PutUser{User: testUser(id, id)})
+	}
+	backup := n.snapshot()
+	n.must(&command.DeleteUser{Tenant: "default", Id: "c"})
+	n.editUser("b", func(u *state.User) { u.Key = "c" })
+	n.editUser("a", func(u *state.User) { u.Key = "b" })
+	n.restoreWith(t, backup, nil)
+	renamed := recordOnly(n.View().User("default", "c")).GetKey()
+	for _, c := range [][2]string{{"a", ""}, {"b", "a"}, {"c", "b"}, {renamed, "c"}} {
+		if got := recordOnly(n.View().UserByName("default", c[0])).GetId(); got != c[1] {
+			t.Errorf("the name %s belongs to %q, want %q", c[0], got, c[1])
+		}
+	}
+}
+
+func TestANewClusterKnowsOnlyItsOwnWithdrawals(t *testing.T) {
+	t.Parallel()
+	backup := newFilledNode(t).snapshot()
+	n := newEmptyNode(t)
+	first := bootstrap()
+	first.Cluster.Id = "c2"
+	first.Level = command.Level
+	n.must(first)
+	foreign := func(p *RestorePlan) { p.Foreign = true }
+	if report := n.restoreWith(t, backup, foreign); len(report) != 1 || !strings.Contains(report[0], "cannot know") {
+		t.Errorf("got the report %q, want one warning of what is unknown", report)
+	}
+	if c, ok := n.View().Client("default", "native"); !ok || c.GetDisabled() {
+		t.Errorf("got the client %v, want it enabled", c)
+	}
+	n.must(&command.DeleteClient{Tenant: "default", Id: "native"})
+	assertListed(t, n.restoreWith(t, backup, foreign), "client native disabled")
+}

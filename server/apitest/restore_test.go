@@ -1,0 +1,94 @@
+package apitest
+
+import (
+	"encoding/json"
+	"net/url"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/audit"
+	"github.com/keyraft/keyraft/cluster/member"
+	"github.com/keyraft/keyraft/internal/require"
+)
+
+func (c *Client) restoreBackup(backup, query string) (result member.RestoreResult) {
+	c.t.Helper()
+	answer := c.Expect(200, "POST", "/admin/v1/cluster/snapshot"+query, backup, "Content-Type", "application/octet-stream")
+	require.NoError(c.t, json.Unmarshal([]byte(answer.Body), &result))
+	return result
+}
+
+func TestARestoreGivesNoAccessBack(t *testing.T) {
+	t.Parallel()
+	root := StartDev(t).Admin(t)
+	secrets := map[string]string{}
+	for _, id := range []string{"rotated", "disabled", "deleted"} {
+		secrets[id] = root.Expect(201, "POST", "/admin/v1/clients", `{"client_id":"`+id+`","grant_types":["client_credentials"]}`).Field("client_secret")
+	}
+	expectToken := func(want int, id, secret string) {
+		t.Helper()
+		if got := root.As(BasicAuth(id, secret)).Send("POST", "/oauth2/token", url.Values{"grant_type": {"client_credentials"}}); got.Status != want {
+			t.Errorf("the client %s got %d, want %d: %s", id, got.Status, want, got.Body)
+		}
+	}
+	backup := root.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
+	newer := root.Send("POST", "/admin/v1/clients/rotated/secrets", `{"overlap":0}`).Field("client_secret")
+	root.Expect(200, "PATCH", "/admin/v1/clients/disabled", `{"enabled":false}`)
+	root.Expect(204, "DELETE", "/admin/v1/clients/deleted", nil)
+	log := root.Expect(200, "GET", "/admin/v1/audit/export", nil).Body
+
+	planned := root.restoreBackup(backup, "?dry_run=true")
+	root.Expect(404, "GET", "/admin/v1/clients/deleted", nil)
+	done := root.restoreBackup(backup, "")
+	for _, result := range []member.RestoreResult{planned, done} {
+		got := slices.DeleteFunc(result.Changes, func(c member.RestoreChange) bool { return c.Kind != "client" })
+		want := []member.RestoreChange{
+			{Tenant: "default", Kind: "client", ID: "deleted", Outcome: "disabled"},
+			{Tenant: "default", Kind: "client", ID: "rotated", Outcome: "kept", Fields: []string{"secrets"}},
+			{Tenant: "default", Kind: "client", ID: "disabled", Outcome: "kept", Fields: []string{"disabled"}},
+		}
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("dry run %v: got %v, want %v", result.DryRun, got, want)
+		}
+	}
+	for id, secret := range secrets {
+		expectToken(401, id, secret)
+	}
+	expectToken(200, "rotated", newer)
+	root.Expect(200, "PATCH", "/admin/v1/clients/deleted", `{"enabled":true}`)
+	expectToken(200, "deleted", secrets["deleted"])
+
+	root.restoreBackup(backup, "?exact=true")
+	for id, secret := range secrets {
+		expectToken(200, id, secret)
+	}
+	later := root.Expect(200, "GET", "/admin/v1/audit/export", nil).Body
+	if !strings.HasPrefix(later, log) || strings.Count(later, `"backup_index"`) != 2 {
+		t.Errorf("got the audit log\n%s\nwant two restores after\n%s", later, log)
+	}
+	_, err := audit.Verify(strings.NewReader(later))
+	require.NoError(t, err)
+}
+
+func TestADeletedTenantComesBackSuspendedWithNewKeys(t *testing.T) {
+	t.Parallel()
+	root := StartDev(t).Admin(t)
+	secret := root.createTenant("acme").Expect(201, "POST", "/admin/v1/clients", `{"client_id":"job","grant_types":["client_credentials"]}`).Field("client_secret")
+	job := root.As(BasicAuth("job", secret))
+	form := url.Values{"grant_type": {"client_credentials"}}
+	old := job.Await(200, "POST", "/t/acme/oauth2/token", form).Field("access_token")
+	backup := root.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
+	root.Send("DELETE", "/admin/v1/tenants/acme?force=true", nil)
+	root.Await(404, "GET", "/admin/v1/tenants/acme", nil)
+	root.restoreBackup(backup, "")
+	if got := job.Send("POST", "/t/acme/oauth2/token", form); got.Status == 200 {
+		t.Error("got a token, want the tenant suspended")
+	}
+	root.Expect(200, "POST", "/admin/v1/tenants/acme/resume", nil)
+	header, _, _ := strings.Cut(job.Await(200, "POST", "/t/acme/oauth2/token", form).Field("access_token"), ".")
+	if strings.HasPrefix(old, header) {
+		t.Error("the backup's key signs, want a new one")
+	}
+}
