@@ -201,7 +201,7 @@ func TestANewClusterKnowsOnlyItsOwnWithdrawals(t *testing.T) {
 	n := newEmptyNode(t)
 	first := bootstrap()
 	first.Cluster.Id = "c2"
-	first.Level = command.Level
+	first.FeatureLevel = command.Level
 	n.must(first)
 	foreign := func(p *RestorePlan) { p.Foreign = true }
 	if report := n.restoreWith(t, backup, foreign); len(report) != 1 || !strings.Contains(report[0], "cannot know") {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -285,6 +286,7 @@ func TestRestore(t *testing.T) {
 	revoked := must(nodes[0].IssueToken(w.stepContext(), w.client, ""))(t)
 	must(nodes[0].RevokeTarget(w.stepContext(), map[string]any{"token": revoked}, require.Patience))(t)
 
+	deleted := must(nodes[0].CreateClient(w.stepContext(), nil))(t)
 	file := w.dir + "/cluster.snap"
 	if got := w.cli(nodes[1], "", "operator", "snapshot", "save", file); got.code != 0 {
 		t.Fatalf("save: exit code %d: %s", got.code, got.err)
@@ -295,8 +297,17 @@ func TestRestore(t *testing.T) {
 	between := must(nodes[0].IssueToken(w.stepContext(), w.client, ""))(t) // issued after the backup
 	old := g.status(t)
 
-	if got := w.cli(nodes[2], "", "operator", "snapshot", "restore", file); got.code != 0 {
-		t.Fatalf("restore: exit code %d: %s", got.code, got.err)
+	require.NoError(t, nodes[0].Call(w.stepContext(), http.MethodDelete, "/admin/v1/clients/"+deleted.ID, nil, nil))
+	for _, run := range []struct{ flags, outcome, ending string }{
+		{"--dry-run --exact", "revived", "nothing was changed"},
+		{"--dry-run", "disabled", "nothing was changed"},
+		{"", "disabled", "safety-backups/epoch-000001.snap"},
+	} {
+		got := w.cli(nodes[2], "", append([]string{"operator", "snapshot", "restore", file}, strings.Fields(run.flags)...)...)
+		listed := regexp.MustCompile(regexp.QuoteMeta(deleted.ID) + " .* " + run.outcome).MatchString(got.out)
+		if got.code != 0 || !listed || !strings.Contains(got.out, run.ending) {
+			t.Fatalf("restore: got exit code %d and %s%s, want %+v", got.code, got.out, got.err, run)
+		}
 	}
 	sum := w.equalChecksums(nodes...)
 	t.Logf("all nodes at index %d", sum.AppliedIndex)

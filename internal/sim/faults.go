@@ -368,6 +368,9 @@ func (h *history) restoreBackup() {
 	h.revokeToken(h.anyNode(), t)
 	a := h.newAssertion()
 	h.useAssertion(h.anyNode(), a)
+	if h.dice.chance(30) {
+		h.disableClient(h.anyNode(), t.client)
+	}
 	h.model.change(func() {
 		h.model.restores = append(h.model.restores, &restore{backedUp: backup.asked})
 	})
@@ -393,6 +396,7 @@ func (h *history) restoreBackup() {
 		h.spawn(func(*history) { time.Sleep(5 * time.Second) })
 	}
 	h.pause(60*ms, 80*ms)
+	h.readClient(h.anyNode(), t.client)
 	h.introspect(h.anyNode(), t)
 	h.useAssertion(h.anyNode(), a)
 	h.validate(pick(h.dice, h.edges), t)

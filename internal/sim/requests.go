@@ -110,6 +110,7 @@ type answer struct {
 	Token      string `json:"access_token"`
 	ExpiresIn  int    `json:"expires_in"`
 	Active     bool   `json:"active"`
+	Enabled    bool   `json:"enabled"`
 	Seq        uint64 `json:"seq"`
 	Receipt    []struct {
 		Instance string `json:"instance"`
@@ -181,6 +182,11 @@ func (h *history) readClient(n *node, c *client) {
 	r := h.send(n, h.adminRequest("read "+c.id, "GET", "/clients/"+c.id, ""))
 	if r.status == http.StatusNotFound && h.model.mustExist(c) {
 		h.fail("I1", "%s does not know %s, whose creation was acknowledged at %s", n.name, c.id, stamp(c.answered))
+	}
+	var disabled bool
+	h.model.change(func() { disabled = c.disabled != nil && c.disabled.endedBefore(r.asked) })
+	if disabled && r.ok() && h.decode(r).Enabled {
+		h.fail("I1", "%s reports %s as enabled, although it was disabled before the read", n.name, c.id)
 	}
 }
 

@@ -365,9 +365,9 @@ func TestARestoreLosesNoWriteOfAnotherLeader(t *testing.T) {
 		old, _ := mustBackup(t, leader)
 		ctx := timeoutContext(t, time.Minute)
 		meanwhile = func() {
-			require.NoError(t, leader.TransferLeadership(ctx, other.ID()))
+			require.NoError(t, leader.TransferLeader(ctx, other.ID()))
 			mustRevoke(t, other, "meanwhile")
-			require.NoError(t, other.TransferLeadership(ctx, leader.ID()))
+			require.NoError(t, other.TransferLeader(ctx, leader.ID()))
 			c.AwaitLeader()
 		}
 		if _, err := leader.Restore(ctx, bytes.NewReader(old), member.RestoreOptions{}); !errors.Is(err, command.ErrUnavailable) {

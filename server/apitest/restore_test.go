@@ -34,7 +34,7 @@ func TestARestoreGivesNoAccessBack(t *testing.T) {
 		}
 	}
 	backup := root.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
-	newer := root.Send("POST", "/admin/v1/clients/rotated/secrets", `{"overlap":0}`).Field("client_secret")
+	newer := root.Send("POST", "/admin/v1/clients/rotated/secret", `{"overlap":0}`).Field("client_secret")
 	root.Expect(200, "PATCH", "/admin/v1/clients/disabled", `{"enabled":false}`)
 	root.Expect(204, "DELETE", "/admin/v1/clients/deleted", nil)
 	log := root.Expect(200, "GET", "/admin/v1/audit/export", nil).Body
@@ -91,4 +91,24 @@ func TestADeletedTenantComesBackSuspendedWithNewKeys(t *testing.T) {
 	if strings.HasPrefix(old, header) {
 		t.Error("the backup's key signs, want a new one")
 	}
+}
+
+func TestKeepRefreshKeepsOnlyTheCurrentToken(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.patch("clients/web", 200, `{"skip_consent":true,"refresh_grace":0}`)
+	code := callbackParams(t, s.signIn(s.Open(t, authorizePath("scope", "openid offline_access")))).Get("code")
+	refresh := func(status int, token string) string {
+		t.Helper()
+		return text(s.webToken(status, "grant_type", "refresh_token", "refresh_token", token), "refresh_token")
+	}
+	used := text(s.redeem(200, code), "refresh_token")
+	backup := s.admin.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
+	current := refresh(200, used)
+	s.admin.restoreBackup(backup, "?keep_refresh=true")
+	current = refresh(200, current)
+	s.admin.restoreBackup(backup, "") // ends the grant for good
+	s.admin.restoreBackup(backup, "?keep_refresh=true")
+	refresh(400, current)
+	refresh(400, used)
 }

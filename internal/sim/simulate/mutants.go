@@ -51,6 +51,8 @@ func listMutants() []mutant {
 			"&& !backup.HasRevocation(e) {", "&& !backup.HasRevocation(e) && !DEFECT {"}},
 		{"restore-replay", "a restore forgets the used one-time values", edit{"fsm/rewrite.go",
 			"if pair.Running == nil ||", "if DEFECT || pair.Running == nil ||"}},
+		{"restore-enables", "a restore enables a client that was disabled since the backup", edit{"fsm/rewrite_records.go",
+			"if r.plan.Exact ||", "if DEFECT || r.plan.Exact ||"}},
 		{"same-number", "two revocations in a row report the same number", edit{"fsm/revoke.go",
 			"seq, err := s.revokeAll(e)", "seq, err := s.revokeAll(e); if DEFECT { seq -= seq % 2 }"}},
 		{"delta-gap", "a delta of several events lacks its first event", edit{"httpapi/gatewayapi/delta.go",

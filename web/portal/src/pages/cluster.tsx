@@ -17,6 +17,7 @@ const colours = { ready: 'green', not_ready: 'yellow', unreachable: 'red', joini
 
 type Told = components['schemas']['ClusterMetrics']
 type Backup = Told['backups'][number]
+type Restored = components['schemas']['Restored']
 
 /** useWatch returns the cluster's metrics for the last two minutes, and its current status and members. */
 const useWatch = () => {
@@ -207,13 +208,29 @@ const Keys = () => {
   )
 }
 
+/** RestoreReport shows what a restore has kept, disabled and removed. The list is plain text, as it can be very long. */
+const RestoreReport = ({ result }: { result: Restored }) => {
+  const t = useText()
+  const lines = result.changes?.map((c) => `${[c.tenant, c.kind, c.name ?? c.id].join(' ').trim()}: ${c.outcome} ${c.fields?.join(', ') ?? ''}`)
+  return (
+    <>
+      {result.warnings?.map((warning) => <Alert key={warning} color="yellow">{warning}</Alert>)}
+      {result.safety_backup && <Text size="sm">{t('cluster.restore_safety', { file: result.safety_backup.file, node: result.safety_backup.node_id })}</Text>}
+      {lines && <Text component="pre" size="sm" mah={320} tabIndex={0} style={{ overflow: 'auto' }}>{lines.join('\n')}</Text>}
+    </>
+  )
+}
+
 /** Backups shows the progress of backups. They run on the nodes, so they continue when the user leaves the page. */
 const Backups = ({ all }: { all: Backup[] }) => {
   const t = useText()
   const [file, setFile] = useState<File | null>(null)
   const [foreign, setForeign] = useState(false)
   const download = useAct(() => saveLarge('/admin/v1/cluster/snapshot', `keyraft-${stamp()}.snapshot`), [])
-  const restore = useWork('restore', (body: File) => send(`/admin/v1/cluster/snapshot${foreign ? '?foreign=true' : ''}`, { method: 'POST', headers: { 'Content-Type': 'application/octet-stream' }, body }), ['everything'])
+  const restore = useWork('restore', async (body: File, tell: (result: Restored) => void) => {
+    const answer = await send(`/admin/v1/cluster/snapshot${foreign ? '?foreign=true' : ''}`, { method: 'POST', headers: { 'Content-Type': 'application/octet-stream' }, body })
+    tell((await answer.json()) as Restored)
+  }, ['everything'])
   const size = (bytes: number) => (bytes < 2 ** 20 ? `${count(t, Math.ceil(bytes / 2 ** 10))} KiB` : `${(bytes / 2 ** 20).toLocaleString(t.language, { maximumFractionDigits: 1 })} MiB`)
   const way = (b: Backup) => {
     if (b.state === 'failed') return `${t(b.kind === 'save' ? 'cluster.download' : 'cluster.restore')}: ${b.error}`
@@ -240,6 +257,7 @@ const Backups = ({ all }: { all: Backup[] }) => {
             </div>
           ))}
         </Stack>
+        {restore.told && <RestoreReport result={restore.told} />}
         <Failure error={download.error ?? untold} />
       </Stack>
     </Section>

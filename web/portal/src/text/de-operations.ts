@@ -6,6 +6,7 @@ export const operations = {
   'quorum.open': 'Knoten anzeigen',
   'cluster.contact_unknown': 'unbekannt',
   'cluster.snapshot_key': 'Zum Wiederherstellen auf anderen Maschinen brauchen Sie auch den Versiegelungsschlüssel des Clusters: den Schlüssel aus der Einstellung seal.key_file oder die Datei seal.key im Datenordner. Die Sicherung enthält ihn nicht. Bewahren Sie eine Kopie an einem anderen Ort auf.',
+  'cluster.restore_safety': 'Der vorige Stand liegt als {file} im Datenordner des Knotens {node}.',
   'cluster.restore_foreign': 'Die Sicherung stammt aus einem anderen Cluster',
   'cluster.restore_foreign_help': 'Tragen Sie zuerst den Versiegelungsschlüssel jenes Clusters in die Schlüsseldatei jedes Knotens ein.',
   'audit.hide_logins': 'Anmeldungen ausblenden',

@@ -469,7 +469,7 @@ export const de: Record<string, string> = {
   'cluster.snapshot_help': 'Der ganze Zustand als eine Datei, beim Lesen geprüft. Bewahren Sie sie so sicher auf wie die Schlüssel darin.',
   'cluster.download': 'Sicherung herunterladen',
   'cluster.restore': 'Sicherung einspielen',
-  'cluster.restore_help': 'Ersetzt alles durch den Inhalt der Datei. Widerrufe seither bleiben bestehen.',
+  'cluster.restore_help': 'Ersetzt alles durch den Inhalt der Datei. Zugriff, den dieser Cluster seither entzogen hat, bleibt entzogen.',
   'cluster.came': 'Herunterladen: bisher {size}.',
   'cluster.saved': 'Heruntergeladen: {size}.',
   'cluster.sent': 'Einspielen: {size} von {whole} sind angekommen. Lassen Sie dieses Fenster offen, bis alles da ist.',

@@ -6,6 +6,7 @@ export const operations = {
   'quorum.open': 'Show the nodes',
   'cluster.contact_unknown': 'unknown',
   'cluster.snapshot_key': 'A restore on other machines also needs the cluster’s sealing key: the key from the setting seal.key_file, or the file seal.key in the data folder. The backup does not contain that key. Keep a copy of the key in a separate place.',
+  'cluster.restore_safety': 'The safety backup is {file} in the data folder of node {node}.',
   'cluster.restore_foreign': 'The backup is from another cluster',
   'cluster.restore_foreign_help': 'First add that cluster’s sealing key to the key file of every node.',
   'audit.hide_logins': 'Hide sign-ins',

@@ -471,7 +471,7 @@ export const en = {
   'cluster.snapshot_help': 'A backup is one verified file with all data of the cluster. It contains keys, so store it safely.',
   'cluster.download': 'Download a backup',
   'cluster.restore': 'Restore a backup',
-  'cluster.restore_help': 'This replaces all data with the backup. Revocations made after the backup are kept.',
+  'cluster.restore_help': 'This replaces all data with the backup. Access that this cluster has withdrawn since stays withdrawn.',
   'cluster.came': 'Download: {size} so far.',
   'cluster.saved': 'Downloaded: {size}.',
   'cluster.sent': 'Restore: {size} of {whole} uploaded. Keep this window open until the upload is complete.',
