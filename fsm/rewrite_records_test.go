@@ -79,9 +79,9 @@ func TestDeletedRecordsGiveNoAccessAfterARestore(t *testing.T) {
 		&command.DeleteUser{Tenant: tenant, Id: "u1"}, &command.DeleteClient{Tenant: tenant, Id: "native"},
 		&command.DeleteClient{Tenant: tenant, Id: "planner"}, &command.DeleteApplication{Tenant: tenant, Id: "a1"},
 		&command.DeleteTrustedIssuer{Tenant: tenant, Issuer: "https://idp.example"}, &command.DeleteAPI{Tenant: tenant, Name: "orders"},
-		&command.DeleteKeyManager{Tenant: tenant, Name: "okta", Force: true}, &command.DeleteUserStore{Tenant: tenant, Name: "CORP"},
+		&command.DeleteKeyManager{Tenant: tenant, Name: "okta", Force: true}, &command.DeleteKerberosRealm{Tenant: tenant, Name: "EXAMPLE.COM"},
 		&command.DeleteIdentityProvider{Tenant: tenant, Name: "corp"}, &command.DeleteServiceProvider{Tenant: tenant, EntityId: "urn:wiki"},
-		&command.DeleteKerberosRealm{Tenant: tenant, Name: "EXAMPLE.COM"}, &command.DeleteCrossAppRule{Tenant: tenant, Name: "chat"},
+		&command.DeleteUserStore{Tenant: tenant, Name: "CORP"}, &command.DeleteCrossAppRule{Tenant: tenant, Name: "chat"},
 		&command.DeleteGroup{Tenant: tenant, Name: "staff"}, &command.DeleteScope{Tenant: tenant, Name: "read"},
 		&command.DeleteRole{Tenant: tenant, Name: "clerk"}, &command.DeleteTenant{Id: "acme", Force: true}, &command.DeleteGateway{Id: "g"},
 	} {

@@ -211,10 +211,13 @@ const maxRestoreReport = 1 << 30
 // printRestore prints the response to a restore: the changed records, the warnings and the result.
 func (a *api) printRestore(answer json.RawMessage, path string) error {
 	var result struct {
-		member.RestoreResult
-		Changes []json.RawMessage `json:"changes"`
+		restorePosition
+		DryRun       bool                 `json:"dry_run"`
+		SafetyBackup *member.SafetyBackup `json:"safety_backup"`
+		Warnings     []string             `json:"warnings"`
+		Changes      []json.RawMessage    `json:"changes"`
 	}
-	if a.out.json || json.Unmarshal(answer, &result) != nil || result.Epoch == 0 {
+	if a.out.json || json.Unmarshal(answer, &result) != nil {
 		return a.printResult(answer, "restored "+path)
 	}
 	text := ""
@@ -234,7 +237,21 @@ func (a *api) printRestore(answer json.RawMessage, path string) error {
 	if saved := result.SafetyBackup; saved != nil {
 		text += oneLine("The safety backup is "+saved.File+" in the data folder of node "+saved.Node) + ".\n"
 	}
-	return a.out.write(text + fmt.Sprintf("epoch            %d\nindex            %d\nrevocation_head  %d\n", result.Epoch, result.Index, result.Head))
+	position, err := json.Marshal(result.restorePosition)
+	if err == nil {
+		err = a.out.write(text)
+	}
+	if err != nil {
+		return err
+	}
+	return a.printResult(position, "restored "+path)
+}
+
+// restorePosition is the part of a restore's response that says where the cluster is now.
+type restorePosition struct {
+	Epoch uint64 `json:"epoch,omitempty"`
+	Index uint64 `json:"index,omitempty"`
+	Head  uint64 `json:"revocation_head,omitempty"`
 }
 
 // streamResponse is a response whose request is canceled if no data is transferred for too long.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/keyraft/keyraft/audit"
 	"github.com/keyraft/keyraft/cluster/member"
@@ -34,7 +35,7 @@ func TestARestoreGivesNoAccessBack(t *testing.T) {
 		}
 	}
 	backup := root.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
-	newer := root.Send("POST", "/admin/v1/clients/rotated/secret", `{"overlap":0}`).Field("client_secret")
+	newer := root.Expect(200, "POST", "/admin/v1/clients/rotated/secret", `{"keep":0}`).Field("client_secret")
 	root.Expect(200, "PATCH", "/admin/v1/clients/disabled", `{"enabled":false}`)
 	root.Expect(204, "DELETE", "/admin/v1/clients/deleted", nil)
 	log := root.Expect(200, "GET", "/admin/v1/audit/export", nil).Body
@@ -81,7 +82,7 @@ func TestADeletedTenantComesBackSuspendedWithNewKeys(t *testing.T) {
 	old := job.Await(200, "POST", "/t/acme/oauth2/token", form).Field("access_token")
 	backup := root.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
 	root.Send("DELETE", "/admin/v1/tenants/acme?force=true", nil)
-	root.Await(404, "GET", "/admin/v1/tenants/acme", nil)
+	require.Eventually(t, "the tenant to be erased", func() bool { return root.Send("GET", "/admin/v1/tenants/acme", nil).Status == 404 })
 	root.restoreBackup(backup, "")
 	if got := job.Send("POST", "/t/acme/oauth2/token", form); got.Status == 200 {
 		t.Error("got a token, want the tenant suspended")
@@ -103,12 +104,13 @@ func TestKeepRefreshKeepsOnlyTheCurrentToken(t *testing.T) {
 		return text(s.webToken(status, "grant_type", "refresh_token", "refresh_token", token), "refresh_token")
 	}
 	used := text(s.redeem(200, code), "refresh_token")
-	backup := s.admin.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
+	time.Sleep(time.Until(time.Unix(time.Now().Unix()+1, 0))) // a restore revokes the grants of its backup's second
+	backup := s.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
 	current := refresh(200, used)
-	s.admin.restoreBackup(backup, "?keep_refresh=true")
+	s.restoreBackup(backup, "?keep_refresh=true")
 	current = refresh(200, current)
-	s.admin.restoreBackup(backup, "") // ends the grant for good
-	s.admin.restoreBackup(backup, "?keep_refresh=true")
+	s.restoreBackup(backup, "") // ends the grant for good
+	s.restoreBackup(backup, "?keep_refresh=true")
 	refresh(400, current)
 	refresh(400, used)
 }
