@@ -110,6 +110,7 @@ type answer struct {
 	Token      string `json:"access_token"`
 	ExpiresIn  int    `json:"expires_in"`
 	Active     bool   `json:"active"`
+	Enabled    bool   `json:"enabled"`
 	Seq        uint64 `json:"seq"`
 	Receipt    []struct {
 		Instance string `json:"instance"`
@@ -182,6 +183,11 @@ func (h *history) readClient(n *node, c *client) {
 	if r.status == http.StatusNotFound && h.model.mustExist(c) {
 		h.fail("I1", "%s does not know %s, whose creation was acknowledged at %s", n.name, c.id, stamp(c.answered))
 	}
+	var disabled bool
+	h.model.change(func() { disabled = c.disabled != nil && c.disabled.endedBefore(r.asked) })
+	if disabled && r.ok() && h.decode(r).Enabled {
+		h.fail("I1", "%s reports %s as enabled, although it was disabled before the read", n.name, c.id)
+	}
 }
 
 // shortenLifetime changes the client's setting. Its older tokens keep their long lifetime (G11).
@@ -196,7 +202,7 @@ func (h *history) issueToken(n *node, c *client) *token {
 	var disabled, longDisabled bool
 	h.model.change(func() {
 		disabled = c.disabled != nil
-		longDisabled = disabled && c.disabled.endedBefore(r.asked.Add(-stalenessBound)) && !h.model.mayBeUndone(c.disabled.span, 0)
+		longDisabled = disabled && c.disabled.endedBefore(r.asked.Add(-stalenessBound))
 	})
 	if r.status == http.StatusUnauthorized && !disabled && h.model.mustExist(c) {
 		h.fail("I1", "%s refuses %s, whose creation was acknowledged at %s: %s", n.name, c.id, stamp(c.answered), r.body)
