@@ -141,6 +141,9 @@ func (r *rewrite) run() error {
 	if err := r.keepRevocations(r.backup, r.running); err != nil {
 		return err
 	}
+	if err := r.keepInstances(); err != nil {
+		return err
+	}
 	if r.isOwnPast {
 		r.confineGateways()
 		for _, m := range r.mergers() {
@@ -181,6 +184,28 @@ func (r *rewrite) copyRows(table *state.Table) error {
 		}
 		return r.CopyRow(table, pair.Key, pair.Running)
 	})
+}
+
+// keepInstances gives the backup the running cluster's gateway processes, which a restore does not stop. On new
+// machines, those of the backup may still run too, beside others that started after it.
+func (r *rewrite) keepInstances() error {
+	older, errOlder := r.GatewayInstances()
+	running, errRunning := r.running.GatewayInstances()
+	for _, instance := range older {
+		if r.isOwnPast {
+			r.DeleteGatewayInstance(instance.GetId())
+			continue
+		}
+		instance.Generation = r.index // it was an index of another log
+		r.PutGatewayInstance(instance)
+	}
+	for _, instance := range running {
+		r.PutGatewayInstance(instance)
+	}
+	if err := errors.Join(errOlder, errRunning); err != nil || r.isOwnPast || !r.atLevel(state.InstanceLevel) {
+		return err
+	}
+	return r.assumeUnknownInstances()
 }
 
 // finishTenant revokes the tokens that a tenant issued after the backup, and ends what its restored records no

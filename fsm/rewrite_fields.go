@@ -26,7 +26,7 @@ const (
 func ruleOf(f protoreflect.FieldDescriptor) fieldRule {
 	switch f.Name() {
 	case "generation", "created_at", "updated_at", "used_at", "granted_at", "fetched_at", "counter", "unused_until", "key_binding",
-		"longest_lifetime", "longest_access_lifetime", "sessions_after", "link_version", "password_changed_at", "key", "email_key":
+		"longest_lifetime", "longest_access_lifetime", "sessions_after", "sessions_head", "link_version", "password_changed_at", "key", "email_key":
 		return keepQuietly
 	case "display_name", "description":
 		return takeOlder

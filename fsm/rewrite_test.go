@@ -360,3 +360,36 @@ func TestRestoreKeepsUsedValues(t *testing.T) {
 	n.mustReject(use("used"), command.AlreadyUsed)
 	n.must(use("unused"))
 }
+
+func TestARestoreForgetsNoGatewayProcess(t *testing.T) {
+	t.Parallel()
+	record := func(name string) command.Command {
+		return &command.PutGatewayInstance{Instance: &state.GatewayInstance{Id: name, Name: name, Gateway: "edge", Status: state.InstanceActive}}
+	}
+	for place, want := range map[string]string{"running cluster": "newer", "new machines": "newer older unknown"} {
+		n := newLatestLevelNode(t)
+		n.must(&command.PutGateway{Gateway: &state.Gateway{Id: "idle", Credential: digest("idle")}})
+		n.must(record("older"))
+		backup := n.snapshot()
+		n.must(&command.WriteOffGatewayInstance{Records: []string{"older"}})
+		if place == "new machines" {
+			n = newEmptyNode(t)
+			first := bootstrap()
+			first.Cluster.Id = "c2"
+			first.FeatureLevel = command.Level
+			n.must(first)
+		}
+		n.must(record("newer"))
+		plan := n.plan()
+		plan.Foreign, plan.Exact, plan.Reseal = true, true, fakeReseal
+		n.mustRestore(bytes.NewReader(mustRewrite(t, backup, plan)))
+		instances, err := n.View().GatewayInstances()
+		var names []string
+		for _, instance := range instances {
+			names = append(names, instance.GetName())
+		}
+		if got := strings.Join(names, " "); got != want || err != nil {
+			t.Errorf("%s: the records are %q (%v), want %q", place, got, err, want)
+		}
+	}
+}

@@ -343,7 +343,7 @@ func (s *syncer) pinCluster(cluster, node string) error {
 		g.setAdmission(unrecorded)
 		g.resetView()
 		s.forgetPosition()
-		if _, err := g.process.end(true); err != nil {
+		if _, err := g.process.end(false); err != nil {
 			return err
 		}
 		g.cluster.Store(&cluster)

@@ -254,7 +254,7 @@ var tables = []Table{
 	{Number: tableGatewaysByCred, Name: "gateway by credential", Key: "hash:hex", Restore: RestoreRunning, content: holdsIndex, owner: clusterWide},
 	{Number: tableAnswered, Name: "answered", Key: "idempotency key:hex", Record: &Answered{}, Restore: RestoreBackup, content: holdsHistory, owner: clusterWide,
 		expiry: expiryInMillis, metric: "kept_answers"},
-	{Number: tableGatewayInstances, Name: "gateway instance", Key: "id", Record: &GatewayInstance{}, Restore: RestoreRunning, content: holdsHistory, owner: clusterWide,
+	{Number: tableGatewayInstances, Name: "gateway instance", Key: "id", Record: &GatewayInstance{}, Restore: RestoreCustom, content: holdsHistory, owner: clusterWide,
 		expiry: instanceExpiry},
 	{Number: tableEventSpans, Name: "event span", Key: "last seq:uint", Record: &EventSpan{}, Restore: RestoreBackup, content: holdsHistory, owner: clusterWide},
 	{Number: tableHosts, Name: "tenant by host", Key: "host", Restore: RestoreDerived, content: holdsIndex, owner: clusterWide},
