@@ -28,7 +28,7 @@ func describeCommand(v *state.View, c command.Command) row {
 	}
 	r := row{Action: action, Kind: kind}
 	record := recordOf(m)
-	if record == nil {
+	if record == nil || c.Kind() == command.KindReplaceKeys { // it carries several records
 		record = m
 	}
 	r.Tenant, r.Target = stringField(record, "tenant"), firstStringField(record, "id", "name", "issuer", "entity_id", "username", "target", "client_id", "key_id", "user")

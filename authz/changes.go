@@ -352,6 +352,11 @@ func clusterChange(view func() *state.View, c command.Command) change {
 		return change{c.GetKey().GetTenant(), SigningKeys}
 	case *command.RotateSigningKey:
 		return change{c.GetTenant(), SigningKeys}
+	case *command.ReplaceKeys:
+		if len(c.GetKeys()) == 0 {
+			return change{c.GetTenant(), SAMLKeys}
+		}
+		return change{c.GetTenant(), SigningKeys}
 	case *command.DropSigningKey:
 		return change{c.GetTenant(), SigningKeys}
 	case *command.PutClusterKey:

@@ -83,7 +83,7 @@ func isEssential(k command.Kind) bool {
 	case command.KindBootstrap, command.KindPutJoinToken, command.KindJoin, command.KindPutNode, command.KindRemoveNode:
 		return true // membership
 	case command.KindPutSigningKey, command.KindRotateSigningKey, command.KindDropSigningKey, command.KindPutClusterKey,
-		command.KindRotateClusterKey, command.KindPutKeyManagerKeys, command.KindPutAdminToken, command.KindPutGateway:
+		command.KindReplaceKeys, command.KindRotateClusterKey, command.KindPutKeyManagerKeys, command.KindPutAdminToken, command.KindPutGateway:
 		return true // keys
 	}
 	return false

@@ -66,6 +66,7 @@ func TestR19EssentialCommands(t *testing.T) {
 		&command.Revoke{}:           spaceLow,
 		&command.RemoveNode{}:       spaceLow,
 		&command.RotateSigningKey{}: spaceLow,
+		&command.ReplaceKeys{}:      spaceLow,
 		&command.RecordAttempt{}:    spaceFull,
 
 		&command.AppendAudit{}:                                    spaceFull,

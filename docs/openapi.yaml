@@ -5335,12 +5335,15 @@ paths:
       tags: [Keys]
       summary: Rotate a signing key
       description: |-
-        A planned rotation publishes the next key, which starts signing after all caches have it. With `emergency`, the
-        new key signs immediately and all tokens signed with the old key are rejected. The status is 503 if the new key needs a
+        A planned rotation publishes the next key, which starts signing after all caches have it. With `emergency`, fresh
+        keys replace all signing and SAML keys of the tenant at once, and the tokens of the old keys are rejected.
+        `wait=gateways` then adds a receipt. `signer` applies only to `alg`. The status is 503 if the key for `alg` needs a
         device that is down; name another `signer` then.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
+        - $ref: '#/components/parameters/WaitGateways'
+        - $ref: '#/components/parameters/Timeout'
         - $ref: '#/components/parameters/IdempotencyKey'
       requestBody:
         required: false
@@ -5356,6 +5359,7 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/RotatedKey'}
+            text/event-stream: {schema: {type: string}}
         '400': {$ref: '#/components/responses/P400'}
         '401': {$ref: '#/components/responses/P401'}
         '403': {$ref: '#/components/responses/P403'}
@@ -5428,7 +5432,7 @@ paths:
       summary: Create the next SAML key
       description: |-
         The key appears in the metadata immediately and starts signing two weeks later. With `emergency`, it starts
-        signing immediately.
+        signing immediately, and all other SAML keys are revoked.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       requestBody:
@@ -12836,6 +12840,9 @@ components:
         active: {type: boolean}
         signs_from: {type: integer, format: int64}
         seq: {type: integer, format: int64}
+        head: {type: integer, format: int64}
+        receipt: {type: array, items: {$ref: '#/components/schemas/Confirmation'}}
+        complete: {type: boolean}
     ClientDocumentPolicy:
       description: 'The hosts from which the tenant accepts Client ID Metadata Documents: `off` (the default), `all`, or a list such as `["app.example", "*.partner.example"]`. Removing a host revokes the tokens of its clients'
       nullable: true

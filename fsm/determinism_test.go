@@ -85,6 +85,11 @@ func (d commandGen) command() command.Command {
 	case 15:
 		return &command.PutSigningKey{Key: signingKey(id, d.pick("alg", "ES256", "EdDSA")), Expect: d.generation() % 3, Follows: d.pick("follows", "", "", "a", "b")}
 	case 16:
+		if d.flag("emergency") {
+			c := replacement(signingKey(id, d.pick("alg", "ES256", "EdDSA")))
+			c.Tenant = tenant
+			return c
+		}
 		return &command.RotateSigningKey{Tenant: tenant, Alg: "ES256", To: id, RevokeOld: d.flag("revoke old"), LongestLifetime: rapid.Int64Range(-1, 60).Draw(d.T, "longest")}
 	case 17:
 		return &command.DropSigningKey{Tenant: tenant, Id: id}

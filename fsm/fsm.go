@@ -295,6 +295,8 @@ func (s step) run(c command.Command) (command.Result, error) {
 		return s.putSigningKey(c)
 	case *command.RotateSigningKey:
 		return s.rotateSigningKey(c)
+	case *command.ReplaceKeys:
+		return s.replaceKeys(c)
 	case *command.DropSigningKey:
 		return s.dropSigningKey(c)
 	case *command.PutClusterKey:

@@ -60,6 +60,7 @@ func goldenCases() []goldenCase {
 			Tenant: "default", Id: "k3", Alg: "ES256", Sealed: []byte("sealed k3"), PublicKey: []byte("public k3"), Signer: "hsm", DeviceId: []byte("id")}}},
 		{name: "rotate_signing_key", after: "bootstrap put_signing_key put_next_signing_key",
 			make: &command.RotateSigningKey{Tenant: "default", Alg: "ES256", To: "k2", LongestLifetime: 7200, RevokeOld: true}},
+		{name: "replace_keys", after: "bootstrap put_signing_key put_next_signing_key", make: replacement(signingKey("k3", "ES256"))},
 		{name: "clock_far", after: "bootstrap", make: &command.ClockAdvance{To: t0 + 86_400_000}},
 		{name: "drop_signing_key", after: "bootstrap put_signing_key put_next_signing_key rotate_signing_key clock_far",
 			make: &command.DropSigningKey{Tenant: "default", Id: "k1"}},

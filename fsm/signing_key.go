@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -32,7 +33,7 @@ func (s step) keyWith(tenant, alg, status string) *state.SigningKey {
 // replaces the next key only if the command names that key.
 func (s step) putSigningKey(c *command.PutSigningKey) (command.Result, error) {
 	k := c.GetKey()
-	if k.GetId() == "" || k.GetAlg() == "" || !fitsKey(k.GetTenant(), k.GetId()) || len(k.GetSealed()) == 0 || len(k.GetPublicKey()) == 0 {
+	if !validSigningKey(k) {
 		return reject(command.Invalid)
 	}
 	if _, ok := s.Tenant(k.GetTenant()); !ok {
@@ -49,6 +50,9 @@ func (s step) putSigningKey(c *command.PutSigningKey) (command.Result, error) {
 	}
 	if c.GetExpect() != 0 {
 		return reject(command.NotFound) // resealing must not bring back a dropped key
+	}
+	if c.GetReadIndex() != 0 && s.hasRevokedKeySince(k.GetTenant(), c.GetReadIndex()) {
+		return reject(command.Exists) // the key is older than the answer to a leak
 	}
 	next, active := s.keyWith(k.GetTenant(), k.GetAlg(), statusNext), s.keyWith(k.GetTenant(), k.GetAlg(), statusActive)
 	// A new key inherits its signer. After a change of the signer, an outdated proposal must not undo that.
@@ -73,7 +77,7 @@ func (s step) putSigningKey(c *command.PutSigningKey) (command.Result, error) {
 }
 
 // rotateSigningKey atomically activates the next signing key and retires the active key. The next key must
-// have been published for long enough. An emergency rotation (revoke_old) skips that check and revokes the
+// have been published for long enough. With revoke_old, it skips that check and revokes the
 // old key's tokens.
 func (s step) rotateSigningKey(c *command.RotateSigningKey) (command.Result, error) {
 	if !fitsKey(c.GetTenant(), c.GetTo()) || !validLifetimes(c.GetLongestLifetime()) {
@@ -87,8 +91,7 @@ func (s step) rotateSigningKey(c *command.RotateSigningKey) (command.Result, err
 		return reject(command.NotReady)
 	}
 	if old := s.keyWith(c.GetTenant(), c.GetAlg(), statusActive); old != nil {
-		tenant, _ := s.Tenant(c.GetTenant())
-		gone := s.now + (max(c.GetLongestLifetime(), state.DefaultLifetime, tenant.GetLongestLifetime())+state.RevocationGrace)*1000
+		gone := s.lastTokenExpiry(c.GetTenant(), c.GetLongestLifetime())
 		old = cloneOf(old)
 		old.Status = statusRetired
 		old.RetiredAt = s.now
@@ -107,6 +110,99 @@ func (s step) rotateSigningKey(c *command.RotateSigningKey) (command.Result, err
 	s.PutSigningKey(next)
 	seq := s.keysChanged(c.GetTenant())
 	return command.Result{Generation: s.index, Seq: seq}, nil
+}
+
+// lastTokenExpiry returns when a key that stops signing now can be forgotten, in Unix milliseconds.
+func (s step) lastTokenExpiry(tenant string, longestLifetime int64) int64 {
+	t, _ := s.Tenant(tenant)
+	return s.now + (max(longestLifetime, state.DefaultLifetime, t.GetLongestLifetime())+state.RevocationGrace)*1000
+}
+
+func (s step) hasRevokedKeySince(tenant string, index uint64) bool {
+	return slices.ContainsFunc(s.SigningKeys(tenant), func(k *state.SigningKey) bool {
+		return k.GetStatus() == statusRevoked && k.GetGeneration() > index
+	})
+}
+
+// replaceKeys revokes all keys of a tenant and activates new ones. The command names no old key, so it also
+// covers the keys that were added while it was on its way.
+func (s step) replaceKeys(c *command.ReplaceKeys) (command.Result, error) {
+	if !validReplacement(c) {
+		return reject(command.Invalid)
+	}
+	tenant := c.GetTenant()
+	for _, k := range c.GetKeys() {
+		if _, ok := s.SigningKey(tenant, k.GetId()); ok {
+			return reject(command.Exists)
+		}
+		newest := cmp.Or(s.keyWith(tenant, k.GetAlg(), statusNext), s.keyWith(tenant, k.GetAlg(), statusActive))
+		if newest.GetGeneration() > c.GetReadIndex() && newest.GetSigner() != k.GetSigner() {
+			return reject(command.Stale) // an outdated proposal must not undo a change of the signer
+		}
+	}
+	// The rows stay, so that no version is used again and a restore cannot bring a key back.
+	for _, old := range s.ClusterKeys(state.SAMLKeyPrefix + tenant) {
+		old = cloneOf(old)
+		old.Status = statusRevoked
+		s.PutClusterKey(old)
+	}
+	if k := c.GetSamlKey(); k != nil {
+		k.Status = statusActive
+		k.CreatedAt = max(k.GetCreatedAt(), s.now)
+		s.PutClusterKey(k)
+	}
+	if len(c.GetKeys()) == 0 {
+		return command.Result{Generation: s.index}, nil
+	}
+	s.revokeSigningKeys(tenant, s.lastTokenExpiry(tenant, c.GetLongestLifetime()))
+	for _, k := range c.GetKeys() {
+		k.Status = statusActive
+		k.CreatedAt = s.now
+		k.SignsFrom = s.now
+		k.Generation = s.index
+		s.PutSigningKey(k)
+	}
+	return command.Result{Generation: s.index, Seq: s.keysChanged(tenant)}, nil
+}
+
+func validReplacement(c *command.ReplaceKeys) bool {
+	samlName := state.SAMLKeyPrefix + c.GetTenant()
+	if c.GetTenant() == "" || !fitsKey(samlName) || !validLifetimes(c.GetLongestLifetime()) {
+		return false
+	}
+	for i, k := range c.GetKeys() {
+		repeated := slices.ContainsFunc(c.GetKeys()[:i], func(other *state.SigningKey) bool {
+			return other.GetAlg() == k.GetAlg() || other.GetId() == k.GetId()
+		})
+		if repeated || k.GetTenant() != c.GetTenant() || !validSigningKey(k) {
+			return false
+		}
+	}
+	if k := c.GetSamlKey(); k != nil {
+		return k.GetName() == samlName && k.GetVersion() != 0 && len(k.GetSealed()) > 0
+	}
+	return len(c.GetKeys()) > 0
+}
+
+func validSigningKey(k *state.SigningKey) bool {
+	named := k.GetId() != "" && k.GetAlg() != "" && fitsKey(k.GetTenant(), k.GetId())
+	return named && len(k.GetSealed()) > 0 && len(k.GetPublicKey()) > 0
+}
+
+// revokeSigningKeys revokes all signing keys of a tenant, at least until gone (Unix milliseconds).
+func (s step) revokeSigningKeys(tenant string, gone int64) {
+	for _, k := range s.SigningKeys(tenant) {
+		if k.GetStatus() == statusRevoked {
+			continue
+		}
+		k = cloneOf(k)
+		k.Status = statusRevoked
+		k.RetiredAt = cmp.Or(k.GetRetiredAt(), s.now)
+		k.GoneAt = max(k.GetGoneAt(), gone)
+		k.Generation = s.index
+		s.PutSigningKey(k)
+		s.recordRevocation(&state.Event{Tenant: tenant, Kind: "key", Target: k.GetId(), ExpiresAt: k.GetGoneAt()/1000 + 1})
+	}
 }
 
 // dropSigningKey removes a key whose last token has expired.

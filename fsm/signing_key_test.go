@@ -130,3 +130,48 @@ func TestOutdatedKeyCannotLeaveSigner(t *testing.T) {
 	n.mustReject(&command.PutSigningKey{Key: signingKey("k2", "ES256")}, command.Exists)
 	n.must(&command.PutSigningKey{Key: signingKey("k2", "ES256"), Follows: "k1"})
 }
+
+func replacement(keys ...*state.SigningKey) *command.ReplaceKeys {
+	return &command.ReplaceKeys{Tenant: "default", Keys: keys, SamlKey: &state.ClusterKey{Name: "saml/default", Version: 2, Sealed: []byte("fresh")}}
+}
+
+func TestReplacingKeysWinsEveryRace(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	index := n.must(&command.PutSigningKey{Key: signingKey("k1", "ES256")}).Generation
+	// The emergency's proposer has seen none of these.
+	n.must(&command.PutSigningKey{Key: signingKey("k2", "ES256")})
+	n.must(&command.RotateSigningKey{Tenant: "default", Alg: "ES256", To: "k2"})
+	n.must(&command.PutSigningKey{Key: signingKey("k3", "ES256")})
+	inDevice := signingKey("e1", "EdDSA")
+	inDevice.Signer = "hsm"
+	n.must(&command.PutSigningKey{Key: inDevice})
+	for version := range uint32(3) {
+		n.must(&command.PutClusterKey{NewVersion: true, Key: &state.ClusterKey{Name: "saml/default", Version: version + 1, Status: statusActive}})
+	}
+
+	n.mustReject(&command.ReplaceKeys{Tenant: "default"}, command.Invalid)
+	n.mustReject(replacement(signingKey("k4", "ES256"), signingKey("k5", "ES256")), command.Invalid)
+	n.mustReject(replacement(signingKey("k3", "ES256")), command.Exists)
+	n.mustReject(replacement(signingKey("e2", "EdDSA")), command.Stale)
+	n.must(replacement(signingKey("k4", "ES256")))
+
+	// These were on their way during the emergency.
+	n.mustReject(&command.PutSigningKey{Key: signingKey("k5", "ES256"), ReadIndex: index}, command.Exists)
+	n.mustReject(&command.PutSigningKey{Key: signingKey("r1", "RS256"), ReadIndex: index}, command.Exists)
+	n.mustReject(&command.RotateSigningKey{Tenant: "default", Alg: "ES256", To: "k3"}, command.NotFound)
+
+	if got, want := n.keyStatuses(), "e1=revoked k1=revoked k2=revoked k3=revoked k4=active "; got != want {
+		t.Errorf("keys %q, want %q", got, want)
+	}
+	for _, id := range []string{"e1", "k1", "k2", "k3"} {
+		if _, ok := n.View().IsRevoked("default", "", "key", id, 0, seconds(0)); !ok {
+			t.Errorf("the tokens of %s are valid, want them revoked", id)
+		}
+	}
+	for _, k := range n.View().ClusterKeys("saml/default") {
+		if (k.GetStatus() == statusRevoked) == (string(k.GetSealed()) == "fresh") {
+			t.Errorf("got the SAML key %v, want all but the fresh one revoked", k)
+		}
+	}
+}

@@ -95,7 +95,7 @@ func newGenerationQueues(all signers.Set) map[string]*fairshare.Queue {
 // addInShare creates a signing key for a request. It first waits for the tenant's turn in a key generation
 // queue.
 func (j *KeyJob) addInShare(ctx context.Context, v *state.View, tenant, alg, signer string) error {
-	at, err := j.placeKey(tenant, alg, signer, findNewestKey(v.SigningKeys(tenant), alg))
+	at, err := j.placeKey(tenant, alg, signer, findPredecessor(v.SigningKeys(tenant), alg))
 	if err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func needsKey(t *state.Tenant, keys []*state.SigningKey, alg string) bool {
 	if t.GetDeletion() != nil {
 		return false
 	}
-	return t.GetId() == DefaultTenant || alg == tenantAlg(t) || keyWith(keys, alg, keyActive) != nil || keyWith(keys, alg, keyNext) != nil
+	return t.GetId() == DefaultTenant || alg == tenantAlg(t) || findPredecessor(keys, alg) != nil
 }
 
 // nextStep returns when the next maintenance step of any signing key is due, in Unix milliseconds.

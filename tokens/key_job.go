@@ -243,6 +243,21 @@ func findNewestKey(keys []*state.SigningKey, alg string) *state.SigningKey {
 	return cmp.Or(keyWith(keys, alg, keyNext), keyWith(keys, alg, keyActive))
 }
 
+// findPredecessor returns the key whose signer a new key for alg inherits, or nil. That is a revoked key if
+// the device was down during an emergency rotation.
+func findPredecessor(keys []*state.SigningKey, alg string) *state.SigningKey {
+	last := findNewestKey(keys, alg)
+	if last != nil {
+		return last
+	}
+	for _, k := range keys {
+		if k.GetAlg() == alg && cmp.Or(k.GetRetiredAt()-last.GetRetiredAt(), k.GetCreatedAt()-last.GetCreatedAt()) > 0 {
+			last = k
+		}
+	}
+	return last
+}
+
 // add generates and stores a signing key. The first key of an algorithm becomes active; a later one becomes
 // the next key, and replaces the next key that v has. signer is as in RotateKeyTo. A concurrent addition is not
 // an error.
@@ -251,7 +266,7 @@ func (j *KeyJob) add(ctx context.Context, v *state.View, tenant, alg, signer str
 		return err
 	}
 	newest := findNewestKey(v.SigningKeys(tenant), alg)
-	at, err := j.placeKey(tenant, alg, signer, newest)
+	at, err := j.placeKey(tenant, alg, signer, findPredecessor(v.SigningKeys(tenant), alg))
 	if err != nil {
 		return err
 	}
@@ -264,6 +279,9 @@ func (j *KeyJob) add(ctx context.Context, v *state.View, tenant, alg, signer str
 	if v.Counters().Level >= signerLevel && (len(j.cfg.Signers) > 0 || newest.GetSigner() != "") {
 		put.Follows = newest.GetId()
 	}
+	if v.Counters().Level >= command.KindLevel(command.KindReplaceKeys) {
+		put.ReadIndex = v.Index()
+	}
 	result, err := j.cfg.Propose(ctx, put)
 	if err != nil {
 		return err
@@ -274,10 +292,10 @@ func (j *KeyJob) add(ctx context.Context, v *state.View, tenant, alg, signer str
 	return nil
 }
 
-func (j *KeyJob) proposeRotation(ctx context.Context, v *state.View, next *state.SigningKey, emergency bool) (command.Result, error) {
+func (j *KeyJob) proposeRotation(ctx context.Context, v *state.View, next *state.SigningKey, revokeOld bool) (command.Result, error) {
 	result, err := j.cfg.Propose(ctx, &command.RotateSigningKey{
 		Tenant: next.GetTenant(), Alg: next.GetAlg(), To: next.GetId(),
-		LongestLifetime: v.LongestTenantLifetime(next.GetTenant()), RevokeOld: emergency,
+		LongestLifetime: v.LongestTenantLifetime(next.GetTenant()), RevokeOld: revokeOld,
 	})
 	if err != nil {
 		return result, err
@@ -290,6 +308,9 @@ func (j *KeyJob) dropExpiredKeys(ctx context.Context, v *state.View) error {
 	for _, k := range v.SigningKeys("") {
 		if s := k.GetStatus(); s != keyRetired && s != keyRevoked || k.GetGoneAt() > now {
 			continue
+		}
+		if k.GetId() == findPredecessor(v.SigningKeys(k.GetTenant()), k.GetAlg()).GetId() {
+			continue // only this key still names the algorithm's signer
 		}
 		result, err := j.cfg.Propose(ctx, &command.DropSigningKey{Tenant: k.GetTenant(), Id: k.GetId()})
 		if err != nil {
@@ -311,23 +332,18 @@ type Rotated struct {
 }
 
 // RotateKey manually rotates the key of one tenant and algorithm. Normally it publishes the successor, which
-// starts signing once all caches have it. With emergency, the successor signs immediately and all tokens of
-// the old key are revoked.
-func (j *KeyJob) RotateKey(ctx context.Context, tenant, alg string, emergency bool) (Rotated, error) {
-	return j.RotateKeyTo(ctx, tenant, alg, "", emergency)
+// starts signing once all caches have it. With revokeOld, the successor signs immediately and all tokens of
+// the old key are revoked. ReplaceKeys revokes all keys.
+func (j *KeyJob) RotateKey(ctx context.Context, tenant, alg string, revokeOld bool) (Rotated, error) {
+	return j.RotateKeyTo(ctx, tenant, alg, "", revokeOld)
 }
 
 // RotateKeyTo is like RotateKey, but the named signer gets the new key. An empty name keeps the signer. It
 // returns invalid_request if the tenant may not choose the signer, and temporarily_unavailable if the new key
 // needs a device that is down.
-func (j *KeyJob) RotateKeyTo(ctx context.Context, tenant, alg, signer string, emergency bool) (Rotated, error) {
-	if algIndex(alg) < 0 {
-		return Rotated{}, oauth.InvalidRequest.Withf("alg must be one of %v", SigningAlgs()).WithField("alg")
-	}
-	if signer != "" {
-		if err := j.checkChoice(tenant, alg, signer); err != nil {
-			return Rotated{}, err
-		}
+func (j *KeyJob) RotateKeyTo(ctx context.Context, tenant, alg, signer string, revokeOld bool) (Rotated, error) {
+	if err := j.checkRotation(tenant, alg, signer); err != nil {
+		return Rotated{}, err
 	}
 	v, next, err := j.ensureSuccessor(ctx, tenant, alg, signer)
 	if err != nil {
@@ -337,19 +353,34 @@ func (j *KeyJob) RotateKeyTo(ctx context.Context, tenant, alg, signer string, em
 		k := keyWith(v.SigningKeys(tenant), alg, keyActive)
 		return Rotated{KeyID: k.GetId(), SignsFrom: k.GetSignsFrom(), Active: true, Seq: v.Head()}, nil
 	}
-	if !emergency && j.cfg.Now().UnixMilli() < next.GetSignsFrom() {
+	if !revokeOld && j.cfg.Now().UnixMilli() < next.GetSignsFrom() {
 		return Rotated{KeyID: next.GetId(), SignsFrom: next.GetSignsFrom()}, nil
 	}
-	result, err := j.proposeRotation(ctx, v, next, emergency)
+	result, err := j.proposeRotation(ctx, v, next, revokeOld)
 	switch {
 	case errors.Is(err, command.NotReady):
 		return Rotated{KeyID: next.GetId(), SignsFrom: next.GetSignsFrom()}, nil
 	case errors.Is(err, command.NotFound):
-		return Rotated{}, oauth.TemporarilyUnavailable.With("the key was rotated by another call at the same time; look at the keys, then try again").WithRetryAfter(1)
+		return Rotated{}, errConcurrentRotation()
 	case err != nil:
 		return Rotated{}, fmt.Errorf("rotate the signing key: %w", err)
 	}
 	return Rotated{KeyID: next.GetId(), SignsFrom: j.cfg.Now().UnixMilli(), Active: true, Seq: result.Seq}, nil
+}
+
+// checkRotation returns invalid_request unless the tenant may ask for a key of that algorithm and signer.
+func (j *KeyJob) checkRotation(tenant, alg, signer string) error {
+	if algIndex(alg) < 0 {
+		return oauth.InvalidRequest.Withf("alg must be one of %v", SigningAlgs()).WithField("alg")
+	}
+	if signer == "" {
+		return nil
+	}
+	return j.checkChoice(tenant, alg, signer)
+}
+
+func errConcurrentRotation() error {
+	return oauth.TemporarilyUnavailable.With("the key was rotated by another call at the same time; look at the keys, then try again").WithRetryAfter(1)
 }
 
 // ensureSuccessor returns the signing key that will replace the active key, creating it if needed. It also

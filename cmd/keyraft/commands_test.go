@@ -45,6 +45,7 @@ func TestCommands(t *testing.T) {
 		{name: "reset the clock", args: "operator reset-clock --yes", method: "POST", target: "/admin/v1/cluster/reset-clock", sends: `{}`, answer: `{}`, shows: []string{"the cluster time was set back"}},
 		{name: "key list", args: "operator key list", method: "GET", target: "/admin/v1/keys", answer: `{"items":[{"kid":"k1","alg":"ES256","state":"active","created_at":1700000000}]}`,
 			shows: []string{"k1", "active", "2023-11-14T22:13:20Z"}},
+		{name: "key rotate with a receipt", args: "operator key rotate --emergency --yes --wait gateways", method: "POST", target: "/admin/v1/keys/rotate?timeout=5s&wait=gateways", sends: `{"emergency":true}`, answer: `{"seq":7,"head":7,"complete":true,"receipt":[{"gateway":"edge1","ok":true}]}`, shows: []string{"seq 7", "edge1"}},
 		{name: "key rotate", args: "operator key rotate --alg RS256 --emergency", method: "POST", target: "/admin/v1/keys/rotate", sends: `{"alg":"RS256","emergency":true}`, answer: `{"kid":"k2"}`, shows: []string{"kid  k2"}},
 		{name: "key rotate to a signer", args: "operator key rotate --signer hsm", method: "POST", target: "/admin/v1/keys/rotate", sends: `{"signer":"hsm"}`, answer: `{"kid":"k2"}`, shows: []string{"kid  k2"}},
 		{name: "key signers", args: "operator key signers", method: "GET", target: "/admin/v1/signers", answer: `{"items":[{"name":"hsm","kind":"pkcs11","algs":["ES256","RS256"],"available":true}]}`,
@@ -323,7 +324,7 @@ func TestDestructiveCommandsAsk(t *testing.T) {
 		{"key-manager disable kc", "PATCH /admin/v1/key-managers/~a2M", "refuse its tokens"},
 		{"gateway delete g1", "DELETE /admin/v1/gateways/g1", "revokes its credential"},
 		{"operator remove n3", "DELETE /admin/v1/cluster/members/n3", "Removing n3 leaves 2 of 3 voters"},
-		{"operator key rotate --emergency", "POST /admin/v1/keys/rotate", "will refuse every token that the current key signed"},
+		{"operator key rotate --emergency", "POST /admin/v1/keys/rotate", "will refuse every token that any key of the tenant signed"},
 	} {
 		for _, how := range []struct {
 			name, more, says string

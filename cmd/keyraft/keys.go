@@ -48,12 +48,18 @@ type rotation struct {
 	emergency, warning string // help text of --emergency, and its confirmation prompt
 	done               string
 	members            map[string]*string // extra request fields by name; empty values are omitted
+	hasReceipt         bool               // the command offers --wait
 }
 
 func (k rotation) buildCommand(io console, dial dialer, cmd *cobra.Command) *cobra.Command {
 	var ask confirmation
 	var emergency bool
+	var wait, timeout string
 	cmd.RunE = dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
+		query, err := waitQuery(wait, timeout)
+		if err != nil {
+			return err
+		}
 		body := map[string]any{}
 		for name, value := range k.members {
 			if *value != "" {
@@ -66,14 +72,21 @@ func (k rotation) buildCommand(io console, dial dialer, cmd *cobra.Command) *cob
 			}
 			body["emergency"] = true
 		}
-		answer, err := api.post(cmd.Context(), k.at(args), body)
+		answer, err := api.post(cmd.Context(), k.at(args)+query, body)
 		if err != nil {
 			return err
+		}
+		if wait != "" {
+			return printReceipt(api.out, answer, true, k.done+"\n")
 		}
 		return api.printResult(answer, k.done)
 	})
 	ask.add(cmd)
 	cmd.Flags().BoolVar(&emergency, "emergency", false, k.emergency)
+	if k.hasReceipt {
+		cmd.Flags().StringVar(&wait, "wait", "", "with --emergency: set to gateways to wait for their confirmation and show the receipt")
+		cmd.Flags().StringVar(&timeout, "timeout", "5s", "how long to wait for the gateways")
+	}
 	return cmd
 }
 
@@ -81,18 +94,18 @@ func newKeyRotateCommand(io console, dial dialer) *cobra.Command {
 	var alg, signer string
 	cmd := rotation{
 		at: func([]string) string { return "/admin/v1/keys/rotate" }, members: map[string]*string{"alg": &alg, "signer": &signer},
-		emergency: "the key is compromised: revoke all tokens that it signed", done: "the signing key was rotated",
-		warning: "Nodes and gateways will refuse every token that the current key signed. Clients must get new tokens.",
+		emergency: "a key is compromised: replace all keys of the tenant and revoke their tokens", hasReceipt: true, done: "the signing key was rotated",
+		warning: "Nodes and gateways will refuse every token that any key of the tenant signed. Clients need new tokens, and SAML partners the new metadata.",
 	}.buildCommand(io, dial, &cobra.Command{
 		Use:   "rotate",
-		Short: "Replace the signing key of one algorithm",
+		Short: "Replace the signing key of one algorithm, or all keys in an emergency",
 		Long: `Publish a new signing key. By default it starts to sign after 75 minutes, so that all
 verifiers can fetch it first. The old key stays in the JWKS until its last token expires.
 
---emergency switches at once and revokes the old key: nodes and gateways then refuse every
-token that it signed. If a next key exists already, that key takes over. Retired keys stay
-valid. If those keys may be stolen too, first revoke them with 'keyraft token revoke --key-id'.`,
-		Example: "  keyraft operator key rotate\n  keyraft operator key rotate --alg RS256\n  keyraft operator key rotate --alg RS256 --signer hsm\n  keyraft operator key rotate --emergency",
+--emergency replaces all keys of the tenant at once, whatever their state or algorithm, and
+its SAML keys too. Nodes and gateways then refuse every token that an old key signed.
+--signer applies only to the algorithm in --alg; the others keep their signers.`,
+		Example: "  keyraft operator key rotate\n  keyraft operator key rotate --alg RS256\n  keyraft operator key rotate --alg RS256 --signer hsm\n  keyraft operator key rotate --emergency --wait gateways",
 		Args:    requireArgs(),
 	})
 	cmd.Flags().StringVar(&alg, "alg", "", "rotate the key of this algorithm: ES256, EdDSA, PS256 or RS256 (default: the tenant's default algorithm)")

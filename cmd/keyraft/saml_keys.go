@@ -15,7 +15,7 @@ func newSAMLKeyListCommand(dial dialer) *cobra.Command {
 func newSAMLKeyRotateCommand(io console, dial dialer) *cobra.Command {
 	return rotation{
 		at:        func([]string) string { return "/admin/v1/saml-keys/rotate" },
-		emergency: "start signing with the new key immediately", done: "the next key was created; its certificate is published in the metadata",
+		emergency: "sign with the new key immediately, and revoke all other SAML keys", done: "the next key was created; its certificate is published in the metadata",
 		warning: "SAML applications and providers will reject this tenant until they have its new metadata.",
 	}.buildCommand(io, dial, &cobra.Command{
 		Use:   "rotate",

@@ -727,7 +727,10 @@ type PutSigningKey struct {
 	Expect uint64                 `protobuf:"varint,2,opt,name=expect,proto3" json:"expect,omitempty"`
 	// kid of the next key, or else of the active key, that the proposer saw. If it is set, the command is
 	// rejected when the keys have changed since, and otherwise replaces the next key. Level 2.
-	Follows       string `protobuf:"bytes,3,opt,name=follows,proto3" json:"follows,omitempty"`
+	Follows string `protobuf:"bytes,3,opt,name=follows,proto3" json:"follows,omitempty"`
+	// Log index that the proposer had read before it generated the key. If it is set, a new key is rejected
+	// when a key of the tenant has been revoked since. Level 5.
+	ReadIndex     uint64 `protobuf:"varint,840,opt,name=read_index,json=readIndex,proto3" json:"read_index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -783,6 +786,91 @@ func (x *PutSigningKey) GetFollows() string {
 	return ""
 }
 
+func (x *PutSigningKey) GetReadIndex() uint64 {
+	if x != nil {
+		return x.ReadIndex
+	}
+	return 0
+}
+
+// ReplaceKeys is an emergency rotation. It revokes every signing key and SAML key that the tenant has when
+// the command is applied, and activates the given keys. Level 5.
+type ReplaceKeys struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Tenant          string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Keys            []*state.SigningKey    `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"` // at most one for each algorithm; none: only SAML keys change
+	SamlKey         *state.ClusterKey      `protobuf:"bytes,3,opt,name=saml_key,json=samlKey,proto3" json:"saml_key,omitempty"`
+	LongestLifetime int64                  `protobuf:"varint,4,opt,name=longest_lifetime,json=longestLifetime,proto3" json:"longest_lifetime,omitempty"` // seconds: longest lifetime of a token signed with an old key
+	ReadIndex       uint64                 `protobuf:"varint,5,opt,name=read_index,json=readIndex,proto3" json:"read_index,omitempty"`                   // log index at which the proposer chose the signers
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *ReplaceKeys) Reset() {
+	*x = ReplaceKeys{}
+	mi := &file_fsm_command_commands_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplaceKeys) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplaceKeys) ProtoMessage() {}
+
+func (x *ReplaceKeys) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_command_commands_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplaceKeys.ProtoReflect.Descriptor instead.
+func (*ReplaceKeys) Descriptor() ([]byte, []int) {
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ReplaceKeys) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *ReplaceKeys) GetKeys() []*state.SigningKey {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *ReplaceKeys) GetSamlKey() *state.ClusterKey {
+	if x != nil {
+		return x.SamlKey
+	}
+	return nil
+}
+
+func (x *ReplaceKeys) GetLongestLifetime() int64 {
+	if x != nil {
+		return x.LongestLifetime
+	}
+	return 0
+}
+
+func (x *ReplaceKeys) GetReadIndex() uint64 {
+	if x != nil {
+		return x.ReadIndex
+	}
+	return 0
+}
+
 // RotateSigningKey atomically activates the next signing key and retires the active key.
 type RotateSigningKey struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
@@ -790,14 +878,14 @@ type RotateSigningKey struct {
 	Alg             string                 `protobuf:"bytes,2,opt,name=alg,proto3" json:"alg,omitempty"`
 	To              string                 `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`                                                   // kid of the key to activate
 	LongestLifetime int64                  `protobuf:"varint,4,opt,name=longest_lifetime,json=longestLifetime,proto3" json:"longest_lifetime,omitempty"` // seconds: longest lifetime of a token signed with the old key
-	RevokeOld       bool                   `protobuf:"varint,5,opt,name=revoke_old,json=revokeOld,proto3" json:"revoke_old,omitempty"`                   // emergency rotation: revoke the old key's tokens immediately
+	RevokeOld       bool                   `protobuf:"varint,5,opt,name=revoke_old,json=revokeOld,proto3" json:"revoke_old,omitempty"`                   // revoke the old key's tokens immediately
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *RotateSigningKey) Reset() {
 	*x = RotateSigningKey{}
-	mi := &file_fsm_command_commands_proto_msgTypes[12]
+	mi := &file_fsm_command_commands_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -809,7 +897,7 @@ func (x *RotateSigningKey) String() string {
 func (*RotateSigningKey) ProtoMessage() {}
 
 func (x *RotateSigningKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[12]
+	mi := &file_fsm_command_commands_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -822,7 +910,7 @@ func (x *RotateSigningKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSigningKey.ProtoReflect.Descriptor instead.
 func (*RotateSigningKey) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{12}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RotateSigningKey) GetTenant() string {
@@ -870,7 +958,7 @@ type DropSigningKey struct {
 
 func (x *DropSigningKey) Reset() {
 	*x = DropSigningKey{}
-	mi := &file_fsm_command_commands_proto_msgTypes[13]
+	mi := &file_fsm_command_commands_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -882,7 +970,7 @@ func (x *DropSigningKey) String() string {
 func (*DropSigningKey) ProtoMessage() {}
 
 func (x *DropSigningKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[13]
+	mi := &file_fsm_command_commands_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -895,7 +983,7 @@ func (x *DropSigningKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropSigningKey.ProtoReflect.Descriptor instead.
 func (*DropSigningKey) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{13}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DropSigningKey) GetTenant() string {
@@ -922,7 +1010,7 @@ type PutClusterKey struct {
 
 func (x *PutClusterKey) Reset() {
 	*x = PutClusterKey{}
-	mi := &file_fsm_command_commands_proto_msgTypes[14]
+	mi := &file_fsm_command_commands_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -934,7 +1022,7 @@ func (x *PutClusterKey) String() string {
 func (*PutClusterKey) ProtoMessage() {}
 
 func (x *PutClusterKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[14]
+	mi := &file_fsm_command_commands_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -947,7 +1035,7 @@ func (x *PutClusterKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutClusterKey.ProtoReflect.Descriptor instead.
 func (*PutClusterKey) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{14}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PutClusterKey) GetKey() *state.ClusterKey {
@@ -974,7 +1062,7 @@ type PutJoinToken struct {
 
 func (x *PutJoinToken) Reset() {
 	*x = PutJoinToken{}
-	mi := &file_fsm_command_commands_proto_msgTypes[15]
+	mi := &file_fsm_command_commands_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -986,7 +1074,7 @@ func (x *PutJoinToken) String() string {
 func (*PutJoinToken) ProtoMessage() {}
 
 func (x *PutJoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[15]
+	mi := &file_fsm_command_commands_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -999,7 +1087,7 @@ func (x *PutJoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutJoinToken.ProtoReflect.Descriptor instead.
 func (*PutJoinToken) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{15}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PutJoinToken) GetHash() []byte {
@@ -1027,7 +1115,7 @@ type Join struct {
 
 func (x *Join) Reset() {
 	*x = Join{}
-	mi := &file_fsm_command_commands_proto_msgTypes[16]
+	mi := &file_fsm_command_commands_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1039,7 +1127,7 @@ func (x *Join) String() string {
 func (*Join) ProtoMessage() {}
 
 func (x *Join) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[16]
+	mi := &file_fsm_command_commands_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1052,7 +1140,7 @@ func (x *Join) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Join.ProtoReflect.Descriptor instead.
 func (*Join) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{16}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Join) GetHash() []byte {
@@ -1078,7 +1166,7 @@ type PutNode struct {
 
 func (x *PutNode) Reset() {
 	*x = PutNode{}
-	mi := &file_fsm_command_commands_proto_msgTypes[17]
+	mi := &file_fsm_command_commands_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1090,7 +1178,7 @@ func (x *PutNode) String() string {
 func (*PutNode) ProtoMessage() {}
 
 func (x *PutNode) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[17]
+	mi := &file_fsm_command_commands_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1103,7 +1191,7 @@ func (x *PutNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutNode.ProtoReflect.Descriptor instead.
 func (*PutNode) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{17}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *PutNode) GetNode() *state.Node {
@@ -1122,7 +1210,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_fsm_command_commands_proto_msgTypes[18]
+	mi := &file_fsm_command_commands_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1134,7 +1222,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[18]
+	mi := &file_fsm_command_commands_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1147,7 +1235,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{18}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RemoveNode) GetId() string {
@@ -1166,7 +1254,7 @@ type PutGateway struct {
 
 func (x *PutGateway) Reset() {
 	*x = PutGateway{}
-	mi := &file_fsm_command_commands_proto_msgTypes[19]
+	mi := &file_fsm_command_commands_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1178,7 +1266,7 @@ func (x *PutGateway) String() string {
 func (*PutGateway) ProtoMessage() {}
 
 func (x *PutGateway) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[19]
+	mi := &file_fsm_command_commands_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1191,7 +1279,7 @@ func (x *PutGateway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutGateway.ProtoReflect.Descriptor instead.
 func (*PutGateway) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{19}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *PutGateway) GetGateway() *state.Gateway {
@@ -1210,7 +1298,7 @@ type DeleteGateway struct {
 
 func (x *DeleteGateway) Reset() {
 	*x = DeleteGateway{}
-	mi := &file_fsm_command_commands_proto_msgTypes[20]
+	mi := &file_fsm_command_commands_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1222,7 +1310,7 @@ func (x *DeleteGateway) String() string {
 func (*DeleteGateway) ProtoMessage() {}
 
 func (x *DeleteGateway) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[20]
+	mi := &file_fsm_command_commands_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1235,7 +1323,7 @@ func (x *DeleteGateway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGateway.ProtoReflect.Descriptor instead.
 func (*DeleteGateway) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{20}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DeleteGateway) GetId() string {
@@ -1255,7 +1343,7 @@ type PutAdminToken struct {
 
 func (x *PutAdminToken) Reset() {
 	*x = PutAdminToken{}
-	mi := &file_fsm_command_commands_proto_msgTypes[21]
+	mi := &file_fsm_command_commands_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1267,7 +1355,7 @@ func (x *PutAdminToken) String() string {
 func (*PutAdminToken) ProtoMessage() {}
 
 func (x *PutAdminToken) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[21]
+	mi := &file_fsm_command_commands_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1280,7 +1368,7 @@ func (x *PutAdminToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAdminToken.ProtoReflect.Descriptor instead.
 func (*PutAdminToken) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{21}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PutAdminToken) GetHash() []byte {
@@ -1308,7 +1396,7 @@ type Expire struct {
 
 func (x *Expire) Reset() {
 	*x = Expire{}
-	mi := &file_fsm_command_commands_proto_msgTypes[22]
+	mi := &file_fsm_command_commands_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1320,7 +1408,7 @@ func (x *Expire) String() string {
 func (*Expire) ProtoMessage() {}
 
 func (x *Expire) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[22]
+	mi := &file_fsm_command_commands_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1333,7 +1421,7 @@ func (x *Expire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expire.ProtoReflect.Descriptor instead.
 func (*Expire) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{22}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Expire) GetUpTo() int64 {
@@ -1407,11 +1495,20 @@ const file_fsm_command_commands_proto_rawDesc = "" +
 	"value_kind\x18\x02 \x01(\tR\tvalueKind\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\tR\x02id\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\x04 \x01(\x03R\texpiresAt:\x04\x88\xb5\x18\v\"w\n" +
+	"expires_at\x18\x04 \x01(\x03R\texpiresAt:\x04\x88\xb5\x18\v\"\x97\x01\n" +
 	"\rPutSigningKey\x12.\n" +
 	"\x03key\x18\x01 \x01(\v2\x1c.keyraft.state.v1.SigningKeyR\x03key\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect\x12\x18\n" +
-	"\afollows\x18\x03 \x01(\tR\afollows:\x04\x88\xb5\x18\f\"\x9c\x01\n" +
+	"\afollows\x18\x03 \x01(\tR\afollows\x12\x1e\n" +
+	"\n" +
+	"read_index\x18\xc8\x06 \x01(\x04R\treadIndex:\x04\x88\xb5\x18\f\"\xe1\x01\n" +
+	"\vReplaceKeys\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x120\n" +
+	"\x04keys\x18\x02 \x03(\v2\x1c.keyraft.state.v1.SigningKeyR\x04keys\x127\n" +
+	"\bsaml_key\x18\x03 \x01(\v2\x1c.keyraft.state.v1.ClusterKeyR\asamlKey\x12)\n" +
+	"\x10longest_lifetime\x18\x04 \x01(\x03R\x0flongestLifetime\x12\x1d\n" +
+	"\n" +
+	"read_index\x18\x05 \x01(\x04R\treadIndex:\x05\x88\xb5\x18\xf0\x01\"\x9c\x01\n" +
 	"\x10RotateSigningKey\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
 	"\x03alg\x18\x02 \x01(\tR\x03alg\x12\x0e\n" +
@@ -1461,7 +1558,7 @@ func file_fsm_command_commands_proto_rawDescGZIP() []byte {
 	return file_fsm_command_commands_proto_rawDescData
 }
 
-var file_fsm_command_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_fsm_command_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_fsm_command_commands_proto_goTypes = []any{
 	(*Bootstrap)(nil),         // 0: keyraft.command.v1.Bootstrap
 	(*TermStart)(nil),         // 1: keyraft.command.v1.TermStart
@@ -1475,48 +1572,51 @@ var file_fsm_command_commands_proto_goTypes = []any{
 	(*Revoke)(nil),            // 9: keyraft.command.v1.Revoke
 	(*Consume)(nil),           // 10: keyraft.command.v1.Consume
 	(*PutSigningKey)(nil),     // 11: keyraft.command.v1.PutSigningKey
-	(*RotateSigningKey)(nil),  // 12: keyraft.command.v1.RotateSigningKey
-	(*DropSigningKey)(nil),    // 13: keyraft.command.v1.DropSigningKey
-	(*PutClusterKey)(nil),     // 14: keyraft.command.v1.PutClusterKey
-	(*PutJoinToken)(nil),      // 15: keyraft.command.v1.PutJoinToken
-	(*Join)(nil),              // 16: keyraft.command.v1.Join
-	(*PutNode)(nil),           // 17: keyraft.command.v1.PutNode
-	(*RemoveNode)(nil),        // 18: keyraft.command.v1.RemoveNode
-	(*PutGateway)(nil),        // 19: keyraft.command.v1.PutGateway
-	(*DeleteGateway)(nil),     // 20: keyraft.command.v1.DeleteGateway
-	(*PutAdminToken)(nil),     // 21: keyraft.command.v1.PutAdminToken
-	(*Expire)(nil),            // 22: keyraft.command.v1.Expire
-	(*state.Cluster)(nil),     // 23: keyraft.state.v1.Cluster
-	(*state.Tenant)(nil),      // 24: keyraft.state.v1.Tenant
-	(*state.ClusterKey)(nil),  // 25: keyraft.state.v1.ClusterKey
-	(*state.Node)(nil),        // 26: keyraft.state.v1.Node
-	(*state.Client)(nil),      // 27: keyraft.state.v1.Client
-	(*state.OpaqueToken)(nil), // 28: keyraft.state.v1.OpaqueToken
-	(*state.SigningKey)(nil),  // 29: keyraft.state.v1.SigningKey
-	(*state.JoinToken)(nil),   // 30: keyraft.state.v1.JoinToken
-	(*state.Gateway)(nil),     // 31: keyraft.state.v1.Gateway
-	(*state.AdminToken)(nil),  // 32: keyraft.state.v1.AdminToken
+	(*ReplaceKeys)(nil),       // 12: keyraft.command.v1.ReplaceKeys
+	(*RotateSigningKey)(nil),  // 13: keyraft.command.v1.RotateSigningKey
+	(*DropSigningKey)(nil),    // 14: keyraft.command.v1.DropSigningKey
+	(*PutClusterKey)(nil),     // 15: keyraft.command.v1.PutClusterKey
+	(*PutJoinToken)(nil),      // 16: keyraft.command.v1.PutJoinToken
+	(*Join)(nil),              // 17: keyraft.command.v1.Join
+	(*PutNode)(nil),           // 18: keyraft.command.v1.PutNode
+	(*RemoveNode)(nil),        // 19: keyraft.command.v1.RemoveNode
+	(*PutGateway)(nil),        // 20: keyraft.command.v1.PutGateway
+	(*DeleteGateway)(nil),     // 21: keyraft.command.v1.DeleteGateway
+	(*PutAdminToken)(nil),     // 22: keyraft.command.v1.PutAdminToken
+	(*Expire)(nil),            // 23: keyraft.command.v1.Expire
+	(*state.Cluster)(nil),     // 24: keyraft.state.v1.Cluster
+	(*state.Tenant)(nil),      // 25: keyraft.state.v1.Tenant
+	(*state.ClusterKey)(nil),  // 26: keyraft.state.v1.ClusterKey
+	(*state.Node)(nil),        // 27: keyraft.state.v1.Node
+	(*state.Client)(nil),      // 28: keyraft.state.v1.Client
+	(*state.OpaqueToken)(nil), // 29: keyraft.state.v1.OpaqueToken
+	(*state.SigningKey)(nil),  // 30: keyraft.state.v1.SigningKey
+	(*state.JoinToken)(nil),   // 31: keyraft.state.v1.JoinToken
+	(*state.Gateway)(nil),     // 32: keyraft.state.v1.Gateway
+	(*state.AdminToken)(nil),  // 33: keyraft.state.v1.AdminToken
 }
 var file_fsm_command_commands_proto_depIdxs = []int32{
-	23, // 0: keyraft.command.v1.Bootstrap.cluster:type_name -> keyraft.state.v1.Cluster
-	24, // 1: keyraft.command.v1.Bootstrap.tenant:type_name -> keyraft.state.v1.Tenant
-	25, // 2: keyraft.command.v1.Bootstrap.keys:type_name -> keyraft.state.v1.ClusterKey
-	26, // 3: keyraft.command.v1.Bootstrap.node:type_name -> keyraft.state.v1.Node
-	24, // 4: keyraft.command.v1.PutTenant.tenant:type_name -> keyraft.state.v1.Tenant
-	27, // 5: keyraft.command.v1.PutClient.client:type_name -> keyraft.state.v1.Client
-	28, // 6: keyraft.command.v1.IssueOpaque.token:type_name -> keyraft.state.v1.OpaqueToken
-	29, // 7: keyraft.command.v1.PutSigningKey.key:type_name -> keyraft.state.v1.SigningKey
-	25, // 8: keyraft.command.v1.PutClusterKey.key:type_name -> keyraft.state.v1.ClusterKey
-	30, // 9: keyraft.command.v1.PutJoinToken.token:type_name -> keyraft.state.v1.JoinToken
-	26, // 10: keyraft.command.v1.Join.node:type_name -> keyraft.state.v1.Node
-	26, // 11: keyraft.command.v1.PutNode.node:type_name -> keyraft.state.v1.Node
-	31, // 12: keyraft.command.v1.PutGateway.gateway:type_name -> keyraft.state.v1.Gateway
-	32, // 13: keyraft.command.v1.PutAdminToken.token:type_name -> keyraft.state.v1.AdminToken
-	14, // [14:14] is the sub-list for method output_type
-	14, // [14:14] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	24, // 0: keyraft.command.v1.Bootstrap.cluster:type_name -> keyraft.state.v1.Cluster
+	25, // 1: keyraft.command.v1.Bootstrap.tenant:type_name -> keyraft.state.v1.Tenant
+	26, // 2: keyraft.command.v1.Bootstrap.keys:type_name -> keyraft.state.v1.ClusterKey
+	27, // 3: keyraft.command.v1.Bootstrap.node:type_name -> keyraft.state.v1.Node
+	25, // 4: keyraft.command.v1.PutTenant.tenant:type_name -> keyraft.state.v1.Tenant
+	28, // 5: keyraft.command.v1.PutClient.client:type_name -> keyraft.state.v1.Client
+	29, // 6: keyraft.command.v1.IssueOpaque.token:type_name -> keyraft.state.v1.OpaqueToken
+	30, // 7: keyraft.command.v1.PutSigningKey.key:type_name -> keyraft.state.v1.SigningKey
+	30, // 8: keyraft.command.v1.ReplaceKeys.keys:type_name -> keyraft.state.v1.SigningKey
+	26, // 9: keyraft.command.v1.ReplaceKeys.saml_key:type_name -> keyraft.state.v1.ClusterKey
+	26, // 10: keyraft.command.v1.PutClusterKey.key:type_name -> keyraft.state.v1.ClusterKey
+	31, // 11: keyraft.command.v1.PutJoinToken.token:type_name -> keyraft.state.v1.JoinToken
+	27, // 12: keyraft.command.v1.Join.node:type_name -> keyraft.state.v1.Node
+	27, // 13: keyraft.command.v1.PutNode.node:type_name -> keyraft.state.v1.Node
+	32, // 14: keyraft.command.v1.PutGateway.gateway:type_name -> keyraft.state.v1.Gateway
+	33, // 15: keyraft.command.v1.PutAdminToken.token:type_name -> keyraft.state.v1.AdminToken
+	16, // [16:16] is the sub-list for method output_type
+	16, // [16:16] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_fsm_command_commands_proto_init() }
@@ -1531,7 +1631,7 @@ func file_fsm_command_commands_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_command_commands_proto_rawDesc), len(file_fsm_command_commands_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   23,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

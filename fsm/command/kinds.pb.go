@@ -103,6 +103,7 @@ const (
 	KindPutGatewayInstance       Kind = 220
 	KindWriteOffGatewayInstance  Kind = 221
 	KindReportLostHistory        Kind = 222
+	KindReplaceKeys              Kind = 240
 	KindAssignSubject            Kind = 250
 )
 
@@ -205,6 +206,7 @@ func (*ClaimSubject) Kind() Kind             { return KindClaimSubject }
 func (*PutGatewayInstance) Kind() Kind       { return KindPutGatewayInstance }
 func (*WriteOffGatewayInstance) Kind() Kind  { return KindWriteOffGatewayInstance }
 func (*ReportLostHistory) Kind() Kind        { return KindReportLostHistory }
+func (*ReplaceKeys) Kind() Kind              { return KindReplaceKeys }
 func (*AssignSubject) Kind() Kind            { return KindAssignSubject }
 
 // newPayload returns an empty command of kind k, or nil if k is unknown.
@@ -408,6 +410,8 @@ func newPayload(k Kind) Command {
 		return &WriteOffGatewayInstance{}
 	case KindReportLostHistory:
 		return &ReportLostHistory{}
+	case KindReplaceKeys:
+		return &ReplaceKeys{}
 	case KindAssignSubject:
 		return &AssignSubject{}
 	}

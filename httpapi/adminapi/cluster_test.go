@@ -109,10 +109,9 @@ func TestKeys(t *testing.T) {
 	}
 	now := w.expectJSON(200, "POST", "/admin/v1/keys/rotate", `{"emergency":true,"alg":"ES256"}`, "Idempotency-Key", someKey+"e")
 	same := w.expectJSON(200, "POST", "/admin/v1/keys/rotate", `{"emergency":true,"alg":"ES256"}`, "Idempotency-Key", someKey+"e")
-	if now["active"] != true || now["kid"] != planned["kid"] || same["kid"] != now["kid"] {
+	if now["active"] != true || now["kid"] == planned["kid"] || same["kid"] != now["kid"] {
 		t.Errorf("an emergency: %v, then %v", now, same)
 	}
-	// Both proposals, creation and rotation, use the same idempotency key.
 	old := w.expectJSON(200, "POST", "/admin/v1/keys/rotate", `{"alg":"EdDSA"}`)
 	both := w.expectJSON(200, "POST", "/admin/v1/keys/rotate", `{"emergency":true,"alg":"EdDSA"}`, "Idempotency-Key", someKey+"b")
 	if both["kid"] == old["kid"] || both["active"] != true {
@@ -147,7 +146,7 @@ func TestKeys(t *testing.T) {
 			t.Errorf("%+v", k)
 		}
 	}
-	if state[first["kid"].(string)] != "revoked" || state[now["kid"].(string)] != "active" || bytes.Contains(a.body, []byte("sealed")) {
+	if state[first["kid"].(string)] != "revoked" || state[both["kid"].(string)] != "active" || bytes.Contains(a.body, []byte("sealed")) {
 		t.Errorf("%s", a.body)
 	}
 	w.expectProblem(400, "invalid_request", "alg", "POST", "/admin/v1/keys/rotate", `{"alg":"none"}`)

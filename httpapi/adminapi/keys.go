@@ -1,6 +1,7 @@
 package adminapi
 
 import (
+	"context"
 	"encoding/hex"
 	"encoding/json"
 	"time"
@@ -11,13 +12,13 @@ import (
 	"github.com/keyraft/keyraft/tokens"
 )
 
-// rotateTimeout limits a signing key rotation, which may have to generate an RSA key.
-const rotateTimeout = 15 * time.Second
+// rotateTimeout limits a signing key rotation, which may have to generate several RSA keys.
+const rotateTimeout = 25 * time.Second
 
 func (a *api) keyEndpoints() []endpoint {
 	return []endpoint{
 		{method: "GET", path: "/admin/v1/keys", tenanted: true, offersStale: true, query: []string{"limit", "cursor"}, serve: a.listKeys},
-		{method: "POST", path: "/admin/v1/keys/rotate", tenanted: true, idempotent: true, timeout: rotateTimeout, serve: a.rotateKey},
+		{method: "POST", path: "/admin/v1/keys/rotate", tenanted: true, idempotent: true, query: []string{"wait", "timeout"}, timeout: rotateTimeout + maxReceiptTimeout + 2*time.Second, serve: a.rotateKey},
 		{method: "GET", path: "/admin/v1/signers", tenanted: true, offersStale: true, query: []string{"limit", "cursor"}, serve: a.listSigners},
 	}
 }
@@ -97,7 +98,7 @@ func (a *api) listSigners(r *request) error {
 }
 
 // rotateKey rotates a tenant's signing key. Normally the next key starts signing once all JWKS caches have
-// it. An emergency rotation is immediate and revokes all tokens of the old key.
+// it. An emergency rotation is immediate and revokes all other keys of the tenant.
 func (a *api) rotateKey(r *request) error {
 	var in struct {
 		Alg       string `json:"alg"`
@@ -116,25 +117,69 @@ func (a *api) rotateKey(r *request) error {
 			in.Alg = tokens.DefaultAlg
 		}
 	}
-	done, err := a.keys.RotateKeyTo(r.ctx, r.tenant, in.Alg, in.Signer, in.Emergency)
+	timeout, err := r.receiptTimeout()
 	if err != nil {
 		return err
 	}
-	if done.Active { // an idempotent retry must return the key that the first call created
-		if err := a.refreshView(r); err != nil {
+	ctx, cancel := context.WithTimeout(r.ctx, rotateTimeout) // leave the remaining time for the receipt
+	defer cancel()
+	if in.Emergency {
+		return a.replaceKeys(ctx, r, tokens.Emergency{Tenant: r.tenant, Alg: in.Alg, Signer: in.Signer}, timeout)
+	}
+	if timeout != 0 {
+		return invalidField("wait", "a planned rotation revokes nothing; leave wait out, or set emergency")
+	}
+	done, err := a.keys.RotateKeyTo(ctx, r.tenant, in.Alg, in.Signer, false)
+	if err != nil {
+		return err
+	}
+	key := &rotatedKey{KID: done.KeyID, Alg: in.Alg, SignsFrom: toSeconds(done.SignsFrom)}
+	if done.Active {
+		if key, err = a.readActiveKey(r, in.Alg); err != nil {
 			return err
-		}
-		for _, k := range r.view.SigningKeys(r.tenant) {
-			if k.GetAlg() == in.Alg && k.GetStatus() == "active" {
-				done.KeyID, done.SignsFrom = k.GetId(), k.GetSignsFrom()
-			}
 		}
 	}
 	return r.writeJSON(fasthttp.StatusOK, struct {
-		KID       string `json:"kid"`
-		Alg       string `json:"alg"`
-		Active    bool   `json:"active"`
-		SignsFrom int64  `json:"signs_from"` // in the future if the key is only published so far
-		Seq       uint64 `json:"seq,omitempty"`
-	}{done.KeyID, in.Alg, done.Active, toSeconds(done.SignsFrom), done.Seq})
+		*rotatedKey
+		Seq uint64 `json:"seq,omitempty"`
+	}{key, done.Seq})
+}
+
+// rotatedKey is the new key in the response to a rotation.
+type rotatedKey struct {
+	KID       string `json:"kid"`
+	Alg       string `json:"alg"`
+	Active    bool   `json:"active"`
+	SignsFrom int64  `json:"signs_from"` // in the future if the key is only published so far
+}
+
+// readActiveKey reads the key from the state, because a retry must return the key that the first call created.
+func (a *api) readActiveKey(r *request, alg string) (*rotatedKey, error) {
+	if err := a.refreshView(r); err != nil {
+		return nil, err
+	}
+	for _, k := range r.view.SigningKeys(r.tenant) {
+		if k.GetAlg() == alg && k.GetStatus() == "active" {
+			return &rotatedKey{KID: k.GetId(), Alg: alg, Active: true, SignsFrom: toSeconds(k.GetSignsFrom())}, nil
+		}
+	}
+	return &rotatedKey{Alg: alg}, nil // an emergency rotation has revoked it already
+}
+
+// replaceKeys carries out an emergency rotation, and responds as to a revocation.
+func (a *api) replaceKeys(ctx context.Context, r *request, e tokens.Emergency, timeout time.Duration) (err error) {
+	began := time.Now()
+	if saml := a.Federation.Keys(); len(saml.List(r.view, r.tenant)) > 0 {
+		if e.SAMLKey, err = saml.GenerateReplacement(ctx, r.view, r.tenant); err != nil {
+			return err
+		}
+	}
+	var done revokeResponse
+	if done.Revoked, err = a.keys.ReplaceKeys(ctx, e); err != nil {
+		return err
+	}
+	if done.rotatedKey, err = a.readActiveKey(r, e.Alg); err != nil {
+		return err
+	}
+	return a.writeReceipt(r, done, began, timeout)
 }

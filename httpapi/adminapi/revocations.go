@@ -33,6 +33,8 @@ func (a *api) revocationEndpoints() []endpoint {
 }
 
 type revokeResponse struct {
+	*rotatedKey // only after an emergency rotation
+
 	tokens.Revoked
 	Found    *revocationCounts `json:"found,omitempty"` // omitted for external tokens, whose holders are unknown
 	Receipt  *[]Confirmation   `json:"receipt,omitempty"`
@@ -169,6 +171,14 @@ func (a *api) revokeTargets(ctx context.Context, r *request, all []tokens.Target
 	done, err := a.Revoker.RevokeTargets(ctx, r.view, r.tenant, all)
 	if !signs || !errors.Is(err, oauth.InvalidRequest) {
 		return done, err
+	}
+	for _, next := range r.view.SigningKeys(r.tenant) { // it was stored with the leaked key, so it must not take over
+		if next.GetAlg() != k.GetAlg() || next.GetStatus() != "next" {
+			continue
+		}
+		if _, err := a.Revoker.RevokeTarget(command.WithoutKey(ctx), r.view, r.tenant, &tokens.Target{KeyID: next.GetId()}); err != nil {
+			return tokens.Revoked{}, err
+		}
 	}
 	if _, err := a.keys.RotateKey(ctx, r.tenant, k.GetAlg(), true); err != nil {
 		return tokens.Revoked{}, err

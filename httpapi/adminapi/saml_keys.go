@@ -64,5 +64,8 @@ func (a *api) rotateSAMLKey(r *request) error {
 		return err
 	}
 	all := a.samlKeysOf(v, r.tenant)
+	if len(all) == 0 {
+		return conflictError("gone", "", "the key was rotated by another call at the same time; look at the keys, then try again")
+	}
 	return r.writeJSON(fasthttp.StatusOK, &all[len(all)-1])
 }

@@ -67,6 +67,7 @@ const (
 	Next    = "next"    // published, so that others learn it before it signs
 	Active  = "active"  // signs
 	Retired = "retired" // only decrypts
+	revoked = "revoked" // is neither listed nor used
 )
 
 // publishAhead is how long a new SAML key appears in the metadata before it is used for signing, in
@@ -83,12 +84,13 @@ type Key struct {
 	row *state.ClusterKey
 }
 
-// List returns a tenant's SAML keys, oldest first. It skips keys of an earlier tenant with the same name.
+// List returns a tenant's SAML keys, oldest first. It skips revoked keys, and those of an earlier tenant with
+// the same name.
 func (k *Keys) List(v *state.View, tenant string) (out []Key) {
 	t, _ := v.Tenant(tenant)
 	active := -1
 	for _, row := range v.ClusterKeys(keyName(tenant)) {
-		if row.GetCreatedAt() < t.GetCreatedAt() {
+		if row.GetCreatedAt() < t.GetCreatedAt() || row.GetStatus() == revoked {
 			continue
 		}
 		one := Key{State: Next, Certificate: row.GetPublicPart(), CreatedAt: row.GetCreatedAt(), SignsFrom: row.GetCreatedAt(), row: row}
@@ -158,8 +160,20 @@ func (k *Keys) DecryptionKeys(v *state.View, tenant string) ([]*rsa.PrivateKey, 
 var ErrRotationPending = l10n.NewError("the next SAML key is already published and will become active automatically")
 
 // RotateKey publishes a new SAML key that starts signing in two weeks, or returns ErrRotationPending. With
-// emergency, the key signs immediately, and peers reject signatures until they reload the metadata.
+// emergency, the key signs immediately and all other SAML keys are revoked. Partners then reject signatures
+// until they reload the metadata.
 func (k *Keys) RotateKey(ctx context.Context, v *state.View, tenant string, emergency bool) error {
+	if emergency && v.Counters().Level >= command.KindLevel(command.KindReplaceKeys) {
+		key, err := k.GenerateReplacement(ctx, v, tenant)
+		if err != nil {
+			return err
+		}
+		result, err := k.Propose(ctx, &command.ReplaceKeys{Tenant: tenant, SamlKey: key})
+		if err != nil {
+			return err
+		}
+		return result.Err()
+	}
 	status := Active
 	if all := k.List(v, tenant); !emergency && len(all) > 0 {
 		if status = Next; all[len(all)-1].State == Next {
@@ -167,6 +181,24 @@ func (k *Keys) RotateKey(ctx context.Context, v *state.View, tenant string, emer
 		}
 	}
 	return k.add(ctx, v, tenant, status, false)
+}
+
+// GenerateReplacement generates a SAML key for an emergency rotation, and does not store it.
+func (k *Keys) GenerateReplacement(ctx context.Context, v *state.View, tenant string) (*state.ClusterKey, error) {
+	leave, err := k.Making.AcquireSlot(ctx, tenant, 1)
+	if err != nil {
+		return nil, l10n.Errorf("create a SAML key for tenant %q: %w", tenant, err)
+	}
+	defer leave()
+	return k.generateKey(tenant, nextVersion(v, tenant))
+}
+
+func nextVersion(v *state.View, tenant string) uint32 {
+	last := uint32(0)
+	for _, row := range v.ClusterKeys(keyName(tenant)) { // includes keys of an earlier tenant with this name
+		last = max(last, row.GetVersion())
+	}
+	return last + 1
 }
 
 // add generates and stores the tenant's next SAML key with the given status, unless another node does so
@@ -185,11 +217,7 @@ func (k *Keys) add(ctx context.Context, v *state.View, tenant, status string, fi
 			return nil
 		}
 	}
-	last := uint32(0)
-	for _, row := range v.ClusterKeys(keyName(tenant)) { // includes keys of an earlier tenant with this name
-		last = max(last, row.GetVersion())
-	}
-	made, err := k.generateKey(tenant, last+1)
+	made, err := k.generateKey(tenant, nextVersion(v, tenant))
 	if err != nil {
 		return err
 	}

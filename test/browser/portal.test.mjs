@@ -684,7 +684,8 @@ test('a tenant’s SAML key gets a successor, which signs in two weeks, or at on
   await window.getByText(/is already published/).waitFor()
   await window.keyboard.press('Escape')
   await rotate(true)
-  await keys.getByText('replaced', { exact: true }).first().waitFor()
+  await keys.getByText('published', { exact: true }).waitFor({ state: 'detached' })
+  assert.equal(await keys.locator('summary').count(), 1) // the old keys are gone
   await keys.locator('summary').last().click()
   await keys.getByText('BEGIN CERTIFICATE').last().waitFor()
 })

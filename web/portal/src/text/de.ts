@@ -368,7 +368,7 @@ export const de: Record<string, string> = {
   'keys.intro': 'Sie signieren Tokens und wechseln von selbst. Ein neuer wird veröffentlicht, bevor er signiert.',
   'keys.rotate': 'Jetzt wechseln',
   'keys.rotate_help': 'Der nächste Schlüssel signiert, sobald ihn alle kennen können.',
-  'keys.emergency': 'Ein Schlüssel ist bekannt geworden: sofort ersetzen und alles ablehnen, was er signiert hat',
+  'keys.emergency': 'Ein Schlüssel ist bekannt geworden: alle Signatur- und SAML-Schlüssel sofort ersetzen und ihre Tokens ablehnen',
   'keys.state.next': 'veröffentlicht',
   'keys.state.active': 'signiert',
   'keys.state.retired': 'wird noch geprüft',
@@ -396,7 +396,7 @@ export const de: Record<string, string> = {
   'keys.saml': 'SAML-Schlüssel',
   'keys.saml_help': 'Sie signieren, was andere SAML-Server bekommen, und bleiben, bis Sie wechseln.',
   'keys.saml_rotate': 'Der nächste Schlüssel steht sofort in unseren Metadaten und signiert zwei Wochen später. Wer sie nicht von selbst liest, braucht bis dahin das neue Zertifikat.',
-  'keys.saml_leaked': 'Der neue Schlüssel signiert sofort. Wer sein Zertifikat noch nicht kennt, lehnt diesen Mandanten ab.',
+  'keys.saml_leaked': 'Der neue Schlüssel ersetzt sofort alle anderen SAML-Schlüssel. Wer sein Zertifikat noch nicht kennt, lehnt diesen Mandanten ab.',
   'keys.saml_retired': 'ersetzt',
 
   'revoke.title': 'Tokens widerrufen',

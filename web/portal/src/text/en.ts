@@ -370,7 +370,7 @@ export const en = {
   'keys.intro': 'These keys sign tokens and rotate automatically. A new key is published before it is used.',
   'keys.rotate': 'Rotate now',
   'keys.rotate_help': 'The next key is published first. It starts signing when cached key sets have expired.',
-  'keys.emergency': 'A key has leaked: replace it now and revoke all its tokens',
+  'keys.emergency': 'A key has leaked: replace all signing and SAML keys now, and revoke their tokens',
   'keys.state.next': 'published',
   'keys.state.active': 'active',
   'keys.state.retired': 'verifies only',
@@ -398,7 +398,7 @@ export const en = {
   'keys.saml': 'SAML keys',
   'keys.saml_help': 'These keys sign SAML messages. They change only when you rotate them.',
   'keys.saml_rotate': 'The next key appears in the metadata now and starts signing in two weeks. Before then, send the new certificate to partners that don’t reload the metadata.',
-  'keys.saml_leaked': 'The new key starts signing now. Partners reject this tenant’s messages until they have the new certificate.',
+  'keys.saml_leaked': 'The new key replaces all other SAML keys now. Partners reject this tenant’s messages until they have the new certificate.',
   'keys.saml_retired': 'replaced',
 
   'revoke.title': 'Revoke tokens',
