@@ -98,6 +98,8 @@ func TestChart(t *testing.T) {
 
 	wantText(t, run(t, "helm", "template", "2nd", chart, "--kube-version", "1.30.0", "--values", "testdata/all-values.yaml"), "name: keyraft-2nd-nodes\n")
 
+	wantText(t, plain, "items: [{ key: join-secret, path: join-secret }]", "join_secret_file: /etc/keyraft/secret/join-secret")
+
 	podTemplate := func(manifests string) string {
 		_, template, _ := strings.Cut(manifests, "\n  template:")
 		return template

@@ -80,6 +80,7 @@ type kubelet struct {
 	image    string                       // a tar archive with the image's files
 	command  []string                     // the image's entry point
 	set      manifest
+	token    string // the operator's admin token
 }
 
 // apply loads a release's image and chart, like "helm upgrade --install". It restarts no pod.
@@ -162,8 +163,21 @@ func (k *kubelet) commandIn(i int, env, args []string) []string {
 
 // exec runs a keyraft command in pod i, like "kubectl exec".
 func (k *kubelet) exec(i int, args string) (string, error) {
-	env := []string{"KEYRAFT_ADDR=https://login.example.com:9443", "KEYRAFT_CACERT=/etc/keyraft/tls/tls.crt", "KEYRAFT_TOKEN=" + k.files["keys"]["admin-token"]}
+	env := []string{"KEYRAFT_ADDR=https://login.example.com:9443", "KEYRAFT_CACERT=/etc/keyraft/tls/tls.crt", "KEYRAFT_TOKEN=" + k.token}
 	return try(k.commandIn(i, env, strings.Fields(args))...)
+}
+
+// replaceAdminToken follows the chart's notes, after which no pod holds a valid admin token.
+func (k *kubelet) replaceAdminToken() {
+	const flags = " --output json --token-file /var/lib/keyraft/admin.token"
+	k.awaitProbes(0)
+	answer, err := k.exec(0, "operator admin-token create --name ops"+flags)
+	check(k.t, err)
+	var created struct{ Token string }
+	check(k.t, json.NewDecoder(strings.NewReader(answer)).Decode(&created))
+	_, err = k.exec(0, "operator admin-token delete bootstrap --yes"+flags)
+	check(k.t, err)
+	k.token = created.Token
 }
 
 // awaitProbes waits until all probes of pod i succeed.
@@ -195,11 +209,12 @@ func testPods(t *testing.T, older, newer dist) {
 	needPrograms(t, "ip", "openssl", "curl")
 	certificate := newCertificate(t, "login.example.com") // like a public certificate, it names no pod
 	k := &kubelet{t: t, networks: newNetwork(t, "pod", 3), roots: []string{t.TempDir(), t.TempDir(), t.TempDir()}, files: map[string]map[string]string{
-		"keys":        {"admin-token": run(t, "openssl", "rand", "-hex", "32"), "seal-key": run(t, "openssl", "rand", "-base64", "32")},
+		"keys":        {"join-secret": run(t, "openssl", "rand", "-hex", "32"), "seal-key": run(t, "openssl", "rand", "-base64", "32")},
 		"certificate": {"tls.crt": readFile(t, certificate+"/tls.crt"), "tls.key": readFile(t, certificate+"/tls.key")},
 	}}
 	k.apply(older)
 	pods := []*process{k.startPod(0), k.startPod(1), k.startPod(2)}
+	k.replaceAdminToken()
 	k.awaitVoters(older.version)
 	if programs := run(t, "find", k.roots[0], "-type", "f", "-perm", "/111", "-printf", "%P\n"); programs != "usr/bin/keyraft\n" {
 		t.Errorf("the image has these programs: %s", programs)

@@ -59,6 +59,7 @@ type Config struct {
 	signers signers.Set // started by New
 	// admitPasswordCheck refuses logins while the disk is full. It is nil without a real node.
 	admitPasswordCheck func() error
+	peerTicket         string // see peerproof.Question.Ticket
 }
 
 // FetchFunc downloads a document of at most limit bytes.

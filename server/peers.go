@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
@@ -26,6 +27,8 @@ const (
 	maxPeerMessage = 16 << 10
 	// peerPollInterval is the pause between two rounds of questions to the peers.
 	peerPollInterval = 500 * time.Millisecond
+	// minJoinSecret is the length of 128 random bits in base64.
+	minJoinSecret = 22
 )
 
 // chooseFirstStart turns the setting peers into either bootstrap or join (ADR 97). It does nothing if the data
@@ -39,7 +42,7 @@ func (c *Config) chooseFirstStart(ctx context.Context) error {
 		return err
 	}
 	c.setDefaults()
-	if _, err := c.readAdminToken(); err != nil {
+	if _, err := c.readJoinSecret(); err != nil {
 		return err
 	}
 	ownTLS, _, err := serverTLS(&c.Config, c.log)
@@ -55,13 +58,9 @@ func (c *Config) chooseFirstStart(ctx context.Context) error {
 		return err
 	}
 	defer stop()
-	scheme := "http://"
-	if ownTLS != nil {
-		scheme = "https://"
-	}
 	logged := ""
 	for {
-		err := c.askPeers(ctx, scheme, sealing)
+		err := c.askPeers(ctx, peerScheme(ownTLS), sealing)
 		if err == nil {
 			return nil
 		}
@@ -77,6 +76,14 @@ func (c *Config) chooseFirstStart(ctx context.Context) error {
 	}
 }
 
+// peerScheme returns how a node with this TLS configuration calls its peers.
+func peerScheme(ownTLS *tls.Config) string {
+	if ownTLS != nil {
+		return "https://"
+	}
+	return "http://"
+}
+
 // askPeers asks each peer once, and sets c.Join or c.Bootstrap. Its error says why the node must wait.
 //
 // A silent peer prevents a new cluster, because that peer may hold the data of an existing one.
@@ -85,7 +92,7 @@ func (c *Config) askPeers(ctx context.Context, scheme string, sealing *seal.Keyr
 	if err != nil {
 		return err
 	}
-	peers := peerClient{scheme: scheme, keys: keys, self: c.APIAdvertise}
+	peers := peerClient{scheme: scheme, keys: keys, self: c.APIAdvertise, ticket: c.peerTicket}
 	var obstacles []error
 	for _, peer := range c.Peers {
 		if peer == c.APIAdvertise {
@@ -131,28 +138,28 @@ func (c *Config) planJoin(ctx context.Context, peers peerClient, peer, challenge
 	return nil
 }
 
-// loadPeerKeys returns the keys for messages between peers. It reads the admin token each time, so that a
+// loadPeerKeys returns the keys for messages between peers. It reads the join secret each time, so that a
 // corrected file needs no restart.
 func (c *Config) loadPeerKeys(sealing *seal.Keyring) (peerproof.Keys, error) {
-	adminToken, err := c.readAdminToken()
+	joinSecret, err := c.readJoinSecret()
 	if err != nil {
 		return peerproof.Keys{}, err
 	}
-	return peerproof.NewKeys(sealing, adminToken)
+	return peerproof.NewKeys(sealing, joinSecret)
 }
 
-// readAdminToken reads admin_token_file. With peers, no node generates the token, because all need the same.
-func (c *Config) readAdminToken() (string, error) {
-	const fix = "with peers, give every node a file with the same admin token"
-	raw, err := os.ReadFile(c.AdminTokenFile)
+// readJoinSecret reads join_secret_file. No node generates the secret, because all need the same.
+func (c *Config) readJoinSecret() (string, error) {
+	const fix = "with peers, give every node a file with the same secret, such as the output of 'openssl rand -hex 32'"
+	raw, err := os.ReadFile(c.JoinSecretFile)
 	if err != nil {
-		return "", config.NewError("admin_token_file", "can't be read: "+err.Error(), fix)
+		return "", config.NewError("join_secret_file", "can't be read: "+err.Error(), fix)
 	}
-	token := strings.TrimSpace(string(raw))
-	if token == "" {
-		return "", config.NewError("admin_token_file", "is empty", fix)
+	secret := strings.TrimSpace(string(raw))
+	if len(secret) < minJoinSecret {
+		return "", config.NewError("join_secret_file", fmt.Sprintf("holds fewer than %d characters", minJoinSecret), fix)
 	}
-	return token, nil
+	return secret, nil
 }
 
 // announceEmptyNode tells the peers at the API address that this node has no data. The port is free again when
@@ -165,6 +172,7 @@ func (c *Config) announceEmptyNode(ownTLS *tls.Config, sealing *seal.Keyring) (s
 	if ownTLS != nil {
 		l = tls.NewListener(l, ownTLS)
 	}
+	c.peerTicket = rand.Text()
 	own := *c // a request can outlast stop, and the caller then changes c
 	srv := &http.Server{
 		ReadTimeout: findTimeout, MaxHeaderBytes: 16 << 10, ErrorLog: slog.NewLogLogger(c.log.Handler(), slog.LevelDebug),
@@ -207,7 +215,8 @@ func (c *Config) sealEmptyAnswer(question peerproof.Envelope, sealing *seal.Keyr
 	if err != nil {
 		return peerproof.Envelope{}, err
 	}
-	return keys.SealAnswer(q, peerproof.Answer{Addr: c.APIAdvertise, Empty: true, FirstPeer: c.Peers[0]})
+	hash := sha256.Sum256([]byte(c.peerTicket))
+	return keys.SealAnswer(q, peerproof.Answer{Addr: c.APIAdvertise, Empty: true, FirstPeer: c.Peers[0], TicketHash: hash[:]})
 }
 
 // peerClient sends questions to the API of peers.
@@ -215,12 +224,16 @@ type peerClient struct {
 	scheme string // "https://" if this node uses TLS, else "http://"
 	keys   peerproof.Keys
 	self   string // this node's api_advertise_addr
+	ticket string
 }
 
 // ask sends one question. With a challenge, it asks for a join token. It returns an error unless the answer is
 // new, comes from that very peer, and is no refusal.
 func (p peerClient) ask(ctx context.Context, peer, challenge string) (peerproof.Answer, error) {
 	q := peerproof.Question{Nonce: rand.Text(), Challenge: challenge, Node: p.self}
+	if challenge != "" {
+		q.Ticket = p.ticket
+	}
 	sealed, err := p.keys.SealQuestion(q)
 	if err != nil {
 		return peerproof.Answer{}, err
@@ -264,7 +277,7 @@ func postEnvelope(ctx context.Context, url string, question peerproof.Envelope) 
 	defer func() { _ = a.Body.Close() }()
 	switch {
 	case a.StatusCode == http.StatusUnauthorized:
-		return answer, errors.New("it does not accept this node; give every node the same sealing key, and the same token in admin_token_file")
+		return answer, errors.New("it does not accept this node; give every node the same sealing key, and the same secret in join_secret_file")
 	case a.StatusCode == http.StatusNotFound:
 		return answer, errors.New("it answers no peers; give that node the setting peers too")
 	case a.StatusCode != http.StatusOK || json.NewDecoder(io.LimitReader(a.Body, maxPeerMessage)).Decode(&answer) != nil:

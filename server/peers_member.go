@@ -1,10 +1,14 @@
 package server
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
 	"crypto/subtle"
 	"errors"
+	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -25,7 +29,7 @@ const (
 	kindJoinToken = "join token"
 )
 
-// peerAnswerer is a member's side of the setting peers (ADR 103). It is safe for concurrent use.
+// peerAnswerer is a member's side of the setting peers (ADRs 103 and 112). It is safe for concurrent use.
 type peerAnswerer struct {
 	server *Server
 	issued window.Window
@@ -45,11 +49,11 @@ func (s *Server) newPeerAnswerer() opsapi.AnswerPeer {
 
 func (p *peerAnswerer) answer(ctx context.Context, from audit.Origin, sealed peerproof.Envelope) (peerproof.Envelope, error) {
 	s := p.server
-	adminToken, err := s.cfg.readAdminToken()
+	joinSecret, err := s.cfg.readJoinSecret()
 	if err != nil { // an operator may delete the file to admit no more peers
 		return peerproof.Envelope{}, peerproof.ErrNoProof
 	}
-	keys, err := peerproof.NewKeys(s.keys, adminToken)
+	keys, err := peerproof.NewKeys(s.keys, joinSecret)
 	if err != nil {
 		return peerproof.Envelope{}, err
 	}
@@ -66,7 +70,10 @@ func (p *peerAnswerer) answer(ctx context.Context, from audit.Origin, sealed pee
 	case !p.useChallenge(q.Challenge):
 		a.Refusal = "it has just answered another node"
 	default:
-		if a.JoinToken, err = p.createJoinToken(ctx, from, adminToken, q.Node); err != nil {
+		if err := p.checkPeer(ctx, keys, q); err != nil {
+			s.services.Events.Count(audit.Event{Action: "refuse", Kind: kindJoinToken, Target: q.Node, Address: from.Address})
+			a.Refusal = err.Error()
+		} else if a.JoinToken, err = p.createJoinToken(ctx, from, joinSecret, q.Node); err != nil {
 			a.Refusal = err.Error()
 		}
 	}
@@ -90,27 +97,49 @@ func (p *peerAnswerer) useChallenge(challenge string) bool {
 	return true
 }
 
-// createJoinToken creates a join token in the name of the admin token. The cluster must still accept that
-// token, so a peer can do nothing that the admin API would refuse.
-func (p *peerAnswerer) createJoinToken(ctx context.Context, from audit.Origin, adminToken, node string) (string, error) {
+// checkPeer returns an error unless the asking process answers at an address in this node's list. The secrets
+// alone are not enough, because a removed node still has them.
+func (p *peerAnswerer) checkPeer(ctx context.Context, keys peerproof.Keys, q peerproof.Question) error {
+	s := p.server
+	peers, err := s.cfg.Origins.RereadPeers(s.cfg.Peers)
+	if err != nil { // the error could quote the file
+		return errors.New("it cannot read its peers; run 'keyraft config check' there")
+	}
+	if !slices.Contains(peers, q.Node) {
+		return fmt.Errorf("its peers do not list %.300q; add that address on every node, or join with a join token", q.Node)
+	}
+	ctx, cancel := context.WithTimeout(ctx, findTimeout/2) // the asking node must still get the reason
+	defer cancel()
+	a, err := peerClient{scheme: peerScheme(s.tls), keys: keys, self: s.apiAddr()}.ask(ctx, q.Node, "")
+	if err != nil {
+		return fmt.Errorf("it cannot call this node back at %s: %w", q.Node, err)
+	}
+	if hash := sha256.Sum256([]byte(q.Ticket)); !bytes.Equal(a.TicketHash, hash[:]) {
+		return fmt.Errorf("another process answers at %s; correct api_advertise_addr", q.Node)
+	}
+	return nil
+}
+
+// createJoinToken creates a join token for a peer. It refuses a join secret that is also an admin token.
+func (p *peerAnswerer) createJoinToken(ctx context.Context, from audit.Origin, joinSecret, node string) (string, error) {
 	s := p.server
 	v, err := s.services.View(ctx, state.Linearizable)
 	if err != nil {
 		return "", err
 	}
 	finder := s.services.newCallerFinder()
-	admin, err := finder.LookupAdminToken(v, adminToken)
+	admin, err := finder.LookupAdminToken(v, joinSecret)
 	if err != nil {
 		return "", err
 	}
-	if admin == nil || admin.GetTenant() != "" {
+	if admin != nil {
 		s.services.Events.Count(audit.Event{Action: "refuse", Kind: kindJoinToken, Target: node, Address: from.Address})
-		return "", errors.New("the cluster refuses the token in admin_token_file; put a valid admin token of the whole cluster into that file on every node")
+		return "", errors.New("join_secret_file holds an admin token; put a new random secret into that file on every node")
 	}
 	if p.issued.Add(s.cfg.Now(), "", "") > maxPeerTokens {
 		return "", errors.New("it has given too many join tokens in this minute")
 	}
-	from.Actor = "token " + admin.GetId()
+	from.Actor = "peer " + node
 	ctx = authz.AsServer(ctx)
 	if err := audit.RecordAction(audit.WithOrigin(ctx, from), s.services.Propose, "create", kindJoinToken, node); err != nil {
 		return "", err

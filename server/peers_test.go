@@ -18,13 +18,15 @@ import (
 	"testing"
 
 	"github.com/keyraft/keyraft/cluster/ca"
+	"github.com/keyraft/keyraft/internal/config"
 	"github.com/keyraft/keyraft/internal/peerproof"
 	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/seal"
 )
 
 const (
-	peerAdminToken = "the-admin-token-of-all-the-peers"
+	peerJoinSecret = "the-join-secret-of-all-the-peers"
+	peerAdminToken = "the-admin-token-of-the-first-peer"
 	peerSealKey    = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 	// Nothing listens at these addresses.
 	selfPeer   = "127.0.0.1:2"
@@ -34,11 +36,11 @@ const (
 // newPeerConfig returns the configuration of an empty node whose address is self.
 func newPeerConfig(t *testing.T, self string, peers ...string) *Config {
 	t.Helper()
-	tokenFile, keyFile := filepath.Join(t.TempDir(), "admin.token"), filepath.Join(t.TempDir(), "seal.key")
-	require.NoError(t, os.WriteFile(tokenFile, []byte(peerAdminToken+"\n"), 0o600))
+	secretFile, keyFile := filepath.Join(t.TempDir(), "join.secret"), filepath.Join(t.TempDir(), "seal.key")
+	require.NoError(t, os.WriteFile(secretFile, []byte(peerJoinSecret+"\n"), 0o600))
 	require.NoError(t, os.WriteFile(keyFile, []byte(peerSealKey), 0o600))
 	c := &Config{Config: nodeConfig(t, map[string]string{
-		"bootstrap": "false", "data-dir": t.TempDir(), "admin-token-file": tokenFile, "seal-key-file": keyFile,
+		"bootstrap": "false", "data-dir": t.TempDir(), "join-secret-file": secretFile, "seal-key-file": keyFile,
 		"api-advertise-addr": self, "peers": strings.Join(peers, ","),
 	})}
 	c.setDefaults()
@@ -98,7 +100,7 @@ func TestPeersCreateOnlyOneCluster(t *testing.T) {
 	}
 	wantWaiting(t, newPeerConfig(t, silent, silent, empty), "the same list")
 	stranger := newPeerConfig(t, self, self, empty)
-	require.NoError(t, os.WriteFile(stranger.AdminTokenFile, []byte("a-wrong-token"), 0o600))
+	require.NoError(t, os.WriteFile(stranger.JoinSecretFile, []byte("the-join-secret-of-another-cluster"), 0o600))
 	wantWaiting(t, stranger, "does not accept this node")
 	cancel()
 	if err := <-ended; !errors.Is(err, context.Canceled) || waiting.Bootstrap {
@@ -157,18 +159,18 @@ func (m *impostor) wantNoSecrets(t *testing.T) {
 	t.Helper()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, secret := range []string{peerAdminToken, peerSealKey, "krj1_", "Authorization"} {
+	for _, secret := range []string{peerJoinSecret, peerSealKey, "krj1_", "Authorization"} {
 		if len(m.seen) == 0 || bytes.Contains(m.seen, []byte(secret)) {
 			t.Errorf("the impostor has seen %d bytes, with %q", len(m.seen), secret)
 		}
 	}
 }
 
-func newPeerKeys(t *testing.T, sealKey, adminToken string) peerproof.Keys {
+func newPeerKeys(t *testing.T, sealKey, joinSecret string) peerproof.Keys {
 	t.Helper()
 	sealing, err := seal.ParseKeyring([]byte(sealKey))
 	require.NoError(t, err)
-	keys, err := peerproof.NewKeys(sealing, adminToken)
+	keys, err := peerproof.NewKeys(sealing, joinSecret)
 	require.NoError(t, err)
 	return keys
 }
@@ -178,7 +180,7 @@ func newPeerKeys(t *testing.T, sealKey, adminToken string) peerproof.Keys {
 func TestPeersDistrustAnImpostor(t *testing.T) {
 	t.Parallel()
 	m := startImpostor(t)
-	genuine := newPeerKeys(t, peerSealKey, peerAdminToken)
+	genuine := newPeerKeys(t, peerSealKey, peerJoinSecret)
 	// answerWith is stronger than a real impostor, because it even knows the nonce.
 	answerWith := func(keys peerproof.Keys, a peerproof.Answer) func([]byte) []byte {
 		return func(question []byte) []byte {
@@ -200,7 +202,7 @@ func TestPeersDistrustAnImpostor(t *testing.T) {
 		}
 		recorded := answerWith(genuine, claim)(m.lastQuestion())
 		for name, reply := range map[string]func([]byte) []byte{
-			"has only the admin token": answerWith(newPeerKeys(t, strings.Repeat("1", 64), peerAdminToken), claim),
+			"has only the join secret": answerWith(newPeerKeys(t, strings.Repeat("1", 64), peerJoinSecret), claim),
 			"has only the sealing key": answerWith(newPeerKeys(t, peerSealKey, "a-guess"), claim),
 			"repeats a real answer":    func([]byte) []byte { return recorded },
 			"returns the question":     func(question []byte) []byte { return question },
@@ -233,11 +235,34 @@ func callMember(t *testing.T, method, url, token string, body []byte) []byte {
 	return answer
 }
 
+// startEmptyPeer returns the configuration of a first peer that has no data and answers at its address.
+func startEmptyPeer(t *testing.T, others ...string) *Config {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	c := newPeerConfig(t, l.Addr().String(), append([]string{l.Addr().String()}, others...)...)
+	c.Hooks.Listen = func(string) (net.Listener, error) { return l, nil }
+	sealing, _, err := sealingKeys(t.Context(), &c.Config, c.log)
+	require.NoError(t, err)
+	stop, err := c.announceEmptyNode(nil, sealing)
+	require.NoError(t, err)
+	t.Cleanup(stop)
+	return c
+}
+
 // TestPeersJoinThroughARelay puts an attacker between an empty node and a real member.
 func TestPeersJoinThroughARelay(t *testing.T) {
 	t.Parallel()
 	relay := startImpostor(t)
 	cfg := newPeerConfig(t, relay.addr, relay.addr)
+	cfg.AdminTokenFile = filepath.Join(t.TempDir(), "admin.token")
+	require.NoError(t, os.WriteFile(cfg.AdminTokenFile, []byte(peerAdminToken), 0o600))
+	settingsFile := filepath.Join(t.TempDir(), "keyraft.yaml")
+	listPeers := func(peers ...string) {
+		require.NoError(t, os.WriteFile(settingsFile, []byte("peers:\n- "+strings.Join(peers, "\n- ")), 0o600))
+	}
+	listPeers(relay.addr)
+	_, cfg.Origins, _ = config.Load(config.Sources{File: settingsFile}) // the file alone is incomplete
 	require.NoError(t, cfg.chooseFirstStart(t.Context()))
 	out, ended := make(firstLine, 1), make(chan error, 1)
 	cfg.Stdout = out
@@ -259,10 +284,23 @@ func TestPeersJoinThroughARelay(t *testing.T) {
 		member.services.Events.Flush(t.Context())
 		return bytes.Count(callMember(t, "GET", "http://"+direct+"/admin/v1/audit/export", peerAdminToken, nil), []byte(text))
 	}
-	const created = `"action":"create","kind":"join token","target":"` + selfPeer + `"`
+	if answer := callMember(t, "GET", "http://"+direct+"/admin/v1/clients", peerJoinSecret, nil); !bytes.Contains(answer, []byte(`"status":401`)) {
+		t.Errorf("the admin API answers the join secret with %s, want 401", answer)
+	}
+
+	// A removed node has both secrets. It names its own address, or a listed one.
+	peer := startEmptyPeer(t, silentPeer, relay.addr)
+	wantWaiting(t, peer, "do not list")
+	listPeers(relay.addr, silentPeer, peer.APIAdvertise)
+	wantWaiting(t, newPeerConfig(t, silentPeer, relay.addr), "cannot call this node back")
+	wantWaiting(t, newPeerConfig(t, peer.APIAdvertise, relay.addr), "another process answers")
+	if countRows(`"action":"refuse","kind":"join token"`) == 0 {
+		t.Error("the audit log lacks the refused nodes")
+	}
 
 	// The first peer has lost its disk. Its token pins the real cluster's CA.
-	c := newPeerConfig(t, selfPeer, selfPeer, silentPeer, relay.addr)
+	created := `"action":"create","kind":"join token","target":"` + peer.APIAdvertise + `"`
+	c := new(*peer)
 	require.NoError(t, askOnce(t, c))
 	token, err := ca.ParseJoinToken(c.JoinToken.Reveal())
 	if err != nil || !member.node.MatchesCA(token.Fingerprint) || c.Bootstrap || c.Join != "http://"+relay.addr {
@@ -276,34 +314,32 @@ func TestPeersJoinThroughARelay(t *testing.T) {
 
 	wantWaiting(t, newPeerConfig(t, selfPeer, selfPeer, direct), "answers there") // not the node that peers names
 	c = newPeerConfig(t, selfPeer, selfPeer, relay.addr)
-	require.NoError(t, os.WriteFile(c.AdminTokenFile, []byte("a-wrong-token"), 0o600))
+	require.NoError(t, os.WriteFile(c.JoinSecretFile, []byte("the-join-secret-of-another-cluster"), 0o600))
 	wantWaiting(t, c, "does not prove")
 	if countRows(`"action":"refuse","kind":"credentials","target":"`+peerproof.Path) == 0 {
 		t.Error("the audit log lacks the stranger")
 	}
 
-	// Equal files are not enough: the token must be valid, and for the whole cluster.
-	var ofTenant struct{ Token string }
-	answer := callMember(t, "POST", "http://"+direct+"/admin/v1/tenants/default/admin-tokens", peerAdminToken, []byte(`{"name":"one"}`))
-	if json.Unmarshal(answer, &ofTenant) != nil || ofTenant.Token == "" {
-		t.Fatalf("create a tenant's admin token: %s", answer)
-	}
-	for _, refused := range []string{"a-deleted-token", ofTenant.Token} {
-		for _, file := range []string{c.AdminTokenFile, cfg.AdminTokenFile} {
-			require.NoError(t, os.WriteFile(file, []byte(refused), 0o600))
+	// The secret is replaced without a restart, but not by an admin token.
+	writeSecret := func(secret string, nodes ...*Config) {
+		for _, node := range nodes {
+			require.NoError(t, os.WriteFile(node.JoinSecretFile, []byte(secret), 0o600))
 		}
-		wantWaiting(t, c, "refuses the token in admin_token_file")
 	}
-	if countRows(`"action":"refuse","kind":"join token"`) == 0 {
-		t.Error("the audit log lacks the refused admin token")
-	}
-	require.NoError(t, os.WriteFile(cfg.AdminTokenFile, []byte(peerAdminToken), 0o600))
+	writeSecret(peerAdminToken, cfg, peer)
+	wantWaiting(t, peer, "holds an admin token")
+	writeSecret("short", peer)
+	wantWaiting(t, peer, "fewer than 22")
+	const newSecret = "the-new-secret-of-all-the-peers"
+	writeSecret(newSecret, cfg)
+	writeSecret(peerJoinSecret, peer)
+	wantWaiting(t, peer, "does not prove")
+	writeSecret(newSecret, peer)
 
 	// A window may end during the loop, so the limit applies after two windows at the latest.
-	c = newPeerConfig(t, selfPeer, selfPeer, relay.addr)
 	err = nil
 	for i := 0; i <= 2*maxPeerTokens && err == nil; i++ {
-		err = askOnce(t, c)
+		err = askOnce(t, peer)
 	}
 	if err == nil || !strings.Contains(err.Error(), "too many join tokens") {
 		t.Errorf("a flood of requests: %v", err)

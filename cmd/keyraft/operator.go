@@ -128,8 +128,15 @@ func newRemoveCommand(io console, dial dialer) *cobra.Command {
 	var ask confirmation
 	var force bool
 	cmd := &cobra.Command{
-		Use:     "remove ID",
-		Short:   "Remove a node from the cluster",
+		Use:   "remove ID",
+		Short: "Remove a node from the cluster",
+		Long: `Remove a node from the cluster. Its data folder cannot rejoin.
+
+With the setting peers, an empty node at a listed address joins by itself. To keep the machine
+out, first take its address out of peers and replace the secret in join_secret_file, on every node.
+
+If the node was compromised, also replace the sealing key, the signing keys, the cluster keys
+and the admin tokens. See docs/security.md.`,
 		Example: "  keyraft operator remove node3\n  keyraft operator remove node3 --yes",
 		Args:    requireArgs("ID"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
@@ -144,7 +151,8 @@ func newRemoveCommand(io console, dial dialer) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return api.printResult(answer, "removed "+args[0]+"; its data folder cannot rejoin, and may be deleted")
+			return api.printResult(answer, "removed "+args[0]+"; its data folder cannot rejoin, and may be deleted. "+
+				"If you no longer trust the machine, replace the join secret and the keys: see 'keyraft operator remove --help'")
 		}),
 	}
 	ask.add(cmd)

@@ -32,7 +32,7 @@ func PeerRoutes(answer AnswerPeer) []httpapi.Route {
 		from := audit.Origin{Address: httpapi.ClientIP(c), Request: httpapi.RequestID(c)}
 		sealed, err := answer(httpapi.Context(c), from, question)
 		if errors.Is(err, peerproof.ErrNoProof) { // the server counts each 401 in the audit log
-			return httpapi.NewProblem(http.StatusUnauthorized, "no_proof", "", "the request does not come from a peer; give all peers the same sealing key and the same admin token")
+			return httpapi.NewProblem(http.StatusUnauthorized, "no_proof", "", "the request does not come from a peer; give all peers the same sealing key and the same join secret")
 		}
 		if err != nil {
 			return err

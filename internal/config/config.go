@@ -30,7 +30,8 @@ type Config struct {
 	JoinTokenFile string `key:"join_token_file" help:"File with the join token on one line."`
 	NonVoter      bool   `key:"non_voter" help:"Join as a non-voter, which serves all requests but does not count towards quorum."`
 
-	Peers []string `key:"peers" help:"API addresses (host:port) of nodes that form a cluster by themselves, instead of bootstrap and join. A node with an empty data folder asks a ready peer for a join token. The first peer creates the cluster, but only when all other peers report an empty data folder. Give every node the same list, the same sealing key and the same token in admin_token_file. Peers prove to each other that they have both secrets, and never send them."`
+	Peers          []string `key:"peers" help:"API addresses (host:port) of nodes that form a cluster by themselves, instead of bootstrap and join. A node with an empty data folder asks a ready peer for a join token. The first peer creates the cluster, but only when all other peers report an empty data folder. Give every node the same list, the same sealing key and the same join_secret_file. A member admits only nodes that answer at a listed address. It reads the list from its configuration file again for each new node."`
+	JoinSecretFile string   `key:"join_secret_file" help:"File with a random secret of at least 22 characters, which all peers share. It lets a listed peer join, and can do nothing else. To replace it, change the file on every node; no restart is needed."`
 
 	APIAddr          string `key:"api_addr" default:"127.0.0.1:9763" help:"Address of the HTTP API. Port 0 picks a free port. With TLS, the default API address is 127.0.0.1:9443."`
 	APIAdvertise     string `key:"api_advertise_addr" help:"host:port at which other nodes and gateways reach the API. The default is the value of api_addr. Port 0 stands for the port that the process listens on."`

@@ -1,7 +1,7 @@
 // Package peerproof protects the messages between nodes that have the setting peers (ADR 103).
 //
 // A node without data sends a Question, and a peer returns an Answer. Both are encrypted and authenticated
-// twice: with a key derived from the admin token, and then with the sealing key. So only a node that has both
+// twice: with a key derived from the join secret, and then with the sealing key. So only a node that has both
 // secrets can read or write a message. The package is safe for concurrent use.
 package peerproof
 
@@ -27,7 +27,7 @@ const (
 )
 
 // ErrNoProof means that a message was made with other secrets or for another question, or that it was changed.
-var ErrNoProof = errors.New("the message does not prove that its sender has this node's sealing key and admin token")
+var ErrNoProof = errors.New("the message does not prove that its sender has this node's sealing key and join secret")
 
 // Envelope is the JSON body of a request or response.
 type Envelope struct {
@@ -40,16 +40,20 @@ type Question struct {
 	Nonce string `json:"nonce"`
 	// Challenge, if set, asks for a join token. It comes from the peer's previous answer.
 	Challenge string `json:"challenge,omitempty"`
-	// Node is the asking node's api_advertise_addr, for the audit log.
+	// Node is the asking node's api_advertise_addr.
 	Node string `json:"node"`
+	// Ticket is a random value of the asking process. It comes with Challenge, and proves that this very
+	// process answers at Node.
+	Ticket string `json:"ticket,omitempty"`
 }
 
 // Answer is a peer's reply to one Question.
 type Answer struct {
 	Addr string `json:"addr"` // the peer's api_advertise_addr
 
-	Empty     bool   `json:"empty,omitempty"`      // the peer has no data
-	FirstPeer string `json:"first_peer,omitempty"` // the first item of an empty peer's setting peers
+	Empty      bool   `json:"empty,omitempty"`       // the peer has no data
+	FirstPeer  string `json:"first_peer,omitempty"`  // the first item of an empty peer's setting peers
+	TicketHash []byte `json:"ticket_hash,omitempty"` // SHA-256 of an empty peer's ticket
 
 	Challenge string `json:"challenge,omitempty"` // a ready member gives one join token for this value
 	JoinToken string `json:"join_token,omitempty"`
@@ -62,12 +66,12 @@ type Keys struct {
 	outer *seal.Keyring
 }
 
-// NewKeys returns the keys for a node's sealing keys and admin token. It uses HKDF (RFC 5869).
+// NewKeys returns the keys for a node's sealing keys and join secret. It uses HKDF (RFC 5869).
 //
 // The sealing key is the outer layer because it is always random. A recorded message thus does not help to
-// guess a weak admin token.
-func NewKeys(sealing *seal.Keyring, adminToken string) (Keys, error) {
-	derived, err := hkdf.Key(sha256.New, []byte(adminToken), nil, keyLabel, len(seal.Key{}))
+// guess a weak join secret.
+func NewKeys(sealing *seal.Keyring, joinSecret string) (Keys, error) {
+	derived, err := hkdf.Key(sha256.New, []byte(joinSecret), nil, keyLabel, len(seal.Key{}))
 	if err != nil {
 		return Keys{}, fmt.Errorf("derive the key for peers: %w", err)
 	}

@@ -7,13 +7,13 @@ import (
 	"github.com/keyraft/keyraft/internal/seal"
 )
 
-func newTestKeys(t testing.TB, adminToken string, sealing ...seal.Key) Keys {
+func newTestKeys(t testing.TB, joinSecret string, sealing ...seal.Key) Keys {
 	t.Helper()
 	ring, err := seal.NewKeyring(sealing...)
 	if err != nil {
 		t.Fatal(err)
 	}
-	keys, err := NewKeys(ring, adminToken)
+	keys, err := NewKeys(ring, joinSecret)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,7 +33,7 @@ func TestOnlyBothSecretsOpenAMessage(t *testing.T) {
 	}{
 		"the same secrets":            {newTestKeys(t, "token", old), nil},
 		"during a change of the keys": {newTestKeys(t, "token", next, old), nil},
-		"only the admin token":        {newTestKeys(t, "token", next), ErrNoProof},
+		"only the join secret":        {newTestKeys(t, "token", next), ErrNoProof},
 		"only the sealing key":        {newTestKeys(t, "other", old), ErrNoProof},
 	} {
 		if got, err := tt.keys.OpenQuestion(sealed); !errors.Is(err, tt.want) || (got == q) != (tt.want == nil) {

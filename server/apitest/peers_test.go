@@ -14,18 +14,18 @@ import (
 func (h *openAPISuite) checkPeers() {
 	h.check(apiCall{method: "POST", path: peerproof.Path, body: peerproof.Envelope{}, status: 404, code: "no_peers"})
 
-	const adminToken = "the-admin-token-of-all-the-peers"
+	const joinSecret = "the-join-secret-of-all-the-peers"
 	key := seal.GenerateKey()
-	tokenFile, keyFile := filepath.Join(h.t.TempDir(), "admin.token"), filepath.Join(h.t.TempDir(), "seal.key")
-	require.NoError(h.t, os.WriteFile(tokenFile, []byte(adminToken), 0o600))
+	secretFile, keyFile := filepath.Join(h.t.TempDir(), "join.secret"), filepath.Join(h.t.TempDir(), "seal.key")
+	require.NoError(h.t, os.WriteFile(secretFile, []byte(joinSecret), 0o600))
 	require.NoError(h.t, os.WriteFile(keyFile, []byte(key.Encode()), 0o600))
 	atPeer := *h
-	atPeer.node = StartWith(h.t, map[string]string{"dev": "true", "admin-token-file": tokenFile, "seal-key-file": keyFile}, func(c *server.Config) {
+	atPeer.node = StartWith(h.t, map[string]string{"dev": "true", "join-secret-file": secretFile, "seal-key-file": keyFile}, func(c *server.Config) {
 		c.Peers = []string{"127.0.0.1:1"}
 	})
 	sealing, err := seal.NewKeyring(key)
 	require.NoError(h.t, err)
-	keys, err := peerproof.NewKeys(sealing, adminToken)
+	keys, err := peerproof.NewKeys(sealing, joinSecret)
 	require.NoError(h.t, err)
 	question, err := keys.SealQuestion(peerproof.Question{Nonce: "nonce"})
 	require.NoError(h.t, err)

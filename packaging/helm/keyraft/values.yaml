@@ -4,7 +4,7 @@
 issuer: ""
 
 # Required. The name of a Secret with two keys:
-#   admin-token  The cluster's first admin token.
+#   join-secret  At least 22 random characters. They let a pod of this release join, and can do nothing else.
 #   seal-key     The sealing key. Keep a copy: a backup is useless without it.
 # A new pod gets its join token by proving that it has both. It never sends them. Give each cluster its own.
 # The chart does not generate these, because a second rendering would replace them.

@@ -35,7 +35,8 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- $own := dict
   "issuer" (required "set issuer to the URL at which clients reach Keyraft, such as https://login.example.com" .Values.issuer)
   "data_dir" "/var/lib/keyraft/data"
-  "admin_token_file" "/etc/keyraft/secret/admin-token"
+  "admin_token_file" "/var/lib/keyraft/admin.token"
+  "join_secret_file" "/etc/keyraft/secret/join-secret"
   "api_addr" (printf ":%s" (include "keyraft.apiPort" .))
   "cluster_addr" ":9764"
   "gossip_addr" "0.0.0.0:9765"

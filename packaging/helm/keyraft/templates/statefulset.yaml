@@ -1,4 +1,4 @@
-{{- $secret := required "set existingSecret to the name of a Secret with the keys admin-token and seal-key" .Values.existingSecret -}}
+{{- $secret := required "set existingSecret to the name of a Secret with the keys join-secret and seal-key" .Values.existingSecret -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -141,7 +141,7 @@ spec:
           secret:
             secretName: {{ $secret | quote }}
             defaultMode: 288 # 0440
-            items: [{ key: admin-token, path: admin-token }]
+            items: [{ key: join-secret, path: join-secret }]
         {{- with .Values.tls.existingSecret }}
         - name: tls
           secret: { secretName: {{ . | quote }}, defaultMode: 288 }
