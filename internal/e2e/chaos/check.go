@@ -26,15 +26,16 @@ const (
 type verdict struct {
 	violations []violation
 	undecided  []string // keys for which porcupine ran out of time
+	receipts   int      // complete ones, after which the gateway was asked
 }
 
 func (v *verdict) add(invariant, format string, args ...any) {
 	v.violations = append(v.violations, violation{Invariant: invariant, Detail: fmt.Sprintf(format, args...)})
 }
 
-// checkHistory checks I1, I2, I3, I5 and I7. ops are in the order of their calls, and hold at most one backup
-// and one restore.
-func checkHistory(ops []operation) (v verdict) {
+// checkHistory checks I1, I2, I3, I5, I7 and I9. ops are in the order of their calls, and hold at most one backup
+// and one restore. A gateway that fails open has no bound on stale data.
+func checkHistory(ops []operation, failOpen bool) (v verdict) {
 	byKey := map[string][]operation{}
 	for _, op := range ops {
 		byKey[op.key] = append(byKey[op.key], op)
@@ -49,7 +50,8 @@ func checkHistory(ops []operation) (v verdict) {
 			v.checkOneTimeValue(own)
 		default:
 			v.checkToken(own, restores)
-			v.checkGateway(own, restores)
+			v.checkGateway(own, restores, failOpen)
+			v.checkReceipts(own)
 		}
 	}
 	v.checkSequence(ops)
@@ -158,16 +160,29 @@ func (v *verdict) checkToken(ops, restores []operation) {
 
 // checkGateway checks that the gateway refuses a revoked token within its bound, and calls no other token
 // revoked.
-func (v *verdict) checkGateway(ops, restores []operation) {
+func (v *verdict) checkGateway(ops, restores []operation, failOpen bool) {
 	revocations := filter(ops, func(op operation) bool { return op.action == opRevoke && op.outcome != gotFailed })
 	for _, op := range ops {
 		isOverdue := func(r operation) bool { return r.outcome == gotDone && op.call > r.end+gatewayStaleness+stalenessSlack }
 		beganBefore := func(r operation) bool { return r.action != opBackup && r.call < op.end }
-		if late := slices.IndexFunc(revocations, isOverdue); late >= 0 && op.is(opValidate, gotAccepted) {
+		if late := slices.IndexFunc(revocations, isOverdue); late >= 0 && !failOpen && op.is(opValidate, gotAccepted) {
 			v.add("I2", "the gateway accepts a token long after its revocation: %s; %s", revocations[late], op)
 		}
 		if op.is(opValidate, gotRefused) && op.note == "revoked" && !slices.ContainsFunc(slices.Concat(revocations, restores), beganBefore) {
 			v.add("I1", "the gateway calls a token revoked that nobody has revoked: %s", op)
+		}
+	}
+}
+
+// checkReceipts checks that the gateway never accepts a token after a complete receipt.
+func (v *verdict) checkReceipts(ops []operation) {
+	for _, receipt := range filter(ops, func(op operation) bool { return op.is(opRevoke, gotDone) && op.note == noteComplete }) {
+		later := filter(ops, func(op operation) bool { return op.action == opValidate && op.call >= receipt.end })
+		if len(later) > 0 {
+			v.receipts++
+		}
+		if op, ok := find(later, opValidate, gotAccepted); ok {
+			v.add("I9", "the gateway accepts a token after a complete receipt: %s; %s", receipt, op)
 		}
 	}
 }

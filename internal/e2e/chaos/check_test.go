@@ -70,6 +70,10 @@ func TestCheckHistory(t *testing.T) {
 
 		{"a gateway that lags within its bound", "", issued + "2-3 revoke t done; 6-20 validate t accepted"},
 		{"a gateway that lags too long", "I2", issued + "2-3 revoke t done; 8-9 validate t accepted"},
+		{"a gateway that fails open", "", issued + "2-3 revoke t done; 8-9 validate t accepted"},
+		{"accepted before a complete receipt", "", issued + "2-4 revoke t done complete; 3-5 validate t accepted; 6-7 validate t refused"},
+		{"accepted after a complete receipt", "I9", issued + "2-3 revoke t done complete; 4-5 validate t accepted"},
+		{"a gateway that fails open after a complete receipt", "I9", issued + "2-3 revoke t done complete; 8-9 validate t accepted"},
 		{"a gateway after an unknown revocation", "", issued + "2-3 revoke t unknown; 20-21 validate t accepted; 22-23 validate t refused revoked"},
 		{"a gateway that invents a revocation", "I1", issued + "2-3 validate t refused revoked; 4-5 revoke t done"},
 
@@ -88,7 +92,7 @@ func TestCheckHistory(t *testing.T) {
 		{"a JWT from old data", "I7", issued + "2-3 revoke t done 7; 7-8 issue s done 6"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			got := checkHistory(parseHistory(t, tt.history))
+			got := checkHistory(parseHistory(t, tt.history), strings.Contains(tt.name, "fails open"))
 			var broken []string
 			for _, v := range got.violations {
 				broken = append(broken, v.Invariant)

@@ -48,8 +48,11 @@ type operation struct {
 	value     string // written or read
 	seq       uint64 // of a revocation, or the head in a JWT
 	hasSeq    bool
-	note      string // an error, or the gateway's reason
+	note      string // an error, the gateway's reason, or noteComplete
 }
+
+// noteComplete marks a revocation whose receipt was complete.
+const noteComplete = "complete"
 
 func (o operation) String() string {
 	text := fmt.Sprintf("%.3f-%.3f %s %s at %s: %s %s", o.call.Seconds(), o.end.Seconds(), o.action, o.key, o.node, o.outcome, o.value)

@@ -55,6 +55,7 @@ func (r *round) checkCluster(ctx context.Context) {
 	}{
 		{"serve", r.checkHealth},
 		{"accept writes", r.checkWrites},
+		{"complete a receipt", r.load.requireReceipt},
 		{"answer reads", r.load.readEverything},
 		{"list its events", r.checkEvents},
 		{"save a backup", r.checkBackup},
@@ -138,7 +139,7 @@ func (r *round) checkEvents(ctx context.Context) error {
 		if len(acknowledged) == 0 {
 			continue
 		}
-		api := proc.API{Base: m.api.Base, Token: r.load.credential, HTTP: r.http}
+		api := proc.API{Base: m.api.Base, Token: r.lastCredential().Credential, HTTP: r.http}
 		listed, err := listEvents(ctx, api, slices.Min(acknowledged)-1)
 		if err != nil {
 			return fmt.Errorf("%s: %w", m.name, err)
@@ -204,7 +205,8 @@ func (r *round) checkRemains() error {
 	ops := r.history.sorted()
 	r.result.operations = len(ops)
 	r.result.unknown = len(filter(ops, func(op operation) bool { return op.outcome == gotUnknown }))
-	got := checkHistory(ops)
+	got := checkHistory(ops, r.schedule.FailOpen)
+	r.result.receipts = got.receipts
 	for _, v := range got.violations {
 		r.violate(v.Invariant, "%s", v.Detail)
 	}

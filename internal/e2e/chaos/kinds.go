@@ -61,6 +61,10 @@ func allKinds() []kind {
 		{name: "join", group: "membership", weight: 1, longest: s, once: "join", vary: varyAmount, inject: (*round).joinNode},
 		{name: kindRestore, group: "restore", weight: 3, longest: 6 * s, once: kindRestore, inject: (*round).restoreBackup},
 		{name: kindUpgrade, group: "upgrade", weight: 5, longest: s, inject: (*round).upgradeNode},
+		{name: "hide-gateway", group: "gateway", weight: 2, longest: 6 * s, vary: varyPower, inject: (*round).hideGateway},
+		{name: "kill-gateway", group: "gateway", weight: 2, longest: 3 * s, inject: (*round).killGateway},
+		{name: "restore-gateway", group: "gateway", weight: 1, longest: 3 * s, inject: (*round).restoreGateway},
+		{name: "delete-gateway", group: "gateway", weight: 1, longest: 6 * s, once: "delete-gateway", inject: (*round).deleteGateway},
 		{name: "flood", group: "overload", weight: 1, longest: s, inject: (*round).floodNode},
 		{name: "no-files", group: "overload", weight: 1, longest: 4 * s, inject: (*round).exhaustFiles},
 	}

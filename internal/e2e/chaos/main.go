@@ -1,6 +1,6 @@
 //go:build linux
 
-// Command chaos runs real clusters under random faults and checks the invariants I1 to I8 of
+// Command chaos runs real clusters under random faults and checks the invariants I1 to I9 of
 // docs/architecture.md. "make chaos" builds and runs it. ADR 82 explains the design.
 //
 // A run is a series of rounds. Each round has its own seed, from which it derives a schedule of faults. A
@@ -146,8 +146,8 @@ func runRounds(ctx context.Context, o *options, next func(int) schedule, total *
 			return fmt.Errorf("seed %d: %w", s.Seed, err)
 		}
 		total.add(got)
-		o.printf("round with seed %d: %d nodes, %d s, %d operations (%d of unknown outcome), faults: %s",
-			s.Seed, s.Nodes, got.seconds, got.operations, got.unknown, formatCounts(got.faults))
+		o.printf("round with seed %d: %d nodes, %d s, %d operations (%d of unknown outcome), %d complete receipts checked, faults: %s",
+			s.Seed, s.Nodes, got.seconds, got.operations, got.unknown, got.receipts, formatCounts(got.faults))
 		if len(got.violations) == 0 {
 			continue
 		}

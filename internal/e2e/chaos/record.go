@@ -21,7 +21,8 @@ type record struct {
 	Seconds    int            `json:"seconds"` // of the finished rounds, without shrinking
 	Rounds     int            `json:"rounds"`
 	Operations int            `json:"operations"`
-	Faults     map[string]int `json:"faults"` // those whose effect was observed, by kind
+	Receipts   int            `json:"receipts,omitempty"` // complete ones, after which the gateway was asked
+	Faults     map[string]int `json:"faults"`             // those whose effect was observed, by kind
 	Violations []violation    `json:"violations"`
 }
 
@@ -33,11 +34,12 @@ type violation struct {
 }
 
 func (r *record) add(round result) {
-	r.merge(record{Seconds: round.seconds, Rounds: 1, Operations: round.operations, Faults: round.faults, Violations: round.violations})
+	r.merge(record{Seconds: round.seconds, Rounds: 1, Operations: round.operations, Receipts: round.receipts, Faults: round.faults, Violations: round.violations})
 }
 
 func (r *record) merge(other record) {
 	r.Seconds += other.Seconds
+	r.Receipts += other.Receipts
 	r.Rounds += other.Rounds
 	r.Operations += other.Operations
 	r.Violations = append(r.Violations, other.Violations...)

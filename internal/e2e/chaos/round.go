@@ -28,7 +28,7 @@ const (
 	aftermath = 2 * time.Second
 )
 
-// The promises that a round checks besides I1 to I8.
+// The promises that a round checks besides I1 to I9.
 const (
 	invariantRecovery = "recovery" // the cluster serves again after the faults have ended
 	invariantNoCrash  = "no-crash" // no process panics
@@ -49,16 +49,18 @@ type round struct {
 	workers    sync.WaitGroup
 	clockBusy  sync.Mutex // only one clock is wrong at a time, because the cluster follows a majority
 
-	mu      sync.Mutex
-	result  result
-	secrets map[string]string // names by value
-	events  []string
+	mu          sync.Mutex
+	result      result
+	secrets     map[string]string // names by value
+	events      []string
+	credentials []proc.GatewayCredential // the gateway uses the last one
 }
 
 // result is the outcome of a round.
 type result struct {
 	dir                          string // removed unless the round failed
 	seconds, operations, unknown int
+	receipts                     int            // complete ones, after which the gateway was asked
 	faults                       map[string]int // those whose effect was observed, by kind
 	violations                   []violation
 }
@@ -108,10 +110,15 @@ func (r *round) startCluster(running context.Context) error {
 		urls = append(urls, url)
 	}
 	r.gateway = r.newMember(targetGateway, len(r.nodes))
-	credentialFile := filepath.Join(r.dir, "gateway.credential")
 	r.gateway.args = []string{
-		"gateway", "--nodes", strings.Join(urls[:r.schedule.Nodes], ","), "--credential-file", credentialFile, "--listen", listenAddr(len(r.nodes), 0),
-		"--max-staleness", gatewayStaleness.String(), "--cache-file", r.gatewayCache(),
+		"gateway", "--nodes", strings.Join(urls[:r.schedule.Nodes], ","), "--credential-file", r.credentialFile(), "--listen", listenAddr(len(r.nodes), 0),
+		"--max-staleness", gatewayStaleness.String(),
+	}
+	if !r.schedule.NoCache {
+		r.gateway.args = append(r.gateway.args, "--cache-file", r.gatewayCache())
+	}
+	if r.schedule.FailOpen {
+		r.gateway.args = append(r.gateway.args, "--fail-mode", "open")
 	}
 	for _, m := range r.members() {
 		r.workers.Go(func() { r.supervise(running, m) })
@@ -121,15 +128,11 @@ func (r *round) startCluster(running context.Context) error {
 	if err := r.bootstrap(ctx); err != nil {
 		return fmt.Errorf("start the first node: %w", err)
 	}
-	registered, err := r.nodes[0].api.RegisterGateway(ctx, "chaos")
+	err := r.registerGateway(ctx, r.nodes[0])
 	if err != nil {
 		return fmt.Errorf("register the gateway: %w", err)
 	}
-	r.addSecret("the gateway's credential", registered.Credential)
-	if err := os.WriteFile(credentialFile, []byte(registered.Credential+"\n"), 0o600); err != nil {
-		return err
-	}
-	if r.load, err = newWorkload(ctx, r, registered.Credential); err != nil {
+	if r.load, err = newWorkload(ctx, r); err != nil {
 		return fmt.Errorf("prepare the workload: %w", err)
 	}
 	for _, m := range r.nodes[:r.schedule.Nodes] {

@@ -18,9 +18,11 @@ import (
 // the same way.
 type schedule struct {
 	Seed         uint64  `json:"seed"`
-	Found        string  `json:"found,omitempty"` // the violation for which this schedule was kept
-	Nodes        int     `json:"nodes"`           // voters at the start
-	TrailingLogs int     `json:"trailing_logs"`   // a small value makes the leader send snapshots
+	Found        string  `json:"found,omitempty"`     // the violation for which this schedule was kept
+	Nodes        int     `json:"nodes"`               // voters at the start
+	TrailingLogs int     `json:"trailing_logs"`       // a small value makes the leader send snapshots
+	FailOpen     bool    `json:"fail_open,omitempty"` // the gateway's fail mode
+	NoCache      bool    `json:"no_cache,omitempty"`  // the gateway has no cache file
 	Faults       []fault `json:"faults"`
 }
 
@@ -80,6 +82,8 @@ func generateSchedule(seed uint64, kinds []kind) schedule {
 			lots = slices.DeleteFunc(lots, func(other kind) bool { return other.once == k.once })
 		}
 	}
+	s.FailOpen = random.IntN(2) == 0
+	s.NoCache = random.IntN(3) == 0
 	return s
 }
 

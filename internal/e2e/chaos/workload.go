@@ -37,7 +37,6 @@ const (
 // workload sends requests to random nodes and records them in the history. It is safe for concurrent use.
 type workload struct {
 	*round
-	credential                     string // of the gateway
 	jwt, opaque, asserter, flooder proc.Client
 	serial                         atomic.Int64
 
@@ -55,8 +54,8 @@ type token struct {
 
 func registerID(i int) string { return fmt.Sprint("register-", i) }
 
-func newWorkload(ctx context.Context, r *round, credential string) (*workload, error) {
-	w := &workload{round: r, credential: credential}
+func newWorkload(ctx context.Context, r *round) (*workload, error) {
+	w := &workload{round: r}
 	var failed error
 	create := func(id, field, value string) proc.Client {
 		c, err := r.nodes[0].api.CreateClient(ctx, map[string]any{"client_id": id, field: value})
@@ -113,9 +112,13 @@ func (w *workload) act(ctx context.Context, random *rand.Rand) {
 			_ = w.introspect(ctx, node(), t)
 			w.validate(ctx, t)
 		}
+	case lot < 55 && w.checksReceipts():
+		if t := w.pickFrom(&w.tokens, random, recent); t != nil {
+			w.revokeWithReceipt(ctx, node(), t)
+		}
 	case lot < 62:
 		if t := w.pickFrom(&w.tokens, random, recent); t != nil {
-			w.revoke(ctx, node(), t, random.IntN(3) > 0)
+			w.revoke(ctx, node(), t, pick(random, "", revocationsPath, revocationsPath))
 			_ = w.introspect(ctx, node(), t)
 		}
 	case lot < 75:
@@ -278,13 +281,13 @@ func readHead(jwt string) (head uint64, ok bool) {
 	return head, err == nil
 }
 
-// revoke revokes a token as an administrator, or as its client (RFC 7009).
-func (w *workload) revoke(ctx context.Context, m *member, t *token, asAdmin bool) {
+// revoke revokes a token at a path of the admin API, or as its client (RFC 7009) if the path is empty.
+func (w *workload) revoke(ctx context.Context, m *member, t *token, path string) proc.Receipt {
 	op := w.history.begin(opRevoke, t.key, m.name)
 	var receipt proc.Receipt
 	err := w.send(ctx, m, func(ctx context.Context) error {
-		if asAdmin {
-			return m.api.Call(ctx, http.MethodPost, "/admin/v1/revocations", map[string]string{"token": t.text}, &receipt)
+		if path != "" {
+			return m.api.Call(ctx, http.MethodPost, path, map[string]string{"token": t.text}, &receipt)
 		}
 		return m.api.RevokeOwn(ctx, t.client, t.text)
 	})
@@ -293,10 +296,14 @@ func (w *workload) revoke(ctx context.Context, m *member, t *token, asAdmin bool
 	}
 	op.seq = receipt.Seq
 	op.hasSeq = err == nil && receipt.Seq != 0
+	if err == nil && receipt.Complete {
+		op.note = noteComplete
+	}
 	w.history.end(op, outcomeOfWrite(err))
 	if err == nil {
 		w.addTo(&w.revoked, t)
 	}
+	return receipt
 }
 
 func (w *workload) introspect(ctx context.Context, m *member, t *token) error {
@@ -327,7 +334,7 @@ func (w *workload) validate(ctx context.Context, t *token) {
 	switch {
 	case err == nil && verdict.Status == http.StatusNoContent:
 		w.history.end(op, gotAccepted)
-	case err == nil && verdict.Status == http.StatusUnauthorized:
+	case err == nil && (verdict.Status == http.StatusUnauthorized || verdict.Status == http.StatusServiceUnavailable):
 		w.history.end(op, gotRefused)
 	}
 }

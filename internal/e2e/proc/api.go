@@ -203,10 +203,11 @@ type Receipt struct {
 	Head     uint64 `json:"head"`
 	Complete bool   `json:"complete"`
 	Receipt  []struct {
-		Gateway string  `json:"gateway"`
-		Head    uint64  `json:"head"`
-		MS      float64 `json:"ms"`
-		OK      bool    `json:"ok"`
+		Gateway  string  `json:"gateway"`
+		Instance string  `json:"instance"`
+		Head     uint64  `json:"head"`
+		MS       float64 `json:"ms"`
+		OK       bool    `json:"ok"`
 	} `json:"receipt"`
 }
 
