@@ -129,6 +129,7 @@ func (w *world) checkEnd() {
 			return leader != nil && g.IsFresh() && g.Status().Head == leader.LocalView().Head()
 		})
 	}
+	h.awaitCompleteReceipt()
 	for _, c := range w.model.clients {
 		h.readClient(h.anyNode(), c)
 	}

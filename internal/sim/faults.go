@@ -34,6 +34,11 @@ func listFaults() []fault {
 		{name: "wrong-clock", weight: 140, inject: (*history).moveClock},
 		{name: "rotate-key", weight: 30, inject: (*history).rotateKey},
 		{name: "restart-gateway", weight: 90, inject: (*history).restartGateway},
+		{name: "kill-gateway", weight: 30, inject: (*history).killGateway},
+		{name: "hide-gateway", weight: 8, inject: (*history).hideGateway},
+		{name: "outwait-gateway", weight: 1, inject: (*history).outwaitGateway},
+		{name: "delete-gateway", weight: 6, inject: (*history).deleteGateway, alone: true},
+		{name: "restore-gateway", weight: 8, inject: (*history).restoreGateway},
 		{name: "crash", weight: 16, inject: (*history).crashOne},
 		{name: "crash-all", weight: 3, inject: (*history).crashAll},
 		{name: "stop", weight: 5, inject: (*history).stopOne},
@@ -167,9 +172,13 @@ func (h *history) moveClock() {
 	h.pause(20*ms, 70*ms)
 }
 
-// rotateKey revokes the signing key, and with it all JWTs.
+// rotateKey revokes the signing keys, and with it all JWTs.
 func (h *history) rotateKey() {
-	h.revoke(h.anyNode(), &h.model.rotations, h.adminRequest("rotate the key", "POST", "/keys/rotate", `{"emergency":true}`))
+	t := pickRecent(&h.model, h.dice, &h.model.tokens, 4)
+	h.revoke(h.anyNode(), &h.model.rotations, h.adminRequest("rotate the keys", "POST", "/keys/rotate"+waitForGateways, `{"emergency":true}`))
+	if t != nil {
+		h.validateEverywhere(t)
+	}
 	h.pause(5*ms, 30*ms)
 }
 
@@ -365,6 +374,14 @@ func (h *history) restoreBackup() {
 	if t == nil || !backup.ok() {
 		return
 	}
+	var hidden *token
+	if h.dice.chance(30) { // the backup does not know this gateway process
+		e := pick(h.dice, h.edges)
+		e.shutDown()
+		e.start()
+		hidden = h.prepareAccepted(e)
+		h.cutOff(e)
+	}
 	h.revokeToken(h.anyNode(), t)
 	a := h.newAssertion()
 	h.useAssertion(h.anyNode(), a)
@@ -400,6 +417,9 @@ func (h *history) restoreBackup() {
 	h.introspect(h.anyNode(), t)
 	h.useAssertion(h.anyNode(), a)
 	h.validate(pick(h.dice, h.edges), t)
+	if hidden != nil {
+		h.revokeWithReceipt(h.anyNode(), hidden)
+	}
 }
 
 func (w *world) hasBrokenDisk() bool {

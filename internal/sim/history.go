@@ -54,6 +54,7 @@ func (w *world) runHistory(number int) {
 	h.pending.Wait()
 	h.settle(number%compareEvery == 0 || number == w.plan.Histories)
 	h.checkTokens(firstToken)
+	h.writeOffDead()
 	w.change(func() { w.result.Histories++ })
 }
 

@@ -16,7 +16,8 @@ func (s span) endedBefore(t time.Time) bool { return !s.answered.IsZero() && s.a
 // revocation is a request that revokes tokens.
 type revocation struct {
 	span
-	seq uint64 // 0 if the response has none
+	seq      uint64 // 0 if the response has none
+	complete bool   // the response was a complete receipt
 }
 
 type client struct {
@@ -92,18 +93,16 @@ func (m *model) findRevocation(t *token, known func(*revocation) bool) *revocati
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, r := range m.covering(t) {
-		if !r.answered.IsZero() && !t.answered.After(r.asked) && known(r) && !m.followsUnknownRotation(r) {
+		if !r.answered.IsZero() && !t.answered.After(r.asked) && known(r) {
 			return r
 		}
 	}
 	return nil
 }
 
-// followsUnknownRotation reports whether r is a rotation that came after a rotation without an answer. The earlier
-// request may have caused an ordinary rotation, and r revokes only the key that signs. The caller must hold m.mu.
-func (m *model) followsUnknownRotation(r *revocation) bool {
-	earlier := m.rotations[:max(slices.Index(m.rotations, r), 0)]
-	return slices.ContainsFunc(earlier, func(other *revocation) bool { return other.answered.IsZero() })
+// findReceipt returns a revocation of the token whose receipt was complete at the given time, or nil.
+func (m *model) findReceipt(t *token, at time.Time) *revocation {
+	return m.findRevocation(t, func(r *revocation) bool { return r.complete && !r.answered.After(at) })
 }
 
 // clockMargin covers the error that a node's clock may have before the node stops serving.

@@ -105,6 +105,8 @@ func clientRequest(about string, c *client, path, form string) request {
 
 // answer holds the members of all JSON responses that the simulation reads.
 type answer struct {
+	ID         string `json:"id"`
+	Complete   bool   `json:"complete"`
 	Credential string `json:"credential"`
 	Secret     string `json:"client_secret"`
 	Token      string `json:"access_token"`
@@ -133,14 +135,19 @@ func (w *world) newName(prefix string) (name string) {
 	return name
 }
 
-func (h *history) registerGateway(name string) string {
-	r := h.send(h.nodes[0], h.adminRequest("register "+name, "POST", "/gateways", fmt.Sprintf(`{"name":%q}`, name)))
-	if !r.ok() {
-		h.fail("progress", "a healthy cluster did not register a gateway: %d %s", r.status, r.body)
-	}
-	credential := h.decode(r).Credential
-	h.model.change(func() { h.model.secrets = append(h.model.secrets, credential) })
-	return credential
+// registerGateway creates the credential for the next process of e.
+func (h *history) registerGateway(e *edge) {
+	var r response
+	h.await("a gateway to be registered", func() bool {
+		r = h.send(h.leader(), h.adminRequest("register "+e.name, "POST", "/gateways", fmt.Sprintf(`{"name":%q}`, h.newName("gateway-"))))
+		return r.ok()
+	})
+	a := h.decode(r)
+	h.model.change(func() { h.model.secrets = append(h.model.secrets, a.Credential) })
+	e.change(func() {
+		e.id = a.ID
+		e.credential = a.Credential
+	})
 }
 
 // Kinds of clients, as members of their registration.
@@ -238,6 +245,7 @@ func (h *history) revoke(n *node, list *[]*revocation, q request) bool {
 	h.model.change(func() {
 		rev.answered = r.answered
 		rev.seq = a.Seq
+		rev.complete = a.Complete
 		h.model.highest = max(h.model.highest, a.Seq)
 		if first && len(*list) == 1 && a.Seq != 0 { // a second revocation of one token may get the number of the first
 			repeated = h.model.numbers[a.Seq] || a.Seq <= highest
@@ -255,7 +263,11 @@ func (h *history) revoke(n *node, list *[]*revocation, q request) bool {
 func (h *history) checkReceipt(a answer) {
 	for _, line := range a.Receipt {
 		for _, e := range h.edges {
-			if g := e.gateway.Load(); line.OK && e.name == line.Instance && g != nil && g.IsFresh() && g.Status().Head < a.Seq {
+			g := e.gateway.Load()
+			if !line.OK || g == nil || !g.IsFresh() {
+				continue
+			}
+			if s := g.Status(); s.Instance == line.Instance && s.Head < a.Seq {
 				h.fail("I2", "a receipt confirms revocation %d for %s, which is at %d", a.Seq, e.name, g.Status().Head)
 			}
 		}
@@ -267,8 +279,10 @@ func (h *history) revokeToken(n *node, t *token) bool {
 	if h.dice.chance(40) {
 		return h.revoke(n, &t.revoked, clientRequest(about, t.client, "/oauth2/revoke", "token="+t.text))
 	}
-	path := pick(h.dice, []string{"/revocations", "/revocations", "/revocations?wait=gateways&timeout=100ms"})
-	return h.revoke(n, &t.revoked, h.adminRequest(about, "POST", path, fmt.Sprintf(`{"token":%q}`, t.text)))
+	if h.dice.chance(33) {
+		return h.revokeWithReceipt(n, t)
+	}
+	return h.revoke(n, &t.revoked, h.adminRequest(about, "POST", "/revocations", fmt.Sprintf(`{"token":%q}`, t.text)))
 }
 
 func (h *history) revokeClient(n *node, c *client) {
@@ -314,6 +328,13 @@ func (h *history) validate(e *edge, t *token) {
 	_, err := g.Validate(context.Background(), gateway.Request{Token: t.text})
 	h.change(func() { h.result.Operations++ })
 	h.logf("client: validate %s at %s with head %d: %v", t.name, e.name, head, err)
+	if rev := h.model.findReceipt(t, asked); rev != nil {
+		if err == nil {
+			h.fail("I9", "%s (fail-%s, cache file: %t) accepts %s at %s, although the receipt for revocation %d was complete at %s",
+				e.name, e.failMode, e.hasCache, t.name, stamp(asked), rev.seq, stamp(rev.answered))
+		}
+		h.countEffect("token refused after a complete receipt")
+	}
 	if err != nil {
 		if reason := gateway.ReasonOf(err); (reason == gateway.Revoked || reason == gateway.Inactive) && h.model.mustBeActive(t) {
 			h.fail("I1", "%s refuses %s as %s, although nothing has revoked it", e.name, t.name, reason)
@@ -324,7 +345,7 @@ func (h *history) validate(e *edge, t *token) {
 	if rev := h.model.findRevocation(t, func(rev *revocation) bool { return rev.seq != 0 && rev.seq <= head }); rev != nil {
 		h.fail("I2", "%s accepts %s at head %d, although revocation %d covers it", e.name, t.name, head, rev.seq)
 	}
-	if rev := h.model.findRevocation(t, func(rev *revocation) bool { return asked.Sub(rev.answered) > maxStaleness }); rev != nil {
+	if rev := h.model.findRevocation(t, func(rev *revocation) bool { return asked.Sub(rev.answered) > maxStaleness }); rev != nil && e.failMode == gateway.FailClosed {
 		h.fail("I7", "%s accepts %s, although its revocation was acknowledged %s earlier", e.name, t.name, asked.Sub(rev.answered))
 	}
 }

@@ -1,5 +1,5 @@
 // Package sim runs whole nodes and gateways in one thread, over a simulated network, disk and clock. It
-// injects faults, sends requests, and checks the invariants I1 to I8 of docs/architecture.md.
+// injects faults, sends requests, and checks the invariants I1 to I9 of docs/architecture.md.
 //
 // A seed creates one cluster and runs many short histories on it. A history injects one or two faults while
 // clients send requests, then heals everything, waits until the nodes agree, and checks them. ADR 83 says
@@ -22,6 +22,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/keyraft/keyraft/gateway"
 	"github.com/keyraft/keyraft/internal/seal"
 	"github.com/keyraft/keyraft/internal/sim/seed"
 	"github.com/keyraft/keyraft/server"
@@ -110,9 +111,9 @@ func (w *world) createCluster(d *dice) {
 		w.awaitJoin(n)
 	}
 	h := &history{world: w, dice: d}
-	for i := range 2 {
-		e := &edge{world: w, name: fmt.Sprintf("g%d", i+1), host: fmt.Sprintf("10.0.1.%d", i+1)}
-		e.credential = h.registerGateway(e.name)
+	for i, mode := range []gateway.FailMode{gateway.FailClosed, pick(d, []gateway.FailMode{gateway.FailOpen, gateway.FailOpen, gateway.FailClosed})} {
+		e := &edge{world: w, name: fmt.Sprintf("g%d", i+1), host: fmt.Sprintf("10.0.1.%d", i+1), failMode: mode, hasCache: d.chance(65)}
+		h.registerGateway(e)
 		w.edges = append(w.edges, e)
 		e.start()
 	}

@@ -66,7 +66,7 @@ type Result struct {
 type Violation struct {
 	Seed    uint64 `json:"seed"`
 	History int    `json:"history"` // counted from 1; 0 is the start of the cluster, or unknown
-	// Invariant is I1 to I8, "progress" if the healed cluster does not recover, "answer" for a response that
+	// Invariant is I1 to I9, "progress" if the healed cluster does not recover, "answer" for a response that
 	// the API must never give, or "crash" if the process ended without a result.
 	Invariant string `json:"invariant"`
 	Faults    string `json:"faults,omitempty"`
