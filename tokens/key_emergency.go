@@ -25,7 +25,8 @@ type Emergency struct {
 
 // ReplaceKeys revokes all signing keys and SAML keys of a tenant and activates fresh ones, in one write
 // (ADR 112). Each algorithm but e.Alg keeps its signer. If such a signer is down, the old keys are revoked
-// anyway, and Run adds the new key later. The errors are those of RotateKeyTo. It is safe for concurrent use.
+// anyway, and EnsureKey or Run adds the new key later. The errors are those of RotateKeyTo.
+// It is safe for concurrent use.
 func (j *KeyJob) ReplaceKeys(ctx context.Context, e Emergency) (Revoked, error) {
 	if err := j.checkRotation(e.Tenant, e.Alg, e.Signer); err != nil {
 		return Revoked{}, err

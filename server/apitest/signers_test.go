@@ -141,13 +141,12 @@ func TestDeviceSignsEverything(t *testing.T) {
 	p.expectSigned(clients["EdDSA"], "EdDSA")
 
 	plugIn()
-	p.awaitKeys()
 	for alg, want := range map[string]string{"ES256": "hsm", "EdDSA": "builtin", "PS256": "hsm", "RS256": "hsm"} {
+		p.expectSigned(clients[alg], alg)
 		if k := p.findKey(alg, "active"); k.Signer != want || strings.Contains(keys, k.KID) {
 			t.Errorf("got %+v, want a fresh key of the signer %s", k, want)
 		}
 	}
-	p.expectSigned(clients["RS256"], "RS256")
 	for _, code := range codes {
 		p.requestTokens(200, p.codeForm(code)) // the refusal has not used it up
 	}
