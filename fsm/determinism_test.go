@@ -513,11 +513,14 @@ func checkSeqs(rt *rapid.T, results []command.Result, head uint64) {
 	}
 }
 
-// checkKeys checks that each tenant and algorithm with keys has exactly one active key and at most one next
-// key (Y1).
+// checkKeys checks that each tenant and algorithm has exactly one active key and at most one next key (Y1),
+// unless an emergency rotation has revoked all its keys.
 func checkKeys(rt *rapid.T, v *state.View) {
 	count := map[string]int{}
 	for _, k := range v.SigningKeys("") {
+		if k.GetStatus() == statusRevoked {
+			continue
+		}
 		count[k.GetTenant()+" "+k.GetAlg()+" "+k.GetStatus()]++
 		count[k.GetTenant()+" "+k.GetAlg()+" "+statusActive] += 0
 	}
