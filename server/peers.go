@@ -216,7 +216,7 @@ func (c *Config) sealEmptyAnswer(question peerproof.Envelope, sealing *seal.Keyr
 		return peerproof.Envelope{}, err
 	}
 	hash := sha256.Sum256([]byte(c.peerTicket))
-	return keys.SealAnswer(q, peerproof.Answer{Addr: c.APIAdvertise, Empty: true, FirstPeer: c.Peers[0], TicketHash: hash[:]})
+	return keys.SealAnswer(q, peerproof.Answer{Addr: c.APIAdvertise, Empty: true, FirstPeer: c.Peers[0], TicketHash: hash})
 }
 
 // peerClient sends questions to the API of peers.

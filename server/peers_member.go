@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -114,7 +113,7 @@ func (p *peerAnswerer) checkPeer(ctx context.Context, keys peerproof.Keys, q pee
 	if err != nil {
 		return fmt.Errorf("it cannot call this node back at %s: %w", q.Node, err)
 	}
-	if hash := sha256.Sum256([]byte(q.Ticket)); !bytes.Equal(a.TicketHash, hash[:]) {
+	if a.TicketHash != sha256.Sum256([]byte(q.Ticket)) {
 		return fmt.Errorf("another process answers at %s; correct api_advertise_addr", q.Node)
 	}
 	return nil

@@ -51,9 +51,9 @@ type Question struct {
 type Answer struct {
 	Addr string `json:"addr"` // the peer's api_advertise_addr
 
-	Empty      bool   `json:"empty,omitempty"`       // the peer has no data
-	FirstPeer  string `json:"first_peer,omitempty"`  // the first item of an empty peer's setting peers
-	TicketHash []byte `json:"ticket_hash,omitempty"` // SHA-256 of an empty peer's ticket
+	Empty      bool              `json:"empty,omitempty"`      // the peer has no data
+	FirstPeer  string            `json:"first_peer,omitempty"` // the first item of an empty peer's setting peers
+	TicketHash [sha256.Size]byte `json:"ticket_hash,omitzero"` // SHA-256 of an empty peer's ticket
 
 	Challenge string `json:"challenge,omitempty"` // a ready member gives one join token for this value
 	JoinToken string `json:"join_token,omitempty"`
