@@ -29,7 +29,7 @@ type edge struct {
 	mu         sync.Mutex // guards the fields below
 	id         string     // of its registration
 	credential string
-	cache      []byte          // the cache file with which the next process starts
+	folder     string          // of the cache file
 	stop       func(kill bool) // nil while the gateway is stopped or stopping
 	dead       []string        // admin API paths of the processes that ended without signing off
 }
@@ -40,9 +40,37 @@ func (e *edge) change(do func()) {
 	do()
 }
 
-// cachePath returns a file for each process, so that a killed one cannot write into its successor's.
-func (e *edge) cachePath(instance string) string {
-	return filepath.Join(e.world.plan.Dir, instance+".cache")
+// readFiles returns the contents of a folder by name.
+func readFiles(folder string) map[string][]byte {
+	files := map[string][]byte{}
+	entries, _ := os.ReadDir(folder) // resetFolder has created it
+	for _, entry := range entries {
+		if data, err := os.ReadFile(filepath.Join(folder, entry.Name())); err == nil {
+			files[entry.Name()] = data
+		}
+	}
+	return files
+}
+
+// resetFolder gives a folder these contents. Its files keep their identity, by which a gateway tells them from
+// copies.
+func (w *world) resetFolder(folder string, files map[string][]byte) {
+	w.must(os.MkdirAll(folder, 0o700))
+	for name := range readFiles(folder) {
+		if _, ok := files[name]; !ok {
+			w.must(os.Remove(filepath.Join(folder, name)))
+		}
+	}
+	for name, data := range files {
+		w.must(os.WriteFile(filepath.Join(folder, name), data, 0o600))
+	}
+}
+
+// replaceDisk gives the next process a new folder with these files.
+func (e *edge) replaceDisk(files map[string][]byte) {
+	folder := filepath.Join(e.world.plan.Dir, e.world.newName("disk-"))
+	e.world.resetFolder(folder, files)
+	e.change(func() { e.folder = folder })
 }
 
 // start starts the gateway unless it is running. The gateway loads the cache file of its last run.
@@ -59,6 +87,7 @@ func (e *edge) start() {
 	instance := w.newName(e.name + "-")
 	path := "/gateways/" + e.id + "/instances/" + instance
 	credential := e.credential
+	folder := e.folder
 	cfg := gateway.Config{
 		Instance: instance, FailMode: e.failMode, MaxStaleness: maxStaleness, Audience: []string{"*"}, CacheBytes: 1 << 20,
 		Credential: func(context.Context) (string, error) { return credential, nil },
@@ -76,10 +105,7 @@ func (e *edge) start() {
 		},
 	}
 	if e.hasCache {
-		cfg.CacheFile = e.cachePath(instance)
-	}
-	if len(e.cache) > 0 {
-		w.must(os.WriteFile(cfg.CacheFile, e.cache, 0o600))
+		cfg.CacheFile = filepath.Join(folder, "cache")
 	}
 	for _, n := range w.nodes {
 		cfg.Nodes = append(cfg.Nodes, "http://"+n.apiAddr())
@@ -92,16 +118,19 @@ func (e *edge) start() {
 	e.gateway.Store(g)
 	e.stop = func(kill bool) {
 		signedOff := false
-		if !kill {
+		if kill {
+			access.disconnect()
+			files := readFiles(folder)
+			cancel()
+			w.must(<-ended)
+			w.resetFolder(folder, files) // undoes what Run has saved on its way out
+		} else {
 			cancel()
 			w.must(<-ended)
 			signedOff = g.Deregister(context.Background()) == nil
+			access.disconnect()
 		}
-		access.disconnect()
-		cache, _ := os.ReadFile(e.cachePath(instance)) // there may be none
-		cancel()
 		e.change(func() {
-			e.cache = cache
 			if !signedOff {
 				e.dead = append(e.dead, path)
 			}

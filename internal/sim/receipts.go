@@ -3,7 +3,6 @@ package sim
 import (
 	"fmt"
 	"net/http"
-	"os"
 	"slices"
 	"time"
 )
@@ -150,17 +149,16 @@ func (h *history) deleteGateway() {
 	h.registerGateway(e)
 }
 
-// restoreGateway starts a gateway from a backup of its cache file, which lacks a confirmed revocation.
+// restoreGateway starts a gateway on a new disk, from a backup that lacks a confirmed revocation.
 func (h *history) restoreGateway() {
 	e := pick(h.dice, h.edges)
 	t := h.prepareAccepted(e)
-	g := e.gateway.Load()
-	if t == nil || g == nil {
+	if t == nil {
 		return
 	}
-	backup, _ := os.ReadFile(e.cachePath(g.Status().Instance)) // there may be none
+	backup := readFiles(e.folder)
 	h.revokeWithReceipt(h.anyNode(), t)
 	e.kill()
-	e.change(func() { e.cache = backup })
+	e.replaceDisk(backup)
 	h.restartAndValidate(e, t)
 }

@@ -114,6 +114,7 @@ func (w *world) createCluster(d *dice) {
 	for i, mode := range []gateway.FailMode{gateway.FailClosed, pick(d, []gateway.FailMode{gateway.FailOpen, gateway.FailOpen, gateway.FailClosed})} {
 		e := &edge{world: w, name: fmt.Sprintf("g%d", i+1), host: fmt.Sprintf("10.0.1.%d", i+1), failMode: mode, hasCache: d.chance(65)}
 		h.registerGateway(e)
+		e.replaceDisk(nil)
 		w.edges = append(w.edges, e)
 		e.start()
 	}
