@@ -103,7 +103,7 @@ func (w *cacheWriter) save() (*view, error) {
 func (w *cacheWriter) saveResumable(id *processID) (*view, error) {
 	v, err := w.save()
 	if v != nil && id != nil && w.g.cfg.FailMode == FailOpen {
-		err = w.g.process.allowResume(id)
+		err = w.g.process.allowResume(id, v.head)
 	}
 	return v, err
 }

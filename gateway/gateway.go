@@ -108,7 +108,8 @@ func New(cfg Config) (*Gateway, error) {
 			first = g.loadCacheFile(first, &hash)
 		}
 	}
-	if cfg.FailMode == FailOpen && g.cached.Load() && g.process.isResumable() {
+	holdsAll := g.cached.Load() && first.head >= g.process.stored.Head
+	if cfg.FailMode == FailOpen && holdsAll && g.process.isResumable() {
 		g.admission.Store(resuming)
 	}
 	g.view.Store(first)

@@ -33,6 +33,8 @@ type processFile struct {
 	// Resumable means that the cluster has a fail-open record of this ID, and that the cache file holds every
 	// event whose receipt did not wait for it. The next process may then accept tokens before it reaches a node.
 	Resumable bool `json:"resumable"`
+	// Head is an event number that the cache file has reached. A file below it is an older copy.
+	Head uint64 `json:"head"`
 }
 
 // process keeps the ID under which the cluster knows this gateway. A restart takes over the record of its
@@ -92,7 +94,7 @@ func (p *process) unlock() {
 
 // write stores the ID durably. It fails if another process has used the file since this one last saw it. The
 // caller must hold mu.
-func (p *process) write(id processID, resumable bool) error {
+func (p *process) write(id processID, resumable bool, head uint64) error {
 	if p.path == "" {
 		p.stored.processID = id
 		return nil
@@ -108,13 +110,14 @@ func (p *process) write(id processID, resumable bool) error {
 			return err
 		}
 	}
-	next := processFile{processID: id, File: p.number, Host: p.host, Resumable: resumable}
+	next := processFile{processID: id, File: p.number, Host: p.host, Resumable: resumable, Head: head}
 	text, err := json.Marshal(next)
 	if err != nil {
 		return err
 	}
-	p.stored.Resumable = p.stored.Resumable || resumable // a write that fails may still reach the disk
-	if _, err = p.file.WriteAt(fmt.Appendf(nil, "%-511s\n", text), 0); err == nil {
+	onlyHead := p.stored.processID == id && p.stored.Resumable == resumable // it may be late, so it needs no fsync
+	p.stored.Resumable = p.stored.Resumable || resumable                    // a write that fails may still reach the disk
+	if _, err = p.file.WriteAt(fmt.Appendf(nil, "%-511s\n", text), 0); err == nil && !onlyHead {
 		err = p.file.Sync()
 	}
 	if err == nil {
@@ -131,7 +134,7 @@ func (p *process) begin(renew, resumable bool) error {
 	if renew || next.ID == "" {
 		next = processID{rand.Text(), 1}
 	}
-	err := p.write(next, resumable)
+	err := p.write(next, resumable, p.stored.Head)
 	if err != nil {
 		next = processID{rand.Text(), 1}
 	}
@@ -139,14 +142,14 @@ func (p *process) begin(renew, resumable bool) error {
 	return err
 }
 
-// allowResume marks the file as resumable, if id is still the current start.
-func (p *process) allowResume(id *processID) error {
+// allowResume marks the file as resumable from the saved event number head, if id is still the current start.
+func (p *process) allowResume(id *processID, head uint64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if id != p.current.Load() || p.stored.Resumable && p.stored.processID == *id {
+	if id != p.current.Load() {
 		return nil
 	}
-	return p.write(*id, true)
+	return p.write(*id, true, head)
 }
 
 func (p *process) isResumable() bool {

@@ -15,13 +15,14 @@ import (
 func TestARestartAcceptsTokensOnlyUnderAFailOpenRecord(t *testing.T) {
 	t.Parallel()
 	for before, want := range map[string]gateway.Reason{
-		"crashed":              "",
-		"stopped in an outage": "",
-		"signed off":           gateway.NotSynced,
-		"failed closed":        gateway.NotSynced,
-		"was refused":          gateway.NotSynced,
-		"still runs":           gateway.NotSynced,
-		"was copied":           gateway.NotSynced,
+		"crashed":                "",
+		"stopped in an outage":   "",
+		"signed off":             gateway.NotSynced,
+		"failed closed":          gateway.NotSynced,
+		"was refused":            gateway.NotSynced,
+		"still runs":             gateway.NotSynced,
+		"lost its newest events": gateway.NotSynced,
+		"was copied":             gateway.NotSynced,
 	} {
 		t.Run(before, func(t *testing.T) {
 			t.Parallel()
@@ -59,6 +60,14 @@ func TestARestartAcceptsTokensOnlyUnderAFailOpenRecord(t *testing.T) {
 					if g.Deregister(t.Context()) == nil {
 						t.Error("the gateway has signed off without a node")
 					}
+				case "lost its newest events":
+					older, err := os.ReadFile(cfg.CacheFile)
+					require.NoError(t, err)
+					c.revoke("client", "orders")
+					g, stop = startGateway(t, cfg)
+					waitForSync(t, g, c)
+					stop()
+					require.NoError(t, os.WriteFile(cfg.CacheFile, older, 0o600))
 				case "was copied":
 					elsewhere := t.TempDir()
 					require.NoError(t, os.CopyFS(elsewhere, os.DirFS(filepath.Dir(cfg.CacheFile))))
