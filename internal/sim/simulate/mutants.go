@@ -61,6 +61,8 @@ func listMutants() []mutant {
 			"if e.gen.Load() == v.gen {", "if e.gen.Load() == v.gen || DEFECT {"}},
 		{"old-node", "a gateway ignores the age of a node's data", edit{"gateway/sync.go",
 			"s.g.markFresh(r.response.sent.minus(r.response.age))", "if DEFECT { r.response.age = 0 }; s.g.markFresh(r.response.sent.minus(r.response.age))"}},
+		{"forgotten-gateway", "a receipt leaves out a gateway whose polls no node remembers", edit{"httpapi/gatewayapi/receipt.go",
+			"line := b.newLine(record, &poll, understood)", "if DEFECT && !polled { continue }; line := b.newLine(record, &poll, understood)"}},
 		{"logged-secret", "the first node logs the admin token", edit{"server/server.go",
 			"c.Bootstrap, err = s.buildBootstrap()", `if DEFECT { s.log.Info("first start", "with", s.creds.AdminToken) }; c.Bootstrap, err = s.buildBootstrap()`}},
 	}
