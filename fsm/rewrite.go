@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"path/filepath"
 	"slices"
 
@@ -88,12 +87,15 @@ type rewrite struct {
 	plan            RestorePlan
 	header          Header // of the backup
 	backup, running *state.View
+	// isKnown is true if the backup is from this cluster, or from the one whose backup it continues.
+	isKnown bool
+	// isRelated is true if both states also have a common past, so that their records can be compared.
+	isRelated bool
 	// isOwnPast is true if the running state has grown out of the backup's, so that their differences are the
-	// changes since. It is false on new machines.
+	// changes since.
 	isOwnPast bool
 	report    RestoreReport
-	apis      []*state.API // the last result of lastingAPIs
-	apisOf    string       // its tenant
+	named     map[reference]bool // by the records that were merged so far
 }
 
 func newRewrite(backup *state.View, header Header, p RestorePlan) *rewrite {
@@ -101,17 +103,21 @@ func newRewrite(backup *state.View, header Header, p RestorePlan) *rewrite {
 	newer, _ := p.Now.Cluster()
 	hasSameSource := older.GetSourceId() == newer.GetSourceId() && older.GetSourceIndex() == newer.GetSourceIndex()
 	isSource := header.Cluster == newer.GetSourceId() && header.Index <= newer.GetSourceIndex()
-	return &rewrite{
+	r := &rewrite{
 		step: step{Batch: state.NewBatch(backup), index: p.Index, now: max(p.Clock, backup.Clock(), p.Now.Clock())},
 		plan: p, header: header, backup: backup, running: p.Now,
 		isOwnPast: header.Cluster == newer.GetId() && hasSameSource || isSource,
+		isKnown:   header.Cluster == newer.GetId() || header.Cluster == newer.GetSourceId(),
+		named:     map[reference]bool{},
 	}
+	r.isRelated = r.isOwnPast || r.isKnown && !r.isEarlierTenant(r.running, state.GlobalTenant)
+	return r
 }
 
 // continues reports whether a tenant of the backup lives on in the running cluster.
 func (r *rewrite) continues(tenant string) bool {
 	running, ok := r.running.Tenant(tenant)
-	if !ok || !r.isOwnPast || running.GetDeletion() != nil {
+	if !ok || !r.isRelated || running.GetDeletion() != nil {
 		return false
 	}
 	older, ok := r.backup.Tenant(tenant)
@@ -119,6 +125,10 @@ func (r *rewrite) continues(tenant string) bool {
 }
 
 func (r *rewrite) run() error {
+	if r.isKnown && !r.isOwnPast && !r.plan.Exact {
+		return errors.New("this cluster was restored from another backup, and its state does not descend from this one, so the two cannot be merged; " +
+			"restore it with --exact (?exact=true), after a --dry-run to see which withdrawn access that gives back")
+	}
 	r.SetClock(r.now)
 	r.SetEpoch(max(r.backup.Epoch(), r.running.Epoch()) + 1)
 	r.SkipTo(max(r.backup.Head(), r.running.Head(), r.plan.Head) + HeadMargin)
@@ -144,8 +154,9 @@ func (r *rewrite) run() error {
 	if err := r.keepInstances(); err != nil {
 		return err
 	}
-	if r.isOwnPast {
+	if r.isRelated {
 		r.confineGateways()
+		r.noteRestrictedScopes()
 		for _, m := range r.mergers() {
 			if err := m.run(); err != nil {
 				return fmt.Errorf("merge the table %q: %w", m.table.Name, err)
@@ -156,6 +167,9 @@ func (r *rewrite) run() error {
 		if err := r.finishTenant(t.GetId()); err != nil {
 			return err
 		}
+	}
+	if err := errors.Join(r.revokeRemovedClients(), r.markRemovedKeys()); err != nil {
+		return err
 	}
 	return r.finishReport()
 }
@@ -169,7 +183,7 @@ func (r *rewrite) copyRows(table *state.Table) error {
 	}
 	return table.EachPair(r.backup, r.running, func(pair state.RowPair) error {
 		tenant := table.TenantOf(pair.Key)
-		isNewer := tenant == "" && r.isOwnPast || r.continues(tenant)
+		isNewer := tenant == "" && r.isRelated || r.continues(tenant)
 		switch {
 		case table.Restore == state.RestoreNone:
 			return r.CopyRow(table, pair.Key, nil)
@@ -213,10 +227,21 @@ func (r *rewrite) keepInstances() error {
 func (r *rewrite) finishTenant(tenant string) error {
 	lifetime := max(r.backup.LongestTenantLifetime(tenant), r.running.LongestTenantLifetime(tenant))
 	end := state.RevocationExpiry(r.now/1000, lifetime)
-	if r.isOwnPast {
+	if r.isRelated {
 		r.keepFetchedKeys(tenant)
 	}
-	if r.isOwnPast && !r.continues(tenant) {
+	window := &state.Event{
+		Tenant: tenant, Kind: "keymanager", Target: state.ResidentKeyManager, ExpiresAt: end,
+		// Also revoke tokens from the second of the backup, because iat has no milliseconds.
+		DecidedAfter: r.header.Head, IssuedAfter: max(r.header.TakenAt/1000-1, 1),
+	}
+	switch {
+	case r.continues(tenant):
+	case r.undoesRemoval(tenant, "") && !r.hasRevokedSigningKey(tenant):
+		// While the tenant was gone, it missed the revocations of shared clients and global key managers.
+		window.DecidedAfter = 0
+		window.IssuedAfter = 1
+	case r.isKnown, r.hasRevokedSigningKey(tenant):
 		// Which keys and tokens were revoked was erased with the tenant. The leader makes new keys.
 		for _, k := range r.SigningKeys(tenant) {
 			r.DeleteSigningKey(tenant, k.GetId())
@@ -228,40 +253,12 @@ func (r *rewrite) finishTenant(tenant string) error {
 	if err := errors.Join(r.stopUnfitAgents(tenant), r.dropRevokedAPIKeys(tenant)); err != nil {
 		return err
 	}
-	r.restoreRevocation(&state.Event{
-		Tenant: tenant, Kind: "keymanager", Target: state.ResidentKeyManager, ExpiresAt: end,
-		// Also revoke tokens from the second of the backup, because iat has no milliseconds.
-		DecidedAfter: r.header.Head, IssuedAfter: max(r.header.TakenAt/1000-1, 1),
-	})
-	r.keysChanged(tenant)
-	return r.auditRestore(tenant)
-}
-
-// dropRevokedAPIKeys removes a tenant's revoked API keys, and reviews all others at once. The revocation of a key
-// is stored only for a week, but the key may be valid for years. So a key from this cluster's past stays only if
-// the cluster still has it.
-func (r *rewrite) dropRevokedAPIKeys(tenant string) error {
-	ids, err := r.APIKeyIDs(tenant, "", math.MaxInt)
-	if err != nil {
+	r.restoreRevocation(window)
+	if err := errors.Join(r.renewAPIKeys(tenant), r.warnOfMCPServers(tenant)); err != nil {
 		return err
 	}
-	var kept []string
-	for _, id := range ids {
-		k, err := r.APIKey(tenant, id)
-		if err != nil {
-			return err
-		}
-		_, revoked := r.Revocation(tenant, "", revokedAPIKey, id, 0)
-		if !revoked && r.isOwnPast && k.GetHead() < r.running.Head() {
-			revoked = lookUp(r, tenant, id, r.running.APIKey) == nil
-		}
-		if !revoked {
-			kept = append(kept, id)
-		} else if err := r.revokeAPIKey(k); err != nil {
-			return err
-		}
-	}
-	return r.reviewKeys(tenant, kept)
+	r.keysChanged(tenant)
+	return r.auditRestore(tenant)
 }
 
 // writeSnapshot commits the batch to the scratch store db, writes that store to w and returns the size in bytes.
@@ -288,7 +285,8 @@ func (r *rewrite) writeSnapshot(w io.Writer, db *storage.DB) (int64, error) {
 func (r *rewrite) keepCluster() error {
 	now := r.running
 	c, _ := now.Cluster()
-	if backed, _ := r.Cluster(); backed.GetIssuer() != c.GetIssuer() {
+	backed, _ := r.Cluster()
+	if backed.GetIssuer() != c.GetIssuer() {
 		r.warn("the backup has the issuer %s, but this cluster keeps its issuer %s; clients and APIs must use the issuer of this cluster", backed.GetIssuer(), c.GetIssuer())
 	}
 	c = cloneOf(c)
@@ -297,6 +295,10 @@ func (r *rewrite) keepCluster() error {
 	if !r.isOwnPast && r.atLevel(5) {
 		c.SourceId = r.header.Cluster
 		c.SourceIndex = r.header.Index
+		if r.header.Cluster == c.GetId() { // it returns to an earlier history of its own
+			c.SourceId = backed.GetSourceId()
+			c.SourceIndex = backed.GetSourceIndex()
+		}
 	}
 	r.PutCluster(c)
 	for _, name := range []string{"ca", "gossip", "gateway-gossip"} {
@@ -337,16 +339,20 @@ func (r *rewrite) keepCluster() error {
 	return nil
 }
 
-// confineGateways takes a tenant away from the gateways that were registered for a later tenant with its ID.
+// confineGateways takes from gateways the tenants that the restore removes, so that they cannot read another tenant
+// with the same ID.
 func (r *rewrite) confineGateways() {
 	for _, g := range r.Gateways() {
 		kept := cloneOf(g)
-		kept.Tenants = slices.DeleteFunc(kept.GetTenants(), func(id string) bool { return r.isEarlierTenant(r.running, id) })
+		kept.Tenants = slices.DeleteFunc(kept.GetTenants(), func(id string) bool {
+			return r.running.HasTenant(id) && !r.HasTenant(id) || r.isEarlierTenant(r.running, id)
+		})
 		switch len(kept.GetTenants()) {
 		case len(g.GetTenants()):
 		case 0: // an empty list would mean all tenants
 			r.DeleteGateway(g)
 		default:
+			kept.Generation = r.index
 			r.PutGateway(g, kept)
 		}
 	}

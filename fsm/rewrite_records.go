@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -34,13 +34,10 @@ func (r *rewrite) mergers() []merger {
 			r.PutKeyManager(nil, m)
 			r.keyManagerChanged(m)
 		}),
-		newMerger(r, r.mergeAPI, r.DeleteAPI, func(a *state.API) {
+		newMerger(r, mergeAPI, r.DeleteAPI, func(a *state.API) {
 			r.PutAPI(nil, a)
 			r.emitChanged(a.GetTenant(), eventAPI, a.GetName())
 		}),
-		newMerger(r, r.mergeRole, nil, r.PutRole),
-		newMerger(r, r.mergeGroup, nil, r.PutGroup),
-		newMerger(r, mergeScope, nil, r.PutScope),
 		newMerger(r, r.mergeIssuer, nil, r.PutTrustedIssuer),
 		newMerger(r, mergeProvider, nil, r.PutIdentityProvider),
 		newMerger(r, mergeProvider, nil, r.PutUserStore),
@@ -55,6 +52,9 @@ func (r *rewrite) mergers() []merger {
 		newMerger(r, mergeRecord, r.DeleteApplicationKey, func(k *state.ApplicationKey) { r.PutApplicationKey(nil, k) }),
 		newMerger(r, r.mergePendingChange, nil, r.PutPendingChange),
 		newMerger(r, r.mergeClient, func(c *state.Client) { r.DeleteClient(c.GetTenant(), c.GetId()) }, r.PutClient),
+		newMerger(r, r.mergeGroup, nil, r.PutGroup),
+		newMerger(r, r.mergeScope, nil, r.PutScope),
+		newMerger(r, r.mergeRole, nil, r.PutRole),
 	}
 }
 
@@ -62,8 +62,7 @@ func (r *rewrite) mergers() []merger {
 // and returns the record to store, or nil. It must not modify them. unindex, if set, removes the index rows of
 // the backup's record, and put stores a record as a new one.
 func newMerger[M proto.Message](r *rewrite, merge func(backup, running M) M, unindex, put func(M)) merger {
-	tables := state.Tables()
-	table := &tables[slices.IndexFunc(tables, func(t state.Table) bool { _, ok := t.Record.(M); return ok })]
+	table := tableOf[M]()
 	// An earlier restore may have ended a refresh token without changing its row.
 	_, isFamily := table.Record.(*state.RefreshFamily)
 	return merger{table, func() error {
@@ -84,6 +83,9 @@ func newMerger[M proto.Message](r *rewrite, merge func(backup, running M) M, uni
 			var result M
 			if _, isTenant := backup.(*state.Tenant); continues || isTenant {
 				result = merge(backup.(M), running.(M))
+				if exists(result) && exists(running) {
+					r.noteNames(tenant, result.ProtoReflect())
+				}
 				r.listMerged(table, tenant, backup, running, result)
 			} else {
 				result = withoutShares(backup).(M)
@@ -105,6 +107,63 @@ func newMerger[M proto.Message](r *rewrite, merge func(backup, running M) M, uni
 		}
 		return err
 	}}
+}
+
+func tableOf[M proto.Message]() *state.Table {
+	tables := state.Tables()
+	return &tables[slices.IndexFunc(tables, func(t state.Table) bool { _, ok := t.Record.(M); return ok })]
+}
+
+// reference names one of a tenant's "roles", "groups" or "scopes".
+type reference struct{ tenant, kind, name string }
+
+// noteNames notes the roles, groups and scopes that a merged record names at any depth, so that they stay with it.
+func (r *rewrite) noteNames(tenant string, record protoreflect.Message) {
+	record.Range(func(f protoreflect.FieldDescriptor, value protoreflect.Value) bool {
+		items := []protoreflect.Value{value}
+		if f.IsList() {
+			items = itemsOf(value.List())
+		}
+		for _, item := range items {
+			if nested, ok := item.Interface().(protoreflect.Message); ok {
+				r.noteNames(tenant, nested)
+				continue
+			}
+			switch f.Name() {
+			case "role", "roles":
+				r.named[reference{tenant, "roles", item.String()}] = true
+			case "groups":
+				r.named[reference{tenant, "groups", item.String()}] = true
+			case "scopes":
+				r.noteScope(tenant, item.String())
+			}
+		}
+		return true
+	})
+}
+
+// noteScope notes a newer scope, and the newer scopes that it includes.
+func (r *rewrite) noteScope(tenant, name string) {
+	key := reference{tenant, "scopes", name}
+	if _, isOlder := r.backup.Scope(tenant, name); isOlder || r.named[key] {
+		return
+	}
+	r.named[key] = true
+	scope, _ := r.running.Scope(tenant, name)
+	for _, included := range scope.GetIncludes() {
+		r.noteScope(tenant, included)
+	}
+}
+
+// noteRestrictedScopes notes the newer scopes that require a role, because an unregistered scope requires none.
+func (r *rewrite) noteRestrictedScopes() {
+	for _, t := range r.Tenants() {
+		for _, scope := range r.running.Scopes(t.GetId()) {
+			if len(scope.GetRoles()) > 0 {
+				r.noteScope(t.GetId(), scope.GetName())
+			}
+		}
+	}
 }
 
 // decodePair decodes both rows of a pair. A missing row becomes a nil pointer of the record's type.
@@ -210,29 +269,12 @@ func (r *rewrite) keepFetchedKeys(tenant string) {
 	}
 }
 
-// mergeAPI keeps a newer API if it may restrict a path or an audience of an older one.
-func (r *rewrite) mergeAPI(backup, running *state.API) *state.API {
-	if backup != nil {
-		return mergeRecord(backup, running)
+// mergeAPI keeps every newer API, because its paths and audiences could otherwise fall under another API's weaker rules.
+func mergeAPI(backup, running *state.API) *state.API {
+	if backup == nil {
+		return running
 	}
-	for _, a := range r.lastingAPIs(running.GetTenant()) {
-		isBelow := a.GetContext() != "" && strings.HasPrefix(running.GetContext()+"/", strings.TrimSuffix(a.GetContext(), "/")+"/")
-		if isBelow || overlaps(a.GetNormalAudience(), running.GetNormalAudience()) {
-			return running
-		}
-	}
-	return nil
-}
-
-// lastingAPIs returns the running versions of the APIs that a tenant has on both sides.
-func (r *rewrite) lastingAPIs(tenant string) []*state.API {
-	if r.apisOf != tenant {
-		all, err := r.running.ListAPIs(tenant, "", math.MaxInt)
-		r.Fail(err)
-		r.apis = slices.DeleteFunc(all, func(a *state.API) bool { return lookUp(r, tenant, a.GetName(), r.backup.API) == nil })
-		r.apisOf = tenant
-	}
-	return r.apis
+	return mergeRecord(backup, running)
 }
 
 // mergeIssuer keeps a newer trusted issuer if a key manager would otherwise accept its tokens without its rules.
@@ -243,9 +285,8 @@ func (r *rewrite) mergeIssuer(backup, running *state.TrustedIssuer) *state.Trust
 	return mergeRecord(backup, running)
 }
 
-// mergeScope keeps a newer scope that requires a role, because an unregistered scope requires none.
-func mergeScope(backup, running *state.Scope) *state.Scope {
-	if backup == nil && len(running.GetRoles()) > 0 {
+func (r *rewrite) mergeScope(backup, running *state.Scope) *state.Scope {
+	if r.named[reference{running.GetTenant(), "scopes", running.GetName()}] {
 		return running
 	}
 	return mergeRecord(backup, running)
@@ -261,15 +302,21 @@ func (r *rewrite) deniedRoles(tenant string) (roles []string) {
 	return roles
 }
 
+func (r *rewrite) hasDeniedRole(u *state.User) bool {
+	return u != nil && r.running.HasRole(u.GetTenant(), u, r.deniedRoles(u.GetTenant())...)
+}
+
 func (r *rewrite) mergeRole(backup, running *state.Role) *state.Role {
-	if slices.Contains(r.deniedRoles(running.GetTenant()), running.GetName()) {
+	isNeeded := backup == nil && r.named[reference{running.GetTenant(), "roles", running.GetName()}]
+	if isNeeded || slices.Contains(r.deniedRoles(running.GetTenant()), running.GetName()) {
 		return running
 	}
 	return mergeRecord(backup, running)
 }
 
 func (r *rewrite) mergeGroup(backup, running *state.Group) *state.Group {
-	if overlaps(r.deniedRoles(running.GetTenant()), running.GetRoles()) {
+	isNeeded := backup == nil && r.named[reference{running.GetTenant(), "groups", running.GetName()}]
+	if isNeeded || overlaps(r.deniedRoles(running.GetTenant()), running.GetRoles()) {
 		return running
 	}
 	return mergeRecord(backup, running)
@@ -289,7 +336,7 @@ func mergeProvider[P interface {
 // keepsUser reports whether a user of the running cluster, who may be nil, outlasts the restore. A newer user of a
 // provider does if she is restricted here, because her next sign-in would create an account without restrictions.
 func (r *rewrite) keepsUser(u *state.User) bool {
-	isRestricted := u.GetDisabled() || u.GetSecondFactor()
+	isRestricted := u.GetDisabled() || u.GetSecondFactor() || r.hasDeniedRole(u)
 	return u.GetStore() != "" && isRestricted || lookUp(r, u.GetTenant(), u.GetId(), r.backup.User) != nil
 }
 
@@ -307,7 +354,7 @@ func (r *rewrite) mergeUser(backup, running *state.User) *state.User {
 			u.Username += suffix
 			u.Key += suffix
 		}
-	case r.running.HasRole(u.GetTenant(), running, r.deniedRoles(u.GetTenant())...):
+	case r.hasDeniedRole(running):
 		u.Roles = running.GetRoles()
 		u.Groups = running.GetGroups()
 	}

@@ -56,7 +56,7 @@ func (n *testNode) editUser(id string, change func(*state.User)) {
 func TestEveryTableHasARestoreRule(t *testing.T) {
 	t.Parallel()
 	mergers := (&rewrite{}).mergers()
-	custom := []string{"api key", "key manager's keys", "revocation", "event", "admin token", "meta", "cluster", "cluster key"}
+	custom := []string{"gateway instance", "api key", "key manager's keys", "revocation", "event", "admin token", "meta", "cluster", "cluster key"}
 	for _, table := range state.Tables() {
 		hasMerger := slices.ContainsFunc(mergers, func(m merger) bool { return m.table.Number == table.Number })
 		switch {
@@ -161,7 +161,7 @@ func TestNewerRestrictionsOutlastARestore(t *testing.T) {
 		n.must(&command.ClaimSubject{Tenant: "default", Subject: fmt.Sprint(i), Issuer: "https://other.example"})
 	}
 	assertListed(t, n.restoreWith(t, backup, nil), "user u2 kept", "user u3 removed", "scope pay kept",
-		"api strict kept", "api apart removed", "credential p1 deleted", "credential p2 kept")
+		"api strict kept", "api apart kept", "credential p1 deleted", "credential p2 kept")
 	v := n.View()
 	if u := recordOnly(v.UserByName("default", banned.GetKey())); !u.GetDisabled() {
 		t.Errorf("got the provider's user %v, want her disabled", u)
@@ -212,4 +212,64 @@ func TestANewClusterKnowsOnlyItsOwnWithdrawals(t *testing.T) {
 	}
 	n.must(&command.DeleteClient{Tenant: "default", Id: "native"})
 	assertListed(t, n.restoreWith(t, backup, foreign), "client native disabled")
+}
+
+func assertWarned(t *testing.T, report []string, part string) {
+	t.Helper()
+	if text := strings.Join(report, "\n"); !strings.Contains(text, part) {
+		t.Errorf("want a warning with %q, got:\n%s", part, text)
+	}
+}
+
+func TestARestoreTakesARemovedTenantFromGateways(t *testing.T) {
+	t.Parallel()
+	n := newLatestLevelNode(t)
+	backup := n.snapshot()
+	n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
+	n.must(&command.PutGateway{Gateway: &state.Gateway{Id: "one", Credential: digest("one"), Tenants: []string{"acme"}}})
+	n.must(&command.PutGateway{Gateway: &state.Gateway{Id: "both", Credential: digest("both"), Tenants: []string{"acme", "default"}}})
+	report := n.restoreWith(t, backup, nil)
+	assertListed(t, report, "gateway one removed")
+	assertWarned(t, report, `audit log of the tenant "acme"`)
+	if got := recordOnly(n.View().Gateway("both")).GetTenants(); !slices.Equal(got, []string{"default"}) {
+		t.Errorf("got the tenants %v, want only default", got)
+	}
+}
+
+func TestARestoreWarnsOfASecondMCPServer(t *testing.T) {
+	t.Parallel()
+	n := newLatestLevelNode(t)
+	for _, name := range []string{"live", "old"} {
+		audience := []string{"https://" + name + ".example"}
+		n.must(&command.PutAPI{Api: &state.API{Tenant: "default", Name: name, Kind: state.KindMCP, Audience: audience, NormalAudience: audience}})
+	}
+	backup := n.snapshot()
+	n.must(&command.DeleteAPI{Tenant: "default", Name: "old"})
+	assertWarned(t, n.restoreWith(t, backup, nil), "several MCP servers (live, old)")
+}
+
+func TestARestoreKeepsWhatKeptRecordsName(t *testing.T) {
+	t.Parallel()
+	list := strings.Fields
+	n := newFilledNode(t)
+	m := keyManager("strict")
+	m.Permission = "deny"
+	m.Roles = list("clerk")
+	n.must(&command.PutKeyManager{KeyManager: m})
+	backup := n.snapshot()
+	for _, name := range list("payer guest unused") {
+		n.must(&command.PutRole{Role: &state.Role{Tenant: "default", Name: name}})
+	}
+	n.must(&command.PutGroup{Group: &state.Group{Tenant: "default", Name: "guests", Roles: list("guest")}})
+	for _, s := range []*state.Scope{{Name: "a"}, {Name: "b", Includes: list("a")}, {Name: "c", Includes: list("b"), Roles: list("payer")}, {Name: "d"}} {
+		s.Tenant = "default"
+		n.must(&command.PutScope{Scope: s})
+	}
+	denied := testUser("u2", "corp/eve")
+	denied.Store = identityProvider("corp").GetId()
+	denied.SecondFactor = false
+	denied.Groups = list("guests staff")
+	n.must(&command.PutUser{User: denied})
+	assertListed(t, n.restoreWith(t, backup, nil), "user u2 kept", "group guests kept", "role guest kept",
+		"scope a kept", "scope b kept", "role payer kept", "scope d removed", "role unused removed")
 }

@@ -2,8 +2,11 @@ package fsm
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"math"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -100,7 +103,9 @@ func (r *rewrite) listCredentials(table *state.Table) error {
 			r.list(table.Name, firstText(running, "tenant"), running, outcomeRemoved, nil)
 		case !stays:
 			r.list(table.Name, firstText(backup, "tenant"), backup, outcomeDeleted, nil)
-		case exists(running) && pair.Differs():
+		case !exists(running):
+			r.list(table.Name, firstText(backup, "tenant"), backup, outcomeRevived, nil)
+		case pair.Differs():
 			r.list(table.Name, firstText(running, "tenant"), running, outcomeKept, nil)
 		}
 		return err
@@ -131,12 +136,38 @@ func (r *rewrite) warn(format string, args ...any) {
 	r.report.Warnings = append(r.report.Warnings, fmt.Sprintf(format, args...))
 }
 
+// warnOfMCPServers warns if a tenant's only MCP server is joined by others. Gateways count disabled ones too.
+func (r *rewrite) warnOfMCPServers(tenant string) error {
+	older, errOlder := r.backup.ListAPIs(tenant, "", math.MaxInt)
+	running, errRunning := r.running.ListAPIs(tenant, "", math.MaxInt)
+	running = slices.DeleteFunc(running, func(a *state.API) bool { return !a.IsMCP() })
+	var names []string
+	for _, a := range slices.Concat(running, older) {
+		if lookUp(r, tenant, a.GetName(), r.API).IsMCP() && !slices.Contains(names, a.GetName()) {
+			names = append(names, a.GetName())
+		}
+	}
+	if len(running) == 1 && len(names) > 1 {
+		r.warn("the restore leaves the tenant %q with several MCP servers (%s), so a gateway that names none refuses all requests; "+
+			"delete those that you do not need, or start it with --upstream NAME=URL", tenant, strings.Join(names, ", "))
+	}
+	return errors.Join(errOlder, errRunning)
+}
+
 // finishReport adds the tables without a merger, and says what the cluster cannot know.
 func (r *rewrite) finishReport() error {
 	if !r.isOwnPast {
 		r.warn("this cluster cannot know what was withdrawn after the backup: deleted or disabled users, clients and issuers, " +
 			"replaced passwords, secrets and keys, removed roles and revoked tokens work again, and later audit rows are missing; " +
 			"repeat those changes before you let clients in")
+	}
+	for _, t := range r.running.Tenants() {
+		// A new cluster's default tenant is there only to be replaced.
+		if id := t.GetId(); !r.continues(id) && (r.isKnown || id != state.GlobalTenant) {
+			r.warn("the restore erases the audit log of the tenant %q, which then remains only in the safety backup; export the log first, or keep that file", id)
+		}
+	}
+	if !r.isKnown {
 		return nil
 	}
 	for _, table := range state.Tables() {

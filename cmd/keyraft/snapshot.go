@@ -120,8 +120,9 @@ then all nodes apply it atomically. The leader first saves a safety backup in it
 
 What was created since the snapshot is lost, but what was withdrawn stays withdrawn: newer
 secrets, passwords and restrictions are kept, and deleted users, clients and issuers come back
-disabled. The command lists all of it. Revocations, keys and the audit log stay even with
---exact. A new cluster cannot know what was withdrawn, and restores the snapshot as it is.`,
+disabled. The command lists all of it. Revocations, keys and audit logs stay even with
+--exact, except those of removed tenants. A new cluster cannot know what was withdrawn, and
+restores the snapshot as it is.`,
 		Example: "  keyraft operator snapshot restore cluster.snap --dry-run\n  keyraft operator snapshot restore cluster.snap --yes --keep-refresh",
 		Args:    requireArgs("FILE"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {

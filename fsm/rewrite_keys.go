@@ -1,0 +1,160 @@
+package fsm
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+// removalMark is the kind of the consumed values that tell what a restore has removed from what somebody has revoked.
+const removalMark = "removed by restore"
+
+// removalID names an API key, or with key "" a tenant, that the restore which began epoch has removed. head is that
+// of the replaced state, so a backup that lacks any of its revocations does not match.
+func removalID(epoch, head uint64, tenant, key string) string {
+	return fmt.Sprintf("%d/%d/%s/%s", epoch, head, tenant, key)
+}
+
+// anyRemovalID names a tenant from which the restore which began epoch has removed any API key.
+func anyRemovalID(epoch uint64, tenant string) string { return fmt.Sprintf("%d/%s", epoch, tenant) }
+
+// undoDeadline returns the second until which the safety backup returns the keys that the last restore has removed.
+// No later revocation of such a key expires before then.
+func undoDeadline(c *state.Cluster) int64 { return c.GetRestoredAt()/1000 + state.APIKeyRetention }
+
+// markRemovedKeys records the tenants and API keys that the cluster loses only because the backup lacks them.
+func (r *rewrite) markRemovedKeys() error {
+	if !r.atLevel(5) {
+		return nil
+	}
+	cluster, _ := r.Cluster()
+	mark := func(id string) {
+		r.PutConsumed(state.GlobalTenant, removalMark, id, &state.Consumed{ExpiresAt: undoDeadline(cluster)})
+	}
+	for _, t := range r.running.Tenants() {
+		if t.GetDeletion() == nil && !r.continues(t.GetId()) {
+			mark(removalID(r.Epoch(), r.running.Head(), t.GetId(), ""))
+		}
+	}
+	return eachRemoved(r, func(k *state.APIKey) error {
+		mark(removalID(r.Epoch(), r.running.Head(), k.GetTenant(), k.GetId()))
+		mark(anyRemovalID(r.Epoch(), k.GetTenant()))
+		return nil
+	})
+}
+
+// outlastUndo prolongs the revocation of an application or a tenant while a safety backup can return API keys
+// that it may cover.
+func (s step) outlastUndo(e *state.Event) error {
+	cluster, _ := s.Cluster()
+	coversKeys := e.GetKind() == "application" || e.GetKind() == "keymanager"
+	if !coversKeys || !s.atLevel(5) || s.now/1000 >= undoDeadline(cluster) {
+		return nil
+	}
+	marked, err := s.IsConsumed(state.GlobalTenant, removalMark, anyRemovalID(s.Epoch(), e.GetTenant()))
+	if marked {
+		e.ExpiresAt = max(e.GetExpiresAt(), undoDeadline(cluster))
+	}
+	return err
+}
+
+// undoesRemoval reports whether this is an exact restore of the state from which the last restore removed an API
+// key, or with key "" a tenant.
+func (r *rewrite) undoesRemoval(tenant, key string) bool {
+	cluster, _ := r.running.Cluster()
+	if !r.plan.Exact || r.header.Cluster != cluster.GetId() || r.now/1000 >= undoDeadline(cluster) {
+		return false
+	}
+	marked, err := r.running.IsConsumed(state.GlobalTenant, removalMark, removalID(r.running.Epoch(), r.backup.Head(), tenant, key))
+	r.Fail(err)
+	return marked
+}
+
+// hasRevokedSigningKey reports whether the backup trusts a key that the running cluster has revoked.
+func (r *rewrite) hasRevokedSigningKey(tenant string) bool {
+	return slices.ContainsFunc(r.backup.SigningKeys(tenant), func(k *state.SigningKey) bool {
+		running, _ := r.running.SigningKey(tenant, k.GetId())
+		_, revoked := r.running.Revocation(tenant, "", "key", k.GetId(), 0)
+		return k.GetStatus() != statusRevoked && (revoked || running.GetStatus() == statusRevoked)
+	})
+}
+
+// dropRevokedAPIKeys removes a tenant's revoked API keys, and reviews all others at once. The revocation of a key
+// is stored only for a week, but the key may be valid for years. So a key from this cluster's past stays only if
+// the cluster still has it, or has lost it only to the restore that is undone.
+func (r *rewrite) dropRevokedAPIKeys(tenant string) error {
+	ids, err := r.APIKeyIDs(tenant, "", math.MaxInt)
+	if err != nil {
+		return err
+	}
+	var kept []string
+	for _, id := range ids {
+		k, err := r.APIKey(tenant, id)
+		if err != nil {
+			return err
+		}
+		_, revoked := r.Revocation(tenant, "", revokedAPIKey, id, 0)
+		if !revoked && r.isKnown {
+			revoked = lookUp(r, tenant, id, r.running.APIKey) == nil && !r.undoesRemoval(tenant, id)
+		}
+		if !revoked {
+			kept = append(kept, id)
+		} else if err := r.revokeAPIKey(k); err != nil {
+			return err
+		}
+	}
+	return r.reviewKeys(tenant, kept)
+}
+
+// renewAPIKeys moves the API keys that a safety backup has returned past the revocations of the restores, which
+// cover everything that was issued after their backups. The keys must have been reviewed.
+func (r *rewrite) renewAPIKeys(tenant string) error {
+	ids, err := r.APIKeyIDs(tenant, "", math.MaxInt)
+	for _, id := range ids {
+		k := lookUp(r, tenant, id, r.APIKey)
+		wasRenewed := lookUp(r, tenant, id, r.running.APIKey).GetHead() > k.GetHead()
+		if k == nil || !wasRenewed && !r.undoesRemoval(tenant, id) {
+			continue
+		}
+		renewed := cloneOf(k)
+		renewed.Head = r.Head()
+		if err := r.PutAPIKey(k, renewed); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+// revokeRemovedClients revokes the clients that removed application keys have at external key managers. It leaves
+// their deletion to the operator, because no backup could undo it.
+func (r *rewrite) revokeRemovedClients() error {
+	return eachRemoved(r, func(k *state.ApplicationKey) error {
+		if k.GetKeyManagerId() == 0 || k.GetMapped() {
+			return nil
+		}
+		r.warn("the application %q of the tenant %q loses a key, but the client %q at the key manager %q remains; delete it there",
+			k.GetApplication(), k.GetTenant(), cmp.Or(k.GetConsumerKey(), k.GetClientName()), k.GetKeyManager())
+		_, err := r.revokeForeignClient(k, 0)
+		return err
+	})
+}
+
+// eachRemoved calls fn for each running record of type M that the backup lacks.
+func eachRemoved[M proto.Message](r *rewrite, fn func(M) error) error {
+	table := tableOf[M]()
+	return table.EachPair(r.backup, r.running, func(pair state.RowPair) error {
+		if pair.Backup != nil {
+			return nil
+		}
+		record, err := table.DecodeRecord(pair.Running)
+		if err != nil {
+			return err
+		}
+		return fn(record.(M))
+	})
+}

@@ -1,0 +1,127 @@
+package fsm
+
+import (
+	"bytes"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+func exactly(p *RestorePlan) {
+	p.Foreign = true
+	p.Exact = true
+}
+
+func (n *testNode) passDays(days int64) {
+	n.now += days * 86_400_000
+	n.must(&command.Expire{UpTo: n.now, Limit: 1000})
+}
+
+func newOtherCluster(t *testing.T, id string) *testNode {
+	n := newEmptyNode(t)
+	first := bootstrap()
+	first.Cluster.Id = id
+	first.FeatureLevel = command.Level
+	n.must(first)
+	return n
+}
+
+func TestABackupOfADivergedHistoryNeedsAnExactRestore(t *testing.T) {
+	t.Parallel()
+	source := newFilledNode(t)
+	monday := source.snapshot()
+	source.must(&command.PutClient{Client: client("later")})
+	n := newOtherCluster(t, "c2")
+	n.restoreWith(t, monday, exactly)
+	between := n.snapshot()
+	n.must(&command.RotateSigningKey{Tenant: "default", Alg: "ES256", To: "k2", RevokeOld: true})
+	n.must(revocation("apikey", "key1", 0, seconds(600)))
+	n.passDays(40)
+	n.must(&command.DropSigningKey{Tenant: "default", Id: "k1"})
+	for _, backup := range [][]byte{source.snapshot(), between, source.snapshot()} {
+		n.must(&command.DeleteClient{Tenant: "default", Id: "native"})
+		plan := n.plan()
+		plan.Foreign = true
+		plan.Reseal = fakeReseal
+		if _, err := RewriteBackup(bytes.NewReader(backup), io.Discard, t.TempDir(), smallStoreOptions(), plan); err == nil || !strings.Contains(err.Error(), "--exact") {
+			t.Errorf("got the error %v, want one that names --exact", err)
+		}
+		rows := recordOnly(n.View().AuditHead("default")).GetSeq()
+		assertListed(t, n.restoreWith(t, backup, exactly), "client native revived", "signing key k1 deleted", "api key key1 deleted")
+		if got := recordOnly(n.View().AuditHead("default")).GetSeq(); got != rows+1 {
+			t.Errorf("got %d audit rows, want %d", got, rows+1)
+		}
+	}
+}
+
+func TestAnUnknownClustersBackupRevivesNoSigningKey(t *testing.T) {
+	t.Parallel()
+	n := newOtherCluster(t, "c3")
+	n.must(&command.PutSigningKey{Key: signingKey("k1", "ES256")})
+	n.must(&command.PutSigningKey{Key: signingKey("k2", "ES256")})
+	n.must(&command.RotateSigningKey{Tenant: "default", Alg: "ES256", To: "k2", RevokeOld: true})
+	n.restoreWith(t, newFilledNode(t).snapshot(), exactly)
+	if k, ok := n.View().SigningKey("default", "k1"); ok {
+		t.Errorf("got the key %v, want none", k)
+	}
+}
+
+func TestTheSafetyBackupReturnsOnlyKeysThatTheRestoreRemoved(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		kind, target string // revoked between the restores
+		days         int64
+		returns      bool
+	}{
+		{"apikey", "older", 6, true}, {"apikey", "newer", 6, false}, {"apikey", "newer", 9, false},
+		{"application", "a1", 6, false}, {"keymanager", state.ResidentKeyManager, 6, false},
+	} {
+		n := newNodeForAPIKeys(t)
+		n.must(putAPIKeyCommand("older"))
+		backup := n.snapshot()
+		n.must(putAPIKeyCommand("newer"))
+		n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
+		key := signingKey("k1", "ES256")
+		key.Tenant = "acme"
+		n.must(&command.PutSigningKey{Key: key})
+		safety := n.snapshot()
+		n.restoreWith(t, backup, nil)
+		n.must(revocation(c.kind, c.target, 0, seconds(600)))
+		n.passDays(c.days)
+		report := n.restoreWith(t, safety, exactly)
+		if _, got := n.View().SigningKey("acme", "k1"); got != (c.days < 7) {
+			t.Errorf("%v: the tenant has its signing key: %v, want %v", c, got, !got)
+		}
+		if !c.returns {
+			assertListed(t, report, "api key newer deleted")
+			continue
+		}
+		assertListed(t, report, "api key newer revived", "api key older deleted")
+		for range 2 {
+			k := n.apiKey("newer")
+			if _, revoked := n.View().IsRevoked("default", "", "keymanager", state.ResidentKeyManager, k.GetHead(), k.GetCreatedAt()/1000); k == nil || revoked {
+				t.Errorf("got the key %v, revoked %v, want a valid one", k, revoked)
+			}
+			n.restoreWith(t, safety, exactly)
+		}
+	}
+}
+
+func TestARestoreRevokesTheExternalClientOfARemovedKey(t *testing.T) {
+	t.Parallel()
+	n := newFilledNode(t)
+	backup := n.snapshot()
+	m, _ := n.View().KeyManager("default", "okta")
+	key := applicationKey("k3", "okta", m.GetId())
+	key.KeyType = "SANDBOX"
+	n.must(&command.PutApplicationKey{Key: key})
+	assertWarned(t, n.restoreWith(t, backup, nil), `client "k3" at the key manager "okta"`)
+	for id, want := range map[string]bool{"k2": false, "k3": true} {
+		if _, got := n.View().IsRevoked("default", m.GetIssuer(), "client", id, 0, 0); got != want {
+			t.Errorf("the client %s is revoked: %v, want %v", id, got, want)
+		}
+	}
+}
