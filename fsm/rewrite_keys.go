@@ -56,8 +56,8 @@ func (s step) outlastUndo(e *state.Event) error {
 	if !coversKeys || !s.atLevel(5) || s.now/1000 >= undoDeadline(cluster) {
 		return nil
 	}
-	marked, err := s.IsConsumed(state.GlobalTenant, removalMark, anyRemovalID(s.Epoch(), e.GetTenant()))
-	if marked {
+	mark, err := s.ConsumedValue(state.GlobalTenant, removalMark, anyRemovalID(s.Epoch(), e.GetTenant()))
+	if mark != nil {
 		e.ExpiresAt = max(e.GetExpiresAt(), undoDeadline(cluster))
 	}
 	return err
