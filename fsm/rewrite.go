@@ -95,7 +95,7 @@ type rewrite struct {
 	// changes since.
 	isOwnPast bool
 	report    RestoreReport
-	named     map[reference]bool // by the records that were merged so far
+	named     referenceSet // by the records that were merged so far
 }
 
 func newRewrite(backup *state.View, header Header, p RestorePlan) *rewrite {
@@ -108,7 +108,6 @@ func newRewrite(backup *state.View, header Header, p RestorePlan) *rewrite {
 		plan: p, header: header, backup: backup, running: p.Now,
 		isOwnPast: header.Cluster == newer.GetId() && hasSameSource || isSource,
 		isKnown:   header.Cluster == newer.GetId() || header.Cluster == newer.GetSourceId(),
-		named:     map[reference]bool{},
 	}
 	r.isRelated = r.isOwnPast || r.isKnown && !r.isEarlierTenant(r.running, state.GlobalTenant)
 	return r

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -131,9 +132,9 @@ func (r *rewrite) noteNames(tenant string, record protoreflect.Message) {
 			}
 			switch f.Name() {
 			case "role", "roles":
-				r.named[reference{tenant, "roles", item.String()}] = true
+				r.named.add(reference{tenant, "roles", item.String()})
 			case "groups":
-				r.named[reference{tenant, "groups", item.String()}] = true
+				r.named.add(reference{tenant, "groups", item.String()})
 			case "scopes":
 				r.noteScope(tenant, item.String())
 			}
@@ -145,10 +146,10 @@ func (r *rewrite) noteNames(tenant string, record protoreflect.Message) {
 // noteScope notes a newer scope, and the newer scopes that it includes.
 func (r *rewrite) noteScope(tenant, name string) {
 	key := reference{tenant, "scopes", name}
-	if _, isOlder := r.backup.Scope(tenant, name); isOlder || r.named[key] {
+	if _, isOlder := r.backup.Scope(tenant, name); isOlder || r.named.has(key) {
 		return
 	}
-	r.named[key] = true
+	r.named.add(key)
 	scope, _ := r.running.Scope(tenant, name)
 	for _, included := range scope.GetIncludes() {
 		r.noteScope(tenant, included)
@@ -286,7 +287,7 @@ func (r *rewrite) mergeIssuer(backup, running *state.TrustedIssuer) *state.Trust
 }
 
 func (r *rewrite) mergeScope(backup, running *state.Scope) *state.Scope {
-	if r.named[reference{running.GetTenant(), "scopes", running.GetName()}] {
+	if r.named.has(reference{running.GetTenant(), "scopes", running.GetName()}) {
 		return running
 	}
 	return mergeRecord(backup, running)
@@ -307,7 +308,7 @@ func (r *rewrite) hasDeniedRole(u *state.User) bool {
 }
 
 func (r *rewrite) mergeRole(backup, running *state.Role) *state.Role {
-	isNeeded := backup == nil && r.named[reference{running.GetTenant(), "roles", running.GetName()}]
+	isNeeded := backup == nil && r.named.has(reference{running.GetTenant(), "roles", running.GetName()})
 	if isNeeded || slices.Contains(r.deniedRoles(running.GetTenant()), running.GetName()) {
 		return running
 	}
@@ -315,7 +316,7 @@ func (r *rewrite) mergeRole(backup, running *state.Role) *state.Role {
 }
 
 func (r *rewrite) mergeGroup(backup, running *state.Group) *state.Group {
-	isNeeded := backup == nil && r.named[reference{running.GetTenant(), "groups", running.GetName()}]
+	isNeeded := backup == nil && r.named.has(reference{running.GetTenant(), "groups", running.GetName()})
 	if isNeeded || overlaps(r.deniedRoles(running.GetTenant()), running.GetRoles()) {
 		return running
 	}
@@ -462,4 +463,24 @@ func lookUp[T any](r *rewrite, tenant, id string, read func(tenant, id string) (
 
 func overlaps(a, b []string) bool {
 	return slices.ContainsFunc(a, func(item string) bool { return slices.Contains(b, item) })
+}
+
+// referenceSet is a sorted set, because package fsm uses no maps.
+type referenceSet []reference
+
+func (set *referenceSet) find(ref reference) (int, bool) {
+	return slices.BinarySearchFunc(*set, ref, func(a, b reference) int {
+		return cmp.Or(cmp.Compare(a.tenant, b.tenant), cmp.Compare(a.kind, b.kind), cmp.Compare(a.name, b.name))
+	})
+}
+
+func (set *referenceSet) add(ref reference) {
+	if at, ok := set.find(ref); !ok {
+		*set = slices.Insert(*set, at, ref)
+	}
+}
+
+func (set *referenceSet) has(ref reference) bool {
+	_, ok := set.find(ref)
+	return ok
 }

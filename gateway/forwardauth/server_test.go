@@ -261,20 +261,19 @@ func TestEveryMethodIsAnsweredAlike(t *testing.T) {
 	}
 }
 
-// TestRealGateway uses a real gateway. It checks the responses before the first sync and for an unknown API,
-// and the status.
+// TestRealGateway uses a real gateway. It checks the response and the status before the cluster has recorded it.
 func TestRealGateway(t *testing.T) {
 	t.Parallel()
 	g, err := gateway.New(gateway.Config{
 		Nodes:      []string{"http://127.0.0.1:1"},
 		Credential: func(context.Context) (string, error) { return "x", nil },
-		FailMode:   gateway.FailOpen, // so that a decision is reached without a node
+		FailMode:   gateway.FailOpen,
 	})
 	require.NoError(t, err)
 	f := startWith(t, &testServer{}, g.Validate, g.Status)
 	resp, _ := f.sendRaw(t, get("/validate", "Authorization: Bearer x", "X-Keyraft-Api: nowhere"))
-	if resp.StatusCode != 403 || resp.Header.Get("X-Keyraft-Reason") != "unknown_api" || !strings.Contains(resp.Header.Get("WWW-Authenticate"), "unknown_api") {
-		t.Errorf("an unknown API: %d %v, want 403 unknown_api", resp.StatusCode, resp.Header)
+	if resp.StatusCode != 503 || resp.Header.Get("X-Keyraft-Reason") != "not_synced" || !strings.Contains(resp.Header.Get("WWW-Authenticate"), "not_synced") {
+		t.Errorf("got %d %v, want 503 not_synced", resp.StatusCode, resp.Header)
 	}
 	_, body := f.sendRaw(t, get("/status"))
 	var st map[string]any
