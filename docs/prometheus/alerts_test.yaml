@@ -292,7 +292,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: keyraft}
             exp_annotations:
-              summary: "The Keyraft cluster has lost acknowledged writes"
+              summary: "Keyraft cluster keyraft has lost acknowledged writes"
               description: "A gateway knew events that the cluster lacks. Revoked tokens may be active again."
               runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftHistoryLost.md
 
