@@ -395,12 +395,12 @@ func (d commandGen) gateway(id string) command.Command {
 	switch d.pick("change", "record", "write off", "lose", "delete") {
 	case "record":
 		status := d.pick("status", state.InstanceActive, state.InstanceClosed, state.InstanceSignedOff, "")
-		return &command.PutGatewayInstance{Instance: &state.GatewayInstance{Id: id, Gateway: id, Start: uint64(d.smallNumber() % 2), Status: status}}
+		return &command.PutGatewayInstance{Instance: &state.GatewayInstance{Id: id, Gateway: id, Start: d.smallNumber() % 2, Status: status}}
 	case "write off":
 		return &command.WriteOffGatewayInstance{Records: []string{id}}
 	case "lose":
 		if !d.anyGrouping { // events have a time only once their entry is applied
-			return &command.ReportLostHistory{Seq: uint64(d.smallNumber()), Hash: digest(id)[:state.SpanHashSize]}
+			return &command.ReportLostHistory{Seq: d.smallNumber(), Hash: digest(id)[:state.SpanHashSize]}
 		}
 	}
 	return &command.DeleteGateway{Id: id}

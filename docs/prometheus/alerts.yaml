@@ -187,7 +187,7 @@ groups:
           runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftDiskReserve.md
 
       - alert: KeyraftHistoryLost
-        expr: max by (job) (keyraft_history_lost) > 0
+        expr: max by (cluster, job) (keyraft_history_lost) > 0
         labels: {severity: critical}
         annotations:
           summary: "Keyraft cluster {{ $labels.job }} has lost acknowledged writes"
