@@ -66,6 +66,9 @@ type Config struct {
 	// ContextRemoved means that the proxy strips the API's context path from the URL. Otherwise, a URL
 	// outside the context path matches none of the API's resources.
 	ContextRemoved bool
+	// TrustMCPHeaders is for MCP servers that check each call themselves. Without it, a POST whose body the
+	// gateway does not see needs the scopes of all rules, unless it has the headers of MCP 2026-07-28 or later.
+	TrustMCPHeaders bool
 	// APIKeyHeaders names the headers that may hold an API key, unless the API names its own. The default is
 	// ApiKey and X-API-Key. See Gateway.APIKeyHeaders.
 	APIKeyHeaders []string

@@ -17,7 +17,7 @@ import (
 const MetadataPath = "/.well-known/oauth-protected-resource"
 
 // IsMetadataPath reports whether path is MetadataPath or lies below it.
-func IsMetadataPath(path string) bool { return isBelow(path, MetadataPath) }
+func IsMetadataPath(path string) bool { return match.IsBelow(path, MetadataPath) }
 
 // metadataURL returns the URL of the metadata of the server with this address (RFC 9728 §3.1).
 func metadataURL(address string) string {
@@ -130,7 +130,7 @@ func findServer(apis []*match.API, r *MetadataRequest) (*match.API, string) {
 			continue
 		}
 		servers = append(servers, api)
-		if _, found := chooseAddress(api, host); found {
+		if _, found := api.ChooseAddress(host); found {
 			onHost = append(onHost, api)
 		}
 	}
@@ -148,7 +148,7 @@ func findServer(apis []*match.API, r *MetadataRequest) (*match.API, string) {
 	if len(fitting) != 1 {
 		return nil, ""
 	}
-	address, _ := chooseAddress(fitting[0], host)
+	address, _ := fitting[0].ChooseAddress(host)
 	return fitting[0], matchEnding(address, path)
 }
 

@@ -13,6 +13,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -21,6 +22,9 @@ import (
 	"github.com/keyraft/keyraft/internal/config"
 	"github.com/keyraft/keyraft/internal/listen"
 )
+
+// minSyncStop is the least time that a stopping gateway gets to write its cache file.
+const minSyncStop = 10 * time.Second
 
 // gatewayListener is one address on which Keyraft's gateway serves token checks for reverse proxies.
 type gatewayListener struct {
@@ -95,7 +99,7 @@ func RunGateway(ctx context.Context, cfg config.Gateway, process Process) error 
 		if unsaved != nil {
 			log.Error("the cache file can't be written; it lacks the latest events", "error", unsaved)
 		}
-	case <-drain.Done():
+	case <-time.After(max(cfg.ShutdownTimeout, minSyncStop)): // a long response may have used up the time of the drain
 		shut = errors.Join(shut, errors.New("the gateway did not stop in time; its cache file may lack the latest events"))
 	}
 	if untold := g.Deregister(context.Background()); untold != nil {
@@ -162,6 +166,7 @@ func NewGateway(cfg config.Gateway, log *slog.Logger) (*gateway.Gateway, error) 
 		CredentialFile: cfg.CredentialFile, Instance: cfg.Name, CacheFile: cfg.CacheFile, Tenant: cfg.Tenant, ForeignTTL: cfg.ForeignTTL, FailMode: gateway.FailMode(cfg.FailMode),
 		MaxStaleness: cfg.MaxStaleness, CacheBytes: int64(cfg.DecisionCache), ContextRemoved: cfg.ContextRemoved, Audience: cfg.Audience, Skew: cfg.ClockSkew, Logger: log,
 	}
+	c.TrustMCPHeaders = cfg.TrustMCPHeaders
 	c.APIKeyHeaders = cfg.APIKeyHeader
 	for _, n := range cfg.Nodes {
 		if !strings.Contains(n, "://") {

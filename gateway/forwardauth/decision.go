@@ -26,6 +26,9 @@ const (
 // BadRequest is the rejection reason for a malformed or ambiguous request.
 const BadRequest gateway.Reason = "bad_request"
 
+// ShuttingDown is the reason for a request that the reverse proxy ends because the gateway stops.
+const ShuttingDown gateway.Reason = "shutting_down"
+
 // retryAfter is the Retry-After value of a 503, in seconds. A gateway polls more often than that.
 const retryAfter = "1"
 
@@ -39,6 +42,12 @@ func newBadRequest(message string) *gateway.Refusal {
 func newInternalRefusal() *gateway.Refusal {
 	return &gateway.Refusal{
 		Reason: gateway.Internal, Status: http.StatusServiceUnavailable, Code: "temporarily_unavailable", Message: "internal gateway error; see the gateway's log",
+	}
+}
+
+func newShutdownRefusal() *gateway.Refusal {
+	return &gateway.Refusal{
+		Reason: ShuttingDown, Status: http.StatusServiceUnavailable, Code: "temporarily_unavailable", Message: "the gateway is shutting down; try again",
 	}
 }
 

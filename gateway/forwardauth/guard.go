@@ -5,10 +5,13 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/keyraft/keyraft/gateway"
@@ -30,33 +33,47 @@ const (
 
 // guard ends a proxied request, in both directions, when its token no longer allows it.
 type guard struct {
-	ctx     context.Context // of the request to the upstream; its cause may be a *gateway.Refusal
-	cancel  context.CancelCauseFunc
-	proxy   *proxy
-	client  *http.ResponseController
-	request gateway.Request
-	release func()
-	call    *http.Request         // to an MCP server that does not notice a closed connection; else nil
-	done    chan struct{}         // closed when the request has ended at both peers
-	stopped chan *gateway.Refusal // gets the reason from stop
+	ctx      context.Context // of the request to the upstream; its cause may be a *gateway.Refusal
+	cancel   context.CancelCauseFunc
+	proxy    *proxy
+	upstream upstream
+	client   *http.ResponseController
+	request  gateway.Request
+	release  func()
+	call     *http.Request         // to an MCP server that does not notice a closed connection; else nil
+	done     chan struct{}         // closed when the request has ended at both peers
+	stopped  chan *gateway.Refusal // gets the reason from stop
 
 	mu      sync.Mutex
 	ended   bool // client must not be used any more
 	reading bool // a goroutine may be waiting for data from the client
+
+	upload atomic.Bool // a part of the request's body is still unread
 }
 
 // startGuard starts to watch the token of an accepted request. Call finish before the handler returns. The
 // error is a *gateway.Refusal.
-func (p *proxy) startGuard(w http.ResponseWriter, r *http.Request, request gateway.Request) (*guard, error) {
+func (p *proxy) startGuard(w http.ResponseWriter, r *http.Request, route gateway.Route, request gateway.Request) (*guard, error) {
 	g := &guard{proxy: p, client: http.NewResponseController(w), request: request, done: make(chan struct{}), stopped: make(chan *gateway.Refusal, 1)}
 	g.ctx, g.cancel = context.WithCancelCause(r.Context())
+	g.upstream = upstream{p.transport, route}
 	var err error
 	if g.release, err = p.Gateway.Watch(g.ctx, request, g.stop); err != nil {
 		g.cancel(nil)
 		return nil, err
 	}
+	p.open.Add(1)
+	g.cutAfter(p.serving)
 	return g, nil
 }
+
+// cutAfter interrupts the request when a phase of the gateway's life ends.
+func (g *guard) cutAfter(phase context.Context) {
+	release := context.AfterFunc(phase, func() { g.interrupt(newShutdownRefusal()) })
+	context.AfterFunc(g.ctx, func() { release() })
+}
+
+func (g *guard) isMCP() bool { return g.upstream.route.API.MCP != nil }
 
 // stop ends the request and waits for that.
 func (g *guard) stop(refused *gateway.Refusal) {
@@ -95,6 +112,16 @@ func (g *guard) setReading(on bool) {
 	}
 }
 
+// endUpload drops what is left of a body that the upstream did not wait for. net/http would wait for it without
+// a limit.
+func (g *guard) endUpload(body io.Closer) {
+	if g.upload.Load() && g.ctx.Err() == nil {
+		_ = g.client.Flush() // the client has gone
+		_ = g.client.SetReadDeadline(time.Now().Add(clientGrace))
+		_ = body.Close()
+	}
+}
+
 func (g *guard) finish() {
 	g.mu.Lock()
 	g.ended = true
@@ -103,6 +130,7 @@ func (g *guard) finish() {
 	g.cancel(nil)
 	over := func() {
 		g.release()
+		g.proxy.open.Add(-1)
 		close(g.done)
 	}
 	if cause == nil || g.call == nil {
@@ -145,13 +173,12 @@ func (g *guard) cancelCalls(reason string) {
 			"jsonrpc": "2.0", "method": method, "params": map[string]any{"requestId": id, "reason": reason},
 		})
 		notice := g.call.Clone(ctx) // with the call's session and identity
-		notice.Body = io.NopCloser(bytes.NewReader(body))
-		notice.ContentLength = int64(len(body))
+		setBody(notice, body)
 		notice.Header.Del("Mcp-Name")
 		if notice.Header.Get("Mcp-Method") != "" {
 			notice.Header.Set("Mcp-Method", method)
 		}
-		response, err := g.proxy.transport.RoundTrip(notice)
+		response, err := g.upstream.RoundTrip(notice)
 		if err != nil {
 			g.proxy.server.cfg.Logger.Warn("an MCP server was not told to cancel a call; the call may go on", "api", g.request.API, "error", err)
 			return
@@ -172,32 +199,47 @@ func (g *guard) recheck() error {
 }
 
 // watchRequest guards the body of the request to the upstream.
-func (g *guard) watchRequest(out *http.Request, route gateway.Route) {
+func (g *guard) watchRequest(out *http.Request) {
 	switch {
-	case route.MCP && len(g.request.MCP.IDsToCancel()) > 0:
+	case g.isMCP() && len(g.request.MCP.IDsToCancel()) > 0:
 		g.call = out.Clone(g.ctx)
-	case !route.MCP && out.Body != nil: // the proxy has already read the body for an MCP server
+	case !g.isMCP() && out.Body != nil: // the proxy has already read the body for an MCP server
 		g.setReading(true)
+		g.upload.Store(true)
 		out.Body = &guardedUpload{out.Body, g}
 	}
 }
 
-// watchResponse guards a response. An event stream also ends when the gateway stops, because it would never
-// end by itself.
+// watchResponse guards a response. A stream on which a client only listens for events would never end by
+// itself, so a shutdown does not wait for it.
 func (g *guard) watchResponse(response *http.Response) error {
 	if backend, ok := response.Body.(io.ReadWriteCloser); ok && response.StatusCode == http.StatusSwitchingProtocols {
 		g.setReading(true)
+		g.upload.Store(false)
 		response.Body = &guardedSocket{guardedBody{ReadCloser: backend, guard: g}, backend}
 		return g.recheck()
 	}
-	body := &guardedBody{ReadCloser: response.Body, guard: g}
-	if strings.HasPrefix(strings.ToLower(response.Header.Get("Content-Type")), "text/event-stream") {
-		body.events = true
-		release := context.AfterFunc(g.proxy.server.running, func() { g.cancel(nil) })
-		context.AfterFunc(g.ctx, func() { release() })
+	if g.upload.Load() {
+		response.Header.Set("Connection", "close") // the rest of the body must never be read as the next request
 	}
-	response.Body = body
+	response.Body = &guardedBody{ReadCloser: response.Body, guard: g}
+	if !isEventStream(response.Header.Get("Content-Type")) {
+		return g.recheck()
+	}
+	listens := g.request.Method == http.MethodGet && (g.isMCP() || isEventStream(response.Request.Header.Get("Accept")))
+	if listens || g.request.MCP.IsSubscription() {
+		g.cutAfter(g.proxy.server.running)
+	}
+	extensible := response.ContentLength < 0 && response.Header.Get("Content-Encoding") == ""
+	hasEnding := listens || len(g.request.MCP.RequestIDs()) > 0
+	if g.isMCP() && extensible && hasEnding {
+		response.Body = &mcpStream{ReadCloser: response.Body, guard: g, tail: "\n\n"}
+	}
 	return g.recheck()
+}
+
+func isEventStream(mediaType string) bool {
+	return strings.HasPrefix(strings.ToLower(mediaType), "text/event-stream")
 }
 
 type guardedUpload struct {
@@ -207,6 +249,9 @@ type guardedUpload struct {
 
 func (u *guardedUpload) Read(into []byte) (int, error) {
 	n, err := u.ReadCloser.Read(into)
+	if err == io.EOF {
+		u.guard.upload.Store(false)
+	}
 	if err != nil {
 		u.guard.setReading(false)
 	}
@@ -218,21 +263,54 @@ func (u *guardedUpload) Read(into []byte) (int, error) {
 
 type guardedBody struct {
 	io.ReadCloser
-	guard  *guard
-	events bool // the body is an event stream
+	guard *guard
 }
 
-// Read drops data that arrives after the token has ended. An event stream then ends normally, and the client
-// connects again. Any other body fails, so that the client does not take a part for the whole.
+// Read drops data that arrives after the token has ended. It then fails, which aborts the response, so that the
+// client does not take a part for the whole.
 func (b *guardedBody) Read(into []byte) (int, error) {
 	n, err := b.ReadCloser.Read(into)
-	if n > 0 && b.guard.recheck() == nil || n == 0 && b.guard.ctx.Err() == nil {
+	if n > 0 && b.guard.recheck() != nil || b.guard.ctx.Err() != nil {
+		return 0, context.Canceled
+	}
+	if err != nil && err != io.EOF && !errors.Is(err, net.ErrClosed) {
+		b.guard.proxy.server.cfg.Logger.Warn("an upstream broke off its response", "api", b.guard.request.API, "error", err)
+	}
+	return n, err
+}
+
+// mcpStream is the guarded event stream of an MCP server. If the guard cuts it between two events, each request
+// gets a JSON-RPC error, because some clients go on waiting after a broken connection. The stream of a GET has
+// no request: it just ends, and the client connects again.
+type mcpStream struct {
+	io.ReadCloser
+	guard   *guard
+	tail    string        // the last bytes that have passed
+	inEvent bool          // they do not end an event
+	ending  *bytes.Buffer // what is left to send after the cut
+}
+
+func (s *mcpStream) Read(into []byte) (int, error) {
+	if s.ending != nil {
+		return s.ending.Read(into)
+	}
+	n, err := s.ReadCloser.Read(into)
+	s.tail = s.tail[len(s.tail)-2:] + string(into[max(0, n-3):n])
+	refused, isCut := errors.AsType[*gateway.Refusal](context.Cause(s.guard.ctx))
+	if n > 0 {
+		s.inEvent = !strings.HasSuffix(s.tail, "\n\n") && !strings.HasSuffix(s.tail, "\n\r\n")
+	}
+	if !isCut || s.inEvent || !errors.Is(err, context.Canceled) {
 		return n, err
 	}
-	if b.events {
-		return 0, io.EOF
+	s.ending = &bytes.Buffer{}
+	for _, id := range s.guard.request.MCP.RequestIDs() {
+		message, _ := json.Marshal(map[string]any{ // the ID is valid JSON
+			"jsonrpc": "2.0", "id": id, "error": map[string]any{"code": codeInternalError, "message": "the answer was cut: " + refused.Message},
+		})
+		fmt.Fprintf(s.ending, "event: message\ndata: %s\n\n", message)
 	}
-	return 0, context.Canceled
+	return s.ending.Read(into)
 }
 
 // guardedSocket is the upstream's side of a WebSocket.

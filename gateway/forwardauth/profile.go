@@ -39,7 +39,7 @@ func wso2FaultOf(reason gateway.Reason) wso2Fault {
 		return wso2Fault{"900908", "Resource forbidden", "The API key may not be used for this API or from this address"}
 	case gateway.InsufficientScope:
 		return wso2Fault{"900910", "The access token does not allow you to access the requested resource", "Ask for a token with the scope that the resource needs"}
-	case gateway.NotSynced, gateway.Stale, gateway.Unreachable, gateway.Internal, gateway.ProofsFull:
+	case gateway.NotSynced, gateway.Stale, gateway.Unreachable, gateway.Internal, gateway.ProofsFull, ShuttingDown:
 		return wso2Fault{"900900", "Unclassified Authentication Failure", "Try again shortly"}
 	}
 	return wso2Fault{"900901", "Invalid Credentials", "Make sure you have provided the correct security credentials"}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -33,6 +34,7 @@ const (
 	// JSON-RPC error codes.
 	codeHeaderMismatch = -32020 // MCP 2026-07-28, Streamable HTTP, "Server Validation"
 	codeInvalidRequest = -32600
+	codeInternalError  = -32603
 )
 
 // ProxyConfig configures the reverse proxy of ServeProxy.
@@ -54,7 +56,10 @@ type proxy struct {
 	removed   []string // headers that no backend gets
 	http      *http.Server
 	transport *http.Transport
-	abandoned atomic.Int64 // bytes of the calls that are watched without a client
+	abandoned atomic.Int64    // bytes of the calls that are watched without a client
+	open      atomic.Int64    // guarded requests; http.Server forgets those with an upgrade
+	serving   context.Context // ends when the time for a drain is over
+	cutAll    context.CancelFunc
 }
 
 func newProxy(s *Server, cfg ProxyConfig) (*proxy, error) {
@@ -63,12 +68,14 @@ func newProxy(s *Server, cfg ProxyConfig) (*proxy, error) {
 	}
 	cfg.MaxBody = cmp.Or(cfg.MaxBody, 4<<20)
 	p := &proxy{ProxyConfig: cfg, server: s}
+	p.serving, p.cutAll = context.WithCancel(context.Background())
 	if cfg.Upstreams[""] == nil {
 		p.names = slices.Sorted(maps.Keys(cfg.Upstreams))
 	}
 	p.removed = slices.Concat(cfg.Gateway.APIKeyHeaders("", ""), []string{
 		s.names[inAuthorization], s.names[inDPoP], s.names[inTenant], s.names[inCertificate],
 		match.HeaderAPIKey, match.HeaderXAPIKey, s.addressHeader(), "X-Real-IP",
+		"X-Original-URL", "X-Rewrite-URL", // some frameworks route by them
 	})
 	p.transport = &http.Transport{
 		DialContext: (&net.Dialer{Timeout: readTimeout}).DialContext, TLSHandshakeTimeout: readTimeout, ForceAttemptHTTP2: true,
@@ -93,16 +100,30 @@ func (s *Server) ServeProxy(ln net.Listener) error {
 	return nil
 }
 
-// shutdown waits for open requests until ctx ends, and then closes their connections. p may be nil.
+// shutdown waits for open requests until ctx ends, and then cuts them. p may be nil.
 func (p *proxy) shutdown(ctx context.Context) error {
 	if p == nil {
 		return nil
 	}
 	defer p.transport.CloseIdleConnections()
-	if err := p.http.Shutdown(ctx); err != nil && ctx.Err() != nil {
-		return errors.Join(err, p.http.Close())
+	p.drain(ctx)
+	open := p.open.Load()
+	p.cutAll()
+	if open > 0 {
+		p.server.cfg.Logger.Warn("the gateway cuts responses that are still open; raise shutdown_timeout to let them finish", "count", open)
+		grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), clientGrace+cancelTimeout)
+		defer cancel()
+		p.drain(grace)
 	}
-	return nil // any other error is from the listener, which Server.Shutdown has already closed
+	return p.http.Close()
+}
+
+// drain waits until no request is open, or ctx ends.
+func (p *proxy) drain(ctx context.Context) {
+	_ = p.http.Shutdown(ctx) // the error is that of ctx, or of a listener that is already closed
+	for p.open.Load() > 0 && ctx.Err() == nil {
+		time.Sleep(10 * time.Millisecond)
+	}
 }
 
 // ServeHTTP checks one request of a client and passes it on.
@@ -115,17 +136,18 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		p.Gateway.MetadataHandler(p.names...).ServeHTTP(w, r)
 		return
 	}
-	route, err := p.Gateway.FindRoute(p.names, r.Host, path)
+	route, err := p.Gateway.FindRoute(p.Upstreams, r.Host, path)
 	if err != nil {
 		p.writeRefusal(w, r, asRefusal(err))
 		return
 	}
 	in := p.readRequest(r, route)
-	if route.MCP && !p.readBody(w, r, in) {
+	isMCP := route.API.MCP != nil
+	if isMCP && !p.readBody(w, r, in) {
 		return
 	}
 	who, refused := p.server.decide(in)
-	if refused == nil && who.Anonymous && route.MCP && r.ContentLength != 0 {
+	if refused == nil && who.Anonymous && isMCP && r.ContentLength != 0 {
 		// A server that ignores the path or the method would run the call.
 		refused = newBadRequest("a request with a body needs an access token")
 	}
@@ -134,6 +156,8 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	_ = control.SetReadDeadline(time.Time{})
+	// Otherwise net/http discards the rest of the request's body when the response begins.
+	_ = control.EnableFullDuplex() // all its writers support it
 	p.forward(w, r, route, who, in)
 }
 
@@ -152,19 +176,16 @@ func (p *proxy) readRequest(r *http.Request, route gateway.Route) *inputs {
 		if r.TLS != nil {
 			scheme = "https"
 		}
-		host = r.Host
+		host = strings.ToLower(r.Host)
 	}
-	in.setTarget(r.Method, scheme, host, r.URL.RequestURI())
-	in.values[inAPI] = route.API
+	in.setTarget(r.Method, scheme, host, route.Path)
+	in.values[inAPI] = route.API.Name
 	in.values[inTenant] = ""
 	in.values[inCertificate] = ""
 	if in.mayHaveAPIKey() {
 		// This proxy is the last of the trusted hops. With one hop, no header of the client counts.
 		lines := append(slices.Clone(r.Header.Values(p.server.addressHeader())), r.RemoteAddr)
 		in.address = pickAddress(lines, p.server.trustedHops())
-	}
-	if strings.Contains(strings.ReplaceAll(r.URL.Path, `\`, "/"), "/..") { // it could leave the upstream's path
-		in.problem = "the path has a dot segment; send it without"
 	}
 	return in
 }
@@ -191,9 +212,7 @@ func (p *proxy) readBody(w http.ResponseWriter, r *http.Request, in *inputs) boo
 		return false
 	}
 	in.mcp = in.mcp.WithBody(body.Bytes(), strings.Join(r.Header.Values("Content-Type"), ","), strings.Join(r.Header.Values("Content-Encoding"), ","))
-	r.Body = io.NopCloser(&body)
-	r.ContentLength = int64(body.Len())
-	r.TransferEncoding = nil
+	setBody(r, body.Bytes())
 	return true
 }
 
@@ -219,60 +238,69 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route gateway.Ro
 		request.Token = ""
 		request.APIKey = ""
 	}
-	guard, err := p.startGuard(w, r, request)
+	guard, err := p.startGuard(w, r, route, request)
 	if err != nil {
 		p.writeRefusal(w, r, asRefusal(err))
 		return
 	}
 	defer guard.finish()
-	upstream := cmp.Or(p.Upstreams[route.API], p.Upstreams[""])
+	aborted := true // ReverseProxy panics to abort a response
+	defer func() {
+		if aborted && !r.ProtoAtLeast(1, 1) {
+			resetConnection(guard.client)
+		}
+	}()
 	reverse := httputil.ReverseProxy{
-		Transport: p.transport, ErrorLog: p.http.ErrorLog, ModifyResponse: guard.watchResponse,
+		Transport: guard.upstream, ErrorLog: p.http.ErrorLog, ModifyResponse: guard.watchResponse,
 		Rewrite: func(pr *httputil.ProxyRequest) {
-			setUpstream(pr, upstream, route.Context)
+			target := route.UpstreamURL()
+			target.RawQuery = pr.Out.URL.RawQuery
+			pr.Out.URL = target
+			pr.Out.Host = "" // local MCP servers accept only their own host, as a defense against DNS rebinding
 			p.replaceHeaders(pr.Out, route, who)
 			pr.SetXForwarded()
 			pr.Out.Header.Set("X-Forwarded-Proto", in.values[inProto])
 			pr.Out.Header.Set("X-Forwarded-Host", in.values[inHost])
-			guard.watchRequest(pr.Out, route)
+			guard.watchRequest(pr.Out)
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
+			if r.ContentLength != 0 {
+				w.Header().Set("Connection", "close") // a part of the body may be unread
+			}
 			if refused, ok := errors.AsType[*gateway.Refusal](context.Cause(guard.ctx)); ok {
-				if r.ContentLength != 0 {
-					w.Header().Set("Connection", "close") // the guard may have ended the reading from this connection
-				}
 				p.writeRefusal(w, r, refused)
 				return
 			}
 			if r.Context().Err() == nil {
-				p.server.cfg.Logger.Warn("an upstream does not answer", "api", route.API, "error", err)
+				p.server.cfg.Logger.Warn("an upstream does not answer", "api", route.API.Name, "error", err)
 			}
 			http.Error(w, "the API's server does not answer; try again later", http.StatusBadGateway)
 		},
 	}
 	reverse.ServeHTTP(w, r.WithContext(guard.ctx))
+	aborted = false
+	guard.endUpload(r.Body)
 }
 
-// setUpstream addresses a request to the upstream. The upstream's path, if it has one, replaces the API's context.
-func setUpstream(pr *httputil.ProxyRequest, upstream *url.URL, apiContext string) {
-	out := pr.Out.URL
-	out.Scheme = upstream.Scheme
-	out.Host = upstream.Host
-	pr.Out.Host = "" // local MCP servers accept only their own host, as a defense against DNS rebinding
-	if upstream.Path == "" {
+// resetConnection aborts a response in HTTP/1.0, where an orderly close means that the body is complete. nginx
+// speaks that version to its upstreams by default.
+func resetConnection(client *http.ResponseController) {
+	conn, _, err := client.Hijack()
+	if err != nil {
 		return
 	}
-	path := upstream.EscapedPath()
-	if rest := strings.TrimPrefix(out.EscapedPath(), apiContext); rest != "" && rest != "/" {
-		path = strings.TrimSuffix(path, "/") + rest
+	if secured, ok := conn.(*tls.Conn); ok {
+		conn = secured.NetConn()
 	}
-	out.RawPath = path
-	out.Path, _ = url.PathUnescape(path) // both parts came from EscapedPath
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(0) // fails only on a closed connection
+	}
+	_ = conn.Close()
 }
 
 // replaceHeaders removes the client's credentials and every header that a backend might trust, and adds the identity.
 func (p *proxy) replaceHeaders(out *http.Request, route gateway.Route, who *gateway.Identity) {
-	removed := slices.Concat(p.removed, p.Gateway.APIKeyHeaders("", route.API))
+	removed := slices.Concat(p.removed, p.Gateway.APIKeyHeaders("", route.API.Name))
 	for name := range out.Header {
 		plain := strings.ToLower(strings.ReplaceAll(name, "_", "-"))
 		isRemoved := slices.ContainsFunc(removed, func(known string) bool { return strings.EqualFold(known, plain) || strings.EqualFold(known, name) })
@@ -282,7 +310,7 @@ func (p *proxy) replaceHeaders(out *http.Request, route gateway.Route, who *gate
 	}
 	out.Trailer = nil
 	// The proxy cannot check what a client sends on an upgraded connection, such as MCP calls or HTTP/2 requests.
-	if route.MCP || !strings.EqualFold(out.Header.Get("Upgrade"), "websocket") {
+	if route.API.MCP != nil || !strings.EqualFold(out.Header.Get("Upgrade"), "websocket") {
 		out.Header.Del("Upgrade")
 		out.Header.Del("Connection")
 	}

@@ -204,7 +204,8 @@ func (s *Server) ServeGRPC(ln net.Listener) error {
 	return nil
 }
 
-// Shutdown closes all listeners and waits for active requests until ctx ends.
+// Shutdown closes all listeners and waits for active requests until ctx ends. The reverse proxy then takes up to
+// three more seconds to tell clients and MCP servers about the responses that it cuts.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.stop()
 	var validateErr, extAuthzErr, proxyErr error

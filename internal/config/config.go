@@ -191,6 +191,8 @@ type Gateway struct {
 	Upstream     []string `key:"upstream" help:"Backends of the reverse proxy, each as NAME=URL with the name of an API. A single URL without a name serves the tenant's only MCP server. A path in the URL replaces the API's base path."`
 	ProxyMaxBody Bytes    `key:"proxy_max_body" default:"4MiB" min:"64KiB" max:"1GiB" help:"Largest body of a request that the reverse proxy passes to an MCP server. The proxy holds the body in memory to check it."`
 
+	TrustMCPHeaders bool `key:"trust_mcp_headers" help:"Set to true if the MCP servers behind your own proxy check the scopes of each call themselves. Without trust_mcp_headers, a POST of a client older than MCP 2026-07-28 needs the scopes of all rules, because the gateway cannot see which tool it calls."`
+
 	Audience   []string      `key:"audience" help:"Audiences of this gateway. A token's aud must contain one of them, unless the API has its own audience. If empty, only tokens that are meant for no particular recipient are accepted. * accepts every audience."`
 	ClockSkew  time.Duration `key:"clock_skew" default:"60s" min:"1s" max:"10m" help:"How far the gateway's clock may differ from the clock of a token's issuer. The gateway accepts a token for this long after the token has expired."`
 	Preflights string        `key:"preflights" default:"pass" oneof:"pass check" help:"Handling of CORS preflight requests, which never have a token. pass lets them reach the backend and lets browsers read refusals. check treats them like other requests."`
@@ -218,5 +220,5 @@ type Gateway struct {
 
 	LogFormat       string        `key:"log_format" default:"text" oneof:"text json" help:"Format of the log on standard error."`
 	LogLevel        string        `key:"log_level" default:"info" oneof:"debug info warn error" help:"Minimum level of logged messages."`
-	ShutdownTimeout time.Duration `key:"shutdown_timeout" default:"15s" min:"1s" max:"10m" help:"Time that the gateway has after SIGTERM to finish its requests."`
+	ShutdownTimeout time.Duration `key:"shutdown_timeout" default:"15s" min:"1s" max:"10m" help:"Time that the gateway has after SIGTERM to finish its requests. The reverse proxy then ends open responses with an error."`
 }

@@ -36,8 +36,24 @@ func (r *MCPRule) Check() error {
 		return l10n.NewError("only tools/call, prompts/get and resources/read have a name; leave mcp_name out")
 	case !isClearName(r.Name) || len(r.Name) > maxPath || strings.HasPrefix(r.Name, "=?") || strings.Contains(strings.TrimSuffix(r.Name, "*"), "*"):
 		return l10n.NewError("write the name as plain text of at most 1000 bytes; * may only be its last character")
+	case r.namesResource() && !isURIPattern(r.Name):
+		return l10n.NewError("write the resource's URI in canonical form, such as file:///hr/pay, and a template as file:///hr/*")
 	}
 	return nil
+}
+
+func isURIPattern(name string) bool {
+	if strings.ContainsAny(name, "{}") {
+		return false
+	}
+	if prefix, open := strings.CutSuffix(name, "*"); open {
+		return beginsCanonicalURI(prefix)
+	}
+	return isCanonicalURI(name)
+}
+
+func (r MCPRule) namesResource() bool {
+	return strings.EqualFold(r.Method, resourcesRead) && r.Name != "" && r.Name != "*"
 }
 
 // rank returns how closely the rule fits a call: -1 if not at all, and most for the whole name.
@@ -48,7 +64,7 @@ func (r *MCPRule) rank(call mcpCall) int {
 		return -1
 	case r.Name == "" || open && strings.HasPrefix(call.name, prefix):
 		return len(prefix)
-	case r.Name == call.name:
+	case r.Name == call.name && !call.partial:
 		return wholeName
 	}
 	return -1
@@ -56,19 +72,17 @@ func (r *MCPRule) rank(call mcpCall) int {
 
 const wholeName = maxMCPName + 1 // the rank of a rule that names the call exactly
 
-func (s *MCPServer) hasNameRule(method string) bool {
-	return slices.ContainsFunc(s.Rules, func(r MCPRule) bool { return r.Method == method && r.Name != "" && r.Name != "*" })
-}
-
-// foldName returns the form in which a generous server may compare a name or a URI.
-func foldName(name string) string {
-	return strings.ToLower(oauth.NormalizeAudience(strings.TrimSpace(name)))
+// normalizeName returns the form in which a server compares a name or a URI after it has parsed it.
+func normalizeName(name string) string {
+	return decodeAll(oauth.NormalizeAudience(strings.TrimSpace(name)))
 }
 
 // mcpRoutes holds what is derived from the rules of an MCP server.
 type mcpRoutes struct {
 	once      sync.Once
-	folded    []MCPRule // the rules in the form of foldName
+	normal    []MCPRule // the rules in the form of normalizeName
+	folded    []MCPRule // the same in lower case
+	strictest []string  // the server-wide scopes and those of all MCP rules
 	audiences []string  // each address with and without a slash at its end
 	scopes    []string  // every scope that a rule names
 }
@@ -78,9 +92,12 @@ func (a *API) mcpRoutes() *mcpRoutes {
 	t.once.Do(func() {
 		t.audiences = oauth.WithBothEndings(a.Audience)
 		for _, r := range a.MCP.Rules {
-			t.folded = append(t.folded, MCPRule{Method: strings.ToLower(r.Method), Name: foldName(r.Name), Scopes: r.Scopes})
+			method, name := strings.ToLower(r.Method), normalizeName(r.Name)
+			t.normal = append(t.normal, MCPRule{Method: method, Name: name, Scopes: r.Scopes})
+			t.folded = append(t.folded, MCPRule{Method: method, Name: foldCase(name), Scopes: r.Scopes})
 			t.scopes = appendMissing(t.scopes, r.Scopes...)
 		}
+		t.strictest = slices.Clip(appendMissing(slices.Clip(a.Scopes), t.scopes...))
 		for _, r := range a.Resources {
 			t.scopes = appendMissing(t.scopes, r.Scopes...)
 		}
@@ -97,32 +114,62 @@ func appendMissing(list []string, items ...string) []string {
 	return list
 }
 
-// appendRuleScopes appends the scopes of the rules that fit a call most closely, and returns their rank.
-func appendRuleScopes(needs []string, rules []MCPRule, call mcpCall) (all []string, best int) {
+// appendRuleScopes appends the scopes of the rules that fit a call most closely, unless their rank is below
+// floor, and returns that rank. For a partial name, it adds every rule that the whole name might meet.
+func appendRuleScopes(needs []string, rules []MCPRule, call mcpCall, floor int) (all []string, best int) {
 	best = -1
 	for i := range rules {
 		best = max(best, rules[i].rank(call))
 	}
 	for i := range rules {
-		if best >= 0 && rules[i].rank(call) == best {
+		mayFit := call.partial && rules[i].Method == call.method && strings.HasPrefix(rules[i].Name, call.name)
+		if mayFit || best >= floor && rules[i].rank(call) == best {
 			needs = appendMissing(needs, rules[i].Scopes...)
 		}
 	}
 	return needs, best
 }
 
-// MCPScopes returns the server-wide scopes of an MCP server, followed by those of the request's operations. If
+// appendLooseScopes is appendRuleScopes for a server that may ignore a URI's query, or a slash at its end.
+func appendLooseScopes(needs []string, rules []MCPRule, call mcpCall) []string {
+	needs, rank := appendRuleScopes(needs, rules, call, 0)
+	if call.method != resourcesRead || call.partial {
+		return needs
+	}
+	bare, _, _ := strings.Cut(call.name, "?")
+	bare = strings.TrimSuffix(bare, "/")
+	for _, name := range [...]string{bare, bare + "/"} {
+		needs, _ = appendRuleScopes(needs, rules, mcpCall{method: resourcesRead, name: name}, rank+1)
+	}
+	return needs
+}
+
+// appendCallScopes appends the scopes of one call. Another spelling of its name must not avoid a rule.
+func (a *API) appendCallScopes(needs []string, call mcpCall) []string {
+	needs, rank := appendRuleScopes(needs, a.MCP.Rules, call, 0)
+	if rank == wholeName {
+		return needs
+	}
+	call.method = strings.ToLower(call.method)
+	call.name = normalizeName(call.name)
+	if call.method == resourcesRead {
+		needs = appendLooseScopes(needs, a.mcpRoutes().normal, call)
+	}
+	call.name = foldCase(call.name)
+	return appendLooseScopes(needs, a.mcpRoutes().folded, call)
+}
+
+// MCPScopes returns the server-wide scopes of an MCP server, followed by those of the operations that r names. If
 // the request does not clearly name its operations, problem says why, and needs has only the server-wide scopes.
 // The API must be an MCP server in a Table. Do not modify the result.
 func (a *API) MCPScopes(r Request) (needs []string, problem string) {
 	needs = slices.Clip(a.Scopes)
-	calls, problem := r.MCP.listCalls(a.MCP, r.Method)
+	calls, problem := r.MCP.listCalls(a.MCP, r.Method, make([]mcpCall, 0, 3))
 	for _, call := range calls {
-		var rank int
-		if needs, rank = appendRuleScopes(needs, a.MCP.Rules, call); rank != wholeName {
-			// Some servers ignore case or normalize URIs, so another spelling must not avoid a rule.
-			needs, _ = appendRuleScopes(needs, a.mcpRoutes().folded, mcpCall{strings.ToLower(call.method), foldName(call.name)})
+		if strings.EqualFold(call.method, resourcesRead) && !call.partial && !a.MCP.acceptsURI(call.name) {
+			return slices.Clip(a.Scopes), "servers read this URI in different ways; send it in canonical form, such as file:///folder/name"
 		}
+		needs = a.appendCallScopes(needs, call)
 	}
 	return needs, problem
 }
@@ -134,6 +181,9 @@ func (a *API) checkMCP(scope string, r Request) (needs []string, v Verdict) {
 	needs, problem := a.MCPScopes(r)
 	if problem != "" {
 		return nil, BadMCPRequest
+	}
+	if r.mayHideCalls() {
+		needs = a.mcpRoutes().strictest
 	}
 	ofPath, v := a.checkResources(scope, r)
 	if v != Allowed && v != InsufficientScope {

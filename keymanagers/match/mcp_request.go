@@ -2,6 +2,7 @@ package match
 
 import (
 	"encoding/base64"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -22,6 +23,9 @@ const (
 	// firstHeaderVersion is the first MCP revision whose clients must send Mcp-Method and Mcp-Name.
 	firstHeaderVersion = "2026-07-28"
 	resourcesRead      = "resources/read"
+	promptsGet         = "prompts/get"
+	completion         = "completion/complete"
+	subscription       = "subscriptions/listen"
 	encodedPrefix      = "=?base64?"
 	encodedSuffix      = "?="
 	maxMCPMethod       = 255
@@ -29,12 +33,22 @@ const (
 )
 
 // mcpCall is one JSON-RPC request or notification. name is set only for the methods of nameMember.
-type mcpCall struct{ method, name string }
+//
+// A request of another method that names a resource or a prompt also counts as a call that reads it.
+type mcpCall struct {
+	method, name string
+	partial      bool // only the beginning of the name is known
+}
+
+// actsOnResource reports whether a method in lower case, other than resources/read, may have params.uri.
+func actsOnResource(method string) bool {
+	return strings.HasPrefix(method, "resources/") && !slices.Contains([]string{resourcesRead, "resources/list", "resources/templates/list"}, method)
+}
 
 // nameMember returns the member of params that Mcp-Name repeats, or "" if rules cannot name the method's target.
 func nameMember(method string) string {
 	switch strings.ToLower(method) {
-	case ToolsCall, "prompts/get":
+	case ToolsCall, promptsGet:
 		return "name"
 	case resourcesRead:
 		return "uri"
@@ -48,6 +62,7 @@ func nameMember(method string) string {
 type MCPRequest struct {
 	method, name, version string // header values as they were sent
 	session               bool
+	complete              bool   // no unseen body can hold another operation
 	problem               string // why the request must be refused; never quotes the request
 
 	body *mcpBody // nil if the body is unknown
@@ -62,7 +77,7 @@ func NewMCPRequest(method, name string) *MCPRequest {
 	if name != "" && !strings.HasPrefix(name, "=?") {
 		name = encodedPrefix + base64.StdEncoding.EncodeToString([]byte(name)) + encodedSuffix
 	}
-	return &MCPRequest{method: method, name: name}
+	return &MCPRequest{method: method, name: name, complete: true}
 }
 
 // IsMCPHeader reports whether a request header must be passed to WithHeader.
@@ -104,9 +119,33 @@ func (m *MCPRequest) WithHeader(name, value string) *MCPRequest {
 // HasSession reports whether the request has the header Mcp-Session-Id.
 func (m *MCPRequest) HasSession() bool { return m != nil && m.session }
 
+// mayHideCalls reports whether the request may have a body with operations that the gateway does not know.
+// Headers vouch for a body only since MCP 2026-07-28: a server must compare them, or refuse the version.
+func (r *Request) mayHideCalls() bool {
+	if r.TrustMCPHeaders {
+		return false
+	}
+	if m := r.MCP; m != nil && (m.complete || m.vouchesForBody()) {
+		return false
+	}
+	return mayHaveBody(r.Method) || r.Override != "" && mayHaveBody(r.Override)
+}
+
+func (m *MCPRequest) vouchesForBody() bool {
+	return m.method != "" && m.version >= firstHeaderVersion && isDate(m.version)
+}
+
+func mayHaveBody(httpMethod string) bool {
+	switch httpMethod {
+	case "GET", "HEAD", "DELETE", "OPTIONS":
+		return false
+	}
+	return true
+}
+
 // listCalls returns the operations of a request to the MCP server s. There are none for an older client whose
-// body is unknown. problem is not empty if the request must be refused.
-func (m *MCPRequest) listCalls(s *MCPServer, httpMethod string) (calls []mcpCall, problem string) {
+// body is unknown. problem is not empty if the request must be refused. The result may use the empty slice space.
+func (m *MCPRequest) listCalls(s *MCPServer, httpMethod string, space []mcpCall) (calls []mcpCall, problem string) {
 	if m == nil {
 		return nil, ""
 	}
@@ -117,9 +156,9 @@ func (m *MCPRequest) listCalls(s *MCPServer, httpMethod string) (calls []mcpCall
 	mustState := m.version != "" && !isOlderVersion(m.version)
 	const missing = "this protocol version needs the header Mcp-Method"
 	switch b := m.body; {
-	case b != nil && m.method == "" && mustState && b.hasRequest: // the revision demands no headers for notifications
+	case b != nil && m.method == "" && mustState && len(b.requests) > 0: // the revision demands no headers for notifications
 		return nil, missing
-	case b != nil && m.method != "" && (b.batch || len(b.calls) != 1 || b.calls[0] != stated):
+	case b != nil && m.method != "" && (b.batch || len(b.calls) == 0 || b.calls[0] != stated):
 		return nil, "Mcp-Method or Mcp-Name differs from the body; send the same values in both"
 	case b != nil:
 		return b.calls, ""
@@ -127,11 +166,22 @@ func (m *MCPRequest) listCalls(s *MCPServer, httpMethod string) (calls []mcpCall
 		return nil, missing
 	case m.method == "":
 		return nil, ""
-	case strings.Contains(m.name, ",") && (m.method != resourcesRead || s.hasNameRule(resourcesRead)):
+	case strings.Contains(m.name, ",") && (m.method != resourcesRead || slices.ContainsFunc(s.Rules, MCPRule.namesResource)):
 		// A proxy joins repeated headers with commas. URIs often have commas, so they pass where no rule depends on them.
 		return nil, "Mcp-Name has a comma; send the header once, and encode such a name as =?base64?...?="
 	}
-	return []mcpCall{stated}, ""
+	// No header repeats what the following methods name.
+	anyResource := mcpCall{method: resourcesRead, partial: true}
+	switch method := strings.ToLower(stated.method); {
+	case method == completion:
+		return append(space, stated, anyResource, mcpCall{method: promptsGet, partial: true}), ""
+	case method != subscription && !actsOnResource(method):
+		return append(space, stated), ""
+	case m.complete && m.name != "":
+		uri, _ := decodeName(m.name)
+		return append(space, stated, mcpCall{method: resourcesRead, name: uri}), ""
+	}
+	return append(space, stated, anyResource), ""
 }
 
 // readHeaders validates and decodes the headers.
@@ -165,8 +215,12 @@ func (m *MCPRequest) readHeaders() (call mcpCall, problem string) {
 
 // isOlderVersion reports whether version is the date of a revision without Mcp-Method.
 func isOlderVersion(version string) bool {
+	return version < firstHeaderVersion && isDate(version)
+}
+
+func isDate(version string) bool {
 	_, err := time.Parse(time.DateOnly, version)
-	return err == nil && version < firstHeaderVersion
+	return err == nil
 }
 
 // isWord reports whether s can be a method or a version: visible ASCII that is no list and is not encoded.

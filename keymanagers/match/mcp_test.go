@@ -3,6 +3,7 @@ package match
 import (
 	"encoding/base64"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -17,8 +18,10 @@ func newMCPServer(t testing.TB) *API {
 		{ToolsCall, "löschen", []string{"admin"}},
 		{ToolsCall, "get_*", []string{"read"}},
 		{"resources/read", "file:///secret/*", []string{"secret"}},
+		{"resources/read", "docs://plan", []string{"secret"}},
+		{"prompts/get", "review", []string{"audit"}},
 		{"logging/setLevel", "", []string{"logs"}},
-	}}}})
+	}}, Resources: []Resource{{Path: "/*"}, {Path: "/health", Public: true}}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +44,7 @@ func withHeaders(headers string) (m *MCPRequest) {
 
 // askScopes returns what a token without scopes is told to ask for, or "refused".
 func askScopes(api *API, m *MCPRequest) string {
-	needs, verdict := api.CheckScopes("", Request{Method: "POST", MCP: m})
+	needs, verdict := api.CheckScopes("", Request{Method: "POST", MCP: m, TrustMCPHeaders: true})
 	if verdict == BadMCPRequest {
 		return "refused"
 	}
@@ -60,7 +63,7 @@ func TestMCPHeadersSelectTheRule(t *testing.T) {
 		"use admin":             {call + encodeName("löschen")},
 		"use read":              {call + "get_order"},
 		"use logs":              {"Mcp-Method: logging/setLevel", "Mcp-Method: logging/setlevel"},
-		"use secret":            {read + "file:///secret/a", read + "FILE:///open/../%73ecret/a"},
+		"use secret":            {read + "file:///secret/a", read + "file:///%73ecret/a"},
 		"refused": {
 			"MCP-Protocol-Version: 2026-07-28", "MCP-Protocol-Version: 2027-01-01", "MCP-Protocol-Version: 1", "MCP-Protocol-Version: 2025-11-25,2026-07-28",
 			"Mcp-Method: tools/call", "Mcp-Name: delete", "Mcp-Method:", call, "Mcp-Method: tools/list,tools/call", "Mcp-Method: " + encodeName("tools/call"),
@@ -78,7 +81,7 @@ func TestMCPHeadersSelectTheRule(t *testing.T) {
 	if _, v := api.CheckScopes("use", Request{Method: "GET", MCP: withHeaders("MCP-Protocol-Version: 2026-07-28")}); v != Allowed {
 		t.Errorf("a GET needs no Mcp-Method: %s", v)
 	}
-	needs, v := api.CheckScopes("foreign read admin use", Request{MCP: withHeaders(call + "delete")})
+	needs, v := api.CheckScopes("foreign read admin use", Request{MCP: NewMCPRequest(ToolsCall, "delete")})
 	if v != InsufficientScope || !slices.Equal(needs, []string{"use", "admin", "audit", "read"}) {
 		t.Errorf("a token with one of two scopes: %s %v", v, needs)
 	}
@@ -126,6 +129,81 @@ func TestMCPBodiesSelectTheRule(t *testing.T) {
 	}
 }
 
+func TestUnseenBodyNeedsEveryScopeThatItMightNeed(t *testing.T) {
+	t.Parallel()
+	const all, modern = "use write admin audit read secret logs", "MCP-Protocol-Version: 2026-07-28|Mcp-Method: "
+	api := newMCPServer(t)
+	for _, tt := range []struct{ method, override, headers, want string }{
+		{"POST", "", "", all}, {"", "", "", all}, {"PUT", "", "", all}, {"GET", "POST", "", all}, {"GET", "", "", "use"}, {"DELETE", "", "", "use"},
+		{"POST", "", "Mcp-Method: ping", all},
+		{"POST", "", "Mcp-Method: ping|MCP-Protocol-Version: 2025-11-25", all},
+		{"POST", "", "Mcp-Method: ping|MCP-Protocol-Version: draft", all},
+		{"POST", "", modern + "resources/list", "use"},
+		{"POST", "", modern + "resources/subscribe|Mcp-Name: file:///open", "use secret"},
+		{"POST", "", modern + "subscriptions/listen", "use secret"},
+		{"POST", "", modern + "completion/complete", "use secret audit"},
+	} {
+		request := Request{Method: tt.method, Override: tt.override, MCP: withHeaders(tt.headers)}
+		if needs, _ := api.CheckScopes("", request); strings.Join(needs, " ") != tt.want {
+			t.Errorf("%+v: got %q", tt, needs)
+		}
+		if _, verdict := api.CheckScopes(tt.want, request); verdict != Allowed {
+			t.Errorf("%+v: got %q with these scopes", tt, verdict)
+		}
+	}
+	for method, want := range map[string]bool{"GET": true, "POST": false} {
+		if got := api.IsPublic(Request{Method: method, URL: "/health"}); got != want {
+			t.Errorf("%s at a public path passes: got %v, want %v", method, got, want)
+		}
+	}
+}
+
+func TestRuleCoversEveryMethodThatNamesItsTarget(t *testing.T) {
+	t.Parallel()
+	api := newMCPServer(t)
+	const complete = `{"method":"completion/complete","params":{"ref":{%s}}}`
+	bodies := map[string]string{
+		fmt.Sprintf(complete, `"name":"review"`):                 "use audit",
+		fmt.Sprintf(complete, `"uri":"file:///{path}"`):          "use secret",
+		fmt.Sprintf(complete, `"uri":"file:///open/{name}"`):     "use",
+		fmt.Sprintf(complete, `"uri":"a:b","URI":"docs://plan"`): "refused",
+		`{"method":"subscriptions/listen","params":{}}`:          "use",
+	}
+	for want, uris := range map[string][]string{
+		"use":        {"file:///open/a b", "file:///secrets", "docs://plans", "other://a//b%2F#c"},
+		"use secret": {"file:///secret/a", "file:///secret", "file:///SECRET/a", "docs://plan/", "docs://plan?a", "docs://PLAN"},
+		"refused": {
+			"file:/secret/a", "file://localhost/secret/a", "file://x/secret/a", "file:////secret/a", "FILE:///open/../%73ecret/a",
+			"file:///secret%2Fa", "file:///secret/../a", "/secret/a", "docs://plan#a", "docs://a@plan", "docs://plan ",
+		},
+	} {
+		for _, uri := range uris {
+			for _, method := range []string{"read", "subscribe", "unsubscribe"} {
+				bodies[fmt.Sprintf(`{"method":"resources/%s","params":{"uri":%q}}`, method, uri)] = want
+			}
+			bodies[fmt.Sprintf(complete, `"uri":"`+uri+`"`)] = want
+			bodies[fmt.Sprintf(`{"method":"subscriptions/listen","params":{"notifications":{"resourceSubscriptions":["a:b",%q]}}}`, uri)] = want
+		}
+	}
+	for body, want := range bodies {
+		if got := askScopes(api, withHeaders("").WithBody([]byte(body), "application/json", "")); got != want {
+			t.Errorf("%s: got %q, want %q", body, got, want)
+		}
+	}
+}
+
+func TestRuleNamesACanonicalURI(t *testing.T) {
+	t.Parallel()
+	for name, want := range map[string]bool{
+		"file:///hr/*": true, "file:*": true, "https://*": true, "https://a.example:8443*": true, "urn:a:b": true, "file://documents/*": true,
+		"file:/hr/*": false, "file://localhost/*": false, "/hr/*": false, "https://a.example:443/*": false, "file:///hr/{name}": false,
+	} {
+		if err := (&MCPRule{Method: resourcesRead, Name: name}).Check(); (err == nil) != want {
+			t.Errorf("%s: got %v, want it to be accepted: %v", name, err, want)
+		}
+	}
+}
+
 // FuzzMCPName checks that a name meets the same rule in both encodings, or is refused.
 func FuzzMCPName(f *testing.F) {
 	for _, seed := range []string{"delete", "Delete", "löschen", "a,b", "=?base64?ZGVsZXRl?=", "=?base64?=", "\ufeff"} {
@@ -150,7 +228,7 @@ func FuzzMCPBody(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		m := withHeaders("").WithBody(body, "application/json", "")
-		if m == nil || m.problem != "" || m.body.batch {
+		if m.body == nil || m.problem != "" || m.body.batch {
 			return
 		}
 		var other struct {

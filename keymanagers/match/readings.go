@@ -3,6 +3,7 @@ package match
 import (
 	"slices"
 	"strings"
+	"unicode"
 )
 
 // Servers disagree about paths with encoded slashes, dot segments, semicolons and the like. This file lists
@@ -36,13 +37,12 @@ var rewrites = [...]func(string) string{
 	func(p string) string { before, _, _ := strings.Cut(p, ";"); return before },
 	dropParameters,
 	mergeSlashes,
-	dropAuthority,
 	resolveDots,
 }
 
 // listReadings returns every decoded path that a proxy or backend might derive from the raw URL path, as
 // servers normalize paths differently. It returns nil if the path is malformed, climbs above the root with
-// "..", or has too many interpretations.
+// "..", could name a host, or has too many interpretations.
 func listReadings(path string) []string {
 	if path == "" || path[0] != '/' || len(path) > maxUnclearPath || strings.Contains(path, "#") || !hasValidEscapes(path) {
 		return nil
@@ -51,7 +51,10 @@ func listReadings(path string) []string {
 	var readings []string
 	for i := 0; i < len(forms); i++ {
 		form := forms[i]
-		if form == "" || len(forms) > maxReadings || hasControl(decodeOnly(form, func(byte) bool { return true })) {
+		if form == "" || len(forms) > maxReadings || hasControl(decodeAll(form)) {
+			return nil
+		}
+		if namesHost(form) {
 			return nil
 		}
 		for _, rewrite := range rewrites {
@@ -76,7 +79,7 @@ func decodeSegments(path, empty string) string {
 			segments[i] = empty
 			continue
 		}
-		segments[i] = strings.ReplaceAll(decodeOnly(segment, func(byte) bool { return true }), "/", encodedSlash)
+		segments[i] = strings.ReplaceAll(decodeAll(segment), "/", encodedSlash)
 	}
 	return strings.Join(segments, "/")
 }
@@ -96,6 +99,35 @@ func decodeOnly(path string, wanted func(byte) bool) string {
 		out = append(out, path[i])
 	}
 	return string(out)
+}
+
+func decodeAll(s string) string { return decodeOnly(s, func(byte) bool { return true }) }
+
+// isUnreserved reports whether c means the same with and without percent-encoding (RFC 3986 §2.3).
+func isUnreserved(c byte) bool {
+	return 'a' <= c|0x20 && c|0x20 <= 'z' || strings.IndexByte(digits+"-._~", c) >= 0
+}
+
+// foldCase returns the form in which a server compares text if it ignores case. Some compare capitals, in which
+// a few more letters are equal, such as ſ and s.
+func foldCase(s string) string {
+	if !strings.ContainsFunc(s, func(c rune) bool { return c > unicode.MaxASCII }) {
+		return strings.ToLower(s)
+	}
+	return strings.Map(func(c rune) rune { return unicode.ToLower(unicode.ToUpper(c)) }, s)
+}
+
+// namesHost reports whether a URL parser reads path as //host/path, which may belong to any API.
+func namesHost(path string) bool { return len(path) > 1 && (path[1] == '/' || path[1] == '\\') }
+
+func hasDotSegment(path string) bool {
+	for rest := path; rest != ""; {
+		var segment string
+		if segment, rest = cutSegment(rest); segment == "." || segment == ".." {
+			return true
+		}
+	}
+	return false
 }
 
 // escapeAt returns the byte that a percent-escape at s[i] encodes, or false if there is no escape.
@@ -144,15 +176,6 @@ func mergeSlashes(path string) string {
 		path = strings.ReplaceAll(path, "//", "/")
 	}
 	return path
-}
-
-// dropAuthority reads "//host/path" as a URL parser does (RFC 3986 §4.2), and returns "/path".
-func dropAuthority(path string) string {
-	if !strings.HasPrefix(path, "//") {
-		return path
-	}
-	_, rest, _ := strings.Cut(strings.TrimLeft(path, "/"), "/")
-	return "/" + rest
 }
 
 // resolveDots removes dot segments from a URL path (RFC 3986 §5.2.4). It returns "" if ".." climbs above the

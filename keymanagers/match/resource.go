@@ -69,6 +69,9 @@ type Request struct {
 	ContextRemoved bool
 	// MCP holds the request's MCP headers and body, or is nil. Only MCP servers use it.
 	MCP *MCPRequest
+	// TrustMCPHeaders lets the MCP headers, or their absence, select the rule even if no protocol version makes
+	// the server compare them with the body.
+	TrustMCPHeaders bool
 }
 
 // routes holds an API's resources (methods and paths) as a tree of path segments. The tree is built on first
@@ -102,7 +105,7 @@ func (a *API) routeTree() *routes {
 			t.context = plain
 		}
 		for _, r := range a.Resources {
-			lower := strings.ToLower(r.Path)
+			lower := foldCase(r.Path)
 			t.top.add(r.Path, r)
 			t.folded.add(lower, r)
 			t.upper = t.upper || lower != r.Path
@@ -229,6 +232,9 @@ func (a *API) CheckScopes(scope string, r Request) (needs []string, v Verdict) {
 // checkResources applies the rules for the method and path of r.
 func (a *API) checkResources(scope string, r Request) (needs []string, v Verdict) {
 	if len(a.Resources) == 0 {
+		if len(a.Context) <= 1 && r.URL != "" && namesHost(pathOf(r.URL)) {
+			return nil, AmbiguousPath
+		}
 		return nil, Allowed
 	}
 	t := a.routeTree()
@@ -248,6 +254,9 @@ func (a *API) checkResources(scope string, r Request) (needs []string, v Verdict
 func (a *API) IsPublic(r Request) bool {
 	if a.Disabled || r.URL == "" || !a.routeTree().public {
 		return false
+	}
+	if a.MCP != nil && r.mayHideCalls() && len(a.mcpRoutes().strictest) > len(a.Scopes) {
+		return false // a server that ignores the path would run the calls
 	}
 	_, v := a.routeTree().checkURL(caller{anonymous: true}, r)
 	return v == Allowed
@@ -336,7 +345,7 @@ func (t *routes) checkMethod(who caller, method, path string) (needs []string, v
 	case !t.upper && !hasUpper(path), !strings.ContainsAny(r.Path, "{*"):
 		return nil, Allowed
 	}
-	if r = t.folded.findResource(method, strings.ToLower(path)); r != nil && !who.mayUse(r) {
+	if r = t.folded.findResource(method, foldCase(path)); r != nil && !who.mayUse(r) {
 		return r.Scopes, InsufficientScope
 	}
 	return nil, Allowed
@@ -418,13 +427,7 @@ func cleanPath(path string) (string, bool) {
 			return "", false
 		}
 	}
-	for rest := path; rest != ""; {
-		var segment string
-		if segment, rest = cutSegment(rest); segment == "." || segment == ".." {
-			return "", false
-		}
-	}
-	return path, true
+	return path, !hasDotSegment(path)
 }
 
 // decodePath percent-decodes a path. It returns false if servers could interpret the path differently: for a

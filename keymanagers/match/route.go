@@ -1,0 +1,181 @@
+package match
+
+import (
+	"cmp"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/internal/oauth"
+)
+
+// Mount connects an API to its upstream in a reverse proxy.
+type Mount struct {
+	API      *API     // nil if the API does not exist
+	Upstream *url.URL // its path, if it has one, replaces the API's context
+}
+
+func (m Mount) context() string { return strings.TrimSuffix(m.API.Context, "/") }
+
+// base returns the escaped path below which the upstream serves the API, without a slash at its end.
+func (m Mount) base() string {
+	if m.Upstream.Path == "" && m.API != nil {
+		return m.context()
+	}
+	return strings.TrimSuffix(m.Upstream.EscapedPath(), "/")
+}
+
+// Route is the one reading of a request's host and path. It selects the rules, and it is what the upstream gets.
+type Route struct {
+	Mount
+	Origin       string // the registered origin of an MCP server, such as https://mcp.example
+	Path         string // escaped as by the client, whose DPoP proof has this spelling
+	UpstreamPath string // Path without needless escapes, and with the upstream's path in place of the context
+}
+
+// FindRoute selects the mount for a request's host and escaped path (ADR 113). The longest context wins. The
+// client chooses the host, so it decides only between equal contexts with different upstreams.
+//
+// The verdict is UnknownResource unless exactly one API fits. It is AmbiguousPath if a server could read the
+// path as that of another API, before or after the context is replaced.
+func FindRoute(mounts []Mount, host, path string) (Route, Verdict) {
+	route, found := pickMount(mounts, host, path)
+	if !found {
+		return Route{}, UnknownResource
+	}
+	context, base := route.context(), route.base()
+	rest := decodeOnly(path[len(context):], isUnreserved)
+	route.Path = path
+	route.UpstreamPath = base + rest
+	if rest == "" {
+		route.UpstreamPath = cmp.Or(route.Upstream.EscapedPath(), context)
+	}
+	var contexts, bases []string
+	for _, other := range mounts {
+		if other.API == route.API {
+			continue
+		}
+		if other.API != nil {
+			contexts = append(contexts, other.context())
+		}
+		if !isSameServer(other.Upstream, route.Upstream) {
+			continue
+		}
+		if other.API != nil && other.context() == context && other.base() == base {
+			return Route{}, UnknownResource
+		}
+		bases = append(bases, other.base())
+	}
+	if !staysWithin(path, context, contexts) || !staysWithin(route.UpstreamPath, base, bases) {
+		return Route{}, AmbiguousPath
+	}
+	return route, Allowed
+}
+
+func pickMount(mounts []Mount, host, path string) (best Route, found bool) {
+	bestRank := -1
+	for _, mount := range mounts {
+		if mount.API == nil || !IsBelow(path, mount.context()) {
+			continue
+		}
+		route := Route{Mount: mount}
+		rank := 2 * len(mount.context())
+		if mount.API.MCP != nil && len(mount.API.Audience) > 0 {
+			address, onHost := mount.API.ChooseAddress(host)
+			route.Origin, _ = oauth.SplitAddress(address)
+			if onHost {
+				rank++
+			}
+		}
+		if rank >= bestRank {
+			found = rank > bestRank
+			best = route
+			bestRank = rank
+		}
+	}
+	return best, found
+}
+
+// staysWithin reports whether no reading of a path below base leaves it by a dot segment, or lies below one of
+// the others that is longer.
+func staysWithin(path, base string, others []string) bool {
+	plain, isClean := cleanPath(path)
+	readings := []string{plain}
+	if !isClean {
+		readings = listReadings(path)
+	}
+	for _, reading := range readings {
+		isCloser := func(other string) bool {
+			return strings.Count(other, "/") > strings.Count(base, "/") && IsBelow(foldCase(reading), foldCase(decodeAll(other)))
+		}
+		if hasDotSegment(reading) || slices.ContainsFunc(others, isCloser) {
+			return false
+		}
+	}
+	return len(readings) > 0
+}
+
+// PublicLocation converts a URL in the upstream's response, such as a Location, to a reference that leads through
+// the proxy. The result has no origin, so the client keeps the one that it uses. URLs of other servers stay as they are.
+func (r Route) PublicLocation(location string) string {
+	target, err := url.Parse(location)
+	if err != nil || target.Opaque != "" {
+		return location
+	}
+	hasOrigin := target.Scheme != "" || target.Host != ""
+	if hasOrigin && !isSameServer(target, r.Upstream) {
+		return location
+	}
+	if !hasOrigin && r.base() == r.context() {
+		return location
+	}
+	path := cmp.Or(r.UpstreamURL().ResolveReference(target).EscapedPath(), "/")
+	if IsBelow(path, r.base()) {
+		path = cmp.Or(r.context()+path[len(r.base()):], "/")
+	}
+	if strings.HasPrefix(path, "//") {
+		path = "/." + path // otherwise it would name a host
+	}
+	if i := strings.IndexAny(location, "?#"); i >= 0 {
+		return path + location[i:]
+	}
+	return path
+}
+
+// UpstreamURL returns a new URL, without a query, for the request to the upstream.
+func (r Route) UpstreamURL() *url.URL {
+	return &url.URL{Scheme: r.Upstream.Scheme, Host: r.Upstream.Host, Path: decodeAll(r.UpstreamPath), RawPath: r.UpstreamPath}
+}
+
+// isSameServer compares hosts and ports. It ignores the schemes, which servers take from X-Forwarded-Proto.
+func isSameServer(a, b *url.URL) bool {
+	hasDefaultPort := func(u *url.URL) bool { return u.Port() == "" || u.Port() == defaultPorts[u.Scheme] }
+	samePort := a.Port() == b.Port() || hasDefaultPort(a) && hasDefaultPort(b)
+	return a.Host == b.Host || samePort && machineOf(a) == machineOf(b)
+}
+
+func machineOf(u *url.URL) string {
+	if address, err := netip.ParseAddr(u.Hostname()); err == nil && (address.IsLoopback() || address.IsUnspecified()) {
+		return "localhost"
+	}
+	return strings.ToLower(strings.TrimSuffix(u.Hostname(), "."))
+}
+
+// ChooseAddress returns the MCP server's address on a host, or else its first address and false. The host comes
+// from the client, so it only selects among the registered addresses. The API must have an address.
+func (a *API) ChooseAddress(host string) (address string, onHost bool) {
+	for _, address := range a.Audience {
+		origin, _ := oauth.SplitAddress(address)
+		if scheme, _, _ := strings.Cut(origin, "://"); oauth.SameAudience(origin, scheme+"://"+host) {
+			return address, true
+		}
+	}
+	return a.Audience[0], false
+}
+
+// IsBelow reports whether path is base or lies below it. base has no slash at its end.
+func IsBelow(path, base string) bool {
+	rest, found := strings.CutPrefix(path, base)
+	return found && (rest == "" || rest[0] == '/')
+}

@@ -1,0 +1,153 @@
+package match
+
+import (
+	"net/http"
+	"net/url"
+	"path"
+	"strings"
+	"testing"
+
+	whatwg "github.com/nlnwa/whatwg-url/url"
+)
+
+func newMount(name, context, upstream string, addresses ...string) Mount {
+	mount := Mount{API: &API{Name: name, Context: context, Audience: addresses}}
+	if len(addresses) > 0 {
+		mount.API.MCP = &MCPServer{}
+	}
+	mount.Upstream, _ = url.Parse(upstream)
+	return mount
+}
+
+func TestHostDecidesOnlyBetweenEqualContexts(t *testing.T) {
+	t.Parallel()
+	mounts := []Mount{
+		newMount("root", "", "http://127.0.0.1:1", "https://root.example"), newMount("admin", "/admin", "http://127.0.0.1:1"),
+		newMount("a", "/mcp", "http://localhost:1/a", "https://a.example/mcp"), newMount("b", "/mcp", "http://b/b", "https://b.example/mcp"),
+		newMount("weak", "/twin", "http://c", "https://a.example/twin"), newMount("strong", "/twin", "http://C:80/twin", "https://b.example/twin"),
+		{Upstream: newMount("", "", "http://127.0.0.1:1/deleted").Upstream},
+	}
+	for request, want := range map[string]string{
+		"root.example /admin/users": "admin /admin/users", "root.example /%62/x%2Fy": "root /b/x%2Fy",
+		"A.example:443 /mcp": "a /a", "b.example /mcp/": "b /b/", "root.example /mcp": "unknown_resource", "a.example /twin": "unknown_resource",
+		"root.example /a": "ambiguous_path", "root.example /deleted": "ambiguous_path", "root.example /adm%C4%B1n": "ambiguous_path",
+	} {
+		host, target, _ := strings.Cut(request, " ")
+		route, verdict := FindRoute(mounts, host, target)
+		got := string(verdict)
+		if verdict == Allowed {
+			got = route.API.Name + " " + route.UpstreamPath
+		}
+		if got != want {
+			t.Errorf("%s: got %q, want %q", request, got, want)
+		}
+	}
+}
+
+func TestPathThatNamesAHostIsAmbiguous(t *testing.T) {
+	t.Parallel()
+	table, err := New(nil, []API{{Name: "bare"}, {Name: "open", Resources: []Resource{{Path: "/*", Public: true}}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, api := range []*API{table.API("", "bare"), table.API("", "open")} {
+		for _, target := range []string{"//x/mcp", `/\x/mcp`, "https://api.example///x/mcp"} {
+			request := Request{Method: "POST", URL: target}
+			if _, got := api.CheckScopes("", request); got != AmbiguousPath || api.IsPublic(request) {
+				t.Errorf("%s at %s: got %q, public %v, want a refusal", target, api.Name, got, api.IsPublic(request))
+			}
+		}
+	}
+}
+
+// FuzzRoute checks that a backend gives each request to the API whose rules the proxy has applied, whether it uses
+// Go's router or parses the path by the WHATWG URL Standard.
+func FuzzRoute(f *testing.F) {
+	for _, seed := range []string{
+		"/", "/mcp", "/mcp/", "//x/mcp", `/\x/mcp`, "/%6dcp", "/a/../mcp", "/a/%2e%2E/mcp", "/mcp/../a", "/mcp%2Fa", "/mcp;a", "/inner/shop",
+		"/shop/a%2Fb", "/alias//x/mcp", "/alias/mcp", "/inner//shop", "/inner/./shop", "/mcp#a", "http://mcp.example/mcp", "/%252e%252e/mcp", "/%70rivate/a",
+	} {
+		f.Add("root.example", seed)
+	}
+	table, err := New(nil, []API{{Name: "root", Resources: []Resource{{Path: "/*", Public: true}, {Path: "/private/*"}}}})
+	if err != nil {
+		f.Fatal(err)
+	}
+	mounts := []Mount{
+		newMount("root", "", "http://backend", "https://root.example"), newMount("root", "/alias", "http://backend/"),
+		newMount("mcp", "/mcp", "http://backend", "https://mcp.example/mcp"), newMount("shop", "/shop", "http://backend/inner/shop"),
+	}
+	owners := map[string]string{"/": "root", "/private/": "root", "/mcp": "mcp", "/mcp/": "mcp", "/inner/shop": "shop", "/inner/shop/": "shop"}
+	router := http.NewServeMux()
+	for pattern := range owners {
+		router.Handle(pattern, http.NotFoundHandler())
+	}
+	f.Fuzz(func(t *testing.T, host, target string) {
+		received, err := url.ParseRequestURI(target)
+		if err != nil {
+			return
+		}
+		route, verdict := FindRoute(mounts, host, received.EscapedPath())
+		if verdict != Allowed {
+			return
+		}
+		sent := route.UpstreamURL().RequestURI()
+		byGo, goErr := url.ParseRequestURI(sent)
+		byStandard, err := whatwg.ParseRef("http://backend", sent)
+		if goErr != nil || err != nil {
+			t.Fatalf("%q is sent as %q: %v, %v", target, sent, goErr, err)
+		}
+		if sent != route.UpstreamPath || byStandard.Href(false) != "http://backend"+sent {
+			t.Fatalf("%q is checked as %q, sent as %q and read as %q", target, route.UpstreamPath, sent, byStandard.Href(false))
+		}
+		isPublic := route.API == mounts[0].API && table.API("", "root").IsPublic(Request{Method: "GET", URL: route.Path})
+		for _, reading := range []*url.URL{byGo, {Path: byStandard.Pathname()}, {Path: path.Clean(byGo.Path)}} {
+			_, pattern := router.Handler(&http.Request{Method: "GET", URL: reading})
+			if owners[pattern] != route.API.Name || isPublic && pattern != "/" {
+				t.Fatalf("%q has the rules of %s (public: %v), but reaches %q as %q", target, route.API.Name, isPublic, pattern, reading)
+			}
+		}
+	})
+}
+
+// FuzzResourceURI checks that a URI never passes without the scope if a URL parser turns it into a guarded one.
+func FuzzResourceURI(f *testing.F) {
+	for _, seed := range []string{
+		"file:///open/a", "file:/hr/pay", "file:hr/pay", "file://localhost/hr/pay", "file://x/hr/pay", `file:///hr\pay`, " file:///hr/pay", "file:///a/%2e./hr/pay",
+		"https:a.example/hr/a", "https://a.example:0443/hr/a", "https://@a.example/hr/a", "https://ａ.example/hr/a", "https://a.example/open", "http://0x7f.1/a",
+		"http://[0::1]/a", "docs://hr:/a", "docs://hr/../a", "DOCS://hr/a", "docs://open/a", "file:///löhne/a", "file:///%68r/OPEN/a",
+	} {
+		f.Add(seed)
+	}
+	guarded := []string{"file:///hr/", "file:///l%C3%B6hne/", "https://a.example/hr/", "http://127.0.0.1/", "http://[::1]/", "docs://hr/"}
+	server := &MCPServer{Rules: []MCPRule{{resourcesRead, "file:///hr/open/*", nil}}}
+	for _, prefix := range guarded {
+		server.Rules = append(server.Rules, MCPRule{resourcesRead, prefix + "*", []string{"hr"}})
+	}
+	table, err := New(nil, []API{{Name: "files", Audience: []string{"https://mcp.example"}, MCP: server}})
+	if err != nil {
+		f.Fatal(err)
+	}
+	f.Fuzz(func(t *testing.T, uri string) {
+		if _, verdict := table.API("", "files").CheckScopes("", Request{MCP: NewMCPRequest(resourcesRead, uri)}); verdict != Allowed {
+			return
+		}
+		var readings []string
+		if parsed, err := whatwg.Parse(uri); err == nil {
+			readings = append(readings, parsed.Href(true))
+		}
+		if parsed, err := url.Parse(uri); err == nil {
+			if parsed.Scheme == "file" {
+				parsed.Host = ""
+			}
+			readings = append(readings, (&url.URL{Scheme: parsed.Scheme, Host: parsed.Host, Path: path.Clean("/" + parsed.Path)}).String())
+		}
+		for _, reading := range readings {
+			for _, prefix := range guarded {
+				if strings.HasPrefix(reading, prefix) && !IsBelow(reading, "file:///hr/open") {
+					t.Fatalf("%q passes without the scope, but a server reads it as %q", uri, reading)
+				}
+			}
+		}
+	})
+}
