@@ -49,7 +49,8 @@ type mcpFixture struct {
 	handler atomic.Pointer[http.HandlerFunc] // replaces the backend
 }
 
-func newMCPFixture(t *testing.T) *mcpFixture {
+// newMCPFixture takes further flags of the gateway as names and values. BACKEND stands for the backend's URL.
+func newMCPFixture(t *testing.T, more ...string) *mcpFixture {
 	s := newFixture(t)
 	s.create("tenants", map[string]any{"id": "acme"})
 	f := &mcpFixture{acme: s.forTenant("acme"), events: make(chan string)}
@@ -69,11 +70,15 @@ func newMCPFixture(t *testing.T) *mcpFixture {
 	f.node = s.node.URL
 	f.credential = file
 	const free = "127.0.0.1:0"
-	cfg, _, err := config.LoadGateway(config.Sources{Flags: map[string]string{
+	flags := map[string]string{
 		"nodes": s.node.URL, "credential-file": file, "tenant": "acme", "log-level": "error", "audience": "*", "tenant-header": "X-Tenant", "shutdown-timeout": "1m",
 		"listen": free, "ext-authz-listen": free, "ext-authz-grpc-listen": free, "proxy-listen": free, "proxy-max-body": "128KiB", "api-key-header": "ApiKey,X-Flag-Key",
 		"upstream": fmt.Sprintf("shop=%s/shop,other=%[1]s/other,plain=%[1]s,inner=%[1]s", backend.URL),
-	}})
+	}
+	for i := 0; i < len(more); i += 2 {
+		flags[more[i]] = strings.ReplaceAll(more[i+1], "BACKEND", backend.URL)
+	}
+	cfg, _, err := config.LoadGateway(config.Sources{Flags: flags})
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	out, in := io.Pipe()
@@ -212,7 +217,7 @@ func (f *mcpFixture) startNginx(t *testing.T) *Client {
 type askFunc func(method, path string, header ...string) Response
 
 // checkMode runs the requests that every mode must decide alike. passes is the status of an accepted request.
-func (f *mcpFixture) checkMode(t *testing.T, passes int, ask askFunc) {
+func (f *mcpFixture) checkMode(t *testing.T, passes int, seesBody bool, ask askFunc) {
 	reader, admin := "Bearer "+f.issue("orders:read orders:write", mcp+"/"), "Bearer "+f.issue("orders:read orders:admin", mcp)
 	call := func(auth, name string) Response {
 		return ask("POST", "/mcp", "Authorization", auth, "MCP-Protocol-Version", "2026-07-28", "Mcp-Method", "tools/call", "Mcp-Name", name, "Origin", "https://app.example")
@@ -230,7 +235,14 @@ func (f *mcpFixture) checkMode(t *testing.T, passes int, ask askFunc) {
 		}
 		expectChallenge(t, name+" with the scope", call(admin, name), passes)
 	}
-	expectChallenge(t, "an older client", ask("POST", "/mcp", "Authorization", reader, "MCP-Protocol-Version", "2025-11-25"), passes)
+	for _, header := range [][]string{nil, {"MCP-Protocol-Version", "2025-11-25"}, {"Mcp-Method", "tools/list"}} {
+		r := ask("POST", "/mcp", append(header, "Authorization", reader)...)
+		if seesBody {
+			expectChallenge(t, fmt.Sprint("an older client with ", header), r, passes)
+		} else {
+			expectChallenge(t, fmt.Sprint("an unseen body with ", header), r, 403, `scope="orders:read orders:admin orders:write staff teams"`)
+		}
+	}
 	expectChallenge(t, "a public path", ask("GET", "/mcp/health"), passes)
 	expectChallenge(t, "a preflight", ask("OPTIONS", "/mcp", "Origin", "https://app.example", "Access-Control-Request-Method", "POST"), passes)
 	for _, r := range []Response{call(reader, "list,delete_order"), ask("POST", "/mcp", "Authorization", reader, "MCP-Protocol-Version", "2026-07-28")} {
@@ -254,13 +266,13 @@ func TestMCPServerBehindTheGateway(t *testing.T) {
 			header = append(header, "X-Forwarded-Method", method, "X-Forwarded-Uri", path, "X-Forwarded-Proto", "http", "X-Forwarded-Host", "evil.example")
 			return f.at(t, "listen").Send("GET", "/validate?api=shop", nil, header...)
 		}
-		f.checkMode(t, 204, ask)
+		f.checkMode(t, 204, false, ask)
 		expectChallenge(t, "a POST to the metadata", ask("POST", gateway.MetadataPath), 401)
 		expectChallenge(t, "the metadata's path with a session", ask("GET", gateway.MetadataPath, "Mcp-Session-Id", "1"), 401)
 		expectChallenge(t, "a path behind the metadata", ask("GET", gateway.MetadataPath+"/../../mcp"), 401)
 	})
 	t.Run("ext_authz", func(t *testing.T) {
-		f.checkMode(t, 200, func(method, path string, header ...string) Response {
+		f.checkMode(t, 200, false, func(method, path string, header ...string) Response {
 			return f.at(t, "ext_authz_listen").Send(method, "/validate"+path, nil, append(header, "Host", mcpHost, "X-Keyraft-Api", "shop")...)
 		})
 	})
@@ -268,14 +280,14 @@ func TestMCPServerBehindTheGateway(t *testing.T) {
 		conn, err := grpc.NewClient(f.addr["ext_authz_grpc_listen"], grpc.WithTransportCredentials(insecure.NewCredentials()))
 		require.NoError(t, err)
 		defer func() { _ = conn.Close() }()
-		f.checkMode(t, 204, func(method, path string, header ...string) Response {
+		f.checkMode(t, 204, false, func(method, path string, header ...string) Response {
 			return checkByGRPC(t, conn, method, path, header...)
 		})
 	})
 	t.Run("nginx", func(t *testing.T) {
 		nginx := f.startNginx(t)
-		f.checkMode(t, 200, func(method, path string, header ...string) Response { return nginx.Send(method, path, nil, header...) })
-		got := nginx.As("Bearer "+f.issue("orders:read", mcp)).Expect(200, "POST", "/mcp", listTools,
+		f.checkMode(t, 200, false, func(method, path string, header ...string) Response { return nginx.Send(method, path, nil, header...) })
+		got := nginx.As("Bearer "+f.issue("orders:read", mcp)).Expect(200, "POST", "/mcp", listTools, "MCP-Protocol-Version", "2026-07-28", "Mcp-Method", "tools/list",
 			"X-Keyraft-Subject", "forged", "X-Keyraft-Actors", "forged", "ApiKey", "forged", "X-API-Key", "forged").Field("header")
 		if strings.Contains(got, "Bearer") || strings.Contains(got, "forged") || !strings.Contains(got, `"X-Keyraft-Subject":["machine"]`) {
 			t.Errorf("the backend got %s", got)
@@ -284,7 +296,7 @@ func TestMCPServerBehindTheGateway(t *testing.T) {
 		expectChallenge(t, "a forged address", nginx.Send("POST", "/mcp", listTools, "ApiKey", far, "X-Forwarded-For", "192.0.2.7"), 403, "wrong_network")
 	})
 	t.Run("proxy", func(t *testing.T) {
-		f.checkMode(t, 200, func(method, path string, header ...string) Response {
+		f.checkMode(t, 200, true, func(method, path string, header ...string) Response {
 			return f.at(t, "proxy_listen").Send(method, path, nil, append(header, "Host", mcpHost)...)
 		})
 	})
@@ -349,6 +361,7 @@ func (f *mcpFixture) checkUpstreams(t *testing.T) {
 	nonce := f.machine.Send("POST", "/oauth2/token", "grant_type=client_credentials", "DPoP", proof(tokenURL, nil)).Header.Get("DPoP-Nonce")
 	bound := f.issue("orders:read", mcp, "DPoP", proof(tokenURL, map[string]any{"nonce": nonce}))
 	proxy.As("DPoP "+bound).Expect(401, "POST", "/mcp", listTools, "Host", mcpHost)
+	proxy.As("DPoP "+bound).Expect(200, "POST", "/mcp/%7Ea", listTools, "Host", mcpHost, "DPoP", proof(mcp+"/%7Ea", map[string]any{"ath": testproof.Hash(bound)}))
 	r := proxy.As("DPoP "+bound).Expect(200, "POST", "/mcp", listTools, "Host", mcpHost, "DPoP", proof(mcp, map[string]any{"ath": testproof.Hash(bound)}),
 		"X-Keyraft-Subject", "forged", "X-Keyraft-Actors", "forged", "X-Keyraft-Other", "forged", "X-Keyraft-Api", "forged", "X-Tenant", "forged", "X-Forwarded-Host", "forged", "X_Forwarded_For", "forged",
 		"Connection", "X-Keyraft-Subject, Upgrade", "Upgrade", "forged", "Mcp-Session-Id", "kept")
@@ -362,7 +375,7 @@ func (f *mcpFixture) checkUpstreams(t *testing.T) {
 		t.Errorf("the second server with the same path: %s", r.Body)
 	}
 	other.Expect(401, "POST", "/mcp", deleteOrder, "Host", mcpHost)
-	other.Expect(401, "POST", "/mcp/../mcp/../shop", deleteOrder, "Host", "other.example.com")
+	other.Expect(403, "POST", "/mcp/../mcp/../shop", deleteOrder, "Host", "other.example.com")
 	other.Expect(404, "POST", "/mcp", deleteOrder, "Host", "evil.example")
 	other.Expect(404, "POST", "/second", deleteOrder, "Host", "other.example.com")
 	plain := proxy.As("Bearer " + f.issue("other:use", mcp+"/plain"))

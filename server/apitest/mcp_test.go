@@ -25,18 +25,19 @@ func TestMCPServersAreValidated(t *testing.T) {
 	const server = `"kind":"mcp","audience":"` + mcp + `",`
 	for members, field := range map[string]string{
 		`"kind":"grpc"`: "kind", `"scopes":["a"]`: "scopes", `"resources":[{"tool":"a"}]`: "resources", `"kind":"mcp"`: "audience",
-		`"kind":"mcp","audience":"orders"`:                                      "audience",
-		`"kind":"mcp","audience":"https://a.example/mcp?x"`:                     "audience",
-		`"kind":"mcp","audience":["https://a.example/a","https://a.example/b"]`: "audience",
-		`"kind":"mcp","audience":"` + b.issuer + `/"`:                           "audience",
-		server + `"scopes":["keyraft:admin"]`:                                   "scopes",
-		server + `"resources":[{"tool":"a","path":"/a"}]`:                       "resources[0]",
-		server + `"resources":[{"tool":"a*b"}]`:                                 "resources[0]",
-		server + `"resources":[{"mcp_name":"a"}]`:                               "resources[0]",
-		server + `"resources":[{"mcp_method":"tools/list","mcp_name":"a"}]`:     "resources[0]",
-		server + `"resources":[{"tool":"*"},{"mcp_method":"tools/call"}]`:       "resources[1]",
-		server + `"resources":[{"tool":"a"},{"path":"/*","public":true}]`:       "resources",
-		server + `"resources":[{"method":"GET","path":"/","public":true}]`:      "resources",
+		`"kind":"mcp","audience":"orders"`:                                                                        "audience",
+		`"kind":"mcp","audience":"https://a.example/mcp?x"`:                                                       "audience",
+		`"kind":"mcp","audience":["https://a.example/a","https://a.example/b"]`:                                   "audience",
+		`"kind":"mcp","audience":"` + b.issuer + `/"`:                                                             "audience",
+		server + `"scopes":["keyraft:admin"]`:                                                                     "scopes",
+		server + `"resources":[{"tool":"a","path":"/a"}]`:                                                         "resources[0]",
+		server + `"resources":[{"tool":"a*b"}]`:                                                                   "resources[0]",
+		server + `"resources":[{"mcp_name":"a"}]`:                                                                 "resources[0]",
+		server + `"resources":[{"mcp_method":"tools/list","mcp_name":"a"}]`:                                       "resources[0]",
+		server + `"resources":[{"tool":"*"},{"mcp_method":"tools/call"}]`:                                         "resources[1]",
+		server + `"resources":[{"tool":"a"},{"path":"/*","public":true}]`:                                         "resources",
+		server + `"resources":[{"tool":"a","scopes":["orders:read"]},{"method":"POST","path":"/","public":true}]`: "resources",
+		server + `"resources":[{"method":"GET","path":"/","public":true}]`:                                        "resources",
 	} {
 		if r := b.Send("POST", "/admin/v1/apis", `{"name":"bad",`+members+`}`); r.Status != 400 || r.Field("field") != field {
 			t.Errorf("%s: %d %s, want the field %s", members, r.Status, r.Body, field)
@@ -60,7 +61,8 @@ func TestMCPServersAreValidated(t *testing.T) {
 	deletion := gateway.Request{Token: token, API: "shop", Method: "POST", URL: mcp, MCP: match.NewMCPRequest("tools/call", "delete_order")}
 	for range 2 { // the second start reads the cache file
 		b.awaitReason(gateway.InsufficientScope, deletion)
-		b.checkDecision("the server-wide rule", gateway.Request{Token: token, API: "shop", Method: "POST", URL: mcp}, "")
+		b.checkDecision("the server-wide rule", gateway.Request{Token: token, API: "shop", Method: "GET", URL: mcp}, "")
+		b.checkDecision("an unknown call", gateway.Request{Token: token, API: "shop", Method: "POST", URL: mcp}, gateway.InsufficientScope)
 		b.checkDecision("another path", gateway.Request{Token: token, API: "shop", Method: "POST", URL: "/admin"}, gateway.UnknownResource)
 		b.close()
 		b.startGateway()

@@ -26,13 +26,15 @@ func (f *mcpFixture) revoke(t *testing.T, token string) {
 // sendHead connects to the proxy, and sends the head of a request that the backend passes to handler.
 func (f *mcpFixture) sendHead(t *testing.T, line, token string, handler http.HandlerFunc, header ...string) net.Conn {
 	t.Helper()
-	f.handler.Store(&handler)
-	t.Cleanup(func() { f.handler.Store(nil) })
+	f.serve(t, handler)
+	if !strings.Contains(line, " HTTP/") {
+		line += " HTTP/1.1"
+	}
 	conn, err := net.Dial("tcp", f.addr["proxy_listen"])
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
 	require.NoError(t, conn.SetDeadline(time.Now().Add(require.Patience)))
-	_, err = fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: %s\r\nAuthorization: Bearer %s\r\n%s\r\n\r\n", line, mcpHost, token, strings.Join(header, "\r\n"))
+	_, err = fmt.Fprintf(conn, "%s\r\nHost: %s\r\nAuthorization: Bearer %s\r\n%s\r\n\r\n", line, mcpHost, token, strings.Join(header, "\r\n"))
 	require.NoError(t, err)
 	return conn
 }

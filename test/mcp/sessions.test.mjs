@@ -31,6 +31,17 @@ for (const tenant of ['default', 'acme']) {
     }
 
     for (const sdk of [sdk1, sdk2]) {
+      test(`${sdk.name} gets an error for a call that is cut`, async (t) => {
+        const user = await site.newUser()
+        const options = await ways['by registration'](t, site, describeClient())
+        const { client } = await new Session(t, sdk, site.urls.orders, { user, ...options }).connect()
+        let revocation
+        const progress = { onprogress: () => { revocation = site.revoke({ subject: user.id }) } }
+        const call = { name: 'wait', arguments: {} }
+        await assert.rejects(sdk === sdk1 ? client.callTool(call, undefined, progress) : client.callTool(call, progress), /the answer was cut/)
+        await revocation
+      })
+
       for (const [way, prepare] of Object.entries(ways)) {
         test(`${sdk.name}, ${way}`, async (t) => {
           const user = await site.newUser({ roles: ['manager'] })

@@ -91,5 +91,10 @@ function newMcpServer({ requestInfo }) {
     const seen = { tool, subject: requestInfo.headers.get('x-keyraft-subject'), client: requestInfo.headers.get('x-keyraft-client') }
     server.registerTool(tool, {}, () => ({ content: [{ type: 'text', text: JSON.stringify(seen) }] }))
   }
+  server.registerTool('wait', {}, async ({ mcpReq }) => {
+    await mcpReq.notify({ method: 'notifications/progress', params: { progressToken: mcpReq._meta.progressToken, progress: 1 } })
+    await once(mcpReq.signal, 'abort')
+    return { content: [] }
+  })
   return server
 }
