@@ -138,8 +138,10 @@ func appendLooseScopes(needs []string, rules []MCPRule, call mcpCall) []string {
 	}
 	bare, _, _ := strings.Cut(call.name, "?")
 	bare = strings.TrimSuffix(bare, "/")
-	for _, name := range [...]string{bare, bare + "/"} {
-		needs, _ = appendRuleScopes(needs, rules, mcpCall{method: resourcesRead, name: name}, rank+1)
+	for i := range rules {
+		if name := strings.TrimSuffix(rules[i].Name, "*"); strings.TrimSuffix(name, "/") == bare {
+			needs, _ = appendRuleScopes(needs, rules, mcpCall{method: resourcesRead, name: name}, rank+1)
+		}
 	}
 	return needs
 }

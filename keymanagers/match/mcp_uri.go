@@ -7,10 +7,7 @@ import (
 	"strings"
 )
 
-const (
-	digits  = "0123456789"
-	letters = "abcdefghijklmnopqrstuvwxyz"
-)
+const digits = "0123456789"
 
 // defaultPorts lists the special schemes of the WHATWG URL Standard, whose URLs a parser repairs in many ways.
 var defaultPorts = map[string]string{"file": "", "ftp": "21", "http": "80", "https": "443", "ws": "80", "wss": "443"}
@@ -36,10 +33,19 @@ func (s *MCPServer) acceptsURI(uri string) bool {
 // cutScheme splits a URI at its colon. ok is false unless it begins with a scheme in lower case.
 func cutScheme(uri string) (scheme, rest string, ok bool) {
 	scheme, rest, ok = strings.Cut(uri, ":")
-	return scheme, rest, ok && strings.IndexAny(scheme, letters) == 0 && consistsOf(scheme, letters+digits+"+-.")
+	return scheme, rest, ok && scheme >= "a" && consistsOf(scheme, "+-.")
 }
 
-func consistsOf(s, characters string) bool { return strings.TrimLeft(s, characters) == "" }
+// consistsOf reports whether s has only small letters, digits and these marks.
+func consistsOf(s, marks string) bool {
+	for i := range len(s) {
+		isLetter, isDigit := 'a' <= s[i] && s[i] <= 'z', '0' <= s[i] && s[i] <= '9'
+		if !isLetter && !isDigit && strings.IndexByte(marks, s[i]) < 0 {
+			return false
+		}
+	}
+	return true
+}
 
 // isCanonicalURI reports whether URL parsers leave uri as it is, apart from percent-encoding, and whether its
 // path has only one reading.
@@ -90,7 +96,7 @@ func isCanonicalAuthority(scheme, host string) bool {
 		address, err := netip.ParseAddr(host)
 		return err == nil && address.Is4()
 	}
-	return lastLabel != "" && consistsOf(host, letters+digits+"-._")
+	return lastLabel != "" && consistsOf(host, "-._")
 }
 
 // beginsCanonicalURI reports whether a canonical URI can begin with prefix.
