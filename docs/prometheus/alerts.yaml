@@ -190,7 +190,7 @@ groups:
         expr: max by (cluster, job) (keyraft_history_lost) > 0
         labels: {severity: critical}
         annotations:
-          summary: "Keyraft cluster {{ $labels.job }} has lost acknowledged writes"
+          summary: "Keyraft cluster {{ $labels.cluster }} has lost acknowledged writes"
           description: "A gateway knew events that the cluster lacks. Revoked tokens may be active again."
           runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftHistoryLost.md
 

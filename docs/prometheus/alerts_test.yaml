@@ -284,15 +284,15 @@ tests:
   - name: a lost history triggers one alert
     interval: 1m
     input_series:
-      - {series: 'keyraft_history_lost{job="keyraft", instance="n1"}', values: '0x5 1x5'}
-      - {series: 'keyraft_history_lost{job="keyraft", instance="n2"}', values: '0x5 1x5'}
+      - {series: 'keyraft_history_lost{cluster="eu", job="keyraft", instance="n1"}', values: '0x5 1x5'}
+      - {series: 'keyraft_history_lost{cluster="eu", job="keyraft", instance="n2"}', values: '0x5 1x5'}
     alert_rule_test:
       - alertname: KeyraftHistoryLost
         eval_time: 8m
         exp_alerts:
-          - exp_labels: {severity: critical, job: keyraft}
+          - exp_labels: {severity: critical, cluster: eu, job: keyraft}
             exp_annotations:
-              summary: "Keyraft cluster keyraft has lost acknowledged writes"
+              summary: "Keyraft cluster eu has lost acknowledged writes"
               description: "A gateway knew events that the cluster lacks. Revoked tokens may be active again."
               runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftHistoryLost.md
 
