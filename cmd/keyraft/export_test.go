@@ -40,7 +40,7 @@ func TestExportAndApply(t *testing.T) {
 	key := source.Expect(201, "POST", "/devportal/v1/applications/"+app+"/keys", `{"key_type":"PRODUCTION","grant_types":["client_credentials"]}`).Field("consumer_key")
 
 	exported := t.TempDir()
-	source.run(0, "export", "--dir", exported).says("applications of developers", "keys of applications (1)", "SECRET_SHOP_USER_STORE_CORP_BIND_PASSWORD")
+	source.run(0, "export", "--dir", exported).says("applications of developers", "keys of applications (1)", "SECRET__8D3CCEF0D160DE36_SHOP_USER_STORE_CORP_BIND_PASSWORD")
 	source.run(2, "export", "--dir", exported).says("is not empty")
 	source.run(0, "apply", "-f", exported, "--dry-run")
 	source.run(0, "apply", "-f", exported).says("No changes").wroteNothing()
@@ -61,7 +61,7 @@ func TestExportAndApply(t *testing.T) {
 
 	empty := startWatchedNode(t).newEnv(t)
 	empty.Expect(201, "POST", "/admin/v1/users", `{"username":"alice"}`)
-	empty.run(2, "apply", "-f", exported).says("user-stores.yaml:", "SECRET_SHOP_USER_STORE_CORP_BIND_PASSWORD is missing").wroteNothing()
+	empty.run(2, "apply", "-f", exported).says("user-stores.yaml:", "SECRET__8D3CCEF0D160DE36_SHOP_USER_STORE_CORP_BIND_PASSWORD is missing").wroteNothing()
 	for _, name := range export.Variables {
 		if empty.env[name] = secretMark + name; strings.HasSuffix(name, "_KEYTAB") {
 			empty.env[name] = keytab

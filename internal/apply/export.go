@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,7 +13,6 @@ import (
 	"path"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
@@ -238,12 +238,16 @@ func (e *Export) convertValue(v any, words []string) any {
 	return v
 }
 
-// addVariable returns an unused name for an environment variable. Two secrets must never share one.
+// plainWords matches the words of a variable if its name can be read in only one way.
+var plainWords = regexp.MustCompile(`^secret\n[a-z0-9]+\n[A-Za-z ]+\n[a-z0-9]+\n(connection\n)?[a-z0-9]+(_[a-z0-9]+)*$`)
+
+// addVariable returns the name of a secret's environment variable. The name depends on no other object, and no
+// other secret can get it: otherwise a new object could take over a variable, and receive its value.
 func (e *Export) addVariable(words []string) string {
-	base := notInVariable.ReplaceAllString(strings.ToUpper(strings.Join(words, "_")), "_")
-	name := base
-	for n := 2; slices.Contains(e.Variables, name); n++ {
-		name = base + "_" + strconv.Itoa(n)
+	name := notInVariable.ReplaceAllString(strings.ToUpper(strings.Join(words, "_")), "_")
+	if exact := strings.Join(words, "\n"); !plainWords.MatchString(exact) {
+		sum := sha256.Sum256([]byte(exact))
+		name = strings.Replace(name, "_", fmt.Sprintf("__%X_", sum[:8]), 1) // no plain name has two underscores in a row
 	}
 	e.Variables = append(e.Variables, name)
 	return name
