@@ -101,7 +101,7 @@ func TestTheRuleHangsOnWhatChanges(t *testing.T) {
 	}{
 		"a name":                    {changedUser(func(u *state.User) { u.Name = "Alice" }), false},
 		"the case of a username":    {changedUser(func(u *state.User) { u.Username = "Alice" }), true},
-		"an address":                {changedUser(func(u *state.User) { u.Email = "a@example.com" }), false},
+		"an address":                {changedUser(func(u *state.User) { u.Email = "a@example.com" }), true},
 		"a verified address":        {changedUser(func(u *state.User) { u.Email, u.EmailVerified = "a@example.com", true }), true},
 		"a password":                {changedUser(func(u *state.User) { u.Password = "$argon2id$" }), true},
 		"a link for a password":     {changedUser(func(u *state.User) { u.ResetHash = []byte{1} }), true},

@@ -122,7 +122,8 @@ func userEffects(old, next *state.User, expect uint64) Effect {
 	if old != nil && old.GetDisabled() != next.GetDisabled() {
 		effects |= Accounts
 	}
-	email := next.GetEmailVerified() && (!old.GetEmailVerified() || old.GetEmail() != next.GetEmail())
+	isNewAddress := old != nil && old.GetEmail() != next.GetEmail() // invitations go to unverified addresses too
+	email := isNewAddress || next.GetEmailVerified() && !old.GetEmailVerified()
 	phone := next.GetPhoneNumberVerified() && (!old.GetPhoneNumberVerified() || old.GetPhoneNumber() != next.GetPhoneNumber())
 	name := old != nil && (old.GetKey() != next.GetKey() || old.GetUsername() != next.GetUsername()) // trusted issuers match the exact spelling
 	directory := old.GetStore() != next.GetStore() || old.GetStoreUser() != next.GetStoreUser()

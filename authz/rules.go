@@ -29,7 +29,7 @@ const (
 	Accounts
 	// Passwords changes a password, or creates a password reset link.
 	Passwords
-	// Factors changes a second factor, a passkey, or the verified address of a user.
+	// Factors changes a second factor, a passkey, the email address or the verified phone number of a user.
 	Factors
 	// Roles changes role assignments, custom claims, the rights of a role, or who may be granted a scope.
 	Roles
