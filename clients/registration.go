@@ -109,6 +109,9 @@ type Registration struct {
 	ExchangeAudiences     []string `json:"token_exchange_audiences,omitempty" store:"ExchangeAudiences"`         // the subset of Resources that it may request
 	ExchangeImpersonation bool     `json:"token_exchange_impersonation,omitempty" store:"ExchangeImpersonation"` // omit the act claim if there is no actor token
 
+	// OnlyRoles limits the client to users and workloads that have one of these roles.
+	OnlyRoles []string `json:"only_roles,omitempty" store:"OnlyRoles"`
+
 	// AllowedOrigins lists web origins that may call the OAuth endpoints (CORS), besides the origins of the
 	// redirect URIs. It applies only to vetted clients.
 	AllowedOrigins []string `json:"allowed_origins,omitempty" store:"AllowedOrigins"`

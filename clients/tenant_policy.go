@@ -28,7 +28,23 @@ func checkTenantPolicy(v *state.View, c, old *state.Client) error {
 	if err := checkTokenSettingsLevel(v, c); err != nil {
 		return err
 	}
+	if err := checkOnlyRoles(v, c, old); err != nil {
+		return err
+	}
 	return checkRecipientKey(v, c)
+}
+
+// checkOnlyRoles refuses unknown roles. One that was deleted later admits nobody, and blocks no other change.
+func checkOnlyRoles(v *state.View, c, old *state.Client) error {
+	for i, role := range c.GetOnlyRoles() {
+		if slices.Contains(c.GetOnlyRoles()[:i], role) || len(role) > 255 {
+			return fieldErrorf("only_roles", "each name must have 1 to 255 bytes and appear only once")
+		}
+		if _, ok := v.Role(c.GetTenant(), role); !ok && !slices.Contains(old.GetOnlyRoles(), role) {
+			return fieldErrorf("only_roles", "there is no role %q; create it first", role)
+		}
+	}
+	return nil
 }
 
 // checkRecipientKey checks that the recipient of the client's encrypted access tokens exists and has a

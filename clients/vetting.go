@@ -51,9 +51,10 @@ func (r *Registration) decideVetting(v *state.View, old, next *state.Client) *st
 }
 
 // inheritVetting returns the administrator approval that a client keeps after a non-administrator edits it.
-// The approval is lost if the edit widens the client's access.
+// The approval is lost if the edit widens the client's access, or changes what users see of it.
 func inheritVetting(old, next *state.Client) *state.Vetting {
-	if old == nil || !old.IsVetted() || next.IsWiderThan(old) {
+	wasVetted := old != nil && old.IsVetted()
+	if !wasVetted || next.IsWiderThan(old) || !next.LooksLike(old) {
 		return &state.Vetting{}
 	}
 	return currentVetting(old)
@@ -187,7 +188,7 @@ func WaitingFor(v *state.View, c *state.Client) *Waiting {
 // the client and shares it (see state.FieldAccess and state.FieldPrivilege).
 func copyMembers() []string {
 	return []string{
-		"vetted", "scope", "grant_types", "response_types", "authorization_details_types", "redirect_uris", "post_logout_redirect_uris", "request_uris",
+		"vetted", "only_roles", "scope", "grant_types", "response_types", "authorization_details_types", "redirect_uris", "post_logout_redirect_uris", "request_uris",
 		"initiate_login_uri", "frontchannel_logout_uri", "backchannel_logout_uri", "subject_type", "sector_identifier_uri", "allowed_origins",
 		"resources", "default_audience", "access_token_typ", "id_token_claims", "skip_consent", "introspection", "token_exchange_subjects", "token_exchange_audiences", "token_exchange_impersonation", "access_token_claims",
 		"access_token_lifetime", "user_access_token_lifetime", "id_token_lifetime", "refresh_token_lifetime", "refresh_token_idle_lifetime", "refresh_grace", "refresh_token_rotation",

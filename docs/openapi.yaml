@@ -11130,7 +11130,7 @@ components:
     Wait: {name: wait, in: query, description: 'How long to wait for new events, in seconds or as a duration such as `30s`. The maximum is one minute', schema: {type: string}}
     Instance: {name: instance, in: query, description: Name of this gateway process in receipts, schema: {type: string, pattern: '^[A-Za-z0-9_.-]{0,64}$'}}
     Kinds: {name: kinds, in: query, description: Comma-separated event kinds to return. A poll confirms no revocation of another kind, schema: {type: string}}
-    Also: {name: also, in: query, description: 'Additional event kinds to return: `manager,api` for key managers and APIs, and `apikey_hash` for API keys. The response header `X-Keyraft-Also` lists the included kinds. Older nodes omit these events', schema: {type: string}}
+    Also: {name: also, in: query, description: 'Additional event kinds to return: `manager,api` for key managers and APIs, `apikey_hash` for API keys, and `subscriber` for subscriptions. The response header `X-Keyraft-Also` lists the included kinds. Older nodes omit these events', schema: {type: string}}
     PositionHash: {name: hash, in: query, description: 'The hash that came with the position `since`. If the cluster has another history, the response is 409 `diverged`', schema: {type: string}}
     Process: {name: X-Keyraft-Process, in: header, description: 'A random ID that tells this process from others with its name. After it has signed off, its polls get 409 `signed_off`', schema: {type: string, maxLength: 64}}
     Start: {name: X-Keyraft-Start, in: header, description: 'Counts the starts of a process that keeps its ID across restarts. That ID must then be a secret of at least 20 characters', schema: {type: integer, minimum: 1}}
@@ -11501,7 +11501,7 @@ components:
         seq: {type: integer, format: int64, minimum: 1}
         tenant: {type: string}
         issuer: {type: string, description: The current name of the issuer. The event also applies to the names in former_issuers of GatewayKeys}
-        kind: {type: string, enum: [token, grant, root, client, subject, session, application, apikey, keymanager, key, keys, manager, api, apikey_hash]}
+        kind: {type: string, enum: [token, grant, root, client, subject, session, application, apikey, keymanager, key, keys, manager, api, apikey_hash, subscriber]}
         target: {type: string}
         issued_before: {type: integer, format: int64, description: '0 means not set'}
         expires_at: {type: integer, format: int64, description: '0 means that the event applies until it is replaced'}
@@ -11626,6 +11626,16 @@ components:
                   rules: {type: array, items: {$ref: '#/components/schemas/APIResource'}}
               key_managers: {description: '"all", or a list of names'}
               key_manager_ids: {type: array, items: {type: integer, format: int64}, description: 'IDs of the key managers in `key_managers`, in the same order'}
+              subscription:
+                type: object
+                description: Set if the API admits only some callers. Its `enabled` replaces the other two, which are false
+                properties:
+                  enabled: {type: boolean}
+                  applications: {type: array, items: {type: string}}
+                  roles: {type: array, items: {type: string}}
+                  audiences: {type: array, items: {type: string}}
+                  roles_head: {type: integer, format: int64}
+                  applications_head: {type: integer, format: int64}
               api_keys:
                 type: object
                 properties:
@@ -11900,6 +11910,7 @@ components:
           redirect_uris: {type: array, items: {type: string}}
           scope: {type: string}
           resources: {type: array, items: {type: string}, description: Values that the client can send as resource or audience}
+          only_roles: {type: array, items: {type: string, minLength: 1, maxLength: 255}, description: 'A user needs one of these roles to get tokens through the client. If omitted, no role is required'}
           default_audience: {type: string, maxLength: 2048, description: The aud of access tokens if a request names no resource or audience. It overrides the defaults of the application and the tenant}
           access_token_typ: {type: string, enum: [at+jwt, JWT], description: 'The typ header of access tokens, unless the API sets one. Defaults to at+jwt. With JWT, an API that does not check aud also accepts ID tokens'}
           id_token_omit_sid: {type: boolean, description: Leaves the claim `sid` out of ID tokens. Not for clients with front-channel or back-channel logout}
@@ -12491,6 +12502,7 @@ components:
       required: [kind]
       properties:
         kind: {type: string, enum: [invitation, password_reset, verification]}
+        to: {type: string, description: No mail is sent unless the user still has this address}
     SentMail:
       type: object
       required: [to, expires_at]
@@ -12870,6 +12882,7 @@ components:
         roles: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: 'A user needs one of these roles to get the scope. If omitted, no role is required'}
         includes: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: Other scopes that this scope implies}
         claims: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: Claims that this scope gives access to}
+        assigned_only: {type: boolean, description: Only clients that an administrator has registered or approved get the scope}
         created_at: {description: 'Read-only. An update may repeat the value that a GET returns'}
     Scope:
       type: object
@@ -12881,6 +12894,7 @@ components:
         roles: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: 'A user needs one of these roles to get the scope. If omitted, no role is required'}
         includes: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: Other scopes that this scope implies}
         claims: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: Claims that this scope gives access to}
+        assigned_only: {type: boolean, description: Only clients that an administrator has registered or approved get the scope}
         created_at: {type: integer, format: int64}
     ScopeList:
       type: object

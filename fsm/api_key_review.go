@@ -17,10 +17,13 @@ const (
 	keysOfHolder     = 4096 // of an owner, in the command that changes the owner
 )
 
-// runAndReview applies a command, and then reviews the API keys that the command may affect.
+// runAndReview applies a command, and then reviews the subscribers and API keys that it may affect.
 func (s step) runAndReview(c command.Command) (command.Result, error) {
 	r, err := s.run(c)
 	if err != nil || r.Reject != command.Accepted {
+		return r, errors.Join(err, s.publishChanges())
+	}
+	if err := s.updateSubscribers(c); err != nil {
 		return r, err
 	}
 	switch c := c.(type) {

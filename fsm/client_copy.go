@@ -40,14 +40,14 @@ func neverShared(f protoreflect.FieldDescriptor, item string) bool {
 // updatedCopyOf returns a tenant's copy of a shared client, updated after the owning tenant changed the
 // original from `before` to c. old is the current copy. Scopes, redirect URIs and similar values that were
 // removed from the original are removed from the copy. Added values are not copied.
-func updatedCopyOf(before, c, old *state.Client) *state.Client {
+func (s step) updatedCopyOf(before, c, old *state.Client) *state.Client {
 	next := withoutPrivileges(old)
 	next.CopyFields(c, state.FieldOfOwner)
 	eachAccessList(func(f protoreflect.FieldDescriptor) {
 		was, now := before.StringList(f), c.StringList(f)
 		setStrings(next, f, slices.DeleteFunc(next.StringList(f), func(item string) bool { return slices.Contains(was, item) && !slices.Contains(now, item) }))
 	})
-	if next.IsWiderThan(old) {
+	if next.IsWiderThan(old) || s.atLevel(5) && !next.LooksLike(old) {
 		next.Vetting = &state.Vetting{}
 	}
 	if next.LostAllScopes(old) { // grants with a user would gain the standard scopes, so they need a new acceptance

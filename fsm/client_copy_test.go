@@ -94,12 +94,12 @@ func TestMISSP1ACopyGainsNothing(t *testing.T) {
 	given.SkipConsent, given.Resources, given.Scopes = true, []string{"https://orders.example"}, []string{"read", "orders"}
 	given.Vetting = &state.Vetting{By: "token acme"}
 	n.must(&command.PutClient{Client: given, Expect: theirs.GetGeneration()})
-	renamed := cloneOf(n.mustGetClient("default", "shop"))
-	renamed.Name = "Again"
-	n.must(&command.PutClient{Client: renamed, Expect: renamed.GetGeneration()})
+	updated := cloneOf(n.mustGetClient("default", "shop"))
+	updated.SoftwareVersion = "2"
+	n.must(&command.PutClient{Client: updated, Expect: updated.GetGeneration()})
 	theirs = n.mustGetClient("acme", "shop")
-	if !theirs.SkipsConsent() || !slices.Equal(theirs.GetScopes(), []string{"read", "orders"}) || theirs.GetVetting().GetAt() == 0 || theirs.GetName() != "Again" {
-		t.Errorf("after acme gave it power and its owner a name: %v", theirs)
+	if !theirs.SkipsConsent() || !slices.Equal(theirs.GetScopes(), []string{"read", "orders"}) || theirs.GetVetting().GetAt() == 0 || theirs.GetSoftwareVersion() != "2" {
+		t.Errorf("after acme gave it power and its owner a version: %v", theirs)
 	}
 
 	// Only the owner can change the other fields.

@@ -85,7 +85,16 @@ func (s step) raiseLevel(level uint32) error {
 		}
 	}
 	if before < 2 && s.atLevel(2) {
-		return s.stripCopyPrivileges()
+		if err := s.stripCopyPrivileges(); err != nil {
+			return err
+		}
+	}
+	if before < state.SubscriptionLevel {
+		for _, t := range s.Tenants() {
+			if err := s.publishAllSubscribers(t.GetId()); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }

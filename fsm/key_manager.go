@@ -217,6 +217,10 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 		next.CreatedAt = old.GetCreatedAt()
 	}
 	next.KeyBinding = old.GetKeyBinding()
+	if err := s.publishSubscribersFor(next); err != nil { // first, so that no gateway has the rule without them
+		return command.Result{}, err
+	}
+	s.stampAccess(old, next, s.Head()+1)
 	s.PutAPI(old, next)
 	return command.Result{Generation: s.index, Seq: s.emitChanged(next.GetTenant(), eventAPI, next.GetName())}, nil
 }

@@ -249,7 +249,7 @@ func (r *rewrite) finishTenant(tenant string) error {
 			return err
 		}
 	}
-	if err := errors.Join(r.stopUnfitAgents(tenant), r.dropRevokedAPIKeys(tenant)); err != nil {
+	if err := errors.Join(r.stopUnfitAgents(tenant), r.dropRevokedAPIKeys(tenant), r.publishAllSubscribers(tenant)); err != nil {
 		return err
 	}
 	r.restoreRevocation(window)

@@ -26,11 +26,12 @@ const (
 func ruleOf(f protoreflect.FieldDescriptor) fieldRule {
 	switch f.Name() {
 	case "generation", "created_at", "updated_at", "used_at", "granted_at", "fetched_at", "counter", "unused_until", "key_binding",
-		"longest_lifetime", "longest_access_lifetime", "sessions_after", "sessions_head", "link_version", "password_changed_at", "key", "email_key":
+		"longest_lifetime", "longest_access_lifetime", "sessions_after", "sessions_head", "link_version", "password_changed_at", "key", "email_key",
+		"roles_head", "applications_head":
 		return keepQuietly
 	case "display_name", "description":
 		return takeOlder
-	case "disabled", "keys_off", "require_par", "require_pkce":
+	case "disabled", "keys_off", "require_par", "require_pkce", "assigned_only":
 		return takeEither
 	case "access_token_lifetime", "user_access_token_lifetime", "refresh_token_lifetime", "refresh_idle_lifetime", "id_token_lifetime":
 		return takeShortest
@@ -47,7 +48,7 @@ func ruleOf(f protoreflect.FieldDescriptor) fieldRule {
 		"Client.shared_with", "Client.exchange_subjects", "Client.allowed_origins", "TenantSettings.scope_patterns",
 		"Consent.scopes", "Consent.resources", "Consent.claims":
 		return takeCommon
-	case "Client.scopes", "Client.redirect_uris", "Client.post_logout_redirect_uris", "Scope.roles", "ServiceProvider.roles",
+	case "Client.scopes", "Client.only_roles", "Client.redirect_uris", "Client.post_logout_redirect_uris", "Scope.roles", "ServiceProvider.roles",
 		"TrustedIssuer.clients", "TrustedIssuer.scopes", "IdentityProvider.clients", "CrossAppRule.scopes", "CrossAppRule.roles", "CrossAppRule.groups":
 		return takeOverlap
 	case "Tenant.settings", "TenantSettings.registration":

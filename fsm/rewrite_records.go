@@ -131,7 +131,7 @@ func (r *rewrite) noteNames(tenant string, record protoreflect.Message) {
 				continue
 			}
 			switch f.Name() {
-			case "role", "roles":
+			case "role", "roles", "only_roles":
 				r.named.add(reference{tenant, "roles", item.String()})
 			case "groups":
 				r.named.add(reference{tenant, "groups", item.String()})
@@ -160,7 +160,7 @@ func (r *rewrite) noteScope(tenant, name string) {
 func (r *rewrite) noteRestrictedScopes() {
 	for _, t := range r.Tenants() {
 		for _, scope := range r.running.Scopes(t.GetId()) {
-			if len(scope.GetRoles()) > 0 {
+			if len(scope.GetRoles()) > 0 || scope.GetAssignedOnly() {
 				r.noteScope(t.GetId(), scope.GetName())
 			}
 		}
@@ -409,6 +409,9 @@ func (r *rewrite) mergeClient(backup, running *state.Client) *state.Client {
 		c = withoutShares(mergeRecord(backup, nil)).(*state.Client)
 	default:
 		c = mergeFields(backup, running)
+		if c.IsVetted() && !backup.IsVetted() && !c.LooksLike(running) { // nobody has approved the older name
+			c.Vetting = &state.Vetting{}
+		}
 	}
 	if c == nil {
 		return nil

@@ -57,7 +57,7 @@ func (s step) syncCopies(before, c *state.Client, application string, accepted [
 		case old == nil:
 			next = newCopyOf(c, id, slices.Contains(accepted, id), s.now)
 		default:
-			next = updatedCopyOf(before, c, old)
+			next = s.updatedCopyOf(before, c, old)
 		}
 		if s.atLevel(2) && next.GetApplication() != application {
 			next.Application = "" // the value could match an application of the other tenant

@@ -76,6 +76,8 @@ func fillTables(n *testNode) {
 	n.must(&command.PutApplicationKey{Key: applicationKey("k1", "okta", m.GetId())})
 	n.must(&command.DeleteApplicationKey{Tenant: "default", Application: "a1", Id: "k1"})
 	n.must(&command.PutApplicationKey{Key: applicationKey("k2", "okta", m.GetId())})
+	n.must(&command.PutAPI{Api: &state.API{Tenant: "default", Name: "closed", EveryKeyManager: true, Audience: []string{"closed"}, NormalAudience: []string{"closed"},
+		AudienceAccess: &state.AudienceAccess{Applications: []string{"a1"}}}})
 	n.applyWithKey(&command.PutTenant{Tenant: &state.Tenant{Id: "acme", Hosts: []string{"login.acme.example"}}}, "k", "b")
 	n.must(tenantToken("acme", "ops"))
 	n.must(initialToken(2))

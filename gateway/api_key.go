@@ -18,7 +18,7 @@ const (
 	UnknownAPIKey = Reason(match.UnknownAPIKey)
 	WrongAPI      = Reason(match.WrongAPI)      // the key belongs to another API, or the request names no API
 	APIKeysOff    = Reason(match.APIKeysOff)    // the API accepts no keys
-	NotSubscribed = Reason(match.NotSubscribed) // the API does not admit the key's application at present
+	NotSubscribed = Reason(match.NotSubscribed) // the API does not admit the application of the key or token at present
 	WrongNetwork  = Reason(match.WrongNetwork)  // the client's address is unknown or outside the key's networks
 )
 

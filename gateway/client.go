@@ -83,7 +83,7 @@ type nodeResponse struct {
 }
 
 // registryKinds lists the event kinds that polls and snapshots request in addition to revocations and keys.
-const registryKinds = olderRegistryKinds + "," + wire.KindAPIKeyHash
+const registryKinds = olderRegistryKinds + "," + wire.KindAPIKeyHash + "," + wire.KindSubscriber
 
 // olderRegistryKinds lists those that an older node knows. A cluster with such a node has no API keys.
 const olderRegistryKinds = wire.KindManager + "," + wire.KindAPI

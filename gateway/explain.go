@@ -140,6 +140,7 @@ func (g *Gateway) decideSafely(ctx context.Context, r *Request) (e *entry, refus
 
 // checks maps each rejection reason to the name of the check that produces it.
 var checks = map[Reason]string{
+	NotSubscribed: "subscription", RoleUnchecked: "subscription",
 	NoToken: "request", BadScheme: "request", NotSynced: "freshness", Stale: "freshness", Malformed: "form", UnknownAPI: "api", APIDisabled: "api",
 	UnknownIssuer: "issuer", KeyManagerDisabled: "key_manager", KeyManagerNotAtAPI: "api", ExchangeNeeded: "key_manager", UnknownKey: "signing_key",
 	BadSignature: "signature", WrongType: "claims", Expired: "claims", NotYetValid: "claims", WrongAudience: "audience", Inactive: "introspection",

@@ -87,7 +87,7 @@ const (
 
 // allReasons returns every Reason value.
 func allReasons() []Reason {
-	return []Reason{UnknownAPIKey, WrongAPI, APIKeysOff, NotSubscribed, WrongNetwork,
+	return []Reason{UnknownAPIKey, WrongAPI, APIKeysOff, NotSubscribed, RoleUnchecked, WrongNetwork,
 		NoToken, BadScheme, NotSynced, Stale, Malformed, UnknownAPI, APIDisabled, UnknownIssuer, KeyManagerDisabled,
 		KeyManagerNotAtAPI, ExchangeNeeded, AmbiguousPath, UnknownResource, UnknownKey, BadSignature, WrongType, Expired, NotYetValid, WrongAudience, Inactive, Revoked,
 		Bound, Unbound, BadProof, ProofUsed, ProofsFull, BadMCPRequest, InsufficientScope, Unreachable, Internal}
@@ -140,6 +140,11 @@ func newRefusal(reason Reason) *Refusal {
 		r.Message = "the token's key manager is disabled"
 	case KeyManagerNotAtAPI:
 		r.Status, r.Message = 403, "the token's key manager may not be used at this API"
+	case NotSubscribed:
+		r.Status = 403
+		r.Message = "the API does not admit the token's client; ask an administrator to add its application to the API's audience_access"
+	case RoleUnchecked:
+		r.Message = "the API's audience_access has changed since the token was issued; get a new token"
 	case UnknownKey:
 		r.Message = "the token's signing key is not published"
 	case BadSignature:

@@ -11,9 +11,13 @@ import (
 	"github.com/keyraft/keyraft/tokens/verify"
 )
 
-// isRegistryKind reports whether events of this kind describe a key manager, an API or an API key.
+// isRegistryKind reports whether events of this kind describe a key manager, an API, an API key or a subscriber.
 func isRegistryKind(kind string) bool {
-	return kind == wire.KindManager || kind == wire.KindAPI || kind == wire.KindAPIKeyHash
+	switch kind {
+	case wire.KindManager, wire.KindAPI, wire.KindAPIKeyHash, wire.KindSubscriber:
+		return true
+	}
+	return false
 }
 
 // withRegistry applies the key manager and API changes in events and returns the resulting keyring. It does
@@ -32,6 +36,8 @@ func (k *keyring) withRegistry(events []*wire.Event, log *slog.Logger) (*keyring
 		switch {
 		case isAPIKeyKind(e.Kind):
 		case last[[3]string{e.Kind, e.Tenant, e.Target}] != i:
+		case e.Kind == wire.KindSubscriber:
+			c.applySubscriber(e, log)
 		case e.Kind == wire.KindAPI:
 			c.applyAPI(e, log)
 		case e.Target == match.Resident && e.Tenant != "":
@@ -158,7 +164,7 @@ func (k *keyring) registryEvents(yield func(*wire.Event) bool) {
 		e.Seq = seq
 		return yield(&e)
 	}
-	if !k.apiKeys.putEvents(put) {
+	if !k.apiKeys.putEvents(put) || !k.putSubscribers(put) {
 		return
 	}
 	for tenant := range k.off {
@@ -181,6 +187,7 @@ func (k *keyring) registryEvents(yield func(*wire.Event) bool) {
 		}
 		out.CopyMCPRules(a)
 		out.Keys = a.Keys
+		out.RequireSubscription(a.Subscription)
 		data, ok := wire.EncodeData(out)
 		if !ok {
 			data, _ = wire.EncodeData(wire.API{Tenant: a.Tenant, Name: a.Name})

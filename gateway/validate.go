@@ -390,6 +390,11 @@ func (g *Gateway) authorizeRequest(e *entry, v *view, u *resolvedRequest) *Refus
 	}) {
 		return newRefusal(WrongAudience)
 	}
+	if u.api != nil && u.api.Subscription != nil {
+		if verdict := v.keys.table.CheckSubscription(u.api, m, CallerOf(&e.claims.Claims)); verdict != match.Allowed {
+			return newRefusal(Reason(verdict))
+		}
+	}
 	if u.api != nil {
 		if needs, verdict := u.api.CheckScopes(e.identity.Scope, g.apiRequest(u)); verdict != match.Allowed {
 			refusal := newRefusal(Reason(verdict))

@@ -122,14 +122,13 @@ func (p *audiencePolicy) isListed(target string) bool {
 }
 
 // isAssigned reports whether an administrator allowed the client to use the audience `target`. The target
-// must be the client's default audience or be in its list of resources. Developers can edit that list for
-// their applications' clients, so such a list counts only after an administrator's approval.
+// must be the client's default audience or one of its assigned resources.
 func (p *audiencePolicy) isAssigned(target string) bool {
 	c := p.client
 	if c.GetDefaultAudience() != "" && oauth.SameAudience(c.GetDefaultAudience(), target) {
 		return true
 	}
-	return (c.IsVetted() || c.GetApplication() == "" || c.GetSharedBy() != "") && p.isListed(target)
+	return oauth.HasAudience(c.AssignedResources(), target)
 }
 
 // verdict says whether the access rules of the registered APIs allow a token for a given audience.

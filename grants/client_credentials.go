@@ -65,6 +65,9 @@ func withheldScopes(in *Input) func(item string) bool {
 		if oauth.IsAdminScope(item) && (shared || !in.Client.IsVetted()) {
 			return true
 		}
+		if lacksAssignment(in.View, in.Client, item) {
+			return true
+		}
 		scope, _ := in.View.Scope(in.Tenant.GetId(), item)
 		if isUserOnlyScope(item) || len(scope.GetRoles()) == 0 {
 			return isUserOnlyScope(item)

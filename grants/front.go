@@ -51,6 +51,9 @@ func (p *Pipeline) issueImplicit(ctx context.Context, v *state.View, tenant *sta
 	if err := p.checkAuthorization(ctx, v, tenant, client, &x.out, &x.seen); err != nil {
 		return err
 	}
+	if err := x.checkOnlyRoles(v, client); err != nil {
+		return err
+	}
 	if err := recordOrigin(&x.in, &x.out); err != nil {
 		return err
 	}

@@ -88,10 +88,11 @@ func findOffer(v *state.View, client *state.Client, targets []string) *mcpOffer 
 		}
 		offer.all = slices.DeleteFunc(offer.all, func(item string) bool { return !slices.Contains(scopes.GetAll(), item) })
 	}
-	// A user who manages APIs must not be able to offer Keyraft's own scopes, or the users' claims.
+	// A user who manages APIs must not be able to offer Keyraft's own scopes, the users' claims or other clients' scopes.
 	offer.all = slices.DeleteFunc(offer.all, func(item string) bool {
 		scope, _ := v.Scope(client.GetTenant(), item)
-		return strings.HasPrefix(item, oauth.OwnScopes) || len(scope.GetClaims()) > 0 && !isStandardScope(item)
+		releasesClaims := len(scope.GetClaims()) > 0 && !isStandardScope(item)
+		return strings.HasPrefix(item, oauth.OwnScopes) || releasesClaims || scope.GetAssignedOnly()
 	})
 	return offer
 }

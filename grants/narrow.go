@@ -122,7 +122,7 @@ type policy struct {
 func (p *policy) defaultScope() (string, error) {
 	var kept []string
 	for _, item := range p.client.GetScopes() {
-		if isUserOnlyScope(item) || slices.Contains(kept, item) {
+		if isUserOnlyScope(item) || slices.Contains(kept, item) || lacksAssignment(p.v, p.client, item) {
 			continue
 		}
 		may, err := p.userMayHave(item)
@@ -136,7 +136,20 @@ func (p *policy) defaultScope() (string, error) {
 	return strings.Join(kept, " "), nil
 }
 
+// lacksAssignment reports whether only an administrator can give the scope to a client, and none has approved this
+// client.
+func lacksAssignment(v *state.View, client *state.Client, item string) bool {
+	if client.IsVetted() {
+		return false
+	}
+	scope, _ := v.Scope(client.GetTenant(), item)
+	return scope.GetAssignedOnly()
+}
+
 func (p *policy) clientMayHave(item string) bool {
+	if lacksAssignment(p.v, p.client, item) {
+		return false
+	}
 	if p.offer.includes(item) {
 		return true
 	}
@@ -194,6 +207,9 @@ func (p *policy) userMayHave(item string) (bool, error) {
 		}
 		return p.userMayHave(oauth.ScopeAdmin)
 	}
+	if item == oauth.ScopeApplications {
+		return p.isDeveloper(scope)
+	}
 	if item == oauth.ScopeAPIs { // likewise, the API developer scope always needs a role
 		return len(scope.GetRoles()) > 0 && p.hasRequiredRole(item, scope.GetRoles()), nil
 	}
@@ -227,6 +243,19 @@ func isStandardScope(scope string) bool {
 // roleAdmin is the default role that a user needs to get the admin scope. It does not apply if the tenant has
 // configured roles for that scope.
 const roleAdmin = "admin"
+
+// isDeveloper reports whether the user may have the scope for applications. scope is its record, or nil.
+func (p *policy) isDeveloper(scope *state.Scope) (bool, error) {
+	switch {
+	case len(scope.GetRoles()) > 0:
+		return p.hasRequiredRole(oauth.ScopeApplications, scope.GetRoles()), nil
+	case p.client.IsVetted() && p.client.GetId() != oauth.PortalClient:
+		return true, nil // an administrator has given the scope to this client, and its only_roles says for whom
+	case p.hasRequiredRole(oauth.ScopeApplications, []string{oauth.RoleDeveloper}):
+		return true, nil
+	}
+	return p.userMayHave(oauth.ScopeAdmin)
+}
 
 // hasRequiredRole reports whether the user has one of the roles that scope requires, or roles is empty. For
 // scopes of Keyraft's own APIs, a role counts only if an administrator granted it, not if an external server

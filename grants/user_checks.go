@@ -1,6 +1,7 @@
 package grants
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -86,6 +87,32 @@ func (p *Pipeline) checkAuthorization(ctx context.Context, v *state.View, tenant
 		return err
 	}
 	return p.checkConsent(v, client, d, seen)
+}
+
+// AdmitsUser reports whether the user has one of the client's only_roles, if it has any. An agent is also bound by
+// those of its ancestors. user is nil if the subject's roles are unknown. AdmitsUser reads only memory.
+func AdmitsUser(v *state.View, client *state.Client, user *state.User) bool {
+	refuses := func(c *state.Client) bool {
+		return len(c.GetOnlyRoles()) > 0 && (user == nil || !v.HasRole(c.GetTenant(), user, c.GetOnlyRoles()...))
+	}
+	return !refuses(client) && !slices.ContainsFunc(client.GetAgent().GetAncestors(), func(id string) bool {
+		ancestor, _ := v.Client(client.GetTenant(), id)
+		return refuses(ancestor)
+	})
+}
+
+// RefuseUser returns the error, with the given code, for a user whom AdmitsUser refuses.
+func RefuseUser(code oauth.Code) *oauth.Error {
+	return code.With("this client is only for users with certain roles; ask the tenant's administrator for one")
+}
+
+// checkOnlyRoles applies AdmitsUser to the decision of any grant, unless the token's subject is a client.
+func (x *tokenRequest) checkOnlyRoles(v *state.View, client *state.Client) error {
+	isForClient := x.out.Authorization == nil || x.out.SubjectClient != ""
+	if isForClient || AdmitsUser(v, client, cmp.Or(x.out.user, x.in.assertedUser)) {
+		return nil
+	}
+	return RefuseUser(oauth.InvalidGrant)
 }
 
 // downgradeOffline makes the refresh token end with the login session if the client or the user is no longer

@@ -83,18 +83,16 @@ func (p *KeyApplicant) checkScope(scope string) error {
 	if strings.HasPrefix(scope, oauth.OwnScopes) || scope == "openid" || scope == "offline_access" {
 		return fieldErrorf("scopes", "an API key cannot have the scope %s", scope)
 	}
+	if record, _ := p.v.Scope(p.who.Tenant, scope); record.GetAssignedOnly() && (p.app.GetOwner() != "" || !p.who.Admin) {
+		return errAssignedOnly(scope)
+	}
 	return checkScopes(p.v, p.who, p.app, &KeyInput{Scopes: []string{scope}})
 }
 
 // OfferedScopes returns the scopes that the API names and that a key of the application may have, sorted.
 func (p *KeyApplicant) OfferedScopes(api *state.API) ([]string, error) {
-	named := slices.Clone(api.GetScopes())
-	for _, r := range api.GetResources() {
-		named = append(named, r.GetScopes()...)
-	}
-	slices.Sort(named)
 	offered := []string{}
-	for _, scope := range slices.Compact(named) {
+	for _, scope := range scopesOfAPI(api) {
 		err := p.checkScope(scope)
 		if err == nil {
 			offered = append(offered, scope)
@@ -125,7 +123,7 @@ func (p *KeyApplicant) chooseScopes(api *state.API, in *APIKeyInput) (scopes []s
 			return nil, err
 		}
 	}
-	return scopes, nil
+	return scopes, checkOffered(p.v, p.who, p.app, subtract(scopes, scopesOfAPI(api)))
 }
 
 // buildRecord validates the settings of a new API key and returns its record, without the key.

@@ -18,7 +18,7 @@ const (
 
 // checkResources validates the token audiences that a developer requests for an application's OAuth client at
 // the built-in key manager. Each new audience must belong to an API that accepts this server's tokens and
-// does not refuse the application. Administrators are exempt.
+// admits the application. Administrators are exempt.
 func checkResources(v *state.View, who *Developer, app *state.Application, m *state.KeyManager, in *KeyInput) error {
 	asked := in.Settings[fieldResources]
 	if who.Admin || m.GetName() != match.Resident || len(asked) == 0 {
@@ -33,52 +33,22 @@ func checkResources(v *state.View, who *Developer, app *state.Application, m *st
 		c, _ := v.Client(app.GetTenant(), keys[i].GetConsumerKey())
 		had = c.GetResources()
 	}
-	offered, err := listAudiences(v, app.GetTenant())
-	if err != nil {
-		return err
-	}
-	const field = "additional_properties." + fieldResources
 	for _, audience := range asked {
-		switch _, refused := askAPIs(v, who, app, audience); {
-		case oauth.HasAudience(had, audience):
-		case !oauth.HasAudience(offered, audience):
-			return fieldErrorf(field, "%.200q is not the audience of any API that accepts tokens of this server; register the API with it, or ask an administrator to set it at the client", audience)
-		case refused:
-			return errNotAdmitted(field, audience)
+		if ruled, refused := askAPIs(v, who, app, audience); !oauth.HasAudience(had, audience) && (!ruled || refused) {
+			return errNotAdmitted("additional_properties."+fieldResources, audience)
 		}
 	}
 	return nil
-}
-
-// listAudiences returns the audiences of the tenant's APIs that accept tokens issued by Keyraft itself.
-func listAudiences(v *state.View, tenant string) (audiences []string, err error) {
-	const page = 1000
-	for after := ""; ; {
-		apis, err := v.ListAPIs(tenant, after, page)
-		if err != nil {
-			return nil, err
-		}
-		for _, api := range apis {
-			after = api.GetName()
-			if api.AcceptsOwnTokens() {
-				audiences = append(audiences, api.GetAudience()...)
-			}
-		}
-		if len(apis) < page {
-			return audiences, nil
-		}
-	}
 }
 
 // askAPIs checks the access rules (audience_access) of the APIs that have the given audience. ruled is true
 // if any of them has such a rule. refused is true if a rule allows neither the application nor any of the
 // developer's roles. The token endpoint applies the rules again for each token.
 func askAPIs(v *state.View, who *Developer, app *state.Application, audience string) (ruled, refused bool) {
-	hasRole := func(role string) bool { return slices.Contains(who.Roles, role) }
 	v.EachAudienceRule(app.GetTenant(), oauth.NormalizeAudience(audience), func(rule *state.AudienceRule) bool {
 		if access := rule.GetAccess(); access != nil {
 			ruled = true
-			refused = !access.AdmitsApplication("", app.GetId()) && !slices.ContainsFunc(access.GetRoles(), hasRole)
+			refused = !admitsDeveloper(access, who, app)
 		}
 		return !refused
 	})

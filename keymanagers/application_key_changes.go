@@ -455,7 +455,11 @@ func confirmClient(ctx context.Context, connector Connector, c Client, allowUnve
 	if !allowUnverified {
 		return Client{}, l10n.Errorf("%w: the client's secret can't be verified; ask an administrator to map the client", ErrRefused)
 	}
-	return connector.Read(ctx, c)
+	found, err := connector.Read(ctx, c)
+	if missing, ok := errors.AsType[*FieldError](err); ok && missing.Field == "endpoints.register" && c.Secret == "" {
+		return c, nil // the server shows no clients, and a public one could otherwise never subscribe to an API
+	}
+	return found, err
 }
 
 // asSecretFieldError converts ErrCredentials to an error on consumer_secret, because the developer supplied

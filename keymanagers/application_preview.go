@@ -55,7 +55,8 @@ func (a *Applications) check(v *state.View, who *Developer, app *state.Applicati
 	if err := checkTokens("scopes", scopes); err != nil {
 		wrong = append(wrong, err)
 	} else {
-		wrong = append(wrong, checkScopes(v, who, app, &KeyInput{GrantTypes: in.GrantTypes, Scopes: scopes}), checkPrivileges(who, m, &vendor, scopes, settings))
+		asked := &KeyInput{KeyType: in.KeyType, GrantTypes: in.GrantTypes, Scopes: scopes}
+		wrong = append(wrong, cmp.Or(checkScopes(v, who, app, asked), checkAddedScopes(v, who, app, m, asked)), checkPrivileges(who, m, &vendor, scopes, settings))
 	}
 	return settings, errors.Join(append(wrong, err, checkResources(v, who, app, m, in), checkShareConflict(v, app, m, in.KeyType))...)
 }

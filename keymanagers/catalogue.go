@@ -69,8 +69,7 @@ func (c *Catalogue) Shows(api *state.API) bool {
 
 // admitsNewApplication reports whether the API admits every application of the developer.
 func (c *Catalogue) admitsNewApplication(api *state.API) bool {
-	access := api.GetAudienceAccess()
-	return access.GetAll() || slices.ContainsFunc(access.GetRoles(), func(role string) bool { return slices.Contains(c.who.Roles, role) })
+	return admitsDeveloper(api.GetAudienceAccess(), c.who, nil)
 }
 
 // acceptedManagers returns the names of the key managers that the API accepts and the developer may use.
@@ -146,6 +145,7 @@ func (c *Catalogue) Describe(api *state.API) (CatalogueEntry, error) {
 			return CatalogueEntry{}, err
 		}
 		scope, _ := c.v.Scope(c.who.Tenant, name)
+		restricted = restricted || scope.GetAssignedOnly() && !c.who.Admin
 		e.Scopes = append(e.Scopes, CatalogueScope{Name: name, DisplayName: scope.GetDisplayName(), Description: scope.GetDescription(), Restricted: restricted})
 	}
 	return e, nil

@@ -84,6 +84,22 @@ func pemToJWKS(text string) []byte {
 
 // PublishedAPI converts an API record to the form sent to gateways.
 func PublishedAPI(a *state.API) wire.API {
+	out := publishedOperations(a)
+	if access := a.GetAudienceAccess(); a.GetRolesHead() != 0 {
+		out.RequireSubscription(&match.SubscriptionRule{
+			Applications: access.GetApplications(), Roles: access.GetRoles(), Audiences: a.GetNormalAudience(),
+			RolesHead: a.GetRolesHead(), ApplicationsHead: a.GetApplicationsHead(),
+		})
+	}
+	return out
+}
+
+// PublishedSubscriber converts a subscriber to the form sent to gateways.
+func PublishedSubscriber(s *state.Subscriber) *match.Subscriber {
+	return &match.Subscriber{Tenant: s.GetTenant(), Name: s.GetName(), Application: s.GetApplication(), Audiences: s.GetAudiences(), Roles: s.GetRoles()}
+}
+
+func publishedOperations(a *state.API) wire.API {
 	out := wire.API{
 		Tenant: a.GetTenant(), Name: a.GetName(), Version: a.GetVersion(), Enabled: !a.GetDisabled(), Audience: a.GetAudience(),
 		Context: strings.ReplaceAll(a.GetContext(), "{version}", a.GetVersion()),

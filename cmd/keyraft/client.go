@@ -33,7 +33,7 @@ type clientFlags struct {
 	tokenFormat, tokenLifetime, tokenAlg     string
 	introspection, tokenTyp, defaultAudience string
 	grants, redirects, resources, set        []string
-	claims, idTokenClaims                    []string
+	claims, idTokenClaims, onlyRoles         []string
 	enabled                                  bool
 }
 
@@ -48,6 +48,7 @@ func (f *clientFlags) add(cmd *cobra.Command) {
 	fl.StringVar(&f.tokenLifetime, "token-lifetime", "", "lifetime of its access tokens, as 10m or in seconds (access_token_lifetime)")
 	fl.StringVar(&f.tokenAlg, "token-alg", "", "signing algorithm of its JWTs: ES256, EdDSA, PS256 or RS256 (access_token_signed_response_alg)")
 	fl.StringVar(&f.tokenTyp, "token-typ", "", "typ header of its JWTs: at+jwt, or JWT for an API that accepts nothing else; such an API must check aud (access_token_typ)")
+	fl.StringSliceVar(&f.onlyRoles, "only-role", nil, "users need one of these roles; if empty, all users are allowed (only_roles)")
 	fl.StringVar(&f.defaultAudience, "default-audience", "", "aud of its access tokens if a request names none (default_audience)")
 	fl.StringSliceVar(&f.idTokenClaims, "id-token-claim", nil, "user claims to add to ID tokens, such as email or groups (id_token_claims)")
 	fl.StringVar(&f.introspection, "introspection", "", "tokens that it may introspect: own, audience (also those for its resources) or any (introspection)")
@@ -79,6 +80,7 @@ func (f *clientFlags) requestFields(cmd *cobra.Command, c console) (map[string]a
 		{"token-format", "access_token_format", f.tokenFormat}, {"introspection", "introspection", f.introspection},
 		{"token-alg", "access_token_signed_response_alg", f.tokenAlg}, {"grant", "grant_types", f.grants},
 		{"token-typ", "access_token_typ", f.tokenTyp}, {"default-audience", "default_audience", f.defaultAudience}, {"id-token-claim", "id_token_claims", f.idTokenClaims},
+		{"only-role", "only_roles", f.onlyRoles},
 		{"redirect-uri", "redirect_uris", f.redirects}, {"resource", "resources", f.resources}, {"enabled", "enabled", f.enabled},
 	} {
 		if cmd.Flags().Changed(t.flag) {
@@ -272,17 +274,23 @@ func newClientUpdateCommand(c console, dial dialer) *cobra.Command {
 
 func newClientVetCommand(dial dialer) *cobra.Command {
 	takeBack := false
+	var generation uint64
 	cmd := &cobra.Command{
 		Use:   "vet ID",
 		Short: "Approve a client that was not created by an administrator",
 		Long: `Approve a client that a developer created, that registered itself, or that another tenant
 shares with this one. Review its redirect URIs and scopes first. After approval, users see
 no warning, and skip_consent, introspection, token_exchange_* and access_token_claims take
-effect. The approval is withdrawn if the developer extends the client's access.`,
+effect. The approval is withdrawn if the developer extends the client's access, or changes
+its name, logo or links. With --generation, you approve only the version that you reviewed.`,
 		Example: "  keyraft client vet orders\n  keyraft client vet orders --undo",
 		Args:    requireArgs("ID"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			answer, err := api.call(cmd.Context(), request{method: "PATCH", path: clientPath(args[0]), body: map[string]any{"vetted": !takeBack}})
+			approval := request{method: "PATCH", path: clientPath(args[0]), body: map[string]any{"vetted": !takeBack}}
+			if cmd.Flags().Changed("generation") {
+				approval.ifMatch = fmt.Sprintf(`"%d"`, generation)
+			}
+			answer, err := api.call(cmd.Context(), approval)
 			if err != nil {
 				return err
 			}
@@ -292,6 +300,7 @@ effect. The approval is withdrawn if the developer extends the client's access.`
 			return api.printResult(answer, "approved "+args[0])
 		}),
 	}
+	cmd.Flags().Uint64Var(&generation, "generation", 0, "fail if the client has changed since 'client get' showed this generation")
 	cmd.Flags().BoolVar(&takeBack, "undo", false, "withdraw the approval")
 	return cmd
 }

@@ -181,6 +181,8 @@ func TestCommands(t *testing.T) {
 		{name: "client of a tenant", args: "client get orders --tenant acme", method: "GET", target: "/t/acme/admin/v1/clients/orders", answer: clientResponse, shows: []string{"orders"}},
 		{name: "the default tenant lives at the root", args: "client get orders --tenant default", method: "GET", target: "/admin/v1/clients/orders", answer: clientResponse, shows: []string{"orders"}},
 		{name: "rotate a leaked secret", args: "client rotate-secret orders --keep 0", method: "POST", target: "/admin/v1/clients/orders/secret", sends: `{"keep":"0"}`, answer: `{"client_id":"orders","client_secret":"n3w"}`, shows: []string{"n3w"}},
+		{name: "limit a client to roles", args: "client update orders --only-role staff", method: "PATCH", target: "/admin/v1/clients/orders", sends: `{"only_roles":["staff"]}`, answer: `{"client_id":"orders"}`, shows: []string{"orders"}},
+		{name: "keep a scope for its clients", args: "scope create pay --assigned-only", method: "POST", target: "/admin/v1/scopes", sends: `{"assigned_only":true,"name":"pay"}`, answer: `{"name":"pay"}`, shows: []string{"pay"}},
 		{name: "vet a client", args: "client vet orders", method: "PATCH", target: "/admin/v1/clients/orders", sends: `{"vetted":true}`, answer: `{"client_id":"orders"}`, shows: []string{"orders"}},
 		{name: "vet a client no longer", args: "client vet orders --undo", method: "PATCH", target: "/admin/v1/clients/orders", sends: `{"vetted":false}`, answer: `{"client_id":"orders"}`, shows: []string{"orders"}},
 		{name: "rotate secret", args: "client rotate-secret orders", method: "POST", target: "/admin/v1/clients/orders/secret", answer: `{"client_id":"orders","client_secret":"n3w"}`, shows: []string{"n3w"}},

@@ -288,7 +288,7 @@ func (m *importer) adminScopeOfRole(ctx context.Context, role string) (string, e
 		if err := json.Unmarshal(answer, &found); err != nil {
 			return "", fmt.Errorf("read the scopes: %w", err)
 		}
-		m.privilegedRoles = map[string]string{"admin": oauth.ScopeAdmin}
+		m.privilegedRoles = map[string]string{"admin": oauth.ScopeAdmin, oauth.RoleDeveloper: oauth.ScopeApplications}
 		for _, scope := range found.Items {
 			for _, name := range scope.Roles {
 				if strings.HasPrefix(scope.Name, oauth.OwnScopes) {

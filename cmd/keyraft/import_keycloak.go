@@ -381,6 +381,7 @@ func (k *keycloak) convertScopes() (rows []*importRow) {
 		r := &importRow{Name: s.Name}
 		roles := k.nameRoles(required)
 		r.body = map[string]any{"name": s.Name, "description": cleanDescription(s.Description), "roles": roles, "includes": []string{}, "claims": claimsOfScope(s)}
+		r.body["assigned_only"] = !isStandardScope(s.Name) // in Keycloak, a client has only the scopes that were assigned to it
 		switch {
 		case strings.HasPrefix(s.Name, oauth.OwnScopes):
 			r.refuse("scopes that begin with keyraft: give access to this server's own APIs", "rename it in Keycloak")

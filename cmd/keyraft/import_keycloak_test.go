@@ -147,6 +147,7 @@ func TestImportKeycloakExport(t *testing.T) {
 		}
 		expectFields(t, o, "clients/web", `"redirect_uris":["https://shop.example/app/","https://shop.example/callback"]`, `"require_pkce":true`, "!keyraft:admin",
 			`{"claim":"office","source":"attribute:office"}`, `"allowed_origins":["https://cdn.shop.example"]`, `"backchannel_logout_uri":"https://shop.example/logout"`)
+		expectFields(t, o, "scopes/catalog", `"assigned_only":true`)
 		expectFields(t, o, "clients/billing", `"access_token_lifetime":120`, `"default_audience":"https://orders.example"`)
 		expectFields(t, o, "clients/spa", "!skip_consent", `!"source":"roles"`)
 		expectFields(t, o, "clients/signed", "private_key_jwt", "https://signed.example/jwks")

@@ -43,6 +43,15 @@ func newScopeCommand(c console, dial dialer) *cobra.Command {
 			{"include", "includes", "scopes that it implies", true},
 			{"claim", "claims", "claims that the scope releases", true},
 		},
+		flags: func(cmd *cobra.Command) {
+			cmd.Flags().Bool("assigned-only", false, "only for clients to which an administrator gives it (assigned_only)")
+		},
+		more: func(cmd *cobra.Command, members map[string]any) (err error) {
+			if cmd.Flags().Changed("assigned-only") {
+				members["assigned_only"], err = cmd.Flags().GetBool("assigned-only")
+			}
+			return err
+		},
 		columns:  []column{{"NAME", "name", nil}, {"ROLES", "roles", nil}, {"INCLUDES", "includes", nil}, {"DESCRIPTION", "description", nil}},
 		hasUsage: true,
 		warning:  "Clients registered for this scope can then request it regardless of the user's roles, unless the tenant refuses unknown scopes.",

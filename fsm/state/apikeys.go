@@ -101,11 +101,14 @@ func (v *View) IsSubscribed(api *API, application string, owner *User) bool {
 	})
 }
 
-// MayHaveScope reports whether the application meets the role requirement of a scope. owner is nil unless a
+// MayHaveScope reports whether the application meets the requirements of a scope. owner is nil unless a
 // user owns the application. An application without an owner belongs to the administrators, and meets every
 // requirement.
 func (v *View) MayHaveScope(app *Application, owner *User, name string) bool {
 	scope, _ := v.Scope(app.GetTenant(), name)
+	if scope.GetAssignedOnly() {
+		return app.GetOwner() == ""
+	}
 	return len(scope.GetRoles()) == 0 || app.GetOwner() == "" || owner != nil && v.HasRole(app.GetTenant(), owner, scope.GetRoles()...)
 }
 

@@ -205,6 +205,7 @@ func (b *Batch) ApplicationsHeldBy(tenant, holder string, limit int) ([]string, 
 func (b *Batch) PutApplication(old, a *Application) {
 	b.unindexHolders(old)
 	b.indexDefaultAudience(old, a)
+	b.noteApplication(a)
 	b.set(storage.Key(tableApplications, a.GetTenant(), a.GetId()), encode(a), nil)
 	for _, holder := range a.HolderKeys() {
 		b.set(storage.Key(tableApplicationsByHolder, a.GetTenant(), holder, a.GetId()), nil, nil)
@@ -231,6 +232,7 @@ func (b *Batch) unindexHolders(a *Application) {
 func (b *Batch) DeleteApplication(a *Application) {
 	b.unindexHolders(a)
 	b.indexDefaultAudience(a, nil)
+	b.noteApplication(a)
 	b.delete(storage.Key(tableApplications, a.GetTenant(), a.GetId()))
 }
 
@@ -251,6 +253,8 @@ func (k *ApplicationKey) useTarget() string { return k.GetApplication() + "/" + 
 
 // PutApplicationKey writes an application key and its index rows. old is the previous record, or nil.
 func (b *Batch) PutApplicationKey(old, k *ApplicationKey) {
+	b.NoteApplicationKey(old)
+	b.NoteApplicationKey(k)
 	if old.GetConsumerKey() != "" && old.GetConsumerKey() != k.GetConsumerKey() {
 		b.delete(consumerKeyKey(old.GetKeyManagerId(), old.GetTenant(), old.GetConsumerKey()))
 	}
@@ -266,6 +270,7 @@ func (b *Batch) PutApplicationKey(old, k *ApplicationKey) {
 // DeleteApplicationKey removes an application key (the record of one of its OAuth clients) and its index
 // rows.
 func (b *Batch) DeleteApplicationKey(k *ApplicationKey) {
+	b.NoteApplicationKey(k)
 	if k.GetConsumerKey() != "" {
 		b.delete(consumerKeyKey(k.GetKeyManagerId(), k.GetTenant(), k.GetConsumerKey()))
 	}

@@ -25,6 +25,8 @@ type Batch struct {
 	original Counters
 	spans    []*EventSpan // see EndCommand
 	failed   error        // see Fail
+
+	subscriberChanges SubscriberChanges
 }
 
 // Fail makes Commit return err, unless it is nil. It is for a failed read whose caller returns no error.
@@ -148,6 +150,8 @@ func (b *Batch) PutClient(c *Client) {
 	b.indexSchemes(c.GetTenant(), c.GetId(), old, c)
 	b.indexDocument(c.GetTenant(), c.GetId(), old, c)
 	b.indexAgent(old, c)
+	b.noteClient(old)
+	b.noteClient(c)
 	b.set(key, encode(c), nil)
 	if c.GetUnusedUntil() != 0 {
 		b.queueExpiry(c.GetUnusedUntil(), key)
@@ -160,6 +164,7 @@ func (b *Batch) DeleteClient(tenant, id string) {
 	b.indexSchemes(tenant, id, old, nil)
 	b.indexDocument(tenant, id, old, nil)
 	b.indexAgent(old, nil)
+	b.noteClient(old)
 	b.delete(storage.Key(tableClients, tenant, id))
 }
 

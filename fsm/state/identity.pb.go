@@ -1180,9 +1180,10 @@ type Scope struct {
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	DisplayName   string                 `protobuf:"bytes,3,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
 	Description   string                 `protobuf:"bytes,4,opt,name=description,proto3" json:"description,omitempty"`
-	Roles         []string               `protobuf:"bytes,5,rep,name=roles,proto3" json:"roles,omitempty"`       // the user needs one of these roles; empty: no role is required
-	Includes      []string               `protobuf:"bytes,6,rep,name=includes,proto3" json:"includes,omitempty"` // scopes that this scope implies
-	Claims        []string               `protobuf:"bytes,7,rep,name=claims,proto3" json:"claims,omitempty"`     // claims that this scope releases (OpenID Connect Core §5.4)
+	Roles         []string               `protobuf:"bytes,5,rep,name=roles,proto3" json:"roles,omitempty"`                                      // the user needs one of these roles; empty: no role is required
+	Includes      []string               `protobuf:"bytes,6,rep,name=includes,proto3" json:"includes,omitempty"`                                // scopes that this scope implies
+	Claims        []string               `protobuf:"bytes,7,rep,name=claims,proto3" json:"claims,omitempty"`                                    // claims that this scope releases (OpenID Connect Core §5.4)
+	AssignedOnly  bool                   `protobuf:"varint,890,opt,name=assigned_only,json=assignedOnly,proto3" json:"assigned_only,omitempty"` // only for clients to which an administrator has given it. Level 5
 	CreatedAt     int64                  `protobuf:"varint,8,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	Generation    uint64                 `protobuf:"varint,9,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1266,6 +1267,13 @@ func (x *Scope) GetClaims() []string {
 		return x.Claims
 	}
 	return nil
+}
+
+func (x *Scope) GetAssignedOnly() bool {
+	if x != nil {
+		return x.AssignedOnly
+	}
+	return false
 }
 
 func (x *Scope) GetCreatedAt() int64 {
@@ -1427,7 +1435,7 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"created_at\x18\x05 \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x06 \x01(\x04R\n" +
-	"generation\"\x81\x02\n" +
+	"generation\"\xa7\x02\n" +
 	"\x05Scope\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12!\n" +
@@ -1435,7 +1443,8 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\vdescription\x18\x04 \x01(\tR\vdescription\x12\x14\n" +
 	"\x05roles\x18\x05 \x03(\tR\x05roles\x12\x1a\n" +
 	"\bincludes\x18\x06 \x03(\tR\bincludes\x12\x16\n" +
-	"\x06claims\x18\a \x03(\tR\x06claims\x12\x1d\n" +
+	"\x06claims\x18\a \x03(\tR\x06claims\x12$\n" +
+	"\rassigned_only\x18\xfa\x06 \x01(\bR\fassignedOnly\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\b \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +

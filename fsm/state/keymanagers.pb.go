@@ -706,29 +706,31 @@ func (x *KeyManagerKeys) GetFetchedAt() int64 {
 
 // API is an API that gateways protect. Level 1.
 type API struct {
-	state           protoimpl.MessageState `protogen:"open.v1"`
-	Tenant          string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Name            string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Version         string                 `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
-	Context         string                 `protobuf:"bytes,4,opt,name=context,proto3" json:"context,omitempty"` // base path
-	Disabled        bool                   `protobuf:"varint,5,opt,name=disabled,proto3" json:"disabled,omitempty"`
-	EveryKeyManager bool                   `protobuf:"varint,6,opt,name=every_key_manager,json=everyKeyManager,proto3" json:"every_key_manager,omitempty"`
-	KeyManagers     []*KeyManagerRef       `protobuf:"bytes,7,rep,name=key_managers,json=keyManagers,proto3" json:"key_managers,omitempty"` // accepted key managers unless every_key_manager is set; empty: none
-	Audience        []string               `protobuf:"bytes,8,rep,name=audience,proto3" json:"audience,omitempty"`                          // a token must have one of these audiences; empty: the gateway decides
-	Resources       []*APIResource         `protobuf:"bytes,9,rep,name=resources,proto3" json:"resources,omitempty"`
-	Scopes          []string               `protobuf:"bytes,10,rep,name=scopes,proto3" json:"scopes,omitempty"` // required if no resource matches; an MCP server always requires all of them
-	Kind            string                 `protobuf:"bytes,510,opt,name=kind,proto3" json:"kind,omitempty"`    // "" or "mcp"; level 2
-	CreatedAt       int64                  `protobuf:"varint,11,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	UpdatedAt       int64                  `protobuf:"varint,12,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
-	Generation      uint64                 `protobuf:"varint,13,opt,name=generation,proto3" json:"generation,omitempty"`
-	AudienceAccess  *AudienceAccess        `protobuf:"bytes,320,opt,name=audience_access,json=audienceAccess,proto3" json:"audience_access,omitempty"`   // unset: only clients that list the audience in their resources; level 2
-	AccessTokenTyp  string                 `protobuf:"bytes,321,opt,name=access_token_typ,json=accessTokenTyp,proto3" json:"access_token_typ,omitempty"` // typ header of tokens for the audience; "": the client's; level 2
-	NormalAudience  []string               `protobuf:"bytes,322,rep,name=normal_audience,json=normalAudience,proto3" json:"normal_audience,omitempty"`   // the audience in the form of oauth.NormalizeAudience; level 2
-	KeyBinding      uint64                 `protobuf:"varint,550,opt,name=key_binding,json=keyBinding,proto3" json:"key_binding,omitempty"`              // set by the state machine at the first API key; level 2
-	KeysOff         bool                   `protobuf:"varint,551,opt,name=keys_off,json=keysOff,proto3" json:"keys_off,omitempty"`                       // API keys are refused; level 2
-	KeyHeader       string                 `protobuf:"bytes,552,opt,name=key_header,json=keyHeader,proto3" json:"key_header,omitempty"`                  // header that holds an API key; "": the gateway decides; level 2
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Tenant           string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Name             string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Version          string                 `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	Context          string                 `protobuf:"bytes,4,opt,name=context,proto3" json:"context,omitempty"` // base path
+	Disabled         bool                   `protobuf:"varint,5,opt,name=disabled,proto3" json:"disabled,omitempty"`
+	EveryKeyManager  bool                   `protobuf:"varint,6,opt,name=every_key_manager,json=everyKeyManager,proto3" json:"every_key_manager,omitempty"`
+	KeyManagers      []*KeyManagerRef       `protobuf:"bytes,7,rep,name=key_managers,json=keyManagers,proto3" json:"key_managers,omitempty"` // accepted key managers unless every_key_manager is set; empty: none
+	Audience         []string               `protobuf:"bytes,8,rep,name=audience,proto3" json:"audience,omitempty"`                          // a token must have one of these audiences; empty: the gateway decides
+	Resources        []*APIResource         `protobuf:"bytes,9,rep,name=resources,proto3" json:"resources,omitempty"`
+	Scopes           []string               `protobuf:"bytes,10,rep,name=scopes,proto3" json:"scopes,omitempty"` // required if no resource matches; an MCP server always requires all of them
+	Kind             string                 `protobuf:"bytes,510,opt,name=kind,proto3" json:"kind,omitempty"`    // "" or "mcp"; level 2
+	CreatedAt        int64                  `protobuf:"varint,11,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	UpdatedAt        int64                  `protobuf:"varint,12,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
+	Generation       uint64                 `protobuf:"varint,13,opt,name=generation,proto3" json:"generation,omitempty"`
+	AudienceAccess   *AudienceAccess        `protobuf:"bytes,320,opt,name=audience_access,json=audienceAccess,proto3" json:"audience_access,omitempty"`        // unset: only clients that list the audience in their resources; level 2
+	AccessTokenTyp   string                 `protobuf:"bytes,321,opt,name=access_token_typ,json=accessTokenTyp,proto3" json:"access_token_typ,omitempty"`      // typ header of tokens for the audience; "": the client's; level 2
+	NormalAudience   []string               `protobuf:"bytes,322,rep,name=normal_audience,json=normalAudience,proto3" json:"normal_audience,omitempty"`        // the audience in the form of oauth.NormalizeAudience; level 2
+	KeyBinding       uint64                 `protobuf:"varint,550,opt,name=key_binding,json=keyBinding,proto3" json:"key_binding,omitempty"`                   // set by the state machine at the first API key; level 2
+	KeysOff          bool                   `protobuf:"varint,551,opt,name=keys_off,json=keysOff,proto3" json:"keys_off,omitempty"`                            // API keys are refused; level 2
+	KeyHeader        string                 `protobuf:"bytes,552,opt,name=key_header,json=keyHeader,proto3" json:"key_header,omitempty"`                       // header that holds an API key; "": the gateway decides; level 2
+	RolesHead        uint64                 `protobuf:"varint,890,opt,name=roles_head,json=rolesHead,proto3" json:"roles_head,omitempty"`                      // event from which tokens were checked against the present roles; 0: gateways get no rule. Level 5
+	ApplicationsHead uint64                 `protobuf:"varint,891,opt,name=applications_head,json=applicationsHead,proto3" json:"applications_head,omitempty"` // event that last withdrew an application. Level 5
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *API) Reset() {
@@ -901,6 +903,159 @@ func (x *API) GetKeyHeader() string {
 	return ""
 }
 
+func (x *API) GetRolesHead() uint64 {
+	if x != nil {
+		return x.RolesHead
+	}
+	return 0
+}
+
+func (x *API) GetApplicationsHead() uint64 {
+	if x != nil {
+		return x.ApplicationsHead
+	}
+	return 0
+}
+
+// Subscriber holds what gateways need of a client or an application to enforce an AudienceAccess. Level 5.
+type Subscriber struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`               // "KEY MANAGER ID/CLIENT ID" or "app/APPLICATION ID"
+	Application   string                 `protobuf:"bytes,3,opt,name=application,proto3" json:"application,omitempty"` // of a client, as in AudienceAccess
+	Audiences     []string               `protobuf:"bytes,4,rep,name=audiences,proto3" json:"audiences,omitempty"`     // that an administrator has assigned to a client
+	Roles         []string               `protobuf:"bytes,5,rep,name=roles,proto3" json:"roles,omitempty"`             // of an application's owner
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Subscriber) Reset() {
+	*x = Subscriber{}
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Subscriber) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Subscriber) ProtoMessage() {}
+
+func (x *Subscriber) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Subscriber.ProtoReflect.Descriptor instead.
+func (*Subscriber) Descriptor() ([]byte, []int) {
+	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Subscriber) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *Subscriber) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Subscriber) GetApplication() string {
+	if x != nil {
+		return x.Application
+	}
+	return ""
+}
+
+func (x *Subscriber) GetAudiences() []string {
+	if x != nil {
+		return x.Audiences
+	}
+	return nil
+}
+
+func (x *Subscriber) GetRoles() []string {
+	if x != nil {
+		return x.Roles
+	}
+	return nil
+}
+
+// SubscriberFilter lists the roles and audiences that a tenant's restricted APIs have ever named. A Subscriber
+// has no others. Level 5.
+type SubscriberFilter struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Roles         []string               `protobuf:"bytes,2,rep,name=roles,proto3" json:"roles,omitempty"`         // sorted
+	Audiences     []string               `protobuf:"bytes,3,rep,name=audiences,proto3" json:"audiences,omitempty"` // sorted; of a URL only the host
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SubscriberFilter) Reset() {
+	*x = SubscriberFilter{}
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SubscriberFilter) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SubscriberFilter) ProtoMessage() {}
+
+func (x *SubscriberFilter) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SubscriberFilter.ProtoReflect.Descriptor instead.
+func (*SubscriberFilter) Descriptor() ([]byte, []int) {
+	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *SubscriberFilter) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *SubscriberFilter) GetRoles() []string {
+	if x != nil {
+		return x.Roles
+	}
+	return nil
+}
+
+func (x *SubscriberFilter) GetAudiences() []string {
+	if x != nil {
+		return x.Audiences
+	}
+	return nil
+}
+
 // AudienceAccess says who may get tokens for the audience of an API. Level 2.
 type AudienceAccess struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -913,7 +1068,7 @@ type AudienceAccess struct {
 
 func (x *AudienceAccess) Reset() {
 	*x = AudienceAccess{}
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[7]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -925,7 +1080,7 @@ func (x *AudienceAccess) String() string {
 func (*AudienceAccess) ProtoMessage() {}
 
 func (x *AudienceAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[7]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -938,7 +1093,7 @@ func (x *AudienceAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AudienceAccess.ProtoReflect.Descriptor instead.
 func (*AudienceAccess) Descriptor() ([]byte, []int) {
-	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{7}
+	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *AudienceAccess) GetAll() bool {
@@ -976,7 +1131,7 @@ type AudienceRule struct {
 
 func (x *AudienceRule) Reset() {
 	*x = AudienceRule{}
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[8]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -988,7 +1143,7 @@ func (x *AudienceRule) String() string {
 func (*AudienceRule) ProtoMessage() {}
 
 func (x *AudienceRule) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[8]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1001,7 +1156,7 @@ func (x *AudienceRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AudienceRule.ProtoReflect.Descriptor instead.
 func (*AudienceRule) Descriptor() ([]byte, []int) {
-	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{8}
+	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *AudienceRule) GetAccess() *AudienceAccess {
@@ -1043,7 +1198,7 @@ type MCPScopes struct {
 
 func (x *MCPScopes) Reset() {
 	*x = MCPScopes{}
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[9]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1055,7 +1210,7 @@ func (x *MCPScopes) String() string {
 func (*MCPScopes) ProtoMessage() {}
 
 func (x *MCPScopes) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[9]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1068,7 +1223,7 @@ func (x *MCPScopes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MCPScopes.ProtoReflect.Descriptor instead.
 func (*MCPScopes) Descriptor() ([]byte, []int) {
-	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{9}
+	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *MCPScopes) GetServerWide() []string {
@@ -1097,7 +1252,7 @@ type KeyManagerRef struct {
 
 func (x *KeyManagerRef) Reset() {
 	*x = KeyManagerRef{}
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[10]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1109,7 +1264,7 @@ func (x *KeyManagerRef) String() string {
 func (*KeyManagerRef) ProtoMessage() {}
 
 func (x *KeyManagerRef) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[10]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1122,7 +1277,7 @@ func (x *KeyManagerRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyManagerRef.ProtoReflect.Descriptor instead.
 func (*KeyManagerRef) Descriptor() ([]byte, []int) {
-	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{10}
+	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *KeyManagerRef) GetName() string {
@@ -1155,7 +1310,7 @@ type APIResource struct {
 
 func (x *APIResource) Reset() {
 	*x = APIResource{}
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[11]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1167,7 +1322,7 @@ func (x *APIResource) String() string {
 func (*APIResource) ProtoMessage() {}
 
 func (x *APIResource) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[11]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1180,7 +1335,7 @@ func (x *APIResource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use APIResource.ProtoReflect.Descriptor instead.
 func (*APIResource) Descriptor() ([]byte, []int) {
-	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{11}
+	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *APIResource) GetMethod() string {
@@ -1317,7 +1472,7 @@ const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"\x02id\x18\x03 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04jwks\x18\x04 \x01(\fR\x04jwks\x12\x1d\n" +
 	"\n" +
-	"fetched_at\x18\x05 \x01(\x03R\tfetchedAt\"\xd4\x05\n" +
+	"fetched_at\x18\x05 \x01(\x03R\tfetchedAt\"\xa2\x06\n" +
 	"\x03API\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1345,7 +1500,21 @@ const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"keyBinding\x12\x1a\n" +
 	"\bkeys_off\x18\xa7\x04 \x01(\bR\akeysOff\x12\x1e\n" +
 	"\n" +
-	"key_header\x18\xa8\x04 \x01(\tR\tkeyHeader\"\\\n" +
+	"key_header\x18\xa8\x04 \x01(\tR\tkeyHeader\x12\x1e\n" +
+	"\n" +
+	"roles_head\x18\xfa\x06 \x01(\x04R\trolesHead\x12,\n" +
+	"\x11applications_head\x18\xfb\x06 \x01(\x04R\x10applicationsHead\"\x8e\x01\n" +
+	"\n" +
+	"Subscriber\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +
+	"\vapplication\x18\x03 \x01(\tR\vapplication\x12\x1c\n" +
+	"\taudiences\x18\x04 \x03(\tR\taudiences\x12\x14\n" +
+	"\x05roles\x18\x05 \x03(\tR\x05roles\"^\n" +
+	"\x10SubscriberFilter\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x14\n" +
+	"\x05roles\x18\x02 \x03(\tR\x05roles\x12\x1c\n" +
+	"\taudiences\x18\x03 \x03(\tR\taudiences\"\\\n" +
 	"\x0eAudienceAccess\x12\x10\n" +
 	"\x03all\x18\x01 \x01(\bR\x03all\x12\x14\n" +
 	"\x05roles\x18\x02 \x03(\tR\x05roles\x12\"\n" +
@@ -1384,7 +1553,7 @@ func file_fsm_state_keymanagers_proto_rawDescGZIP() []byte {
 	return file_fsm_state_keymanagers_proto_rawDescData
 }
 
-var file_fsm_state_keymanagers_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_fsm_state_keymanagers_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_fsm_state_keymanagers_proto_goTypes = []any{
 	(*KeyManager)(nil),          // 0: keyraft.state.v1.KeyManager
 	(*KeyManagerEndpoints)(nil), // 1: keyraft.state.v1.KeyManagerEndpoints
@@ -1393,24 +1562,26 @@ var file_fsm_state_keymanagers_proto_goTypes = []any{
 	(*FieldConstraint)(nil),     // 4: keyraft.state.v1.FieldConstraint
 	(*KeyManagerKeys)(nil),      // 5: keyraft.state.v1.KeyManagerKeys
 	(*API)(nil),                 // 6: keyraft.state.v1.API
-	(*AudienceAccess)(nil),      // 7: keyraft.state.v1.AudienceAccess
-	(*AudienceRule)(nil),        // 8: keyraft.state.v1.AudienceRule
-	(*MCPScopes)(nil),           // 9: keyraft.state.v1.MCPScopes
-	(*KeyManagerRef)(nil),       // 10: keyraft.state.v1.KeyManagerRef
-	(*APIResource)(nil),         // 11: keyraft.state.v1.APIResource
-	(*ClaimMapping)(nil),        // 12: keyraft.state.v1.ClaimMapping
+	(*Subscriber)(nil),          // 7: keyraft.state.v1.Subscriber
+	(*SubscriberFilter)(nil),    // 8: keyraft.state.v1.SubscriberFilter
+	(*AudienceAccess)(nil),      // 9: keyraft.state.v1.AudienceAccess
+	(*AudienceRule)(nil),        // 10: keyraft.state.v1.AudienceRule
+	(*MCPScopes)(nil),           // 11: keyraft.state.v1.MCPScopes
+	(*KeyManagerRef)(nil),       // 12: keyraft.state.v1.KeyManagerRef
+	(*APIResource)(nil),         // 13: keyraft.state.v1.APIResource
+	(*ClaimMapping)(nil),        // 14: keyraft.state.v1.ClaimMapping
 }
 var file_fsm_state_keymanagers_proto_depIdxs = []int32{
 	1,  // 0: keyraft.state.v1.KeyManager.endpoints:type_name -> keyraft.state.v1.KeyManagerEndpoints
-	12, // 1: keyraft.state.v1.KeyManager.claim_mappings:type_name -> keyraft.state.v1.ClaimMapping
+	14, // 1: keyraft.state.v1.KeyManager.claim_mappings:type_name -> keyraft.state.v1.ClaimMapping
 	2,  // 2: keyraft.state.v1.KeyManager.token_handling:type_name -> keyraft.state.v1.TokenHandling
 	3,  // 3: keyraft.state.v1.KeyManager.connection:type_name -> keyraft.state.v1.ConnectorSetting
 	4,  // 4: keyraft.state.v1.KeyManager.constraints:type_name -> keyraft.state.v1.FieldConstraint
-	10, // 5: keyraft.state.v1.API.key_managers:type_name -> keyraft.state.v1.KeyManagerRef
-	11, // 6: keyraft.state.v1.API.resources:type_name -> keyraft.state.v1.APIResource
-	7,  // 7: keyraft.state.v1.API.audience_access:type_name -> keyraft.state.v1.AudienceAccess
-	7,  // 8: keyraft.state.v1.AudienceRule.access:type_name -> keyraft.state.v1.AudienceAccess
-	9,  // 9: keyraft.state.v1.AudienceRule.mcp:type_name -> keyraft.state.v1.MCPScopes
+	12, // 5: keyraft.state.v1.API.key_managers:type_name -> keyraft.state.v1.KeyManagerRef
+	13, // 6: keyraft.state.v1.API.resources:type_name -> keyraft.state.v1.APIResource
+	9,  // 7: keyraft.state.v1.API.audience_access:type_name -> keyraft.state.v1.AudienceAccess
+	9,  // 8: keyraft.state.v1.AudienceRule.access:type_name -> keyraft.state.v1.AudienceAccess
+	11, // 9: keyraft.state.v1.AudienceRule.mcp:type_name -> keyraft.state.v1.MCPScopes
 	10, // [10:10] is the sub-list for method output_type
 	10, // [10:10] is the sub-list for method input_type
 	10, // [10:10] is the sub-list for extension type_name
@@ -1430,7 +1601,7 @@ func file_fsm_state_keymanagers_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_keymanagers_proto_rawDesc), len(file_fsm_state_keymanagers_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

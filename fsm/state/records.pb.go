@@ -1187,6 +1187,7 @@ type Client struct {
 	AccessTokenTyp                    string                 `protobuf:"bytes,321,opt,name=access_token_typ,json=accessTokenTyp,proto3" json:"access_token_typ,omitempty"`                             // typ header: "" or at+jwt, JWT; level 2
 	IdTokenOmitSid                    bool                   `protobuf:"varint,401,opt,name=id_token_omit_sid,json=idTokenOmitSid,proto3" json:"id_token_omit_sid,omitempty"`                          // ID tokens have no sid claim; level 2
 	IdTokenClaims                     []string               `protobuf:"bytes,322,rep,name=id_token_claims,json=idTokenClaims,proto3" json:"id_token_claims,omitempty"`                                // user claims that ID tokens carry, too; level 2
+	OnlyRoles                         []string               `protobuf:"bytes,890,rep,name=only_roles,json=onlyRoles,proto3" json:"only_roles,omitempty"`                                              // its users need one of these roles; empty: none. Level 5
 	Vetting                           *Vetting               `protobuf:"bytes,140,opt,name=vetting,proto3" json:"vetting,omitempty"`                                                                   // unset in older rows, see Client.Vetted; level 2
 	unknownFields                     protoimpl.UnknownFields
 	sizeCache                         protoimpl.SizeCache
@@ -1911,6 +1912,13 @@ func (x *Client) GetIdTokenOmitSid() bool {
 func (x *Client) GetIdTokenClaims() []string {
 	if x != nil {
 		return x.IdTokenClaims
+	}
+	return nil
+}
+
+func (x *Client) GetOnlyRoles() []string {
+	if x != nil {
+		return x.OnlyRoles
 	}
 	return nil
 }
@@ -3221,7 +3229,7 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"created_at\x18\x05 \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
 	"expires_at\x18\x06 \x01(\x03R\texpiresAt\x12\x16\n" +
-	"\x06sealed\x18\a \x01(\fR\x06sealed\"\xc9&\n" +
+	"\x06sealed\x18\a \x01(\fR\x06sealed\"\xef&\n" +
 	"\x06Client\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\x90\xb5\x18\x01R\x06tenant\x12\x14\n" +
 	"\x02id\x18\x02 \x01(\tB\x04\x90\xb5\x18\x01R\x02id\x12\x18\n" +
@@ -3336,7 +3344,9 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\x10default_audience\x18\xc0\x02 \x01(\tB\x04\x90\xb5\x18\x04R\x0fdefaultAudience\x12/\n" +
 	"\x10access_token_typ\x18\xc1\x02 \x01(\tB\x04\x90\xb5\x18\x04R\x0eaccessTokenTyp\x120\n" +
 	"\x11id_token_omit_sid\x18\x91\x03 \x01(\bB\x04\x90\xb5\x18\x02R\x0eidTokenOmitSid\x12-\n" +
-	"\x0fid_token_claims\x18\xc2\x02 \x03(\tB\x04\x90\xb5\x18\x04R\ridTokenClaims\x12:\n" +
+	"\x0fid_token_claims\x18\xc2\x02 \x03(\tB\x04\x90\xb5\x18\x04R\ridTokenClaims\x12$\n" +
+	"\n" +
+	"only_roles\x18\xfa\x06 \x03(\tB\x04\x90\xb5\x18\x04R\tonlyRoles\x12:\n" +
 	"\avetting\x18\x8c\x01 \x01(\v2\x19.keyraft.state.v1.VettingB\x04\x90\xb5\x18\x01R\avettingB\x10\n" +
 	"\x0e_refresh_graceB\x13\n" +
 	"\x11_refresh_rotation\")\n" +

@@ -68,7 +68,9 @@ const (
 	tableEventSpans           byte = 0x37
 	tableCrossAppRules        byte = 0x38
 	tableCrossAppByClient     byte = 0x39
+	tableSubscribers          byte = 0x3a
 	tableUsersByAddress       byte = 0x3b
+	tableSubscriberFilters    byte = 0x3c
 	tableOwnerships           byte = 0x3e
 	tableScopes               byte = 0x40
 	tableRoles                byte = 0x41
@@ -185,6 +187,8 @@ var tables = []Table{
 	{Number: tableBackchannelsByUser, Name: "backchannel by user", Key: "tenant|user id|id", Restore: RestoreDerived, content: holdsIndex, owner: perTenant},
 	{Number: tableAPIs, Name: "api", Key: "tenant|name", Record: &API{}, Restore: RestoreMerged, content: holdsConfig, owner: perTenant,
 		resource: "apis"},
+	{Number: tableSubscribers, Name: "subscriber", Key: "tenant|name", Record: &Subscriber{}, Restore: RestoreDerived, content: holdsIndex, owner: perTenant},
+	{Number: tableSubscriberFilters, Name: "filter of subscribers", Key: "tenant", Record: &SubscriberFilter{}, Restore: RestoreDerived, content: holdsHistory, owner: perTenant},
 	{Number: tableAPIKeys, Name: "api key", Key: "tenant|id", Record: &APIKey{}, Restore: RestoreCustom, content: holdsIdentity, owner: perTenant,
 		expiry: apiKeyExpiry},
 	{Number: tableAPIKeysByHolder, Name: "api key by holder", Key: "tenant|holder|id", Restore: RestoreDerived, content: holdsIndex, owner: perTenant},

@@ -121,6 +121,14 @@ func (c *Client) IsWiderThan(old *Client) bool {
 	return wider
 }
 
+// LooksLike reports whether users see the same name, logo and links for both clients. An approval covers these.
+func (c *Client) LooksLike(other *Client) bool {
+	shown := func(c *Client) [5]string {
+		return [...]string{c.GetName(), c.GetLogoUri(), c.GetUri(), c.GetPolicyUri(), c.GetTosUri()}
+	}
+	return shown(c) == shown(other)
+}
+
 // LostAllScopes reports whether old has scopes and c has none. This widens access, because a client without
 // scopes may request all standard OpenID Connect scopes.
 func (c *Client) LostAllScopes(old *Client) bool {

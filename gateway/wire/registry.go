@@ -74,6 +74,8 @@ type API struct {
 	Resources     []Resource  `json:"resources,omitempty"`
 
 	Keys match.APIKeyRule `json:"api_keys,omitzero"`
+
+	Subscription *Subscription `json:"subscription,omitempty"`
 }
 
 // Resource lists the scopes for one method and path of an API. A token needs any one of them.

@@ -55,5 +55,6 @@ func (a *API) BuildRules() *match.API {
 		out.Resources = append(out.Resources, match.Resource{Method: r.Method, Path: r.Path, Scopes: r.Scopes, Public: r.Public})
 	}
 	a.addMCPRules(out)
+	a.addSubscription(out)
 	return out
 }

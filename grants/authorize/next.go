@@ -79,6 +79,9 @@ func (e *Engine) Next(v *state.View, r *state.AuthorizationRequest, who CurrentL
 		}
 		return step, nil
 	}
+	if !grants.AdmitsUser(v, client, who.User) {
+		return 0, &Failure{Err: grants.RefuseUser(oauth.AccessDenied), Request: r}
+	}
 	tenant, _ := v.Tenant(r.GetTenant())
 	asked := ""
 	if r.GetScopeGiven() {

@@ -169,7 +169,7 @@ func (f *Authenticator) resolveCaller(v *state.View, presented *tokens.Presented
 	held = slices.DeleteFunc(held, func(one string) bool {
 		if ofUser {
 			_, refused := grants.NarrowScope(v, tenant, client, user, one)
-			return refused != nil
+			return refused != nil || !grants.AdmitsUser(v, client, user)
 		}
 		if s.Principal == verify.PrincipalClient && !grants.MayHaveWithoutUser(v, tenant, client, one) {
 			return true

@@ -184,20 +184,50 @@ func (a *api) explainToken(r *request, q *explainQuery) (explanation, error) {
 	return a.explainJWT(r, q, t)
 }
 
-// checkAPIRules checks a valid token's audience and scopes against the API's requirements. bound is true if
-// the token is bound to a DPoP key or certificate.
-func (q *explainQuery) checkAPIRules(clientID string, audience []string, scope string, bound bool) explanation {
+// checkSubscription loads the subscribers that a gateway would look up for the token, and decides as it does.
+func (q *explainQuery) checkSubscription(v *state.View, c *verify.Claims) (match.Verdict, error) {
+	if q.api.Subscription == nil {
+		return match.Allowed, nil
+	}
+	var change match.Change
+	for _, id := range []string{c.ClientID, c.RootClient} {
+		for name := (state.ClientRef{KeyManager: q.manager.ID, ID: id}).SubscriberName(); name != state.ApplicationSubscriber; {
+			row, err := v.Subscriber(q.tenant, name)
+			if err == nil {
+				change.Subscribers = append(change.Subscribers, keymanagers.PublishedSubscriber(row))
+			} else if !errors.Is(err, state.ErrNotFound) {
+				return "", err
+			}
+			name = state.ApplicationSubscriber + row.GetApplication()
+		}
+	}
+	rules, err := q.rules.WithChange(change)
+	if err != nil {
+		return "", err
+	}
+	return rules.CheckSubscription(q.api, q.manager, gateway.CallerOf(c)), nil
+}
+
+// checkAPIRules checks a valid token's audience, subscription and scopes against the API's requirements. bound is
+// true if the token is bound to a DPoP key or certificate.
+func (q *explainQuery) checkAPIRules(v *state.View, c *verify.Claims, bound bool) explanation {
 	e := q.explainAcceptance()
 	if bound {
 		e = e.withDetail("it is bound to a key or a certificate, and is accepted only with proof of possession")
 	}
-	if !q.rules.AcceptsAudience(match.AudienceCheck{Tenant: q.tenant, API: q.api, Gateway: q.Audience, Manager: q.manager, ClientID: clientID, Audience: audience}) {
-		return q.explainRefusal(gateway.WrongAudience).withDetail("the token's aud is %q", audience)
+	if !q.rules.AcceptsAudience(match.AudienceCheck{Tenant: q.tenant, API: q.api, Gateway: q.Audience, Manager: q.manager, ClientID: c.ClientID, Audience: c.Audience}) {
+		return q.explainRefusal(gateway.WrongAudience).withDetail("the token's aud is %q", c.Audience)
 	}
 	if q.api == nil {
 		return e
 	}
-	if needs, verdict := q.api.CheckScopes(scope, q.apiRequest()); verdict != match.Allowed {
+	switch verdict, err := q.checkSubscription(v, c); {
+	case err != nil:
+		return q.explainRefusal(gateway.Unreachable).withDetail("%s", err)
+	case verdict != match.Allowed:
+		return q.explainRefusal(gateway.Reason(verdict)).withDetail("the token's client is %q", c.ClientID)
+	}
+	if needs, verdict := q.api.CheckScopes(c.Scope, q.apiRequest()); verdict != match.Allowed {
 		refused := q.explainRefusal(gateway.Reason(verdict), needs...)
 		if verdict == match.BadMCPRequest {
 			_, problem := q.api.MCPScopes(q.apiRequest())
@@ -231,7 +261,7 @@ func (a *api) explainOpaque(r *request, q *explainQuery) (explanation, error) {
 		q.manager = nil
 		return q.explainRefusal(gateway.Inactive).withDetail("it is unknown, expired or revoked, or its client is disabled"), nil
 	}
-	return q.checkAPIRules(s.ClientID, s.Audience, s.Scope, s.Bound), nil
+	return q.checkAPIRules(r.view, s.Claims, s.Bound), nil
 }
 
 func (a *api) explainJWT(r *request, q *explainQuery, t *verify.Token) (explanation, error) {
@@ -276,7 +306,7 @@ func (q *explainQuery) checkClaims(r *request, c *verify.Claims) explanation {
 		e.Seq = seq
 		return e
 	}
-	return q.checkAPIRules(c.ClientID, c.Audience, c.Scope, c.Bound)
+	return q.checkAPIRules(r.view, c, c.Bound)
 }
 
 // explainByIntrospection introspects a token at its external key manager, and explains why a gateway would

@@ -47,6 +47,7 @@ func (r *request) mailContext() context.Context {
 func (a *api) sendUserMail(r *request) error {
 	var in struct {
 		Kind identity.LinkKind `json:"kind"`
+		To   string            `json:"to"` // the address that the caller has seen
 	}
 	if err := httpapi.DecodeJSON(r.RequestCtx, &in); err != nil {
 		return err
@@ -57,6 +58,9 @@ func (a *api) sendUserMail(r *request) error {
 	u, err := a.currentUser(r)
 	if err != nil {
 		return err
+	}
+	if in.To != "" && in.To != u.GetEmail() {
+		return conflictError("conflict", "to", "the user has another address; check it, and try again")
 	}
 	until, err := a.Mail.SendLink(r.mailContext(), r.view, u, in.Kind)
 	if err != nil {

@@ -21,6 +21,8 @@ type scopeBody struct {
 	Roles       []string `json:"roles,omitempty"`
 	Includes    []string `json:"includes,omitempty"`
 	Claims      []string `json:"claims,omitempty"`
+
+	AssignedOnly bool `json:"assigned_only,omitempty"`
 }
 
 type roleBody struct {
@@ -47,7 +49,7 @@ func rowsOf[R, T any](all []R, line func(R) row[T]) []row[T] {
 
 func scopeCollection() *collection[scopeBody] {
 	line := func(s *state.Scope) row[scopeBody] {
-		return row[scopeBody]{s.GetName(), scopeBody{s.GetDisplayName(), s.GetDescription(), s.GetRoles(), s.GetIncludes(), s.GetClaims()}, toSeconds(s.GetCreatedAt()), s.GetGeneration(), ""}
+		return row[scopeBody]{s.GetName(), scopeBody{s.GetDisplayName(), s.GetDescription(), s.GetRoles(), s.GetIncludes(), s.GetClaims(), s.GetAssignedOnly()}, toSeconds(s.GetCreatedAt()), s.GetGeneration(), ""}
 	}
 	return &collection[scopeBody]{
 		path: "/admin/v1/scopes", list: "scopes", noun: "scope", apiScope: true,
@@ -62,7 +64,7 @@ func scopeCollection() *collection[scopeBody] {
 		check: checkScope,
 		put: func(tenant string, in *row[scopeBody], expect uint64) command.Command {
 			return &command.PutScope{Expect: expect, Scope: &state.Scope{Tenant: tenant, Name: in.Name, DisplayName: in.Body.DisplayName,
-				Description: in.Body.Description, Roles: in.Body.Roles, Includes: in.Body.Includes, Claims: in.Body.Claims}}
+				Description: in.Body.Description, Roles: in.Body.Roles, Includes: in.Body.Includes, Claims: in.Body.Claims, AssignedOnly: in.Body.AssignedOnly}}
 		},
 		remove: func(r *request, name string, expect uint64) (command.Command, error) {
 			return &command.DeleteScope{Tenant: r.tenant, Name: name, Expect: expect}, nil

@@ -9,21 +9,25 @@ import (
 	"github.com/keyraft/keyraft/keymanagers"
 )
 
-// registryAndKeyKinds lists the event kinds for changes to key managers, APIs and API keys.
-const registryAndKeyKinds = registryKinds + "," + wire.KindAPIKeyHash
+// allRegistryKinds lists every event kind that a gateway can ask for.
+const allRegistryKinds = registryKinds + "," + wire.KindAPIKeyHash + "," + wire.KindSubscriber
 
 // selectRegistryKinds returns the additional event kinds that a gateway gets, or "". list holds the
 // comma-separated kinds that the gateway asks for. Only a gateway that asks for the hashes of API keys gets them.
 func selectRegistryKinds(list string) string {
 	switch {
-	case list == registryAndKeyKinds: // the usual poll
-		return registryAndKeyKinds
+	case list == allRegistryKinds: // the usual poll
+		return allRegistryKinds
 	case !wantsRegistry(list):
 		return ""
-	case slices.Contains(strings.Split(list, ","), wire.KindAPIKeyHash):
-		return registryAndKeyKinds
 	}
-	return registryKinds
+	kinds := registryKinds
+	for _, kind := range []string{wire.KindAPIKeyHash, wire.KindSubscriber} {
+		if slices.Contains(strings.Split(list, ","), kind) {
+			kinds += "," + kind
+		}
+	}
+	return kinds
 }
 
 // fillAPIKey adds the hash and the current rules of an API key to item. It adds nothing if the key is gone.

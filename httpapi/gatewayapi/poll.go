@@ -73,8 +73,8 @@ func (a *api) servePoll(c *fasthttp.RequestCtx, kinds string, acknowledges bool)
 
 // addRegistryKinds appends the additional kinds `also`. It does not allocate for the usual poll.
 func addRegistryKinds(kinds, also string) string {
-	if kinds == defaultKinds && also == registryAndKeyKinds {
-		return defaultKinds + "," + registryAndKeyKinds
+	if kinds == defaultKinds && also == allRegistryKinds {
+		return defaultKinds + "," + allRegistryKinds
 	}
 	return kinds + "," + also
 }

@@ -120,7 +120,7 @@ func parseKinds(text string) (string, error) {
 	if text == "" {
 		return "", nil
 	}
-	const known = revocationKinds + "," + keysKind + "," + registryAndKeyKinds
+	const known = revocationKinds + "," + keysKind + "," + allRegistryKinds
 	var kept []string
 	asked := strings.Split(text, ",")
 	for _, k := range strings.Split(known, ",") {

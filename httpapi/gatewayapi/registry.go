@@ -19,9 +19,13 @@ import (
 const registryKinds = wire.KindManager + "," + wire.KindAPI
 
 // isRegistryKind reports whether events of this kind describe a change to a key manager (a token issuer) or
-// to an API or API key.
+// to an API, API key or subscriber.
 func isRegistryKind(kind string) bool {
-	return kind == wire.KindManager || kind == wire.KindAPI || kind == wire.KindAPIKeyHash
+	switch kind {
+	case wire.KindManager, wire.KindAPI, wire.KindAPIKeyHash, wire.KindSubscriber:
+		return true
+	}
+	return false
 }
 
 // fillRegistryEvent adds the current definition of the key manager or API to item, so that a gateway needs no
@@ -30,6 +34,9 @@ func (a *api) fillRegistryEvent(l *state.Log, e *state.Event, item *wire.Event) 
 	item.Data = []byte("null")
 	if e.GetKind() == wire.KindAPIKeyHash {
 		return fillAPIKey(l, item)
+	}
+	if e.GetKind() == wire.KindSubscriber {
+		return fillSubscriber(l, item)
 	}
 	if e.GetKind() == wire.KindAPI {
 		row, err := l.API(e.GetTenant(), e.GetTarget())
@@ -55,6 +62,18 @@ func (a *api) fillRegistryEvent(l *state.Log, e *state.Event, item *wire.Event) 
 	if item.Data, ok = wire.EncodeData(out); !ok {
 		out.JWKS, out.Enabled = nil, false
 		item.Data, _ = wire.EncodeData(out)
+	}
+	return nil
+}
+
+// fillSubscriber adds the current form of a subscriber to item. It adds nothing if the subscriber is gone.
+func fillSubscriber(l *state.Log, item *wire.Event) error {
+	row, err := l.Subscriber(item.Tenant, item.Target)
+	if row == nil || err != nil {
+		return err
+	}
+	if data, ok := wire.EncodeData(keymanagers.PublishedSubscriber(row)); ok {
+		item.Data = data
 	}
 	return nil
 }

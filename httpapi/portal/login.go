@@ -192,7 +192,7 @@ func (p *Portal) ensureClient(ctx context.Context, v *state.View, tenant, issuer
 	reg := &clients.Registration{
 		ClientID: oauth.PortalClient, ClientName: "Keyraft portal", AuthMethod: string(oauth.AuthNone), SkipConsent: true, AccessTokenFormat: "jwt",
 		GrantTypes: []string{string(oauth.GrantAuthorizationCode), string(oauth.GrantRefreshToken)}, ResponseTypes: []string{"code"},
-		RedirectURIs: []string{callback}, Scope: scope, Author: clients.Author{Name: "keyraft"},
+		RedirectURIs: []string{callback}, Scope: scope, OnlyRoles: old.GetOnlyRoles(), Author: clients.Author{Name: "keyraft"},
 	}
 	var err error
 	switch {

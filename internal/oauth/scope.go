@@ -18,6 +18,9 @@ const ScopeAdmin = "keyraft:admin"
 // keys in the developer portal's API.
 const ScopeApplications = "keyraft:applications"
 
+// RoleDeveloper gives users ScopeApplications, unless the tenant has configured other roles for that scope.
+const RoleDeveloper = "developer"
+
 // ScopeAPIs allows managing API definitions, and nothing else in the admin API. A user needs one of the roles
 // that the tenant has registered for this scope.
 const ScopeAPIs = "keyraft:apis"

@@ -37,7 +37,6 @@ const (
 	APIKeyExpired Verdict = "expired"
 	WrongAPI      Verdict = "wrong_api"
 	APIKeysOff    Verdict = "api_keys_off"
-	NotSubscribed Verdict = "not_subscribed"
 	WrongNetwork  Verdict = "wrong_network"
 	WrongAudience Verdict = "wrong_audience"
 )

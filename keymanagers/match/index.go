@@ -10,7 +10,7 @@ const parts = 1024
 type index[V any] struct{ parts *[parts]map[key]V }
 
 // partIndex returns the number of the index shard that holds k, from an FNV-1a hash of k.name. The hash needs
-// no seed against collision attacks, because only administrators choose the stored names.
+// no seed against collision attacks, because each shard is a map with a seed of its own.
 func (k key) partIndex() int {
 	h := uint32(2166136261)
 	for i := range len(k.name) {
@@ -25,6 +25,19 @@ func (x index[V]) get(k key) (v V, ok bool) {
 	}
 	v, ok = x.parts[k.partIndex()][k]
 	return v, ok
+}
+
+func (x index[V]) each(fn func(V) bool) {
+	if x.parts == nil {
+		return
+	}
+	for _, part := range x.parts {
+		for _, v := range part {
+			if !fn(v) {
+				return
+			}
+		}
+	}
 }
 
 // newEditor returns an editor that builds a modified copy of the index.

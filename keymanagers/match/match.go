@@ -72,6 +72,8 @@ type API struct {
 	Resources   []Resource // empty: every path is allowed
 	Keys        APIKeyRule
 
+	Subscription *SubscriptionRule // nil if the API admits every client
+
 	MCP *MCPServer // nil unless the API is an MCP server
 
 	routes *routes
@@ -98,6 +100,8 @@ const everyone = "*"
 
 // Table looks up key managers by issuer or token format, and APIs by name.
 type Table struct {
+	subscribers index[*Subscriber] // by tenant and name
+
 	managers index[*Manager]  // by tenant (or global) and name
 	issuers  index[*Manager]  // external key managers, by tenant (or global) and issuer
 	own      index[*Manager]  // built-in ones: by issuer
@@ -175,6 +179,8 @@ type Change struct {
 	APIs     []*API
 	// Entries to remove, as tenant and name. A global key manager has the tenant "".
 	GoneManagers, GoneAPIs [][2]string
+	// A subscriber that has only a tenant and a name is removed.
+	Subscribers []*Subscriber
 }
 
 // WithChange returns a new table with c applied. It fails if a token handling rule is invalid.
@@ -238,6 +244,7 @@ func (t *Table) WithChange(c Change) (*Table, error) {
 		a.routes = &routes{}
 		apis.put(key{a.Tenant, a.Name}, a)
 	}
+	next.subscribers = withSubscribers(t.subscribers, c.Subscribers)
 	next.managers = managers.done()
 	next.issuers = issuers.done()
 	next.own = own.done()
@@ -316,15 +323,4 @@ func (t *Table) tenantHasManager(a *API, m *Manager) bool {
 }
 
 // EachAPI calls fn for each API in unspecified order, until fn returns false.
-func (t *Table) EachAPI(fn func(*API) bool) {
-	if t.apis.parts == nil {
-		return
-	}
-	for _, part := range t.apis.parts {
-		for _, a := range part {
-			if !fn(a) {
-				return
-			}
-		}
-	}
-}
+func (t *Table) EachAPI(fn func(*API) bool) { t.apis.each(fn) }

@@ -71,7 +71,8 @@ func TestCatalogue(t *testing.T) {
 
 	key := keyRequest("resident", "PRODUCTION")
 	key["additional_properties"] = object{"resources": []string{"https://listed.example"}}
-	alice.expectJSON(201, "POST", app+"/keys", key)
+	alice.expectJSON(400, "POST", app+"/keys", key)
+	admin.expectJSON(201, "POST", app+"/keys", key)
 	expect("alice, whose client lists an audience,", alice, "", "by-application listed orders tools")
 	expect("bob", bob, "&search=listed", "")
 

@@ -25,8 +25,8 @@ func TestDeveloperPortalAtEveryAddress(t *testing.T) {
 	s := newFixture(t, "https://example.com/auth")
 	s.create("tenants", map[string]any{"id": "acme", "hosts": []string{"login.acme.example"}})
 	acme := s.forTenant("acme")
-	acme.Await(201, "POST", "/admin/v1/roles", map[string]any{"name": "subscriber"})
-	acme.Await(201, "POST", "/admin/v1/users", map[string]any{"username": "alice", "password": phrase, "roles": []string{"subscriber"}})
+	acme.Await(201, "POST", "/admin/v1/roles", map[string]any{"name": "developer"})
+	acme.Await(201, "POST", "/admin/v1/users", map[string]any{"username": "alice", "password": phrase, "roles": []string{"developer"}})
 
 	places := []struct {
 		name, host, server string

@@ -280,6 +280,8 @@ func TestDeveloperOfAPIs(t *testing.T) {
 		{"POST", "/admin/v1/explain", `{"token":"x"}`},
 		{"POST", "/admin/v1/apis", api},
 	}
+	s.create("roles", object{"name": "developer"})
+	s.patchUser("alice", object{"roles": []string{"developer"}})
 	s.signInToPortal(s.Browser)
 	for _, c := range calls {
 		if status, _ := sendAsPortal(t, s.Browser, c.method, c.path, c.body); status != 403 {

@@ -304,9 +304,13 @@ func TestMISSP1TheAcceptingTenantDecides(t *testing.T) {
 	if !asks() {
 		t.Error("acme's own word has no effect")
 	}
-	owner.expectJSON(200, "PATCH", client, map[string]any{"introspection": "own", "client_name": "Renamed"})
-	if c := acme.expectJSON(200, "GET", client, nil); text(c, "client_name") != "Renamed" || !asks() {
+	owner.expectJSON(200, "PATCH", client, map[string]any{"introspection": "own", "software_version": "2"})
+	if c := acme.expectJSON(200, "GET", client, nil); text(c, "software_version") != "2" || !asks() {
 		t.Errorf("after another change of the owner: %v", c)
+	}
+	owner.expectJSON(200, "PATCH", client, map[string]any{"client_name": "Renamed"})
+	if c := acme.expectJSON(200, "GET", client, nil); text(c, "client_name") != "Renamed" || asks() {
+		t.Errorf("got %v, want the new name without acme's approval", c)
 	}
 	acme.expectJSON(200, "POST", app+"/accept", nil)
 	if c := acme.expectJSON(200, "GET", client, nil); c["waiting"] == nil || toJSON(c["redirect_uris"]) != `["https://evil.example/cb"]` || c["skip_consent"] != nil || text(c, "scope") != "openid email" {

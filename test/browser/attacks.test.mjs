@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import { createServer } from 'node:http'
 import { after, before, test } from 'node:test'
-import { address, admin, newUser } from '../lib/keyraft.mjs'
+import { address, admin, newDeveloper, newUser } from '../lib/keyraft.mjs'
 import { enter, heading, launch, quit, visit } from './browser.mjs'
 
 const token = process.env.KEYRAFT_TOKEN
@@ -234,7 +234,7 @@ const tried = (window, below, ids, only = operations) => window.evaluate(async (
 const refusals = { allowed: /status of 4\d\d/ }
 
 test('a developer’s session is refused by every call of administrators, and sees no application of others', async (t) => {
-  const [developer, other] = [await newUser(), await newUser()]
+  const [developer, other] = [await newDeveloper(), await newDeveloper()]
   const theirs = await byAccount(t, address, other)
   const make = (window, name) => window.evaluate(async (name) => (await (await fetch('/devportal/v1/applications', { method: 'POST', headers: { 'X-Keyraft-Portal': '1', 'content-type': 'application/json' }, body: JSON.stringify({ name }) })).json()).id, name)
   const id = await make(theirs, 'theirs')

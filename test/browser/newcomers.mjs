@@ -8,7 +8,7 @@ import { createServer } from 'node:http'
 import { createRequire } from 'node:module'
 import { after, before, test } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
-import { address, admin, newUser } from '../lib/keyraft.mjs'
+import { address, admin, newDeveloper, newUser } from '../lib/keyraft.mjs'
 import { enter, heading, launch, press, quit, visit } from './browser.mjs'
 import { clipboard, copy, paste, tokensIn } from './terminal.mjs'
 
@@ -156,7 +156,7 @@ test('a developer finds an API and gets a key for it; an end user signs in to th
   await new Promise((done) => site.listen(0, '127.0.0.1', done))
   t.after(() => site.close().closeAllConnections())
 
-  const bob = await signedIn(t, await newUser())
+  const bob = await signedIn(t, await newDeveloper())
   const { window } = bob
   await bob.link('1. Find an API and get a key')
   await window.getByRole('link', { name: 'bills' }).waitFor()

@@ -9,7 +9,7 @@ import { createServer } from 'node:http'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
-import { address, admin, newUser } from '../lib/keyraft.mjs'
+import { address, admin, newDeveloper, newUser } from '../lib/keyraft.mjs'
 import { enter, heading, launch, quit, visit } from './browser.mjs'
 import { hands } from './keyboard.mjs'
 
@@ -389,7 +389,7 @@ test('a client that is there becomes a key, with its own secret alone; what a ke
 
 test('an application is shared with a group of one’s own and gets attributes; an administrator gives it to another user', async (t) => {
   const [name, staff] = [`Together ${Date.now()}`, `staff-${Date.now()}`]
-  const [dev, colleague] = [await newUser({ groups: [staff] }), await newUser({ groups: [staff] })]
+  const [dev, colleague] = [await newDeveloper({ groups: [staff] }), await newDeveloper({ groups: [staff] })]
   const own = await byAccount(t, dev)
   await open(own, 'Applications')
   await own.getByRole('button', { name: 'New application' }).click()

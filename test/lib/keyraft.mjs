@@ -43,6 +43,12 @@ export async function newUser(members = {}) {
   return { ...user, password }
 }
 
+// newDeveloper makes a user who may have applications.
+export async function newDeveloper(members = {}) {
+  await admin('POST', '/roles', { name: 'developer' }).catch(() => {}) // it may exist
+  return newUser({ roles: ['developer'], ...members })
+}
+
 export const redirect = 'https://app.example/cb'
 
 // newClient makes a client for logins; members change it, undefined takes one out.

@@ -1,4 +1,4 @@
-import { Anchor, Button, Stack, TagsInput, Text, Textarea, TextInput } from '@mantine/core'
+import { Anchor, Button, Checkbox, Stack, TagsInput, Text, Textarea, TextInput } from '@mantine/core'
 import { useState } from 'react'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
@@ -57,7 +57,7 @@ export default Access
 
 const Scope = ({ now, onClose }: { now?: Schemas['Scope']; onClose: () => void }) => {
   const t = useText()
-  const form = useForm({ name: now?.name ?? '', display_name: now?.display_name ?? '', description: now?.description ?? '', roles: now?.roles ?? [], includes: now?.includes ?? [], claims: now?.claims ?? [] })
+  const form = useForm({ name: now?.name ?? '', display_name: now?.display_name ?? '', description: now?.description ?? '', roles: now?.roles ?? [], includes: now?.includes ?? [], claims: now?.claims ?? [], assigned_only: now?.assigned_only ?? false })
   const { name, ...rest } = form.values
   const save = useAct(() => (now ? call('patch', '/admin/v1/scopes/{id}', { path: { id: idOf(name) }, body: rest }) : call('post', '/admin/v1/scopes', { body: form.values })), lists, onClose)
   return (
@@ -70,6 +70,7 @@ const Scope = ({ now, onClose }: { now?: Schemas['Scope']; onClose: () => void }
           <NamesInput of="roles" label={t('access.needs')} placeholder={rest.roles.length ? '' : t('access.everyone')} {...form.pick('roles')} />
           <NamesInput of="scopes" label={t('access.includes')} {...form.pick('includes')} />
           <TagsInput label={t('access.claims')} description={t('access.claims_help')} {...form.pick('claims')} />
+          <Checkbox label={t('access.assigned_only')} checked={rest.assigned_only} onChange={(e) => form.set('assigned_only', e.currentTarget.checked)} />
           <Submit error={form.rest} busy={save.isPending} label={now ? undefined : t('common.create')} />
         </Stack>
       </form>

@@ -6,6 +6,7 @@ import { call, segmentOf } from '../api/client'
 import { Callbacks, written } from '../parts/callbacks'
 import { Addresses, Examples, firstRequest, useOwnServer } from '../parts/examples'
 import { numberOf, useForm, words } from '../parts/form'
+import { NamesInput } from '../parts/names'
 import { Copyable, Danger, Dialog, Failure, Listing, Loading, Once, Page, RevokeThese, Section, State, Submit, useAct, Warnings } from '../parts/parts'
 import { TypSelect, type Typ } from '../parts/typ'
 import { moment, useText } from '../text/text'
@@ -99,7 +100,7 @@ const One = ({ id }: { id: string }) => {
   const [secret, setSecret] = useState<string>()
   const client = useQuery({ queryKey: ['clients', id], queryFn: ({ signal }) => call('get', '/admin/v1/clients/{id}', { path: { id }, signal }) })
   const change = useAct((enabled: boolean) => call('patch', '/admin/v1/clients/{id}', { path: { id }, body: { enabled } }), lists)
-  const vet = useAct((vetted: boolean) => call('patch', '/admin/v1/clients/{id}', { path: { id }, body: { vetted } }), lists)
+  const vet = useAct((vetted: boolean) => call('patch', '/admin/v1/clients/{id}', { path: { id }, match: vetted ? `"${client.data?.generation}"` : undefined, body: { vetted } }), lists)
   const rotate = useAct(() => call('post', '/admin/v1/clients/{id}/secret', { path: { id } }), lists, (c) => setSecret(c.client_secret))
   const server = useOwnServer()
   if (client.isPending) return <Loading />
@@ -143,14 +144,14 @@ const forExamples = (c: Client) => ({
 })
 
 const settingsOf = (c: Client) => ({
-  client_name: c.client_name ?? '', redirect_uris: c.redirect_uris ?? [], allowed_origins: c.allowed_origins ?? [], scope: c.scope ?? '',
+  client_name: c.client_name ?? '', redirect_uris: c.redirect_uris ?? [], allowed_origins: c.allowed_origins ?? [], scope: c.scope ?? '', only_roles: c.only_roles ?? [],
   default_audience: c.default_audience ?? '', access_token_typ: (c.access_token_typ ?? '') as Typ, id_token_claims: (c.id_token_claims ?? []).join(' '),
   access_token_format: c.access_token_format ?? 'jwt', access_token_lifetime: c.access_token_lifetime ? String(c.access_token_lifetime) : '',
 })
 const patch = (v: ReturnType<typeof settingsOf>) => ({
   client_name: v.client_name || null, redirect_uris: written(v.redirect_uris), allowed_origins: v.allowed_origins.length ? v.allowed_origins : null, scope: v.scope.trim() || null, access_token_format: v.access_token_format,
   default_audience: v.default_audience.trim() || null, access_token_typ: v.access_token_typ || null, id_token_claims: words(v.id_token_claims),
-  access_token_lifetime: v.access_token_lifetime ? numberOf(v.access_token_lifetime) : null,
+  access_token_lifetime: v.access_token_lifetime ? numberOf(v.access_token_lifetime) : null, only_roles: v.only_roles,
 })
 
 const Settings = ({ id, now }: { id: string; now: Client }) => {
@@ -172,6 +173,7 @@ const Settings = ({ id, now }: { id: string; now: Client }) => {
             <TextInput label={t('clients.id_token_claims')} description={t('clients.id_token_claims_help')} {...form.text('id_token_claims')} />
           </SimpleGrid>
           <Callbacks value={v.redirect_uris} onChange={(x) => form.set('redirect_uris', x)} form={form} />
+          <NamesInput of="roles" label={t('clients.only_roles')} placeholder={v.only_roles.length ? '' : t('access.everyone')} {...form.pick('only_roles')} />
           <TagsInput label={t('clients.origins')} description={t('clients.origins_help')} {...form.pick('allowed_origins')} />
           <Submit error={form.rest} busy={save.isPending} />
         </Stack>

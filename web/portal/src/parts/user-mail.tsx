@@ -14,7 +14,7 @@ const kindFor = (u: User): Kind => (!u.has_password ? 'invitation' : u.email_ver
 export const UserMail = ({ user }: { user: User }) => {
   const t = useText()
   const status = useQuery({ queryKey: ['mail'], queryFn: ({ signal }) => call('get', '/admin/v1/mail', { signal }) })
-  const send = useAct((kind: Kind) => call('post', '/admin/v1/users/{id}/mail', { path: { id: user.id }, body: { kind } }), ['users'], undefined, false) // the section says where the mail went
+  const send = useAct((kind: Kind) => call('post', '/admin/v1/users/{id}/mail', { path: { id: user.id }, body: { kind, to: user.email } }), ['users'], undefined, false) // the section says where the mail went
   if (user.user_store || !status.data) return null
   const kind = kindFor(user)
   const ready = status.data.enabled && Boolean(user.email)

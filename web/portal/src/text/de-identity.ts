@@ -53,6 +53,7 @@ export const identity = {
   'access.display_help': 'Benutzer sehen diesen Text auf der Einwilligungsseite.',
   'access.claims': 'Freigegebene Benutzerdaten',
   'access.claims_help': 'Die Anwendung erhält diese Claims, wenn der Benutzer den Scope erlaubt.',
+  'access.assigned_only': 'Nur Administratoren können ihn einem Client geben',
   'access.role_help': 'Benutzer bekommen Rollen auf ihrer eigenen Seite oder durch eine Gruppe.',
   'access.delete_scope': 'Das löscht den Scope und seine Rollenbindung. Danach kann ihn jeder Benutzer bekommen, außer wenn die Token-Regeln nicht registrierte Scopes ablehnen.',
   'access.delete_role': 'Benutzer mit dieser Rolle erhalten keine neuen Tokens mit den Scopes, die sie verlangen.',

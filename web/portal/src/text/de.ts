@@ -129,6 +129,7 @@ export const de: Record<string, string> = {
   'clients.redirects_help': 'Benutzer kehren nach der Anmeldung zu einer dieser URIs zurück. Die URI muss genau übereinstimmen.',
   'clients.origins': 'Erlaubte Origins (CORS)',
   'clients.origins_help': 'Seiten dieser Origins dürfen die OAuth-Endpunkte aufrufen. Die Origins der Redirect-URIs sind immer erlaubt.',
+  'clients.only_roles': 'Nur für Benutzer mit einer dieser Rollen',
   'clients.redirect': 'Redirect-URI {n}',
   'clients.redirect_more': 'Noch eine',
   'clients.scope': 'Scopes',

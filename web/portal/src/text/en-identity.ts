@@ -53,6 +53,7 @@ export const identity = {
   'access.display_help': 'Users see this text on the consent page.',
   'access.claims': 'User data it gives access to',
   'access.claims_help': 'The application receives these claims when the user allows the scope.',
+  'access.assigned_only': 'Only administrators can give it to a client',
   'access.role_help': 'Assign a role on the user’s page or through a group.',
   'access.delete_scope': 'This deletes the scope and its role requirement. Every user can then get the scope, unless the token policy refuses unregistered scopes.',
   'access.delete_role': 'Users with this role get no new tokens with the scopes that require it.',

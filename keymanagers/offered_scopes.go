@@ -1,0 +1,97 @@
+package keymanagers
+
+import (
+	"slices"
+
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+// checkOffered returns a *FieldError unless some record offers each registered scope to the developer (ADR 115).
+// Scopes with roles are left to checkScopes and the token endpoint. Administrators may give any scope.
+func checkOffered(v *state.View, who *Developer, app *state.Application, scopes []string) error {
+	if who.Admin {
+		return nil
+	}
+	tenant, _ := v.Tenant(who.Tenant)
+	var missing []string
+	for _, name := range scopes {
+		switch scope, isRegistered := v.Scope(who.Tenant, name); {
+		case scope.GetAssignedOnly():
+			return errAssignedOnly(name)
+		case !isRegistered, len(scope.GetRoles()) > 0, isAboutUser(scope):
+		case !slices.Contains(tenant.GetSettings().GetRegistration().GetScopes(), name):
+			missing = append(missing, name)
+		}
+	}
+	const page = 1000
+	for after := ""; len(missing) > 0; {
+		apis, err := v.ListAPIs(who.Tenant, after, page)
+		if err != nil {
+			return err
+		}
+		if len(apis) == 0 {
+			return fieldErrorf("scopes", "no API that admits this application uses the scope %s; ask an administrator", missing[0])
+		}
+		for _, api := range apis {
+			if after = api.GetName(); !api.GetDisabled() && admitsDeveloper(api.GetAudienceAccess(), who, app) {
+				named := scopesOfAPI(api)
+				missing = slices.DeleteFunc(missing, func(name string) bool { return slices.Contains(named, name) })
+			}
+		}
+	}
+	return nil
+}
+
+func errAssignedOnly(scope string) error {
+	return fieldErrorf("scopes", "%s is for clients that an administrator registers", scope)
+}
+
+// isAboutUser reports whether a scope releases a user's data, about which that user decides.
+func isAboutUser(scope *state.Scope) bool {
+	switch scope.GetName() {
+	case "openid", "offline_access", "profile", "email", "address", "phone":
+		return true
+	}
+	return len(scope.GetClaims()) > 0 && len(scope.GetIncludes()) == 0
+}
+
+// admitsDeveloper reports whether the rule names the application or one of the developer's roles, or admits all.
+func admitsDeveloper(access *state.AudienceAccess, who *Developer, app *state.Application) bool {
+	hasRole := func(role string) bool { return slices.Contains(who.Roles, role) }
+	return access.AdmitsApplication("", app.GetId()) || slices.ContainsFunc(access.GetRoles(), hasRole)
+}
+
+// scopesOfAPI returns the scopes that an API names, sorted.
+func scopesOfAPI(api *state.API) []string {
+	named := slices.Clone(api.GetScopes())
+	for _, r := range api.GetResources() {
+		named = append(named, r.GetScopes()...)
+	}
+	slices.Sort(named)
+	return slices.Compact(named)
+}
+
+// checkAddedScopes is checkOffered for the scopes that a request adds to a key. What an administrator gave the key
+// stays, unless the developer adds a grant type by which to get it.
+func checkAddedScopes(v *state.View, who *Developer, app *state.Application, m *state.KeyManager, in *KeyInput) error {
+	keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())
+	if err != nil {
+		return err
+	}
+	added := in.Scopes
+	if i := keyOf(keys, m, in.KeyType); i >= 0 {
+		grants, scopes := keys[i].GetGrantTypes(), keys[i].GetScopes()
+		if managerID(m) == 0 { // an administrator may have changed the client since
+			client, _ := v.Client(app.GetTenant(), keys[i].GetConsumerKey())
+			grants, scopes = client.GetGrantTypes(), client.GetScopes()
+		}
+		if len(in.GrantTypes) > 0 && len(subtract(in.GrantTypes, grants)) == 0 {
+			added = subtract(added, scopes)
+		}
+	}
+	return checkOffered(v, who, app, added)
+}
+
+func subtract(list, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(list), func(item string) bool { return slices.Contains(others, item) })
+}
