@@ -52,6 +52,9 @@ func (n *Node) Propose(ctx context.Context, c command.Command) (command.Result, 
 // checkCommandLevel refuses a command with a kind or a field that a member may not know yet (U1). An older
 // follower would halt on it, and an older leader would break the stream of all writes.
 func checkCommandLevel(c command.Command, level uint64) error {
+	if first, ok := c.(*command.Bootstrap); ok && level == 0 { // it sets the level, and there is no other member yet
+		level = uint64(first.GetFeatureLevel())
+	}
 	if level >= command.Level {
 		return nil
 	}
