@@ -12,6 +12,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/l10n"
 )
 
 // maxAgentEnd is the latest end of an agent: the year 2200, in Unix seconds. It catches times in milliseconds.
@@ -95,6 +96,9 @@ func (r *Registry) PutAgent(ctx context.Context, v *state.View, tenant string, o
 		if secret, err = r.newSecret(v, m, c); err != nil {
 			return nil, err
 		}
+	}
+	if len(c.GetScopes()) == 0 && len(old.GetScopes()) > 0 {
+		return nil, &FieldError{"scope", l10n.New("an agent without scopes may ask for all those of OpenID Connect; keep one scope, or stop the agent")}
 	}
 	return r.store(ctx, &command.PutAgent{Client: c, Expect: old.GetGeneration()}, secret)
 }

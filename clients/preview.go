@@ -87,11 +87,19 @@ func Describe(v *state.View, c *state.Client) *Registered {
 		w := l10n.New("client_secret: the secret still has the slow hash of another server; its first use replaces the hash, unless the secret has fewer than 20 characters")
 		out.Warnings = append(out.Warnings, w.String())
 	}
+	tenant, _ := v.Tenant(c.GetTenant())
 	for _, name := range c.GetScopes() {
+		if !v.KnowsScope(tenant, name) {
+			out.UnknownScopes = append(out.UnknownScopes, name)
+		}
 		if _, registered := v.Scope(c.GetTenant(), name); !registered && (name == "groups" || name == "roles") {
 			w := l10n.Format("scope: the scope %s releases no claim until the tenant defines it; run 'keyraft scope create %s --claim %s'", name, name, name)
 			out.Warnings = append(out.Warnings, w.String())
 		}
+	}
+	if len(out.UnknownScopes) > 0 {
+		w := l10n.Format("unknown_scopes: no token gets %s, which the tenant has not registered; correct the name, or run 'keyraft scope create'", strings.Join(out.UnknownScopes, ", "))
+		out.Warnings = append(out.Warnings, w.String())
 	}
 	return out
 }

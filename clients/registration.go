@@ -155,6 +155,8 @@ type Registered struct {
 	Waiting  *Waiting `json:"waiting,omitempty"`
 	// SoftwareStatement is the unmodified statement that the client registered with (RFC 7591 §3.2.1).
 	SoftwareStatement string `json:"software_statement,omitempty"`
+	// UnknownScopes lists the scopes of the client that it cannot get until the tenant registers them.
+	UnknownScopes []string `json:"unknown_scopes,omitempty"`
 	// Warnings describes settings that are allowed but risky.
 	Warnings []string `json:"warnings,omitempty"`
 	secret   string

@@ -3998,6 +3998,47 @@ paths:
         '422': {$ref: '#/components/responses/P422'}
         '500': {$ref: '#/components/responses/P500'}
         '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/rules/preview:
+    post:
+      operationId: previewRule
+      tags: [APIs]
+      summary: Validate an API or a deletion without applying it
+      description: |-
+        Send either `api` or `delete`. An invalid API gets the same 400 as when it is saved, but its scopes and roles
+        need not exist yet. `keyraft apply` uses this to check a plan.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                api: {$ref: '#/components/schemas/APIMembers'}
+                delete: {type: object, required: [kind, name], properties: {kind: {type: string, enum: [scope, role, group, api, trusted_issuer]}, name: {type: string}}}
+      responses:
+        '200':
+          description: The verdict
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  warnings: {type: array, items: {type: string}, description: Settings of the API that are probably not meant}
+                  refusal: {type: string, description: Why the deletion would be refused}
+                  used_by: {type: array, description: The first objects that prevent the deletion, items: {type: object, required: [kind, name], properties: {kind: {type: string}, name: {type: string}}}}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '413': {$ref: '#/components/responses/P413'}
+        '415': {$ref: '#/components/responses/P415'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/registrations/preview:
     post:
       operationId: previewClient
@@ -11256,6 +11297,7 @@ components:
         step: {type: string}
         retry_after: {type: integer, description: 'Seconds to wait before a retry, as requested by the key manager'}
         used_by: {type: array, description: The first few objects that use the resource, items: {type: object, required: [kind, name], properties: {kind: {type: string}, tenant: {type: string}, name: {type: string}}}}
+        missing: {type: array, description: 'The scopes, roles and groups that the request names and that do not exist', items: {type: object, required: [kind, name], properties: {kind: {type: string}, name: {type: string}}}}
     Empty: {type: object, properties: {}}
     ScopesThere:
       type: object
@@ -11275,7 +11317,7 @@ components:
       required: [counts, used_by, whole]
       properties:
         counts: {type: object, additionalProperties: {type: integer}, description: 'Number of objects, by kind'}
-        used_by: {type: array, description: The first ten objects of each kind, items: {type: object, required: [kind, tenant, name], properties: {kind: {type: string, enum: [api, key, scope, client]}, tenant: {type: string}, name: {type: string}}}}
+        used_by: {type: array, description: The first ten objects of each kind, items: {type: object, required: [kind, tenant, name], properties: {kind: {type: string, enum: [api, key, scope, client, trusted_issuer, registration_policy]}, tenant: {type: string}, name: {type: string}}}}
         whole: {type: boolean, description: 'If false, the result may be incomplete. At most 100,000 objects of each kind are scanned'}
     Duration:
       description: Seconds, or a Go duration such as `"10m"`
@@ -11994,6 +12036,7 @@ components:
         client_id_metadata_document: {description: 'Read-only. An update may repeat the value that a GET returns'}
         self_registered: {description: 'Read-only. An update may repeat the value that a GET returns'}
         software_statement: {description: 'Read-only. An update may repeat the value that a GET returns'}
+        unknown_scopes: {description: 'Read-only. An update may repeat the value that a GET returns'}
         warnings: {description: 'Read-only. An update may repeat the value that a GET returns'}
         vetted_by: {description: 'Read-only. An update may repeat the value that a GET returns'}
         vetted_at: {description: 'Read-only. An update may repeat the value that a GET returns'}
@@ -12023,6 +12066,7 @@ components:
           self_registered: {type: boolean}
           client_id_metadata_document: {type: boolean, description: The client comes from the metadata document at its ID}
           software_statement: {type: string, description: The software statement that the client registered with}
+          unknown_scopes: {type: array, items: {type: string}, description: Scopes of the client that no token gets until the tenant registers them}
           warnings: {type: array, items: {type: string}, description: Warnings about risky settings that were accepted}
         vetted_by: {type: string, description: 'The administrator who approved the client, as named in the audit log'}
         vetted_at: {type: integer, format: int64}
@@ -13931,7 +13975,7 @@ components:
         refresh_grace: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default'}
         narrow_scopes: {type: boolean, nullable: true, description: 'Drops scopes that the client or user cannot have, instead of rejecting the request'}
         default_audience: {type: string, nullable: true, maxLength: 2048, description: 'The aud of access tokens if the request, the client and its application name none. Defaults to the issuer'}
-        refuse_unknown_scopes: {type: boolean, nullable: true, description: 'Limits user grants to registered scopes, standard scopes and scopes that match a pattern'}
+        refuse_unknown_scopes: {type: boolean, nullable: true, description: 'Limits tokens, API keys and rules to scopes that are registered, are built in, or match `scope_patterns`. The default is true'}
         max_applications: {type: integer, minimum: 0, nullable: true, description: Maximum number of applications that one user can own. null or 0 means 200}
         max_application_keys: {type: integer, minimum: 0, maximum: 200, nullable: true, description: 'Maximum number of keys per application, across all key types and key managers. null or 0 means 50'}
         allow_never_expires: {type: boolean, nullable: true, description: Allows the lifetime -1 (no expiry) for access and refresh tokens. Only operators can set this field}
@@ -13945,7 +13989,7 @@ components:
         client_id_metadata_documents: {$ref: '#/components/schemas/ClientDocumentPolicy'}
         operates_cluster: {type: boolean, nullable: true, description: "Lets the tenant's administrators operate the whole cluster with the scope `keyraft:cluster`. Applies only to the default tenant. Only operators can change it"}
         access_token_claims: {type: array, nullable: true, maxItems: 30, items: {$ref: '#/components/schemas/ClaimRule'}}
-        scope_patterns: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 200}, description: RE2 patterns that must match the whole scope. Users need no role for matching scopes}
+        scope_patterns: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 200}, description: RE2 patterns for the whole names of scopes that need no registration}
         authorization_details_types: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 200}, description: The authorization_details types (RFC 9396) that the tenant's resources support. Each client also lists its own types}
         grant_types: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 100}, description: 'Allowed grant types. If omitted, the default grant types are allowed'}
         password_min_length: {type: integer, nullable: true, minimum: 8, maximum: 128, description: Minimum number of characters in a new password. Defaults to 10}
@@ -13977,7 +14021,7 @@ components:
         refresh_grace: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default'}
         narrow_scopes: {type: boolean, nullable: true, description: 'Drops scopes that the client or user cannot have, instead of rejecting the request'}
         default_audience: {type: string, nullable: true, maxLength: 2048, description: 'The aud of access tokens if the request, the client and its application name none. Defaults to the issuer'}
-        refuse_unknown_scopes: {type: boolean, nullable: true, description: 'Limits user grants to registered scopes, standard scopes and scopes that match a pattern'}
+        refuse_unknown_scopes: {type: boolean, nullable: true, description: 'Limits tokens, API keys and rules to scopes that are registered, are built in, or match `scope_patterns`. The default is true'}
         max_applications: {type: integer, minimum: 0, nullable: true, description: Maximum number of applications that one user can own. null or 0 means 200}
         max_application_keys: {type: integer, minimum: 0, maximum: 200, nullable: true, description: 'Maximum number of keys per application, across all key types and key managers. null or 0 means 50'}
         allow_never_expires: {type: boolean, nullable: true, description: Allows the lifetime -1 (no expiry) for access and refresh tokens. Only operators can set this field}
@@ -13991,7 +14035,7 @@ components:
         client_id_metadata_documents: {$ref: '#/components/schemas/ClientDocumentPolicy'}
         operates_cluster: {type: boolean, nullable: true, description: "Lets the tenant's administrators operate the whole cluster with the scope `keyraft:cluster`. Applies only to the default tenant. Only operators can change it"}
         access_token_claims: {type: array, nullable: true, maxItems: 30, items: {$ref: '#/components/schemas/ClaimRule'}}
-        scope_patterns: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 200}, description: RE2 patterns that must match the whole scope. Users need no role for matching scopes}
+        scope_patterns: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 200}, description: RE2 patterns for the whole names of scopes that need no registration}
         authorization_details_types: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 200}, description: The authorization_details types (RFC 9396) that the tenant's resources support. Each client also lists its own types}
         grant_types: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 100}, description: 'Allowed grant types. If omitted, the default grant types are allowed'}
         password_min_length: {type: integer, nullable: true, minimum: 8, maximum: 128, description: Minimum number of characters in a new password. Defaults to 10}
@@ -14030,7 +14074,7 @@ components:
         refresh_grace: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default'}
         narrow_scopes: {type: boolean, nullable: true, description: 'Drops scopes that the client or user cannot have, instead of rejecting the request'}
         default_audience: {type: string, nullable: true, maxLength: 2048, description: 'The aud of access tokens if the request, the client and its application name none. Defaults to the issuer'}
-        refuse_unknown_scopes: {type: boolean, nullable: true, description: 'Limits user grants to registered scopes, standard scopes and scopes that match a pattern'}
+        refuse_unknown_scopes: {type: boolean, nullable: true, description: 'Limits tokens, API keys and rules to scopes that are registered, are built in, or match `scope_patterns`. The default is true'}
         max_applications: {type: integer, minimum: 0, nullable: true, description: Maximum number of applications that one user can own. null or 0 means 200}
         max_application_keys: {type: integer, minimum: 0, maximum: 200, nullable: true, description: 'Maximum number of keys per application, across all key types and key managers. null or 0 means 50'}
         allow_never_expires: {type: boolean, nullable: true, description: Allows the lifetime -1 (no expiry) for access and refresh tokens. Only operators can set this field}
@@ -14044,7 +14088,7 @@ components:
         client_id_metadata_documents: {$ref: '#/components/schemas/ClientDocumentPolicy'}
         operates_cluster: {type: boolean, nullable: true, description: "Lets the tenant's administrators operate the whole cluster with the scope `keyraft:cluster`. Applies only to the default tenant. Only operators can change it"}
         access_token_claims: {type: array, nullable: true, maxItems: 30, items: {$ref: '#/components/schemas/ClaimRule'}}
-        scope_patterns: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 200}, description: RE2 patterns that must match the whole scope. Users need no role for matching scopes}
+        scope_patterns: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 200}, description: RE2 patterns for the whole names of scopes that need no registration}
         authorization_details_types: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 200}, description: The authorization_details types (RFC 9396) that the tenant's resources support. Each client also lists its own types}
         grant_types: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 100}, description: 'Allowed grant types. If omitted, the default grant types are allowed'}
         password_min_length: {type: integer, nullable: true, minimum: 8, maximum: 128, description: Minimum number of characters in a new password. Defaults to 10}

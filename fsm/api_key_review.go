@@ -17,8 +17,12 @@ const (
 	keysOfHolder     = 4096 // of an owner, in the command that changes the owner
 )
 
-// runAndReview applies a command, and then reviews the subscribers and API keys that it may affect.
+// runAndReview applies a command unless it breaks a reference, and then reviews the subscribers and API keys that
+// it may affect.
 func (s step) runAndReview(c command.Command) (command.Result, error) {
+	if verdict, err := s.checkReferences(c); err != nil || verdict != command.Accepted {
+		return command.Result{Reject: verdict}, err
+	}
 	r, err := s.run(c)
 	if err != nil || r.Reject != command.Accepted {
 		return r, errors.Join(err, s.publishChanges())

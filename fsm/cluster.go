@@ -84,6 +84,11 @@ func (s step) raiseLevel(level uint32) error {
 			return err
 		}
 	}
+	if before < state.ReferenceLevel && s.atLevel(state.ReferenceLevel) {
+		if err := s.IndexDormantAPIs(); err != nil {
+			return err
+		}
+	}
 	if before < 2 && s.atLevel(2) {
 		if err := s.stripCopyPrivileges(); err != nil {
 			return err

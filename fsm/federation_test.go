@@ -76,6 +76,7 @@ func TestMISSP14AProviderThatMoves(t *testing.T) {
 			id      string
 		}{{newBootedNode, false, "p-corp"}, {newLatestLevelNode, true, "p-corp"}, {newLatestLevelNode, false, "new"}} {
 			n := c.cluster(t)
+			n.addRole("b")
 			n.must(&command.PutIdentityProvider{Provider: identityProvider("corp")})
 			old, _ := n.View().IdentityProvider("default", "corp")
 			next := identityProvider("corp")

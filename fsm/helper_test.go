@@ -371,3 +371,7 @@ func formatValue(f protoreflect.FieldDescriptor, v protoreflect.Value) string {
 		return v.String()
 	}
 }
+
+func (n *testNode) addRole(name string) {
+	n.must(&command.PutRole{Role: &state.Role{Tenant: "default", Name: name}})
+}

@@ -21,6 +21,7 @@ func withNotifyCredential(m *state.KeyManager) *state.KeyManager {
 func TestNotifyCredentialStays(t *testing.T) {
 	t.Parallel()
 	n := newLatestLevelNode(t)
+	n.addRole("developer")
 	made := n.must(&command.PutKeyManager{KeyManager: withNotifyCredential(keyManager("okta"))})
 	n.must(&command.PutKeyManager{KeyManager: keyManager("okta"), Expect: made.Generation})
 	if m, _ := n.View().KeyManager("default", "okta"); !bytes.Equal(m.GetNotifyCredential(), digest("notify")) {

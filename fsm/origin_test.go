@@ -58,6 +58,7 @@ func TestEventsLastAsLongAsTheirTokens(t *testing.T) {
 			n.must(&command.DeleteConsent{Tenant: "default", User: "u1", ClientId: "app"})
 			n.expectEventLife("grant", state.ConsentLink("u1", "app"), tt.want)
 
+			n.addRole("b")
 			corp := identityProvider("corp")
 			n.must(&command.PutIdentityProvider{Provider: corp})
 			n.must(&command.DeleteIdentityProvider{Tenant: "default", Name: "corp"})
@@ -119,6 +120,7 @@ func TestADeletedUserComesBackWithoutSessions(t *testing.T) {
 func TestNoSessionStartsAtAProviderThatHasEnded(t *testing.T) {
 	t.Parallel()
 	n := newLatestLevelNode(t)
+	n.addRole("b")
 	n.must(&command.PutIdentityProvider{Provider: identityProvider("corp")})
 	login := &command.PutSession{Session: testSession("s1", "cookie"), UserGeneration: n.must(&command.PutUser{User: testUser("u1", "alice")}).Generation}
 	login.Session.IdentityProvider = identityProvider("corp").GetId()

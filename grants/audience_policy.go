@@ -150,8 +150,9 @@ func (p *audiencePolicy) askAPIs(target string, who holder, assigned bool) (resu
 			return true
 		}
 		var ok bool
-		result = refused
-		if ok, err = p.admits(rule.GetAccess(), who, assigned); ok {
+		if ok, err = p.admits(rule.GetAccess(), who, assigned); !ok {
+			result = refused
+		} else if !rule.GetDormant() {
 			result = admitted
 		}
 		return ok

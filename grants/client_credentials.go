@@ -26,7 +26,7 @@ func (clientCredentials) Authorize(_ context.Context, in *Input, out *Decision) 
 	if in.Client.GetAuthMethod() == string(oauth.AuthNone) {
 		return oauth.UnauthorizedClient.With("a public client cannot use client_credentials; register it as confidential")
 	}
-	scope, err := narrowToAllowed(in.Scope, in.Client.GetScopes(), in.Tenant.GetSettings().GetNarrowScopes(), withheldScopes(in), unregisteredScopeFilter(in))
+	scope, err := narrowWithoutUser(in)
 	if err != nil {
 		return err
 	}
@@ -44,10 +44,25 @@ func (clientCredentials) Authorize(_ context.Context, in *Input, out *Decision) 
 	return nil
 }
 
+// narrowWithoutUser returns the part of the requested scope that the client may have for itself.
+func narrowWithoutUser(in *Input) (string, error) {
+	withheld := withheldScopes(in)
+	never := func(item string) bool { return withheld(item) || !in.View.KnowsScope(in.Tenant, item) }
+	scope, err := narrowToAllowed(in.Scope, in.Client.GetScopes(), in.Tenant.GetSettings().GetNarrowScopes(), never, unregisteredScopeFilter(in))
+	if err != nil {
+		for _, item := range in.Client.GetScopes() {
+			if !in.View.KnowsScope(in.Tenant, item) && hasScope(in.Scope, item) {
+				return "", errUnknownScope(item)
+			}
+		}
+	}
+	return scope, err
+}
+
 // MayHaveWithoutUser reports whether the client may get the scope in a token that has no user, such as a
 // client credentials token.
 func MayHaveWithoutUser(v *state.View, tenant *state.Tenant, client *state.Client, scope string) bool {
-	return slices.Contains(client.GetScopes(), scope) && !withheldScopes(&Input{View: v, Tenant: tenant, Client: client})(scope)
+	return slices.Contains(client.GetScopes(), scope) && v.KnowsScope(tenant, scope) && !withheldScopes(&Input{View: v, Tenant: tenant, Client: client})(scope)
 }
 
 // withheldScopes returns a function that reports whether the client credentials grant must deny a scope.

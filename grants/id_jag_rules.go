@@ -222,18 +222,8 @@ func CheckCrossAppRule(v *state.View, r *state.CrossAppRule) error {
 // maxRuleClientID is the maximum length of a client ID in a cross-app rule, in bytes.
 const maxRuleClientID = 1024
 
-// checkRuleReferences checks that the clients, roles and groups of a rule exist.
+// checkRuleReferences checks that the clients of a rule exist. The state machine checks its roles and groups.
 func checkRuleReferences(v *state.View, r *state.CrossAppRule) error {
-	for _, name := range r.GetRoles() {
-		if _, ok := v.Role(r.GetTenant(), name); !ok {
-			return badIssuer("roles", "there is no role %.120q; create the role first", name)
-		}
-	}
-	for _, name := range r.GetGroups() {
-		if _, ok := v.Group(r.GetTenant(), name); !ok {
-			return badIssuer("groups", "there is no group %.120q; create the group first", name)
-		}
-	}
 	client, err := findRuleClient(v, r.GetTenant(), "client_id", r.GetClientId())
 	if err != nil {
 		return err

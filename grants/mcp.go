@@ -27,7 +27,7 @@ func NarrowScopeFor(v *state.View, tenant *state.Tenant, client *state.Client, u
 	}
 	granted := scopeItems(scope)
 	if asked == "" { // an MCP client has no use for the user's profile
-		granted = slices.DeleteFunc(granted, isStandardScope)
+		granted = slices.DeleteFunc(granted, oauth.IsStandardScope)
 	}
 	// Gateways do not know which scope includes which, so the token must name the included scopes.
 	held := strings.Join(granted, " ")
@@ -91,7 +91,7 @@ func findOffer(v *state.View, client *state.Client, targets []string) *mcpOffer 
 	// A user who manages APIs must not be able to offer Keyraft's own scopes, the users' claims or other clients' scopes.
 	offer.all = slices.DeleteFunc(offer.all, func(item string) bool {
 		scope, _ := v.Scope(client.GetTenant(), item)
-		releasesClaims := len(scope.GetClaims()) > 0 && !isStandardScope(item)
+		releasesClaims := len(scope.GetClaims()) > 0 && !oauth.IsStandardScope(item)
 		return strings.HasPrefix(item, oauth.OwnScopes) || releasesClaims || scope.GetAssignedOnly()
 	})
 	return offer

@@ -1,7 +1,6 @@
 package grants
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
@@ -19,8 +18,8 @@ import (
 //
 // A user may have a registered scope that requires no role or one of the user's roles. If the client has that
 // scope too, the user may also have the scopes that it includes. Roles may come from groups, must be
-// registered and are compared exactly. A user may also have any scope that fully matches scope_patterns, and
-// unknown scopes unless the tenant refuses them. The admin scope always requires a role.
+// registered and are compared exactly. Nobody gets an unregistered scope, unless it is built in, fully matches
+// scope_patterns, or the tenant does not refuse unknown scopes. The admin scope always requires a role.
 //
 // Any other scope causes invalid_scope, or is dropped if the tenant sets narrow_scopes; at least one must
 // remain. An empty request yields the client's scopes that the user may have, without openid and
@@ -105,7 +104,14 @@ func (p *policy) refuseClientScope(item string) error {
 	if _, registered := p.v.Scope(p.tenant.GetId(), item); !registered && (item == "groups" || item == "roles") {
 		return oauth.InvalidScope.Withf("%s is not a standard scope; define it with 'keyraft scope create %s --claim %s', and add it to the client's scope", item, item, item)
 	}
+	if slices.Contains(p.client.GetScopes(), item) && !p.v.KnowsScope(p.tenant, item) {
+		return errUnknownScope(item)
+	}
 	return oauth.InvalidScope.Withf("the client may not have the scope %.100s; ask for less or register it", item)
+}
+
+func errUnknownScope(item string) error {
+	return oauth.InvalidScope.Withf("the tenant has no scope %.100s; an administrator can register it with 'keyraft scope create'", item)
 }
 
 // policy holds the data needed to determine which scopes a request may be granted.
@@ -122,7 +128,7 @@ type policy struct {
 func (p *policy) defaultScope() (string, error) {
 	var kept []string
 	for _, item := range p.client.GetScopes() {
-		if isUserOnlyScope(item) || slices.Contains(kept, item) || lacksAssignment(p.v, p.client, item) {
+		if isUserOnlyScope(item) || slices.Contains(kept, item) || p.isOutOfReach(item) {
 			continue
 		}
 		may, err := p.userMayHave(item)
@@ -146,15 +152,20 @@ func lacksAssignment(v *state.View, client *state.Client, item string) bool {
 	return scope.GetAssignedOnly()
 }
 
+// isOutOfReach reports whether the client cannot get a scope even if its registration lists it.
+func (p *policy) isOutOfReach(item string) bool {
+	return !p.v.KnowsScope(p.tenant, item) || lacksAssignment(p.v, p.client, item)
+}
+
 func (p *policy) clientMayHave(item string) bool {
-	if lacksAssignment(p.v, p.client, item) {
+	if p.isOutOfReach(item) {
 		return false
 	}
 	if p.offer.includes(item) {
 		return true
 	}
 	if len(p.client.GetScopes()) == 0 {
-		return isStandardScope(item) || p.allowsUnregistered(item)
+		return oauth.IsStandardScope(item) || p.allowsUnregistered(item)
 	}
 	if slices.Contains(p.client.GetScopes(), item) {
 		return true
@@ -170,14 +181,13 @@ func (p *policy) clientMayHave(item string) bool {
 // The result is false for self-registered clients and clients shared by another tenant. It is also false for
 // standard, tenant-defined and Keyraft API scopes.
 func (p *policy) allowsUnregistered(item string) bool {
-	if !p.tenant.GetSettings().GetWso2Compatibility() || p.client.GetSelfRegistered() || p.client.GetSharedBy() != "" || isStandardScope(item) || strings.HasPrefix(item, oauth.OwnScopes) {
+	if !p.tenant.GetSettings().GetWso2Compatibility() || p.client.GetSelfRegistered() || p.client.GetSharedBy() != "" || oauth.IsStandardScope(item) || strings.HasPrefix(item, oauth.OwnScopes) {
 		return false
 	}
 	if _, registered := p.v.Scope(p.tenant.GetId(), item); registered {
 		return false
 	}
-	may, err := p.matchesPattern(item)
-	return err == nil && may
+	return p.v.MatchesScopePattern(p.tenant, item)
 }
 
 // unregisteredScopeFilter returns a function that reports whether the client may request a scope that the
@@ -216,7 +226,10 @@ func (p *policy) userMayHave(item string) (bool, error) {
 	if registered && p.hasRequiredRole(item, scope.GetRoles()) {
 		return true, nil
 	}
-	if !registered && (isStandardScope(item) || !p.tenant.GetSettings().GetRefuseUnknownScopes()) {
+	if !registered && p.tenant.GetSettings().GetKnownScopesOnly() {
+		return p.v.AllowsUnregistered(p.tenant, item), nil
+	}
+	if !registered && (oauth.IsStandardScope(item) || !p.tenant.GetSettings().GetRefuseUnknownScopes()) {
 		return true, nil
 	}
 	// Both the client and the user must have the including scope.
@@ -227,17 +240,10 @@ func (p *policy) userMayHave(item string) (bool, error) {
 	if registered && (slices.ContainsFunc(p.client.GetScopes(), wider) || p.offer != nil && slices.ContainsFunc(p.offer.all, wider)) {
 		return true, nil
 	}
-	return p.matchesPattern(item)
-}
-
-// isStandardScope reports whether OpenID Connect Core (§5.4, §11) defines scope. Tenants need not register
-// these scopes.
-func isStandardScope(scope string) bool {
-	switch scope {
-	case "openid", "offline_access", "profile", "email", "address", "phone":
-		return true
+	if p.tenant.GetSettings().GetKnownScopesOnly() { // a pattern must not void the scope's roles
+		return false, nil
 	}
-	return false
+	return p.v.MatchesScopePattern(p.tenant, item), nil
 }
 
 // roleAdmin is the default role that a user needs to get the admin scope. It does not apply if the tenant has
@@ -268,13 +274,4 @@ func (p *policy) hasRequiredRole(scope string, roles []string) bool {
 		return p.v.HasGrantedRole(p.tenant.GetId(), p.user, roles...)
 	}
 	return p.v.HasRole(p.tenant.GetId(), p.user, roles...)
-}
-
-// matchesPattern reports whether one of the tenant's scope patterns matches all of item.
-func (p *policy) matchesPattern(item string) (bool, error) {
-	patterns, err := p.v.ScopePatterns(p.tenant, ScopePattern)
-	if err != nil {
-		return false, err // unexpected: patterns are validated when saved
-	}
-	return slices.ContainsFunc(patterns, func(r *regexp.Regexp) bool { return r.MatchString(item) }), nil
 }

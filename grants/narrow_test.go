@@ -130,13 +130,13 @@ func TestFreeScopes(t *testing.T) {
 func TestScopePatterns(t *testing.T) {
 	t.Parallel()
 	for pattern, matches := range map[string]string{"device_.*": "device_1", "a|bc": "bc", "^x$": "x", "(a+)+": "aaa"} {
-		r, err := ScopePattern(pattern)
+		r, err := oauth.ScopePattern(pattern)
 		if err != nil || !r.MatchString(matches) || r.MatchString("!"+matches) || r.MatchString(matches+"!") && pattern != "device_.*" {
 			t.Errorf("%s: %v", pattern, err)
 		}
 	}
 	for _, bad := range []string{"", "(", "a)|(b", `(a)\1`, "(?=a)", strings.Repeat("a", 201), "(a{100}){10}b{1000}", "((a{30}){30}){1}b{500}"} {
-		if _, err := ScopePattern(bad); err == nil {
+		if _, err := oauth.ScopePattern(bad); err == nil {
 			t.Errorf("%q is taken", bad)
 		}
 	}
@@ -173,7 +173,7 @@ func TestPatternsAreCompiledOnce(t *testing.T) {
 	t.Parallel()
 	v := newScopeView(t)
 	made := 0
-	compile := func(text string) (*regexp.Regexp, error) { made++; return ScopePattern(text) }
+	compile := func(text string) (*regexp.Regexp, error) { made++; return oauth.ScopePattern(text) }
 	of := func(pattern string) *state.Tenant {
 		return &state.Tenant{Id: "default", Settings: &state.TenantSettings{ScopePatterns: []string{pattern}}}
 	}

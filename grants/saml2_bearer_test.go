@@ -123,11 +123,12 @@ func TestSAMLRoles(t *testing.T) {
 	}
 	_, err = ask("keyraft:admin")
 	w.expectError("an administrator by name", nil, err, oauth.InvalidScope)
-	w.MustPropose(t, &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "keyraft:admin", Roles: []string{"buyer"}}})
+	bound := w.MustPropose(t, &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "keyraft:admin", Roles: []string{"buyer"}}})
 	_, err = ask("keyraft:admin")
 	w.expectError("MISS-P13 an administrator by a role that the issuer gives by itself", nil, err, oauth.InvalidScope)
 	w.trustSAML(func(i *state.TrustedIssuer) { i.RoleMapping = []*state.ClaimMapping{{Remote: "buyer", Local: "buyer"}} })
 	w.expectClaims(ask("keyraft:admin"))
+	w.MustPropose(t, &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "keyraft:admin"}, Expect: bound.Generation})
 	w.MustPropose(t, &command.DeleteScope{Tenant: "default", Name: "keyraft:admin"})
 	w.trustSAML(func(i *state.TrustedIssuer) { i.RoleMapping = []*state.ClaimMapping{{Remote: "buyer", Local: "admin"}} })
 	_, err = ask("buy")

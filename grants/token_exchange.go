@@ -370,7 +370,7 @@ func exchangedScope(in *Input, s *presentedToken, user *state.User) (scope strin
 		})
 	}
 	if user == nil {
-		scope, err = narrowToAllowed(in.Scope, in.Client.GetScopes(), in.Tenant.GetSettings().GetNarrowScopes(), withheldScopes(in), unregisteredScopeFilter(in))
+		scope, err = narrowWithoutUser(in)
 	} else {
 		scope, err = NarrowScope(in.View, in.Tenant, in.Client, user, in.Scope)
 	}

@@ -83,6 +83,9 @@ func (p *KeyApplicant) checkScope(scope string) error {
 	if strings.HasPrefix(scope, oauth.OwnScopes) || scope == "openid" || scope == "offline_access" {
 		return fieldErrorf("scopes", "an API key cannot have the scope %s", scope)
 	}
+	if tenant, _ := p.v.Tenant(p.who.Tenant); !p.v.KnowsScope(tenant, scope) {
+		return fieldErrorf("scopes", "the tenant has no scope %.100s; an administrator can register it with 'keyraft scope create'", scope)
+	}
 	if record, _ := p.v.Scope(p.who.Tenant, scope); record.GetAssignedOnly() && (p.app.GetOwner() != "" || !p.who.Admin) {
 		return errAssignedOnly(scope)
 	}

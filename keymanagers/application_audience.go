@@ -47,7 +47,7 @@ func checkResources(v *state.View, who *Developer, app *state.Application, m *st
 func askAPIs(v *state.View, who *Developer, app *state.Application, audience string) (ruled, refused bool) {
 	v.EachAudienceRule(app.GetTenant(), oauth.NormalizeAudience(audience), func(rule *state.AudienceRule) bool {
 		if access := rule.GetAccess(); access != nil {
-			ruled = true
+			ruled = ruled || !rule.GetDormant()
 			refused = !admitsDeveloper(access, who, app)
 		}
 		return !refused

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
 )
 
 // checkOffered returns a *FieldError unless some record offers each registered scope to the developer (ADR 115).
@@ -48,11 +49,7 @@ func errAssignedOnly(scope string) error {
 
 // isAboutUser reports whether a scope releases a user's data, about which that user decides.
 func isAboutUser(scope *state.Scope) bool {
-	switch scope.GetName() {
-	case "openid", "offline_access", "profile", "email", "address", "phone":
-		return true
-	}
-	return len(scope.GetClaims()) > 0 && len(scope.GetIncludes()) == 0
+	return oauth.IsStandardScope(scope.GetName()) || len(scope.GetClaims()) > 0 && len(scope.GetIncludes()) == 0
 }
 
 // admitsDeveloper reports whether the rule names the application or one of the developer's roles, or admits all.

@@ -139,7 +139,7 @@ func testDeb(t *testing.T, older, newer dist) {
 	wantText(t, first.run("cat /proc/$(systemctl show --value -p MainPID keyraft)/status"),
 		"Uid:\t"+first.run("id -u keyraft")+"\t", "CapBnd:\t0000000000000000", "NoNewPrivs:\t1", "Seccomp:\t2")
 
-	first.run(`keyraft client create --id orders --name Orders --scope read --secret-out /root/orders.secret
+	first.run(`keyraft client create --id orders --name Orders --scope read --create-missing --secret-out /root/orders.secret
 		keyraft gateway register edge1 --credential-out /etc/keyraft/gateway.credential
 		chown keyraft-gateway /etc/keyraft/gateway.credential
 		sed -i 's|^nodes:.*|nodes: [https://node1.example.com:9443]\ncacert: /etc/keyraft/api.crt|' /etc/keyraft/gateway.yaml

@@ -220,7 +220,7 @@ func testPods(t *testing.T, older, newer dist) {
 		t.Errorf("the image has these programs: %s", programs)
 	}
 	wantText(t, readFile(t, k.roots[0]+"/etc/ssl/certs/ca-certificates.crt"), "BEGIN CERTIFICATE")
-	_, err := k.exec(1, "client create --id orders --name Orders --scope read --secret-out /tmp/orders.secret")
+	_, err := k.exec(1, "client create --id orders --name Orders --scope read --create-missing --secret-out /tmp/orders.secret")
 	check(t, err)
 
 	k.apply(newer)

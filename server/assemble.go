@@ -152,8 +152,23 @@ func (s *Services) Propose(ctx context.Context, c command.Command) (command.Resu
 	if err == nil {
 		s.Mail.SendAlert(ctx, alert, result)
 		s.Events.ObserveCommand(ctx, s.node.LocalView(), c, result, httpapi.ClientIPFrom)
+		err = s.explainRejection(ctx, c, result.Reject)
 	}
 	return result, err
+}
+
+// explainRejection returns an error with the names of the records if c was rejected because it would break a
+// reference. The state machine's result has no room for them.
+func (s *Services) explainRejection(ctx context.Context, c command.Command, reason command.Reject) error {
+	change, ok := command.RuleChangeOf(c)
+	if !ok || reason != command.Invalid && reason != command.Conflict {
+		return nil
+	}
+	v, err := s.node.View(ctx, state.Linearizable)
+	if err != nil {
+		return err
+	}
+	return change.Check(v.Rules(change.Tenant))
 }
 
 // View returns a read-only view of the replicated state that is as up to date as f requires. If the HTTP

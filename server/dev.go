@@ -38,11 +38,17 @@ func (s *Server) seedDev(ctx context.Context) error {
 
 func (s *Server) saveDev() error { return writeJSON(filepath.Join(s.cfg.Data, devFile), s.creds) }
 
-// demoClient creates the client for --dev. If the client already exists, it gets a new secret.
+// demoClient creates the client for --dev, and its scopes. If the client already exists, it gets a new secret.
 func (s *Server) demoClient(ctx context.Context) (id, secret string, err error) {
 	v, err := s.services.View(ctx, state.Linearizable)
 	if err != nil {
 		return "", "", err
+	}
+	for _, name := range []string{"read", "write"} {
+		result, err := s.services.Propose(ctx, &command.PutScope{Scope: &state.Scope{Tenant: tokens.DefaultTenant, Name: name}})
+		if err := errors.Join(err, result.Err()); err != nil && !errors.Is(err, command.Exists) {
+			return "", "", err
+		}
 	}
 	made, err := s.services.Clients.Create(ctx, v, tokens.DefaultTenant, &clients.Registration{
 		ClientID: "demo", ClientName: "Demo client of --dev", Scope: "read write",

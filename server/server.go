@@ -343,6 +343,7 @@ func (s *Server) buildBootstrap() (*command.Bootstrap, error) {
 			SigningAlg: s.cfg.Tokens.SigningAlg, AccessTokenLifetime: int64(s.cfg.Tokens.AccessTokenLifetime / time.Second),
 		}},
 	}
+	b.Tenant.Settings.SetRefuseUnknownScopes(true, command.Level)
 	for _, name := range tokens.SharedKeys() {
 		k, err := tokens.NewClusterKey(s.keys, name, 1, time.Now())
 		if err != nil {

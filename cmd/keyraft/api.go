@@ -10,7 +10,7 @@ import (
 func newAPICommand(c console, dial dialer) *cobra.Command {
 	return resourceKind{
 		noun: "API", use: "api", path: "/admin/v1/apis",
-		example: "orders --context /orders --key-manager resident --key-manager okta --resource \"GET /orders/{id}=orders:read\"",
+		example: "orders --context /orders --key-manager resident --key-manager okta --resource \"GET /{id}=orders:read\"",
 		fields: []resourceFlag{
 			{"kind", "kind", "http (the default), or mcp for an MCP server, whose --audience is its address", false},
 			{"scope", "scopes", "scopes that every request to an MCP server requires", true},
@@ -30,7 +30,7 @@ func addAPIFlags(cmd *cobra.Command) {
 	addMCPFlags(cmd)
 	f := cmd.Flags()
 	f.StringSlice("key-manager", nil, "key managers whose tokens the API accepts; the default is all (key_managers)")
-	f.StringArray("resource", nil, `"METHOD PATH=SCOPE,SCOPE": a resource that requires one of the scopes; * matches any method; may be repeated (resources)`)
+	f.StringArray("resource", nil, `"METHOD PATH=SCOPE,SCOPE": a resource that requires one of the scopes; PATH is relative to the context; * matches any method; may be repeated (resources)`)
 	f.StringArray("public", nil, `"METHOD PATH": a resource that needs no token; may be repeated; --public and --resource together replace all resources (resources)`)
 	f.StringSlice("audience-access", nil, "who may get tokens for the audience: all (the default), listed, or a list of role:NAME and application:ID (audience_access)")
 	f.Bool("api-keys", true, "set to false to refuse API keys for this API (api_keys)")
@@ -84,7 +84,7 @@ func setAPIFields(cmd *cobra.Command, members map[string]any) error {
 		at, scopes, _ := strings.Cut(text, "=")
 		method, path, ok := strings.Cut(strings.TrimSpace(at), " ")
 		if !ok || !strings.HasPrefix(path, "/") {
-			return usageErrorf("--resource %q is not \"METHOD PATH=SCOPE,SCOPE\", such as \"GET /orders/{id}=orders:read\"", text)
+			return usageErrorf("--resource %q is not \"METHOD PATH=SCOPE,SCOPE\", such as \"GET /{id}=orders:read\"", text)
 		}
 		needs := []string{}
 		if scopes != "" {

@@ -23,6 +23,7 @@ type apiError struct {
 	code       string // "invalid_client", "not_found" …; may be empty
 	field      string // the member that the server names; may be empty
 	text       string
+	missing    []missingRecord
 	retryAfter time.Duration // negative if the server sent no Retry-After
 }
 
@@ -33,6 +34,7 @@ func (a *api) parseError(r request, resp *http.Response, answer []byte) error {
 	e := &apiError{status: resp.StatusCode, retryAfter: retryAfter(resp)}
 	var doc struct {
 		Title, Detail, Field, Code string
+		Missing                    []missingRecord
 		Error                      string `json:"error"`
 		Description                string `json:"error_description"`
 	}
@@ -42,6 +44,7 @@ func (a *api) parseError(r request, resp *http.Response, answer []byte) error {
 	}
 	e.code = cmp.Or(doc.Error, doc.Code)
 	e.field = doc.Field
+	e.missing = doc.Missing
 	text := cmp.Or(doc.Description, doc.Detail, doc.Title, doc.Error, doc.Code)
 	if doc.Field != "" && !strings.HasPrefix(text, doc.Field) {
 		text = doc.Field + ": " + text

@@ -49,6 +49,8 @@ func checkApplyExample(e *applyEnv) {
 func checkApplyMembers(e *applyEnv) {
 	const tenant = "tenants/for-members"
 	e.Expect(200, "PATCH", tenant, `{"access_token_lifetime":600,"narrow_scopes":true,"branding":{"name":"Old","accent":"#112233","background":"#ffffff"}}`)
+	e.Expect(201, "POST", "scopes", `{"name":"a"}`)
+	e.Expect(201, "POST", "scopes", `{"name":"b"}`)
 	e.Expect(200, "PUT", "registration-policy", `{"max_clients":7,"scopes":["a"]}`)
 	e.Expect(201, "POST", "clients", `{"client_id":"web","client_name":"Web","redirect_uris":["https://a.example/1","https://a.example/2"]}`)
 	files := joinDocuments(
@@ -289,7 +291,7 @@ func checkApplyHalfway(e *applyEnv) {
 		e.Expect(404, "GET", "roles/r", nil)
 		e.apply(0, ownerA, "--prune").wroteNothing()
 	}
-	e.apply(1, "{kind: Role, name: r}\n---\nkind: API\nname: a\nspec:\n  context: no-slash").says(`done: create role "r"`, "a.yaml:6: cannot create API")
+	e.apply(1, "{kind: Role, name: r}\n---\nkind: Scope\nname: a\nspec:\n  roles: [r, r]").says(`done: create role "r"`, "a.yaml:6: cannot create scope")
 }
 
 func checkApplyPermissions(e *applyEnv) {

@@ -55,6 +55,8 @@ type api struct {
 	out    printer
 	io     console
 	random io.Reader
+
+	createMissing *bool // the value of --create-missing; nil if the command has no such flag
 }
 
 // secret holds a credential and keeps it out of formatted output. The text is behind a pointer, so printing
@@ -110,6 +112,9 @@ func newAPI(cmd *cobra.Command, io console, addr string) (*api, error) {
 	a := &api{out: out, io: io, random: rand.Reader}
 	if a.node, err = nodeURL(addr); err != nil {
 		return nil, err
+	}
+	if on, err := cmd.Flags().GetBool(createMissingFlag); err == nil {
+		a.createMissing = &on
 	}
 	a.base = a.node
 	if tenant := fromFlag(cmd, io, "tenant", "KEYRAFT_TENANT", ""); tenant != "" && tenant != "default" {
@@ -263,10 +268,9 @@ func (a *api) post(ctx context.Context, path string, body any) (json.RawMessage,
 	return a.call(ctx, request{method: http.MethodPost, path: path, body: body})
 }
 
-// call sends a request and returns the JSON body of a 2xx response, or nil if the body is empty. It retries a
-// 503 with Retry-After for a limited time, to outlast a leader election. Retries use the same
-// Idempotency-Key.
-func (a *api) call(ctx context.Context, r request) (json.RawMessage, error) {
+// callPatiently retries a 503 with Retry-After for a limited time, to outlast a leader election. Retries use the
+// same Idempotency-Key.
+func (a *api) callPatiently(ctx context.Context, r request) (json.RawMessage, error) {
 	pr := a.io.startProgress("waiting for "+a.node, 0)
 	defer pr.stop()
 	key, err := a.idempotencyKey()

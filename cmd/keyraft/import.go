@@ -251,7 +251,10 @@ func (m *importer) createRecord(ctx context.Context, r *importRow) error {
 		}
 		r.body["roles"] = kept
 	}
-	_, err := m.api.post(ctx, path, r.body)
+	answer, err := m.api.post(ctx, path, r.body)
+	for _, name := range unknownScopesOf(answer) {
+		r.noteChange("no token gets the scope %s until you register it with 'keyraft scope create'", name)
+	}
 	var refused *apiError
 	switch {
 	case errors.As(err, &refused) && refused.status == http.StatusConflict:

@@ -183,9 +183,28 @@ func (h *hydra) migrate(ctx context.Context, m *migration) error {
 	}
 	if forUsers {
 		m.noteServerGap("Hydra", "users are not in Hydra, but behind your login application", "create the users, or connect their directory or identity provider")
-		m.noteServerGap("Hydra", "the rules of your consent application: here every user may get a scope that requires no role", "restrict scopes with 'keyraft scope create NAME --role ROLE' before users sign in")
+		m.noteServerGap("Hydra", "the rules of your consent application: here every user may get a scope that requires no role", "restrict scopes with 'keyraft scope update NAME --role ROLE' before users sign in")
+	}
+	if err := m.importRows(ctx, kindScope, listNewScopes(rows, scopes)); err != nil {
+		return err
 	}
 	return m.importRows(ctx, kindClient, rows)
+}
+
+// listNewScopes returns a row for each scope of the clients that the tenant lacks. Hydra has no records of scopes.
+func listNewScopes(clients []*importRow, defined map[string]namedRecord) (rows []*importRow) {
+	var names []string
+	for _, r := range clients {
+		if scope, _ := r.body["scope"].(string); r.Result != resultRefused {
+			names = append(names, strings.Fields(scope)...)
+		}
+	}
+	for _, name := range sortedSet(names) {
+		if _, exists := defined[name]; !exists && !oauth.IsBuiltInScope(name) {
+			rows = append(rows, &importRow{Name: name, body: map[string]any{"name": name, "assigned_only": true}})
+		}
+	}
+	return rows
 }
 
 // listMissing returns the sorted IDs that have a hash but no client. The admin API's pages do not say in their

@@ -35,7 +35,7 @@ func TestImportHydra(t *testing.T) {
 	dry := runMigration(t, o, 1, append(args, "--dry-run")...)
 	o.Expect(404, "GET", "/admin/v1/clients/old", nil)
 	first := runMigration(t, o, 1, args...)
-	if fmt.Sprint(first.Count) != "map[client:map[created:15 refused:4]]" || fmt.Sprint(dry) != fmt.Sprint(first) {
+	if fmt.Sprint(first.Count) != "map[client:map[created:15 refused:4] scope:map[created:1]]" || fmt.Sprint(dry) != fmt.Sprint(first) {
 		t.Errorf("imported %v; a dry run said %v", first, dry)
 	}
 	expectGaps(t, first, map[string][]string{
@@ -44,6 +44,7 @@ func TestImportHydra(t *testing.T) {
 		"forever": {"never expire", "offline_access"}, "opaque": {"my api"}, "pair": {"pairwise"}, "bearer": {"trust"}, "hmac": {"client_secret_jwt"}, "My App": {"another ID"},
 	})
 	expectFields(t, o, "clients/"+billing, `"scope":"orders:read"`, `"access_token_lifetime":300`, `"resources":["https://orders.example"]`, `"access_token_signed_response_alg":"RS256"`, "slow hash")
+	expectFields(t, o, "scopes/orders:read", `"assigned_only":true`)
 	expectFields(t, o, "clients/native", `"redirect_uris":["com.example.app:/cb","http://127.0.0.1/cb"]`, `"grant_types":["authorization_code","refresh_token"]`,
 		`"scope":"offline_access openid"`, `"allowed_origins":["https://www.app.example"]`)
 	expectFields(t, o, "clients/web", `"user_access_token_lifetime":600`, `"id_token_lifetime":90`, `"refresh_token_lifetime":2592000`, `"skip_consent":true`,

@@ -54,7 +54,7 @@ func newScopeCommand(c console, dial dialer) *cobra.Command {
 		},
 		columns:  []column{{"NAME", "name", nil}, {"ROLES", "roles", nil}, {"INCLUDES", "includes", nil}, {"DESCRIPTION", "description", nil}},
 		hasUsage: true,
-		warning:  "Clients registered for this scope can then request it regardless of the user's roles, unless the tenant refuses unknown scopes.",
+		warning:  "New tokens and API keys no longer get this scope, unless the tenant allows it without registration.",
 	}.buildCommand(c, dial)
 }
 

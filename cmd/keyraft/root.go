@@ -42,6 +42,7 @@ and --cacert, or KEYRAFT_ADDR, KEYRAFT_TOKEN and KEYRAFT_CACERT.`,
 		newManPagesCommand(io),
 		newVersionCommand(io),
 	)
+	addCreateMissing(root)
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
 	adjustBuiltinCommands(root)

@@ -101,10 +101,13 @@ func (v *View) IsSubscribed(api *API, application string, owner *User) bool {
 	})
 }
 
-// MayHaveScope reports whether the application meets the requirements of a scope. owner is nil unless a
-// user owns the application. An application without an owner belongs to the administrators, and meets every
+// MayHaveScope reports whether a scope is known and the application meets its requirements. owner is nil
+// unless a user owns the application. An application without an owner belongs to the administrators, and meets every
 // requirement.
 func (v *View) MayHaveScope(app *Application, owner *User, name string) bool {
+	if tenant, _ := v.Tenant(app.GetTenant()); !v.KnowsScope(tenant, name) {
+		return false
+	}
 	scope, _ := v.Scope(app.GetTenant(), name)
 	if scope.GetAssignedOnly() {
 		return app.GetOwner() == ""

@@ -3,6 +3,8 @@ package state
 import (
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/keyraft/keyraft/storage"
 )
 
@@ -16,8 +18,8 @@ const (
 const maxAudience = 1024
 
 // EachAudienceRule calls fn with the rule of each API that has the audience, until fn returns false. The
-// audience must have the form of oauth.NormalizeAudience. Only enabled APIs that accept this server's tokens
-// have rules. EachAudienceRule reads only memory.
+// audience must have the form of oauth.NormalizeAudience. The rule of an API that does not accept this server's
+// tokens is dormant. EachAudienceRule reads only memory.
 func (v *View) EachAudienceRule(tenant, audience string, fn func(*AudienceRule) bool) {
 	if len(audience) > maxAudience {
 		return
@@ -39,9 +41,11 @@ func (v *View) ApplicationAudience(c *Client) string {
 }
 
 // AcceptsOwnTokens reports whether the API is enabled and accepts tokens of the built-in key manager.
-func (a *API) AcceptsOwnTokens() bool {
+func (a *API) AcceptsOwnTokens() bool { return !a.GetDisabled() && a.namesBuiltIn() }
+
+func (a *API) namesBuiltIn() bool {
 	builtIn := func(ref *KeyManagerRef) bool { return ref.GetId() == 0 }
-	return !a.GetDisabled() && (a.GetEveryKeyManager() || slices.ContainsFunc(a.GetKeyManagers(), builtIn))
+	return a.GetEveryKeyManager() || slices.ContainsFunc(a.GetKeyManagers(), builtIn)
 }
 
 // AdmitsApplication reports whether this access rule lets the application with this id get tokens for an API.
@@ -75,17 +79,43 @@ func appendApplicationRuleKey(dst []byte, tenant, id string) []byte {
 
 // indexAudiences updates the audience rules when an API changes from old to next. Either may be nil.
 func (b *Batch) indexAudiences(old, next *API) {
-	if old.AcceptsOwnTokens() {
+	keepsDormant := b.Counters().Level >= ReferenceLevel // a token from the meantime would be good once the API is back
+	if old.AcceptsOwnTokens() || keepsDormant {
 		for _, audience := range old.GetNormalAudience() {
 			b.delete(storage.Key(tableAudienceRules, old.GetTenant(), ruleOfAPI, audience, old.GetName()))
 		}
 	}
-	if next.AcceptsOwnTokens() {
+	if next.AcceptsOwnTokens() || keepsDormant {
 		rule := &AudienceRule{Access: next.GetAudienceAccess(), AccessTokenTyp: next.GetAccessTokenTyp(), Mcp: next.mcpScopes()}
+		if !next.AcceptsOwnTokens() {
+			rule = &AudienceRule{Access: next.GetAudienceAccess(), Dormant: true}
+		}
 		for _, audience := range next.GetNormalAudience() {
 			b.put(storage.Key(tableAudienceRules, next.GetTenant(), ruleOfAPI, audience, next.GetName()), rule)
 		}
 	}
+}
+
+// IndexDormantAPIs writes the audience rules that the levels below ReferenceLevel left out.
+func (b *Batch) IndexDormantAPIs() error {
+	var dormant []*API
+	for _, t := range b.Tenants() {
+		if t.GetDeletion() != nil {
+			continue
+		}
+		err := b.Rules(t.GetId()).eachIn(tableAPIs, func(record proto.Message) {
+			if a := record.(*API); !a.AcceptsOwnTokens() {
+				dormant = append(dormant, a)
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	for _, a := range dormant {
+		b.indexAudiences(nil, a)
+	}
+	return nil
 }
 
 // indexDefaultAudience writes or deletes the index row that holds an application's default token audience.

@@ -1125,6 +1125,7 @@ type AudienceRule struct {
 	AccessTokenTyp  string                 `protobuf:"bytes,2,opt,name=access_token_typ,json=accessTokenTyp,proto3" json:"access_token_typ,omitempty"`  // of an API
 	DefaultAudience string                 `protobuf:"bytes,3,opt,name=default_audience,json=defaultAudience,proto3" json:"default_audience,omitempty"` // of an application
 	Mcp             *MCPScopes             `protobuf:"bytes,510,opt,name=mcp,proto3" json:"mcp,omitempty"`                                              // of an API that is an MCP server
+	Dormant         bool                   `protobuf:"varint,880,opt,name=dormant,proto3" json:"dormant,omitempty"`                                     // the API takes none of our tokens now: its rule refuses, but gives nothing; level 5
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1185,6 +1186,13 @@ func (x *AudienceRule) GetMcp() *MCPScopes {
 		return x.Mcp
 	}
 	return nil
+}
+
+func (x *AudienceRule) GetDormant() bool {
+	if x != nil {
+		return x.Dormant
+	}
+	return false
 }
 
 // MCPScopes lists the scopes of an MCP server. Level 2.
@@ -1518,12 +1526,13 @@ const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"\x0eAudienceAccess\x12\x10\n" +
 	"\x03all\x18\x01 \x01(\bR\x03all\x12\x14\n" +
 	"\x05roles\x18\x02 \x03(\tR\x05roles\x12\"\n" +
-	"\fapplications\x18\x03 \x03(\tR\fapplications\"\xcd\x01\n" +
+	"\fapplications\x18\x03 \x03(\tR\fapplications\"\xe8\x01\n" +
 	"\fAudienceRule\x128\n" +
 	"\x06access\x18\x01 \x01(\v2 .keyraft.state.v1.AudienceAccessR\x06access\x12(\n" +
 	"\x10access_token_typ\x18\x02 \x01(\tR\x0eaccessTokenTyp\x12)\n" +
 	"\x10default_audience\x18\x03 \x01(\tR\x0fdefaultAudience\x12.\n" +
-	"\x03mcp\x18\xfe\x03 \x01(\v2\x1b.keyraft.state.v1.MCPScopesR\x03mcp\">\n" +
+	"\x03mcp\x18\xfe\x03 \x01(\v2\x1b.keyraft.state.v1.MCPScopesR\x03mcp\x12\x19\n" +
+	"\adormant\x18\xf0\x06 \x01(\bR\adormant\">\n" +
 	"\tMCPScopes\x12\x1f\n" +
 	"\vserver_wide\x18\x01 \x03(\tR\n" +
 	"serverWide\x12\x10\n" +

@@ -578,8 +578,9 @@ type TenantSettings struct {
 	IdTokenLifetime         int64                  `protobuf:"varint,7,opt,name=id_token_lifetime,json=idTokenLifetime,proto3" json:"id_token_lifetime,omitempty"`
 	RefreshGrace            *int64                 `protobuf:"varint,8,opt,name=refresh_grace,json=refreshGrace,proto3,oneof" json:"refresh_grace,omitempty"`
 	GrantTypes              []string               `protobuf:"bytes,9,rep,name=grant_types,json=grantTypes,proto3" json:"grant_types,omitempty"`                                // allowed grant types; empty: the defaults
-	ScopePatterns           []string               `protobuf:"bytes,10,rep,name=scope_patterns,json=scopePatterns,proto3" json:"scope_patterns,omitempty"`                      // anchored RE2 patterns of scopes that are granted without a role check
+	ScopePatterns           []string               `protobuf:"bytes,10,rep,name=scope_patterns,json=scopePatterns,proto3" json:"scope_patterns,omitempty"`                      // anchored RE2 patterns of scopes that need no registration
 	RefuseUnknownScopes     bool                   `protobuf:"varint,11,opt,name=refuse_unknown_scopes,json=refuseUnknownScopes,proto3" json:"refuse_unknown_scopes,omitempty"` // user grants allow only scopes that are registered or match a pattern
+	KnownScopesOnly         bool                   `protobuf:"varint,880,opt,name=known_scopes_only,json=knownScopesOnly,proto3" json:"known_scopes_only,omitempty"`            // the same for all grants, API keys and rules; set together with it from level 5
 	AllowNeverExpires       bool                   `protobuf:"varint,12,opt,name=allow_never_expires,json=allowNeverExpires,proto3" json:"allow_never_expires,omitempty"`       // allow tokens that never expire; only an operator can set it
 	AccessTokenClaims       []*ClaimRule           `protobuf:"bytes,13,rep,name=access_token_claims,json=accessTokenClaims,proto3" json:"access_token_claims,omitempty"`
 	DetailsTypes            []string               `protobuf:"bytes,14,rep,name=details_types,json=detailsTypes,proto3" json:"details_types,omitempty"` // authorization_details types (RFC 9396) that the tenant's resources support
@@ -707,6 +708,13 @@ func (x *TenantSettings) GetScopePatterns() []string {
 func (x *TenantSettings) GetRefuseUnknownScopes() bool {
 	if x != nil {
 		return x.RefuseUnknownScopes
+	}
+	return false
+}
+
+func (x *TenantSettings) GetKnownScopesOnly() bool {
+	if x != nil {
+		return x.KnownScopesOnly
 	}
 	return false
 }
@@ -3166,7 +3174,7 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\bjwks_uri\x18\x03 \x01(\tR\ajwksUri\x12\x10\n" +
 	"\x03alg\x18\x04 \x01(\tR\x03alg\x12!\n" +
 	"\fsoftware_ids\x18\x05 \x03(\tR\vsoftwareIds\x12@\n" +
-	"\fbound_claims\x18\xf0\x01 \x03(\v2\x1c.keyraft.state.v1.BoundClaimR\vboundClaims\"\xee\v\n" +
+	"\fbound_claims\x18\xf0\x01 \x03(\v2\x1c.keyraft.state.v1.BoundClaimR\vboundClaims\"\x9b\f\n" +
 	"\x0eTenantSettings\x12\x1f\n" +
 	"\vsigning_alg\x18\x01 \x01(\tR\n" +
 	"signingAlg\x122\n" +
@@ -3181,7 +3189,8 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"grantTypes\x12%\n" +
 	"\x0escope_patterns\x18\n" +
 	" \x03(\tR\rscopePatterns\x122\n" +
-	"\x15refuse_unknown_scopes\x18\v \x01(\bR\x13refuseUnknownScopes\x12.\n" +
+	"\x15refuse_unknown_scopes\x18\v \x01(\bR\x13refuseUnknownScopes\x12+\n" +
+	"\x11known_scopes_only\x18\xf0\x06 \x01(\bR\x0fknownScopesOnly\x12.\n" +
 	"\x13allow_never_expires\x18\f \x01(\bR\x11allowNeverExpires\x12K\n" +
 	"\x13access_token_claims\x18\r \x03(\v2\x1b.keyraft.state.v1.ClaimRuleR\x11accessTokenClaims\x12#\n" +
 	"\rdetails_types\x18\x0e \x03(\tR\fdetailsTypes\x12\x1f\n" +

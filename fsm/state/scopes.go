@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/storage"
 )
 
@@ -138,14 +139,46 @@ func (v *View) ScopeImplies(tenant, wide, narrow string) bool {
 	return false
 }
 
+// KnowsScope reports whether a token or an API key of the tenant may have the scope at all. The state machine
+// calls it, so changing its results requires a new feature level.
+func (v *View) KnowsScope(t *Tenant, name string) bool {
+	_, registered := v.Scope(t.GetId(), name)
+	return registered || v.AllowsUnregistered(t, name)
+}
+
+// AllowsUnregistered reports whether the tenant has the scope even without a record: it is built in or matches one
+// of the scope_patterns, or the tenant does not refuse unknown scopes.
+func (v *View) AllowsUnregistered(t *Tenant, name string) bool {
+	return !t.GetSettings().GetKnownScopesOnly() || oauth.IsBuiltInScope(name) || v.MatchesScopePattern(t, name)
+}
+
+// MatchesScopePattern reports whether one of the tenant's scope_patterns matches all of name.
+func (v *View) MatchesScopePattern(t *Tenant, name string) bool {
+	patterns, _ := v.ScopePatterns(t, oauth.ScopePattern) // they were validated when saved; if not, none matches
+	return slices.ContainsFunc(patterns, func(r *regexp.Regexp) bool { return r.MatchString(name) })
+}
+
+// NewTenantSettings returns the default settings of a tenant in a cluster of the given feature level.
+func NewTenantSettings(level uint64) *TenantSettings {
+	s := &TenantSettings{}
+	s.SetRefuseUnknownScopes(level >= ReferenceLevel, level)
+	return s
+}
+
+// SetRefuseUnknownScopes turns the setting on or off. Below ReferenceLevel, it covers only the tokens of users.
+func (s *TenantSettings) SetRefuseUnknownScopes(on bool, level uint64) {
+	s.RefuseUnknownScopes = on
+	s.KnownScopesOnly = on && level >= ReferenceLevel
+}
+
 // tenantPatterns caches the compiled scope_patterns of one version of a tenant record.
 type tenantPatterns struct {
 	of       *Tenant // records are immutable, so the pointer identifies the version
 	compiled []*regexp.Regexp
 }
 
-// ScopePatterns returns the tenant's scope_patterns setting, compiled with the given function. Scopes that
-// match a pattern are granted without a role check. The result is cached until the tenant changes.
+// ScopePatterns returns the tenant's scope_patterns setting, compiled with the given function.
+// The result is cached until the tenant changes.
 func (v *View) ScopePatterns(t *Tenant, compile func(pattern string) (*regexp.Regexp, error)) ([]*regexp.Regexp, error) {
 	if len(t.GetSettings().GetScopePatterns()) == 0 {
 		return nil, nil

@@ -8,6 +8,7 @@ import (
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/cluster/member"
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -57,10 +58,16 @@ func ResponseError(err error) error {
 	var target *keymanagers.TargetError
 	var undone *keymanagers.KeyError
 	var cannot *keymanagers.Refused
+	var missing *state.MissingError
+	var used *state.InUseError
 	var reject command.Reject
 	switch {
 	case err == nil:
 		return nil
+	case errors.As(err, &missing):
+		return missingProblem(missing)
+	case errors.As(err, &used):
+		return inUseProblem(used)
 	case errors.As(err, &cannot):
 		return applicationProblem(cannot)
 	case errors.As(err, &undone):

@@ -67,7 +67,7 @@ func DropMembers(c *fasthttp.RequestCtx, sent Document, shown any, names ...stri
 // rejected.
 func isStatus(name string) bool {
 	switch name {
-	case "warnings", "waiting", "locked_until", "owner_name", "deletion", "error":
+	case "warnings", "unknown_scopes", "waiting", "locked_until", "owner_name", "deletion", "error":
 		return true
 	}
 	return false

@@ -71,14 +71,6 @@ func (r *request) checkAudienceRule(in *apiBody) error {
 	if err := checkList("audience_access.roles", in.Access.lists.Roles); err != nil {
 		return err
 	}
-	name, _ := r.pathName() // empty for a new API
-	old, _ := r.view.API(r.tenant, name)
-	for _, role := range in.Access.lists.Roles {
-		// A deleted role admits nobody. It must not block other changes of the API.
-		if _, ok := r.view.Role(r.tenant, role); !ok && !slices.Contains(old.GetAudienceAccess().GetRoles(), role) {
-			return invalidField("audience_access.roles", "there is no role %q; create it first", sanitizeName(role))
-		}
-	}
 	return checkList("audience_access.applications", in.Access.lists.Applications)
 }
 

@@ -101,6 +101,7 @@ func apiRow(s *state.API) row[apiBody] {
 	enabled := !s.GetDisabled()
 	b := apiBody{Kind: s.GetKind(), Scopes: s.GetScopes(), Version: s.GetVersion(), Context: s.GetContext(), Audience: s.GetAudience(), Enabled: &enabled}
 	b.showAudienceRule(s)
+	b.Warnings = append(b.Warnings, warnOfAPI(s)...)
 	b.apiKeySettings = apiKeySettingsOf(s)
 	if !s.GetEveryKeyManager() {
 		b.KeyManagers = wire.KeyManagers{}
@@ -158,6 +159,12 @@ func checkAPI(r *request, name string, in *apiBody) error {
 	if err := in.checkResources(r.view); err != nil {
 		return err
 	}
+	if r.view.Counters().Level >= audienceRuleLevel {
+		old, _ := r.view.API(r.tenant, name)
+		if err := checkEffect(old, in.toRecord(r.tenant, name)); err != nil {
+			return err
+		}
+	}
 	return in.checkPublishedMCP(r.tenant, name)
 }
 
@@ -207,7 +214,6 @@ func (in *apiBody) checkResources(v *state.View) error {
 	if len(in.Resources) > maxResources {
 		return invalidField("resources", "at most %d resources; a path may end in * for all below it", maxResources)
 	}
-	seen := make(map[[2]string]bool, len(in.Resources))
 	for i := range in.Resources {
 		x := &in.Resources[i]
 		if x.isMCPRule() {
@@ -219,11 +225,6 @@ func (in *apiBody) checkResources(v *state.View) error {
 		}
 		if x.Method == "*" {
 			x.Method = ""
-		}
-		if at := [2]string{x.Method, x.Path}; seen[at] {
-			return invalidField(field, "this method and path appear twice")
-		} else {
-			seen[at] = true
 		}
 		if x.Public && len(x.Scopes) > 0 {
 			return invalidField(field+".public", "a public resource needs no token, so it cannot require scopes; remove public or the scopes")

@@ -153,6 +153,7 @@ func TestAuditIsProved(t *testing.T) {
 func TestAuditHoldsNoSecret(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
+	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"clerk"}`)
 	const planted = "pl4nted-s3cret-value"
 	w.expectJSON(201, "POST", "/admin/v1/users", `{"username":"ann","password":"`+planted+`"}`)
 	made := w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"app","grant_types":["client_credentials"]}`)
@@ -165,7 +166,7 @@ func TestAuditHoldsNoSecret(t *testing.T) {
 			t.Errorf("%v is in the log, or was not made", secret)
 		}
 	}
-	if strings.Count(log, "\n") != 5 {
+	if strings.Count(log, "\n") != 6 {
 		t.Errorf("%s", log)
 	}
 }

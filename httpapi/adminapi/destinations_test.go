@@ -87,6 +87,7 @@ func TestClientSecretsStayWithTheirIssuer(t *testing.T) {
 func TestConnectionSecretsStayWithTheirServers(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
+	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"clerk"}`)
 	const at = "/admin/v1/key-managers/acme"
 	w.expectJSON(201, "POST", "/admin/v1/key-managers", acme)
 	for _, body := range []string{

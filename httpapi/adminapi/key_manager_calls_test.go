@@ -59,6 +59,7 @@ func TestDiscoverKeyManager(t *testing.T) {
 func TestCheckKeyManager(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
+	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"clerk"}`)
 	server := newFakeIDP(t)
 	w.loopback = true
 	w.serve()
@@ -82,6 +83,7 @@ func TestCheckKeyManager(t *testing.T) {
 func TestLockout(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
+	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"clerk"}`)
 	w.createSigningKey("")
 	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"admin"}`)
 	for name, role := range map[string]string{"ann": "admin", "bob": "clerk", "cat": "guest"} {
@@ -106,6 +108,7 @@ func TestLockout(t *testing.T) {
 func TestKeyManagerByOtherNames(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
+	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"clerk"}`)
 	got := w.expectJSON(201, "POST", "/admin/v1/key-managers", `{"id":"8d26","name":"acme","displayName":"Acme","type":"acme","issuer":"https://a.example","enabled":true,
 		"endpoints":[{"name":"token_endpoint","value":"https://a.example/token"}],"introspectionEndpoint":"https://a.example/introspect",
 		"certificates":{"type":"JWKS","value":"https://a.example/jwks"},"availableGrantTypes":["password"],"enableTokenGeneration":false,"enableSelfValidationJWT":true,

@@ -37,6 +37,7 @@ const acme = `{"name":"acme","type":"acme","issuer":"https://idp.acme.example","
 func TestKeyManagers(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
+	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"clerk"}`)
 	const at = "/admin/v1/key-managers/acme"
 	a := w.call("POST", "/admin/v1/key-managers", acme)
 	if a.status != 201 || a.header.Get("Location") != at || a.header.Get("Etag") == "" {
@@ -113,6 +114,7 @@ func TestKeyManagersNameWhatIsWrong(t *testing.T) {
 func TestResidentKeyManager(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
+	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"guest"}`)
 	const at = "/admin/v1/key-managers/resident"
 	got := w.expectJSON(200, "GET", at, "")
 	if got["type"] != "resident" || got["enabled"] != true || got["issuer"] == nil {
@@ -139,6 +141,8 @@ func TestResidentKeyManager(t *testing.T) {
 func TestGlobalKeyManager(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
+	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"clerk"}`)
+	w.expectJSON(201, "POST", "/t/acme/admin/v1/roles", `{"name":"clerk"}`)
 	const theirs = "/t/acme/admin/v1/key-managers"
 	global := strings.Replace(acme, `"name":"acme"`, `"name":"all","global":true`, 1)
 	w.expectProblem(403, "forbidden", "global", "POST", theirs, global, "Authorization", "Bearer "+acmeToken)
@@ -164,6 +168,8 @@ func TestGlobalKeyManager(t *testing.T) {
 func TestHostOfAnIssuer(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
+	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"clerk"}`)
+	w.expectJSON(201, "POST", "/t/acme/admin/v1/roles", `{"name":"clerk"}`)
 	jwks, _, _ := issuerKeys(t)
 	trusted := func(host string) string { return `{"issuer":"https://` + host + `","jwks":` + jwks + `}` }
 	own := strings.NewReplacer("https://idp.acme.example\"", "https://login.acme.example\"").Replace(acme)
@@ -185,6 +191,8 @@ func TestHostOfAnIssuer(t *testing.T) {
 func TestTokenHandlingOverlap(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
+	w.expectJSON(201, "POST", "/t/acme/admin/v1/roles", `{"name":"clerk"}`)
+	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"clerk"}`)
 	w.expectJSON(201, "POST", "/admin/v1/key-managers", acme)
 	other := strings.NewReplacer(`"name":"acme"`, `"name":"other"`, "idp.acme", "idp.other").Replace(acme)
 	for _, tt := range []struct{ handling, field, says string }{

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"slices"
 
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/match"
 	"github.com/keyraft/keyraft/tokens"
@@ -20,6 +22,7 @@ func (a *api) previewEndpoints() []endpoint {
 	return []endpoint{
 		{method: "POST", path: "/admin/v1/revocations/preview", tenanted: true, serve: a.previewRevocation},
 		{method: "POST", path: "/admin/v1/claims/preview", tenanted: true, serve: a.previewClaims},
+		{method: "POST", path: "/admin/v1/rules/preview", tenanted: true, serve: previewRule},
 		{method: "POST", path: "/admin/v1/registrations/preview", tenanted: true, serve: a.previewClient},
 		{method: "POST", path: clientsPath + "/{id}/preview", tenanted: true, serve: a.previewChange},
 	}
@@ -301,4 +304,47 @@ func (a *api) previewClaims(r *request) error {
 		Scope    string          `json:"scope"`
 		Claims   json.RawMessage `json:"claims"`
 	}{claims.ClientID, subject, claims.Scope, json.RawMessage(claims.Raw)})
+}
+
+// rulePreview is the verdict on an API or a deletion.
+type rulePreview struct {
+	Warnings []string    `json:"warnings,omitempty"`
+	Refusal  string      `json:"refusal,omitempty"`
+	UsedBy   []state.Ref `json:"used_by,omitempty"`
+}
+
+// previewRule handles POST /admin/v1/rules/preview. It does not look for the scopes and roles of an API, because
+// the caller may plan to create them first.
+func previewRule(r *request) error {
+	var in struct {
+		API *struct {
+			Name string `json:"name"`
+			apiBody
+		} `json:"api"`
+		Delete *state.Ref `json:"delete"`
+	}
+	if err := httpapi.DecodeJSON(r.RequestCtx, &in); err != nil {
+		return err
+	}
+	var out rulePreview
+	switch {
+	case (in.API == nil) == (in.Delete == nil):
+		return invalidField("api", "send either api or delete")
+	case in.API != nil:
+		if err := checkAPI(r, in.API.Name, &in.API.apiBody); err != nil {
+			return err
+		}
+		out.Warnings = apiRow(in.API.toRecord(r.tenant, in.API.Name)).Body.Warnings
+	case !slices.Contains([]string{state.RefScope, state.RefRole, state.RefGroup, state.RefAPI, state.RefIssuer}, in.Delete.Kind):
+		return invalidField("delete.kind", "one of %s", "scope, role, group, api, trusted_issuer")
+	default:
+		err := r.view.Rules(r.tenant).CheckDeletion(*in.Delete)
+		if used, ok := errors.AsType[*state.InUseError](err); ok {
+			out.Refusal = access.ExplainUse(used).String()
+			out.UsedBy = used.UsedBy
+		} else if err != nil {
+			return err
+		}
+	}
+	return r.writeJSON(fasthttp.StatusOK, out)
 }

@@ -315,6 +315,7 @@ func (g *collection[T]) handleDelete(a *api, r *request) error {
 	switch {
 	case errors.Is(err, command.Stale):
 		return errChanged
+	case g.inUse == "":
 	case errors.Is(err, command.Conflict) && g.uses != nil:
 		if err := a.refreshView(r); err != nil {
 			return err

@@ -54,7 +54,6 @@ func scopeCollection() *collection[scopeBody] {
 	return &collection[scopeBody]{
 		path: "/admin/v1/scopes", list: "scopes", noun: "scope", apiScope: true,
 		title: func(in *scopeBody) string { return in.DisplayName },
-		inUse: "another scope includes this scope; remove it there first",
 		uses:  usesOfScope,
 		rows:  func(v *state.View, tenant string) []row[scopeBody] { return rowsOf(v.Scopes(tenant), line) },
 		row: func(v *state.View, tenant, name string) (row[scopeBody], bool) {
@@ -78,8 +77,7 @@ func roleCollection() *collection[roleBody] {
 	}
 	return &collection[roleBody]{
 		path: "/admin/v1/roles", list: "roles", noun: "role", deleteQuery: []string{"force"},
-		inUse: "a scope or a group uses this role; remove it there first, or delete it with ?force=true, which keeps those scopes restricted",
-		rows:  func(v *state.View, tenant string) []row[roleBody] { return rowsOf(v.Roles(tenant), line) },
+		rows: func(v *state.View, tenant string) []row[roleBody] { return rowsOf(v.Roles(tenant), line) },
 		row: func(v *state.View, tenant, name string) (row[roleBody], bool) {
 			s, ok := v.Role(tenant, name)
 			return line(s), ok
@@ -113,7 +111,7 @@ func (a *api) groupCollection() *collection[groupBody] {
 			if err := checkTexts(name, "", in.Description); err != nil {
 				return err
 			}
-			if err := r.checkRoles(in.Roles); err != nil {
+			if err := checkList("roles", in.Roles); err != nil {
 				return err
 			}
 			return a.checkGroupLockout(r, name, in.Roles)
@@ -134,7 +132,7 @@ func checkScope(r *request, name string, in *scopeBody) error {
 	if err := checkTexts(name, in.DisplayName, in.Description); err != nil {
 		return err
 	}
-	if err := r.checkRoles(in.Roles); err != nil {
+	if err := checkList("roles", in.Roles); err != nil {
 		return err
 	}
 	if err := checkList("claims", in.Claims); err != nil {
@@ -144,9 +142,6 @@ func checkScope(r *request, name string, in *scopeBody) error {
 		return err
 	}
 	for _, other := range in.Includes {
-		if _, ok := r.view.Scope(r.tenant, other); !ok {
-			return invalidField("includes", "one of the scopes is not registered; register it first")
-		}
 		if r.view.ScopeImplies(r.tenant, other, name) {
 			return invalidField("includes", "one of them is or includes this scope; a scope can't include itself")
 		}
@@ -175,18 +170,6 @@ func checkList(field string, names []string) error {
 	for i, name := range names {
 		if name == "" || len(name) > maxNameLength || slices.Contains(names[:i], name) {
 			return invalidField(field, "each name must have 1 to 255 bytes and appear only once")
-		}
-	}
-	return nil
-}
-
-func (r *request) checkRoles(names []string) error {
-	if err := checkList("roles", names); err != nil {
-		return err
-	}
-	for _, name := range names {
-		if _, ok := r.view.Role(r.tenant, name); !ok {
-			return invalidField("roles", "one of the roles is not registered; register it first")
 		}
 	}
 	return nil

@@ -44,7 +44,6 @@ func settingSetters() map[string]setter {
 		"id_token_lifetime":     durationSetter(func(s *state.TenantSettings, n *int64) { s.IdTokenLifetime = valueOrZero(n) }, 1),
 		"refresh_grace":         durationSetter(func(s *state.TenantSettings, n *int64) { s.RefreshGrace = n }, 0),
 		"narrow_scopes":         valueSetter(func(s *state.TenantSettings, on bool) error { s.NarrowScopes = on; return nil }),
-		"refuse_unknown_scopes": valueSetter(func(s *state.TenantSettings, on bool) error { s.RefuseUnknownScopes = on; return nil }),
 		"max_applications":      valueSetter(func(s *state.TenantSettings, n uint32) error { s.MaxApplications = n; return nil }),
 		"max_application_keys": valueSetter(func(s *state.TenantSettings, n uint32) error {
 			if s.MaxApplicationKeys = n; n > keymanagers.MaxKeysLimit {
@@ -171,7 +170,7 @@ func checkPatterns(patterns []string) error {
 		return invalidField("scope_patterns", "at most 50 patterns")
 	}
 	for _, p := range patterns {
-		if _, err := grants.ScopePattern(p); err != nil {
+		if _, err := oauth.ScopePattern(p); err != nil {
 			return invalidField("scope_patterns", "a pattern is invalid: %s", sanitizeName(err.Error()))
 		}
 	}
@@ -201,6 +200,10 @@ func (r *request) applySettings(tenant string, s *state.TenantSettings, patch ma
 		s.DocumentHosts, err = clients.ParseDocumentPolicy(r.view, raw)
 		return err
 	}
+	known["refuse_unknown_scopes"] = valueSetter(func(s *state.TenantSettings, on *bool) error {
+		s.SetRefuseUnknownScopes(on == nil || *on, r.view.Counters().Level)
+		return nil
+	})
 	if r.caller.Tenant == "" {
 		known["allow_never_expires"] = valueSetter(func(s *state.TenantSettings, on bool) error { s.AllowNeverExpires = on; return nil })
 		known["operates_cluster"] = valueSetter(func(s *state.TenantSettings, on bool) error {

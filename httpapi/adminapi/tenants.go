@@ -167,7 +167,7 @@ func (a *api) createTenant(r *request) error {
 	if !state.TenantSlug([]byte(id)) {
 		return invalidField("id", "must have 1 to 63 of a-z, 0-9, '-' and '.', start and end with a letter or digit, and not be a reserved name such as default or admin; put a readable name in display_name")
 	}
-	t := &state.Tenant{Id: id, DisplayName: id, CreatedAt: a.Now().UnixMilli(), Settings: &state.TenantSettings{}}
+	t := &state.Tenant{Id: id, DisplayName: id, CreatedAt: a.Now().UnixMilli(), Settings: state.NewTenantSettings(r.view.Counters().Level)}
 	if err := r.applyTenant(t, members); err != nil {
 		return err
 	}
@@ -216,7 +216,9 @@ func (a *api) putTenant(r *request) error {
 		t.Disabled = false
 		t.Hosts = nil
 		t.Branding = nil
-		t.Settings = &state.TenantSettings{Registration: t.GetSettings().GetRegistration()}
+		policy := t.GetSettings().GetRegistration()
+		t.Settings = state.NewTenantSettings(r.view.Counters().Level)
+		t.Settings.Registration = policy
 		return r.applyTenant(t, members)
 	})
 }

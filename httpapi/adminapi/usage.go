@@ -79,28 +79,15 @@ func usesOfKeyManager(r *request, name string) (*usage, error) {
 	return u, nil
 }
 
-// usesOfScope returns the other scopes, APIs and clients that refer to the named scope. Only a reference from
-// another scope prevents deleting it.
+// usesOfScope returns the rules and clients that name a scope. Only the rules prevent deleting it.
 func usesOfScope(r *request, name string) (*usage, error) {
 	u := &usage{Counts: map[string]int{}, UsedBy: []use{}}
-	for _, s := range r.view.Scopes(r.tenant) {
-		if slices.Contains(s.GetIncludes(), name) {
-			u.add("scope", r.tenant, s.GetName())
-		}
+	rules, err := r.view.Rules(r.tenant).UsersOf(state.Ref{Kind: state.RefScope, Name: name})
+	if err != nil {
+		return nil, err
 	}
-	apis := 0
-	for after, more := "", true; more && apis < maxUsageScan; {
-		page, err := r.view.ListAPIs(r.tenant, after, usagePage)
-		if err != nil {
-			return nil, err
-		}
-		for _, a := range page {
-			after = a.GetName()
-			if slices.Contains(a.GetScopes(), name) || slices.ContainsFunc(a.GetResources(), func(one *state.APIResource) bool { return slices.Contains(one.GetScopes(), name) }) {
-				u.add("api", r.tenant, after)
-			}
-		}
-		apis, more = apis+len(page), len(page) == usagePage
+	for _, rule := range rules {
+		u.add(rule.Kind, r.tenant, rule.Name)
 	}
 	clients := 0
 	for after, more := "", true; more && clients < maxUsageScan; {
@@ -115,6 +102,6 @@ func usesOfScope(r *request, name string) (*usage, error) {
 			return nil, err
 		}
 	}
-	u.Whole = apis < maxUsageScan && clients < maxUsageScan
+	u.Whole = clients < maxUsageScan
 	return u, nil
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi/access"
-	"github.com/keyraft/keyraft/l10n"
 )
 
 // wso2Scope is a scope in WSO2's JSON format. Bindings lists the roles whose users may be granted it.
@@ -144,9 +143,5 @@ func (a *api) wso2DeleteScope(r *request) error {
 	if err != nil {
 		return err
 	}
-	err = a.Propose.Commit(r.ctx, &command.DeleteScope{Tenant: r.tenant, Name: s.GetName()})
-	if errors.Is(err, command.Conflict) {
-		return conflictError("in_use", "", "%s", l10n.New(scopeCollection().inUse))
-	}
-	return err
+	return a.Propose.Commit(r.ctx, &command.DeleteScope{Tenant: r.tenant, Name: s.GetName()})
 }

@@ -31,6 +31,8 @@ const (
 	kindTenant      = "Tenant"
 	kindPolicy      = "RegistrationPolicy"
 	kindRole        = "Role"
+	kindGroup       = "Group"
+	kindScope       = "Scope"
 	kindKeyManager  = "KeyManager"
 	kindApplication = "Application"
 	kindAPI         = "API"
@@ -67,6 +69,12 @@ type reference struct {
 	kind string
 }
 
+// The references in which the role admin needs no object.
+var (
+	mappedRoles    = reference{"role_mapping.local", kindRole}
+	permittedRoles = reference{"permissions.roles", kindRole}
+)
+
 // kinds lists every kind. A kind refers only to itself and to kinds before it, so this is the order of creation.
 var kinds = []*kind{
 	{
@@ -74,21 +82,23 @@ var kinds = []*kind{
 		omitted:    map[string]string{"settings": "write each setting directly below spec"},
 		zeroCounts: []string{"refresh_grace", "refresh_token_rotation"},
 	},
-	{
-		name: kindPolicy, noun: "registration policy", path: "/admin/v1/registration-policy", schema: "RegistrationPolicyRequest",
-		textMember: "bound_claims",
-	},
 	{name: kindRole, noun: "role", path: "/admin/v1/roles", schema: "RoleMembers", key: "name"},
 	{
-		name: "Group", noun: "group", path: "/admin/v1/groups", schema: "GroupMembers", key: "name",
+		name: kindGroup, noun: "group", path: "/admin/v1/groups", schema: "GroupMembers", key: "name",
 		references: []reference{{"roles", kindRole}},
 	},
 	{
-		name: "Scope", noun: "scope", path: "/admin/v1/scopes", schema: "ScopeMembers", key: "name",
-		references: []reference{{"roles", kindRole}, {"includes", "Scope"}},
+		name: kindScope, noun: "scope", path: "/admin/v1/scopes", schema: "ScopeMembers", key: "name",
+		references: []reference{{"roles", kindRole}, {"includes", kindScope}},
+	},
+	{
+		name: kindPolicy, noun: "registration policy", path: "/admin/v1/registration-policy", schema: "RegistrationPolicyRequest",
+		references: []reference{{"scopes", kindScope}},
+		textMember: "bound_claims",
 	},
 	{
 		name: kindKeyManager, noun: "key manager", path: "/admin/v1/key-managers", schema: "KeyManagerMembers", key: "name",
+		references: []reference{permittedRoles},
 		textMember: "constraints",
 		addresses:  keyManagerAddresses,
 	},
@@ -100,7 +110,7 @@ var kinds = []*kind{
 	{
 		name: kindAPI, noun: "API", path: "/admin/v1/apis", schema: "APIMembers", key: "name",
 		zeroCounts: []string{"api_keys"},
-		references: []reference{{"audience_access.roles", kindRole}, {"key_managers", kindKeyManager}},
+		references: []reference{{"audience_access.roles", kindRole}, {"key_managers", kindKeyManager}, {"scopes", kindScope}, {"resources.scopes", kindScope}},
 	},
 	{
 		name: kindClient, noun: "client", path: "/admin/v1/clients", schema: "ClientRegistration", key: "client_id",
@@ -118,28 +128,33 @@ var kinds = []*kind{
 	},
 	{
 		name: "UserStore", noun: "user store", path: "/admin/v1/user-stores", schema: "UserStoreMembers", key: "name",
+		references:   []reference{mappedRoles},
 		storedSecret: func(response object) string { return secretIf(response["bind_dn"] != nil, "bind_password") },
 		addresses:    []string{"urls", "server_name", "certificates"},
 	},
 	{
 		name: kindRealm, noun: "Kerberos realm", path: "/admin/v1/kerberos-realms", schema: "KerberosRealmMembers", key: "name",
-		references:   []reference{{"user_store", "UserStore"}, {"trusted_realms", kindRealm}},
+		references:   []reference{{"user_store", "UserStore"}, {"trusted_realms", kindRealm}, mappedRoles},
 		storedSecret: func(response object) string { return secretIf(!isEmpty(response["services"]), "keytab") },
 	},
 	{
 		name: "IdentityProvider", noun: "identity provider", path: "/admin/v1/identity-providers", schema: "IdentityProviderMembers", key: "name",
+		references:   []reference{mappedRoles},
 		storedSecret: func(response object) string { return secretIf(response["confidential"] == true, "client_secret") },
 		addresses:    []string{"issuer"},
 	},
-	{name: "ServiceProvider", noun: "service provider", path: "/admin/v1/service-providers", schema: "ServiceProviderMembers", key: "entity_id"},
+	{
+		name: "ServiceProvider", noun: "service provider", path: "/admin/v1/service-providers", schema: "ServiceProviderMembers", key: "entity_id",
+		references: []reference{{"roles", kindRole}},
+	},
 	{
 		name: "TrustedIssuer", noun: "trusted issuer", path: "/admin/v1/trusted-issuers", schema: "TrustedIssuerMembers", key: "issuer",
-		references: []reference{{"client_id", kindClient}, {"client_mapping.client_id", kindClient}},
+		references: []reference{{"client_id", kindClient}, {"client_mapping.client_id", kindClient}, {"scopes", kindScope}, mappedRoles},
 		textMember: "bound_claims",
 	},
 	{
 		name: "CrossAppRule", noun: "cross-app rule", path: "/admin/v1/cross-app-rules", schema: "CrossAppRuleMembers", key: "name",
-		references: []reference{{"client_id", kindClient}, {"sso_client_id", kindClient}, {"roles", kindRole}, {"groups", "Group"}},
+		references: []reference{{"client_id", kindClient}, {"sso_client_id", kindClient}, {"roles", kindRole}, {"groups", kindGroup}},
 	},
 }
 

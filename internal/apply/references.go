@@ -15,6 +15,9 @@ func (r reference) namesIn(members object) []string {
 	if r.path == "key_managers" && members[r.path] == "all" {
 		return nil
 	}
+	if managers, isList := members["key_managers"].([]any); isList && r.kind == kindScope && !slices.Contains(managers, any(residentManager)) {
+		return nil // the scopes of such an API are those of other key managers
+	}
 	return collectTexts(members, strings.Split(r.path, "."))
 }
 
@@ -122,7 +125,12 @@ func (p *Plan) checkSteps(ctx context.Context, _ *Folder) error {
 	for _, s := range p.Steps {
 		deleted[s.identify()] = s.Action == Delete
 	}
-	for _, s := range p.Steps {
+	for i, s := range p.Steps {
+		if s.Action == Delete {
+			if err := p.previewDeletion(ctx, s, p.Steps[:i]); err != nil {
+				return fmt.Errorf("check the deletion of %s: %w", s.target, err)
+			}
+		}
 		if s.doc == nil || s.first != nil {
 			continue
 		}
@@ -160,6 +168,9 @@ func (p *Plan) checkReferences(ctx context.Context, s *Step, deleted map[identit
 				continue
 			}
 			isThere, err := p.exists(ctx, s.tenant, r.kind, name)
+			if err == nil && !isThere {
+				isThere, err = p.needsNoRecord(ctx, s.tenant, r, name)
+			}
 			switch {
 			case hasStatus(err, http.StatusForbidden): // the caller may name the object, but not read it
 			case err != nil:
@@ -223,6 +234,8 @@ func (p *Plan) checkChange(ctx context.Context, s *Step) error {
 	switch {
 	case s.kind.name == kindClient:
 		return p.previewClient(ctx, s)
+	case s.kind.name == kindAPI:
+		return p.previewAPI(ctx, s)
 	case s.kind.name == kindApplication && s.live == nil && p.options.HasAccessToken:
 		p.problems.add(s.doc.locate(""), "an application that an access token creates gets an owner, so the next run would not find it; use an admin token")
 	case s.kind.name == kindAgent && s.live == nil:

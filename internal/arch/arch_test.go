@@ -24,7 +24,7 @@ const module = "github.com/keyraft/keyraft/"
 var allowedImports = map[string][]string{
 	"cmd/...":              {"*"},
 	"server":               {"*"},
-	"server/apitest":       {"server", "cluster", "httpapi", "internal/require", "internal/testkey"}, // for tests only
+	"server/apitest":       {"server", "cluster", "fsm/command", "fsm/state", "httpapi", "internal/require", "internal/testkey"}, // for tests only
 	"cluster":              {"fsm", "fsm/state", "fsm/command", "storage", "internal/seal", "cluster/transport", "cluster/logstore", "cluster/gossip", "cluster/member", "cluster/ca", "cluster/peer"},
 	"cluster/transport":    {"cluster/ca"},
 	"cluster/logstore":     {"storage"},
@@ -34,7 +34,7 @@ var allowedImports = map[string][]string{
 	"cluster/peer":         {},
 	"fsm":                  {"fsm/state", "fsm/command", "storage"},
 	"fsm/command":          {"fsm/state"},
-	"fsm/state":            {"storage"},
+	"fsm/state":            {"storage", "internal/oauth"},
 	"l10n":                 {},
 	"storage":              {},
 	"tokens":               {"tokens/verify", "fsm/state", "fsm/command", "internal/oauth", "internal/seal", "internal/signers", "internal/fairshare"},
@@ -80,7 +80,7 @@ var allowedImports = map[string][]string{
 	"internal/window":      {},
 	"internal/bounded":     {},
 	"internal/config":      {"internal/oauth", "internal/signers"},
-	"internal/apply":       {"internal/config"},
+	"internal/apply":       {"internal/config", "internal/oauth"},
 	"internal/arch":        {},
 	"internal/testcluster": {"*"},
 	"internal/testnode":    {"*"}, // links Pebble and fasthttp: no test of gateway may import it

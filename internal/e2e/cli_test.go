@@ -63,6 +63,7 @@ func TestCommandLine(t *testing.T) {
 		t.Errorf("client get: %v", m)
 	}
 	run(1, "client", "get", "nobody")
+	run(1, "api", "create", "mistyped", "--resource", "GET /*=raed")
 	run(0, "client", "update", "orders", "--scope", "read", "--token-lifetime", "10m")
 	if m := object("client", "get", "orders"); m["scope"] != "read" || m["access_token_lifetime"] != 600.0 || m["client_name"] != "Orders" {
 		t.Errorf("after the update: %v", m)

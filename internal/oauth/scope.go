@@ -69,3 +69,22 @@ func SplitScope(s string) ([]string, error) {
 func IsAdminScope(scope string) bool {
 	return scope == ScopeAdmin || scope == ScopeAPIs || scope == ScopeCluster
 }
+
+// IsStandardScope reports whether OpenID Connect Core (§5.4, §11) defines scope.
+func IsStandardScope(scope string) bool {
+	switch scope {
+	case "openid", "offline_access", "profile", "email", "address", "phone":
+		return true
+	}
+	return false
+}
+
+// IsBuiltInScope reports whether every tenant has the scope without registering it. The state machine calls it, so
+// changing its results requires a new feature level.
+func IsBuiltInScope(scope string) bool {
+	switch scope {
+	case ScopeAdmin, ScopeApplications, ScopeAPIs, ScopeCluster:
+		return true
+	}
+	return IsStandardScope(scope)
+}

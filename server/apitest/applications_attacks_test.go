@@ -68,6 +68,8 @@ func TestAShareGivesNoRoles(t *testing.T) {
 	app := owner.createApp("Orders", map[string]any{"tenants": []string{"acme"}})
 	key := owner.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))
 	acme.expectJSON(200, "POST", app+"/accept", nil)
+	acme.register("scopes", "read")
+	owner.register("scopes", "read", "pay")
 	acme.expectJSON(201, "POST", "/admin/v1/roles", map[string]any{"name": "cashier"})
 	acme.expectJSON(201, "POST", "/admin/v1/scopes", map[string]any{"name": "pay", "roles": []string{"cashier"}})
 	owner.expectJSON(200, "PUT", app+"/keys/"+text(key, "id"), map[string]any{"grant_types": []string{"client_credentials"}, "scopes": []string{"read", "pay"}})

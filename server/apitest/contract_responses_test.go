@@ -125,6 +125,7 @@ func (c *Client) checkResponses(*Node) {
 		}
 	}
 	// The tenant enables scope narrowing, and the response lists the remaining scopes.
+	c.forTenant("acme").register("scopes", "read")
 	c.Expect(200, "PATCH", "/admin/v1/tenants/acme", `{"settings":{"narrow_scopes":true}}`)
 	theirs := c.Expect(201, "POST", "/t/acme/admin/v1/clients", `{"client_id":"asker","scope":"read"}`).Field("client_secret")
 	if w := c.RequestToken("/t/acme", "asker", theirs, "&scope=read+admin"); w.Field("scope") != "read" {

@@ -267,6 +267,7 @@ func (c *Client) checkKeyManagers(node *Node) {
 	found := c.expectFields(200, "POST", "/admin/v1/key-managers/discover", `{"url":"`+idp.URL+`/.well-known/openid-configuration","type":"oidc"}`, "issuer", "endpoints", "recognised", "warnings", "type", "grant_types")
 	found.JSON["name"] = "found" // send the discovered values
 	c.expectFields(201, "POST", "/admin/v1/key-managers", toJSON(found.JSON), "name", "issuer")
+	c.register("roles", "guest")
 	c.Expect(201, "POST", "/admin/v1/key-managers", `{"name":"partner","display_name":"Partner","description":"Theirs","type":"oidc","enabled":true,"issuer":"https://partner.example","alias":"us",
 		"well_known_url":"https://partner.example/.well-known/openid-configuration","endpoints":{"token":"https://partner.example/token","authorize":"https://partner.example/authorize",
 		"introspect":"https://partner.example/introspect","revoke":"https://partner.example/revoke","userinfo":"https://partner.example/userinfo","register":"https://partner.example/register",

@@ -51,6 +51,10 @@ func newFederationFixture(t *testing.T, kind string, members map[string]any) *fe
 		p.clientSecret, _ = made["client_secret"].(string)
 		body["issuer"], body["client_id"], body["client_secret"] = p.idp.issuer, "keyraft", made["client_secret"]
 	}
+	mapping, _ := members["role_mapping"].([]map[string]string)
+	for _, rule := range mapping {
+		p.Send("POST", "/admin/v1/roles", map[string]string{"name": rule["local"]})
+	}
 	maps.Copy(body, members)
 	p.create("identity-providers", body)
 	return p

@@ -53,6 +53,7 @@ func TestMissP12PathsBelowTheContext(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	b.create("apis", map[string]any{"name": "users", "context": "/users", "resources": []any{
+		map[string]any{"path": "/admin", "scopes": []string{}},
 		map[string]any{"path": "/users/admin", "scopes": []string{"admin"}}, map[string]any{"path": "/*", "scopes": []string{}},
 	}})
 	token := b.partners["acme"].Token("k1", nil)

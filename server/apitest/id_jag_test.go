@@ -328,6 +328,7 @@ func TestIDJAGBetweenTenants(t *testing.T) {
 	for _, name := range []string{"acme", "globex"} {
 		s.create("tenants", jsonObject{"id": name})
 		admin := s.forTenant(name)
+		admin.register("scopes", "read", "write")
 		secret := admin.Await(201, "POST", "/admin/v1/clients", jsonObject{
 			"client_id": "editor", "grant_types": []oauth.GrantType{oauth.GrantJWTBearer}, "scope": "read write", "resources": []string{chatAPI},
 		}).Field("client_secret")

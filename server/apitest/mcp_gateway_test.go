@@ -54,6 +54,7 @@ func newMCPFixture(t *testing.T, more ...string) *mcpFixture {
 	s := newFixture(t)
 	s.create("tenants", map[string]any{"id": "acme"})
 	f := &mcpFixture{acme: s.forTenant("acme"), events: make(chan string)}
+	f.acme.register("scopes", "orders:read", "orders:write", "orders:admin", "other:use", "staff", "teams")
 	for _, api := range []string{
 		shopAPI, otherAPI, `{"name":"second","kind":"mcp","audience":"https://other.example.com/second/"}`,
 		`{"name":"plain","context":"/plain","api_key_header":"X-Plain-Key","audience":"` + mcp + `/plain"}`, `{"name":"inner","context":"/plain/inner"}`,

@@ -12,8 +12,13 @@ import (
 	"maps"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/keyraft/keyraft/cluster"
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/internal/testkey"
 	"github.com/keyraft/keyraft/server"
 )
@@ -80,7 +85,28 @@ func StartWith(t *testing.T, flags map[string]string, change func(*server.Config
 	if n.ready["url"] != n.URL {
 		t.Fatalf("the ready line has the URL %q, want %q", n.ready["url"], n.URL)
 	}
+	if n.AdminToken() != "" && all["join"] == "" {
+		n.allowAnyScope(t)
+	}
 	return n
+}
+
+// allowAnyScope lets tests of other features use scopes in the default tenant without registering them, and frees
+// the names that --dev has taken. Tenants that a test creates refuse unknown scopes as usual.
+func (n *Node) allowAnyScope(t *testing.T) {
+	v, err := n.View(t.Context(), state.Linearizable)
+	require.NoError(t, err)
+	stored, _ := v.Tenant(state.GlobalTenant)
+	if !stored.GetSettings().GetKnownScopesOnly() {
+		return
+	}
+	tenant := proto.CloneOf(stored)
+	tenant.Settings.SetRefuseUnknownScopes(false, command.Level)
+	propose := command.Propose(n.Propose)
+	require.NoError(t, propose.Commit(t.Context(), &command.PutTenant{Tenant: tenant, Expect: tenant.GetGeneration()}))
+	for _, scope := range v.Scopes(tenant.GetId()) {
+		require.NoError(t, propose.Commit(t.Context(), &command.DeleteScope{Tenant: tenant.GetId(), Name: scope.GetName()}))
+	}
 }
 
 // StartDev runs a node in development mode.

@@ -58,6 +58,7 @@ func TestOpenAPI(t *testing.T) {
 	h.checkGateways()
 	h.checkKeysAndTenants()
 	h.checkRegistry()
+	node.Admin(t).register("roles", "b", "clerk", "guest", "staff")
 	h.checkTrustedIssuers()
 	h.checkAgents()
 	h.checkCrossAppRuleRoutes()

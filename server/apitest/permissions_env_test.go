@@ -148,7 +148,7 @@ var userKinds = map[string]struct{ role, scope string }{
 // populateTenant creates a tenant with one principal of each kind.
 func (w *permissionEnv) populateTenant(id string) *permissionTenant {
 	w.t.Helper()
-	w.mustSend("POST", "/admin/v1/tenants", `{"id":"`+id+`","settings":{"wso2_compatibility":true,"session_management":true}}`)
+	w.mustSend("POST", "/admin/v1/tenants", `{"id":"`+id+`","settings":{"wso2_compatibility":true,"session_management":true,"scope_patterns":["open:.*"]}}`)
 	at := &permissionTenant{id: id, path: "/t/" + id, principals: map[string]*principal{}, values: map[string]string{"tenant": id}}
 	admin := at.path + "/admin/v1/"
 	add := func(p *principal) { at.principals[p.name] = p }
@@ -160,6 +160,7 @@ func (w *permissionEnv) populateTenant(id string) *permissionTenant {
 	w.mustSend("POST", admin+"roles", `{"name":"publisher"}`)
 	w.mustSend("POST", admin+"roles", `{"name":"admin"}`)
 	w.mustSend("POST", admin+"apis", `{"name":"keyed"}`)
+	w.mustSend("POST", admin+"scopes", `{"name":"read"}`)
 	w.mustSend("POST", admin+"scopes", `{"name":"keyraft:apis","roles":["publisher"]}`)
 	w.mustSend("POST", admin+"clients", `{"client_id":"console","scope":"openid keyraft:admin keyraft:apis keyraft:applications"}`)
 	for name, p := range userKinds {

@@ -138,6 +138,7 @@ func (w *powerEnv) createTenants() {
 		for _, role := range []string{"clerk", "admin"} {
 			w.mustSend("POST", path+"roles", `{"name":"`+role+`"}`, "")
 		}
+		w.mustSend("POST", path+"scopes", `{"name":"read"}`, "")
 		w.mustSend("POST", path+"scopes", `{"name":"pay","roles":["clerk"]}`, "")
 		w.mustSend("POST", path+"trusted-issuers", `{"issuer":"https://login.example","audiences":["model"],"map_to_user":true,"max_lifetime":"24h","jwks":{"keys":[{"kty":"OKP","crv":"Ed25519","kid":"k","x":"`+public+`"}]}}`, "")
 		for client, more := range map[string]string{"one": `"access_token_format":"jwt"`, "two": `"access_token_format":"opaque","subject_type":"pairwise","redirect_uris":["https://two.example/cb"]`} {

@@ -52,6 +52,7 @@ func wso2ManagerRows() []wso2Row {
 			m.expectContains(m.Expect(200, "POST", "/admin/v1/key-managers/opaque/check", nil), "all of it matches opq-[0-9]{9}, not just a part")
 		}},
 		{name: "permissions", on: func(m *wso2Fixture) {
+			m.register("roles", "Internal/guest")
 			m.addKeyManager("closed", `"permissions":{"permissionType":"DENY","roles":["Internal/guest"]}`)
 			m.expectContains(ours(m, "closed"), `"permissions":{"kind":"deny","roles":["Internal/guest"]}`)
 		}},

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
-import { address, admin, newClient, newUser, redirect, settings, signIn } from '../lib/keyraft.mjs'
+import { address, admin, newClient, newUser, redirect, settings, signIn, registerScopes } from '../lib/keyraft.mjs'
 import { heading, launch, quit, visit } from './browser.mjs'
 import { clipboard, copy, paste, tokensIn } from './terminal.mjs'
 
@@ -69,6 +69,7 @@ const runAll = (t, examples, values) => Promise.all(examples.map(({ grant, tool,
 })))
 
 test('a key has its issuer, its endpoints, and examples for each of its grants', { concurrency: 4 }, async (t) => {
+  await registerScopes(hostile)
   const { id } = await devportal('', { name: `Examples ${Date.now()}` })
   const key = await devportal(`/${id}/keys`, {
     key_type: 'PRODUCTION', grant_types: ['client_credentials', 'authorization_code', 'refresh_token', 'password', device, exchange], redirect_uris: [redirect], scopes: ['openid', 'read', hostile],

@@ -3,7 +3,7 @@
 
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
-import { address, admin, newClient, newUser } from '../lib/keyraft.mjs'
+import { address, admin, newClient, newUser, registerScopes } from '../lib/keyraft.mjs'
 import { heading, launch, quit, visit } from './browser.mjs'
 import { hands } from './keyboard.mjs'
 
@@ -25,6 +25,7 @@ const jobs = {
   },
   async 'API catalogue'(by, window) {
     const name = own('birds')
+    await registerScopes('sing')
     await admin('POST', '/apis', { name, resources: [{ path: '/*', scopes: ['sing'] }] })
     await window.reload()
     await by.link(name)

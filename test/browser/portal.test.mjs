@@ -9,7 +9,7 @@ import { createServer } from 'node:http'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
-import { address, admin, newDeveloper, newUser } from '../lib/keyraft.mjs'
+import { address, admin, newDeveloper, newUser, registerScopes } from '../lib/keyraft.mjs'
 import { enter, heading, launch, quit, visit } from './browser.mjs'
 import { hands } from './keyboard.mjs'
 
@@ -221,6 +221,7 @@ test('the roles of a scope are changed, and who would delete it hears first what
 
 test('a token that was decoded is held against an API, and stands in no address', async (t) => {
   const name = `birds-${Date.now()}`
+  await registerScopes('sing', 'fly')
   await admin('POST', '/apis', { name, key_managers: 'all', resources: [{ path: '/*', scopes: ['sing'] }] })
   const c = await admin('POST', '/clients', { client_id: name, grant_types: ['client_credentials'], scope: 'fly' })
   const answer = await fetch(`${address}/oauth2/token`, { method: 'POST', headers: { authorization: `Basic ${btoa(`${name}:${c.client_secret}`)}` }, body: new URLSearchParams({ grant_type: 'client_credentials' }) })

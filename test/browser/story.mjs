@@ -45,6 +45,7 @@ async function invitation() {
     assert.ok(answer.ok, `${path}: ${answer.status}`)
     return answer.json()
   }
+  await ask('PATCH', 'tenants/default', { scope_patterns: ['orders:.*'] })
   await ask('PUT', 'registration-policy', { grant_types: ['client_credentials'], scopes: ['orders:read'] })
   return (await ask('POST', 'initial-access-tokens', {})).token
 }

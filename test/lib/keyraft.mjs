@@ -31,6 +31,15 @@ export async function admin(method, path, body, tenant) {
   return text && JSON.parse(text)
 }
 
+// registerScopes makes sure that the tenant has the scopes. --dev has only read and write.
+export async function registerScopes(...names) {
+  for (const name of names) {
+    await admin('POST', '/scopes', { name }).catch((error) => {
+      if (!error.message.includes(': 409 ')) throw error
+    })
+  }
+}
+
 const fresh = () => randomBytes(6).toString('hex')
 
 // newUser makes a user with every kind of claim; members change it.

@@ -1,0 +1,25 @@
+package fsm
+
+import (
+	"errors"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+// checkReferences returns Invalid if c stores a rule that names a missing record, and Conflict if it deletes a
+// record that others depend on (ADR 114).
+func (s step) checkReferences(c command.Command) (command.Reject, error) {
+	change, ok := command.RuleChangeOf(c)
+	if !ok || !s.atLevel(state.ReferenceLevel) || !fitsKey(change.Tenant) {
+		return command.Accepted, nil
+	}
+	err := change.Check(s.Rules(change.Tenant))
+	if errors.As(err, new(*state.MissingError)) {
+		return command.Invalid, nil
+	}
+	if errors.As(err, new(*state.InUseError)) {
+		return command.Conflict, nil
+	}
+	return command.Accepted, err
+}

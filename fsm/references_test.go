@@ -1,0 +1,61 @@
+package fsm
+
+import (
+	"testing"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+func (n *testNode) refuseUnknownScopes() {
+	tenant := cloneOf(recordOnly(n.View().Tenant("default")))
+	tenant.Settings = state.NewTenantSettings(command.Level)
+	n.must(&command.PutTenant{Tenant: tenant, Expect: tenant.GetGeneration()})
+}
+
+func TestReferencesHoldWithinOneEntry(t *testing.T) {
+	t.Parallel()
+	n := newLatestLevelNode(t)
+	n.refuseUnknownScopes()
+	api := &command.PutAPI{Api: &state.API{Tenant: "default", Name: "bank", EveryKeyManager: true, Scopes: []string{"pay"}}}
+	create := &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "pay"}}
+	remove := &command.DeleteScope{Tenant: "default", Name: "pay"}
+	want := []command.Reject{command.Accepted, command.Accepted, command.Invalid, command.Accepted, command.Accepted, command.Conflict}
+	for i, result := range n.do(create, remove, api, create, api, remove) {
+		if result.Reject != want[i] {
+			t.Errorf("command %d: got %v, want %v", i, result.Reject, want[i])
+		}
+	}
+}
+
+func TestOlderRulesStayClosedAfterAnUpgradeAndARestore(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	n.must(&command.SetFeatureLevel{Level: state.ReferenceLevel - 1})
+	n.must(&command.PutAPI{Api: &state.API{
+		Tenant: "default", Name: "bank", Disabled: true, EveryKeyManager: true, Scopes: []string{"pay"},
+		NormalAudience: []string{"bank"}, AudienceAccess: &state.AudienceAccess{Roles: []string{"boss"}},
+	}})
+	backup := n.snapshot()
+	check := func(when string, wantKnown bool) {
+		v, hasRule := n.View(), false
+		v.EachAudienceRule("default", "bank", func(rule *state.AudienceRule) bool { hasRule = rule.GetDormant(); return false })
+		if known := v.KnowsScope(recordOnly(v.Tenant("default")), "pay"); !hasRule || known != wantKnown {
+			t.Errorf("after the %s: got a dormant rule %v and a known scope %v, want true and %v", when, hasRule, known, wantKnown)
+		}
+	}
+	n.must(&command.SetFeatureLevel{Level: state.ReferenceLevel})
+	check("upgrade", true)
+	n.refuseUnknownScopes()
+	n.restoreWith(t, backup, nil)
+	check("restore", false)
+}
+
+func TestAnIssuerThatLimitsAKeyManagerCannotBeDeleted(t *testing.T) {
+	t.Parallel()
+	n := newLatestLevelNode(t)
+	issuer := testIssuer("https://idp.example", 0)
+	n.must(&command.PutTrustedIssuer{Issuer: issuer})
+	n.must(&command.PutKeyManager{KeyManager: &state.KeyManager{Tenant: "default", Name: "idp", Type: "oidc", Issuer: issuer.GetIssuer(), TokenType: "both"}})
+	n.mustReject(&command.DeleteTrustedIssuer{Tenant: "default", Issuer: issuer.GetIssuer()}, command.Conflict)
+}

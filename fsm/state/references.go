@@ -1,0 +1,345 @@
+package state
+
+import (
+	"math"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/storage"
+)
+
+// ReferenceLevel is the feature level from which the state machine keeps references intact (ADR 114). Changing
+// the results of the functions in this file requires a new level.
+const ReferenceLevel = 5
+
+// The kinds of records that others depend on.
+const (
+	RefScope  = "scope"
+	RefRole   = "role"
+	RefGroup  = "group"
+	RefAPI    = "api"
+	RefIssuer = "trusted_issuer"
+)
+
+// Ref identifies a record within a tenant.
+type Ref struct {
+	Kind string `json:"kind"`
+	Name string `json:"name"`
+}
+
+// reference is a field of a rule that names other records.
+type reference struct {
+	field string // as in the admin API
+	kind  string
+	names []string
+}
+
+// describeRule returns the identity of a record and its references, or zero values if records of its type are no
+// rules. The roles of a user and the scopes of a client are not references: a missing one only gives nothing.
+func describeRule(record proto.Message) (Ref, []reference) {
+	switch r := record.(type) {
+	case *Scope:
+		return Ref{RefScope, r.GetName()}, []reference{{"roles", RefRole, r.GetRoles()}, {"includes", RefScope, r.GetIncludes()}}
+	case *Group:
+		return Ref{RefGroup, r.GetName()}, []reference{{"roles", RefRole, r.GetRoles()}}
+	case *API:
+		return Ref{RefAPI, r.GetName()}, r.references()
+	case *KeyManager:
+		return Ref{"key_manager", r.GetName()}, []reference{{"permissions.roles", RefRole, withoutAdmin(r.GetRoles())}}
+	case *ServiceProvider:
+		return Ref{"service_provider", r.GetEntityId()}, []reference{{"roles", RefRole, r.GetRoles()}}
+	case *CrossAppRule:
+		if r.GetDisabled() { // it only gives access, so its names count when it is enabled
+			break
+		}
+		return Ref{"cross_app_rule", r.GetName()}, []reference{{"roles", RefRole, r.GetRoles()}, {"groups", RefGroup, r.GetGroups()}}
+	case *TrustedIssuer:
+		return Ref{RefIssuer, r.GetIssuer()}, []reference{mappedRoles(r.GetRoleMapping()), {"scopes", RefScope, r.GetScopes()}}
+	case *IdentityProvider:
+		return Ref{"identity_provider", r.GetName()}, []reference{mappedRoles(r.GetRoleMapping())}
+	case *UserStore:
+		return Ref{"user_store", r.GetName()}, []reference{mappedRoles(r.GetRoleMapping())}
+	case *KerberosRealm:
+		return Ref{"kerberos_realm", r.GetName()}, []reference{mappedRoles(r.GetRoleMapping())}
+	case *Tenant:
+		return Ref{"registration_policy", r.GetId()}, []reference{{"scopes", RefScope, r.GetSettings().GetRegistration().GetScopes()}}
+	}
+	return Ref{}, nil
+}
+
+func (a *API) references() []reference {
+	all := []reference{{"audience_access.roles", RefRole, a.GetAudienceAccess().GetRoles()}}
+	if !a.namesBuiltIn() { // its scopes are those of other key managers
+		return all
+	}
+	all = append(all, reference{"scopes", RefScope, a.GetScopes()})
+	for _, r := range a.GetResources() {
+		all = append(all, reference{"resources", RefScope, r.GetScopes()})
+	}
+	return all
+}
+
+func mappedRoles(mapping []*ClaimMapping) reference {
+	roles := make([]string, len(mapping))
+	for i, m := range mapping {
+		roles[i] = m.GetLocal()
+	}
+	return reference{"role_mapping", RefRole, withoutAdmin(roles)}
+}
+
+// withoutAdmin is for the fields in which the built-in role works without a record.
+func withoutAdmin(roles []string) []string {
+	return slices.DeleteFunc(slices.Clone(roles), func(role string) bool { return role == "admin" })
+}
+
+func refersTo(references []reference, to Ref) bool {
+	return slices.ContainsFunc(references, func(r reference) bool { return r.kind == to.Kind && slices.Contains(r.names, to.Name) })
+}
+
+// maxReported limits the records that a MissingError or an InUseError lists.
+const maxReported = 200
+
+// MissingError says that a rule names records that do not exist.
+type MissingError struct {
+	Field   string // of the first reference, as in the admin API
+	Missing []Ref
+}
+
+// Error names the field.
+func (e *MissingError) Error() string { return e.Field + " names a record that does not exist" }
+
+// InUseError says that a record cannot be deleted.
+type InUseError struct {
+	Ref
+	Tenant string
+	// UsedBy lists the first records that depend on it. It is empty for a scope that would lose its restriction and
+	// stay available.
+	UsedBy []Ref
+}
+
+// Error names the kind of the record.
+func (e *InUseError) Error() string { return "the " + e.Kind + " is in use" }
+
+// Rules checks the references between the records of one tenant.
+type Rules struct {
+	v      *View
+	scan   scanner
+	tenant string
+}
+
+// Rules returns the rules of a tenant.
+func (v *View) Rules(tenant string) Rules { return Rules{v, v.db.Scan, tenant} }
+
+// Rules returns the rules of a tenant, with the batch's own writes.
+func (b *Batch) Rules(tenant string) Rules { return Rules{&b.View, b.w.Scan, tenant} }
+
+// each calls fn with every record that describeRule knows.
+func (r Rules) each(fn func(proto.Message)) error {
+	for _, table := range []byte{
+		tableTenants, tableScopes, tableGroups, tableAPIs, tableKeyManagers, tableServiceProviders, tableCrossAppRules,
+		tableTrustedIssuers, tableIdentityProviders, tableUserStores, tableKerberosRealms,
+	} {
+		if err := r.eachIn(table, fn); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r Rules) eachIn(number byte, fn func(proto.Message)) error {
+	all := Tables()
+	table := &all[slices.IndexFunc(all, func(t Table) bool { return t.Number == number })]
+	prefix := storage.Key(number, r.tenant)
+	return r.scan(prefix, storage.PrefixEnd(prefix), func(_, value []byte) error {
+		record, err := table.DecodeRecord(value)
+		if err == nil {
+			fn(record)
+		}
+		return err
+	})
+}
+
+func (r Rules) has(ref Ref) (found bool) {
+	if len(ref.Name) > math.MaxUint16 { // it fits no key
+		return false
+	}
+	switch ref.Kind {
+	case RefScope:
+		_, found = r.v.Scope(r.tenant, ref.Name)
+	case RefRole:
+		_, found = r.v.Role(r.tenant, ref.Name)
+	case RefIssuer:
+		_, found = r.v.TrustedIssuer(r.tenant, ref.Name)
+	case RefGroup:
+		_, found = r.v.Group(r.tenant, ref.Name)
+	}
+	return found
+}
+
+// CheckWrite returns a *MissingError if a record names what the tenant does not have. Any other error is a failed
+// read. The names in the stored version may stay, so that a rule that an upgrade, a restore or a forced deletion
+// has left incomplete can still be changed or disabled.
+func (r Rules) CheckWrite(record proto.Message) error {
+	self, references := describeRule(record)
+	tenant, ok := r.v.Tenant(r.tenant)
+	if !ok || r.findMissing(tenant, references, nil) == nil {
+		return nil
+	}
+	var stored []reference
+	err := r.each(func(other proto.Message) {
+		if ref, named := describeRule(other); ref == self {
+			stored = named
+		}
+	})
+	if err != nil {
+		return err
+	}
+	return r.findMissing(tenant, references, stored)
+}
+
+func (r Rules) findMissing(tenant *Tenant, references, excused []reference) error {
+	found := &MissingError{}
+	for _, one := range references {
+		for _, name := range one.names {
+			ref := Ref{one.kind, name}
+			if len(found.Missing) == maxReported || r.has(ref) || slices.Contains(found.Missing, ref) {
+				continue
+			}
+			needsRecord := ref.Kind != RefScope || one.field == "includes" || !r.v.AllowsUnregistered(tenant, name)
+			if !needsRecord || refersTo(excused, ref) {
+				continue
+			}
+			if found.Missing = append(found.Missing, ref); found.Field == "" {
+				found.Field = one.field
+			}
+		}
+	}
+	if found.Missing == nil {
+		return nil
+	}
+	return found
+}
+
+// UsersOf returns the rules that name a scope, a role or a group. It reads all rules of the tenant.
+func (r Rules) UsersOf(target Ref) (users []Ref, err error) {
+	err = r.each(func(record proto.Message) {
+		if ref, references := describeRule(record); refersTo(references, target) {
+			users = append(users, ref)
+		}
+	})
+	return users, err
+}
+
+// CheckDeletion returns an *InUseError if a rule names the record, or if somebody would gain access without it.
+// Any other error is a failed read.
+func (r Rules) CheckDeletion(target Ref) (err error) {
+	var users []Ref
+	switch {
+	case target.Kind == RefAPI:
+		users, err = r.heldBackBy(target.Name)
+	case target.Kind == RefIssuer && r.has(target):
+		// A key manager with the same issuer would exchange its tokens without its rules.
+		if m, _ := r.v.KeyManagerOf(r.tenant, target.Name); m.AllowsExchange() {
+			ref, _ := describeRule(m)
+			users = []Ref{ref}
+		}
+	case r.has(target):
+		users, err = r.UsersOf(target)
+		users = append(users, r.denyingMembersOf(target)...)
+	default:
+		return nil
+	}
+	if err != nil || len(users) == 0 && !r.wouldOpen(target) {
+		return err
+	}
+	return &InUseError{target, r.tenant, users[:min(len(users), maxReported)]}
+}
+
+// wouldOpen reports whether target is a restricted scope that is also available without its record.
+func (r Rules) wouldOpen(target Ref) bool {
+	if target.Kind != RefScope || target.Name == oauth.ScopeAPIs { // no user gets that one without a record
+		return false
+	}
+	scope, _ := r.v.Scope(r.tenant, target.Name)
+	tenant, _ := r.v.Tenant(r.tenant)
+	return (len(scope.GetRoles()) > 0 || scope.GetAssignedOnly()) && r.v.AllowsUnregistered(tenant, target.Name)
+}
+
+// denyingMembersOf returns the key managers that shut out the members of target, if that is a group.
+func (r Rules) denyingMembersOf(target Ref) (users []Ref) {
+	if target.Kind != RefGroup {
+		return nil
+	}
+	group, _ := r.v.Group(r.tenant, target.Name)
+	isGiven := func(role string) bool { return slices.Contains(group.GetRoles(), role) }
+	for _, m := range r.v.KeyManagers(r.tenant) {
+		if m.GetPermission() == "deny" && slices.ContainsFunc(m.GetRoles(), isGiven) {
+			ref, _ := describeRule(m)
+			users = append(users, ref)
+		}
+	}
+	return users
+}
+
+// heldBackBy returns the records that would allow more without an API: the APIs that would get its paths, and
+// whatever else has the audience that it restricts.
+func (r Rules) heldBackBy(name string) (users []Ref, err error) {
+	var api *API
+	var others []*API
+	err = r.eachIn(tableAPIs, func(record proto.Message) {
+		a := record.(*API)
+		a.Resources = nil // they can be large
+		if a.GetName() == name {
+			api = a
+		} else if !a.GetDisabled() {
+			others = append(others, a)
+		}
+	})
+	if err != nil || api == nil {
+		return nil, err
+	}
+	restricts := api.GetAudienceAccess() != nil && !api.GetAudienceAccess().GetAll()
+	isGuarded := func(audience string) bool {
+		return restricts && slices.Contains(api.GetNormalAudience(), oauth.NormalizeAudience(audience))
+	}
+	for _, other := range others {
+		encloses := other.GetContext() != "" && strings.HasPrefix(api.BasePath(), other.BasePath()+"/")
+		if encloses || slices.ContainsFunc(other.GetAudience(), isGuarded) && !proto.Equal(other.GetAudienceAccess(), api.GetAudienceAccess()) {
+			users = append(users, Ref{RefAPI, other.GetName()})
+		}
+	}
+	if !restricts {
+		return users, nil
+	}
+	holders, err := r.holdersOf(isGuarded)
+	return append(users, holders...), err
+}
+
+// holdersOf returns the records that would get tokens for a matching audience if no API had a rule for it.
+func (r Rules) holdersOf(matches func(audience string) bool) (users []Ref, err error) {
+	if tenant, _ := r.v.Tenant(r.tenant); matches(tenant.GetSettings().GetDefaultAudience()) {
+		users = append(users, Ref{"tenant", r.tenant})
+	}
+	const size = 1000
+	for page := r.v.ListClients(r.tenant, "", size); len(page) > 0; page = r.v.ListClients(r.tenant, page[len(page)-1].GetId(), size) {
+		for _, c := range page {
+			if matches(c.GetDefaultAudience()) || slices.ContainsFunc(c.GetResources(), matches) {
+				users = append(users, Ref{"client", c.GetId()})
+			}
+		}
+	}
+	err = r.eachIn(tableApplications, func(record proto.Message) {
+		if app := record.(*Application); matches(app.GetDefaultAudience()) {
+			users = append(users, Ref{"application", app.GetName()})
+		}
+	})
+	return users, err
+}
+
+// BasePath returns the API's context with its version, and without a slash at the end.
+func (a *API) BasePath() string {
+	return strings.TrimSuffix(strings.ReplaceAll(a.GetContext(), "{version}", a.GetVersion()), "/")
+}

@@ -1,0 +1,54 @@
+package access
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/valyala/fasthttp"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/l10n"
+)
+
+func missingProblem(e *state.MissingError) error {
+	detail := l10n.Format("there is no %s; correct the name, or create it first", listRefs(e.Missing))
+	return httpapi.NewProblemWith(fasthttp.StatusBadRequest, string(oauth.InvalidRequest), e.Field, detail, map[string]any{"missing": e.Missing})
+}
+
+func inUseProblem(e *state.InUseError) error {
+	users := make([]map[string]string, len(e.UsedBy))
+	for i, ref := range e.UsedBy {
+		users[i] = map[string]string{"kind": ref.Kind, "tenant": e.Tenant, "name": ref.Name}
+	}
+	return httpapi.NewProblemWith(fasthttp.StatusConflict, "in_use", "", ExplainUse(e), map[string]any{"used_by": users})
+}
+
+// ExplainUse says why a record cannot be deleted, and what to do.
+func ExplainUse(e *state.InUseError) l10n.Text {
+	switch {
+	case len(e.UsedBy) == 0:
+		return l10n.New("this scope needs no registration, so deleting it would only lift its restriction; if you intend that, remove its roles and assigned_only first")
+	case e.Kind == state.RefAPI:
+		return l10n.Format("without this API, its audience or its paths would be open through %s; disable the API instead, or first change the audience or context that they share", listRefs(e.UsedBy))
+	case e.Kind == state.RefIssuer:
+		return l10n.Format("without these rules, %s would exchange all tokens of the issuer; disable the issuer instead, or first set that token_type to direct", listRefs(e.UsedBy))
+	case e.Kind == state.RefRole:
+		return l10n.Format("the role is still used by %s; remove it there first, or delete it with ?force=true, which keeps those rules restricted", listRefs(e.UsedBy))
+	}
+	return l10n.Format("it is still used by %s; remove it there first", listRefs(e.UsedBy))
+}
+
+// listRefs names the first records for a message.
+func listRefs(refs []state.Ref) string {
+	const most = 10
+	var names []string
+	for _, ref := range refs[:min(len(refs), most)] {
+		names = append(names, fmt.Sprintf("%s %.100q", strings.ReplaceAll(ref.Kind, "_", " "), ref.Name))
+	}
+	if len(refs) > most {
+		names = append(names, "…")
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,132 @@
+package adminapi
+
+import (
+	"fmt"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/l10n"
+)
+
+// Methods against which those of a rule are checked for typing errors. Extensions may define others.
+const (
+	httpMethods = "GET HEAD POST PUT PATCH DELETE OPTIONS TRACE CONNECT QUERY"
+	mcpMethods  = "initialize ping server/discover tools/call tools/list prompts/get prompts/list resources/read resources/list " +
+		"resources/templates/list resources/subscribe resources/unsubscribe subscriptions/listen completion/complete logging/setLevel " +
+		"tasks/get tasks/list tasks/result tasks/cancel roots/list"
+)
+
+// foreignParameter matches a path segment that other routers take for a parameter or a pattern.
+var foreignParameter = regexp.MustCompile(`/(:[^/]+|<[^/]+>|\[[^/]+|\([^/]+|\.\+)(/|$)`)
+
+// checkEffect refuses the settings of an API that look like a restriction, but would never apply. old is the
+// stored API, or nil.
+func checkEffect(old, next *state.API) error {
+	if old != nil && next.GetDisabled() { // an API from an older release can always be closed
+		return nil
+	}
+	if len(next.GetAudience()) == 0 {
+		wasListed := old != nil && old.GetAudienceAccess() == nil && len(old.GetAudience()) == 0 // as all were at level 1
+		if access := next.GetAudienceAccess(); !access.GetAll() && (access != nil || !wasListed) {
+			return invalidField("audience_access", "this limits who gets tokens for the API's audience, and the API has none; set audience")
+		}
+		if next.GetAccessTokenTyp() != "" {
+			return invalidField("access_token_typ", "this applies to tokens for the API's audience, and the API has none; set audience")
+		}
+	}
+	if next.GetVersion() == "" && strings.Contains(next.GetContext(), "{version}") {
+		return invalidField("version", "the context contains {version}; set a version")
+	}
+	if foreignParameter.MatchString(next.GetContext()) {
+		return invalidField("context", "the path below which the API is served, such as /orders or /orders/{version}")
+	}
+	return checkRulesMatch(next)
+}
+
+// checkRulesMatch refuses a resource that would miss the requests it is meant for, and leave them to a weaker one.
+func checkRulesMatch(a *state.API) error {
+	shapes := map[string][]string{} // to methods
+	for i, x := range a.GetResources() {
+		field := fmt.Sprintf("resources[%d]", i)
+		if meant := findMistyped(x.GetMethod(), httpMethods) + findMistyped(x.GetMcpMethod(), mcpMethods); meant != "" {
+			return invalidField(field, "no request has this method; did you mean %s?", meant)
+		}
+		if x.GetPath() == "" {
+			continue
+		}
+		if foreignParameter.MatchString(x.GetPath()) {
+			return invalidField(field, "this path would match only literally; write a parameter as {id}, or percent-encode the segment's first character")
+		}
+		shape := shapeOf(x.GetPath())
+		if slices.Contains(shapes[shape], x.GetMethod()) {
+			return invalidField(field, "this method and path appear twice")
+		}
+		shapes[shape] = append(shapes[shape], x.GetMethod())
+	}
+	for i, x := range a.GetResources() {
+		if meant := withoutContext(a, x); meant != "" && shapes["/*"] != nil && shapes[shapeOf(meant)] == nil {
+			return invalidField(fmt.Sprintf("resources[%d]", i), "paths are relative to the context, so write %s; if the context really appears twice, add a resource for that path too", meant)
+		}
+	}
+	return nil
+}
+
+// shapeOf returns a text that is the same for all paths that match the same requests.
+func shapeOf(path string) string {
+	segments := strings.Split(path, "/")
+	for i, segment := range segments {
+		if strings.HasPrefix(segment, "{") || segment == "*" && i < len(segments)-1 {
+			segments[i] = "{}"
+		} else if plain, err := url.PathUnescape(segment); err == nil && segment != "*" {
+			segments[i] = url.PathEscape(plain)
+		}
+	}
+	return strings.TrimSuffix(strings.Join(segments, "/"), "/")
+}
+
+// withoutContext returns the rest of a resource's path if it begins with the API's context, and "" otherwise.
+func withoutContext(a *state.API, x *state.APIResource) string {
+	rest, repeats := strings.CutPrefix(x.GetPath()+"/", a.BasePath()+"/")
+	if !repeats || a.BasePath() == "" {
+		return ""
+	}
+	return "/" + strings.TrimSuffix(rest, "/")
+}
+
+// findMistyped returns the one of the space-separated names that word misses by its case, by one character or by
+// two swapped ones. It returns "" if word is one of the names, or far from all.
+func findMistyped(word, names string) string {
+	known := strings.Fields(names)
+	if word == "" || slices.Contains(known, word) {
+		return ""
+	}
+	for _, name := range known {
+		a, b := strings.ToLower(word), strings.ToLower(name)
+		for a != "" && b != "" && a[0] == b[0] {
+			a, b = a[1:], b[1:]
+		}
+		for a != "" && b != "" && a[len(a)-1] == b[len(b)-1] {
+			a, b = a[:len(a)-1], b[:len(b)-1]
+		}
+		if max(len(a), len(b)) <= 1 || len(a) == 2 && b == a[1:]+a[:1] {
+			return name
+		}
+	}
+	return ""
+}
+
+// warnOfAPI returns the warnings about an API's rules that are valid, but probably not what was meant.
+func warnOfAPI(a *state.API) (warnings []string) {
+	if a.IsMCP() && len(a.GetScopes()) == 0 {
+		warnings = append(warnings, l10n.New("scopes: without a server-wide scope, many MCP clients ask users for every scope of the issuer, including phone and address; give the server a scope").String())
+	}
+	for _, x := range a.GetResources() {
+		if meant := withoutContext(a, x); meant != "" {
+			return append(warnings, l10n.Format("resources: paths are relative to the context, so %s matches %s; you may mean %s", x.GetPath(), a.BasePath()+x.GetPath(), meant).String())
+		}
+	}
+	return warnings
+}
