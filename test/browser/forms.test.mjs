@@ -71,7 +71,7 @@ test('forms', async (t) => {
     await says('Deleted.').waitFor()
   })
 
-  await t.test('a mistyped scope at an API is not saved, unless the user insists', async () => {
+  await t.test('a mistyped scope at an API is not saved, and a new one can be registered', async () => {
     const stored = async () => (await ask('GET', '/apis')).items.flatMap((api) => api.resources[0].scopes)
     await open('APIs')
     await window.getByRole('link', { name: 'Add an API' }).click()
@@ -81,7 +81,7 @@ test('forms', async (t) => {
     await scopes.fill('orders:raed')
     await window.getByText('Did you mean “orders:read”?').waitFor()
     await button('Save').click()
-    await window.getByRole('alert').filter({ hasText: 'not registered: orders:raed' }).waitFor()
+    await window.getByRole('alert').filter({ hasText: 'no scope "orders:raed"' }).waitFor()
     assert.deepEqual(await stored(), [])
     await button('Use orders:read').click()
     await button('Save').click()
@@ -89,9 +89,9 @@ test('forms', async (t) => {
     assert.deepEqual(await stored(), ['orders:read'])
 
     await scopes.fill('orders:read theirs')
-    await button('Register scope theirs').waitFor()
+    await button('Register scope theirs').click()
+    await says('Scope registered.').waitFor()
     await button('Save').click()
-    await button('Save anyway').click()
     await says('Saved.').waitFor()
     assert.deepEqual(await stored(), ['orders:read', 'theirs'])
   })

@@ -12,7 +12,7 @@ test('one form registers an MCP server and its scopes, and shows what to paste',
   const name = `orders-${Date.now()}`
   const url = `https://${name}.example/mcp`
   await admin('POST', '/scopes', { name: `${name}:read`, description: 'kept' })
-  const window = await visit(t, { allowed: /status of 409/ }) // the form tries to create scopes that exist
+  const window = await visit(t)
   await window.goto(`${address}/portal`)
   await window.getByLabel('Admin token', { exact: true }).fill(process.env.KEYRAFT_TOKEN)
   await window.getByRole('button', { name: 'Use an admin token' }).click()

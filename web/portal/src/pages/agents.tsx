@@ -6,7 +6,8 @@ import { call, segmentOf, stream } from '../api/client'
 import type { components } from '../api/schema'
 import { useForm } from '../parts/form'
 import { UserSelect } from '../parts/names'
-import { Danger, Dialog, Failure, Listing, Loading, Once, Page, Rows, Section, State, Submit, useAct } from '../parts/parts'
+import { MissingScopes } from '../parts/missing'
+import { Danger, Dialog, Failure, Listing, Loading, Once, Page, Rows, Section, State, Submit, useAct, Warnings } from '../parts/parts'
 import { useWork } from '../parts/work'
 import { moment, useText, type Text as Texts } from '../text/text'
 import { Receipt } from './revoke'
@@ -117,7 +118,10 @@ const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
             <UserSelect label={t('agents.owner')} description={t('agents.owner_help')} required {...form.pick('owner')} />
             <TextInput label={t('agents.purpose')} required {...form.text('purpose')} />
             <TextInput label={t('agents.end')} description={t('agents.end_help')} type="datetime-local" required {...form.text('expires_at')} />
-            <TextInput label={t('agents.scopes')} description={t('agents.scopes_help')} {...form.text('scope')} />
+            <div>
+              <TextInput label={t('agents.scopes')} description={t('agents.scopes_help')} {...form.text('scope')} />
+              <MissingScopes text={form.values.scope} set={(text) => form.set('scope', text)} />
+            </div>
             <Submit error={form.rest} busy={create.isPending} label={t('common.create')} />
           </Stack>
         </form>
@@ -168,6 +172,7 @@ const One = ({ id }: { id: string }) => {
       <Button component={Link} href="/agents" variant="default">{t('common.back')}</Button>
     </>}>
       <Failure error={resume.error} />
+      {agent.warnings && <Warnings of={agent.warnings} />}
       {stop.outcome}
       <Section title={t('nav.overview')}>
         <SimpleGrid cols={{ base: 1, sm: 3 }}>

@@ -2,15 +2,15 @@ import { ActionIcon, Anchor, Button, Checkbox, Group, NativeSelect, SimpleGrid, 
 import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
-import { call, Problem } from '../api/client'
+import { call } from '../api/client'
 import type { components } from '../api/schema'
 import { entryPage } from '../parts/catalogue'
 import { methods, useForm, words } from '../parts/form'
 import { idOf } from '../parts/mapping'
-import { findMissing, MissingNames, replaceWord } from '../parts/missing'
+import { MissingNames, replaceWord } from '../parts/missing'
 import { NamesInput, RolesInput } from '../parts/names'
 import { NextStep } from '../parts/next-step'
-import { Danger, Failure, Listing, Loading, Page, Section, State, Submit, useAct } from '../parts/parts'
+import { Danger, Failure, Listing, Loading, Page, Section, State, Submit, useAct, Warnings } from '../parts/parts'
 import { useRights } from '../parts/session'
 import { TypSelect, type Typ } from '../parts/typ'
 import { useText } from '../text/text'
@@ -77,17 +77,8 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
     setAdded(v.resources.length)
     form.set('resources', [...v.resources, { method: 'GET', path: v.resources.length ? '' : '/*', scopes: '', public: false }])
   }
-  // The server accepts unregistered scopes, because other key managers have their own. So the form asks before it saves a new one.
-  const [doubted, setDoubted] = useState<string>()
-  const confirmed = doubted === scopes.join(' ')
   const save = useAct(
-    async () => {
-      const stored = now.resources?.flatMap((r) => r.scopes ?? []) ?? []
-      const missing = confirmed ? [] : await findMissing('scopes', scopes.filter((s) => !stored.includes(s)))
-      if (missing.length) {
-        setDoubted(scopes.join(' '))
-        throw new Problem(400, 'unregistered_scope', t('missing.not_saved', { names: missing.map((m) => m.name).join(', ') }))
-      }
+    () => {
       const body = {
         name: v.name, context: v.context || undefined, version: v.version || undefined, enabled: v.enabled, key_managers: v.all ? ('all' as const) : v.key_managers, audience: v.audience,
         audience_access: v.audience_access === 'some' ? { roles: v.roles, applications: v.applications } : v.audience_access, access_token_typ: v.access_token_typ || undefined,
@@ -100,7 +91,6 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
     () => go(`/apis/${idOf(v.name)}`),
   )
   const replaceScope = (name: string, by: string) => {
-    setDoubted(undefined)
     form.setProblem(undefined)
     form.set('resources', v.resources.map((r) => ({ ...r, scopes: replaceWord(r.scopes, name, by) })))
   }
@@ -111,6 +101,7 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
   return (
     <Page title={exists ? now.name : t('apis.new')} intro={t('apis.intro')} actions={<>{exists && <Button component={Link} href={`/explain?${new URLSearchParams({ api: now.name })}`} variant="light">{t('apis.try')}</Button>}<Button component={Link} href="/apis" variant="default">{t('common.back')}</Button></>}>
       {exists && now.enabled && developer && <NextStep text={t('next.key')} label={t('catalogue.get_key')} to={`${entryPage(now.name)}&key`} />}
+      {now.warnings && <Warnings of={now.warnings} />}
       <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
         <Stack>
           <Section title={t('managers.about')}>
@@ -156,7 +147,7 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
               {v.api_keys && <TextInput label={t('api_keys.header')} description={t('api_keys.header_help')} {...form.text('api_key_header')} />}
             </Stack>
           </Section>
-          <Submit error={form.rest} busy={save.isPending} label={confirmed ? t('missing.save_anyway') : undefined} />
+          <Submit error={form.rest} busy={save.isPending} />
         </Stack>
       </form>
       {exists && <Group><Danger label={t('common.delete')} title={now.name} text={t('apis.delete_help')} word={now.name} act={() => call('delete', '/admin/v1/apis/{id}', { path: { id: idOf(now.name) } })} changes={lists} done={() => go('/apis')} /></Group>}

@@ -6,6 +6,7 @@ import { call, segmentOf } from '../api/client'
 import { Callbacks, written } from '../parts/callbacks'
 import { Addresses, Examples, firstRequest, useOwnServer } from '../parts/examples'
 import { numberOf, useForm, words } from '../parts/form'
+import { MissingScopes } from '../parts/missing'
 import { NamesInput } from '../parts/names'
 import { Copyable, Danger, Dialog, Failure, Listing, Loading, Once, Page, RevokeThese, Section, State, Submit, useAct, Warnings } from '../parts/parts'
 import { TypSelect, type Typ } from '../parts/typ'
@@ -84,7 +85,10 @@ const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
             <TextInput label={t('common.name')} {...form.text('client_name')} />
             <TextInput label={t('clients.id')} description={t('clients.id_help')} {...form.text('client_id')} />
             {v.kind !== 'service' && <Callbacks value={v.redirect_uris} onChange={(x) => form.set('redirect_uris', x)} form={form} required />}
-            <TextInput label={t('clients.scope')} description={t('clients.scope_help')} {...form.text('scope')} />
+            <div>
+              <TextInput label={t('clients.scope')} description={t('clients.scope_help')} {...form.text('scope')} />
+              <MissingScopes text={form.values.scope} set={(text) => form.set('scope', text)} />
+            </div>
             <Submit error={form.rest} busy={create.isPending} label={t('common.create')} />
           </Stack>
         </form>
@@ -165,7 +169,10 @@ const Settings = ({ id, now }: { id: string; now: Client }) => {
         <Stack>
           <SimpleGrid cols={{ base: 1, sm: 2 }}>
             <TextInput label={t('common.name')} {...form.text('client_name')} />
-            <TextInput label={t('clients.scope')} {...form.text('scope')} />
+            <div>
+              <TextInput label={t('clients.scope')} {...form.text('scope')} />
+              <MissingScopes text={form.values.scope} set={(text) => form.set('scope', text)} />
+            </div>
             <NativeSelect label={t('clients.format')} data={['jwt', 'opaque']} value={v.access_token_format} onChange={(e) => form.set('access_token_format', e.currentTarget.value as 'jwt')} />
             <TextInput label={t('clients.lifetime')} inputMode="numeric" placeholder={t('common.default')} {...form.text('access_token_lifetime')} />
             <TextInput label={t('audience.default')} description={t('audience.default_help')} {...form.text('default_audience')} />

@@ -6,9 +6,9 @@ import { base, call, Problem, root } from '../api/client'
 import type { components } from '../api/schema'
 import { useForm, words } from '../parts/form'
 import { idOf } from '../parts/mapping'
-import { MissingNames, replaceWord } from '../parts/missing'
+import { findMissing, MissingNames, replaceWord } from '../parts/missing'
 import { RolesInput } from '../parts/names'
-import { Copyable, Danger, Page, Section, Submit, useAct } from '../parts/parts'
+import { Copyable, Danger, Page, Section, Submit, useAct, Warnings } from '../parts/parts'
 import { SessionContext, useRights } from '../parts/session'
 import { quote } from '../parts/snippets'
 import { useText } from '../text/text'
@@ -59,10 +59,12 @@ export const MCPServer = ({ now }: { now?: API }) => {
         name: v.name, kind: 'mcp' as const, audience: [v.audience.trim(), ...(now?.audience ?? []).slice(1)], scopes: words(v.scopes), enabled: v.enabled, resources: [...rules, ...paths],
         audience_access: v.audience_access === 'some' ? { roles: v.roles, applications: v.applications } : v.audience_access,
       }
+      // A likely typing mistake is not created, so the server refuses it.
+      const missing = admin ? await findMissing('scopes', [...body.scopes, ...rules.flatMap((r) => r.scopes)]) : []
+      for (const { name } of missing.filter((m) => !m.similar)) await createScope(name)
       await (stored ? call('put', '/admin/v1/apis/{id}', { path: { id: idOf(v.name) }, body: { ...now, ...body } }) : call('post', '/admin/v1/apis', { body }))
       setStored(true)
       if (!admin) return
-      for (const name of new Set([...body.scopes, ...rules.flatMap((r) => r.scopes)])) await createScope(name)
       if (v.documents) await call('patch', '/admin/v1/tenants/{id}', { path, body: { client_id_metadata_documents: 'all' } })
       if (v.open) await call('put', '/admin/v1/registration-policy', { body: { ...(await call('get', '/admin/v1/registration-policy')), open: true } })
     },
@@ -71,6 +73,7 @@ export const MCPServer = ({ now }: { now?: API }) => {
   )
   return (
     <Page title={now?.name ?? t('mcp.new')} intro={t('mcp.intro')} actions={<>{now && <Button component={Link} href={`/explain?${new URLSearchParams({ api: now.name })}`} variant="light">{t('apis.try')}</Button>}<Button component={Link} href="/apis" variant="default">{t('common.back')}</Button></>}>
+      {now?.warnings && <Warnings of={now.warnings} />}
       {now && <Setup api={now} />}
       <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
         <Stack>

@@ -3,6 +3,7 @@ import { useDebouncedValue } from '@mantine/hooks'
 import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { call } from '../api/client'
 import { useText } from '../text/text'
+import { words } from './form'
 import { Failure, useAct } from './parts'
 import { useRights } from './session'
 
@@ -69,7 +70,7 @@ export const MissingNames = ({ of, names, replace, onlyTypos }: Props) => {
               <Group key={name} gap="xs">
                 <Text size="sm">{t(`missing.${of}`, { name })}{similar && ` ${t('missing.similar', { name: similar })}`}</Text>
                 {similar && <Button size="compact-sm" variant="default" onClick={() => replace(name, similar)}>{t('missing.use', { name: similar })}</Button>}
-                {admin && !onlyTypos && <Button size="compact-sm" variant="default" loading={create.isPending && create.variables === name} onClick={() => create.mutate(name)}>{t(`missing.${of}.create`, { name })}</Button>}
+                {admin && <Button size="compact-sm" variant="default" loading={create.isPending && create.variables === name} onClick={() => create.mutate(name)}>{t(`missing.${of}.create`, { name })}</Button>}
               </Group>
             ))}
             <Failure error={create.error} />
@@ -82,3 +83,6 @@ export const MissingNames = ({ of, names, replace, onlyTypos }: Props) => {
 
 /** replaceWord replaces one word in a list of words that are separated by spaces. */
 export const replaceWord = (list: string, word: string, by: string) => list.split(/(\s+)/).map((part) => (part === word ? by : part)).join('')
+
+/** MissingScopes is MissingNames for a text field that holds scopes. */
+export const MissingScopes = ({ text, set }: { text: string; set: (text: string) => void }) => <MissingNames of="scopes" names={words(text)} replace={(name, by) => set(replaceWord(text, name, by))} />

@@ -9,7 +9,7 @@ import { useRights } from './session'
 
 type List = 'roles' | 'groups' | 'scopes' | 'key-managers'
 
-/** NamesInput edits a list of names, with suggestions from a server-side search. A missing role can be created in place. */
+/** NamesInput edits a list of names, with suggestions from a server-side search. A missing role or scope can be created in place. */
 export const NamesInput = ({ of, ...rest }: TagsInputProps & { of: List }) => {
   const [typed, setTyped] = useState('')
   const [search] = useDebouncedValue(typed.trim(), 200)
@@ -18,9 +18,9 @@ export const NamesInput = ({ of, ...rest }: TagsInputProps & { of: List }) => {
     queryFn: async ({ signal }) => (await call('get', `/admin/v1/${of}`, { query: { limit: 50, search: search || undefined }, signal })).items.map((x) => x.name),
   })
   const input = <TagsInput data={found.data ?? []} searchValue={typed} onSearchChange={setTyped} {...rest} />
-  if (of !== 'roles') return input
+  if (of !== 'roles' && of !== 'scopes') return input
   const names = rest.value ?? []
-  return <div>{input}<MissingNames of="roles" names={names} replace={(name, by) => rest.onChange?.([...new Set(names.map((n) => (n === name ? by : n)))])} /></div>
+  return <div>{input}<MissingNames of={of} names={names} replace={(name, by) => rest.onChange?.([...new Set(names.map((n) => (n === name ? by : n)))])} /></div>
 }
 
 /** RolesInput edits a list of roles on a page that is also open to users who may not list roles. */

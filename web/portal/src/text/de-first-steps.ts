@@ -49,8 +49,6 @@ export const firstSteps = {
   'missing.scopes.created': 'Scope registriert.',
   'missing.similar': 'Meinten Sie „{name}“?',
   'missing.use': '{name} verwenden',
-  'missing.not_saved': 'Die API ist noch nicht gespeichert, weil diese Scopes nicht registriert sind: {names}. Korrigieren oder registrieren Sie sie. Wenn sie zu einem anderen Key-Manager gehören, speichern Sie trotzdem.',
-  'missing.save_anyway': 'Trotzdem speichern',
 
   'notice.done': 'Erledigt.',
 

@@ -55,7 +55,7 @@ export const identity = {
   'access.claims_help': 'Die Anwendung erhält diese Claims, wenn der Benutzer den Scope erlaubt.',
   'access.assigned_only': 'Nur Administratoren können ihn einem Client geben',
   'access.role_help': 'Benutzer bekommen Rollen auf ihrer eigenen Seite oder durch eine Gruppe.',
-  'access.delete_scope': 'Das löscht den Scope und seine Rollenbindung. Danach kann ihn jeder Benutzer bekommen, außer wenn die Token-Regeln nicht registrierte Scopes ablehnen.',
+  'access.delete_scope': 'Neue Tokens und API-Schlüssel bekommen diesen Scope nicht mehr. Solange eine API oder eine andere Regel ihn nennt, können Sie ihn nicht löschen.',
   'access.delete_role': 'Benutzer mit dieser Rolle erhalten keine neuen Tokens mit den Scopes, die sie verlangen.',
   'access.delete_role_used': 'Trotzdem löschen; die Scopes bleiben gesperrt',
   'access.delete_group': 'Ihre Mitglieder verlieren die Rollen, die sie gibt.',

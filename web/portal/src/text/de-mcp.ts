@@ -12,7 +12,7 @@ export const mcp = {
   'mcp.open': 'Clients dürfen sich selbst registrieren',
   'mcp.open_help': 'Ältere MCP-Clients brauchen das. Es öffnet die Registrierung für den ganzen Mandanten. Benutzer müssen weiterhin jedem Client zustimmen.',
   'mcp.scopes_created': 'Fehlende Scopes werden angelegt. Jeder zugelassene Benutzer kann einen neuen Scope gewähren, bis Sie ihn an eine Rolle binden.',
-  'mcp.scopes_ask': 'Bitten Sie einen Administrator, neue Scopes anzulegen und an Rollen zu binden.',
+  'mcp.scopes_ask': 'Ein Administrator muss die Scopes zuerst registrieren.',
   'mcp.wide': 'Scopes für jede Anfrage',
   'mcp.wide_help': 'Trennen Sie Scopes mit Leerzeichen. Ein Token braucht alle.',
   'mcp.method': 'MCP-Methode',

@@ -49,8 +49,6 @@ export const firstSteps = {
   'missing.scopes.created': 'Scope registered.',
   'missing.similar': 'Did you mean “{name}”?',
   'missing.use': 'Use {name}',
-  'missing.not_saved': 'The API is not saved yet, because these scopes are not registered: {names}. Correct or register them. If they belong to another key manager, save anyway.',
-  'missing.save_anyway': 'Save anyway',
 
   'notice.done': 'Done.',
 

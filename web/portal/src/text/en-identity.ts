@@ -55,7 +55,7 @@ export const identity = {
   'access.claims_help': 'The application receives these claims when the user allows the scope.',
   'access.assigned_only': 'Only administrators can give it to a client',
   'access.role_help': 'Assign a role on the user’s page or through a group.',
-  'access.delete_scope': 'This deletes the scope and its role requirement. Every user can then get the scope, unless the token policy refuses unregistered scopes.',
+  'access.delete_scope': 'New tokens and API keys no longer get this scope. You cannot delete it while an API or another rule names it.',
   'access.delete_role': 'Users with this role get no new tokens with the scopes that require it.',
   'access.delete_role_used': 'Delete anyway; its scopes stay restricted',
   'access.delete_group': 'The members lose the roles of this group.',

@@ -12,7 +12,7 @@ export const mcp = {
   'mcp.open': 'Let clients register themselves',
   'mcp.open_help': 'Older MCP clients need this. It opens registration for the whole tenant. Users must still consent to each client.',
   'mcp.scopes_created': 'Missing scopes are created. Every allowed user can grant a new scope until you restrict it to a role.',
-  'mcp.scopes_ask': 'Ask an administrator to register new scopes and to restrict them to roles.',
+  'mcp.scopes_ask': 'An administrator must register the scopes first.',
   'mcp.wide': 'Scopes for every request',
   'mcp.wide_help': 'Separate scopes with spaces. A token needs all of them.',
   'mcp.method': 'MCP method',

@@ -357,7 +357,7 @@ export const en = {
   'policy.narrow_scopes': 'Drop scopes that are not allowed',
   'policy.narrow_scopes_help': 'A request for too many scopes gets the allowed ones, instead of an error.',
   'policy.refuse_unknown_scopes': 'Refuse scopes that are not registered',
-  'policy.refuse_unknown_scopes_help': 'User tokens get only scopes that are registered, are standard, or match a pattern.',
+  'policy.refuse_unknown_scopes_help': 'Tokens and API keys get only scopes that are registered, are standard, or match a pattern. Without this, a mistyped scope is open to everybody.',
   'policy.others': 'Compatibility',
   'policy.wso2_compatibility': 'Support WSO2 clients',
   'policy.wso2_compatibility_help': 'Keyraft also serves the paths and response formats of WSO2’s servers.',
