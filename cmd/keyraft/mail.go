@@ -8,7 +8,7 @@ import (
 )
 
 func newUserInviteCommand(dial dialer) *cobra.Command {
-	return &cobra.Command{
+	return withToFlag(&cobra.Command{
 		Use:   "invite ID|@NAME",
 		Short: "Send an invitation to a user who has no password yet",
 		Long: `Send a mail with a link that lets the user choose a first password. The link also verifies the
@@ -18,11 +18,11 @@ address. It works once, for three days. A new invitation ends the earlier one.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return sendUserMail(cmd, dial, args[0], "invitation", "an invitation")
 		},
-	}
+	})
 }
 
 func newUserVerifyEmailCommand(dial dialer) *cobra.Command {
-	return &cobra.Command{
+	return withToFlag(&cobra.Command{
 		Use:     "verify-email ID|@NAME",
 		Short:   "Send a link that verifies a user's email address",
 		Long:    "Send a link that verifies a user's email address. The user must open it within a day, and sign in.",
@@ -31,7 +31,13 @@ func newUserVerifyEmailCommand(dial dialer) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return sendUserMail(cmd, dial, args[0], "verification", "a verification link")
 		},
-	}
+	})
+}
+
+// withToFlag adds the flag that sendUserMail reads.
+func withToFlag(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().String("to", "", "send the mail only if this is still the user's address (to)")
+	return cmd
 }
 
 // sendUserMail lets the server send a mail of this kind to the user who. what names the mail in the output.
@@ -44,7 +50,11 @@ func sendUserMail(cmd *cobra.Command, dial dialer, who, kind, what string) error
 	if err != nil {
 		return err
 	}
-	answer, err := api.post(cmd.Context(), path+"/mail", map[string]any{"kind": kind})
+	body := map[string]any{"kind": kind}
+	if to, _ := cmd.Flags().GetString("to"); to != "" {
+		body["to"] = to
+	}
+	answer, err := api.post(cmd.Context(), path+"/mail", body)
 	if err != nil {
 		return err
 	}

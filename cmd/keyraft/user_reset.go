@@ -43,6 +43,7 @@ With --mail, the server sends a link to the user's verified address instead.`,
 	cmd.Flags().BoolVar(&mail, "mail", false, "send a link to the user's verified address")
 	cmd.Flags().BoolVar(&withdraw, "withdraw", false, "revoke the current link, and the links in all mails to the user")
 	cmd.MarkFlagsMutuallyExclusive("link", "mail", "withdraw")
+	withToFlag(cmd).MarkFlagsMutuallyExclusive("link", "to", "withdraw")
 	cmd.MarkFlagsOneRequired("link", "mail", "withdraw")
 	return cmd
 }
