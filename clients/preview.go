@@ -75,9 +75,13 @@ func (r *Registration) collectWarnings() []*FieldError {
 		w = append(w, &FieldError{"pkce_plain_allowed", l10n.New("pkce_plain_allowed: anyone who sees the authorization request can redeem its code; have the client send code_challenge_method=S256, then turn this off (RFC 7636 §7.2)")})
 	}
 	if names := r.privilegedFields(); len(names) > 0 && r.Vetted != nil && !*r.Vetted {
-		w = append(w, &FieldError{"vetted", l10n.Format("vetted: no administrator has approved this client, so %s has no effect; look at its redirect URIs and scopes, then set vetted to true", strings.Join(names, ", "))})
+		w = append(w, &FieldError{"vetted", unvettedWarning(strings.Join(names, ", "))})
 	}
 	return w
+}
+
+func unvettedWarning(setting string) l10n.Text {
+	return l10n.Format("vetted: no administrator has approved this client, so %s has no effect; look at its redirect URIs and scopes, then set vetted to true", setting)
 }
 
 // Describe converts a stored client to its API form, with the warnings that depend on the tenant's scopes.
@@ -88,6 +92,9 @@ func Describe(v *state.View, c *state.Client) *Registered {
 		out.Warnings = append(out.Warnings, w.String())
 	}
 	for _, name := range c.GetScopes() {
+		if !c.IsVetted() && isAssignedOnly(v, c.GetTenant(), name) {
+			out.Warnings = append(out.Warnings, unvettedWarning(name).String())
+		}
 		if _, registered := v.Scope(c.GetTenant(), name); !registered && (name == "groups" || name == "roles") {
 			w := l10n.Format("scope: the scope %s releases no claim until the tenant defines it; run 'keyraft scope create %s --claim %s'", name, name, name)
 			out.Warnings = append(out.Warnings, w.String())

@@ -403,7 +403,8 @@ func (r *Registry) buildSelfClient(ctx context.Context, v *state.View, t *state.
 		}
 	}
 	policy := t.GetSettings().GetRegistration()
-	scopes := append(openIDScopes(), policy.GetScopes()...)
+	// A scope can become assigned_only after the policy has listed it.
+	scopes := slices.DeleteFunc(append(openIDScopes(), policy.GetScopes()...), func(name string) bool { return isAssignedOnly(v, tenant, name) })
 	reg, err := RegistrationOf(whole)
 	if err != nil {
 		return nil, err

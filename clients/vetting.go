@@ -44,7 +44,7 @@ func (r *Registration) decideVetting(v *state.View, old, next *state.Client) *st
 		return approved
 	case old.IsVetted():
 		return currentVetting(old)
-	case r.Vetted != nil, addsPrivilege(old, next):
+	case r.Vetted != nil, addsPrivilege(old, next), addsAssignedScope(v, old, next):
 		return approved
 	}
 	return none
@@ -91,6 +91,18 @@ func addsPrivilege(old, next *state.Client) bool {
 		more(next.GetExchangeSubjects(), old.GetExchangeSubjects()) ||
 		more(next.GetExchangeAudiences(), old.GetExchangeAudiences()) ||
 		more(rules(next), rules(old))
+}
+
+// addsAssignedScope reports whether an update adds a scope that works only for approved clients.
+func addsAssignedScope(v *state.View, old, next *state.Client) bool {
+	return slices.ContainsFunc(next.GetScopes(), func(name string) bool {
+		return isAssignedOnly(v, next.GetTenant(), name) && !slices.Contains(old.GetScopes(), name)
+	})
+}
+
+func isAssignedOnly(v *state.View, tenant, name string) bool {
+	scope, _ := v.Scope(tenant, name)
+	return scope.GetAssignedOnly()
 }
 
 // privilegedFields lists the fields set in r that apply only after an administrator approves the client.

@@ -13174,9 +13174,9 @@ components:
         scopes: {type: array, nullable: true, maxItems: 100, items: {type: string}, description: 'A token needs one of these scopes. If omitted, no scope is required'}
         public: {type: boolean, description: 'If true, a request needs no token. A public resource cannot have scopes'}
     AudienceAccess:
-      description: 'Who may get tokens for the audience: every client (`all`, the default), only clients with the audience in their `resources` (`listed`), or roles and applications'
+      description: 'Who may get tokens for the audience: every client (`all`, the default), only clients with the audience in their `resources` (`listed`), or roles and applications. APIs from older releases have `unset`, with which gateways admit every client'
       oneOf:
-        - {type: string, enum: [all, listed]}
+        - {type: string, enum: [all, listed, unset]}
         - type: object
           additionalProperties: false
           properties:

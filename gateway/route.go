@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"net/url"
+	"slices"
 
 	"github.com/keyraft/keyraft/keymanagers/match"
 )
@@ -38,7 +39,11 @@ func (g *Gateway) FindRoute(upstreams map[string]*url.URL, host, path string) (R
 	case match.Allowed:
 		return route, nil
 	case match.AmbiguousPath:
-		return Route{}, newRefusal(AmbiguousPath)
+		refusal := newRefusal(AmbiguousPath)
+		if slices.ContainsFunc(mounts, match.Mount.HasUnknownPath) {
+			refusal.Message = "the path could belong to another API; an --upstream names an API that does not exist, so create it or correct the flag"
+		}
+		return Route{}, refusal
 	}
 	if outdated := g.checkFreshness(g.cfg.Clock.Now(), false); outdated != "" {
 		return Route{}, newRefusal(outdated)

@@ -126,9 +126,16 @@ func (x *tokenRequest) decideAudience() error {
 	}
 	// The rules of token exchange have already decided which audiences the client may pass on.
 	exchanged := d.IssuedTokenType != ""
+	if exchanged {
+		policy.root, _ = policy.v.Client(policy.tenant.GetId(), d.RootClient)
+	}
+	passesOnWorkload := exchanged && who.isClient && d.SubjectClient == ""
 	var kept []string
 	var refusal error
 	for i, target := range d.Audience {
+		if passesOnWorkload {
+			who = d.workloadFor(target)
+		}
 		err := policy.checkTarget(target, who, exchanged)
 		if err == nil && !exchanged {
 			err = x.checkConsented(&policy, target)
@@ -151,6 +158,16 @@ func (x *tokenRequest) decideAudience() error {
 	return nil
 }
 
+// workloadFor returns the holder of a workload's token that an agent exchanges. Its roles are no longer known. They
+// were checked for the subject token's audiences, and for any other it has none.
+func (d *Decision) workloadFor(target string) holder {
+	hasOwnSubjectToken := d.AssertedBy == nil && len(d.parents) > 0
+	if hasOwnSubjectToken && oauth.HasAudience(d.parents[0].Audience, target) {
+		return holder{}
+	}
+	return holder{user: &state.User{}}
+}
+
 // applyDefaultAudience sets the access token's audience when neither the request nor the grant names one. It
 // uses the default of the client, its application or the tenant, and checks that the token's subject (who)
 // may have that audience.
@@ -158,6 +175,10 @@ func (x *tokenRequest) applyDefaultAudience(policy *audiencePolicy, who holder) 
 	audience, from := policy.defaultAudience(x.out.Scope)
 	var err error
 	switch from {
+	case fromServer:
+		if audience != policy.issuer { // the recipient of encrypted tokens
+			err = policy.checkTarget(audience, who, true)
+		}
 	case fromClient:
 		err = policy.checkTarget(audience, who, false)
 	case fromApplication:

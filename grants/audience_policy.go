@@ -16,6 +16,7 @@ type audiencePolicy struct {
 	tenant *state.Tenant
 	client *state.Client
 	issuer string
+	root   *state.Client // in a token exchange, the client of the first token; may be nil
 }
 
 func (in *Input) audiencePolicy() audiencePolicy {
@@ -84,12 +85,12 @@ func (p *audiencePolicy) parseTargets(form Form) ([]string, error) {
 
 // checkTarget returns invalid_target unless the client may get a token for the audience target. who is the
 // token's subject. granted means that the client is already allowed this audience, as in a token exchange.
-// The role requirements of APIs with this audience then still apply.
+// The rules of APIs with this audience then still apply.
 func (p *audiencePolicy) checkTarget(target string, who holder, granted bool) error {
 	if p.isIssuerDisplaced(target) {
 		return nil
 	}
-	verdict, err := p.askAPIs(target, who, granted || p.isAssigned(target))
+	verdict, err := p.askAPIs(target, who, p.isAssigned(target))
 	switch {
 	case err != nil:
 		return err
@@ -151,7 +152,11 @@ func (p *audiencePolicy) askAPIs(target string, who holder, assigned bool) (resu
 		}
 		var ok bool
 		result = refused
-		if ok, err = p.admits(rule.GetAccess(), who, assigned); ok {
+		ok, err = p.admits(rule.GetAccess(), who, assigned)
+		if !ok && err == nil {
+			ok, err = p.admitsRoot(rule.GetAccess(), who, target)
+		}
+		if ok {
 			result = admitted
 		}
 		return ok
@@ -179,6 +184,16 @@ func (p *audiencePolicy) admits(access *state.AudienceAccess, who holder, assign
 		return false, nil
 	}
 	return p.v.IsOwnedByRole(p.tenant.GetId(), c.GetApplication(), roles)
+}
+
+// admitsRoot reports whether the rule admits an exchanged token by the client of the first token. Gateways know
+// only that client and the last one, so those in between do not count. It never replaces a user's role.
+func (p *audiencePolicy) admitsRoot(access *state.AudienceAccess, who holder, target string) (bool, error) {
+	if p.root == nil || who.user != nil && len(access.GetRoles()) > 0 {
+		return false, nil
+	}
+	first := audiencePolicy{v: p.v, tenant: p.tenant, client: p.root}
+	return first.admits(access, who, first.isAssigned(target))
 }
 
 func isRefusal(err error) bool { return errors.Is(err, oauth.InvalidTarget) }

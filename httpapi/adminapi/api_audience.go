@@ -9,19 +9,21 @@ import (
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/tokens"
 )
 
 // The string values of audience_access, the setting that says which clients may get tokens for an API.
 const (
 	accessAll    = "all"    // every client of the tenant
 	accessListed = "listed" // only clients that have the audience in their resources
+	accessUnset  = "unset"  // no rule, as in older releases: tokens are issued as for "listed", but gateways admit every client
 )
 
 // audienceRuleLevel is the cluster feature level from which APIs store audience_access and access_token_typ.
 const audienceRuleLevel = 2
 
 // audienceAccess is the JSON form of an API's rule on who may get tokens for its audience (ADR 57). It is one
-// of the words "all" and "listed", or an object with roles and applications.
+// of the words "all", "listed" and "unset", or an object with roles and applications.
 type audienceAccess struct {
 	word  string
 	lists accessLists
@@ -32,7 +34,7 @@ type accessLists struct {
 	Applications []string `json:"applications,omitempty"`
 }
 
-// MarshalJSON encodes the rule as the string "all" or "listed", or as an object with roles and applications.
+// MarshalJSON encodes the rule as a word, or as an object with roles and applications.
 func (a *audienceAccess) MarshalJSON() ([]byte, error) {
 	if a.word != "" {
 		return json.Marshal(a.word)
@@ -40,10 +42,10 @@ func (a *audienceAccess) MarshalJSON() ([]byte, error) {
 	return json.Marshal(a.lists)
 }
 
-// UnmarshalJSON decodes the string "all" or "listed", or an object with lists of roles and applications. It
+// UnmarshalJSON decodes one of the words, or an object with lists of roles and applications. It
 // rejects unknown fields, because a typo would change who has access.
 func (a *audienceAccess) UnmarshalJSON(data []byte) error {
-	if json.Unmarshal(data, &a.word) == nil && (a.word == accessAll || a.word == accessListed) {
+	if json.Unmarshal(data, &a.word) == nil && slices.Contains([]string{accessAll, accessListed, accessUnset}, a.word) {
 		return nil
 	}
 	d := json.NewDecoder(bytes.NewReader(data))
@@ -60,13 +62,18 @@ func (r *request) checkAudienceRule(in *apiBody) error {
 		return invalidField(wrong.Field, "%s", wrong.Detail)
 	}
 	if r.view.Counters().Level < audienceRuleLevel {
-		if in.Typ != "" || in.Access != nil && in.Access.word != accessListed {
+		if in.Typ != "" || in.Access != nil && in.Access.word != accessUnset {
 			return conflictError("not_ready", "audience_access", "a member of this cluster still runs an older version; finish the upgrade, then set audience_access or access_token_typ")
 		}
-		in.Access = &audienceAccess{word: accessListed}
+		in.Access = &audienceAccess{word: accessUnset}
 	}
 	if in.Access == nil {
 		in.Access = &audienceAccess{word: accessAll}
+	}
+	isRestricted := in.Access.word != accessAll && in.Access.word != accessUnset
+	isEnabled := in.Enabled == nil || *in.Enabled
+	if isRestricted && isEnabled && slices.ContainsFunc(in.Audience, r.isIssuer) {
+		return invalidField("audience", "this is the address of Keyraft itself, for which every client gets tokens; give a restricted API an audience of its own")
 	}
 	if err := checkList("audience_access.roles", in.Access.lists.Roles); err != nil {
 		return err
@@ -82,10 +89,18 @@ func (r *request) checkAudienceRule(in *apiBody) error {
 	return checkList("audience_access.applications", in.Access.lists.Applications)
 }
 
+// isIssuer reports whether audience is a spelling of the issuer of any tenant.
+func (r *request) isIssuer(audience string) bool {
+	return slices.ContainsFunc(oauth.WithBothEndings([]string{oauth.NormalizeAudience(audience)}), func(form string) bool {
+		_, found := tokens.TenantOf(r.view, form)
+		return found
+	})
+}
+
 // storeAudienceRule copies the validated audience_access and access_token_typ into s.
 func (b *apiBody) storeAudienceRule(s *state.API) {
 	s.AccessTokenTyp = b.Typ
-	if b.Access.word != accessListed {
+	if b.Access.word != accessUnset {
 		s.AudienceAccess = &state.AudienceAccess{All: b.Access.word == accessAll, Roles: b.Access.lists.Roles, Applications: b.Access.lists.Applications}
 	}
 	if s.AudienceAccess == nil && s.AccessTokenTyp == "" && !s.IsMCP() {
@@ -107,9 +122,11 @@ func (b *apiBody) storeAudienceRule(s *state.API) {
 func (b *apiBody) showAudienceRule(s *state.API) {
 	switch access := s.GetAudienceAccess(); {
 	case access == nil:
-		b.Access = &audienceAccess{word: accessListed}
+		b.Access = &audienceAccess{word: accessUnset}
 	case access.GetAll():
 		b.Access = &audienceAccess{word: accessAll}
+	case len(access.GetRoles())+len(access.GetApplications()) == 0:
+		b.Access = &audienceAccess{word: accessListed}
 	default:
 		b.Access = &audienceAccess{lists: accessLists{access.GetRoles(), access.GetApplications()}}
 	}
@@ -117,7 +134,7 @@ func (b *apiBody) showAudienceRule(s *state.API) {
 	if b.Typ == oauth.TypJWT {
 		b.Warnings = append(b.Warnings, clients.PlainTypWarning().String())
 	}
-	if len(s.GetAudience()) == 0 && (b.Typ != "" || b.Access.word == "") {
+	if len(s.GetAudience()) == 0 && (b.Typ != "" || s.NeedsSubscription()) {
 		b.Warnings = append(b.Warnings, "audience: access_token_typ and audience_access apply to tokens for the API's audience, and this API has none; set audience")
 	}
 }

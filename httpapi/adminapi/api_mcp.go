@@ -12,7 +12,6 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/match"
-	"github.com/keyraft/keyraft/tokens"
 )
 
 const (
@@ -77,10 +76,8 @@ func (r *request) checkAddresses(addresses []string) error {
 			return invalidField("audience", "all addresses of an MCP server must have the same path")
 		}
 		// Every API without an audience accepts tokens for the issuer, and would accept the server's scopes.
-		for _, form := range oauth.WithBothEndings([]string{oauth.NormalizeAudience(address)}) {
-			if _, isIssuer := tokens.TenantOf(r.view, form); isIssuer {
-				return invalidField("audience", "this is the address of Keyraft itself; give the address of the MCP server")
-			}
+		if r.isIssuer(address) {
+			return invalidField("audience", "this is the address of Keyraft itself; give the address of the MCP server")
 		}
 	}
 	return nil

@@ -150,6 +150,15 @@ func (a *api) getRegistrationPolicy(r *request) error {
 	return r.writeJSON(fasthttp.StatusOK, policyOf(t))
 }
 
+func (r *request) checkPolicyScopes(names []string) error {
+	for _, name := range names {
+		if scope, _ := r.view.Scope(r.tenant, name); scope.GetAssignedOnly() {
+			return invalidField("scopes", "the scope %q is assigned_only; remove it from the policy, and give it to single clients", name)
+		}
+	}
+	return nil
+}
+
 // putRegistrationPolicy replaces the tenant's registration policy. Existing clients are checked against it
 // only when they next update their registration.
 func (a *api) putRegistrationPolicy(r *request) error {
@@ -178,6 +187,9 @@ func (a *api) putRegistrationPolicy(r *request) error {
 		}
 		cond, err := r.ifMatch(old.GetGeneration())
 		if err != nil {
+			return err
+		}
+		if err := r.checkPolicyScopes(in.Scopes); err != nil {
 			return err
 		}
 		next := proto.CloneOf(old)

@@ -107,7 +107,7 @@ func (a *api) wso2StoreScope(r *request, old *state.Scope, in *wso2Scope, expect
 		}
 	}
 	// Validate everything except the roles first, so that a rejected scope creates no roles.
-	body := &scopeBody{DisplayName: in.DisplayName, Description: in.Description, Includes: old.GetIncludes(), Claims: old.GetClaims()}
+	body := &scopeBody{DisplayName: in.DisplayName, Description: in.Description, Includes: old.GetIncludes(), Claims: old.GetClaims(), AssignedOnly: old.GetAssignedOnly()}
 	if err := checkScope(r, in.Name, body); err != nil {
 		return err
 	}

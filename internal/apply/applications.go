@@ -19,6 +19,21 @@ func admittedApplications(t target, members object) []any {
 	return admitted
 }
 
+// nameEmptyAccess replaces an audience_access that names nobody with the word by which the server reports it.
+func nameEmptyAccess(spec object) {
+	access, isObject := spec["audience_access"].(object)
+	for member, value := range access {
+		list, isList := value.([]any)
+		isEmpty := value == nil || isList && len(list) == 0
+		if !isEmpty || member != "roles" && member != "applications" {
+			return
+		}
+	}
+	if isObject {
+		spec["audience_access"] = "listed"
+	}
+}
+
 // translateApplications changes the applications that an API admits from IDs to names, or back. from and to are
 // "id" and "name". Applications that files cannot manage keep their IDs.
 func (c *cluster) translateApplications(ctx context.Context, t target, members object, from, to string) error {

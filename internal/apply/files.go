@@ -281,6 +281,7 @@ func (f *Folder) addDocument(d *document, kindName, name, tenant string) {
 	if !tenantID.MatchString(d.tenant) {
 		f.problems.add(at, "%v", errTenantID)
 	}
+	nameEmptyAccess(d.spec)
 	f.documents = append(f.documents, d)
 }
 

@@ -18,6 +18,9 @@ type Mount struct {
 
 func (m Mount) context() string { return strings.TrimSuffix(m.API.Context, "/") }
 
+// HasUnknownPath reports whether neither an API nor the upstream says which of the server's paths are the mount's.
+func (m Mount) HasUnknownPath() bool { return m.API == nil && m.Upstream.Path == "" }
+
 // base returns the escaped path below which the upstream serves the API, without a slash at its end.
 func (m Mount) base() string {
 	if m.Upstream.Path == "" && m.API != nil {
@@ -61,6 +64,9 @@ func FindRoute(mounts []Mount, host, path string) (Route, Verdict) {
 		}
 		if !isSameServer(other.Upstream, route.Upstream) {
 			continue
+		}
+		if other.HasUnknownPath() && len(rest) > len("/") { // it could lie anywhere below base
+			return Route{}, AmbiguousPath
 		}
 		if other.API != nil && other.context() == context && other.base() == base {
 			return Route{}, UnknownResource

@@ -151,3 +151,13 @@ func FuzzResourceURI(f *testing.F) {
 		}
 	})
 }
+
+func TestAMissingAPIKeepsItsPossiblePathsClosed(t *testing.T) {
+	t.Parallel()
+	mounts := []Mount{newMount("shop", "/shop", "http://a"), newMount("wiki", "/wiki", "http://b"), {Upstream: &url.URL{Scheme: "http", Host: "a"}}}
+	for target, want := range map[string]Verdict{"/shop/admin": AmbiguousPath, "/shop": Allowed, "/wiki/admin": Allowed} {
+		if _, got := FindRoute(mounts, "", target); got != want {
+			t.Errorf("%s: got %q, want %q", target, got, want)
+		}
+	}
+}

@@ -63,6 +63,8 @@ func (t *Table) CheckSubscription(a *API, m *Manager, c Caller) Verdict {
 		return NotSubscribed
 	case len(rule.Audiences) == 0, slices.Contains(rule.Applications, c.Application): // the client has left it
 		return NotSubscribed
+	case oauth.ShareAudience(rule.Audiences, m.Issuers): // tokens for the issuer need no role
+		return NotSubscribed
 	case c.Head < rule.RolesHead, c.Application != "" && c.Head < rule.ApplicationsHead:
 		return RoleUnchecked
 	}

@@ -32,3 +32,12 @@ func TestSubscriptionsAreCheckedWithoutAllocating(t *testing.T) {
 		}
 	}
 }
+
+func TestATokenForTheIssuerProvesNoRole(t *testing.T) {
+	t.Parallel()
+	issuers := []string{"https://id.example"}
+	api := &API{Subscription: &SubscriptionRule{Roles: []string{"boss"}, Audiences: issuers}}
+	if got := new(Table).CheckSubscription(api, &Manager{Own: true, Issuers: issuers}, Caller{ClientID: "web"}); got != NotSubscribed {
+		t.Errorf("got %q, want %q", got, NotSubscribed)
+	}
+}

@@ -18,7 +18,7 @@ func (f *mcpFixture) serve(t *testing.T, handler http.HandlerFunc) {
 
 func TestProxyPassesOnWhatItHasChecked(t *testing.T) {
 	t.Parallel()
-	f := newMCPFixture(t, "upstream", "shop=BACKEND/shop,second=BACKEND/second/,plain=BACKEND,site=BACKEND,root=BACKEND", "trust-mcp-headers", "true")
+	f := newMCPFixture(t, "upstream", "shop=BACKEND/shop,second=BACKEND/second/,plain=BACKEND,site=BACKEND", "trust-mcp-headers", "true")
 	proxy := f.at(t, "proxy_listen")
 	token := "Bearer " + f.issue("orders:read", mcp)
 	reader := proxy.As(token)
@@ -38,7 +38,7 @@ func TestProxyPassesOnWhatItHasChecked(t *testing.T) {
 		}
 	})
 	t.Run("the host of an MCP server at another API's path", func(t *testing.T) {
-		f.acme.Await(201, "POST", "/admin/v1/apis", `{"name":"root","kind":"mcp","audience":"https://root.example"}`)
+		f.acme.Await(201, "POST", "/admin/v1/apis", `{"name":"site","kind":"mcp","audience":"https://root.example"}`)
 		weak := proxy.As("Bearer " + f.issue("other:use", "https://root.example"))
 		require.Eventually(t, "the server", func() bool { return proxy.Send("GET", "/", nil, "Host", "root.example").Status == 401 })
 		expectChallenge(t, "its own path", weak.Send("GET", "/", nil, "Host", "root.example"), 200)

@@ -2,6 +2,7 @@ package apitest
 
 import (
 	"path"
+	"strings"
 	"testing"
 
 	"github.com/keyraft/keyraft/internal/testpeer"
@@ -136,4 +137,30 @@ func TestAnInvitationGoesOnlyToTheAddressThatWasSeen(t *testing.T) {
 	if got := s.Expect(409, "POST", "/admin/v1/users/"+id+"/mail", object{"kind": "invitation", "to": "bob@example.com"}); got.Field("field") != "to" {
 		t.Errorf("got %s, want a refusal of the address", got.Body)
 	}
+}
+
+func TestAnAssignedScopeComesOnlyFromAnAdministrator(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.create("scopes", object{"name": "pay"})
+	policy := object{"open": true, "scopes": []string{"pay"}, "grant_types": []string{"client_credentials"}}
+	s.Await(200, "PUT", "/admin/v1/registration-policy", policy)
+	s.Await(200, "PATCH", "/admin/v1/scopes/pay", object{"assigned_only": true})
+	s.Await(200, "PUT", "/api/identity/oauth2/v1.0/scopes/name/pay", object{"displayName": "Pay"})
+	if scope := s.expectJSON(200, "GET", "/admin/v1/scopes/pay", nil); scope["assigned_only"] != true {
+		t.Fatalf("got %v after an update in WSO2's format, want assigned_only", scope)
+	}
+	s.Expect(400, "PUT", "/admin/v1/registration-policy", policy)
+
+	made := s.As("").Await(201, "POST", "/oauth2/register", object{"grant_types": []string{"client_credentials"}})
+	client, at := s.As(BasicAuth(made.Field("client_id"), made.Field("client_secret"))), "/admin/v1/clients/"+made.Field("client_id")
+	s.Await(200, "PATCH", at, object{"vetted": true})
+	client.expectAudience("invalid_scope", "scope", "pay")
+
+	if saved := s.Await(200, "PATCH", at, object{"vetted": false, "scope": "pay"}); !strings.Contains(saved.Body, "pay has no effect") {
+		t.Errorf("got %s, want a warning that the scope has no effect", saved.Body)
+	}
+	s.Await(200, "PATCH", at, object{"scope": "openid"})
+	s.Await(200, "PATCH", at, object{"scope": "pay"})
+	client.expectAudience(s.issuer, "scope", "pay")
 }

@@ -126,3 +126,62 @@ func TestAUserTokenMustBeNewerThanTheRoleRule(t *testing.T) {
 	b.admitToLedger(object{"roles": []string{"clerk"}})
 	b.expectAtLedger("the role is withdrawn", gateway.RoleUnchecked, checked, opaque)
 }
+
+func TestGatewaysEnforceListedButNotUnset(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	const at = "/admin/v1/apis/ledger"
+	assigned := b.createMachine("assigned", object{"resources": []string{ledger}}).getLedgerToken()
+	for word, want := range map[string]gateway.Reason{"listed": gateway.NotSubscribed, "unset": ""} {
+		b.Await(200, "PATCH", at, object{"audience_access": word})
+		if got := b.Await(200, "PUT", at, b.expectJSON(200, "GET", at, nil)).Field("audience_access"); got != word {
+			t.Errorf("got the rule %q back, want %q", got, word)
+		}
+		b.expectAtLedger(word, want, b.partners["acme"].Token("k1", object{"aud": ledger}))
+		b.expectAtLedger(word, "", assigned)
+	}
+}
+
+func TestDefaultAudiencesBypassNoRule(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	onlyBoss := object{"roles": []string{"boss"}}
+	for _, access := range []any{"listed", onlyBoss} {
+		refusal := b.Expect(400, "PATCH", "/admin/v1/apis/ledger", object{"audience": []string{ledger, b.issuer + "/"}, "audience_access": access})
+		if refusal.Field("field") != "audience" {
+			t.Errorf("%v: got %s, want an error about audience", access, refusal.Body)
+		}
+	}
+	b.admitToLedger(onlyBoss)
+	b.Await(200, "PATCH", "/admin/v1/tenants/default", object{"default_audience": ledger})
+	params, _ := b.authorizeAlice("scope", "openid")
+	b.expectAtLedger("no role", "wrong_audience", text(b.redeem(200, params.Get("code")), "access_token"))
+}
+
+func TestAnExchangeIssuesOnlyWhatGatewaysAdmit(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	const grant = "urn:ietf:params:oauth:grant-type:token-exchange"
+	app := path.Base(b.createApp("Shop"))
+	b.admitToLedger(object{"applications": []string{app}})
+	settings := object{
+		"grant_types": []string{"client_credentials", grant}, "token_exchange_subjects": []string{"shop", ledger},
+	}
+	stranger := b.createMachine("stranger", settings)
+	settings["application"] = app
+	settings["resources"] = []string{ledger}
+	settings["token_exchange_audiences"] = []string{ledger}
+	shop := b.createMachine("shop", settings)
+	exchange := func(status int, by *Client, token string, more ...string) Response {
+		t.Helper()
+		return by.Await(status, "POST", "/oauth2/token", newForm(append(more, "grant_type", grant, "subject_token", token,
+			"subject_token_type", "urn:ietf:params:oauth:token-type:access_token")...))
+	}
+	first := b.createMachine("first", object{"default_audience": "shop"}).
+		Await(200, "POST", "/oauth2/token", newForm("grant_type", "client_credentials")).Field("access_token")
+	second := exchange(200, shop, first, "resource", ledger).Field("access_token")
+	b.expectAtLedger("the last or first client is subscribed", "", second, exchange(200, stranger, shop.getLedgerToken()).Field("access_token"))
+	if refusal := exchange(400, stranger, second); refusal.Field("error") != "invalid_target" {
+		t.Errorf("got %s, want invalid_target", refusal.Body)
+	}
+}
