@@ -59,3 +59,30 @@ func TestAnIssuerThatLimitsAKeyManagerCannotBeDeleted(t *testing.T) {
 	n.must(&command.PutKeyManager{KeyManager: &state.KeyManager{Tenant: "default", Name: "idp", Type: "oidc", Issuer: issuer.GetIssuer(), TokenType: "both"}})
 	n.mustReject(&command.DeleteTrustedIssuer{Tenant: "default", Issuer: issuer.GetIssuer()}, command.Conflict)
 }
+
+func TestTheRolesThatLimitAClientMustExist(t *testing.T) {
+	t.Parallel()
+	n := newLatestLevelNode(t)
+	limited := client("payroll")
+	limited.OnlyRoles = []string{"boss"}
+	n.mustReject(&command.PutClient{Client: limited}, command.Invalid)
+	n.must(&command.PutRole{Role: &state.Role{Tenant: "default", Name: "boss"}})
+	n.must(&command.PutClient{Client: limited})
+	n.mustReject(&command.DeleteRole{Tenant: "default", Name: "boss"}, command.Conflict)
+}
+
+func TestOnlyTheLastAPIThatGuardsAnAudienceMustStay(t *testing.T) {
+	t.Parallel()
+	n := newLatestLevelNode(t)
+	holder := client("shop")
+	holder.Resources = []string{"bank"}
+	n.must(&command.PutClient{Client: holder})
+	for _, name := range []string{"v1", "v2"} {
+		n.must(&command.PutAPI{Api: &state.API{
+			Tenant: "default", Name: name, EveryKeyManager: true, Audience: holder.Resources, NormalAudience: holder.Resources,
+			AudienceAccess: &state.AudienceAccess{Applications: []string{"a1"}},
+		}})
+	}
+	n.must(&command.DeleteAPI{Tenant: "default", Name: "v1"})
+	n.mustReject(&command.DeleteAPI{Tenant: "default", Name: "v2"}, command.Conflict)
+}

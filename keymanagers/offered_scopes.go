@@ -86,6 +86,12 @@ func checkAddedScopes(v *state.View, who *Developer, app *state.Application, m *
 			added = subtract(added, scopes)
 		}
 	}
+	tenant, _ := v.Tenant(who.Tenant)
+	for _, name := range added {
+		if !who.Admin && managerID(m) == 0 && !v.KnowsScope(tenant, name) { // the key would get it once it is registered
+			return fieldErrorf("scopes", "no API that admits this application uses the scope %s; ask an administrator", name)
+		}
+	}
 	return checkOffered(v, who, app, added)
 }
 

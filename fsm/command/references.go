@@ -19,6 +19,8 @@ func RuleChangeOf(c Command) (change RuleChange, ok bool) {
 	switch c := c.(type) {
 	case *PutTenant:
 		return RuleChange{Tenant: c.GetTenant().GetId(), written: c.GetTenant()}, true
+	case *PutClient:
+		return writeOf(c.GetClient()), len(c.GetClient().GetOnlyRoles()) > 0
 	case *PutScope:
 		return writeOf(c.GetScope()), true
 	case *PutGroup:

@@ -47,6 +47,8 @@ func describeRule(record proto.Message) (Ref, []reference) {
 		return Ref{RefGroup, r.GetName()}, []reference{{"roles", RefRole, r.GetRoles()}}
 	case *API:
 		return Ref{RefAPI, r.GetName()}, r.references()
+	case *Client:
+		return Ref{"client", r.GetId()}, []reference{{"only_roles", RefRole, r.GetOnlyRoles()}}
 	case *KeyManager:
 		return Ref{"key_manager", r.GetName()}, []reference{{"permissions.roles", RefRole, withoutAdmin(r.GetRoles())}}
 	case *ServiceProvider:
@@ -136,7 +138,7 @@ func (v *View) Rules(tenant string) Rules { return Rules{v, v.db.Scan, tenant} }
 // Rules returns the rules of a tenant, with the batch's own writes.
 func (b *Batch) Rules(tenant string) Rules { return Rules{&b.View, b.w.Scan, tenant} }
 
-// each calls fn with every record that describeRule knows.
+// each calls fn with every record that describeRule knows, except the clients, of which there can be millions.
 func (r Rules) each(fn func(proto.Message)) error {
 	for _, table := range []byte{
 		tableTenants, tableScopes, tableGroups, tableAPIs, tableKeyManagers, tableServiceProviders, tableCrossAppRules,
@@ -189,6 +191,10 @@ func (r Rules) CheckWrite(record proto.Message) error {
 		return nil
 	}
 	var stored []reference
+	if _, isClient := record.(*Client); isClient {
+		old, _ := r.v.Client(r.tenant, self.Name)
+		_, stored = describeRule(old)
+	}
 	err := r.each(func(other proto.Message) {
 		if ref, named := describeRule(other); ref == self {
 			stored = named
@@ -225,11 +231,14 @@ func (r Rules) findMissing(tenant *Tenant, references, excused []reference) erro
 
 // UsersOf returns the rules that name a scope, a role or a group. It reads all rules of the tenant.
 func (r Rules) UsersOf(target Ref) (users []Ref, err error) {
-	err = r.each(func(record proto.Message) {
+	visit := func(record proto.Message) {
 		if ref, references := describeRule(record); refersTo(references, target) {
 			users = append(users, ref)
 		}
-	})
+	}
+	if err = r.each(visit); err == nil && target.Kind == RefRole {
+		err = r.eachIn(tableClients, visit)
+	}
 	return users, err
 }
 
@@ -314,7 +323,12 @@ func (r Rules) heldBackBy(name string) (users []Ref, err error) {
 	if !restricts {
 		return users, nil
 	}
-	holders, err := r.holdersOf(isGuarded)
+	holders, err := r.holdersOf(func(audience string) bool {
+		takesOver := func(other *API) bool {
+			return slices.Contains(other.GetNormalAudience(), oauth.NormalizeAudience(audience))
+		}
+		return isGuarded(audience) && !slices.ContainsFunc(others, takesOver) // one with another rule is listed above
+	})
 	return append(users, holders...), err
 }
 
