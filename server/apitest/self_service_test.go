@@ -82,7 +82,7 @@ func TestDevelopersGetOnlyOfferedScopes(t *testing.T) {
 	developer := s.createDeveloper()
 	app := developer.createApp("Shop")
 	ask := keyRequest("resident", "PRODUCTION")
-	for _, scope := range []string{"pay:write", "closed", "unused"} {
+	for _, scope := range []string{"pay:write", "closed", "unused", "unregistered"} {
 		ask["scopes"] = []string{scope}
 		developer.Expect(400, "POST", app+"/keys", ask)
 		developer.Expect(400, "POST", app+"/api-keys", object{"api": "pay", "scopes": []string{scope}})
