@@ -170,6 +170,7 @@ test('from an empty cluster to a gateway that lets a token pass, and refuses it 
   await boss.button('New user')
   await boss.write({ 'User name': 'bob', Password: password })
   await boss.tick('Must change the password at the first login', false)
+  await boss.tick('Developer')
   await boss.button('Create')
   await heading(ada, 'bob')
   await closed(ada)

@@ -67,12 +67,13 @@ const Locked = () => {
 const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
   const t = useText()
   const [, go] = useLocation()
-  const form = useForm({ username: '', password: '', email: '', name: '', admin: false, must_change_password: true })
+  const form = useForm({ username: '', password: '', email: '', name: '', admin: false, developer: false, must_change_password: true })
   const v = form.values
   const create = useAct(
     async () => {
-      if (v.admin) await role('admin')
-      return call('post', '/admin/v1/users', { body: { username: v.username, password: v.password || undefined, email: v.email || undefined, name: v.name || undefined, roles: v.admin ? ['admin'] : undefined, must_change_password: v.must_change_password && Boolean(v.password) } })
+      const roles = (['admin', 'developer'] as const).filter((name) => v[name])
+      for (const name of roles) await role(name)
+      return call('post', '/admin/v1/users', { body: { username: v.username, password: v.password || undefined, email: v.email || undefined, name: v.name || undefined, roles, must_change_password: v.must_change_password && Boolean(v.password) } })
     },
     [...lists, 'roles'],
     (u) => {
@@ -90,6 +91,7 @@ const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
           <PasswordInput label={t('users.password')} description={t('mail.no_password')} autoComplete="new-password" {...form.text('password')} />
           <Checkbox label={t('users.must_change')} {...form.flag('must_change_password')} />
           <Checkbox label={t('users.admin')} description={t('users.admin_help')} {...form.flag('admin')} />
+          <Checkbox label={t('users.developer')} description={t('users.developer_help')} {...form.flag('developer')} />
           <Submit error={form.rest} busy={create.isPending} label={t('common.create')} />
         </Stack>
       </form>

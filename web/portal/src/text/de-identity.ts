@@ -11,6 +11,8 @@ export const identity = {
   'users.full_name': 'Voller Name',
   'users.roles': 'Rollen',
   'users.groups': 'Gruppen',
+  'users.developer': 'Entwickler',
+  'users.developer_help': 'Darf Anwendungen anlegen und Schlüssel dafür holen.',
   'users.admin': 'Administrator',
   'users.admin_help': 'Die Rolle admin: darf alles in diesem Mandanten ändern.',
   'users.must_change': 'Muss bei der ersten Anmeldung ein anderes Passwort setzen',

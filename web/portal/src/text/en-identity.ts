@@ -11,6 +11,8 @@ export const identity = {
   'users.full_name': 'Full name',
   'users.roles': 'Roles',
   'users.groups': 'Groups',
+  'users.developer': 'Developer',
+  'users.developer_help': 'May create applications and get keys for them.',
   'users.admin': 'Administrator',
   'users.admin_help': 'The role admin may change everything in this tenant.',
   'users.must_change': 'Must change the password at the first login',
