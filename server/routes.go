@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/docs"
@@ -75,6 +76,7 @@ func (s *Server) buildHTTP() error {
 		Limits: httpapi.Limits{
 			Body: int(s.cfg.Limits.Body), Headers: int(s.cfg.Limits.Header), ReadTimeout: s.cfg.Limits.ReadTimeout,
 			IdleTimeout: s.cfg.Limits.IdleTimeout, Connections: connections, PerIP: s.cfg.Limits.ConnsPerIP,
+			RequestTimeout: max(10*time.Second, 2*s.cfg.WriteTimeout), // or it would cut a longer write_timeout short
 		},
 	})
 	return err

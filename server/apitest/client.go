@@ -101,7 +101,13 @@ func (c *Client) Await(status int, method, path string, body any, header ...stri
 	if strings.Contains(path, "/admin/v1/") {
 		header = append([]string{"Idempotency-Key", rand.Text()}, header...)
 	}
-	r := retryUnavailable(status, func() Response { return c.Send(method, path, body, header...) })
+	r := retryUnavailable(status, func() Response {
+		r := c.Send(method, path, body, header...)
+		if r.Status == http.StatusServiceUnavailable { // it may have used up a code, which explains the next refusal
+			c.t.Logf("%s %s: 503 %s", method, path, r.Body)
+		}
+		return r
+	})
 	if r.Status != status {
 		c.t.Fatalf("%s %s: %d %s, want %d", method, path, r.Status, r.Body, status)
 	}
