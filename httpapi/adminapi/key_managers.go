@@ -106,6 +106,10 @@ func removeKeyManager(r *request, name string, expect uint64) (command.Command, 
 		}
 	}
 	force, err := r.boolParam("force")
+	global, _ := r.view.KeyManager(state.GlobalTenant, name)
+	if overrides := global.GetGlobal() && r.tenant != state.GlobalTenant; overrides && !force && err == nil {
+		return nil, conflictError("in_use", "name", "the global key manager of this name would take its place, and its tokens would be accepted; disable this one instead, or delete it with ?force=true")
+	}
 	return &command.DeleteKeyManager{Tenant: r.tenant, Name: name, Expect: expect, Force: force}, err
 }
 
