@@ -1,6 +1,7 @@
 package devapi
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -310,7 +311,8 @@ func (a *api) changeApplication(r *request, onto func(*state.Application) (*appl
 		if err != nil {
 			return err
 		}
-		err = a.Applications.Update(r.ctx, r.view, r.developer, r.applicationID(), in.toInput(), expect)
+		// Update reads from disk again, and may find a newer version than the one that the change is based on.
+		err = a.Applications.Update(r.ctx, r.view, r.developer, r.applicationID(), in.toInput(), cmp.Or(expect, now.GetGeneration()))
 		switch {
 		case err == nil:
 			return a.writeChanged(r)
