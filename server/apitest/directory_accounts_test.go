@@ -121,6 +121,7 @@ func TestMISSC12ManyGroups(t *testing.T) {
 
 	var mapping []string
 	for i := range 500 {
+		s.create("roles", map[string]any{"name": fmt.Sprintf("%080d", i)})
 		mapping = append(mapping, fmt.Sprintf(`{"remote":"g000","local":"%080d"}`, i))
 	}
 	s.patch("user-stores/CORP", 200, `{"role_mapping":[`+strings.Join(mapping, ",")+`]}`)

@@ -73,6 +73,7 @@ func TestAUserIsNoDeveloper(t *testing.T) {
 func TestDevelopersGetOnlyOfferedScopes(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
+	s.Await(200, "PATCH", "/admin/v1/tenants/default", object{"refuse_unknown_scopes": true})
 	for _, name := range []string{"pay:read", "pay:write", "closed", "unused"} {
 		s.create("scopes", object{"name": name, "assigned_only": name == "pay:write"})
 	}
