@@ -203,7 +203,7 @@ func (a *api) wso2Replace(r *request) error {
 		return err
 	}
 	input.DefaultAudience = now.GetDefaultAudience() // WSO2's format has no such field
-	if err := a.Applications.Update(r.ctx, r.view, r.developer, r.applicationID(), input, 0); err != nil {
+	if err := a.Applications.Update(r.ctx, r.view, r.developer, r.applicationID(), input, now.GetGeneration()); err != nil {
 		return err
 	}
 	if err := a.wso2Show(r, fasthttp.StatusOK, r.applicationID()); !errors.Is(err, command.NotFound) {
