@@ -376,7 +376,7 @@ export function finish(data) {
 
 function remove(data) {
   const paths = data.clients.map((id) => `/admin/v1/clients/${id}`).concat(
-    data.registered.map((id) => `/admin/v1/gateways/${id}`), data.people.map((id) => `/admin/v1/users/${id}`));
+    data.registered.flatMap((id) => [`/admin/v1/gateways/${id}`, `/admin/v1/gateways/${id}/instances/*`]), data.people.map((id) => `/admin/v1/users/${id}`));
   const left = paths.filter((path) => ![204, 404].includes(retried(path)));
   if (left.length > 0) console.error(`could not remove ${left.join(', ')}; remove them by hand`);
 }
