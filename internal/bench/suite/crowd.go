@@ -64,7 +64,7 @@ func (v *runningServer) restore(ctx context.Context, path string) error {
 }
 
 func (v *runningServer) snapshot(ctx context.Context, method string, body io.Reader, into io.Writer) error {
-	req, err := http.NewRequestWithContext(ctx, method, v.ready.URL+"/admin/v1/cluster/snapshot", body)
+	req, err := http.NewRequestWithContext(ctx, method, v.snapshotURL(ctx, method), body)
 	if err != nil {
 		return err
 	}

@@ -161,7 +161,7 @@ func write(f *fsm.FSM, file *os.File) error {
 
 // requestSnapshot calls the node's snapshot endpoint. A large snapshot takes minutes.
 func (v *runningServer) requestSnapshot(ctx context.Context, method string, body io.Reader) (*http.Response, error) {
-	req, err := http.NewRequestWithContext(ctx, method, v.ready.URL+snapshotPath, body)
+	req, err := http.NewRequestWithContext(ctx, method, v.snapshotURL(ctx, method), body)
 	if err != nil {
 		return nil, err
 	}
@@ -279,4 +279,21 @@ func (v *runningServer) readKeyring() (*seal.Keyring, error) {
 		return nil, err
 	}
 	return seal.ParseKeyring(text)
+}
+
+// snapshotURL returns where to save or restore a snapshot. A restore must be exact, or the rows that we have added
+// count as deleted since the backup. A build below feature level 5 refuses that parameter, and needs none.
+func (v *runningServer) snapshotURL(ctx context.Context, method string) string {
+	address := v.ready.URL + snapshotPath
+	if method != http.MethodPost {
+		return address
+	}
+	var status struct {
+		Level int `json:"feature_level"`
+	}
+	admin := proc.API{Base: v.ready.URL, Token: v.ready.AdminToken, HTTP: http.DefaultClient}
+	if admin.Call(ctx, http.MethodGet, "/admin/v1/cluster/status", nil, &status) == nil && status.Level < 5 {
+		return address
+	}
+	return address + "?exact=true"
 }
