@@ -26,7 +26,7 @@ run: build ## start one node in ./keyraft-data; Ctrl-C stops it and keeps the da
 cluster: build ## run a timed demo with three local nodes and a gateway
 	@$(GO) run ./cmd/demo -bin bin/keyraft
 
-# Extra flags, such as CHAOS="-for 3h -seed 7 -record docs/reliability/chaos.jsonl". bin/chaos -help lists them.
+# Extra flags, such as CHAOS="-for 3h -seed 7 -record docs/internals/reliability/chaos.jsonl". bin/chaos -help lists them.
 CHAOS ?=
 
 .PHONY: chaos bin/chaos
@@ -52,27 +52,27 @@ bin/bench: build
 	$(GO) test -c -o bin/ ./tokens ./cluster/logstore ./gateway ./fsm ./server
 
 # The page is generated from the JSON files. After a short or filtered run, it is written to build/.
-bench: bin/bench ## run the benchmarks and write build/bench.json and docs/performance.md; BASE=binary compares two builds instead
+bench: bin/bench ## run the benchmarks and write build/bench.json and docs/internals/performance.md; BASE=binary compares two builds instead
 ifdef BASE
 	$(RUNBENCH) -base $(BASE) -out build/compare.json $(BENCH)
 else
 	$(RUNBENCH) $(BENCH)
-	$(RUNBENCH) -doc docs/performance.md -scale build/scale.json
+	$(RUNBENCH) -doc docs/internals/performance.md -scale build/scale.json
 endif
 
-targets: bin/bench ## measure only the table of targets and put it into docs/performance.md; BASE=the binary of commit 18cc050
+targets: bin/bench ## measure only the table of targets and put it into docs/internals/performance.md; BASE=the binary of commit 18cc050
 	@test -n "$(BASE)" || { echo "set BASE to the binary of commit 18cc050"; exit 2; }
 	$(RUNBENCH) -base $(BASE) -out build/compare.json -only targets $(BENCH)
 	$(MAKE) targets-page
 
 targets-page: ## write the table of targets again, from build/compare.json or else from the published results
-	$(RUNBENCH) -doc docs/performance.md -targets $(firstword $(wildcard build/compare.json) docs/performance/targets.json)
+	$(RUNBENCH) -doc docs/internals/performance.md -targets $(firstword $(wildcard build/compare.json) docs/internals/performance/targets.json)
 
 scale: bin/bench ## measure rate, latency and memory with growing numbers of clients, tokens, revocations, gateways, connections
 	$(RUNBENCH) -scale build/scale.json $(BENCH)
 
-scale-page: ## put only the curves of build/scale.json into docs/performance.md, such as after BENCH="-only 'connections|gateways'"
-	$(RUNBENCH) -doc docs/performance.md -curves build/scale.json
+scale-page: ## put only the curves of build/scale.json into docs/internals/performance.md, such as after BENCH="-only 'connections|gateways'"
+	$(RUNBENCH) -doc docs/internals/performance.md -curves build/scale.json
 
 # The tests of these packages start whole clusters, so they run with no other package beside them.
 CLUSTER_PACKAGES = ./internal/testcluster ./internal/e2e ./internal/e2e/upgrade ./internal/sim
@@ -97,7 +97,7 @@ fuzz: ## run every fuzz function for FUZZ seconds
 	awk '/^Fuzz/{f[n++]=$$1} /^ok/{for(i=0;i<n;i++) print $$2, f[i]; n=0}' | \
 	while read -r pkg name; do echo "$$pkg $$name"; $(GO) test -vet=off -run '^$$' -fuzz "^$$name$$" -fuzztime $(FUZZ)s -fuzzminimizetime 1x "$$pkg" || exit 1; done
 
-# Extra flags, such as SIM="-for 1h -record docs/reliability/simulation.jsonl"; SIM=-help lists them.
+# Extra flags, such as SIM="-for 1h -record docs/internals/reliability/simulation.jsonl"; SIM=-help lists them.
 SIM ?=
 .PHONY: simulate mutants
 simulate: ## run seeded histories of faults on simulated clusters and check the invariants; a minute by default
@@ -123,7 +123,7 @@ loadtest: build bin/k6 bin/loadtest ## run the k6 scripts briefly against three 
 
 # The guide pages to test, such as ONLY=nginx,caddy. The default is all of them.
 ONLY ?=
-neighbours: build ## run the guides in docs/neighbours against the real programs; updates docs/neighbours.md
+neighbours: build ## run the guides in docs/integrations against the real programs; updates docs/integrations/README.md
 	cd test/neighbours && KEYRAFT_SUITE=all KEYRAFT_NEIGHBOURS=$(ONLY) $(GOTEST) -count=1 -timeout 2h -run '^TestGuide' -update
 
 ROUNDS ?= 15
@@ -132,8 +132,8 @@ proxy-latency: build ## compare nginx, Traefik, Caddy and Envoy asking the gatew
 
 # Extra flags, such as CONFORMANCE="-plans fapi2 -java /opt/jdk21/bin/java".
 CONFORMANCE ?=
-conformance: build ## run the OpenID Foundation's certification plans; SUITE=folder of the built suite; updates docs/conformance.md
-	$(GO) run ./test/conformance -suite "$(SUITE)" -doc docs/conformance.md -commit $(VERSION) $(CONFORMANCE)
+conformance: build ## run the OpenID Foundation's certification plans; SUITE=folder of the built suite; updates docs/security/conformance.md
+	$(GO) run ./test/conformance -suite "$(SUITE)" -doc docs/security/conformance.md -commit $(VERSION) $(CONFORMANCE)
 
 portal: ## rebuild the web portal from its sources (needs npm)
 	cd web/portal && npm ci --engine-strict --ignore-scripts --no-audit --no-fund && npm run build
@@ -170,7 +170,7 @@ release-tools: ## install the programs of packaging/tools.yaml into build/releas
 	@command -v micromamba >/dev/null || { echo "install micromamba, or put the programs of packaging/tools.yaml on your PATH"; exit 2; }
 	micromamba create --yes --quiet --prefix "$(RELEASE_TOOLS)" --file packaging/tools.yaml
 
-release-test: ## build a release for this machine, and run its packages, image and chart (Linux, root; see docs/releasing.md)
+release-test: ## build a release for this machine, and run its packages, image and chart (Linux, root; see docs/internals/releasing.md)
 	cd packaging && $(WITH_TOOLS) $(GO) test -count=1 -timeout 40m -v -skip '^TestGoInstall$$' .
 
 install-test: ## try "go install …/cmd/keyraft@latest" from a local module proxy

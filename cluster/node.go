@@ -1,7 +1,7 @@
 // Package cluster runs one node of a Raft cluster. It stores the log, forwards commands to the leader,
 // confirms that reads are fresh, and manages membership.
 //
-// Rules R1–R20 in docs/architecture.md work around known problems of the raft library. Heartbeats are never
+// Rules R1–R20 in docs/internals/architecture.md work around known problems of the raft library. Heartbeats are never
 // asynchronous (package transport). The package has its own read index (readindex.go). Each term starts with
 // a command (leader.go). State, snapshot and log are reconciled at startup (reconcile.go). All durable stores
 // share one storage.Latch.

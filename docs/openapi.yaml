@@ -13984,7 +13984,7 @@ components:
         require_pkce: {type: boolean, nullable: true, description: Applies to all clients of the tenant}
         require_signed_request_object: {type: boolean, nullable: true, description: Applies to all clients of the tenant}
         dpop_bound_access_tokens: {type: boolean, nullable: true, description: 'Requires DPoP from all clients, except clients that bind their tokens to a certificate'}
-        wso2_compatibility: {type: boolean, nullable: true, description: 'Enables features that only WSO2 clients need, such as old paths, revocation headers and `aut` in introspection. docs/from-wso2.md lists them'}
+        wso2_compatibility: {type: boolean, nullable: true, description: 'Enables features that only WSO2 clients need, such as old paths, revocation headers and `aut` in introspection. docs/guides/migrate/from-wso2.md lists them'}
         session_management: {type: boolean, nullable: true, description: 'Enables `session_state` and the `check_session_iframe` of OpenID Connect Session Management'}
         client_id_metadata_documents: {$ref: '#/components/schemas/ClientDocumentPolicy'}
         operates_cluster: {type: boolean, nullable: true, description: "Lets the tenant's administrators operate the whole cluster with the scope `keyraft:cluster`. Applies only to the default tenant. Only operators can change it"}
@@ -14030,7 +14030,7 @@ components:
         require_pkce: {type: boolean, nullable: true, description: Applies to all clients of the tenant}
         require_signed_request_object: {type: boolean, nullable: true, description: Applies to all clients of the tenant}
         dpop_bound_access_tokens: {type: boolean, nullable: true, description: 'Requires DPoP from all clients, except clients that bind their tokens to a certificate'}
-        wso2_compatibility: {type: boolean, nullable: true, description: 'Enables features that only WSO2 clients need, such as old paths, revocation headers and `aut` in introspection. docs/from-wso2.md lists them'}
+        wso2_compatibility: {type: boolean, nullable: true, description: 'Enables features that only WSO2 clients need, such as old paths, revocation headers and `aut` in introspection. docs/guides/migrate/from-wso2.md lists them'}
         session_management: {type: boolean, nullable: true, description: 'Enables `session_state` and the `check_session_iframe` of OpenID Connect Session Management'}
         client_id_metadata_documents: {$ref: '#/components/schemas/ClientDocumentPolicy'}
         operates_cluster: {type: boolean, nullable: true, description: "Lets the tenant's administrators operate the whole cluster with the scope `keyraft:cluster`. Applies only to the default tenant. Only operators can change it"}
@@ -14083,7 +14083,7 @@ components:
         require_pkce: {type: boolean, nullable: true, description: Applies to all clients of the tenant}
         require_signed_request_object: {type: boolean, nullable: true, description: Applies to all clients of the tenant}
         dpop_bound_access_tokens: {type: boolean, nullable: true, description: 'Requires DPoP from all clients, except clients that bind their tokens to a certificate'}
-        wso2_compatibility: {type: boolean, nullable: true, description: 'Enables features that only WSO2 clients need, such as old paths, revocation headers and `aut` in introspection. docs/from-wso2.md lists them'}
+        wso2_compatibility: {type: boolean, nullable: true, description: 'Enables features that only WSO2 clients need, such as old paths, revocation headers and `aut` in introspection. docs/guides/migrate/from-wso2.md lists them'}
         session_management: {type: boolean, nullable: true, description: 'Enables `session_state` and the `check_session_iframe` of OpenID Connect Session Management'}
         client_id_metadata_documents: {$ref: '#/components/schemas/ClientDocumentPolicy'}
         operates_cluster: {type: boolean, nullable: true, description: "Lets the tenant's administrators operate the whole cluster with the scope `keyraft:cluster`. Applies only to the default tenant. Only operators can change it"}

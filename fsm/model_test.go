@@ -31,7 +31,7 @@ type modelRevocation struct {
 
 func (r *modelRevocation) matches(m *modelToken) bool { return m.targets[r.kind] == r.target }
 
-// covers reimplements the revocation rule of docs/gateway.md. A key revocation covers every head.
+// covers reimplements the revocation rule of docs/guides/apis/gateway.md. A key revocation covers every head.
 func covers(kind string, seq, head uint64, before, iat int64) bool {
 	return (head < seq || kind == "key") && (before == 0 || iat <= before)
 }

@@ -116,7 +116,7 @@ func (r *Realms) ticketStep(v *state.View, s *kerberos.Service, ticket string) d
 	}
 	got, err := s.Accept(raw, r.Users.clusterNow(v))
 	if err != nil {
-		return directory.Step{Step: l10n.New("ticket"), Detail: l10n.FromError(err), Fix: l10n.New("see 'What is refused' in docs/kerberos.md")}
+		return directory.Step{Step: l10n.New("ticket"), Detail: l10n.FromError(err), Fix: l10n.New("see 'What is refused' in docs/guides/users/kerberos.md")}
 	}
 	groups := l10n.Format("no groups: %s", got.NoPAC)
 	if got.PAC != nil {

@@ -1,5 +1,5 @@
 // Command packaging builds a release from the tag at HEAD into the folder dist. "make release" runs it in the
-// root of the repository (docs/releasing.md, ADR 97).
+// root of the repository (docs/internals/releasing.md, ADR 97).
 //
 // It calls goreleaser, helm, syft and cosign in order, and builds the OCI image with go-containerregistry. Two
 // runs on one tag give the same bytes, except for the signature. It publishes nothing.
@@ -50,7 +50,7 @@ func main() {
 		fmt.Fprintln(os.Stderr, "release:", err)
 		os.Exit(1)
 	}
-	fmt.Printf("Keyraft %s is in %s/. docs/releasing.md says how to publish it.\n", r.version, distDir)
+	fmt.Printf("Keyraft %s is in %s/. docs/internals/releasing.md says how to publish it.\n", r.version, distDir)
 }
 
 // build checks all preconditions, and then runs the steps.

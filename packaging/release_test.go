@@ -93,7 +93,7 @@ func copyRepository(t *testing.T) string {
 	return repo
 }
 
-// testSignature runs the commands of docs/install.md, and checks that they notice a change.
+// testSignature runs the commands of docs/start/install.md, and checks that they notice a change.
 func testSignature(t *testing.T, d dist, publicKey string) {
 	verify := func(list string) error {
 		_, err := try("cosign", "verify-blob", "--key", publicKey, "--bundle", d.dir+"/checksums.txt.sigstore.json", "--insecure-ignore-tlog", list)

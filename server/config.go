@@ -21,7 +21,7 @@ import (
 
 // Config configures New and Assemble. Only the node's settings (config.Config) are required.
 type Config struct {
-	config.Config // the settings of docs/configuration.md
+	config.Config // the settings of docs/reference/configuration.md
 	Process
 	// Origins tells which settings have their default values. If it is nil, a joining node changes no address.
 	Origins config.Settings

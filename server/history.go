@@ -18,7 +18,7 @@ func (s *Server) checkHistory() error {
 	if loss == nil || time.Since(noticed) > lostHistoryAlarm {
 		return nil
 	}
-	return fmt.Errorf("the cluster has lost acknowledged writes: at %s, the gateway %s knew another history up to event %d; repeat recent revocations and deletions (docs/runbooks/KeyraftHistoryLost.md)",
+	return fmt.Errorf("the cluster has lost acknowledged writes: at %s, the gateway %s knew another history up to event %d; repeat recent revocations and deletions (docs/operate/runbooks/KeyraftHistoryLost.md)",
 		noticed.UTC().Format(time.RFC3339), loss.GetGateway(), loss.GetSeq())
 }
 

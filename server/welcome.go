@@ -41,7 +41,7 @@ func (s *Server) formatWelcome(issuer, adminToken string) string {
 			curl += " -k"
 		}
 		line("Get a token", fmt.Sprintf(`%s -w '\n' -u %s:%s -d grant_type=client_credentials %s/oauth2/token`, curl, s.creds.ClientID, s.creds.ClientSecret, api))
-		line("Guide", manualURL+"getting-started.md")
+		line("Guide", manualURL+"start/first-token.md")
 		return b.String()
 	}
 	node := fmt.Sprintf("%s, API at %s, cluster port at %s", s.node.ID(), s.url, s.node.ClusterAddr())
@@ -49,7 +49,7 @@ func (s *Server) formatWelcome(issuer, adminToken string) string {
 		node += ", monitoring at " + s.ops.Addr().String()
 	}
 	line("This node", node)
-	line("Guide", manualURL+"operating.md")
+	line("Guide", manualURL+"operate/deploy.md")
 	return b.String()
 }
 

@@ -66,7 +66,7 @@ type hydraMove struct {
 	public, admin proc.API
 }
 
-// TestMoveFromHydra creates clients in a real Ory Hydra and runs the commands of docs/from-hydra.md. It last
+// TestMoveFromHydra creates clients in a real Ory Hydra and runs the commands of docs/guides/migrate/from-hydra.md. It last
 // passed with Hydra v2.3.0, built from its Git tag, and PostgreSQL 15.
 func TestMoveFromHydra(t *testing.T) {
 	testsuite.Join(t, "hydra")
@@ -214,7 +214,7 @@ func (h *hydraMove) run(code int, command string) string {
 // The line gets this Hydra's addresses and a small page size.
 func (h *hydraMove) findCommand(start string, dry bool) string {
 	h.t.Helper()
-	guide, err := os.ReadFile("../docs/from-hydra.md")
+	guide, err := os.ReadFile("../docs/guides/migrate/from-hydra.md")
 	must(h.t, err)
 	for line := range strings.Lines(string(guide)) {
 		if strings.HasPrefix(line, start) && strings.Contains(line, "--dry-run") == dry {

@@ -16,7 +16,7 @@ import (
 )
 
 // TestImportKeycloak lets a real Keycloak make and export a realm with 300 clients and 1,000 users, and imports
-// it. It follows docs/from-keycloak.md.
+// it. It follows docs/guides/migrate/from-keycloak.md.
 func TestImportKeycloak(t *testing.T) {
 	testsuite.Join(t, "keycloak-import")
 	old := startShop(t, 300, 1000)

@@ -12,7 +12,7 @@ import (
 // minNodeForMCP is the oldest major version of Node that runs the MCP conformance suite.
 const minNodeForMCP = 22
 
-// TestMCP runs the official MCP conformance suite, both official SDK clients, and docs/mcp-guide.md.
+// TestMCP runs the official MCP conformance suite, both official SDK clients, and docs/start/mcp-server.md.
 func TestMCP(t *testing.T) {
 	testsuite.Join(t, "mcp")
 	requirePrograms(t, "node", "bash", "curl")

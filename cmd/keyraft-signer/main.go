@@ -1,5 +1,5 @@
 // Command keyraft-signer holds the C library of one external signer for a Keyraft node. The node starts it.
-// See docs/signers.md.
+// See docs/operate/signers.md.
 package main
 
 import (

@@ -19,7 +19,7 @@ func newAPIKeyCommand(c console, dial dialer) *cobra.Command {
 
 --token accepts a developer's access token with the scope keyraft:applications, or an admin
 token. An administrator revokes a leaked key with 'keyraft token revoke KEY'. See
-docs/api-keys.md.`
+docs/guides/apis/api-keys.md.`
 	addClientFlags(cmd)
 	return cmd
 }

@@ -18,7 +18,7 @@ func newApplicationCommand(c console, dial dialer) *cobra.Command {
 
 --token accepts a developer's access token with the scope keyraft:applications, or an admin
 token. An admin token gives access to all applications of the tenant. See
-docs/applications.md.`
+docs/guides/applications/applications.md.`
 	addClientFlags(cmd)
 	return cmd
 }

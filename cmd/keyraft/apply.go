@@ -35,7 +35,7 @@ they are, and null clears a member. 'keyraft export' writes such files from a cl
 Kinds: ` + strings.Join(apply.Kinds(), ", ") + `.
 
 Exit codes: 0 for success, 1 for a failure, 2 for a mistake in the files, and 3 if --dry-run
-finds differences. docs/apply.md explains owners and secrets.`,
+finds differences. docs/operate/apply.md explains owners and secrets.`,
 		Example: "  keyraft apply -f config/ --dry-run\n  keyraft apply -f config/ --prune",
 		Args:    requireArgs(),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, _ []string) error {

@@ -230,7 +230,7 @@ func newConfigReferenceCommand(io console) *cobra.Command {
 	return &cobra.Command{
 		Use:     "reference",
 		Short:   "Print the reference page of all settings (Markdown)",
-		Example: "  keyraft config reference > docs/configuration.md",
+		Example: "  keyraft config reference > docs/reference/configuration.md",
 		Args:    requireArgs(),
 		Hidden:  true,
 		RunE: func(cmd *cobra.Command, _ []string) error {

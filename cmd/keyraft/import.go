@@ -42,7 +42,7 @@ func newImportWSO2Command(c console, dial dialer) *cobra.Command {
 		Short: "Import clients and users from a WSO2 database, with their secrets and passwords",
 		Long: `Import clients and users from the database of WSO2 API Manager or Identity Server.
 Applications keep their ids and secrets, and users keep their passwords. See
-docs/from-wso2.md for the SQL statements that export the files.
+docs/guides/migrate/from-wso2.md for the SQL statements that export the files.
 
 You can repeat the import at any time; existing records are not changed. The report lists
 each row that was adjusted, differs from the existing record, or was refused. The exit code

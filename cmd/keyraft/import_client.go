@@ -256,7 +256,7 @@ func (r *importRow) noteRequestURIs(uris []string, fix string) {
 }
 
 // fixAudience is the advice for tokens whose aud falls back to the default audience.
-const fixAudience = "set default_audience for each client whose APIs check aud; see docs/audiences.md"
+const fixAudience = "set default_audience for each client whose APIs check aud; see docs/guides/apis/audiences.md"
 
 // dropCodeGrantWithoutRedirect removes the grant authorization_code from a client that has no redirect URI left.
 func (r *importRow) dropCodeGrantWithoutRedirect() {

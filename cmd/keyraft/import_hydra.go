@@ -32,7 +32,7 @@ func newImportHydraCommand(c console, dial dialer) *cobra.Command {
 		Short: "Import the clients of Ory Hydra, with their secrets",
 		Long: `Import the clients of Ory Hydra. FILE holds the output of "hydra list clients --format json"
 or of GET /admin/clients; several pages may follow each other. Hydra shows no secrets there,
-so --secrets names a file with their hashes from its database. See docs/from-hydra.md.
+so --secrets names a file with their hashes from its database. See docs/guides/migrate/from-hydra.md.
 
 You can repeat the import at any time; existing clients are not changed. The report lists
 what cannot come along and what to do about it. The exit code is 1 if a client differs from
@@ -47,7 +47,7 @@ the existing one or was refused.`,
 			}
 			from, err := parseHydraClients(text)
 			if err != nil {
-				return usageErrorf("%s: %v; see docs/from-hydra.md for the command that exports the file", args[0], err)
+				return usageErrorf("%s: %v; see docs/guides/migrate/from-hydra.md for the command that exports the file", args[0], err)
 			}
 			if secrets != "" {
 				if from.hashes, err = readHydraHashes(secrets); err != nil {
@@ -144,7 +144,7 @@ func readHydraHashes(path string) (map[string]string, error) {
 		return nil, err
 	}
 	if t.requireColumns("ID", "CLIENT_SECRET") != nil {
-		return nil, errors.New("it needs the columns id and client_secret; see docs/from-hydra.md for the statement that exports the file")
+		return nil, errors.New("it needs the columns id and client_secret; see docs/guides/migrate/from-hydra.md for the statement that exports the file")
 	}
 	hashes := map[string]string{}
 	for t.next() {

@@ -24,7 +24,7 @@ func newImportKeycloakCommand(c console, dial dialer) *cobra.Command {
 		Short: "Import a Keycloak realm: roles, groups, scopes, identity providers, clients and users",
 		Long: `Import a realm from the file or folder that "kc.sh export" has written. Clients keep their
 ids and secrets. Users keep their ids (sub), passwords and authenticator apps. Nobody becomes
-an administrator of Keyraft. See docs/from-keycloak.md.
+an administrator of Keyraft. See docs/guides/migrate/from-keycloak.md.
 
 You can repeat the import at any time; existing records are not changed. The report lists
 what cannot come along and what to do about it; --output json names every record. The exit

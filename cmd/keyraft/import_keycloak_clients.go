@@ -235,7 +235,7 @@ func (k *keycloak) convertGrants(r *importRow, c *keycloakClient) []string {
 		r.noteImplicit()
 	}
 	if c.isOn("oidc.ciba.grant.enabled") || c.isOn("standard.token.exchange.enabled") || c.isOn("oauth2.jwt.authorization.grant.enabled") {
-		r.noteGap("its CIBA, token exchange or JWT bearer grant, whose rules differ here", "add the grant by hand; see docs/trusted-issuers.md and docs/device.md")
+		r.noteGap("its CIBA, token exchange or JWT bearer grant, whose rules differ here", "add the grant by hand; see docs/guides/applications/trusted-issuers.md and docs/guides/applications/device.md")
 	}
 	return grants
 }
@@ -248,7 +248,7 @@ func (k *keycloak) serviceAccountOf(c *keycloakClient) *keycloakUser {
 // noteAdminRoles reports it if one of the roles administers Keycloak.
 func (k *keycloak) noteAdminRoles(r *importRow, roles []roleRef) {
 	if slices.ContainsFunc(roles, func(ref roleRef) bool { return k.isAdminClient(ref.client) }) {
-		r.noteGap("its rights to administer Keycloak", "make it an administrator by hand if you intend that; see docs/permissions.md")
+		r.noteGap("its rights to administer Keycloak", "make it an administrator by hand if you intend that; see docs/reference/permissions.md")
 	}
 }
 
@@ -363,7 +363,7 @@ func (k *keycloak) convertMappers(r *importRow, c *keycloakClient, forUsers bool
 		case inToken && !strings.Contains(rule.Claim, ".") && clients.CheckClaims(append(slices.Clone(rules), rule)) == nil:
 			rules = append(rules, rule)
 		default:
-			r.noteGap(fmt.Sprintf("the mapper %.64q (%.64s)", m.Name, m.ProtocolMapper), "see \"Custom claims\" in docs/scopes.md")
+			r.noteGap(fmt.Sprintf("the mapper %.64q (%.64s)", m.Name, m.ProtocolMapper), "see \"Custom claims\" in docs/guides/apis/scopes.md")
 		}
 	}
 	slices.SortFunc(rules, func(x, y clients.ClaimRule) int { return strings.Compare(x.Claim, y.Claim) })

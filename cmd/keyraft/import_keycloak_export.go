@@ -215,7 +215,7 @@ func parseKeycloakRealm(text []byte, name string) (*keycloakRealm, error) {
 // chooseRealm returns the index of the wanted realm. Without a wish, it takes the only realm besides master.
 func chooseRealm(names []string, wanted string) (int, error) {
 	if len(names) == 0 || slices.Contains(names, "") {
-		return 0, errors.New("it contains no realm; see docs/from-keycloak.md for the command that exports one")
+		return 0, errors.New("it contains no realm; see docs/guides/migrate/from-keycloak.md for the command that exports one")
 	}
 	if wanted == "" && len(names) == 1 {
 		return 0, nil

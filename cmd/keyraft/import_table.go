@@ -66,7 +66,7 @@ func readTable(r io.Reader) (*table, error) {
 func (t *table) requireColumns(names ...string) error {
 	names = slices.DeleteFunc(names, func(name string) bool { _, ok := t.columns[name]; return ok })
 	if len(names) > 0 {
-		return fmt.Errorf("it has no column %s; see docs/from-wso2.md for the statement that exports the file", strings.Join(names, ", "))
+		return fmt.Errorf("it has no column %s; see docs/guides/migrate/from-wso2.md for the statement that exports the file", strings.Join(names, ", "))
 	}
 	return nil
 }

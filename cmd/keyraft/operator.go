@@ -136,7 +136,7 @@ With the setting peers, an empty node at a listed address joins by itself. To ke
 out, first take its address out of peers and replace the secret in join_secret_file, on every node.
 
 If the node was compromised, also replace the sealing key, the signing keys, the cluster keys
-and the admin tokens. See docs/security.md.`,
+and the admin tokens. See docs/security/model.md.`,
 		Example: "  keyraft operator remove node3\n  keyraft operator remove node3 --yes",
 		Args:    requireArgs("ID"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {

@@ -91,7 +91,7 @@ exits with code 0. A second signal stops it immediately.
 
 Every setting is available as a flag, a KEYRAFT_... variable and a key in the YAML file, in
 this order of precedence. Rarely used flags (tokens, keys, limits, storage, raft) are not
-listed here: see 'keyraft config example' or docs/configuration.md.`,
+listed here: see 'keyraft config example' or docs/reference/configuration.md.`,
 		Example: `  keyraft server --dev
   keyraft server --bootstrap --config /etc/keyraft/keyraft.yaml
   keyraft server --join https://node1.example.com:9443 --join-token "$TOKEN" --config /etc/keyraft/keyraft.yaml`,

@@ -1,5 +1,5 @@
 # These alert rules depend on recording.yaml, so load both files.
-# docs/monitoring.md describes the labels that the targets need.
+# docs/operate/monitor.md describes the labels that the targets need.
 #
 # A critical alert should page someone: users are affected now, or will be after one more failure.
 # A warning should be investigated on the same day.
@@ -13,7 +13,7 @@ groups:
         annotations:
           summary: "Keyraft node {{ $labels.instance }} cannot be scraped"
           description: "Prometheus has been unable to reach {{ $labels.instance }} for two minutes. The cluster keeps working while a majority of voters is available."
-          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftNodeDown.md
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftNodeDown.md
 
       - alert: KeyraftNodeNotReady
         expr: keyraft_ready == 0
@@ -22,7 +22,7 @@ groups:
         annotations:
           summary: "Keyraft node {{ $labels.instance }} is not ready"
           description: "Node {{ $labels.instance }} has been unable to serve requests for two minutes. Its /readyz endpoint reports the reason."
-          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftNodeNotReady.md
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftNodeNotReady.md
 
       - alert: KeyraftNodeBehind
         expr: keyraft_proof_age_seconds > 2
@@ -31,7 +31,7 @@ groups:
         annotations:
           summary: "Keyraft node {{ $labels.instance }} is falling behind the leader"
           description: "The node last confirmed that its data is current {{ $value | humanizeDuration }} ago. It stops issuing tokens after staleness_bound (default 5 s)."
-          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftNodeBehind.md
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftNodeBehind.md
 
       - alert: KeyraftNoLeader
         # The alert also fires if Prometheus cannot scrape any node of the cluster.
@@ -41,7 +41,7 @@ groups:
         annotations:
           summary: "Keyraft cluster {{ $labels.cluster }} has no leader"
           description: "The cluster has had no leader for 30 seconds. Writes, introspection, revocation and token requests fail with status 503."
-          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftNoLeader.md
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftNoLeader.md
 
       - alert: KeyraftNoSpareVoter
         # With even fewer ready voters, KeyraftNoLeader fires instead. A cluster of two voters always needs both.
@@ -53,7 +53,7 @@ groups:
         annotations:
           summary: "Keyraft cluster {{ $labels.cluster }} cannot survive another voter failure"
           description: "Only {{ $value }} voters are ready. If another voter fails, the cluster loses its quorum and stops accepting writes."
-          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftNoSpareVoter.md
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftNoSpareVoter.md
 
       - alert: KeyraftLeaderFlapping
         expr: max by (cluster, job) (max_over_time(keyraft_raft_term[15m]) - min_over_time(keyraft_raft_term[15m])) > 3
@@ -61,7 +61,7 @@ groups:
         annotations:
           summary: "Keyraft cluster {{ $labels.cluster }} keeps changing leaders"
           description: "The cluster held {{ $value }} elections in 15 minutes. Each election pauses writes for one or two seconds."
-          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftLeaderFlapping.md
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftLeaderFlapping.md
 
       - alert: KeyraftRestarts
         expr: changes(process_start_time_seconds{job=~"keyraft|keyraft-gateway"}[30m]) > 2
@@ -69,7 +69,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} keeps restarting"
           description: "The process restarted {{ $value }} times in 30 minutes. Read the last log line before each restart to find the reason."
-          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftRestarts.md
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftRestarts.md
 
   - name: keyraft-service
     rules:
@@ -84,7 +84,7 @@ groups:
         annotations:
           summary: "Keyraft cluster {{ $labels.cluster }} fails {{ $value | humanizePercentage }} of its OAuth requests"
           description: "The error rate was high over the last hour and is still high. At this rate, the monthly error budget for 99.9% availability lasts two days at most."
-          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftErrorBudgetBurn.md
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftErrorBudgetBurn.md
 
       - alert: KeyraftErrorBudgetBurn
         expr: |
@@ -96,7 +96,7 @@ groups:
         annotations:
           summary: "Keyraft cluster {{ $labels.cluster }} fails {{ $value | humanizePercentage }} of its OAuth requests"
           description: "The error rate was high over the last six hours and is still high. At this rate, the monthly error budget for 99.9% availability lasts five days at most."
-          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftErrorBudgetBurn.md
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftErrorBudgetBurn.md
 
       - alert: KeyraftTokensSlow
         expr: cluster:keyraft_http_request_seconds:p99_rate5m{route="/oauth2/token"} > 0.25
@@ -105,7 +105,7 @@ groups:
         annotations:
           summary: "Keyraft cluster {{ $labels.cluster }} issues tokens slowly"
           description: "The 99th percentile of token request latency is {{ $value | humanizeDuration }}."
-          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftTokensSlow.md
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftTokensSlow.md
 
       - alert: KeyraftWritesGivenUp
         expr: sum by (cluster, job, outcome) (rate(keyraft_writes_given_up_total[5m])) > 0
@@ -114,7 +114,7 @@ groups:
         annotations:
           summary: "Writes are timing out in Keyraft cluster {{ $labels.cluster }} ({{ $labels.outcome }})"
           description: "{{ $value | humanize }} writes per second exceed write_timeout, which affects revocations, opaque tokens and registrations. Writes with outcome=unknown may still be committed."
-          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftWritesGivenUp.md
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftWritesGivenUp.md
 
       - alert: KeyraftSigningKeyOverdue
         expr: max by (cluster, job, alg) (keyraft_signing_key_overdue_seconds) > 900
@@ -123,7 +123,7 @@ groups:
         annotations:
           summary: "The rotation of {{ $labels.alg }} signing keys is overdue in Keyraft cluster {{ $labels.cluster }}"
           description: "The leader should have created or activated a new signing key {{ $value | humanizeDuration }} ago."
-          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftSigningKeyOverdue.md
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftSigningKeyOverdue.md
 
       - alert: KeyraftSignerDown
         expr: keyraft_signer_up == 0 or sum without (result) (rate(keyraft_signer_signatures_total{result="failed"}[1m])) > 0
@@ -132,7 +132,7 @@ groups:
         annotations:
           summary: "The signer {{ $labels.signer }} fails on Keyraft node {{ $labels.instance }}"
           description: "Requests that need a key in this signer's device get status 503. If the signer is OpenSSL, the node signs itself and needs more CPU time."
-          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftSignerDown.md
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftSignerDown.md
 
   - name: keyraft-machines
     rules:
@@ -143,7 +143,7 @@ groups:
         annotations:
           summary: "The disk of Keyraft node {{ $labels.instance }} is slow"
           description: "The 99.9th percentile of the Raft log sync time is {{ $value | humanizeDuration }}. Syncs that exceed a tenth of raft.heartbeat_timeout can trigger elections."
-          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftDiskSlow.md
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftDiskSlow.md
 
       - alert: KeyraftDiskFull
         # The prediction applies only to nodes with at least five hours of data.
@@ -157,7 +157,7 @@ groups:
         annotations:
           summary: "The disk of Keyraft node {{ $labels.instance }} is filling up"
           description: "The disk has {{ $value | humanizePercentage }} free space. Free space is below 15%, or the last six hours predict a full disk within a day."
-          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftDiskFull.md
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftDiskFull.md
 
       - alert: KeyraftDiskFull
         expr: keyraft_disk_free_bytes / keyraft_disk_size_bytes < 0.05
@@ -166,7 +166,7 @@ groups:
         annotations:
           summary: "The disk of Keyraft node {{ $labels.instance }} is nearly full"
           description: "The disk has {{ $value | humanizePercentage }} free space. The node exits if a disk write fails."
-          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftDiskFull.md
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftDiskFull.md
 
       - alert: KeyraftDiskReserve
         expr: keyraft_disk_watermark > 0 and keyraft_disk_quorum_watermark == 0
@@ -175,7 +175,7 @@ groups:
         annotations:
           summary: "Keyraft node {{ $labels.instance }} refuses writes for lack of disk space"
           description: "The node's disk is at watermark {{ $value }} of 2. The other nodes still accept writes."
-          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftDiskReserve.md
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftDiskReserve.md
 
       - alert: KeyraftDiskReserve
         expr: max by (cluster, job) (keyraft_disk_quorum_watermark) > 0
@@ -184,7 +184,7 @@ groups:
         annotations:
           summary: "Keyraft cluster {{ $labels.cluster }} refuses writes for lack of disk space"
           description: "The disks that a commit needs are at watermark {{ $value }} of 2. Logins fail, and at watermark 2 revocations fail too."
-          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftDiskReserve.md
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftDiskReserve.md
 
       - alert: KeyraftHistoryLost
         expr: max by (cluster, job) (keyraft_history_lost) > 0
@@ -192,7 +192,7 @@ groups:
         annotations:
           summary: "Keyraft cluster {{ $labels.cluster }} has lost acknowledged writes"
           description: "A gateway knew events that the cluster lacks. Revoked tokens may be active again."
-          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftHistoryLost.md
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftHistoryLost.md
 
       - alert: KeyraftDataSetAside
         expr: keyraft_set_aside_folders > 0
@@ -200,7 +200,7 @@ groups:
         annotations:
           summary: "Keyraft node {{ $labels.instance }} has set its data aside"
           description: "The node's data was damaged or differed from the cluster's. Check whether the cluster has lost writes."
-          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftDataSetAside.md
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftDataSetAside.md
 
       - alert: KeyraftDamageRepaired
         expr: increase(keyraft_scrub_repairs_total[6h]) > 0
@@ -208,7 +208,7 @@ groups:
         annotations:
           summary: "Keyraft node {{ $labels.instance }} has replaced a damaged or deleted file"
           description: "The node works, but its disk may be failing, or something deletes files in its data folder."
-          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftDamageRepaired.md
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftDamageRepaired.md
 
       - alert: KeyraftSnapshotsFail
         # A snapshot is due at raft.snapshot_log (64 MiB) or half the state size. The threshold is four times as high.
@@ -218,7 +218,7 @@ groups:
         annotations:
           summary: "Keyraft node {{ $labels.instance }} is not taking snapshots"
           description: "The Raft log has grown by {{ $value | humanize1024 }}B since the last snapshot. The log keeps growing until a snapshot succeeds."
-          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftSnapshotsFail.md
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftSnapshotsFail.md
 
       - alert: KeyraftClockJump
         expr: max by (cluster, job) (increase(keyraft_clock_clamped_total[15m])) > 0
@@ -226,7 +226,7 @@ groups:
         annotations:
           summary: "The time jumped forward in Keyraft cluster {{ $labels.cluster }}"
           description: "In the last 15 minutes, {{ $value | humanize }} Raft log entries had a timestamp too far in the future. Check the clocks of the voters."
-          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftClockJump.md
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftClockJump.md
 
       - alert: KeyraftClockWrong
         expr: keyraft_clock_wrong == 1
@@ -235,7 +235,7 @@ groups:
         annotations:
           summary: "The time is wrong on Keyraft node {{ $labels.instance }}"
           description: "The node serves no requests, because its clock or the cluster time differs from the clocks of most voters."
-          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftClockWrong.md
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftClockWrong.md
 
       - alert: KeyraftCertificateExpires
         expr: keyraft_certificate_expiry_timestamp_seconds - time() < 14 * 86400
@@ -244,7 +244,7 @@ groups:
         annotations:
           summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires soon"
           description: "The certificate expires in {{ $value | humanizeDuration }}."
-          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftCertificateExpires.md
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftCertificateExpires.md
 
       - alert: KeyraftNoBackup
         # The alert applies only to clusters with at least 50 hours of data.
@@ -256,7 +256,7 @@ groups:
         annotations:
           summary: "Keyraft cluster {{ $labels.cluster }} has not been backed up for two days"
           description: "No node has completed a backup in the last 50 hours."
-          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftNoBackup.md
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftNoBackup.md
 
   - name: keyraft-gateways
     rules:
@@ -267,7 +267,7 @@ groups:
         annotations:
           summary: "Keyraft gateway {{ $labels.instance }} cannot be scraped"
           description: "Prometheus has been unable to reach the gateway for two minutes. Proxies that use this gateway may be unable to validate tokens."
-          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftGatewayDown.md
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftGatewayDown.md
 
       - alert: KeyraftGatewayRefusing
         expr: keyraft_gateway_refusing == 1
@@ -276,7 +276,7 @@ groups:
         annotations:
           summary: "Keyraft gateway {{ $labels.instance }} is rejecting every token"
           description: "The gateway is failing closed. Its revocation data is older than max_staleness, or it has never synchronized."
-          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftGatewayRefusing.md
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftGatewayRefusing.md
 
       - alert: KeyraftGatewayFailsOpen
         expr: increase(keyraft_gateway_stale_decisions_total[5m]) > 0
@@ -285,7 +285,7 @@ groups:
         annotations:
           summary: "Keyraft gateway {{ $labels.instance }} may be accepting revoked tokens"
           description: "In the last 5 minutes, the gateway validated {{ $value | humanize }} tokens with outdated revocation data (fail_mode: open)."
-          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftGatewayFailsOpen.md
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftGatewayFailsOpen.md
 
       - alert: KeyraftGatewayBehind
         # A gateway polls several times per second, so this age means that many polls have failed.
@@ -295,4 +295,4 @@ groups:
         annotations:
           summary: "Keyraft gateway {{ $labels.instance }} is not receiving updates"
           description: "The gateway's revocation data is {{ $value | humanizeDuration }} old. The gateway applies its fail_mode when the age reaches max_staleness."
-          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftGatewayBehind.md
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftGatewayBehind.md

@@ -68,7 +68,7 @@ tests:
             exp_annotations:
               summary: "Keyraft node n1 cannot be scraped"
               description: "Prometheus has been unable to reach n1 for two minutes. The cluster keeps working while a majority of voters is available."
-              runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftNodeDown.md
+              runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftNodeDown.md
       - {alertname: KeyraftNoLeader, eval_time: 5m, exp_alerts: []}
       - {alertname: KeyraftNoSpareVoter, eval_time: 6m, exp_alerts: []}
       - alertname: KeyraftNoSpareVoter
@@ -78,7 +78,7 @@ tests:
             exp_annotations:
               summary: "Keyraft cluster  cannot survive another voter failure"
               description: "Only 2 voters are ready. If another voter fails, the cluster loses its quorum and stops accepting writes."
-              runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftNoSpareVoter.md
+              runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftNoSpareVoter.md
     promql_expr_test:
       - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
         eval_time: 15m
@@ -152,12 +152,12 @@ tests:
             exp_annotations:
               summary: "Keyraft cluster  fails 10% of its OAuth requests"
               description: "The error rate was high over the last hour and is still high. At this rate, the monthly error budget for 99.9% availability lasts two days at most."
-              runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftErrorBudgetBurn.md
+              runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftErrorBudgetBurn.md
           - exp_labels: {severity: warning, job: keyraft}
             exp_annotations:
               summary: "Keyraft cluster  fails 10% of its OAuth requests"
               description: "The error rate was high over the last six hours and is still high. At this rate, the monthly error budget for 99.9% availability lasts five days at most."
-              runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftErrorBudgetBurn.md
+              runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftErrorBudgetBurn.md
 
   - name: client errors and a few isolated failures do not trigger the error budget alert
     interval: 15s
@@ -182,7 +182,7 @@ tests:
             exp_annotations:
               summary: "Keyraft cluster  keeps changing leaders"
               description: "The cluster held 4 elections in 15 minutes. Each election pauses writes for one or two seconds."
-              runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftLeaderFlapping.md
+              runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftLeaderFlapping.md
 
   - name: a process restarts repeatedly
     interval: 15s
@@ -252,7 +252,7 @@ tests:
             exp_annotations:
               summary: "Keyraft node n1 is not taking snapshots"
               description: "The Raft log has grown by 286.1MiB since the last snapshot. The log keeps growing until a snapshot succeeds."
-              runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftSnapshotsFail.md
+              runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftSnapshotsFail.md
 
   - name: one disk at a watermark is a warning, and a majority is critical
     interval: 1m
@@ -294,7 +294,7 @@ tests:
             exp_annotations:
               summary: "Keyraft cluster eu has lost acknowledged writes"
               description: "A gateway knew events that the cluster lacks. Revoked tokens may be active again."
-              runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftHistoryLost.md
+              runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftHistoryLost.md
 
   - name: data that was set aside triggers an alert
     interval: 1m
@@ -309,7 +309,7 @@ tests:
             exp_annotations:
               summary: "Keyraft node n1 has set its data aside"
               description: "The node's data was damaged or differed from the cluster's. Check whether the cluster has lost writes."
-              runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/runbooks/KeyraftDataSetAside.md
+              runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftDataSetAside.md
 
   - name: a clock jump, an overdue rotation and an expiring certificate trigger alerts
     interval: 1m

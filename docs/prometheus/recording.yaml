@@ -1,6 +1,6 @@
 # Both alerts.yaml and the dashboard depend on these recording rules.
 # Use the job label "keyraft" for nodes and "keyraft-gateway" for gateways.
-# If you run several clusters, also give each target a "cluster" label (docs/monitoring.md).
+# If you run several clusters, also give each target a "cluster" label (docs/operate/monitor.md).
 groups:
   - name: keyraft-recording
     rules:

@@ -1,4 +1,4 @@
-# An example for "keyraft apply". docs/apply.md explains it.
+# An example for "keyraft apply". docs/operate/apply.md explains it.
 #
 #   export SHOP_BACKEND_SECRET=$(openssl rand -hex 24) LDAP_PASSWORD=...
 #   keyraft apply -f examples/apply/

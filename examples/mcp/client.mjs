@@ -1,4 +1,4 @@
-// An MCP client for the terminal, for docs/mcp-guide.md. It knows only the address of the MCP server. The SDK
+// An MCP client for the terminal, for docs/start/mcp-server.md. It knows only the address of the MCP server. The SDK
 // finds the authorization server, registers the client and asks for scopes.
 
 import { randomUUID } from 'node:crypto'

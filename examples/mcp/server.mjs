@@ -1,4 +1,4 @@
-// An MCP server with two tools, for docs/mcp-guide.md. It has no code for sign-in. The gateway checks each
+// An MCP server with two tools, for docs/start/mcp-server.md. It has no code for sign-in. The gateway checks each
 // token, and names the user in a header. Only the gateway may be able to reach this server.
 
 import { createServer } from 'node:http'

@@ -1,6 +1,6 @@
 /*
  * An OAuth validator module for PostgreSQL 18. It asks Keyraft's introspection endpoint (RFC 7662) about each
- * login's token, and reports the token's user name. docs/neighbours/postgresql.md shows how to use it.
+ * login's token, and reports the token's user name. docs/integrations/postgresql.md shows how to use it.
  */
 #include "postgres.h"
 

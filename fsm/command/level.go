@@ -8,7 +8,7 @@ import (
 
 // ErrNewer means that data comes from a newer release than this binary. The data is not damaged. The text
 // ends a message that names this binary.
-var ErrNewer = errors.New("start a newer one; to go back to this release instead, restore a backup from before the upgrade into a new cluster (docs/upgrading.md)")
+var ErrNewer = errors.New("start a newer one; to go back to this release instead, restore a backup from before the upgrade into a new cluster (docs/operate/upgrade.md)")
 
 // firstKinds holds the lowest command kind of each feature level. A released level gets no further kinds,
 // so a new kind belongs to the newest level. Add a number here when you raise Level.

@@ -9,7 +9,7 @@ type ViewFunc func(ctx context.Context, f Freshness) (*View, error)
 // value is not authentic or an error occurs.
 type OpenFunc func(v *View, label, value string) (plain []byte, err error)
 
-// Freshness is the consistency level that a reader requires of a View. See "Reads" in docs/architecture.md.
+// Freshness is the consistency level that a reader requires of a View. See "Reads" in docs/internals/architecture.md.
 type Freshness struct {
 	level    freshness
 	since    uint64

@@ -4,7 +4,7 @@
 // 	protoc        v3.21.12
 // source: fsm/state/records.proto
 
-// The records of the replicated state (docs/architecture.md, "State").
+// The records of the replicated state (docs/internals/architecture.md, "State").
 //
 // Maps and floats are not allowed. A field number is never reused. "Level N" is the feature level
 // that introduced a message or field; it is written only at that level or above. A field without

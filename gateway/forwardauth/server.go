@@ -27,7 +27,7 @@
 // Every response sets all identity headers, even if empty, so that the proxy overwrites values sent by the
 // client. The server trusts X-Keyraft-Api, X-Forwarded-Method, -Uri, -Proto and -Host, and the tenant and
 // certificate headers. The proxy must set them itself, and only the proxy may be able to reach this server.
-// The folder docs/neighbours has a tested configuration for each proxy.
+// The folder docs/integrations has a tested configuration for each proxy.
 //
 // A Server is safe for concurrent use.
 //

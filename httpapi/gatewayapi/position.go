@@ -110,7 +110,7 @@ func (a *api) reportLostHistory(ctx context.Context, position *command.ReportLos
 	if err != nil || result.Err() != nil {
 		return a.outdatedError(ctx)
 	}
-	a.Log.Error("the cluster has lost acknowledged writes: a gateway knows another history; see docs/runbooks/KeyraftHistoryLost.md",
+	a.Log.Error("the cluster has lost acknowledged writes: a gateway knows another history; see docs/operate/runbooks/KeyraftHistoryLost.md",
 		"gateway", position.GetGateway(), "gateway_head", position.GetSeq(), "head", result.Seq)
 	v, err := a.View(ctx, state.Stale)
 	if err != nil {

@@ -1,5 +1,5 @@
 // Package arch tests the architecture: the allowed imports between packages, and a few rules for source files
-// (docs/architecture.md).
+// (docs/internals/architecture.md).
 package arch
 
 import (

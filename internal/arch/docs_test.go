@@ -20,7 +20,7 @@ func readPage(t *testing.T, name string) string {
 
 // TestArchitecturePage checks that the package table lists every package, and only existing ones.
 func TestArchitecturePage(t *testing.T) {
-	_, section, _ := strings.Cut(readPage(t, "docs/architecture.md"), "\n## Packages\n")
+	_, section, _ := strings.Cut(readPage(t, "docs/internals/architecture.md"), "\n## Packages\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	used := map[string]bool{}
 	for _, row := range regexp.MustCompile("(?m)^\\| `([^|]+)` \\|").FindAllStringSubmatch(section, -1) {
@@ -37,13 +37,13 @@ func TestArchitecturePage(t *testing.T) {
 			}
 		}
 		if !listed {
-			t.Errorf("add package %s to the table in docs/architecture.md", dir)
+			t.Errorf("add package %s to the table in docs/internals/architecture.md", dir)
 			used[dir] = true
 		}
 	}
 	for name, exists := range used {
 		if !exists {
-			t.Errorf("docs/architecture.md lists %s, which is not a package", name)
+			t.Errorf("docs/internals/architecture.md lists %s, which is not a package", name)
 		}
 	}
 }
@@ -51,7 +51,7 @@ func TestArchitecturePage(t *testing.T) {
 // TestNamedFilesExist checks that the pages for contributors name only files that exist.
 func TestNamedFilesExist(t *testing.T) {
 	fileName := regexp.MustCompile("`(\\w[\\w/-]*/[\\w.-]+\\.\\w+)`")
-	for _, page := range []string{"CONTRIBUTING.md", "docs/architecture.md"} {
+	for _, page := range []string{"CONTRIBUTING.md", "docs/internals/architecture.md"} {
 		for _, match := range fileName.FindAllStringSubmatch(readPage(t, page), -1) {
 			if _, err := os.Stat(filepath.Join("..", "..", match[1])); err != nil {
 				t.Errorf("%s: %v", page, err)

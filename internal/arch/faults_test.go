@@ -7,15 +7,15 @@ import (
 	"testing"
 )
 
-// faultRows is the number of faults in each section of docs/threats.md, by the letter of their codes.
+// faultRows is the number of faults in each section of docs/internals/threats.md, by the letter of their codes.
 var faultRows = map[string]int{"K": 35, "P": 10, "N": 12, "D": 13, "C": 7, "M": 8, "S": 11, "U": 8, "O": 10, "G": 13, "Y": 9, "T": 8, "E": 10}
 
 var faultRow = regexp.MustCompile(`(?m)^\| (([A-Z])\d+) \|.*\| ([^|]+) \|$`)
 
-// TestEveryFaultHasATestOrAReason checks the last column of the faults in docs/threats.md. Run it with -v to
+// TestEveryFaultHasATestOrAReason checks the last column of the faults in docs/internals/threats.md. Run it with -v to
 // see the counts.
 func TestEveryFaultHasATestOrAReason(t *testing.T) {
-	page, err := os.ReadFile("../../docs/threats.md")
+	page, err := os.ReadFile("../../docs/internals/threats.md")
 	if err != nil {
 		t.Fatal(err)
 	}

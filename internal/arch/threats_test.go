@@ -20,10 +20,10 @@ var (
 	testFunc  = regexp.MustCompile(`\nfunc ((?:Test|Fuzz)\w+)`)
 )
 
-// TestThreatsPage checks that docs/threats.md explains every cited code and names only existing tests.
+// TestThreatsPage checks that docs/internals/threats.md explains every cited code and names only existing tests.
 func TestThreatsPage(t *testing.T) {
 	sources := readCitingFiles(t)
-	page := sources["docs/threats.md"]
+	page := sources["docs/internals/threats.md"]
 	normalize := func(code string) string { return strings.ToUpper(strings.ReplaceAll(code, "-", "")) }
 	explained := map[string]bool{}
 	for _, row := range threatRow.FindAllStringSubmatch(page, -1) {
@@ -36,13 +36,13 @@ func TestThreatsPage(t *testing.T) {
 		}
 		for _, code := range findCodes(text) {
 			if !explained[normalize(code)] {
-				t.Errorf("%s cites %s, which has no row in docs/threats.md", name, code)
+				t.Errorf("%s cites %s, which has no row in docs/internals/threats.md", name, code)
 			}
 		}
 	}
 	for _, name := range testName.FindAllString(page, -1) {
 		if !declared[name] {
-			t.Errorf("docs/threats.md names %s, which does not exist", name)
+			t.Errorf("docs/internals/threats.md names %s, which does not exist", name)
 		}
 	}
 }
@@ -80,8 +80,8 @@ func readCitingFiles(t *testing.T) map[string]string {
 		sources[name] = string(text)
 		return err
 	})
-	if err != nil || sources["docs/threats.md"] == "" {
-		t.Fatalf("cannot read the repository and docs/threats.md: %v", err)
+	if err != nil || sources["docs/internals/threats.md"] == "" {
+		t.Fatalf("cannot read the repository and docs/internals/threats.md: %v", err)
 	}
 	return sources
 }

@@ -64,7 +64,7 @@ type Config struct {
 	Proxy   Proxy     `key:"proxy" help:"These settings describe the proxies that terminate TLS in front of Keyraft's API."`
 	Seal    Seal      `key:"seal" help:"Source of the sealing key, which encrypts keys and secrets at rest. Set at most one of key_file, key_env and key_exec. By default, the first node generates a sealing key in its data folder, and joining nodes get the key from the cluster."`
 	NTLM    NTLM      `key:"ntlm" help:"NTLM logins (grant_type=iwa:ntlm). NTLM is weak and off by default; prefer Kerberos."`
-	SMTP    SMTP      `key:"smtp" help:"The mail server for password resets, invitations, address verification and alerts. Give every node the same settings. See docs/mail.md."`
+	SMTP    SMTP      `key:"smtp" help:"The mail server for password resets, invitations, address verification and alerts. Give every node the same settings. See docs/guides/users/mail.md."`
 	Tokens  Tokens    `key:"tokens" help:"These token settings apply to every client that does not have its own."`
 	Keys    Keys      `key:"keys" help:"Signing keys."`
 	Limits  Limits    `key:"limits" help:"Limits of the API listener."`
@@ -127,7 +127,7 @@ type Keys struct {
 	PublicationLead time.Duration `key:"publication_lead" default:"24h" min:"1s" max:"8760h" help:"How long a new signing key appears in the JWKS before a scheduled rotation starts using it. publication_lead must be at least twice jwks_max_age. A manual rotation starts using the new key after five times jwks_max_age, or after publication_lead if that is shorter."`
 	JWKSMaxAge      time.Duration `key:"jwks_max_age" default:"15m" min:"1s" max:"24h" help:"Cache-Control max-age of the JWKS."`
 
-	Signers       []string      `key:"signers" help:"External signers of this node, each as NAME=openssl or NAME=pkcs11:token=LABEL?module-path=/PATH&pin-source=/FILE (RFC 7512). Give every node the same signers. See docs/signers.md."`
+	Signers       []string      `key:"signers" help:"External signers of this node, each as NAME=openssl or NAME=pkcs11:token=LABEL?module-path=/PATH&pin-source=/FILE (RFC 7512). Give every node the same signers. See docs/operate/signers.md."`
 	DefaultSigner string        `key:"default_signer" help:"Name of the signer for a tenant's first key of each algorithm. Later keys stay with the signer of the key that they replace. Without default_signer, the node itself signs."`
 	SignerProgram string        `key:"signer_program" help:"Path of the program keyraft-signer, which loads the library of an external signer. The default is the file keyraft-signer in the folder of the program keyraft."`
 	SignerCleanup bool          `key:"signer_cleanup" help:"Let the leader destroy this cluster's keys in a PKCS#11 device an hour after their last use. Destroying a key cannot be undone, so never set signer_cleanup for a copy of a data folder."`

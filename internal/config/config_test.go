@@ -386,15 +386,15 @@ func TestEveryFieldIsComplete(t *testing.T) {
 	}
 }
 
-// TestReferencePage checks that docs/configuration.md matches the code.
+// TestReferencePage checks that docs/reference/configuration.md matches the code.
 func TestReferencePage(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "configuration.md"))
+	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "reference", "configuration.md"))
 	if err != nil {
-		t.Fatalf("%v; write it with 'keyraft config reference > docs/configuration.md'", err)
+		t.Fatalf("%v; write it with 'keyraft config reference > docs/reference/configuration.md'", err)
 	}
 	if string(page) != config.ReferencePage() {
-		t.Error("docs/configuration.md is out of date; write it with 'keyraft config reference > docs/configuration.md'")
+		t.Error("docs/reference/configuration.md is out of date; write it with 'keyraft config reference > docs/reference/configuration.md'")
 	}
 }
 

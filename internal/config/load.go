@@ -38,7 +38,7 @@ type Setting struct {
 	Where  string // "keyraft.yaml:12", "environment KEYRAFT_ISSUER", "flag --issuer" or "default"
 }
 
-// Settings lists the effective value and source of each setting, in the order of docs/configuration.md.
+// Settings lists the effective value and source of each setting, in the order of docs/reference/configuration.md.
 type Settings []Setting
 
 // Locate returns a copy of the *Error err that says where the invalid setting was defined. It returns err

@@ -12,7 +12,7 @@ import (
 func (c Keys) checkSigners(k *checker) {
 	specs, err := signers.ParseSpecs(c.Signers)
 	if err != nil {
-		k.addError("keys.signers", "has an error in "+err.Error(), "see docs/signers.md for examples")
+		k.addError("keys.signers", "has an error in "+err.Error(), "see docs/operate/signers.md for examples")
 		return
 	}
 	if name := c.DefaultSigner; name != "" && name != signers.BuiltIn && !slices.ContainsFunc(specs, func(s signers.Spec) bool { return s.Name == name }) {

@@ -14,7 +14,7 @@ import (
 	"github.com/keyraft/keyraft/internal/testsuite"
 )
 
-// apiByPath holds the nginx changes from docs/apis.md that select the API by path.
+// apiByPath holds the nginx changes from docs/guides/apis/apis.md that select the API by path.
 var apiByPath = []string{
 	"    server {\n        listen", "    map $uri $api_of_path {\n        default                none;\n        \"~^/(?<first>[^/]+)/\"  $first;\n    }\n\n    server {\n        listen",
 	`set               $keyraft_api      "";`, "set $keyraft_api $api_of_path;",

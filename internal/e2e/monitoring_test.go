@@ -267,7 +267,7 @@ var seriesName = regexp.MustCompile("`(keyraft_[a-z0-9_]*[a-z0-9])`")
 func checkDocumented(t *testing.T, all map[string]string) {
 	t.Helper()
 	named := map[string]bool{}
-	for _, m := range seriesName.FindAllStringSubmatch(read(t, docsPath("monitoring.md")), -1) {
+	for _, m := range seriesName.FindAllStringSubmatch(read(t, docsPath("operate/monitor.md")), -1) {
 		named[m[1]] = true
 		if all[m[1]] == "" {
 			t.Errorf("monitoring.md names %s, which neither node nor gateway shows", m[1])
@@ -393,7 +393,7 @@ func TestAlertsSayWhatToDo(t *testing.T) {
 	t.Parallel()
 	pages := runbooks(t)
 	named := map[string]bool{}
-	overview := read(t, docsPath("monitoring.md"))
+	overview := read(t, docsPath("operate/monitor.md"))
 	for _, r := range alerts(t) {
 		named[r.Alert] = true
 		if s := r.Labels["severity"]; s != "critical" && s != "warning" {
@@ -403,7 +403,7 @@ func TestAlertsSayWhatToDo(t *testing.T) {
 		if !strings.Contains(summary, "{{ $labels.") || description == "" {
 			t.Errorf("%s: the summary %q must say where, the description %q what", r.Alert, summary, description)
 		}
-		if want := "https://github.com/keyraft/keyraft/blob/main/docs/runbooks/" + r.Alert + ".md"; r.Annotations["runbook_url"] != want {
+		if want := "https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/" + r.Alert + ".md"; r.Annotations["runbook_url"] != want {
 			t.Errorf("%s: runbook_url %q, want %q", r.Alert, r.Annotations["runbook_url"], want)
 		}
 		if _, ok := pages[r.Alert]; !ok {

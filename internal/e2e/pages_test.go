@@ -27,13 +27,13 @@ func TestPages(t *testing.T) {
 		commands int      // at least
 		prints   []string // somewhere
 	}{
-		{"clients", 10, []string{`"scope": "openid orders"`, `"Shop"`, "true"}},
-		{"applications", 15, []string{"3600", "corp", "/t/acme", "no pending changes"}},
-		{"tenants", 15, []string{"/t/acme", "suspended acme", "deleted acme", "login.acme.example", "https://acme.example/logo.svg"}},
-		{"key-managers", 15, []string{"create a key for an application to test it", "Our partner", "prt_", "Nobody loses access", "disabled partner", "deleted partner"}},
-		{"apis", 8, []string{"accepted\nrule:        issuer\nkey manager: partner", "the resource requires one of these scopes: admin", "refused: key_manager_not_at_api", "Resident Key Manager"}},
-		{"from-wso2", 5, []string{"shop.example", "clients: 1 would be created", "clients: 1 created", "users: 1 created", "ann", "access_token_profile"}},
-		{"audit", 9, []string{"rows verified", "last hash", `"kind": "role"`}},
+		{"guides/applications/clients", 10, []string{`"scope": "openid orders"`, `"Shop"`, "true"}},
+		{"guides/applications/applications", 15, []string{"3600", "corp", "/t/acme", "no pending changes"}},
+		{"concepts/tenants", 15, []string{"/t/acme", "suspended acme", "deleted acme", "login.acme.example", "https://acme.example/logo.svg"}},
+		{"concepts/key-managers", 15, []string{"create a key for an application to test it", "Our partner", "prt_", "Nobody loses access", "disabled partner", "deleted partner"}},
+		{"guides/apis/apis", 8, []string{"accepted\nrule:        issuer\nkey manager: partner", "the resource requires one of these scopes: admin", "refused: key_manager_not_at_api", "Resident Key Manager"}},
+		{"guides/migrate/from-wso2", 5, []string{"shop.example", "clients: 1 would be created", "clients: 1 created", "users: 1 created", "ann", "access_token_profile"}},
+		{"operate/audit", 9, []string{"rows verified", "last hash", `"kind": "role"`}},
 	} {
 		t.Run(tt.page, func(t *testing.T) {
 			t.Parallel()

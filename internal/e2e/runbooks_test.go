@@ -26,7 +26,7 @@ var (
 // runbooks returns all runbooks by name.
 func runbooks(t *testing.T) map[string]runbook {
 	t.Helper()
-	files, err := filepath.Glob(docsPath("runbooks", "*"))
+	files, err := filepath.Glob(docsPath("operate/runbooks", "*"))
 	if err != nil || len(files) == 0 {
 		t.Fatalf("there are no runbooks: %v", err)
 	}
@@ -92,7 +92,7 @@ func TestRunbooksAreComplete(t *testing.T) {
 		}
 		for _, link := range page.links {
 			file, anchor, _ := strings.Cut(link, "#")
-			text, err := os.ReadFile(docsPath("runbooks", file))
+			text, err := os.ReadFile(docsPath("operate/runbooks", file))
 			if err != nil {
 				t.Errorf("%s links to %s: %v", name, link, err)
 			} else if anchor != "" && !slices.Contains(anchors(string(text)), anchor) {

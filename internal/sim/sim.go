@@ -1,5 +1,5 @@
 // Package sim runs whole nodes and gateways in one thread, over a simulated network, disk and clock. It
-// injects faults, sends requests, and checks the invariants I1 to I9 of docs/architecture.md.
+// injects faults, sends requests, and checks the invariants I1 to I9 of docs/internals/architecture.md.
 //
 // A seed creates one cluster and runs many short histories on it. A history injects one or two faults while
 // clients send requests, then heals everything, waits until the nodes agree, and checks them. ADR 83 says

@@ -82,7 +82,7 @@ func TestMissR7AddressesChangeAtOnce(t *testing.T) {
 						continue
 					}
 					restartAt(t, n, anyPort)
-					hint := c.Nodes()[0].ClusterAddr() + "\n" // the way out in docs/operating.md
+					hint := c.Nodes()[0].ClusterAddr() + "\n" // the way out in docs/operate/deploy.md
 					require.NoError(t, os.WriteFile(filepath.Join(n.Dir, "peers.txt"), []byte(hint), 0o600))
 				}
 				awaitAddresses(c)

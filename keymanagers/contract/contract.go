@@ -240,7 +240,7 @@ func (x *suite) testCreateTwice(t *testing.T) {
 // one working client.
 func (x *suite) testLostResponse(t *testing.T) {
 	if x.Nameless {
-		t.Skip("the server cannot find a client by name: documented in docs/connectors.md")
+		t.Skip("the server cannot find a client by name: documented in docs/guides/apis/connectors.md")
 	}
 	for at := 1; ; at++ {
 		c := x.newConnector(t, nil, 0)

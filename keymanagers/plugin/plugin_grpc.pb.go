@@ -4,7 +4,7 @@
 // - protoc             v3.21.12
 // source: keymanagers/plugin/plugin.proto
 
-// The API of a connector that runs as a separate process. docs/connectors.md explains how to
+// The API of a connector that runs as a separate process. docs/guides/apis/connectors.md explains how to
 // write one. In Go, package keymanagers/plugin serves this API.
 //
 // Every call carries the settings of its own connection, and of no other. If the key manager

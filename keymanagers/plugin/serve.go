@@ -4,7 +4,7 @@
 //	func main() { plugin.Serve(&acme{}) }
 //
 // Keyraft starts the configured program with a minimal environment and connects over a local socket, with
-// certificates generated for each start. It kills a plug-in that does not respond. See docs/connectors.md.
+// certificates generated for each start. It kills a plug-in that does not respond. See docs/guides/apis/connectors.md.
 package plugin
 
 import (

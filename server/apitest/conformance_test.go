@@ -19,7 +19,7 @@ import (
 )
 
 // The conformance tests reproduce the requests and checks of the OpenID Foundation's test plans.
-// docs/conformance.md lists the modules.
+// docs/security/conformance.md lists the modules.
 
 // relyingParty is an OAuth client with its own HTTP server.
 type relyingParty struct {

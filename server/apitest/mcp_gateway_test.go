@@ -187,10 +187,10 @@ func checkByGRPC(t *testing.T, conn *grpc.ClientConn, method, path string, heade
 	return r
 }
 
-// startNginx runs nginx with the configuration of docs/mcp.md.
+// startNginx runs nginx with the configuration of docs/guides/apis/mcp.md.
 func (f *mcpFixture) startNginx(t *testing.T) *Client {
 	program := testsuite.Program(t, "nginx", "nginx-light")
-	page, err := os.ReadFile("../../docs/mcp.md")
+	page, err := os.ReadFile("../../docs/guides/apis/mcp.md")
 	require.NoError(t, err)
 	_, conf, _ := strings.Cut(string(page), "```nginx\n")
 	conf, _, _ = strings.Cut(conf, "```")

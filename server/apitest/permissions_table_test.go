@@ -11,7 +11,7 @@ import (
 
 const permissionsFile = "testdata/permissions.txt"
 
-var updatePermissions = flag.Bool("update-permissions", false, "write the table of docs/permissions.md anew")
+var updatePermissions = flag.Bool("update-permissions", false, "write the table of docs/reference/permissions.md anew")
 
 // The cells of the table of permissions.
 const (
@@ -36,7 +36,7 @@ type permission struct {
 
 func (p *permission) route() string { return p.method + " " + p.path }
 
-// permissionSection is a part of the table, as docs/permissions.md shows it.
+// permissionSection is a part of the table, as docs/reference/permissions.md shows it.
 type permissionSection struct{ title, about string }
 
 // readPermissions reads the table of permissions. The file explains its own form.
@@ -84,7 +84,7 @@ func readPermissions(t *testing.T) (principals []string, sections []permissionSe
 	return principals, sections, rows
 }
 
-// permissionsTable is the table of docs/permissions.md: a summary of each section.
+// permissionsTable is the table of docs/reference/permissions.md: a summary of each section.
 func permissionsTable(principals []string, sections []permissionSection, rows []permission) string {
 	var out strings.Builder
 	out.WriteString("| | " + strings.Join(principals, " | ") + " |\n|---" + strings.Repeat("|---", len(principals)) + "|\n")
@@ -135,10 +135,10 @@ func summaryOf(section, who string, rows []permission) string {
 	return text
 }
 
-// TestPermissionsPage checks that docs/permissions.md matches testdata/permissions.txt.
+// TestPermissionsPage checks that docs/reference/permissions.md matches testdata/permissions.txt.
 func TestPermissionsPage(t *testing.T) {
 	t.Parallel()
-	const page, begin, end = "../../docs/permissions.md", "<!-- permissions -->\n", "<!-- /permissions -->"
+	const page, begin, end = "../../docs/reference/permissions.md", "<!-- permissions -->\n", "<!-- /permissions -->"
 	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)

@@ -1,5 +1,5 @@
 // Command conformance runs the OpenID Foundation's certification plans against Keyraft. `make conformance`
-// starts it, and docs/conformance.md describes it.
+// starts it, and docs/security/conformance.md describes it.
 //
 // The command starts MongoDB, the suite, and one Keyraft node for each plan. All of them listen on loopback.
 // It exits with 1 if a module fails or warns.

@@ -40,11 +40,11 @@ type suite struct {
 
 func checkPrograms(o options) error {
 	if _, err := os.Stat(filepath.Join(o.suite, suiteJar)); o.suite == "" || err != nil {
-		return fmt.Errorf("set SUITE to a folder that contains %s; docs/conformance.md says where to get it", suiteJar)
+		return fmt.Errorf("set SUITE to a folder that contains %s; docs/security/conformance.md says where to get it", suiteJar)
 	}
 	for _, program := range []string{o.keyraft, o.java, o.mongod} {
 		if _, err := exec.LookPath(program); err != nil {
-			return fmt.Errorf("a program is missing; docs/conformance.md lists what you need: %w", err)
+			return fmt.Errorf("a program is missing; docs/security/conformance.md lists what you need: %w", err)
 		}
 	}
 	return nil

@@ -38,11 +38,11 @@ func TestOnlyACleanRunPasses(t *testing.T) {
 // TestThePageListsEveryPlan also checks that a run replaces only the table.
 func TestThePageListsEveryPlan(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/conformance.md")
+	page, err := os.ReadFile("../../docs/security/conformance.md")
 	require.NoError(t, err)
 	for _, p := range allPlans() {
 		if !strings.Contains(string(page), "| `"+p.id+"` |") {
-			t.Errorf("docs/conformance.md has no row for %s; run make conformance", p.id)
+			t.Errorf("docs/security/conformance.md has no row for %s; run make conformance", p.id)
 		}
 	}
 	path := filepath.Join(t.TempDir(), "page.md")

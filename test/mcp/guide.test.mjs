@@ -1,4 +1,4 @@
-// This test follows docs/mcp-guide.md as a reader does. It changes only the ports.
+// This test follows docs/start/mcp-server.md as a reader does. It changes only the ports.
 
 import assert from 'node:assert/strict'
 import { copyFile, mkdir, mkdtemp, readFile, rm, symlink } from 'node:fs/promises'
@@ -19,7 +19,7 @@ test('the example uses the packages that this suite has installed', async () => 
 
 test('the commands of the guide print what the guide shows', async (t) => {
   const ports = { 9763: await findFreePort(21000), 9768: await findFreePort(22000), 8080: await findFreePort(23000), 3000: await findFreePort(24000) }
-  const page = (await readFile(inRepository('docs/mcp-guide.md'), 'utf8')).replace(/\b(9763|8080|3000)\b/g, (port) => ports[port])
+  const page = (await readFile(inRepository('docs/start/mcp-server.md'), 'utf8')).replace(/\b(9763|8080|3000)\b/g, (port) => ports[port])
   const [install, prelude, ...steps] = [...page.matchAll(/^```(sh|console)\n(.*?)^```$/gms)].map(([, kind, text]) => ({ kind, text }))
   const [, username, password] = /Sign in as `(\w+)` with the password `(.+?)`/.exec(page)
 

@@ -1,4 +1,4 @@
-// Package neighbours tests the guide pages in docs/neighbours against the real programs that they describe.
+// Package neighbours tests the guide pages in docs/integrations against the real programs that they describe.
 // `make neighbours` runs these tests one after another and prints a table of the results.
 //
 // Each page has one test; nginx_test.go is a short example, and proxy_test.go has its checks. A test does these steps:

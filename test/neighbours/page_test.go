@@ -11,7 +11,7 @@ import (
 	"github.com/keyraft/keyraft/internal/require"
 )
 
-const pagesFolder = "../../docs/neighbours"
+const pagesFolder = "../../docs/integrations"
 
 // block is a fenced code block of a guide page.
 type block struct {
@@ -53,7 +53,7 @@ func TestParseBlocks(t *testing.T) {
 	}
 }
 
-// TestEveryPageIsTestedAndListed checks that each guide page has a test and a link in docs/neighbours.md.
+// TestEveryPageIsTestedAndListed checks that each guide page has a test and a link in docs/integrations/README.md.
 func TestEveryPageIsTestedAndListed(t *testing.T) {
 	var sources strings.Builder
 	files, err := filepath.Glob("*_test.go")
@@ -69,10 +69,10 @@ func TestEveryPageIsTestedAndListed(t *testing.T) {
 	require.NoError(t, err)
 	for _, page := range pages {
 		if !strings.Contains(sources.String(), `openGuide(t, "`+strings.TrimSuffix(page.Name(), ".md")+`"`) {
-			t.Errorf("no test opens docs/neighbours/%s", page.Name())
+			t.Errorf("no test opens docs/integrations/%s", page.Name())
 		}
 		if !strings.Contains(string(index), "(neighbours/"+page.Name()+")") {
-			t.Errorf("docs/neighbours.md has no row for %s; make neighbours adds it", page.Name())
+			t.Errorf("docs/integrations/README.md has no row for %s; make neighbours adds it", page.Name())
 		}
 	}
 }

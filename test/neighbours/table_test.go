@@ -10,11 +10,11 @@ import (
 )
 
 const (
-	indexPage = "../../docs/neighbours.md"
+	indexPage = "../../docs/integrations/README.md"
 	tableHead = "| program | version | result | checks |\n|---|---|---|---|\n"
 )
 
-var update = flag.Bool("update", false, "write the rows of the passed pages into docs/neighbours.md")
+var update = flag.Bool("update", false, "write the rows of the passed pages into docs/integrations/README.md")
 
 // result is the outcome of one page's test.
 type result struct {

@@ -59,7 +59,7 @@ func run() int {
 	flag.IntVar(&o.connections, "connections", 64, "default number of connections")
 	flag.StringVar(&only, "only", "", "regular expression: run only the matching benchmarks and their reference limits; with -base, 'targets' selects the table of targets and 'targets/NAME' one row")
 	flag.BoolVar(&o.small, "small", false, "smoke test with short warm-ups and small data sets; the results are not meaningful")
-	flag.StringVar(&o.peers, "peers", "some", "other servers to measure (docs/peers.md): none, some (all but Keycloak, which takes minutes) or all")
+	flag.StringVar(&o.peers, "peers", "some", "other servers to measure (docs/internals/peers.md): none, some (all but Keycloak, which takes minutes) or all")
 	flag.StringVar(&o.scale, "scale", "", "measure the scale curves (about ten minutes) into this file instead of the table; with -doc, read them from it")
 	flag.StringVar(&o.doc, "doc", "", "write this page and its plots from earlier results, without measuring")
 	flag.StringVar(&o.from, "from", filepath.Join("build", "bench.json"), "with -doc: the results file")

@@ -25,7 +25,7 @@ const (
 	tableEnds   = "<!-- /bench -->"
 )
 
-// page holds the benchmark and scale results from which docs/performance.md is generated.
+// page holds the benchmark and scale results from which docs/internals/performance.md is generated.
 type page struct {
 	Bench   *document
 	Curves  *curves             // nil: not measured
@@ -410,6 +410,6 @@ func (p page) readmeTable() string {
 		}
 		b.WriteString(tableRow(describeMetric(name), value, r.Limit+", "+formatGrouped(r.LimitValue), share))
 	}
-	return fmt.Sprintf("%s\n*Bare* is an HTTP response that does no work, *sig* is one signature, and *sync* is one write to disk. The *ceiling* is a reference program without a cluster. The other servers keep their tokens in memory. %s, commit %s, median of %d rounds, one core for the server. [All results, how to repeat them, and where Keyraft is slower](docs/performance.md).\n",
+	return fmt.Sprintf("%s\n*Bare* is an HTTP response that does no work, *sig* is one signature, and *sync* is one write to disk. The *ceiling* is a reference program without a cluster. The other servers keep their tokens in memory. %s, commit %s, median of %d rounds, one core for the server. [All results, how to repeat them, and where Keyraft is slower](docs/internals/performance.md).\n",
 		b.String(), p.Bench.Machine, p.Bench.Commit, p.Bench.Rounds)
 }

@@ -82,7 +82,7 @@ func TestPage(t *testing.T) {
 	named := map[string]bool{"": true}
 	for _, m := range regexp.MustCompile(`\]\(([^)#:]+)(#[^)]*)?\)`).FindAllStringSubmatch(text, -1) {
 		if filepath.Ext(m[1]) == ".md" { // written by hand, so it is not among the generated files
-			_, err := os.Stat(filepath.Join("../../../docs", m[1]))
+			_, err := os.Stat(filepath.Join("../../../docs/internals", m[1]))
 			require.NoError(t, err)
 			continue
 		}

@@ -41,7 +41,7 @@ func peerRow(p *peers.Peer, c peerWorkload) string {
 
 // peerFloors returns, by metric name, the minimum ratio of another OAuth server's CPU time to Keyraft's
 // (performance goal F15). RS256 has no minimum, because Node.js signs with OpenSSL, which is faster than Go
-// (docs/peers.md).
+// (docs/internals/peers.md).
 func peerFloors() map[string]float64 {
 	return map[string]float64{
 		"peer_oidc_provider_es256": 4, "peer_zitadel_es256": 1.6,

@@ -155,7 +155,7 @@ func (n *node) stop() {
 	}
 }
 
-// restart replaces the node's program as docs/upgrading.md says. The node gets requests until it has exited,
+// restart replaces the node's program as docs/operate/upgrade.md says. The node gets requests until it has exited,
 // and again as soon as it is ready.
 func (n *node) restart(bin string) {
 	n.m.t.Helper()

@@ -26,7 +26,7 @@ type rollingUpgrade struct {
 	contents       []contents
 }
 
-// TestU1RollingUpgrade follows docs/upgrading.md with the real binary of the last release, under load.
+// TestU1RollingUpgrade follows docs/operate/upgrade.md with the real binary of the last release, under load.
 func TestU1RollingUpgrade(t *testing.T) {
 	testsuite.Join(t, "upgrade")
 	newBin := testsuite.Keyraft(t)

@@ -1,4 +1,4 @@
-# The guide is docs/install.md in Keyraft's repository.
+# The guide is docs/start/install.md in Keyraft's repository.
 
 # Required. The URL at which clients reach Keyraft, such as https://login.example.com.
 issuer: ""
@@ -20,7 +20,7 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# Further settings of docs/configuration.md, such as "proxy: {trusted: [10.0.0.0/8]}".
+# Further settings of docs/reference/configuration.md, such as "proxy: {trusted: [10.0.0.0/8]}".
 # The chart sets the addresses, the data folder and the files of the Secrets itself.
 config:
   log_format: json

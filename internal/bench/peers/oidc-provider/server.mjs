@@ -1,4 +1,4 @@
-// oidc-provider as make bench measures it (docs/peers.md says why each setting is
+// oidc-provider as make bench measures it (docs/internals/peers.md says why each setting is
 // as it is). One confidential client; the secret comes by the environment, the
 // signing keys are made at the start. It prints one JSON line when it is ready.
 import * as crypto from 'node:crypto';
