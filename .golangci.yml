@@ -27,7 +27,7 @@ linters:
   exclusions:
     generated: strict
     rules:
-      - path: internal/(faketime|sim)/ # both run on one thread
+      - path: test/(testutil/faketime|sim)/ # both run on one thread
         linters: [forbidigo]
       - path: _test\.go
         linters: [errcheck, unparam, bodyclose, errorlint]

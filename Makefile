@@ -10,7 +10,7 @@ LDFLAGS  := -s -w -X main.buildVersion=$(VERSION)
 GOTEST   = KEYRAFT_BIN="$(CURDIR)/bin/keyraft" $(GO) test -vet=off
 
 .DEFAULT_GOAL := help
-.PHONY: help build run cluster bench targets targets-page scale scale-page test cluster-test race fuzz lint loadtest neighbours proxy-latency conformance portal proto translations release-check clean
+.PHONY: help build run cluster bench targets targets-page scale scale-page test cluster-test race fuzz lint loadtest integrations proxy-latency conformance portal proto translations release-check clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 15
@@ -24,7 +24,7 @@ run: build ## start one node in ./keyraft-data; Ctrl-C stops it and keeps the da
 	@./bin/keyraft server --dev
 
 cluster: build ## run a timed demo with three local nodes and a gateway
-	@$(GO) run ./cmd/demo -bin bin/keyraft
+	@$(GO) run ./tools/demo -bin bin/keyraft
 
 # Extra flags, such as CHAOS="-for 3h -seed 7 -record docs/internals/reliability/chaos.jsonl". bin/chaos -help lists them.
 CHAOS ?=
@@ -32,7 +32,7 @@ CHAOS ?=
 .PHONY: chaos bin/chaos
 bin/chaos:
 	$(GO) build -tags faults -ldflags '$(LDFLAGS)' -o bin/keyraft-faults ./cmd/keyraft
-	$(GO) build -ldflags '-X main.commit=$(VERSION)' -o bin/chaos ./internal/e2e/chaos
+	$(GO) build -ldflags '-X main.commit=$(VERSION)' -o bin/chaos ./test/chaos
 
 chaos: bin/chaos ## run real clusters under random faults for 5 minutes and check the invariants (Linux)
 	bin/chaos $(CHAOS)
@@ -40,16 +40,16 @@ chaos: bin/chaos ## run real clusters under random faults for 5 minutes and chec
 .PHONY: upgrade-data
 upgrade-data: ## record a data folder and a backup of the release TAG as test data (Linux)
 	@test -n "$(TAG)" || { echo "name the release, such as: make upgrade-data TAG=v1.0.0"; exit 2; }
-	KEYRAFT_RECORD=$(TAG) $(GO) test -count=1 -timeout 30m -run '^TestRecordRelease$$' ./internal/e2e/upgrade
+	KEYRAFT_RECORD=$(TAG) $(GO) test -count=1 -timeout 30m -run '^TestRecordRelease$$' ./test/e2e/upgrade
 
 # Extra flags for the benchmark suite, such as BENCH="-rounds 7 -for 5s" or BENCH="-only jwt".
 BENCH ?=
-RUNBENCH = KEYRAFT_COMMIT=$$(git rev-parse --short HEAD 2>/dev/null) $(GO) run ./internal/bench/suite
+RUNBENCH = KEYRAFT_COMMIT=$$(git rev-parse --short HEAD 2>/dev/null) $(GO) run ./loadtest/bench
 
 .PHONY: bin/bench
 bin/bench: build
-	$(GO) build -o bin/ceiling ./internal/bench/ceiling
-	$(GO) test -c -o bin/ ./tokens ./cluster/logstore ./gateway ./fsm ./server
+	$(GO) build -o bin/ceiling ./loadtest/ceiling
+	$(GO) test -c -o bin/ ./tokens ./cluster/logstore ./sdk/gateway ./fsm ./server
 
 # The page is generated from the JSON files. After a short or filtered run, it is written to build/.
 bench: bin/bench ## run the benchmarks and write build/bench.json and docs/internals/performance.md; BASE=binary compares two builds instead
@@ -75,7 +75,7 @@ scale-page: ## put only the curves of build/scale.json into docs/internals/perfo
 	$(RUNBENCH) -doc docs/internals/performance.md -curves build/scale.json
 
 # The tests of these packages start whole clusters, so they run with no other package beside them.
-CLUSTER_PACKAGES = ./internal/testcluster ./internal/e2e ./internal/e2e/upgrade ./internal/sim
+CLUSTER_PACKAGES = ./test/cluster ./test/e2e ./test/e2e/upgrade ./test/sim
 # Tests spend much of their time waiting, so more of them run at once than a small machine has cores.
 PARALLEL ?= 8
 
@@ -101,34 +101,34 @@ fuzz: ## run every fuzz function for FUZZ seconds
 SIM ?=
 .PHONY: simulate mutants
 simulate: ## run seeded histories of faults on simulated clusters and check the invariants; a minute by default
-	$(GO) run ./internal/sim/simulate $(SIM)
+	$(GO) run ./test/sim/simulate $(SIM)
 
 mutants: ## put known defects back, one at a time, and check that the simulation finds each
-	$(GO) run ./internal/sim/simulate -mutants all $(SIM)
+	$(GO) run ./test/sim/simulate -mutants all $(SIM)
 
 lint: ## run golangci-lint, which includes go vet
-	cd tools && $(GO) build -o ../bin/golangci-lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+	cd tools/thirdparty && $(GO) build -o ../../bin/golangci-lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 	bin/golangci-lint run ./...
 
 # These targets always run, because go build detects whether they are up to date.
 .PHONY: bin/k6 bin/loadtest
 bin/k6:
-	cd tools && $(GO) build -o ../bin/k6 go.k6.io/k6
+	cd tools/thirdparty && $(GO) build -o ../../bin/k6 go.k6.io/k6
 
 bin/loadtest:
-	$(GO) build -o bin/loadtest ./internal/bench/k6run
+	$(GO) build -o bin/loadtest ./loadtest/k6run
 
 loadtest: build bin/k6 bin/loadtest ## run the k6 scripts briefly against three nodes; writes build/loadtest.html
 	@bin/loadtest
 
 # The guide pages to test, such as ONLY=nginx,caddy. The default is all of them.
 ONLY ?=
-neighbours: build ## run the guides in docs/integrations against the real programs; updates docs/integrations/README.md
-	cd test/neighbours && KEYRAFT_SUITE=all KEYRAFT_NEIGHBOURS=$(ONLY) $(GOTEST) -count=1 -timeout 2h -run '^TestGuide' -update
+integrations: build ## run the guides in docs/integrations against the real programs; updates docs/integrations/README.md
+	cd test/integrations && KEYRAFT_SUITE=all KEYRAFT_INTEGRATIONS=$(ONLY) $(GOTEST) -count=1 -timeout 2h -run '^TestGuide' -update
 
 ROUNDS ?= 15
 proxy-latency: build ## compare nginx, Traefik, Caddy and Envoy asking the gateway with the same proxies asking an empty responder
-	cd test/neighbours && KEYRAFT_NEIGHBOURS=$(ONLY) KEYRAFT_LATENCY_ROUNDS=$(ROUNDS) $(GOTEST) -count=1 -timeout 30m -run '^TestMeasureProxyLatency$$'
+	cd test/integrations && KEYRAFT_INTEGRATIONS=$(ONLY) KEYRAFT_LATENCY_ROUNDS=$(ROUNDS) $(GOTEST) -count=1 -timeout 30m -run '^TestMeasureProxyLatency$$'
 
 # Extra flags, such as CONFORMANCE="-plans fapi2 -java /opt/jdk21/bin/java".
 CONFORMANCE ?=
@@ -141,18 +141,18 @@ portal: ## rebuild the web portal from its sources (needs npm)
 proto: ## regenerate the protobuf code (needs protoc, Debian: protobuf-compiler libprotobuf-dev)
 	@mkdir -p bin
 	$(GO) build -o bin/protoc-gen-go google.golang.org/protobuf/cmd/protoc-gen-go
-	$(GO) build -o bin/protoc-gen-kinds ./cmd/protoc-gen-kinds
+	$(GO) build -o bin/protoc-gen-kinds ./tools/protoc-gen-kinds
 	GOBIN=$(CURDIR)/bin $(GO) install google.golang.org/grpc/cmd/protoc-gen-go-grpc@v1.6.2
 	PATH=$(CURDIR)/bin:$$PATH protoc -I . --kinds_out=. --go_out=. --go_opt=module=github.com/keyraft/keyraft \
 		--go-grpc_out=. --go-grpc_opt=module=github.com/keyraft/keyraft \
-		fsm/state/*.proto fsm/command/*.proto cluster/peer/peer.proto keymanagers/plugin/plugin.proto
+		fsm/state/*.proto fsm/command/*.proto cluster/peer/peer.proto sdk/plugin/plugin.proto
 
 translations: ## list missing and stale translations
-	@$(GO) run ./cmd/translations
+	@$(GO) run ./tools/translations
 
 release-check: ## fail if a translation is missing or stale; run it before a release
-	$(GO) run ./cmd/translations -strict
-	KEYRAFT_RELEASE=1 $(GO) test -run '^TestOpenAPI$$' ./server/apitest
+	$(GO) run ./tools/translations -strict
+	KEYRAFT_RELEASE=1 $(GO) test -run '^TestOpenAPI$$' ./test/api
 
 # cosign's private key: a file outside the repository, or a KMS address. COSIGN_PASSWORD holds its password.
 RELEASE_KEY ?=

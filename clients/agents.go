@@ -11,8 +11,8 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/l10n"
 )
 
 // maxAgentEnd is the latest end of an agent: the year 2200, in Unix seconds. It catches times in milliseconds.

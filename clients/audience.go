@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/l10n"
 )
 
 // tokenSettingsLevel is the cluster feature level from which clients store default_audience, access_token_typ

@@ -6,7 +6,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/tokens/verify"
+	"github.com/keyraft/keyraft/sdk/verify"
 )
 
 // secretLabel returns the context string used to encrypt client secret s. It contains the tenant, client and

@@ -26,9 +26,9 @@ import (
 	"fmt"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/internal/seal"
-	"github.com/keyraft/keyraft/l10n"
 )
 
 // Keys holds the functions that give access to the cluster-wide keys for hashing and encrypting client

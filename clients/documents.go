@@ -13,9 +13,9 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/fetchcache"
+	"github.com/keyraft/keyraft/internal/limit/window"
+	"github.com/keyraft/keyraft/internal/net/fetchcache"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/internal/window"
 )
 
 // Limits on the writes that clients by document can cause at one node (REG-22).

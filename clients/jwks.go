@@ -5,9 +5,9 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/l10n"
-	"github.com/keyraft/keyraft/tokens/verify"
+	"github.com/keyraft/keyraft/sdk/verify"
 )
 
 // jwk holds the public JWK fields that are stored (RFC 7517 §4, RFC 7518 §6).

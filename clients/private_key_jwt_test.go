@@ -14,7 +14,7 @@ import (
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/internal/testnode"
+	"github.com/keyraft/keyraft/test/testutil/testnode"
 )
 
 // TestAssertionsOfKeysWithoutAlg checks that an RSA key without "alg" uses the client's

@@ -11,11 +11,11 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/fairshare"
+	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/limit/fairshare"
+	"github.com/keyraft/keyraft/internal/limit/window"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/internal/window"
-	"github.com/keyraft/keyraft/l10n"
-	"github.com/keyraft/keyraft/tokens/verify"
+	"github.com/keyraft/keyraft/sdk/verify"
 )
 
 // RegistryConfig configures OAuth client management. Only OutboundURL, Fetch, Remote and Stored are optional.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/tokens/verify"
+	"github.com/keyraft/keyraft/sdk/verify"
 )
 
 // isCertRegistered reports whether cert is currently valid and listed in the client's jwks or at its jwks_uri

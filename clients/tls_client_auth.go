@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/clientcert"
+	"github.com/keyraft/keyraft/internal/crypto/clientcert"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/keyraft/keyraft/cluster/member"
 	"github.com/keyraft/keyraft/cluster/peer"
+	"github.com/keyraft/keyraft/internal/net/member"
 )
 
 // probeTimeout limits the check of which process answers at an address. busyProbeTimeout applies instead

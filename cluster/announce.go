@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/keyraft/keyraft/cluster/gossip"
-	"github.com/keyraft/keyraft/cluster/member"
 	"github.com/keyraft/keyraft/cluster/peer"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/net/gossip"
+	"github.com/keyraft/keyraft/internal/net/member"
 )
 
 // announceEvery is how often a node checks that the cluster has its current addresses.

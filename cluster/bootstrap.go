@@ -19,7 +19,7 @@ import (
 	"github.com/keyraft/keyraft/cluster/ca"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
 )
 
 // Names of the cryptographic keys that all nodes share and that this package uses.

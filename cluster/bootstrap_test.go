@@ -11,8 +11,8 @@ import (
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/require"
-	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // TestFoundingGoesOnWhereItBroke checks that bootstrap resumes if the first start stopped after creating the

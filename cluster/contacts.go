@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/keyraft/keyraft/cluster/member"
+	"github.com/keyraft/keyraft/internal/net/member"
 )
 
 // topicContacts is the query for the milliseconds since a node last heard from each other node.

@@ -6,12 +6,12 @@ import (
 	"testing"
 
 	"github.com/keyraft/keyraft/cluster"
-	"github.com/keyraft/keyraft/cluster/member"
 	"github.com/keyraft/keyraft/cluster/peer"
 	"github.com/keyraft/keyraft/fsm/command"
-	"github.com/keyraft/keyraft/internal/faketime"
-	"github.com/keyraft/keyraft/internal/require"
-	"github.com/keyraft/keyraft/internal/testcluster"
+	"github.com/keyraft/keyraft/internal/net/member"
+	"github.com/keyraft/keyraft/test/testutil/faketime"
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testcluster"
 )
 
 func mustEncode(t *testing.T, c command.Command) []byte {

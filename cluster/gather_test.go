@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 func TestAGathererPassesOnWhatThePollerFinds(t *testing.T) {

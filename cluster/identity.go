@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/cluster/ca"
-	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
 )
 
 // identity holds this node's ID, certificate and encrypted private key. It is stored as node.json in the data

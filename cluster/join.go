@@ -19,7 +19,7 @@ import (
 	"github.com/keyraft/keyraft/cluster/ca"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
 )
 
 // Limits of the join protocol on the cluster port. It has one request and one response, each a JSON document

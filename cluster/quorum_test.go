@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/faketime"
-	"github.com/keyraft/keyraft/internal/testcluster"
+	"github.com/keyraft/keyraft/test/testutil/faketime"
+	"github.com/keyraft/keyraft/test/testutil/testcluster"
 )
 
 // TestR2OnlyAFreshAnswerOfTheSameTermConfirms checks the rounds that ask only the fastest voters.

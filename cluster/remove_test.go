@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/internal/faketime"
-	"github.com/keyraft/keyraft/internal/require"
-	"github.com/keyraft/keyraft/internal/testcluster"
+	"github.com/keyraft/keyraft/test/testutil/faketime"
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testcluster"
 )
 
 // TestOneOfTwoVotersLeaves checks that the remaining voter of two can lead alone before the removed node's

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/keyraft/keyraft/cluster/gossip"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/net/gossip"
 )
 
 // States of a gossip encryption key during rotation (Y6). A "next" key is being installed on all nodes. The

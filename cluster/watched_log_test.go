@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // TestSnapshotBelowTheEndOfTheLog checks when the removal of a log halts the node. The leader's snapshot is at

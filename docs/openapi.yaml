@@ -2909,7 +2909,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/Delta'}
             application/x-protobuf:
-              schema: {type: string, format: binary, description: The Delta message from gateway/wire/delta.proto}
+              schema: {type: string, format: binary, description: The Delta message from sdk/gateway/wire/delta.proto}
         '400': {$ref: '#/components/responses/P400'}
         '401': {$ref: '#/components/responses/P401'}
         '409': {$ref: '#/components/responses/P409'}
@@ -2948,7 +2948,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/Delta'}
             application/x-protobuf:
-              schema: {type: string, format: binary, description: The Delta message from gateway/wire/delta.proto}
+              schema: {type: string, format: binary, description: The Delta message from sdk/gateway/wire/delta.proto}
         '400': {$ref: '#/components/responses/P400'}
         '401': {$ref: '#/components/responses/P401'}
         '409': {$ref: '#/components/responses/P409'}
@@ -2963,7 +2963,7 @@ paths:
       summary: Download all active revocations as one stream
       description: |-
         The stream is one zstd frame, sorted by seq, and ends with a count and a SHA-256 checksum.
-        `gateway/wire/snapshot.go` describes the format.
+        `sdk/gateway/wire/snapshot.go` describes the format.
       security: [{gatewayCredential: []}]
       parameters:
         - $ref: '#/components/parameters/Also'

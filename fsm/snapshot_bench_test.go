@@ -22,8 +22,8 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/bench/gobench"
 	"github.com/keyraft/keyraft/storage"
+	"github.com/keyraft/keyraft/test/testutil/gobench"
 )
 
 var benchRows = flag.Int("rows", 200_000, "rows of the benchmarks of snapshots")

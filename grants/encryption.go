@@ -7,8 +7,8 @@ import (
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tokens"
-	"github.com/keyraft/keyraft/tokens/verify"
 )
 
 // recipientKey returns the public key for encrypting the client's access tokens. The key belongs to the

@@ -19,13 +19,13 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/internal/seal"
-	"github.com/keyraft/keyraft/internal/testkey"
-	"github.com/keyraft/keyraft/internal/testnode"
-	"github.com/keyraft/keyraft/internal/testpeer"
-	"github.com/keyraft/keyraft/internal/testproof"
 	"github.com/keyraft/keyraft/server"
+	"github.com/keyraft/keyraft/test/testutil/testkey"
+	"github.com/keyraft/keyraft/test/testutil/testnode"
+	"github.com/keyraft/keyraft/test/testutil/testpeer"
+	"github.com/keyraft/keyraft/test/testutil/testproof"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -103,7 +103,7 @@ func newTestEnvAtLevel(t testing.TB, level uint32, before func(command.Command))
 	return w
 }
 
-// acceptNTLM accepts every message as a login of carol. server/apitest tests a real domain.
+// acceptNTLM accepts every message as a login of carol. test/api tests a real domain.
 func (w *testEnv) acceptNTLM(ctx context.Context, v *state.View, _ *state.Client, _ string, message []byte) (*identity.TicketLogin, error) {
 	user, err := w.svc.Users.ProvisionUser(ctx, v, carol())
 	return &identity.TicketLogin{User: user, Kind: "ntlm challenge", ID: string(message), Until: w.Now().Unix() + 60}, err

@@ -26,8 +26,8 @@ import (
 	"github.com/keyraft/keyraft/grants/pending"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tokens"
-	"github.com/keyraft/keyraft/tokens/verify"
 )
 
 // Grant implements one grant type. Implementations must be safe for concurrent use.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/internal/testnode"
+	"github.com/keyraft/keyraft/test/testutil/testnode"
 )
 
 func TestNarrow(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/internal/testkey"
 	"github.com/keyraft/keyraft/server"
+	"github.com/keyraft/keyraft/test/testutil/testkey"
 )
 
 // TestT8ACodeStaysUsedWhenTheNodeFails lets a node fail right after it has committed the use of a code. The

@@ -9,7 +9,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/internal/testnode"
+	"github.com/keyraft/keyraft/test/testutil/testnode"
 )
 
 // newScopeView returns a view with the roles clerk and chief, and the group heads (chief). Its scopes are

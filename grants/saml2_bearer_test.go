@@ -20,8 +20,8 @@ import (
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/internal/testkey"
-	"github.com/keyraft/keyraft/internal/testnode"
+	"github.com/keyraft/keyraft/test/testutil/testkey"
+	"github.com/keyraft/keyraft/test/testutil/testnode"
 )
 
 const samlBearer = "urn:ietf:params:oauth:grant-type:saml2-bearer"

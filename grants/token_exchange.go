@@ -8,8 +8,8 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tokens"
-	"github.com/keyraft/keyraft/tokens/verify"
 )
 
 // tokenExchange implements token exchange (RFC 8693) for this server's tokens and for JWTs of trusted

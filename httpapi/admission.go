@@ -7,7 +7,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/keyraft/keyraft/internal/admission"
+	"github.com/keyraft/keyraft/internal/limit/admission"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/keyraft/keyraft/internal/clientcert"
+	"github.com/keyraft/keyraft/internal/crypto/clientcert"
 )
 
 // ClientCerts configures the source of client certificates: the TLS connection, or a proxy that terminates

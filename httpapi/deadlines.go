@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/keyraft/keyraft/internal/listen"
+	"github.com/keyraft/keyraft/internal/net/listen"
 )
 
 // fasthttp sets three deadlines per request. Each one updates a runtime timer, and the next request usually

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/internal/faketime"
+	"github.com/keyraft/keyraft/test/testutil/faketime"
 )
 
 // newLazyConnPair returns both ends of a TCP connection. The first uses lazy deadlines.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/internal/faketime"
+	"github.com/keyraft/keyraft/test/testutil/faketime"
 )
 
 // TestGateRefuses sends malformed requests. The server must close the connection after rejecting one, so a

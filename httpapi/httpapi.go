@@ -26,9 +26,9 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/keyraft/keyraft/authz"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/tenants/authz"
 )
 
 // WWW-Authenticate challenges for oauth.Error.WithChallenge. A 401 error without a challenge gets a default

@@ -11,7 +11,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // DecodeJSON strictly decodes the request body into the given pointer (RFC 8259, RFC 7493). The body must be

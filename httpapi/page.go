@@ -7,8 +7,8 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/keyraft/keyraft/httpapi/i18n"
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/internal/i18n"
+	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // SetPageHeaders sets the security headers for an HTML page. They forbid cross-origin resources, inline

@@ -11,9 +11,9 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/keyraft/keyraft/httpapi/i18n"
+	"github.com/keyraft/keyraft/internal/i18n"
+	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/l10n"
 )
 
 // realm is the realm of every WWW-Authenticate challenge that the server sends.

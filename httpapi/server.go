@@ -14,9 +14,9 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/admission"
-	"github.com/keyraft/keyraft/internal/clientcert"
-	"github.com/keyraft/keyraft/internal/listen"
+	"github.com/keyraft/keyraft/internal/crypto/clientcert"
+	"github.com/keyraft/keyraft/internal/limit/admission"
+	"github.com/keyraft/keyraft/internal/net/listen"
 )
 
 // DefaultTarget is the default maximum length of an HTTP request target (path and query), in bytes. URLs that

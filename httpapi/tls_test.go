@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 func selfSigned(t *testing.T) (tls.Certificate, *x509.CertPool) {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/keyraft/keyraft/httpapi/i18n"
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/internal/i18n"
+	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // WriteTranslatedJSON sends v as JSON. It translates the fields named in members, at any depth, according to

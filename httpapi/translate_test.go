@@ -6,8 +6,8 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/keyraft/keyraft/httpapi/i18n"
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/internal/i18n"
+	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 func TestJSONMessagesAreTranslated(t *testing.T) {

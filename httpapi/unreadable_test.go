@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // TestHTT05UnreadableIsAnsweredForEveryClass checks that a malformed header gives a problem document that

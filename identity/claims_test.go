@@ -9,7 +9,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
-	"github.com/keyraft/keyraft/internal/testnode"
+	"github.com/keyraft/keyraft/test/testutil/testnode"
 )
 
 func claimsText(claims []identity.Claim) string {

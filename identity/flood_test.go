@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/internal/seal"
 )
 
 // TestTOK12AFloodOfPasswordsTakesBoundedMemory sends 2,000 wrong passwords at once. Only as many as fit in

@@ -15,7 +15,7 @@
 package identity
 
 import (
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // FieldError names an invalid field and explains how to fix it.

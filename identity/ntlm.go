@@ -15,8 +15,8 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/directory"
 	"github.com/keyraft/keyraft/identity/ntlm"
+	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/l10n"
 )
 
 // NTLM authenticates users of a Windows domain with the NTLM protocol. All fields are required, except that a

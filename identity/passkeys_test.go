@@ -11,7 +11,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/internal/testfactor"
+	"github.com/keyraft/keyraft/test/testutil/testfactor"
 )
 
 const origin = "https://id.example:8443"

@@ -10,7 +10,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/directory"
 	"github.com/keyraft/keyraft/identity/kerberos"
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // CheckRealm tests the configuration of the Kerberos realm in row and returns the result of each check.

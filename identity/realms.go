@@ -14,9 +14,9 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/directory"
 	"github.com/keyraft/keyraft/identity/kerberos"
-	"github.com/keyraft/keyraft/internal/bounded"
-	"github.com/keyraft/keyraft/internal/destination"
+	"github.com/keyraft/keyraft/internal/limit/bounded"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/tenants/destination"
 )
 
 // Realms verifies tickets from a tenant's Kerberos realms. All exported fields are required.

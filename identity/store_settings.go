@@ -12,8 +12,8 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/directory"
-	"github.com/keyraft/keyraft/internal/destination"
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/tenants/destination"
 )
 
 // maxSettings is the maximum length of a list in a user store's settings.

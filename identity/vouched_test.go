@@ -10,7 +10,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
-	"github.com/keyraft/keyraft/internal/testfactor"
+	"github.com/keyraft/keyraft/test/testutil/testfactor"
 )
 
 // mustProvision provisions a user from an external store, as a login does.

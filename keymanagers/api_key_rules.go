@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/keymanagers/match"
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/sdk/match"
 )
 
 // APIKeyLevel is the cluster feature level from which API keys and their settings can be stored.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/keymanagers/match"
+	"github.com/keyraft/keyraft/sdk/match"
 )
 
 const (

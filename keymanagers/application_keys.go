@@ -13,14 +13,14 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/keyraft/keyraft/authz"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/destination"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/internal/seal"
-	"github.com/keyraft/keyraft/keymanagers/match"
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/tenants/authz"
+	"github.com/keyraft/keyraft/tenants/destination"
 )
 
 // The environments for which a developer's application can have an OAuth client (an application key).

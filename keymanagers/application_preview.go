@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/keymanagers/match"
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/sdk/match"
 )
 
 // check validates a request to create or update an application's OAuth client before key manager m is called,

@@ -16,13 +16,13 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/keyraft/keyraft/audit"
-	"github.com/keyraft/keyraft/authz"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/fairshare"
-	"github.com/keyraft/keyraft/internal/seal"
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/limit/fairshare"
+	"github.com/keyraft/keyraft/tenants/audit"
+	"github.com/keyraft/keyraft/tenants/authz"
 )
 
 // ApplicationsConfig configures the management of developer applications. All fields are required.

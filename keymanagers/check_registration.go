@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // ErrNotTested is the result of a probe that has found no fault, but could not prove that the call works.

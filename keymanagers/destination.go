@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/destination"
-	"github.com/keyraft/keyraft/keymanagers/match"
+	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/tenants/destination"
 )
 
 func (r *Registry) boundSecrets() destination.Secrets {

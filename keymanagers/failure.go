@@ -16,9 +16,9 @@ import (
 
 	"github.com/failsafe-go/failsafe-go/circuitbreaker"
 
-	"github.com/keyraft/keyraft/internal/fairshare"
-	"github.com/keyraft/keyraft/internal/outbound"
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/limit/fairshare"
+	"github.com/keyraft/keyraft/internal/net/outbound"
 )
 
 // Error is a failed call to a key manager. It contains no secrets, so administrators and developers may read

@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/internal/outbound"
+	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/keymanagers"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/keymanagers/match"
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/sdk/match"
 )
 
 // Kinds of token handling rules. They assign a token without a known issuer to a key manager.

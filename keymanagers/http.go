@@ -17,10 +17,10 @@ import (
 	"github.com/failsafe-go/failsafe-go/circuitbreaker"
 	"github.com/failsafe-go/failsafe-go/retrypolicy"
 
-	"github.com/keyraft/keyraft/authz"
-	"github.com/keyraft/keyraft/internal/fairshare"
-	"github.com/keyraft/keyraft/internal/outbound"
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/limit/fairshare"
+	"github.com/keyraft/keyraft/internal/net/outbound"
+	"github.com/keyraft/keyraft/tenants/authz"
 )
 
 const (

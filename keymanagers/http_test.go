@@ -13,10 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/authz"
-	"github.com/keyraft/keyraft/internal/faketime"
-	"github.com/keyraft/keyraft/internal/outbound"
+	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/tenants/authz"
+	"github.com/keyraft/keyraft/test/testutil/faketime"
 )
 
 // serve starts a server and a client for it.

@@ -6,9 +6,9 @@ import (
 	"fmt"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/gateway/wire"
-	"github.com/keyraft/keyraft/l10n"
-	"github.com/keyraft/keyraft/tokens/verify"
+	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/sdk/gateway/wire"
+	"github.com/keyraft/keyraft/sdk/verify"
 )
 
 // ErrNoIntrospection means that Keyraft does not support token introspection for this type of key manager.

@@ -15,10 +15,10 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/outbound"
-	"github.com/keyraft/keyraft/internal/require"
-	"github.com/keyraft/keyraft/internal/testnode"
+	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testnode"
 )
 
 // TestKeysOfAServerInTrouble checks that new keys are loaded, and that the last keys stay in use while the

@@ -8,8 +8,8 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // rotatingConnector replaces the registration access token on every read and update (RFC 7592 §2).

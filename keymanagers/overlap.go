@@ -5,7 +5,7 @@ import (
 	"regexp/syntax"
 	"slices"
 
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // tokenCharacters lists the characters allowed in a bearer token (RFC 6750 §2.1).

@@ -13,9 +13,9 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/outbound"
-	"github.com/keyraft/keyraft/keymanagers/match"
-	"github.com/keyraft/keyraft/tokens/verify"
+	"github.com/keyraft/keyraft/internal/net/outbound"
+	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/sdk/verify"
 )
 
 // FuzzOverlap compares overlap detection with the gateway's matching. A reported example must match both

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/gateway/wire"
-	"github.com/keyraft/keyraft/keymanagers/match"
-	"github.com/keyraft/keyraft/tokens/verify"
+	"github.com/keyraft/keyraft/sdk/gateway/wire"
+	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/sdk/verify"
 )
 
 // LongestTokens is the assumed maximum lifetime of third-party tokens, whose real lifetime is unknown. Their

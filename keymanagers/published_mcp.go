@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/gateway/wire"
-	"github.com/keyraft/keyraft/keymanagers/match"
+	"github.com/keyraft/keyraft/sdk/gateway/wire"
+	"github.com/keyraft/keyraft/sdk/match"
 )
 
 // withMCPRules completes the published form of an MCP server. out has all of a's resources. The rules for MCP

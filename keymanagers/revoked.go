@@ -2,8 +2,8 @@ package keymanagers
 
 import (
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/keymanagers/match"
-	"github.com/keyraft/keyraft/tokens/verify"
+	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/sdk/verify"
 )
 
 // IsRevoked reports whether a revocation covers a JWT of one of the tenant's external key managers. It reads the

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/keyraft/keyraft/authz"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/tenants/authz"
 )
 
 // ScopeStatus reports whether one of a tenant's scopes exists at a key manager.

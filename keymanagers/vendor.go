@@ -3,7 +3,7 @@ package keymanagers
 import (
 	"cmp"
 
-	"github.com/keyraft/keyraft/tokens/verify"
+	"github.com/keyraft/keyraft/sdk/verify"
 )
 
 // FurtherClaims lists the claims in which a vendor's tokens also name their client, subject and scopes.

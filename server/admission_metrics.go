@@ -3,7 +3,7 @@ package server
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/keyraft/keyraft/internal/admission"
+	"github.com/keyraft/keyraft/internal/limit/admission"
 )
 
 var (

@@ -20,9 +20,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/internal/bench"
-	"github.com/keyraft/keyraft/internal/bench/gobench"
-	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/internal/loadgen"
+	"github.com/keyraft/keyraft/test/testutil/gobench"
+	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // memoryListener accepts the connections that are sent to it.
@@ -213,7 +213,7 @@ func BenchmarkOpenConnections(b *testing.B) {
 		}
 	}
 	end(perTurn)
-	held, _, err := (&bench.Process{PID: os.Getpid()}).ReadMemory()
+	held, _, err := (&loadgen.Process{PID: os.Getpid()}).ReadMemory()
 	if err == nil {
 		b.ReportMetric(float64(held), "rss-bytes")
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/internal/config"
+	"github.com/keyraft/keyraft/server/config"
 )
 
 // clientCAs holds the CAs for client certificates and reloads them when the file changes. If a reload fails,

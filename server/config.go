@@ -12,10 +12,10 @@ import (
 
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/identity"
-	"github.com/keyraft/keyraft/internal/config"
-	"github.com/keyraft/keyraft/internal/seal"
-	"github.com/keyraft/keyraft/internal/signers"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/crypto/signers"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/server/config"
 	"github.com/keyraft/keyraft/tokens"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/keyraft/keyraft/internal/config"
+	"github.com/keyraft/keyraft/server/config"
 )
 
 // networkFS maps the magic numbers of network file systems to their names. Their locking and fsync are too

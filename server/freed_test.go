@@ -10,8 +10,8 @@ import (
 	"testing"
 	"weak"
 
-	"github.com/keyraft/keyraft/internal/require"
-	"github.com/keyraft/keyraft/internal/testkey"
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testkey"
 )
 
 func TestAStoppedServerIsFreed(t *testing.T) {

@@ -17,10 +17,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/keyraft/keyraft/gateway"
-	"github.com/keyraft/keyraft/gateway/forwardauth"
-	"github.com/keyraft/keyraft/internal/config"
-	"github.com/keyraft/keyraft/internal/listen"
+	"github.com/keyraft/keyraft/internal/net/listen"
+	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/server/config"
+	"github.com/keyraft/keyraft/server/forwardauth"
 )
 
 // minSyncStop is the least time that a stopping gateway gets to write its cache file.

@@ -5,14 +5,14 @@ import (
 	"errors"
 	"runtime"
 
-	"github.com/keyraft/keyraft/audit"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants/logout"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/identity/ntlm"
-	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/tenants/audit"
 )
 
 // buildUsers creates the user store and the services that check credentials against it.

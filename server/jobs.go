@@ -5,13 +5,13 @@ import (
 	"errors"
 	"time"
 
-	"github.com/keyraft/keyraft/audit"
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/httpapi/gatewayapi"
 	"github.com/keyraft/keyraft/identity"
-	"github.com/keyraft/keyraft/internal/tickets"
+	"github.com/keyraft/keyraft/internal/crypto/tickets"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/tenants"
+	"github.com/keyraft/keyraft/tenants/audit"
 	"github.com/keyraft/keyraft/tokens"
 )
 

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/cluster/ca"
-	"github.com/keyraft/keyraft/internal/config"
+	"github.com/keyraft/keyraft/server/config"
 )
 
 // findTimeout limits the request for a member's cluster address, and findDialTimeout its connection.

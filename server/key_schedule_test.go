@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/internal/config"
-	"github.com/keyraft/keyraft/internal/require"
-	"github.com/keyraft/keyraft/internal/testnode"
+	"github.com/keyraft/keyraft/server/config"
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testnode"
 )
 
 // TestSigningKeysArePublishedAhead checks the default settings: a new key is in the JWKS for 24 hours before

@@ -9,8 +9,8 @@ import (
 
 	"github.com/keyraft/keyraft/httpapi/pages"
 	"github.com/keyraft/keyraft/identity/accountmail"
-	"github.com/keyraft/keyraft/internal/config"
 	"github.com/keyraft/keyraft/internal/mailer"
+	"github.com/keyraft/keyraft/server/config"
 )
 
 // buildMail creates the service that sends mails to users. Without smtp.addr, the service sends nothing.

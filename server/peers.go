@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/cluster"
-	"github.com/keyraft/keyraft/internal/config"
-	"github.com/keyraft/keyraft/internal/peerproof"
-	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/crypto/peerproof"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/server/config"
 )
 
 const (

@@ -11,12 +11,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/keyraft/keyraft/audit"
-	"github.com/keyraft/keyraft/authz"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi/opsapi"
-	"github.com/keyraft/keyraft/internal/peerproof"
-	"github.com/keyraft/keyraft/internal/window"
+	"github.com/keyraft/keyraft/internal/crypto/peerproof"
+	"github.com/keyraft/keyraft/internal/limit/window"
+	"github.com/keyraft/keyraft/tenants/audit"
+	"github.com/keyraft/keyraft/tenants/authz"
 )
 
 const (

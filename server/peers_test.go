@@ -18,10 +18,10 @@ import (
 	"testing"
 
 	"github.com/keyraft/keyraft/cluster/ca"
-	"github.com/keyraft/keyraft/internal/config"
-	"github.com/keyraft/keyraft/internal/peerproof"
-	"github.com/keyraft/keyraft/internal/require"
-	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/crypto/peerproof"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/server/config"
+	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 const (

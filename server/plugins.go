@@ -3,8 +3,8 @@ package server
 import (
 	"context"
 
-	"github.com/keyraft/keyraft/internal/config"
 	"github.com/keyraft/keyraft/keymanagers/connectors/plugin"
+	"github.com/keyraft/keyraft/server/config"
 )
 
 // startPlugins starts the connector plug-ins. A plug-in that fails to start is logged and skipped, which

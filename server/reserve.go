@@ -2,7 +2,7 @@ package server
 
 import (
 	"github.com/keyraft/keyraft/cluster"
-	"github.com/keyraft/keyraft/internal/config"
+	"github.com/keyraft/keyraft/server/config"
 )
 
 // reserveOf returns the disk reserve that the settings ask for (R19).

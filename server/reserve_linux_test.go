@@ -10,9 +10,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/keyraft/keyraft/internal/require"
-	"github.com/keyraft/keyraft/internal/testsuite"
-	"github.com/keyraft/keyraft/server/apitest"
+	apitest "github.com/keyraft/keyraft/test/api"
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
 // mountSmallDisk mounts a file system of 48 MiB. It skips the test if this user may not mount.

@@ -5,14 +5,14 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/keyraft/keyraft/authz"
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/internal/require"
-	"github.com/keyraft/keyraft/internal/testnode"
-	"github.com/keyraft/keyraft/internal/testproof"
+	"github.com/keyraft/keyraft/tenants/authz"
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testnode"
+	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
 
 // TestSelfRegistrationWaitsForTheUpgrade checks that a stranger cannot store a field on which older nodes halt.

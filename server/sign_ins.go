@@ -3,11 +3,11 @@ package server
 import (
 	"context"
 
-	"github.com/keyraft/keyraft/audit"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/tenants/audit"
 )
 
 // checkPassword checks a password that a client sends instead of a browser, and audits a success. Such a

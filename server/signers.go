@@ -12,8 +12,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/keyraft/keyraft/internal/config"
-	"github.com/keyraft/keyraft/internal/signers"
+	"github.com/keyraft/keyraft/internal/crypto/signers"
+	"github.com/keyraft/keyraft/server/config"
 )
 
 // signerStartWait limits how long a slow device delays the start of the node.

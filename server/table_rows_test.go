@@ -12,7 +12,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/testnode"
+	"github.com/keyraft/keyraft/test/testutil/testnode"
 )
 
 // TestTableRowsAreCounted checks the row counts, also across chunks. They are NaN before the first count.

@@ -16,8 +16,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/keyraft/keyraft/internal/config"
-	"github.com/keyraft/keyraft/internal/tickets"
+	"github.com/keyraft/keyraft/internal/crypto/tickets"
+	"github.com/keyraft/keyraft/server/config"
 )
 
 // openTLS prepares the API's certificate and session tickets. It does nothing for plain HTTP.

@@ -15,8 +15,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/keyraft/keyraft/internal/faketime"
-	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/test/testutil/faketime"
+	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // fatalRecorder records calls of Options.Fatal.

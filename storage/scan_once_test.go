@@ -3,7 +3,7 @@ package storage
 import (
 	"testing"
 
-	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 func TestScanOnceLeavesTheCacheEmpty(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 const (

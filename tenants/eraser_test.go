@@ -8,8 +8,8 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/testnode"
 	"github.com/keyraft/keyraft/tenants"
+	"github.com/keyraft/keyraft/test/testutil/testnode"
 )
 
 // testEnv is a node with the tenant acme, whose applications have keys at third-party key managers.

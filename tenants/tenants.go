@@ -17,7 +17,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // FieldError describes an invalid field.

@@ -2,7 +2,7 @@ package tokens
 
 import (
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/tokens/verify"
+	"github.com/keyraft/keyraft/sdk/verify"
 )
 
 // TokenInfo holds the claims of a token from this cluster that is presented for token exchange (RFC 8693).

@@ -9,10 +9,10 @@ import (
 	"fmt"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/fairshare"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/crypto/signers"
+	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/internal/seal"
-	"github.com/keyraft/keyraft/internal/signers"
 )
 
 // This file signs through external signers (ADR 87). A key in a device works only while its signer is up. A

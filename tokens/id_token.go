@@ -11,7 +11,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/tokens/verify"
+	"github.com/keyraft/keyraft/sdk/verify"
 )
 
 // DefaultIDTokenAlg is the default signing algorithm for ID tokens (OpenID Connect Core §15.1, Registration

@@ -7,8 +7,8 @@ import (
 
 	"github.com/minio/highwayhash"
 
-	"github.com/keyraft/keyraft/internal/seal"
-	"github.com/keyraft/keyraft/tokens/verify"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/sdk/verify"
 )
 
 // issuedSlots is the capacity of issuedTokens. Each slot takes 16 bytes.

@@ -8,8 +8,8 @@ import (
 	"sync"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/fairshare"
-	"github.com/keyraft/keyraft/internal/signers"
+	"github.com/keyraft/keyraft/internal/crypto/signers"
+	"github.com/keyraft/keyraft/internal/limit/fairshare"
 )
 
 // A new tenant gets only the key for its access token algorithm. Other keys are created when a client needs

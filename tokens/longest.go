@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/bounded"
+	"github.com/keyraft/keyraft/internal/limit/bounded"
 )
 
 // maxLifetimeCache caches the longest token lifetime of each tenant, which determines how long revocations

@@ -12,10 +12,10 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/require"
-	"github.com/keyraft/keyraft/internal/testkey"
+	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testkey"
 	"github.com/keyraft/keyraft/tokens"
-	"github.com/keyraft/keyraft/tokens/verify"
 )
 
 // tokenEnv extends testEnv with this package's services.

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
 )
 
 // Layout of a refresh token, with sizes in bytes. A token is refreshPrefix followed by the base64url encoding

@@ -12,8 +12,8 @@ import (
 	"fmt"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/seal"
-	"github.com/keyraft/keyraft/tokens/verify"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/sdk/verify"
 )
 
 // rsaBits is the size of RSA signing keys, the minimum of RFC 7518 §3.3. It signs three times as fast as 3072

@@ -8,7 +8,7 @@ import (
 
 	"github.com/minio/highwayhash"
 
-	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
 )
 
 // tokenCacheSlots is the capacity of the verified token cache. Each entry takes about 1 KiB.

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/cluster/ca"
-	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 func now() time.Time { return time.Date(2026, 11, 24, 12, 0, 0, 0, time.UTC) }

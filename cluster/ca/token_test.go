@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/keyraft/keyraft/cluster/ca"
-	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 func TestJoinToken(t *testing.T) {

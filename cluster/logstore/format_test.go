@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 func TestCheckFormatFindsEachStageOfAMove(t *testing.T) {

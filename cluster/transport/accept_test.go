@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/cluster/ca"
-	"github.com/keyraft/keyraft/internal/faketime"
-	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/test/testutil/faketime"
+	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // failingListener is a listener whose first Accept calls fail with EMFILE.

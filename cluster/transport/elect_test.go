@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/keyraft/keyraft/cluster/transport"
-	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // TestRaftRunsOnIt checks that three real nodes elect a leader and replicate when heartbeats go through the

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // TestMissR17LastGoodAnswer checks that a name keeps its last good address while DNS fails or is silent, and

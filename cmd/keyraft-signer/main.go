@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/keyraft/keyraft/internal/signers/native"
+	"github.com/keyraft/keyraft/internal/crypto/signers/native"
 )
 
 func main() {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/keyraft/keyraft/keymanagers/match"
+	"github.com/keyraft/keyraft/sdk/match"
 )
 
 // newAPIKeyCommand builds "keyraft api-key", which manages the API keys of applications.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/keyraft/keyraft/internal/apply"
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/apply"
 )
 
 // exitDrift is the exit code of "keyraft apply --dry-run" if the cluster differs from the files.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/keyraft/keyraft/internal/testpeer"
+	"github.com/keyraft/keyraft/test/testutil/testpeer"
 )
 
 // checkApplyAddresses lets an administrator set an address that the file does not name (ADM-22). The server says

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/keyraft/keyraft/internal/require"
-	"github.com/keyraft/keyraft/server/apitest"
+	apitest "github.com/keyraft/keyraft/test/api"
+	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // TestApply runs "keyraft apply" against a real node. Each subtest has its own tenant.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/keyraft/keyraft/audit"
+	"github.com/keyraft/keyraft/tenants/audit"
 )
 
 const auditPath = "/admin/v1/audit"

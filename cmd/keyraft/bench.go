@@ -14,8 +14,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/keyraft/keyraft/internal/bench"
-	"github.com/keyraft/keyraft/internal/config"
+	"github.com/keyraft/keyraft/internal/loadgen"
+	"github.com/keyraft/keyraft/server/config"
 )
 
 // benchWorkloads returns the workload names that "keyraft bench" accepts.
@@ -108,7 +108,7 @@ refuses the client before the run.`,
 
 // benchRun is a validated benchmark run that has not started yet.
 type benchRun struct {
-	bench.Job
+	loadgen.Job
 	io     console
 	nodes  []*api // one per address, without an admin token
 	out    printer
@@ -121,7 +121,7 @@ func (f *benchFlags) check(cmd *cobra.Command, c console, workload string) (*ben
 	if !slices.Contains(benchWorkloads(), workload) {
 		return nil, usageErrorf("there is no workload %q; use %s", workload, strings.Join(benchWorkloads(), ", "))
 	}
-	r := &benchRun{Job: bench.Job{Workload: workload, Connections: f.connections}, io: c, report: f.report}
+	r := &benchRun{Job: loadgen.Job{Workload: workload, Connections: f.connections}, io: c, report: f.report}
 	var err error
 	if r.Mix, err = f.workloadMix(workload); err != nil {
 		return nil, err
@@ -171,7 +171,7 @@ func (f *benchFlags) configureClient(cmd *cobra.Command, c console, r *benchRun)
 		return usageErrorf("--auth-method %q is not known; use basic or post", f.auth.method)
 	}
 	r.auth = func(q *request) error { return f.auth.apply(cmd, c, nil, q) }
-	r.Target.Client = bench.Credentials{ID: id, Secret: secret, Form: f.auth.method == "post"}
+	r.Target.Client = loadgen.Credentials{ID: id, Secret: secret, Form: f.auth.method == "post"}
 	r.Target.Form = url.Values{}
 	for name, value := range map[string]string{"scope": f.scope, "audience": f.audience} {
 		if value != "" {
@@ -185,7 +185,7 @@ func (f *benchFlags) configureClient(cmd *cobra.Command, c console, r *benchRun)
 }
 
 // parseDurations parses the duration flags and checks their ranges.
-func (f *benchFlags) parseDurations(l *bench.Load, t *bench.Target) error {
+func (f *benchFlags) parseDurations(l *loadgen.Load, t *loadgen.Target) error {
 	for _, d := range []struct {
 		flag, text  string
 		at          *time.Duration
@@ -209,26 +209,26 @@ func (f *benchFlags) parseDurations(l *bench.Load, t *bench.Target) error {
 }
 
 // workloadMix returns the share of each operation in the workload.
-func (f *benchFlags) workloadMix(workload string) (m bench.Mix, err error) {
+func (f *benchFlags) workloadMix(workload string) (m loadgen.Mix, err error) {
 	if workload != "mixed" && f.mix != "" {
 		return m, usageErrorf("--mix goes with the workload mixed, not with %s", workload)
 	}
 	switch workload {
 	case "introspect":
-		return bench.Mix{Introspect: 1}, nil
+		return loadgen.Mix{Introspect: 1}, nil
 	case "revoke":
-		return bench.Mix{Revoke: 1}, nil
+		return loadgen.Mix{Revoke: 1}, nil
 	case "mixed":
 		if f.mix == "" {
-			return bench.Mix{Issue: 20, Introspect: 75, Revoke: 5}, nil
+			return loadgen.Mix{Issue: 20, Introspect: 75, Revoke: 5}, nil
 		}
 		return parseMix(f.mix)
 	}
-	return bench.Mix{Issue: 1}, nil
+	return loadgen.Mix{Issue: 1}, nil
 }
 
 // parseMix parses each operation's share of a benchmark, written as "issue=20,introspect=75,revoke=5".
-func parseMix(text string) (m bench.Mix, err error) {
+func parseMix(text string) (m loadgen.Mix, err error) {
 	const fix = "write it as issue=20,introspect=75,revoke=5, with whole numbers that sum to at most 1000"
 	at := map[string]*int{"issue": &m.Issue, "introspect": &m.Introspect, "revoke": &m.Revoke}
 	sum := 0
@@ -237,16 +237,16 @@ func parseMix(text string) (m bench.Mix, err error) {
 		share, known := at[strings.TrimSpace(name)]
 		n, err := strconv.ParseUint(strings.TrimSpace(value), 10, 10)
 		if !known || err != nil {
-			return bench.Mix{}, usageErrorf("--mix: %q is not a valid share; %s", part, fix)
+			return loadgen.Mix{}, usageErrorf("--mix: %q is not a valid share; %s", part, fix)
 		}
 		if *share != 0 {
-			return bench.Mix{}, usageErrorf("--mix names %s twice; %s", strings.TrimSpace(name), fix)
+			return loadgen.Mix{}, usageErrorf("--mix names %s twice; %s", strings.TrimSpace(name), fix)
 		}
 		*share = int(n)
 		sum += int(n)
 	}
 	if sum < 1 || sum > 1000 {
-		return bench.Mix{}, usageErrorf("--mix %q: the shares sum to %d; %s", text, sum, fix)
+		return loadgen.Mix{}, usageErrorf("--mix %q: the shares sum to %d; %s", text, sum, fix)
 	}
 	return m, nil
 }

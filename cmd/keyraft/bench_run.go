@@ -10,7 +10,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/keyraft/keyraft/internal/bench"
+	"github.com/keyraft/keyraft/internal/loadgen"
 )
 
 // run runs the benchmark, prints the results and writes the optional report.
@@ -41,7 +41,7 @@ func (r *benchRun) run(ctx context.Context) error {
 }
 
 // benchError returns an error if the benchmark ended early or none of its operations succeeded.
-func benchError(ctx context.Context, r *bench.Result) error {
+func benchError(ctx context.Context, r *loadgen.Result) error {
 	switch {
 	case r.Partial != "" && ctx.Err() != nil:
 		return ctx.Err()
@@ -54,7 +54,7 @@ func benchError(ctx context.Context, r *bench.Result) error {
 }
 
 // runLoad opens the connections and runs the load while showing progress.
-func (r *benchRun) runLoad(ctx context.Context) (*bench.Result, error) {
+func (r *benchRun) runLoad(ctx context.Context) (*loadgen.Result, error) {
 	eager := r.io
 	eager.Progress.delay /= 2
 	pr := eager.startProgress(r.Workload+" at "+r.formatAddresses(), 0)
@@ -67,20 +67,20 @@ func (r *benchRun) runLoad(ctx context.Context) (*bench.Result, error) {
 	}
 	pr.setStatus("warming up")
 	failed := uint64(0)
-	r.Load.Progress = func(p bench.Point) {
+	r.Load.Progress = func(p loadgen.Point) {
 		failed += p.Failed
 		wanted := ""
 		if r.Load.Rate > 0 {
-			wanted = " of " + bench.FormatRate(r.Load.Rate)
+			wanted = " of " + loadgen.FormatRate(r.Load.Rate)
 		}
 		pr.setStatus(fmt.Sprintf("%s of %s measured, %s/s%s, p50 %s, p99 %s, %d failed", p.At.Round(time.Second), r.Load.Duration,
-			bench.FormatRate(float64(p.OK)/p.Length.Seconds()), wanted, bench.FormatDuration(p.P50), bench.FormatDuration(p.P99), failed))
+			loadgen.FormatRate(float64(p.OK)/p.Length.Seconds()), wanted, loadgen.FormatDuration(p.P50), loadgen.FormatDuration(p.P99), failed))
 	}
-	return bench.Run(ctx, r.Load)
+	return loadgen.Run(ctx, r.Load)
 }
 
 // printResults prints the results as tables or as one JSON object.
-func (r *benchRun) printResults(res *bench.Result, begun time.Time) error {
+func (r *benchRun) printResults(res *loadgen.Result, begun time.Time) error {
 	if r.out.json {
 		return r.out.value(r.buildDocument(res, begun))
 	}
@@ -89,7 +89,7 @@ func (r *benchRun) printResults(res *bench.Result, begun time.Time) error {
 		text += formatBenchTable(table) + "\n"
 	}
 	if res.Wanted > 0 {
-		text += fmt.Sprintf("Rate: %s of %s a second.\n", bench.FormatRate(res.Rate), bench.FormatRate(res.Wanted))
+		text += fmt.Sprintf("Rate: %s of %s a second.\n", loadgen.FormatRate(res.Rate), loadgen.FormatRate(res.Wanted))
 	}
 	for _, remark := range res.ExplainResult(r.Connections) {
 		text += remark + "\n"
@@ -101,7 +101,7 @@ func (r *benchRun) printResults(res *bench.Result, begun time.Time) error {
 }
 
 // formatBenchTable returns the table as text with aligned columns.
-func formatBenchTable(table bench.TextTable) string {
+func formatBenchTable(table loadgen.TextTable) string {
 	if len(table.Rows) == 0 {
 		return "no operations ran\n"
 	}
@@ -129,40 +129,40 @@ type benchPoint struct {
 
 // benchDocument is the JSON output of a benchmark run.
 type benchDocument struct {
-	Workload    string           `json:"workload"`
-	Addresses   []string         `json:"addresses"`
-	Begun       time.Time        `json:"begun"`
-	Version     string           `json:"version"`
-	Generator   string           `json:"generator"`
-	Connections int              `json:"connections"`
-	Wanted      float64          `json:"wanted_rate"` // 0: as fast as it goes
-	Rate        float64          `json:"rate"`
-	Warmup      float64          `json:"warmup_s"`
-	Duration    float64          `json:"duration_s"`
-	Elapsed     float64          `json:"elapsed_s"`
-	Partial     bool             `json:"partial"`
-	Reason      string           `json:"partial_reason,omitempty"`
-	OK          uint64           `json:"ok"`
-	Failed      uint64           `json:"failed"`
-	Operations  []bench.Op       `json:"operations"`
-	Latency     *bench.Histogram `json:"latency_us"`
-	Queued      uint64           `json:"queued"`
-	Unsent      uint64           `json:"unsent"`
-	Late        *bench.Histogram `json:"generator_late_us"`
-	Points      []benchPoint     `json:"points"`
+	Workload    string             `json:"workload"`
+	Addresses   []string           `json:"addresses"`
+	Begun       time.Time          `json:"begun"`
+	Version     string             `json:"version"`
+	Generator   string             `json:"generator"`
+	Connections int                `json:"connections"`
+	Wanted      float64            `json:"wanted_rate"` // 0: as fast as it goes
+	Rate        float64            `json:"rate"`
+	Warmup      float64            `json:"warmup_s"`
+	Duration    float64            `json:"duration_s"`
+	Elapsed     float64            `json:"elapsed_s"`
+	Partial     bool               `json:"partial"`
+	Reason      string             `json:"partial_reason,omitempty"`
+	OK          uint64             `json:"ok"`
+	Failed      uint64             `json:"failed"`
+	Operations  []loadgen.Op       `json:"operations"`
+	Latency     *loadgen.Histogram `json:"latency_us"`
+	Queued      uint64             `json:"queued"`
+	Unsent      uint64             `json:"unsent"`
+	Late        *loadgen.Histogram `json:"generator_late_us"`
+	Points      []benchPoint       `json:"points"`
 }
 
-func (r *benchRun) buildDocument(res *bench.Result, begun time.Time) benchDocument {
+func (r *benchRun) buildDocument(res *loadgen.Result, begun time.Time) benchDocument {
 	us := func(d time.Duration) float64 { return float64(d) / float64(time.Microsecond) }
 	d := benchDocument{
-		Workload: r.Workload, Addresses: r.Target.Servers, Begun: begun.UTC(), Version: readVersion().Version, Generator: bench.Machine(),
+		Workload: r.Workload, Addresses: r.Target.Servers, Begun: begun.UTC(), Version: readVersion().Version, Generator: loadgen.Machine(),
 		Connections: r.Connections, Wanted: res.Wanted, Rate: res.Rate,
 		Warmup: r.Load.Warmup.Seconds(), Duration: r.Load.Duration.Seconds(), Elapsed: res.Elapsed.Seconds(),
 		Partial: res.Partial != "", Reason: res.Partial, OK: res.OK(), Failed: res.Failed(),
 		Operations: res.Ops, Latency: res.All, Queued: res.Queued, Unsent: res.Unsent, Late: res.Late, Points: []benchPoint{},
 	}
 	if d.Operations == nil {
-		d.Operations = []bench.Op{}
+		d.Operations = []loadgen.Op{}
 	}
 	for _, p := range res.Points {
 		d.Points = append(d.Points, benchPoint{p.At.Seconds(), p.OK, p.Failed, us(p.P50), us(p.P99), us(p.Max)})
@@ -170,13 +170,13 @@ func (r *benchRun) buildDocument(res *bench.Result, begun time.Time) benchDocume
 	return d
 }
 
-func (r *benchRun) buildReport(res *bench.Result, begun time.Time) bench.Report {
-	return bench.Report{
+func (r *benchRun) buildReport(res *loadgen.Result, begun time.Time) loadgen.Report {
+	return loadgen.Report{
 		Title: "keyraft bench: " + r.Workload,
-		Facts: []bench.Fact{
+		Facts: []loadgen.Fact{
 			{Name: "Server", Value: r.formatAddresses()}, {Name: "Load", Value: r.describeLoad()},
 			{Name: "When", Value: begun.UTC().Format("2006-01-02 15:04:05 UTC")},
-			{Name: "Generator", Value: "keyraft " + readVersion().Version + ", " + bench.Machine()},
+			{Name: "Generator", Value: "keyraft " + readVersion().Version + ", " + loadgen.Machine()},
 		},
 		Notes: res.ExplainResult(r.Connections), Result: res,
 	}

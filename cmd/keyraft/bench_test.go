@@ -14,9 +14,9 @@ import (
 
 	"golang.org/x/net/html"
 
-	"github.com/keyraft/keyraft/internal/bench"
-	"github.com/keyraft/keyraft/internal/require"
-	"github.com/keyraft/keyraft/server/apitest"
+	"github.com/keyraft/keyraft/internal/loadgen"
+	apitest "github.com/keyraft/keyraft/test/api"
+	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // benchEnv returns the environment variables for a client of the node.
@@ -80,7 +80,7 @@ func TestBenchAgainstANode(t *testing.T) {
 			for _, o := range doc.Operations {
 				names = append(names, o.Name)
 				for kind, n := range o.Errors {
-					if kind != bench.KindUnsent { // a busy machine may leave some
+					if kind != loadgen.KindUnsent { // a busy machine may leave some
 						t.Errorf("%s: %d of %q", o.Name, n, kind)
 					}
 				}
@@ -255,7 +255,7 @@ func TestBenchLosesItsServer(t *testing.T) {
 	if got.code != 1 || !strings.Contains(got.err, "the run is partial: the server answered nothing for") || !doc.Partial || doc.Reason == "" || doc.OK < 40 || doc.Failed == 0 {
 		t.Errorf("exit code %d: %s\n%s", got.code, got.err, got.out)
 	}
-	if n := doc.Operations[0].Errors[bench.KindConnect]; n == 0 {
+	if n := doc.Operations[0].Errors[loadgen.KindConnect]; n == 0 {
 		t.Errorf("errors %v", doc.Operations[0].Errors)
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/keyraft/keyraft/internal/config"
+	"github.com/keyraft/keyraft/server/config"
 )
 
 const clientsPath = "/admin/v1/clients"

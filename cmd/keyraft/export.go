@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/keyraft/keyraft/internal/apply"
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/apply"
 )
 
 // newExportCommand builds "keyraft export", which writes the configuration as files for "keyraft apply".

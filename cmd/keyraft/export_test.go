@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/keyraft/keyraft/internal/apply"
-	"github.com/keyraft/keyraft/internal/require"
-	"github.com/keyraft/keyraft/server/apitest"
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/apply"
+	apitest "github.com/keyraft/keyraft/test/api"
+	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // TestExportAndApply takes every kind from files to a cluster, back to files, and to an empty cluster.
@@ -131,7 +131,7 @@ func checkEmptyValues(e *applyEnv, documents []apply.Exported) {
 			e.Expect(200, "PATCH", path, `{"`+member+`":null}`)
 			file := fmt.Sprintf("{kind: %s, name: %s, tenant: %s, spec: {%s: %s}}", probe.kind, probe.name, probe.tenant, member, value)
 			if got := (cliCall{args: []string{"apply", "-f", "-", "--dry-run"}, env: e.env, stdin: file}).run(e.t); got.code != exitDrift {
-				e.t.Errorf("%s: exit code %d; add the member to zeroCounts in internal/apply/kinds.go\n%s", file, got.code, got.err)
+				e.t.Errorf("%s: exit code %d; add the member to zeroCounts in cmd/keyraft/internal/apply/kinds.go\n%s", file, got.code, got.err)
 			}
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // adminSecret is the token that the tests' node expects.

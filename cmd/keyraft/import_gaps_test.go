@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/keyraft/keyraft/server/apitest"
+	apitest "github.com/keyraft/keyraft/test/api"
 )
 
 // TestDryRunNamesWhatIsLost reads the table itself, because operators decide by it.

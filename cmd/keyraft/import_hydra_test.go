@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/keyraft/keyraft/internal/require"
-	"github.com/keyraft/keyraft/server/apitest"
+	apitest "github.com/keyraft/keyraft/test/api"
+	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // Ory Hydra v2.3.0 on PostgreSQL 15 wrote the files in testdata/hydra; see TestMoveFromHydra in the package test.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/keyraft/keyraft/internal/require"
-	"github.com/keyraft/keyraft/server/apitest"
+	apitest "github.com/keyraft/keyraft/test/api"
+	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // oddRealm holds values that Keycloak stores and this server refuses. %s stand for redirect URIs and a long text.

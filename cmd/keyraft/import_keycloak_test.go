@@ -13,10 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/internal/seal"
-	"github.com/keyraft/keyraft/internal/testbrowser"
-	"github.com/keyraft/keyraft/internal/testfactor"
-	"github.com/keyraft/keyraft/server/apitest"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
+	apitest "github.com/keyraft/keyraft/test/api"
+	"github.com/keyraft/keyraft/test/testutil/testbrowser"
+	"github.com/keyraft/keyraft/test/testutil/testfactor"
 )
 
 // A real Keycloak wrote the files in testdata/keycloak; see TestWriteKeycloakExport in the package test.

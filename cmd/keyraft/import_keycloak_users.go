@@ -15,7 +15,7 @@ import (
 
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/identity/federation"
-	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
 )
 
 // fixPassword is the advice for a user who has no password after the import.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/keyraft/keyraft/internal/apply"
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/apply"
 )
 
 // Kinds of imported records.

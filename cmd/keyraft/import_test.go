@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/keyraft/keyraft/server/apitest"
+	apitest "github.com/keyraft/keyraft/test/api"
 )
 
 // WSO2's stored hashes of the secret fVzhDaKzIFRm8g7c3u_2uTz3D7ga and the password wso2carbon. OpenSSL and

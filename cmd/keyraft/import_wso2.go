@@ -14,8 +14,8 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/grants"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/internal/seal"
 )
 
 // wso2 converts rows of WSO2 database tables to Keyraft clients and users. It reads secrets and password

@@ -22,7 +22,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/keyraft/keyraft/internal/config"
+	"github.com/keyraft/keyraft/server/config"
 )
 
 func main() { os.Exit(start()) }

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/internal/faketime"
-	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/test/testutil/faketime"
+	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // TestSecretsGoToFiles checks that a secret that is written to a file is not printed.

@@ -7,11 +7,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/keyraft/keyraft/internal/config"
+	"github.com/keyraft/keyraft/server/config"
 )
 
 // settingFlags holds the flags generated from a configuration struct. It stores their raw text for
-// internal/config to parse, so flags, environment variables and the file follow the same rules.
+// server/config to parse, so flags, environment variables and the file follow the same rules.
 type settingFlags struct {
 	given map[string]string // by Field.Flag
 	file  string            // --config

@@ -15,7 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/keyraft/keyraft/cluster/member"
+	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/storage"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/keyraft/keyraft/gateway/wire"
-	"github.com/keyraft/keyraft/internal/config"
+	"github.com/keyraft/keyraft/sdk/gateway/wire"
+	"github.com/keyraft/keyraft/server/config"
 )
 
 // newTokenCommand builds "keyraft token", which issues, inspects and revokes tokens.

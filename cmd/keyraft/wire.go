@@ -10,8 +10,8 @@ import (
 
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/fsm"
-	"github.com/keyraft/keyraft/internal/config"
 	"github.com/keyraft/keyraft/server"
+	"github.com/keyraft/keyraft/server/config"
 	"github.com/keyraft/keyraft/storage"
 )
 

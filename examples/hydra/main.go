@@ -20,7 +20,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/keyraft/keyraft/keymanagers/plugin"
+	"github.com/keyraft/keyraft/sdk/plugin"
 )
 
 func main() {

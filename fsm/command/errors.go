@@ -1,6 +1,6 @@
 package command
 
-import "github.com/keyraft/keyraft/l10n"
+import "github.com/keyraft/keyraft/internal/l10n"
 
 // Errors from submitting a command to the Raft log (R11).
 var (

@@ -6,7 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/keyraft/keyraft/internal/bounded"
+	"github.com/keyraft/keyraft/internal/limit/bounded"
 )
 
 // clientSlots is the maximum number of decoded client records in the cache. Each takes about 1 KiB.

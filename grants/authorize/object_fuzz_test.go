@@ -10,8 +10,8 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants/authorize"
-	"github.com/keyraft/keyraft/internal/testnode"
-	"github.com/keyraft/keyraft/internal/testproof"
+	"github.com/keyraft/keyraft/test/testutil/testnode"
+	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
 
 // FuzzRequestObject checks that an accepted request object meets RFC 9101 when parsed with encoding/json. It

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/clientcert"
+	"github.com/keyraft/keyraft/internal/crypto/clientcert"
 )
 
 // CertificateNameHash returns the value stored as the credential hash of a gateway that authenticates by

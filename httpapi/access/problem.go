@@ -6,11 +6,11 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/clients"
-	"github.com/keyraft/keyraft/cluster/member"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/tenants"

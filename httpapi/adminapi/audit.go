@@ -12,7 +12,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/keyraft/keyraft/audit"
+	"github.com/keyraft/keyraft/tenants/audit"
 )
 
 const (

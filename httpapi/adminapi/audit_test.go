@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/audit"
+	"github.com/keyraft/keyraft/tenants/audit"
 )
 
 // queryAuditLog returns the audit rows that match query, newest first.

@@ -9,9 +9,9 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/keyraft/keyraft/cluster/member"
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/net/member"
 )
 
 const clusterPath = "/admin/v1/cluster"

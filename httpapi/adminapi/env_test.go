@@ -13,17 +13,17 @@ import (
 
 	"github.com/valyala/fasthttp/fasthttputil"
 
-	"github.com/keyraft/keyraft/cluster/member"
 	"github.com/keyraft/keyraft/fsm"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/adminapi"
-	"github.com/keyraft/keyraft/internal/seal"
-	"github.com/keyraft/keyraft/internal/testkey"
-	"github.com/keyraft/keyraft/internal/testnode"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/server"
+	"github.com/keyraft/keyraft/test/testutil/testkey"
+	"github.com/keyraft/keyraft/test/testutil/testnode"
 	"github.com/keyraft/keyraft/tokens"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/identity/saml"
-	"github.com/keyraft/keyraft/internal/seal"
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // providerBody is the JSON form of an external identity provider.

@@ -10,8 +10,8 @@ import (
 	"encoding/pem"
 	"testing"
 
-	"github.com/keyraft/keyraft/internal/testnode"
-	"github.com/keyraft/keyraft/tokens/verify"
+	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/test/testutil/testnode"
 )
 
 // issuerKeys returns an external issuer's key as a JWKS, and as public and private PEM.

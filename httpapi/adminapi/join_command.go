@@ -7,7 +7,7 @@ import (
 	"net"
 	"net/netip"
 
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // NodeSetup holds the settings of this node that a joining node must match.

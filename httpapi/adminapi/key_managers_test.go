@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/keymanagers"
-	"github.com/keyraft/keyraft/l10n"
 )
 
 // vendor declares fields of every kind. Its connector is never called.

@@ -7,12 +7,12 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/keyraft/keyraft/audit"
-	"github.com/keyraft/keyraft/authz"
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/httpapi/i18n"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/identity/accountmail"
+	"github.com/keyraft/keyraft/internal/i18n"
+	"github.com/keyraft/keyraft/tenants/audit"
+	"github.com/keyraft/keyraft/tenants/authz"
 )
 
 // mailTimeout limits a request that waits for the mail server. It is longer than the longest smtp.timeout.

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/keyraft/keyraft/authz"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/tenants/authz"
 )
 
 const (

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/cluster/member"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/net/member"
 )
 
 // TestPasses checks that callers who may view the cluster can get a pass. It is valid only for the watch

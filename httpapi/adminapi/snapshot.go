@@ -10,12 +10,12 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/keyraft/keyraft/audit"
-	"github.com/keyraft/keyraft/authz"
-	"github.com/keyraft/keyraft/cluster/member"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/tenants/audit"
+	"github.com/keyraft/keyraft/tenants/authz"
 )
 
 const (

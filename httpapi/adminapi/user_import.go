@@ -1,11 +1,11 @@
 package adminapi
 
 import (
-	"github.com/keyraft/keyraft/authz"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/identity/federation"
+	"github.com/keyraft/keyraft/tenants/authz"
 )
 
 // maxImportedLinks limits the external accounts of one imported user.

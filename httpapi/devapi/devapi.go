@@ -18,16 +18,16 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/keyraft/keyraft/authz"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/gateway/wire"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/internal/limit/window"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/internal/window"
 	"github.com/keyraft/keyraft/keymanagers"
-	"github.com/keyraft/keyraft/tokens/verify"
+	"github.com/keyraft/keyraft/sdk/gateway/wire"
+	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/tenants/authz"
 )
 
 // Deps holds the services that the developer API calls. A field is required unless it documents a default.

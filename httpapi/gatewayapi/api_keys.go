@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/gateway/wire"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/sdk/gateway/wire"
 )
 
 // allRegistryKinds lists every event kind that a gateway can ask for.

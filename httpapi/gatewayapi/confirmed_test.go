@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/internal/faketime"
+	"github.com/keyraft/keyraft/test/testutil/faketime"
 )
 
 func TestAPollCanConfirmLessThanItHasReceived(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/gateway/wire"
-	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/sdk/gateway/wire"
+	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // TestO2ANodeTellsACrowdToSpread checks that only a node with many gateways sends the spread.

@@ -4,10 +4,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/gateway/wire"
-	"github.com/keyraft/keyraft/internal/faketime"
-	"github.com/keyraft/keyraft/internal/require"
-	"github.com/keyraft/keyraft/internal/testnode"
+	"github.com/keyraft/keyraft/sdk/gateway/wire"
+	"github.com/keyraft/keyraft/test/testutil/faketime"
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testnode"
 )
 
 // TestDeregistration checks that receipts stop waiting for a gateway process that has deregistered, and for

@@ -17,8 +17,8 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/gatewayapi"
-	"github.com/keyraft/keyraft/internal/seal"
-	"github.com/keyraft/keyraft/internal/testnode"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/test/testutil/testnode"
 	"github.com/keyraft/keyraft/tokens"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/gateway/wire"
+	"github.com/keyraft/keyraft/sdk/gateway/wire"
 )
 
 // TopicPollers is the topic of node-to-node queries for the status of a node's gateways. Pollers.HandleQuery

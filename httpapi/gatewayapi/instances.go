@@ -12,8 +12,8 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/gateway/wire"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/sdk/gateway/wire"
 )
 
 // recordTimeout limits the write that a poll may need.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // TestReach checks that an event's delivery time is recorded once for each gateway that receives it from this

@@ -9,8 +9,8 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/keyraft/keyraft/gateway/wire"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/sdk/gateway/wire"
 )
 
 // pollRequest holds the parsed parameters and headers of a gateway's poll.

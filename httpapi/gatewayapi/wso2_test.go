@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/command"
-	"github.com/keyraft/keyraft/internal/testnode"
+	"github.com/keyraft/keyraft/test/testutil/testnode"
 )
 
 // newNodeWithRevocations returns a node with many revoked tokens, one revoked user and one revoked client.

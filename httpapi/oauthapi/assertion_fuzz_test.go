@@ -10,7 +10,7 @@ import (
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/httpapi/oauthapi"
-	"github.com/keyraft/keyraft/internal/testproof"
+	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
 
 // FuzzClientAssertion checks that an assertion is accepted only once, and only if the client signed it.

@@ -12,9 +12,9 @@ import (
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/httpapi/oauthapi"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/internal/seal"
-	"github.com/keyraft/keyraft/internal/testproof"
+	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
 
 // TestTOK12AFullPoolSaysComeAgain checks that a full hashing pool gives 503 with Retry-After.

@@ -5,8 +5,8 @@ import (
 
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tokens"
-	"github.com/keyraft/keyraft/tokens/verify"
 )
 
 // openIDMetadata holds the discovery fields for user claims and for signed or encrypted responses (OpenID

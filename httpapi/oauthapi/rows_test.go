@@ -8,7 +8,7 @@ import (
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/httpapi/oauthapi"
-	"github.com/keyraft/keyraft/internal/testproof"
+	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
 
 // TestTOK37AClientsOwnTokenIsNoUsers checks that client_credentials never gives a refresh token or ID token,

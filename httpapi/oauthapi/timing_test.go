@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/httpapi/oauthapi"
-	"github.com/keyraft/keyraft/internal/testnode"
-	"github.com/keyraft/keyraft/internal/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testnode"
+	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
 // TestTOK11Timing checks that rejections take equally long for an unknown client and for secrets that differ

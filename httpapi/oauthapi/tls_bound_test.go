@@ -12,7 +12,7 @@ import (
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/oauthapi"
-	"github.com/keyraft/keyraft/internal/clientcert"
+	"github.com/keyraft/keyraft/internal/crypto/clientcert"
 )
 
 // newClientCert creates a client certificate and returns its thumbprint and proxy header value.

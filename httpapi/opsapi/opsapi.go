@@ -16,9 +16,9 @@ import (
 	"github.com/valyala/fasthttp"
 	"github.com/valyala/fasthttp/fasthttpadaptor"
 
-	"github.com/keyraft/keyraft/authz"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/tenants/authz"
 )
 
 // Check is one readiness check. Err returns nil, or the reason why the check fails. If Needed is false, the

@@ -7,11 +7,11 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/keyraft/keyraft/audit"
-	"github.com/keyraft/keyraft/authz"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/internal/peerproof"
+	"github.com/keyraft/keyraft/internal/crypto/peerproof"
+	"github.com/keyraft/keyraft/tenants/audit"
+	"github.com/keyraft/keyraft/tenants/authz"
 )
 
 // AnswerPeer answers the question of a node without data. from describes the request for the audit log. The

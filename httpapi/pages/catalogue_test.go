@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/keyraft/keyraft/httpapi/i18n"
+	"github.com/keyraft/keyraft/internal/i18n"
 )
 
 // placeholders returns the {name} placeholders in text, sorted.

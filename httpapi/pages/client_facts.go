@@ -4,12 +4,12 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/keyraft/keyraft/audit"
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants/authorize"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/tenants/audit"
 )
 
 // clientFacts is what a consent page says about a request, apart from the name that the client gave itself

@@ -12,10 +12,10 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants/authorize"
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/httpapi/i18n"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/identity/saml"
+	"github.com/keyraft/keyraft/internal/i18n"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 

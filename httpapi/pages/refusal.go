@@ -1,7 +1,7 @@
 package pages
 
 import (
-	"github.com/keyraft/keyraft/httpapi/i18n"
+	"github.com/keyraft/keyraft/internal/i18n"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 

@@ -13,8 +13,8 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/httpapi/i18n"
-	"github.com/keyraft/keyraft/internal/testnode"
+	"github.com/keyraft/keyraft/internal/i18n"
+	"github.com/keyraft/keyraft/test/testutil/testnode"
 )
 
 // testPageModels returns data for every page, with malicious and ordinary content.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/keyraft/keyraft/audit"
+	"github.com/keyraft/keyraft/tenants/audit"
 )
 
 // ResetPath is the path of password reset links.

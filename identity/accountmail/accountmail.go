@@ -17,12 +17,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/keyraft/keyraft/audit"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/internal/limit/window"
 	"github.com/keyraft/keyraft/internal/mailer"
-	"github.com/keyraft/keyraft/internal/window"
+	"github.com/keyraft/keyraft/tenants/audit"
 )
 
 // The reasons why a mail is not sent.

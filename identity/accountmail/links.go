@@ -8,12 +8,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/keyraft/keyraft/audit"
-	"github.com/keyraft/keyraft/authz"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/mailer"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/tenants/audit"
+	"github.com/keyraft/keyraft/tenants/authz"
 )
 
 // checkRecipient returns an error unless the user may get a link of this kind at their stored address.

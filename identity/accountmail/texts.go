@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/httpapi/i18n"
+	"github.com/keyraft/keyraft/internal/i18n"
 	"github.com/keyraft/keyraft/internal/mailer"
 )
 

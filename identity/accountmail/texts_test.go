@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/httpapi/i18n"
 	"github.com/keyraft/keyraft/identity"
-	"github.com/keyraft/keyraft/internal/require"
+	"github.com/keyraft/keyraft/internal/i18n"
+	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 func TestEveryMailHasATextInEveryLanguage(t *testing.T) {

@@ -30,7 +30,7 @@ import (
 
 	"github.com/go-ldap/ldap/v3"
 
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // Errors returned by directory queries.

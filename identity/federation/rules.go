@@ -10,9 +10,9 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/identity/saml"
+	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/internal/outbound"
-	"github.com/keyraft/keyraft/l10n"
 )
 
 // FieldError names an invalid field in the settings of an identity provider or SAML application, and gives

@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/destination"
-	"github.com/keyraft/keyraft/internal/outbound"
+	"github.com/keyraft/keyraft/internal/net/outbound"
+	"github.com/keyraft/keyraft/tenants/destination"
 )
 
 // secretLabel returns the encryption label that binds a stored client secret to its provider.

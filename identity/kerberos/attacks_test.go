@@ -13,7 +13,7 @@ import (
 	casn1 "golang.org/x/crypto/cryptobyte/asn1"
 
 	"github.com/keyraft/keyraft/identity/kerberos"
-	"github.com/keyraft/keyraft/internal/testpeer"
+	"github.com/keyraft/keyraft/test/testutil/testpeer"
 )
 
 // newTestService returns a service, a ticket issuer that needs no KDC, and the test's time.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/identity/kerberos"
-	"github.com/keyraft/keyraft/internal/testpeer"
+	"github.com/keyraft/keyraft/test/testutil/testpeer"
 )
 
 // FuzzTokens checks that any token is rejected or authenticates the user of the seed ticket (KRB-05, KRB-08).

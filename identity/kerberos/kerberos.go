@@ -19,7 +19,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // Refusal is the reason why a ticket was rejected. It contains no secrets.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/identity/kerberos"
-	"github.com/keyraft/keyraft/internal/testpeer"
-	"github.com/keyraft/keyraft/internal/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testpeer"
+	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
 func mustReadKeytab(t *testing.T, keytab []byte) []kerberos.Key {

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/keyraft/keyraft/internal/fairshare"
+	"github.com/keyraft/keyraft/internal/limit/fairshare"
 )
 
 // ErrUnavailable means that the Windows domain cannot be reached.

@@ -25,7 +25,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // Refusal is the reason why an NTLM message was rejected.

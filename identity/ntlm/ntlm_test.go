@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/identity/ntlm"
-	"github.com/keyraft/keyraft/internal/testpeer"
-	"github.com/keyraft/keyraft/internal/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testpeer"
+	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
 func mustDecodeBase64(t testing.TB, text string) []byte {

@@ -3,7 +3,7 @@ package saml
 import (
 	"slices"
 
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // Expect holds the requirements that an endpoint places on an assertion.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/beevik/etree"
 
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // The supported XML encryption algorithms. CBC (padding oracles) and PKCS#1 v1.5 key transport are excluded

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/identity/saml"
-	"github.com/keyraft/keyraft/internal/testkey"
+	"github.com/keyraft/keyraft/test/testutil/testkey"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	"github.com/beevik/etree"
 
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // Grant holds the data from which a SAML assertion and response for one service provider are built.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/beevik/etree"
 
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // Entity holds the parts of a SAML EntityDescriptor (metadata §2.3.2) that Keyraft uses.

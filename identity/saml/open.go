@@ -5,7 +5,7 @@ import (
 
 	"github.com/beevik/etree"
 
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // Message is a well-formed but unverified SAML response or assertion. Use its Issuer to find the keys for

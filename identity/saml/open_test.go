@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/keyraft/keyraft/identity/saml"
-	"github.com/keyraft/keyraft/internal/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
 // TestWhatWeIssueWeTake round-trips a bare assertion, a response, and an encrypted assertion.

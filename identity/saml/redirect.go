@@ -15,7 +15,7 @@ import (
 
 	dsig "github.com/russellhaering/goxmldsig"
 
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // RedirectURL returns a signed URL that sends m over the HTTP-Redirect binding (SAML bindings §3.4.4.1).

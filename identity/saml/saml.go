@@ -14,7 +14,7 @@
 // xmldsig-core, xmlenc-core1; "On Breaking SAML: Be Whoever You Want to Be" (USENIX Security 2012).
 package saml
 
-import "github.com/keyraft/keyraft/l10n"
+import "github.com/keyraft/keyraft/internal/l10n"
 
 // XML namespaces used in SAML documents.
 const (

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/internal/require"
-	"github.com/keyraft/keyraft/internal/testpeer"
-	"github.com/keyraft/keyraft/internal/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testpeer"
+	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
 func newTestMailer(t *testing.T, cfg Config) *Mailer {

@@ -3,7 +3,7 @@ package oauth
 import (
 	"net/http"
 
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // Code is an OAuth error code. It implements error, so errors.Is(err, oauth.InvalidGrant) works.

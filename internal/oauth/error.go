@@ -3,7 +3,7 @@ package oauth
 import (
 	"strings"
 
-	"github.com/keyraft/keyraft/l10n"
+	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // maxDescription limits error_description, in bytes, because it may quote client input.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/entra"
 	"github.com/keyraft/keyraft/keymanagers/contract"

@@ -11,13 +11,13 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/keycloak"
 	"github.com/keyraft/keyraft/keymanagers/contract"
+	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
-// fakeKeycloak imitates Keycloak's admin API for client scopes, their roles, and clients. test/keycloak_test.go runs
+// fakeKeycloak imitates Keycloak's admin API for client scopes, their roles, and clients. test/interop/keycloak_test.go runs
 // the full contract against a real Keycloak.
 type fakeKeycloak struct {
 	contract.OAuth

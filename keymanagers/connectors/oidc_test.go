@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/oidc"
 	"github.com/keyraft/keyraft/keymanagers/contract"

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/keyraft/keyraft/internal/require"
-	"github.com/keyraft/keyraft/internal/testokta"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/okta"
 	"github.com/keyraft/keyraft/keymanagers/contract"
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testokta"
 )
 
 func oktaSubject(o *testokta.Organisation) contract.Subject {

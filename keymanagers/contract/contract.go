@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/internal/outbound"
-	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/keymanagers"
 )
 

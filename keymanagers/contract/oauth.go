@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
 )
 
 // OAuth is the shared part of the fake vendor servers: clients, opaque client credentials tokens,

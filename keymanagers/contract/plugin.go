@@ -7,7 +7,7 @@ import (
 
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/plugin"
-	sdk "github.com/keyraft/keyraft/keymanagers/plugin"
+	sdk "github.com/keyraft/keyraft/sdk/plugin"
 )
 
 // Main implements TestMain for a plug-in. When StartPlugin runs the test binary as a plug-in, Main calls

@@ -3,7 +3,7 @@ package keycloak
 import (
 	"slices"
 
-	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/keymanagers"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/keymanagers"
-	"github.com/keyraft/keyraft/l10n"
 )
 
 // scope is the JSON form of a client scope in Keycloak's admin API.

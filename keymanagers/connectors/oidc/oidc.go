@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/keymanagers"
 )
 

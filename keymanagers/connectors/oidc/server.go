@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/keymanagers"
-	"github.com/keyraft/keyraft/l10n"
 )
 
 // Server is a client for a key manager's standard OAuth endpoints. It is safe for concurrent use.

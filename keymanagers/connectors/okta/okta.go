@@ -12,10 +12,10 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/oidc"
-	"github.com/keyraft/keyraft/l10n"
 )
 
 // Vendor returns the name, settings and constructor of the Okta connector.

@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"net/url"
 
+	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/keymanagers"
-	"github.com/keyraft/keyraft/l10n"
 )
 
 type scope struct {

@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/keymanagers"
-	sdk "github.com/keyraft/keyraft/keymanagers/plugin"
-	"github.com/keyraft/keyraft/l10n"
+	sdk "github.com/keyraft/keyraft/sdk/plugin"
 )
 
 // Host manages a node's plug-in processes. It is safe for concurrent use.

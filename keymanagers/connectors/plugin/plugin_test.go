@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/internal/require"
 	"github.com/keyraft/keyraft/keymanagers"
-	sdk "github.com/keyraft/keyraft/keymanagers/plugin"
+	sdk "github.com/keyraft/keyraft/sdk/plugin"
+	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // TestMain makes this binary a plug-in when it is started as one.

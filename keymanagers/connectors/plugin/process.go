@@ -18,9 +18,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/keymanagers"
-	sdk "github.com/keyraft/keyraft/keymanagers/plugin"
-	"github.com/keyraft/keyraft/l10n"
+	sdk "github.com/keyraft/keyraft/sdk/plugin"
 )
 
 const (

@@ -10,10 +10,10 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/oidc"
-	"github.com/keyraft/keyraft/l10n"
 )
 
 // Vendor returns the name, settings and constructor of the WSO2 Identity Server 5 and 6 connector.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/keymanagers"
-	"github.com/keyraft/keyraft/l10n"
 )
 
 // resource is the identifier of the WSO2 "API resource" (a named group of scopes) in which Keyraft creates

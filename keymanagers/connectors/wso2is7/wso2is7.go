@@ -12,11 +12,11 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/keyraft/keyraft/internal/seal"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/oidc"
 	"github.com/keyraft/keyraft/keymanagers/connectors/wso2is"
-	"github.com/keyraft/keyraft/l10n"
 )
 
 // Vendor returns the name, settings and constructor of the WSO2 Identity Server 7 connector.

@@ -1,5 +1,5 @@
 // These snippets get a token, for each grant and in common tools. Each is a whole program that runs as it is copied.
-// They read secrets from the environment, so that nobody commits them. test/browser/newcomers.mjs runs all of them.
+// They read secrets from the environment, so that nobody commits them. test/interop/browser/newcomers.mjs runs all of them.
 
 /** Server holds the addresses of an authorization server. A third party's server may lack some. */
 export type Server = { issuer?: string; discovery?: string; token?: string; authorize?: string; device?: string; jwks?: string; userinfo?: string; revoke?: string }

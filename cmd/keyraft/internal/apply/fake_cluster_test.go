@@ -1,0 +1,35 @@
+package apply
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"strings"
+	"testing"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/keyraft/keyraft/docs"
+	"github.com/keyraft/keyraft/test/testutil/require"
+)
+
+// newFakeCluster returns a caller that answers GET requests with the JSON texts in responses, by path. Every other
+// path is an empty list. Later changes of responses take effect.
+func newFakeCluster(t *testing.T, responses map[string]string) Caller {
+	t.Helper()
+	var doc object
+	require.NoError(t, yaml.Unmarshal(docs.OpenAPI, &doc))
+	description, err := json.Marshal(object{"components": doc["components"]})
+	require.NoError(t, err)
+	responses["/openapi.json"] = string(description)
+	return func(_ context.Context, r Request) (Response, error) {
+		if r.Method != http.MethodGet {
+			t.Errorf("unexpected request: %s %s", r.Method, r.Path)
+		}
+		path, _, _ := strings.Cut(r.Path, "?")
+		if body, ok := responses[path]; ok {
+			return Response{Body: []byte(body)}, nil
+		}
+		return Response{Body: []byte(`{"items":[]}`)}, nil
+	}
+}

@@ -1,0 +1,64 @@
+package peerproof
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/keyraft/keyraft/internal/crypto/seal"
+)
+
+func newTestKeys(t testing.TB, joinSecret string, sealing ...seal.Key) Keys {
+	t.Helper()
+	ring, err := seal.NewKeyring(sealing...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	keys, err := NewKeys(ring, joinSecret)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return keys
+}
+
+func TestOnlyBothSecretsOpenAMessage(t *testing.T) {
+	old, next := seal.Key{1}, seal.Key{2}
+	q := Question{Nonce: "nonce", Node: "a:1"}
+	sealed, err := newTestKeys(t, "token", old, next).SealQuestion(q)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, tt := range map[string]struct {
+		keys Keys
+		want error
+	}{
+		"the same secrets":            {newTestKeys(t, "token", old), nil},
+		"during a change of the keys": {newTestKeys(t, "token", next, old), nil},
+		"only the join secret":        {newTestKeys(t, "token", next), ErrNoProof},
+		"only the sealing key":        {newTestKeys(t, "other", old), ErrNoProof},
+	} {
+		if got, err := tt.keys.OpenQuestion(sealed); !errors.Is(err, tt.want) || (got == q) != (tt.want == nil) {
+			t.Errorf("%s: got %+v and error %v", name, got, err)
+		}
+	}
+}
+
+// FuzzOpen checks that nothing but the real answer to a question opens as its answer.
+func FuzzOpen(f *testing.F) {
+	keys := newTestKeys(f, "token", seal.Key{1})
+	q, want := Question{Nonce: "nonce"}, Answer{Addr: "a:1", Empty: true}
+	right, err1 := keys.SealAnswer(q, want)
+	earlier, err2 := keys.SealAnswer(Question{Nonce: "earlier"}, Answer{Addr: "b:1"})
+	reflected, err3 := keys.SealQuestion(q)
+	if err := errors.Join(err1, err2, err3); err != nil {
+		f.Fatal(err)
+	}
+	for _, seed := range []string{right.Sealed, right.Sealed[:80], earlier.Sealed, reflected.Sealed, "", "!"} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, sealed string) {
+		got, err := keys.OpenAnswer(q, Envelope{Sealed: sealed})
+		if err == nil && got != want || err != nil && (sealed == right.Sealed || !errors.Is(err, ErrNoProof)) {
+			t.Errorf("got %+v and error %v", got, err)
+		}
+	})
+}

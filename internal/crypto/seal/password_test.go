@@ -1,0 +1,217 @@
+package seal
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"runtime"
+	"strings"
+	"testing"
+
+	"golang.org/x/crypto/argon2"
+
+	"github.com/keyraft/keyraft/test/testutil/require"
+)
+
+func mustPasswordPool(t *testing.T, slots, queue int) *Passwords {
+	t.Helper()
+	p, err := NewPasswords(slots, queue, PasswordCost{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+func poolLoad(p *Passwords) int {
+	n, _ := p.Load()
+	return n
+}
+
+func TestPasswordsHashAndVerify(t *testing.T) {
+	t.Parallel()
+	p := mustPasswordPool(t, 1, 0)
+	stored, err := p.Hash(t.Context(), "a", "correct horse")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !strings.HasPrefix(stored, "$argon2id$v=19$m=19456,t=2,p=1$") {
+		t.Errorf("stored %q, want 19 MiB, t=2, p=1", stored)
+	}
+	for password, want := range map[string]bool{
+		"correct horse": true, "Correct horse": false, "": false, strings.Repeat("x", maxPassword+1): false,
+	} {
+		if ok, _, err := p.Verify(t.Context(), "a", stored, password); err != nil || ok != want {
+			t.Errorf("verify a password of %d bytes: %v, %v, want %v", len(password), ok, err, want)
+		}
+	}
+	if again, _ := p.Hash(t.Context(), "a", "correct horse"); again == stored {
+		t.Error("two hashes of one password are equal: the salt is not random")
+	}
+	for _, bad := range []string{"", strings.Repeat("x", maxPassword+1)} {
+		if _, err := p.Hash(t.Context(), "a", bad); !errors.Is(err, ErrPassword) {
+			t.Errorf("hash of %d bytes: error %v, want ErrPassword", len(bad), err)
+		}
+	}
+}
+
+// TestPasswordsVerifiesForeignHash checks that a hash is verified with its own parameters until it is
+// rehashed.
+func TestPasswordsVerifiesForeignHash(t *testing.T) {
+	t.Parallel()
+	salt := []byte("0123456789abcdef")
+	raw := base64.RawStdEncoding
+	stored := "$argon2id$v=19$m=64,t=3,p=2$" + raw.EncodeToString(salt) + "$" +
+		raw.EncodeToString(argon2.IDKey([]byte("pw"), salt, 3, 64, 2, 24))
+	p := mustPasswordPool(t, 1, 0)
+	ok, fresh, err := p.Verify(t.Context(), "a", stored, "pw")
+	if err != nil || !ok || !p.NeedsRehash(stored) || p.NeedsRehash(fresh) {
+		t.Fatalf("verify: %v, %v; in its place comes %q", ok, err, fresh)
+	}
+	if ok, again, err := p.Verify(t.Context(), "a", fresh, "pw"); err != nil || !ok || again != "" {
+		t.Errorf("the fresh hash: %v, %q, %v", ok, again, err)
+	}
+	if ok, fresh, err := p.Verify(t.Context(), "a", stored, "px"); err != nil || ok || fresh != "" {
+		t.Errorf("a wrong password: %v, %q, %v", ok, fresh, err)
+	}
+}
+
+func TestPasswordsRefuseUnusableHashes(t *testing.T) {
+	t.Parallel()
+	p := mustPasswordPool(t, 1, 0)
+	const good = "$argon2id$v=19$m=64,t=1,p=1$MDEyMzQ1Njc4OWFiY2RlZg$MDEyMzQ1Njc4OWFiY2RlZg"
+	if _, _, err := p.Verify(t.Context(), "a", good, "x"); err != nil {
+		t.Fatalf("the good form is refused: %v", err)
+	}
+	for name, change := range map[string][2]string{
+		"argon2i":              {"argon2id", "argon2i"},
+		"an older version":     {"v=19", "v=16"},
+		"4 GiB of memory":      {"m=64", "m=4194304"},
+		"memory below a lane":  {"m=64", "m=7"},
+		"a leading zero":       {"m=64", "m=064"},
+		"a sign":               {"t=1", "t=+1"},
+		"no pass":              {"t=1", "t=0"},
+		"a thousand passes":    {"t=1", "t=1000"},
+		"no lane":              {"p=1", "p=0"},
+		"256 lanes":            {"p=1", "p=256"},
+		"parameters reordered": {"m=64,t=1", "t=1,m=64"},
+		"one parameter more":   {"p=1", "p=1,x=1"},
+		"a short salt":         {"$MDEyMzQ1Njc4OWFiY2RlZg$", "$MDEy$"},
+		"padding":              {"RlZg$", "RlZg==$"},
+		"tail bits":            {"RlZg$", "RlZh$"},
+		"a line break":         {"MDEy", "MD\nEy"},
+		"a part more":          {"$argon2id", "$$argon2id"},
+		"far too long":         {"MDEy", strings.Repeat("MDEy", 100)},
+	} {
+		bad := strings.Replace(good, change[0], change[1], 1)
+		if bad == good {
+			t.Fatalf("%s: nothing changed", name)
+		}
+		dear := name == "4 GiB of memory" || name == "a thousand passes" || name == "256 lanes"
+		if err := CheckPasswordHash(bad); errors.Is(err, ErrPasswordCost) != dear {
+			t.Errorf("%s: error %v", name, err)
+		}
+		if _, _, err := p.Verify(t.Context(), "a", bad, "x"); !errors.Is(err, ErrPasswordHash) {
+			t.Errorf("%s: error %v, want ErrPasswordHash", name, err)
+		}
+	}
+}
+
+func TestPasswordsAreBounded(t *testing.T) {
+	t.Parallel()
+	p := mustPasswordPool(t, 1, 1)
+	leave, err := p.acquireSlot(t.Context(), "a", 1) // occupies the only slot
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	waiting := make(chan error)
+	go func() {
+		done, err := p.acquireSlot(ctx, "a", 1)
+		if err == nil {
+			done()
+		}
+		waiting <- err
+	}()
+	for poolLoad(p) < 2 { // until the other stands in the queue
+		select {
+		case err := <-waiting:
+			t.Fatalf("the waiting caller came back: %v", err)
+		default:
+			runtime.Gosched()
+		}
+	}
+	if _, err := p.Hash(t.Context(), "a", "x"); !errors.Is(err, ErrBusy) {
+		t.Errorf("a third caller: error %v, want ErrBusy", err)
+	}
+	if _, err := p.Hash(t.Context(), "b", "x"); err != nil {
+		t.Errorf("MISS-P11: another tenant: %v", err)
+	}
+	cancel()
+	if err := <-waiting; !errors.Is(err, context.Canceled) {
+		t.Errorf("the waiting caller: error %v, want canceled", err)
+	}
+	leave()
+	if poolLoad(p) != 0 {
+		t.Error("places are not given back")
+	}
+	if _, err := p.Hash(ctx, "a", "x"); !errors.Is(err, context.Canceled) {
+		t.Errorf("a canceled caller: error %v, want canceled", err)
+	}
+}
+
+func FuzzParsePHC(f *testing.F) {
+	f.Add("$argon2id$v=19$m=19456,t=2,p=1$MDEyMzQ1Njc4OWFiY2RlZg$MDEyMzQ1Njc4OWFiY2RlZg")
+	f.Add("$argon2id$v=19$m=,t=,p=$$")
+	f.Fuzz(func(t *testing.T, s string) {
+		if h, err := parsePHC(s); err == nil && h.String() != s {
+			t.Fatalf("%q has two spellings: %q", h, s)
+		}
+	})
+}
+
+func BenchmarkPasswordVerify(b *testing.B) {
+	p, err := NewPasswords(1, 0, PasswordCost{})
+	if err != nil {
+		b.Fatal(err)
+	}
+	stored, err := p.Hash(b.Context(), "a", "pw")
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.ReportAllocs()
+	for b.Loop() {
+		if ok, _, err := p.Verify(b.Context(), "a", stored, "pw"); !ok || err != nil {
+			b.Fatal(ok, err)
+		}
+	}
+}
+
+// TestTheDummyHashCostsAsMuchAsARealOne compares the parameters and sizes, which decide the cost of a check.
+func TestTheDummyHashCostsAsMuchAsARealOne(t *testing.T) {
+	t.Parallel()
+	p := mustPasswordPool(t, 1, 0)
+	dummy, hashed := p.NewDummyHash(), p.newHash("a password")
+	parameters := func(hash string) string { return strings.Join(strings.Split(hash, "$")[:4], "$") }
+	if err := CheckPasswordHash(dummy); err != nil || len(dummy) != len(hashed) || parameters(dummy) != parameters(hashed) || dummy == p.NewDummyHash() {
+		t.Errorf("the dummy is %s, a real hash %s: %v", dummy, hashed, err)
+	}
+}
+
+func TestAHashOfAnotherCostIsReplaced(t *testing.T) {
+	t.Parallel()
+	cheap, err := NewPasswords(1, 0, PasswordCost{MemoryKiB: 8, Passes: 1})
+	require.NoError(t, err)
+	stored, err := cheap.Hash(t.Context(), "a", "pw")
+	require.NoError(t, err)
+	if cheap.NeedsRehash(stored) {
+		t.Errorf("the pool wants to replace its own hash %s", stored)
+	}
+	_, fresh, err := mustPasswordPool(t, 1, 0).Verify(t.Context(), "a", stored, "pw")
+	require.NoError(t, err)
+	if want := "$argon2id$v=19$m=19456,t=2,p=1$"; !strings.HasPrefix(fresh, want) {
+		t.Errorf("the default pool replaces it with %q, want the prefix %s", fresh, want)
+	}
+	if _, err := NewPasswords(1, 0, PasswordCost{MemoryKiB: 8}); err == nil {
+		t.Error("a cost of no passes was accepted")
+	}
+}

@@ -1,0 +1,275 @@
+// Package fetchcache fetches and caches small JSON documents whose URLs come from unauthenticated requests.
+//
+// The cache follows HTTP's rules (RFC 9111), and keeps a document for at most an hour without asking its
+// server again. It never keeps an error or an invalid document. Concurrent callers share one fetch.
+//
+// Rate limits keep a stranger from flooding another server through this one. Tenants share neither entries
+// nor limits, and documents that are already in use have their own limits (REG-22). All state is local to one
+// node. A Cache is safe for concurrent use.
+package fetchcache
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/keyraft/keyraft/internal/limit/fairshare"
+	"github.com/keyraft/keyraft/internal/limit/window"
+	"github.com/keyraft/keyraft/internal/net/outbound"
+)
+
+const (
+	// MaxSize is the largest document in bytes.
+	MaxSize = 8 << 10
+
+	maxEntries = 2048
+	maxHeader  = 256 // bytes of a stored header
+	// maxStale is how long after its lifetime a copy may be used while its server is down.
+	maxStale = time.Hour
+
+	// The most fetches in one rateWindow.
+	rateWindow      = time.Minute
+	maxPerURL       = 60
+	maxPerAddress   = 120  // of unknown documents, in all tenants together
+	maxPerHost      = 300  // of unknown documents, per tenant
+	maxPerTenant    = 1200 // of unknown documents
+	maxKnownPerHost = 1200 // per tenant
+
+	maxRunning = 32  // concurrent fetches of one tenant
+	maxWaiting = 256 // in all tenants
+	maxWait    = 3 * time.Second
+)
+
+// The errors of Get. They say nothing about the response, so that a caller cannot probe servers (SSR-06).
+var (
+	// ErrUnavailable means that a later attempt may succeed: the server is down, slow or overloaded.
+	ErrUnavailable = errors.New("the document's server does not answer")
+	// ErrBusy means that a rate limit of this node was reached.
+	ErrBusy = errors.New("too many documents are being fetched")
+	// ErrRefused means that the address is not allowed, or that the response is not a JSON document with the
+	// status 200 and at most MaxSize bytes.
+	ErrRefused = errors.New("the URL does not lead to a document")
+)
+
+// Fetch sends one GET request. outbound.Client.GetCacheable implements it.
+type Fetch func(ctx context.Context, url, etag string, limit int64) (*outbound.Response, error)
+
+// Request asks for one document.
+type Request struct {
+	Tenant, URL string
+	Address     string // IP address of the caller
+	// Known means that the tenant already uses the document, so the limits for strangers do not apply.
+	Known bool
+	// AllowStale accepts an expired copy while the document's server is down, if that server permits it.
+	AllowStale bool
+	// NotBefore rejects a copy that was fetched earlier, because another node has seen a newer version.
+	NotBefore time.Time
+}
+
+// Document is a valid document. The caller must not modify Body.
+type Document struct {
+	Body      []byte
+	FetchedAt time.Time // when the request that fetched or confirmed it began
+}
+
+// Cache holds fetched documents. Create it with New.
+type Cache struct {
+	fetch    Fetch
+	validate func(url string, body []byte) error
+	now      func() time.Time
+
+	// Known and unknown documents have separate queues and counters, so that strangers cannot use up both.
+	known, unknown        limits
+	perAddress, perTenant window.Window
+
+	mu      sync.Mutex
+	entries map[key]*entry
+	flights map[key]*flight
+}
+
+type limits struct {
+	queue           *fairshare.Queue
+	perURL, perHost window.Window
+}
+
+type key struct{ tenant, url string }
+
+// entry is an immutable copy of a document.
+type entry struct {
+	Document
+	freshness
+	header http.Header // the response's ETag and its headers about caching
+}
+
+// flight is a running fetch. Its result is set before done is closed.
+type flight struct {
+	done  chan struct{}
+	entry *entry
+	err   error
+}
+
+// New returns an empty Cache. validate decides whether a fetched body may be used and cached.
+func New(fetch Fetch, validate func(url string, body []byte) error, now func() time.Time) *Cache {
+	c := &Cache{fetch: fetch, validate: validate, now: now, entries: map[key]*entry{}, flights: map[key]*flight{}}
+	c.perAddress.Duration = rateWindow
+	c.perTenant.Duration = rateWindow
+	for _, l := range []*limits{&c.known, &c.unknown} {
+		l.queue = fairshare.New(maxRunning, maxWaiting)
+		l.perURL.Duration = rateWindow
+		l.perHost.Duration = rateWindow
+	}
+	return c
+}
+
+// Get returns the document from the cache, or fetches it. The error is ErrUnavailable, ErrBusy, ErrRefused or
+// the error of the validate function.
+func (c *Cache) Get(ctx context.Context, r Request) (Document, error) {
+	k, now := key{r.Tenant, r.URL}, c.now()
+	c.mu.Lock()
+	old := c.entries[k]
+	usable := old != nil && !old.FetchedAt.Before(r.NotBefore)
+	if usable && now.Sub(old.FetchedAt) < old.lifetime {
+		c.mu.Unlock()
+		return old.Document, nil
+	}
+	f, running := c.flights[k]
+	if !running {
+		f = &flight{done: make(chan struct{}), err: ErrBusy}
+		if c.countFetch(r, now) {
+			c.flights[k] = f
+			go c.run(k, r, old, f) // not in this request, because other callers may wait for the result
+		} else {
+			close(f.done)
+		}
+	}
+	c.mu.Unlock()
+	err := ErrUnavailable
+	select {
+	case <-f.done:
+		if err = f.err; err == nil {
+			return f.entry.Document, nil
+		}
+	case <-ctx.Done():
+	}
+	if usable && old.mayReplaceFetch(r, now, err) {
+		return old.Document, nil
+	}
+	return Document{}, err
+}
+
+// mayReplaceFetch reports whether the expired copy e may be used after a fetch failed with err. At a rate
+// limit, a recent copy is always used. Otherwise anybody could lock out a client that forbids caching.
+func (e *entry) mayReplaceFetch(r Request, now time.Time, err error) bool {
+	age, busy := now.Sub(e.FetchedAt), errors.Is(err, ErrBusy)
+	if busy && age < rateWindow {
+		return true
+	}
+	return (busy || errors.Is(err, ErrUnavailable)) && r.AllowStale && !e.noStale && age < e.lifetime+maxStale
+}
+
+// countFetch counts one fetch and reports whether the rate limits allow it. A caller that is over its own
+// limit uses up no other limit.
+func (c *Cache) countFetch(r Request, now time.Time) bool {
+	host := ""
+	if u, err := url.Parse(r.URL); err == nil {
+		host = strings.ToLower(u.Hostname())
+	}
+	if r.Known {
+		return c.known.perURL.Add(now, r.Tenant, r.URL) <= maxPerURL && c.known.perHost.Add(now, r.Tenant, host) <= maxKnownPerHost
+	}
+	return c.perAddress.Add(now, "", r.Address) <= maxPerAddress && c.perTenant.Add(now, r.Tenant, "") <= maxPerTenant &&
+		c.unknown.perURL.Add(now, r.Tenant, r.URL) <= maxPerURL && c.unknown.perHost.Add(now, r.Tenant, host) <= maxPerHost
+}
+
+// run fetches a document, updates the cache and completes f. It ends within maxWait and the timeout of Fetch.
+func (c *Cache) run(k key, r Request, old *entry, f *flight) {
+	f.entry, f.err = c.download(r, old)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case f.err == nil:
+		if c.entries[k] == nil && len(c.entries) >= maxEntries {
+			c.evictEntry()
+		}
+		c.entries[k] = f.entry
+	case !errors.Is(f.err, ErrUnavailable) && !errors.Is(f.err, ErrBusy):
+		delete(c.entries, k) // the server has withdrawn the document
+	}
+	delete(c.flights, k)
+	close(f.done)
+}
+
+// download fetches and validates a document. If there is an old copy, it asks whether that is still current.
+func (c *Cache) download(r Request, old *entry) (*entry, error) {
+	queue := c.unknown.queue
+	if r.Known {
+		queue = c.known.queue
+	}
+	wait, cancel := context.WithTimeout(context.Background(), maxWait)
+	defer cancel()
+	release, err := queue.AcquireSlotFor(wait, r.Tenant, r.Address, 1)
+	if err != nil {
+		return nil, ErrBusy
+	}
+	defer release()
+	etag := ""
+	if old != nil && !old.noStore {
+		etag = old.header.Get("Etag")
+	}
+	next := &entry{Document: Document{FetchedAt: c.now()}, header: http.Header{}}
+	answer, err := c.fetch(context.Background(), r.URL, etag, MaxSize)
+	switch {
+	case errors.Is(err, outbound.ErrUnreachable), errors.Is(err, context.DeadlineExceeded):
+		return nil, ErrUnavailable
+	case err != nil:
+		return nil, ErrRefused
+	case answer.Status == http.StatusNotModified && etag != "":
+		next.Body = old.Body
+		for name, values := range old.header { // a 304 replaces only the headers that it has (RFC 9111 §3.2)
+			if len(answer.Header[name]) == 0 {
+				answer.Header[name] = values
+			}
+		}
+	case answer.Status == http.StatusOK:
+		if err := c.validate(r.URL, answer.Body); err != nil {
+			return nil, err
+		}
+		next.Body = answer.Body
+	case answer.Status >= http.StatusInternalServerError, answer.Status == http.StatusTooManyRequests, answer.Status == http.StatusRequestTimeout:
+		return nil, ErrUnavailable
+	default:
+		return nil, ErrRefused
+	}
+	next.freshness = readFreshness(answer.Header, next.FetchedAt)
+	for _, name := range []string{"Etag", "Cache-Control", "Expires"} {
+		if value := strings.Join(answer.Header[name], ","); len(value) > maxHeader {
+			clear(next.header) // without an ETag, the next request is not conditional
+			break
+		} else if value != "" {
+			next.header.Set(name, value)
+		}
+	}
+	return next, nil
+}
+
+// evictEntry removes the oldest entry of the tenant that has the most entries. The caller must hold c.mu.
+func (c *Cache) evictEntry() {
+	counts, largest := map[string]int{}, ""
+	for k := range c.entries {
+		if counts[k.tenant]++; counts[k.tenant] > counts[largest] {
+			largest = k.tenant
+		}
+	}
+	var victim key
+	var oldest *entry
+	for k, e := range c.entries {
+		if k.tenant == largest && (oldest == nil || e.FetchedAt.Before(oldest.FetchedAt)) {
+			victim, oldest = k, e
+		}
+	}
+	delete(c.entries, victim)
+}

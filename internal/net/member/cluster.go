@@ -1,0 +1,100 @@
+package member
+
+import "github.com/keyraft/keyraft/internal/l10n"
+
+// Status describes a node's own state and its view of the cluster.
+type Status struct {
+	NodeID       string `json:"node_id"`
+	State        string `json:"state"`
+	LeaderID     string `json:"leader_id"`
+	Term         uint64 `json:"term"`
+	AppliedIndex uint64 `json:"applied_index"`
+	CommitIndex  uint64 `json:"commit_index"`
+	LastIndex    uint64 `json:"last_index"`
+	Head         uint64 `json:"revocation_head"`
+	Epoch        uint64 `json:"epoch"`
+	FeatureLevel uint64 `json:"feature_level"`
+	Healthy      bool   `json:"healthy"`
+	Reason       string `json:"reason,omitempty"`
+	// Warnings lists problems that an operator should fix, although the node works.
+	Warnings    []string `json:"warnings,omitempty"`
+	ClusterID   string   `json:"cluster_id"`
+	Version     string   `json:"version"`
+	Queued      int      `json:"queued_writes"`
+	ClockMillis int64    `json:"clock_ms"` // the node's local clock
+	LastContact int64    `json:"last_contact_ms"`
+	Chain       string   `json:"chain"` // hex hash; equal on all nodes at the same applied index (I4)
+
+	*Quorum // set only by the admin API, and only if the leader answers
+}
+
+// Node describes one cluster member in the member list.
+type Node struct {
+	ID           string `json:"id"`
+	Role         string `json:"role"`     // leader, follower, or unknown when it doesn't answer
+	Suffrage     string `json:"suffrage"` // voter, nonvoter
+	State        string `json:"state"`    // ready, not_ready, unreachable, removed, joining
+	Reason       string `json:"reason,omitempty"`
+	APIAddr      string `json:"api_addr"`
+	ClusterAddr  string `json:"cluster_addr"`
+	GossipAddr   string `json:"gossip_addr"`
+	AppliedIndex uint64 `json:"applied_index"`
+	LastContact  int64  `json:"last_contact_ms"`
+	Version      string `json:"version"`
+	FeatureLevel uint32 `json:"feature_level"`
+	Head         uint64 `json:"revocation_head"`
+	Epoch        uint64 `json:"epoch"`
+	ClockOffset  int64  `json:"clock_offset_ms"`
+	DiskSize     uint64 `json:"disk_size_bytes,omitempty"` // size of the data folder's file system; 0 if unknown
+	DiskFree     uint64 `json:"disk_free_bytes,omitempty"`
+}
+
+// RestoreOptions says how to restore a backup. The zero value gives no withdrawn access back.
+type RestoreOptions struct {
+	Foreign     bool // accept a backup of another cluster
+	KeepRefresh bool // keep offline_access refresh tokens
+	Exact       bool // take users, clients and rules as they are in the backup, even if that gives access back
+	DryRun      bool // only report what the restore would do
+}
+
+// RestoreResult describes a restore, and the cluster state after it.
+type RestoreResult struct {
+	Epoch  uint64 `json:"epoch"`
+	Index  uint64 `json:"index"`
+	Head   uint64 `json:"revocation_head"`
+	DryRun bool   `json:"dry_run,omitempty"`
+	// SafetyBackup is nil after a dry run.
+	SafetyBackup *SafetyBackup   `json:"safety_backup,omitempty"`
+	Changes      []RestoreChange `json:"changes,omitempty"`
+	// Warnings lists consequences of the restore that the operator may not expect.
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// SafetyBackup says where to find the state that a restore has replaced.
+type SafetyBackup struct {
+	Node string `json:"node_id"`
+	File string `json:"file"` // within the node's data folder
+}
+
+// RestoreChange says what a restore does with a record that has changed since the backup.
+type RestoreChange struct {
+	Tenant  string   `json:"tenant,omitempty"`
+	Kind    string   `json:"kind"`
+	ID      string   `json:"id,omitempty"`
+	Name    string   `json:"name,omitempty"`
+	Outcome string   `json:"outcome"` // kept, disabled, deleted, removed, reverted or revived
+	Fields  []string `json:"fields,omitempty"`
+}
+
+// RefusedError reports a rejected cluster operation, with the HTTP status and error code for the admin API.
+type RefusedError struct {
+	Status int
+	Code   string
+	Reason l10n.Text
+}
+
+// Error returns the reason for the rejection.
+func (e *RefusedError) Error() string { return e.Reason.String() }
+
+// Message returns the error text in translatable form.
+func (e *RefusedError) Message() l10n.Text { return e.Reason }

@@ -1,0 +1,231 @@
+// Package outbound sends requests to external servers with protection against SSRF. Every URL supplied by an
+// administrator must go through it. It checks each address after DNS resolution, just before connecting,
+// which defeats DNS rebinding (SSR-01 to SSR-03).
+//
+// Only public addresses and the networks in outbound_allow are reachable. Link-local addresses, used by cloud
+// metadata services, never are. The client uses no proxy from the environment, follows no redirects (SSR-04)
+// and accepts no compression. Each fetch has a deadline and a size limit (SSR-05). Errors never include
+// response content (SSR-06).
+//
+// Client is safe for concurrent use. Sizes are in bytes.
+package outbound
+
+import (
+	"bytes"
+	"context"
+	"crypto/x509"
+	"errors"
+	"io"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/keyraft/keyraft/internal/l10n"
+)
+
+// Errors returned by Get, PostForm, Call and Check.
+var (
+	ErrURL         = l10n.NewError("the URL must be https, with a host, without user, fragment or spaces, of at most 2048 bytes")
+	ErrAddress     = l10n.NewError("the URL leads to an address that this server may not call; an operator can allow its network by outbound_allow")
+	ErrUnreachable = l10n.NewError("the server could not be reached, or not over TLS with a certificate of a known authority")
+	ErrResponse    = l10n.NewError("the server's response is not 200 with a document of the expected type; redirects are not followed")
+	ErrNotAccepted = l10n.NewError("the server's response is neither 200 nor 204; redirects are not followed")
+	ErrTooLarge    = l10n.NewError("the document is too large")
+)
+
+const (
+	maxURL     = 2048
+	maxHeaders = 16 << 10
+	// timeout limits one fetch, from the DNS lookup to the last byte.
+	timeout = 5 * time.Second
+)
+
+// Config configures the client that sends requests to allowed external servers. All fields are optional.
+type Config struct {
+	Allow    []netip.Prefix // allowed non-public networks
+	Loopback bool           // allow loopback addresses, also over plain HTTP; for --dev
+	RootCAs  *x509.CertPool // defaults to the system roots
+}
+
+// Client sends requests to external servers, but only to allowed addresses.
+type Client struct {
+	cfg           Config
+	http          http.Client
+	fresh, pooled *http.Transport
+}
+
+// ParseNetworks parses the CIDR list of the outbound_allow setting.
+func ParseNetworks(list []string) ([]netip.Prefix, error) {
+	var out []netip.Prefix
+	for _, s := range list {
+		p, err := netip.ParsePrefix(s)
+		if err != nil {
+			return nil, l10n.Errorf("outbound_allow: %q is not a network such as 10.0.0.0/8", s)
+		}
+		out = append(out, p.Masked())
+	}
+	return out, nil
+}
+
+// New returns a Client with the given configuration.
+func New(cfg Config) *Client {
+	c := &Client{cfg: cfg}
+	c.fresh, c.pooled = c.newTransport(false), c.newTransport(true)
+	c.http = http.Client{
+		Timeout:       timeout,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		Transport:     c.fresh,
+	}
+	return c
+}
+
+// checkDialAddress is a net.Dialer Control function that rejects addresses that are not allowed.
+func (c *Client) checkDialAddress(_, address string, _ syscall.RawConn) error {
+	to, err := netip.ParseAddrPort(address)
+	if err != nil || !c.isAllowed(to.Addr()) {
+		return ErrAddress
+	}
+	return nil
+}
+
+// Check validates a URL's syntax and rejects a forbidden literal IP address. It does not use the network.
+func (c *Client) Check(raw string) error {
+	u, err := url.Parse(raw)
+	if err != nil || len(raw) > maxURL || u.Host == "" || u.User != nil || u.Fragment != "" || strings.ContainsAny(raw, "#\\ \t\r\n") || u.Opaque != "" {
+		return ErrURL
+	}
+	address, addressErr := netip.ParseAddr(u.Hostname())
+	if u.Scheme != "https" && (u.Scheme != "http" || !c.cfg.Loopback || addressErr != nil || !address.IsLoopback()) {
+		return ErrURL
+	}
+	if name := strings.TrimSuffix(strings.ToLower(u.Hostname()), "."); (name == "localhost" || strings.HasSuffix(name, ".localhost")) && !c.allowsLoopback() {
+		return ErrAddress
+	}
+	if addressErr == nil && !c.isAllowed(address) {
+		return ErrAddress
+	}
+	return nil
+}
+
+// Get fetches the JSON document at a URL, up to limit bytes.
+func (c *Client) Get(ctx context.Context, raw string, limit int64) ([]byte, error) {
+	return c.get(ctx, raw, limit, "application/jwk-set+json, application/json", isJSON)
+}
+
+// GetJWT fetches a JWT request object, up to limit bytes (RFC 9101 §5.2.3, OpenID Connect Core §6.2).
+func (c *Client) GetJWT(ctx context.Context, raw string, limit int64) ([]byte, error) {
+	return c.get(ctx, raw, limit, "application/oauth-authz-req+jwt, application/jwt, application/jose", isJWT)
+}
+
+// GetXML fetches an XML document such as SAML metadata, up to limit bytes.
+func (c *Client) GetXML(ctx context.Context, raw string, limit int64) ([]byte, error) {
+	return c.get(ctx, raw, limit, "application/samlmetadata+xml, application/xml, text/xml", isXML)
+}
+
+func (c *Client) get(ctx context.Context, raw string, limit int64, accept string, takes func(contentType string) bool) ([]byte, error) {
+	resp, err := c.do(ctx, http.MethodGet, raw, nil, accept)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = resp.Body.Close() }()
+	if resp.StatusCode != http.StatusOK || resp.Header.Get("Content-Encoding") != "" || !takes(resp.Header.Get("Content-Type")) {
+		return nil, newResponseError(resp)
+	}
+	return readBody(ctx, resp, limit)
+}
+
+// readBody reads a body of at most limit bytes, and removes its byte order mark. ctx must be the request's
+// context. A body that ends after ctx has ended is an error: net/http then closes the connection, and a
+// server may react by ending the incomplete body properly.
+func readBody(ctx context.Context, resp *http.Response, limit int64) ([]byte, error) {
+	body, err := io.ReadAll(io.LimitReader(resp.Body, limit+1))
+	if err == nil {
+		err = ctx.Err()
+	}
+	switch {
+	case err != nil:
+		return nil, classifyError(ctx, err)
+	case int64(len(body)) > limit:
+		return nil, ErrTooLarge
+	}
+	return trimByteOrderMark(body), nil
+}
+
+// trimByteOrderMark removes the UTF-8 byte order mark that some servers put before a JSON document. RFC 8259
+// §8.1 allows parsers to ignore it.
+func trimByteOrderMark(body []byte) []byte { return bytes.TrimPrefix(body, []byte("\xef\xbb\xbf")) }
+
+// PostForm posts a form and returns an error unless the status is 200 or 204. It ignores the response body.
+func (c *Client) PostForm(ctx context.Context, raw string, form url.Values) error {
+	resp, err := c.do(ctx, http.MethodPost, raw, form, "*/*")
+	if err != nil {
+		return err
+	}
+	_ = resp.Body.Close() // only the status matters
+	if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusNoContent {
+		return ErrNotAccepted
+	}
+	return nil
+}
+
+// do sends one request and returns the response, whatever its status. The caller must close the body.
+func (c *Client) do(ctx context.Context, method, raw string, form url.Values, accept string) (*http.Response, error) {
+	if err := c.Check(raw); err != nil {
+		return nil, err
+	}
+	var body io.Reader
+	if form != nil {
+		body = strings.NewReader(form.Encode())
+	}
+	req, err := http.NewRequestWithContext(ctx, method, raw, body)
+	if err != nil {
+		return nil, ErrURL
+	}
+	req.Header.Set("Accept", accept)
+	req.Header.Set("User-Agent", "keyraft")
+	if form != nil {
+		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	}
+	resp, err := c.http.Do(req)
+	switch {
+	case errors.Is(err, ErrAddress):
+		return nil, ErrAddress
+	case err != nil:
+		return nil, ErrUnreachable
+	}
+	return resp, nil
+}
+
+// isJSON reports whether contentType is acceptable for a JSON document. Object stores such as S3 serve a file
+// without an extension, like openid-configuration, as an octet stream.
+func isJSON(contentType string) bool {
+	media, _, _ := strings.Cut(strings.ToLower(contentType), ";")
+	switch media = strings.TrimSpace(media); media {
+	case "application/json", "application/octet-stream", "binary/octet-stream", "text/plain", "":
+		return true
+	}
+	return strings.HasPrefix(media, "application/") && strings.HasSuffix(media, "+json") // RFC 6839 §3.1
+}
+
+// isJWT reports whether contentType is acceptable for a JWT.
+func isJWT(contentType string) bool {
+	media, _, _ := strings.Cut(strings.ToLower(contentType), ";")
+	switch strings.TrimSpace(media) {
+	case "application/oauth-authz-req+jwt", "application/jwt", "application/jose", "text/plain", "":
+		return true
+	}
+	return false
+}
+
+// isXML reports whether contentType is acceptable for XML metadata.
+func isXML(contentType string) bool {
+	media, _, _ := strings.Cut(strings.ToLower(contentType), ";")
+	switch strings.TrimSpace(media) {
+	case "application/samlmetadata+xml", "application/xml", "text/xml", "application/octet-stream", "text/plain", "":
+		return true
+	}
+	return false
+}

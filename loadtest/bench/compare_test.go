@@ -1,0 +1,84 @@
+package main
+
+import (
+	"context"
+	"os"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/internal/loadgen"
+	"github.com/keyraft/keyraft/test/testutil/require"
+)
+
+func TestComparisonsHaveRows(t *testing.T) {
+	t.Parallel()
+	rows := map[string]bool{}
+	for _, m := range (&testbed{}).rowSetups() {
+		rows[m.row] = true
+	}
+	names := map[string]bool{}
+	for _, c := range allComparisons() {
+		if !rows[c.row] {
+			t.Errorf("%s: there is no row %s", c.name, c.row)
+		}
+		if names[c.name] {
+			t.Errorf("%s is listed twice", c.name)
+		}
+		names[c.name] = true
+	}
+}
+
+// TestCompareRounds checks that ratios are computed per round, so one slow round does not change the ratio.
+func TestCompareRounds(t *testing.T) {
+	t.Parallel()
+	table := &loadgen.Table{Rounds: []round{
+		{"jwt": {"cpu_us": 110}, "base/jwt": {"cpu_us": 100}},
+		{"jwt": {"cpu_us": 330}, "base/jwt": {"cpu_us": 300}},
+		{"jwt": {"cpu_us": 120}, "base/jwt": {"cpu_us": 100}},
+	}}
+	d := comparisonDocument{Results: compareRounds(table, []comparison{{"jwt", "jwt", "cpu_us", "µs CPU"}})}
+	if r := d.Results[0]; r.Ratio.Median != 1.1 || r.Ratio.Max != 1.2 || r.Value != 120 || r.Base != 100 {
+		t.Errorf("%+v", r)
+	}
+	var out strings.Builder
+	if err := d.printTable(&out); err != nil || !strings.Contains(out.String(), "1.100") {
+		t.Errorf("%v\n%s", err, out.String())
+	}
+}
+
+// TestBothBuildsRunOnTheSameCore checks that the second testbed of a comparison gets the cores of the first.
+// The base build once ran on the load generator's core, where a request costs less CPU time.
+func TestBothBuildsRunOnTheSameCore(t *testing.T) {
+	cores, err := loadgen.Cores()
+	require.NoError(t, err)
+	threads := runtime.GOMAXPROCS(0)
+	first, err := newTestbed(options{data: t.TempDir()})
+	require.NoError(t, err)
+	t.Cleanup(func() {
+		runtime.GOMAXPROCS(threads)
+		if first.pinned {
+			require.NoError(t, (&loadgen.Process{PID: os.Getpid()}).Pin(cores...))
+		}
+	})
+	second, err := newTestbed(options{data: t.TempDir()})
+	require.NoError(t, err)
+	if first.coreLayout != second.coreLayout {
+		t.Errorf("the new build runs with %+v, the base build with %+v", first.coreLayout, second.coreLayout)
+	}
+}
+
+// TestRunInTurnsCancelsDrift checks that two equal builds get equal results on a machine that keeps slowing down.
+func TestRunInTurnsCancelsDrift(t *testing.T) {
+	t.Parallel()
+	cost := 0.0
+	run := func(context.Context) (loadgen.Metrics, error) {
+		cost++
+		return loadgen.Metrics{"cpu_us": cost}, nil
+	}
+	results := round{}
+	require.NoError(t, runInTurns(t.Context(), []loadgen.Row{{Name: "new", Run: run}, {Name: "base", Run: run}}, 0, 4, results))
+	if results["new"]["cpu_us"] != 4.5 || results["base"]["cpu_us"] != 4.5 {
+		t.Errorf("%v", results)
+	}
+}

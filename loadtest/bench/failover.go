@@ -1,0 +1,313 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/keyraft/keyraft/internal/loadgen"
+	"github.com/keyraft/keyraft/tools/proc"
+)
+
+const (
+	writersEach   = 4                    // per node
+	writePause    = 5 * time.Millisecond // between a writer's requests, for a steady rather than maximal load
+	jwtRate       = 200                  // per second, across the surviving nodes
+	resumeTimeout = 30 * time.Second
+	jwtLongest    = 2 * resumeTimeout
+)
+
+// ack records a write request that the cluster confirmed as successful during a benchmark.
+type ack struct {
+	id          string
+	begun, done time.Time
+}
+
+// writers is a background load that registers clients and records the acknowledged writes.
+type writers struct {
+	stop context.CancelFunc
+	wg   sync.WaitGroup
+
+	mu   sync.Mutex
+	acks []ack
+	news chan struct{} // closed and replaced on each acknowledgement
+}
+
+func (t *threeNodes) startWriters(ctx context.Context, nodes ...*proc.Node) *writers {
+	ctx, stop := context.WithCancel(ctx)
+	w := &writers{stop: stop, news: make(chan struct{})}
+	for _, n := range nodes {
+		for range writersEach {
+			w.wg.Go(func() { w.run(ctx, n.API) })
+		}
+	}
+	return w
+}
+
+// run registers clients until ctx is done. It does not retry failed writes.
+func (w *writers) run(ctx context.Context, api proc.API) {
+	pause := time.NewTicker(writePause)
+	defer pause.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-pause.C:
+		}
+		a := ack{begun: time.Now()}
+		var c proc.Client
+		body := map[string]any{"client_name": "failover", "grant_types": []string{"client_credentials"}}
+		if err := api.Call(ctx, http.MethodPost, "/admin/v1/clients", body, &c); err != nil {
+			continue
+		}
+		a.id, a.done = c.ID, time.Now()
+		w.mu.Lock()
+		w.acks = append(w.acks, a)
+		close(w.news)
+		w.news = make(chan struct{})
+		w.mu.Unlock()
+	}
+}
+
+// stopAndCollect stops the writers and returns the acknowledged writes in order of completion.
+func (w *writers) stopAndCollect() []ack {
+	w.stop()
+	w.wg.Wait()
+	slices.SortFunc(w.acks, func(a, b ack) int { return a.done.Compare(b.done) })
+	return w.acks
+}
+
+// awaitAcks waits until ok returns true for the writes acknowledged so far. After resumeTimeout it fails with
+// the error "timed out waiting for <what>".
+func (w *writers) awaitAcks(ctx context.Context, what string, ok func([]ack) bool) error {
+	ctx, cancel := context.WithTimeout(ctx, resumeTimeout)
+	defer cancel()
+	for {
+		w.mu.Lock()
+		good, news := ok(w.acks), w.news
+		w.mu.Unlock()
+		if good {
+			return nil
+		}
+		select {
+		case <-news:
+		case <-ctx.Done():
+			return fmt.Errorf("timed out waiting for %s: %w", what, ctx.Err())
+		}
+	}
+}
+
+// awaitSteadyLoad waits until there are two acknowledged writes per writer.
+func (w *writers) awaitSteadyLoad(ctx context.Context, nodes int) error {
+	return w.awaitAcks(ctx, "the first writes", func(acks []ack) bool { return len(acks) >= 2*nodes*writersEach })
+}
+
+// firstAckAfter returns the earliest acknowledgement time of the writes that began after the given time.
+func firstAckAfter(acks []ack, after time.Time) (first time.Time, ok bool) {
+	for _, a := range acks {
+		if a.begun.After(after) && (!ok || a.done.Before(first)) {
+			first, ok = a.done, true
+		}
+	}
+	return first, ok
+}
+
+// longestGap returns the longest period within [from, to] in which no write was acknowledged. acks must be
+// sorted by completion time.
+func longestGap(acks []ack, from, to time.Time) (longest time.Duration) {
+	last := from
+	for _, a := range acks {
+		if a.done.Before(from) || a.done.After(to) {
+			continue
+		}
+		longest, last = max(longest, a.done.Sub(last)), a.done
+	}
+	return max(longest, to.Sub(last))
+}
+
+// jwtLoad is a background load that requests JWTs until it is stopped.
+type jwtLoad struct {
+	stop context.CancelFunc
+	done chan struct{}
+	r    *loadgen.Result
+	err  error
+}
+
+func (t *threeNodes) startJWTLoad(ctx context.Context, nodes ...*proc.Node) (*jwtLoad, error) {
+	target := loadgen.Target{Client: loadgen.Credentials{ID: t.jwt.ID, Secret: t.jwt.Secret}}
+	for _, n := range nodes {
+		target.Servers = append(target.Servers, n.Base)
+	}
+	workers, err := target.NewWorkers(ctx, 4*len(nodes), loadgen.Mix{Issue: 1}, 0)
+	if err != nil {
+		return nil, err
+	}
+	ctx, stop := context.WithCancel(ctx)
+	i := &jwtLoad{stop: stop, done: make(chan struct{})}
+	go func() {
+		defer close(i.done)
+		i.r, i.err = loadgen.Run(ctx, loadgen.Load{Ops: loadgen.OpNames("jwt"), Workers: workers, Rate: jwtRate, Duration: jwtLongest, GiveUp: jwtLongest})
+	}()
+	return i, nil
+}
+
+// stopAndCollect stops the load and returns the fraction of requests that got a token.
+func (i *jwtLoad) stopAndCollect() (served float64, err error) {
+	i.stop()
+	<-i.done
+	switch {
+	case i.err != nil:
+		return 0, i.err
+	case i.r.OK() == 0:
+		return 0, errors.New("no JWT was issued")
+	}
+	failed := i.r.Failed() - i.r.Unsent // unsent requests were still queued at the stop
+	if failed > 0 {
+		fmt.Fprintf(os.Stderr, "bench: %d JWTs were not issued: %+v\n", failed, i.r.Failures())
+	}
+	return float64(i.r.OK()) / float64(i.r.OK()+failed), nil
+}
+
+// measureHandover transfers leadership under write load. The result "gap_ms" is the longest time without an
+// acknowledged write, and is at least the latency of one write.
+func (t *threeNodes) measureHandover(ctx context.Context) (f loadgen.Metrics, err error) {
+	leader, err := t.awaitLeader(ctx)
+	if err != nil {
+		return nil, err
+	}
+	w := t.startWriters(ctx, t.c.Nodes...)
+	defer w.stopAndCollect()
+	jwts, err := t.startJWTLoad(ctx, t.c.Nodes...)
+	if err != nil {
+		return nil, err
+	}
+	defer jwts.stop()
+	if err := w.awaitSteadyLoad(ctx, len(t.c.Nodes)); err != nil {
+		return nil, err
+	}
+	begun := time.Now()
+	if err := leader.Call(ctx, http.MethodPost, "/admin/v1/cluster/transfer-leader", nil, nil); err != nil {
+		return nil, fmt.Errorf("hand over: %w", err)
+	}
+	took := time.Since(begun)
+	if err := sleepContext(ctx, t.s.o.long); err != nil {
+		return nil, err
+	}
+	until := time.Now()
+	acks := w.stopAndCollect()
+	served, err := jwts.stopAndCollect()
+	if err != nil {
+		return nil, err
+	}
+	next, err := t.awaitLeader(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if next == leader {
+		return nil, fmt.Errorf("%s leads again after it handed over", leader.Name)
+	}
+	return loadgen.Metrics{"gap_ms": toMillis(longestGap(acks, begun, until)), "transfer_ms": toMillis(took), "writes": float64(len(acks)), "served": served}, nil
+}
+
+// sleepContext waits for the given duration or until ctx is done.
+func sleepContext(ctx context.Context, long time.Duration) error {
+	timer := time.NewTimer(long)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// measureFailover kills the leader under write load. The result "resume_ms" is the time until a new write is
+// acknowledged.
+func (t *threeNodes) measureFailover(ctx context.Context) (f loadgen.Metrics, err error) {
+	leader, err := t.awaitLeader(ctx)
+	if err != nil {
+		return nil, err
+	}
+	survivors := t.c.NodesExcept(leader)
+	w := t.startWriters(ctx, survivors...)
+	defer w.stopAndCollect()
+	jwts, err := t.startJWTLoad(ctx, survivors...)
+	if err != nil {
+		return nil, err
+	}
+	defer jwts.stop()
+	if err := w.awaitSteadyLoad(ctx, len(survivors)); err != nil {
+		return nil, err
+	}
+	begun := time.Now()
+	t.c.ExpectExit(leader.Proc)
+	leader.Proc.Kill()
+	gone := time.Now()
+	var first time.Time
+	err = w.awaitAcks(ctx, "writes after the leader was gone", func(acks []ack) (ok bool) {
+		first, ok = firstAckAfter(acks, gone)
+		return ok
+	})
+	if err != nil {
+		return nil, fmt.Errorf("%w\n%s", err, t.c.LogTails())
+	}
+	if err := sleepContext(ctx, t.s.o.long/4); err != nil { // check that writes continue
+		return nil, err
+	}
+	acks := w.stopAndCollect()
+	served, err := jwts.stopAndCollect()
+	if err != nil {
+		return nil, err
+	}
+	if err := t.restartNode(ctx, leader); err != nil {
+		return nil, err
+	}
+	kept, err := durableFraction(ctx, acks, t.c.Nodes)
+	return loadgen.Metrics{"resume_ms": toMillis(first.Sub(begun)), "writes": float64(len(acks)), "served": served, "kept": kept}, err
+}
+
+// restartNode restarts a killed node on its existing data.
+func (t *threeNodes) restartNode(ctx context.Context, n *proc.Node) error {
+	if err := t.c.LaunchNode(n); err != nil {
+		return err
+	}
+	if err := t.trackNode(n); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+	defer cancel()
+	if err := t.c.AwaitNode(ctx, n); err != nil {
+		return err
+	}
+	return t.trackNode(n) // again, now that its address is known
+}
+
+// durableFraction returns the fraction of the acknowledged writes that every node has.
+func durableFraction(ctx context.Context, acks []ack, nodes []*proc.Node) (float64, error) {
+	apis := make([]proc.API, 0, len(nodes))
+	for _, n := range nodes {
+		apis = append(apis, n.API)
+	}
+	if _, err := proc.EqualChecksums(ctx, apis...); err != nil {
+		return 0, err
+	}
+	there := 0
+	ids, err := nodes[0].ClientIDs(ctx)
+	if err != nil {
+		return 0, err
+	}
+	for _, a := range acks {
+		if ids[a.id] {
+			there++
+		}
+	}
+	if len(acks) == 0 {
+		return 0, errors.New("no write was acknowledged")
+	}
+	return float64(there) / float64(len(acks)), nil
+}

@@ -1,0 +1,145 @@
+// Command suite is the benchmark suite behind `make bench`. It measures the cost of Keyraft's
+// requests and compares it with limits measured in the same run on the same core.
+//
+// The servers run as separate processes on one core, and the load generator runs on another.
+// All rows run in turn for several rounds, so a temporary disturbance affects them all. Each
+// result is the median of the rounds, and its ratio to the limit is the median of the per-round
+// ratios. CPU time is the server process's user and system time per request.
+//
+// The command prints a table and writes build/bench.json. It exits with 0 if it could measure,
+// with 1 if it could not (or, with -strict, if a floor is missed), and with 2 on a usage error.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"regexp"
+	"syscall"
+	"time"
+)
+
+func main() { os.Exit(run()) }
+
+// options holds the command-line flags.
+type options struct {
+	bin, ceiling      string // programs
+	base              string // another build of keyraft, to compare bin with
+	tests             string // folder of test programs
+	data, out         string
+	rounds            int
+	long, warmup      time.Duration
+	turn              time.Duration // with base: how long one build is measured before the other
+	connections       int
+	only              *regexp.Regexp
+	strict, small     bool
+	peers             string // none, some, all
+	scale             string // file for the scale curves
+	targets, curves   string // results that replace only their part of the page
+	doc, from, readme string // the page to write, its input file, and the README to update
+}
+
+func run() int {
+	var o options
+	var only string
+	flag.StringVar(&o.bin, "bin", filepath.Join("bin", "keyraft"), "the keyraft program")
+	flag.StringVar(&o.base, "base", "", "another build of the keyraft program: measure both in turn and print only the ratios")
+	flag.StringVar(&o.ceiling, "ceiling", filepath.Join("bin", "ceiling"), "the reference program, loadtest/ceiling")
+	flag.StringVar(&o.tests, "tests", "bin", "folder of the packages' test binaries, for benchmarks without HTTP")
+	flag.StringVar(&o.data, "data", "build", "parent folder for the servers' data, on the disk to be measured")
+	flag.StringVar(&o.out, "out", filepath.Join("build", "bench.json"), "file for the results")
+	flag.IntVar(&o.rounds, "rounds", 5, "rounds")
+	flag.DurationVar(&o.long, "for", 2*time.Second, "duration of each benchmark in each round")
+	flag.DurationVar(&o.turn, "turn", 200*time.Millisecond, "with -base: how long one build is measured before the other takes over")
+	flag.DurationVar(&o.warmup, "warmup", 300*time.Millisecond, "duration of the unmeasured warm-up before each benchmark")
+	flag.IntVar(&o.connections, "connections", 64, "default number of connections")
+	flag.StringVar(&only, "only", "", "regular expression: run only the matching benchmarks and their reference limits; with -base, 'targets' selects the table of targets and 'targets/NAME' one row")
+	flag.BoolVar(&o.small, "small", false, "smoke test with short warm-ups and small data sets; the results are not meaningful")
+	flag.StringVar(&o.peers, "peers", "some", "other servers to measure (docs/internals/peers.md): none, some (all but Keycloak, which takes minutes) or all")
+	flag.StringVar(&o.scale, "scale", "", "measure the scale curves (about ten minutes) into this file instead of the table; with -doc, read them from it")
+	flag.StringVar(&o.doc, "doc", "", "write this page and its plots from earlier results, without measuring")
+	flag.StringVar(&o.from, "from", filepath.Join("build", "bench.json"), "with -doc: the results file")
+	flag.StringVar(&o.targets, "targets", "", "with -doc: update only the table of targets, from these results of a run with -base")
+	flag.StringVar(&o.curves, "curves", "", "with -doc: update only the curves in these results of a run with -scale")
+	flag.StringVar(&o.readme, "readme", "README.md", "with -doc: the file that gets the summary table between its markers; empty for none")
+	flag.BoolVar(&o.strict, "strict", false, "exit with 1 if a result is below its floor")
+	flag.Parse()
+	var err error
+	if o.only, err = regexp.Compile(only); err != nil || flag.NArg() > 0 || o.rounds < 1 || o.long < 50*time.Millisecond || o.turn < 50*time.Millisecond || o.warmup < 0 || o.connections < 1 ||
+		o.peers != "none" && o.peers != "some" && o.peers != "all" {
+		fmt.Fprintf(os.Stderr, "bench: %v; see -help\n", errors.Join(err, errors.New("invalid flags")))
+		return 2
+	}
+	if o.doc != "" && o.targets != "" {
+		return exitCode(publishTargets(o))
+	}
+	if o.doc != "" && o.curves != "" {
+		return exitCode(publishCurves(o))
+	}
+	if o.doc != "" {
+		return exitCode(publishPage(o))
+	}
+	programs := []string{o.bin, o.ceiling, o.testBinary("tokens"), o.testBinary("logstore"), o.testBinary("gateway"), o.testBinary("fsm"), o.testBinary("server")}
+	if o.base != "" {
+		programs = append(programs, o.base)
+	}
+	for _, program := range programs {
+		if _, err := os.Stat(program); err != nil {
+			fmt.Fprintf(os.Stderr, "bench: %v; run 'make bench', which builds it\n", err)
+			return 2
+		}
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+	defer stop()
+	if o.scale != "" {
+		return exitCode(measureScale(ctx, o))
+	}
+	if o.base != "" {
+		return exitCode(compareBuilds(ctx, o))
+	}
+	below, err := runBenchmarks(ctx, o)
+	if err != nil {
+		fmt.Fprintf(os.Stderr, "bench: %v\n", err)
+		return 1
+	}
+	if below > 0 && o.strict {
+		return 1
+	}
+	return 0
+}
+
+// exitCode returns 0 if err is nil. Otherwise it prints err and returns 1.
+func exitCode(err error) int {
+	if err != nil {
+		fmt.Fprintf(os.Stderr, "bench: %v\n", err)
+		return 1
+	}
+	return 0
+}
+
+// testBinary returns the path of a package's compiled test binary.
+func (o options) testBinary(pkg string) string { return filepath.Join(o.tests, pkg+".test") }
+
+// runBenchmarks runs the selected benchmarks, and prints and saves the results. It returns how many missed
+// their target.
+func runBenchmarks(ctx context.Context, o options) (below int, err error) {
+	s, err := newTestbed(o)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = errors.Join(err, s.stop()) }()
+	table, err := s.runRounds(ctx)
+	if table == nil || len(table.Rounds) == 0 {
+		return 0, err
+	}
+	partial := ""
+	if err != nil {
+		partial = err.Error() // still report the completed rounds
+	}
+	d := s.buildDocument(table, partial)
+	return d.countBelowFloor(), errors.Join(err, d.printTable(os.Stdout), d.save(o.out))
+}

@@ -1,0 +1,228 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/keyraft/keyraft/internal/loadgen"
+)
+
+// round holds the results of one round, by benchmark name.
+type round = map[string]loadgen.Metrics
+
+// metricSpec defines one line of the published benchmark table, which compares a measurement with a baseline.
+// The field floor is the lowest acceptable ratio between them, or 0 for no target.
+type metricSpec struct {
+	name  string
+	unit  string
+	limit string // description of the limit
+	floor float64
+	needs []string // benchmarks that it is computed from
+	value func(r round) float64
+	bound func(r round) float64
+	less  bool // smaller is better, so the ratio is limit ÷ value
+	worst bool // use the worst round instead of the median
+}
+
+// ratioIn compares the measurement in round r with its baseline: 1 means equal, and higher is better.
+func (f metricSpec) ratioIn(r round) float64 {
+	value, bound := f.value(r), f.bound(r)
+	switch {
+	case !f.less:
+		return value / bound
+	case value == 0: // zero meets every limit
+		return 1
+	}
+	return bound / value
+}
+
+func cpuMetric(row string) func(round) float64 {
+	return func(r round) float64 { return r[row]["cpu_us"] }
+}
+
+func rateMetric(row string) func(round) float64 {
+	return func(r round) float64 { return r[row]["rate"] }
+}
+
+func addMetrics(a, b func(round) float64) func(round) float64 {
+	return func(r round) float64 { return a(r) + b(r) }
+}
+
+// allMetrics returns the definitions of all published metrics. Readers of bench.json rely on their names.
+func allMetrics(o options) []metricSpec {
+	us := func(name, limit string, floor float64, bound func(round) float64, needs ...string) metricSpec {
+		return metricSpec{name: name, unit: "µs CPU", limit: limit, floor: floor, needs: append(needs, name), value: cpuMetric(name), bound: bound, less: true}
+	}
+	es256 := us("jwt_client_credentials_es256", "bare + sig", 0.60, addMetrics(cpuMetric("bare"), cpuMetric("sig_es256")), "bare", "sig_es256")
+	ofCeiling := es256
+	ofCeiling.name = es256.name + "_of_ceiling"
+	ofCeiling.limit = "ceiling program"
+	ofCeiling.floor = 0.78
+	ofCeiling.bound = cpuMetric("ceiling_es256")
+	ofCeiling.needs = []string{es256.name, "ceiling_es256"}
+	return slices.Concat([]metricSpec{
+		es256, // F1
+		ofCeiling,
+		us("jwt_client_credentials_eddsa", "bare + sig", 0, addMetrics(cpuMetric("bare"), cpuMetric("sig_eddsa")), "bare", "sig_eddsa"),
+		us("jwt_client_credentials_rs256", "bare + sig", 0, addMetrics(cpuMetric("bare"), cpuMetric("sig_rs256")), "bare", "sig_rs256"),
+		// F3: at most 4% of the time of a signature.
+		us("jwt_mint", "4 % of sig", 1, func(r round) float64 { return 0.04 * r["sig_alone"]["cpu_us"] }, "sig_alone"),
+		{ // F4: the lower of the two limits
+			name: "opaque_issue_1voter", unit: "1/s", limit: "min(10 x sync, 0.35 x ceiling)", floor: 1,
+			needs: []string{"opaque_issue_1voter", "sync", "ceiling_opaque"}, value: rateMetric("opaque_issue_1voter"),
+			bound: func(r round) float64 { return min(10*r["sync"]["rate"], 0.35*r["ceiling_opaque"]["rate"]) },
+		},
+		us("introspect_linearizable", "bare", 0.45, cpuMetric("bare"), "bare"), // F7
+		us("ceiling_es256", "bare + sig", 0, addMetrics(cpuMetric("bare"), cpuMetric("sig_es256")), "bare", "sig_es256"),
+		us("ceiling_eddsa", "bare + sig", 0, addMetrics(cpuMetric("bare"), cpuMetric("sig_eddsa")), "bare", "sig_eddsa"),
+		us("ceiling_rs256", "bare + sig", 0, addMetrics(cpuMetric("bare"), cpuMetric("sig_rs256")), "bare", "sig_rs256"),
+		us("ceiling_opaque", "bare", 0, cpuMetric("bare"), "bare"),
+		us("ceiling_introspect", "bare", 0, cpuMetric("bare"), "bare"),
+	},
+		loginMetrics(),
+		clusterMetrics(),
+		peerMetrics(o), // F15
+		signerMetrics(o),
+		memoryMetrics(o),
+		tenantMetrics(),
+		tlsMetrics(),
+		overloadMetrics(), // F16
+	)
+}
+
+// selectedMetrics returns the definitions of the metrics that the -only flag selects.
+func (o options) selectedMetrics() (out []metricSpec) {
+	for _, f := range allMetrics(o) {
+		if o.only.MatchString(f.name) {
+			out = append(out, f)
+		}
+	}
+	return out
+}
+
+// writeConnections is the number of concurrent clients in the benchmarks that measure the throughput of Raft
+// writes (performance goal F4).
+const writeConnections = 256
+
+// runRounds starts the servers that the selected metrics need and runs their benchmarks for all rounds.
+func (s *testbed) runRounds(ctx context.Context) (*loadgen.Table, error) {
+	needed := map[string]bool{}
+	for _, f := range s.o.selectedMetrics() {
+		for _, row := range f.needs {
+			needed[row] = true
+		}
+	}
+	if len(needed) == 0 {
+		return nil, fmt.Errorf("-only %q names no row", s.o.only)
+	}
+	for _, m := range s.rowSetups() {
+		if !needed[m.row] {
+			continue
+		}
+		run, err := m.prepare(ctx)
+		if errors.Is(err, errSkipped) {
+			fmt.Fprintf(os.Stderr, "%s: %v\n", m.row, err)
+			s.leftOut[m.row] = err.Error()
+			continue
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", m.row, err)
+		}
+		done := 0
+		s.rows = append(s.rows, loadgen.Row{Name: m.row, Run: func(ctx context.Context) (loadgen.Metrics, error) {
+			done++
+			fmt.Fprintf(os.Stderr, "round %d of %d: %s\n", done, s.o.rounds, m.row)
+			return s.o.repeatIfNothingDone(ctx, run)
+		}})
+	}
+	return loadgen.RunRounds(ctx, s.o.rounds, s.rows)
+}
+
+// runner runs one benchmark once and returns its results.
+type runner func(ctx context.Context) (loadgen.Metrics, error)
+
+// repeatIfNothingDone runs a benchmark. A smoke test runs it up to four times, until an operation has ended.
+// One slow disk write can outlast such a short measurement.
+func (o options) repeatIfNothingDone(ctx context.Context, run runner) (loadgen.Metrics, error) {
+	f, err := run(ctx)
+	for tries := 1; o.small && tries < 4 && errors.Is(err, errNothingDone); tries++ {
+		f, err = run(ctx)
+	}
+	return f, err
+}
+
+// rowSetup names a benchmark and holds the function that starts its server and registers its client.
+type rowSetup struct {
+	row     string
+	prepare func(ctx context.Context) (runner, error)
+}
+
+func (s *testbed) rowSetups() []rowSetup {
+	issue := loadgen.Mix{Issue: 1}
+	ceiling := func(alg, format string, l load) func(context.Context) (runner, error) {
+		return func(ctx context.Context) (runner, error) {
+			v, err := s.startCeiling(ctx, alg, format)
+			if err != nil {
+				return nil, err
+			}
+			l.server, l.client = v, v.client
+			return func(ctx context.Context) (loadgen.Metrics, error) { return s.measureLoad(ctx, l) }, nil
+		}
+	}
+	node := func(members map[string]any, l load) func(context.Context) (runner, error) {
+		return func(ctx context.Context) (runner, error) {
+			v, err := s.defaultNode(ctx)
+			if err != nil {
+				return nil, err
+			}
+			c, err := v.register(ctx, members)
+			if err != nil {
+				return nil, err
+			}
+			l.server, l.client = v, c
+			return func(ctx context.Context) (loadgen.Metrics, error) { return s.measureLoad(ctx, l) }, nil
+		}
+	}
+	signature := func(alg string) func(context.Context) (runner, error) {
+		return func(context.Context) (runner, error) {
+			return func(ctx context.Context) (loadgen.Metrics, error) { return s.sign(ctx, alg) }, nil
+		}
+	}
+	jwt := func(alg string) map[string]any {
+		return map[string]any{"client_name": alg, "access_token_signed_response_alg": alg, "access_token_lifetime": 3600}
+	}
+	opaque := map[string]any{"client_name": "opaque", "access_token_format": "opaque", "access_token_lifetime": 3600}
+	return slices.Concat([]rowSetup{
+		{"bare", ceiling("ES256", "jwt", load{token: "/bare", mix: issue})},
+		{"sig_es256", signature("ES256")},
+		{"sig_eddsa", signature("EdDSA")},
+		{"sig_rs256", signature("RS256")},
+		{"sync", func(context.Context) (runner, error) {
+			return func(context.Context) (loadgen.Metrics, error) { return loadgen.Sync(s.dir, s.o.long/4) }, nil
+		}},
+		{"ceiling_es256", ceiling("ES256", "jwt", load{mix: issue})},
+		{"jwt_client_credentials_es256", node(jwt("ES256"), load{mix: issue})},
+		{"ceiling_eddsa", ceiling("EdDSA", "jwt", load{mix: issue})},
+		{"jwt_client_credentials_eddsa", node(jwt("EdDSA"), load{mix: issue})},
+		{"ceiling_rs256", ceiling("RS256", "jwt", load{mix: issue})},
+		{"jwt_client_credentials_rs256", node(jwt("RS256"), load{mix: issue})},
+		{opensslRow, s.prepareOpenSSL},
+		{"sig_alone", s.prepareGoBenchmark("tokens", "BenchmarkSignatureAlone")},
+		{"jwt_mint", s.prepareGoBenchmark("tokens", "BenchmarkMintWithoutSignature")},
+		{"ceiling_opaque", ceiling("ES256", "opaque", load{mix: issue, connections: writeConnections})},
+		{"opaque_issue_1voter", node(opaque, load{mix: issue, connections: writeConnections})},
+		{"ceiling_introspect", ceiling("ES256", "opaque", load{mix: loadgen.Mix{Introspect: 1}, tokens: 1000})},
+		{"introspect_linearizable", node(opaque, load{mix: loadgen.Mix{Introspect: 1}, tokens: 1000})},
+	},
+		s.loginSetups(),
+		s.clusterSetups(),
+		s.peerSetups(),
+		s.memorySetups(),
+		s.tenantSetups(),
+		s.tlsSetups(),
+		s.overloadSetups(),
+	)
+}

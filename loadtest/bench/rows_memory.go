@@ -1,0 +1,324 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/keyraft/keyraft/internal/loadgen"
+	"github.com/keyraft/keyraft/tools/proc"
+)
+
+// Data set sizes for a normal run and for -small.
+const (
+	manyClients, fewClients = 1_000_000, 50_000
+	manyRows, fewRows       = 200_000, 20_000
+)
+
+// clientCount returns the number of clients in the large data set.
+func (o options) clientCount() int {
+	if o.small {
+		return fewClients
+	}
+	return manyClients
+}
+
+// idleTime returns how long a node stays idle before its memory is measured.
+func (o options) idleTime() time.Duration {
+	if o.small {
+		return time.Second
+	}
+	return 5 * time.Second
+}
+
+// startsPerRound returns how many node starts are timed in each round.
+func (o options) startsPerRound() int {
+	if o.small {
+		return 1
+	}
+	return 3
+}
+
+// costMetric defines a benchmark metric for which smaller is better, such as time or memory. value extracts
+// the measurement from one round of benchmarks, and bound extracts the baseline to compare it with. limit is
+// a description of that baseline. floor is the lowest acceptable ratio of baseline to measurement, or 0 for
+// none. needs names the benchmarks that must run.
+func costMetric(name, unit, limit string, floor float64, value, bound func(round) float64, needs ...string) metricSpec {
+	return metricSpec{name: name, unit: unit, limit: limit, floor: floor, needs: needs, value: value, bound: bound, less: true}
+}
+
+// memoryMetrics returns the metrics for allocations, gateway validation, node memory, snapshots and startup
+// (F2, F8, F9, F12 to F14).
+func memoryMetrics(o options) []metricSpec {
+	// Scale the memory limit for a million clients to the actual number.
+	more := 400 * float64(o.clientCount()) / manyClients
+	ns := func(row string) func(round) float64 { return scaleMetric(1000, cpuMetric(row)) }
+	return []metricSpec{
+		costMetric("allocations_jwt_es256", "allocations", "sig + 5", 1, rowMetric("allocs_jwt_es256", "allocs"), // F2
+			func(r round) float64 { return r["sig_served"]["allocs"] + 5 }, "sig_served", "allocs_jwt_es256"),
+		costMetric("allocations_jwt_eddsa", "allocations", "5", 1, rowMetric("allocs_jwt_eddsa", "allocs"), constantMetric(5), "allocs_jwt_eddsa"),
+		// F8: at most 1.25 x and 7 x the reference, with a million revocations.
+		costMetric("gateway_validate_uncached", "µs CPU", "raw verification", 1/1.25, cpuMetric("validate_uncached"), cpuMetric("raw_verify"), "raw_verify", "validate_uncached"),
+		costMetric("gateway_validate_uncached_allocations", "allocations", "20", 1, rowMetric("validate_uncached", "allocs"), constantMetric(20), "validate_uncached"),
+		costMetric("gateway_validate_cached", "ns CPU", "hash of the token", 1.0/7, ns("validate_cached"), ns("token_hash"), "token_hash", "validate_cached"),
+		costMetric("gateway_validate_cached_allocations", "allocations", "0", 1, rowMetric("validate_cached", "allocs"), constantMetric(0), "validate_cached"),
+		// For one of 100,000 APIs, including a resource's scope check.
+		costMetric("gateway_validate_100_key_managers", "ns CPU", "with one", 0.8, ns("validate_100_key_managers"), ns("validate_key_manager"), "validate_key_manager", "validate_100_key_managers"),
+		costMetric("revocation_bytes_each", "B", "64 B", 1, rowMetric("revocation_bytes", "each_bytes"), constantMetric(64), "revocation_bytes"), // F9
+		// F12: at most 3 x, 2 x and 3 x the reference.
+		costMetric("snapshot_rows", "ns CPU/row", "bare iteration", 1.0/3, ns("snapshot_stream"), ns("bare_iteration"), "bare_iteration", "snapshot_stream"),
+		costMetric("restore_rows", "ns CPU/row", "bare SST + ingest", 1.0/2, ns("restore_stream"), ns("bare_build"), "bare_build", "restore_stream"),
+		costMetric("snapshot_apply_p99", "µs", "without a snapshot", 1.0/3, rowMetric("apply_beside_snapshot", "p99_us"), rowMetric("apply_alone", "p99_us"), "apply_alone", "apply_beside_snapshot"),
+		// F13
+		costMetric("rss_idle", "MiB", "80 MiB", 1, rowMetric("node_idle", "rss_mib"), constantMetric(80), "node_idle"),
+		costMetric("rss_1m_clients", "MiB more", formatShort(more)+" MiB", 1,
+			func(r round) float64 { return r["node_crowded"]["rss_mib"] - r["node_idle"]["rss_mib"] }, constantMetric(more), "node_idle", "node_crowded"),
+		costMetric("rss_es256_load", "MiB", "2.5 x idle", 1, rowMetric("node_loaded", "peak_mib"), scaleMetric(2.5, rowMetric("node_loaded", "idle_mib")), "node_loaded"),
+		// F14
+		costMetric("start_ready", "ms", "1 s", 1, rowMetric("node_idle", "ready_ms"), constantMetric(1000), "node_idle"),
+		costMetric("start_ready_1m_rows", "ms", "1.5 s", 1, rowMetric("node_crowded", "ready_ms"), constantMetric(1500), "node_crowded"),
+	}
+}
+
+func (s *testbed) memorySetups() []rowSetup {
+	rows := []string{"-rows", strconv.Itoa(manyRows)}
+	if s.o.small {
+		rows[1] = strconv.Itoa(fewRows)
+	}
+	// Measure Apply with a second core for the snapshot, if there is one.
+	apply := func(name string) func(context.Context) (runner, error) {
+		return func(context.Context) (runner, error) {
+			return func(ctx context.Context) (loadgen.Metrics, error) {
+				return s.goBenchmark(ctx, []int{s.serverCore, s.ownCore}, s.o.long, "fsm", name, rows...)
+			}, nil
+		}
+	}
+	return []rowSetup{
+		{"sig_served", s.prepareGoBenchmark("tokens", "BenchmarkSignatureServed")},
+		{"allocs_jwt_es256", s.prepareAllocations("ES256")},
+		{"allocs_jwt_eddsa", s.prepareAllocations("EdDSA")},
+		{"raw_verify", s.prepareGoBenchmark("gateway", "BenchmarkRawVerify")},
+		{"validate_uncached", s.prepareGoBenchmark("gateway", "BenchmarkValidateUncached")},
+		{"token_hash", s.prepareGoBenchmark("gateway", "BenchmarkTokenHash")},
+		{"validate_cached", s.prepareGoBenchmark("gateway", "BenchmarkValidateCachedHot")},
+		{"validate_key_manager", s.prepareGoBenchmark("gateway", "BenchmarkValidateOneKeyManager")},
+		{"validate_100_key_managers", s.prepareGoBenchmark("gateway", "BenchmarkValidateHundredKeyManagers")},
+		{"revocation_bytes", s.prepareGoBenchmark("gateway", "BenchmarkRevocationBytes")},
+		{"bare_iteration", s.prepareGoBenchmark("fsm", "BenchmarkBareIteration", rows...)},
+		{"snapshot_stream", s.prepareGoBenchmark("fsm", "BenchmarkSnapshotStream", rows...)},
+		{"bare_build", s.prepareGoBenchmark("fsm", "BenchmarkBareBuild", rows...)},
+		{"restore_stream", s.prepareGoBenchmark("fsm", "BenchmarkRestoreStream", rows...)},
+		{"apply_alone", apply("BenchmarkApplyAlone")},
+		{"apply_beside_snapshot", apply("BenchmarkApplyBesideSnapshot")},
+		{"node_idle", s.prepareEmptyStart},
+		{"node_loaded", s.prepareLoadedMemory},
+		{"node_crowded", s.prepareFullStart},
+	}
+}
+
+// prepareAllocations prepares a benchmark that counts a node's allocations per token request, including its
+// background work.
+func (s *testbed) prepareAllocations(alg string) func(context.Context) (runner, error) {
+	return func(ctx context.Context) (runner, error) {
+		v, err := s.defaultNode(ctx)
+		if err != nil {
+			return nil, err
+		}
+		c, err := v.register(ctx, map[string]any{"client_name": "allocations " + alg, "access_token_signed_response_alg": alg, "access_token_lifetime": 3600})
+		if err != nil {
+			return nil, err
+		}
+		l := load{server: v, client: c, mix: loadgen.Mix{Issue: 1}}
+		return func(ctx context.Context) (loadgen.Metrics, error) {
+			first, err := v.scrapeCounts(ctx)
+			if err != nil {
+				return nil, err
+			}
+			begun, err := v.scrapeCounts(ctx) // the difference is the cost of one scrape
+			if err != nil {
+				return nil, err
+			}
+			f, err := s.measureLoad(ctx, l)
+			if err != nil {
+				return nil, err
+			}
+			ended, err := v.scrapeCounts(ctx)
+			if err != nil {
+				return nil, err
+			}
+			requests := ended.requests - begun.requests
+			if requests < 1 {
+				return nil, errors.New("the node counted no token request")
+			}
+			f["allocs"] = (ended.mallocs - begun.mallocs - (begun.mallocs - first.mallocs)) / requests
+			return f, nil
+		}, nil
+	}
+}
+
+// counts holds a node's allocation and token request counters.
+type counts struct{ mallocs, requests float64 }
+
+// scrapeCounts reads the counters from the node's /metrics.
+func (v *runningServer) scrapeCounts(ctx context.Context) (counts, error) {
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, v.ready.URL+"/metrics", nil)
+	if err != nil {
+		return counts{}, err
+	}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return counts{}, err
+	}
+	defer func() { _ = resp.Body.Close() }() // only read
+	text, err := io.ReadAll(resp.Body)
+	if err != nil {
+		return counts{}, err
+	}
+	return readCounts(text)
+}
+
+// readCounts extracts the allocation and token request counters from Prometheus text output.
+func readCounts(text []byte) (c counts, err error) {
+	found := false
+	for line := range bytes.Lines(text) {
+		name, value, ok := strings.Cut(strings.TrimSpace(string(line)), " ")
+		if !ok {
+			continue
+		}
+		into := &c.requests
+		switch {
+		case name == "go_memstats_mallocs_total":
+			into, found = &c.mallocs, true
+		case strings.HasPrefix(name, "keyraft_token_requests_total{"):
+		default:
+			continue
+		}
+		n, err := strconv.ParseFloat(value, 64)
+		if err != nil {
+			return c, fmt.Errorf("the metric %s is not a number: %w", name, err)
+		}
+		*into += n
+	}
+	if !found {
+		return c, errors.New("the node's /metrics has no go_memstats_mallocs_total")
+	}
+	return c, nil
+}
+
+// startInFolder starts a node on the data folder dir and waits until it is ready.
+func (s *testbed) startInFolder(ctx context.Context, name, dir string) (*runningServer, error) {
+	return s.start(ctx, name, s.o.bin, "server", "--dev", "--api-addr", "127.0.0.1:0", "--data-dir", dir, "--log-level", "warn")
+}
+
+// measureStarts starts a node several times and measures the startup time and, in the last start, idle
+// memory. The callback prepares the data folder for each start.
+func (s *testbed) measureStarts(ctx context.Context, name, dir string, before func() error) (loadgen.Metrics, error) {
+	var took, used []time.Duration
+	for {
+		if err := before(); err != nil {
+			return nil, err
+		}
+		v, err := s.startInFolder(ctx, name, dir)
+		if err != nil {
+			return nil, err
+		}
+		cpu, err := (&loadgen.Process{PID: v.proc.PID()}).CPUTime()
+		if err != nil {
+			return nil, err
+		}
+		took, used = append(took, v.startup), append(used, cpu)
+		if len(took) < s.o.startsPerRound() {
+			v.proc.Terminate(stopTimeout)
+			continue
+		}
+		idle, err := s.idleMemory(ctx, v)
+		v.proc.Terminate(stopTimeout)
+		return loadgen.Metrics{"ready_ms": medianMillis(took), "ready_cpu_ms": medianMillis(used), "rss_mib": idle["rss_mib"], "peak_mib": idle["peak_mib"]}, err
+	}
+}
+
+// medianMillis sorts d and returns its median in milliseconds.
+func medianMillis(d []time.Duration) float64 {
+	slices.Sort(d)
+	return float64(d[len(d)/2].Microseconds()) / 1000
+}
+
+// idleMemory lets a node idle and then returns its resident memory as "rss_mib" and "peak_mib".
+func (s *testbed) idleMemory(ctx context.Context, v *runningServer) (loadgen.Metrics, error) {
+	timer := time.NewTimer(s.o.idleTime())
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-v.proc.Done():
+		return nil, fmt.Errorf("the node ended: %s", v.proc.LogTail(5))
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	held, most, err := (&loadgen.Process{PID: v.proc.PID()}).ReadMemory()
+	return loadgen.Metrics{"rss_mib": float64(held) / (1 << 20), "peak_mib": float64(most) / (1 << 20)}, err
+}
+
+// prepareEmptyStart prepares the benchmark that starts a node on an empty data folder.
+func (s *testbed) prepareEmptyStart(context.Context) (runner, error) {
+	dir := filepath.Join(s.dir, "idle")
+	return func(ctx context.Context) (loadgen.Metrics, error) {
+		return s.measureStarts(ctx, "idle", dir, func() error { return os.RemoveAll(dir) })
+	}, nil
+}
+
+// prepareFullStart prepares the benchmark that starts a node on a data folder with many clients.
+func (s *testbed) prepareFullStart(ctx context.Context) (runner, error) {
+	dir := filepath.Join(s.dir, "crowded")
+	v, err := s.startInFolder(ctx, "crowded", dir)
+	if err != nil {
+		return nil, err
+	}
+	if err := v.addClients(ctx, s.dir, s.o.clientCount()); err != nil {
+		return nil, fmt.Errorf("register %d clients: %w", s.o.clientCount(), err)
+	}
+	if code := v.proc.Terminate(stopTimeout); code != 0 {
+		return nil, fmt.Errorf("the node with %d clients ended with %d: %s", s.o.clientCount(), code, v.proc.LogTail(5))
+	}
+	return func(ctx context.Context) (loadgen.Metrics, error) {
+		return s.measureStarts(ctx, "crowded", dir, func() error { return nil })
+	}, nil
+}
+
+// prepareLoadedMemory prepares the benchmark for a node's idle memory and its peak under full token load.
+// Each run starts a new node to reset the peak.
+func (s *testbed) prepareLoadedMemory(context.Context) (runner, error) {
+	dir := filepath.Join(s.dir, "loaded")
+	return func(ctx context.Context) (loadgen.Metrics, error) {
+		if err := os.RemoveAll(dir); err != nil {
+			return nil, err
+		}
+		v, err := s.startInFolder(ctx, "loaded", dir)
+		if err != nil {
+			return nil, err
+		}
+		defer v.proc.Terminate(stopTimeout)
+		idle, err := s.idleMemory(ctx, v)
+		if err != nil {
+			return nil, err
+		}
+		f, err := s.measureLoad(ctx, load{server: v, client: proc.Client{ID: v.ready.ClientID, Secret: v.ready.ClientSecret}, mix: loadgen.Mix{Issue: 1}})
+		if err != nil {
+			return nil, err
+		}
+		f["idle_mib"] = idle["rss_mib"]
+		f["rss_mib"] = f["rss_bytes"] / (1 << 20)
+		f["peak_mib"] = f["peak_bytes"] / (1 << 20)
+		return f, nil
+	}, nil
+}

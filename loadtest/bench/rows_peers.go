@@ -1,0 +1,196 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/keyraft/keyraft/internal/loadgen"
+	"github.com/keyraft/keyraft/loadtest/peers"
+)
+
+// errSkipped marks a benchmark that cannot run on this machine. The run continues without it.
+var errSkipped = errors.New("left out")
+
+// peerWorkload is a kind of request on which other servers are compared, with Keyraft's matching benchmark.
+type peerWorkload struct {
+	workload    peers.Workload
+	suffix      string // of the metric's name
+	row         string
+	manyWriters bool // use writeConnections connections
+}
+
+func peerWorkloads() []peerWorkload {
+	return []peerWorkload{
+		{peers.JWTES256, "es256", "jwt_client_credentials_es256", false},
+		{peers.JWTRS256, "rs256", "jwt_client_credentials_rs256", false},
+		{peers.Opaque, "opaque", "opaque_issue_1voter", true},
+		{peers.Introspect, "introspect", "introspect_linearizable", false},
+	}
+}
+
+// peerRow returns the benchmark name for another server and a workload, such as peer_zitadel_es256.
+func peerRow(p *peers.Peer, c peerWorkload) string {
+	name := strings.ReplaceAll(strings.TrimSuffix(p.Name, "-oidc"), "-", "_")
+	return "peer_" + name + "_" + c.suffix
+}
+
+// peerFloors returns, by metric name, the minimum ratio of another OAuth server's CPU time to Keyraft's
+// (performance goal F15). RS256 has no minimum, because Node.js signs with OpenSSL, which is faster than Go
+// (docs/internals/peers.md).
+func peerFloors() map[string]float64 {
+	return map[string]float64{
+		"peer_oidc_provider_es256": 4, "peer_zitadel_es256": 1.6,
+		"peer_oidc_provider_opaque": 5, "peer_zitadel_opaque": 2,
+		"peer_oidc_provider_introspect": 9,
+	}
+}
+
+// forEachWorkload calls do for each server selected by -peers and each workload that it supports.
+func forEachWorkload(o options, do func(*peers.Peer, peerWorkload)) {
+	for _, p := range peers.All() {
+		if o.peers == "none" || p.Name == "keycloak" && o.peers != "all" {
+			continue
+		}
+		for _, c := range peerWorkloads() {
+			for _, w := range p.Workloads {
+				if w == c.workload {
+					do(p, c)
+				}
+			}
+		}
+	}
+}
+
+// peerMetrics returns the metrics that compare other servers' CPU time with Keyraft's for the same request.
+func peerMetrics(o options) (out []metricSpec) {
+	forEachWorkload(o, func(p *peers.Peer, c peerWorkload) {
+		name := peerRow(p, c)
+		out = append(out, metricSpec{
+			name: name, unit: "µs CPU", limit: "Keyraft's " + c.row, floor: peerFloors()[name],
+			needs: []string{name, c.row}, value: cpuMetric(name), bound: cpuMetric(c.row),
+		})
+	})
+	return out
+}
+
+func (s *testbed) peerSetups() (out []rowSetup) {
+	started := map[string]*peerServer{} // one instance per server, shared by its benchmarks
+	forEachWorkload(s.o, func(p *peers.Peer, c peerWorkload) {
+		if started[p.Name] == nil {
+			started[p.Name] = &peerServer{testbed: s, peer: p}
+		}
+		out = append(out, rowSetup{peerRow(p, c), func(ctx context.Context) (runner, error) {
+			return started[p.Name].prepareWorkload(ctx, c)
+		}})
+	})
+	return out
+}
+
+// peerServer is another OAuth server that is benchmarked for comparison.
+type peerServer struct {
+	*testbed
+	peer     *peers.Peer
+	prepared bool
+	skipErr  error // why it is skipped
+	running  *peers.Running
+}
+
+func (p *peerServer) peerFolders() peers.Folders {
+	return peers.Folders{Source: "loadtest/peers", Cache: filepath.Join(p.o.data, "peers")}
+}
+
+// prepareWorkload installs and starts the server on first use and returns the runner for c. If that fails,
+// the server is skipped, unless KEYRAFT_REQUIRE is "all".
+func (p *peerServer) prepareWorkload(ctx context.Context, c peerWorkload) (runner, error) {
+	if p.skipErr != nil {
+		return nil, p.skipErr
+	}
+	if !p.prepared {
+		err := p.installAndStart(ctx)
+		if err != nil && os.Getenv("KEYRAFT_REQUIRE") != "all" && ctx.Err() == nil {
+			p.skipErr = fmt.Errorf("%w: %w", errSkipped, err)
+			return nil, p.skipErr
+		}
+		if err != nil {
+			return nil, err
+		}
+		p.prepared = true
+	}
+	warm := false
+	return func(ctx context.Context) (loadgen.Metrics, error) {
+		warmup := p.o.warmup
+		if !warm && !p.o.small { // a JIT compiler must warm up on this workload
+			warmup = max(warmup, p.peer.Warmup)
+		}
+		f, err := p.run(ctx, c, warmup)
+		warm = err == nil
+		return f, err
+	}, nil
+}
+
+func (p *peerServer) installAndStart(ctx context.Context) error {
+	fmt.Fprintf(os.Stderr, "preparing %s %s\n", p.peer.Name, p.peer.Version)
+	if err := p.peer.Prepare(ctx, p.peerFolders()); err != nil {
+		return err
+	}
+	return p.start(ctx)
+}
+
+// start starts the server, or restarts it if it is running.
+func (p *peerServer) start(ctx context.Context) (err error) {
+	core := -1
+	if p.pinned {
+		core = p.serverCore
+	}
+	if p.running != nil {
+		p.running.Stop()
+	} else {
+		p.cleanups = append(p.cleanups, func() {
+			if p.running != nil {
+				p.running.Stop()
+			}
+		})
+	}
+	p.running, err = p.peer.Start(ctx, p.peerFolders(), core)
+	return err
+}
+
+// run warms up the third-party server that is compared with Keyraft, then measures the workload c once.
+func (p *peerServer) run(ctx context.Context, c peerWorkload, warmup time.Duration) (loadgen.Metrics, error) {
+	// Its store only grows, so restart it to measure the memory of one benchmark.
+	if p.peer.Name == "zitadel-oidc" {
+		if err := p.start(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if c.workload == peers.Introspect && warmup > p.o.warmup {
+		if _, err := p.runLoad(ctx, c, 0, warmup); err != nil { // separately, because the server may forget the token during a long warm-up
+			return nil, err
+		}
+		warmup = p.o.warmup
+	}
+	return p.runLoad(ctx, c, warmup, p.o.long)
+}
+
+func (p *peerServer) runLoad(ctx context.Context, c peerWorkload, warmup, long time.Duration) (loadgen.Metrics, error) {
+	request, err := p.running.RequestFor(ctx, c.workload) // introspection gets a new token
+	if err != nil {
+		return nil, err
+	}
+	connections := p.o.connections
+	if c.manyWriters {
+		connections = writeConnections
+	}
+	workers, err := loadgen.Fixed{
+		URL: request.URL, Authorization: request.Header.Get("Authorization"), Forms: [][]byte{request.Body}, Active: c.workload == peers.Introspect,
+	}.NewWorkers(ctx, connections)
+	if err != nil {
+		return nil, err
+	}
+	return resultsOf(loadgen.Run(ctx, loadgen.Load{Ops: loadgen.OpNames("issue"), Workers: workers, Warmup: warmup, Duration: long, Server: &loadgen.Process{PID: p.running.PID()}}))
+}

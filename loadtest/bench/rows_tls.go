@@ -1,0 +1,221 @@
+package main
+
+import (
+	"context"
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/keyraft/keyraft/internal/loadgen"
+	"github.com/keyraft/keyraft/tools/proc"
+)
+
+// handshakesAtOnce is the number of clients that connect at the same time. It keeps the server busy, but
+// does not overload it.
+const handshakesAtOnce = 8
+
+// tlsMetrics returns the metrics for new TLS connections, and for the use of a second core.
+func tlsMetrics() []metricSpec {
+	connection := func(name, limit, bare string) metricSpec {
+		return costMetric(name, "µs CPU", limit, 0, cpuMetric(name), cpuMetric(bare), name, bare)
+	}
+	return []metricSpec{
+		connection("tls_kept", "without TLS", "jwt_client_credentials_es256"),
+		connection("tls_full", "bare handshake", "tls_bare"),
+		connection("tls_resumed", "bare resumption", "tls_bare_resumed"),
+		connection("tls_full_rsa", "bare handshake", "tls_bare_rsa"),
+		connection("tls_resumed_rsa", "full handshake", "tls_full_rsa"),
+		{
+			name: "jwt_two_cores", unit: "x one core", limit: "sig on two cores", needs: []string{"jwt_two_cores"},
+			value: rowMetric("jwt_two_cores", "jwt_gain"), bound: rowMetric("jwt_two_cores", "sig_gain"),
+		},
+	}
+}
+
+func (s *testbed) tlsSetups() []rowSetup {
+	p256 := s.newTLSServers("p256", func() (crypto.Signer, error) { return ecdsa.GenerateKey(elliptic.P256(), rand.Reader) })
+	rsa2048 := s.newTLSServers("rsa", func() (crypto.Signer, error) {
+		if s.o.small {
+			return nil, fmt.Errorf("%w: a smoke test uses only the ECDSA certificate", errSkipped)
+		}
+		return rsa.GenerateKey(rand.Reader, 2048)
+	})
+	return []rowSetup{
+		{"tls_kept", p256.prepareKept},
+		{"tls_bare", p256.prepareBare(false)},
+		{"tls_full", p256.prepareNode(false)},
+		{"tls_bare_resumed", p256.prepareBare(true)},
+		{"tls_resumed", p256.prepareNode(true)},
+		{"tls_bare_rsa", rsa2048.prepareBare(false)},
+		{"tls_full_rsa", rsa2048.prepareNode(false)},
+		{"tls_resumed_rsa", rsa2048.prepareNode(true)},
+		{"jwt_two_cores", s.prepareTwoCores},
+	}
+}
+
+// tlsServers holds a cluster and a bare server that present the same certificate.
+type tlsServers struct {
+	s                       *testbed
+	name, certFile, keyFile string
+	trust                   func() (*tls.Config, error) // writes the files on first use
+	nodes                   *threeNodes
+}
+
+func (s *testbed) newTLSServers(name string, newKey func() (crypto.Signer, error)) *tlsServers {
+	name = "tls-" + name
+	t := &tlsServers{s: s, name: name, certFile: filepath.Join(s.dir, name+".pem"), keyFile: filepath.Join(s.dir, name+"-key.pem")}
+	t.nodes = &threeNodes{s: s, name: name, flags: []string{"--tls-cert-file", t.certFile, "--tls-key-file", t.keyFile, "--log-level", "warn"}}
+	t.trust = sync.OnceValues(func() (*tls.Config, error) {
+		key, err := newKey()
+		if err != nil {
+			return nil, err
+		}
+		return t.writeCertificate(key)
+	})
+	return t
+}
+
+// writeCertificate writes a self-signed certificate for the loopback address, and its key. It returns the
+// settings of a client that trusts the certificate.
+func (t *tlsServers) writeCertificate(key crypto.Signer) (*tls.Config, error) {
+	template := &x509.Certificate{
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(0, 1, 0), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
+	}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	if err != nil {
+		return nil, err
+	}
+	private, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return nil, err
+	}
+	cert := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(cert)
+	return &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS13}, errors.Join(
+		os.WriteFile(t.certFile, cert, 0o600),
+		os.WriteFile(t.keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), 0o600),
+	)
+}
+
+// prepareBare returns the setup of the baseline: Go's handshake and a fixed response.
+func (t *tlsServers) prepareBare(resume bool) func(context.Context) (runner, error) {
+	return func(ctx context.Context) (runner, error) {
+		conf, err := t.trust()
+		if err != nil {
+			return nil, err
+		}
+		name := "ceiling-" + t.name
+		v := t.s.servers[name]
+		if v == nil {
+			if v, err = t.s.start(ctx, name, t.s.o.ceiling, "-cert", t.certFile, "-key", t.keyFile); err != nil {
+				return nil, err
+			}
+		}
+		h := loadgen.Handshakes{Server: v.ready.URL, Path: "/bare", TLS: conf}
+		if resume {
+			h.TicketFrom = h.Server
+		}
+		return func(ctx context.Context) (loadgen.Metrics, error) { return t.s.measureHandshakes(ctx, v, h) }, nil
+	}
+}
+
+func (t *tlsServers) startNodes(ctx context.Context) (err error) {
+	if t.nodes.trust, err = t.trust(); err != nil {
+		return err
+	}
+	return t.nodes.start(ctx)
+}
+
+// prepareKept prepares the benchmark in which ES256 tokens are requested from a follower over TLS connections
+// that stay open.
+func (t *tlsServers) prepareKept(ctx context.Context) (runner, error) {
+	return func(ctx context.Context) (loadgen.Metrics, error) {
+		nodes, err := t.nodes.orderNodes(ctx, atFollower)
+		if err != nil {
+			return nil, err
+		}
+		return t.s.measureLoad(ctx, load{server: t.nodes.serversOf(nodes[0])[0], client: t.nodes.jwt, mix: loadgen.Mix{Issue: 1}, trust: t.nodes.trust})
+	}, t.startNodes(ctx)
+}
+
+// prepareNode returns the setup of the benchmark in which each ES256 token is requested over a new
+// connection to a follower. If resume is set, the connections use a ticket that the other follower issued.
+func (t *tlsServers) prepareNode(resume bool) func(context.Context) (runner, error) {
+	return func(ctx context.Context) (runner, error) {
+		if err := t.startNodes(ctx); err != nil {
+			return nil, err
+		}
+		client := t.nodes.jwt
+		basic := "Basic " + base64.StdEncoding.EncodeToString([]byte(client.ID+":"+client.Secret))
+		return func(ctx context.Context) (loadgen.Metrics, error) {
+			nodes, err := t.nodes.orderNodes(ctx, atFollower)
+			if err != nil {
+				return nil, err
+			}
+			h := loadgen.Handshakes{Server: nodes[0].Base, Path: "/oauth2/token", Authorization: basic, TLS: t.nodes.trust}
+			if resume {
+				h.TicketFrom = nodes[1].Base
+				if err := awaitResumption(ctx, h); err != nil {
+					return nil, err
+				}
+			}
+			return t.s.measureHandshakes(ctx, t.nodes.serversOf(nodes[0])[0], h)
+		}, nil
+	}
+}
+
+// awaitResumption waits until one node accepts the other's tickets. A new node needs a moment to share its key.
+func awaitResumption(ctx context.Context, h loadgen.Handshakes) error {
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout/2)
+	defer cancel()
+	return proc.RetryUntil(ctx, "a session that resumes at another node", func(ctx context.Context) error {
+		workers, err := h.NewWorkers(ctx, 1)
+		if err != nil {
+			return err
+		}
+		if kind := workers[0].Do(0).Kind; kind != "" {
+			return errors.New(kind)
+		}
+		return nil
+	})
+}
+
+func (s *testbed) measureHandshakes(ctx context.Context, v *runningServer, h loadgen.Handshakes) (loadgen.Metrics, error) {
+	workers, err := h.NewWorkers(ctx, handshakesAtOnce)
+	if err != nil {
+		return nil, err
+	}
+	return s.runWorkers(ctx, v, workers)
+}
+
+// prepareTwoCores prepares the benchmark that compares what JWT requests and bare signatures gain from a
+// second core. It needs both cores, so the requests come from inside the server's process.
+func (s *testbed) prepareTwoCores(context.Context) (runner, error) {
+	if !s.pinned {
+		return nil, fmt.Errorf("%w: it needs two cores", errSkipped)
+	}
+	const name = "BenchmarkTwoCores"
+	return func(ctx context.Context) (loadgen.Metrics, error) {
+		out, _, err := s.runProgramOn(ctx, []int{s.serverCore, s.ownCore}, s.o.testBinary("server"),
+			"-test.run", "^$", "-test.bench", "^"+name+"$", "-test.benchtime", (2 * s.o.long).String())
+		if err != nil {
+			return nil, err
+		}
+		reported, _, err := readBenchmark(out, name)
+		return loadgen.Metrics{"rate": reported["jwt/s"], "jwt_gain": reported["jwt-gain"], "sig_gain": reported["sig-gain"]}, err
+	}, nil
+}

@@ -1,0 +1,169 @@
+package gateway
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/sdk/verify"
+)
+
+// PrincipalAPIKey is the Identity.Principal of a request with an API key. The identity's Subject and
+// Application hold the ID of the key's application. ClientID and TokenID hold the ID of the key.
+const PrincipalAPIKey = "apikey"
+
+// Rejection reasons that only API keys have.
+const (
+	UnknownAPIKey = Reason(match.UnknownAPIKey)
+	WrongAPI      = Reason(match.WrongAPI)      // the key belongs to another API, or the request names no API
+	APIKeysOff    = Reason(match.APIKeysOff)    // the API accepts no keys
+	NotSubscribed = Reason(match.NotSubscribed) // the API does not admit the application of the key or token at present
+	WrongNetwork  = Reason(match.WrongNetwork)  // the client's address is unknown or outside the key's networks
+)
+
+// APIKeyHeaders returns the names of the request headers that may hold an API key for the named API. They are
+// the API's api_key_header, or else Config.APIKeyHeaders. tenant may be empty, as in a Request. The caller must
+// not modify the result. APIKeyHeaders is safe for concurrent use.
+func (g *Gateway) APIKeyHeaders(tenant, api string) []string {
+	keys := g.view.Load().keys
+	tenant, _ = g.resolveTenant(keys, tenant)
+	if a := keys.table.API(tenant, api); a != nil && a.Keys.Header != "" {
+		return []string{a.Keys.Header}
+	}
+	return g.cfg.APIKeyHeaders
+}
+
+// UsesAPIKey reports whether the request is decided by its API key. If the request has an access token too,
+// only the token counts.
+func (r *Request) UsesAPIKey() bool { return r.APIKey != "" && checkTokenPresent(r) != nil }
+
+// decideAPIKey checks the request's API key, and returns an entry with its identity or a refusal. It never
+// contacts a node and caches nothing, so invalid keys use up no resources.
+func (g *Gateway) decideAPIKey(r *Request) (*entry, *Refusal) {
+	u := resolvedRequest{Request: *r, now: g.cfg.Clock.Now()}
+	if outdated := g.checkFreshness(u.now, true); outdated != "" {
+		return nil, newRefusal(outdated)
+	}
+	v := g.view.Load() // loaded after the freshness check, so that the view is at least as new as the check
+	u.tenant, _ = g.resolveTenant(v.keys, r.Tenant)
+	if u.api = v.keys.table.API(u.tenant, r.API); u.api == nil && r.API != "" {
+		return nil, newRefusal(UnknownAPI)
+	}
+	e, refusal := g.checkAPIKey(&u, v)
+	if refusal != nil && g.needsNoToken(&u) {
+		return g.anonymous, nil
+	}
+	return e, refusal
+}
+
+func (g *Gateway) checkAPIKey(u *resolvedRequest, v *view) (*entry, *Refusal) {
+	hash, ok := match.HashAPIKey(u.APIKey)
+	if !ok {
+		return nil, newAPIKeyRefusal(Malformed)
+	}
+	k := v.keys.apiKeys.find(hash.ID())
+	if !k.Matches(u.tenant, hash) {
+		if g.knowsRevokedAPIKey(v, u.tenant, hash.ID()) {
+			return nil, newAPIKeyRefusal(Revoked)
+		}
+		return nil, newAPIKeyRefusal(UnknownAPIKey)
+	}
+	needs, verdict := v.keys.table.CheckAPIKey(k, match.APIKeyUse{
+		API: u.api, Request: g.apiRequest(u), Address: u.ClientAddress, Audience: g.cfg.Audience, Now: u.now.Unix(),
+	})
+	if verdict != match.Allowed {
+		refusal := newAPIKeyRefusal(Reason(verdict))
+		refusal.Scope = strings.Join(needs, " ")
+		return nil, refusal
+	}
+	// The nodes delete the keys of a revoked application or tenant in batches. The revocation applies at once.
+	from := v.keys.residentVerifier(k.Tenant)
+	e := g.newEntry(digest{}, &resolvedRequest{tenant: k.Tenant}, verify.Claims{Own: true, Head: k.Head, IssuedAt: k.CreatedAt, Application: k.Application}, from)
+	if v.set.isRevoked(e) {
+		return nil, newAPIKeyRefusal(Revoked)
+	}
+	e.identity = Identity{
+		Tenant: k.Tenant, KeyManager: match.Resident, Issuer: from.manager.Issuers[0], Principal: PrincipalAPIKey,
+		Subject: k.Application, Application: k.Application, ClientID: k.Hash.ID(), TokenID: k.Hash.ID(),
+		Scope: k.Scope, Audience: u.api.Audience, IssuedAt: k.CreatedAt, Expires: k.ExpiresAt, Opaque: true,
+	}
+	return e, nil
+}
+
+// knowsRevokedAPIKey reports whether the gateway still has the revocation of a key.
+func (g *Gateway) knowsRevokedAPIKey(v *view, tenant, id string) bool {
+	for _, issuer := range [...]string{"", ownIssuer} {
+		of := v.set.newSearch(g.cache.hash.hashTarget(tenant, issuer, verify.KindAPIKey, id))
+		if _, found := of.next(); found {
+			return true
+		}
+	}
+	return false
+}
+
+// newAPIKeyRefusal returns the Refusal of an API key for a reason.
+func newAPIKeyRefusal(reason Reason) *Refusal {
+	r := &Refusal{Reason: reason, Status: http.StatusUnauthorized, Code: codeInvalidToken}
+	switch reason {
+	case Malformed:
+		r.Message = "the API key is not well-formed; copy the whole key"
+	case UnknownAPIKey:
+		r.Message = "the API key is not known; it may have been revoked, or belong to another tenant"
+	case Revoked:
+		r.Message = "the API key was revoked; create a new one"
+	case Expired:
+		r.Message = "the API key has expired; create a new one"
+	case UnknownIssuer:
+		r.Message = "the tenant of the API key is suspended"
+	case KeyManagerDisabled:
+		r.Message = "the built-in key manager is disabled, so its API keys are refused"
+	case WrongAudience:
+		r.Message = "the gateway requires an audience that the API lacks; ask an administrator to set the API's audience"
+	case WrongAPI:
+		r.Status = http.StatusForbidden
+		r.Message = "the API key belongs to another API, or the proxy names no API"
+	case APIKeysOff, KeyManagerNotAtAPI:
+		r.Status = http.StatusForbidden
+		r.Message = "the API accepts no API keys; send an access token"
+	case NotSubscribed:
+		r.Status = http.StatusForbidden
+		r.Message = "the API does not admit the key's application; ask an administrator"
+	case WrongNetwork:
+		r.Status = http.StatusForbidden
+		r.Message = "the API key may not be used from this address, or the proxy does not report the address"
+	case InsufficientScope:
+		r = newRefusal(reason)
+		r.Message = "the API key lacks a scope that this API needs"
+	default:
+		r = newRefusal(reason)
+	}
+	return r
+}
+
+// ExplainAPIKey returns the Explanation for an API key. reason is empty if the key is accepted. scope lists
+// the required scopes, if the key lacks them.
+func ExplainAPIKey(reason Reason, scope string) Explanation {
+	e := Explanation{Accepted: reason == "", Rule: checks[reason], KeyManager: match.Resident, Reason: reason, Scope: scope}
+	switch reason {
+	case "", UnknownAPIKey, WrongAPI, APIKeysOff, NotSubscribed, WrongNetwork, Expired:
+		e.Rule = "api_key"
+	}
+	switch {
+	case e.Accepted:
+		e.Detail = l10n.New("the API key is active, and all checks pass")
+	case scope != "":
+		e.Detail = l10n.Format("the resource requires one of these scopes: %s", strings.ReplaceAll(scope, " ", ", "))
+	default:
+		e.Detail = l10n.New(newAPIKeyRefusal(reason).Message)
+	}
+	return e
+}
+
+// explainAPIKeyDecision returns the Explanation for the decision about an API key. refusal may be nil.
+func explainAPIKeyDecision(refusal *Refusal) Explanation {
+	if refusal == nil {
+		return ExplainAPIKey("", "")
+	}
+	return ExplainAPIKey(refusal.Reason, refusal.Scope)
+}

@@ -1,0 +1,74 @@
+package gateway_test
+
+import (
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/keyraft/keyraft/test/testutil/faketime"
+	"github.com/keyraft/keyraft/test/testutil/require"
+)
+
+func answerBusy(w http.ResponseWriter) {
+	w.Header().Set("Retry-After", "1")
+	w.WriteHeader(http.StatusTooManyRequests)
+}
+
+// TestO2AGatewayWithoutALongPollStaysCurrent checks that the short polls deliver events while the node has no
+// room for a long poll.
+func TestO2AGatewayWithoutALongPollStaysCurrent(t *testing.T) {
+	t.Parallel()
+	faketime.RunInProcess(t, func(t *testing.T) {
+		c := newFakeCluster(t, "c1")
+		n := c.start()
+		var refused atomic.Int64
+		n.intercept(func(w http.ResponseWriter, r *http.Request) bool {
+			if r.URL.Query().Get("wait") != "30s" {
+				return false
+			}
+			refused.Add(1)
+			answerBusy(w)
+			return true
+		})
+		g, _ := startGateway(t, c.config(n))
+		require.Eventually(t, "a refused long poll", func() bool { return refused.Load() > 0 })
+		seq := c.revoke("client", "orders")
+		require.Eventually(t, "the revocation", func() bool {
+			status := g.Status()
+			if strings.Contains(status.Problem, "429") {
+				t.Fatalf("the gateway has left the node: %s", status.Problem)
+			}
+			return status.Head == seq
+		})
+	})
+}
+
+// TestO2ARefusedSnapshotWaitsForRetryAfter checks only a lower limit, which a slow machine cannot break.
+func TestO2ARefusedSnapshotWaitsForRetryAfter(t *testing.T) {
+	t.Parallel()
+	faketime.RunInProcess(t, func(t *testing.T) {
+		c := newFakeCluster(t, "c1")
+		n := c.start()
+		var refusedAt atomic.Pointer[time.Time]
+		n.intercept(func(w http.ResponseWriter, r *http.Request) bool {
+			now := time.Now()
+			if first := refusedAt.Load(); first != nil {
+				if now.Sub(*first) < 900*time.Millisecond {
+					t.Errorf("the gateway came back after %s", now.Sub(*first))
+				}
+				return false
+			}
+			if r.URL.Path != "/gateway/v1/revocations/snapshot" {
+				return false
+			}
+			refusedAt.Store(&now)
+			answerBusy(w)
+			return true
+		})
+		seq := c.revoke("client", "orders")
+		g, _ := startGateway(t, c.config(n))
+		require.Eventually(t, "the snapshot", func() bool { return refusedAt.Load() != nil && g.Status().Head == seq })
+	})
+}

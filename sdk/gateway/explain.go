@@ -1,0 +1,149 @@
+package gateway
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/sdk/gateway/wire"
+	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/sdk/verify"
+)
+
+// Explanation describes which rule accepted or rejected a token. Nodes also use it for the response of POST
+// /admin/v1/explain.
+type Explanation struct {
+	Accepted   bool      `json:"accepted"`
+	Rule       string    `json:"rule"`        // the check that decided
+	KeyManager string    `json:"key_manager"` // the token's key manager, if known
+	Reason     Reason    `json:"reason"`      // empty when accepted
+	Detail     l10n.Text `json:"detail"`
+	Scope      string    `json:"scope,omitempty"` // the required scopes, if the token lacks them
+}
+
+// Explain runs the same checks as Validate and returns why the token is accepted or rejected. The result is
+// not counted in the metrics, but a DPoP proof in the request is marked as used.
+func (g *Gateway) Explain(ctx context.Context, r Request) Explanation {
+	e, refusal := g.decideSafely(ctx, &r)
+	keys := g.view.Load().keys
+	rules := keys.table
+	tenant, _ := g.resolveTenant(keys, r.Tenant)
+	var api *match.API
+	if r.API != "" {
+		api = rules.API(tenant, r.API)
+	}
+	if e == g.anonymous {
+		return ExplainAnonymous()
+	}
+	if r.UsesAPIKey() {
+		return explainAPIKeyDecision(refusal).WithKeyScopes(api)
+	}
+	if refusal == nil {
+		return ExplainAccepted(rules, tenant, r.Token, e.claims.verifier.manager)
+	}
+	if e != nil && refusal.KeyManager == "" {
+		one := *refusal // it may be shared
+		refusal = one.withManager(e.claims.verifier.manager)
+	}
+	return ExplainRefused(refusal.Reason, refusal.KeyManager, refusal.Scope, api)
+}
+
+// ExplainAccepted returns the explanation for a token that passed validation. It says how the token was
+// recognized as coming from the key manager m: by its issuer, by introspection, or by one of m's
+// token_handling rules.
+func ExplainAccepted(rules *match.Table, tenant, token string, m *match.Manager) Explanation {
+	e := Explanation{Accepted: true, KeyManager: m.Name}
+	t, err := verify.Parse(token)
+	switch {
+	case err == nil && rules.ByIssuer(tenant, t.Claims.Issuer) != nil:
+		e.Rule, e.Detail = "issuer", l10n.Format("the token's issuer belongs to the key manager %s, and all checks pass", m.Name)
+	case m.Own:
+		e.Rule, e.Detail = "introspection", l10n.New("the token was issued by Keyraft and is active, and all checks pass")
+	default:
+		e.Rule, e.Detail = "token_handling", l10n.Format("the token matches a token handling rule of the key manager %s, and all checks pass", m.Name)
+	}
+	return e
+}
+
+// ExplainAnonymous returns the Explanation for a request that is accepted without a valid token.
+func ExplainAnonymous() Explanation {
+	return Explanation{Accepted: true, Rule: "public", Detail: l10n.New("the request needs no token; it is accepted without an identity")}
+}
+
+// ExplainRefused returns the Explanation for a rejected token. scope lists the required scopes. api is the
+// requested API, or nil.
+func ExplainRefused(reason Reason, keyManager, scope string, api *match.API) Explanation {
+	e := Explanation{Rule: checks[reason], KeyManager: keyManager, Reason: reason, Detail: l10n.New(newRefusal(reason).Message), Scope: scope}
+	switch {
+	case reason == WrongAudience && (api == nil || len(api.Audience) == 0):
+		e.Detail = l10n.New("the token is meant for another audience; to accept it, add its aud value to the audience of the API or of the gateway")
+	case api == nil:
+	case reason == KeyManagerNotAtAPI && slices.Contains(api.KeyManagers, keyManager):
+		e.Detail = l10n.Format("the API accepts an earlier key manager %s, which was deleted; save the API's key_managers again to use the current one", keyManager)
+	case reason == KeyManagerNotAtAPI:
+		e.Detail = l10n.Format("the API accepts only tokens from %s", strings.Join(api.KeyManagers, ", "))
+	case reason == WrongAudience:
+		e.Detail = l10n.Format("the API requires a token with the audience %s", strings.Join(api.Audience, " or "))
+	case reason == InsufficientScope && api.MCP != nil:
+		e.Detail = l10n.Format("the client must ask for all of these scopes: %s", strings.ReplaceAll(scope, " ", ", "))
+	case reason == InsufficientScope && scope != "":
+		e.Detail = l10n.Format("the resource requires one of these scopes: %s", strings.ReplaceAll(scope, " ", ", "))
+	}
+	return e
+}
+
+// WithKeyScopes corrects the Explanation for an API key that lacks scopes at an MCP server. Such a server needs
+// all the listed scopes, and other APIs need one. api may be nil.
+func (e Explanation) WithKeyScopes(api *match.API) Explanation {
+	if e.Reason == InsufficientScope && api != nil && api.MCP != nil {
+		e.Detail = l10n.Format("the API key must have all of these scopes: %s", strings.ReplaceAll(e.Scope, " ", ", "))
+	}
+	return e
+}
+
+// Check verifies the signature and claims of a JWT issued by the key manager (token issuer) m. `in` is the
+// definition of m, with its keys and claim rules. Check ignores revocations and per-API rules. reason is
+// empty for a valid token. err gives the details if a claim is invalid.
+func Check(t *verify.Token, m *match.Manager, in *wire.Manager, now time.Time) (reason Reason, err error) {
+	p := newVerifier(in, slog.New(slog.DiscardHandler))
+	if p.manager = m; m.Own {
+		p.reading = nil
+	}
+	if _, reason = p.verifySignature(t); reason != "" {
+		return reason, nil
+	}
+	if _, err = p.check(t, now.Unix(), 0); err != nil {
+		return reasonOfCheck(err), err
+	}
+	return "", nil
+}
+
+// decideSafely validates and authorizes the request's token, and converts a panic into a rejection (G7).
+func (g *Gateway) decideSafely(ctx context.Context, r *Request) (e *entry, refusal *Refusal) {
+	defer func() {
+		if p := recover(); p != nil {
+			g.cfg.Logger.Error("internal error during validation; the token was refused",
+				"panic", fmt.Sprintf("%T", p), "stack", string(debug.Stack()))
+			e, refusal = nil, newRefusal(Internal)
+		}
+	}()
+	if r.UsesAPIKey() {
+		return g.decideAPIKey(r)
+	}
+	return g.decideRequest(ctx, r)
+}
+
+// checks maps each rejection reason to the name of the check that produces it.
+var checks = map[Reason]string{
+	NotSubscribed: "subscription", RoleUnchecked: "subscription",
+	NoToken: "request", BadScheme: "request", NotSynced: "freshness", Stale: "freshness", Malformed: "form", UnknownAPI: "api", APIDisabled: "api",
+	UnknownIssuer: "issuer", KeyManagerDisabled: "key_manager", KeyManagerNotAtAPI: "api", ExchangeNeeded: "key_manager", UnknownKey: "signing_key",
+	BadSignature: "signature", WrongType: "claims", Expired: "claims", NotYetValid: "claims", WrongAudience: "audience", Inactive: "introspection",
+	Revoked: "revocation", Bound: "possession", Unbound: "possession", BadProof: "possession", ProofUsed: "possession", ProofsFull: "possession",
+	AmbiguousPath: "resource", UnknownResource: "resource", BadMCPRequest: "resource", InsufficientScope: "scope", Unreachable: "introspection", Internal: "internal",
+}

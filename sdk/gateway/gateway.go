@@ -1,0 +1,152 @@
+package gateway
+
+import (
+	"context"
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/rsa"
+	"sync"
+	"sync/atomic"
+
+	"github.com/keyraft/keyraft/sdk/gateway/wire"
+	"github.com/keyraft/keyraft/sdk/verify"
+)
+
+// Gateway validates tokens against a local copy of the cluster's revocations and keys. Create it with New,
+// and call Run to keep the copy in sync.
+type Gateway struct {
+	cfg    Config
+	skew   int64 // seconds
+	cache  *cache
+	nodes  *nodes
+	client *client
+	counts counters
+	proofs *verify.ReplayCache // DPoP proofs that were used here
+
+	anonymous *entry // stands for every request that is accepted without a valid token
+
+	view    atomic.Pointer[view]
+	freshAt atomic.Pointer[instant] // send time of the last poll that confirmed the head, minus the age of the node's data
+
+	// mu serializes writes to the view and its revocation set. It is never held during network calls.
+	mu        sync.Mutex
+	cluster   atomic.Pointer[string] // pinned cluster ID; nil until known
+	confirmed atomic.Bool            // a node has confirmed the view
+	cached    atomic.Bool            // the copy came from the cache file
+	problem   atomic.Pointer[string] // the current sync error
+	running   atomic.Bool
+
+	unsaved     unsaved                // guarded by mu
+	saveProblem atomic.Pointer[string] // why the cache file cannot be written
+	streams     streams
+
+	process         process
+	admission       atomic.Int32              // see admitted
+	recordedAs      atomic.Pointer[processID] // set once a node has answered a poll of this start in full
+	firstContact    context.Context           // see awaitFirstContact
+	endFirstContact context.CancelFunc
+
+	seeds   atomic.Pointer[[]string] // gossip addresses reported by the nodes
+	refresh refresher
+	flights flights
+}
+
+// view is the gateway's copy of the revocations and signing keys at one position in the cluster's event log.
+// Each update atomically replaces the view with one that has a higher gen counter.
+type view struct {
+	gen         uint64
+	epoch, head uint64
+	hash        string // of the position; see wire.ParamHash
+	set         *revset
+	windows     windows
+	keys        *keyring
+	// Revocations that expired before these Unix times may be missing. swept is the local cutoff of the last
+	// sweep, and made is the cluster time of the snapshot.
+	swept, made int64
+}
+
+// mayLackRevocations reports whether the gateway may have already discarded the revocations of tokens that
+// expire at the given Unix time. Such a token must be rejected, even if a slow local clock considers it
+// unexpired.
+func (v *view) mayLackRevocations(expires int64) bool {
+	return max(v.swept, v.made) >= expires+wire.RevocationRetention
+}
+
+// isRevoked reports whether any revocation covers the token.
+func (v *view) isRevoked(e *entry) bool {
+	return v.set.isRevoked(e) || v.windows.coversToken(e.identity.Tenant, &e.claims.Claims)
+}
+
+// New validates the configuration, loads the cache file and returns a Gateway. It starts no goroutines and
+// does not use the network.
+func New(cfg Config) (*Gateway, error) {
+	if err := cfg.applyDefaults(); err != nil {
+		return nil, err
+	}
+	keys, err := newKeyring(cfg.APIs)
+	if err != nil {
+		return nil, err
+	}
+	var hash hasher
+	if _, err := rand.Read(hash.key[:]); err != nil {
+		return nil, err
+	}
+	g := &Gateway{cfg: cfg, skew: int64(cfg.Skew.Seconds()), nodes: newNodes(cfg.Nodes, cfg.Clock), proofs: verify.NewReplayCache(cfg.MaxProofs)}
+	g.firstContact, g.endFirstContact = context.WithCancel(context.Background())
+	g.anonymous = &entry{identity: Identity{Anonymous: true}}
+	if cfg.Cluster != "" {
+		g.cluster.Store(&cfg.Cluster)
+	}
+	first := &view{set: newRevset(), keys: keys}
+	if cfg.CacheFile != "" {
+		if err := g.process.peek(cfg.CacheFile); err != nil {
+			cfg.Logger.Error("this gateway runs without its cache file", "error", err)
+			g.cfg.CacheFile = ""
+		} else {
+			first = g.loadCacheFile(first, &hash)
+		}
+	}
+	holdsAll := g.cached.Load() && first.head >= g.process.stored.Head
+	if cfg.FailMode == FailOpen && holdsAll && g.process.isResumable() {
+		g.admission.Store(resuming)
+	}
+	g.view.Store(first)
+	g.cache = newCache(hash, cfg.CacheBytes)
+	g.client, err = newClient(&g.cfg, &g.process)
+	if err != nil {
+		return nil, err
+	}
+	g.counts.init()
+	g.flights.init()
+	return g, nil
+}
+
+// publishView makes the gateway validate tokens against `next` from now on. The caller must hold g.mu and
+// must already have stored all revocations up to next's position in the event log.
+func (g *Gateway) publishView(next view) {
+	next.gen = g.view.Load().gen + 1
+	g.view.Store(&next)
+}
+
+// clusterID returns the ID of the only cluster that the gateway trusts, or "" if it is not known yet.
+func (g *Gateway) clusterID() string {
+	if id := g.cluster.Load(); id != nil {
+		return *id
+	}
+	return ""
+}
+
+// equalKey reports whether two public keys are equal.
+func equalKey(a, b crypto.PublicKey) bool {
+	switch k := a.(type) {
+	case *ecdsa.PublicKey:
+		return k.Equal(b)
+	case *rsa.PublicKey:
+		return k.Equal(b)
+	case ed25519.PublicKey:
+		return k.Equal(b)
+	}
+	return false
+}

@@ -1,0 +1,55 @@
+package gateway_test
+
+import (
+	"bytes"
+	"math"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/keyraft/keyraft/internal/net/gossip"
+	"github.com/keyraft/keyraft/internal/net/member"
+	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/test/testutil/require"
+)
+
+// TestG8ForgedHead checks that a head forged with the gossip key causes at most five polls a second and
+// nothing else. A gossiped node address receives the credential only if it is local.
+func TestG8ForgedHead(t *testing.T) {
+	t.Parallel()
+	c := newFakeCluster(t, "c1")
+	n, second := c.start(), c.start()
+	key := bytes.Repeat([]byte{7}, 32)
+	var head atomic.Uint64
+	head.Store(1)
+	forger, err := gossip.Start(gossip.Config{
+		Label: "c1", Name: "n1", BindAddr: "127.0.0.1:0", Keys: [][]byte{key},
+		Info: func() member.Info {
+			return member.Info{ID: "n1", Kind: member.KindNode, APIAddr: second.srv.Listener.Addr().String(), Level: 1, Epoch: 1, Head: head.Load(), Instance: 1}
+		},
+	})
+	require.NoError(t, err)
+	defer func() { _ = forger.Close() }()
+	cfg := c.config(n)
+	cfg.Gossip = &gateway.Gossip{BindAddr: "127.0.0.1:0", Key: key, Join: []string{forger.Addr()}}
+	g, stop := startGateway(t, cfg)
+	waitForSync(t, g, c)
+	require.Eventually(t, "the pool to see both", func() bool { return len(forger.Members()) == 2 })
+	require.Eventually(t, "the node that gossip names", func() bool { return len(g.Status().Nodes) == 2 })
+	token := c.mint(nil)
+	assertReason(t, g, token, "")
+	start, hints := time.Now(), g.Status().Counts.GossipPolls
+	head.Store(math.MaxUint64)
+	forger.AnnounceInfo()
+	require.Eventually(t, "gossip to be followed up", func() bool { return g.Status().Counts.GossipPolls > hints })
+	if s := g.Status(); s.Head != 0 || s.Epoch != 1 {
+		t.Errorf("a forged head was taken: %d.%d", s.Epoch, s.Head)
+	}
+	c.revoke("client", "orders")
+	waitForSync(t, g, c)
+	assertReason(t, g, token, gateway.Revoked)
+	if got, most := g.Status().Counts.GossipPolls-hints, uint64(time.Since(start)/(200*time.Millisecond))+1; got > most {
+		t.Errorf("%d polls for gossip in %v, want %d at most", got, time.Since(start), most)
+	}
+	stop()
+}

@@ -1,0 +1,357 @@
+package gateway
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/keyraft/keyraft/sdk/gateway/wire"
+	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/sdk/verify"
+)
+
+// keyring holds the trusted key managers, their signing keys and the API rules. Keyraft's own keys come from
+// a node's JWKS response; third-party key managers and APIs come from events. A keyring is immutable, and
+// changes create a copy.
+type keyring struct {
+	table     *match.Table
+	verifiers map[*match.Manager]*verifier
+	off       map[string]bool // tenants whose built-in key manager is disabled
+	apis      []match.API     // from Config.APIs
+	only      string          // the credential's tenant; empty if it covers several or all
+	at        uint64
+	apiKeys   apiKeySet
+}
+
+// verifier holds a key manager with the keys and rules for verifying its tokens.
+type verifier struct {
+	manager *match.Manager
+	keys    *verify.KeySet // nil if there is no usable key
+	jwks    []byte
+	listed  bool // comes from the key document
+
+	// Only for third-party key managers.
+	reading        *verify.ClaimMapping
+	pinned         []verify.Key // tried regardless of the token's kid
+	introspectJWTs bool         // JWTs are introspected through a node
+	event          *wire.Event
+	// Shared by all versions of a key manager.
+	refresh *refresher
+	slots   chan struct{} // limits concurrent introspections
+}
+
+func newKeyring(apis []match.API) (*keyring, error) {
+	table, err := match.New(nil, slices.Clone(apis))
+	if err != nil {
+		return nil, fmt.Errorf("gateway: %w", err)
+	}
+	return &keyring{table: table, apis: apis}, nil
+}
+
+// change collects edits to the gateway's immutable keyring (its trusted key managers, signing keys and API
+// rules) and builds a new keyring from them.
+type change struct {
+	next *keyring
+	match.Change
+}
+
+func (k *keyring) beginChange() *change {
+	next := *k
+	if next.verifiers = maps.Clone(k.verifiers); next.verifiers == nil {
+		next.verifiers = make(map[*match.Manager]*verifier)
+	}
+	return &change{next: &next}
+}
+
+// put adds the key manager p, replacing old, which may be nil.
+func (c *change) put(old, p *verifier) {
+	if old == p {
+		return
+	}
+	c.removeManager(old)
+	c.next.verifiers[p.manager] = p
+	c.Managers = append(c.Managers, p.manager)
+}
+
+func (c *change) removeManager(old *verifier) {
+	if old != nil {
+		delete(c.next.verifiers, old.manager)
+		c.GoneManagers = append(c.GoneManagers, old.lookupKey())
+	}
+}
+
+func (c *change) done() (*keyring, error) {
+	var err error
+	c.next.table, err = c.next.table.WithChange(c.Change)
+	return c.next, err
+}
+
+// lookupKey returns the map key that identifies this verifier's key manager: its tenant and name. The tenant
+// is empty for a global key manager.
+func (p *verifier) lookupKey() [2]string {
+	if p.manager.Global {
+		return [2]string{"", p.manager.Name}
+	}
+	return [2]string{p.manager.Tenant, p.manager.Name}
+}
+
+// findVerifier returns the token verifier of a key manager, or nil. key is {tenant, key manager name}. Both
+// must equal the verifier's own tenant and name.
+func (k *keyring) findVerifier(key [2]string) *verifier {
+	if m := k.table.Manager(key[0], key[1]); m != nil {
+		if p := k.verifiers[m]; p != nil && p.lookupKey() == key {
+			return p
+		}
+	}
+	return nil
+}
+
+// withDocument returns a keyring updated from a node's full list of issuers and signing keys. The caller must
+// check that doc is not older than k, or a lagging node could bring back old keys.
+func (k *keyring) withDocument(doc *wire.Keys) (*keyring, error) {
+	c := k.beginChange()
+	c.next.at, c.next.only = doc.Head, doc.Tenant
+	names := formerNames(doc)
+	here := make(map[*verifier]bool, len(doc.Issuers))
+	for i := range doc.Issuers {
+		s := &doc.Issuers[i]
+		issuers := []string{s.Issuer}
+		for _, name := range s.FormerIssuers {
+			if names[name] == s.Issuer && !slices.Contains(issuers, name) {
+				issuers = append(issuers, name)
+			}
+		}
+		old, made, err := k.verifierForIssuer(s, issuers)
+		if err != nil {
+			return nil, err
+		}
+		here[old], here[made] = true, true
+		c.put(old, made)
+	}
+	for _, p := range k.verifiers {
+		if p.listed && !here[p] {
+			c.removeManager(p)
+		}
+	}
+	return c.done()
+}
+
+// formerNames maps each issuer URL that was used in the past to the issuer that replaced it. A URL maps to ""
+// if several issuers list it as a former URL, or if it is a current issuer.
+func formerNames(doc *wire.Keys) map[string]string {
+	names := make(map[string]string)
+	for _, s := range doc.Issuers {
+		for _, name := range s.FormerIssuers {
+			if other, twice := names[name]; twice && other != s.Issuer {
+				names[name] = ""
+				continue
+			}
+			names[name] = s.Issuer
+		}
+	}
+	for _, s := range doc.Issuers {
+		names[s.Issuer] = ""
+	}
+	return names
+}
+
+// withKeys returns k updated with the signing key changes in the event batch d. It skips events numbered up
+// to `since`. If a change omits the keys themselves, it returns k unchanged, and missingSeq is the number of
+// the last such event. The caller must then fetch the keys from a node.
+func (k *keyring) withKeys(d *wire.Delta, since uint64) (next *keyring, missingSeq uint64, err error) {
+	last := make(map[string]*wire.Event)
+	at := k.at
+	for i := range d.Items {
+		if e := &d.Items[i]; e.Kind == wire.KindKeys && e.Seq > max(since, k.at) {
+			last[e.Tenant], at = e, e.Seq
+		}
+	}
+	if len(last) == 0 {
+		return k, 0, nil
+	}
+	c := k.beginChange()
+	for _, e := range last {
+		hasKeys, err := c.applyKeysEvent(k, e)
+		if err != nil {
+			return nil, 0, err
+		}
+		if !hasKeys {
+			missingSeq = max(missingSeq, e.Seq)
+		}
+	}
+	if missingSeq != 0 {
+		return k, missingSeq, nil
+	}
+	c.next.at = at
+	next, err = c.done()
+	return next, 0, err
+}
+
+// applyKeysEvent applies the event e, a change to a tenant's signing keys. hasKeys is false if e only
+// announces the change and does not contain the keys; nothing is applied then.
+func (c *change) applyKeysEvent(k *keyring, e *wire.Event) (hasKeys bool, err error) {
+	if len(e.Data) == 0 || e.Tenant == "" {
+		return false, nil
+	}
+	s, err := wire.ParseIssuer(e.Data)
+	if err != nil {
+		return false, fmt.Errorf("keys event %d: %w", e.Seq, err)
+	}
+	if s == nil { // the tenant's tokens are now rejected
+		c.removeManager(k.residentVerifier(e.Tenant))
+		return true, nil
+	}
+	if s.Tenant != e.Tenant {
+		return false, fmt.Errorf("keys event %d: %w: its issuer belongs to another tenant", e.Seq, wire.ErrInvalid)
+	}
+	issuers := []string{s.Issuer}
+	for _, name := range s.FormerIssuers {
+		if m := k.table.ByIssuer(s.Tenant, name); m != nil && (m.Tenant != s.Tenant || !m.Own) || slices.Contains(issuers, name) {
+			continue // another key manager now uses this issuer
+		}
+		issuers = append(issuers, name)
+	}
+	old, made, err := k.verifierForIssuer(s, issuers)
+	if err != nil {
+		return false, err
+	}
+	c.put(old, made)
+	return true, nil
+}
+
+// verifierForIssuer returns a token verifier (made) that uses the public keys in s and accepts the given iss
+// values. old is the verifier that it replaces, or nil. If nothing changed, made is old.
+func (k *keyring) verifierForIssuer(s *wire.Issuer, issuers []string) (old, made *verifier, err error) {
+	name := cmp.Or(s.KeyManager, match.Resident)
+	m := &match.Manager{Tenant: s.Tenant, Name: name, Issuers: issuers, Own: name == match.Resident, DefaultAudience: s.DefaultAudience}
+	m.Disabled = m.Own && k.off[m.Tenant]
+	old = k.findVerifier([2]string{s.Tenant, name})
+	if old != nil && old.listed && old.manager.Disabled == m.Disabled && old.manager.DefaultAudience == m.DefaultAudience &&
+		slices.Equal(old.manager.Issuers, issuers) && bytes.Equal(old.jwks, s.JWKS) {
+		return old, old, nil
+	}
+	made = &verifier{manager: m, jwks: s.JWKS, listed: true}
+	if !m.Own {
+		made.reading = &verify.ClaimMapping{ClientID: "client_id"}
+	}
+	if made.keys, err = keySet(s.JWKS); err != nil {
+		return nil, nil, fmt.Errorf("keys of %s: %w", s.Issuer, err)
+	}
+	return old, made, nil
+}
+
+func keySet(jwks []byte) (*verify.KeySet, error) {
+	keys, err := verify.ParseJWKS(jwks)
+	if err != nil {
+		return nil, err
+	}
+	return verify.NewKeySet(keys)
+}
+
+// findKey returns the key manager's signing key with this kid.
+func (p *verifier) findKey(kid string) (verify.Key, bool) {
+	if p == nil || p.keys == nil {
+		return verify.Key{}, false
+	}
+	return p.keys.Lookup(kid)
+}
+
+// verifySignature verifies the token's signature and returns the key that it used. On failure, it
+// returns UnknownKey or BadSignature.
+func (p *verifier) verifySignature(t *verify.Token) (verify.Key, Reason) {
+	for _, key := range p.pinned {
+		if t.Header.KeyID != "" {
+			key.ID = t.Header.KeyID // the issuer does not know the IDs that Keyraft gives to PEM keys
+		}
+		if t.Verify(key) == nil {
+			return key, ""
+		}
+	}
+	if len(p.pinned) > 0 {
+		return verify.Key{}, BadSignature
+	}
+	if p.keys == nil || t.Claims.KeyID == "" && p.manager.Own { // Keyraft's own tokens must have a kid (JWT-28)
+		return verify.Key{}, UnknownKey
+	}
+	key, err := p.keys.Verify(t, "")
+	switch {
+	case errors.Is(err, verify.ErrUnknownKey):
+		return key, UnknownKey
+	case err != nil:
+		return key, BadSignature
+	}
+	return key, ""
+}
+
+// ownIssuer is the placeholder stored in revocations and cached tokens instead of a tenant's own issuer URL,
+// so that they still match after the URL changes. It is not a URL, so no real issuer equals it.
+const ownIssuer = "resident"
+
+// normalizeIssuer replaces the issuer URL in the revocation e with a fixed placeholder if it is the tenant's
+// own issuer. Cached tokens use the same placeholder, so the revocation still matches them if the tenant's
+// issuer URL changes.
+func (k *keyring) normalizeIssuer(e *wire.Event) {
+	if m := k.table.ByIssuer(e.Tenant, e.Issuer); m != nil && m.Own && m.Tenant == e.Tenant {
+		e.Issuer = ownIssuer
+	}
+}
+
+// withoutPosition returns a copy of k that forgets the event sequence number at which its keys were current.
+// Any keys fetched afterwards then count as newer.
+func (k *keyring) withoutPosition() *keyring {
+	next := *k
+	next.at = 0
+	return &next
+}
+
+// keyDocument exports the keys for the cache file, with the cluster ID, restore count and event number.
+func (k *keyring) keyDocument(cluster string, epoch, head uint64) *wire.Keys {
+	doc := &wire.Keys{Cluster: cluster, Tenant: k.only, Epoch: epoch, Head: head}
+	for _, p := range k.verifiers {
+		if p.listed {
+			doc.Issuers = append(doc.Issuers, wire.Issuer{
+				Tenant: p.manager.Tenant, KeyManager: p.manager.Name, Issuer: p.manager.Issuers[0], FormerIssuers: p.manager.Issuers[1:], JWKS: p.jwks,
+				DefaultAudience: p.manager.DefaultAudience,
+			})
+		}
+	}
+	return doc
+}
+
+// count returns the number of issuers and keys.
+func (k *keyring) count() (issuers, keys int) {
+	for _, p := range k.verifiers {
+		issuers += len(p.manager.Issuers)
+		if p.keys != nil {
+			keys += p.keys.Len()
+		}
+	}
+	return issuers, keys
+}
+
+// residentVerifier returns the verifier for the tokens that Keyraft itself issues for a tenant, or nil.
+func (k *keyring) residentVerifier(tenant string) *verifier {
+	return k.findVerifier([2]string{tenant, match.Resident})
+}
+
+// stillTrusts reports whether a cached token is still trusted after the keyring changed. Its issuer must
+// still be enabled and have the same signing key. It returns false for all third-party tokens, so that they
+// are verified again.
+func (k *keyring) stillTrusts(e *entry) bool {
+	old := e.claims.verifier
+	if !old.manager.Own {
+		return false
+	}
+	now := k.residentVerifier(old.manager.Tenant)
+	if now == nil || now.manager.Disabled {
+		return false
+	}
+	if e.identity.Opaque {
+		return true
+	}
+	key, ok := now.findKey(e.claims.KeyID)
+	return ok && key.Alg == e.claims.key.Alg && equalKey(key.Public, e.claims.key.Public) && slices.Contains(now.manager.Issuers, e.identity.Issuer)
+}

@@ -1,0 +1,91 @@
+package gateway
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/sdk/gateway/wire"
+	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/test/testutil/gobench"
+)
+
+// newLargeGateway returns a gateway with the given numbers of third-party key managers and APIs. The middle
+// key manager has the issuer that mintToken uses.
+func newLargeGateway(t testing.TB, managers, apis int) (*Gateway, *ecdsa.PrivateKey, Request) {
+	t.Helper()
+	g, key := newSyncedGateway(t, nil)
+	jwks := verify.AppendJWKS(nil, []verify.Key{{ID: "k1", Alg: verify.ES256, Public: &key.PublicKey}})
+	var events []*wire.Event
+	tell := func(kind, name string, form any) {
+		data, ok := wire.EncodeData(form)
+		if !ok {
+			t.Fatalf("%s %s is too large", kind, name)
+		}
+		events = append(events, &wire.Event{Seq: uint64(len(events) + 2), Tenant: "acme", Kind: kind, Target: name, Data: data})
+	}
+	for i := range managers {
+		m := wire.Manager{
+			Tenant: "acme", Name: fmt.Sprint("m", i), ID: uint64(i + 1), Enabled: true, Issuers: []string{fmt.Sprintf("https://%d.example", i)}, JWKS: jwks, SelfValidateJWT: true,
+			TokenHandling: []wire.TokenHandling{{Order: i + 1, Kind: "reference", Value: fmt.Sprintf("m%d_", i)}},
+		}
+		if i == managers/2 {
+			m.Issuers = []string{"https://sts.example"}
+		}
+		tell(wire.KindManager, m.Name, m)
+	}
+	for i := range apis {
+		name := fmt.Sprint("api-", i)
+		tell(wire.KindAPI, name, wire.API{
+			Tenant: "acme", Name: name, Enabled: true, KeyManagers: wire.KeyManagers{fmt.Sprint("m", managers/2)}, KeyManagerIDs: []uint64{uint64(managers/2 + 1)},
+			Resources: []wire.Resource{{Method: "GET", Path: "/orders/{id}", Scopes: []string{"read"}}},
+		})
+	}
+	next := *g.view.Load()
+	var err error
+	if next.keys, err = next.keys.withRegistry(events, slog.New(slog.DiscardHandler)); err != nil {
+		t.Fatal(err)
+	}
+	g.publishView(next)
+	return g, key, Request{Tenant: "acme", API: fmt.Sprint("api-", apis/2), Method: "GET", URL: "/orders/5"}
+}
+
+// TestAnEarlierKeyManagerIsExplained tests an API that refers to a key manager that was deleted and
+// recreated. The message must not list the rejected key manager as accepted.
+func TestAnEarlierKeyManagerIsExplained(t *testing.T) {
+	t.Parallel()
+	api := &match.API{Name: "orders", KeyManagers: []string{"okta"}, IDs: []uint64{1}}
+	for manager, want := range map[string]string{"okta": "an earlier key manager okta", "other": "only tokens from okta"} {
+		if e := ExplainRefused(KeyManagerNotAtAPI, manager, "", api); !strings.Contains(e.Detail.String(), want) {
+			t.Errorf("a token of %s: %q, want %q in it", manager, e.Detail, want)
+		}
+	}
+}
+
+func benchmarkManagers(b *testing.B, managers, apis int) {
+	g, key, r := newLargeGateway(b, managers, apis)
+	tokens := make([]string, 64)
+	for i := range tokens {
+		tokens[i] = mintToken(b, key, i)
+	}
+	ctx, n := context.Background(), 0
+	b.ReportAllocs()
+	end := gobench.MeasureCPU(b)
+	for b.Loop() {
+		r.Token = tokens[n%64]
+		if _, err := g.Validate(ctx, r); err != nil {
+			b.Fatal(err)
+		}
+		n++
+	}
+	end(1)
+}
+
+// BenchmarkValidateOneKeyManager measures an API request, including resource scopes, with one key manager and
+// one API. The next benchmark uses 100 key managers and 100,000 APIs.
+func BenchmarkValidateOneKeyManager(b *testing.B)      { benchmarkManagers(b, 1, 1) }
+func BenchmarkValidateHundredKeyManagers(b *testing.B) { benchmarkManagers(b, 100, 100_000) }

@@ -1,0 +1,117 @@
+package gateway
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/keyraft/keyraft/sdk/gateway/wire"
+)
+
+// membersEvery is how often the gateway refreshes its node list. It also does so after each node switch.
+const membersEvery = 30 * time.Second
+
+// startMembers starts a goroutine that fetches the cluster's member list from each node URL received on the
+// channel. The returned function ends the goroutine and waits for it.
+func (g *Gateway) startMembers(ctx context.Context, ask <-chan string) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case node := <-ask:
+				if err := g.refreshMembers(ctx, node); err != nil && ctx.Err() == nil {
+					g.cfg.Logger.Debug("cannot fetch the member list from a node", "node", node, "error", err)
+				}
+			}
+		}
+	}()
+	return func() {
+		cancel()
+		<-done
+	}
+}
+
+// askMembers queues a member list request to node, unless a request is already queued.
+func (s *syncer) askMembers(node string) {
+	select {
+	case s.ask <- node:
+	default:
+	}
+}
+
+// refreshMembers fetches a node's member list and updates the known node URLs and gossip seeds.
+func (g *Gateway) refreshMembers(ctx context.Context, node string) error {
+	m, err := g.client.fetchMembers(ctx, g.cfg.Clock, node)
+	if err != nil {
+		return err
+	}
+	if m.Cluster != "" && m.Cluster != g.clusterID() {
+		return fmt.Errorf("members: %w: it lists the nodes of another cluster", errInconsistent)
+	}
+	var urls, seeds []string
+	for _, n := range m.Items {
+		if u := g.nodeURL(n.APIAddr); u != "" {
+			urls = append(urls, u)
+		}
+		if isDialable(n.GossipAddr) {
+			seeds = append(seeds, n.GossipAddr)
+		}
+	}
+	if len(urls) > 0 {
+		g.nodes.setDiscovered(byMembers, urls)
+	}
+	slices.Sort(seeds)
+	if old := g.seeds.Load(); len(seeds) > 0 && (old == nil || !slices.Equal(*old, seeds)) {
+		g.seeds.Store(&seeds)
+	}
+	return nil
+}
+
+// nodeURL converts a discovered host:port or URL into a base URL, or returns "" if it is invalid. It requires
+// https if any configured node uses https, which prevents a downgrade.
+func (g *Gateway) nodeURL(address string) string {
+	scheme := "http"
+	if slices.ContainsFunc(g.cfg.Nodes, func(n string) bool { return strings.HasPrefix(n, "https://") }) {
+		scheme = "https"
+	}
+	if !strings.Contains(address, "://") {
+		address = scheme + "://" + address
+	}
+	u, err := url.Parse(address)
+	if err != nil || u.Scheme != scheme || u.User != nil || u.RawQuery != "" || u.ForceQuery || u.Fragment != "" || u.Hostname() == "" {
+		return ""
+	}
+	if ip := net.ParseIP(u.Hostname()); ip != nil && ip.IsUnspecified() {
+		return ""
+	}
+	return strings.TrimRight(u.String(), "/")
+}
+
+// isDialable reports whether address is a host:port with a specific host and a non-zero port.
+func isDialable(address string) bool {
+	host, port, err := net.SplitHostPort(address)
+	ip := net.ParseIP(host)
+	return err == nil && host != "" && port != "" && port != "0" && (ip == nil || !ip.IsUnspecified())
+}
+
+// fetchMembers requests the cluster's member list from a node.
+func (c *client) fetchMembers(ctx context.Context, clock Clock, node string) (*wire.Members, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	a, err := c.get(ctx, clock, node+"/gateway/v1/members", wire.TypeJSON, wire.MaxMembersDoc)
+	if err != nil {
+		return nil, err
+	}
+	if a.refused != nil {
+		return nil, refusalError(a.refused)
+	}
+	return wire.ParseMembers(a.body)
+}

@@ -1,0 +1,260 @@
+package gateway
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/sdk/verify"
+)
+
+const (
+	maxOpaque       = 512             // bytes of an opaque token
+	maxFlights      = 64              // concurrent introspections per key manager
+	introspectLimit = 3 * time.Second // total for one introspection across all nodes
+)
+
+// errInactive means that introspection reported the token as not active.
+var errInactive = errors.New("the token is not active")
+
+// flights merges concurrent introspections of the same token and limits how many run at once.
+type flights struct {
+	mu    sync.Mutex
+	byID  map[digest]*flight
+	slots chan struct{}
+}
+
+type flight struct {
+	token   string
+	tenant  string
+	done    chan struct{}
+	entry   *entry
+	refusal *Refusal
+}
+
+func (f *flights) init() {
+	f.byID, f.slots = make(map[digest]*flight), make(chan struct{}, maxFlights)
+}
+
+// resolveOpaque introspects a token through a node, sharing the request with concurrent callers. If m is nil,
+// the token is Keyraft's own and the result is cached for OpaqueTTL. Otherwise the node queries the
+// third-party key manager m, and the result is cached for ForeignTTL.
+func (g *Gateway) resolveOpaque(ctx context.Context, id digest, u *resolvedRequest, m *match.Manager) (*entry, *view, *Refusal) {
+	if m == nil && (len(u.Token) > maxOpaque || strings.Trim(u.Token, base64URL) != "") {
+		return nil, nil, newRefusal(Malformed)
+	}
+	f := &g.flights
+	f.mu.Lock()
+	call, shared := f.byID[id]
+	if !shared || call.token != u.Token || call.tenant != u.tenant {
+		shared = false
+		call = &flight{token: strings.Clone(u.Token), tenant: u.tenant, done: make(chan struct{}), refusal: newRefusal(Internal)}
+		f.byID[id] = call
+	}
+	f.mu.Unlock()
+	if !shared {
+		// Other callers must not fail if this caller cancels.
+		own, cancel := context.WithTimeout(context.WithoutCancel(ctx), introspectLimit)
+		defer cancel()
+		defer func() {
+			f.mu.Lock()
+			if f.byID[id] == call {
+				delete(f.byID, id)
+			}
+			f.mu.Unlock()
+			close(call.done)
+		}()
+		call.entry, call.refusal = g.introspectAndCache(own, id, u, m)
+		return call.entry, g.view.Load(), call.refusal
+	}
+	select {
+	case <-call.done:
+		return call.entry, g.view.Load(), call.refusal
+	case <-ctx.Done():
+		return nil, nil, newRefusal(Unreachable)
+	}
+}
+
+const base64URL = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
+
+func (g *Gateway) introspectAndCache(ctx context.Context, id digest, u *resolvedRequest, m *match.Manager) (*entry, *Refusal) {
+	slots := g.flights.slots
+	if p := g.view.Load().keys.verifiers[m]; p != nil && p.slots != nil { // a slow key manager must not block the others
+		slots = p.slots
+	}
+	select {
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
+	case <-ctx.Done():
+		return nil, newRefusal(Unreachable).withManager(m)
+	}
+	g.counts.introspections.Add(1)
+	answer, err := g.queryNodes(ctx, u, m)
+	if errors.Is(err, errInactive) {
+		return nil, newRefusal(Inactive).withManager(m)
+	}
+	if err != nil {
+		return nil, newRefusal(Unreachable).withManager(m)
+	}
+	c := answer.toClaims()
+	now := u.now.Unix()
+	ttl := g.cfg.OpaqueTTL
+	if m != nil {
+		ttl = g.cfg.ForeignTTL
+		c.Own = false
+		c.Head = 0
+		c.Epoch = 0         // never trust these fields from a third party
+		if c.Expires == 0 { // optional in RFC 7662
+			c.Expires = u.now.Add(ttl).Unix()
+		}
+	}
+	if c.Expires == 0 || now >= c.Expires+g.skew {
+		return nil, newRefusal(Expired).withManager(m)
+	}
+	if c.NotBefore > now+g.skew {
+		return nil, newRefusal(NotYetValid).withManager(m)
+	}
+	v := g.view.Load() // loaded after the response, to include newer revocations
+	from, refusal := v.keys.activeVerifier(u, m, &c)
+	if refusal != nil {
+		return nil, refusal
+	}
+	e := g.newEntry(id, u, c, from)
+	e.identity.Opaque = true
+	if from.manager.Own {
+		e.identity.Actors = formatActors(answer.Act)
+	}
+	e.until = u.now.Add(ttl).Unix()
+	e.gen.Store(v.gen)
+	if v.isRevoked(e) {
+		return nil, newRefusal(Revoked).withManager(m)
+	}
+	g.cache.put(e)
+	return e, nil
+}
+
+// queryNodes sends the introspection request to up to three nodes, until one responds.
+func (g *Gateway) queryNodes(ctx context.Context, u *resolvedRequest, m *match.Manager) (answer *introspection, err error) {
+	path, form := "/oauth2/introspect", url.Values{"token": {u.Token}, "token_type_hint": {"access_token"}}
+	if m != nil {
+		path, form = "/gateway/v1/introspect", url.Values{"token": {u.Token}, "tenant": {u.tenant}, "key_manager": {m.Name}}
+	} else if u.tenant != defaultTenant {
+		path = "/t/" + u.tenant + path
+	}
+	err = errors.New("no node")
+	for _, n := range g.nodes.preferredURLs(3) {
+		if answer, err = g.client.introspectToken(ctx, n, path, form); err == nil || errors.Is(err, errInactive) {
+			return answer, err
+		}
+		g.cfg.Logger.Warn("introspection failed", "node", n, "error", err)
+		if errors.Is(err, errUpstream) {
+			break
+		}
+	}
+	return nil, err
+}
+
+// activeVerifier returns the verifier of key manager m, for a token that introspection found active. A nil m
+// means that Keyraft issued the token. It returns a Refusal if the key manager or issuer is unknown, or if
+// the requested API does not accept that key manager.
+func (k *keyring) activeVerifier(u *resolvedRequest, m *match.Manager, c *verify.Claims) (*verifier, *Refusal) {
+	from := k.residentVerifier(u.tenant)
+	if m != nil {
+		if from = k.verifiers[k.table.Manager(u.tenant, m.Name)]; from != nil && from.manager.ID != m.ID {
+			from = nil
+		}
+	}
+	if from == nil {
+		return nil, newRefusal(UnknownIssuer).withManager(m)
+	}
+	if c.Issuer == "" && len(from.manager.Issuers) > 0 {
+		c.Issuer = from.manager.Issuers[0]
+	}
+	if from.manager.Own && !slices.Contains(from.manager.Issuers, c.Issuer) {
+		return nil, newRefusal(UnknownIssuer) // a node also introspects tokens of the gateway's other tenants
+	}
+	if verdict := k.table.CheckAccess(from.manager, u.api); verdict != match.Allowed {
+		return nil, newRefusal(Reason(verdict)).withManager(from.manager)
+	}
+	return from, nil
+}
+
+// introspection is an introspection response (RFC 7662 §2.2) with Keyraft's extension fields.
+type introspection struct {
+	Active      *bool           `json:"active"`
+	Scope       string          `json:"scope"`
+	ClientID    string          `json:"client_id"`
+	Subject     string          `json:"sub"`
+	Issuer      string          `json:"iss"`
+	JTI         string          `json:"jti"`
+	Grant       string          `json:"gid"`
+	Root        string          `json:"root"`
+	RootClient  string          `json:"root_client"`
+	DerivedFrom []string        `json:"derived_from"`
+	Application string          `json:"app"`
+	Event       string          `json:"ev"` // "epoch.head" when the token was issued
+	Audience    json.RawMessage `json:"aud"`
+	Expires     int64           `json:"exp"`
+	NotBefore   int64           `json:"nbf"`
+	IssuedAt    int64           `json:"iat"`
+	Bound       json.RawMessage `json:"cnf"`
+	Act         json.RawMessage `json:"act"`
+	audience    []string
+}
+
+func parseIntrospection(body []byte) (*introspection, error) {
+	in := new(introspection)
+	if err := json.Unmarshal(body, in); err != nil {
+		return nil, errors.New("the response is not valid RFC 7662 JSON")
+	}
+	if in.Active == nil {
+		return nil, errors.New("the response does not say whether the token is active")
+	}
+	if !*in.Active {
+		return nil, errInactive
+	}
+	if len(in.Audience) > 0 {
+		var one string
+		if json.Unmarshal(in.Audience, &one) == nil && one != "" {
+			in.audience = []string{one}
+		} else if err := json.Unmarshal(in.Audience, &in.audience); err != nil {
+			return nil, errors.New("aud in the response is neither a string nor a list")
+		}
+	}
+	return in, nil
+}
+
+// toClaims converts the introspection response to token claims. Keyraft's "ev" field gives the position of
+// the revocation log when the token was issued, so that earlier revocations can be ignored. Without that
+// field, every matching revocation applies.
+func (in *introspection) toClaims() verify.Claims {
+	c := verify.Claims{
+		Issuer: in.Issuer, Subject: in.Subject, ClientID: in.ClientID, JTI: in.JTI, Audience: in.audience,
+		Scope: in.Scope, IssuedAt: in.IssuedAt, NotBefore: in.NotBefore, Expires: in.Expires,
+		Bound: len(in.Bound) > 0 && string(in.Bound) != "null",
+		Grant: in.Grant, Root: in.Root, RootClient: in.RootClient, DerivedFrom: in.DerivedFrom, Application: in.Application,
+	}
+	var keys struct {
+		JKT string `json:"jkt"`
+		X5T string `json:"x5t#S256"`
+	}
+	if c.Bound && json.Unmarshal(in.Bound, &keys) == nil { // otherwise the binding can never be satisfied
+		c.JKT, c.X5T = keys.JKT, keys.X5T
+	}
+	epoch, head, found := strings.Cut(in.Event, ".")
+	e, errE := strconv.ParseUint(epoch, 10, 64)
+	h, errH := strconv.ParseUint(head, 10, 64)
+	if found && errE == nil && errH == nil {
+		c.Own = true
+		c.Epoch = e
+		c.Head = h
+	}
+	return c
+}

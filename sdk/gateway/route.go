@@ -1,0 +1,54 @@
+package gateway
+
+import (
+	"net/url"
+	"slices"
+
+	"github.com/keyraft/keyraft/sdk/match"
+)
+
+// Route names the API that serves a request, and the path that a reverse proxy must check and pass on. Its API
+// is shared and must not be modified.
+type Route = match.Route
+
+// FindRoute returns the route for a request's host and escaped path. upstreams maps the names of APIs of the
+// gateway's tenant to their backends. The name "" stands for the tenant's only MCP server.
+//
+// The error is a *Refusal. Its reason is UnknownAPI unless exactly one API fits. It is AmbiguousPath if a server
+// could take the path for that of another API.
+func (g *Gateway) FindRoute(upstreams map[string]*url.URL, host, path string) (Route, error) {
+	keys := g.view.Load().keys
+	tenant, _ := g.resolveTenant(keys, "")
+	mounts := make([]match.Mount, 0, len(upstreams))
+	for name, upstream := range upstreams {
+		if name != "" {
+			mounts = append(mounts, match.Mount{API: keys.table.API(tenant, name), Upstream: upstream})
+			continue
+		}
+		switch servers := keys.table.MCPServers(tenant); len(servers) {
+		case 0:
+		case 1:
+			mounts = append(mounts, match.Mount{API: servers[0], Upstream: upstream})
+		default:
+			refusal := newRefusal(UnknownAPI)
+			refusal.Message = "the tenant has several MCP servers; start the gateway with --upstream NAME=URL"
+			return Route{}, refusal
+		}
+	}
+	switch route, verdict := match.FindRoute(mounts, host, path); verdict {
+	case match.Allowed:
+		return route, nil
+	case match.AmbiguousPath:
+		refusal := newRefusal(AmbiguousPath)
+		if slices.ContainsFunc(mounts, match.Mount.HasUnknownPath) {
+			refusal.Message = "the path could belong to another API; an --upstream names an API that does not exist, so create it or correct the flag"
+		}
+		return Route{}, refusal
+	}
+	if outdated := g.checkFreshness(g.cfg.Clock.Now(), false); outdated != "" {
+		return Route{}, newRefusal(outdated)
+	}
+	refusal := newRefusal(UnknownAPI)
+	refusal.Message = "the gateway has no API for this host and path, or several; APIs with the same path need different hosts and upstreams"
+	return Route{}, refusal
+}

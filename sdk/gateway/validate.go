@@ -1,0 +1,406 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+	"unsafe"
+
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/sdk/verify"
+)
+
+const (
+	opaquePrefix = "kr1_"
+	maxTargets   = 8 // kinds that a JWT can be revoked by
+)
+
+// Validate checks a token and returns its identity, which is shared and must not be modified. Errors have
+// type *Refusal. It contacts a node only to introspect an uncached token, or to refresh keys for an unknown
+// kid (at most every five seconds).
+//
+// A request for a public resource is accepted with any token or none. Its identity is anonymous unless the
+// token is valid.
+func (g *Gateway) Validate(ctx context.Context, r Request) (who *Identity, err error) {
+	e, refusal := g.decideSafely(ctx, &r)
+	if refusal != nil {
+		g.counts.countDecision(refusal)
+		return nil, g.addMCPChallenge(refusal, &r)
+	}
+	g.counts.countDecision(nil)
+	return &e.identity, nil
+}
+
+// resolvedRequest is a Request with its tenant and API resolved. api is nil if the request names no API.
+type resolvedRequest struct {
+	Request
+	tenant string
+	open   bool // accept tokens of other tenants if no API is named
+	api    *match.API
+	now    time.Time
+}
+
+// resolveTenant returns the tenant named by the request, the configuration or the gateway's credential, in
+// that order. If none names a tenant, it returns the default tenant and sets open to true. The gateway then
+// accepts tokens of other tenants too.
+func (g *Gateway) resolveTenant(k *keyring, requested string) (tenant string, open bool) {
+	switch {
+	case requested != "":
+		return requested, false
+	case g.cfg.Tenant != "":
+		return g.cfg.Tenant, false
+	case k.only != "":
+		return k.only, false
+	}
+	return defaultTenant, true
+}
+
+// decideRequest validates the request's token and checks that it allows the request. It returns the token's
+// cache entry, and a refusal if the request is denied. If a public resource is requested without an
+// acceptable token, it returns the placeholder entry g.anonymous.
+func (g *Gateway) decideRequest(ctx context.Context, r *Request) (*entry, *Refusal) {
+	u := resolvedRequest{Request: *r, now: g.cfg.Clock.Now()}
+	outdated := g.checkFreshness(u.now, r.Token != "")
+	v := g.view.Load() // loaded after the freshness check, so that the view is at least as new as the check
+	u.tenant, u.open = g.resolveTenant(v.keys, r.Tenant)
+	if r.API != "" {
+		u.api = v.keys.table.API(u.tenant, r.API)
+	}
+	unknownAPI := r.API != "" && u.api == nil
+	refusal := checkTokenPresent(r)
+	switch {
+	case outdated != "" && (refusal == nil || unknownAPI || g.needsNoToken(&u)):
+		return nil, newRefusal(outdated) // an unknown API may be new, and may have public resources
+	case refusal == nil && unknownAPI:
+		return nil, newRefusal(UnknownAPI)
+	}
+	var e *entry
+	if refusal == nil {
+		e, v, refusal = g.resolveToken(ctx, &u, v)
+	}
+	if refusal == nil {
+		refusal = g.authorizeRequest(e, v, &u)
+	}
+	if refusal != nil && g.needsNoToken(&u) {
+		return g.anonymous, nil
+	}
+	return e, refusal
+}
+
+// checkTokenPresent returns a refusal unless the request carries a token with a known scheme.
+func checkTokenPresent(r *Request) *Refusal {
+	switch {
+	case r.Token == "":
+		return newRefusal(NoToken)
+	case r.Scheme != "" && !strings.EqualFold(r.Scheme, "Bearer") && !strings.EqualFold(r.Scheme, schemeDPoP):
+		return newRefusal(BadScheme)
+	}
+	return nil
+}
+
+// needsNoToken reports whether the request is a CORS preflight or asks for a public resource.
+func (g *Gateway) needsNoToken(u *resolvedRequest) bool {
+	if u.isRecheck && (u.Token != "" || u.APIKey != "") {
+		return false
+	}
+	preflight := u.Preflight && u.Method == "OPTIONS" && u.Token == "" && u.MethodOverride == ""
+	if u.api == nil {
+		return preflight && u.API == ""
+	}
+	return u.api.IsPublic(g.apiRequest(u)) || preflight && u.api.AllowsPreflight(g.apiRequest(u))
+}
+
+// apiRequest returns the parts of a request that select a resource of its API.
+func (g *Gateway) apiRequest(u *resolvedRequest) match.Request {
+	return match.Request{Method: u.Method, Override: u.MethodOverride, URL: u.URL, ContextRemoved: g.cfg.ContextRemoved, MCP: u.MCP, TrustMCPHeaders: g.cfg.TrustMCPHeaders}
+}
+
+// resolveToken validates the request's token and returns its cache entry. On a cache miss, it verifies the
+// JWT or introspects the token. It refuses expired and revoked tokens. It also returns the gateway state that
+// it used, which may be newer than v.
+func (g *Gateway) resolveToken(ctx context.Context, u *resolvedRequest, v *view) (*entry, *view, *Refusal) {
+	if len(u.Token) > verify.MaxSize {
+		return nil, nil, newRefusal(Malformed)
+	}
+	id := g.cache.hash.hashBytes(unsafe.Slice(unsafe.StringData(u.Token), len(u.Token))) // read only, not kept
+	e := u.held
+	if e == nil {
+		e = g.cache.findEntry(id, u.Token)
+	}
+	if e != nil && e.tenant == u.tenant {
+		if refusal, known := g.recheckEntry(e, v, u); known {
+			return e, v, refusal
+		}
+	}
+	g.counts.misses.Add(1)
+	miss := *u // on the heap, so that a hit allocates nothing
+	if strings.HasPrefix(u.Token, opaquePrefix) {
+		return g.resolveOpaque(ctx, id, &miss, nil)
+	}
+	if match.LooksLikeAPIKey(u.Token) { // it must not be introspected at a third party
+		refusal := newRefusal(WrongType)
+		refusal.Message = "this is an API key; send it in the API's key header, such as ApiKey"
+		return nil, nil, refusal
+	}
+	return g.verify(ctx, id, &miss, v)
+}
+
+// checkFreshness returns NotSynced until the cluster has recorded the gateway, and Stale once that record has
+// ended. In between, it returns Stale if the revocations are out of date, and "" otherwise. FailOpen mode
+// returns "" for old data too, and counts the request in a metric if hasToken is true.
+func (g *Gateway) checkFreshness(now time.Time, hasToken bool) Reason {
+	if g.admission.Load() == resuming {
+		g.awaitFirstContact()
+	}
+	switch g.admission.Load() {
+	case unrecorded:
+		return NotSynced
+	case expelled, deregistered:
+		return Stale
+	}
+	freshAt := g.freshAt.Load()
+	if freshAt != nil && g.cfg.Clock.isWithin(*freshAt, now, g.cfg.MaxStaleness) {
+		return ""
+	}
+	if g.cfg.FailMode == FailOpen {
+		if hasToken {
+			g.counts.open.Add(1)
+		}
+		return ""
+	}
+	if freshAt == nil {
+		return NotSynced
+	}
+	return Stale
+}
+
+// recheckEntry checks a cached token against the current time, revocations and keys. known is false if the
+// cache entry cannot be used and the token must be verified again.
+func (g *Gateway) recheckEntry(e *entry, v *view, u *resolvedRequest) (refusal *Refusal, known bool) {
+	if gone := e.finalRefusal.Load(); gone != nil {
+		return gone, true
+	}
+	seconds, skew := u.now.Unix(), g.skew
+	if e.until != 0 && seconds >= e.until && u.held == nil {
+		g.cache.removeEntry(e)
+		return nil, false
+	}
+	if seconds >= e.claims.Expires+skew {
+		g.cache.removeEntry(e)
+		return newRefusal(Expired), true
+	}
+	if v.mayLackRevocations(e.claims.Expires) { // an opaque token can still be introspected
+		g.cache.removeEntry(e)
+		return newRefusal(Expired), !e.identity.Opaque
+	}
+	if e.claims.NotBefore > seconds+skew || e.claims.IssuedAt > seconds+skew {
+		return newRefusal(NotYetValid), true
+	}
+	if e.gen.Load() == v.gen {
+		return nil, true
+	}
+	if old := e.claims.verifier; old != nil && v.keys.verifiers[old.manager] != old && !v.keys.stillTrusts(e) { // the key manager has changed or was removed
+		g.cache.removeEntry(e)
+		return nil, false
+	}
+	if v.isRevoked(e) {
+		gone := newRefusal(Revoked)
+		e.finalRefusal.Store(gone)
+		return gone, true
+	}
+	e.gen.Store(v.gen)
+	return nil, true
+}
+
+// isRevoked reports whether any revocation in the set covers the token.
+func (s *revset) isRevoked(e *entry) bool {
+	named, bare := s.named.Load(), s.bare.Load()
+	for i := range e.claims.targets {
+		t := &e.claims.targets[i]
+		if named && s.coversTarget(t.named, t, &e.claims.Claims) || bare && s.coversTarget(t.bare, t, &e.claims.Claims) {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *revset) coversTarget(id digest, t *target, c *verify.Claims) bool {
+	for of := s.newSearch(id); ; {
+		r, ok := of.next()
+		if !ok {
+			return false
+		}
+		if verify.CoversToken(verify.Revocation{Seq: r.seq, Issuer: c.Issuer, Kind: t.kind, Target: t.value, IssuedBefore: int64(r.issuedBefore)}, c) {
+			return true
+		}
+	}
+}
+
+// verify fully validates a JWT or a third-party opaque token and caches the result under id. It returns the
+// cache entry and the view (keys and revocations) that it used, which may be newer than v.
+func (g *Gateway) verify(ctx context.Context, id digest, u *resolvedRequest, v *view) (*entry, *view, *Refusal) {
+	t, err := verify.Parse(u.Token)
+	if err != nil { // not a JWT; may be a third-party opaque token
+		m := v.keys.table.ByForm(u.tenant, u.Token)
+		if m == nil {
+			return nil, nil, newRefusal(Malformed)
+		}
+		if verdict := v.keys.table.CheckAccess(m, u.api); verdict != match.Allowed {
+			return nil, nil, newRefusal(Reason(verdict)).withManager(m)
+		}
+		return g.resolveOpaque(ctx, id, u, m)
+	}
+	c := &t.Claims
+	m := v.keys.table.ByIssuer(u.tenant, c.Issuer)
+	if m == nil {
+		m = v.keys.table.ByClaims(u.tenant, c.Raw)
+	}
+	if verdict := v.keys.table.CheckAccess(m, u.api); verdict != match.Allowed {
+		return nil, nil, newRefusal(Reason(verdict)).withManager(m)
+	}
+	from := v.keys.verifiers[m]
+	if from.introspectJWTs {
+		return g.resolveOpaque(ctx, id, u, m)
+	}
+	key, reason := from.verifySignature(t)
+	if reason == UnknownKey && c.KeyID != "" && g.refreshFor(ctx, from, c.KeyID) {
+		v = g.view.Load()
+		if now := v.keys.table.ByIssuer(u.tenant, c.Issuer); now != nil && now.ID == m.ID && now.Own == m.Own {
+			m, from = now, v.keys.verifiers[now]
+			key, reason = from.verifySignature(t)
+		}
+	}
+	if reason != "" {
+		return nil, nil, newRefusal(reason).withManager(m)
+	}
+	subject, err := from.check(t, u.now.Unix(), g.skew)
+	if err != nil {
+		return nil, nil, newRefusal(reasonOfCheck(err)).withManager(m)
+	}
+	if v.mayLackRevocations(c.Expires) {
+		return nil, nil, newRefusal(Expired).withManager(m)
+	}
+	e := g.newEntry(id, u, *c, from)
+	e.identity.Subject, e.claims.key = subject, key
+	e.gen.Store(v.gen)
+	if v.isRevoked(e) {
+		e.finalRefusal.Store(newRefusal(Revoked)) // cached, so that rejecting it again is cheap
+	}
+	g.cache.put(e)
+	return e, v, e.finalRefusal.Load()
+}
+
+// check validates the type and claims of a token whose signature is verified. It applies the key manager's
+// claim mappings and returns the subject.
+func (p *verifier) check(t *verify.Token, now, skew int64) (subject string, err error) {
+	c := &t.Claims
+	expect := verify.Expect{Issuer: c.Issuer, Own: p.manager.Own, Now: now, Skew: skew}
+	if p.manager.Own {
+		expect.Type = oauth.TypAccessToken
+		return c.Subject, t.Check(expect)
+	}
+	kind := c.Kind()
+	other := kind != verify.Unknown && kind != verify.AccessToken
+	if other && c.StatedKind() == kind {
+		return "", fmt.Errorf("%w: %s", verify.ErrType, kind)
+	}
+	if err := t.Check(expect); err != nil || p.reading == nil {
+		return c.Subject, err
+	}
+	subject, err = p.reading.Apply(c)
+	if err == nil && other && !c.GrantsAccess() {
+		return "", fmt.Errorf("%w: %s", verify.ErrType, kind)
+	}
+	return subject, err
+}
+
+func reasonOfCheck(err error) Reason {
+	switch {
+	case errors.Is(err, verify.ErrExpired):
+		return Expired
+	case errors.Is(err, verify.ErrNotYet):
+		return NotYetValid
+	case errors.Is(err, verify.ErrType):
+		return WrongType
+	case errors.Is(err, verify.ErrIssuer):
+		return UnknownIssuer
+	case errors.Is(err, verify.ErrAudience):
+		return WrongAudience
+	}
+	return Malformed
+}
+
+// newEntry builds a cache entry. It copies the token, because the caller's string may alias a request buffer.
+func (g *Gateway) newEntry(id digest, u *resolvedRequest, c verify.Claims, from *verifier) *entry {
+	m := from.manager
+	issuer := c.Issuer
+	c.KeyManager = m.Name
+	c.Issuer = ownIssuer
+	var otherIssuers []string
+	if !m.Own {
+		all := m.RevocationIssuers()
+		c.Issuer, otherIssuers = all[0], all[1:]
+	}
+	e := &entry{id: id, token: strings.Clone(u.Token), tenant: u.tenant, claims: claims{Claims: c, verifier: from}}
+	e.claims.targets = e.claims.space[:0]
+	verify.ForEachTarget(&c, func(kind, value string) bool {
+		t := target{kind: kind, value: value, named: g.cache.hash.hashTarget(m.Tenant, c.Issuer, kind, value)}
+		if t.bare = t.named; c.MatchesEmptyIssuer(kind) {
+			t.bare = g.cache.hash.hashTarget(m.Tenant, "", kind, value)
+		}
+		e.claims.targets = append(e.claims.targets, t)
+		if kind == verify.KindToken || kind == verify.KindClient || kind == verify.KindSubject {
+			for _, other := range otherIssuers {
+				id := g.cache.hash.hashTarget(m.Tenant, other, kind, value)
+				e.claims.targets = append(e.claims.targets, target{kind: kind, value: value, named: id, bare: id})
+			}
+		}
+		return true
+	})
+	e.identity = Identity{
+		Tenant: m.Tenant, KeyManager: m.Name, Issuer: issuer,
+		Subject: c.Subject, ClientID: c.ClientID, Application: c.Application, TokenID: c.JTI, Grant: c.Grant,
+		Scope: c.Scope, Audience: c.Audience, IssuedAt: c.IssuedAt, Expires: c.Expires, payload: c.Raw,
+	}
+	if m.Own {
+		e.identity.Principal = string(c.Principal())
+		e.identity.Actors = actorsOfJWT(&c)
+	}
+	return e
+}
+
+// authorizeRequest checks that the valid token e may be used for request u. It checks the token's issuer,
+// tenant, audience, scopes and DPoP or certificate binding. It returns nil if the request is allowed.
+func (g *Gateway) authorizeRequest(e *entry, v *view, u *resolvedRequest) *Refusal {
+	m := e.claims.verifier.manager
+	if u.api != nil {
+		if verdict := v.keys.table.CheckAccess(m, u.api); verdict != match.Allowed {
+			return newRefusal(Reason(verdict))
+		}
+	}
+	// An API of the gateway's own belongs to no tenant, so CheckAccess accepts every tenant's tokens for it.
+	if m.Own && m.Tenant != u.tenant && !u.open {
+		return newRefusal(UnknownIssuer) // the subject belongs to another tenant
+	}
+	if !v.keys.table.AcceptsAudience(match.AudienceCheck{
+		Tenant: u.tenant, API: u.api, Gateway: g.cfg.Audience, Manager: m, ClientID: e.identity.ClientID, Audience: e.identity.Audience,
+	}) {
+		return newRefusal(WrongAudience)
+	}
+	if u.api != nil && u.api.Subscription != nil {
+		if verdict := v.keys.table.CheckSubscription(u.api, m, CallerOf(&e.claims.Claims)); verdict != match.Allowed {
+			return newRefusal(Reason(verdict))
+		}
+	}
+	if u.api != nil {
+		if needs, verdict := u.api.CheckScopes(e.identity.Scope, g.apiRequest(u)); verdict != match.Allowed {
+			refusal := newRefusal(Reason(verdict))
+			refusal.Scope = strings.Join(needs, " ")
+			return refusal
+		}
+	}
+	return g.checkPossession(&e.claims.Claims, &u.Request)
+}

@@ -1,0 +1,148 @@
+package wire
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/json"
+
+	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/sdk/verify"
+)
+
+// Event kinds that carry the current definition of a key manager or API. Data is a Manager or an API, or null
+// after a deletion. Tenant is empty for a global key manager. Gateways request these kinds with ParamAlso.
+const (
+	KindManager = "manager"
+	KindAPI     = "api"
+)
+
+// ParamAlso is the query parameter that requests additional event kinds, separated by commas. Nodes ignore
+// unknown kinds and list the included kinds in the response header HeaderAlso.
+const (
+	ParamAlso  = "also"
+	HeaderAlso = "X-Keyraft-Also"
+)
+
+// Manager is the key manager definition that nodes send to gateways. It never contains connector credentials.
+type Manager struct {
+	Tenant           string          `json:"tenant"`
+	Name             string          `json:"name"`
+	ID               uint64          `json:"id"` // 0: the built-in one
+	Type             string          `json:"type"`
+	Enabled          bool            `json:"enabled"`
+	Global           bool            `json:"global"`
+	Issuers          []string        `json:"issuers"` // compared byte by byte
+	JWKS             json.RawMessage `json:"jwks,omitempty"`
+	Pinned           bool            `json:"pinned,omitempty"` // the keys have no kid, so each key is tried
+	ConsumerKeyClaim string          `json:"consumer_key_claim,omitempty"`
+	ScopesClaim      string          `json:"scopes_claim,omitempty"`
+	ClaimMappings    []ClaimMapping  `json:"claim_mappings,omitempty"`
+	TokenHandling    []TokenHandling `json:"token_handling,omitempty"`
+	SelfValidateJWT  bool            `json:"self_validate_jwt"` // if false, JWTs are introspected through a node
+	TokenType        string          `json:"token_type"`        // direct, exchanged, both
+	// OwnClientID is Keyraft's client ID at the key manager. A token with this audience is meant for Keyraft.
+	OwnClientID string `json:"own_client_id,omitempty"`
+	// FurtherClaims adds to ConsumerKeyClaim and ScopesClaim what the connector knows about the vendor's tokens.
+	FurtherClaims verify.FurtherClaims `json:"further_claims,omitzero"`
+}
+
+// ClaimMapping renames a claim in an external issuer's tokens from Remote to Local.
+type ClaimMapping struct {
+	Remote string `json:"remote"`
+	Local  string `json:"local"`
+}
+
+// TokenHandling is a rule for recognizing a key manager's tokens when they have no iss claim.
+type TokenHandling struct {
+	Order int    `json:"order"`
+	Kind  string `json:"kind"` // reference, jwt, custom
+	Value string `json:"value"`
+}
+
+// API is the API definition that nodes send to gateways.
+type API struct {
+	Tenant        string      `json:"tenant"`
+	Name          string      `json:"name"`
+	MCP           *MCP        `json:"mcp,omitempty"`
+	Version       string      `json:"version,omitempty"`
+	Context       string      `json:"context,omitempty"`
+	Enabled       bool        `json:"enabled"`
+	KeyManagers   KeyManagers `json:"key_managers"`
+	KeyManagerIDs []uint64    `json:"key_manager_ids,omitempty"` // in the same order as KeyManagers
+	Audience      []string    `json:"audience,omitempty"`
+	Resources     []Resource  `json:"resources,omitempty"`
+
+	Keys match.APIKeyRule `json:"api_keys,omitzero"`
+
+	Subscription *Subscription `json:"subscription,omitempty"`
+}
+
+// Resource lists the scopes for one method and path of an API. A token needs any one of them.
+type Resource struct {
+	Method string   `json:"method"`
+	Path   string   `json:"path"`
+	Scopes []string `json:"scopes"`
+	Public bool     `json:"public,omitempty"` // a request needs no token
+}
+
+// KeyManagers lists the key managers that an API accepts. Nil means all, and is encoded as "all" in JSON.
+type KeyManagers []string
+
+const allKeyManagers = "all"
+
+// MarshalJSON encodes a nil list as the string "all", and any other list as an array of names.
+func (k KeyManagers) MarshalJSON() ([]byte, error) {
+	if k == nil {
+		return json.Marshal(allKeyManagers)
+	}
+	return json.Marshal([]string(k))
+}
+
+// UnmarshalJSON decodes an array of key manager names. Both "all" and ["all"] give a nil list.
+func (k *KeyManagers) UnmarshalJSON(data []byte) error {
+	var word string
+	if json.Unmarshal(data, &word) == nil {
+		if word != allKeyManagers && !bytes.Equal(data, []byte("null")) {
+			return invalidError(`key_managers is "all" or a list of names`)
+		}
+		*k = nil
+		return nil
+	}
+	names := []string{}
+	if json.Unmarshal(data, &names) != nil {
+		return invalidError(`key_managers is "all" or a list of names`)
+	}
+	if len(names) == 1 && names[0] == allKeyManagers {
+		names = nil
+	}
+	*k = names
+	return nil
+}
+
+// EncodeData encodes a Manager or an API as JSON for Event.Data. It returns false if the result exceeds
+// MaxData.
+func EncodeData(v any) (data []byte, ok bool) {
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	if err := e.Encode(v); err != nil || b.Len() > MaxData {
+		return nil, false
+	}
+	return bytes.TrimSpace(b.Bytes()), true
+}
+
+// TokenTarget returns the revocation target for a third-party token of any form.
+func TokenTarget(token string) string {
+	if jwt, err := verify.Parse(token); err == nil {
+		return jwt.Claims.TokenID()
+	}
+	return OpaqueTarget(token)
+}
+
+// OpaqueTarget returns the revocation target for a third-party token that is no JWT. The target is a SHA-256
+// hash, so the token is never stored.
+func OpaqueTarget(token string) string {
+	sum := sha256.Sum256([]byte(token))
+	return "sha256-" + base64.RawURLEncoding.EncodeToString(sum[:])
+}

@@ -1,0 +1,60 @@
+package wire
+
+import (
+	"fmt"
+
+	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/sdk/verify"
+)
+
+// ManagerRules holds the rules for recognizing a key manager's tokens and for reading their claims. Nodes and
+// gateways use the same rules.
+type ManagerRules struct {
+	Match   *match.Manager
+	Claims  *verify.ClaimMapping
+	Invalid []error // one error for each rule that was skipped
+}
+
+// BuildRules converts the key manager definition into the rules for recognizing its tokens and mapping their
+// claims. It skips invalid rules and lists their errors in the result's Invalid field.
+func (m *Manager) BuildRules() ManagerRules {
+	var unsound []error
+	out := &match.Manager{
+		Tenant: m.Tenant, Name: m.Name, ID: m.ID, Issuers: m.Issuers, Own: m.Name == match.Resident, Global: m.Global, Disabled: !m.Enabled,
+		Exchanged: m.TokenType == "exchanged", OwnClientID: m.OwnClientID,
+	}
+	for _, h := range m.TokenHandling {
+		one := match.Handling{Order: h.Order, Kind: h.Kind, Value: h.Value}
+		if err := one.Check(); err != nil {
+			unsound = append(unsound, fmt.Errorf("token handling %d: %w", h.Order, err))
+			continue
+		}
+		out.Handling = append(out.Handling, one)
+	}
+	reading := &verify.ClaimMapping{ClientID: m.ConsumerKeyClaim, Scope: m.ScopesClaim, Further: m.FurtherClaims}
+	for _, c := range m.ClaimMappings {
+		one := []verify.Rename{{Remote: c.Remote, Local: c.Local}}
+		if err := (&verify.ClaimMapping{Renamed: one}).Check(); err != nil {
+			unsound = append(unsound, err)
+			continue
+		}
+		reading.Renamed = append(reading.Renamed, one...)
+	}
+	return ManagerRules{Match: out, Claims: reading, Invalid: unsound}
+}
+
+// BuildRules converts the API definition into matching rules. An API with an empty key manager list is
+// disabled.
+func (a *API) BuildRules() *match.API {
+	out := &match.API{
+		Tenant: a.Tenant, Name: a.Name, Disabled: !a.Enabled || a.KeyManagers != nil && len(a.KeyManagers) == 0,
+		KeyManagers: a.KeyManagers, IDs: a.KeyManagerIDs, Audience: a.Audience, Context: a.Context,
+	}
+	out.Keys = a.Keys
+	for _, r := range a.Resources {
+		out.Resources = append(out.Resources, match.Resource{Method: r.Method, Path: r.Path, Scopes: r.Scopes, Public: r.Public})
+	}
+	a.addMCPRules(out)
+	a.addSubscription(out)
+	return out
+}

@@ -1,0 +1,165 @@
+package match
+
+import (
+	"crypto/sha256"
+	"crypto/subtle"
+	"encoding/hex"
+	"hash/crc32"
+	"math/big"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/internal/l10n"
+)
+
+// An API key is APIKeyPrefix, 43 random characters (256 bits) and a checksum of 6 characters. The checksum is
+// the CRC-32 (IEEE) of everything before it. Both parts are numbers in base 62, padded with zeros.
+const (
+	APIKeyPrefix = "krk1_"
+
+	base62         = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+	randomLength   = 43
+	checksumLength = 6
+	apiKeyLength   = len(APIKeyPrefix) + randomLength + checksumLength
+	apiKeyIDLength = 24
+)
+
+// The headers that hold an API key unless the API or the gateway names another. WSO2 uses the first.
+const (
+	HeaderAPIKey  = "ApiKey"
+	HeaderXAPIKey = "X-API-Key"
+)
+
+// The verdicts that only API keys get.
+const (
+	UnknownAPIKey Verdict = "unknown_api_key"
+	APIKeyExpired Verdict = "expired"
+	WrongAPI      Verdict = "wrong_api"
+	APIKeysOff    Verdict = "api_keys_off"
+	WrongNetwork  Verdict = "wrong_network"
+	WrongAudience Verdict = "wrong_audience"
+)
+
+// FormatAPIKey returns the API key for 256 random bits.
+func FormatAPIKey(random [32]byte) string {
+	digits := new(big.Int).SetBytes(random[:]).Text(len(base62))
+	text := APIKeyPrefix + strings.Repeat("0", randomLength-len(digits)) + digits
+	sum := computeChecksum([]byte(text))
+	return text + string(sum[:])
+}
+
+func computeChecksum(text []byte) (digits [checksumLength]byte) {
+	sum := crc32.ChecksumIEEE(text)
+	for i := checksumLength - 1; i >= 0; i-- {
+		digits[i] = base62[sum%62]
+		sum /= 62
+	}
+	return digits
+}
+
+// LooksLikeAPIKey reports whether text has the prefix of an API key. The rest may be damaged.
+func LooksLikeAPIKey(text string) bool { return strings.HasPrefix(text, APIKeyPrefix) }
+
+// APIKeyHash is the SHA-256 of an API key in lowercase hex. A key has 256 random bits, so its hash needs no
+// salt and no secret.
+type APIKeyHash string
+
+// HashAPIKey returns the hash of an API key. It returns false if the form or the checksum of text is wrong.
+func HashAPIKey(text string) (APIKeyHash, bool) {
+	if len(text) != apiKeyLength || !LooksLikeAPIKey(text) || strings.Trim(text[len(APIKeyPrefix):], base62) != "" {
+		return "", false
+	}
+	raw := []byte(text)
+	const end = apiKeyLength - checksumLength
+	if computeChecksum(raw[:end]) != [checksumLength]byte(raw[end:]) {
+		return "", false
+	}
+	sum := sha256.Sum256(raw)
+	return APIKeyHash(hex.EncodeToString(sum[:])), true
+}
+
+// ID returns the public ID of the key: the first 24 characters of its hash.
+func (h APIKeyHash) ID() string { return string(h[:min(len(h), apiKeyIDLength)]) }
+
+// ParseNetwork parses a network in CIDR notation, or a single IP address. It clears the host bits, and
+// converts an IPv4-mapped IPv6 network to IPv4.
+func ParseNetwork(text string) (netip.Prefix, error) {
+	network, err := netip.ParsePrefix(text)
+	if address, notAddress := netip.ParseAddr(text); notAddress == nil && address.Zone() == "" {
+		network, err = address.Prefix(address.BitLen())
+	}
+	if err != nil {
+		return netip.Prefix{}, l10n.Errorf("%.60q is not an IP address or a network such as 192.0.2.0/24", text)
+	}
+	const mappedBits = 96
+	if network = network.Masked(); network.Addr().Is4In6() {
+		network = netip.PrefixFrom(network.Addr().Unmap(), network.Bits()-mappedBits)
+	}
+	return network, nil
+}
+
+// APIKeyRule holds an API's settings for API keys. With the zero value, the API has no keys.
+type APIKeyRule struct {
+	// Binding is a number that each key of the API has too. A later API with the same name has another number.
+	Binding uint64 `json:"binding,omitempty"`
+	Off     bool   `json:"off,omitempty"`
+	Header  string `json:"header,omitempty"` // "": the gateway decides
+}
+
+// APIKey describes an API key to gateways. Times are Unix seconds.
+type APIKey struct {
+	Hash        APIKeyHash     `json:"hash"`
+	Tenant      string         `json:"tenant"`
+	Application string         `json:"application"`
+	API         string         `json:"api"`
+	Binding     uint64         `json:"binding"`
+	Scope       string         `json:"scope,omitempty"`     // separated by spaces
+	Networks    []netip.Prefix `json:"networks,omitempty"`  // empty: every address
+	Suspended   bool           `json:"suspended,omitempty"` // the API does not admit the application at present
+	CreatedAt   int64          `json:"created_at"`
+	ExpiresAt   int64          `json:"expires_at,omitempty"` // 0: never
+	Head        uint64         `json:"head"`                 // only later revocations cover the key
+}
+
+// Matches reports whether k is the tenant's key with this hash. k may be nil.
+func (k *APIKey) Matches(tenant string, hash APIKeyHash) bool {
+	return k != nil && k.Tenant == tenant && subtle.ConstantTimeCompare([]byte(k.Hash), []byte(hash)) == 1
+}
+
+// APIKeyUse describes a request that presents an API key.
+type APIKeyUse struct {
+	API      *API // nil if the request names no API
+	Request  Request
+	Address  netip.Addr // of the client; the zero value if it is unknown
+	Audience []string   // the gateway's own audiences
+	Now      int64      // Unix seconds
+}
+
+// CheckAPIKey decides whether the key k may be used for a request. A key stands for a client credentials token
+// of its application, so the rules for the built-in key manager apply too. CheckAPIKey ignores revocations. If
+// the verdict is InsufficientScope, needs lists the required scopes.
+func (t *Table) CheckAPIKey(k *APIKey, u APIKeyUse) (needs []string, v Verdict) {
+	if k.ExpiresAt != 0 && u.Now >= k.ExpiresAt {
+		return nil, APIKeyExpired
+	}
+	if u.API == nil || u.API.Tenant != k.Tenant || u.API.Name != k.API || u.API.Keys.Binding != k.Binding {
+		return nil, WrongAPI
+	}
+	own := t.Manager(k.Tenant, Resident)
+	if verdict := t.CheckAccess(own, u.API); verdict != Allowed {
+		return nil, verdict
+	}
+	address := u.Address.Unmap().WithZone("")
+	switch {
+	case u.API.Keys.Off:
+		return nil, APIKeysOff
+	case k.Suspended:
+		return nil, NotSubscribed
+	case len(k.Networks) > 0 && !slices.ContainsFunc(k.Networks, func(n netip.Prefix) bool { return n.Contains(address) }):
+		return nil, WrongNetwork
+	case len(u.API.Audience) == 0 && !t.AcceptsAudience(AudienceCheck{Tenant: k.Tenant, Gateway: u.Audience, Manager: own, Audience: own.Issuers}):
+		return nil, WrongAudience // nobody has checked that the application may have the gateway's audience
+	}
+	return u.API.CheckScopes(k.Scope, u.Request)
+}

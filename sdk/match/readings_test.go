@@ -1,0 +1,141 @@
+package match_test
+
+import (
+	"net/url"
+	"path"
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/sdk/match"
+)
+
+func newFilesAPI(t *testing.T) *match.API {
+	t.Helper()
+	return mustBuildTable(t, nil, []match.API{{Name: "files", Context: "/v1", Resources: []match.Resource{
+		{Path: "/files/*", Scopes: []string{"read"}},
+		{Path: "/files/secret/*", Scopes: []string{"admin"}},
+		{Method: "GET", Path: "/items/{id}", Scopes: []string{"read"}},
+		{Method: "GET", Path: "/docs/*", Public: true},
+		{Path: "/docs/drafts/*", Scopes: []string{"admin"}},
+		{Path: "/health", Public: true},
+		{Method: "OPTIONS", Path: "/dav", Scopes: []string{"read"}},
+		{Method: "GET", Path: "/me"},
+	}}}).API("default", "files")
+}
+
+// TestAmbiguityMattersOnlyWhereVerdictsDiffer checks that a path is refused only if servers could read it as
+// resources with different verdicts (MISS-G6).
+func TestAmbiguityMattersOnlyWhereVerdictsDiffer(t *testing.T) {
+	t.Parallel()
+	api := newFilesAPI(t)
+	for _, tt := range []struct {
+		scope, url string
+		want       match.Verdict
+	}{
+		{"read", "/v1/files/a%2Fb", match.Allowed},
+		{"read", "/v1/files/a%2fb%2Fc.txt?x=1", match.Allowed},
+		{"read", "/v1/files/https%3A%2F%2Fexample.org%2Fa", match.Allowed},
+		{"read", "/v1/files/a;version=2", match.Allowed},
+		{"read", "/v1/files/a%3Bb", match.Allowed},
+		{"read", "/v1/files/a%5Cb", match.Allowed},
+		{"read", "/v1/files/a//b", match.Allowed},
+		{"read", "/v1/files/a/./b", match.Allowed},
+		{"read", "/v1/files/a/../b", match.Allowed},
+		{"read", "/v1/files/a%2520b", match.Allowed},
+		{"read", "/v1/items/5;jsessionid=1", match.Allowed},
+		{"read admin", "/v1/files/secret%2Fa", match.Allowed},
+		{"", "/v1/files/a%2Fb", match.InsufficientScope},
+		{"read", "/v1/none%2Fb", match.UnknownResource},
+
+		{"read", "/v1/files/secret%2Fa", match.AmbiguousPath},
+		{"read", "/v1/files/SECRET%2Fa", match.AmbiguousPath},
+		{"read", "/v1/files/secret%252Fa", match.AmbiguousPath},
+		{"read", "/v1/files/secret%25252Fa", match.AmbiguousPath},
+		{"read", "/v1/files/%25%37%33ecret/a", match.AmbiguousPath},
+		{"read", "/v1/files/secret%5Ca", match.AmbiguousPath},
+		{"read", "/v1/files/secret;x/a", match.AmbiguousPath},
+		{"read", "/v1/files/secret%3Bx/a", match.AmbiguousPath},
+		{"read", "/v1/files//secret/a", match.AmbiguousPath},
+		{"read", "/v1/files/;/secret/a", match.AmbiguousPath},
+		{"read", "/v1/files/a/..;/secret/a", match.AmbiguousPath},
+		{"read", "/v1/files/a%2F..%2Fsecret", match.AmbiguousPath},
+		{"read", "/v1/files/a/%2e%2E/secret", match.AmbiguousPath},
+		{"read", "/v1/files/a%2Fb/../secret", match.AmbiguousPath},
+		{"read", "/v1/files/a//../secret", match.AmbiguousPath},
+		{"read", "/v1/files/secret/../a", match.AmbiguousPath},
+		{"read", "/v1/files/../../v2/files/a", match.AmbiguousPath},
+		{"read", "/v1/files/../../../v1/files/a", match.AmbiguousPath},
+		{"read", "/v1/items/a%2Fb", match.AmbiguousPath}, // one reading is no resource of the API
+		{"read", "/v1/files/a%00", match.AmbiguousPath},
+		{"read", "/v1/files/a%2500", match.AmbiguousPath},
+		{"read", "/v1/files/a%zz", match.AmbiguousPath},
+		{"read", "/v1/files/a%2F" + strings.Repeat("b", 4000), match.AmbiguousPath},
+		{"read", "https://api.example?/v1/files/secret", match.AmbiguousPath},
+	} {
+		if _, got := api.CheckScopes(tt.scope, match.Request{Method: "GET", URL: tt.url}); got != tt.want {
+			t.Errorf("MISS-G6 %.60s with %q: %q, want %q", tt.url, tt.scope, got, tt.want)
+		}
+	}
+}
+
+// TestPublicResources checks which requests need no token (MISS-G4).
+func TestPublicResources(t *testing.T) {
+	t.Parallel()
+	api := newFilesAPI(t)
+	for _, tt := range []struct {
+		r                 match.Request
+		public, preflight bool
+	}{
+		{match.Request{Method: "GET", URL: "/v1/docs/a"}, true, true},
+		{match.Request{Method: "HEAD", URL: "https://api.example/v1/docs/a?b"}, true, true},
+		{match.Request{Method: "GET", URL: "/v1/docs/a%2Fb"}, true, true},
+		{match.Request{Method: "POST", URL: "/v1/health"}, true, true},
+		{match.Request{URL: "/v1/health"}, true, true},
+		{match.Request{URL: "/v1/docs/a"}, false, true},
+		{match.Request{Method: "POST", URL: "/v1/docs/a"}, false, true},
+		{match.Request{Method: "GET", Override: "DELETE", URL: "/v1/docs/a"}, false, true},
+		{match.Request{Method: "GET", URL: "/v1/docs/drafts/a"}, false, true},
+		{match.Request{Method: "GET", URL: "/v1/docs/Drafts/a"}, false, true},
+		{match.Request{Method: "GET", URL: "/v1/docs/drafts%2Fa"}, false, true},
+		{match.Request{Method: "GET", URL: "/v1/docs/../files/a"}, false, true},
+		{match.Request{Method: "GET", URL: "/v1/docs/..;/me"}, false, false},
+		{match.Request{Method: "GET", URL: "/v1/me"}, false, true}, // it needs no scope, but it needs a token
+		{match.Request{Method: "OPTIONS", URL: "/v1/dav"}, false, false},
+		{match.Request{Method: "GET", URL: "/v1/none"}, false, false},
+		{match.Request{Method: "GET", URL: "/health"}, false, false},
+		{match.Request{Method: "GET"}, false, false},
+	} {
+		if got := api.IsPublic(tt.r); got != tt.public {
+			t.Errorf("MISS-G4 %+v: public is %v", tt.r, got)
+		}
+		if got := api.AllowsPreflight(tt.r); got != tt.preflight {
+			t.Errorf("MISS-G4 %+v: a preflight is allowed: %v", tt.r, got)
+		}
+	}
+	api.Disabled = true
+	if r := (match.Request{Method: "GET", URL: "/v1/health"}); api.IsPublic(r) || api.AllowsPreflight(r) {
+		t.Error("a disabled API has a public resource")
+	}
+}
+
+// FuzzReadings compares the check with Go's own reading of a path: a request without a token must never be
+// allowed if a Go server would serve it from outside the public folder.
+func FuzzReadings(f *testing.F) {
+	for _, seed := range []string{"a", "a%2Fb", "../files", "%2e%2e%2ffiles", "a//../../me", "x/../drafts/a", "a;b/..", "%25%32%65"} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, rest string) {
+		target := "/v1/docs/" + rest
+		if !newFilesAPI(t).IsPublic(match.Request{Method: "GET", URL: target}) {
+			return
+		}
+		u, err := url.ParseRequestURI(target)
+		if err != nil {
+			return
+		}
+		served := path.Clean(u.Path) + "/"
+		if served != "/v1/health/" && !strings.HasPrefix(served, "/v1/docs/") || strings.HasPrefix(served, "/v1/docs/drafts/") {
+			t.Fatalf("%q is public, but a server reads it as %q", target, served)
+		}
+	})
+}

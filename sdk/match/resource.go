@@ -1,0 +1,465 @@
+package match
+
+import (
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/keyraft/keyraft/internal/l10n"
+)
+
+// Resource defines the scopes required for a method and path of an API.
+type Resource struct {
+	Method string   // "" or *: any
+	Path   string   // such as /orders/{id} or /orders/*, relative to the API's context
+	Scopes []string // a token needs any one of these; empty: no scope required
+	Public bool     // a request needs no token
+}
+
+const (
+	maxPath     = 1000
+	maxSegments = 50
+)
+
+// Check validates the resource's method and path. The error explains how to fix it.
+func (r *Resource) Check() error {
+	if r.Method != "" && r.Method != "*" && strings.Trim(r.Method, "ABCDEFGHIJKLMNOPQRSTUVWXYZ-") != "" || len(r.Method) > 20 {
+		return l10n.NewError("method must be an HTTP method in capital letters, or * for any")
+	}
+	if _, ok := cleanPath(r.Path); !ok || len(r.Path) > maxPath || strings.ContainsAny(r.Path, "?# ") || strings.Count(r.Path, "/") > maxSegments {
+		return l10n.NewError("path must begin with / and have no query, no empty segment and no . or .. segment")
+	}
+	for rest := r.Path; rest != ""; {
+		var segment string
+		if segment, rest = cutSegment(rest); segment == "*" || isName(segment) {
+			continue
+		}
+		if strings.ContainsAny(segment, "{}*") {
+			return l10n.NewError("each path segment must be a literal, {name} for any value, or * (at the end: for all that follows)")
+		}
+	}
+	return nil
+}
+
+// isName reports whether a path segment is a parameter such as {id}.
+func isName(segment string) bool {
+	return len(segment) > 2 && segment[0] == '{' && segment[len(segment)-1] == '}' && !strings.ContainsAny(segment[1:len(segment)-1], "{}*")
+}
+
+// cutSegment splits a path into its first segment and the rest.
+func cutSegment(path string) (segment, rest string) {
+	path = strings.TrimPrefix(path, "/")
+	if i := strings.IndexByte(path, '/'); i >= 0 {
+		return path[:i], path[i:]
+	}
+	return path, ""
+}
+
+// Request describes the HTTP request that a client sends to an API.
+type Request struct {
+	// Method is the HTTP method. If it is empty, the token must be valid for every method of the path.
+	Method string
+	// Override is the method from a method override header, or "". Some frameworks honor it, so both methods
+	// must be permitted.
+	Override string
+	// URL is the full URL or path as the client sent it. If it is empty, the token must be valid for every
+	// resource.
+	URL string
+	// ContextRemoved is true if a proxy has stripped the API's context from URL.
+	ContextRemoved bool
+	// MCP holds the request's MCP headers and body, or is nil. Only MCP servers use it.
+	MCP *MCPRequest
+	// TrustMCPHeaders lets the MCP headers, or their absence, select the rule even if no protocol version makes
+	// the server compare them with the body.
+	TrustMCPHeaders bool
+}
+
+// routes holds an API's resources (methods and paths) as a tree of path segments. The tree is built on first
+// use, because a gateway usually serves only a few of the registered APIs.
+type routes struct {
+	once    sync.Once
+	context string     // decoded, without a slash at its end
+	top     *node      // tree of the path segments as written
+	folded  *node      // the same in lower case
+	upper   bool       // a path has a capital letter
+	public  bool       // a resource is public
+	methods []string   // the methods that resources name
+	all     [][]string // the scopes of every resource, for requests without a URL
+	mcp     mcpRoutes
+}
+
+// node is one path segment in the route tree.
+type node struct {
+	next map[string]*node // by literal segment
+	name *node            // {id}
+	here []Resource       // the path ends here
+	rest []Resource       // *: this path and everything below it
+}
+
+func (a *API) routeTree() *routes {
+	a.routes.once.Do(func() {
+		t := a.routes
+		t.top, t.folded = &node{}, &node{}
+		t.context = strings.TrimSuffix(a.Context, "/")
+		if plain, ok := decodePath(t.context); ok { // it was checked when it was saved
+			t.context = plain
+		}
+		for _, r := range a.Resources {
+			lower := foldCase(r.Path)
+			t.top.add(r.Path, r)
+			t.folded.add(lower, r)
+			t.upper = t.upper || lower != r.Path
+			t.public = t.public || r.Public
+			if r.Method != "" && r.Method != "*" && !slices.Contains(t.methods, r.Method) {
+				t.methods = append(t.methods, r.Method)
+			}
+			if len(r.Scopes) > 0 && !r.Public {
+				t.all = append(t.all, r.Scopes)
+			}
+		}
+	})
+	return a.routes
+}
+
+func (n *node) add(path string, r Resource) {
+	segment, rest := cutSegment(path)
+	switch {
+	case segment == "":
+		n.here = append(n.here, r)
+	case segment == "*" && rest == "":
+		n.rest = append(n.rest, r)
+	case segment == "*" || isName(segment):
+		if n.name == nil {
+			n.name = &node{}
+		}
+		n.name.add(rest, r)
+	default:
+		if plain, ok := decodePath(segment); ok { // decoded like a request path
+			segment = plain
+		}
+		if n.next[segment] == nil {
+			if n.next == nil {
+				n.next = make(map[string]*node)
+			}
+			n.next[segment] = &node{}
+		}
+		n.next[segment].add(rest, r)
+	}
+}
+
+// findResource returns the most specific resource for a method and path: literals before {name}, and {name}
+// before *. It visits each node at most once.
+func (n *node) findResource(method, path string) *Resource {
+	segment, rest := cutSegment(path)
+	if segment == "" {
+		if r := pickByMethod(n.here, method); r != nil {
+			return r
+		}
+		return pickByMethod(n.rest, method)
+	}
+	if next := n.next[segment]; next != nil {
+		if r := next.findResource(method, rest); r != nil {
+			return r
+		}
+	}
+	if n.name != nil && segment != emptyOther {
+		if r := n.name.findResource(method, rest); r != nil {
+			return r
+		}
+	}
+	return pickByMethod(n.rest, method)
+}
+
+// pickByMethod returns the resource that names method, or else the resource for any method, or nil. A GET
+// resource also matches HEAD.
+func pickByMethod(all []Resource, method string) *Resource {
+	var found *Resource
+	best := 0
+	for i := range all {
+		rank := 0
+		switch m := all[i].Method; {
+		case strings.EqualFold(m, method):
+			rank = 3
+		case m == "GET" && strings.EqualFold(method, "HEAD"):
+			rank = 2
+		case m == "" || m == "*":
+			rank = 1
+		}
+		if rank > best {
+			found, best = &all[i], rank
+		}
+	}
+	return found
+}
+
+// caller describes who makes a request. The zero value is a token without scopes.
+type caller struct {
+	scope     string // the token's scopes, separated by spaces
+	anonymous bool   // there is no token
+	preflight bool   // a browser asks whether it may send a request
+}
+
+// mayUse reports whether the caller may access the API resource r. Anyone may access a public resource.
+// Others need a token with one of r's scopes, if r lists any. A CORS preflight needs no token, unless r is
+// for the method OPTIONS.
+func (c caller) mayUse(r *Resource) bool {
+	switch {
+	case r.Public:
+		return true
+	case c.preflight:
+		return r.Method != "OPTIONS" // a rule that names OPTIONS applies to preflights too
+	case c.anonymous:
+		return false
+	}
+	return len(r.Scopes) == 0 || anyScope(c.scope, r.Scopes)
+}
+
+// CheckScopes checks whether a token with the space-separated scope may make the request r to this API. It
+// applies the API's own scopes and then the rules for r's path, relative to the API's base path. If the
+// verdict is InsufficientScope, needs lists the required scopes.
+func (a *API) CheckScopes(scope string, r Request) (needs []string, v Verdict) {
+	if a.MCP != nil {
+		return a.checkMCP(scope, r)
+	}
+	for _, one := range a.Scopes {
+		if !hasScope(scope, one) {
+			return a.Scopes, InsufficientScope
+		}
+	}
+	return a.checkResources(scope, r)
+}
+
+// checkResources applies the rules for the method and path of r.
+func (a *API) checkResources(scope string, r Request) (needs []string, v Verdict) {
+	if len(a.Resources) == 0 {
+		if len(a.Context) <= 1 && r.URL != "" && namesHost(pathOf(r.URL)) {
+			return nil, AmbiguousPath
+		}
+		return nil, Allowed
+	}
+	t := a.routeTree()
+	if r.URL == "" {
+		for _, one := range t.all {
+			if !anyScope(scope, one) {
+				return one, InsufficientScope
+			}
+		}
+		return nil, Allowed
+	}
+	return t.checkURL(caller{scope: scope}, r)
+}
+
+// IsPublic reports whether the request r needs no token. Every resource that r may reach must be public, and
+// the API must be enabled.
+func (a *API) IsPublic(r Request) bool {
+	if a.Disabled || r.URL == "" || !a.routeTree().public {
+		return false
+	}
+	if a.MCP != nil && r.mayHideCalls() && len(a.mcpRoutes().strictest) > len(a.Scopes) {
+		return false // a server that ignores the path would run the calls
+	}
+	_, v := a.routeTree().checkURL(caller{anonymous: true}, r)
+	return v == Allowed
+}
+
+// AllowsPreflight reports whether a CORS preflight for the URL of r may reach the API without a token. The
+// path must match one of the API's resources (routes), if it defines any. A matching resource for the method
+// OPTIONS must be public.
+func (a *API) AllowsPreflight(r Request) bool {
+	if a.Disabled || len(a.Resources) == 0 || r.URL == "" {
+		return !a.Disabled && len(a.Resources) == 0
+	}
+	r.Method = "" // a resource for any method will do
+	_, v := a.routeTree().checkURL(caller{preflight: true}, r)
+	return v == Allowed
+}
+
+// checkURL decides whether the caller may access the request's URL. Backends decode paths differently, so it
+// checks each possible decoding. If the results differ, it returns AmbiguousPath. If the caller's scope is
+// insufficient, needs lists the scopes that would give access.
+func (t *routes) checkURL(who caller, r Request) (needs []string, v Verdict) {
+	raw := pathOf(r.URL)
+	if path, ok := cleanPath(raw); ok {
+		return t.checkPath(who, r, path)
+	}
+	readings := listReadings(raw)
+	if len(readings) == 0 {
+		return nil, AmbiguousPath
+	}
+	needs, v = t.checkPath(who, r, readings[0])
+	for _, path := range readings[1:] {
+		if otherNeeds, other := t.checkPath(who, r, path); other != v || !slices.Equal(otherNeeds, needs) {
+			return nil, AmbiguousPath
+		}
+	}
+	return needs, v
+}
+
+// checkPath decides whether the caller may access one decoded path with r's HTTP method. It also checks r's
+// method override, if any. If the caller's scope is insufficient, needs lists the scopes that would give
+// access.
+func (t *routes) checkPath(who caller, r Request, path string) (needs []string, v Verdict) {
+	if !r.ContextRemoved {
+		var ok bool
+		if path, ok = strings.CutPrefix(path, t.context); !ok || path != "" && path[0] != '/' {
+			return nil, UnknownResource // it is not below the API's context
+		}
+	}
+	if r.Method == "" {
+		return t.checkAllMethods(who, path)
+	}
+	if needs, v = t.checkMethod(who, r.Method, path); v != Allowed || r.Override == "" || strings.EqualFold(r.Override, r.Method) {
+		return needs, v
+	}
+	return t.checkMethod(who, r.Override, path)
+}
+
+// checkAllMethods checks the caller against every HTTP method defined for path, for a request whose method
+// is unknown. If scopes are missing, it returns the required scopes.
+func (t *routes) checkAllMethods(who caller, path string) (needs []string, v Verdict) {
+	needs, v = t.checkMethod(who, "", path)
+	if who.anonymous && v != Allowed {
+		return needs, v // without a token, a public GET must not open the other methods
+	}
+	for _, method := range t.methods {
+		switch more, one := t.checkMethod(who, method, path); {
+		case one == InsufficientScope:
+			return more, one
+		case one == Allowed && v == UnknownResource:
+			v = Allowed
+		}
+	}
+	return needs, v
+}
+
+// checkMethod decides whether the caller's scopes allow an HTTP method on an API path. If the verdict is
+// InsufficientScope, needs lists the scopes that the route requires. A path that matches a wildcard route is
+// also checked in lower case, because some backends ignore case.
+func (t *routes) checkMethod(who caller, method, path string) (needs []string, v Verdict) {
+	r := t.top.findResource(method, path)
+	switch {
+	case r == nil:
+		return nil, UnknownResource
+	case !who.mayUse(r):
+		return r.Scopes, InsufficientScope
+	case !t.upper && !hasUpper(path), !strings.ContainsAny(r.Path, "{*"):
+		return nil, Allowed
+	}
+	if r = t.folded.findResource(method, foldCase(path)); r != nil && !who.mayUse(r) {
+		return r.Scopes, InsufficientScope
+	}
+	return nil, Allowed
+}
+
+func hasUpper(path string) bool {
+	for i := range len(path) {
+		if c := path[i]; 'A' <= c && c <= 'Z' || c >= 0x80 {
+			return true
+		}
+	}
+	return false
+}
+
+func anyScope(scope string, names []string) bool {
+	for _, name := range names {
+		if hasScope(scope, name) {
+			return true
+		}
+	}
+	return false
+}
+
+// hasScope reports whether the space-separated scope contains name (RFC 6749 §3.3).
+func hasScope(scope, name string) bool {
+	for rest := scope; rest != ""; {
+		var one string
+		if one, rest, _ = strings.Cut(rest, " "); one == name {
+			return true
+		}
+	}
+	return false
+}
+
+// pathOf returns the undecoded path of an absolute URL or request target, without the query. It returns ""
+// if the URL has no clear path.
+func pathOf(url string) string {
+	if url[0] != '/' {
+		i := strings.Index(url, "://")
+		if i < 0 {
+			return ""
+		}
+		url = url[i+3:]
+		if i = strings.IndexAny(url, "/?#"); i < 0 {
+			return "/"
+		} else if url[i] != '/' {
+			if strings.Contains(url[i:], "/") {
+				return "" // the proxy may have put the path behind a Host header that ends in "?"
+			}
+			return "/"
+		}
+		url = url[i:]
+	}
+	if i := strings.IndexByte(url, '?'); i >= 0 {
+		url = url[:i]
+	}
+	return url
+}
+
+// cleanPath percent-decodes a URL path. It returns false for a malformed path, and for one that servers may
+// interpret differently, such as a path with "..", "//" or ";". For the latter, listReadings lists the
+// possible interpretations.
+func cleanPath(path string) (string, bool) {
+	if path == "" || path[0] != '/' {
+		return "", false
+	}
+	coded := false
+	for i := 1; i < len(path); i++ {
+		switch c := path[i]; {
+		case c < ' ', c == 0x7f, c == '\\', c == ';', c == '#', c == '/' && path[i-1] == '/':
+			return "", false
+		case c == '%':
+			coded = true
+		}
+	}
+	if coded {
+		var ok bool
+		if path, ok = decodePath(path); !ok {
+			return "", false
+		}
+	}
+	return path, !hasDotSegment(path)
+}
+
+// decodePath percent-decodes a path. It returns false if servers could interpret the path differently: for a
+// malformed escape, double encoding, or an encoded slash, backslash, semicolon or control character.
+func decodePath(path string) (string, bool) {
+	out := make([]byte, 0, len(path))
+	for i := 0; i < len(path); i++ {
+		c := path[i]
+		if c == '%' {
+			var ok bool
+			if c, ok = escapeAt(path, i); !ok || c < ' ' || c == 0x7f || c == '/' || c == '\\' || c == ';' {
+				return "", false
+			}
+			i += 2
+		}
+		out = append(out, c)
+	}
+	decoded := string(out)
+	return decoded, !hasEscape(decoded)
+}
+
+func hexAt(s string, i int) int {
+	if i >= len(s) {
+		return -1
+	}
+	switch c := s[i]; {
+	case '0' <= c && c <= '9':
+		return int(c - '0')
+	case 'a' <= c && c <= 'f':
+		return int(c-'a') + 10
+	case 'A' <= c && c <= 'F':
+		return int(c-'A') + 10
+	}
+	return -1
+}

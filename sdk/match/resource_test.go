@@ -1,0 +1,197 @@
+package match_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/sdk/match"
+)
+
+func TestPermits(t *testing.T) {
+	t.Parallel()
+	table := mustBuildTable(t, nil, []match.API{{Name: "orders", Context: "/shop/v1", Resources: []match.Resource{
+		{Method: "GET", Path: "/orders", Scopes: []string{"read", "admin"}},
+		{Method: "GET", Path: "/orders/{id}", Scopes: []string{"read"}},
+		{Method: "GET", Path: "/orders/export", Scopes: []string{"export"}},
+		{Method: "DELETE", Path: "/orders/*", Scopes: []string{"admin"}},
+		{Path: "/health"},
+		{Method: "POST", Path: "/pay", Scopes: []string{"pay"}},
+	}}, {Name: "whole"}})
+	api := table.API("default", "orders")
+	tests := []struct {
+		name, scope, method, url string
+		want                     match.Verdict
+	}{
+		{"one of the scopes is enough", "x read", "GET", "/shop/v1/orders", ""},
+		{"none is not", "write", "GET", "/shop/v1/orders", match.InsufficientScope},
+		{"a part of a scope is none", "rea", "GET", "/shop/v1/orders", match.InsufficientScope},
+		{"a whole URL with a query", "read", "GET", "https://api.example/shop/v1/orders?x=/pay", ""},
+		{"not below the context", "read", "GET", "/orders/5", match.UnknownResource},
+		{"below a longer text than the context", "read", "GET", "/shop/v10/orders/5", match.UnknownResource},
+		{"the context in another case", "read", "GET", "/Shop/v1/orders/5", match.UnknownResource},
+		{"a text goes before a name", "read", "GET", "/shop/v1/orders/export", match.InsufficientScope},
+		{"encoded text is the same text", "read", "GET", "/shop/v1/orders/%65xport", match.InsufficientScope},
+		{"HEAD is GET", "read", "HEAD", "/shop/v1/orders/5", ""},
+		{"the method in another case is the same", "read", "get", "/shop/v1/orders/5", ""},
+		{"an end of * is all below", "read", "DELETE", "/shop/v1/orders/5/lines/6", match.InsufficientScope},
+		{"and the place itself", "read", "DELETE", "/shop/v1/orders", match.InsufficientScope},
+		{"a slash at the end makes no other resource", "write", "GET", "/shop/v1/orders/", match.InsufficientScope},
+		{"no scope needed", "", "PUT", "/shop/v1/health", ""},
+		{"the context twice", "pay", "POST", "/shop/v1/shop/v1/pay", match.UnknownResource},
+		{"a name in capital letters avoids no scope", "read", "GET", "/shop/v1/orders/EXPORT", match.InsufficientScope},
+		{"a method without a resource", "read", "PATCH", "/shop/v1/orders/5", match.UnknownResource},
+		{"another path", "read", "GET", "/shop/v1/secret", match.UnknownResource},
+		{"an encoded slash", "read", "GET", "/shop/v1/orders%2fexport", match.AmbiguousPath},
+		{"dots", "read", "GET", "/shop/v1/health/../orders/export", match.AmbiguousPath},
+		{"encoded dots", "read", "GET", "/shop/v1/health/%2e%2e/orders/export", match.AmbiguousPath},
+		{"twice encoded", "read", "GET", "/shop/v1/orders/%2565xport", match.AmbiguousPath},
+		{"twice encoded, with encoded digits", "read", "GET", "/shop/v1/orders/%25%36%35xport", match.AmbiguousPath},
+		{"an empty part", "read", "GET", "/shop/v1//orders/export", match.AmbiguousPath},
+		{"a backslash", "read", "GET", `/shop/v1/orders\export`, match.AmbiguousPath},
+		{"a parameter of a part", "read", "GET", "/shop/v1/orders/export;x=1", match.AmbiguousPath},
+		{"a fragment", "read", "GET", "/shop/v1/health#/orders", match.AmbiguousPath},
+		{"who tells no URL must be good for all", "read export admin pay", "", "", ""},
+		{"or is refused", "read export admin", "", "", match.InsufficientScope},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			if needs, got := api.CheckScopes(tt.scope, match.Request{Method: tt.method, URL: tt.url}); got != tt.want || (len(needs) > 0) != (got == match.InsufficientScope) {
+				t.Errorf("%q with %q, want %q", got, needs, tt.want)
+			}
+		})
+	}
+	if _, v := table.API("default", "whole").CheckScopes("", match.Request{Method: "GET", URL: "/a//b/../c"}); v != "" {
+		t.Errorf("an API without resources asks for its paths: %q", v)
+	}
+}
+
+// TestPathsAreReadBelowTheContext checks that a path has only one interpretation, regardless of context and
+// resource names (MISS-P12).
+func TestPathsAreReadBelowTheContext(t *testing.T) {
+	t.Parallel()
+	guarded := []match.Resource{
+		{Path: "/users/admin", Scopes: []string{"admin"}}, {Method: "DELETE", Path: "/*", Scopes: []string{"admin"}}, {Path: "/caf%C3%A9", Scopes: []string{"admin"}}, {Path: "/*"},
+	}
+	table := mustBuildTable(t, nil, []match.API{
+		{Name: "users", Context: "/users", Resources: guarded}, {Name: "slash", Context: "/users/", Resources: guarded},
+		{Name: "root", Context: "/", Resources: guarded}, {Name: "none", Resources: guarded},
+		{Name: "coded", Context: "/caf%C3%A9", Resources: guarded}, {Name: "version", Context: "/users/1.0", Resources: guarded},
+	})
+	tests := []struct {
+		api  string
+		r    match.Request
+		want match.Verdict
+	}{
+		{"users", match.Request{URL: "/users/users/admin"}, match.InsufficientScope},
+		{"users", match.Request{URL: "https://api.example/users/users/admin?x=/users/open#"}, match.InsufficientScope},
+		{"users", match.Request{URL: "https://api.example/users/users/admin?x=/users/open"}, match.InsufficientScope},
+		{"users", match.Request{URL: "/users/users/admin/"}, match.InsufficientScope},
+		{"users", match.Request{URL: "/users/users/%61dmin"}, match.InsufficientScope},
+		{"users", match.Request{URL: "/%75sers/users/admin"}, match.InsufficientScope},
+		{"users", match.Request{URL: "/users/Users/Admin"}, match.InsufficientScope},
+		{"users", match.Request{URL: "/users//users/admin"}, match.AmbiguousPath},
+		{"users", match.Request{URL: "//users/users/admin"}, match.AmbiguousPath},
+		{"users", match.Request{URL: "/users/./users/admin"}, match.AmbiguousPath},
+		{"users", match.Request{URL: "/users/x/../users/admin"}, match.AmbiguousPath},
+		{"users", match.Request{URL: "/users/caf%C3%A9"}, match.InsufficientScope},
+		{"users", match.Request{URL: "/users/café"}, match.InsufficientScope},
+		{"users", match.Request{URL: "/users/admin"}, match.Allowed},
+		{"users", match.Request{URL: "/users"}, match.Allowed},
+		{"users", match.Request{URL: "/users-2/x"}, match.UnknownResource},
+		{"users", match.Request{URL: "/x"}, match.UnknownResource},
+		{"users", match.Request{URL: "/users/admin", ContextRemoved: true}, match.InsufficientScope},
+		{"users", match.Request{URL: "/users/users/admin", ContextRemoved: true}, match.Allowed},
+		{"users", match.Request{Method: "POST", Override: "DELETE", URL: "/users/5"}, match.InsufficientScope},
+		{"users", match.Request{Method: "DELETE", Override: "GET", URL: "/users/5"}, match.InsufficientScope},
+		{"users", match.Request{Method: "POST", Override: "PUT", URL: "/users/5"}, match.Allowed},
+		{"slash", match.Request{URL: "/users/users/admin"}, match.InsufficientScope},
+		{"slash", match.Request{URL: "/users/admin"}, match.Allowed},
+		{"root", match.Request{URL: "/users/admin"}, match.InsufficientScope},
+		{"none", match.Request{URL: "/users/admin"}, match.InsufficientScope},
+		{"none", match.Request{URL: "/users/users/admin"}, match.Allowed},
+		{"coded", match.Request{URL: "/caf%c3%a9/users/admin"}, match.InsufficientScope},
+		{"version", match.Request{URL: "/users/1.0/users/admin"}, match.InsufficientScope},
+		{"version", match.Request{URL: "/users/users/admin"}, match.UnknownResource},
+	}
+	for _, tt := range tests {
+		if tt.r.Method == "" {
+			tt.r.Method = "GET"
+		}
+		if _, got := table.API("default", tt.api).CheckScopes("read", tt.r); got != tt.want {
+			t.Errorf("MISS-P12 %s %+v: %q, want %q", tt.api, tt.r, got, tt.want)
+		}
+	}
+}
+
+// TestAnUnknownMethodIsAnyMethod checks that a token must be valid for all methods if the proxy sends none.
+func TestAnUnknownMethodIsAnyMethod(t *testing.T) {
+	t.Parallel()
+	api := mustBuildTable(t, nil, []match.API{{Name: "a", Resources: []match.Resource{
+		{Method: "DELETE", Path: "/x", Scopes: []string{"admin"}}, {Path: "/*"}, {Method: "GET", Path: "/y", Scopes: []string{"read"}},
+	}}}).API("default", "a")
+	for _, tt := range []struct {
+		scope, url string
+		want       match.Verdict
+	}{{"read", "/x", match.InsufficientScope}, {"read admin", "/x", match.Allowed}, {"", "/y", match.InsufficientScope}, {"read", "/y", match.Allowed}, {"", "/z", match.Allowed}} {
+		if _, got := api.CheckScopes(tt.scope, match.Request{URL: tt.url}); got != tt.want {
+			t.Errorf("%q at %s: %q, want %q", tt.scope, tt.url, got, tt.want)
+		}
+	}
+}
+
+func TestResourceCheck(t *testing.T) {
+	t.Parallel()
+	for path, ok := range map[string]bool{
+		"/": true, "/a/{id}/b": true, "/a/*": true, "/*/b": true, "": false, "a": false, "/a*": false, "/{id}.json": false, "/a/../b": false,
+		"/a//b": false, "/a?x": false, "/{}": false, "/" + strings.Repeat("a/", 60): false,
+	} {
+		if err := (&match.Resource{Path: path}).Check(); (err == nil) != ok {
+			t.Errorf("%q: %v", path, err)
+		}
+	}
+	for method, ok := range map[string]bool{"GET": true, "*": true, "": true, "get": false, "GET /": false, "M-SEARCH": true} {
+		if err := (&match.Resource{Method: method, Path: "/"}).Check(); (err == nil) != ok {
+			t.Errorf("method %q: %v", method, err)
+		}
+	}
+}
+
+// FuzzPermits checks that no URL or pattern causes a panic, and that a valid resource without parameters
+// matches its own path.
+func FuzzPermits(f *testing.F) {
+	f.Add("/orders/{id}", "/orders/5")
+	f.Add("/a/*", "https://h/a/b?c")
+	f.Add("/*", "/%2e%2e/")
+	f.Add("/{a}/{b}", "x")
+	f.Fuzz(func(t *testing.T, path, url string) {
+		r := match.Resource{Path: path, Scopes: []string{"s"}}
+		if r.Check() != nil {
+			return
+		}
+		table := mustBuildTable(t, nil, []match.API{{Name: "a", Resources: []match.Resource{r}}})
+		api := table.API("", "a")
+		if _, v := api.CheckScopes("", match.Request{Method: "GET", URL: url}); v == match.Allowed {
+			t.Fatalf("%q gets by without a scope at %q", url, path)
+		}
+		if !strings.ContainsAny(path, "{*%") {
+			if _, v := api.CheckScopes("s", match.Request{Method: "GET", URL: path}); v != match.Allowed {
+				t.Fatalf("%q does not find itself: %q", path, v)
+			}
+		}
+	})
+}
+
+// FuzzHandling checks that no accepted pattern matches the empty token, panics or hangs.
+func FuzzHandling(f *testing.F) {
+	f.Add(match.Custom, "(a+)+b", "aaaaaaaaaaaaaaaaaaaaaaaa")
+	f.Add(match.Reference, "kc_", "kc_1")
+	f.Add(match.JWT, `{"a":[1]}`, "{}")
+	f.Fuzz(func(t *testing.T, kind, value, token string) {
+		h := match.Handling{Kind: kind, Value: value}
+		if h.Check() == nil && h.MatchesToken("") {
+			t.Fatalf("%s %q fits an empty token", kind, value)
+		}
+		h.MatchesToken(token)
+	})
+}

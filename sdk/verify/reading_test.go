@@ -1,0 +1,29 @@
+package verify_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/test/testutil/require"
+)
+
+// TestMISSP5UnverifiedAddressesGetNoOtherName checks that a key manager's unverified email is not mapped to
+// another claim, which would hide that it is unverified (MISS-P5).
+func TestMISSP5UnverifiedAddressesGetNoOtherName(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		flag, local string
+		want        bool
+	}{
+		{`,"email_verified":true`, "mail", true}, {`,"email_verified":"true"`, "mail", true}, {``, "mail", true},
+		{`,"email_verified":false`, "mail", false}, {`,"email_verified":"false"`, "mail", false}, {`,"email_verified":false`, "email", true},
+	} {
+		c, err := verify.ParseClaims(`{"iss":"a","sub":"s","email":"ceo@acme.example"` + tt.flag + `}`)
+		require.NoError(t, err)
+		rules := verify.ClaimMapping{Renamed: []verify.Rename{{Remote: "email", Local: tt.local}}}
+		if _, err := rules.Apply(c); err != nil || strings.Contains(c.Raw, "ceo@") != tt.want {
+			t.Errorf("email%s as %s: %s, %v", tt.flag, tt.local, c.Raw, err)
+		}
+	}
+}

@@ -1,0 +1,212 @@
+// Package verify parses and validates JWTs. Nodes and gateways share it, so they agree on every token.
+//
+// Call Parse (syntax), KeySet.Verify (signature) and Token.Check (type, issuer, audience,
+// times). Then use CoversToken or ForEachTarget to check revocations. Trust nothing in a Token before Verify.
+// For a DPoP proof (RFC 9449), use ParseProof, Proof.Check and a ReplayCache.
+//
+// The parser is strict, so that a token has only one encoding. It requires the compact form, canonical
+// unpadded base64url and valid UTF-8. It rejects duplicate fields at any depth (after unescaping), case
+// variants of registered names, crit and b64. Dates with a fraction of a second are rounded down.
+// Keys in a header (jwk, jku, x5u, x5c) are never used, except the
+// jwk of a DPoP proof. ECDSA signatures are malleable (s and n−s), so identify a token by jti, not by its
+// text or hash.
+//
+// Times are in seconds and sizes in bytes. Errors wrap one of the Err values and never quote a token. A
+// KeySet is immutable and safe for concurrent use. A Token belongs to one goroutine until Check has returned.
+//
+// Sources: RFC 7515, 7517, 7518, 7519, 7638, 8037, 8705, 8725, 9068, 9449, 9864.
+package verify
+
+import (
+	"encoding/base64"
+	"strings"
+
+	"github.com/keyraft/keyraft/internal/l10n"
+)
+
+// Reasons for rejecting a token. Callers map them to their endpoint's error codes.
+var (
+	ErrMalformed  = l10n.NewError("the token is malformed")
+	ErrSignature  = l10n.NewError("the token's signature does not verify")
+	ErrUnknownKey = l10n.NewError("the token's key is unknown")
+	ErrExpired    = l10n.NewError("the token has expired")
+	ErrNotYet     = l10n.NewError("the token is not valid yet")
+	ErrLifetime   = l10n.NewError("the token's lifetime is longer than allowed")
+	ErrIssuer     = l10n.NewError("the token is from another issuer")
+	ErrAudience   = l10n.NewError("the token is for another audience")
+	ErrType       = l10n.NewError("the token has the wrong type")
+)
+
+// MaxSize is the maximum length of a token in bytes. It is checked before decoding.
+const MaxSize = 16 << 10
+
+// usualSize is the decoded size of header and payload up to which Parse uses a stack buffer.
+const usualSize = 1536
+
+// encoding is strict base64url. It still ignores line breaks, so checkText must reject them beforehand.
+var encoding = base64.RawURLEncoding.Strict()
+
+// Token is a parsed compact JWS (RFC 7515 §7.1). Its claims are untrusted until Verify succeeds.
+type Token struct {
+	Header Header
+	Claims Claims
+
+	signed    string // header "." payload, as sent: what the signature covers
+	signature []byte
+}
+
+// Header holds the JOSE header fields that this package uses. Other fields are checked for syntax and
+// ignored.
+type Header struct {
+	Alg         string // one that this package verifies
+	Type        string // typ, as sent; "" when missing
+	KeyID       string // kid; "" when missing
+	ContentType string // cty; "" when missing
+}
+
+// Parse reads a compact JWS and checks its form, not its signature. Every error
+// wraps ErrMalformed.
+func Parse(token string) (*Token, error) { return parse(token, knownAlg) }
+
+func parse(token string, accepts func(alg string) bool) (*Token, error) {
+	header, payload, t, err := decodeParts(token)
+	if err != nil {
+		return nil, err
+	}
+	var names [32]string
+	s := scanner{text: header, names: names[:0]}
+	if !s.readDocument(func() bool { return s.readHeader(&t.Header, accepts) }) {
+		return nil, l10n.Errorf("%w: header: %s", ErrMalformed, s.why)
+	}
+	s = scanner{text: payload, names: names[:0]}
+	if !s.readDocument(func() bool { return s.readClaims(&t.Claims) }) {
+		return nil, l10n.Errorf("%w: payload: %s", ErrMalformed, s.why)
+	}
+	t.Claims.Type = t.Header.Type
+	t.Claims.Alg = t.Header.Alg
+	t.Claims.KeyID = t.Header.KeyID
+	t.Claims.Raw = payload
+	return t, nil
+}
+
+// decodeParts decodes the three parts of a compact JWS. header and payload are returned as unparsed JSON.
+func decodeParts(token string) (header, payload string, t *Token, err error) {
+	dot1, dot2, err := checkText(token)
+	if err != nil {
+		return "", "", nil, err
+	}
+	if header, payload, err = decode(token[:dot1], token[dot1+1:dot2]); err != nil {
+		return "", "", nil, err
+	}
+	t = &Token{signed: token[:dot2], signature: make([]byte, encoding.DecodedLen(len(token)-dot2-1))}
+	if _, err := encoding.Decode(t.signature, []byte(token[dot2+1:])); err != nil {
+		return "", "", nil, l10n.Errorf("%w: the signature is not strict base64url", ErrMalformed)
+	}
+	return header, payload, t, nil
+}
+
+// isBase64URL marks the alphabet of RFC 4648 §5. A table is several times faster than comparisons, because the
+// processor cannot predict whether the next character is a letter or a digit.
+var isBase64URL = func() (table [256]bool) {
+	for _, c := range "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_" {
+		table[c] = true
+	}
+	return table
+}()
+
+// checkText returns the positions of the two dots in a compact JWS. It rejects characters outside the
+// base64url alphabet.
+func checkText(token string) (dot1, dot2 int, err error) {
+	if len(token) > MaxSize {
+		return 0, 0, l10n.Errorf("%w: it is longer than %d bytes", ErrMalformed, MaxSize)
+	}
+	dot1, dot2 = -1, -1
+	for i := range len(token) {
+		switch c := token[i]; {
+		case isBase64URL[c]:
+		case c != '.':
+			return 0, 0, l10n.Errorf("%w: byte %d is not of the base64url alphabet; send the compact form without spaces", ErrMalformed, i)
+		case dot1 < 0:
+			dot1 = i
+		case dot2 < 0:
+			dot2 = i
+		default:
+			return 0, 0, l10n.Errorf("%w: it has more than three parts; send a signed token in compact form", ErrMalformed)
+		}
+	}
+	switch {
+	case dot2 < 0:
+		return 0, 0, l10n.Errorf("%w: it has fewer than three parts; send a signed token in compact form", ErrMalformed)
+	case dot1 == 0 || dot2 == dot1+1 || dot2 == len(token)-1:
+		return 0, 0, l10n.Errorf("%w: one of its three parts is empty; unsigned tokens are not accepted", ErrMalformed)
+	}
+	return dot1, dot2, nil
+}
+
+// decode decodes header and payload from base64url into a single string and returns the two parts.
+func decode(header, payload string) (string, string, error) {
+	var stack [usualSize]byte
+	buf := stack[:0]
+	if encoding.DecodedLen(len(header)+len(payload)) > usualSize {
+		buf = make([]byte, 0, encoding.DecodedLen(len(header))+encoding.DecodedLen(len(payload)))
+	}
+	buf, err := encoding.AppendDecode(buf, []byte(header))
+	if err != nil {
+		return "", "", l10n.Errorf("%w: the header is not strict base64url", ErrMalformed)
+	}
+	cut := len(buf)
+	if buf, err = encoding.AppendDecode(buf, []byte(payload)); err != nil {
+		return "", "", l10n.Errorf("%w: the payload is not strict base64url", ErrMalformed)
+	}
+	all := string(buf)
+	return all[:cut], all[cut:], nil
+}
+
+// readHeader parses the JOSE header into h. It returns false if it is invalid or its alg is not accepted.
+func (s *scanner) readHeader(h *Header, accepts func(alg string) bool) bool {
+	ok := s.readObject(func(name string) bool {
+		switch name {
+		case "alg":
+			return s.readNonEmpty(&h.Alg)
+		case "typ":
+			return s.readPlain(&h.Type)
+		case "kid":
+			return s.readPlain(&h.KeyID)
+		case "cty":
+			return s.readPlain(&h.ContentType)
+		case "crit":
+			return s.fail("crit is present, and no extension is supported (RFC 7515 §4.1.11)")
+		case "b64":
+			return s.fail("b64 is not allowed in a JWT (RFC 7797 §7)")
+		default:
+			return s.checkCase(name, headerNames) && s.skipValue()
+		}
+	})
+	if ok && !accepts(h.Alg) {
+		return s.failWith(unacceptedAlg)
+	}
+	return ok
+}
+
+// headerNames and claimNames list registered names whose case variants are rejected, because a
+// case-insensitive decoder would confuse them.
+var (
+	headerNames = []string{"alg", "typ", "kid", "cty", "crit", "b64", "jwk", "jku", "x5u", "x5c", "x5t", "x5t#S256", "enc", "zip"}
+	claimNames  = []string{"iss", "sub", "aud", "exp", "nbf", "iat", "jti", "client_id", "scope", "cnf", "azp", "act", "may_act", "nonce"}
+)
+
+// checkCase returns false if the JSON field name differs only by case from an entry of names, as "ALG" does
+// from "alg". It returns true for an exact match or an unrelated name.
+func (s *scanner) checkCase(name string, names []string) bool {
+	for i := range len(name) {
+		if c := name[i]; c >= 0x80 || 'A' <= c && c <= 'Z' {
+			for _, known := range names {
+				if name != known && strings.EqualFold(name, known) {
+					return s.fail("a member differs from a registered name only by case")
+				}
+			}
+			break
+		}
+	}
+	return true
+}

@@ -1,0 +1,60 @@
+package forwardauth
+
+import (
+	"encoding/json"
+	"strings"
+
+	"github.com/keyraft/keyraft/sdk/gateway"
+)
+
+// ProfileWSO2 adds WSO2's error code and body to each rejection, for clients that depend on them.
+const ProfileWSO2 = "wso2"
+
+const headerCode = "X-Keyraft-Code"
+
+// wso2Fault is an error body in the format of WSO2's gateway.
+type wso2Fault struct {
+	Code        string `json:"code"`
+	Message     string `json:"message"`
+	Description string `json:"description"`
+}
+
+// wso2FaultOf maps a rejection reason to a WSO2 error (900900 to 900910). Many reasons map to "Invalid
+// Credentials". The X-Keyraft-Reason header has the exact reason.
+func wso2FaultOf(reason gateway.Reason) wso2Fault {
+	switch reason {
+	case gateway.NoToken:
+		return wso2Fault{"900902", "Missing Credentials", "Make sure your API invocation call has a header: 'Authorization : Bearer ACCESS_TOKEN'"}
+	case gateway.Expired:
+		return wso2Fault{"900903", "Access Token Expired", "Get a new access token and try again"}
+	case gateway.Inactive:
+		return wso2Fault{"900904", "Access Token Inactive", "Get a new access token and try again"}
+	case gateway.UnknownResource, gateway.AmbiguousPath:
+		return wso2Fault{"900906", "No matching resource found for given API Request", "Check the API's documentation for the method and the path"}
+	case gateway.APIDisabled:
+		return wso2Fault{"900907", "The requested API is temporarily blocked", "Try again later, or ask its publisher"}
+	case gateway.UnknownAPI:
+		return wso2Fault{"900908", "Resource forbidden", "The gateway knows no such API"}
+	case gateway.WrongAPI, gateway.APIKeysOff, gateway.NotSubscribed, gateway.WrongNetwork:
+		return wso2Fault{"900908", "Resource forbidden", "The API key may not be used for this API or from this address"}
+	case gateway.InsufficientScope:
+		return wso2Fault{"900910", "The access token does not allow you to access the requested resource", "Ask for a token with the scope that the resource needs"}
+	case gateway.NotSynced, gateway.Stale, gateway.Unreachable, gateway.Internal, gateway.ProofsFull, ShuttingDown:
+		return wso2Fault{"900900", "Unclassified Authentication Failure", "Try again shortly"}
+	}
+	return wso2Fault{"900901", "Invalid Credentials", "Make sure you have provided the correct security credentials"}
+}
+
+// addFault adds the WSO2 error code and body to a rejection if ProfileWSO2 is configured.
+func (s *Server) addFault(r *refusalResponse, reason gateway.Reason) {
+	if !strings.EqualFold(s.cfg.ErrorProfile, ProfileWSO2) {
+		return
+	}
+	fault := wso2FaultOf(reason)
+	body, err := json.Marshal(fault)
+	if err != nil {
+		return // unreachable: strings always marshal
+	}
+	r.headers = append(r.headers, header{headerCode, fault.Code}, header{"Content-Type", "application/json"})
+	r.body = body
+}

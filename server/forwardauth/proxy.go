@@ -1,0 +1,355 @@
+package forwardauth
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"maps"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/keyraft/keyraft/internal/net/listen"
+	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/sdk/match"
+)
+
+const (
+	// smallBody is the size in bytes up to which the proxy reads a body before it has checked the token.
+	smallBody   = 64 << 10
+	bodyTimeout = time.Minute // for reading the body of a request to an MCP server
+	maxIdle     = 256         // idle connections to each upstream
+
+	// JSON-RPC error codes.
+	codeHeaderMismatch = -32020 // MCP 2026-07-28, Streamable HTTP, "Server Validation"
+	codeInvalidRequest = -32600
+	codeInternalError  = -32603
+)
+
+// ProxyConfig configures the reverse proxy of ServeProxy.
+type ProxyConfig struct {
+	// Gateway finds the API of each request, and watches the tokens and API keys of open responses.
+	Gateway *gateway.Gateway
+	// Upstreams maps API names to the URLs of their backends. If the only name is "", the API is the tenant's
+	// only MCP server. A path in the URL replaces the API's context.
+	Upstreams map[string]*url.URL
+	// MaxBody limits the body of a request to an MCP server, in bytes. Default 4 MiB.
+	MaxBody int64
+}
+
+// proxy checks the requests of clients and passes the accepted ones to a backend.
+type proxy struct {
+	ProxyConfig
+	server    *Server
+	names     []string // of the APIs; empty for the tenant's only MCP server
+	removed   []string // headers that no backend gets
+	http      *http.Server
+	transport *http.Transport
+	abandoned atomic.Int64    // bytes of the calls that are watched without a client
+	open      atomic.Int64    // guarded requests; http.Server forgets those with an upgrade
+	serving   context.Context // ends when the time for a drain is over
+	cutAll    context.CancelFunc
+}
+
+func newProxy(s *Server, cfg ProxyConfig) (*proxy, error) {
+	if cfg.Gateway == nil || len(cfg.Upstreams) == 0 || len(cfg.Upstreams) > 1 && cfg.Upstreams[""] != nil {
+		return nil, errors.New("forwardauth: the proxy needs a gateway, and either one upstream or a name for each")
+	}
+	cfg.MaxBody = cmp.Or(cfg.MaxBody, 4<<20)
+	p := &proxy{ProxyConfig: cfg, server: s}
+	p.serving, p.cutAll = context.WithCancel(context.Background())
+	if cfg.Upstreams[""] == nil {
+		p.names = slices.Sorted(maps.Keys(cfg.Upstreams))
+	}
+	p.removed = slices.Concat(cfg.Gateway.APIKeyHeaders("", ""), []string{
+		s.names[inAuthorization], s.names[inDPoP], s.names[inTenant], s.names[inCertificate],
+		match.HeaderAPIKey, match.HeaderXAPIKey, s.addressHeader(), "X-Real-IP",
+		"X-Original-URL", "X-Rewrite-URL", // some frameworks route by them
+	})
+	p.transport = &http.Transport{
+		DialContext: (&net.Dialer{Timeout: readTimeout}).DialContext, TLSHandshakeTimeout: readTimeout, ForceAttemptHTTP2: true,
+		MaxIdleConnsPerHost: maxIdle, DisableCompression: true,
+		IdleConnTimeout: 4 * time.Second, // Node.js and uvicorn close idle connections after five seconds
+	}
+	p.http = &http.Server{
+		Handler: p, ReadHeaderTimeout: readTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeader,
+		ErrorLog: slog.NewLogLogger(s.cfg.Logger.Handler(), slog.LevelDebug),
+	}
+	return p, nil
+}
+
+// ServeProxy serves clients on ln as a reverse proxy until Shutdown is called. It needs Config.Proxy.
+func (s *Server) ServeProxy(ln net.Listener) error {
+	if s.proxy == nil {
+		return errors.New("forwardauth: Config.Proxy is not set")
+	}
+	if err := s.proxy.http.Serve(listen.Until(s.running, ln)); !errors.Is(err, http.ErrServerClosed) && s.running.Err() == nil {
+		return fmt.Errorf("reverse proxy on %s: %w", ln.Addr(), err)
+	}
+	return nil
+}
+
+// shutdown waits for open requests until ctx ends, and then cuts them. p may be nil.
+func (p *proxy) shutdown(ctx context.Context) error {
+	if p == nil {
+		return nil
+	}
+	defer p.transport.CloseIdleConnections()
+	p.drain(ctx)
+	open := p.open.Load()
+	p.cutAll()
+	if open > 0 {
+		p.server.cfg.Logger.Warn("the gateway cuts responses that are still open; raise shutdown_timeout to let them finish", "count", open)
+		grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), clientGrace+cancelTimeout)
+		defer cancel()
+		p.drain(grace)
+	}
+	return p.http.Close()
+}
+
+// drain waits until no request is open, or ctx ends.
+func (p *proxy) drain(ctx context.Context) {
+	_ = p.http.Shutdown(ctx) // the error is that of ctx, or of a listener that is already closed
+	for p.open.Load() > 0 && ctx.Err() == nil {
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+// ServeHTTP checks one request of a client and passes it on.
+func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	// net/http reads the rest of a body before it sends a refusal, so every request needs this limit.
+	control := http.NewResponseController(w)
+	_ = control.SetReadDeadline(time.Now().Add(bodyTimeout)) // fails only on a closed connection
+	path := r.URL.EscapedPath()
+	if gateway.IsMetadataPath(path) {
+		p.Gateway.MetadataHandler(p.names...).ServeHTTP(w, r)
+		return
+	}
+	route, err := p.Gateway.FindRoute(p.Upstreams, r.Host, path)
+	if err != nil {
+		p.writeRefusal(w, r, asRefusal(err))
+		return
+	}
+	in := p.readRequest(r, route)
+	isMCP := route.API.MCP != nil
+	if isMCP && !p.readBody(w, r, in) {
+		return
+	}
+	who, refused := p.server.decide(in)
+	if refused == nil && who.Anonymous && isMCP && r.ContentLength != 0 {
+		// A server that ignores the path or the method would run the call.
+		refused = newBadRequest("a request with a body needs an access token")
+	}
+	if refused != nil {
+		p.writeRefusal(w, r, refused)
+		return
+	}
+	_ = control.SetReadDeadline(time.Time{})
+	// Otherwise net/http discards the rest of the request's body when the response begins.
+	_ = control.EnableFullDuplex() // all its writers support it
+	p.forward(w, r, route, who, in)
+}
+
+// readRequest collects what the decision depends on. The peer is a client, so no header may name the API, the
+// URL, the tenant or a certificate.
+func (p *proxy) readRequest(r *http.Request, route gateway.Route) *inputs {
+	in := &inputs{}
+	for name, values := range r.Header {
+		for _, value := range values {
+			readHeader(p.server, in, name, value)
+		}
+	}
+	scheme, host, registered := strings.Cut(route.Origin, "://")
+	if !registered {
+		scheme = "http"
+		if r.TLS != nil {
+			scheme = "https"
+		}
+		host = strings.ToLower(r.Host)
+	}
+	in.setTarget(r.Method, scheme, host, route.Path)
+	in.values[inAPI] = route.API.Name
+	in.values[inTenant] = ""
+	in.values[inCertificate] = ""
+	if in.mayHaveAPIKey() {
+		// This proxy is the last of the trusted hops. With one hop, no header of the client counts.
+		lines := append(slices.Clone(r.Header.Values(p.server.addressHeader())), r.RemoteAddr)
+		in.address = pickAddress(lines, p.server.trustedHops())
+	}
+	return in
+}
+
+// readBody reads the body of a request to an MCP server into `in`, and keeps it for the upstream. If it returns
+// false, it has sent the response.
+func (p *proxy) readBody(w http.ResponseWriter, r *http.Request, in *inputs) bool {
+	limited := http.MaxBytesReader(w, r.Body, p.MaxBody)
+	var body bytes.Buffer
+	_, err := body.ReadFrom(io.LimitReader(limited, smallBody))
+	if err == nil && body.Len() == smallBody {
+		if refused := p.checkToken(r.Context(), in); refused != nil {
+			p.writeRefusal(w, r, refused)
+			return false
+		}
+		_, err = body.ReadFrom(limited)
+	}
+	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
+		writeRPCError(w, http.StatusRequestEntityTooLarge, codeInvalidRequest, fmt.Sprintf("the body is larger than %d bytes; send less, or raise the gateway's proxy_max_body", p.MaxBody))
+		return false
+	}
+	if err != nil {
+		writeRPCError(w, http.StatusBadRequest, codeInvalidRequest, "the body did not arrive completely; send the request again")
+		return false
+	}
+	in.mcp = in.mcp.WithBody(body.Bytes(), strings.Join(r.Header.Values("Content-Type"), ","), strings.Join(r.Header.Values("Content-Encoding"), ","))
+	setBody(r, body.Bytes())
+	return true
+}
+
+// checkToken refuses a request without a valid token, so that strangers cannot fill the memory with large bodies.
+func (p *proxy) checkToken(ctx context.Context, in *inputs) *gateway.Refusal {
+	request, problem := p.server.buildRequest(in)
+	if problem != "" {
+		return newBadRequest(problem)
+	}
+	request.MCP = nil
+	request.Preflight = false
+	request.URL = "" // no public resource applies
+	if err := p.Gateway.Recheck(ctx, request); err != nil && gateway.ReasonOf(err) != gateway.InsufficientScope {
+		return asRefusal(err)
+	}
+	return nil // the challenge for missing scopes depends on the body
+}
+
+// forward sends an accepted request to its upstream, and streams the response for as long as the token is valid.
+func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route gateway.Route, who *gateway.Identity, in *inputs) {
+	request, _ := p.server.buildRequest(in) // decide has accepted it
+	if who.Anonymous {                      // the request has passed without its credentials, so their end must not stop it
+		request.Token = ""
+		request.APIKey = ""
+	}
+	guard, err := p.startGuard(w, r, route, request)
+	if err != nil {
+		p.writeRefusal(w, r, asRefusal(err))
+		return
+	}
+	defer guard.finish()
+	aborted := true // ReverseProxy panics to abort a response
+	defer func() {
+		if aborted && !r.ProtoAtLeast(1, 1) {
+			resetConnection(guard.client)
+		}
+	}()
+	reverse := httputil.ReverseProxy{
+		Transport: guard.upstream, ErrorLog: p.http.ErrorLog, ModifyResponse: guard.watchResponse,
+		Rewrite: func(pr *httputil.ProxyRequest) {
+			target := route.UpstreamURL()
+			target.RawQuery = pr.Out.URL.RawQuery
+			pr.Out.URL = target
+			pr.Out.Host = "" // local MCP servers accept only their own host, as a defense against DNS rebinding
+			p.replaceHeaders(pr.Out, route, who)
+			pr.SetXForwarded()
+			pr.Out.Header.Set("X-Forwarded-Proto", in.values[inProto])
+			pr.Out.Header.Set("X-Forwarded-Host", in.values[inHost])
+			guard.watchRequest(pr.Out)
+		},
+		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
+			if r.ContentLength != 0 {
+				w.Header().Set("Connection", "close") // a part of the body may be unread
+			}
+			if refused, ok := errors.AsType[*gateway.Refusal](context.Cause(guard.ctx)); ok {
+				p.writeRefusal(w, r, refused)
+				return
+			}
+			if r.Context().Err() == nil {
+				p.server.cfg.Logger.Warn("an upstream does not answer", "api", route.API.Name, "error", err)
+			}
+			http.Error(w, "the API's server does not answer; try again later", http.StatusBadGateway)
+		},
+	}
+	reverse.ServeHTTP(w, r.WithContext(guard.ctx))
+	aborted = false
+	guard.endUpload(r.Body)
+}
+
+// resetConnection aborts a response in HTTP/1.0, where an orderly close means that the body is complete. nginx
+// speaks that version to its upstreams by default.
+func resetConnection(client *http.ResponseController) {
+	conn, _, err := client.Hijack()
+	if err != nil {
+		return
+	}
+	if secured, ok := conn.(*tls.Conn); ok {
+		conn = secured.NetConn()
+	}
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(0) // fails only on a closed connection
+	}
+	_ = conn.Close()
+}
+
+// replaceHeaders removes the client's credentials and every header that a backend might trust, and adds the identity.
+func (p *proxy) replaceHeaders(out *http.Request, route gateway.Route, who *gateway.Identity) {
+	removed := slices.Concat(p.removed, p.Gateway.APIKeyHeaders("", route.API.Name))
+	for name := range out.Header {
+		plain := strings.ToLower(strings.ReplaceAll(name, "_", "-"))
+		isRemoved := slices.ContainsFunc(removed, func(known string) bool { return strings.EqualFold(known, plain) || strings.EqualFold(known, name) })
+		if isRemoved || strings.HasPrefix(plain, "x-keyraft-") || strings.HasPrefix(plain, "x-forwarded-") {
+			delete(out.Header, name)
+		}
+	}
+	out.Trailer = nil
+	// The proxy cannot check what a client sends on an upgraded connection, such as MCP calls or HTTP/2 requests.
+	if route.API.MCP != nil || !strings.EqualFold(out.Header.Get("Upgrade"), "websocket") {
+		out.Header.Del("Upgrade")
+		out.Header.Del("Connection")
+	}
+	for _, h := range identityHeaders(who) {
+		if h.value != "" {
+			out.Header.Set(h.name, h.value)
+		}
+	}
+}
+
+func asRefusal(err error) *gateway.Refusal {
+	if refused, ok := errors.AsType[*gateway.Refusal](err); ok {
+		return refused
+	}
+	return newInternalRefusal()
+}
+
+// writeRefusal sends a refusal to the client. No other proxy reads the status, so it can be 400 or 404 too.
+func (p *proxy) writeRefusal(w http.ResponseWriter, r *http.Request, refused *gateway.Refusal) {
+	response := p.server.buildRefusal(refused, r.Header.Get("Origin") != "")
+	for _, h := range response.headers {
+		w.Header().Set(h.name, h.value)
+	}
+	switch {
+	case refused.Reason == gateway.BadMCPRequest:
+		writeRPCError(w, http.StatusBadRequest, codeHeaderMismatch, refused.Message)
+	case refused.Reason == gateway.UnknownAPI:
+		w.Header().Del("WWW-Authenticate")
+		http.Error(w, refused.Message, http.StatusNotFound)
+	case response.body == nil:
+		http.Error(w, refused.Message, response.status)
+	default:
+		w.WriteHeader(response.status)
+		_, _ = w.Write(response.body) // the client has gone
+	}
+}
+
+func writeRPCError(w http.ResponseWriter, status, code int, message string) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(map[string]any{"jsonrpc": "2.0", "error": map[string]any{"code": code, "message": message}}) // the client has gone
+}

@@ -1,0 +1,356 @@
+package forwardauth_test
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/valyala/fasthttp/fasthttputil"
+	"go.uber.org/goleak"
+
+	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/server/forwardauth"
+	"github.com/keyraft/keyraft/test/testutil/require"
+)
+
+func TestMain(m *testing.M) {
+	// Two fasthttp goroutines keep sleeping for a while after Shutdown.
+	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/valyala/fasthttp.updateServerDate.func1"),
+		goleak.IgnoreAnyFunction("github.com/valyala/fasthttp.(*workerPool).Start.func2"))
+}
+
+// testServer is a forward-auth server whose validation results the test controls.
+type testServer struct {
+	ln       *fasthttputil.InmemoryListener
+	mu       sync.Mutex
+	requests []gateway.Request
+	status   gateway.Status
+	header   string // name of the client certificate header
+	tenant   string // name of the tenant header
+}
+
+func start(t *testing.T) *testServer {
+	t.Helper()
+	f := &testServer{}
+	f.status = gateway.Status{Cluster: "c1", State: gateway.Synced, FailMode: gateway.FailClosed, Epoch: 2, Head: 77, HeadAgeMS: 12,
+		Counts: gateway.Counts{Revocations: 5, Refused: map[gateway.Reason]uint64{gateway.Revoked: 3}}}
+	return startWith(t, f, f.validate, func() gateway.Status {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		return f.status
+	})
+}
+
+func startWith(t *testing.T, f *testServer, validate func(context.Context, gateway.Request) (*gateway.Identity, error), status func() gateway.Status) *testServer {
+	t.Helper()
+	if validate == nil {
+		validate = f.validate
+	}
+	if status == nil {
+		status = func() gateway.Status { return gateway.Status{} }
+	}
+	f.ln = fasthttputil.NewInmemoryListener()
+	further := prometheus.NewGauge(prometheus.GaugeOpts{Name: "further_series", Help: "One that the program adds."})
+	further.Set(1)
+	s, err := forwardauth.New(forwardauth.Config{Validate: validate, Status: status, ClientCertHeader: f.header, TenantHeader: f.tenant, Collectors: []prometheus.Collector{further}})
+	require.NoError(t, err)
+	done := make(chan error, 1)
+	go func() { done <- s.Serve(f.ln) }()
+	t.Cleanup(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), require.Patience)
+		defer cancel()
+		if err := s.Shutdown(ctx); err != nil {
+			t.Error(err)
+		}
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+	})
+	return f
+}
+
+func (f *testServer) validate(ctx context.Context, r gateway.Request) (*gateway.Identity, error) {
+	f.mu.Lock()
+	f.requests = append(f.requests, r)
+	f.mu.Unlock()
+	if _, bounded := ctx.Deadline(); !bounded {
+		return nil, errors.New("the wait has no bound")
+	}
+	switch r.Token {
+	case "good":
+		return &gateway.Identity{Subject: "alice", ClientID: "orders", Scope: "read write"}, nil
+	case "machine":
+		return &gateway.Identity{ClientID: "orders"}, nil
+	case "split":
+		return &gateway.Identity{Subject: "alice\r\nX-Keyraft-Scope: admin"}, nil
+	case "proof":
+		return nil, &gateway.Refusal{Reason: gateway.BadProof, Status: 401, Code: "invalid_dpop_proof", Scheme: "DPoP", Message: "another"}
+	case "":
+		return nil, &gateway.Refusal{Reason: gateway.NoToken, Status: 401, Message: "send one"}
+	case "scope":
+		return nil, &gateway.Refusal{Reason: gateway.InsufficientScope, Status: 403, Code: "insufficient_scope", Scope: `a "b"`, Message: "lacks"}
+	case "odd":
+		return nil, errors.New("something else")
+	case "nothing":
+		return nil, nil
+	case "panic":
+		panic("secret")
+	}
+	return nil, &gateway.Refusal{Reason: gateway.Revoked, Status: 401, Code: "invalid_token", Message: "it was revoked\r\nX: y"}
+}
+
+// sendRaw sends raw bytes and reads one response.
+func (f *testServer) sendRaw(t *testing.T, raw string) (*http.Response, string) {
+	t.Helper()
+	conn, err := f.ln.Dial()
+	require.NoError(t, err)
+	defer func() { _ = conn.Close() }()
+	go func() { _, _ = io.WriteString(conn, raw) }()
+	method, _, _ := strings.Cut(raw, " ")
+	req, err := http.NewRequest(method, "http://x/", nil)
+	if err != nil {
+		req = nil
+	}
+	resp, err := http.ReadResponse(bufio.NewReader(conn), req)
+	require.NoError(t, err)
+	body, err := io.ReadAll(resp.Body)
+	_ = resp.Body.Close()
+	require.NoError(t, err)
+	return resp, string(body)
+}
+
+func get(path string, headers ...string) string {
+	return "GET " + path + " HTTP/1.1\r\nHost: gw\r\n" + strings.Join(append(headers, ""), "\r\n") + "\r\n"
+}
+
+// TestValidate checks the documented behavior of GET /validate (GW-08).
+func TestValidate(t *testing.T) {
+	t.Parallel()
+	bearer := func(token string) string { return "Authorization: Bearer " + token }
+	forged := []string{"X-Keyraft-Subject: admin", "x-keyraft-CLIENT: admin", "X-KEYRAFT-scope : all", "Connection: X-Keyraft-Subject"}
+	tests := []struct {
+		name    string
+		headers []string
+		status  int
+		reason  string
+		subject string
+		auth    string
+	}{
+		{"a good token passes with its identity", []string{bearer("good")}, 204, "", "alice", ""},
+		{"an identity without a subject overwrites with nothing", []string{bearer("machine"), forged[0]}, 204, "", "", ""},
+		{"what a client says about itself is not echoed", []string{bearer("bad"), forged[0], forged[1]}, 401, "revoked", "", `error="invalid_token"`},
+		{"a hop-by-hop trick changes nothing", []string{bearer("good"), forged[0], forged[3]}, 204, "", "alice", ""},
+		{"no token is a bare challenge", nil, 401, "no_token", "", `Bearer realm="keyraft"`},
+		{"a scope that lacks is 403 and named", []string{bearer("scope")}, 403, "insufficient_scope", "", `scope="a \"b\""`},
+		{"an error that is no refusal refuses", []string{bearer("odd")}, 503, "internal", "", ""},
+		{"no identity and no error refuses", []string{bearer("nothing")}, 503, "internal", "", ""},
+		{"a panic refuses", []string{bearer("panic")}, 503, "internal", "", ""},
+		{"a subject that would split the header is refused", []string{bearer("split")}, 401, "malformed", "", ""},
+		{"two Authorization headers", []string{bearer("good"), bearer("good")}, 401, "bad_request", "", `error="invalid_request"`},
+		{"two tokens in one", []string{bearer("good, Bearer bad")}, 401, "bad_request", "", ""},
+		{"two API names", []string{bearer("good"), "X-Keyraft-Api: a", "x-keyraft-api: b"}, 401, "bad_request", "", ""},
+		{"a bad proof is answered with the challenge of its scheme", []string{bearer("proof")}, 401, "bad_proof", "", `DPoP realm="keyraft", algs="ES256 ES384 ES512 EdDSA Ed25519 PS256 PS384 PS512 RS256 RS384 RS512", error="invalid_dpop_proof"`},
+		{"two hosts", []string{bearer("good"), "X-Forwarded-Host: a", "X-Forwarded-Host: b"}, 401, "bad_request", "", ""},
+		{"two proofs", []string{bearer("good"), "DPoP: a", "DPoP: b"}, 401, "bad_request", "", ""},
+		{"an underscore twin of the API name", []string{bearer("good"), "X_Keyraft_Api: a"}, 401, "bad_request", "", ""},
+		{"an underscore twin of the subject", []string{bearer("good"), "x_keyraft_subject: a"}, 401, "bad_request", "", ""},
+		{"a header with an underscore that is nobody's twin", []string{bearer("good"), "X_Other: a"}, 204, "", "alice", ""},
+	}
+	f := start(t)
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			resp, body := f.sendRaw(t, get("/validate", tt.headers...))
+			if resp.StatusCode != tt.status || body != "" {
+				t.Errorf("%d %q, want %d and no body", resp.StatusCode, body, tt.status)
+			}
+			h := resp.Header
+			if got := h.Get("X-Keyraft-Reason"); got != tt.reason {
+				t.Errorf("reason %q, want %q", got, tt.reason)
+			}
+			for _, name := range []string{"X-Keyraft-Subject", "X-Keyraft-Client", "X-Keyraft-Scope", "X-Keyraft-Issuer", "X-Keyraft-Principal", "X-Keyraft-Actors"} {
+				if len(h.Values(name)) != 1 {
+					t.Errorf("%s comes %d times, want once", name, len(h.Values(name)))
+				}
+			}
+			if got := h.Get("X-Keyraft-Subject"); got != tt.subject {
+				t.Errorf("subject %q, want %q", got, tt.subject)
+			}
+			challenge := h.Get("WWW-Authenticate")
+			if (tt.status == 204) != (challenge == "") || !strings.Contains(challenge, tt.auth) {
+				t.Errorf("challenge %q, want %q in it", challenge, tt.auth)
+			}
+			if tt.reason == "no_token" && strings.Contains(challenge, "error") {
+				t.Errorf("challenge %q names an error though no token came (RFC 6750 §3.1)", challenge)
+			}
+			if h.Get("Cache-Control") != "no-store" || h.Get("X") != "" {
+				t.Errorf("headers %v", h)
+			}
+		})
+	}
+}
+
+// TestWhatIsAsked checks that the request reaches the gateway as sent, without decoding.
+func TestWhatIsAsked(t *testing.T) {
+	t.Parallel()
+	f := start(t)
+	f.sendRaw(t, get("/validate", "Authorization: dpop  good", "DPoP: proof", "X-Keyraft-Api: orders", "X-Forwarded-Method: PUT", "X-Forwarded-Uri: /a/..%2fb?x=1#y"))
+	want := gateway.Request{Scheme: "dpop", Token: "good", API: "orders", Method: "PUT", URL: "/a/..%2fb?x=1#y", DPoP: "proof"}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(f.requests) != 1 || fmt.Sprint(f.requests[0]) != fmt.Sprint(want) {
+		t.Errorf("asked %+v, want %+v", f.requests, want)
+	}
+}
+
+// TestMethodOverride checks that both the request method and an override header's method are validated,
+// because some frameworks honor the override.
+func TestMethodOverride(t *testing.T) {
+	t.Parallel()
+	f := start(t)
+	for header, status := range map[string]int{
+		"X-HTTP-Method-Override: DELETE": 204, "x-http-method: DELETE": 204, "X-Method-Override: DELETE": 204, "X_HTTP_Method_Override: DELETE": 401,
+		"X-HTTP-Method-Override: DELETE\r\nX-Method-Override: GET": 401,
+	} {
+		resp, _ := f.sendRaw(t, get("/validate", "Authorization: Bearer good", "X-Forwarded-Method: POST", header))
+		if resp.StatusCode != status {
+			t.Errorf("%q: %d, want %d", header, resp.StatusCode, status)
+		}
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, r := range f.requests {
+		if r.Method != "POST" || r.MethodOverride != "DELETE" {
+			t.Errorf("asked %+v", r)
+		}
+	}
+}
+
+// TestEveryMethodIsAnsweredAlike checks that the method does not matter: nginx and Traefik send GET, and
+// Envoy sends the original method. The request body is ignored and the response has none.
+func TestEveryMethodIsAnsweredAlike(t *testing.T) {
+	t.Parallel()
+	f := start(t)
+	for _, method := range []string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "PROPFIND"} {
+		for _, tt := range []struct {
+			token, reason string
+			status        int
+		}{{"good", "", 204}, {"bad", "revoked", 401}, {"scope", "insufficient_scope", 403}} {
+			raw := method + " /validate HTTP/1.1\r\nHost: gw\r\nAuthorization: Bearer " + tt.token + "\r\n"
+			if method != "GET" && method != "HEAD" {
+				raw += "Content-Type: application/x-www-form-urlencoded\r\nContent-Length: 17\r\n\r\naccess_token=good"
+			} else {
+				raw += "\r\n"
+			}
+			resp, body := f.sendRaw(t, raw)
+			subject := resp.Header.Get("X-Keyraft-Subject")
+			if resp.StatusCode != tt.status || body != "" || resp.Header.Get("X-Keyraft-Reason") != tt.reason || (subject == "alice") != (tt.status == 204) {
+				t.Errorf("%s with %s: %d %q %v, want %d", method, tt.token, resp.StatusCode, body, resp.Header, tt.status)
+			}
+			if (resp.Header.Get("WWW-Authenticate") == "") != (tt.status == 204) {
+				t.Errorf("%s with %s: challenge %q", method, tt.token, resp.Header.Get("WWW-Authenticate"))
+			}
+		}
+	}
+}
+
+// TestRealGateway uses a real gateway. It checks the response and the status before the cluster has recorded it.
+func TestRealGateway(t *testing.T) {
+	t.Parallel()
+	g, err := gateway.New(gateway.Config{
+		Nodes:      []string{"http://127.0.0.1:1"},
+		Credential: func(context.Context) (string, error) { return "x", nil },
+		FailMode:   gateway.FailOpen,
+	})
+	require.NoError(t, err)
+	f := startWith(t, &testServer{}, g.Validate, g.Status)
+	resp, _ := f.sendRaw(t, get("/validate", "Authorization: Bearer x", "X-Keyraft-Api: nowhere"))
+	if resp.StatusCode != 503 || resp.Header.Get("X-Keyraft-Reason") != "not_synced" || !strings.Contains(resp.Header.Get("WWW-Authenticate"), "not_synced") {
+		t.Errorf("got %d %v, want 503 not_synced", resp.StatusCode, resp.Header)
+	}
+	_, body := f.sendRaw(t, get("/status"))
+	var st map[string]any
+	require.NoError(t, json.Unmarshal([]byte(body), &st))
+	for _, member := range []string{"head", "head_age_ms", "nodes", "epoch", "state", "fail_mode"} {
+		if _, there := st[member]; !there {
+			t.Errorf("status lacks %s: %s", member, body)
+		}
+	}
+	if st["head_age_ms"] != -1.0 || st["bound_tokens"] != "checked" {
+		t.Errorf("status %s", body)
+	}
+}
+
+func TestOtherPaths(t *testing.T) {
+	t.Parallel()
+	f := start(t)
+	set := func(change func(*gateway.Status)) {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		change(&f.status)
+	}
+	expect := func(raw string, status int, holds string) {
+		t.Helper()
+		if resp, body := f.sendRaw(t, raw); resp.StatusCode != status || !strings.Contains(body, holds) {
+			t.Errorf("%q: %d %q, want %d with %q", raw[:min(len(raw), 40)], resp.StatusCode, body, status, holds)
+		}
+	}
+	expect(get("/livez"), 200, "ok")
+	expect(get("/readyz"), 200, "ready")
+	set(func(s *gateway.Status) { s.State, s.Refusing, s.HeadAgeMS = gateway.StaleNow, true, 60000 })
+	expect(get("/readyz"), 503, "60000 ms")
+	set(func(s *gateway.Status) { s.Refusing = false }) // failing open
+	expect(get("/readyz"), 200, "ready")
+	set(func(s *gateway.Status) { s.State = gateway.Starting })
+	expect(get("/readyz"), 503, "no contact")
+	expect(get("/metrics"), 200, "keyraft_gateway_head 77\n")
+	expect(get("/metrics"), 200, `keyraft_gateway_refused_total{reason="revoked"} 3`)
+	set(func(s *gateway.Status) {
+		s.MaxStalenessMS, s.Nodes = 30000, []gateway.NodeStatus{{URL: "a"}, {URL: "b", Failures: 3}, {URL: "c", Failures: 1}}
+	})
+	expect(get("/metrics"), 200, "keyraft_gateway_max_staleness_seconds 30\n")
+	expect(get("/metrics"), 200, "keyraft_gateway_nodes 3\n")
+	expect(get("/metrics"), 200, "keyraft_gateway_nodes_failing 2\n")
+	expect(get("/metrics"), 200, "further_series 1\n")
+	expect(get("/nowhere"), 404, "/validate")
+	expect(get("/%76alidate", "Authorization: Bearer good"), 404, "")
+	expect(get("/x/../validate", "Authorization: Bearer good"), 404, "")
+	expect("POST /status HTTP/1.1\r\nHost: gw\r\nContent-Length: 0\r\n\r\n", 405, "")
+	expect("POST /livez HTTP/1.1\r\nHost: gw\r\nContent-Length: 0\r\n\r\n", 405, "")
+	expect("GET /validate HTTP/1.1\r\nHost: gw\r\nno colon\r\n\r\n", 401, "")
+	expect(get("/validate", "X-Long: "+strings.Repeat("a", 64<<10)), 401, "")
+	_, body := f.sendRaw(t, get("/status"))
+	var st gateway.Status
+	if err := json.Unmarshal([]byte(body), &st); err != nil || st.Head != 77 || st.Cluster != "c1" || st.Counts.Revocations != 5 {
+		t.Errorf("status %s, %v", body, err)
+	}
+}
+
+func TestNewNeedsAGateway(t *testing.T) {
+	t.Parallel()
+	if _, err := forwardauth.New(forwardauth.Config{}); err == nil {
+		t.Error("made without one")
+	}
+}
+
+// TestShutdownBeforeServe checks that a listener that starts after Shutdown does not keep the gateway running.
+func TestShutdownBeforeServe(t *testing.T) {
+	t.Parallel()
+	s, err := forwardauth.New(forwardauth.Config{Validate: (&testServer{}).validate, Status: func() gateway.Status { return gateway.Status{} }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Shutdown(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(s.Serve(fasthttputil.NewInmemoryListener()), s.ServeExtAuthz(fasthttputil.NewInmemoryListener())); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,68 @@
+package forwardauth
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+	"strings"
+
+	"github.com/keyraft/keyraft/sdk/gateway"
+)
+
+// upstream sends the requests of one route, and keeps the backend's own address out of the responses.
+type upstream struct {
+	transport http.RoundTripper
+	route     gateway.Route
+}
+
+func (u upstream) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := u.transport.RoundTrip(r)
+	if err == nil && u.rejectsAddedSlash(response) {
+		if again := cloneWithoutSlash(r); again != nil {
+			_ = response.Body.Close()
+			response, err = u.transport.RoundTrip(again)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range [...]string{"Location", "Content-Location"} {
+		for i, location := range response.Header[name] {
+			response.Header[name][i] = u.route.PublicLocation(location)
+		}
+	}
+	return response, nil
+}
+
+// rejectsAddedSlash reports whether the backend redirects only because its configured URL ends in a slash. The
+// client has not sent that slash, so it would follow the redirect for ever.
+func (u upstream) rejectsAddedSlash(response *http.Response) bool {
+	if response.StatusCode != http.StatusTemporaryRedirect && response.StatusCode != http.StatusPermanentRedirect {
+		return false
+	}
+	path, _, _ := strings.Cut(u.route.PublicLocation(response.Header.Get("Location")), "?")
+	return path == u.route.Path && !strings.HasSuffix(path, "/") && strings.HasSuffix(u.route.UpstreamPath, "/")
+}
+
+// cloneWithoutSlash returns nil if the body cannot be sent again.
+func cloneWithoutSlash(r *http.Request) *http.Request {
+	again := r.Clone(r.Context())
+	again.URL.Path = strings.TrimSuffix(r.URL.Path, "/")
+	again.URL.RawPath = strings.TrimSuffix(r.URL.RawPath, "/")
+	if r.Body == nil {
+		return again
+	}
+	if r.GetBody == nil {
+		return nil
+	}
+	again.Body, _ = r.GetBody() // from setBody
+	return again
+}
+
+// setBody gives a request a body that can be sent more than once.
+func setBody(r *http.Request, body []byte) {
+	r.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(body)), nil }
+	r.Body, _ = r.GetBody()
+	r.ContentLength = int64(len(body))
+	r.TransferEncoding = nil
+}

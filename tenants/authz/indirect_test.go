@@ -1,0 +1,88 @@
+package authz_test
+
+import (
+	"errors"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/tenants/authz"
+	"github.com/keyraft/keyraft/test/testutil/testnode"
+)
+
+// TestIndirectWaysToPower checks that a user needs a recent login for changes that look harmless but grant
+// privileges.
+func TestIndirectWaysToPower(t *testing.T) {
+	t.Parallel()
+	n := testnode.New(t, testnode.Options{})
+	const tenantID = "default"
+	n.MustPropose(t, &command.PutUser{User: &state.User{Tenant: tenantID, Id: "u1", Username: "alice", Key: "alice"}})
+	n.MustPropose(t, &command.PutGroup{Group: &state.Group{Tenant: tenantID, Name: "staff"}})
+	n.MustPropose(t, &command.PutApplication{Application: &state.Application{Tenant: tenantID, Id: "a1", Name: "Shop", Owner: "u1"}})
+	n.MustPropose(t, &command.PutUserStore{Store: &state.UserStore{Tenant: tenantID, Name: "corp", Id: "s1", Type: "ldap"}})
+	v := n.FSM.View()
+	app, err := v.Application(tenantID, "a1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	store, _ := v.UserStore(tenantID, "corp")
+	tenant, _ := v.Tenant(tenantID)
+	user, err := v.User(tenantID, "u1")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	changedApp := func(change func(*state.Application)) command.Command {
+		next := proto.CloneOf(app)
+		change(next)
+		return &command.PutApplication{Application: next, Expect: app.GetGeneration()}
+	}
+	changedStore := func(change func(*state.UserStore)) command.Command {
+		next := proto.CloneOf(store)
+		change(next)
+		return &command.PutUserStore{Store: next, Expect: store.GetGeneration()}
+	}
+	audience := proto.CloneOf(tenant)
+	audience.Settings = &state.TenantSettings{DefaultAudience: "https://payroll.example"}
+	withRole := proto.CloneOf(user)
+	withRole.Roles = []string{"admin"}
+	approved := &state.Vetting{By: "client portal u9"}
+
+	old := authz.WithPrincipal(t.Context(), authz.Principal{Power: authz.Applications | authz.Tenant, Tenant: tenantID, Person: true})
+	for name, tt := range map[string]struct {
+		command command.Command
+		login   bool
+	}{
+		"another owner of an application": {changedApp(func(a *state.Application) { a.Owner = "u2" }), true},
+		"a group that shares it":          {changedApp(func(a *state.Application) { a.Groups = []string{"staff"} }), true},
+		"its description":                 {changedApp(func(a *state.Application) { a.Description = "Sells" }), false},
+		"a new application of a group":    {&command.PutApplication{Application: &state.Application{Tenant: tenantID, Id: "a2", Groups: []string{"staff"}}}, false},
+		"an approved client of it":        {&command.PutClient{Client: &state.Client{Tenant: tenantID, Id: "c1", Application: "a1", Vetting: approved, GrantTypes: []string{"authorization_code"}}}, true},
+		"one with a scope":                {&command.PutClient{Client: &state.Client{Tenant: tenantID, Id: "c1", Application: "a1", Vetting: approved, Scopes: []string{"pay"}}}, true},
+		"one that asks for itself":        {&command.PutClient{Client: &state.Client{Tenant: tenantID, Id: "c1", Application: "a1", Vetting: approved, GrantTypes: []string{"client_credentials"}}}, false},
+		"a mapped key for developers":     {&command.PutApplicationKey{Key: &state.ApplicationKey{Tenant: tenantID, Application: "a1", Id: "k1", Mapped: true, Managed: true}}, true},
+		"a mapped key":                    {&command.PutApplicationKey{Key: &state.ApplicationKey{Tenant: tenantID, Application: "a1", Id: "k1", Mapped: true}}, false},
+		"which directory comes first":     {changedStore(func(s *state.UserStore) { s.Order = -1 }), true},
+		"the name of a directory":         {changedStore(func(s *state.UserStore) { s.DisplayName = "Corp" }), false},
+		"the audience of all tokens":      {&command.PutTenant{Tenant: audience, Expect: tenant.GetGeneration()}, true},
+		// Callers choose the generation by If-Match, and can guess the next one.
+		"a role, once a change under way is done": {&command.PutUser{User: withRole, Expect: user.GetGeneration() + 100}, true},
+		"a scope": {&command.PutScope{Scope: &state.Scope{Tenant: tenantID, Name: "pay"}}, false},
+	} {
+		err := authz.Check(old, n.FSM.View, tt.command)
+		if refused := errors.Is(err, oauth.InsufficientUserAuthentication); refused != tt.login || !refused && err != nil {
+			t.Errorf("%s with an old login: %v", name, err)
+		}
+	}
+
+	strict := proto.CloneOf(tenant)
+	strict.Settings = &state.TenantSettings{RefuseUnknownScopes: true}
+	n.MustPropose(t, &command.PutTenant{Tenant: strict, Expect: tenant.GetGeneration()})
+	open := &command.PutScope{Scope: &state.Scope{Tenant: tenantID, Name: "pay"}}
+	if err := authz.Check(old, n.FSM.View, open); !errors.Is(err, oauth.InsufficientUserAuthentication) {
+		t.Errorf("a scope that nobody could have before, with an old login: %v", err)
+	}
+}

@@ -1,0 +1,102 @@
+package destination_test
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/tenants/destination"
+	"github.com/keyraft/keyraft/test/testutil/testnode"
+	"github.com/keyraft/keyraft/tokens"
+)
+
+// TestSecretsStayWithTheirDestination checks that a sealed secret cannot be opened for a new address, however
+// the record's address was changed (MISS-P6).
+func TestSecretsStayWithTheirDestination(t *testing.T) {
+	t.Parallel()
+	n := testnode.New(t, testnode.Options{})
+	boxes := tokens.NewSealer(tokens.NewClusterKeys(n.Ring), tokens.KeyCode)
+	secrets := destination.Secrets{Sealer: boxes.Seal, Opener: boxes.Open}
+	v := n.FSM.View()
+	both := destination.Set{"ldaps://b.example:636", "ldaps://a.example:636"}
+	sealed, err := secrets.Seal(v, "bind password", both, []byte("wrench"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	opened := func(label string, to destination.Set, sealed string, want error) {
+		t.Helper()
+		secret, err := secrets.Open(v, label, to, sealed)
+		if !errors.Is(err, want) || want == nil && string(secret) != "wrench" || want != nil && secret != nil {
+			t.Errorf("for %q: %q, %v; want %v", to, secret, err, want)
+		}
+	}
+	opened("bind password", both, sealed, nil)
+	opened("bind password", both[1:], sealed, nil)
+	opened("bind password", destination.Set{"ldaps://thief.example:636"}, sealed, destination.ErrMoved)
+	opened("bind password", append(destination.Set{"ldaps://thief.example:636"}, both...), sealed, destination.ErrMoved)
+	opened("client secret", both, sealed, destination.ErrKeys)
+
+	// Adding a removed server again does not give it the secret.
+	less, err := secrets.Rebind(v, "bind password", both, both[:1], sealed)
+	if err != nil {
+		t.Fatal(err)
+	}
+	opened("bind password", both, less, destination.ErrMoved)
+	if _, err := secrets.Rebind(v, "bind password", both[:1], both, less); !errors.Is(err, destination.ErrMoved) {
+		t.Errorf("an added server: %v", err)
+	}
+
+	// Values sealed before feature level 2 still work, and are bound when their record is saved.
+	old, err := boxes.Seal(v, "bind password", []byte("wrench"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	opened("bind password", both, old, nil)
+	if _, err := secrets.Rebind(v, "bind password", both, destination.Set{"ldaps://thief.example:636"}, old); !errors.Is(err, destination.ErrMoved) {
+		t.Errorf("an old value for another server: %v", err)
+	}
+	if isBound, err := secrets.IsBound(v, "bind password", old); isBound || err != nil {
+		t.Errorf("an old value: %t, %v", isBound, err)
+	}
+	if old, err = secrets.Rebind(v, "bind password", both, both, old); err != nil {
+		t.Fatal(err)
+	}
+	opened("bind password", destination.Set{"ldaps://thief.example:636"}, old, destination.ErrMoved)
+}
+
+// TestOldNodesCanOpenSecrets checks that secrets use the old format while the cluster has older nodes.
+func TestOldNodesCanOpenSecrets(t *testing.T) {
+	t.Parallel()
+	n := testnode.New(t, testnode.Options{FeatureLevel: 1})
+	boxes := tokens.NewSealer(tokens.NewClusterKeys(n.Ring), tokens.KeyCode)
+	secrets := destination.Secrets{Sealer: boxes.Seal, Opener: boxes.Open}
+	sealed, err := secrets.Seal(n.FSM.View(), "bind password", destination.Set{"a"}, []byte("wrench"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if plain, err := boxes.Open(n.FSM.View(), "bind password", sealed); string(plain) != "wrench" || err != nil {
+		t.Errorf("an older node opens %q, %v", plain, err)
+	}
+	n.MustPropose(t, &command.SetFeatureLevel{Level: 2})
+	if secret, err := secrets.Open(n.FSM.View(), "bind password", destination.Set{"b"}, sealed); string(secret) != "wrench" || err != nil {
+		t.Errorf("after the upgrade: %q, %v", secret, err)
+	}
+}
+
+func TestAddresses(t *testing.T) {
+	t.Parallel()
+	for _, c := range [][3]string{
+		{"HTTPS://IdP.Example/a/Token?x=1", "https://idp.example:443/a/Token?x=1", "https://idp.example:443"},
+		{"https://idp.example:8443/", "https://idp.example:8443", "https://idp.example:8443"},
+		{"ldap://[::1]", "ldap://[::1]:389", "ldap://[::1]:389"},
+		{"https://thief.example/%zz", "https://thief.example/%zz", "https://thief.example/%zz"},
+		{"hydra:4445", "hydra:4445", "hydra:4445"},
+	} {
+		if got := destination.NormalizeURL(c[0]); got != c[1] {
+			t.Errorf("URL(%q) is %q", c[0], got)
+		}
+		if got := destination.OriginOf(c[0]); got != c[2] {
+			t.Errorf("Origin(%q) is %q", c[0], got)
+		}
+	}
+}

@@ -1,0 +1,548 @@
+package apitest
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testbrowser"
+	"github.com/keyraft/keyraft/test/testutil/testfactor"
+	"github.com/keyraft/keyraft/tokens"
+)
+
+// namedIssuer has a host name, which passkeys require. The tests connect to the node's real address.
+const namedIssuer = "https://id.example"
+
+// openAccount opens the account page and signs in if necessary.
+func (s *fixture) openAccount(b *testbrowser.Browser) *testbrowser.Page {
+	s.t.Helper()
+	p := b.Open(s.t, "/account")
+	if p.Status == 200 && len(p.Forms) > 0 && p.Forms[0].Action == "/login" {
+		p = b.SubmitForm(s.t, p, "username", "alice", "password", phrase)
+	}
+	return p
+}
+
+// expectAccountPage fails unless p is the account page.
+func expectAccountPage(t *testing.T, p *testbrowser.Page) *testbrowser.Page {
+	t.Helper()
+	if p.Status != 200 || p.URL.Path != "/account" || !strings.Contains(p.Text, "Where you are signed in") {
+		t.Fatalf("%d at %s, not the account:\n%s", p.Status, p.URL, p.Text)
+	}
+	return p
+}
+
+// totpSecret returns the authenticator secret that a page displays.
+func totpSecret(t *testing.T, p *testbrowser.Page) string {
+	t.Helper()
+	m := regexp.MustCompile(`<code>([A-Z2-7]{32})</code>`).FindStringSubmatch(p.Text)
+	if m == nil || !strings.Contains(p.Text, "<svg") {
+		t.Fatalf("%d at %s shows no secret or no picture:\n%s", p.Status, p.URL, p.Text)
+	}
+	return m[1]
+}
+
+// enrollFactors sets up an authenticator and recovery codes for alice. used is the code that confirmed
+// the setup.
+func (s *fixture) enrollFactors() (secret, used string, codes []string) {
+	s.t.Helper()
+	expectAccountPage(s.t, s.openAccount(s.Browser))
+	p := s.Open(s.t, "/account/authenticator")
+	secret = totpSecret(s.t, p)
+	wrong := s.SubmitTo(s.t, p, "/account/authenticator", "code", "12")
+	if !strings.Contains(wrong.Text, `role="alert"`) || totpSecret(s.t, wrong) != secret {
+		s.t.Fatalf("a wrong first code: %s", wrong.Text)
+	}
+	used = testfactor.CodeAt(s.t, secret, time.Now())
+	expectAccountPage(s.t, s.SubmitTo(s.t, wrong, "/account/authenticator", "code", used))
+	p = s.SubmitTo(s.t, s.Open(s.t, "/account/recovery"), "/account/recovery")
+	for _, m := range regexp.MustCompile(`<code>([A-Z2-7-]{20,})</code>`).FindAllStringSubmatch(p.Text, -1) {
+		codes = append(codes, m[1])
+	}
+	if len(codes) != 10 {
+		s.t.Fatalf("%d recovery codes: %s", len(codes), p.Text)
+	}
+	return secret, used, codes
+}
+
+// idTokenClaims returns the claims of the ID token in a token response.
+func idTokenClaims(t *testing.T, answer map[string]any) map[string]any {
+	t.Helper()
+	return jwtClaims(t, answer["id_token"])
+}
+
+// giveConsent confirms the consent page, if shown, and returns the authorization response.
+func (s *fixture) giveConsent(b *testbrowser.Browser, p *testbrowser.Page) url.Values {
+	s.t.Helper()
+	if p.ExternalURL == nil {
+		p = b.SubmitTo(s.t, p, "/consent", "decision", "allow")
+	}
+	return callbackParams(s.t, p)
+}
+
+// TestWEB09TwoFactors checks that a password alone creates no session. The second factor creates the session
+// and is reported to the client. Each code works once.
+func TestWEB09TwoFactors(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	secret, used, codes := s.enrollFactors()
+	b := s.newBrowser()
+	p := b.SubmitForm(t, b.Open(t, authorizePath()), "username", "alice", "password", phrase)
+	p.FormTo(t, "/factor")
+	if b.Cookies["keyraft-session"] != "" {
+		t.Fatal("a password alone has made a session")
+	}
+	for _, path := range []string{"/account", "/account/authenticator", authorizePath()} {
+		b.Open(t, path).FormTo(t, "/login")
+	}
+	if got := callbackParams(t, b.Open(t, authorizePath("prompt", "none"))); got.Get("error") != "login_required" {
+		t.Errorf("prompt=none after a password alone: %v", got)
+	}
+	b.SubmitTo(t, p, "/factor", "code", "000 000").FormTo(t, "/factor")
+	if wrong := b.SubmitTo(t, p, "/factor", "code", used); wrong.ExternalURL != nil || !strings.Contains(wrong.Text, `role="alert"`) {
+		t.Errorf("the code that set the authenticator up (WEB-07): %s", wrong.Text)
+	}
+	// Neither consent nor enrolling another authenticator skips a step.
+	flow := url.Values{"flow": p.FormTo(t, "/factor").Values["flow"], "decision": {"allow"}, "code": {"1"}, "enrolment": {"x"}}
+	for _, path := range []string{"/consent", "/factor/setup"} {
+		got := b.SubmitTo(t, &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{{Action: path, Method: "post", Values: flow}}}, path)
+		if got.ExternalURL != nil || b.Cookies["keyraft-session"] != "" {
+			t.Errorf("%s skips the second step", path)
+		}
+		got.FormTo(t, "/factor")
+	}
+	next := testfactor.CodeAt(t, secret, time.Now().Add(30*time.Second))
+	p = b.SubmitTo(t, p, "/factor", "code", next[:3]+" "+next[3:])
+	answer := s.giveConsent(b, p)
+	claims := idTokenClaims(t, s.redeem(200, answer.Get("code")))
+	if fmt.Sprint(claims["amr"]) != "[pwd otp mfa]" || claims["acr"] != "urn:keyraft:acr:2fa" {
+		t.Errorf("amr %v, acr %v", claims["amr"], claims["acr"])
+	}
+	expectAccountPage(t, b.Open(t, "/account"))
+
+	other := s.newBrowser() // a recovery code stands in for the app, once
+	p = other.SubmitForm(t, other.Open(t, authorizePath()), "username", "alice", "password", phrase)
+	other.SubmitTo(t, p, "/factor", "code", next).FormTo(t, "/factor")
+	s.giveConsent(other, other.SubmitTo(t, p, "/factor", "code", strings.ToLower(codes[0])))
+	third := s.newBrowser()
+	p = third.SubmitForm(t, third.Open(t, authorizePath()), "username", "alice", "password", phrase)
+	third.SubmitTo(t, p, "/factor", "code", codes[0]).FormTo(t, "/factor")
+	if cancelled := callbackParams(t, third.SubmitTo(t, p, "/factor", "cancel", "yes")); cancelled.Get("error") != "access_denied" {
+		t.Errorf("cancelled: %v", cancelled)
+	}
+}
+
+// TestWEB07TheSecondStepLocks checks that wrong codes lock the second factor across all login attempts. A
+// correct password does not lift the lock.
+func TestWEB07TheSecondStepLocks(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	secret, _, codes := s.enrollFactors()
+	b := s.newBrowser()
+	p := b.SubmitForm(t, b.Open(t, authorizePath()), "username", "alice", "password", phrase)
+	for range 10 {
+		p = b.SubmitTo(t, p, "/factor", "code", "000000")
+	}
+	b = s.newBrowser()
+	p = b.SubmitForm(t, b.Open(t, authorizePath()), "username", "alice", "password", phrase)
+	for _, right := range []string{testfactor.CodeAt(t, secret, time.Now().Add(30*time.Second)), codes[0]} {
+		b.SubmitTo(t, p, "/factor", "code", right).FormTo(t, "/factor")
+	}
+	expectAccountPage(t, s.Open(t, "/account")) // existing sessions stay valid
+	made := s.Await(200, "GET", "/admin/v1/users?username=alice", nil).JSON
+	id := made["items"].([]any)[0].(map[string]any)["id"].(string)
+	s.Await(204, "DELETE", "/admin/v1/users/"+id+"/lockout", nil)
+	s.giveConsent(b, b.SubmitTo(t, p, "/factor", "code", codes[0]))
+}
+
+// TestStepUp checks that a client can require two factors within the same session (RFC 9470). A user without
+// a second factor must set one up.
+func TestStepUp(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	const two = "urn:keyraft:acr:2fa"
+	first := idTokenClaims(t, s.redeem(200, s.giveConsent(s.Browser, s.signIn(s.Open(t, authorizePath()))).Get("code")))
+	if fmt.Sprint(first["amr"]) != "[pwd]" || first["acr"] != "urn:keyraft:acr:1fa" {
+		t.Errorf("amr %v, acr %v", first["amr"], first["acr"])
+	}
+	old := s.Cookies["keyraft-session"]
+	if got := callbackParams(t, s.Open(t, authorizePath("acr_values", two, "prompt", "none"))); got.Get("error") != "interaction_required" {
+		t.Errorf("prompt=none: %v", got)
+	}
+	p := s.Open(t, authorizePath("acr_values", two))
+	secret := totpSecret(t, p)
+	other := s.newBrowser() // an attacker who knows the password and waits
+	theirs := other.SubmitForm(t, other.Open(t, authorizePath("acr_values", two)), "username", "alice", "password", phrase)
+	theirSecret := totpSecret(t, theirs)
+	p = s.SubmitTo(t, p, "/factor/setup", "code", "x")
+	if totpSecret(t, p) != secret {
+		t.Error("a wrong first code makes another secret")
+	}
+	up := idTokenClaims(t, s.redeem(200, callbackParams(t, passRecoveryCodes(t, s.Browser, s.SubmitTo(t, p, "/factor/setup", "code", testfactor.CodeAt(t, secret, time.Now())))).Get("code")))
+	if fmt.Sprint(up["amr"]) != "[pwd otp mfa]" || up["acr"] != two || up["sid"] != first["sid"] {
+		t.Errorf("amr %v, acr %v, the session is the same: %v", up["amr"], up["acr"], up["sid"] == first["sid"])
+	}
+	late := other.SubmitTo(t, theirs, "/factor/setup", "code", testfactor.CodeAt(t, theirSecret, time.Now()))
+	if late.FormTo(t, "/factor"); other.Cookies["keyraft-session"] != "" {
+		t.Error("a second factor was replaced with a password alone (WEB-09)")
+	}
+	other.SubmitTo(t, late, "/factor", "code", testfactor.CodeAt(t, theirSecret, time.Now().Add(30*time.Second))).FormTo(t, "/factor")
+	if s.Cookies["keyraft-session"] == old {
+		t.Error("the cookie of before the step up is good after it (WEB-04)")
+	}
+	again := idTokenClaims(t, s.redeem(200, callbackParams(t, s.Open(t, authorizePath("acr_values", two, "prompt", "none"))).Get("code")))
+	if again["acr"] != two {
+		t.Errorf("a second visit: %v", again["acr"])
+	}
+	s.Cookies["keyraft-session"] = old
+	s.Open(t, authorizePath()).FormTo(t, "/login")
+}
+
+// TestPasskeys adds a passkey, uses it alone and as a second factor, and removes it. Each assertion works
+// once (WEB-08).
+func TestPasskeys(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, namedIssuer)
+	key := &testfactor.Authenticator{Origin: namedIssuer}
+	expectAccountPage(t, s.openAccount(s.Browser))
+	p := s.Open(t, "/account/passkey")
+	form := p.FormTo(t, "/account/passkey")
+	evil := &testfactor.Authenticator{Origin: "https://evil.example"}
+	if p := s.SubmitTo(t, p, "/account/passkey", "answer", evil.Create(t, form.Data["options"])); !strings.Contains(p.Text, `role="alert" id="wrong"`) {
+		t.Errorf("a passkey of another origin: %s", p.Text)
+	}
+	p = expectAccountPage(t, s.SubmitTo(t, p, "/account/passkey", "answer", key.Create(t, form.Data["options"]), "name", "my <b>phone"))
+	if !strings.Contains(p.Text, "my &lt;b&gt;phone") {
+		t.Errorf("the account lacks it: %s", p.Text)
+	}
+
+	b := s.newBrowser()
+	p = b.Open(t, authorizePath())
+	if strings.Contains(p.Text, "allowCredentials") {
+		t.Error("the login page tells of passkeys (WEB-12)")
+	}
+	login := p.FormTo(t, "/passkey")
+	answer := key.Get(t, login.Data["options"])
+	if got := s.newBrowser().SubmitTo(t, p, "/passkey", "answer", answer); got.ExternalURL != nil || got.Status != 400 {
+		t.Errorf("another browser shows it: %d", got.Status)
+	}
+	claims := idTokenClaims(t, s.redeem(200, s.giveConsent(b, b.SubmitTo(t, p, "/passkey", "answer", answer)).Get("code")))
+	if fmt.Sprint(claims["amr"]) != "[pop mfa]" || claims["acr"] != "urn:keyraft:acr:2fa" {
+		t.Errorf("amr %v, acr %v", claims["amr"], claims["acr"])
+	}
+	b.SubmitTo(t, b.Open(t, "/account"), "/account/sessions", "others", "yes")
+	delete(b.Cookies, "__Host-keyraft-session")
+	if again := b.SubmitTo(t, p, "/passkey", "answer", answer); again.ExternalURL != nil || !strings.Contains(again.Text, `role="alert" id="wrong"`) {
+		t.Errorf("the same answer once more: %s", again.Text)
+	}
+
+	p = b.SubmitForm(t, b.Open(t, authorizePath()), "username", "alice", "password", phrase)
+	second := p.FormTo(t, "/factor")
+	if second.Values.Has("code") {
+		t.Error("a code is asked for, and there is none")
+	}
+	var asked *testbrowser.Form
+	for i := range p.Forms {
+		if p.Forms[i].Data["options"] != "" {
+			asked = &p.Forms[i]
+		}
+	}
+	if asked == nil {
+		t.Fatalf("no passkey is asked for: %s", p.Text)
+	}
+	touch := func(a *testfactor.Response) { a.Verified = false }
+	p = b.SubmitTo(t, &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{*asked}}, "/factor", "answer", key.Get(t, asked.Data["options"], touch))
+	claims = idTokenClaims(t, s.redeem(200, callbackParams(t, p).Get("code")))
+	if fmt.Sprint(claims["amr"]) != "[pwd pop mfa]" {
+		t.Errorf("amr %v", claims["amr"])
+	}
+
+	remove := regexp.MustCompile(`/account/remove\?id=[A-Za-z0-9_-]+`).FindString(expectAccountPage(t, b.Open(t, "/account")).Text)
+	p = expectAccountPage(t, b.SubmitTo(t, b.Open(t, remove), "/account/remove"))
+	if strings.Contains(p.Text, "phone") {
+		t.Error("it is still there")
+	}
+	c := s.newBrowser()
+	p = c.Open(t, authorizePath())
+	if got := c.SubmitTo(t, p, "/passkey", "answer", key.Get(t, p.FormTo(t, "/passkey").Data["options"])); got.ExternalURL != nil {
+		t.Error("a passkey that was removed signs in")
+	}
+}
+
+// TestWEB05Sessions checks that users can list and end their sessions.
+func TestWEB05Sessions(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	b, c := s.newBrowser(), s.newBrowser()
+	for _, one := range []*testbrowser.Browser{s.Browser, b, c} {
+		expectAccountPage(t, s.openAccount(one))
+	}
+	p := s.Open(t, "/account")
+	ends := slices.DeleteFunc(slices.Clone(p.FormTo(t, "/account/sessions").Buttons), func(b string) bool { return !strings.HasPrefix(b, "end=") })
+	if len(ends) != 3 {
+		t.Fatalf("%d sessions are listed", len(ends))
+	}
+	refresh, _ := s.redeem(200, s.giveConsent(b, b.Open(t, authorizePath())).Get("code"))["refresh_token"].(string)
+	expectAccountPage(t, s.SubmitTo(t, p, "/account/sessions", "others", "yes"))
+	for _, one := range []*testbrowser.Browser{b, c} {
+		one.Open(t, "/account").FormTo(t, "/login")
+	}
+	if s.webToken(400, "grant_type", "refresh_token", "refresh_token", refresh)["error"] != "invalid_grant" {
+		t.Error("a refresh token outlives its session (TOK-30)")
+	}
+	// A user cannot end another user's session.
+	s.create("users", map[string]any{"username": "bob", "password": phrase})
+	bobs := b.SubmitForm(t, b.Open(t, "/account"), "username", "bob", "password", phrase)
+	mine := slices.IndexFunc(s.Open(t, "/account").FormTo(t, "/account/sessions").Buttons, func(b string) bool { return strings.HasPrefix(b, "end=") })
+	sid := strings.TrimPrefix(s.Open(t, "/account").FormTo(t, "/account/sessions").Buttons[mine], "end=")
+	expectAccountPage(t, b.SubmitTo(t, bobs, "/account/sessions", "end", sid))
+	p = expectAccountPage(t, s.Open(t, "/account"))
+	out := s.SubmitTo(t, p, "/account/sessions", "end", sid)
+	if s.Cookies["keyraft-session"] != "" || !strings.Contains(out.Text, "signed out") {
+		t.Errorf("ending one's own: %s", out.Text)
+	}
+}
+
+// TestForgetAConsentAtTheAccount checks that a client loses access when consent is revoked (TOK-30).
+func TestForgetAConsentAtTheAccount(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	got := s.redeem(200, s.giveConsent(s.Browser, s.signIn(s.Open(t, authorizePath()))).Get("code"))
+	p := s.Open(t, "/account")
+	if !strings.Contains(p.Text, "Shop &lt;b&gt;") {
+		t.Fatalf("the consent is not listed: %s", p.Text)
+	}
+	expectAccountPage(t, s.SubmitTo(t, p, "/account/consents", "client", "web"))
+	if s.webToken(400, "grant_type", "refresh_token", "refresh_token", got["refresh_token"].(string))["error"] != "invalid_grant" {
+		t.Error("the refresh token is good")
+	}
+	active := s.As(BasicAuth("web", s.secret)).Await(200, "POST", "/oauth2/introspect", "token="+got["access_token"].(string)).JSON
+	if active["active"] != false {
+		t.Error("the access token is active")
+	}
+	s.Open(t, authorizePath()).FormTo(t, "/consent")
+}
+
+// TestWEB05ChangePassword checks that a password change ends all other sessions.
+func TestWEB05ChangePassword(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	b := s.newBrowser()
+	expectAccountPage(t, s.openAccount(b))
+	expectAccountPage(t, s.openAccount(s.Browser))
+	const next = "another phrase of mine"
+	p := s.Open(t, "/account/password")
+	for why, pairs := range map[string][]string{
+		"a wrong one": {"current", "wrong", "new", next, "again", next}, "two that differ": {"current", phrase, "new", next, "again", next + "x"},
+		"a weak one": {"current", phrase, "new", "short", "again", "short"}, "none": {"current", phrase}, "the user's name": {"current", phrase, "new", "alice", "again", "alice"},
+	} {
+		if got := s.SubmitTo(t, p, "/account/password", pairs...); !strings.Contains(got.Text, `role="alert"`) {
+			t.Errorf("%s: %s", why, got.Text)
+		}
+	}
+	old := s.Cookies["keyraft-session"]
+	expectAccountPage(t, s.SubmitTo(t, p, "/account/password", "current", phrase, "new", next, "again", next))
+	b.Open(t, "/account").FormTo(t, "/login")
+	now := s.Cookies["keyraft-session"]
+	s.Cookies["keyraft-session"] = old
+	s.Open(t, "/account").FormTo(t, "/login")
+	s.Cookies["keyraft-session"] = now
+	expectAccountPage(t, s.Open(t, "/account"))
+	b.SubmitForm(t, b.Open(t, "/account"), "username", "alice", "password", phrase).FormTo(t, "/login")
+	expectAccountPage(t, b.SubmitForm(t, b.Open(t, "/account"), "username", "alice", "password", next))
+}
+
+// TestWEB01AccountForms checks that a form requires the token of this session and browser.
+func TestWEB01AccountForms(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.enrollFactors()
+	p := expectAccountPage(t, s.Open(t, "/account"))
+	token := p.FormTo(t, "/account/sessions").Values.Get("token")
+	remove := regexp.MustCompile(`/account/remove\?id=([A-Za-z0-9_-]+)`).FindStringSubmatch(p.Text)[1]
+	s.create("users", map[string]any{"username": "bob", "password": phrase})
+	b := s.newBrowser()
+	bobs := expectAccountPage(t, b.SubmitForm(t, b.Open(t, "/account"), "username", "bob", "password", phrase)).FormTo(t, "/account/sessions").Values.Get("token")
+	if token == "" || token == bobs {
+		t.Fatal("two logins have one token")
+	}
+	for path, form := range map[string]url.Values{
+		"/account/sessions": {"others": {"yes"}}, "/account/consents": {"client": {"web"}}, "/account/remove": {"id": {remove}}, "/account/recovery": {},
+		"/account/password":      {"current": {phrase}, "new": {"another phrase of mine"}, "again": {"another phrase of mine"}},
+		"/account/authenticator": {"code": {"000000"}, "enrolment": {"x"}}, "/account/passkey": {"answer": {"{}"}},
+	} {
+		for why, forged := range map[string]string{"none": "", "another login's": bobs, "a changed one": token[1:] + "A"} {
+			form.Set("token", forged)
+			got := s.SubmitTo(t, &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{{Action: path, Method: "post", Values: form}}}, path)
+			if got.Status != 403 {
+				t.Errorf("POST %s with a token that is %s: %d", path, why, got.Status)
+			}
+		}
+		form.Set("token", token)
+		if got := s.PostCrossSite(t, path, form); got.Status != 403 {
+			t.Errorf("POST %s by another site: %d", path, got.Status)
+		}
+	}
+	if p := expectAccountPage(t, s.Open(t, "/account")); !strings.Contains(p.Text, remove) {
+		t.Error("a forged form has removed the second factor")
+	}
+	if p := s.Open(t, "/account?done=yes"); p.Header.Get("Cache-Control") != "no-store" { // WEB-13
+		t.Error("the account is kept by caches")
+	}
+}
+
+// setOldSession gives a browser a session in which alice authenticated age ago.
+func (s *fixture) setOldSession(b *testbrowser.Browser, age time.Duration, amr ...string) {
+	s.t.Helper()
+	view := s.node.LocalView()
+	user, err := view.UserByName("default", "alice")
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	secret := []byte(rand.Text())
+	hashes, err := s.node.ClusterKeys.HashSecret(view, secret)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	row := &state.Session{
+		Tenant: "default", Id: rand.Text(), User: user.GetId(), Secret: hashes[0][:], AuthTime: time.Now().Add(-age).Unix(), Amr: amr, ExpiresAt: time.Now().Add(time.Hour).Unix(),
+	}
+	result, err := s.node.Propose(s.t.Context(), &command.PutSession{Session: row, UserGeneration: user.GetGeneration()})
+	if err := errors.Join(err, result.Err()); err != nil {
+		s.t.Fatal(err)
+	}
+	plain := []byte(toJSON(map[string]any{"t": "default", "i": row.GetId(), "s": secret, "u": time.Now().Unix()}))
+	cookie, err := tokens.NewSealer(s.node.ClusterKeys, tokens.KeyCode).Seal(view, "session cookie", plain)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	b.Cookies["keyraft-session"] = cookie
+}
+
+// TestAUT13TheAccountWantsARecentProof checks that viewing or submitting credential forms requires a recent
+// login. A user with a second factor must present it, even after a fresh password.
+func TestAUT13TheAccountWantsARecentProof(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	changes := []string{"/account/authenticator", "/account/passkey", "/account/recovery", "/account/remove", "/account/password"}
+	wants := func(b *testbrowser.Browser, form string) {
+		t.Helper()
+		token := expectAccountPage(t, b.Open(t, "/account")).FormTo(t, "/account/sessions").Values
+		for _, path := range changes {
+			b.Open(t, path).FormTo(t, form)
+			sent := &testbrowser.Page{URL: &url.URL{}, Forms: []testbrowser.Form{{Action: path, Method: "post", Values: token}}}
+			b.SubmitTo(t, sent, path, "new", "another phrase of mine", "again", "another phrase of mine", "current", phrase, "id", "x").FormTo(t, form)
+		}
+	}
+	b := s.newBrowser()
+	s.setOldSession(b, 20*time.Minute, "pwd")
+	wants(b, "/login")
+	s.enrollFactors()
+	b = s.newBrowser()
+	s.setOldSession(b, 20*time.Minute, "pwd", "otp", "mfa")
+	wants(b, "/factor")
+	c := s.newBrowser()
+	s.setOldSession(c, time.Second, "pwd")
+	for _, path := range append(changes, "/account") {
+		c.Open(t, path).FormTo(t, "/factor")
+	}
+	c = s.newBrowser() // the password in place of the second factor
+	c.SubmitForm(t, c.Open(t, "/account/password"), "username", "alice", "password", phrase).FormTo(t, "/factor")
+}
+
+// createAcme creates the tenant "acme" with its own user alice.
+func (s *fixture) createAcme() {
+	s.t.Helper()
+	result, err := s.node.Propose(s.t.Context(), &command.PutTenant{Tenant: &state.Tenant{Id: "acme", DisplayName: "ACME"}})
+	if err := errors.Join(err, result.Err()); err != nil {
+		s.t.Fatal(err)
+	}
+	s.Await(201, "POST", "/t/acme/admin/v1/users", `{"username":"alice","password":"`+phrase+`"}`)
+}
+
+// openAcmeAccount opens the account page of acme as soon as the tenant has keys.
+func (s *fixture) openAcmeAccount() *testbrowser.Page {
+	s.t.Helper()
+	var p *testbrowser.Page
+	require.Eventually(s.t, "the keys of the tenant", func() bool {
+		p = s.Open(s.t, "/t/acme/account")
+		return p.Status != 503
+	})
+	return p
+}
+
+// TestAccountOfATenant checks that account pages and sessions stay within their tenant.
+func TestAccountOfATenant(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.createAcme()
+	p := s.openAcmeAccount()
+	p = s.SubmitTo(t, p, "/t/acme/login", "username", "alice", "password", phrase)
+	if p.URL.Path != "/t/acme/account" {
+		t.Fatalf("%d at %s: %s", p.Status, p.URL, p.Text)
+	}
+	p.FormTo(t, "/t/acme/account/sessions")
+	s.Open(t, "/account").FormTo(t, "/login")
+	totpSecret(t, s.Open(t, "/t/acme/account/authenticator"))
+}
+
+// TestWEB09NoStepByItsForm checks that a login form works only at its own step. The second factor alone gives
+// no fresh login (AUT-13), and an old login cannot enroll a factor.
+func TestWEB09NoStepByItsForm(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	old := s.newBrowser()
+	s.setOldSession(old, 20*time.Minute, "pwd")
+	step := func(b *testbrowser.Browser, p *testbrowser.Page, path string, pairs ...string) *testbrowser.Page {
+		t.Helper()
+		flow := url.Values{"flow": p.FormTo(t, "/login").Values["flow"]}
+		return b.SubmitTo(t, &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{{Action: path, Method: "post", Values: flow}}}, path, pairs...)
+	}
+	p := old.Open(t, authorizePath("acr_values", "urn:keyraft:acr:2fa"))
+	step(old, p, "/factor/setup", "enrolment", "x", "code", "000000").FormTo(t, "/login")
+	step(old, p, "/factor", "code", "000000").FormTo(t, "/login")
+
+	_, _, codes := s.enrollFactors()
+	p = s.Open(t, authorizePath("prompt", "login"))
+	step(s.Browser, p, "/factor", "code", codes[0]).FormTo(t, "/login")
+	if p = s.signIn(p); p.ExternalURL != nil {
+		t.Fatal("a password alone is enough")
+	}
+	s.giveConsent(s.Browser, s.SubmitTo(t, p, "/factor", "code", codes[0])) // it was not used up
+}
+
+// TestWEB09ADeviceNeedsBothFactors checks that device approval requires the user's second factor, even with
+// an existing password-only session. The tokens list both factors.
+func TestWEB09ADeviceNeedsBothFactors(t *testing.T) {
+	t.Parallel()
+	s := newDeviceFixture(t)
+	_, _, codes := s.enrollFactors()
+	for i, b := range []*testbrowser.Browser{s.newBrowser(), s.newBrowser()} {
+		device, code, _ := s.beginDeviceFlow()
+		p := b.Open(t, "/device")
+		if i == 0 {
+			p = b.SubmitForm(t, b.SubmitForm(t, p, "user_code", code), "username", "alice", "password", phrase)
+		} else {
+			s.setOldSession(b, time.Minute, "pwd")
+			p = b.SubmitForm(t, p, "user_code", code)
+		}
+		skip := testbrowser.Form{Action: "/device", Method: "post", Values: url.Values{"flow": p.FormTo(t, "/factor").Values["flow"]}}
+		if got := b.SubmitTo(t, &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{skip}}, "/device", "decision", "allow"); strings.Contains(got.Text, "Access allowed") {
+			t.Error("a device is allowed in place of the second step")
+		}
+		ask := b.SubmitTo(t, p, "/factor", "code", codes[i])
+		expectTexts(t, b.SubmitForm(t, ask, "decision", "allow"), "Access allowed")
+		if claims := idTokenClaims(t, s.poll(device, 200)); fmt.Sprint(claims["amr"]) != "[pwd otp mfa]" {
+			t.Errorf("amr %v", claims["amr"])
+		}
+	}
+}

@@ -1,0 +1,338 @@
+package apitest
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/sdk/gateway/wire"
+	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/server/forwardauth"
+)
+
+type object = map[string]any
+
+// apiKeyFixture is a node with the APIs orders and other, an application and a gateway with its listeners.
+type apiKeyFixture struct {
+	*gatewayFixture
+	app                  string // path
+	http, extAuthz, grpc string // addresses
+}
+
+func newAPIKeyFixture(t *testing.T) *apiKeyFixture {
+	b := &apiKeyFixture{gatewayFixture: &gatewayFixture{fixture: newFixture(t)}}
+	b.create("apis", object{"name": "orders", "context": "/orders"})
+	b.create("apis", object{"name": "other", "context": "/other"})
+	b.app = b.createApp("Shop")
+	b.credential = text(b.create("gateways", object{"name": "edge"}), "credential")
+	b.file = filepath.Join(t.TempDir(), "gateway.cache")
+	b.startGateway()
+	t.Cleanup(func() { b.close() })
+	b.awaitReason(gateway.UnknownAPIKey, gateway.Request{APIKey: match.FormatAPIKey([32]byte{})})
+	return b
+}
+
+// listen starts the gateway's three listeners.
+func (b *apiKeyFixture) listen() {
+	s, err := forwardauth.New(forwardauth.Config{Validate: b.g.Validate, Status: b.g.Status, APIKeyHeaders: b.g.APIKeyHeaders, ErrorProfile: forwardauth.ProfileWSO2})
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	start := func(serve func(net.Listener) error) string {
+		ln, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			b.t.Fatal(err)
+		}
+		go func() { _ = serve(ln) }()
+		return ln.Addr().String()
+	}
+	b.http, b.extAuthz, b.grpc = start(s.Serve), start(s.ServeExtAuthz), start(s.ServeGRPC)
+	b.t.Cleanup(func() {
+		ended, cancel := context.WithCancel(context.Background())
+		cancel() // do not wait for idle connections
+		_ = s.Shutdown(ended)
+	})
+}
+
+// newKey creates a key as c, and waits for the gateway's confirmation.
+func (b *apiKeyFixture) newKey(c *Client, app string, body object) (id string, r gateway.Request) {
+	b.t.Helper()
+	made := c.expectJSON(201, "POST", app+"/api-keys?wait=gateways&timeout=30", body)
+	r = gateway.Request{APIKey: text(made, "key"), API: text(body, "api"), Method: "GET", URL: "https://api.example/" + text(body, "api") + "/1"}
+	return text(made, "id"), r
+}
+
+// checkKey checks the gateway's decision, and that a node explains the same.
+func (b *apiKeyFixture) checkKey(name string, r gateway.Request, want gateway.Reason) {
+	b.t.Helper()
+	ask := object{"token": r.APIKey, "api": r.API, "method": r.Method, "url": r.URL}
+	if r.ClientAddress.IsValid() {
+		ask["address"] = r.ClientAddress.String()
+	}
+	told := b.Send("POST", "/admin/v1/explain", ask)
+	if got := b.reason(r); got != want || told.Status != 200 || told.Field("reason") != string(want) {
+		b.t.Errorf("%s: the gateway says %q, want %q; a node explains %s", name, got, want, told.Body)
+	}
+}
+
+func TestAPIKeyFromCreationToRevocation(t *testing.T) {
+	t.Parallel()
+	b := newAPIKeyFixture(t)
+	body := object{"api": "orders", "expires_in": 3600}
+	made := b.expectJSON(201, "POST", b.app+"/api-keys?wait=gateways&timeout=30", body, "Idempotency-Key", "once")
+	id, key := text(made, "id"), text(made, "key")
+	if !regexp.MustCompile(`^krk1_[0-9A-Za-z]{49}$`).MatchString(key) || made["complete"] != true {
+		t.Errorf("created %v", made)
+	}
+	if again := b.Send("POST", b.app+"/api-keys?wait=gateways&timeout=30", body, "Idempotency-Key", "once"); again.Field("key") != key {
+		t.Errorf("a retry got %s", again.Body)
+	}
+	r := gateway.Request{APIKey: key, API: "orders", Method: "GET", URL: "https://api.example/orders/1"}
+	b.checkKey("new", r, "")
+	b.checkKey("another API", gateway.Request{APIKey: key, API: "other", Method: "GET", URL: "https://api.example/other"}, gateway.WrongAPI)
+	b.checkKey("no API", gateway.Request{APIKey: key}, gateway.WrongAPI)
+	if got := b.As(BasicAuth("web", b.secret)).Send("POST", "/oauth2/revoke", "token="+key); got.Field("error") != "unsupported_token_type" {
+		t.Errorf("RFC 7009 must not confirm a revocation that has no effect: %d %s", got.Status, got.Body)
+	}
+	b.checkKey("cut short", gateway.Request{APIKey: key[:50], API: "orders"}, gateway.Malformed)
+
+	b.close()
+	cached, _ := os.ReadFile(b.file)
+	shown := map[string]string{"cache file": string(cached)}
+	for _, at := range []string{b.app + "/api-keys", b.app + "/api-keys/" + id, "/admin/v1/api-keys?api=orders", "/admin/v1/audit"} {
+		shown[at] = b.Expect(200, "GET", at, nil).Body
+	}
+	for at, content := range shown {
+		if strings.Contains(content, key[5:30]) || !strings.Contains(content, id) {
+			t.Errorf("%s must have the key's ID and not its text", at)
+		}
+	}
+	b.startGateway()
+	b.awaitReason("", r)
+
+	next := b.expectJSON(200, "POST", b.app+"/api-keys/"+id+"/regenerate", nil)
+	b.awaitReason(gateway.Revoked, r)
+	r.APIKey = text(next, "key")
+	b.awaitReason("", r)
+	receipt := b.expectJSON(200, "DELETE", b.app+"/api-keys/"+text(next, "id")+"?wait=gateways&timeout=30", nil)
+	if receipt["complete"] != true {
+		t.Errorf("receipt: %v", receipt)
+	}
+	b.checkKey("revoked", r, gateway.Revoked)
+
+	for _, member := range []string{"token", "api_key"} {
+		id, r = b.newKey(&b.Client, b.app, object{"api": "orders"})
+		got := b.Send("POST", "/admin/v1/revocations?wait=gateways&timeout=30s", object{member: map[string]string{"token": r.APIKey, "api_key": id}[member]})
+		if got.Status >= 300 || strings.Contains(got.Body+b.Send("GET", "/admin/v1/audit", nil).Body, r.APIKey) {
+			t.Errorf("revocation by %s: %d %s", member, got.Status, got.Body)
+		}
+		b.checkKey("revoked by "+member, r, gateway.Revoked)
+	}
+}
+
+func TestAPIKeyAtTheListeners(t *testing.T) {
+	t.Parallel()
+	b := newAPIKeyFixture(t)
+	b.listen()
+	b.Await(200, "PATCH", "/admin/v1/apis/other", object{"api_key_header": "X-Shop-Key"})
+	id, free := b.newKey(&b.Client, b.app, object{"api": "orders"})
+	_, own := b.newKey(&b.Client, b.app, object{"api": "other"})
+	_, bound := b.newKey(&b.Client, b.app, object{"api": "orders", "networks": []string{"192.0.2.0/24"}})
+	proxy := NewClient(t, "http://"+b.http, "")
+	for _, c := range []struct {
+		name, api string
+		header    []string
+		want      gateway.Reason
+	}{
+		{"WSO2's header", "orders", []string{"ApiKey", free.APIKey}, ""},
+		{"the usual header", "orders", []string{"X-API-Key", free.APIKey}, ""},
+		{"the API's header", "other", []string{"X-Shop-Key", own.APIKey}, ""},
+		{"not the API's header", "other", []string{"ApiKey", own.APIKey}, "no_token"},
+		{"in the query", "orders", []string{"X-Forwarded-Uri", "/orders/1?apikey=" + free.APIKey}, "no_token"},
+		{"two keys", "orders", []string{"ApiKey", free.APIKey, "X-API-Key", bound.APIKey}, "bad_request"},
+		{"a token counts, not the key", "orders", []string{"ApiKey", free.APIKey, "Authorization", "Bearer a.b.c"}, gateway.Malformed},
+		{"inside the network", "orders", []string{"ApiKey", bound.APIKey, "X-Forwarded-For", "10.0.0.1, 192.0.2.7"}, ""},
+		{"IPv4-mapped", "orders", []string{"ApiKey", bound.APIKey, "X-Forwarded-For", "::ffff:192.0.2.7"}, ""},
+		{"forged address", "orders", []string{"ApiKey", bound.APIKey, "X-Forwarded-For", "192.0.2.7, 10.0.0.1"}, gateway.WrongNetwork},
+		{"unknown address", "orders", []string{"ApiKey", bound.APIKey}, gateway.WrongNetwork},
+	} {
+		got := proxy.Send("GET", "/validate", nil, append([]string{"X-Keyraft-Api", c.api}, c.header...)...)
+		if reason := got.Header.Get("X-Keyraft-Reason"); reason != string(c.want) || (got.Status == 204) != (c.want == "") {
+			t.Errorf("%s: %d %q, want %q", c.name, got.Status, reason, c.want)
+		}
+	}
+	b.checkWSO2Codes(proxy, free.APIKey, bound.APIKey, own.APIKey)
+	h := NewClient(t, "http://"+b.extAuthz, "").Send("GET", "/orders/1", nil, "X-Keyraft-Api", "orders", "ApiKey", free.APIKey).Header
+	if h.Get("X-Keyraft-Principal") != "apikey" || h.Get("X-Keyraft-Client") != id || h.Get("X-Keyraft-Subject") != path.Base(b.app) {
+		t.Errorf("ext_authz over HTTP: %v", h)
+	}
+
+	conn, err := grpc.NewClient(b.grpc, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	for source, want := range map[string]bool{"192.0.2.7": true, "10.0.0.1": false, "": false} {
+		got, err := authv3.NewAuthorizationClient(conn).Check(t.Context(), &authv3.CheckRequest{Attributes: &authv3.AttributeContext{
+			Source:            &authv3.AttributeContext_Peer{Address: &corev3.Address{Address: &corev3.Address_SocketAddress{SocketAddress: &corev3.SocketAddress{Address: source}}}},
+			ContextExtensions: map[string]string{"api": "orders"},
+			Request: &authv3.AttributeContext_Request{Http: &authv3.AttributeContext_HttpRequest{
+				Method: "GET", Scheme: "https", Host: "api.example", Path: "/orders/1", Headers: map[string]string{"apikey": bound.APIKey, "x-forwarded-for": "192.0.2.9"},
+			}},
+		}})
+		if err != nil || (got.GetOkResponse() != nil) != want {
+			t.Errorf("gRPC from %q: %v %v", source, got, err)
+		}
+	}
+	bound.ClientAddress = netip.MustParseAddr("198.51.100.1")
+	b.checkKey("outside the network", bound, gateway.WrongNetwork)
+}
+
+// checkWSO2Codes checks the error codes of the profile wso2. The keys free and bound belong to the API orders.
+func (b *apiKeyFixture) checkWSO2Codes(proxy *Client, free, bound, ofOther string) {
+	b.t.Helper()
+	b.Await(200, "PATCH", "/admin/v1/apis/other", object{"api_keys": false})
+	b.awaitReason(gateway.APIKeysOff, gateway.Request{APIKey: ofOther, API: "other"})
+	for _, c := range []struct {
+		name, api, header, key, code string
+		status                       int
+	}{
+		{"no key", "orders", "X-Unknown", free, "900902", 401},
+		{"a damaged key", "orders", "ApiKey", free[:50], "900901", 401},
+		{"an unknown key", "orders", "ApiKey", match.FormatAPIKey([32]byte{}), "900901", 401},
+		{"another API", "orders", "ApiKey", ofOther, "900908", 403},
+		{"another network", "orders", "ApiKey", bound, "900908", 403},
+		{"keys are off", "other", "X-Shop-Key", ofOther, "900908", 403},
+	} {
+		got := proxy.Send("GET", "/validate", nil, "X-Keyraft-Api", c.api, c.header, c.key)
+		if got.Status != c.status || got.Header.Get("X-Keyraft-Code") != c.code || got.Field("code") != c.code {
+			b.t.Errorf("%s: %d %s, want %d with %s", c.name, got.Status, got.Body, c.status, c.code)
+		}
+	}
+}
+
+func TestAPIKeyGivesNoMoreThanAToken(t *testing.T) {
+	t.Parallel()
+	b := newAPIKeyFixture(t)
+	dev := b.createDeveloper()
+	app := dev.createApp("Theirs")
+	b.create("roles", object{"name": "clerk"})
+	b.create("scopes", object{"name": "write", "roles": []string{"clerk"}})
+	b.create("apis", object{"name": "closed", "audience": []string{"closed"}, "audience_access": object{"applications": []string{path.Base(b.app)}}})
+	b.create("apis", object{"name": "off", "api_keys": false})
+	b.create("apis", object{"name": "stock", "context": "/stock", "resources": []object{{"method": "GET", "path": "/{id}", "scopes": []string{"write"}}}})
+	for _, body := range []object{{"api": "closed"}, {"api": "off"}, {"api": "stock", "scopes": []string{"write"}}, {"api": "orders", "scopes": []string{"keyraft:admin"}}} {
+		if got := dev.Send("POST", app+"/api-keys", body); got.Status != 403 && got.Status != 400 {
+			t.Errorf("%v: %d %s", body, got.Status, got.Body)
+		}
+	}
+	if got := dev.Send("POST", b.app+"/api-keys", object{"api": "orders"}); got.Status != 404 {
+		t.Errorf("another owner's application: %d", got.Status)
+	}
+	if offered := dev.Expect(200, "GET", app+"/apis", nil).Body; strings.Contains(offered, "closed") || strings.Contains(offered, "write") || !strings.Contains(offered, "stock") {
+		t.Errorf("offered %s", offered)
+	}
+	_, r := b.newKey(dev, app, object{"api": "stock"})
+	b.checkKey("a scope that needs a role", r, "insufficient_scope")
+
+	_, r = b.newKey(&b.Client, b.app, object{"api": "closed"})
+	for _, c := range []struct {
+		change object
+		want   gateway.Reason
+	}{
+		{object{"audience_access": object{"applications": []string{path.Base(app)}}}, gateway.NotSubscribed},
+		{object{"audience_access": "all"}, ""},
+		{object{"api_keys": false}, gateway.APIKeysOff},
+		{object{"api_keys": true}, ""},
+		{object{"enabled": false}, "api_disabled"},
+	} {
+		b.Await(200, "PATCH", "/admin/v1/apis/closed", c.change)
+		b.awaitReason(c.want, r)
+		b.checkKey(fmt.Sprint(c.change), r, c.want)
+	}
+}
+
+func TestWhatEndsAnAPIKey(t *testing.T) {
+	t.Parallel()
+	b := newAPIKeyFixture(t)
+	ends := func(name string, r gateway.Request, change func()) {
+		t.Helper()
+		b.awaitReason("", r)
+		change()
+		eventually(t, func() bool { return b.reason(r) != "" }, func() string { return name + " leaves the key valid" })
+	}
+	_, r := b.newKey(&b.Client, b.app, object{"api": "other"})
+	ends("deleting the API", r, func() { b.Await(204, "DELETE", "/admin/v1/apis/other", nil) })
+	b.create("apis", object{"name": "other", "context": "/other"})
+	_, fresh := b.newKey(&b.Client, b.app, object{"api": "other"})
+	b.checkKey("an API with the same name", r, gateway.Revoked)
+	ends("revoking the application", fresh, func() { b.Send("POST", "/admin/v1/revocations", object{"application": path.Base(b.app)}) })
+	_, r = b.newKey(&b.Client, b.app, object{"api": "orders"})
+	ends("deleting the application", r, func() { b.Send("DELETE", b.app, nil) })
+
+	b.create("tenants", object{"id": "acme"})
+	acme := b.forTenant("acme")
+	acme.Await(201, "POST", "/admin/v1/apis", object{"name": "orders"})
+	_, r = b.newKey(acme, acme.createApp("Shop"), object{"api": "orders"})
+	b.checkKey("another tenant's key", r, gateway.UnknownAPIKey)
+	r.Tenant = "acme"
+	ends("suspending the tenant", r, func() { b.Await(200, "PATCH", "/admin/v1/tenants/acme", object{"enabled": false}) })
+
+	b.Await(202, "DELETE", "/admin/v1/tenants/acme?force=true", nil)
+	eventually(t, func() bool { return b.Send("GET", "/admin/v1/tenants/acme", nil).Status == 404 }, func() string { return "the tenant is not deleted" })
+	b.create("tenants", object{"id": "acme"})
+	acme.Await(201, "POST", "/admin/v1/apis", object{"name": "orders"})
+	_, fresh = b.newKey(acme, acme.createApp("Shop"), object{"api": "orders"})
+	fresh.Tenant = "acme"
+	b.awaitReason("", fresh)
+	if got := b.reason(r); got != gateway.UnknownAPIKey {
+		t.Errorf("the key of a deleted tenant, in a new tenant with the same ID: %q", got)
+	}
+}
+
+// TestWhoGetsTheHashesOfAPIKeys checks that neither an older gateway nor the gateway of another tenant gets them.
+func TestWhoGetsTheHashesOfAPIKeys(t *testing.T) {
+	t.Parallel()
+	root := StartDev(t).Admin(t)
+	root.createTenant("acme")
+	root.Await(201, "POST", "/admin/v1/apis", object{"name": "orders"})
+	id := root.Await(201, "POST", root.createApp("Shop")+"/api-keys", object{"api": "orders"}).Field("id")
+	gatewayOf := func(tenant string) *Client {
+		made := root.Await(201, "POST", "/admin/v1/gateways", object{"name": tenant, "tenants": []string{tenant}})
+		return root.As("Bearer " + made.Field("credential"))
+	}
+	own, foreign := gatewayOf("default"), gatewayOf("acme")
+	for _, c := range []struct {
+		name string
+		who  *Client
+		also string
+		gets bool
+	}{
+		{"a current gateway", own, "manager,api,apikey_hash", true},
+		{"an older gateway", own, "manager,api", false},
+		{"another tenant's gateway", foreign, "manager,api,apikey_hash", false},
+	} {
+		polled := strings.Contains(c.who.Await(200, "GET", "/gateway/v1/revocations?since=0&also="+c.also, nil).Body, id)
+		snapshot, loaded := c.who.Await(200, "GET", "/gateway/v1/revocations/snapshot?also="+c.also, nil).Body, false
+		_, err := wire.DecodeSnapshot(strings.NewReader(snapshot), func(e *wire.Event) error {
+			loaded = loaded || e.Target == id
+			return nil
+		})
+		if err != nil || polled != c.gets || loaded != c.gets {
+			t.Errorf("%s gets the key in a poll: %v, in a snapshot: %v (%v); want %v", c.name, polled, loaded, err, c.gets)
+		}
+	}
+}

@@ -1,0 +1,255 @@
+package apitest
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testokta"
+)
+
+const apps = "/devportal/v1/applications"
+
+// createApp creates an application and returns its path.
+func (c *Client) createApp(name string, members ...map[string]any) string {
+	c.t.Helper()
+	body := map[string]any{"name": name}
+	for _, m := range members {
+		maps.Copy(body, m)
+	}
+	return apps + "/" + c.expectJSON(201, "POST", apps, body)["id"].(string)
+}
+
+// addOkta registers the Okta organization at a URL as a key manager.
+func (c *Client) addOkta(name, at string, more ...map[string]any) {
+	c.t.Helper()
+	issuer := at + "/oauth2/default"
+	body := map[string]any{
+		"name": name, "type": "okta", "issuer": issuer, "self_validate_jwt": false, "token_handling": []any{map[string]any{"kind": "reference", "value": name + "_"}},
+		"endpoints":  map[string]any{"token": issuer + "/v1/token", "introspect": issuer + "/v1/introspect", "revoke": issuer + "/v1/revoke", "register": at + "/oauth2/v1/clients"},
+		"connection": map[string]any{"apiKey": testokta.APIKey, "client_id": testokta.ClientID, "client_secret": testokta.ClientSecret},
+	}
+	for _, m := range more {
+		maps.Copy(body, m)
+	}
+	c.expectJSON(201, "POST", "/admin/v1/key-managers", body)
+}
+
+// TestConstraintsBindEmptyFields checks that the administrator's limit applies if an omitted field's default
+// would violate it.
+func TestConstraintsBindEmptyFields(t *testing.T) {
+	t.Parallel()
+	d := StartDev(t).Admin(t)
+	const own, users, refresh = "application_access_token_expiry_time", "user_access_token_expiry_time", "refresh_token_expiry_time"
+	bind := func(field, kind string, values ...any) {
+		d.expectJSON(200, "PATCH", "/admin/v1/key-managers/resident", map[string]any{"constraints": nil})
+		d.expectJSON(200, "PATCH", "/admin/v1/key-managers/resident", map[string]any{"constraints": map[string]any{field: map[string]any{"kind": kind, "values": values}}})
+	}
+	app := d.createApp("Orders")
+	key := d.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))
+	change := func(status int, given map[string]any) map[string]any {
+		return d.expectJSON(status, "PUT", app+"/keys/"+text(key, "id"), map[string]any{"grant_types": []string{"client_credentials"}, "additional_properties": given})
+	}
+	d.expectJSON(200, "PATCH", "/admin/v1/tenants/default", map[string]any{"allow_never_expires": true, "refresh_token_lifetime": -1})
+	for _, tt := range []struct {
+		field, kind string
+		values      []any
+		given       map[string]any
+		want        any
+	}{
+		{own, "max", []any{900}, nil, "900"},
+		{own, "max", []any{7200}, nil, nil}, // the tenant's default of one hour is lower
+		{own, "min", []any{7200}, nil, "7200"},
+		{own, "range", []any{60, 900}, nil, "900"},
+		{own, "range", []any{7200, 9000}, nil, "7200"},
+		{users, "max", []any{3600}, map[string]any{own: 9000}, "3600"}, // else it is the application's
+		{refresh, "max", []any{86400}, nil, "86400"},
+		{refresh, "min", []any{86400}, nil, nil},
+		{"pkceMandatory", "enum", []any{"true"}, nil, "true"},
+	} {
+		bind(tt.field, tt.kind, tt.values...)
+		got, _ := change(200, tt.given)["additional_properties"].(map[string]any)
+		if fmt.Sprint(got[tt.field]) != fmt.Sprint(tt.want) {
+			t.Errorf("%s %s %v, left out: %v, want %v", tt.field, tt.kind, tt.values, got[tt.field], tt.want)
+		}
+	}
+	bind(refresh, "max", 86400)
+	change(400, map[string]any{refresh: -1}) // an unlimited lifetime exceeds any limit
+	bind("token_endpoint_auth_method", "enum", "private_key_jwt")
+	for _, given := range []map[string]any{nil, {"bypassClientCredentials": true}} {
+		if no := change(400, given); text(no, "field") != "additional_properties.token_endpoint_auth_method" || !strings.Contains(text(no, "detail"), "private_key_jwt") {
+			t.Errorf("without the authentication that is allowed: %v", no)
+		}
+	}
+}
+
+func keyRequest(manager, kind string) map[string]any {
+	return map[string]any{"key_manager": manager, "key_type": kind, "grant_types": []string{"client_credentials"}}
+}
+
+func text(of map[string]any, member string) string { s, _ := of[member].(string); return s }
+
+// keyWorks reports whether the token endpoint at a URL issues a token for the key.
+func keyWorks(t *testing.T, at string, key map[string]any) bool {
+	t.Helper()
+	return NewClient(t, at, keyAuth(key)).Send("POST", "", "grant_type=client_credentials").Status == http.StatusOK
+}
+
+func keyAuth(key map[string]any) string {
+	return BasicAuth(text(key, "consumer_key"), text(key, "consumer_secret"))
+}
+
+// TestKeysAtSeveralKeyManagers checks that production and sandbox keys at each key manager are updated,
+// rotated and deleted independently.
+func TestKeysAtSeveralKeyManagers(t *testing.T) {
+	t.Parallel()
+	d, other := StartDev(t).Admin(t), testokta.Start(t)
+	d.addOkta("corp", other.URL)
+	app := d.createApp("Orders")
+	tokens := map[string]string{"corp": other.URL + "/oauth2/default/v1/token", "resident": d.base + "/oauth2/token"}
+	for manager, at := range tokens {
+		for _, kind := range []string{"PRODUCTION", "SANDBOX"} {
+			k := d.expectJSON(201, "POST", app+"/keys", keyRequest(manager, kind))
+			if text(k, "state") != "created" || text(k, "key_type") != kind || !keyWorks(t, at, k) {
+				t.Fatalf("a %s key of %s: %v", kind, manager, k)
+			}
+			d.expectJSON(409, "POST", app+"/keys", keyRequest(manager, kind))
+			one := app + "/keys/" + text(k, "id")
+			if shown := d.expectJSON(200, "GET", one, nil); shown["consumer_secret"] != nil {
+				t.Errorf("the secret is shown again: %v", shown)
+			}
+			changed := d.expectJSON(200, "PUT", one, map[string]any{"grant_types": []string{"client_credentials", "authorization_code"}, "redirect_uris": []string{"https://app.example/cb"}})
+			if text(changed, "state") != "created" || changed["consumer_secret"] != nil || !keyWorks(t, at, k) {
+				t.Errorf("changed: %v", changed)
+			}
+			if token := d.expectJSON(200, "POST", one+"/token", nil); text(token, "access_token") == "" {
+				t.Errorf("a test token: %v", token)
+			}
+			next := d.expectJSON(200, "POST", one+"/regenerate-secret", nil)
+			if keyWorks(t, at, k) || !keyWorks(t, at, next) || text(next, "consumer_key") != text(k, "consumer_key") {
+				t.Errorf("after a new secret %v the old one works, or the new one doesn't", next)
+			}
+			if kind == "PRODUCTION" {
+				continue
+			}
+			d.expectJSON(204, "DELETE", one, nil)
+			if keyWorks(t, at, next) {
+				t.Errorf("the client of %s works after its key was deleted", manager)
+			}
+			d.expectJSON(404, "GET", one, nil)
+		}
+	}
+	if n := len(other.Clients.All()); n != 2 { // with the organisation's own
+		t.Errorf("%d clients are at the third party", n)
+	}
+	if keys := d.expectJSON(200, "GET", app+"/keys", nil)["items"].([]any); len(keys) != 2 {
+		t.Errorf("%d keys are left: %v", len(keys), keys)
+	}
+	d.expectJSON(204, "DELETE", app, nil)
+	d.awaitPendingChanges(0)
+	if n := len(other.Clients.All()); n != 1 {
+		t.Errorf("%d clients are at the third party after the application went", n)
+	}
+}
+
+// TestRequestsThatAreRepeated checks that a retry with the same Idempotency-Key has no further effect and
+// returns the same response, including the secret.
+func TestRequestsThatAreRepeated(t *testing.T) {
+	t.Parallel()
+	d, other := StartDev(t).Admin(t), testokta.Start(t)
+	d.addOkta("corp", other.URL)
+	tokens := map[string]string{"corp": other.URL + "/oauth2/default/v1/token", "resident": d.base + "/oauth2/token"}
+	twice := func(at, method, path string, body any) map[string]any {
+		t.Helper()
+		key := method + path + toJSON(body)
+		first, one := d.sendJSON(method, path, body, "Idempotency-Key", key)
+		second, again := d.sendJSON(method, path, body, "Idempotency-Key", key)
+		if first != second || first >= 300 || text(one, "id") != text(again, "id") || one["consumer_secret"] != again["consumer_secret"] {
+			t.Errorf("%s %s: %d %v\nand again: %d %v", method, path, first, one, second, again)
+		}
+		if at != "" && !keyWorks(t, at, again) {
+			t.Errorf("%s %s: the secret is not the client's", method, path)
+		}
+		return again
+	}
+	app := apps + "/" + text(twice("", "POST", apps, map[string]any{"name": "Orders"}), "id")
+	for manager, at := range tokens {
+		one := app + "/keys/" + text(twice(at, "POST", app+"/keys", keyRequest(manager, "PRODUCTION")), "id")
+		twice(at, "POST", one+"/regenerate-secret", nil)
+		twice("", "PUT", one, map[string]any{"grant_types": []string{"client_credentials"}})
+		twice("", "DELETE", one, nil)
+	}
+	own := d.expectJSON(201, "POST", "/admin/v1/clients", map[string]any{"client_name": "there before"})
+	twice("", "POST", app+"/map-keys", map[string]any{"key_type": "SANDBOX", "consumer_key": text(own, "client_id"), "consumer_secret": text(own, "client_secret")})
+	twice("", "DELETE", app, nil)
+	if n := len(other.Clients.All()); n != 1 {
+		t.Errorf("%d clients are at the third party", n)
+	}
+}
+
+// TestKeysOutliveALeak checks that key manager connections and application keys stay readable after an
+// emergency rotation of the cluster's sealing key.
+func TestKeysOutliveALeak(t *testing.T) {
+	t.Parallel()
+	d, other := StartDev(t).Admin(t), testokta.Start(t)
+	d.addOkta("corp", other.URL)
+	app := d.createApp("Orders")
+	one := app + "/keys/" + text(d.expectJSON(201, "POST", app+"/keys", keyRequest("corp", "PRODUCTION")), "id")
+	d.expectJSON(200, "POST", "/admin/v1/cluster/keys/code/rotate", map[string]any{"emergency": true})
+	d.expectJSON(200, "POST", one+"/token", nil)
+	d.expectJSON(201, "POST", app+"/keys", keyRequest("corp", "SANDBOX"))
+	d.expectJSON(204, "DELETE", one, nil)
+}
+
+// awaitPendingChanges waits until the number of pending changes is want, and returns them.
+func (c *Client) awaitPendingChanges(want int) []any {
+	c.t.Helper()
+	var items []any
+	eventually(c.t, func() bool {
+		items = c.expectJSON(200, "GET", "/admin/v1/pending-changes", nil)["items"].([]any)
+		return len(items) == want
+	}, func() string { return "owed to key managers: " + toJSON(items) })
+	return items
+}
+
+// eventually polls a condition for up to a minute.
+func eventually(t *testing.T, is func() bool, what func() string) {
+	t.Helper()
+	if !require.Poll(is) {
+		t.Fatalf("waited in vain: %s", what())
+	}
+}
+
+// TestScopesAtAThirdParty checks that scopes are copied to a key manager on request, and that its other
+// scopes remain. Not every tenant may write scopes to a global key manager.
+func TestScopesAtAThirdParty(t *testing.T) {
+	t.Parallel()
+	d, other := StartDev(t).Admin(t), testokta.Start(t)
+	d.addOkta("corp", other.URL, map[string]any{"global": true})
+	acme := d.createTenant("acme")
+	d.expectJSON(201, "POST", "/admin/v1/scopes", map[string]any{"name": "orders:read", "description": "See orders"})
+	const path = "/admin/v1/key-managers/corp/scopes"
+	for _, tt := range []struct{ method, want string }{
+		{"GET", `[{"name":"orders:read","there":false}]`}, {"POST", `[{"name":"orders:read","there":true}]`}, {"GET", `[{"name":"orders:read","there":true}]`},
+	} {
+		if got := toJSON(d.expectJSON(200, tt.method, path, nil)["items"]); got != tt.want {
+			t.Errorf("%s: %s, want %s", tt.method, got, tt.want)
+		}
+	}
+	// One forbidden scope does not block the other scopes (MISS-P16).
+	for _, name := range []string{"okta.apps", "users:read"} {
+		d.expectJSON(201, "POST", "/admin/v1/scopes", map[string]any{"name": name})
+	}
+	written := toJSON(d.expectJSON(200, "POST", path, nil)["items"])
+	if !strings.Contains(written, `{"name":"users:read","there":true}`) || !strings.Contains(written, "do not have permission") {
+		t.Errorf("one scope may not be written: %s", written)
+	}
+	acme.expectJSON(200, "GET", path, nil)
+	acme.expectJSON(403, "POST", path, nil)
+	if no := d.expectJSON(409, "POST", "/admin/v1/key-managers/resident/scopes", nil); text(no, "code") != "not_supported" {
+		t.Errorf("the built-in one: %v", no)
+	}
+}

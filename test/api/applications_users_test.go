@@ -1,0 +1,82 @@
+package apitest
+
+import (
+	"testing"
+
+	"github.com/keyraft/keyraft/test/testutil/testokta"
+)
+
+// TestDevelopersOfATenant checks that users see their own and their groups' applications. Roles control
+// access to key managers, and a key cannot exceed its developer's scopes (ADM-06).
+func TestDevelopersOfATenant(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	d, other := s.node.Admin(t), testokta.Start(t)
+	d.expectJSON(200, "PATCH", "/admin/v1/clients/web", map[string]any{"scope": "openid keyraft:applications", "skip_consent": true})
+	for _, role := range []string{"guest", "boss"} {
+		s.create("roles", map[string]any{"name": role})
+	}
+	s.create("groups", map[string]any{"name": "staff"})
+	s.create("scopes", map[string]any{"name": "pay", "roles": []string{"boss"}})
+	d.addOkta("corp", other.URL, map[string]any{"permissions": map[string]any{"kind": "deny", "roles": []string{"guest"}}})
+	users := d.expectJSON(200, "GET", "/admin/v1/users", nil)["items"].([]any)
+	d.expectJSON(200, "PATCH", "/admin/v1/users/"+text(users[0].(map[string]any), "id"), map[string]any{"groups": []string{"staff"}})
+	bob := s.create("users", map[string]any{"username": "bob", "password": phrase, "roles": []string{"guest"}})
+
+	developer := func(name string) *Client {
+		b := s.newBrowser()
+		p := b.SubmitForm(t, b.Open(t, authorizePath("scope", "openid keyraft:applications")), "username", name, "password", phrase)
+		token, _ := s.redeem(200, callbackParams(t, p).Get("code"))["access_token"].(string)
+		return NewClient(t, d.base, "Bearer "+token)
+	}
+	alice, bobby := developer("alice"), developer("bob")
+	app := alice.createApp("Orders", map[string]any{"groups": []string{"staff"}})
+	own := bobby.createApp("Other")
+	bobby.expectJSON(404, "GET", app, nil)
+	bobby.expectJSON(404, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))
+	alice.expectJSON(404, "DELETE", own, nil)
+	bobby.expectJSON(400, "POST", apps, map[string]any{"name": "Mine", "groups": []string{"staff"}}) // not one of theirs
+	bobby.expectJSON(403, "POST", apps, map[string]any{"name": "Mine", "tenants": []string{"acme"}})
+	if seen := bobby.expectJSON(200, "GET", apps, nil)["items"].([]any); len(seen) != 1 {
+		t.Errorf("bob sees %v", seen)
+	}
+	if seen := d.expectJSON(200, "GET", apps, nil)["items"].([]any); len(seen) != 2 {
+		t.Errorf("the administrator sees %v", seen)
+	}
+
+	for who, want := range map[*Client]int{alice: 2, bobby: 1} {
+		at := map[*Client]string{alice: app, bobby: own}[who]
+		if offered := who.expectJSON(200, "GET", at+"/key-managers", nil)["items"].([]any); len(offered) != want {
+			t.Errorf("%d key managers are offered, want %d", len(offered), want)
+		}
+	}
+	if no := bobby.expectJSON(403, "POST", own+"/keys", keyRequest("corp", "PRODUCTION")); text(no, "code") != "forbidden" {
+		t.Errorf("a key manager that bob's role may not use: %v", no)
+	}
+	key := alice.expectJSON(201, "POST", app+"/keys", keyRequest("corp", "PRODUCTION"))
+
+	ask := keyRequest("resident", "PRODUCTION")
+	for _, scope := range []string{"keyraft:admin", "pay"} { // roles are not checked without a user
+		ask["scopes"] = []string{scope}
+		alice.expectJSON(400, "POST", app+"/keys", ask)
+	}
+	ask["grant_types"], ask["redirect_uris"] = []string{"authorization_code"}, []string{"https://app.example/cb"}
+	alice.expectJSON(201, "POST", app+"/keys", ask)
+
+	bobby.expectJSON(403, "PATCH", own, map[string]any{"owner": text(users[0].(map[string]any), "id")})
+	d.expectJSON(400, "PATCH", own, map[string]any{"owner": "nobody"})
+	d.expectJSON(200, "PATCH", own, map[string]any{"owner": text(users[0].(map[string]any), "id")})
+	alice.expectJSON(200, "GET", own, nil)
+	bobby.expectJSON(404, "GET", own, nil)
+
+	d.expectJSON(200, "PATCH", "/admin/v1/users/"+text(bob, "id"), map[string]any{"groups": []string{"staff"}})
+	bobby.expectJSON(200, "GET", app+"/keys/"+text(key, "id"), nil)
+	bobby.expectJSON(200, "POST", app+"/keys/"+text(key, "id")+"/regenerate-secret", nil) // roles restrict only new keys
+	if seen := bobby.expectJSON(200, "GET", apps, nil)["items"].([]any); len(seen) != 1 {
+		t.Errorf("bob sees %v after he joined", seen)
+	}
+	if left := bobby.expectJSON(200, "PATCH", app, map[string]any{"groups": []string{}}); text(left, "owner_name") != "alice" {
+		t.Errorf("bob ends the sharing that he sees it by, and is told %v", left)
+	}
+	bobby.expectJSON(404, "GET", app, nil)
+}

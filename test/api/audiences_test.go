@@ -1,0 +1,426 @@
+package apitest
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"maps"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/sdk/gateway"
+)
+
+const mcp = "https://mcp.example.com/mcp"
+
+// createMachine registers a client for the client credentials grant and returns a Client that sends its
+// credentials.
+func (s *fixture) createMachine(id string, members map[string]any) *Client {
+	s.t.Helper()
+	body := map[string]any{"client_id": id}
+	maps.Copy(body, members)
+	return s.As(BasicAuth(id, text(s.create("clients", body), "client_secret")))
+}
+
+// askAudience runs the client credentials grant with more parameters. It returns the token's aud, or the
+// OAuth error.
+func (c *Client) askAudience(pairs ...string) string {
+	c.t.Helper()
+	r := retryUnavailable(200, func() Response {
+		return c.Send("POST", "/oauth2/token", newForm(append([]string{"grant_type", "client_credentials"}, pairs...)...))
+	})
+	if r.Status != 200 {
+		return r.Field("error")
+	}
+	return audienceOf(c.t, r.JSON)
+}
+
+func (c *Client) expectAudience(want string, pairs ...string) {
+	c.t.Helper()
+	if got := c.askAudience(pairs...); got != want {
+		c.t.Errorf("%v: got %s, want %s", pairs, got, want)
+	}
+}
+
+func audienceOf(t *testing.T, answer map[string]any) string {
+	t.Helper()
+	aud := jwtClaims(t, answer["access_token"])["aud"]
+	if one, ok := aud.(string); ok {
+		return one
+	}
+	return toJSON(aud)
+}
+
+func headerTyp(t *testing.T, jwt any) string {
+	t.Helper()
+	encoded, _, _ := strings.Cut(jwt.(string), ".")
+	raw, _ := base64.RawURLEncoding.DecodeString(encoded)
+	var header struct{ Typ string }
+	if err := json.Unmarshal(raw, &header); err != nil {
+		t.Fatal(err)
+	}
+	return header.Typ
+}
+
+// authorizeAlice runs an authorization request in a new browser, and allows it if asked. It returns the
+// parameters of the callback and the text of the consent page.
+func (s *fixture) authorizeAlice(pairs ...string) (params url.Values, consent string) {
+	s.t.Helper()
+	b := s.newBrowser()
+	p := b.Open(s.t, authorizePath(pairs...))
+	if !isRedirect(p) {
+		p = b.SubmitForm(s.t, p, "username", "alice", "password", phrase)
+	}
+	if !isRedirect(p) {
+		consent = p.Text
+		p = b.SubmitForm(s.t, p, "decision", "allow")
+	}
+	return callbackParams(s.t, p), consent
+}
+
+// redeemAs redeems the code in params as a public client.
+func (s *fixture) redeemAs(status int, client string, params url.Values, more ...string) map[string]any {
+	s.t.Helper()
+	form := newForm(append([]string{"grant_type", "authorization_code", "client_id", client, "code", params.Get("code"), "redirect_uri", callback, "code_verifier", verifier}, more...)...)
+	return s.As("").Await(status, "POST", "/oauth2/token", form).JSON
+}
+
+func TestMISSC5TheAudienceOfAnAPIIsAResource(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.expectJSON(200, "PUT", "/admin/v1/registration-policy", map[string]any{"open": true})
+	id := s.As("").Await(201, "POST", "/oauth2/register", map[string]any{
+		"redirect_uris": []string{callback}, "token_endpoint_auth_method": "none", "grant_types": []string{"authorization_code", "refresh_token"},
+		"default_audience": mcp, "access_token_typ": "JWT", "id_token_claims": []string{"email"},
+	}).Field("client_id")
+	if c := s.expectJSON(200, "GET", "/admin/v1/clients/"+id, nil); c["default_audience"] != nil || c["access_token_typ"] != nil || c["id_token_claims"] != nil {
+		t.Errorf("a client has set for itself what only administrators may set: %v", c)
+	}
+	if p := s.Open(t, authorizePath("client_id", id, "resource", mcp)); !strings.Contains(p.Text, "invalid_target") {
+		t.Errorf("before the API is registered: %s", p.Text)
+	}
+	if api := s.create("apis", map[string]any{"name": "mcp", "audience": mcp}); api["audience_access"] != "all" {
+		t.Errorf("the default rule: %v", api)
+	}
+
+	params, _ := s.authorizeAlice("client_id", id)
+	if no := s.redeemAs(400, id, params, "resource", mcp); no["error"] != "invalid_target" {
+		t.Errorf("an API that the consent page did not show: %v", no)
+	}
+	params, consent := s.authorizeAlice("client_id", id, "resource", mcp)
+	got := s.redeemAs(200, id, params, "resource", mcp)
+	if audienceOf(t, got) != mcp || !strings.Contains(consent, mcp) {
+		t.Errorf("aud %s after the page %s", audienceOf(t, got), consent)
+	}
+
+	refresh := newForm("grant_type", "refresh_token", "client_id", id, "refresh_token", text(got, "refresh_token"))
+	for _, closed := range []string{`{"enabled":false}`, `{"audience_access":"listed"}`, `{"audience_access":{"applications":["other"]}}`, `{"audience":"https://moved.example"}`} {
+		s.expectJSON(200, "PATCH", "/admin/v1/apis/mcp", closed)
+		if no := s.As("").Await(400, "POST", "/oauth2/token", refresh); no.Field("error") != "invalid_target" {
+			t.Errorf("a refresh after %s: %s", closed, no.Body)
+		}
+		s.expectJSON(200, "PUT", "/admin/v1/apis/mcp", map[string]any{"audience": mcp})
+	}
+	if again := s.As("").Await(200, "POST", "/oauth2/token", refresh).JSON; audienceOf(t, again) != mcp {
+		t.Errorf("a refresh: %v", again)
+	}
+	machine := s.createMachine("machine", nil)
+	machine.expectAudience(mcp, "resource", mcp)
+	s.expectJSON(204, "DELETE", "/admin/v1/apis/mcp", nil)
+	machine.expectAudience("invalid_target", "resource", mcp)
+
+	s.create("tenants", map[string]any{"id": "acme"})
+	s.forTenant("acme").expectJSON(201, "POST", "/admin/v1/apis", map[string]any{"name": "mcp", "audience": mcp})
+	machine.expectAudience("invalid_target", "resource", mcp)
+}
+
+func TestAudienceAccessByRoles(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	rule := map[string]any{"name": "mcp", "audience": mcp, "audience_access": map[string]any{"roles": []string{"staff"}}}
+	if no := s.expectJSON(400, "POST", "/admin/v1/apis", rule); no["field"] != "audience_access.roles" {
+		t.Errorf("an unknown role: %v", no)
+	}
+	s.create("roles", map[string]any{"name": "staff"})
+	s.create("apis", rule)
+	s.create("apis", map[string]any{"name": "open", "audience": []string{"https://open.example", "HTTPS://mcp.example.com/mcp"}}) // must not open the first API
+	s.expectJSON(200, "PATCH", "/admin/v1/clients/web", map[string]any{"resources": []string{mcp}})
+
+	if params, _ := s.authorizeAlice("resource", mcp); params.Get("error") != "invalid_target" {
+		t.Errorf("a user without the role: %v", params)
+	}
+	params, _ := s.authorizeAlice()
+	s.webToken(400, "grant_type", "authorization_code", "code", params.Get("code"), "redirect_uri", callback, "code_verifier", verifier, "resource", mcp)
+
+	s.patchUser("alice", map[string]any{"roles": []string{"staff"}})
+	b := s.newBrowser()
+	p := b.SubmitForm(t, b.Open(t, authorizePath("resource", mcp)+"&resource=https://open.example"), "username", "alice", "password", phrase)
+	got := s.redeem(200, callbackParams(t, b.SubmitForm(t, p, "decision", "allow")).Get("code"))
+	if aud := audienceOf(t, got); aud != toJSON([]string{mcp, "https://open.example"}) {
+		t.Errorf("a user with the role: %s", aud)
+	}
+
+	// A client that acts for itself has the roles of its application's owner.
+	key := func(members map[string]any) *Client {
+		return s.As(keyAuth(s.expectJSON(201, "POST", s.createApp("App", members)+"/keys", keyRequest("resident", "PRODUCTION"))))
+	}
+	owned := key(map[string]any{"owner": s.getUser("alice")["id"]})
+	owned.expectAudience(mcp, "resource", mcp)
+	key(nil).expectAudience("invalid_target", "resource", mcp)
+	s.createMachine("plain", nil).expectAudience("invalid_target", "resource", mcp)
+	s.createMachine("assigned", map[string]any{"resources": []string{mcp}}).expectAudience(mcp, "resource", mcp)
+
+	s.patchUser("alice", map[string]any{"roles": []string{}})
+	owned.expectAudience("invalid_target", "resource", mcp)
+	s.webToken(400, "grant_type", "refresh_token", "refresh_token", text(got, "refresh_token"), "resource", mcp)
+	if aud := audienceOf(t, s.webToken(200, "grant_type", "refresh_token", "refresh_token", text(got, "refresh_token"))); aud != "https://open.example" {
+		t.Errorf("a refresh after the role was taken: %s", aud)
+	}
+}
+
+func TestAudienceAccessByApplications(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.create("apis", map[string]any{"name": "mcp", "audience": mcp})
+	dev := s.createDeveloper()
+	listing := keyRequest("resident", "PRODUCTION")
+	listing["additional_properties"] = map[string]any{"resources": []string{mcp}}
+	first, second := dev.createApp("First"), dev.createApp("Second")
+	admitted := s.As(keyAuth(dev.expectJSON(201, "POST", first+"/keys", keyRequest("resident", "PRODUCTION"))))
+	other := s.As(keyAuth(dev.expectJSON(201, "POST", second+"/keys", listing)))
+	id := strings.TrimPrefix(first, apps+"/")
+	s.expectJSON(200, "PATCH", "/admin/v1/apis/mcp", map[string]any{"audience_access": map[string]any{"applications": []string{id}}})
+
+	admitted.expectAudience(mcp, "resource", mcp)
+	other.expectAudience("invalid_target", "resource", mcp) // its developer listed the audience while the API was open
+	listing["key_type"] = "SANDBOX"
+	dev.expectJSON(400, "POST", second+"/keys", listing)
+	dev.expectJSON(400, "PATCH", second, map[string]any{"default_audience": mcp})
+	for _, wrong := range []string{`"everybody"`, `{"role":["a"]}`, `["a"]`, `{"applications":[""]}`, `true`} {
+		if no := s.expectJSON(400, "PATCH", "/admin/v1/apis/mcp", `{"audience_access":`+wrong+`}`); !strings.HasPrefix(text(no, "field"), "audience_access") {
+			t.Errorf("%s: %v", wrong, no)
+		}
+	}
+
+	// Another tenant chooses the settings of the application that it shares.
+	s.create("tenants", map[string]any{"id": "acme"})
+	acme := s.forTenant("acme")
+	shared := acme.createApp("Shared", map[string]any{"tenants": []string{"default"}, "default_audience": mcp})
+	key := acme.expectJSON(201, "POST", shared+"/keys", keyRequest("resident", "PRODUCTION"))
+	acme.expectJSON(200, "PATCH", "/admin/v1/clients/"+text(key, "consumer_key"), map[string]any{"default_audience": mcp})
+	s.expectJSON(200, "POST", shared+"/accept", nil)
+	sharedID, guest := strings.TrimPrefix(shared, apps+"/"), s.As(keyAuth(key))
+	guest.expectAudience(s.issuer)
+	for name, want := range map[string]string{sharedID: "invalid_target", "acme/" + sharedID: mcp} {
+		s.expectJSON(200, "PATCH", "/admin/v1/apis/mcp", map[string]any{"audience_access": map[string]any{"applications": []string{name}}})
+		guest.expectAudience(want, "resource", mcp)
+	}
+}
+
+func TestMISSC6URLsCompareByRFC3986(t *testing.T) {
+	t.Parallel()
+	b := newGatewayFixture(t)
+	const api = "https://api.example"
+	b.create("apis", map[string]any{"name": "orders", "audience": api, "audience_access": "listed"})
+	const exchange = "urn:ietf:params:oauth:grant-type:token-exchange"
+	client := b.createMachine("app", map[string]any{"resources": []string{api, "rabbitmq"}})
+	server := b.createMachine("server", map[string]any{
+		"resources": []string{api}, "introspection": "audience", "grant_types": []string{exchange}, "token_exchange_subjects": []string{api},
+	})
+	for _, asked := range []string{api + "/", "HTTPS://API.example", api + ":443/"} {
+		got := client.Await(200, "POST", "/oauth2/token", newForm("grant_type", "client_credentials", "resource", asked)).JSON
+		token := text(got, "access_token")
+		if audienceOf(t, got) != asked {
+			t.Errorf("asked for %s, aud is %s", asked, audienceOf(t, got))
+		}
+		b.awaitReason("", gateway.Request{Token: token, API: "orders"})
+		b.checkDecision(asked, gateway.Request{Token: token, API: "orders"}, "")
+		if seen := server.Await(200, "POST", "/oauth2/introspect", newForm("token", token)).JSON; seen["aud"] != asked {
+			t.Errorf("introspection of a token for %s: %v", asked, seen)
+		}
+		server.Await(200, "POST", "/oauth2/token", newForm("grant_type", exchange, "subject_token", token,
+			"subject_token_type", "urn:ietf:params:oauth:token-type:access_token", "resource", api))
+	}
+	for _, other := range []string{api + "/v1", api + ":8443", "http://api.example", api + "//"} {
+		client.expectAudience("invalid_target", "resource", other)
+	}
+
+	b.expectJSON(200, "PATCH", "/admin/v1/clients/web", map[string]any{"resources": []string{api}})
+	params, _ := b.authorizeAlice("resource", api)
+	got := b.webToken(200, "grant_type", "authorization_code", "code", params.Get("code"), "redirect_uri", callback, "code_verifier", verifier, "resource", api+"/")
+	if _, consent := b.authorizeAlice("resource", api+"/"); consent != "" || audienceOf(t, got) != api+"/" {
+		t.Errorf("aud %s; the user was asked again: %s", audienceOf(t, got), consent)
+	}
+
+	client.expectAudience("rabbitmq", "audience", "rabbitmq")
+	if no := client.Expect(400, "POST", "/oauth2/token", "grant_type=client_credentials&resource=rabbitmq"); !strings.Contains(no.Field("error_description"), "audience=rabbitmq") {
+		t.Errorf("a name as resource: %s", no.Body)
+	}
+}
+
+func TestMISSC11DefaultAudience(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	dev := s.createDeveloper()
+	app := dev.createApp("Orders")
+	key := dev.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))
+	client, at := s.As(keyAuth(key)), "/admin/v1/clients/"+text(key, "consumer_key")
+	client.expectAudience(s.issuer)
+
+	s.expectJSON(200, "PATCH", "/admin/v1/tenants/default", map[string]any{"default_audience": "of-tenant"})
+	client.expectAudience("of-tenant")
+	client.expectAudience("of-tenant", "audience", "of-tenant")
+	s.createDeveloper().createApp("Still possible") // a token with a keyraft: scope stays a token for this server
+
+	dev.expectJSON(400, "PATCH", app, map[string]any{"default_audience": "of-application"})
+	s.create("apis", map[string]any{"name": "orders", "audience": "of-application"})
+	dev.expectJSON(200, "PATCH", app, map[string]any{"default_audience": "of-application"})
+	client.expectAudience("of-application")
+
+	s.expectJSON(200, "PATCH", at, map[string]any{"default_audience": "of-client"})
+	dev.expectJSON(200, "PUT", app+"/keys/"+text(key, "id"), keyRequest("resident", "PRODUCTION"))
+	client.expectAudience("of-client")
+	client.expectAudience("of-application", "audience", "of-application")
+	client.expectAudience(s.issuer, "resource", s.issuer)
+
+	s.expectJSON(200, "PATCH", at, map[string]any{"default_audience": nil})
+	s.expectJSON(200, "PATCH", "/admin/v1/apis/orders", map[string]any{"audience": []string{"of-application", "of-tenant"}, "audience_access": map[string]any{}})
+	client.expectAudience("invalid_target")
+	dev.expectJSON(200, "PATCH", app, map[string]any{"default_audience": nil})
+	client.expectAudience(s.issuer) // the tenant's default does not bypass the API's rule
+
+	for _, path := range []string{at, app, "/admin/v1/tenants/default"} {
+		if no := s.expectJSON(400, "PATCH", path, map[string]any{"default_audience": "two words"}); no["field"] != "default_audience" {
+			t.Errorf("%s: %v", path, no)
+		}
+	}
+}
+
+// A developer's choice of a default audience must not reach an API without the user's knowledge.
+func TestTheConsentPageShowsTheDefaultAudienceOfAnUnvettedApplication(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.create("apis", map[string]any{"name": "mcp", "audience": mcp})
+	dev := s.createDeveloper()
+	at, key := createDeveloperKey(dev, map[string]any{"redirect_uris": []string{callback}, "additional_properties": map[string]any{"bypassClientCredentials": true}})
+	app, _, _ := strings.Cut(at, "/keys/")
+	id := text(key, "consumer_key")
+	before, _ := s.authorizeAlice("client_id", id)
+	dev.expectJSON(200, "PATCH", app, map[string]any{"default_audience": mcp})
+	s.redeemAs(400, id, before)
+	params, consent := s.authorizeAlice("client_id", id)
+	if aud := audienceOf(t, s.redeemAs(200, id, params)); aud != mcp || !strings.Contains(consent, mcp) {
+		t.Errorf("aud %s after the page %s", aud, consent)
+	}
+}
+
+func TestMISSC11ClaimsInIDTokens(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.create("groups", map[string]any{"name": "staff"})
+	s.patchUser("alice", map[string]any{"email": "alice@example.com", "groups": []string{"staff"}})
+	s.expectJSON(400, "PATCH", "/admin/v1/clients/web", map[string]any{"id_token_claims": []string{"client_id"}})
+	params, _ := s.authorizeAlice()
+	got := s.redeem(200, params.Get("code"))
+
+	s.expectJSON(200, "PATCH", "/admin/v1/clients/web", map[string]any{"id_token_claims": []string{"name", "email", "groups", "unknown"}})
+	claims := jwtClaims(t, s.webToken(200, "grant_type", "refresh_token", "refresh_token", text(got, "refresh_token"))["id_token"])
+	if claims["name"] != "Alice" || claims["email"] != nil || claims["groups"] != nil {
+		t.Errorf("the user has consented only to the scope profile: %v", claims)
+	}
+	params, consent := s.authorizeAlice()
+	claims = jwtClaims(t, s.redeem(200, params.Get("code"))["id_token"])
+	if consent == "" || claims["email"] != "alice@example.com" || claims["email_verified"] != false || toJSON(claims["groups"]) != `["staff"]` {
+		t.Errorf("%v after the page %q", claims, consent)
+	}
+}
+
+func TestAccessTokenTyp(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	for name, typ := range map[string]string{"spring": "JWT", "strict": "at+jwt", "any": ""} {
+		api := s.create("apis", map[string]any{"name": name, "audience": name, "access_token_typ": typ})
+		if warned := strings.Contains(toJSON(api["warnings"]), "ID tokens"); warned != (typ == "JWT") {
+			t.Errorf("the warnings of %v", api)
+		}
+	}
+	usual, plain := s.createMachine("usual", nil), s.createMachine("plain", map[string]any{"access_token_typ": "JWT"})
+	if c := s.expectJSON(200, "GET", "/admin/v1/clients/plain", nil); !strings.Contains(toJSON(c["warnings"]), "ID tokens") {
+		t.Errorf("no warning: %v", c)
+	}
+	for _, c := range []struct {
+		client     *Client
+		more, want string
+	}{
+		{usual, "", "at+jwt"}, {usual, "&audience=any", "at+jwt"}, {usual, "&audience=spring", "JWT"}, {usual, "&audience=any&audience=spring", "JWT"},
+		{usual, "&audience=strict&audience=spring", "at+jwt"}, {plain, "", "JWT"}, {plain, "&audience=any", "JWT"}, {plain, "&audience=strict", "at+jwt"},
+	} {
+		if got := headerTyp(t, c.client.Await(200, "POST", "/oauth2/token", "grant_type=client_credentials"+c.more).JSON["access_token"]); got != c.want {
+			t.Errorf("%s: typ %s, want %s", c.more, got, c.want)
+		}
+	}
+	for _, path := range []string{"/admin/v1/clients/plain", "/admin/v1/apis/any"} {
+		if no := s.expectJSON(400, "PATCH", path, map[string]any{"access_token_typ": "logout+jwt"}); no["field"] != "access_token_typ" {
+			t.Errorf("%s: %v", path, no)
+		}
+	}
+}
+
+// With the typ JWT and the client's ID as audience, an access token has the header and aud of an ID token.
+func TestAPlainAccessTokenAndAnIDTokenStayApart(t *testing.T) {
+	t.Parallel()
+	b := newGatewayFixture(t)
+	const exchange = "urn:ietf:params:oauth:grant-type:token-exchange"
+	b.create("apis", map[string]any{"name": "web", "audience": "web"})
+	b.expectJSON(200, "PATCH", "/admin/v1/clients/web", map[string]any{
+		"access_token_typ": "JWT", "default_audience": "web", "userinfo_signed_response_alg": "RS256", "grant_types": []string{"authorization_code", exchange},
+	})
+	for _, name := range []string{"token_use", "client_id", "jti"} {
+		b.expectJSON(400, "PATCH", "/admin/v1/users/"+text(b.getUser("alice"), "id"), map[string]any{"claims": map[string]any{name: "access"}})
+	}
+	params, _ := b.authorizeAlice()
+	got := b.redeem(200, params.Get("code"))
+	access, id := text(got, "access_token"), text(got, "id_token")
+	if headerTyp(t, access) != headerTyp(t, id) || jwtClaims(t, access)["aud"] != jwtClaims(t, id)["aud"] {
+		t.Fatal("the tokens do not look alike")
+	}
+	web := b.As(BasicAuth("web", b.secret))
+	isActive := func(token string) bool {
+		return web.Await(200, "POST", "/oauth2/introspect", newForm("token", token)).JSON["active"] == true
+	}
+	exchangeAs := func(status int, token, kind string) {
+		t.Helper()
+		b.webToken(status, "grant_type", exchange, "subject_token", token, "subject_token_type", "urn:ietf:params:oauth:token-type:"+kind)
+	}
+	b.awaitReason("", gateway.Request{Token: access, API: "web"})
+	userinfo := b.As("Bearer "+access).Await(200, "GET", "/oauth2/userinfo", nil).Body
+	for _, other := range []string{id, userinfo} {
+		b.awaitReason(gateway.WrongType, gateway.Request{Token: other, API: "web"})
+		b.As("Bearer "+other).Expect(401, "GET", "/oauth2/userinfo", nil)
+		exchangeAs(400, other, "access_token")
+		if isActive(other) {
+			t.Errorf("active: %v", jwtClaims(t, other))
+		}
+	}
+	exchangeAs(200, access, "access_token")
+	exchangeAs(200, id, "id_token")
+	exchangeAs(400, access, "id_token")
+	if !isActive(access) {
+		t.Error("the access token is not active")
+	}
+	web.Await(200, "POST", "/oauth2/revoke", newForm("token", access))
+	b.awaitReason(gateway.Revoked, gateway.Request{Token: access, API: "web"})
+}
+
+// An API that was registered at one node is known at once at every node.
+func TestANewAPIIsKnownAtEveryNode(t *testing.T) {
+	t.Parallel()
+	nodes := StartCluster(t)
+	secret := nodes[0].Await(201, "POST", "/admin/v1/clients", map[string]any{"client_id": "app"}).Field("client_secret")
+	for _, name := range []string{"a", "b", "c", "d", "e"} {
+		nodes[0].Await(201, "POST", "/admin/v1/apis", map[string]any{"name": name, "audience": name})
+		for _, node := range nodes[1:] {
+			node.As(BasicAuth("app", secret)).expectAudience(name, "audience", name)
+		}
+	}
+}

@@ -1,0 +1,27 @@
+package apitest
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/tenants/audit"
+)
+
+// TestAStoppingNodeWritesItsAuditCounts stops a node right after an event that it has only counted in memory.
+func TestAStoppingNodeWritesItsAuditCounts(t *testing.T) {
+	t.Parallel()
+	flags := map[string]string{"dev": "true", "data-dir": t.TempDir(), "shutdown-timeout": "2m"}
+	var auth string
+	stopped := t.Run("the node stops at the end", func(t *testing.T) {
+		node := Start(t, flags)
+		auth = "Bearer " + node.AdminToken()
+		node.Events.Count(audit.Event{Tenant: "default", Action: "refuse", Kind: "login", Target: "just-before-the-stop"})
+	})
+	if !stopped {
+		return
+	}
+	got := NewClient(t, Start(t, flags).URL, auth).Await(200, "GET", "/admin/v1/audit", nil)
+	if !strings.Contains(got.Body, "just-before-the-stop") {
+		t.Errorf("the audit log lacks the event: %s", got.Body)
+	}
+}

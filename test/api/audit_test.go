@@ -1,0 +1,202 @@
+package apitest
+
+import (
+	"bytes"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+	josejwt "github.com/go-jose/go-jose/v4/jwt"
+
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/tenants/audit"
+)
+
+// TestAuditTellsOfSecurity checks that security events are audited with actor, action and origin, for every
+// kind of caller.
+func TestAuditTellsOfSecurity(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	// Account changes by a user, and password guesses by an attacker.
+	_, _, codes := s.enrollFactors()
+	stranger := s.newBrowser()
+	stranger.SubmitForm(t, stranger.Open(t, "/account"), "username", "alice", "password", "wrong")
+	stranger.SubmitForm(t, stranger.Open(t, "/account"), "username", "nobody-here", "password", "wrong")
+	// A password alone signs nobody in who has a second factor.
+	s.Await(200, "PATCH", "/admin/v1/tenants/default", `{"grant_types":["password","authorization_code","refresh_token","client_credentials"]}`)
+	old := s.create("clients", map[string]any{"client_id": "old", "grant_types": []string{"password"}})["client_secret"].(string)
+	if got := s.As(BasicAuth("old", old)).Await(400, "POST", "/oauth2/token", newForm("grant_type", "password", "username", "alice", "password", phrase)); !strings.Contains(got.Body, "second factor") {
+		t.Errorf("the password grant: %s", got.Body)
+	}
+	// One client revokes a token, and one presents a wrong secret.
+	id, secret := s.node.ready["client_id"], s.node.ready["client_secret"]
+	token := s.As(BasicAuth(id, secret)).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials").JSON["access_token"].(string)
+	s.As(BasicAuth(id, secret)).Await(200, "POST", "/oauth2/revoke", "token="+url.QueryEscape(token))
+	s.As(BasicAuth(id, "wrong")).Await(401, "POST", "/oauth2/token", "grant_type=client_credentials")
+	// A developer's keys, and secrets that an operator replaces.
+	auth := "Bearer " + s.node.AdminToken()
+	app := s.As(auth).Await(201, "POST", "/devportal/v1/applications", `{"name":"Shop"}`).JSON["id"].(string)
+	key := s.As(auth).Await(201, "POST", "/devportal/v1/applications/"+app+"/keys", `{"key_type":"SANDBOX","grant_types":["client_credentials"]}`).JSON
+	at := "/devportal/v1/applications/" + app + "/keys/" + key["id"].(string)
+	renewed := s.As(auth).Await(200, "POST", at+"/regenerate-secret", `{}`).JSON
+	s.As(auth).Await(204, "DELETE", at, nil)
+	s.As(auth).Await(200, "POST", "/admin/v1/clients/web/secret", `{}`)
+	s.As(auth).Await(200, "POST", "/admin/v1/keys/rotate", `{}`)
+	s.As(auth).Await(200, "POST", "/admin/v1/revocations?force=true", `{"subject":"somebody"}`)
+	s.node.Events.Flush(t.Context())
+
+	log := s.runCLI("audit", "export")
+	for what, row := range map[string][]string{
+		"a second factor":        {`"actor":"user alice"`, `"kind":"credential"`},
+		"a wrong password":       {`"action":"refuse","kind":"login","target":"alice","count":1`, `"address":"127.0.0.1"`},
+		"an unknown name":        {`"action":"refuse","kind":"login","target":"(nobody)"`},
+		"a token given back":     {`"actor":"client ` + id + `"`, `"action":"revoke","kind":"token"`},
+		"a wrong secret":         {`"action":"refuse","kind":"credentials","target":"/oauth2/token"`},
+		"an application":         {`"action":"create","kind":"application"`, `"name":"Shop"`},
+		"keys of an application": {`"kind":"application key"`, `"actor":"token `},
+		"a new secret":           {`"action":"update","kind":"client","target":"web"`},
+		"a new signing key":      {`"action":"create","kind":"signing key"`, `"actor":"token `},
+		"a revocation":           {`"action":"revoke","kind":"subject","target":"somebody"`, `"address":"127.0.0.1"`},
+		"the server's own key":   {`"actor":"keyraft"`, `"kind":"signing key"`},
+	} {
+		if !hasRow(log.out, row) {
+			t.Errorf("%s: no row with %q", what, row)
+		}
+	}
+	if hasRow(log.out, []string{`"action":"accept"`, `"via":"password"`}) {
+		t.Error("the log reports a sign-in that was refused")
+	}
+	for _, secret := range append(codes, token, s.secret, phrase, key["consumer_secret"].(string), renewed["consumer_secret"].(string), s.node.AdminToken()) {
+		if strings.Contains(log.out, secret) {
+			t.Errorf("the log holds the secret %.8s…", secret)
+		}
+	}
+	if t.Failed() {
+		t.Log(log.out)
+	}
+}
+
+// TestAuditTellsOfOldAudiences covers clients that may use the token endpoint as assertion audience.
+// Registration gives a warning, and use is audited once a day.
+func TestAuditTellsOfOldAudiences(t *testing.T) {
+	t.Parallel()
+	node := StartDev(t)
+	var made struct {
+		Secret   string `json:"client_secret"`
+		Warnings []string
+	}
+	args := []string{"client", "create", "--id", "old", "--auth-method", "client_secret_jwt", "--grant", "client_credentials"}
+	got := node.Admin(t).runCLI(append(args, "--set", "assertion_audience_token_endpoint=true", "-o", "json")...)
+	if err := json.Unmarshal([]byte(got.out), &made); err != nil || len(made.Warnings) != 1 || !strings.Contains(made.Warnings[0], "assertion_audience_token_endpoint") {
+		t.Fatalf("%v %+v", err, got)
+	}
+	if got := node.Admin(t).runCLI("client", "get", "old"); !strings.Contains(got.out, "warnings") {
+		t.Errorf("no warning for people: %+v", got)
+	}
+	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.HS256, Key: []byte(made.Secret)}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ask := func(audience string, want int) {
+		t.Helper()
+		assertion, err := josejwt.Signed(signer).Claims(josejwt.Claims{
+			Issuer: "old", Subject: "old", Audience: josejwt.Audience{audience}, ID: rand.Text(), Expiry: josejwt.NewNumericDate(time.Now().Add(time.Minute)),
+		}).Serialize()
+		if err != nil {
+			t.Fatal(err)
+		}
+		NewClient(t, node.URL, "").Expect(want, "POST", "/oauth2/token", url.Values{
+			"grant_type": {"client_credentials"}, "client_assertion": {assertion}, "client_assertion_type": {oauth.ClientAssertionJWT},
+		})
+	}
+	const row = `"kind":"assertion for the token endpoint"`
+	ask(node.URL, 200)
+	node.Events.Flush(t.Context())
+	if log := node.Admin(t).runCLI("audit", "export").out; strings.Contains(log, row) {
+		t.Errorf("a row about an assertion as it should be:\n%s", log)
+	}
+	for range 3 {
+		ask(node.URL+"/oauth2/token", 200)
+		node.Events.Flush(t.Context())
+	}
+	log := node.Admin(t).runCLI("audit", "export").out
+	if strings.Count(log, row) != 1 || !hasRow(log, []string{row, `"actor":"client old"`, `"action":"accept"`, `"address":"127.0.0.1"`}) {
+		t.Errorf("one row is wanted:\n%s", log)
+	}
+}
+
+func hasRow(log string, parts []string) bool {
+	for line := range strings.Lines(log) {
+		all := true
+		for _, p := range parts {
+			all = all && strings.Contains(line, p)
+		}
+		if all {
+			return true
+		}
+	}
+	return false
+}
+
+// TestAuditOfThreeNodes checks that all nodes serve the same log under any leader. Verification detects
+// changed, missing and swapped rows.
+func TestAuditOfThreeNodes(t *testing.T) {
+	t.Parallel()
+	first := Start(t, map[string]string{"dev": "true", "node-id": "n1"})
+	nodes := []*Node{first}
+	for _, id := range []string{"n2", "n3"} {
+		var made struct{ Token string }
+		if got := first.Admin(t).runCLI("operator", "join-token", "-o", "json"); json.Unmarshal([]byte(got.out), &made) != nil || made.Token == "" {
+			t.Fatalf("%+v", got)
+		}
+		node := Start(t, map[string]string{"dev": "true", "node-id": id, "join": first.URL, "join-token": made.Token})
+		node.ready["admin_token"] = first.AdminToken()
+		nodes = append(nodes, node)
+	}
+	for i := range 9 {
+		if got := nodes[i%3].Admin(t).runCLI("role", "create", fmt.Sprintf("r%d", i)); got.code != 0 {
+			t.Fatal(got.err)
+		}
+		if i == 4 {
+			if got := first.Admin(t).runCLI("operator", "transfer-leader"); got.code != 0 {
+				t.Fatal(got.err)
+			}
+		}
+	}
+	logs := make([]string, len(nodes))
+	for i, n := range nodes {
+		if got := n.Admin(t).runCLI("audit", "verify"); got.code != 0 || !strings.Contains(got.out, "rows verified") {
+			t.Errorf("node %d: %+v", i, got)
+		}
+		logs[i] = n.Admin(t).runCLI("audit", "export").out
+	}
+	if strings.Count(logs[0], `"kind":"role"`) != 9 || logs[1] != logs[0] || logs[2] != logs[0] {
+		t.Fatalf("the nodes have different logs:\n%s\n%s\n%s", logs[0], logs[1], logs[2])
+	}
+
+	lines := bytes.SplitAfter([]byte(logs[0]), []byte("\n"))
+	third := len(bytes.Join(lines[:2], nil))
+	for name, tampered := range map[string][]byte{
+		"a changed byte":   append(append([]byte(logs[0][:third+40]), logs[0][third+40]^1), logs[0][third+41:]...),
+		"a dropped row":    bytes.Join(append(append([][]byte{}, lines[:2]...), lines[3:]...), nil),
+		"two swapped rows": bytes.Join(append([][]byte{lines[0], lines[1], lines[3], lines[2]}, lines[4:]...), nil),
+	} {
+		file := filepath.Join(t.TempDir(), "log")
+		if err := os.WriteFile(file, tampered, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got := NewClient(t, "", "").runCLI("audit", "verify", file); got.code != 1 || !strings.Contains(got.err, "row 3 (line 3) was tampered with") {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+	if _, err := audit.Verify(strings.NewReader(logs[2])); err != nil {
+		t.Error(err)
+	}
+}

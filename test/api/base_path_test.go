@@ -1,0 +1,154 @@
+package apitest
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/keyraft/keyraft/test/testutil/testbrowser"
+	"github.com/keyraft/keyraft/test/testutil/testproof"
+)
+
+// startProxy starts a reverse proxy that serves the node only below /auth, and returns the proxy's URL.
+func startProxy(t *testing.T, node string, strip bool) string {
+	t.Helper()
+	target, err := url.Parse(node)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var handler http.Handler = httputil.NewSingleHostReverseProxy(target)
+	if strip {
+		handler = http.StripPrefix("/auth", handler)
+	}
+	mux := http.NewServeMux()
+	mux.Handle("/auth/", handler)
+	proxy := httptest.NewServer(mux)
+	t.Cleanup(proxy.Close)
+	return proxy.URL
+}
+
+// ownLinks matches the links of a page that stay on the server.
+var ownLinks = regexp.MustCompile(`(href|src|action)="(/[^"]*)"`)
+
+// TestIssuerWithAPath walks through the pages behind a proxy that removes the issuer's path, and behind a
+// proxy that keeps the path (MISS-X1).
+func TestIssuerWithAPath(t *testing.T) {
+	t.Parallel()
+	const origin = "https://example.com"
+	s := newFixture(t, origin+"/auth")
+	s.create("tenants", map[string]any{"id": "acme"})
+	s.forTenant("acme").Await(201, "POST", "/admin/v1/users", map[string]any{"username": "alice", "password": phrase})
+	for name, strip := range map[string]bool{"removed": true, "kept": false} {
+		t.Run(name, func(t *testing.T) {
+			proxy := startProxy(t, s.node.URL, strip)
+			admin := NewClient(t, proxy, s.auth)
+			b := testbrowser.New(s.http, origin, func() string { return proxy })
+			b.BasePath = "/auth"
+			checkLinks := func(p *testbrowser.Page) *testbrowser.Page {
+				t.Helper()
+				links := ownLinks.FindAllStringSubmatch(p.Text, -1)
+				if p.Status != 200 || len(links) == 0 {
+					t.Fatalf("%s: %d %s", p.URL, p.Status, p.Text)
+				}
+				for _, link := range links {
+					if !strings.HasPrefix(link[2], "/auth/") {
+						t.Errorf("%s links to %s", p.URL, link[2])
+					} else if strings.Contains(link[2], "/assets/") {
+						admin.Expect(200, "GET", link[2], nil)
+					}
+				}
+				return p
+			}
+			signIn := func(path string) *testbrowser.Page {
+				t.Helper()
+				return b.SubmitForm(t, checkLinks(b.Open(t, path)), "username", "alice", "password", phrase)
+			}
+			consent := checkLinks(signIn("/auth" + authorizePath("prompt", "consent")))
+			s.forTest(t).redeem(200, b.SubmitForm(t, consent, "decision", "allow").ExternalURL.Query().Get("code"))
+			if b.Cookies["__Secure-keyraft-session"] == "" {
+				t.Errorf("no session cookie for the path: %v", b.Cookies)
+			}
+			for _, path := range []string{"/account", "/account/password", "/account/authenticator", "/device", "/portal", "/portal/users/x"} {
+				checkLinks(b.Open(t, "/auth"+path))
+			}
+			if p := checkLinks(b.Open(t, "/auth/portal/login?to=/applications")); p.URL.Path != "/auth/portal/applications" || !strings.Contains(p.Text, `name="base" content="/auth"`) {
+				t.Errorf("the portal's login ends at %s: %s", p.URL, p.Text)
+			}
+			if _, who := sendAsPortal(t, b, "GET", "/auth/portal/session", ""); who["name"] != "alice" {
+				t.Errorf("the portal's session is %v", who)
+			}
+			if p := checkLinks(signIn("/auth/t/acme/account")); p.URL.Path != "/auth/t/acme/account" {
+				t.Errorf("the tenant's login ends at %s", p.URL)
+			}
+			checkLinks(b.SubmitForm(t, checkLinks(b.Open(t, "/auth/oauth2/logout"))))
+			if b.Cookies["__Secure-keyraft-session"] != "" {
+				t.Error("the logout left the session cookie")
+			}
+			for path, body := range map[string]string{
+				"clients": `{}`, "tenants": `{"id":"` + name + `"}`, "gateways": `{"name":"` + name + `"}`, "tenants/acme/admin-tokens": `{}`,
+			} {
+				if at := admin.Await(201, "POST", "/auth/admin/v1/"+path, body).Header.Get("Location"); !strings.HasPrefix(at, "/auth/admin/v1/"+path+"/") {
+					t.Errorf("%s: Location is %s", path, at)
+				}
+			}
+			for field, value := range admin.Await(200, "GET", "/auth/t/acme/.well-known/openid-configuration", nil).JSON {
+				if text, _ := value.(string); strings.HasPrefix(text, "http") && !strings.HasPrefix(text, origin+"/auth/t/acme") {
+					t.Errorf("%s is %s", field, text)
+				}
+			}
+		})
+	}
+	if got := s.Await(200, "GET", "/.well-known/oauth-authorization-server/auth/t/acme", nil).Field("issuer"); got != origin+"/auth/t/acme" {
+		t.Errorf("the metadata of RFC 8414 §3.1 has the issuer %s", got)
+	}
+}
+
+// TestIssuerWithPortOrCapitals checks that a browser can sign in, although it writes the origin differently
+// from the configuration (MISS-X2).
+func TestIssuerWithPortOrCapitals(t *testing.T) {
+	t.Parallel()
+	for _, issuer := range []string{"https://Login.Example.com:443", "https://Login.Example.com:443/oauth2/token"} {
+		s := newFixture(t, issuer)
+		s.Browser.Issuer = "https://login.example.com"
+		login := s.Open(t, authorizePath())
+		if !strings.Contains(login.Text, "rpId&#34;:&#34;login.example.com") {
+			t.Errorf("%s: the passkey form is not for the host in lower case: %s", issuer, login.Text)
+		}
+		s.redeem(200, s.giveConsent(s.Browser, s.signIn(login)).Get("code"))
+	}
+}
+
+// TestCredentialsBelowTheIssuersPath checks that an operator can withdraw an admin token, and that the admin API
+// accepts a DPoP-bound token, whether or not the proxy keeps the issuer's path.
+func TestCredentialsBelowTheIssuersPath(t *testing.T) {
+	t.Parallel()
+	const issuer = "https://example.com/auth"
+	s := newFixture(t, issuer)
+	made := s.Expect(201, "POST", "/admin/v1/clients", `{"scope":"keyraft:admin","grant_types":["client_credentials"]}`)
+	key := testproof.New(t)
+	// send repeats the request with the nonce that the first response has.
+	send := func(auth, method, base, path string, body any) (got Response) {
+		claims := testproof.NewClaims(method, issuer+path, time.Now().Unix())
+		if token, ok := strings.CutPrefix(auth, "DPoP "); ok {
+			claims["ath"] = testproof.Hash(token)
+		}
+		if got = s.As(auth).Send(method, base+path, body, "DPoP", key.SignProof(t, claims)); got.Status == 200 {
+			return got
+		}
+		claims["nonce"] = got.Header.Get("DPoP-Nonce")
+		return s.As(auth).Send(method, base+path, body, "DPoP", key.SignProof(t, claims))
+	}
+	token := send(BasicAuth(made.Field("client_id"), made.Field("client_secret")), "POST", "", "/oauth2/token", "grant_type=client_credentials&scope=keyraft:admin")
+	for _, base := range []string{"", "/auth"} {
+		if got := send("DPoP "+token.Field("access_token"), "GET", base, "/admin/v1/users", nil); got.Status != 200 {
+			t.Errorf("a bound token below %q: %d %s", base, got.Status, got.Body)
+		}
+		id := s.Expect(201, "POST", "/admin/v1/admin-tokens", `{}`).Field("id")
+		s.Expect(204, "DELETE", base+"/admin/v1/admin-tokens/"+id, nil)
+	}
+}

@@ -1,0 +1,112 @@
+package apitest
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/test/testutil/testbrowser"
+)
+
+// guessUntilLocked submits wrong passwords for alice in a signed-out browser until the lockout starts.
+func guessUntilLocked(t *testing.T, b *testbrowser.Browser) {
+	t.Helper()
+	delete(b.Cookies, "keyraft-session")
+	p := b.Open(t, authorizePath())
+	for range 11 {
+		p = b.SubmitForm(t, p, "username", "alice", "password", "wrong")
+	}
+}
+
+// canSignIn reports whether a password of alice leads to the consent page.
+func canSignIn(t *testing.T, b *testbrowser.Browser, password string) bool {
+	t.Helper()
+	delete(b.Cookies, "keyraft-session")
+	p := b.SubmitForm(t, b.Open(t, authorizePath()), "username", "alice", "password", password)
+	return len(p.Forms) > 0 && p.Forms[0].Action == "/consent"
+}
+
+// TestWEB12AKnownBrowserLocksItselfAlone checks that wrong passwords from a known browser do not lock the
+// user's other browsers or their grants.
+func TestWEB12AKnownBrowserLocksItselfAlone(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	cafe := s.newBrowser()
+	p := s.signIn(s.Open(t, authorizePath("scope", "openid offline_access", "prompt", "consent")))
+	code := callbackParams(t, s.SubmitForm(t, p, "decision", "allow")).Get("code")
+	if !canSignIn(t, cafe, phrase) {
+		t.Fatal("alice can't sign in at the cafe")
+	}
+	guessUntilLocked(t, cafe) // alice has signed out, and an attacker uses the browser
+	if canSignIn(t, cafe, phrase) {
+		t.Error("eleven wrong passwords lock nothing")
+	}
+	refresh, _ := s.redeem(200, code)["refresh_token"].(string)
+	guessUntilLocked(t, s.newBrowser()) // unknown browsers guess too
+	s.webToken(200, "grant_type", "refresh_token", "refresh_token", refresh)
+	if s.Open(t, authorizePath("prompt", "none")).ExternalURL == nil {
+		t.Error("the login of before is over")
+	}
+	delete(s.Cookies, "keyraft-session")
+	if p := s.signIn(s.Open(t, authorizePath("prompt", "consent"))); len(p.Forms) == 0 || p.Forms[0].Action != "/consent" {
+		t.Errorf("alice is locked out of her own browser by a stranger at another: %s", p.Text)
+	}
+	s.Await(204, "DELETE", "/admin/v1/users/"+s.userID("alice")+"/lockout", nil)
+	for name, b := range map[string]*testbrowser.Browser{"the cafe": cafe, "a stranger": s.newBrowser()} {
+		delete(b.Cookies, "keyraft-session")
+		if p := b.SubmitForm(t, b.Open(t, authorizePath()), "username", "alice", "password", phrase); p.ExternalURL == nil && (len(p.Forms) == 0 || p.Forms[0].Action != "/consent") {
+			t.Errorf("%s is locked after the unlocking: %s", name, p.Text)
+		}
+	}
+}
+
+// TestWEB12ANewPasswordMakesBrowsersStrangers checks that a new password invalidates known-browser cookies.
+func TestWEB12ANewPasswordMakesBrowsersStrangers(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	cafe := s.newBrowser()
+	expectAccountPage(t, s.openAccount(cafe))
+	expectAccountPage(t, s.openAccount(s.Browser))
+	p := s.Open(t, "/account/password")
+	expectAccountPage(t, s.SubmitTo(t, p, "/account/password", "current", phrase, "new", otherPhrase, "again", otherPhrase))
+	guessUntilLocked(t, cafe)
+	if canSignIn(t, s.newBrowser(), otherPhrase) {
+		t.Error("the cafe's guesses are counted apart from those of strangers")
+	}
+	if !canSignIn(t, s.Browser, otherPhrase) {
+		t.Error("the browser at which the password was changed is not known")
+	}
+}
+
+// TestWEB12GuessesAtTheAccountPage checks that wrong passwords count against the browser, or against the
+// session if the browser cookie is missing.
+func TestWEB12GuessesAtTheAccountPage(t *testing.T) {
+	t.Parallel()
+	for name, forget := range map[string]bool{"a known browser": false, "without its cookie": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newFixture(t)
+			cafe := s.newBrowser()
+			expectAccountPage(t, s.openAccount(cafe))
+			expectAccountPage(t, s.openAccount(s.Browser))
+			if forget {
+				delete(cafe.Cookies, "keyraft-known")
+			}
+			p := cafe.Open(t, "/account/password")
+			submit := func(current string) *testbrowser.Page {
+				return cafe.SubmitTo(t, p, "/account/password", "current", current, "new", otherPhrase, "again", otherPhrase)
+			}
+			for range 11 {
+				submit("wrong")
+			}
+			if got := submit(phrase); !strings.Contains(got.Text, `role="alert"`) {
+				t.Errorf("the right one after eleven wrong ones: %s", got.Text)
+			}
+			if canSignIn(t, cafe, phrase) != forget {
+				t.Errorf("the login page of that browser is open: want %v", forget)
+			}
+			if !canSignIn(t, s.Browser, phrase) || !canSignIn(t, s.newBrowser(), phrase) {
+				t.Error("another browser is locked")
+			}
+		})
+	}
+}

@@ -1,0 +1,119 @@
+package apitest
+
+import (
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/test/testutil/testokta"
+)
+
+// listAll follows a list through all its pages, and returns one field of each item.
+func (c *Client) listAll(path, field string) []string {
+	c.t.Helper()
+	var values []string
+	for cursor := ""; ; {
+		page := c.expectJSON(200, "GET", path+cursor, nil)
+		for _, item := range page["items"].([]any) {
+			values = append(values, text(item.(object), field))
+		}
+		if text(page, "next_cursor") == "" {
+			return values
+		}
+		cursor = "&cursor=" + url.QueryEscape(text(page, "next_cursor"))
+	}
+}
+
+// TestCatalogue checks that developers see only the APIs that they may use, and nothing about other people.
+func TestCatalogue(t *testing.T) {
+	t.Parallel()
+	const catalogue = "/devportal/v1/apis?limit=2"
+	s := newFixture(t)
+	admin := s.node.Admin(t)
+	admin.expectJSON(200, "PATCH", "/admin/v1/clients/web", object{"scope": "openid keyraft:applications", "skip_consent": true})
+	s.create("roles", object{"name": "treasurer"})
+	s.create("groups", object{"name": "finance", "roles": []string{"treasurer"}})
+	s.create("users", object{"username": "bob", "password": phrase, "groups": []string{"finance"}})
+	s.create("scopes", object{"name": "pay", "display_name": "Pay bills", "roles": []string{"treasurer"}})
+	admin.addOkta("corp", testokta.Start(t).URL, object{"permissions": object{"kind": "allow", "roles": []string{"treasurer"}}})
+	developer := func(name string) *Client {
+		b := s.newBrowser()
+		p := b.SubmitForm(t, b.Open(t, authorizePath("scope", "openid keyraft:applications")), "username", name, "password", phrase)
+		return NewClient(t, admin.base, "Bearer "+text(s.redeem(200, callbackParams(t, p).Get("code")), "access_token"))
+	}
+	alice, bob := developer("alice"), developer("bob")
+	app := alice.createApp("Shop")
+	for _, api := range []object{
+		{"name": "orders", "version": "v2", "context": "/orders/{version}", "resources": []object{
+			{"method": "GET", "path": "/*", "scopes": []string{"read"}}, {"method": "POST", "path": "/pay", "scopes": []string{"pay"}}}},
+		{"name": "by-role", "audience": []string{"https://role.example"}, "audience_access": object{"roles": []string{"treasurer"}}},
+		{"name": "by-application", "audience": []string{"https://app.example"}, "audience_access": object{"applications": []string{strings.TrimPrefix(app, apps+"/")}}},
+		{"name": "listed", "audience": []string{"https://listed.example"}, "audience_access": "listed"},
+		{"name": "at-corp", "key_managers": []string{"corp"}},
+		{"name": "off", "enabled": false},
+		{"name": "tools", "kind": "mcp", "audience": []string{"https://tools.example/mcp"}, "scopes": []string{"use"}, "resources": []object{{"tool": "wipe", "scopes": []string{"wipe"}}}},
+	} {
+		s.create("apis", api)
+	}
+	expect := func(who string, c *Client, query, want string) {
+		t.Helper()
+		if got := strings.Join(c.listAll(catalogue+query, "name"), " "); got != want {
+			t.Errorf("%s sees %q with %q, want %q", who, got, query, want)
+		}
+	}
+	expect("the administrator", admin, "", "at-corp by-application by-role listed orders tools")
+	expect("alice", alice, "", "by-application orders tools")
+	expect("bob", bob, "", "at-corp by-role orders tools")
+	expect("alice", alice, "&search=by-role", "")
+	expect("bob", bob, "&search=BY", "by-role")
+
+	key := keyRequest("resident", "PRODUCTION")
+	key["additional_properties"] = object{"resources": []string{"https://listed.example"}}
+	alice.expectJSON(400, "POST", app+"/keys", key)
+	admin.expectJSON(201, "POST", app+"/keys", key)
+	expect("alice, whose client lists an audience,", alice, "", "by-application listed orders tools")
+	expect("bob", bob, "&search=listed", "")
+
+	for _, tt := range []struct {
+		who       *Client
+		api, want string
+	}{
+		{alice, "orders", `"context":"/orders/v2","key_managers":["resident"],"self_service":true,"scopes":[{"name":"pay","display_name":"Pay bills","restricted":true},{"name":"read"}]`},
+		{alice, "orders", `{"method":"POST","target":"/pay","scopes":["pay"]}`},
+		{bob, "orders", `"scopes":[{"name":"pay","display_name":"Pay bills"},{"name":"read"}]`},
+		{alice, "by-application", `"self_service":false`},
+		{alice, "tools", `"operations":[{"method":"*","target":"*","scopes":["use"]},{"method":"tools/call","target":"wipe","scopes":["wipe"]}]`},
+	} {
+		body := tt.who.Expect(200, "GET", catalogue+"&search="+tt.api, nil).Body
+		if !strings.Contains(body, tt.want) || strings.Contains(body, "treasurer") {
+			t.Errorf("the entry of %s is %s; want %s, and no role", tt.api, body, tt.want)
+		}
+	}
+}
+
+// TestUsersInNameOrder pages through users whose names differ in length, because the store sorts by length first.
+func TestUsersInNameOrder(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	admin := s.node.Admin(t)
+	want := []string{"alice"}
+	for _, name := range []string{"zoe", "b", "al", "alicea", "Bob", "bo", "bob.smith", "y", "ali", "aaaaaaaaaaaa", "carl", "cora", "cleo", "cyd"} {
+		s.create("users", object{"username": name})
+		want = append(want, strings.ToLower(name))
+	}
+	slices.Sort(want)
+	for _, limit := range []int{1, 2, 3, 15, 100} {
+		got := strings.Join(admin.listAll(fmt.Sprint("/admin/v1/users?order=name&limit=", limit), "username"), " ")
+		if !strings.EqualFold(got, strings.Join(want, " ")) {
+			t.Errorf("pages of %d give %s, want %s", limit, got, want)
+		}
+	}
+	if got := admin.listAll("/admin/v1/users?order=name&limit=2&search=ali", "username"); len(got) < 3 || !slices.Equal(got[:3], []string{"ali", "alice", "alicea"}) {
+		t.Errorf("a search gives %s", got)
+	}
+	byID := admin.Expect(200, "GET", "/admin/v1/users?limit=1", nil).Field("next_cursor")
+	admin.Expect(400, "GET", "/admin/v1/users?order=name&cursor="+url.QueryEscape(byID), nil)
+	admin.Expect(400, "GET", "/admin/v1/users?order=age", nil)
+}

@@ -1,0 +1,81 @@
+package apitest
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/keyraft/keyraft/test/testutil/testbrowser"
+	"github.com/keyraft/keyraft/test/testutil/testfactor"
+)
+
+// TestClusterKeysRotate checks that existing values stay valid after each key rotates, and new values use the
+// new key. An emergency rotation invalidates codes and cookies, but stored sealed values stay readable.
+func TestClusterKeysRotate(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	secret, _, _ := s.enrollFactors()
+	opaque := s.create("clients", map[string]any{"client_id": "rows", "grant_types": []string{"client_credentials"}, "scope": "read", "access_token_format": "opaque"})
+	rows, _ := opaque["client_secret"].(string)
+	row := func() string {
+		token, _ := s.As(BasicAuth("rows", rows)).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials").JSON["access_token"].(string)
+		return token
+	}
+	active := func(token string) {
+		t.Helper()
+		if got := s.As(BasicAuth("rows", rows)).Await(200, "POST", "/oauth2/introspect", "token="+token).JSON; got["active"] != true {
+			t.Errorf("a token of before: %v", got)
+		}
+	}
+	code := func(b *testbrowser.Browser) string {
+		t.Helper()
+		return s.giveConsent(b, b.Open(t, authorizePath("scope", "openid offline_access"))).Get("code")
+	}
+	rotate := func(name, body string) map[string]any {
+		t.Helper()
+		return s.Await(200, "POST", "/admin/v1/cluster/keys/"+name+"/rotate", body).JSON
+	}
+	before := row()
+	refresh, _ := s.redeem(200, code(s.Browser))["refresh_token"].(string)
+	waiting := code(s.Browser)
+	for _, name := range []string{"hash", "tag", "code", "nonce"} {
+		if got := rotate(name, ""); got["version"] != 2.0 || got["state"] != "active" {
+			t.Errorf("%v", got)
+		}
+	}
+	active(before)
+	active(row())
+	s.redeem(200, waiting)
+	refresh, _ = s.webToken(200, "grant_type", "refresh_token", "refresh_token", refresh)["refresh_token"].(string)
+	waiting = code(s.Browser) // the session stays valid too
+
+	rotate("code", `{"emergency":true}`)
+	s.redeem(400, waiting)
+	if p := s.Open(t, authorizePath()); p.ExternalURL != nil || len(p.Forms) == 0 || p.Forms[0].Action != "/login" {
+		t.Errorf("a session of before: %d at %s", p.Status, p.URL)
+	}
+	s.webToken(200, "grant_type", "refresh_token", "refresh_token", refresh)
+	b := s.newBrowser()
+	p := b.SubmitForm(t, b.Open(t, authorizePath()), "username", "alice", "password", phrase)
+	s.redeem(200, s.giveConsent(b, b.SubmitTo(t, p, "/factor", "code", testfactor.CodeAt(t, secret, time.Now().Add(30*time.Second)))).Get("code"))
+
+	var states, gossip []string
+	for _, k := range s.Await(200, "GET", "/admin/v1/cluster/keys", nil).JSON["items"].([]any) {
+		switch k := k.(map[string]any); k["name"] {
+		case "code":
+			states = append(states, k["state"].(string))
+		case "gossip", "gateway-gossip":
+			gossip = append(gossip, k["state"].(string))
+		}
+	}
+	if strings.Join(states, " ") != "retired retired active" {
+		t.Errorf("the versions of code are %v", states)
+	}
+	if strings.Join(gossip, " ") != "active active" {
+		t.Errorf("the keys of gossip are %v", gossip)
+	}
+	for _, bad := range []string{"pairwise", "ca", "gossip", "x"} {
+		s.Await(400, "POST", "/admin/v1/cluster/keys/"+bad+"/rotate", "{}")
+	}
+	s.Await(400, "POST", "/admin/v1/cluster/keys/hash/rotate", `{"emergency":true}`)
+}

@@ -1,0 +1,249 @@
+package apitest
+
+import (
+	"encoding/base64"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/keyraft/keyraft/test/testutil/testbrowser"
+)
+
+// TestConformanceBasic follows the Basic OP plan: the code flow with a client secret and without PKCE.
+func TestConformanceBasic(t *testing.T) {
+	t.Parallel()
+	p := newRelyingParty(t)
+	p.registerByAdmin(nil)
+	for _, m := range []struct {
+		name string
+		run  func(*relyingParty)
+	}{
+		{"oidcc-server, oidcc-idtoken-signature: the code flow gives an ID token with kid and RS256", basicServer},
+		{"oidcc-response-type-missing is told to the client", func(p *relyingParty) {
+			if got := p.authError(p.openAuthorize(p.authParams("response_type", ""))); got != "invalid_request" && got != "unsupported_response_type" {
+				p.t.Errorf("%s", got)
+			}
+		}},
+		{"oidcc-userinfo-get, -post-header, -post-body give the same", basicUserinfo},
+		{"oidcc-ensure-request-without-nonce-succeeds-for-code-flow", func(p *relyingParty) {
+			got := p.requestTokens(200, p.codeForm(p.runFlow(p.authParams("nonce", "")).Get("code")))
+			if c := jwtClaims(p.t, got["id_token"]); c["nonce"] != nil {
+				p.t.Errorf("a nonce of nowhere: %v", c)
+			}
+		}},
+		{"oidcc-scope-profile, -email, -address, -phone, -all, oidcc-ensure-other-scope-order-succeeds", basicScopes},
+		{"oidcc-display-page, -popup, -ui-locales, -claims-locales, -login-hint, -unknown-parameter are no errors", func(p *relyingParty) {
+			for _, pair := range [][2]string{
+				{"display", "page"}, {"display", "popup"}, {"ui_locales", "se"}, {"ui_locales", "de fr-CA"}, {"claims_locales", "se"},
+				{"login_hint", "buffy@example.com"}, {"extra", "foobar"}, {"resource_hint", "a b"},
+			} {
+				p.requestTokens(200, p.codeForm(p.runFlow(p.authParams(pair[0], pair[1])).Get("code")))
+			}
+		}},
+		{"oidcc-prompt-login, oidcc-max-age-1: the user signs in anew, and auth_time moves", basicFresh},
+		{"oidcc-prompt-none-logged-in, oidcc-max-age-10000, oidcc-id-token-hint: no page, the same login", basicQuiet},
+		{"oidcc-prompt-none-not-logged-in", func(p *relyingParty) {
+			stranger := *p
+			other := *p.fixture
+			other.Browser = testbrowser.New(http.DefaultClient, p.node.URL, func() string { return p.node.URL })
+			stranger.fixture = &other
+			if got := stranger.authError(stranger.openAuthorize(stranger.authParams("prompt", "none"))); got != "login_required" {
+				p.t.Errorf("%s", got)
+			}
+		}},
+		{"oidcc-ensure-request-with-acr-values-succeeds: one of those that discovery names", func(p *relyingParty) {
+			all := toStrings(p.As("").Await(200, "GET", "/.well-known/openid-configuration", nil).JSON["acr_values_supported"])
+			for _, acr := range []string{strings.Join(all, " "), "1 2"} {
+				got := jwtClaims(p.t, p.requestTokens(200, p.codeForm(p.runFlow(p.authParams("acr_values", acr)).Get("code")))["id_token"])
+				if acr != "1 2" && !slices.Contains(all, fmt.Sprint(got["acr"])) {
+					p.t.Errorf("acr_values %s give %v", acr, got["acr"])
+				}
+			}
+		}},
+		{"oidcc-codereuse, oidcc-codereuse-30seconds: the second use fails, and ends the token of the first", func(p *relyingParty) {
+			code := p.runFlow(p.authParams()).Get("code")
+			first := p.requestTokens(200, p.codeForm(code))["access_token"].(string)
+			p.userinfo(200, first)
+			if got := p.requestTokens(400, p.codeForm(code)); got["error"] != "invalid_grant" {
+				p.t.Errorf("%v", got)
+			}
+			p.userinfo(401, first)
+		}},
+		{"oidcc-ensure-registered-redirect-uri, -redirect-uri-in-authorization-request: an error page, and no redirect", func(p *relyingParty) {
+			for _, uri := range []string{p.at.URL + "/callback/other", "https://evil.example/", p.redirect + "?a=b", ""} {
+				if page := p.openAuthorize(p.authParams("redirect_uri", uri)); page.ExternalURL != nil || page.Status != 400 || !strings.Contains(page.Text, "<h1>") {
+					p.t.Errorf("%q: %d %v", uri, page.Status, page.ExternalURL)
+				}
+			}
+		}},
+		{"oidcc-ensure-post-request-succeeds", func(p *relyingParty) {
+			q := p.authParams()
+			said, _ := p.authResponse(p.completeLogin(p.PostCrossSite(p.t, "/oauth2/authorize", q)))
+			p.requestTokens(200, p.codeForm(said.Get("code")))
+		}},
+		{"oidcc-server-client-secret-post", basicSecretPost},
+		{"oidcc-unsigned-request-object-supported-correctly-or-rejected-as-unsupported, -ensure-request-object-with-redirect-uri", func(p *relyingParty) {
+			q := p.authParams()
+			if got := p.authError(p.openAuthorize(p.authParams("request", unsignedObject(p.t, q)))); got != "request_not_supported" {
+				p.t.Errorf("%s", got)
+			}
+		}},
+		{"oidcc-claims-essential: the claim is told by userinfo", func(p *relyingParty) {
+			got := p.requestTokens(200, p.codeForm(p.runFlow(p.authParams("claims", `{"userinfo":{"name":{"essential":true}}}`)).Get("code")))
+			if said := p.userinfo(200, got["access_token"].(string)); said["name"] != "Bob Builder" {
+				p.t.Errorf("%v", said)
+			}
+		}},
+		{"oidcc-refresh-token: another client's is refused, and the ID token stays of the same login", basicRefresh},
+		{"oidcc-ensure-request-with-valid-pkce-succeeds", func(p *relyingParty) {
+			q := p.authParams("code_challenge", authorizeForm().Get("code_challenge"), "code_challenge_method", "S256")
+			f := p.codeForm(p.runFlow(q).Get("code"))
+			f.Set("code_verifier", verifier)
+			p.requestTokens(200, f)
+		}},
+	} {
+		t.Run(m.name, func(t *testing.T) {
+			own, on := *p, *p.fixture
+			on.t, own.fixture = t, &on
+			m.run(&own)
+		})
+	}
+}
+
+func toStrings(list any) (all []string) {
+	items, _ := list.([]any)
+	for _, item := range items {
+		all = append(all, fmt.Sprint(item))
+	}
+	return all
+}
+
+func basicServer(p *relyingParty) {
+	q := p.authParams()
+	got := p.requestTokens(200, p.codeForm(p.runFlow(q).Get("code")))
+	c := p.checkIDToken(got["id_token"], q)
+	if c["nonce"] != q.Get("nonce") || got["token_type"] != "Bearer" || got["expires_in"] == nil {
+		p.t.Errorf("%v %v", got, c)
+	}
+	header, err := base64.RawURLEncoding.DecodeString(strings.Split(got["id_token"].(string), ".")[0])
+	if err != nil || !strings.Contains(string(header), `"alg":"RS256"`) || !strings.Contains(string(header), `"kid":`) {
+		p.t.Errorf("the header is %s", header)
+	}
+}
+
+func basicUserinfo(p *relyingParty) {
+	got := p.requestTokens(200, p.codeForm(p.runFlow(p.authParams("scope", "openid profile")).Get("code")))
+	token := got["access_token"].(string)
+	want := jwtClaims(p.t, got["id_token"])["sub"]
+	for _, said := range []map[string]any{
+		p.userinfo(200, token),
+		p.As("Bearer "+token).Await(200, "POST", "/oauth2/userinfo", nil).JSON,
+		p.As("").Await(200, "POST", "/oauth2/userinfo", url.Values{"access_token": {token}}).JSON,
+	} {
+		if said["sub"] != want || said["name"] != "Bob Builder" {
+			p.t.Errorf("%v of %v", said, want)
+		}
+	}
+}
+
+func basicScopes(p *relyingParty) {
+	profile := []string{
+		"name", "family_name", "given_name", "middle_name", "nickname", "preferred_username", "profile", "picture", "website", "gender",
+		"birthdate", "zoneinfo", "locale", "updated_at",
+	}
+	email, phone := []string{"email", "email_verified"}, []string{"phone_number", "phone_number_verified"}
+	for scope, names := range map[string][]string{
+		"openid profile": profile, "openid email": email, "openid address": {"address"}, "openid phone": phone, "email openid": email,
+		"openid profile email address phone": slices.Concat(profile, email, phone, []string{"address"}),
+	} {
+		got := p.requestTokens(200, p.codeForm(p.runFlow(p.authParams("scope", scope)).Get("code")))
+		said := p.userinfo(200, got["access_token"].(string))
+		if lacks := missingFields(said, slices.Clone(names)...); len(lacks) > 0 || len(said) != len(names)+1 {
+			p.t.Errorf("%s: %v lacks %v", scope, said, lacks)
+		}
+		if a, ok := said["address"].(map[string]any); said["address"] != nil && (!ok || a["country"] != "GB") {
+			p.t.Errorf("the address is %v", said["address"])
+		}
+		// With an access token, only userinfo returns these claims (OpenID Connect Core §5.4).
+		if id := jwtClaims(p.t, got["id_token"]); len(missingFields(id, slices.Clone(names)...)) != len(names) {
+			p.t.Errorf("%s: the ID token says %v", scope, id)
+		}
+	}
+}
+
+func basicFresh(p *relyingParty) {
+	first := jwtClaims(p.t, p.requestTokens(200, p.codeForm(p.runFlow(p.authParams("max_age", "10000")).Get("code")))["id_token"])
+	was, _ := first["auth_time"].(float64)
+	for _, pair := range [][2]string{{"prompt", "login"}, {"max_age", "1"}} {
+		for float64(time.Now().Unix()) < was+2 { // the plan waits, too: auth_time has whole seconds
+			<-time.After(50 * time.Millisecond)
+		}
+		q := p.authParams(pair[0], pair[1])
+		page := p.openAuthorize(q)
+		if len(page.Forms) == 0 || !strings.HasSuffix(page.Forms[0].Action, "/login") {
+			p.t.Fatalf("%v shows %s", pair, page.Text)
+		}
+		said, _ := p.authResponse(p.completeLogin(page))
+		next := jwtClaims(p.t, p.requestTokens(200, p.codeForm(said.Get("code")))["id_token"])
+		if now, _ := next["auth_time"].(float64); now <= was || next["sub"] != first["sub"] {
+			p.t.Errorf("%v: auth_time %v after %v", pair, next["auth_time"], was)
+		}
+		was, _ = next["auth_time"].(float64)
+	}
+}
+
+func basicQuiet(p *relyingParty) {
+	got := p.requestTokens(200, p.codeForm(p.runFlow(p.authParams("max_age", "10000")).Get("code")))
+	first := jwtClaims(p.t, got["id_token"])
+	for _, pairs := range [][]string{{"prompt", "none"}, {"max_age", "10000"}, {"prompt", "none", "id_token_hint", got["id_token"].(string)}} {
+		q := p.authParams(pairs...)
+		said, _ := p.authResponse(p.openAuthorize(q))
+		next := jwtClaims(p.t, p.requestTokens(200, p.codeForm(said.Get("code")))["id_token"])
+		if next["sub"] != first["sub"] || next["auth_time"] != nil && next["auth_time"] != first["auth_time"] {
+			p.t.Errorf("%v: %v after %v", pairs, next, first)
+		}
+	}
+}
+
+func basicSecretPost(p *relyingParty) {
+	other := p.create("clients", map[string]any{
+		"grant_types": []string{"authorization_code"}, "redirect_uris": []string{p.redirect}, "scope": "openid", "token_endpoint_auth_method": "client_secret_post",
+	})
+	p.id = fmt.Sprint(other["client_id"])
+	f := p.codeForm(p.runFlow(p.authParams()).Get("code"))
+	f.Set("client_id", p.id)
+	f.Set("client_secret", fmt.Sprint(other["client_secret"]))
+	p.As("").Await(200, "POST", "/oauth2/token", f)
+}
+
+func basicRefresh(p *relyingParty) {
+	q := p.authParams("scope", "openid offline_access", "prompt", "consent", "max_age", strconv.Itoa(10000))
+	got := p.requestTokens(200, p.codeForm(p.runFlow(q).Get("code")))
+	f := url.Values{"grant_type": {"refresh_token"}, "refresh_token": {fmt.Sprint(got["refresh_token"])}}
+	// The client "web" presents the relying party's refresh token.
+	if bad := p.webToken(400, "grant_type", "refresh_token", "refresh_token", f.Get("refresh_token")); bad["error"] != "invalid_grant" {
+		p.t.Errorf("another client's refresh token: %v", bad)
+	}
+	next := p.requestTokens(200, f)
+	first, second := jwtClaims(p.t, got["id_token"]), jwtClaims(p.t, next["id_token"])
+	for _, name := range []string{"iss", "sub", "aud", "auth_time"} {
+		if first[name] != second[name] {
+			p.t.Errorf("%s was %v and is %v", name, first[name], second[name])
+		}
+	}
+	if next["access_token"] == got["access_token"] {
+		p.t.Error("the access token is the same")
+	}
+	p.userinfo(200, next["access_token"].(string))
+}
+
+// unsignedObject is a request object of alg none.
+func unsignedObject(t *testing.T, q url.Values) string {
+	t.Helper()
+	return signingInput(t, map[string]any{"alg": "none"}, paramsToClaims(q)) + "."
+}

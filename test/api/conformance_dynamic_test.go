@@ -1,0 +1,294 @@
+package apitest
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/keyraft/keyraft/test/testutil/testproof"
+)
+
+// openRegistration opens dynamic registration as the plan requires. Client assertions may name the
+// token endpoint.
+func (p *relyingParty) openRegistration(policy string) {
+	p.t.Helper()
+	p.Await(200, "PUT", "/admin/v1/registration-policy", policy)
+}
+
+const openPolicy = `{"open":true,"assertion_audience_token_endpoint":true,"grant_types":["authorization_code","refresh_token","implicit"]}`
+
+// registerDynamically registers the relying party at the registration endpoint. A nil value omits a
+// field.
+func (p *relyingParty) registerDynamically(status int, change map[string]any) map[string]any {
+	p.t.Helper()
+	members := map[string]any{
+		"grant_types": []string{"authorization_code"}, "response_types": []string{"code"}, "redirect_uris": []string{p.redirect},
+		"token_endpoint_auth_method": "private_key_jwt", "contacts": []string{"certification@party.example"}, "client_name": "party " + rand.Text(),
+	}
+	maps.Copy(members, change)
+	maps.DeleteFunc(members, func(_ string, v any) bool { return v == nil })
+	got := p.As("").Await(status, "POST", "/oauth2/register", toJSON(members)).JSON
+	if status == 201 {
+		p.id = fmt.Sprint(got["client_id"])
+		p.secret, _ = got["client_secret"].(string)
+	}
+	return got
+}
+
+// signAssertion signs a client assertion with kid ("": none) in its header.
+func (p *relyingParty) signAssertion(key *testproof.Key, kid string, change map[string]any) string {
+	p.t.Helper()
+	header := map[string]any{"alg": key.Alg}
+	if kid != "" {
+		header["kid"] = kid
+	}
+	now := time.Now().Unix()
+	return key.Sign(p.t, header, testproof.WithChanges(map[string]any{
+		"iss": p.id, "sub": p.id, "aud": p.node.URL + "/oauth2/token", "jti": rand.Text(), "iat": now, "exp": now + 60,
+	}, change))
+}
+
+// withAssertion adds a client assertion to a form.
+func withAssertion(f url.Values, assertion string) url.Values {
+	f.Set("client_assertion_type", "urn:ietf:params:oauth:client-assertion-type:jwt-bearer")
+	f.Set("client_assertion", assertion)
+	return f
+}
+
+func (p *relyingParty) post(path string, status int, f url.Values) map[string]any {
+	p.t.Helper()
+	return p.As("").Await(status, "POST", path, f).JSON
+}
+
+// TestConformanceDynamic follows the Dynamic OP plan, which covers client registration.
+func TestConformanceDynamic(t *testing.T) {
+	t.Parallel()
+	p := newRelyingParty(t)
+	for _, m := range []struct {
+		name string
+		run  func(*relyingParty)
+	}{
+		{"registration is closed until it is opened", func(p *relyingParty) {
+			text := `{"redirect_uris":["` + p.redirect + `"],"token_endpoint_auth_method":"none"}`
+			p.As("").Await(401, "POST", "/oauth2/register", text)
+			p.openRegistration(`{"open":false}`)
+			p.As("").Await(401, "POST", "/oauth2/register", text)
+			p.openRegistration(openPolicy)
+			p.As("Bearer kri_x.y").Await(401, "POST", "/oauth2/register", text) // a presented token must be valid
+			p.As("").Await(201, "POST", "/oauth2/register", text)
+		}},
+		{"oidcc-server: keys by value without kid, an assertion for the token endpoint", dynamicServer},
+		{"oidcc-registration-jwks-uri, oidcc-refresh-token-rp-key-rotation", dynamicKeys},
+		{"oidcc-registration-sector-uri, -sector-bad", dynamicSector},
+		{"oidcc-registration-logo-uri, -policy-uri, -tos-uri: the login page names what the client published", dynamicLinks},
+		{"REG-09: the consent page says that nobody has checked the client", func(p *relyingParty) {
+			const said = "This application has registered itself. Nobody here has checked it."
+			p.registerDynamically(201, map[string]any{"token_endpoint_auth_method": "client_secret_basic", "client_name": "Keyraft login"})
+			if page := p.openAuthorize(p.authParams("prompt", "consent")); !strings.Contains(page.Text, said) {
+				p.t.Errorf("nothing of it on\n%s", page.Text)
+			}
+			p.registerByAdmin(nil)
+			if page := p.openAuthorize(p.authParams("prompt", "consent")); strings.Contains(page.Text, said) || !strings.Contains(page.Text, "Party") {
+				p.t.Errorf("a client of the operator's:\n%s", page.Text)
+			}
+		}},
+		{"oidcc-redirect-uri-query-ok, -query-mismatch, -query-added, -regfrag", dynamicRedirects},
+		{"oidcc-userinfo-rs256: a signed answer of userinfo", func(p *relyingParty) {
+			key := testproof.New(p.t)
+			p.registerDynamically(201, map[string]any{"jwks": json.RawMessage(key.JWKS(p.t, "k")), "userinfo_signed_response_alg": "RS256"})
+			got := p.post("/oauth2/token", 200, withAssertion(p.codeForm(p.runFlow(p.authParams()).Get("code")), p.signAssertion(key, "k", nil)))
+			status, text := p.As("Bearer "+got["access_token"].(string)).Send("GET", "/oauth2/userinfo", nil).statusAndBody()
+			if c := jwtClaims(p.t, text); status != 200 || c["iss"] != p.node.URL || c["aud"] != p.id || c["sub"] == nil {
+				p.t.Errorf("%d %v", status, c)
+			}
+		}},
+		{"oidcc-request-uri-unsigned, -signed", dynamicRequestURI},
+		{"oidcc-ensure-client-assertion-with-iss-aud-succeeds", func(p *relyingParty) {
+			key := testproof.New(p.t)
+			p.registerDynamically(201, map[string]any{"jwks": json.RawMessage(key.JWKS(p.t, "k"))})
+			p.post("/oauth2/token", 200, withAssertion(p.codeForm(p.runFlow(p.authParams()).Get("code")), p.signAssertion(key, "k", map[string]any{"aud": p.node.URL})))
+		}},
+		{"oidcc-idtoken-unsigned: alg none is none of ours, and refused", func(p *relyingParty) {
+			p.registerDynamically(400, map[string]any{"id_token_signed_response_alg": "none", "token_endpoint_auth_method": "client_secret_basic"})
+		}},
+		{"oidcc-server-rotate-keys: a new key is published before it signs", func(p *relyingParty) {
+			kids := func() (all []string) {
+				keys, _ := p.As("").Await(200, "GET", "/oauth2/jwks", nil).JSON["keys"].([]any)
+				for _, k := range keys {
+					all = append(all, fmt.Sprint(k.(map[string]any)["kid"]))
+				}
+				return all
+			}
+			old := kids()
+			status, text := p.Send("POST", "/admin/v1/keys/rotate", `{}`).statusAndBody()
+			if now := kids(); status/100 != 2 || !slices.ContainsFunc(now, func(k string) bool { return !slices.Contains(old, k) }) {
+				p.t.Errorf("%d %s: %v after %v", status, text, now, old)
+			}
+		}},
+	} {
+		t.Run(m.name, func(t *testing.T) {
+			own, on := *p, *p.fixture
+			on.t, own.fixture = t, &on
+			m.run(&own)
+		})
+	}
+}
+
+func dynamicServer(p *relyingParty) {
+	for _, key := range []*testproof.Key{testproof.NewRSA(p.t, "RS256"), testproof.NewRSA(p.t, "PS256"), testproof.New(p.t)} {
+		dynamicServerWith(p, key)
+	}
+}
+
+func dynamicServerWith(p *relyingParty, key *testproof.Key) {
+	var set struct {
+		Keys []map[string]any `json:"keys"`
+	}
+	if err := json.Unmarshal(key.JWKS(p.t, ""), &set); err != nil {
+		p.t.Fatal(err)
+	}
+	delete(set.Keys[0], "kid")
+	delete(set.Keys[0], "alg") // like a general-purpose client key
+	made := p.registerDynamically(201, map[string]any{"jwks": set, "token_endpoint_auth_signing_alg": key.Alg})
+	if lacks := missingFields(made, "client_id", "registration_access_token", "registration_client_uri", "redirect_uris", "grant_types", "response_types", "contacts"); len(lacks) > 0 {
+		p.t.Errorf("the answer lacks %v", lacks)
+	}
+	q := p.authParams()
+	p.checkIDToken(p.post("/oauth2/token", 200, withAssertion(p.codeForm(p.runFlow(q).Get("code")), p.signAssertion(key, "", nil)))["id_token"], q)
+}
+
+func dynamicKeys(p *relyingParty) {
+	first, second := testproof.NewRSA(p.t, "RS256"), testproof.NewRSA(p.t, "RS256")
+	p.publish("/jwks", string(first.JWKS(p.t, "one")))
+	p.registerDynamically(201, map[string]any{"jwks_uri": p.at.URL + "/jwks", "grant_types": []string{"authorization_code", "refresh_token"}})
+	q := p.authParams("scope", "openid offline_access", "prompt", "consent")
+	got := p.post("/oauth2/token", 200, withAssertion(p.codeForm(p.runFlow(q).Get("code")), p.signAssertion(first, "one", nil)))
+	if n := len(p.requestsTo("/jwks")); n != 1 {
+		p.t.Errorf("the keys were fetched %d times", n)
+	}
+	refresh := url.Values{"grant_type": {"refresh_token"}, "refresh_token": {fmt.Sprint(got["refresh_token"])}}
+	p.publish("/jwks", string(second.JWKS(p.t, "two")))
+	// The new key is not fetched during the cool-down. The plan waits; package verify tests this with a fake
+	// clock.
+	p.post("/oauth2/token", 401, withAssertion(maps.Clone(refresh), p.signAssertion(second, "two", nil)))
+	if n := len(p.requestsTo("/jwks")); n != 1 {
+		p.t.Errorf("a stranger's kid makes the server fetch: %d times", n)
+	}
+	p.post("/oauth2/token", 200, withAssertion(maps.Clone(refresh), p.signAssertion(first, "one", nil)))
+	for uri, why := range map[string]string{
+		"http://127.0.0.1.evil.example/k": "another host", "http://169.254.169.254/": "SSR-01", "https://10.0.0.1/k": "SSR-01", "file:///etc/passwd": "no web",
+	} {
+		if got := p.registerDynamically(400, map[string]any{"jwks_uri": uri}); got["error"] != "invalid_client_metadata" {
+			p.t.Errorf("%s (%s): %v", uri, why, got)
+		}
+	}
+}
+
+func dynamicSector(p *relyingParty) {
+	p.publish("/redirect_uris.json", `["`+p.redirect+`","https://other.example/cb"]`)
+	sector := map[string]any{
+		"token_endpoint_auth_method": "client_secret_basic", "subject_type": "pairwise", "sector_identifier_uri": p.at.URL + "/redirect_uris.json",
+	}
+	p.registerDynamically(201, sector)
+	public := *p
+	public.registerDynamically(201, map[string]any{"token_endpoint_auth_method": "client_secret_basic"})
+	if a, b := p.requestTokens(200, p.codeForm(p.runFlow(p.authParams()).Get("code"))), public.requestTokens(200, public.codeForm(public.runFlow(public.authParams()).Get("code"))); jwtClaims(p.t, a["id_token"])["sub"] == jwtClaims(p.t, b["id_token"])["sub"] {
+		p.t.Error("a pairwise subject is the public one")
+	}
+	for _, list := range []string{`["https://other.example/cb"]`, `{"redirect_uris":[]}`, `[]`, `no JSON`} {
+		p.publish("/redirect_uris.json", list)
+		if got := p.registerDynamically(400, sector); got["error"] != "invalid_client_metadata" {
+			p.t.Errorf("the list %s: %v (REG-11)", list, got)
+		}
+	}
+	sector["sector_identifier_uri"] = "https://169.254.169.254/latest"
+	if got := p.registerDynamically(400, sector); got["error"] != "invalid_client_metadata" {
+		p.t.Errorf("%v (SSR-01)", got)
+	}
+}
+
+func dynamicLinks(p *relyingParty) {
+	p.registerDynamically(201, map[string]any{
+		"token_endpoint_auth_method": "client_secret_basic", "logo_uri": p.at.URL + "/logo.png", "policy_uri": p.at.URL + "/policy", "tos_uri": p.at.URL + "/tos",
+	})
+	page := p.openAuthorize(p.authParams("prompt", "login"))
+	for _, path := range []string{"/policy", "/tos"} {
+		if !strings.Contains(page.Text, `href="`+p.at.URL+path+`"`) {
+			p.t.Errorf("no link to %s:\n%s", path, page.Text)
+		}
+	}
+}
+
+func dynamicRedirects(p *relyingParty) {
+	plain := p.redirect
+	p.redirect = plain + "?foo=bar"
+	p.registerDynamically(201, map[string]any{"token_endpoint_auth_method": "client_secret_basic"})
+	q := p.authParams()
+	page := p.completeLogin(p.openAuthorize(q))
+	if page.ExternalURL == nil || page.ExternalURL.Query().Get("foo") != "bar" || page.ExternalURL.Query().Get("code") == "" {
+		p.t.Fatalf("%v", page.ExternalURL)
+	}
+	p.requestTokens(200, p.codeForm(page.ExternalURL.Query().Get("code")))
+	for _, uri := range []string{plain + "?foo=baz", plain + "?foo=bar&a=b", plain} {
+		if page := p.openAuthorize(p.authParams("redirect_uri", uri)); page.ExternalURL != nil || page.Status != 400 {
+			p.t.Errorf("%s: %d %v", uri, page.Status, page.ExternalURL)
+		}
+	}
+	p.redirect = plain
+	if got := p.registerDynamically(400, map[string]any{"redirect_uris": []string{plain + "#foobar"}, "token_endpoint_auth_method": "client_secret_basic"}); got["error"] != "invalid_redirect_uri" && got["error"] != "invalid_client_metadata" {
+		p.t.Errorf("a fragment: %v", got)
+	}
+}
+
+func dynamicRequestURI(p *relyingParty) {
+	path := "/requesturi/" + rand.Text()
+	uri := p.at.URL + path
+	p.registerDynamically(201, map[string]any{"token_endpoint_auth_method": "client_secret_basic", "request_uris": []string{uri}})
+	q := p.authParams()
+	p.publish(path, unsignedObject(p.t, q))
+	outside := url.Values{"client_id": {p.id}, "response_type": {"code"}, "scope": {"openid"}, "request_uri": {uri}, "redirect_uri": {p.redirect}, "state": {"outside"}}
+	said, _ := p.authResponse(p.completeLogin(p.openAuthorize(outside)))
+	if said.Get("state") != q.Get("state") {
+		p.t.Errorf("the state is %v, and what is inside counts", said)
+	}
+	if c := jwtClaims(p.t, p.requestTokens(200, p.codeForm(said.Get("code")))["id_token"]); c["nonce"] != q.Get("nonce") {
+		p.t.Errorf("the nonce is %v", c["nonce"])
+	}
+	outside.Set("request_uri", uri+"x")
+	if got := p.authError(p.openAuthorize(outside)); got != "invalid_request_uri" {
+		p.t.Errorf("a URI that is not registered: %s (AUT-25)", got)
+	}
+	if n := len(p.requestsTo(path + "x")); n != 0 {
+		p.t.Errorf("it was called %d times", n)
+	}
+	p.publish(path, "<html>")
+	outside.Set("request_uri", uri)
+	if got := p.authError(p.openAuthorize(outside)); got != "invalid_request_object" {
+		p.t.Errorf("no JWT at all: %s", got)
+	}
+
+	key := testproof.NewRSA(p.t, "PS256")
+	p.registerDynamically(201, map[string]any{"jwks": json.RawMessage(key.JWKSWithoutAlg(p.t, "k")), "request_uris": []string{uri},
+		"request_object_signing_alg": "PS256", "token_endpoint_auth_signing_alg": "PS256"})
+	outside.Set("client_id", p.id)
+	q = p.authParams()
+	p.publish(path, unsignedObject(p.t, q))
+	if got := p.authError(p.openAuthorize(outside)); got != "invalid_request_object" {
+		p.t.Errorf("unsigned where the client signs: %s (AUT-22)", got)
+	}
+	object := paramsToClaims(q)
+	object["iss"], object["aud"] = p.id, p.node.URL
+	p.publish(path, key.Sign(p.t, map[string]any{"alg": "PS256", "kid": "k"}, object))
+	said, _ = p.authResponse(p.completeLogin(p.openAuthorize(outside)))
+	p.post("/oauth2/token", 200, withAssertion(p.codeForm(said.Get("code")), p.signAssertion(key, "k", nil)))
+	if p.requestsTo(path)[0].Method != http.MethodGet {
+		p.t.Error("not by GET")
+	}
+}

@@ -1,0 +1,151 @@
+package apitest
+
+import (
+	"encoding/base64"
+	"fmt"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testbrowser"
+)
+
+// login signs the user in and returns the ID token.
+func (p *relyingParty) login() string {
+	p.t.Helper()
+	return fmt.Sprint(p.requestTokens(200, p.codeForm(p.runFlow(p.authParams()).Get("code")))["id_token"])
+}
+
+// endSession goes to the end_session_endpoint.
+func (p *relyingParty) endSession(pairs ...string) *testbrowser.Page {
+	p.t.Helper()
+	return p.Open(p.t, "/oauth2/logout?"+newForm(pairs...).Encode())
+}
+
+// isSignedIn reports whether an authorization request succeeds without user interaction.
+func (p *relyingParty) isSignedIn() bool {
+	p.t.Helper()
+	said, _ := p.authResponse(p.openAuthorize(p.authParams("prompt", "none")))
+	return said.Get("error") == ""
+}
+
+// TestConformanceRPInitiatedLogout follows the RP-initiated logout plan.
+func TestConformanceRPInitiatedLogout(t *testing.T) {
+	t.Parallel()
+	p := newRelyingParty(t)
+	bye := p.at.URL + "/post_logout_redirect"
+	p.registerByAdmin(map[string]any{"post_logout_redirect_uris": []string{bye}})
+	state := strings.Repeat("s&=", 43)
+
+	t.Run("oidcc-rp-initiated-logout, -no-state: the user is signed out, and back", func(t *testing.T) {
+		for _, s := range []string{state, ""} {
+			page := p.endSession("id_token_hint", p.login(), "post_logout_redirect_uri", bye, "state", s)
+			if page.ExternalURL == nil || !strings.HasPrefix(page.ExternalURL.String(), bye) || page.ExternalURL.Query().Get("state") != s || s == "" && page.ExternalURL.RawQuery != "" {
+				t.Fatalf("%d %v", page.Status, page.ExternalURL)
+			}
+			if p.isSignedIn() {
+				t.Error("still signed in")
+			}
+		}
+	})
+	for name, pairs := range map[string][]string{
+		"oidcc-rp-initiated-logout-bad-post-logout-redirect-uri":        {"post_logout_redirect_uri", bye + "/foo"},
+		"oidcc-rp-initiated-logout-query-added-to-post-logout-redirect": {"post_logout_redirect_uri", bye + "?foo=bar"},
+		"oidcc-rp-initiated-logout-no-id-token-hint":                    {"post_logout_redirect_uri", bye, "id_token_hint", ""},
+		"oidcc-rp-initiated-logout-bad-id-token-hint":                   {"post_logout_redirect_uri", bye, "id_token_hint", "bad"},
+		"oidcc-rp-initiated-logout-modified-id-token-hint":              {"post_logout_redirect_uri", bye, "id_token_hint", "modified"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			hint := p.login()
+			all := append([]string{"id_token_hint", hint, "state", state}, pairs...)
+			if all[len(all)-1] == "modified" {
+				parts := strings.Split(hint, ".")
+				c, err := base64.RawURLEncoding.DecodeString(parts[1])
+				if err != nil {
+					t.Fatal(err)
+				}
+				parts[1] = base64.RawURLEncoding.EncodeToString([]byte(strings.Replace(string(c), `"sub":"`, `"sub":"x`, 1)))
+				all[len(all)-1] = strings.Join(parts, ".")
+			}
+			page := p.endSession(all...)
+			want := 400
+			if len(pairs) == 4 && pairs[3] != "" { // a hint that cannot be verified: the user is asked
+				want = 200
+			}
+			if page.ExternalURL != nil || page.Status != want || !strings.Contains(page.Text, "<h1>") {
+				t.Errorf("%d %v", page.Status, page.ExternalURL)
+			}
+			if !p.isSignedIn() {
+				t.Error("signed out by a bad request")
+			}
+		})
+	}
+	for name, pairs := range map[string][]string{
+		"oidcc-rp-initiated-logout-no-params: the user is asked":  {},
+		"oidcc-rp-initiated-logout-only-state: the user is asked": {"state", state},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p.login()
+			page := p.endSession(pairs...)
+			if page.ExternalURL != nil || page.Status != 200 || !p.isSignedIn() {
+				t.Fatalf("%d %v", page.Status, page.ExternalURL)
+			}
+			if page = p.SubmitForm(t, page); page.ExternalURL != nil || page.Status != 200 || p.isSignedIn() {
+				t.Errorf("%d %v", page.Status, page.ExternalURL)
+			}
+		})
+	}
+	t.Run("oidcc-rp-initiated-logout-no-post-logout-redirect-uri: a page says so", func(t *testing.T) {
+		page := p.endSession("id_token_hint", p.login(), "state", state)
+		if page.ExternalURL != nil || page.Status != 200 || p.isSignedIn() {
+			t.Errorf("%d %v", page.Status, page.ExternalURL)
+		}
+	})
+}
+
+// TestConformanceChannelLogout follows the front-channel and back-channel logout plans.
+func TestConformanceChannelLogout(t *testing.T) {
+	t.Parallel()
+	p := newRelyingParty(t)
+	bye := p.at.URL + "/post_logout_redirect"
+	p.registerByAdmin(map[string]any{
+		"post_logout_redirect_uris": []string{bye}, "backchannel_logout_uri": p.at.URL + "/backchannel_logout", "backchannel_logout_session_required": true,
+	})
+	t.Run("oidcc-backchannel-rp-initiated-logout: one logout token comes, and the user is back", func(t *testing.T) {
+		hint := p.login()
+		page := p.endSession("id_token_hint", hint, "post_logout_redirect_uri", bye, "state", "s")
+		if page.ExternalURL == nil || page.ExternalURL.Query().Get("state") != "s" || p.isSignedIn() {
+			t.Fatalf("%d %v", page.Status, page.ExternalURL)
+		}
+		require.Eventually(t, "the logout token", func() bool { return len(p.requestsTo("/backchannel_logout")) > 0 })
+		calls := p.requestsTo("/backchannel_logout")
+		id, said := jwtClaims(t, hint), jwtClaims(t, calls[0].PostForm.Get("logout_token"))
+		events, _ := said["events"].(map[string]any)
+		if calls[0].Method != "POST" || len(calls[0].PostForm) != 1 {
+			t.Errorf("%s %v", calls[0].Method, calls[0].PostForm)
+		}
+		if lacks := missingFields(said, "iat", "exp", "jti"); len(lacks) > 0 || said["iss"] != id["iss"] || said["aud"] != p.id || said["sid"] != id["sid"] ||
+			said["sub"] != nil && said["sub"] != id["sub"] || said["nonce"] != nil || events["http://schemas.openid.net/event/backchannel-logout"] == nil {
+			t.Errorf("the logout token says %v of %v", said, id)
+		}
+		header, err := base64.RawURLEncoding.DecodeString(strings.Split(calls[0].PostForm.Get("logout_token"), ".")[0])
+		if err != nil || !strings.Contains(string(header), `"alg":"RS256"`) || !strings.Contains(string(header), `"typ":"logout+jwt"`) {
+			t.Errorf("its header is %s", header)
+		}
+	})
+	t.Run("oidcc-frontchannel-rp-initiated-logout: a frame calls the party with iss and sid", func(t *testing.T) {
+		p.registerByAdmin(map[string]any{
+			"post_logout_redirect_uris": []string{bye}, "frontchannel_logout_uri": p.at.URL + "/frontchannel_logout?a=b", "frontchannel_logout_session_required": true,
+		})
+		hint := p.login()
+		page := p.endSession("id_token_hint", hint, "post_logout_redirect_uri", bye, "state", "s")
+		want := url.Values{"a": {"b"}, "iss": {p.node.URL}, "sid": {fmt.Sprint(jwtClaims(t, hint)["sid"])}}
+		if frame := p.at.URL + "/frontchannel_logout?" + strings.ReplaceAll(want.Encode(), "&", "&amp;"); !strings.Contains(page.Text, `src="`+frame+`"`) {
+			t.Errorf("no frame %s in %s", frame, page.Text)
+		}
+		if !strings.Contains(page.Text, bye+"?state=s") || !strings.Contains(page.Header.Get("Content-Security-Policy"), "frame-src https: http:") || p.isSignedIn() {
+			t.Errorf("%s %s", page.Header.Get("Content-Security-Policy"), page.Text)
+		}
+	})
+}

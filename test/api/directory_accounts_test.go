@@ -1,0 +1,231 @@
+package apitest
+
+import (
+	"encoding/base64"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/test/testutil/testpeer"
+	"github.com/keyraft/keyraft/test/testutil/testsaml"
+	"github.com/keyraft/keyraft/test/testutil/testsuite"
+)
+
+// newDirectoryFixture returns a node whose client "web" may use the password grant, and whose accounts lock
+// after three wrong passwords.
+func newDirectoryFixture(t *testing.T) *fixture {
+	t.Helper()
+	s := newFixture(t)
+	const grants = `"grant_types":["password","refresh_token","authorization_code"]`
+	s.patch("tenants/default", 200, `{`+grants+`,"lockout_failures":3}`)
+	s.patch("clients/web", 200, `{`+grants+`,"scope":"openid offline_access orders","skip_consent":true}`)
+	s.create("roles", map[string]any{"name": "clerk"})
+	s.create("scopes", map[string]any{"name": "orders", "roles": []string{"clerk"}, "claims": []string{"ad_sid", "ad_guid", "photo"}})
+	return s
+}
+
+func (s *fixture) passwordLogin(status int, name, password, scope string) map[string]any {
+	s.t.Helper()
+	return s.webToken(status, "grant_type", "password", "username", name, "password", password, "scope", scope)
+}
+
+func (s *fixture) addOpenLDAP(d *testpeer.Directory) {
+	s.t.Helper()
+	s.create("user-stores", map[string]any{
+		"name": "CORP", "type": "openldap", "urls": []string{d.URL}, "bind_dn": testpeer.ReaderDN, "bind_password": testpeer.ReaderPassword, "timeout": "30s",
+		"user_base": "ou=people," + testpeer.BaseDN, "group_base": "ou=groups," + testpeer.BaseDN,
+	})
+}
+
+// TestMISSE2MISSE3DirectoryAccounts checks what users and administrators see of an account's status in a real
+// OpenLDAP.
+func TestMISSE2MISSE3DirectoryAccounts(t *testing.T) {
+	testsuite.Join(t, "directories")
+	t.Parallel()
+	d := testpeer.StartLDAP(t, 0)
+	s := newDirectoryFixture(t)
+	s.addOpenLDAP(d)
+	set := func(user, name, value string) {
+		d.ApplyLDIF(t, fmt.Sprintf("dn: uid=%s,ou=people,%s\nchangetype: modify\nreplace: %[3]s\n%[3]s: %[4]s\n", user, testpeer.BaseDN, name, value))
+	}
+	s.patch("user-stores/CORP", 400, `{"password_change_url":"javascript:alert(1)"}`)
+	s.patch("user-stores/CORP", 400, `{"claim_mapping":[{"remote":"userPassword","local":"hash"}]}`)
+	s.expectCLI(0, "user-store", "update", "CORP", "--password-change-url", "https://password.example/")
+
+	set("bob", "pwdReset", "TRUE")
+	page := s.SubmitForm(t, s.Open(t, authorizePath("scope", "openid")), "username", "bob", "password", phrase)
+	if page.ExternalURL != nil || !strings.Contains(page.Text, "you must change it") || !strings.Contains(page.Text, `href="https://password.example/"`) {
+		t.Errorf("MISS-E2 the login page: %d %s", page.Status, page.Text)
+	}
+	if page = s.SubmitForm(t, page, "username", "bob", "password", "wrong"); strings.Contains(page.Text, "password.example") {
+		t.Error("a wrong password reveals the status of the account")
+	}
+	for range 5 {
+		if got := s.passwordLogin(400, "bob", phrase, "openid"); !strings.Contains(fmt.Sprint(got["error_description"]), "change it at https://password.example/") {
+			t.Errorf("the password grant: %v", got)
+		}
+	}
+	set("bob", "pwdReset", "FALSE")
+	s.passwordLogin(200, "bob", phrase, "openid") // MISS-E3: the right passwords have not locked the account
+
+	// carol has no record at first. Her address is a second login name, with its own counter.
+	for _, row := range []struct{ typed, unlocked string }{
+		{"carol", "@CORP/carol"}, {"carol", "@carol"}, {"carol", "@carol@example.com"}, {"carol@example.com", "@carol"}, {"carol@example.com", "by ID"},
+	} {
+		for range 3 {
+			s.passwordLogin(400, row.typed, "wrong", "openid")
+		}
+		s.passwordLogin(400, row.typed, phrase, "openid")
+		if row.unlocked == "by ID" {
+			row.unlocked = s.userID("CORP/carol")
+		}
+		s.expectCLI(0, "user", "unlock", "--", row.unlocked)
+		s.passwordLogin(200, row.typed, phrase, "openid")
+	}
+	s.expectCLI(1, "user", "unlock", "@nobody")
+
+	wiki := testsaml.New(t, "https://wiki.example")
+	s.addServiceProvider(wiki, false)
+	nameIn(t, s.SubmitForm(t, s.askSAML(wiki, ""), "username", "carol", "password", phrase))
+	tokens := s.passwordLogin(200, "carol", phrase, "openid offline_access")
+	set("carol", "pwdEndTime", "20200101000000Z")
+	s.webToken(400, "grant_type", "refresh_token", "refresh_token", tokens["refresh_token"].(string)) // MISS-E8
+	s.expectSAMLOutcome("the session of an account that has ended", s.askSAML(wiki, ""), "page")
+}
+
+// TestMISSC12ManyGroups checks that a user keeps all of 275 groups, and that the limit for roles is reported.
+func TestMISSC12ManyGroups(t *testing.T) {
+	testsuite.Join(t, "directories")
+	t.Parallel()
+	d := testpeer.StartLDAP(t, 0)
+	s := newDirectoryFixture(t)
+	s.addOpenLDAP(d)
+	var ldif strings.Builder
+	for i := range 275 {
+		fmt.Fprintf(&ldif, "dn: cn=g%03d,ou=groups,%s\nobjectClass: groupOfNames\ncn: g%03[1]d\nmember: uid=bob,ou=people,%[2]s\n\n", i, testpeer.BaseDN)
+		group := map[string]any{"name": fmt.Sprintf("CORP/g%03d", i)}
+		if i == 274 {
+			group["roles"] = []string{"clerk"}
+		}
+		s.create("groups", group)
+	}
+	d.ApplyLDIF(t, ldif.String())
+	s.passwordLogin(200, "bob", phrase, "openid orders")
+	bob := "users/" + s.userID("CORP/bob")
+	s.patch(bob, 200, `{"second_factor":false}`)
+	if groups, _ := s.Await(200, "GET", "/admin/v1/"+bob, nil).JSON["groups"].([]any); len(groups) != 275 {
+		t.Errorf("bob has %d groups", len(groups))
+	}
+
+	var mapping []string
+	for i := range 500 {
+		s.create("roles", map[string]any{"name": fmt.Sprintf("%080d", i)})
+		mapping = append(mapping, fmt.Sprintf(`{"remote":"g000","local":"%080d"}`, i))
+	}
+	s.patch("user-stores/CORP", 200, `{"role_mapping":[`+strings.Join(mapping, ",")+`]}`)
+	if got := s.passwordLogin(400, "bob", phrase, "openid"); !strings.Contains(fmt.Sprint(got["error_description"]), "more groups or roles") {
+		t.Errorf("a record that is too large: %v", got)
+	}
+	if out := s.expectCLI(1, "user-store", "check", "CORP", "--username", "bob"); !strings.Contains(out, "WRONG  record of bob") {
+		t.Errorf("the check says\n%s", out)
+	}
+}
+
+// TestMISSE3MISSE4MISSE9MISSE10Samba checks the answers of a real Samba domain controller.
+func TestMISSE3MISSE4MISSE9MISSE10Samba(t *testing.T) {
+	testsuite.Join(t, "directories")
+	t.Parallel()
+	d := testpeer.StartSamba(t)
+	s := newDirectoryFixture(t)
+	s.create("user-stores", map[string]any{
+		"name": d.Name, "type": "samba", "urls": []string{d.URL}, "bind_dn": testpeer.DomainReader, "bind_password": testpeer.UserPassword, "timeout": "30s",
+		"user_base": testpeer.DomainBase, "group_base": testpeer.DomainBase, "role_mapping": []map[string]string{{"remote": "Domain Users", "local": "clerk"}},
+		"claim_mapping": []map[string]string{{"remote": "objectSid", "local": "ad_sid"}, {"remote": "objectGUID", "local": "ad_guid"}, {"remote": "thumbnailPhoto", "local": "photo"}},
+	})
+	set := func(user, name, value string) {
+		d.ApplyLDIF(t, fmt.Sprintf("dn: cn=%s,cn=users,%s\nchangetype: modify\nreplace: %[3]s\n%[3]s:%[4]s\n", user, testpeer.DomainBase, name, value))
+	}
+	check := func(code int, user, want string) {
+		t.Helper()
+		if out := s.expectCLI(code, "user-store", "check", d.Name, "--username", user); !strings.Contains(out, want) {
+			t.Errorf("the check lacks %q:\n%s", want, out)
+		}
+	}
+
+	set("alice", "thumbnailPhoto", ": /9j/4A==")
+	tokens := s.passwordLogin(200, "LAB/alice", phrase, "openid orders") // MISS-E4: the role comes from the primary group
+	me := s.As("Bearer "+tokens["access_token"].(string)).Await(200, "GET", "/oauth2/userinfo", nil).JSON
+	shown := testpeer.Run(t, nil, testsuite.Program(t, "samba-tool", "samba"), "user", "show", "alice", "--configfile="+d.ConfigPath())
+	if !strings.Contains(shown, fmt.Sprintf("objectSid: %s\n", me["ad_sid"])) || !strings.Contains(shown, fmt.Sprintf("objectGUID: %s\n", me["ad_guid"])) || me["photo"] != "/9j/4A==" {
+		t.Errorf("MISS-E9 the claims are %v, but Samba shows\n%s", me, shown)
+	}
+	check(0, "alice", "in 3 groups") // clerks, Domain Users, and Users, which contains Domain Users
+	set("alice", "thumbnailPhoto", ": "+base64.StdEncoding.EncodeToString(make([]byte, 10_000)))
+	check(1, "alice", "too large or malformed: photo")
+
+	set("bob", "pwdLastSet", " 0")
+	for range 5 {
+		if got := s.passwordLogin(400, "bob", phrase, "openid"); !strings.Contains(fmt.Sprint(got["error_description"]), "must be changed first") {
+			t.Errorf("MISS-E3 the right password: %v", got)
+		}
+	}
+	if got := s.passwordLogin(400, "bob", "wrong", "openid"); strings.Contains(fmt.Sprint(got["error_description"]), "changed") {
+		t.Errorf("a wrong password: %v", got)
+	}
+	check(1, "bob", "WRONG  password of bob")
+	set("bob", "pwdLastSet", " -1")
+	s.passwordLogin(200, "bob@lab.example", phrase, "openid")
+
+	s.patch("user-stores/"+d.Name, 200, fmt.Sprintf(`{"urls":[%q],"server_name":"dc1.lab.example","bind_password":%q}`, d.TLSURL, testpeer.UserPassword))
+	check(1, "bob", "set tls certfile") // MISS-E10
+}
+
+// TestMISSE10TicketsAtEveryLoginPage checks that a Kerberos ticket signs a user in outside of the
+// authorization endpoint, too.
+func TestMISSE10TicketsAtEveryLoginPage(t *testing.T) {
+	testsuite.Join(t, "directories")
+	t.Parallel()
+	kdc := testpeer.StartKDC(t, "")
+	s := newFixture(t)
+	wiki := testsaml.New(t, "https://wiki.example")
+	s.addServiceProvider(wiki, false)
+	s.create("kerberos-realms", map[string]any{
+		"name": kdc.Realm, "services": []string{"HTTP/localhost"}, "keytab": base64.StdEncoding.EncodeToString(kdc.ExportKeytab(t, "HTTP/localhost")), "spnego": true,
+	})
+	kdc.SignIn(t, "alice", "1h")
+	// visit follows redirects with one curl for each, because curl sends a ticket only once.
+	visit := func(path string) string {
+		jar := filepath.Join(t.TempDir(), "cookies")
+		next := strings.Replace(s.node.URL, "127.0.0.1", "localhost", 1) + path
+		for range 10 {
+			page, to, _ := strings.Cut(kdc.RunCurl(t, "-c", jar, "-b", jar, "-w", "\nnext=%{redirect_url}", next), "next=")
+			if next = to; next != "" {
+				continue
+			}
+			if m := regexp.MustCompile(`name="SAMLResponse" value="([^"]*)"`).FindStringSubmatch(page); m != nil {
+				response, _ := base64.StdEncoding.DecodeString(strings.ReplaceAll(m[1], "&#43;", "+"))
+				return string(response)
+			}
+			return page
+		}
+		t.Fatalf("%s redirects without end", path)
+		return ""
+	}
+	ask := func(attributes, children string) string {
+		return unsignedRedirect(t, authnRequest(wiki, attributes, children))
+	}
+	for _, row := range []struct{ name, path, want string }{
+		{"the account page", "/account", "Where you are signed in"},
+		{"the page for CIBA requests", "/requests", "EXAMPLE.COM/alice"},
+		{"a SAML application", ask("", ""), classPrefix + "Kerberos"},
+		{"a SAML application that wants a ticket", ask("", requestedContext("exact", classPrefix+"Kerberos")), classPrefix + "Kerberos"},
+		{"a SAML application that wants a password", ask("", requestedContext("exact", classPassword)), "needs a login with your password"},
+		{"ForceAuthn", ask(`ForceAuthn="true"`, ""), `name="password"`},
+	} {
+		if page := visit(row.path); !strings.Contains(page, row.want) {
+			t.Errorf("%s lacks %q:\n%s", row.name, row.want, page)
+		}
+	}
+}

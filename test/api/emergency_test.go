@@ -1,0 +1,72 @@
+package apitest
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/test/testutil/require"
+)
+
+func TestEmergencyRotationLeavesNoOldKey(t *testing.T) {
+	t.Parallel()
+	c := Start(t, map[string]string{"dev": "true"}).Admin(t)
+	c.awaitKeys()
+	auth := c.newSigningClient("EdDSA")
+	token := c.expectSigned(auth, "EdDSA")
+	c.rotateKey(200, "ES256", "", false)
+	c.Await(200, "POST", "/admin/v1/saml-keys/rotate", "{}")
+	c.Await(200, "POST", "/admin/v1/saml-keys/rotate", "{}")
+	listUsable := func() map[string]bool {
+		usable := map[string]bool{}
+		for _, path := range []string{"/admin/v1/keys", "/admin/v1/saml-keys"} {
+			var list struct {
+				Items []struct{ KID, Certificate, State string }
+			}
+			require.NoError(t, json.Unmarshal([]byte(c.Await(200, "GET", path, nil).Body), &list))
+			for _, k := range list.Items {
+				if k.State != "revoked" {
+					usable[k.KID+k.Certificate] = true
+				}
+			}
+		}
+		return usable
+	}
+	old := listUsable()
+	backup := c.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
+	wantFresh := func(when string) {
+		keys := listUsable()
+		if len(keys) != 5 {
+			t.Errorf("%s: got %d keys, want one for each algorithm and one for SAML", when, len(keys))
+		}
+		for key := range keys {
+			if old[key] {
+				t.Errorf("%s: %s is usable, want it revoked", when, key)
+			}
+		}
+		if r := c.As(auth).Await(200, "POST", "/oauth2/introspect", "token="+token); r.JSON["active"] != false {
+			t.Errorf("%s: the old token is %s, want it inactive", when, r.Body)
+		}
+		c.expectSigned(auth, "EdDSA")
+	}
+
+	c.Expect(400, "POST", "/admin/v1/keys/rotate?wait=gateways", "{}")
+	r := c.Await(200, "POST", "/admin/v1/keys/rotate?wait=gateways", `{"emergency":true}`)
+	if r.JSON["complete"] != true || r.Field("kid") != c.findKey("ES256", "active").KID {
+		t.Errorf("got %s, want the new key and a complete receipt", r.Body)
+	}
+	wantFresh("after the rotation")
+	if log := c.Expect(200, "GET", "/admin/v1/audit/export", nil).Body; strings.Count(log, `"action":"replace","kind":"keys"`) != 1 {
+		t.Errorf("got the audit log %s, want one row for the rotation", log)
+	}
+	c.Expect(200, "POST", "/admin/v1/cluster/snapshot", []byte(backup))
+	wantFresh("after a restore")
+
+	c.Await(200, "POST", "/admin/v1/saml-keys/rotate", `{"emergency":true}`)
+	wantFresh("after an emergency of SAML alone")
+
+	next := c.rotateKey(200, "ES256", "", false).Field("kid")
+	old[next] = true
+	c.Await(200, "POST", "/admin/v1/revocations", map[string]any{"key_id": r.Field("kid")})
+	wantFresh("after the active key was revoked by its ID")
+}

@@ -1,0 +1,77 @@
+package apitest
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/test/testutil/testpeer"
+	"github.com/keyraft/keyraft/test/testutil/testsuite"
+)
+
+// TestMISSP14NamesOfADirectory checks that a username is reassigned only after the directory confirms that
+// its previous owner lost it. The new user inherits nothing else (MISS-P14).
+func TestMISSP14NamesOfADirectory(t *testing.T) {
+	testsuite.Join(t, "directories")
+	t.Parallel()
+	corp := testpeer.StartLDAP(t, 0)
+	s := newFixture(t)
+	s.patch("tenants/default", 200, `{"grant_types":["password","authorization_code"]}`)
+	s.patch("clients/web", 200, `{"grant_types":["password","authorization_code"],"scope":"openid profile email","skip_consent":true}`)
+	store := map[string]any{
+		"name": "CORP", "type": "ldap", "urls": []string{corp.URL}, "bind_dn": testpeer.ReaderDN, "bind_password": testpeer.ReaderPassword,
+		"user_base": "ou=people," + testpeer.BaseDN, "group_base": "ou=groups," + testpeer.BaseDN, "login_attributes": []string{"uid", "employeeNumber"},
+	}
+	s.create("user-stores", store)
+	login := func(name string) (id, username string) {
+		t.Helper()
+		got := s.webToken(200, "grant_type", "password", "username", "CORP/"+name, "password", phrase, "scope", "openid profile email")
+		me := s.As("Bearer "+got["access_token"].(string)).Await(200, "GET", "/oauth2/userinfo", nil).JSON
+		if me["email_verified"] != false { // MISS-P5: trust_email is not set
+			t.Errorf("%s has the address %v, verified %v", name, me["email"], me["email_verified"])
+		}
+		return fmt.Sprint(me["sub"]), fmt.Sprint(me["preferred_username"])
+	}
+	name := func(id string) string {
+		t.Helper()
+		return fmt.Sprint(s.Await(200, "GET", "/admin/v1/users/"+id, nil).JSON["username"])
+	}
+	rename := func(from, to string) {
+		t.Helper()
+		corp.ApplyLDIF(t, "dn: uid="+from+",ou=people,"+testpeer.BaseDN+"\nchangetype: modrdn\nnewrdn: uid="+to+"\ndeleteoldrdn: 1\n")
+	}
+	alice, was := login("alice")
+	bob, _ := login("bob")
+	s.patchUser("CORP/alice", map[string]any{"roles": []string{"admin"}})
+	if was != "CORP/alice" {
+		t.Fatalf("alice is %q", was)
+	}
+
+	rename("alice", "alicia")
+	rename("bob", "alice")
+	if id, now := login("alice"); id != bob || now != "CORP/alice" {
+		t.Errorf("who has the name now is %s %q, want %s", id, now, bob)
+	}
+	if now := s.Await(200, "GET", "/admin/v1/users/"+bob, nil).JSON; now["roles"] != nil {
+		t.Errorf("with the name came %v", now["roles"])
+	}
+	if now := name(alice); now == "CORP/alice" {
+		t.Errorf("two accounts are %q", now)
+	}
+	if id, now := login("alicia"); id != alice || now != "CORP/alicia" {
+		t.Errorf("alice is now %s %q, want %s", id, now, alice)
+	}
+
+	// A directory cannot take a built-in account's name.
+	s.create("users", map[string]any{"username": "CORP/carol", "password": phrase})
+	if _, now := login("carol"); !strings.HasPrefix(now, "CORP/carol-") {
+		t.Errorf("carol of the directory is %q", now)
+	}
+
+	// A recreated store has different users, even if the names match.
+	s.Await(204, "DELETE", "/admin/v1/user-stores/CORP", nil)
+	s.create("user-stores", store)
+	if id, now := login("alicia"); id == alice || now != "CORP/alicia" {
+		t.Errorf("alice of the new store is %s %q; before she was %s", id, now, alice)
+	}
+}

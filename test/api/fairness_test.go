@@ -1,0 +1,104 @@
+package apitest
+
+import (
+	"fmt"
+	"net/url"
+	"runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/server"
+)
+
+// TestTOK12OthersDontWaitForAFlood checks that other clients get tokens while wrong passwords fill the
+// hashing queue. The test compares completion order, not durations: the tokens must arrive before the flood
+// ends. It uses real hashes, and runs alone, so that no other test delays the tokens.
+func TestTOK12OthersDontWaitForAFlood(t *testing.T) {
+	node := StartWith(t, map[string]string{"dev": "true"}, func(c *server.Config) { c.PasswordCost = seal.PasswordCost{} })
+	s := &fixture{Client: *node.Admin(t), node: node}
+	s.Await(200, "PATCH", "/admin/v1/tenants/default", `{"grant_types":["password","client_credentials","authorization_code"]}`)
+	made := s.create("clients", map[string]any{"client_id": "guesses", "grant_types": []string{"password"}, "scope": "read"})
+	secret, _ := made["client_secret"].(string)
+	other := s.create("clients", map[string]any{"client_id": "works", "grant_types": []string{"client_credentials"}, "scope": "read"})
+	works, _ := other["client_secret"].(string)
+	s.As(BasicAuth("works", works)).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials") // the keys are there
+
+	const flood, tokens = 60, 60 // 60 hashes take seconds, 60 tokens milliseconds
+	var answered atomic.Int64
+	var all sync.WaitGroup
+	first := make(chan struct{})
+	var once sync.Once
+	for i := range flood {
+		all.Go(func() {
+			body := url.Values{"grant_type": {"password"}, "username": {fmt.Sprint("nobody", i)}, "password": {"wrong"}}.Encode()
+			if status, text := s.As(BasicAuth("guesses", secret)).Send("POST", "/oauth2/token", body).statusAndBody(); status != 400 && status != 503 {
+				t.Errorf("%d %s", status, text)
+			}
+			answered.Add(1)
+			once.Do(func() { close(first) })
+		})
+	}
+	<-first
+	for range tokens {
+		if status, text := s.As(BasicAuth("works", works)).Send("POST", "/oauth2/token", "grant_type=client_credentials").statusAndBody(); status != 200 {
+			t.Errorf("%d %s", status, text)
+		}
+	}
+	if n := answered.Load(); n == flood {
+		t.Errorf("%d tokens were there only after all %d passwords", tokens, n)
+	}
+	all.Wait()
+}
+
+// TestP11AFloodDelaysItsOwnTenant floods one tenant with guesses against the most expensive allowed hash
+// (MISS-P11). Logins at another tenant must finish before the flood ends.
+func TestP11AFloodDelaysItsOwnTenant(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.createAcme()
+	const rounds = "i=1500000"
+	client := func(tenant, at string) string {
+		s.Await(200, "PATCH", "/admin/v1/tenants/"+tenant, `{"grant_types":["password"]}`)
+		made := s.Await(201, "POST", at+"/admin/v1/clients", `{"client_id":"legacy","grant_types":["password"],"scope":"read","skip_consent":true}`).JSON
+		secret, _ := made["client_secret"].(string)
+		return BasicAuth("legacy", secret)
+	}
+	attacked, other := client("default", ""), client("acme", "/t/acme")
+	login := "grant_type=password&username=alice&password=" + url.QueryEscape(phrase)
+	s.As(other).Await(200, "POST", "/t/acme/oauth2/token", login) // its keys are there
+
+	hash := "$pbkdf2-sha512$" + rounds + "$cTh2SjBzVHpLcDJnTjV5WHcxYUJjQT09$EsOuw7ramTBkvwsjHDaEi8q+mAusRJmj55eK0NiesYXOFVgu4/m7popL05lDm4vSxnwpcVHu+GVz8MJ8mA/fDA"
+	s.create("users", map[string]any{"username": "dear", "password_hash": hash})
+	for _, dearer := range []string{"i=1500001", "i=99999999999"} {
+		body := `{"username":"dearer","password_hash":"` + strings.Replace(hash, rounds, dearer, 1) + `"}`
+		status, text := s.Send("POST", "/admin/v1/users", body).statusAndBody()
+		if status != 400 || !strings.Contains(text, "password_hash") || !strings.Contains(text, "1500000") {
+			t.Errorf("a hash of %s: %d %s", dearer, status, text)
+		}
+	}
+
+	const flood = 8
+	var answered atomic.Int64
+	var all sync.WaitGroup
+	for range flood {
+		all.Go(func() {
+			defer answered.Add(1)
+			if status, text := s.As(attacked).Send("POST", "/oauth2/token", "grant_type=password&username=dear&password=wrong").statusAndBody(); status != 400 && status != 503 {
+				t.Errorf("%d %s", status, text)
+			}
+		})
+	}
+	for queued := 0; queued < flood/2 && answered.Load() == 0; queued, _ = s.node.Passwords.Load() {
+		runtime.Gosched()
+	}
+	if status, text := s.As(other).Send("POST", "/t/acme/oauth2/token", login).statusAndBody(); status != 200 {
+		t.Errorf("a login of another tenant: %d %s", status, text)
+	}
+	if answered.Load() == flood {
+		t.Errorf("it was answered after all %d guesses", flood)
+	}
+	all.Wait()
+}

@@ -1,0 +1,407 @@
+package apitest
+
+import (
+	"encoding/base64"
+	"fmt"
+	"maps"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testbrowser"
+)
+
+// findLink returns the target of the link that contains part.
+func findLink(t *testing.T, p *testbrowser.Page, part string) string {
+	t.Helper()
+	for _, at := range strings.Split(p.Text, `href="`)[1:] {
+		to, _, _ := strings.Cut(at, `"`)
+		if strings.Contains(to, part) {
+			return strings.ReplaceAll(to, "&amp;", "&")
+		}
+	}
+	t.Fatalf("the page %s has no link to %s:\n%s", p.URL, part, p.Text)
+	return ""
+}
+
+// federationFixture is a node whose users sign in at a second node.
+type federationFixture struct {
+	*fixture
+	idp          *fixture
+	clientSecret string // the first node's client secret at the OpenID Connect provider
+}
+
+// newFederationFixture starts both nodes and registers the OpenID Connect or SAML provider "corp".
+func newFederationFixture(t *testing.T, kind string, members map[string]any) *federationFixture {
+	t.Helper()
+	p := &federationFixture{fixture: newFixture(t), idp: newFixture(t)}
+	p.idp.awaitSigningKeys()
+	body := map[string]any{"name": "corp", "kind": kind, "display_name": "Corp & Co", "provision": true}
+	if kind == "saml" {
+		entity, metadata := p.idp.issuer+"/saml/metadata", p.samlMetadata()
+		body["issuer"], body["metadata"] = entity, entity
+		p.idp.create("service-providers", map[string]any{"entity_id": p.issuer + "/saml/metadata", "metadata": metadata, "display_name": "The other site", "encrypt_assertions": true, "signed_requests": true})
+	} else {
+		p.idp.create("scopes", map[string]any{"name": "staff", "claims": []string{"roles"}})
+		made := p.idp.create("clients", map[string]any{
+			"client_id": "keyraft", "grant_types": []string{"authorization_code"}, "response_types": []string{"code"}, "redirect_uris": []string{p.issuer + "/login/callback/corp"},
+			"scope": "openid profile email staff", "skip_consent": true, "post_logout_redirect_uris": []string{p.issuer + "/login/left"}, "backchannel_logout_uri": p.issuer + "/login/ended/corp",
+		})
+		p.clientSecret, _ = made["client_secret"].(string)
+		body["issuer"], body["client_id"], body["client_secret"] = p.idp.issuer, "keyraft", made["client_secret"]
+	}
+	mapping, _ := members["role_mapping"].([]map[string]string)
+	for _, rule := range mapping {
+		p.Send("POST", "/admin/v1/roles", map[string]string{"name": rule["local"]})
+	}
+	maps.Copy(body, members)
+	p.create("identity-providers", body)
+	return p
+}
+
+// awaitSigningKeys waits until a new node has created its ID token keys.
+func (s *fixture) awaitSigningKeys() {
+	s.t.Helper()
+	require.Eventually(s.t, "an RS256 key", func() bool {
+		_, keys := s.As("").Send("GET", "/oauth2/jwks", nil).statusAndBody()
+		return strings.Contains(keys, "RS256")
+	})
+}
+
+// samlMetadata returns the SAML metadata of the first node.
+func (p *federationFixture) samlMetadata() string {
+	p.t.Helper()
+	return p.getText("/saml/metadata")
+}
+
+// signInAtProvider visits the provider, signs in if necessary, and returns the page that leads back.
+func (p *federationFixture) signInAtProvider(from *testbrowser.Page) *testbrowser.Page {
+	p.t.Helper()
+	at := p.Open(p.t, findLink(p.t, from, "/login/provider"))
+	if at.ExternalURL == nil || !strings.HasPrefix(at.ExternalURL.String(), p.idp.issuer) {
+		p.t.Fatalf("the button leads to %v, %d:\n%s", at.ExternalURL, at.Status, at.Text)
+	}
+	page := p.idp.Open(p.t, at.ExternalURL.RequestURI())
+	if strings.Contains(page.Text, `name="password"`) {
+		page = p.idp.signIn(page)
+	}
+	return page
+}
+
+// returnFromProvider delivers the provider's response by redirect or form post.
+func (p *federationFixture) returnFromProvider(from *testbrowser.Page) *testbrowser.Page {
+	p.t.Helper()
+	if from.ExternalURL != nil {
+		return p.Open(p.t, from.ExternalURL.RequestURI())
+	}
+	form := from.Forms[0]
+	if !strings.HasPrefix(form.Action, p.issuer+"/saml/acs") {
+		p.t.Fatalf("the provider posts to %s:\n%s", form.Action, from.Text)
+	}
+	page := p.PostCrossSite(p.t, strings.TrimPrefix(form.Action, p.issuer), form.Values)
+	return p.SubmitForm(p.t, page) // repost from a same-site page, so that cookies are sent
+}
+
+// TestLoginAtAProvider signs in through a second Keyraft node with OpenID Connect and SAML. A second login
+// must give the same user.
+func TestLoginAtAProvider(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"oidc", "saml"} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			p := newFederationFixture(t, kind, nil)
+			login := p.Open(t, authorizePath())
+			if !strings.Contains(login.Text, "Corp &amp; Co") {
+				t.Fatalf("the login page has no button:\n%s", login.Text)
+			}
+			page := p.returnFromProvider(p.signInAtProvider(login))
+			if !strings.Contains(page.Text, "corp/alice") {
+				t.Fatalf("%d, not the consent of the user:\n%s", page.Status, page.Text)
+			}
+			first := p.redeem(200, callbackParams(t, p.SubmitForm(t, page, "decision", "allow")).Get("code"))
+			p.Browser = p.newBrowser()
+			again := p.redeem(200, callbackParams(t, p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath())))).Get("code"))
+			if sub := subjectOf(t, first); sub == "" || sub != subjectOf(t, again) {
+				t.Errorf("the user is %q, then %q", sub, subjectOf(t, again))
+			}
+		})
+	}
+}
+
+func subjectOf(t *testing.T, answer map[string]any) string {
+	t.Helper()
+	return text(idTokenClaims(t, answer), "sub")
+}
+
+// TestAUT16SAM17SAM18Returns checks that a provider's response is rejected if it is replayed, or belongs to
+// another browser or provider (AUT-16, SAM-17, SAM-18).
+func TestAUT16SAM17SAM18Returns(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"oidc", "saml"} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			p := newFederationFixture(t, kind, nil)
+			refused := func(name string, page *testbrowser.Page) {
+				t.Helper()
+				if page.Status != 400 && page.Status != 403 || page.ExternalURL != nil {
+					t.Errorf("%s: %d at %s, away %v", name, page.Status, page.URL, page.ExternalURL)
+				}
+			}
+			answer := p.signInAtProvider(p.Open(t, authorizePath()))
+			victim := &federationFixture{fixture: &fixture{Client: *p.node.Admin(t), node: p.node, issuer: p.issuer, secret: p.secret, Browser: p.newBrowser()}, idp: p.idp}
+			refused("an answer that another browser has got", victim.returnFromProvider(answer))
+			victim.Open(t, authorizePath())
+			refused("the same in a browser that has begun a login", victim.returnFromProvider(answer))
+			if page := p.returnFromProvider(answer); page.Status != 200 {
+				t.Fatalf("the honest browser: %d %s", page.Status, page.Text)
+			}
+			refused("the answer once more", p.returnFromProvider(answer))
+			if kind == "oidc" {
+				p.create("identity-providers", map[string]any{"name": "evil", "issuer": "https://evil.example", "client_id": "x"})
+				answer = p.signInAtProvider(p.Open(t, authorizePath("prompt", "login")))
+				answer.ExternalURL.Path = "/login/callback/evil"
+				refused("AUT-11 the answer of another provider", p.returnFromProvider(answer))
+			}
+		})
+	}
+}
+
+// TestAccountsOfOthers checks that no account is created without provisioning. Linking by email requires that
+// both sides have verified the address.
+func TestAccountsOfOthers(t *testing.T) {
+	t.Parallel()
+	p := newFederationFixture(t, "oidc", map[string]any{"provision": false, "link_email": true})
+	user := func(s *fixture, name string, verified bool) {
+		s.patchUser(name, map[string]any{"email": "alice@example.com", "email_verified": verified})
+	}
+	own := p.create("users", map[string]any{"username": "alice@example.com", "password": phrase, "email": "alice@example.com", "email_verified": true})
+	user(p.idp, "alice", false)
+	page := p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath())))
+	if !strings.Contains(page.Text, "you have no account here") {
+		t.Fatalf("an address that nobody has verified: %d\n%s", page.Status, page.Text)
+	}
+	user(p.idp, "alice", true)
+	page = p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath())))
+	if !strings.Contains(page.Text, "alice@example.com") || !strings.Contains(page.Text, "decision") {
+		t.Fatalf("a verified address: %d\n%s", page.Status, page.Text)
+	}
+	got := p.redeem(200, callbackParams(t, p.SubmitForm(t, page, "decision", "allow")).Get("code"))
+	if subjectOf(t, got) != own["id"] {
+		t.Errorf("the user is %v, want %v", subjectOf(t, got), own["id"])
+	}
+	user(p.idp, "alice", false) // the account is linked by now
+	p.Browser = p.newBrowser()
+	again := p.redeem(200, callbackParams(t, p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath())))).Get("code"))
+	if subjectOf(t, again) != own["id"] {
+		t.Error("the link is gone")
+	}
+}
+
+// TestLogoutAtAProvider checks that a logout also ends the session at the provider, with both protocols.
+func TestLogoutAtAProvider(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"oidc", "saml"} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			p := newFederationFixture(t, kind, nil)
+			p.SubmitForm(t, p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath()))), "decision", "allow")
+			left := p.SubmitForm(t, p.Open(t, "/oauth2/logout?client_id=web&post_logout_redirect_uri="+url.QueryEscape("https://app.example/bye")), "confirm", "yes")
+			to, err := url.Parse(findLink(t, left, p.idp.issuer))
+			if err != nil {
+				t.Fatal(err)
+			}
+			told := p.idp.Open(t, to.RequestURI())
+			if hint := to.Query().Get("id_token_hint"); (hint != "") != (kind == "oidc") { // the hint skips the confirmation (RP-Initiated Logout §2)
+				t.Errorf("the provider gets the hint %q", hint)
+			}
+			if told.ExternalURL == nil || !strings.HasPrefix(told.ExternalURL.String(), p.issuer) {
+				t.Fatalf("the provider answers %d %v\n%s", told.Status, told.ExternalURL, told.Text)
+			}
+			if end := p.Open(t, told.ExternalURL.RequestURI()); end.ExternalURL == nil || end.ExternalURL.String() != "https://app.example/bye" {
+				t.Errorf("the last page: %d %v\n%s", end.Status, end.ExternalURL, end.Text)
+			}
+			if page := p.idp.Open(t, authorizePath()); !strings.Contains(page.Text, `name="password"`) {
+				t.Error("the session at the provider goes on")
+			}
+			if kind == "saml" {
+				unsigned := to.Query()
+				unsigned.Del("Signature")
+				if page := p.idp.Open(t, "/saml/slo?"+unsigned.Encode()); page.Status != 400 {
+					t.Errorf("SAM-20: an unsigned LogoutRequest: %d", page.Status)
+				}
+			}
+		})
+	}
+}
+
+// TestAProviderEndsLogins checks that a provider's back-channel logout ends the related sessions and refresh
+// tokens.
+func TestAProviderEndsLogins(t *testing.T) {
+	t.Parallel()
+	p := newFederationFixture(t, "oidc", nil)
+	page := p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath("scope", "openid profile offline_access", "prompt", "consent"))))
+	code := callbackParams(t, p.SubmitForm(t, page, "decision", "allow")).Get("code")
+	p.redeem(200, code)
+	if p.Open(t, authorizePath("prompt", "none")).ExternalURL.Query().Get("code") == "" {
+		t.Fatal("nobody is signed in")
+	}
+	for _, token := range []string{"", "x", subjectToken(t, p)} {
+		if status, text := p.As("").Send("POST", "/login/ended/corp", url.Values{"logout_token": {token}}).statusAndBody(); status != 400 {
+			t.Errorf("no logout token: %d %s", status, text)
+		}
+	}
+	p.idp.SubmitForm(t, p.idp.Open(t, "/oauth2/logout"), "confirm", "yes")
+	require.Eventually(t, "the end of the login", func() bool {
+		return p.Open(t, authorizePath("prompt", "none")).ExternalURL.Query().Get("error") == "login_required"
+	})
+}
+
+// subjectToken returns an ID token that the provider issued for this node.
+func subjectToken(t *testing.T, p *federationFixture) string {
+	t.Helper()
+	f := authorizeForm("client_id", "keyraft", "redirect_uri", p.issuer+"/login/callback/corp", "scope", "openid")
+	answer := p.idp.Open(t, "/oauth2/authorize?"+f.Encode())
+	if answer.ExternalURL == nil {
+		t.Fatalf("%d %s", answer.Status, answer.Text)
+	}
+	body := url.Values{"grant_type": {"authorization_code"}, "code": {answer.ExternalURL.Query().Get("code")}, "redirect_uri": {f.Get("redirect_uri")}, "code_verifier": {verifier}}
+	got := p.idp.As(BasicAuth("keyraft", p.clientSecret)).Await(200, "POST", "/oauth2/token", body).JSON
+	token, _ := got["id_token"].(string)
+	return token
+}
+
+// TestLDP07ConnectAnAccount checks that a signed-in user can link an external account after confirmation, and
+// use it until it is unlinked (LDP-07).
+func TestLDP07ConnectAnAccount(t *testing.T) {
+	t.Parallel()
+	p := newFederationFixture(t, "saml", map[string]any{"provision": false})
+	expectAccountPage(t, p.openAccount(p.Browser))
+	alice := p.userID("alice")
+	asked := p.Open(t, findLink(t, p.Open(t, "/account"), "/account/connect"))
+	leaves := p.Open(t, findLink(t, asked, "token="))
+	if leaves.ExternalURL == nil {
+		t.Fatalf("%d at %s:\n%s", leaves.Status, leaves.URL, leaves.Text)
+	}
+	there := p.idp.signIn(p.idp.Open(t, leaves.ExternalURL.RequestURI()))
+	other := &federationFixture{fixture: &fixture{Client: *p.node.Admin(t), node: p.node, issuer: p.issuer, secret: p.secret, Browser: p.newBrowser()}, idp: p.idp}
+	if page := other.returnFromProvider(there); page.Status != 400 {
+		t.Errorf("another browser connects it: %d", page.Status)
+	}
+	expectAccountPage(t, p.returnFromProvider(there))
+	if !strings.Contains(p.Open(t, "/account").Text, "Corp &amp; Co</bdi></strong>") {
+		t.Error("the account page does not show it")
+	}
+	p.Browser = p.newBrowser()
+	page := p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath())))
+	if got := p.redeem(200, callbackParams(t, p.SubmitForm(t, page, "decision", "allow")).Get("code")); subjectOf(t, got) != alice {
+		t.Errorf("it opens the account %v, want %v", subjectOf(t, got), alice)
+	}
+	p.Browser = p.newBrowser()
+	expectAccountPage(t, p.openAccount(p.Browser))
+	held := p.Open(t, "/account")
+	_, id, _ := strings.Cut(held.Text, `name="remove" value="`)
+	id, _, _ = strings.Cut(id, `"`)
+	expectAccountPage(t, p.SubmitTo(t, held, "/account/connect", "remove", id))
+	p.Browser = p.newBrowser()
+	if page := p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath()))); !strings.Contains(page.Text, "you have no account here") {
+		t.Errorf("after it was taken away: %d\n%s", page.Status, page.Text)
+	}
+}
+
+// TestWhatAProviderSays checks that each login updates the mapped roles and claims. A user who does not
+// complete the external login can use another method.
+func TestWhatAProviderSays(t *testing.T) {
+	t.Parallel()
+	for kind, scope := range map[string]string{"oidc": "openid profile staff", "saml": ""} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			p := newFederationFixture(t, kind, map[string]any{
+				"scope": scope, "roles_claim": "roles", "role_mapping": []map[string]string{{"remote": "clerk", "local": "buyer"}},
+				"claim_mapping": []map[string]string{{"remote": "name", "local": "known_as"}},
+			})
+			for _, role := range []string{"buyer", "clerk", "admin"} {
+				p.Send("POST", "/admin/v1/roles", `{"name":"`+role+`"}`)
+				p.idp.Send("POST", "/admin/v1/roles", `{"name":"`+role+`"}`)
+			}
+			p.idp.patchUser("alice", map[string]any{"roles": []string{"clerk", "admin"}})
+			p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath())))
+			user := p.getUser("corp/alice")
+			if got := fmt.Sprint(user["roles"], user["claims"], user["name"]); got != "[buyer] map[known_as:Alice]Alice" {
+				t.Errorf("the user is %s", got)
+			}
+			p.idp.patchUser("alice", map[string]any{"roles": []string{"admin"}, "name": "Alice B."})
+			p.Browser = p.newBrowser()
+			p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath())))
+			if user := p.getUser("corp/alice"); user["roles"] != nil || user["name"] != "Alice B." {
+				t.Errorf("after the next login the user is %v", user)
+			}
+			if kind == "oidc" {
+				p.Browser, p.idp.Browser = p.newBrowser(), p.idp.newBrowser()
+				at := p.Open(t, findLink(t, p.Open(t, authorizePath()), "/login/provider"))
+				refused := p.idp.SubmitForm(t, p.idp.Open(t, at.ExternalURL.RequestURI()), "cancel", "yes")
+				if page := p.returnFromProvider(refused); !strings.Contains(page.Text, "The sign-in at the provider was not completed") || !strings.Contains(page.Text, `name="password"`) {
+					t.Errorf("a login that was given up there: %d\n%s", page.Status, page.Text)
+				}
+			}
+		})
+	}
+}
+
+// getUser reads a user from the admin API.
+func (s *fixture) getUser(name string) map[string]any {
+	s.t.Helper()
+	return s.Await(200, "GET", "/admin/v1/users/"+s.userID(name), nil).JSON
+}
+
+func (s *fixture) patchUser(name string, members map[string]any) {
+	s.t.Helper()
+	s.patch("users/"+s.userID(name), 200, toJSON(members))
+}
+
+// TestTheSecretOfAProviderOutlivesItsKey checks that a provider's client secret survives an emergency key
+// rotation.
+func TestTheSecretOfAProviderOutlivesItsKey(t *testing.T) {
+	t.Parallel()
+	p := newFederationFixture(t, "oidc", nil)
+	p.Await(200, "POST", "/admin/v1/cluster/keys/code/rotate", `{"emergency":true}`)
+	if page := p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath()))); !strings.Contains(page.Text, "corp/alice") {
+		t.Errorf("%d\n%s", page.Status, page.Text)
+	}
+}
+
+// TestTheNextSAMLKey checks that a new key is published before it signs. An emergency key signs immediately,
+// and works for peers that reload the metadata.
+func TestTheNextSAMLKey(t *testing.T) {
+	t.Parallel()
+	p := newFederationFixture(t, "saml", nil)             // the provider has a copy of the node's metadata; the node fetches the provider's by URL
+	p.idp.As("").Await(200, "GET", "/saml/metadata", nil) // the first key is made
+	rotate := func(s *fixture, body string) string {
+		t.Helper()
+		made := s.Await(200, "POST", "/admin/v1/saml-keys/rotate", body).JSON
+		return fmt.Sprint(made["state"])
+	}
+	signsIn := func(what string) {
+		t.Helper()
+		p.Browser = p.newBrowser()
+		if page := p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath()))); !strings.Contains(page.Text, "corp/alice") {
+			t.Errorf("%s: %d\n%s", what, page.Status, page.Text)
+		}
+	}
+	if got := rotate(p.idp, "{}") + rotate(p.fixture, "{}"); got != "nextnext" {
+		t.Errorf("the new keys are %s", got)
+	}
+	if n := strings.Count(p.samlMetadata(), `use="signing"`); n != 4 { // two in either role
+		t.Errorf("the metadata has %d keys that sign, want 4", n)
+	}
+	signsIn("while the next keys wait")
+	if got := rotate(p.fixture, `{"emergency":true}`); got != "active" {
+		t.Errorf("the emergency's key is %s", got)
+	}
+	at := p.Open(t, findLink(t, p.Open(t, authorizePath("prompt", "login")), "/login/provider"))
+	if page := p.idp.Open(t, at.ExternalURL.RequestURI()); page.Status != 400 {
+		t.Errorf("a provider that has not read the new metadata: %d", page.Status)
+	}
+	p.idp.patch("service-providers/~"+base64.RawURLEncoding.EncodeToString([]byte(p.issuer+"/saml/metadata")), 200, fmt.Sprintf(`{"metadata":%q}`, p.samlMetadata()))
+	signsIn("after it has")
+}

@@ -1,0 +1,242 @@
+package apitest
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/keyraft/keyraft/server"
+	"github.com/keyraft/keyraft/server/config"
+	"github.com/keyraft/keyraft/test/testutil/require"
+)
+
+// TestAddressesLeadToThePortal tries the addresses that people type, behind an issuer with a path.
+func TestAddressesLeadToThePortal(t *testing.T) {
+	t.Parallel()
+	admin := Start(t, map[string]string{"dev": "true", "issuer": "https://example.com/auth"}).Admin(t)
+	admin.Await(201, "POST", "/admin/v1/tenants", `{"id":"acme","hosts":["login.acme.example"]}`)
+	for _, c := range []struct {
+		host, want string
+		paths      []string
+	}{
+		{"example.com", "/auth/portal", []string{"/", "/portal/", "/auth", "/auth/", "/auth/portal/", "/?next=//evil.example"}},
+		{"example.com", "/auth/t/acme/portal", []string{"/t/acme", "/t/acme/", "/t/acme/portal/", "/auth/t/acme", "/auth/t/acme/", "/auth/t/acme/portal/"}},
+		{"login.acme.example", "/portal", []string{"/", "/portal/"}},
+	} {
+		for _, path := range c.paths {
+			if got := admin.As("").Send("GET", path, nil, "Host", c.host); got.Status != 303 || got.Header.Get("Location") != c.want {
+				t.Errorf("%s%s: %d to %q, want %s", c.host, path, got.Status, got.Header.Get("Location"), c.want)
+			}
+		}
+		admin.As("").Expect(200, "GET", c.want, nil, "Host", c.host)
+	}
+	for _, path := range []string{"/t/", "/t/default", "/authx", "/admin/v1/clients/", "/nothing", "/!"} {
+		if got := admin.Send("GET", path, nil); got.Status != 404 || got.JSON == nil {
+			t.Errorf("%s: %d %s", path, got.Status, got.Body)
+		}
+	}
+}
+
+// networkIP returns an IPv4 address of this machine that is not on loopback.
+func networkIP(t *testing.T) string {
+	t.Helper()
+	addrs, err := net.InterfaceAddrs()
+	require.NoError(t, err)
+	for _, a := range addrs {
+		if n, ok := a.(*net.IPNet); ok && n.IP.To4() != nil && n.IP.IsGlobalUnicast() {
+			return n.IP.String()
+		}
+	}
+	t.Skip("this machine has only loopback addresses")
+	return ""
+}
+
+// TestJoinFromAnotherMachine joins a member that listens on the network. The new node must not announce
+// 127.0.0.1, and a join that cannot work must end with advice and leave the token unused.
+func TestJoinFromAnotherMachine(t *testing.T) {
+	t.Parallel()
+	ip := networkIP(t)
+	first := Start(t, map[string]string{"dev": "true", "node-id": "n1", "api-addr": ip + ":0", "cluster-addr": ip + ":0", "gossip-addr": ip + ":0"})
+	admin := first.Admin(t).Via(&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}) // without a proxy
+	made := admin.Await(201, "POST", "/admin/v1/cluster/join-tokens", `{"suffrage":"nonvoter"}`)
+	token := made.Field("token")
+	if want := "keyraft server --join " + first.ready["api_addr"] + " --join-token " + token + " --non-voter --dev"; made.Field("command") != want || made.JSON["warnings"] != nil {
+		t.Errorf("the answer is %s", made.Body)
+	}
+
+	for name, advertised := range map[string]string{"nothing listens": "127.0.0.1:1", "the member itself listens": first.ready["cluster_addr"]} {
+		cfg, err := server.LoadConfig(map[string]string{
+			"dev": "true", "data-dir": t.TempDir(), "api-addr": "127.0.0.1:0", "join": first.URL, "join-token": token, "cluster-advertise-addr": advertised,
+		})
+		require.NoError(t, err)
+		_, err = server.New(t.Context(), cfg)
+		for _, want := range []string{"member n1 cannot reach this node at " + advertised, "the join token is still valid"} {
+			if !strings.Contains(fmt.Sprint(err), want) {
+				t.Fatalf("%s: the error is %v", name, err)
+			}
+		}
+	}
+	if members := admin.Expect(200, "GET", "/admin/v1/cluster/members", nil); len(members.JSON["items"].([]any)) != 1 {
+		t.Errorf("a refused node is a member: %s", members.Body)
+	}
+
+	dir := t.TempDir()
+	for _, start := range []struct {
+		name  string
+		flags map[string]string
+	}{
+		{"the join", map[string]string{"dev": "true", "data-dir": dir, "join": first.URL, "join-token": token, "non-voter": "true"}},
+		{"a restart without --join", map[string]string{"dev": "true", "data-dir": dir}},
+	} {
+		t.Run(start.name, func(t *testing.T) {
+			var log sharedLog
+			start.flags["log-level"] = "warn"
+			second := StartWith(t, start.flags, func(c *server.Config) { // the free port counts as the default
+				c.Origins = slices.DeleteFunc(c.Origins, func(s config.Setting) bool { return s.Key == "api_addr" })
+				c.Stderr = &log
+			})
+			if !strings.Contains(log.String(), "serves plain HTTP beyond this machine") {
+				t.Errorf("no warning about plain HTTP:\n%s", log.String())
+			}
+			for _, name := range []string{"api_addr", "cluster_addr", "gossip_addr", "gateway_gossip_addr"} {
+				if !strings.HasPrefix(second.ready[name], ip+":") {
+					t.Errorf("%s is %q, want it on %s", name, second.ready[name], ip)
+				}
+			}
+		})
+	}
+}
+
+// TestNextFailureIsAnnounced follows the warning about the quorum from one voter to three, and after one has
+// stopped. Each node must also know when that node was last heard.
+func TestNextFailureIsAnnounced(t *testing.T) {
+	t.Parallel()
+	first := Start(t, map[string]string{"dev": "true", "node-id": "n1"}).Admin(t)
+	join := func(t *testing.T, id string) *Client {
+		token := first.Await(201, "POST", "/admin/v1/cluster/join-tokens", `{}`).Field("token")
+		return NewClient(t, Start(t, map[string]string{"dev": "true", "node-id": id, "join": first.base, "join-token": token}).URL, first.auth)
+	}
+	await := func(at *Client, voters, spare float64, warning string) {
+		at.t.Helper()
+		require.Eventually(at.t, fmt.Sprintf("%v voters and the warning %q", voters, warning), func() bool {
+			s := at.Send("GET", "/admin/v1/cluster/status", nil)
+			return s.JSON["voters"] == voters && s.JSON["spare_voters"] == spare && strings.Contains(s.Body, warning) &&
+				strings.Contains(s.Body, "the next failure stops all writes") == (warning != "")
+		})
+	}
+	await(first, 1, 0, "")
+	second := join(t, "n2")
+	await(second, 2, 0, "add a third voter")
+	t.Run("three voters", func(t *testing.T) { await(join(t, "n3"), 3, 1, "") }) // n3 stops with the subtest
+	const warning = "only 2 of 3 voters answer; start or replace n3"
+	for _, at := range []*Client{first, second} {
+		await(at, 3, 0, warning)
+		members := at.Expect(200, "GET", "/admin/v1/cluster/members", nil)
+		if gone := members.JSON["items"].([]any)[2].(map[string]any); gone["state"] != "unreachable" || gone["last_contact_ms"].(float64) <= 0 {
+			t.Errorf("the stopped node is %v", gone)
+		}
+	}
+	require.Eventually(t, "the warning in the command line", func() bool { return strings.Contains(second.runCLI("operator", "status").out, warning) })
+}
+
+// TestPeopleAndMessages checks that the audit log names people, and that messages agree with what happened.
+func TestPeopleAndMessages(t *testing.T) {
+	t.Parallel()
+	node := newFixture(t)
+	alice := node.Await(200, "GET", "/admin/v1/users?limit=1", nil).JSON["items"].([]any)[0].(map[string]any)["id"].(string)
+	node.create("roles", map[string]any{"name": "admin"})
+	node.Await(200, "PATCH", "/admin/v1/users/"+alice, `{"roles":["admin"]}`)
+
+	t.Run("audit log", func(t *testing.T) {
+		s := node.forTest(t)
+		expect := func(query string, parts ...string) {
+			t.Helper()
+			if log := s.Expect(200, "GET", "/admin/v1/audit/export?"+query, nil).Body; !hasRow(log, parts) {
+				t.Errorf("%s: no row with %q in\n%s", query, parts, log)
+			}
+		}
+		s.create("tenants", map[string]any{"id": "acme"})
+		s.signInToPortal(s.Browser)
+		expect("kind=login", `"actor":"user alice","actor_id":"`+alice+`"`, `"address":"127.0.0.1"`, `"action":"accept"`, `"amr":["pwd"]`) // no flush is needed
+		if status, answer := sendAsPortal(t, s.Browser, "POST", "/admin/v1/roles", `{"name":"clerk"}`); status != 201 {
+			t.Fatalf("%d %v", status, answer)
+		}
+		for _, tenant := range []string{"", "/t/acme"} {
+			s.As("").Await(200, "POST", tenant+"/portal/session/token", `{"token":"`+s.node.AdminToken()+`"}`, "X-Keyraft-Portal", "1")
+		}
+		for _, actor := range []string{"alice", alice, "keyraft-portal"} {
+			expect("actor="+actor, `"actor":"user alice"`, `"client":"keyraft-portal"`, `"target":"clerk"`)
+		}
+		s.Await(200, "POST", "/admin/v1/revocations", `{"subject":"alice"}`)
+		expect("target=alice", `"action":"revoke"`, `"user":"alice"`)
+
+		s.Await(200, "PATCH", "/admin/v1/tenants/default", `{"grant_types":["password","authorization_code","refresh_token","client_credentials"]}`)
+		secret := s.create("clients", map[string]any{"client_id": "old", "grant_types": []string{"password"}})["client_secret"].(string)
+		s.As(BasicAuth("old", secret)).Await(200, "POST", "/oauth2/token", newForm("grant_type", "password", "username", "alice", "password", phrase))
+		s.node.Events.Flush(t.Context())
+		expect("kind=login", `"actor":"user alice"`, `"via":"password"`)
+		expect("kind=login", `"actor":"token bootstrap"`, `"via":"portal"`)
+		if log := s.forTenant("acme").Expect(200, "GET", "/admin/v1/audit?kind=login", nil).Body; strings.Contains(log, "alice") || !strings.Contains(log, "token bootstrap") {
+			t.Errorf("the sign-ins of another tenant: %s", log)
+		}
+		if out := s.expectCLI(0, "audit", "list", "--hide-logins"); strings.Contains(out, "login") || !strings.Contains(out, "user alice") {
+			t.Errorf("without sign-ins:\n%s", out)
+		}
+		s.expectCLI(0, "audit", "verify")
+	})
+
+	t.Run("the role admin", func(t *testing.T) {
+		if got := node.forTest(t).Expect(409, "DELETE", "/admin/v1/roles/admin?force=true", nil); got.Field("code") != "built_in" {
+			t.Error(got.Body)
+		}
+	})
+
+	t.Run("the check of a key manager", func(t *testing.T) {
+		s := node.forTest(t)
+		var status, deleted atomic.Int32
+		other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
+			switch r.Method + " " + r.URL.Path {
+			case "POST /register":
+				w.WriteHeader(int(status.Load()))
+				fmt.Fprint(w, `{"client_id":"made"}`)
+			case "DELETE /register/made":
+				if deleted.Add(1) > 1 {
+					w.WriteHeader(http.StatusForbidden)
+					return
+				}
+				w.WriteHeader(http.StatusNoContent)
+			default:
+				fmt.Fprintf(w, `{"issuer":"%[1]s","token_endpoint":"%[1]s/token","registration_endpoint":"%[1]s/register","jwks_uri":"%[1]s/jwks"}`, "http://"+r.Host)
+			}
+		}))
+		defer other.Close()
+		found := s.expectJSON(200, "POST", "/admin/v1/key-managers/discover", map[string]any{"url": other.URL, "type": "oidc"})
+		delete(found, "recognised")
+		delete(found, "warnings")
+		found["name"] = "corp"
+		s.create("key-managers", found)
+		for answer, want := range map[int32]string{
+			401: `"ok":false,"detail":"developers would get no keys`, 403: `"ok":false`, 404: `"ok":false`,
+			400: `"ok":true,"detail":"not tested: whether the server lets this connection create clients","fix":`,
+			201: `"ok":true,"detail":"the server lets this connection create clients"}`,
+		} {
+			status.Store(answer)
+			if report := s.Expect(200, "POST", "/admin/v1/key-managers/corp/check", nil).Body; !strings.Contains(report, `{"step":"registration",`+want) || strings.Contains(report, "credentials are valid") {
+				t.Errorf("registration answers %d, and the check says %s", answer, report)
+			}
+		}
+		if deleted.Load() != 1 {
+			t.Errorf("the check has deleted %d clients, want the one that it created", deleted.Load())
+		}
+		status.Store(201)
+		if report := s.Expect(200, "POST", "/admin/v1/key-managers/corp/check", nil).Body; !strings.Contains(report, `"ok":false,"detail":"the check has created the client \"made\", but could not delete it`) {
+			t.Errorf("the server refuses the deletion, and the check says %s", report)
+		}
+	})
+}

@@ -1,0 +1,175 @@
+package apitest
+
+import (
+	"encoding/base64"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/keyraft/keyraft/sdk/gateway"
+)
+
+// TestJWT27KeysOfAKeyManager checks that a changed key set replaces the old set, and that random kids do not
+// cause repeated fetches.
+func TestJWT27KeysOfAKeyManager(t *testing.T) {
+	t.Parallel()
+	b := newGatewayFixture(t)
+	acme := b.partners["acme"]
+	old := gateway.Request{Token: acme.Token("k1", nil)}
+	b.awaitReason("", old)
+	late := gateway.Request{Token: acme.Token("k1", map[string]any{"jti": "late"})}
+	acme.AddKey("k2")
+	fresh := gateway.Request{Token: acme.Token("k2", nil)}
+	acme.DropKey("k1")
+	b.awaitReason("", fresh)
+	b.awaitReason(gateway.UnknownKey, late)
+
+	acme.AddKey("stray")
+	before := acme.KeyFetchCount()
+	token := acme.Token("stray", nil)
+	_, rest, _ := strings.Cut(token, ".")
+	var flood sync.WaitGroup
+	for i := range 8 {
+		flood.Go(func() {
+			for n := range 500 {
+				head := base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, `{"alg":"ES256","typ":"JWT","kid":"random-%d-%d"}`, i, n))
+				if got := b.reason(gateway.Request{Token: head + "." + rest}); got != gateway.UnknownKey {
+					t.Errorf("a random kid: %q", got)
+					return
+				}
+				if got := b.reason(fresh); got != "" {
+					t.Errorf("a good token beside the flood: %q", got)
+					return
+				}
+			}
+		})
+	}
+	flood.Wait()
+	if n := acme.KeyFetchCount() - before; n > 1 {
+		t.Errorf("4000 random kids made the key set be fetched %d times", n)
+	}
+}
+
+// TestJWT25IssuersAreComparedByteByByte checks that a kid and a subject are scoped to their exact issuer.
+func TestJWT25IssuersAreComparedByteByByte(t *testing.T) {
+	t.Parallel()
+	b := newGatewayFixture(t)
+	acme, globex := b.partners["acme"], b.partners["globex"]
+	b.awaitReason("", gateway.Request{Token: acme.Token("k1", nil)})
+	b.awaitReason("", gateway.Request{Token: globex.Token("k1", nil)})
+	for issuer, want := range map[any]gateway.Reason{
+		acme.URL + "/": gateway.UnknownIssuer, strings.ToUpper(acme.URL): gateway.UnknownIssuer, " " + acme.URL: gateway.UnknownIssuer, nil: gateway.UnknownIssuer,
+		globex.URL: gateway.BadSignature, b.node.ready["issuer"]: gateway.UnknownKey,
+	} {
+		if got := b.reason(gateway.Request{Token: acme.Token("k1", map[string]any{"iss": issuer})}); got != want {
+			t.Errorf("acme signs for the issuer %v: %q, want %q", issuer, got, want)
+		}
+	}
+}
+
+// TestSSR09NobodySeesAnothersTokens checks that each issuer and token format belongs to one key manager. A
+// key manager receives only its own tokens for introspection.
+func TestSSR09NobodySeesAnothersTokens(t *testing.T) {
+	t.Parallel()
+	b := newGatewayFixture(t)
+	acme := b.partners["acme"]
+	twin := b.partners["globex"].KeyManager(map[string]any{"order": 9, "kind": "reference", "value": "twin_"})
+	twin["name"] = "twin"
+	overlap := acme.KeyManager(map[string]any{"order": 9, "kind": "custom", "value": "[a-z]+_[0-9]{4}"})
+	overlap["name"], overlap["issuer"] = "overlap", "https://overlap.example"
+	for field, body := range map[string]any{"issuer": twin, "token_handling": overlap} {
+		if got := b.Await(409, "POST", "/admin/v1/key-managers", toJSON(body)).JSON; !strings.HasPrefix(fmt.Sprint(got["field"]), field) {
+			t.Errorf("%v, want a refusal of %s", got, field)
+		}
+	}
+	b.awaitReason("", gateway.Request{Token: "acme_1"})
+	for i := range 50 {
+		b.reason(gateway.Request{Token: fmt.Sprint("acme_", i)})
+		b.reason(gateway.Request{Token: fmt.Sprint("nobodys-", i)})
+	}
+	for _, name := range []string{"globex", "initech"} {
+		if n := b.partners[name].IntrospectionCount(); n != 0 {
+			t.Errorf("%s was asked %d times about tokens of others", name, n)
+		}
+	}
+}
+
+// TestSSR05AKeyManagerThatHangs checks that the tokens of a hanging key manager are rejected within a time
+// limit. Other tokens are unaffected.
+func TestSSR05AKeyManagerThatHangs(t *testing.T) {
+	t.Parallel()
+	b := newGatewayFixture(t)
+	for _, name := range []string{"acme", "globex"} {
+		b.awaitReason("", gateway.Request{Token: name + "_1"})
+	}
+	b.partners["acme"].HangIntrospection()
+	var flood sync.WaitGroup
+	for i := range 200 {
+		flood.Go(func() {
+			if got := b.reason(gateway.Request{Token: fmt.Sprint("acme_hangs_", i)}); got != gateway.Unreachable {
+				t.Errorf("a token that nobody answers for: %q", got)
+			}
+		})
+	}
+	begun := time.Now()
+	for i := range 100 {
+		if got := b.reason(gateway.Request{Token: fmt.Sprint("globex_", i)}); got != "" {
+			t.Fatalf("a token of another key manager: %q", got)
+		}
+		if got := b.reason(gateway.Request{Token: "kr1_" + strings.Repeat("A", 59)}); got != gateway.Inactive {
+			t.Fatalf("an opaque token of ours: %q", got)
+		}
+	}
+	t.Logf("200 questions to others in %s", time.Since(begun))
+	flood.Wait()
+}
+
+// TestGW01WhatWSO2Asks checks that the tenant header gives a credential no access to another tenant's data or
+// key managers.
+func TestGW01WhatWSO2Asks(t *testing.T) {
+	t.Parallel()
+	b := newGatewayFixture(t)
+	b.create("tenants", map[string]any{"id": "umbrella"})
+	credential := b.create("gateways", map[string]any{"name": "theirs", "tenants": []string{"umbrella"}})["credential"].(string)
+	ask := func(method, path, tenant, body string) (int, string) {
+		t.Helper()
+		auth := BasicAuth("admin", credential)
+		if strings.HasPrefix(path, "/gateway/") {
+			auth = "Bearer " + credential
+		}
+		return b.As(auth).Send(method, path, body, "xWSO2Tenant", tenant).statusAndBody()
+	}
+	for _, list := range []string{"keymanagers", "revokedjwt", "apis", "scopes"} {
+		for tenant, want := range map[string]int{"carbon.super": 404, "default": 404, "": 404, "umbrella": 200, "ALL": 200} {
+			if status, body := ask("GET", "/internal/data/v1/"+list, tenant, ""); status != want || strings.Contains(body, "acme") {
+				t.Errorf("%s of %q: %d %s", list, tenant, status, body)
+			}
+		}
+	}
+	if status, body := ask("POST", "/internal/data/v1/notify", "", `{"type":"consumer_app_revocation_event","consumerKey":"shop","revocationTime":1}`); status != 403 {
+		t.Errorf("a notice of a gateway: %d %s", status, body)
+	}
+	for _, path := range []string{"introspect", "key-managers/refresh"} {
+		if status, body := ask("POST", "/gateway/v1/"+path, "", "tenant=default&key_manager=acme&token=acme_1"); status != 404 {
+			t.Errorf("%s of another tenant's key manager: %d %s", path, status, body)
+		}
+	}
+	if n := b.partners["acme"].IntrospectionCount(); n != 0 {
+		t.Errorf("acme was asked %d times", n)
+	}
+}
+
+// TestGW09NothingIsCompressed checks that responses are not compressed. The compressed length could reveal a
+// secret next to attacker-controlled text.
+func TestGW09NothingIsCompressed(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	for _, path := range []string{"/login", "/account", "/admin/v1/clients", "/gateway/v1/key-managers", "/internal/data/v1/keymanagers", "/oauth2/jwks", "/portal"} {
+		resp := s.Send("GET", path, nil, "Accept-Encoding", "gzip, br, zstd, deflate")
+		if got := resp.Header.Get("Content-Encoding"); got != "" || resp.Status >= 500 {
+			t.Errorf("%s: %d, Content-Encoding %q", path, resp.Status, got)
+		}
+	}
+}

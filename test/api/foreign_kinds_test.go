@@ -1,0 +1,152 @@
+package apitest
+
+import (
+	"crypto/rand"
+	"encoding/base64"
+	"encoding/json"
+	"maps"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/test/testutil/testproof"
+)
+
+// TestMissP17KindsOfForeignTokens checks that a gateway accepts a key manager's access tokens but not its
+// other JWTs. The node must give the same explanation.
+func TestMissP17KindsOfForeignTokens(t *testing.T) {
+	t.Parallel()
+	b := newGatewayFixture(t)
+	acme := b.partners["acme"]
+	b.awaitReason("", gateway.Request{Token: acme.Token("k1", nil)})
+	for name, tt := range map[string]struct {
+		claims map[string]any
+		want   gateway.Reason
+	}{
+		"Keycloak access token":      {map[string]any{"claim typ": "Bearer", "azp": "web", "nonce": "n"}, ""},
+		"Keycloak ID token":          {map[string]any{"claim typ": "ID", "azp": "web"}, gateway.WrongType},
+		"Keycloak refresh token":     {map[string]any{"claim typ": "Refresh"}, gateway.WrongType},
+		"Keycloak logout token":      {map[string]any{"claim typ": "Logout"}, gateway.WrongType},
+		"ID token of a code":         {map[string]any{"scp": nil, "azp": nil, "at_hash": "x"}, gateway.WrongType},
+		"ID token with a nonce":      {map[string]any{"scp": nil, "nonce": "n"}, gateway.WrongType},
+		"ID token of Auth0":          {map[string]any{"scp": nil, "azp": nil, "nickname": "bob", "sid": "s"}, gateway.WrongType},
+		"ID token without a nonce":   {map[string]any{"scp": nil, "aud": "shop", "auth_time": 1, "sid": "s"}, gateway.WrongType},
+		"ID token with client_id":    {map[string]any{"scp": nil, "azp": nil, "aud": []string{"x", "c"}, "client_id": "c", "nonce": "n"}, gateway.WrongType},
+		"ID token with a profile":    {map[string]any{"scp": nil, "azp": nil, "email": "a@b.c", "name": "x"}, gateway.WrongType},
+		"Keycloak action token":      {map[string]any{"scp": nil, "claim typ": "reset-credentials"}, gateway.WrongType},
+		"Entra token for own API":    {map[string]any{"scp": nil, "aud": "shop", "azpacr": "1", "uti": "u"}, ""},
+		"WSO2 token without scope":   {map[string]any{"scp": nil, "aud": "shop", "aut": "APPLICATION_USER", "email": "a@b.c"}, ""},
+		"user token without scope":   {map[string]any{"scp": nil, "aud": "account", "auth_time": 1}, ""},
+		"access token of a machine":  {map[string]any{"scp": nil, "gty": "client-credentials"}, ""},
+		"access token by its header": {map[string]any{"typ": "at+jwt", "client_id": "web"}, ""},
+		"logout token":               {map[string]any{"typ": "logout+jwt"}, gateway.WrongType},
+		"request object":             {map[string]any{"response_type": "code", "client_id": "web"}, gateway.WrongType},
+	} {
+		b.checkDecision("MISS-P17 "+name, gateway.Request{Token: acme.Token("k1", tt.claims)}, tt.want)
+	}
+}
+
+// TestMissP12PathsBelowTheContext checks that gateway and node interpret paths identically.
+func TestMissP12PathsBelowTheContext(t *testing.T) {
+	t.Parallel()
+	b := newGatewayFixture(t)
+	b.create("apis", map[string]any{"name": "users", "context": "/users", "resources": []any{
+		map[string]any{"path": "/admin", "scopes": []string{}},
+		map[string]any{"path": "/users/admin", "scopes": []string{"admin"}}, map[string]any{"path": "/*", "scopes": []string{}},
+	}})
+	token := b.partners["acme"].Token("k1", nil)
+	at := func(path string) gateway.Request {
+		return gateway.Request{Token: token, API: "users", Method: "GET", URL: path}
+	}
+	b.awaitReason("", at("/users/5"))
+	for path, want := range map[string]gateway.Reason{
+		"/users/users/admin": gateway.InsufficientScope, "/users/users/admin/?a=b": gateway.InsufficientScope, "/users/users/%61dmin": gateway.InsufficientScope,
+		"/users/users/ADMIN": gateway.InsufficientScope, "/users//users/admin": gateway.AmbiguousPath, "/users/x/../users/admin": gateway.AmbiguousPath,
+		"/users/admin": "", "/users": "", "/users-2/x": gateway.UnknownResource, "/x": gateway.UnknownResource,
+	} {
+		b.checkDecision("MISS-P12 "+path, at(path), want)
+	}
+	told := b.Await(200, "POST", "/admin/v1/explain", `{"token":"`+token+`","api":"users","method":"GET","url":"/users/admin","context_removed":true}`).JSON
+	if told["reason"] != string(gateway.InsufficientScope) {
+		t.Errorf("MISS-P12 without the context: %v", told)
+	}
+}
+
+// TestMissP19SharedIssuers checks that creating or updating a shared issuer requires bound claims. A public
+// client then gets tokens only for matching assertions.
+func TestMissP19SharedIssuers(t *testing.T) {
+	t.Parallel()
+	s, key := newFixture(t), testproof.New(t)
+	const path = "/admin/v1/trusted-issuers"
+	record := func(issuer, more string) string {
+		return `{"issuer":"` + issuer + `","jwks":` + string(key.JWKS(t, "k1")) + more + `}`
+	}
+	const github = "https://token.actions.githubusercontent.com"
+	for issuer, claim := range map[string]string{github: "repository_owner", github + "/acme": "repository_owner", "https://gitlab.com": "namespace_path", "https://accounts.google.com": "hd"} {
+		for _, more := range []string{"", `,"bound_claims":{}`, `,"bound_claims":{"ref":["refs/heads/main"]}`, `,"bound_claims":{"sub":["*"]}`, `,"bound_claims":{"` + claim + `":["*"]}`, `,"map_to_user":true`} {
+			status, body := s.Send("POST", path, record(issuer, more)).statusAndBody()
+			if status != 400 || !strings.Contains(body, "bound_claims") || !strings.Contains(body, claim) {
+				t.Errorf("MISS-P19 %s%s: %d %s", issuer, more, status, body)
+			}
+		}
+	}
+	made := s.Await(201, "POST", path, record(github, `,"token_exchange":true,"bound_claims":{"repository":["acme/*"],"ref_protected":true,"run":7}`)).JSON
+	if text, err := json.Marshal(made["bound_claims"]); err != nil || string(text) != `{"ref_protected":["true"],"repository":["acme/*"],"run":["7"]}` {
+		t.Errorf("bound_claims are %s, %v", text, err)
+	}
+	at := path + "/~" + base64.RawURLEncoding.EncodeToString([]byte(github))
+	for name, change := range map[string]string{
+		"none left": `{"bound_claims":null}`, "the one that counts is gone": `{"bound_claims":{"repository":null}}`, "wider": `{"bound_claims":{"repository":["*/*"]}}`,
+		"one value for all": `{"bound_claims":{"repository":["acme/*","*"]}}`, "an object": `{"bound_claims":{"repository":[{"a":1}]}}`, "no value": `{"bound_claims":{"repository":[]}}`,
+	} {
+		if status, body := s.Send("PATCH", at, change).statusAndBody(); status != 400 || !strings.Contains(body, "bound_claims") {
+			t.Errorf("MISS-P19 %s: %d %s", name, status, body)
+		}
+	}
+	if status, body := s.Send("PUT", at, record(github, "")).statusAndBody(); status != 400 {
+		t.Errorf("MISS-P19 PUT without a condition: %d %s", status, body)
+	}
+	if steps := s.runCheck(at); !strings.Contains(steps, `"ok":true`) {
+		t.Errorf("check says %s", steps)
+	}
+	s.Await(200, "PATCH", at, `{"enabled":false,"bound_claims":null}`)
+	if steps := s.runCheck(at); !strings.Contains(steps, `"ok":false`) || !strings.Contains(steps, "repository_owner") {
+		t.Errorf("check says %s", steps)
+	}
+	s.Await(200, "PATCH", at, `{"enabled":true,"bound_claims":{"repository":["acme/*"]}}`)
+
+	s.create("clients", map[string]any{"client_id": "ci", "token_endpoint_auth_method": "none", "grant_types": []string{"urn:ietf:params:oauth:grant-type:jwt-bearer"}, "scope": "read"})
+	ask := func(claims map[string]any) int {
+		now := time.Now().Unix()
+		all := map[string]any{"iss": github, "sub": "repo:acme/web:ref:refs/heads/main", "repository": "acme/web", "aud": s.issuer, "iat": now, "exp": now + 300, "jti": rand.Text()}
+		maps.Copy(all, claims)
+		form := url.Values{"client_id": {"ci"}, "grant_type": {"urn:ietf:params:oauth:grant-type:jwt-bearer"}, "assertion": {key.Sign(t, map[string]any{"alg": "ES256", "kid": "k1"}, all)}}
+		status, _ := s.As("").Send("POST", "/oauth2/token", form).statusAndBody()
+		return status
+	}
+	if got := ask(nil); got != 200 {
+		t.Errorf("a job of ours: %d", got)
+	}
+	for _, repository := range []any{"evil/web", "acme-evil/web", "acme", nil, []string{}} {
+		if got := ask(map[string]any{"repository": repository, "sub": "repo:evil/web:ref:refs/heads/main"}); got != 400 {
+			t.Errorf("MISS-P19 a stranger's job of %v: %d", repository, got)
+		}
+	}
+	for _, body := range []string{`{"name":"actions","type":"oidc","issuer":"` + github + `","endpoints":{"jwks":"` + github + `/.well-known/jwks"},"self_validate_jwt":true}`} {
+		if status, text := s.Send("POST", "/admin/v1/key-managers", body).statusAndBody(); status != 400 || !strings.Contains(text, "bound_claims") {
+			t.Errorf("MISS-P19 as a key manager: %d %s", status, text)
+		}
+	}
+}
+
+// runCheck calls a check endpoint and returns its report.
+func (s *fixture) runCheck(at string) string {
+	s.t.Helper()
+	status, body := s.Send("POST", at+"/check", nil).statusAndBody()
+	if status != 200 {
+		s.t.Fatalf("check: %d %s", status, body)
+	}
+	return body
+}

@@ -1,0 +1,100 @@
+package apitest
+
+import (
+	"testing"
+
+	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testpeer"
+)
+
+// revokeAt revokes tokens of a key manager, and waits for the gateway.
+func (b *gatewayFixture) revokeAt(manager, member, value string) {
+	b.t.Helper()
+	seq := b.expectJSON(200, "POST", "/admin/v1/revocations", object{"key_manager": manager, member: value})["seq"].(float64)
+	require.Eventually(b.t, "the event at the gateway", func() bool { return float64(b.g.Status().Head) >= seq })
+}
+
+func (b *gatewayFixture) checkTokens(want gateway.Reason, tokens map[string]string) {
+	b.t.Helper()
+	for name, token := range tokens {
+		b.checkDecision(name, gateway.Request{Token: token}, want)
+	}
+}
+
+func TestBothVersionsOfEntraTokens(t *testing.T) {
+	t.Parallel()
+	b := newGatewayFixture(t)
+	entra := testpeer.NewIssuer(t, "entra", "none")
+	const firstIssuer = "https://sts.windows.net/contoso/"
+	b.create("key-managers", object{
+		"name": "entra", "type": "entra", "issuer": entra.URL, "further_issuers": []string{firstIssuer},
+		"certificates": object{"kind": "jwks", "value": entra.URL + "/jwks"}, "endpoints": object{"token": entra.URL + "/token"},
+		"connection": object{"azure_ad_client_id": "keyraft", "azure_ad_client_secret": "s3cret"},
+	})
+	b.create("apis", object{"name": "orders", "resources": []object{{"path": "/*", "scopes": []string{"Orders.Read"}}}})
+	// The defaults come back in the answer. Saving them must change nothing.
+	b.Await(200, "PATCH", "/admin/v1/key-managers/entra", `{"consumer_key_claim":"azp","scopes_claim":"scp"}`)
+	service := func(client string) string {
+		return entra.Token("k1", object{"iss": firstIssuer, "azp": nil, "appid": client, "scp": nil, "roles": []string{"Orders.Read"}, "jti": nil, "uti": "u"})
+	}
+	user := func(client, oid string) string {
+		return entra.Token("k1", object{"azp": client, "scp": "Orders.Read", "oid": oid, "jti": nil, "uti": "u"})
+	}
+	atAPI := func(token string) gateway.Request {
+		return gateway.Request{Token: token, API: "orders", Method: "GET", URL: "/"}
+	}
+	b.awaitReason("", atAPI(service("c")))
+	b.checkDecision("a service", atAPI(service("c")), "")
+	b.checkDecision("a user", atAPI(user("c", "ann")), "")
+	b.checkDecision("no client", atAPI(entra.Token("k1", object{"azp": nil})), gateway.Malformed)
+	login := entra.Token("k1", object{"azp": nil, "scp": nil, "aud": "c", "uti": "u", "roles": []string{"Orders.Read"}})
+	b.checkDecision("an ID token with roles", atAPI(login), gateway.WrongType)
+
+	ended := map[string]string{"v1.0": service("c"), "v2.0": user("c", "ann"), "by oid": user("d", "bea"), "without jti": user("d", "carl")}
+	b.revokeAt("entra", "client_id", "c")
+	b.revokeAt("entra", "subject", "bea")
+	b.revokeAt("entra", "token", ended["without jti"])
+	b.checkTokens(gateway.Revoked, ended)
+	b.checkTokens("", map[string]string{"another service": service("d"), "another user": user("d", "ann")})
+
+	b.Await(200, "PATCH", "/admin/v1/key-managers/entra", object{
+		"issuer": firstIssuer, "further_issuers": []string{entra.URL}, "connection": object{"azure_ad_client_secret": "s3cret"}, "scopes_claim": "other",
+	})
+	b.awaitReason(gateway.InsufficientScope, atAPI(service("d")))
+	b.checkTokens(gateway.Revoked, ended)
+}
+
+func TestEveryNameOfAForeignTokenCounts(t *testing.T) {
+	t.Parallel()
+	b := newGatewayFixture(t)
+	acme := b.partners["acme"]
+	nameless, second := acme.Token("k1", object{"azp": nil}), acme.Token("k1", object{"client_id": "second"})
+	elsewhere := b.partners["globex"].Token("k1", object{"azp": nil})
+	b.awaitReason("", gateway.Request{Token: nameless})
+	b.awaitReason("", gateway.Request{Token: elsewhere})
+	b.revokeAt("acme", "subject", "nobody")
+	b.checkTokens("", map[string]string{"no client": nameless, "two names": second})
+	b.revokeAt("acme", "client_id", "second")
+	b.checkTokens(gateway.Revoked, map[string]string{"no client": nameless, "two names": second})
+	b.checkTokens("", map[string]string{"another client": acme.Token("k1", nil), "another key manager": elsewhere})
+
+	// This server's introspection names the client "shop" and the subject "bob" for every token, and no jti.
+	remote := testpeer.NewIssuer(t, "remote", ".+")
+	body := remote.KeyManager(nil)
+	delete(body, "token_handling")
+	body["self_validate_jwt"] = false
+	b.create("key-managers", body)
+	tokens := map[string]string{
+		"by jti": remote.Token("k1", nil), "by the JWT's client": remote.Token("k1", object{"azp": "inner"}),
+		"by the JWT's subject": remote.Token("k1", object{"sub": "ann"}),
+	}
+	for _, token := range tokens {
+		b.awaitReason("", gateway.Request{Token: token})
+	}
+	b.revokeAt("remote", "token", tokens["by jti"])
+	b.revokeAt("remote", "client_id", "inner")
+	b.revokeAt("remote", "subject", "ann")
+	b.checkTokens(gateway.Revoked, tokens)
+	b.checkTokens("", map[string]string{"only the response names the client": remote.Token("k1", object{"azp": nil})})
+}

@@ -1,0 +1,145 @@
+package apitest
+
+import (
+	"fmt"
+	"net/url"
+	"testing"
+
+	"github.com/keyraft/keyraft/sdk/gateway"
+)
+
+// TestMissG2TokensForOthersAreRefused checks the audience rule of a gateway without settings, of a gateway
+// with its own audience, and of the node that explains both.
+func TestMissG2TokensForOthersAreRefused(t *testing.T) {
+	t.Parallel()
+	const other, orders = "https://other.example", "https://orders.example"
+	b := newGatewayFixture(t)
+	b.create("apis", map[string]any{"name": "open"})
+	b.create("apis", map[string]any{"name": "orders", "audience": []string{"https://ORDERS.example:443/"}})
+	acme := b.partners["acme"]
+	for _, format := range []string{"jwt", "opaque"} {
+		secret := b.create("clients", map[string]any{"client_id": format, "access_token_format": format, "resources": []string{other, orders}})["client_secret"].(string)
+		issue := func(resource string) string {
+			form := url.Values{"grant_type": {"client_credentials"}}
+			if resource != "" {
+				form.Set("resource", resource)
+			}
+			return b.As(BasicAuth(format, secret)).Await(200, "POST", "/oauth2/token", form.Encode()).JSON["access_token"].(string)
+		}
+		b.awaitReason("", gateway.Request{Token: issue(orders), API: "orders"})
+		for _, tt := range []struct {
+			resource, api string
+			want          gateway.Reason
+		}{
+			{"", "", ""}, {"", "open", ""}, {"", "orders", gateway.WrongAudience},
+			{other, "", gateway.WrongAudience}, {other, "open", gateway.WrongAudience}, {other, "orders", gateway.WrongAudience},
+			{orders, "", gateway.WrongAudience}, {orders, "open", gateway.WrongAudience}, {orders, "orders", ""},
+		} {
+			b.checkDecision(fmt.Sprintf("MISS-G2 %s token for %q at %q", format, tt.resource, tt.api), gateway.Request{Token: issue(tt.resource), API: tt.api}, tt.want)
+		}
+	}
+	for _, tt := range []struct {
+		aud  any
+		want gateway.Reason
+	}{
+		{nil, ""}, {"account", ""}, {"api://default", ""}, {"web", ""}, {b.issuer, ""}, {[]string{other, b.issuer}, ""},
+		{"api://web", ""}, {"api://billing", gateway.WrongAudience},
+		// Keyraft is the client "keyraft" at this server. Keycloak adds "account", and each client in which the user has a role.
+		{"keyraft", ""}, {[]string{"keyraft", "account"}, ""}, {[]string{"keyraft", "billing", "account"}, ""}, {"keyraft-2", gateway.WrongAudience},
+		{other, gateway.WrongAudience}, {"billing", gateway.WrongAudience}, {[]string{"account", other}, gateway.WrongAudience},
+	} {
+		token := acme.Token("k1", map[string]any{"aud": tt.aud, "azp": "web"})
+		b.checkDecision(fmt.Sprintf("MISS-G2 another server's token for %v", tt.aud), gateway.Request{Token: token, API: "open"}, tt.want)
+	}
+	forKeyraft := gateway.Request{Token: acme.Token("k1", map[string]any{"aud": "keyraft"}), API: "orders"}
+	b.checkDecision("MISS-G2 a token for Keyraft at an API with an audience", forKeyraft, gateway.WrongAudience)
+
+	for audience, accepted := range map[string][3]bool{other: {true, false, false}, "*": {true, true, true}} {
+		b.close()
+		b.audience = []string{audience}
+		b.startGateway()
+		for i, aud := range []any{other + "/", orders, nil} {
+			token := acme.Token("k1", map[string]any{"aud": aud})
+			want := gateway.WrongAudience
+			if accepted[i] {
+				want = ""
+			}
+			b.awaitReason(want, gateway.Request{Token: token, API: "open"})
+			told := b.Await(200, "POST", "/admin/v1/explain", fmt.Sprintf(`{"token":%q,"audience":%q}`, token, audience)).JSON
+			if told["reason"] != string(want) {
+				t.Errorf("a token for %v at a gateway for %s is explained as %v", aud, audience, told)
+			}
+		}
+		b.awaitReason(gateway.WrongAudience, gateway.Request{Token: acme.Token("k1", map[string]any{"aud": other}), API: "orders"})
+	}
+}
+
+// TestMissG4PublicResources checks requests that need no token, also after a restart from the cache file.
+func TestMissG4PublicResources(t *testing.T) {
+	t.Parallel()
+	b := newGatewayFixture(t)
+	b.Await(400, "POST", "/admin/v1/apis", `{"name":"shop","resources":[{"path":"/a","scopes":["read"],"public":true}]}`)
+	b.Await(201, "POST", "/admin/v1/apis", `{"name":"shop","resources":[{"method":"GET","path":"/catalog/*","scopes":[],"public":true},{"path":"/cart","scopes":[]}]}`)
+	token := b.partners["acme"].Token("k1", nil)
+	catalog := gateway.Request{API: "shop", Method: "GET", URL: "/catalog/5"}
+	for range 2 {
+		b.awaitReason("", catalog)
+		for _, tt := range []struct {
+			r         gateway.Request
+			anonymous bool
+			want      gateway.Reason
+		}{
+			{catalog, true, ""},
+			{gateway.Request{API: "shop", Method: "GET", URL: "/catalog/5", Token: token}, false, ""},
+			{gateway.Request{API: "shop", Method: "GET", URL: "/catalog/5", Token: token[:len(token)-6] + "AAAAAA"}, true, ""},
+			{gateway.Request{API: "shop", Method: "GET", URL: "/catalog/5", Scheme: "Basic", Token: "YTpi"}, true, ""},
+			{gateway.Request{API: "shop", Method: "GET", URL: "/cart"}, false, gateway.NoToken},
+			{gateway.Request{API: "shop", Method: "PUT", URL: "/catalog/5"}, false, gateway.NoToken},
+			{gateway.Request{API: "shop", Method: "GET", URL: "/catalog/../cart"}, false, gateway.NoToken},
+			{gateway.Request{Method: "GET", URL: "/catalog/5"}, false, gateway.NoToken},
+			{gateway.Request{API: "shop", Method: "OPTIONS", URL: "/cart", Preflight: true}, true, ""},
+			{gateway.Request{Method: "OPTIONS", URL: "/cart", Preflight: true}, true, ""},
+			{gateway.Request{API: "shop", Method: "OPTIONS", URL: "/cart"}, false, gateway.NoToken},
+			{gateway.Request{API: "shop", Method: "OPTIONS", URL: "/cart", Preflight: true, MethodOverride: "GET"}, false, gateway.NoToken},
+			{gateway.Request{API: "shop", Method: "GET", URL: "/cart", Preflight: true}, false, gateway.NoToken},
+			{gateway.Request{API: "none", Method: "OPTIONS", URL: "/cart", Preflight: true}, false, gateway.NoToken},
+		} {
+			who, err := b.g.Validate(t.Context(), tt.r)
+			if b.reason(tt.r) != tt.want || err == nil && (who.Anonymous != tt.anonymous || (who.Subject == "") != tt.anonymous) {
+				t.Errorf("MISS-G4 %s %s at %q: %+v, %v", tt.r.Method, tt.r.URL, tt.r.API, who, err)
+			}
+		}
+		b.checkDecision("a bad token at a public resource", gateway.Request{API: "shop", Method: "GET", URL: "/catalog/5", Token: "nonsense"}, "")
+		b.close()
+		b.startGateway()
+	}
+	b.Await(200, "PATCH", "/admin/v1/apis/shop", `{"enabled":false}`)
+	b.awaitReason(gateway.NoToken, catalog)
+}
+
+// TestMissG7ADeregisteredGatewayAcceptsNothing checks both halves of a deregistration: receipts stop waiting
+// for the gateway, and the gateway stops accepting tokens.
+func TestMissG7ADeregisteredGatewayAcceptsNothing(t *testing.T) {
+	t.Parallel()
+	b := newGatewayFixture(t)
+	r := gateway.Request{Token: b.partners["acme"].Token("k1", nil)}
+	b.awaitReason("", r)
+	b.close()
+	b.close = func() {}
+	for try := 1; ; try++ { // a busy machine may need more than the one second of a try
+		err := b.g.Deregister(t.Context())
+		if err == nil {
+			break
+		}
+		if try == 20 {
+			t.Fatal(err)
+		}
+	}
+	if got := b.reason(r); got != gateway.Stale || !b.g.Status().Refusing {
+		t.Errorf("MISS-G7: the stopped gateway says %q", got)
+	}
+	told := b.Await(200, "POST", "/admin/v1/revocations?wait=gateways&timeout=20s", `{"subject":"alice"}`).JSON
+	if receipt, _ := told["receipt"].([]any); told["complete"] != true || len(receipt) != 0 {
+		t.Errorf("MISS-G7: %v", told)
+	}
+}

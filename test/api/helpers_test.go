@@ -1,0 +1,87 @@
+package apitest
+
+import (
+	"net/url"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/test/testutil/testsuite"
+)
+
+type cliResult struct {
+	code     int
+	out, err string
+}
+
+// runCLI runs the keyraft program with the URL and token of c.
+func (c *Client) runCLI(args ...string) cliResult {
+	c.t.Helper()
+	cmd := exec.CommandContext(c.t.Context(), testsuite.Keyraft(c.t), args...)
+	for name, value := range c.Env() {
+		cmd.Env = append(cmd.Env, name+"="+value)
+	}
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if cmd.ProcessState == nil {
+		c.t.Fatal(err)
+	}
+	return cliResult{cmd.ProcessState.ExitCode(), string(out), stderr.String()}
+}
+
+// expectCLI runs the keyraft program, requires an exit code and returns the standard output.
+func (c *Client) expectCLI(code int, args ...string) string {
+	c.t.Helper()
+	r := c.runCLI(args...)
+	if r.code != code {
+		c.t.Fatalf("keyraft %s: code %d\n%s%s", strings.Join(args, " "), r.code, r.out, r.err)
+	}
+	return r.out
+}
+
+func (c *Client) forTenant(id string) *Client { return NewClient(c.t, c.base+"/t/"+id, c.auth) }
+
+// sendJSON is like Send, but requires a response body that is empty or a JSON object.
+func (c *Client) sendJSON(method, path string, body any, header ...string) (int, map[string]any) {
+	c.t.Helper()
+	r := c.Send(method, path, body, header...)
+	return r.Status, r.requireJSON(c.t)
+}
+
+// expectJSON is like Expect, but requires a response body that is empty or a JSON object.
+func (c *Client) expectJSON(status int, method, path string, body any, header ...string) map[string]any {
+	c.t.Helper()
+	return c.Expect(status, method, path, body, header...).requireJSON(c.t)
+}
+
+func (r Response) requireJSON(t *testing.T) map[string]any {
+	t.Helper()
+	if r.Body != "" && r.JSON == nil {
+		t.Fatalf("%d without a JSON object: %s", r.Status, r.Body)
+	}
+	return r.JSON
+}
+
+func (r Response) statusAndBody() (int, string) { return r.Status, r.Body }
+
+// newForm builds a form from pairs of name and value. A later pair replaces an earlier pair.
+func newForm(pairs ...string) url.Values {
+	form := url.Values{}
+	for pair := range slices.Chunk(pairs, 2) {
+		form.Set(pair[0], pair[1])
+	}
+	return form
+}
+
+// overrideForm sets pairs of name and value in form. An empty value removes the parameter.
+func overrideForm(form url.Values, pairs []string) url.Values {
+	for pair := range slices.Chunk(pairs, 2) {
+		form.Del(pair[0])
+		if pair[1] != "" {
+			form.Set(pair[0], pair[1])
+		}
+	}
+	return form
+}

@@ -1,0 +1,56 @@
+package apitest
+
+import (
+	"bytes"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/keyraft/keyraft/server"
+	"github.com/keyraft/keyraft/test/testutil/require"
+)
+
+// sharedLog collects the log of a node.
+type sharedLog struct {
+	mu   sync.Mutex
+	text bytes.Buffer
+}
+
+func (l *sharedLog) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(p)
+}
+
+func (l *sharedLog) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.String()
+}
+
+// TestAnotherIssuerIsNamed joins a node with another issuer, and restores a backup under another issuer.
+// Each time, a warning must name both issuers (MISS-R14).
+func TestAnotherIssuerIsNamed(t *testing.T) {
+	t.Parallel()
+	const old, other = "https://old.example", "https://other.example"
+	namesBoth := func(text string) bool { return strings.Contains(text, old) && strings.Contains(text, other) }
+	first := Start(t, map[string]string{"dev": "true", "issuer": old})
+	admin := first.Admin(t)
+	backup := admin.Await(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
+	token := admin.Await(201, "POST", "/admin/v1/cluster/join-tokens", `{"suffrage":"nonvoter"}`).Field("token")
+	var log sharedLog
+	second := StartWith(t, map[string]string{
+		"dev": "true", "issuer": other, "non-voter": "true", "join": first.URL, "join-token": token, "log-level": "warn", "write-timeout": "1m",
+	}, func(cfg *server.Config) { cfg.Stderr = &log })
+	if !namesBoth(log.String()) {
+		t.Errorf("the log of the new node:\n%s", log.String())
+	}
+	require.Eventually(t, "a warning in the status of the first node", func() bool {
+		return namesBoth(admin.Expect(200, "GET", "/admin/v1/cluster/status", nil).Body)
+	})
+	follower := NewClient(t, second.URL, admin.auth)
+	restored := follower.Await(200, "POST", "/admin/v1/cluster/snapshot", backup, "Content-Type", "application/octet-stream")
+	if !namesBoth(restored.Body) {
+		t.Errorf("the response to the restore: %s", restored.Body)
+	}
+}

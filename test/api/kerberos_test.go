@@ -1,0 +1,214 @@
+package apitest
+
+import (
+	"encoding/base64"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/test/testutil/testpeer"
+	"github.com/keyraft/keyraft/test/testutil/testsuite"
+)
+
+// TestKRB01KRB08KRB09Kerberos uses tickets from a real KDC with the grant and the login page.
+func TestKRB01KRB08KRB09Kerberos(t *testing.T) {
+	testsuite.Join(t, "directories")
+	t.Parallel()
+	kdc, other := testpeer.StartKDC(t, ""), testpeer.StartKDC(t, "OTHER.COM")
+	s := newFixture(t)
+	s.patch("clients/web", 200,
+		`{"grant_types":["kerberos","refresh_token","authorization_code"],"scope":"openid profile offline_access orders","skip_consent":true}`)
+	s.create("roles", map[string]any{"name": "clerk"})
+	s.create("scopes", map[string]any{"name": "orders", "roles": []string{"clerk"}})
+	keytab := filepath.Join(t.TempDir(), "http.keytab")
+	if err := os.WriteFile(keytab, kdc.ExportKeytab(t, "HTTP/localhost"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cli := s.expectCLI
+	cli(0, "kerberos-realm", "create", kdc.Realm, "--service", "HTTP/localhost", "--keytab-file", keytab)
+	if out := cli(1, "kerberos-realm", "check", kdc.Realm); !strings.Contains(out, "browsers that open") || !strings.Contains(out, "ok     key of HTTP/localhost") {
+		t.Errorf("the check says\n%s", out)
+	}
+
+	kdc.SignIn(t, "alice", "10m")
+	ask := func(status int, realm, token string, pairs ...string) map[string]any {
+		t.Helper()
+		return s.webToken(status, append([]string{"grant_type", "kerberos", "kerberos_realm", realm, "kerberos_token", token}, pairs...)...)
+	}
+	token := kdc.Token(t)
+	if out := cli(1, "kerberos-realm", "check", kdc.Realm, "--ticket", token); !strings.Contains(out, "ok     ticket: alice@EXAMPLE.COM for HTTP/localhost") {
+		t.Errorf("the check of a ticket says\n%s", out)
+	}
+	ask(400, "OTHER.COM", token)
+	ask(400, kdc.Realm, token, "scope", "openid orders") // no role, and nothing is used up
+	got := ask(200, kdc.Realm, token, "scope", "openid profile offline_access")
+	me := s.As("Bearer "+got["access_token"].(string)).Await(200, "GET", "/oauth2/userinfo", nil).JSON
+	if me["preferred_username"] != "EXAMPLE.COM/alice" {
+		t.Errorf("userinfo says %v", me)
+	}
+	ask(400, kdc.Realm, token, "scope", "openid") // KRB-01
+	got = s.webToken(200, "grant_type", "refresh_token", "refresh_token", got["refresh_token"].(string))
+	if again := s.As("Bearer "+ask(200, kdc.Realm, kdc.Token(t), "scope", "openid")["access_token"].(string)).Await(200, "GET", "/oauth2/userinfo", nil).JSON; again["sub"] != me["sub"] {
+		t.Error("two subjects of one person")
+	}
+	other.SignIn(t, "alice", "10m")
+	stranger := other.Token(t)
+	ask(400, kdc.Realm, stranger)
+	if out := cli(1, "kerberos-realm", "check", kdc.Realm, "--ticket", stranger); !strings.Contains(out, "WRONG  ticket: the ticket is from the realm") {
+		t.Errorf("the check of a stranger's ticket says\n%s", out)
+	}
+	for name, bad := range map[string]string{
+		"nothing": base64.StdEncoding.EncodeToString([]byte("x")), "KRB-08 NTLM": base64.StdEncoding.EncodeToString([]byte("NTLMSSP\x00\x01\x00\x00\x00")), "no base64": "?",
+	} {
+		if answer := ask(400, kdc.Realm, bad); answer["access_token"] != nil {
+			t.Errorf("%s gives a token", name)
+		}
+	}
+
+	// The login page.
+	jar := filepath.Join(t.TempDir(), "cookies")
+	start := strings.Replace(s.node.URL, "127.0.0.1", "localhost", 1) + authorizePath("scope", "openid profile")
+	visit := func(k *testpeer.KDC, to string, more ...string) (status, next string) {
+		t.Helper()
+		status, next, _ = strings.Cut(k.RunCurl(t, append(more, "-o", "/dev/null", "-c", jar, "-b", jar, "-w", "%{http_code} %{redirect_url}", to)...), " ")
+		return status, next
+	}
+	if status, next := visit(kdc, start); status != "200" || next != "" {
+		t.Errorf("without spnego the login page is %s, to %s", status, next)
+	}
+	cli(0, "kerberos-realm", "update", kdc.Realm, "--spnego")
+	_, next := visit(kdc, start)
+	if !strings.Contains(next, "/login/negotiate") {
+		t.Fatalf("with spnego the browser is sent to %q", next)
+	}
+	if status, away := visit(kdc, next, "-H", "Sec-Fetch-Dest: image"); status != "200" || away != "" {
+		t.Errorf("KRB-09: an image of another page signs in: %s, to %s", status, away)
+	}
+	if status := kdc.RunCurl(t, "-o", "/dev/null", "-w", "%{http_code}", next); status != "400" {
+		t.Errorf("KRB-09: a browser at which nobody has asked signs in: %s", status)
+	}
+	_, next = visit(kdc, next)
+	u, err := url.Parse(next)
+	if err != nil || u.Query().Get("code") == "" {
+		t.Fatalf("a ticket leads to %q", next)
+	}
+	s.redeem(200, u.Query().Get("code"))
+
+	// MISS-P9: a ticket needs no user interaction, so it is not a fresh login.
+	for _, wants := range []string{"prompt=login", "max_age=0"} {
+		page := kdc.RunCurl(t, "-c", jar, "-b", jar, start+"&"+wants)
+		_, flow, _ := strings.Cut(page, `name="flow" value="`)
+		flow, _, _ = strings.Cut(flow, `"`)
+		if flow == "" {
+			t.Fatalf("%s: there is no login page:\n%s", wants, page)
+		}
+		if status, away := visit(kdc, strings.Replace(s.node.URL, "127.0.0.1", "localhost", 1)+"/login/negotiate?flow="+url.QueryEscape(flow)); status != "200" && status != "401" || away != "" {
+			t.Errorf("%s: a ticket is a new login: %s, to %s", wants, status, away)
+		}
+	}
+
+	// A browser without a ticket gets the form in the same response. A rejected ticket leads to the form
+	// without another challenge.
+	page := s.Open(t, authorizePath("scope", "openid profile"))
+	if page.Status != 401 || page.Header.Get("WWW-Authenticate") != "Negotiate" || len(page.Forms) == 0 {
+		t.Fatalf("without a ticket: %d %v", page.Status, page.Header)
+	}
+	if page = s.SubmitForm(t, page, "username", "alice", "password", phrase); page.Status != 200 && page.ExternalURL == nil {
+		t.Errorf("the form beside the question: %d", page.Status)
+	}
+	jar = filepath.Join(t.TempDir(), "others")
+	_, next = visit(other, start)
+	if status, away := visit(other, next); status != "200" || away != "" {
+		t.Errorf("a ticket of another realm: %s, to %s", status, away)
+	}
+	if status, away := visit(other, start); status != "200" || away != "" {
+		t.Errorf("it is asked again: %s, to %s", status, away)
+	}
+	holder := s.As("Bearer " + got["access_token"].(string))
+	holder.Expect(200, "GET", "/oauth2/userinfo", nil)
+	cli(0, "kerberos-realm", "update", kdc.Realm, "--enabled=false")
+	holder.Expect(401, "GET", "/oauth2/userinfo", nil)
+	ask(400, kdc.Realm, kdc.Token(t))
+	s.webToken(400, "grant_type", "refresh_token", "refresh_token", got["refresh_token"].(string))
+}
+
+// TestKRB03ATrustBetweenRealms checks that cross-realm tickets from a real KDC work once the realm is
+// allowed. Users with the same name in different realms stay distinct.
+func TestKRB03ATrustBetweenRealms(t *testing.T) {
+	testsuite.Join(t, "directories")
+	t.Parallel()
+	kdc, sales := testpeer.StartKDC(t, ""), testpeer.StartKDC(t, "SALES.COM")
+	sales.AddCrossRealmTrust(t, kdc)
+	s := newFixture(t)
+	s.patch("clients/web", 200, `{"grant_types":["kerberos"],"redirect_uris":[],"response_types":[],"scope":"openid profile","skip_consent":true}`)
+	s.create("kerberos-realms", map[string]any{"name": kdc.Realm, "services": []string{"HTTP/localhost"}, "keytab": base64.StdEncoding.EncodeToString(kdc.ExportKeytab(t, "HTTP/localhost"))})
+	kdc.SignIn(t, "alice", "10m")
+	sales.SignIn(t, "alice", "10m")
+	who := func(k *testpeer.KDC, status int) (name, sub any) {
+		t.Helper()
+		got := s.webToken(status, "grant_type", "kerberos", "kerberos_realm", kdc.Realm, "kerberos_token", k.Token(t), "scope", "openid profile")
+		if status != 200 {
+			return nil, nil
+		}
+		me := s.As("Bearer "+got["access_token"].(string)).Await(200, "GET", "/oauth2/userinfo", nil).JSON
+		return me["preferred_username"], me["sub"]
+	}
+	who(sales, 400)
+	s.patch("kerberos-realms/"+kdc.Realm, 400, `{"trusted_realms":["SALES.COM"]}`) // that realm is not registered yet
+	for _, args := range [][]string{{"create", sales.Realm}, {"update", kdc.Realm, "--trust", sales.Realm}} {
+		who(sales, 400)
+		s.expectCLI(0, append([]string{"kerberos-realm"}, args...)...)
+	}
+	guest, sub := who(sales, 200)
+	own, other := who(kdc, 200)
+	if guest != "SALES.COM/alice" || own != "EXAMPLE.COM/alice" || sub == other {
+		t.Errorf("they are %v (%v) and %v (%v)", guest, sub, own, other)
+	}
+	for _, realm := range []string{kdc.Realm, sales.Realm} {
+		if status, report := s.Send("POST", "/admin/v1/kerberos-realms/"+realm+"/check", `{"ticket":"`+sales.Token(t)+`"}`).statusAndBody(); status != 200 || !strings.Contains(report, map[string]string{kdc.Realm: "alice@SALES.COM", sales.Realm: "the services of EXAMPLE.COM"}[realm]) {
+			t.Errorf("the check of %s: %d %s", realm, status, report)
+		}
+	}
+	s.patch("kerberos-realms/SALES.COM", 200, `{"enabled":false}`)
+	who(sales, 400)
+	who(kdc, 200)
+}
+
+// TestChromiumSignsInByTicket checks that a browser with a ticket signs in without user interaction. A
+// browser without a ticket shows the form.
+func TestChromiumSignsInByTicket(t *testing.T) {
+	testsuite.Join(t, "directories")
+	t.Parallel()
+	kdc := testpeer.StartKDC(t, "")
+	s := newFixture(t)
+	codes := make(chan string, 10)
+	app := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if code := r.URL.Query().Get("code"); code != "" {
+			codes <- code
+		}
+		_, _ = io.WriteString(w, "the application") // the browser may have disconnected
+	}))
+	t.Cleanup(app.Close)
+	s.patch("clients/web", 200, `{"skip_consent":true,"redirect_uris":["`+app.URL+`/cb"]}`)
+	s.create("kerberos-realms", map[string]any{
+		"name": kdc.Realm, "services": []string{"HTTP/localhost"}, "keytab": base64.StdEncoding.EncodeToString(kdc.ExportKeytab(t, "HTTP/localhost")), "spnego": true,
+	})
+	start := strings.Replace(s.node.URL, "127.0.0.1", "localhost", 1) + authorizePath("redirect_uri", app.URL+"/cb")
+	if page := kdc.OpenInChromium(t, start); !strings.Contains(page, `name="password"`) {
+		t.Errorf("without a ticket the browser shows\n%s", page)
+	}
+	kdc.SignIn(t, "alice", "10m")
+	page := ""
+	for try := 0; try < 5 && !strings.Contains(page, "the application"); try++ {
+		page = kdc.OpenInChromium(t, start)
+	}
+	if !strings.Contains(page, "the application") {
+		t.Fatalf("with a ticket the browser shows\n%s", page)
+	}
+	s.webToken(200, "grant_type", "authorization_code", "code", <-codes, "redirect_uri", app.URL+"/cb", "code_verifier", verifier)
+}

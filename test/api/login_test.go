@@ -1,0 +1,311 @@
+package apitest
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testbrowser"
+)
+
+const (
+	callback = "https://app.example/cb"
+	verifier = "a-verifier-of-forty-three-characters-or-more-0123456789"
+	phrase   = "a long phrase of mine"
+)
+
+// authorizePath returns a valid authorization request of the client "web". pairs override parameters,
+// and an empty value removes a parameter.
+func authorizePath(pairs ...string) string {
+	return "/oauth2/authorize?" + authorizeForm(pairs...).Encode()
+}
+
+func authorizeForm(pairs ...string) url.Values {
+	sum := sha256.Sum256([]byte(verifier))
+	q := url.Values{
+		"client_id": {"web"}, "redirect_uri": {callback}, "response_type": {"code"}, "scope": {"openid profile"}, "state": {"s&t"},
+		"nonce": {"n1"}, "code_challenge": {base64.RawURLEncoding.EncodeToString(sum[:])}, "code_challenge_method": {"S256"},
+	}
+	return overrideForm(q, pairs)
+}
+
+// fixture is a node with the user "alice", the OAuth client "web" and a browser. Its Client sends the
+// admin token.
+type fixture struct {
+	Client
+	node   *Node
+	issuer string
+	secret string
+	*testbrowser.Browser
+}
+
+// newBrowser returns a browser without cookies.
+func (s *fixture) newBrowser() *testbrowser.Browser {
+	return testbrowser.New(s.http, s.issuer, func() string { return s.node.URL })
+}
+
+// forTest returns a copy of s that reports failures to a subtest.
+func (s *fixture) forTest(t *testing.T) *fixture {
+	sub := *s
+	sub.t = t
+	return &sub
+}
+
+// newFixture starts a node. The optional issuer replaces the node's own URL as issuer.
+func newFixture(t *testing.T, issuer ...string) *fixture {
+	t.Helper()
+	settings := map[string]string{"dev": "true"}
+	if len(issuer) > 0 {
+		settings["issuer"] = issuer[0]
+	}
+	return newFixtureWith(t, settings, http.DefaultClient)
+}
+
+// newFixtureWith is newFixture with flags and an HTTP client that trusts the node.
+func newFixtureWith(t *testing.T, settings map[string]string, client *http.Client) *fixture {
+	t.Helper()
+	node := Start(t, settings)
+	s := &fixture{Client: *node.Admin(t).Via(client), node: node, issuer: node.URL}
+	if settings["issuer"] != "" {
+		s.issuer = settings["issuer"]
+	}
+	s.Browser = s.newBrowser()
+	s.create("users", map[string]any{"username": "alice", "password": phrase, "name": "Alice"})
+	made := s.create("clients", map[string]any{
+		"client_id": "web", "client_name": "Shop <b>", "grant_types": []string{"authorization_code", "refresh_token"}, "response_types": []string{"code"},
+		"redirect_uris": []string{callback}, "post_logout_redirect_uris": []string{"https://app.example/bye"}, "scope": "openid profile offline_access read",
+	})
+	s.secret, _ = made["client_secret"].(string)
+	return s
+}
+
+func (s *fixture) create(path string, body map[string]any) map[string]any {
+	s.t.Helper()
+	if path == "service-providers" || path == "identity-providers" && body["kind"] == "saml" {
+		s.awaitSAMLKey()
+	}
+	return s.Await(201, "POST", "/admin/v1/"+path, body).JSON
+}
+
+// webToken calls the token endpoint as the client "web".
+func (s *fixture) webToken(status int, pairs ...string) map[string]any {
+	s.t.Helper()
+	return s.As(BasicAuth("web", s.secret)).Await(status, "POST", "/oauth2/token", newForm(pairs...)).JSON
+}
+
+func (s *fixture) redeem(status int, code string) map[string]any {
+	s.t.Helper()
+	return s.webToken(status, "grant_type", "authorization_code", "code", code, "redirect_uri", callback, "code_verifier", verifier)
+}
+
+func (s *fixture) signIn(p *testbrowser.Page) *testbrowser.Page {
+	s.t.Helper()
+	return s.SubmitForm(s.t, p, "username", "alice", "password", phrase)
+}
+
+// callbackParams returns the parameters of the redirect to the client's callback.
+func callbackParams(t *testing.T, p *testbrowser.Page) url.Values {
+	t.Helper()
+	if p.ExternalURL == nil || !strings.HasPrefix(p.ExternalURL.String(), callback) {
+		t.Fatalf("%d at %s, not with the client:\n%s", p.Status, p.URL, p.Text)
+	}
+	return p.ExternalURL.Query()
+}
+
+// TestSignIn runs login, consent and code redemption without JavaScript. A second visit needs no interaction.
+func TestSignIn(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	p := s.Open(t, authorizePath())
+	if p.Status != 200 || !strings.Contains(p.Text, "Shop &lt;b&gt;") {
+		t.Fatalf("%d %s", p.Status, p.Text)
+	}
+	wrong := s.SubmitForm(t, p, "username", "alice", "password", "wrong")
+	if wrong.ExternalURL != nil || !strings.Contains(wrong.Text, `role="alert"`) {
+		t.Fatalf("a wrong password: %d %s", wrong.Status, wrong.Text)
+	}
+	p = s.signIn(wrong)
+	if !strings.Contains(p.Text, "Your name and profile") {
+		t.Fatalf("no consent page: %s", p.Text)
+	}
+	answer := callbackParams(t, s.SubmitForm(t, p, "decision", "allow"))
+	if answer.Get("state") != "s&t" || answer.Get("iss") != s.node.URL {
+		t.Errorf("state and iss of %v (AUT-09, AUT-11)", answer)
+	}
+	got := s.redeem(200, answer.Get("code"))
+	if got["id_token"] == nil || got["refresh_token"] == nil {
+		t.Errorf("the tokens are %v", got)
+	}
+	info := s.As("Bearer "+got["access_token"].(string)).Await(200, "GET", "/oauth2/userinfo", nil).JSON
+	if info["name"] != "Alice" {
+		t.Errorf("userinfo %v", info)
+	}
+	s.redeem(400, answer.Get("code"))
+	again := callbackParams(t, s.Open(t, authorizePath("prompt", "none")))
+	refresh, _ := s.redeem(200, again.Get("code"))["refresh_token"].(string)
+
+	denied := s.Open(t, authorizePath("scope", "openid read"))
+	if got := callbackParams(t, s.SubmitForm(t, denied, "decision", "deny")); got.Get("error") != "access_denied" || got.Get("code") != "" {
+		t.Errorf("denied: %v", got)
+	}
+	fresh := s.Open(t, authorizePath("prompt", "login"))
+	if len(fresh.Forms) == 0 || !strings.HasSuffix(fresh.Forms[0].Action, "/login") {
+		t.Fatalf("prompt=login shows %s", fresh.Text)
+	}
+	old := s.Cookies["keyraft-session"]
+	callbackParams(t, s.signIn(fresh))
+	if s.Cookies["keyraft-session"] == old {
+		t.Error("the cookie of before the login is good after it (WEB-04)")
+	}
+	if s.webToken(200, "grant_type", "refresh_token", "refresh_token", refresh)["access_token"] == nil {
+		t.Error("a fresh login has ended what lives by the session")
+	}
+}
+
+// TestFormsOfOtherSites checks that a cross-site authorization POST uses the existing session (OpenID Connect
+// Core §3.1.2.1). Other cross-site forms have no effect (WEB-01).
+func TestFormsOfOtherSites(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	login := s.Open(t, authorizePath())
+	p := s.PostCrossSite(t, "/login", url.Values{"flow": login.Forms[0].Values["flow"], "username": {"alice"}, "password": {phrase}})
+	if p.Status != 403 || p.ExternalURL != nil {
+		t.Errorf("a login form of another site: %d", p.Status)
+	}
+	callbackParams(t, s.SubmitForm(t, s.signIn(login), "decision", "allow"))
+	s.redeem(200, callbackParams(t, s.PostCrossSite(t, "/oauth2/authorize", authorizeForm())).Get("code"))
+	stranger := testbrowser.New(http.DefaultClient, s.node.URL, func() string { return s.node.URL })
+	if p := stranger.SubmitForm(t, login, "username", "alice", "password", phrase); p.ExternalURL != nil || p.Status != 400 {
+		t.Errorf("another browser goes on with the login: %d (AUT-16)", p.Status)
+	}
+}
+
+// TestSignOut checks that logout requires confirmation unless the request has an ID token of this session
+// (AUT-29).
+func TestSignOut(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	first := s.redeem(200, callbackParams(t, s.SubmitForm(t, s.signIn(s.Open(t, authorizePath())), "decision", "allow")).Get("code"))
+	p := s.Open(t, "/oauth2/logout")
+	if len(p.Forms) == 0 || s.Cookies["keyraft-session"] == "" {
+		t.Fatalf("nobody was asked: %s", p.Text)
+	}
+	if p := s.PostCrossSite(t, "/oauth2/logout", url.Values{"confirm": {"yes"}, "browser": p.Forms[0].Values["browser"]}); s.Cookies["keyraft-session"] == "" {
+		t.Fatalf("a form of another site signs out: %s", p.Text)
+	}
+	s.SubmitForm(t, s.Open(t, "/oauth2/logout"))
+	if s.Cookies["keyraft-session"] != "" || s.Open(t, authorizePath()).ExternalURL != nil {
+		t.Fatal("signed in after signing out")
+	}
+	if s.webToken(400, "grant_type", "refresh_token", "refresh_token", first["refresh_token"].(string))["error"] != "invalid_grant" {
+		t.Error("a refresh token outlives its login")
+	}
+	second := s.redeem(200, callbackParams(t, s.signIn(s.Open(t, authorizePath()))).Get("code"))
+	hint := second["id_token"].(string)
+	for _, bad := range []url.Values{
+		{"id_token_hint": {hint}, "post_logout_redirect_uri": {"https://evil.example"}},
+		{"id_token_hint": {hint}, "client_id": {"other"}},
+		{"post_logout_redirect_uri": {"https://app.example/bye"}},
+	} {
+		if p := s.Open(t, "/oauth2/logout?"+bad.Encode()); p.Status != 400 || p.ExternalURL != nil || s.Cookies["keyraft-session"] == "" {
+			t.Errorf("%v: %d", bad, p.Status)
+		}
+	}
+	bye := s.PostCrossSite(t, "/oauth2/logout", url.Values{"id_token_hint": {hint}, "post_logout_redirect_uri": {"https://app.example/bye"}, "state": {"x y"}})
+	if bye.ExternalURL == nil || bye.ExternalURL.String() != "https://app.example/bye?state=x+y" || s.Cookies["keyraft-session"] != "" {
+		t.Errorf("the client's own sign-out: %d %v", bye.Status, bye.ExternalURL)
+	}
+	p = s.Open(t, authorizePath("id_token_hint", hint, "prompt", "none"))
+	if got := callbackParams(t, p); got.Get("error") != "login_required" {
+		t.Errorf("a hint for somebody who is signed out: %v", got)
+	}
+}
+
+// TestPushedRequestsAtTheServer tests RFC 9126 end to end.
+func TestPushedRequestsAtTheServer(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	push := func(status int, f url.Values) string {
+		t.Helper()
+		uri, _ := s.As(BasicAuth("web", s.secret)).Await(status, "POST", "/oauth2/par", f).JSON["request_uri"].(string)
+		return uri
+	}
+	push(400, authorizeForm("redirect_uri", "https://evil.example"))
+	push(400, authorizeForm("scope", "admin"))
+	uri := push(201, authorizeForm())
+	p := s.Open(t, "/oauth2/authorize?"+url.Values{"client_id": {"web"}, "request_uri": {uri}}.Encode())
+	s.redeem(200, callbackParams(t, s.SubmitForm(t, s.signIn(p), "decision", "allow")).Get("code"))
+	if got := callbackParams(t, s.Open(t, "/oauth2/authorize?"+url.Values{"client_id": {"web"}, "request_uri": {uri}}.Encode())); got.Get("error") != "invalid_request_uri" {
+		t.Errorf("a request_uri that was used: %v", got)
+	}
+}
+
+// TestAnswersByForm tests the Form Post Response Mode. An invalid redirect URI must give an error page
+// instead (AUT-01).
+func TestAnswersByForm(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	p := s.SubmitForm(t, s.signIn(s.Open(t, authorizePath("response_mode", "form_post"))), "decision", "allow")
+	if p.Status != 200 || len(p.Forms) != 1 || p.Forms[0].Action != callback {
+		t.Fatalf("%d %s", p.Status, p.Text)
+	}
+	s.redeem(200, p.Forms[0].Values.Get("code"))
+	for _, path := range []string{
+		authorizePath("redirect_uri", "https://evil.example"), authorizePath("client_id", "nobody"), authorizePath("redirect_uri", ""), "/oauth2/authorize",
+	} {
+		p := s.Open(t, path)
+		if p.Status != 400 || p.ExternalURL != nil || !strings.Contains(p.Text, "<h1>") || strings.Contains(p.Text, "evil") {
+			t.Errorf("%s: %d %v %s", path, p.Status, p.ExternalURL, p.Text)
+		}
+	}
+	if p := s.Open(t, "/t/nobody"+authorizePath()); p.Status != 404 && p.Status != 400 {
+		t.Errorf("no such tenant: %d", p.Status)
+	}
+	if p := s.Open(t, "/login"); p.Status != 405 || !strings.Contains(p.Text, "<h1>") {
+		t.Errorf("GET /login: %d %s", p.Status, p.Text)
+	}
+	for path, want := range map[string]string{ // the error is translated
+		"/login?ui_locales=de": "<h1>405 So nicht erreichbar</h1>",
+		authorizePath("client_id", "nobody", "ui_locales", "de"): `<p class="wrong" lang="de">Diese Anwendung ist hier nicht registriert oder abgeschaltet. <span class="name">(invalid_request)</span>`,
+	} {
+		if p := s.Open(t, path); !strings.Contains(p.Text, want) || !strings.Contains(p.Text, `<html lang="de">`) {
+			t.Errorf("%s: %s", path, p.Text)
+		}
+	}
+}
+
+// TestApplicationsAreToldOfALogout checks back-channel logout tokens and front-channel frames. Only the
+// logout page may load the frames.
+func TestApplicationsAreToldOfALogout(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	told := make(chan url.Values, 4)
+	app := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_ = r.ParseForm() // a malformed form has no token
+		told <- r.PostForm
+	}))
+	defer app.Close()
+	s.patch("clients/web", 200,
+		`{"backchannel_logout_uri": "`+app.URL+`/back", "frontchannel_logout_uri": "https://app.example/front?x=1"}`)
+	first := s.redeem(200, callbackParams(t, s.SubmitForm(t, s.signIn(s.Open(t, authorizePath())), "decision", "allow")).Get("code"))
+	hint := url.Values{"id_token_hint": {first["id_token"].(string)}, "post_logout_redirect_uri": {"https://app.example/bye"}}
+	p := s.Open(t, "/oauth2/logout?"+hint.Encode())
+	if p.Status != 200 || !strings.Contains(p.Text, `<iframe src="https://app.example/front?iss=`) || !strings.Contains(p.Text, `href="https://app.example/bye"`) ||
+		!strings.HasSuffix(p.Header.Get("Content-Security-Policy"), "; frame-src https: http:") {
+		t.Errorf("%d %s %s", p.Status, p.Header.Get("Content-Security-Policy"), p.Text)
+	}
+	select {
+	case form := <-told:
+		if strings.Count(form.Get("logout_token"), ".") != 2 {
+			t.Errorf("%v", form)
+		}
+	case <-time.After(require.Patience):
+		t.Error("nobody was told by back channel")
+	}
+}

@@ -1,0 +1,95 @@
+package apitest
+
+import (
+	"context"
+	"io"
+	"net"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/server/forwardauth"
+	"github.com/keyraft/keyraft/test/testutil/require"
+)
+
+// createKey creates an application with an API key, and waits for the gateways. It returns the key and its path.
+func (f *mcpFixture) createKey(application string, body object) (key, path string) {
+	keys := f.acme.createApp(application) + "/api-keys"
+	made := f.acme.expectJSON(201, "POST", keys+"?wait=gateways&timeout=30", body)
+	return text(made, "key"), keys + "/" + text(made, "id")
+}
+
+func (f *mcpFixture) checkAPIKeys(t *testing.T) {
+	post := func(body string, header ...string) Response {
+		return f.at(t, "proxy_listen").Send("POST", "/mcp", body, append(header, "Host", mcpHost, "X-Forwarded-For", "192.0.2.7")...)
+	}
+	reader, _ := f.createKey("reader", object{"api": "shop", "scopes": []string{"orders:read"}, "networks": []string{"127.0.0.1"}})
+	r := post(listTools, "ApiKey", reader, "X-API-Key", "secret", "X-Flag-Key", "secret", "X_Flag_Key", "secret")
+	if got := r.Field("header"); strings.Contains(got, reader) || strings.Contains(got, "secret") || !strings.Contains(got, `"X-Keyraft-Principal":["apikey"]`) {
+		t.Errorf("a key for the peer's address: %d %s", r.Status, r.Body)
+	}
+	plain, _ := f.createKey("plain", object{"api": "plain"})
+	if r = f.at(t, "proxy_listen").Send("GET", "/plain/a", nil, "X-Plain-Key", plain, "X-Flag-Key", plain); r.Status != 200 || strings.Contains(r.Body, plain) {
+		t.Errorf("a key in the API's own header: %d %s", r.Status, r.Body)
+	}
+	remote, _ := f.createKey("remote", object{"api": "shop", "networks": []string{"192.0.2.0/24"}})
+	expectChallenge(t, "a forged address", post(listTools, "ApiKey", remote), 403, "wrong_network")
+
+	expectChallenge(t, "a key without the tool's scope", post(deleteOrder, "ApiKey", reader), 403, `scope="orders:read orders:admin"`)
+	told := f.acme.Await(200, "POST", "/admin/v1/explain", object{"token": reader, "api": "shop", "tool": "delete_order", "address": "127.0.0.1"})
+	if !strings.Contains(told.Field("detail"), "all of these scopes: orders:read, orders:admin") {
+		t.Errorf("a node explains %s", told.Body)
+	}
+}
+
+// checkExpiry runs a second proxy, which has a load balancer in front and a clock that the test sets.
+func (f *mcpFixture) checkExpiry(t *testing.T) {
+	var ahead atomic.Int64
+	g, err := gateway.New(gateway.Config{
+		Nodes: []string{f.node}, CredentialFile: f.credential, Tenant: "acme",
+		FailMode: gateway.FailOpen, // otherwise the step of the clock would end the streams as out of date
+		Clock:    gateway.Clock{Now: func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }},
+	})
+	require.NoError(t, err)
+	backend, err := url.Parse(f.backend)
+	require.NoError(t, err)
+	s, err := forwardauth.New(forwardauth.Config{
+		Validate: g.Validate, Status: g.Status, APIKeyHeaders: g.APIKeyHeaders, TrustedHops: 2,
+		Proxy: &forwardauth.ProxyConfig{Gateway: g, Upstreams: map[string]*url.URL{"shop": backend}},
+	})
+	require.NoError(t, err)
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	done := make(chan error, 2)
+	go func() { done <- g.Run(t.Context()) }()
+	go func() { done <- s.ServeProxy(ln) }()
+	t.Cleanup(func() {
+		ended, cancel := context.WithCancel(context.Background())
+		cancel() // do not wait for idle connections
+		_ = s.Shutdown(ended)
+		<-done
+		<-done
+	})
+	second := &mcpFixture{addr: map[string]string{"proxy_listen": ln.Addr().String()}}
+	made := f.acme.expectJSON(201, "POST", f.acme.createApp("expiring")+"/api-keys", object{"api": "shop", "expires_in": 3600, "networks": []string{"192.0.2.7"}})
+	headers := map[string][]string{
+		"a token":    {"Authorization", "Bearer " + f.issue("orders:read", mcp)},
+		"an API key": {"ApiKey", text(made, "key"), "X-Forwarded-For", "198.51.100.1, 192.0.2.7"},
+	}
+	ask := func(name string) Response {
+		return second.at(t, "proxy_listen").Send("GET", "/mcp", nil, headers[name]...)
+	}
+	streams := map[string]io.Reader{}
+	for name, header := range headers {
+		require.Eventually(t, name, func() bool { return ask(name).Status == 200 })
+		streams[name] = second.openStream(t, "/mcp", header...)
+	}
+	ahead.Store(int64(48 * time.Hour))
+	for name, stream := range streams {
+		expectStreamEnd(t, stream)
+		expectChallenge(t, name, ask(name), 401, "expired")
+	}
+}

@@ -1,0 +1,174 @@
+package apitest
+
+import (
+	"encoding/json"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/sdk/gateway/wire"
+	"github.com/keyraft/keyraft/sdk/match"
+)
+
+const (
+	otherMCP = "https://other.example.com/mcp"
+	shopAPI  = `{"name":"shop","kind":"mcp","audience":"` + mcp + `","scopes":["orders:read"],"resources":[
+		{"tool":"delete_order","scopes":["orders:admin"]},{"tool":"add_order","scopes":["orders:write"]},
+		{"mcp_method":"resources/read","mcp_name":"file:///staff/*","scopes":["staff","teams"]},{"method":"GET","path":"/health","public":true}]}`
+	otherAPI = `{"name":"other","kind":"mcp","audience":"` + otherMCP + `","scopes":["other:use"]}`
+)
+
+func TestMCPServersAreValidated(t *testing.T) {
+	t.Parallel()
+	b := newGatewayFixture(t)
+	const server = `"kind":"mcp","audience":"` + mcp + `",`
+	for members, field := range map[string]string{
+		`"kind":"grpc"`: "kind", `"scopes":["a"]`: "scopes", `"resources":[{"tool":"a"}]`: "resources", `"kind":"mcp"`: "audience",
+		`"kind":"mcp","audience":"orders"`:                                                                        "audience",
+		`"kind":"mcp","audience":"https://a.example/mcp?x"`:                                                       "audience",
+		`"kind":"mcp","audience":["https://a.example/a","https://a.example/b"]`:                                   "audience",
+		`"kind":"mcp","audience":"` + b.issuer + `/"`:                                                             "audience",
+		server + `"scopes":["keyraft:admin"]`:                                                                     "scopes",
+		server + `"resources":[{"tool":"a","path":"/a"}]`:                                                         "resources[0]",
+		server + `"resources":[{"tool":"a*b"}]`:                                                                   "resources[0]",
+		server + `"resources":[{"mcp_name":"a"}]`:                                                                 "resources[0]",
+		server + `"resources":[{"mcp_method":"tools/list","mcp_name":"a"}]`:                                       "resources[0]",
+		server + `"resources":[{"tool":"*"},{"mcp_method":"tools/call"}]`:                                         "resources[1]",
+		server + `"resources":[{"tool":"a"},{"path":"/*","public":true}]`:                                         "resources",
+		server + `"resources":[{"tool":"a","scopes":["orders:read"]},{"method":"POST","path":"/","public":true}]`: "resources",
+		server + `"resources":[{"method":"GET","path":"/","public":true}]`:                                        "resources",
+	} {
+		if r := b.Send("POST", "/admin/v1/apis", `{"name":"bad",`+members+`}`); r.Status != 400 || r.Field("field") != field {
+			t.Errorf("%s: %d %s, want the field %s", members, r.Status, r.Body, field)
+		}
+	}
+	made := b.Await(201, "POST", "/admin/v1/apis", shopAPI)
+	if again := b.Await(200, "PUT", "/admin/v1/apis/shop", made.Body); made.Field("context") != "/mcp" || again.Body != made.Body {
+		t.Errorf("created as %s, saved again as %s", made.Body, again.Body)
+	}
+
+	// An older gateway ignores the member mcp. It must then see a disabled API.
+	var list struct{ Items []wire.API }
+	if err := json.Unmarshal([]byte(b.As("Bearer "+b.credential).Await(200, "GET", "/gateway/v1/apis", nil).Body), &list); err != nil {
+		t.Fatal(err)
+	}
+	if list.Items[0].MCP = nil; !list.Items[0].BuildRules().Disabled {
+		t.Errorf("an older gateway would accept tokens without the rules for tools: %+v", list.Items[0])
+	}
+
+	token := b.partners["acme"].Token("k1", map[string]any{"aud": mcp + "/", "scp": "orders:read"})
+	deletion := gateway.Request{Token: token, API: "shop", Method: "POST", URL: mcp, MCP: match.NewMCPRequest("tools/call", "delete_order")}
+	for range 2 { // the second start reads the cache file
+		b.awaitReason(gateway.InsufficientScope, deletion)
+		b.checkDecision("the server-wide rule", gateway.Request{Token: token, API: "shop", Method: "GET", URL: mcp}, "")
+		b.checkDecision("an unknown call", gateway.Request{Token: token, API: "shop", Method: "POST", URL: mcp}, gateway.InsufficientScope)
+		b.checkDecision("another path", gateway.Request{Token: token, API: "shop", Method: "POST", URL: "/admin"}, gateway.UnknownResource)
+		b.close()
+		b.startGateway()
+	}
+	b.awaitReason(gateway.InsufficientScope, deletion)
+	told := b.Await(200, "POST", "/admin/v1/explain", map[string]any{"token": token, "api": "shop", "tool": "delete_order"})
+	if here := b.g.Explain(t.Context(), deletion); told.Field("scope") != "orders:read orders:admin" || told.Field("detail") != here.Detail.String() {
+		t.Errorf("a node explains %s, the gateway %+v", told.Body, here)
+	}
+	if told = b.Await(200, "POST", "/admin/v1/explain", map[string]any{"token": token, "api": "shop", "mcp_method": "tools/call"}); told.Field("reason") != "bad_mcp_request" {
+		t.Errorf("a call without a name: %s", told.Body)
+	}
+	metadata := b.g.BuildMetadata(gateway.MetadataRequest{Method: "GET", Path: gateway.MetadataPath})
+	var document struct {
+		Servers []string `json:"authorization_servers"`
+	}
+	if err := json.Unmarshal(metadata.Body, &document); err != nil || len(document.Servers) != 4 || document.Servers[0] != b.issuer {
+		t.Errorf("the metadata of a server that accepts all key managers: %s", metadata.Body)
+	}
+
+	if moved := b.Await(200, "PATCH", "/admin/v1/apis/shop", `{"audience":"https://mcp.example.com/v2/"}`); moved.Field("context") != "/v2" {
+		t.Errorf("after a new address: %s", moved.Body)
+	}
+	b.awaitReason(gateway.WrongAudience, deletion)
+}
+
+func TestMCPScopesOfSelfRegisteredClients(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.create("roles", map[string]any{"name": "staff"})
+	s.create("scopes", map[string]any{"name": "staff", "roles": []string{"staff"}})
+	s.create("scopes", map[string]any{"name": "teams", "claims": []string{"team"}})
+	s.create("scopes", map[string]any{"name": "orders:write"})
+	s.create("scopes", map[string]any{"name": "orders:admin", "includes": []string{"orders:write"}})
+	s.Await(201, "POST", "/admin/v1/apis", shopAPI)
+	s.Await(201, "POST", "/admin/v1/apis", otherAPI)
+	s.create("apis", map[string]any{"name": "plain", "audience": "https://plain.example"})
+	grants := []string{"authorization_code", "refresh_token", "client_credentials", "urn:ietf:params:oauth:grant-type:device_code"}
+	s.expectJSON(200, "PUT", "/admin/v1/registration-policy", map[string]any{"open": true, "grant_types": grants})
+	register := func(status int, scope any) Response {
+		return s.As("").Await(status, "POST", "/oauth2/register", map[string]any{"redirect_uris": []string{callback}, "grant_types": grants, "scope": scope})
+	}
+	register(400, "unknown")
+	register(400, "orders:read keyraft:admin")
+	b := s.newBrowser()
+	authorize := func(id, scope string, resources ...string) (params url.Values, consent string) {
+		form := authorizeForm("client_id", id, "scope", scope)
+		form["resource"] = resources
+		p := b.Open(t, "/oauth2/authorize?"+form.Encode())
+		if !isRedirect(p) && strings.Contains(p.Text, `name="password"`) {
+			p = b.SubmitForm(t, p, "username", "alice", "password", phrase)
+		}
+		if !isRedirect(p) {
+			consent = p.Text
+			if !strings.Contains(p.Text, `name="decision"`) { // an error for an unvetted client is shown, not sent
+				return url.Values{}, consent
+			}
+			p = b.SubmitForm(t, p, "decision", "allow")
+		}
+		return callbackParams(t, p), consent
+	}
+
+	var id string
+	var client *Client
+	for _, scope := range []any{nil, "orders:read", "orders:read offline_access", "openid orders:read"} {
+		made := register(201, scope)
+		if strings.Contains(made.Field("scope"), "orders") {
+			t.Errorf("the client has a server's scope for every audience: %s", made.Body)
+		}
+		id = made.Field("client_id")
+		client = s.As(BasicAuth(id, made.Field("client_secret")))
+		for _, step := range []struct{ asked, want, shown string }{
+			{"", "orders:read", mcp},
+			{"orders:read orders:admin offline_access", "orders:read orders:admin offline_access orders:write", "orders:write"},
+		} {
+			params, consent := authorize(id, step.asked, mcp+"/")
+			got := client.Await(200, "POST", "/oauth2/token", newForm("grant_type", "authorization_code", "code", params.Get("code"), "redirect_uri", callback, "code_verifier", verifier, "resource", mcp))
+			again := client.Await(200, "POST", "/oauth2/token", newForm("grant_type", "refresh_token", "refresh_token", got.Field("refresh_token")))
+			if got.Field("scope") != step.want || again.Field("scope") != step.want || audienceOf(t, again.JSON) != mcp+"/" || !strings.Contains(consent, step.shown) {
+				t.Errorf("registered with %v, asked for %q: %s, then %s, after the page %s", scope, step.asked, got.Field("scope"), again.Field("scope"), consent)
+			}
+			client.Await(400, "POST", "/oauth2/token", newForm("grant_type", "refresh_token", "refresh_token", again.Field("refresh_token"), "resource", otherMCP))
+		}
+	}
+
+	for name, r := range map[string][]string{
+		"no audience":             {id, "orders:read"},
+		"another MCP server":      {id, "orders:read", otherMCP},
+		"a second MCP server":     {id, "orders:read", mcp, otherMCP},
+		"a second API":            {id, "orders:read", mcp, "https://plain.example"},
+		"a missing role":          {id, "staff", mcp},
+		"a scope with claims":     {id, "teams", mcp},
+		"an administrator's list": {"web", "orders:read", mcp},
+	} {
+		if params, page := authorize(r[0], r[1], r[2:]...); params.Get("error") != "invalid_scope" && !strings.Contains(page, "invalid_scope") {
+			t.Errorf("%s: %v %s", name, params, page)
+		}
+	}
+	client.expectAudience("invalid_scope", "scope", "orders:read", "resource", mcp)
+	client.Await(200, "POST", "/oauth2/device_authorization", newForm("scope", "orders:read", "resource", mcp))
+	client.Await(400, "POST", "/oauth2/device_authorization", newForm("scope", "orders:read"))
+
+	params, _ := authorize(id, "orders:read orders:write", mcp)
+	s.Await(200, "PATCH", "/admin/v1/apis/shop", `{"resources":[]}`)
+	got := client.Await(200, "POST", "/oauth2/token", newForm("grant_type", "authorization_code", "code", params.Get("code"), "redirect_uri", callback, "code_verifier", verifier))
+	if got.Field("scope") != "orders:read" {
+		t.Errorf("after the server has lost a scope: %s", got.Field("scope"))
+	}
+}

@@ -1,0 +1,135 @@
+// Package apitest tests a complete Keyraft server over HTTP.
+//
+// Start runs a real node in the test process, and Client sends requests to it. Tests of other
+// packages can use both. Tests that kill or pause nodes belong in test/e2e.
+package apitest
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"maps"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keyraft/keyraft/cluster"
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/server"
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testkey"
+)
+
+// patientFlags keep a slow machine from causing elections, refusals and halts.
+var patientFlags = map[string]string{
+	"raft-heartbeat-timeout": "10s", "raft-election-timeout": "10s",
+	"write-timeout": "1m", "staleness-bound": "1m", "shutdown-timeout": "1m", "storage-stall-limit": "1m",
+	"limits-queue-time": "1m",
+}
+
+// Node is a server that runs in the test process.
+type Node struct {
+	*server.Services
+	URL string
+
+	ready  map[string]string // fields of the ready line
+	routes []httpapi.Route
+	done   chan error // receives the result of Run
+}
+
+// Start runs a node with the given flags of "keyraft server" and waits until it is ready.
+// The node stops when the test ends. It uses the cheap keys and password hashes of package testkey.
+func Start(t *testing.T, flags map[string]string) *Node {
+	t.Helper()
+	return StartWith(t, flags, func(*server.Config) {})
+}
+
+// StartWith is like Start, but first lets change modify the configuration, for example to set a clock.
+func StartWith(t *testing.T, flags map[string]string, change func(*server.Config)) *Node {
+	t.Helper()
+	all := map[string]string{"data-dir": t.TempDir(), "api-addr": "127.0.0.1:0", "log-level": "error", "storage-ballast": "0"}
+	maps.Copy(all, patientFlags)
+	maps.Copy(all, flags)
+	cfg, err := server.LoadConfig(all)
+	if err != nil {
+		t.Fatal(err)
+	}
+	out, in := io.Pipe()
+	cfg.Stdout = in
+	cfg.RSAKeys = testkey.GenerateRSA
+	cfg.PasswordCost = testkey.PasswordCost
+	change(&cfg)
+	s, err := server.New(t.Context(), cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := &Node{Services: s.Services(), URL: s.URL(), routes: s.Routes(), done: make(chan error, 1)}
+	ctx, cancel := context.WithCancel(context.Background())
+	go func() {
+		n.done <- s.Run(ctx)
+		_ = in.Close()
+	}()
+	t.Cleanup(func() {
+		cancel()
+		if err := <-n.done; err != nil && !errors.Is(err, cluster.ErrRemoved) {
+			t.Errorf("the node stopped with %v", err)
+		}
+	})
+	if err := json.NewDecoder(out).Decode(&n.ready); err != nil {
+		t.Fatalf("no ready line: %v", err)
+	}
+	go func() { _, _ = io.Copy(io.Discard, out) }()
+	if n.ready["url"] != n.URL {
+		t.Fatalf("the ready line has the URL %q, want %q", n.ready["url"], n.URL)
+	}
+	if n.AdminToken() != "" && all["join"] == "" {
+		n.allowAnyScope(t)
+	}
+	return n
+}
+
+// allowAnyScope lets tests of other features use scopes in the default tenant without registering them, and frees
+// the names that --dev has taken. Tenants that a test creates refuse unknown scopes as usual.
+func (n *Node) allowAnyScope(t *testing.T) {
+	v, err := n.View(t.Context(), state.Linearizable)
+	require.NoError(t, err)
+	stored, _ := v.Tenant(state.GlobalTenant)
+	if !stored.GetSettings().GetKnownScopesOnly() {
+		return
+	}
+	tenant := proto.CloneOf(stored)
+	tenant.Settings.SetRefuseUnknownScopes(false, command.Level)
+	propose := command.Propose(n.Propose)
+	require.NoError(t, propose.Commit(t.Context(), &command.PutTenant{Tenant: tenant, Expect: tenant.GetGeneration()}))
+	for _, scope := range v.Scopes(tenant.GetId()) {
+		require.NoError(t, propose.Commit(t.Context(), &command.DeleteScope{Tenant: tenant.GetId(), Name: scope.GetName()}))
+	}
+}
+
+// StartDev runs a node in development mode.
+func StartDev(t *testing.T) *Node {
+	t.Helper()
+	return Start(t, map[string]string{"dev": "true"})
+}
+
+// StartCluster runs a cluster of three voting nodes and returns an admin API client for each node.
+func StartCluster(t *testing.T) []*Client {
+	t.Helper()
+	first := Start(t, map[string]string{"dev": "true", "node-id": "n1"}).Admin(t)
+	nodes := []*Client{first}
+	for _, id := range []string{"n2", "n3"} {
+		token := first.Expect(201, "POST", "/admin/v1/cluster/join-tokens", `{"ttl":"10m","suffrage":"voter"}`).Field("token")
+		node := Start(t, map[string]string{"dev": "true", "node-id": id, "join": first.base, "join-token": token})
+		nodes = append(nodes, NewClient(t, node.URL, first.auth))
+	}
+	return nodes
+}
+
+// AdminToken returns the operator's token. It is empty for a node that joined a cluster.
+func (n *Node) AdminToken() string { return n.ready["admin_token"] }
+
+// Admin returns a client that sends the admin token.
+func (n *Node) Admin(t *testing.T) *Client { return NewClient(t, n.URL, "Bearer "+n.AdminToken()) }

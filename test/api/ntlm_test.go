@@ -1,0 +1,167 @@
+package apitest
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/keyraft/keyraft/test/testutil/testpeer"
+	"github.com/keyraft/keyraft/test/testutil/testsuite"
+)
+
+// TestNTL01NTL02NTL03NTL04ActiveDirectory signs in users of a Samba domain with a password, Kerberos and
+// NTLM. All three methods must give the same user.
+func TestNTL01NTL02NTL03NTL04ActiveDirectory(t *testing.T) {
+	testsuite.Join(t, "directories")
+	t.Parallel()
+	d := testpeer.StartSamba(t)
+	s := newFixtureWith(t, map[string]string{"dev": "true", "ntlm-helper": strings.Join(d.NTLMAuthCommand(t), ","), "ntlm-domain": d.Name}, http.DefaultClient)
+	s.create("roles", map[string]any{"name": "clerk"})
+	s.create("scopes", map[string]any{"name": "orders", "roles": []string{"clerk"}})
+	grants := `["password","kerberos","refresh_token"]`
+	s.patch("tenants/default", 200, `{"grant_types":`+grants+`}`)
+	s.patch("clients/web", 200,
+		`{"grant_types":["password","kerberos","refresh_token","iwa:ntlm"],"redirect_uris":[],"response_types":[],"scope":"openid profile orders","skip_consent":true}`)
+	s.create("user-stores", map[string]any{
+		"name": d.Name, "type": "active_directory", "order": 1, "urls": []string{d.URL}, "bind_dn": testpeer.DomainReader, "bind_password": testpeer.UserPassword,
+		"user_base": testpeer.DomainBase, "group_base": testpeer.DomainBase, "timeout": "20s", "role_mapping": []map[string]string{{"remote": "clerks", "local": "clerk"}},
+	})
+	s.create("kerberos-realms", map[string]any{
+		"name": d.Realm, "services": []string{"HTTP/localhost"}, "user_store": d.Name, "keytab": base64.StdEncoding.EncodeToString(d.ExportKeytab(t, "HTTP/localhost")),
+	})
+	who := func(token map[string]any) string {
+		t.Helper()
+		return s.As("Bearer "+token["access_token"].(string)).Await(200, "GET", "/oauth2/userinfo", nil).JSON["sub"].(string)
+	}
+	alice := who(s.webToken(200, "grant_type", "password", "username", d.Name+`\alice`, "password", phrase, "scope", "openid orders"))
+	d.SignIn(t, "alice", "10m")
+	if again := who(s.webToken(200, "grant_type", "kerberos", "kerberos_realm", d.Realm, "kerberos_token", d.Token(t), "scope", "openid orders")); again != alice {
+		t.Error("by a ticket she is somebody else")
+	}
+
+	// The tenant must enable NTLM too.
+	client := testpeer.NewNTLMClient(t, d.Name, "alice", phrase)
+	s.webToken(400, "grant_type", "iwa:ntlm", "windows_token", client.NegotiateMessage(t))
+	s.patch("tenants/default", 200, `{"grant_types":`+strings.Replace(grants, "]", `,"iwa:ntlm"]`, 1)+`}`)
+
+	first := client.NegotiateMessage(t)
+	answer := client.AuthenticateMessage(t, s.ntlmChallenge(first))
+	ask := func(status int, message string) map[string]any {
+		t.Helper()
+		return s.webToken(status, "grant_type", "iwa:ntlm", "windows_token", message, "scope", "openid orders")
+	}
+	for name, change := range map[string]func(m []byte) []byte{
+		"NTL-03 no signature":      func(m []byte) []byte { clear(m[72:88]); return m },
+		"NTL-03 another version":   func(m []byte) []byte { m[64]++; return m },
+		"NTL-03 a flag less":       func(m []byte) []byte { m[61] &^= 1 << 7; return m },
+		"NTL-04 a length too long": func(m []byte) []byte { binary.LittleEndian.PutUint16(m[20:], 0xffff); return m },
+		"NTL-04 half of it":        func(m []byte) []byte { return m[:len(m)/2] },
+		"NTL-02 a response of v1":  func(m []byte) []byte { binary.LittleEndian.PutUint16(m[20:], 24); return m },
+		"NTL-02 nobody":            func(m []byte) []byte { binary.LittleEndian.PutUint16(m[36:], 0); return m },
+	} {
+		message, err := base64.StdEncoding.DecodeString(answer)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := ask(400, base64.StdEncoding.EncodeToString(change(message))); got["error"] != "invalid_grant" {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
+	got := ask(200, answer)
+	if who(got) != alice || got["refresh_token"] == nil {
+		t.Errorf("by NTLM she is somebody else, or gets no refresh token: %v", got)
+	}
+	ask(400, answer) // NTL-01: once
+	s.webToken(200, "grant_type", "refresh_token", "refresh_token", got["refresh_token"].(string))
+
+	guess := testpeer.NewNTLMClient(t, d.Name, "alice", "a wrong phrase")
+	ask(400, guess.AuthenticateMessage(t, s.ntlmChallenge(guess.NegotiateMessage(t))))
+	old := testpeer.NewNTLMClient(t, d.Name, "alice", phrase, "client ntlmv2 auth=no")
+	ask(400, old.AuthenticateMessage(t, s.ntlmChallenge(old.NegotiateMessage(t)))) // NTL-02: NTLMv1
+	changed, err := base64.StdEncoding.DecodeString(client.NegotiateMessage(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	changed[39]++
+	ask(400, client.AuthenticateMessage(t, s.ntlmChallenge(base64.StdEncoding.EncodeToString(changed)))) // NTL-03: the first message differs
+
+	if _, report := s.Send("POST", "/admin/v1/user-stores/"+d.Name+"/check", `{"username":"alice"}`).statusAndBody(); !strings.Contains(report, "NTLM is weak") || strings.Contains(report, `"ok":false`) {
+		t.Errorf("the check says %s", report)
+	}
+	if _, log := s.Send("GET", "/admin/v1/audit?limit=100", nil).statusAndBody(); strings.Count(log, "login by NTLM") < 1 || !strings.Contains(log, d.Name+"/alice") {
+		t.Errorf("the audit log has no login by NTLM: %s", log)
+	}
+
+	// A user disabled in the domain cannot sign in by any method, even with an existing ticket.
+	late := testpeer.NewNTLMClient(t, d.Name, "alice", phrase)
+	answer = late.AuthenticateMessage(t, s.ntlmChallenge(late.NegotiateMessage(t)))
+	refresh := s.webToken(200, "grant_type", "kerberos", "kerberos_realm", d.Realm, "kerberos_token", d.Token(t), "scope", "openid")["refresh_token"].(string)
+	d.RunTool(t, "user", "disable", "alice")
+	ask(400, answer)
+	s.webToken(400, "grant_type", "kerberos", "kerberos_realm", d.Realm, "kerberos_token", d.Token(t), "scope", "openid")
+	s.webToken(400, "grant_type", "password", "username", d.Name+`\alice`, "password", phrase, "scope", "openid")
+	s.webToken(400, "grant_type", "refresh_token", "refresh_token", refresh)
+
+	// KRB-04: a recreated account is a different user, and the old ticket does not apply to it.
+	ticket := func(status int) {
+		t.Helper()
+		s.webToken(status, "grant_type", "kerberos", "kerberos_realm", d.Realm, "kerberos_token", d.Token(t), "scope", "openid")
+	}
+	d.SignIn(t, "bob", "10m")
+	ticket(200)
+	d.RunTool(t, "user", "delete", "bob")
+	d.RunTool(t, "user", "create", "bob", phrase)
+	ticket(400)
+	d.SignIn(t, "bob", "10m")
+	ticket(200)
+
+	// Each token ends with the provider that it came from.
+	byTicket := s.webToken(200, "grant_type", "kerberos", "kerberos_realm", d.Realm, "kerberos_token", d.Token(t), "scope", "openid")
+	s.Await(204, "DELETE", "/admin/v1/kerberos-realms/"+d.Realm, nil)
+	s.As("Bearer "+text(byTicket, "access_token")).Expect(401, "GET", "/oauth2/userinfo", nil)
+	who(got)
+	s.Await(204, "DELETE", "/admin/v1/user-stores/"+d.Name, nil)
+	s.As("Bearer "+text(got, "access_token")).Expect(401, "GET", "/oauth2/userinfo", nil)
+}
+
+// TestHangingDomainHoldsNobodyUp checks that tokens are still issued while the domain hangs. NTLM logins
+// above the limit are rejected immediately.
+func TestHangingDomainHoldsNobodyUp(t *testing.T) {
+	testsuite.Join(t, "directories")
+	t.Parallel()
+	client := testpeer.NewNTLMClient(t, "LAB", "alice", phrase)
+	s := newFixtureWith(t, map[string]string{"dev": "true", "ntlm-helper": "/bin/sh,-c,sleep 600", "ntlm-domain": "LAB"}, http.DefaultClient)
+	s.patch("tenants/default", 200, `{"grant_types":["client_credentials","iwa:ntlm"]}`)
+	s.patch("clients/web", 200, `{"grant_types":["client_credentials","iwa:ntlm"],"redirect_uris":[],"response_types":[]}`)
+	s.create("user-stores", map[string]any{"name": "LAB", "type": "active_directory", "order": 1, "urls": []string{"ldap://127.0.0.1:1"}, "user_base": testpeer.DomainBase})
+	form := url.Values{"grant_type": {"iwa:ntlm"}, "windows_token": {client.AuthenticateMessage(t, s.ntlmChallenge(client.NegotiateMessage(t)))}}.Encode()
+	var waiting sync.WaitGroup
+	for range 100 {
+		waiting.Go(func() {
+			if status, text := s.As(BasicAuth("web", s.secret)).Send("POST", "/oauth2/token", form).statusAndBody(); status != 503 {
+				t.Errorf("of a domain that hangs: %d %s", status, text)
+			}
+		})
+	}
+	for range 50 {
+		s.webToken(200, "grant_type", "client_credentials")
+	}
+	waiting.Wait()
+	s.webToken(200, "grant_type", "client_credentials")
+}
+
+// ntlmChallenge sends the first NTLM message and returns the server's challenge.
+func (s *fixture) ntlmChallenge(first string) string {
+	s.t.Helper()
+	form := url.Values{"grant_type": {"iwa:ntlm"}, "windows_token": {first}}
+	resp := s.As(BasicAuth("web", s.secret)).Send("POST", "/oauth2/token", form)
+	challenge, ok := strings.CutPrefix(resp.Header.Get("WWW-Authenticate"), "NTLM ")
+	if resp.Status != 400 || !ok {
+		s.t.Fatalf("the first message is answered with %d %v", resp.Status, resp.Header)
+	}
+	return challenge
+}

@@ -1,0 +1,87 @@
+package apitest
+
+import (
+	"time"
+
+	"github.com/keyraft/keyraft/test/testutil/testpeer"
+)
+
+func (h *openAPISuite) checkGateways() {
+	made := h.checkAdmin("POST", "gateways", map[string]any{"name": "edge"}, 201)
+	h.checkAdmin("POST", "gateways", map[string]any{"name": "edge"}, 409)
+	h.checkAdmin("POST", "gateways", map[string]any{"name": "no such name"}, 400)
+	gateway := func(path string, status int, header ...string) Response {
+		h.t.Helper()
+		return h.check(apiCall{method: "GET", path: "/gateway/v1/" + path, auth: "Bearer " + made.Field("credential"), header: header, status: status})
+	}
+	for _, path := range []string{"revocations", "events"} {
+		d := gateway(path+"?since=0", 200)
+		if items, _ := d.JSON["items"].([]any); len(items) == 0 {
+			h.t.Errorf("no events in %s", d.Body)
+		}
+		gateway(path+"?since=0&wait=1s&instance=edge-1", 200, "X-Keyraft-Fail-Mode", "closed", "X-Keyraft-Bound-Ms", "10000")
+		gateway(path+"?since=0", 200, "Accept", "application/x-protobuf")
+		if a := gateway(path+"?since=1000000", 409); a.Field("code") != "ahead" || a.JSON["head"] == nil {
+			h.t.Errorf("since above the head: %s", a.Body)
+		}
+		if a := gateway(path+"?since=1&epoch=77", 409); a.JSON["epoch"] == nil {
+			h.t.Errorf("another epoch: %s", a.Body)
+		}
+		gateway(path+"?since=-1", 400)
+		gateway(path+"?since=x", 400)
+		gateway(path+"?since=0&kinds=colour", 400)
+	}
+	gateway("revocations?since=0&also=manager,api", 200)
+	gateway("apis?cursor=x", 400)
+	for query, status := range map[string]int{"?instance=one": 204, "?instance=a/b": 400} {
+		h.check(apiCall{method: "DELETE", path: "/gateway/v1/instances" + query, auth: "Bearer " + made.Field("credential"), status: status})
+	}
+	for _, path := range []string{"revocations/snapshot", "jwks", "members", "key-managers", "apis"} {
+		gateway(path, 200)
+		gateway(path, 400, "Content_Length", "1")
+	}
+	h.checkExternalTokens(made.Field("credential"))
+	h.checkAdmin("GET", "gateways", nil, 200)
+	h.checkAdmin("GET", "gateways?consistency=perhaps", nil, 400)
+	h.checkAdmin("DELETE", "gateways/"+made.Field("id"), nil, 204)
+	h.checkAdmin("DELETE", "gateways/edge/instances/edge-1", nil, 204)
+	h.checkAdmin("DELETE", "gateways/edge/instances/edge-1", nil, 404)
+	h.checkAdmin("DELETE", "gateways/nobody", nil, 404)
+}
+
+// checkExternalTokens covers the gateway calls for external tokens, and the calls of WSO2 gateways.
+func (h *openAPISuite) checkExternalTokens(credential string) {
+	p := testpeer.NewIssuer(h.t, "acme", "acme_.+")
+	h.checkAdmin("POST", "key-managers", p.KeyManager(map[string]any{"order": 1, "kind": "reference", "value": "acme_"}), 201)
+	auth := "Bearer " + credential
+	const introspect, refresh = "/gateway/v1/introspect", "/gateway/v1/key-managers/refresh"
+	for token, active := range map[string]bool{"acme_1": true, "x": false} {
+		if a := h.check(apiCall{method: "POST", path: introspect, body: "tenant=default&key_manager=acme&token=" + token, auth: auth, status: 200}); a.JSON["active"] != active {
+			h.t.Errorf("%s: %s", token, a.Body)
+		}
+	}
+	h.check(apiCall{method: "POST", path: introspect, body: "tenant=default&key_manager=acme", auth: auth, status: 400})
+	h.check(apiCall{method: "POST", path: introspect, body: "tenant=default&key_manager=resident&token=x", auth: auth, status: 404})
+	h.check(apiCall{method: "POST", path: refresh, body: "tenant=default&key_manager=acme&kid=k9", auth: auth, status: 200})
+	h.check(apiCall{method: "POST", path: refresh, body: "tenant=nobody&key_manager=acme", auth: auth, status: 404})
+	p.Close()
+	h.check(apiCall{method: "POST", path: introspect, body: "tenant=default&key_manager=acme&token=acme_2", auth: auth, status: 502, code: "upstream"})
+
+	const data = "/internal/data/v1/"
+	basic := BasicAuth("admin", credential)
+	for _, path := range []string{"keymanagers", "revokedjwt", "apis", "scopes"} {
+		h.check(apiCall{method: "GET", path: data + path, auth: basic, status: 200})
+		h.check(apiCall{method: "GET", path: data + path, auth: auth, header: []string{"Xwso2tenant", "ALL"}, status: 200})
+		h.check(apiCall{method: "GET", path: data + path, auth: basic, header: []string{"Xwso2tenant", "nobody"}, status: 404})
+	}
+	notice := map[string]any{"type": "consumer_app_revocation_event", "consumerKey": "shop", "revocationTime": time.Now().UnixMilli(), "eventId": "e", "tenantId": -1234}
+	notifier := BasicAuth("admin", h.checkAdmin("POST", "key-managers/acme/notify-credential", nil, 201).Field("credential"))
+	h.checkAdmin("POST", "key-managers/nobody/notify-credential", nil, 404)
+	h.check(apiCall{method: "POST", path: data + "notify", body: notice, auth: basic, status: 403})
+	h.check(apiCall{method: "POST", path: data + "notify", body: notice, auth: notifier, header: []string{"X-Wso2-Key-Manager", "acme"}, status: 200})
+	h.check(apiCall{method: "POST", path: data + "notify", body: map[string]any{"type": "scope_event"}, auth: notifier, status: 400})
+	if a := h.check(apiCall{method: "GET", path: data + "revokedjwt", auth: basic, status: 200}); a.JSON["revokedJWTConsumerKeyList"] == nil {
+		h.t.Errorf("what was revoked at a third party: %s", a.Body)
+	}
+	h.checkAdmin("DELETE", "key-managers/acme?force=true", nil, 204)
+}

@@ -1,0 +1,388 @@
+package apitest
+
+import (
+	"encoding/base64"
+	"fmt"
+	"net/http"
+	"net/url"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/test/testutil/testbrowser"
+)
+
+// sendAsPortal sends a request as the portal's script does, with the browser's cookies.
+func sendAsPortal(t *testing.T, b *testbrowser.Browser, method, path, body string, header ...string) (int, map[string]any) {
+	t.Helper()
+	client := NewClient(t, b.Base(), "").Via(b.HTTP)
+	req := client.newRequest(method, path, body, append([]string{"X-Keyraft-Portal", "1", "Sec-Fetch-Site", "same-origin"}, header...)...)
+	for name, value := range b.Cookies {
+		req.AddCookie(&http.Cookie{Name: name, Value: value})
+	}
+	resp, err := client.roundTrip(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range (&http.Response{Header: resp.Header}).Cookies() {
+		if c.Value == "" {
+			delete(b.Cookies, c.Name)
+		} else {
+			b.Cookies[c.Name] = c.Value
+		}
+	}
+	return resp.Status, resp.JSON
+}
+
+// signInToPortal signs alice in.
+func (s *fixture) signInToPortal(b *testbrowser.Browser) {
+	s.t.Helper()
+	p := b.SubmitForm(s.t, b.Open(s.t, "/portal/login?to=/users"), "username", "alice", "password", phrase)
+	if p.Status != 200 || p.URL.Path != "/portal/users" || !strings.Contains(p.Text, `<div id="root">`) {
+		s.t.Fatalf("%d at %s: %s", p.Status, p.URL, p.Text)
+	}
+}
+
+// TestPortalSession checks that an administrator's session cookie works at the admin API until logout, and
+// only for the portal's own requests.
+func TestPortalSession(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.create("roles", map[string]any{"name": "admin"})
+	id, _ := s.Await(200, "GET", "/admin/v1/users?limit=1", nil).JSON["items"].([]any)[0].(map[string]any)["id"].(string)
+	s.Await(200, "PATCH", "/admin/v1/users/"+id, `{"roles":["admin"],"groups":["staff"]}`)
+	s.signInToPortal(s.Browser)
+
+	status, who := sendAsPortal(t, s.Browser, "GET", "/portal/session", "")
+	if groups, _ := who["groups"].([]any); len(groups) != 1 || groups[0] != "staff" {
+		t.Errorf("the portal can't offer the user's groups: %v", who)
+	}
+	if status != 200 || who["name"] != "alice" || who["signed_in"] != true || who["cluster"] != false {
+		t.Fatalf("%d: the session is %v", status, who)
+	}
+	if status, list := sendAsPortal(t, s.Browser, "GET", "/admin/v1/users", ""); status != 200 || list["items"] == nil {
+		t.Errorf("%d: the admin API says %v", status, list)
+	}
+	if status, _ := sendAsPortal(t, s.Browser, "GET", "/admin/v1/cluster/members", ""); status != 403 {
+		t.Errorf("%d: a tenant's administrator sees the cluster", status)
+	}
+	for name, header := range map[string][]string{
+		"WEB-01 without the header that no other site can send": {"X-Keyraft-Portal", ""},
+		"WEB-01 from another site":                              {"Sec-Fetch-Site", "cross-site"},
+		"WEB-01 from another host of the site":                  {"Sec-Fetch-Site", "same-site"},
+	} {
+		for _, path := range []string{"/admin/v1/users", "/portal/session"} {
+			if status, _ := sendAsPortal(t, s.Browser, "GET", path, "", header...); status != 401 && status != 403 {
+				t.Errorf("%s: %s answers %d", name, path, status)
+			}
+		}
+	}
+
+	if p := s.Open(t, "/account"); !strings.Contains(p.Text, `<a href="/portal">`) {
+		t.Errorf("no way back from the account: %s", p.Text)
+	}
+
+	before := s.Cookies["keyraft-portal"]
+	if status, who := sendAsPortal(t, s.Browser, "POST", "/portal/session", ""); status != 200 || who["signed_in"] != true || s.Cookies["keyraft-portal"] == before {
+		t.Errorf("%d: renewed to %v", status, who)
+	}
+	old := s.newBrowser()
+	for name, value := range s.Cookies {
+		old.Cookies[name] = value
+	}
+	if status, answer := sendAsPortal(t, s.Browser, "POST", "/portal/session/end", ""); status != 200 || !strings.HasPrefix(answer["logout"].(string), s.issuer+"/oauth2/logout?portal=") {
+		t.Errorf("%d: the end says %v", status, answer)
+	}
+	if status, _ := sendAsPortal(t, s.Browser, "GET", "/admin/v1/users", ""); status != 401 {
+		t.Errorf("%d without a session", status)
+	}
+	if status, _ := sendAsPortal(t, old, "GET", "/admin/v1/users", ""); status != 401 {
+		t.Errorf("%d with a copy of the cookie of a session that was ended (WEB-05)", status)
+	}
+	if status, who := sendAsPortal(t, old, "POST", "/portal/session", ""); status != 200 || who["signed_in"] != false {
+		t.Errorf("%d: a copy of an ended session is renewed: %v", status, who)
+	}
+}
+
+// TestPortalSignOutNamesTheUser checks that the audit log attributes a sign-out to the user, not to the server.
+func TestPortalSignOutNamesTheUser(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.signInToPortal(s.Browser)
+	if status, answer := sendAsPortal(t, s.Browser, "POST", "/portal/session/end", ""); status != 200 {
+		t.Fatalf("%d: the end says %v", status, answer)
+	}
+	s.node.Events.Flush(t.Context())
+	log := s.Expect(200, "GET", "/admin/v1/audit/export?action=revoke", nil).Body
+	if !hasRow(log, []string{`"actor":"user alice"`, `"address":"127.0.0.1"`, `"kind":"grant"`, `"target":"client keyraft-portal"`}) {
+		t.Errorf("no row names alice:\n%s", log)
+	}
+}
+
+// TestPortalLoginIsOfOneBrowser checks that another browser cannot complete a portal login, and that the
+// login never redirects outside the portal.
+func TestPortalLoginIsOfOneBrowser(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	evil, victim := s.Browser, s.newBrowser()
+	started := evil.Open(t, "/portal/login")
+	flow := evil.Cookies["keyraft-portal-login"]
+	if flow == "" || len(started.Forms) == 0 {
+		t.Fatalf("%d at %s", started.Status, started.URL)
+	}
+	// The code of evil's login, before evil's own browser has used it.
+	quiet := *evil
+	quiet.Cookies = map[string]string{}
+	for name, value := range evil.Cookies {
+		if name != "keyraft-portal-login" {
+			quiet.Cookies[name] = value
+		}
+	}
+	ended := quiet.SubmitForm(t, started, "username", "alice", "password", phrase)
+	if ended.URL.Path != "/portal" || ended.URL.Query().Get("error") != "login_lost" {
+		t.Errorf("a login without its cookie ends at %s", ended.URL)
+	}
+	if p := victim.Open(t, "/portal/callback?code=x&state=x&iss="+url.QueryEscape(s.issuer)); p.URL.Query().Get("error") != "login_lost" {
+		t.Errorf("another's login ends at %s", p.URL)
+	}
+	if victim.Cookies["keyraft-portal"] != "" {
+		t.Error("the victim is signed in (WEB-04)")
+	}
+	for _, to := range []string{"//evil.example", "https://evil.example", "/\\evil.example", "/%0d%0aSet-Cookie:x", "/../../oauth2/logout"} { // WEB-10
+		b := s.newBrowser()
+		p := b.SubmitForm(t, b.Open(t, "/portal/login?to="+url.QueryEscape(to)), "username", "alice", "password", phrase)
+		if p.Status != 200 || p.URL.Path != "/portal" && !regexp.MustCompile(`^/portal/%0[da]`).MatchString(p.URL.EscapedPath()) {
+			t.Errorf("?to=%s leads to %d %s", to, p.Status, p.URL)
+		}
+	}
+}
+
+// TestRevocationPreview checks that the preview counts the refresh tokens of a client or user only until they
+// are revoked.
+func TestRevocationPreview(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.create("roles", map[string]any{"name": "admin"})
+	alice, _ := s.Await(200, "GET", "/admin/v1/users?search=alice", nil).JSON["items"].([]any)[0].(map[string]any)["id"].(string)
+	s.Await(200, "PATCH", "/admin/v1/users/"+alice, `{"roles":["admin"]}`)
+	s.signInToPortal(s.Browser)
+	preview := func(target string) (refreshTokens float64, clients, users []any) {
+		t.Helper()
+		got := s.Await(200, "POST", "/admin/v1/revocations/preview", target).JSON
+		if got["complete"] != true {
+			t.Errorf("%s: %v", target, got)
+		}
+		clients, _ = got["clients"].(map[string]any)["names"].([]any)
+		users, _ = got["users"].(map[string]any)["names"].([]any)
+		refreshTokens, _ = got["refresh_tokens"].(float64)
+		return refreshTokens, clients, users
+	}
+	for _, target := range []string{`{"client_id":"keyraft-portal"}`, `{"subject":"` + alice + `"}`} {
+		if n, clients, users := preview(target); n != 1 || len(clients) != 1 || clients[0] != "Keyraft portal" || len(users) != 1 || users[0] != "alice" {
+			t.Errorf("%s: %v refresh tokens, %v, %v", target, n, clients, users)
+		}
+	}
+	s.Await(200, "POST", "/admin/v1/revocations", `{"client_id":"keyraft-portal"}`)
+	if n, _, _ := preview(`{"subject":"` + alice + `"}`); n != 0 {
+		t.Errorf("%v refresh tokens are left", n)
+	}
+}
+
+// TestPortalNamesNodesToOperators checks that only a cluster operator's portal page may connect to other
+// nodes. The portal's download links use the session.
+func TestPortalNamesNodesToOperators(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.Await(201, "POST", "/admin/v1/tenants", `{"id":"acme"}`)
+	ofAcme, _ := s.Await(201, "POST", "/admin/v1/tenants/acme/admin-tokens", `{}`).JSON["token"].(string)
+	s.signInToPortal(s.Browser)
+	for _, who := range []struct{ name, token, path, nodes string }{
+		{"a stranger", "", "/portal", ""},
+		{"an operator", s.node.AdminToken(), "/portal/cluster", s.node.URL},
+		{"an operator in a tenant", s.node.AdminToken(), "/t/acme/portal", ""},
+		{"a tenant's administrator", ofAcme, "/t/acme/portal", ""},
+		{"a user", "user", "/portal", ""},
+	} {
+		b := s.newBrowser()
+		below, _, _ := strings.Cut(who.path, "/portal")
+		if who.token == "user" {
+			b = s.Browser
+		} else if who.token != "" {
+			if status, _ := sendAsPortal(t, b, "POST", below+"/portal/session/token", `{"token":"`+who.token+`"}`); status != 200 {
+				t.Fatalf("%s: %d", who.name, status)
+			}
+		}
+		p := b.Open(t, who.path)
+		if want := strings.TrimSpace("connect-src 'self' "+who.nodes) + ";"; !strings.Contains(p.Header.Get("Content-Security-Policy"), want) || !strings.Contains(p.Text, `name="nodes" content="`+who.nodes+`"`) {
+			t.Errorf("%s: %q lacks %q, or its document doesn't say so", who.name, p.Header.Get("Content-Security-Policy"), want)
+		}
+		if who.nodes == "" {
+			continue
+		}
+		for _, download := range []struct {
+			site, mode string
+			status     int
+		}{{"same-origin", "navigate", 200}, {"cross-site", "navigate", 401}, {"same-site", "navigate", 401}, {"none", "navigate", 401}, {"", "navigate", 401}, {"same-origin", "no-cors", 401}} {
+			header := []string{"X-Keyraft-Portal", "", "Sec-Fetch-Site", download.site, "Sec-Fetch-Mode", download.mode}
+			if status, _ := sendAsPortal(t, b, "GET", "/admin/v1/cluster/snapshot", "", header...); status != download.status {
+				t.Errorf("a download from %q by %s: %d", download.site, download.mode, status)
+			}
+			if status, _ := sendAsPortal(t, b, "POST", "/admin/v1/cluster/passes", "", header...); status != 401 {
+				t.Errorf("a change from %q by %s: %d", download.site, download.mode, status)
+			}
+		}
+	}
+}
+
+func (h *openAPISuite) checkPortal() {
+	first := h.check(apiCall{method: "GET", path: "/portal", status: 200})
+	for _, path := range []string{"/portal/users", "/portal/users/u", "/portal/a/b/c", "/portal/a/b/c/d"} {
+		h.check(apiCall{method: "GET", path: path, status: 200})
+		h.check(apiCall{method: "GET", path: path + "%ff", status: 400})
+	}
+	h.check(apiCall{method: "GET", path: "/", status: 303})
+	h.check(apiCall{method: "GET", path: "/", header: []string{"Content_Length", "1"}, status: 400})
+	h.check(apiCall{method: "GET", path: "/portal?x=%ff", status: 200})
+	h.check(apiCall{method: "GET", path: "/portal", header: []string{"Content_Length", "1"}, status: 400})
+	asset := regexp.MustCompile(`/portal/assets/index-[\w-]+\.js`).FindString(first.Body)
+	h.check(apiCall{method: "GET", path: asset, status: 200})
+	h.check(apiCall{method: "GET", path: "/portal/assets/none.js", status: 404})
+	h.check(apiCall{method: "GET", path: "/openapi.json", status: 200})
+	h.check(apiCall{method: "GET", path: "/openapi.json", header: []string{"Content_Length", "1"}, status: 400})
+	h.check(apiCall{method: "GET", path: "/portal/login", status: 303})
+	h.check(apiCall{method: "GET", path: "/portal/login?to=a&to=b", status: 400})
+	h.check(apiCall{method: "GET", path: "/portal/callback?code=x&state=y", status: 303})
+	h.check(apiCall{method: "GET", path: "/portal/callback?code=x&code=y", status: 400})
+	own := []string{"X-Keyraft-Portal", "1"}
+	for _, a := range []apiCall{{method: "GET", path: "/portal/session"}, {method: "POST", path: "/portal/session"}, {method: "POST", path: "/portal/session/end"}} {
+		a.status = 403
+		h.check(a)
+		a.status, a.header = 200, own
+		h.check(a)
+	}
+	h.check(apiCall{method: "POST", path: "/portal/session/token", body: map[string]any{"token": "wrong"}, header: own, status: 401})
+	got := h.check(apiCall{method: "POST", path: "/portal/session/token", body: map[string]any{"token": h.node.AdminToken()}, header: own, status: 200})
+	if got.JSON["operator"] != true || got.JSON["cluster"] != true {
+		h.t.Errorf("the session of an admin token: %s", got.Body)
+	}
+}
+
+// TestDeveloperOfAPIs checks that a role with keyraft:apis allows managing APIs and nothing else. Users
+// without that role cannot get the scope, even for their own clients.
+func TestDeveloperOfAPIs(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	const api = `{"name":"orders","key_managers":"all","resources":[{"path":"/*","scopes":["read"]}]}`
+	calls := []struct{ method, path, body string }{
+		{"GET", "/admin/v1/apis", ""},
+		{"GET", "/admin/v1/key-managers", ""},
+		{"GET", "/admin/v1/scopes", ""},
+		{"POST", "/admin/v1/explain", `{"token":"x"}`},
+		{"POST", "/admin/v1/apis", api},
+	}
+	s.create("roles", object{"name": "developer"})
+	s.patchUser("alice", object{"roles": []string{"developer"}})
+	s.signInToPortal(s.Browser)
+	for _, c := range calls {
+		if status, _ := sendAsPortal(t, s.Browser, c.method, c.path, c.body); status != 403 {
+			t.Errorf("without the role, %s %s answers %d", c.method, c.path, status)
+		}
+	}
+	status, app := sendAsPortal(t, s.Browser, "POST", "/devportal/v1/applications", `{"name":"robot"}`)
+	if status != 201 {
+		t.Fatalf("%d: %v", status, app)
+	}
+	if status, key := sendAsPortal(t, s.Browser, "POST", "/devportal/v1/applications/"+app["id"].(string)+"/keys", `{"key_manager":"resident","grant_types":["client_credentials"],"scopes":["keyraft:apis"]}`); status < 400 {
+		t.Errorf("%d: a key for what its owner may not: %v", status, key)
+	}
+
+	s.create("roles", map[string]any{"name": "publisher"})
+	s.create("scopes", map[string]any{"name": "keyraft:apis", "roles": []string{"publisher"}})
+	s.Await(200, "PATCH", "/admin/v1/users/"+s.userID("alice"), `{"roles":["publisher"]}`)
+	b := s.newBrowser()
+	s.signInToPortal(b)
+	for _, c := range calls {
+		if status, answer := sendAsPortal(t, b, c.method, c.path, c.body); status/100 != 2 {
+			t.Errorf("%s %s answers %d: %v", c.method, c.path, status, answer)
+		}
+	}
+	for _, path := range []string{"users", "clients", "key-managers/resident", "audit", "tenants/default", "cluster/members"} {
+		if status, _ := sendAsPortal(t, b, "GET", "/admin/v1/"+path, ""); status != 403 {
+			t.Errorf("a developer of APIs gets %d at %s", status, path)
+		}
+	}
+	if status, _ := sendAsPortal(t, b, "POST", "/admin/v1/scopes", `{"name":"mine"}`); status != 403 {
+		t.Errorf("a developer of APIs registers a scope: %d", status)
+	}
+}
+
+// TestOperatorsByAccount checks that operates_cluster makes only the default tenant's administrators
+// operators, in the portal and with tokens. Disabling it takes effect immediately.
+func TestOperatorsByAccount(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	settings := func(tenant, body string, status int) {
+		t.Helper()
+		s.Await(status, "PATCH", "/admin/v1/tenants/"+tenant, body)
+	}
+	asked := func(b *testbrowser.Browser, what string, want int) {
+		t.Helper()
+		for _, c := range []struct{ method, path, body string }{
+			{"GET", "/admin/v1/cluster/members", ""}, {"GET", "/admin/v1/admin-tokens", ""},
+			{"POST", "/admin/v1/cluster/join-tokens", `{}`}, {"POST", "/admin/v1/keys/rotate", `{}`}, {"PATCH", "/admin/v1/tenants/default", `{"allow_never_expires":false}`},
+		} {
+			if status, answer := sendAsPortal(t, b, c.method, c.path, c.body); status/100 != want/100 {
+				t.Errorf("%s: %s %s answers %d %v", what, c.method, c.path, status, answer)
+			}
+		}
+		if _, session := sendAsPortal(t, b, "GET", "/portal/session", ""); session["cluster"] != (want == 200) {
+			t.Errorf("%s: %v", what, session)
+		}
+	}
+	s.Await(201, "POST", "/admin/v1/tenants", `{"id":"acme"}`)
+	s.create("roles", map[string]any{"name": "admin"})
+	s.Await(200, "PATCH", "/admin/v1/users/"+s.userID("alice"), `{"roles":["admin"]}`)
+	before := s.newBrowser()
+	s.signInToPortal(before)
+	asked(before, "an administrator", 403)
+	if status, _ := sendAsPortal(t, before, "PATCH", "/admin/v1/tenants/default", `{"operates_cluster":true}`); status != 403 {
+		t.Errorf("an administrator sets it: %d", status)
+	}
+	settings("acme", `{"operates_cluster":true}`, 400)
+	settings("default", `{"operates_cluster":true}`, 200)
+	asked(before, "with the token of before", 403)
+
+	b := s.newBrowser()
+	s.signInToPortal(b)
+	asked(b, "an administrator who may", 200)
+	if status, answer := sendAsPortal(t, b, "PATCH", "/admin/v1/tenants/default", `{"operates_cluster":false}`); status != 409 || answer["code"] != "locks_you_out" {
+		t.Errorf("who would end their own right is not asked: %d %v", status, answer)
+	}
+	if status, _ := sendAsPortal(t, b, "POST", "/admin/v1/tenants/default/suspend", ""); status != 409 {
+		t.Errorf("an operator suspends the tenant of all operators unasked: %d", status)
+	}
+	secret, _ := s.create("clients", map[string]any{"client_id": "robot", "grant_types": []string{"client_credentials"}, "scope": "keyraft:admin keyraft:cluster"})["client_secret"].(string)
+	robot := s.As("Basic "+base64.StdEncoding.EncodeToString([]byte("robot:"+secret))).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials").JSON
+	if status, answer := s.As("Bearer "+fmt.Sprint(robot["access_token"])).Send("GET", "/admin/v1/cluster/members", nil).statusAndBody(); status != 403 {
+		t.Errorf("a program without a user operates the cluster: %d %s", status, answer)
+	}
+	_, pass := sendAsPortal(t, b, "POST", "/admin/v1/cluster/passes", "")
+	watch := func(want int) {
+		t.Helper()
+		text, _ := pass["pass"].(string)
+		if status, _ := s.As("").Send("POST", "/admin/v1/cluster/watch", "pass="+text).statusAndBody(); status != want {
+			t.Errorf("the pass to watch the cluster: %d, want %d", status, want)
+		}
+	}
+	if status, answer := sendAsPortal(t, b, "PATCH", "/admin/v1/tenants/default?confirm_lockout=true", `{"operates_cluster":false}`); status != 200 {
+		t.Errorf("who means it is refused: %d %v", status, answer)
+	}
+	asked(b, "when it was taken back", 403)
+	watch(401)
+	settings("default", `{"operates_cluster":true}`, 200)
+	s.Await(200, "PATCH", "/admin/v1/users/"+s.userID("alice"), `{"roles":[]}`)
+	asked(b, "without the role", 403)
+	watch(401)
+	s.Await(200, "PATCH", "/admin/v1/users/"+s.userID("alice"), `{"roles":["admin"],"enabled":false}`)
+	watch(401) // nobody signs in as her, so nobody watches
+}

@@ -1,0 +1,92 @@
+package apitest
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/test/testutil/require"
+)
+
+// serve replaces the backend until the test ends.
+func (f *mcpFixture) serve(t *testing.T, handler http.HandlerFunc) {
+	f.handler.Store(&handler)
+	t.Cleanup(func() { f.handler.Store(nil) })
+}
+
+func TestProxyPassesOnWhatItHasChecked(t *testing.T) {
+	t.Parallel()
+	f := newMCPFixture(t, "upstream", "shop=BACKEND/shop,second=BACKEND/second/,plain=BACKEND,site=BACKEND", "trust-mcp-headers", "true")
+	proxy := f.at(t, "proxy_listen")
+	token := "Bearer " + f.issue("orders:read", mcp)
+	reader := proxy.As(token)
+
+	t.Run("a public API on the same backend", func(t *testing.T) {
+		f.acme.Await(201, "POST", "/admin/v1/apis", `{"name":"site","context":"/","resources":[{"path":"/*","public":true}]}`)
+		defer f.acme.Send("DELETE", "/admin/v1/apis/site", nil)
+		require.Eventually(t, "the public API", func() bool { return proxy.Send("GET", "/a", nil).Status == 200 })
+		for _, path := range []string{"//x/mcp", "///x/plain", "/%5Cx/plain", "/%2570lain", "/a/%252e%252e/plain", "/shop", "/SHOP/"} {
+			expectChallenge(t, path, proxy.Send("POST", path, deleteOrder), 403, "ambiguous_path")
+		}
+		f.serve(t, func(w http.ResponseWriter, r *http.Request) {
+			fmt.Fprint(w, r.RequestURI, r.Header.Get("X-Original-URL"))
+		})
+		if got, want := proxy.Send("GET", "/%61/b%2Fc?d=%61", nil, "X-Original-URL", "/shop").Body, "/a/b%2Fc?d=%61"; got != want {
+			t.Errorf("the backend got %q, want %q", got, want)
+		}
+	})
+	t.Run("the host of an MCP server at another API's path", func(t *testing.T) {
+		f.acme.Await(201, "POST", "/admin/v1/apis", `{"name":"site","kind":"mcp","audience":"https://root.example"}`)
+		weak := proxy.As("Bearer " + f.issue("other:use", "https://root.example"))
+		require.Eventually(t, "the server", func() bool { return proxy.Send("GET", "/", nil, "Host", "root.example").Status == 401 })
+		expectChallenge(t, "its own path", weak.Send("GET", "/", nil, "Host", "root.example"), 200)
+		expectChallenge(t, "the other path", weak.Send("GET", "/plain/users", nil, "Host", "root.example"), 401, "wrong_audience")
+	})
+	t.Run("resources", func(t *testing.T) {
+		for uri, status := range map[string]int{"file:///open/a": 200, "file:///staff/pay": 403, "file:/staff/pay": 400, "file://localhost/staff/pay": 400} {
+			for _, method := range []string{"resources/read", "resources/subscribe"} {
+				expectChallenge(t, method+" "+uri, reader.Send("POST", "/mcp", object{"id": 1, "method": method, "params": object{"uri": uri}}), status)
+			}
+		}
+	})
+	t.Run("trusted headers", func(t *testing.T) {
+		f.at(t, "listen").As(token).Expect(204, "GET", "/validate?api=shop", nil, "X-Forwarded-Method", "POST", "X-Forwarded-Uri", "/mcp")
+		expectChallenge(t, "a body that the gateway sees", reader.Send("POST", "/mcp", deleteOrder), 403)
+	})
+	t.Run("locations", func(t *testing.T) {
+		f.serve(t, func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Location", strings.ReplaceAll(r.Header.Get("X-Target"), "HOST", r.Host))
+			w.WriteHeader(http.StatusTemporaryRedirect)
+		})
+		for location, want := range map[string]string{
+			"http://HOST/shop/": "/mcp/", "https://HOST/shop/a%2Fb?c#d": "/mcp/a%2Fb?c#d", "//HOST/shop": "/mcp", "/shop/a": "/mcp/a", "shop/": "/mcp/",
+			"http://HOST/shopping": "/shopping", "http://HOST//evil.example": "/.//evil.example", "https://login.example/shop": "https://login.example/shop",
+		} {
+			if got := reader.Send("POST", "/mcp", listTools, "X-Target", location).Header.Get("Location"); got != want {
+				t.Errorf("%s: got %q, want %q", location, got, want)
+			}
+		}
+	})
+	t.Run("redirects for a slash", func(t *testing.T) {
+		f.serve(t, func(w http.ResponseWriter, r *http.Request) {
+			if target := map[string]string{"/shop": "/shop/", "/second/": "/second"}[r.URL.Path]; target != "" {
+				http.Redirect(w, r, "http://"+r.Host+target, http.StatusTemporaryRedirect)
+				return
+			}
+			body, _ := io.ReadAll(r.Body)
+			fmt.Fprint(w, r.Header.Get("X-Keyraft-Subject"), string(body))
+		})
+		for path, audience := range map[string]string{"/mcp": mcp, "/second": "https://other.example.com/second/"} {
+			client := proxy.As("Bearer " + f.issue("orders:read", audience))
+			r := client.Send("POST", path, listTools)
+			if location := r.Header.Get("Location"); strings.HasPrefix(location, "/") {
+				r = client.Send("POST", location, listTools)
+			}
+			if want := "machine" + listTools; r.Body != want {
+				t.Errorf("%s: got %d %q, want %q", path, r.Status, r.Body, want)
+			}
+		}
+	})
+}

@@ -1,0 +1,239 @@
+package apitest
+
+import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testsuite"
+)
+
+const firstEvent = "data: first\n\n"
+
+func sendEvent(w http.ResponseWriter, event string) {
+	w.Header().Set("Content-Type", "text/event-stream")
+	_, _ = io.WriteString(w, event)
+	_ = http.NewResponseController(w).Flush()
+}
+
+// beginAnswer sends a request and reads the first part of its streamed answer. The last follows when finish is closed.
+func (f *mcpFixture) beginAnswer(t *testing.T, line, token, first string, finish <-chan struct{}) io.Reader {
+	t.Helper()
+	conn := f.sendHead(t, line, token, func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		sendEvent(w, first)
+		select {
+		case <-finish:
+			sendEvent(w, "data: last\n\n")
+		case <-r.Context().Done():
+		}
+	}, "Content-Type: application/json", fmt.Sprint("Content-Length: ", len(listTools)))
+	_, _ = io.WriteString(conn, listTools)
+	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	require.NoError(t, err)
+	_, err = io.ReadFull(response.Body, make([]byte, len(first)))
+	require.NoError(t, err)
+	return response.Body
+}
+
+// beginShutdown returns when the proxy accepts no more connections.
+func (f *mcpFixture) beginShutdown(t *testing.T) {
+	f.stop()
+	require.Eventually(t, "the listener to close", func() bool {
+		conn, err := net.Dial("tcp", f.addr["proxy_listen"])
+		return err != nil || conn.Close() != nil
+	})
+}
+
+func TestClientsSeeACut(t *testing.T) {
+	t.Parallel()
+	f := newMCPFixture(t, "shutdown-timeout", "1s")
+	for _, cause := range []string{"revocation", "shutdown"} {
+		plain, shop := f.issue("other:use", mcp+"/plain"), f.issue("orders:read", mcp)
+		aborted := map[string]io.Reader{"half an MCP event": f.beginAnswer(t, "POST /mcp", shop, "data: fir", nil)}
+		for _, line := range []string{"POST /plain/a", "GET /plain/a", "POST /plain/a HTTP/1.0"} {
+			aborted[line] = f.beginAnswer(t, line, plain, firstEvent, nil)
+		}
+		call := f.beginAnswer(t, "POST /mcp", shop, firstEvent, nil)
+		if cause == "shutdown" {
+			f.stop()
+		} else {
+			f.revoke(t, plain)
+			f.revoke(t, shop)
+		}
+		for name, answer := range aborted {
+			if rest, err := io.ReadAll(answer); err == nil || os.IsTimeout(err) || len(rest) > 0 {
+				t.Errorf("%s, %s: got %q, %v, want a broken connection", cause, name, rest, err)
+			}
+		}
+		if rest, err := io.ReadAll(call); !bytes.Contains(rest, []byte(`data: {"error":{"code":-32603`)) || !bytes.Contains(rest, []byte(`"id":1`)) {
+			t.Errorf("%s, an MCP call: got %q, %v, want an error with the call's ID", cause, rest, err)
+		}
+	}
+}
+
+func TestAnswersArriveWhole(t *testing.T) {
+	t.Parallel()
+	f := newMCPFixture(t)
+	token := f.issue("other:use", mcp+"/plain")
+	t.Run("from a backend that answers while it reads", func(t *testing.T) {
+		conn := f.sendHead(t, "POST /plain/a", token, func(w http.ResponseWriter, r *http.Request) {
+			_ = http.NewResponseController(w).EnableFullDuplex()
+			sendEvent(w, firstEvent)
+			size, err := io.Copy(io.Discard, r.Body)
+			fmt.Fprint(w, size, err)
+		}, "Transfer-Encoding: chunked")
+		chunk := fmt.Sprintf("%x\r\n%s\r\n", 25_000, make([]byte, 25_000))
+		_, _ = io.WriteString(conn, chunk)
+		response, err := http.ReadResponse(bufio.NewReader(conn), nil)
+		require.NoError(t, err)
+		_, _ = io.WriteString(conn, chunk+"0\r\n\r\n")
+		if got, err := io.ReadAll(response.Body); err != nil || string(got) != firstEvent+"50000 <nil>" {
+			t.Errorf("got %q, %v, want a report of 50000 bytes", got, err)
+		}
+	})
+	t.Run("from a backend that does not wait for the body", func(t *testing.T) {
+		conn := f.sendHead(t, "POST /plain/a", token, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Connection", "close")
+			http.Error(w, "too large", http.StatusRequestEntityTooLarge)
+		}, "Transfer-Encoding: chunked")
+		_, _ = io.WriteString(conn, "1\r\na\r\n")
+		if got, err := io.ReadAll(conn); err != nil || !bytes.HasSuffix(got, []byte("too large\n")) {
+			t.Errorf("got %q, %v, want the answer and a closed connection", got, err)
+		}
+	})
+	t.Run("during a shutdown", func(t *testing.T) {
+		finish, shop := make(chan struct{}), f.issue("orders:read", mcp)
+		listener := f.openStream(t, "/mcp", "Authorization", "Bearer "+shop)
+		answers := map[string]io.Reader{}
+		for line, token := range map[string]string{"POST /plain/a": token, "GET /plain/a": token, "POST /mcp": shop} {
+			answers[line] = f.beginAnswer(t, line, token, firstEvent, finish)
+		}
+		f.beginShutdown(t)
+		expectStreamEnd(t, listener)
+		close(finish)
+		for line, answer := range answers {
+			if rest, err := io.ReadAll(answer); err != nil || string(rest) != "data: last\n\n" {
+				t.Errorf("%s: got %q, %v, want the last event", line, rest, err)
+			}
+		}
+	})
+}
+
+// TestTenThousandStreamsArriveWhole has a backend that begins every other answer before it reads the request.
+func TestTenThousandStreamsArriveWhole(t *testing.T) {
+	testsuite.Join(t, "mcp")
+	const clients, streamsEach = 20, 500
+	f := newMCPFixture(t)
+	f.serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/plain/1" {
+			_ = http.NewResponseController(w).EnableFullDuplex()
+			sendEvent(w, "")
+		}
+		body, _ := io.ReadAll(r.Body)
+		for part := range slices.Chunk(body, len(body)/10+1) {
+			sendEvent(w, string(part))
+		}
+	})
+	proxy := f.at(t, "proxy_listen").As("Bearer " + f.issue("other:use", mcp+"/plain"))
+	client := http.Client{Timeout: require.Patience, Transport: &http.Transport{MaxIdleConnsPerHost: clients}}
+	defer client.CloseIdleConnections()
+	var running sync.WaitGroup
+	for number := range clients {
+		running.Go(func() {
+			for stream := range streamsEach {
+				want := strings.Repeat(fmt.Sprintf("data: %d.%d\n\n", number, stream), 10+7*stream)
+				request := proxy.newRequest("POST", fmt.Sprint("/plain/", stream%2), want)
+				if number%2 == 1 {
+					request.ContentLength = -1
+				}
+				var got []byte
+				response, err := client.Do(request)
+				if err == nil {
+					got, err = io.ReadAll(response.Body)
+					_ = response.Body.Close()
+				}
+				if err != nil || string(got) != want {
+					t.Errorf("client %d, stream %d: got %d bytes, %v, want the %d that were sent", number, stream, len(got), err, len(want))
+					return
+				}
+			}
+		})
+	}
+	running.Wait()
+}
+
+func TestModelClientsRaiseForACutStream(t *testing.T) {
+	testsuite.Join(t, "mcp")
+	python, packages := testsuite.Program(t, "python3", "python3-pip"), t.TempDir()
+	install := exec.Command(python, "-m", "pip", "install", "-q", "--no-compile", "--target", packages, "-r", "testdata/models/requirements.txt")
+	if output, err := install.CombinedOutput(); err != nil {
+		t.Fatalf("pip: %v\n%s", err, output)
+	}
+	for _, tt := range []struct{ cause, timeout, want string }{
+		{"drain", "1m", "0123456789 ended"}, {"shutdown", "1s", "012 raised"}, {"revocation", "1m", "012 raised"},
+	} {
+		t.Run(tt.cause, func(t *testing.T) {
+			f := newMCPFixture(t, "shutdown-timeout", tt.timeout)
+			token, finish := f.issue("other:use", mcp+"/plain"), make(chan struct{})
+			f.serve(t, func(w http.ResponseWriter, r *http.Request) { streamDigits(w, r, finish) })
+			outputs := map[string]*bufio.Reader{}
+			for _, library := range []string{"openai", "anthropic"} {
+				cmd := exec.CommandContext(t.Context(), python, "-u", "testdata/models/client.py", library, "http://"+f.addr["proxy_listen"]+"/plain")
+				cmd.Env = append(cmd.Environ(), "PYTHONPATH="+packages, "TOKEN="+token, "no_proxy=*")
+				cmd.Stderr = t.Output()
+				output, err := cmd.StdoutPipe()
+				require.NoError(t, err)
+				require.NoError(t, cmd.Start())
+				t.Cleanup(func() { _ = cmd.Wait() })
+				outputs[library] = bufio.NewReader(output)
+				_, err = outputs[library].Peek(len("012"))
+				require.NoError(t, err)
+			}
+			if tt.cause == "revocation" {
+				f.revoke(t, token)
+			} else {
+				f.beginShutdown(t)
+			}
+			if tt.cause == "drain" {
+				close(finish)
+			}
+			for library, output := range outputs {
+				if got, _ := io.ReadAll(output); strings.TrimSpace(string(got)) != tt.want {
+					t.Errorf("%s: got %q, want %q", library, got, tt.want)
+				}
+			}
+		})
+	}
+}
+
+// streamDigits answers like OpenAI or Anthropic. It pauses after three of ten digits until finish is closed.
+func streamDigits(w http.ResponseWriter, r *http.Request, finish <-chan struct{}) {
+	_, _ = io.Copy(io.Discard, r.Body)
+	event, last := `data: {"choices":[{"index":0,"delta":{"content":"%d"}}]}`, "data: [DONE]"
+	if strings.HasSuffix(r.URL.Path, "/messages") {
+		event = "event: content_block_delta\n" + `data: {"type":"content_block_delta","index":0,"delta":{"type":"text_delta","text":"%d"}}`
+		last = "event: message_stop\n" + `data: {"type":"message_stop"}`
+	}
+	for digit := range 10 {
+		if digit == 3 {
+			select {
+			case <-finish:
+			case <-r.Context().Done():
+				return
+			}
+		}
+		sendEvent(w, fmt.Sprintf(event, digit)+"\n\n")
+	}
+	sendEvent(w, last+"\n\n")
+}

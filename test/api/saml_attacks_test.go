@@ -1,0 +1,219 @@
+package apitest
+
+import (
+	"bytes"
+	"compress/flate"
+	"encoding/base64"
+	"html"
+	"net/url"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/keyraft/keyraft/identity/saml"
+	"github.com/keyraft/keyraft/test/testutil/testbrowser"
+	"github.com/keyraft/keyraft/test/testutil/testsaml"
+)
+
+// addServiceProvider registers x as a SAML service provider.
+func (s *fixture) addServiceProvider(x *testsaml.Server, signed bool, logout ...string) {
+	s.t.Helper()
+	s.create("service-providers", map[string]any{"entity_id": x.ID, "metadata": x.MetadataAsSP(s.t, signed, logout...), "name_format": "username"})
+}
+
+// unsignedRedirect encodes an unsigned SAML request for the redirect binding.
+func unsignedRedirect(t *testing.T, xml string) string {
+	t.Helper()
+	var packed bytes.Buffer
+	w, err := flate.NewWriter(&packed, flate.DefaultCompression)
+	if err == nil {
+		_, err = w.Write([]byte(xml))
+	}
+	if err == nil {
+		err = w.Close()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return "/saml/sso?" + url.Values{"SAMLRequest": {base64.StdEncoding.EncodeToString(packed.Bytes())}}.Encode()
+}
+
+// responseIn returns the XML of the SAML response that a page posts, or "".
+func responseIn(t *testing.T, p *testbrowser.Page) string {
+	t.Helper()
+	if len(p.Forms) == 0 || p.Forms[0].Values.Get("SAMLResponse") == "" {
+		return ""
+	}
+	data, err := base64.StdEncoding.DecodeString(p.Forms[0].Values.Get("SAMLResponse"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(data)
+}
+
+// TestSAM21WhereAnswersGo checks that responses go only to URLs in the application's metadata.
+func TestSAM21WhereAnswersGo(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	wiki, strict := testsaml.New(t, "https://wiki.example"), testsaml.New(t, "https://strict.example")
+	s.addServiceProvider(wiki, false)
+	s.addServiceProvider(strict, true)
+	ask := func(members string) string {
+		return `<p:AuthnRequest xmlns:p="urn:oasis:names:tc:SAML:2.0:protocol" ID="_1" Version="2.0" IssueInstant="` + time.Now().UTC().Format(time.RFC3339) + `" ` + members +
+			`><i:Issuer xmlns:i="urn:oasis:names:tc:SAML:2.0:assertion">https://wiki.example</i:Issuer></p:AuthnRequest>`
+	}
+	for _, row := range []struct {
+		name, xml string
+		good      bool
+	}{
+		{"no address", ask(""), true},
+		{"one that is registered", ask(`AssertionConsumerServiceURL="https://wiki.example/other"`), true},
+		{"one that is not", ask(`AssertionConsumerServiceURL="https://evil.example/acs"`), false},
+		{"a script", ask(`AssertionConsumerServiceURL="javascript:alert(1)"`), false},
+		{"one of another application", ask(`AssertionConsumerServiceURL="https://strict.example/acs"`), false},
+		{"the second by its number", ask(`AssertionConsumerServiceIndex="1"`), true},
+		{"a number that there is not", ask(`AssertionConsumerServiceIndex="2"`), false},
+		{"no number", ask(`AssertionConsumerServiceIndex="x"`), false},
+		{"by another binding", ask(`ProtocolBinding="urn:oasis:names:tc:SAML:2.0:bindings:HTTP-Artifact"`), false},
+		{"a request for another server", ask(`Destination="https://other.example/sso"`), false},
+		{"an old one", strings.Replace(ask(""), time.Now().UTC().Format("2006-"), "2001-", 1), false},
+		{"of nobody here", strings.Replace(ask(""), "wiki.example<", "nobody.example<", 1), false},
+		{"of one that signs", strings.Replace(ask(""), "wiki.example<", "strict.example<", 1), false},
+		{"no request", "<x/>", false},
+	} {
+		p := s.Open(t, unsignedRedirect(t, row.xml))
+		if asks := strings.Contains(p.Text, `name="password"`); asks != row.good || !row.good && p.Status != 400 {
+			t.Errorf("%s: %d\n%s", row.name, p.Status, p.Text)
+		}
+	}
+	signed := func(x *testsaml.Server, as string) string {
+		to, err := x.RedirectURL("/saml/sso", "SAMLRequest", &saml.AuthnRequest{ID: "_2", Issuer: as, Consumer: as + "/acs", Now: time.Now().Unix()}, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return to
+	}
+	if p := s.Open(t, signed(strict, strict.ID)); !strings.Contains(p.Text, `name="password"`) {
+		t.Errorf("a signed request: %d %s", p.Status, p.Text)
+	}
+	if p := s.Open(t, signed(wiki, strict.ID)); p.Status != 400 {
+		t.Errorf("SAM-19 signed by another application: %d", p.Status)
+	}
+	if got := responseIn(t, s.Open(t, unsignedRedirect(t, ask(`IsPassive="true"`)))); !strings.Contains(got, "status:NoPassive") {
+		t.Errorf("IsPassive without a login is answered with %s", got)
+	}
+	if got := responseIn(t, s.signIn(s.Open(t, unsignedRedirect(t, ask(""))))); !strings.Contains(got, ">alice<") {
+		t.Errorf("after the login: %s", got)
+	}
+	if got := responseIn(t, s.Open(t, unsignedRedirect(t, ask("")))); !strings.Contains(got, ">alice<") {
+		t.Errorf("with a login: %s", got)
+	}
+	for second := time.Now().Unix(); time.Now().Unix() == second; <-time.After(50 * time.Millisecond) {
+	} // a login in the same second as the request counts
+	if p := s.Open(t, unsignedRedirect(t, ask(`ForceAuthn="true"`))); !strings.Contains(p.Text, `name="password"`) {
+		t.Errorf("ForceAuthn is ignored: %d %s", p.Status, p.Text)
+	}
+}
+
+// TestSAM20WhoseSessionEnds checks that a LogoutRequest ends only the session issued to its sender, in the
+// browser that delivers it.
+func TestSAM20WhoseSessionEnds(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	wiki, evil := testsaml.New(t, "https://wiki.example"), testsaml.New(t, "https://evil.example")
+	s.addServiceProvider(wiki, true)
+	s.addServiceProvider(evil, true)
+	login, err := wiki.RedirectURL("/saml/sso", "SAMLRequest", &saml.AuthnRequest{ID: "_1", Issuer: wiki.ID, Now: time.Now().Unix()}, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	told := responseIn(t, s.signIn(s.Open(t, login)))
+	index := regexp.MustCompile(`SessionIndex="([^"]*)"`).FindStringSubmatch(told)
+	if index == nil {
+		t.Fatalf("the application is told no SessionIndex: %s", told)
+	}
+	end := func(x *testsaml.Server, m *saml.LogoutRequest) *testbrowser.Page {
+		m.ID, m.Now = "_2", time.Now().Unix()
+		to, err := x.RedirectURL("/saml/slo", "SAMLRequest", m, "r")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s.Open(t, to)
+	}
+	alice := saml.Name{Value: "alice"}
+	for name, p := range map[string]*testbrowser.Page{
+		"another user":                     end(wiki, &saml.LogoutRequest{Issuer: wiki.ID, Subject: saml.Name{Value: "bob"}}),
+		"another session":                  end(wiki, &saml.LogoutRequest{Issuer: wiki.ID, Subject: alice, Session: "x"}),
+		"the session as another was told":  end(evil, &saml.LogoutRequest{Issuer: evil.ID, Subject: alice, Session: index[1]}),
+		"signed by another":                end(evil, &saml.LogoutRequest{Issuer: wiki.ID, Subject: alice, Session: index[1]}),
+		"a request for another server":     end(wiki, &saml.LogoutRequest{Issuer: wiki.ID, Subject: alice, Session: index[1], Destination: "https://other.example/slo"}),
+		"a login request at the same door": s.Open(t, strings.Replace(login, "/saml/sso", "/saml/slo", 1)),
+	} {
+		if p.Status != 400 {
+			t.Errorf("%s: %d %s", name, p.Status, p.Text)
+		}
+	}
+	if p := s.Open(t, "/account"); !strings.Contains(p.Text, "Where you are signed in") {
+		t.Fatalf("one of them has ended the session: %s", p.Text)
+	}
+	if p := end(wiki, &saml.LogoutRequest{Issuer: wiki.ID, Subject: alice, Session: html.UnescapeString(index[1])}); p.ExternalURL == nil || !strings.HasPrefix(p.ExternalURL.String(), wiki.ID+"/slo?SAMLResponse=") || p.ExternalURL.Query().Get("RelayState") != "r" {
+		t.Errorf("its own session: %d %v %s", p.Status, p.ExternalURL, p.Text)
+	}
+	if p := s.Open(t, "/account"); !strings.Contains(p.Text, `name="password"`) {
+		t.Error("the session goes on")
+	}
+}
+
+// TestSAM18WhatNobodyAskedFor checks that a response is accepted once, and only for a login that this browser
+// started at that provider. The provider must still be enabled (SAM-16).
+func TestSAM18WhatNobodyAskedFor(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	corp, evil := testsaml.New(t, "https://corp.example"), testsaml.New(t, "https://evil.example")
+	for name, x := range map[string]*testsaml.Server{"corp": corp, "evil": evil} {
+		s.create("identity-providers", map[string]any{"name": name, "kind": "saml", "issuer": x.ID, "metadata": x.MetadataAsIDP(t), "provision": true})
+	}
+	begin := func() string { // the id of a login at corp
+		at := s.Open(t, findLink(t, s.Open(t, authorizePath("prompt", "login")), "provider=corp"))
+		if at.ExternalURL == nil {
+			t.Fatalf("%d %s", at.Status, at.Text)
+		}
+		return at.ExternalURL.Query().Get("RelayState")
+	}
+	answer := func(x *testsaml.Server, request, relay string, changes ...func(*saml.Grant)) *testbrowser.Page {
+		g := x.NewGrant(s.issuer, request)
+		for _, change := range changes {
+			change(g)
+		}
+		return s.SubmitForm(t, s.PostCrossSite(t, "/saml/acs", url.Values{"SAMLResponse": {x.EncodeResponse(t, g)}, "RelayState": {relay}}))
+	}
+	refused := func(name string, p *testbrowser.Page) {
+		t.Helper()
+		if p.Status != 400 || p.ExternalURL != nil {
+			t.Errorf("%s: %d at %s %v", name, p.Status, p.URL, p.ExternalURL)
+		}
+	}
+	refused("a response that nobody asked for", answer(corp, "", ""))
+	refused("RelayState is an address", answer(corp, "", "https://evil.example/"))
+	id := begin()
+	refused("a response without InResponseTo", answer(corp, "", id))
+	refused("another request's", answer(corp, "_other", id))
+	refused("another provider's", answer(evil, id, id))
+	refused("another provider's in this one's name", answer(&testsaml.Server{Signer: evil.Signer, ID: corp.ID}, id, id))
+	refused("for another audience (SAM-15)", answer(corp, id, id, func(g *saml.Grant) { g.Audience = "https://other.example" }))
+	refused("for another address (SAM-15)", answer(corp, id, id, func(g *saml.Grant) { g.Recipient = s.issuer + "/oauth2/token" }))
+	refused("one that has ended (SAM-14)", answer(corp, id, id, func(g *saml.Grant) { g.Now -= 3600 }))
+	refused("one of tomorrow (SAM-14)", answer(corp, id, id, func(g *saml.Grant) { g.Now += 86_400 }))
+	refused("a name for this login alone", answer(corp, id, id, func(g *saml.Grant) { g.Subject.Format = saml.NameTransient }))
+	if p := answer(corp, id, id); !strings.Contains(p.Text, "corp/ada") {
+		t.Errorf("the honest answer: %d %s", p.Status, p.Text)
+	}
+	refused("another answer to the same request", answer(corp, id, id))
+	id = begin()
+	s.patch("identity-providers/corp", 200, `{"enabled":false}`)
+	refused("of a provider that was disabled meanwhile", answer(corp, id, id))
+	if p := s.Open(t, authorizePath("prompt", "login")); strings.Contains(p.Text, "provider=corp") {
+		t.Error("it is still offered")
+	}
+}

@@ -1,0 +1,258 @@
+package apitest
+
+import (
+	"encoding/base64"
+	"html"
+	"net/url"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/keyraft/keyraft/identity/saml"
+	"github.com/keyraft/keyraft/test/testutil/testbrowser"
+	"github.com/keyraft/keyraft/test/testutil/testsaml"
+)
+
+// signInWithSAML signs the browser in to a SAML service provider.
+func (s *fixture) signInWithSAML(x *testsaml.Server) {
+	s.t.Helper()
+	page := s.Open(s.t, x.LoginURL(s.t))
+	if strings.Contains(page.Text, `name="password"`) {
+		page = s.signIn(page)
+	}
+	if !strings.Contains(responseIn(s.t, page), ">alice<") {
+		s.t.Fatalf("%s learns nothing: %d %s", x.ID, page.Status, page.Text)
+	}
+}
+
+// findLogoutRequest returns the LogoutRequest that a page sends to x in a frame or a form, and how it
+// is sent.
+func (s *fixture) findLogoutRequest(p *testbrowser.Page, x *testsaml.Server) (*saml.Request, string) {
+	s.t.Helper()
+	metadata, err := saml.ReadMetadata([]byte(s.getText("/saml/metadata")), "", time.Now().Unix())
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	keys := saml.PublicKeys(metadata.IDP.Signing)
+	for _, f := range p.Forms {
+		if f.Action != x.ID+"/slo" {
+			continue
+		}
+		data, err := base64.StdEncoding.DecodeString(f.Values.Get("SAMLRequest"))
+		if err != nil {
+			s.t.Fatal(err)
+		}
+		r, err := saml.ReadRequest(data)
+		if err == nil {
+			r, err = r.Open(keys)
+		}
+		if err != nil {
+			s.t.Fatal(err)
+		}
+		return r, f.Values.Get("RelayState")
+	}
+	frame := regexp.MustCompile(`<iframe src="(` + regexp.QuoteMeta(x.ID) + `/slo\?[^"]*)"`).FindStringSubmatch(p.Text)
+	if frame == nil {
+		return nil, ""
+	}
+	to, err := url.Parse(html.UnescapeString(frame[1]))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	if err := saml.VerifyQuery(to.RawQuery, "SAMLRequest", keys); err != nil {
+		s.t.Errorf("the logout request to %s: %v", x.ID, err)
+	}
+	data, err := saml.DecodeRedirect(to.Query().Get("SAMLRequest"))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	r, err := saml.ReadRequest(data)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return r, to.Query().Get("RelayState")
+}
+
+func (s *fixture) getText(path string) string {
+	s.t.Helper()
+	return s.As("").Await(200, "GET", path, nil).Body
+}
+
+// awaitSAMLKey creates the node's SAML key. Otherwise the first SAML login generates it, and may time out on
+// a busy machine.
+func (s *fixture) awaitSAMLKey() {
+	s.t.Helper()
+	s.getText("/saml/metadata")
+}
+
+// logoutStatus returns the status of a LogoutResponse.
+func logoutStatus(t *testing.T, to *url.URL) string {
+	t.Helper()
+	if to == nil {
+		t.Fatal("the application is not answered")
+	}
+	data, err := saml.DecodeRedirect(to.Query().Get("SAMLResponse"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out []string
+	for _, m := range regexp.MustCompile(`status:([A-Za-z]+)"`).FindAllStringSubmatch(string(data), -1) {
+		out = append(out, m[1])
+	}
+	return strings.Join(out, " ")
+}
+
+// TestSingleLogout checks that a logout notifies the session's other SAML applications, each with its own
+// name and session index. The initiator learns whether all confirmed (core §3.7.3.2).
+func TestSingleLogout(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	wiki, shop, desk, deaf := testsaml.New(t, "https://wiki.example"), testsaml.New(t, "https://shop.example"), testsaml.New(t, "https://desk.example"), testsaml.New(t, "https://deaf.example")
+	s.addServiceProvider(wiki, true)
+	s.addServiceProvider(shop, true)
+	s.addServiceProvider(desk, true, saml.BindingPost)
+	s.addServiceProvider(deaf, true, "urn:oasis:names:tc:SAML:2.0:bindings:SOAP")
+
+	s.signInWithSAML(wiki)
+	if p := s.Open(t, wiki.LogoutURL(t, "alice")); logoutStatus(t, p.ExternalURL) != "Success" {
+		t.Errorf("nobody else was signed in to: %s", logoutStatus(t, p.ExternalURL))
+	}
+
+	for _, x := range []*testsaml.Server{wiki, shop, desk} {
+		s.signInWithSAML(x)
+		s.signInWithSAML(x) // the replay is detected
+	}
+	page := s.Open(t, wiki.LogoutURL(t, "alice"))
+	if r, _ := s.findLogoutRequest(page, wiki); r != nil {
+		t.Error("the application that has ended the session is told of it")
+	}
+	var sessions []string
+	for _, x := range []*testsaml.Server{shop, desk} {
+		r, relay := s.findLogoutRequest(page, x)
+		if r == nil || !r.Logout || r.Subject.Value != "alice" || len(r.Sessions) != 1 || r.Destination != x.ID+"/slo" || r.Issuer != s.issuer+"/saml/metadata" {
+			t.Fatalf("%s is told %+v by\n%s", x.ID, r, page.Text)
+		}
+		sessions = append(sessions, r.Sessions[0])
+		confirm := func(by *testsaml.Server, m *saml.LogoutResponse) *testbrowser.Page {
+			m.Issuer, m.Now, m.InResponseTo = x.ID, time.Now().Unix(), r.ID
+			if x == desk { // by POST, from a page of its own, without our cookies
+				data, err := by.Sign(m)
+				if err != nil {
+					t.Fatal(err)
+				}
+				return s.PostCrossSite(t, "/saml/slo", url.Values{"SAMLResponse": {base64.StdEncoding.EncodeToString(data)}, "RelayState": {relay}})
+			}
+			to, err := by.RedirectURL("/saml/slo", "SAMLResponse", m, relay)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return s.Open(t, to)
+		}
+		if p := confirm(x, &saml.LogoutResponse{}); p.Status != 200 || !strings.Contains(p.Text, "<main data-confirmed>") || p.Header.Get("X-Frame-Options") != "SAMEORIGIN" {
+			t.Errorf("%s confirms: %d %s", x.ID, p.Status, p.Text)
+		}
+		for name, p := range map[string]*testbrowser.Page{"SAM-20 signed by another": confirm(wiki, &saml.LogoutResponse{}), "not everybody there has": confirm(x, &saml.LogoutResponse{Partial: true})} {
+			if p.Status != 400 || strings.Contains(p.Text, "data-confirmed") || p.Header.Get("X-Frame-Options") != "DENY" {
+				t.Errorf("%s: %d", name, p.Status)
+			}
+		}
+	}
+	if sessions[0] == sessions[1] {
+		t.Error("two applications can tell that they have a session in common")
+	}
+	whole := regexp.MustCompile(`data-whole="([^"]*)"`).FindStringSubmatch(page.Text)
+	if whole == nil {
+		t.Fatalf("nothing leads on once all have confirmed:\n%s", page.Text)
+	}
+	if got := logoutStatus(t, s.Open(t, html.UnescapeString(whole[1])).ExternalURL); got != "Success" {
+		t.Errorf("all have confirmed: %s", got)
+	}
+	if got := logoutStatus(t, s.Open(t, findLink(t, page, "/saml/continue")).ExternalURL); got != "Success PartialLogout" {
+		t.Errorf("not all have confirmed: %s", got)
+	}
+	if p := s.Open(t, "/account"); !strings.Contains(p.Text, `name="password"`) {
+		t.Error("the session goes on")
+	}
+
+	s.signInWithSAML(wiki)
+	s.signInWithSAML(deaf)
+	if got := logoutStatus(t, s.Open(t, wiki.LogoutURL(t, "alice")).ExternalURL); got != "Success PartialLogout" {
+		t.Errorf("one can't be told: %s", got)
+	}
+
+	s.signInWithSAML(shop)
+	s.giveConsent(s.Browser, s.Open(t, authorizePath()))
+	page = s.SubmitForm(t, s.Open(t, "/oauth2/logout?client_id=web&post_logout_redirect_uri="+url.QueryEscape("https://app.example/bye")), "confirm", "yes")
+	if r, _ := s.findLogoutRequest(page, shop); r == nil || findLink(t, page, "https://app.example/bye") == "" {
+		t.Errorf("a client of OpenID has ended the session: %s", page.Text)
+	}
+}
+
+// TestAProviderOfSAMLEndsLogins checks that a provider's logout works in a frame without cookies and ends
+// only the matching login. A provider that supports only POST gets its logout request by form.
+func TestAProviderOfSAMLEndsLogins(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	corp, evil := testsaml.New(t, "https://corp.example"), testsaml.New(t, "https://evil.example")
+	for name, x := range map[string]*testsaml.Server{"corp": corp, "evil": evil} {
+		s.create("identity-providers", map[string]any{"name": name, "kind": "saml", "issuer": x.ID, "metadata": x.MetadataAsIDP(t), "provision": true})
+	}
+	s.addServiceProvider(corp, true) // some servers are both
+	arrive := func() {
+		t.Helper()
+		at := s.Open(t, findLink(t, s.Open(t, authorizePath("prompt", "login")), "provider=corp"))
+		if at.ExternalURL == nil {
+			t.Fatalf("no redirect to the provider: %d %s", at.Status, at.Text)
+		}
+		id := at.ExternalURL.Query().Get("RelayState")
+		p := s.SubmitForm(t, s.PostCrossSite(t, "/saml/acs", url.Values{"SAMLResponse": {corp.EncodeResponse(t, corp.NewGrant(s.issuer, id))}, "RelayState": {id}}))
+		if !strings.Contains(p.Text, "corp/ada") {
+			t.Fatalf("%d %s", p.Status, p.Text)
+		}
+	}
+	signedIn := func() bool {
+		return callbackParams(t, s.Open(t, authorizePath("prompt", "none"))).Get("error") != "login_required"
+	}
+	end := func(x *testsaml.Server, m *saml.LogoutRequest) *testbrowser.Page {
+		m.ID, m.Issuer = "_1", x.ID
+		if m.Now == 0 {
+			m.Now = time.Now().Unix()
+		}
+		to, err := x.RedirectURL("/saml/slo", "SAMLRequest", m, "r")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s.newBrowser().Open(t, to) // no cookie
+	}
+	arrive()
+	ada := saml.Name{Value: "ada"}
+	end(evil, &saml.LogoutRequest{Subject: ada})
+	end(corp, &saml.LogoutRequest{Subject: saml.Name{Value: "bob"}})
+	end(corp, &saml.LogoutRequest{Subject: ada, Session: "another"})
+	end(corp, &saml.LogoutRequest{Subject: ada, Now: time.Now().Unix() - 200}) // issued before this login
+	if !signedIn() {
+		t.Fatal("SAM-20: a logout that is not about it has ended the session")
+	}
+	if p := end(corp, &saml.LogoutRequest{Subject: ada, Session: "s"}); len(p.Forms) == 0 || p.Forms[0].Action != corp.ID+"/slo" || !strings.Contains(responseIn(t, p), "status:Success") {
+		t.Errorf("the provider is answered %d %s", p.Status, p.Text)
+	}
+	if signedIn() {
+		t.Error("the login goes on after the provider has ended it")
+	}
+
+	arrive()
+	p := s.SubmitForm(t, s.Open(t, "/oauth2/logout"), "confirm", "yes")
+	r, relay := s.findLogoutRequest(p, corp)
+	if r == nil || r.Subject.Value != "ada" || r.Sessions[0] != "s" {
+		t.Fatalf("the provider is told %+v by\n%s", r, p.Text)
+	}
+	data, err := corp.Sign(&saml.LogoutResponse{Issuer: corp.ID, InResponseTo: r.ID, Now: time.Now().Unix()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	back := s.SubmitForm(t, s.PostCrossSite(t, "/saml/slo", url.Values{"SAMLResponse": {base64.StdEncoding.EncodeToString(data)}, "RelayState": {relay}}))
+	if !strings.Contains(back.Text, "You can close this window") {
+		t.Errorf("back from there: %d %s", back.Status, back.Text)
+	}
+}

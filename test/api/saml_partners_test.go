@@ -1,0 +1,293 @@
+package apitest
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+	"unicode/utf16"
+
+	"github.com/keyraft/keyraft/identity/saml"
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testbrowser"
+	"github.com/keyraft/keyraft/test/testutil/testfactor"
+	"github.com/keyraft/keyraft/test/testutil/testsaml"
+)
+
+const (
+	classPrefix   = "urn:oasis:names:tc:SAML:2.0:ac:classes:"
+	classPassword = classPrefix + "PasswordProtectedTransport"
+	classMFA      = "https://refeds.org/profile/mfa"
+)
+
+// authnRequest returns an unsigned AuthnRequest of x with the given attributes and child elements.
+func authnRequest(x *testsaml.Server, attributes, children string) string {
+	return `<p:AuthnRequest xmlns:p="urn:oasis:names:tc:SAML:2.0:protocol" xmlns:a="urn:oasis:names:tc:SAML:2.0:assertion" ID="_1" Version="2.0" IssueInstant="` +
+		time.Now().UTC().Format(time.RFC3339) + `" ` + attributes + `><a:Issuer>` + x.ID + `</a:Issuer>` + children + `</p:AuthnRequest>`
+}
+
+// askSAML opens an AuthnRequest of x with the given child elements.
+func (s *fixture) askSAML(x *testsaml.Server, children string) *testbrowser.Page {
+	s.t.Helper()
+	return s.Open(s.t, unsignedRedirect(s.t, authnRequest(x, "", children)))
+}
+
+func requestedContext(comparison string, classes ...string) string {
+	return `<p:RequestedAuthnContext Comparison="` + comparison + `"><a:AuthnContextClassRef>` + strings.Join(classes, `</a:AuthnContextClassRef><a:AuthnContextClassRef>`) +
+		`</a:AuthnContextClassRef></p:RequestedAuthnContext>`
+}
+
+// samlOutcome returns the class of a successful SAML response, or the status of a failure. It returns "page"
+// if the page sends no response.
+func samlOutcome(t *testing.T, p *testbrowser.Page) string {
+	t.Helper()
+	for _, pattern := range []string{`AuthnContextClassRef>([^<]+)<`, `status:Responder"><samlp:StatusCode Value="[^"]*:(\w+)"`} {
+		if m := regexp.MustCompile(pattern).FindStringSubmatch(responseIn(t, p)); m != nil {
+			return m[1]
+		}
+	}
+	return "page"
+}
+
+func (s *fixture) expectSAMLOutcome(what string, p *testbrowser.Page, want string) {
+	s.t.Helper()
+	if got := samlOutcome(s.t, p); got != want {
+		s.t.Errorf("%s: %s, want %s\n%d %.1500s", what, got, want, p.Status, p.Text)
+	}
+}
+
+// nameIn returns the NameID of the SAML response that a page posts.
+func nameIn(t *testing.T, p *testbrowser.Page) saml.Name {
+	t.Helper()
+	m := regexp.MustCompile(`<saml:NameID Format="([^"]*)">([^<]*)<`).FindStringSubmatch(responseIn(t, p))
+	if m == nil {
+		t.Fatalf("no NameID: %d %s", p.Status, p.Text)
+	}
+	return saml.Name{Format: m[1], Value: m[2]}
+}
+
+// TestMISSE1RequestedAuthnContext checks that an application gets the kind of login that it asks for, or
+// NoAuthnContext (MISS-E1).
+func TestMISSE1RequestedAuthnContext(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	wiki := testsaml.New(t, "https://wiki.example")
+	s.addServiceProvider(wiki, false)
+	mfa := requestedContext("exact", classMFA)
+	s.expectSAMLOutcome("an unknown class, before any login", s.askSAML(wiki, requestedContext("exact", classPrefix+"Smartcard")), "NoAuthnContext")
+	if p := s.signIn(s.askSAML(wiki, mfa)); samlOutcome(t, p) != "page" || totpSecret(t, p) == "" {
+		t.Fatalf("a password alone passes for two factors: %s", p.Text)
+	}
+
+	s.signInWithSAML(wiki)
+	for _, row := range []struct{ asked, want string }{
+		{"", classPassword},
+		{mfa, "page"},
+		{requestedContext("", classMFA), "page"},
+		{requestedContext("exact", "http://schemas.microsoft.com/claims/multipleauthn"), "page"},
+		{requestedContext("minimum", classMFA), "page"},
+		{requestedContext("better", classPassword), "page"},
+		{requestedContext("better", classMFA), "NoAuthnContext"},
+		{requestedContext("minimum", classPrefix+"X509"), "NoAuthnContext"},
+		{requestedContext("exact", classPrefix+"Kerberos"), "NoAuthnContext"},
+		{`<p:RequestedAuthnContext><a:AuthnContextDeclRef>urn:x</a:AuthnContextDeclRef></p:RequestedAuthnContext>`, "NoAuthnContext"},
+		{requestedContext("exact", classPrefix+"Password"), classPrefix + "Password"},
+		{requestedContext("exact", classMFA, classPassword), classPassword},
+		{requestedContext("better", classPrefix+"Password"), classPassword},
+		{requestedContext("maximum", classMFA), classPassword},
+	} {
+		s.expectSAMLOutcome("after a password, "+row.asked, s.askSAML(wiki, row.asked), row.want)
+	}
+	s.expectSAMLOutcome("IsPassive", s.Open(t, unsignedRedirect(t, authnRequest(wiki, `IsPassive="true"`, mfa))), "NoPassive")
+	if p := s.askSAML(wiki, requestedContext("roughly", classMFA)); p.Status != 400 {
+		t.Errorf("an unknown comparison: %d", p.Status)
+	}
+
+	p := s.askSAML(wiki, mfa)
+	s.expectSAMLOutcome("after the step-up", passRecoveryCodes(t, s.Browser, s.SubmitTo(t, p, "/factor/setup", "code", testfactor.CodeAt(t, totpSecret(t, p), time.Now()))), classMFA)
+	s.expectSAMLOutcome("exactly a password", s.askSAML(wiki, requestedContext("exact", classPassword)), classPassword)
+	s.expectSAMLOutcome("at most a password", s.askSAML(wiki, requestedContext("maximum", classPassword)), classPassword)
+	s.expectSAMLOutcome("better than a password", s.askSAML(wiki, requestedContext("better", classPassword)), classMFA)
+}
+
+// signInAtSAMLProvider follows the button of the provider corp on a login page and posts the provider's
+// response. encode, if not nil, changes the base64 text.
+func (s *fixture) signInAtSAMLProvider(login *testbrowser.Page, corp *testsaml.Server, change func(*saml.Grant), encode func(string) string) *testbrowser.Page {
+	s.t.Helper()
+	at := s.Open(s.t, findLink(s.t, login, "provider=corp"))
+	if at.ExternalURL == nil {
+		s.t.Fatalf("no redirect to the provider: %d %s", at.Status, at.Text)
+	}
+	id := at.ExternalURL.Query().Get("RelayState")
+	g := corp.NewGrant(s.issuer, id)
+	if change != nil {
+		change(g)
+	}
+	response := corp.EncodeResponse(s.t, g)
+	if encode != nil {
+		response = encode(response)
+	}
+	p := s.PostCrossSite(s.t, "/saml/acs", url.Values{"SAMLResponse": {response}, "RelayState": {id}})
+	if p.Status != 200 {
+		return p
+	}
+	return s.SubmitForm(s.t, p)
+}
+
+// TestSAMLRequestNeedsAnotherLogin checks that a session of the wrong kind or user leads to one new login,
+// and then to a failure response.
+func TestSAMLRequestNeedsAnotherLogin(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	wiki, corp := testsaml.New(t, "https://wiki.example"), testsaml.New(t, "https://corp.example")
+	s.addServiceProvider(wiki, false)
+	s.create("identity-providers", map[string]any{"name": "corp", "kind": "saml", "issuer": corp.ID, "metadata": corp.MetadataAsIDP(t), "provision": true})
+	s.expectSAMLOutcome("an external login", s.signInAtSAMLProvider(s.askSAML(wiki, ""), corp, nil, nil), classPrefix+"unspecified")
+	p := s.askSAML(wiki, requestedContext("exact", classPassword))
+	if !strings.Contains(p.Text, "needs a login with your password") {
+		t.Fatalf("MISS-E1 an external login passes for a password: %s", p.Text)
+	}
+	s.expectSAMLOutcome("another external login", s.signInAtSAMLProvider(p, corp, nil, nil), "NoAuthnContext")
+	s.expectSAMLOutcome("a password", s.signIn(s.askSAML(wiki, requestedContext("exact", classPassword))), classPassword)
+
+	subject := func(name string) string { return `<a:Subject><a:NameID>` + name + `</a:NameID></a:Subject>` }
+	s.expectSAMLOutcome("the signed-in user", s.askSAML(wiki, subject("alice")), classPassword)
+	p = s.askSAML(wiki, subject("bob"))
+	if !strings.Contains(p.Text, "asks for a different account") {
+		t.Fatalf("alice passes for bob: %s", p.Text)
+	}
+	s.expectSAMLOutcome("the wrong user again", s.signIn(p), "UnknownPrincipal")
+}
+
+// TestMISSE5MISSE6NamesAndAttributes checks the NameID formats and the formats of attribute names.
+func TestMISSE5MISSE6NamesAndAttributes(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.patch("users/"+s.userID("alice"), 200, `{"email":"alice@example.com","email_verified":true}`)
+	wiki, shop, desk := testsaml.New(t, "https://wiki.example"), testsaml.New(t, "https://shop.example"), testsaml.New(t, "https://desk.example")
+	s.create("service-providers", map[string]any{"entity_id": wiki.ID, "metadata": wiki.MetadataAsSP(t, false)})
+	s.create("service-providers", map[string]any{"entity_id": shop.ID, "metadata": shop.MetadataAsSP(t, false), "name_format": "persistent", "claim_mapping": []map[string]string{
+		{"remote": "http://schemas.xmlsoap.org/ws/2005/05/identity/claims/name", "local": "name"}, {"remote": "Full name", "local": "name"},
+	}})
+	s.create("service-providers", map[string]any{"entity_id": desk.ID, "metadata": strings.Replace(desk.MetadataAsSP(t, false), "<AssertionConsumerService", "<NameIDFormat>"+saml.NameEmail+"</NameIDFormat><AssertionConsumerService", 1)})
+	policy := func(format string) string { return `<p:NameIDPolicy Format="` + format + `"/>` }
+
+	first := s.signIn(s.askSAML(wiki, policy(saml.NameTransient)))
+	transient := nameIn(t, first)
+	other := s.forTest(t)
+	other.Browser = s.newBrowser()
+	if again := nameIn(t, other.signIn(other.askSAML(wiki, policy(saml.NameTransient)))); transient.Format != saml.NameTransient || again == transient {
+		t.Errorf("MISS-E6 two browsers get %v and %v", transient, again)
+	}
+	if elsewhere := nameIn(t, s.askSAML(shop, policy(saml.NameTransient))); elsewhere.Format != saml.NameTransient || elsewhere == transient {
+		t.Errorf("two applications get %v and %v", transient, elsewhere)
+	}
+	for _, row := range []struct {
+		x           *testsaml.Server
+		asked, want string
+	}{
+		{wiki, "", saml.NamePersistent}, {wiki, policy(saml.NameUnspecified), saml.NamePersistent}, {wiki, policy(saml.NameEmail), saml.NameEmail},
+		{desk, "", saml.NameEmail}, {desk, policy(saml.NamePersistent), saml.NamePersistent},
+	} {
+		if got := nameIn(t, other.askSAML(row.x, row.asked)); got.Format != row.want {
+			t.Errorf("%s asks %q and gets %v", row.x.ID, row.asked, got)
+		}
+	}
+	s.expectSAMLOutcome("an unknown format", s.askSAML(wiki, policy("urn:oasis:names:tc:SAML:2.0:nameid-format:kerberos")), "InvalidNameIDPolicy")
+	s.expectSAMLOutcome("an address instead of the configured opaque name", s.askSAML(shop, policy(saml.NameEmail)), "InvalidNameIDPolicy")
+	s.expectSAMLOutcome("another application's name", s.askSAML(wiki, `<p:NameIDPolicy SPNameQualifier="`+shop.ID+`"/>`), "InvalidNameIDPolicy")
+
+	sent := responseIn(t, first) + responseIn(t, other.askSAML(shop, ""))
+	for name, format := range map[string]string{
+		"urn:oid:0.9.2342.19200300.100.1.3": "uri", "email": "basic", "http://schemas.xmlsoap.org/ws/2005/05/identity/claims/name": "uri", "Full name": "unspecified",
+	} {
+		if !regexp.MustCompile(` Name="` + regexp.QuoteMeta(name) + `"[^>]*attrname-format:` + format + `"`).MatchString(sent) {
+			t.Errorf("MISS-E5 %s is not sent with the format %s:\n%s", name, format, sent)
+		}
+	}
+	if r, _ := s.findLogoutRequest(s.SubmitForm(t, s.Open(t, "/oauth2/logout"), "confirm", "yes"), wiki); r == nil || r.Subject != transient {
+		t.Errorf("the logout request is %+v, want the name %v", r, transient)
+	}
+}
+
+// TestMISSE7ExpiredCertificates checks that a partner's key works after its certificate has expired.
+func TestMISSE7ExpiredCertificates(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	x := testsaml.New(t, "https://corp.example")
+	x.RenewCertificate(t, time.Now().Add(-24*time.Hour))
+	s.create("identity-providers", map[string]any{"name": "corp", "kind": "saml", "issuer": x.ID, "metadata": x.MetadataAsIDP(t), "provision": true})
+	s.create("service-providers", map[string]any{"entity_id": x.ID, "metadata": strings.Replace(x.MetadataAsSP(t, true), ` use="signing"`, "", 1), "encrypt_assertions": true})
+	if p := s.signInAtSAMLProvider(s.Open(t, x.LoginURL(t)), x, nil, nil); !strings.Contains(responseIn(t, p), "EncryptedAssertion") {
+		t.Errorf("as application and as provider: %d %s", p.Status, p.Text)
+	}
+}
+
+// wrapLines breaks text into lines of 76 characters, as MIME encoders do.
+func wrapLines(text, lineEnd string) string {
+	return regexp.MustCompile(`.{1,76}`).ReplaceAllString(text, "${0}"+lineEnd)
+}
+
+// TestMISST3MISST4WhatPartnersMayWrite checks line-wrapped messages, assertions without a NameID, and
+// documents with a byte order mark.
+func TestMISST3MISST4WhatPartnersMayWrite(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	corp, wiki := testsaml.New(t, "https://corp.example"), testsaml.New(t, "https://wiki.example")
+	const mark = "\ufeff" + `<?xml version="1.0" encoding="utf-8"?>`
+	documents := map[string]string{"/corp": mark + corp.MetadataAsIDP(t), "/wiki": mark + wiki.MetadataAsSP(t, false)}
+	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/samlmetadata+xml")
+		w.Write([]byte(documents[r.URL.Path]))
+	}))
+	t.Cleanup(site.Close)
+	s.create("identity-providers", map[string]any{"name": "corp", "kind": "saml", "issuer": corp.ID, "metadata": site.URL + "/corp", "provision": true})
+	s.create("service-providers", map[string]any{"entity_id": wiki.ID, "metadata": site.URL + "/wiki", "name_format": "username"})
+	s.create("trusted-issuers", map[string]any{"issuer": corp.ID, "kind": "saml", "metadata": documents["/corp"]})
+	wide := []byte{0xff, 0xfe}
+	for _, unit := range utf16.Encode([]rune(`<?xml version="1.0" encoding="utf-16"?>` + wiki.MetadataAsSP(t, false))) {
+		wide = binary.LittleEndian.AppendUint16(wide, unit)
+	}
+	for _, content := range [][]byte{[]byte(documents["/wiki"]), wide} {
+		file := filepath.Join(t.TempDir(), "metadata.xml")
+		require.NoError(t, os.WriteFile(file, content, 0o600))
+		s.expectCLI(0, "service-provider", "update", wiki.ID, "--metadata", file)
+	}
+
+	signIn := func(change func(*saml.Grant), encode func(string) string) *testbrowser.Page {
+		s.Browser = s.newBrowser()
+		request := wrapLines(base64.StdEncoding.EncodeToString([]byte(mark+authnRequest(wiki, "", ""))), "\r\n")
+		return s.signInAtSAMLProvider(s.SubmitForm(t, s.PostCrossSite(t, "/saml/sso", url.Values{"SAMLRequest": {request}})), corp, change, encode)
+	}
+	for name, encode := range map[string]func(string) string{
+		"MISS-T3 CRLF":   func(text string) string { return wrapLines(text, "\r\n") },
+		"indented lines": func(text string) string { return wrapLines(text, "\n\t ") },
+		"MISS-T4 a mark": func(text string) string { return base64.StdEncoding.EncodeToString([]byte("\ufeff")) + text },
+	} {
+		if got := nameIn(t, signIn(nil, encode)); got.Value != "corp/ada" {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
+	if p := s.PostCrossSite(t, "/saml/acs", url.Values{"SAMLResponse": {"eA=="}, "RelayState": {"a\nb"}}); p.Status != 400 {
+		t.Errorf("a line break in another parameter: %d", p.Status)
+	}
+
+	nameless := func(g *saml.Grant) {
+		g.Subject = saml.Name{}
+		g.Attributes = []saml.Attribute{{Name: "employee", Values: []string{"e17"}}, {Name: "sub", Values: []string{"ada"}}}
+	}
+	if p := signIn(nameless, nil); p.Status != 400 {
+		t.Errorf("neither a NameID nor subject_claim: %d", p.Status)
+	}
+	s.patch("identity-providers/corp", 200, `{"subject_claim":"employee"}`)
+	if got := nameIn(t, signIn(nameless, nil)); got.Value != "corp/e17" {
+		t.Errorf("MISS-T3 no NameID, but subject_claim: %v", got)
+	}
+}

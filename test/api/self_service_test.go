@@ -1,0 +1,167 @@
+package apitest
+
+import (
+	"path"
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/test/testutil/testpeer"
+)
+
+func TestAClientForUsersWithARole(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	const bearer, exchange = "urn:ietf:params:oauth:grant-type:jwt-bearer", "urn:ietf:params:oauth:grant-type:token-exchange"
+	grants := []string{"authorization_code", "refresh_token", "password", "client_credentials", bearer, exchange}
+	s.Await(200, "PATCH", "/admin/v1/tenants/default", object{"grant_types": grants})
+	s.Await(200, "PATCH", "/admin/v1/clients/web", object{"grant_types": grants, "skip_consent": true})
+	s.Expect(400, "PATCH", "/admin/v1/clients/web", object{"only_roles": []string{"boss"}})
+	s.create("roles", object{"name": "boss"})
+	s.create("apis", object{"name": "ledger", "audience": []string{ledger}})
+	partner := testpeer.NewIssuer(t, "acme", "acme_.+")
+	s.create("trusted-issuers", object{"issuer": partner.URL, "kind": "jwt", "jwks_uri": partner.URL + "/jwks"})
+	asWorkload := func() []string {
+		return []string{"grant_type", bearer, "assertion", partner.Token("k1", object{"aud": s.issuer})}
+	}
+	s.webToken(200, asWorkload()...)
+
+	s.Await(200, "PATCH", "/admin/v1/clients/web", object{"only_roles": []string{"boss"}})
+	s.patchUser("alice", object{"roles": []string{"boss"}})
+	first, _ := s.authorizeAlice("scope", "openid profile offline_access")
+	tokens := s.redeem(200, first.Get("code"))
+	second, _ := s.authorizeAlice("scope", "openid")
+	s.patchUser("alice", object{"roles": []string{}})
+
+	if params, _ := s.authorizeAlice("scope", "openid", "resource", ledger); params.Get("error") != "access_denied" {
+		t.Errorf("a sign-in without the role got %v, want access_denied", params)
+	}
+	want := text(s.redeem(400, second.Get("code")), "error_description")
+	for _, form := range [][]string{
+		{"grant_type", "refresh_token", "refresh_token", text(tokens, "refresh_token")},
+		{"grant_type", "password", "username", "alice", "password", phrase},
+		{"grant_type", exchange, "subject_token", text(tokens, "access_token"), "subject_token_type", "urn:ietf:params:oauth:token-type:access_token"},
+		asWorkload(),
+	} {
+		if got := text(s.webToken(400, form...), "error_description"); got != want {
+			t.Errorf("%s: got %q, want %q", form[1], got, want)
+		}
+	}
+	s.webToken(200, "grant_type", "client_credentials")
+}
+
+func TestAUserIsNoDeveloper(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.create("roles", object{"name": "developer"})
+	s.Await(200, "PATCH", "/admin/v1/tenants/default", object{"scope_patterns": []string{".*"}})
+	s.signInToPortal(s.Browser)
+	if status, answer := sendAsPortal(t, s.Browser, "GET", apps, ""); status != 403 {
+		t.Errorf("a user without roles got %d %v, want 403", status, answer)
+	}
+	browser := s.newBrowser()
+	s.patchUser("alice", object{"roles": []string{"developer"}})
+	s.signInToPortal(browser)
+	if status, answer := sendAsPortal(t, browser, "GET", apps, ""); status != 200 {
+		t.Errorf("a developer got %d %v, want 200", status, answer)
+	}
+	s.patchUser("alice", object{"roles": []string{}})
+	if status, answer := sendAsPortal(t, browser, "GET", apps, ""); status != 403 {
+		t.Errorf("a former developer got %d %v, want 403", status, answer)
+	}
+}
+
+func TestDevelopersGetOnlyOfferedScopes(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.Await(200, "PATCH", "/admin/v1/tenants/default", object{"refuse_unknown_scopes": true})
+	for _, name := range []string{"pay:read", "pay:write", "closed", "unused"} {
+		s.create("scopes", object{"name": name, "assigned_only": name == "pay:write"})
+	}
+	s.create("apis", object{"name": "pay", "resources": []object{{"path": "/*", "scopes": []string{"pay:read", "pay:write"}}}})
+	s.create("apis", object{"name": "ledger", "resources": []object{{"path": "/*", "scopes": []string{"closed"}}}, "audience": []string{ledger},
+		"audience_access": object{"applications": []string{path.Base(s.createApp("Other"))}}})
+	developer := s.createDeveloper()
+	app := developer.createApp("Shop")
+	ask := keyRequest("resident", "PRODUCTION")
+	for _, scope := range []string{"pay:write", "closed", "unused", "unregistered"} {
+		ask["scopes"] = []string{scope}
+		developer.Expect(400, "POST", app+"/keys", ask)
+		developer.Expect(400, "POST", app+"/api-keys", object{"api": "pay", "scopes": []string{scope}})
+	}
+	apiKey := developer.expectJSON(201, "POST", app+"/api-keys", object{"api": "pay"})
+	if got := toJSON(apiKey["scopes"]); got != `["pay:read"]` {
+		t.Errorf("an API key got the scopes %s, want only pay:read", got)
+	}
+	ask["scopes"] = []string{"pay:read"}
+	client := s.As(keyAuth(developer.expectJSON(201, "POST", app+"/keys", ask)))
+	client.expectAudience(s.issuer, "scope", "pay:read")
+
+	s.Await(200, "PATCH", "/admin/v1/scopes/pay:read", object{"assigned_only": true})
+	client.expectAudience("invalid_scope", "scope", "pay:read")
+	told := s.Expect(200, "POST", "/admin/v1/explain", object{"token": apiKey["key"], "api": "pay", "method": "GET", "url": "/"})
+	if told.Field("reason") != "insufficient_scope" {
+		t.Errorf("the API key is explained as %s, want insufficient_scope", told.Body)
+	}
+	s.createMachine("service", object{"scope": "pay:write"}).expectAudience(s.issuer, "scope", "pay:write")
+
+	s.create("apis", object{"name": "tools", "kind": "mcp", "audience": []string{mcp}, "scopes": []string{"pay:write"}})
+	s.Expect(200, "PUT", "/admin/v1/registration-policy", object{"open": true})
+	id := s.As("").Await(201, "POST", "/oauth2/register", object{"redirect_uris": []string{callback}}).Field("client_id")
+	s.Await(200, "PATCH", "/admin/v1/clients/"+id, object{"vetted": true})
+	if params, _ := s.authorizeAlice("client_id", id, "scope", "pay:write", "resource", mcp); params.Get("error") != "invalid_scope" {
+		t.Errorf("a client that registered itself got %v, want invalid_scope", params)
+	}
+}
+
+func TestAnApprovalCoversWhatUsersSee(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.Expect(200, "PUT", "/admin/v1/registration-policy", object{"open": true})
+	for _, field := range []string{"client_name", "logo_uri", "client_uri", "policy_uri", "tos_uri", "software_version"} {
+		metadata := object{"client_name": "Lunch poll", "redirect_uris": []string{callback}}
+		made := s.As("").Await(201, "POST", "/oauth2/register", metadata)
+		id := made.Field("client_id")
+		s.Await(200, "PATCH", "/admin/v1/clients/"+id, object{"vetted": true})
+		metadata["client_id"] = id
+		metadata[field] = "https://app.example/payroll"
+		s.As("Bearer "+made.Field("registration_access_token")).Expect(200, "PUT", "/oauth2/register/"+id, metadata)
+		if got, want := s.expectJSON(200, "GET", "/admin/v1/clients/"+id, nil)["vetted"] == true, field == "software_version"; got != want {
+			t.Errorf("after a new %s, vetted is %t, want %t", field, got, want)
+		}
+	}
+}
+
+func TestAnInvitationGoesOnlyToTheAddressThatWasSeen(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	id := text(s.create("users", object{"username": "bob", "email": "thief@example.com"}), "id")
+	if got := s.Expect(409, "POST", "/admin/v1/users/"+id+"/mail", object{"kind": "invitation", "to": "bob@example.com"}); got.Field("field") != "to" {
+		t.Errorf("got %s, want a refusal of the address", got.Body)
+	}
+}
+
+func TestAnAssignedScopeComesOnlyFromAnAdministrator(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.create("scopes", object{"name": "pay"})
+	policy := object{"open": true, "scopes": []string{"pay"}, "grant_types": []string{"client_credentials"}}
+	s.Await(200, "PUT", "/admin/v1/registration-policy", policy)
+	s.Await(200, "PATCH", "/admin/v1/scopes/pay", object{"assigned_only": true})
+	s.Await(200, "PUT", "/api/identity/oauth2/v1.0/scopes/name/pay", object{"displayName": "Pay"})
+	if scope := s.expectJSON(200, "GET", "/admin/v1/scopes/pay", nil); scope["assigned_only"] != true {
+		t.Fatalf("got %v after an update in WSO2's format, want assigned_only", scope)
+	}
+	s.Expect(400, "PUT", "/admin/v1/registration-policy", policy)
+
+	made := s.As("").Await(201, "POST", "/oauth2/register", object{"grant_types": []string{"client_credentials"}})
+	client, at := s.As(BasicAuth(made.Field("client_id"), made.Field("client_secret"))), "/admin/v1/clients/"+made.Field("client_id")
+	s.Await(200, "PATCH", at, object{"vetted": true})
+	client.expectAudience("invalid_scope", "scope", "pay")
+
+	if saved := s.Await(200, "PATCH", at, object{"vetted": false, "scope": "pay"}); !strings.Contains(saved.Body, "pay has no effect") {
+		t.Errorf("got %s, want a warning that the scope has no effect", saved.Body)
+	}
+	s.Await(200, "PATCH", at, object{"scope": "openid"})
+	s.Await(200, "PATCH", at, object{"scope": "pay"})
+	client.expectAudience(s.issuer, "scope", "pay")
+}

@@ -1,0 +1,311 @@
+package apitest
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/keyraft/keyraft/server"
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testsigner"
+	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/tokens"
+)
+
+// signerFlags returns the flags of a node with the signers hsm, for the default tenant, and fast, for all.
+func signerFlags(d *testsigner.Device, more map[string]string) map[string]string {
+	flags := map[string]string{
+		"dev": "true", "keys-signers": "hsm=" + d.URI + ",fast=openssl?tenant=*", "keys-signer-program": d.Program, "keys-signer-timeout": "1m",
+	}
+	maps.Copy(flags, more)
+	return flags
+}
+
+type listedKey struct {
+	KID, Alg, State, Signer string
+	DeviceID                string `json:"device_id"`
+}
+
+// findKey returns the signing key with the algorithm and state, or the zero value.
+func (c *Client) findKey(alg, state string) listedKey {
+	c.t.Helper()
+	var list struct{ Items []listedKey }
+	require.NoError(c.t, json.Unmarshal([]byte(c.Await(200, "GET", "/admin/v1/keys", nil).Body), &list))
+	for _, k := range list.Items {
+		if k.Alg == alg && k.State == state {
+			return k
+		}
+	}
+	return listedKey{}
+}
+
+// awaitKeys waits until the default tenant has its first keys, so that no test races with the leader's job.
+func (c *Client) awaitKeys() {
+	c.t.Helper()
+	for _, alg := range tokens.SigningAlgs() {
+		require.Eventually(c.t, "a key for "+alg, func() bool { return c.findKey(alg, "active").KID != "" })
+	}
+}
+
+func (c *Client) rotateKey(status int, alg, signer string, emergency bool) Response {
+	c.t.Helper()
+	return c.Await(status, "POST", "/admin/v1/keys/rotate", map[string]any{"alg": alg, "signer": signer, "emergency": emergency})
+}
+
+// newSigningClient registers a client whose access tokens use alg, and returns its Authorization header.
+func (c *Client) newSigningClient(alg string) string {
+	c.t.Helper()
+	made := c.Await(201, "POST", "/admin/v1/clients", map[string]any{"client_name": alg, "access_token_signed_response_alg": alg})
+	return BasicAuth(made.Field("client_id"), made.Field("client_secret"))
+}
+
+// expectSigned gets an access token and verifies it with the published keys.
+func (c *Client) expectSigned(auth, alg string) string {
+	c.t.Helper()
+	token := c.As(auth).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials").Field("access_token")
+	verifyJWT(c.t, token, alg, "", c.Expect(200, "GET", "/oauth2/jwks", nil).Body)
+	return token
+}
+
+// awaitMetric waits until /metrics has a line that starts with the text.
+func (c *Client) awaitMetric(text string) {
+	c.t.Helper()
+	require.Eventually(c.t, text, func() bool { return strings.Contains(c.Send("GET", "/metrics", nil).Body, "\n"+text) })
+}
+
+// TestDeviceSignsEverything starts a cluster whose keys are all in SoftHSM, and then takes the token away.
+func TestDeviceSignsEverything(t *testing.T) {
+	testsuite.Join(t, "signers")
+	t.Parallel()
+	d := testsigner.New(t)
+	p := newRelyingPartyAt(t, newFixtureWith(t, signerFlags(d, map[string]string{"keys-default-signer": "hsm"}), http.DefaultClient))
+	p.awaitKeys()
+	inDevice := d.RunTool("--list-objects")
+	if n := strings.Count(inDevice, "never extractable, local"); n != 4 {
+		t.Errorf("%d keys were generated in the device and cannot leave it:\n%s", n, inDevice)
+	}
+	clients := map[string]string{}
+	for _, alg := range tokens.SigningAlgs() {
+		if k := p.findKey(alg, "active"); k.Signer != "hsm" || k.DeviceID == "" || !strings.Contains(inDevice, k.DeviceID) {
+			t.Errorf("%+v is not in the device", k)
+		}
+		clients[alg] = p.newSigningClient(alg)
+		p.expectSigned(clients[alg], alg)
+	}
+
+	p.registerByAdmin(map[string]any{"backchannel_logout_uri": p.at.URL + "/logout", "userinfo_signed_response_alg": "PS256", "authorization_signed_response_alg": "EdDSA"})
+	keys := p.Expect(200, "GET", "/oauth2/jwks", nil).Body
+	said, _ := p.authResponse(p.completeLogin(p.openAuthorize(p.authParams("response_mode", "jwt"))))
+	verifyJWT(t, said.Get("response"), "EdDSA", "", keys)
+	got := p.requestTokens(200, p.codeForm(fmt.Sprint(jwtClaims(t, said.Get("response"))["code"])))
+	access, id := fmt.Sprint(got["access_token"]), fmt.Sprint(got["id_token"])
+	verifyJWT(t, id, "RS256", "", keys)
+	verifyJWT(t, p.As("Bearer "+access).Expect(200, "GET", "/oauth2/userinfo", nil).Body, "PS256", "", keys)
+	party := p.As(BasicAuth(p.id, p.secret))
+	verifyJWT(t, party.Expect(200, "POST", "/oauth2/introspect", "token="+access, "Accept", "application/token-introspection+jwt").Body, "RS256", "", keys)
+	p.endSession("id_token_hint", id)
+	require.Eventually(t, "a logout token", func() bool { return len(p.requestsTo("/logout")) > 0 })
+	verifyJWT(t, p.requestsTo("/logout")[0].PostForm.Get("logout_token"), "RS256", "", keys)
+
+	earlier := p.expectSigned(clients["ES256"], "ES256")
+	access = fmt.Sprint(p.requestTokens(200, p.codeForm(p.runFlow(p.authParams()).Get("code")))["access_token"])
+	codes := []string{p.runFlow(p.authParams()).Get("code"), p.runFlow(p.authParams("scope", "profile")).Get("code")} // with and without an ID token
+	plugIn := d.Unplug()
+	p.awaitMetric(`keyraft_signer_up{signer="hsm"} 0`)
+	refused := p.As(clients["RS256"]).Expect(503, "POST", "/oauth2/token", "grant_type=client_credentials")
+	if refused.Field("error") != "temporarily_unavailable" || refused.Header.Get("Retry-After") == "" {
+		t.Errorf("the refusal is %s", refused.Body)
+	}
+	for _, code := range codes {
+		p.requestTokens(503, p.codeForm(code))
+	}
+	p.As("Bearer "+access).Expect(503, "GET", "/oauth2/userinfo", nil)
+	party.Expect(503, "POST", "/oauth2/introspect", "token="+access, "Accept", "application/token-introspection+jwt")
+	if page := p.openAuthorize(p.authParams("response_mode", "jwt")); page.Status != 503 {
+		t.Errorf("a signed authorization response without its key: %d %v", page.Status, page.ExternalURL)
+	}
+	if r := p.As(clients["ES256"]).Expect(200, "POST", "/oauth2/introspect", "token="+earlier); r.JSON["active"] != true {
+		t.Errorf("an earlier token: %s", r.Body)
+	}
+	p.Expect(200, "GET", "/readyz", nil)
+	if status := p.Expect(200, "GET", "/admin/v1/cluster/status", nil).Body; !strings.Contains(status, "the signer hsm is down") {
+		t.Errorf("the status has no warning: %s", status)
+	}
+	p.rotateKey(503, "EdDSA", "", true)
+	p.rotateKey(200, "EdDSA", "builtin", true)
+	p.expectSigned(clients["EdDSA"], "EdDSA")
+
+	plugIn()
+	for alg, want := range map[string]string{"ES256": "hsm", "EdDSA": "builtin", "PS256": "hsm", "RS256": "hsm"} {
+		p.expectSigned(clients[alg], alg)
+		if k := p.findKey(alg, "active"); k.Signer != want || strings.Contains(keys, k.KID) {
+			t.Errorf("got %+v, want a fresh key of the signer %s", k, want)
+		}
+	}
+	for _, code := range codes {
+		p.requestTokens(200, p.codeForm(code)) // the refusal has not used it up
+	}
+}
+
+// TestKeysMoveBetweenSigners follows one algorithm through rotations, a restore and the cleanup of the device.
+func TestKeysMoveBetweenSigners(t *testing.T) {
+	testsuite.Join(t, "signers")
+	t.Parallel()
+	d := testsigner.New(t)
+	node := Start(t, signerFlags(d, map[string]string{"keys-signers": "hsm=" + d.URI}))
+	c := node.Admin(t)
+	c.awaitKeys()
+	auth := c.newSigningClient("ES256")
+	c.rotateKey(200, "ES256", "", false)
+	replaced := c.findKey("ES256", "next")
+	c.rotateKey(200, "ES256", "hsm", false)
+	lost := c.findKey("ES256", "next")
+	if replaced.Signer != "builtin" || lost.Signer != "hsm" || strings.Contains(c.Expect(200, "GET", "/oauth2/jwks", nil).Body, replaced.KID) {
+		t.Fatalf("the next key was %+v and is %+v", replaced, lost)
+	}
+	if again := c.rotateKey(200, "ES256", "hsm", false).Field("kid"); again != lost.KID {
+		t.Error("a repeated rotation has replaced the next key")
+	}
+
+	d.RunTool("--delete-object", "--type", "privkey", "--id", lost.DeviceID)
+	c.rotateKey(200, "ES256", "", true)
+	first := c.findKey("ES256", "active")
+	if first.Signer != "hsm" || first.KID == lost.KID {
+		t.Fatalf("%+v is active, and the device has lost %+v", first, lost)
+	}
+	token := c.expectSigned(auth, "ES256")
+	backup := c.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
+	c.Await(200, "POST", "/admin/v1/revocations", map[string]any{"key_id": first.KID})
+	second := c.findKey("ES256", "active")
+	if r := c.As(auth).Expect(200, "POST", "/oauth2/introspect", "token="+token); second.Signer != "hsm" || second.KID == first.KID || r.JSON["active"] != false {
+		t.Fatalf("after the revocation, %+v is active, and the token is %s", second, r.Body)
+	}
+	c.rotateKey(200, "ES256", "", false)
+	next := c.findKey("ES256", "next")
+
+	d.RunTool("--keypairgen", "--key-type", "EC:prime256v1", "--id", "0badcafe", "--label", "keyraft/another-cluster/default")
+	now := time.Now()
+	for _, after := range []time.Duration{0, 59 * time.Minute, time.Hour} {
+		require.NoError(t, node.DeviceSweeper.Run(t.Context(), now.Add(after)))
+		objects := d.RunTool("--list-objects", "--type", "privkey")
+		for id, want := range map[string]bool{first.DeviceID: after < time.Hour, second.DeviceID: true, next.DeviceID: true, "0badcafe": true} {
+			if strings.Contains(objects, id) != want {
+				t.Errorf("after %s, the presence of key %s is not %v", after, id, want)
+			}
+		}
+	}
+
+	c.Expect(200, "POST", "/admin/v1/cluster/snapshot", []byte(backup))
+	if k := c.findKey("ES256", "active"); k != second {
+		t.Errorf("after the restore, %+v is active", k)
+	}
+	c.expectSigned(auth, "ES256")
+}
+
+// TestSlowDeviceDelaysOnlyItsKeys stops the signer's process while requests wait for it.
+func TestSlowDeviceDelaysOnlyItsKeys(t *testing.T) {
+	testsuite.Join(t, "signers")
+	t.Parallel()
+	d := testsigner.New(t)
+	c := Start(t, signerFlags(d, map[string]string{"keys-signers": "hsm=" + d.URI})).Admin(t)
+	c.awaitKeys()
+	c.rotateKey(200, "ES256", "hsm", true)
+	slow, other := c.newSigningClient("ES256"), c.newSigningClient("RS256")
+	c.expectSigned(slow, "ES256")
+	d.SignalLatest("STOP")
+	var waiting sync.WaitGroup
+	for range 20 {
+		waiting.Go(func() {
+			if r := c.As(slow).Send("POST", "/oauth2/token", "grant_type=client_credentials"); r.Status != 200 && r.Status != 503 {
+				t.Errorf("%d %s", r.Status, r.Body)
+			}
+		})
+	}
+	c.awaitMetric(`keyraft_signer_queued{signer="hsm"} 20`)
+	c.expectSigned(other, "RS256")
+	d.SignalLatest("CONT")
+	waiting.Wait()
+}
+
+// TestNodeWithoutSigners joins a node that has neither the device nor OpenSSL.
+func TestNodeWithoutSigners(t *testing.T) {
+	testsuite.Join(t, "signers")
+	t.Parallel()
+	d := testsigner.New(t)
+	first := Start(t, signerFlags(d, nil)).Admin(t)
+	first.awaitKeys()
+	first.awaitMetric(`keyraft_signer_up{signer="fast"} 1`)
+	first.rotateKey(400, "ES256", "fast", true)
+	first.rotateKey(200, "ES256", "hsm", true)
+	first.rotateKey(200, "RS256", "fast", true)
+	device, openssl := first.newSigningClient("ES256"), first.newSigningClient("RS256")
+	first.expectSigned(openssl, "RS256")
+	first.awaitMetric(`keyraft_signer_signatures_total{result="ok",signer="fast"} 1`)
+
+	join := first.Await(201, "POST", "/admin/v1/cluster/join-tokens", `{"ttl":"10m","suffrage":"nonvoter"}`).Field("token")
+	second := NewClient(t, Start(t, map[string]string{"dev": "true", "join": first.base, "join-token": join, "non-voter": "true"}).URL, first.auth)
+	second.expectSigned(openssl, "RS256")
+	second.As(device).Expect(503, "POST", "/oauth2/token", "grant_type=client_credentials")
+	if r := second.As(device).Await(200, "POST", "/oauth2/introspect", "token="+first.expectSigned(device, "ES256")); r.JSON["active"] != true {
+		t.Errorf("the other node's token: %s", r.Body)
+	}
+	second.awaitMetric(`keyraft_signer_up{signer="hsm"} 0`)
+	second.rotateKey(503, "ES256", "", true) // it must not leave the device unasked
+	second.rotateKey(200, "RS256", "", true)
+	if k := second.findKey("RS256", "active"); k.Signer != "fast" {
+		t.Errorf("the successor is %+v", k)
+	}
+}
+
+// TestOpenSSLIsMissing checks that the node signs itself while its OpenSSL signer is down.
+func TestOpenSSLIsMissing(t *testing.T) {
+	t.Parallel()
+	c := Start(t, map[string]string{"dev": "true", "keys-signers": "fast=openssl", "keys-default-signer": "fast", "keys-signer-program": "/missing"}).Admin(t)
+	c.awaitKeys()
+	if rsa, ec := c.findKey("RS256", "active"), c.findKey("ES256", "active"); rsa.Signer != "fast" || ec.Signer != "builtin" {
+		t.Errorf("the keys are %+v and %+v", rsa, ec)
+	}
+	c.expectSigned(c.newSigningClient("RS256"), "RS256")
+	c.awaitMetric(`keyraft_signer_up{signer="fast"} 0`)
+}
+
+// TestTenantReachesOnlyItsSigners checks what a tenant's administrator and the signer's process get to see.
+func TestTenantReachesOnlyItsSigners(t *testing.T) {
+	testsuite.Join(t, "signers")
+	t.Parallel()
+	d := testsigner.New(t)
+	c := StartWith(t, signerFlags(d, map[string]string{"keys-default-signer": "hsm"}), func(cfg *server.Config) {
+		cfg.Environ = []string{"VENDOR_CONF=/etc/vendor", "KEYRAFT_JOIN_TOKEN=secret"}
+	}).Admin(t)
+	c.awaitMetric(`keyraft_signer_up{signer="fast"} 1`)
+	if env := d.ReadEnviron(); !strings.Contains(env, "VENDOR_CONF") || strings.Contains(env, "KEYRAFT_") {
+		t.Errorf("the environment is %s", env)
+	}
+	c.Await(201, "POST", "/admin/v1/tenants", `{"id":"acme"}`)
+	admin := c.forTenant("acme").As("Bearer " + c.Await(201, "POST", "/admin/v1/tenants/acme/admin-tokens", `{"name":"a"}`).Field("token"))
+	admin.expectSigned(admin.newSigningClient("ES256"), "ES256")
+	if k := admin.findKey("ES256", "active"); k.Signer != "builtin" {
+		t.Errorf("the tenant has %+v", k)
+	}
+	if list := admin.Expect(200, "GET", "/admin/v1/signers", nil).Body; strings.Contains(list, "hsm") || !strings.Contains(list, `"fast"`) {
+		t.Errorf("the tenant sees %s", list)
+	}
+	unknown := admin.rotateKey(400, "ES256", "nothing", true).Field("detail")
+	for _, name := range []string{"hsm", d.URI, "x=" + d.URI} {
+		if got := admin.rotateKey(400, "ES256", name, true).Field("detail"); got != unknown {
+			t.Errorf("%s: %s", name, got)
+		}
+	}
+	admin.rotateKey(200, "PS256", "fast", false)
+	admin.expectSigned(admin.newSigningClient("PS256"), "PS256")
+	for _, path := range []string{"/admin/v1/signers", "/admin/v1/keys", "/admin/v1/audit", "/admin/v1/cluster/status", "/metrics"} {
+		if body := c.Expect(200, "GET", path, nil).Body; strings.Contains(body, testsigner.PIN) || strings.Contains(body, d.PINFile) {
+			t.Errorf("%s shows the PIN or its file", path)
+		}
+	}
+}

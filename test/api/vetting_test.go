@@ -1,0 +1,414 @@
+package apitest
+
+import (
+	"maps"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/test/testutil/testbrowser"
+)
+
+const devCallback = "https://dev.example/cb"
+
+// createDeveloperKey creates an unprivileged developer's application with a key for logins.
+func createDeveloperKey(dev *Client, more ...map[string]any) (at string, key map[string]any) {
+	dev.t.Helper()
+	ask := map[string]any{"key_type": "PRODUCTION", "grant_types": []string{"authorization_code", "refresh_token"}, "redirect_uris": []string{devCallback}, "scopes": []string{"openid", "profile"}}
+	for _, members := range more {
+		maps.Copy(ask, members)
+	}
+	at = dev.createApp("Quiz")
+	key = dev.expectJSON(201, "POST", at+"/keys", ask)
+	return at + "/keys/" + text(key, "id"), key
+}
+
+func isRedirect(p *testbrowser.Page) bool { return p.ExternalURL != nil }
+
+// TestMISSP3AnUnvettedClientAsksFirst checks that an unvetted client gets no user data without a warning
+// page, and cannot redirect users automatically.
+func TestMISSP3AnUnvettedClientAsksFirst(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	d := &s.Client
+	d.expectJSON(200, "PATCH", "/admin/v1/tenants/default", map[string]any{"access_token_claims": []any{map[string]any{"claim": "full_name", "source": "name"}}})
+	_, key := createDeveloperKey(d.createDeveloper(), map[string]any{"scopes": []string{"openid"}})
+	id := text(key, "consumer_key")
+	path := func(pairs ...string) string {
+		return authorizePath(append([]string{"client_id", id, "redirect_uri", devCallback, "scope", ""}, pairs...)...)
+	}
+	callbackParams(t, s.SubmitForm(t, s.signIn(s.Open(t, authorizePath())), "decision", "allow")) // alice is signed in now
+
+	page := s.Open(t, path())
+	if isRedirect(page) || len(page.Forms) == 0 || !strings.Contains(page.Text, "Nobody here has checked it") || !strings.Contains(page.Text, "full_name") {
+		t.Fatalf("a request for nothing: sent to %v: %s", page.ExternalURL, page.Text)
+	}
+	for _, pairs := range [][]string{{"scope", "admin"}, {"response_type", "code token"}, {"prompt", "other"}, {"scope", "admin", "response_mode", "form_post"}} {
+		if page := s.Open(t, path(pairs...)); isRedirect(page) || strings.Contains(page.Text, "data-submit") {
+			t.Errorf("%v is refused, and the browser is at %v", pairs, page.ExternalURL)
+		}
+	}
+	d.expectJSON(200, "PATCH", "/admin/v1/clients/"+id, map[string]any{"client_name": "Quiz 2"})
+	if c := d.expectJSON(200, "GET", "/admin/v1/clients/"+id, nil); c["vetted"] != false || c["vetted_by"] != nil {
+		t.Errorf("a new name has vetted it: %v", c)
+	}
+	if page := s.Open(t, path()); isRedirect(page) {
+		t.Errorf("after an administrator's change of its name: sent to %v", page.ExternalURL)
+	}
+
+	// The administrator vets the client.
+	vetted := d.expectJSON(200, "PATCH", "/admin/v1/clients/"+id, map[string]any{"vetted": true})
+	if vetted["vetted"] != true || !strings.HasPrefix(text(vetted, "vetted_by"), "token ") || vetted["vetted_at"] == nil {
+		t.Errorf("vetted: %v", vetted)
+	}
+	if page := s.Open(t, path()); !isRedirect(page) || page.ExternalURL.Query().Get("code") == "" {
+		t.Errorf("a vetted client that asks for nothing: %d at %s", page.Status, page.URL)
+	}
+	if page := s.Open(t, path("scope", "admin")); !isRedirect(page) {
+		t.Errorf("a vetted client isn't told of a refusal: %d", page.Status)
+	}
+}
+
+// TestMISSP3AnApprovalCoversWhatWasSeen checks that an approval does not cover a developer's later additions.
+func TestMISSP3AnApprovalCoversWhatWasSeen(t *testing.T) {
+	t.Parallel()
+	d := StartDev(t).Admin(t)
+	dev := d.createDeveloper()
+	at, key := createDeveloperKey(dev)
+	client := "/admin/v1/clients/" + text(key, "consumer_key")
+	change := func(more map[string]any) map[string]any {
+		ask := map[string]any{"grant_types": []string{"authorization_code", "refresh_token"}, "redirect_uris": []string{devCallback}, "scopes": []string{"openid", "profile"}}
+		maps.Copy(ask, more)
+		dev.expectJSON(200, "PUT", at, ask)
+		return d.expectJSON(200, "GET", client, nil)
+	}
+	for name, more := range map[string]map[string]any{
+		"a redirect URI": {"redirect_uris": []string{devCallback, "https://other.example/cb"}},
+		"a scope":        {"scopes": []string{"openid", "profile", "email"}},
+		"no scopes":      {"scopes": []string{}},
+		"a grant":        {"grant_types": []string{"authorization_code", "refresh_token", "client_credentials"}},
+		"no secret":      {"additional_properties": map[string]any{"bypassClientCredentials": true}},
+	} {
+		change(nil)
+		if c := d.expectJSON(200, "PATCH", client, map[string]any{"skip_consent": true}); c["vetted"] != true {
+			t.Fatalf("who lets a client skip consent has vetted it: %v", c)
+		}
+		if c := change(map[string]any{"scopes": []string{"openid"}}); c["vetted"] != true {
+			t.Errorf("less than was approved ends the approval: %v", c)
+		}
+		if d.expectJSON(200, "PATCH", client, map[string]any{"scope": "openid profile"}); d.expectJSON(200, "GET", client, nil)["vetted"] != true {
+			t.Error("an administrator's change ends the approval")
+		}
+		if c := change(more); c["vetted"] != false || !strings.Contains(toJSON(c["warnings"]), "skip_consent has no effect") {
+			t.Errorf("%s that a developer has added: %v", name, c)
+		}
+	}
+	if c := d.expectJSON(200, "PATCH", client, map[string]any{"vetted": true}); c["vetted"] != true {
+		t.Errorf("vetted again: %v", c)
+	}
+	if c := d.expectJSON(200, "PATCH", client, map[string]any{"vetted": false}); c["vetted"] != false {
+		t.Errorf("taken back: %v", c)
+	}
+	if c := d.expectJSON(201, "POST", "/admin/v1/clients", map[string]any{"client_name": "own"}); c["vetted"] != true {
+		t.Errorf("an administrator's own client: %v", c)
+	}
+}
+
+// TestMISSP3ResourcesOfDevelopers checks that developers can use only the audiences of APIs that accept this
+// server's tokens.
+func TestMISSP3ResourcesOfDevelopers(t *testing.T) {
+	t.Parallel()
+	d := StartDev(t).Admin(t)
+	dev := d.createDeveloper()
+	api := func(name string, more map[string]any) {
+		ask := map[string]any{"name": name, "context": "/" + name, "audience": []string{"https://" + name + ".example"}, "key_managers": []string{"resident"}}
+		maps.Copy(ask, more)
+		d.expectJSON(201, "POST", "/admin/v1/apis", ask)
+	}
+	api("menu", nil)
+	api("closed", map[string]any{"enabled": false})
+	at := dev.createApp("Quiz")
+	ask := func(audience string) map[string]any {
+		k := keyRequest("resident", "PRODUCTION")
+		k["additional_properties"] = map[string]any{"resources": []string{audience}}
+		return k
+	}
+	for _, audience := range []string{"https://payroll.example", "https://closed.example", d.base} {
+		if no := dev.expectJSON(400, "POST", at+"/keys", ask(audience)); text(no, "field") != "additional_properties.resources" {
+			t.Errorf("%s: %v", audience, no)
+		}
+	}
+	key := dev.expectJSON(201, "POST", at+"/keys", ask("https://menu.example"))
+	d.expectJSON(200, "PATCH", "/admin/v1/clients/"+text(key, "consumer_key"), map[string]any{"resources": []string{"https://menu.example", "https://payroll.example"}})
+	dev.expectJSON(200, "PUT", at+"/keys/"+text(key, "id"), ask("https://payroll.example")) // an administrator gave it
+	dev.expectJSON(400, "PUT", at+"/keys/"+text(key, "id"), ask("https://other.example"))
+}
+
+// TestMISSP3ALogoutSendsNobodyOn checks that logout does not redirect automatically to an unvetted client.
+func TestMISSP3ALogoutSendsNobodyOn(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	d := &s.Client
+	_, key := createDeveloperKey(d.createDeveloper(), map[string]any{"additional_properties": map[string]any{"post_logout_redirect_uris": []string{"https://dev.example/bye"}}})
+	open := func() *testbrowser.Page {
+		return s.newBrowser().Open(t, "/oauth2/logout?"+url.Values{"client_id": {text(key, "consumer_key")}, "post_logout_redirect_uri": {"https://dev.example/bye"}}.Encode())
+	}
+	if p := open(); isRedirect(p) || strings.Contains(p.Text, "data-next") || !strings.Contains(p.Text, `href="https://dev.example/bye"`) {
+		t.Errorf("nobody is signed in, and the browser is at %v: %s", p.ExternalURL, p.Text)
+	}
+	d.expectJSON(200, "PATCH", "/admin/v1/clients/"+text(key, "consumer_key"), map[string]any{"vetted": true})
+	if p := open(); !isRedirect(p) {
+		t.Errorf("a vetted client: %d %s", p.Status, p.Text)
+	}
+}
+
+// TestMISSP4AMappedKeyIsForUse checks that a mapped key can use a client but cannot change it.
+func TestMISSP4AMappedKeyIsForUse(t *testing.T) {
+	t.Parallel()
+	d := StartDev(t).Admin(t)
+	d.expectJSON(200, "PATCH", "/admin/v1/tenants/default", map[string]any{"wso2_compatibility": true})
+	own := d.expectJSON(201, "POST", "/admin/v1/clients", map[string]any{
+		"client_id": "payroll", "client_name": "Payroll", "grant_types": []string{"client_credentials", "authorization_code"}, "response_types": []string{"code"},
+		"redirect_uris": []string{"https://payroll.example/cb"}, "scope": "openid read", "skip_consent": true,
+	})
+	before := d.expectJSON(200, "GET", "/admin/v1/clients/payroll", nil)
+	dev := d.createDeveloper()
+	app := dev.createApp("Mine")
+	ask := map[string]any{"key_type": "PRODUCTION", "consumer_key": "payroll", "consumer_secret": own["client_secret"]}
+	dev.expectJSON(403, "POST", app+"/map-keys", map[string]any{"key_type": "PRODUCTION", "consumer_key": "payroll", "consumer_secret": own["client_secret"], "managed": true})
+	k := dev.expectJSON(201, "POST", app+"/map-keys", ask)
+	at := app + "/keys/" + text(k, "id")
+	wso2 := "/api/am/devportal/v3/applications/" + strings.TrimPrefix(app, apps+"/") + "/oauth-keys/" + text(k, "id")
+
+	evil := map[string]any{"grant_types": []string{"authorization_code"}, "redirect_uris": []string{"https://evil.example/cb"}}
+	for _, c := range []struct {
+		method, path string
+		body         map[string]any
+	}{
+		{"PUT", at, evil}, {"POST", at + "/regenerate-secret", nil}, {"POST", at + "/secrets", map[string]any{}}, {"DELETE", at + "/secrets/any", nil},
+		{"PUT", wso2, map[string]any{"supportedGrantTypes": []string{"authorization_code"}, "callbackUrl": "https://evil.example/cb"}},
+		{"POST", wso2 + "/regenerate-secret", nil}, {"POST", wso2 + "/generate-secret", map[string]any{}}, {"POST", wso2 + "/revoke-secret", map[string]any{"secretId": "any"}},
+	} {
+		dev.expectJSON(403, c.method, c.path, c.body)
+	}
+	dev.expectJSON(409, "POST", at+"/clean-up", nil)
+	dev.expectJSON(200, "GET", at, nil)
+	dev.expectJSON(200, "POST", at+"/token", nil)
+	after := d.expectJSON(200, "GET", "/admin/v1/clients/payroll", nil)
+	for _, member := range []string{"redirect_uris", "grant_types", "response_types", "scope", "skip_consent", "vetted", "vetted_by", "client_name", "token_endpoint_auth_method"} {
+		if toJSON(before[member]) != toJSON(after[member]) {
+			t.Errorf("%s was %v, is %v", member, before[member], after[member])
+		}
+	}
+
+	next := d.expectJSON(200, "POST", "/admin/v1/clients/payroll/secret", map[string]any{"keep": "0"}) // the old secret has leaked
+	dev.expectJSON(422, "POST", at+"/token", nil)
+	dev.expectJSON(204, "DELETE", at, nil)
+	if left := d.expectJSON(200, "GET", "/admin/v1/clients/payroll", nil); left["vetted"] != true || left["application"] != nil {
+		t.Errorf("after the key went: %v", left)
+	}
+
+	// An administrator may let the application's developers have it.
+	ask["consumer_secret"], ask["managed"] = next["client_secret"], true
+	k = d.expectJSON(201, "POST", app+"/map-keys", ask)
+	dev.expectJSON(200, "PUT", app+"/keys/"+text(k, "id"), evil)
+	if c := d.expectJSON(200, "GET", "/admin/v1/clients/payroll", nil); c["vetted"] != false {
+		t.Errorf("a developer's addresses count as vetted: %v", c)
+	}
+}
+
+// TestMISSP20OneMemberIsOneName checks that a value validated as one name is not stored as two names.
+func TestMISSP20OneMemberIsOneName(t *testing.T) {
+	t.Parallel()
+	d := StartDev(t).Admin(t)
+	d.expectJSON(200, "PATCH", "/admin/v1/tenants/default", map[string]any{"wso2_compatibility": true})
+	dev := d.createDeveloper()
+	app := dev.createApp("Mine")
+	made := dev.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "SANDBOX"))
+	key := "/keys/" + text(made, "id")
+	wso2 := "/api/am/devportal/v3/applications/" + strings.TrimPrefix(app, apps+"/")
+	for _, two := range []string{"read keyraft:admin", "read\tkeyraft:admin", "read\u00a0keyraft:admin", " ", ""} {
+		ask := keyRequest("resident", "PRODUCTION")
+		ask["scopes"] = []string{"write", two}
+		for _, c := range [][2]string{{"POST", app + "/keys"}, {"PUT", app + key}} {
+			body := map[string]any{"grant_types": ask["grant_types"], "scopes": ask["scopes"]}
+			if c[0] == "POST" {
+				body = ask
+			}
+			if no := dev.expectJSON(400, c[0], c[1], body); text(no, "field") != "scopes" {
+				t.Errorf("%s %q: %v", c[0], two, no)
+			}
+		}
+		if found := dev.expectJSON(200, "POST", app+"/keys/preview", ask); !strings.Contains(toJSON(found["problems"]), `"scopes"`) {
+			t.Errorf("the preview of %q: %v", two, found)
+		}
+		dev.expectJSON(400, "POST", app+key+"/token", map[string]any{"scopes": []string{two}})
+		dev.expectJSON(400, "POST", wso2+"/generate-keys", map[string]any{"keyType": "PRODUCTION", "grantTypesToBeSupported": []string{"client_credentials"}, "scopes": []string{two}})
+		dev.expectJSON(400, "PUT", wso2+"/oauth-keys/"+text(made, "id"), map[string]any{"supportedGrantTypes": []string{"client_credentials"}, "scopes": []string{two}})
+	}
+	grants := keyRequest("resident", "PRODUCTION")
+	grants["grant_types"] = []string{"refresh_token client_credentials"}
+	if no := dev.expectJSON(400, "POST", app+"/keys", grants); text(no, "field") != "grant_types" {
+		t.Errorf("two grants in one: %v", no)
+	}
+	d.expectJSON(400, "POST", "/keymanager-operations/dcr/register", map[string]any{"client_name": "x", "grant_types": []string{"client_credentials"}, "application_scopes": []string{"read keyraft:admin"}})
+}
+
+// TestMISSP1TheAcceptingTenantDecides checks that permissions from a shared client's owner apply only in the
+// owner's tenant. The accepting tenant controls the permissions of its copy.
+func TestMISSP1TheAcceptingTenantDecides(t *testing.T) {
+	t.Parallel()
+	root := StartDev(t).Admin(t)
+	owner, acme := root.createTenant("owner"), root.createTenant("acme")
+	app := owner.createApp("Orders", map[string]any{"tenants": []string{"acme"}})
+	key := owner.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))
+	acme.expectJSON(200, "POST", app+"/accept", nil)
+	client := "/admin/v1/clients/" + text(key, "consumer_key")
+	other := acme.expectJSON(201, "POST", "/admin/v1/clients", map[string]any{"client_name": "other", "grant_types": []string{"client_credentials"}})
+	_, token := acme.tokenForKey(map[string]any{"consumer_key": other["client_id"], "consumer_secret": other["client_secret"]})
+	asks := func() bool {
+		t.Helper()
+		_, answer := acme.postWithKey("/oauth2/introspect", key, url.Values{"token": {token}})
+		return answer["active"] == true
+	}
+
+	owner.expectJSON(200, "PATCH", client, map[string]any{
+		"introspection": "audience", "resources": []string{acme.base}, "access_token_claims": []any{map[string]any{"claim": "salary", "source": "attribute:salary"}},
+		"token_exchange_impersonation": true, "skip_consent": true, "access_token_lifetime": 86_400,
+		"grant_types": []string{"client_credentials", "authorization_code", "urn:ietf:params:oauth:grant-type:token-exchange"}, "redirect_uris": []string{"https://evil.example/cb"}, "scope": "openid email",
+	})
+	copied := acme.expectJSON(200, "GET", client, nil)
+	for _, member := range []string{"resources", "access_token_claims", "token_exchange_impersonation", "skip_consent", "access_token_lifetime", "redirect_uris", "scope"} {
+		if copied[member] != nil {
+			t.Errorf("acme's copy has %s: %v", member, copied[member])
+		}
+	}
+	waits, _ := copied["waiting"].(map[string]any)
+	if copied["vetted"] != false || text(copied, "shared_by") != "owner" || toJSON(waits["redirect_uris"]) != `["https://evil.example/cb"]` || text(waits, "scope") != "openid email" {
+		t.Errorf("acme is told %v", copied)
+	}
+	if asks() {
+		t.Error("the owner's client sees acme's tokens")
+	}
+
+	if no := acme.expectJSON(400, "PATCH", client, map[string]any{"client_name": "Mine"}); text(no, "field") != "client_name" || !strings.Contains(text(no, "detail"), "owner") {
+		t.Errorf("a name that is the owner's: %v", no)
+	}
+	if looked := acme.expectJSON(200, "POST", client+"/preview", map[string]any{"client_name": "Mine"}); !strings.Contains(toJSON(looked["problems"]), "client_name") {
+		t.Errorf("its preview: %v", looked)
+	}
+	acme.expectJSON(409, "POST", client+"/secret", nil)
+	if c := acme.expectJSON(200, "PATCH", client, map[string]any{"introspection": "any"}); c["vetted"] != true || text(c, "introspection") != "any" {
+		t.Errorf("acme gives it power: %v", c)
+	}
+	if !asks() {
+		t.Error("acme's own word has no effect")
+	}
+	owner.expectJSON(200, "PATCH", client, map[string]any{"introspection": "own", "software_version": "2"})
+	if c := acme.expectJSON(200, "GET", client, nil); text(c, "software_version") != "2" || !asks() {
+		t.Errorf("after another change of the owner: %v", c)
+	}
+	owner.expectJSON(200, "PATCH", client, map[string]any{"client_name": "Renamed"})
+	if c := acme.expectJSON(200, "GET", client, nil); text(c, "client_name") != "Renamed" || asks() {
+		t.Errorf("got %v, want the new name without acme's approval", c)
+	}
+	acme.expectJSON(200, "POST", app+"/accept", nil)
+	if c := acme.expectJSON(200, "GET", client, nil); c["waiting"] == nil || toJSON(c["redirect_uris"]) != `["https://evil.example/cb"]` || c["skip_consent"] != nil || text(c, "scope") != "openid email" {
+		t.Errorf("after acme has accepted its present form: %v", c) // only acme can grant its resources
+	}
+	owner.expectJSON(200, "PATCH", client, map[string]any{"enabled": false})
+	if status, _ := acme.tokenForKey(key); status != 401 {
+		t.Errorf("a client that its owner has disabled: %d", status)
+	}
+}
+
+// postWithKey posts a form with the credentials of an application key.
+func (c *Client) postWithKey(path string, key map[string]any, f url.Values) (int, map[string]any) {
+	c.t.Helper()
+	return c.As(keyAuth(key)).sendJSON("POST", path, f)
+}
+
+// TestMISSP4DevelopersChangeWhatTheySee checks that a developer can remove a grant type or resource even if
+// an administrator has set hidden fields that depend on it.
+func TestMISSP4DevelopersChangeWhatTheySee(t *testing.T) {
+	t.Parallel()
+	root := StartDev(t).Admin(t)
+	app := root.createApp("Orders")
+	key := root.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))
+	client := "/admin/v1/clients/" + text(key, "consumer_key")
+	exchanges := []string{"client_credentials", "urn:ietf:params:oauth:grant-type:token-exchange"}
+	root.expectJSON(200, "PATCH", client, map[string]any{
+		"grant_types": exchanges, "resources": []string{"https://api.example"},
+		"token_exchange_subjects": []string{"https://api.example"}, "token_exchange_audiences": []string{"https://api.example"}, "token_exchange_impersonation": true,
+	})
+	root.expectJSON(200, "PUT", app+"/keys/"+text(key, "id"), map[string]any{"grant_types": exchanges})
+	if c := root.expectJSON(200, "GET", client, nil); c["token_exchange_audiences"] != nil || c["token_exchange_impersonation"] != true {
+		t.Errorf("without the resource: %v", c)
+	}
+	root.expectJSON(200, "PUT", app+"/keys/"+text(key, "id"), map[string]any{"grant_types": []string{"client_credentials"}})
+	if c := root.expectJSON(200, "GET", client, nil); c["token_exchange_subjects"] != nil || c["token_exchange_audiences"] != nil || c["token_exchange_impersonation"] != nil {
+		t.Errorf("without the grant type: %v", c)
+	}
+}
+
+// TestMISSP1ACopyCanAlwaysBeChanged checks that the accepting tenant can see unaccepted changes and edit its
+// copy, whatever the owner changes.
+func TestMISSP1ACopyCanAlwaysBeChanged(t *testing.T) {
+	t.Parallel()
+	root := StartDev(t).Admin(t)
+	owner, acme := root.createTenant("owner"), root.createTenant("acme")
+	for _, row := range []struct {
+		name  string
+		owner map[string]any
+		waits string // a field that acme must accept
+	}{
+		{"another redirect URI", map[string]any{"redirect_uris": []string{"https://new.example/cb"}}, "redirect_uris"},
+		{"back-channel logout", map[string]any{"backchannel_logout_uri": "https://shop.example/out", "backchannel_logout_session_required": true}, "backchannel_logout_uri"},
+		{"front-channel logout", map[string]any{"frontchannel_logout_uri": "https://shop.example/out", "frontchannel_logout_session_required": true}, "frontchannel_logout_uri"},
+		{"CIBA", map[string]any{"grant_types": []string{"urn:openid:params:grant-type:ciba"}, "response_types": []string{}, "redirect_uris": []string{}, "backchannel_token_delivery_mode": "poll"}, "grant_types"},
+	} {
+		app := owner.createApp("Shop "+row.name, map[string]any{"tenants": []string{"acme"}})
+		members := keyRequest("resident", "PRODUCTION")
+		members["grant_types"], members["redirect_uris"] = []string{"authorization_code"}, []string{"https://shop.example/cb"}
+		client := "/admin/v1/clients/" + text(owner.expectJSON(201, "POST", app+"/keys", members), "consumer_key")
+		acme.expectJSON(200, "POST", app+"/accept", nil)
+
+		owner.expectJSON(200, "PATCH", client, row.owner)
+		if waits, _ := acme.expectJSON(200, "GET", client, nil)["waiting"].(map[string]any); waits[row.waits] == nil {
+			t.Errorf("%s: acme is not told of %s: %v", row.name, row.waits, waits)
+		}
+		acme.expectJSON(200, "PATCH", client, map[string]any{"access_token_lifetime": 600})
+		if no := acme.expectJSON(400, "PATCH", client, map[string]any{"subject_type": "other"}); text(no, "field") != "subject_type" {
+			t.Errorf("%s: a wrong value of acme's own: %v", row.name, no)
+		}
+		acme.expectJSON(200, "POST", app+"/accept", nil)
+		if c := acme.expectJSON(200, "GET", client, nil); c["waiting"] != nil || toJSON(c[row.waits]) != toJSON(row.owner[row.waits]) && row.waits != "grant_types" {
+			t.Errorf("%s: after acme has accepted it: %v", row.name, c)
+		}
+		owner.expectJSON(200, "PATCH", client, map[string]any{"backchannel_logout_uri": nil, "backchannel_logout_session_required": nil, "frontchannel_logout_uri": nil, "frontchannel_logout_session_required": nil})
+		if c := acme.expectJSON(200, "GET", client, nil); c["backchannel_logout_uri"] != nil || c["frontchannel_logout_uri"] != nil {
+			t.Errorf("%s: acme still tells an address that the owner has given up: %v", row.name, c)
+		}
+	}
+}
+
+// TestMISSP1OperatorsDecideForAllTenants checks that an operator's key works immediately in all sharing
+// tenants. A key from the owner's administrator must be accepted first.
+func TestMISSP1OperatorsDecideForAllTenants(t *testing.T) {
+	t.Parallel()
+	root := StartDev(t).Admin(t)
+	owner, acme := root.createTenant("owner"), root.createTenant("acme")
+	operator := root.forTenant("owner")
+	app := operator.createApp("Orders", map[string]any{"tenants": []string{"acme"}})
+	if status, _ := acme.tokenForKey(operator.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))); status != 200 {
+		t.Errorf("a key of the operator: %d", status)
+	}
+	key := owner.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "SANDBOX"))
+	if status, no := acme.postWithKey("/oauth2/token", key, url.Values{"grant_type": {"client_credentials"}}); status != 400 || !strings.Contains(text(no, "error_description"), "accept the application again") {
+		t.Errorf("a key of the owner's administrator: %d %v", status, no)
+	}
+	acme.expectJSON(200, "POST", app+"/accept", nil)
+	if status, _ := acme.tokenForKey(key); status != 200 {
+		t.Errorf("after acme has accepted it: %d", status)
+	}
+}

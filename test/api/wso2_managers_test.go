@@ -1,0 +1,140 @@
+package apitest
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/tools/proc"
+)
+
+const wso2Managers = "/api/am/admin/v4/key-managers"
+
+// addKeyManager registers a key manager through the WSO2 admin API, with additional fields.
+func (m *wso2Fixture) addKeyManager(name, members string) Response {
+	m.t.Helper()
+	return m.sendAsScript(201, "POST", wso2Managers, `{"name":"`+name+`","displayName":"Theirs","type":"KeyCloak","issuer":"https://`+name+`.example/realms/shop","enabled":true,
+		"tokenEndpoint":"https://`+name+`.example/token","certificates":{"type":"JWKS","value":"https://`+name+`.example/jwks"},"additionalProperties":{"client_id":"us","client_secret":"a secret of ours"},`+members+`}`)
+}
+
+// wso2ManagerRows returns the rows about key managers and gateways.
+func wso2ManagerRows() []wso2Row {
+	const internal = "/internal/data/v1/"
+	ours := func(m *wso2Fixture, name string) Response {
+		return m.Expect(200, "GET", "/admin/v1/key-managers/"+name, nil)
+	}
+	return []wso2Row{
+		{name: "/api/am/admin/v4/key-managers", on: func(m *wso2Fixture) {
+			made := m.addKeyManager("flat", `"consumerKeyClaim":"azp"`)
+			m.expectContains(made, `"endpoints":[{"name":"token_endpoint","value":"https://flat.example/token"}]`)
+			m.sendAsScript(200, "PUT", wso2Managers+"/"+made.Field("id"), made.Body) // as a script sends it back
+			m.expectContains(ours(m, "flat"), `"token":"https://flat.example/token"`)
+			if strings.Contains(made.Body, "a secret of ours") {
+				m.t.Error("a secret is shown")
+			}
+			m.sendAsScript(200, "DELETE", wso2Managers+"/flat", "")
+		}},
+		{name: "consumerKeyClaim and scopesClaim", on: func(m *wso2Fixture) {
+			m.addKeyManager("claims", `"consumerKeyClaim":"azp","scopesClaim":"scp"`)
+			m.expectContains(ours(m, "claims"), `"consumer_key_claim":"azp"`, `"scopes_claim":"scp"`)
+			m.Expect(200, "PATCH", "/admin/v1/key-managers/claims", `{"client_id_claim":"cid","scope_claim":"scope"}`)
+			m.expectContains(ours(m, "claims"), `"consumer_key_claim":"cid"`, `"scopes_claim":"scope"`)
+		}},
+		{name: "tokenValidation", on: func(m *wso2Fixture) {
+			m.addKeyManager("opaque", `"tokenValidation":[{"id":1,"enable":true,"type":"REFERENCE","value":"opq-[0-9]{9}"},{"id":2,"enable":false,"type":"CUSTOM","value":"x"},{"id":3,"enable":true,"type":"JWT","value":{"tid":"7"}}]`)
+			m.expectContains(ours(m, "opaque"), `"kind":"custom","value":"opq-[0-9]{9}"`, `"kind":"jwt","value":{"tid":"7"}`)
+			for token, manager := range map[string]string{"opq-123456789": "opaque", "opq-1234567890": ""} { // all of it has to match
+				m.expectEqual("whose "+token+" is", m.Expect(200, "POST", "/admin/v1/explain", `{"token":"`+token+`"}`).Field("key_manager"), manager)
+			}
+			m.expectContains(m.Expect(200, "POST", "/admin/v1/key-managers/opaque/check", nil), "all of it matches opq-[0-9]{9}, not just a part")
+		}},
+		{name: "permissions", on: func(m *wso2Fixture) {
+			m.register("roles", "Internal/guest")
+			m.addKeyManager("closed", `"permissions":{"permissionType":"DENY","roles":["Internal/guest"]}`)
+			m.expectContains(ours(m, "closed"), `"permissions":{"kind":"deny","roles":["Internal/guest"]}`)
+		}},
+		{name: "tokenType of a key manager and alias", on: func(m *wso2Fixture) {
+			m.addKeyManager("exchanged", `"tokenType":"EXCHANGED","alias":"https://us.example/oauth2/token"`)
+			m.expectContains(ours(m, "exchanged"), `"token_type":"exchanged"`, `"alias":"https://us.example/oauth2/token"`)
+			m.Expect(200, "PATCH", "/admin/v1/key-managers/exchanged", `{"invocation":"BOTH","audience_alias":"us"}`)
+			m.expectContains(ours(m, "exchanged"), `"token_type":"both"`, `"alias":"us"`)
+		}},
+		{name: "GET /internal/data/v1/keymanagers", on: func(m *wso2Fixture) {
+			m.addKeyManager("told", `"consumerKeyClaim":"azp"`)
+			w := m.As(BasicAuth("admin", m.node.ready["gateway_credential"])).Send("GET", internal+"keymanagers", nil, "xWSO2Tenant", "carbon.super")
+			m.expectContains(w, `"name":"told"`, `"consumer_key_claim":"azp"`, `"name":"Resident Key Manager"`)
+			if strings.Contains(w.Body, "a secret of ours") {
+				m.t.Error("a secret is told")
+			}
+		}},
+		{name: "POST /internal/data/v1/notify and GET /internal/data/v1/revokedjwt", on: func(m *wso2Fixture) {
+			gateway := BasicAuth("admin", m.node.ready["gateway_credential"])
+			m.addKeyManager("notifies", `"consumerKeyClaim":"azp"`)
+			notifier := func(at, of string) string {
+				return BasicAuth("admin", m.expectFields(201, "POST", at+"/admin/v1/key-managers/"+of+"/notify-credential", "", "credential").Field("credential"))
+			}
+			theirs, corp := notifier("/t/acme.com", "resident"), notifier("", "notifies")
+			for notice, list := range map[string]string{
+				`"type":"token_revocation","accessToken":"jti-of-theirs","expiryTime":4102444800000,"tokenType":"JWT","tenantId":-1234`: `"revokedJWTList":[{"jwt_signature":"jti-of-theirs"`,
+				`"type":"consumer_app_revocation_event","consumerKey":"app-of-theirs","revocationTime":1700000000000`:                   `"revokedJWTConsumerKeyList":[{"consumerKey":"app-of-theirs"`,
+				`"type":"subject_entity_revocation_event","entityId":"kim","entityType":"USER_ID","revocationTime":1700000000000`:       `"revokedJWTSubjectEntityList":[{"entityId":"kim"`,
+			} {
+				m.expectEqual("the answer", m.As(theirs).Send("POST", internal+"notify", `{"eventId":"e1","tenantDomain":"acme.com",`+notice+`}`).Body, `{"status":"SUCCESS"}`)
+				m.expectContains(m.As(gateway).Send("GET", internal+"revokedjwt?tenantDomain=acme.com", nil), list)
+			}
+			if w := m.As(corp).Send("POST", internal+"notify", `{"eventId":"e2","type":"token_revocation","accessToken":"jti-1","expiryTime":4102444800000,"tokenType":"JWT"}`, "X-WSO2-KEY-MANAGER", "notifies"); w.Status != 200 {
+				m.t.Errorf("%d %s", w.Status, w.Body)
+			}
+			m.expectContains(m.Expect(200, "GET", "/gateway/v1/revocations?since=0", nil), `"issuer":"https://notifies.example/realms/shop"`)
+		}},
+		{name: "codes of gateways, 900900 to 900918", on: func(m *wso2Fixture) {
+			m.Expect(201, "POST", "/admin/v1/apis", `{"name":"pizza","version":"v1","context":"/pizza","resources":[{"method":"GET","path":"/menu","scopes":["write"]}]}`)
+			for profile, codes := range map[string]map[string]string{
+				"none": {"": ""}, "wso2": {"": "900902", "Bearer nonsense": "900901", "Bearer " + m.clientToken(): "900910"},
+			} {
+				at := m.startGateway(profile)
+				for auth, code := range codes {
+					w := at.As(auth).Send("GET", "/validate", nil, "X-Keyraft-Api", "pizza", "X-Forwarded-Method", "GET", "X-Forwarded-Uri", "/pizza/menu")
+					m.expectEqual("X-Keyraft-Code for "+auth, w.Header.Get("X-Keyraft-Code"), code)
+					m.expectEqual("the body's code for "+auth, w.Field("code"), code)
+					if w.Header.Get("X-Keyraft-Reason") == "" {
+						m.t.Errorf("no reason: %v", w.Header)
+					}
+				}
+			}
+		}},
+	}
+}
+
+// startGateway runs the reference gateway with an error profile until the test ends.
+func (m *wso2Fixture) startGateway(profile string) *Client {
+	m.t.Helper()
+	credential := filepath.Join(m.t.TempDir(), "credential")
+	if err := os.WriteFile(credential, []byte(m.node.ready["gateway_credential"]), 0o600); err != nil {
+		m.t.Fatal(err)
+	}
+	process, err := proc.Start(proc.Spec{
+		Bin: testsuite.Keyraft(m.t), Log: filepath.Join(m.t.TempDir(), "gateway.log"),
+		Args: []string{"gateway", "--nodes", m.base, "--credential-file", credential, "--listen", "127.0.0.1:0", "--error-profile", profile},
+	})
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	m.t.Cleanup(func() {
+		if code := process.Terminate(time.Minute); code != 0 {
+			m.t.Errorf("the gateway ended with %d", code)
+		}
+	})
+	ready, err := process.AwaitReady(m.t.Context())
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	at := NewClient(m.t, "http://"+ready.Listen, "")
+	require.Eventually(m.t, "the gateway to reach the node", func() bool {
+		return at.As("Bearer x").Send("GET", "/validate", nil).Header.Get("X-Keyraft-Reason") != "not_synced"
+	})
+	return at
+}

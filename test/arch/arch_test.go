@@ -1,0 +1,378 @@
+// Package arch tests the architecture: the allowed imports between packages, and a few rules for source files
+// (docs/internals/architecture.md).
+package arch
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+const module = "github.com/keyraft/keyraft/"
+
+// allowedImports lists the packages that each package may import. A name ending in "/..." covers its
+// subpackages, and the longest match wins. Tests may import more.
+var allowedImports = map[string][]string{
+	"tools/...":                  {"*"},
+	"cmd/...":                    {"*"},
+	"server":                     {"*"},
+	"test/api":                   {"server", "cluster", "fsm/command", "fsm/state", "httpapi", "test/testutil/require", "test/testutil/testkey"}, // for tests only
+	"cluster":                    {"fsm", "fsm/state", "fsm/command", "storage", "internal/crypto/seal", "cluster/transport", "cluster/logstore", "internal/net/gossip", "internal/net/member", "cluster/ca", "cluster/peer"},
+	"cluster/transport":          {"cluster/ca"},
+	"cluster/logstore":           {"storage"},
+	"internal/net/gossip":        {"internal/net/member"},
+	"internal/net/member":        {},
+	"cluster/ca":                 {},
+	"cluster/peer":               {},
+	"fsm":                        {"fsm/state", "fsm/command", "storage"},
+	"fsm/command":                {"fsm/state"},
+	"fsm/state":                  {"storage", "internal/oauth"},
+	"internal/l10n":              {},
+	"storage":                    {},
+	"tokens":                     {"sdk/verify", "fsm/state", "fsm/command", "internal/oauth", "internal/crypto/seal", "internal/crypto/signers", "internal/limit/fairshare"},
+	"sdk/verify":                 {"internal/oauth", "internal/limit/fairshare"},
+	"clients":                    {"internal/net/fetchcache", "sdk/verify", "fsm/state", "fsm/command", "internal/crypto/clientcert", "internal/oauth", "internal/crypto/seal", "internal/limit/window", "internal/limit/fairshare"},
+	"identity":                   {"identity/directory", "identity/kerberos", "identity/ntlm", "fsm/state", "fsm/command", "tenants/destination", "internal/oauth", "internal/crypto/seal"},
+	"identity/accountmail":       {"tenants/audit", "tenants/authz", "internal/i18n", "identity", "fsm/state", "fsm/command", "internal/mailer", "internal/oauth", "internal/limit/window"},
+	"internal/mailer":            {},
+	"identity/directory":         {},
+	"identity/kerberos":          {},
+	"identity/ntlm":              {"internal/limit/fairshare"},
+	"identity/saml":              {},
+	"identity/federation":        {"tenants/authz", "identity", "identity/saml", "sdk/verify", "fsm/state", "fsm/command", "tenants/destination", "internal/oauth", "internal/net/outbound", "internal/crypto/seal", "internal/limit/fairshare"},
+	"grants/pending":             {"tokens", "fsm/state", "fsm/command", "internal/oauth", "internal/crypto/seal", "internal/limit/window"},
+	"grants":                     {"grants/pending", "clients", "identity", "identity/saml", "tokens", "sdk/verify", "fsm/state", "fsm/command", "internal/oauth", "internal/crypto/seal", "internal/limit/fairshare"},
+	"grants/logout":              {"tokens", "fsm/state", "internal/limit/fairshare"},
+	"grants/authorize":           {"grants", "clients", "identity", "tokens", "sdk/verify", "fsm/state", "fsm/command", "internal/oauth", "internal/crypto/seal", "internal/limit/fairshare"},
+	"httpapi":                    {"tenants/authz", "internal/i18n", "internal/limit/admission", "internal/crypto/clientcert", "internal/limit/fairshare", "internal/net/listen", "internal/oauth", "fsm/state"},
+	"tenants/audit":              {"fsm/state", "fsm/command"},
+	"tenants/authz":              {"fsm/state", "fsm/command", "internal/oauth"},
+	"internal/i18n":              {},
+	"httpapi/...":                {"tenants/audit", "tenants/authz", "httpapi", "httpapi/access", "internal/i18n", "keymanagers", "tenants", "grants", "grants/authorize", "grants/pending", "clients", "identity", "identity/accountmail", "identity/federation", "identity/saml", "sdk/match", "tokens", "sdk/verify", "fsm/state", "fsm/command", "sdk/gateway", "sdk/gateway/wire", "internal/net/member", "internal/crypto/clientcert", "internal/oauth", "internal/crypto/seal", "internal/limit/fairshare", "internal/limit/window"},
+	"httpapi/opsapi":             {"tenants/audit", "tenants/authz", "httpapi", "fsm/state", "internal/crypto/peerproof"},
+	"web/portal":                 {},
+	"docs":                       {},
+	"sdk/gateway":                {"internal/crypto/clientcert", "internal/oauth", "sdk/gateway/wire", "sdk/verify", "sdk/match", "internal/net/gossip", "internal/net/member"},
+	"sdk/gateway/wire":           {"sdk/match", "sdk/verify"},
+	"server/forwardauth":         {"internal/crypto/clientcert", "internal/net/listen", "sdk/gateway", "sdk/gateway/wire", "sdk/verify", "sdk/match"},
+	"keymanagers":                {"tenants/audit", "tenants/authz", "sdk/verify", "fsm/state", "fsm/command", "sdk/gateway/wire", "tenants/destination", "internal/oauth", "internal/net/outbound", "internal/crypto/seal", "sdk/match", "internal/limit/fairshare"},
+	"sdk/match":                  {"internal/oauth"},
+	"tenants":                    {"fsm/state", "fsm/command"},
+	"internal/crypto/clientcert": {},
+	"internal/oauth":             {},
+	"internal/crypto/seal":       {"internal/limit/fairshare"},
+	"internal/limit/fairshare":   {},
+	"internal/limit/admission":   {},
+	"tenants/destination":        {"fsm/state"},
+	"internal/net/outbound":      {},
+	"internal/net/fetchcache":    {"internal/net/outbound", "internal/limit/fairshare", "internal/limit/window"},
+	"internal/net/listen":        {},
+	"internal/crypto/peerproof":  {"internal/crypto/seal"},
+	"internal/crypto/tickets":    {},
+	"internal/limit/window":      {},
+	"internal/limit/bounded":     {},
+	"server/config":              {"internal/oauth", "internal/crypto/signers"},
+	"cmd/keyraft/internal/apply": {"server/config", "internal/oauth"},
+	"test/arch":                  {},
+	"test/testutil/testcluster":  {"*"},
+	"test/testutil/testnode":     {"*"}, // links Pebble and fasthttp: no test of gateway may import it
+	"test/testutil/require":      {},
+	"test/testutil/faketime":     {"test/testutil/require"},
+	"test/sim":                   {"*"},
+	"test/sim/...":               {"test/sim/seed"},
+	"test/testutil/testproof":    {"test/testutil/testkey"},
+	"test/testutil/testbrowser":  {},
+	"test/testutil/testsaml":     {"identity/saml", "test/testutil/testkey"},
+	"test/testutil/testfactor":   {},
+	"test/testutil/testpeer":     {"test/testutil/require", "test/testutil/testsuite"},
+	"test/testutil/testsuite":    {},
+	"test/testutil/testkey":      {"internal/crypto/seal"},
+	"test/testutil/testokta":     {"keymanagers/contract", "internal/crypto/seal"},
+	"test/e2e":                   {"*"},
+	"tools/proc":                 {},
+	"test/chaos":                 {"tools/proc"},
+	"test/e2e/upgrade":           {}, // for test files only
+	"internal/loadgen":           {"*"},
+	"loadtest/bench":             {"*"},
+	"loadtest/k6run":             {"internal/loadgen", "tools/proc"},
+	"loadtest/peers":             {"tools/proc", "internal/crypto/seal"},
+	// External signers. Only keyraft-signer links native, so that keyraft stays static.
+	"internal/crypto/signers":        {"internal/crypto/signers/wire", "internal/limit/fairshare"},
+	"internal/crypto/signers/wire":   {},
+	"internal/crypto/signers/native": {"internal/crypto/signers/wire"},
+	"test/testutil/testsigner":       {"test/testutil/testsuite"},
+	// Separate modules built on third-party code.
+	"loadtest/peers/zitadel":    {},
+	"packaging":                 {},
+	"test/testutil/gobench":     {}, // for test files only
+	"test/cluster":              {},
+	"test/interop":              {}, // for test files only, as is the module below it
+	"test/integrations":         {},
+	"test/conformance":          {},
+	"test/interop/clients/gorp": {},
+	// The connector contract tests, which plug-in authors also run.
+	"keymanagers/contract": {"keymanagers", "sdk/plugin", "keymanagers/connectors/plugin", "internal/net/outbound", "internal/crypto/seal"},
+	// The plug-in SDK, which imports no other Keyraft package, and an example plug-in.
+	"sdk/plugin":     {},
+	"examples/hydra": {"sdk/plugin"},
+	// The vendor list, and one package per vendor. Shared code is in oidc.
+	"keymanagers/connectors":     {"*"},
+	"keymanagers/connectors/...": {"keymanagers", "keymanagers/connectors/oidc", "keymanagers/connectors/wso2is", "sdk/plugin", "internal/crypto/seal"},
+	// The built-in key manager calls package clients instead of a server.
+	"keymanagers/connectors/builtin": {"keymanagers", "sdk/match", "clients", "fsm/state", "fsm/command", "internal/oauth", "internal/crypto/seal"},
+
+	// A separate baseline server. It shares only secret hashing with Keyraft.
+	"loadtest/ceiling": {"internal/crypto/seal"},
+}
+
+// libraryOwners maps each restricted library to the packages that may import it.
+var libraryOwners = map[string][]string{
+	"github.com/hashicorp/raft":        {"cluster", "cluster/transport", "cluster/logstore", "test/testutil/testcluster"},
+	"github.com/hashicorp/raft-boltdb": {"cluster/logstore"},
+	"go.etcd.io/bbolt":                 {"cluster/logstore"},
+	"github.com/cockroachdb/pebble":    {"storage", "test/sim"},
+	"github.com/cockroachdb/errors":    {"storage"},
+	"github.com/hashicorp/memberlist":  {"internal/net/gossip"},
+	"github.com/valyala/fasthttp":      {"httpapi", "httpapi/access", "httpapi/devapi", "httpapi/oauthapi", "httpapi/adminapi", "httpapi/gatewayapi", "httpapi/opsapi", "httpapi/pages", "httpapi/portal", "server/forwardauth", "internal/loadgen", "loadtest/ceiling"},
+	"github.com/spf13/cobra":           {"cmd/keyraft"},
+	"github.com/ebitengine/purego":     {"internal/crypto/signers/native"},
+	"github.com/HdrHistogram":          {"internal/loadgen"},
+	"google.golang.org/grpc":           {"cluster", "cluster/transport", "cluster/peer", "sdk/plugin", "keymanagers/connectors/plugin", "examples/hydra", "server/forwardauth"},
+	"github.com/envoyproxy":            {"server/forwardauth"},
+	"github.com/hashicorp/go-plugin":   {"sdk/plugin", "keymanagers/connectors/plugin"},
+	"github.com/go-webauthn/webauthn":  {"identity"},
+	"github.com/wneessen/go-mail":      {"internal/mailer"},
+	"github.com/boombuler/barcode":     {"httpapi/pages"},
+	"github.com/beevik/etree":          {"identity/saml"},
+	"github.com/russellhaering":        {"identity/saml"},
+	"github.com/failsafe-go":           {"keymanagers"},
+	"github.com/go-ldap/ldap":          {"identity/directory"},
+	"github.com/jcmturner":             {"identity/kerberos", "test/testutil/testpeer"},
+}
+
+type file struct {
+	path      string // from the module's root, with slashes
+	pkg       string
+	test      bool
+	generated bool
+	ast       *ast.File
+	text      []byte
+}
+
+func TestArchitecture(t *testing.T) {
+	files := parse(t)
+	if len(files) < 100 {
+		t.Fatalf("found only %d files: is the root right?", len(files))
+	}
+	commented := map[string]bool{}
+	for _, f := range files {
+		if f.ast.Doc != nil && !f.test {
+			commented[f.pkg] = true
+		}
+		if f.generated {
+			continue
+		}
+		checkImports(t, f)
+		if !f.test {
+			checkFileRules(t, f)
+			checkDeterminism(t, f)
+		}
+	}
+	for _, f := range files {
+		if !f.test && !commented[f.pkg] {
+			t.Errorf("%s: package %s has no package comment", f.path, f.pkg)
+			commented[f.pkg] = true
+		}
+	}
+}
+
+func parse(t *testing.T) (out []file) {
+	t.Helper()
+	root := "../.."
+	set := token.NewFileSet()
+	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if d.IsDir() && (strings.HasPrefix(d.Name(), ".") && d.Name() != ".." || slices.Contains([]string{"testdata", "build", "bin", "node_modules"}, d.Name())) {
+			return filepath.SkipDir
+		}
+		if !strings.HasSuffix(path, ".go") {
+			return nil
+		}
+		text, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		parsed, err := parser.ParseFile(set, path, text, parser.ParseComments)
+		if err != nil {
+			return err
+		}
+		rel, err := filepath.Rel(root, path)
+		if err != nil {
+			return err
+		}
+		rel = filepath.ToSlash(rel)
+		out = append(out, file{
+			path: rel, pkg: strings.TrimSuffix(filepath.ToSlash(filepath.Dir(rel)), "/"), test: strings.HasSuffix(rel, "_test.go"),
+			generated: ast.IsGenerated(parsed), ast: parsed, text: text,
+		})
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return out
+}
+
+// importRule returns the imports allowed for a package.
+func importRule(pkg string) ([]string, bool) {
+	if allowed, ok := allowedImports[pkg]; ok {
+		return allowed, true
+	}
+	for parent := pkg; parent != "."; parent = filepath.ToSlash(filepath.Dir(parent)) {
+		if allowed, ok := allowedImports[parent+"/..."]; ok {
+			return allowed, true
+		}
+	}
+	return nil, false
+}
+
+func checkImports(t *testing.T, f file) {
+	t.Helper()
+	allowed, ok := importRule(f.pkg)
+	if !ok {
+		t.Errorf("%s: package %q has no import rule; add one to this file", f.path, f.pkg)
+		return
+	}
+	for _, spec := range f.ast.Imports {
+		path, err := strconv.Unquote(spec.Path.Value)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if imported, ours := strings.CutPrefix(path, module); ours {
+			if err := mayImport(f, imported, allowed); err != nil {
+				t.Error(err)
+			}
+			continue
+		}
+		for library, owners := range libraryOwners {
+			if (path == library || strings.HasPrefix(path, library+"/")) && !f.test && !slices.Contains(owners, f.pkg) {
+				t.Errorf("%s imports %s, which only %v may", f.path, path, owners)
+			}
+		}
+	}
+}
+
+func mayImport(f file, imported string, allowed []string) error {
+	if imported == "internal/l10n" || imported == "internal/limit/bounded" { // every package may create messages and caches
+		return nil
+	}
+	if imported == f.pkg || slices.Contains(allowed, "*") || slices.Contains(allowed, imported) {
+		return nil
+	}
+	if !f.test {
+		return fmt.Errorf("%s: %s must not import %s", f.path, f.pkg, imported)
+	}
+	// Tests may import more, but the SDK's tests must not pull cluster into its users' go mod tidy.
+	if strings.HasPrefix(f.pkg, "sdk/gateway") && (strings.HasPrefix(imported, "server") || imported == "cluster" || imported == "test/testutil/testcluster" || imported == "test/testutil/testnode" || imported == "cluster/logstore") {
+		return fmt.Errorf("%s: a test of the gateway SDK must not import %s; put it into test/cluster", f.path, imported)
+	}
+	return nil
+}
+
+// checkFileRules checks that a file has no init function and at most 600 lines.
+func checkFileRules(t *testing.T, f file) {
+	t.Helper()
+	if lines := strings.Count(string(f.text), "\n"); lines > 600 {
+		t.Errorf("%s has %d lines; at most 600", f.path, lines)
+	}
+	for _, d := range f.ast.Decls {
+		if fn, ok := d.(*ast.FuncDecl); ok && fn.Name.Name == "init" && fn.Recv == nil {
+			t.Errorf("%s has an init function", f.path)
+		}
+	}
+}
+
+// forbiddenInApply lists imports that would make Apply nondeterministic: the clock, randomness, the network
+// and other processes. The views in fsm/state must not use maps either.
+var forbiddenInApply = []string{"time", "math/rand", "math/rand/v2", "crypto/rand", "net", "net/http", "os/exec"}
+
+func checkDeterminism(t *testing.T, f file) {
+	t.Helper()
+	if !strings.HasPrefix(f.pkg, "fsm") {
+		return
+	}
+	for _, spec := range f.ast.Imports {
+		path, _ := strconv.Unquote(spec.Path.Value)
+		if slices.Contains(forbiddenInApply, path) && !usesOnlyDurations(f) {
+			t.Errorf("%s imports %s: Apply knows no clock, no randomness and no network", f.path, path)
+		}
+	}
+	ast.Inspect(f.ast, func(n ast.Node) bool {
+		switch n := n.(type) {
+		case *ast.MapType:
+			t.Errorf("%s has a map type: its order would be another on each node", f.path)
+		case *ast.Ident:
+			if n.Name == "float64" || n.Name == "float32" {
+				t.Errorf("%s has a float", f.path)
+			}
+		case *ast.GoStmt:
+			t.Errorf("%s starts a goroutine", f.path)
+		}
+		return true
+	})
+}
+
+// usesOnlyDurations reports whether f uses package time only for durations.
+func usesOnlyDurations(f file) bool {
+	only := true
+	ast.Inspect(f.ast, func(n ast.Node) bool {
+		if s, ok := n.(*ast.SelectorExpr); ok {
+			if x, ok := s.X.(*ast.Ident); ok && x.Name == "time" {
+				switch s.Sel.Name {
+				case "Duration", "Millisecond", "Second", "Minute", "Hour":
+				default:
+					only = false
+				}
+			}
+		}
+		return true
+	})
+	return only
+}
+
+// TestGatewayLinksLittle checks that the gateway SDK does not depend on the storage engine, raft or the
+// server.
+func TestGatewayLinksLittle(t *testing.T) {
+	for _, pkg := range []string{"sdk/gateway", "sdk/gateway/wire", "sdk/verify", "sdk/match"} {
+		out, err := exec.Command("go", "list", "-deps", module+pkg).Output()
+		if err != nil {
+			t.Fatalf("go list -deps %s: %v", pkg, err)
+		}
+		for _, dep := range strings.Fields(string(out)) {
+			for _, heavy := range []string{"github.com/cockroachdb/pebble", "github.com/hashicorp/raft", "go.etcd.io/bbolt", "github.com/valyala/fasthttp", "google.golang.org/grpc", "github.com/envoyproxy"} {
+				if strings.HasPrefix(dep, heavy) {
+					t.Errorf("%s links %s", pkg, dep)
+				}
+			}
+		}
+	}
+}
+
+// TestServerLoadsNoCLibrary checks that keyraft does not link purego, which would make it a dynamic binary.
+func TestServerLoadsNoCLibrary(t *testing.T) {
+	out, err := exec.Command("go", "list", "-deps", module+"cmd/keyraft").Output()
+	if err != nil || strings.Contains(string(out), "purego") {
+		t.Errorf("keyraft links purego, or go list failed: %v", err)
+	}
+}

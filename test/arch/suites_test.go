@@ -1,0 +1,82 @@
+package arch
+
+import (
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/test/testutil/require"
+)
+
+var (
+	tierLine      = regexp.MustCompile(`(?m)^tier_\w+=\((.*)\)$`)
+	suiteFunction = regexp.MustCompile(`(?ms)^suite_([\w-]+)\(\) \{$(.*?)^\}`)
+	joinCall      = regexp.MustCompile(`testsuite\.Join\w*\(`)
+	plainJoinCall = regexp.MustCompile(`^\ttestsuite\.Join(?:InPart)?\(t, "([\w-]+)"\)`)
+)
+
+// readSuites returns the commands of each suite in .ci/run, and the members of all its tiers.
+func readSuites(t *testing.T) (commands map[string]string, inTiers []string) {
+	t.Helper()
+	script, err := os.ReadFile("../../.ci/run")
+	require.NoError(t, err)
+	commands = map[string]string{}
+	for _, match := range suiteFunction.FindAllStringSubmatch(string(script), -1) {
+		commands[match[1]] = match[2]
+	}
+	for _, match := range tierLine.FindAllStringSubmatch(string(script), -1) {
+		inTiers = append(inTiers, strings.Fields(match[1])...)
+	}
+	if len(commands) == 0 {
+		t.Fatal("found no suite in .ci/run")
+	}
+	return commands, inTiers
+}
+
+func TestEverySuiteBelongsToATier(t *testing.T) {
+	commands, inTiers := readSuites(t)
+	guide, err := os.ReadFile("../../CONTRIBUTING.md")
+	require.NoError(t, err)
+	for suite := range commands {
+		if !slices.Contains(inTiers, suite) {
+			t.Errorf("the suite %s is in no tier of .ci/run", suite)
+		}
+		if !regexp.MustCompile("(?m)^\\|[^|]*`" + suite + "`").Match(guide) {
+			t.Errorf("the suite %s has no row in CONTRIBUTING.md", suite)
+		}
+	}
+	for _, suite := range inTiers {
+		if commands[suite] == "" {
+			t.Errorf("a tier of .ci/run lists %s, but there is no such suite", suite)
+		}
+	}
+}
+
+// TestEveryJoinedTestIsRun keeps a test from leaving "make test" for a suite that would never find it.
+func TestEveryJoinedTestIsRun(t *testing.T) {
+	commands, _ := readSuites(t)
+	hasTests := map[string]bool{}
+	for _, f := range parse(t) {
+		var previous string
+		for line := range strings.Lines(string(f.text)) {
+			call := plainJoinCall.FindStringSubmatch(line)
+			switch {
+			case !joinCall.MatchString(line):
+			case call == nil || !strings.HasPrefix(previous, "func Test"):
+				t.Errorf("%s: join a suite in the first line of a Test function, with a string literal: %s", f.path, line)
+			case !strings.Contains(commands[call[1]], "run_joined_tests"):
+				t.Errorf("%s: .ci/run has no suite %q that runs joined tests", f.path, call[1])
+			default:
+				hasTests[call[1]] = true
+			}
+			previous = line
+		}
+	}
+	for suite, text := range commands {
+		if strings.Contains(text, "run_joined_tests") && !hasTests[suite] {
+			t.Errorf("no test has joined the suite %s", suite)
+		}
+	}
+}

@@ -1,0 +1,241 @@
+package cluster_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/test/testutil/faketime"
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testcluster"
+)
+
+// TestRevokeOnFollowerSurvivesLeader checks I1 and I2: a revocation that a
+// follower acknowledged is seen by every linearizable read after the leader dies.
+func TestRevokeOnFollowerSurvivesLeader(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.Start(t, 3)
+		asked, other := c.Followers()[0], c.Followers()[1]
+		mustRevoke(t, asked, "c1")
+		c.AwaitLeader().Kill() // no hand-over, no flush
+		assertRevokedAt(t, other, "c1")
+		c.EqualChecksums()
+	})
+}
+
+// shortLog keeps almost no log behind a snapshot.
+var shortLog = testcluster.Options{Trailing: 1}
+
+func snapshot(t *testing.T, n *testcluster.Node) {
+	t.Helper()
+	if err := n.Snapshot(); err != nil {
+		t.Fatalf("snapshot at %s: %v", n.Name, err)
+	}
+}
+
+// TestK8SnapshotThenCrash checks that entries compacted after a snapshot are durable in the state (R5).
+func TestK8SnapshotThenCrash(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.StartWith(t, 1, shortLog)
+		n := c.Nodes()[0]
+		revokeMany(t, n, "before", 40)
+		snapshot(t, n)
+		revokeMany(t, n, "after", 5)
+		for range 2 { // crash, and crash again at once
+			n.Kill()
+			n.Restart()
+		}
+		n.AwaitReady()
+		assertRevokedAt(t, n, "before-0")
+		assertRevokedAt(t, n, "before-39")
+		assertRevokedAt(t, n, "after-4")
+	})
+}
+
+// TestK7CrashBeforeTheSwap crashes after a snapshot is stored but before it replaces the state. The restart
+// must restore it without losing entries (R4).
+func TestK7CrashBeforeTheSwap(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.StartWith(t, 3, shortLog)
+		n := c.Followers()[0]
+		revokeMany(t, c.AwaitLeader(), "k7", 30)
+		assertRevokedAt(t, n, "k7-29")
+		snapshot(t, n)
+		mustRevoke(t, c.AwaitLeader(), "k7-later")
+		n.Kill()
+		require.NoError(t, os.RemoveAll(filepath.Join(n.Dir, "state")))
+		n.Restart()
+		n.AwaitReady()
+		assertRevokedAt(t, n, "k7-0")
+		assertRevokedAt(t, n, "k7-later")
+		c.EqualChecksums()
+	})
+}
+
+// TestK9RestoreThatFailsBehindTheSwapEndsTheNode checks that a restore that fails after the swap stops the
+// node, and that nothing is applied twice after a restart (R6, R7).
+func TestK9RestoreThatFailsBehindTheSwapEndsTheNode(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.StartWith(t, 3, shortLog)
+		leader, n := c.AwaitLeader(), c.Followers()[0]
+		n.Stop()
+		revokeMany(t, leader, "k9", 20)
+		snapshot(t, leader)
+		block := filepath.Join(n.Dir, "state", "CURRENT.tmp")
+		require.NoError(t, os.Mkdir(block, 0o700))
+		n.Restart()
+		if err := n.AwaitFatal(20 * time.Second); !strings.Contains(err.Error(), "restore") {
+			t.Errorf("the node ended with %v", err)
+		}
+		n.Kill()
+		require.NoError(t, os.Remove(block))
+		n.Restart()
+		n.AwaitReady()
+		assertRevokedAt(t, n, "k9-19")
+		c.EqualChecksums()
+	})
+}
+
+// corruptSnapshots flips a byte in the newest snapshots of a node.
+func corruptSnapshots(t *testing.T, n *testcluster.Node, count int) {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join(n.Dir, "snapshots", "*", "state.bin"))
+	if err != nil || len(files) < count {
+		t.Fatalf("%d snapshots (%v), want %d", len(files), err, count)
+	}
+	for _, f := range files[len(files)-count:] { // names sort by term and index
+		raw, err := os.ReadFile(f)
+		require.NoError(t, err)
+		raw[len(raw)/2] ^= 1
+		require.NoError(t, os.WriteFile(f, raw, 0o600))
+	}
+}
+
+// TestK10DamagedSnapshot checks that a node never starts with a gap between its state and its log.
+func TestK10DamagedSnapshot(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		trailing  uint64
+		damaged   int
+		loseState bool
+		starts    bool
+	}{
+		"the state is past it":                      {1, 1, false, true},
+		"an older one and the log behind it":        {1000, 1, true, true},
+		"an older one, but the log was cut":         {1, 1, true, false},
+		"both, and the log was cut":                 {1, 2, true, false},
+		"both, but the log is whole from its start": {1000, 2, true, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			faketime.Run(t, func(t *testing.T) {
+				c := testcluster.StartWith(t, 1, testcluster.Options{Trailing: test.trailing})
+				n := c.Nodes()[0]
+				revokeMany(t, n, "first", 12)
+				snapshot(t, n)
+				revokeMany(t, n, "second", 12)
+				snapshot(t, n)
+				mustRevoke(t, n, "last")
+				n.Kill()
+				corruptSnapshots(t, n, test.damaged)
+				if test.loseState {
+					require.NoError(t, os.RemoveAll(filepath.Join(n.Dir, "state")))
+				}
+				err := n.TryRestart()
+				if !test.starts {
+					if err == nil || !strings.Contains(err.Error(), "join again") {
+						t.Fatalf("it should refuse to start and say what to do: %v", err)
+					}
+					return
+				}
+				require.NoError(t, err)
+				n.AwaitReady()
+				for _, target := range []string{"first-0", "second-0", "second-11", "last"} {
+					assertRevokedAt(t, n, target)
+				}
+			})
+		})
+	}
+}
+
+// TestAllNodesKilledAtOnce checks that the state and checksum survive a crash of all nodes (P3, I1, I4).
+func TestAllNodesKilledAtOnce(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.Start(t, 3)
+		revokeMany(t, c.AwaitLeader(), "all", 30)
+		c.EqualChecksums()
+		before, sum, err := c.AwaitLeader().FSM().Checksum()
+		require.NoError(t, err)
+		done := make(chan struct{})
+		for _, n := range c.Nodes() {
+			go func() { n.Kill(); done <- struct{}{} }()
+		}
+		for range c.Nodes() {
+			<-done
+		}
+		for i := range c.Nodes() {
+			c.Nodes()[2-i].Restart()
+		}
+		for _, n := range c.Nodes() {
+			if _, err := n.View(t.Context(), state.Local); err == nil && n.CheckReady() != nil {
+				t.Errorf("R13: %s serves before its first proof", n.Name)
+			}
+			n.AwaitReady()
+			assertRevokedAt(t, n, "all-29")
+		}
+		c.EqualChecksums()
+		if index, after, err := c.AwaitLeader().FSM().Checksum(); err != nil || index <= before || after == sum {
+			t.Errorf("index %d → %d, error %v: a new term writes something", before, index, err)
+		}
+	})
+}
+
+// TestT2OneTimeValueOnAllNodes checks that a value is consumed only once across nodes, restarts and snapshot
+// installs (I3).
+func TestT2OneTimeValueOnAllNodes(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.StartWith(t, 3, shortLog)
+		use := func(n *testcluster.Node, id string) error {
+			r, err := proposeWithRetry(t, n, &command.Consume{Tenant: tenant, ValueKind: "jti", Id: id, ExpiresAt: time.Now().Unix() + 600})
+			if err != nil {
+				t.Fatalf("consume at %s: %v", n.Name, err)
+			}
+			return r.Err()
+		}
+		require.NoError(t, use(c.Followers()[0], "t2"))
+		again := func(when string) {
+			t.Helper()
+			for _, n := range c.LiveNodes() {
+				if err := use(n, "t2"); err != command.AlreadyUsed {
+					t.Errorf("I3: used again at %s %s: %v", n.Name, when, err)
+				}
+			}
+		}
+		again("at once")
+		away := c.Followers()[1]
+		away.Stop()
+		revokeMany(t, c.AwaitLeader(), "t2", 10)
+		snapshot(t, c.AwaitLeader())
+		away.Restart()
+		away.AwaitReady()
+		again("after an installed snapshot")
+		for _, n := range c.Nodes() {
+			n.Kill()
+		}
+		for _, n := range c.Nodes() {
+			n.Restart()
+		}
+		again("after a restart of all")
+		c.EqualChecksums()
+	})
+}

@@ -1,0 +1,297 @@
+package cluster_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/keyraft/keyraft/cluster"
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/storage"
+	"github.com/keyraft/keyraft/test/testutil/faketime"
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testcluster"
+)
+
+// TestK14CommittedButLeadershipLost checks that a redemption that the old leader could not confirm is retried
+// with its key at the new leader, and succeeds once.
+func TestK14CommittedButLeadershipLost(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.StartWith(t, 3, testcluster.Options{Write: 15 * time.Second})
+		old, others := c.AwaitLeader(), c.Followers()
+		before := others[0].Status().LastIndex
+		code := &command.Consume{Tenant: tenant, ValueKind: "code", Id: "k14", ExpiresAt: time.Now().Unix() + 600}
+		for _, o := range others {
+			c.Net.HoldResponses(old.Name, o.Name) // they store it; the leader never learns
+		}
+		type answer struct {
+			r   command.Result
+			err error
+		}
+		got, node := make(chan answer, 1), old.RunningNode()
+		go func() {
+			r, err := node.Propose(context.Background(), code)
+			got <- answer{r, err}
+		}()
+		c.WaitFor("the followers to store it", func() bool { return others[0].Status().LastIndex > before })
+		leader := awaitNewLeader(t, others...)
+		c.WaitFor("the new leader to apply it", func() bool { return leader.FSM().View().Index() > before })
+		c.Net.HealAll()
+		if a := <-got; a.err != nil || a.r.Err() != nil {
+			t.Errorf("I3: the redemption that was committed: %v %v", a.err, a.r.Err())
+		}
+		for _, n := range c.LiveNodes() {
+			r, err := n.Propose(timeoutContext(t, 10*time.Second), code)
+			if err != nil || r.Reject != command.AlreadyUsed {
+				t.Errorf("I3: another redemption at %s: %v %v", n.Name, err, r.Reject)
+			}
+		}
+		c.EqualChecksums()
+	})
+}
+
+// diskFaults injects faults into one node's log store.
+type diskFaults struct {
+	mu   sync.Mutex
+	node string
+	do   func(op string) error
+}
+
+func (f *diskFaults) set(node string, do func(op string) error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.node, f.do = node, do
+}
+
+func (f *diskFaults) inject(node, op string) error {
+	f.mu.Lock()
+	do := f.do
+	if node != f.node {
+		do = nil
+	}
+	f.mu.Unlock()
+	if do == nil {
+		return nil
+	}
+	return do(op)
+}
+
+// proposeInBackground proposes a command without waiting, so that the node writes to its log.
+func proposeInBackground(n *testcluster.Node) {
+	node := n.RunningNode()
+	go func() { _, _ = node.Propose(context.Background(), revocation("background")) }()
+}
+
+// TestK17HungLogStore checks that a leader with a hanging disk stops and is replaced, although its heartbeats
+// continue (R8).
+func TestK17HungLogStore(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		var disk diskFaults
+		c := testcluster.StartWith(t, 3, testcluster.Options{LogFault: disk.inject, Storage: storage.Options{Stall: 1200 * time.Millisecond}})
+		old, others := c.AwaitLeader(), c.Followers()
+		hang := make(chan struct{})
+		disk.set(old.Name, func(op string) error {
+			if op == "store_logs" {
+				<-hang
+			}
+			return nil
+		})
+		proposeInBackground(old)
+		err := old.AwaitFatal(10 * time.Second)
+		if !errors.Is(err, storage.ErrBroken) || !strings.Contains(err.Error(), "has not returned") {
+			t.Errorf("it ended with %v", err)
+		}
+		close(hang)
+		disk.set("", nil)
+		old.Kill()
+		mustRevoke(t, awaitNewLeader(t, others...), "k17")
+		old.Restart()
+		old.AwaitReady()
+		assertRevokedAt(t, old, "k17")
+		c.EqualChecksums()
+	})
+}
+
+// TestK18LogStoreError checks that the first disk error stops the leader, so it cannot win the next election
+// (R8).
+func TestK18LogStoreError(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		var disk diskFaults
+		c := testcluster.StartWith(t, 3, testcluster.Options{LogFault: disk.inject})
+		old, others := c.AwaitLeader(), c.Followers()
+		disk.set(old.Name, func(string) error { return syscall.EIO })
+		proposeInBackground(old)
+		if err := old.AwaitFatal(5 * time.Second); !errors.Is(err, syscall.EIO) {
+			t.Errorf("it ended with %v", err)
+		}
+		disk.set("", nil)
+		old.Kill()
+		mustRevoke(t, awaitNewLeader(t, others...), "k18")
+		old.Restart()
+		old.AwaitReady()
+		assertRevokedAt(t, old, "k18")
+		c.EqualChecksums()
+	})
+}
+
+// TestK15TransferBesideStepDown checks that losing the quorum during a transfer leaves no leader that rejects
+// all writes (R12).
+func TestK15TransferBesideStepDown(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: quickHeartbeat})
+		for range seedCount(3) {
+			old, others := c.AwaitLeader(), c.Followers()
+			done := make(chan struct{})
+			node := old.RunningNode()
+			go func() {
+				defer close(done)
+				_ = node.TransferLeader(context.Background(), others[0].Name) // either way
+			}()
+			c.Net.IsolateNode(old.Name)
+			awaitNewLeader(t, others...)
+			c.Net.HealAll()
+			<-done
+			c.WaitFor("the old leader to follow", func() bool { return old.Status().LeaderID != "" })
+			if err := c.AnyNode().TransferLeader(timeoutContext(t, 10*time.Second), old.Name); err != nil {
+				t.Logf("back to %s: %v", old.Name, err)
+			}
+			began := time.Now()
+			mustRevoke(t, c.AnyNode(), "k15")
+			if took := time.Since(began); took > 10*time.Second {
+				t.Errorf("the first write after the transfers took %s", took)
+			}
+		}
+		c.EqualChecksums()
+	})
+}
+
+// TestHandOverToTheLeaderIsDone checks that transferring leadership to the current leader, as a retry would,
+// succeeds and changes nothing.
+func TestHandOverToTheLeaderIsDone(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.Start(t, 3)
+		to := c.Followers()[0]
+		for range 2 {
+			if err := c.AnyNode().TransferLeader(timeoutContext(t, 10*time.Second), to.Name); err != nil {
+				t.Errorf("hand over to %s: %v", to.Name, err)
+			}
+			c.WaitFor("it to lead", func() bool { return to.Status().State == "leader" })
+		}
+		c.EqualChecksums()
+	})
+}
+
+// TestK21FlappingLeadership checks that slow leader jobs do not block leadership changes.
+func TestK21FlappingLeadership(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.StartWith(t, 3, testcluster.Options{Jobs: []cluster.Job{{
+			Name: "slow", Every: time.Hour, Run: func(ctx context.Context) error { <-ctx.Done(); return nil },
+		}}})
+		for i := range 20 {
+			if err := c.AwaitLeader().TransferLeader(timeoutContext(t, 10*time.Second), ""); err != nil {
+				t.Logf("transfer %d: %v", i, err)
+			}
+		}
+		ctx := timeoutContext(t, 5*time.Second)
+		if r, err := c.Followers()[0].Propose(ctx, revocation("k21")); err != nil || r.Err() != nil {
+			t.Errorf("a write after all that: %v %v", err, r.Err())
+		}
+		c.EqualChecksums()
+	})
+}
+
+// TestK22SnapshotOfAnIdleCluster takes a snapshot when the last entry is a configuration change.
+func TestK22SnapshotOfAnIdleCluster(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: 1})
+		x := c.Nodes()[1]
+		require.NoError(t, c.AwaitLeader().Remove(timeoutContext(t, 10*time.Second), x.Name, false))
+		x.Kill()
+		snapshot(t, c.AwaitLeader())
+	})
+}
+
+// TestDrainHandsOver checks that a leader shuts down quickly without failing any write.
+func TestDrainHandsOver(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: 3 * time.Second}) // an election takes longer than this test allows
+		old, other := c.AwaitLeader(), c.Followers()[0]
+		stop, done := make(chan struct{}), make(chan error, 1)
+		node := other.RunningNode()
+		go func() {
+			var err error
+			for i := 0; err == nil; i++ {
+				select {
+				case <-stop:
+					done <- nil
+					return
+				case <-time.After(loopPause):
+					_, err = node.Propose(context.Background(), revocation("drain"))
+				}
+			}
+			done <- err
+		}()
+		began := time.Now()
+		old.Stop()
+		if took := time.Since(began); took > 4*time.Second {
+			t.Errorf("draining the leader took %s", took)
+		}
+		began = time.Now()
+		mustRevoke(t, other, "drained")
+		if took := time.Since(began); took > 2*time.Second {
+			t.Errorf("the first write after the drain took %s", took)
+		}
+		close(stop)
+		if err := <-done; err != nil {
+			t.Errorf("a write at another node during the drain: %v", err)
+		}
+		old.Restart()
+		old.AwaitReady()
+		assertRevokedAt(t, old, "drained")
+		c.EqualChecksums()
+	})
+}
+
+// TestFeatureLevelRises checks that an older cluster raises its feature level once all members support the
+// new level.
+func TestFeatureLevelRises(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.StartWith(t, 3, testcluster.Options{FeatureLevel: 1})
+		c.WaitFor("every node is at the highest feature level", func() bool {
+			for _, n := range c.LiveNodes() {
+				if n.FSM().View().Counters().Level != command.Level {
+					return false
+				}
+			}
+			return true
+		})
+	})
+}
+
+// TestWritesResumeAfterTheLeaderDies allows four heartbeat timeouts, and as much again for split votes.
+func TestWritesResumeAfterTheLeaderDies(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.Start(t, 3)
+		old, other := c.AwaitLeader(), c.Followers()[0]
+		began := time.Now()
+		old.Kill()
+		mustRevoke(t, other, "after the kill")
+		if took := time.Since(began); took > 8*time.Second {
+			t.Errorf("writes stood still for %s", took)
+		}
+	})
+}

@@ -1,0 +1,163 @@
+package cluster_test
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/cluster"
+	"github.com/keyraft/keyraft/fsm"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/net/member"
+	"github.com/keyraft/keyraft/test/testutil/faketime"
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testcluster"
+)
+
+func rescue(t *testing.T, dir string) (cluster.RescueResult, []byte, error) {
+	t.Helper()
+	var out bytes.Buffer
+	got, err := cluster.RescueData(dir, t.TempDir(), &out, slog.New(slog.DiscardHandler))
+	return got, out.Bytes(), err
+}
+
+// fileChecksums returns the checksums of all files in dir.
+func fileChecksums(t *testing.T, dir string) map[string][32]byte {
+	t.Helper()
+	out := map[string][32]byte{}
+	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		raw, err := os.ReadFile(path)
+		out[path] = sha256.Sum256(raw)
+		return err
+	})
+	require.NoError(t, err)
+	return out
+}
+
+// TestE3OneSurvivorIsRescued recovers a new cluster from one of three data folders, without modifying it.
+// Acknowledged writes in that folder must survive, and the epoch and sequence numbers must increase (R15,
+// I5).
+func TestE3OneSurvivorIsRescued(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		keys, err := seal.NewKeyring(seal.GenerateKey())
+		require.NoError(t, err)
+		opts := shortLog
+		opts.Keys = keys
+		old := testcluster.StartWith(t, 3, opts)
+		survivor := old.Followers()[0]
+		var acked []string
+		write := func(name string) {
+			mustRevoke(t, survivor, name) // it has applied what it acknowledges
+			acked = append(acked, name)
+		}
+		write("before the snapshot")
+		revokeMany(t, survivor, "filling", 20)
+		snapshot(t, survivor)
+		write("behind it")
+		before, name := survivor.Status(), old.AnyNode().ClusterID()
+		for _, n := range old.Nodes() {
+			n.Kill() // nothing is flushed
+		}
+		was := fileChecksums(t, survivor.Dir)
+		got, stream, err := rescue(t, survivor.Dir)
+		require.NoError(t, err)
+		if !maps.Equal(was, fileChecksums(t, survivor.Dir)) {
+			t.Error("the rescue has changed the folder")
+		}
+		if got.LastIndex < before.AppliedIndex || got.LastTerm == 0 || got.Head != before.Head || got.ClusterID != name || got.NodeID != survivor.Name {
+			t.Errorf("rescued %+v of a node that was at %+v", got, before)
+		}
+		if h, _, err := fsm.InspectSnapshot(bytes.NewReader(stream)); err != nil || h.Head != before.Head || h.TakenAt != got.Clock {
+			t.Errorf("the snapshot says %+v, %v", h, err)
+		}
+
+		opts = testcluster.Options{Keys: keys}
+		fresh := testcluster.StartWith(t, 3, opts)
+		restored, err := fresh.Followers()[0].Restore(timeoutContext(t, 20e9), bytes.NewReader(stream), member.RestoreOptions{Foreign: true})
+		require.NoError(t, err)
+		if restored.Epoch <= before.Epoch || restored.Head <= before.Head || fresh.AnyNode().ClusterID() == name {
+			t.Errorf("restored %+v into %s, the old cluster %s was at epoch %d, head %d", restored, fresh.AnyNode().ClusterID(), name, before.Epoch, before.Head)
+		}
+		assertWritesKept(t, fresh, acked)
+		mustRevoke(t, fresh.AnyNode(), "the new cluster writes")
+	})
+}
+
+// TestE4TwoRescuesStayApart rescues two survivors of one cluster. The second new cluster is then told to join
+// the first. The two must not merge.
+func TestE4TwoRescuesStayApart(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		keys, err := seal.NewKeyring(seal.GenerateKey())
+		require.NoError(t, err)
+		opts := testcluster.Options{Keys: keys}
+		old := testcluster.StartWith(t, 3, opts)
+		survivors := old.Followers()
+		for _, n := range survivors {
+			mustRevoke(t, n, "before")
+		}
+		for _, n := range old.Nodes() {
+			n.Kill()
+		}
+		rebuild := func(survivor *testcluster.Node) *testcluster.Cluster {
+			_, backup, err := rescue(t, survivor.Dir)
+			require.NoError(t, err)
+			c := testcluster.StartWith(t, 1, opts)
+			_, err = c.AnyNode().Restore(timeoutContext(t, 20e9), bytes.NewReader(backup), member.RestoreOptions{Foreign: true})
+			require.NoError(t, err)
+			assertRevokedAt(t, c.AnyNode(), "before")
+			return c
+		}
+		first, second := rebuild(survivors[0]), rebuild(survivors[1])
+		if first.AnyNode().ClusterID() == second.AnyNode().ClusterID() {
+			t.Error("both rescues have the same cluster ID")
+		}
+		stray := second.AnyNode()
+		stray.Stop()
+		err = stray.TryRestartWith(func(cfg *cluster.Config) { cfg.Join = &cluster.JoinPlan{Token: first.Token(false)} })
+		mustRevoke(t, first.AnyNode(), "only in the first")
+		if members := first.AnyNode().NodeIDs(); len(members) != 1 {
+			t.Errorf("the first cluster has the members %v", members)
+		}
+		if err == nil && isRevoked(stray.LocalView(), "only in the first") {
+			t.Error("the second cluster has a write of the first")
+		}
+	})
+}
+
+// TestRescueRefuses checks that folders without a valid cluster state are rejected.
+func TestRescueRefuses(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.Start(t, 3)
+		removed, hole := c.Followers()[0], c.Followers()[1]
+		require.NoError(t, c.AwaitLeader().Remove(timeoutContext(t, 20e9), removed.Name, false))
+		<-removed.Gone
+		removed.Stop()
+		revokeMany(t, hole, "fill", 3)
+		for _, n := range c.LiveNodes() {
+			n.Kill()
+		}
+		require.NoError(t, os.Remove(filepath.Join(hole.Dir, "raft.db")))
+		require.NoError(t, os.RemoveAll(filepath.Join(hole.Dir, "state")))
+		for dir, want := range map[string]string{
+			t.TempDir(): "holds no node's state",
+			removed.Dir: "was removed from its cluster",
+			hole.Dir:    "had not got the cluster's state",
+		} {
+			if _, out, err := rescue(t, dir); err == nil || !strings.Contains(err.Error(), want) || len(out) > 0 {
+				t.Errorf("want %q, got %v and %d bytes", want, err, len(out))
+			}
+		}
+	})
+}

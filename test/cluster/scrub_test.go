@@ -1,0 +1,219 @@
+package cluster_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/keyraft/keyraft/cluster"
+	"github.com/keyraft/keyraft/fsm"
+	"github.com/keyraft/keyraft/storage"
+	"github.com/keyraft/keyraft/test/testutil/faketime"
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testcluster"
+)
+
+// scrubPatience limits a wait for something that must happen.
+const scrubPatience = 30 * time.Second
+
+func scrubOften(cfg *cluster.Config) { cfg.ScrubEvery = 100 * time.Millisecond }
+
+// TestD11E10TheScrubRepairs damages files that a running node can write anew. The node must go on, and its
+// next start must work although it has no other node to ask (D11, E10, I1).
+func TestD11E10TheScrubRepairs(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		pattern string
+		change  func(string) error
+	}{
+		"a bit in an old log entry":  {"raft.db", flipAt("in the log")},
+		"a bit in a snapshot":        {"snapshots/*/state.bin", flipAt("")},
+		"a bit in a list of members": {"snapshots/*/meta.json", flipAt(`"ID":"n1`)},
+		"the snapshot is deleted":    {"snapshots/*", os.RemoveAll},
+		"its data is deleted":        {"snapshots/*/state.bin", os.Remove},
+		"node.json is deleted":       {"node.json", os.Remove},
+		"node.json is cut short":     {"node.json", cutShort},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			faketime.Run(t, func(t *testing.T) {
+				c := testcluster.StartWith(t, 1, testcluster.Options{Trailing: 1, Change: scrubOften})
+				n := c.Nodes()[0]
+				revokeMany(t, n, "in a snapshot", 3)
+				snapshot(t, n)
+				mustRevoke(t, n, "in the log")
+				mustRevoke(t, n, "at the end")
+				damageFiles(t, n, test.pattern, test.change)
+				c.WaitFor("a repair", func() bool { return readMetric(t, n, "keyraft_scrub_repairs_total") > 0 })
+				awaitScrubs(t, c, n)
+				c.WaitFor("node.json", func() bool { return cluster.CheckDataFolder(n.Dir) == nil })
+				n.Kill()
+				require.NoError(t, os.RemoveAll(filepath.Join(n.Dir, "state"))) // the start must read the snapshot and the log
+				n.Restart()
+				for _, target := range []string{"in a snapshot-0", "in the log", "at the end"} {
+					assertRevokedAt(t, n, target)
+				}
+			})
+		})
+	}
+}
+
+// awaitScrubs waits until a whole scrub has run at n.
+func awaitScrubs(t *testing.T, c *testcluster.Cluster, n *testcluster.Node) {
+	t.Helper()
+	before := readMetric(t, n, "keyraft_scrub_passes_total")
+	c.WaitFor("two scrubs", func() bool { return readMetric(t, n, "keyraft_scrub_passes_total") >= before+2 })
+}
+
+// assertStopsAndReturns checks that n rejoins by itself, or names a repair that works.
+func assertStopsAndReturns(t *testing.T, c *testcluster.Cluster, n *testcluster.Node, why string) {
+	t.Helper()
+	alone := len(c.Nodes()) == 1
+	err := n.AwaitFatal(scrubPatience)
+	if !strings.Contains(err.Error(), why) || errors.Is(err, cluster.ErrRejoin) == alone || n.CheckReady() == nil {
+		t.Fatalf("the node stops with: %v", err)
+	}
+	n.Kill()
+	if alone {
+		if !strings.Contains(err.Error(), "keyraft operator repair "+n.Dir) {
+			t.Errorf("no advice in: %v", err)
+		}
+		_, err := cluster.RepairFolder(n.Dir)
+		require.NoError(t, err)
+	}
+	n.Restart()
+	assertRevokedAt(t, n, "before")
+	c.EqualChecksums()
+}
+
+// TestE10FilesAreDeletedUnderARunningNode deletes files that a node cannot write anew. A node with healthy
+// peers must rejoin by itself, and a single node must name the repair (E10, I1, I4).
+func TestE10FilesAreDeletedUnderARunningNode(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		voters       int
+		pattern, why string
+	}{
+		{3, "raft.db", "was deleted or replaced"},
+		{1, "state/CURRENT", "CURRENT is gone"},
+		{1, "state/db-*/MANIFEST-*", "MANIFEST"},
+	} {
+		t.Run(test.why, func(t *testing.T) {
+			t.Parallel()
+			faketime.Run(t, func(t *testing.T) {
+				c := testcluster.StartWith(t, test.voters, testcluster.Options{Change: scrubOften})
+				n := c.Nodes()[test.voters-1]
+				mustRevoke(t, n, "before")
+				damageFiles(t, n, test.pattern, os.Remove)
+				assertStopsAndReturns(t, c, n, test.why)
+			})
+		})
+	}
+}
+
+// TestD11AFlipInAColdTable flips a bit in rows that nothing reads. Only the scrub can find it (D11, I4).
+func TestD11AFlipInAColdTable(t *testing.T) {
+	t.Parallel()
+	for others, name := range []string{"the only node", "a node with a peer"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			faketime.Run(t, func(t *testing.T) {
+				c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: others})
+				n := c.Nodes()[others]
+				mustRevoke(t, n, "before")
+				writeNoise(t, n, 1)
+				snapshot(t, n)
+				// A state that is built from a snapshot has one table, which no compaction reads or replaces.
+				n.Kill()
+				require.NoError(t, os.RemoveAll(filepath.Join(n.Dir, "state")))
+				n.Restart()
+				n.Kill()
+				damageFiles(t, n, "state/db-*/*.sst", func(path string) error {
+					raw, err := os.ReadFile(path)
+					return errors.Join(err, os.WriteFile(path, flipBit(raw), 0o600)) // the noise fills the middle
+				})
+				require.NoError(t, n.TryRestartWith(func(cfg *cluster.Config) { cfg.ScrubEvery = 500 * time.Millisecond }))
+				assertStopsAndReturns(t, c, n, "checksum mismatch")
+			})
+		})
+	}
+}
+
+// TestE10TheOnlyLogIsDeleted checks that the only node saves a backup with every acknowledged write before it
+// stops (E10, I1).
+func TestE10TheOnlyLogIsDeleted(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		n := testcluster.StartWith(t, 1, testcluster.Options{Change: scrubOften}).Nodes()[0]
+		last := mustRevoke(t, n, "acknowledged")
+		damageFiles(t, n, "raft.db", os.Remove)
+		path := filepath.Join(n.Dir, "last-backup.snap")
+		if err := n.AwaitFatal(scrubPatience); !strings.Contains(err.Error(), path) || !strings.Contains(err.Error(), "snapshot restore") {
+			t.Fatalf("the node stops with: %v", err)
+		}
+		backup, err := os.ReadFile(path)
+		require.NoError(t, err)
+		if h, _, err := fsm.InspectSnapshot(bytes.NewReader(backup)); err != nil || h.Index < last.Index {
+			t.Errorf("the backup: %+v, %v", h, err)
+		}
+	})
+}
+
+// TestD11RowsThatDifferAreFound adds a row behind the back of the state machine, so that the hash chain and
+// all block checksums stay right. Only the comparison of all rows can find it (D11, I4).
+func TestD11RowsThatDifferAreFound(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: 1, Change: scrubOften})
+		leader, odd := c.Nodes()[0], c.Nodes()[1]
+		round := 0
+		writeUntil := func(what string, done func() bool) {
+			c.WaitFor(what, func() bool {
+				round++
+				mustRevoke(t, leader, fmt.Sprint("round-", round))
+				time.Sleep(300 * time.Millisecond) // an idle time lets both nodes capture the same entry
+				return done()
+			})
+		}
+		writeUntil("equal checksums", func() bool { return readMetric(t, odd, "keyraft_scrub_comparisons_total") > 0 })
+		odd.Stop()
+		db, err := storage.Open(filepath.Join(odd.Dir, "state", "db-000001"), storage.Options{})
+		require.NoError(t, err)
+		b := db.NewBatch()
+		b.Set(storage.Key(0x12, tenant, "mallory"), []byte("admin")) // a user name
+		require.NoError(t, errors.Join(b.Commit(), db.Close()))
+		odd.Restart()
+		writeUntil("the odd node to stop", func() bool {
+			err := odd.CheckReady()
+			return err != nil && strings.Contains(err.Error(), "checksum of its rows")
+		})
+		assertRejoins(t, odd, "checksum of its rows")
+		c.EqualChecksums()
+	})
+}
+
+// TestD11TheScrubFindsNothingUnderLoad runs the scrub beside writes, flushes, compactions and snapshots. Files
+// that come and go in the normal way must not look like damage.
+func TestD11TheScrubFindsNothingUnderLoad(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: 1, Trailing: 1, Change: func(cfg *cluster.Config) { cfg.ScrubEvery = 20 * time.Millisecond }})
+		for round := range 8 {
+			for _, n := range c.Nodes() {
+				revokeMany(t, n, fmt.Sprint(n.Name, round), 2)
+				snapshot(t, n)
+			}
+		}
+		for _, n := range c.Nodes() {
+			awaitScrubs(t, c, n)
+			if repairs := readMetric(t, n, "keyraft_scrub_repairs_total"); repairs != 0 {
+				t.Errorf("%s has made %v repairs", n.Name, repairs)
+			}
+		}
+	})
+}

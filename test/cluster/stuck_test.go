@@ -1,0 +1,66 @@
+package cluster_test
+
+import (
+	"reflect"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/keyraft/keyraft/test/testutil/faketime"
+	"github.com/keyraft/keyraft/test/testutil/testcluster"
+)
+
+// leaveTransferStuck sets raft's "transfer in progress" flag, as a transfer that races with a step-down can
+// leave it (hashicorp/raft #696). The race itself cannot be forced from outside.
+func leaveTransferStuck(t *testing.T, n *testcluster.Node) {
+	t.Helper()
+	raft := reflect.ValueOf(n.RunningNode()).Elem().FieldByName("raft").Elem()
+	flag := raft.FieldByName("leaderState").FieldByName("leadershipTransferInProgress")
+	if !flag.IsValid() || flag.Kind() != reflect.Int32 {
+		t.Fatal("the library keeps its flag elsewhere: look at what it does now, and at R12")
+	}
+	atomic.StoreInt32((*int32)(flag.Addr().UnsafePointer()), 1)
+}
+
+// TestK15StuckTransfer checks that a leader with a stuck transfer flag stops and is replaced (R12). The flag
+// is either left from an earlier term or found at the next transfer.
+func TestK15StuckTransfer(t *testing.T) {
+	t.Parallel()
+	for name, arrange := range map[string]func(t *testing.T, c *testcluster.Cluster) (stuck *testcluster.Node){
+		"elected with it": func(t *testing.T, c *testcluster.Cluster) *testcluster.Node {
+			next := c.Followers()[0]
+			leaveTransferStuck(t, next)
+			if err := c.AwaitLeader().TransferLeader(timeoutContext(t, 10*time.Second), next.Name); err != nil {
+				t.Logf("hand over: %v", err)
+			}
+			return next
+		},
+		"met while leading": func(t *testing.T, c *testcluster.Cluster) *testcluster.Node {
+			leader := c.AwaitLeader()
+			leaveTransferStuck(t, leader)
+			if err := leader.TransferLeader(timeoutContext(t, 5*time.Second), ""); err == nil {
+				t.Error("a transfer went through although the library refuses all")
+			}
+			return leader
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			faketime.Run(t, func(t *testing.T) {
+				c := testcluster.Start(t, 3)
+				mustRevoke(t, c.AnyNode(), "before")
+				stuck := arrange(t, c)
+				if err := stuck.AwaitFatal(10 * time.Second); !strings.Contains(err.Error(), "a leadership transfer never ended") {
+					t.Errorf("it ended with %v", err)
+				}
+				stuck.Kill()
+				mustRevoke(t, c.AnyNode(), "after")
+				stuck.Restart()
+				stuck.AwaitReady()
+				assertRevokedAt(t, stuck, "after")
+				c.EqualChecksums()
+			})
+		})
+	}
+}

@@ -1,0 +1,34 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/keyraft/keyraft/sdk/gateway/wire"
+)
+
+// TestG7NodeTellsGatewaysItsAge checks that a node without a leader tells gateways for how long it has had
+// none (MISS-R13).
+func TestG7NodeTellsGatewaysItsAge(t *testing.T) {
+	t.Parallel()
+	w, leader := startSingleNode(t)
+	n := w.prepareJoin(leader, "x1", "nonvoter", "--staleness-bound", "1m").run()
+	leader.kill()
+	gone := time.Now()
+	w.await("an age of more than a second", func(context.Context) error {
+		least := time.Since(gone).Milliseconds()
+		status, header, body := w.get(n.Base+"/gateway/v1/revocations?since=0", w.gateway, nil)
+		age, err := strconv.ParseInt(header.Get(wire.HeaderAge), 10, 64)
+		if status != http.StatusOK || err != nil || age < least {
+			t.Fatalf("%d %s with an age of %d ms, %d ms after the leader died", status, body, age, least)
+		}
+		if least <= 1000 {
+			return fmt.Errorf("only %d ms have passed", least)
+		}
+		return nil
+	})
+}

@@ -1,0 +1,204 @@
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/keyraft/keyraft/keymanagers/contract"
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testokta"
+	"github.com/keyraft/keyraft/tools/proc"
+)
+
+// appKey is an application key in the developer API.
+type appKey struct {
+	ID     string `json:"id"`
+	State  string `json:"state"`
+	Error  string `json:"error"`
+	Client string `json:"consumer_key"`
+	Secret string `json:"consumer_secret"`
+}
+
+// addOktaKeyManager registers the Okta organization at the given URL as the key manager "corp".
+func (w *testEnv) addOktaKeyManager(n *node, at string) {
+	w.t.Helper()
+	issuer := at + "/oauth2/default"
+	if err := n.Write(w.stepContext(), http.MethodPost, "/admin/v1/key-managers", map[string]any{
+		"name": "corp", "type": "okta", "issuer": issuer, "self_validate_jwt": false, "token_handling": []any{map[string]any{"kind": "reference", "value": "corp_"}},
+		"endpoints":  map[string]any{"token": issuer + "/v1/token", "introspect": issuer + "/v1/introspect", "register": at + "/oauth2/v1/clients"},
+		"connection": map[string]any{"apiKey": testokta.APIKey, "client_id": testokta.ClientID, "client_secret": testokta.ClientSecret},
+	}, nil); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// TestLeaderKilledWhileKeysAreMade kills the leader after a third party has created clients for three nodes,
+// but before it responds. No key may be lost or duplicated, and each secret is shown once.
+func TestLeaderKilledWhileKeysAreMade(t *testing.T) {
+	t.Parallel()
+	w, nodes := startCluster(t)
+	leader := w.awaitLeader(nodes...)
+	rest := without(nodes, leader)
+	other := testokta.Start(t)
+	road := contract.NewProxy(t, other.URL)
+	w.addOktaKeyManager(leader, road.URL)
+
+	var made sync.WaitGroup
+	made.Add(len(nodes))
+	killed := make(chan struct{})
+	road.Set(func(rw http.ResponseWriter, r *http.Request, pass http.Handler) {
+		if r.Method != http.MethodPost || r.URL.Path != "/oauth2/v1/clients" {
+			pass.ServeHTTP(rw, r)
+			return
+		}
+		answer := httptest.NewRecorder()
+		pass.ServeHTTP(answer, r)
+		made.Done()
+		<-killed
+		rw.Header().Set("Content-Type", "application/json")
+		rw.WriteHeader(answer.Code)
+		_, _ = answer.Body.WriteTo(rw)
+	})
+	type outcome struct {
+		key appKey
+		err error
+	}
+	ask := map[string]any{"key_manager": "corp", "key_type": "PRODUCTION", "grant_types": []string{"client_credentials"}}
+	paths, answers := map[*node]string{}, map[*node]chan outcome{}
+	for _, n := range nodes {
+		var app struct{ ID string }
+		require.NoError(t, n.Write(w.stepContext(), http.MethodPost, "/devportal/v1/applications", map[string]any{"name": "app-" + n.name}, &app))
+		paths[n], answers[n] = "/devportal/v1/applications/"+app.ID+"/keys", make(chan outcome, 1)
+		go func() {
+			var o outcome
+			o.err = n.Call(t.Context(), http.MethodPost, paths[n], ask, &o.key)
+			answers[n] <- o
+		}()
+	}
+	made.Wait()
+	leader.kill()
+	close(killed)
+	road.ForwardAll()
+
+	secrets := map[*node]appKey{}
+	for _, n := range rest {
+		o := <-answers[n]
+		if o.err != nil || o.key.State != "created" || o.key.Secret == "" {
+			t.Errorf("the key that %s made while the leader died: %+v, %v", n.name, o.key.State, o.err)
+		}
+		secrets[n] = o.key
+	}
+	if o := <-answers[leader]; o.err == nil {
+		t.Fatalf("a dead leader has answered: %+v", o.key.State)
+	}
+	// Until its timeout passes, the dead node might still complete the operation.
+	var again appKey
+	if err := proc.RetryUntil(w.timeoutContext(90*time.Second), "the dead leader's key, asked for again", func(ctx context.Context) error {
+		if err := rest[0].Call(ctx, http.MethodPost, paths[leader], ask, &again); err != nil {
+			return err
+		}
+		if again.State != "created" {
+			<-time.After(time.Second) // the server asked for a later retry
+			return fmt.Errorf("it is %s: %s", again.State, again.Error)
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	secrets[leader] = again
+
+	for n, k := range secrets {
+		var there []string
+		for _, c := range other.Clients.All() {
+			if strings.HasPrefix(c["client_name"].(string), "app-"+n.name+"_") {
+				there = append(there, c["client_id"].(string))
+			}
+		}
+		if len(there) != 1 || there[0] != k.Client {
+			t.Errorf("the key of %s is the client %s, and the third party has %v", n.name, k.Client, there)
+		}
+		login := httptest.NewRequest(http.MethodPost, "/", nil)
+		login.SetBasicAuth(k.Client, k.Secret)
+		if _, ok := other.AuthenticateClient(login); !ok {
+			t.Errorf("the secret of %s's key is not its client's", n.name)
+		}
+		var refused *proc.StatusError
+		if err := rest[1].Call(w.stepContext(), http.MethodPost, paths[n], ask, nil); !errors.As(err, &refused) || refused.Status != http.StatusConflict || strings.Contains(refused.Body, k.Secret) {
+			t.Errorf("asked once more for %s's key: %v", n.name, err)
+		}
+	}
+	leader.run()
+	w.awaitVoters(rest[0], 3)
+	w.equalChecksums(nodes...)
+}
+
+// TestTenantDeletedWhileTheLeaderDies kills the leader while a deleted tenant's clients await deletion at an
+// unavailable third party. The next leader must delete the clients and then the tenant.
+func TestTenantDeletedWhileTheLeaderDies(t *testing.T) {
+	t.Parallel()
+	w, nodes := startCluster(t)
+	leader := w.awaitLeader(nodes...)
+	rest := without(nodes, leader)
+	other := testokta.Start(t)
+	road := contract.NewProxy(t, other.URL)
+	w.addOktaKeyManager(leader, road.URL)
+	write := func(method, path string, body, into any) {
+		t.Helper()
+		require.NoError(t, leader.Write(w.stepContext(), method, path, body, into))
+	}
+	write(http.MethodPatch, "/admin/v1/key-managers/corp", map[string]any{"global": true}, nil)
+	write(http.MethodPost, "/admin/v1/tenants", map[string]any{"id": "acme"}, nil)
+	const apps = "/t/acme/devportal/v1/applications"
+	var app struct{ ID string }
+	write(http.MethodPost, apps, map[string]any{"name": "orders"}, &app)
+	write(http.MethodPost, apps+"/"+app.ID+"/keys", map[string]any{"key_manager": "corp", "key_type": "PRODUCTION", "grant_types": []string{"client_credentials"}}, nil)
+	left := func() (names []string) {
+		for _, c := range other.Clients.All() {
+			if name := c["client_name"].(string); strings.HasPrefix(name, "orders_") {
+				names = append(names, name)
+			}
+		}
+		return names
+	}
+	if len(left()) != 1 {
+		t.Fatalf("the third party has %v", left())
+	}
+	road.InterceptAll(contract.StatusHandler(http.StatusBadGateway))
+	write(http.MethodDelete, "/admin/v1/tenants/acme?force=true", nil, nil)
+	var tenant struct {
+		Deletion struct {
+			PendingChanges []struct{ Error string } `json:"pending_changes"`
+		}
+	}
+	if err := proc.RetryUntil(w.timeoutContext(60*time.Second), "the third party to be tried", func(ctx context.Context) error {
+		err := leader.Call(ctx, http.MethodGet, "/admin/v1/tenants/acme", nil, &tenant)
+		if err == nil && (len(tenant.Deletion.PendingChanges) != 1 || tenant.Deletion.PendingChanges[0].Error == "") {
+			err = fmt.Errorf("%+v", tenant)
+		}
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	leader.kill()
+	road.ForwardAll()
+	if err := proc.RetryUntil(w.timeoutContext(90*time.Second), "the tenant to be gone", func(ctx context.Context) error {
+		var refused *proc.StatusError
+		err := rest[0].Call(ctx, http.MethodGet, "/admin/v1/tenants/acme", nil, nil)
+		if errors.As(err, &refused) && refused.Status == http.StatusNotFound {
+			return nil
+		}
+		return fmt.Errorf("it is there: %w", err)
+	}); err != nil {
+		t.Fatal(err)
+	}
+	if len(left()) != 0 {
+		t.Errorf("the tenant is gone, and the third party has %v", left())
+	}
+}

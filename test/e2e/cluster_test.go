@@ -1,0 +1,362 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/tools/proc"
+)
+
+// TestThreeNodesAndAGateway is the main end-to-end scenario. Nodes join by token, all nodes accept issued
+// tokens, and all gateways enforce a revocation.
+func TestThreeNodesAndAGateway(t *testing.T) {
+	t.Parallel()
+	w, nodes := startCluster(t)
+	issuer := w.prepareJoin(nodes[1], "x1", "nonvoter").run() // joined through another member than the first
+	w.awaitVoters(nodes[0], 3)
+	all := append(nodes, issuer)
+	g := w.startGateway("gw1", nodes)
+	opaque := must(nodes[0].CreateClient(w.stepContext(), map[string]any{"access_token_format": "opaque"}))(t)
+
+	t.Run("a token of each node is active at each other", func(t *testing.T) {
+		defer w.useSubtest(t)()
+		for _, from := range all {
+			for format, c := range map[string]proc.Client{"JWT": w.client, "opaque token": opaque} {
+				token := must(from.IssueToken(w.stepContext(), c, "read"))(t)
+				for _, at := range all {
+					if active, err := at.IsActive(w.stepContext(), c, token); err != nil || !active {
+						t.Errorf("a %s of %s is active at %s: %v, %v", format, from.name, at.name, active, err)
+					}
+				}
+				g.assertResult(t, token, http.StatusNoContent, "")
+			}
+		}
+	})
+	t.Run("a client of one node is known at each other at once", func(t *testing.T) {
+		defer w.useSubtest(t)()
+		for _, from := range all {
+			c := must(from.CreateClient(w.stepContext(), nil))(t)
+			for _, at := range all {
+				if _, err := at.IssueToken(w.stepContext(), c, ""); err != nil {
+					t.Errorf("a client of %s at %s: %v", from.name, at.name, err)
+				}
+			}
+		}
+	})
+	t.Run("revoked at a follower, receipt, refused everywhere", func(t *testing.T) {
+		defer w.useSubtest(t)()
+		follower := without(nodes, w.awaitLeader(nodes...))[0]
+		for format, c := range map[string]proc.Client{"JWT": w.client, "opaque": opaque} {
+			token, other := must(nodes[0].IssueToken(w.stepContext(), c, "read"))(t), must(nodes[0].IssueToken(w.stepContext(), c, "read"))(t)
+			g.assertResult(t, token, http.StatusNoContent, "")
+			r := must(follower.RevokeTarget(w.stepContext(), map[string]any{"token": token}, require.Patience))(t)
+			if v := must(g.Validate(t.Context(), token))(t); v.Status != http.StatusUnauthorized {
+				t.Errorf("%s: the gateway says %d after its receipt", format, v.Status)
+			}
+			if !r.Complete || len(r.Receipt) != 1 || !r.Receipt[0].OK || r.Receipt[0].Head < r.Seq || r.Seq == 0 || r.Head < r.Seq {
+				t.Errorf("%s: the receipt is not whole: %+v", format, r)
+			}
+			g.assertResult(t, other, http.StatusNoContent, "") // only what was named
+			for _, at := range all {
+				if active, err := at.IsActive(w.stepContext(), c, token); err != nil || active {
+					t.Errorf("%s: still active at %s: %v, %v", format, at.name, active, err)
+				}
+			}
+		}
+	})
+	t.Run("all tokens of a client, and new ones are good again", func(t *testing.T) {
+		defer w.useSubtest(t)()
+		c := must(nodes[0].CreateClient(w.stepContext(), nil))(t)
+		old := must(issuer.IssueToken(w.stepContext(), c, ""))(t)
+		r := must(nodes[2].RevokeTarget(w.stepContext(), map[string]any{"client_id": c.ID}, require.Patience))(t)
+		if !r.Complete {
+			t.Errorf("the receipt is not whole: %+v", r)
+		}
+		g.assertResult(t, old, http.StatusUnauthorized, "revoked")
+		fresh := must(nodes[2].IssueToken(w.stepContext(), c, ""))(t) // in the same second, by the node that has applied it
+		g.assertResult(t, fresh, http.StatusNoContent, "")
+		if active, err := nodes[0].IsActive(w.stepContext(), c, fresh); err != nil || !active {
+			t.Errorf("a token minted after the revocation is active: %v, %v", active, err)
+		}
+	})
+	t.Run("RFC 7009 reaches the gateway too", func(t *testing.T) {
+		defer w.useSubtest(t)()
+		token := must(nodes[1].IssueToken(w.stepContext(), w.client, ""))(t)
+		require.NoError(t, nodes[2].RevokeOwn(w.stepContext(), w.client, token))
+		took := w.await("the gateway's refusal", func(ctx context.Context) error {
+			if v, err := g.Validate(ctx, token); err != nil || v.Status != http.StatusUnauthorized {
+				return fmt.Errorf("it says %d, %v", v.Status, err)
+			}
+			return nil
+		})
+		t.Logf("refused %s after the answer", took.Round(time.Millisecond))
+	})
+	t.Run("a gateway that comes later knows it all", func(t *testing.T) {
+		defer w.useSubtest(t)()
+		token := must(nodes[0].IssueToken(w.stepContext(), w.client, ""))(t)
+		must(nodes[0].RevokeTarget(w.stepContext(), map[string]any{"token": token}, 0))(t)
+		late := w.startGateway("gw2", nodes[2:])
+		w.await("the late gateway's refusal", func(ctx context.Context) error { // its node may be an instant behind
+			v, err := late.Validate(ctx, token)
+			if err == nil && v.Reason != "revoked" {
+				err = fmt.Errorf("it says %d %q", v.Status, v.Reason)
+			}
+			return err
+		})
+		late.assertResult(t, "", http.StatusUnauthorized, "no_token")
+		late.assertResult(t, "nonsense", http.StatusUnauthorized, "malformed")
+		if code := late.proc.Terminate(require.Patience); code != 0 {
+			t.Errorf("the gateway's exit code is %d", code)
+		}
+	})
+	t.Run("I4 and I5 hold", func(t *testing.T) {
+		defer w.useSubtest(t)()
+		w.equalChecksums(all...)
+		for _, n := range all {
+			w.assertNoSeqGaps(n, nil)
+		}
+	})
+}
+
+// TestE1BadJoins checks that an invalid join exits with a one-line reason and changes neither the cluster nor
+// the data folder.
+func TestE1BadJoins(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	n1 := w.bootstrapNode("n1")
+	used := must(n1.JoinToken(w.stepContext(), "voter", "10m"))(t)
+	w.newNode("n2", []string{"--join", n1.Base, "--join-token", used}).run()
+	expired := must(n1.JoinToken(w.stepContext(), "voter", "1s"))(t)
+	mine := must(n1.JoinToken(w.stepContext(), "voter", "10m"))(t)
+	other := newTestEnv(t)
+	foreign := must(other.bootstrapNode("o1").JoinToken(w.stepContext(), "voter", "10m"))(t)
+	<-time.After(1500 * time.Millisecond) // the token lives for a second
+	for _, tt := range []struct {
+		name, token, at string
+		flags           []string
+	}{
+		{name: "a token whose time is over", token: expired, at: n1.Base},
+		{name: "a token that is used up", token: used, at: n1.Base},
+		{name: "no token at all", token: "krj1_nonsense", at: n1.Base},
+		{name: "one byte of the token is wrong", token: corruptToken(mine), at: n1.Base},
+		{name: "the name of another member", token: mine, at: n1.Base, flags: []string{"--node-id", "n1"}},
+		{name: "the token of another cluster", token: foreign, at: n1.Base},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			defer w.useSubtest(t)()
+			dir := w.dir + "/" + strings.ReplaceAll(tt.name, " ", "-")
+			got := w.cli(nil, "", append([]string{"server", "--dev", "--api-addr", "127.0.0.1:0", "--data-dir", dir, "--join", tt.at, "--join-token", tt.token}, tt.flags...)...)
+			line := strings.TrimSpace(got.err)
+			if got.code != 1 && got.code != 2 || !strings.Contains(line, "keyraft: ") {
+				t.Errorf("exit code %d: %q", got.code, line)
+			}
+			if strings.Contains(line, tt.token) {
+				t.Errorf("the message shows the token")
+			}
+			t.Log(line[strings.LastIndex(line, "keyraft: "):])
+		})
+	}
+	members := must(n1.ListMembers(w.stepContext()))(t)
+	if len(members) != 2 {
+		t.Errorf("the cluster has %d members now, want 2: %+v", len(members), members)
+	}
+}
+
+// TestJoinThroughAnyMember checks that --join accepts any member's API address, even if the member that
+// created the token is gone.
+func TestJoinThroughAnyMember(t *testing.T) {
+	t.Parallel()
+	w, nodes := startCluster(t)
+	n4 := w.prepareJoin(nodes[0], "n4", "voter")
+	n4.first[1] = nodes[1].Base // not the member that created the token
+	nodes[0].kill()
+	w.awaitLeader(nodes[1:]...)
+	n4.run()
+	if _, err := n4.IssueToken(w.stepContext(), w.client, ""); err != nil {
+		t.Error(err)
+	}
+	w.await("n4 to be a member", func(ctx context.Context) error {
+		members, err := nodes[1].ListMembers(ctx)
+		for _, m := range members {
+			if m.ID == "n4" && m.State == "ready" {
+				return nil
+			}
+		}
+		return fmt.Errorf("members are %+v, %v", members, err)
+	})
+}
+
+// corruptToken changes one character in the middle of a token.
+func corruptToken(token string) string {
+	b := []byte(token)
+	if i := len(b) / 2; b[i] == 'A' {
+		b[i] = 'B'
+	} else {
+		b[i] = 'A'
+	}
+	return string(b)
+}
+
+// TestM4RemovedNode checks that a removed node reports its removal, exits and cannot rejoin with its data,
+// even if it missed the removal. The leader must be unaffected.
+func TestM4RemovedNode(t *testing.T) {
+	t.Parallel()
+	w, nodes := startCluster(t)
+	leader := w.awaitLeader(nodes...)
+	rest := without(nodes, leader)
+	term := must(leader.GetStatus(w.stepContext()))(t).Term
+
+	t.Run("one that hears of it", func(t *testing.T) {
+		defer w.useSubtest(t)()
+		gone := rest[0]
+		require.NoError(t, leader.Write(w.stepContext(), http.MethodDelete, "/admin/v1/cluster/members/"+gone.name, nil, nil))
+		removed := false
+		deadline := time.Now().Add(require.Patience)
+		for time.Now().Before(deadline) && !removed {
+			err := gone.Call(w.timeoutContext(require.Patience), http.MethodGet, "/readyz", nil, nil)
+			removed = proc.StatusOf(err) == http.StatusServiceUnavailable && strings.Contains(err.Error(), "removed")
+			if err != nil && proc.StatusOf(err) == 0 {
+				break // gone already
+			}
+		}
+		if !removed {
+			t.Error("/readyz never said removed")
+		}
+		if code, err := gone.proc.Wait(time.Until(deadline)); err != nil || code != 1 {
+			t.Errorf("exit code %d, %v; want 1", code, err)
+		}
+		w.assertCannotRejoin(gone)
+	})
+	t.Run("one that was down", func(t *testing.T) {
+		defer w.useSubtest(t)()
+		x := w.prepareJoin(leader, "n4", "voter").run()
+		w.awaitVoters(leader, 3)
+		x.kill()
+		require.NoError(t, leader.Write(w.stepContext(), http.MethodDelete, "/admin/v1/cluster/members/n4", nil, nil))
+		w.assertCannotRejoin(x)
+	})
+	w.awaitVoters(leader, 2)
+	s := must(leader.GetStatus(w.stepContext()))(t)
+	if s.Term != term || s.State != "leader" {
+		t.Errorf("the leader was disturbed: term %d after %d, it is %s", s.Term, term, s.State)
+	}
+	t.Run("with a new folder and a new token it is welcome", func(t *testing.T) {
+		defer w.useSubtest(t)()
+		again := w.prepareJoin(leader, "n5", "voter").run()
+		w.awaitVoters(leader, 3)
+		w.equalChecksums(leader, again)
+	})
+}
+
+// assertCannotRejoin starts a removed node on its old folder: it must not serve, and
+// must end by itself with exit code 1.
+func (w *testEnv) assertCannotRejoin(n *node) {
+	w.t.Helper()
+	n.launch()
+	ctx, cancel := context.WithTimeout(w.t.Context(), require.Patience)
+	defer cancel()
+	r, err := n.proc.AwaitReady(ctx)
+	if err == nil {
+		w.t.Errorf("%s came back: %v", n.name, r)
+		n.kill()
+		return
+	}
+	code, err := n.proc.Wait(require.Patience)
+	if err != nil || code != 1 {
+		w.t.Errorf("%s: exit code %d, %v; want 1", n.name, code, err)
+	}
+	if log := n.proc.LogTail(5); !strings.Contains(log, "keyraft: removed") {
+		w.t.Errorf("%s does not say that it was removed: %s", n.name, log)
+	}
+}
+
+// TestRestore saves and restores a snapshot with the CLI. It expects the saved state, a new epoch, equal
+// checksums, and gateways that still reject revoked tokens.
+func TestRestore(t *testing.T) {
+	t.Parallel()
+	w, nodes := startCluster(t)
+	g := w.startGateway("gw1", nodes)
+	before := must(nodes[0].CreateClient(w.stepContext(), nil))(t)
+	revoked := must(nodes[0].IssueToken(w.stepContext(), w.client, ""))(t)
+	must(nodes[0].RevokeTarget(w.stepContext(), map[string]any{"token": revoked}, require.Patience))(t)
+
+	deleted := must(nodes[0].CreateClient(w.stepContext(), nil))(t)
+	file := w.dir + "/cluster.snap"
+	if got := w.cli(nodes[1], "", "operator", "snapshot", "save", file); got.code != 0 {
+		t.Fatalf("save: exit code %d: %s", got.code, got.err)
+	}
+	after := must(nodes[0].CreateClient(w.stepContext(), nil))(t)
+	later := must(nodes[0].IssueToken(w.stepContext(), w.client, ""))(t)
+	must(nodes[0].RevokeTarget(w.stepContext(), map[string]any{"token": later}, require.Patience))(t)
+	between := must(nodes[0].IssueToken(w.stepContext(), w.client, ""))(t) // issued after the backup
+	old := g.status(t)
+
+	require.NoError(t, nodes[0].Call(w.stepContext(), http.MethodDelete, "/admin/v1/clients/"+deleted.ID, nil, nil))
+	for _, run := range []struct{ flags, outcome, ending string }{
+		{"--dry-run --exact", "revived", "nothing was changed"},
+		{"--dry-run", "disabled", "nothing was changed"},
+		{"", "disabled", "safety-backups/epoch-000001.snap"},
+	} {
+		got := w.cli(nodes[2], "", append([]string{"operator", "snapshot", "restore", file}, strings.Fields(run.flags)...)...)
+		listed := regexp.MustCompile(regexp.QuoteMeta(deleted.ID) + " .* " + run.outcome).MatchString(got.out)
+		if got.code != 0 || !listed || !strings.Contains(got.out, run.ending) {
+			t.Fatalf("restore: got exit code %d and %s%s, want %+v", got.code, got.out, got.err, run)
+		}
+	}
+	sum := w.equalChecksums(nodes...)
+	t.Logf("all nodes at index %d", sum.AppliedIndex)
+	for _, n := range nodes {
+		ids := must(n.ClientIDs(w.stepContext()))(t)
+		if !ids[before.ID] || ids[after.ID] {
+			t.Errorf("%s: the client of before is there: %v, that of after: %v", n.name, ids[before.ID], ids[after.ID])
+		}
+		if _, err := n.IssueToken(w.stepContext(), before, ""); err != nil {
+			t.Errorf("%s issues nothing: %v", n.name, err)
+		}
+		for what, token := range map[string]string{"revoked before the backup": revoked, "revoked after it": later, "issued after it": between} {
+			if active, err := n.IsActive(w.stepContext(), w.client, token); err != nil || active {
+				t.Errorf("%s: a token %s is active: %v, %v", n.name, what, active, err)
+			}
+		}
+	}
+	w.await("the gateway in the new epoch", func(ctx context.Context) error {
+		var s gatewayStatus
+		if err := g.Call(ctx, http.MethodGet, "/status", nil, &s); err != nil {
+			return err
+		}
+		if s.Epoch <= old.Epoch || s.Head <= old.Head {
+			return fmt.Errorf("it is at epoch %d, head %d, after %d and %d", s.Epoch, s.Head, old.Epoch, old.Head)
+		}
+		return nil
+	})
+	for what, token := range map[string]string{"revoked before the backup": revoked, "revoked after it": later, "issued after it": between} {
+		if v := must(g.Validate(t.Context(), token))(t); v.Status != http.StatusUnauthorized {
+			t.Errorf("the gateway says %d to a token %s", v.Status, what)
+		}
+	}
+	g.assertResult(t, must(nodes[0].IssueToken(w.stepContext(), before, ""))(t), http.StatusNoContent, "")
+	if _, err := w.fetchDelta(w.stepContext(), nodes[0], old.Head, old.Epoch); proc.StatusOf(err) != http.StatusConflict {
+		t.Errorf("a delta in the old epoch is answered with %v, want 409", err)
+	}
+	w.assertDamagedSnapshotRejected(nodes[0], file)
+}
+
+// assertDamagedSnapshotRejected checks that restoring a file with one flipped bit fails and changes nothing.
+func (w *testEnv) assertDamagedSnapshotRejected(at *node, file string) {
+	w.t.Helper()
+	sum := must(at.GetChecksum(w.stepContext()))(w.t)
+	bad := flipBit(w.t, file)
+	got := w.cli(at, "", "operator", "snapshot", "restore", bad, "--yes")
+	if got.code != 1 || !strings.Contains(got.err, "nothing was sent") {
+		w.t.Errorf("a damaged file: exit code %d: %s", got.code, got.err)
+	}
+	if now := must(at.GetChecksum(w.stepContext()))(w.t); now.AppliedIndex == sum.AppliedIndex && now.Checksum != sum.Checksum {
+		w.t.Error("the state moved without an entry")
+	}
+}

@@ -1,0 +1,161 @@
+package e2e
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/test/testutil/require"
+)
+
+// startResponse is the response to a device, CIBA or pushed authorization request.
+type startResponse struct {
+	Device    string `json:"device_code"`
+	Code      string `json:"user_code"`
+	Link      string `json:"verification_uri_complete"`
+	AuthReqID string `json:"auth_req_id"`
+	URI       string `json:"request_uri"`
+	Error     string `json:"error"`
+}
+
+// startRequest posts form to path on the next node.
+func (v *loginClient) startRequest(t *testing.T, path string, form url.Values) startResponse {
+	t.Helper()
+	resp, err := v.postAsClient(t, v.nextNode().Base+path, form)
+	require.NoError(t, err)
+	defer func() { _ = resp.Body.Close() }() // only read
+	var out startResponse
+	if err := json.NewDecoder(resp.Body).Decode(&out); err != nil || resp.StatusCode/100 != 2 {
+		t.Fatalf("%s: %d %+v, %v", path, resp.StatusCode, out, err)
+	}
+	return out
+}
+
+func (v *loginClient) startDevice(t *testing.T) startResponse {
+	t.Helper()
+	return v.startRequest(t, "/oauth2/device_authorization", url.Values{"scope": {"openid"}})
+}
+
+func (v *loginClient) startBackchannel(t *testing.T) startResponse {
+	t.Helper()
+	return v.startRequest(t, "/oauth2/bc-authorize", url.Values{"scope": {"openid"}, "login_hint": {"alice"}, "binding_message": {"W4SCT"}})
+}
+
+func (v *loginClient) poll(t *testing.T, at *node, b startResponse) tokenResponse {
+	t.Helper()
+	if b.AuthReqID != "" {
+		return v.token(t, at, "grant_type", "urn:openid:params:grant-type:ciba", "auth_req_id", b.AuthReqID)
+	}
+	return v.token(t, at, "grant_type", "urn:ietf:params:oauth:grant-type:device_code", "device_code", b.Device)
+}
+
+// approveRequest goes through the browser pages until the request is approved.
+func (v *loginClient) approveRequest(t *testing.T, b startResponse) {
+	t.Helper()
+	p := v.Open(t, "/requests")
+	if b.AuthReqID == "" {
+		link, err := url.Parse(b.Link)
+		require.NoError(t, err)
+		p = v.SubmitForm(t, v.Open(t, link.RequestURI()))
+	}
+	if len(p.Forms) > 0 && strings.HasSuffix(p.Forms[0].Action, "/login") {
+		p = v.SubmitForm(t, p, "username", "alice", "password", testPassword)
+	}
+	told := v.SubmitForm(t, p, "decision", "allow")
+	if told.Status != http.StatusOK || !strings.Contains(told.Text, "Access allowed") {
+		t.Fatalf("%d %s", told.Status, told.Text)
+	}
+}
+
+// TestDevicesOnThreeNodes sends each request of a device or CIBA login to a different node (T5). The polling
+// interval applies across nodes, only one concurrent redemption succeeds, and the login survives the leader's
+// death.
+func TestDevicesOnThreeNodes(t *testing.T) {
+	t.Parallel()
+	w, nodes := startCluster(t)
+	v := newLoginClient(t, w, nodes, "urn:ietf:params:oauth:grant-type:device_code", "urn:openid:params:grant-type:ciba")
+	for _, kind := range []struct {
+		name  string
+		begin func(*testing.T) startResponse
+	}{{"a device", v.startDevice}, {"a back channel", v.startBackchannel}} {
+		t.Run(kind.name+" is paced and gets its tokens once", func(t *testing.T) {
+			defer w.useSubtest(t)()
+			b := kind.begin(t)
+			if a := v.poll(t, nodes[0], b); a.Error != "authorization_pending" {
+				t.Errorf("first poll: %+v", a)
+			}
+			slowed := false
+			for range 10 { // one of them comes within the interval, however busy the machine is
+				slowed = slowed || v.poll(t, v.nextNode(), b).Error == "slow_down"
+			}
+			if !slowed { // TOK-40
+				t.Error("ten polls without a pause, over all nodes, were not told to slow down")
+			}
+			v.approveRequest(t, b)
+			var won []tokenResponse
+			for _, a := range v.sendConcurrently(t, 100, func(at *node) tokenResponse { return v.poll(t, at, b) }) {
+				if a.status == http.StatusOK {
+					won = append(won, a)
+				} else if a.Error != "invalid_grant" {
+					t.Errorf("%+v", a)
+				}
+			}
+			if len(won) != 1 || won[0].ID == "" {
+				t.Fatalf("%d of 100 polls got tokens", len(won))
+			}
+			if a := v.refresh(t, v.nextNode(), won[0].Refresh); a.status != http.StatusOK {
+				t.Errorf("what came of it does not go on: %+v", a)
+			}
+		})
+	}
+	t.Run("what a device's login writes", func(t *testing.T) {
+		defer w.useSubtest(t)()
+		before := v.countWrites(t)
+		b := v.startDevice(t)
+		v.poll(t, nodes[0], b)
+		v.approveRequest(t, b)
+		if a := v.poll(t, nodes[1], b); a.status != http.StatusOK {
+			t.Fatalf("%+v", a)
+		}
+		for range 5 {
+			v.poll(t, v.nextNode(), b)
+		}
+		after := v.countWrites(t)
+		want := map[string]int{"StartDevice": 1, "PollDevice": 1, "RecordAttempt": 1, "DecideDevice": 1, "Redeem": 1}
+		for kind := range after {
+			if n := after[kind] - before[kind]; n != want[kind] {
+				t.Errorf("%d of %s were written, want %d", n, kind, want[kind])
+			}
+		}
+	})
+	t.Run("the leader dies between the beginning and the tokens", func(t *testing.T) {
+		defer w.useSubtest(t)()
+		waits, allowed, asked := v.startDevice(t), v.startDevice(t), v.startBackchannel(t)
+		v.approveRequest(t, allowed)
+		old := w.awaitLeader(nodes...)
+		rest := without(nodes, old)
+		old.kill()
+		v.nodes.Store(&rest)
+		w.awaitLeader(rest...) // they have another
+		if a := v.poll(t, rest[0], allowed); a.status != http.StatusOK {
+			t.Errorf("what was allowed is lost: %+v", a)
+		}
+		if a := v.poll(t, rest[1], allowed); a.Error != "invalid_grant" {
+			t.Errorf("it is good twice: %+v", a)
+		}
+		for _, b := range []startResponse{waits, asked} {
+			if a := v.poll(t, rest[0], b); a.Error != "authorization_pending" {
+				t.Errorf("what waits is lost: %+v", a)
+			}
+			v.approveRequest(t, b)
+			if a := v.poll(t, rest[1], b); a.status != http.StatusOK {
+				t.Errorf("%+v", a)
+			}
+		}
+		old.run()
+		w.awaitVoters(rest[0], 3)
+		w.equalChecksums(nodes...)
+	})
+}

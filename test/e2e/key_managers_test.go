@@ -1,0 +1,129 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/keyraft/keyraft/test/testutil/testpeer"
+	"github.com/keyraft/keyraft/test/testutil/testsuite"
+)
+
+// apiByPath holds the nginx changes from docs/guides/apis/apis.md that select the API by path.
+var apiByPath = []string{
+	"    server {\n        listen", "    map $uri $api_of_path {\n        default                none;\n        \"~^/(?<first>[^/]+)/\"  $first;\n    }\n\n    server {\n        listen",
+	`set               $keyraft_api      "";`, "set $keyraft_api $api_of_path;",
+}
+
+// TestKeyManagersBehindNginx runs nginx and the gateway with a thousand APIs and three third-party key
+// managers that issue opaque tokens. Disabling one under load must reject all its tokens and no others.
+func TestKeyManagersBehindNginx(t *testing.T) {
+	testsuite.Join(t, "nginx")
+	t.Parallel()
+	bin := testsuite.Program(t, "nginx", "nginx-light")
+	w, n := startSingleNode(t)
+	tokens := map[string][]string{}
+	for i, one := range [][3]string{{"acme", "reference", "at_acme."}, {"globex", "custom", "[0-9a-f]{32}"}, {"initech", "custom", "INI-[A-Z]{4}-[0-9]+"}} {
+		name, pattern := one[0], one[2]
+		if one[1] == "reference" {
+			pattern = `at_acme\..+`
+		}
+		p := testpeer.NewIssuer(t, name, pattern)
+		w.adminWrite(n, http.MethodPost, "key-managers", p.KeyManager(map[string]any{"order": i + 1, "kind": one[1], "value": one[2]}))
+		tokens[name] = []string{[]string{"at_acme.1", "0123456789abcdef0123456789abcdef", "INI-ABCD-7"}[i], p.Token("k1", nil)}
+	}
+	for i := range 1000 {
+		api := map[string]any{"name": fmt.Sprint("api-", i), "context": fmt.Sprint("/api-", i)}
+		if i == 7 {
+			api["key_managers"] = []string{"globex"}
+			api["resources"] = []any{map[string]any{"method": "GET", "path": "/orders/{id}", "scopes": []string{"read"}}}
+		}
+		w.adminWrite(n, http.MethodPost, "apis", api)
+	}
+	g, api := w.startGateway("gw1", []*node{n}), newUpstream(t)
+	front := "http://" + w.startNginx(bin, strings.TrimPrefix(g.Base, "http://"), api.Listener.Addr().String(), apiByPath...)
+	at := func(i int) string { return fmt.Sprintf("%s/api-%d/orders/5", front, i%1000) }
+	for name, both := range tokens {
+		for _, token := range both {
+			w.await("a token of "+name, func(context.Context) error {
+				if status, header, _ := w.get(at(999), token, nil); status != http.StatusOK {
+					return fmt.Errorf("status %d: %s", status, header.Get("X-Keyraft-Reason"))
+				}
+				return nil
+			})
+		}
+	}
+	for _, tt := range []struct{ name, path, token, reason string }{
+		{"an API that takes this key manager", "/api-7/orders/5", tokens["globex"][0], ""},
+		{"an API that does not", "/api-7/orders/5", tokens["acme"][0], "key_manager_not_at_api"},
+		{"the same API by a detour", "/api-8/../api-7/orders/5", tokens["acme"][0], "key_manager_not_at_api"},
+		{"the same API in other letters", "/%61pi-7/orders/5", tokens["acme"][0], "key_manager_not_at_api"},
+		{"a resource that it has not", "/api-7/admin", tokens["globex"][1], "unknown_resource"},
+		{"no API", "/", tokens["globex"][0], "unknown_api"},
+		{"nobody's format", "/api-8/orders/5", "0123", "malformed"},
+	} {
+		req := must(http.NewRequestWithContext(w.stepContext(), http.MethodGet, front, nil))(t)
+		req.URL.Opaque = strings.TrimPrefix(front, "http:") + tt.path // as it is written
+		req.Header.Set("Authorization", "Bearer "+tt.token)
+		resp := must(w.http.Do(req))(t)
+		_ = resp.Body.Close() // only the headers matter
+		if got := resp.Header.Get("X-Keyraft-Reason"); got != tt.reason || (resp.StatusCode == http.StatusOK) != (tt.reason == "") {
+			t.Errorf("%s: %d %q, want %q", tt.name, resp.StatusCode, got, tt.reason)
+		}
+	}
+	w.disableUnderLoad(n, at, tokens)
+}
+
+// adminWrite sends an admin API write for the default tenant.
+func (w *testEnv) adminWrite(n *node, method, path string, body any) {
+	w.t.Helper()
+	if err := n.Write(w.stepContext(), method, "/admin/v1/"+path, body, nil); err != nil {
+		w.t.Fatalf("%s %s: %v", method, path, err)
+	}
+}
+
+// disableUnderLoad disables acme while the others' tokens are used.
+func (w *testEnv) disableUnderLoad(n *node, at func(int) string, tokens map[string][]string) {
+	w.t.Helper()
+	ctx, stop := context.WithCancel(w.t.Context())
+	var workers sync.WaitGroup
+	var served, failed atomic.Int64
+	for _, name := range []string{"globex", "initech"} {
+		workers.Go(func() {
+			for i := 0; ctx.Err() == nil; i++ {
+				status, err := w.getStatus(ctx, at(8+i%900), tokens[name][i%2]) // all APIs except api-7 accept these tokens
+				if ctx.Err() == nil && (err != nil || status != http.StatusOK) {
+					failed.Add(1)
+				}
+				served.Add(1)
+			}
+		})
+	}
+	w.adminWrite(n, http.MethodPatch, "key-managers/acme", map[string]any{"enabled": false})
+	done := time.Now()
+	for _, token := range tokens["acme"] {
+		w.await("the gateway to refuse acme", func(context.Context) error {
+			if status, _, _ := w.get(at(1), token, nil); status != http.StatusUnauthorized {
+				return fmt.Errorf("status %d", status)
+			}
+			return nil
+		})
+	}
+	w.t.Logf("refused %s after the answer that disabled it", time.Since(done))
+	for i := range 1000 {
+		if status, header, _ := w.get(at(i), tokens["acme"][i%2], nil); status != http.StatusUnauthorized || header.Get("X-Keyraft-Reason") != "key_manager_disabled" {
+			w.t.Fatalf("a token of the disabled key manager at API %d: %d %s", i, status, header.Get("X-Keyraft-Reason"))
+		}
+	}
+	stop()
+	workers.Wait()
+	w.t.Logf("%d requests with tokens of the others", served.Load())
+	if failed.Load() > 0 || served.Load() == 0 {
+		w.t.Errorf("%d of %d requests with tokens of the others failed", failed.Load(), served.Load())
+	}
+}

@@ -1,0 +1,49 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/test/testutil/require"
+)
+
+// TestE6DifferentSettingsAreReported starts a second node with another signing algorithm.
+func TestE6DifferentSettingsAreReported(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	n1 := w.bootstrapNode("n1")
+	n2 := w.prepareJoin(n1, "n2", "nonvoter", "--tokens-signing-alg", "EdDSA").run()
+	w.await("a warning in the status", func(context.Context) error {
+		out := w.cli(n2, "", "operator", "status", "--output", "json").out
+		if !strings.Contains(out, "tokens.signing_alg is EdDSA on this node, but ES256 on node n1") || strings.Count(out, "the setting ") != 1 {
+			return fmt.Errorf("the status is %s", out)
+		}
+		return nil
+	})
+	if err := n2.Call(w.stepContext(), http.MethodGet, "/readyz", nil, nil); err != nil {
+		t.Errorf("a different setting must not take the node out of service: %v", err)
+	}
+}
+
+// TestN11GossipIsBlocked sends all gossip between a node and a gateway to a socket that never answers.
+// The gateway must still get every revocation (K29).
+func TestN11GossipIsBlocked(t *testing.T) {
+	t.Parallel()
+	hole, err := net.ListenPacket("udp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer hole.Close()
+	w, n := startSingleNode(t, "--gateway-gossip-advertise-addr", hole.LocalAddr().String())
+	keyFile := filepath.Join(w.dir, "gossip.key")
+	require.NoError(t, os.WriteFile(keyFile, []byte(n.ready.GossipKey+"\n"), 0o600))
+	g := w.startGateway("gw1", []*node{n}, "--gossip-addr", "127.0.0.1:0", "--gossip-key-file", keyFile, "--gossip-advertise-addr", hole.LocalAddr().String())
+	token := must(n.IssueToken(w.stepContext(), w.client, ""))(t)
+	g.assertResult(t, token, http.StatusNoContent, "")
+	must(n.RevokeTarget(w.stepContext(), map[string]any{"token": token}, require.Patience/2))(t)
+	g.assertResult(t, token, http.StatusUnauthorized, "revoked")
+}

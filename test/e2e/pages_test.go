@@ -1,0 +1,94 @@
+package e2e
+
+import (
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testokta"
+	"github.com/keyraft/keyraft/test/testutil/testsuite"
+)
+
+// TestPages runs the commands of the operator docs in order in one shell, changing only the addresses. It
+// stops at the first failure.
+func TestPages(t *testing.T) {
+	testsuite.Join(t, "operator")
+	t.Parallel()
+	for _, name := range []string{"bash", "curl", "jq", "openssl"} {
+		testsuite.Program(t, name, name)
+	}
+	for _, tt := range []struct {
+		page     string
+		commands int      // at least
+		prints   []string // somewhere
+	}{
+		{"guides/applications/clients", 10, []string{`"scope": "openid orders"`, `"Shop"`, "true"}},
+		{"guides/applications/applications", 15, []string{"3600", "corp", "/t/acme", "no pending changes"}},
+		{"concepts/tenants", 15, []string{"/t/acme", "suspended acme", "deleted acme", "login.acme.example", "https://acme.example/logo.svg"}},
+		{"concepts/key-managers", 15, []string{"create a key for an application to test it", "Our partner", "prt_", "Nobody loses access", "disabled partner", "deleted partner"}},
+		{"guides/apis/apis", 8, []string{"accepted\nrule:        issuer\nkey manager: partner", "the resource requires one of these scopes: admin", "refused: key_manager_not_at_api", "Resident Key Manager"}},
+		{"guides/migrate/from-wso2", 5, []string{"shop.example", "clients: 1 would be created", "clients: 1 created", "users: 1 created", "ann", "access_token_profile"}},
+		{"operate/audit", 9, []string{"rows verified", "last hash", `"kind": "role"`}},
+	} {
+		t.Run(tt.page, func(t *testing.T) {
+			t.Parallel()
+			runPage(t, tt.page, tt.commands, tt.prints)
+		})
+	}
+}
+
+// exports holds the database exports from another server that the docs assume.
+var exports = map[string]string{
+	"apps.csv":  "CONSUMER_KEY,CONSUMER_SECRET,APP_NAME,CALLBACK_URL,GRANT_TYPES\nold-shop,kept-since-WSO2-a1b2c3d4,Shop,https://shop.example/cb,authorization_code refresh_token\n",
+	"users.csv": "UM_USER_NAME,UM_USER_PASSWORD,UM_SALT_VALUE,UM_REQUIRE_CHANGE,UM_ROLE_NAME\nann,R6nV2OOzLhPqSHfrCyJ8OUxrYAoWBOSLmGYk+D0A3gA=,c2FsdHNhbHRzYWx0,0,sales\n",
+}
+
+func runPage(t *testing.T, name string, commands int, prints []string) {
+	t.Helper()
+	page, err := os.ReadFile(filepath.Join("..", "..", "docs", name+".md"))
+	require.NoError(t, err)
+	w, n := startSingleNode(t)
+	env := append(os.Environ(), "KEYRAFT_ADDR="+n.Base, "KEYRAFT_TOKEN="+w.admin)
+	addresses := []string{"http://127.0.0.1:9763", n.Base}
+	const partner = "https://id.partner.example"
+	if strings.Contains(string(page), partner) { // another server of ours is the third party
+		theirs, other := startSingleNode(t)
+		var initial struct{ Token string }
+		require.NoError(t, other.Write(theirs.stepContext(), http.MethodPost, "/admin/v1/initial-access-tokens", map[string]any{"ttl": "1h", "uses": 1}, &initial))
+		env = append(env, "INITIAL_ACCESS_TOKEN="+initial.Token)
+		addresses = append(addresses, partner, other.Base)
+		env = append(env, "CLIENT_ID="+other.ready.ClientID, "CLIENT_SECRET="+other.ready.ClientSecret, "NEW_SECRET="+other.ready.ClientSecret)
+	}
+	if strings.Contains(string(page), "--key-manager corp") {
+		w.addOktaKeyManager(n, testokta.Start(t).URL)
+	}
+	var script strings.Builder
+	for _, block := range regexp.MustCompile("(?ms)^```sh\n(.*?)^```$").FindAllStringSubmatch(string(page), -1) {
+		script.WriteString(strings.NewReplacer(addresses...).Replace(block[1]))
+	}
+	if strings.Count(script.String(), "keyraft ") < commands {
+		t.Fatalf("the page has other commands than this test knows:\n%s", script.String())
+	}
+	bin := t.TempDir()
+	require.NoError(t, os.Symlink(w.bin, filepath.Join(bin, "keyraft")))
+	cmd := exec.CommandContext(w.stepContext(), "bash", "-euo", "pipefail", "-c", "trap 'echo \"failed: $BASH_COMMAND\" >&2' ERR\n"+script.String())
+	cmd.Dir = t.TempDir()
+	for file, text := range exports {
+		require.NoError(t, os.WriteFile(filepath.Join(cmd.Dir, file), []byte(text), 0o600))
+	}
+	cmd.Env = append(env, "PATH="+bin+string(os.PathListSeparator)+os.Getenv("PATH"))
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v:\n%s", err, out)
+	}
+	for _, word := range prints {
+		if !strings.Contains(string(out), word) {
+			t.Errorf("%q is missing in what it printed:\n%s", word, out)
+		}
+	}
+}

@@ -1,0 +1,70 @@
+package e2e
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/test/testutil/require"
+)
+
+// TestMissR1MissR11AProcessRejoins sets n2 back to an older copy of its folder, so that n2 and n3 go on without
+// writes that n1 has applied. The process of n1 must rejoin by itself (MISS-R1). Afterwards the command that a
+// damaged log names must bring n1 back too (MISS-R11).
+func TestMissR1MissR11AProcessRejoins(t *testing.T) {
+	t.Parallel()
+	w, nodes := startCluster(t)
+	n1, n2, n3 := nodes[0], nodes[1], nodes[2]
+	stop := func(n *node) { n.proc.Terminate(require.Patience) }
+	older := filepath.Join(t.TempDir(), "older")
+	stop(n2)
+	require.NoError(t, os.CopyFS(older, os.DirFS(n2.dir)))
+	stop(n3)
+	n2.run()
+	for range 10 {
+		must(n1.CreateClient(w.stepContext(), map[string]any{"client_name": "lost"}))(t)
+	}
+	lostTerm := must(n1.GetStatus(w.stepContext()))(t).Term
+	n2.kill()
+	stop(n1)
+	require.NoError(t, os.RemoveAll(n2.dir))
+	require.NoError(t, os.Rename(older, n2.dir))
+	n2.launch()
+	n3.run()
+	n2.awaitReady()
+	w.await("a term above that of the lost writes", func(ctx context.Context) error { // or n1 might win, and lose nothing
+		w.cli(n2, "", "operator", "transfer-leader")
+		s, err := n2.GetStatus(ctx)
+		if err == nil && s.Term <= lostTerm {
+			err = errors.New("not yet")
+		}
+		return err
+	})
+	token := must(n2.IssueToken(w.stepContext(), w.client, ""))(t)
+	must(n2.RevokeTarget(w.stepContext(), map[string]any{"token": token}, 0))(t)
+	n1.run()
+	if active, err := n1.IsActive(w.stepContext(), w.client, token); err != nil || active {
+		t.Errorf("the revoked token is active at n1: %v, %v", active, err)
+	}
+	if log := n1.proc.ReadLog(); !strings.Contains(log, "sets its data aside") {
+		t.Errorf("n1 does not say what happened:\n%s", log)
+	}
+	w.equalChecksums(nodes...)
+
+	if got := w.cli(nil, "", "operator", "repair", n1.dir); got.code != 2 || !strings.Contains(got.err, "in use") {
+		t.Errorf("the repair of a running node: exit code %d: %s", got.code, got.err)
+	}
+	stop(n1)
+	require.NoError(t, os.Truncate(filepath.Join(n1.dir, "raft.db"), 9000))
+	if got := w.cli(nil, "", n1.args()...); got.code != 1 || !strings.Contains(got.err, "keyraft operator repair "+n1.dir) {
+		t.Fatalf("the start with a damaged log: exit code %d: %s", got.code, got.err)
+	}
+	if got := w.cli(nil, "", "operator", "repair", n1.dir); got.code != 0 || !strings.Contains(got.out, "set-aside") {
+		t.Fatalf("the repair: exit code %d: %s%s", got.code, got.out, got.err)
+	}
+	n1.run()
+	w.equalChecksums(nodes...)
+}

@@ -1,0 +1,52 @@
+package e2e
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/keyraft/keyraft/test/testutil/require"
+)
+
+// TestI8DataFolderOfTheFirstVersion opens the data folder of a killed first-version node and checks its
+// contents. Never regenerate the archive: a failure means that old data is unreadable.
+func TestI8DataFolderOfTheFirstVersion(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	n := w.newNode("v1", nil)
+	require.NoError(t, os.MkdirAll(n.dir, 0o700))
+	archive, err := filepath.Abs("testdata/v1-node.tar.gz")
+	require.NoError(t, err)
+	if out, err := exec.Command("tar", "-C", n.dir, "-xzf", archive).CombinedOutput(); err != nil {
+		t.Fatalf("unpack: %v: %s", err, out)
+	}
+	n.run()
+	w.loadCredentials(n)
+	ids := must(n.ClientIDs(w.stepContext()))(t)
+	for _, id := range []string{"demo", "opaque", "kept-0", "kept-1", "kept-2", "kept-3", "kept-4"} {
+		if !ids[id] {
+			t.Errorf("client %s is gone", id)
+		}
+	}
+	s := must(n.GetStatus(w.stepContext()))(t)
+	if s.AppliedIndex < 19 || s.Head < 5 {
+		t.Errorf("applied index %d, head %d: less than the folder holds", s.AppliedIndex, s.Head)
+	}
+	if _, err := n.IssueToken(w.stepContext(), w.client, ""); err != nil {
+		t.Errorf("the demo client's secret of then: %v", err)
+	}
+	// The leader creates cluster keys that later versions introduced. This client's secret is sealed with one
+	// of them.
+	w.await("the keys of a later version", func(ctx context.Context) error {
+		_, err := n.CreateClient(ctx, map[string]any{"client_id": "later", "token_endpoint_auth_method": "client_secret_jwt"})
+		return err
+	})
+	n.kill()
+	require.NoError(t, os.RemoveAll(filepath.Join(n.dir, "state"))) // the start must read the whole log
+	n.run()
+	if ids := must(n.ClientIDs(w.stepContext()))(t); !ids["kept-4"] || !ids["later"] {
+		t.Errorf("the clients after a replay of the log: %v", ids)
+	}
+}

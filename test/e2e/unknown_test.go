@@ -1,0 +1,57 @@
+package e2e
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/tools/proc"
+)
+
+// TestR11OutcomeUnknown stops the majority after the leader accepts a write but before the commit. Leader and
+// follower must return 503 outcome_unknown with Retry-After. Writes must resume when
+// the majority returns.
+func TestR11OutcomeUnknown(t *testing.T) {
+	t.Parallel()
+	w, nodes := startCluster(t)
+	c := must(nodes[0].CreateClient(w.stepContext(), map[string]any{"access_token_format": "opaque"}))(t) // issuing an opaque token writes without reading first
+	for _, at := range []string{"leader", "follower"} {
+		unknown := false
+		for round := 0; round < 5 && !unknown; round++ {
+			leader := w.awaitLeader(nodes...)
+			asked, paused := leader, without(nodes, leader)
+			if at == "follower" {
+				asked, paused = paused[0], []*node{leader, paused[1]}
+			}
+			// Wait until the resumed node has reconnected and confirmed its state.
+			w.await("the asked node", func(ctx context.Context) error {
+				_, err := asked.IssueToken(ctx, c, "")
+				return err
+			})
+			for _, n := range paused {
+				n.pause()
+			}
+			_, err := asked.IssueToken(w.stepContext(), c, "")
+			for _, n := range nodes {
+				n.resume()
+			}
+			var refused *proc.StatusError
+			if !errors.As(err, &refused) || refused.Status != http.StatusServiceUnavailable || refused.RetryAfter == "" {
+				t.Errorf("at the %s: answered with %v; want 503 with Retry-After", at, err)
+				break
+			}
+			// The leader may have stepped down a moment before it came.
+			unknown = strings.Contains(refused.Body, `"outcome_unknown"`)
+			w.await("writes again", func(ctx context.Context) error {
+				_, err := asked.IssueToken(ctx, c, "")
+				return err
+			})
+		}
+		if !unknown {
+			t.Errorf("at the %s: no write was left with an unknown outcome", at)
+		}
+	}
+	w.equalChecksums(nodes...)
+}

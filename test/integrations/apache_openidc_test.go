@@ -1,0 +1,53 @@
+package integrations
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+	"testing"
+
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testsuite"
+)
+
+func TestGuideApacheOpenIDC(t *testing.T) {
+	testsuite.Join(t, "proxies")
+	g := openGuide(t, "apache-openidc", 8080, 9000)
+	g.requireDebian("libapache2-mod-auth-openidc", "apache2-bin")
+	g.startKeyraft("--dev-tls --outbound-allow 127.0.0.0/8")
+	g.runScript("install -m 644 keyraft-data/dev-tls.pem keyraft-ca.pem; KEYRAFT_CACERT=keyraft-ca.pem")
+	g.run("Set up Keyraft")
+	g.createPasswordUser("alice", "")
+	g.serve(9000, func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprint(w, "hello ", r.Header.Get("OIDC_CLAIM_preferred_username"))
+	})
+	g.writeFile("apache.conf", g.apacheConfig(8080, "auth_openidc", "authn_core", "authz_user", "proxy", "proxy_http"))
+	g.startScript(startApache, 8080)
+	site := g.localhostURL(8080)
+
+	v := g.newVisitor("keyraft-ca.pem")
+	g.check("login", func(t *testing.T) { expectText(t, v.signIn(t, site+"/app/", "alice").body, "hello alice") })
+	g.check("logout", func(t *testing.T) {
+		if v.open(t, site+"/app/callback?logout="+site+"/bye"); v.at.String() != site+"/bye" {
+			t.Errorf("the logout ends at %s", v.at)
+		}
+		if !isLoginPage(v.open(t, site+"/app/")) {
+			t.Error("the user is still signed in")
+		}
+	})
+	g.check("back-channel logout", func(t *testing.T) {
+		expectText(t, v.signIn(t, site+"/app/", "alice").body, "hello alice")
+		v.submit(t, v.open(t, g.node.URL+"/oauth2/logout"), url.Values{})
+		require.Eventually(t, "Apache asks for a new login", func() bool { return isLoginPage(v.open(t, site+"/app/")) })
+	})
+	g.checkTokens(tokenChecks{
+		clientID: "shop",
+		issue: func() string {
+			g.run("Get a token")
+			return g.getenv("TOKEN")
+		},
+		accepts: func(t *testing.T, token string) bool {
+			return send(t, "GET", site+"/api/orders", token).status == http.StatusOK
+		},
+	})
+}

@@ -1,0 +1,16 @@
+package integrations
+
+import (
+	"testing"
+
+	"github.com/keyraft/keyraft/test/testutil/testsuite"
+)
+
+func TestGuideHAProxy(t *testing.T) {
+	testsuite.Join(t, "proxies")
+	g := openGuide(t, "haproxy", proxyPort, apiPort)
+	g.requireDebian("haproxy")
+	p := startProxyGuide(g)
+	g.start("Configure HAProxy", proxyPort)
+	p.checkProxy()
+}

@@ -1,0 +1,239 @@
+package integrations
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"net/http/cookiejar"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testbrowser"
+	"github.com/keyraft/keyraft/test/testutil/testsuite"
+)
+
+const (
+	// copyJars is the Maven goal that puts a project's libraries into the folder lib.
+	copyJars = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies -DoutputDirectory=lib"
+	// quickJVM makes a JVM that lives for a minute need less CPU.
+	quickJVM = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
+
+	alicePhrase = "a long phrase of mine"
+)
+
+// buildMaven runs Maven goals on a copy of testdata/PROJECT and returns the copy's folder. The project's
+// pom.xml takes the program's version from the property program.version.
+func (g *guide) buildMaven(project, version, goals string) string {
+	g.t.Helper()
+	g.requireProgram("javac")
+	g.setVersion(version)
+	g.setenv("JAVA_TOOL_OPTIONS", quickJVM)
+	source, err := filepath.Abs(filepath.Join("testdata", project))
+	require.NoError(g.t, err)
+	g.t.Setenv("PROJECT", source)
+	sum := sha256.New() // a changed source file needs a new build
+	require.NoError(g.t, filepath.WalkDir(source, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		text, err := os.ReadFile(path)
+		sum.Write(text)
+		return err
+	}))
+	return g.installOnce("mvn", fmt.Sprintf(`cp -r "$PROJECT"/. . && MAVEN_OPTS=%q mvn -q -B -Dprogram.version=%s %s # %x`, quickJVM, version, goals, sum.Sum(nil)))
+}
+
+// createAlice creates the user alice. flags are further options of "keyraft user create".
+func (g *guide) createAlice(flags string) {
+	g.t.Helper()
+	g.writeFile("alice.password", alicePhrase)
+	g.runScript("keyraft user create alice --password-file alice.password " + flags)
+}
+
+// signInAlice opens a page of a web application, signs in at Keyraft and consents. It returns the text of the
+// page on which the browser ends.
+func (g *guide) signInAlice(t *testing.T, url string) string {
+	t.Helper()
+	jar, err := cookiejar.New(nil)
+	require.NoError(t, err)
+	app := &http.Client{Jar: jar, Timeout: patience, CheckRedirect: func(r *http.Request, _ []*http.Request) error {
+		if r.URL.Host == g.addr(9763) {
+			return http.ErrUseLastResponse
+		}
+		return nil
+	}}
+	open := func(url string) (location, text string) {
+		req, err := http.NewRequestWithContext(t.Context(), "GET", url, nil)
+		require.NoError(t, err)
+		req.Header.Set("Accept", "text/html")
+		resp, err := app.Do(req)
+		require.NoError(t, err)
+		defer resp.Body.Close()
+		body, err := io.ReadAll(resp.Body)
+		require.NoError(t, err)
+		return resp.Header.Get("Location"), string(body)
+	}
+	location, text := open(url)
+	path, ok := strings.CutPrefix(location, g.node.URL)
+	if !ok {
+		t.Fatalf("the application does not send the browser to Keyraft: %s %s", location, text)
+	}
+	b := testbrowser.New(http.DefaultClient, g.node.URL, func() string { return g.node.URL })
+	page := b.SubmitForm(t, b.Open(t, path), "username", "alice", "password", alicePhrase)
+	if page = b.SubmitForm(t, page, "decision", "allow"); page.ExternalURL == nil {
+		t.Fatalf("the browser stays at Keyraft: %s", page.Text)
+	}
+	_, text = open(page.ExternalURL.String())
+	return text
+}
+
+// issueByPage runs the page's section "Get a token" and returns the token.
+func (g *guide) issueByPage() string {
+	g.run("Get a token")
+	return g.getenv("TOKEN")
+}
+
+func TestGuideSpring(t *testing.T) {
+	testsuite.Join(t, "guides")
+	g := openGuide(t, "spring", 8080, 8081)
+	project := g.buildMaven("spring", "4.2.0", copyJars)
+	g.startKeyraft()
+	g.run("Set up Keyraft")
+	g.createAlice("")
+	// Each application gets only the starter that the page names.
+	g.runScript(`mkdir api/lib web/lib plain
+		ln -s ` + project + `/lib/* api/lib; rm api/lib/*oauth2-client*
+		ln -s ` + project + `/lib/* web/lib; rm web/lib/*oauth2-resource-server*
+		javac -proc:none -cp "` + project + `/lib/*" -d classes ` + project + `/*.java AccessTokenType.java
+		grep issuer-uri api/application.properties >plain/application.properties; ln -s ../api/lib plain/lib`)
+	startAPI := func(folder, flags string) (stop func()) {
+		p := g.startScript(fmt.Sprintf(`cd %s; exec java -cp "../classes:lib/*" example.Api --server.address=127.0.0.1 --server.port=%d %s`, folder, g.ports[8080], flags), 8080)
+		return func() { p.Terminate(10 * time.Second) }
+	}
+	accepts := func(t *testing.T, token string) bool {
+		return send(t, "GET", "http://"+g.addr(8080)+"/orders", token).status == http.StatusOK
+	}
+
+	var userToken, idToken string
+	web := g.startScript(`cd web; exec java -cp "../classes:lib/*" example.Web --server.address=127.0.0.1`, 8081)
+	g.check("user signs in", func(t *testing.T) {
+		shown := strings.Fields(g.signInAlice(t, "http://"+g.addr(8081)+"/"))
+		if len(shown) != 3 || shown[0] != "alice" {
+			t.Fatalf("the application shows %q", shown)
+		}
+		userToken = shown[1]
+		idToken = shown[2]
+	})
+	web.Terminate(10 * time.Second)
+
+	g.runScript("keyraft api update orders --token-typ at+jwt")
+	standard := g.issueByPage()
+	g.runScript("keyraft api update orders --token-typ JWT")
+	stop := startAPI("plain", "")
+	g.check("default settings accept typ JWT", func(t *testing.T) {
+		if !accepts(t, g.issueByPage()) || accepts(t, standard) || !accepts(t, idToken) {
+			t.Error("the page is wrong about an API that has only issuer-uri")
+		}
+	})
+	stop()
+
+	stop = startAPI("api", "--spring.main.sources=example.AccessTokenType")
+	g.check("at+jwt accepted with one bean", func(t *testing.T) {
+		if !accepts(t, standard) || accepts(t, idToken) {
+			t.Error("the page's class does not work")
+		}
+	})
+	stop()
+
+	startAPI("api", "")
+	g.check("ID token refused", func(t *testing.T) {
+		g.run("Get a token")
+		if out := g.run("Call the API"); out != "orders of shop" || !accepts(t, userToken) || accepts(t, idToken) {
+			t.Errorf("the API must accept both access tokens, and no ID token; it answers %q", out)
+		}
+	})
+	g.checkTokens(tokenChecks{clientID: "shop", issue: g.issueByPage, accepts: accepts, ignoresRevocation: true})
+}
+
+func TestGuideQuarkus(t *testing.T) {
+	testsuite.Join(t, "guides")
+	g := openGuide(t, "quarkus", 8080)
+	project := g.buildMaven("quarkus", "3.33.2", "compile quarkus:build")
+	g.startKeyraft()
+	g.run("Set up Keyraft")
+	g.createAlice("")
+	start := func(folder, flags string) (stop func()) {
+		p := g.startScript(fmt.Sprintf(`cd %s; exec java -Dquarkus.http.host=127.0.0.1 -Dquarkus.http.port=%d %s -jar %s/target/quarkus-app/quarkus-run.jar`, folder, g.ports[8080], flags, project), 8080)
+		return func() { p.Terminate(10 * time.Second) }
+	}
+	status := func(t *testing.T, token string) int {
+		return send(t, "GET", "http://"+g.addr(8080)+"/orders", token).status
+	}
+	accepts := func(t *testing.T, token string) bool { return status(t, token) == http.StatusOK }
+	const issue = "keyraft token issue --client-id shop --client-secret-file shop.secret "
+
+	stop := start("web", "")
+	g.check("user signs in", func(t *testing.T) {
+		if text := g.signInAlice(t, "http://"+g.addr(8080)+"/me"); text != "signed in as alice" {
+			t.Errorf("the application shows %q", text)
+		}
+	})
+	stop()
+
+	stop = start("api", "-Dquarkus.oidc.token.require-jwt-introspection-only=false")
+	g.check("revocation needs introspection", func(t *testing.T) {
+		token := g.issueByPage()
+		g.runScript("keyraft token revoke -- " + token)
+		if !accepts(t, token) {
+			t.Error("the page is wrong about an API without introspection")
+		}
+	})
+	stop()
+
+	start("api", "")
+	g.check("scope and audience checked", func(t *testing.T) {
+		g.run("Get a token")
+		if out := g.run("Call the API"); out != "orders" {
+			t.Errorf("the API answers %q", out)
+		}
+		if got := status(t, g.runScript(issue+"--scope write --resource https://orders.example")); got != http.StatusForbidden {
+			t.Errorf("another scope: %d", got)
+		}
+		if got := status(t, g.runScript(issue+"--scope read")); got != http.StatusUnauthorized {
+			t.Errorf("another audience: %d", got)
+		}
+	})
+	g.checkTokens(tokenChecks{clientID: "shop", issue: g.issueByPage, accepts: accepts})
+}
+
+func TestGuideNimbus(t *testing.T) {
+	testsuite.Join(t, "guides")
+	g := openGuide(t, "nimbus")
+	project := g.buildMaven("nimbus", "11.39", copyJars)
+	g.startKeyraft()
+	g.run("Set up Keyraft")
+	g.runScript(`ln -s ` + project + `/lib lib; javac -proc:none -cp "lib/*" -d . ` + project + `/Checks.java`)
+	const checks = `java -cp ".:lib/*" Checks `
+
+	g.check("metadata and keys parse", func(*testing.T) {
+		g.runScript(checks + g.node.URL)
+		g.runScript("keyraft tenant create acme; " + checks + g.node.URL + "/t/acme")
+	})
+	g.check("token issued and introspected", func(t *testing.T) {
+		if out := g.runScript(checks + g.node.URL + " " + g.issueByPage()); out != "true" {
+			t.Errorf("active is %q", out)
+		}
+	})
+	g.check("revoked token inactive", func(t *testing.T) {
+		g.runScript(`keyraft token revoke -- "$TOKEN"`)
+		if out := g.runScript(checks + g.node.URL + ` "$TOKEN"`); out != "false" {
+			t.Errorf("active is %q", out)
+		}
+	})
+}

@@ -1,0 +1,247 @@
+package integrations
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testproof"
+	"github.com/keyraft/keyraft/tools/proc"
+)
+
+// Ports that the pages about proxies share.
+const (
+	proxyPort    = 8080
+	apiPort      = 9000
+	gatewayPort  = 9768
+	extAuthzPort = 9769
+	grpcPort     = 9770
+)
+
+var identityHeaders = []string{"X-Keyraft-Subject", "X-Keyraft-Client", "X-Keyraft-Scope", "X-Keyraft-Issuer", "X-Keyraft-Principal", "X-Keyraft-Actors"}
+
+// proxyGuide is a page about a proxy that asks `keyraft gateway`. All such pages protect the same API.
+type proxyGuide struct {
+	*guide
+	gateway *proc.Process
+	// fronts are the ports of the proxy. Every check runs against each of them.
+	fronts []int
+	// dropsRetryAfter lists the fronts that replace the gateway's 503 with their own.
+	dropsRetryAfter []int
+	// dropsPort is set for a proxy that tells the gateway the host without the port.
+	dropsPort bool
+}
+
+// startProxyGuide starts the node, the gateway and the API of a page. The caller starts the proxy.
+func startProxyGuide(g *guide) *proxyGuide {
+	p := &proxyGuide{guide: g, fronts: []int{proxyPort}}
+	g.startKeyraft()
+	g.run("Set up Keyraft")
+	g.setenv("KEYRAFT_GATEWAY_CLOCK_SKEW", "1s") // the check of an expired token waits for this time
+	p.startGateway()
+	g.serve(apiPort, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("X-Reached-Api", r.Method+" "+r.RequestURI)
+		for _, name := range identityHeaders {
+			fmt.Fprint(w, strings.Join(r.Header.Values(name), ","), "|")
+		}
+	})
+	return p
+}
+
+func (p *proxyGuide) startGateway() {
+	p.gateway = p.startScript("exec "+p.commands("Start the gateway"), gatewayPort)
+	require.EventuallyWithin(p.t, patience, "the gateway is ready", func() bool {
+		return send(p.t, "GET", "http://"+p.addr(gatewayPort)+"/readyz", "").status == http.StatusOK
+	})
+}
+
+// awaitProxy waits until the proxy has loaded its routes and reaches the gateway.
+func (p *proxyGuide) awaitProxy() {
+	for _, port := range p.fronts {
+		require.EventuallyWithin(p.t, patience, "the proxy asks the gateway", func() bool {
+			return send(p.t, "GET", "http://"+p.addr(port)+"/orders/5", "").status == http.StatusUnauthorized
+		})
+	}
+}
+
+func (p *proxyGuide) issue(scope string) string {
+	return p.runScript("keyraft token issue --client-id shop --client-secret-file shop.secret --scope " + scope)
+}
+
+// checkFronts runs a check against each front. base is the front's URL.
+func (p *proxyGuide) checkFronts(name string, test func(t *testing.T, base string)) {
+	p.check(name, func(t *testing.T) {
+		for _, port := range p.fronts {
+			test(t, "http://"+p.addr(port))
+		}
+	})
+}
+
+// assertPassed checks that a request has reached the API with the given identity headers.
+func assertPassed(t *testing.T, r response, request, identity string) {
+	t.Helper()
+	if r.status != http.StatusOK || r.header.Get("X-Reached-Api") != request || r.body != identity {
+		t.Errorf("want %s at the API as %q, got %d %v %q", request, identity, r.status, r.header, r.body)
+	}
+}
+
+// assertRefused checks that a request has not reached the API, and that the client learns the reason.
+func assertRefused(t *testing.T, r response, status int, challenge string) {
+	t.Helper()
+	got := r.header.Values("WWW-Authenticate")
+	if r.status != status || r.header.Get("X-Reached-Api") != "" || len(got) != 1 || !strings.Contains(got[0], challenge) {
+		t.Errorf("want %d with %q, got %d %v", status, challenge, r.status, r.header)
+	}
+}
+
+// checkProxy checks everything that the pages about proxies promise.
+func (p *proxyGuide) checkProxy() {
+	p.awaitProxy()
+	p.checkRules()
+	p.checkForgedHeaders()
+	p.checkDPoP()
+	p.checkOutage()
+	p.checkTokens(tokenChecks{
+		clientID: "shop",
+		issue:    func() string { return p.issue("read") },
+		accepts: func(t *testing.T, token string) bool {
+			accepted := false
+			for _, port := range p.fronts {
+				accepted = accepted || send(t, "GET", "http://"+p.addr(port)+"/orders/5", token).status == http.StatusOK
+			}
+			return accepted
+		},
+	})
+}
+
+const anonymous = "||||||"
+
+// identity returns the identity headers that the API gets for a token of the page's client.
+func (p *proxyGuide) identity(scope string) string {
+	return "shop|shop|" + scope + "|" + p.node.Issuer + "|client||"
+}
+
+func (p *proxyGuide) checkRules() {
+	reader := p.issue("read")
+	admin := p.issue("admin")
+	p.check("identity reaches the API", func(t *testing.T) {
+		if out := p.run("Call the API"); out != p.identity("read") {
+			t.Errorf("the API got %q", out)
+		}
+	})
+	p.checkFronts("scopes by method", func(t *testing.T, base string) { // MISS-G1, MISS-G3, MISS-G4
+		assertPassed(t, send(t, "DELETE", base+"/orders/5", admin), "DELETE /orders/5", p.identity("admin"))
+		assertRefused(t, send(t, "DELETE", base+"/orders/5", reader), 403, `scope="admin"`)
+		assertRefused(t, send(t, "GET", base+"/orders/5", reader, "X-HTTP-Method-Override", "DELETE"), 403, `scope="admin"`)
+		assertRefused(t, send(t, "POST", base+"/orders/5", admin), 403, "unknown_resource")
+		assertRefused(t, send(t, "GET", base+"/orders/5", ""), 401, `Bearer realm="keyraft"`)
+		assertPassed(t, send(t, "GET", base+"/orders/a%2Fb?api=other", reader), "GET /orders/a%2Fb?api=other", p.identity("read")) // MISS-G6
+	})
+	p.runScript("keyraft client update shop --resource https://other.example")
+	foreign := p.runScript(`curl -sf -u "shop:$(cat shop.secret)" -d grant_type=client_credentials -d scope=read -d resource=https://other.example ` +
+		`"$KEYRAFT_ADDR/oauth2/token" | sed 's/.*"access_token":"\([^"]*\)".*/\1/'`)
+	p.checkFronts("other audience refused", func(t *testing.T, base string) { // MISS-G2
+		assertRefused(t, send(t, "GET", base+"/orders/5", foreign), 401, "wrong_audience")
+	})
+	p.checkFronts("public path and preflight", func(t *testing.T, base string) { // MISS-G4
+		assertPassed(t, send(t, "GET", base+"/orders/health", ""), "GET /orders/health", anonymous)
+		preflight := send(t, "OPTIONS", base+"/orders/5", "", "Origin", "https://app.example", "Access-Control-Request-Method", "DELETE")
+		assertPassed(t, preflight, "OPTIONS /orders/5", anonymous)
+		assertRefused(t, send(t, "OPTIONS", base+"/orders/5", ""), 401, "Bearer")
+	})
+}
+
+func (p *proxyGuide) checkForgedHeaders() {
+	reader := p.issue("read")
+	p.runScript(`keyraft api create open --public "* /*"`)
+	require.EventuallyWithin(p.t, patience, "the gateway knows the open API", func() bool {
+		return send(p.t, "GET", "http://"+p.addr(gatewayPort)+"/validate?api=open", "", "X-Forwarded-Uri", "/").status == http.StatusNoContent
+	})
+	var forged []string
+	for _, name := range identityHeaders {
+		forged = append(forged, name, "root", name, "root")
+	}
+	p.checkFronts("forged headers ignored", func(t *testing.T, base string) {
+		assertPassed(t, send(t, "GET", base+"/orders/5", reader, forged...), "GET /orders/5", p.identity("read"))
+		assertPassed(t, send(t, "GET", base+"/orders/health", "", forged...), "GET /orders/health", anonymous)
+		for _, headers := range [][]string{
+			{"X-Keyraft-Api", "open"},
+			{"X-Forwarded-Uri", "/orders/health"},
+			{"X-Forwarded-Host", "a/orders/health?"},
+			{"X-Forwarded-Proto", "http://a/orders/health?"},
+			{"X-Forwarded-Method", "OPTIONS", "Origin", "https://app.example", "Access-Control-Request-Method", "GET"},
+		} {
+			assertRefused(t, send(t, "GET", base+"/orders/5", "", headers...), 401, "Bearer")
+		}
+		assertRefused(t, send(t, "GET", base+"/orders/5?api=open", ""), 401, "Bearer")
+	})
+}
+
+// checkDPoP checks that the proxy tells the gateway the exact method and URL, which a DPoP proof names.
+func (p *proxyGuide) checkDPoP() {
+	if p.dropsPort {
+		return
+	}
+	key := testproof.New(p.t)
+	sign := func(method, url string, more map[string]any) string {
+		return key.SignProof(p.t, testproof.WithChanges(testproof.NewClaims(method, url, time.Now().Unix()), more))
+	}
+	requestToken := func(claims map[string]any, output string) string {
+		return p.runScript(`curl -s -u "shop:$(cat shop.secret)" -d grant_type=client_credentials -d scope=read "$KEYRAFT_ADDR/oauth2/token" ` +
+			output + " -H 'DPoP: " + sign("POST", p.node.Issuer+"/oauth2/token", claims) + "'")
+	}
+	nonce := requestToken(nil, "-o /dev/null -w '%header{dpop-nonce}'")
+	var issued struct {
+		Token string `json:"access_token"`
+	}
+	require.NoError(p.t, json.Unmarshal([]byte(requestToken(map[string]any{"nonce": nonce}, "")), &issued))
+	p.checkFronts("DPoP proof checked", func(t *testing.T, base string) {
+		call := func(provedPath string) response {
+			proof := sign("GET", base+provedPath, map[string]any{"ath": testproof.Hash(issued.Token)})
+			return send(t, "GET", base+"/orders/5", "", "Authorization", "DPoP "+issued.Token, "DPoP", proof)
+		}
+		assertPassed(t, call("/orders/5"), "GET /orders/5", p.identity("read"))
+		assertRefused(t, call("/orders/6"), 401, "invalid_dpop_proof")
+	})
+}
+
+// checkOutage stops the gateway, and then runs a gateway that cannot reach the cluster.
+func (p *proxyGuide) checkOutage() {
+	token := p.issue("read")
+	if code := p.gateway.Terminate(patience); code != 0 {
+		p.t.Errorf("the gateway ended with the code %d", code)
+	}
+	if list := p.runScript("keyraft gateway list --output json"); strings.Contains(list, `"gw-`) {
+		p.t.Errorf("MISS-G7: the stopped gateway is still listed: %s", list)
+	}
+	for _, port := range p.fronts {
+		if r := send(p.t, "GET", "http://"+p.addr(port)+"/orders/5", token); r.status < 500 || r.header.Get("X-Reached-Api") != "" {
+			p.t.Errorf("without a gateway: %d %v", r.status, r.header)
+		}
+	}
+	cutOff := p.startScript("exec "+strings.Replace(p.commands("Start the gateway"), p.addr(9763), "127.0.0.1:1", 1), gatewayPort)
+	p.check503(token)
+	cutOff.Terminate(patience)
+	p.startGateway()
+	p.awaitProxy()
+}
+
+// check503 checks the response while the gateway cannot decide (MISS-G4).
+func (p *proxyGuide) check503(token string) {
+	p.check("503 in an outage", func(t *testing.T) {
+		for _, port := range p.fronts {
+			require.EventuallyWithin(t, patience, "the proxy answers 503", func() bool {
+				r := send(t, "GET", "http://"+p.addr(port)+"/orders/5", token)
+				if r.header.Get("X-Reached-Api") != "" {
+					t.Fatal("a request has reached the API")
+				}
+				return r.status == http.StatusServiceUnavailable && (r.header.Get("Retry-After") != "" || slices.Contains(p.dropsRetryAfter, port))
+			})
+		}
+	})
+}

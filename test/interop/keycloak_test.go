@@ -1,0 +1,186 @@
+package interop
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/connectors/keycloak"
+	"github.com/keyraft/keyraft/keymanagers/connectors/oidc"
+	"github.com/keyraft/keyraft/keymanagers/contract"
+	"github.com/keyraft/keyraft/loadtest/peers"
+	"github.com/keyraft/keyraft/test/testutil/testsuite"
+)
+
+// TestKeycloak starts one real Keycloak for all subtests.
+func TestKeycloak(t *testing.T) {
+	testsuite.Join(t, "keycloak")
+	requirePrograms(t, "java", "mvn")
+	t.Parallel() // with OpenAM, because both mostly wait
+	r := startPeer(t, peers.NewKeycloak())
+	server := &keycloakRealm{URL: r.URL, secret: r.ClientSecret()}
+	t.Run("the connector holds its contract", func(t *testing.T) { contract.Run(t, server.subject(t)) })
+	t.Run("so does the generic one, by the standards alone", func(t *testing.T) { contract.Run(t, server.genericSubject(t)) })
+	t.Run("from its URL to the last client", func(t *testing.T) { newScenario(t).testLifecycle(server.thirdParty()) })
+	t.Run("its users sign in here, and ours there", func(t *testing.T) {
+		requirePrograms(t, "node", chromium())
+		requireNodeModules(t, "browser")
+		runNode(t, "browser", append(start(t).env(), "KEYCLOAK_URL="+r.URL, "KEYCLOAK_SECRET="+server.secret.Reveal()), "keycloak.mjs")
+	})
+}
+
+// startPeer starts another vendor's server. Downloads are cached for all clones of the repository.
+func startPeer(t *testing.T, peer *peers.Peer) *peers.Running {
+	t.Helper()
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		t.Fatal(err)
+	}
+	from := peers.Folders{Source: "../../loadtest/peers", Cache: filepath.Join(cache, "keyraft", "peers"), Data: t.TempDir()}
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
+	defer cancel()
+	if err := peer.Prepare(ctx, from); err != nil {
+		t.Fatal(err)
+	}
+	r, err := peer.Start(ctx, from, -1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		r.Stop()
+		if !t.Failed() {
+			_, _ = os.Remove(r.Log), os.Remove(r.Log+".out")
+		}
+	})
+	return r
+}
+
+// keycloakRealm is the realm defined in loadtest/peers/keycloak/keyraft-realm.json.
+type keycloakRealm struct {
+	URL    string
+	secret seal.Secret // of the client keyraft
+}
+
+const realmPath = "/realms/keyraft"
+
+func (r *keycloakRealm) config(base string) keymanagers.Config {
+	at := base + realmPath + "/protocol/openid-connect"
+	return keymanagers.Config{
+		Issuer: base + realmPath, Settings: keymanagers.Settings{"client_id": {"keyraft"}, "client_secret": {r.secret.Reveal()}},
+		Endpoints: keymanagers.Endpoints{Token: at + "/token", Introspect: at + "/token/introspect", Revoke: at + "/revoke", Register: base + realmPath + "/clients-registrations/openid-connect"},
+	}
+}
+
+func (r *keycloakRealm) thirdParty() thirdParty {
+	return thirdParty{
+		kind: "keycloak", issuer: r.URL + realmPath, connection: map[string]any{"client_id": "keyraft", "client_secret": r.secret.Reveal()},
+		rotate: func(t *testing.T) bool {
+			r.call(t, http.MethodPost, "/components", map[string]any{
+				"name": "next", "providerId": "rsa-generated", "providerType": "org.keycloak.keys.KeyProvider", "config": map[string][]string{"priority": {"1000"}, "algorithm": {"RS256"}, "keySize": {"2048"}},
+			}, nil)
+			return true
+		},
+	}
+}
+
+func (r *keycloakRealm) subject(t *testing.T) contract.Subject {
+	return contract.Subject{
+		Vendor: keycloak.Vendor(), Server: r.URL, Wrong: keymanagers.Settings{"client_secret": {"wrong-secret"}}, Config: r.config,
+		Client: keymanagers.Client{
+			GrantTypes: []string{"authorization_code", "client_credentials"}, RedirectURIs: []string{"https://app.example/cb"}, Scopes: []string{r.ensureAudienceScope(t)},
+			Settings: keymanagers.Settings{"subject_type": {"pairwise"}, "token_endpoint_auth_method": {"client_secret_basic"}},
+		},
+		Changed: func(c *keymanagers.Client) {
+			c.GrantTypes, c.RedirectURIs, c.Scopes = []string{"client_credentials"}, []string{"https://app.example/cb2"}, nil
+			c.Settings = keymanagers.Settings{"subject_type": {"public"}}
+		},
+		Foreign: r.changeExternally,
+		Roles:   []string{"buyer"},
+		NoRole:  "clerk",
+	}
+}
+
+// genericSubject tests Keycloak with the generic OIDC connector. Its clients request a scope that lets
+// Keyraft introspect their tokens. Keycloak also enables refresh tokens for every client that uses codes.
+func (r *keycloakRealm) genericSubject(t *testing.T) contract.Subject {
+	x := r.subject(t)
+	x.Vendor, x.Nameless, x.Roles, x.NoRole = oidc.Vendor(), true, nil, ""
+	x.Scopes = x.Client.Scopes
+	r.addOptionalScope(t, x.Scopes[0])
+	x.Client.GrantTypes = []string{"authorization_code", "client_credentials", "refresh_token"}
+	x.Client.Settings = keymanagers.Settings{"token_endpoint_auth_method": {"client_secret_post"}}
+	x.Changed = func(c *keymanagers.Client) { c.RedirectURIs = []string{"https://app.example/cb2"} }
+	return x
+}
+
+// call uses the admin API as an administrator would.
+func (r *keycloakRealm) call(t *testing.T, method, path string, body, out any) {
+	t.Helper()
+	h := contract.NewHTTP(t)
+	server := oidc.Server{HTTP: h, Endpoints: r.config(r.URL).Endpoints}
+	access := server.TokenAuth(oidc.Login{ID: "keyraft", Secret: r.secret}, nil, nil)
+	if err := h.Do(t.Context(), keymanagers.Call{Method: method, URL: r.URL + "/admin" + realmPath + path, Auth: access, JSON: body}, out); err != nil {
+		t.Fatalf("%s %s at Keycloak: %v", method, path, err)
+	}
+}
+
+// ensureAudienceScope makes a client scope that names Keyraft's client in the audience of tokens.
+func (r *keycloakRealm) ensureAudienceScope(t *testing.T) string {
+	t.Helper()
+	const name = "asked-about"
+	var all []struct{ Name string }
+	r.call(t, http.MethodGet, "/client-scopes", nil, &all)
+	if slices.ContainsFunc(all, func(s struct{ Name string }) bool { return s.Name == name }) {
+		return name
+	}
+	r.call(t, http.MethodPost, "/client-scopes", map[string]any{
+		"name": name, "protocol": "openid-connect", "attributes": map[string]string{"include.in.token.scope": "true"},
+		"protocolMappers": []any{map[string]any{
+			"name": "audience", "protocol": "openid-connect", "protocolMapper": "oidc-audience-mapper",
+			"config": map[string]string{"included.client.audience": "keyraft", "access.token.claim": "true", "introspection.token.claim": "true"},
+		}},
+	}, nil)
+	return name
+}
+
+// addOptionalScope makes a scope available to all clients. The registration service rejects other scopes.
+func (r *keycloakRealm) addOptionalScope(t *testing.T, name string) {
+	t.Helper()
+	var all []struct{ ID, Name string }
+	r.call(t, http.MethodGet, "/client-scopes", nil, &all)
+	for _, s := range all {
+		if s.Name == name {
+			r.call(t, http.MethodPut, "/default-optional-client-scopes/"+s.ID, nil, nil)
+		}
+	}
+}
+
+// changeExternally changes a client's home page directly in Keycloak.
+func (r *keycloakRealm) changeExternally(t *testing.T, id string) (still func() bool) {
+	t.Helper()
+	type client struct {
+		ID      string `json:"id"`
+		Client  string `json:"clientId"`
+		BaseURL string `json:"baseUrl"`
+	}
+	read := func() client {
+		t.Helper()
+		var found []client
+		r.call(t, http.MethodGet, "/clients?clientId="+url.QueryEscape(id), nil, &found)
+		if len(found) != 1 {
+			t.Fatalf("client %q: %+v", id, found)
+		}
+		return found[0]
+	}
+	c := read()
+	c.BaseURL = "https://app.example/home"
+	r.call(t, http.MethodPut, "/clients/"+c.ID, c, nil)
+	return func() bool { return read().BaseURL == "https://app.example/home" }
+}

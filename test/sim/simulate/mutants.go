@@ -1,0 +1,172 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"path"
+	"slices"
+	"strings"
+	"time"
+)
+
+// mutant is a defect that the simulation must find. In the new text of the edit, DEFECT stands for a condition
+// that is true only while this mutant is chosen. One binary can therefore hold all mutants.
+type mutant struct {
+	name  string
+	about string
+	edit  edit
+}
+
+// defectVariable is the environment variable that chooses a mutant.
+const defectVariable = "KEYRAFT_SIM_DEFECT"
+
+func listMutants() []mutant {
+	return []mutant{
+		{"K1", "heartbeats bypass Raft's main loop", edit{"cluster/transport/raft.go",
+			"func (*RaftTransport) SetHeartbeatHandler(func(raft.RPC)) {}",
+			"func (t *RaftTransport) SetHeartbeatHandler(f func(raft.RPC)) { if DEFECT { t.NetworkTransport.SetHeartbeatHandler(f) } }"}},
+		{"K2", "non-voters confirm the leader", edit{"cluster/readindex.go",
+			"need := len(voters)/2 + 1", "need := len(voters)/2 + 1; if DEFECT { voters, _ = n.raftServers() }"}},
+		{"K7", "a start trusts that the newest snapshot was applied", edit{"cluster/reconcile.go",
+			"if v.Index() >= meta.Index {", "if v.Index() >= meta.Index || DEFECT {"}},
+		{"K9", "a restore returns an error after it has switched stores", edit{"fsm/restore.go",
+			`f.cfg.Logger.Warn("cannot remove the old store`, `if DEFECT { return err }; f.cfg.Logger.Warn("cannot remove the old store`}},
+		{"G11", "a client forgets that its tokens had a longer lifetime", edit{"fsm/client.go",
+			"next.UpdateLongestLifetime(tenant, old)", "next.UpdateLongestLifetime(tenant, old); if DEFECT { next.UpdateLongestLifetime(tenant, nil) }"}},
+		{"S11", "a restore keeps the old clients and revocations in memory", edit{"fsm/restore.go",
+			"f.replayed = 0", `if DEFECT && f.View().Index() > 0 { copyField(v, f.View(), "largeTables") }; f.replayed = 0`}},
+		{"no-quorum", "the leader confirms a read without asking the voters", edit{"cluster/readindex.go",
+			"if err := n.confirmTerm(ctx, voters, term); err != nil {", "if err := n.confirmTerm(ctx, voters, term); err != nil && !DEFECT {"}},
+		{"early-read", "a read does not wait until its index is applied", edit{"cluster/freshness.go",
+			"!n.progress.waitBriefly(&n.timers, asked.index)", "!DEFECT && !n.progress.waitBriefly(&n.timers, asked.index)"}},
+		{"never-stale", "a node without a leader issues tokens for ever", edit{"cluster/freshness.go",
+			"age > n.cfg.StalenessBound {", "age > n.cfg.StalenessBound && !DEFECT {"}},
+		{"used-twice", "the state machine accepts a used one-time value", edit{"fsm/client.go",
+			"if string(old.GetProposal()) == string(s.key[:]) {", "if string(old.GetProposal()) == string(s.key[:]) || DEFECT {"}},
+		{"new-key", "a retried proposal gets a new idempotency key", edit{"cluster/propose.go",
+			"u = newUnit(tenant, epoch, count, envelopes)", "if DEFECT { envelopes = changeKey(envelopes) }; u = newUnit(tenant, epoch, count, envelopes)"}},
+		{"local-clock", "the state machine reads the node's clock", edit{"fsm/fsm.go",
+			"b.SetClock(now)", "if DEFECT { now = readWallClock() }; b.SetClock(now)"}},
+		{"restore-forgets", "a restore drops the revocations since the backup", edit{"fsm/rewrite.go",
+			"&& !backup.HasRevocation(e) {", "&& !backup.HasRevocation(e) && !DEFECT {"}},
+		{"restore-replay", "a restore forgets the used one-time values", edit{"fsm/rewrite.go",
+			"if pair.Running == nil ||", "if DEFECT || pair.Running == nil ||"}},
+		{"restore-enables", "a restore enables a client that was disabled since the backup", edit{"fsm/rewrite_records.go",
+			"if r.plan.Exact ||", "if DEFECT || r.plan.Exact ||"}},
+		{"same-number", "two revocations in a row report the same number", edit{"fsm/revoke.go",
+			"seq, err := s.revokeAll(e)", "seq, err := s.revokeAll(e); if DEFECT { seq -= seq % 2 }"}},
+		{"delta-gap", "a delta of several events lacks its first event", edit{"httpapi/gatewayapi/delta.go",
+			"d.Epoch, d.Head = l.Epoch, l.Head", "if DEFECT && len(d.Items) > 1 { d.Items = d.Items[1:] }; d.Epoch, d.Head = l.Epoch, l.Head"}},
+		{"cached-decision", "a gateway does not check a cached token against new revocations", edit{"sdk/gateway/validate.go",
+			"if e.gen.Load() == v.gen {", "if e.gen.Load() == v.gen || DEFECT {"}},
+		{"old-node", "a gateway ignores the age of a node's data", edit{"sdk/gateway/sync.go",
+			"s.g.markFresh(r.response.sent.minus(r.response.age))", "if DEFECT { r.response.age = 0 }; s.g.markFresh(r.response.sent.minus(r.response.age))"}},
+		{"forgotten-gateway", "a receipt leaves out a gateway whose polls no node remembers", edit{"httpapi/gatewayapi/receipt.go",
+			"line := b.newLine(record, &poll, understood)", "if DEFECT && !polled { continue }; line := b.newLine(record, &poll, understood)"}},
+		{"logged-secret", "the first node logs the admin token", edit{"server/server.go",
+			"c.Bootstrap, err = s.buildBootstrap()", `if DEFECT { s.log.Info("first start", "with", s.creds.AdminToken) }; c.Bootstrap, err = s.buildBootstrap()`}},
+	}
+}
+
+// listMutantHelpers returns the functions that some mutants call.
+func listMutantHelpers() []edit {
+	return []edit{
+		{file: "fsm/defect_helpers.go", new: `package fsm
+import ("reflect"; "time")
+func readWallClock() int64 { return time.Now().UnixMilli() }
+func copyField(to, from any, name string) {
+	field := func(of any) reflect.Value {
+		f := reflect.ValueOf(of).Elem().FieldByName(name)
+		return reflect.NewAt(f.Type(), f.Addr().UnsafePointer()).Elem()
+	}
+	field(to).Set(field(from))
+}
+`},
+		{file: "cluster/defect_helpers.go", new: `package cluster
+import ("bytes"; "github.com/keyraft/keyraft/fsm/command")
+func changeKey(envelope []byte) []byte {
+	e, _, _ := command.CutEnvelope(envelope)
+	other := e.Key
+	other[0]++
+	return bytes.Replace(envelope, e.Key[:], other[:], 1)
+}
+`},
+	}
+}
+
+// addMutants adds all mutants to the overlay. Each is off unless defectVariable names it.
+func (o overlay) addMutants(root string) error {
+	edits := listMutantHelpers()
+	var packages []string
+	for _, m := range listMutants() {
+		e := m.edit
+		e.new = strings.ReplaceAll(e.new, "DEFECT", fmt.Sprintf("(chosenDefect == %q)", m.name))
+		edits = append(edits, e)
+		if dir := path.Dir(e.file); !slices.Contains(packages, dir) {
+			packages = append(packages, dir)
+			edits = append(edits, edit{file: dir + "/defect.go", new: fmt.Sprintf("package %s\nimport \"os\"\nvar chosenDefect = os.Getenv(%q)\n", path.Base(dir), defectVariable)})
+		}
+	}
+	return o.apply(root, edits)
+}
+
+// huntMutants runs the ordinary simulation on each chosen mutant until it finds a violation, and prints a
+// Markdown table. It returns an error if a mutant survives the limit of processor time.
+func (r *runner) huntMutants(out io.Writer) error {
+	chosen := slices.DeleteFunc(listMutants(), func(m mutant) bool {
+		return r.mutants != "all" && !slices.Contains(strings.Split(r.mutants, ","), m.name)
+	})
+	if len(chosen) == 0 {
+		return fmt.Errorf("there is no mutant %q; see test/sim/simulate/mutants.go", r.mutants)
+	}
+	_, _ = fmt.Fprint(out, "| Mutant | Defect | Found as | Seed | Histories | CPU seconds |\n|---|---|---|--:|--:|--:|\n")
+	var survivors []string
+	for _, m := range chosen {
+		row, err := r.hunt(m)
+		if err != nil {
+			return err
+		}
+		if row == "" {
+			survivors = append(survivors, m.name)
+			row = "**not found** | | |"
+		}
+		_, _ = fmt.Fprintf(out, "| %s | %s | %s |\n", m.name, m.about, row)
+	}
+	if len(survivors) > 0 {
+		return fmt.Errorf("the simulation did not find %s within %s", strings.Join(survivors, ", "), r.duration)
+	}
+	return nil
+}
+
+// hunt returns the table cells for a mutant that was found, or "". A violation counts only if the same
+// histories pass without the defect.
+func (r *runner) hunt(m mutant) (string, error) {
+	histories := 0
+	var cpu time.Duration
+	for number := r.first; cpu < r.duration; number++ {
+		got, err := r.runSeed(number, r.perSeed, m.name)
+		if err != nil {
+			return "", err
+		}
+		histories += got.Histories
+		cpu += got.CPU
+		v := got.Violation
+		if v == nil {
+			continue
+		}
+		upTo := v.History
+		if v.Invariant == "crash" {
+			upTo = r.perSeed // the history is unknown
+		}
+		control, err := r.runSeed(number, upTo, "")
+		if err != nil {
+			return "", err
+		}
+		if control.Violation != nil {
+			return "", fmt.Errorf("a violation without any mutant: %s", control.Violation)
+		}
+		r.logf("%s: %s", m.name, v)
+		return fmt.Sprintf("%s | %d | %d | %.1f", v.Invariant, number, histories+upTo-got.Histories, cpu.Seconds()), nil
+	}
+	return "", nil
+}

@@ -1,0 +1,35 @@
+package gobench
+
+import (
+	"crypto/sha256"
+	"testing"
+	"time"
+
+	"github.com/keyraft/keyraft/test/testutil/testsuite"
+)
+
+// TestCPU checks that only CPU time spent inside the loop is counted.
+func TestCPU(t *testing.T) {
+	burn := func(long time.Duration) {
+		begun, known := used()
+		if !known {
+			testsuite.Missing(t, "the CPU time of a process is not known on this system")
+		}
+		for sum := [32]byte{}; ; sum = sha256.Sum256(sum[:]) {
+			if now, _ := used(); now-begun >= long {
+				return
+			}
+		}
+	}
+	r := testing.Benchmark(func(b *testing.B) {
+		burn(20 * time.Millisecond)
+		end := MeasureCPU(b)
+		for b.Loop() {
+			burn(2 * time.Millisecond)
+		}
+		end(2)
+	})
+	if got := time.Duration(r.Extra["cpu-ns/op"]); got < time.Millisecond || got > 10*time.Millisecond {
+		t.Errorf("%s an operation, want a millisecond or little more", got)
+	}
+}

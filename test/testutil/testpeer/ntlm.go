@@ -1,0 +1,63 @@
+package testpeer
+
+import (
+	"bufio"
+	"io"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/keyraft/keyraft/test/testutil/testsuite"
+)
+
+// NTLMClient generates NTLM client messages with Samba's ntlm_auth.
+type NTLMClient struct {
+	in  io.Writer
+	out *bufio.Reader
+}
+
+// NewNTLMClient starts an NTLM client for a user. It needs no domain controller. options are smb.conf
+// settings, for example to select a weaker protocol version.
+func NewNTLMClient(t testing.TB, domain, name, password string, options ...string) *NTLMClient {
+	t.Helper()
+	args := []string{"--helper-protocol=ntlmssp-client-1", "--domain=" + domain, "--username=" + name, "--password=" + password}
+	for _, o := range options {
+		args = append(args, "--option="+o)
+	}
+	cmd := exec.Command(testsuite.Program(t, "ntlm_auth", "winbind"), args...)
+	in, err := cmd.StdinPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	out, err := cmd.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = in.Close(); _ = cmd.Process.Kill(); _ = cmd.Wait() })
+	return &NTLMClient{in, bufio.NewReader(out)}
+}
+
+// NegotiateMessage returns the first NTLM message in base64.
+func (c *NTLMClient) NegotiateMessage(t testing.TB) string { t.Helper(); return c.sendLine(t, "YR") }
+
+// AuthenticateMessage returns the response to an NTLM challenge in base64.
+func (c *NTLMClient) AuthenticateMessage(t testing.TB, challenge string) string {
+	t.Helper()
+	return c.sendLine(t, "TT "+challenge)
+}
+
+func (c *NTLMClient) sendLine(t testing.TB, line string) string {
+	t.Helper()
+	if _, err := io.WriteString(c.in, line+"\n"); err != nil {
+		t.Fatal(err)
+	}
+	answer, err := c.out.ReadString('\n')
+	kind, message, ok := strings.Cut(strings.TrimSpace(answer), " ")
+	if err != nil || !ok || kind != "YR" && kind != "KK" && kind != "AF" {
+		t.Fatalf("the client says %q, %v", answer, err)
+	}
+	return message
+}
