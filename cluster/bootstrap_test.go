@@ -8,11 +8,13 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // TestFoundingGoesOnWhereItBroke checks that bootstrap resumes if the first start stopped after creating the
@@ -24,7 +26,7 @@ func TestFoundingGoesOnWhereItBroke(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer func() { _ = taken.Close() }()
-	ctx, cancel := context.WithTimeout(t.Context(), require.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Patience)
 	defer cancel()
 	cfg := cluster.Config{
 		DataDir: t.TempDir(), NodeID: "n1", BindAddr: taken.Addr().String(), Keyring: keys,

@@ -5,12 +5,13 @@ import (
 	"context"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/cluster/peer"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testcluster"
 )
 

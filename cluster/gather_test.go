@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
 )
 
 func TestAGathererPassesOnWhatThePollerFinds(t *testing.T) {

@@ -11,9 +11,10 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster/transport"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // tcpLayer is a plain TCP stream layer. The fast path that R1 disables is in raft's own transport.
@@ -65,7 +66,7 @@ func deposeDuringWrite(t *testing.T, round int) {
 	a, err := raft.NewRaft(config, noopFSM{}, store, store, snaps, trans)
 	require.NoError(t, err)
 	defer func() { _ = a.Shutdown().Error() }()
-	require.Eventually(t, "a leader", func() bool { return a.State() == raft.Leader && a.Barrier(0).Error() == nil })
+	testwait.Until(t, "a leader", func() bool { return a.State() == raft.Leader && a.Barrier(0).Error() == nil })
 	term := a.CurrentTerm()
 	before := a.LastIndex()
 	heartbeat := &raft.AppendEntriesRequest{

@@ -5,11 +5,12 @@ import (
 	"log/slog"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/net/member"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // TestNoCommandBeforeEveryNodeKnowsIt checks that a node refuses a command above the cluster's feature level

@@ -6,8 +6,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
-
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
 )
 
 // TestAnUncommittedEntryAfterTheSnapshotIsReplaced starts a follower with a snapshot up to index 907, and a log

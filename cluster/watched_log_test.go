@@ -4,8 +4,7 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
 )
 
 // TestSnapshotBelowTheEndOfTheLog checks when the removal of a log halts the node. The leader's snapshot is at

@@ -12,10 +12,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/storage"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // hashAtLevel applies a golden case to a cluster at the feature level, and then deletes what has expired. It

@@ -3,9 +3,10 @@ package fsm
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 func TestAnUpgradePublishesSubscriptions(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -18,7 +19,7 @@ import (
 	"github.com/keyraft/keyraft/internal/limit/admission"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // busyServer is a server that starts a batch of waiting requests only when the test says so.
@@ -117,7 +118,7 @@ func (s *busyServer) overload(clients ...string) {
 		require.NoError(s.t, err)
 		s.read(p)
 	}
-	require.Eventually(s.t, "the probe", s.probing.Load)
+	testwait.Until(s.t, "the probe", s.probing.Load)
 	s.clock.Add(int64(admission.SlowProbe))
 }
 
@@ -137,7 +138,7 @@ func (s *busyServer) queue(lane admission.Lane, count int, raw func(i int) strin
 
 func (s *busyServer) awaitWaiting(lane admission.Lane, want int) {
 	s.t.Helper()
-	require.Eventually(s.t, fmt.Sprint(want, " waiting requests"), func() bool { return s.AdmissionLoad(lane).Waiting == want })
+	testwait.Until(s.t, fmt.Sprint(want, " waiting requests"), func() bool { return s.AdmissionLoad(lane).Waiting == want })
 }
 
 func (s *busyServer) queueOne(lane admission.Lane, path, form string) pendingRequest {

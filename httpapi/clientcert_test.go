@@ -16,7 +16,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // certEchoRoutes returns a route that responds with the client certificate's serial number and the length of
@@ -67,7 +67,7 @@ func TestWhoMayNameAClientsCertificate(t *testing.T) {
 	text := url.PathEscape(string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: pair.Certificate[0]})))
 	loopback := httpapi.Proxies{netip.MustParsePrefix("127.0.0.0/8")}
 	others := httpapi.Proxies{netip.MustParsePrefix("192.0.2.0/24")}
-	client := &http.Client{Timeout: require.Patience}
+	client := &http.Client{Timeout: testwait.Patience}
 	defer client.CloseIdleConnections()
 	for _, tt := range []struct {
 		name    string
@@ -121,7 +121,7 @@ func TestTheConnectionsCertificate(t *testing.T) {
 	} {
 		s := start(t, httpapi.Config{Routes: certEchoRoutes(), Proxies: tt.proxies, ClientCerts: tt.certs, TLS: &tls.Config{Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequestClientCert, MinVersion: tls.VersionTLS12}})
 		transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, Certificates: tt.shows, MinVersion: tls.VersionTLS12}}
-		if got := fetch(t, &http.Client{Timeout: require.Patience, Transport: transport}, "https://"+s.addr+"/cert", tt.headers...); got != tt.want {
+		if got := fetch(t, &http.Client{Timeout: testwait.Patience, Transport: transport}, "https://"+s.addr+"/cert", tt.headers...); got != tt.want {
 			t.Errorf("%s: %s, want %s", tt.name, got, tt.want)
 		}
 		transport.CloseIdleConnections()

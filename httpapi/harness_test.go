@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
 	"go.uber.org/goleak"
 
@@ -23,7 +24,7 @@ import (
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 func TestMain(m *testing.M) {
@@ -153,7 +154,7 @@ func routes() []httpapi.Route {
 		{Method: "GET", Path: "/.well-known/oauth-authorization-server", Aliases: []string{"/.well-known/oauth-authorization-server/t/{tenant}"}, Serve: plain},
 		{Method: "GET", Path: "/fails/{id}", Class: httpapi.OAuth, Serve: serveNamedError},
 		{Method: "GET", Path: "/admin/v1/fails/{id}", Class: httpapi.Admin, Serve: serveNamedError},
-		{Method: "POST", Path: "/upload", Class: httpapi.Admin, Stream: true, Timeout: require.Patience, Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
+		{Method: "POST", Path: "/upload", Class: httpapi.Admin, Stream: true, Timeout: testwait.Patience, Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
 			n, err := io.Copy(io.Discard, httpapi.BodyReader(c))
 			if err != nil {
 				return httpapi.NewProblem(400, "invalid_request", "", "the upload is cut short")
@@ -228,7 +229,7 @@ func sendRaw(t testing.TB, addr, raw string, want int) []testResponse {
 func sendOn(t testing.TB, conn net.Conn, raw string, want int) []testResponse {
 	t.Helper()
 	defer func() { _ = conn.Close() }()
-	_ = conn.SetDeadline(time.Now().Add(require.Patience))
+	_ = conn.SetDeadline(time.Now().Add(testwait.Patience))
 	wrote := make(chan struct{})
 	go func() {
 		defer close(wrote)

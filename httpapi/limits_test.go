@@ -9,7 +9,7 @@ import (
 
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 func dial(t *testing.T, addr string) net.Conn {
@@ -19,7 +19,7 @@ func dial(t *testing.T, addr string) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
-	_ = conn.SetDeadline(time.Now().Add(require.Patience))
+	_ = conn.SetDeadline(time.Now().Add(testwait.Patience))
 	return conn
 }
 

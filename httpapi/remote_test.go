@@ -10,7 +10,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // TestHTT14WhoIsBelievedAboutAddresses checks that the client address is the rightmost hop that is not a
@@ -21,7 +21,7 @@ func TestHTT14WhoIsBelievedAboutAddresses(t *testing.T) {
 		c.SetBodyString(httpapi.ClientIP(c))
 		return nil
 	}}}
-	client := &http.Client{Timeout: require.Patience}
+	client := &http.Client{Timeout: testwait.Patience}
 	defer client.CloseIdleConnections()
 	ask := func(s *testServer, lines []string) string {
 		t.Helper()

@@ -19,7 +19,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // TestErrorForms checks that the route's class determines the error format.
@@ -335,7 +335,7 @@ func TestHTT11NoCanaryOfAnotherRequest(t *testing.T) {
 		return httpapi.WriteJSON(c, 200, map[string]string{"canary": form.Get("canary"), "id": httpapi.PathParam(c, "id"), "tenant": httpapi.TenantID(c)})
 	}
 	s := start(t, httpapi.Config{Routes: []httpapi.Route{{Method: "POST", Path: "/keep/{id}", Tenanted: true, Serve: keep}}})
-	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 4}, Timeout: require.Patience}
+	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 4}, Timeout: testwait.Patience}
 	defer client.CloseIdleConnections()
 	var wg sync.WaitGroup
 	for worker := range 8 {
@@ -409,7 +409,7 @@ func TestShutdown(t *testing.T) {
 	<-began
 	done := make(chan error, 1)
 	go func() {
-		ctx, cancel := context.WithTimeout(context.Background(), require.Patience)
+		ctx, cancel := context.WithTimeout(context.Background(), testwait.Patience)
 		defer cancel()
 		done <- s.Shutdown(ctx)
 	}()
@@ -497,7 +497,7 @@ func TestShutdownWhileServeStarts(t *testing.T) {
 			if err != nil {
 				t.Fatalf("Serve: %v", err)
 			}
-		case <-time.After(require.Patience):
+		case <-time.After(testwait.Patience):
 			t.Fatal("Serve did not return after Shutdown")
 		}
 	}

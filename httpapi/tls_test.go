@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 func selfSigned(t *testing.T) (tls.Certificate, *x509.CertPool) {
@@ -50,7 +50,7 @@ func TestHTT15TLS(t *testing.T) {
 		served  bool
 	}{{"TLS 1.3", tls.VersionTLS13, true}, {"TLS 1.2", tls.VersionTLS12, true}, {"TLS 1.1", tls.VersionTLS11, false}} {
 		conf := &tls.Config{RootCAs: pool, MinVersion: tt.version, MaxVersion: tt.version, NextProtos: []string{"h2", "http/1.1"}}
-		client := &http.Client{Timeout: require.Patience, Transport: &http.Transport{TLSClientConfig: conf}}
+		client := &http.Client{Timeout: testwait.Patience, Transport: &http.Transport{TLSClientConfig: conf}}
 		resp, err := client.Get("https://" + s.addr + "/plain")
 		if tt.served != (err == nil) {
 			t.Errorf("%s: %v, want served %v", tt.name, err, tt.served)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // TestHTT05UnreadableIsAnsweredForEveryClass checks that a malformed header gives a problem document that
@@ -79,7 +79,7 @@ func TestDurationIsTheRequests(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer func() { _ = conn.Close() }()
-		_ = conn.SetDeadline(time.Now().Add(require.Patience))
+		_ = conn.SetDeadline(time.Now().Add(testwait.Patience))
 		in := bufio.NewReader(conn)
 		good := rawRequest("GET /plain HTTP/1.1", "Host: a", "", "")
 		before := len(s.seen.all())

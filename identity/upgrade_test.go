@@ -4,9 +4,10 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/identity"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // TestUserChangesBeforeMailLevel checks that ordinary changes set no field that an older node lacks (ADR 100).

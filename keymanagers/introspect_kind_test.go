@@ -3,8 +3,9 @@ package keymanagers
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/sdk/verify"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // TestIntrospectedJWTKinds checks that an active introspection response does not admit ID tokens (MISS-P17).

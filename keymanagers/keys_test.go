@@ -17,8 +17,8 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/keymanagers"
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // TestKeysOfAServerInTrouble checks that new keys are loaded, and that the last keys stay in use while the
@@ -48,7 +48,7 @@ func TestKeysOfAServerInTrouble(t *testing.T) {
 	look := func(want string) error {
 		t.Helper()
 		n.AdvanceClock(10 * time.Minute) // nobody has looked for a while
-		ctx, cancel := context.WithTimeout(t.Context(), require.Patience)
+		ctx, cancel := context.WithTimeout(t.Context(), testwait.Patience)
 		defer cancel()
 		_, err := keys.HandleRefresh(ctx, "", question)
 		has, _ := n.FSM.View().KeyManagerKeys("default", "corp")

@@ -6,10 +6,11 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/keymanagers"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // rotatingConnector replaces the registration access token on every read and update (RFC 7592 §2).

@@ -20,9 +20,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/loadgen"
 	"github.com/keyraft/keyraft/test/testutil/gobench"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // memoryListener accepts the connections that are sent to it.

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
 )
 
 // newPEMPair returns a certificate that is valid for a day, and its key.

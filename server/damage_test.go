@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
 )
 
 // TestMissR10MissR11SmallFilesAtStart damages the small files of a data folder. A start with --bootstrap must

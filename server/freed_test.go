@@ -10,8 +10,10 @@ import (
 	"testing"
 	"weak"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testkey"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 func TestAStoppedServerIsFreed(t *testing.T) {
@@ -27,7 +29,7 @@ func TestAStoppedServerIsFreed(t *testing.T) {
 		"the services":     watchFreed(s.services),
 		"the signing keys": watchFreed(s.services.SigningKeys),
 	} {
-		require.Eventually(t, "the collection of "+part, isFreed)
+		testwait.Until(t, "the collection of "+part, isFreed)
 	}
 }
 
@@ -50,7 +52,7 @@ func serveOneTokenAndStop(t *testing.T) *Server {
 	ended := make(chan error, 1)
 	go func() { ended <- s.Run(ctx) }()
 	var ready map[string]string
-	require.NoError(t, json.Unmarshal(require.Receive(t, "the ready line", out), &ready))
+	require.NoError(t, json.Unmarshal(testwait.Receive(t, "the ready line", out), &ready))
 
 	req, err := http.NewRequest(http.MethodPost, s.URL()+"/oauth2/token", strings.NewReader("grant_type=client_credentials"))
 	require.NoError(t, err)
@@ -64,6 +66,6 @@ func serveOneTokenAndStop(t *testing.T) *Server {
 	}
 
 	stop()
-	require.NoError(t, require.Receive(t, "the end of Run", ended))
+	require.NoError(t, testwait.Receive(t, "the end of Run", ended))
 	return s
 }

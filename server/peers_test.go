@@ -17,11 +17,13 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/cluster/ca"
 	"github.com/keyraft/keyraft/internal/crypto/peerproof"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/server/config"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 const (
@@ -274,7 +276,7 @@ func TestPeersJoinThroughARelay(t *testing.T) {
 		cancel()
 		require.NoError(t, <-ended)
 	}()
-	require.Receive(t, "the member to be ready", out)
+	testwait.Receive(t, "the member to be ready", out)
 	direct := member.api.Addr().String()
 	forward := func(question []byte) []byte {
 		return callMember(t, "POST", "http://"+direct+peerproof.Path, "", question)

@@ -8,11 +8,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
 	apitest "github.com/keyraft/keyraft/test/api"
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // mountSmallDisk mounts a file system of 48 MiB. It skips the test if this user may not mount.
@@ -42,7 +43,7 @@ func fillDisk(t *testing.T, dir string, leave int64) {
 // awaitDiskLine waits until /readyz?verbose says ready, and its line about the disk contains text.
 func awaitDiskLine(t *testing.T, c *apitest.Client, text string) {
 	t.Helper()
-	require.Eventually(t, "the line about the disk to say "+text, func() bool {
+	testwait.Until(t, "the line about the disk to say "+text, func() bool {
 		var report struct {
 			Checks []struct {
 				Name, Reason string
@@ -102,9 +103,9 @@ func TestD1ARealDiskFills(t *testing.T) {
 		}
 	}
 	awaitDiskLine(t, admin, "")
-	require.Eventually(t, "the ballast", hasBallast)
+	testwait.Until(t, "the ballast", hasBallast)
 	require.NoError(t, os.Remove(ballast)) // "to save space"
-	require.Eventually(t, "a new ballast", hasBallast)
+	testwait.Until(t, "a new ballast", hasBallast)
 
 	fillDisk(t, disk, 6<<20)
 	awaitDiskLine(t, admin, "storage.low_space")
@@ -121,7 +122,7 @@ func TestD1ARealDiskFills(t *testing.T) {
 
 	fillDisk(t, disk, 1<<20)
 	awaitDiskLine(t, admin, "storage.full_space")
-	require.Eventually(t, "the ballast to be given back", func() bool { return !hasBallast() })
+	testwait.Until(t, "the ballast to be given back", func() bool { return !hasBallast() })
 	assertRefused(opaque, "/oauth2/revoke", "token="+second)
 	jwt.Await(200, "POST", "/oauth2/token", grant)
 	assertActive(second, true)
@@ -135,5 +136,5 @@ func TestD1ARealDiskFills(t *testing.T) {
 	opaque.Await(200, "POST", "/oauth2/token", grant)
 	admin.Await(201, "POST", "/admin/v1/clients", `{"client_id":"late"}`)
 	assertActive(first, false)
-	require.Eventually(t, "the ballast to return", hasBallast)
+	testwait.Until(t, "the ballast to return", hasBallast)
 }

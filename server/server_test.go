@@ -17,8 +17,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/keyraft/keyraft/server/config"
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testkey"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // brokenWriter simulates a closed standard output.
@@ -64,7 +64,7 @@ func runServer(ctx context.Context, cfg config.Config, stdout io.Writer) error {
 // runUntilReady runs a node until it is ready, and stops it again after use.
 func runUntilReady(t *testing.T, cfg config.Config, use func(ready map[string]any)) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), require.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Patience)
 	defer cancel()
 	out, ended := make(firstLine, 1), make(chan error, 1)
 	go func() { ended <- runServer(ctx, cfg, out) }()
@@ -91,7 +91,7 @@ func TestAdminTokenOutlivesAStartThatFailed(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	cfg := nodeConfig(t, map[string]string{"data-dir": dir})
-	ctx, cancel := context.WithTimeout(t.Context(), require.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Patience)
 	defer cancel()
 	if err := runServer(ctx, cfg, brokenWriter{}); !errors.Is(err, io.ErrClosedPipe) {
 		t.Fatalf("a start whose ready line nobody reads: %v", err)

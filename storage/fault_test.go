@@ -14,9 +14,10 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/faketime"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // fatalRecorder records calls of Options.Fatal.
@@ -157,7 +158,7 @@ func TestFirstWriteErrorBreaksTheStore(t *testing.T) {
 			if err := db.Flush(); !errors.Is(err, ErrBroken) || !errors.Is(err, syscall.EIO) {
 				t.Errorf("flush: %v", err)
 			}
-			require.Receive(t, "Fatal", fatal.first)
+			testwait.Receive(t, "Fatal", fatal.first)
 			inject.Off()
 			assertBroken(t, db)
 			if n := hits.Load(); n != 1 {
@@ -183,7 +184,7 @@ func TestAFailedManifestCausesNoBusyLoop(t *testing.T) {
 		}
 		return nil
 	})}
-	db := open(t, "db", Options{FS: errorfs.Wrap(vfs.NewMem(), inject), Fatal: newFatalRecorder().call, Stall: require.Patience})
+	db := open(t, "db", Options{FS: errorfs.Wrap(vfs.NewMem(), inject), Fatal: newFatalRecorder().call, Stall: testwait.Patience})
 	require.NoError(t, db.beginCall()) // such as a stalled commit, which keeps the store from closing
 	endCall := sync.OnceFunc(db.guard.endCall)
 	defer endCall()
@@ -192,13 +193,13 @@ func TestAFailedManifestCausesNoBusyLoop(t *testing.T) {
 	if err := db.Flush(); !errors.Is(err, ErrBroken) {
 		t.Fatalf("flush: %v", err)
 	}
-	require.Eventually(t, "Pebble to repeat the flush", func() bool { return db.counters.backgroundErrors.Load() >= 3 })
+	testwait.Until(t, "Pebble to repeat the flush", func() bool { return db.counters.backgroundErrors.Load() >= 3 })
 	attempts := db.counters.backgroundErrors.Load()
 	if most := 1 + uint64(time.Since(begun)/retryPause); attempts > most { // a slow machine only raises the bound
 		t.Errorf("%d attempts, but the pauses allow only %d", attempts, most)
 	}
 	endCall()
-	require.Receive(t, "the store to close itself", db.end)
+	testwait.Receive(t, "the store to close itself", db.end)
 	assertBroken(t, db)
 }
 
@@ -239,7 +240,7 @@ func assertBroken(t *testing.T, db *DB) {
 			t.Errorf("%s of a broken store: %v", what, err)
 		}
 	}
-	require.Receive(t, "Done", db.Done())
+	testwait.Receive(t, "Done", db.Done())
 }
 
 // TestAWriteThatHangsBreaksTheStore: the latch closes while the write is blocked,
@@ -263,7 +264,7 @@ func TestAWriteThatHangsBreaksTheStore(t *testing.T) {
 	if err := db.Flush(); !errors.Is(err, ErrBroken) {
 		t.Errorf("flush: %v", err)
 	}
-	require.Receive(t, "Fatal", fatal.first)
+	testwait.Receive(t, "Fatal", fatal.first)
 	assertBroken(t, db)
 	if err := db.Close(); !errors.Is(err, ErrBroken) {
 		t.Errorf("close: %v", err)
@@ -291,7 +292,7 @@ func TestAReadErrorBreaksTheStore(t *testing.T) {
 	if _, err := db.Get([]byte("a")); !errors.Is(err, ErrBroken) {
 		t.Errorf("get: %v", err)
 	}
-	require.Receive(t, "Fatal", fatal.first)
+	testwait.Receive(t, "Fatal", fatal.first)
 	assertBroken(t, db)
 }
 
@@ -318,7 +319,7 @@ func TestABitFlipInATableIsNeverServed(t *testing.T) {
 	if !errors.Is(err, ErrBroken) {
 		t.Errorf("scan over a damaged block: %v", err)
 	}
-	require.Receive(t, "Fatal", fatal.first)
+	testwait.Receive(t, "Fatal", fatal.first)
 }
 
 func corruptTable(t *testing.T, disk *vfs.MemFS) {
@@ -375,7 +376,7 @@ func TestLatchIsSharedBetweenStores(t *testing.T) {
 	latch := NewLatch(fatal.call)
 	db := open(t, "db", Options{FS: vfs.NewMem(), Latch: latch})
 	_ = latch.Trip(errors.New("the raft log failed"))
-	require.Receive(t, "Fatal", fatal.first)
+	testwait.Receive(t, "Fatal", fatal.first)
 	assertBroken(t, db)
 	if _, err := Open("other", Options{FS: vfs.NewMem(), Latch: latch}); !errors.Is(err, ErrBroken) {
 		t.Errorf("open under a closed latch: %v", err)

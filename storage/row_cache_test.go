@@ -10,9 +10,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
-
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // openCached opens a store in memory that caches the given tables.

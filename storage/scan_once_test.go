@@ -3,7 +3,7 @@ package storage
 import (
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
 )
 
 func TestScanOnceLeavesTheCacheEmpty(t *testing.T) {

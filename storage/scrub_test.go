@@ -10,8 +10,9 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // openColdStore returns a store with one table of many blocks, and the path of that table.
@@ -30,7 +31,7 @@ func openColdStore(t *testing.T) (*DB, string) {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = db.CloseDirty() })
 	// Pebble reads a table's metadata in the background. Load it now, so that only the scrub meets the damage.
-	require.Eventually(t, "the statistics of the table", func() bool {
+	testwait.Until(t, "the statistics of the table", func() bool {
 		return db.pebble.Metrics().Table.InitialStatsCollectionComplete
 	})
 	tables, err := db.tableFiles()

@@ -12,9 +12,9 @@ import (
 	"testing"
 
 	"github.com/go-jose/go-jose/v4"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/verify"
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/tokens"
 )
 

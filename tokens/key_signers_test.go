@@ -8,16 +8,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/signers"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
 	"github.com/keyraft/keyraft/test/testutil/testsigner"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -92,7 +93,7 @@ func TestSlowDeviceDelaysNoOtherRotation(t *testing.T) {
 			slow <- err
 		}()
 	}
-	require.Eventually(t, "both generations", func() bool { return h.ReadCounts().Queued == 2 })
+	testwait.Until(t, "both generations", func() bool { return h.ReadCounts().Queued == 2 })
 	_, err := k.job.RotateKey(t.Context(), "default", "ES256", true)
 	d.SignalLatest("CONT")
 	require.NoError(t, errors.Join(err, <-slow, <-slow))

@@ -9,12 +9,13 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/sdk/verify"
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testkey"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -187,7 +188,7 @@ func TestRSALaneIsBounded(t *testing.T) {
 	ps := k.claims("orders")
 	ps.Alg = "PS256"
 	k.mustMintJWT(t, ps) // opened
-	ctx, cancel := context.WithTimeout(context.Background(), require.Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testwait.Patience)
 	defer cancel()
 	const callers = 2000
 	results := make(chan error, callers)

@@ -14,10 +14,11 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 func benchSigner(t testing.TB) *signer {

@@ -4,8 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/cluster/ca"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 func TestJoinToken(t *testing.T) {

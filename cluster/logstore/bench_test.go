@@ -9,8 +9,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
-
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
 )
 
 // BenchmarkBareApply measures raft alone on this package's stores, as a baseline for Keyraft's writes. It

@@ -11,8 +11,7 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
 )
 
 // appendEach stores each entry with its own sync.

@@ -3,7 +3,7 @@ package logstore
 import (
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
 )
 
 // TestK24TheFileReusesItsFreePages writes and deletes the same burst three times. The file keeps its size, and

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // faultyEngine injects faults before and after writes to the real engine.
@@ -94,7 +94,7 @@ func (f *fatalRecorder) call(error) {
 
 func (f *fatalRecorder) wait(t *testing.T) {
 	t.Helper()
-	require.Receive(t, "a call of Fatal", f.first)
+	testwait.Receive(t, "a call of Fatal", f.first)
 }
 
 func logPath(t *testing.T) string { return filepath.Join(t.TempDir(), "raft", "log.db") }

@@ -10,9 +10,10 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/faketime"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // recordingFSM is an FSM that records applied entries.
@@ -120,7 +121,7 @@ func startCluster(t *testing.T, n int) []*testNode {
 
 func waitForLeader(t *testing.T, nodes []*testNode) (lead *testNode) {
 	t.Helper()
-	require.Eventually(t, "a leader", func() bool {
+	testwait.Until(t, "a leader", func() bool {
 		for _, n := range nodes {
 			if n.raft.State() == raft.Leader {
 				lead = n
@@ -143,7 +144,7 @@ func TestRaftRunsOnIt(t *testing.T) {
 			require.NoError(t, lead.raft.Apply(fmt.Appendf(nil, "line %d", i), 5*time.Second).Error())
 		}
 		for _, n := range nodes {
-			require.Eventually(t, "all lines everywhere", func() bool { return n.fsm.count() == 60 })
+			testwait.Until(t, "all lines everywhere", func() bool { return n.fsm.count() == 60 })
 		}
 		snap := lead.raft.Snapshot()
 		require.NoError(t, snap.Error())
@@ -156,7 +157,7 @@ func TestRaftRunsOnIt(t *testing.T) {
 		require.NoError(t, lead.raft.Restore(meta, bytes.NewReader(state), 10*time.Second))
 		require.NoError(t, lead.raft.Apply([]byte("four"), 5*time.Second).Error())
 		for _, n := range nodes {
-			require.Eventually(t, "the restored lines everywhere", func() bool { return n.fsm.count() == 4 })
+			testwait.Until(t, "the restored lines everywhere", func() bool { return n.fsm.count() == 4 })
 			first, err1 := n.store.log.FirstIndex()
 			last, err2 := n.store.log.LastIndex()
 			if err1 != nil || err2 != nil || first <= 500 {

@@ -5,9 +5,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
-
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 func TestEverySingleBitCounts(t *testing.T) {

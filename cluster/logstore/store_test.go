@@ -16,10 +16,11 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/storage"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 func TestStoreReopenRead(t *testing.T) {
@@ -354,7 +355,7 @@ func TestK26ASecondHandleIsToldSoonByWhom(t *testing.T) {
 func TestK26ASecondProcessIsToldSoonByWhom(t *testing.T) {
 	t.Parallel()
 	path := logPath(t)
-	ctx, cancel := context.WithTimeout(t.Context(), require.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Patience)
 	defer cancel()
 	holder := exec.CommandContext(ctx, os.Args[0])
 	holder.Env = append(os.Environ(), holdEnv+"="+path)

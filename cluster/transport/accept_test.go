@@ -10,9 +10,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/cluster/ca"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // failingListener is a listener whose first Accept calls fail with EMFILE.
@@ -62,7 +64,7 @@ func TestAcceptGoesOnAfterRunningOutOfFiles(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		m, s, a := newFailingMux(t, 5)
-		ctx, cancel := context.WithTimeout(t.Context(), require.Patience)
+		ctx, cancel := context.WithTimeout(t.Context(), testwait.Patience)
 		defer cancel()
 		taken := make(chan error, 1)
 		go func() {
@@ -87,7 +89,7 @@ func TestAcceptPausesAndClosesAtOnce(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		m, s, _ := newFailingMux(t, 1<<40)
-		require.Eventually(t, "four attempts", func() bool { return s.calls.Load() >= 4 })
+		testwait.Until(t, "four attempts", func() bool { return s.calls.Load() >= 4 })
 		started, asked := time.Now(), s.calls.Load()
 		require.NoError(t, m.Close())
 		if d := time.Since(started); d > 0 {

@@ -6,9 +6,10 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster/transport"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // TestRaftRunsOnIt checks that three real nodes elect a leader and replicate when heartbeats go through the
@@ -48,13 +49,13 @@ func TestRaftRunsOnIt(t *testing.T) {
 		}
 		return nil
 	}
-	require.Eventually(t, "a leader", func() bool { return leader() != nil })
-	require.Eventually(t, "a write", func() bool {
+	testwait.Until(t, "a leader", func() bool { return leader() != nil })
+	testwait.Until(t, "a write", func() bool {
 		r := leader() // look up again: a slow machine may elect twice
 		return r != nil && r.Apply([]byte("x"), wait).Error() == nil
 	})
 	for _, r := range nodes {
-		require.Eventually(t, "the write at every node", func() bool {
+		testwait.Until(t, "the write at every node", func() bool {
 			l := leader()
 			return l != nil && r.AppliedIndex() >= l.CommitIndex() && l.CommitIndex() > 1
 		})
@@ -62,6 +63,6 @@ func TestRaftRunsOnIt(t *testing.T) {
 	// Without a write followers hear of their leader by heartbeats alone.
 	quiet := time.Now()
 	for _, r := range nodes {
-		require.Eventually(t, "a heartbeat", func() bool { return r.State() == raft.Leader || r.LastContact().After(quiet) })
+		testwait.Until(t, "a heartbeat", func() bool { return r.State() == raft.Leader || r.LastContact().After(quiet) })
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"net"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/health/grpc_health_v1"
@@ -12,7 +13,6 @@ import (
 
 	"github.com/keyraft/keyraft/cluster/ca"
 	"github.com/keyraft/keyraft/cluster/transport"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // identityServer is a health server that records each caller's identity.

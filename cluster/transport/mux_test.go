@@ -22,11 +22,12 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster/ca"
 	"github.com/keyraft/keyraft/cluster/transport"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // selfSigned returns a self-signed certificate with a member's names.
@@ -387,7 +388,7 @@ func TestIdleAndGarbage(t *testing.T) {
 			t.Errorf("%d of 40 idle connections were closed at once, want the 32 above the limit of 8", got)
 		}
 		peer := listen(t, cluster.config(t, "n2"))
-		require.Eventually(t, "a member comes in after the idle ones have run out", func() bool {
+		testwait.Until(t, "a member comes in after the idle ones have run out", func() bool {
 			c, err := peer.RaftLayer().Dial(raft.ServerAddress(addr), wait)
 			if err != nil {
 				return false
@@ -437,7 +438,7 @@ func TestMembersDontCount(t *testing.T) {
 	for _, c := range joiners {
 		_ = c.Close()
 	}
-	require.Eventually(t, "closed joiners give back their places", func() bool {
+	testwait.Until(t, "closed joiners give back their places", func() bool {
 		c, err := join()
 		if err != nil {
 			return false

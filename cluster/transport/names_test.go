@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // TestMissR17LastGoodAnswer checks that a name keeps its last good address while DNS fails or is silent, and
@@ -39,7 +39,7 @@ func TestMissR17LastGoodAnswer(t *testing.T) {
 	expect("while DNS is silent", "192.0.2.1:9764", "[2001:db8::1]:9764")
 	answers <- nil
 	expect("after a failure", "192.0.2.1:9764", "[2001:db8::1]:9764")
-	require.Eventually(t, "the new address", func() bool {
+	testwait.Until(t, "the new address", func() bool {
 		select {
 		case answers <- []string{"192.0.2.2"}:
 		default:

@@ -9,9 +9,10 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster/transport"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 type emptyFSM struct{}
@@ -69,7 +70,7 @@ func startBareNodes(t *testing.T) (leader, voter, nonVoter *bareNode) {
 	nonVoter.trans.Attach(nonVoter.Raft)
 	elect := &raft.TimeoutNowRequest{RPCHeader: newHeartbeatRequest("").RPCHeader}
 	require.NoError(t, voter.trans.TimeoutNow(leader.id, leader.trans.LocalAddr(), elect, &raft.TimeoutNowResponse{}))
-	require.Eventually(t, "a leader", func() bool { return leader.State() == raft.Leader })
+	testwait.Until(t, "a leader", func() bool { return leader.State() == raft.Leader })
 	return leader, voter, nonVoter
 }
 
@@ -82,7 +83,7 @@ func (n *bareNode) commitEntry(t *testing.T) uint64 {
 
 func (n *bareNode) awaitCommit(t *testing.T, index uint64) {
 	t.Helper()
-	require.Eventually(t, "the commit at "+string(n.id), func() bool { return n.CommitIndex() >= index })
+	testwait.Until(t, "the commit at "+string(n.id), func() bool { return n.CommitIndex() >= index })
 }
 
 func TestANoticeBringsTheCommit(t *testing.T) {
@@ -112,7 +113,7 @@ func TestANoticeNeverCommitsAnEntry(t *testing.T) {
 	committed := leader.commitEntry(t)
 	voter.full.Store(true)
 	leader.Apply([]byte("never committed"), wait)
-	require.Eventually(t, "the entry at the non-voter", func() bool { return nonVoter.LastIndex() > committed })
+	testwait.Until(t, "the entry at the non-voter", func() bool { return nonVoter.LastIndex() > committed })
 	leader.trans.AnnounceCommitToAll(math.MaxUint64)
 	nonVoter.awaitCommit(t, committed)
 	require.NoError(t, leader.trans.Close()) // waits for notices that are under way

@@ -8,9 +8,10 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster/transport"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // newHeartbeatRequest returns the empty AppendEntries request that raft uses as a heartbeat.
@@ -273,5 +274,5 @@ func TestHeartbeatsWhileASnapshotIsInstalled(t *testing.T) {
 
 func mustReceiveRPC(t *testing.T, at *transport.RaftTransport) raft.RPC {
 	t.Helper()
-	return require.Receive(t, "a message", at.Consumer())
+	return testwait.Receive(t, "a message", at.Consumer())
 }

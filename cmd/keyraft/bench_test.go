@@ -16,7 +16,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/loadgen"
 	apitest "github.com/keyraft/keyraft/test/api"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // benchEnv returns the environment variables for a client of the node.
@@ -200,7 +200,7 @@ func runWithContext(ctx context.Context, t *testing.T, args []string, env map[st
 // report.
 func TestBenchInterrupted(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), require.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Patience)
 	defer cancel()
 	page := filepath.Join(t.TempDir(), "bench.html")
 	url := startOtherServer(t, 100, func(*http.Server) { cancel() })

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // adminSecret is the token that the tests' node expects.
@@ -100,7 +100,7 @@ type cliResult struct {
 func (c cliCall) run(t *testing.T) cliResult {
 	t.Helper()
 	var out, errs syncBuffer
-	ctx, cancel := context.WithTimeout(t.Context(), require.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Patience)
 	defer cancel()
 	code := run(ctx, c.args, console{
 		In: strings.NewReader(c.stdin), Out: &out, Err: &errs,

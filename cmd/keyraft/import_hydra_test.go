@@ -6,8 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	apitest "github.com/keyraft/keyraft/test/api"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // Ory Hydra v2.3.0 on PostgreSQL 15 wrote the files in testdata/hydra; see TestMoveFromHydra in the package test.

@@ -8,8 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	apitest "github.com/keyraft/keyraft/test/api"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // oddRealm holds values that Keycloak stores and this server refuses. %s stand for redirect URIs and a long text.

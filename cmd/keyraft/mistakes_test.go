@@ -11,8 +11,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	apitest "github.com/keyraft/keyraft/test/api"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // edit is a request that changes a tenant's configuration. The server may refuse it.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/test/testutil/faketime"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // TestSecretsGoToFiles checks that a secret that is written to a file is not printed.
@@ -131,7 +131,7 @@ func TestProgress(t *testing.T) {
 				t.Fatalf("read %d, %v, moved %d", n, err, moved)
 			}
 			const want = "keyraft: saving a.snap, 0s, 2.0 KiB of 4.0 KiB (50 %)"
-			require.Eventually(t, want, func() bool { return strings.Contains(shown.String(), want) })
+			testwait.Until(t, want, func() bool { return strings.Contains(shown.String(), want) })
 			pr.stop()
 			if end := map[bool]string{true: "\r\x1b[K", false: "\n"}[redraw]; !strings.HasSuffix(shown.String(), end) {
 				t.Errorf("ends with %q", shown.String()[max(0, len(shown.String())-10):])

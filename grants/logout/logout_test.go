@@ -17,8 +17,8 @@ import (
 	"github.com/keyraft/keyraft/grants/logout"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -97,7 +97,7 @@ func TestLogoutTokens(t *testing.T) {
 	}
 	notifier, keys, stop := startNotifier(t, n, post)
 	notifier.NotifyLogout(n.FSM.View(), &state.Session{Tenant: "default", Id: "s1", User: "u1"}, []string{"web", "silent", "gone"})
-	token := require.Receive(t, "the logout token", app.received)
+	token := testwait.Receive(t, "the logout token", app.received)
 	stop()
 	if counts := notifier.DeliveryCounts(); counts[1]+counts[2] != 0 {
 		t.Errorf("counts %v", counts)

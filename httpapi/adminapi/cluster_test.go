@@ -16,7 +16,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi/adminapi"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -312,7 +312,7 @@ func TestSnapshotReaderGoesAway(t *testing.T) {
 			t.Fatal(err)
 		}
 		req.Header.Set("Authorization", "Bearer "+adminToken)
-		require.Eventually(t, "a free slot", func() bool {
+		testwait.Until(t, "a free slot", func() bool {
 			resp, err := w.http.Do(req)
 			if err != nil {
 				t.Fatal(err)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // TestO2ANodeTellsACrowdToSpread checks that only a node with many gateways sends the spread.
@@ -23,5 +23,5 @@ func TestO2ANodeTellsACrowdToSpread(t *testing.T) {
 			t.Fatalf("%d gateways get the spread %s", i+1, got)
 		}
 	}
-	require.Eventually(t, "the spread of 100 gateways", func() bool { return spreadFor(99) == "100" })
+	testwait.Until(t, "the spread of 100 gateways", func() bool { return spreadFor(99) == "100" })
 }

@@ -4,10 +4,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // TestDeregistration checks that receipts stop waiting for a gateway process that has deregistered, and for
@@ -58,7 +60,7 @@ func TestDeregistration(t *testing.T) {
 			t.Errorf("MISS-G7: complete %v, %+v", complete, got)
 		}
 
-		require.Eventually(t, "a successor with the same name to be listed", func() bool {
+		testwait.Until(t, "a successor with the same name to be listed", func() bool {
 			poll(n1, "second")
 			return len(n2.instances()) == 1
 		})

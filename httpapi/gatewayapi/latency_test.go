@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // TestReach checks that an event's delivery time is recorded once for each gateway that receives it from this
@@ -25,9 +25,9 @@ func TestReach(t *testing.T) {
 	}
 	began := time.Now()
 	n.mustRevokeClient("default", "c1")
-	require.Eventually(t, "both to acknowledge", func() bool { return count() == 2 })
+	testwait.Until(t, "both to acknowledge", func() bool { return count() == 2 })
 	n.mustRevokeClient("default", "c2")
-	require.Eventually(t, "both to acknowledge again", func() bool { return count() == 4 })
+	testwait.Until(t, "both to acknowledge again", func() bool { return count() == 4 })
 	for _, d := range took {
 		if d < 0 || d > time.Since(began) {
 			t.Errorf("%v", took)
@@ -45,12 +45,12 @@ func TestOvertaken(t *testing.T) {
 	p := startFakeGateway(n, credential, "one")
 	seq := n.mustRevokeClient("default", "c1")
 	head := func() uint64 { return n.instances()[0].Head }
-	require.Eventually(t, "it to be acknowledged", func() bool { return head() >= seq })
+	testwait.Until(t, "it to be acknowledged", func() bool { return head() >= seq })
 
 	short := fmt.Sprintf("%s?since=%d&instance=one", pollPath, old)
 	if n.get(credential, short); head() < seq {
 		t.Errorf("a late question took the head back from %d to %d", seq, head())
 	}
 	p.stop()
-	require.Eventually(t, "the long one to end", func() bool { n.get(credential, short); return head() == old })
+	testwait.Until(t, "the long one to end", func() bool { n.get(credential, short); return head() == old })
 }

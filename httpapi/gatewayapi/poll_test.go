@@ -19,7 +19,7 @@ import (
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/storage"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -248,7 +248,7 @@ func TestFault_G4(t *testing.T) {
 		short := n.must(&command.Revoke{Tenant: "default", TargetKind: "token", Target: "t1", ExpiresAt: time.Now().Unix() + 60}).Seq
 		last := n.mustRevokeClient("default", "c1")
 		before := n.fsm.View()
-		require.Eventually(t, "the first revocation to expire", func() bool {
+		testwait.Until(t, "the first revocation to expire", func() bool {
 			n.must(&command.Expire{UpTo: time.Now().Add(4 * time.Minute).UnixMilli(), Limit: 100})
 			_ = n.must(&command.ClockAdvance{To: n.fsm.View().Clock() + 60_000})
 			return n.fsm.View().Counters().Floor >= short
@@ -285,7 +285,7 @@ func TestLongPollWakesAtTheRevocation(t *testing.T) {
 		go func() {
 			got <- n.get(cred, fmt.Sprintf("%s?since=%d&wait=30s&instance=i1", pollPath, head))
 		}()
-		require.Eventually(t, "the poll to wait", func() bool { return len(n.instances()) == 1 })
+		testwait.Until(t, "the poll to wait", func() bool { return len(n.instances()) == 1 })
 		began := time.Now()
 		seq := n.mustRevokeClient("default", "c1")
 		d := mustParseDelta(t, <-got)
@@ -310,7 +310,7 @@ func TestLongPollLooksAgainBeforeItAnswers(t *testing.T) {
 		go func() {
 			got <- n.get(cred, fmt.Sprintf("%s?since=%d&wait=300ms&instance=i1", pollPath, n.fsm.View().Head()))
 		}()
-		require.Eventually(t, "the poll to wait", func() bool { return len(n.instances()) == 1 })
+		testwait.Until(t, "the poll to wait", func() bool { return len(n.instances()) == 1 })
 		n.unproven.Store(true)
 		n.noLeader.Store(true)
 		if a := <-got; a.status != 409 || a.object(t)["code"] != "behind" {
@@ -330,7 +330,7 @@ func TestFault_G12(t *testing.T) {
 		head := n.fsm.View().Head()
 		wg.Go(func() { got <- n.get(cred, fmt.Sprintf("%s?since=%d&wait=60s&instance=i1", pollPath, head)) })
 		wg.Go(func() { kept <- n.get(other, fmt.Sprintf("%s?since=%d&wait=60s&instance=i2", pollPath, head)) })
-		require.Eventually(t, "both to wait", func() bool { return len(n.instances()) == 2 })
+		testwait.Until(t, "both to wait", func() bool { return len(n.instances()) == 2 })
 		began := time.Now()
 		n.must(&command.DeleteGateway{Id: "g1"})
 		a := <-got
@@ -505,7 +505,7 @@ func TestFloodOfPolls(t *testing.T) {
 				}
 			}()
 		}
-		require.Eventually(t, "one poll too many to be refused", func() bool {
+		testwait.Until(t, "one poll too many to be refused", func() bool {
 			a := n.get(cred, fmt.Sprintf("%s?since=%d&wait=1ms", pollPath, head))
 			return a.status == 429 && a.header.Get("Retry-After") != "" && a.object(t)["code"] == "too_many_requests"
 		})
@@ -539,7 +539,7 @@ func TestManyWaitersShareOneDelta(t *testing.T) {
 				got <- n.get(cred, fmt.Sprintf("%s?since=%d&wait=30s&instance=i%d", pollPath, head, i))
 			}()
 		}
-		require.Eventually(t, "all to wait", func() bool { return len(n.instances()) == waiters })
+		testwait.Until(t, "all to wait", func() bool { return len(n.instances()) == waiters })
 		n.mustRevokeClient("default", "c1")
 		first := <-got
 		for range waiters - 1 {
@@ -561,7 +561,7 @@ func TestPollThroughARestore(t *testing.T) {
 		head := n.fsm.View().Head()
 		got := make(chan testResponse, 1)
 		go func() { got <- n.get(cred, fmt.Sprintf("%s?since=%d&epoch=1&wait=30s&instance=i1", pollPath, head)) }()
-		require.Eventually(t, "the poll to wait", func() bool { return len(n.instances()) == 1 })
+		testwait.Until(t, "the poll to wait", func() bool { return len(n.instances()) == 1 })
 		n.restore(backup)
 		if a := <-got; a.status != 409 || a.object(t)["code"] != "epoch" {
 			t.Errorf("%d %s", a.status, a.body)

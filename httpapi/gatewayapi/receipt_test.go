@@ -11,7 +11,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi/gatewayapi"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // fakeGateway is a gateway that polls as the SDK does.
@@ -41,7 +41,7 @@ func startFakeGateway(n *testServer, credential, instance string, headers ...str
 	})
 	p.stop = sync.OnceFunc(func() { cancel(); wg.Wait() })
 	n.t.Cleanup(p.stop)
-	require.Eventually(n.t, instance+" to poll", func() bool {
+	testwait.Until(n.t, instance+" to poll", func() bool {
 		for _, i := range n.instances() {
 			if i.Instance == instance && i.Epoch != 0 {
 				return true
@@ -114,7 +114,7 @@ func TestSilentGateways(t *testing.T) {
 			t.Errorf("within the bound, complete %v: %+v", complete, got)
 		}
 		shift.Store(int64(70 * time.Second)) // the open poll was cut off at the stop; the server's end comes later
-		require.Eventually(t, "both polls to end", func() bool {
+		testwait.Until(t, "both polls to end", func() bool {
 			for _, i := range n.instances() {
 				if i.Live {
 					return false
@@ -177,14 +177,14 @@ func TestReceiptOverACutLink(t *testing.T) {
 		}
 		sees := func(n *testServer) bool { return len(n.instances()) == 1 }
 		poll(0)
-		require.Eventually(t, "n1 to hear of it", func() bool { return sees(n1) })
+		testwait.Until(t, "n1 to hear of it", func() bool { return sees(n1) })
 		all.mu.Lock()
 		all.cut[[2]string{"n1", "n3"}] = true
 		all.mu.Unlock()
 		shift.Store(int64(2 * time.Minute))
 		seq := w.mustRevokeClient("default", "c1")
 		poll(0) // alive, but without the revocation
-		require.Eventually(t, "n2 to hear of it", func() bool { return sees(n2) })
+		testwait.Until(t, "n2 to hear of it", func() bool { return sees(n2) })
 
 		got, complete := waitForReceipt(n1, "default", seq, 1500*time.Millisecond)
 		if complete || len(got) != 1 || got[0].OK {

@@ -23,8 +23,8 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/gatewayapi"
 	"github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -107,7 +107,7 @@ func (j *validatorPair) startGateway(t testing.TB) {
 		}
 	})
 	t.Cleanup(func() { cancel(); running.Wait(); http.DefaultClient.CloseIdleConnections() })
-	require.Eventually(t, "the gateway to catch up", func() bool { return j.gateway.IsFresh() && j.gateway.Status().Head >= head })
+	testwait.Until(t, "the gateway to catch up", func() bool { return j.gateway.IsFresh() && j.gateway.Status().Head >= head })
 }
 
 // sign signs an arbitrary header and payload with the node's key.

@@ -4,10 +4,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/i18n"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 func TestEveryMailHasATextInEveryLanguage(t *testing.T) {

@@ -16,9 +16,9 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/keyraft/keyraft/identity/directory"
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -34,7 +34,7 @@ func openDirectory(t *testing.T, s *testpeer.Directory, change func(*directory.C
 	t.Helper()
 	cfg := directory.Config{
 		URLs: []string{s.TLSURL}, ServerName: testpeer.LDAPName, Authorities: x509.NewCertPool(), BindDN: testpeer.ReaderDN, BindPassword: testpeer.ReaderPassword,
-		UserBase: "ou=people," + testpeer.BaseDN, GroupBase: "ou=groups," + testpeer.BaseDN, Attributes: []string{"mail"}, Dial: dial, Timeout: require.Patience,
+		UserBase: "ou=people," + testpeer.BaseDN, GroupBase: "ou=groups," + testpeer.BaseDN, Attributes: []string{"mail"}, Dial: dial, Timeout: testwait.Patience,
 	}
 	cfg.Authorities.AppendCertsFromPEM([]byte(s.CA))
 	if change != nil {

@@ -9,10 +9,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/identity/directory"
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 const (
@@ -104,7 +106,7 @@ func TestMISSE2MISSE8OpenLDAP(t *testing.T) {
 
 	setAttributes(t, s, "carol", policy("short", "pwdMaxAge: 1\npwdGraceAuthNLimit: 0\n"))
 	setAttributes(t, s, "carol", "userPassword: "+testPassword)
-	require.Eventually(t, "the password expires", func() bool {
+	testwait.Until(t, "the password expires", func() bool {
 		_, err := d.VerifyPassword(t.Context(), "carol", testPassword)
 		return errors.Is(err, directory.ErrMustChange)
 	})

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 var german = NewCatalogue(map[string]string{
@@ -60,7 +60,7 @@ func TestStoredLimitsWork(t *testing.T) {
 			german.Translate(Stored(strings.Repeat(part, maxStored/len(part))))
 			german.Translate(Stored(strings.Repeat(part, 1<<18)))
 		}()
-		require.Receive(t, "the translation of "+part, done)
+		testwait.Receive(t, "the translation of "+part, done)
 		if german.parseStored(strings.Repeat(part, maxStored), maxDepth).source != nil {
 			t.Errorf("%q is parsed beyond the limit of length", part)
 		}

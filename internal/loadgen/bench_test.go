@@ -9,9 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
-
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
 )
 
 // TestFixed checks that the forms are sent in turn, and that an incomplete response is a failure.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
 )
 
 // fakeLoginServer serves a one-page login, to test responses that a real server rarely gives.

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
 )
 
 // startRawServer starts a server that lets serve write raw responses, and returns its URL.

@@ -8,9 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
-
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // TestUsageOfAProcess reads this process's CPU time per operation and its memory usage.

@@ -11,9 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/net/html"
-
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // sampleResult returns a result with every kind of data.

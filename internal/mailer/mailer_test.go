@@ -11,9 +11,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 func newTestMailer(t *testing.T, cfg Config) *Mailer {
@@ -112,7 +114,7 @@ func TestWithARealServer(t *testing.T) {
 		startQueue(t, m)
 		m.Enqueue(messageTo("later@example.com"))
 		m.Enqueue(messageTo("unknown@example.com"))
-		require.Eventually(t, "an empty queue", func() bool { return m.Stats().Queued == 0 })
+		testwait.Until(t, "an empty queue", func() bool { return m.Stats().Queued == 0 })
 		server.Next(t, "later@example.com")
 		if got := m.Stats(); got != (Stats{Sent: 1, Retried: 1, Failed: 1}) {
 			t.Errorf("%+v", got)
@@ -123,7 +125,7 @@ func TestWithARealServer(t *testing.T) {
 		m := newTestMailer(t, changed(func(c *Config) { c.Pauses = []time.Duration{time.Hour} }))
 		startQueue(t, m)
 		m.Enqueue(messageTo("later2@example.com"))
-		require.Eventually(t, "a failed attempt", func() bool { return m.Stats().Retried == 1 })
+		testwait.Until(t, "a failed attempt", func() bool { return m.Stats().Retried == 1 })
 		if left := m.Drain(t.Context()); left != 0 || m.Stats().Sent != 1 {
 			t.Errorf("%d left: %+v", left, m.Stats())
 		}

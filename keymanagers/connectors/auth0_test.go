@@ -8,11 +8,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/auth0"
 	"github.com/keyraft/keyraft/keymanagers/contract"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // fakeAuth0 imitates Auth0's Management API v2. Tokens have one audience, applications need a client grant,

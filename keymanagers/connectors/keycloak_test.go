@@ -11,10 +11,11 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/keycloak"
 	"github.com/keyraft/keyraft/keymanagers/contract"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // fakeKeycloak imitates Keycloak's admin API for client scopes, their roles, and clients. test/interop/keycloak_test.go runs

@@ -10,8 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/loadgen"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // TestEachFigureIsMadeOfRows checks that every row a result depends on is defined. Otherwise the result would

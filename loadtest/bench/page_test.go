@@ -12,8 +12,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/loadgen"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // sampleDocument returns a run in which all rows have the same results.

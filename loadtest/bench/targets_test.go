@@ -10,8 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/loadgen"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 func TestTargetsHaveRows(t *testing.T) {

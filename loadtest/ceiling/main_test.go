@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/internal/loadgen"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // serve runs the program's server and returns its URL.

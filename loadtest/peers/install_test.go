@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
 )
 
 func TestInstallFetchesAgainOnlyWhenItsFilesChangeOrItFailed(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // startAgedNode starts a node that reports data of the given age, in milliseconds.
@@ -34,7 +34,7 @@ func TestTheAgeOfTheNodeCounts(t *testing.T) {
 	cfg.MaxStaleness = 5 * time.Minute
 	g, _ := startGateway(t, cfg)
 	token := c.mint(nil)
-	require.Eventually(t, "a token to be accepted", func() bool { return rejectionReason(g, token) == "" })
+	testwait.Until(t, "a token to be accepted", func() bool { return rejectionReason(g, token) == "" })
 	n.stop()
 	k.suspend(61 * time.Second)
 	assertReason(t, g, token, gateway.Stale)
@@ -47,7 +47,7 @@ func TestANodeWithOldDataIsLeft(t *testing.T) {
 	cfg := c.config(startAgedNode(c, "3600000"), startAgedNode(c, "3600000"), startAgedNode(c, "0"))
 	g, _ := startGateway(t, cfg)
 	token := c.mint(nil)
-	require.Eventually(t, "a token to be accepted", func() bool { return rejectionReason(g, token) == "" })
+	testwait.Until(t, "a token to be accepted", func() bool { return rejectionReason(g, token) == "" })
 }
 
 // loseLeader makes a node keep its present data, which grows older from now on.

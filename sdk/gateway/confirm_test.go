@@ -14,10 +14,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // witness is a gateway with a cache file, and a node that notes what the gateway confirms.
@@ -63,7 +65,7 @@ func (w *witness) hasConfirmed(seq uint64) bool {
 // fileAt waits for the confirmation of an event, and returns the cache file of that moment.
 func (w *witness) fileAt(seq uint64) []byte {
 	w.t.Helper()
-	require.Eventually(w.t, "the confirmation", func() bool { return w.hasConfirmed(seq) })
+	testwait.Until(w.t, "the confirmation", func() bool { return w.hasConfirmed(seq) })
 	w.notes.Lock()
 	defer w.notes.Unlock()
 	return w.file

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/test/testutil/faketime"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 func answerBusy(w http.ResponseWriter) {
@@ -33,9 +33,9 @@ func TestO2AGatewayWithoutALongPollStaysCurrent(t *testing.T) {
 			return true
 		})
 		g, _ := startGateway(t, c.config(n))
-		require.Eventually(t, "a refused long poll", func() bool { return refused.Load() > 0 })
+		testwait.Until(t, "a refused long poll", func() bool { return refused.Load() > 0 })
 		seq := c.revoke("client", "orders")
-		require.Eventually(t, "the revocation", func() bool {
+		testwait.Until(t, "the revocation", func() bool {
 			status := g.Status()
 			if strings.Contains(status.Problem, "429") {
 				t.Fatalf("the gateway has left the node: %s", status.Problem)
@@ -69,6 +69,6 @@ func TestO2ARefusedSnapshotWaitsForRetryAfter(t *testing.T) {
 		})
 		seq := c.revoke("client", "orders")
 		g, _ := startGateway(t, c.config(n))
-		require.Eventually(t, "the snapshot", func() bool { return refusedAt.Load() != nil && g.Status().Head == seq })
+		testwait.Until(t, "the snapshot", func() bool { return refusedAt.Load() != nil && g.Status().Head == seq })
 	})
 }

@@ -6,9 +6,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // TestCacheFileWithoutAFolder checks that a bare file name does not depend on the system's temporary folder,
@@ -202,10 +204,10 @@ func TestP6PauseCounts(t *testing.T) {
 		token := c.mint(nil)
 		assertReason(t, g, token, "")
 		n.freeze()
-		require.Eventually(t, "no poll to be answered any more", func() bool { return countFailures(g) > 0 })
+		testwait.Until(t, "no poll to be answered any more", func() bool { return countFailures(g) > 0 })
 		k.suspend(time.Minute)
 		assertReason(t, g, token, gateway.Stale)
 		n.thaw()
-		require.Eventually(t, "a poll sent after the pause", func() bool { return rejectionReason(g, token) == "" })
+		testwait.Until(t, "a poll sent after the pause", func() bool { return rejectionReason(g, token) == "" })
 	})
 }

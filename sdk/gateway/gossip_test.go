@@ -7,10 +7,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/net/gossip"
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // TestG8ForgedHead checks that a head forged with the gossip key causes at most five polls a second and
@@ -34,14 +36,14 @@ func TestG8ForgedHead(t *testing.T) {
 	cfg.Gossip = &gateway.Gossip{BindAddr: "127.0.0.1:0", Key: key, Join: []string{forger.Addr()}}
 	g, stop := startGateway(t, cfg)
 	waitForSync(t, g, c)
-	require.Eventually(t, "the pool to see both", func() bool { return len(forger.Members()) == 2 })
-	require.Eventually(t, "the node that gossip names", func() bool { return len(g.Status().Nodes) == 2 })
+	testwait.Until(t, "the pool to see both", func() bool { return len(forger.Members()) == 2 })
+	testwait.Until(t, "the node that gossip names", func() bool { return len(g.Status().Nodes) == 2 })
 	token := c.mint(nil)
 	assertReason(t, g, token, "")
 	start, hints := time.Now(), g.Status().Counts.GossipPolls
 	head.Store(math.MaxUint64)
 	forger.AnnounceInfo()
-	require.Eventually(t, "gossip to be followed up", func() bool { return g.Status().Counts.GossipPolls > hints })
+	testwait.Until(t, "gossip to be followed up", func() bool { return g.Status().Counts.GossipPolls > hints })
 	if s := g.Status(); s.Head != 0 || s.Epoch != 1 {
 		t.Errorf("a forged head was taken: %d.%d", s.Epoch, s.Head)
 	}

@@ -17,11 +17,12 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/test/testutil/gobench"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // newSyncedGateway returns a gateway that is marked as synced but has no node.

@@ -7,12 +7,14 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/net/gossip"
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // TestMembersAreLearned checks that a gateway learns the other nodes from its only configured node, and fails
@@ -33,7 +35,7 @@ func TestMembersAreLearned(t *testing.T) {
 		cfg.UseShortTimeouts()
 		g, _ := startGateway(t, cfg)
 		waitForSync(t, g, c)
-		require.Eventually(t, "the second node to be known", func() bool { return len(g.Status().Nodes) == 2 })
+		testwait.Until(t, "the second node to be known", func() bool { return len(g.Status().Nodes) == 2 })
 		for _, n := range g.Status().Nodes {
 			if learned := n.URL == second.srv.URL; n.FromMembers != learned || !learned && n.URL != first.srv.URL {
 				t.Errorf("%+v", n)
@@ -43,7 +45,7 @@ func TestMembersAreLearned(t *testing.T) {
 		c.members.Items = c.members.Items[1:2] // the first one has left
 		c.mu.Unlock()
 		first.stop()
-		require.Eventually(t, "the second node to be followed", func() bool { return g.Status().Node == second.srv.URL })
+		testwait.Until(t, "the second node to be followed", func() bool { return g.Status().Node == second.srv.URL })
 		token := c.mint(nil)
 		c.revoke("client", "orders")
 		waitForSync(t, g, c)
@@ -64,7 +66,7 @@ func TestMembersOfAnotherClusterAreNotTaken(t *testing.T) {
 		cfg := c.config(c.start())
 		cfg.Logger = slog.New(slog.NewTextHandler(&said, &slog.HandlerOptions{Level: slog.LevelDebug}))
 		g, _ := startGateway(t, cfg)
-		require.Eventually(t, "the answer to be dropped", func() bool { return strings.Contains(said.String(), "of another cluster") })
+		testwait.Until(t, "the answer to be dropped", func() bool { return strings.Contains(said.String(), "of another cluster") })
 		waitForSync(t, g, c)
 		if nodes := g.Status().Nodes; len(nodes) != 1 {
 			t.Errorf("%+v", nodes)
@@ -87,7 +89,7 @@ func TestGossipSeedsAreLearned(t *testing.T) {
 	cfg := c.config(c.start())
 	cfg.Gossip = &gateway.Gossip{BindAddr: "127.0.0.1:0", Key: key}
 	_, stop := startGateway(t, cfg)
-	require.Eventually(t, "the gateway to join the pool", func() bool { return len(pool.Members()) == 2 })
+	testwait.Until(t, "the gateway to join the pool", func() bool { return len(pool.Members()) == 2 })
 	stop()
 }
 

@@ -21,11 +21,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 const issuer = "https://sts.example"
@@ -442,7 +444,7 @@ func runGateway(t testing.TB, g *gateway.Gateway) (stop func()) {
 
 func waitForSync(t testing.TB, g *gateway.Gateway, c *fakeCluster) {
 	t.Helper()
-	require.Eventually(t, "the gateway to reach the cluster's head", func() bool {
+	testwait.Until(t, "the gateway to reach the cluster's head", func() bool {
 		s := g.Status()
 		c.mu.Lock()
 		defer c.mu.Unlock()

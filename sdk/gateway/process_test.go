@@ -7,9 +7,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 func TestARestartAcceptsTokensOnlyUnderAFailOpenRecord(t *testing.T) {
@@ -47,7 +49,7 @@ func TestARestartAcceptsTokensOnlyUnderAFailOpenRecord(t *testing.T) {
 					c.mu.Lock()
 					c.credential = "another"
 					c.mu.Unlock()
-					require.Eventually(t, "the gateway to close", func() bool { return rejectionReason(g, token) == gateway.Stale })
+					testwait.Until(t, "the gateway to close", func() bool { return rejectionReason(g, token) == gateway.Stale })
 				}
 				if before != "still runs" {
 					stop()

@@ -9,7 +9,7 @@ import (
 
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // TestClockSetBackRevivesNothing sets the clock a day ahead, so the sweep drops all revocations, and then
@@ -44,7 +44,7 @@ func TestClockSetBackRevivesNothing(t *testing.T) {
 		}
 		return rejectionReason(g, good) == ""
 	}
-	require.Eventually(t, "the other tokens to pass again", never)
+	testwait.Until(t, "the other tokens to pass again", never)
 	assertReason(t, g, bad, gateway.Revoked)
 
 	k.wall.Add(int64(24 * time.Hour))
@@ -52,7 +52,7 @@ func TestClockSetBackRevivesNothing(t *testing.T) {
 	stop()
 	k.wall.Add(-int64(24 * time.Hour))
 	g, _ = startGateway(t, cfg)
-	require.Eventually(t, "the other tokens to pass after a restart", never)
+	testwait.Until(t, "the other tokens to pass after a restart", never)
 }
 
 // TestSlowClockMeetsASnapshot starts a gateway with a clock ten minutes behind, after the cluster has dropped

@@ -11,13 +11,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -87,13 +88,13 @@ func TestG1HeadNeverFalls(t *testing.T) {
 		b.interceptor.Store(nil)
 		a.stop()
 		asked := b.jwks.Load()
-		require.Eventually(t, "the node behind to be asked twice", func() bool { return b.jwks.Load() > asked+1 })
+		testwait.Until(t, "the node behind to be asked twice", func() bool { return b.jwks.Load() > asked+1 })
 		if got := g.Status().Head; got != head {
 			t.Errorf("head went from %d to %d", head, got)
 		}
 		assertReason(t, g, token, gateway.Revoked)
 		b.limit.Store(1 << 62)
-		require.Eventually(t, "the node that caught up to be followed", func() bool { return g.Status().Node == b.srv.URL && g.Status().HeadAgeMS < 1000 })
+		testwait.Until(t, "the node that caught up to be followed", func() bool { return g.Status().Node == b.srv.URL && g.Status().HeadAgeMS < 1000 })
 		assertReason(t, g, token, gateway.Revoked)
 	})
 }
@@ -115,7 +116,7 @@ func TestG2ReplayingNodeIsLeft(t *testing.T) {
 			}
 		}
 		first := g.Status().Node
-		require.Eventually(t, "a move to the other node", func() bool { s := g.Status(); return s.Node != first && s.Node != "" })
+		testwait.Until(t, "a move to the other node", func() bool { s := g.Status(); return s.Node != first && s.Node != "" })
 		c.revoke("token", "y")
 		waitForSync(t, g, c)
 	})
@@ -143,16 +144,16 @@ func testTruncationAt(t *testing.T, c *fakeCluster, n *fakeNode, g *gateway.Gate
 	token := c.mint(nil)
 	assertReason(t, g, token, "")
 	n.intercept(n.truncateResponse(at))
-	require.Eventually(t, fmt.Sprint("a short poll cut at ", at), func() bool { return countFailures(g) > 0 })
+	testwait.Until(t, fmt.Sprint("a short poll cut at ", at), func() bool { return countFailures(g) > 0 })
 	c.revoke("client", "orders")
 	failed := countFailures(g)
-	require.Eventually(t, fmt.Sprint("a poll with news cut at ", at), func() bool { return countFailures(g) > failed+1 })
+	testwait.Until(t, fmt.Sprint("a poll with news cut at ", at), func() bool { return countFailures(g) > failed+1 })
 	if got := g.Status().Head; got != 0 {
 		t.Errorf("cut at %d: head moved to %d", at, got)
 	}
 	assertReason(t, g, token, "")
 	n.interceptor.Store(nil)
-	require.Eventually(t, fmt.Sprint("a whole poll after the cut at ", at), func() bool { return g.Status().Head == 1 })
+	testwait.Until(t, fmt.Sprint("a whole poll after the cut at ", at), func() bool { return g.Status().Head == 1 })
 	assertReason(t, g, token, gateway.Revoked)
 }
 
@@ -198,7 +199,7 @@ func TestG4Compacted(t *testing.T) {
 		waitForSync(t, g, c)
 		token := c.mint(nil)
 		n.freeze()
-		require.Eventually(t, "the frozen node to be given up", func() bool { return countFailures(g) > 0 })
+		testwait.Until(t, "the frozen node to be given up", func() bool { return countFailures(g) > 0 })
 		c.revoke("client", "orders")
 		c.revoke("token", "x")
 		c.compact()
@@ -262,7 +263,7 @@ func TestHostileNodeIsLeft(t *testing.T) {
 					return true
 				})
 				c.revoke("token", "c") // wakes the long poll, so no valid response is in flight
-				require.Eventually(t, "the answer to be dropped", func() bool { return countFailures(g) > 1 })
+				testwait.Until(t, "the answer to be dropped", func() bool { return countFailures(g) > 1 })
 				if h := g.Status().Head; h != 2 && h != 3 {
 					t.Errorf("head %d", h)
 				}
@@ -298,7 +299,7 @@ func TestG5SnapshotAmidRevocations(t *testing.T) {
 			return false
 		})
 		c.restore()
-		require.Eventually(t, "the new epoch", func() bool { return g.Status().Epoch == 2 })
+		testwait.Until(t, "the new epoch", func() bool { return g.Status().Epoch == 2 })
 		waitForSync(t, g, c)
 		assertReason(t, g, early, gateway.Revoked) // the restored cluster has forgotten it, the gateway has not
 		assertReason(t, g, cold, gateway.Revoked)
@@ -325,7 +326,7 @@ func TestDamagedSnapshotIsNotTaken(t *testing.T) {
 			return true
 		})
 		g, _ := startGateway(t, c.config(n))
-		require.Eventually(t, "the damaged snapshot to be dropped", func() bool { return g.Status().Counts.BadAnswers > 1 })
+		testwait.Until(t, "the damaged snapshot to be dropped", func() bool { return g.Status().Counts.BadAnswers > 1 })
 		if s := g.Status(); s.Head != 0 || s.Counts.Revocations != 0 || s.State != gateway.Starting || !s.Refusing {
 			t.Errorf("something of it was taken: %+v", s)
 		}
@@ -350,7 +351,7 @@ func TestG10TwoClusters(t *testing.T) {
 		waitForSync(t, g, ours)
 		token := ours.mint(nil)
 		a.freeze()
-		require.Eventually(t, "the other cluster's node to be tried", func() bool { return b.jwks.Load() > 0 && countFailures(g) > 1 })
+		testwait.Until(t, "the other cluster's node to be tried", func() bool { return b.jwks.Load() > 0 && countFailures(g) > 1 })
 		assertReason(t, g, token, "")
 		if s := g.Status(); s.Cluster != "c1" || s.Counts.Revocations != 0 {
 			t.Errorf("something of the other cluster was taken: %+v", s)
@@ -377,7 +378,7 @@ func TestG12CredentialRenewed(t *testing.T) {
 		c.mu.Lock()
 		c.credential = "second"
 		c.mu.Unlock()
-		require.Eventually(t, "the gateway to say why", func() bool { return strings.Contains(g.Status().Problem, "credential") })
+		testwait.Until(t, "the gateway to say why", func() bool { return strings.Contains(g.Status().Problem, "credential") })
 		if took := time.Since(start); took > 5*time.Second {
 			t.Errorf("the long poll ended after %v, want 5 s at most", took)
 		}
@@ -406,7 +407,7 @@ func TestSilentNodeIsLeftWithinTwoSeconds(t *testing.T) {
 			if n.srv.URL == g.Status().Node {
 				start := time.Now()
 				n.freeze()
-				require.Eventually(t, "a move to the other node", func() bool { return g.Status().Node == nodes[1-i].srv.URL })
+				testwait.Until(t, "a move to the other node", func() bool { return g.Status().Node == nodes[1-i].srv.URL })
 				if took := time.Since(start); took > 2*time.Second {
 					t.Errorf("the silent node was left after %v, want 2 s", took)
 				}
@@ -450,7 +451,7 @@ func TestKeysEvent(t *testing.T) {
 			}
 			c.mu.Unlock()
 			c.append(e)
-			require.Eventually(t, "two keys", func() bool { return g.Status().Counts.Keys == 2 })
+			testwait.Until(t, "two keys", func() bool { return g.Status().Counts.Keys == 2 })
 			assertReason(t, g, c.mint(nil), "")
 			assertReason(t, g, old, "")
 			if got := g.Status().Counts.KeyRefreshes; got != 0 {
@@ -503,7 +504,7 @@ func TestHeadWaitsForItsKeys(t *testing.T) {
 			return true
 		})
 		c.append(wire.Event{Tenant: "default", Kind: wire.KindKeys, Target: "default"})
-		require.Eventually(t, "the old document to be refused twice", func() bool { return served.Load() > 2 })
+		testwait.Until(t, "the old document to be refused twice", func() bool { return served.Load() > 2 })
 		if got := g.Status().Head; got != 0 {
 			t.Errorf("the head moved to %d past a change of keys that is not in", got)
 		}
@@ -577,7 +578,7 @@ func TestANodeThatDoesNotLetPollsWait(t *testing.T) {
 		cfg.UseShortTimeouts()
 		g, _ := startGateway(t, cfg)
 		waitForSync(t, g, c)
-		require.Eventually(t, "twenty long polls", func() bool { return long.Load() >= 20 })
+		testwait.Until(t, "twenty long polls", func() bool { return long.Load() >= 20 })
 		if l, s := long.Load(), short.Load(); l > s+2 {
 			t.Errorf("%d long polls beside %d short ones", l, s)
 		}

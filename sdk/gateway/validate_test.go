@@ -14,12 +14,12 @@ import (
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 func TestValidate(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/go-jose/go-jose/v4"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/verify"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 const tokenURL = "https://as.example/oauth2/token"

@@ -14,8 +14,9 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/sdk/verify"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 const (

@@ -9,8 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/sdk/verify"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // TestMissT1WhatOthersMayWriteInAJWT checks the forms that RFC 7519 allows and Keyraft never writes (MISS-T1).

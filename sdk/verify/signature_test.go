@@ -15,8 +15,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/sdk/verify"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // TestPsychicSignatures checks that invalid ECDSA r and s values are rejected (JWT-12).

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/go-jose/go-jose/v4"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/verify"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 func TestGoodTokensOfEveryAlgorithm(t *testing.T) {

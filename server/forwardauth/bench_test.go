@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // BenchmarkValidateHandler measures what /validate adds to an empty responder, apart from the validation of

@@ -10,7 +10,7 @@ import (
 	"net/url"
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
 )
 
 // TestWhatTheProxyTellsOfAProof checks that the client's original method, URL and DPoP proof reach the

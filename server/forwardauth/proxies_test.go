@@ -9,6 +9,7 @@ import (
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
+	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp/fasthttputil"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -16,7 +17,6 @@ import (
 
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/server/forwardauth"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // startListener starts one of the server's three listeners.

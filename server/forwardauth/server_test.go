@@ -13,12 +13,13 @@ import (
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp/fasthttputil"
 	"go.uber.org/goleak"
 
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/server/forwardauth"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 func TestMain(m *testing.M) {
@@ -65,7 +66,7 @@ func startWith(t *testing.T, f *testServer, validate func(context.Context, gatew
 	done := make(chan error, 1)
 	go func() { done <- s.Serve(f.ln) }()
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), require.Patience)
+		ctx, cancel := context.WithTimeout(context.Background(), testwait.Patience)
 		defer cancel()
 		if err := s.Shutdown(ctx); err != nil {
 			t.Error(err)

@@ -13,9 +13,9 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testfactor"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -473,7 +473,7 @@ func (s *fixture) createAcme() {
 func (s *fixture) openAcmeAccount() *testbrowser.Page {
 	s.t.Helper()
 	var p *testbrowser.Page
-	require.Eventually(s.t, "the keys of the tenant", func() bool {
+	testwait.Until(s.t, "the keys of the tenant", func() bool {
 		p = s.Open(s.t, "/t/acme/account")
 		return p.Status != 503
 	})

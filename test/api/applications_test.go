@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testokta"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 const apps = "/devportal/v1/applications"
@@ -218,7 +218,7 @@ func (c *Client) awaitPendingChanges(want int) []any {
 // eventually polls a condition for up to a minute.
 func eventually(t *testing.T, is func() bool, what func() string) {
 	t.Helper()
-	if !require.Poll(is) {
+	if !testwait.Poll(is) {
 		t.Fatalf("waited in vain: %s", what())
 	}
 }

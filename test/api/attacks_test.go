@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // TestAUT06ParametersThatComeTwice checks that duplicate parameters are rejected. A duplicate client or
@@ -291,12 +291,12 @@ func TestHostWithADot(t *testing.T) {
 // rawStatus sends raw bytes and returns the status of the response.
 func rawStatus(t *testing.T, addr, request string) int {
 	t.Helper()
-	conn, err := net.DialTimeout("tcp", addr, require.Patience)
+	conn, err := net.DialTimeout("tcp", addr, testwait.Patience)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = conn.Close() }() // a close error does not affect the test
-	if err := conn.SetDeadline(time.Now().Add(require.Patience)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(testwait.Patience)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := io.WriteString(conn, request); err != nil {

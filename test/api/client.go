@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 const formType = "application/x-www-form-urlencoded"
@@ -121,9 +121,9 @@ func (c *Client) RequestToken(tenant, id, secret, more string) Response {
 	return c.As(BasicAuth(id, secret)).Expect(200, "POST", tenant+"/oauth2/token", "grant_type=client_credentials"+more)
 }
 
-// retryUnavailable repeats send for up to require.Patience while the status is 503, unless want is 503.
+// retryUnavailable repeats send for up to testwait.Patience while the status is 503, unless want is 503.
 func retryUnavailable(want int, send func() Response) Response {
-	for deadline := time.Now().Add(require.Patience); ; <-time.After(200 * time.Millisecond) {
+	for deadline := time.Now().Add(testwait.Patience); ; <-time.After(200 * time.Millisecond) {
 		if r := send(); r.Status != http.StatusServiceUnavailable || r.Status == want || time.Now().After(deadline) {
 			return r
 		}

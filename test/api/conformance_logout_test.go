@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // login signs the user in and returns the ID token.
@@ -118,7 +118,7 @@ func TestConformanceChannelLogout(t *testing.T) {
 		if page.ExternalURL == nil || page.ExternalURL.Query().Get("state") != "s" || p.isSignedIn() {
 			t.Fatalf("%d %v", page.Status, page.ExternalURL)
 		}
-		require.Eventually(t, "the logout token", func() bool { return len(p.requestsTo("/backchannel_logout")) > 0 })
+		testwait.Until(t, "the logout token", func() bool { return len(p.requestsTo("/backchannel_logout")) > 0 })
 		calls := p.requestsTo("/backchannel_logout")
 		id, said := jwtClaims(t, hint), jwtClaims(t, calls[0].PostForm.Get("logout_token"))
 		events, _ := said["events"].(map[string]any)

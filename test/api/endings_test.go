@@ -15,14 +15,16 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 	"github.com/keyraft/keyraft/test/testutil/testsaml"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // The parts that most credentials come from. "key" is the signing key, "user" her logins, and "account" her record.
@@ -476,7 +478,7 @@ func (w *world) switchOffAndOn(path string) {
 // awaitGateway returns when the gateway has all events so far.
 func (w *world) awaitGateway() {
 	w.t.Helper()
-	require.Eventually(w.t, "the gateway has all events", func() bool { return w.edge.g.Status().Head == w.node.LocalView().Head() })
+	testwait.Until(w.t, "the gateway has all events", func() bool { return w.edge.g.Status().Head == w.node.LocalView().Head() })
 }
 
 // expectAccepted checks what the node and the gateway say of a token or an API key.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // findLink returns the target of the link that contains part.
@@ -63,7 +63,7 @@ func newFederationFixture(t *testing.T, kind string, members map[string]any) *fe
 // awaitSigningKeys waits until a new node has created its ID token keys.
 func (s *fixture) awaitSigningKeys() {
 	s.t.Helper()
-	require.Eventually(s.t, "an RS256 key", func() bool {
+	testwait.Until(s.t, "an RS256 key", func() bool {
 		_, keys := s.As("").Send("GET", "/oauth2/jwks", nil).statusAndBody()
 		return strings.Contains(keys, "RS256")
 	})
@@ -252,7 +252,7 @@ func TestAProviderEndsLogins(t *testing.T) {
 		}
 	}
 	p.idp.SubmitForm(t, p.idp.Open(t, "/oauth2/logout"), "confirm", "yes")
-	require.Eventually(t, "the end of the login", func() bool {
+	testwait.Until(t, "the end of the login", func() bool {
 		return p.Open(t, authorizePath("prompt", "none")).ExternalURL.Query().Get("error") == "login_required"
 	})
 }

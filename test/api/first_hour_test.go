@@ -10,9 +10,11 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/server/config"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // TestAddressesLeadToThePortal tries the addresses that people type, behind an issuer with a path.
@@ -123,7 +125,7 @@ func TestNextFailureIsAnnounced(t *testing.T) {
 	}
 	await := func(at *Client, voters, spare float64, warning string) {
 		at.t.Helper()
-		require.Eventually(at.t, fmt.Sprintf("%v voters and the warning %q", voters, warning), func() bool {
+		testwait.Until(at.t, fmt.Sprintf("%v voters and the warning %q", voters, warning), func() bool {
 			s := at.Send("GET", "/admin/v1/cluster/status", nil)
 			return s.JSON["voters"] == voters && s.JSON["spare_voters"] == spare && strings.Contains(s.Body, warning) &&
 				strings.Contains(s.Body, "the next failure stops all writes") == (warning != "")
@@ -141,7 +143,7 @@ func TestNextFailureIsAnnounced(t *testing.T) {
 			t.Errorf("the stopped node is %v", gone)
 		}
 	}
-	require.Eventually(t, "the warning in the command line", func() bool { return strings.Contains(second.runCLI("operator", "status").out, warning) })
+	testwait.Until(t, "the warning in the command line", func() bool { return strings.Contains(second.runCLI("operator", "status").out, warning) })
 }
 
 // TestPeopleAndMessages checks that the audit log names people, and that messages agree with what happened.

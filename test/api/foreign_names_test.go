@@ -4,15 +4,15 @@ import (
 	"testing"
 
 	"github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // revokeAt revokes tokens of a key manager, and waits for the gateway.
 func (b *gatewayFixture) revokeAt(manager, member, value string) {
 	b.t.Helper()
 	seq := b.expectJSON(200, "POST", "/admin/v1/revocations", object{"key_manager": manager, member: value})["seq"].(float64)
-	require.Eventually(b.t, "the event at the gateway", func() bool { return float64(b.g.Status().Head) >= seq })
+	testwait.Until(b.t, "the event at the gateway", func() bool { return float64(b.g.Status().Head) >= seq })
 }
 
 func (b *gatewayFixture) checkTokens(want gateway.Reason, tokens map[string]string) {

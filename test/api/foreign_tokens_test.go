@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // gatewayFixture adds three external key managers and a gateway to a fixture.
@@ -68,7 +68,7 @@ func (b *gatewayFixture) reason(r gateway.Request) gateway.Reason {
 // awaitReason waits until the gateway's decision for r is want.
 func (b *gatewayFixture) awaitReason(want gateway.Reason, r gateway.Request) {
 	b.t.Helper()
-	if !require.Poll(func() bool { return b.reason(r) == want }) {
+	if !testwait.Poll(func() bool { return b.reason(r) == want }) {
 		b.t.Fatalf("%q, want %q: %+v", b.reason(r), want, b.g.Explain(b.t.Context(), r))
 	}
 }
@@ -260,7 +260,7 @@ func TestChangesReachGateways(t *testing.T) {
 			head := b.g.Status().Head
 			change(c.path, step.body)
 			b.awaitReason(step.want, bob)
-			require.Eventually(t, "an event for "+step.body, func() bool { return b.g.Status().Head > head })
+			testwait.Until(t, "an event for "+step.body, func() bool { return b.g.Status().Head > head })
 		}
 	}
 

@@ -14,7 +14,7 @@ import (
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/server/config"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // writeKeyPair writes a certificate and its key to PEM files.
@@ -68,7 +68,7 @@ func TestAGatewayWithACertificate(t *testing.T) {
 			_, err = g.Validate(ctx, gateway.Request{Token: token})
 			return err == nil
 		}
-		if !require.Poll(accepts) {
+		if !testwait.Poll(accepts) {
 			t.Errorf("%s: %v", format, err)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/keyraft/keyraft/server"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // sharedLog collects the log of a node.
@@ -45,7 +45,7 @@ func TestAnotherIssuerIsNamed(t *testing.T) {
 	if !namesBoth(log.String()) {
 		t.Errorf("the log of the new node:\n%s", log.String())
 	}
-	require.Eventually(t, "a warning in the status of the first node", func() bool {
+	testwait.Until(t, "a warning in the status of the first node", func() bool {
 		return namesBoth(admin.Expect(200, "GET", "/admin/v1/cluster/status", nil).Body)
 	})
 	follower := NewClient(t, second.URL, admin.auth)

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 const (
@@ -305,7 +305,7 @@ func TestApplicationsAreToldOfALogout(t *testing.T) {
 		if strings.Count(form.Get("logout_token"), ".") != 2 {
 			t.Errorf("%v", form)
 		}
-	case <-time.After(require.Patience):
+	case <-time.After(testwait.Patience):
 		t.Error("nobody was told by back channel")
 	}
 }

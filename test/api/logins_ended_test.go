@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // TestClientsAreToldWhenAllLoginsEnd checks that each user change that ends all sessions also notifies their
@@ -20,7 +20,7 @@ func TestClientsAreToldWhenAllLoginsEnd(t *testing.T) {
 	// wanted waits for the next logout token, which must be of that login.
 	wanted := func(t *testing.T, login map[string]any) {
 		t.Helper()
-		require.Eventually(t, "the logout token", func() bool { return len(p.requestsTo(told)) > seen })
+		testwait.Until(t, "the logout token", func() bool { return len(p.requestsTo(told)) > seen })
 		calls := p.requestsTo(told)
 		if said := jwtClaims(t, calls[seen].PostForm.Get("logout_token")); said["sid"] != login["sid"] || said["sub"] != login["sub"] {
 			t.Errorf("told of %v, want %v", said, login)

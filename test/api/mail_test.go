@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testfactor"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // mailFixture is a fixture whose node sends mail to a real SMTP server.
@@ -72,7 +72,7 @@ func (s *mailFixture) nextLink(to, subject string) string {
 // expectNoMail waits until the node has sent everything, and checks that these addresses got nothing more.
 func (s *mailFixture) expectNoMail(addresses ...string) {
 	s.t.Helper()
-	require.Eventually(s.t, "an empty queue", func() bool { return s.node.Mail.Stats().Queued == 0 })
+	testwait.Until(s.t, "an empty queue", func() bool { return s.node.Mail.Stats().Queued == 0 })
 	s.Expect(204, "POST", "/admin/v1/cluster/test-mail", `{"to":"last@example.com"}`) // the server reports mails in order
 	s.smtp.Next(s.t, "last@example.com")
 	for _, address := range addresses {
@@ -182,7 +182,7 @@ func checkInvitation(t *testing.T, s *mailFixture) {
 	}
 	replaced := s.nextLink("new@example.com", "Your new account")
 	s.sendMail(200, user, "invitation")
-	require.Eventually(t, "the second invitation", func() bool { return len(s.smtp.Unread(t, "new@example.com")) > 0 })
+	testwait.Until(t, "the second invitation", func() bool { return len(s.smtp.Unread(t, "new@example.com")) > 0 })
 	if m := s.smtp.Unread(t, "new@example.com")[0]; strings.Contains(m.Subject+m.Body, bait) {
 		t.Errorf("the mail has the tenant's text: %s", m.Body)
 	}

@@ -18,15 +18,16 @@ import (
 	"time"
 
 	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/server/config"
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 const (
@@ -95,7 +96,7 @@ func newMCPFixture(t *testing.T, more ...string) *mcpFixture {
 	})
 	require.NoError(t, json.NewDecoder(out).Decode(&f.addr))
 	token := f.issue("orders:read", mcp)
-	require.Eventually(t, "the gateway's first sync", func() bool {
+	testwait.Until(t, "the gateway's first sync", func() bool {
 		return f.at(t, "proxy_listen").As("Bearer "+token).Send("POST", "/mcp", listTools, "Host", mcpHost).Status == 200
 	})
 	return f
@@ -134,7 +135,7 @@ func (f *mcpFixture) issue(scope, resource string, header ...string) string {
 // openStream opens an event stream through the proxy, and reads the first event.
 func (f *mcpFixture) openStream(t *testing.T, path string, header ...string) *bufio.Reader {
 	t.Helper()
-	client := http.Client{Timeout: require.Patience}
+	client := http.Client{Timeout: testwait.Patience}
 	response, err := client.Do(f.at(t, "proxy_listen").newRequest("GET", path, nil, append(header, "Host", mcpHost, "Accept", "text/event-stream")...))
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = response.Body.Close() })
@@ -207,7 +208,7 @@ func (f *mcpFixture) startNginx(t *testing.T) *Client {
 	require.NoError(t, cmd.Start())
 	t.Cleanup(func() { _ = cmd.Wait() })
 	dial := func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", socket) }
-	require.Eventually(t, "nginx", func() bool {
+	testwait.Until(t, "nginx", func() bool {
 		conn, err := dial(t.Context(), "", "")
 		return err == nil && conn.Close() == nil
 	})
@@ -405,7 +406,7 @@ func (f *mcpFixture) checkStreams(t *testing.T) {
 	silent := f.openStream(t, "/mcp", "Authorization", "Bearer "+token)
 	public := f.openStream(t, "/mcp/health", "Authorization", "Bearer "+token)
 	f.machine.Await(200, "POST", "/oauth2/revoke", newForm("token", token))
-	require.Eventually(t, "the revocation", func() bool {
+	testwait.Until(t, "the revocation", func() bool {
 		return f.at(t, "proxy_listen").As("Bearer "+token).Send("GET", "/mcp", nil, "Host", mcpHost).Status == 401
 	})
 	select {

@@ -10,9 +10,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/server/forwardauth"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // createKey creates an application with an API key, and waits for the gateways. It returns the key and its path.
@@ -84,7 +86,7 @@ func (f *mcpFixture) checkExpiry(t *testing.T) {
 	}
 	streams := map[string]io.Reader{}
 	for name, header := range headers {
-		require.Eventually(t, name, func() bool { return ask(name).Status == 200 })
+		testwait.Until(t, name, func() bool { return ask(name).Status == 200 })
 		streams[name] = second.openStream(t, "/mcp", header...)
 	}
 	ahead.Store(int64(48 * time.Hour))

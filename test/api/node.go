@@ -12,6 +12,7 @@ import (
 	"maps"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/cluster"
@@ -19,7 +20,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/server"
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testkey"
 )
 

@@ -21,9 +21,9 @@ import (
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/cluster/ca"
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // TestOpenAPI compares docs/openapi.yaml with a running server. Both must have the same operations, and each
@@ -526,7 +526,7 @@ func (h *openAPISuite) checkCluster() {
 			h.t.Errorf("the removed node ended with %v", err)
 		}
 		second.done <- nil
-	case <-time.After(require.Patience):
+	case <-time.After(testwait.Patience):
 		h.t.Error("the removed node still runs")
 	}
 }

@@ -4,10 +4,11 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/crypto/peerproof"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/server"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // checkPeers checks the route of the setting peers, at a node without it and at a node with it.

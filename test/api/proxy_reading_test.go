@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // serve replaces the backend until the test ends.
@@ -26,7 +26,7 @@ func TestProxyPassesOnWhatItHasChecked(t *testing.T) {
 	t.Run("a public API on the same backend", func(t *testing.T) {
 		f.acme.Await(201, "POST", "/admin/v1/apis", `{"name":"site","context":"/","resources":[{"path":"/*","public":true}]}`)
 		defer f.acme.Send("DELETE", "/admin/v1/apis/site", nil)
-		require.Eventually(t, "the public API", func() bool { return proxy.Send("GET", "/a", nil).Status == 200 })
+		testwait.Until(t, "the public API", func() bool { return proxy.Send("GET", "/a", nil).Status == 200 })
 		for _, path := range []string{"//x/mcp", "///x/plain", "/%5Cx/plain", "/%2570lain", "/a/%252e%252e/plain", "/shop", "/SHOP/"} {
 			expectChallenge(t, path, proxy.Send("POST", path, deleteOrder), 403, "ambiguous_path")
 		}
@@ -40,7 +40,7 @@ func TestProxyPassesOnWhatItHasChecked(t *testing.T) {
 	t.Run("the host of an MCP server at another API's path", func(t *testing.T) {
 		f.acme.Await(201, "POST", "/admin/v1/apis", `{"name":"site","kind":"mcp","audience":"https://root.example"}`)
 		weak := proxy.As("Bearer " + f.issue("other:use", "https://root.example"))
-		require.Eventually(t, "the server", func() bool { return proxy.Send("GET", "/", nil, "Host", "root.example").Status == 401 })
+		testwait.Until(t, "the server", func() bool { return proxy.Send("GET", "/", nil, "Host", "root.example").Status == 401 })
 		expectChallenge(t, "its own path", weak.Send("GET", "/", nil, "Host", "root.example"), 200)
 		expectChallenge(t, "the other path", weak.Send("GET", "/plain/users", nil, "Host", "root.example"), 401, "wrong_audience")
 	})

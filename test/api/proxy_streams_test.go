@@ -12,7 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // revoke revokes a token, and waits for a complete receipt.
@@ -33,7 +35,7 @@ func (f *mcpFixture) sendHead(t *testing.T, line, token string, handler http.Han
 	conn, err := net.Dial("tcp", f.addr["proxy_listen"])
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
-	require.NoError(t, conn.SetDeadline(time.Now().Add(require.Patience)))
+	require.NoError(t, conn.SetDeadline(time.Now().Add(testwait.Patience)))
 	_, err = fmt.Fprintf(conn, "%s\r\nHost: %s\r\nAuthorization: Bearer %s\r\n%s\r\n\r\n", line, mcpHost, token, strings.Join(header, "\r\n"))
 	require.NoError(t, err)
 	return conn
@@ -114,7 +116,7 @@ func TestProxyStopsStreamsBeforeTheReceipt(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c, token := &chatter{}, f.issue("other:use", mcp+"/plain")
 			open(t, c, token)
-			require.Eventually(t, "data to pass", func() bool { return c.before.Load() > 0 })
+			testwait.Until(t, "data to pass", func() bool { return c.before.Load() > 0 })
 			f.revoke(t, token)
 			c.receipt.Store(true)
 			c.peers.Wait()
@@ -155,9 +157,9 @@ func TestProxyStopsStreamsBeforeTheReceipt(t *testing.T) {
 		upload := f.sendHead(t, "POST /plain/a", token, backend, "Content-Length: 100000")
 		_, err := upload.Write(make([]byte, 50_000))
 		require.NoError(t, err)
-		require.Eventually(t, "three blocked requests", func() bool { return started.Load() == 3 })
+		testwait.Until(t, "three blocked requests", func() bool { return started.Load() == 3 })
 		f.revoke(t, token)
-		require.Eventually(t, "their end at the backend", func() bool { return ended.Load() == 3 })
+		testwait.Until(t, "their end at the backend", func() bool { return ended.Load() == 3 })
 		if answer, _ := io.ReadAll(upload); !strings.HasPrefix(string(answer), "HTTP/1.1 401") {
 			t.Errorf("the upload got %q", answer)
 		}

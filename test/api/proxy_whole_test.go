@@ -14,8 +14,10 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 const firstEvent = "data: first\n\n"
@@ -49,7 +51,7 @@ func (f *mcpFixture) beginAnswer(t *testing.T, line, token, first string, finish
 // beginShutdown returns when the proxy accepts no more connections.
 func (f *mcpFixture) beginShutdown(t *testing.T) {
 	f.stop()
-	require.Eventually(t, "the listener to close", func() bool {
+	testwait.Until(t, "the listener to close", func() bool {
 		conn, err := net.Dial("tcp", f.addr["proxy_listen"])
 		return err != nil || conn.Close() != nil
 	})
@@ -146,7 +148,7 @@ func TestTenThousandStreamsArriveWhole(t *testing.T) {
 		}
 	})
 	proxy := f.at(t, "proxy_listen").As("Bearer " + f.issue("other:use", mcp+"/plain"))
-	client := http.Client{Timeout: require.Patience, Transport: &http.Transport{MaxIdleConnsPerHost: clients}}
+	client := http.Client{Timeout: testwait.Patience, Transport: &http.Transport{MaxIdleConnsPerHost: clients}}
 	defer client.CloseIdleConnections()
 	var running sync.WaitGroup
 	for number := range clients {

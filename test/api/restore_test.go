@@ -9,9 +9,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/tenants/audit"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 func (c *Client) restoreBackup(backup, query string) (result member.RestoreResult) {
@@ -82,7 +84,7 @@ func TestADeletedTenantComesBackSuspendedWithNewKeys(t *testing.T) {
 	old := job.Await(200, "POST", "/t/acme/oauth2/token", form).Field("access_token")
 	backup := root.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
 	root.Send("DELETE", "/admin/v1/tenants/acme?force=true", nil)
-	require.Eventually(t, "the tenant to be erased", func() bool { return root.Send("GET", "/admin/v1/tenants/acme", nil).Status == 404 })
+	testwait.Until(t, "the tenant to be erased", func() bool { return root.Send("GET", "/admin/v1/tenants/acme", nil).Status == 404 })
 	root.restoreBackup(backup, "")
 	if got := job.Send("POST", "/t/acme/oauth2/token", form); got.Status == 200 {
 		t.Error("got a token, want the tenant suspended")

@@ -14,8 +14,9 @@ import (
 	"time"
 	"unicode/utf16"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/identity/saml"
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testfactor"
 	"github.com/keyraft/keyraft/test/testutil/testsaml"

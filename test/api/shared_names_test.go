@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
 )
 
 // addNamedClient registers a client under an ID that its tenant chooses, and maps it into the application app.

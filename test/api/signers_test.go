@@ -10,10 +10,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/server"
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testsigner"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -48,7 +50,7 @@ func (c *Client) findKey(alg, state string) listedKey {
 func (c *Client) awaitKeys() {
 	c.t.Helper()
 	for _, alg := range tokens.SigningAlgs() {
-		require.Eventually(c.t, "a key for "+alg, func() bool { return c.findKey(alg, "active").KID != "" })
+		testwait.Until(c.t, "a key for "+alg, func() bool { return c.findKey(alg, "active").KID != "" })
 	}
 }
 
@@ -75,7 +77,7 @@ func (c *Client) expectSigned(auth, alg string) string {
 // awaitMetric waits until /metrics has a line that starts with the text.
 func (c *Client) awaitMetric(text string) {
 	c.t.Helper()
-	require.Eventually(c.t, text, func() bool { return strings.Contains(c.Send("GET", "/metrics", nil).Body, "\n"+text) })
+	testwait.Until(c.t, text, func() bool { return strings.Contains(c.Send("GET", "/metrics", nil).Body, "\n"+text) })
 }
 
 // TestDeviceSignsEverything starts a cluster whose keys are all in SoftHSM, and then takes the token away.
@@ -109,7 +111,7 @@ func TestDeviceSignsEverything(t *testing.T) {
 	party := p.As(BasicAuth(p.id, p.secret))
 	verifyJWT(t, party.Expect(200, "POST", "/oauth2/introspect", "token="+access, "Accept", "application/token-introspection+jwt").Body, "RS256", "", keys)
 	p.endSession("id_token_hint", id)
-	require.Eventually(t, "a logout token", func() bool { return len(p.requestsTo("/logout")) > 0 })
+	testwait.Until(t, "a logout token", func() bool { return len(p.requestsTo("/logout")) > 0 })
 	verifyJWT(t, p.requestsTo("/logout")[0].PostForm.Get("logout_token"), "RS256", "", keys)
 
 	earlier := p.expectSigned(clients["ES256"], "ES256")

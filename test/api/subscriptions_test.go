@@ -5,9 +5,10 @@ import (
 	"path"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 const ledger = "https://ledger.example"

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // sampleTokens returns a valid sample of each kind of token that the server issues or accepts, for one
@@ -50,7 +50,7 @@ func sampleTokens(t *testing.T, s *fixture, key *testproof.Key) map[string]strin
 	all["a client assertion"] = key.Sign(t, map[string]any{"alg": "ES256", "kid": "k1"},
 		map[string]any{"iss": "signs", "sub": "signs", "aud": s.issuer, "jti": "a1", "exp": now + 60, "iat": now})
 	s.PostCrossSite(t, "/oauth2/logout", url.Values{"id_token_hint": {all["an ID token"]}, "post_logout_redirect_uri": {"https://app.example/bye"}})
-	all["a logout token"] = require.Receive(t, "the logout token", told)
+	all["a logout token"] = testwait.Receive(t, "the logout token", told)
 	for kind, text := range all {
 		if len(text) < 40 {
 			t.Fatalf("%s is %q", kind, text)

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
@@ -133,7 +133,7 @@ func (m *wso2Fixture) startGateway(profile string) *Client {
 		m.t.Fatal(err)
 	}
 	at := NewClient(m.t, "http://"+ready.Listen, "")
-	require.Eventually(m.t, "the gateway to reach the node", func() bool {
+	testwait.Until(m.t, "the gateway to reach the node", func() bool {
 		return at.As("Bearer x").Send("GET", "/validate", nil).Header.Get("X-Keyraft-Reason") != "not_synced"
 	})
 	return at

@@ -25,7 +25,7 @@ var allowedImports = map[string][]string{
 	"tools/...":                  {"*"},
 	"cmd/...":                    {"*"},
 	"server":                     {"*"},
-	"test/api":                   {"server", "cluster", "fsm/command", "fsm/state", "httpapi", "test/testutil/require", "test/testutil/testkey"}, // for tests only
+	"test/api":                   {"server", "cluster", "fsm/command", "fsm/state", "httpapi", "test/testutil/testwait", "test/testutil/testkey"}, // for tests only
 	"cluster":                    {"fsm", "fsm/state", "fsm/command", "storage", "internal/crypto/seal", "cluster/transport", "cluster/logstore", "internal/net/gossip", "internal/net/member", "cluster/ca", "cluster/peer"},
 	"cluster/transport":          {"cluster/ca"},
 	"cluster/logstore":           {"storage"},
@@ -85,15 +85,15 @@ var allowedImports = map[string][]string{
 	"test/arch":                  {},
 	"test/testutil/testcluster":  {"*"},
 	"test/testutil/testnode":     {"*"}, // links Pebble and fasthttp: no test of gateway may import it
-	"test/testutil/require":      {},
-	"test/testutil/faketime":     {"test/testutil/require"},
+	"test/testutil/testwait":     {},
+	"test/testutil/faketime":     {"test/testutil/testwait"},
 	"test/sim":                   {"*"},
 	"test/sim/...":               {"test/sim/seed"},
 	"test/testutil/testproof":    {"test/testutil/testkey"},
 	"test/testutil/testbrowser":  {},
 	"test/testutil/testsaml":     {"identity/saml", "test/testutil/testkey"},
 	"test/testutil/testfactor":   {},
-	"test/testutil/testpeer":     {"test/testutil/require", "test/testutil/testsuite"},
+	"test/testutil/testpeer":     {"test/testutil/testwait", "test/testutil/testsuite"},
 	"test/testutil/testsuite":    {},
 	"test/testutil/testkey":      {"internal/crypto/seal"},
 	"test/testutil/testokta":     {"keymanagers/contract", "internal/crypto/seal"},

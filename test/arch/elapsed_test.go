@@ -8,7 +8,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
 )
 
 // TestNoTestLimitsRealTime finds tests that fail because something took too long, as it may on a slow machine.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
 )
 
 // parseHistory reads operations such as "1-2 write r done a", separated by semicolons. The times are seconds.

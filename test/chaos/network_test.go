@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
 )
 
 // connectThroughProxy returns both ends of a connection that a has opened to b.

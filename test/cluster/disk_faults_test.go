@@ -19,8 +19,8 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/storage"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testcluster"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // TestD2D3OneWriteFails lets one write fail, and all later writes succeed. The node must stop at once and
@@ -54,8 +54,8 @@ func TestD2D3OneWriteFails(t *testing.T) {
 				return failOnce(test.file != "" && op.Kind == test.kind && strings.Contains(op.Path, test.file))
 			}))
 			n := testcluster.StartWith(t, 1, testcluster.Options{
-				Write:    require.Patience,
-				Storage:  storage.Options{FS: disk, Stall: require.Patience},
+				Write:    testwait.Patience,
+				Storage:  storage.Options{FS: disk, Stall: testwait.Patience},
 				LogFault: func(_, op string) error { return failOnce(test.file == "" && op == "store_logs") },
 			}).Nodes()[0]
 			revokeMany(t, n, "acknowledged", 3)

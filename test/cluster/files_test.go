@@ -9,10 +9,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testcluster"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // startOutcome is what the start of a node does with a damaged folder. The text is part of the error.
@@ -96,7 +98,7 @@ func cutShort(path string) error {
 func prepareCopies(t *testing.T, n, other *testcluster.Node) (copies folderCopies) {
 	t.Helper()
 	for _, each := range []*testcluster.Node{n, other} {
-		require.Eventually(t, "peers.txt", func() bool { _, err := os.Stat(filepath.Join(each.Dir, "peers.txt")); return err == nil })
+		testwait.Until(t, "peers.txt", func() bool { _, err := os.Stat(filepath.Join(each.Dir, "peers.txt")); return err == nil })
 	}
 	for i, name := range []string{"older", "newer"} {
 		mustRevoke(t, n, name+" in a snapshot")

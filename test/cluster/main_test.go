@@ -15,8 +15,8 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testcluster"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 func TestMain(m *testing.M) {
@@ -141,7 +141,7 @@ func awaitNewLeader(t testing.TB, nodes ...*testcluster.Node) *testcluster.Node 
 	t.Helper()
 	var got *testcluster.Node
 	// With a heartbeat of 4 s, an election may rightly take 20 s. A split vote adds further rounds.
-	require.EventuallyWithin(t, 90*time.Second, "a new leader", func() bool {
+	testwait.Within(t, 90*time.Second, "a new leader", func() bool {
 		for _, n := range nodes {
 			if n.Status().State == "leader" {
 				got = n

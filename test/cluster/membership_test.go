@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/cluster/ca"
 	"github.com/keyraft/keyraft/cluster/transport"
@@ -19,7 +21,6 @@ import (
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/storage"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testcluster"
 )
 

@@ -3,16 +3,18 @@ package cluster_test
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testcluster"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // TestInterruptedGossipKeyRotation restores the state that a leader leaves when it fails between activating
 // the new key and retiring the old key.
 func TestInterruptedGossipKeyRotation(t *testing.T) {
 	t.Parallel()
-	c := testcluster.StartWith(t, 1, testcluster.Options{Gossip: true, Write: require.Patience, Staleness: require.Patience})
+	c := testcluster.StartWith(t, 1, testcluster.Options{Gossip: true, Write: testwait.Patience, Staleness: testwait.Patience})
 	n := c.AwaitLeader()
 	old := n.LocalView().ClusterKeys("gateway-gossip")[0]
 	retired := func() bool { return n.LocalView().ClusterKeys("gateway-gossip")[0].GetStatus() == "retired" }

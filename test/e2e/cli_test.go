@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // TestCommandLine runs every client command against a live cluster, with its
@@ -181,7 +181,7 @@ func testOperatorCommands(t *testing.T, w *testEnv, nodes []*node, run func(int,
 	w.awaitVoters(nodes[0], 4)
 	run(1, "operator", "remove", "nobody", "--yes")
 	run(0, "operator", "remove", "x1") // no terminal, so no prompt
-	if code, err := x.proc.Wait(require.Patience); err != nil || code != 1 {
+	if code, err := x.proc.Wait(testwait.Patience); err != nil || code != 1 {
 		t.Errorf("the removed node: exit code %d, %v", code, err)
 	}
 }

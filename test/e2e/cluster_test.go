@@ -9,7 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
@@ -55,7 +57,7 @@ func TestThreeNodesAndAGateway(t *testing.T) {
 		for format, c := range map[string]proc.Client{"JWT": w.client, "opaque": opaque} {
 			token, other := must(nodes[0].IssueToken(w.stepContext(), c, "read"))(t), must(nodes[0].IssueToken(w.stepContext(), c, "read"))(t)
 			g.assertResult(t, token, http.StatusNoContent, "")
-			r := must(follower.RevokeTarget(w.stepContext(), map[string]any{"token": token}, require.Patience))(t)
+			r := must(follower.RevokeTarget(w.stepContext(), map[string]any{"token": token}, testwait.Patience))(t)
 			if v := must(g.Validate(t.Context(), token))(t); v.Status != http.StatusUnauthorized {
 				t.Errorf("%s: the gateway says %d after its receipt", format, v.Status)
 			}
@@ -74,7 +76,7 @@ func TestThreeNodesAndAGateway(t *testing.T) {
 		defer w.useSubtest(t)()
 		c := must(nodes[0].CreateClient(w.stepContext(), nil))(t)
 		old := must(issuer.IssueToken(w.stepContext(), c, ""))(t)
-		r := must(nodes[2].RevokeTarget(w.stepContext(), map[string]any{"client_id": c.ID}, require.Patience))(t)
+		r := must(nodes[2].RevokeTarget(w.stepContext(), map[string]any{"client_id": c.ID}, testwait.Patience))(t)
 		if !r.Complete {
 			t.Errorf("the receipt is not whole: %+v", r)
 		}
@@ -111,7 +113,7 @@ func TestThreeNodesAndAGateway(t *testing.T) {
 		})
 		late.assertResult(t, "", http.StatusUnauthorized, "no_token")
 		late.assertResult(t, "nonsense", http.StatusUnauthorized, "malformed")
-		if code := late.proc.Terminate(require.Patience); code != 0 {
+		if code := late.proc.Terminate(testwait.Patience); code != 0 {
 			t.Errorf("the gateway's exit code is %d", code)
 		}
 	})
@@ -217,9 +219,9 @@ func TestM4RemovedNode(t *testing.T) {
 		gone := rest[0]
 		require.NoError(t, leader.Write(w.stepContext(), http.MethodDelete, "/admin/v1/cluster/members/"+gone.name, nil, nil))
 		removed := false
-		deadline := time.Now().Add(require.Patience)
+		deadline := time.Now().Add(testwait.Patience)
 		for time.Now().Before(deadline) && !removed {
-			err := gone.Call(w.timeoutContext(require.Patience), http.MethodGet, "/readyz", nil, nil)
+			err := gone.Call(w.timeoutContext(testwait.Patience), http.MethodGet, "/readyz", nil, nil)
 			removed = proc.StatusOf(err) == http.StatusServiceUnavailable && strings.Contains(err.Error(), "removed")
 			if err != nil && proc.StatusOf(err) == 0 {
 				break // gone already
@@ -259,7 +261,7 @@ func TestM4RemovedNode(t *testing.T) {
 func (w *testEnv) assertCannotRejoin(n *node) {
 	w.t.Helper()
 	n.launch()
-	ctx, cancel := context.WithTimeout(w.t.Context(), require.Patience)
+	ctx, cancel := context.WithTimeout(w.t.Context(), testwait.Patience)
 	defer cancel()
 	r, err := n.proc.AwaitReady(ctx)
 	if err == nil {
@@ -267,7 +269,7 @@ func (w *testEnv) assertCannotRejoin(n *node) {
 		n.kill()
 		return
 	}
-	code, err := n.proc.Wait(require.Patience)
+	code, err := n.proc.Wait(testwait.Patience)
 	if err != nil || code != 1 {
 		w.t.Errorf("%s: exit code %d, %v; want 1", n.name, code, err)
 	}
@@ -284,7 +286,7 @@ func TestRestore(t *testing.T) {
 	g := w.startGateway("gw1", nodes)
 	before := must(nodes[0].CreateClient(w.stepContext(), nil))(t)
 	revoked := must(nodes[0].IssueToken(w.stepContext(), w.client, ""))(t)
-	must(nodes[0].RevokeTarget(w.stepContext(), map[string]any{"token": revoked}, require.Patience))(t)
+	must(nodes[0].RevokeTarget(w.stepContext(), map[string]any{"token": revoked}, testwait.Patience))(t)
 
 	deleted := must(nodes[0].CreateClient(w.stepContext(), nil))(t)
 	file := w.dir + "/cluster.snap"
@@ -293,7 +295,7 @@ func TestRestore(t *testing.T) {
 	}
 	after := must(nodes[0].CreateClient(w.stepContext(), nil))(t)
 	later := must(nodes[0].IssueToken(w.stepContext(), w.client, ""))(t)
-	must(nodes[0].RevokeTarget(w.stepContext(), map[string]any{"token": later}, require.Patience))(t)
+	must(nodes[0].RevokeTarget(w.stepContext(), map[string]any{"token": later}, testwait.Patience))(t)
 	between := must(nodes[0].IssueToken(w.stepContext(), w.client, ""))(t) // issued after the backup
 	old := g.status(t)
 

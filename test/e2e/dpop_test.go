@@ -9,7 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 	"github.com/keyraft/keyraft/tools/proc"
 )

@@ -9,8 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testproof"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
@@ -75,7 +77,7 @@ func TestExchangeOnThreeNodes(t *testing.T) {
 			}
 		}
 		holds(true)
-		r := must(nodes[2].RevokeTarget(w.stepContext(), map[string]any{"token": root}, require.Patience))(t)
+		r := must(nodes[2].RevokeTarget(w.stepContext(), map[string]any{"token": root}, testwait.Patience))(t)
 		if !r.Complete {
 			t.Fatalf("the gateways did not all confirm: %+v", r)
 		}

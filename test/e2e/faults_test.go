@@ -13,7 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
@@ -27,7 +29,7 @@ func TestP1LeaderKilledUnderLoad(t *testing.T) {
 	rest := without(nodes, leader)
 	g := w.startGateway("gw1", []*node{leader, rest[0], rest[1]}, "--max-staleness", "1m") // outlasts the election
 	revoked := must(leader.IssueToken(w.stepContext(), w.client, ""))(t)
-	must(leader.RevokeTarget(w.stepContext(), map[string]any{"token": revoked}, require.Patience))(t)
+	must(leader.RevokeTarget(w.stepContext(), map[string]any{"token": revoked}, testwait.Patience))(t)
 	live := must(leader.IssueToken(w.stepContext(), w.client, ""))(t)
 
 	issuing, writing := w.startTokenLoad(3, rest...), w.startWriteLoad(2, rest...)
@@ -57,7 +59,7 @@ func TestP1LeaderKilledUnderLoad(t *testing.T) {
 		}
 		return err
 	})
-	r := must(rest[0].RevokeTarget(w.stepContext(), map[string]any{"token": live}, require.Patience))(t)
+	r := must(rest[0].RevokeTarget(w.stepContext(), map[string]any{"token": live}, testwait.Patience))(t)
 	if !r.Complete {
 		t.Errorf("the receipt after the kill is not whole: %+v", r)
 	}
@@ -213,7 +215,7 @@ func TestP6GatewayPaused(t *testing.T) {
 	w, n := startSingleNode(t)
 	g := w.startGateway("gw1", []*node{n}, "--max-staleness", "2s")
 	token := must(n.IssueToken(w.stepContext(), w.client, ""))(t)
-	require.Eventually(t, "the gateway to accept the token", func() bool { return must(g.Validate(t.Context(), token))(t).Status == http.StatusNoContent })
+	testwait.Until(t, "the gateway to accept the token", func() bool { return must(g.Validate(t.Context(), token))(t).Status == http.StatusNoContent })
 	require.NoError(t, g.proc.Signal(syscall.SIGSTOP))
 	must(n.RevokeTarget(w.stepContext(), map[string]any{"token": token}, 0))(t)
 	<-time.After(2500 * time.Millisecond) // the staleness limit must pass during the pause
@@ -255,7 +257,7 @@ func TestP7SigtermUnderLoad(t *testing.T) {
 	w.await("writes under way", func(context.Context) error { return atLeast(writing.count(), 20) })
 	leader.signal(syscall.SIGTERM)
 	begun := time.Now()
-	code, err := leader.proc.Wait(require.Patience)
+	code, err := leader.proc.Wait(testwait.Patience)
 	if err != nil || code != 0 {
 		t.Errorf("exit code %d, %v", code, err)
 	}
@@ -293,7 +295,7 @@ func TestG2RestartedNodeIsBehind(t *testing.T) {
 		// even authenticate the caller.
 		unknown bool
 	}{
-		{"stopped before", func() { back.proc.Terminate(require.Patience) }, false},
+		{"stopped before", func() { back.proc.Terminate(testwait.Patience) }, false},
 		{"killed before", back.kill, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -377,7 +379,7 @@ func TestG7AllNodesGone(t *testing.T) {
 	closed := w.startGateway("closed", []*node{n}, "--max-staleness", bound.String())
 	open := w.startGateway("open", []*node{n}, "--max-staleness", "2s", "--fail-mode", "open")
 	good, bad := must(n.IssueToken(w.stepContext(), w.client, ""))(t), must(n.IssueToken(w.stepContext(), w.client, ""))(t)
-	if r := must(n.RevokeTarget(w.stepContext(), map[string]any{"token": bad}, require.Patience))(t); !r.Complete || len(r.Receipt) != 2 {
+	if r := must(n.RevokeTarget(w.stepContext(), map[string]any{"token": bad}, testwait.Patience))(t); !r.Complete || len(r.Receipt) != 2 {
 		t.Errorf("the receipt of two gateways is %+v", r)
 	}
 	closed.assertResult(t, good, http.StatusNoContent, "")
@@ -410,9 +412,9 @@ func TestGatewayRestart(t *testing.T) {
 	cache := w.dir + "/gateway.cache"
 	g := w.startGateway("gw1", []*node{n}, "--cache-file", cache)
 	token := must(n.IssueToken(w.stepContext(), w.client, ""))(t)
-	must(n.RevokeTarget(w.stepContext(), map[string]any{"token": token}, require.Patience))(t)
+	must(n.RevokeTarget(w.stepContext(), map[string]any{"token": token}, testwait.Patience))(t)
 	head := g.status(t).Head
-	if code := g.proc.Terminate(require.Patience); code != 0 {
+	if code := g.proc.Terminate(testwait.Patience); code != 0 {
 		t.Fatalf("exit code %d", code)
 	}
 	if info, err := os.Stat(cache); err != nil || info.Mode().Perm() != 0o600 {

@@ -14,8 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
@@ -161,7 +163,7 @@ func (n *node) run() *node {
 
 func (n *node) awaitReady() {
 	n.w.t.Helper()
-	ctx, cancel := context.WithTimeout(n.w.t.Context(), require.Patience)
+	ctx, cancel := context.WithTimeout(n.w.t.Context(), testwait.Patience)
 	defer cancel()
 	r, err := n.proc.AwaitReady(ctx)
 	if err != nil {
@@ -271,10 +273,10 @@ func (w *testEnv) awaitVoters(at *node, want int) {
 	})
 }
 
-// await calls ok until it returns nil, for at most require.Patience.
+// await calls ok until it returns nil, for at most testwait.Patience.
 func (w *testEnv) await(what string, ok func(ctx context.Context) error) time.Duration {
 	w.t.Helper()
-	ctx, cancel := context.WithTimeout(w.t.Context(), require.Patience)
+	ctx, cancel := context.WithTimeout(w.t.Context(), testwait.Patience)
 	defer cancel()
 	begun := time.Now()
 	require.NoError(w.t, proc.RetryUntil(ctx, what, ok))
@@ -282,7 +284,7 @@ func (w *testEnv) await(what string, ok func(ctx context.Context) error) time.Du
 }
 
 // stepContext returns a context with the timeout for one test step.
-func (w *testEnv) stepContext() context.Context { return w.timeoutContext(require.Patience) }
+func (w *testEnv) stepContext() context.Context { return w.timeoutContext(testwait.Patience) }
 
 func (w *testEnv) timeoutContext(d time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(w.t.Context(), d)
@@ -358,7 +360,7 @@ func (w *testEnv) startGateway(name string, nodes []*node, flags ...string) *gat
 	}
 	args := append([]string{"gateway", "--nodes", strings.Join(urls, ","), "--credential-file", file, "--name", name, "--listen", "127.0.0.1:0"}, flags...)
 	e := &gatewayProcess{proc: w.start(name, args...)}
-	ctx, cancel := context.WithTimeout(w.t.Context(), require.Patience)
+	ctx, cancel := context.WithTimeout(w.t.Context(), testwait.Patience)
 	defer cancel()
 	r, err := e.proc.AwaitReady(ctx)
 	if err != nil {
@@ -419,7 +421,7 @@ type cliResult struct {
 // cli runs the program to its end, with the admin token of the cluster.
 func (w *testEnv) cli(at *node, stdin string, args ...string) cliResult {
 	w.t.Helper()
-	ctx, cancel := context.WithTimeout(w.t.Context(), require.Patience)
+	ctx, cancel := context.WithTimeout(w.t.Context(), testwait.Patience)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, w.bin, args...)
 	cmd.Env = append(os.Environ(), "KEYRAFT_TOKEN="+w.admin)
@@ -431,7 +433,7 @@ func (w *testEnv) cli(at *node, stdin string, args ...string) cliResult {
 	cmd.Stdout, cmd.Stderr = &out, &errs
 	err := cmd.Run()
 	if ctx.Err() != nil {
-		w.t.Fatalf("keyraft %s did not end in %s: %s", strings.Join(args, " "), require.Patience, errs.String())
+		w.t.Fatalf("keyraft %s did not end in %s: %s", strings.Join(args, " "), testwait.Patience, errs.String())
 	}
 	if err != nil && cmd.ProcessState == nil {
 		w.t.Fatal(err)

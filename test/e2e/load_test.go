@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
@@ -92,7 +92,7 @@ func (w *testEnv) startWriteLoad(workers int, nodes ...*node) *writeLoad {
 }
 
 func (g *writeLoad) createClient(ctx context.Context, name string, api proc.API) {
-	try, cancel := context.WithTimeout(ctx, require.Patience)
+	try, cancel := context.WithTimeout(ctx, testwait.Patience)
 	defer cancel()
 	c, err := api.CreateClient(try, nil)
 	if err == nil && c.ID == "" {

@@ -18,8 +18,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
@@ -186,7 +188,7 @@ func (w *testEnv) testForgedHeaders(addr, token string, api *upstream) {
 		before := api.hits.Load()
 		conn, err := net.Dial("tcp", addr)
 		require.NoError(w.t, err)
-		_ = conn.SetDeadline(time.Now().Add(require.Patience))
+		_ = conn.SetDeadline(time.Now().Add(testwait.Patience))
 		head := "GET /orders HTTP/1.1\r\nHost: api\r\nAuthorization: Bearer " + token + "\r\n" + lines
 		if !strings.Contains(lines, "close") {
 			head += "Connection: close\r\n"
@@ -261,7 +263,7 @@ func (w *testEnv) nginxUnderLoad(front string, nodes []*node, g *gatewayProcess)
 		})
 	}
 	leader.kill()
-	r, err := rest[0].RevokeTarget(w.stepContext(), map[string]any{"token": bad}, require.Patience)
+	r, err := rest[0].RevokeTarget(w.stepContext(), map[string]any{"token": bad}, testwait.Patience)
 	if err == nil && r.Complete {
 		revoked.Store(true)
 	} else {

@@ -13,8 +13,7 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
-
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
 )
 
 // concurrentAttempts is the number of requests that present one value at once, across all nodes.

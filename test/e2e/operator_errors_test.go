@@ -10,7 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // TestE6DifferentSettingsAreReported starts a second node with another signing algorithm.
@@ -44,6 +46,6 @@ func TestN11GossipIsBlocked(t *testing.T) {
 	g := w.startGateway("gw1", []*node{n}, "--gossip-addr", "127.0.0.1:0", "--gossip-key-file", keyFile, "--gossip-advertise-addr", hole.LocalAddr().String())
 	token := must(n.IssueToken(w.stepContext(), w.client, ""))(t)
 	g.assertResult(t, token, http.StatusNoContent, "")
-	must(n.RevokeTarget(w.stepContext(), map[string]any{"token": token}, require.Patience/2))(t)
+	must(n.RevokeTarget(w.stepContext(), map[string]any{"token": token}, testwait.Patience/2))(t)
 	g.assertResult(t, token, http.StatusUnauthorized, "revoked")
 }

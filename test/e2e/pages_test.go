@@ -9,7 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testokta"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )

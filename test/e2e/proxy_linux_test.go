@@ -6,7 +6,9 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
@@ -111,7 +113,7 @@ func (p *nodeProxy) forwardConn(conn net.Conn) {
 		return
 	}
 	defer p.forget(conn)
-	to, err := net.DialTimeout("tcp", p.target, require.Patience)
+	to, err := net.DialTimeout("tcp", p.target, testwait.Patience)
 	if err != nil {
 		return
 	}

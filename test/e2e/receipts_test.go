@@ -9,14 +9,16 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // revokeEverywhere revokes a token, and waits for a complete receipt.
 func (w *testEnv) revokeEverywhere(n *node, token string) {
 	w.t.Helper()
-	require.Eventually(w.t, "a complete receipt", func() bool {
-		return must(n.RevokeTarget(w.stepContext(), map[string]any{"token": token}, require.Patience/4))(w.t).Complete
+	testwait.Until(w.t, "a complete receipt", func() bool {
+		return must(n.RevokeTarget(w.stepContext(), map[string]any{"token": token}, testwait.Patience/4))(w.t).Complete
 	})
 }
 
@@ -80,7 +82,7 @@ func TestGatewayAndClusterNoticeALostHistory(t *testing.T) {
 				must(n.RevokeTarget(w.stepContext(), map[string]any{"token": issue()}, 0))(t)
 			}
 			require.NoError(t, g.proc.Signal(syscall.SIGCONT))
-			require.Eventually(t, "the warning", func() bool {
+			testwait.Until(t, "the warning", func() bool {
 				return strings.Contains(w.cli(n, "", "operator", "status", "--output", "json").out, "lost acknowledged writes")
 			})
 			w.revokeEverywhere(n, issue())

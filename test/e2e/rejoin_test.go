@@ -8,7 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // TestMissR1MissR11AProcessRejoins sets n2 back to an older copy of its folder, so that n2 and n3 go on without
@@ -18,7 +20,7 @@ func TestMissR1MissR11AProcessRejoins(t *testing.T) {
 	t.Parallel()
 	w, nodes := startCluster(t)
 	n1, n2, n3 := nodes[0], nodes[1], nodes[2]
-	stop := func(n *node) { n.proc.Terminate(require.Patience) }
+	stop := func(n *node) { n.proc.Terminate(testwait.Patience) }
 	older := filepath.Join(t.TempDir(), "older")
 	stop(n2)
 	require.NoError(t, os.CopyFS(older, os.DirFS(n2.dir)))

@@ -11,7 +11,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
@@ -53,12 +55,12 @@ func TestADM12NoSecretIsWritten(t *testing.T) {
 		t.Errorf("snapshot: %s", got.err)
 	}
 	for _, n := range nodes[:2] {
-		if code := n.proc.Terminate(require.Patience); code != 0 {
+		if code := n.proc.Terminate(testwait.Patience); code != 0 {
 			t.Errorf("%s: exit code %d", n.name, code) // flushed; the third is killed without a flush
 		}
 	}
 	nodes[2].kill()
-	g.proc.Terminate(require.Patience)
+	g.proc.Terminate(testwait.Patience)
 	for name, text := range sealKeys(t, nodes) {
 		planted[name] = text
 	}

@@ -14,7 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
@@ -68,7 +70,7 @@ func TestSecondStart(t *testing.T) {
 	gone := must(n.IssueToken(w.stepContext(), w.client, ""))(t)
 	must(n.RevokeTarget(w.stepContext(), map[string]any{"token": gone}, 0))(t)
 	before := n.ready
-	if code := n.proc.Terminate(require.Patience); code != 0 {
+	if code := n.proc.Terminate(testwait.Patience); code != 0 {
 		t.Fatalf("exit code %d: %s", code, n.proc.LogTail(5))
 	}
 	for _, flags := range [][]string{nil, {"--bootstrap"}} {
@@ -98,7 +100,7 @@ func TestP7Signals(t *testing.T) {
 	t.Run("the first drains", func(t *testing.T) {
 		begun := time.Now()
 		n.signal(syscall.SIGTERM)
-		code, err := n.proc.Wait(require.Patience)
+		code, err := n.proc.Wait(testwait.Patience)
 		if err != nil || code != 0 {
 			t.Errorf("exit code %d, %v", code, err)
 		}
@@ -108,7 +110,7 @@ func TestP7Signals(t *testing.T) {
 		defer w.useSubtest(t)()
 		n.run()
 		n.signal(syscall.SIGINT)
-		if code, err := n.proc.Wait(require.Patience); err != nil || code != 0 {
+		if code, err := n.proc.Wait(testwait.Patience); err != nil || code != 0 {
 			t.Errorf("exit code %d, %v", code, err)
 		}
 	})
@@ -124,8 +126,8 @@ func TestP7Signals(t *testing.T) {
 		must(conn.Write([]byte(request)))(t)
 		must(conn.Read(make([]byte, 1)))(t)
 		// A signal merges with an earlier one that is still pending, so two may not be enough.
-		require.Eventually(t, "the end of the process", func() bool { return errors.Is(n.proc.Signal(syscall.SIGTERM), os.ErrProcessDone) })
-		if code := must(n.proc.Wait(require.Patience))(t); code != -1 {
+		testwait.Until(t, "the end of the process", func() bool { return errors.Is(n.proc.Signal(syscall.SIGTERM), os.ErrProcessDone) })
+		if code := must(n.proc.Wait(testwait.Patience))(t); code != -1 {
 			t.Errorf("exit code %d, want an end by the signal", code)
 		}
 	})
@@ -215,7 +217,7 @@ func TestDevTLS(t *testing.T) {
 	if err := certificate.VerifyHostname("127.0.0.1"); err != nil {
 		t.Error(err)
 	}
-	n.HTTP = &http.Client{Timeout: require.Patience, Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
+	n.HTTP = &http.Client{Timeout: testwait.Patience, Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 	defer n.HTTP.CloseIdleConnections()
 	if _, err := n.IssueToken(w.stepContext(), w.client, ""); err != nil {
 		t.Error(err)
@@ -231,7 +233,7 @@ func TestDevTLS(t *testing.T) {
 func TestSealKeyMissing(t *testing.T) {
 	t.Parallel()
 	w, n := startSingleNode(t)
-	if code := n.proc.Terminate(require.Patience); code != 0 {
+	if code := n.proc.Terminate(testwait.Patience); code != 0 {
 		t.Fatalf("exit code %d", code)
 	}
 	key := filepath.Join(n.dir, "seal.key")
@@ -270,7 +272,7 @@ func TestHTT16Ops(t *testing.T) {
 		"/%6detrics", "/metrics;x", "/oauth2/jwks/../../metrics", "/metrics%2f", "/debug%2fpprof/heap",
 	} {
 		conn := must(net.Dial("tcp", n.addr))(t)
-		_ = conn.SetDeadline(time.Now().Add(require.Patience))
+		_ = conn.SetDeadline(time.Now().Add(testwait.Patience))
 		if _, err := conn.Write([]byte("GET " + path + " HTTP/1.1\r\nHost: n1\r\nConnection: close\r\n\r\n")); err != nil {
 			t.Fatal(err)
 		}

@@ -6,7 +6,8 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/tools/proc"
 )
 

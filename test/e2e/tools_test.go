@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
 )
 
 func readAll(t *testing.T, r io.Reader) string {

@@ -6,8 +6,8 @@ import (
 	"net/url"
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 func TestGuideApacheOpenIDC(t *testing.T) {
@@ -38,7 +38,7 @@ func TestGuideApacheOpenIDC(t *testing.T) {
 	g.check("back-channel logout", func(t *testing.T) {
 		expectText(t, v.signIn(t, site+"/app/", "alice").body, "hello alice")
 		v.submit(t, v.open(t, g.node.URL+"/oauth2/logout"), url.Values{})
-		require.Eventually(t, "Apache asks for a new login", func() bool { return isLoginPage(v.open(t, site+"/app/")) })
+		testwait.Until(t, "Apache asks for a new login", func() bool { return isLoginPage(v.open(t, site+"/app/")) })
 	})
 	g.checkTokens(tokenChecks{
 		clientID: "shop",

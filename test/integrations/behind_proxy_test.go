@@ -8,8 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // proxyCertificates creates the proxy's certificate, a CA for clients and the certificate of one client.
@@ -36,7 +38,7 @@ const startApache = `exec apache2 -d "$PWD" -f apache.conf -DFOREGROUND`
 func (g *guide) checkBehindProxy(proxy, header string) {
 	issuer := fmt.Sprintf("https://localhost:%d/auth", g.ports[8443])
 	curl := "curl -sS --cacert server.pem -d client_id=machine -d grant_type=client_credentials " + issuer + "/oauth2/token "
-	require.EventuallyWithin(g.t, patience, proxy+" forwards requests", func() bool {
+	testwait.Within(g.t, patience, proxy+" forwards requests", func() bool {
 		_, err := g.tryScript("curl -sf --cacert server.pem " + issuer + "/oauth2/jwks")
 		return err == nil
 	})
@@ -86,7 +88,7 @@ func TestGuideBehindNginx(t *testing.T) {
 		accepts := func() bool {
 			return send(t, "GET", "http://"+g.addr(9768)+"/validate", answer.Token, "Client-Cert", certificate).status/100 == 2
 		}
-		require.Eventually(t, "the gateway accepts the token", accepts)
+		testwait.Until(t, "the gateway accepts the token", accepts)
 		g.runScript("keyraft token revoke --wait gateways -- " + answer.Token)
 		if accepts() {
 			t.Error("the gateway accepts a revoked token")

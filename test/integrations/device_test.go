@@ -9,8 +9,9 @@ import (
 	"os"
 	"strings"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 )
 

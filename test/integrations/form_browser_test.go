@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
 )
 
 // formBrowser follows redirects and posts SAML forms across sites, as a browser with JavaScript does.

@@ -15,8 +15,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
@@ -227,7 +229,7 @@ func (g *guide) startScript(script string, ports ...int) *proc.Process {
 		}
 	})
 	for _, port := range ports {
-		require.EventuallyWithin(g.t, patience, fmt.Sprintf("the page's port %d accepts connections", port), func() bool {
+		testwait.Within(g.t, patience, fmt.Sprintf("the page's port %d accepts connections", port), func() bool {
 			select {
 			case <-p.Done():
 				g.t.Fatalf("the program ended before it listened on the page's port %d", port)

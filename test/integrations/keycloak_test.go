@@ -8,9 +8,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/loadtest/peers"
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // startKeycloak starts Keycloak with an empty realm "corp", and signs kcadm.sh in. It returns Keycloak's URL.
@@ -64,7 +66,7 @@ func TestGuideKeycloak(t *testing.T) {
 	// expect waits for a reason, because keys and settings reach the gateway with a short delay.
 	expect := func(t *testing.T, method, token, reason string) {
 		t.Helper()
-		require.EventuallyWithin(t, patience, "the gateway gives the reason '"+reason+"'", func() bool {
+		testwait.Within(t, patience, "the gateway gives the reason '"+reason+"'", func() bool {
 			got := ask(t, method, token)
 			return got.header.Get("X-Keyraft-Reason") == reason && (got.status == http.StatusNoContent) == (reason == "")
 		})

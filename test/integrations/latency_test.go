@@ -14,12 +14,13 @@ import (
 	"time"
 
 	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
+	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
@@ -148,7 +149,7 @@ func newLatencyProbe(t *testing.T, addr string, tokens []string) *latencyProbe {
 	for _, token := range tokens {
 		p.requests = append(p.requests, fmt.Appendf(nil, "GET /orders/5 HTTP/1.1\r\nHost: %s\r\nAuthorization: Bearer %s\r\n\r\n", addr, token))
 	}
-	require.EventuallyWithin(t, patience, "the proxy has loaded its routes", func() bool {
+	testwait.Within(t, patience, "the proxy has loaded its routes", func() bool {
 		return send(t, "GET", "http://"+addr+"/orders/5", tokens[0]).status == fasthttp.StatusOK
 	})
 	p.connect()

@@ -8,8 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 func TestGuideNomad(t *testing.T) {
@@ -41,7 +43,7 @@ func TestGuideNomad(t *testing.T) {
 
 	// awaitOutput returns what the tasks have printed, as soon as one task has printed want.
 	awaitOutput := func(t *testing.T, want string) (output string) {
-		require.EventuallyWithin(t, patience, "a task prints "+want, func() bool {
+		testwait.Within(t, patience, "a task prints "+want, func() bool {
 			files, _ := filepath.Glob(filepath.Join(g.dir, "allocations", "*", "alloc", "logs", "fetch.stdout.0"))
 			for _, file := range files {
 				if text, _ := os.ReadFile(file); strings.Contains(string(text), want) {

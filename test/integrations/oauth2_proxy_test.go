@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // TestGuideOAuth2Proxy also provokes each failure that the page lists, and checks that Keyraft names the cause
@@ -49,7 +49,7 @@ func TestGuideOAuth2Proxy(t *testing.T) {
 		v := g.newVisitor()
 		v.signIn(t, app, "alice")
 		expectText(t, v.open(t, app+"/oauth2/sign_out").body, greeting)
-		require.Eventually(t, "the proxy logs that its own logout call failed", func() bool {
+		testwait.Until(t, "the proxy logs that its own logout call failed", func() bool {
 			return strings.Contains(proxy.LogTail(200), "backend logout")
 		})
 		v.submit(t, v.open(t, app+"/oauth2/sign_out?rd="+g.node.URL+"/oauth2/logout"), url.Values{})
@@ -62,7 +62,7 @@ func TestGuideOAuth2Proxy(t *testing.T) {
 		v := g.newVisitor()
 		expectText(t, v.signIn(t, app, "alice").body, greeting)
 		g.runScript("keyraft token revoke --yes --subject alice")
-		require.EventuallyWithin(t, patience, "the proxy asks for a new login", func() bool { return isLoginPage(v.open(t, app)) })
+		testwait.Within(t, patience, "the proxy asks for a new login", func() bool { return isLoginPage(v.open(t, app)) })
 	})
 	g.check("missing scope explained", func(t *testing.T) {
 		g.runScript("keyraft scope delete groups --yes")

@@ -12,8 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // signInToPostgreSQL runs a SASL OAUTHBEARER login in PostgreSQL's protocol and reports whether the server
@@ -50,7 +52,7 @@ func (g *guide) signInWithPsql(program string) string {
 		%s`, program, g.commands("Sign in")))
 	prompt := regexp.MustCompile(`enter the code: (\S+)\n`)
 	var found [][]byte
-	require.EventuallyWithin(g.t, patience, "psql shows a code", func() bool {
+	testwait.Within(g.t, patience, "psql shows a code", func() bool {
 		text, _ := os.ReadFile(filepath.Join(g.dir, "psql.err"))
 		found = prompt.FindSubmatch(text)
 		return found != nil

@@ -9,8 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testproof"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
@@ -55,7 +57,7 @@ func startProxyGuide(g *guide) *proxyGuide {
 
 func (p *proxyGuide) startGateway() {
 	p.gateway = p.startScript("exec "+p.commands("Start the gateway"), gatewayPort)
-	require.EventuallyWithin(p.t, patience, "the gateway is ready", func() bool {
+	testwait.Within(p.t, patience, "the gateway is ready", func() bool {
 		return send(p.t, "GET", "http://"+p.addr(gatewayPort)+"/readyz", "").status == http.StatusOK
 	})
 }
@@ -63,7 +65,7 @@ func (p *proxyGuide) startGateway() {
 // awaitProxy waits until the proxy has loaded its routes and reaches the gateway.
 func (p *proxyGuide) awaitProxy() {
 	for _, port := range p.fronts {
-		require.EventuallyWithin(p.t, patience, "the proxy asks the gateway", func() bool {
+		testwait.Within(p.t, patience, "the proxy asks the gateway", func() bool {
 			return send(p.t, "GET", "http://"+p.addr(port)+"/orders/5", "").status == http.StatusUnauthorized
 		})
 	}
@@ -159,7 +161,7 @@ func (p *proxyGuide) checkRules() {
 func (p *proxyGuide) checkForgedHeaders() {
 	reader := p.issue("read")
 	p.runScript(`keyraft api create open --public "* /*"`)
-	require.EventuallyWithin(p.t, patience, "the gateway knows the open API", func() bool {
+	testwait.Within(p.t, patience, "the gateway knows the open API", func() bool {
 		return send(p.t, "GET", "http://"+p.addr(gatewayPort)+"/validate?api=open", "", "X-Forwarded-Uri", "/").status == http.StatusNoContent
 	})
 	var forged []string
@@ -235,7 +237,7 @@ func (p *proxyGuide) checkOutage() {
 func (p *proxyGuide) check503(token string) {
 	p.check("503 in an outage", func(t *testing.T) {
 		for _, port := range p.fronts {
-			require.EventuallyWithin(t, patience, "the proxy answers 503", func() bool {
+			testwait.Within(t, patience, "the proxy answers 503", func() bool {
 				r := send(t, "GET", "http://"+p.addr(port)+"/orders/5", token)
 				if r.header.Get("X-Reached-Api") != "" {
 					t.Fatal("a request has reached the API")

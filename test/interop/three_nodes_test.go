@@ -6,8 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
@@ -74,7 +76,7 @@ func issueTwoAndRevokeOne(t *testing.T, node *proc.Node, client proc.Client, for
 func whenAvailable(t *testing.T, what string, request func(context.Context) error) {
 	t.Helper()
 	var err error
-	require.Eventually(t, what, func() bool {
+	testwait.Until(t, what, func() bool {
 		err = request(t.Context())
 		return proc.StatusOf(err) != http.StatusServiceUnavailable
 	})
@@ -85,7 +87,7 @@ func whenAvailable(t *testing.T, what string, request func(context.Context) erro
 
 func findLeader(t *testing.T, c *proc.Cluster) (leader *proc.Node) {
 	t.Helper()
-	require.Eventually(t, "a leader", func() bool {
+	testwait.Until(t, "a leader", func() bool {
 		for _, node := range c.Nodes {
 			if status, err := node.GetStatus(t.Context()); err == nil && status.LeaderID == status.NodeID {
 				leader = node

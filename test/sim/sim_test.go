@@ -13,8 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/sim/seed"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // TestOneSeed is the main function of the process that seed.Run starts.

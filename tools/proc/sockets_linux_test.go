@@ -5,7 +5,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
 )
 
 func TestSocketInode(t *testing.T) {

@@ -8,9 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/crypto/argon2"
-
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 func mustPasswordPool(t *testing.T, slots, queue int) *Passwords {

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 func keyFile(t *testing.T, text string, mode os.FileMode) string {
@@ -119,7 +119,7 @@ func TestLoadExecIsBounded(t *testing.T) {
 		_, err := hook.Load(ctx)
 		ended <- err
 	}()
-	err := require.Receive(t, "Load to give up", ended)
+	err := testwait.Receive(t, "Load to give up", ended)
 	if !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("error %v, want the deadline", err)
 	}

@@ -17,9 +17,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testsigner"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 const patience = time.Minute
@@ -43,7 +45,7 @@ func generateKey(t *testing.T, h *Helper, alg string) *Key {
 
 func awaitSignature(t *testing.T, h *Helper, key *Key) {
 	t.Helper()
-	require.Eventually(t, "a signature", func() bool { return CheckKey(t.Context(), h, key) == nil })
+	testwait.Until(t, "a signature", func() bool { return CheckKey(t.Context(), h, key) == nil })
 }
 
 // TestOpenSSLSignsLikeGo uses several keys in all sessions at once. RS256 is deterministic, so a reply that
@@ -124,7 +126,7 @@ func TestHelperSurvivesCrashAndHang(t *testing.T) {
 		awaitSignature(t, h, key)
 		before := h.ReadCounts().Starts
 		d.SignalLatest(signal)
-		require.Eventually(t, "a new process after "+signal, func() bool {
+		testwait.Until(t, "a new process after "+signal, func() bool {
 			_ = CheckKey(t.Context(), h, key) // must return
 			return h.ReadCounts().Starts > before
 		})
@@ -144,7 +146,7 @@ func TestWaitEndsWithRequest(t *testing.T) {
 	defer cancel()
 	slow := make(chan error)
 	go func() { slow <- CheckKey(t.Context(), h, key) }()
-	require.Eventually(t, "the first call", func() bool { return h.ReadCounts().Queued == 1 })
+	testwait.Until(t, "the first call", func() bool { return h.ReadCounts().Queued == 1 })
 	if err := CheckKey(ctx, h, key); !errors.Is(err, ErrBusy) {
 		t.Errorf("the second call: %v", err)
 	}
@@ -164,11 +166,11 @@ func TestWrongPINIsTriedOnce(t *testing.T) {
 	}
 	// A signer that cannot load its module shows how many attempts would have been made meanwhile.
 	clock := startHelper(t, d, "openssl?module-path=/missing.so", patience)
-	require.Eventually(t, "other attempts", func() bool { return clock.ReadCounts().Starts >= 4 })
+	testwait.Until(t, "other attempts", func() bool { return clock.ReadCounts().Starts >= 4 })
 	if n := h.ReadCounts().Starts; n != 1 {
 		t.Errorf("%d attempts with the wrong PIN", n)
 	}
 	require.NoError(t, os.WriteFile(d.PINFile+".new", []byte(testsigner.PIN), 0o600))
 	require.NoError(t, os.Rename(d.PINFile+".new", d.PINFile))
-	require.Eventually(t, "the login", func() bool { return h.Describe().Err == nil })
+	testwait.Until(t, "the login", func() bool { return h.Describe().Err == nil })
 }

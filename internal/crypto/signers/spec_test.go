@@ -5,8 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/crypto/signers/wire"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 const exampleDevice = "hsm=pkcs11:token=My%20Token?module-path=/lib/p11.so&pin-source=file:/etc/pin"

@@ -17,8 +17,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/faketime"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // testCluster connects Keyrings in memory, so that a test can let hours pass. Package e2e tests real nodes.

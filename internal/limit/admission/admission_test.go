@@ -8,8 +8,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/faketime"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // testNode is a Controller whose probe returns only when the test says so. It needs synctest's clock.
@@ -361,7 +363,7 @@ func TestThePipeProbeReturns(t *testing.T) {
 			}
 		})
 	}
-	require.Eventually(t, "all requests to wait", func() bool { return c.Load(Admin).Waiting == SafeLength })
+	testwait.Until(t, "all requests to wait", func() bool { return c.Load(Admin).Waiting == SafeLength })
 	c.checkProbe()
 	wg.Wait()
 }

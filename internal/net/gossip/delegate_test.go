@@ -10,9 +10,10 @@ import (
 	"testing"
 
 	"github.com/hashicorp/memberlist"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/internal/net/member"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 func TestNotifyAliveBoundsWhatIsRemembered(t *testing.T) {
@@ -56,7 +57,7 @@ func TestOneHeadIsToldOnce(t *testing.T) {
 		meta, err := member.Info{ID: name, Kind: member.KindNode, Head: head}.Encode()
 		require.NoError(t, err)
 		p.delegate.NotifyUpdate(&memberlist.Node{Name: name, Meta: meta})
-		require.Eventually(t, "the head to be taken up", func() bool {
+		testwait.Until(t, "the head to be taken up", func() bool {
 			p.delegate.mu.Lock()
 			defer p.delegate.mu.Unlock()
 			return p.delegate.best == position{}

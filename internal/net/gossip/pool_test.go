@@ -15,11 +15,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
 	"github.com/keyraft/keyraft/internal/net/gossip"
 	"github.com/keyraft/keyraft/internal/net/member"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // TestMain waits longer for goroutines than goleak does. A memberlist probe that is running at shutdown stops
@@ -59,12 +60,12 @@ func TestCloseDoesNotWaitForTheSilent(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, a.Close())
 	// Had Close waited, the exchange would have ended with its own timeout.
-	if err := require.Receive(t, "the end of the join", ended); err == nil || !strings.Contains(err.Error(), "closed") {
+	if err := testwait.Receive(t, "the end of the join", ended); err == nil || !strings.Contains(err.Error(), "closed") {
 		t.Errorf("the join ended with %v, want a closed connection", err)
 	}
 }
 
-const wait = require.Patience
+const wait = testwait.Patience
 
 func key(b byte) []byte { return bytes.Repeat([]byte{b}, 32) }
 
@@ -118,7 +119,7 @@ func mustJoin(t *testing.T, p, to *testPeer) {
 func waitForMembers(t *testing.T, p *testPeer, ids ...string) {
 	t.Helper()
 	want := strings.Join(ids, " ")
-	require.Eventually(t, "members "+want, func() bool { return memberIDs(p) == want })
+	testwait.Until(t, "members "+want, func() bool { return memberIDs(p) == want })
 }
 
 func memberIDs(p *testPeer) string {
@@ -190,7 +191,7 @@ func TestHeadReachesTheOthers(t *testing.T) {
 	b.set(7)
 	waitForHead(t, a, 7)
 	waitForHead(t, c, 7)
-	require.Eventually(t, "the record that goes with it", func() bool {
+	testwait.Until(t, "the record that goes with it", func() bool {
 		m := a.Members()
 		return len(m) == 3 && m[1].Head == 7 && m[1].ClusterAddr == "n2.example:8444"
 	})
@@ -206,7 +207,7 @@ func TestWhatIsNotFurtherIsNotTold(t *testing.T) {
 	mustJoin(t, b, a)
 	waitForMembers(t, a, "n1", "n2")
 	b.set(10) // as far as a, no further
-	require.Eventually(t, "the record of head 10", func() bool { m := a.Members(); return len(m) == 2 && m[1].Head == 10 })
+	testwait.Until(t, "the record of head 10", func() bool { m := a.Members(); return len(m) == 2 && m[1].Head == 10 })
 	b.set(11)
 	waitForHead(t, a, 11)
 	if n := len(a.heard); n != 0 {
@@ -271,7 +272,7 @@ func TestReusedName(t *testing.T) {
 	t.Parallel()
 	a, b := start(t, "n1", nil), start(t, "n1", nil)
 	_, _ = b.Join([]string{a.Addr()})
-	require.Eventually(t, "a warning with both addresses", func() bool {
+	testwait.Until(t, "a warning with both addresses", func() bool {
 		for _, p := range []*testPeer{a, b} {
 			if p.log.has("WARN", "one name", "name=n1", a.Addr(), b.Addr()) {
 				return true
@@ -320,7 +321,7 @@ func TestOversizedRecord(t *testing.T) {
 	})
 	long.Store(true)
 	a.AnnounceInfo()
-	require.Eventually(t, "a warning", func() bool { return a.log.has("WARN", "can't be spread") })
+	testwait.Until(t, "a warning", func() bool { return a.log.has("WARN", "can't be spread") })
 	if m := a.Members(); len(m) != 1 || m[0].APIAddr != "short:1" {
 		t.Errorf("members %+v, want the last good record", m)
 	}
@@ -428,7 +429,7 @@ func TestADeadMemberGoes(t *testing.T) {
 	waitForMembers(t, a, "n1")
 	// And its name comes back from another address (DeadNodeReclaimTime).
 	again := start(t, "n2", nil)
-	require.Eventually(t, "the name is free again", func() bool {
+	testwait.Until(t, "the name is free again", func() bool {
 		_, _ = again.Join([]string{a.Addr()})
 		return memberIDs(a) == "n1 n2"
 	})

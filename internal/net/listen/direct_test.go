@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
 )
 
 // connectDirectly returns both ends of a TCP connection. The accepted end is direct.

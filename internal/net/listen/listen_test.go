@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
 )
 
 // failingListener returns its errors before it accepts connections.

@@ -7,8 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/net/member"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 func sampleInfo() member.Info {

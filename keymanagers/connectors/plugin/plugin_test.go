@@ -9,9 +9,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/keymanagers"
 	sdk "github.com/keyraft/keyraft/sdk/plugin"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // TestMain makes this binary a plug-in when it is started as one.
@@ -73,7 +75,7 @@ func TestNaughtyPlugins(t *testing.T) {
 	require.NoError(t, err)
 	good := program(t, "naughty", own)
 	h := load(t, good)
-	h.all[0].limit = require.Patience
+	h.all[0].limit = testwait.Patience
 	c, err := h.newConnector(keymanagers.Config{Name: "corp", Settings: keymanagers.Settings{pluginField: {"naughty"}}})
 	require.NoError(t, err)
 	if _, ok := c.(keymanagers.SecretRotator); ok {
@@ -105,7 +107,7 @@ func TestNaughtyPlugins(t *testing.T) {
 	if _, err := read("hangs"); !errors.Is(err, keymanagers.ErrUnreachable) || !first.Exited() {
 		t.Errorf("a plug-in that hangs: %v, ended: %t", err, first.Exited())
 	}
-	h.all[0].limit = require.Patience
+	h.all[0].limit = testwait.Patience
 	h.all[0].pause = time.Minute
 	ofNeighbour()
 	if _, err := read("is well"); !errors.Is(err, keymanagers.ErrUnreachable) || !strings.Contains(err.Error(), "started again in") {

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/klauspost/compress/zstd"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 func sampleEvents(n int) []wire.Event {

@@ -13,10 +13,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/tenants/audit"
 	apitest "github.com/keyraft/keyraft/test/api"
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
@@ -91,7 +93,7 @@ func (s *site) readLevel() uint64 {
 
 func (s *site) awaitLevel(level uint64) {
 	s.t.Helper()
-	require.Eventually(s.t, fmt.Sprint("feature level ", level), func() bool { return s.readLevel() == level })
+	testwait.Until(s.t, fmt.Sprint("feature level ", level), func() bool { return s.readLevel() == level })
 }
 
 func (s *site) takeBackup() []byte {
@@ -103,7 +105,7 @@ func (s *site) takeBackup() []byte {
 // backup's last two seconds.
 func (s *site) takeBackupOf(c contents) []byte {
 	s.t.Helper()
-	require.Eventually(s.t, "a later second", func() bool { return s.now().Unix() > c.FilledAt.Unix()+2 })
+	testwait.Until(s.t, "a later second", func() bool { return s.now().Unix() > c.FilledAt.Unix()+2 })
 	return s.takeBackup()
 }
 

@@ -11,7 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
@@ -161,7 +163,7 @@ func (l *load) awaitProgress() {
 	l.t.Helper()
 	for _, count := range l.steps {
 		goal := count.Load() + 5
-		require.Eventually(l.t, "progress of the load", func() bool { return count.Load() >= goal })
+		testwait.Until(l.t, "progress of the load", func() bool { return count.Load() >= goal })
 	}
 }
 

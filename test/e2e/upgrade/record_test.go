@@ -13,8 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testfactor"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // The files of one release in testdata, and the names in its archive.
@@ -132,7 +134,7 @@ func (s *site) causeSnapshot(dir string) {
 	for i := range 60 {
 		s.Await(200, "PATCH", "/admin/v1/clients/large", object{"client_name": fmt.Sprint("Large ", i)})
 	}
-	require.Eventually(s.t, "a Raft snapshot", func() bool {
+	testwait.Until(s.t, "a Raft snapshot", func() bool {
 		found, _ := filepath.Glob(filepath.Join(dir, "snapshots", "*[0-9]")) // an unfinished one ends with .tmp
 		return len(found) > 0
 	})

@@ -8,10 +8,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/test/testutil/require"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
@@ -157,7 +159,7 @@ func (u *rollingUpgrade) compareData() {
 
 // awaitAnnouncement waits until the cluster has stored that n runs this build.
 func (u *rollingUpgrade) awaitAnnouncement(n *node) {
-	require.Eventually(u.t, "the announcement of "+n.name, func() (announced bool) {
+	testwait.Until(u.t, "the announcement of "+n.name, func() (announced bool) {
 		eachRow(n.site(u.t).takeBackup(), func(key, value []byte) {
 			if table := state.TableByNumber(key[0]); table.Name == "node" {
 				record, err := table.DecodeRecord(value)

@@ -19,14 +19,16 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // testVariable tells a child process the name of its test.
 const testVariable = "KEYRAFT_FAKETIME_TEST"
 
 // hangLimit is the real time after which a child process prints its goroutines and fails.
-const hangLimit = 10 * require.Patience
+const hangLimit = 10 * testwait.Patience
 
 // Run is like synctest.Test, but runs test in a process of its own. Pebble and fasthttp keep wait groups and
 // timers in global pools, and the runtime ends a process that uses one of them under two clocks. Tests that
@@ -104,7 +106,7 @@ func runHere(t *testing.T, test func(*testing.T)) {
 	RunInProcess(t, func(t *testing.T) {
 		time.Sleep(time.Until(today.Truncate(time.Second))) // the fake clock starts in the year 2000
 		// The clock stops with the test, so goroutines that end on a timer need their time now.
-		t.Cleanup(func() { time.Sleep(require.Patience) })
+		t.Cleanup(func() { time.Sleep(testwait.Patience) })
 		test(t)
 	})
 }

@@ -21,13 +21,14 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/storage"
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -245,7 +246,7 @@ func (n *Node) tryStart(change func(*cluster.Config)) error {
 	if change != nil {
 		change(&cfg)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), require.Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testwait.Patience)
 	defer cancel()
 	node, err := cluster.Start(ctx, cfg)
 	if err != nil {
@@ -303,7 +304,7 @@ func newLogger(name string) *slog.Logger {
 // AwaitReady waits until the node can serve requests.
 func (n *Node) AwaitReady() {
 	n.c.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), require.Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testwait.Patience)
 	defer cancel()
 	if err := n.Node.AwaitReady(ctx); err != nil {
 		n.c.t.Fatalf("%s is not ready: %v", n.Name, err)
@@ -430,10 +431,10 @@ func (c *Cluster) AwaitVoters(want int) {
 	})
 }
 
-// WaitFor polls ok until it returns true, and fails the test after require.Patience.
+// WaitFor polls ok until it returns true, and fails the test after testwait.Patience.
 func (c *Cluster) WaitFor(what string, ok func() bool) {
 	c.t.Helper()
-	require.Eventually(c.t, what, ok)
+	testwait.Until(c.t, what, ok)
 }
 
 // EqualChecksums waits until all running nodes have applied the same Raft entries. It fails the test if their

@@ -3,7 +3,7 @@ package testkey
 import (
 	"testing"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
 )
 
 func TestKeysDifferAndShareTheirPrimes(t *testing.T) {

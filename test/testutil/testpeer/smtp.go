@@ -20,8 +20,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keyraft/keyraft/test/testutil/require"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 //go:embed smtp.py
@@ -124,7 +126,7 @@ func (s *MailServer) Unread(t testing.TB, to string) (mails []Mail) {
 // Next waits for the next mail to a recipient.
 func (s *MailServer) Next(t testing.TB, to string) Mail {
 	t.Helper()
-	require.Eventually(t, "a mail to "+to, func() bool { return len(s.Unread(t, to)) > 0 })
+	testwait.Until(t, "a mail to "+to, func() bool { return len(s.Unread(t, to)) > 0 })
 	m := s.Unread(t, to)[0]
 	s.taken[to]++
 	return m

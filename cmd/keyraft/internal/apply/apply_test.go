@@ -11,10 +11,10 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v4"
 
 	"github.com/keyraft/keyraft/docs"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // openAPI is the part of docs/openapi.yaml that these tests use.

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v4"
 
 	"github.com/keyraft/keyraft/docs"
-	"github.com/keyraft/keyraft/test/testutil/require"
 )
 
 // newFakeCluster returns a caller that answers GET requests with the JSON texts in responses, by path. Every other

@@ -1,22 +1,13 @@
-// Package require provides assertions that stop a test when they fail. Like t.Fatal, they must
-// be called from the test's own goroutine.
-package require
+// Package testwait lets a test wait for something that must happen. Like t.Fatal, its functions must be called from
+// the test's own goroutine.
+package testwait
 
 import "time"
 
-// T is the part of testing.TB that the assertions use. Property tests (rapid.T) implement it too.
+// T is the part of testing.TB that this package uses. Property tests (rapid.T) implement it too.
 type T interface {
 	Helper()
-	Fatal(args ...any)
 	Fatalf(format string, args ...any)
-}
-
-// NoError stops the test if err is not nil.
-func NoError(t T, err error) {
-	if err != nil {
-		t.Helper() // only on failure, so that measured loops stay cheap
-		t.Fatal(err)
-	}
 }
 
 // Patience is how long a test waits for something that must happen. It only guards against a hang, so it is far
@@ -34,21 +25,21 @@ func Receive[V any](t T, description string, c <-chan V) (value V) {
 	return value
 }
 
-// Eventually polls condition until it is true. After Patience, it stops the test with the description.
-func Eventually(t T, description string, condition func() bool) {
+// Until polls condition until it is true. After Patience, it stops the test with the description.
+func Until(t T, description string, condition func() bool) {
 	t.Helper()
-	EventuallyWithin(t, Patience, description, condition)
+	Within(t, Patience, description, condition)
 }
 
-// EventuallyWithin is like Eventually, for things that may rightly take longer than Patience.
-func EventuallyWithin(t T, timeout time.Duration, description string, condition func() bool) {
+// Within is like Until, for things that may rightly take longer than Patience.
+func Within(t T, timeout time.Duration, description string, condition func() bool) {
 	t.Helper()
 	if !poll(timeout, condition) {
 		t.Fatalf("timed out after %s waiting for: %s", timeout, description)
 	}
 }
 
-// Poll is like Eventually, but returns false after Patience, so that the caller can describe the last state.
+// Poll is like Until, but returns false after Patience, so that the caller can describe the last state.
 func Poll(condition func() bool) bool { return poll(Patience, condition) }
 
 func poll(timeout time.Duration, condition func() bool) bool {
