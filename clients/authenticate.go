@@ -225,7 +225,7 @@ func recordsDiffer(old, fresh *state.View, tenant, id string, client *state.Clie
 	return oldTenant != freshTenant || oldCluster != freshCluster
 }
 
-// parseCredentials extracts the credentials of the request's single authentication method (TOK-08). A
+// parseCredentials extracts the credentials of the request's single authentication method. A
 // malformed credential never falls back to another method.
 func (r *Request) parseCredentials() (credentials, error) {
 	basic, secret := len(r.Authorization) > 0, r.Secret != ""
@@ -277,7 +277,7 @@ func (a *Authenticator) verifyCredentials(ctx context.Context, v *state.View, r 
 	if err != nil {
 		return err
 	}
-	// The registration's method counts, not the request's (TOK-09).
+	// The registration's method counts, not the request's.
 	if !ok || !isEnabled(v, client) && !isStoppedAgent(v, client) || client.GetAuthMethod() != string(method) {
 		return errRefused
 	}

@@ -11,7 +11,7 @@ func basicHeader(text string) string {
 	return "Basic " + base64.StdEncoding.EncodeToString([]byte(text))
 }
 
-// TestParseBasic tests parsing of the Basic authorization header (TOK-06, TOK-07).
+// TestParseBasic tests parsing of the Basic authorization header.
 func TestParseBasic(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
@@ -37,12 +37,12 @@ func TestParseBasic(t *testing.T) {
 		{name: "the base64url alphabet", header: "Basic YTo_-w==", refused: true},
 		{name: "trailing bytes", header: basicHeader("a:b") + " x", refused: true},
 		{name: "a line break inside", header: "Basic YT\npi", refused: true},
-		{name: "MISS-C10 a malformed escape is a raw secret", header: basicHeader("a:%zz"), id: "a", secret: "%zz"},
-		{name: "MISS-C10 a cut escape is a raw secret", header: basicHeader("a:%4"), id: "a", secret: "%4"},
+		{name: "a malformed escape is a raw secret", header: basicHeader("a:%zz"), id: "a", secret: "%zz"},
+		{name: "a cut escape is a raw secret", header: basicHeader("a:%4"), id: "a", secret: "%4"},
 		{name: "a malformed escape in the id", header: basicHeader("%zz:b"), refused: true},
 		{name: "NUL", header: basicHeader("a%00b:c"), refused: true},
 		{name: "raw NUL", header: basicHeader("a\x00b:c"), refused: true},
-		{name: "MISS-C10 overlong UTF-8 is a raw secret", header: basicHeader("a:%c0%ae"), id: "a", secret: "%c0%ae"},
+		{name: "overlong UTF-8 is a raw secret", header: basicHeader("a:%c0%ae"), id: "a", secret: "%c0%ae"},
 		{name: "a raw byte that is no UTF-8", header: basicHeader("a:\x80"), refused: true},
 	}
 	for _, tt := range tests {

@@ -90,7 +90,7 @@ func DescribeDocumentPolicy(hosts []string) any {
 	return hosts
 }
 
-// The errors for a document that is not about the requested client. They quote nothing from it (SSR-06).
+// The errors for a document that is not about the requested client. They quote nothing from it.
 var (
 	errNoDocument  = &FieldError{"client_id", l10n.New("the URL does not lead to a JSON object with the member client_id")}
 	errOtherClient = &FieldError{"client_id", l10n.New("the value in the document must equal the document's URL exactly")}
@@ -109,7 +109,7 @@ func optionalDocumentMembers() []string {
 }
 
 // strictDocumentMembers lists the other members that are used. All members outside both lists are ignored, so
-// a new field of Registration is not open to documents until it is added here (REG-21).
+// a new field of Registration is not open to documents until it is added here.
 func strictDocumentMembers() []string {
 	return []string{
 		"client_name", "application_type", "redirect_uris", "grant_types", "subject_type", "default_max_age", "require_auth_time",

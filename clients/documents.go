@@ -18,7 +18,7 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// Limits on the writes that clients by document can cause at one node (REG-22).
+// Limits on the writes that clients by document can cause at one node.
 const (
 	maxNewPerUser           = 20   // new clients in an hour
 	maxChangesPerClient     = 10   // in a minute

@@ -38,7 +38,7 @@ func (r *Registration) checkFetched() error {
 // hasSigningKeys reports whether the client has a jwks or jwks_uri to verify its signatures.
 func (r *Registration) hasSigningKeys() bool { return r.hasJWKS() || r.JWKSURI != "" }
 
-// checkOutboundURLs checks that the server may send requests to each URL newly added to client c (SSR-01).
+// checkOutboundURLs checks that the server may send requests to each URL newly added to client c.
 func (r *Registry) checkOutboundURLs(c, old *state.Client) error {
 	judge := func(field, uri string) error {
 		if r.cfg.OutboundURL == nil {
@@ -80,7 +80,7 @@ func (r *Registry) checkOutboundURLs(c, old *state.Client) error {
 const maxSectorFetches = 32
 
 // verifySector fetches the list at sector_identifier_uri and requires it to contain every redirect URI.
-// Otherwise a client could learn another sector's pairwise subjects (OpenID Connect Registration §5, REG-11).
+// Otherwise a client could learn another sector's pairwise subjects (OpenID Connect Registration §5).
 // It fetches only if the sector URI or the redirect URIs changed.
 func (r *Registry) verifySector(ctx context.Context, c, old *state.Client) error {
 	const field = "sector_identifier_uri"

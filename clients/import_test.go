@@ -62,7 +62,7 @@ func TestImport(t *testing.T) {
 }
 
 // TestSecretInTheForm checks that allowing a client_secret_basic client to send its secret in the form, as
-// WSO2 does, relaxes no other rule (TOK-09).
+// WSO2 does, relaxes no other rule.
 func TestSecretInTheForm(t *testing.T) {
 	t.Parallel()
 	k := newRegistryEnv(t)

@@ -34,7 +34,7 @@ func responseTypes() map[string][]oauth.GrantType {
 	}
 }
 
-// checkResponses checks that the response types and grant types are consistent (REG-03).
+// checkResponses checks that the response types and grant types are consistent.
 func (r *Registration) checkResponses() error {
 	known := responseTypes()
 	var needed []string

@@ -22,9 +22,9 @@ func TestOpenIDRegistrationRules(t *testing.T) {
 		{"implicit with id_token", code + `"grant_types":["implicit"],"response_types":["id_token","id_token token"]`, ""},
 		{"hybrid", code + `"grant_types":["authorization_code","implicit"],"response_types":["code id_token","code token","code id_token token"]`, ""},
 		{"hybrid without implicit", code + `"grant_types":["authorization_code"],"response_types":["code id_token"]`, "response_types"},
-		{"token alone (AUT-07)", code + `"grant_types":["implicit"],"response_types":["token"]`, "response_types"},
-		{"none (AUT-07)", code + `"grant_types":["authorization_code"],"response_types":["none"]`, "response_types"},
-		{"words in another order (AUT-07)", code + `"grant_types":["authorization_code","implicit"],"response_types":["id_token code"]`, "response_types"},
+		{"token alone", code + `"grant_types":["implicit"],"response_types":["token"]`, "response_types"},
+		{"none", code + `"grant_types":["authorization_code"],"response_types":["none"]`, "response_types"},
+		{"words in another order", code + `"grant_types":["authorization_code","implicit"],"response_types":["id_token code"]`, "response_types"},
 		{"implicit unused", code + `"grant_types":["authorization_code","implicit"],"response_types":["code"]`, "response_types"},
 		{"implicit without response types", code + `"grant_types":["implicit"]`, "response_types"},
 		{"code unused", code + `"grant_types":["authorization_code","implicit"],"response_types":["id_token"]`, "response_types"},
@@ -32,14 +32,14 @@ func TestOpenIDRegistrationRules(t *testing.T) {
 		{"a private scheme for web", `"redirect_uris":["com.example:/cb"],"application_type":"web"`, "redirect_uris[0]"},
 		{"another application type", `"application_type":"desktop"`, "application_type"},
 		{"a redirect URI twice", `"redirect_uris":["https://a.example","https://a.example"]`, "redirect_uris[1]"},
-		{"a thousand redirect URIs (REG-02)", `"redirect_uris":["https://a.example/` + strings.Repeat(`x","https://a.example/`, 999) + `y"]`, "redirect_uris"},
+		{"a thousand redirect URIs", `"redirect_uris":["https://a.example/` + strings.Repeat(`x","https://a.example/`, 999) + `y"]`, "redirect_uris"},
 		{"pairwise for two hosts", `"redirect_uris":["https://a.example","https://b.example"],"subject_type":"pairwise"`, "sector_identifier_uri"},
 		{"pairwise for no host", `"redirect_uris":["com.example:/cb"],"subject_type":"pairwise"`, "sector_identifier_uri"},
-		{"a sector over http (REG-11)", `"sector_identifier_uri":"http://a.example"`, "sector_identifier_uri"},
+		{"a sector over http", `"sector_identifier_uri":"http://a.example"`, "sector_identifier_uri"},
 		{"another subject type", `"subject_type":"secret"`, "subject_type"},
-		{"an unsigned ID token (REG-03)", `"id_token_signed_response_alg":"none"`, "id_token_signed_response_alg"},
-		{"userinfo with none (REG-03)", `"userinfo_signed_response_alg":"none"`, "userinfo_signed_response_alg"},
-		{"request objects with none (REG-03)", `"request_object_signing_alg":"none","jwks":` + testJWKS, "request_object_signing_alg"},
+		{"an unsigned ID token", `"id_token_signed_response_alg":"none"`, "id_token_signed_response_alg"},
+		{"userinfo with none", `"userinfo_signed_response_alg":"none"`, "userinfo_signed_response_alg"},
+		{"request objects with none", `"request_object_signing_alg":"none","jwks":` + testJWKS, "request_object_signing_alg"},
 		{"request objects without keys", `"request_object_signing_alg":"ES256"`, "jwks"},
 		{"HS256 for an ID token", `"id_token_signed_response_alg":"HS256"`, "id_token_signed_response_alg"},
 		{"encryption with RSA1_5", `"id_token_encrypted_response_alg":"RSA1_5","jwks":` + encJWKS, "id_token_encrypted_response_alg"},
@@ -81,7 +81,7 @@ func TestOpenIDRegistrationRules(t *testing.T) {
 func TestWhatIsTakenIsShown(t *testing.T) {
 	t.Parallel()
 	for in, want := range map[string]string{
-		`{"client_id":"a","redirect_uris":["https://a.example/cb"],"token_endpoint_auth_method":"none"}`:                                                      `"require_pkce":true`, // AUT-05
+		`{"client_id":"a","redirect_uris":["https://a.example/cb"],"token_endpoint_auth_method":"none"}`:                                                      `"require_pkce":true`,
 		`{"client_id":"b","redirect_uris":["https://a.example/cb"]}`:                                                                                          `"response_types":["code"]`,
 		`{"client_id":"c","id_token_encrypted_response_alg":"ECDH-ES","jwks":` + encJWKS + `}`:                                                                `"id_token_encrypted_response_enc":"A128CBC-HS256"`,
 		`{"client_id":"d","userinfo_encrypted_response_alg":"ECDH-ES","jwks":` + encJWKS + `}`:                                                                `"kid":"e1"`,
@@ -134,7 +134,7 @@ func TestDistinguishedNames(t *testing.T) {
 		{"CN=a,OU=b", "CN=a+OU=b", false},
 	} {
 		if same(tt.a, tt.b) != tt.want {
-			t.Errorf("POP-12: %q and %q: want %t", tt.a, tt.b, tt.want)
+			t.Errorf("%q and %q: want %t", tt.a, tt.b, tt.want)
 		}
 	}
 	for _, s := range []string{"", "a", "CN=", "CN=a,", "=a", "CN=#0401", `CN=a\`, `CN=a\2`, `CN="a"`, "CN=a;O=b", "X=a", "01.2=a", "CN=a\x00", "CN=\xff"} {

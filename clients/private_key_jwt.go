@@ -15,7 +15,7 @@ import (
 
 const (
 	// maxAssertionLife is the maximum lifetime of a client assertion in seconds. It also limits how long the
-	// jti is stored (JWT-21).
+	// jti is stored.
 	maxAssertionLife = 3600
 	// assertionSkew is the allowed client clock skew for exp, in seconds.
 	assertionSkew = 60
@@ -73,7 +73,7 @@ func (a *Authenticator) verifyAssertion(ctx context.Context, v *state.View, clie
 		return err
 	case !ok || !isEnabled(v, client) && !isStoppedAgent(v, client):
 		return errRefused
-	case client.GetAuthMethod() != string(c.method): // the registration's method counts (TOK-09)
+	case client.GetAuthMethod() != string(c.method): // the registration's method counts
 		return refused.Withf("the client is registered for %s, not for %s; use that method, or change token_endpoint_auth_method", client.GetAuthMethod(), c.method)
 	case alg != "" && alg != c.assertion.Header.Alg:
 		return refused.Withf("the client assertion must be signed with %s, the client's token_endpoint_auth_signing_alg", alg)
@@ -87,7 +87,7 @@ func (a *Authenticator) verifyAssertion(ctx context.Context, v *state.View, clie
 }
 
 // checkAssertionClaims checks the claims of a client assertion whose signature is verified. The only audience
-// must be the issuer (rfc7523bis, JWT-19), or the token endpoint where that is allowed.
+// must be the issuer (rfc7523bis), or the token endpoint where that is allowed.
 func (a *Authenticator) checkAssertionClaims(v *state.View, client *state.Client, t *verify.Token) error {
 	issuer, err := a.cfg.Issuer(v, client.GetTenant())
 	if err != nil {
@@ -134,7 +134,7 @@ func allowsEndpointAudience(v *state.View, client *state.Client) bool {
 }
 
 // IssuedBeforeRestore reports whether a single-use JWT was issued before a recent restore from backup. Such a
-// JWT must be rejected, because the restore may have erased the record of its use (R15). issuedAt is in Unix
+// JWT must be rejected, because the restore may have erased the record of its use. issuedAt is in Unix
 // seconds, and life is the maximum lifetime of such JWTs in seconds.
 func IssuedBeforeRestore(v *state.View, issuedAt, life int64) bool {
 	cluster, _ := v.Cluster()

@@ -18,7 +18,7 @@ import (
 )
 
 // TestAssertionsOfKeysWithoutAlg checks that an RSA key without "alg" uses the client's
-// token_endpoint_auth_signing_alg, or RS256 if that is unset (JWT-03).
+// token_endpoint_auth_signing_alg, or RS256 if that is unset.
 func TestAssertionsOfKeysWithoutAlg(t *testing.T) {
 	t.Parallel()
 	k := newRegistryEnv(t)

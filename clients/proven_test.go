@@ -9,7 +9,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// TestNamingAClientProvesNothing checks who may use a client's share of an overloaded node (O8).
+// TestNamingAClientProvesNothing checks who may use a client's share of an overloaded node.
 func TestNamingAClientProvesNothing(t *testing.T) {
 	t.Parallel()
 	k := newRegistryEnv(t)

@@ -15,12 +15,12 @@ func TestARedirectURIMatchesByteForByte(t *testing.T) {
 	}
 	for _, asked := range []string{
 		"", registered + "/../x", registered + "?x", registered + "#f", "https://app.example/CB", registered + "/", "//app.example/cb",
-		"https://app.example:443/cb", "https://app.example/%63b", "https://app.example./cb", "https://APP.example/cb", "HTTPS://app.example/cb", // AUT-02
+		"https://app.example:443/cb", "https://app.example/%63b", "https://app.example./cb", "https://APP.example/cb", "HTTPS://app.example/cb",
 		"https://app.example@evil.example/cb", `https://evil.example\@app.example/cb`, "https://app.example%00.evil", "https:app.example",
-		"https://app.example/\tcb", "https://app.example/cb\n", "javascript:alert(1)", "data:text/html,x", "vbscript:x", "http://app.example/cb", // AUT-03
+		"https://app.example/\tcb", "https://app.example/cb\n", "javascript:alert(1)", "data:text/html,x", "vbscript:x", "http://app.example/cb",
 	} {
 		if RedirectMatches([]string{registered}, asked) {
-			t.Errorf("AUT-02, AUT-03: %q passes for %q", asked, registered)
+			t.Errorf("%q passes for %q", asked, registered)
 		}
 	}
 	if RedirectMatches([]string{""}, "") || RedirectMatches(nil, "") {
@@ -28,7 +28,7 @@ func TestARedirectURIMatchesByteForByte(t *testing.T) {
 	}
 }
 
-// TestTheLoopbackPortIsFree checks that a loopback redirect URI matches with any port (AUT-04, RFC 8252
+// TestTheLoopbackPortIsFree checks that a loopback redirect URI matches with any port (RFC 8252
 // §7.3).
 func TestTheLoopbackPortIsFree(t *testing.T) {
 	t.Parallel()
@@ -45,7 +45,7 @@ func TestTheLoopbackPortIsFree(t *testing.T) {
 		{"http://127.0.0.1/cb", "http://127.0.0.2:51004/cb", false},
 		{"http://127.0.0.1/cb", "http://localhost:51004/cb", false},
 		{"http://localhost/cb", "http://localhost:51004/cb", true},
-		{"http://localhost:8000/cb", "http://localhost:51004/cb", true}, // MISS-C7
+		{"http://localhost:8000/cb", "http://localhost:51004/cb", true},
 		{"http://localhost:8000/cb", "http://localhost/cb", true},
 		{"http://localhost:8000/cb", "http://127.0.0.1:8000/cb", false},
 		{"http://localhost/cb", "http://localhost.evil.test:8000/cb", false},
@@ -74,12 +74,12 @@ func TestTheLoopbackPortIsFree(t *testing.T) {
 		{"http://192.0.2.1/cb", "http://192.0.2.1:51004/cb", false},
 	} {
 		if got := RedirectMatches([]string{tt.registered}, tt.asked); got != tt.want {
-			t.Errorf("AUT-04: registered %q, asked %q: %t", tt.registered, tt.asked, got)
+			t.Errorf("registered %q, asked %q: %t", tt.registered, tt.asked, got)
 		}
 	}
 }
 
-// TestRedirectURIsAtRegistration checks which redirect URIs can be registered (REG-02, AUT-03, AUT-05).
+// TestRedirectURIsAtRegistration checks which redirect URIs can be registered.
 func TestRedirectURIsAtRegistration(t *testing.T) {
 	t.Parallel()
 	for _, s := range []string{
@@ -101,7 +101,7 @@ func TestRedirectURIsAtRegistration(t *testing.T) {
 	} {
 		var field *FieldError
 		if err := checkRedirectTarget("redirect_uris", s); !errors.As(err, &field) {
-			t.Errorf("REG-02, AUT-05: %q is taken", s)
+			t.Errorf("%q is taken", s)
 		}
 	}
 }

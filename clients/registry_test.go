@@ -255,7 +255,7 @@ func TestRefusalIsCheckedOnceMore(t *testing.T) {
 	}
 }
 
-// TestCostIsTheSame checks that an unknown client causes as many allocations as a wrong secret (TOK-11).
+// TestCostIsTheSame checks that an unknown client causes as many allocations as a wrong secret.
 // Timings are compared in loadtest, on an idle machine.
 func TestCostIsTheSame(t *testing.T) {
 	k := newRegistryEnv(t)

@@ -13,10 +13,10 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// TestI3AssertionIsReplayedDuringARestore replays a used assertion. A restore happens after the replay was
+// TestAssertionIsReplayedDuringARestore replays a used assertion. A restore happens after the replay was
 // checked, and before the replay is marked as used. "make chaos" found this with the seeds 100 and 101.
 // An unused assertion that was checked before the restore must be checked again.
-func TestI3AssertionIsReplayedDuringARestore(t *testing.T) {
+func TestAssertionIsReplayedDuringARestore(t *testing.T) {
 	k := newRegistryEnv(t)
 	made := k.create(t, clients.Registration{ClientID: "mac", AuthMethod: "client_secret_jwt"})
 	backup := k.Backup(t)

@@ -146,7 +146,7 @@ func (r *Registration) checkTexts() error {
 }
 
 // isPlainText reports whether s is short UTF-8 that is safe to show in a log or on a consent page. It rejects
-// control characters, line breaks and bidirectional controls (ADM-12).
+// control characters, line breaks and bidirectional controls.
 func isPlainText(s string) bool {
 	return len(s) <= maxText && utf8.ValidString(s) && !strings.ContainsFunc(s, func(r rune) bool {
 		return unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp, unicode.Bidi_Control)

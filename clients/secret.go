@@ -144,7 +144,7 @@ func (k Keys) containsSecret(v *state.View, c *state.Client, secret string) (boo
 }
 
 // check reports whether secret matches an unexpired secret of c. To prevent timing attacks, it does the same
-// work even if c is nil or has no secrets (TOK-11). It does not allocate.
+// work even if c is nil or has no secrets. It does not allocate.
 func (k Keys) check(v *state.View, c *state.Client, secret string, now int64) (bool, error) {
 	if len(secret) > maxSecret {
 		return false, nil

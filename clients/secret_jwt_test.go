@@ -57,12 +57,12 @@ func TestClientSecretJWT(t *testing.T) {
 		t.Error("the secret is not kept sealed")
 	}
 	for name, r := range map[string]clients.Request{
-		"a replay (JWT-21)":              asserts(k.macAssertion(t, jose.HS256, "mac", made.Secret(), "1")),
+		"a replay":                       asserts(k.macAssertion(t, jose.HS256, "mac", made.Secret(), "1")),
 		"another secret":                 asserts(k.macAssertion(t, jose.HS256, "mac", strings.Repeat("x", 43), "2")),
 		"another client's":               asserts(k.macAssertion(t, jose.HS256, "mac", hashed.Secret(), "3")),
 		"HS384":                          asserts(k.macAssertion(t, jose.HS384, "mac", made.Secret()+"12345", "4")),
-		"a hashed secret (JWT-23)":       asserts(k.macAssertion(t, jose.HS256, "basic", hashed.Secret(), "5")),
-		"the secret itself (TOK-09)":     {ID: "mac", Secret: made.Secret()},
+		"a hashed secret":                asserts(k.macAssertion(t, jose.HS256, "basic", hashed.Secret(), "5")),
+		"the secret itself":              {ID: "mac", Secret: made.Secret()},
 		"an unknown client":              asserts(k.macAssertion(t, jose.HS256, "nobody", made.Secret(), "6")),
 		"the id and nothing else TOK-10": {ID: "mac"},
 	} {

@@ -69,7 +69,7 @@ var ErrTooMany = l10n.NewError("too many clients were registered from this addre
 var errToken = oauth.InvalidToken.With("the initial access token is invalid or expired; ask the operator for a new one")
 
 // errRegistration rejects a registration access token without revealing why. The token may be invalid or
-// belong to another client, or the client may be deleted or disabled (REG-07, REG-08).
+// belong to another client, or the client may be deleted or disabled.
 var errRegistration = oauth.InvalidToken.With("the registration access token is not valid for this client; ask the operator")
 
 // InitialToken is a new initial access token and its stored record.
@@ -172,7 +172,7 @@ func (r *Registry) Register(ctx context.Context, v *state.View, tenant, initial 
 }
 
 // AdmitRegistration checks the initial access token and the per-address rate limit before a dynamic client
-// registration (REG-10). Register checks the token again. Errors: invalid_token, ErrTooMany.
+// registration. Register checks the token again. Errors: invalid_token, ErrTooMany.
 func (r *Registry) AdmitRegistration(v *state.View, tenant, initial, address string) error {
 	if _, err := r.authorizeRegistration(v, tenant, initial); err != nil {
 		return err
@@ -370,7 +370,7 @@ func jsonString(raw json.RawMessage) (s string, ok bool) {
 
 // selfClient builds a client record from members, the metadata of a dynamic client registration request. old
 // is the client being updated, or nil; settings that only an administrator may change are copied from it. The
-// tenant's registration policy limits the result (REG-04).
+// tenant's registration policy limits the result.
 func (r *Registry) selfClient(ctx context.Context, v *state.View, tenant, id string, old *state.Client, members map[string]json.RawMessage) (*state.Client, error) {
 	t, ok := v.Tenant(tenant)
 	if !ok {

@@ -37,7 +37,7 @@ func (a *Authenticator) verifyCertificate(ctx context.Context, v *state.View, cl
 	return false, nil
 }
 
-// hasTrustedChain reports whether the request's certificate chains to a currently trusted CA (POP-15).
+// hasTrustedChain reports whether the request's certificate chains to a currently trusted CA.
 func (a *Authenticator) hasTrustedChain(r *Request, now time.Time) bool {
 	return a.cfg.ClientCAs != nil && clientcert.IsTrusted(r.Certificate, r.Intermediates, a.cfg.ClientCAs(), now)
 }

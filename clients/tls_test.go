@@ -117,26 +117,26 @@ func TestTLSClientAuth(t *testing.T) {
 		}),
 	} {
 		if err := k.authenticate(clients.Request{ID: "dn", Certificate: cert}); !errors.Is(err, oauth.InvalidClient) {
-			t.Errorf("POP-12: %s: %v", name, err)
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 	wildcard := ca.issueClientCert(t, now, func(c *x509.Certificate) { c.DNSNames = []string{"*.example"} })
 	if err := k.authenticate(clients.Request{ID: "dns", Certificate: wildcard}); !errors.Is(err, oauth.InvalidClient) {
-		t.Errorf("POP-12: a wildcard: %v", err)
+		t.Errorf("a wildcard: %v", err)
 	}
 	utf8 := ca.issueClientCert(t, now, func(c *x509.Certificate) {
 		c.RawSubject = rawDN(t, pkix.RDNSequence{{{Type: asn1.ObjectIdentifier{2, 5, 4, 10}, Value: "Example"}},
 			{{Type: asn1.ObjectIdentifier{2, 5, 4, 3}, Value: asn1.RawValue{Tag: asn1.TagUTF8String, Bytes: []byte("orders")}}}})
 	})
 	if err := k.authenticate(clients.Request{ID: "dn", Certificate: utf8}); err != nil {
-		t.Errorf("POP-12: the same name as UTF8String: %v", err)
+		t.Errorf("the same name as UTF8String: %v", err)
 	}
 	if err := k.authenticate(clients.Request{ID: "dn", Certificate: good}); err != nil {
 		t.Fatal(err)
 	}
-	k.cas.Store(x509.NewCertPool()) // POP-15: remove the CA without a new handshake
+	k.cas.Store(x509.NewCertPool()) // remove the CA without a new handshake
 	if err := k.authenticate(clients.Request{ID: "dn", Certificate: good}); !errors.Is(err, oauth.InvalidClient) {
-		t.Errorf("POP-15: %v", err)
+		t.Errorf("%v", err)
 	}
 }
 
@@ -149,8 +149,7 @@ func rawDN(t testing.TB, seq pkix.RDNSequence) []byte {
 	return raw
 }
 
-// TestNameConstraintsHold checks that an intermediate CA is trusted only within its name constraints
-// (POP-12).
+// TestNameConstraintsHold checks that an intermediate CA is trusted only within its name constraints.
 func TestNameConstraintsHold(t *testing.T) {
 	k := newRegistryEnv(t)
 	now := k.now()
@@ -162,7 +161,7 @@ func TestNameConstraintsHold(t *testing.T) {
 		k.create(t, clients.Registration{ClientID: name, AuthMethod: "tls_client_auth", TLSSanDNS: name})
 		cert := ca.issueClientCert(t, now, func(c *x509.Certificate) { c.DNSNames = []string{name} })
 		if err := k.authenticate(clients.Request{ID: name, Certificate: cert}); (err == nil) != good {
-			t.Errorf("POP-12: %s: %v", name, err)
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }
@@ -198,11 +197,11 @@ func TestSelfSignedTLSClientAuth(t *testing.T) {
 		"another certificate": newTestCA(t, now).cert, "the key in a new certificate": again, "none": nil,
 	} {
 		if err := k.authenticate(clients.Request{ID: "self", Certificate: cert}); !errors.Is(err, oauth.InvalidClient) {
-			t.Errorf("POP-13: %s: %v", name, err)
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 	if _, err := k.registry.Create(t.Context(), k.view(), "default", &clients.Registration{ClientID: "x", AuthMethod: "self_signed_tls_client_auth", JWKS: set(self.cert, false)}); err == nil {
-		t.Error("POP-13: keys without x5c are taken")
+		t.Error("keys without x5c are taken")
 	}
 	const at = "https://self.example/jwks"
 	k.create(t, clients.Registration{ClientID: "fetched", AuthMethod: "self_signed_tls_client_auth", JWKSURI: at})
@@ -231,12 +230,12 @@ func TestSelfSignedTLSClientAuth(t *testing.T) {
 		}
 		k.advanceClock(step.ahead)
 		if err := asks(step.cert); (err == nil) != step.good || err != nil && !errors.Is(err, oauth.InvalidClient) {
-			t.Errorf("POP-13 at jwks_uri: %s: %v", step.name, err)
+			t.Errorf("at jwks_uri: %s: %v", step.name, err)
 		}
 	}
 	k.advanceClock(366 * 24 * time.Hour)
 	if err := k.authenticate(clients.Request{ID: "self", Certificate: self.cert}); !errors.Is(err, oauth.InvalidClient) {
-		t.Errorf("POP-13: after its end: %v", err)
+		t.Errorf("after its end: %v", err)
 	}
 }
 
@@ -248,14 +247,14 @@ func TestACertificateIsNoPassForOtherMethods(t *testing.T) {
 	made := k.create(t, clients.Registration{ClientID: "secret"})
 	k.create(t, clients.Registration{ClientID: "public", AuthMethod: "none", GrantTypes: []string{}})
 	if err := k.authenticate(clients.Request{ID: "secret", Certificate: cert}); !errors.Is(err, oauth.InvalidClient) {
-		t.Errorf("TOK-08: %v", err)
+		t.Errorf("%v", err)
 	}
 	if err := k.authenticate(clients.Request{ID: "public", Certificate: cert}); err != nil {
 		t.Error(err)
 	}
 	k.create(t, clients.Registration{ClientID: "post", AuthMethod: "client_secret_post"})
 	if err := k.authenticate(clients.Request{ID: "post", Secret: made.Secret(), Certificate: cert}); !errors.Is(err, oauth.InvalidClient) {
-		t.Errorf("TOK-08: %v", err)
+		t.Errorf("%v", err)
 	}
 	if got := clients.CertThumbprint(cert); len(got) != 43 || clients.CertThumbprint(nil) != "" {
 		t.Errorf("thumbprint %q", got)

@@ -30,7 +30,7 @@ type adapter struct {
 }
 
 // Apply applies a committed log entry to the state machine. It halts the node if an earlier command entry was
-// skipped, because the state would be incomplete (R7).
+// skipped, because the state would be incomplete.
 func (a *adapter) Apply(l *raft.Log) any {
 	if err := a.checkGap(l.Index); err != nil {
 		a.halt(err)
@@ -61,7 +61,7 @@ func (a *adapter) checkGap(next uint64) error {
 }
 
 // StoreConfiguration records the log index of a membership change. Without this method, raft could not take a
-// snapshot while such a change is the last log entry (K22).
+// snapshot while such a change is the last log entry.
 func (a *adapter) StoreConfiguration(index uint64, _ raft.Configuration) {
 	if a.checkGap(index) == nil {
 		a.seen = index
@@ -78,7 +78,7 @@ func (a *adapter) Snapshot() (raft.FSMSnapshot, error) {
 	return &snapshot{Snapshot: s, node: a, bytes: a.bytes.Load()}, nil
 }
 
-// Restore replaces the state with the snapshot read from r. On error, the old state is unchanged (R6).
+// Restore replaces the state with the snapshot read from r. On error, the old state is unchanged.
 func (a *adapter) Restore(r io.ReadCloser) error {
 	a.chains.forget()
 	err := a.fsm.Restore(r)
@@ -101,7 +101,7 @@ type snapshot struct {
 }
 
 // Persist writes the snapshot concurrently with Apply. It closes the sink only after the state at the
-// snapshot's index is durable (R5).
+// snapshot's index is durable.
 func (s *snapshot) Persist(to raft.SnapshotSink) error {
 	if _, err := s.WriteTo(roomWriter{to, s.node.checkRoom}); err != nil {
 		return errors.Join(err, to.Cancel())

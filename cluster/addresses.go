@@ -180,7 +180,7 @@ func copyRefusal(id, running, refused string) error {
 }
 
 // prepareAddress runs on the leader before it writes a node's address into the Raft configuration. It checks
-// a member's new address, and takes that address from any member that had it before (MISS-R7).
+// a member's new address, and takes that address from any member that had it before.
 func (n *Node) prepareAddress(id, addr string) error {
 	servers, err := n.raftServers()
 	if err != nil {

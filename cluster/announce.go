@@ -195,7 +195,7 @@ func (n *Node) startPools() bool {
 }
 
 // onGossipHead catches up with the leader if gossip shows that this node is missing events. epoch counts
-// restores from backup, and head is the latest event number. Both are untrusted hints (R16).
+// restores from backup, and head is the latest event number. Both are untrusted hints.
 func (n *Node) onGossipHead(epoch, head uint64) {
 	if v := n.fsm.View(); epoch < v.Epoch() || epoch == v.Epoch() && head <= v.Head() {
 		return

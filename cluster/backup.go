@@ -31,14 +31,14 @@ import (
 const snapshotEvery = 10 * time.Second
 
 // A follower that gets a snapshot needs the log entries after that snapshot. A new snapshot would delete them,
-// and the follower would start over (S1). So the log may grow further while a follower catches up.
+// and the follower would start over. So the log may grow further while a follower catches up.
 const (
 	catchUpTime   = 2 * time.Minute // after the follower has installed the snapshot
 	catchUpGrowth = 4               // times the usual size of the log
 )
 
 // snapshotLoop takes a snapshot when the raft log has grown by enough bytes. The threshold grows with the
-// state, so a large state is not rewritten every few minutes (R5).
+// state, so a large state is not rewritten every few minutes.
 func (n *Node) snapshotLoop(ctx context.Context) {
 	for {
 		select {
@@ -118,7 +118,7 @@ const chunkSize = 256 << 10
 
 // Restore replaces the state of the whole cluster with a backup. A follower forwards the backup to the
 // leader. Before anything changes, the leader verifies the backup, merges into it what the cluster has withdrawn
-// since, and saves a safety backup (R15).
+// since, and saves a safety backup.
 func (n *Node) Restore(ctx context.Context, r io.Reader, how member.RestoreOptions) (member.RestoreResult, error) {
 	if err := n.admitRestore(); err != nil {
 		return member.RestoreResult{}, err

@@ -12,7 +12,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 )
 
-// Errors that a proposal can end with (R11).
+// Errors that a proposal can end with.
 var (
 	errNotDone      = errors.New("not done") // certainly not in the log
 	errUnknown      = errors.New("unknown")  // may be in the log

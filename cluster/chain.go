@@ -168,7 +168,7 @@ func (n *Node) addChain(q *peer.ReadIndexRequest, a *peer.ReadIndexAnswer) *peer
 // before the request. An answer from an older version has no chain, and then only the epoch is checked.
 func (n *Node) compareWithLeader(before *state.View, a *peer.ReadIndexAnswer) error {
 	switch {
-	case a.GetEpoch() != 0 && before.Epoch() > a.GetEpoch(): // K11
+	case a.GetEpoch() != 0 && before.Epoch() > a.GetEpoch():
 		return n.stopToRejoin("it holds epoch %d from a restore that the cluster did not commit; the cluster is at epoch %d", before.Epoch(), a.GetEpoch())
 	case a.GetLastIndex() != 0 && before.Index() > a.GetLastIndex():
 		return n.stopToRejoin("it has applied entry %d, but the leader's log ends at %d, so %s", before.Index(), a.GetLastIndex(), lostWrites)

@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-// TestMissR1ChainComparison checks which points of the leader count as a difference. Snapshots, restores and a
-// short memory must never cause a false alarm (MISS-R1).
-func TestMissR1ChainComparison(t *testing.T) {
+// TestChainComparison checks which points of the leader count as a difference. Snapshots, restores and a
+// short memory must never cause a false alarm.
+func TestChainComparison(t *testing.T) {
 	t.Parallel()
 	point := func(epoch, index uint64, chain byte) chainPoint {
 		return chainPoint{Epoch: epoch, Index: index, Chain: [32]byte{chain}}

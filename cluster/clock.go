@@ -30,7 +30,7 @@ const (
 )
 
 // ErrClock means that this node's clock, or the cluster time, differs from the time on which a majority of the
-// voters agrees. The node then answers no request that depends on the time (R14).
+// voters agrees. The node then answers no request that depends on the time.
 var ErrClock = errors.New("the time is wrong")
 
 // clockError explains an ErrClock. It also wraps ErrStale, because callers react to both in the same way.

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 )
 
-// The limits of the comparison of clocks, in milliseconds (R14; docs/adr/0070).
+// The limits of the comparison of clocks, in milliseconds (docs/adr/0070).
 const (
 	// clockTolerance is how far two clocks may differ and still agree.
 	clockTolerance = 5_000
@@ -89,7 +89,7 @@ type clockVerdict struct {
 func (v clockVerdict) isWrong() bool { return abs(v.offset) > clockTolerance }
 
 // judge updates the agreed time and compares this node's clock, own, with it. self is this node's ID, which
-// counts only if it is among the voters (R18). now is the monotonic time.
+// counts only if it is among the voters. now is the monotonic time.
 func (c *clockVotes) judge(self string, voters []string, own span, now int64) clockVerdict {
 	c.mu.Lock()
 	defer c.mu.Unlock()

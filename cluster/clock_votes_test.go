@@ -23,7 +23,7 @@ func judgeRound(c *clockVotes, now int64, voters []string, offsets map[string]in
 }
 
 // TestWhoseClockIsWrong checks the verdict on n1 in a cluster whose clocks were right before, and after a
-// start of n1 (MISS-R19, MISS-R20).
+// start of n1.
 func TestWhoseClockIsWrong(t *testing.T) {
 	t.Parallel()
 	type offsets = map[string]int64
@@ -59,7 +59,7 @@ func TestWhoseClockIsWrong(t *testing.T) {
 }
 
 // TestAJumpOfAllClocksMustLast checks that even a single voter ignores a jump of five seconds' duration, and
-// follows a jump that lasts (MISS-R19, C3).
+// follows a jump that lasts.
 func TestAJumpOfAllClocksMustLast(t *testing.T) {
 	t.Parallel()
 	for _, voters := range [][]string{{"n1"}, {"n1", "n2", "n3"}} {
@@ -79,7 +79,7 @@ func TestAJumpOfAllClocksMustLast(t *testing.T) {
 }
 
 // TestDelaysNeverMakeAClockWrong delays questions, answers and the node itself by up to 20 seconds. A right
-// clock must never look wrong, and a clock that is an hour off must never look right (MISS-R20).
+// clock must never look wrong, and a clock that is an hour off must never look right.
 func TestDelaysNeverMakeAClockWrong(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

@@ -147,7 +147,7 @@ func (g guardedLog) GetLog(index uint64, into *raft.Log) error {
 }
 
 // DeleteRange deletes entries, but refuses to cut off the end of the log below the applied index. Raft would
-// store the leader's entries in their place and never apply them (MISS-R1).
+// store the leader's entries in their place and never apply them.
 func (g guardedLog) DeleteRange(low, high uint64) error {
 	applied := g.node.fsm.View().Applied()
 	if index, term := g.node.store.ReadApplied(); index > applied.Index { // from before a crash

@@ -204,7 +204,7 @@ func deliverOutcome(units []*unit, o *peer.Outcome) error {
 	return nil
 }
 
-// failPending completes all unanswered proposals with an unknown outcome (R11).
+// failPending completes all unanswered proposals with an unknown outcome.
 func (s *forwardStream) failPending() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -289,7 +289,7 @@ func (n *Node) proposeForwarded(ctx context.Context, from string, b *peer.Batch)
 	return o
 }
 
-// validateBatch rejects a forwarded batch with malformed or leader-only commands (CLU-06, CLU-07). Applying
+// validateBatch rejects a forwarded batch with malformed or leader-only commands. Applying
 // such a batch could halt every node.
 func validateBatch(b *peer.Batch) error {
 	rest := b.GetEnvelopes()

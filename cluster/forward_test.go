@@ -27,7 +27,7 @@ func revokeClient(id string) *command.Revoke {
 }
 
 // TestABatchDecidedBeforeARestoreIsGone checks that the leader rejects a batch that a follower built on the
-// state before a restore (R11).
+// state before a restore.
 func TestABatchDecidedBeforeARestoreIsGone(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
@@ -56,7 +56,7 @@ func TestABatchDecidedBeforeARestoreIsGone(t *testing.T) {
 	})
 }
 
-func TestCLU06ALeaderTakesOnlyWhatNodesPropose(t *testing.T) {
+func TestALeaderTakesOnlyWhatNodesPropose(t *testing.T) {
 	t.Parallel()
 	one := mustEncode(t, revokeClient("c"))
 	for name, b := range map[string]*peer.Batch{

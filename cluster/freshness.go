@@ -62,7 +62,7 @@ func (n *Node) chooseView(ctx context.Context, f state.Freshness) (*state.View, 
 }
 
 // localView returns this node's state without contacting the leader. It fails unless the leader has recently
-// confirmed, since this node started, that the state is up to date (R13).
+// confirmed, since this node started, that the state is up to date.
 func (n *Node) localView() (*state.View, error) {
 	if err := n.CheckFresh(); err != nil {
 		return nil, err

@@ -82,8 +82,8 @@ func (h *leaderHealth) addTo(s *peer.StatusAnswer) *peer.StatusAnswer {
 	return s
 }
 
-// handOverJob transfers leadership if a majority of the voters cannot ask this leader (MISS-R16), or if a
-// majority writes its log far more quickly than this leader (MISS-R6). That majority can work on its own.
+// handOverJob transfers leadership if a majority of the voters cannot ask this leader, or if a
+// majority writes its log far more quickly than this leader. That majority can work on its own.
 func (n *Node) handOverJob(ctx context.Context) error {
 	voters, err := n.raftVoters()
 	if err != nil || len(voters) < 3 {

@@ -39,10 +39,10 @@ func openTestTransport(t *testing.T) *transport.RaftTransport {
 	return trans
 }
 
-// TestK1DeposedLeaderNeverStoresUnderTheNextTerm sends a heartbeat of term T+1 to a leader of term T during a
+// TestDeposedLeaderNeverStoresUnderTheNextTerm sends a heartbeat of term T+1 to a leader of term T during a
 // write. The write may be lost. It must not be stored under term T+1, where other nodes may have a different
-// entry (R1; hashicorp/raft #695).
-func TestK1DeposedLeaderNeverStoresUnderTheNextTerm(t *testing.T) {
+// entry (hashicorp/raft #695).
+func TestDeposedLeaderNeverStoresUnderTheNextTerm(t *testing.T) {
 	t.Parallel()
 	rounds := 10
 	if n, err := strconv.Atoi(os.Getenv("KEYRAFT_SEEDS")); err == nil && n > rounds {

@@ -102,7 +102,7 @@ type joinResult struct {
 }
 
 // joinTries is the number of join attempts. A used join token accepts a retry with the same key pair, so a
-// lost response does no harm (M3).
+// lost response does no harm.
 const joinTries = 3
 
 // requestJoin asks the cluster that issued the join token to admit this node.

@@ -21,11 +21,11 @@ type Job struct {
 	Run   func(ctx context.Context) error
 }
 
-// termStartTimeout limits how long a new leader may take to commit its first command (R3).
+// termStartTimeout limits how long a new leader may take to commit its first command.
 const termStartTimeout = 10 * time.Second
 
 // leaderLoop starts the leader's background work when this node is elected, and stops it when leadership is
-// lost. Slow work never blocks raft, whose notification channel keeps only the newest value (K21).
+// lost. Slow work never blocks raft, whose notification channel keeps only the newest value.
 func (n *Node) leaderLoop(ctx context.Context) {
 	var stop context.CancelFunc
 	var done chan struct{}
@@ -113,7 +113,7 @@ func (n *Node) runJob(ctx context.Context, j Job) {
 	}
 }
 
-// tryJob runs a job once and converts a panic into an error, so that the node keeps running (P8).
+// tryJob runs a job once and converts a panic into an error, so that the node keeps running.
 func (n *Node) tryJob(ctx context.Context, j Job) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -123,7 +123,7 @@ func (n *Node) tryJob(ctx context.Context, j Job) (err error) {
 	return j.Run(ctx)
 }
 
-// startTerm commits and applies a new leader's first log entry, and returns the Raft term (R2, R3).
+// startTerm commits and applies a new leader's first log entry, and returns the Raft term.
 func (n *Node) startTerm(ctx context.Context) (uint64, error) {
 	begun := time.Now()
 	deadline := begun.Add(termStartTimeout)
@@ -187,7 +187,7 @@ func (n *Node) proposeAsLeader(c command.Command) error {
 	return results[0].Err()
 }
 
-// stepDown transfers leadership when a new leader cannot commit its first entry (R3). If there is no other
+// stepDown transfers leadership when a new leader cannot commit its first entry. If there is no other
 // voter, the node stays leader and rejects writes. A second such failure in a row is fatal.
 func (n *Node) stepDown(ctx context.Context) {
 	if voters, err := n.raftVoters(); err == nil && len(voters) == 1 {
@@ -260,7 +260,7 @@ func (n *Node) expireJob(ctx context.Context) error {
 
 // transferTo transfers leadership to the node with ID `to`, or to the healthy voter with the longest log if
 // the ID is empty. A failed transfer can block all writes permanently (hashicorp/raft #696), so after a
-// failure the node checks that it can still write (R12).
+// failure the node checks that it can still write.
 func (n *Node) transferTo(ctx context.Context, to string) error {
 	target, err := n.transferTarget(ctx, to)
 	if err != nil {
@@ -294,7 +294,7 @@ var errTransferStuck = errors.New("a leadership transfer never ended and blocks 
 func (n *Node) transferPatience() time.Duration { return max(2*n.cfg.ElectionTimeout, 2*time.Second) }
 
 // checkTransferEnded runs after a failed leadership transfer. It stops the process if raft still rejects
-// writes with "transfer in progress" after transferPatience (R12).
+// writes with "transfer in progress" after transferPatience.
 func (n *Node) checkTransferEnded() {
 	deadline := time.Now().Add(n.transferPatience())
 	for n.ctx.Err() == nil && n.isLeader() {

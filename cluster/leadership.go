@@ -12,7 +12,7 @@ type leadership struct {
 	mu      sync.Mutex
 	id      string
 	addr    string
-	started uint64        // term whose TermStart this node committed as leader (R3)
+	started uint64        // term whose TermStart this node committed as leader
 	signal  chan struct{} // closed at the next change
 }
 
@@ -88,7 +88,7 @@ func (n *Node) whileLeading(ctx context.Context, id string) (context.Context, co
 func (n *Node) isLeader() bool { return n.raft.State() == raft.Leader }
 
 // activeTerm returns the current Raft term. ok is true if this node is the leader and has committed its first
-// entry of that term. Only then may it serve writes and linearizable reads (R3).
+// entry of that term. Only then may it serve writes and linearizable reads.
 func (n *Node) activeTerm() (term uint64, ok bool) {
 	term = n.raft.CurrentTerm()
 	return term, n.isLeader() && n.leadership.startedTerm() == term
@@ -114,7 +114,7 @@ func (n *Node) awaitTermStart(ctx context.Context) bool {
 }
 
 // watchLeader copies raft's leader observations into n.leadership, so that waiting goroutines never block
-// raft (K21).
+// raft.
 func (n *Node) watchLeader(ctx context.Context) {
 	seen := make(chan raft.Observation, 16)
 	observer := raft.NewObserver(seen, false, func(o *raft.Observation) bool {

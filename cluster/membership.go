@@ -23,7 +23,7 @@ import (
 const changeTimeout = 10 * time.Second
 
 // A joining node becomes a voter once its log has stayed within maxTrailing entries of the leader for
-// stableFor (M1, M8).
+// stableFor.
 const (
 	maxTrailing = 1000
 	stableFor   = 300 * time.Millisecond
@@ -256,7 +256,7 @@ func (n *Node) removeAsLeader(ctx context.Context, id string, force bool) error 
 	// removal.
 	_, _ = n.queryStatus(ctx, id)
 	r, err := n.markRemoved(ctx, id)
-	if noQuorum != nil && errors.Is(err, errProposed) { // MISS-R18
+	if noQuorum != nil && errors.Is(err, errProposed) {
 		return newRefusal(http.StatusConflict, "removal_pending",
 			"the removal of %s was proposed and has cost the cluster its majority, so no node serves now. Start the missing voters, then run the removal again", id)
 	}
@@ -475,7 +475,7 @@ func (n *Node) TransferLeader(ctx context.Context, id string) error {
 	return n.requestChange(ctx, &peer.ChangeRequest{Kind: "transfer", NodeId: id})
 }
 
-// transferTarget selects a healthy voter as the next leader (K16). It uses node id, or the voter with the
+// transferTarget selects a healthy voter as the next leader. It uses node id, or the voter with the
 // longest log if id is empty.
 func (n *Node) transferTarget(ctx context.Context, id string) (*raft.Server, error) {
 	voters, err := n.raftVoters()

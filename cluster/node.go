@@ -275,8 +275,7 @@ func (n *Node) run() {
 	n.electSingleVoter()
 }
 
-// electSingleVoter starts an election at once if this node is the only voter, skipping the election timeout
-// (R3).
+// electSingleVoter starts an election at once if this node is the only voter, skipping the election timeout.
 func (n *Node) electSingleVoter() {
 	voters, err := n.raftVoters()
 	if err != nil || len(voters) != 1 || string(voters[0].ID) != n.id.NodeID || n.rejoining.Load() != nil {
@@ -293,7 +292,7 @@ func (n *Node) electSingleVoter() {
 	})
 }
 
-// CheckReady returns nil if this node can serve requests, or an error with the reason (R13).
+// CheckReady returns nil if this node can serve requests, or an error with the reason.
 func (n *Node) CheckReady() error {
 	if n.removed.Load() {
 		return ErrRemoved

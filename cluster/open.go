@@ -51,7 +51,7 @@ func (n *Node) open(ctx context.Context) error {
 	if err := n.claimFolder(); err != nil {
 		return err
 	}
-	n.committedEpoch.Store(max(n.fsm.View().Epoch(), 1)) // a leader confirms this state before it is served (R13)
+	n.committedEpoch.Store(max(n.fsm.View().Epoch(), 1)) // a leader confirms this state before it is served
 	n.chains.forget()                                    // a snapshot may have replaced the state
 	n.chains.record(pointOf(n.fsm.View()))
 	if err := n.prepareRejoin(config); err != nil {
@@ -182,15 +182,15 @@ func (n *Node) raftConfig() *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(n.id.NodeID)
 	c.HeartbeatTimeout, c.ElectionTimeout = n.cfg.HeartbeatTimeout, n.cfg.ElectionTimeout
-	// No read relies on the lease (R2). A short lease would only make the leader step down after a short pause.
+	// No read relies on the lease. A short lease would only make the leader step down after a short pause.
 	c.LeaderLeaseTimeout = max(n.cfg.HeartbeatTimeout/2, min(n.cfg.HeartbeatTimeout, 150*time.Millisecond))
 	c.CommitTimeout = n.cfg.CommitTimeout // no request waits for it; see commits.go
 	// Use no buffer: at shutdown, raft never completes buffered futures, so their callers would hang.
 	c.BatchApplyCh = false
 	c.NoLegacyTelemetry = true
-	c.NoSnapshotRestoreOnStart = true // reconcileStores decides (R4)
+	c.NoSnapshotRestoreOnStart = true // reconcileStores decides
 	c.ShutdownOnRemove = false        // a removed node reports its removal, then exits
-	// snapshotLoop triggers snapshots by log size, never by entry count (R5).
+	// snapshotLoop triggers snapshots by log size, never by entry count.
 	c.SnapshotThreshold = 1 << 62
 	c.SnapshotInterval = 24 * time.Hour
 	c.TrailingLogs = n.cfg.TrailingLogs

@@ -49,7 +49,7 @@ func (n *Node) Propose(ctx context.Context, c command.Command) (command.Result, 
 	return results[0], nil
 }
 
-// checkCommandLevel refuses a command with a kind or a field that a member may not know yet (U1). An older
+// checkCommandLevel refuses a command with a kind or a field that a member may not know yet. An older
 // follower would halt on it, and an older leader would break the stream of all writes.
 func checkCommandLevel(c command.Command, level uint64) error {
 	if first, ok := c.(*command.Bootstrap); ok && level == 0 { // it sets the level, and there is no other member yet

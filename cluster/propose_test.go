@@ -14,7 +14,7 @@ import (
 )
 
 // TestNoCommandBeforeEveryNodeKnowsIt checks that a node refuses a command above the cluster's feature level
-// before the command reaches a queue. An older leader would fail the writes of the whole batch (MISS-R9).
+// before the command reaches a queue. An older leader would fail the writes of the whole batch.
 func TestNoCommandBeforeEveryNodeKnowsIt(t *testing.T) {
 	t.Parallel()
 	f, err := fsm.Open(fsm.Config{Dir: t.TempDir(), Halt: func(err error) { t.Error(err) }, Logger: slog.New(slog.DiscardHandler)})
@@ -33,8 +33,8 @@ func TestNoCommandBeforeEveryNodeKnowsIt(t *testing.T) {
 	}
 }
 
-// TestU1CommandsOfLevel3Wait checks that the kinds and fields of level 3 never reach a node of level 2.
-func TestU1CommandsOfLevel3Wait(t *testing.T) {
+// TestCommandsOfLevel3Wait checks that the kinds and fields of level 3 never reach a node of level 2.
+func TestCommandsOfLevel3Wait(t *testing.T) {
 	t.Parallel()
 	for _, c := range []command.Command{
 		&command.PutOwnership{},

@@ -254,7 +254,7 @@ func (q *queue) rejectAll(err error) {
 }
 
 // filterByEpoch rejects the proposals that were prepared before the latest restore from backup and returns
-// the rest (R11). epoch is the cluster's current restore count.
+// the rest. epoch is the cluster's current restore count.
 func filterByEpoch(units []*unit, epoch uint64) []*unit {
 	kept := units[:0]
 	for _, u := range units {

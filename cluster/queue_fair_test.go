@@ -22,9 +22,9 @@ func issueFor(client string) command.Command {
 	return &command.IssueOpaque{Token: &state.OpaqueToken{Tenant: "a", ClientId: client}}
 }
 
-// TestO9TinyWritesOfOneClientKeepNobodyOut fills the queue from one client. Another client and the revocations
+// TestTinyWritesOfOneClientKeepNobodyOut fills the queue from one client. Another client and the revocations
 // of the same tenant still get into the next log entry.
-func TestO9TinyWritesOfOneClientKeepNobodyOut(t *testing.T) {
+func TestTinyWritesOfOneClientKeepNobodyOut(t *testing.T) {
 	q := newQueue()
 	begun := time.Now()
 	for q.push(unitOf(issueFor("flood"), begun)) {
@@ -58,8 +58,8 @@ func TestO9TinyWritesOfOneClientKeepNobodyOut(t *testing.T) {
 	}
 }
 
-// TestO9ManyClientsLeaveRoomForRevocations fills the queue with one flood and with many modest clients.
-func TestO9ManyClientsLeaveRoomForRevocations(t *testing.T) {
+// TestManyClientsLeaveRoomForRevocations fills the queue with one flood and with many modest clients.
+func TestManyClientsLeaveRoomForRevocations(t *testing.T) {
 	q := newQueue()
 	now := time.Now()
 	for q.push(unitOf(issueFor("flood"), now)) {

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// These times decide only which voters are asked. No read relies on them (R2).
+// These times decide only which voters are asked. No read relies on them.
 const (
 	// quorumLife is how long the leader asks the same voters. It then asks all voters again, and so finds the
 	// fastest ones and reads their clocks.

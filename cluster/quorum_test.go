@@ -9,8 +9,8 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testcluster"
 )
 
-// TestR2OnlyAFreshAnswerOfTheSameTermConfirms checks the rounds that ask only the fastest voters.
-func TestR2OnlyAFreshAnswerOfTheSameTermConfirms(t *testing.T) {
+// TestOnlyAFreshAnswerOfTheSameTermConfirms checks the rounds that ask only the fastest voters.
+func TestOnlyAFreshAnswerOfTheSameTermConfirms(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: 2 * time.Second})

@@ -22,7 +22,7 @@ import (
 const roundTimeout = 2 * time.Second
 
 // reader asks the leader for the log index that linearizable reads must wait for (Raft's read index). All
-// callers that arrive while a query is running share the next query (R2; docs/adr/0001).
+// callers that arrive while a query is running share the next query (docs/adr/0001).
 type reader struct {
 	node   *Node
 	quorum quorum
@@ -199,7 +199,7 @@ func (n *Node) raftVoters() ([]raft.Server, error) {
 var errNoMajority = errors.New("no majority of the voters confirmed the leader in time")
 
 // confirmQuorum asks all voters, and checks that a majority, including this node, is in the given Raft term.
-// It returns the other voters of that majority. Non-voters do not count (R18).
+// It returns the other voters of that majority. Non-voters do not count.
 func (n *Node) confirmQuorum(ctx context.Context, voters []raft.Server, term uint64) ([]raft.Server, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -9,7 +9,7 @@ import (
 	"github.com/keyraft/keyraft/fsm"
 )
 
-// reconcileStores checks, before raft starts, that the data on disk is not missing any log entries (R4). If a
+// reconcileStores checks, before raft starts, that the data on disk is not missing any log entries. If a
 // crash left the state older than the newest intact snapshot, it restores that snapshot.
 func (n *Node) reconcileStores(config *raft.Config) error {
 	first, err := n.store.LogStore().FirstIndex()

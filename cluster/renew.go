@@ -21,7 +21,7 @@ const (
 	renewRetry = 500 * time.Millisecond
 )
 
-// renewLoop renews this node's certificate when a third of its lifetime is left (Y5).
+// renewLoop renews this node's certificate when a third of its lifetime is left.
 func (n *Node) renewLoop(ctx context.Context) {
 	retry := renewRetry
 	for {

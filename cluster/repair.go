@@ -20,7 +20,7 @@ import (
 
 // CheckDataFolder returns an error if this build must not write to dir. It changes no file.
 //
-// It refuses a log in another format. It also refuses a node's data without a readable node.json (MISS-R10).
+// It refuses a log in another format. It also refuses a node's data without a readable node.json.
 // Such a folder must never get a new identity, because its data belongs to the old cluster.
 func CheckDataFolder(dir string) error {
 	if err := logstore.CheckFormat(filepath.Join(dir, logFile)); err != nil {
@@ -114,7 +114,7 @@ func (n *Node) openCheckedStores() error {
 }
 
 // claimFolder marks the log as this node's, and deletes what a crash has left. It refuses the log of another
-// node (D10).
+// node.
 func (n *Node) claimFolder() error {
 	err := n.store.Claim(n.id.owner())
 	if err != nil && isDamage(err) {

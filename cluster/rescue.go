@@ -28,12 +28,12 @@ type RescueResult struct {
 	Clock     int64  `json:"clock_ms"` // of the last entry
 }
 
-// RescueData writes a backup to w from dir, the data folder of a stopped node (E3). It applies the whole log,
+// RescueData writes a backup to w from dir, the data folder of a stopped node. It applies the whole log,
 // including entries that may not have been committed. It works on a copy in scratch, an empty folder that the
 // caller removes, and needs no decryption key.
 //
-// Restore the backup into a new cluster as usual (R15). That cluster has its own ID and CA, so old nodes
-// cannot connect to it (R17). It rejects tokens issued after the last rescued log entry.
+// Restore the backup into a new cluster as usual. That cluster has its own ID and CA, so old nodes
+// cannot connect to it. It rejects tokens issued after the last rescued log entry.
 func RescueData(dir, scratch string, w io.Writer, log *slog.Logger) (RescueResult, error) {
 	if err := logstore.CheckFormat(filepath.Join(dir, logFile)); err != nil {
 		return RescueResult{}, err

@@ -11,7 +11,7 @@ import (
 // commitPollInterval is how often a read checks whether a restore has been committed.
 const commitPollInterval = 2 * time.Millisecond
 
-// awaitRestoreCommit returns when the restore from which v stems is committed, or else an ErrStale (K11).
+// awaitRestoreCommit returns when the restore from which v stems is committed, or else an ErrStale.
 //
 // Raft installs a backup before a majority has that backup, and the cluster may still elect a leader without
 // it. A gateway or a token with the epoch of such a restore would be ahead of the cluster for ever.

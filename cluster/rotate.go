@@ -15,7 +15,7 @@ import (
 	"github.com/keyraft/keyraft/internal/net/gossip"
 )
 
-// States of a gossip encryption key during rotation (Y6). A "next" key is being installed on all nodes. The
+// States of a gossip encryption key during rotation. A "next" key is being installed on all nodes. The
 // "active" key encrypts, a "retired" key only decrypts, and a "gone" key is uninstalled. For gossip with
 // gateways, a retired key stays until the next rotation, because operators must give gateways the new key.
 const (

@@ -191,7 +191,7 @@ func (n *Node) noteRepair(message string, args ...any) {
 // errLogGone means that the open Raft log is no longer in the data folder.
 var errLogGone = errors.New("the raft log " + logFile + " was deleted or replaced while the node ran")
 
-// filesLoop finds files that were deleted under the running node (E10). identity is the content of
+// filesLoop finds files that were deleted under the running node. identity is the content of
 // identityFile at the start.
 func (n *Node) filesLoop(ctx context.Context, identity []byte) {
 	for restFor(ctx, min(checkFilesEvery, n.cfg.ScrubEvery)) {

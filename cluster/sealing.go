@@ -3,7 +3,7 @@ package cluster
 import "fmt"
 
 // checkSealingKeys returns an error if the state holds a key that this node needs and cannot decrypt. That
-// happens when another node already encrypts with a new sealing key that this node lacks (Y4).
+// happens when another node already encrypts with a new sealing key that this node lacks.
 func (n *Node) checkSealingKeys() error {
 	v := n.fsm.View()
 	for _, k := range v.AllClusterKeys() {

@@ -95,7 +95,7 @@ func (n *Node) otherAddrs(servers []raft.Server) []string {
 }
 
 // savePeersFile stores addrs and the IP addresses that they stand for. The lookups also let the transport
-// reach every member while DNS is silent (MISS-R17).
+// reach every member while DNS is silent.
 func (n *Node) savePeersFile(ctx context.Context, addrs []string) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -209,7 +209,7 @@ func (n *Node) greetMember(ctx context.Context, addr string) helloAnswer {
 
 // noteRefusal records why the other nodes refuse this node's address. An empty refusal clears the record.
 // Of two processes with one identity, the one that has moved stops. It must not wait for its turn, because
-// its data is an old copy. The other process keeps trying, and returns when the copy is gone (MISS-R12).
+// its data is an old copy. The other process keeps trying, and returns when the copy is gone.
 func (n *Node) noteRefusal(refusal helloAnswer, moved bool) {
 	if refusal.Code == "" {
 		n.addrs.refusal.Store(nil)

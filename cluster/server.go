@@ -77,7 +77,7 @@ func (n *Node) NodeIDs() []string {
 	return out
 }
 
-// checkPeer checks that a peer with a verified certificate is a current cluster member (R17). The certificate
+// checkPeer checks that a peer with a verified certificate is a current cluster member. The certificate
 // must be that member's current one, and must not predate a cluster recovery. A node whose state is empty or
 // outdated accepts unknown peers, because it may need their data to catch up. It checks those peers again
 // later.

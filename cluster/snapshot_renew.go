@@ -16,7 +16,7 @@ func hasOwnName(m *raft.SnapshotMeta) bool {
 }
 
 // renewSnapshotJob takes a new snapshot when followers cannot catch up from the leader's newest one, because
-// that snapshot is damaged or missing (MISS-R22). If the new one is unusable too, the leader hands over.
+// that snapshot is damaged or missing. If the new one is unusable too, the leader hands over.
 func (n *Node) renewSnapshotJob(ctx context.Context) error {
 	// Only a follower's need makes raft list or open a snapshot, so an idle cluster reads no files here.
 	listed := n.snapshots.listed.Swap(false)

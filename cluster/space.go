@@ -17,7 +17,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 )
 
-// Reserve configures how a node protects itself from a full disk (R19, ADR 76). All sizes are in bytes. The
+// Reserve configures how a node protects itself from a full disk (ADR 76). All sizes are in bytes. The
 // zero value turns the protection off. The protection also needs Config.Disk.
 type Reserve struct {
 	Ballast uint64 // size of the file that the node deletes at the second watermark
@@ -267,7 +267,7 @@ var errNoRoom = errors.New("the disk has too little free space to store this; fr
 
 // checkRoom returns errNoRoom unless the disk can take the given number of bytes and still has a quarter of
 // the second watermark free. That rest is for the flushes and compactions of the state. A write that fails
-// would stop the node (R8), but a write that is refused can be repeated later.
+// would stop the node, but a write that is refused can be repeated later.
 func (n *Node) checkRoom(bytes uint64) error {
 	r, ok := n.readSpace()
 	if ok && r.free < r.Full && n.space.ownLevel() != spaceFull { // the disk has filled since the last reading

@@ -11,8 +11,8 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// TestR19Watermarks checks the levels with the default settings, on large and small file systems.
-func TestR19Watermarks(t *testing.T) {
+// TestWatermarks checks the levels with the default settings, on large and small file systems.
+func TestWatermarks(t *testing.T) {
 	const mib, gib = 1 << 20, 1 << 30
 	defaults := Reserve{Ballast: 256 * mib, Low: 512 * mib, Full: 128 * mib}
 	for _, test := range []struct {
@@ -40,8 +40,8 @@ func TestR19Watermarks(t *testing.T) {
 	}
 }
 
-// TestR19EssentialCommands checks which commands pass the first watermark. Every deletion must pass.
-func TestR19EssentialCommands(t *testing.T) {
+// TestEssentialCommands checks which commands pass the first watermark. Every deletion must pass.
+func TestEssentialCommands(t *testing.T) {
 	deletions := 0
 	for kind := range command.Kind(1000) {
 		c, err := command.New(kind, command.Version)

@@ -11,9 +11,9 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// TestMISSP1EveryMemberIsDecided checks that every Client field has a rule that says whether it is copied to
+// TestEveryMemberIsDecided checks that every Client field has a rule that says whether it is copied to
 // other tenants.
-func TestMISSP1EveryMemberIsDecided(t *testing.T) {
+func TestEveryMemberIsDecided(t *testing.T) {
 	t.Parallel()
 	state.EachClientField(func(f protoreflect.FieldDescriptor, kind state.FieldKind) {
 		if kind == state.FieldUnknown {
@@ -65,9 +65,9 @@ func (n *testNode) mustGetClient(tenant, id string) *state.Client {
 	return c
 }
 
-// TestMISSP1ACopyGainsNothing checks that the owner's restrictions apply to a shared copy immediately, but
+// TestACopyGainsNothing checks that the owner's restrictions apply to a shared copy immediately, but
 // only the receiving tenant can extend the copy's privileges.
-func TestMISSP1ACopyGainsNothing(t *testing.T) {
+func TestACopyGainsNothing(t *testing.T) {
 	t.Parallel()
 	n := newLatestLevelNode(t)
 	mustShareApplication(n)
@@ -116,9 +116,9 @@ func TestMISSP1ACopyGainsNothing(t *testing.T) {
 	}
 }
 
-// TestMISSP1ANewKeyWaits checks that a new key of an accepted application is not shared automatically.
+// TestANewKeyWaits checks that a new key of an accepted application is not shared automatically.
 // Otherwise the owner could avoid approval by creating a new key.
-func TestMISSP1ANewKeyWaits(t *testing.T) {
+func TestANewKeyWaits(t *testing.T) {
 	t.Parallel()
 	n := newLatestLevelNode(t)
 	mustShareApplication(n)
@@ -137,9 +137,9 @@ func TestMISSP1ANewKeyWaits(t *testing.T) {
 	}
 }
 
-// TestMISSP1AnEndedShareIsOver checks that a tenant that ended a share gets the client back only after a new
+// TestAnEndedShareIsOver checks that a tenant that ended a share gets the client back only after a new
 // offer.
-func TestMISSP1AnEndedShareIsOver(t *testing.T) {
+func TestAnEndedShareIsOver(t *testing.T) {
 	t.Parallel()
 	n := newLatestLevelNode(t)
 	mustShareApplication(n)
@@ -156,9 +156,9 @@ func TestMISSP1AnEndedShareIsOver(t *testing.T) {
 	n.must(decide(state.ShareActive))
 }
 
-// TestMISSP1WhoseApplication checks that a shared client's tokens never name an application of the receiving
+// TestWhoseApplication checks that a shared client's tokens never name an application of the receiving
 // tenant, regardless of the owner's settings.
-func TestMISSP1WhoseApplication(t *testing.T) {
+func TestWhoseApplication(t *testing.T) {
 	t.Parallel()
 	n := newLatestLevelNode(t)
 	mustShareApplication(n)
@@ -186,10 +186,10 @@ func TestMISSP1WhoseApplication(t *testing.T) {
 	}
 }
 
-// TestMISSP1ALeftAddress checks that login and logout notifications stop going to a URI that the owner has
+// TestALeftAddress checks that login and logout notifications stop going to a URI that the owner has
 // removed. A new URI needs approval, like a redirect URI. Approval never changes the subjects of the
 // receiving tenant's users.
-func TestMISSP1ALeftAddress(t *testing.T) {
+func TestALeftAddress(t *testing.T) {
 	t.Parallel()
 	n := newLatestLevelNode(t)
 	mustShareApplication(n)
@@ -218,9 +218,9 @@ func TestMISSP1ALeftAddress(t *testing.T) {
 	holds("after it accepts the new address", "https://new.example/out")
 }
 
-// TestMISSP1AnotherTenantsConsent checks that one tenant's acceptance of an application does not give another
+// TestAnotherTenantsConsent checks that one tenant's acceptance of an application does not give another
 // tenant a client it never approved.
-func TestMISSP1AnotherTenantsConsent(t *testing.T) {
+func TestAnotherTenantsConsent(t *testing.T) {
 	t.Parallel()
 	n := newLatestLevelNode(t)
 	mustShareApplication(n)
@@ -244,9 +244,9 @@ func TestMISSP1AnotherTenantsConsent(t *testing.T) {
 	}
 }
 
-// TestMISSP1OldCopiesLoseTheirPower checks that existing copies lose their privileges when the feature level
+// TestOldCopiesLoseTheirPower checks that existing copies lose their privileges when the feature level
 // rises, and not earlier.
-func TestMISSP1OldCopiesLoseTheirPower(t *testing.T) {
+func TestOldCopiesLoseTheirPower(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	mustShareApplication(n)

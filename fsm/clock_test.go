@@ -23,7 +23,7 @@ func (n *testNode) applyAt(stamp int64, elapsed uint64, cmds ...command.Command)
 }
 
 // TestClusterClock checks that the clock never goes back. An entry advances it by at most the leader's
-// elapsed time plus a minute, except with ClockAdvance (R14, C1).
+// elapsed time plus a minute, except with ClockAdvance.
 func TestClusterClock(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)

@@ -51,7 +51,7 @@ func validBootstrap(c *command.Bootstrap) bool {
 	return true
 }
 
-// clockAdvance sets the cluster's clock to a later time. Only this command allows a large jump (R14).
+// clockAdvance sets the cluster's clock to a later time. Only this command allows a large jump.
 func (s step) clockAdvance(c *command.ClockAdvance) (command.Result, error) {
 	if c.GetTo() > maxClock {
 		return reject(command.Invalid)
@@ -191,7 +191,7 @@ func (s step) putJoinToken(c *command.PutJoinToken) (command.Result, error) {
 }
 
 // joinNode consumes a join token and stores the new node. The same key pair may retry with the same token,
-// because the response may have been lost (M3).
+// because the response may have been lost.
 func (s step) joinNode(c *command.Join) (command.Result, error) {
 	n := c.GetNode()
 	if len(c.GetHash()) != 32 || n.GetId() == "" || !fitsKey(n.GetId()) || len(n.GetPublicKey()) != 32 {

@@ -68,7 +68,7 @@ func TestJoining(t *testing.T) {
 	n.mustReject(join("none", "n2", "k2"), command.NotFound)
 	n.mustReject(join("t1", "n1", "other key"), command.Exists)
 	n.must(join("t1", "n2", "k2"))
-	n.must(join("t1", "n2", "k2")) // retry after a lost response (M3)
+	n.must(join("t1", "n2", "k2")) // retry after a lost response
 	n.mustReject(join("t1", "n2", "k3"), command.AlreadyUsed)
 	n.mustReject(join("t1", "n3", "k2"), command.AlreadyUsed)
 

@@ -134,7 +134,7 @@ func (s step) consumeChallenge(tenant, challenge string, endsAt int64) (command.
 }
 
 // useCredential records one use of a credential that the caller has verified. It rejects replays and locked
-// accounts across all nodes (WEB-07).
+// accounts across all nodes.
 func (s step) useCredential(c *command.UseCredential) (command.Result, error) {
 	if len(c.GetPublic()) > maxPasskey || !fitsKey(c.GetAttempts()) {
 		return reject(command.Invalid)

@@ -19,8 +19,7 @@ func testCredential(owner, id, kind string) *state.Credential {
 	return c
 }
 
-// TestEachProofCountsOnce checks that each one-time code or passkey counter is accepted once across all nodes
-// (WEB-07, WEB-08).
+// TestEachProofCountsOnce checks that each one-time code or passkey counter is accepted once across all nodes.
 func TestEachProofCountsOnce(t *testing.T) {
 	t.Parallel()
 	n, generation := newNodeWithUser(t)
@@ -69,9 +68,9 @@ func TestEachProofCountsOnce(t *testing.T) {
 	n.mustReject(use("t", 200), command.Disabled)
 }
 
-// TestWEB07ALockedFactorTakesNoCode checks that a correct code is rejected once concurrent failures on other
+// TestALockedFactorTakesNoCode checks that a correct code is rejected once concurrent failures on other
 // nodes have locked the factor. Before the lock, a correct code resets the failures.
-func TestWEB07ALockedFactorTakesNoCode(t *testing.T) {
+func TestALockedFactorTakesNoCode(t *testing.T) {
 	t.Parallel()
 	n, _ := newNodeWithUser(t)
 	n.must(&command.PutCredential{Credential: testCredential("u1", "t", "totp")})
@@ -94,9 +93,9 @@ func TestWEB07ALockedFactorTakesNoCode(t *testing.T) {
 	n.must(right(104))
 }
 
-// TestWEB08AChallengeIsAnsweredOnce checks that a challenge can be used only once, and only before it
+// TestAChallengeIsAnsweredOnce checks that a challenge can be used only once, and only before it
 // expires. A rejected response consumes nothing.
-func TestWEB08AChallengeIsAnsweredOnce(t *testing.T) {
+func TestAChallengeIsAnsweredOnce(t *testing.T) {
 	t.Parallel()
 	n, _ := newNodeWithUser(t)
 	put := func(id, challenge string, end int64) *command.PutCredential {
@@ -120,7 +119,7 @@ func TestWEB08AChallengeIsAnsweredOnce(t *testing.T) {
 }
 
 // TestAPasskeyIsOfOneUser checks that a passkey belongs to one user per tenant, and can be registered again
-// after removal (WEB-08).
+// after removal.
 func TestAPasskeyIsOfOneUser(t *testing.T) {
 	t.Parallel()
 	n, _ := newNodeWithUser(t)
@@ -170,9 +169,9 @@ func TestCredentialsAreBounded(t *testing.T) {
 	}
 }
 
-// TestWEB09TheFirstFactorIsTheFirst checks that a first-factor enrollment cannot replace a factor that the
+// TestTheFirstFactorIsTheFirst checks that a first-factor enrollment cannot replace a factor that the
 // user has added in the meantime.
-func TestWEB09TheFirstFactorIsTheFirst(t *testing.T) {
+func TestTheFirstFactorIsTheFirst(t *testing.T) {
 	t.Parallel()
 	n, _ := newNodeWithUser(t)
 	n.must(&command.PutCredential{Credential: testCredential("u1", "codes", "recovery")})

@@ -461,8 +461,8 @@ func newMemoryNode(rt *rapid.T, t testing.TB) *testNode {
 }
 
 // TestEqualEntriesGiveEqualStates checks that two nodes that apply the same entries have the same results,
-// chain, counters and checksum (I4, C6). Their memory must match the store (R20, S11). The clock, head and
-// epoch must never decrease (R14, I5). A third node restored from a snapshot must be identical.
+// chain, counters and checksum (I4). Their memory must match the store. The clock, head and
+// epoch must never decrease (I5). A third node restored from a snapshot must be identical.
 func TestEqualEntriesGiveEqualStates(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {
@@ -513,7 +513,7 @@ func checkSeqs(rt *rapid.T, results []command.Result, head uint64) {
 	}
 }
 
-// checkKeys checks that each tenant and algorithm has exactly one active key and at most one next key (Y1),
+// checkKeys checks that each tenant and algorithm has exactly one active key and at most one next key,
 // unless an emergency rotation has revoked all its keys.
 func checkKeys(rt *rapid.T, v *state.View) {
 	count := map[string]int{}
@@ -532,7 +532,7 @@ func checkKeys(rt *rapid.T, v *state.View) {
 }
 
 // TestReplayAfterACrash kills a node at random entries without a flush and replays the whole log. The final
-// state must match a node that never crashed (R7, K2).
+// state must match a node that never crashed.
 func TestReplayAfterACrash(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {

@@ -85,7 +85,7 @@ func TestARequestIsMadeForAClientAsItIs(t *testing.T) {
 }
 
 // TestADecisionIsMadeOnce checks that a request is decided once, by a logged-in user, for the requesting
-// client, before it expires. The user code is invalid afterwards (TOK-41).
+// client, before it expires. The user code is invalid afterwards.
 func TestADecisionIsMadeOnce(t *testing.T) {
 	t.Parallel()
 	n := newNodeWithRequests(t)
@@ -155,7 +155,7 @@ func TestWhoseLoginsHaveEndedDecidesNothing(t *testing.T) {
 }
 
 // TestPollsSlowDown checks that each early poll, on any node, adds five seconds to the interval, up to one
-// minute (TOK-40).
+// minute.
 func TestPollsSlowDown(t *testing.T) {
 	t.Parallel()
 	n := newNodeWithRequests(t)

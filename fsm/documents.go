@@ -8,7 +8,7 @@ import (
 )
 
 // putDocumentClient creates or replaces a client from its metadata document. It never replaces another kind of
-// client or a disabled client (REG-23).
+// client or a disabled client.
 func (s step) putDocumentClient(c *command.PutDocumentClient) (command.Result, error) {
 	next := c.GetClient()
 	if !next.HasDocument() || !next.GetSelfRegistered() || next.IsVetted() || next.GetDisabled() || len(next.GetSecrets()) > 0 ||

@@ -17,7 +17,7 @@ func documentCommand(id string, expect uint64) *command.PutDocumentClient {
 	}}
 }
 
-// TestDocumentClients checks the rules that must hold even if a node decided on outdated state (REG-23).
+// TestDocumentClients checks the rules that must hold even if a node decided on outdated state.
 func TestDocumentClients(t *testing.T) {
 	t.Parallel()
 	const a, b, own = "https://a.example/c", "https://b.example/c", "https://a.example/own"

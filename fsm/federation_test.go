@@ -62,9 +62,9 @@ func TestProviders(t *testing.T) {
 	n.must(link("u2", "x1"))
 }
 
-// TestMISSP14AProviderThatMoves checks that a provider gets a new ID when its issuer, kind or subject claim
+// TestAProviderThatMoves checks that a provider gets a new ID when its issuer, kind or subject claim
 // changes, so old account links no longer match. Entries from below feature level 2 must replay unchanged.
-func TestMISSP14AProviderThatMoves(t *testing.T) {
+func TestAProviderThatMoves(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*state.IdentityProvider){
 		"issuer": func(p *state.IdentityProvider) { p.Issuer = "https://elsewhere.example" }, "kind": func(p *state.IdentityProvider) { p.Kind = "saml" },

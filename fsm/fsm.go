@@ -47,7 +47,7 @@ type FSM struct {
 
 	mu       sync.Mutex // guards db
 	db       *storage.DB
-	replayed uint64 // raft may replay entries up to this index after Open (R7)
+	replayed uint64 // raft may replay entries up to this index after Open
 	halted   atomic.Bool
 }
 
@@ -138,7 +138,7 @@ func (f *FSM) haltOnce(err error) {
 }
 
 // Apply applies one Raft entry and returns a result for each of its commands. At startup, it skips entries
-// that are already applied. Later, a repeated entry halts the node (R7). After a halt, Apply returns nil.
+// that are already applied. Later, a repeated entry halts the node. After a halt, Apply returns nil.
 func (f *FSM) Apply(index, term uint64, entry []byte) []command.Result {
 	if f.halted.Load() {
 		return nil
@@ -202,7 +202,7 @@ func apply(v *state.View, index, term uint64, entry []byte) (*state.View, []comm
 }
 
 // maxStep limits the effect of a jump in the leader's wall clock. One log entry may advance cluster time by
-// the time that really elapsed plus at most this many milliseconds (R14).
+// the time that really elapsed plus at most this many milliseconds.
 const maxStep = 60_000
 
 // maxClock is the latest accepted time: the end of the year 9999 in Unix milliseconds. It prevents overflows.
@@ -262,7 +262,7 @@ func (s step) run(c command.Command) (command.Result, error) {
 	case *command.Bootstrap:
 		return s.bootstrapCluster(c)
 	case *command.TermStart:
-		return command.Result{}, nil // a no-op that marks the start of a term (R3)
+		return command.Result{}, nil // a no-op that marks the start of a term
 	case *command.ClockAdvance:
 		return s.clockAdvance(c)
 	case *command.ResetClock:

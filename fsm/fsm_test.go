@@ -43,7 +43,7 @@ func TestAfterACleanStop(t *testing.T) {
 }
 
 // TestARepeatedEntry checks that entries applied before Open are skipped on replay. Any other repeated index
-// halts the node (R7).
+// halts the node.
 func TestARepeatedEntry(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
@@ -81,7 +81,7 @@ func appendUnknownField(m []byte) []byte {
 }
 
 // TestWhatThisBinaryDoesNotKnow checks that an entry from a newer binary halts the node before any of its
-// commands is applied. The error must name the missing level (U2).
+// commands is applied. The error must name the missing level.
 func TestWhatThisBinaryDoesNotKnow(t *testing.T) {
 	t.Parallel()
 	good := mustEncode(t, &command.SetIssuer{Issuer: "https://new"}, key("good"), [8]byte{}, true)

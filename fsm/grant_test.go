@@ -41,7 +41,7 @@ func (n *testNode) grantRevoked() bool {
 }
 
 // TestACodeIsRedeemedOnce checks that a second use of a code is rejected and revokes the tokens of the first.
-// A retry of the same proposal is not a second use (TOK-14).
+// A retry of the same proposal is not a second use.
 func TestACodeIsRedeemedOnce(t *testing.T) {
 	t.Parallel()
 	n, redeem := newNodeWithCode(t)
@@ -90,7 +90,7 @@ func TestRedeemRefusesWhatHasChanged(t *testing.T) {
 }
 
 // TestRefreshRotation checks that a refresh token has one successor, which is returned again only within the
-// grace period. Reuse revokes the family by generation, never by a past timestamp (TOK-24 to TOK-28).
+// grace period. Reuse revokes the family by generation, never by a past timestamp.
 func TestRefreshRotation(t *testing.T) {
 	t.Parallel()
 	n, redeem := newNodeWithCode(t)
@@ -109,7 +109,7 @@ func TestRefreshRotation(t *testing.T) {
 	n.mustReject(rotateCommand(d, "r3", "r4", 0), command.NotFound)
 }
 
-// TestRefreshWithoutGrace checks that only one of several uses of a token gets the successor (TOK-25).
+// TestRefreshWithoutGrace checks that only one of several uses of a token gets the successor.
 func TestRefreshWithoutGrace(t *testing.T) {
 	t.Parallel()
 	n, redeem := newNodeWithCode(t)
@@ -123,8 +123,7 @@ func TestRefreshWithoutGrace(t *testing.T) {
 	}
 }
 
-// TestRefreshAfterTheWindow checks that reuse one millisecond after the grace period revokes the family
-// (TOK-24).
+// TestRefreshAfterTheWindow checks that reuse one millisecond after the grace period revokes the family.
 func TestRefreshAfterTheWindow(t *testing.T) {
 	t.Parallel()
 	n, redeem := newNodeWithCode(t)

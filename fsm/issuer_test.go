@@ -41,7 +41,7 @@ func TestTrustedIssuerGenerations(t *testing.T) {
 	if second.GetGeneration() <= first.GetGeneration() || second.GetCreatedAt() != first.GetCreatedAt() || second.GetUpdatedAt() == first.GetUpdatedAt() {
 		t.Errorf("changed: %v, was %v", second, first)
 	}
-	for _, other := range []string{"https://IDP.example", iss + "/", "https://idp.example:443"} { // JWT-25
+	for _, other := range []string{"https://IDP.example", iss + "/", "https://idp.example:443"} {
 		if _, ok := n.View().TrustedIssuer("default", other); ok {
 			t.Errorf("%s passes for %s", other, iss)
 		}
@@ -86,7 +86,7 @@ func TestTrustedIssuerBounds(t *testing.T) {
 }
 
 // TestAGrantRestsOnItsIssuer checks that a grant is not committed if its issuer was disabled, changed or
-// deleted after validation (TOK-32).
+// deleted after validation.
 func TestAGrantRestsOnItsIssuer(t *testing.T) {
 	t.Parallel()
 	const iss = "https://idp.example"

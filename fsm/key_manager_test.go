@@ -16,8 +16,7 @@ func withNotifyCredential(m *state.KeyManager) *state.KeyManager {
 	return m
 }
 
-// TestNotifyCredentialStays checks that a key manager update without a new credential keeps the existing one
-// (MISS-P10).
+// TestNotifyCredentialStays checks that a key manager update without a new credential keeps the existing one.
 func TestNotifyCredentialStays(t *testing.T) {
 	t.Parallel()
 	n := newLatestLevelNode(t)

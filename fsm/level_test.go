@@ -39,10 +39,10 @@ func hashAtLevel(t *testing.T, cases []goldenCase, g goldenCase, level uint32) s
 	return fmt.Sprintf("%x", sum.Sum(nil)[:8])
 }
 
-// TestU1OlderLevelsKeepTheirRules applies the golden commands at each older feature level, as this binary must
+// TestOlderLevelsKeepTheirRules applies the golden commands at each older feature level, as this binary must
 // during an upgrade. TestGolden does so for level 1. When you raise command.Level, run this test with
 // -write-golden before you change a rule.
-func TestU1OlderLevelsKeepTheirRules(t *testing.T) {
+func TestOlderLevelsKeepTheirRules(t *testing.T) {
 	t.Parallel()
 	cases := goldenCases()
 	for level := uint32(2); level < command.Level; level++ {
@@ -69,9 +69,9 @@ func TestU1OlderLevelsKeepTheirRules(t *testing.T) {
 	}
 }
 
-// TestU3DowngradesSayWhy gives this binary the data of a newer release. Each refusal must name both feature
+// TestDowngradesSayWhy gives this binary the data of a newer release. Each refusal must name both feature
 // levels and the way out.
-func TestU3DowngradesSayWhy(t *testing.T) {
+func TestDowngradesSayWhy(t *testing.T) {
 	t.Parallel()
 	const newer = command.Level + 1
 	expect := func(what string, err error, advice string) {
@@ -110,9 +110,9 @@ func TestU3DowngradesSayWhy(t *testing.T) {
 	}
 }
 
-// TestU1NoNewerBackupDuringAnUpgrade checks that an upgraded leader refuses a backup which its older followers
+// TestNoNewerBackupDuringAnUpgrade checks that an upgraded leader refuses a backup which its older followers
 // could not install.
-func TestU1NoNewerBackupDuringAnUpgrade(t *testing.T) {
+func TestNoNewerBackupDuringAnUpgrade(t *testing.T) {
 	t.Parallel()
 	backup := newLatestLevelNode(t).snapshot()
 	n := newBootedNode(t)

@@ -73,7 +73,7 @@ type revocationModel struct {
 
 // TestNoRevocationIsForgottenWhileATokenLives compares the FSM with a simple model. The random histories
 // include clients, lifetimes, keys, tokens from lagging nodes, revocations, expiry and snapshot restores.
-// After each step, the state and all gateways must reject every revoked, unexpired token (I2, G11). They must
+// After each step, the state and all gateways must reject every revoked, unexpired token (I2). They must
 // accept tokens that were never revoked, and sequence numbers must only increase (I5).
 func TestNoRevocationIsForgottenWhileATokenLives(t *testing.T) {
 	t.Parallel()
@@ -122,7 +122,7 @@ func (w *revocationModel) step() {
 	case p < 16:
 		passed := rapid.SampledFrom([]int64{500, 61_000, 4_000_000, 21_000_000}).Draw(w.T, "time passes")
 		if n.now += passed; passed > 5000 {
-			w.views = nil // no node mints on a view that old (R13)
+			w.views = nil // no node mints on a view that old
 		}
 		n.must(&command.Expire{UpTo: math.MaxInt64, Limit: rapid.Uint32Range(1, 6).Draw(w.T, "rows")})
 	case p == 16:

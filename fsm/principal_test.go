@@ -7,8 +7,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// TestClientsAndUsersNeverShareAnID checks that an ID belongs to the client or user that was created first
-// (MISS-P2).
+// TestClientsAndUsersNeverShareAnID checks that an ID belongs to the client or user that was created first.
 func TestClientsAndUsersNeverShareAnID(t *testing.T) {
 	t.Parallel()
 	n := newLatestLevelNode(t)

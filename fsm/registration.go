@@ -43,7 +43,7 @@ func (s step) deleteInitialAccessToken(c *command.DeleteInitialAccessToken) (com
 	return command.Result{}, nil
 }
 
-// registerClient atomically consumes one use of an initial access token and creates the client (REG-01).
+// registerClient atomically consumes one use of an initial access token and creates the client.
 // Concurrent requests cannot exceed the token's use limit.
 func (s step) registerClient(c *command.RegisterClient) (command.Result, error) {
 	next := c.GetClient()
@@ -84,7 +84,7 @@ func (s step) registerClient(c *command.RegisterClient) (command.Result, error) 
 	return r, nil
 }
 
-// useClient records a self-registered client's first use, so that it is not deleted as unused (REG-10). The
+// useClient records a self-registered client's first use, so that it is not deleted as unused. The
 // version number of the client record does not change.
 func (s step) useClient(c *command.UseClient) (command.Result, error) {
 	if !fitsKey(c.GetTenant(), c.GetId()) {

@@ -31,8 +31,7 @@ func registerCommand(id string) *command.RegisterClient {
 	return &command.RegisterClient{Token: "t1", Hash: digest("initial"), Client: selfRegistered(id), Limit: 100}
 }
 
-// TestAnInitialAccessTokenIsGoodForItsUses checks that the replicated state enforces a token's use count
-// (REG-01).
+// TestAnInitialAccessTokenIsGoodForItsUses checks that the replicated state enforces a token's use count.
 func TestAnInitialAccessTokenIsGoodForItsUses(t *testing.T) {
 	n := newBootedNode(t)
 	n.must(initialToken(2))
@@ -60,7 +59,7 @@ func TestRegisterClientRefuses(t *testing.T) {
 		"another token":            {func(c *command.RegisterClient) { c.Token = "t2" }, command.AlreadyUsed},
 		"another secret":           {func(c *command.RegisterClient) { c.Hash = digest("guess") }, command.AlreadyUsed},
 		"another tenant":           {func(c *command.RegisterClient) { c.Client.Tenant = "acme" }, command.NotFound},
-		"a full tenant (REG-10)":   {func(c *command.RegisterClient) { c.Limit = 0 }, command.NotReady},
+		"a full tenant":            {func(c *command.RegisterClient) { c.Limit = 0 }, command.NotReady},
 		"a client of the operator": {func(c *command.RegisterClient) { c.Client.SelfRegistered = false }, command.Invalid},
 		"a disabled client":        {func(c *command.RegisterClient) { c.Client.Disabled = true }, command.Invalid},
 		"a client without an id":   {func(c *command.RegisterClient) { c.Client.Id = "" }, command.Invalid},
@@ -145,9 +144,9 @@ func TestOpenRegistrationNeedsNoToken(t *testing.T) {
 	}
 }
 
-// TestREG10AnUnusedClientGoes checks that an unused client is deleted and frees its slot. A client that was
+// TestAnUnusedClientGoes checks that an unused client is deleted and frees its slot. A client that was
 // used, or changed by an operator, remains.
-func TestREG10AnUnusedClientGoes(t *testing.T) {
+func TestAnUnusedClientGoes(t *testing.T) {
 	n := newBootedNode(t)
 	n.must(initialToken(10))
 	for _, id := range []string{"unused", "used", "adopted", "changed"} {

@@ -9,7 +9,7 @@ import (
 )
 
 // TestResetClock checks that ResetClock sets the cluster time back, that nothing from the wrong time stays
-// valid, and that nothing from the wrong time blocks new logins (MISS-R19).
+// valid, and that nothing from the wrong time blocks new logins.
 func TestResetClock(t *testing.T) {
 	t.Parallel()
 	const ahead = 2 * 3_600_000

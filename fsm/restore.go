@@ -90,7 +90,7 @@ func removeStaleStores(dir, live string) error {
 var errHalted = errors.New("this node has halted: start it again")
 
 // Restore atomically replaces the whole state with a snapshot. It verifies the stream and builds the new
-// store first, so an error leaves the state unchanged. A failure during the switch halts the node (R6). It
+// store first, so an error leaves the state unchanged. A failure during the switch halts the node. It
 // must not run concurrently with Apply.
 func (f *FSM) Restore(r io.Reader) error {
 	s, err := newReader(r)
@@ -125,7 +125,7 @@ func (f *FSM) Restore(r io.Reader) error {
 	before := f.db
 	f.db = db
 	f.mu.Unlock()
-	f.replayed = 0 // after a restore, a repeated index must halt rather than be skipped (K12)
+	f.replayed = 0 // after a restore, a repeated index must halt rather than be skipped
 	f.view.Store(v)
 	f.cfg.Observe(v)
 	if err := errors.Join(before.CloseDirty(), remove(filepath.Join(f.cfg.Dir, old), f.cfg.Storage)); err != nil {

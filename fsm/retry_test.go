@@ -9,7 +9,7 @@ import (
 )
 
 // TestARetryGetsTheSameAnswer applies each golden command twice under one key, as a node does after a lost
-// response. The retry must get the same verdict, and must not count a second time (MISS-R4).
+// response. The retry must get the same verdict, and must not count a second time.
 func TestARetryGetsTheSameAnswer(t *testing.T) {
 	t.Parallel()
 	byName := map[string]goldenCase{}
@@ -46,7 +46,7 @@ func TestARetryGetsTheSameAnswer(t *testing.T) {
 	}
 }
 
-// TestOnlyTheSameLoginIsARetry checks that another refresh token cannot take over an existing grant (MISS-R4).
+// TestOnlyTheSameLoginIsARetry checks that another refresh token cannot take over an existing grant.
 func TestOnlyTheSameLoginIsARetry(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)

@@ -21,7 +21,7 @@ func withPairwise(t *testing.T, n *testNode) *testNode {
 }
 
 // TestARevokedUserIsRevokedWhole checks that revoking one subject of a user revokes all the user's subjects
-// and sessions (MISS-P7). Older feature levels keep their behavior.
+// and sessions. Older feature levels keep their behavior.
 func TestARevokedUserIsRevokedWhole(t *testing.T) {
 	t.Parallel()
 	for _, subject := range []string{"u1", "pairwise-1"} {

@@ -17,7 +17,7 @@ import (
 const HeadMargin = 1 << 32
 
 // RestorePlan holds the parameters with which RewriteBackup merges the running cluster's identity and
-// revocations into a backup before that backup is restored (R15).
+// revocations into a backup before that backup is restored.
 type RestorePlan struct {
 	Now     *state.View // the state that is replaced
 	Head    uint64      // the highest head that any node or gateway reported

@@ -61,7 +61,7 @@ func mustRewrite(t *testing.T, backup []byte, p RestorePlan) []byte {
 	return out.Bytes()
 }
 
-// TestRestoringABackup restores a backup into the cluster that created it (R15, S6, S7).
+// TestRestoringABackup restores a backup into the cluster that created it.
 func TestRestoringABackup(t *testing.T) {
 	t.Parallel()
 	n, backup := newNodeWithBackup(t)
@@ -298,7 +298,7 @@ func TestForeignBackups(t *testing.T) {
 }
 
 // TestDamagedBackups checks that nothing is written for a backup that is truncated, corrupted, from a newer
-// level, or has a wrong index (S5, K12).
+// level, or has a wrong index.
 func TestDamagedBackups(t *testing.T) {
 	t.Parallel()
 	n, backup := newNodeWithBackup(t)
@@ -347,7 +347,7 @@ func fakeReseal(k *state.ClusterKey, version uint32) (*state.ClusterKey, error) 
 	return k, nil
 }
 
-// TestRestoreKeepsUsedValues checks that a value that was used after the backup stays used (S7, I3). The
+// TestRestoreKeepsUsedValues checks that a value that was used after the backup stays used (I3). The
 // simulation found the replay with seed 2: the assertion's iat was later than the restore.
 func TestRestoreKeepsUsedValues(t *testing.T) {
 	t.Parallel()

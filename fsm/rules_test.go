@@ -25,8 +25,8 @@ func consumeCode(id string) *command.Consume {
 	return &command.Consume{Tenant: "default", ValueKind: "code", Id: id, ExpiresAt: seconds(60)}
 }
 
-// TestOneTimeValues checks that a value's second use in one entry is rejected and the batch continues (T6). A
-// retry of the same proposal is accepted (I3, T2).
+// TestOneTimeValues checks that a value's second use in one entry is rejected and the batch continues. A
+// retry of the same proposal is accepted (I3).
 func TestOneTimeValues(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
@@ -52,7 +52,7 @@ func TestOneTimeValues(t *testing.T) {
 }
 
 // TestUsedValuesOutliveTheirTime checks that a used value is always rejected, either as used or as expired,
-// regardless of the expiry job (T2).
+// regardless of the expiry job.
 func TestUsedValuesOutliveTheirTime(t *testing.T) {
 	t.Parallel()
 	for _, life := range []int64{1, 59, 60, 61} {
@@ -73,7 +73,7 @@ func TestUsedValuesOutliveTheirTime(t *testing.T) {
 }
 
 // TestIdempotencyKeys checks that a retry gets the first result, a different request with the same key is
-// rejected, and rejections are not stored (T4).
+// rejected, and rejections are not stored.
 func TestIdempotencyKeys(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
@@ -116,7 +116,7 @@ func TestIdempotencyKeys(t *testing.T) {
 }
 
 // TestAnswersOutliveRetries checks that a stored result lasts for the whole retry window, which is one day
-// minus the clock skew (T4).
+// minus the clock skew.
 func TestAnswersOutliveRetries(t *testing.T) {
 	t.Parallel()
 	for _, offset := range []int64{0, 1, 999, 1000, 30_500, 59_999} {
@@ -258,7 +258,7 @@ func TestIssuingOpaqueTokens(t *testing.T) {
 }
 
 // TestALongNameStopsNobody checks that names too long for a key are rejected. They must not halt nodes or
-// produce an unreadable snapshot (CLU-07).
+// produce an unreadable snapshot.
 func TestALongNameStopsNobody(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int{maxPart, maxPart + 1, 66_000} {

@@ -77,7 +77,7 @@ func TestAnEndedSessionLeavesNoRow(t *testing.T) {
 }
 
 // TestASessionIsOfAUserWhoIsAsTheyWere checks that a session is created only if the user has not changed
-// since authenticating (WEB-05).
+// since authenticating.
 func TestASessionIsOfAUserWhoIsAsTheyWere(t *testing.T) {
 	t.Parallel()
 	n, generation := newNodeWithUser(t)
@@ -129,7 +129,7 @@ func TestASessionIsOfAUserWhoIsAsTheyWere(t *testing.T) {
 }
 
 // TestAStepUpChangesTheSecret checks that a step-up replaces the session's secret but keeps its creation
-// time, absolute expiry and user (WEB-04).
+// time, absolute expiry and user.
 func TestAStepUpChangesTheSecret(t *testing.T) {
 	t.Parallel()
 	n, generation := newNodeWithUser(t)
@@ -151,7 +151,7 @@ func TestAStepUpChangesTheSecret(t *testing.T) {
 }
 
 // TestASessionsEndEndsWhatLivesByIt checks that ending a session revokes its dependent grants in limited
-// batches, and leaves offline grants valid (WEB-05).
+// batches, and leaves offline grants valid.
 func TestASessionsEndEndsWhatLivesByIt(t *testing.T) {
 	t.Parallel()
 	n, generation := newNodeWithUser(t)

@@ -18,7 +18,7 @@ const (
 )
 
 // keyWith returns a tenant's signing key with the given algorithm and status, or nil. Each algorithm has at
-// most one key with status "active" and one with status "next" (Y1).
+// most one key with status "active" and one with status "next".
 func (s step) keyWith(tenant, alg, status string) *state.SigningKey {
 	for _, k := range s.SigningKeys(tenant) {
 		if k.GetAlg() == alg && k.GetStatus() == status {

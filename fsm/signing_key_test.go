@@ -16,7 +16,7 @@ func (n *testNode) keyStatuses() (out string) {
 }
 
 // TestLifeOfASigningKey checks that exactly one key is active. The next key must be published long enough
-// first, except in an emergency. No key is deleted before its last token expires (Y1).
+// first, except in an emergency. No key is deleted before its last token expires.
 func TestLifeOfASigningKey(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)

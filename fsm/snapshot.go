@@ -76,7 +76,7 @@ type Snapshot struct {
 	flushed <-chan struct{}
 }
 
-// Snapshot captures the state and starts a background flush (R5). takenAt is in Unix milliseconds. It may run
+// Snapshot captures the state and starts a background flush. takenAt is in Unix milliseconds. It may run
 // concurrently with Apply. It fails if the node has stopped applying log entries: after a snapshot, raft
 // would delete entries that were never applied.
 func (f *FSM) Snapshot(takenAt int64) (*Snapshot, error) {
@@ -112,7 +112,7 @@ func headerIn(rows *storage.Snapshot) (Header, error) {
 }
 
 // WriteTo streams the snapshot to w and waits until the state at its index is durable. Raft can then safely
-// truncate the Raft log (R5).
+// truncate the Raft log.
 func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	out := newChecksumWriter(w)
 	if _, err := out.Write(s.Header.appendTo(nil)); err != nil {

@@ -74,7 +74,7 @@ func reportPerRow(b *testing.B, rows int, cpu func(int)) {
 	cpu(rows)
 }
 
-// BenchmarkSnapshotStream measures writing a snapshot (F12). Its baseline is BenchmarkBareIteration.
+// BenchmarkSnapshotStream measures writing a snapshot. Its baseline is BenchmarkBareIteration.
 func BenchmarkSnapshotStream(b *testing.B) {
 	n, stream := newLargeNode(b)
 	_, rows, err := InspectSnapshot(bytes.NewReader(stream))
@@ -146,7 +146,7 @@ func (discardLogger) Infof(string, ...any)              {}
 func (discardLogger) Errorf(string, ...any)             {}
 func (discardLogger) Fatalf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }
 
-// BenchmarkRestoreStream measures restoring a snapshot (F12). Its baseline is BenchmarkBareBuild.
+// BenchmarkRestoreStream measures restoring a snapshot. Its baseline is BenchmarkBareBuild.
 func BenchmarkRestoreStream(b *testing.B) {
 	n, stream := newLargeNode(b)
 	_, rows, err := InspectSnapshot(bytes.NewReader(stream))
@@ -225,8 +225,7 @@ func BenchmarkApplyAlone(b *testing.B) {
 	benchmarkApply(b, func(*testNode, <-chan struct{}) error { return nil })
 }
 
-// BenchmarkApplyBesideSnapshot is like BenchmarkApplyAlone, but streams a snapshot to a file concurrently
-// (F12). It repeats the snapshot to simulate a much larger one.
+// BenchmarkApplyBesideSnapshot is like BenchmarkApplyAlone, but streams a snapshot to a file concurrently. It repeats the snapshot to simulate a much larger one.
 func BenchmarkApplyBesideSnapshot(b *testing.B) {
 	path := filepath.Join(b.TempDir(), "snapshot")
 	benchmarkApply(b, func(n *testNode, done <-chan struct{}) error {

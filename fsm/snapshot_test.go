@@ -121,7 +121,7 @@ func blockBoundaries(t *testing.T, stream []byte) (ends []int, seen map[byte]boo
 	}
 }
 
-// TestEveryTableIsInTheSnapshot checks that a snapshot contains rows of every table (S3).
+// TestEveryTableIsInTheSnapshot checks that a snapshot contains rows of every table.
 func TestEveryTableIsInTheSnapshot(t *testing.T) {
 	t.Parallel()
 	n := newFilledNode(t)
@@ -135,7 +135,7 @@ func TestEveryTableIsInTheSnapshot(t *testing.T) {
 }
 
 // TestSnapshotRoundTrip checks that a restored node has the source's state, without deleted rows or its own
-// former state (S4). Both nodes must then behave the same.
+// former state. Both nodes must then behave the same.
 func TestSnapshotRoundTrip(t *testing.T) {
 	t.Parallel()
 	a, b := newFilledNode(t), newEmptyNode(t)
@@ -186,7 +186,7 @@ func TestSnapshotRoundTrip(t *testing.T) {
 }
 
 // TestDamagedSnapshots checks that a truncated or corrupted stream is rejected and leaves the state, files
-// and view unchanged (S2, S5).
+// and view unchanged.
 func TestDamagedSnapshots(t *testing.T) {
 	t.Parallel()
 	stream := newFilledNode(t).snapshot()
@@ -295,7 +295,7 @@ func TestForgedSnapshots(t *testing.T) {
 }
 
 // TestNothingIsSwallowedBehindARestore checks that a snapshot with an index above the log's does not make the
-// node skip later commands (K12).
+// node skip later commands.
 func TestNothingIsSwallowedBehindARestore(t *testing.T) {
 	t.Parallel()
 	a, n := newFilledNode(t), newEmptyNode(t)
@@ -307,7 +307,7 @@ func TestNothingIsSwallowedBehindARestore(t *testing.T) {
 }
 
 // TestFailureAtTheSwap checks that a restore that fails at or after the rename halts instead of returning an
-// error. The next start must find the complete old or new state (K9, R6).
+// error. The next start must find the complete old or new state.
 func TestFailureAtTheSwap(t *testing.T) {
 	t.Parallel()
 	failed := errors.New("disk is gone")
@@ -411,7 +411,7 @@ type writerFunc func([]byte) (int, error)
 func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
 // TestFirstVersionOpens checks that the log, snapshot and data folder written by the first version still open
-// and give the same state (I8, U6).
+// and give the same state (I8).
 func TestFirstVersionOpens(t *testing.T) {
 	dir := filepath.Join("testdata", "v1")
 	if _, err := os.Stat(dir); os.IsNotExist(err) && *write {

@@ -115,8 +115,7 @@ func (s step) revokeSubjects(tenant string, subjects []string, until int64) (seq
 	return seq
 }
 
-// recordAttempt updates an account's cluster-wide count of failed logins and locks the account at the limit
-// (TOK-34). A success clears the count.
+// recordAttempt updates an account's cluster-wide count of failed logins and locks the account at the limit. A success clears the count.
 func (s step) recordAttempt(c *command.RecordAttempt) (command.Result, error) {
 	if c.GetTenant() == "" || c.GetUser() == "" || !fitsKey(c.GetTenant(), c.GetUser(), c.GetClass()) || c.GetLimit() == 0 ||
 		c.GetWindow() <= 0 || c.GetWindow() > maxWindow || c.GetLock() <= 0 || c.GetLock() > maxWindow {

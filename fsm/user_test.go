@@ -15,7 +15,7 @@ func attemptCommand(id string, ok bool) *command.RecordAttempt {
 	return &command.RecordAttempt{Tenant: "default", User: id, Ok: ok, Limit: 3, Window: 60_000, Lock: 300_000}
 }
 
-// TestUserNamesAreUnique checks that a case-folded username identifies one account (WEB-14), and that a
+// TestUserNamesAreUnique checks that a case-folded username identifies one account, and that a
 // released name can be reused.
 func TestUserNamesAreUnique(t *testing.T) {
 	t.Parallel()
@@ -38,8 +38,7 @@ func TestUserNamesAreUnique(t *testing.T) {
 	}
 }
 
-// TestADisabledUsersTokensEnd checks that disabling a user revokes the public and pairwise subjects (TOK-30,
-// TOK-31) and invalidates earlier logins (WEB-05).
+// TestADisabledUsersTokensEnd checks that disabling a user revokes the public and pairwise subjects and invalidates earlier logins.
 func TestADisabledUsersTokensEnd(t *testing.T) {
 	t.Parallel()
 	n, redeem := newNodeWithCode(t)

@@ -9,7 +9,7 @@ import (
 )
 
 // TestRestoresRevokeOnlyWhatTheyLose runs sequences of backups and restores. A token must be revoked exactly
-// if a restore went back to before its issuance, or if an operator revoked it (MISS-R2).
+// if a restore went back to before its issuance, or if an operator revoked it.
 func TestRestoresRevokeOnlyWhatTheyLose(t *testing.T) {
 	t.Parallel()
 	// "A" and "B" take a backup, and "a" and "b" restore it. "t" revokes the tenant, and "c" the client.

@@ -7,7 +7,7 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// maxActors limits the length of a delegation chain in the act claim (TOK-44).
+// maxActors limits the length of a delegation chain in the act claim.
 const maxActors = 8
 
 // actor is one level of an act claim (RFC 8693 §4.1). Act holds the previous actor.

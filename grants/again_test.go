@@ -18,7 +18,7 @@ import (
 )
 
 // TestAClientOfAnOldNameInheritsNothing checks that a client registered with a deleted client's ID inherits
-// no refresh tokens or consents (TOK-20).
+// no refresh tokens or consents.
 func TestAClientOfAnOldNameInheritsNothing(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -127,8 +127,7 @@ func TestARevocationReachesIDTokens(t *testing.T) {
 type loginResult struct{ code, refresh string }
 
 // TestAnAssertionGivesNothingTwiceDuringARestore replays a client assertion, first used after the backup,
-// during the restore. The resulting token is based on the old state and must already be revoked when issued
-// (R15).
+// during the restore. The resulting token is based on the old state and must already be revoked when issued.
 func TestAnAssertionGivesNothingTwiceDuringARestore(t *testing.T) {
 	t.Parallel()
 	var w *testEnv
@@ -170,9 +169,9 @@ func TestAnAssertionGivesNothingTwiceDuringARestore(t *testing.T) {
 	w.expectError("an assertion of before the restore", out, err, oauth.InvalidClient)
 }
 
-// TestKRB01ATicketIsForgottenByNoRestore checks that a ticket used after a backup cannot be replayed during
+// TestATicketIsForgottenByNoRestore checks that a ticket used after a backup cannot be replayed during
 // or after the restore.
-func TestKRB01ATicketIsForgottenByNoRestore(t *testing.T) {
+func TestATicketIsForgottenByNoRestore(t *testing.T) {
 	t.Parallel()
 	for _, during := range []bool{false, true} {
 		var w *testEnv
@@ -288,9 +287,9 @@ func TestNoTokenIsTooLongToBeRevoked(t *testing.T) {
 	}
 }
 
-// TestMISSP9ATicketIsNoLogin checks that the login time is the time of authentication at the KDC, because
-// service tickets are issued without the user (MISS-P9).
-func TestMISSP9ATicketIsNoLogin(t *testing.T) {
+// TestATicketIsNoLogin checks that the login time is the time of authentication at the KDC, because
+// service tickets are issued without the user.
+func TestATicketIsNoLogin(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.createClient("app", func(*clients.Registration) {})

@@ -64,7 +64,7 @@ type assertion struct {
 }
 
 // grantKind returns the token type that a JWT declares, and whether the JWT may be used as an authorization
-// grant (RFC 7523 §2.1). It may if it declares no type or that of a grant (RFC 8725 §3.11, JWT-24).
+// grant (RFC 7523 §2.1). It may if it declares no type or that of a grant (RFC 8725 §3.11).
 func grantKind(c *verify.Claims) (verify.Kind, bool) {
 	kind := c.StatedKind()
 	return kind, kind == verify.Unknown || kind == verify.AuthorizationGrant
@@ -228,7 +228,7 @@ func checkPossession(bound bool, jkt, x5t string, in *Input, code oauth.Code) er
 
 // resolveSubject sets the subject, user, roles and mapped claims in out from the claims of a JWT assertion.
 // Unless the issuer maps subjects to users, it rejects a subject that matches a local user or client, to
-// prevent impersonation (JWT-22). Validation errors use the given OAuth error code.
+// prevent impersonation. Validation errors use the given OAuth error code.
 func (a *assertions) resolveSubject(in *Input, out *assertion, code oauth.Code) error {
 	if err := a.checkClient(in, out, code); err != nil {
 		return err
@@ -267,7 +267,7 @@ func (a *assertions) resolveSubject(in *Input, out *assertion, code oauth.Code) 
 		return errUnknownSubject(code)
 	case err != nil:
 		return err
-	case user.GetUsername() != out.subject: // otherwise two subjects would map to one user (JWT-22)
+	case user.GetUsername() != out.subject: // otherwise two subjects would map to one user
 		return errUnknownSubject(code)
 	}
 	out.user = user

@@ -22,7 +22,7 @@ const codeKind = "code"
 const CodeLifetime = 60
 
 // codeLabel returns the label for encrypting authorization codes. It prevents a code from being decrypted in
-// another tenant or as another kind of value (TOK-20, TOK-21).
+// another tenant or as another kind of value.
 func codeLabel(tenant string) string { return "authorization code\x00" + tenant }
 
 // SealCode creates a self-contained authorization code. Nothing is stored until the code is redeemed. A later
@@ -47,8 +47,8 @@ func (authorizationCode) Freshness() state.Freshness { return state.Linearizable
 var errCode = oauth.InvalidGrant.With("the code is unknown, expired, used, or not this client's; start again at the authorization endpoint")
 
 // Authorize decrypts the authorization code, validates it against the request and describes the tokens to
-// issue in out. A code presented by the wrong client stays valid for its own client (TOK-13). A malformed or
-// unexpected PKCE verifier gives invalid_request (TOK-18). Other errors include invalid_grant, invalid_target
+// issue in out. A code presented by the wrong client stays valid for its own client. A malformed or
+// unexpected PKCE verifier gives invalid_request. Other errors include invalid_grant, invalid_target
 // and invalid_dpop_proof.
 func (g authorizationCode) Authorize(_ context.Context, in *Input, out *Decision) error {
 	value := in.Form.Get("code")
@@ -64,7 +64,7 @@ func (g authorizationCode) Authorize(_ context.Context, in *Input, out *Decision
 		return errCode
 	}
 	a := code.GetAuthorization()
-	// A restore (new epoch) may have lost the used codes (R15). A recreated client with the same id is a
+	// A restore (new epoch) may have lost the used codes. A recreated client with the same id is a
 	// different client.
 	if a.GetClientId() != in.Client.GetId() || code.GetClientCreatedAt() != in.Client.GetCreatedAt() || code.GetEpoch() != in.View.Epoch() {
 		return errCode

@@ -8,8 +8,7 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// TestBoundClaims checks that bound claims are enforced wherever a trusted issuer's token is accepted
-// (MISS-P19).
+// TestBoundClaims checks that bound claims are enforced wherever a trusted issuer's token is accepted.
 func TestBoundClaims(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)
@@ -31,15 +30,15 @@ func TestBoundClaims(t *testing.T) {
 	w.expectClaims(w.requestExchange("front", string(login.Token), actor(good...)...))
 	for name, claims := range map[string][]any{"a stranger": stranger, "one condition of two": half, "none": nil} {
 		out, err := w.requestJWTBearer(w.signAssertion(claims...))
-		w.expectError("MISS-P19 jwt-bearer: "+name, out, err, oauth.InvalidGrant)
+		w.expectError("jwt-bearer: "+name, out, err, oauth.InvalidGrant)
 		out, err = w.requestToken("front", exchange, foreign(claims...)...)
-		w.expectError("MISS-P19 subject token: "+name, out, err, oauth.InvalidRequest)
+		w.expectError("subject token: "+name, out, err, oauth.InvalidRequest)
 		out, err = w.requestExchange("front", string(login.Token), actor(claims...)...)
-		w.expectError("MISS-P19 actor token: "+name, out, err, oauth.InvalidRequest)
+		w.expectError("actor token: "+name, out, err, oauth.InvalidRequest)
 	}
 }
 
-// TestBoundAttributes checks that bound claims are enforced for SAML issuers (MISS-P19).
+// TestBoundAttributes checks that bound claims are enforced for SAML issuers.
 func TestBoundAttributes(t *testing.T) {
 	t.Parallel()
 	w := newAssertionEnv(t)
@@ -48,13 +47,13 @@ func TestBoundAttributes(t *testing.T) {
 	})
 	w.expectClaims(w.requestSAMLBearer(w.samlAssertion()))
 	out, err := w.requestSAMLBearer(w.samlAssertion(func(g *saml.Grant) { g.Attributes[0].Values = []string{"guests"} }))
-	w.expectError("MISS-P19 another value", out, err, oauth.InvalidGrant)
+	w.expectError("another value", out, err, oauth.InvalidGrant)
 	out, err = w.requestSAMLBearer(w.samlAssertion(func(g *saml.Grant) { g.Attributes = nil }))
-	w.expectError("MISS-P19 no value", out, err, oauth.InvalidGrant)
+	w.expectError("no value", out, err, oauth.InvalidGrant)
 }
 
 // TestKindsOfForeignTokens checks that the token endpoint does not accept one kind of external token as
-// another (MISS-P17).
+// another.
 func TestKindsOfForeignTokens(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)

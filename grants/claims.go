@@ -66,7 +66,7 @@ func (p *Pipeline) userClaims(v *state.View, tenant *state.Tenant, client *state
 
 // accessClaims returns the user's access token claims under the tenant's and the client's claim rules. The
 // client's rules take precedence, but apply only if an administrator approved the client. Missing values and
-// reserved claims are omitted (REG-05).
+// reserved claims are omitted.
 func accessClaims(v *state.View, tenant *state.Tenant, client *state.Client, user *state.User) []tokens.Claim {
 	var own []*state.ClaimRule
 	if client.IsVetted() {

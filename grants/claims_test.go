@@ -30,12 +30,12 @@ func TestAccessClaims(t *testing.T) {
 		{name: "no rule", want: ""},
 		{name: "roles by name and by group, registered ones alone", tenant: "roles=roles", want: `roles=["chief","clerk"]`},
 		{name: "registered groups", tenant: "teams=groups", want: `teams=["heads"]`},
-		{name: "MISS-P5 entitlements and members, but no address that is not verified", tenant: "ent=entitlements user=username", client: "mail=email ok=email_verified", want: `ent=["gold"] user="alice" ok=false`},
+		{name: "entitlements and members, but no address that is not verified", tenant: "ent=entitlements user=username", client: "mail=email ok=email_verified", want: `ent=["gold"] user="alice" ok=false`},
 		{name: "an attribute is its JSON", client: "office=attribute:office", want: `office={"floor":3}`},
 		{name: "what the user has not is left out", tenant: "a=attribute:none b=phone_number c=phone_number_verified d=attribute:broken e=nonsense", want: ""},
 		{name: "the client's rule wins", tenant: "x=email y=username", client: "x=username", want: `y="alice" x="alice"`},
 		{name: "a client that registered itself helps itself to nothing", tenant: "x=username", client: "x=email z=email", self: true, want: `x="alice"`},
-		{name: "REG-05 a protected claim is left out, whatever the record says", tenant: "sub=email cnf=attribute:office ISS=email", client: "scope=username", want: ""},
+		{name: "a protected claim is left out, whatever the record says", tenant: "sub=email cnf=attribute:office ISS=email", client: "scope=username", want: ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			tenant := &state.Tenant{Id: "default", Settings: &state.TenantSettings{AccessTokenClaims: rules(tt.tenant)}}
@@ -50,7 +50,7 @@ func TestAccessClaims(t *testing.T) {
 	}
 }
 
-// TestClaimRules checks that a claim rule cannot name a protected claim (REG-05).
+// TestClaimRules checks that a claim rule cannot name a protected claim.
 func TestClaimRules(t *testing.T) {
 	t.Parallel()
 	if err := clients.CheckClaims([]clients.ClaimRule{{Claim: "office", Source: "attribute:office"}, {Claim: "roles", Source: "roles"}}); err != nil {

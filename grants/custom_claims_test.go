@@ -27,8 +27,7 @@ func (w *testEnv) mustIntrospect(token []byte) map[string]any {
 }
 
 // TestCustomClaimsOfBothForms checks that custom claims are the same in a JWT and in the introspection of
-// both token formats, also when repeated or after a refresh. No stored rule may override a protected claim
-// (REG-05).
+// both token formats, also when repeated or after a refresh. No stored rule may override a protected claim.
 func TestCustomClaimsOfBothForms(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)

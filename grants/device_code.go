@@ -135,7 +135,7 @@ func (g deviceCode) Authorize(ctx context.Context, in *Input, out *Decision) err
 	if err != nil {
 		return err
 	}
-	// A recreated client with the same id is a different client (TOK-42). But the row of a client by document
+	// A recreated client with the same id is a different client. But the row of a client by document
 	// may have been created by the approval of this request.
 	storedLater := d.GetUnstoredClient() != nil && in.Client.HasDocument()
 	if d == nil || d.GetClientId() != in.Client.GetId() || in.Client.GetCreatedAt() > d.GetCreatedAt() && !storedLater {
@@ -163,7 +163,7 @@ type polledRequest struct {
 // authorizePoll handles a client's poll for a device or CIBA request, and fills in out if the user approved.
 // While the request is pending, it returns the error from the poll callback, such as authorization_pending.
 // If tokens were already issued, it returns the error `used`. An approval stays valid after a browser logout,
-// but not after all the user's sessions are revoked. A locked-out user gets no tokens (TOK-33).
+// but not after all the user's sessions are revoked. A locked-out user gets no tokens.
 func (w *polledRequest) authorizePoll(in *Input, out *Decision, cfg *Config, used *oauth.Error, poll func() error) error {
 	if cfg.Pending.IsExpired(in.View, w.request) {
 		return pending.ExpiredError()

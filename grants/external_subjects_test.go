@@ -8,7 +8,7 @@ import (
 )
 
 // TestSubjectsOfOtherIssuersAreNoted checks that external subjects are recorded, so a revocation can tell
-// them from typos. Later tokens must cause no further write (MISS-P7).
+// them from typos. Later tokens must cause no further write.
 func TestSubjectsOfOtherIssuersAreNoted(t *testing.T) {
 	t.Parallel()
 	w := newAssertionEnv(t)

@@ -6,7 +6,7 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// checkSecondFactor rejects a grant if the user needs a second factor but signed in without one (WEB-09).
+// checkSecondFactor rejects a grant if the user needs a second factor but signed in without one.
 // Refresh tokens issued before the user set up the factor stay valid, unless an administrator made a second
 // factor mandatory for the user.
 func checkSecondFactor(v *state.View, user *state.User, d *Decision) error {

@@ -86,7 +86,7 @@ type grantCase struct {
 	make         func(w *testEnv) []string
 }
 
-// condition is a state change that must make certain grants fail (TOK-30 to TOK-33, TOK-35, TOK-36, WEB-09).
+// condition is a state change that must make certain grants fail.
 type condition struct {
 	name      string
 	appliesTo func(grantCase) bool
@@ -163,7 +163,7 @@ func (w *testEnv) updateClient(id string, change func(*state.Client)) {
 }
 
 // TestEveryGrantPassesTheWholeGate checks that a valid request of every grant type is rejected after each
-// condition that applies to it (TOK-30 to TOK-33, TOK-35, TOK-36, WEB-09). New grant types must be added to
+// condition that applies to it. New grant types must be added to
 // grantCases.
 func TestEveryGrantPassesTheWholeGate(t *testing.T) {
 	t.Parallel()
@@ -203,7 +203,7 @@ func TestEveryGrantPassesTheWholeGate(t *testing.T) {
 }
 
 // TestGuessesElsewhereRefuseNothing checks that failed logins in one browser block none of the user's codes
-// or tokens. Failures by unauthenticated callers block no grant started in a browser (WEB-12).
+// or tokens. Failures by unauthenticated callers block no grant started in a browser.
 func TestGuessesElsewhereRefuseNothing(t *testing.T) {
 	t.Parallel()
 	for g, ways := range grantCases() {

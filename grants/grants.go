@@ -220,7 +220,7 @@ type Config struct {
 	// bound_claims.
 	IssuerOpen func(tenant, issuer string)
 	// KeysFailed, if set, receives the reason why fetching keys failed, for logging. The client does not see
-	// the reason (SSR-06).
+	// the reason.
 	KeysFailed func(url string, err error)
 	// KeySkipped, if set, is told once about each key of a trusted issuer that cannot be used, for logging.
 	KeySkipped func(url string, key verify.SkippedKey)

@@ -62,7 +62,7 @@ func (f form) Get(name string) string {
 }
 func (f form) All(name string) []string { return f[name] }
 
-// TestTargets checks the validation of requested resources and audiences (TOK-38).
+// TestTargets checks the validation of requested resources and audiences.
 func TestTargets(t *testing.T) {
 	t.Parallel()
 	registered := []string{"https://a.example", "https://b.example/x", "orders-api"}
@@ -80,7 +80,7 @@ func TestTargets(t *testing.T) {
 		{name: "an unregistered one beside a registered one", form: form{"resource": {"https://a.example", "https://c.example"}}, err: oauth.InvalidTarget},
 		{name: "a relative one", form: form{"resource": {"orders-api"}}, err: oauth.InvalidTarget},
 		{name: "with a fragment", form: form{"resource": {"https://a.example#x"}}, err: oauth.InvalidTarget},
-		{name: "with a slash more", form: form{"resource": {"https://a.example/"}}, want: []string{"https://a.example/"}}, // MISS-C6
+		{name: "with a slash more", form: form{"resource": {"https://a.example/"}}, want: []string{"https://a.example/"}},
 		{name: "with a slash more in a path", form: form{"resource": {"https://b.example/x/"}}, err: oauth.InvalidTarget},
 		{name: "with text in a dropped segment", form: form{"audience": {"https://a.example/\xff\"/.."}}, err: oauth.InvalidTarget},
 		{name: "another tenant's API", form: form{"audience": {"acme-api"}}, err: oauth.InvalidTarget},
@@ -110,7 +110,7 @@ func (w spyGrant) Authorize(ctx context.Context, in *Input, out *Decision) error
 }
 
 // TestEveryGrantPassesTheGate checks that no grant is called for a disabled or missing client or tenant, or
-// for a client not registered for it (TOK-31, TOK-35). New grants are covered automatically.
+// for a client not registered for it. New grants are covered automatically.
 func TestEveryGrantPassesTheGate(t *testing.T) {
 	t.Parallel()
 	for _, g := range DefaultGrants(&Config{}) {

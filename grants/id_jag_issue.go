@@ -161,7 +161,7 @@ func (p *Pipeline) issueIDJAG(ctx context.Context, x *tokenRequest, out *Respons
 	if out.Token, err = p.cfg.Minter.AppendIDJAG(ctx, out.Token[:0], in.View, claims); err != nil {
 		return err
 	}
-	// Check freshness again: a node that was paused while signing must not return the ID-JAG (R13).
+	// Check freshness again: a node that was paused while signing must not return the ID-JAG.
 	if _, err := p.cfg.View(ctx, state.Local); err != nil {
 		return clients.WrapViewError(err)
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // TestAnIDTokenGivesNoMoreThanItsLogin checks that exchanging an ID token gives no scope beyond its login's,
-// even if the client skips consent or the token lists no scopes (TOK-44).
+// even if the client skips consent or the token lists no scopes.
 func TestAnIDTokenGivesNoMoreThanItsLogin(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)
@@ -57,7 +57,7 @@ func TestAnIDTokenGivesNoMoreThanItsLogin(t *testing.T) {
 }
 
 // TestIDTokenNeedsItsOwnSealedLogin checks that an ID token is not exchanged if its jti was not sealed for
-// the tenant (MISS-O3).
+// the tenant.
 func TestIDTokenNeedsItsOwnSealedLogin(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)

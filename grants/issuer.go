@@ -203,7 +203,7 @@ func checkNames(field string, list []string) error {
 	return nil
 }
 
-// checkIssuerKeys requires a trusted issuer to have exactly one valid source of keys (JWT-13, JWT-27). The
+// checkIssuerKeys requires a trusted issuer to have exactly one valid source of keys. The
 // url function validates a key URL; nothing is fetched.
 func checkIssuerKeys(i *state.TrustedIssuer, url func(string) error) error {
 	ways := 0
@@ -267,7 +267,7 @@ func FormatPEM(keys [][]byte) string {
 	return b.String()
 }
 
-// checkMapping validates an issuer's claim_mapping and rejects mappings to reserved claims (REG-05).
+// checkMapping validates an issuer's claim_mapping and rejects mappings to reserved claims.
 func checkMapping(i *state.TrustedIssuer) error {
 	const field = "claim_mapping"
 	all := i.GetClaimMapping()

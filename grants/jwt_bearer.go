@@ -27,7 +27,7 @@ type jwtBearer struct {
 func (jwtBearer) Type() oauth.GrantType { return oauth.GrantJWTBearer }
 
 // Freshness makes the JWT bearer grant read the cluster's latest state, so that disabling a trusted issuer
-// takes effect immediately (TOK-32).
+// takes effect immediately.
 func (jwtBearer) Freshness() state.Freshness { return state.Linearizable }
 
 // Authorize validates the JWT assertion. The access token expires no later than the assertion. It returns

@@ -79,15 +79,14 @@ func TestAssertionOfAnIssuersOwnName(t *testing.T) {
 	_, err := w.requestJWTBearer(w.signAssertion("workload", "repo:acme/web"), "scope", "openid")
 	w.expectError("openid for nobody of this tenant", nil, err, oauth.InvalidScope)
 	for name, sub := range map[string]any{
-		"JWT-22 a user's id": "u1", "JWT-22 a client": "app", "JWT-22 missing": nil, "JWT-22 a number": 7, "JWT-22 empty": "", "JWT-22 a line end": "a\nb", "JWT-22 long": strings.Repeat("x", 256),
+		"a user's id": "u1", "a client": "app", "missing": nil, "a number": 7, "empty": "", "a line end": "a\nb", "long": strings.Repeat("x", 256),
 	} {
 		_, err := w.requestJWTBearer(w.signAssertion("workload", sub))
 		w.expectError(name, nil, err, oauth.InvalidGrant)
 	}
 }
 
-// TestAttacksOnAssertions checks that each attack returns invalid_grant and consumes nothing (JWT-01 to
-// JWT-11, JWT-22 to JWT-27).
+// TestAttacksOnAssertions checks that each attack returns invalid_grant and consumes nothing.
 func TestAttacksOnAssertions(t *testing.T) {
 	t.Parallel()
 	w := newAssertionEnv(t)
@@ -109,50 +108,50 @@ func TestAttacksOnAssertions(t *testing.T) {
 	mac.Write([]byte(hs))
 	none := base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"none"}`)) + "." + parts[1] + "."
 	rows := map[string]string{
-		"JWT-01 none":                       none,
-		"JWT-01 an empty signature":         parts[0] + "." + parts[1] + ".",
-		"JWT-02 the public key as a secret": hs + "." + base64.RawURLEncoding.EncodeToString(mac.Sum(nil)),
-		"JWT-03 another alg":                w.idp.sign(t, map[string]any{"alg": "ES384", "kid": "k1"}, w.assertionClaims()),
-		"JWT-04 a key in the header":        evil.sign(t, with("jwk", json.RawMessage(must(json.Marshal(map[string]string{"kty": "EC"}))(t))), w.assertionClaims()),
-		"JWT-04 a URL in the header":        evil.sign(t, with("jku", "https://evil.example/jwks"), w.assertionClaims()),
-		"JWT-05 another kid":                w.idp.sign(t, with("kid", "../../dev/null"), w.assertionClaims()),
-		"JWT-06 crit":                       w.idp.sign(t, with("crit", []string{"b64"}), w.assertionClaims()),
-		"JWT-07 a member twice":             w.idp.key.SignRaw(t, `{"alg":"ES256","kid":"k1"}`, strings.Replace(claims, `"sub":"alice"`, `"sub":"bob","s\u0075b":"alice"`, 1)),
-		"JWT-07 another case":               w.idp.key.SignRaw(t, `{"alg":"ES256","kid":"k1"}`, strings.Replace(claims, `"sub":"alice"`, `"Sub":"alice","sub":"bob"`, 1)),
-		"JWT-08 JSON serialisation":         `{"payload":"` + parts[1] + `","protected":"` + parts[0] + `","signature":"` + parts[2] + `"}`,
-		"JWT-08 four dots":                  good + "..",
-		"JWT-09 padding":                    good + "=",
-		"JWT-09 a line end":                 good + "\n",
-		"JWT-10 too long":                   w.signAssertion("x", strings.Repeat("y", 20_000)),
-		"JWT-11 no exp":                     w.signAssertion("exp", nil),
-		"JWT-11 exp as text":                w.signAssertion("exp", "soon"),
-		"JWT-11 expired":                    w.signAssertion("exp", now-61, "iat", now-300),
-		"JWT-11 iat ahead":                  w.signAssertion("iat", now+120),
-		"JWT-11 nbf ahead":                  w.signAssertion("nbf", now+120),
-		"JWT-11 a life of a day":            w.signAssertion("exp", now+86_400),
-		"JWT-11 a life of a day, no iat":    w.signAssertion("exp", now+86_400, "iat", nil),
-		"JWT-22 an issuer of nobody's":      evil.sign(t, head, w.assertionClaims("iss", "https://evil.example")),
-		"JWT-22 an issuer of another's":     acme.sign(t, head, w.assertionClaims("iss", acme.issuer)),
-		"JWT-22 another's key":              evil.sign(t, head, w.assertionClaims()),
-		"JWT-22 no subject":                 w.signAssertion("sub", nil),
-		"JWT-22 nobody":                     w.signAssertion("sub", "mallory"),
-		"JWT-22 two of one user":            w.signAssertion("sub", "Alice"),
-		"JWT-22 a user's id":                w.signAssertion("sub", "u1"),
-		"JWT-22 a client":                   w.signAssertion("sub", "app"),
-		"JWT-22 another server's":           w.signAssertion("aud", "https://other.example"),
-		"JWT-22 an ID token for the client": w.signAssertion("aud", "app"),
-		"JWT-22 our issuer and a slash":     w.signAssertion("aud", testnode.Issuer+"/"),
-		"JWT-25 the issuer and a slash":     w.signAssertion("iss", w.idp.issuer+"/"),
-		"JWT-25 the issuer in capitals":     w.signAssertion("iss", strings.ToUpper(w.idp.issuer)),
-		"JWT-26 no audience":                w.signAssertion("aud", nil),
-		"JWT-26 an empty audience":          w.signAssertion("aud", []string{}),
-		"JWT-26 a part of us":               w.signAssertion("aud", testnode.Issuer[:12]),
-		"JWT-26 an audience of null":        w.signAssertion("aud", []any{nil}),
-		"POP-10 bound, without a proof":     w.signAssertion("cnf", map[string]string{"jkt": "x"}),
-		"POP-10 bound in an unknown way":    w.signAssertion("cnf", map[string]string{"kid": "x"}),
+		"none":                       none,
+		"an empty signature":         parts[0] + "." + parts[1] + ".",
+		"the public key as a secret": hs + "." + base64.RawURLEncoding.EncodeToString(mac.Sum(nil)),
+		"another alg":                w.idp.sign(t, map[string]any{"alg": "ES384", "kid": "k1"}, w.assertionClaims()),
+		"a key in the header":        evil.sign(t, with("jwk", json.RawMessage(must(json.Marshal(map[string]string{"kty": "EC"}))(t))), w.assertionClaims()),
+		"a URL in the header":        evil.sign(t, with("jku", "https://evil.example/jwks"), w.assertionClaims()),
+		"another kid":                w.idp.sign(t, with("kid", "../../dev/null"), w.assertionClaims()),
+		"crit":                       w.idp.sign(t, with("crit", []string{"b64"}), w.assertionClaims()),
+		"a member twice":             w.idp.key.SignRaw(t, `{"alg":"ES256","kid":"k1"}`, strings.Replace(claims, `"sub":"alice"`, `"sub":"bob","s\u0075b":"alice"`, 1)),
+		"another case":               w.idp.key.SignRaw(t, `{"alg":"ES256","kid":"k1"}`, strings.Replace(claims, `"sub":"alice"`, `"Sub":"alice","sub":"bob"`, 1)),
+		"JSON serialisation":         `{"payload":"` + parts[1] + `","protected":"` + parts[0] + `","signature":"` + parts[2] + `"}`,
+		"four dots":                  good + "..",
+		"padding":                    good + "=",
+		"a line end":                 good + "\n",
+		"too long":                   w.signAssertion("x", strings.Repeat("y", 20_000)),
+		"no exp":                     w.signAssertion("exp", nil),
+		"exp as text":                w.signAssertion("exp", "soon"),
+		"expired":                    w.signAssertion("exp", now-61, "iat", now-300),
+		"iat ahead":                  w.signAssertion("iat", now+120),
+		"nbf ahead":                  w.signAssertion("nbf", now+120),
+		"a life of a day":            w.signAssertion("exp", now+86_400),
+		"a life of a day, no iat":    w.signAssertion("exp", now+86_400, "iat", nil),
+		"an issuer of nobody's":      evil.sign(t, head, w.assertionClaims("iss", "https://evil.example")),
+		"an issuer of another's":     acme.sign(t, head, w.assertionClaims("iss", acme.issuer)),
+		"another's key":              evil.sign(t, head, w.assertionClaims()),
+		"no subject":                 w.signAssertion("sub", nil),
+		"nobody":                     w.signAssertion("sub", "mallory"),
+		"two of one user":            w.signAssertion("sub", "Alice"),
+		"a user's id":                w.signAssertion("sub", "u1"),
+		"a client":                   w.signAssertion("sub", "app"),
+		"another server's":           w.signAssertion("aud", "https://other.example"),
+		"an ID token for the client": w.signAssertion("aud", "app"),
+		"our issuer and a slash":     w.signAssertion("aud", testnode.Issuer+"/"),
+		"the issuer and a slash":     w.signAssertion("iss", w.idp.issuer+"/"),
+		"the issuer in capitals":     w.signAssertion("iss", strings.ToUpper(w.idp.issuer)),
+		"no audience":                w.signAssertion("aud", nil),
+		"an empty audience":          w.signAssertion("aud", []string{}),
+		"a part of us":               w.signAssertion("aud", testnode.Issuer[:12]),
+		"an audience of null":        w.signAssertion("aud", []any{nil}),
+		"bound, without a proof":     w.signAssertion("cnf", map[string]string{"jkt": "x"}),
+		"bound in an unknown way":    w.signAssertion("cnf", map[string]string{"kid": "x"}),
 	}
 	for _, typ := range []string{"at+jwt", "logout+jwt", "dpop+jwt", "token-introspection+jwt", "oauth-authz-req+jwt", "client-authentication+jwt", "secevent+jwt"} {
-		rows["JWT-24 typ "+typ] = w.idp.sign(t, with("typ", typ), w.assertionClaims())
+		rows["typ "+typ] = w.idp.sign(t, with("typ", typ), w.assertionClaims())
 	}
 	writes := len(w.writes)
 	for name, text := range rows {
@@ -174,14 +173,14 @@ func TestAttacksOnAssertions(t *testing.T) {
 }
 
 // TestOurOwnJWTsAreNoAssertions checks that the server's own tokens are rejected as assertions, even if its
-// issuer is configured as trusted (JWT-24).
+// issuer is configured as trusted.
 func TestOurOwnJWTsAreNoAssertions(t *testing.T) {
 	t.Parallel()
 	w := newAssertionEnv(t)
 	login := w.login("app", "openid read", "resource", api)
 	for name, text := range map[string]string{"access token": string(login.Token), "ID token": string(login.ID), "refresh token": string(login.Refresh)} {
 		_, err := w.requestJWTBearer(text)
-		w.expectError("JWT-24 our "+name, nil, err, oauth.InvalidGrant)
+		w.expectError("our "+name, nil, err, oauth.InvalidGrant)
 	}
 	err := grants.CheckIssuer(&state.TrustedIssuer{Issuer: testnode.Issuer, Kind: "jwt", Jwks: w.idp.jwks()}, testnode.Issuer, nil)
 	if err == nil {
@@ -190,7 +189,7 @@ func TestOurOwnJWTsAreNoAssertions(t *testing.T) {
 }
 
 // TestAnAssertionIsGoodOnce checks that one_time accepts an assertion once per cluster, even with concurrent
-// callers or a different signature (JWT-21).
+// callers or a different signature.
 func TestAnAssertionIsGoodOnce(t *testing.T) {
 	t.Parallel()
 	w := newAssertionEnv(t)
@@ -204,9 +203,9 @@ func TestAnAssertionIsGoodOnce(t *testing.T) {
 	w.expectClaims(w.requestJWTBearer(first))
 	for _, again := range []string{first, second} {
 		_, err := w.requestJWTBearer(again)
-		w.expectError("JWT-21 a replay", nil, err, oauth.InvalidGrant)
+		w.expectError("a replay", nil, err, oauth.InvalidGrant)
 		_, err = w.requestToken("other", jwtBearer, "assertion", again)
-		w.expectError("JWT-21 a replay by another client", nil, err, oauth.InvalidGrant)
+		w.expectError("a replay by another client", nil, err, oauth.InvalidGrant)
 	}
 	said := w.signAssertion()
 	var won atomic.Int64
@@ -230,10 +229,10 @@ func TestAnAssertionIsGoodOnce(t *testing.T) {
 	w.AdvanceClock(299 * time.Second)
 	w.MustPropose(t, &command.Expire{UpTo: w.Now().UnixMilli(), Limit: 1000})
 	_, err := w.requestJWTBearer(late)
-	w.expectError("JWT-21 a replay in the last second", nil, err, oauth.InvalidGrant)
+	w.expectError("a replay in the last second", nil, err, oauth.InvalidGrant)
 }
 
-// TestABoundAssertionNeedsItsKey checks that a key-bound assertion requires proof of that key (POP-10).
+// TestABoundAssertionNeedsItsKey checks that a key-bound assertion requires proof of that key.
 func TestABoundAssertionNeedsItsKey(t *testing.T) {
 	t.Parallel()
 	w := newAssertionEnv(t)
@@ -250,7 +249,7 @@ func TestABoundAssertionNeedsItsKey(t *testing.T) {
 }
 
 // TestKeysOfAnIssuerAtAURL checks that keys are fetched once per cool-down and replaced rather than merged.
-// If fetching fails, they stay trusted for a limited time (JWT-05, JWT-27).
+// If fetching fails, they stay trusted for a limited time.
 func TestKeysOfAnIssuerAtAURL(t *testing.T) {
 	t.Parallel()
 	w := newAssertionEnv(t)
@@ -290,7 +289,7 @@ func TestKeysOfAnIssuerAtAURL(t *testing.T) {
 	}
 	for range 50 {
 		_, err := w.requestJWTBearer(unknown())
-		w.expectError("JWT-27 random kids", nil, err, oauth.InvalidGrant)
+		w.expectError("random kids", nil, err, oauth.InvalidGrant)
 	}
 	want(1)
 	w.AdvanceClock(31 * time.Second)
@@ -306,7 +305,7 @@ func TestKeysOfAnIssuerAtAURL(t *testing.T) {
 	w.expectClaims(w.requestJWTBearer(w.signAssertion()))
 	want(3)
 	_, err := w.requestJWTBearer(old.sign(t, map[string]any{"alg": "ES256", "kid": "k1"}, w.assertionClaims()))
-	w.expectError("JWT-27 a key that was taken out", nil, err, oauth.InvalidGrant)
+	w.expectError("a key that was taken out", nil, err, oauth.InvalidGrant)
 	// While the server is down, the key set stays valid for an hour.
 	down.Store(true)
 	w.AdvanceClock(50 * time.Minute)
@@ -314,19 +313,19 @@ func TestKeysOfAnIssuerAtAURL(t *testing.T) {
 	want(4)
 	w.AdvanceClock(11 * time.Minute)
 	_, err = w.requestJWTBearer(w.signAssertion())
-	w.expectError("JWT-27 stale keys", nil, err, oauth.TemporarilyUnavailable)
+	w.expectError("stale keys", nil, err, oauth.TemporarilyUnavailable)
 	if told := w.keysFailed.Load(); told != 2 {
 		t.Errorf("the operator was told of %d fetches that failed, want 2", told)
 	}
 	if strings.Contains(err.Error(), "idp.example") || strings.Contains(err.Error(), "unreachable") {
-		t.Errorf("SSR-06: the client is told why: %v", err)
+		t.Errorf("the client is told why: %v", err)
 	}
 	for _, bad := range []string{`<html>`, `{"keys":[]}`, `{"keys":[{"kty":"oct","kid":"k2","k":"c2VjcmV0"}]}`, `{"keys":[{"kty":"EC","crv":"P-256","kid":"k2","x":"a","y":"b","d":"c"}]}`} {
 		down.Store(false)
 		serve([]byte(bad))
 		w.AdvanceClock(31 * time.Second)
 		_, err = w.requestJWTBearer(w.signAssertion())
-		w.expectError("JWT-27 a set of "+bad, nil, err, oauth.TemporarilyUnavailable)
+		w.expectError("a set of "+bad, nil, err, oauth.TemporarilyUnavailable)
 	}
 }
 
@@ -376,7 +375,7 @@ func TestCheckIssuer(t *testing.T) {
 		"clients":       func(i *state.TrustedIssuer) { i.Clients = []string{""} },
 		"scopes":        func(i *state.TrustedIssuer) { i.Scopes = []string{`a"b`} },
 		"claim_mapping": func(i *state.TrustedIssuer) {
-			i.ClaimMapping = []*state.ClaimMapping{{Remote: "x", Local: "Scope"}} // REG-05
+			i.ClaimMapping = []*state.ClaimMapping{{Remote: "x", Local: "Scope"}}
 		},
 	} {
 		i := good()

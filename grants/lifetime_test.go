@@ -19,7 +19,7 @@ func (w *testEnv) setTenantSettings(s *state.TenantSettings) {
 }
 
 // TestLifetimes checks that client settings override tenant settings, and that the user token lifetime
-// overrides the general lifetime (TOK-46).
+// overrides the general lifetime.
 func TestLifetimes(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -146,7 +146,7 @@ func TestATenantThatBindsTokens(t *testing.T) {
 }
 
 // TestBoundRefreshTokenSurvivesALostResponse checks that a client with DPoP can use its refresh token again
-// after 30 seconds (MISS-O2). Each use restarts the idle lifetime, although the token is not rotated.
+// after 30 seconds. Each use restarts the idle lifetime, although the token is not rotated.
 func TestBoundRefreshTokenSurvivesALostResponse(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)

@@ -12,9 +12,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testkey"
 )
 
-// TestT8ACodeStaysUsedWhenTheNodeFails lets a node fail right after it has committed the use of a code. The
+// TestACodeStaysUsedWhenTheNodeFails lets a node fail right after it has committed the use of a code. The
 // client gets no tokens, and its retry at another node gets none either (I3).
-func TestT8ACodeStaysUsedWhenTheNodeFails(t *testing.T) {
+func TestACodeStaysUsedWhenTheNodeFails(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.createClient("app", func(*clients.Registration) {})

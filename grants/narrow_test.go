@@ -74,10 +74,10 @@ func TestNarrowOfAUser(t *testing.T) {
 		{name: "what is beyond the user is dropped where the tenant says so", user: clerk, client: "read write free", settings: drop, asked: "write free read", want: "free read"},
 		{name: "something must be left", user: nobody, client: "read write", settings: drop, asked: "read write", refused: true},
 		{name: "each once", user: clerk, client: "read free", asked: "read free read", want: "read free"},
-		{name: "TOK-37 a doubled space", user: clerk, client: "read free", asked: "read  free", refused: true},
-		{name: "TOK-37 a quote", user: clerk, client: "read", settings: drop, asked: "read \"", refused: true},
-		{name: "TOK-37 ten thousand", user: clerk, client: "read", settings: drop, asked: strings.TrimSpace(strings.Repeat("read ", 10_000)), refused: true},
-		{name: "TOK-37 a star is a name", user: clerk, client: "read", asked: "*", refused: true},
+		{name: "a doubled space", user: clerk, client: "read free", asked: "read  free", refused: true},
+		{name: "a quote", user: clerk, client: "read", settings: drop, asked: "read \"", refused: true},
+		{name: "ten thousand", user: clerk, client: "read", settings: drop, asked: strings.TrimSpace(strings.Repeat("read ", 10_000)), refused: true},
+		{name: "a star is a name", user: clerk, client: "read", asked: "*", refused: true},
 		{name: "nothing asked gives what both may have", user: clerk, client: "openid read write free offline_access", want: "read free"},
 		{name: "nothing asked of a client without scopes", user: clerk, want: ""},
 	} {
@@ -126,7 +126,7 @@ func TestFreeScopes(t *testing.T) {
 }
 
 // TestScopePatterns checks that patterns use RE2, match the whole scope, and are limited in length and
-// compiled size (ADM-11).
+// compiled size.
 func TestScopePatterns(t *testing.T) {
 	t.Parallel()
 	for pattern, matches := range map[string]string{"device_.*": "device_1", "a|bc": "bc", "^x$": "x", "(a+)+": "aaa"} {
@@ -143,7 +143,7 @@ func TestScopePatterns(t *testing.T) {
 }
 
 // TestTheTenantAllowsGrants checks that a tenant allows the grant types it lists. An empty list allows all
-// types except those that are off by default (TOK-35).
+// types except those that are off by default.
 func TestTheTenantAllowsGrants(t *testing.T) {
 	t.Parallel()
 	client := &state.Client{GrantTypes: []string{"client_credentials", "password", "refresh_token"}}

@@ -12,8 +12,7 @@ import (
 const ACRPassword = "urn:keyraft:acr:1fa"
 
 // password implements grant_type=password (RFC 6749 §4.3). OAuth 2.1 drops this grant because it exposes the
-// password to the client, so tenant and client must both enable it. Users with a second factor are rejected
-// (WEB-09).
+// password to the client, so tenant and client must both enable it. Users with a second factor are rejected.
 type password struct {
 	check   func(ctx context.Context, v *state.View, tenant, username, password, browser string) (*state.User, error)
 	subject SubjectFunc
@@ -26,7 +25,7 @@ func (password) Type() oauth.GrantType { return oauth.GrantPassword }
 func (password) Freshness() state.Freshness { return state.Linearizable }
 
 // Authorize verifies the user name and password and counts failures like the login page. It returns
-// invalid_request for a missing parameter, one generic invalid_grant for any failed login (TOK-33), or
+// invalid_request for a missing parameter, one generic invalid_grant for any failed login, or
 // invalid_scope.
 func (g password) Authorize(ctx context.Context, in *Input, out *Decision) error {
 	name, secret := in.Form.Get("username"), in.Form.Get("password")

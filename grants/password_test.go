@@ -19,33 +19,32 @@ func TestPasswordGrant(t *testing.T) {
 		_, err := w.requestToken(client, "password", append([]string{"username", name, "password", secret}, pairs...)...)
 		return err
 	}
-	w.expectError("TOK-35 a tenant that does not allow it", nil, ask("app", "alice", phrase), oauth.UnauthorizedClient)
+	w.expectError("a tenant that does not allow it", nil, ask("app", "alice", phrase), oauth.UnauthorizedClient)
 	w.allowPassword()
-	w.expectError("TOK-35 a client that is not registered for it", nil, ask("other", "alice", phrase), oauth.UnauthorizedClient)
+	w.expectError("a client that is not registered for it", nil, ask("other", "alice", phrase), oauth.UnauthorizedClient)
 	out, err := w.requestToken("app", "password", "username", "alice", "password", phrase, "scope", "openid read")
 	c := w.expectClaims(out, err)
 	if c["sub"] != "u1" || c["scope"] != "openid read" || len(out.Refresh) == 0 || len(out.ID) == 0 {
 		t.Errorf("says %v", c)
 	}
 	w.expectClaims(w.requestToken("app", "refresh_token", "refresh_token", string(out.Refresh)))
-	w.expectError("LDP-02 no password", nil, ask("app", "alice", ""), oauth.InvalidRequest)
+	w.expectError("no password", nil, ask("app", "alice", ""), oauth.InvalidRequest)
 	w.expectError("no name", nil, ask("app", "", phrase), oauth.InvalidRequest)
 	w.expectError("a scope that it may not have", nil, ask("app", "alice", phrase, "scope", "admin"), oauth.InvalidScope)
 	wrong, nobody := ask("app", "alice", "wrong"), ask("app", "mallory", phrase)
 	if wrong == nil || nobody == nil || wrong.Error() != nobody.Error() {
-		t.Errorf("WEB-12: %v, %v", wrong, nobody)
+		t.Errorf("%v, %v", wrong, nobody)
 	}
 	for range 2 {
-		w.expectError("TOK-33 a wrong password", nil, ask("app", "alice", "wrong"), oauth.InvalidGrant)
+		w.expectError("a wrong password", nil, ask("app", "alice", "wrong"), oauth.InvalidGrant)
 	}
 	locked := ask("app", "alice", phrase)
 	if locked == nil || locked.Error() != wrong.Error() {
-		t.Errorf("TOK-33: the lockout says %v", locked)
+		t.Errorf("the lockout says %v", locked)
 	}
 }
 
-// TestPasswordGrantAsksForNoSecondFactor checks that the password grant cannot bypass a second factor
-// (WEB-09).
+// TestPasswordGrantAsksForNoSecondFactor checks that the password grant cannot bypass a second factor.
 func TestPasswordGrantAsksForNoSecondFactor(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)

@@ -300,7 +300,7 @@ func (p *Pipeline) mintTokens(ctx context.Context, v *state.View, tenant *state.
 	if err != nil {
 		return err
 	}
-	// Check freshness again: a node that was paused while signing must not return the token (R13).
+	// Check freshness again: a node that was paused while signing must not return the token.
 	if _, err := p.cfg.View(ctx, state.Local); err != nil {
 		return clients.WrapViewError(err)
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // TestAClientUnderTheNameOfAUser tests legacy data in which a client has a user's ID. The client's token must
-// never act as the user or carry the user's claims (MISS-P2).
+// never act as the user or carry the user's claims.
 func TestAClientUnderTheNameOfAUser(t *testing.T) {
 	t.Parallel()
 	w := newTestEnvAtLevel(t, 1, func(command.Command) {})
@@ -34,7 +34,7 @@ func TestAClientUnderTheNameOfAUser(t *testing.T) {
 }
 
 // TestAWorkloadUnderTheNameOfALaterUser checks that an external subject's token does not belong to a user
-// created later with the same ID (MISS-P2).
+// created later with the same ID.
 func TestAWorkloadUnderTheNameOfALaterUser(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)

@@ -30,15 +30,15 @@ type rotation struct {
 
 func (refreshToken) Type() oauth.GrantType { return oauth.GrantRefreshToken }
 
-// Freshness returns Linearizable, so that all earlier revocations and permission changes apply (TOK-30).
+// Freshness returns Linearizable, so that all earlier revocations and permission changes apply.
 func (refreshToken) Freshness() state.Freshness { return state.Linearizable }
 
 // errRefresh is the single error for a refresh token that is unknown, forged, expired, issued to another
-// client or bound to another key. It does not reveal the cause (TOK-22, TOK-23).
+// client or bound to another key. It does not reveal the cause.
 var errRefresh = oauth.InvalidGrant.With("the refresh token is unknown, expired, revoked, or not this client's; take the user through the login again")
 
 // Authorize validates the refresh token and describes the tokens to issue in out. Use by the wrong client
-// revokes nothing (TOK-23). Errors include invalid_grant, invalid_target and invalid_scope.
+// revokes nothing. Errors include invalid_grant, invalid_target and invalid_scope.
 func (g refreshToken) Authorize(_ context.Context, in *Input, out *Decision) error {
 	token := in.Form.Get("refresh_token")
 	if token == "" {
@@ -64,7 +64,7 @@ func (g refreshToken) Authorize(_ context.Context, in *Input, out *Decision) err
 		return errRefresh
 	}
 	a := f.GetAuthorization()
-	// A recreated client with the same id is a different client (TOK-20).
+	// A recreated client with the same id is a different client.
 	if a.GetClientId() != in.Client.GetId() || in.Client.GetCreatedAt() > f.GetCreatedAt() || a.GetJkt() != "" && a.GetJkt() != in.Binding.JKT || a.GetX5T() != "" && a.GetX5T() != in.Binding.X5T {
 		return errRefresh
 	}
@@ -143,7 +143,7 @@ func (p *Pipeline) rotateRefreshToken(ctx context.Context, v *state.View, tenant
 }
 
 // resendSuccessor handles a retry with an already rotated refresh token. It writes the same replacement token
-// to out as the first time, so that only one valid replacement exists (TOK-28).
+// to out as the first time, so that only one valid replacement exists.
 func (p *Pipeline) resendSuccessor(ctx context.Context, tenant *state.Tenant, r *rotation, out *Response) error {
 	out.Refresh = out.Refresh[:0]
 	v, err := p.cfg.View(ctx, state.Linearizable)

@@ -19,11 +19,11 @@ func TestWhoseRefreshTokensRotate(t *testing.T) {
 		want           bool
 	}{
 		{name: "nothing said", want: true},
-		{name: "MISS-O2: DPoP", bound: true},
-		{name: "MISS-O2: a public client with DPoP", public: true, bound: true},
-		{name: "MISS-O2: private_key_jwt", method: "private_key_jwt"},
-		{name: "MISS-O2: tls_client_auth", method: "tls_client_auth"},
-		{name: "MISS-O2: self_signed_tls_client_auth", method: "self_signed_tls_client_auth"},
+		{name: "DPoP", bound: true},
+		{name: "a public client with DPoP", public: true, bound: true},
+		{name: "private_key_jwt", method: "private_key_jwt"},
+		{name: "tls_client_auth", method: "tls_client_auth"},
+		{name: "self_signed_tls_client_auth", method: "self_signed_tls_client_auth"},
 		{name: "a shared secret is no private key", method: "client_secret_jwt", want: true},
 		{name: "a public client", public: true, want: true},
 		{name: "the tenant rotates bound tokens", tenant: &yes, bound: true, want: true},

@@ -9,9 +9,9 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// TestJWT21AnAssertionOfBeforeARestore checks that only assertions issued after a restore are accepted. The
+// TestAnAssertionOfBeforeARestore checks that only assertions issued after a restore are accepted. The
 // backup may lack the record that an older one was used.
-func TestJWT21AnAssertionOfBeforeARestore(t *testing.T) {
+func TestAnAssertionOfBeforeARestore(t *testing.T) {
 	t.Parallel()
 	w := newAssertionEnv(t)
 	w.putTrustedIssuer(func(i *state.TrustedIssuer) { i.OneTime = true })
@@ -27,9 +27,9 @@ func TestJWT21AnAssertionOfBeforeARestore(t *testing.T) {
 	w.expectClaims(w.requestJWTBearer(w.signAssertion("jti", "later")))
 }
 
-// TestTOK43AnIDTokenIsItsClients checks that permission to exchange tokens addressed to a client does not
+// TestAnIDTokenIsItsClients checks that permission to exchange tokens addressed to a client does not
 // cover that client's ID tokens.
-func TestTOK43AnIDTokenIsItsClients(t *testing.T) {
+func TestAnIDTokenIsItsClients(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.createClient("app", func(*clients.Registration) {})

@@ -73,7 +73,7 @@ func (w *testEnv) requestSAMLBearer(assertion string, pairs ...string) (*grants.
 }
 
 // TestSAMLAssertionOfAUser tests the SAML bearer grant (RFC 7522 §2.1) and that an assertion is accepted only
-// once (SAM-17).
+// once.
 func TestSAMLAssertionOfAUser(t *testing.T) {
 	t.Parallel()
 	w := newAssertionEnv(t)
@@ -90,10 +90,10 @@ func TestSAMLAssertionOfAUser(t *testing.T) {
 		t.Error("RFC 7521 §4.1: an assertion gave a refresh token")
 	}
 	_, err = w.requestSAMLBearer(one, "scope", "read")
-	w.expectError("SAM-17 a second use", nil, err, oauth.InvalidGrant)
+	w.expectError("a second use", nil, err, oauth.InvalidGrant)
 	w.createClient("other", func(*clients.Registration) {})
 	_, err = w.requestToken("other", samlBearer, "assertion", one)
-	w.expectError("SAM-17 a second use by another client", nil, err, oauth.InvalidGrant)
+	w.expectError("a second use by another client", nil, err, oauth.InvalidGrant)
 	response := must(samlKeys().SignResponse(w.samlGrant(), nil))(t)
 	w.expectClaims(w.requestSAMLBearer(base64.RawURLEncoding.EncodeToString(response)))
 	response = must(samlKeys().SignResponse(w.samlGrant(), &samlKeys().Key.PublicKey))(t)
@@ -125,7 +125,7 @@ func TestSAMLRoles(t *testing.T) {
 	w.expectError("an administrator by name", nil, err, oauth.InvalidScope)
 	bound := w.MustPropose(t, &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "keyraft:admin", Roles: []string{"buyer"}}})
 	_, err = ask("keyraft:admin")
-	w.expectError("MISS-P13 an administrator by a role that the issuer gives by itself", nil, err, oauth.InvalidScope)
+	w.expectError("an administrator by a role that the issuer gives by itself", nil, err, oauth.InvalidScope)
 	w.trustSAML(func(i *state.TrustedIssuer) { i.RoleMapping = []*state.ClaimMapping{{Remote: "buyer", Local: "buyer"}} })
 	w.expectClaims(ask("keyraft:admin"))
 	w.MustPropose(t, &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "keyraft:admin"}, Expect: bound.Generation})
@@ -136,9 +136,9 @@ func TestSAMLRoles(t *testing.T) {
 	w.expectClaims(ask("keyraft:admin"))
 }
 
-// TestMISST3MISSE7BearerAssertions checks an assertion without a NameID (MISS-T3) and an issuer whose
-// certificate has expired (MISS-E7).
-func TestMISST3MISSE7BearerAssertions(t *testing.T) {
+// TestBearerAssertions checks an assertion without a NameID and an issuer whose
+// certificate has expired.
+func TestBearerAssertions(t *testing.T) {
 	t.Parallel()
 	w := newAssertionEnv(t)
 	key := samlKeys().Key
@@ -210,9 +210,8 @@ func encodePadded(raw []byte) string {
 	return base64.URLEncoding.EncodeToString(raw)
 }
 
-// TestSAM14SAM15SAM16SAM23Assertions checks that each attack returns invalid_grant (SAM-14 to SAM-17,
-// SAM-23). Package saml tests malformed documents.
-func TestSAM14SAM15SAM16SAM23Assertions(t *testing.T) {
+// TestAssertions checks that each attack returns invalid_grant. Package saml tests malformed documents.
+func TestAssertions(t *testing.T) {
 	t.Parallel()
 	w := newAssertionEnv(t)
 	w.trustSAML(func(*state.TrustedIssuer) {})
@@ -220,22 +219,22 @@ func TestSAM14SAM15SAM16SAM23Assertions(t *testing.T) {
 	raw := must(base64.RawURLEncoding.DecodeString(good))(t)
 	change := func(f func(g *saml.Grant)) string { return w.samlAssertion(f) }
 	rows := map[string]string{
-		"SAM-11 another key":           base64.RawURLEncoding.EncodeToString(must(otherKeys().SignAssertion(w.samlGrant()))(t)),
-		"SAM-14 ended":                 change(func(g *saml.Grant) { g.Now -= 1000 }),
-		"SAM-14 not yet":               change(func(g *saml.Grant) { g.Now += 600 }),
-		"SAM-14 lives for a week":      change(func(g *saml.Grant) { g.Life = 7 * 86_400 }),
-		"SAM-15 another audience":      change(func(g *saml.Grant) { g.Audience = "https://other.example" }),
-		"SAM-15 another recipient":     change(func(g *saml.Grant) { g.Recipient = testnode.Issuer }),
-		"SAM-16 another issuer":        change(func(g *saml.Grant) { g.Issuer = "https://evil.example" }),
-		"SAM-23 padding":               encodePadded(raw),
-		"SAM-23 line ends":             good[:76] + "\n" + good[76:],
-		"SAM-23 the standard alphabet": base64.RawStdEncoding.EncodeToString(append(raw, "<!-- ??>>~~ -->"...)),
-		"SAM-23 trailing bytes":        base64.RawURLEncoding.EncodeToString(append(raw, "<x/>"...)),
-		"SAM-23 a byte order mark":     base64.RawURLEncoding.EncodeToString(append([]byte("\ufeff"), raw...)),
-		"nobody":                       change(func(g *saml.Grant) { g.Subject.Value = "nobody" }),
-		"another spelling":             change(func(g *saml.Grant) { g.Subject.Value = "Alice" }),
-		"not XML":                      "aGVsbG8",
-		"nothing":                      "!",
+		"another key":           base64.RawURLEncoding.EncodeToString(must(otherKeys().SignAssertion(w.samlGrant()))(t)),
+		"ended":                 change(func(g *saml.Grant) { g.Now -= 1000 }),
+		"not yet":               change(func(g *saml.Grant) { g.Now += 600 }),
+		"lives for a week":      change(func(g *saml.Grant) { g.Life = 7 * 86_400 }),
+		"another audience":      change(func(g *saml.Grant) { g.Audience = "https://other.example" }),
+		"another recipient":     change(func(g *saml.Grant) { g.Recipient = testnode.Issuer }),
+		"another issuer":        change(func(g *saml.Grant) { g.Issuer = "https://evil.example" }),
+		"padding":               encodePadded(raw),
+		"line ends":             good[:76] + "\n" + good[76:],
+		"the standard alphabet": base64.RawStdEncoding.EncodeToString(append(raw, "<!-- ??>>~~ -->"...)),
+		"trailing bytes":        base64.RawURLEncoding.EncodeToString(append(raw, "<x/>"...)),
+		"a byte order mark":     base64.RawURLEncoding.EncodeToString(append([]byte("\ufeff"), raw...)),
+		"nobody":                change(func(g *saml.Grant) { g.Subject.Value = "nobody" }),
+		"another spelling":      change(func(g *saml.Grant) { g.Subject.Value = "Alice" }),
+		"not XML":               "aGVsbG8",
+		"nothing":               "!",
 	}
 	for name, assertion := range rows {
 		_, err := w.requestSAMLBearer(assertion)

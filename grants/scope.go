@@ -7,7 +7,7 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// maxScopes limits the number of scopes in a request (TOK-37).
+// maxScopes limits the number of scopes in a request.
 const maxScopes = 256
 
 // narrowToAllowed returns the requested scopes that are allowed, in order and without duplicates. An empty

@@ -24,7 +24,7 @@ type tokenExchange struct {
 
 func (tokenExchange) Type() oauth.GrantType { return oauth.GrantTokenExchange }
 
-// Freshness returns Linearizable, so that a token just revoked on another node cannot be exchanged (TOK-43).
+// Freshness returns Linearizable, so that a token just revoked on another node cannot be exchanged.
 func (tokenExchange) Freshness() state.Freshness { return state.Linearizable }
 
 // presentedToken is a validated subject or actor token of a token exchange.
@@ -328,7 +328,7 @@ func (g tokenExchange) resolvePrincipal(in *Input, s *presentedToken, role strin
 }
 
 // setAuthorization copies the subject and login details of the subject token s to out.Authorization. An
-// exchange never changes the subject (TOK-44). It returns the token's user, or nil if there is none.
+// exchange never changes the subject. It returns the token's user, or nil if there is none.
 func (g tokenExchange) setAuthorization(in *Input, s *presentedToken, out *Decision) (*state.User, error) {
 	if s.external != nil {
 		out.AssertedBy = s.external.issuer
@@ -358,7 +358,7 @@ func (g tokenExchange) setAuthorization(in *Input, s *presentedToken, out *Decis
 }
 
 // exchangedScope returns the requested scopes that the client, the user and the subject token all allow,
-// without openid and offline_access (TOK-44). An external token without a scope claim adds no restriction.
+// without openid and offline_access. An external token without a scope claim adds no restriction.
 func exchangedScope(in *Input, s *presentedToken, user *state.User) (scope string, err error) {
 	drop := in.Scope == "" || in.Tenant.GetSettings().GetNarrowScopes()
 	if s.external != nil {
@@ -391,7 +391,7 @@ func coversScope(scope, item string, in *Input) bool {
 }
 
 // exchangedAudience returns the audience of an exchanged token, by default that of the subject token. A
-// requested audience must be in the subject token or among the client's exchange audiences (TOK-44).
+// requested audience must be in the subject token or among the client's exchange audiences.
 func exchangedAudience(in *Input, s *presentedToken) ([]string, error) {
 	var own []string
 	if s.local != nil && !s.isIDToken {

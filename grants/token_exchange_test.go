@@ -97,14 +97,14 @@ func TestActorTokens(t *testing.T) {
 	}
 	delegated := must(w.requestExchange("front", string(login.Token)))(t)
 	for name, pairs := range map[string][]string{
-		"TOK-43 without its type":       {"actor_token", string(own.Token)},
-		"TOK-43 a type alone":           {"actor_token_type", access},
-		"TOK-43 of an unknown type":     with(string(own.Token), "urn:x"),
-		"TOK-43 of the wrong type":      with(string(own.Token), idToken),
-		"TOK-43 unreadable":             with("x", access),
-		"TOK-44 delegated itself":       with(string(delegated.Token), access),
-		"TOK-43 another client's":       with(string(must(w.requestToken("back", "client_credentials", "scope", "read"))(t).Token), access),
-		"TOK-43 of an untrusted issuer": with(newIDP(t, "https://evil.example").sign(t, map[string]any{"alg": "ES256", "kid": "k1"}, w.assertionClaims("iss", "https://evil.example")), plainJWT),
+		"without its type":       {"actor_token", string(own.Token)},
+		"a type alone":           {"actor_token_type", access},
+		"of an unknown type":     with(string(own.Token), "urn:x"),
+		"of the wrong type":      with(string(own.Token), idToken),
+		"unreadable":             with("x", access),
+		"delegated itself":       with(string(delegated.Token), access),
+		"another client's":       with(string(must(w.requestToken("back", "client_credentials", "scope", "read"))(t).Token), access),
+		"of an untrusted issuer": with(newIDP(t, "https://evil.example").sign(t, map[string]any{"alg": "ES256", "kid": "k1"}, w.assertionClaims("iss", "https://evil.example")), plainJWT),
 	} {
 		out, err := w.requestExchange("support", string(login.Token), pairs...)
 		w.expectError(name, out, err, oauth.InvalidRequest)
@@ -112,7 +112,7 @@ func TestActorTokens(t *testing.T) {
 	w.putUser(func(u *state.User) { u.Disabled = true })
 	mine := must(w.requestToken("support", "client_credentials", "scope", "read"))(t)
 	out, err := w.requestExchange("support", string(mine.Token), with(w.signAssertion(), plainJWT)...)
-	w.expectError("TOK-31 an actor who is disabled", out, err, oauth.InvalidRequest)
+	w.expectError("an actor who is disabled", out, err, oauth.InvalidRequest)
 }
 
 // TestImpersonation checks that a client must be registered for impersonation, and that earlier actors are
@@ -129,7 +129,7 @@ func TestImpersonation(t *testing.T) {
 	}
 	delegated := must(w.requestExchange("front", string(login.Token), "audience", orders))(t)
 	if c := w.expectClaims(w.requestExchange("mask", string(delegated.Token))); actOf(c) != `{"sub":"front"}` {
-		t.Errorf("TOK-44: who acted is forgotten: %v", c)
+		t.Errorf("who acted is forgotten: %v", c)
 	}
 	// A client that narrows its own token acts for nobody else.
 	if c := w.expectClaims(w.requestExchange("app", string(login.Token), "scope", "read")); c["act"] != nil {
@@ -138,7 +138,7 @@ func TestImpersonation(t *testing.T) {
 }
 
 // TestBadSubjectTokens checks that an invalid subject token always gives invalid_request, never a token for
-// the client itself (TOK-43).
+// the client itself.
 func TestBadSubjectTokens(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)
@@ -179,22 +179,22 @@ func TestBadSubjectTokens(t *testing.T) {
 	// A token that was issued to somebody else, for somebody else.
 	back := must(w.requestExchange("front", good, "audience", orders))(t)
 	out, err := w.requestExchange("front", string(must(w.requestExchange("back", string(back.Token)))(t).Token))
-	w.expectError("TOK-43 a token that is none of its business", out, err, oauth.InvalidRequest)
+	w.expectError("a token that is none of its business", out, err, oauth.InvalidRequest)
 	out, err = w.requestToken("front", exchange, typed(string(login.ID), idToken)...)
-	w.expectError("TOK-43 an ID token of another client", out, err, oauth.InvalidRequest)
+	w.expectError("an ID token of another client", out, err, oauth.InvalidRequest)
 	for _, kind := range []string{idToken, "urn:ietf:params:oauth:token-type:refresh_token", "x"} {
 		out, err = w.requestExchange("front", good, "requested_token_type", kind)
 		w.expectError("a type that is not made: "+kind, out, err, oauth.InvalidRequest)
 	}
 	w.putTrustedIssuer(func(i *state.TrustedIssuer) { i.TokenExchange = false })
 	out, err = w.requestToken("front", exchange, typed(w.signAssertion(), plainJWT)...)
-	w.expectError("TOK-43 an issuer that is not trusted for it", out, err, oauth.InvalidRequest)
+	w.expectError("an issuer that is not trusted for it", out, err, oauth.InvalidRequest)
 	w.AdvanceClock(2 * time.Hour)
 	out, err = w.requestExchange("front", good)
-	w.expectError("TOK-43 expired", out, err, oauth.InvalidRequest)
+	w.expectError("expired", out, err, oauth.InvalidRequest)
 }
 
-// TestATokenOfAnotherTenantIsNotExchanged checks tenant isolation in token exchange (TOK-43, JWT-25).
+// TestATokenOfAnotherTenantIsNotExchanged checks tenant isolation in token exchange.
 func TestATokenOfAnotherTenantIsNotExchanged(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)
@@ -210,11 +210,11 @@ func TestATokenOfAnotherTenantIsNotExchanged(t *testing.T) {
 	}
 	for _, kind := range []string{access, plainJWT} {
 		got, err := w.requestToken("front", exchange, "subject_token", string(out.Token), "subject_token_type", kind)
-		w.expectError("TOK-43 another tenant's", got, err, oauth.InvalidRequest)
+		w.expectError("another tenant's", got, err, oauth.InvalidRequest)
 	}
 }
 
-// TestNothingIsWidened checks that an exchange never grants more than the subject token has (TOK-44).
+// TestNothingIsWidened checks that an exchange never grants more than the subject token has.
 func TestNothingIsWidened(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)
@@ -226,7 +226,7 @@ func TestNothingIsWidened(t *testing.T) {
 	out, err := w.requestExchange("front", string(login.Token))
 	c := w.expectClaims(out, err)
 	if c["exp"] != root["exp"] || out.ExpiresIn != 60 {
-		t.Errorf("TOK-44: a longer life: %v, of %v (%d s)", c["exp"], root["exp"], out.ExpiresIn)
+		t.Errorf("a longer life: %v, of %v (%d s)", c["exp"], root["exp"], out.ExpiresIn)
 	}
 	if c["scope"] != "read" || c["aud"] != api || c["sub"] != root["sub"] {
 		t.Errorf("what was not asked for is more than the token's: %v", c)
@@ -247,7 +247,7 @@ func TestNothingIsWidened(t *testing.T) {
 	}
 	// An audience that is the client's resource, but not one to exchange for.
 	out, err = w.requestExchange("app", string(login.Token), "audience", orders)
-	w.expectError("TOK-44 another audience", out, err, oauth.InvalidTarget)
+	w.expectError("another audience", out, err, oauth.InvalidTarget)
 	// A token with a wider scope also has the included scope, but not the reverse.
 	w.MustPropose(t, &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "read"}})
 	w.MustPropose(t, &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "write", Includes: []string{"read"}}})
@@ -255,7 +255,7 @@ func TestNothingIsWidened(t *testing.T) {
 		t.Errorf("scope %v", c["scope"])
 	}
 	out, err = w.requestExchange("front", string(w.login("app", "read", "resource", api).Token), "scope", "write")
-	w.expectError("TOK-44 a scope that includes it", out, err, oauth.InvalidScope)
+	w.expectError("a scope that includes it", out, err, oauth.InvalidScope)
 }
 
 // TestExchangesWithoutActorAreLimited checks the limit of derived_from, which is not used at feature level 1.
@@ -279,7 +279,7 @@ func TestExchangesWithoutActorAreLimited(t *testing.T) {
 	}
 }
 
-// TestTheChainEnds checks that the depth of the act claim is limited (TOK-44).
+// TestTheChainEnds checks that the depth of the act claim is limited.
 func TestTheChainEnds(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)
@@ -289,7 +289,7 @@ func TestTheChainEnds(t *testing.T) {
 	for ; links < 20; links++ {
 		out, err := w.requestExchange([]string{"front", "odd"}[links%2], token)
 		if err != nil {
-			w.expectError("TOK-44 the end of the chain", out, err, oauth.InvalidRequest)
+			w.expectError("the end of the chain", out, err, oauth.InvalidRequest)
 			break
 		}
 		token = string(out.Token)
@@ -300,7 +300,7 @@ func TestTheChainEnds(t *testing.T) {
 	nested := strings.Repeat(`{"sub":"x","act":`, 1000) + `{}` + strings.Repeat("}", 1000)
 	for name, act := range map[string]any{"deep": json.RawMessage(nested), "a text": "x", "a list": []string{}, "nobody": map[string]any{}, "null": json.RawMessage("null"), "a number": map[string]any{"sub": 7}} {
 		out, err := w.requestToken("front", exchange, "subject_token", w.signAssertion("act", act), "subject_token_type", plainJWT)
-		w.expectError("TOK-44 an act claim that is "+name, out, err, oauth.InvalidRequest)
+		w.expectError("an act claim that is "+name, out, err, oauth.InvalidRequest)
 	}
 	c := w.expectClaims(w.requestToken("front", exchange, "subject_token", w.signAssertion("act", map[string]any{"sub": "robot", "email": "x"}), "subject_token_type", plainJWT))
 	if actOf(c) != `{"act":{"iss":"https://idp.example","sub":"robot"},"sub":"front"}` {
@@ -308,7 +308,7 @@ func TestTheChainEnds(t *testing.T) {
 	}
 }
 
-// TestMayAct checks that the may_act claim is enforced (RFC 8693 §4.4, TOK-44).
+// TestMayAct checks that the may_act claim is enforced (RFC 8693 §4.4).
 func TestMayAct(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)
@@ -324,7 +324,7 @@ func TestMayAct(t *testing.T) {
 		"nobody":                map[string]string{}, "a text": "front", "a list": []string{"front"}, "null": json.RawMessage("null"), "a number": map[string]any{"sub": 1},
 	} {
 		out, err := ask(may)
-		w.expectError("TOK-44 may_act names "+name, out, err, oauth.InvalidRequest)
+		w.expectError("may_act names "+name, out, err, oauth.InvalidRequest)
 	}
 	own := must(w.requestToken("front", "client_credentials", "scope", "read"))(t)
 	w.expectClaims(ask(map[string]string{"sub": "front"}, "actor_token", string(own.Token), "actor_token_type", access))
@@ -338,11 +338,11 @@ func TestMayAct(t *testing.T) {
 	robot[3] = other.sign(t, map[string]any{"alg": "ES256", "kid": other.kid}, w.assertionClaims("sub", "robot", "iss", other.issuer))
 	w.expectClaims(ask(map[string]string{"sub": "robot", "iss": other.issuer}, robot...))
 	out, err := ask(map[string]string{"sub": "robot"}, robot...)
-	w.expectError("MISS-P2 may_act names its issuer's robot, and another issuer's comes", out, err, oauth.InvalidRequest)
+	w.expectError("may_act names its issuer's robot, and another issuer's comes", out, err, oauth.InvalidRequest)
 
 	w.updateClient("front", func(c *state.Client) { c.ExchangeImpersonation = true })
 	out, err = ask(map[string]string{"sub": "back"})
-	w.expectError("TOK-44 an impersonator whom may_act does not name", out, err, oauth.InvalidRequest)
+	w.expectError("an impersonator whom may_act does not name", out, err, oauth.InvalidRequest)
 }
 
 // TestRevokingTheRootTakesTheTree checks that exchanged tokens are revoked with their root token, whether by
@@ -413,8 +413,7 @@ func TestRevokingTheRootTakesTheTree(t *testing.T) {
 	}
 }
 
-// TestBoundTokensStayBound checks that exchanging a bound token requires its proof and gives a bound token
-// (TOK-44, POP-10).
+// TestBoundTokensStayBound checks that exchanging a bound token requires its proof and gives a bound token.
 func TestBoundTokensStayBound(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)
@@ -425,7 +424,7 @@ func TestBoundTokensStayBound(t *testing.T) {
 	for name, holds := range map[string]*testproof.Key{"no key": nil, "another key": other} {
 		w.useDPoPKey(holds)
 		out, err := w.requestExchange("front", string(login.Token))
-		w.expectError("TOK-44 laundered with "+name, out, err, oauth.InvalidRequest)
+		w.expectError("laundered with "+name, out, err, oauth.InvalidRequest)
 	}
 	w.useDPoPKey(key)
 	out, err := w.requestExchange("front", string(login.Token))
@@ -442,7 +441,7 @@ func TestBoundTokensStayBound(t *testing.T) {
 	w.useDPoPKey(nil)
 	tls := w.signAssertion("cnf", map[string]string{"x5t#S256": "x"})
 	out, err = w.requestToken("front", exchange, "subject_token", tls, "subject_token_type", plainJWT)
-	w.expectError("TOK-44 a certificate's token without it", out, err, oauth.InvalidRequest)
+	w.expectError("a certificate's token without it", out, err, oauth.InvalidRequest)
 }
 
 // TestExchangeOfAnIDToken checks that a client can exchange its own ID token while the user and session are
@@ -459,7 +458,7 @@ func TestExchangeOfAnIDToken(t *testing.T) {
 		t.Errorf("says %v", c)
 	}
 	out, err := ask("scope", "read", "audience", orders)
-	w.expectError("TOK-44 an audience that it may not exchange for", out, err, oauth.InvalidTarget)
+	w.expectError("an audience that it may not exchange for", out, err, oauth.InvalidTarget)
 	// Ending all of the user's logins invalidates earlier ID tokens.
 	w.AdvanceClock(time.Second)
 	u := must(w.FSM.View().User("default", "u1"))(t)
@@ -509,7 +508,7 @@ func checkExchangeOfASession(t *testing.T, omitSID bool) {
 	}
 	w.MustPropose(t, &command.EndSession{Tenant: "default", Id: "s1"})
 	out, err := ask()
-	w.expectError("TOK-30 an ID token of a session that has ended", out, err, oauth.InvalidRequest)
+	w.expectError("an ID token of a session that has ended", out, err, oauth.InvalidRequest)
 }
 
 // TestExchangeOfAForeignToken checks that an external token can be exchanged repeatedly while valid, within
@@ -529,11 +528,11 @@ func TestExchangeOfAForeignToken(t *testing.T) {
 	}
 	w.expectClaims(w.requestToken("front", exchange, "subject_token", text, "subject_token_type", access, "audience", orders))
 	out, err := w.requestToken("front", exchange, "subject_token", text, "subject_token_type", idToken)
-	w.expectError("JWT-24 an access token as an ID token", out, err, oauth.InvalidRequest)
+	w.expectError("an access token as an ID token", out, err, oauth.InvalidRequest)
 	out, err = w.requestToken("front", exchange, "subject_token", text, "subject_token_type", plainJWT, "scope", "write")
-	w.expectError("TOK-44 more than the foreign token's scope", out, err, oauth.InvalidScope)
+	w.expectError("more than the foreign token's scope", out, err, oauth.InvalidScope)
 	_, err = w.requestToken("app", jwtBearer, "assertion", text)
-	w.expectError("JWT-24 an access token as an assertion", nil, err, oauth.InvalidGrant)
+	w.expectError("an access token as an assertion", nil, err, oauth.InvalidGrant)
 }
 
 // TestTheTreeOfAClientsOwnToken checks that a client's token can be exchanged like a user's, until the client
@@ -550,7 +549,7 @@ func TestTheTreeOfAClientsOwnToken(t *testing.T) {
 	}
 	w.updateClient("app", func(c *state.Client) { c.Disabled = true })
 	out, err := w.requestExchange("back", string(first.Token))
-	w.expectError("TOK-31 of a client that is disabled", out, err, oauth.InvalidRequest)
+	w.expectError("of a client that is disabled", out, err, oauth.InvalidRequest)
 }
 
 // TestSubjectsStay checks that an exchange preserves a pairwise subject, which still identifies the same
@@ -566,15 +565,15 @@ func TestSubjectsStay(t *testing.T) {
 		t.Fatal("the subject is public")
 	}
 	if c := w.expectClaims(w.requestExchange("front", string(login.Token))); c["sub"] != sub {
-		t.Errorf("TOK-44: %v became %v", sub, c["sub"])
+		t.Errorf("%v became %v", sub, c["sub"])
 	}
 	w.putUser(func(u *state.User) { u.SecondFactor = true })
 	out, err := w.requestExchange("front", string(login.Token))
-	w.expectError("WEB-09 a second factor that was skipped", out, err, oauth.InvalidGrant)
+	w.expectError("a second factor that was skipped", out, err, oauth.InvalidGrant)
 }
 
 // TestDetailsStayWithTheirClient checks that an exchange does not pass authorization details to another
-// client (RFC 9396, TOK-44).
+// client (RFC 9396).
 func TestDetailsStayWithTheirClient(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)
@@ -588,24 +587,24 @@ func TestDetailsStayWithTheirClient(t *testing.T) {
 		t.Errorf("its own details are gone: %v", c)
 	}
 	if c := w.expectClaims(w.requestExchange("front", string(own.Token))); c["authorization_details"] != nil {
-		t.Errorf("TOK-44: another client has %v", c["authorization_details"])
+		t.Errorf("another client has %v", c["authorization_details"])
 	}
 	for client, asked := range map[string]string{"front": pay, "app": `[{"type":"pay","max":6}]`} {
 		out, err := w.requestExchange(client, string(own.Token), "authorization_details", asked)
-		w.expectError("TOK-44 details of "+client, out, err, oauth.InvalidAuthorizationDetails)
+		w.expectError("details of "+client, out, err, oauth.InvalidAuthorizationDetails)
 	}
 	_, err := w.requestToken("app", jwtBearer, "assertion", w.signAssertion(), "authorization_details", pay)
 	w.expectError("details that nobody has seen", nil, err, oauth.InvalidAuthorizationDetails)
 }
 
-// TestWhoMayExchange checks that a client can exchange tokens only if an operator allows it (REG-04).
+// TestWhoMayExchange checks that a client can exchange tokens only if an operator allows it.
 func TestWhoMayExchange(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)
 	w.createClient("plain", func(r *clients.Registration) { r.GrantTypes = []string{"client_credentials"} })
 	own := must(w.requestToken("plain", "client_credentials", "scope", "read"))(t)
 	out, err := w.requestExchange("plain", string(own.Token))
-	w.expectError("TOK-35 a client that is not registered for it", out, err, oauth.UnauthorizedClient)
+	w.expectError("a client that is not registered for it", out, err, oauth.UnauthorizedClient)
 	for field, r := range map[string]*clients.Registration{
 		"token_exchange_subjects":      {ClientID: "x", AuthMethod: "none", GrantTypes: []string{exchange}, ExchangeSubjects: []string{api}},
 		"token_exchange_audiences":     {ClientID: "x", GrantTypes: []string{exchange}, ExchangeAudiences: []string{api}},

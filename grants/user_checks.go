@@ -12,8 +12,7 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// checkAuthorization checks that a grant's user, session, consent and assertion issuer still allow new tokens
-// (TOK-30 to TOK-33, TOK-36, WEB-09). It removes scopes that are no longer allowed from d. It saves the
+// checkAuthorization checks that a grant's user, session, consent and assertion issuer still allow new tokens. It removes scopes that are no longer allowed from d. It saves the
 // versions of the checked records in *seen, to detect concurrent changes. The client credentials grant skips
 // the checks.
 func (p *Pipeline) checkAuthorization(ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, d *Decision, seen *command.Decided) error {
@@ -138,12 +137,12 @@ func checkSubjectClient(v *state.View, tenant *state.Tenant, d *Decision) error 
 	return nil
 }
 
-// errUserDenied rejects a grant without revealing whether the user is unknown, disabled or locked (WEB-12).
+// errUserDenied rejects a grant without revealing whether the user is unknown, disabled or locked.
 var errUserDenied = oauth.InvalidGrant.With("the user may not sign in now, or the login has ended; start again")
 
 // checkAssertingIssuer verifies that the tenant still trusts the external issuer whose assertion the grant is
 // based on, if any. It stores the version of that issuer's record in seen.Issuer, so that the Raft state
-// machine can detect a concurrent change (TOK-32).
+// machine can detect a concurrent change.
 func checkAssertingIssuer(tenant *state.Tenant, d *Decision, seen *command.Decided) error {
 	if d.AssertedBy == nil {
 		return nil

@@ -63,13 +63,13 @@ func forEachWay(t *testing.T, test func(t *testing.T, w *testEnv, way workloadWa
 	}
 }
 
-// TestMissW1W2W3AWorkloadGetsItsTokenAgain checks that a JWT needs no client beside it (MISS-W1), works after a
-// restart and without a jti (MISS-W2), and gives no token that outlives it (MISS-W3).
-func TestMissW1W2W3AWorkloadGetsItsTokenAgain(t *testing.T) {
+// TestAWorkloadGetsItsTokenAgain checks that a JWT needs no client beside it, works after a
+// restart and without a jti, and gives no token that outlives it.
+func TestAWorkloadGetsItsTokenAgain(t *testing.T) {
 	t.Parallel()
 	forEachWay(t, func(t *testing.T, w *testEnv, way workloadWay) {
 		ends := w.Now().Unix() + 300
-		jwt := w.signAssertion("sub", "job", "jti", nil, "exp", float64(ends)+0.5) // MISS-T1
+		jwt := w.signAssertion("sub", "job", "jti", nil, "exp", float64(ends)+0.5)
 		for _, more := range [][]string{nil, nil, {"client_id", "jobs"}} {
 			out, err := way.send(w, jwt, more...)
 			if c := w.expectClaims(out, err); c["client_id"] != "jobs" || c["exp"] != float64(ends) || out.ExpiresIn > 300 || len(out.Refresh) != 0 {
@@ -82,8 +82,8 @@ func TestMissW1W2W3AWorkloadGetsItsTokenAgain(t *testing.T) {
 	})
 }
 
-// TestMissW2OneTime checks that one_time goes by the jti and covers every use of a JWT (MISS-W2).
-func TestMissW2OneTime(t *testing.T) {
+// TestOneTime checks that one_time goes by the jti and covers every use of a JWT.
+func TestOneTime(t *testing.T) {
 	t.Parallel()
 	forEachWay(t, func(t *testing.T, w *testEnv, first workloadWay) {
 		w.putTrustedIssuer(func(i *state.TrustedIssuer) { i.OneTime = true })
@@ -115,20 +115,20 @@ func TestTheRulesOfAnIssuerHoldInEveryWay(t *testing.T) {
 		out, err := way.send(w, good, "scope", "write")
 		w.expectError("a scope beyond the issuer's", out, err, oauth.InvalidScope)
 		out, err = way.send(w, good, "client_id", "other")
-		w.expectError("TOK-10 another client's id", out, err, oauth.InvalidClient)
+		w.expectError("another client's id", out, err, oauth.InvalidClient)
 		for name, jwt := range map[string]string{
-			"MISS-P19 a stranger's job": w.signAssertion("sub", "stranger"),
-			"another audience":          w.signAssertion("sub", "job", "aud", "https://vault.example"),
-			"another key":               newIDP(t, w.idp.issuer).sign(t, map[string]any{"alg": "ES256", "kid": "k1"}, w.assertionClaims("sub", "job")),
-			"JWT-24 a logout token":     w.signAssertion("sub", "job", "events", map[string]any{}),
-			"POP-10 bound to a key":     w.signAssertion("sub", "job", "cnf", map[string]string{"jkt": "x"}),
+			"a stranger's job": w.signAssertion("sub", "stranger"),
+			"another audience": w.signAssertion("sub", "job", "aud", "https://vault.example"),
+			"another key":      newIDP(t, w.idp.issuer).sign(t, map[string]any{"alg": "ES256", "kid": "k1"}, w.assertionClaims("sub", "job")),
+			"a logout token":   w.signAssertion("sub", "job", "events", map[string]any{}),
+			"bound to a key":   w.signAssertion("sub", "job", "cnf", map[string]string{"jkt": "x"}),
 		} {
 			out, err := way.send(w, jwt)
 			w.expectError(name, out, err, way.refused)
 		}
 		w.putTrustedIssuer(func(i *state.TrustedIssuer) { i.Disabled = true })
 		out, err = way.send(w, good)
-		w.expectError("TOK-32 a disabled issuer", out, err, way.refused)
+		w.expectError("a disabled issuer", out, err, way.refused)
 		no := false
 		w.createClient("unvetted", func(r *clients.Registration) { r.Vetted = &no })
 		w.createClient("disabled", func(r *clients.Registration) { r.Enabled = &no })
@@ -162,7 +162,7 @@ func TestClientMapping(t *testing.T) {
 }
 
 // TestASPIFFETokenNeedsNoIss checks that a JWT-SVID is trusted by the trust domain of its subject. Any other
-// JWT without iss gets an error that says so (MISS-W4).
+// JWT without iss gets an error that says so.
 func TestASPIFFETokenNeedsNoIss(t *testing.T) {
 	t.Parallel()
 	w := newWorkloadEnv(t)
@@ -183,13 +183,12 @@ func TestASPIFFETokenNeedsNoIss(t *testing.T) {
 	_, withoutClient := w.requestWithoutSecret(jwtBearer, "assertion", nameless)
 	for _, err := range []error{withClient, withoutClient} {
 		if !errors.Is(err, oauth.InvalidGrant) || !strings.Contains(err.Error(), "no iss claim") {
-			t.Errorf("MISS-W4: %v", err)
+			t.Errorf("%v", err)
 		}
 	}
 }
 
-// TestWithoutAuthenticationOnlyTrustedJWTsAreExchanged checks that a public client can exchange a workload's JWT
-// (MISS-W2), but no stolen token of this server.
+// TestWithoutAuthenticationOnlyTrustedJWTsAreExchanged checks that a public client can exchange a workload's JWT, but no stolen token of this server.
 func TestWithoutAuthenticationOnlyTrustedJWTsAreExchanged(t *testing.T) {
 	t.Parallel()
 	w := newWorkloadEnv(t)
@@ -214,9 +213,9 @@ func TestAUsersJWTAuthenticatesNoClient(t *testing.T) {
 	w.expectError("map_to_user", out, err, oauth.InvalidClient)
 }
 
-// TestMissW1W3SAMLAssertions checks that a SAML assertion needs no client beside it (MISS-W1), and that neither
-// token outlives the assertion (MISS-W3).
-func TestMissW1W3SAMLAssertions(t *testing.T) {
+// TestSAMLAssertions checks that a SAML assertion needs no client beside it, and that neither
+// token outlives the assertion.
+func TestSAMLAssertions(t *testing.T) {
 	t.Parallel()
 	w := newWorkloadEnv(t)
 	w.trustSAML(func(i *state.TrustedIssuer) { i.MapToUser = true })

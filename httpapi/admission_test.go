@@ -146,8 +146,8 @@ func (s *busyServer) queueOne(lane admission.Lane, path, form string) pendingReq
 	return s.queue(lane, 1, func(int) string { return rawPost(path, form) })[0]
 }
 
-// TestO8OthersPassAFlood lets only one batch of eight requests start. A request outside the flood must be in it.
-func TestO8OthersPassAFlood(t *testing.T) {
+// TestOthersPassAFlood lets only one batch of eight requests start. A request outside the flood must be in it.
+func TestOthersPassAFlood(t *testing.T) {
 	for name, flood := range map[string]func(i int) string{
 		"a client floods":         func(int) string { return rawPost("/oauth2/token", "client_id=flood&client_secret=right") },
 		"a stranger names orders": func(i int) string { return rawPost("/oauth2/token", fmt.Sprint("client_id=orders&client_secret=", i)) },
@@ -184,8 +184,8 @@ func TestO8OthersPassAFlood(t *testing.T) {
 	}
 }
 
-// TestO1RefusalsSayWhenToComeBack checks the refusal of each class, and that the connection stays usable.
-func TestO1RefusalsSayWhenToComeBack(t *testing.T) {
+// TestRefusalsSayWhenToComeBack checks the refusal of each class, and that the connection stays usable.
+func TestRefusalsSayWhenToComeBack(t *testing.T) {
 	for _, c := range []struct {
 		lane   admission.Lane
 		path   string

@@ -69,7 +69,7 @@ type CookieScope struct {
 
 // CookieScopeOf returns the scope of the server's cookies; secure tells whether the issuer uses HTTPS. A base
 // path limits the cookies to that path, so that other applications on the host do not receive them. The
-// prefix __Host- requires the path "/", so such cookies use __Secure- instead (WEB-04).
+// prefix __Host- requires the path "/", so such cookies use __Secure- instead.
 func CookieScopeOf(c *fasthttp.RequestCtx, secure bool) CookieScope {
 	base := BasePath(c)
 	scope := CookieScope{Path: base, Secure: secure}

@@ -11,7 +11,7 @@ import (
 
 // bypassChunkDecoder turns off fasthttp's decoding of a chunked body, so that a stricter decoder can read it.
 // fasthttp accepts unlimited chunk extensions and white space after a size, which can enable request
-// smuggling (HTT-04). Setting a huge Content-Length makes fasthttp pass on the raw bytes. As a side effect,
+// smuggling. Setting a huge Content-Length makes fasthttp pass on the raw bytes. As a side effect,
 // fasthttp closes the connection after the response.
 func bypassChunkDecoder(h *fasthttp.RequestHeader) fasthttp.RequestConfig {
 	if h.ContentLength() != -1 { // not chunked

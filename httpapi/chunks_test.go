@@ -11,7 +11,7 @@ import (
 	"testing/iotest"
 )
 
-func TestHTT04Chunks(t *testing.T) {
+func TestChunks(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name, raw, body string
@@ -83,9 +83,9 @@ func TestHTT04Chunks(t *testing.T) {
 	}
 }
 
-// FuzzHTT04Chunks checks that the decoder is stricter than the standard library's, and agrees with it on
+// FuzzChunks checks that the decoder is stricter than the standard library's, and agrees with it on
 // accepted input.
-func FuzzHTT04Chunks(f *testing.F) {
+func FuzzChunks(f *testing.F) {
 	for _, seed := range []string{
 		"5\r\nabcde\r\n0\r\n\r\n", "5;ext\r\nabcde\r\n0\r\n\r\n", "1\r\na\r\n0\r\nX-Sum: 1\r\n\r\n", "0\r\n\r\n",
 		"10\r\n0123456789abcdef\r\n0\r\n\r\nnext", "5 \r\nabcde\r\n0\r\n\r\n", "5\nabcde\n0\n\n", "",

@@ -59,7 +59,7 @@ func fetch(t *testing.T, client *http.Client, at string, headers ...string) stri
 }
 
 // TestWhoMayNameAClientsCertificate checks that only trusted proxies can pass a client certificate in a
-// header (POP-11).
+// header.
 func TestWhoMayNameAClientsCertificate(t *testing.T) {
 	t.Parallel()
 	pair, _ := selfSigned(t)
@@ -93,7 +93,7 @@ func TestWhoMayNameAClientsCertificate(t *testing.T) {
 	} {
 		s := start(t, httpapi.Config{Routes: certEchoRoutes(), Proxies: tt.proxies, ClientCerts: tt.certs})
 		if got := fetch(t, client, "http://"+s.addr+"/cert", tt.headers...); got != tt.want {
-			t.Errorf("POP-11: %s: %s, want %s", tt.name, got, tt.want)
+			t.Errorf("%s: %s, want %s", tt.name, got, tt.want)
 		}
 	}
 }

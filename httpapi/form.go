@@ -13,7 +13,7 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// maxParameters limits the number of parameters in a form or query (HTT-10). Even a token exchange with many
+// maxParameters limits the number of parameters in a form or query. Even a token exchange with many
 // resources needs far fewer.
 const maxParameters = 256
 

@@ -27,87 +27,87 @@ func TestGateRefuses(t *testing.T) {
 		name, raw string
 		status    []int
 	}{
-		{"HTT-01 Content-Length and chunked", rawTokenRequest("0\r\n\r\n"+next, "Content-Length: 5", "Transfer-Encoding: chunked"), []int{400}},
-		{"HTT-01 chunked and Content-Length", rawTokenRequest("0\r\n\r\n"+next, "Transfer-Encoding: chunked", "Content-Length: 5"), []int{400}},
-		{"HTT-02 identity", rawTokenRequest(next, "Transfer-Encoding: identity"), []int{400}},
-		{"HTT-02 gzip, chunked", rawTokenRequest("0\r\n\r\n", "Transfer-Encoding: gzip, chunked"), []int{400}},
-		{"HTT-02 chunked, chunked", rawTokenRequest("0\r\n\r\n", "Transfer-Encoding: chunked, chunked"), []int{400}},
-		{"HTT-02 two spaces before chunked", rawTokenRequest("0\r\n\r\n", "Transfer-Encoding:  chunked"), []int{400}},
-		{"HTT-02 a tab before chunked", rawTokenRequest("0\r\n\r\n", "Transfer-Encoding:\tchunked"), []int{400}},
-		{"HTT-02 a space after chunked", rawTokenRequest("0\r\n\r\n", "Transfer-Encoding: chunked "), []int{400}},
-		{"HTT-02 xchunked", rawTokenRequest("0\r\n\r\n", "Transfer-Encoding: xchunked"), []int{400}},
-		{"HTT-02 Chunked in capitals", rawTokenRequest("0\r\n\r\n", "Transfer-Encoding: CHUNKED"), []int{400}},
-		{"HTT-02 two Transfer-Encoding", rawTokenRequest("0\r\n\r\n", "Transfer-Encoding: chunked", "Transfer-Encoding: chunked"), []int{400}},
-		{"HTT-02 empty Transfer-Encoding", rawTokenRequest("", "Transfer-Encoding:"), []int{400}},
-		{"HTT-02 Transfer-Encoding on HTTP/1.0", rawRequest("POST /oauth2/token HTTP/1.0", "Host: a", "Transfer-Encoding: chunked", "", "0", "", next), []int{400}},
-		{"HTT-03 two equal lengths", rawTokenRequest("abcde", "Content-Length: 5", "Content-Length: 5"), []int{400}},
-		{"HTT-03 two lengths", rawTokenRequest("abcde", "Content-Length: 5", "Content-Length: 6"), []int{400}},
-		{"HTT-03 plus sign", rawTokenRequest("abcde", "Content-Length: +5"), []int{400}},
-		{"HTT-03 list", rawTokenRequest("abcde", "Content-Length: 5,5"), []int{400}},
-		{"HTT-03 hexadecimal", rawTokenRequest("abcde", "Content-Length: 0x5"), []int{400}},
-		{"HTT-03 spaces round it", rawTokenRequest("abcde", "Content-Length:  5 "), []int{400}},
-		{"HTT-03 negative", rawTokenRequest("abcde", "Content-Length: -1"), []int{400}},
-		{"HTT-03 two to the 63", rawTokenRequest("abcde", "Content-Length: 9223372036854775808"), []int{400}},
-		{"HTT-03 two to the 64 and 5", rawTokenRequest("abcde", "Content-Length: 18446744073709551621"), []int{400}},
-		{"HTT-03 empty", rawTokenRequest("abcde", "Content-Length: "), []int{400}},
-		{"HTT-04 an extension", rawTokenRequest("3;ext\r\na=b\r\n0\r\n\r\n"+next, "Transfer-Encoding: chunked"), []int{400}},
-		{"HTT-04 a huge extension", rawTokenRequest("3;"+strings.Repeat("e", 1<<20)+"\r\na=b\r\n0\r\n\r\n"+next, "Transfer-Encoding: chunked"), []int{400}},
-		{"HTT-04 a space after the size", rawTokenRequest("3 \r\na=b\r\n0\r\n\r\n"+next, "Transfer-Encoding: chunked"), []int{400}},
-		{"HTT-04 extension with a bare LF", rawTokenRequest("5;ext=\"\nabcde\r\n0\r\n\r\n"+next, "Transfer-Encoding: chunked"), []int{400}},
-		{"HTT-04 bare LF after the size", rawTokenRequest("5\nabcde\r\n0\r\n\r\n"+next, "Transfer-Encoding: chunked"), []int{400}},
-		{"HTT-04 0x size", rawTokenRequest("0x5\r\nabcde\r\n0\r\n\r\n", "Transfer-Encoding: chunked"), []int{400}},
-		{"HTT-04 negative size", rawTokenRequest("-1\r\nabcde\r\n0\r\n\r\n", "Transfer-Encoding: chunked"), []int{400}},
-		{"HTT-04 20 hex digits", rawTokenRequest("FFFFFFFFFFFFFFFFFFFF\r\nabcde\r\n0\r\n\r\n", "Transfer-Encoding: chunked"), []int{400}},
-		{"HTT-04 data longer than the size", rawTokenRequest("3\r\nabcde\r\n0\r\n\r\n"+next, "Transfer-Encoding: chunked"), []int{400}},
-		{"HTT-04 the last CRLF is missing", rawTokenRequest("5\r\na=b&c\r\n0\r\nX", "Transfer-Encoding: chunked"), []int{400, 408}},
-		{"HTT-04 trailer Content-Length", rawTokenRequest("3\r\na=b\r\n0\r\nContent-Length: 5\r\n\r\n"+next, "Transfer-Encoding: chunked"), []int{400}},
-		{"HTT-04 trailer Authorization", rawTokenRequest("3\r\na=b\r\n0\r\nAuthorization: Basic eA==\r\n\r\n"+next, "Transfer-Encoding: chunked"), []int{400}},
-		{"HTT-04 trailer Host", rawTokenRequest("3\r\na=b\r\n0\r\nHost: b\r\n\r\n"+next, "Transfer-Encoding: chunked"), []int{400}},
-		{"HTT-04 a million one-byte chunks", rawTokenRequest(strings.Repeat("1\r\na\r\n", 1_000_000)+"0\r\n\r\n", "Transfer-Encoding: chunked"), []int{400}},
-		{"HTT-04 what follows a chunked body is not served", rawTokenRequest("3\r\na=b\r\n0\r\n\r\n"+next, "Transfer-Encoding: chunked"), []int{200}},
-		{"HTT-04 chunks of a GET, and what follows", rawRequest("GET /plain HTTP/1.1", "Host: a", "Transfer-Encoding: chunked", "", "3", "abc", "0", "", next), []int{200}},
-		{"HTT-05 space before the colon", get("Host: a", "Content-Length : 5"), []int{400}},
-		{"HTT-05 tab before the name", get("\tHost: a"), []int{400}},
-		{"HTT-05 folded line", get("Host: a", "X-A: b", " c"), []int{400}},
-		{"HTT-05 folded line with a tab", get("Host: a", "X-A: b", "\tc"), []int{400}},
-		{"HTT-05 NUL in a name", get("Host: a", "Foo\x00: a"), []int{400}},
-		{"HTT-05 NUL in a value", get("Host: a", "Foo: a\x00b"), []int{400}},
-		{"HTT-05 bare CR in a value", get("Host: a", "Foo: a\rb"), []int{400}},
-		{"HTT-05 bare LF as line end", "GET /plain HTTP/1.1\r\nHost: a\nX: y\r\n\r\n" + next, []int{400}},
-		{"HTT-05 no colon", get("Host: a", "Foo"), []int{400}},
-		{"HTT-05 no name", get("Host: a", ": b"), []int{400}},
-		{"HTT-05 underscore twin of Content-Length", get("Host: a", "content_length: 5"), []int{400}},
-		{"HTT-05 underscore twin of Transfer-Encoding", get("Host: a", "Transfer_Encoding: chunked"), []int{400}},
-		{"HTT-05 8-bit name", get("Host: a", "F\xf6\xf6: a"), []int{400}},
-		{"HTT-06 no Host", get("Accept: */*"), []int{400}},
-		{"HTT-06 no Host on HTTP/1.0", rawRequest("GET /plain HTTP/1.0", "Accept: */*", "", ""), []int{400}},
-		{"HTT-06 two Hosts", get("Host: a", "Host: a"), []int{400}},
-		{"HTT-06 empty Host", get("Host: "), []int{400}},
-		{"HTT-06 Host list", get("Host: a,b"), []int{400}},
-		{"HTT-06 Host with user", get("Host: a@b"), []int{400}},
-		{"HTT-06 Host with a path", get("Host: a/b"), []int{400}},
-		{"HTT-06 Host with a junk port", get("Host: a:b"), []int{400}},
-		{"HTT-06 absolute form", rawRequest("GET http://evil/plain HTTP/1.1", "Host: a", "", next), []int{400}},
-		{"HTT-06 OPTIONS *", rawRequest("OPTIONS * HTTP/1.1", "Host: a", "", next), []int{400}},
-		{"HTT-06 CONNECT", rawRequest("CONNECT a:1 HTTP/1.1", "Host: a", "", next), []int{400, 405}},
-		{"HTT-06 TRACE", rawRequest("TRACE /plain HTTP/1.1", "Host: a", "", next), []int{405}},
-		{"HTT-06 lower-case method", rawRequest("get /plain HTTP/1.1", "Host: a", "", next), []int{400}},
-		{"HTT-06 mixed-case method", rawRequest("gEt /plain HTTP/1.1", "Host: a", "", next), []int{400}},
-		{"HTT-06 method of 1 KiB", rawRequest(strings.Repeat("A", 1024)+" /plain HTTP/1.1", "Host: a", "", next), []int{400}},
-		{"HTT-06 HTTP/1.2", rawRequest("GET /plain HTTP/1.2", "Host: a", "", next), []int{400}},
-		{"HTT-06 HTTP/0.9", "GET /plain\r\n\r\n", []int{400}},
-		{"HTT-06 HTTP/2 preface", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", []int{400}},
-		{"HTT-07 unknown expectation", rawTokenRequest("a=b", "Content-Length: 3", "Expect: x"), []int{417}},
-		{"HTT-07 two expectations", rawTokenRequest("a=b", "Content-Length: 3", "Expect: 100-continue", "Expect: 100-continue"), []int{400}},
-		{"HTT-10 request line of 10 KiB", rawRequest("GET /plain?"+strings.Repeat("a", 10<<10)+" HTTP/1.1", "Host: a", "", ""), []int{414}},
-		{"HTT-10 request line of 64 KiB", rawRequest("GET /"+strings.Repeat("a", 64<<10)+" HTTP/1.1", "Host: a", "", ""), []int{414, 431}},
-		{"HTT-10 header of 1 MiB", get("Host: a", "X: "+strings.Repeat("a", 1<<20)), []int{431}},
-		{"HTT-10 200 headers", get("Host: a" + strings.Repeat("\r\nX-A: b", 200)), []int{431}},
-		{"HTT-10 10 000 headers", get("Host: a" + strings.Repeat("\r\nX-A: b", 10_000)), []int{431}},
-		{"HTT-10 body one byte too long", rawTokenRequest(strings.Repeat("a", 64<<10+1), "Content-Length: 65537"), []int{413}},
-		{"HTT-10 body of 4 MiB and 1", rawTokenRequest(strings.Repeat("a", 4<<20+1), fmt.Sprintf("Content-Length: %d", 4<<20+1)), []int{413}},
-		{"HTT-10 chunked body of 70 kB", rawTokenRequest("11170\r\n"+strings.Repeat("a", 70_000)+"\r\n0\r\n\r\n", "Transfer-Encoding: chunked"), []int{413}},
-		{"HTT-10 Content-Encoding gzip", rawTokenRequest("abc", "Content-Length: 3", "Content-Encoding: gzip"), []int{415}},
+		{"Content-Length and chunked", rawTokenRequest("0\r\n\r\n"+next, "Content-Length: 5", "Transfer-Encoding: chunked"), []int{400}},
+		{"chunked and Content-Length", rawTokenRequest("0\r\n\r\n"+next, "Transfer-Encoding: chunked", "Content-Length: 5"), []int{400}},
+		{"identity", rawTokenRequest(next, "Transfer-Encoding: identity"), []int{400}},
+		{"gzip, chunked", rawTokenRequest("0\r\n\r\n", "Transfer-Encoding: gzip, chunked"), []int{400}},
+		{"chunked, chunked", rawTokenRequest("0\r\n\r\n", "Transfer-Encoding: chunked, chunked"), []int{400}},
+		{"two spaces before chunked", rawTokenRequest("0\r\n\r\n", "Transfer-Encoding:  chunked"), []int{400}},
+		{"a tab before chunked", rawTokenRequest("0\r\n\r\n", "Transfer-Encoding:\tchunked"), []int{400}},
+		{"a space after chunked", rawTokenRequest("0\r\n\r\n", "Transfer-Encoding: chunked "), []int{400}},
+		{"xchunked", rawTokenRequest("0\r\n\r\n", "Transfer-Encoding: xchunked"), []int{400}},
+		{"Chunked in capitals", rawTokenRequest("0\r\n\r\n", "Transfer-Encoding: CHUNKED"), []int{400}},
+		{"two Transfer-Encoding", rawTokenRequest("0\r\n\r\n", "Transfer-Encoding: chunked", "Transfer-Encoding: chunked"), []int{400}},
+		{"empty Transfer-Encoding", rawTokenRequest("", "Transfer-Encoding:"), []int{400}},
+		{"Transfer-Encoding on HTTP/1.0", rawRequest("POST /oauth2/token HTTP/1.0", "Host: a", "Transfer-Encoding: chunked", "", "0", "", next), []int{400}},
+		{"two equal lengths", rawTokenRequest("abcde", "Content-Length: 5", "Content-Length: 5"), []int{400}},
+		{"two lengths", rawTokenRequest("abcde", "Content-Length: 5", "Content-Length: 6"), []int{400}},
+		{"plus sign", rawTokenRequest("abcde", "Content-Length: +5"), []int{400}},
+		{"list", rawTokenRequest("abcde", "Content-Length: 5,5"), []int{400}},
+		{"hexadecimal", rawTokenRequest("abcde", "Content-Length: 0x5"), []int{400}},
+		{"spaces round it", rawTokenRequest("abcde", "Content-Length:  5 "), []int{400}},
+		{"negative", rawTokenRequest("abcde", "Content-Length: -1"), []int{400}},
+		{"two to the 63", rawTokenRequest("abcde", "Content-Length: 9223372036854775808"), []int{400}},
+		{"two to the 64 and 5", rawTokenRequest("abcde", "Content-Length: 18446744073709551621"), []int{400}},
+		{"empty", rawTokenRequest("abcde", "Content-Length: "), []int{400}},
+		{"an extension", rawTokenRequest("3;ext\r\na=b\r\n0\r\n\r\n"+next, "Transfer-Encoding: chunked"), []int{400}},
+		{"a huge extension", rawTokenRequest("3;"+strings.Repeat("e", 1<<20)+"\r\na=b\r\n0\r\n\r\n"+next, "Transfer-Encoding: chunked"), []int{400}},
+		{"a space after the size", rawTokenRequest("3 \r\na=b\r\n0\r\n\r\n"+next, "Transfer-Encoding: chunked"), []int{400}},
+		{"extension with a bare LF", rawTokenRequest("5;ext=\"\nabcde\r\n0\r\n\r\n"+next, "Transfer-Encoding: chunked"), []int{400}},
+		{"bare LF after the size", rawTokenRequest("5\nabcde\r\n0\r\n\r\n"+next, "Transfer-Encoding: chunked"), []int{400}},
+		{"0x size", rawTokenRequest("0x5\r\nabcde\r\n0\r\n\r\n", "Transfer-Encoding: chunked"), []int{400}},
+		{"negative size", rawTokenRequest("-1\r\nabcde\r\n0\r\n\r\n", "Transfer-Encoding: chunked"), []int{400}},
+		{"20 hex digits", rawTokenRequest("FFFFFFFFFFFFFFFFFFFF\r\nabcde\r\n0\r\n\r\n", "Transfer-Encoding: chunked"), []int{400}},
+		{"data longer than the size", rawTokenRequest("3\r\nabcde\r\n0\r\n\r\n"+next, "Transfer-Encoding: chunked"), []int{400}},
+		{"the last CRLF is missing", rawTokenRequest("5\r\na=b&c\r\n0\r\nX", "Transfer-Encoding: chunked"), []int{400, 408}},
+		{"trailer Content-Length", rawTokenRequest("3\r\na=b\r\n0\r\nContent-Length: 5\r\n\r\n"+next, "Transfer-Encoding: chunked"), []int{400}},
+		{"trailer Authorization", rawTokenRequest("3\r\na=b\r\n0\r\nAuthorization: Basic eA==\r\n\r\n"+next, "Transfer-Encoding: chunked"), []int{400}},
+		{"trailer Host", rawTokenRequest("3\r\na=b\r\n0\r\nHost: b\r\n\r\n"+next, "Transfer-Encoding: chunked"), []int{400}},
+		{"a million one-byte chunks", rawTokenRequest(strings.Repeat("1\r\na\r\n", 1_000_000)+"0\r\n\r\n", "Transfer-Encoding: chunked"), []int{400}},
+		{"what follows a chunked body is not served", rawTokenRequest("3\r\na=b\r\n0\r\n\r\n"+next, "Transfer-Encoding: chunked"), []int{200}},
+		{"chunks of a GET, and what follows", rawRequest("GET /plain HTTP/1.1", "Host: a", "Transfer-Encoding: chunked", "", "3", "abc", "0", "", next), []int{200}},
+		{"space before the colon", get("Host: a", "Content-Length : 5"), []int{400}},
+		{"tab before the name", get("\tHost: a"), []int{400}},
+		{"folded line", get("Host: a", "X-A: b", " c"), []int{400}},
+		{"folded line with a tab", get("Host: a", "X-A: b", "\tc"), []int{400}},
+		{"NUL in a name", get("Host: a", "Foo\x00: a"), []int{400}},
+		{"NUL in a value", get("Host: a", "Foo: a\x00b"), []int{400}},
+		{"bare CR in a value", get("Host: a", "Foo: a\rb"), []int{400}},
+		{"bare LF as line end", "GET /plain HTTP/1.1\r\nHost: a\nX: y\r\n\r\n" + next, []int{400}},
+		{"no colon", get("Host: a", "Foo"), []int{400}},
+		{"no name", get("Host: a", ": b"), []int{400}},
+		{"underscore twin of Content-Length", get("Host: a", "content_length: 5"), []int{400}},
+		{"underscore twin of Transfer-Encoding", get("Host: a", "Transfer_Encoding: chunked"), []int{400}},
+		{"8-bit name", get("Host: a", "F\xf6\xf6: a"), []int{400}},
+		{"no Host", get("Accept: */*"), []int{400}},
+		{"no Host on HTTP/1.0", rawRequest("GET /plain HTTP/1.0", "Accept: */*", "", ""), []int{400}},
+		{"two Hosts", get("Host: a", "Host: a"), []int{400}},
+		{"empty Host", get("Host: "), []int{400}},
+		{"Host list", get("Host: a,b"), []int{400}},
+		{"Host with user", get("Host: a@b"), []int{400}},
+		{"Host with a path", get("Host: a/b"), []int{400}},
+		{"Host with a junk port", get("Host: a:b"), []int{400}},
+		{"absolute form", rawRequest("GET http://evil/plain HTTP/1.1", "Host: a", "", next), []int{400}},
+		{"OPTIONS *", rawRequest("OPTIONS * HTTP/1.1", "Host: a", "", next), []int{400}},
+		{"CONNECT", rawRequest("CONNECT a:1 HTTP/1.1", "Host: a", "", next), []int{400, 405}},
+		{"TRACE", rawRequest("TRACE /plain HTTP/1.1", "Host: a", "", next), []int{405}},
+		{"lower-case method", rawRequest("get /plain HTTP/1.1", "Host: a", "", next), []int{400}},
+		{"mixed-case method", rawRequest("gEt /plain HTTP/1.1", "Host: a", "", next), []int{400}},
+		{"method of 1 KiB", rawRequest(strings.Repeat("A", 1024)+" /plain HTTP/1.1", "Host: a", "", next), []int{400}},
+		{"HTTP/1.2", rawRequest("GET /plain HTTP/1.2", "Host: a", "", next), []int{400}},
+		{"HTTP/0.9", "GET /plain\r\n\r\n", []int{400}},
+		{"HTTP/2 preface", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", []int{400}},
+		{"unknown expectation", rawTokenRequest("a=b", "Content-Length: 3", "Expect: x"), []int{417}},
+		{"two expectations", rawTokenRequest("a=b", "Content-Length: 3", "Expect: 100-continue", "Expect: 100-continue"), []int{400}},
+		{"request line of 10 KiB", rawRequest("GET /plain?"+strings.Repeat("a", 10<<10)+" HTTP/1.1", "Host: a", "", ""), []int{414}},
+		{"request line of 64 KiB", rawRequest("GET /"+strings.Repeat("a", 64<<10)+" HTTP/1.1", "Host: a", "", ""), []int{414, 431}},
+		{"header of 1 MiB", get("Host: a", "X: "+strings.Repeat("a", 1<<20)), []int{431}},
+		{"200 headers", get("Host: a" + strings.Repeat("\r\nX-A: b", 200)), []int{431}},
+		{"10 000 headers", get("Host: a" + strings.Repeat("\r\nX-A: b", 10_000)), []int{431}},
+		{"body one byte too long", rawTokenRequest(strings.Repeat("a", 64<<10+1), "Content-Length: 65537"), []int{413}},
+		{"body of 4 MiB and 1", rawTokenRequest(strings.Repeat("a", 4<<20+1), fmt.Sprintf("Content-Length: %d", 4<<20+1)), []int{413}},
+		{"chunked body of 70 kB", rawTokenRequest("11170\r\n"+strings.Repeat("a", 70_000)+"\r\n0\r\n\r\n", "Transfer-Encoding: chunked"), []int{413}},
+		{"Content-Encoding gzip", rawTokenRequest("abc", "Content-Length: 3", "Content-Encoding: gzip"), []int{415}},
 		{"measured: two Authorization headers", rawTokenRequest("a=b", "Content-Length: 3", "Authorization: Basic eA==", "Authorization: Basic eQ=="), []int{400}},
 		{"measured: two DPoP headers", rawTokenRequest("a=b", "Content-Length: 3", "DPoP: a", "dpop: b"), []int{400}},
 		{"two Content-Type headers", rawTokenRequest("a=b", "Content-Length: 3", "Content-Type: application/json"), []int{400}},
@@ -150,13 +150,13 @@ func TestGateAccepts(t *testing.T) {
 		{"a plain POST", rawTokenRequest("grant_type=a", "Content-Length: 12"), 200},
 		{"a body of exactly the limit", rawTokenRequest("canary="+strings.Repeat("a", 64<<10-7), "Content-Length: 65536"), 200},
 		{"a chunked POST", rawTokenRequest("4\r\na=b&\r\n3\r\nc=d\r\n0\r\n\r\n", "Transfer-Encoding: chunked"), 200},
-		{"HTT-04 a harmless trailer is read and dropped", rawTokenRequest("3\r\na=b\r\n0\r\nX-Sum: 1\r\n\r\n", "Transfer-Encoding: chunked"), 200},
+		{"a harmless trailer is read and dropped", rawTokenRequest("3\r\na=b\r\n0\r\nX-Sum: 1\r\n\r\n", "Transfer-Encoding: chunked"), 200},
 		{"HTTP/1.0 with a Host, as nginx sends it", rawRequest("GET /plain HTTP/1.0", "Host: a", "", ""), 200},
 		{"an IPv6 Host", rawRequest("GET /plain HTTP/1.1", "Host: [::1]:9763", "", ""), 200},
 		{"a Host with a port", rawRequest("GET /plain HTTP/1.1", "Host: localhost:9763", "", ""), 200},
 		{"HEAD is served by GET's route", rawRequest("HEAD /plain HTTP/1.1", "Host: a", "", ""), 200},
-		{"HTT-07 Upgrade: h2c, which Java sends, is ignored", rawRequest("GET /plain HTTP/1.1", "Host: a", "Connection: Upgrade, HTTP2-Settings", "Upgrade: h2c", "HTTP2-Settings: AAEAAEAAAAIAAAABAAMAAABkAAQBAAAAAAUAAEAA", "", ""), 200},
-		{"HTT-07 a body on GET is read, not left as the next request", rawRequest("GET /plain HTTP/1.1", "Host: a", "Content-Length: 3", "", "abc"), 200},
+		{"Upgrade: h2c, which Java sends, is ignored", rawRequest("GET /plain HTTP/1.1", "Host: a", "Connection: Upgrade, HTTP2-Settings", "Upgrade: h2c", "HTTP2-Settings: AAEAAEAAAAIAAAABAAMAAABkAAQBAAAAAAUAAEAA", "", ""), 200},
+		{"a body on GET is read, not left as the next request", rawRequest("GET /plain HTTP/1.1", "Host: a", "Content-Length: 3", "", "abc"), 200},
 		{"a query on a GET", rawRequest("GET /plain?a=b&c=%20 HTTP/1.1", "Host: a", "", ""), 200},
 	}
 	for _, tt := range tests {
@@ -170,9 +170,9 @@ func TestGateAccepts(t *testing.T) {
 	}
 }
 
-// TestHTT04TheRefusalIsHeard checks that the error reaches a client that sends all of a long malformed body
+// TestTheRefusalIsHeard checks that the error reaches a client that sends all of a long malformed body
 // before reading.
-func TestHTT04TheRefusalIsHeard(t *testing.T) {
+func TestTheRefusalIsHeard(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
 	for name, body := range map[string]string{
@@ -188,9 +188,9 @@ func TestHTT04TheRefusalIsHeard(t *testing.T) {
 	}
 }
 
-// TestHTT07ContinueIsAsked checks that with Expect: 100-continue, the final response follows the interim one,
+// TestContinueIsAsked checks that with Expect: 100-continue, the final response follows the interim one,
 // and a rejection comes before the body is requested.
-func TestHTT07ContinueIsAsked(t *testing.T) {
+func TestContinueIsAsked(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
 	got := sendRaw(t, s.addr, rawTokenRequest("grant_type=a", "Content-Length: 12", "Expect: 100-continue"), 2)
@@ -207,8 +207,8 @@ func TestHTT07ContinueIsAsked(t *testing.T) {
 	}
 }
 
-// TestHTT07ContinueNeverSends checks that a client that sends Expect but no body is disconnected.
-func TestHTT07ContinueNeverSends(t *testing.T) {
+// TestContinueNeverSends checks that a client that sends Expect but no body is disconnected.
+func TestContinueNeverSends(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		began := time.Now()
@@ -225,8 +225,8 @@ func TestHTT07ContinueNeverSends(t *testing.T) {
 	})
 }
 
-// TestHTT09SlowHeadersAndBodyAreDropped: ReadTimeout bounds a whole request.
-func TestHTT09SlowHeadersAndBodyAreDropped(t *testing.T) {
+// TestSlowHeadersAndBodyAreDropped: ReadTimeout bounds a whole request.
+func TestSlowHeadersAndBodyAreDropped(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		for _, raw := range []string{"GET /plain HT", "GET /plain HTTP/1.1\r\nHost: a\r\nX-", rawTokenRequest("a=", "Content-Length: 100"), rawTokenRequest("5\r\na", "Transfer-Encoding: chunked")} {

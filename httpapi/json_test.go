@@ -24,7 +24,7 @@ type inner struct {
 	Kind string `json:"kind"`
 }
 
-func TestHTT13DecodeJSON(t *testing.T) {
+func TestDecodeJSON(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name, body string
@@ -36,8 +36,8 @@ func TestHTT13DecodeJSON(t *testing.T) {
 		{name: "nothing", body: ``, detail: "empty"},
 		{name: "white space only", body: " \n", detail: "empty"},
 		{name: "an unknown member", body: `{"client":"a"}`, field: "client", detail: "unknown field"},
-		{name: "ADM-04 an unknown member inside", body: `{"inner":[{"kind":"a"},{"kind":"b","secret_hash":"c"}]}`, field: "inner[1].secret_hash", detail: "unknown field"},
-		{name: "ADM-04 an unknown member of a map's value", body: `{"labels":{"l":{"x":1}}}`, field: "labels.l.x", detail: "unknown field"},
+		{name: "an unknown member inside", body: `{"inner":[{"kind":"a"},{"kind":"b","secret_hash":"c"}]}`, field: "inner[1].secret_hash", detail: "unknown field"},
+		{name: "an unknown member of a map's value", body: `{"labels":{"l":{"x":1}}}`, field: "labels.l.x", detail: "unknown field"},
 		{name: "another letter case is unknown", body: `{"Client_Name":"a"}`, field: "Client_Name", detail: "unknown field"},
 		{name: "a member twice", body: `{"client_name":"a","client_name":"b"}`, field: "client_name", detail: "twice"},
 		{name: "a member twice in another letter case", body: `{"any":{"a":1,"A":2}}`, field: "any.A", detail: "twice"},

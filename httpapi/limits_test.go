@@ -23,9 +23,9 @@ func dial(t *testing.T, addr string) net.Conn {
 	return conn
 }
 
-// TestHTT09ConnectionsAreBounded checks the limits on connections per address, requests per connection, idle
+// TestConnectionsAreBounded checks the limits on connections per address, requests per connection, idle
 // time, and clients that do not read.
-func TestHTT09ConnectionsAreBounded(t *testing.T) {
+func TestConnectionsAreBounded(t *testing.T) {
 	t.Parallel()
 	plain := rawRequest("GET /plain HTTP/1.1", "Host: a", "", "")
 

@@ -11,7 +11,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 )
 
-// TestPaths checks that the router uses only the raw path (ADM-02, ADM-03).
+// TestPaths checks that the router uses only the raw path.
 func TestPaths(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
@@ -29,37 +29,37 @@ func TestPaths(t *testing.T) {
 		{"a tenant's path", "GET", "/t/acme/admin/v1/clients/c1", 200, "acme c1"},
 		{"RFC 8414 §3.1 form", "GET", "/.well-known/oauth-authorization-server/t/acme", 200, "acme "},
 		{"RFC 8414 form of a reserved tenant", "GET", "/.well-known/oauth-authorization-server/t/default", 404, ""},
-		{"ADM-03 default lives at the root only", "GET", "/t/default/admin/v1/clients/c1", 404, ""},
-		{"ADM-03 Default", "GET", "/t/Default/admin/v1/clients/c1", 404, ""},
-		{"ADM-03 reserved: t", "GET", "/t/t/admin/v1/clients/c1", 404, ""},
-		{"ADM-03 reserved: admin", "GET", "/t/admin/admin/v1/clients/c1", 404, ""},
-		{"ADM-03 reserved: .well-known", "GET", "/t/.well-known/admin/v1/clients/c1", 404, ""},
-		{"ADM-03 Cyrillic letter", "GET", "/t/%D0%B0cme/admin/v1/clients/c1", 404, ""},
-		{"ADM-03 raw Cyrillic letter", "GET", "/t/\xd0\xb0cme/admin/v1/clients/c1", 400, ""},
-		{"ADM-03 zero-width space", "GET", "/t/acme%E2%80%8B/admin/v1/clients/c1", 404, ""},
-		{"ADM-03 64 letters", "GET", "/t/" + strings.Repeat("a", 64) + "/admin/v1/clients/c1", 404, ""},
-		{"ADM-03 63 letters", "GET", "/t/" + strings.Repeat("a", 63) + "/admin/v1/clients/c1", 200, strings.Repeat("a", 63) + " c1"},
-		{"ADM-03 a domain", "GET", "/t/acme.example/admin/v1/clients/c1", 200, "acme.example c1"},
-		{"ADM-03 two dots", "GET", "/t/acme..example/admin/v1/clients/c1", 404, ""},
-		{"ADM-03 punycode behind a dot", "GET", "/t/a.xn--acme/admin/v1/clients/c1", 404, ""},
-		{"ADM-03 punycode", "GET", "/t/xn--acme/admin/v1/clients/c1", 404, ""},
-		{"ADM-02 dot segments", "GET", "/t/acme/../default/", 400, ""},
-		{"ADM-02 one dot", "GET", "/./plain", 400, ""},
-		{"ADM-02 encoded dots", "GET", "/t/%2e%2e/", 400, ""},
-		{"ADM-02 encoded slash", "GET", "/t/acme%2fadmin", 400, ""},
-		{"ADM-02 encoded slash in a segment", "GET", "/admin/v1/clients/a%2Fb", 400, ""},
-		{"ADM-02 doubled slash", "GET", "//admin", 400, ""},
-		{"ADM-02 path parameter", "GET", "/t/acme;x/admin/v1/clients/c1", 400, ""},
-		{"ADM-02 backslash", "GET", "/admin\\v1", 400, ""},
-		{"ADM-02 encoded backslash", "GET", "/admin/v1/clients/%5c", 400, ""},
-		{"ADM-02 double encoding", "GET", "/t/%252e%252e/admin", 400, ""},
-		{"ADM-02 upper case", "GET", "/PLAIN", 404, ""},
-		{"ADM-02 trailing dot", "GET", "/plain.", 404, ""},
-		{"ADM-02 empty tenant", "GET", "/t//plain", 400, ""},
-		{"ADM-02 no tenant", "GET", "/t/", 404, ""},
-		{"ADM-02 an encoded letter", "POST", "/oauth2/%74oken", 400, ""},
-		{"ADM-02 capitals in the token endpoint", "POST", "/OAUTH2/token", 404, ""},
-		{"ADM-02 slash after the token endpoint", "POST", "/oauth2/token/", 404, ""},
+		{"default lives at the root only", "GET", "/t/default/admin/v1/clients/c1", 404, ""},
+		{"Default", "GET", "/t/Default/admin/v1/clients/c1", 404, ""},
+		{"reserved: t", "GET", "/t/t/admin/v1/clients/c1", 404, ""},
+		{"reserved: admin", "GET", "/t/admin/admin/v1/clients/c1", 404, ""},
+		{"reserved: .well-known", "GET", "/t/.well-known/admin/v1/clients/c1", 404, ""},
+		{"Cyrillic letter", "GET", "/t/%D0%B0cme/admin/v1/clients/c1", 404, ""},
+		{"raw Cyrillic letter", "GET", "/t/\xd0\xb0cme/admin/v1/clients/c1", 400, ""},
+		{"zero-width space", "GET", "/t/acme%E2%80%8B/admin/v1/clients/c1", 404, ""},
+		{"64 letters", "GET", "/t/" + strings.Repeat("a", 64) + "/admin/v1/clients/c1", 404, ""},
+		{"63 letters", "GET", "/t/" + strings.Repeat("a", 63) + "/admin/v1/clients/c1", 200, strings.Repeat("a", 63) + " c1"},
+		{"a domain", "GET", "/t/acme.example/admin/v1/clients/c1", 200, "acme.example c1"},
+		{"two dots", "GET", "/t/acme..example/admin/v1/clients/c1", 404, ""},
+		{"punycode behind a dot", "GET", "/t/a.xn--acme/admin/v1/clients/c1", 404, ""},
+		{"punycode", "GET", "/t/xn--acme/admin/v1/clients/c1", 404, ""},
+		{"dot segments", "GET", "/t/acme/../default/", 400, ""},
+		{"one dot", "GET", "/./plain", 400, ""},
+		{"encoded dots", "GET", "/t/%2e%2e/", 400, ""},
+		{"encoded slash", "GET", "/t/acme%2fadmin", 400, ""},
+		{"encoded slash in a segment", "GET", "/admin/v1/clients/a%2Fb", 400, ""},
+		{"doubled slash", "GET", "//admin", 400, ""},
+		{"path parameter", "GET", "/t/acme;x/admin/v1/clients/c1", 400, ""},
+		{"backslash", "GET", "/admin\\v1", 400, ""},
+		{"encoded backslash", "GET", "/admin/v1/clients/%5c", 400, ""},
+		{"double encoding", "GET", "/t/%252e%252e/admin", 400, ""},
+		{"upper case", "GET", "/PLAIN", 404, ""},
+		{"trailing dot", "GET", "/plain.", 404, ""},
+		{"empty tenant", "GET", "/t//plain", 400, ""},
+		{"no tenant", "GET", "/t/", 404, ""},
+		{"an encoded letter", "POST", "/oauth2/%74oken", 400, ""},
+		{"capitals in the token endpoint", "POST", "/OAUTH2/token", 404, ""},
+		{"slash after the token endpoint", "POST", "/oauth2/token/", 404, ""},
 		{"measured: everything at once", "GET", "/t/acme/..%2f..//admin/%2e%2e/x", 400, ""},
 		{"measured: NUL", "GET", "/a%00b", 400, ""},
 		{"a malformed escape", "GET", "/admin/v1/clients/%zz", 400, ""},
@@ -81,7 +81,7 @@ func TestPaths(t *testing.T) {
 	}
 }
 
-func TestTOK01WrongMethodSaysAllow(t *testing.T) {
+func TestWrongMethodSaysAllow(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
 	tests := []struct{ name, line, allow, contentType string }{
@@ -190,8 +190,8 @@ func TestNewRefusesBadTables(t *testing.T) {
 	}
 }
 
-// TestHTT16LabelsAreFixed checks that hooks receive the route pattern, never the requested path.
-func TestHTT16LabelsAreFixed(t *testing.T) {
+// TestLabelsAreFixed checks that hooks receive the route pattern, never the requested path.
+func TestLabelsAreFixed(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
 	for i := range 20 {

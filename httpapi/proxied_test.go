@@ -14,7 +14,7 @@ import (
 )
 
 // TestHeadersWithUnderscores checks that a header name may have an underscore, and that such a header never
-// stands for the name with dashes (MISS-C13).
+// stands for the name with dashes.
 func TestHeadersWithUnderscores(t *testing.T) {
 	t.Parallel()
 	echo := func(c *fasthttp.RequestCtx, _ *state.View) error {
@@ -31,7 +31,7 @@ func TestHeadersWithUnderscores(t *testing.T) {
 }
 
 // TestDeclaredLengthIsRejectedWithoutTheBody checks that the response does not wait for a body that never
-// comes, and that the body is never read as another request (MISS-C16).
+// comes, and that the body is never read as another request.
 func TestDeclaredLengthIsRejectedWithoutTheBody(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{Limits: httpapi.Limits{ReadTimeout: time.Hour}})
@@ -47,7 +47,7 @@ func TestDeclaredLengthIsRejectedWithoutTheBody(t *testing.T) {
 	}
 }
 
-// TestBasePathIsOptional checks routes and link prefixes under an issuer with a path (MISS-X1).
+// TestBasePathIsOptional checks routes and link prefixes under an issuer with a path.
 func TestBasePathIsOptional(t *testing.T) {
 	t.Parallel()
 	const metadata = "/.well-known/oauth-authorization-server"
@@ -80,7 +80,7 @@ func TestBasePathIsOptional(t *testing.T) {
 }
 
 // TestUnusedCertificateHeadersAreLogged checks that the log says once why a header was not used, and does not
-// quote the header (MISS-X3).
+// quote the header.
 func TestUnusedCertificateHeadersAreLogged(t *testing.T) {
 	t.Parallel()
 	client := &http.Client{}

@@ -23,7 +23,7 @@ func (p Proxies) containsAddr(a netip.Addr) bool {
 }
 
 // ClientIP returns the caller's IP address, for rate limits and logs. If the peer is a trusted proxy, it
-// returns the right-most address in X-Forwarded-For that is not a trusted proxy (HTT-14). Entries further
+// returns the right-most address in X-Forwarded-For that is not a trusted proxy. Entries further
 // left can be forged. Host names are never resolved.
 func ClientIP(c *fasthttp.RequestCtx) string {
 	peer, ok := netip.AddrFromSlice(c.RemoteIP())

@@ -13,9 +13,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-// TestHTT14WhoIsBelievedAboutAddresses checks that the client address is the rightmost hop that is not a
+// TestWhoIsBelievedAboutAddresses checks that the client address is the rightmost hop that is not a
 // trusted proxy.
-func TestHTT14WhoIsBelievedAboutAddresses(t *testing.T) {
+func TestWhoIsBelievedAboutAddresses(t *testing.T) {
 	t.Parallel()
 	routes := []httpapi.Route{{Method: "GET", Path: "/who", Read: state.Local, Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
 		c.SetBodyString(httpapi.ClientIP(c))

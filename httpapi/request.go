@@ -156,7 +156,7 @@ type Authorization struct{ Scheme, Token string }
 
 // AccessToken returns copies of the scheme and token in the Authorization header. The scheme is Bearer or
 // DPoP in any letter case (RFC 6750 §2.1, RFC 9449 §7.1); the caller must check that it suits the token.
-// Tokens in the query are ignored (BEA-02). A missing or malformed token causes invalid_token.
+// Tokens in the query are ignored. A missing or malformed token causes invalid_token.
 func AccessToken(c *fasthttp.RequestCtx) (Authorization, error) {
 	header := c.Request.Header.Peek(fasthttp.HeaderAuthorization)
 	if len(header) == 0 {
@@ -216,7 +216,7 @@ func newIDGenerator() *idGenerator {
 	return out
 }
 
-// setID uses the client's request ID if it is valid (HTT-12), and otherwise generates one.
+// setID uses the client's request ID if it is valid, and otherwise generates one.
 func (r *request) setID(from *idGenerator) {
 	if n := len(r.headers.requestID); n >= 1 && n <= len(r.id) && isValidRequestID(r.headers.requestID) {
 		r.idLen = copy(r.id[:], r.headers.requestID)

@@ -90,7 +90,7 @@ func NoContentOr(c *fasthttp.RequestCtx, err error) error {
 }
 
 // forbidCaching sets Cache-Control: no-store, unless the response already has that header or comes from a
-// health or metrics route (RFC 6749 §5.1; TOK-45).
+// health or metrics route (RFC 6749 §5.1).
 func forbidCaching(c *fasthttp.RequestCtx, class Class) {
 	if class == Ops || len(c.Response.Header.Peek(fasthttp.HeaderCacheControl)) != 0 {
 		return

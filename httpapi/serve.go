@@ -215,7 +215,7 @@ func (s *Server) readBody(c *fasthttp.RequestCtx, r *request) rejection {
 }
 
 // rejectRequest sends the error response for a request that did not reach a handler. It closes the connection
-// if the framing is ambiguous or the body is unread (HTT-08).
+// if the framing is ambiguous or the body is unread.
 func (s *Server) rejectRequest(c *fasthttp.RequestCtx, r *request, v rejection) {
 	unread := c.Request.IsBodyStream()
 	hidden := r.isBodyHidden(&c.Request.Header)

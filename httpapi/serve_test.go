@@ -65,7 +65,7 @@ func TestErrorForms(t *testing.T) {
 				t.Errorf("Retry-After %q, want %q", r, tt.retry)
 			}
 			if got.header.Get("Cache-Control") != "no-store" {
-				t.Error("TOK-45: an error without no-store")
+				t.Error("an error without no-store")
 			}
 			wantType := "application/json"
 			if strings.HasPrefix(tt.path, "/admin") {
@@ -191,9 +191,9 @@ func TestReadIsTheRoutes(t *testing.T) {
 	}
 }
 
-// TestHTT12RequestID checks that the client's request ID is used only if it is safe. Otherwise a new ID is
+// TestRequestID checks that the client's request ID is used only if it is safe. Otherwise a new ID is
 // generated.
-func TestHTT12RequestID(t *testing.T) {
+func TestRequestID(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
 	ours := regexp.MustCompile(`^[0-9a-f]{12}-[0-9a-f]{8}$`)
@@ -216,8 +216,8 @@ func TestHTT12RequestID(t *testing.T) {
 	}
 }
 
-// TestHTT12NoResponseSplitting: a handler that echoes a line end cannot add a header.
-func TestHTT12NoResponseSplitting(t *testing.T) {
+// TestNoResponseSplitting: a handler that echoes a line end cannot add a header.
+func TestNoResponseSplitting(t *testing.T) {
 	t.Parallel()
 	const evil = "a\r\nX-Evil: 1\r\n\r\n<b>"
 	s := start(t, httpapi.Config{Routes: []httpapi.Route{
@@ -264,8 +264,8 @@ func TestShutdownBeforeServe(t *testing.T) {
 	}
 }
 
-// TestHTT08PipeliningKeepsOrderAndIdentity sends 1,000 pipelined requests in one write.
-func TestHTT08PipeliningKeepsOrderAndIdentity(t *testing.T) {
+// TestPipeliningKeepsOrderAndIdentity sends 1,000 pipelined requests in one write.
+func TestPipeliningKeepsOrderAndIdentity(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
 	const n = 1000
@@ -286,9 +286,9 @@ func TestHTT08PipeliningKeepsOrderAndIdentity(t *testing.T) {
 	}
 }
 
-// TestHTT08AnErrorInTheMiddleEndsTheConnection checks that only pipelined requests before a malformed one get
+// TestAnErrorInTheMiddleEndsTheConnection checks that only pipelined requests before a malformed one get
 // responses. A 404 for a request without a body keeps the connection open.
-func TestHTT08AnErrorInTheMiddleEndsTheConnection(t *testing.T) {
+func TestAnErrorInTheMiddleEndsTheConnection(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
 	fine := rawRequest("GET /plain HTTP/1.1", "Host: a", "", "")
@@ -318,9 +318,9 @@ func TestHTT08AnErrorInTheMiddleEndsTheConnection(t *testing.T) {
 	}
 }
 
-// TestHTT11NoCanaryOfAnotherRequest checks that values retained by a handler do not change when other
+// TestNoCanaryOfAnotherRequest checks that values retained by a handler do not change when other
 // requests reuse its context.
-func TestHTT11NoCanaryOfAnotherRequest(t *testing.T) {
+func TestNoCanaryOfAnotherRequest(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex
 	kept := make(map[string][3]string) // what handlers kept, by canary

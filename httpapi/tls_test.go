@@ -39,8 +39,8 @@ func selfSigned(t *testing.T) (tls.Certificate, *x509.CertPool) {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, pool
 }
 
-// TestHTT15TLS: 1.2 and 1.3 are served, 1.1 is not, HTTP/2 is never negotiated.
-func TestHTT15TLS(t *testing.T) {
+// TestTLS: 1.2 and 1.3 are served, 1.1 is not, HTTP/2 is never negotiated.
+func TestTLS(t *testing.T) {
 	t.Parallel()
 	cert, pool := selfSigned(t)
 	s := start(t, httpapi.Config{TLS: &tls.Config{Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS10}}) //nolint:gosec // the server must raise it

@@ -13,9 +13,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-// TestHTT05UnreadableIsAnsweredForEveryClass checks that a malformed header gives a problem document that
+// TestUnreadableIsAnsweredForEveryClass checks that a malformed header gives a problem document that
 // also has the RFC 6749 fields. The path, and so the route's class, is unknown.
-func TestHTT05UnreadableIsAnsweredForEveryClass(t *testing.T) {
+func TestUnreadableIsAnsweredForEveryClass(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
 	for name, raw := range map[string]string{
@@ -50,9 +50,9 @@ func TestHTT05UnreadableIsAnsweredForEveryClass(t *testing.T) {
 	}
 }
 
-// TestHTT07ARefusedExpectationIsAnsweredWhole checks that a rejected Expect request gets all required headers
+// TestARefusedExpectationIsAnsweredWhole checks that a rejected Expect request gets all required headers
 // and its route's error format.
-func TestHTT07ARefusedExpectationIsAnsweredWhole(t *testing.T) {
+func TestARefusedExpectationIsAnsweredWhole(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
 	got := sendOne(t, s.addr, rawRequest("PUT /admin/v1/clients/a HTTP/1.1", "Host: a", "Content-Length: 5", "Expect: 100-continue", "", ""))

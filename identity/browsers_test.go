@@ -29,7 +29,7 @@ func unsealedBrowsers() *identity.Browsers {
 }
 
 // TestBrowsersAreToldApart checks that each pair of browser and user has its own ID, which lasts until the
-// password changes (WEB-12).
+// password changes.
 func TestBrowsersAreToldApart(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)

@@ -54,7 +54,7 @@ func ScopeClaims(v *state.View, tenant, scope string) []string {
 }
 
 // UserClaims returns the user's values for the named claims, in order. It omits claims without a value and
-// reserved claims (REG-05).
+// reserved claims.
 func UserClaims(v *state.View, u *state.User, names []string) []Claim {
 	var out []Claim
 	for _, name := range names {

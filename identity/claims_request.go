@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// Limits for the "claims" request parameter (AUT-27).
+// Limits for the "claims" request parameter.
 const (
 	MaxClaimsRequest   = 8 << 10 // bytes
 	maxClaimsDepth     = 6

@@ -55,7 +55,7 @@ func TestScopeClaims(t *testing.T) {
 	}
 }
 
-// TestClaimsRequest checks parsing of the claims parameter and its limits (OpenID Connect Core §5.5, AUT-27).
+// TestClaimsRequest checks parsing of the claims parameter and its limits (OpenID Connect Core §5.5).
 func TestClaimsRequest(t *testing.T) {
 	t.Parallel()
 	r, err := identity.ParseClaimsRequest([]byte(`{

@@ -11,7 +11,7 @@ import (
 )
 
 // TestNobodyGetsTheIDOfAClient checks that the first login of a directory user whose ID matches a client's
-// fails with a helpful error. No user may lose a username as a result (MISS-P2).
+// fails with a helpful error. No user may lose a username as a result.
 func TestNobodyGetsTheIDOfAClient(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)

@@ -94,9 +94,9 @@ func TestHOTP(t *testing.T) {
 	}
 }
 
-// TestWEB07ACodeIsGoodOnce checks that a TOTP code, with or without spaces, is accepted once. Codes of
+// TestACodeIsGoodOnce checks that a TOTP code, with or without spaces, is accepted once. Codes of
 // earlier or out-of-range steps are rejected.
-func TestWEB07ACodeIsGoodOnce(t *testing.T) {
+func TestACodeIsGoodOnce(t *testing.T) {
 	t.Parallel()
 	f := newFactorEnv(t)
 	secret := f.enrollTOTP(f.user)
@@ -127,8 +127,8 @@ func (f *factorEnv) unlock() {
 	}
 }
 
-// TestWEB07OneOfManyAtOnce checks that only one of many concurrent uses of a code succeeds.
-func TestWEB07OneOfManyAtOnce(t *testing.T) {
+// TestOneOfManyAtOnce checks that only one of many concurrent uses of a code succeeds.
+func TestOneOfManyAtOnce(t *testing.T) {
 	t.Parallel()
 	f := newFactorEnv(t)
 	code := f.totpCode(f.enrollTOTP(f.user), 1)
@@ -153,9 +153,9 @@ func TestWEB07OneOfManyAtOnce(t *testing.T) {
 	}
 }
 
-// TestWEB07GuessesLock checks that wrong codes lock both TOTP and recovery codes, even on a stale view. A
+// TestGuessesLock checks that wrong codes lock both TOTP and recovery codes, even on a stale view. A
 // correct password does not unlock them, and further failures do not extend the lock.
-func TestWEB07GuessesLock(t *testing.T) {
+func TestGuessesLock(t *testing.T) {
 	t.Parallel()
 	f := newFactorEnv(t)
 	secret := f.enrollTOTP(f.user)
@@ -259,7 +259,7 @@ func TestEnrolmentIsOfItsBrowser(t *testing.T) {
 		t.Errorf("%d writes before an authenticator is confirmed", len(f.proposed))
 	}
 	old := f.enrollTOTP(f.user)
-	f.AdvanceClock(15 * time.Minute) // MISS-O1: exactly the lifetime
+	f.AdvanceClock(15 * time.Minute) // exactly the lifetime
 	if err := confirm(f.user, testBrowser, e.Value, f.totpCode(secret, 0)); !errors.Is(err, oauth.InvalidRequest) {
 		t.Errorf("after its time: %v", err)
 	}
@@ -270,9 +270,9 @@ func TestEnrolmentIsOfItsBrowser(t *testing.T) {
 	}
 }
 
-// TestWEB09FactorNeeded checks that a second factor is required if an administrator demands it or the user
+// TestFactorNeeded checks that a second factor is required if an administrator demands it or the user
 // has enrolled one. Recovery codes alone do not count.
-func TestWEB09FactorNeeded(t *testing.T) {
+func TestFactorNeeded(t *testing.T) {
 	t.Parallel()
 	f := newFactorEnv(t)
 	needed := func(user *state.User, amr ...string) bool {
@@ -298,9 +298,9 @@ func TestWEB09FactorNeeded(t *testing.T) {
 	}
 }
 
-// TestWEB04StepUp checks that a step-up changes the session's secret and authentication time but not its ID.
+// TestStepUp checks that a step-up changes the session's secret and authentication time but not its ID.
 // The old cookie becomes invalid.
-func TestWEB04StepUp(t *testing.T) {
+func TestStepUp(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	s := newTestSessions(t, w.Node)
@@ -336,8 +336,8 @@ func TestWEB04StepUp(t *testing.T) {
 	}
 }
 
-// TestWEB05EndOthers checks that ending the other sessions keeps the caller's session.
-func TestWEB05EndOthers(t *testing.T) {
+// TestEndOthers checks that ending the other sessions keeps the caller's session.
+func TestEndOthers(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	s := newTestSessions(t, w.Node)
@@ -365,7 +365,7 @@ func TestWEB05EndOthers(t *testing.T) {
 	}
 }
 
-// TestForgetAConsent checks that revoking a consent revokes only that client's grants for that user (TOK-30).
+// TestForgetAConsent checks that revoking a consent revokes only that client's grants for that user.
 func TestForgetAConsent(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)

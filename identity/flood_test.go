@@ -13,11 +13,11 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// TestTOK12AFloodOfPasswordsTakesBoundedMemory sends 2,000 wrong passwords at once. Only as many as fit in
+// TestAFloodOfPasswordsTakesBoundedMemory sends 2,000 wrong passwords at once. Only as many as fit in
 // the pool and its queue are hashed. The rest are cheaply told to retry.
 //
 // The test is not parallel, because other tests' hashes would be counted.
-func TestTOK12AFloodOfPasswordsTakesBoundedMemory(t *testing.T) { //nolint:paralleltest // see above
+func TestAFloodOfPasswordsTakesBoundedMemory(t *testing.T) { //nolint:paralleltest // see above
 	const flood, pool = 2000, 2 + 16                           // slots and queue size set by newTestEnv
 	w := newTestEnvWith(t, command.Level, seal.PasswordCost{}) // real hashes
 	w.mustCreateUser("alice")

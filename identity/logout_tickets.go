@@ -8,7 +8,7 @@ import (
 )
 
 // LogoutTickets proves to the logout endpoint that a user has just chosen to sign out in the portal. The
-// endpoint then need not ask again. Other sites cannot get a ticket, so they cannot force a logout (AUT-29).
+// endpoint then need not ask again. Other sites cannot get a ticket, so they cannot force a logout.
 type LogoutTickets struct {
 	Seal func(v *state.View, label string, plain []byte) (string, error)
 	Open state.OpenFunc

@@ -119,7 +119,7 @@ func (s *Resets) openMailLink(v *state.View, tenant, token string) (*mailLink, *
 		return nil, nil, err
 	}
 	expired := link.Issued/1000+link.Kind.lifetime() <= s.nowSeconds(v)
-	// A restore brings back the state from before a link was used (R15).
+	// A restore brings back the state from before a link was used.
 	if expired || v.PredatesRestore(link.Issued) || user.GetDisabled() || user.GetStore() != "" || string(link.State) != string(linkState(v, user)) {
 		return nil, nil, errReset
 	}

@@ -29,8 +29,8 @@ func (w *testEnv) changeProfile(user *state.User, change func(*identity.Profile)
 	require.NoError(w.t, err)
 }
 
-// TestWEB15MailLinksEnd checks every event that must end a link, and that other changes do not.
-func TestWEB15MailLinksEnd(t *testing.T) {
+// TestMailLinksEnd checks every event that must end a link, and that other changes do not.
+func TestMailLinksEnd(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	r := w.newResets()
@@ -81,8 +81,8 @@ func TestWEB15MailLinksEnd(t *testing.T) {
 	}
 }
 
-// TestWEB18SignInByAddress checks whom an address identifies, and that it shares the name's lockout.
-func TestWEB18SignInByAddress(t *testing.T) {
+// TestSignInByAddress checks whom an address identifies, and that it shares the name's lockout.
+func TestSignInByAddress(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	kim, bob := w.mustCreateUser("kim"), w.mustCreateUser("bob")
@@ -126,9 +126,9 @@ func TestWEB18SignInByAddress(t *testing.T) {
 	}
 }
 
-// TestWEB18AddressIsAnOldDirectoryName checks an address that is also the name of a user in a disabled directory.
+// TestAddressIsAnOldDirectoryName checks an address that is also the name of a user in a disabled directory.
 // Failures count for that user, so the address would give more guesses at its owner's password.
-func TestWEB18AddressIsAnOldDirectoryName(t *testing.T) {
+func TestAddressIsAnOldDirectoryName(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.changeProfile(w.mustCreateUser("kim"), func(p *identity.Profile) { p.Email, p.EmailVerified = "kim@example.com", true })

@@ -15,7 +15,7 @@ const (
 )
 
 // FoldName returns the canonical form of a user name (RFC 8265 UsernameCaseMapped). Variants in width, case
-// or composition map to one account (WEB-14, TOK-34). The error is a *FieldError.
+// or composition map to one account. The error is a *FieldError.
 func FoldName(name string) (string, error) {
 	if name == "" || len(name) > maxUsername || !utf8.ValidString(name) {
 		return "", fieldErrorf("username", "1 to %d bytes of UTF-8 are needed", maxUsername)

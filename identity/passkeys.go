@@ -23,7 +23,7 @@ const (
 	maxPasskeyName   = 64       // bytes
 )
 
-// errPasskey is the single error for a rejected passkey. It does not reveal the cause (WEB-12).
+// errPasskey is the single error for a rejected passkey. It does not reveal the cause.
 var errPasskey = oauth.InvalidGrant.With("the passkey was not accepted; try again, or sign in another way")
 
 // errCeremony is the error for a WebAuthn ceremony that expired or began in another browser.
@@ -148,7 +148,7 @@ func (f *Factors) BeginRegistration(v *state.View, user *state.User, browser str
 
 // Register verifies the browser's WebAuthn response (answer) and stores the passkey under name. value is the
 // single-use encrypted state from BeginRegistration, and browser must be the same as in that call. If `first`
-// is true, the passkey must be the user's first second factor, or the error is command.Stale (WEB-09). Other
+// is true, the passkey must be the user's first second factor, or the error is command.Stale. Other
 // errors: oauth.InvalidGrant for an invalid response or another user's passkey, oauth.InvalidRequest for a
 // different browser, *FieldError for an invalid name.
 func (f *Factors) Register(ctx context.Context, v *state.View, user *state.User, browser, value, answer, name string, first bool) error {
@@ -202,7 +202,7 @@ func (f *Factors) Register(ctx context.Context, v *state.View, user *state.User,
 func passkeyID(raw []byte) string { return base64.RawURLEncoding.EncodeToString(raw) }
 
 // BeginLogin starts a WebAuthn login with a discoverable passkey and requires user verification. It sends no
-// credential list, so it reveals nothing about accounts (WEB-12). The login is bound to the given browser. It
+// credential list, so it reveals nothing about accounts. The login is bound to the given browser. It
 // returns nil if the issuer's host cannot be a WebAuthn relying party.
 func (f *Factors) BeginLogin(v *state.View, tenant, browser string) (*Ceremony, error) {
 	party, err := f.relyingParty(v, tenant)

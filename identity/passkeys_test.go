@@ -88,8 +88,8 @@ func TestPasskeyAloneAndAsAFactor(t *testing.T) {
 	}
 }
 
-// TestWEB08ForgedLogins checks that all forged passkey responses are rejected with the same message.
-func TestWEB08ForgedLogins(t *testing.T) {
+// TestForgedLogins checks that all forged passkey responses are rejected with the same message.
+func TestForgedLogins(t *testing.T) {
 	t.Parallel()
 	f := newFactorEnv(t)
 	a := &testfactor.Authenticator{Origin: origin, Counts: true}
@@ -149,9 +149,9 @@ func TestWEB08ForgedLogins(t *testing.T) {
 	}
 }
 
-// TestWEB08ChallengesAreOfOneBrowserOnce checks that a response is accepted once, before it expires, and only
+// TestChallengesAreOfOneBrowserOnce checks that a response is accepted once, before it expires, and only
 // for the browser and page that got the challenge.
-func TestWEB08ChallengesAreOfOneBrowserOnce(t *testing.T) {
+func TestChallengesAreOfOneBrowserOnce(t *testing.T) {
 	t.Parallel()
 	f := newFactorEnv(t)
 	a := &testfactor.Authenticator{Origin: origin}
@@ -160,7 +160,7 @@ func TestWEB08ChallengesAreOfOneBrowserOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if strings.Contains(c.Options, "allowCredentials") { // WEB-12
+	if strings.Contains(c.Options, "allowCredentials") {
 		t.Errorf("the page tells of passkeys: %s", c.Options)
 	}
 	answer, v := a.Get(t, c.Options), f.view()
@@ -185,15 +185,15 @@ func TestWEB08ChallengesAreOfOneBrowserOnce(t *testing.T) {
 	}
 	c, _ = f.BeginLogin(f.view(), tenant, testBrowser)
 	late := a.Get(t, c.Options)
-	f.AdvanceClock(5 * time.Minute) // MISS-O1: exactly the lifetime
+	f.AdvanceClock(5 * time.Minute) // exactly the lifetime
 	if _, err := f.FinishLogin(t.Context(), f.view(), tenant, testBrowser, c.Value, late); !errors.Is(err, oauth.InvalidRequest) {
 		t.Errorf("after its time: %v", err)
 	}
 }
 
-// TestWEB08ForgedRegistrations checks that forged registrations are not stored, and that a passkey belongs to
+// TestForgedRegistrations checks that forged registrations are not stored, and that a passkey belongs to
 // one user.
-func TestWEB08ForgedRegistrations(t *testing.T) {
+func TestForgedRegistrations(t *testing.T) {
 	t.Parallel()
 	f := newFactorEnv(t)
 	bob := f.mustCreateUser("bob")

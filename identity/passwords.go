@@ -20,7 +20,7 @@ func sameName(password, key string) bool {
 	return err == nil && folded == key
 }
 
-// errCheck is the single error for a wrong password or an unknown, disabled or locked user (WEB-12).
+// errCheck is the single error for a wrong password or an unknown, disabled or locked user.
 var errCheck = oauth.InvalidGrant.With("the user name or the password is wrong, or too many were tried; wait some minutes and try again")
 
 // Names of a user's failed login counters. Each browser that the user has signed in with has its own counter,

@@ -21,7 +21,7 @@ func TestPolicy(t *testing.T) {
 		{"the user name is no password", "somebody.else", "Somebody.Else", "the user name"},
 		{"the user name in full width is no password", "somebody.else", "ｓomebody.else", "the user name"},
 		{"a common one is refused in any case", "u3", "PassWord123", "very common"},
-		{"WEB-14: more than 1024 bytes is refused before any hash", "u4", strings.Repeat("x", 1025), "1024"},
+		{"more than 1024 bytes is refused before any hash", "u4", strings.Repeat("x", 1025), "1024"},
 		{"1024 bytes are good", "u5", strings.Repeat("xy", 512), ""},
 		{"spaces are good", "u6", "correct horse battery", ""},
 	} {
@@ -42,7 +42,7 @@ func TestPolicy(t *testing.T) {
 }
 
 // TestCheckAccounts checks that all spellings of a name identify one account, and that every failure gives
-// the same error and one write (TOK-34, WEB-12, WEB-14).
+// the same error and one write.
 func TestCheckAccounts(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -75,7 +75,7 @@ func TestCheckAccounts(t *testing.T) {
 		{"unknown", "nobody", testPassword}, {"disabled", "disabled", testPassword}, {"without a password", "without", testPassword},
 		{"locked, the right password", "locked", testPassword}, {"locked, a wrong password", "locked", "another phrase"},
 		{"a name that can't be", "bob\u200b", testPassword}, {"a space behind", "bob ", testPassword}, {"another domain", `DOM\bob`, testPassword}, {"a mail address", "bob@dom", testPassword},
-		{"LDP-02: no password", "bob", ""}, {"LDP-02: a NUL", "bob", testPassword + "\x00"}, {"LDP-02: 64 KiB", "bob", strings.Repeat("x", 64<<10)},
+		{"no password", "bob", ""}, {"a NUL", "bob", testPassword + "\x00"}, {"64 KiB", "bob", strings.Repeat("x", 64<<10)},
 	} {
 		if got := w.assertLoginFails(tt.name, tt.password, ""); got != want {
 			t.Errorf("%s: %q, where a wrong password gets %q", tt.cause, got, want)
@@ -101,7 +101,7 @@ func mustID(w *testEnv, key string) string {
 
 func TestLockout(t *testing.T) {
 	t.Parallel()
-	t.Run("TOK-34: writings of one name count together", func(t *testing.T) {
+	t.Run("writings of one name count together", func(t *testing.T) {
 		t.Parallel()
 		w := newTestEnv(t)
 		w.mustCreateUser("bob")
@@ -154,7 +154,7 @@ func TestLockout(t *testing.T) {
 			w.assertLoginSucceeds("bob", testPassword, "")
 		}
 	})
-	t.Run("WEB-12: a known browser is not locked by another one", func(t *testing.T) {
+	t.Run("a known browser is not locked by another one", func(t *testing.T) {
 		t.Parallel()
 		w := newTestEnv(t)
 		id := w.mustCreateUser("bob").GetId()
@@ -227,7 +227,7 @@ func TestLockout(t *testing.T) {
 }
 
 // TestCheckSeesTheNewestUser checks that a login verified on an old view is confirmed against the latest user
-// record (WEB-05).
+// record.
 func TestCheckSeesTheNewestUser(t *testing.T) {
 	t.Parallel()
 	off := false

@@ -69,7 +69,7 @@ func TestTenantPolicyOfPasswords(t *testing.T) {
 }
 
 // TestTenantPolicyOfLockout checks the tenant's lockout threshold and duration. A browser known for the user
-// is still counted separately (TOK-34).
+// is still counted separately.
 func TestTenantPolicyOfLockout(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -134,9 +134,9 @@ func TestPolicyBounds(t *testing.T) {
 	}
 }
 
-// TestWEB05ChangePasswordIsOneWrite checks that one command changes the password, clears the must-change
+// TestChangePasswordIsOneWrite checks that one command changes the password, clears the must-change
 // flag, and revokes the reset link and earlier logins. The old password is rejected.
-func TestWEB05ChangePasswordIsOneWrite(t *testing.T) {
+func TestChangePasswordIsOneWrite(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	r := w.newResets()

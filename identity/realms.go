@@ -102,7 +102,7 @@ func (u *Users) clusterNow(v *state.View) time.Time {
 }
 
 // predatesRestore reports whether a single-use value was created before the last restore from backup,
-// allowing for clock skew. The restore may have lost the record that the value was used (R15).
+// allowing for clock skew. The restore may have lost the record that the value was used.
 func predatesRestore(v *state.View, made time.Time, skew time.Duration) bool {
 	cluster, _ := v.Cluster()
 	restored := cluster.GetRestoredAt()
@@ -186,7 +186,7 @@ func (r *Realms) userForTicket(ctx context.Context, v *state.View, row *state.Ke
 }
 
 // lookupDomainUser finds and provisions a directory user whom the domain has authenticated. If sid is not "",
-// it must match the entry's SID, because names can be reassigned (KRB-04).
+// it must match the entry's SID, because names can be reassigned.
 func (u *Users) lookupDomainUser(ctx context.Context, v *state.View, s *state.UserStore, name, sid string) (*state.User, error) {
 	return (&directoryStore{u, s}).queryUser(ctx, v, func(d *directory.Directory) (*directory.Entry, error) {
 		e, err := d.ByName(ctx, name)

@@ -125,7 +125,7 @@ func (s *Resets) UserForToken(v *state.View, tenant, token string) (*state.User,
 	for i := range hashes {
 		good |= subtle.ConstantTimeCompare(hashes[i][:], user.GetResetHash())
 	}
-	// A restore brings back a link that was used since its backup (R15).
+	// A restore brings back a link that was used since its backup.
 	old := v.PredatesRestore((user.GetResetUntil() - ResetLifetime) * 1000)
 	_, stamp, hasStamp := strings.Cut(secret, ".") // a token from an older node has none
 	revoked := hasStamp && stamp != computeStamp(v, user)
@@ -167,7 +167,7 @@ type resetPage struct {
 }
 
 // SealToken wraps a reset token in a value that works in only one browser. The reset page's URL contains this
-// value instead of the token (WEB-06).
+// value instead of the token.
 func (s *Resets) SealToken(v *state.View, tenant, token, browser string) (string, error) {
 	plain, err := json.Marshal(resetPage{tenant, token, browser})
 	if err != nil {

@@ -34,9 +34,9 @@ func (w *testEnv) mustCreateResetToken(r *identity.Resets, id string) string {
 	return reset.Token
 }
 
-// TestWEB06ResetLinks checks that a link works once, for an hour, for its own user and tenant. A newer link,
+// TestResetLinks checks that a link works once, for an hour, for its own user and tenant. A newer link,
 // a new password or an account lock invalidates it.
-func TestWEB06ResetLinks(t *testing.T) {
+func TestResetLinks(t *testing.T) {
 	t.Parallel()
 	const next = "a newer phrase of mine"
 	w := newTestEnv(t)
@@ -111,9 +111,9 @@ func (w *testEnv) mustRevoke(kind, target string) {
 	w.MustPropose(w.t, &command.Revoke{Tenant: tenant, TargetKind: kind, Target: target, ExpiresAt: w.Now().Unix() + 3600})
 }
 
-// TestWEB06ARevocationEndsOnlyEarlierLinks creates both kinds of links before each event. All revocations have
+// TestARevocationEndsOnlyEarlierLinks creates both kinds of links before each event. All revocations have
 // the same cluster time. Removing the stamp from a token must not bring the link back.
-func TestWEB06ARevocationEndsOnlyEarlierLinks(t *testing.T) {
+func TestARevocationEndsOnlyEarlierLinks(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	r := w.newResets()
@@ -161,9 +161,9 @@ func TestAResetLinkOfAnOlderNodeWorks(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// TestWEB06ARestoreBringsNoLinkBack checks that a used link stays invalid after restoring a backup from
-// before its use (R15).
-func TestWEB06ARestoreBringsNoLinkBack(t *testing.T) {
+// TestARestoreBringsNoLinkBack checks that a used link stays invalid after restoring a backup from
+// before its use.
+func TestARestoreBringsNoLinkBack(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	r := w.newResets()
@@ -210,8 +210,8 @@ func FuzzResetTokens(f *testing.F) {
 	})
 }
 
-// TestWEB06TwoUsesOfALinkAtOnce checks that only one of many concurrent uses of a link succeeds.
-func TestWEB06TwoUsesOfALinkAtOnce(t *testing.T) {
+// TestTwoUsesOfALinkAtOnce checks that only one of many concurrent uses of a link succeeds.
+func TestTwoUsesOfALinkAtOnce(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	r := w.newResets()
@@ -235,9 +235,9 @@ func TestWEB06TwoUsesOfALinkAtOnce(t *testing.T) {
 	}
 }
 
-// TestWEB06APageOfALinkIsOfOneBrowser checks that the reset page's URL does not contain the token and works
+// TestAPageOfALinkIsOfOneBrowser checks that the reset page's URL does not contain the token and works
 // only in the browser that opened the link.
-func TestWEB06APageOfALinkIsOfOneBrowser(t *testing.T) {
+func TestAPageOfALinkIsOfOneBrowser(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	r := w.newResets()

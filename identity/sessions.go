@@ -116,7 +116,7 @@ func (s *Sessions) seal(v *state.View, c *cookie) (string, error) {
 }
 
 // FromCookie returns the session and user for a cookie value. Both are nil if the cookie is invalid or the
-// session is no longer active (WEB-05). If the result's Cookie field is set, send it to the browser as the
+// session is no longer active. If the result's Cookie field is set, send it to the browser as the
 // new cookie. v should be linearizable.
 func (s *Sessions) FromCookie(v *state.View, tenant, value string) (BrowserSession, error) {
 	plain, err := s.cfg.Open(v, cookieLabel, value)
@@ -167,7 +167,7 @@ func (s *Sessions) findActiveOwner(v *state.View, row *state.Session) (*state.Us
 	if err != nil {
 		return nil, s.ignoreNotFound(err)
 	}
-	// A restore brings back a session that was ended since its backup (R15).
+	// A restore brings back a session that was ended since its backup.
 	if owner.GetDisabled() || !s.IsActive(v, row, owner) || v.PredatesRestore(row.GetCreatedAt()) {
 		return nil, nil
 	}

@@ -27,7 +27,7 @@ func newTestSessions(t *testing.T, n *testnode.Node) *identity.Sessions {
 }
 
 // TestSessions checks that a cookie is valid only in its tenant, until the session idles out or ends, or the
-// user's logins are revoked (WEB-05).
+// user's logins are revoked.
 func TestSessions(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -94,7 +94,7 @@ func TestSessions(t *testing.T) {
 }
 
 // TestLoginsEndWithARestore checks that only sessions created after a restore are valid. The backup may
-// contain sessions that have since ended (R15).
+// contain sessions that have since ended.
 func TestLoginsEndWithARestore(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)

@@ -13,7 +13,7 @@ import (
 )
 
 // StepUp updates a session after the user authenticates again, and returns a new cookie value. The sid and
-// its tokens remain; the secret, auth_time, acr and amr change. The old cookie becomes invalid (WEB-04). It
+// its tokens remain; the secret, auth_time, acr and amr change. The old cookie becomes invalid. It
 // returns invalid_grant if the session or user changed concurrently.
 func (s *Sessions) StepUp(ctx context.Context, v *state.View, session *state.Session, user *state.User, a Authentication) (BrowserSession, error) {
 	return s.storeLogin(ctx, v, "step up a session", proto.CloneOf(session), user, a, s.nowSeconds(v))

@@ -21,7 +21,7 @@ const maxSettings = 100
 
 // PrepareStore validates the LDAP settings in s and completes s for storage. If password is empty, it reuses
 // the bind password of the previous record, old (nil for a new store). Adding a server requires giving the
-// password again (MISS-P6). The error is a *FieldError.
+// password again. The error is a *FieldError.
 func (d *Directories) PrepareStore(v *state.View, old, s *state.UserStore, password string) error {
 	switch {
 	case !slices.Contains(directory.Types(), s.GetType()):

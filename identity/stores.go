@@ -143,7 +143,7 @@ func (p passwordResult) isInconclusive() bool { return p.down != nil && !p.wrong
 
 // verifyInStores checks a password at the first user store, such as an LDAP directory, that knows the name.
 // After a wrong password, it still queries the remaining stores with a random name, so that timing does not
-// reveal whether the user exists (WEB-12). It skips an unavailable store, unless the name is known to belong
+// reveal whether the user exists. It skips an unavailable store, unless the name is known to belong
 // to that store; the login then fails.
 func verifyInStores(ctx context.Context, v *state.View, stores []store, name, password string) (passwordResult, error) {
 	var p passwordResult

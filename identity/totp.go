@@ -162,7 +162,7 @@ func (f *Factors) openEnrolment(v *state.View, user *state.User, browser, value 
 // ConfirmTOTP finishes a TOTP setup: it checks and consumes the user's one-time code, then stores the new
 // authenticator in place of any old one. value is the encrypted setup state from BeginTOTP. It returns
 // oauth.InvalidRequest if the setup began in another browser, and oauth.InvalidGrant for a wrong code. If
-// `first` is true, it returns command.Stale if the user already has a second factor (WEB-09).
+// `first` is true, it returns command.Stale if the user already has a second factor.
 func (f *Factors) ConfirmTOTP(ctx context.Context, v *state.View, user *state.User, browser, value, code string, first bool) error {
 	e, err := f.openEnrolment(v, user, browser, value)
 	if err != nil {

@@ -143,7 +143,7 @@ const (
 	maxClaims = 16 << 10
 )
 
-// reservedClaims lists the claims that a user's custom attributes may not set (REG-05).
+// reservedClaims lists the claims that a user's custom attributes may not set.
 var reservedClaims = []string{
 	"iss", "sub", "aud", "exp", "nbf", "iat", "jti", "client_id", "azp", "scope", "ev", "gid", "root", "app", "cnf", "act", "may_act",
 	"auth_time", "acr", "amr", "nonce", "sid", "at_hash", "c_hash", "s_hash", "email", "email_verified", "name", "given_name",

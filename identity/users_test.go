@@ -42,7 +42,7 @@ func TestCreate(t *testing.T) {
 		t.Errorf("the profile is not what was given: %s", back)
 	}
 	if _, err := w.users.Create(ctx, tenant, &identity.Profile{Username: "ＡＬＩＣＥ"}); !errors.Is(err, command.Conflict) {
-		t.Errorf("WEB-14: a second account of one name: %v", err)
+		t.Errorf("a second account of one name: %v", err)
 	}
 	if _, err := w.users.Create(ctx, tenant, &identity.Profile{Username: "alice2", Email: "alice@example.com"}); err != nil {
 		t.Errorf("two users may share a mail address: %v", err)
@@ -75,13 +75,13 @@ func TestProfileRules(t *testing.T) {
 		{"no user name", "username", identity.Profile{}},
 		{"an address without a domain", "email", identity.Profile{Email: "alice@"}},
 		{"an address with two signs", "email", identity.Profile{Email: "a@b@c"}},
-		{"ADM-12: a newline in a name", "name", identity.Profile{Name: "a\nb"}},
-		{"ADM-12: a right-to-left override in a name", "given_name", identity.Profile{GivenName: "a\u202eb"}},
+		{"a newline in a name", "name", identity.Profile{Name: "a\nb"}},
+		{"a right-to-left override in a name", "given_name", identity.Profile{GivenName: "a\u202eb"}},
 		{"a text that is too long", "family_name", identity.Profile{FamilyName: strings.Repeat("x", 257)}},
 		{"an empty role", "roles", identity.Profile{Roles: []string{""}}},
 		{"too many groups", "groups", identity.Profile{Groups: many}},
-		{"REG-05: a claim that the server sets", "claims", identity.Profile{Claims: map[string]json.RawMessage{"sub": []byte(`"admin"`)}}},
-		{"REG-05: a claim that has a member", "claims", identity.Profile{Claims: map[string]json.RawMessage{"roles": []byte(`["admin"]`)}}},
+		{"a claim that the server sets", "claims", identity.Profile{Claims: map[string]json.RawMessage{"sub": []byte(`"admin"`)}}},
+		{"a claim that has a member", "claims", identity.Profile{Claims: map[string]json.RawMessage{"roles": []byte(`["admin"]`)}}},
 		{"claims that are too large", "claims", identity.Profile{Claims: map[string]json.RawMessage{"x": []byte(`"` + strings.Repeat("x", 17<<10) + `"`)}}},
 	} {
 		if tt.field != "username" {
@@ -125,7 +125,7 @@ func TestUpdate(t *testing.T) {
 				t.Errorf("the password changed: %v", changed)
 			}
 			if _, err := w.users.Update(ctx, w.view(), tenant, old.GetId(), &tt.p, old.GetGeneration()); !errors.Is(err, command.Stale) {
-				t.Errorf("ADM-07: a change of what has changed: %v", err)
+				t.Errorf("a change of what has changed: %v", err)
 			}
 		})
 	}

@@ -24,9 +24,9 @@ func (w *testEnv) mustProvision(p identity.ExternalUser) *state.User {
 	return user
 }
 
-// TestMISSP14NamesAreTheirOwners checks that an external user cannot take another account's name in any case
-// or script, and that a login never renames another user (MISS-P14).
-func TestMISSP14NamesAreTheirOwners(t *testing.T) {
+// TestNamesAreTheirOwners checks that an external user cannot take another account's name in any case
+// or script, and that a login never renames another user.
+func TestNamesAreTheirOwners(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	builtin := w.mustCreateUser("corp/root")
@@ -53,9 +53,8 @@ func TestMISSP14NamesAreTheirOwners(t *testing.T) {
 	}
 }
 
-// TestMISSP13RolesOfOthers checks which roles of an external user count as granted by an administrator
-// (MISS-P13).
-func TestMISSP13RolesOfOthers(t *testing.T) {
+// TestRolesOfOthers checks which roles of an external user count as granted by an administrator.
+func TestRolesOfOthers(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	for _, role := range []string{"ops", "clerk"} {
@@ -134,9 +133,9 @@ func TestClaimsThatNoRecordHolds(t *testing.T) {
 	}
 }
 
-// TestMISSP5UnverifiedAddresses checks that an unverified email address is released only together with
-// email_verified (MISS-P5).
-func TestMISSP5UnverifiedAddresses(t *testing.T) {
+// TestUnverifiedAddresses checks that an unverified email address is released only together with
+// email_verified.
+func TestUnverifiedAddresses(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	u := &state.User{Tenant: tenant, Email: "ceo@corp.example"}

@@ -167,7 +167,7 @@ func checkNameList(field string, names []string, longest int) error {
 	return nil
 }
 
-// checkIssuers validates the key manager's issuers and checks that no other key manager uses them (SSR-09).
+// checkIssuers validates the key manager's issuers and checks that no other key manager uses them.
 func (r *Registry) checkIssuers(v *state.View, _, m *state.KeyManager) error {
 	if m.GetIssuer() == "" {
 		if m.GetIntrospect() && len(m.GetTokenHandling()) > 0 && m.GetTokenType() == TokensDirect {

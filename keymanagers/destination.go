@@ -25,7 +25,7 @@ func (r *Registry) originsOf(m *state.KeyManager) destination.Set {
 	return to
 }
 
-// destinationOf lists the URLs that may receive a key manager's connection secrets (MISS-P6). The URLs
+// destinationOf lists the URLs that may receive a key manager's connection secrets. The URLs
 // include paths, because one host can serve several owners. The built-in key manager has none.
 func (r *Registry) destinationOf(m *state.KeyManager) destination.Set {
 	to := destination.Set{}

@@ -130,7 +130,7 @@ var errorFields = []string{
 }
 
 // parseErrorBody extracts the error code and message from a JSON response. It reads only known error fields,
-// so a misdirected URL cannot leak other content (SSR-06).
+// so a misdirected URL cannot leak other content.
 func parseErrorBody(body []byte) (code, detail string) {
 	var v any
 	if json.Unmarshal(body, &v) != nil {

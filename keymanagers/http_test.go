@@ -170,7 +170,7 @@ func TestRoom(t *testing.T) {
 	select {
 	case <-arrived:
 	case err := <-done:
-		t.Fatalf("MISS-P11: a call of another tenant: %v", err)
+		t.Fatalf("a call of another tenant: %v", err)
 	}
 	close(leave)
 	for range room + 1 {
@@ -247,8 +247,7 @@ func TestNewCredentials(t *testing.T) {
 	}
 }
 
-// TestPages checks pagination by body field and Link header. It must stay on the same server and terminate
-// (SSR-07).
+// TestPages checks pagination by body field and Link header. It must stay on the same server and terminate.
 func TestPages(t *testing.T) {
 	t.Parallel()
 	h, at := serve(t, func(w http.ResponseWriter, r *http.Request) {
@@ -295,7 +294,7 @@ func TestRefusedTargets(t *testing.T) {
 	t.Parallel()
 	err := client(t, 0).Do(t.Context(), keymanagers.Call{Method: http.MethodGet, URL: "https://169.254.169.254/"}, nil)
 	if !errors.Is(err, outbound.ErrAddress) || !errors.Is(err, keymanagers.ErrUnreachable) {
-		t.Errorf("SSR-01: %v", err)
+		t.Errorf("%v", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

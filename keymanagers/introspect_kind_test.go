@@ -8,7 +8,7 @@ import (
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
-// TestIntrospectedJWTKinds checks that an active introspection response does not admit ID tokens (MISS-P17).
+// TestIntrospectedJWTKinds checks that an active introspection response does not admit ID tokens.
 func TestIntrospectedJWTKinds(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {

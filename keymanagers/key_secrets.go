@@ -125,7 +125,7 @@ func (a *Applications) fillUnsent(ctx context.Context, v *state.View, connector 
 }
 
 // secretFromUpdate returns the client secret from made, a key manager's response to a client update. It
-// returns "" unless the secret is known to be new (MISS-P18). Key managers also return existing secrets,
+// returns "" unless the secret is known to be new. Key managers also return existing secrets,
 // which a developer who only imported the client must not see.
 func secretFromUpdate(connector Connector, k *state.ApplicationKey, before *keySecrets, made *Client) seal.Secret {
 	if k.GetKeyManagerId() == 0 { // the built-in key manager returns only new secrets

@@ -11,7 +11,7 @@ import (
 )
 
 // TestUpdatesTellNoSecret tests a client that an administrator mapped without its secret. Updating the key
-// must give the developer neither the secret nor tokens (MISS-P18).
+// must give the developer neither the secret nor tokens.
 func TestUpdatesTellNoSecret(t *testing.T) {
 	t.Parallel()
 	s, ctx := newTestEnv(t), t.Context()
@@ -60,7 +60,7 @@ func TestUpdatesTellNoSecret(t *testing.T) {
 }
 
 // TestClientSecretsStayWithTheirServer checks that stored client secrets are not sent to a key manager's new
-// server, even if the administrator knows the connection secret (MISS-P6).
+// server, even if the administrator knows the connection secret.
 func TestClientSecretsStayWithTheirServer(t *testing.T) {
 	t.Parallel()
 	s, ctx := newTestEnv(t), t.Context()

@@ -12,9 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestMissR10MissR11SmallFilesAtStart damages the small files of a data folder. A start with --bootstrap must
-// refuse with a way out, or go on as the same cluster. It must never create a new one (MISS-R10, MISS-R11).
-func TestMissR10MissR11SmallFilesAtStart(t *testing.T) {
+// TestSmallFilesAtStart damages the small files of a data folder. A start with --bootstrap must
+// refuse with a way out, or go on as the same cluster. It must never create a new one.
+func TestSmallFilesAtStart(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	cfg := nodeConfig(t, map[string]string{"data-dir": dir})
@@ -47,8 +47,8 @@ func TestMissR10MissR11SmallFilesAtStart(t *testing.T) {
 	})
 }
 
-// TestE10ADeletedSealingKeyIsReported checks that a running node warns about its deleted key file (E10).
-func TestE10ADeletedSealingKeyIsReported(t *testing.T) {
+// TestADeletedSealingKeyIsReported checks that a running node warns about its deleted key file.
+func TestADeletedSealingKeyIsReported(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	runUntilReady(t, nodeConfig(t, map[string]string{"data-dir": dir}), func(ready map[string]any) {

@@ -25,7 +25,7 @@ func diskSpace(dir string) (size, free uint64, err error) {
 	return fs.Blocks * block, fs.Bavail * block, nil
 }
 
-// checkDisk returns an error if dir is on a network file system, unless allow is set (E5).
+// checkDisk returns an error if dir is on a network file system, unless allow is set.
 func checkDisk(dir string, allow bool) error {
 	var fs unix.Statfs_t
 	if err := unix.Statfs(dir, &fs); err != nil {

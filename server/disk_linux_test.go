@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestE5ANetworkFileSystemIsRefused takes the magic numbers from the kernel's headers.
-func TestE5ANetworkFileSystemIsRefused(t *testing.T) {
+// TestANetworkFileSystemIsRefused takes the magic numbers from the kernel's headers.
+func TestANetworkFileSystemIsRefused(t *testing.T) {
 	t.Parallel()
 	for _, magic := range []int64{unix.NFS_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.V9FS_MAGIC} {
 		if err := checkFileSystem(magic, false); err == nil || !strings.Contains(err.Error(), "storage.allow_network_fs") {

@@ -86,7 +86,7 @@ func joinHost(api string) string {
 // errOtherCluster means that the member at --join belongs to a different cluster than the join token.
 var errOtherCluster = errors.New("the join token was made by another cluster than the one that --join names")
 
-// checkJoin rejects a join token that is malformed or is not for the cluster of the node at --join (E1). It
+// checkJoin rejects a join token that is malformed or is not for the cluster of the node at --join. It
 // returns that node's addresses. If that node is unreachable, it returns the address in the token.
 func checkJoin(ctx context.Context, cfg *config.Config) (foundMember, error) {
 	key, token, err := joinToken(cfg)

@@ -61,9 +61,9 @@ func awaitDiskLine(t *testing.T, c *apitest.Client, text string) {
 	})
 }
 
-// TestD1ARealDiskFills lets another program fill a real file system, and empty it again. The reserve shrinks
-// to 4 MiB of ballast and to watermarks at 8 and 2 MiB (D1, R19, E10).
-func TestD1ARealDiskFills(t *testing.T) {
+// TestARealDiskFills lets another program fill a real file system, and empty it again. The reserve shrinks
+// to 4 MiB of ballast and to watermarks at 8 and 2 MiB.
+func TestARealDiskFills(t *testing.T) {
 	testsuite.Join(t, "operator")
 	t.Parallel()
 	disk := mountSmallDisk(t)

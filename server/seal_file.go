@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 )
 
-// checkSealFile returns an error if the sealing key was deleted from the data folder (E10). The node does not
+// checkSealFile returns an error if the sealing key was deleted from the data folder. The node does not
 // write the key again, because an operator may have moved the key to a safer place on purpose.
 func (s *Server) checkSealFile() error {
 	if c := s.cfg.Seal; c.KeyFile != "" || c.KeyEnv != "" || len(c.KeyExec) > 0 {

@@ -286,7 +286,7 @@ func (s *Server) startNode(ctx context.Context) error {
 	return nil
 }
 
-// inUse returns a configuration error if another process has locked the data folder (K26). Otherwise it
+// inUse returns a configuration error if another process has locked the data folder. Otherwise it
 // returns err.
 func (s *Server) inUse(err error) error {
 	pid := storage.LockHolder(filepath.Join(s.cfg.Data, "raft.db"))

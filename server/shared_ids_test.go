@@ -13,7 +13,7 @@ import (
 )
 
 // TestOldDataIsCheckedForSharedIDs checks that the log and the status report an old client that has a user's
-// ID, until the client is deleted (MISS-P2).
+// ID, until the client is deleted.
 func TestOldDataIsCheckedForSharedIDs(t *testing.T) {
 	t.Parallel()
 	n := testnode.New(t, testnode.Options{FeatureLevel: 1})

@@ -50,7 +50,7 @@ type askedNodes interface {
 	Ask(ctx context.Context, id, topic string, body []byte) ([]byte, error)
 }
 
-// settingsCheck warns if another node has other shared settings than this node (E6). It is safe for
+// settingsCheck warns if another node has other shared settings than this node. It is safe for
 // concurrent use.
 type settingsCheck struct {
 	own      map[string]string

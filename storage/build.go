@@ -18,7 +18,7 @@ const buildTableBytes = 64 << 20
 
 const bottomLevel = 6
 
-// BuildStore creates a store in dir for a restore (R6). dir must be missing or empty. The rows callback must
+// BuildStore creates a store in dir for a restore. dir must be missing or empty. The rows callback must
 // call put in strictly ascending key order and return the first error. On success, the store is durable and
 // closed. On failure, dir is removed. The fatal-error callback runs only if a write hangs.
 func BuildStore(dir string, o Options, rows func(put func(key, value []byte) error) error) error {
@@ -78,7 +78,7 @@ func buildIn(dir string, opts *pebble.Options, watch *startWatch, tableBytes uin
 }
 
 // ingestTables creates a Pebble database from SSTable files. No other code may ingest tables, because that is
-// safe only for a new, unshared database (K32).
+// safe only for a new, unshared database.
 func ingestTables(dir string, opts *pebble.Options, paths []string) error {
 	opts.ErrorIfExists = true
 	p, err := pebble.Open(dir, opts)

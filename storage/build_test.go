@@ -129,7 +129,7 @@ func TestBuildRefusesADirectoryInUse(t *testing.T) {
 }
 
 // TestNothingElseIngests checks that SSTables are ingested in only one unexported function, which is called
-// only when building a new store (K32).
+// only when building a new store.
 func TestNothingElseIngests(t *testing.T) {
 	t.Parallel()
 	files, err := os.ReadDir(".")

@@ -5,11 +5,11 @@
 // survives a crash only together with all earlier batches. It is durable once a Flush that started after its
 // Commit has finished. Close also flushes.
 //
-// Failures (R8). A failed write or sync, a write slower than Options.Stall, corruption, or a fatal Pebble
+// Failures. A failed write or sync, a write slower than Options.Stall, corruption, or a fatal Pebble
 // error trips the store's Latch. Options.Fatal is then called once and should exit the process. The store
 // closes itself, and later calls return an error that wraps ErrBroken. Nothing is retried.
 //
-// Only BuildStore ingests SSTables, and only into a new directory (K32). In a live store without a WAL, they
+// Only BuildStore ingests SSTables, and only into a new directory. In a live store without a WAL, they
 // would become durable before earlier batches.
 //
 // Sizes are in bytes. DB and Snapshot are safe for concurrent use, but Batch is not. Input slices are copied.
@@ -322,7 +322,7 @@ func (d *DB) iterateRows(it *pebble.Iterator, fn func(key, value []byte) error) 
 	return nil, it.Error()
 }
 
-// AsyncFlush starts flushing all committed changes and returns a channel that is closed on completion (R5).
+// AsyncFlush starts flushing all committed changes and returns a channel that is closed on completion.
 // The channel stays open if the store breaks or is closed without a flush, so also wait on Done.
 func (d *DB) AsyncFlush() (<-chan struct{}, error) {
 	if err := d.beginCall(); err != nil {

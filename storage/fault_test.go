@@ -123,7 +123,7 @@ func TestCloseDirtyLosesWhatWasNotFlushed(t *testing.T) {
 }
 
 // TestFirstWriteErrorBreaksTheStore checks that any failed write calls Fatal once, ends a waiting flush, and
-// disables the store (R8, K31). This includes manifest writes, for which Pebble calls Fatalf.
+// disables the store. This includes manifest writes, for which Pebble calls Fatalf.
 func TestFirstWriteErrorBreaksTheStore(t *testing.T) {
 	t.Parallel()
 	tests := []struct {

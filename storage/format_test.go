@@ -6,9 +6,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// TestU8OpeningKeepsTheDiskFormat pins Pebble's format. Pebble cannot lower a format, so an older Keyraft could
+// TestOpeningKeepsTheDiskFormat pins Pebble's format. Pebble cannot lower a format, so an older Keyraft could
 // not open a folder with a higher one.
-func TestU8OpeningKeepsTheDiskFormat(t *testing.T) {
+func TestOpeningKeepsTheDiskFormat(t *testing.T) {
 	t.Parallel()
 	const firstFormat = 21 // pebble.FormatTableFormatV6
 	fs := vfs.NewMem()

@@ -9,7 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// latchFS is a file system wrapper that blocks all further writes once a write fails or hangs (R8). It also
+// latchFS is a file system wrapper that blocks all further writes once a write fails or hangs. It also
 // counts slow writes. It replaces Pebble's disk health checks, which run only every two seconds and can leak
 // goroutines. Errors from Link, Remove, Preallocate and Lock do not count as disk failures.
 type latchFS struct {

@@ -11,7 +11,7 @@ import (
 // ErrBroken means that the store has stopped because the disk failed or hung. All later errors wrap it.
 var ErrBroken = errors.New("the disk of this node failed, so the node stops; check the disk and the kernel log, then start it again")
 
-// Latch stops all disk access after the first disk failure (R8). A failed or too slow write or sync trips it
+// Latch stops all disk access after the first disk failure. A failed or too slow write or sync trips it
 // permanently. All stores that share it then reject every call. An fsync is never retried, because the kernel
 // may have dropped the unwritten pages. It is safe for concurrent use.
 type Latch struct {

@@ -75,7 +75,7 @@ func (t *faultReporter) reportFault(err error) error {
 }
 
 // logger adapts slog to Pebble's logger. Its Fatalf marks the disk as failed and returns instead of exiting.
-// This is safe because Pebble then returns the error and all later writes are rejected (K31).
+// This is safe because Pebble then returns the error and all later writes are rejected.
 type logger struct {
 	log    *slog.Logger
 	faults *faultReporter

@@ -107,7 +107,7 @@ func (d *DB) lacksManifest() bool {
 	return oserror.IsNotExist(err)
 }
 
-// Scrub reads every table file, without the block cache, and verifies the checksum of each block (D11). It
+// Scrub reads every table file, without the block cache, and verifies the checksum of each block. It
 // calls pace with the bytes of each read, and pace may block to limit the rate. The error wraps ErrDamaged
 // for a damaged file. An error does not break the store, and a Scrub never delays Close.
 func (d *DB) Scrub(ctx context.Context, pace func(bytes int)) error {

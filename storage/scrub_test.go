@@ -41,9 +41,9 @@ func openColdStore(t *testing.T) (*DB, string) {
 	return db, tables[0]
 }
 
-// TestD11ScrubFindsEveryFlip flips one bit in every 500th byte of a table, and in each byte of its footer.
-// The scrub must read the file, although the block cache holds the table (D6, D11).
-func TestD11ScrubFindsEveryFlip(t *testing.T) {
+// TestScrubFindsEveryFlip flips one bit in every 500th byte of a table, and in each byte of its footer.
+// The scrub must read the file, although the block cache holds the table.
+func TestScrubFindsEveryFlip(t *testing.T) {
 	db, path := openColdStore(t)
 	require.NoError(t, db.Scan(nil, nil, func(_, _ []byte) error { return nil }))
 	good, err := os.ReadFile(path)
@@ -75,8 +75,8 @@ func TestD11ScrubFindsEveryFlip(t *testing.T) {
 	require.NoError(t, db.Err())
 }
 
-// TestE10DeletedFilesOfTheStore deletes each kind of file under an open store (E10).
-func TestE10DeletedFilesOfTheStore(t *testing.T) {
+// TestDeletedFilesOfTheStore deletes each kind of file under an open store.
+func TestDeletedFilesOfTheStore(t *testing.T) {
 	for _, pattern := range []string{"*.sst", "MANIFEST-*", "marker.manifest.*", "."} {
 		db, _ := openColdStore(t)
 		require.NoError(t, db.CheckFiles(t.Context()))

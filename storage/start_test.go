@@ -14,9 +14,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 )
 
-// TestMissR5AFailedWriteEndsTheStart fails each write in turn while a store is opened or built: once with
-// EIO, and from then on with ENOSPC. The call must return instead of retrying for ever (MISS-R5).
-func TestMissR5AFailedWriteEndsTheStart(t *testing.T) {
+// TestAFailedWriteEndsTheStart fails each write in turn while a store is opened or built: once with
+// EIO, and from then on with ENOSPC. The call must return instead of retrying for ever.
+func TestAFailedWriteEndsTheStart(t *testing.T) {
 	const child = "KEYRAFT_TEST_CHILD"
 	if os.Getenv(child) == "" { // a start that gave up leaves goroutines behind, so it needs its own process
 		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")

@@ -38,7 +38,7 @@ const (
 	MaxHosts = 16
 )
 
-// CheckName validates a display name. It rejects invisible and bidirectional control characters (WEB-03),
+// CheckName validates a display name. It rejects invisible and bidirectional control characters,
 // surrounding spaces and names that are too long.
 func CheckName(field, text string) error {
 	if !utf8.ValidString(text) || utf8.RuneCountInString(text) > maxName || strings.TrimSpace(text) != text ||

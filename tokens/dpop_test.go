@@ -99,12 +99,12 @@ func TestProofIsTakenOnceInTheCluster(t *testing.T) {
 				t.Fatalf("the first use, at %s: %v", first, err)
 			}
 			if err := h.useProof(second, proof); !errors.Is(err, oauth.InvalidDPoPProof) {
-				t.Errorf("POP-04: first at %s, again at %s: %v", first, second, err)
+				t.Errorf("first at %s, again at %s: %v", first, second, err)
 			}
 			other := p.SignProof(t, h.claims("j1", h.nonce(t, second, "default")))
 			if second == "n1" { // the same jti with another nonce from the same node
 				if err := h.useProof("n2", other); !errors.Is(err, oauth.InvalidDPoPProof) {
-					t.Errorf("POP-04: the same jti again: %v", err)
+					t.Errorf("the same jti again: %v", err)
 				}
 			}
 		}
@@ -128,7 +128,7 @@ func TestProofIsTakenOnceOfManyTries(t *testing.T) {
 		}
 	}
 	if taken != 1 {
-		t.Errorf("POP-04: taken %d times", taken)
+		t.Errorf("taken %d times", taken)
 	}
 }
 
@@ -143,23 +143,23 @@ func TestNonce(t *testing.T) {
 		{"a nonce of the node itself is good", "", func(t *testing.T, h *proofCluster) error {
 			return h.useProof("n1", p.SignProof(t, h.claims("j", h.nonce(t, "n1", "default"))))
 		}},
-		{"POP-07 a nonce of another node is good where that node can be asked", "", func(t *testing.T, h *proofCluster) error {
+		{"a nonce of another node is good where that node can be asked", "", func(t *testing.T, h *proofCluster) error {
 			return h.useProof("n1", p.SignProof(t, h.claims("j", h.nonce(t, "n2", "default"))))
 		}},
-		{"POP-06 without a nonce", oauth.UseDPoPNonce, func(t *testing.T, h *proofCluster) error {
+		{"without a nonce", oauth.UseDPoPNonce, func(t *testing.T, h *proofCluster) error {
 			return h.useProof("n1", p.SignProof(t, h.claims("j", "")))
 		}},
-		{"POP-07 of a node that is gone", oauth.UseDPoPNonce, func(t *testing.T, h *proofCluster) error {
+		{"of a node that is gone", oauth.UseDPoPNonce, func(t *testing.T, h *proofCluster) error {
 			proof := p.SignProof(t, h.claims("j", h.nonce(t, "n2", "default")))
 			h.stop("n2")
 			return h.useProof("n1", proof)
 		}},
-		{"POP-07 reused after restart, at the node itself", oauth.UseDPoPNonce, func(t *testing.T, h *proofCluster) error {
+		{"reused after restart, at the node itself", oauth.UseDPoPNonce, func(t *testing.T, h *proofCluster) error {
 			proof := p.SignProof(t, h.claims("j", h.nonce(t, "n1", "default")))
 			h.start(t, "n1", 0)
 			return h.useProof("n1", proof)
 		}},
-		{"POP-04 used before its node was restarted, at another", oauth.UseDPoPNonce, func(t *testing.T, h *proofCluster) error {
+		{"used before its node was restarted, at another", oauth.UseDPoPNonce, func(t *testing.T, h *proofCluster) error {
 			proof := p.SignProof(t, h.claims("j", h.nonce(t, "n2", "default")))
 			if err := h.useProof("n2", proof); err != nil {
 				return err
@@ -167,10 +167,10 @@ func TestNonce(t *testing.T) {
 			h.start(t, "n2", 0)
 			return h.useProof("n1", proof)
 		}},
-		{"POP-07 of another tenant", oauth.UseDPoPNonce, func(t *testing.T, h *proofCluster) error {
+		{"of another tenant", oauth.UseDPoPNonce, func(t *testing.T, h *proofCluster) error {
 			return h.useProof("n1", p.SignProof(t, h.claims("j", h.nonce(t, "n1", "acme"))))
 		}},
-		{"POP-07 expired", oauth.UseDPoPNonce, func(t *testing.T, h *proofCluster) error {
+		{"expired", oauth.UseDPoPNonce, func(t *testing.T, h *proofCluster) error {
 			nonce := h.nonce(t, "n1", "default")
 			h.advanceClock(tokens.NonceLifetime * time.Second)
 			return h.useProof("n1", p.SignProof(t, h.claims("j", nonce)))
@@ -180,15 +180,15 @@ func TestNonce(t *testing.T) {
 			h.advanceClock((tokens.NonceLifetime - 1) * time.Second)
 			return h.useProof("n1", p.SignProof(t, h.claims("j", nonce)))
 		}},
-		{"POP-07 forged", oauth.UseDPoPNonce, func(t *testing.T, h *proofCluster) error {
+		{"forged", oauth.UseDPoPNonce, func(t *testing.T, h *proofCluster) error {
 			nonce := []byte(h.nonce(t, "n1", "default"))
 			nonce[20] ^= 1
 			return h.useProof("n1", p.SignProof(t, h.claims("j", string(nonce))))
 		}},
-		{"POP-07 made up", oauth.UseDPoPNonce, func(t *testing.T, h *proofCluster) error {
+		{"made up", oauth.UseDPoPNonce, func(t *testing.T, h *proofCluster) error {
 			return h.useProof("n1", p.SignProof(t, h.claims("j", "AAAA")))
 		}},
-		{"POP-07 of the key version before is good while it is kept", "", func(t *testing.T, h *proofCluster) error {
+		{"of the key version before is good while it is kept", "", func(t *testing.T, h *proofCluster) error {
 			nonce := h.nonce(t, "n1", "default")
 			key, err := tokens.NewClusterKey(h.ring, tokens.KeyNonce, 2, h.now())
 			if err != nil {
@@ -197,8 +197,8 @@ func TestNonce(t *testing.T) {
 			h.must(t, &command.PutClusterKey{NewVersion: true, Key: key})
 			return h.useProof("n1", p.SignProof(t, h.claims("j", nonce)))
 		}},
-		{"POP-01 a proof that is none", oauth.InvalidDPoPProof, func(_ *testing.T, h *proofCluster) error { return h.useProof("n1", "x") }},
-		{"POP-04 again 60 seconds later", oauth.InvalidDPoPProof, func(t *testing.T, h *proofCluster) error {
+		{"a proof that is none", oauth.InvalidDPoPProof, func(_ *testing.T, h *proofCluster) error { return h.useProof("n1", "x") }},
+		{"again 60 seconds later", oauth.InvalidDPoPProof, func(t *testing.T, h *proofCluster) error {
 			proof := p.SignProof(t, h.claims("j", h.nonce(t, "n1", "default")))
 			if err := h.useProof("n1", proof); err != nil {
 				return err
@@ -206,7 +206,7 @@ func TestNonce(t *testing.T) {
 			h.advanceClock(60 * time.Second)
 			return h.useProof("n1", proof)
 		}},
-		{"POP-05 a node that remembers as many as it may refuses others", oauth.TemporarilyUnavailable, func(t *testing.T, h *proofCluster) error {
+		{"a node that remembers as many as it may refuses others", oauth.TemporarilyUnavailable, func(t *testing.T, h *proofCluster) error {
 			h.start(t, "n1", 2)
 			for i := range 2 {
 				if err := h.useProof("n1", p.SignProof(t, h.claims(fmt.Sprint(i), h.nonce(t, "n1", "default")))); err != nil {
@@ -228,7 +228,7 @@ func TestNonce(t *testing.T) {
 }
 
 // TestNonceDoesNotLoop checks that a client that rotates over three nodes and always uses the newest nonce is
-// never challenged twice (POP-07).
+// never challenged twice.
 func TestNonceDoesNotLoop(t *testing.T) {
 	t.Parallel()
 	h := newProofCluster(t, "n1", "n2", "n3")
@@ -295,21 +295,21 @@ func TestHeld(t *testing.T) {
 		{"a bearer token as bearer token", bearer, tokens.Presented{Scheme: "bearer"}, ""},
 		{"a bearer token with a certificate beside it", bearer, tokens.Presented{Scheme: "Bearer", X5T: "cert"}, ""},
 		{"a bound token with its proof", jkt, tokens.Presented{Scheme: "dpop", Proof: used}, ""},
-		{"POP-04 the same proof again", jkt, tokens.Presented{Scheme: "DPoP", Proof: used}, oauth.InvalidDPoPProof},
-		{"POP-08 a bound token as bearer token", jkt, tokens.Presented{Scheme: "Bearer"}, oauth.InvalidToken},
-		{"POP-08 a bound token as bearer token, with its proof", jkt, tokens.Presented{Scheme: "Bearer", Proof: proof(p, nil)}, oauth.InvalidToken},
-		{"POP-08 a bearer token with the scheme DPoP", bearer, tokens.Presented{Scheme: "DPoP", Proof: proof(p, nil)}, oauth.InvalidToken},
-		{"POP-08 no proof", jkt, tokens.Presented{Scheme: "DPoP"}, oauth.InvalidDPoPProof},
-		{"POP-08 proof with another key", jkt, tokens.Presented{Scheme: "DPoP", Proof: proof(other, nil)}, oauth.InvalidDPoPProof},
-		{"POP-08 no ath", jkt, tokens.Presented{Scheme: "DPoP", Proof: proof(p, map[string]any{"ath": nil})}, oauth.InvalidDPoPProof},
-		{"POP-08 ath of another token", jkt, tokens.Presented{Scheme: "DPoP", Proof: proof(p, map[string]any{"ath": testproof.Hash("x")})}, oauth.InvalidDPoPProof},
-		{"POP-08 ath of a prefix", jkt, tokens.Presented{Scheme: "DPoP", Proof: proof(p, map[string]any{"ath": testproof.Hash(token[:8])})}, oauth.InvalidDPoPProof},
-		{"POP-03 htu of another endpoint", jkt, tokens.Presented{Scheme: "DPoP", Proof: proof(p, map[string]any{"htu": proofURL})}, oauth.InvalidDPoPProof},
-		{"POP-06 no nonce", jkt, tokens.Presented{Scheme: "DPoP", Proof: proof(p, map[string]any{"nonce": nil})}, oauth.UseDPoPNonce},
+		{"the same proof again", jkt, tokens.Presented{Scheme: "DPoP", Proof: used}, oauth.InvalidDPoPProof},
+		{"a bound token as bearer token", jkt, tokens.Presented{Scheme: "Bearer"}, oauth.InvalidToken},
+		{"a bound token as bearer token, with its proof", jkt, tokens.Presented{Scheme: "Bearer", Proof: proof(p, nil)}, oauth.InvalidToken},
+		{"a bearer token with the scheme DPoP", bearer, tokens.Presented{Scheme: "DPoP", Proof: proof(p, nil)}, oauth.InvalidToken},
+		{"no proof", jkt, tokens.Presented{Scheme: "DPoP"}, oauth.InvalidDPoPProof},
+		{"proof with another key", jkt, tokens.Presented{Scheme: "DPoP", Proof: proof(other, nil)}, oauth.InvalidDPoPProof},
+		{"no ath", jkt, tokens.Presented{Scheme: "DPoP", Proof: proof(p, map[string]any{"ath": nil})}, oauth.InvalidDPoPProof},
+		{"ath of another token", jkt, tokens.Presented{Scheme: "DPoP", Proof: proof(p, map[string]any{"ath": testproof.Hash("x")})}, oauth.InvalidDPoPProof},
+		{"ath of a prefix", jkt, tokens.Presented{Scheme: "DPoP", Proof: proof(p, map[string]any{"ath": testproof.Hash(token[:8])})}, oauth.InvalidDPoPProof},
+		{"htu of another endpoint", jkt, tokens.Presented{Scheme: "DPoP", Proof: proof(p, map[string]any{"htu": proofURL})}, oauth.InvalidDPoPProof},
+		{"no nonce", jkt, tokens.Presented{Scheme: "DPoP", Proof: proof(p, map[string]any{"nonce": nil})}, oauth.UseDPoPNonce},
 		{"a token of a certificate with it", x5t, tokens.Presented{Scheme: "Bearer", X5T: "cert"}, ""},
-		{"POP-14 without it", x5t, tokens.Presented{Scheme: "Bearer"}, oauth.InvalidToken},
-		{"POP-14 with another", x5t, tokens.Presented{Scheme: "Bearer", X5T: "other"}, oauth.InvalidToken},
-		{"POP-14 with a proof instead", x5t, tokens.Presented{Scheme: "DPoP", X5T: "cert", Proof: proof(p, nil)}, oauth.InvalidToken},
+		{"without it", x5t, tokens.Presented{Scheme: "Bearer"}, oauth.InvalidToken},
+		{"with another", x5t, tokens.Presented{Scheme: "Bearer", X5T: "other"}, oauth.InvalidToken},
+		{"with a proof instead", x5t, tokens.Presented{Scheme: "DPoP", X5T: "cert", Proof: proof(p, nil)}, oauth.InvalidToken},
 		{"a token of both, with both", both, tokens.Presented{Scheme: "DPoP", X5T: "cert", Proof: proof(p, nil)}, ""},
 		{"a token of both, without the certificate", both, tokens.Presented{Scheme: "DPoP", Proof: proof(p, nil)}, oauth.InvalidToken},
 		{"a token that is bound in an unknown way", tokens.Subject{Tenant: "default", Bound: true}, tokens.Presented{Scheme: "Bearer", X5T: "cert"}, oauth.InvalidToken},

@@ -18,7 +18,7 @@ import (
 const DefaultEncryption = "A128CBC-HS256"
 
 // EncryptJWE encrypts inner to a key from the client's jwks and appends the compact JWE (RFC 7516) to dst.
-// cty is "JWT" for a nested JWT (RFC 7519 §5.2) and "" otherwise. It never compresses (JWT-16). An error
+// cty is "JWT" for a nested JWT (RFC 7519 §5.2) and "" otherwise. It never compresses. An error
 // wraps verify.ErrKey or names the unsupported algorithm.
 func EncryptJWE(dst, jwks []byte, alg, enc, cty string, inner []byte) ([]byte, error) {
 	if err := checkEncryptionAlg(alg); err != nil {

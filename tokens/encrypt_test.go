@@ -58,7 +58,7 @@ func TestEncrypt(t *testing.T) {
 	}
 }
 
-// TestEncryptTo checks which encryption keys and algorithms are rejected (JWT-13 to JWT-17).
+// TestEncryptTo checks which encryption keys and algorithms are rejected.
 func TestEncryptTo(t *testing.T) {
 	t.Parallel()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -72,16 +72,16 @@ func TestEncryptTo(t *testing.T) {
 		alg, enc string
 		key      bool // the error concerns the key
 	}{
-		{"JWT-15 a password", good, "PBES2-HS256+A128KW", "A128GCM", false},
-		{"JWT-17 RSA1_5", good, "RSA1_5", "A128GCM", false},
-		{"JWT-17 dir", good, "dir", "A128GCM", false},
+		{"a password", good, "PBES2-HS256+A128KW", "A128GCM", false},
+		{"RSA1_5", good, "RSA1_5", "A128GCM", false},
+		{"dir", good, "dir", "A128GCM", false},
 		{"RSA-OAEP with SHA-1", good, "RSA-OAEP", "A128GCM", false},
 		{"an unknown content encryption", good, "ECDH-ES", "A192GCM", false},
 		{"a key for signatures", jwksOf(t, "sig", "", &key.PublicKey), "ECDH-ES", "", true},
 		{"a key for another algorithm", jwksOf(t, "enc", "ECDH-ES+A256KW", &key.PublicKey), "ECDH-ES", "", true},
 		{"unsupported key type", good, "RSA-OAEP-256", "", true},
-		{"JWT-13 a small RSA key", jwksOf(t, "enc", "", &small.PublicKey), "RSA-OAEP-256", "", true},
-		{"JWT-14 a point beside the curve", []byte(fmt.Sprintf(`{"keys":[{"kty":"EC","crv":"P-256","use":"enc","x":%q,"y":%[1]q}]}`, strings.Repeat("A", 43))), "ECDH-ES", "", true},
+		{"a small RSA key", jwksOf(t, "enc", "", &small.PublicKey), "RSA-OAEP-256", "", true},
+		{"a point beside the curve", []byte(fmt.Sprintf(`{"keys":[{"kty":"EC","crv":"P-256","use":"enc","x":%q,"y":%[1]q}]}`, strings.Repeat("A", 43))), "ECDH-ES", "", true},
 		{"key_ops that verifies alone", []byte(strings.Replace(string(good), `"use":"enc"`, `"key_ops":["verify"]`, 1)), "ECDH-ES", "", true},
 		{"no set", nil, "ECDH-ES", "", true},
 	} {

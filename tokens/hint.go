@@ -25,7 +25,7 @@ func (s *SigningKeys) ParseHint(v *state.View, tenant, token string) (*Hint, err
 }
 
 // ownIDToken verifies an ID token of the tenant, even an expired one, and returns its claims and session ID.
-// The result is nil for any other token (JWT-24).
+// The result is nil for any other token.
 func (s *SigningKeys) ownIDToken(v *state.View, tenant, token string) (*TokenInfo, error) {
 	set, err := s.keySetOf(v, tenant)
 	if err != nil {

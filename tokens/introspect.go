@@ -27,7 +27,7 @@ type Caller struct {
 
 func (c *Caller) isPrivileged() bool { return c.Client == nil }
 
-// canSee reports whether the caller may introspect the token h (INT-04). Gateways and operators need access
+// canSee reports whether the caller may introspect the token h. Gateways and operators need access
 // to the token's tenant. A client must be in that tenant. It must also be the token's client, be in its
 // audience, or have an administrator's approval to introspect other clients' tokens.
 func (c *Caller) canSee(h *ownToken) bool {
@@ -74,7 +74,7 @@ type Introspection struct {
 	Foreign bool
 }
 
-// AppendJSON appends the response as JSON. All inactive responses are identical (INT-03).
+// AppendJSON appends the response as JSON. All inactive responses are identical.
 func (a *Introspection) AppendJSON(dst []byte) []byte {
 	if !a.Active {
 		return append(dst, `{"active":false}`...)

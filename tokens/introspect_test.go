@@ -53,7 +53,7 @@ func forEachTokenFormat(t *testing.T, run func(t *testing.T, k *tokenEnv, token 
 	}
 }
 
-// TestWhoMaySee checks that an unauthorized caller gets the inactive response (INT-03, INT-04).
+// TestWhoMaySee checks that an unauthorized caller gets the inactive response.
 func TestWhoMaySee(t *testing.T) {
 	t.Parallel()
 	forEachTokenFormat(t, func(t *testing.T, k *tokenEnv, token func() string) {
@@ -66,7 +66,7 @@ func TestWhoMaySee(t *testing.T) {
 			{"the API that it is for, by resource", tokens.Caller{Client: &state.Client{Tenant: "default", Id: "api", IntrospectAudience: true, Resources: []string{"https://api.example"}}}, true},
 			{"another client that may ask for the same API", tokens.Caller{Client: &state.Client{Tenant: "default", Id: "shop", Resources: []string{"https://api.example"}}}, false},
 			{"an API of another resource", tokens.Caller{Client: &state.Client{Tenant: "default", Id: "api", IntrospectAudience: true, Resources: []string{"https://api.example/other"}}}, false},
-			{"the same API with a slash (MISS-C6)", tokens.Caller{Client: &state.Client{Tenant: "default", Id: "api", IntrospectAudience: true, Resources: []string{"https://api.example/"}}}, true},
+			{"the same API with a slash", tokens.Caller{Client: &state.Client{Tenant: "default", Id: "api", IntrospectAudience: true, Resources: []string{"https://api.example/"}}}, true},
 			{"the API that it is for, by client id", tokens.Caller{Client: &state.Client{Tenant: "default", Id: "https://api.example"}}, true},
 			{"a client that may see any", tokens.Caller{Client: &state.Client{Tenant: "default", Id: "audit", IntrospectAny: true}}, true},
 			{"another client", tokens.Caller{Client: &state.Client{Tenant: "default", Id: "other"}}, false},
@@ -210,7 +210,7 @@ func TestARememberedTokenIsDecidedAnew(t *testing.T) {
 }
 
 // TestForeignTokens checks that keys are looked up by issuer and then kid, never globally. Former issuer URLs
-// are still recognized (JWT-25).
+// are still recognized.
 func TestForeignTokens(t *testing.T) {
 	t.Parallel()
 	k := newTokenEnv(t, tokens.KeyJobConfig{})
@@ -245,7 +245,7 @@ func TestForeignTokens(t *testing.T) {
 	}
 }
 
-// TestRevokeTargetRefusals tests invalid and mistyped revocation targets (REV-05).
+// TestRevokeTargetRefusals tests invalid and mistyped revocation targets.
 func TestRevokeTargetRefusals(t *testing.T) {
 	t.Parallel()
 	k := newTokenEnv(t, tokens.KeyJobConfig{})

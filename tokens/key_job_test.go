@@ -298,8 +298,8 @@ func TestKeyJobRests(t *testing.T) {
 	}
 }
 
-// TestY8AKeyThatWasNotCommittedIsNeverUsed loses a new key before its commit.
-func TestY8AKeyThatWasNotCommittedIsNeverUsed(t *testing.T) {
+// TestAKeyThatWasNotCommittedIsNeverUsed loses a new key before its commit.
+func TestAKeyThatWasNotCommittedIsNeverUsed(t *testing.T) {
 	t.Parallel()
 	k := newTokenEnv(t, tokens.KeyJobConfig{})
 	var lost []string

@@ -121,7 +121,7 @@ func IsOpaque(token string) bool {
 	return len(token) == opaqueLength && token[:len(opaquePrefix)] == opaquePrefix
 }
 
-// parseOpaque decodes an opaque token, in its canonical encoding only (TOK-22). It does not verify the MAC.
+// parseOpaque decodes an opaque token, in its canonical encoding only. It does not verify the MAC.
 func parseOpaque(token string) (raw [opaqueSize]byte, ok bool) {
 	if !IsOpaque(token) {
 		return raw, false

@@ -30,7 +30,7 @@ func (k *tokenEnv) isActive(t testing.TB, token string) bool {
 }
 
 // TestOneSpelling checks that only the exact token is accepted, and that variants are rejected without a
-// table lookup (TOK-22).
+// table lookup.
 func TestOneSpelling(t *testing.T) {
 	t.Parallel()
 	k := newTokenEnv(t, tokens.KeyJobConfig{})

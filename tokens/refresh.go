@@ -73,7 +73,7 @@ func IsRefresh(token string) bool {
 }
 
 // FamilyID returns the ID of a refresh token's family (its chain of rotated tokens), without a storage
-// lookup. It verifies the MAC in the token and returns "" for a malformed or forged token (TOK-22).
+// lookup. It verifies the MAC in the token and returns "" for a malformed or forged token.
 func (r *RefreshTokens) FamilyID(v *state.View, token string) (string, error) {
 	if !IsRefresh(token) || strings.ContainsAny(token, "\r\n") { // which the decoder would skip
 		return "", nil
@@ -167,7 +167,7 @@ func (b *Sealer) Seal(v *state.View, label string, plain []byte) (string, error)
 }
 
 // Open decrypts a value that Seal encrypted with the same label. It returns nil, nil for any other input,
-// including non-canonical base64url (TOK-22). A valid value with empty plaintext gives a non-nil empty slice.
+// including non-canonical base64url. A valid value with empty plaintext gives a non-nil empty slice.
 func (b *Sealer) Open(v *state.View, label, value string) (plain []byte, err error) {
 	if strings.ContainsAny(value, "\r\n") {
 		return nil, nil

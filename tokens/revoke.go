@@ -35,7 +35,7 @@ var errOtherClient = oauth.UnauthorizedClient.With("the token was issued to anot
 
 // RevokeToken revokes a client's own token (RFC 7009) and waits for the commit. Revoking a refresh token
 // revokes its whole grant. An unknown, malformed or expired token is not an error (§2.2), but another
-// client's token is (REV-02). v must be linearizable, or a new token may look unknown.
+// client's token is. v must be linearizable, or a new token may look unknown.
 func (r *Revoker) RevokeToken(ctx context.Context, v *state.View, client *state.Client, token string) error {
 	if IsRefresh(token) {
 		return r.endGrant(ctx, v, client, token)
@@ -171,7 +171,7 @@ func (r *Revoker) RevokeTree(ctx context.Context, v *state.View, tenant, id stri
 const maxExtensions = 4
 
 // revokeAll revokes the tokens that match kind and target and were issued up to `before` (0 means now). The
-// revocation is stored until they all expire, even if a token lifetime is raised meanwhile (G11).
+// revocation is stored until they all expire, even if a token lifetime is raised meanwhile.
 func (r *Revoker) revokeAll(ctx context.Context, v *state.View, tenant, kind, target string, before int64) (done Revoked, err error) {
 	longest := r.longestOf(v, tenant, kind, target)
 	for n := range maxExtensions {

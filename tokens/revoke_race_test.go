@@ -14,8 +14,7 @@ import (
 )
 
 // TestLifetimeRaisedWhileRevoking raises a client's lifetime and issues a token between preparing and
-// committing a revocation. The revocation must outlast that token, even when retried with an Idempotency-Key
-// (G11).
+// committing a revocation. The revocation must outlast that token, even when retried with an Idempotency-Key.
 func TestLifetimeRaisedWhileRevoking(t *testing.T) {
 	t.Parallel()
 	const day = 86_400

@@ -76,7 +76,7 @@ func UserLifetime(t *state.Tenant, c *state.Client) int64 {
 	return firstLifetime(t, c.GetUserAccessTokenLifetime(), c.GetAccessTokenLifetime(), t.GetSettings().GetUserAccessTokenLifetime(), t.GetSettings().GetAccessTokenLifetime())
 }
 
-// firstLifetime returns the first positive token lifetime in set, or DefaultLifetime (TOK-46). The result is
+// firstLifetime returns the first positive token lifetime in set, or DefaultLifetime. The result is
 // capped at MaxLifetime, except for state.Never if the tenant allows tokens that never expire.
 func firstLifetime(t *state.Tenant, set ...int64) int64 {
 	for _, life := range set {

@@ -164,7 +164,7 @@ func TestRSAWaitIsBounded(t *testing.T) {
 	}
 	other := &signer{tenant: "b", rsa: key}
 	if _, err := other.signRSA(t.Context(), l, [32]byte{}); err != nil {
-		t.Errorf("MISS-P11: another tenant: %v", err)
+		t.Errorf("another tenant: %v", err)
 	}
 	var refusal *oauth.Error
 	if !errors.As(err, &refusal) || refusal.Code() != oauth.TemporarilyUnavailable || refusal.RetryAfter() == 0 {

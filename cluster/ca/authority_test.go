@@ -72,7 +72,7 @@ func TestIssueMakesACertificateThatVerifiesBothWays(t *testing.T) {
 }
 
 // TestIssueTakesNothingButTheKey checks that only the public key is copied from a certificate request. All
-// other fields come from the template (CLU-02).
+// other fields come from the template.
 func TestIssueTakesNothingButTheKey(t *testing.T) {
 	t.Parallel()
 	a := mustCreateCA(t, "c1")

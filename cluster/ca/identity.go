@@ -22,7 +22,7 @@ type Identity struct {
 	ClusterID string
 	NodeID    string
 	// Generation is the cluster's recovery generation when the certificate was issued. It distinguishes
-	// current members from members before a recovery or restore (R17).
+	// current members from members before a recovery or restore.
 	Generation uint64
 	// Serial is the certificate's serial number in lower-case hex. It distinguishes a removed node from a
 	// later node with the same ID. IdentityOf sets it, and IssueCertificate ignores it.

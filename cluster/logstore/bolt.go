@@ -74,7 +74,7 @@ func withChecksum(key, value []byte) []byte {
 	return binary.BigEndian.AppendUint32(slices.Concat(value, []byte(checksumMark)), crc32.ChecksumIEEE(value))
 }
 
-// openBolt opens the bbolt file. If the file is damaged, it returns an error instead of panicking (K27).
+// openBolt opens the bbolt file. If the file is damaged, it returns an error instead of panicking.
 func openBolt(path string) (*raftboltdb.BoltStore, error) {
 	err := verifyPages(path)
 	if err != nil {
@@ -87,7 +87,7 @@ func openBolt(path string) (*raftboltdb.BoltStore, error) {
 			MsgpackUseNewTimeFormat: true,
 			BoltOptions: &bbolt.Options{
 				Timeout:        lockWait,
-				NoFreelistSync: true,                  // K24: avoids writing the freelist with each commit
+				NoFreelistSync: true,                  // avoids writing the freelist with each commit
 				FreelistType:   bbolt.FreelistMapType, // stays fast when there are many free pages
 				OpenFile:       open,
 			},

@@ -109,7 +109,7 @@ func TestACrashInsideAnAppend(t *testing.T) {
 }
 
 // TestTheScrubSeesWhatAStartWouldSee damages an entry under a running log. After the repair that a node makes,
-// the next start must work (D11).
+// the next start must work.
 func TestTheScrubSeesWhatAStartWouldSee(t *testing.T) {
 	t.Parallel()
 	path := logPath(t)

@@ -6,9 +6,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestK24TheFileReusesItsFreePages writes and deletes the same burst three times. The file keeps its size, and
+// TestTheFileReusesItsFreePages writes and deletes the same burst three times. The file keeps its size, and
 // the statistics show how much of it is free.
-func TestK24TheFileReusesItsFreePages(t *testing.T) {
+func TestTheFileReusesItsFreePages(t *testing.T) {
 	t.Parallel()
 	const burst = 500
 	s := openStore(t, logPath(t), Options{})

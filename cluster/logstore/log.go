@@ -101,7 +101,7 @@ func (l *log) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{e
 
 // StoreLogs adds checksums to the entries and writes them in one synced transaction. Non-consecutive entries,
 // overwrites and checksum mismatches disable the store permanently. Returning an error would not be enough,
-// because raft would keep running with an inconsistent log (K19).
+// because raft would keep running with an inconsistent log.
 func (l *log) StoreLogs(logs []*raft.Log) error {
 	if err := l.s.checkUsable(); err != nil || len(logs) == 0 {
 		return err

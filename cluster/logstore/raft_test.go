@@ -134,7 +134,7 @@ func waitForLeader(t *testing.T, nodes []*testNode) (lead *testNode) {
 }
 
 // TestRaftRunsOnIt checks that followers receive and accept entry checksums, and that logs stay contiguous
-// after compaction and a user restore (R4, R9, R10).
+// after compaction and a user restore.
 func TestRaftRunsOnIt(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
@@ -171,9 +171,9 @@ func TestRaftRunsOnIt(t *testing.T) {
 	})
 }
 
-// TestK17ALeaderWithAHungLogIsReplaced checks that the latch stops a leader whose log hangs while its
+// TestALeaderWithAHungLogIsReplaced checks that the latch stops a leader whose log hangs while its
 // heartbeats continue. Disconnecting the node simulates the process exit.
-func TestK17ALeaderWithAHungLogIsReplaced(t *testing.T) {
+func TestALeaderWithAHungLogIsReplaced(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		nodes := startCluster(t, 3)
@@ -202,9 +202,9 @@ func TestK17ALeaderWithAHungLogIsReplaced(t *testing.T) {
 	})
 }
 
-// TestK18ALeaderWithEIOIsNotElectedAgain checks that the first error disables the store, so the node cannot
+// TestALeaderWithEIOIsNotElectedAgain checks that the first error disables the store, so the node cannot
 // even store a vote for itself.
-func TestK18ALeaderWithEIOIsNotElectedAgain(t *testing.T) {
+func TestALeaderWithEIOIsNotElectedAgain(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		nodes := startCluster(t, 3)

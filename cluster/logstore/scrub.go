@@ -48,14 +48,14 @@ func (s *Store) readOwner(want string) (found bool, err error) {
 }
 
 // IsFileGone reports whether the open file was deleted or replaced. Writes to such a file succeed, but the
-// next start does not find them (E10).
+// next start does not find them.
 func (s *Store) IsFileGone() bool {
 	now, err := os.Stat(s.path)
 	return errors.Is(err, os.ErrNotExist) || err == nil && s.file != nil && !os.SameFile(now, s.file)
 }
 
 // Scrub reads the entries up to the given index, without the cache, and returns the index of the last damaged
-// one, or 0 (D11). It may run beside raft if upTo is committed. It calls pace with the bytes of each entry,
+// one, or 0. It may run beside raft if upTo is committed. It calls pace with the bytes of each entry,
 // and pace may block to limit the rate. Damage does not trip the latch.
 func (s *Store) Scrub(ctx context.Context, upTo uint64, pace func(bytes int)) (damaged uint64, err error) {
 	first, err := s.log.FirstIndex()

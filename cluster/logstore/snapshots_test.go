@@ -94,7 +94,7 @@ func TestSnapshotRoundTrip(t *testing.T) {
 }
 
 // TestSnapshotFaultsCloseTheLatch checks that a sink error or an ongoing hang closes the latch, which also
-// disables the raft log (R8).
+// disables the raft log.
 func TestSnapshotFaultsCloseTheLatch(t *testing.T) {
 	t.Parallel()
 	for _, op := range []string{"create", "write", "close", "cancel", "hang"} {

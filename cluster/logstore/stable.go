@@ -41,7 +41,7 @@ func (t stable) GetUint64(key []byte) (value uint64, err error) {
 }
 
 // blockIfBroken delays returning the write error err if the disk has failed. Raft panics when it cannot store
-// its term or vote, and the delay lets the process exit with a clear message first (K20). If the store is
+// its term or vote, and the delay lets the process exit with a clear message first. If the store is
 // closed during the delay, the calling goroutine exits.
 func (s *Store) blockIfBroken(err error) error {
 	if err == nil || s.opts.Latch.Err() == nil {

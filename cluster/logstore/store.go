@@ -3,22 +3,22 @@
 //
 // One bbolt file holds the entries, the term and the vote (ADR 105).
 //
-// Failures (R8). All stores share a storage.Latch. A failed write or sync, a write slower than Options.Stall,
+// Failures. All stores share a storage.Latch. A failed write or sync, a write slower than Options.Stall,
 // or a checksum mismatch trips it. Options.Fatal is then called once on its own goroutine and should exit the
 // process. Later calls return storage.ErrBroken without disk access. Otherwise a node with a failed or hung
 // disk could remain the leader (hashicorp/raft #614, #503).
 //
-// Checksums (R9). raft-boltdb does not verify an entry that it reads. Each entry carries a CRC32C of its index,
+// Checksums. raft-boltdb does not verify an entry that it reads. Each entry carries a CRC32C of its index,
 // term, type and data in Log.Extensions. It is verified when the entry is written and when it is read from
 // disk. The cache holds only verified entries.
 //
-// No gaps (R10). Deletes work inward from either end of the log, at most 1,000 entries per transaction.
+// No gaps. Deletes work inward from either end of the log, at most 1,000 entries per transaction.
 // Writers can run in between, and a crash leaves no gap. The log is monotonic, so raft deletes all older
-// entries after it installs a snapshot, and FirstIndex is reliable at startup (R4). After a crash, the next
+// entries after it installs a snapshot, and FirstIndex is reliable at startup. After a crash, the next
 // append completes that deletion.
 //
 // RestoreCommittedLogs is not supported. raft-boltdb does not store the commit index atomically with the
-// entries, and a node contacts the leader before serving anyway (R13).
+// entries, and a node contacts the leader before serving anyway.
 //
 // All types are safe for concurrent use.
 package logstore
@@ -44,8 +44,8 @@ var ErrClosed = errors.New("the log store is closed")
 const (
 	defaultStall = 10 * time.Second // storage.stall_limit of R8
 	defaultCache = 1024             // entries; covers the normal lag of a follower
-	chunk        = 1000             // entries per delete transaction (R10)
-	lockWait     = time.Second      // K26: a second process fails within 2 s
+	chunk        = 1000             // entries per delete transaction
+	lockWait     = time.Second      // a second process fails within 2 s
 	haltWait     = 10 * time.Second // see Store.blockIfBroken
 )
 

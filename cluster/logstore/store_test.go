@@ -81,9 +81,9 @@ func TestStoreReopenRead(t *testing.T) {
 	}
 }
 
-// TestK17AHungWriteClosesTheLatchWhileItHangs checks that Fatal is called while the write is still blocked.
+// TestAHungWriteClosesTheLatchWhileItHangs checks that Fatal is called while the write is still blocked.
 // Other calls must fail immediately, and the late write must not report success.
-func TestK17AHungWriteClosesTheLatchWhileItHangs(t *testing.T) {
+func TestAHungWriteClosesTheLatchWhileItHangs(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		fatal := newFatalRecorder()
@@ -133,7 +133,7 @@ func assertRefused(t *testing.T, s *Store, l raft.LogStore) {
 	}
 }
 
-func TestK18TheFirstWriteErrorClosesTheLatch(t *testing.T) {
+func TestTheFirstWriteErrorClosesTheLatch(t *testing.T) {
 	t.Parallel()
 	eio := func(string) error { return syscall.EIO }
 	tests := []struct {
@@ -185,9 +185,9 @@ func TestK18TheFirstWriteErrorClosesTheLatch(t *testing.T) {
 	}
 }
 
-// TestK20AFailedVoteIsHeldBack checks that Fatal gets time to stop the process before a failed term or vote
+// TestAFailedVoteIsHeldBack checks that Fatal gets time to stop the process before a failed term or vote
 // write returns. Raft panics on that error.
-func TestK20AFailedVoteIsHeldBack(t *testing.T) {
+func TestAFailedVoteIsHeldBack(t *testing.T) {
 	t.Parallel()
 	fatal := newFatalRecorder()
 	s, f := openFaulty(t, logPath(t), Options{Fatal: fatal.call})
@@ -211,7 +211,7 @@ func TestK20AFailedVoteIsHeldBack(t *testing.T) {
 	<-ended
 }
 
-func TestK20TheHoldIsBounded(t *testing.T) {
+func TestTheHoldIsBounded(t *testing.T) {
 	t.Parallel()
 	s, f := openFaulty(t, logPath(t), Options{})
 	f.set(func(string) error { return syscall.EIO }, nil)
@@ -220,9 +220,9 @@ func TestK20TheHoldIsBounded(t *testing.T) {
 	}
 }
 
-// TestK19TruncationWithoutTheReplacement fails the append that follows the truncation of conflicting entries,
+// TestTruncationWithoutTheReplacement fails the append that follows the truncation of conflicting entries,
 // which stops the node. After a restart the log must be intact and accept the entries.
-func TestK19TruncationWithoutTheReplacement(t *testing.T) {
+func TestTruncationWithoutTheReplacement(t *testing.T) {
 	t.Parallel()
 	fatal := newFatalRecorder()
 	path := logPath(t)
@@ -249,7 +249,7 @@ func TestK19TruncationWithoutTheReplacement(t *testing.T) {
 	assertLog(t, again.LogStore(), 1, 8)
 }
 
-func TestK23DeletesAreChunkedAndACrashBetweenThemLeavesNoHole(t *testing.T) {
+func TestDeletesAreChunkedAndACrashBetweenThemLeavesNoHole(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name        string
@@ -345,14 +345,14 @@ func TestAppendsThatCanNotBeRightCloseTheLatch(t *testing.T) {
 	}
 }
 
-func TestK26ASecondHandleIsToldSoonByWhom(t *testing.T) {
+func TestASecondHandleIsToldSoonByWhom(t *testing.T) {
 	t.Parallel()
 	path := logPath(t)
 	openStore(t, path, Options{})
 	assertHeld(t, path, os.Getpid())
 }
 
-func TestK26ASecondProcessIsToldSoonByWhom(t *testing.T) {
+func TestASecondProcessIsToldSoonByWhom(t *testing.T) {
 	t.Parallel()
 	path := logPath(t)
 	ctx, cancel := context.WithTimeout(t.Context(), testwait.Patience)
@@ -394,7 +394,7 @@ func assertHeld(t *testing.T, path string, pid int) {
 	}
 }
 
-func TestK27ABitFlipInAStoredEntryIsFoundOnRead(t *testing.T) {
+func TestABitFlipInAStoredEntryIsFoundOnRead(t *testing.T) {
 	t.Parallel()
 	path := logPath(t)
 	s := openStore(t, path, Options{})
@@ -426,7 +426,7 @@ func TestK27ABitFlipInAStoredEntryIsFoundOnRead(t *testing.T) {
 	}
 }
 
-func TestK27ADamagedFileIsAnErrorNotACrash(t *testing.T) {
+func TestADamagedFileIsAnErrorNotACrash(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name   string

@@ -38,7 +38,7 @@ type PeerClient interface {
 	Forward(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[Batch, Outcome], error)
 	// ReadIndex asks the leader for a log index that includes every acknowledged write.
 	ReadIndex(ctx context.Context, in *ReadIndexRequest, opts ...grpc.CallOption) (*ReadIndexAnswer, error)
-	// Confirm returns a voter's current term, read after the request arrived (R2).
+	// Confirm returns a voter's current term, read after the request arrived.
 	Confirm(ctx context.Context, in *ConfirmRequest, opts ...grpc.CallOption) (*ConfirmAnswer, error)
 	// Status returns the node's own status.
 	Status(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*StatusAnswer, error)
@@ -142,7 +142,7 @@ type PeerServer interface {
 	Forward(grpc.BidiStreamingServer[Batch, Outcome]) error
 	// ReadIndex asks the leader for a log index that includes every acknowledged write.
 	ReadIndex(context.Context, *ReadIndexRequest) (*ReadIndexAnswer, error)
-	// Confirm returns a voter's current term, read after the request arrived (R2).
+	// Confirm returns a voter's current term, read after the request arrived.
 	Confirm(context.Context, *ConfirmRequest) (*ConfirmAnswer, error)
 	// Status returns the node's own status.
 	Status(context.Context, *StatusRequest) (*StatusAnswer, error)

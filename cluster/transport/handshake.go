@@ -8,7 +8,7 @@ import (
 )
 
 // explainHandshake returns the error for a failed handshake with addr. It adds advice if the other side is not
-// a cluster port at all (E8).
+// a cluster port at all.
 func explainHandshake(addr string, err error) error {
 	_, noTLS := errors.AsType[tls.RecordHeaderError](err)
 	if noTLS || strings.Contains(err.Error(), "no application protocol") { // crypto/tls does not export this alert

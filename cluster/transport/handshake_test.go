@@ -13,8 +13,8 @@ import (
 	"github.com/keyraft/keyraft/cluster/transport"
 )
 
-// TestE8AnotherServiceOnTheClusterPort dials a plain HTTP server, and a proxy that ends TLS itself.
-func TestE8AnotherServiceOnTheClusterPort(t *testing.T) {
+// TestAnotherServiceOnTheClusterPort dials a plain HTTP server, and a proxy that ends TLS itself.
+func TestAnotherServiceOnTheClusterPort(t *testing.T) {
 	t.Parallel()
 	me := listen(t, newCluster(t, "c1").config(t, "n1"))
 	for _, start := range []func(*httptest.Server){(*httptest.Server).Start, (*httptest.Server).StartTLS} {

@@ -3,7 +3,7 @@
 // connections are closed. This includes an empty protocol, which Go's TLS allows for http/1.1 clients of an
 // h2 server.
 //
-// Peers pass two checks (R17). The certificate must come from this cluster's CA and name this cluster, and
+// Peers pass two checks. The certificate must come from this cluster's CA and name this cluster, and
 // Config.Check must accept its identity. The checks run for incoming and outgoing connections, and again in
 // RecheckPeers. A removed member therefore loses its open connections.
 //

@@ -46,7 +46,7 @@ func selfSigned(t *testing.T, names *url.URL) *tls.Certificate {
 	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
 }
 
-// TestAccept checks which peers may use the raft and gRPC protocols (CLU-03).
+// TestAccept checks which peers may use the raft and gRPC protocols.
 func TestAccept(t *testing.T) {
 	t.Parallel()
 	cluster := newClusterAt(t, "c1", time.Now().Add(-200*24*time.Hour))
@@ -328,7 +328,7 @@ func TestJoin(t *testing.T) {
 
 func sum(der []byte) [32]byte { return sha256.Sum256(der) }
 
-// TestIdleAndGarbage tests idle connections and invalid data before the TLS handshake (CLU-04).
+// TestIdleAndGarbage tests idle connections and invalid data before the TLS handshake.
 func TestIdleAndGarbage(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {

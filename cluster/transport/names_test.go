@@ -9,9 +9,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-// TestMissR17LastGoodAnswer checks that a name keeps its last good address while DNS fails or is silent, and
-// that a late answer still replaces that address (MISS-R17).
-func TestMissR17LastGoodAnswer(t *testing.T) {
+// TestLastGoodAnswer checks that a name keeps its last good address while DNS fails or is silent, and
+// that a late answer still replaces that address.
+func TestLastGoodAnswer(t *testing.T) {
 	t.Parallel()
 	answers := make(chan []string, 1) // nil is a failure; without an answer, DNS is silent
 	s := newNames(func(ctx context.Context, _ string) ([]string, error) {

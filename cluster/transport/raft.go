@@ -67,7 +67,7 @@ type RaftConfig struct {
 	Room Room
 }
 
-// RaftTransport is raft's network transport without the heartbeat fast path (R1). That path races with the
+// RaftTransport is raft's network transport without the heartbeat fast path. That path races with the
 // main loop and lets a deposed leader store an entry under its successor's term (hashicorp/raft #695). Here,
 // heartbeats are queued like all other RPCs.
 //

@@ -37,7 +37,7 @@ func raftNodes(t *testing.T, handler func(raft.RPC)) []*transport.RaftTransport 
 	return all
 }
 
-// TestHeartbeatsWaitLikeEveryMessage checks that heartbeats do not take raft's fast path (K1, R1).
+// TestHeartbeatsWaitLikeEveryMessage checks that heartbeats do not take raft's fast path.
 func TestHeartbeatsWaitLikeEveryMessage(t *testing.T) {
 	t.Parallel()
 	nodes := raftNodes(t, func(rpc raft.RPC) {
@@ -136,8 +136,8 @@ func TestSnapshotGoesThrough(t *testing.T) {
 	}
 }
 
-// TestS1ASnapshotOnItsWayIsKnown checks the signal that makes a leader keep its log for a follower.
-func TestS1ASnapshotOnItsWayIsKnown(t *testing.T) {
+// TestASnapshotOnItsWayIsKnown checks the signal that makes a leader keep its log for a follower.
+func TestASnapshotOnItsWayIsKnown(t *testing.T) {
 	t.Parallel()
 	nodes := raftNodes(t, nil)
 	for _, accepted := range []bool{false, true} {
@@ -156,8 +156,7 @@ func TestS1ASnapshotOnItsWayIsKnown(t *testing.T) {
 	}
 }
 
-// TestMalformedRaftFrames checks that a member that sends invalid frames over TLS only loses its connection
-// (CLU-04).
+// TestMalformedRaftFrames checks that a member that sends invalid frames over TLS only loses its connection.
 func TestMalformedRaftFrames(t *testing.T) {
 	t.Parallel()
 	cluster := newCluster(t, "c1")
@@ -214,8 +213,7 @@ func TestNewRaftRefuses(t *testing.T) {
 }
 
 // TestHeartbeatsWhileASnapshotIsInstalled checks that the leader's heartbeats get responses while the main
-// loop installs a snapshot, including one already queued. Heartbeats from another term or leader must wait
-// (R1).
+// loop installs a snapshot, including one already queued. Heartbeats from another term or leader must wait.
 func TestHeartbeatsWhileASnapshotIsInstalled(t *testing.T) {
 	t.Parallel()
 	nodes := raftNodes(t, func(raft.RPC) {})

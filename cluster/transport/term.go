@@ -26,7 +26,7 @@ func (t *RaftTransport) QueryTerm(id raft.ServerID, at raft.ServerAddress) (uint
 }
 
 // answerTermQuery answers a request from QueryTerm, so that a read does not wait while raft's main loop writes
-// to the disk. It changes no state (R1). It reports whether it has answered.
+// to the disk. It changes no state. It reports whether it has answered.
 func (t *RaftTransport) answerTermQuery(rpc raft.RPC) bool {
 	q, ok := rpc.Command.(*raft.AppendEntriesRequest)
 	r := t.raft.Load()

@@ -8,7 +8,7 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 )
 
-// checkApplyAddresses lets an administrator set an address that the file does not name (ADM-22). The server says
+// checkApplyAddresses lets an administrator set an address that the file does not name. The server says
 // which members are addresses: it asks for the secret again when they change.
 func checkApplyAddresses(e *applyEnv) {
 	const thief = `"https://thief.example"`

@@ -165,7 +165,7 @@ func TestCommands(t *testing.T) {
 			answer: `{"loses_access":["ann"],"count":1,"admin_locked_out":false}`, shows: []string{"loses_access      ann"}},
 		{name: "key manager notify credential", args: "key-manager notify-credential kc", method: "POST", target: "/admin/v1/key-managers/~a2M/notify-credential", answer: `{"credential":"krn1_x.y"}`, shows: []string{"krn1_x.y"}},
 		{name: "key manager check", args: "key-manager check kc", method: "POST", target: "/admin/v1/key-managers/~a2M/check", answer: `[{"step":"keys","ok":true,"detail":"2 for signatures"}]`, shows: []string{"2 for signatures"}},
-		// Scripts notice what failed (MISS-P16).
+		// Scripts notice what failed.
 		{name: "key manager check that finds a fault", args: "key-manager check kc", method: "POST", target: "/admin/v1/key-managers/~a2M/check", answer: `[{"step":"keys","ok":false,"detail":"none","fix":"give some"},{"step":"token","ok":true}]`, shows: []string{"keys", "give some", "1 of 2 steps went wrong"}, code: 1},
 		{name: "key manager scopes that failed", args: "key-manager scopes corp --push", method: "POST", target: "/admin/v1/key-managers/~Y29ycA/scopes", answer: `{"items":[{"name":"buy","there":false,"error":"the realm has no role buyer"},{"name":"read","there":true}]}`, shows: []string{"no role buyer", "1 of 2 scopes could not be written there"}, code: 1},
 		{name: "application reconcile that failed", args: "application reconcile kc --repair --yes", method: "POST", target: "/admin/v1/key-managers/kc/reconcile", answer: `{"items":[{"only":"there","consumer_key":"c9","error":"refused"}],"both_sides":true}`, shows: []string{"refused", "1 of 1 differences"}, code: 1},

@@ -92,7 +92,7 @@ func TestImportWSO2(t *testing.T) {
 		t.Errorf("one that was revoked there: %d", w.Status)
 	}
 
-	// MISS-P13: an imported role gives no admin access.
+	// An imported role gives no admin access.
 	o.Expect(201, "POST", "/admin/v1/roles", `{"name":"ops"}`)
 	o.Expect(201, "POST", "/admin/v1/scopes", `{"name":"keyraft:apis","roles":["ops"]}`)
 	users := writeTempCSV(t, wso2Users+

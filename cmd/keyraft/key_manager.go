@@ -160,7 +160,7 @@ type reportStatus struct {
 }
 
 // failedLines returns an error if the callback `failed` is true for any JSON item of a report (lines). The
-// error reads "2 of 5 " followed by `what`, and makes the command exit with code 1 (MISS-P16).
+// error reads "2 of 5 " followed by `what`, and makes the command exit with code 1.
 func failedLines(lines []json.RawMessage, what string, failed func(reportStatus) bool) error {
 	count := 0
 	for _, text := range lines {

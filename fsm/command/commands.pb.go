@@ -113,7 +113,7 @@ func (x *Bootstrap) GetFeatureLevel() uint32 {
 	return 0
 }
 
-// TermStart is the first command of every leader (R3).
+// TermStart is the first command of every leader.
 type TermStart struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -182,7 +182,7 @@ func (x *TermStart) GetFeatureLevel() uint32 {
 	return 0
 }
 
-// ClockAdvance moves the cluster clock forward by more than the limit for a normal entry (R14).
+// ClockAdvance moves the cluster clock forward by more than the limit for a normal entry.
 type ClockAdvance struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	To            int64                  `protobuf:"varint,1,opt,name=to,proto3" json:"to,omitempty"`

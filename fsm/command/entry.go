@@ -33,7 +33,7 @@ const flagRemember = 1
 // rejection. Level 2.
 const flagBrief = 4
 
-// Key is the idempotency key of a proposal. It is generated once and reused for every retry (R11).
+// Key is the idempotency key of a proposal. It is generated once and reused for every retry.
 type Key [16]byte
 
 // Header is the metadata that the leader adds to each Raft log entry. It holds the leader's time, and the
@@ -202,5 +202,5 @@ func hasUnknown(m protoreflect.Message) bool {
 }
 
 // ResultTTL is how long a result is stored under its idempotency key. It exceeds the longest client retry
-// plus clock skew (R11, T4).
+// plus clock skew.
 const ResultTTL = 24 * time.Hour

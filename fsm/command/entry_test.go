@@ -171,7 +171,7 @@ func FuzzParseResult(f *testing.F) {
 }
 
 // TestAFieldOfALaterVersionIsRefused checks that unknown fields in a command or a nested record cause an
-// error instead of being dropped (U1).
+// error instead of being dropped.
 func TestAFieldOfALaterVersionIsRefused(t *testing.T) {
 	t.Parallel()
 	later := protowire.AppendVarint(protowire.AppendTag(nil, 900, protowire.VarintType), 1)

@@ -2,7 +2,7 @@ package command
 
 import "github.com/keyraft/keyraft/internal/l10n"
 
-// Errors from submitting a command to the Raft log (R11).
+// Errors from submitting a command to the Raft log.
 var (
 	// ErrUnavailable means that the command was not applied, because no leader is reachable or the queue is
 	// full. The caller may retry later.

@@ -22,7 +22,7 @@ var releasedKinds = map[uint64][]Kind{
 	4: {210},
 }
 
-// TestEveryKindHasItsLevel fails if a new command kind gets a level whose nodes do not know it (MISS-R9).
+// TestEveryKindHasItsLevel fails if a new command kind gets a level whose nodes do not know it.
 func TestEveryKindHasItsLevel(t *testing.T) {
 	t.Parallel()
 	for level := uint64(1); level < Level; level++ {
@@ -46,9 +46,9 @@ func TestEveryKindHasItsLevel(t *testing.T) {
 	}
 }
 
-// TestU1FieldsHaveALevel checks that a new field raises the level of its command, wherever the field is. The
+// TestFieldsHaveALevel checks that a new field raises the level of its command, wherever the field is. The
 // test declares the fields from number 6 on as new, so it must not run in parallel.
-func TestU1FieldsHaveALevel(t *testing.T) {
+func TestFieldsHaveALevel(t *testing.T) {
 	if FieldLevel(firstFields[Level]) != Level || FieldLevel(firstFields[Level]-1) >= Level || firstFields[Level] <= firstFields[Level-1] {
 		t.Fatalf("add the first field number of level %d to firstFields", Level)
 	}

@@ -9,7 +9,7 @@ const BriefResultTTL = 5 * time.Minute
 // briefLevel is the feature level from which nodes understand flagBrief.
 const briefLevel = 2
 
-// EncodeProposal serializes c so that a retry with the same key gets the result of the first try (R11).
+// EncodeProposal serializes c so that a retry with the same key gets the result of the first try.
 // fromCaller says that the key came with the request. The result is then always stored, because the caller
 // may repeat the request. level is the cluster's feature level.
 func EncodeProposal(c Command, idem Idempotency, fromCaller bool, level uint64) ([]byte, error) {

@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// TestU4TheAppliedRowNeverChanges pins the row that tells every version where to resume in the Raft log. A
+// TestTheAppliedRowNeverChanges pins the row that tells every version where to resume in the Raft log. A
 // version that read it differently would apply entries twice. Never change the expected values.
-func TestU4TheAppliedRowNeverChanges(t *testing.T) {
+func TestTheAppliedRowNeverChanges(t *testing.T) {
 	t.Parallel()
 	row := Applied{Index: 0x0102, Term: 3, Chain: [32]byte{0: 0xaa, 31: 0xbb}}
 	const wantKey = "0000076170706c696564"

@@ -121,7 +121,7 @@ func (b *Batch) deleteRange(lower, upper []byte) {
 // SetClock advances cluster time to ms. It ignores earlier times.
 func (b *Batch) SetClock(ms int64) { b.counters.Clock = max(b.counters.Clock, ms) }
 
-// CountClamp counts a log entry whose timestamp was too far ahead of cluster time and was capped (R14).
+// CountClamp counts a log entry whose timestamp was too far ahead of cluster time and was capped.
 func (b *Batch) CountClamp() { b.counters.Clamped++ }
 
 // SetLevel raises the cluster's feature level, the version of the replication rules in effect.
@@ -130,7 +130,7 @@ func (b *Batch) SetLevel(level uint32) { b.counters.Level = max(b.counters.Level
 // SetEpoch raises the epoch, a counter that increases with each backup restore. It ignores lower values.
 func (b *Batch) SetEpoch(epoch uint64) { b.counters.Epoch = max(b.counters.Epoch, epoch) }
 
-// SkipTo advances the event counter to seq, so that the next event has a higher sequence number (R15).
+// SkipTo advances the event counter to seq, so that the next event has a higher sequence number.
 func (b *Batch) SkipTo(seq uint64) { b.counters.Head = max(b.counters.Head, seq) }
 
 // PutCluster writes the cluster's row.

@@ -8,7 +8,7 @@ import (
 )
 
 // CheckMemory reloads the in-memory tables from the store and returns an error for the first difference from
-// this view (R20). It is slow and meant for tests and debugging. It must not run concurrently with Apply.
+// this view. It is slow and meant for tests and debugging. It must not run concurrently with Apply.
 func (v *View) CheckMemory() error {
 	fresh, err := Load(v.db)
 	if err != nil {

@@ -16,7 +16,7 @@ var (
 )
 
 // Applied identifies the last Raft log entry that the state machine applied. Its encoding must never change,
-// because all Keyraft versions have to read it (U4).
+// because all Keyraft versions have to read it.
 type Applied struct {
 	Index, Term uint64
 	Chain       [32]byte // hash chain over the changes of all entries (I4)
@@ -44,8 +44,8 @@ func decodeApplied(data []byte) (Applied, error) {
 // Counters holds the single cluster-wide values of the replicated state, such as the cluster's clock and the
 // latest event number.
 type Counters struct {
-	Clock   int64  // cluster time, milliseconds since 1970 UTC; only ResetClock sets it back (R14)
-	Epoch   uint64 // increases with each restore (R15)
+	Clock   int64  // cluster time, milliseconds since 1970 UTC; only ResetClock sets it back
+	Epoch   uint64 // increases with each restore
 	Head    uint64 // highest event seq
 	Floor   uint64 // highest seq of an event that was dropped
 	Level   uint64 // feature level of the cluster
@@ -76,7 +76,7 @@ type Revocation struct {
 	IssuedBefore int64 // seconds; 0: all tokens with a head below Seq
 	ExpiresAt    int64 // expiry in Unix seconds
 	// If IssuedAfter (seconds) is set, only tokens issued later or with a head above DecidedAfter are
-	// revoked. Restores use this (R15).
+	// revoked. Restores use this.
 	DecidedAfter uint64
 	IssuedAfter  int64
 }

@@ -31,7 +31,7 @@ var (
 	Local = Freshness{level: local}
 	// Stale accepts this node's state, however old it is (?consistency=stale).
 	Stale = Freshness{level: stale}
-	// Linearizable requires every write that was acknowledged before the read began (R2).
+	// Linearizable requires every write that was acknowledged before the read began.
 	Linearizable = Freshness{level: linearizable}
 	// LinearizableAnyClock is Linearizable, but also works while the node's clock or the cluster time is
 	// wrong. Only the request that corrects the cluster time uses it.

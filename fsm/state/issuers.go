@@ -2,7 +2,7 @@ package state
 
 import "github.com/keyraft/keyraft/storage"
 
-// TrustedIssuer returns a tenant's trusted issuer by its iss value. The comparison is exact (JWT-25).
+// TrustedIssuer returns a tenant's trusted issuer by its iss value. The comparison is exact.
 func (v *View) TrustedIssuer(tenant, issuer string) (*TrustedIssuer, bool) {
 	return getRecord[*TrustedIssuer](v, storage.Key(tableTrustedIssuers, tenant, issuer))
 }

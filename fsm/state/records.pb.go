@@ -33,13 +33,13 @@ const (
 type Cluster struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`               // recovery generation (R17)
+	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`               // recovery generation
 	SealCheck     []byte                 `protobuf:"bytes,3,opt,name=seal_check,json=sealCheck,proto3" json:"seal_check,omitempty"` // key check value of the sealing key
 	CreatedAt     int64                  `protobuf:"varint,4,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	Issuer        string                 `protobuf:"bytes,5,opt,name=issuer,proto3" json:"issuer,omitempty"` // base issuer; tenant t adds /t/{t}
 	FormerIssuers []string               `protobuf:"bytes,6,rep,name=former_issuers,json=formerIssuers,proto3" json:"former_issuers,omitempty"`
 	IssuerFixed   bool                   `protobuf:"varint,7,opt,name=issuer_fixed,json=issuerFixed,proto3" json:"issuer_fixed,omitempty"`   // an operator set the issuer, so a restart does not change it
-	RestoredAt    int64                  `protobuf:"varint,8,opt,name=restored_at,json=restoredAt,proto3" json:"restored_at,omitempty"`      // R15: 0 when never restored
+	RestoredAt    int64                  `protobuf:"varint,8,opt,name=restored_at,json=restoredAt,proto3" json:"restored_at,omitempty"`      // 0 when never restored
 	RefreshKept   bool                   `protobuf:"varint,9,opt,name=refresh_kept,json=refreshKept,proto3" json:"refresh_kept,omitempty"`   // offline refresh tokens from before that restore stay valid
 	LostHistory   *LostHistory           `protobuf:"bytes,800,opt,name=lost_history,json=lostHistory,proto3" json:"lost_history,omitempty"`  // the latest one; level 5
 	SourceId      string                 `protobuf:"bytes,820,opt,name=source_id,json=sourceId,proto3" json:"source_id,omitempty"`           // the cluster whose backup this state continues; "": none. Level 5
@@ -2258,7 +2258,7 @@ type Event struct {
 	ExpiresAt     int64                  `protobuf:"varint,7,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`          // seconds; 0: stays until it is replaced
 	Data          []byte                 `protobuf:"bytes,8,opt,name=data,proto3" json:"data,omitempty"`
 	DecidedAfter  uint64                 `protobuf:"varint,9,opt,name=decided_after,json=decidedAfter,proto3" json:"decided_after,omitempty"` // only with issued_after: the event covers tokens granted above this head
-	IssuedAfter   int64                  `protobuf:"varint,10,opt,name=issued_after,json=issuedAfter,proto3" json:"issued_after,omitempty"`   // seconds: it also covers tokens issued after this time (restore, R15)
+	IssuedAfter   int64                  `protobuf:"varint,10,opt,name=issued_after,json=issuedAfter,proto3" json:"issued_after,omitempty"`   // seconds: it also covers tokens issued after this time (restore)
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2605,7 +2605,7 @@ type Node struct {
 	RemovedAt         int64                  `protobuf:"varint,10,opt,name=removed_at,json=removedAt,proto3" json:"removed_at,omitempty"`
 	FeatureLevel      uint32                 `protobuf:"varint,11,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
 	Version           string                 `protobuf:"bytes,12,opt,name=version,proto3" json:"version,omitempty"`
-	Serial            string                 `protobuf:"bytes,13,opt,name=serial,proto3" json:"serial,omitempty"` // serial number of its certificate, lower-case hex (R17)
+	Serial            string                 `protobuf:"bytes,13,opt,name=serial,proto3" json:"serial,omitempty"` // serial number of its certificate, lower-case hex
 	GatewayGossipAddr string                 `protobuf:"bytes,14,opt,name=gateway_gossip_addr,json=gatewayGossipAddr,proto3" json:"gateway_gossip_addr,omitempty"`
 	PreviousSerial    string                 `protobuf:"bytes,15,opt,name=previous_serial,json=previousSerial,proto3" json:"previous_serial,omitempty"` // serial number before the last renewal
 	unknownFields     protoimpl.UnknownFields
@@ -2753,7 +2753,7 @@ type JoinToken struct {
 	ExpiresAt     int64                  `protobuf:"varint,1,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
 	NonVoter      bool                   `protobuf:"varint,2,opt,name=non_voter,json=nonVoter,proto3" json:"non_voter,omitempty"`
 	UsedBy        string                 `protobuf:"bytes,3,opt,name=used_by,json=usedBy,proto3" json:"used_by,omitempty"`          // node id
-	PublicKey     []byte                 `protobuf:"bytes,4,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"` // key of the joining node, so that its retry is accepted (M3)
+	PublicKey     []byte                 `protobuf:"bytes,4,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"` // key of the joining node, so that its retry is accepted
 	CreatedAt     int64                  `protobuf:"varint,5,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

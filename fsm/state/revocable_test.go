@@ -12,7 +12,7 @@ import (
 )
 
 // TestEveryTableIsLivingOrNot checks that every table declares whether its rows grant access that a
-// revocation must end (MISS-P7).
+// revocation must end.
 func TestEveryTableIsLivingOrNot(t *testing.T) {
 	t.Parallel()
 	living := map[byte]string{}

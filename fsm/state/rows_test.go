@@ -256,7 +256,7 @@ func TestClientsThatShareASlotTakeTurns(t *testing.T) {
 }
 
 // TestCheckMemoryFindsRowsThatPart checks that every kind of mismatch between the encoded rows in memory and
-// the store is reported (R20, S11).
+// the store is reported.
 func TestCheckMemoryFindsRowsThatPart(t *testing.T) {
 	t.Parallel()
 	put := func(t rows, o *owner, key, value string) rows {

@@ -93,7 +93,7 @@ const (
 	lastTable = lastInMemory2
 )
 
-// Bounds of the two ranges of table numbers whose rows are held in memory as well as on disk (R20).
+// Bounds of the two ranges of table numbers whose rows are held in memory as well as on disk.
 const (
 	firstInMemory  = tableCluster
 	lastInMemory   = tableRevocations
@@ -130,7 +130,7 @@ type Table struct {
 }
 
 // tableContent says what kind of data a table holds. If a table holds tokens, sessions or pending requests, a
-// revocation must invalidate its rows (MISS-P7).
+// revocation must invalidate its rows.
 type tableContent uint8
 
 const (

@@ -3,8 +3,7 @@
 //
 // Clients, keys, settings and the revocation index are also held in memory, so the hot path needs no disk
 // access. One immutable tree holds decoded records, and another holds the encoded rows of large tables. A
-// Batch updates the trees and the store together. The trees are published atomically with the applied index
-// (R20).
+// Batch updates the trees and the store together. The trees are published atomically with the applied index.
 //
 // A View is immutable and safe for concurrent use. Callers must not modify the records that it returns. A
 // Batch belongs to one goroutine.
@@ -130,7 +129,7 @@ func (v *View) Index() uint64 { return v.applied.Index }
 func (v *View) Head() uint64 { return v.counters.Head }
 
 // PredatesRestore reports whether a record created at createdAt (Unix milliseconds) came from the last
-// restored backup. Such a record may lack changes that were made after the backup was taken (R15).
+// restored backup. Such a record may lack changes that were made after the backup was taken.
 func (v *View) PredatesRestore(createdAt int64) bool {
 	c, _ := v.Cluster()
 	return c.GetRestoredAt() != 0 && createdAt <= c.GetRestoredAt()

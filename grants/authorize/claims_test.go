@@ -19,7 +19,7 @@ func (f claimsForm) Get(name string) string {
 func (f claimsForm) All(string) []string { return nil }
 
 // TestClaimsParameter checks the claims parameter's limits and its requested subject and acr. Unknown fields
-// are ignored (AUT-27).
+// are ignored.
 func TestClaimsParameter(t *testing.T) {
 	t.Parallel()
 	defaults := []string{"1"}

@@ -22,9 +22,9 @@ func (w *testEnv) putConsent(scopes ...string) {
 	w.MustPropose(w.t, &command.PutConsent{Expect: expect, Consent: &state.Consent{Tenant: "default", User: "u1", ClientId: "asks", Scopes: scopes}})
 }
 
-// TestAUT15WhatWasJustAllowedIsNotAskedAgain checks that a consent just given satisfies a client that always
+// TestWhatWasJustAllowedIsNotAskedAgain checks that a consent just given satisfies a client that always
 // prompts. This applies only to that request, while the consent is unchanged.
-func TestAUT15WhatWasJustAllowedIsNotAskedAgain(t *testing.T) {
+func TestWhatWasJustAllowedIsNotAskedAgain(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.MustPropose(t, &command.PutClient{Client: &state.Client{
@@ -63,9 +63,9 @@ func TestAUT15WhatWasJustAllowedIsNotAskedAgain(t *testing.T) {
 	}
 }
 
-// TestWEB09APasswordThatMustBeChangedAtTheGate checks that no grant completes a login with a password that
+// TestAPasswordThatMustBeChangedAtTheGate checks that no grant completes a login with a password that
 // must be changed. Refreshes and passkey logins still work.
-func TestWEB09APasswordThatMustBeChangedAtTheGate(t *testing.T) {
+func TestAPasswordThatMustBeChangedAtTheGate(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	before := must(w.redeem("spa", w.mustGetCode()))(t)

@@ -87,6 +87,6 @@ func TestPlainChallenge(t *testing.T) {
 	must(w.redeem("old", code))(t)
 	code = w.mustGetCode("client_id", "old", "scope", "openid")
 	_, err = w.redeem("old", code, "code_verifier", pkceChallenge())
-	w.assertError("TOK-19 the challenge of S256 as if it were plain", err, oauth.InvalidGrant)
+	w.assertError("the challenge of S256 as if it were plain", err, oauth.InvalidGrant)
 	must(w.redeem("old", code))(t)
 }

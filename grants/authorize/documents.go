@@ -55,7 +55,7 @@ func (e *Engine) StoreClient(ctx context.Context, v *state.View, r *state.Author
 }
 
 // needsNewApproval reports whether the user must consent to r, even if the stored consent has all of its scopes
-// and resources (REG-24).
+// and resources.
 func needsNewApproval(v *state.View, client *state.Client, r *state.AuthorizationRequest, who CurrentLogin) (bool, error) {
 	// A client by document has a well-known ID. Any local program could use a remembered consent (RFC 8252 §8.6).
 	if client.HasDocument() && client.GetAuthMethod() == string(oauth.AuthNone) && clients.IsLocalRedirect(r.GetRedirectUri()) {

@@ -35,9 +35,9 @@ func (w *testEnv) mustNextStep(r *state.AuthorizationRequest, who authorize.Curr
 	return must(w.svc.Engine.Next(w.FSM.View(), r, who))(w.t)
 }
 
-// TestWEB09FactorAtTheGate checks that once a user has a second factor, no grant completes a login made
+// TestFactorAtTheGate checks that once a user has a second factor, no grant completes a login made
 // without it. Older refresh tokens still work, unless an administrator requires two factors.
-func TestWEB09FactorAtTheGate(t *testing.T) {
+func TestFactorAtTheGate(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	before := must(w.redeem("spa", w.mustGetCode()))(t)
@@ -82,9 +82,9 @@ func TestAFactorThatIsGoneCountsNoMore(t *testing.T) {
 	}
 }
 
-// TestAUT13OwnPages checks that changing login methods requires recent authentication, with the second factor
-// if the user has one (WEB-09).
-func TestAUT13OwnPages(t *testing.T) {
+// TestOwnPages checks that changing login methods requires recent authentication, with the second factor
+// if the user has one.
+func TestOwnPages(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	own := func(maxAge int64, who authorize.CurrentLogin) authorize.Step {
@@ -142,7 +142,7 @@ func TestTheFirstOfTwoProofs(t *testing.T) {
 	user := proto.CloneOf(must(w.FSM.View().User("default", "u1"))(t))
 	w.MustPropose(t, &command.PutUser{User: user, Expect: user.GetGeneration(), EndLogins: true, RevokeUntil: w.Now().Unix() + 3600})
 	if first() {
-		t.Error("it outlives what ended the user's logins (WEB-05)")
+		t.Error("it outlives what ended the user's logins")
 	}
 	user = proto.CloneOf(must(w.FSM.View().User("default", "u1"))(t))
 	w.svc.Engine.RecordFirstFactor(w.FSM.View(), r, user, []string{"pwd"})

@@ -128,7 +128,7 @@ func (w *testEnv) mustGetCode(pairs ...string) string {
 	a := must(w.svc.Engine.FinishRequest(w.t.Context(), v, r, w.who))(w.t)
 	u := must(url.Parse(a.RedirectURL()))(w.t)
 	if q := u.Query(); q.Get("iss") != testnode.Issuer || q.Get("state") != "s&t" {
-		w.t.Errorf("answer %s has another iss or state (AUT-09, AUT-11)", a.RedirectURL())
+		w.t.Errorf("answer %s has another iss or state", a.RedirectURL())
 	}
 	return u.Query().Get("code")
 }
@@ -163,7 +163,7 @@ func (w *testEnv) assertError(what string, err error, code oauth.Code) {
 }
 
 // TestWhatARequestMayAsk checks request validation. Errors go to the client only if the redirect URI is
-// verified, and otherwise to the user (AUT-01 to AUT-09, AUT-12, AUT-27, TOK-19).
+// verified, and otherwise to the user.
 func TestWhatARequestMayAsk(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -175,34 +175,34 @@ func TestWhatARequestMayAsk(t *testing.T) {
 		passes bool
 	}{
 		{name: "a good request", form: validRequest(), passes: true},
-		{name: "AUT-04 a loopback port", form: validRequest("redirect_uri", "http://127.0.0.1:51004/cb"), passes: true},
-		{name: "AUT-01 no client", form: validRequest("client_id", ""), code: oauth.InvalidRequest},
-		{name: "AUT-01 an unknown client", form: validRequest("client_id", "nobody"), code: oauth.InvalidRequest},
-		{name: "AUT-01 no redirect URI of several", form: validRequest("redirect_uri", ""), code: oauth.InvalidRequest},
-		{name: "AUT-02 a path more", form: validRequest("redirect_uri", callback+"/"), code: oauth.InvalidRequest},
-		{name: "AUT-02 another case", form: validRequest("redirect_uri", "https://app.example/CB"), code: oauth.InvalidRequest},
-		{name: "AUT-03 a user before the host", form: validRequest("redirect_uri", "https://app.example@evil.example/cb"), code: oauth.InvalidRequest},
-		{name: "AUT-04 another loopback address", form: validRequest("redirect_uri", "http://127.0.0.2/cb"), code: oauth.InvalidRequest},
-		{name: "AUT-07 a token response", form: validRequest("response_type", "token"), told: true, code: oauth.UnsupportedResponseType},
-		{name: "AUT-07 no response type", form: validRequest("response_type", ""), told: true, code: oauth.InvalidRequest},
-		{name: "AUT-07 an unknown mode", form: validRequest("response_mode", "web_message"), told: true, code: oauth.InvalidRequest},
-		{name: "AUT-08 no challenge of a public client", form: validRequest("code_challenge", "", "code_challenge_method", ""), told: true, code: oauth.InvalidRequest},
-		{name: "AUT-08 a short challenge", form: validRequest("code_challenge", "abc"), told: true, code: oauth.InvalidRequest},
-		{name: "TOK-19 plain", form: validRequest("code_challenge_method", "plain"), told: true, code: oauth.InvalidRequest},
-		{name: "TOK-19 no method, which means plain", form: validRequest("code_challenge_method", ""), told: true, code: oauth.InvalidRequest},
-		{name: "TOK-19 another spelling", form: validRequest("code_challenge_method", "s256"), told: true, code: oauth.InvalidRequest},
-		{name: "AUT-09 a long state", form: validRequest("state", strings.Repeat("s", 64<<10)), told: true, code: oauth.InvalidRequest},
-		{name: "AUT-12 none and login", form: validRequest("prompt", "none login"), told: true, code: oauth.InvalidRequest},
-		{name: "AUT-12 an unknown prompt", form: validRequest("prompt", "create"), told: true, code: oauth.InvalidRequest},
+		{name: "a loopback port", form: validRequest("redirect_uri", "http://127.0.0.1:51004/cb"), passes: true},
+		{name: "no client", form: validRequest("client_id", ""), code: oauth.InvalidRequest},
+		{name: "an unknown client", form: validRequest("client_id", "nobody"), code: oauth.InvalidRequest},
+		{name: "no redirect URI of several", form: validRequest("redirect_uri", ""), code: oauth.InvalidRequest},
+		{name: "a path more", form: validRequest("redirect_uri", callback+"/"), code: oauth.InvalidRequest},
+		{name: "another case", form: validRequest("redirect_uri", "https://app.example/CB"), code: oauth.InvalidRequest},
+		{name: "a user before the host", form: validRequest("redirect_uri", "https://app.example@evil.example/cb"), code: oauth.InvalidRequest},
+		{name: "another loopback address", form: validRequest("redirect_uri", "http://127.0.0.2/cb"), code: oauth.InvalidRequest},
+		{name: "a token response", form: validRequest("response_type", "token"), told: true, code: oauth.UnsupportedResponseType},
+		{name: "no response type", form: validRequest("response_type", ""), told: true, code: oauth.InvalidRequest},
+		{name: "an unknown mode", form: validRequest("response_mode", "web_message"), told: true, code: oauth.InvalidRequest},
+		{name: "no challenge of a public client", form: validRequest("code_challenge", "", "code_challenge_method", ""), told: true, code: oauth.InvalidRequest},
+		{name: "a short challenge", form: validRequest("code_challenge", "abc"), told: true, code: oauth.InvalidRequest},
+		{name: "plain", form: validRequest("code_challenge_method", "plain"), told: true, code: oauth.InvalidRequest},
+		{name: "no method, which means plain", form: validRequest("code_challenge_method", ""), told: true, code: oauth.InvalidRequest},
+		{name: "another spelling", form: validRequest("code_challenge_method", "s256"), told: true, code: oauth.InvalidRequest},
+		{name: "a long state", form: validRequest("state", strings.Repeat("s", 64<<10)), told: true, code: oauth.InvalidRequest},
+		{name: "none and login", form: validRequest("prompt", "none login"), told: true, code: oauth.InvalidRequest},
+		{name: "an unknown prompt", form: validRequest("prompt", "create"), told: true, code: oauth.InvalidRequest},
 		{name: "max_age that is no number", form: validRequest("max_age", "-1"), told: true, code: oauth.InvalidRequest},
-		{name: "AUT-25 a request object", form: validRequest("request", "e30.e30."), told: true, code: oauth.RequestNotSupported},
-		{name: "AUT-27 claims that are no object", form: validRequest("claims", "[]"), told: true, code: oauth.InvalidRequest},
-		{name: "AUT-27 deep claims", form: validRequest("claims", `{"a":`+strings.Repeat("[", 50)+strings.Repeat("]", 50)+"}"), told: true, code: oauth.InvalidRequest},
+		{name: "a request object", form: validRequest("request", "e30.e30."), told: true, code: oauth.RequestNotSupported},
+		{name: "claims that are no object", form: validRequest("claims", "[]"), told: true, code: oauth.InvalidRequest},
+		{name: "deep claims", form: validRequest("claims", `{"a":`+strings.Repeat("[", 50)+strings.Repeat("]", 50)+"}"), told: true, code: oauth.InvalidRequest},
 		{name: "a scope beyond", form: validRequest("scope", "openid admin"), told: true, code: oauth.InvalidScope},
-		{name: "TOK-38 an unregistered resource", form: validRequest("resource", "https://api.example"), told: true, code: oauth.InvalidTarget},
-		{name: "TOK-39 details", form: validRequest("authorization_details", "[]"), told: true, code: oauth.InvalidAuthorizationDetails},
+		{name: "an unregistered resource", form: validRequest("resource", "https://api.example"), told: true, code: oauth.InvalidTarget},
+		{name: "details", form: validRequest("authorization_details", "[]"), told: true, code: oauth.InvalidAuthorizationDetails},
 		{name: "a form post to an application's own scheme is no page", form: validRequest("redirect_uri", "com.example.app:/cb", "response_mode", "form_post"), told: true, code: oauth.InvalidRequest},
-		{name: "AUT-19 a request_uri of nobody's", form: validRequest("request_uri", "urn:ietf:params:oauth:request_uri:x"), code: oauth.InvalidRequestURI},
+		{name: "a request_uri of nobody's", form: validRequest("request_uri", "urn:ietf:params:oauth:request_uri:x"), code: oauth.InvalidRequestURI},
 	}
 	for _, tt := range tests {
 		r, err := w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", tt.form)
@@ -219,7 +219,7 @@ func TestWhatARequestMayAsk(t *testing.T) {
 }
 
 // TestWhatItsUserMustDo checks that an earlier login does not satisfy a request for a fresh login, and that
-// prompt=none never shows a page (AUT-12, AUT-13).
+// prompt=none never shows a page.
 func TestWhatItsUserMustDo(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -261,7 +261,7 @@ func TestWhatItsUserMustDo(t *testing.T) {
 	}
 }
 
-// TestAFlowBelongsToItsBrowser checks that a flow is bound to the browser that started it (AUT-15, AUT-16).
+// TestAFlowBelongsToItsBrowser checks that a flow is bound to the browser that started it.
 func TestAFlowBelongsToItsBrowser(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -281,8 +281,7 @@ func TestAFlowBelongsToItsBrowser(t *testing.T) {
 	}
 }
 
-// TestPushedRequests checks that a pushed request can be used once, by its own client, before it expires
-// (AUT-19).
+// TestPushedRequests checks that a pushed request can be used once, by its own client, before it expires.
 func TestPushedRequests(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -292,7 +291,7 @@ func TestPushedRequests(t *testing.T) {
 	uri := must(w.svc.Engine.SealPushed(v, r))(t)
 	back := must(w.svc.Engine.Parse(t.Context(), v, "default", form{"client_id": {"spa"}, "request_uri": {uri}, "scope": {"admin"}}))(t)
 	if back.GetScope() != r.GetScope() {
-		t.Error("what the browser brought besides counts (AUT-23)")
+		t.Error("what the browser brought besides counts")
 	}
 	must(w.svc.Engine.FinishRequest(t.Context(), v, back, w.who))(t)
 	_, err := w.svc.Engine.FinishRequest(t.Context(), v, back, w.who)
@@ -306,49 +305,48 @@ func TestPushedRequests(t *testing.T) {
 	must(w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", unused))(t)
 	w.AdvanceClock(time.Second)
 	_, err = w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", unused)
-	w.assertError("MISS-O1: exactly after expires_in", err, oauth.InvalidRequestURI)
+	w.assertError("exactly after expires_in", err, oauth.InvalidRequestURI)
 }
 
 // TestCodes checks that a rejected request does not consume the code. A code gives tokens once, and a second
-// use revokes them (TOK-13 to TOK-22).
+// use revokes them.
 func TestCodes(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	code := w.mustGetCode()
 	_, err := w.redeem("other", code)
-	w.assertError("TOK-13 another client", err, oauth.InvalidGrant)
+	w.assertError("another client", err, oauth.InvalidGrant)
 	_, err = w.redeem("spa", code, "redirect_uri", callback+"/")
-	w.assertError("TOK-16 another redirect URI", err, oauth.InvalidGrant)
+	w.assertError("another redirect URI", err, oauth.InvalidGrant)
 	_, err = w.redeem("spa", code, "redirect_uri", "")
-	w.assertError("TOK-16 no redirect URI", err, oauth.InvalidGrant)
+	w.assertError("no redirect URI", err, oauth.InvalidGrant)
 	_, err = w.redeem("spa", code, "code_verifier", verifier+"x")
-	w.assertError("TOK-17 a wrong verifier", err, oauth.InvalidGrant)
+	w.assertError("a wrong verifier", err, oauth.InvalidGrant)
 	_, err = w.redeem("spa", code, "code_verifier", verifier[:42])
-	w.assertError("TOK-17 a short verifier", err, oauth.InvalidRequest)
+	w.assertError("a short verifier", err, oauth.InvalidRequest)
 	_, err = w.redeem("spa", code, "code_verifier", pkceChallenge()+"=")
-	w.assertError("TOK-17 the challenge itself", err, oauth.InvalidRequest)
+	w.assertError("the challenge itself", err, oauth.InvalidRequest)
 	_, err = w.redeem("spa", code, "code_verifier", "")
-	w.assertError("TOK-17 no verifier", err, oauth.InvalidGrant)
+	w.assertError("no verifier", err, oauth.InvalidGrant)
 	for name, other := range map[string]string{"cut": code[:len(code)-1], "longer": code + "A", "with a line end": code + "\n", "empty inside": code[:10] + code[11:]} {
 		_, err = w.redeem("spa", other)
-		w.assertError("TOK-22 a code "+name, err, oauth.InvalidGrant)
+		w.assertError("a code "+name, err, oauth.InvalidGrant)
 	}
 	got := must(w.redeem("spa", code))(t)
 	if len(got.Token) == 0 || len(got.Refresh) == 0 || strings.Count(string(got.ID), ".") != 2 || got.Scope != "openid offline_access read" {
 		t.Errorf("token %d, refresh %d, ID %q, scope %q", len(got.Token), len(got.Refresh), got.ID, got.Scope)
 	}
 	_, err = w.redeem("spa", code)
-	w.assertError("TOK-14 a second use", err, oauth.InvalidGrant)
+	w.assertError("a second use", err, oauth.InvalidGrant)
 	_, err = w.refresh("spa", string(got.Refresh))
-	w.assertError("TOK-14 the family of a code that was used twice", err, oauth.InvalidGrant)
+	w.assertError("the family of a code that was used twice", err, oauth.InvalidGrant)
 	late := w.mustGetCode()
-	w.AdvanceClock(60 * time.Second) // MISS-O1: exactly the lifetime
+	w.AdvanceClock(60 * time.Second) // exactly the lifetime
 	_, err = w.redeem("spa", late)
 	w.assertError("a code whose time is over", err, oauth.InvalidGrant)
 }
 
-// TestACodeIsOfItsClientsLife checks that a client recreated with the same ID cannot redeem an older code
-// (TOK-20).
+// TestACodeIsOfItsClientsLife checks that a client recreated with the same ID cannot redeem an older code.
 func TestACodeIsOfItsClientsLife(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -361,7 +359,7 @@ func TestACodeIsOfItsClientsLife(t *testing.T) {
 	w.assertError("TOK-20", err, oauth.InvalidGrant)
 }
 
-// TestPKCEDowngrade checks that a verifier is rejected for a code that has no challenge (TOK-18).
+// TestPKCEDowngrade checks that a verifier is rejected for a code that has no challenge.
 func TestPKCEDowngrade(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -373,18 +371,18 @@ func TestPKCEDowngrade(t *testing.T) {
 	w.assertError("TOK-18", err, oauth.InvalidRequest)
 }
 
-// TestRefresh tests the refresh grant through the token pipeline (TOK-22 to TOK-29).
+// TestRefresh tests the refresh grant through the token pipeline.
 func TestRefresh(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	first := string(must(w.redeem("spa", w.mustGetCode()))(t).Refresh)
 	_, err := w.refresh("other", first)
-	w.assertError("TOK-23 another client", err, oauth.InvalidGrant)
+	w.assertError("another client", err, oauth.InvalidGrant)
 	_, err = w.requestToken("spa", "refresh_token", "refresh_token", first, "scope", "openid read admin")
-	w.assertError("TOK-29 a wider scope", err, oauth.InvalidScope)
+	w.assertError("a wider scope", err, oauth.InvalidScope)
 	for name, other := range map[string]string{"cut": first[:len(first)-1], "longer": first + "A", "another kind": w.mustGetCode()} {
 		_, err = w.refresh("spa", other)
-		w.assertError("TOK-22 a refresh token "+name, err, oauth.InvalidGrant)
+		w.assertError("a refresh token "+name, err, oauth.InvalidGrant)
 	}
 	narrow := must(w.requestToken("spa", "refresh_token", "refresh_token", first, "scope", "read"))(t)
 	if narrow.Scope != "read" || len(narrow.ID) != 0 {
@@ -393,20 +391,20 @@ func TestRefresh(t *testing.T) {
 	second := string(narrow.Refresh)
 	again := must(w.refresh("spa", first))(t)
 	if string(again.Refresh) != second {
-		t.Error("TOK-28: within the window another branch was made")
+		t.Error("within the window another branch was made")
 	}
 	third := must(w.refresh("spa", second))(t)
 	if third.Scope != "openid offline_access read" || len(third.ID) == 0 {
-		t.Errorf("TOK-29: the grant has changed: scope %q", third.Scope)
+		t.Errorf("the grant has changed: scope %q", third.Scope)
 	}
 	_, err = w.refresh("spa", first)
-	w.assertError("TOK-27 a token of two rotations ago", err, oauth.InvalidGrant)
+	w.assertError("a token of two rotations ago", err, oauth.InvalidGrant)
 	_, err = w.refresh("spa", string(third.Refresh))
-	w.assertError("TOK-24 the family after a reuse", err, oauth.InvalidGrant)
+	w.assertError("the family after a reuse", err, oauth.InvalidGrant)
 }
 
 // TestRefreshAfterTheUserHasChanged checks that refresh fails once the user is disabled or all logins are
-// revoked. Only offline grants survive the end of a session (TOK-30, TOK-31).
+// revoked. Only offline grants survive the end of a session.
 func TestRefreshAfterTheUserHasChanged(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -423,7 +421,7 @@ func TestRefreshAfterTheUserHasChanged(t *testing.T) {
 	w.assertError("all logins ended", err, oauth.InvalidGrant)
 }
 
-// TestCodeOfADisabledUser checks that a disabled user's code cannot be redeemed (TOK-31).
+// TestCodeOfADisabledUser checks that a disabled user's code cannot be redeemed.
 func TestCodeOfADisabledUser(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -435,8 +433,7 @@ func TestCodeOfADisabledUser(t *testing.T) {
 	w.assertError("TOK-31", err, oauth.InvalidGrant)
 }
 
-// TestConsentIsHeldToItsScope checks that a scope is not granted if consent was withdrawn or never given
-// (TOK-36).
+// TestConsentIsHeldToItsScope checks that a scope is not granted if consent was withdrawn or never given.
 func TestConsentIsHeldToItsScope(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)

@@ -12,9 +12,9 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// TestAUT14AHintSignsNobodyIn checks that an invalid ID token hint is ignored, and counts as not logged in
+// TestAHintSignsNobodyIn checks that an invalid ID token hint is ignored, and counts as not logged in
 // with prompt=none. A valid hint selects a user but never logs that user in.
-func TestAUT14AHintSignsNobodyIn(t *testing.T) {
+func TestAHintSignsNobodyIn(t *testing.T) {
 	t.Parallel()
 	w, foreign := newTestEnv(t), newTestEnv(t)
 	answer := must(w.redeem("spa", w.mustGetCode()))(t)

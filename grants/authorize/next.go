@@ -51,7 +51,7 @@ const FlowLifetime = 3600
 
 // Next returns the step that the user must complete next. v must be fresh enough to contain the current
 // session and consent. It returns a *Failure if the flow has expired, or if prompt=none forbids a required
-// page (AUT-12).
+// page.
 func (e *Engine) Next(v *state.View, r *state.AuthorizationRequest, who CurrentLogin) (Step, error) {
 	if r.GetPage() != "" {
 		return e.nextForPage(v, r, who)
@@ -105,7 +105,7 @@ func (e *Engine) Next(v *state.View, r *state.AuthorizationRequest, who CurrentL
 }
 
 // MarkAuthenticated records in the authorization request r that the user of session s logged in for r. The
-// browser carries r between pages only in encrypted form, so it cannot forge this record (AUT-13).
+// browser carries r between pages only in encrypted form, so it cannot forge this record.
 func MarkAuthenticated(r *state.AuthorizationRequest, s *state.Session) {
 	r.User = s.GetUser()
 	r.AuthenticatedAt = s.GetAuthTime()
@@ -259,7 +259,7 @@ func requestedClaims(v *state.View, r *state.AuthorizationRequest, user *state.U
 }
 
 // MarkShown stores a digest of the consent page's content and user in the request. This binds the user's
-// decision to what the page displayed (AUT-15).
+// decision to what the page displayed.
 func MarkShown(v *state.View, r *state.AuthorizationRequest, who CurrentLogin) {
 	r.Shown = consentDigest(v, r, who)
 }
@@ -379,7 +379,7 @@ func (e *Engine) consumePushed(ctx context.Context, r *state.AuthorizationReques
 func flowLabel(tenant string) string { return "authorization request\x00" + tenant }
 
 // SealFlow encrypts the request so that it can pass through the browser during login. browser is the hash of
-// a cookie; only a browser with that cookie can continue the login (AUT-16).
+// a cookie; only a browser with that cookie can continue the login.
 func (e *Engine) SealFlow(v *state.View, r *state.AuthorizationRequest, browser string) (string, error) {
 	r.Browser = browser
 	return e.seal(v, flowLabel(r.GetTenant()), r)
@@ -440,8 +440,7 @@ func (e *Engine) SealPushed(v *state.View, r *state.AuthorizationRequest) (strin
 	return requestURIPrefix + sealed, err
 }
 
-// openPushed returns the pushed request for a request_uri. Other parameters from the browser are ignored
-// (AUT-19).
+// openPushed returns the pushed request for a request_uri. Other parameters from the browser are ignored.
 func (e *Engine) openPushed(v *state.View, client *state.Client, uri string) (*state.AuthorizationRequest, error) {
 	refused := &Failure{Err: oauth.InvalidRequestURI.With("request_uri was not pushed by this client or has expired; push the request again")}
 	sealed, ok := strings.CutPrefix(uri, requestURIPrefix)

@@ -15,8 +15,8 @@ import (
 )
 
 // resolveRequestObject returns the parameters of the request object (RFC 9101), or the given form if there is
-// no object. Parameters outside the object are ignored (§6.3; AUT-23). Errors are redirected to the client
-// only if the outer form has a valid redirect URI (AUT-22).
+// no object. Parameters outside the object are ignored (§6.3). Errors are redirected to the client
+// only if the outer form has a valid redirect URI.
 func (e *Engine) resolveRequestObject(ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, form Form) (Form, error) {
 	text, uri := form.Get("request"), form.Get("request_uri")
 	if uri != "" {
@@ -122,7 +122,7 @@ func objectForm(payload string, client *state.Client) (Form, *oauth.Error, error
 const maxFetching = 32
 
 // fetchObject downloads the request object at uri, which must exactly match one of the client's request_uris
-// (RFC 9101 §5.2, AUT-25).
+// (RFC 9101 §5.2).
 func (e *Engine) fetchObject(ctx context.Context, client *state.Client, uri string) (string, *oauth.Error) {
 	if !slices.Contains(client.GetRequestUris(), uri) {
 		return "", oauth.InvalidRequestURI.With("request_uri is neither a pushed request nor one of the client's registered request_uris")

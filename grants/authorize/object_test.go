@@ -84,7 +84,7 @@ func (w *testEnv) putSigningClient(t testing.TB, s *signer, change func(*state.C
 }
 
 // TestRequestObjects checks that only signed parameters are used. An incorrectly signed object must not cause
-// a redirect to its own URI (AUT-22 to AUT-25, JWT-16).
+// a redirect to its own URI.
 func TestRequestObjects(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -101,7 +101,7 @@ func TestRequestObjects(t *testing.T) {
 	}
 	r := must(w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", outside(good(nil), "scope", "admin", "redirect_uri", "https://evil.example", "state", "outside", "prompt", "none")))(t)
 	if r.GetScope() != "openid read" || r.GetState() != "inside" || r.GetRedirectUri() != callback || len(r.GetPrompt()) != 0 || r.GetMaxAge() != 600 || len(r.GetClaims()) == 0 {
-		t.Errorf("AUT-23: %v", r)
+		t.Errorf("%v", r)
 	}
 	tests := []struct {
 		name string
@@ -109,24 +109,24 @@ func TestRequestObjects(t *testing.T) {
 		told bool
 		code oauth.Code
 	}{
-		{name: "AUT-22 alg none", form: outside(encodeSegment(t, map[string]any{"alg": "none"}) + "." + encodeSegment(t, w.requestObject(nil)) + "."), code: oauth.InvalidRequestObject},
-		{name: "AUT-22 alg none, and an address that is proved", form: outside(encodeSegment(t, map[string]any{"alg": "none"})+"."+encodeSegment(t, w.requestObject(nil))+".", "redirect_uri", callback), told: true, code: oauth.InvalidRequestObject},
-		{name: "AUT-22 an address that is not", form: outside("x.y.z", "redirect_uri", "https://evil.example"), code: oauth.InvalidRequestObject},
-		{name: "AUT-22 another's key", form: outside(other.signJWT(t, nil, w.requestObject(nil))), code: oauth.InvalidRequestObject},
-		{name: "AUT-22 an unknown key", form: outside(key.signJWT(t, map[string]any{"kid": "k2"}, w.requestObject(nil))), code: oauth.InvalidRequestObject},
-		{name: "AUT-22 another audience", form: outside(good(map[string]any{"aud": "https://other.example"})), code: oauth.InvalidRequestObject},
-		{name: "AUT-22 another issuer", form: outside(good(map[string]any{"iss": "spa"})), code: oauth.InvalidRequestObject},
-		{name: "AUT-22 expired", form: outside(good(map[string]any{"exp": now - 120})), code: oauth.InvalidRequestObject},
-		{name: "AUT-22 of long ago", form: outside(good(map[string]any{"nbf": now - 3700})), code: oauth.InvalidRequestObject},
-		{name: "JWT-11 no end", form: outside(good(map[string]any{"exp": nil})), code: oauth.InvalidRequestObject},
-		{name: "JWT-11 a far end", form: outside(good(map[string]any{"exp": now + 86400})), code: oauth.InvalidRequestObject},
-		{name: "AUT-23 another client inside", form: outside(good(map[string]any{"client_id": "spa"})), code: oauth.InvalidRequestObject},
-		{name: "AUT-24 an object in it", form: outside(good(map[string]any{"request": "x.y.z"})), code: oauth.InvalidRequestObject},
-		{name: "AUT-24 a request_uri in it", form: outside(good(map[string]any{"request_uri": "urn:x"})), code: oauth.InvalidRequestObject},
-		{name: "AUT-24 a client assertion", form: outside(good(map[string]any{"sub": "signed"})), code: oauth.InvalidRequestObject},
-		{name: "AUT-24 typ JWT", form: outside(key.signJWT(t, map[string]any{"typ": "JWT"}, w.requestObject(nil))), code: oauth.InvalidRequestObject},
-		{name: "AUT-25 both", form: outside(good(nil), "request_uri", "https://app.example/r"), code: oauth.InvalidRequest},
-		{name: "AUT-25 an address to fetch from", form: form{"client_id": {"signed"}, "request_uri": {"http://169.254.169.254/"}}, code: oauth.InvalidRequestURI},
+		{name: "alg none", form: outside(encodeSegment(t, map[string]any{"alg": "none"}) + "." + encodeSegment(t, w.requestObject(nil)) + "."), code: oauth.InvalidRequestObject},
+		{name: "alg none, and an address that is proved", form: outside(encodeSegment(t, map[string]any{"alg": "none"})+"."+encodeSegment(t, w.requestObject(nil))+".", "redirect_uri", callback), told: true, code: oauth.InvalidRequestObject},
+		{name: "an address that is not", form: outside("x.y.z", "redirect_uri", "https://evil.example"), code: oauth.InvalidRequestObject},
+		{name: "another's key", form: outside(other.signJWT(t, nil, w.requestObject(nil))), code: oauth.InvalidRequestObject},
+		{name: "an unknown key", form: outside(key.signJWT(t, map[string]any{"kid": "k2"}, w.requestObject(nil))), code: oauth.InvalidRequestObject},
+		{name: "another audience", form: outside(good(map[string]any{"aud": "https://other.example"})), code: oauth.InvalidRequestObject},
+		{name: "another issuer", form: outside(good(map[string]any{"iss": "spa"})), code: oauth.InvalidRequestObject},
+		{name: "expired", form: outside(good(map[string]any{"exp": now - 120})), code: oauth.InvalidRequestObject},
+		{name: "of long ago", form: outside(good(map[string]any{"nbf": now - 3700})), code: oauth.InvalidRequestObject},
+		{name: "no end", form: outside(good(map[string]any{"exp": nil})), code: oauth.InvalidRequestObject},
+		{name: "a far end", form: outside(good(map[string]any{"exp": now + 86400})), code: oauth.InvalidRequestObject},
+		{name: "another client inside", form: outside(good(map[string]any{"client_id": "spa"})), code: oauth.InvalidRequestObject},
+		{name: "an object in it", form: outside(good(map[string]any{"request": "x.y.z"})), code: oauth.InvalidRequestObject},
+		{name: "a request_uri in it", form: outside(good(map[string]any{"request_uri": "urn:x"})), code: oauth.InvalidRequestObject},
+		{name: "a client assertion", form: outside(good(map[string]any{"sub": "signed"})), code: oauth.InvalidRequestObject},
+		{name: "typ JWT", form: outside(key.signJWT(t, map[string]any{"typ": "JWT"}, w.requestObject(nil))), code: oauth.InvalidRequestObject},
+		{name: "both", form: outside(good(nil), "request_uri", "https://app.example/r"), code: oauth.InvalidRequest},
+		{name: "an address to fetch from", form: form{"client_id": {"signed"}, "request_uri": {"http://169.254.169.254/"}}, code: oauth.InvalidRequestURI},
 		{name: "a parameter of another kind", form: outside(good(map[string]any{"scope": []string{"openid"}})), code: oauth.InvalidRequestObject},
 		{name: "a bad request inside", form: outside(good(map[string]any{"scope": "admin"})), told: true, code: oauth.InvalidScope},
 		{name: "an address inside that is not registered", form: outside(good(map[string]any{"redirect_uri": "https://evil.example"})), code: oauth.InvalidRequest},
@@ -147,7 +147,7 @@ func TestRequestObjects(t *testing.T) {
 	}
 }
 
-// TestClientsThatMustSign tests clients that require a signed request object (AUT-21, RFC 9101 §10.5).
+// TestClientsThatMustSign tests clients that require a signed request object (RFC 9101 §10.5).
 func TestClientsThatMustSign(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -161,7 +161,7 @@ func TestClientsThatMustSign(t *testing.T) {
 }
 
 // TestSignedAnswers checks that signed responses, including errors, have an issuer, audience and expiry in
-// every response mode (AUT-26).
+// every response mode.
 func TestSignedAnswers(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -206,7 +206,7 @@ func TestSignedAnswers(t *testing.T) {
 }
 
 // TestTokensInTheAddress checks that front-channel tokens must be enabled for tenant and client, never appear
-// in a query, and are bound by nonce and hashes (AUT-07).
+// in a query, and are bound by nonce and hashes.
 func TestTokensInTheAddress(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -274,7 +274,7 @@ func TestTokensInTheAddress(t *testing.T) {
 }
 
 // TestAuthorizationDetails checks that details need a type that tenant and client allow, are shown to the
-// user, appear in tokens, and never exceed the grant (TOK-39, RFC 9396).
+// user, appear in tokens, and never exceed the grant (RFC 9396).
 func TestAuthorizationDetails(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)

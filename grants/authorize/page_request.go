@@ -16,7 +16,7 @@ func (e *Engine) NewPageRequest(v *state.View, tenant, page string, maxAge int64
 }
 
 // nextForPage returns the next login step for a user who opens one of Keyraft's own pages. If the login is
-// too old, the user must authenticate again. Users with a second factor must use it (WEB-09).
+// too old, the user must authenticate again. Users with a second factor must use it.
 func (e *Engine) nextForPage(v *state.View, r *state.AuthorizationRequest, who CurrentLogin) (Step, error) {
 	if r.GetEpoch() != v.Epoch() || e.nowUnix(v) >= r.GetStartedAt()+FlowLifetime {
 		return 0, &Failure{Err: oauth.InvalidRequest.With("this login has taken too long; open the page again")}

@@ -17,7 +17,7 @@ import (
 	"github.com/keyraft/keyraft/tokens"
 )
 
-// Size limits of request parameters, in bytes (AUT-09, AUT-27).
+// Size limits of request parameters, in bytes.
 const (
 	maxState = 2048
 	maxNonce = 512
@@ -153,7 +153,7 @@ func (e *Engine) parse(ctx context.Context, v *state.View, tenant *state.Tenant,
 		if err != nil {
 			return nil, err
 		}
-		// An invalid hint is ignored (AUT-14).
+		// An invalid hint is ignored.
 		if said == nil || said.ClientID != client.GetId() {
 			if slices.Contains(r.Prompt, "none") {
 				return nil, &Failure{Err: oauth.LoginRequired.With("id_token_hint is not an ID token that this server issued to the client"), Request: r}
@@ -168,7 +168,7 @@ func (e *Engine) parse(ctx context.Context, v *state.View, tenant *state.Tenant,
 	return r, nil
 }
 
-// parseRedirectURI validates redirect_uri, or selects the client's only registered URI (AUT-01 to AUT-05).
+// parseRedirectURI validates redirect_uri, or selects the client's only registered URI.
 func parseRedirectURI(r *state.AuthorizationRequest, tenant *state.Tenant, client *state.Client, form Form) *oauth.Error {
 	asked := form.Get("redirect_uri")
 	switch {

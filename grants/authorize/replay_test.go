@@ -12,10 +12,10 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// TestTOK26OldRefreshTokensStayOldWhateverTheClockSays checks that a rotated token stays invalid after the
+// TestOldRefreshTokensStayOldWhateverTheClockSays checks that a rotated token stays invalid after the
 // clock moves in either direction. It must also stay invalid after restoring a backup in which it was
 // current.
-func TestTOK26OldRefreshTokensStayOldWhateverTheClockSays(t *testing.T) {
+func TestOldRefreshTokensStayOldWhateverTheClockSays(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(w *testEnv, backup []byte){
 		"the clock steps back an hour": func(w *testEnv, _ []byte) { w.AdvanceClock(-time.Hour) },

@@ -22,7 +22,7 @@ type Response struct {
 // ten minutes.
 const responseLifetime = 300
 
-// buildResponse adds state and iss to the parameters of any response, including errors (RFC 9207; AUT-11). It
+// buildResponse adds state and iss to the parameters of any response, including errors (RFC 9207). It
 // signs them if the response mode requires it.
 func (e *Engine) buildResponse(ctx context.Context, v *state.View, r *state.AuthorizationRequest, params ...[2]string) (*Response, error) {
 	issuer, err := e.cfg.Keys.Issuer(v, r.GetTenant())

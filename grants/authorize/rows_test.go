@@ -52,9 +52,9 @@ func alteredEncodings(value string) map[string]string {
 	return out
 }
 
-// TestTOK22OneSpellingAlone checks that codes and refresh tokens are accepted only as issued, not in another
+// TestOneSpellingAlone checks that codes and refresh tokens are accepted only as issued, not in another
 // encoding of the same bytes.
-func TestTOK22OneSpellingAlone(t *testing.T) {
+func TestOneSpellingAlone(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	code := w.mustGetCode()
@@ -70,9 +70,9 @@ func TestTOK22OneSpellingAlone(t *testing.T) {
 	must(w.refresh("spa", refresh))(t)
 }
 
-// TestTOK16And17And19WhatARedemptionMustRepeat checks that the redirect URI, or its absence, must match
+// TestWhatARedemptionMustRepeat checks that the redirect URI, or its absence, must match
 // exactly. The verifier must be well-formed and not the challenge itself.
-func TestTOK16And17And19WhatARedemptionMustRepeat(t *testing.T) {
+func TestWhatARedemptionMustRepeat(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	code := w.mustGetCode()
@@ -94,7 +94,7 @@ func TestTOK16And17And19WhatARedemptionMustRepeat(t *testing.T) {
 	}})
 	without := w.mustGetCode("client_id", "one", "redirect_uri", "", "scope", "read")
 	_, err := w.redeem("one", without)
-	w.assertError("TOK-16 the request had none, the redemption has one", err, oauth.InvalidGrant)
+	w.assertError("the request had none, the redemption has one", err, oauth.InvalidGrant)
 	must(w.redeem("one", without, "redirect_uri", ""))(t)
 	for _, method := range []string{"none", "S256 ", "sha256", "plain"} {
 		_, err := w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", validRequest("code_challenge_method", method))
@@ -102,9 +102,9 @@ func TestTOK16And17And19WhatARedemptionMustRepeat(t *testing.T) {
 	}
 }
 
-// TestTOK20NothingCrossesTenants checks that codes, pushed requests and refresh tokens are invalid in another
+// TestNothingCrossesTenants checks that codes, pushed requests and refresh tokens are invalid in another
 // tenant with the same client and user.
-func TestTOK20NothingCrossesTenants(t *testing.T) {
+func TestNothingCrossesTenants(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.MustPropose(t, &command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
@@ -128,12 +128,12 @@ func TestTOK20NothingCrossesTenants(t *testing.T) {
 	client, _ := v.Client("default", "spa")
 	uri := must(w.svc.Engine.SealPushed(v, must(w.svc.Engine.Push(t.Context(), v, client, validRequest()))(t)))(t)
 	_, err := w.svc.Engine.Parse(t.Context(), v, "acme", form{"client_id": {"spa"}, "request_uri": {uri}})
-	w.assertError("AUT-19 a pushed request", err, oauth.InvalidRequestURI)
+	w.assertError("a pushed request", err, oauth.InvalidRequestURI)
 }
 
-// TestTOK29WhatARefreshMayNotWiden checks that a refresh for a resource that was not granted fails and leaves
+// TestWhatARefreshMayNotWiden checks that a refresh for a resource that was not granted fails and leaves
 // the family unchanged.
-func TestTOK29WhatARefreshMayNotWiden(t *testing.T) {
+func TestWhatARefreshMayNotWiden(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.updateClient("spa", func(c *state.Client) { c.Resources = []string{"https://a.example", "https://b.example"} })
@@ -152,9 +152,9 @@ func TestTOK29WhatARefreshMayNotWiden(t *testing.T) {
 	}
 }
 
-// TestAUT11EveryAnswerNamesItsIssuer checks that success and error responses contain the issuer in every
+// TestEveryAnswerNamesItsIssuer checks that success and error responses contain the issuer in every
 // response mode.
-func TestAUT11EveryAnswerNamesItsIssuer(t *testing.T) {
+func TestEveryAnswerNamesItsIssuer(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	v := w.FSM.View()
@@ -195,8 +195,8 @@ func TestAUT11EveryAnswerNamesItsIssuer(t *testing.T) {
 	}
 }
 
-// TestAUT12NoPageForAStepUp tests prompt=none for a request that would need a second factor.
-func TestAUT12NoPageForAStepUp(t *testing.T) {
+// TestNoPageForAStepUp tests prompt=none for a request that would need a second factor.
+func TestNoPageForAStepUp(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	r := must(w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", validRequest("prompt", "none", "acr_values", authorize.ACRFactors)))(t)
@@ -204,9 +204,9 @@ func TestAUT12NoPageForAStepUp(t *testing.T) {
 	w.assertError("a step up", err, oauth.InteractionRequired)
 }
 
-// TestAUT19APushedRequestIsOfItsClientsLife checks that a pushed request is invalid after its client is
+// TestAPushedRequestIsOfItsClientsLife checks that a pushed request is invalid after its client is
 // recreated, its redirect URI is removed, or a backup is restored.
-func TestAUT19APushedRequestIsOfItsClientsLife(t *testing.T) {
+func TestAPushedRequestIsOfItsClientsLife(t *testing.T) {
 	t.Parallel()
 	for name, happens := range map[string]func(w *testEnv, backup []byte){
 		"the client was made anew": func(w *testEnv, _ []byte) {
@@ -243,9 +243,9 @@ func TestAUT19APushedRequestIsOfItsClientsLife(t *testing.T) {
 	}
 }
 
-// TestAUT22AnObjectIsSignedAsRegistered checks that a request object from any source is rejected if it is
+// TestAnObjectIsSignedAsRegistered checks that a request object from any source is rejected if it is
 // unsigned, or signed with the client's secret or another key type.
-func TestAUT22AnObjectIsSignedAsRegistered(t *testing.T) {
+func TestAnObjectIsSignedAsRegistered(t *testing.T) {
 	t.Parallel()
 	w, key := newTestEnv(t), newSigner(t)
 	public, private, err := ed25519.GenerateKey(nil)
@@ -316,9 +316,9 @@ func TestConsentCoversWhatIsAsked(t *testing.T) {
 	}
 }
 
-// TestAUT21WhatAClientMustDo checks the per-client requirements for PAR, signed requests and PKCE, also for
+// TestWhatAClientMustDo checks the per-client requirements for PAR, signed requests and PKCE, also for
 // confidential clients. Client and tenant must be enabled.
-func TestAUT21WhatAClientMustDo(t *testing.T) {
+func TestWhatAClientMustDo(t *testing.T) {
 	t.Parallel()
 	w, key := newTestEnv(t), newSigner(t)
 	w.putSigningClient(t, key, nil)
@@ -356,7 +356,7 @@ func TestAUT21WhatAClientMustDo(t *testing.T) {
 }
 
 // TestACodeIsOfItsHistory checks that codes from before a restore are invalid, because the record of their
-// use may be lost (R15, TOK-15).
+// use may be lost.
 func TestACodeIsOfItsHistory(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -371,9 +371,9 @@ func TestACodeIsOfItsHistory(t *testing.T) {
 	}
 }
 
-// TestTOK30AGrantEndsWithItsLogin checks that revoking a user's logins invalidates older codes, and that
+// TestAGrantEndsWithItsLogin checks that revoking a user's logins invalidates older codes, and that
 // session-bound grants expire with the session.
-func TestTOK30AGrantEndsWithItsLogin(t *testing.T) {
+func TestAGrantEndsWithItsLogin(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	code := w.mustGetCode()
@@ -393,7 +393,7 @@ func TestTOK30AGrantEndsWithItsLogin(t *testing.T) {
 }
 
 // TestRemovedRedirectURIEndsLogins checks that a login in progress sends nothing to a redirect URI that the client
-// has lost since the login began (AUT-01).
+// has lost since the login began.
 func TestRemovedRedirectURIEndsLogins(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)

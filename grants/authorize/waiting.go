@@ -17,7 +17,7 @@ const (
 
 // BeginApproval starts a login for approving a device or CIBA request. page is the approval page to show
 // after the login. The flow always asks for consent, because only the user can confirm the device
-// (RFC 8628 §5.4; TOK-42).
+// (RFC 8628 §5.4).
 func (e *Engine) BeginApproval(v *state.View, tenant, page string) *state.AuthorizationRequest {
 	return &state.AuthorizationRequest{Tenant: tenant, Waiting: page, Epoch: v.Epoch(), StartedAt: e.nowUnix(v), MaxAge: -1, Prompt: []string{"consent"}}
 }

@@ -119,13 +119,13 @@ func TestLogoutTokens(t *testing.T) {
 		t.Errorf("%s %s", c.Type, c.Raw)
 	}
 	if hint, err := keys.ParseHint(n.FSM.View(), "default", token); hint != nil || err != nil {
-		t.Errorf("a logout token passes for an ID token (JWT-24): %v", err)
+		t.Errorf("a logout token passes for an ID token: %v", err)
 	}
 }
 
-// TestSSR07ASlowApplicationHoldsUpNobody checks that an unresponsive application does not delay logout tokens
+// TestASlowApplicationHoldsUpNobody checks that an unresponsive application does not delay logout tokens
 // for others, however many of its sessions end.
-func TestSSR07ASlowApplicationHoldsUpNobody(t *testing.T) {
+func TestASlowApplicationHoldsUpNobody(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		n := testnode.New(t, testnode.Options{})

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// TestCanonical checks that user codes ignore case and punctuation, but reject wrong letters (TOK-41).
+// TestCanonical checks that user codes ignore case and punctuation, but reject wrong letters.
 func TestCanonical(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
@@ -60,7 +60,7 @@ func FuzzCanonical(f *testing.F) {
 }
 
 // TestUserCodes checks that letters are evenly distributed, and that the chance of guessing a pending code is
-// below 1 in 2^32 (TOK-41; RFC 8628 §5.1).
+// below 1 in 2^32 (RFC 8628 §5.1).
 func TestUserCodes(t *testing.T) {
 	t.Parallel()
 	const codes = 4000

@@ -63,8 +63,7 @@ func (r *Requests) PollDevice(ctx context.Context, d *state.DeviceRequest, hash 
 }
 
 // DeviceByUserCode returns the pending device request for a normalized user code and the hash under which it
-// is stored, or ErrUnknown. To stop guessing, it returns ErrTooMany after too many tries in ten minutes
-// (TOK-41). Tries are counted per user and tenant across the cluster, and per address on each node.
+// is stored, or ErrUnknown. To stop guessing, it returns ErrTooMany after too many tries in ten minutes. Tries are counted per user and tenant across the cluster, and per address on each node.
 func (r *Requests) DeviceByUserCode(ctx context.Context, tenant, code, user, address string) (*state.DeviceRequest, []byte, error) {
 	if r.wrong.Count(r.cfg.Now(), "", address) >= maxWrong {
 		return nil, nil, ErrTooMany

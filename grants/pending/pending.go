@@ -82,7 +82,7 @@ func New(cfg Config) (*Requests, error) {
 func (r *Requests) nowUnix(v *state.View) int64 { return max(r.cfg.Now().Unix(), v.Clock()/1000) }
 
 // newSecret generates a device code or CIBA auth_req_id, and the hash to store for it. The prefix prevents
-// confusion with other kinds of token (TOK-21).
+// confusion with other kinds of token.
 func (r *Requests) newSecret(v *state.View, prefix string) (string, []byte, error) {
 	key, err := r.cfg.Shared.NewestKey(v, tokens.KeyHash)
 	if err != nil {
@@ -127,7 +127,7 @@ type Request interface {
 }
 
 // IsExpired reports whether a device or CIBA request has timed out, or its client was revoked since. A
-// restore from backup also expires requests, because the backup may not show that they were used (R15).
+// restore from backup also expires requests, because the backup may not show that they were used.
 func (r *Requests) IsExpired(v *state.View, w Request) bool {
 	if r.nowUnix(v) >= w.GetExpiresAt() || w.GetEpoch() != v.Epoch() {
 		return true

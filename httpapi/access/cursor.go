@@ -41,7 +41,7 @@ func ParseLimit(text string) (int, error) {
 }
 
 // cursorKeyring derives the keys that encrypt pagination cursors from a key that all nodes share. Any node
-// can decrypt a cursor, and callers cannot forge one (ADM-05).
+// can decrypt a cursor, and callers cannot forge one.
 func cursorKeyring(key *seal.Key) (*seal.Keyring, error) {
 	mac := hmac.New(sha256.New, key[:])
 	mac.Write([]byte("keyraft admin cursors"))

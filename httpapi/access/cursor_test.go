@@ -8,8 +8,7 @@ import (
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 )
 
-// FuzzCursor checks that a cursor is accepted only if this cluster created it recently for this list
-// (ADM-05).
+// FuzzCursor checks that a cursor is accepted only if this cluster created it recently for this list.
 func FuzzCursor(f *testing.F) {
 	const label, now = "admin cursor/clients/default", int64(1_800_000_000)
 	key := seal.GenerateKey()

@@ -28,8 +28,7 @@ func (w *testEnv) forEachRoute(fn func(r httpapi.Route, path string)) {
 	}
 }
 
-// TestEveryRouteAsksWho checks that every route in the routing table requires authentication (ADM-09,
-// ADM-01).
+// TestEveryRouteAsksWho checks that every route in the routing table requires authentication.
 func TestEveryRouteAsksWho(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -57,8 +56,7 @@ func TestEveryRouteAsksWho(t *testing.T) {
 	}
 }
 
-// TestATenantsTokenStaysInItsTenant checks that a tenant's admin token gives no access outside that tenant
-// (ADM-01).
+// TestATenantsTokenStaysInItsTenant checks that a tenant's admin token gives no access outside that tenant.
 func TestATenantsTokenStaysInItsTenant(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -116,7 +114,7 @@ func TestAccessTokens(t *testing.T) {
 	w.expectProblem(401, "invalid_token", "", "GET", "/admin/v1/clients/ops", "", "Authorization", "Bearer "+good)
 }
 
-// TestBoundAccessTokens checks that the admin API accepts a bound token only with its proof (POP-08).
+// TestBoundAccessTokens checks that the admin API accepts a bound token only with its proof.
 func TestBoundAccessTokens(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -220,8 +218,7 @@ func TestTheFormOfTheIdempotencyKey(t *testing.T) {
 	}
 }
 
-// TestCursors checks that cursors are sealed and bound to their list and tenant, and that limits are clamped
-// (ADM-05).
+// TestCursors checks that cursors are sealed and bound to their list and tenant, and that limits are clamped.
 func TestCursors(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -293,7 +290,7 @@ func TestPagesMissNothing(t *testing.T) {
 	}
 }
 
-// TestBodiesAreStrict checks that every endpoint with a request body parses it strictly (ADM-04).
+// TestBodiesAreStrict checks that every endpoint with a request body parses it strictly.
 func TestBodiesAreStrict(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)

@@ -42,7 +42,7 @@ func TestAuditTellsWhoChangedWhat(t *testing.T) {
 	if fmt.Sprint(rows[1]["before"]) != "map[description:Takes orders]" || fmt.Sprint(rows[1]["after"]) != "map[description:Takes \u202e\u001b[31m orders]" {
 		t.Errorf("%q", rows[1])
 	}
-	if raw := w.call("GET", "/admin/v1/audit", "").body; bytes.ContainsAny(raw, "\u202e\u001b") { // ADM-12
+	if raw := w.call("GET", "/admin/v1/audit", "").body; bytes.ContainsAny(raw, "\u202e\u001b") {
 		t.Errorf("%q", raw)
 	}
 	for query, want := range map[string]int{"?action=delete&kind=role": 1, "?target=clerk": 3, "?actor=nobody": 0, "?until=1": 0, "?since=4000000000": 0, "?since=2020-01-01T00:00:00Z&target=clerk": 3} {

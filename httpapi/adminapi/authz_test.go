@@ -17,7 +17,7 @@ import (
 )
 
 // TestOldLoginsChangeNothingThatGivesPower checks that every way of changing privileges requires a recent
-// login (MISS-P8). A token without auth_time does not count as recent.
+// login. A token without auth_time does not count as recent.
 func TestOldLoginsChangeNothingThatGivesPower(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)

@@ -9,7 +9,7 @@ import (
 )
 
 // TestAClientUnderTheNameOfAnAdministrator tests legacy data in which a client has the ID of a cluster
-// administrator. The client's token must get none of that user's access (MISS-P2).
+// administrator. The client's token must get none of that user's access.
 func TestAClientUnderTheNameOfAnAdministrator(t *testing.T) {
 	t.Parallel()
 	w := newTestEnvAtLevel(t, 1)

@@ -124,7 +124,7 @@ func TestRotateSecretKeepsTheOneBefore(t *testing.T) {
 }
 
 // TestLostUpdate checks that a stale ETag gives 412, and that an update without an ETag is recomputed after a
-// concurrent change (ADM-07).
+// concurrent change.
 func TestLostUpdate(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -181,7 +181,7 @@ func TestIdempotencyKeyWithIfMatch(t *testing.T) {
 }
 
 // TestIdempotencyKey checks that a repeated request creates one object and gets the same response, including
-// the secret (ADM-07).
+// the secret.
 func TestIdempotencyKey(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)

@@ -33,7 +33,7 @@ func newCACertJSON(t *testing.T) string {
 }
 
 // TestBindPasswordsStayWithTheirServers checks that changing a user store's servers or trusted certificates
-// requires the bind password (MISS-P6).
+// requires the bind password.
 func TestBindPasswordsStayWithTheirServers(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)

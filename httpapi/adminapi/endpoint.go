@@ -121,7 +121,7 @@ func (a *api) viewOf(ctx context.Context, f state.Freshness) (*state.View, error
 }
 
 // parseQuery parses the query and rejects parameters that the endpoint does not declare. This catches typos
-// and tokens sent in the URL (ADM-09).
+// and tokens sent in the URL.
 func (r *request) parseQuery(e *endpoint) error {
 	var err error
 	if r.query, err = httpapi.ParseQuery(r.RequestCtx); err != nil {
@@ -159,7 +159,7 @@ func sanitizeName(s string) string {
 }
 
 // checkTenantAccess verifies that the caller may access the endpoint's tenant or the cluster. Another
-// tenant's paths always return 404 (ADM-01).
+// tenant's paths always return 404.
 func (r *request) checkTenantAccess(e *endpoint) error {
 	if e.ownTenant {
 		return r.checkOwnTenant()

@@ -127,9 +127,9 @@ func TestKeyManagerByOtherNames(t *testing.T) {
 	w.expectProblem(400, "invalid_request", "endpoints", "PATCH", "/admin/v1/key-managers/acme", `{"endpoints":[{"name":"x","value":"y"}]}`)
 }
 
-// TestADM06NobodyEndsTheirOwnRightsUnawares checks that administrators cannot remove their own access by
+// TestNobodyEndsTheirOwnRightsUnawares checks that administrators cannot remove their own access by
 // accident, which protects the last administrator.
-func TestADM06NobodyEndsTheirOwnRightsUnawares(t *testing.T) {
+func TestNobodyEndsTheirOwnRightsUnawares(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.createSigningKey("")

@@ -106,7 +106,7 @@ func TestKeyManagersNameWhatIsWrong(t *testing.T) {
 			w.expectProblem(400, "invalid_request", tt.field, "POST", "/admin/v1/key-managers", body)
 		})
 	}
-	for _, url := range []string{"https://169.254.169.254/token", "https://10.0.0.1/token", "https://[::ffff:127.0.0.1]/token", "https://localhost/token"} { // SSR-01
+	for _, url := range []string{"https://169.254.169.254/token", "https://10.0.0.1/token", "https://[::ffff:127.0.0.1]/token", "https://localhost/token"} {
 		w.expectProblem(422, "refused_target", "endpoints.token", "POST", "/admin/v1/key-managers", strings.Replace(acme, "https://idp.acme.example/token", url, 1))
 	}
 }
@@ -187,7 +187,7 @@ func TestHostOfAnIssuer(t *testing.T) {
 	w.expectJSON(201, "POST", "/admin/v1/tenants", `{"id":"globex","hosts":["login.acme.example"]}`) // it doesn't trust that one
 }
 
-// TestTokenHandlingOverlap tests overlapping token handling rules of two key managers (SSR-09, ADM-11).
+// TestTokenHandlingOverlap tests overlapping token handling rules of two key managers.
 func TestTokenHandlingOverlap(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)

@@ -6,9 +6,9 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 )
 
-// TestU1ValuesOfLevel3Wait checks that an older node never gets a password hash that it cannot verify, or a
+// TestValuesOfLevel3Wait checks that an older node never gets a password hash that it cannot verify, or a
 // setting that it does not know.
-func TestU1ValuesOfLevel3Wait(t *testing.T) {
+func TestValuesOfLevel3Wait(t *testing.T) {
 	t.Parallel()
 	const user = `{"username":"moved","password_hash":"$pbkdf2-sha1$i=10000$MDEyMzQ1Njc4OWFiY2RlZg$MDEyMzQ1Njc4OWFiY2RlZg"}`
 	const help = `{"password_help_text":"Call us"}`

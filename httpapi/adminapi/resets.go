@@ -27,7 +27,7 @@ type resetLink struct {
 }
 
 // createResetLink creates a password reset link and invalidates the previous link. The URL uses the
-// configured issuer, never the request's host (WEB-06).
+// configured issuer, never the request's host.
 func (a *api) createResetLink(r *request) error {
 	u, err := a.currentUser(r)
 	if err != nil {

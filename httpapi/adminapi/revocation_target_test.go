@@ -8,7 +8,7 @@ import (
 )
 
 // TestWhatMatchesNothing checks that revoking an unknown target fails and writes nothing. Recently deleted
-// targets, and targets that may be external, can be revoked (MISS-P7).
+// targets, and targets that may be external, can be revoked.
 func TestWhatMatchesNothing(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)

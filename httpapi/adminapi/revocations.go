@@ -159,7 +159,7 @@ func (a *api) revokeSession(ctx context.Context, r *request, sid string) (tokens
 }
 
 // revokeTargets revokes the tokens that match the targets. If the first target is the active signing key, it
-// also replaces that key, so one call handles a leaked key (Y9). Repeating the request with the same
+// also replaces that key, so one call handles a leaked key. Repeating the request with the same
 // idempotency key returns the first result and does not replace the signing key again.
 func (a *api) revokeTargets(ctx context.Context, r *request, all []tokens.Target) (tokens.Revoked, error) {
 	t := &all[0]

@@ -38,14 +38,14 @@ func TestRevoke(t *testing.T) {
 	if _, revoked := w.fsm.View().IsRevoked("default", "", "client", "app", 0, 0); !revoked {
 		t.Error("the client's tokens are not revoked")
 	}
-	// REV-05: a future moment is clamped to now.
+	// A future moment is clamped to now.
 	w.expectJSON(200, "POST", "/admin/v1/revocations", fmt.Sprintf(`{"subject":"carol","issued_before":%d}`, time.Now().Unix()+1_000_000))
 	if _, revoked := w.fsm.View().IsRevoked("default", "", "subject", carol, 0, time.Now().Unix()+60); revoked {
 		t.Error("what will be issued in a minute is revoked already")
 	}
 }
 
-// TestRevocationBodies checks that invalid revocation requests write nothing (ADM-08, REV-05).
+// TestRevocationBodies checks that invalid revocation requests write nothing.
 func TestRevocationBodies(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -85,9 +85,9 @@ func TestRevocationBodies(t *testing.T) {
 	w.expectProblem(404, "not_found", "subject", "POST", "/admin/v1/revocations", `{"subject":"*"}`) // exact match alone
 }
 
-// TestY9LeakedKey checks that revoking the active signing key activates its successor in the same call and
+// TestLeakedKey checks that revoking the active signing key activates its successor in the same call and
 // invalidates the old key's tokens.
-func TestY9LeakedKey(t *testing.T) {
+func TestLeakedKey(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	leaked := w.createSigningKey("")["kid"].(string)

@@ -57,7 +57,7 @@ func TestScopesRolesAndGroups(t *testing.T) {
 	}
 }
 
-// TestServerOwnedMembersOfScopes checks that a request cannot set server-managed fields (ADM-04).
+// TestServerOwnedMembersOfScopes checks that a request cannot set server-managed fields.
 func TestServerOwnedMembersOfScopes(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -87,7 +87,7 @@ func TestNamesWithASlash(t *testing.T) {
 	w.expectProblem(400, "invalid_request", "name", "GET", "/admin/v1/scopes/~!", "")
 }
 
-// TestScopesOfATenant checks that a tenant cannot read or change another tenant's scopes (ADM-01).
+// TestScopesOfATenant checks that a tenant cannot read or change another tenant's scopes.
 func TestScopesOfATenant(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -116,7 +116,7 @@ func TestTenantSettings(t *testing.T) {
 	if rules, _ := got["access_token_claims"].([]any); len(rules) != 1 {
 		t.Errorf("%v", got)
 	}
-	w.expectProblem(400, "invalid_client_metadata", "access_token_claims", "PATCH", at, `{"access_token_claims":[{"claim":"sub","source":"email"}]}`) // REG-05
+	w.expectProblem(400, "invalid_client_metadata", "access_token_claims", "PATCH", at, `{"access_token_claims":[{"claim":"sub","source":"email"}]}`)
 	w.expectProblem(400, "invalid_request", "access_token_claims", "PATCH", at, `{"access_token_claims":[{"claim":"a","source":"email","x":1}]}`)
 	w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"claims","access_token_claims":[{"claim":"roles","source":"roles"}]}`)
 	w.expectProblem(400, "invalid_client_metadata", "access_token_claims", "PATCH", "/admin/v1/clients/claims", `{"access_token_claims":[{"claim":"scope","source":"roles"}]}`)
@@ -133,19 +133,19 @@ func TestTenantSettings(t *testing.T) {
 		w.expectProblem(400, "invalid_client_metadata", field, "POST", "/t/acme/admin/v1/clients", `{"client_id":"endless","`+field+`":-1}`)
 	}
 	w.expectProblem(403, "insufficient_scope", "", "PATCH", at, `{"allow_never_expires":true}`, "Authorization", "Bearer "+acmeToken)
-	w.expectProblem(404, "not_found", "", "PATCH", "/admin/v1/tenants/default", `{"narrow_scopes":true}`, "Authorization", "Bearer "+acmeToken) // ADM-01
+	w.expectProblem(404, "not_found", "", "PATCH", "/admin/v1/tenants/default", `{"narrow_scopes":true}`, "Authorization", "Bearer "+acmeToken)
 	w.expectProblem(404, "not_found", "", "PATCH", "/admin/v1/tenants/nobody", `{}`)
 	for field, bad := range map[string]string{
 		"scope_patterns": `["(a"]`, "grant_types": `["magic"]`, "refresh_token_lifetime": `0`, "id_token_lifetime": `-1`,
-		"narrow_scopes": `"yes"`, "id": `"other"`, "generation": `1`, "longest_lifetime": `1`, // ADM-04
+		"narrow_scopes": `"yes"`, "id": `"other"`, "generation": `1`, "longest_lifetime": `1`,
 	} {
 		w.expectProblem(400, "invalid_request", field, "PATCH", at, `{"`+field+`":`+bad+`}`)
 	}
 }
 
-// TestBEA05NamesOfScopesCannotLeaveTheirQuotes checks that scope names, which appear in challenges, cannot
+// TestNamesOfScopesCannotLeaveTheirQuotes checks that scope names, which appear in challenges, cannot
 // contain characters that end a quoted string or header (RFC 6749 §3.3).
-func TestBEA05NamesOfScopesCannotLeaveTheirQuotes(t *testing.T) {
+func TestNamesOfScopesCannotLeaveTheirQuotes(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	for _, bad := range []string{`a\"b`, `a\\b`, `a\r\nX: y`, `a\nb`, `a\tb`, `a\u0000b`, `a\u007fb`, `aéb`, `a b`, ``} {

@@ -40,7 +40,7 @@ func TestTenantsAreMade(t *testing.T) {
 	}
 }
 
-// TestTenantsAreRefused checks that invalid tenant IDs and bodies are rejected (ADM-03, ADM-04).
+// TestTenantsAreRefused checks that invalid tenant IDs and bodies are rejected.
 func TestTenantsAreRefused(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)

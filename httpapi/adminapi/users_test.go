@@ -89,24 +89,24 @@ func TestUserRefusals(t *testing.T) {
 		name, method, path, body, field string
 		status                          int
 	}{
-		{"WEB-14: a name that folds to another's", "POST", "/admin/v1/users", `{"username":"ＡＬＩＣＥ"}`, "username", 409},
-		{"WEB-14: mixed scripts", "POST", "/admin/v1/users", `{"username":"\u0430lice"}`, "username", 400},
+		{"a name that folds to another's", "POST", "/admin/v1/users", `{"username":"ＡＬＩＣＥ"}`, "username", 409},
+		{"mixed scripts", "POST", "/admin/v1/users", `{"username":"\u0430lice"}`, "username", 400},
 		{"no name", "POST", "/admin/v1/users", `{}`, "username", 400},
 		{"a short password", "POST", "/admin/v1/users", `{"username":"bob","password":"short"}`, "password", 400},
 		{"a common password", "POST", at + "/password", `{"password":"password123"}`, "password", 400},
 		{"no password", "POST", at + "/password", `{}`, "password", 400},
-		{"WEB-14: a password over 1024 bytes", "POST", at + "/password", `{"password":"` + strings.Repeat("x", 1025) + `"}`, "password", 400},
-		{"ADM-04: an id of one's own", "POST", "/admin/v1/users", `{"username":"bob","id":"x"}`, "id", 400},
-		{"ADM-04: a generation", "PATCH", at, `{"generation":1}`, "generation", 400},
-		{"ADM-04: a tenant", "PUT", at, `{"username":"alice","tenant":"acme"}`, "tenant", 400},
-		{"REG-05: a claim that the server sets", "PATCH", at, `{"claims":{"sub":"admin"}}`, "claims", 400},
-		{"ADM-05: a forged cursor", "GET", "/admin/v1/users?cursor=forged", "", "cursor", 400},
+		{"a password over 1024 bytes", "POST", at + "/password", `{"password":"` + strings.Repeat("x", 1025) + `"}`, "password", 400},
+		{"an id of one's own", "POST", "/admin/v1/users", `{"username":"bob","id":"x"}`, "id", 400},
+		{"a generation", "PATCH", at, `{"generation":1}`, "generation", 400},
+		{"a tenant", "PUT", at, `{"username":"alice","tenant":"acme"}`, "tenant", 400},
+		{"a claim that the server sets", "PATCH", at, `{"claims":{"sub":"admin"}}`, "claims", 400},
+		{"a forged cursor", "GET", "/admin/v1/users?cursor=forged", "", "cursor", 400},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			w.expectProblem(tt.status, "", tt.field, tt.method, tt.path, tt.body)
 		})
 	}
-	t.Run("ADM-01: another tenant's user is not found", func(t *testing.T) {
+	t.Run("another tenant's user is not found", func(t *testing.T) {
 		w.expectProblem(404, "not_found", "", "GET", "/t/acme/admin/v1/users/"+id, "", "Authorization", "Bearer "+acmeToken)
 		w.expectProblem(404, "not_found", "", "POST", "/t/acme/admin/v1/users/"+id+"/password", `{"password":"a long phrase"}`, "Authorization", "Bearer "+acmeToken)
 		list := w.expectJSON(200, "GET", "/t/acme/admin/v1/users", "", "Authorization", "Bearer "+acmeToken)
@@ -130,7 +130,7 @@ func TestUserChangesMeet(t *testing.T) {
 	w.beforeNextProposal(func() { w.expectJSON(200, "PATCH", at, `{"locale":"de"}`) })
 	both := w.expectJSON(200, "PATCH", at, `{"name":"C"}`)
 	if both["locale"] != "de" || both["name"] != "C" {
-		t.Errorf("ADM-07: one change was lost: %v", both)
+		t.Errorf("one change was lost: %v", both)
 	}
 }
 

@@ -153,7 +153,7 @@ func (a *api) serve(e *endpoint, c *fasthttp.RequestCtx) error {
 	tenant := httpapi.TenantID(c)
 	t, there := r.view.Tenant(tenant)
 	if !there || caller.Tenant != "" && caller.Tenant != tenant {
-		return access.NotFound("there is no such tenant") // do not reveal other tenants (ADM-01)
+		return access.NotFound("there is no such tenant") // do not reveal other tenants
 	}
 	if t.GetDisabled() && caller.Tenant != "" {
 		return access.ErrSuspended

@@ -14,7 +14,7 @@ import (
 )
 
 // TestGatewaysLearnTheDefaultAudience checks that a change of a tenant's default audience reaches gateways as
-// an event and in the key document (MISS-G2).
+// an event and in the key document.
 func TestGatewaysLearnTheDefaultAudience(t *testing.T) {
 	t.Parallel()
 	n := startServer(newTestEnv(t), options{})

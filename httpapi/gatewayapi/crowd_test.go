@@ -9,8 +9,8 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-// TestO2ANodeTellsACrowdToSpread checks that only a node with many gateways sends the spread.
-func TestO2ANodeTellsACrowdToSpread(t *testing.T) {
+// TestANodeTellsACrowdToSpread checks that only a node with many gateways sends the spread.
+func TestANodeTellsACrowdToSpread(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
 	n := startServer(newTestEnv(t), options{clock: func() time.Time { return now }})

@@ -13,7 +13,7 @@ import (
 )
 
 // TestDeregistration checks that receipts stop waiting for a gateway process that has deregistered, and for
-// no other process (MISS-G7).
+// no other process.
 func TestDeregistration(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
@@ -39,7 +39,7 @@ func TestDeregistration(t *testing.T) {
 		assertListed := func(what string, want int) {
 			t.Helper()
 			if got := n2.instances(); len(got) != want {
-				t.Fatalf("MISS-G7 %s: %+v, want %d instances", what, got, want)
+				t.Fatalf("%s: %+v, want %d instances", what, got, want)
 			}
 		}
 		poll(n1, "first")
@@ -57,7 +57,7 @@ func TestDeregistration(t *testing.T) {
 		}
 		assertListed("after a late poll", 0)
 		if got, complete := waitForReceipt(n2, "default", w.mustRevokeClient("default", "c1"), time.Minute); len(got) != 0 || !complete {
-			t.Errorf("MISS-G7: complete %v, %+v", complete, got)
+			t.Errorf("complete %v, %+v", complete, got)
 		}
 
 		testwait.Until(t, "a successor with the same name to be listed", func() bool {

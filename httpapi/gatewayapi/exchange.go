@@ -293,7 +293,7 @@ func mergeReports(reports []*report) map[string]instanceStatus {
 }
 
 // ReportedHead returns the highest event sequence number that any gateway has acknowledged at any node. A
-// restore from backup continues the numbering above this value, so that no gateway skips new events (R15).
+// restore from backup continues the numbering above this value, so that no gateway skips new events.
 func (p *Pollers) ReportedHead(ctx context.Context) (head uint64) {
 	for _, s := range mergeReports(p.queryAllNodes(ctx)) {
 		head = max(head, s.Head)

@@ -118,7 +118,7 @@ func (n *testServer) backup() []byte {
 	return out.Bytes()
 }
 
-// restore replaces the state as a cluster does (R15).
+// restore replaces the state as a cluster does.
 func (n *testServer) restore(backup []byte) {
 	n.t.Helper()
 	applyMu.Lock()
@@ -137,7 +137,7 @@ func (n *testServer) restore(backup []byte) {
 }
 
 // TestSinceIsStrict checks that a malformed "since" gives 400, and a value above the head gives 409 with an
-// error code, never an empty 200 (GW-02).
+// error code, never an empty 200.
 func TestSinceIsStrict(t *testing.T) {
 	t.Parallel()
 	n := startServer(newTestEnv(t), options{})
@@ -238,7 +238,7 @@ func TestFault_G2(t *testing.T) {
 }
 
 // TestFault_G4 checks that a position below the floor gives 410 with an error code, and the floor itself
-// gives a delta. A different epoch gives 409 with the current epoch (GW-03).
+// gives a delta. A different epoch gives 409 with the current epoch.
 func TestFault_G4(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
@@ -379,7 +379,7 @@ func TestCredentialsAreAskedFor(t *testing.T) {
 	}
 }
 
-// TestTenantsAreKeptApart checks that a credential for one tenant receives no data of another (GW-01).
+// TestTenantsAreKeptApart checks that a credential for one tenant receives no data of another.
 func TestTenantsAreKeptApart(t *testing.T) {
 	t.Parallel()
 	n := startServer(newTestEnv(t), options{})
@@ -486,8 +486,7 @@ func TestPagesAreTruncatedAndGoOn(t *testing.T) {
 	}
 }
 
-// TestFloodOfPolls checks that wait times are clamped and that concurrent polls per credential are limited
-// (GW-04).
+// TestFloodOfPolls checks that wait times are clamped and that concurrent polls per credential are limited.
 func TestFloodOfPolls(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {

@@ -215,7 +215,7 @@ type pollSlot struct {
 }
 
 // acquireSlot registers a waiting long-poll. It returns 429 if the caller's credential already has the given
-// maximum number of long-polls open (GW-04).
+// maximum number of long-polls open.
 func (p *Pollers) acquireSlot(who *caller, most int) (*pollSlot, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -76,7 +76,7 @@ func badRequest(field, format string, args ...any) error {
 	return httpapi.NewProblem(fasthttp.StatusBadRequest, "invalid_request", field, format, args...)
 }
 
-// parsePosition parses an event log position: a canonical decimal number below 2^63 (GW-02).
+// parsePosition parses an event log position: a canonical decimal number below 2^63.
 func parsePosition(field, text string) (uint64, error) {
 	n, err := strconv.ParseUint(text, 10, 63)
 	if err != nil || text != strconv.FormatUint(n, 10) {

@@ -7,8 +7,8 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// TestO2SnapshotStreamsAreBoundedAndShared lets 10,000 gateways of each of three tenants ask for a snapshot.
-func TestO2SnapshotStreamsAreBoundedAndShared(t *testing.T) {
+// TestSnapshotStreamsAreBoundedAndShared lets 10,000 gateways of each of three tenants ask for a snapshot.
+func TestSnapshotStreamsAreBoundedAndShared(t *testing.T) {
 	t.Parallel()
 	p := &Pollers{snapshots: map[string]int{}}
 	for i, tenant := range []string{"a", "b", "c"} {

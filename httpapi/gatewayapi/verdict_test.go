@@ -231,9 +231,9 @@ func mutateBytes(random *mathrand.Rand, text string) string {
 	return text
 }
 
-// TestJWT28TheNodeAndTheGatewayAgree checks that introspection and the gateway agree on 5,000 mutated tokens.
+// TestTheNodeAndTheGatewayAgree checks that introspection and the gateway agree on 5,000 mutated tokens.
 // Tokens are mutated either after signing, or before signing with the node's key.
-func TestJWT28TheNodeAndTheGatewayAgree(t *testing.T) {
+func TestTheNodeAndTheGatewayAgree(t *testing.T) {
 	t.Parallel()
 	j := newValidatorPair(t)
 	good := j.sign(t, j.header(), j.payload())
@@ -279,8 +279,8 @@ func TestATenantWithoutKeysStopsNoGateway(t *testing.T) {
 	}
 }
 
-// FuzzJWT28Verdicts checks that the node and the gateway agree on fuzzed headers and payloads.
-func FuzzJWT28Verdicts(f *testing.F) {
+// FuzzVerdicts checks that the node and the gateway agree on fuzzed headers and payloads.
+func FuzzVerdicts(f *testing.F) {
 	j := newValidatorPair(f)
 	f.Add(j.header(), j.payload(), true)
 	f.Add(`{"alg":"none"}`, `{}`, false)

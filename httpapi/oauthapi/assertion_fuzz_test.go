@@ -64,7 +64,7 @@ func FuzzClientAssertion(f *testing.F) {
 			t.Errorf("%s is taken", header)
 		}
 		if again := n.do(t, "POST", oauthapi.RevokePath, form); again.status == 200 {
-			t.Errorf("JWT-21: %s is taken twice", payload)
+			t.Errorf("%s is taken twice", payload)
 		}
 	})
 }

@@ -82,7 +82,7 @@ func TestBackchannelRequests(t *testing.T) {
 		"a forged id_token_hint":          {[]string{"login_hint", "", "id_token_hint", "x.y.z"}, "invalid_request", 400},
 		"an unknown user":                 {[]string{"login_hint", "nobody"}, "unknown_user_id", 400},
 		"a hint that can be no name":      {[]string{"login_hint", strings.Repeat("x", 2000)}, "unknown_user_id", 400},
-		"TOK-31 a disabled user":          {[]string{"login_hint", "bob"}, "unknown_user_id", 400},
+		"a disabled user":                 {[]string{"login_hint", "bob"}, "unknown_user_id", 400},
 		"no openid":                       {[]string{"scope", "read"}, "invalid_scope", 400},
 		"no scope":                        {[]string{"scope", ""}, "invalid_scope", 400},
 		"a scope that it may not have":    {[]string{"scope", "openid admin"}, "invalid_scope", 400},
@@ -105,7 +105,7 @@ func TestBackchannelRequests(t *testing.T) {
 	h.must(t, &command.PutClient{Client: &state.Client{Tenant: "default", Id: "pub", AuthMethod: "none", GrantTypes: []string{cibaGrant}, Scopes: []string{"openid"}}})
 	h.do(t, "POST", oauthapi.BackchannelPath, "client_id=pub&scope=openid&login_hint=alice").expectStatus(t, 400, "unauthorized_client")
 	h.do(t, "POST", oauthapi.TokenPath, "grant_type="+url.QueryEscape(cibaGrant)+"&client_id=pub&auth_req_id=x").expectStatus(t, 400, "unauthorized_client")
-	h.do(t, "POST", oauthapi.BackchannelPath, "client_id=bank&scope=openid&login_hint=alice").expectStatus(t, 401, "invalid_client") // TOK-10
+	h.do(t, "POST", oauthapi.BackchannelPath, "client_id=bank&scope=openid&login_hint=alice").expectStatus(t, 401, "invalid_client")
 	h.do(t, "POST", oauthapi.BackchannelPath, "client_id=tv&scope=openid&login_hint=alice").expectStatus(t, 400, "unauthorized_client")
 }
 
@@ -146,7 +146,7 @@ func TestABackchannelRequest(t *testing.T) {
 	h.advanceClock(time.Minute)
 	h.pollBackchannel(h.node, late).expectStatus(t, 400, "expired_token")
 	device, _ := h.mustStartDevice("tv")
-	h.pollBackchannel(h.node, device).expectStatus(t, 400, "invalid_grant") // TOK-21
+	h.pollBackchannel(h.node, device).expectStatus(t, 400, "invalid_grant")
 	h.poll(late).expectStatus(t, 400, "invalid_grant")
 }
 

@@ -173,15 +173,15 @@ func TestADeviceAsks(t *testing.T) {
 		form, code string
 		status     int
 	}{
-		"no client":                       {"scope=read", "invalid_client", 401},
-		"an unknown client":               {"client_id=nobody", "invalid_client", 401},
-		"TOK-10 a client without proof":   {"client_id=bank", "invalid_client", 401},
-		"a scope that it may not have":    {"client_id=tv&scope=admin", "invalid_scope", 400},
-		"a resource that it has not":      {"client_id=tv&resource=https%3A%2F%2Fapi.example", "invalid_target", 400},
-		"a dpop_jkt that is no digest":    {"client_id=tv&dpop_jkt=short", "invalid_request", 400},
-		"details of a type not known":     {"client_id=tv&authorization_details=%5B%5D", "invalid_authorization_details", 400},
-		"a parameter twice":               {"client_id=tv&scope=read&scope=read", "invalid_request", 400},
-		"TOK-35 a client of other grants": {"client_id=plain", "unauthorized_client", 400},
+		"no client":                    {"scope=read", "invalid_client", 401},
+		"an unknown client":            {"client_id=nobody", "invalid_client", 401},
+		"a client without proof":       {"client_id=bank", "invalid_client", 401},
+		"a scope that it may not have": {"client_id=tv&scope=admin", "invalid_scope", 400},
+		"a resource that it has not":   {"client_id=tv&resource=https%3A%2F%2Fapi.example", "invalid_target", 400},
+		"a dpop_jkt that is no digest": {"client_id=tv&dpop_jkt=short", "invalid_request", 400},
+		"details of a type not known":  {"client_id=tv&authorization_details=%5B%5D", "invalid_authorization_details", 400},
+		"a parameter twice":            {"client_id=tv&scope=read&scope=read", "invalid_request", 400},
+		"a client of other grants":     {"client_id=plain", "unauthorized_client", 400},
 	} {
 		if strings.Contains(tt.form, "plain") {
 			h.createClient(t, clients.Registration{ClientID: "plain", AuthMethod: "none", GrantTypes: []string{}})
@@ -248,7 +248,7 @@ func TestADeviceAsksForDetails(t *testing.T) {
 }
 
 // TestStrangersEndNoDevicesLogin checks that an account lockout does not affect a device's existing tokens.
-// New tokens must wait until the lock ends (TOK-33).
+// New tokens must wait until the lock ends.
 func TestStrangersEndNoDevicesLogin(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)
@@ -267,7 +267,7 @@ func TestStrangersEndNoDevicesLogin(t *testing.T) {
 }
 
 // TestACodeIsOfItsTenantAndHistory checks that a device code is invalid in another tenant, and after a
-// restore, which may lose the record of its use (TOK-20, R15).
+// restore, which may lose the record of its use.
 func TestACodeIsOfItsTenantAndHistory(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)
@@ -286,7 +286,7 @@ func TestACodeIsOfItsTenantAndHistory(t *testing.T) {
 	h.poll(device).expectStatus(t, 200, "")
 }
 
-// TestPolling polls before approval, too quickly, and after denial, expiry and success (TOK-40).
+// TestPolling polls before approval, too quickly, and after denial, expiry and success.
 func TestPolling(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)
@@ -322,7 +322,7 @@ func TestPolling(t *testing.T) {
 }
 
 // TestPollsAtTwoNodes checks that an early poll gets slow_down on any node. Only one of a hundred concurrent
-// polls across three nodes gets tokens (TOK-40).
+// polls across three nodes gets tokens.
 func TestPollsAtTwoNodes(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)
@@ -389,7 +389,7 @@ func TestPollsWriteLittle(t *testing.T) {
 }
 
 // TestACodeIsItsClients checks that another client, including one recreated with the same ID, can neither
-// redeem nor invalidate a device code (TOK-42).
+// redeem nor invalidate a device code.
 func TestACodeIsItsClients(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)
@@ -407,12 +407,11 @@ func TestACodeIsItsClients(t *testing.T) {
 	h.createClient(t, clients.Registration{ClientID: "tv", AuthMethod: "none", GrantTypes: []string{deviceGrant}, Scope: "openid read"})
 	h.poll(device).expectStatus(t, 400, "invalid_grant")
 
-	h.do(t, "POST", oauthapi.TokenPath, "grant_type="+url.QueryEscape(deviceGrant)+"&client_id=bank&device_code="+device).expectStatus(t, 401, "invalid_client") // TOK-10
+	h.do(t, "POST", oauthapi.TokenPath, "grant_type="+url.QueryEscape(deviceGrant)+"&client_id=bank&device_code="+device).expectStatus(t, 401, "invalid_client")
 	h.do(t, "POST", oauthapi.TokenPath, "grant_type="+url.QueryEscape(deviceGrant)+"&client_id=tv").expectStatus(t, 400, "invalid_request")
 }
 
-// TestACodeIsNothingElse checks that device codes are not interchangeable with other codes or tokens (TOK-21,
-// REV-06).
+// TestACodeIsNothingElse checks that device codes are not interchangeable with other codes or tokens.
 func TestACodeIsNothingElse(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)
@@ -447,7 +446,7 @@ func TestACodeIsNothingElse(t *testing.T) {
 }
 
 // TestRedemptionPassesTheGate checks that an approved request fails if its user, client or consent is no
-// longer valid (TOK-31, TOK-33, TOK-36, WEB-09).
+// longer valid.
 func TestRedemptionPassesTheGate(t *testing.T) {
 	t.Parallel()
 	user := func(h *deviceEnv, change func(u *state.User)) {
@@ -460,24 +459,24 @@ func TestRedemptionPassesTheGate(t *testing.T) {
 		status int
 		code   string
 	}{
-		"TOK-31 a user who was disabled": {func(h *deviceEnv) { user(h, func(u *state.User) { u.Disabled = true }) }, 400, "invalid_grant"},
-		"TOK-31 a user who was deleted":  {func(h *deviceEnv) { h.must(h.t, &command.DeleteUser{Tenant: "default", Id: "u1"}) }, 400, "invalid_grant"},
-		"TOK-31 a client that was disabled": {func(h *deviceEnv) {
+		"a user who was disabled": {func(h *deviceEnv) { user(h, func(u *state.User) { u.Disabled = true }) }, 400, "invalid_grant"},
+		"a user who was deleted":  {func(h *deviceEnv) { h.must(h.t, &command.DeleteUser{Tenant: "default", Id: "u1"}) }, 400, "invalid_grant"},
+		"a client that was disabled": {func(h *deviceEnv) {
 			c, _ := h.view().Client("default", "tv")
 			c = proto.CloneOf(c)
 			c.Disabled = true
 			h.must(h.t, &command.PutClient{Client: c, Expect: c.GetGeneration()})
 		}, 401, "invalid_client"},
-		"TOK-33 an account that was locked": {func(h *deviceEnv) {
+		"an account that was locked": {func(h *deviceEnv) {
 			for range 3 {
 				h.must(h.t, &command.RecordAttempt{Tenant: "default", User: "u1", Limit: 3, Window: 600_000, Lock: 600_000})
 			}
 		}, 400, "invalid_grant"},
-		"WEB-09 a user who needs a second factor now": {func(h *deviceEnv) { user(h, func(u *state.User) { u.SecondFactor = true }) }, 400, "invalid_grant"},
-		"TOK-36 consent that was taken back": {func(h *deviceEnv) {
+		"a user who needs a second factor now": {func(h *deviceEnv) { user(h, func(u *state.User) { u.SecondFactor = true }) }, 400, "invalid_grant"},
+		"consent that was taken back": {func(h *deviceEnv) {
 			h.must(h.t, &command.DeleteConsent{Tenant: "default", User: "u1", ClientId: "tv"})
 		}, 400, "invalid_grant"},
-		"WEB-05 all logins ended": {func(h *deviceEnv) {
+		"all logins ended": {func(h *deviceEnv) {
 			u, _ := h.view().User("default", "u1")
 			h.must(h.t, &command.PutUser{User: u, Expect: u.GetGeneration(), EndLogins: true})
 		}, 400, "invalid_grant"},
@@ -495,7 +494,7 @@ func TestRedemptionPassesTheGate(t *testing.T) {
 }
 
 // TestWhoAllowsIsSignedIn checks that a session cannot approve a request if it has ended or lacks a required
-// second factor (WEB-09).
+// second factor.
 func TestWhoAllowsIsSignedIn(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)
@@ -549,7 +548,7 @@ func TestADeviceCodeOfAKey(t *testing.T) {
 }
 
 // TestUserCodesAreNotGuessed checks the limits on lookups per user, and on wrong codes per address and
-// tenant, under concurrency. Another tenant's code is not found (TOK-41).
+// tenant, under concurrency. Another tenant's code is not found.
 func TestUserCodesAreNotGuessed(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)

@@ -73,15 +73,15 @@ func TestTokenEndpointHoldsProofs(t *testing.T) {
 	tests := []struct {
 		name, proof, code string
 	}{
-		{"POP-01 a proof that is none", "x", "invalid_dpop_proof"},
-		{"POP-02 two in one header", n.newProof(t, key, nil) + "," + n.newProof(t, key, nil), "invalid_dpop_proof"},
-		{"POP-03 htu of another tenant", n.newProof(t, key, map[string]any{"htu": issuer + "/t/acme" + oauthapi.TokenPath}), "invalid_dpop_proof"},
-		{"POP-03 htu of the node's own address", n.newProof(t, key, map[string]any{"htu": "http://127.0.0.1:9763" + oauthapi.TokenPath}), "invalid_dpop_proof"},
-		{"POP-03 htm in another case", n.newProof(t, key, map[string]any{"htm": "post"}), "invalid_dpop_proof"},
-		{"POP-06 iat an hour ahead", n.newProof(t, key, map[string]any{"iat": n.now().Unix() + 3600}), "invalid_dpop_proof"},
-		{"POP-06 iat an hour ago", n.newProof(t, key, map[string]any{"iat": n.now().Unix() - 3600}), "invalid_dpop_proof"},
-		{"POP-06 no nonce", n.newProof(t, key, map[string]any{"nonce": nil}), "use_dpop_nonce"},
-		{"POP-07 a nonce that is forged", n.newProof(t, key, map[string]any{"nonce": "AAAA"}), "use_dpop_nonce"},
+		{"a proof that is none", "x", "invalid_dpop_proof"},
+		{"two in one header", n.newProof(t, key, nil) + "," + n.newProof(t, key, nil), "invalid_dpop_proof"},
+		{"htu of another tenant", n.newProof(t, key, map[string]any{"htu": issuer + "/t/acme" + oauthapi.TokenPath}), "invalid_dpop_proof"},
+		{"htu of the node's own address", n.newProof(t, key, map[string]any{"htu": "http://127.0.0.1:9763" + oauthapi.TokenPath}), "invalid_dpop_proof"},
+		{"htm in another case", n.newProof(t, key, map[string]any{"htm": "post"}), "invalid_dpop_proof"},
+		{"iat an hour ahead", n.newProof(t, key, map[string]any{"iat": n.now().Unix() + 3600}), "invalid_dpop_proof"},
+		{"iat an hour ago", n.newProof(t, key, map[string]any{"iat": n.now().Unix() - 3600}), "invalid_dpop_proof"},
+		{"no nonce", n.newProof(t, key, map[string]any{"nonce": nil}), "use_dpop_nonce"},
+		{"a nonce that is forged", n.newProof(t, key, map[string]any{"nonce": "AAAA"}), "use_dpop_nonce"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -94,7 +94,7 @@ func TestTokenEndpointHoldsProofs(t *testing.T) {
 			n.requestDPoPToken(t, secret, n.newProof(t, key, map[string]any{"nonce": nonce})).expectStatus(t, 200, "")
 		})
 	}
-	t.Run("POP-02 two headers", func(t *testing.T) {
+	t.Run("two headers", func(t *testing.T) {
 		req, err := http.NewRequestWithContext(context.Background(), "POST", "http://sts.example"+oauthapi.TokenPath, strings.NewReader(tokenForm))
 		if err != nil {
 			t.Fatal(err)
@@ -112,7 +112,7 @@ func TestTokenEndpointHoldsProofs(t *testing.T) {
 			t.Errorf("got %d %q, %v", resp.StatusCode, body.Error, err)
 		}
 	})
-	t.Run("POP-02 a proof in the query is not looked at", func(t *testing.T) {
+	t.Run("a proof in the query is not looked at", func(t *testing.T) {
 		a := n.do(t, "POST", oauthapi.TokenPath+"?dpop="+n.newProof(t, key, nil), tokenForm, "Authorization", basicAuth("orders", secret))
 		if a.json["token_type"] == "DPoP" {
 			t.Errorf("answer %s", a.text)
@@ -125,7 +125,7 @@ func TestTokenEndpointHoldsProofs(t *testing.T) {
 	})
 }
 
-// TestProofsOverNodes checks that a proof cannot be replayed at another node's token endpoint (POP-04).
+// TestProofsOverNodes checks that a proof cannot be replayed at another node's token endpoint.
 func TestProofsOverNodes(t *testing.T) {
 	t.Parallel()
 	one := start(t)
@@ -152,7 +152,7 @@ func TestClientsWithBoundTokensGetNoOthers(t *testing.T) {
 	bound := orders
 	bound.DPoPBound = true
 	secret := n.createClient(t, bound)
-	n.do(t, "POST", oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("orders", secret)).expectStatus(t, 400, "invalid_dpop_proof") // POP-10
+	n.do(t, "POST", oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("orders", secret)).expectStatus(t, 400, "invalid_dpop_proof")
 	n.requestDPoPToken(t, secret, n.newProof(t, testproof.New(t), nil)).expectStatus(t, 200, "")
 
 	tls := clients.Registration{ClientID: "tls", Scope: "read", TLSBound: true}
@@ -182,7 +182,7 @@ func TestCodesAndRefreshTokensKeepToTheirKey(t *testing.T) {
 	post(refresh, p.newProof(t, other, nil)).expectStatus(t, 400, "invalid_grant") // POP-10 with another key
 	post(refresh, p.newProof(t, key, nil)).expectStatus(t, 200, "")
 
-	t.Run("POP-08 userinfo", func(t *testing.T) {
+	t.Run("userinfo", func(t *testing.T) {
 		token := a.json["access_token"].(string)
 		proof := func(by *testproof.Key, change map[string]any) string {
 			c := testproof.WithChanges(testproof.NewClaims("GET", userinfoURL, p.now().Unix()), map[string]any{"nonce": p.nonce(t), "ath": testproof.Hash(token)})
@@ -227,11 +227,11 @@ func TestABearerTokenIsNoBoundOne(t *testing.T) {
 	token := p.mustGetAccessToken("openid", "")
 	proof := testproof.New(t).SignProof(t, testproof.WithChanges(testproof.NewClaims("GET", userinfoURL, p.now().Unix()),
 		map[string]any{"nonce": p.nonce(t), "ath": testproof.Hash(token)}))
-	p.do(t, "GET", oauthapi.UserinfoPath, "", "Authorization", "DPoP "+token, "DPoP", proof).expectStatus(t, 401, "invalid_token") // POP-08
+	p.do(t, "GET", oauthapi.UserinfoPath, "", "Authorization", "DPoP "+token, "DPoP", proof).expectStatus(t, 401, "invalid_token")
 	p.userinfo(token).expectStatus(t, 200, "")
 }
 
-// TestProofNotUsedUpByARefusedGrant checks that rejected requests do not fill the replay cache (POP-05).
+// TestProofNotUsedUpByARefusedGrant checks that rejected requests do not fill the replay cache.
 func TestProofNotUsedUpByARefusedGrant(t *testing.T) {
 	t.Parallel()
 	n := start(t)

@@ -17,8 +17,8 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
 
-// TestTOK12AFullPoolSaysComeAgain checks that a full hashing pool gives 503 with Retry-After.
-func TestTOK12AFullPoolSaysComeAgain(t *testing.T) {
+// TestAFullPoolSaysComeAgain checks that a full hashing pool gives 503 with Retry-After.
+func TestAFullPoolSaysComeAgain(t *testing.T) {
 	t.Parallel()
 	var refusal *oauth.Error
 	if !errors.As(oauthapi.TranslateError(fmt.Errorf("check a password: %w", seal.ErrBusy)), &refusal) || refusal.Status() != 503 || refusal.RetryAfter() < 1 {
@@ -26,10 +26,10 @@ func TestTOK12AFullPoolSaysComeAgain(t *testing.T) {
 	}
 }
 
-// TestINT02ScanningFindsNothingAndWritesNothing checks that guessed tokens are found inactive by their
+// TestScanningFindsNothingAndWritesNothing checks that guessed tokens are found inactive by their
 // format, tag or signature, without a write or cache entry. The TestOpaque tests in package tokens check that
 // no lookup happens.
-func TestINT02ScanningFindsNothingAndWritesNothing(t *testing.T) {
+func TestScanningFindsNothingAndWritesNothing(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	r := orders
@@ -62,9 +62,9 @@ func TestINT02ScanningFindsNothingAndWritesNothing(t *testing.T) {
 	}
 }
 
-// TestINT02GuessesAreLimited checks that introspection of guessed tokens is rate-limited, while real tokens
+// TestGuessesAreLimited checks that introspection of guessed tokens is rate-limited, while real tokens
 // can still be introspected.
-func TestINT02GuessesAreLimited(t *testing.T) {
+func TestGuessesAreLimited(t *testing.T) {
 	t.Parallel()
 	first := start(t)
 	first.limits.Guesses = 5
@@ -97,8 +97,8 @@ func TestINT02GuessesAreLimited(t *testing.T) {
 	n.introspect(t, "orders", secret, "x").wantInactive(t)
 }
 
-// TestAUT20AFloodOfPushedRequests checks that only the flooding client gets 429 with Retry-After.
-func TestAUT20AFloodOfPushedRequests(t *testing.T) {
+// TestAFloodOfPushedRequests checks that only the flooding client gets 429 with Retry-After.
+func TestAFloodOfPushedRequests(t *testing.T) {
 	t.Parallel()
 	first := start(t)
 	first.limits.Pushed = 3

@@ -125,7 +125,7 @@ func (a *response) expectStatus(t *testing.T, status int, code string) {
 	if a.status != status || a.errorCode() != code {
 		t.Errorf("got %d %s, want %d %q", a.status, a.text, status, code)
 	}
-	if a.header.Get("Cache-Control") != "no-store" { // TOK-45: on errors too
+	if a.header.Get("Cache-Control") != "no-store" { // on errors too
 		t.Errorf("Cache-Control is %q", a.header.Get("Cache-Control"))
 	}
 	if a.header.Get("Access-Control-Allow-Origin") != "" {

@@ -51,7 +51,7 @@ func (h *introspect) serve(c *fasthttp.RequestCtx, v *state.View) error {
 	if err != nil {
 		return err
 	}
-	if answer.Foreign && caller.Client != nil { // INT-02
+	if answer.Foreign && caller.Client != nil {
 		if err := h.guesses.countRequest(caller.Client.GetTenant()+"\x00"+caller.Client.GetId(), "", "tokens that this server never issued were introspected by this client"); err != nil {
 			return err
 		}
@@ -77,7 +77,7 @@ func withBothChallenges(err error) error {
 }
 
 // authenticateCaller identifies the caller of introspection: a gateway, an operator or a confidential client.
-// It rejects public clients (INT-01). The second result is set only if the caller is a client.
+// It rejects public clients. The second result is set only if the caller is a client.
 func (h *introspect) authenticateCaller(c *fasthttp.RequestCtx, v *state.View, form *httpapi.Values) (tokens.Caller, clients.Authenticated, error) {
 	r := clientCredentials(c, form)
 	r.Linearizable = true

@@ -22,7 +22,7 @@ type signedIntrospection struct {
 }
 
 // wantsSigned reports whether Accept lists the signed introspection type with at least the weight of JSON.
-// Wildcards select JSON (INT-06).
+// Wildcards select JSON.
 func wantsSigned(c *fasthttp.RequestCtx) bool {
 	signed := httpapi.AcceptWeight(c, "application/"+signedType)
 	return signed > 0 && signed >= httpapi.AcceptWeight(c, "application/json")

@@ -17,7 +17,7 @@ import (
 func (a *response) wantInactive(t *testing.T) {
 	t.Helper()
 	a.expectStatus(t, 200, "")
-	if a.text != `{"active":false}` { // INT-03: byte-equal, whatever the reason
+	if a.text != `{"active":false}` { // byte-equal, whatever the reason
 		t.Errorf("answer %s", a.text)
 	}
 }
@@ -47,7 +47,7 @@ func TestIntrospection(t *testing.T) {
 		}
 		api := n.createClient(t, clients.Registration{ClientID: "orders-api"})
 		if got := n.introspect(t, "orders-api", api, token); got.json["active"] != true {
-			t.Errorf("INT-04: the API it is for: %s", got.text)
+			t.Errorf("the API it is for: %s", got.text)
 		}
 		other := n.createClient(t, clients.Registration{ClientID: "other"})
 		n.introspect(t, "other", other, token).wantInactive(t)
@@ -79,22 +79,22 @@ func TestIntrospectionRefusals(t *testing.T) {
 		status                   int
 		code                     string
 	}{
-		{"INT-01 nobody asks", "POST", oauthapi.IntrospectPath, body, nil, 401, "invalid_client"},
-		{"INT-01 a wrong secret", "POST", oauthapi.IntrospectPath, body, []string{"Authorization", basicAuth("orders", "x")}, 401, "invalid_client"},
-		{"INT-01 a public client", "POST", oauthapi.IntrospectPath, body + "&client_id=spa", nil, 401, "invalid_client"},
-		{"INT-01 an unknown bearer credential", "POST", oauthapi.IntrospectPath, body, []string{"Authorization", "Bearer abc"}, 401, "invalid_token"},
-		{"INT-01 a bearer credential with odd bytes", "POST", oauthapi.IntrospectPath, body, []string{"Authorization", "Bearer a b"}, 401, "invalid_token"},
+		{"nobody asks", "POST", oauthapi.IntrospectPath, body, nil, 401, "invalid_client"},
+		{"a wrong secret", "POST", oauthapi.IntrospectPath, body, []string{"Authorization", basicAuth("orders", "x")}, 401, "invalid_client"},
+		{"a public client", "POST", oauthapi.IntrospectPath, body + "&client_id=spa", nil, 401, "invalid_client"},
+		{"an unknown bearer credential", "POST", oauthapi.IntrospectPath, body, []string{"Authorization", "Bearer abc"}, 401, "invalid_token"},
+		{"a bearer credential with odd bytes", "POST", oauthapi.IntrospectPath, body, []string{"Authorization", "Bearer a b"}, 401, "invalid_token"},
 		{"a bearer credential and a client's secret", "POST", oauthapi.IntrospectPath, body + "&client_id=orders&client_secret=x", []string{"Authorization", "Bearer " + gatewayKey}, 400, "invalid_request"},
-		{"INT-05 no token", "POST", oauthapi.IntrospectPath, "", auth, 400, "invalid_request"},
-		{"INT-05 an empty token", "POST", oauthapi.IntrospectPath, "token=", auth, 400, "invalid_request"},
-		{"INT-05 a GET", "GET", oauthapi.IntrospectPath + "?" + body, "", auth, 405, "invalid_request"},
-		{"INT-05 the token in the query", "POST", oauthapi.IntrospectPath + "?" + body, body, auth, 400, "invalid_request"},
-		{"INT-05 a hint that is wrong", "POST", oauthapi.IntrospectPath, body + "&token_type_hint=refresh_token", auth, 200, ""},
-		{"INT-05 a hint that nobody knows", "POST", oauthapi.IntrospectPath, body + "&token_type_hint=x", auth, 200, ""},
-		{"REV-03 a GET", "GET", oauthapi.RevokePath + "?" + body, "", auth, 405, "invalid_request"},
+		{"no token", "POST", oauthapi.IntrospectPath, "", auth, 400, "invalid_request"},
+		{"an empty token", "POST", oauthapi.IntrospectPath, "token=", auth, 400, "invalid_request"},
+		{"a GET", "GET", oauthapi.IntrospectPath + "?" + body, "", auth, 405, "invalid_request"},
+		{"the token in the query", "POST", oauthapi.IntrospectPath + "?" + body, body, auth, 400, "invalid_request"},
+		{"a hint that is wrong", "POST", oauthapi.IntrospectPath, body + "&token_type_hint=refresh_token", auth, 200, ""},
+		{"a hint that nobody knows", "POST", oauthapi.IntrospectPath, body + "&token_type_hint=x", auth, 200, ""},
+		{"a GET", "GET", oauthapi.RevokePath + "?" + body, "", auth, 405, "invalid_request"},
 		{"revoke without a client", "POST", oauthapi.RevokePath, body, nil, 401, "invalid_client"},
 		{"revoke without a token", "POST", oauthapi.RevokePath, "", auth, 400, "invalid_request"},
-		{"BEA-01 two credentials", "POST", oauthapi.RevokePath, body + "&client_secret=x", auth, 400, "invalid_request"},
+		{"two credentials", "POST", oauthapi.RevokePath, body + "&client_secret=x", auth, 400, "invalid_request"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -111,7 +111,7 @@ func TestIntrospectionRefusals(t *testing.T) {
 }
 
 // TestRevocation checks that a token is inactive on every node, including a lagging one, once revocation
-// returns 2xx (REV-01, REV-02, REV-03, REV-06, INT-07).
+// returns 2xx.
 func TestRevocation(t *testing.T) {
 	t.Parallel()
 	forEachTokenFormat(t, func(t *testing.T, n *node, id, secret string) {
@@ -122,7 +122,7 @@ func TestRevocation(t *testing.T) {
 		stranger := n.createClient(t, clients.Registration{ClientID: "stranger"})
 		revoke("stranger", stranger, token).expectStatus(t, 400, "unauthorized_client")
 		if n.introspect(t, id, secret, token).json["active"] != true {
-			t.Error("REV-02: a stranger's try took the token back")
+			t.Error("a stranger's try took the token back")
 		}
 		second := serve(t, n.testEnv)
 		n.lagging.Store(n.view()) // what Local views see from now on
@@ -137,7 +137,7 @@ func TestRevocation(t *testing.T) {
 		}
 		for _, again := range []string{token, "unknown", "a.b.c", "kr1_x", strings.Repeat("a", 20_000)} {
 			if got := revoke(id, secret, again); got.status != 200 {
-				t.Errorf("REV-01: %d %s", got.status, got.text)
+				t.Errorf("%d %s", got.status, got.text)
 			}
 		}
 		if n.halted.Load() {
@@ -146,8 +146,7 @@ func TestRevocation(t *testing.T) {
 	})
 }
 
-// TestRevocationOfRefreshTokens checks that revoking any refresh token revokes its whole grant and no other
-// (REV-02, REV-03).
+// TestRevocationOfRefreshTokens checks that revoking any refresh token revokes its whole grant and no other.
 func TestRevocationOfRefreshTokens(t *testing.T) {
 	t.Parallel()
 	p := newUserEnv(t, nil)
@@ -170,7 +169,7 @@ func TestRevocationOfRefreshTokens(t *testing.T) {
 		}
 		revoke(basicAuth("stranger", stranger), shown).expectStatus(t, 400, "unauthorized_client")
 		forged := shown[:len(shown)-6] + "AAAAAA"
-		revoke(auth, forged).expectStatus(t, 200, "") // REV-01
+		revoke(auth, forged).expectStatus(t, 200, "")
 		if p.introspect(t, "web", p.secret, second.json["access_token"].(string)).json["active"] != true {
 			t.Error("a stranger's or a forged token ended the grant")
 		}
@@ -179,13 +178,12 @@ func TestRevocationOfRefreshTokens(t *testing.T) {
 			p.introspect(t, "web", p.secret, a.json["access_token"].(string)).wantInactive(t)
 		}
 		refresh(last).expectStatus(t, 400, "invalid_grant")
-		revoke(auth, shown).expectStatus(t, 200, "") // REV-01: once more
+		revoke(auth, shown).expectStatus(t, 200, "") // once more
 		refresh(other.json["refresh_token"].(string)).expectStatus(t, 200, "")
 	}
 }
 
-// TestOtherSpellingOfARevokedJWT checks that revocation also covers the token's second valid ECDSA signature
-// (REV-04).
+// TestOtherSpellingOfARevokedJWT checks that revocation also covers the token's second valid ECDSA signature.
 func TestOtherSpellingOfARevokedJWT(t *testing.T) {
 	t.Parallel()
 	n := start(t)

@@ -72,13 +72,13 @@ func TestAClientRegistersItself(t *testing.T) {
 	if c.secret == "" || c.token == "" || c.path != oauthapi.RegisterPath+"/"+c.id {
 		t.Errorf("%+v", dynamicClient{c.id, "", "", c.path})
 	}
-	n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, webApp).expectStatus(t, 401, "invalid_token") // REG-01: spent
+	n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, webApp).expectStatus(t, 401, "invalid_token") // spent
 	if n.do(t, "GET", oauthapi.OpenIDPath, "").json["registration_endpoint"] != issuer+oauthapi.RegisterPath {
 		t.Error("discovery does not name the endpoint")
 	}
 }
 
-func TestREG01WhatRegistersNobody(t *testing.T) {
+func TestWhatRegistersNobody(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	n.must(t, &command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
@@ -101,8 +101,8 @@ func TestREG01WhatRegistersNobody(t *testing.T) {
 	}
 }
 
-// TestREG01ManyAtOnce sends 20 concurrent registrations to three nodes with a token that allows three uses.
-func TestREG01ManyAtOnce(t *testing.T) {
+// TestManyAtOnce sends 20 concurrent registrations to three nodes with a token that allows three uses.
+func TestManyAtOnce(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	nodes := []*node{n, serve(t, n.testEnv), serve(t, n.testEnv)}
@@ -137,37 +137,37 @@ func TestMetadataThatIsRefused(t *testing.T) {
 	token := n.mustCreateInitialToken(t, "default", 0)
 	const cb = `"redirect_uris":["https://app.example/cb"]`
 	for name, tt := range map[string]struct{ body, code string }{
-		"REG-02 no redirect URI":             {`{"grant_types":["authorization_code"]}`, "invalid_redirect_uri"},
-		"REG-02 a script":                    {`{"redirect_uris":["JaVaScRiPt:alert(1)"]}`, "invalid_redirect_uri"},
-		"REG-02 a host that begins as one":   {`{"redirect_uris":["http://localhost.evil.test/cb"]}`, "invalid_redirect_uri"},
-		"REG-02 data":                        {`{"redirect_uris":["data:text/html,x"]}`, "invalid_redirect_uri"},
-		"REG-02 an address that goes on":     {`{"redirect_uris":["http://127.0.0.1.evil.test/cb"]}`, "invalid_redirect_uri"},
-		"REG-02 a wildcard":                  {`{"redirect_uris":["https://*.app.example/cb"]}`, "invalid_redirect_uri"},
-		"REG-02 somebody before the host":    {`{"redirect_uris":["https://app.example@evil.test/cb"]}`, "invalid_redirect_uri"},
-		"REG-02 a fragment":                  {`{"redirect_uris":["https://app.example/cb#x"]}`, "invalid_redirect_uri"},
-		"REG-02 relative":                    {`{"redirect_uris":["/cb"]}`, "invalid_redirect_uri"},
-		"REG-02 a look-alike":                {`{"redirect_uris":["https://\u0430pp.example/cb"]}`, "invalid_redirect_uri"},
-		"REG-02 a thousand":                  {`{"redirect_uris":["https://a.example/` + strings.Repeat(`x","https://a.example/`, 999) + `y"]}`, "invalid_redirect_uri"},
-		"REG-03 a private key":               {`{` + cb + `,"token_endpoint_auth_method":"private_key_jwt","jwks":{"keys":[{"kty":"OKP","crv":"Ed25519","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo","d":"nWGxne_9WmC6hEr0kuwsxERJxWl7MmkZcDusAxyuf2A"}]}}`, "invalid_client_metadata"},
-		"REG-03 code without its grant":      {`{` + cb + `,"grant_types":["refresh_token"],"response_types":["code"]}`, "invalid_client_metadata"},
-		"REG-03 alg none":                    {`{` + cb + `,"id_token_signed_response_alg":"none"}`, "invalid_client_metadata"},
-		"REG-09 a policy that is a script":   {`{` + cb + `,"policy_uri":"javascript:alert(1)"}`, "invalid_client_metadata"},
-		"REG-09 a name with a line end":      {`{` + cb + `,"client_name":"x\ny"}`, "invalid_client_metadata"},
-		"REG-11 a sector by a private host":  {`{` + cb + `,"subject_type":"pairwise","sector_identifier_uri":"http://10.0.0.1/s"}`, "invalid_client_metadata"},
-		"REG-03 none with client_credential": {`{` + cb + `,"token_endpoint_auth_method":"none","grant_types":["client_credentials"]}`, "invalid_client_metadata"},
-		"REG-03 two key sets":                {`{` + cb + `,"jwks_uri":"https://app.example/jwks","jwks":{"keys":[]}}`, "invalid_client_metadata"},
-		"REG-03 no object":                   {`[]`, "invalid_client_metadata"},
-		"REG-03 a member twice":              {`{` + cb + `,` + cb + `}`, "invalid_client_metadata"},
-		"REG-03 a number for a name":         {`{` + cb + `,"client_name":7}`, "invalid_client_metadata"},
-		"REG-03 a very long name":            {`{` + cb + `,"client_name":"` + strings.Repeat("x", 60_000) + `"}`, "invalid_client_metadata"},
-		"REG-04 nothing said is the default": {`{}`, "invalid_client_metadata"},
-		"REG-04 client_credentials":          {`{"grant_types":["client_credentials"]}`, "invalid_client_metadata"},
-		"REG-04 a privileged scope":          {`{` + cb + `,"scope":"openid keyraft:admin"}`, "invalid_client_metadata"},
-		"REG-04 implicit":                    {`{` + cb + `,"grant_types":["implicit"],"response_types":["id_token"]}`, "invalid_client_metadata"},
-		"REG-06 an unsigned statement":       {`{` + cb + `,"software_statement":"eyJhbGciOiJub25lIn0"}`, "invalid_software_statement"},
-		"REG-09 a logo that is a script":     {`{` + cb + `,"logo_uri":"javascript:alert(1)"}`, "invalid_client_metadata"},
-		"REG-09 a name that turns":           {`{` + cb + `,"client_name":"x\u202ey"}`, "invalid_client_metadata"},
-		"REG-11 another's sector":            {`{` + cb + `,"subject_type":"pairwise","sector_identifier_uri":"https://other.example/s"}`, "invalid_client_metadata"},
+		"no redirect URI":             {`{"grant_types":["authorization_code"]}`, "invalid_redirect_uri"},
+		"a script":                    {`{"redirect_uris":["JaVaScRiPt:alert(1)"]}`, "invalid_redirect_uri"},
+		"a host that begins as one":   {`{"redirect_uris":["http://localhost.evil.test/cb"]}`, "invalid_redirect_uri"},
+		"data":                        {`{"redirect_uris":["data:text/html,x"]}`, "invalid_redirect_uri"},
+		"an address that goes on":     {`{"redirect_uris":["http://127.0.0.1.evil.test/cb"]}`, "invalid_redirect_uri"},
+		"a wildcard":                  {`{"redirect_uris":["https://*.app.example/cb"]}`, "invalid_redirect_uri"},
+		"somebody before the host":    {`{"redirect_uris":["https://app.example@evil.test/cb"]}`, "invalid_redirect_uri"},
+		"a fragment":                  {`{"redirect_uris":["https://app.example/cb#x"]}`, "invalid_redirect_uri"},
+		"relative":                    {`{"redirect_uris":["/cb"]}`, "invalid_redirect_uri"},
+		"a look-alike":                {`{"redirect_uris":["https://\u0430pp.example/cb"]}`, "invalid_redirect_uri"},
+		"a thousand":                  {`{"redirect_uris":["https://a.example/` + strings.Repeat(`x","https://a.example/`, 999) + `y"]}`, "invalid_redirect_uri"},
+		"a private key":               {`{` + cb + `,"token_endpoint_auth_method":"private_key_jwt","jwks":{"keys":[{"kty":"OKP","crv":"Ed25519","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo","d":"nWGxne_9WmC6hEr0kuwsxERJxWl7MmkZcDusAxyuf2A"}]}}`, "invalid_client_metadata"},
+		"code without its grant":      {`{` + cb + `,"grant_types":["refresh_token"],"response_types":["code"]}`, "invalid_client_metadata"},
+		"alg none":                    {`{` + cb + `,"id_token_signed_response_alg":"none"}`, "invalid_client_metadata"},
+		"a policy that is a script":   {`{` + cb + `,"policy_uri":"javascript:alert(1)"}`, "invalid_client_metadata"},
+		"a name with a line end":      {`{` + cb + `,"client_name":"x\ny"}`, "invalid_client_metadata"},
+		"a sector by a private host":  {`{` + cb + `,"subject_type":"pairwise","sector_identifier_uri":"http://10.0.0.1/s"}`, "invalid_client_metadata"},
+		"none with client_credential": {`{` + cb + `,"token_endpoint_auth_method":"none","grant_types":["client_credentials"]}`, "invalid_client_metadata"},
+		"two key sets":                {`{` + cb + `,"jwks_uri":"https://app.example/jwks","jwks":{"keys":[]}}`, "invalid_client_metadata"},
+		"no object":                   {`[]`, "invalid_client_metadata"},
+		"a member twice":              {`{` + cb + `,` + cb + `}`, "invalid_client_metadata"},
+		"a number for a name":         {`{` + cb + `,"client_name":7}`, "invalid_client_metadata"},
+		"a very long name":            {`{` + cb + `,"client_name":"` + strings.Repeat("x", 60_000) + `"}`, "invalid_client_metadata"},
+		"nothing said is the default": {`{}`, "invalid_client_metadata"},
+		"client_credentials":          {`{"grant_types":["client_credentials"]}`, "invalid_client_metadata"},
+		"a privileged scope":          {`{` + cb + `,"scope":"openid keyraft:admin"}`, "invalid_client_metadata"},
+		"implicit":                    {`{` + cb + `,"grant_types":["implicit"],"response_types":["id_token"]}`, "invalid_client_metadata"},
+		"an unsigned statement":       {`{` + cb + `,"software_statement":"eyJhbGciOiJub25lIn0"}`, "invalid_software_statement"},
+		"a logo that is a script":     {`{` + cb + `,"logo_uri":"javascript:alert(1)"}`, "invalid_client_metadata"},
+		"a name that turns":           {`{` + cb + `,"client_name":"x\u202ey"}`, "invalid_client_metadata"},
+		"another's sector":            {`{` + cb + `,"subject_type":"pairwise","sector_identifier_uri":"https://other.example/s"}`, "invalid_client_metadata"},
 	} {
 		a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, tt.body)
 		if a.status != 400 || a.errorCode() != tt.code {
@@ -182,9 +182,9 @@ func tenantGeneration(n *node) uint64 {
 	return t.GetGeneration()
 }
 
-// TestREG04WhatTheOperatorSaysIsNotForTheClient checks that privileged fields are treated as unknown fields
+// TestWhatTheOperatorSaysIsNotForTheClient checks that privileged fields are treated as unknown fields
 // in registrations and updates.
-func TestREG04WhatTheOperatorSaysIsNotForTheClient(t *testing.T) {
+func TestWhatTheOperatorSaysIsNotForTheClient(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	const grab = `,"client_secret":"x","skip_consent":true,"introspection":"any","enabled":true,"access_token_lifetime":99999,"resources":["https://api.example"],"self_registered":false,"generation":9`
@@ -214,8 +214,8 @@ func TestREG04WhatTheOperatorSaysIsNotForTheClient(t *testing.T) {
 	}
 }
 
-// TestREG07TheClientManagesItself tests the client configuration endpoint (RFC 7592).
-func TestREG07TheClientManagesItself(t *testing.T) {
+// TestTheClientManagesItself tests the client configuration endpoint (RFC 7592).
+func TestTheClientManagesItself(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	initial := n.mustCreateInitialToken(t, "default", 0)
@@ -272,8 +272,8 @@ func TestREG07TheClientManagesItself(t *testing.T) {
 	n.sendMetadata(t, "DELETE", c.path, next, "").expectStatus(t, 401, "invalid_token")
 }
 
-// TestREG08ADisabledClientStaysSo checks that a disabled client's registration access token is rejected.
-func TestREG08ADisabledClientStaysSo(t *testing.T) {
+// TestADisabledClientStaysSo checks that a disabled client's registration access token is rejected.
+func TestADisabledClientStaysSo(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	c := n.mustRegister(t, n.mustCreateInitialToken(t, "default", 1), webApp)
@@ -291,9 +291,9 @@ func TestREG08ADisabledClientStaysSo(t *testing.T) {
 	}
 }
 
-// TestREG11TheListIsLookedAtAgain checks that the sector identifier list is fetched again when its URL or a
+// TestTheListIsLookedAtAgain checks that the sector identifier list is fetched again when its URL or a
 // redirect URI changes. Otherwise a client could join another's sector.
-func TestREG11TheListIsLookedAtAgain(t *testing.T) {
+func TestTheListIsLookedAtAgain(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	const at = "https://sector.example/list"
@@ -328,8 +328,8 @@ func TestREG11TheListIsLookedAtAgain(t *testing.T) {
 	n.sendMetadata(t, "POST", oauthapi.RegisterPath, n.mustCreateInitialToken(t, "default", 1), strings.Replace(body(""), "https://sector", "http://sector", 1)).expectStatus(t, 400, "invalid_client_metadata")
 }
 
-// TestREG03AVeryLargeBody checks that an oversized body is rejected without being read completely.
-func TestREG03AVeryLargeBody(t *testing.T) {
+// TestAVeryLargeBody checks that an oversized body is rejected without being read completely.
+func TestAVeryLargeBody(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	if a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, n.mustCreateInitialToken(t, "default", 1), `{"client_name":"`+strings.Repeat("x", 1<<20)+`"}`); a.status != 413 {
@@ -340,8 +340,8 @@ func TestREG03AVeryLargeBody(t *testing.T) {
 	}
 }
 
-// TestREG10ATenantIsFull checks the tenant's client limit, and that a rejection does not consume a token use.
-func TestREG10ATenantIsFull(t *testing.T) {
+// TestATenantIsFull checks the tenant's client limit, and that a rejection does not consume a token use.
+func TestATenantIsFull(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	n.must(t, &command.PutTenant{Expect: tenantGeneration(n), Tenant: &state.Tenant{Id: "default", Settings: &state.TenantSettings{
@@ -356,9 +356,9 @@ func TestREG10ATenantIsFull(t *testing.T) {
 	n.mustRegister(t, token, webApp)
 }
 
-// TestREG10AnAddressIsFull checks that valid and invalid registrations, with or without a token, count toward
+// TestAnAddressIsFull checks that valid and invalid registrations, with or without a token, count toward
 // the per-address limit. Unauthorized requests do not count, and tenants are counted separately.
-func TestREG10AnAddressIsFull(t *testing.T) {
+func TestAnAddressIsFull(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	policy := &state.TenantSettings{Registration: &state.RegistrationPolicy{Open: true, MaxPerAddress: 4}}
@@ -384,9 +384,9 @@ func TestREG10AnAddressIsFull(t *testing.T) {
 	n.mustRegister(t, "", webApp)
 }
 
-// TestREG10WhatIsNotUsedGoes checks that openly registered clients are deleted unless they get a token in
+// TestWhatIsNotUsedGoes checks that openly registered clients are deleted unless they get a token in
 // time.
-func TestREG10WhatIsNotUsedGoes(t *testing.T) {
+func TestWhatIsNotUsedGoes(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	n.must(t, &command.PutTenant{Expect: tenantGeneration(n), Tenant: &state.Tenant{Id: "default", Settings: &state.TenantSettings{Registration: &state.RegistrationPolicy{

@@ -11,9 +11,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
 
-// TestTOK37AClientsOwnTokenIsNoUsers checks that client_credentials never gives a refresh token or ID token,
+// TestAClientsOwnTokenIsNoUsers checks that client_credentials never gives a refresh token or ID token,
 // and that invalid scopes give no token.
-func TestTOK37AClientsOwnTokenIsNoUsers(t *testing.T) {
+func TestAClientsOwnTokenIsNoUsers(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	secret := n.createClient(t, clients.Registration{
@@ -43,9 +43,9 @@ func TestTOK37AClientsOwnTokenIsNoUsers(t *testing.T) {
 	}
 }
 
-// TestPOP09ProofsOfPushedRequests checks that the proof's key must match dpop_jkt, if given, and binds the
+// TestProofsOfPushedRequests checks that the proof's key must match dpop_jkt, if given, and binds the
 // resulting code. Neither the proof nor the assertion can be replayed.
-func TestPOP09ProofsOfPushedRequests(t *testing.T) {
+func TestProofsOfPushedRequests(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	keys, key, other := newKeyPair(t), testproof.New(t), testproof.New(t)
@@ -77,11 +77,11 @@ func TestPOP09ProofsOfPushedRequests(t *testing.T) {
 	}
 	used := proof(key, nil)
 	push("", "", used).expectStatus(t, 201, "")
-	push("", "", used).expectStatus(t, 400, "invalid_dpop_proof") // POP-04
+	push("", "", used).expectStatus(t, 400, "invalid_dpop_proof")
 	once := n.assertionParams(t, keys, "pushes", "once")
 	push(once, "", "").expectStatus(t, 201, "")
-	push(once, "", "").expectStatus(t, 401, "invalid_client") // JWT-21
-	// AUT-20: a request too long for a URL is rejected before anything is consumed.
+	push(once, "", "").expectStatus(t, 401, "invalid_client")
+	// A request too long for a URL is rejected before anything is consumed.
 	var long []string
 	for i := range 70 {
 		long = append(long, fmt.Sprintf(`"%d%s":null`, i, strings.Repeat("c", 100)))
@@ -91,8 +91,8 @@ func TestPOP09ProofsOfPushedRequests(t *testing.T) {
 	push(once, "", used).expectStatus(t, 201, "")
 }
 
-// TestJWT25UserinfoOfAnotherTenant checks that a token is valid only at its own tenant's userinfo endpoint.
-func TestJWT25UserinfoOfAnotherTenant(t *testing.T) {
+// TestUserinfoOfAnotherTenant checks that a token is valid only at its own tenant's userinfo endpoint.
+func TestUserinfoOfAnotherTenant(t *testing.T) {
 	t.Parallel()
 	p := newUserEnv(t, nil)
 	addTenant(t, p.node, "acme")

@@ -36,8 +36,8 @@ func statementBody(t testing.TB, statement string, more map[string]any) string {
 	return string(body)
 }
 
-// TestREG06SoftwareStatements checks the validation of software statements (RFC 7591 §2.3, RFC 8725).
-func TestREG06SoftwareStatements(t *testing.T) {
+// TestSoftwareStatements checks the validation of software statements (RFC 7591 §2.3, RFC 8725).
+func TestSoftwareStatements(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	key, other, rs256 := testproof.New(t), testproof.New(t), testproof.NewRSA(t, "RS256")
@@ -99,7 +99,7 @@ func TestREG06SoftwareStatements(t *testing.T) {
 }
 
 // TestStatementsMeetConditions checks that bound claims restrict a shared directory's statements to the
-// intended organizations, and that its other JWTs are rejected (MISS-P19, MISS-P17).
+// intended organizations, and that its other JWTs are rejected.
 func TestStatementsMeetConditions(t *testing.T) {
 	t.Parallel()
 	n := start(t)
@@ -113,11 +113,11 @@ func TestStatementsMeetConditions(t *testing.T) {
 		status int
 		code   string
 	}{
-		"MISS-P19 another organisation": {map[string]any{"org_id": "evil"}, 400, "unapproved_software_statement"},
-		"MISS-P19 no organisation":      {nil, 400, "unapproved_software_statement"},
-		"MISS-P17 an ID token":          {map[string]any{"org_id": "acme", "typ": "ID"}, 400, "invalid_software_statement"},
-		"MISS-P17 an access token":      {map[string]any{"org_id": "acme", "token_use": "access"}, 400, "invalid_software_statement"},
-		"one that is meant":             {map[string]any{"org_id": "globex"}, 201, ""},
+		"another organisation": {map[string]any{"org_id": "evil"}, 400, "unapproved_software_statement"},
+		"no organisation":      {nil, 400, "unapproved_software_statement"},
+		"an ID token":          {map[string]any{"org_id": "acme", "typ": "ID"}, 400, "invalid_software_statement"},
+		"an access token":      {map[string]any{"org_id": "acme", "token_use": "access"}, 400, "invalid_software_statement"},
+		"one that is meant":    {map[string]any{"org_id": "globex"}, 201, ""},
 	} {
 		a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, statementBody(t, key.Sign(t, map[string]any{"alg": "ES256", "kid": "k"}, statementClaims(tt.change)), nil))
 		if a.status != tt.status || a.errorCode() != tt.code {
@@ -126,9 +126,9 @@ func TestStatementsMeetConditions(t *testing.T) {
 	}
 }
 
-// TestREG06WhatAStatementSaysWins checks that a statement overrides the request in registrations and updates,
+// TestWhatAStatementSaysWins checks that a statement overrides the request in registrations and updates,
 // and is returned unchanged. The client controls all other fields.
-func TestREG06WhatAStatementSaysWins(t *testing.T) {
+func TestWhatAStatementSaysWins(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	key, another := testproof.New(t), testproof.New(t)
@@ -179,9 +179,9 @@ func TestREG06WhatAStatementSaysWins(t *testing.T) {
 	holds(put(map[string]any{"software_statement": second}), second, "Stated Anew")
 }
 
-// TestREG06KeysOfAnIssuerThatAreFetched checks that statements are rejected, without a 500, when the issuer's
+// TestKeysOfAnIssuerThatAreFetched checks that statements are rejected, without a 500, when the issuer's
 // keys cannot be fetched.
-func TestREG06KeysOfAnIssuerThatAreFetched(t *testing.T) {
+func TestKeysOfAnIssuerThatAreFetched(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	key := testproof.NewRSA(t, "PS256")

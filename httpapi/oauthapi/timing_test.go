@@ -13,7 +13,7 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
-// TestTOK11Timing checks that rejections take equally long for an unknown client and for secrets that differ
+// TestTiming checks that rejections take equally long for an unknown client and for secrets that differ
 // early or late. It needs several seconds on an idle machine, so it has a suite of its own.
 // TestCostIsTheSame in package clients always checks that the work is equal.
 //
@@ -21,7 +21,7 @@ import (
 // that one's sample is slower than another's (Mann-Whitney), which is 0.5 for equal classes. The standard
 // error is 0.004 with 10,000 samples each, and the limit is six standard errors. The fourth class repeats the
 // third as a control.
-func TestTOK11Timing(t *testing.T) {
+func TestTiming(t *testing.T) {
 	testsuite.Join(t, "timing")
 	const samples, limit = 10_000, 0.025
 	n := start(t)

@@ -31,7 +31,7 @@ func newClientCert(t *testing.T) (thumbprint, header string) {
 }
 
 // TestTokensOfACertificate tests certificate-bound tokens in issuance, introspection, userinfo and refresh
-// (RFC 8705 §3, POP-14).
+// (RFC 8705 §3).
 func TestTokensOfACertificate(t *testing.T) {
 	t.Parallel()
 	p := newUserEnv(t, func(r *clients.Registration) { r.AuthMethod, r.GrantTypes, r.TLSBound = "none", r.GrantTypes[:2], true })

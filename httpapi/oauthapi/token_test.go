@@ -67,8 +67,7 @@ func TestClientCredentials(t *testing.T) {
 	}
 }
 
-// TestTokenRefusals checks the error for each invalid token request (TOK-01 to TOK-10, TOK-35, TOK-37,
-// TOK-38).
+// TestTokenRefusals checks the error for each invalid token request.
 func TestTokenRefusals(t *testing.T) {
 	t.Parallel()
 	n := start(t)
@@ -88,46 +87,46 @@ func TestTokenRefusals(t *testing.T) {
 		status                   int
 		code                     string
 	}{
-		{"TOK-01 a GET with everything in the query", "GET", oauthapi.TokenPath + "?" + tokenForm + "&" + good, "", nil, 405, "invalid_request"},
-		{"TOK-02 a parameter in the query", "POST", oauthapi.TokenPath + "?client_id=a", form(good), nil, 400, "invalid_request"},
-		{"TOK-03 grant_type twice", "POST", oauthapi.TokenPath, form(tokenForm + "&" + good), nil, 400, "invalid_request"},
-		{"TOK-03 scope twice, equal", "POST", oauthapi.TokenPath, form(good + "&scope=read&scope=read"), nil, 400, "invalid_request"},
-		{"TOK-03 client_id twice", "POST", oauthapi.TokenPath, form(good + "&client_id=poster"), nil, 400, "invalid_request"},
-		{"TOK-04 an empty secret is none", "POST", oauthapi.TokenPath, form("client_id=poster&client_secret="), nil, 401, "invalid_client"},
-		{"TOK-04 an empty secret in Basic", "POST", oauthapi.TokenPath, tokenForm, []string{"Authorization", basicAuth("orders", "")}, 401, "invalid_client"},
-		{"TOK-04 grant_type empty", "POST", oauthapi.TokenPath, "grant_type=&" + good, nil, 400, "invalid_request"},
-		{"TOK-05 a JSON body", "POST", oauthapi.TokenPath, `{"grant_type":"client_credentials"}`, []string{"Content-Type", "application/json"}, 400, "invalid_request"},
-		{"TOK-05 multipart", "POST", oauthapi.TokenPath, "--x--", []string{"Content-Type", "multipart/form-data; boundary=x"}, 400, "invalid_request"},
-		{"TOK-05 UTF-16", "POST", oauthapi.TokenPath, form(good), []string{"Content-Type", "application/x-www-form-urlencoded; charset=utf-16"}, 400, "invalid_request"},
-		{"TOK-06 a malformed escape", "POST", oauthapi.TokenPath, form("client_id=%zz"), nil, 400, "invalid_request"},
-		{"TOK-06 NUL in the client id", "POST", oauthapi.TokenPath, form("client_id=poster%00x&client_secret=" + posted), nil, 400, "invalid_request"},
-		{"TOK-06 overlong UTF-8", "POST", oauthapi.TokenPath, form("client_id=%c0%ae"), nil, 400, "invalid_request"},
-		{"TOK-07 Basic that is not base64", "POST", oauthapi.TokenPath, tokenForm, []string{"Authorization", "Basic !!!"}, 401, "invalid_client"},
-		{"TOK-07 Basic without a colon", "POST", oauthapi.TokenPath, tokenForm, []string{"Authorization", "Basic b3JkZXJz"}, 401, "invalid_client"},
-		{"TOK-07 another scheme", "POST", oauthapi.TokenPath, form(""), []string{"Authorization", "Bearer abc"}, 401, "invalid_client"},
-		{"TOK-08 Basic and a secret in the form", "POST", oauthapi.TokenPath, form(good), auth, 400, "invalid_request"},
-		{"TOK-08 Basic and an assertion", "POST", oauthapi.TokenPath, tokenForm + assertion, auth, 400, "invalid_request"},
-		{"TOK-08 a secret and an assertion", "POST", oauthapi.TokenPath, form(good) + assertion, nil, 400, "invalid_request"},
-		{"TOK-08 Basic of one client, client_id of another", "POST", oauthapi.TokenPath, form("client_id=poster"), auth, 401, "invalid_client"},
-		{"TOK-09 post by a client of basic", "POST", oauthapi.TokenPath, form("client_id=orders&client_secret=" + secret), nil, 401, "invalid_client"},
-		{"TOK-09 basic by a client of post", "POST", oauthapi.TokenPath, tokenForm, []string{"Authorization", basicAuth("poster", posted)}, 401, "invalid_client"},
-		{"TOK-09 a secret by a client of private_key_jwt", "POST", oauthapi.TokenPath, form("client_id=signer&client_secret=x"), nil, 401, "invalid_client"},
-		{"TOK-09 a secret by a public client", "POST", oauthapi.TokenPath, form("client_id=spa&client_secret=x"), nil, 401, "invalid_client"},
-		{"TOK-10 a confidential client with its id alone", "POST", oauthapi.TokenPath, form("client_id=orders"), nil, 401, "invalid_client"},
-		{"TOK-10 nothing at all", "POST", oauthapi.TokenPath, tokenForm, nil, 401, "invalid_client"},
-		{"TOK-11 a wrong secret", "POST", oauthapi.TokenPath, tokenForm, []string{"Authorization", basicAuth("orders", "."+secret[1:])}, 401, "invalid_client"},
-		{"TOK-11 an unknown client", "POST", oauthapi.TokenPath, tokenForm, []string{"Authorization", basicAuth("nobody", secret)}, 401, "invalid_client"},
-		{"TOK-35 an unknown grant", "POST", oauthapi.TokenPath, "grant_type=urn:x&" + good, nil, 400, "unsupported_grant_type"},
-		{"TOK-35 a grant that is not registered for it", "POST", oauthapi.TokenPath, form("client_id=spa"), nil, 400, "unauthorized_client"},
-		{"TOK-37 a scope beyond", "POST", oauthapi.TokenPath, form("scope=admin"), auth, 400, "invalid_scope"},
-		{"TOK-37 a scope with a quote", "POST", oauthapi.TokenPath, form("scope=%22"), auth, 400, "invalid_scope"},
-		{"TOK-37 ten thousand scopes", "POST", oauthapi.TokenPath, form("scope=" + strings.Repeat("read+", 10_000) + "read"), auth, 400, "invalid_scope"},
-		{"TOK-38 an unregistered resource", "POST", oauthapi.TokenPath, form("resource=https://evil.example"), auth, 400, "invalid_target"},
-		{"TOK-38 a relative resource", "POST", oauthapi.TokenPath, form("resource=orders-api"), auth, 400, "invalid_target"},
-		{"TOK-38 an unregistered audience", "POST", oauthapi.TokenPath, form("audience=x"), auth, 400, "invalid_target"},
-		{"JWT-23 an assertion without its type", "POST", oauthapi.TokenPath, form("client_assertion=a.b.c"), nil, 400, "invalid_request"},
-		{"JWT-23 a type without an assertion", "POST", oauthapi.TokenPath, form(assertion[1:strings.LastIndex(assertion, "&")]), nil, 400, "invalid_request"},
-		{"JWT-23 an assertion of another type", "POST", oauthapi.TokenPath, form("client_assertion=a.b.c&client_assertion_type=saml"), nil, 400, "invalid_request"},
+		{"a GET with everything in the query", "GET", oauthapi.TokenPath + "?" + tokenForm + "&" + good, "", nil, 405, "invalid_request"},
+		{"a parameter in the query", "POST", oauthapi.TokenPath + "?client_id=a", form(good), nil, 400, "invalid_request"},
+		{"grant_type twice", "POST", oauthapi.TokenPath, form(tokenForm + "&" + good), nil, 400, "invalid_request"},
+		{"scope twice, equal", "POST", oauthapi.TokenPath, form(good + "&scope=read&scope=read"), nil, 400, "invalid_request"},
+		{"client_id twice", "POST", oauthapi.TokenPath, form(good + "&client_id=poster"), nil, 400, "invalid_request"},
+		{"an empty secret is none", "POST", oauthapi.TokenPath, form("client_id=poster&client_secret="), nil, 401, "invalid_client"},
+		{"an empty secret in Basic", "POST", oauthapi.TokenPath, tokenForm, []string{"Authorization", basicAuth("orders", "")}, 401, "invalid_client"},
+		{"grant_type empty", "POST", oauthapi.TokenPath, "grant_type=&" + good, nil, 400, "invalid_request"},
+		{"a JSON body", "POST", oauthapi.TokenPath, `{"grant_type":"client_credentials"}`, []string{"Content-Type", "application/json"}, 400, "invalid_request"},
+		{"multipart", "POST", oauthapi.TokenPath, "--x--", []string{"Content-Type", "multipart/form-data; boundary=x"}, 400, "invalid_request"},
+		{"UTF-16", "POST", oauthapi.TokenPath, form(good), []string{"Content-Type", "application/x-www-form-urlencoded; charset=utf-16"}, 400, "invalid_request"},
+		{"a malformed escape", "POST", oauthapi.TokenPath, form("client_id=%zz"), nil, 400, "invalid_request"},
+		{"NUL in the client id", "POST", oauthapi.TokenPath, form("client_id=poster%00x&client_secret=" + posted), nil, 400, "invalid_request"},
+		{"overlong UTF-8", "POST", oauthapi.TokenPath, form("client_id=%c0%ae"), nil, 400, "invalid_request"},
+		{"Basic that is not base64", "POST", oauthapi.TokenPath, tokenForm, []string{"Authorization", "Basic !!!"}, 401, "invalid_client"},
+		{"Basic without a colon", "POST", oauthapi.TokenPath, tokenForm, []string{"Authorization", "Basic b3JkZXJz"}, 401, "invalid_client"},
+		{"another scheme", "POST", oauthapi.TokenPath, form(""), []string{"Authorization", "Bearer abc"}, 401, "invalid_client"},
+		{"Basic and a secret in the form", "POST", oauthapi.TokenPath, form(good), auth, 400, "invalid_request"},
+		{"Basic and an assertion", "POST", oauthapi.TokenPath, tokenForm + assertion, auth, 400, "invalid_request"},
+		{"a secret and an assertion", "POST", oauthapi.TokenPath, form(good) + assertion, nil, 400, "invalid_request"},
+		{"Basic of one client, client_id of another", "POST", oauthapi.TokenPath, form("client_id=poster"), auth, 401, "invalid_client"},
+		{"post by a client of basic", "POST", oauthapi.TokenPath, form("client_id=orders&client_secret=" + secret), nil, 401, "invalid_client"},
+		{"basic by a client of post", "POST", oauthapi.TokenPath, tokenForm, []string{"Authorization", basicAuth("poster", posted)}, 401, "invalid_client"},
+		{"a secret by a client of private_key_jwt", "POST", oauthapi.TokenPath, form("client_id=signer&client_secret=x"), nil, 401, "invalid_client"},
+		{"a secret by a public client", "POST", oauthapi.TokenPath, form("client_id=spa&client_secret=x"), nil, 401, "invalid_client"},
+		{"a confidential client with its id alone", "POST", oauthapi.TokenPath, form("client_id=orders"), nil, 401, "invalid_client"},
+		{"nothing at all", "POST", oauthapi.TokenPath, tokenForm, nil, 401, "invalid_client"},
+		{"a wrong secret", "POST", oauthapi.TokenPath, tokenForm, []string{"Authorization", basicAuth("orders", "."+secret[1:])}, 401, "invalid_client"},
+		{"an unknown client", "POST", oauthapi.TokenPath, tokenForm, []string{"Authorization", basicAuth("nobody", secret)}, 401, "invalid_client"},
+		{"an unknown grant", "POST", oauthapi.TokenPath, "grant_type=urn:x&" + good, nil, 400, "unsupported_grant_type"},
+		{"a grant that is not registered for it", "POST", oauthapi.TokenPath, form("client_id=spa"), nil, 400, "unauthorized_client"},
+		{"a scope beyond", "POST", oauthapi.TokenPath, form("scope=admin"), auth, 400, "invalid_scope"},
+		{"a scope with a quote", "POST", oauthapi.TokenPath, form("scope=%22"), auth, 400, "invalid_scope"},
+		{"ten thousand scopes", "POST", oauthapi.TokenPath, form("scope=" + strings.Repeat("read+", 10_000) + "read"), auth, 400, "invalid_scope"},
+		{"an unregistered resource", "POST", oauthapi.TokenPath, form("resource=https://evil.example"), auth, 400, "invalid_target"},
+		{"a relative resource", "POST", oauthapi.TokenPath, form("resource=orders-api"), auth, 400, "invalid_target"},
+		{"an unregistered audience", "POST", oauthapi.TokenPath, form("audience=x"), auth, 400, "invalid_target"},
+		{"an assertion without its type", "POST", oauthapi.TokenPath, form("client_assertion=a.b.c"), nil, 400, "invalid_request"},
+		{"a type without an assertion", "POST", oauthapi.TokenPath, form(assertion[1:strings.LastIndex(assertion, "&")]), nil, 400, "invalid_request"},
+		{"an assertion of another type", "POST", oauthapi.TokenPath, form("client_assertion=a.b.c&client_assertion_type=saml"), nil, 400, "invalid_request"},
 		{"a body over 64 KiB", "POST", oauthapi.TokenPath, form("x=" + strings.Repeat("a", 70_000)), nil, 413, "invalid_request"},
 	}
 	for _, tt := range tests {
@@ -148,7 +147,7 @@ func TestTokenRefusals(t *testing.T) {
 	one := n.do(t, "POST", oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("orders", "."+secret[1:]))
 	two := n.do(t, "POST", oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("nobody", secret))
 	if one.text != two.text {
-		t.Errorf("TOK-11: %s for a wrong secret, %s for an unknown client", one.text, two.text)
+		t.Errorf("%s for a wrong secret, %s for an unknown client", one.text, two.text)
 	}
 }
 
@@ -161,7 +160,7 @@ func TestSecretsWithOddCharactersInBasic(t *testing.T) {
 	n.do(t, "POST", oauthapi.TokenPath, tokenForm, "Authorization", raw).expectStatus(t, 200, "")
 }
 
-// TestDisabled checks that disabling a client or tenant takes effect at the token endpoint (TOK-31).
+// TestDisabled checks that disabling a client or tenant takes effect at the token endpoint.
 func TestDisabled(t *testing.T) {
 	t.Parallel()
 	n := start(t)
@@ -332,7 +331,7 @@ func TestWithoutAQuorum(t *testing.T) {
 		t.Error("Retry-After is missing")
 	}
 	a = n.do(t, "POST", oauthapi.RevokePath, "token="+token, "Authorization", basicAuth("orders", jwtSecret))
-	a.expectStatus(t, 503, "temporarily_unavailable") // REV-03: 2xx only after the commit
+	a.expectStatus(t, 503, "temporarily_unavailable") // 2xx only after the commit
 	n.mu.Lock()
 	lost = command.ErrOutcomeUnknown
 	n.mu.Unlock()
@@ -345,7 +344,7 @@ func TestWithoutAQuorum(t *testing.T) {
 }
 
 // TestPausedWhileSigning checks that a node withholds a signed token if it can no longer confirm that its
-// state is fresh (R13).
+// state is fresh.
 func TestPausedWhileSigning(t *testing.T) {
 	t.Parallel()
 	n := start(t)
@@ -364,7 +363,7 @@ func TestPausedWhileSigning(t *testing.T) {
 	n.token(t, "orders", secret, "")
 }
 
-// TestAssertions checks the validation of client assertions (JWT-19, JWT-21, JWT-24).
+// TestAssertions checks the validation of client assertions.
 func TestAssertions(t *testing.T) {
 	t.Parallel()
 	n := start(t)
@@ -512,7 +511,7 @@ func (n *node) tokenContext(t testing.TB, id, secret string) (*fasthttp.RequestC
 	return c, n.routes[i].Serve
 }
 
-// TestTokenAllocations checks that the handler makes at most five allocations (F2). EdDSA signing itself
+// TestTokenAllocations checks that the handler makes at most five allocations. EdDSA signing itself
 // makes at most one.
 func TestTokenAllocations(t *testing.T) {
 	if raceEnabled {

@@ -78,13 +78,12 @@ func interactionID(c *fasthttp.RequestCtx) string {
 	return uuid.NewString()
 }
 
-// errToken is the error for every invalid token. It does not reveal the reason (INT-03), or whether the user
-// is deleted or disabled (BEA-06).
+// errToken is the error for every invalid token. It does not reveal the reason, or whether the user
+// is deleted or disabled.
 var errToken = oauth.InvalidToken.With("the access token is unknown, expired, revoked or not valid here; get a new one")
 
 // accessToken returns the scheme and token from the Authorization header or from a POST form, and rejects
-// requests with both (RFC 6750 §2, BEA-01). A token in the form is a bearer token. The query is ignored
-// (BEA-02).
+// requests with both (RFC 6750 §2). A token in the form is a bearer token. The query is ignored.
 func accessToken(c *fasthttp.RequestCtx) (httpapi.Authorization, error) {
 	inForm := ""
 	if c.IsPost() && len(c.PostBody()) > 0 {
@@ -120,7 +119,7 @@ func (h *userinfo) verifyBinding(c *fasthttp.RequestCtx, v *state.View, s *token
 }
 
 // findUser returns the token's user, who must be enabled. It rejects the token if its sub differs from the
-// sub that this client would get for the user now (BEA-06).
+// sub that this client would get for the user now.
 func (h *userinfo) findUser(v *state.View, client *state.Client, s *tokens.Subject) (*state.User, error) {
 	user, err := h.tokens.UserOf(v, s)
 	if err != nil {

@@ -181,7 +181,7 @@ func TestUserinfo(t *testing.T) {
 	}
 }
 
-// TestUserinfoRefuses tests invalid userinfo requests (BEA-01 to BEA-06).
+// TestUserinfoRefuses tests invalid userinfo requests.
 func TestUserinfoRefuses(t *testing.T) {
 	t.Parallel()
 	p := newUserEnv(t, nil)
@@ -192,15 +192,15 @@ func TestUserinfoRefuses(t *testing.T) {
 		status                   int
 		code, challenge          string
 	}{
-		{"BEA-01 header and body", "POST", "", "access_token=" + token, []string{"Authorization", "Bearer " + token}, 400, "invalid_request", `error="invalid_request"`},
-		{"BEA-01 twice in the body", "POST", "", "access_token=" + token + "&access_token=" + token, nil, 400, "invalid_request", ""},
-		{"BEA-02 the query is not looked at", "GET", "?access_token=" + token, "", nil, 401, "invalid_token", "-"},
-		{"BEA-03 no token", "GET", "", "", nil, 401, "invalid_token", "-"},
+		{"header and body", "POST", "", "access_token=" + token, []string{"Authorization", "Bearer " + token}, 400, "invalid_request", `error="invalid_request"`},
+		{"twice in the body", "POST", "", "access_token=" + token + "&access_token=" + token, nil, 400, "invalid_request", ""},
+		{"the query is not looked at", "GET", "?access_token=" + token, "", nil, 401, "invalid_token", "-"},
+		{"no token", "GET", "", "", nil, 401, "invalid_token", "-"},
 		{"a body of GET is not looked at", "GET", "", "access_token=" + token, nil, 401, "invalid_token", "-"},
 		{"another scheme", "GET", "", "", []string{"Authorization", "Basic " + token}, 401, "invalid_token", `error="invalid_token"`},
 		{"a forged token", "GET", "", "", []string{"Authorization", "Bearer " + token + "x"}, 401, "invalid_token", `error="invalid_token"`},
-		{"BEA-04 client_credentials", "GET", "", "", []string{"Authorization", "Bearer " + p.token(t, "web", p.secret, "")}, 403, "insufficient_scope", `scope="openid"`},
-		{"BEA-04 without openid", "GET", "", "", []string{"Authorization", "Bearer " + p.mustGetAccessToken("email", "")}, 403, "insufficient_scope", `scope="openid"`},
+		{"client_credentials", "GET", "", "", []string{"Authorization", "Bearer " + p.token(t, "web", p.secret, "")}, 403, "insufficient_scope", `scope="openid"`},
+		{"without openid", "GET", "", "", []string{"Authorization", "Bearer " + p.mustGetAccessToken("email", "")}, 403, "insufficient_scope", `scope="openid"`},
 	} {
 		a := p.do(t, tt.method, oauthapi.UserinfoPath+tt.path, tt.body, tt.header...)
 		a.expectStatus(t, tt.status, tt.code)
@@ -214,7 +214,7 @@ func TestUserinfoRefuses(t *testing.T) {
 	p.userinfo(id).expectStatus(t, 401, "invalid_token")
 }
 
-// TestUserinfoOfWhoIsGone checks that userinfo returns no claims for a disabled or deleted user (BEA-06).
+// TestUserinfoOfWhoIsGone checks that userinfo returns no claims for a disabled or deleted user.
 func TestUserinfoOfWhoIsGone(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(p *userEnv){
@@ -245,7 +245,7 @@ func TestUserinfoOfWhoIsGone(t *testing.T) {
 }
 
 // TestPairwiseUserinfo checks that userinfo returns the same sub as the ID token, and rejects tokens from the
-// client's previous sector (BEA-06).
+// client's previous sector.
 func TestPairwiseUserinfo(t *testing.T) {
 	t.Parallel()
 	p := newUserEnv(t, func(r *clients.Registration) { r.SubjectType = "pairwise" })
@@ -303,7 +303,7 @@ func TestClaimsByName(t *testing.T) {
 			check := func(a *response, nonce any) {
 				id, _ := a.json["id_token"].(string)
 				claims, typ := p.mustVerify(id, "ES256")
-				// MISS-O3: an ID token has only standard claims and the requested user claims.
+				// An ID token has only standard claims and the requested user claims.
 				for _, own := range []string{"iss", "sub", "aud", "exp", "iat", "auth_time", "acr", "amr", "at_hash", "jti"} {
 					if claims[own] == nil {
 						t.Errorf("%s is missing: %v", own, claims)
@@ -370,7 +370,7 @@ func TestEncryptedAnswers(t *testing.T) {
 			t.Errorf("userinfo: %v, cty %v", claims, cty)
 		}
 	}
-	// JWT-18: encryption does not authenticate, so a JWE is not accepted as a token.
+	// Encryption does not authenticate, so a JWE is not accepted as a token.
 	p := newUserEnv(t, nil)
 	jwe, err := tokens.EncryptJWE(nil, jwks, "ECDH-ES", "", "JWT", []byte(p.mustGetAccessToken("openid", "")))
 	if err != nil {
@@ -446,7 +446,7 @@ func TestSignedUserinfo(t *testing.T) {
 	p.userinfo(info.text).expectStatus(t, 401, "invalid_token")
 }
 
-// TestSignedIntrospection tests JWT introspection responses (RFC 9701, INT-06).
+// TestSignedIntrospection tests JWT introspection responses (RFC 9701).
 func TestSignedIntrospection(t *testing.T) {
 	t.Parallel()
 	const media = "application/token-introspection+jwt"

@@ -78,20 +78,20 @@ func TestWSO2RegistrationIsJudgedAsAnyOther(t *testing.T) {
 	for name, tt := range map[string]struct {
 		path, token, body, code string
 	}{
-		"REG-01 no token":              {registrationPath, "", `{}`, "invalid_token"},
-		"REG-01 a user's password":     {registrationPath, "admin", `{}`, "invalid_token"},
-		"REG-01 no token, 1.1":         {dcrPath, "x", `{}`, "invalid_token"},
-		"REG-02 a pattern":             {registrationPath, token, `{"callbackUrl":"regexp=https://.*","grantType":"authorization_code"}`, "invalid_redirect_uri"},
-		"REG-02 a script":              {registrationPath, token, `{"callbackUrl":"JaVaScRiPt:alert(1)","grantType":"authorization_code"}`, "invalid_redirect_uri"},
-		"REG-02 no callback with code": {registrationPath, token, `{"callbackUrl":"","grantType":"authorization_code"}`, "invalid_redirect_uri"},
-		"REG-03 a number":              {registrationPath, token, `{"clientName":7}`, "invalid_client_metadata"},
-		"REG-03 null":                  {registrationPath, token, `{"callbackUrl":null}`, "invalid_client_metadata"},
-		"REG-04 password":              {registrationPath, token, `{"callbackUrl":"https://app.example/cb","grantType":"password"}`, "invalid_client_metadata"},
-		"REG-04 members of RFC 7591":   {registrationPath, token, `{"redirect_uris":["https://app.example/cb"],"scope":"keyraft:admin"}`, "invalid_client_metadata"},
-		"REG-04 a chosen id":           {dcrPath, token, `{"redirect_uris":["https://app.example/cb"],"ext_param_client_id":"provided_client_id0001"}`, "invalid_client_metadata"},
-		"REG-04 a chosen secret":       {dcrPath, token, `{"redirect_uris":["https://app.example/cb"],"ext_param_client_secret":"x"}`, "invalid_client_metadata"},
-		"REG-04 NTLM":                  {dcrPath, token, `{"redirect_uris":["https://app.example/cb"],"grant_types":["iwa:ntlm"]}`, "invalid_client_metadata"},
-		"REG-09 a page that is none":   {dcrPath, token, `{"redirect_uris":["https://app.example/cb"],"url":"javascript:alert(1)"}`, "invalid_client_metadata"},
+		"no token":              {registrationPath, "", `{}`, "invalid_token"},
+		"a user's password":     {registrationPath, "admin", `{}`, "invalid_token"},
+		"no token, 1.1":         {dcrPath, "x", `{}`, "invalid_token"},
+		"a pattern":             {registrationPath, token, `{"callbackUrl":"regexp=https://.*","grantType":"authorization_code"}`, "invalid_redirect_uri"},
+		"a script":              {registrationPath, token, `{"callbackUrl":"JaVaScRiPt:alert(1)","grantType":"authorization_code"}`, "invalid_redirect_uri"},
+		"no callback with code": {registrationPath, token, `{"callbackUrl":"","grantType":"authorization_code"}`, "invalid_redirect_uri"},
+		"a number":              {registrationPath, token, `{"clientName":7}`, "invalid_client_metadata"},
+		"null":                  {registrationPath, token, `{"callbackUrl":null}`, "invalid_client_metadata"},
+		"password":              {registrationPath, token, `{"callbackUrl":"https://app.example/cb","grantType":"password"}`, "invalid_client_metadata"},
+		"members of RFC 7591":   {registrationPath, token, `{"redirect_uris":["https://app.example/cb"],"scope":"keyraft:admin"}`, "invalid_client_metadata"},
+		"a chosen id":           {dcrPath, token, `{"redirect_uris":["https://app.example/cb"],"ext_param_client_id":"provided_client_id0001"}`, "invalid_client_metadata"},
+		"a chosen secret":       {dcrPath, token, `{"redirect_uris":["https://app.example/cb"],"ext_param_client_secret":"x"}`, "invalid_client_metadata"},
+		"NTLM":                  {dcrPath, token, `{"redirect_uris":["https://app.example/cb"],"grant_types":["iwa:ntlm"]}`, "invalid_client_metadata"},
+		"a page that is none":   {dcrPath, token, `{"redirect_uris":["https://app.example/cb"],"url":"javascript:alert(1)"}`, "invalid_client_metadata"},
 	} {
 		a := n.sendWithBasicAuth(t, "POST", tt.path, tt.token, tt.body)
 		if want := map[bool]int{true: 401, false: 400}[tt.code == "invalid_token"]; a.status != want || a.errorCode() != tt.code {
@@ -114,7 +114,7 @@ func TestWSO2DCR11(t *testing.T) {
 	for name, want := range map[string]any{
 		"client_name": "application_1", "ext_application_display_name": "application_1", "ext_token_type": "JWT", "ext_pkce_mandatory": true, "ext_pkce_support_plain": false,
 		"ext_public_client": false, "require_pkce": true, "client_uri": "https://app.example/", "client_secret_expires_at": 0.0, "redirect_uris": nil,
-		"ext_application_token_lifetime": nil, "access_token_lifetime": nil, // REG-04: only operators can set these
+		"ext_application_token_lifetime": nil, "access_token_lifetime": nil, // only operators can set these
 		"registration_client_uri": issuer + oauthapi.RegisterPath + "/" + a.json["client_id"].(string),
 	} {
 		if a.json[name] != want {
@@ -127,7 +127,7 @@ func TestWSO2DCR11(t *testing.T) {
 	id, own := a.json["client_id"].(string), a.json["registration_access_token"].(string)
 	n.token(t, id, a.json["client_secret"].(string), "")
 	n.sendWithBasicAuth(t, "GET", dcrPath+"/"+id, own, "").expectStatus(t, 200, "")
-	n.sendWithBasicAuth(t, "GET", dcrPath+"/"+id, token, "").expectStatus(t, 401, "invalid_token") // REG-07
+	n.sendWithBasicAuth(t, "GET", dcrPath+"/"+id, token, "").expectStatus(t, 401, "invalid_token")
 	changed := n.sendWithBasicAuth(t, "PUT", dcrPath+"/"+id, own, `{"redirect_uris":["https://client.example/callback"],"grant_types":["authorization_code"],"ext_public_client":true,"ext_application_display_name":"Two"}`)
 	changed.expectStatus(t, 200, "")
 	if changed.json["token_endpoint_auth_method"] != "none" || changed.json["ext_public_client"] != true || changed.json["client_name"] != "Two" || changed.json["client_id"] != id {

@@ -146,7 +146,7 @@ func (x *pageRequest) requireUser(page string, maxAge int64) (authorize.CurrentL
 	return authorize.CurrentLogin{}, cmp.Or(x.showNextStep(r, who, ""), errResponded)
 }
 
-// requireUserForm checks a form's CSRF token (WEB-01) and returns the signed-in user. It adds the user to
+// requireUserForm checks a form's CSRF token and returns the signed-in user. It adds the user to
 // x.ctx for authorization and auditing. A user whose login is missing or older than maxAge seconds must sign
 // in first, and then returns to page.
 func (x *pageRequest) requireUserForm(page string, maxAge int64) (authorize.CurrentLogin, error) {

@@ -238,7 +238,7 @@ func (x *pageRequest) renderPassword(who authorize.CurrentLogin, errKey string) 
 }
 
 // changePassword handles POST /account/password. It ends all existing logins and starts a new session for
-// this browser (WEB-05).
+// this browser.
 func (p *pages) changePassword(x *pageRequest, who authorize.CurrentLogin) error {
 	user := who.User
 	if user.GetPassword() != "" {

@@ -73,7 +73,7 @@ func (x *pageRequest) newApprovalPage(r *state.AuthorizationRequest, who authori
 }
 
 // handleDecision handles the form that approves or denies a device or CIBA request. An encrypted form field
-// identifies the request and the user, so neither can be swapped (WEB-01, AUT-15).
+// identifies the request and the user, so neither can be swapped.
 func (p *pages) handleDecision(x *pageRequest) error {
 	r, err := x.openFlow()
 	if err != nil {

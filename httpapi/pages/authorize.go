@@ -40,7 +40,7 @@ func (p *pages) handleAuthorize(x *pageRequest) error {
 
 // duplicateParamError returns the error for an authorization request that repeats the named parameters; r and
 // err are the result of parsing it. The error is redirected to the client only if the client and its redirect
-// URI are unambiguous (AUT-06).
+// URI are unambiguous.
 func duplicateParamError(r *state.AuthorizationRequest, err error, names []string) error {
 	refusal := oauth.InvalidRequest.Withf("the parameter %s is repeated", truncateString(names[0], 40))
 	for _, name := range [...]string{"client_id", "redirect_uri", "request", "request_uri"} {
@@ -144,7 +144,7 @@ func (x *pageRequest) requesterName(r *state.AuthorizationRequest) string {
 	return clientLabel(x.view.ClientOf(r))
 }
 
-// redirectToPage redirects to a path within the tenant. The path must not come from user input (WEB-10).
+// redirectToPage redirects to a path within the tenant. The path must not come from user input.
 func (x *pageRequest) redirectToPage(page string) error {
 	x.redirectTo(x.tenantPath(page))
 	return nil
@@ -242,7 +242,7 @@ func (x *pageRequest) showRefusedLogin(r *state.AuthorizationRequest, err error)
 }
 
 // continueLogin continues a flow after the user has authenticated with the methods in amr. It starts a
-// session only after any required second factor and password change (WEB-09).
+// session only after any required second factor and password change.
 func (x *pageRequest) continueLogin(r *state.AuthorizationRequest, user *state.User, amr []string) error {
 	r.Vouched = r.GetVouched() && (slices.Contains(amr, identity.AMRExternal) || slices.Contains(amr, identity.AMRWindows))
 	needed, err := x.needsSecondFactor(r, user, amr)
@@ -296,7 +296,7 @@ func (x *pageRequest) showLoginStep(r *state.AuthorizationRequest, user *state.U
 }
 
 // signIn starts a session for a user who has just authenticated, or updates their session in this browser. If
-// another user was signed in there, that user's session ends. The old cookie always becomes invalid (WEB-04).
+// another user was signed in there, that user's session ends. The old cookie always becomes invalid.
 // Afterwards, x.view includes the session.
 func (x *pageRequest) signIn(user *state.User, a identity.Authentication) (*state.Session, error) {
 	a.UserAgent, a.Address = truncateString(string(x.UserAgent()), 200), httpapi.ClientIP(x.RequestCtx)
@@ -331,7 +331,7 @@ func (x *pageRequest) signIn(user *state.User, a identity.Authentication) (*stat
 func truncateString(s string, most int) string { return strings.ToValidUTF8(s[:min(len(s), most)], "") }
 
 // handleConsent handles POST /consent, where the user allows or denies a request. An encrypted form field
-// holds the request as it was shown, so the consent cannot cover anything more (AUT-15).
+// holds the request as it was shown, so the consent cannot cover anything more.
 func (p *pages) handleConsent(x *pageRequest) error {
 	r, err := x.openFlow()
 	if err != nil {

@@ -12,8 +12,7 @@ import (
 	"github.com/keyraft/keyraft/tenants/audit"
 )
 
-// clientFacts is what a consent page says about a request, apart from the name that the client gave itself
-// (REG-25).
+// clientFacts is what a consent page says about a request, apart from the name that the client gave itself.
 type clientFacts struct {
 	Host      string            // where the client's metadata document is; "" for other clients
 	Local     bool              // nobody has approved the client, and the response goes to a program on the user's device

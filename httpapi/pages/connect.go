@@ -46,8 +46,7 @@ func (x *pageRequest) listLinkedAccounts(m *accountPage, user *state.User) error
 }
 
 // handleConnect handles GET /account/connect. It asks for confirmation and, given the CSRF token, redirects
-// to the provider. Without confirmation, a crafted link could connect an attacker's external account
-// (LDP-07).
+// to the provider. Without confirmation, a crafted link could connect an attacker's external account.
 func (p *pages) handleConnect(x *pageRequest) error {
 	provider := x.form.Get("provider")
 	page := connectPath + "?" + url.Values{"provider": {provider}}.Encode()

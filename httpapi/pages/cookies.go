@@ -27,7 +27,7 @@ const (
 	stateCookieLifetime = 1800              // seconds; the content expires then too
 )
 
-// cookieName returns the full name of a cookie. With HTTPS it has a security prefix (WEB-04); plain HTTP is
+// cookieName returns the full name of a cookie. With HTTPS it has a security prefix; plain HTTP is
 // for development only. A tenant suffix keeps the logins of tenants on one host apart.
 func (x *pageRequest) cookieName(cookie string) string {
 	if cookie != flowCookie && x.tenant != "default" {
@@ -98,7 +98,7 @@ func (x *pageRequest) currentSession() (authorize.CurrentLogin, error) {
 }
 
 // sameOrigin reports whether a form was posted from this server's origin, according to Sec-Fetch-Site and
-// Origin (WEB-01). A request with neither header passes, because it is not from a browser.
+// Origin. A request with neither header passes, because it is not from a browser.
 func sameOrigin(x *pageRequest, issuer string) bool {
 	if site := string(x.Request.Header.Peek("Sec-Fetch-Site")); site != "" && site != "same-origin" && site != "none" {
 		return false

@@ -16,7 +16,7 @@ import (
 type devicePage struct{ Action, Code, Wrong string }
 
 // deviceForm handles GET /device. It shows the user code form, prefilled from verification_uri_complete. The
-// code is not looked up until the user has signed in (TOK-41).
+// code is not looked up until the user has signed in.
 func (p *pages) deviceForm(x *pageRequest) error { return x.deviceForm(x.form.Get("user_code"), "") }
 
 func (x *pageRequest) deviceForm(typed, errKey string) error {

@@ -129,7 +129,7 @@ type partialLogin struct {
 }
 
 // requireFactorStep checks that the login is waiting for a second factor, and returns that login. If not, it
-// shows the correct page and returns errResponded. This stops users from skipping a step (WEB-09).
+// shows the correct page and returns errResponded. This stops users from skipping a step.
 func (x *pageRequest) requireFactorStep(r *state.AuthorizationRequest) (partialLogin, error) {
 	first, err := x.p.Engine.FirstFactorUser(x.view, r)
 	if err != nil || first != nil {

@@ -14,7 +14,7 @@ import (
 
 // handleLogout handles GET and POST /oauth2/logout (RP-Initiated Logout §2). It ends the browser's session at
 // once if id_token_hint or the portal's ticket matches it. Otherwise it asks for confirmation, so a crafted
-// link cannot sign users out (AUT-29). A request without the session cookie ends no session.
+// link cannot sign users out. A request without the session cookie ends no session.
 func (p *pages) handleLogout(x *pageRequest) error {
 	who, err := x.currentSession()
 	if err != nil {

@@ -89,7 +89,7 @@ func (x *pageRequest) renderForgot(errKey string) error {
 }
 
 // requestReset handles POST /forgot. It looks up no account, so neither the answer nor its time shows whether
-// the account exists (WEB-12).
+// the account exists.
 func (p *pages) requestReset(x *pageRequest) error {
 	login := strings.TrimSpace(x.form.Get("username"))
 	if login == "" {

@@ -2,10 +2,10 @@
 // errors. They are rendered on the server, work without JavaScript and load nothing from other origins.
 //
 // An authorization request in progress (a flow) is carried in a hidden field, sealed and bound to a browser
-// cookie. A form from another site lacks this value and is rejected (WEB-01, AUT-15, AUT-16). Every POST is
+// cookie. A form from another site lacks this value and is rejected. Every POST is
 // also checked against Origin and Sec-Fetch-Site.
 //
-// A POST gets a page or a 303, never a redirect that keeps the method (AUT-18). A successful login or consent
+// A POST gets a page or a 303, never a redirect that keeps the method. A successful login or consent
 // gets a 303, so that Reload and Back do not resend a password. Handlers are safe for concurrent use.
 //
 // Sources: RFC 6749 §4.1, RFC 9700 §4; OpenID Connect Core §3.1.2, RP-Initiated Logout; WCAG 2.2; RFC 8628
@@ -215,7 +215,7 @@ func (x *pageRequest) allowsCrossSitePost() bool {
 	return x.relativePath() == AuthorizePath || x.relativePath() == LogoutPath || x.relativePath() == wso2LogoutPath
 }
 
-// redirectTo sends a 303 redirect, which the browser follows with GET (AUT-18).
+// redirectTo sends a 303 redirect, which the browser follows with GET.
 func (x *pageRequest) redirectTo(to string) {
 	x.Response.Header.Set(fasthttp.HeaderCacheControl, "no-store")
 	x.Response.Header.Set(fasthttp.HeaderReferrerPolicy, "same-origin")
@@ -250,7 +250,7 @@ func (x *pageRequest) handleError(err error) error {
 }
 
 // isUnsafeRedirect reports whether sending f to the client's redirect URI would make the server an open
-// redirector (RFC 9700 §4.11.2; AUT-17). That is so if no administrator has approved the client and the user
+// redirector (RFC 9700 §4.11.2). That is so if no administrator has approved the client and the user
 // has not seen a page yet. prompt=none errors are exempt inside an iframe, after the user has consented, and
 // for self-registered clients.
 func (x *pageRequest) isUnsafeRedirect(f *authorize.Failure) bool {

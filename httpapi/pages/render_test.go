@@ -85,8 +85,7 @@ func renderTestPage(t *testing.T, lang, name string, model any) (string, *fastht
 	return string(x.Response.Body()), x.RequestCtx
 }
 
-// TestPagesEscape checks that pages escape all data, cannot be framed, and load no external code (WEB-02,
-// WEB-03, AUT-10).
+// TestPagesEscape checks that pages escape all data, cannot be framed, and load no external code.
 func TestPagesEscape(t *testing.T) {
 	t.Parallel()
 	for name, model := range testPageModels() {
@@ -162,7 +161,7 @@ func TestCatalogues(t *testing.T) {
 	}
 }
 
-// TestLanguage checks that the selected language always comes from a fixed list (WEB-11).
+// TestLanguage checks that the selected language always comes from a fixed list.
 func TestLanguage(t *testing.T) {
 	t.Parallel()
 	tests := []struct{ locales, accept, want string }{
@@ -216,7 +215,7 @@ func TestAssets(t *testing.T) {
 	}
 }
 
-// TestSameOrigin checks the CSRF protection based on the browser's origin headers (WEB-01).
+// TestSameOrigin checks the CSRF protection based on the browser's origin headers.
 func TestSameOrigin(t *testing.T) {
 	t.Parallel()
 	tests := []struct {

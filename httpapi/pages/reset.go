@@ -15,7 +15,7 @@ const ResetPath = "/reset"
 type passwordSetPage struct{ Account string }
 
 // handleReset handles GET /reset. It redirects at once to replace the link's token with a value bound to this
-// browser, which keeps the token out of Referer and history (WEB-06). Opening the link changes nothing,
+// browser, which keeps the token out of Referer and history. Opening the link changes nothing,
 // because mail scanners may do so.
 func (p *pages) handleReset(x *pageRequest) error {
 	if token := x.form.Get("token"); token != "" {

@@ -209,7 +209,7 @@ func (p *Portal) ensureClient(ctx context.Context, v *state.View, tenant, issuer
 	return err
 }
 
-// safeReturnPath returns its argument if that is a safe redirect path within the portal (WEB-10). Otherwise
+// safeReturnPath returns its argument if that is a safe redirect path within the portal. Otherwise
 // it returns "", which selects the start page.
 func safeReturnPath(to string) string {
 	if !strings.HasPrefix(to, "/") || strings.HasPrefix(to, "//") || len(to) > 512 || strings.Trim(to, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./~%") != "" || strings.Contains(to, "..") {

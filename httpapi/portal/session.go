@@ -27,7 +27,7 @@ const (
 )
 
 // Header marks requests from the portal. Other sites cannot send it, because the server never allows a
-// cross-origin request with cookies (WEB-01).
+// cross-origin request with cookies.
 const Header = "X-Keyraft-Portal"
 
 // session is the content of the portal's encrypted session cookie.
@@ -293,8 +293,7 @@ func (p *Portal) endSession(c *fasthttp.RequestCtx, v *state.View) error {
 	return httpapi.WriteJSON(c, fasthttp.StatusOK, answer)
 }
 
-// cookieName returns the full name of a cookie, with a tenant suffix and, for HTTPS, a security prefix
-// (WEB-04).
+// cookieName returns the full name of a cookie, with a tenant suffix and, for HTTPS, a security prefix.
 func cookieName(c *fasthttp.RequestCtx, name, issuer string) string {
 	if tenant := httpapi.TenantID(c); tenant != tokens.DefaultTenant {
 		name += "-" + tenant

@@ -12,8 +12,7 @@ import (
 	"github.com/keyraft/keyraft/tokens"
 )
 
-// TestSessionsEnd checks that a session expires after 30 idle minutes, and always 12 hours after login
-// (WEB-05).
+// TestSessionsEnd checks that a session expires after 30 idle minutes, and always 12 hours after login.
 func TestSessionsEnd(t *testing.T) {
 	t.Parallel()
 	n := testnode.New(t, testnode.Options{})

@@ -48,8 +48,8 @@ func openDirectory(t *testing.T, s *testpeer.Directory, change func(*directory.C
 	return d
 }
 
-// TestLDP01LDP02LDP03OpenLDAP runs against a real slapd with ten thousand users.
-func TestLDP01LDP02LDP03OpenLDAP(t *testing.T) {
+// TestOpenLDAP runs against a real slapd with ten thousand users.
+func TestOpenLDAP(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
 	s := testpeer.StartLDAP(t, 10_000)
@@ -83,17 +83,17 @@ func TestLDP01LDP02LDP03OpenLDAP(t *testing.T) {
 		user, password string
 		want           error
 	}{
-		"a wrong password":           {"alice", "wrong", directory.ErrRefused},
-		"LDP-02 no password":         {"alice", "", directory.ErrRefused},
-		"LDP-02 a NUL":               {"alice", "\x00", directory.ErrRefused},
-		"LDP-02 a huge password":     {"alice", strings.Repeat("x", 64<<10), directory.ErrRefused},
-		"nobody":                     {"mallory", testPassword, directory.ErrUnknownUser},
-		"LDP-01 everybody":           {"*", testPassword, directory.ErrUnknownUser},
-		"LDP-01 a filter":            {"*)(uid=*))(|(uid=*", testPassword, directory.ErrUnknownUser},
-		"LDP-01 an objectClass":      {"alice)(objectClass=*", testPassword, directory.ErrUnknownUser},
-		"LDP-01 an escaped star":     {`\2a`, testPassword, directory.ErrUnknownUser},
-		"LDP-01 an escaped NUL":      {`alice\00`, testPassword, directory.ErrUnknownUser},
-		"LDP-03 a name that is a DN": {"uid=alice,ou=people," + testpeer.BaseDN, testPassword, directory.ErrUnknownUser},
+		"a wrong password":    {"alice", "wrong", directory.ErrRefused},
+		"no password":         {"alice", "", directory.ErrRefused},
+		"a NUL":               {"alice", "\x00", directory.ErrRefused},
+		"a huge password":     {"alice", strings.Repeat("x", 64<<10), directory.ErrRefused},
+		"nobody":              {"mallory", testPassword, directory.ErrUnknownUser},
+		"everybody":           {"*", testPassword, directory.ErrUnknownUser},
+		"a filter":            {"*)(uid=*))(|(uid=*", testPassword, directory.ErrUnknownUser},
+		"an objectClass":      {"alice)(objectClass=*", testPassword, directory.ErrUnknownUser},
+		"an escaped star":     {`\2a`, testPassword, directory.ErrUnknownUser},
+		"an escaped NUL":      {`alice\00`, testPassword, directory.ErrUnknownUser},
+		"a name that is a DN": {"uid=alice,ou=people," + testpeer.BaseDN, testPassword, directory.ErrUnknownUser},
 	} {
 		if e, err := d.VerifyPassword(ctx, c.user, c.password); !errors.Is(err, c.want) || e != nil {
 			t.Errorf("%s: %v, %v; want %v", name, e, err, c.want)
@@ -104,17 +104,17 @@ func TestLDP01LDP02LDP03OpenLDAP(t *testing.T) {
 	s.ApplyLDIF(t, "dn: uid="+eve+",ou=people,"+testpeer.BaseDN+"\nchangetype: add\nobjectClass: inetOrgPerson\nuid: "+eve+"\ncn: Eve\nsn: Eve\nuserPassword: "+testPassword+
 		"\n\ndn: cn=lonely,ou=groups,"+testpeer.BaseDN+"\nchangetype: add\nobjectClass: groupOfNames\ncn: lonely\nmember: uid="+eve+",ou=people,"+testpeer.BaseDN+"\n")
 	if e, err := d.VerifyPassword(ctx, eve, testPassword); err != nil || len(e.Groups) != 1 || e.Groups[0].Name != "lonely" {
-		t.Errorf("LDP-01 somebody whose DN is a filter: %+v, %v", e, err)
+		t.Errorf("somebody whose DN is a filter: %+v, %v", e, err)
 	}
 	s.ApplyLDIF(t, "dn: uid=bob,ou=people,"+testpeer.BaseDN+"\nchangetype: modify\nreplace: mail\nmail: alice@example.com\n")
 	if _, err := d.VerifyPassword(ctx, "alice@example.com", testPassword); !errors.Is(err, directory.ErrUnknownUser) {
-		t.Errorf("LDP-03 an address that two people have: %v", err)
+		t.Errorf("an address that two people have: %v", err)
 	}
 	if _, err := openDirectory(t, s, func(c *directory.Config) { c.UserFilter = "(employeeType=chief)" }).VerifyPassword(ctx, "alice", testPassword); !errors.Is(err, directory.ErrUnknownUser) {
 		t.Errorf("somebody whom the filter keeps out: %v", err)
 	}
 	if _, err := openDirectory(t, s, func(c *directory.Config) { c.UserBase = "ou=groups," + testpeer.BaseDN }).VerifyPassword(ctx, "alice", testPassword); !errors.Is(err, directory.ErrUnknownUser) {
-		t.Errorf("LDP-03 somebody outside of the base: %v", err)
+		t.Errorf("somebody outside of the base: %v", err)
 	}
 	if _, err := openDirectory(t, s, func(c *directory.Config) { c.URLs, c.StartTLS = []string{s.URL}, true }).VerifyPassword(ctx, "alice", testPassword); err != nil {
 		t.Errorf("StartTLS: %v", err)
@@ -155,9 +155,8 @@ func TestServersThatFail(t *testing.T) {
 	login("one is back")
 }
 
-// TestLDP04Certificates checks that no password is sent to a server whose certificate does not verify
-// (LDP-04).
-func TestLDP04Certificates(t *testing.T) {
+// TestCertificates checks that no password is sent to a server whose certificate does not verify.
+func TestCertificates(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
 	s := testpeer.StartLDAP(t, 0)
@@ -180,9 +179,9 @@ func TestLDP04Certificates(t *testing.T) {
 	}
 }
 
-// TestLDP05HostileServers checks that calls to a malicious or hanging server return in time, and fail
-// immediately when capacity is exhausted (LDP-05, O8).
-func TestLDP05HostileServers(t *testing.T) {
+// TestHostileServers checks that calls to a malicious or hanging server return in time, and fail
+// immediately when capacity is exhausted.
+func TestHostileServers(t *testing.T) {
 	t.Parallel()
 	for name, serve := range map[string]func(net.Conn){
 		"one that says nothing": func(c net.Conn) { _, _ = io.Copy(io.Discard, c) },
@@ -249,8 +248,7 @@ func TestSID(t *testing.T) {
 	}
 }
 
-// FuzzFilters checks that user input cannot change the filter's structure and appears only as the name
-// (LDP-01).
+// FuzzFilters checks that user input cannot change the filter's structure and appears only as the name.
 func FuzzFilters(f *testing.F) {
 	for _, seed := range []string{"alice", "*", "*)(uid=*))(|(uid=*", `\00`, `\2a`, ")(objectClass=*", "\x00", "ä", "\xff", `\`} {
 		f.Add(seed)

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// MaxGroups is the maximum number of groups per user (LDP-05). A user with more groups is refused, because
+	// MaxGroups is the maximum number of groups per user. A user with more groups is refused, because
 	// a missing group could be one that denies access.
 	MaxGroups = 5000
 	// membersPerFilter is the number of members in one group search filter.
@@ -60,7 +60,7 @@ func (d *Directory) resolveGroups(ctx context.Context, user *ldap.Entry, nesting
 }
 
 // memberFilter returns the filter items that match a group with the member dn. It escapes dn even though dn
-// comes from the directory (LDP-01).
+// comes from the directory.
 func (d *Directory) memberFilter(dn string) string {
 	var out string
 	for _, attribute := range d.members {

@@ -22,7 +22,7 @@ const (
 	// minBackoff and maxBackoff limit how long a failed server is skipped.
 	minBackoff = 500 * time.Millisecond
 	maxBackoff = 10 * time.Second
-	// responseLimit is the maximum number of bytes read in response to one request (LDP-05).
+	// responseLimit is the maximum number of bytes read in response to one request.
 	responseLimit = 8 << 20
 )
 

@@ -96,7 +96,7 @@ func TestMISSE2MISSE8OpenLDAP(t *testing.T) {
 	}
 
 	setAttributes(t, s, "bob", policy("reset", "pwdMustChange: TRUE\n"), "pwdReset: TRUE")
-	expectLogin(t, d, "MISS-E2 pwdReset", "bob", testPassword, directory.ErrMustChange)
+	expectLogin(t, d, "pwdReset", "bob", testPassword, directory.ErrMustChange)
 	expectLogin(t, d, "pwdReset and a wrong password", "bob", "wrong", directory.ErrRefused)
 	expectLogin(t, d, "the next user on the same connection", "alice", testPassword, nil)
 	expectReport(t, d, "bob", "false password of bob: the password has expired or was reset")
@@ -135,15 +135,15 @@ func TestMISSE2MISSE8OpenLDAP(t *testing.T) {
 	} {
 		setAttributes(t, s, "alice", line)
 		if _, err := d.ByID(t.Context(), alice.ID); !errors.Is(err, want) {
-			t.Errorf("MISS-E8 a refresh with %s: %v, want %v", line, err, want)
+			t.Errorf("a refresh with %s: %v, want %v", line, err, want)
 		}
 		name, _, _ := strings.Cut(line, ":")
 		setAttributes(t, s, "alice", name)
 	}
 }
 
-// TestMISSE2MISSE8DS389 checks users, groups and password policies in a real 389 Directory Server.
-func TestMISSE2MISSE8DS389(t *testing.T) {
+// TestDS389 checks users, groups and password policies in a real 389 Directory Server.
+func TestDS389(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
 	s := testpeer.StartDS389(t)
@@ -165,7 +165,7 @@ func TestMISSE2MISSE8DS389(t *testing.T) {
 	}
 	configure("passwordMustChange", "on")
 	setAttributes(t, s, "bob", "userPassword: initial password")
-	expectLogin(t, d, "MISS-E2 a password from the administrator", "bob", "initial password", directory.ErrMustChange)
+	expectLogin(t, d, "a password from the administrator", "bob", "initial password", directory.ErrMustChange)
 	expectLogin(t, d, "a wrong guess", "bob", "wrong", directory.ErrRefused)
 	expectLogin(t, d, "the next user on the same connection", "alice", testPassword, nil)
 
@@ -209,7 +209,7 @@ objectClasses: ( 2.16.840.1.113730.3.8.4.4 NAME 'ipaUserGroup' SUP groupOfNames 
 	}
 	expectLogin(t, d, "an entry like those below cn=compat", "alice", testPassword, directory.ErrUnknownUser)
 	setAttributes(t, s, "ada", "krbPasswordExpiration: "+ldapTime(-time.Minute))
-	expectLogin(t, d, "MISS-E2 a password from the administrator", "ada", testPassword, directory.ErrMustChange)
+	expectLogin(t, d, "a password from the administrator", "ada", testPassword, directory.ErrMustChange)
 	expectLogin(t, d, "a wrong guess", "ada", "wrong", directory.ErrRefused)
 	setAttributes(t, s, "ada", "krbPrincipalExpiration: "+ldapTime(-time.Minute))
 	if _, err := d.ByID(t.Context(), "5f1c"); !errors.Is(err, directory.ErrRefused) {
@@ -217,8 +217,8 @@ objectClasses: ( 2.16.840.1.113730.3.8.4.4 NAME 'ipaUserGroup' SUP groupOfNames 
 	}
 }
 
-// TestMISSE9BinaryValues checks the text forms of binary attributes (MISS-E9).
-func TestMISSE9BinaryValues(t *testing.T) {
+// TestBinaryValues checks the text forms of binary attributes.
+func TestBinaryValues(t *testing.T) {
 	t.Parallel()
 	const guid = "\xae\x4f\x1d\xf8\xec\x7d\xd0\x11\xa7\x65\x00\xa0\xc9\x1e\x6b\xf6"
 	for _, row := range []struct{ attribute, raw, want string }{

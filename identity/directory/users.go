@@ -18,10 +18,10 @@ import (
 const maxPassword = 1024
 
 // VerifyPassword authenticates a user by name and password and returns their entry. It also performs a bind
-// for an unknown name, to hide timing (WEB-12). It returns ErrMustChange only for the right password.
+// for an unknown name, to hide timing. It returns ErrMustChange only for the right password.
 // Other errors: ErrUnknownUser, ErrRefused, ErrTooManyGroups, ErrUnavailable, ErrBusy.
 func (d *Directory) VerifyPassword(ctx context.Context, name, password string) (*Entry, error) {
-	// A bind without a password is anonymous and would succeed (RFC 4513 §5.1.2; LDP-02).
+	// A bind without a password is anonymous and would succeed (RFC 4513 §5.1.2).
 	if password == "" || len(password) > maxPassword || strings.ContainsRune(password, 0) {
 		return nil, fmt.Errorf("%w: the password is empty or malformed", ErrRefused)
 	}
@@ -156,7 +156,7 @@ func escapeBytes(raw []byte) string {
 	return out.String()
 }
 
-// nameFilter returns an escaped filter that matches name in any login attribute (LDP-01).
+// nameFilter returns an escaped filter that matches name in any login attribute.
 func (d *Directory) nameFilter(name string) string {
 	var out strings.Builder
 	out.WriteString("(|")
@@ -167,8 +167,7 @@ func (d *Directory) nameFilter(name string) string {
 	return out.String()
 }
 
-// findUser returns the single user entry that matches filter. No match or several matches give ErrUnknownUser
-// (LDP-03).
+// findUser returns the single user entry that matches filter. No match or several matches give ErrUnknownUser.
 func (d *Directory) findUser(ctx context.Context, filter string) (*ldap.Entry, error) {
 	var found *ldap.Entry
 	err := d.do(ctx, search, func(c *conn, deadline time.Time) error {

@@ -121,7 +121,7 @@ func linkID(provider, subject string) string {
 }
 
 // LinkAccount links an external account to user so they can sign in with it. The user must have requested the
-// link and freshly authenticated at the provider (LDP-07).
+// link and freshly authenticated at the provider.
 func (l *Broker) LinkAccount(ctx context.Context, user *state.User, a *ExternalLogin) error {
 	if a.Link == "" || a.Link != user.GetId() {
 		return errLoginState

@@ -179,8 +179,7 @@ func randomToken() string {
 	return base64.RawURLEncoding.EncodeToString(raw[:])
 }
 
-// errLoginState is the single error for a provider callback that is forged, expired or from another browser
-// (AUT-16, SAM-18).
+// errLoginState is the single error for a provider callback that is forged, expired or from another browser.
 var errLoginState = oauth.InvalidRequest.With("this login was not begun in this browser, has been used, or has taken too long; start again at the application")
 
 // openLoginState decrypts value, the state that the browser kept during a login at an external provider. id
@@ -196,7 +195,7 @@ func (l *Broker) openLoginState(v *state.View, tenant, value, id string) (*login
 		return nil, errLoginState
 	}
 	p, ok := v.IdentityProviderByID(tenant, k.Provider)
-	if !ok || p.GetDisabled() { // changed during the login (SAM-16)
+	if !ok || p.GetDisabled() { // changed during the login
 		return nil, errLoginState
 	}
 	k.provider = p

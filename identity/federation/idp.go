@@ -120,7 +120,7 @@ func findServiceProvider(v *state.View, tenant, entity string, now int64) (*saml
 }
 
 // ParseSSORequest parses and validates an AuthnRequest. The response address must be listed in the
-// application's metadata (SAM-21).
+// application's metadata.
 func (l *Broker) ParseSSORequest(v *state.View, tenant string, m *Message) (*SSORequest, error) {
 	now := l.nowSeconds(v)
 	r, err := m.verifyRequest(func(issuer string) (*signingPolicy, error) {
@@ -274,5 +274,5 @@ func sessionIndex(s *state.Session, entity string) string {
 	return pairwiseID("session", s.GetId(), entity)
 }
 
-// errNoLogout is the error for a logout request that does not match this browser's session (SAM-20).
+// errNoLogout is the error for a logout request that does not match this browser's session.
 var errNoLogout = oauth.InvalidRequest.With("this logout request matches no session of this browser; it must be signed and identify the user and the session")

@@ -49,7 +49,7 @@ type LogoutRequest struct {
 }
 
 // ParseLogoutRequest verifies a signed SAML LogoutRequest from an application or provider. An application's
-// request must match the session s (SAM-20). It does not end any session.
+// request must match the session s. It does not end any session.
 func (l *Broker) ParseLogoutRequest(ctx context.Context, v *state.View, tenant string, m *Message, s *state.Session) (*LogoutRequest, error) {
 	now := l.nowSeconds(v)
 	var back []saml.Endpoint

@@ -72,8 +72,7 @@ func (l *Broker) beginSAMLLogin(ctx context.Context, v *state.View, p *state.Ide
 	return &Redirect{URL: at.Location, Form: postFields("SAMLRequest", data, k.ID)}, err
 }
 
-// FinishSAMLLogin verifies a provider's SAML response, marks its assertion as used and returns the login
-// (SAM-17, SAM-18). value is the browser's encrypted login state; relay is the RelayState.
+// FinishSAMLLogin verifies a provider's SAML response, marks its assertion as used and returns the login. value is the browser's encrypted login state; relay is the RelayState.
 func (l *Broker) FinishSAMLLogin(ctx context.Context, v *state.View, tenant, value, relay, response string) (*ExternalLogin, error) {
 	k, err := l.openLoginState(v, tenant, value, relay)
 	if err != nil {

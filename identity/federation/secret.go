@@ -26,7 +26,7 @@ func secretDestination(p *state.IdentityProvider, tokenEndpoint string) destinat
 }
 
 // SetClientSecret encrypts the client secret and stores it in the identity provider p. The secret can then be
-// sent only to this provider's server (MISS-P6). old is the previous record, or nil. An empty secret keeps
+// sent only to this provider's server. old is the previous record, or nil. An empty secret keeps
 // the secret of old, but gives a *FieldError if the issuer has changed.
 func (l *Broker) SetClientSecret(ctx context.Context, v *state.View, old, p *state.IdentityProvider, secret string) error {
 	kept := old.GetClientSecret()

@@ -6,9 +6,9 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// TestMISSP9SignedIn checks how a provider's authentication time maps to the local clock, and whether it
-// counts as part of this login (MISS-P9).
-func TestMISSP9SignedIn(t *testing.T) {
+// TestSignedIn checks how a provider's authentication time maps to the local clock, and whether it
+// counts as part of this login.
+func TestSignedIn(t *testing.T) {
 	t.Parallel()
 	const now, left = 1_800_000_000, 1_800_000_000 - 30
 	for name, c := range map[string]struct {

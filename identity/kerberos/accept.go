@@ -71,7 +71,7 @@ func (s *Service) open(message []byte, now time.Time) (t *Ticket, err error) {
 }
 
 // checkForeignDomain checks that the PAC of a client from a trusted realm has that realm's configured domain
-// SID. This stops a realm from impersonating another domain's users (KRB-04).
+// SID. This stops a realm from impersonating another domain's users.
 func (s *Service) checkForeignDomain(t *Ticket) error {
 	domain := ""
 	if t.PAC != nil {
@@ -140,7 +140,7 @@ func (s *Service) verifyPAC(part *messages.EncTicketPart, key *Key) (*PAC, error
 	}
 	p, err := readPAC(data, func(kind int32, sum, signed []byte) bool {
 		e, err := crypto.GetChksumEtype(kind)
-		// The checksum type must match the key type, so a weaker type cannot be used (KRB-04).
+		// The checksum type must match the key type, so a weaker type cannot be used.
 		return err == nil && e.GetETypeID() == key.Type && e.VerifyChecksum(key.Value, signed, sum, pacUsage)
 	})
 	if err != nil {

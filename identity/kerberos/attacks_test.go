@@ -30,9 +30,9 @@ func assertErrorContains(t *testing.T, name, want string, err error) {
 	}
 }
 
-// TestKRB03NamesThatAreNoPersons checks that principal names with an embedded realm or several components are
+// TestNamesThatAreNoPersons checks that principal names with an embedded realm or several components are
 // rejected.
-func TestKRB03NamesThatAreNoPersons(t *testing.T) {
+func TestNamesThatAreNoPersons(t *testing.T) {
 	t.Parallel()
 	s, svc, now := newTestService(t)
 	for _, name := range []string{"bob/admin", "bob@EVIL.COM", "DESK17$", "bob\x00", `CORP\bob`, "", strings.Repeat("b", 300)} {
@@ -41,9 +41,9 @@ func TestKRB03NamesThatAreNoPersons(t *testing.T) {
 	}
 }
 
-// TestKRB03Trusts checks that users of another realm are accepted, under their full name, only if it and all
+// TestTrusts checks that users of another realm are accepted, under their full name, only if it and all
 // transited realms are trusted.
-func TestKRB03Trusts(t *testing.T) {
+func TestTrusts(t *testing.T) {
 	t.Parallel()
 	s, svc, now := newTestService(t)
 	guest := mustDecodeToken(t, svc.TokenOf(t, "SALES.COM", "bob", now))
@@ -67,7 +67,7 @@ func TestKRB03Trusts(t *testing.T) {
 		{"SALES.COM", "MID.COM,EVIL.COM", "depends on \"EVIL.COM\""},
 		{"SALES.COM", ",", "does not say"},
 		{svc.Realm, "", ""},
-		{svc.Realm, "MID.COM", "of a client of this realm"}, // KRB-03: another realm asserts a local user
+		{svc.Realm, "MID.COM", "of a client of this realm"}, // another realm asserts a local user
 	} {
 		switch err := s.CheckTrust(c.client, c.transited); {
 		case c.want != "":
@@ -78,11 +78,11 @@ func TestKRB03Trusts(t *testing.T) {
 	}
 	s.Trusted["SALES.COM"] = "S-1-5-21-1-2-3"
 	_, err = s.Accept(guest, now)
-	assertErrorContains(t, "KRB-04 a domain whose ticket has no PAC", "compare them", err)
+	assertErrorContains(t, "a domain whose ticket has no PAC", "compare them", err)
 }
 
-// TestKRB03Paths tests the examples of RFC 4120 §3.3.3.2 and invalid transit paths.
-func TestKRB03Paths(t *testing.T) {
+// TestPaths tests the examples of RFC 4120 §3.3.3.2 and invalid transit paths.
+func TestPaths(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ transited, client, want string }{
 		{"", "A.COM", ""},
@@ -102,9 +102,9 @@ func TestKRB03Paths(t *testing.T) {
 	}
 }
 
-// TestKRB07OldAndEarly checks that RC4 is rejected with a specific error even if a key exists, as is a ticket
+// TestOldAndEarly checks that RC4 is rejected with a specific error even if a key exists, as is a ticket
 // that is not yet valid.
-func TestKRB07OldAndEarly(t *testing.T) {
+func TestOldAndEarly(t *testing.T) {
 	t.Parallel()
 	s, svc, now := newTestService(t)
 	message, err := kerberos.Unwrap(mustDecodeToken(t, svc.Token(t, "alice", now)))
@@ -129,8 +129,8 @@ func TestKRB07OldAndEarly(t *testing.T) {
 	}
 }
 
-// TestKRB08Negotiation checks that only an initial SPNEGO message that lists Kerberos first is accepted.
-func TestKRB08Negotiation(t *testing.T) {
+// TestNegotiation checks that only an initial SPNEGO message that lists Kerberos first is accepted.
+func TestNegotiation(t *testing.T) {
 	t.Parallel()
 	s, svc, now := newTestService(t)
 	good := mustDecodeToken(t, svc.Token(t, "alice", now)) // Kerberos alone

@@ -12,7 +12,7 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 )
 
-// FuzzTokens checks that any token is rejected or authenticates the user of the seed ticket (KRB-05, KRB-08).
+// FuzzTokens checks that any token is rejected or authenticates the user of the seed ticket.
 func FuzzTokens(f *testing.F) {
 	svc, now := testpeer.NewService(f, "HTTP/localhost"), time.Unix(1_800_000_000, 0)
 	keys, err := kerberos.ReadKeytab(svc.Keytab)
@@ -49,7 +49,7 @@ func FuzzTokens(f *testing.F) {
 	})
 }
 
-// FuzzPAC fuzzes the PAC parser, seeded with a real domain controller's PAC (KRB-04, KRB-05).
+// FuzzPAC fuzzes the PAC parser, seeded with a real domain controller's PAC.
 func FuzzPAC(f *testing.F) {
 	seed, err := os.ReadFile("testdata/samba.pac")
 	if err != nil {
@@ -68,7 +68,7 @@ func FuzzPAC(f *testing.F) {
 }
 
 // FuzzPaths checks that parsing a transit path terminates, and that the result omits the client and service
-// realms (KRB-03).
+// realms.
 func FuzzPaths(f *testing.F) {
 	for _, seed := range []string{"", ",", "EDU,MIT.,ATHENA.,WASHINGTON.EDU,CS.", `A\,B\`, ",EDU", "COM,", ".,.,."} {
 		f.Add(seed, "A.COM", "LOGIN.EXAMPLE.COM")

@@ -31,8 +31,8 @@ func mustDecodeToken(t *testing.T, token string) []byte {
 	return raw
 }
 
-// TestKRB02KRB05KRB06KRB07TicketsOfMIT validates tickets from a real MIT KDC, as curl sends them.
-func TestKRB02KRB05KRB06KRB07TicketsOfMIT(t *testing.T) {
+// TestTicketsOfMIT validates tickets from a real MIT KDC, as curl sends them.
+func TestTicketsOfMIT(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
 	k := testpeer.StartKDC(t, "")
@@ -46,7 +46,7 @@ func TestKRB02KRB05KRB06KRB07TicketsOfMIT(t *testing.T) {
 		t.Fatalf("%+v, %v", got, err)
 	}
 	if got.PAC != nil || got.NoPAC.String() != "its PAC names no groups" {
-		t.Errorf("KRB-06: a PAC of MIT's gives %v, %q", got.PAC, got.NoPAC)
+		t.Errorf("a PAC of MIT's gives %v, %q", got.PAC, got.NoPAC)
 	}
 	if next, err := s.Accept(mustDecodeToken(t, k.Token(t)), now); err != nil || next.ID == got.ID {
 		t.Errorf("another authenticator: %+v, %v", next, err)
@@ -61,28 +61,28 @@ func TestKRB02KRB05KRB06KRB07TicketsOfMIT(t *testing.T) {
 	}
 	other := *s
 	other.Names = []string{"cifs/localhost"}
-	refuses("KRB-02 another service", "settings don't name", other, now)
+	refuses("another service", "settings don't name", other, now)
 	other = *s
 	other.Realm = "OTHER.COM"
-	refuses("KRB-02 another realm", "is from the realm", other, now)
-	refuses("KRB-07 a clock behind", "clock", *s, got.Made.Add(-kerberos.DefaultSkew-time.Second))
-	refuses("KRB-07 a clock ahead", "clock", *s, got.Made.Add(kerberos.DefaultSkew+time.Second))
-	refuses("KRB-07 an expired ticket", "expired", *s, now.Add(15*time.Minute+time.Minute))
+	refuses("another realm", "is from the realm", other, now)
+	refuses("a clock behind", "clock", *s, got.Made.Add(-kerberos.DefaultSkew-time.Second))
+	refuses("a clock ahead", "clock", *s, got.Made.Add(kerberos.DefaultSkew+time.Second))
+	refuses("an expired ticket", "expired", *s, now.Add(15*time.Minute+time.Minute))
 	for _, at := range []time.Duration{-kerberos.DefaultSkew, kerberos.DefaultSkew} {
 		if _, err := s.Accept(token, got.Made.Add(at)); err != nil {
-			t.Errorf("KRB-07 just within the skew, %s: %v", at, err)
+			t.Errorf("just within the skew, %s: %v", at, err)
 		}
 	}
 	// After a key change, older tickets need the old keys.
 	other = *s
 	other.Keys = mustReadKeytab(t, k.ExportKeytab(t, "HTTP/localhost"))
-	refuses("KRB-02 a version that the keytab has not", "export it anew", other, now)
+	refuses("a version that the keytab has not", "export it anew", other, now)
 	both := *s
 	both.Keys = slices.Concat(other.Keys, s.Keys)
 	if _, err := both.Accept(token, now); err != nil {
 		t.Errorf("with both versions: %v", err)
 	}
-	for i := range token { // KRB-05: a modified ticket is rejected or identifies the same user
+	for i := range token { // a modified ticket is rejected or identifies the same user
 		changed := slices.Clone(token)
 		changed[i] ^= 0x41
 		if got, err := s.Accept(changed, now); err == nil && got.Name != "alice" {
@@ -91,8 +91,8 @@ func TestKRB02KRB05KRB06KRB07TicketsOfMIT(t *testing.T) {
 	}
 }
 
-// TestKRB10Keytabs checks that invalid keytabs are rejected (KRB-10).
-func TestKRB10Keytabs(t *testing.T) {
+// TestKeytabs checks that invalid keytabs are rejected.
+func TestKeytabs(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ data, want string }{
 		"nothing":          {"", "format"},
@@ -120,9 +120,9 @@ func FuzzKeytab(f *testing.F) {
 	})
 }
 
-// TestKRB04TicketsOfActiveDirectory validates tickets from a Samba domain controller and reads the groups
+// TestTicketsOfActiveDirectory validates tickets from a Samba domain controller and reads the groups
 // from their PAC.
-func TestKRB04TicketsOfActiveDirectory(t *testing.T) {
+func TestTicketsOfActiveDirectory(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
 	d := testpeer.StartSamba(t)
@@ -142,7 +142,7 @@ func TestKRB04TicketsOfActiveDirectory(t *testing.T) {
 	}
 	testForgedPACs(t, s, message)
 	testCrossRealmPAC(t, *s, message, d.SID)
-	s.Domain = "S-1-5-21-1-2-3" // KRB-04: another domain's groups count
+	s.Domain = "S-1-5-21-1-2-3" // another domain's groups count
 	if got, err = s.Accept(token, time.Now()); err != nil || len(got.PAC.Groups) != 0 {
 		t.Errorf("groups of another domain count: %+v, %v", got, err)
 	}

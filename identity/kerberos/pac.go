@@ -19,7 +19,7 @@ type PAC struct {
 	authTime time.Time
 }
 
-// filterGroups drops groups outside the given domain, because other administrators control them (KRB-04).
+// filterGroups drops groups outside the given domain, because other administrators control them.
 func (p *PAC) filterGroups(domain string) {
 	if domain == "" {
 		domain = p.Domain

@@ -71,7 +71,7 @@ func pacBuffer(pac []byte, kind uint32) []byte {
 	return nil
 }
 
-// testForgedPACs checks that groups come only from a PAC that the domain created for this ticket (KRB-04).
+// testForgedPACs checks that groups come only from a PAC that the domain created for this ticket.
 func testForgedPACs(t *testing.T, s *kerberos.Service, message []byte) {
 	t.Helper()
 	version := s.Keys[0]
@@ -97,7 +97,7 @@ func testForgedPACs(t *testing.T, s *kerberos.Service, message []byte) {
 	} {
 		got, err := s.Open(forgePAC(t, message, version, c.sign, c.change), time.Now())
 		if err != nil || got.PAC != nil || !strings.Contains(got.NoPAC.String(), c.want) {
-			t.Errorf("KRB-04 %s: %+v, %v", c.name, got, err)
+			t.Errorf("%s: %+v, %v", c.name, got, err)
 		}
 	}
 }
@@ -134,7 +134,7 @@ func withClientRealm(t *testing.T, message []byte, k kerberos.Key, from, to stri
 }
 
 // testCrossRealmPAC checks that a trusted realm's PAC can assert only users and groups of its configured
-// domain (KRB-04).
+// domain.
 func testCrossRealmPAC(t *testing.T, s kerberos.Service, message []byte, domain string) {
 	t.Helper()
 	guest := "X" + s.Realm[1:]

@@ -61,7 +61,7 @@ func (d *Domain) Verify(ctx context.Context, tenant string, c *Challenge, a *Res
 
 // requestSessionKey has the domain verify the response and returns the user session key.
 func (d *Domain) requestSessionKey(ctx context.Context, tenant string, nonce [8]byte, a *Response) ([]byte, error) {
-	encoded := base64.StdEncoding.EncodeToString // so that a name cannot inject a line (NTL-05)
+	encoded := base64.StdEncoding.EncodeToString // so that a name cannot inject a line
 	output, err := d.run(ctx, tenant, fmt.Sprintf("LANMAN-Challenge: %x\nNT-Response: %x\nNT-Domain:: %s\nUsername:: %s\nRequest-User-Session-Key: Yes\n.\n",
 		nonce, a.response, encoded([]byte(a.Domain)), encoded([]byte(a.User))))
 	if err != nil {

@@ -46,13 +46,12 @@ func TestAnswersOfSamba(t *testing.T) {
 	}
 	_, old := runSambaHandshake(t, "client ntlmv2 auth=no")
 	if _, err := ntlm.ReadResponse(old); err == nil || !strings.Contains(err.Error(), "NTLMv1") {
-		t.Errorf("NTL-02: %v", err)
+		t.Errorf("%v", err)
 	}
 }
 
-// TestNTL05HelpersThatFail checks that a faulty helper gives a timely error and never authenticates a user
-// (NTL-05).
-func TestNTL05HelpersThatFail(t *testing.T) {
+// TestHelpersThatFail checks that a faulty helper gives a timely error and never authenticates a user.
+func TestHelpersThatFail(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
 	c, answer := runSambaHandshake(t)
@@ -94,8 +93,7 @@ func TestNTL05HelpersThatFail(t *testing.T) {
 	}
 }
 
-// FuzzMessages checks that parsing never panics, and that parsed names allow no line or directory injection
-// (NTL-04).
+// FuzzMessages checks that parsing never panics, and that parsed names allow no line or directory injection.
 func FuzzMessages(f *testing.F) {
 	first := mustDecodeBase64(f, "TlRMTVNTUAABAAAABYIIYgAAAAAoAAAAAAAAACgAAAAGAQAAAAAADw==")
 	third := mustDecodeBase64(f, "TlRMTVNTUAADAAAAGAAYAFgAAACkAKQAcAAAAAYABgAUAQAACgAKABoBAAAAAAAAJAEAABAAEAAkAQAABYIIYgYBAAAAAAAPCt1ySSurrvlvnsks2j+2FgAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAALzMIcePeu46PDKf526qqhcBAQAAAAAAAPiIcwoXkt0BaU7eiXfVnn8AAAAAAgAGAEwAQQBCAAEABgBEAEMAMQAEAAAAAwAEAHYAbQAHAAgA+IhzCheS3QEIADAAMAAAAAAAAAAAAAAAAAAAAOfUEGLHg7UCObSSNmUhOQU1l0Wh2vuiI3I/CaXosuCsCgAQAAAAAAAAAAAAAAAAAAAAAAAAAAAATABBAEIAYQBsAGkAYwBlABrsnrgc1KgP4Z5S8bI19xA=")

@@ -82,7 +82,7 @@ func readAssertion(e *etree.Element) (*Assertion, error) {
 }
 
 // checkElementOrder rejects child elements that the assertion schema does not allow or that are out of order.
-// Libraries could interpret them differently (SAM-02).
+// Libraries could interpret them differently.
 func checkElementOrder(e *etree.Element) error {
 	const statement = 6 // statements may repeat
 	places := map[string]int{

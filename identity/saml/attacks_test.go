@@ -46,9 +46,9 @@ func withNewRootID(xml string) string {
 	return strings.Replace(xml, idPart.FindString(xml), ` ID="_evil"`, 1)
 }
 
-// TestSAM01SAM02SAM03SAM04SAM09Wrapping tries the eight signature wrapping attacks of "On Breaking SAML" and
-// variants, each with an unsigned assertion for admin (SAM-01 to SAM-04, SAM-09).
-func TestSAM01SAM02SAM03SAM04SAM09Wrapping(t *testing.T) {
+// TestWrapping tries the eight signature wrapping attacks of "On Breaking SAML" and
+// variants, each with an unsigned assertion for admin.
+func TestWrapping(t *testing.T) {
 	t.Parallel()
 	p := splitResponse(t)
 	if _, err := verifyMessage([]byte(p.response), expect()); err != nil {
@@ -79,16 +79,16 @@ func TestSAM01SAM02SAM03SAM04SAM09Wrapping(t *testing.T) {
 		"XSW6 the honest one in the signature of the evil one":         p.head + after(p.evil, strings.Replace(p.signature, "</ds:Signature>", p.unsigned+"</ds:Signature>", 1)) + p.tail,
 		"XSW7 an evil assertion in Extensions":                         strings.Replace(p.response, "<samlp:Status>", "<samlp:Extensions>"+p.evil+"</samlp:Extensions><samlp:Status>", 1),
 		"XSW8 the honest assertion in an Object of the signature":      p.head + after(p.evil, inSignature(p.unsigned)) + p.tail,
-		"SAM-03 the honest one in Advice":                              p.head + within(withNewRootID(p.evil), "<saml:Advice>"+p.assertion+"</saml:Advice>") + p.tail,
-		"SAM-02 one ID twice":                                          p.head + strings.Replace(p.assertion, "<saml:Subject>", `<saml:Subject ID="`+strings.Split(idPart.FindString(p.assertion), `"`)[1]+`">`, 1) + p.tail,
-		"SAM-02 an ID with a prefix":                                   strings.Replace(p.response, "<saml:Assertion ", `<saml:Assertion saml:ID="_x" `, 1),
-		"SAM-04 two signatures":                                        strings.Replace(p.response, p.signature, p.signature+p.signature, 1),
-		"SAM-09 the assertion replaced":                                p.head + after(p.evil, p.signature) + p.tail,
-		"SAM-09 no signature":                                          p.head + p.evil + p.tail,
-		"SAM-09 an empty signature":                                    p.head + after(p.evil, `<ds:Signature xmlns:ds="http://www.w3.org/2000/09/xmldsig#"/>`) + p.tail,
-		"SAM-09 a signed response with another assertion":              strings.Replace(signed, p.assertionOf(signed), p.evil, 1),
-		"SAM-16 a response of another issuer":                          strings.Replace(p.response, ">"+idp+"<", ">https://other.example<", 1),
-		"SAM-22 SAML 1.1":                                              strings.ReplaceAll(p.assertion, `Version="2.0"`, `MajorVersion="1"`),
+		"the honest one in Advice":                                     p.head + within(withNewRootID(p.evil), "<saml:Advice>"+p.assertion+"</saml:Advice>") + p.tail,
+		"one ID twice":                                                 p.head + strings.Replace(p.assertion, "<saml:Subject>", `<saml:Subject ID="`+strings.Split(idPart.FindString(p.assertion), `"`)[1]+`">`, 1) + p.tail,
+		"an ID with a prefix":                                          strings.Replace(p.response, "<saml:Assertion ", `<saml:Assertion saml:ID="_x" `, 1),
+		"two signatures":                                               strings.Replace(p.response, p.signature, p.signature+p.signature, 1),
+		"the assertion replaced":                                       p.head + after(p.evil, p.signature) + p.tail,
+		"no signature":                                                 p.head + p.evil + p.tail,
+		"an empty signature":                                           p.head + after(p.evil, `<ds:Signature xmlns:ds="http://www.w3.org/2000/09/xmldsig#"/>`) + p.tail,
+		"a signed response with another assertion":                     strings.Replace(signed, p.assertionOf(signed), p.evil, 1),
+		"a response of another issuer":                                 strings.Replace(p.response, ">"+idp+"<", ">https://other.example<", 1),
+		"SAML 1.1":                                                     strings.ReplaceAll(p.assertion, `Version="2.0"`, `MajorVersion="1"`),
 	}
 	for name, xml := range rows {
 		if a, err := verifyMessage([]byte(xml), expect()); err == nil {
@@ -99,28 +99,27 @@ func TestSAM01SAM02SAM03SAM04SAM09Wrapping(t *testing.T) {
 
 func (responseParts) assertionOf(response string) string { return assertionPart.FindString(response) }
 
-// TestSAM04SAM05SAM11Signatures tests signatures with a wrong reference, transform or algorithm (SAM-04,
-// SAM-05, SAM-11). Each change also invalidates the signature value, so the test matches the specific error
+// TestSignatures tests signatures with a wrong reference, transform or algorithm. Each change also invalidates the signature value, so the test matches the specific error
 // message.
-func TestSAM04SAM05SAM11Signatures(t *testing.T) {
+func TestSignatures(t *testing.T) {
 	t.Parallel()
 	p := splitResponse(t)
 	const enveloped = `<ds:Transform Algorithm="http://www.w3.org/2000/09/xmldsig#enveloped-signature"></ds:Transform>`
 	reference := regexp.MustCompile(`<ds:Reference .*</ds:Reference>`).FindString(p.signature)
 	for _, row := range []struct{ name, from, to, says string }{
-		{"SAM-04 no URI", regexp.MustCompile(` URI="[^"]*"`).FindString(reference), ``, "does not reference the element"},
-		{"SAM-04 the whole document", regexp.MustCompile(`URI="[^"]*"`).FindString(reference), `URI=""`, "does not reference the element"},
-		{"SAM-04 an XPointer", regexp.MustCompile(`URI="[^"]*"`).FindString(reference), `URI="#xpointer(/)"`, "does not reference the element"},
-		{"SAM-04 two references", reference, reference + reference, "duplicate Reference"},
-		{"SAM-04 none", reference, "", "lacks a part"},
-		{"SAM-05 XSLT", enveloped, enveloped + `<ds:Transform Algorithm="http://www.w3.org/TR/1999/REC-xslt-19991116"></ds:Transform>`, "transforms"},
-		{"SAM-05 XPath", enveloped, `<ds:Transform Algorithm="http://www.w3.org/TR/1999/REC-xpath-19991116"></ds:Transform>`, "transforms"},
-		{"SAM-05 c14n with comments", `http://www.w3.org/2001/10/xml-exc-c14n#"></ds:Transform>`, `http://www.w3.org/2001/10/xml-exc-c14n#WithComments"></ds:Transform>`, "transforms"},
-		{"SAM-05 no transform", enveloped, "", "transforms"},
-		{"SAM-05 another canonical form", `<ds:CanonicalizationMethod Algorithm="http://www.w3.org/2001/10/xml-exc-c14n#">`, `<ds:CanonicalizationMethod Algorithm="http://www.w3.org/2006/12/xml-c14n11">`, "xml-exc-c14n"},
-		{"SAM-11 SHA-1", "http://www.w3.org/2001/04/xmldsig-more#rsa-sha256", "http://www.w3.org/2000/09/xmldsig#rsa-sha1", "rsa-sha1"},
-		{"SAM-11 HMAC", "http://www.w3.org/2001/04/xmldsig-more#rsa-sha256", "http://www.w3.org/2000/09/xmldsig#hmac-sha1", "hmac-sha1"},
-		{"SAM-11 a digest of MD5", "http://www.w3.org/2001/04/xmlenc#sha256", "http://www.w3.org/2001/04/xmldsig-more#md5", "md5"},
+		{"no URI", regexp.MustCompile(` URI="[^"]*"`).FindString(reference), ``, "does not reference the element"},
+		{"the whole document", regexp.MustCompile(`URI="[^"]*"`).FindString(reference), `URI=""`, "does not reference the element"},
+		{"an XPointer", regexp.MustCompile(`URI="[^"]*"`).FindString(reference), `URI="#xpointer(/)"`, "does not reference the element"},
+		{"two references", reference, reference + reference, "duplicate Reference"},
+		{"none", reference, "", "lacks a part"},
+		{"XSLT", enveloped, enveloped + `<ds:Transform Algorithm="http://www.w3.org/TR/1999/REC-xslt-19991116"></ds:Transform>`, "transforms"},
+		{"XPath", enveloped, `<ds:Transform Algorithm="http://www.w3.org/TR/1999/REC-xpath-19991116"></ds:Transform>`, "transforms"},
+		{"c14n with comments", `http://www.w3.org/2001/10/xml-exc-c14n#"></ds:Transform>`, `http://www.w3.org/2001/10/xml-exc-c14n#WithComments"></ds:Transform>`, "transforms"},
+		{"no transform", enveloped, "", "transforms"},
+		{"another canonical form", `<ds:CanonicalizationMethod Algorithm="http://www.w3.org/2001/10/xml-exc-c14n#">`, `<ds:CanonicalizationMethod Algorithm="http://www.w3.org/2006/12/xml-c14n11">`, "xml-exc-c14n"},
+		{"SHA-1", "http://www.w3.org/2001/04/xmldsig-more#rsa-sha256", "http://www.w3.org/2000/09/xmldsig#rsa-sha1", "rsa-sha1"},
+		{"HMAC", "http://www.w3.org/2001/04/xmldsig-more#rsa-sha256", "http://www.w3.org/2000/09/xmldsig#hmac-sha1", "hmac-sha1"},
+		{"a digest of MD5", "http://www.w3.org/2001/04/xmlenc#sha256", "http://www.w3.org/2001/04/xmldsig-more#md5", "md5"},
 	} {
 		xml := strings.Replace(p.response, p.signature, strings.Replace(p.signature, row.from, row.to, 1), 1)
 		if xml == p.response {
@@ -130,15 +129,15 @@ func TestSAM04SAM05SAM11Signatures(t *testing.T) {
 			t.Errorf("%s: %v, want %q", row.name, err, row.says)
 		}
 	}
-	// The sender's own certificate in KeyInfo counts for nothing (SAM-11).
+	// The sender's own certificate in KeyInfo counts for nothing.
 	if _, err := verifyMessage(must(attackerSigner().SignResponse(testGrant(), nil))(t), expect()); err == nil {
-		t.Error("SAM-11: a response is good by the certificate that it brings")
+		t.Error("a response is good by the certificate that it brings")
 	}
 }
 
-// TestSAM06SAM07SAM08SAM22SAM23Documents checks that XML that parsers could interpret differently is rejected
-// before use (SAM-06 to SAM-08, SAM-22).
-func TestSAM06SAM07SAM08SAM22SAM23Documents(t *testing.T) {
+// TestDocuments checks that XML that parsers could interpret differently is rejected
+// before use.
+func TestDocuments(t *testing.T) {
 	t.Parallel()
 	p := splitResponse(t)
 	good := p.response
@@ -150,28 +149,28 @@ func TestSAM06SAM07SAM08SAM22SAM23Documents(t *testing.T) {
 		return s
 	}
 	for _, row := range []struct{ name, xml, says string }{
-		{"SAM-06 a comment in a name", strings.Replace(good, ">alice<", ">ali<!-- -->ce<", 1), "comment"},
-		{"SAM-06 an instruction in a name", strings.Replace(good, ">alice<", ">ali<?x?>ce<", 1), "processing instruction"},
-		{"SAM-07 a DTD", "<!DOCTYPE x>" + good, "document type"},
-		{"SAM-07 entities", `<!DOCTYPE x [<!ENTITY a "b">]>` + strings.Replace(good, ">alice<", ">&a;<", 1), "document type"},
-		{"SAM-07 an entity alone", strings.Replace(good, ">alice<", ">&a;<", 1), "well-formed"},
-		{"SAM-07 a directive inside", strings.Replace(good, ">alice<", "><!ELEMENT x ANY>alice<", 1), "document type"},
-		{"SAM-08 two colons", strings.Replace(good, "<saml:Subject>", "<saml:a:b/><saml:Subject>", 1), "well-formed"},
-		{"SAM-08 a colon first", strings.Replace(good, "<saml:Subject>", "<:a/><saml:Subject>", 1), "may read differently"},
-		{"SAM-08 an attribute with a colon first", strings.Replace(good, "<saml:Subject>", `<saml:Subject :xmlns="urn:x">`, 1), "may read differently"},
-		{"SAM-08 an attribute twice", strings.Replace(good, "<saml:Subject>", `<saml:Subject a="1" a="2">`, 1), "twice"},
-		{"SAM-08 the prefix xmlns declared", strings.Replace(good, "<saml:Subject>", `<saml:Subject xmlns:xmlns="urn:x">`, 1), "can't be declared"},
-		{"SAM-08 a prefix without a namespace", strings.Replace(good, "<saml:Subject>", `<saml:Subject xmlns:a="">`, 1), "can't be declared"},
-		{"SAM-05 a relative namespace", strings.Replace(good, "<saml:Subject>", `<saml:Subject xmlns:a="x">`, 1), "relative"},
-		{"SAM-08 UTF-16", `<?xml version="1.0" encoding="UTF-16"?>` + good, "well-formed"},
-		{"SAM-08 not UTF-8", strings.Replace(good, ">alice<", ">\xff<", 1), "UTF-8"},
-		{"SAM-08 NUL", strings.Replace(good, ">alice<", ">a\x00<", 1), "well-formed"},
-		{"SAM-22 deep", strings.Replace(good, "<samlp:Status>", nested(100_000/8)+"<samlp:Status>", 1), "levels"},
-		{"SAM-22 many attributes", strings.Replace(good, "<saml:Subject>", "<saml:Subject"+many(100)+">", 1), "attributes"},
-		{"SAM-22 large", strings.Replace(good, ">alice<", ">"+strings.Repeat("a", saml.MaxMessage)+"<", 1), "bytes"},
-		{"SAM-23 two roots", good + good, "more than one root"},
-		{"SAM-23 text behind", good + "x", "outside"},
-		{"SAM-23 a byte order mark", "\ufeff" + good, "byte order mark"},
+		{"a comment in a name", strings.Replace(good, ">alice<", ">ali<!-- -->ce<", 1), "comment"},
+		{"an instruction in a name", strings.Replace(good, ">alice<", ">ali<?x?>ce<", 1), "processing instruction"},
+		{"a DTD", "<!DOCTYPE x>" + good, "document type"},
+		{"entities", `<!DOCTYPE x [<!ENTITY a "b">]>` + strings.Replace(good, ">alice<", ">&a;<", 1), "document type"},
+		{"an entity alone", strings.Replace(good, ">alice<", ">&a;<", 1), "well-formed"},
+		{"a directive inside", strings.Replace(good, ">alice<", "><!ELEMENT x ANY>alice<", 1), "document type"},
+		{"two colons", strings.Replace(good, "<saml:Subject>", "<saml:a:b/><saml:Subject>", 1), "well-formed"},
+		{"a colon first", strings.Replace(good, "<saml:Subject>", "<:a/><saml:Subject>", 1), "may read differently"},
+		{"an attribute with a colon first", strings.Replace(good, "<saml:Subject>", `<saml:Subject :xmlns="urn:x">`, 1), "may read differently"},
+		{"an attribute twice", strings.Replace(good, "<saml:Subject>", `<saml:Subject a="1" a="2">`, 1), "twice"},
+		{"the prefix xmlns declared", strings.Replace(good, "<saml:Subject>", `<saml:Subject xmlns:xmlns="urn:x">`, 1), "can't be declared"},
+		{"a prefix without a namespace", strings.Replace(good, "<saml:Subject>", `<saml:Subject xmlns:a="">`, 1), "can't be declared"},
+		{"a relative namespace", strings.Replace(good, "<saml:Subject>", `<saml:Subject xmlns:a="x">`, 1), "relative"},
+		{"UTF-16", `<?xml version="1.0" encoding="UTF-16"?>` + good, "well-formed"},
+		{"not UTF-8", strings.Replace(good, ">alice<", ">\xff<", 1), "UTF-8"},
+		{"NUL", strings.Replace(good, ">alice<", ">a\x00<", 1), "well-formed"},
+		{"deep", strings.Replace(good, "<samlp:Status>", nested(100_000/8)+"<samlp:Status>", 1), "levels"},
+		{"many attributes", strings.Replace(good, "<saml:Subject>", "<saml:Subject"+many(100)+">", 1), "attributes"},
+		{"large", strings.Replace(good, ">alice<", ">"+strings.Repeat("a", saml.MaxMessage)+"<", 1), "bytes"},
+		{"two roots", good + good, "more than one root"},
+		{"text behind", good + "x", "outside"},
+		{"a byte order mark", "\ufeff" + good, "byte order mark"},
 		{"half of it", good[:len(good)/2], ""},
 		{"nothing", "", "not a complete"},
 	} {
@@ -185,8 +184,8 @@ func TestSAM06SAM07SAM08SAM22SAM23Documents(t *testing.T) {
 	}
 }
 
-// TestSAM10SAM13Encryption tests attacks on encrypted assertions (SAM-10, SAM-13).
-func TestSAM10SAM13Encryption(t *testing.T) {
+// TestEncryption tests attacks on encrypted assertions.
+func TestEncryption(t *testing.T) {
 	t.Parallel()
 	sealed := string(must(trustedSigner().SignResponse(testGrant(), &trustedSigner().Key.PublicKey))(t))
 	outer := signaturePart.FindString(sealed) // it covers the encrypted assertion
@@ -197,7 +196,7 @@ func TestSAM10SAM13Encryption(t *testing.T) {
 	forged := string(must(attackerSigner().SignResponse(testGrant(), &trustedSigner().Key.PublicKey))(t))
 	forged = strings.Replace(forged, signaturePart.FindString(forged), "", 1)
 	if _, err := verifyMessage([]byte(forged), expect()); err == nil {
-		t.Error("SAM-10: who encrypts to us is believed")
+		t.Error("who encrypts to us is believed")
 	}
 	values := regexp.MustCompile(`<xenc:CipherValue>([^<]*)`).FindAllStringSubmatch(bare, -1)
 	key, data := values[0][1], values[1][1]
@@ -208,21 +207,21 @@ func TestSAM10SAM13Encryption(t *testing.T) {
 	} {
 		_, err := verifyMessage([]byte(strings.Replace(bare, change[0], change[1], 1)), expect())
 		if err == nil {
-			t.Errorf("SAM-13 %s: taken", name)
+			t.Errorf("%s: taken", name)
 			continue
 		}
 		said = append(said, err.Error())
 	}
 	for _, s := range said {
 		if s != said[0] {
-			t.Errorf("SAM-13: two answers, %q and %q", s, said[0])
+			t.Errorf("two answers, %q and %q", s, said[0])
 		}
 	}
 	for name, change := range map[string][2]string{
 		"CBC": {"http://www.w3.org/2009/xmlenc11#aes256-gcm", "http://www.w3.org/2001/04/xmlenc#aes256-cbc"}, "PKCS#1 v1.5": {"rsa-oaep-mgf1p", "rsa-1_5"},
 	} {
 		if _, err := verifyMessage([]byte(strings.Replace(bare, change[0], change[1], 1)), expect()); err == nil || !strings.Contains(err.Error(), "set the issuer to") {
-			t.Errorf("SAM-13 %s: %v", name, err)
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

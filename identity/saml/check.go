@@ -48,7 +48,7 @@ func (a *Assertion) Check(e Expect) (ends int64, err error) {
 	return 0, refused
 }
 
-// checkAudience requires at least one AudienceRestriction, and an expected audience in each of them (SAM-15).
+// checkAudience requires at least one AudienceRestriction, and an expected audience in each of them.
 func (a *Assertion) checkAudience(e *Expect) error {
 	ours, also := e.Audience, ""
 	if e.InResponseTo == "" { // a trusted issuer's record can name more

@@ -10,9 +10,9 @@ import (
 	"github.com/keyraft/keyraft/identity/saml"
 )
 
-// TestSAM14SAM15WhatIsSaid tests correctly signed assertions with a wrong recipient, time or subject. Each is
+// TestWhatIsSaid tests correctly signed assertions with a wrong recipient, time or subject. Each is
 // a modified valid assertion.
-func TestSAM14SAM15WhatIsSaid(t *testing.T) {
+func TestWhatIsSaid(t *testing.T) {
 	t.Parallel()
 	good := string(must(trustedSigner().SignAssertion(testGrant()))(t))
 	good = strings.Replace(good, signaturePart.FindString(good), "", 1)
@@ -23,24 +23,24 @@ func TestSAM14SAM15WhatIsSaid(t *testing.T) {
 	)
 	for _, row := range []struct{ name, from, to, says string }{
 		{"as it is", "", "", ""},
-		{"SAM-14 fractions of a second", ends, `NotOnOrAfter="2027-01-15T08:05:00.123Z"`, ""},
-		{"SAM-14 no end anywhere", ends, "", "never expire"},
-		{"SAM-14 an end before the beginning", began, `NotBefore="2027-01-15T08:06:00Z"`, "NotBefore"},
-		{"SAM-14 an end of another zone", ends, `NotOnOrAfter="2027-01-15T08:05:00+02:00"`, "UTC"},
-		{"SAM-14 an end without a zone", ends, `NotOnOrAfter="2027-01-15T08:05:00"`, "UTC"},
-		{"SAM-14 the year 10000", ends, `NotOnOrAfter="10000-01-15T08:05:00Z"`, "UTC"},
-		{"SAM-14 of before 1970", ends, `NotOnOrAfter="1927-01-15T08:05:00Z"`, "UTC"},
-		{"SAM-14 a clock ten minutes ahead", began, `NotBefore="2027-01-15T08:10:00Z"`, "NotBefore"},
-		{"SAM-14 its login has ended", `SessionIndex="s1"`, `SessionIndex="s1" SessionNotOnOrAfter="2027-01-15T07:00:00Z"`, "SessionNotOnOrAfter"},
-		{"SAM-15 no audience", ours, "", "AudienceRestriction"},
-		{"SAM-15 an empty restriction", ours, `<saml:AudienceRestriction></saml:AudienceRestriction>`, "audience"},
-		{"SAM-15 ours in one restriction of two", ours, ours + strings.Replace(ours, "id.example", "other.example", 1), "other.example"},
-		{"SAM-15 ours among others", ours, strings.Replace(ours, "<saml:Audience>", "<saml:Audience>https://other.example</saml:Audience><saml:Audience>", 1), ""},
-		{"SAM-15 ours with a slash", ours, strings.Replace(ours, "id.example", "id.example/", 1), "audience"},
-		{"SAM-15 no recipient", said, strings.Replace(said, ` Recipient="`+endpoint+`"`, "", 1), "Recipient"},
-		{"SAM-15 a recipient in other letters", said, strings.Replace(said, "id.example", "ID.example", 1), "Recipient"},
-		{"SAM-15 who holds a key", "cm:bearer", "cm:holder-of-key", "method bearer"},
-		{"SAM-15 a sender who vouches", "cm:bearer", "cm:sender-vouches", "method bearer"},
+		{"fractions of a second", ends, `NotOnOrAfter="2027-01-15T08:05:00.123Z"`, ""},
+		{"no end anywhere", ends, "", "never expire"},
+		{"an end before the beginning", began, `NotBefore="2027-01-15T08:06:00Z"`, "NotBefore"},
+		{"an end of another zone", ends, `NotOnOrAfter="2027-01-15T08:05:00+02:00"`, "UTC"},
+		{"an end without a zone", ends, `NotOnOrAfter="2027-01-15T08:05:00"`, "UTC"},
+		{"the year 10000", ends, `NotOnOrAfter="10000-01-15T08:05:00Z"`, "UTC"},
+		{"of before 1970", ends, `NotOnOrAfter="1927-01-15T08:05:00Z"`, "UTC"},
+		{"a clock ten minutes ahead", began, `NotBefore="2027-01-15T08:10:00Z"`, "NotBefore"},
+		{"its login has ended", `SessionIndex="s1"`, `SessionIndex="s1" SessionNotOnOrAfter="2027-01-15T07:00:00Z"`, "SessionNotOnOrAfter"},
+		{"no audience", ours, "", "AudienceRestriction"},
+		{"an empty restriction", ours, `<saml:AudienceRestriction></saml:AudienceRestriction>`, "audience"},
+		{"ours in one restriction of two", ours, ours + strings.Replace(ours, "id.example", "other.example", 1), "other.example"},
+		{"ours among others", ours, strings.Replace(ours, "<saml:Audience>", "<saml:Audience>https://other.example</saml:Audience><saml:Audience>", 1), ""},
+		{"ours with a slash", ours, strings.Replace(ours, "id.example", "id.example/", 1), "audience"},
+		{"no recipient", said, strings.Replace(said, ` Recipient="`+endpoint+`"`, "", 1), "Recipient"},
+		{"a recipient in other letters", said, strings.Replace(said, "id.example", "ID.example", 1), "Recipient"},
+		{"who holds a key", "cm:bearer", "cm:holder-of-key", "method bearer"},
+		{"a sender who vouches", "cm:bearer", "cm:sender-vouches", "method bearer"},
 		{"a condition that nobody knows", ours, ours + `<saml:Condition></saml:Condition>`, "unknown here"},
 	} {
 		xml := strings.ReplaceAll(good, row.from, row.to)
@@ -59,8 +59,8 @@ func TestSAM14SAM15WhatIsSaid(t *testing.T) {
 	}
 }
 
-// TestSAM11SmallKeys checks that a registered certificate with a weak key verifies no signature.
-func TestSAM11SmallKeys(t *testing.T) {
+// TestSmallKeys checks that a registered certificate with a weak key verifies no signature.
+func TestSmallKeys(t *testing.T) {
 	t.Parallel()
 	key := must(rsa.GenerateKey(rand.Reader, 1024))(t)
 	small := &saml.Signer{Key: key, Certificate: trustedSigner().Certificate}
@@ -89,7 +89,7 @@ func TestLogoutAnswers(t *testing.T) {
 		t.Errorf("not everybody there has heard of it: %+v, %v", c, err)
 	}
 	if _, err := read(attackerSigner(), &saml.LogoutResponse{}); err == nil {
-		t.Error("SAM-20: another's signature counts")
+		t.Error("another's signature counts")
 	}
 	failed := strings.ReplaceAll(string(must(trustedSigner().Sign(&saml.LogoutResponse{Issuer: idp, Now: now}))(t)), "status:Success", "status:Responder")
 	if c, err := saml.ReadLogoutAnswer([]byte(failed)); err != nil || c.Ended {

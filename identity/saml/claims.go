@@ -10,7 +10,7 @@ import (
 )
 
 // ConsumedKind marks SAML assertions in the table of used one-time values. The token endpoint and browser
-// logins share it, so an assertion cannot be used at both (SAM-17).
+// logins share it, so an assertion cannot be used at both.
 const ConsumedKind = "saml assertion"
 
 // UsedID returns the assertion's key for replay detection: a hash of its issuer and ID (SAML core §1.3.4).

@@ -14,7 +14,7 @@ import (
 	"github.com/keyraft/keyraft/internal/l10n"
 )
 
-// Limits for an XML document, enforced before its tree is built (SAM-22).
+// Limits for an XML document, enforced before its tree is built.
 const (
 	MaxMessage  = 256 << 10
 	MaxMetadata = 1 << 20
@@ -27,7 +27,7 @@ const (
 // byteOrderMark may begin an XML document and is not part of its content (XML 1.0 §4.3.3).
 const byteOrderMark = "\ufeff"
 
-// namePattern restricts element names, attribute names and IDs to a form that all parsers agree on (SAM-08).
+// namePattern restricts element names, attribute names and IDs to a form that all parsers agree on.
 var namePattern = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_.-]*$`)
 
 // parseLimits holds an XML document's size limit and whether it may contain XML comments. Only SAML metadata
@@ -60,9 +60,8 @@ type inspector struct {
 	ids      map[string]bool
 }
 
-// inspectXML rejects unsafe XML: encodings other than UTF-8, DTDs and entities (SAM-07), comments and
-// processing instructions (SAM-06). It also rejects names with several colons, duplicate attributes or IDs
-// (SAM-02, SAM-08), and content outside the root (SAM-23).
+// inspectXML rejects unsafe XML: encodings other than UTF-8, DTDs and entities, comments and
+// processing instructions. It also rejects names with several colons, duplicate attributes or IDs, and content outside the root.
 func inspectXML(data []byte, k parseLimits) error {
 	switch {
 	case len(data) > k.maxSize:
@@ -156,7 +155,7 @@ func (x *inspector) checkAttribute(a xml.Attr) error {
 	case a.Name.Space == "xmlns" && (a.Name.Local == "xml" || a.Name.Local == "xmlns" || a.Value == ""):
 		return l10n.NewError("it declares a namespace that can't be declared")
 	case a.Name.Space == "xmlns", a.Name.Space == "" && a.Name.Local == "xmlns":
-		// Canonical forms of relative namespace URIs differ between libraries (SAM-05).
+		// Canonical forms of relative namespace URIs differ between libraries.
 		if a.Value != "" && !strings.Contains(a.Value, ":") {
 			return l10n.NewError("it declares a namespace by a relative URI")
 		}
@@ -225,7 +224,7 @@ func attr(e *etree.Element, key string) string {
 	return ""
 }
 
-// elementText returns the text of e. whole is false if e contains anything other than text (SAM-06).
+// elementText returns the text of e. whole is false if e contains anything other than text.
 func elementText(e *etree.Element) (value string, whole bool) {
 	if e == nil {
 		return "", true

@@ -16,8 +16,7 @@ import (
 	"github.com/keyraft/keyraft/internal/l10n"
 )
 
-// The supported XML encryption algorithms. CBC (padding oracles) and PKCS#1 v1.5 key transport are excluded
-// (SAM-13).
+// The supported XML encryption algorithms. CBC (padding oracles) and PKCS#1 v1.5 key transport are excluded.
 const (
 	encAES128GCM = "http://www.w3.org/2009/xmlenc11#aes128-gcm"
 	encAES192GCM = "http://www.w3.org/2009/xmlenc11#aes192-gcm"
@@ -30,7 +29,7 @@ const (
 	gcmNonce      = 12
 )
 
-// errDecrypt is the single error for all decryption failures (SAM-13).
+// errDecrypt is the single error for all decryption failures.
 var errDecrypt = l10n.NewError("the assertion can't be decrypted; give the issuer the certificate of this server's SAML metadata")
 
 // Decrypter decrypts assertions that were encrypted to any of this server's keys.

@@ -77,7 +77,7 @@ func MetadataText(data []byte) string {
 }
 
 // ReadMetadata parses the SAML metadata of the entity id. If id is "", the document must describe exactly one
-// entity. Expired metadata is rejected (SAM-12). No signature is checked, so the source must be trusted.
+// entity. Expired metadata is rejected. No signature is checked, so the source must be trusted.
 func ReadMetadata(data []byte, id string, now int64) (*Entity, error) {
 	if len(data) <= MaxMetadata { // parse rejects a larger document, which is not worth converting
 		data = []byte(MetadataText(data))
@@ -168,7 +168,7 @@ func readRole(entity *etree.Element, tag string) (*Role, error) {
 func isTrue(s string) bool { return s == "true" || s == "1" }
 
 // readEndpoints returns the endpoints with the given tag, default first. It skips locations that are not
-// http(s) URLs, because browsers are sent there (SAM-21).
+// http(s) URLs, because browsers are sent there.
 func readEndpoints(e *etree.Element, tag string) []Endpoint {
 	var out []Endpoint
 	for _, c := range findChildren(e, nsMetadata, tag) {

@@ -14,8 +14,8 @@ func testEntity(id string) *saml.Entity {
 	}}
 }
 
-// TestSAM12Metadata checks the validation of provider metadata.
-func TestSAM12Metadata(t *testing.T) {
+// TestMetadata checks the validation of provider metadata.
+func TestMetadata(t *testing.T) {
 	t.Parallel()
 	good := string(must(saml.WriteMetadata(testEntity(idp)))(t))
 	two := `<EntitiesDescriptor xmlns="urn:oasis:names:tc:SAML:2.0:metadata">` + good + strings.ReplaceAll(good, idp, "https://other.example") + `</EntitiesDescriptor>`
@@ -48,7 +48,7 @@ func TestSAM12Metadata(t *testing.T) {
 	}
 	e, err = saml.ReadMetadata([]byte(strings.Replace(good, idp+"/sso", "javascript:alert(1)", 1)), idp, now)
 	if err != nil || len(e.IDP.SSO) != 0 {
-		t.Errorf("SAM-21: browsers are sent to %v %v", e, err)
+		t.Errorf("browsers are sent to %v %v", e, err)
 	}
 }
 

@@ -37,7 +37,7 @@ func Read(data []byte) (*Message, error) {
 			return nil, err
 		}
 	}
-	if len(plain)+len(sealed) != 1 { // assertions in Advice or Extensions count too (SAM-01, SAM-03)
+	if len(plain)+len(sealed) != 1 { // assertions in Advice or Extensions count too
 		return nil, l10n.Errorf("it holds %d assertions, not one", len(plain)+len(sealed))
 	}
 	m.Sealed = len(sealed) == 1
@@ -92,7 +92,7 @@ type Opened struct {
 
 // Open verifies the message with the issuer's keys and returns its assertion. The assertion or the response
 // must be signed, and every signature present must be valid. If decrypt is nil, encrypted assertions are
-// rejected. Encryption does not authenticate the sender (SAM-10).
+// rejected. Encryption does not authenticate the sender.
 func (m *Message) Open(keys []crypto.PublicKey, decrypt *Decrypter) (*Opened, error) {
 	root := m.root
 	out := new(Opened)
@@ -129,7 +129,7 @@ func (m *Message) Open(keys []crypto.PublicKey, decrypt *Decrypter) (*Opened, er
 	if out.Assertion, err = readAssertion(assertion); err != nil {
 		return nil, err
 	}
-	// A key is valid only for the issuer that it is registered for (SAM-16).
+	// A key is valid only for the issuer that it is registered for.
 	if frame := trimmedText(findChild(m.root, nsAssertion, "Issuer")); out.Assertion.Issuer != m.Issuer || frame != "" && frame != m.Issuer {
 		return nil, l10n.NewError("the response and its assertion have different issuers")
 	}

@@ -66,7 +66,7 @@ func DecodePost(value string) ([]byte, error) {
 }
 
 // DecodeRedirect decodes and inflates an HTTP-Redirect message. It rejects output larger than MaxMessage
-// bytes (SAM-19).
+// bytes.
 func DecodeRedirect(value string) ([]byte, error) {
 	packed, err := base64.StdEncoding.DecodeString(value)
 	if err != nil {
@@ -80,7 +80,7 @@ func DecodeRedirect(value string) ([]byte, error) {
 }
 
 // VerifyQuery verifies an HTTP-Redirect signature with one of keys. It uses the raw query bytes, with the
-// parameters in the order that the binding defines (SAM-19).
+// parameters in the order that the binding defines.
 func VerifyQuery(raw, parameter string, keys []crypto.PublicKey) error {
 	parts := map[string]string{}
 	for part := range strings.SplitSeq(raw, "&") {

@@ -16,8 +16,8 @@ func testAuthnRequest() *saml.AuthnRequest {
 	return &saml.AuthnRequest{ID: "_1", Issuer: "https://app.example", Destination: endpoint, Consumer: "https://app.example/acs", Now: now}
 }
 
-// TestSAM19Redirects checks that the redirect signature covers all the bytes exactly as received.
-func TestSAM19Redirects(t *testing.T) {
+// TestRedirects checks that the redirect signature covers all the bytes exactly as received.
+func TestRedirects(t *testing.T) {
 	t.Parallel()
 	to := must(trustedSigner().RedirectURL(endpoint, "SAMLRequest", testAuthnRequest(), "a b"))(t)
 	_, raw, _ := strings.Cut(to, "?")

@@ -3,7 +3,7 @@
 //
 // Only signed bytes are trusted: Open reparses the assertion from the canonical form that was verified.
 // Before that, the raw XML tokens are checked so that parsers cannot disagree. A message must have one root,
-// no DTD or comments, unique IDs, correctly placed signatures and exactly one assertion (SAM-01 to SAM-11).
+// no DTD or comments, unique IDs, correctly placed signatures and exactly one assertion.
 // Anything unusual is rejected, not repaired.
 //
 // The package has no state, network access or clock; callers supply the keys and the time. Everything is safe

@@ -25,7 +25,7 @@ const (
 	maxRSA = 8192
 )
 
-// signatureMethods returns the accepted signature algorithms. SHA-1 and HMAC are excluded (SAM-11).
+// signatureMethods returns the accepted signature algorithms. SHA-1 and HMAC are excluded.
 func signatureMethods() []string {
 	return []string{
 		dsig.RSASHA256SignatureMethod, dsig.RSASHA384SignatureMethod, dsig.RSASHA512SignatureMethod,
@@ -38,7 +38,7 @@ func digestMethods() []string {
 }
 
 // signatureOf returns the Signature that is a direct child of e, or nil. A signature elsewhere does not count
-// for e (SAM-02).
+// for e.
 func signatureOf(e *etree.Element) *etree.Element { return findChild(e, nsSignature, "Signature") }
 
 // checkSignatures checks the structure of every signature in a document. Only the root and assertions may
@@ -61,8 +61,8 @@ func checkSignatures(root *etree.Element) error {
 	return nil
 }
 
-// checkSignature requires exactly one Reference, to the enclosing element's ID (SAM-04). It allows only the
-// two SAML transforms (core §5.4; SAM-05) and the accepted algorithms.
+// checkSignature requires exactly one Reference, to the enclosing element's ID. It allows only the
+// two SAML transforms (core §5.4) and the accepted algorithms.
 func checkSignature(s *etree.Element, id string) error {
 	info, err := uniqueChildren(s, "SignedInfo", "SignatureValue", "KeyInfo")
 	if err != nil {
@@ -116,7 +116,7 @@ func uniqueChildren(e *etree.Element, tags ...string) (map[string]*etree.Element
 }
 
 // verify checks the signature of e with keys and returns the signed content, reparsed. Callers must read only
-// that result. The document must have passed checkSignatures. KeyInfo is ignored (SAM-11).
+// that result. The document must have passed checkSignatures. KeyInfo is ignored.
 func verify(e *etree.Element, keys []crypto.PublicKey) (_ *etree.Element, err error) {
 	defer func() { // the library processes untrusted input
 		if recover() != nil {
@@ -169,7 +169,7 @@ func validate(e *etree.Element, key crypto.PublicKey) (*etree.Element, error) {
 		return nil, err
 	}
 	if signed == nil {
-		return nil, ErrSignature // an empty canonical form (SAM-05)
+		return nil, ErrSignature // an empty canonical form
 	}
 	data, err := write(signed)
 	if err != nil {

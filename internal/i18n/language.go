@@ -8,7 +8,7 @@ import (
 // Languages returns the supported languages, English first.
 func Languages() []string { return []string{English, "de"} }
 
-// Limits on how much of a language preference is parsed (WEB-11).
+// Limits on how much of a language preference is parsed.
 const (
 	maxTags   = 16
 	maxLength = 512 // bytes

@@ -2,7 +2,7 @@ package oauth
 
 import "testing"
 
-// MISS-C6: URLs compare by RFC 3986 §6.2.3.
+// URLs compare by RFC 3986 §6.2.3.
 func TestSameAudience(t *testing.T) {
 	for _, c := range []struct {
 		a, b string

@@ -7,7 +7,7 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// TestClaimFits checks that claim patterns match only the intended values (MISS-P19).
+// TestClaimFits checks that claim patterns match only the intended values.
 func TestClaimFits(t *testing.T) {
 	t.Parallel()
 	claims := map[string]json.RawMessage{}

@@ -1,7 +1,7 @@
 package oauth
 
 // ReservedClaim reports whether name is a protocol claim or introspection field that claim rules and external
-// issuers may not set (REG-05). The caller must convert name to lower case.
+// issuers may not set. The caller must convert name to lower case.
 func ReservedClaim(name string) bool {
 	switch name {
 	case "iss", "sub", "aud", "exp", "nbf", "iat", "jti", "client_id", "azp", "scope", "scp", "ev", "gid", "root", "root_client", "derived_from", "app",

@@ -138,9 +138,9 @@ func FuzzSplitScope(f *testing.F) {
 	})
 }
 
-// TestBEA05DescriptionsCannotLeaveTheirQuotes checks that error descriptions, which appear verbatim in
+// TestDescriptionsCannotLeaveTheirQuotes checks that error descriptions, which appear verbatim in
 // challenges, contain no quotes, backslashes or line breaks.
-func TestBEA05DescriptionsCannotLeaveTheirQuotes(t *testing.T) {
+func TestDescriptionsCannotLeaveTheirQuotes(t *testing.T) {
 	t.Parallel()
 	const hostile = "a\" , scope=\"b\\\r\nSet-Cookie: x=y\x00\x7fé"
 	if d := oauth.InvalidToken.With(hostile).Description(); strings.ContainsAny(d, "\"\\\r\n\x00\x7fé") || !strings.Contains(d, "Set-Cookie") {

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// maxScopes limits the number of items in a scope value, to limit the cost of processing it (TOK-37).
+// maxScopes limits the number of items in a scope value, to limit the cost of processing it.
 const maxScopes = 256
 
 // OwnScopes is the prefix of the scopes that give access to Keyraft's own APIs.

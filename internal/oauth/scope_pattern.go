@@ -10,7 +10,7 @@ const (
 	// maxPattern limits the length of a scope pattern, in bytes.
 	maxPattern = 200
 	// maxProgram limits a compiled pattern, in instructions. A short pattern such as a{1000}b{1000} can be
-	// expensive (ADM-11).
+	// expensive.
 	maxProgram = 1000
 )
 

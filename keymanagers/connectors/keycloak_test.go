@@ -144,7 +144,7 @@ func (r *fakeKeycloak) scopeNames() (out []string) {
 }
 
 // TestKeycloakScopesAreNeverUnguarded checks that a role-restricted scope is never available without its roles, even
-// briefly (MISS-P16).
+// briefly.
 func TestKeycloakScopesAreNeverUnguarded(t *testing.T) {
 	t.Parallel()
 	r, c := startKeycloak(t)
@@ -196,7 +196,7 @@ func TestKeycloakScopesAreNeverUnguarded(t *testing.T) {
 }
 
 // TestKeycloakUpdatesRepeatNoSecret checks that an update does not return the secret, which Keycloak shows to any
-// reader, and does not clear unknown fields (MISS-P18).
+// reader, and does not clear unknown fields.
 func TestKeycloakUpdatesRepeatNoSecret(t *testing.T) {
 	t.Parallel()
 	r, c := startKeycloak(t)

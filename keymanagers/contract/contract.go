@@ -169,7 +169,7 @@ func (x *suite) testLifecycle(t *testing.T) {
 	made = withManagement(made, read)
 	change.Name = ""
 	change.Secret = made.Secret
-	change.Management = made.Management // like a mapped client, which has no stored name (MISS-P18)
+	change.Management = made.Management // like a mapped client, which has no stored name
 	if updated, err = c.Update(t.Context(), change); err != nil {
 		t.Fatalf("update without a name: %v", err)
 	}
@@ -388,7 +388,7 @@ func (x *suite) testScopes(t *testing.T) {
 			t.Fatal("a scope that was put isn't there")
 		}
 	}
-	if x.NoRole != "" { // MISS-P16: without its role binding, a scope is open to all users
+	if x.NoRole != "" { // without its role binding, a scope is open to all users
 		if err := r.PutScope(t.Context(), name, "See all orders", append([]string{x.NoRole}, x.Roles...)); err == nil {
 			t.Error("a scope for a role that the server lacks was put")
 		}

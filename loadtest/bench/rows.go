@@ -64,18 +64,18 @@ func allMetrics(o options) []metricSpec {
 	ofCeiling.bound = cpuMetric("ceiling_es256")
 	ofCeiling.needs = []string{es256.name, "ceiling_es256"}
 	return slices.Concat([]metricSpec{
-		es256, // F1
+		es256,
 		ofCeiling,
 		us("jwt_client_credentials_eddsa", "bare + sig", 0, addMetrics(cpuMetric("bare"), cpuMetric("sig_eddsa")), "bare", "sig_eddsa"),
 		us("jwt_client_credentials_rs256", "bare + sig", 0, addMetrics(cpuMetric("bare"), cpuMetric("sig_rs256")), "bare", "sig_rs256"),
-		// F3: at most 4% of the time of a signature.
+		// At most 4% of the time of a signature.
 		us("jwt_mint", "4 % of sig", 1, func(r round) float64 { return 0.04 * r["sig_alone"]["cpu_us"] }, "sig_alone"),
-		{ // F4: the lower of the two limits
+		{ // the lower of the two limits
 			name: "opaque_issue_1voter", unit: "1/s", limit: "min(10 x sync, 0.35 x ceiling)", floor: 1,
 			needs: []string{"opaque_issue_1voter", "sync", "ceiling_opaque"}, value: rateMetric("opaque_issue_1voter"),
 			bound: func(r round) float64 { return min(10*r["sync"]["rate"], 0.35*r["ceiling_opaque"]["rate"]) },
 		},
-		us("introspect_linearizable", "bare", 0.45, cpuMetric("bare"), "bare"), // F7
+		us("introspect_linearizable", "bare", 0.45, cpuMetric("bare"), "bare"),
 		us("ceiling_es256", "bare + sig", 0, addMetrics(cpuMetric("bare"), cpuMetric("sig_es256")), "bare", "sig_es256"),
 		us("ceiling_eddsa", "bare + sig", 0, addMetrics(cpuMetric("bare"), cpuMetric("sig_eddsa")), "bare", "sig_eddsa"),
 		us("ceiling_rs256", "bare + sig", 0, addMetrics(cpuMetric("bare"), cpuMetric("sig_rs256")), "bare", "sig_rs256"),
@@ -84,12 +84,12 @@ func allMetrics(o options) []metricSpec {
 	},
 		loginMetrics(),
 		clusterMetrics(),
-		peerMetrics(o), // F15
+		peerMetrics(o),
 		signerMetrics(o),
 		memoryMetrics(o),
 		tenantMetrics(),
 		tlsMetrics(),
-		overloadMetrics(), // F16
+		overloadMetrics(),
 	)
 }
 

@@ -35,13 +35,13 @@ func clusterMetrics() []metricSpec {
 			return min(syncs*r["sync"]["rate"], ceiling*r["ceiling_opaque"]["rate"])
 		}
 	}
-	rounds := func(row string) metricSpec { // F7
+	rounds := func(row string) metricSpec {
 		return metricSpec{
 			name: row + "_rounds", unit: "rounds/request", limit: "1 to 16 requests", floor: 1, needs: []string{row},
 			value: rowMetric(row, "rounds"), bound: constantMetric(1.0 / 16), less: true,
 		}
 	}
-	share := func(row, what, unit string) metricSpec { // F11
+	share := func(row, what, unit string) metricSpec {
 		return metricSpec{
 			name: row + "_" + what, unit: unit, limit: "all of them", floor: 1, needs: []string{row},
 			value: rowMetric(row, what), bound: constantMetric(1), worst: true,
@@ -74,18 +74,18 @@ func clusterMetrics() []metricSpec {
 		value: rowMetric("failover_lan", "resume_ms"), bound: constantMetric(1000), less: true, worst: true,
 	}
 	return []metricSpec{
-		{ // F5
+		{
 			name: "opaque_issue_3voters", unit: "1/s", limit: "min(4 x sync, 0.10 x ceiling)", floor: 1,
 			needs: []string{"opaque_issue_3voters", "sync", "ceiling_opaque"}, value: rateMetric("opaque_issue_3voters"), bound: committed(4, 0.10),
 		},
-		{ // F6
+		{
 			name: "write_single_p50", unit: "µs", limit: "1.5 x raft alone", floor: 1, needs: []string{"write_single_p50", "raft_apply"},
 			value: rowMetric("write_single_p50", "p50_us"), bound: scaleMetric(1.5, rowMetric("raft_apply", "p50_us")), less: true,
 		},
 		single("write_single_p50_3voters"),
 		single("write_single_p50_follower"),
 		// CPU of the queried node only. The _all_nodes metrics include the other nodes.
-		cpuOf("introspect_leader", "introspect_leader", "own_us", "µs CPU", 0.45), // F7
+		cpuOf("introspect_leader", "introspect_leader", "own_us", "µs CPU", 0.45),
 		cpuOf("introspect_leader_all_nodes", "introspect_leader", "cpu_us", "µs CPU", 0),
 		rounds("introspect_leader"),
 		cpuOf("introspect_follower", "introspect_follower", "own_us", "µs CPU", 0),
@@ -98,7 +98,7 @@ func clusterMetrics() []metricSpec {
 		cpuOf("revoke_cpu", "revoke", "cpu_us", "µs CPU", 0),
 		cpuOf("delta_100_gateways", "delta_100_gateways", "delivery_us", "µs CPU/delivery", 0),
 		cpuOf("delta_100_gateways_added", "delta_100_gateways", "added_us", "µs CPU/delivery", 0),
-		{ // F10
+		{
 			name: "propagation_p99", unit: "ms", limit: "3 x commit p99 + 50 ms", floor: 1, needs: []string{"propagation_p99"},
 			value: rowMetric("propagation_p99", "reach_p99_ms"), less: true,
 			bound: func(r round) float64 { return 3*r["propagation_p99"]["commit_p99_ms"] + 50 },
@@ -108,7 +108,7 @@ func clusterMetrics() []metricSpec {
 			value: rowMetric("propagation_tree_p99", "reach_p99_ms"), less: true,
 			bound: func(r round) float64 { return 1.5 * r["propagation_p99"]["reach_p99_ms"] },
 		},
-		failover, worst, // F11
+		failover, worst,
 		share("failover_writes", "kept", "of writes"),
 		share("failover_writes", "served", "of JWTs"),
 		lan, share("failover_lan", "kept", "of writes"),

@@ -56,25 +56,24 @@ func costMetric(name, unit, limit string, floor float64, value, bound func(round
 	return metricSpec{name: name, unit: unit, limit: limit, floor: floor, needs: needs, value: value, bound: bound, less: true}
 }
 
-// memoryMetrics returns the metrics for allocations, gateway validation, node memory, snapshots and startup
-// (F2, F8, F9, F12 to F14).
+// memoryMetrics returns the metrics for allocations, gateway validation, node memory, snapshots and startup.
 func memoryMetrics(o options) []metricSpec {
 	// Scale the memory limit for a million clients to the actual number.
 	more := 400 * float64(o.clientCount()) / manyClients
 	ns := func(row string) func(round) float64 { return scaleMetric(1000, cpuMetric(row)) }
 	return []metricSpec{
-		costMetric("allocations_jwt_es256", "allocations", "sig + 5", 1, rowMetric("allocs_jwt_es256", "allocs"), // F2
+		costMetric("allocations_jwt_es256", "allocations", "sig + 5", 1, rowMetric("allocs_jwt_es256", "allocs"),
 			func(r round) float64 { return r["sig_served"]["allocs"] + 5 }, "sig_served", "allocs_jwt_es256"),
 		costMetric("allocations_jwt_eddsa", "allocations", "5", 1, rowMetric("allocs_jwt_eddsa", "allocs"), constantMetric(5), "allocs_jwt_eddsa"),
-		// F8: at most 1.25 x and 7 x the reference, with a million revocations.
+		// At most 1.25 x and 7 x the reference, with a million revocations.
 		costMetric("gateway_validate_uncached", "µs CPU", "raw verification", 1/1.25, cpuMetric("validate_uncached"), cpuMetric("raw_verify"), "raw_verify", "validate_uncached"),
 		costMetric("gateway_validate_uncached_allocations", "allocations", "20", 1, rowMetric("validate_uncached", "allocs"), constantMetric(20), "validate_uncached"),
 		costMetric("gateway_validate_cached", "ns CPU", "hash of the token", 1.0/7, ns("validate_cached"), ns("token_hash"), "token_hash", "validate_cached"),
 		costMetric("gateway_validate_cached_allocations", "allocations", "0", 1, rowMetric("validate_cached", "allocs"), constantMetric(0), "validate_cached"),
 		// For one of 100,000 APIs, including a resource's scope check.
 		costMetric("gateway_validate_100_key_managers", "ns CPU", "with one", 0.8, ns("validate_100_key_managers"), ns("validate_key_manager"), "validate_key_manager", "validate_100_key_managers"),
-		costMetric("revocation_bytes_each", "B", "64 B", 1, rowMetric("revocation_bytes", "each_bytes"), constantMetric(64), "revocation_bytes"), // F9
-		// F12: at most 3 x, 2 x and 3 x the reference.
+		costMetric("revocation_bytes_each", "B", "64 B", 1, rowMetric("revocation_bytes", "each_bytes"), constantMetric(64), "revocation_bytes"),
+		// At most 3 x, 2 x and 3 x the reference.
 		costMetric("snapshot_rows", "ns CPU/row", "bare iteration", 1.0/3, ns("snapshot_stream"), ns("bare_iteration"), "bare_iteration", "snapshot_stream"),
 		costMetric("restore_rows", "ns CPU/row", "bare SST + ingest", 1.0/2, ns("restore_stream"), ns("bare_build"), "bare_build", "restore_stream"),
 		costMetric("snapshot_apply_p99", "µs", "without a snapshot", 1.0/3, rowMetric("apply_beside_snapshot", "p99_us"), rowMetric("apply_alone", "p99_us"), "apply_alone", "apply_beside_snapshot"),

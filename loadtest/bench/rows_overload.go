@@ -22,7 +22,7 @@ const (
 	goodputFloor     = 0.8
 )
 
-// overloadMetrics returns the metrics of a node that one client floods (F16, O1).
+// overloadMetrics returns the metrics of a node that one client floods.
 //
 // One core can send ten times the node's peak only for RS256. An ES256 token is so cheap that reading any
 // request and writing any response costs a fifth of it. The cost of a refusal therefore has no floor there.

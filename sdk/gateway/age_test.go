@@ -23,7 +23,7 @@ func startAgedNode(c *fakeCluster, age string) *fakeNode {
 }
 
 // TestTheAgeOfTheNodeCounts checks that the time for which a node has been cut off from its leader counts
-// toward MaxStaleness (MISS-R13).
+// toward MaxStaleness.
 func TestTheAgeOfTheNodeCounts(t *testing.T) {
 	t.Parallel()
 	c := newFakeCluster(t, "c1")

@@ -252,7 +252,7 @@ const (
 )
 
 // refresher limits key fetches for unknown key IDs to one per refreshPause. Between fetches, tokens with an
-// unknown ID are rejected. The IDs are not remembered, so an attacker cannot fill memory with them (Y3).
+// unknown ID are rejected. The IDs are not remembered, so an attacker cannot fill memory with them.
 type refresher struct {
 	mu      sync.Mutex
 	began   bool

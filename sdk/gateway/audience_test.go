@@ -10,7 +10,7 @@ import (
 )
 
 // TestTheTenantsDefaultAudience checks that a gateway without an audience follows changes of the tenant's
-// default audience, also for cached tokens (MISS-G2).
+// default audience, also for cached tokens.
 func TestTheTenantsDefaultAudience(t *testing.T) {
 	t.Parallel()
 	c := newFakeCluster(t, "c1")

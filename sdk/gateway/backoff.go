@@ -44,7 +44,7 @@ func parseSpread(h http.Header) time.Duration {
 	return time.Duration(ms) * time.Millisecond
 }
 
-// reconnectPause returns a random time to wait after the loss of a node that named the given spread (O2). The
+// reconnectPause returns a random time to wait after the loss of a node that named the given spread. The
 // pause is at most a quarter of the time for which the gateway's data stays fresh.
 func reconnectPause(spread, freshFor time.Duration) time.Duration {
 	spread = min(spread, wire.MaxSpread, freshFor/4)

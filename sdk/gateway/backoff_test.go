@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// TestO2TenThousandGatewaysSpreadTheirReconnects draws the pause of each gateway that loses its node. 200 are
+// TestTenThousandGatewaysSpreadTheirReconnects draws the pause of each gateway that loses its node. 200 are
 // expected in each tenth of a second. The limit of 400 is 14 standard deviations away.
-func TestO2TenThousandGatewaysSpreadTheirReconnects(t *testing.T) {
+func TestTenThousandGatewaysSpreadTheirReconnects(t *testing.T) {
 	t.Parallel()
 	var arrivals [50]int
 	for range 10_000 {

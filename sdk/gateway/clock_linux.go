@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// bootTime returns the time since boot. Unlike Go's monotonic clock, it includes time spent suspended (P6).
+// bootTime returns the time since boot. Unlike Go's monotonic clock, it includes time spent suspended.
 func bootTime() time.Duration {
 	var ts unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &ts); err != nil {

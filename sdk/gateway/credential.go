@@ -12,7 +12,7 @@ import (
 )
 
 // credential holds the gateway's bearer token. It is reloaded when a node rejects it, so rotation needs no
-// restart (G12).
+// restart.
 type credential struct {
 	mu     sync.Mutex
 	source func(context.Context) (string, error) // nil: none is used (mutual TLS)

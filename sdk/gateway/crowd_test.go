@@ -16,9 +16,9 @@ func answerBusy(w http.ResponseWriter) {
 	w.WriteHeader(http.StatusTooManyRequests)
 }
 
-// TestO2AGatewayWithoutALongPollStaysCurrent checks that the short polls deliver events while the node has no
+// TestAGatewayWithoutALongPollStaysCurrent checks that the short polls deliver events while the node has no
 // room for a long poll.
-func TestO2AGatewayWithoutALongPollStaysCurrent(t *testing.T) {
+func TestAGatewayWithoutALongPollStaysCurrent(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
@@ -45,8 +45,8 @@ func TestO2AGatewayWithoutALongPollStaysCurrent(t *testing.T) {
 	})
 }
 
-// TestO2ARefusedSnapshotWaitsForRetryAfter checks only a lower limit, which a slow machine cannot break.
-func TestO2ARefusedSnapshotWaitsForRetryAfter(t *testing.T) {
+// TestARefusedSnapshotWaitsForRetryAfter checks only a lower limit, which a slow machine cannot break.
+func TestARefusedSnapshotWaitsForRetryAfter(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")

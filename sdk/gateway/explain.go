@@ -123,7 +123,7 @@ func Check(t *verify.Token, m *match.Manager, in *wire.Manager, now time.Time) (
 	return "", nil
 }
 
-// decideSafely validates and authorizes the request's token, and converts a panic into a rejection (G7).
+// decideSafely validates and authorizes the request's token, and converts a panic into a rejection.
 func (g *Gateway) decideSafely(ctx context.Context, r *Request) (e *entry, refusal *Refusal) {
 	defer func() {
 		if p := recover(); p != nil {

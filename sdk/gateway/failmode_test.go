@@ -32,9 +32,9 @@ func TestCacheFileWithoutAFolder(t *testing.T) {
 	})
 }
 
-// TestG6CacheFile checks that a restart resumes from the cache file, and that the fail mode applies until the
+// TestCacheFile checks that a restart resumes from the cache file, and that the fail mode applies until the
 // first contact. A file that is truncated, belongs elsewhere or has an implausible time is discarded.
-func TestG6CacheFile(t *testing.T) {
+func TestCacheFile(t *testing.T) {
 	t.Parallel()
 	c := newFakeCluster(t, "c1")
 	n := c.start()
@@ -114,9 +114,9 @@ func TestG6CacheFile(t *testing.T) {
 	dropped(t, "a file from the future", whole, at(-time.Hour))
 }
 
-// TestG6ForeignAndFutureCacheMeetTheCluster tests cache file problems that only the first contact with the
+// TestForeignAndFutureCacheMeetTheCluster tests cache file problems that only the first contact with the
 // cluster can reveal.
-func TestG6ForeignAndFutureCacheMeetTheCluster(t *testing.T) {
+func TestForeignAndFutureCacheMeetTheCluster(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
@@ -149,8 +149,8 @@ func TestG6ForeignAndFutureCacheMeetTheCluster(t *testing.T) {
 	})
 }
 
-// TestG7FailMode tests each fail mode when all nodes are unreachable beyond the staleness limit (GW-07).
-func TestG7FailMode(t *testing.T) {
+// TestFailMode tests each fail mode when all nodes are unreachable beyond the staleness limit.
+func TestFailMode(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []gateway.FailMode{gateway.FailClosed, gateway.FailOpen} {
 		t.Run(string(mode), func(t *testing.T) {
@@ -188,9 +188,9 @@ func TestG7FailMode(t *testing.T) {
 	}
 }
 
-// TestP6PauseCounts suspends the machine, which stops Go's monotonic clock but not the boot and wall clocks.
+// TestPauseCounts suspends the machine, which stops Go's monotonic clock but not the boot and wall clocks.
 // The first validation afterwards must fail, even if a response from before the pause arrives.
-func TestP6PauseCounts(t *testing.T) {
+func TestPauseCounts(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")

@@ -21,7 +21,7 @@ const (
 )
 
 // startGossip joins the gateway gossip pool in the background once the cluster ID is known. The returned
-// function leaves the pool and waits for shutdown. Gossip is optional and never trusted (R16).
+// function leaves the pool and waits for shutdown. Gossip is optional and never trusted.
 func (g *Gateway) startGossip(ctx context.Context, s *syncer) (stop func()) {
 	if g.cfg.Gossip == nil {
 		return func() {}

@@ -15,9 +15,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-// TestG8ForgedHead checks that a head forged with the gossip key causes at most five polls a second and
+// TestForgedHead checks that a head forged with the gossip key causes at most five polls a second and
 // nothing else. A gossiped node address receives the credential only if it is local.
-func TestG8ForgedHead(t *testing.T) {
+func TestForgedHead(t *testing.T) {
 	t.Parallel()
 	c := newFakeCluster(t, "c1")
 	n, second := c.start(), c.start()

@@ -97,7 +97,7 @@ func TestSameDigestOtherToken(t *testing.T) {
 	}
 }
 
-// TestPanicIsARefusal checks that a panic during validation rejects the token (G7).
+// TestPanicIsARefusal checks that a panic during validation rejects the token.
 func TestPanicIsARefusal(t *testing.T) {
 	t.Parallel()
 	g, key := newSyncedGateway(t, nil)
@@ -289,7 +289,7 @@ func BenchmarkTokenHash(b *testing.B) {
 }
 
 // TestAgeCountsFromTheRequest checks that a response that was in flight while the machine slept does not
-// count as fresh (P6).
+// count as fresh.
 func TestAgeCountsFromTheRequest(t *testing.T) {
 	t.Parallel()
 	boot := time.Hour
@@ -311,7 +311,7 @@ func TestAgeCountsFromTheRequest(t *testing.T) {
 }
 
 // TestRevocationOutlivesTheToken checks that a revocation is kept as long as clock skew lets its expired
-// token pass (G11, GW-06).
+// token pass.
 func TestRevocationOutlivesTheToken(t *testing.T) {
 	t.Parallel()
 	offset := time.Duration(0)
@@ -339,7 +339,7 @@ func TestRevocationOutlivesTheToken(t *testing.T) {
 }
 
 // TestGossipNamesNoStranger checks that a server announced by a holder of the gossip key gets no credential
-// and no polls, even with a publicly trusted certificate (G8).
+// and no polls, even with a publicly trusted certificate.
 func TestGossipNamesNoStranger(t *testing.T) {
 	t.Parallel()
 	members := []member.Info{
@@ -369,7 +369,7 @@ func TestGossipNamesNoStranger(t *testing.T) {
 }
 
 // TestHintsAreRateBound checks that a thousand forged heads in a second cause five polls, and at most one
-// node switch in ten seconds (G8).
+// node switch in ten seconds.
 func TestHintsAreRateBound(t *testing.T) {
 	t.Parallel()
 	boot := time.Hour

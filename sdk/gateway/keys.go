@@ -273,7 +273,7 @@ func (p *verifier) verifySignature(t *verify.Token) (verify.Key, Reason) {
 	if len(p.pinned) > 0 {
 		return verify.Key{}, BadSignature
 	}
-	if p.keys == nil || t.Claims.KeyID == "" && p.manager.Own { // Keyraft's own tokens must have a kid (JWT-28)
+	if p.keys == nil || t.Claims.KeyID == "" && p.manager.Own { // Keyraft's own tokens must have a kid
 		return verify.Key{}, UnknownKey
 	}
 	key, err := p.keys.Verify(t, "")

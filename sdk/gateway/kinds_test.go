@@ -11,9 +11,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
 
-// TestMissP17KindsGoByTheKeyManagersClaims checks that an access token with its scopes or client in
+// TestKindsGoByTheKeyManagersClaims checks that an access token with its scopes or client in
 // vendor-specific claims is not mistaken for an ID token.
-func TestMissP17KindsGoByTheKeyManagersClaims(t *testing.T) {
+func TestKindsGoByTheKeyManagersClaims(t *testing.T) {
 	t.Parallel()
 	key := testproof.New(t)
 	now := time.Now()
@@ -35,7 +35,7 @@ func TestMissP17KindsGoByTheKeyManagersClaims(t *testing.T) {
 		token, err := verify.Parse(key.Sign(t, map[string]any{"alg": "ES256", "kid": "k1"}, claims))
 		require.NoError(t, err)
 		if got, err := Check(token, rules, in, now); got != tt.want {
-			t.Errorf("MISS-P17 %s: %q (%v), want %q", name, got, err, tt.want)
+			t.Errorf("%s: %q (%v), want %q", name, got, err, tt.want)
 		}
 	}
 }

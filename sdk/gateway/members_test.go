@@ -56,7 +56,7 @@ func TestMembersAreLearned(t *testing.T) {
 	})
 }
 
-// TestMembersOfAnotherClusterAreNotTaken checks that a member list from another cluster is ignored (G10).
+// TestMembersOfAnotherClusterAreNotTaken checks that a member list from another cluster is ignored.
 func TestMembersOfAnotherClusterAreNotTaken(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {

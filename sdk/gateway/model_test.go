@@ -28,7 +28,7 @@ type modelRevocation struct {
 
 // TestModel runs random histories of revocations, lagging nodes, compactions, restores and truncated
 // responses against three nodes. The published (epoch, head) must never decrease. Once in sync, the gateway
-// must reject exactly the revoked tokens (G1, G3, G4, G5, S6).
+// must reject exactly the revoked tokens.
 func TestModel(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(6) {

@@ -86,7 +86,7 @@ func (c *fakeCluster) revoke(kind, target string) uint64 {
 	return c.append(wire.Event{Tenant: "default", Issuer: issuer, Kind: kind, Target: target, ExpiresAt: time.Now().Unix() + 3600})
 }
 
-// restore starts a new epoch with an empty log. Sequence numbers keep increasing (R15).
+// restore starts a new epoch with an empty log. Sequence numbers keep increasing.
 func (c *fakeCluster) restore() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

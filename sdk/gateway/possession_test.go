@@ -44,28 +44,28 @@ func TestBoundTokens(t *testing.T) {
 		want gateway.Reason
 	}{
 		{"a bound token with its proof", gateway.Request{Token: jkt, Scheme: "dpop", DPoP: again}, ""},
-		{"POP-04 the same proof again", gateway.Request{Token: jkt, Scheme: "DPoP", DPoP: again}, gateway.ProofUsed},
+		{"the same proof again", gateway.Request{Token: jkt, Scheme: "DPoP", DPoP: again}, gateway.ProofUsed},
 		{"an API that refuses it", gateway.Request{Token: jkt, Scheme: "DPoP", DPoP: refused, API: "admin"}, gateway.InsufficientScope},
 		{"uses no proof up", gateway.Request{Token: jkt, Scheme: "DPoP", DPoP: refused}, ""},
-		{"POP-08 as bearer token", gateway.Request{Token: jkt}, gateway.Bound},
-		{"POP-08 as bearer token with its proof", gateway.Request{Token: jkt, Scheme: "Bearer", DPoP: newDPoPProof(t, key, jkt, nil)}, gateway.Bound},
-		{"POP-08 a bearer token with the scheme DPoP", gateway.Request{Token: bearer, Scheme: "DPoP", DPoP: newDPoPProof(t, key, bearer, nil)}, gateway.Unbound},
-		{"POP-08 no proof", gateway.Request{Token: jkt, Scheme: "DPoP"}, gateway.Bound},
-		{"POP-08 the proof of another key", gateway.Request{Token: jkt, Scheme: "DPoP", DPoP: newDPoPProof(t, other, jkt, nil)}, gateway.BadProof},
-		{"POP-08 no ath", gateway.Request{Token: jkt, Scheme: "DPoP", DPoP: newDPoPProof(t, key, jkt, map[string]any{"ath": nil})}, gateway.BadProof},
-		{"POP-08 ath of another token", gateway.Request{Token: jkt, Scheme: "DPoP", DPoP: newDPoPProof(t, key, bearer, nil)}, gateway.BadProof},
-		{"POP-01 a proof that is none", gateway.Request{Token: jkt, Scheme: "DPoP", DPoP: "x"}, gateway.BadProof},
-		{"POP-02 two in one header", gateway.Request{Token: jkt, Scheme: "DPoP", DPoP: newDPoPProof(t, key, jkt, nil) + "," + newDPoPProof(t, key, jkt, nil)}, gateway.BadProof},
-		{"POP-03 another URL", gateway.Request{Token: jkt, Scheme: "DPoP", URL: "https://api.example/orders/8", DPoP: newDPoPProof(t, key, jkt, nil)}, gateway.BadProof},
-		{"POP-03 a URL that nobody told", gateway.Request{Token: jkt, Scheme: "DPoP", URL: "/orders/7", DPoP: newDPoPProof(t, key, jkt, nil)}, gateway.BadProof},
-		{"POP-03 another method", gateway.Request{Token: jkt, Scheme: "DPoP", Method: "DELETE", DPoP: newDPoPProof(t, key, jkt, nil)}, gateway.BadProof},
+		{"as bearer token", gateway.Request{Token: jkt}, gateway.Bound},
+		{"as bearer token with its proof", gateway.Request{Token: jkt, Scheme: "Bearer", DPoP: newDPoPProof(t, key, jkt, nil)}, gateway.Bound},
+		{"a bearer token with the scheme DPoP", gateway.Request{Token: bearer, Scheme: "DPoP", DPoP: newDPoPProof(t, key, bearer, nil)}, gateway.Unbound},
+		{"no proof", gateway.Request{Token: jkt, Scheme: "DPoP"}, gateway.Bound},
+		{"the proof of another key", gateway.Request{Token: jkt, Scheme: "DPoP", DPoP: newDPoPProof(t, other, jkt, nil)}, gateway.BadProof},
+		{"no ath", gateway.Request{Token: jkt, Scheme: "DPoP", DPoP: newDPoPProof(t, key, jkt, map[string]any{"ath": nil})}, gateway.BadProof},
+		{"ath of another token", gateway.Request{Token: jkt, Scheme: "DPoP", DPoP: newDPoPProof(t, key, bearer, nil)}, gateway.BadProof},
+		{"a proof that is none", gateway.Request{Token: jkt, Scheme: "DPoP", DPoP: "x"}, gateway.BadProof},
+		{"two in one header", gateway.Request{Token: jkt, Scheme: "DPoP", DPoP: newDPoPProof(t, key, jkt, nil) + "," + newDPoPProof(t, key, jkt, nil)}, gateway.BadProof},
+		{"another URL", gateway.Request{Token: jkt, Scheme: "DPoP", URL: "https://api.example/orders/8", DPoP: newDPoPProof(t, key, jkt, nil)}, gateway.BadProof},
+		{"a URL that nobody told", gateway.Request{Token: jkt, Scheme: "DPoP", URL: "/orders/7", DPoP: newDPoPProof(t, key, jkt, nil)}, gateway.BadProof},
+		{"another method", gateway.Request{Token: jkt, Scheme: "DPoP", Method: "DELETE", DPoP: newDPoPProof(t, key, jkt, nil)}, gateway.BadProof},
 		{"a query is not looked at", gateway.Request{Token: jkt, Scheme: "DPoP", URL: ordersURL + "?a=b", DPoP: newDPoPProof(t, key, jkt, nil)}, ""},
-		{"POP-06 iat an hour ahead", gateway.Request{Token: jkt, Scheme: "DPoP", DPoP: newDPoPProof(t, key, jkt, map[string]any{"iat": time.Now().Unix() + 3600})}, gateway.BadProof},
-		{"POP-06 iat two minutes ago", gateway.Request{Token: jkt, Scheme: "DPoP", DPoP: newDPoPProof(t, key, jkt, map[string]any{"iat": time.Now().Unix() - 120})}, gateway.BadProof},
+		{"iat an hour ahead", gateway.Request{Token: jkt, Scheme: "DPoP", DPoP: newDPoPProof(t, key, jkt, map[string]any{"iat": time.Now().Unix() + 3600})}, gateway.BadProof},
+		{"iat two minutes ago", gateway.Request{Token: jkt, Scheme: "DPoP", DPoP: newDPoPProof(t, key, jkt, map[string]any{"iat": time.Now().Unix() - 120})}, gateway.BadProof},
 		{"a token of a certificate with it", gateway.Request{Token: x5t, ClientCert: cert}, ""},
-		{"POP-14 without it", gateway.Request{Token: x5t}, gateway.Bound},
-		{"POP-14 with another", gateway.Request{Token: x5t, ClientCert: []byte("another")}, gateway.Bound},
-		{"POP-14 with a proof instead", gateway.Request{Token: x5t, Scheme: "DPoP", DPoP: newDPoPProof(t, key, x5t, nil), ClientCert: cert}, gateway.Unbound},
+		{"without it", gateway.Request{Token: x5t}, gateway.Bound},
+		{"with another", gateway.Request{Token: x5t, ClientCert: []byte("another")}, gateway.Bound},
+		{"with a proof instead", gateway.Request{Token: x5t, Scheme: "DPoP", DPoP: newDPoPProof(t, key, x5t, nil), ClientCert: cert}, gateway.Unbound},
 		{"a token of both, with both", gateway.Request{Token: both, Scheme: "DPoP", DPoP: newDPoPProof(t, key, both, nil), ClientCert: cert}, ""},
 		{"a token of both, without the certificate", gateway.Request{Token: both, Scheme: "DPoP", DPoP: newDPoPProof(t, key, both, nil)}, gateway.Bound},
 		{"a token of both, without the proof", gateway.Request{Token: both, ClientCert: cert}, gateway.Bound},
@@ -87,7 +87,7 @@ func TestBoundTokens(t *testing.T) {
 	}
 }
 
-// TestProofIsTakenOnceByAGateway checks that a gateway process rejects a replayed DPoP proof (POP-04).
+// TestProofIsTakenOnceByAGateway checks that a gateway process rejects a replayed DPoP proof.
 func TestProofIsTakenOnceByAGateway(t *testing.T) {
 	t.Parallel()
 	c := newFakeCluster(t, "c1")
@@ -123,8 +123,7 @@ func TestProofIsTakenOnceByAGateway(t *testing.T) {
 	}
 }
 
-// TestAGatewayFullOfProofsRefuses checks that a gateway rejects new proofs when its replay cache is full
-// (POP-05).
+// TestAGatewayFullOfProofsRefuses checks that a gateway rejects new proofs when its replay cache is full.
 func TestAGatewayFullOfProofsRefuses(t *testing.T) {
 	t.Parallel()
 	c := newFakeCluster(t, "c1")

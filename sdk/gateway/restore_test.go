@@ -13,10 +13,10 @@ import (
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
-// TestS6RestoreTakesBackWhatCameAfterTheBackup delivers a restore's revocation window by snapshot, by delta
+// TestRestoreTakesBackWhatCameAfterTheBackup delivers a restore's revocation window by snapshot, by delta
 // and from the cache file. It must reject exactly the tokens authorized or issued after the backup, cached or
 // not.
-func TestS6RestoreTakesBackWhatCameAfterTheBackup(t *testing.T) {
+func TestRestoreTakesBackWhatCameAfterTheBackup(t *testing.T) {
 	t.Parallel()
 	c := newFakeCluster(t, "c1")
 	n := c.start()
@@ -70,9 +70,9 @@ func TestS6RestoreTakesBackWhatCameAfterTheBackup(t *testing.T) {
 	assertReason(t, g, c.mint(nil), "")
 }
 
-// TestY9LeakedKey checks that revoking a signing key rejects all its tokens, cached or new, whatever head
+// TestLeakedKey checks that revoking a signing key rejects all its tokens, cached or new, whatever head
 // they claim and even while the key is published. Tokens of the next key stay valid.
-func TestY9LeakedKey(t *testing.T) {
+func TestLeakedKey(t *testing.T) {
 	t.Parallel()
 	c := newFakeCluster(t, "c1")
 	g, _ := startGateway(t, c.config(c.start()))

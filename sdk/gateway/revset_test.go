@@ -159,7 +159,7 @@ func TestReadersBesideTheWriter(t *testing.T) {
 	}
 }
 
-// TestRevocationMemory checks that a revocation uses at most 64 bytes at any fill level (F9).
+// TestRevocationMemory checks that a revocation uses at most 64 bytes at any fill level.
 func TestRevocationMemory(t *testing.T) {
 	var worst float64
 	set, before := newRevset(), heapBytes()

@@ -326,8 +326,8 @@ func (s *syncer) keysAt(ctx context.Context, node string, epoch, head uint64) er
 	return nil
 }
 
-// pinCluster stores the cluster ID on first contact and rejects nodes of other clusters afterwards (G10). It
-// discards data from a cache file of another cluster (G6).
+// pinCluster stores the cluster ID on first contact and rejects nodes of other clusters afterwards. It
+// discards data from a cache file of another cluster.
 func (s *syncer) pinCluster(cluster, node string) error {
 	g := s.g
 	known := g.clusterID()
@@ -471,8 +471,7 @@ func (s *syncer) forgetPosition() {
 	s.since = 0
 }
 
-// load downloads a snapshot and installs it atomically. Until then, tokens are validated with the old data
-// (G5). Revocations that the gateway already knows stay until they expire, even if the snapshot lacks them.
+// load downloads a snapshot and installs it atomically. Until then, tokens are validated with the old data. Revocations that the gateway already knows stay until they expire, even if the snapshot lacks them.
 func (s *syncer) load(ctx context.Context, node string) error {
 	g := s.g
 	set, count := newRevset(), 0
@@ -541,7 +540,7 @@ func (s *syncer) afterSetBack(ctx context.Context, node string) error {
 }
 
 // shouldPoll reports whether to poll a node now, because the gossip message h announces events that the
-// gateway lacks. Gossip may be forged, so shouldPoll returns true at most five times per second (G8).
+// gateway lacks. Gossip may be forged, so shouldPoll returns true at most five times per second.
 func (s *syncer) shouldPoll(h hint) bool {
 	now := s.g.cfg.Clock.Boot()
 	if !s.isAhead(h) {

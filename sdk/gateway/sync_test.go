@@ -63,9 +63,9 @@ func TestIssuedBeforeSparesLaterTokens(t *testing.T) {
 	})
 }
 
-// TestG1HeadNeverFalls checks that the gateway waits for a lagging node after a failover, and never lowers
+// TestHeadNeverFalls checks that the gateway waits for a lagging node after a failover, and never lowers
 // its head.
-func TestG1HeadNeverFalls(t *testing.T) {
+func TestHeadNeverFalls(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
@@ -99,8 +99,8 @@ func TestG1HeadNeverFalls(t *testing.T) {
 	})
 }
 
-// TestG2ReplayingNodeIsLeft checks that the gateway switches away from a node that reports it is behind.
-func TestG2ReplayingNodeIsLeft(t *testing.T) {
+// TestReplayingNodeIsLeft checks that the gateway switches away from a node that reports it is behind.
+func TestReplayingNodeIsLeft(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
@@ -122,9 +122,9 @@ func TestG2ReplayingNodeIsLeft(t *testing.T) {
 	})
 }
 
-// TestG3CutAtEachByte checks that a truncated poll response changes nothing, and that the next poll resumes.
+// TestCutAtEachByte checks that a truncated poll response changes nothing, and that the next poll resumes.
 // It truncates at every 24th byte; package wire tests every byte.
-func TestG3CutAtEachByte(t *testing.T) {
+func TestCutAtEachByte(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		for at := 0; at < 240; at += 24 {
@@ -164,8 +164,8 @@ func countFailures(g *gateway.Gateway) (n int) {
 	return n
 }
 
-// TestG3Pages checks that a paginated delta is applied completely and once.
-func TestG3Pages(t *testing.T) {
+// TestPages checks that a paginated delta is applied completely and once.
+func TestPages(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
@@ -186,9 +186,9 @@ func TestG3Pages(t *testing.T) {
 	})
 }
 
-// TestG4Compacted checks that a 410 response makes the gateway load the snapshot. An inconsistent response is
-// discarded and another node is used (GW-05).
-func TestG4Compacted(t *testing.T) {
+// TestCompacted checks that a 410 response makes the gateway load the snapshot. An inconsistent response is
+// discarded and another node is used.
+func TestCompacted(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
@@ -277,9 +277,9 @@ func TestHostileNodeIsLeft(t *testing.T) {
 	}
 }
 
-// TestG5SnapshotAmidRevocations checks that revocations made during a snapshot download apply once the
+// TestSnapshotAmidRevocations checks that revocations made during a snapshot download apply once the
 // gateway catches up. Older revocations must apply throughout.
-func TestG5SnapshotAmidRevocations(t *testing.T) {
+func TestSnapshotAmidRevocations(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
@@ -337,8 +337,8 @@ func TestDamagedSnapshotIsNotTaken(t *testing.T) {
 	})
 }
 
-// TestG10TwoClusters: a gateway that is pointed at two clusters stays with one.
-func TestG10TwoClusters(t *testing.T) {
+// TestTwoClusters: a gateway that is pointed at two clusters stays with one.
+func TestTwoClusters(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		ours, theirs := newFakeCluster(t, "c1"), newFakeCluster(t, "c2")
@@ -363,9 +363,9 @@ func TestG10TwoClusters(t *testing.T) {
 	})
 }
 
-// TestG12CredentialRenewed revokes the credential during a long poll. The gateway must report this and load
+// TestCredentialRenewed revokes the credential during a long poll. The gateway must report this and load
 // the new credential file without a restart.
-func TestG12CredentialRenewed(t *testing.T) {
+func TestCredentialRenewed(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
@@ -515,8 +515,8 @@ func TestHeadWaitsForItsKeys(t *testing.T) {
 	})
 }
 
-// TestY3UnknownKey checks that key refreshes caused by unknown key IDs are rate-limited.
-func TestY3UnknownKey(t *testing.T) {
+// TestUnknownKey checks that key refreshes caused by unknown key IDs are rate-limited.
+func TestUnknownKey(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")

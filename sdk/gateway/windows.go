@@ -17,7 +17,7 @@ const maxWindows = 16384
 var errWindows = errors.New("too many revocations from restores (limit 16384); syncing is stopped until some expire")
 
 // windows maps each tenant to its time-window revocations. Restoring a backup creates these, to revoke the
-// tokens issued between the backup and the restore (R15). They are rare, so a linear search is enough. The
+// tokens issued between the backup and the restore. They are rare, so a linear search is enough. The
 // map is immutable; a change creates a copy.
 type windows map[string][]verify.Revocation
 

@@ -110,7 +110,7 @@ func TestNewRefuses(t *testing.T) {
 	}
 }
 
-// TestHandling checks the validation and matching of a single token handling rule (ADM-11).
+// TestHandling checks the validation and matching of a single token handling rule.
 func TestHandling(t *testing.T) {
 	t.Parallel()
 	tests := []struct {

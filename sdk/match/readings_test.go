@@ -24,7 +24,7 @@ func newFilesAPI(t *testing.T) *match.API {
 }
 
 // TestAmbiguityMattersOnlyWhereVerdictsDiffer checks that a path is refused only if servers could read it as
-// resources with different verdicts (MISS-G6).
+// resources with different verdicts.
 func TestAmbiguityMattersOnlyWhereVerdictsDiffer(t *testing.T) {
 	t.Parallel()
 	api := newFilesAPI(t)
@@ -73,12 +73,12 @@ func TestAmbiguityMattersOnlyWhereVerdictsDiffer(t *testing.T) {
 		{"read", "https://api.example?/v1/files/secret", match.AmbiguousPath},
 	} {
 		if _, got := api.CheckScopes(tt.scope, match.Request{Method: "GET", URL: tt.url}); got != tt.want {
-			t.Errorf("MISS-G6 %.60s with %q: %q, want %q", tt.url, tt.scope, got, tt.want)
+			t.Errorf("%.60s with %q: %q, want %q", tt.url, tt.scope, got, tt.want)
 		}
 	}
 }
 
-// TestPublicResources checks which requests need no token (MISS-G4).
+// TestPublicResources checks which requests need no token.
 func TestPublicResources(t *testing.T) {
 	t.Parallel()
 	api := newFilesAPI(t)
@@ -106,10 +106,10 @@ func TestPublicResources(t *testing.T) {
 		{match.Request{Method: "GET"}, false, false},
 	} {
 		if got := api.IsPublic(tt.r); got != tt.public {
-			t.Errorf("MISS-G4 %+v: public is %v", tt.r, got)
+			t.Errorf("%+v: public is %v", tt.r, got)
 		}
 		if got := api.AllowsPreflight(tt.r); got != tt.preflight {
-			t.Errorf("MISS-G4 %+v: a preflight is allowed: %v", tt.r, got)
+			t.Errorf("%+v: a preflight is allowed: %v", tt.r, got)
 		}
 	}
 	api.Disabled = true

@@ -67,7 +67,7 @@ func TestPermits(t *testing.T) {
 }
 
 // TestPathsAreReadBelowTheContext checks that a path has only one interpretation, regardless of context and
-// resource names (MISS-P12).
+// resource names.
 func TestPathsAreReadBelowTheContext(t *testing.T) {
 	t.Parallel()
 	guarded := []match.Resource{
@@ -119,7 +119,7 @@ func TestPathsAreReadBelowTheContext(t *testing.T) {
 			tt.r.Method = "GET"
 		}
 		if _, got := table.API("default", tt.api).CheckScopes("read", tt.r); got != tt.want {
-			t.Errorf("MISS-P12 %s %+v: %q, want %q", tt.api, tt.r, got, tt.want)
+			t.Errorf("%s %+v: %q, want %q", tt.api, tt.r, got, tt.want)
 		}
 	}
 }

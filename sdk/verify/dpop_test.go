@@ -82,48 +82,48 @@ func TestProofIsRefused(t *testing.T) {
 	parts := strings.Split(good, ".")
 	hs, none := b64.EncodeToString([]byte(`{"typ":"dpop+jwt","alg":"HS256"}`)), b64.EncodeToString([]byte(`{"typ":"dpop+jwt","alg":"none"}`))
 	tests := []struct{ name, proof string }{
-		{"POP-01 without typ", signProof(t, es, with("typ", ""), nil)},
-		{"POP-01 with the typ of an access token", signProof(t, es, with("typ", "at+jwt"), nil)},
-		{"POP-01 alg none", none + "." + parts[1] + "." + parts[2]},
-		{"POP-01 alg HS256", hs + "." + parts[1] + "." + parts[2]},
-		{"POP-01 no jwk", signProof(t, es, with("jwk", ""), nil)},
-		{"POP-01 jwk with private d", signProof(t, es, jwk(es, with("d", "AAAA")), nil)},
-		{"POP-01 symmetric jwk", signProof(t, es, with("jwk", map[string]any{"kty": "oct", "k": "AAAA"}), nil)},
-		{"POP-01 jwk of another key", signProof(t, es, jwk(verify.ES384, with("alg", "")), nil)},
-		{"POP-01 jwk that is for encryption", signProof(t, es, jwk(es, with("use", "enc")), nil)},
-		{"POP-01 jwk whose alg is another", signProof(t, verify.PS256, jwk(verify.RS256, nil), nil)},
-		{"POP-01 bad signature", parts[0] + "." + parts[1] + "." + b64.EncodeToString(make([]byte, 64))},
-		{"POP-01 payload of another proof", parts[0] + "." + strings.Split(signProof(t, es, nil, with("jti", "j2")), ".")[1] + "." + parts[2]},
-		{"POP-01 no jti", signProof(t, es, nil, with("jti", ""))},
-		{"POP-01 no htm", signProof(t, es, nil, with("htm", ""))},
-		{"POP-01 no htu", signProof(t, es, nil, with("htu", ""))},
-		{"POP-01 no iat", signProof(t, es, nil, with("iat", ""))},
-		{"POP-01 iat that is text", signProof(t, es, nil, with("iat", "1700000000"))},
-		{"POP-01 jti twice", mint(t, es, headerOf(t, good), `{"jti":"a","jti":"b","htm":"POST","htu":"`+tokenURL+`","iat":1700000000}`)},
-		{"POP-01 Htu in another case", signProof(t, es, nil, with("HTU", tokenURL))},
-		{"POP-01 crit", signProof(t, es, with("crit", []string{"x"}), nil)},
-		{"POP-02 two in one header", good + ", " + good},
-		{"POP-05 jti of 129 bytes", signProof(t, es, nil, with("jti", strings.Repeat("j", 129)))},
-		{"POP-05 longer than 8 KiB", signProof(t, es, nil, with("x", strings.Repeat("x", 8<<10)))},
-		{"JWT-13 point that is not on the curve", signProof(t, es, jwk(es, map[string]any{"alg": "", "x": b64.EncodeToString(make([]byte, 32)), "y": b64.EncodeToString(make([]byte, 32))}), nil)},
-		{"JWT-13 RSA exponent 1", signProof(t, verify.RS256, jwk(verify.RS256, with("e", "AQ")), nil)},
-		{"JWT-13 RSA of 512 bits", signProof(t, verify.RS256, jwk(verify.RS256, with("n", b64.EncodeToString([]byte(strings.Repeat("\xff", 64))))), nil)},
-		{"POP-03 another host", signProof(t, es, nil, with("htu", "https://rs.example/oauth2/token"))},
-		{"POP-03 another tenant", signProof(t, es, nil, with("htu", "https://as.example/t/acme/oauth2/token"))},
-		{"POP-03 another port", signProof(t, es, nil, with("htu", "https://as.example:8443/oauth2/token"))},
-		{"POP-03 http", signProof(t, es, nil, with("htu", "http://as.example/oauth2/token"))},
-		{"POP-03 http with the port of https", signProof(t, es, nil, with("htu", "http://as.example:443/oauth2/token"))},
-		{"POP-03 a letter percent-encoded", signProof(t, es, nil, with("htu", "https://as.example/oauth2/%74oken"))},
-		{"POP-03 trailing slash", signProof(t, es, nil, with("htu", tokenURL+"/"))},
-		{"POP-03 path in another case", signProof(t, es, nil, with("htu", "https://as.example/OAuth2/token"))},
-		{"POP-03 a user before the host", signProof(t, es, nil, with("htu", "https://a@as.example/oauth2/token"))},
-		{"POP-03 a path alone", signProof(t, es, nil, with("htu", "/oauth2/token"))},
-		{"POP-03 htm in another case", signProof(t, es, nil, with("htm", "post"))},
-		{"POP-03 htm of another method", signProof(t, es, nil, with("htm", "GET"))},
-		{"POP-06 iat 61 seconds ago", signProof(t, es, nil, with("iat", testNow-61))},
-		{"POP-06 iat 61 seconds ahead", signProof(t, es, nil, with("iat", testNow+61))},
-		{"POP-06 exp has passed", signProof(t, es, nil, with("exp", testNow-60))},
-		{"POP-06 nbf lies ahead", signProof(t, es, nil, with("nbf", testNow+61))},
+		{"without typ", signProof(t, es, with("typ", ""), nil)},
+		{"with the typ of an access token", signProof(t, es, with("typ", "at+jwt"), nil)},
+		{"alg none", none + "." + parts[1] + "." + parts[2]},
+		{"alg HS256", hs + "." + parts[1] + "." + parts[2]},
+		{"no jwk", signProof(t, es, with("jwk", ""), nil)},
+		{"jwk with private d", signProof(t, es, jwk(es, with("d", "AAAA")), nil)},
+		{"symmetric jwk", signProof(t, es, with("jwk", map[string]any{"kty": "oct", "k": "AAAA"}), nil)},
+		{"jwk of another key", signProof(t, es, jwk(verify.ES384, with("alg", "")), nil)},
+		{"jwk that is for encryption", signProof(t, es, jwk(es, with("use", "enc")), nil)},
+		{"jwk whose alg is another", signProof(t, verify.PS256, jwk(verify.RS256, nil), nil)},
+		{"bad signature", parts[0] + "." + parts[1] + "." + b64.EncodeToString(make([]byte, 64))},
+		{"payload of another proof", parts[0] + "." + strings.Split(signProof(t, es, nil, with("jti", "j2")), ".")[1] + "." + parts[2]},
+		{"no jti", signProof(t, es, nil, with("jti", ""))},
+		{"no htm", signProof(t, es, nil, with("htm", ""))},
+		{"no htu", signProof(t, es, nil, with("htu", ""))},
+		{"no iat", signProof(t, es, nil, with("iat", ""))},
+		{"iat that is text", signProof(t, es, nil, with("iat", "1700000000"))},
+		{"jti twice", mint(t, es, headerOf(t, good), `{"jti":"a","jti":"b","htm":"POST","htu":"`+tokenURL+`","iat":1700000000}`)},
+		{"Htu in another case", signProof(t, es, nil, with("HTU", tokenURL))},
+		{"crit", signProof(t, es, with("crit", []string{"x"}), nil)},
+		{"two in one header", good + ", " + good},
+		{"jti of 129 bytes", signProof(t, es, nil, with("jti", strings.Repeat("j", 129)))},
+		{"longer than 8 KiB", signProof(t, es, nil, with("x", strings.Repeat("x", 8<<10)))},
+		{"point that is not on the curve", signProof(t, es, jwk(es, map[string]any{"alg": "", "x": b64.EncodeToString(make([]byte, 32)), "y": b64.EncodeToString(make([]byte, 32))}), nil)},
+		{"RSA exponent 1", signProof(t, verify.RS256, jwk(verify.RS256, with("e", "AQ")), nil)},
+		{"RSA of 512 bits", signProof(t, verify.RS256, jwk(verify.RS256, with("n", b64.EncodeToString([]byte(strings.Repeat("\xff", 64))))), nil)},
+		{"another host", signProof(t, es, nil, with("htu", "https://rs.example/oauth2/token"))},
+		{"another tenant", signProof(t, es, nil, with("htu", "https://as.example/t/acme/oauth2/token"))},
+		{"another port", signProof(t, es, nil, with("htu", "https://as.example:8443/oauth2/token"))},
+		{"http", signProof(t, es, nil, with("htu", "http://as.example/oauth2/token"))},
+		{"http with the port of https", signProof(t, es, nil, with("htu", "http://as.example:443/oauth2/token"))},
+		{"a letter percent-encoded", signProof(t, es, nil, with("htu", "https://as.example/oauth2/%74oken"))},
+		{"trailing slash", signProof(t, es, nil, with("htu", tokenURL+"/"))},
+		{"path in another case", signProof(t, es, nil, with("htu", "https://as.example/OAuth2/token"))},
+		{"a user before the host", signProof(t, es, nil, with("htu", "https://a@as.example/oauth2/token"))},
+		{"a path alone", signProof(t, es, nil, with("htu", "/oauth2/token"))},
+		{"htm in another case", signProof(t, es, nil, with("htm", "post"))},
+		{"htm of another method", signProof(t, es, nil, with("htm", "GET"))},
+		{"iat 61 seconds ago", signProof(t, es, nil, with("iat", testNow-61))},
+		{"iat 61 seconds ahead", signProof(t, es, nil, with("iat", testNow+61))},
+		{"exp has passed", signProof(t, es, nil, with("exp", testNow-60))},
+		{"nbf lies ahead", signProof(t, es, nil, with("nbf", testNow+61))},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -153,12 +153,12 @@ func TestProofIsTakenInEachSpelling(t *testing.T) {
 		tokenURL + "?a=b", tokenURL + "#f", tokenURL + "?a#b?c",
 	} {
 		if err := checkProof(signProof(t, verify.ES256, nil, map[string]any{"htu": htu}), tokenEndpointExpect()); err != nil {
-			t.Errorf("POP-03: htu %q: %v", htu, err)
+			t.Errorf("htu %q: %v", htu, err)
 		}
 	}
 	for _, iat := range []int{testNow - 60, testNow + 60} {
 		if err := checkProof(signProof(t, verify.ES256, nil, map[string]any{"iat": iat}), tokenEndpointExpect()); err != nil {
-			t.Errorf("POP-06: iat %d: %v", iat, err)
+			t.Errorf("iat %d: %v", iat, err)
 		}
 	}
 	root := verify.ProofExpect{Method: "GET", URL: "http://rs.example/", Now: testNow}
@@ -174,8 +174,8 @@ func TestProofOfAnAccessToken(t *testing.T) {
 	e := tokenEndpointExpect()
 	e.Token = token
 	for name, value := range map[string]string{
-		"POP-08 no ath": "", "POP-08 ath of another token": ath("other"), "POP-08 ath of a prefix": ath(token[:5]),
-		"POP-08 a prefix of ath": ath(token)[:20], "POP-08 the token itself": token,
+		"no ath": "", "ath of another token": ath("other"), "ath of a prefix": ath(token[:5]),
+		"a prefix of ath": ath(token)[:20], "the token itself": token,
 	} {
 		if err := checkProof(signProof(t, verify.ES256, nil, map[string]any{"ath": value}), e); !errors.Is(err, verify.ErrProof) {
 			t.Errorf("%s: error %v, want ErrProof", name, err)
@@ -195,7 +195,7 @@ func TestProofIDIsOfKeyJTIAndURL(t *testing.T) {
 	}
 	first := id(verify.ES256, nil)
 	if again := id(verify.ES256, map[string]any{"nonce": "n"}); again != first { // also another signature
-		t.Error("POP-04: the same jti, key and htu gave another id")
+		t.Error("the same jti, key and htu gave another id")
 	}
 	for name, other := range map[string]verify.ProofID{
 		"key": id(verify.ES384, nil), "jti": id(verify.ES256, map[string]any{"jti": "j2"}), "htu": id(verify.ES256, map[string]any{"htu": tokenURL + "2"}),
@@ -209,7 +209,7 @@ func TestProofIDIsOfKeyJTIAndURL(t *testing.T) {
 func TestReplays(t *testing.T) {
 	t.Parallel()
 	id := func(n int) verify.ProofID { return verify.ProofID{byte(n), byte(n >> 8), byte(n >> 16)} }
-	t.Run("POP-04 a second use is refused until its time is over", func(t *testing.T) {
+	t.Run("a second use is refused until its time is over", func(t *testing.T) {
 		r := verify.NewReplayCache(8)
 		require.NoError(t, r.MarkUsed(id(1), 120, 0))
 		for _, now := range []int64{0, 60, 120} {
@@ -218,7 +218,7 @@ func TestReplays(t *testing.T) {
 			}
 		}
 	})
-	t.Run("POP-05 a full memory refuses new ones and forgets no old one", func(t *testing.T) {
+	t.Run("a full memory refuses new ones and forgets no old one", func(t *testing.T) {
 		r := verify.NewReplayCache(100)
 		for n := range 100 {
 			require.NoError(t, r.MarkUsed(id(n), 100+int64(n%7), 0))
@@ -235,7 +235,7 @@ func TestReplays(t *testing.T) {
 			t.Errorf("%d are remembered", r.Len())
 		}
 	})
-	t.Run("POP-05 what has ended makes room", func(t *testing.T) {
+	t.Run("what has ended makes room", func(t *testing.T) {
 		r := verify.NewReplayCache(100)
 		for n := range 1000 {
 			require.NoError(t, r.MarkUsed(id(n), int64(n)+60, int64(n)))
@@ -244,7 +244,7 @@ func TestReplays(t *testing.T) {
 			t.Errorf("%d are remembered", r.Len())
 		}
 	})
-	t.Run("POP-04 a clock that goes back brings no proof back", func(t *testing.T) {
+	t.Run("a clock that goes back brings no proof back", func(t *testing.T) {
 		r := verify.NewReplayCache(100)
 		require.NoError(t, errors.Join(r.MarkUsed(id(1), 120, 0), r.MarkUsed(id(2), 5000, 4900)))
 		if err := r.MarkUsed(id(1), 120, 0); !errors.Is(err, verify.ErrReplayed) {
@@ -274,7 +274,7 @@ func TestReplaysTakeOneOfMany(t *testing.T) {
 		}
 	}
 	if good != 1 {
-		t.Errorf("POP-04: %d uses of one proof were taken", good)
+		t.Errorf("%d uses of one proof were taken", good)
 	}
 }
 

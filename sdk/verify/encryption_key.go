@@ -9,7 +9,7 @@ import (
 )
 
 // EncryptionAlgs returns the supported JWE key management algorithms (RFC 7518 §4). RSA1_5 (RFC 8725 §3.2),
-// SHA-1 and password-based algorithms are excluded (JWT-15, JWT-17).
+// SHA-1 and password-based algorithms are excluded.
 func EncryptionAlgs() []string {
 	return []string{"RSA-OAEP-256", "ECDH-ES", "ECDH-ES+A128KW", "ECDH-ES+A256KW"}
 }
@@ -25,7 +25,7 @@ type EncryptionKey struct {
 }
 
 // FindEncryptionKey returns the first usable key in a JWK set whose use and alg allow encryption with alg. The key
-// must be a valid P-256, P-384 or P-521 key, or RSA with 2048 to 8192 bits (JWT-13, JWT-14). Errors wrap
+// must be a valid P-256, P-384 or P-521 key, or RSA with 2048 to 8192 bits. Errors wrap
 // ErrKey.
 func FindEncryptionKey(jwks []byte, alg string) (EncryptionKey, error) {
 	entries, err := readEntries(jwks)

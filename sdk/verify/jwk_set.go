@@ -81,8 +81,8 @@ func ParseJWKS(data []byte) ([]Key, error) {
 }
 
 // ImportJWKS parses a JWK set that is submitted inline for storage, and skips unusable keys. Unlike ReadJWKS,
-// it rejects the whole set if it has a private or symmetric key, so that no secret is stored (JWT-27). It
-// also rejects a set in which two keys have the same kid and algorithm (JWT-05).
+// it rejects the whole set if it has a private or symmetric key, so that no secret is stored. It
+// also rejects a set in which two keys have the same kid and algorithm.
 func ImportJWKS(data []byte) (JWKS, error) {
 	set, err := ReadJWKS(data)
 	for _, k := range set.Skipped {

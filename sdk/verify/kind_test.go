@@ -78,7 +78,7 @@ var vendorTokens = []struct {
 	{"somebody's own word", "JWT", `{"iss":"https://as","sub":"u","exp":9,"typ":"machine"}`, verify.Unknown},
 }
 
-// TestKindOfVendorsTokens checks that each vendor's kinds of JWT are recognized (MISS-P17).
+// TestKindOfVendorsTokens checks that each vendor's kinds of JWT are recognized.
 func TestKindOfVendorsTokens(t *testing.T) {
 	t.Parallel()
 	for _, tt := range vendorTokens {

@@ -14,8 +14,8 @@ import (
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
-// TestMissT1WhatOthersMayWriteInAJWT checks the forms that RFC 7519 allows and Keyraft never writes (MISS-T1).
-func TestMissT1WhatOthersMayWriteInAJWT(t *testing.T) {
+// TestWhatOthersMayWriteInAJWT checks the forms that RFC 7519 allows and Keyraft never writes.
+func TestWhatOthersMayWriteInAJWT(t *testing.T) {
 	t.Parallel()
 	for _, date := range []string{"1798000000.5", "1798000000.0", "1798000000.999", "1.798e9", "1798E+6", "17980000005e-1"} {
 		token, err := verify.Parse(mint(t, verify.ES256, `{"alg":"ES256"}`, `{"exp":`+date+`,"nbf":`+date+`,"iat":`+date+`}`))
@@ -31,7 +31,7 @@ func TestMissT1WhatOthersMayWriteInAJWT(t *testing.T) {
 	}
 	for _, date := range []string{"-0.5", "1e10", "8589934593.0"} {
 		if _, err := verify.ParseClaims(`{"exp":` + date + `}`); !errors.Is(err, verify.ErrMalformed) {
-			t.Errorf("JWT-11 exp %s: %v", date, err)
+			t.Errorf("exp %s: %v", date, err)
 		}
 	}
 }
@@ -42,8 +42,8 @@ func weakRSAKey(t *testing.T, change map[string]any) string {
 	return jwkOf(t, verify.RS256, change)
 }
 
-// TestMissT2UnusableKeysAreSkipped checks that one unusable key costs only that key (MISS-T2, RFC 7517 §5).
-func TestMissT2UnusableKeysAreSkipped(t *testing.T) {
+// TestUnusableKeysAreSkipped checks that one unusable key costs only that key (RFC 7517 §5).
+func TestUnusableKeysAreSkipped(t *testing.T) {
 	t.Parallel()
 	good := jwkOf(t, verify.ES256, nil)
 	for reason, bad := range map[string]string{
@@ -65,7 +65,7 @@ func TestMissT2UnusableKeysAreSkipped(t *testing.T) {
 	// A key is no good if the set publishes its private part under another kid.
 	set, err := verify.ReadJWKS(jwksJSON(good, jwkOf(t, verify.ES256, map[string]any{"kid": "copy", "d": "AAAA"})))
 	if !errors.Is(err, verify.ErrNoKey) || len(set.Skipped) != 2 {
-		t.Errorf("JWT-27 an exposed key: %+v, %v", set, err)
+		t.Errorf("an exposed key: %+v, %v", set, err)
 	}
 	forEncryption := jwksJSON(weakRSAKey(t, map[string]any{"use": "enc", "alg": ""}), jwkOf(t, verify.RS256, map[string]any{"use": "enc", "alg": "", "kid": "new"}))
 	if key, err := verify.FindEncryptionKey(forEncryption, "RSA-OAEP-256"); err != nil || key.ID != "new" {
@@ -73,8 +73,8 @@ func TestMissT2UnusableKeysAreSkipped(t *testing.T) {
 	}
 }
 
-// TestMissT4KeySetsAsOthersWriteThem checks a byte order mark (MISS-T4) and other habits of real servers.
-func TestMissT4KeySetsAsOthersWriteThem(t *testing.T) {
+// TestKeySetsAsOthersWriteThem checks a byte order mark and other habits of real servers.
+func TestKeySetsAsOthersWriteThem(t *testing.T) {
 	t.Parallel()
 	n := signers()[verify.RS256].Public().(*rsa.PublicKey).N
 	for name, document := range map[string][]byte{
@@ -112,8 +112,8 @@ func TestKeyIDsAreOptional(t *testing.T) {
 	}
 }
 
-// TestMissT2ASkippedKeyIsReportedOnce checks that repeated fetches of one set report a skipped key once.
-func TestMissT2ASkippedKeyIsReportedOnce(t *testing.T) {
+// TestASkippedKeyIsReportedOnce checks that repeated fetches of one set report a skipped key once.
+func TestASkippedKeyIsReportedOnce(t *testing.T) {
 	t.Parallel()
 	now, fetches := time.Unix(1_700_000_000, 0), 0
 	var reported []string

@@ -6,7 +6,7 @@ import (
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
-// TestPrincipal checks that the grant, not sub, determines a token's principal kind (MISS-P2). The cases use
+// TestPrincipal checks that the grant, not sub, determines a token's principal kind. The cases use
 // token formats from before that rule.
 func TestPrincipal(t *testing.T) {
 	t.Parallel()

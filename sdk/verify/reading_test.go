@@ -9,9 +9,9 @@ import (
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
-// TestMISSP5UnverifiedAddressesGetNoOtherName checks that a key manager's unverified email is not mapped to
-// another claim, which would hide that it is unverified (MISS-P5).
-func TestMISSP5UnverifiedAddressesGetNoOtherName(t *testing.T) {
+// TestUnverifiedAddressesGetNoOtherName checks that a key manager's unverified email is not mapped to
+// another claim, which would hide that it is unverified.
+func TestUnverifiedAddressesGetNoOtherName(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		flag, local string

@@ -13,10 +13,10 @@ import (
 
 const (
 	// freshKeys is how long a fetched key set is used without refetching. staleKeys is the limit while its
-	// server is unreachable, so removed keys are not trusted longer (JWT-27).
+	// server is unreachable, so removed keys are not trusted longer.
 	freshKeys = 10 * time.Minute
 	staleKeys = time.Hour
-	// coolDown is the minimum time between two fetches of one key set (JWT-05, JWT-27).
+	// coolDown is the minimum time between two fetches of one key set.
 	coolDown = 30 * time.Second
 	// maxFetched limits the number of cached sets, and maxSet limits the bytes of one set.
 	maxFetched = 1024
@@ -38,8 +38,7 @@ type RemoteSets struct {
 	// Fetch downloads the document at url, up to limit bytes. If nil, every lookup fails.
 	Fetch func(ctx context.Context, url string, limit int64) ([]byte, error)
 	Now   func() time.Time
-	// Failed, if set, receives the reason why a fetch failed, for logging. Callers get only ErrNoSet
-	// (SSR-06).
+	// Failed, if set, receives the reason why a fetch failed, for logging. Callers get only ErrNoSet.
 	Failed func(url string, err error)
 	// Skipped, if set, is told once about each key of a fetched set that cannot be used, for logging.
 	Skipped func(url string, key SkippedKey)

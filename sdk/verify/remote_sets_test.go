@@ -16,7 +16,7 @@ import (
 )
 
 // TestRemoteSets checks that a key set is fetched once per cool-down and replaces the old set. If fetching
-// fails, the old set is used for an hour (JWT-05, JWT-27).
+// fails, the old set is used for an hour.
 func TestRemoteSets(t *testing.T) {
 	t.Parallel()
 	const url = "https://app.example/jwks"

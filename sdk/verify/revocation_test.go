@@ -76,7 +76,7 @@ func TestCoversExactly(t *testing.T) {
 }
 
 // TestRestoreTakesBackWhatCameAfterTheBackup checks that a restore's window covers tokens from before the
-// restore with a head or issue time after the backup (R15).
+// restore with a head or issue time after the backup.
 func TestRestoreTakesBackWhatCameAfterTheBackup(t *testing.T) {
 	t.Parallel()
 	const backup = 1_700_000_000
@@ -105,7 +105,7 @@ func TestRestoreTakesBackWhatCameAfterTheBackup(t *testing.T) {
 	}
 }
 
-// TestLeakedKeyForgesHeads checks that a key revocation covers tokens with a forged head or no kid (Y9).
+// TestLeakedKeyForgesHeads checks that a key revocation covers tokens with a forged head or no kid.
 func TestLeakedKeyForgesHeads(t *testing.T) {
 	t.Parallel()
 	r := verify.Revocation{Seq: 100, Kind: verify.KindKey, Target: key(verify.ES256).ID}
@@ -125,7 +125,7 @@ func TestLeakedKeyForgesHeads(t *testing.T) {
 	}
 }
 
-// TestRevocationRacesWithIssue tests tokens issued concurrently with a revocation (G9).
+// TestRevocationRacesWithIssue tests tokens issued concurrently with a revocation.
 func TestRevocationRacesWithIssue(t *testing.T) {
 	t.Parallel()
 	const second = 1_700_000_000

@@ -20,7 +20,7 @@ import (
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
-// TestPsychicSignatures checks that invalid ECDSA r and s values are rejected (JWT-12).
+// TestPsychicSignatures checks that invalid ECDSA r and s values are rejected.
 func TestPsychicSignatures(t *testing.T) {
 	t.Parallel()
 	for alg, curve := range map[string]elliptic.Curve{verify.ES256: elliptic.P256(), verify.ES384: elliptic.P384(), verify.ES512: elliptic.P521()} {
@@ -84,7 +84,7 @@ func TestShortIntegersVerify(t *testing.T) {
 }
 
 // TestOtherSpellingOfECDSAIsStillRevoked checks that a signature with n−s verifies, and that revocation by
-// jti still applies (REV-04).
+// jti still applies.
 func TestOtherSpellingOfECDSAIsStillRevoked(t *testing.T) {
 	t.Parallel()
 	token := validToken(t, verify.ES256)
@@ -106,7 +106,7 @@ func TestOtherSpellingOfECDSAIsStillRevoked(t *testing.T) {
 	}
 }
 
-// TestKeyConfusion checks that a key verifies only its own algorithm (JWT-02, JWT-03).
+// TestKeyConfusion checks that a key verifies only its own algorithm.
 func TestKeyConfusion(t *testing.T) {
 	t.Parallel()
 	for _, signedAs := range algs {
@@ -138,8 +138,7 @@ func TestKeyConfusion(t *testing.T) {
 	}
 }
 
-// TestHMACUnderPublicKey checks that HS256 tokens keyed with any encoding of the public key are rejected
-// (JWT-02).
+// TestHMACUnderPublicKey checks that HS256 tokens keyed with any encoding of the public key are rejected.
 func TestHMACUnderPublicKey(t *testing.T) {
 	t.Parallel()
 	for _, alg := range []string{verify.ES256, verify.RS256} {
@@ -226,7 +225,7 @@ func BenchmarkAccept(b *testing.B) {
 	}
 }
 
-// TestAllocations checks that an uncached verification makes at most 20 allocations (F8).
+// TestAllocations checks that an uncached verification makes at most 20 allocations.
 func TestAllocations(t *testing.T) {
 	token, k, e := validToken(t, verify.ES256), key(verify.ES256), expect()
 	whole := testing.AllocsPerRun(100, func() {

@@ -239,7 +239,7 @@ func TestServerRules(t *testing.T) {
 		{"a header with an underscore", map[string]string{"proxy-trusted": "10.0.0.1/32", "proxy-client-cert-header": "client_cert"}, "proxy.client_cert_header"},
 		{"certificates from a proxy", map[string]string{"proxy-trusted": "10.0.0.1/32", "proxy-client-cert-header": "Client-Cert"}, ""},
 		{"client certificates without TLS", map[string]string{"tls-client-ca-file": "a"}, "tls.cert_file"},
-		{"MISS-X3 client CAs behind a proxy", map[string]string{"tls-client-ca-file": "a", "proxy-trusted": "10.0.0.0/8", "proxy-client-cert-header": "Client-Cert"}, ""},
+		{"client CAs behind a proxy", map[string]string{"tls-client-ca-file": "a", "proxy-trusted": "10.0.0.0/8", "proxy-client-cert-header": "Client-Cert"}, ""},
 		{"client certificates", map[string]string{"tls-cert-file": "a", "tls-key-file": "b", "tls-request-client-cert": "true"}, ""},
 		{"an empty data folder", map[string]string{"data-dir": ""}, "data_dir"},
 	}

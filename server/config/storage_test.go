@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestR19Settings checks that only --dev has no ballast by default, and that the watermarks have an order.
-func TestR19Settings(t *testing.T) {
+// TestSettings checks that only --dev has no ballast by default, and that the watermarks have an order.
+func TestSettings(t *testing.T) {
 	for want, flags := range map[Bytes]map[string]string{
 		256 << 20: {},
 		0:         {"dev": "true"},

@@ -7,9 +7,9 @@ import (
 	"github.com/keyraft/keyraft/sdk/gateway"
 )
 
-// TestBEA05AChallengeIsOneHeader checks that the text of a rejection cannot escape its quoted parameter or
+// TestAChallengeIsOneHeader checks that the text of a rejection cannot escape its quoted parameter or
 // add a line break.
-func TestBEA05AChallengeIsOneHeader(t *testing.T) {
+func TestAChallengeIsOneHeader(t *testing.T) {
 	t.Parallel()
 	for _, r := range []*gateway.Refusal{
 		{Reason: gateway.InsufficientScope, Status: 403, Code: "insufficient_scope", Scope: `a" , error="x`, Message: `say "please" \ now`},

@@ -42,7 +42,7 @@ func TestWhatTheProxyTellsOfAProof(t *testing.T) {
 	}
 }
 
-// TestTheProxyNamesTheTenant checks that the tenant header is used only if configured (GW-08). The tenant
+// TestTheProxyNamesTheTenant checks that the tenant header is used only if configured. The tenant
 // determines which issuers are trusted.
 func TestTheProxyNamesTheTenant(t *testing.T) {
 	t.Parallel()
@@ -68,7 +68,7 @@ func TestTheProxyNamesTheTenant(t *testing.T) {
 }
 
 // TestTheProxyNamesTheCertificate tests the RFC 9440 certificate header, and header names that could be
-// confused with it (POP-11).
+// confused with it.
 func TestTheProxyNamesTheCertificate(t *testing.T) {
 	t.Parallel()
 	public, private, err := ed25519.GenerateKey(rand.Reader)
@@ -91,7 +91,7 @@ func TestTheProxyNamesTheCertificate(t *testing.T) {
 		{"empty, as nginx sends it", []string{"Client-Cert: "}, 204, false},
 		{"twice", []string{"Client-Cert: " + rfc9440, "Client-Cert: " + rfc9440}, 401, false},
 		{"garbled", []string{"Client-Cert: :AAAA:"}, 401, false},
-		{"POP-11 under a name with an underscore", []string{"client_cert: " + rfc9440}, 401, false},
+		{"under a name with an underscore", []string{"client_cert: " + rfc9440}, 401, false},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

@@ -47,8 +47,7 @@ func (f *testServer) lastRequest() (r gateway.Request) {
 	return r
 }
 
-// TestTheAddressNamesTheAPI checks that a client can neither remove nor replace the API in the address
-// (MISS-G3).
+// TestTheAddressNamesTheAPI checks that a client can neither remove nor replace the API in the address.
 func TestTheAddressNamesTheAPI(t *testing.T) {
 	t.Parallel()
 	f := start(t)
@@ -70,7 +69,7 @@ func TestTheAddressNamesTheAPI(t *testing.T) {
 	} {
 		resp, _ := f.sendRaw(t, get(tt.target, "Authorization: Bearer good", tt.header))
 		if got := f.lastRequest().API; resp.StatusCode != tt.status || got != tt.api {
-			t.Errorf("MISS-G3 %s: %d with the API %q, want %d with %q", tt.name, resp.StatusCode, got, tt.status, tt.api)
+			t.Errorf("%s: %d with the API %q, want %d with %q", tt.name, resp.StatusCode, got, tt.status, tt.api)
 		}
 	}
 }
@@ -87,7 +86,7 @@ func TestAHostCannotHideThePath(t *testing.T) {
 	}
 }
 
-// TestAnOutageIs503 checks that a client is told to try again if the gateway cannot decide (MISS-G4).
+// TestAnOutageIs503 checks that a client is told to try again if the gateway cannot decide.
 func TestAnOutageIs503(t *testing.T) {
 	t.Parallel()
 	g, err := gateway.New(gateway.Config{Nodes: []string{"http://127.0.0.1:1"}, Credential: func(context.Context) (string, error) { return "x", nil }})
@@ -96,13 +95,12 @@ func TestAnOutageIs503(t *testing.T) {
 	for _, raw := range []string{get("/validate", "Authorization: Bearer x"), get("/validate?api=orders")} {
 		resp, _ := f.sendRaw(t, raw)
 		if h := resp.Header; resp.StatusCode != 503 || h.Get("Retry-After") != "1" || h.Get("X-Keyraft-Reason") != "not_synced" {
-			t.Errorf("MISS-G4: %d %v", resp.StatusCode, h)
+			t.Errorf("%d %v", resp.StatusCode, h)
 		}
 	}
 }
 
-// TestPreflights checks which requests count as CORS preflights, and that a page can read a refusal
-// (MISS-G4).
+// TestPreflights checks which requests count as CORS preflights, and that a page can read a refusal.
 func TestPreflights(t *testing.T) {
 	t.Parallel()
 	const origin, asks = "Origin: https://app.example", "Access-Control-Request-Method: DELETE"
@@ -118,7 +116,7 @@ func TestPreflights(t *testing.T) {
 		} {
 			f.sendRaw(t, raw)
 			if got := f.lastRequest().Preflight; got != (want && !check) {
-				t.Errorf("MISS-G4 with CheckPreflights %v, %q is a preflight: %v", check, raw, got)
+				t.Errorf("with CheckPreflights %v, %q is a preflight: %v", check, raw, got)
 			}
 		}
 		resp, _ := f.sendRaw(t, get("/validate", "Authorization: Bearer bad", origin))
@@ -129,7 +127,7 @@ func TestPreflights(t *testing.T) {
 	}
 }
 
-// TestExtAuthzByHTTP checks the listener for Envoy's HTTP ext_authz filter (MISS-G1).
+// TestExtAuthzByHTTP checks the listener for Envoy's HTTP ext_authz filter.
 func TestExtAuthzByHTTP(t *testing.T) {
 	t.Parallel()
 	f := startListener(t, forwardauth.Config{ExtAuthzPrefix: "/validate"}, (*forwardauth.Server).ServeExtAuthz)
@@ -155,10 +153,10 @@ func TestExtAuthzByHTTP(t *testing.T) {
 		status, subject := send(line, "good", "X-Keyraft-Api: orders", "X-Forwarded-Proto: http", "X-Forwarded-Method: OPTIONS", "X-Forwarded-Uri: /open", "X-Forwarded-Host: other")
 		asked := gateway.Request{Scheme: "Bearer", Token: "good", API: "orders", Method: method, URL: "http://api.example:8443" + want}
 		if got := f.lastRequest(); status != 200 || subject != "alice" || !reflect.DeepEqual(got, asked) {
-			t.Errorf("MISS-G1 %s: %d for %q, asked %+v", line, status, subject, got)
+			t.Errorf("%s: %d for %q, asked %+v", line, status, subject, got)
 		}
 		if status, subject = send(line, "bad"); status != 401 || subject != "" {
-			t.Errorf("MISS-G1 %s with a revoked token: %d for %q", line, status, subject)
+			t.Errorf("%s with a revoked token: %d for %q", line, status, subject)
 		}
 	}
 	if status, _ := send("POST /validate/files", "good", "Content-Type: multipart/form-data; boundary=x"); status != 200 {
@@ -166,7 +164,7 @@ func TestExtAuthzByHTTP(t *testing.T) {
 	}
 }
 
-// TestExtAuthzByGRPC checks the service for Envoy's gRPC ext_authz filter (MISS-G1).
+// TestExtAuthzByGRPC checks the service for Envoy's gRPC ext_authz filter.
 func TestExtAuthzByGRPC(t *testing.T) {
 	t.Parallel()
 	f := startListener(t, forwardauth.Config{ErrorProfile: forwardauth.ProfileWSO2}, (*forwardauth.Server).ServeGRPC)

@@ -132,7 +132,7 @@ func get(path string, headers ...string) string {
 	return "GET " + path + " HTTP/1.1\r\nHost: gw\r\n" + strings.Join(append(headers, ""), "\r\n") + "\r\n"
 }
 
-// TestValidate checks the documented behavior of GET /validate (GW-08).
+// TestValidate checks the documented behavior of GET /validate.
 func TestValidate(t *testing.T) {
 	t.Parallel()
 	bearer := func(token string) string { return "Authorization: Bearer " + token }

@@ -133,7 +133,7 @@ func truncateFields(members map[string]any) {
 	}
 }
 
-// escapeControls escapes terminal control and bidirectional text characters in a JSON line (ADM-12). They
+// escapeControls escapes terminal control and bidirectional text characters in a JSON line. They
 // occur only inside strings, so the JSON value does not change.
 func escapeControls(line []byte) []byte {
 	out := make([]byte, 0, len(line))

@@ -44,7 +44,7 @@ func TestEveryKindDeclaresItsEffects(t *testing.T) {
 }
 
 // TestTheRuleHangsOnWhatChanges checks that a user without a recent login can only make changes that grant no
-// rights, regardless of the command (MISS-P8).
+// rights, regardless of the command.
 func TestTheRuleHangsOnWhatChanges(t *testing.T) {
 	t.Parallel()
 	n := testnode.New(t, testnode.Options{})
@@ -182,7 +182,7 @@ func TestOperatorsWithAnAccount(t *testing.T) {
 	}
 }
 
-// TestAGatewayChangesNothing checks that gateways are read-only (MISS-P10). It also checks the permissions of
+// TestAGatewayChangesNothing checks that gateways are read-only. It also checks the permissions of
 // a key manager's credential.
 func TestAGatewayChangesNothing(t *testing.T) {
 	t.Parallel()

@@ -11,7 +11,7 @@ import (
 )
 
 // TestSecretsStayWithTheirDestination checks that a sealed secret cannot be opened for a new address, however
-// the record's address was changed (MISS-P6).
+// the record's address was changed.
 func TestSecretsStayWithTheirDestination(t *testing.T) {
 	t.Parallel()
 	n := testnode.New(t, testnode.Options{})

@@ -89,9 +89,9 @@ func (s *fixture) giveConsent(b *testbrowser.Browser, p *testbrowser.Page) url.V
 	return callbackParams(s.t, p)
 }
 
-// TestWEB09TwoFactors checks that a password alone creates no session. The second factor creates the session
+// TestTwoFactors checks that a password alone creates no session. The second factor creates the session
 // and is reported to the client. Each code works once.
-func TestWEB09TwoFactors(t *testing.T) {
+func TestTwoFactors(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	secret, used, codes := s.enrollFactors()
@@ -109,7 +109,7 @@ func TestWEB09TwoFactors(t *testing.T) {
 	}
 	b.SubmitTo(t, p, "/factor", "code", "000 000").FormTo(t, "/factor")
 	if wrong := b.SubmitTo(t, p, "/factor", "code", used); wrong.ExternalURL != nil || !strings.Contains(wrong.Text, `role="alert"`) {
-		t.Errorf("the code that set the authenticator up (WEB-07): %s", wrong.Text)
+		t.Errorf("the code that set the authenticator up: %s", wrong.Text)
 	}
 	// Neither consent nor enrolling another authenticator skips a step.
 	flow := url.Values{"flow": p.FormTo(t, "/factor").Values["flow"], "decision": {"allow"}, "code": {"1"}, "enrolment": {"x"}}
@@ -141,9 +141,9 @@ func TestWEB09TwoFactors(t *testing.T) {
 	}
 }
 
-// TestWEB07TheSecondStepLocks checks that wrong codes lock the second factor across all login attempts. A
+// TestTheSecondStepLocks checks that wrong codes lock the second factor across all login attempts. A
 // correct password does not lift the lock.
-func TestWEB07TheSecondStepLocks(t *testing.T) {
+func TestTheSecondStepLocks(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	secret, _, codes := s.enrollFactors()
@@ -193,11 +193,11 @@ func TestStepUp(t *testing.T) {
 	}
 	late := other.SubmitTo(t, theirs, "/factor/setup", "code", testfactor.CodeAt(t, theirSecret, time.Now()))
 	if late.FormTo(t, "/factor"); other.Cookies["keyraft-session"] != "" {
-		t.Error("a second factor was replaced with a password alone (WEB-09)")
+		t.Error("a second factor was replaced with a password alone")
 	}
 	other.SubmitTo(t, late, "/factor", "code", testfactor.CodeAt(t, theirSecret, time.Now().Add(30*time.Second))).FormTo(t, "/factor")
 	if s.Cookies["keyraft-session"] == old {
-		t.Error("the cookie of before the step up is good after it (WEB-04)")
+		t.Error("the cookie of before the step up is good after it")
 	}
 	again := idTokenClaims(t, s.redeem(200, callbackParams(t, s.Open(t, authorizePath("acr_values", two, "prompt", "none"))).Get("code")))
 	if again["acr"] != two {
@@ -208,7 +208,7 @@ func TestStepUp(t *testing.T) {
 }
 
 // TestPasskeys adds a passkey, uses it alone and as a second factor, and removes it. Each assertion works
-// once (WEB-08).
+// once.
 func TestPasskeys(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, namedIssuer)
@@ -228,7 +228,7 @@ func TestPasskeys(t *testing.T) {
 	b := s.newBrowser()
 	p = b.Open(t, authorizePath())
 	if strings.Contains(p.Text, "allowCredentials") {
-		t.Error("the login page tells of passkeys (WEB-12)")
+		t.Error("the login page tells of passkeys")
 	}
 	login := p.FormTo(t, "/passkey")
 	answer := key.Get(t, login.Data["options"])
@@ -278,8 +278,8 @@ func TestPasskeys(t *testing.T) {
 	}
 }
 
-// TestWEB05Sessions checks that users can list and end their sessions.
-func TestWEB05Sessions(t *testing.T) {
+// TestSessions checks that users can list and end their sessions.
+func TestSessions(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	b, c := s.newBrowser(), s.newBrowser()
@@ -297,7 +297,7 @@ func TestWEB05Sessions(t *testing.T) {
 		one.Open(t, "/account").FormTo(t, "/login")
 	}
 	if s.webToken(400, "grant_type", "refresh_token", "refresh_token", refresh)["error"] != "invalid_grant" {
-		t.Error("a refresh token outlives its session (TOK-30)")
+		t.Error("a refresh token outlives its session")
 	}
 	// A user cannot end another user's session.
 	s.create("users", map[string]any{"username": "bob", "password": phrase})
@@ -312,7 +312,7 @@ func TestWEB05Sessions(t *testing.T) {
 	}
 }
 
-// TestForgetAConsentAtTheAccount checks that a client loses access when consent is revoked (TOK-30).
+// TestForgetAConsentAtTheAccount checks that a client loses access when consent is revoked.
 func TestForgetAConsentAtTheAccount(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
@@ -332,8 +332,8 @@ func TestForgetAConsentAtTheAccount(t *testing.T) {
 	s.Open(t, authorizePath()).FormTo(t, "/consent")
 }
 
-// TestWEB05ChangePassword checks that a password change ends all other sessions.
-func TestWEB05ChangePassword(t *testing.T) {
+// TestChangePassword checks that a password change ends all other sessions.
+func TestChangePassword(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	b := s.newBrowser()
@@ -361,8 +361,8 @@ func TestWEB05ChangePassword(t *testing.T) {
 	expectAccountPage(t, b.SubmitForm(t, b.Open(t, "/account"), "username", "alice", "password", next))
 }
 
-// TestWEB01AccountForms checks that a form requires the token of this session and browser.
-func TestWEB01AccountForms(t *testing.T) {
+// TestAccountForms checks that a form requires the token of this session and browser.
+func TestAccountForms(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	s.enrollFactors()
@@ -395,7 +395,7 @@ func TestWEB01AccountForms(t *testing.T) {
 	if p := expectAccountPage(t, s.Open(t, "/account")); !strings.Contains(p.Text, remove) {
 		t.Error("a forged form has removed the second factor")
 	}
-	if p := s.Open(t, "/account?done=yes"); p.Header.Get("Cache-Control") != "no-store" { // WEB-13
+	if p := s.Open(t, "/account?done=yes"); p.Header.Get("Cache-Control") != "no-store" {
 		t.Error("the account is kept by caches")
 	}
 }
@@ -428,9 +428,9 @@ func (s *fixture) setOldSession(b *testbrowser.Browser, age time.Duration, amr .
 	b.Cookies["keyraft-session"] = cookie
 }
 
-// TestAUT13TheAccountWantsARecentProof checks that viewing or submitting credential forms requires a recent
+// TestTheAccountWantsARecentProof checks that viewing or submitting credential forms requires a recent
 // login. A user with a second factor must present it, even after a fresh password.
-func TestAUT13TheAccountWantsARecentProof(t *testing.T) {
+func TestTheAccountWantsARecentProof(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	changes := []string{"/account/authenticator", "/account/passkey", "/account/recovery", "/account/remove", "/account/password"}
@@ -495,9 +495,9 @@ func TestAccountOfATenant(t *testing.T) {
 	totpSecret(t, s.Open(t, "/t/acme/account/authenticator"))
 }
 
-// TestWEB09NoStepByItsForm checks that a login form works only at its own step. The second factor alone gives
-// no fresh login (AUT-13), and an old login cannot enroll a factor.
-func TestWEB09NoStepByItsForm(t *testing.T) {
+// TestNoStepByItsForm checks that a login form works only at its own step. The second factor alone gives
+// no fresh login, and an old login cannot enroll a factor.
+func TestNoStepByItsForm(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	old := s.newBrowser()
@@ -520,9 +520,9 @@ func TestWEB09NoStepByItsForm(t *testing.T) {
 	s.giveConsent(s.Browser, s.SubmitTo(t, p, "/factor", "code", codes[0])) // it was not used up
 }
 
-// TestWEB09ADeviceNeedsBothFactors checks that device approval requires the user's second factor, even with
+// TestADeviceNeedsBothFactors checks that device approval requires the user's second factor, even with
 // an existing password-only session. The tokens list both factors.
-func TestWEB09ADeviceNeedsBothFactors(t *testing.T) {
+func TestADeviceNeedsBothFactors(t *testing.T) {
 	t.Parallel()
 	s := newDeviceFixture(t)
 	_, _, codes := s.enrollFactors()

@@ -109,7 +109,7 @@ func TestAScopeThatWasTaken(t *testing.T) {
 }
 
 // TestNoticesOfAKeyManager checks that a notify credential revokes only its key manager's tokens, and a
-// gateway credential revokes nothing (MISS-P10).
+// gateway credential revokes nothing.
 func TestNoticesOfAKeyManager(t *testing.T) {
 	t.Parallel()
 	root := StartDev(t).Admin(t)

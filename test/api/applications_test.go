@@ -239,7 +239,7 @@ func TestScopesAtAThirdParty(t *testing.T) {
 			t.Errorf("%s: %s, want %s", tt.method, got, tt.want)
 		}
 	}
-	// One forbidden scope does not block the other scopes (MISS-P16).
+	// One forbidden scope does not block the other scopes.
 	for _, name := range []string{"okta.apps", "users:read"} {
 		d.expectJSON(201, "POST", "/admin/v1/scopes", map[string]any{"name": name})
 	}

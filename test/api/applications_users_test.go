@@ -7,7 +7,7 @@ import (
 )
 
 // TestDevelopersOfATenant checks that users see their own and their groups' applications. Roles control
-// access to key managers, and a key cannot exceed its developer's scopes (ADM-06).
+// access to key managers, and a key cannot exceed its developer's scopes.
 func TestDevelopersOfATenant(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)

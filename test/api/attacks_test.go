@@ -17,9 +17,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-// TestAUT06ParametersThatComeTwice checks that duplicate parameters are rejected. A duplicate client or
+// TestParametersThatComeTwice checks that duplicate parameters are rejected. A duplicate client or
 // redirect URI shows an error page; other errors go to the client.
-func TestAUT06ParametersThatComeTwice(t *testing.T) {
+func TestParametersThatComeTwice(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	callbackParams(t, s.SubmitForm(t, s.signIn(s.Open(t, authorizePath())), "decision", "allow"))
@@ -62,9 +62,9 @@ func TestAUT06ParametersThatComeTwice(t *testing.T) {
 	}
 }
 
-// TestAUT09AStateComesBackAsItWas checks that every response mode returns state unchanged. A state that could
+// TestAStateComesBackAsItWas checks that every response mode returns state unchanged. A state that could
 // split a header is rejected, and an oversized state is not returned.
-func TestAUT09AStateComesBackAsItWas(t *testing.T) {
+func TestAStateComesBackAsItWas(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	callbackParams(t, s.SubmitForm(t, s.signIn(s.Open(t, authorizePath())), "decision", "allow"))
@@ -100,9 +100,9 @@ func TestAUT09AStateComesBackAsItWas(t *testing.T) {
 	}
 }
 
-// TestAUT17NobodyIsSentOnByALinkAlone checks that self-registered clients cannot use the server as an open
+// TestNobodyIsSentOnByALinkAlone checks that self-registered clients cannot use the server as an open
 // redirector. Invalid and silent requests show the destination and let the user decide.
-func TestAUT17NobodyIsSentOnByALinkAlone(t *testing.T) {
+func TestNobodyIsSentOnByALinkAlone(t *testing.T) {
 	t.Parallel()
 	p := newRelyingParty(t)
 	p.openRegistration(openPolicy)
@@ -134,9 +134,9 @@ func TestAUT17NobodyIsSentOnByALinkAlone(t *testing.T) {
 	}
 }
 
-// TestAUT18EveryAnswerToAFormIsA303 checks that forms redirect with 303. A 307 or 308 would forward the
+// TestEveryAnswerToAFormIsA303 checks that forms redirect with 303. A 307 or 308 would forward the
 // password.
-func TestAUT18EveryAnswerToAFormIsA303(t *testing.T) {
+func TestEveryAnswerToAFormIsA303(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	login := s.Open(t, authorizePath())
@@ -160,9 +160,9 @@ func TestAUT18EveryAnswerToAFormIsA303(t *testing.T) {
 	}
 }
 
-// TestAUT20BadPushedRequests checks that PAR validates the method, client credentials, size and parameters.
+// TestBadPushedRequests checks that PAR validates the method, client credentials, size and parameters.
 // An error contains no request_uri.
-func TestAUT20BadPushedRequests(t *testing.T) {
+func TestBadPushedRequests(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	own := BasicAuth("web", s.secret)
@@ -183,7 +183,7 @@ func TestAUT20BadPushedRequests(t *testing.T) {
 		{"nobody", "POST", "", formType, authorizeForm("client_id", "").Encode(), 401, "invalid_client"},
 		{"a client that does not prove itself", "POST", "", formType, authorizeForm().Encode(), 401, "invalid_client"},
 		{"a wrong secret", "POST", BasicAuth("web", "wrong"), formType, authorizeForm().Encode(), 401, "invalid_client"},
-		{"another client inside", "POST", own, formType, authorizeForm("client_id", "other").Encode(), 401, "invalid_client"}, // TOK-08
+		{"another client inside", "POST", own, formType, authorizeForm("client_id", "other").Encode(), 401, "invalid_client"},
 		{"an address that is not registered", "POST", own, formType, authorizeForm("redirect_uri", "https://evil.example").Encode(), 400, "invalid_request"},
 		{"no address", "POST", own, formType, authorizeForm("redirect_uri", "").Encode(), 400, "invalid_request"},
 		{"state twice", "POST", own, formType, authorizeForm().Encode() + "&state=x", 400, "invalid_request"},
@@ -207,9 +207,9 @@ var forgedHeaders = map[string]string{
 	"Forwarded": `host=evil.example;proto=https;for="203.0.113.9"`, "X-Host": "evil.example", "X-Original-URL": "/evil.example", "X-Rewrite-URL": "/evil.example", "X-Forwarded-Server": "evil.example",
 }
 
-// TestAUT28WhatARequestSaysOfItsPlaceCountsForNothing checks that a forged host or scheme does not affect
+// TestWhatARequestSaysOfItsPlaceCountsForNothing checks that a forged host or scheme does not affect
 // documents, links, redirects or cookies.
-func TestAUT28WhatARequestSaysOfItsPlaceCountsForNothing(t *testing.T) {
+func TestWhatARequestSaysOfItsPlaceCountsForNothing(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, "https://sts.example")
 	get := func(path, host string, header map[string]string) (int, http.Header, string) {
@@ -310,9 +310,9 @@ func rawStatus(t *testing.T, addr, request string) int {
 	return resp.StatusCode
 }
 
-// TestAUT31AnIssuerHasOneNameAtBothPlaces checks that the RFC 8414 and OpenID Connect discovery paths both
+// TestAnIssuerHasOneNameAtBothPlaces checks that the RFC 8414 and OpenID Connect discovery paths both
 // return the configured issuer. Other spellings are not found.
-func TestAUT31AnIssuerHasOneNameAtBothPlaces(t *testing.T) {
+func TestAnIssuerHasOneNameAtBothPlaces(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, "https://sts.example")
 	s.createAcme()

@@ -85,7 +85,7 @@ func (s *fixture) redeemAs(status int, client string, params url.Values, more ..
 	return s.As("").Await(status, "POST", "/oauth2/token", form).JSON
 }
 
-func TestMISSC5TheAudienceOfAnAPIIsAResource(t *testing.T) {
+func TestTheAudienceOfAnAPIIsAResource(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	s.expectJSON(200, "PUT", "/admin/v1/registration-policy", map[string]any{"open": true})
@@ -217,7 +217,7 @@ func TestAudienceAccessByApplications(t *testing.T) {
 	}
 }
 
-func TestMISSC6URLsCompareByRFC3986(t *testing.T) {
+func TestURLsCompareByRFC3986(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	const api = "https://api.example"
@@ -258,7 +258,7 @@ func TestMISSC6URLsCompareByRFC3986(t *testing.T) {
 	}
 }
 
-func TestMISSC11DefaultAudience(t *testing.T) {
+func TestDefaultAudience(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	dev := s.createDeveloper()
@@ -314,7 +314,7 @@ func TestTheConsentPageShowsTheDefaultAudienceOfAnUnvettedApplication(t *testing
 	}
 }
 
-func TestMISSC11ClaimsInIDTokens(t *testing.T) {
+func TestClaimsInIDTokens(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	s.create("groups", map[string]any{"name": "staff"})

@@ -44,7 +44,7 @@ func TestCommandsOfARequestAreChecked(t *testing.T) {
 	}
 }
 
-// TestEveryAuditRowHasAnActor checks that actions and failed attempts both record an actor (MISS-P10).
+// TestEveryAuditRowHasAnActor checks that actions and failed attempts both record an actor.
 func TestEveryAuditRowHasAnActor(t *testing.T) {
 	t.Parallel()
 	node := StartDev(t)
@@ -81,7 +81,7 @@ func TestEveryAuditRowHasAnActor(t *testing.T) {
 }
 
 // TestPeopleWithoutALogin checks that a token from an external assertion does not count as a recent login. It
-// allows only changes that are not sensitive (MISS-P8).
+// allows only changes that are not sensitive.
 func TestPeopleWithoutALogin(t *testing.T) {
 	t.Parallel()
 	node := StartDev(t)

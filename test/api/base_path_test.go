@@ -36,7 +36,7 @@ func startProxy(t *testing.T, node string, strip bool) string {
 var ownLinks = regexp.MustCompile(`(href|src|action)="(/[^"]*)"`)
 
 // TestIssuerWithAPath walks through the pages behind a proxy that removes the issuer's path, and behind a
-// proxy that keeps the path (MISS-X1).
+// proxy that keeps the path.
 func TestIssuerWithAPath(t *testing.T) {
 	t.Parallel()
 	const origin = "https://example.com"
@@ -109,7 +109,7 @@ func TestIssuerWithAPath(t *testing.T) {
 }
 
 // TestIssuerWithPortOrCapitals checks that a browser can sign in, although it writes the origin differently
-// from the configuration (MISS-X2).
+// from the configuration.
 func TestIssuerWithPortOrCapitals(t *testing.T) {
 	t.Parallel()
 	for _, issuer := range []string{"https://Login.Example.com:443", "https://Login.Example.com:443/oauth2/token"} {

@@ -25,9 +25,9 @@ func canSignIn(t *testing.T, b *testbrowser.Browser, password string) bool {
 	return len(p.Forms) > 0 && p.Forms[0].Action == "/consent"
 }
 
-// TestWEB12AKnownBrowserLocksItselfAlone checks that wrong passwords from a known browser do not lock the
+// TestAKnownBrowserLocksItselfAlone checks that wrong passwords from a known browser do not lock the
 // user's other browsers or their grants.
-func TestWEB12AKnownBrowserLocksItselfAlone(t *testing.T) {
+func TestAKnownBrowserLocksItselfAlone(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	cafe := s.newBrowser()
@@ -59,8 +59,8 @@ func TestWEB12AKnownBrowserLocksItselfAlone(t *testing.T) {
 	}
 }
 
-// TestWEB12ANewPasswordMakesBrowsersStrangers checks that a new password invalidates known-browser cookies.
-func TestWEB12ANewPasswordMakesBrowsersStrangers(t *testing.T) {
+// TestANewPasswordMakesBrowsersStrangers checks that a new password invalidates known-browser cookies.
+func TestANewPasswordMakesBrowsersStrangers(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	cafe := s.newBrowser()
@@ -77,9 +77,9 @@ func TestWEB12ANewPasswordMakesBrowsersStrangers(t *testing.T) {
 	}
 }
 
-// TestWEB12GuessesAtTheAccountPage checks that wrong passwords count against the browser, or against the
+// TestGuessesAtTheAccountPage checks that wrong passwords count against the browser, or against the
 // session if the browser cookie is missing.
-func TestWEB12GuessesAtTheAccountPage(t *testing.T) {
+func TestGuessesAtTheAccountPage(t *testing.T) {
 	t.Parallel()
 	for name, forget := range map[string]bool{"a known browser": false, "without its cookie": true} {
 		t.Run(name, func(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
 
-// TestClientsByDocument checks Client ID Metadata Documents on two nodes (REG-20 to REG-25). The subtests share
+// TestClientsByDocument checks Client ID Metadata Documents on two nodes. The subtests share
 // one browser and one tenant, so they run in order.
 func TestClientsByDocument(t *testing.T) {
 	t.Parallel()

@@ -9,7 +9,7 @@ import (
 )
 
 // checkClockReset moves the cluster time of a single node ahead, and corrects the node's clock again. The node
-// must refuse requests and say why, until an operator resets the cluster time (MISS-R19).
+// must refuse requests and say why, until an operator resets the cluster time.
 func (h *openAPISuite) checkClockReset() {
 	var ahead atomic.Int64
 	own := *h

@@ -27,9 +27,9 @@ func sortedStatuses(answers []Response) (list []int) {
 	return list
 }
 
-// TestADM07TogetherAtThreeNodes sends concurrent requests to three nodes. Each object is created once, no
+// TestTogetherAtThreeNodes sends concurrent requests to three nodes. Each object is created once, no
 // update is lost, and single-use values work once.
-func TestADM07TogetherAtThreeNodes(t *testing.T) {
+func TestTogetherAtThreeNodes(t *testing.T) {
 	t.Parallel()
 	nodes := StartCluster(t)
 	o := nodes[0]
@@ -122,7 +122,7 @@ func TestADM07TogetherAtThreeNodes(t *testing.T) {
 	}
 }
 
-// TestConcurrentPatchesDeleteAttributes checks that a retry applies the original patch to the new state (ADM-07).
+// TestConcurrentPatchesDeleteAttributes checks that a retry applies the original patch to the new state.
 func TestConcurrentPatchesDeleteAttributes(t *testing.T) {
 	t.Parallel()
 	o := StartDev(t).Admin(t)

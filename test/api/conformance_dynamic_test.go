@@ -88,7 +88,7 @@ func TestConformanceDynamic(t *testing.T) {
 		{"oidcc-registration-jwks-uri, oidcc-refresh-token-rp-key-rotation", dynamicKeys},
 		{"oidcc-registration-sector-uri, -sector-bad", dynamicSector},
 		{"oidcc-registration-logo-uri, -policy-uri, -tos-uri: the login page names what the client published", dynamicLinks},
-		{"REG-09: the consent page says that nobody has checked the client", func(p *relyingParty) {
+		{"the consent page says that nobody has checked the client", func(p *relyingParty) {
 			const said = "This application has registered itself. Nobody here has checked it."
 			p.registerDynamically(201, map[string]any{"token_endpoint_auth_method": "client_secret_basic", "client_name": "Keyraft login"})
 			if page := p.openAuthorize(p.authParams("prompt", "consent")); !strings.Contains(page.Text, said) {
@@ -205,12 +205,12 @@ func dynamicSector(p *relyingParty) {
 	for _, list := range []string{`["https://other.example/cb"]`, `{"redirect_uris":[]}`, `[]`, `no JSON`} {
 		p.publish("/redirect_uris.json", list)
 		if got := p.registerDynamically(400, sector); got["error"] != "invalid_client_metadata" {
-			p.t.Errorf("the list %s: %v (REG-11)", list, got)
+			p.t.Errorf("the list %s: %v", list, got)
 		}
 	}
 	sector["sector_identifier_uri"] = "https://169.254.169.254/latest"
 	if got := p.registerDynamically(400, sector); got["error"] != "invalid_client_metadata" {
-		p.t.Errorf("%v (SSR-01)", got)
+		p.t.Errorf("%v", got)
 	}
 }
 
@@ -263,7 +263,7 @@ func dynamicRequestURI(p *relyingParty) {
 	}
 	outside.Set("request_uri", uri+"x")
 	if got := p.authError(p.openAuthorize(outside)); got != "invalid_request_uri" {
-		p.t.Errorf("a URI that is not registered: %s (AUT-25)", got)
+		p.t.Errorf("a URI that is not registered: %s", got)
 	}
 	if n := len(p.requestsTo(path + "x")); n != 0 {
 		p.t.Errorf("it was called %d times", n)
@@ -281,7 +281,7 @@ func dynamicRequestURI(p *relyingParty) {
 	q = p.authParams()
 	p.publish(path, unsignedObject(p.t, q))
 	if got := p.authError(p.openAuthorize(outside)); got != "invalid_request_object" {
-		p.t.Errorf("unsigned where the client signs: %s (AUT-22)", got)
+		p.t.Errorf("unsigned where the client signs: %s", got)
 	}
 	object := paramsToClaims(q)
 	object["iss"], object["aud"] = p.id, p.node.URL

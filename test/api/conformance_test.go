@@ -149,7 +149,7 @@ func (p *relyingParty) authResponse(page *testbrowser.Page) (said url.Values, mo
 	switch {
 	case page.ExternalURL == nil && len(page.Forms) == 1 && page.Forms[0].Action == p.redirect:
 		return page.Forms[0].Values, "form_post"
-	case page.ExternalURL == nil && continueLink(page) != nil: // the user follows the link (AUT-17)
+	case page.ExternalURL == nil && continueLink(page) != nil: // the user follows the link
 		page.ExternalURL = continueLink(page)
 	}
 	switch {

@@ -91,7 +91,7 @@ func (c *Client) checkWSO2Gateways(node *Node) {
 	for tenant, path := range map[string]string{"acme": "/t/acme", "carbon.super": ""} {
 		notifier := c.expectFields(201, "POST", path+"/admin/v1/key-managers/resident/notify-credential", "", "credential").Field("credential")
 		const notice = `{"type":"token_revocation","accessToken":"jti-1","expiryTime":4102444800000,"tokenType":"JWT","eventId":"e1","tenantId":1,"user":"kim","consumerKey":"shop"`
-		if w := c.As(BasicAuth("admin", credential)).Send("POST", "/internal/data/v1/notify", notice+`,"tenantDomain":"`+tenant+`"}`); w.Status != 403 { // MISS-P10
+		if w := c.As(BasicAuth("admin", credential)).Send("POST", "/internal/data/v1/notify", notice+`,"tenantDomain":"`+tenant+`"}`); w.Status != 403 {
 			c.t.Errorf("a gateway revokes in %s: %d %s", tenant, w.Status, w.Body)
 		}
 		if w := c.As(BasicAuth("admin", notifier)).Send("POST", "/internal/data/v1/notify", notice+`,"tenantDomain":"`+tenant+`"}`); w.Status != 200 {

@@ -25,8 +25,7 @@ func (s *fixture) preflight(path, origin string) bool {
 	return true
 }
 
-// TestCORSForTheOriginsOfClients checks every route of the server with a registered and a foreign origin
-// (MISS-C1).
+// TestCORSForTheOriginsOfClients checks every route of the server with a registered and a foreign origin.
 func TestCORSForTheOriginsOfClients(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
@@ -129,7 +128,7 @@ func TestAllowedOrigins(t *testing.T) {
 }
 
 // TestLoginPagesDoNotRestrictTheApplication checks the headers that broke popups and callbacks that redirect
-// again (MISS-C2, MISS-C3). The account pages and the portal keep these headers.
+// again. The account pages and the portal keep these headers.
 func TestLoginPagesDoNotRestrictTheApplication(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)

@@ -30,7 +30,7 @@ func TestExchangeNeedsConsentToTheDefaultAudience(t *testing.T) {
 }
 
 // TestDefaultAudienceLeavesMappedClientsAlone checks that a developer who knows a client's secret cannot change the
-// audience of that client's tokens, whichever of mapping and setting the default comes first (MISS-P4).
+// audience of that client's tokens, whichever of mapping and setting the default comes first.
 func TestDefaultAudienceLeavesMappedClientsAlone(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)

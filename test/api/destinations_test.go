@@ -10,7 +10,7 @@ import (
 )
 
 // TestTokenEndpointThatMoves covers a provider whose metadata moves the token endpoint to another server. The
-// client secret is sent there only after someone who knows it confirms the move (MISS-P6).
+// client secret is sent there only after someone who knows it confirms the move.
 func TestTokenEndpointThatMoves(t *testing.T) {
 	t.Parallel()
 	var endpoint atomic.Value
@@ -59,7 +59,7 @@ func TestTokenEndpointThatMoves(t *testing.T) {
 	}
 }
 
-// TestKeyManagerSecretIsBoundToPaths checks that a secret cannot move to another realm of its host (MISS-P6).
+// TestKeyManagerSecretIsBoundToPaths checks that a secret cannot move to another realm of its host.
 func TestKeyManagerSecretIsBoundToPaths(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)

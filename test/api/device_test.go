@@ -60,11 +60,11 @@ func expectTexts(t *testing.T, p *testbrowser.Page, texts ...string) {
 		}
 	}
 	if strings.Contains(p.Text, "TV <b>") || p.Header.Get("X-Frame-Options") != "DENY" || p.Header.Get("Cache-Control") != "no-store" {
-		t.Errorf("the page %s is not safe (WEB-02, WEB-03)", p.URL)
+		t.Errorf("the page %s is not safe", p.URL)
 	}
 }
 
-// TestADeviceIsAllowedAtABrowser approves a device with a user code that differs in case and dashes (TOK-41).
+// TestADeviceIsAllowedAtABrowser approves a device with a user code that differs in case and dashes.
 func TestADeviceIsAllowedAtABrowser(t *testing.T) {
 	t.Parallel()
 	p := newDeviceFixture(t)
@@ -77,7 +77,7 @@ func TestADeviceIsAllowedAtABrowser(t *testing.T) {
 	login := p.SubmitForm(t, form, "user_code", strings.ToLower(strings.ReplaceAll(code, "-", " ")))
 	expectTexts(t, login, "Sign in")
 	if strings.Contains(login.Text, "TV &lt;b&gt;") {
-		t.Error("a code was looked up before anybody had signed in (TOK-41)")
+		t.Error("a code was looked up before anybody had signed in")
 	}
 	ask := p.signIn(login)
 	expectTexts(t, ask, "TV &lt;b&gt;", code, "127.0.0.1", "openid", "read", "alice", "started it yourself")
@@ -96,7 +96,7 @@ func TestADeviceIsAllowedAtABrowser(t *testing.T) {
 }
 
 // TestDevicePhishing checks that a link with a user code always requires confirmation, even with a session
-// and earlier consent. Cross-site forms have no effect (TOK-42).
+// and earlier consent. Cross-site forms have no effect.
 func TestDevicePhishing(t *testing.T) {
 	t.Parallel()
 	p := newDeviceFixture(t)
@@ -108,7 +108,7 @@ func TestDevicePhishing(t *testing.T) {
 			t.Errorf("opening the link decided: %v", got)
 		}
 		if got := p.PostCrossSite(t, "/device", url.Values{"user_code": {code}}); got.Status != 403 {
-			t.Errorf("a form of another site: %d (WEB-01)", got.Status)
+			t.Errorf("a form of another site: %d", got.Status)
 		}
 		ask := p.SubmitForm(t, form)
 		if strings.HasSuffix(ask.Forms[0].Action, "/login") {
@@ -116,14 +116,14 @@ func TestDevicePhishing(t *testing.T) {
 		}
 		expectTexts(t, ask, "TV &lt;b&gt;", code, "started it yourself")
 		if got := p.PostCrossSite(t, "/device", url.Values{"flow": {ask.Forms[0].Values.Get("flow")}, "decision": {"allow"}}); got.Status != 403 {
-			t.Errorf("an answer from another site: %d (WEB-01)", got.Status)
+			t.Errorf("an answer from another site: %d", got.Status)
 		}
 		other := testbrowser.New(p.HTTP, p.node.URL, func() string { return p.node.URL })
 		if got := other.SubmitForm(t, ask, "decision", "allow"); got.Status != 400 {
-			t.Errorf("an answer from another browser: %d (AUT-16)", got.Status)
+			t.Errorf("an answer from another browser: %d", got.Status)
 		}
 		if got := p.SubmitForm(t, ask, "flow", "forged", "decision", "allow"); got.Status != 400 {
-			t.Errorf("a forged answer: %d (AUT-15)", got.Status)
+			t.Errorf("a forged answer: %d", got.Status)
 		}
 		expectTexts(t, p.SubmitForm(t, ask, "decision", "allow"), "Access allowed")
 		p.poll(device, 200)
@@ -152,8 +152,7 @@ func TestADeviceIsDenied(t *testing.T) {
 	}
 }
 
-// TestAFlowIsOfItsPage checks that the device page and the consent page reject each other's sealed flows
-// (TOK-21, AUT-15).
+// TestAFlowIsOfItsPage checks that the device page and the consent page reject each other's sealed flows.
 func TestAFlowIsOfItsPage(t *testing.T) {
 	t.Parallel()
 	p := newDeviceFixture(t)
@@ -205,7 +204,7 @@ func sessionOf(cookies map[string]string) string {
 	return ""
 }
 
-// TestTooManyUserCodes checks that ten wrong user codes block further lookups for that user only (TOK-41).
+// TestTooManyUserCodes checks that ten wrong user codes block further lookups for that user only.
 func TestTooManyUserCodes(t *testing.T) {
 	t.Parallel()
 	p := newDeviceFixture(t)

@@ -39,9 +39,9 @@ func (s *fixture) addOpenLDAP(d *testpeer.Directory) {
 	})
 }
 
-// TestMISSE2MISSE3DirectoryAccounts checks what users and administrators see of an account's status in a real
+// TestDirectoryAccounts checks what users and administrators see of an account's status in a real
 // OpenLDAP.
-func TestMISSE2MISSE3DirectoryAccounts(t *testing.T) {
+func TestDirectoryAccounts(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
 	d := testpeer.StartLDAP(t, 0)
@@ -57,7 +57,7 @@ func TestMISSE2MISSE3DirectoryAccounts(t *testing.T) {
 	set("bob", "pwdReset", "TRUE")
 	page := s.SubmitForm(t, s.Open(t, authorizePath("scope", "openid")), "username", "bob", "password", phrase)
 	if page.ExternalURL != nil || !strings.Contains(page.Text, "you must change it") || !strings.Contains(page.Text, `href="https://password.example/"`) {
-		t.Errorf("MISS-E2 the login page: %d %s", page.Status, page.Text)
+		t.Errorf("the login page: %d %s", page.Status, page.Text)
 	}
 	if page = s.SubmitForm(t, page, "username", "bob", "password", "wrong"); strings.Contains(page.Text, "password.example") {
 		t.Error("a wrong password reveals the status of the account")
@@ -68,7 +68,7 @@ func TestMISSE2MISSE3DirectoryAccounts(t *testing.T) {
 		}
 	}
 	set("bob", "pwdReset", "FALSE")
-	s.passwordLogin(200, "bob", phrase, "openid") // MISS-E3: the right passwords have not locked the account
+	s.passwordLogin(200, "bob", phrase, "openid") // the right passwords have not locked the account
 
 	// carol has no record at first. Her address is a second login name, with its own counter.
 	for _, row := range []struct{ typed, unlocked string }{
@@ -91,12 +91,12 @@ func TestMISSE2MISSE3DirectoryAccounts(t *testing.T) {
 	nameIn(t, s.SubmitForm(t, s.askSAML(wiki, ""), "username", "carol", "password", phrase))
 	tokens := s.passwordLogin(200, "carol", phrase, "openid offline_access")
 	set("carol", "pwdEndTime", "20200101000000Z")
-	s.webToken(400, "grant_type", "refresh_token", "refresh_token", tokens["refresh_token"].(string)) // MISS-E8
+	s.webToken(400, "grant_type", "refresh_token", "refresh_token", tokens["refresh_token"].(string))
 	s.expectSAMLOutcome("the session of an account that has ended", s.askSAML(wiki, ""), "page")
 }
 
-// TestMISSC12ManyGroups checks that a user keeps all of 275 groups, and that the limit for roles is reported.
-func TestMISSC12ManyGroups(t *testing.T) {
+// TestManyGroups checks that a user keeps all of 275 groups, and that the limit for roles is reported.
+func TestManyGroups(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
 	d := testpeer.StartLDAP(t, 0)
@@ -133,8 +133,8 @@ func TestMISSC12ManyGroups(t *testing.T) {
 	}
 }
 
-// TestMISSE3MISSE4MISSE9MISSE10Samba checks the answers of a real Samba domain controller.
-func TestMISSE3MISSE4MISSE9MISSE10Samba(t *testing.T) {
+// TestSamba checks the answers of a real Samba domain controller.
+func TestSamba(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
 	d := testpeer.StartSamba(t)
@@ -155,11 +155,11 @@ func TestMISSE3MISSE4MISSE9MISSE10Samba(t *testing.T) {
 	}
 
 	set("alice", "thumbnailPhoto", ": /9j/4A==")
-	tokens := s.passwordLogin(200, "LAB/alice", phrase, "openid orders") // MISS-E4: the role comes from the primary group
+	tokens := s.passwordLogin(200, "LAB/alice", phrase, "openid orders") // the role comes from the primary group
 	me := s.As("Bearer "+tokens["access_token"].(string)).Await(200, "GET", "/oauth2/userinfo", nil).JSON
 	shown := testpeer.Run(t, nil, testsuite.Program(t, "samba-tool", "samba"), "user", "show", "alice", "--configfile="+d.ConfigPath())
 	if !strings.Contains(shown, fmt.Sprintf("objectSid: %s\n", me["ad_sid"])) || !strings.Contains(shown, fmt.Sprintf("objectGUID: %s\n", me["ad_guid"])) || me["photo"] != "/9j/4A==" {
-		t.Errorf("MISS-E9 the claims are %v, but Samba shows\n%s", me, shown)
+		t.Errorf("the claims are %v, but Samba shows\n%s", me, shown)
 	}
 	check(0, "alice", "in 3 groups") // clerks, Domain Users, and Users, which contains Domain Users
 	set("alice", "thumbnailPhoto", ": "+base64.StdEncoding.EncodeToString(make([]byte, 10_000)))
@@ -168,7 +168,7 @@ func TestMISSE3MISSE4MISSE9MISSE10Samba(t *testing.T) {
 	set("bob", "pwdLastSet", " 0")
 	for range 5 {
 		if got := s.passwordLogin(400, "bob", phrase, "openid"); !strings.Contains(fmt.Sprint(got["error_description"]), "must be changed first") {
-			t.Errorf("MISS-E3 the right password: %v", got)
+			t.Errorf("the right password: %v", got)
 		}
 	}
 	if got := s.passwordLogin(400, "bob", "wrong", "openid"); strings.Contains(fmt.Sprint(got["error_description"]), "changed") {
@@ -179,12 +179,12 @@ func TestMISSE3MISSE4MISSE9MISSE10Samba(t *testing.T) {
 	s.passwordLogin(200, "bob@lab.example", phrase, "openid")
 
 	s.patch("user-stores/"+d.Name, 200, fmt.Sprintf(`{"urls":[%q],"server_name":"dc1.lab.example","bind_password":%q}`, d.TLSURL, testpeer.UserPassword))
-	check(1, "bob", "set tls certfile") // MISS-E10
+	check(1, "bob", "set tls certfile")
 }
 
-// TestMISSE10TicketsAtEveryLoginPage checks that a Kerberos ticket signs a user in outside of the
+// TestTicketsAtEveryLoginPage checks that a Kerberos ticket signs a user in outside of the
 // authorization endpoint, too.
-func TestMISSE10TicketsAtEveryLoginPage(t *testing.T) {
+func TestTicketsAtEveryLoginPage(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
 	kdc := testpeer.StartKDC(t, "")

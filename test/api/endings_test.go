@@ -48,8 +48,8 @@ type credentialRow struct {
 
 // grantsOfRealPeers are the grants whose tokens need a real directory. The named tests end them.
 var grantsOfRealPeers = map[oauth.GrantType]func(*testing.T){
-	oauth.GrantKerberos: TestKRB01KRB08KRB09Kerberos,
-	oauth.GrantNTLM:     TestNTL01NTL02NTL03NTL04ActiveDirectory,
+	oauth.GrantKerberos: TestKerberos,
+	oauth.GrantNTLM:     TestActiveDirectory,
 }
 
 func credentialRows() []credentialRow {

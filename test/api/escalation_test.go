@@ -5,7 +5,7 @@ import (
 )
 
 // TestOwnerCannotWidenCopy checks that removing scopes or client authentication from a shared client ends the
-// receiving tenant's approval (MISS-P1).
+// receiving tenant's approval.
 func TestOwnerCannotWidenCopy(t *testing.T) {
 	t.Parallel()
 	root := StartDev(t).Admin(t)
@@ -61,8 +61,7 @@ func TestAcceptRequiresReviewedOffer(t *testing.T) {
 	acme.Expect(204, "DELETE", app, nil, "If-Match", acme.Expect(200, "GET", app, nil).Header.Get("ETag"))
 }
 
-// TestAdminKeyNeedsAdministrator checks that a developer gets no credentials for a key with a keyraft: scope
-// (MISS-P8).
+// TestAdminKeyNeedsAdministrator checks that a developer gets no credentials for a key with a keyraft: scope.
 func TestAdminKeyNeedsAdministrator(t *testing.T) {
 	t.Parallel()
 	admin := StartDev(t).Admin(t)
@@ -76,7 +75,7 @@ func TestAdminKeyNeedsAdministrator(t *testing.T) {
 }
 
 // TestPromptNoneIsNoOpenRedirect checks that prompt=none redirects to a developer's client only in a frame or
-// after consent (AUT-17).
+// after consent.
 func TestPromptNoneIsNoOpenRedirect(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
@@ -100,7 +99,7 @@ func TestPromptNoneIsNoOpenRedirect(t *testing.T) {
 }
 
 // TestDeleteApplicationWithMappedClient checks that a deletion revokes a mapped client's tokens only if the
-// caller may manage the client (MISS-P4).
+// caller may manage the client.
 func TestDeleteApplicationWithMappedClient(t *testing.T) {
 	t.Parallel()
 	e := newGrantsFixture(t)
@@ -125,7 +124,7 @@ func TestDeleteApplicationWithMappedClient(t *testing.T) {
 	}
 }
 
-// TestUnvettedPasswordGrantNeedsConsent checks a request without scopes (MISS-P3).
+// TestUnvettedPasswordGrantNeedsConsent checks a request without scopes.
 func TestUnvettedPasswordGrantNeedsConsent(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)

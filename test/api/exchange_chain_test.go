@@ -9,7 +9,7 @@ import (
 )
 
 // TestRevocationFollowsExchangeChain revokes a part of the chain a, b, c, d, in which b presents an actor
-// token. The token of a must stay valid, and nodes and gateways must reject the others (MISS-P7).
+// token. The token of a must stay valid, and nodes and gateways must reject the others.
 func TestRevocationFollowsExchangeChain(t *testing.T) {
 	t.Parallel()
 	const exchange = "urn:ietf:params:oauth:grant-type:token-exchange"

@@ -9,9 +9,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
-// TestMISSP14NamesOfADirectory checks that a username is reassigned only after the directory confirms that
-// its previous owner lost it. The new user inherits nothing else (MISS-P14).
-func TestMISSP14NamesOfADirectory(t *testing.T) {
+// TestNamesOfADirectory checks that a username is reassigned only after the directory confirms that
+// its previous owner lost it. The new user inherits nothing else.
+func TestNamesOfADirectory(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
 	corp := testpeer.StartLDAP(t, 0)
@@ -27,7 +27,7 @@ func TestMISSP14NamesOfADirectory(t *testing.T) {
 		t.Helper()
 		got := s.webToken(200, "grant_type", "password", "username", "CORP/"+name, "password", phrase, "scope", "openid profile email")
 		me := s.As("Bearer "+got["access_token"].(string)).Await(200, "GET", "/oauth2/userinfo", nil).JSON
-		if me["email_verified"] != false { // MISS-P5: trust_email is not set
+		if me["email_verified"] != false { // trust_email is not set
 			t.Errorf("%s has the address %v, verified %v", name, me["email"], me["email_verified"])
 		}
 		return fmt.Sprint(me["sub"]), fmt.Sprint(me["preferred_username"])

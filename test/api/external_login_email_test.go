@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// TestMISSP5NobodyIsKnownByAnUnverifiedAddress covers a provider that identifies users by email address. An
-// unverified address must not give access to its owner's account (MISS-P5).
-func TestMISSP5NobodyIsKnownByAnUnverifiedAddress(t *testing.T) {
+// TestNobodyIsKnownByAnUnverifiedAddress covers a provider that identifies users by email address. An
+// unverified address must not give access to its owner's account.
+func TestNobodyIsKnownByAnUnverifiedAddress(t *testing.T) {
 	t.Parallel()
 	const ceo = "ceo@corp.example"
 	p := newFakeProvider(t, map[string]any{"subject_claim": "email"})
@@ -32,9 +32,9 @@ func TestMISSP5NobodyIsKnownByAnUnverifiedAddress(t *testing.T) {
 	}
 }
 
-// TestMISSP5TheFlagIsOfTheAddressBesideIt checks that email_verified in an ID token does not apply to an
-// address from userinfo (MISS-P5).
-func TestMISSP5TheFlagIsOfTheAddressBesideIt(t *testing.T) {
+// TestTheFlagIsOfTheAddressBesideIt checks that email_verified in an ID token does not apply to an
+// address from userinfo.
+func TestTheFlagIsOfTheAddressBesideIt(t *testing.T) {
 	t.Parallel()
 	p := newFakeProvider(t, map[string]any{"link_email": true})
 	const ceo = "ceo@corp.example"

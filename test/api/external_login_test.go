@@ -138,9 +138,9 @@ func asksPassword(p *testbrowser.Page) bool {
 	return p.ExternalURL == nil && strings.Contains(p.Text, `name="password"`)
 }
 
-// TestMISSP9LoginsAtProvidersHaveTheirTime checks that an external login uses the provider's auth_time. An
-// old login does not satisfy a request for a fresh login (MISS-P9).
-func TestMISSP9LoginsAtProvidersHaveTheirTime(t *testing.T) {
+// TestLoginsAtProvidersHaveTheirTime checks that an external login uses the provider's auth_time. An
+// old login does not satisfy a request for a fresh login.
+func TestLoginsAtProvidersHaveTheirTime(t *testing.T) {
 	t.Parallel()
 	p := newFakeProvider(t, nil)
 	now := time.Now().Unix()
@@ -193,9 +193,9 @@ func TestMISSP9LoginsAtProvidersHaveTheirTime(t *testing.T) {
 	}
 }
 
-// TestMISSP9NobodyEnrolsAtAnOpenBrowser checks that an old session at a provider is not enough to change the
-// user's credentials (MISS-P9).
-func TestMISSP9NobodyEnrolsAtAnOpenBrowser(t *testing.T) {
+// TestNobodyEnrolsAtAnOpenBrowser checks that an old session at a provider is not enough to change the
+// user's credentials.
+func TestNobodyEnrolsAtAnOpenBrowser(t *testing.T) {
 	t.Parallel()
 	p := newFakeProvider(t, nil)
 	old := map[string]any{"auth_time": time.Now().Unix() - 3600}
@@ -249,8 +249,8 @@ func inflateMessage(t *testing.T, value string) string {
 	return string(text)
 }
 
-// TestMISSP9SAMLLoginsHaveTheirTime checks that the server sends ForceAuthn and uses AuthnInstant (MISS-P9).
-func TestMISSP9SAMLLoginsHaveTheirTime(t *testing.T) {
+// TestSAMLLoginsHaveTheirTime checks that the server sends ForceAuthn and uses AuthnInstant.
+func TestSAMLLoginsHaveTheirTime(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	x := testsaml.New(t, "https://idp.example")
@@ -284,9 +284,9 @@ func TestMISSP9SAMLLoginsHaveTheirTime(t *testing.T) {
 	}
 }
 
-// TestMISSP5UnverifiedAddressesNameNobody checks that SAML applications and WSO2 clients never receive an
-// unverified email address. OpenID Connect clients receive it only with email_verified (MISS-P5).
-func TestMISSP5UnverifiedAddressesNameNobody(t *testing.T) {
+// TestUnverifiedAddressesNameNobody checks that SAML applications and WSO2 clients never receive an
+// unverified email address. OpenID Connect clients receive it only with email_verified.
+func TestUnverifiedAddressesNameNobody(t *testing.T) {
 	t.Parallel()
 	const ceo = "ceo@corp.example"
 	p := newFakeProvider(t, nil)
@@ -339,9 +339,9 @@ func TestMISSP5UnverifiedAddressesNameNobody(t *testing.T) {
 	}
 }
 
-// TestMISSP13ProvidersGiveNoPowers checks that only an administrator or an explicit role mapping can grant an
-// admin role (MISS-P13).
-func TestMISSP13ProvidersGiveNoPowers(t *testing.T) {
+// TestProvidersGiveNoPowers checks that only an administrator or an explicit role mapping can grant an
+// admin role.
+func TestProvidersGiveNoPowers(t *testing.T) {
 	t.Parallel()
 	p := newFakeProvider(t, map[string]any{"roles_claim": "groups"})
 	p.create("roles", map[string]any{"name": "ops"})
@@ -380,9 +380,9 @@ func TestMISSP13ProvidersGiveNoPowers(t *testing.T) {
 	}
 }
 
-// TestMISSP14NamesStayTheirOwners checks that an external user whose name is in use gets a different name. A
-// provider with a different issuer cannot access existing accounts (MISS-P14).
-func TestMISSP14NamesStayTheirOwners(t *testing.T) {
+// TestNamesStayTheirOwners checks that an external user whose name is in use gets a different name. A
+// provider with a different issuer cannot access existing accounts.
+func TestNamesStayTheirOwners(t *testing.T) {
 	t.Parallel()
 	p := newFakeProvider(t, nil)
 	name := func(sub, username string) (id, name string) {
@@ -425,9 +425,9 @@ func TestMISSP14NamesStayTheirOwners(t *testing.T) {
 	}
 }
 
-// TestMISSP14AnAddressForANewPerson checks that a reassigned email address does not give access to the
-// previous owner's linked account (MISS-P14).
-func TestMISSP14AnAddressForANewPerson(t *testing.T) {
+// TestAnAddressForANewPerson checks that a reassigned email address does not give access to the
+// previous owner's linked account.
+func TestAnAddressForANewPerson(t *testing.T) {
 	t.Parallel()
 	const address = "ada@corp.example"
 	p := newFakeProvider(t, map[string]any{"link_email": true})

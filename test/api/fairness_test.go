@@ -13,10 +13,10 @@ import (
 	"github.com/keyraft/keyraft/server"
 )
 
-// TestTOK12OthersDontWaitForAFlood checks that other clients get tokens while wrong passwords fill the
+// TestOthersDontWaitForAFlood checks that other clients get tokens while wrong passwords fill the
 // hashing queue. The test compares completion order, not durations: the tokens must arrive before the flood
 // ends. It uses real hashes, and runs alone, so that no other test delays the tokens.
-func TestTOK12OthersDontWaitForAFlood(t *testing.T) {
+func TestOthersDontWaitForAFlood(t *testing.T) {
 	node := StartWith(t, map[string]string{"dev": "true"}, func(c *server.Config) { c.PasswordCost = seal.PasswordCost{} })
 	s := &fixture{Client: *node.Admin(t), node: node}
 	s.Await(200, "PATCH", "/admin/v1/tenants/default", `{"grant_types":["password","client_credentials","authorization_code"]}`)
@@ -53,9 +53,8 @@ func TestTOK12OthersDontWaitForAFlood(t *testing.T) {
 	all.Wait()
 }
 
-// TestP11AFloodDelaysItsOwnTenant floods one tenant with guesses against the most expensive allowed hash
-// (MISS-P11). Logins at another tenant must finish before the flood ends.
-func TestP11AFloodDelaysItsOwnTenant(t *testing.T) {
+// TestAFloodDelaysItsOwnTenant floods one tenant with guesses against the most expensive allowed hash. Logins at another tenant must finish before the flood ends.
+func TestAFloodDelaysItsOwnTenant(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	s.createAcme()

@@ -44,7 +44,7 @@ func TestCheckSaysWhatIsWrong(t *testing.T) {
 	x.RenewCertificate(t, time.Now().Add(-24*time.Hour))
 	metadata = x.MetadataAsIDP(t)
 	says("an expired certificate", "has expired on")
-	says("MISS-E7 an expired certificate is only a warning", "")
+	says("an expired certificate is only a warning", "")
 	x.RenewCertificate(t, time.Now().Add(time.Hour))
 	metadata = x.MetadataAsIDP(t)
 	says("one that ends soon", "expires on")

@@ -134,9 +134,9 @@ func subjectOf(t *testing.T, answer map[string]any) string {
 	return text(idTokenClaims(t, answer), "sub")
 }
 
-// TestAUT16SAM17SAM18Returns checks that a provider's response is rejected if it is replayed, or belongs to
-// another browser or provider (AUT-16, SAM-17, SAM-18).
-func TestAUT16SAM17SAM18Returns(t *testing.T) {
+// TestReturns checks that a provider's response is rejected if it is replayed, or belongs to
+// another browser or provider.
+func TestReturns(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"oidc", "saml"} {
 		t.Run(kind, func(t *testing.T) {
@@ -161,7 +161,7 @@ func TestAUT16SAM17SAM18Returns(t *testing.T) {
 				p.create("identity-providers", map[string]any{"name": "evil", "issuer": "https://evil.example", "client_id": "x"})
 				answer = p.signInAtProvider(p.Open(t, authorizePath("prompt", "login")))
 				answer.ExternalURL.Path = "/login/callback/evil"
-				refused("AUT-11 the answer of another provider", p.returnFromProvider(answer))
+				refused("the answer of another provider", p.returnFromProvider(answer))
 			}
 		})
 	}
@@ -228,7 +228,7 @@ func TestLogoutAtAProvider(t *testing.T) {
 				unsigned := to.Query()
 				unsigned.Del("Signature")
 				if page := p.idp.Open(t, "/saml/slo?"+unsigned.Encode()); page.Status != 400 {
-					t.Errorf("SAM-20: an unsigned LogoutRequest: %d", page.Status)
+					t.Errorf("an unsigned LogoutRequest: %d", page.Status)
 				}
 			}
 		})
@@ -271,9 +271,9 @@ func subjectToken(t *testing.T, p *federationFixture) string {
 	return token
 }
 
-// TestLDP07ConnectAnAccount checks that a signed-in user can link an external account after confirmation, and
-// use it until it is unlinked (LDP-07).
-func TestLDP07ConnectAnAccount(t *testing.T) {
+// TestConnectAnAccount checks that a signed-in user can link an external account after confirmation, and
+// use it until it is unlinked.
+func TestConnectAnAccount(t *testing.T) {
 	t.Parallel()
 	p := newFederationFixture(t, "saml", map[string]any{"provision": false})
 	expectAccountPage(t, p.openAccount(p.Browser))

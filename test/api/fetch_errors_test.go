@@ -10,7 +10,7 @@ import (
 )
 
 // Every URL of a client that the server will call is judged when the client is registered.
-func TestMISSC14ForbiddenAddressesAreRefusedAtRegistration(t *testing.T) {
+func TestForbiddenAddressesAreRefusedAtRegistration(t *testing.T) {
 	t.Parallel()
 	d := StartDev(t).Admin(t)
 	d.expectJSON(200, "PUT", "/admin/v1/registration-policy", map[string]any{"open": true})
@@ -29,7 +29,7 @@ func TestMISSC14ForbiddenAddressesAreRefusedAtRegistration(t *testing.T) {
 	}
 }
 
-func TestMISSC15AFailedFetchSaysWhatWasAskedAndWhatCame(t *testing.T) {
+func TestAFailedFetchSaysWhatWasAskedAndWhatCame(t *testing.T) {
 	t.Parallel()
 	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name := strings.Split(r.URL.Path, "/")[1]
@@ -73,7 +73,7 @@ func TestMISSC15AFailedFetchSaysWhatWasAskedAndWhatCame(t *testing.T) {
 	d.Await(201, "POST", "/admin/v1/identity-providers", map[string]any{"name": "corp", "issuer": at, "client_id": "x", "client_secret": "a secret"})
 	check(d.Expect(200, "POST", "/admin/v1/identity-providers/corp/check", nil).Body, at, "the member jwks_uri")
 
-	// A stranger who registers a client learns nothing about other servers (SSR-06).
+	// A stranger who registers a client learns nothing about other servers.
 	d.expectJSON(200, "PUT", "/admin/v1/registration-policy", map[string]any{"open": true})
 	no := d.As("").Expect(400, "POST", "/oauth2/register", map[string]any{"redirect_uris": []string{callback}, "subject_type": "pairwise", "sector_identifier_uri": other.URL + "/429"})
 	if strings.Contains(no.Body, "Too Many") {

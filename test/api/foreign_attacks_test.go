@@ -11,9 +11,9 @@ import (
 	"github.com/keyraft/keyraft/sdk/gateway"
 )
 
-// TestJWT27KeysOfAKeyManager checks that a changed key set replaces the old set, and that random kids do not
+// TestKeysOfAKeyManager checks that a changed key set replaces the old set, and that random kids do not
 // cause repeated fetches.
-func TestJWT27KeysOfAKeyManager(t *testing.T) {
+func TestKeysOfAKeyManager(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	acme := b.partners["acme"]
@@ -52,8 +52,8 @@ func TestJWT27KeysOfAKeyManager(t *testing.T) {
 	}
 }
 
-// TestJWT25IssuersAreComparedByteByByte checks that a kid and a subject are scoped to their exact issuer.
-func TestJWT25IssuersAreComparedByteByByte(t *testing.T) {
+// TestIssuersAreComparedByteByByte checks that a kid and a subject are scoped to their exact issuer.
+func TestIssuersAreComparedByteByByte(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	acme, globex := b.partners["acme"], b.partners["globex"]
@@ -69,9 +69,9 @@ func TestJWT25IssuersAreComparedByteByByte(t *testing.T) {
 	}
 }
 
-// TestSSR09NobodySeesAnothersTokens checks that each issuer and token format belongs to one key manager. A
+// TestNobodySeesAnothersTokens checks that each issuer and token format belongs to one key manager. A
 // key manager receives only its own tokens for introspection.
-func TestSSR09NobodySeesAnothersTokens(t *testing.T) {
+func TestNobodySeesAnothersTokens(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	acme := b.partners["acme"]
@@ -96,9 +96,9 @@ func TestSSR09NobodySeesAnothersTokens(t *testing.T) {
 	}
 }
 
-// TestSSR05AKeyManagerThatHangs checks that the tokens of a hanging key manager are rejected within a time
+// TestAKeyManagerThatHangs checks that the tokens of a hanging key manager are rejected within a time
 // limit. Other tokens are unaffected.
-func TestSSR05AKeyManagerThatHangs(t *testing.T) {
+func TestAKeyManagerThatHangs(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	for _, name := range []string{"acme", "globex"} {
@@ -126,9 +126,9 @@ func TestSSR05AKeyManagerThatHangs(t *testing.T) {
 	flood.Wait()
 }
 
-// TestGW01WhatWSO2Asks checks that the tenant header gives a credential no access to another tenant's data or
+// TestWhatWSO2Asks checks that the tenant header gives a credential no access to another tenant's data or
 // key managers.
-func TestGW01WhatWSO2Asks(t *testing.T) {
+func TestWhatWSO2Asks(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	b.create("tenants", map[string]any{"id": "umbrella"})
@@ -161,9 +161,9 @@ func TestGW01WhatWSO2Asks(t *testing.T) {
 	}
 }
 
-// TestGW09NothingIsCompressed checks that responses are not compressed. The compressed length could reveal a
+// TestNothingIsCompressed checks that responses are not compressed. The compressed length could reveal a
 // secret next to attacker-controlled text.
-func TestGW09NothingIsCompressed(t *testing.T) {
+func TestNothingIsCompressed(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	for _, path := range []string{"/login", "/account", "/admin/v1/clients", "/gateway/v1/key-managers", "/internal/data/v1/keymanagers", "/oauth2/jwks", "/portal"} {

@@ -14,9 +14,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
 
-// TestMissP17KindsOfForeignTokens checks that a gateway accepts a key manager's access tokens but not its
+// TestKindsOfForeignTokens checks that a gateway accepts a key manager's access tokens but not its
 // other JWTs. The node must give the same explanation.
-func TestMissP17KindsOfForeignTokens(t *testing.T) {
+func TestKindsOfForeignTokens(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	acme := b.partners["acme"]
@@ -48,8 +48,8 @@ func TestMissP17KindsOfForeignTokens(t *testing.T) {
 	}
 }
 
-// TestMissP12PathsBelowTheContext checks that gateway and node interpret paths identically.
-func TestMissP12PathsBelowTheContext(t *testing.T) {
+// TestPathsBelowTheContext checks that gateway and node interpret paths identically.
+func TestPathsBelowTheContext(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	b.create("apis", map[string]any{"name": "users", "context": "/users", "resources": []any{
@@ -70,13 +70,13 @@ func TestMissP12PathsBelowTheContext(t *testing.T) {
 	}
 	told := b.Await(200, "POST", "/admin/v1/explain", `{"token":"`+token+`","api":"users","method":"GET","url":"/users/admin","context_removed":true}`).JSON
 	if told["reason"] != string(gateway.InsufficientScope) {
-		t.Errorf("MISS-P12 without the context: %v", told)
+		t.Errorf("without the context: %v", told)
 	}
 }
 
-// TestMissP19SharedIssuers checks that creating or updating a shared issuer requires bound claims. A public
+// TestSharedIssuers checks that creating or updating a shared issuer requires bound claims. A public
 // client then gets tokens only for matching assertions.
-func TestMissP19SharedIssuers(t *testing.T) {
+func TestSharedIssuers(t *testing.T) {
 	t.Parallel()
 	s, key := newFixture(t), testproof.New(t)
 	const path = "/admin/v1/trusted-issuers"
@@ -88,7 +88,7 @@ func TestMissP19SharedIssuers(t *testing.T) {
 		for _, more := range []string{"", `,"bound_claims":{}`, `,"bound_claims":{"ref":["refs/heads/main"]}`, `,"bound_claims":{"sub":["*"]}`, `,"bound_claims":{"` + claim + `":["*"]}`, `,"map_to_user":true`} {
 			status, body := s.Send("POST", path, record(issuer, more)).statusAndBody()
 			if status != 400 || !strings.Contains(body, "bound_claims") || !strings.Contains(body, claim) {
-				t.Errorf("MISS-P19 %s%s: %d %s", issuer, more, status, body)
+				t.Errorf("%s%s: %d %s", issuer, more, status, body)
 			}
 		}
 	}
@@ -102,11 +102,11 @@ func TestMissP19SharedIssuers(t *testing.T) {
 		"one value for all": `{"bound_claims":{"repository":["acme/*","*"]}}`, "an object": `{"bound_claims":{"repository":[{"a":1}]}}`, "no value": `{"bound_claims":{"repository":[]}}`,
 	} {
 		if status, body := s.Send("PATCH", at, change).statusAndBody(); status != 400 || !strings.Contains(body, "bound_claims") {
-			t.Errorf("MISS-P19 %s: %d %s", name, status, body)
+			t.Errorf("%s: %d %s", name, status, body)
 		}
 	}
 	if status, body := s.Send("PUT", at, record(github, "")).statusAndBody(); status != 400 {
-		t.Errorf("MISS-P19 PUT without a condition: %d %s", status, body)
+		t.Errorf("PUT without a condition: %d %s", status, body)
 	}
 	if steps := s.runCheck(at); !strings.Contains(steps, `"ok":true`) {
 		t.Errorf("check says %s", steps)
@@ -131,12 +131,12 @@ func TestMissP19SharedIssuers(t *testing.T) {
 	}
 	for _, repository := range []any{"evil/web", "acme-evil/web", "acme", nil, []string{}} {
 		if got := ask(map[string]any{"repository": repository, "sub": "repo:evil/web:ref:refs/heads/main"}); got != 400 {
-			t.Errorf("MISS-P19 a stranger's job of %v: %d", repository, got)
+			t.Errorf("a stranger's job of %v: %d", repository, got)
 		}
 	}
 	for _, body := range []string{`{"name":"actions","type":"oidc","issuer":"` + github + `","endpoints":{"jwks":"` + github + `/.well-known/jwks"},"self_validate_jwt":true}`} {
 		if status, text := s.Send("POST", "/admin/v1/key-managers", body).statusAndBody(); status != 400 || !strings.Contains(text, "bound_claims") {
-			t.Errorf("MISS-P19 as a key manager: %d %s", status, text)
+			t.Errorf("as a key manager: %d %s", status, text)
 		}
 	}
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/keyraft/keyraft/sdk/gateway"
 )
 
-// TestMissG2TokensForOthersAreRefused checks the audience rule of a gateway without settings, of a gateway
+// TestTokensForOthersAreRefused checks the audience rule of a gateway without settings, of a gateway
 // with its own audience, and of the node that explains both.
-func TestMissG2TokensForOthersAreRefused(t *testing.T) {
+func TestTokensForOthersAreRefused(t *testing.T) {
 	t.Parallel()
 	const other, orders = "https://other.example", "https://orders.example"
 	b := newGatewayFixture(t)
@@ -35,7 +35,7 @@ func TestMissG2TokensForOthersAreRefused(t *testing.T) {
 			{other, "", gateway.WrongAudience}, {other, "open", gateway.WrongAudience}, {other, "orders", gateway.WrongAudience},
 			{orders, "", gateway.WrongAudience}, {orders, "open", gateway.WrongAudience}, {orders, "orders", ""},
 		} {
-			b.checkDecision(fmt.Sprintf("MISS-G2 %s token for %q at %q", format, tt.resource, tt.api), gateway.Request{Token: issue(tt.resource), API: tt.api}, tt.want)
+			b.checkDecision(fmt.Sprintf("%s token for %q at %q", format, tt.resource, tt.api), gateway.Request{Token: issue(tt.resource), API: tt.api}, tt.want)
 		}
 	}
 	for _, tt := range []struct {
@@ -49,10 +49,10 @@ func TestMissG2TokensForOthersAreRefused(t *testing.T) {
 		{other, gateway.WrongAudience}, {"billing", gateway.WrongAudience}, {[]string{"account", other}, gateway.WrongAudience},
 	} {
 		token := acme.Token("k1", map[string]any{"aud": tt.aud, "azp": "web"})
-		b.checkDecision(fmt.Sprintf("MISS-G2 another server's token for %v", tt.aud), gateway.Request{Token: token, API: "open"}, tt.want)
+		b.checkDecision(fmt.Sprintf("another server's token for %v", tt.aud), gateway.Request{Token: token, API: "open"}, tt.want)
 	}
 	forKeyraft := gateway.Request{Token: acme.Token("k1", map[string]any{"aud": "keyraft"}), API: "orders"}
-	b.checkDecision("MISS-G2 a token for Keyraft at an API with an audience", forKeyraft, gateway.WrongAudience)
+	b.checkDecision("a token for Keyraft at an API with an audience", forKeyraft, gateway.WrongAudience)
 
 	for audience, accepted := range map[string][3]bool{other: {true, false, false}, "*": {true, true, true}} {
 		b.close()
@@ -74,8 +74,8 @@ func TestMissG2TokensForOthersAreRefused(t *testing.T) {
 	}
 }
 
-// TestMissG4PublicResources checks requests that need no token, also after a restart from the cache file.
-func TestMissG4PublicResources(t *testing.T) {
+// TestPublicResources checks requests that need no token, also after a restart from the cache file.
+func TestPublicResources(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	b.Await(400, "POST", "/admin/v1/apis", `{"name":"shop","resources":[{"path":"/a","scopes":["read"],"public":true}]}`)
@@ -106,7 +106,7 @@ func TestMissG4PublicResources(t *testing.T) {
 		} {
 			who, err := b.g.Validate(t.Context(), tt.r)
 			if b.reason(tt.r) != tt.want || err == nil && (who.Anonymous != tt.anonymous || (who.Subject == "") != tt.anonymous) {
-				t.Errorf("MISS-G4 %s %s at %q: %+v, %v", tt.r.Method, tt.r.URL, tt.r.API, who, err)
+				t.Errorf("%s %s at %q: %+v, %v", tt.r.Method, tt.r.URL, tt.r.API, who, err)
 			}
 		}
 		b.checkDecision("a bad token at a public resource", gateway.Request{API: "shop", Method: "GET", URL: "/catalog/5", Token: "nonsense"}, "")
@@ -117,9 +117,9 @@ func TestMissG4PublicResources(t *testing.T) {
 	b.awaitReason(gateway.NoToken, catalog)
 }
 
-// TestMissG7ADeregisteredGatewayAcceptsNothing checks both halves of a deregistration: receipts stop waiting
+// TestADeregisteredGatewayAcceptsNothing checks both halves of a deregistration: receipts stop waiting
 // for the gateway, and the gateway stops accepting tokens.
-func TestMissG7ADeregisteredGatewayAcceptsNothing(t *testing.T) {
+func TestADeregisteredGatewayAcceptsNothing(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	r := gateway.Request{Token: b.partners["acme"].Token("k1", nil)}
@@ -136,10 +136,10 @@ func TestMissG7ADeregisteredGatewayAcceptsNothing(t *testing.T) {
 		}
 	}
 	if got := b.reason(r); got != gateway.Stale || !b.g.Status().Refusing {
-		t.Errorf("MISS-G7: the stopped gateway says %q", got)
+		t.Errorf("the stopped gateway says %q", got)
 	}
 	told := b.Await(200, "POST", "/admin/v1/revocations?wait=gateways&timeout=20s", `{"subject":"alice"}`).JSON
 	if receipt, _ := told["receipt"].([]any); told["complete"] != true || len(receipt) != 0 {
-		t.Errorf("MISS-G7: %v", told)
+		t.Errorf("%v", told)
 	}
 }

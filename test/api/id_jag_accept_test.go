@@ -44,7 +44,7 @@ func (s idJAGReceiver) addClient(id string, more jsonObject) string {
 	}, more)), "client_secret"))
 }
 
-// TestIDJAGAsReceiver checks which ID-JAGs are accepted, and that their tokens get nothing more (TOK-61).
+// TestIDJAGAsReceiver checks which ID-JAGs are accepted, and that their tokens get nothing more.
 func TestIDJAGAsReceiver(t *testing.T) {
 	t.Parallel()
 	s := idJAGReceiver{fixture: newFixture(t), key: testproof.New(t)}

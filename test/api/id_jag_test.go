@@ -108,7 +108,7 @@ func requestWithProof(c *Client, key *testproof.Key, form url.Values) Response {
 	return c.Send("POST", "/oauth2/token", form, "DPoP", key.SignProof(c.t, claims))
 }
 
-// TestIDJAGAsProvider checks who gets an ID-JAG, and what it contains (TOK-60).
+// TestIDJAGAsProvider checks who gets an ID-JAG, and what it contains.
 func TestIDJAGAsProvider(t *testing.T) {
 	t.Parallel()
 	s := newIDJAGProvider(t)
@@ -239,7 +239,7 @@ func checkCrossAppRules(s idJAGProvider, _ jsonObject) {
 	}
 }
 
-// checkIDJAGConfusion presents an ID-JAG where other kinds of token belong (JWT-24).
+// checkIDJAGConfusion presents an ID-JAG where other kinds of token belong.
 func checkIDJAGConfusion(s idJAGProvider, login jsonObject) {
 	jag := s.web().Expect(200, "POST", "/oauth2/token", idJAGForm(text(login, "id_token"))).Field("access_token")
 	s.As("Bearer "+jag).Expect(401, "GET", "/oauth2/userinfo", nil)
@@ -318,7 +318,7 @@ func checkIDJAGRefresh(s idJAGProvider, login jsonObject) {
 }
 
 // TestIDJAGBetweenTenants runs both halves in one cluster, up to a gateway. Revoking the user or stopping
-// the agent at the provider ends the other tenant's tokens (TOK-62).
+// the agent at the provider ends the other tenant's tokens.
 func TestIDJAGBetweenTenants(t *testing.T) {
 	t.Parallel()
 	s := newIDJAGProvider(t)

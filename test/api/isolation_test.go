@@ -30,7 +30,7 @@ type isolationSuite struct {
 }
 
 // TestNoTenantSeesAnother calls every route with every kind of credential of one tenant. No call may read or
-// change another tenant's data, or reveal that it exists (ADM-01).
+// change another tenant's data, or reveal that it exists.
 func TestNoTenantSeesAnother(t *testing.T) {
 	t.Parallel()
 	w := &isolationSuite{t: t, node: StartDev(t), ids: map[string]string{}, theirs: url.Values{}, ours: map[string]string{}}

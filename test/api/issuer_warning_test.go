@@ -29,7 +29,7 @@ func (l *sharedLog) String() string {
 }
 
 // TestAnotherIssuerIsNamed joins a node with another issuer, and restores a backup under another issuer.
-// Each time, a warning must name both issuers (MISS-R14).
+// Each time, a warning must name both issuers.
 func TestAnotherIssuerIsNamed(t *testing.T) {
 	t.Parallel()
 	const old, other = "https://old.example", "https://other.example"

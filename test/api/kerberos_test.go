@@ -15,8 +15,8 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
-// TestKRB01KRB08KRB09Kerberos uses tickets from a real KDC with the grant and the login page.
-func TestKRB01KRB08KRB09Kerberos(t *testing.T) {
+// TestKerberos uses tickets from a real KDC with the grant and the login page.
+func TestKerberos(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
 	kdc, other := testpeer.StartKDC(t, ""), testpeer.StartKDC(t, "OTHER.COM")
@@ -51,7 +51,7 @@ func TestKRB01KRB08KRB09Kerberos(t *testing.T) {
 	if me["preferred_username"] != "EXAMPLE.COM/alice" {
 		t.Errorf("userinfo says %v", me)
 	}
-	ask(400, kdc.Realm, token, "scope", "openid") // KRB-01
+	ask(400, kdc.Realm, token, "scope", "openid")
 	got = s.webToken(200, "grant_type", "refresh_token", "refresh_token", got["refresh_token"].(string))
 	if again := s.As("Bearer "+ask(200, kdc.Realm, kdc.Token(t), "scope", "openid")["access_token"].(string)).Await(200, "GET", "/oauth2/userinfo", nil).JSON; again["sub"] != me["sub"] {
 		t.Error("two subjects of one person")
@@ -63,7 +63,7 @@ func TestKRB01KRB08KRB09Kerberos(t *testing.T) {
 		t.Errorf("the check of a stranger's ticket says\n%s", out)
 	}
 	for name, bad := range map[string]string{
-		"nothing": base64.StdEncoding.EncodeToString([]byte("x")), "KRB-08 NTLM": base64.StdEncoding.EncodeToString([]byte("NTLMSSP\x00\x01\x00\x00\x00")), "no base64": "?",
+		"nothing": base64.StdEncoding.EncodeToString([]byte("x")), "NTLM": base64.StdEncoding.EncodeToString([]byte("NTLMSSP\x00\x01\x00\x00\x00")), "no base64": "?",
 	} {
 		if answer := ask(400, kdc.Realm, bad); answer["access_token"] != nil {
 			t.Errorf("%s gives a token", name)
@@ -87,10 +87,10 @@ func TestKRB01KRB08KRB09Kerberos(t *testing.T) {
 		t.Fatalf("with spnego the browser is sent to %q", next)
 	}
 	if status, away := visit(kdc, next, "-H", "Sec-Fetch-Dest: image"); status != "200" || away != "" {
-		t.Errorf("KRB-09: an image of another page signs in: %s, to %s", status, away)
+		t.Errorf("an image of another page signs in: %s, to %s", status, away)
 	}
 	if status := kdc.RunCurl(t, "-o", "/dev/null", "-w", "%{http_code}", next); status != "400" {
-		t.Errorf("KRB-09: a browser at which nobody has asked signs in: %s", status)
+		t.Errorf("a browser at which nobody has asked signs in: %s", status)
 	}
 	_, next = visit(kdc, next)
 	u, err := url.Parse(next)
@@ -99,7 +99,7 @@ func TestKRB01KRB08KRB09Kerberos(t *testing.T) {
 	}
 	s.redeem(200, u.Query().Get("code"))
 
-	// MISS-P9: a ticket needs no user interaction, so it is not a fresh login.
+	// A ticket needs no user interaction, so it is not a fresh login.
 	for _, wants := range []string{"prompt=login", "max_age=0"} {
 		page := kdc.RunCurl(t, "-c", jar, "-b", jar, start+"&"+wants)
 		_, flow, _ := strings.Cut(page, `name="flow" value="`)
@@ -137,9 +137,9 @@ func TestKRB01KRB08KRB09Kerberos(t *testing.T) {
 	s.webToken(400, "grant_type", "refresh_token", "refresh_token", got["refresh_token"].(string))
 }
 
-// TestKRB03ATrustBetweenRealms checks that cross-realm tickets from a real KDC work once the realm is
+// TestATrustBetweenRealms checks that cross-realm tickets from a real KDC work once the realm is
 // allowed. Users with the same name in different realms stay distinct.
-func TestKRB03ATrustBetweenRealms(t *testing.T) {
+func TestATrustBetweenRealms(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
 	kdc, sales := testpeer.StartKDC(t, ""), testpeer.StartKDC(t, "SALES.COM")

@@ -19,9 +19,9 @@ func reload(t *testing.T, b *testbrowser.Browser, p *testbrowser.Page) *testbrow
 	return b.Open(t, p.URL.RequestURI())
 }
 
-// TestAUT18AFormIsAnsweredByAnAddress checks that each successful form redirects to a page that can be
+// TestAFormIsAnsweredByAnAddress checks that each successful form redirects to a page that can be
 // reloaded, but only in the same browser.
-func TestAUT18AFormIsAnsweredByAnAddress(t *testing.T) {
+func TestAFormIsAnsweredByAnAddress(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	p := s.signIn(s.Open(t, authorizePath("prompt", "consent", "response_mode", "form_post")))
@@ -31,7 +31,7 @@ func TestAUT18AFormIsAnsweredByAnAddress(t *testing.T) {
 		t.Errorf("%s tells what was typed", p.URL)
 	}
 	if stranger := s.newBrowser().Open(t, p.URL.RequestURI()); stranger.Status != 400 || stranger.ExternalURL != nil {
-		t.Errorf("another browser goes on at the address: %d (AUT-16)", stranger.Status)
+		t.Errorf("another browser goes on at the address: %d", stranger.Status)
 	}
 	if p.Header.Get("Referrer-Policy") != "same-origin" || p.Header.Get("Cache-Control") != "no-store" {
 		t.Errorf("the address is told on: %v", p.Header)
@@ -53,9 +53,9 @@ func TestAUT18AFormIsAnsweredByAnAddress(t *testing.T) {
 	}
 }
 
-// TestAUT18TheSecondStepHasAnAddress checks that the second factor page can be reloaded. It keeps its user
+// TestTheSecondStepHasAnAddress checks that the second factor page can be reloaded. It keeps its user
 // even if another user signs in at that browser.
-func TestAUT18TheSecondStepHasAnAddress(t *testing.T) {
+func TestTheSecondStepHasAnAddress(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	secret, _, _ := s.enrollFactors()
@@ -73,9 +73,9 @@ func TestAUT18TheSecondStepHasAnAddress(t *testing.T) {
 	}
 }
 
-// TestAUT18AFormOfAnOldLogin checks that a password form rejected for an old login is not resubmitted on
+// TestAFormOfAnOldLogin checks that a password form rejected for an old login is not resubmitted on
 // reload.
-func TestAUT18AFormOfAnOldLogin(t *testing.T) {
+func TestAFormOfAnOldLogin(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	expectAccountPage(t, s.openAccount(s.Browser))
@@ -96,10 +96,10 @@ func (s *fixture) userID(name string) string {
 	return items[0].(map[string]any)["id"].(string)
 }
 
-// TestAUT29AHintFromABackEndEndsNothing checks that an ID token posted without a browser ends no session,
+// TestAHintFromABackEndEndsNothing checks that an ID token posted without a browser ends no session,
 // because it does not authenticate the caller. The response gives a URL that ends the session when the user's
 // browser opens it.
-func TestAUT29AHintFromABackEndEndsNothing(t *testing.T) {
+func TestAHintFromABackEndEndsNothing(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	got := s.redeem(200, callbackParams(t, s.SubmitForm(t, s.signIn(s.Open(t, authorizePath())), "decision", "allow")).Get("code"))

@@ -6,7 +6,7 @@ import (
 )
 
 // TestSilentFailuresAreExplained checks that Keyraft names each cause that makes a login through oauth2-proxy
-// fail, and stops naming the cause once it is fixed (MISS-G5).
+// fail, and stops naming the cause once it is fixed.
 func TestSilentFailuresAreExplained(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)

@@ -136,7 +136,7 @@ func TestSignIn(t *testing.T) {
 	}
 	answer := callbackParams(t, s.SubmitForm(t, p, "decision", "allow"))
 	if answer.Get("state") != "s&t" || answer.Get("iss") != s.node.URL {
-		t.Errorf("state and iss of %v (AUT-09, AUT-11)", answer)
+		t.Errorf("state and iss of %v", answer)
 	}
 	got := s.redeem(200, answer.Get("code"))
 	if got["id_token"] == nil || got["refresh_token"] == nil {
@@ -161,7 +161,7 @@ func TestSignIn(t *testing.T) {
 	old := s.Cookies["keyraft-session"]
 	callbackParams(t, s.signIn(fresh))
 	if s.Cookies["keyraft-session"] == old {
-		t.Error("the cookie of before the login is good after it (WEB-04)")
+		t.Error("the cookie of before the login is good after it")
 	}
 	if s.webToken(200, "grant_type", "refresh_token", "refresh_token", refresh)["access_token"] == nil {
 		t.Error("a fresh login has ended what lives by the session")
@@ -169,7 +169,7 @@ func TestSignIn(t *testing.T) {
 }
 
 // TestFormsOfOtherSites checks that a cross-site authorization POST uses the existing session (OpenID Connect
-// Core §3.1.2.1). Other cross-site forms have no effect (WEB-01).
+// Core §3.1.2.1). Other cross-site forms have no effect.
 func TestFormsOfOtherSites(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
@@ -182,12 +182,11 @@ func TestFormsOfOtherSites(t *testing.T) {
 	s.redeem(200, callbackParams(t, s.PostCrossSite(t, "/oauth2/authorize", authorizeForm())).Get("code"))
 	stranger := testbrowser.New(http.DefaultClient, s.node.URL, func() string { return s.node.URL })
 	if p := stranger.SubmitForm(t, login, "username", "alice", "password", phrase); p.ExternalURL != nil || p.Status != 400 {
-		t.Errorf("another browser goes on with the login: %d (AUT-16)", p.Status)
+		t.Errorf("another browser goes on with the login: %d", p.Status)
 	}
 }
 
-// TestSignOut checks that logout requires confirmation unless the request has an ID token of this session
-// (AUT-29).
+// TestSignOut checks that logout requires confirmation unless the request has an ID token of this session.
 func TestSignOut(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
@@ -247,7 +246,7 @@ func TestPushedRequestsAtTheServer(t *testing.T) {
 }
 
 // TestAnswersByForm tests the Form Post Response Mode. An invalid redirect URI must give an error page
-// instead (AUT-01).
+// instead.
 func TestAnswersByForm(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)

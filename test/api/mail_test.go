@@ -29,8 +29,8 @@ func smtpFlags(smtp *testpeer.MailServer) map[string]string {
 	}
 }
 
-// TestWEB15WEB16WEB17Mail follows every kind of mail from its cause to the use of its link.
-func TestWEB15WEB16WEB17Mail(t *testing.T) {
+// TestMail follows every kind of mail from its cause to the use of its link.
+func TestMail(t *testing.T) {
 	testsuite.Join(t, "mail")
 	t.Parallel()
 	smtp := testpeer.StartSMTP(t)
@@ -332,8 +332,8 @@ func checkMailFloods(t *testing.T, s *mailFixture) {
 	}
 }
 
-// TestWEB18ADirectoryNameWinsOverAnAddress uses a real OpenLDAP directory whose users sign in by address.
-func TestWEB18ADirectoryNameWinsOverAnAddress(t *testing.T) {
+// TestADirectoryNameWinsOverAnAddress uses a real OpenLDAP directory whose users sign in by address.
+func TestADirectoryNameWinsOverAnAddress(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
 	corp := testpeer.StartLDAP(t, 0)
@@ -367,8 +367,7 @@ func TestForgotLeavesOutAFlowThatDoesNotFit(t *testing.T) {
 	}
 }
 
-// TestSignOutLeadsBack checks where a logout ends, and that only the portal's own ticket saves the question
-// (AUT-29).
+// TestSignOutLeadsBack checks where a logout ends, and that only the portal's own ticket saves the question.
 func TestSignOutLeadsBack(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestLocalhostWithAnotherPort checks login and logout of a native client that picks a free port (MISS-C7).
+// TestLocalhostWithAnotherPort checks login and logout of a native client that picks a free port.
 func TestLocalhostWithAnotherPort(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
@@ -24,7 +24,7 @@ func TestLocalhostWithAnotherPort(t *testing.T) {
 }
 
 // TestRegistrationDropsWhatThePolicyForbids checks that a client which asks for too much is registered with
-// the rest, and that two installations can share a scheme (MISS-C8, REG-04).
+// the rest, and that two installations can share a scheme.
 func TestRegistrationDropsWhatThePolicyForbids(t *testing.T) {
 	t.Parallel()
 	admin := StartDev(t).Admin(t)
@@ -50,7 +50,7 @@ func TestRegistrationDropsWhatThePolicyForbids(t *testing.T) {
 }
 
 // TestLogoutWithAHintThatCannotBeVerified checks that such a hint counts as no hint: the user is asked, and
-// the hint never causes a redirect (MISS-C4).
+// the hint never causes a redirect.
 func TestLogoutWithAHintThatCannotBeVerified(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)

@@ -66,7 +66,7 @@ func TestAPasswordThatMustBeChanged(t *testing.T) {
 	if got := s.newBrowser().SubmitTo(t, p, "/login/password", "new", otherPhrase, "again", otherPhrase); got.Status != 400 || got.ExternalURL != nil {
 		t.Errorf("another browser sets it: %d", got.Status)
 	}
-	// The password grant cannot prompt the user (WEB-09).
+	// The password grant cannot prompt the user.
 	s.patch("tenants/default", 200, `{"grant_types": ["password", "authorization_code"]}`)
 	s.patch("clients/web", 200, `{"grant_types": ["authorization_code", "refresh_token", "password"]}`)
 	if got := s.webToken(400, "grant_type", "password", "username", "alice", "password", phrase); got["error"] != "invalid_grant" {
@@ -90,9 +90,9 @@ func TestAPasswordThatMustBeChanged(t *testing.T) {
 	s.webToken(200, "grant_type", "password", "username", "alice", "password", otherPhrase, "scope", "openid profile")
 }
 
-// TestWEB09ANewPasswordNeedsTheSecondFactorFirst checks that the old password alone cannot set a new
+// TestANewPasswordNeedsTheSecondFactorFirst checks that the old password alone cannot set a new
 // password.
-func TestWEB09ANewPasswordNeedsTheSecondFactorFirst(t *testing.T) {
+func TestANewPasswordNeedsTheSecondFactorFirst(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	secret, _, _ := s.enrollFactors()
@@ -126,10 +126,10 @@ func (s *fixture) createResetLink(id string) string {
 	return path
 }
 
-// TestWEB06AResetLinkAtTheServer checks that a reset link sets a password once and creates no session. Its
+// TestAResetLinkAtTheServer checks that a reset link sets a password once and creates no session. Its
 // token appears in no page or page URL, and opening it changes nothing. The link always uses the issuer's
 // host.
-func TestWEB06AResetLinkAtTheServer(t *testing.T) {
+func TestAResetLinkAtTheServer(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	secret, _, _ := s.enrollFactors()
@@ -178,7 +178,7 @@ func TestWEB06AResetLinkAtTheServer(t *testing.T) {
 		}
 	}
 	s.Open(t, "/account").FormTo(t, "/login") // earlier sessions have ended
-	// The second factor is still required (WEB-09).
+	// The second factor is still required.
 	p = b.SubmitForm(t, b.Open(t, authorizePath()), "username", "alice", "password", otherPhrase)
 	callbackParams(t, b.SubmitTo(t, b.SubmitTo(t, p, "/factor", "code", testfactor.CodeAt(t, secret, time.Now().Add(30*time.Second))), "/consent", "decision", "allow"))
 
@@ -238,7 +238,7 @@ func TestTheAccountChangesAPassword(t *testing.T) {
 }
 
 // TestSetUpOffersAPasskey checks that a user can enroll a passkey as a required second factor during login.
-// The other enrollment method is then closed (WEB-09).
+// The other enrollment method is then closed.
 func TestSetUpOffersAPasskey(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, namedIssuer)

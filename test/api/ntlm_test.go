@@ -13,9 +13,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
-// TestNTL01NTL02NTL03NTL04ActiveDirectory signs in users of a Samba domain with a password, Kerberos and
+// TestActiveDirectory signs in users of a Samba domain with a password, Kerberos and
 // NTLM. All three methods must give the same user.
-func TestNTL01NTL02NTL03NTL04ActiveDirectory(t *testing.T) {
+func TestActiveDirectory(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
 	d := testpeer.StartSamba(t)
@@ -55,13 +55,13 @@ func TestNTL01NTL02NTL03NTL04ActiveDirectory(t *testing.T) {
 		return s.webToken(status, "grant_type", "iwa:ntlm", "windows_token", message, "scope", "openid orders")
 	}
 	for name, change := range map[string]func(m []byte) []byte{
-		"NTL-03 no signature":      func(m []byte) []byte { clear(m[72:88]); return m },
-		"NTL-03 another version":   func(m []byte) []byte { m[64]++; return m },
-		"NTL-03 a flag less":       func(m []byte) []byte { m[61] &^= 1 << 7; return m },
-		"NTL-04 a length too long": func(m []byte) []byte { binary.LittleEndian.PutUint16(m[20:], 0xffff); return m },
-		"NTL-04 half of it":        func(m []byte) []byte { return m[:len(m)/2] },
-		"NTL-02 a response of v1":  func(m []byte) []byte { binary.LittleEndian.PutUint16(m[20:], 24); return m },
-		"NTL-02 nobody":            func(m []byte) []byte { binary.LittleEndian.PutUint16(m[36:], 0); return m },
+		"no signature":      func(m []byte) []byte { clear(m[72:88]); return m },
+		"another version":   func(m []byte) []byte { m[64]++; return m },
+		"a flag less":       func(m []byte) []byte { m[61] &^= 1 << 7; return m },
+		"a length too long": func(m []byte) []byte { binary.LittleEndian.PutUint16(m[20:], 0xffff); return m },
+		"half of it":        func(m []byte) []byte { return m[:len(m)/2] },
+		"a response of v1":  func(m []byte) []byte { binary.LittleEndian.PutUint16(m[20:], 24); return m },
+		"nobody":            func(m []byte) []byte { binary.LittleEndian.PutUint16(m[36:], 0); return m },
 	} {
 		message, err := base64.StdEncoding.DecodeString(answer)
 		if err != nil {
@@ -75,19 +75,19 @@ func TestNTL01NTL02NTL03NTL04ActiveDirectory(t *testing.T) {
 	if who(got) != alice || got["refresh_token"] == nil {
 		t.Errorf("by NTLM she is somebody else, or gets no refresh token: %v", got)
 	}
-	ask(400, answer) // NTL-01: once
+	ask(400, answer) // once
 	s.webToken(200, "grant_type", "refresh_token", "refresh_token", got["refresh_token"].(string))
 
 	guess := testpeer.NewNTLMClient(t, d.Name, "alice", "a wrong phrase")
 	ask(400, guess.AuthenticateMessage(t, s.ntlmChallenge(guess.NegotiateMessage(t))))
 	old := testpeer.NewNTLMClient(t, d.Name, "alice", phrase, "client ntlmv2 auth=no")
-	ask(400, old.AuthenticateMessage(t, s.ntlmChallenge(old.NegotiateMessage(t)))) // NTL-02: NTLMv1
+	ask(400, old.AuthenticateMessage(t, s.ntlmChallenge(old.NegotiateMessage(t)))) // NTLMv1
 	changed, err := base64.StdEncoding.DecodeString(client.NegotiateMessage(t))
 	if err != nil {
 		t.Fatal(err)
 	}
 	changed[39]++
-	ask(400, client.AuthenticateMessage(t, s.ntlmChallenge(base64.StdEncoding.EncodeToString(changed)))) // NTL-03: the first message differs
+	ask(400, client.AuthenticateMessage(t, s.ntlmChallenge(base64.StdEncoding.EncodeToString(changed)))) // the first message differs
 
 	if _, report := s.Send("POST", "/admin/v1/user-stores/"+d.Name+"/check", `{"username":"alice"}`).statusAndBody(); !strings.Contains(report, "NTLM is weak") || strings.Contains(report, `"ok":false`) {
 		t.Errorf("the check says %s", report)
@@ -106,7 +106,7 @@ func TestNTL01NTL02NTL03NTL04ActiveDirectory(t *testing.T) {
 	s.webToken(400, "grant_type", "password", "username", d.Name+`\alice`, "password", phrase, "scope", "openid")
 	s.webToken(400, "grant_type", "refresh_token", "refresh_token", refresh)
 
-	// KRB-04: a recreated account is a different user, and the old ticket does not apply to it.
+	// A recreated account is a different user, and the old ticket does not apply to it.
 	ticket := func(status int) {
 		t.Helper()
 		s.webToken(status, "grant_type", "kerberos", "kerberos_realm", d.Realm, "kerberos_token", d.Token(t), "scope", "openid")

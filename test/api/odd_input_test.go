@@ -119,9 +119,9 @@ func schemaFields(ref *openapi3.SchemaRef) []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// TestHTT13OddInput puts unusual values into every documented JSON field and path parameter. Each must be
+// TestOddInput puts unusual values into every documented JSON field and path parameter. Each must be
 // accepted or rejected with a reason, without a server error. Accepted objects must be readable.
-func TestHTT13OddInput(t *testing.T) {
+func TestOddInput(t *testing.T) {
 	t.Parallel()
 	doc := loadDocument(t)
 	node := StartDev(t)
@@ -186,9 +186,9 @@ func TestHTT13OddInput(t *testing.T) {
 	}
 }
 
-// TestTOK06OddForms puts unusual values into every documented form and query parameter, with and without
+// TestOddForms puts unusual values into every documented form and query parameter, with and without
 // client credentials. Rejections must have a reason and must not be server errors.
-func TestTOK06OddForms(t *testing.T) {
+func TestOddForms(t *testing.T) {
 	t.Parallel()
 	doc := loadDocument(t)
 	node := StartDev(t)

@@ -46,7 +46,7 @@ func (h *openAPISuite) checkKerberosRealms() {
 	}
 	h.checkAdmin("POST", path, made, 201)
 	h.checkAdmin("POST", path, made, 409)
-	h.checkAdmin("POST", path, map[string]any{"name": "B.COM", "services": []string{"HTTP/b"}, "keytab": "eA=="}, 400) // KRB-10
+	h.checkAdmin("POST", path, map[string]any{"name": "B.COM", "services": []string{"HTTP/b"}, "keytab": "eA=="}, 400)
 	h.checkAdmin("GET", path+"?limit=1", nil, 200)
 	h.checkAdmin("GET", path+"?limit=x", nil, 400)
 	got := h.checkAdmin("GET", one, nil, 200)

@@ -16,9 +16,9 @@ func (s *fixture) signInBob(b *testbrowser.Browser) {
 	b.SubmitForm(s.t, p, "username", "bob", "password", phrase)
 }
 
-// TestAUT15AConsentIsOfWhomItWasShown checks that a consent form shown to alice does not apply to bob, who
+// TestAConsentIsOfWhomItWasShown checks that a consent form shown to alice does not apply to bob, who
 // has since signed in from another tab.
-func TestAUT15AConsentIsOfWhomItWasShown(t *testing.T) {
+func TestAConsentIsOfWhomItWasShown(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	s.create("users", map[string]any{"username": "bob", "password": phrase, "name": "Bob"})
@@ -32,9 +32,9 @@ func TestAUT15AConsentIsOfWhomItWasShown(t *testing.T) {
 	}
 }
 
-// TestAUT15NoMoreThanWasShown checks that consent excludes a scope added to the client after the page was
+// TestNoMoreThanWasShown checks that consent excludes a scope added to the client after the page was
 // shown.
-func TestAUT15NoMoreThanWasShown(t *testing.T) {
+func TestNoMoreThanWasShown(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	s.patch("clients/web", 200, `{"scope":"read"}`)
@@ -50,9 +50,9 @@ func TestAUT15NoMoreThanWasShown(t *testing.T) {
 	}
 }
 
-// TestAUT15ADeviceGetsNoMoreThanWasShown checks that device approval excludes a scope added after the page
+// TestADeviceGetsNoMoreThanWasShown checks that device approval excludes a scope added after the page
 // was shown.
-func TestAUT15ADeviceGetsNoMoreThanWasShown(t *testing.T) {
+func TestADeviceGetsNoMoreThanWasShown(t *testing.T) {
 	t.Parallel()
 	p := newDeviceFixture(t)
 	patch := func(scope string) {
@@ -104,8 +104,8 @@ func TestTwoTenantsInOneBrowser(t *testing.T) {
 	}
 }
 
-// TestTOK37ConsentsAddUp checks that accumulated consent has a size limit, which never blocks a login.
-func TestTOK37ConsentsAddUp(t *testing.T) {
+// TestConsentsAddUp checks that accumulated consent has a size limit, which never blocks a login.
+func TestConsentsAddUp(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	var names []string

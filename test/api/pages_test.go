@@ -26,9 +26,9 @@ func (s *fixture) pageRoutes() []httpapi.Route {
 	return out
 }
 
-// TestWEB02WEB13EveryPageOfTheServer checks that every page, including error pages, forbids framing, caching,
+// TestEveryPageOfTheServer checks that every page, including error pages, forbids framing, caching,
 // cross-origin reads and referrer leaks.
-func TestWEB02WEB13EveryPageOfTheServer(t *testing.T) {
+func TestEveryPageOfTheServer(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	expectAccountPage(t, s.openAccount(s.Browser))
@@ -70,9 +70,9 @@ func openRedirectTargets() []string {
 	}
 }
 
-// TestWEB10NoPageLeadsElsewhere checks that no parameter causes an open redirect. Pages lead only to this
+// TestNoPageLeadsElsewhere checks that no parameter causes an open redirect. Pages lead only to this
 // server or to a registered client URI. The destination after login comes from the sealed flow.
-func TestWEB10NoPageLeadsElsewhere(t *testing.T) {
+func TestNoPageLeadsElsewhere(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	names := []string{"return_to", "returnTo", "next", "continue", "url", "redirect", "redirect_to", "target", "page", "flow", "back", "id", "token", "done", "user_code",
@@ -128,9 +128,9 @@ func TestWEB10NoPageLeadsElsewhere(t *testing.T) {
 	}}}}), "a flow that is an address")
 }
 
-// TestWEB04NobodyFixesASession attempts session fixation with a planted cookie, a session in the URL and a
+// TestNobodyFixesASession attempts session fixation with a planted cookie, a session in the URL and a
 // hundred cookies.
-func TestWEB04NobodyFixesASession(t *testing.T) {
+func TestNobodyFixesASession(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	s.create("users", map[string]any{"username": "mallory", "password": phrase})

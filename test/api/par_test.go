@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// TestAUT20TheLargestRequest checks that login works with the largest allowed pushed request. A request with
+// TestTheLargestRequest checks that login works with the largest allowed pushed request. A request with
 // one more byte is rejected with a reason.
-func TestAUT20TheLargestRequest(t *testing.T) {
+func TestTheLargestRequest(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	var scopes []string

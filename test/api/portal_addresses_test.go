@@ -19,7 +19,7 @@ func (host hostTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // TestDeveloperPortalAtEveryAddress signs a developer in and creates an application with a key, below an
-// issuer's path (MISS-X1) and on a tenant's own host.
+// issuer's path and on a tenant's own host.
 func TestDeveloperPortalAtEveryAddress(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, "https://example.com/auth")

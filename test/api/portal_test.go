@@ -67,9 +67,9 @@ func TestPortalSession(t *testing.T) {
 		t.Errorf("%d: a tenant's administrator sees the cluster", status)
 	}
 	for name, header := range map[string][]string{
-		"WEB-01 without the header that no other site can send": {"X-Keyraft-Portal", ""},
-		"WEB-01 from another site":                              {"Sec-Fetch-Site", "cross-site"},
-		"WEB-01 from another host of the site":                  {"Sec-Fetch-Site", "same-site"},
+		"without the header that no other site can send": {"X-Keyraft-Portal", ""},
+		"from another site":             {"Sec-Fetch-Site", "cross-site"},
+		"from another host of the site": {"Sec-Fetch-Site", "same-site"},
 	} {
 		for _, path := range []string{"/admin/v1/users", "/portal/session"} {
 			if status, _ := sendAsPortal(t, s.Browser, "GET", path, "", header...); status != 401 && status != 403 {
@@ -97,7 +97,7 @@ func TestPortalSession(t *testing.T) {
 		t.Errorf("%d without a session", status)
 	}
 	if status, _ := sendAsPortal(t, old, "GET", "/admin/v1/users", ""); status != 401 {
-		t.Errorf("%d with a copy of the cookie of a session that was ended (WEB-05)", status)
+		t.Errorf("%d with a copy of the cookie of a session that was ended", status)
 	}
 	if status, who := sendAsPortal(t, old, "POST", "/portal/session", ""); status != 200 || who["signed_in"] != false {
 		t.Errorf("%d: a copy of an ended session is renewed: %v", status, who)
@@ -146,9 +146,9 @@ func TestPortalLoginIsOfOneBrowser(t *testing.T) {
 		t.Errorf("another's login ends at %s", p.URL)
 	}
 	if victim.Cookies["keyraft-portal"] != "" {
-		t.Error("the victim is signed in (WEB-04)")
+		t.Error("the victim is signed in")
 	}
-	for _, to := range []string{"//evil.example", "https://evil.example", "/\\evil.example", "/%0d%0aSet-Cookie:x", "/../../oauth2/logout"} { // WEB-10
+	for _, to := range []string{"//evil.example", "https://evil.example", "/\\evil.example", "/%0d%0aSet-Cookie:x", "/../../oauth2/logout"} {
 		b := s.newBrowser()
 		p := b.SubmitForm(t, b.Open(t, "/portal/login?to="+url.QueryEscape(to)), "username", "alice", "password", phrase)
 		if p.Status != 200 || p.URL.Path != "/portal" && !regexp.MustCompile(`^/portal/%0[da]`).MatchString(p.URL.EscapedPath()) {

@@ -355,7 +355,7 @@ func (w *powerEnv) changeShare() {
 }
 
 // checkSharedCopy ends each sequence, because random steps rarely reach this state. The owner widens the
-// client of an accepted application, and the copy in the second tenant must gain nothing (MISS-P1).
+// client of an accepted application, and the copy in the second tenant must gain nothing.
 func (w *powerEnv) checkSharedCopy() {
 	w.t.Helper()
 	if w.suspended["b"] {

@@ -7,7 +7,7 @@ import (
 )
 
 // TestNoClientUnderTheIDOfAUser checks that no registration endpoint accepts any spelling of a current or
-// former user ID. The error names client_id (MISS-P2).
+// former user ID. The error names client_id.
 func TestNoClientUnderTheIDOfAUser(t *testing.T) {
 	t.Parallel()
 	w := &isolationSuite{t: t, node: StartDev(t)}

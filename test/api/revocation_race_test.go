@@ -17,7 +17,7 @@ func (e *grantsFixture) tryTokenAs(client string, pairs ...string) (status int, 
 }
 
 // TestNothingSlipsThroughARevocation revokes a user or client during refreshes and exchanges. All resulting
-// tokens must be invalid once the revocation returns (MISS-P7).
+// tokens must be invalid once the revocation returns.
 func TestNothingSlipsThroughARevocation(t *testing.T) {
 	t.Parallel()
 	e := newGrantsFixture(t)

@@ -132,7 +132,7 @@ func (e *grantsFixture) createRevocables(b *testbrowser.Browser) map[string]revo
 }
 
 // TestEverythingEnds checks that revoking a user, client, application or tenant invalidates every revocable
-// kind, even if it is re-enabled immediately. Objects created later are valid (MISS-P7).
+// kind, even if it is re-enabled immediately. Objects created later are valid.
 func TestEverythingEnds(t *testing.T) {
 	t.Parallel()
 	e := newGrantsFixture(t)

@@ -76,7 +76,7 @@ func withoutVersion(record map[string]any) string {
 	return toJSON(record)
 }
 
-func TestMISSC9WhatWasReadCanBePutBack(t *testing.T) {
+func TestWhatWasReadCanBePutBack(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	paths := createOneOfEachKind(t, s)
@@ -127,7 +127,7 @@ func TestMISSC9WhatWasReadCanBePutBack(t *testing.T) {
 }
 
 // A tenant shows each setting at the top level and in "settings". A script changes one of the two.
-func TestMISSC9ATenantSettingChangesInEitherPlace(t *testing.T) {
+func TestATenantSettingChangesInEitherPlace(t *testing.T) {
 	t.Parallel()
 	d := StartDev(t).Admin(t)
 	const at = "/admin/v1/tenants/acme"

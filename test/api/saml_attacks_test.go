@@ -52,8 +52,8 @@ func responseIn(t *testing.T, p *testbrowser.Page) string {
 	return string(data)
 }
 
-// TestSAM21WhereAnswersGo checks that responses go only to URLs in the application's metadata.
-func TestSAM21WhereAnswersGo(t *testing.T) {
+// TestWhereAnswersGo checks that responses go only to URLs in the application's metadata.
+func TestWhereAnswersGo(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	wiki, strict := testsaml.New(t, "https://wiki.example"), testsaml.New(t, "https://strict.example")
@@ -98,7 +98,7 @@ func TestSAM21WhereAnswersGo(t *testing.T) {
 		t.Errorf("a signed request: %d %s", p.Status, p.Text)
 	}
 	if p := s.Open(t, signed(wiki, strict.ID)); p.Status != 400 {
-		t.Errorf("SAM-19 signed by another application: %d", p.Status)
+		t.Errorf("signed by another application: %d", p.Status)
 	}
 	if got := responseIn(t, s.Open(t, unsignedRedirect(t, ask(`IsPassive="true"`)))); !strings.Contains(got, "status:NoPassive") {
 		t.Errorf("IsPassive without a login is answered with %s", got)
@@ -116,9 +116,9 @@ func TestSAM21WhereAnswersGo(t *testing.T) {
 	}
 }
 
-// TestSAM20WhoseSessionEnds checks that a LogoutRequest ends only the session issued to its sender, in the
+// TestWhoseSessionEnds checks that a LogoutRequest ends only the session issued to its sender, in the
 // browser that delivers it.
-func TestSAM20WhoseSessionEnds(t *testing.T) {
+func TestWhoseSessionEnds(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	wiki, evil := testsaml.New(t, "https://wiki.example"), testsaml.New(t, "https://evil.example")
@@ -165,9 +165,9 @@ func TestSAM20WhoseSessionEnds(t *testing.T) {
 	}
 }
 
-// TestSAM18WhatNobodyAskedFor checks that a response is accepted once, and only for a login that this browser
-// started at that provider. The provider must still be enabled (SAM-16).
-func TestSAM18WhatNobodyAskedFor(t *testing.T) {
+// TestWhatNobodyAskedFor checks that a response is accepted once, and only for a login that this browser
+// started at that provider. The provider must still be enabled.
+func TestWhatNobodyAskedFor(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	corp, evil := testsaml.New(t, "https://corp.example"), testsaml.New(t, "https://evil.example")
@@ -201,10 +201,10 @@ func TestSAM18WhatNobodyAskedFor(t *testing.T) {
 	refused("another request's", answer(corp, "_other", id))
 	refused("another provider's", answer(evil, id, id))
 	refused("another provider's in this one's name", answer(&testsaml.Server{Signer: evil.Signer, ID: corp.ID}, id, id))
-	refused("for another audience (SAM-15)", answer(corp, id, id, func(g *saml.Grant) { g.Audience = "https://other.example" }))
-	refused("for another address (SAM-15)", answer(corp, id, id, func(g *saml.Grant) { g.Recipient = s.issuer + "/oauth2/token" }))
-	refused("one that has ended (SAM-14)", answer(corp, id, id, func(g *saml.Grant) { g.Now -= 3600 }))
-	refused("one of tomorrow (SAM-14)", answer(corp, id, id, func(g *saml.Grant) { g.Now += 86_400 }))
+	refused("for another audience", answer(corp, id, id, func(g *saml.Grant) { g.Audience = "https://other.example" }))
+	refused("for another address", answer(corp, id, id, func(g *saml.Grant) { g.Recipient = s.issuer + "/oauth2/token" }))
+	refused("one that has ended", answer(corp, id, id, func(g *saml.Grant) { g.Now -= 3600 }))
+	refused("one of tomorrow", answer(corp, id, id, func(g *saml.Grant) { g.Now += 86_400 }))
 	refused("a name for this login alone", answer(corp, id, id, func(g *saml.Grant) { g.Subject.Format = saml.NameTransient }))
 	if p := answer(corp, id, id); !strings.Contains(p.Text, "corp/ada") {
 		t.Errorf("the honest answer: %d %s", p.Status, p.Text)

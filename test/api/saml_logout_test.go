@@ -152,7 +152,7 @@ func TestSingleLogout(t *testing.T) {
 		if p := confirm(x, &saml.LogoutResponse{}); p.Status != 200 || !strings.Contains(p.Text, "<main data-confirmed>") || p.Header.Get("X-Frame-Options") != "SAMEORIGIN" {
 			t.Errorf("%s confirms: %d %s", x.ID, p.Status, p.Text)
 		}
-		for name, p := range map[string]*testbrowser.Page{"SAM-20 signed by another": confirm(wiki, &saml.LogoutResponse{}), "not everybody there has": confirm(x, &saml.LogoutResponse{Partial: true})} {
+		for name, p := range map[string]*testbrowser.Page{"signed by another": confirm(wiki, &saml.LogoutResponse{}), "not everybody there has": confirm(x, &saml.LogoutResponse{Partial: true})} {
 			if p.Status != 400 || strings.Contains(p.Text, "data-confirmed") || p.Header.Get("X-Frame-Options") != "DENY" {
 				t.Errorf("%s: %d", name, p.Status)
 			}
@@ -232,7 +232,7 @@ func TestAProviderOfSAMLEndsLogins(t *testing.T) {
 	end(corp, &saml.LogoutRequest{Subject: ada, Session: "another"})
 	end(corp, &saml.LogoutRequest{Subject: ada, Now: time.Now().Unix() - 200}) // issued before this login
 	if !signedIn() {
-		t.Fatal("SAM-20: a logout that is not about it has ended the session")
+		t.Fatal("a logout that is not about it has ended the session")
 	}
 	if p := end(corp, &saml.LogoutRequest{Subject: ada, Session: "s"}); len(p.Forms) == 0 || p.Forms[0].Action != corp.ID+"/slo" || !strings.Contains(responseIn(t, p), "status:Success") {
 		t.Errorf("the provider is answered %d %s", p.Status, p.Text)

@@ -74,9 +74,9 @@ func nameIn(t *testing.T, p *testbrowser.Page) saml.Name {
 	return saml.Name{Format: m[1], Value: m[2]}
 }
 
-// TestMISSE1RequestedAuthnContext checks that an application gets the kind of login that it asks for, or
-// NoAuthnContext (MISS-E1).
-func TestMISSE1RequestedAuthnContext(t *testing.T) {
+// TestRequestedAuthnContext checks that an application gets the kind of login that it asks for, or
+// NoAuthnContext.
+func TestRequestedAuthnContext(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	wiki := testsaml.New(t, "https://wiki.example")
@@ -153,7 +153,7 @@ func TestSAMLRequestNeedsAnotherLogin(t *testing.T) {
 	s.expectSAMLOutcome("an external login", s.signInAtSAMLProvider(s.askSAML(wiki, ""), corp, nil, nil), classPrefix+"unspecified")
 	p := s.askSAML(wiki, requestedContext("exact", classPassword))
 	if !strings.Contains(p.Text, "needs a login with your password") {
-		t.Fatalf("MISS-E1 an external login passes for a password: %s", p.Text)
+		t.Fatalf("an external login passes for a password: %s", p.Text)
 	}
 	s.expectSAMLOutcome("another external login", s.signInAtSAMLProvider(p, corp, nil, nil), "NoAuthnContext")
 	s.expectSAMLOutcome("a password", s.signIn(s.askSAML(wiki, requestedContext("exact", classPassword))), classPassword)
@@ -167,8 +167,8 @@ func TestSAMLRequestNeedsAnotherLogin(t *testing.T) {
 	s.expectSAMLOutcome("the wrong user again", s.signIn(p), "UnknownPrincipal")
 }
 
-// TestMISSE5MISSE6NamesAndAttributes checks the NameID formats and the formats of attribute names.
-func TestMISSE5MISSE6NamesAndAttributes(t *testing.T) {
+// TestNamesAndAttributes checks the NameID formats and the formats of attribute names.
+func TestNamesAndAttributes(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	s.patch("users/"+s.userID("alice"), 200, `{"email":"alice@example.com","email_verified":true}`)
@@ -185,7 +185,7 @@ func TestMISSE5MISSE6NamesAndAttributes(t *testing.T) {
 	other := s.forTest(t)
 	other.Browser = s.newBrowser()
 	if again := nameIn(t, other.signIn(other.askSAML(wiki, policy(saml.NameTransient)))); transient.Format != saml.NameTransient || again == transient {
-		t.Errorf("MISS-E6 two browsers get %v and %v", transient, again)
+		t.Errorf("two browsers get %v and %v", transient, again)
 	}
 	if elsewhere := nameIn(t, s.askSAML(shop, policy(saml.NameTransient))); elsewhere.Format != saml.NameTransient || elsewhere == transient {
 		t.Errorf("two applications get %v and %v", transient, elsewhere)
@@ -210,7 +210,7 @@ func TestMISSE5MISSE6NamesAndAttributes(t *testing.T) {
 		"urn:oid:0.9.2342.19200300.100.1.3": "uri", "email": "basic", "http://schemas.xmlsoap.org/ws/2005/05/identity/claims/name": "uri", "Full name": "unspecified",
 	} {
 		if !regexp.MustCompile(` Name="` + regexp.QuoteMeta(name) + `"[^>]*attrname-format:` + format + `"`).MatchString(sent) {
-			t.Errorf("MISS-E5 %s is not sent with the format %s:\n%s", name, format, sent)
+			t.Errorf("%s is not sent with the format %s:\n%s", name, format, sent)
 		}
 	}
 	if r, _ := s.findLogoutRequest(s.SubmitForm(t, s.Open(t, "/oauth2/logout"), "confirm", "yes"), wiki); r == nil || r.Subject != transient {
@@ -218,8 +218,8 @@ func TestMISSE5MISSE6NamesAndAttributes(t *testing.T) {
 	}
 }
 
-// TestMISSE7ExpiredCertificates checks that a partner's key works after its certificate has expired.
-func TestMISSE7ExpiredCertificates(t *testing.T) {
+// TestExpiredCertificates checks that a partner's key works after its certificate has expired.
+func TestExpiredCertificates(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	x := testsaml.New(t, "https://corp.example")
@@ -236,9 +236,9 @@ func wrapLines(text, lineEnd string) string {
 	return regexp.MustCompile(`.{1,76}`).ReplaceAllString(text, "${0}"+lineEnd)
 }
 
-// TestMISST3MISST4WhatPartnersMayWrite checks line-wrapped messages, assertions without a NameID, and
+// TestWhatPartnersMayWrite checks line-wrapped messages, assertions without a NameID, and
 // documents with a byte order mark.
-func TestMISST3MISST4WhatPartnersMayWrite(t *testing.T) {
+func TestWhatPartnersMayWrite(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	corp, wiki := testsaml.New(t, "https://corp.example"), testsaml.New(t, "https://wiki.example")
@@ -268,9 +268,9 @@ func TestMISST3MISST4WhatPartnersMayWrite(t *testing.T) {
 		return s.signInAtSAMLProvider(s.SubmitForm(t, s.PostCrossSite(t, "/saml/sso", url.Values{"SAMLRequest": {request}})), corp, change, encode)
 	}
 	for name, encode := range map[string]func(string) string{
-		"MISS-T3 CRLF":   func(text string) string { return wrapLines(text, "\r\n") },
+		"CRLF":           func(text string) string { return wrapLines(text, "\r\n") },
 		"indented lines": func(text string) string { return wrapLines(text, "\n\t ") },
-		"MISS-T4 a mark": func(text string) string { return base64.StdEncoding.EncodeToString([]byte("\ufeff")) + text },
+		"a mark":         func(text string) string { return base64.StdEncoding.EncodeToString([]byte("\ufeff")) + text },
 	} {
 		if got := nameIn(t, signIn(nil, encode)); got.Value != "corp/ada" {
 			t.Errorf("%s: %v", name, got)
@@ -289,6 +289,6 @@ func TestMISST3MISST4WhatPartnersMayWrite(t *testing.T) {
 	}
 	s.patch("identity-providers/corp", 200, `{"subject_claim":"employee"}`)
 	if got := nameIn(t, signIn(nameless, nil)); got.Value != "corp/e17" {
-		t.Errorf("MISS-T3 no NameID, but subject_claim: %v", got)
+		t.Errorf("no NameID, but subject_claim: %v", got)
 	}
 }

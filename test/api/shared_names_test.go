@@ -35,7 +35,7 @@ func encryptionKeySet(t *testing.T) map[string]any {
 }
 
 // TestSharedClientNamedAfterAnAudience checks that a shared client gains nothing when its owner names it after an
-// API of the receiving tenant (MISS-P1).
+// API of the receiving tenant.
 func TestSharedClientNamedAfterAnAudience(t *testing.T) {
 	t.Parallel()
 	const exchange = "urn:ietf:params:oauth:grant-type:token-exchange"
@@ -63,7 +63,7 @@ func TestSharedClientNamedAfterAnAudience(t *testing.T) {
 }
 
 // TestSharedClientChoosesNoAudienceByEncryption checks that token encryption gives a shared client no audience in
-// the receiving tenant. The recipient of an encrypted token is the token's default audience (MISS-P1).
+// the receiving tenant. The recipient of an encrypted token is the token's default audience.
 func TestSharedClientChoosesNoAudienceByEncryption(t *testing.T) {
 	t.Parallel()
 	root := StartDev(t).Admin(t)
@@ -92,7 +92,7 @@ func TestSharedClientChoosesNoAudienceByEncryption(t *testing.T) {
 }
 
 // TestSharedClientInheritsNoConsent checks that a shared client does not get the consents that users gave to a
-// deleted client with the same ID (MISS-P1).
+// deleted client with the same ID.
 func TestSharedClientInheritsNoConsent(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
@@ -116,7 +116,7 @@ func TestSharedClientInheritsNoConsent(t *testing.T) {
 }
 
 // TestEditingACopyAcceptsNoGrant checks that an unrelated edit gives no default grant type to a shared client that
-// the tenant has not accepted (MISS-P1).
+// the tenant has not accepted.
 func TestEditingACopyAcceptsNoGrant(t *testing.T) {
 	t.Parallel()
 	root := StartDev(t).Admin(t)

@@ -9,9 +9,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testokta"
 )
 
-// TestMISSP4ClientsOfAGlobalKeyManager checks that a tenant administrator has no access to the operators'
+// TestClientsOfAGlobalKeyManager checks that a tenant administrator has no access to the operators'
 // clients at a global key manager.
-func TestMISSP4ClientsOfAGlobalKeyManager(t *testing.T) {
+func TestClientsOfAGlobalKeyManager(t *testing.T) {
 	t.Parallel()
 	root, other := StartDev(t).Admin(t), testokta.Start(t)
 	const id, secret = "0oaPayroll", "the-secret-of-payroll"
@@ -35,9 +35,9 @@ func TestMISSP4ClientsOfAGlobalKeyManager(t *testing.T) {
 	acme.expectJSON(204, "DELETE", at, nil)
 }
 
-// TestMISSP4ARefusedMapping checks that neither a rejected nor a successful mapping removes anything from the
+// TestARefusedMapping checks that neither a rejected nor a successful mapping removes anything from the
 // client.
-func TestMISSP4ARefusedMapping(t *testing.T) {
+func TestARefusedMapping(t *testing.T) {
 	t.Parallel()
 	d := StartDev(t).Admin(t)
 	d.expectJSON(201, "POST", "/admin/v1/roles", map[string]any{"name": "hr"})
@@ -66,8 +66,8 @@ func TestMISSP4ARefusedMapping(t *testing.T) {
 	}
 }
 
-// TestMISSP3RolesOfNobody checks that an unvetted, self-registered client gets no role-restricted scope.
-func TestMISSP3RolesOfNobody(t *testing.T) {
+// TestRolesOfNobody checks that an unvetted, self-registered client gets no role-restricted scope.
+func TestRolesOfNobody(t *testing.T) {
 	t.Parallel()
 	d := StartDev(t).Admin(t)
 	d.expectJSON(201, "POST", "/admin/v1/roles", map[string]any{"name": "hr"})

@@ -8,7 +8,7 @@ import (
 )
 
 // TestDeveloperGetsNoPrivilegeAtAKeyManager checks that a developer cannot use Keyraft's connection to a key
-// manager to get what only administrators may have there (MISS-P3, MISS-P20).
+// manager to get what only administrators may have there.
 func TestDeveloperGetsNoPrivilegeAtAKeyManager(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewServer(http.NotFoundHandler())

@@ -59,9 +59,9 @@ func sampleTokens(t *testing.T, s *fixture, key *testproof.Key) map[string]strin
 	return all
 }
 
-// TestJWT24NothingPassesForAnotherKind presents every kind of token at every endpoint that accepts tokens.
-// Each kind must work only where it is intended (JWT-24, TOK-21).
-func TestJWT24NothingPassesForAnotherKind(t *testing.T) {
+// TestNothingPassesForAnotherKind presents every kind of token at every endpoint that accepts tokens.
+// Each kind must work only where it is intended.
+func TestNothingPassesForAnotherKind(t *testing.T) {
 	t.Parallel()
 	s, key := newFixture(t), testproof.New(t)
 	s.create("clients", map[string]any{

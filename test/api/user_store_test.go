@@ -45,7 +45,7 @@ func TestPeopleOfADirectory(t *testing.T) {
 	if out := cli(0, "user-store", "check", "CORP", "--username", "alice"); !strings.Contains(out, "employees") || strings.Contains(out, "WRONG") {
 		t.Errorf("the check says\n%s", out)
 	}
-	// Check the message for each configuration error (LDP-04).
+	// Check the message for each configuration error.
 	cli(0, "user-store", "update", "CORP", "--url", corp.TLSURL, "--bind-password-file", file)
 	if out := cli(1, "user-store", "check", "CORP"); !strings.Contains(out, "not for 127.0.0.1 but for "+testpeer.LDAPName) && !strings.Contains(out, "authority") {
 		t.Errorf("a wrong name: %s", out)

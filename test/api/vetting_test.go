@@ -25,9 +25,9 @@ func createDeveloperKey(dev *Client, more ...map[string]any) (at string, key map
 
 func isRedirect(p *testbrowser.Page) bool { return p.ExternalURL != nil }
 
-// TestMISSP3AnUnvettedClientAsksFirst checks that an unvetted client gets no user data without a warning
+// TestAnUnvettedClientAsksFirst checks that an unvetted client gets no user data without a warning
 // page, and cannot redirect users automatically.
-func TestMISSP3AnUnvettedClientAsksFirst(t *testing.T) {
+func TestAnUnvettedClientAsksFirst(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	d := &s.Client
@@ -69,8 +69,8 @@ func TestMISSP3AnUnvettedClientAsksFirst(t *testing.T) {
 	}
 }
 
-// TestMISSP3AnApprovalCoversWhatWasSeen checks that an approval does not cover a developer's later additions.
-func TestMISSP3AnApprovalCoversWhatWasSeen(t *testing.T) {
+// TestAnApprovalCoversWhatWasSeen checks that an approval does not cover a developer's later additions.
+func TestAnApprovalCoversWhatWasSeen(t *testing.T) {
 	t.Parallel()
 	d := StartDev(t).Admin(t)
 	dev := d.createDeveloper()
@@ -114,9 +114,9 @@ func TestMISSP3AnApprovalCoversWhatWasSeen(t *testing.T) {
 	}
 }
 
-// TestMISSP3ResourcesOfDevelopers checks that developers can use only the audiences of APIs that accept this
+// TestResourcesOfDevelopers checks that developers can use only the audiences of APIs that accept this
 // server's tokens.
-func TestMISSP3ResourcesOfDevelopers(t *testing.T) {
+func TestResourcesOfDevelopers(t *testing.T) {
 	t.Parallel()
 	d := StartDev(t).Admin(t)
 	dev := d.createDeveloper()
@@ -144,8 +144,8 @@ func TestMISSP3ResourcesOfDevelopers(t *testing.T) {
 	dev.expectJSON(400, "PUT", at+"/keys/"+text(key, "id"), ask("https://other.example"))
 }
 
-// TestMISSP3ALogoutSendsNobodyOn checks that logout does not redirect automatically to an unvetted client.
-func TestMISSP3ALogoutSendsNobodyOn(t *testing.T) {
+// TestALogoutSendsNobodyOn checks that logout does not redirect automatically to an unvetted client.
+func TestALogoutSendsNobodyOn(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	d := &s.Client
@@ -162,8 +162,8 @@ func TestMISSP3ALogoutSendsNobodyOn(t *testing.T) {
 	}
 }
 
-// TestMISSP4AMappedKeyIsForUse checks that a mapped key can use a client but cannot change it.
-func TestMISSP4AMappedKeyIsForUse(t *testing.T) {
+// TestAMappedKeyIsForUse checks that a mapped key can use a client but cannot change it.
+func TestAMappedKeyIsForUse(t *testing.T) {
 	t.Parallel()
 	d := StartDev(t).Admin(t)
 	d.expectJSON(200, "PATCH", "/admin/v1/tenants/default", map[string]any{"wso2_compatibility": true})
@@ -217,8 +217,8 @@ func TestMISSP4AMappedKeyIsForUse(t *testing.T) {
 	}
 }
 
-// TestMISSP20OneMemberIsOneName checks that a value validated as one name is not stored as two names.
-func TestMISSP20OneMemberIsOneName(t *testing.T) {
+// TestOneMemberIsOneName checks that a value validated as one name is not stored as two names.
+func TestOneMemberIsOneName(t *testing.T) {
 	t.Parallel()
 	d := StartDev(t).Admin(t)
 	d.expectJSON(200, "PATCH", "/admin/v1/tenants/default", map[string]any{"wso2_compatibility": true})
@@ -254,9 +254,9 @@ func TestMISSP20OneMemberIsOneName(t *testing.T) {
 	d.expectJSON(400, "POST", "/keymanager-operations/dcr/register", map[string]any{"client_name": "x", "grant_types": []string{"client_credentials"}, "application_scopes": []string{"read keyraft:admin"}})
 }
 
-// TestMISSP1TheAcceptingTenantDecides checks that permissions from a shared client's owner apply only in the
+// TestTheAcceptingTenantDecides checks that permissions from a shared client's owner apply only in the
 // owner's tenant. The accepting tenant controls the permissions of its copy.
-func TestMISSP1TheAcceptingTenantDecides(t *testing.T) {
+func TestTheAcceptingTenantDecides(t *testing.T) {
 	t.Parallel()
 	root := StartDev(t).Admin(t)
 	owner, acme := root.createTenant("owner"), root.createTenant("acme")
@@ -328,9 +328,9 @@ func (c *Client) postWithKey(path string, key map[string]any, f url.Values) (int
 	return c.As(keyAuth(key)).sendJSON("POST", path, f)
 }
 
-// TestMISSP4DevelopersChangeWhatTheySee checks that a developer can remove a grant type or resource even if
+// TestDevelopersChangeWhatTheySee checks that a developer can remove a grant type or resource even if
 // an administrator has set hidden fields that depend on it.
-func TestMISSP4DevelopersChangeWhatTheySee(t *testing.T) {
+func TestDevelopersChangeWhatTheySee(t *testing.T) {
 	t.Parallel()
 	root := StartDev(t).Admin(t)
 	app := root.createApp("Orders")
@@ -351,9 +351,9 @@ func TestMISSP4DevelopersChangeWhatTheySee(t *testing.T) {
 	}
 }
 
-// TestMISSP1ACopyCanAlwaysBeChanged checks that the accepting tenant can see unaccepted changes and edit its
+// TestACopyCanAlwaysBeChanged checks that the accepting tenant can see unaccepted changes and edit its
 // copy, whatever the owner changes.
-func TestMISSP1ACopyCanAlwaysBeChanged(t *testing.T) {
+func TestACopyCanAlwaysBeChanged(t *testing.T) {
 	t.Parallel()
 	root := StartDev(t).Admin(t)
 	owner, acme := root.createTenant("owner"), root.createTenant("acme")
@@ -392,9 +392,9 @@ func TestMISSP1ACopyCanAlwaysBeChanged(t *testing.T) {
 	}
 }
 
-// TestMISSP1OperatorsDecideForAllTenants checks that an operator's key works immediately in all sharing
+// TestOperatorsDecideForAllTenants checks that an operator's key works immediately in all sharing
 // tenants. A key from the owner's administrator must be accepted first.
-func TestMISSP1OperatorsDecideForAllTenants(t *testing.T) {
+func TestOperatorsDecideForAllTenants(t *testing.T) {
 	t.Parallel()
 	root := StartDev(t).Admin(t)
 	owner, acme := root.createTenant("owner"), root.createTenant("acme")

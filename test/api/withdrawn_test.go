@@ -11,7 +11,7 @@ import (
 )
 
 // TestAdminScopeNeedsApproval checks that a self-registered client cannot administer the tenant with its own
-// credentials, although it has the scope keyraft:admin for its users' logins (MISS-P20).
+// credentials, although it has the scope keyraft:admin for its users' logins.
 func TestAdminScopeNeedsApproval(t *testing.T) {
 	t.Parallel()
 	root := StartDev(t).Admin(t)
@@ -48,7 +48,7 @@ func TestDisabledOwnerLendsNoRole(t *testing.T) {
 }
 
 // TestRoleEndsWithItsMapping checks that a user loses a mapped role when the administrator removes the rule that
-// gave it, without a new login at the provider (MISS-P13).
+// gave it, without a new login at the provider.
 func TestRoleEndsWithItsMapping(t *testing.T) {
 	t.Parallel()
 	const given = `{"role_mapping":[{"remote":"staff","local":"admin"},{"remote":"root","local":"admin"}]}`
@@ -79,7 +79,7 @@ func TestRoleEndsWithItsMapping(t *testing.T) {
 }
 
 // TestMappingNeedsTheExactName checks that neither an unverified address nor a similar group name matches a rule of
-// role_mapping (MISS-P5, MISS-P13).
+// role_mapping.
 func TestMappingNeedsTheExactName(t *testing.T) {
 	t.Parallel()
 	const ceo = "ceo@corp.example"
@@ -103,7 +103,7 @@ func TestMappingNeedsTheExactName(t *testing.T) {
 	}
 }
 
-// TestTrustedIssuerMapsNoUnverifiedAddress checks the roles of a workload (MISS-P5).
+// TestTrustedIssuerMapsNoUnverifiedAddress checks the roles of a workload.
 func TestTrustedIssuerMapsNoUnverifiedAddress(t *testing.T) {
 	t.Parallel()
 	const grant = "urn:ietf:params:oauth:grant-type:jwt-bearer"
@@ -137,7 +137,7 @@ func TestSAMLAsksTheUsersProvider(t *testing.T) {
 }
 
 // TestRevokedExternalTokenIsNotExchanged checks that a key manager's revoked token cannot be exchanged for a new
-// token (MISS-P7).
+// token.
 func TestRevokedExternalTokenIsNotExchanged(t *testing.T) {
 	t.Parallel()
 	const grant = "urn:ietf:params:oauth:grant-type:token-exchange"
@@ -176,7 +176,7 @@ func TestOnlyOperatorsRevokeAtAGlobalKeyManager(t *testing.T) {
 }
 
 // TestDeletedKeyAtAGlobalKeyManager checks that deleting a tenant's key revokes the tokens of its client, although
-// the key manager belongs to another tenant (MISS-P7).
+// the key manager belongs to another tenant.
 func TestDeletedKeyAtAGlobalKeyManager(t *testing.T) {
 	t.Parallel()
 	root := StartDev(t).Admin(t)
@@ -232,7 +232,7 @@ func TestRestoreKeepsTenantsWithOneIDApart(t *testing.T) {
 }
 
 // TestProvidersUserCannotBypassTheProvider checks that a user whose account comes from a provider cannot keep the
-// account's roles by connecting an external account to it (MISS-P13).
+// account's roles by connecting an external account to it.
 func TestProvidersUserCannotBypassTheProvider(t *testing.T) {
 	t.Parallel()
 	p := newFakeProvider(t, map[string]any{"roles_claim": "groups", "role_mapping": []any{map[string]any{"remote": "ops", "local": "admin"}}})

@@ -52,9 +52,9 @@ func signAsOthersDo(t *testing.T, key *testproof.Key, claims map[string]any) str
 	return key.Sign(t, map[string]any{"alg": "ES256", "kid": "k1"}, all)
 }
 
-// TestMissW4AnIssuerByItsDiscovery trusts an issuer by its name alone (MISS-W4). Its documents have a byte order
-// mark (MISS-T4) and a weak key (MISS-T2), and its tokens have fractions of a second (MISS-T1).
-func TestMissW4AnIssuerByItsDiscovery(t *testing.T) {
+// TestAnIssuerByItsDiscovery trusts an issuer by its name alone. Its documents have a byte order
+// mark and a weak key, and its tokens have fractions of a second.
+func TestAnIssuerByItsDiscovery(t *testing.T) {
 	t.Parallel()
 	s, key := newFixture(t), testproof.New(t)
 	issuer := serveFromBucket(t, key)
@@ -90,8 +90,8 @@ func TestMissW4AnIssuerByItsDiscovery(t *testing.T) {
 	anybody.Expect(400, "POST", "/oauth2/token", grant)
 }
 
-// TestMissT1T2T4AKeyManagersDocuments checks the same documents and tokens at a key manager and a gateway.
-func TestMissT1T2T4AKeyManagersDocuments(t *testing.T) {
+// TestAKeyManagersDocuments checks the same documents and tokens at a key manager and a gateway.
+func TestAKeyManagersDocuments(t *testing.T) {
 	t.Parallel()
 	b, key := newGatewayFixture(t), testproof.New(t)
 	issuer := serveFromBucket(t, key)
@@ -106,9 +106,9 @@ func TestMissT1T2T4AKeyManagersDocuments(t *testing.T) {
 	}
 }
 
-// TestMissC10SecretsAsClientsSendThem checks an imported secret in raw Basic (MISS-C10), and the secret of an
+// TestSecretsAsClientsSendThem checks an imported secret in raw Basic, and the secret of an
 // application's key in the header and in the form.
-func TestMissC10SecretsAsClientsSendThem(t *testing.T) {
+func TestSecretsAsClientsSendThem(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	const grant = "grant_type=client_credentials"
@@ -141,7 +141,7 @@ func TestAClientAssertionsErrorNamesItsCause(t *testing.T) {
 	s, key, stranger := newFixture(t), testproof.New(t), testproof.New(t)
 	made := s.create("clients", map[string]any{"client_id": "signer", "token_endpoint_auth_method": "private_key_jwt", "jwks": json.RawMessage(withWeakKey(t, key))})
 	if warnings := fmt.Sprint(made["warnings"]); !strings.Contains(warnings, `"old"`) {
-		t.Errorf("MISS-T2 the warnings are %s", warnings)
+		t.Errorf("the warnings are %s", warnings)
 	}
 	send := func(status int, key *testproof.Key, change map[string]any) string {
 		t.Helper()
@@ -169,7 +169,7 @@ func TestAClientAssertionsErrorNamesItsCause(t *testing.T) {
 			t.Errorf("%s: %s", cause, got)
 		}
 		if got := send(401, stranger, change); got != general {
-			t.Errorf("TOK-11 a stranger learns %q", got)
+			t.Errorf("a stranger learns %q", got)
 		}
 	}
 	s.Expect(200, "PUT", "/admin/v1/registration-policy", `{"assertion_audience_token_endpoint":true}`)

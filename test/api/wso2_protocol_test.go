@@ -117,7 +117,7 @@ func wso2ProtocolRows() []wso2Row {
 				s.patch("tenants/default", 200, `{"grant_types":["iwa:ntlm"]}`)
 				s.patch("clients/web", 200, `{"grant_types":["iwa:ntlm"],"redirect_uris":[],"response_types":[]}`)
 				s.create("user-stores", map[string]any{"name": "LAB", "type": "active_directory", "order": 1, "urls": []string{"ldap://127.0.0.1:1"}, "user_base": testpeer.DomainBase})
-				s.ntlmChallenge(client.NegotiateMessage(m.t)) // TestNTL01NTL02NTL03NTL04ActiveDirectory goes on to a token, with a domain
+				s.ntlmChallenge(client.NegotiateMessage(m.t)) // TestActiveDirectory goes on to a token, with a domain
 			},
 		},
 		{

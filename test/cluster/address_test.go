@@ -36,9 +36,9 @@ func awaitAddresses(c *testcluster.Cluster) {
 	}
 }
 
-// TestMissR7AtTheAddressOfADeadNode starts n2 at the address of the dead n3. The two running nodes must form a
-// quorum, and n3 must be removable (MISS-R7, N10).
-func TestMissR7AtTheAddressOfADeadNode(t *testing.T) {
+// TestAtTheAddressOfADeadNode starts n2 at the address of the dead n3. The two running nodes must form a
+// quorum, and n3 must be removable.
+func TestAtTheAddressOfADeadNode(t *testing.T) {
 	skipIfRaceDetector(t)
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
@@ -59,8 +59,8 @@ func TestMissR7AtTheAddressOfADeadNode(t *testing.T) {
 	})
 }
 
-// TestMissR7AddressesChangeAtOnce changes the addresses of several nodes while all nodes are down (MISS-R7).
-func TestMissR7AddressesChangeAtOnce(t *testing.T) {
+// TestAddressesChangeAtOnce changes the addresses of several nodes while all nodes are down.
+func TestAddressesChangeAtOnce(t *testing.T) {
 	skipIfRaceDetector(t)
 	t.Parallel()
 	for name, takes := range map[string][]int{ // whose address each node takes; nil: a new one
@@ -95,9 +95,9 @@ func TestMissR7AddressesChangeAtOnce(t *testing.T) {
 	}
 }
 
-// TestMissR15WrongAdvertisedAddress starts a node once with a wrong address. The node must say what is wrong,
-// and come back with the right address (MISS-R15).
-func TestMissR15WrongAdvertisedAddress(t *testing.T) {
+// TestWrongAdvertisedAddress starts a node once with a wrong address. The node must say what is wrong,
+// and come back with the right address.
+func TestWrongAdvertisedAddress(t *testing.T) {
 	skipIfRaceDetector(t)
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
@@ -148,9 +148,9 @@ func startCopy(t *testing.T, c *testcluster.Cluster, n *testcluster.Node, dir st
 	return second
 }
 
-// TestMissR12CopyOfARunningNode checks that a copy stops, that both processes say why, and that the original
-// keeps its place (MISS-R12, D10).
-func TestMissR12CopyOfARunningNode(t *testing.T) {
+// TestCopyOfARunningNode checks that a copy stops, that both processes say why, and that the original
+// keeps its place.
+func TestCopyOfARunningNode(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.Start(t, 3)
@@ -171,9 +171,9 @@ func TestMissR12CopyOfARunningNode(t *testing.T) {
 	})
 }
 
-// TestMissR12TheOriginalIsTakenBack lets a copy take a node's place while the node is down. The original must
-// name the cause, and return when the copy is gone (MISS-R12).
-func TestMissR12TheOriginalIsTakenBack(t *testing.T) {
+// TestTheOriginalIsTakenBack lets a copy take a node's place while the node is down. The original must
+// name the cause, and return when the copy is gone.
+func TestTheOriginalIsTakenBack(t *testing.T) {
 	skipIfRaceDetector(t)
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
@@ -191,9 +191,9 @@ func TestMissR12TheOriginalIsTakenBack(t *testing.T) {
 	})
 }
 
-// TestMissR17SilentDNS kills the leader while DNS does not answer. The others must elect a leader, and the
-// old leader must come back without DNS (MISS-R17).
-func TestMissR17SilentDNS(t *testing.T) {
+// TestSilentDNS kills the leader while DNS does not answer. The others must elect a leader, and the
+// old leader must come back without DNS.
+func TestSilentDNS(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var silent atomic.Bool

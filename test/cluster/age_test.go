@@ -9,7 +9,7 @@ import (
 )
 
 // TestACutOffNodeTellsItsAge checks that a node's age covers the whole time since it was cut off, and that a
-// connected node gets a new confirmation on request (MISS-R13).
+// connected node gets a new confirmation on request.
 func TestACutOffNodeTellsItsAge(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {

@@ -48,7 +48,7 @@ func assertRefuses(t *testing.T, n *testcluster.Node, text string) {
 }
 
 // TestLeaderWithAClockAhead sets the leader's clock two hours ahead while writes come. The cluster time must
-// not follow, and the leader must hand over, also if only one other voter runs (MISS-R19, C1).
+// not follow, and the leader must hand over, also if only one other voter runs.
 func TestLeaderWithAClockAhead(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"all voters run", "one voter is down"} {
@@ -88,7 +88,7 @@ func without(nodes []*testcluster.Node, n *testcluster.Node) (out []*testcluster
 }
 
 // TestNodeWithAWrongClock checks that a voter or non-voter with a wrong clock serves nothing and says why,
-// also after a restart. The other nodes go on (MISS-R20, C2).
+// also after a restart. The other nodes go on.
 func TestNodeWithAWrongClock(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
@@ -121,8 +121,7 @@ func TestNodeWithAWrongClock(t *testing.T) {
 }
 
 // TestClusterTimeIsSetBack lets all clocks run two hours ahead for so long that the cluster time follows. When
-// the clocks are right again, every node must name the command that helps, and the command must help
-// (MISS-R19, C3).
+// the clocks are right again, every node must name the command that helps, and the command must help.
 func TestClusterTimeIsSetBack(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
@@ -154,7 +153,7 @@ func TestClusterTimeIsSetBack(t *testing.T) {
 	})
 }
 
-// TestClusterTimeCatchesUp restarts a cluster after three days (C4).
+// TestClusterTimeCatchesUp restarts a cluster after three days.
 func TestClusterTimeCatchesUp(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {

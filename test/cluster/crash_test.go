@@ -39,8 +39,8 @@ func snapshot(t *testing.T, n *testcluster.Node) {
 	}
 }
 
-// TestK8SnapshotThenCrash checks that entries compacted after a snapshot are durable in the state (R5).
-func TestK8SnapshotThenCrash(t *testing.T) {
+// TestSnapshotThenCrash checks that entries compacted after a snapshot are durable in the state.
+func TestSnapshotThenCrash(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 1, shortLog)
@@ -59,9 +59,9 @@ func TestK8SnapshotThenCrash(t *testing.T) {
 	})
 }
 
-// TestK7CrashBeforeTheSwap crashes after a snapshot is stored but before it replaces the state. The restart
-// must restore it without losing entries (R4).
-func TestK7CrashBeforeTheSwap(t *testing.T) {
+// TestCrashBeforeTheSwap crashes after a snapshot is stored but before it replaces the state. The restart
+// must restore it without losing entries.
+func TestCrashBeforeTheSwap(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 3, shortLog)
@@ -80,9 +80,9 @@ func TestK7CrashBeforeTheSwap(t *testing.T) {
 	})
 }
 
-// TestK9RestoreThatFailsBehindTheSwapEndsTheNode checks that a restore that fails after the swap stops the
-// node, and that nothing is applied twice after a restart (R6, R7).
-func TestK9RestoreThatFailsBehindTheSwapEndsTheNode(t *testing.T) {
+// TestRestoreThatFailsBehindTheSwapEndsTheNode checks that a restore that fails after the swap stops the
+// node, and that nothing is applied twice after a restart.
+func TestRestoreThatFailsBehindTheSwapEndsTheNode(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 3, shortLog)
@@ -120,8 +120,8 @@ func corruptSnapshots(t *testing.T, n *testcluster.Node, count int) {
 	}
 }
 
-// TestK10DamagedSnapshot checks that a node never starts with a gap between its state and its log.
-func TestK10DamagedSnapshot(t *testing.T) {
+// TestDamagedSnapshot checks that a node never starts with a gap between its state and its log.
+func TestDamagedSnapshot(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		trailing  uint64
@@ -167,7 +167,7 @@ func TestK10DamagedSnapshot(t *testing.T) {
 	}
 }
 
-// TestAllNodesKilledAtOnce checks that the state and checksum survive a crash of all nodes (P3, I1, I4).
+// TestAllNodesKilledAtOnce checks that the state and checksum survive a crash of all nodes (I1, I4).
 func TestAllNodesKilledAtOnce(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
@@ -188,7 +188,7 @@ func TestAllNodesKilledAtOnce(t *testing.T) {
 		}
 		for _, n := range c.Nodes() {
 			if _, err := n.View(t.Context(), state.Local); err == nil && n.CheckReady() != nil {
-				t.Errorf("R13: %s serves before its first proof", n.Name)
+				t.Errorf("%s serves before its first proof", n.Name)
 			}
 			n.AwaitReady()
 			assertRevokedAt(t, n, "all-29")
@@ -200,9 +200,9 @@ func TestAllNodesKilledAtOnce(t *testing.T) {
 	})
 }
 
-// TestT2OneTimeValueOnAllNodes checks that a value is consumed only once across nodes, restarts and snapshot
+// TestOneTimeValueOnAllNodes checks that a value is consumed only once across nodes, restarts and snapshot
 // installs (I3).
-func TestT2OneTimeValueOnAllNodes(t *testing.T) {
+func TestOneTimeValueOnAllNodes(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 3, shortLog)

@@ -48,9 +48,9 @@ func assertStartRefused(t *testing.T, n *testcluster.Node, want string) {
 	}
 }
 
-// TestMissR11DamagedFilesNameTheRepair damages each kind of file in turn. The start must fail with the command
-// that helps, and the node must have the cluster's data after that command (MISS-R11, D6, D8).
-func TestMissR11DamagedFilesNameTheRepair(t *testing.T) {
+// TestDamagedFilesNameTheRepair damages each kind of file in turn. The start must fail with the command
+// that helps, and the node must have the cluster's data after that command.
+func TestDamagedFilesNameTheRepair(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.Start(t, 3)
@@ -88,9 +88,9 @@ func TestMissR11DamagedFilesNameTheRepair(t *testing.T) {
 	})
 }
 
-// TestMissR11RepairOfTheOnlyNode checks that the only node rebuilds its state from its own files, that the
-// number of set-aside folders has a limit, and that a repair never gives up the only log (MISS-R11).
-func TestMissR11RepairOfTheOnlyNode(t *testing.T) {
+// TestRepairOfTheOnlyNode checks that the only node rebuilds its state from its own files, that the
+// number of set-aside folders has a limit, and that a repair never gives up the only log.
+func TestRepairOfTheOnlyNode(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 1, shortLog)
@@ -118,9 +118,9 @@ func TestMissR11RepairOfTheOnlyNode(t *testing.T) {
 	})
 }
 
-// TestMissR10DataWithoutIdentity checks that old data never gets a new identity, neither by a join nor by
-// another cluster's node.json (MISS-R10). Package server tests the same for a bootstrap.
-func TestMissR10DataWithoutIdentity(t *testing.T) {
+// TestDataWithoutIdentity checks that old data never gets a new identity, neither by a join nor by
+// another cluster's node.json. Package server tests the same for a bootstrap.
+func TestDataWithoutIdentity(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		n := testcluster.Start(t, 1).Nodes()[0]
@@ -142,9 +142,9 @@ func TestMissR10DataWithoutIdentity(t *testing.T) {
 	})
 }
 
-// TestMissR22DamagedSnapshotAtTheLeader checks that a node can join although the leader's newest snapshot is
-// damaged or missing (MISS-R22, D7).
-func TestMissR22DamagedSnapshotAtTheLeader(t *testing.T) {
+// TestDamagedSnapshotAtTheLeader checks that a node can join although the leader's newest snapshot is
+// damaged or missing.
+func TestDamagedSnapshotAtTheLeader(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		pattern string

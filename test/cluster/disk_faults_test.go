@@ -23,11 +23,11 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-// TestD2D3OneWriteFails lets one write fail, and all later writes succeed. The node must stop at once and
-// acknowledge nothing more. After a restart, it must have every write that it has acknowledged (D2, D3, I1).
+// TestOneWriteFails lets one write fail, and all later writes succeed. The node must stop at once and
+// acknowledge nothing more. After a restart, it must have every write that it has acknowledged (I1).
 //
 // It runs on the real clock, because after a failed flush the store pauses while Pebble holds a mutex.
-func TestD2D3OneWriteFails(t *testing.T) {
+func TestOneWriteFails(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		file  string // "": the log
@@ -80,9 +80,9 @@ func TestD2D3OneWriteFails(t *testing.T) {
 	}
 }
 
-// TestD4PowerFailsOnAllNodes drops a share of each state's unsynced blocks while the stores flush and compact.
-// The log is synced before each answer, so it loses nothing. Every acknowledged write must survive (D4, I1, I4).
-func TestD4PowerFailsOnAllNodes(t *testing.T) {
+// TestPowerFailsOnAllNodes drops a share of each state's unsynced blocks while the stores flush and compact.
+// The log is synced before each answer, so it loses nothing. Every acknowledged write must survive (I1, I4).
+func TestPowerFailsOnAllNodes(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var disks sync.Map
@@ -144,9 +144,9 @@ func writeNoise(t *testing.T, n *testcluster.Node, count int) {
 	}
 }
 
-// TestD12TheStoreFallsBehind holds all flushes while writes go on. Writes must then fail within their timeout
-// and not pile up, the metric must show the stall, and no acknowledged write may be lost (D12, I1).
-func TestD12TheStoreFallsBehind(t *testing.T) {
+// TestTheStoreFallsBehind holds all flushes while writes go on. Writes must then fail within their timeout
+// and not pile up, the metric must show the stall, and no acknowledged write may be lost (I1).
+func TestTheStoreFallsBehind(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		flushes := newGate()

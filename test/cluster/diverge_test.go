@@ -58,9 +58,9 @@ func assertNotServing(t *testing.T, n *testcluster.Node) {
 	}
 }
 
-// TestMissR1OlderCopyOfAFolder sets n2 back to an older copy, so that n2 and n3 go on without writes that n1
-// has applied. n1 must notice, keep its old data, and end with the cluster's data (MISS-R1, D9).
-func TestMissR1OlderCopyOfAFolder(t *testing.T) {
+// TestOlderCopyOfAFolder sets n2 back to an older copy, so that n2 and n3 go on without writes that n1
+// has applied. n1 must notice, keep its old data, and end with the cluster's data.
+func TestOlderCopyOfAFolder(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		since    int // writes of n2 and n3 before n1 returns
@@ -155,9 +155,9 @@ func addTenant(f *fsm.FSM) error {
 	return errors.Join(err, f.Restore(&stream))
 }
 
-// TestMissR1TheOddNodeRejoins checks that the node whose chain differs from the majority's rejoins, even if it
-// is the leader, and that the other nodes keep their data (MISS-R1).
-func TestMissR1TheOddNodeRejoins(t *testing.T) {
+// TestTheOddNodeRejoins checks that the node whose chain differs from the majority's rejoins, even if it
+// is the leader, and that the other nodes keep their data.
+func TestTheOddNodeRejoins(t *testing.T) {
 	t.Parallel()
 	for _, role := range []string{"follower", "leader"} {
 		t.Run(role, func(t *testing.T) {
@@ -182,9 +182,9 @@ func TestMissR1TheOddNodeRejoins(t *testing.T) {
 	}
 }
 
-// TestMissR1NoMajorityDecides checks that a follower that differs from the leader does not serve, but keeps
-// its data for as long as no third voter can tell which of the two is right (MISS-R1).
-func TestMissR1NoMajorityDecides(t *testing.T) {
+// TestNoMajorityDecides checks that a follower that differs from the leader does not serve, but keeps
+// its data for as long as no third voter can tell which of the two is right.
+func TestNoMajorityDecides(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		spoil := &spoiler{t: t}

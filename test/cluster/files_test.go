@@ -28,7 +28,7 @@ const (
 	notPossible startOutcome = "the file never changes, or is equal on all nodes"
 )
 
-// fileKind is one row of the table in TestD6D8D9D10EveryKindOfFile.
+// fileKind is one row of the table in TestEveryKindOfFile.
 type fileKind struct {
 	pattern string // the files that are flipped, cut short or deleted
 	flip    string // the text in which a bit is flipped; "": the 20th byte
@@ -122,9 +122,9 @@ func prepareCopies(t *testing.T, n, other *testcluster.Node) (copies folderCopie
 	return copies
 }
 
-// TestD6D8D9D10EveryKindOfFile damages each kind of file in each way. The start must refuse with one line
+// TestEveryKindOfFile damages each kind of file in each way. The start must refuse with one line
 // whose advice works, or recover by itself. In the end, the node must have the cluster's data (I1, I4).
-func TestD6D8D9D10EveryKindOfFile(t *testing.T) {
+func TestEveryKindOfFile(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		const no = notPossible
@@ -142,8 +142,8 @@ func TestD6D8D9D10EveryKindOfFile(t *testing.T) {
 			{"peers.txt", "127.0.0.1", "peers.txt", recovers, recovers, recovers, no, recovers},
 			{"*", "", ".", no, no, no, recovers, needsOwnDir},
 		}
-		// The damaged node has no vote, so that its old folders cannot disturb elections. TestMissR1OlderCopyOfAFolder
-		// and TestMissR11DamagedFilesNameTheRepair cover voters.
+		// The damaged node has no vote, so that its old folders cannot disturb elections. TestOlderCopyOfAFolder
+		// and TestDamagedFilesNameTheRepair cover voters.
 		c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: 2, Trailing: 1})
 		leader, n := c.Nodes()[0], c.Nodes()[1]
 		copies := prepareCopies(t, n, c.Nodes()[2])
@@ -196,9 +196,9 @@ func followAdvice(t *testing.T, n *testcluster.Node, want startOutcome, putBack 
 	n.Restart()
 }
 
-// TestD10AFolderIsStartedTwice starts a second node in the folder of a running one. The second start must
-// say what to do, and must not touch the unfinished snapshot of the first (D10, K26).
-func TestD10AFolderIsStartedTwice(t *testing.T) {
+// TestAFolderIsStartedTwice starts a second node in the folder of a running one. The second start must
+// say what to do, and must not touch the unfinished snapshot of the first.
+func TestAFolderIsStartedTwice(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		n := testcluster.Start(t, 1).Nodes()[0]

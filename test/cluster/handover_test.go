@@ -11,9 +11,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testcluster"
 )
 
-// TestMissR6SlowDiskAtTheLeader checks that a leader whose disk takes a second for each write hands over by
-// itself (MISS-R6, D5).
-func TestMissR6SlowDiskAtTheLeader(t *testing.T) {
+// TestSlowDiskAtTheLeader checks that a leader whose disk takes a second for each write hands over by
+// itself.
+func TestSlowDiskAtTheLeader(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var disk diskFaults
@@ -32,9 +32,9 @@ func TestMissR6SlowDiskAtTheLeader(t *testing.T) {
 	})
 }
 
-// TestMissR16NobodyCanConnectToTheLeader blocks connections to the leader, while its own still pass. The
-// leader must hand over by itself (MISS-R16, N5).
-func TestMissR16NobodyCanConnectToTheLeader(t *testing.T) {
+// TestNobodyCanConnectToTheLeader blocks connections to the leader, while its own still pass. The
+// leader must hand over by itself.
+func TestNobodyCanConnectToTheLeader(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.Start(t, 3)
@@ -48,9 +48,9 @@ func TestMissR16NobodyCanConnectToTheLeader(t *testing.T) {
 	})
 }
 
-// TestMissR18ForcedRemovalSaysWhatWasProposed removes a living voter by force while another is dead. The
-// answer must not claim that nothing changed, and its advice must work (MISS-R18, E7).
-func TestMissR18ForcedRemovalSaysWhatWasProposed(t *testing.T) {
+// TestForcedRemovalSaysWhatWasProposed removes a living voter by force while another is dead. The
+// answer must not claim that nothing changed, and its advice must work.
+func TestForcedRemovalSaysWhatWasProposed(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.Start(t, 3)

@@ -20,9 +20,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testcluster"
 )
 
-// TestM1NonVoterFirst checks in the log that a new voter joins as a non-voter and is promoted only after
+// TestNonVoterFirst checks in the log that a new voter joins as a non-voter and is promoted only after
 // staying healthy. It must not affect the quorum before catching up.
-func TestM1NonVoterFirst(t *testing.T) {
+func TestNonVoterFirst(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.Start(t, 3)
@@ -109,9 +109,9 @@ func (l *lossyProxy) cut() {
 	l.conns = nil
 }
 
-// TestM3LostAnswerIsAskedForAgain drops the response to a successful join. A retry with the same key pair and
+// TestLostAnswerIsAskedForAgain drops the response to a successful join. A retry with the same key pair and
 // token must succeed.
-func TestM3LostAnswerIsAskedForAgain(t *testing.T) {
+func TestLostAnswerIsAskedForAgain(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var way lossyProxy
@@ -141,9 +141,9 @@ func TestM3LostAnswerIsAskedForAgain(t *testing.T) {
 	})
 }
 
-// TestM3HalfJoinedIDIsFreed checks that the ID of an admitted node that lost its key is reserved only
+// TestHalfJoinedIDIsFreed checks that the ID of an admitted node that lost its key is reserved only
 // briefly.
-func TestM3HalfJoinedIDIsFreed(t *testing.T) {
+func TestHalfJoinedIDIsFreed(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var ahead offsetClock
@@ -161,7 +161,7 @@ func TestM3HalfJoinedIDIsFreed(t *testing.T) {
 		}
 		ahead.add(30 * time.Second)
 
-		// A caller without a valid token triggers no cleanup (MISS-P15).
+		// A caller without a valid token triggers no cleanup.
 		spent, err := ca.ParseJoinToken(c.AnyNode().JoinTokenText(false))
 		require.NoError(t, err)
 		if refusal := sendJoinRequest(t, c, spent, newCSR(t, "other"), "other"); refusal != "" {
@@ -188,8 +188,8 @@ func TestM3HalfJoinedIDIsFreed(t *testing.T) {
 	})
 }
 
-// TestU3AnOlderReleaseCannotJoin checks that the refusal says what to do, and that the token stays usable.
-func TestU3AnOlderReleaseCannotJoin(t *testing.T) {
+// TestAnOlderReleaseCannotJoin checks that the refusal says what to do, and that the token stays usable.
+func TestAnOlderReleaseCannotJoin(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.Start(t, 1)

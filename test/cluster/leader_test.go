@@ -18,9 +18,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testcluster"
 )
 
-// TestK14CommittedButLeadershipLost checks that a redemption that the old leader could not confirm is retried
+// TestCommittedButLeadershipLost checks that a redemption that the old leader could not confirm is retried
 // with its key at the new leader, and succeeds once.
-func TestK14CommittedButLeadershipLost(t *testing.T) {
+func TestCommittedButLeadershipLost(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 3, testcluster.Options{Write: 15 * time.Second})
@@ -88,9 +88,9 @@ func proposeInBackground(n *testcluster.Node) {
 	go func() { _, _ = node.Propose(context.Background(), revocation("background")) }()
 }
 
-// TestK17HungLogStore checks that a leader with a hanging disk stops and is replaced, although its heartbeats
-// continue (R8).
-func TestK17HungLogStore(t *testing.T) {
+// TestHungLogStore checks that a leader with a hanging disk stops and is replaced, although its heartbeats
+// continue.
+func TestHungLogStore(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var disk diskFaults
@@ -119,9 +119,8 @@ func TestK17HungLogStore(t *testing.T) {
 	})
 }
 
-// TestK18LogStoreError checks that the first disk error stops the leader, so it cannot win the next election
-// (R8).
-func TestK18LogStoreError(t *testing.T) {
+// TestLogStoreError checks that the first disk error stops the leader, so it cannot win the next election.
+func TestLogStoreError(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var disk diskFaults
@@ -142,9 +141,9 @@ func TestK18LogStoreError(t *testing.T) {
 	})
 }
 
-// TestK15TransferBesideStepDown checks that losing the quorum during a transfer leaves no leader that rejects
-// all writes (R12).
-func TestK15TransferBesideStepDown(t *testing.T) {
+// TestTransferBesideStepDown checks that losing the quorum during a transfer leaves no leader that rejects
+// all writes.
+func TestTransferBesideStepDown(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: quickHeartbeat})
@@ -191,8 +190,8 @@ func TestHandOverToTheLeaderIsDone(t *testing.T) {
 	})
 }
 
-// TestK21FlappingLeadership checks that slow leader jobs do not block leadership changes.
-func TestK21FlappingLeadership(t *testing.T) {
+// TestFlappingLeadership checks that slow leader jobs do not block leadership changes.
+func TestFlappingLeadership(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 3, testcluster.Options{Jobs: []cluster.Job{{
@@ -211,8 +210,8 @@ func TestK21FlappingLeadership(t *testing.T) {
 	})
 }
 
-// TestK22SnapshotOfAnIdleCluster takes a snapshot when the last entry is a configuration change.
-func TestK22SnapshotOfAnIdleCluster(t *testing.T) {
+// TestSnapshotOfAnIdleCluster takes a snapshot when the last entry is a configuration change.
+func TestSnapshotOfAnIdleCluster(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: 1})

@@ -31,7 +31,7 @@ func newUserService(t *testing.T, n *testcluster.Node) *identity.Users {
 }
 
 // TestLockoutOverAllNodes checks that failed logins add up across nodes, spellings of the name, and leader
-// failures (TOK-34).
+// failures.
 func TestLockoutOverAllNodes(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {

@@ -80,9 +80,9 @@ func assertWritesKept(t *testing.T, c *testcluster.Cluster, acked []string) {
 	}
 }
 
-// TestM1JoinsUnderLoad adds and removes nodes under load. They join as non-voters and catch up by snapshot.
+// TestJoinsUnderLoad adds and removes nodes under load. They join as non-voters and catch up by snapshot.
 // No acknowledged write may be lost.
-func TestM1JoinsUnderLoad(t *testing.T) {
+func TestJoinsUnderLoad(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 1, shortLog)
@@ -152,9 +152,9 @@ func newCSR(t *testing.T, node string) []byte {
 	return csr
 }
 
-// TestM3JoinIsIdempotentForOneKeyPair checks that a join can be retried with the same key pair, even at a new
+// TestJoinIsIdempotentForOneKeyPair checks that a join can be retried with the same key pair, even at a new
 // leader. No other node can use the token.
-func TestM3JoinIsIdempotentForOneKeyPair(t *testing.T) {
+func TestJoinIsIdempotentForOneKeyPair(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.Start(t, 3)
@@ -177,9 +177,9 @@ func TestM3JoinIsIdempotentForOneKeyPair(t *testing.T) {
 	})
 }
 
-// TestT7JoinTokenOnce checks that only one of two concurrent joins with a token succeeds, and none after it
+// TestJoinTokenOnce checks that only one of two concurrent joins with a token succeeds, and none after it
 // expires by the cluster clock.
-func TestT7JoinTokenOnce(t *testing.T) {
+func TestJoinTokenOnce(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var ahead offsetClock
@@ -296,9 +296,9 @@ func TestWrongSealingKeyAtStart(t *testing.T) {
 	})
 }
 
-// TestM4RemovedNodeStaysOut checks that a removed node cannot return with its old data and certificate, even
+// TestRemovedNodeStaysOut checks that a removed node cannot return with its old data and certificate, even
 // if it missed the removal. It must rejoin from an empty folder.
-func TestM4RemovedNodeStaysOut(t *testing.T) {
+func TestRemovedNodeStaysOut(t *testing.T) {
 	t.Parallel()
 	for name, away := range map[string]bool{"it has heard": false, "it was cut off": true} {
 		t.Run(name, func(t *testing.T) {
@@ -317,7 +317,7 @@ func TestM4RemovedNodeStaysOut(t *testing.T) {
 						t.Error("the node was not told")
 					}
 					if err := x.CheckReady(); !errors.Is(err, cluster.ErrRemoved) {
-						t.Errorf("K35: it calls itself %v", err)
+						t.Errorf("it calls itself %v", err)
 					}
 				}
 				x.Kill()
@@ -403,8 +403,8 @@ func assertRejectedByAll(t *testing.T, c *testcluster.Cluster, x *testcluster.No
 	}
 }
 
-// TestM8LaggingNodeIsNotPromoted checks that a lagging non-voter does not become a voter.
-func TestM8LaggingNodeIsNotPromoted(t *testing.T) {
+// TestLaggingNodeIsNotPromoted checks that a lagging non-voter does not become a voter.
+func TestLaggingNodeIsNotPromoted(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var disk diskFaults

@@ -38,8 +38,8 @@ func assertCutOff(t *testing.T, nodes ...*testcluster.Node) {
 	}
 }
 
-// TestN2OnlyAMajorityCommits splits five voters in two groups, then in five, and then into a ring.
-func TestN2OnlyAMajorityCommits(t *testing.T) {
+// TestOnlyAMajorityCommits splits five voters in two groups, then in five, and then into a ring.
+func TestOnlyAMajorityCommits(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.Start(t, 5)
@@ -68,8 +68,8 @@ func TestN2OnlyAMajorityCommits(t *testing.T) {
 	})
 }
 
-// TestN4FlappingLinks cuts and heals random links while every node takes writes.
-func TestN4FlappingLinks(t *testing.T) {
+// TestFlappingLinks cuts and heals random links while every node takes writes.
+func TestFlappingLinks(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: quickHeartbeat})
@@ -125,8 +125,8 @@ func slowLinks(delay *atomic.Int64) func(*cluster.Config) {
 	}
 }
 
-// TestN6SlowLinks delays all requests by 50 to 200 ms. TCP turns loss and reordering into such delays.
-func TestN6SlowLinks(t *testing.T) {
+// TestSlowLinks delays all requests by 50 to 200 ms. TCP turns loss and reordering into such delays.
+func TestSlowLinks(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var delay atomic.Int64
@@ -142,9 +142,9 @@ func TestN6SlowLinks(t *testing.T) {
 	})
 }
 
-// TestM2DeadVotersStayMembers loses two of five voters, and later a third. The two that are left must not have
+// TestDeadVotersStayMembers loses two of five voters, and later a third. The two that are left must not have
 // become a majority of their own.
-func TestM2DeadVotersStayMembers(t *testing.T) {
+func TestDeadVotersStayMembers(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.Start(t, 5)
@@ -164,8 +164,8 @@ func TestM2DeadVotersStayMembers(t *testing.T) {
 	})
 }
 
-// TestM6ANonVoterNeverStands stops the only voter. The non-voter must wait for it.
-func TestM6ANonVoterNeverStands(t *testing.T) {
+// TestANonVoterNeverStands stops the only voter. The non-voter must wait for it.
+func TestANonVoterNeverStands(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: 1})
@@ -183,8 +183,8 @@ func TestM6ANonVoterNeverStands(t *testing.T) {
 	})
 }
 
-// TestK16TransferRefusesABadTarget names a non-voter and a dead voter as the next leader.
-func TestK16TransferRefusesABadTarget(t *testing.T) {
+// TestTransferRefusesABadTarget names a non-voter and a dead voter as the next leader.
+func TestTransferRefusesABadTarget(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 3, testcluster.Options{NonVoters: 1})
@@ -210,8 +210,8 @@ func TestK16TransferRefusesABadTarget(t *testing.T) {
 	})
 }
 
-// TestP10RapidRestarts kills a follower again and again, right after its start or a moment later.
-func TestP10RapidRestarts(t *testing.T) {
+// TestRapidRestarts kills a follower again and again, right after its start or a moment later.
+func TestRapidRestarts(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 3, testcluster.Options{Trailing: 1})

@@ -17,7 +17,7 @@ import (
 )
 
 // TestWriteAtANodeThatAppliesLate checks that a committed write does not succeed while the node still holds
-// the old data. The caller would answer with that data (MISS-R3).
+// the old data. The caller would answer with that data.
 func TestWriteAtANodeThatAppliesLate(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {

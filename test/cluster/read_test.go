@@ -14,9 +14,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testcluster"
 )
 
-// TestK2NonVoterDoesNotConfirmTheLeader checks that a leader that reaches only non-voters serves no
-// linearizable read, even during its lease (R2, R18).
-func TestK2NonVoterDoesNotConfirmTheLeader(t *testing.T) {
+// TestNonVoterDoesNotConfirmTheLeader checks that a leader that reaches only non-voters serves no
+// linearizable read, even during its lease.
+func TestNonVoterDoesNotConfirmTheLeader(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 3, testcluster.Options{NonVoters: 2, Heartbeat: 800 * time.Millisecond})
@@ -60,9 +60,9 @@ func TestK2NonVoterDoesNotConfirmTheLeader(t *testing.T) {
 	})
 }
 
-// TestK3LateAnswersNeverConfirm checks that responses to requests sent before a read began do not confirm
-// that read (R2).
-func TestK3LateAnswersNeverConfirm(t *testing.T) {
+// TestLateAnswersNeverConfirm checks that responses to requests sent before a read began do not confirm
+// that read.
+func TestLateAnswersNeverConfirm(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		for range seedCount(2) {
@@ -86,9 +86,9 @@ func TestK3LateAnswersNeverConfirm(t *testing.T) {
 	})
 }
 
-// TestK4NewLeaderWaitsForItsTermStart checks that a new leader serves no read until it has applied its own
-// first command (R3).
-func TestK4NewLeaderWaitsForItsTermStart(t *testing.T) {
+// TestNewLeaderWaitsForItsTermStart checks that a new leader serves no read until it has applied its own
+// first command.
+func TestNewLeaderWaitsForItsTermStart(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		slow := newGate()
@@ -119,9 +119,9 @@ func TestK4NewLeaderWaitsForItsTermStart(t *testing.T) {
 	})
 }
 
-// TestK5ReadWaitsForTheStateItself checks that reads wait for the FSM, not for raft's applied index, which
+// TestReadWaitsForTheStateItself checks that reads wait for the FSM, not for raft's applied index, which
 // advances when entries are queued.
-func TestK5ReadWaitsForTheStateItself(t *testing.T) {
+func TestReadWaitsForTheStateItself(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		slow := newGate()
@@ -146,9 +146,9 @@ func TestK5ReadWaitsForTheStateItself(t *testing.T) {
 	})
 }
 
-// TestK6ReadsAnswerOnAnIdleCluster checks that reads complete when the last entries are configurations and
+// TestReadsAnswerOnAnIdleCluster checks that reads complete when the last entries are configurations and
 // no-ops, which the FSM never sees.
-func TestK6ReadsAnswerOnAnIdleCluster(t *testing.T) {
+func TestReadsAnswerOnAnIdleCluster(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: 1})
@@ -163,9 +163,9 @@ func TestK6ReadsAnswerOnAnIdleCluster(t *testing.T) {
 	})
 }
 
-// TestN1IsolatedLeaderRefuses checks that an isolated leader fails writes within their timeout and local
+// TestIsolatedLeaderRefuses checks that an isolated leader fails writes within their timeout and local
 // reads after the staleness limit. The nodes must converge after the partition.
-func TestN1IsolatedLeaderRefuses(t *testing.T) {
+func TestIsolatedLeaderRefuses(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 3, testcluster.Options{Staleness: time.Second, Write: 1500 * time.Millisecond})
@@ -196,9 +196,9 @@ func TestN1IsolatedLeaderRefuses(t *testing.T) {
 	})
 }
 
-// TestN3OneWayLoss checks that a leader that can receive but not send steps down, and that a follower that
+// TestOneWayLoss checks that a leader that can receive but not send steps down, and that a follower that
 // receives nothing does not raise the term.
-func TestN3OneWayLoss(t *testing.T) {
+func TestOneWayLoss(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.Start(t, 3)

@@ -9,9 +9,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testcluster"
 )
 
-// TestY5CertificateIsRenewed checks that a node renews its certificate with a third of its lifetime left.
+// TestCertificateIsRenewed checks that a node renews its certificate with a third of its lifetime left.
 // Peers must accept it, and a restart must use it.
-func TestY5CertificateIsRenewed(t *testing.T) {
+func TestCertificateIsRenewed(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var ahead atomic.Int64
@@ -49,9 +49,9 @@ func TestY5CertificateIsRenewed(t *testing.T) {
 	})
 }
 
-// TestY5TheOnlyVoterRenewsAnExpiredCertificate starts a node that was off for longer than its certificate lasts.
+// TestTheOnlyVoterRenewsAnExpiredCertificate starts a node that was off for longer than its certificate lasts.
 // It needs no peer, so it must serve and renew. The data folders of old releases in our tests rely on this.
-func TestY5TheOnlyVoterRenewsAnExpiredCertificate(t *testing.T) {
+func TestTheOnlyVoterRenewsAnExpiredCertificate(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var ahead atomic.Int64

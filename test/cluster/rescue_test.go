@@ -44,10 +44,10 @@ func fileChecksums(t *testing.T, dir string) map[string][32]byte {
 	return out
 }
 
-// TestE3OneSurvivorIsRescued recovers a new cluster from one of three data folders, without modifying it.
+// TestOneSurvivorIsRescued recovers a new cluster from one of three data folders, without modifying it.
 // Acknowledged writes in that folder must survive, and the epoch and sequence numbers must increase (R15,
 // I5).
-func TestE3OneSurvivorIsRescued(t *testing.T) {
+func TestOneSurvivorIsRescued(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		keys, err := seal.NewKeyring(seal.GenerateKey())
@@ -94,9 +94,9 @@ func TestE3OneSurvivorIsRescued(t *testing.T) {
 	})
 }
 
-// TestE4TwoRescuesStayApart rescues two survivors of one cluster. The second new cluster is then told to join
+// TestTwoRescuesStayApart rescues two survivors of one cluster. The second new cluster is then told to join
 // the first. The two must not merge.
-func TestE4TwoRescuesStayApart(t *testing.T) {
+func TestTwoRescuesStayApart(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		keys, err := seal.NewKeyring(seal.GenerateKey())

@@ -35,9 +35,9 @@ func mustBackup(t *testing.T, n *testcluster.Node) ([]byte, fsm.Header) {
 	return out.Bytes(), h
 }
 
-// TestS6RestoreOfAnOlderBackup checks that a restore gives a new epoch, a higher head and identical nodes. No
-// revocation may be lost, even one acknowledged during the restore (R15, I2, I4, I5).
-func TestS6RestoreOfAnOlderBackup(t *testing.T) {
+// TestRestoreOfAnOlderBackup checks that a restore gives a new epoch, a higher head and identical nodes. No
+// revocation may be lost, even one acknowledged during the restore (I2, I4, I5).
+func TestRestoreOfAnOlderBackup(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.Start(t, 3)
@@ -106,9 +106,9 @@ func TestS6RestoreOfAnOlderBackup(t *testing.T) {
 	})
 }
 
-// TestS10TwoRestoresAtOnce checks that concurrent restores run in sequence or only one succeeds, and that all
+// TestTwoRestoresAtOnce checks that concurrent restores run in sequence or only one succeeds, and that all
 // nodes agree.
-func TestS10TwoRestoresAtOnce(t *testing.T) {
+func TestTwoRestoresAtOnce(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.Start(t, 3)
@@ -227,9 +227,9 @@ func TestShorterSnapshotThanTheLog(t *testing.T) {
 	})
 }
 
-// TestK11RestoreThatLostItsMajority partitions the leader during a restore. The restore must not report
+// TestRestoreThatLostItsMajority partitions the leader during a restore. The restore must not report
 // success, and the others keep the old state. The isolated node must stop with a clear error.
-func TestK11RestoreThatLostItsMajority(t *testing.T) {
+func TestRestoreThatLostItsMajority(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var c *testcluster.Cluster

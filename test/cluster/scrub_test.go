@@ -24,9 +24,9 @@ const scrubPatience = 30 * time.Second
 
 func scrubOften(cfg *cluster.Config) { cfg.ScrubEvery = 100 * time.Millisecond }
 
-// TestD11E10TheScrubRepairs damages files that a running node can write anew. The node must go on, and its
-// next start must work although it has no other node to ask (D11, E10, I1).
-func TestD11E10TheScrubRepairs(t *testing.T) {
+// TestTheScrubRepairs damages files that a running node can write anew. The node must go on, and its
+// next start must work although it has no other node to ask (I1).
+func TestTheScrubRepairs(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		pattern string
@@ -92,9 +92,9 @@ func assertStopsAndReturns(t *testing.T, c *testcluster.Cluster, n *testcluster.
 	c.EqualChecksums()
 }
 
-// TestE10FilesAreDeletedUnderARunningNode deletes files that a node cannot write anew. A node with healthy
-// peers must rejoin by itself, and a single node must name the repair (E10, I1, I4).
-func TestE10FilesAreDeletedUnderARunningNode(t *testing.T) {
+// TestFilesAreDeletedUnderARunningNode deletes files that a node cannot write anew. A node with healthy
+// peers must rejoin by itself, and a single node must name the repair (I1, I4).
+func TestFilesAreDeletedUnderARunningNode(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		voters       int
@@ -117,8 +117,8 @@ func TestE10FilesAreDeletedUnderARunningNode(t *testing.T) {
 	}
 }
 
-// TestD11AFlipInAColdTable flips a bit in rows that nothing reads. Only the scrub can find it (D11, I4).
-func TestD11AFlipInAColdTable(t *testing.T) {
+// TestAFlipInAColdTable flips a bit in rows that nothing reads. Only the scrub can find it (I4).
+func TestAFlipInAColdTable(t *testing.T) {
 	t.Parallel()
 	for others, name := range []string{"the only node", "a node with a peer"} {
 		t.Run(name, func(t *testing.T) {
@@ -145,9 +145,9 @@ func TestD11AFlipInAColdTable(t *testing.T) {
 	}
 }
 
-// TestE10TheOnlyLogIsDeleted checks that the only node saves a backup with every acknowledged write before it
-// stops (E10, I1).
-func TestE10TheOnlyLogIsDeleted(t *testing.T) {
+// TestTheOnlyLogIsDeleted checks that the only node saves a backup with every acknowledged write before it
+// stops (I1).
+func TestTheOnlyLogIsDeleted(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		n := testcluster.StartWith(t, 1, testcluster.Options{Change: scrubOften}).Nodes()[0]
@@ -165,9 +165,9 @@ func TestE10TheOnlyLogIsDeleted(t *testing.T) {
 	})
 }
 
-// TestD11RowsThatDifferAreFound adds a row behind the back of the state machine, so that the hash chain and
-// all block checksums stay right. Only the comparison of all rows can find it (D11, I4).
-func TestD11RowsThatDifferAreFound(t *testing.T) {
+// TestRowsThatDifferAreFound adds a row behind the back of the state machine, so that the hash chain and
+// all block checksums stay right. Only the comparison of all rows can find it (I4).
+func TestRowsThatDifferAreFound(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: 1, Change: scrubOften})
@@ -198,9 +198,9 @@ func TestD11RowsThatDifferAreFound(t *testing.T) {
 	})
 }
 
-// TestD11TheScrubFindsNothingUnderLoad runs the scrub beside writes, flushes, compactions and snapshots. Files
+// TestTheScrubFindsNothingUnderLoad runs the scrub beside writes, flushes, compactions and snapshots. Files
 // that come and go in the normal way must not look like damage.
-func TestD11TheScrubFindsNothingUnderLoad(t *testing.T) {
+func TestTheScrubFindsNothingUnderLoad(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: 1, Trailing: 1, Change: func(cfg *cluster.Config) { cfg.ScrubEvery = 20 * time.Millisecond }})

@@ -16,7 +16,7 @@ import (
 )
 
 // TestNodeWithoutTheNewSealingKey gives one node a new first sealing key, and rotates a key there. The other
-// node must not be ready until it has the new sealing key, too (MISS-R8, Y4).
+// node must not be ready until it has the new sealing key, too.
 func TestNodeWithoutTheNewSealingKey(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {

@@ -84,9 +84,9 @@ func awaitRefusal(t *testing.T, c *testcluster.Cluster, n *testcluster.Node, cmd
 	})
 }
 
-// TestD1OneDiskFills takes the leader's disk through all stages and back. The other nodes must go on, and
-// the node must return without a restart (D1, R19, I1, I7).
-func TestD1OneDiskFills(t *testing.T) {
+// TestOneDiskFills takes the leader's disk through all stages and back. The other nodes must go on, and
+// the node must return without a restart (I1, I7).
+func TestOneDiskFills(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var disks injectedDisks
@@ -129,9 +129,9 @@ func TestD1OneDiskFills(t *testing.T) {
 	})
 }
 
-// TestD1TheMajorityDecides fills the disks that a commit needs. All nodes must then refuse writes, and must
-// keep a leader and their local reads, which JWTs need (D1, R19).
-func TestD1TheMajorityDecides(t *testing.T) {
+// TestTheMajorityDecides fills the disks that a commit needs. All nodes must then refuse writes, and must
+// keep a leader and their local reads, which JWTs need.
+func TestTheMajorityDecides(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var disks injectedDisks
@@ -177,9 +177,9 @@ func TestD1TheMajorityDecides(t *testing.T) {
 	})
 }
 
-// TestO7ASnapshotThatDoesNotFit checks that a snapshot never fills the disk, which would stop the node. The
-// log then keeps its entries, and the first watermark limits its growth (O7, D2).
-func TestO7ASnapshotThatDoesNotFit(t *testing.T) {
+// TestASnapshotThatDoesNotFit checks that a snapshot never fills the disk, which would stop the node. The
+// log then keeps its entries, and the first watermark limits its growth.
+func TestASnapshotThatDoesNotFit(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var disks injectedDisks

@@ -15,10 +15,10 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testcluster"
 )
 
-// TestM1NoVoterIsMadeBesideOneThatLags checks that no node is promoted while a reachable voter lags. That
+// TestNoVoterIsMadeBesideOneThatLags checks that no node is promoted while a reachable voter lags. That
 // voter would deny the new voter its vote, so losing the leader could block elections. Once it catches up,
 // promotion and election must succeed.
-func TestM1NoVoterIsMadeBesideOneThatLags(t *testing.T) {
+func TestNoVoterIsMadeBesideOneThatLags(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var armed atomic.Bool

@@ -11,9 +11,9 @@ import (
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 )
 
-// TestG7NodeTellsGatewaysItsAge checks that a node without a leader tells gateways for how long it has had
-// none (MISS-R13).
-func TestG7NodeTellsGatewaysItsAge(t *testing.T) {
+// TestNodeTellsGatewaysItsAge checks that a node without a leader tells gateways for how long it has had
+// none.
+func TestNodeTellsGatewaysItsAge(t *testing.T) {
 	t.Parallel()
 	w, leader := startSingleNode(t)
 	n := w.prepareJoin(leader, "x1", "nonvoter", "--staleness-bound", "1m").run()

@@ -126,9 +126,9 @@ func TestThreeNodesAndAGateway(t *testing.T) {
 	})
 }
 
-// TestE1BadJoins checks that an invalid join exits with a one-line reason and changes neither the cluster nor
+// TestBadJoins checks that an invalid join exits with a one-line reason and changes neither the cluster nor
 // the data folder.
-func TestE1BadJoins(t *testing.T) {
+func TestBadJoins(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	n1 := w.bootstrapNode("n1")
@@ -205,9 +205,9 @@ func corruptToken(token string) string {
 	return string(b)
 }
 
-// TestM4RemovedNode checks that a removed node reports its removal, exits and cannot rejoin with its data,
+// TestRemovedNode checks that a removed node reports its removal, exits and cannot rejoin with its data,
 // even if it missed the removal. The leader must be unaffected.
-func TestM4RemovedNode(t *testing.T) {
+func TestRemovedNode(t *testing.T) {
 	t.Parallel()
 	w, nodes := startCluster(t)
 	leader := w.awaitLeader(nodes...)

@@ -69,7 +69,7 @@ func (v *loginClient) approveRequest(t *testing.T, b startResponse) {
 	}
 }
 
-// TestDevicesOnThreeNodes sends each request of a device or CIBA login to a different node (T5). The polling
+// TestDevicesOnThreeNodes sends each request of a device or CIBA login to a different node. The polling
 // interval applies across nodes, only one concurrent redemption succeeds, and the login survives the leader's
 // death.
 func TestDevicesOnThreeNodes(t *testing.T) {
@@ -90,7 +90,7 @@ func TestDevicesOnThreeNodes(t *testing.T) {
 			for range 10 { // one of them comes within the interval, however busy the machine is
 				slowed = slowed || v.poll(t, v.nextNode(), b).Error == "slow_down"
 			}
-			if !slowed { // TOK-40
+			if !slowed {
 				t.Error("ten polls without a pause, over all nodes, were not told to slow down")
 			}
 			v.approveRequest(t, b)

@@ -75,7 +75,7 @@ func (p *dpopClient) fetchNonce(t testing.TB, of *node) string {
 }
 
 // TestBoundTokensOnThreeNodes checks that a proof is accepted once per cluster, even if the node that issued
-// its nonce fails. A gateway must require the proof for a bound token (POP-04, POP-07).
+// its nonce fails. A gateway must require the proof for a bound token.
 func TestBoundTokensOnThreeNodes(t *testing.T) {
 	t.Parallel()
 	w, nodes := startCluster(t)

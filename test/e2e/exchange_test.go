@@ -37,8 +37,7 @@ func exchangeForm(token, audience string) url.Values {
 }
 
 // TestExchangeOnThreeNodes checks that tokens exchanged on different nodes are revoked with their root on all
-// nodes and gateways. An assertion is accepted once per cluster, and only while its issuer is trusted
-// (TOK-32, TOK-43, JWT-21).
+// nodes and gateways. An assertion is accepted once per cluster, and only while its issuer is trusted.
 func TestExchangeOnThreeNodes(t *testing.T) {
 	t.Parallel()
 	w, nodes := startCluster(t)
@@ -88,7 +87,7 @@ func TestExchangeOnThreeNodes(t *testing.T) {
 				"first": func() error { _, err := n.RequestToken(w.stepContext(), back, exchangeForm(first, stock)); return err },
 			} {
 				if err := try(); proc.StatusOf(err) != http.StatusBadRequest {
-					t.Errorf("TOK-43: %s exchanges the %s token: %v", n.name, name, err)
+					t.Errorf("%s exchanges the %s token: %v", n.name, name, err)
 				}
 			}
 		}
@@ -122,13 +121,13 @@ func TestExchangeOnThreeNodes(t *testing.T) {
 			})
 		}
 		if all.Wait(); len(won) != 1 {
-			t.Errorf("JWT-21: %d of %d won", len(won), cap(won))
+			t.Errorf("%d of %d won", len(won), cap(won))
 		}
 		const one = "/admin/v1/trusted-issuers/~aHR0cHM6Ly9pZHAuZXhhbXBsZQ"
 		require.NoError(t, nodes[1].Write(w.stepContext(), http.MethodPatch, one, map[string]any{"enabled": false}, nil))
 		for i, n := range nodes {
 			if _, err := n.RequestToken(w.stepContext(), front, says(fmt.Sprint("late ", i))); proc.StatusOf(err) != http.StatusBadRequest {
-				t.Errorf("TOK-32: %s takes the word of a disabled issuer: %v", n.name, err)
+				t.Errorf("%s takes the word of a disabled issuer: %v", n.name, err)
 			}
 		}
 	})

@@ -48,7 +48,7 @@ func countConcurrentLogins(browsers []*testbrowser.Browser, try func(i int, b *t
 }
 
 // TestSecondFactorsOnThreeNodes checks that a code or passkey response is accepted once per cluster, and that
-// ending a session applies to all nodes (WEB-05, WEB-07, WEB-08).
+// ending a session applies to all nodes.
 func TestSecondFactorsOnThreeNodes(t *testing.T) {
 	t.Parallel()
 	w, nodes := newTestEnv(t).startCluster(func(name string) []string {
@@ -83,7 +83,7 @@ func TestSecondFactorsOnThreeNodes(t *testing.T) {
 	}
 	code := testfactor.CodeAt(t, secret, time.Now().Add(30*time.Second))
 	if won := countConcurrentLogins(browsers, func(i int, b *testbrowser.Browser) { b.SubmitTo(t, pages[i], "/factor", "code", code) }); won != 1 {
-		t.Errorf("one code signs in %d browsers at three nodes (WEB-07)", won)
+		t.Errorf("one code signs in %d browsers at three nodes", won)
 	}
 
 	cost := v.newWriteChecker(t)
@@ -112,12 +112,12 @@ func TestSecondFactorsOnThreeNodes(t *testing.T) {
 		copies[i].Cookies = maps.Clone(one.Cookies)
 	}
 	if won := countConcurrentLogins(copies, func(_ int, b *testbrowser.Browser) { b.SubmitTo(t, p, "/passkey", "answer", answer) }); won != 1 {
-		t.Errorf("one answer of a passkey signs in %d times at three nodes (WEB-08)", won)
+		t.Errorf("one answer of a passkey signs in %d times at three nodes", won)
 	}
 
 	mine.SubmitTo(t, mine.Open(t, "/account"), "/account/sessions", "others", "yes")
 	for _, b := range append(browsers, copies...) {
-		b.Open(t, "/account").FormTo(t, "/login") // fails the test if the browser is still logged in (WEB-05)
+		b.Open(t, "/account").FormTo(t, "/login") // fails the test if the browser is still logged in
 	}
 	w.equalChecksums(nodes...)
 }

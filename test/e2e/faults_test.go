@@ -19,10 +19,10 @@ import (
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
-// TestP1LeaderKilledUnderLoad kills the leader while the other nodes issue tokens and accept writes. No JWT
+// TestLeaderKilledUnderLoad kills the leader while the other nodes issue tokens and accept writes. No JWT
 // request may fail and no acknowledged write may be lost. Writes must resume, and the gateway must
-// fail over (P2). TestWritesResumeAfterTheLeaderDies limits the pause.
-func TestP1LeaderKilledUnderLoad(t *testing.T) {
+// fail over. TestWritesResumeAfterTheLeaderDies limits the pause.
+func TestLeaderKilledUnderLoad(t *testing.T) {
 	t.Parallel()
 	w, nodes := startCluster(t)
 	leader := w.awaitLeader(nodes...)
@@ -81,9 +81,9 @@ func atLeast(have, want int) error {
 	return nil
 }
 
-// TestP3AllKilledAtOnce kills all nodes at once and restarts them in a different order, one of them late. All
+// TestAllKilledAtOnce kills all nodes at once and restarts them in a different order, one of them late. All
 // must have the same state, including revocations.
-func TestP3AllKilledAtOnce(t *testing.T) {
+func TestAllKilledAtOnce(t *testing.T) {
 	t.Parallel()
 	w, nodes := startCluster(t)
 	opaque := must(nodes[0].CreateClient(w.stepContext(), map[string]any{"access_token_format": "opaque"}))(t)
@@ -127,9 +127,9 @@ func TestP3AllKilledAtOnce(t *testing.T) {
 	}
 }
 
-// TestP5LeaderPaused pauses the leader, revokes a token on another node, and resumes the leader with requests
+// TestLeaderPaused pauses the leader, revokes a token on another node, and resumes the leader with requests
 // queued. It must serve none of them from stale state.
-func TestP5LeaderPaused(t *testing.T) {
+func TestLeaderPaused(t *testing.T) {
 	t.Parallel()
 	w, nodes := startCluster(t)
 	for _, pause := range []time.Duration{300 * time.Millisecond, 2 * time.Second} {
@@ -208,9 +208,9 @@ func (w *testEnv) startIntrospections(at *node, token string, n int) <-chan intr
 	return out
 }
 
-// TestP6GatewayPaused revokes a token while a gateway is paused beyond its staleness limit. The first
+// TestGatewayPaused revokes a token while a gateway is paused beyond its staleness limit. The first
 // response after it resumes must be a rejection.
-func TestP6GatewayPaused(t *testing.T) {
+func TestGatewayPaused(t *testing.T) {
 	t.Parallel()
 	w, n := startSingleNode(t)
 	g := w.startGateway("gw1", []*node{n}, "--max-staleness", "2s")
@@ -246,9 +246,9 @@ func TestP6GatewayPaused(t *testing.T) {
 	})
 }
 
-// TestP7SigtermUnderLoad checks that on SIGTERM the leader transfers leadership, drains and exits with 0. The
+// TestSigtermUnderLoad checks that on SIGTERM the leader transfers leadership, drains and exits with 0. The
 // only 5xx allowed is 503 with Retry-After.
-func TestP7SigtermUnderLoad(t *testing.T) {
+func TestSigtermUnderLoad(t *testing.T) {
 	t.Parallel()
 	w, nodes := startCluster(t)
 	leader := w.awaitLeader(nodes...)
@@ -280,9 +280,9 @@ func TestP7SigtermUnderLoad(t *testing.T) {
 	w.equalChecksums(nodes...)
 }
 
-// TestG2RestartedNodeIsBehind checks that a restarted node neither issues nor introspects tokens until it
-// reaches a leader (R13). Until then, gateway polls must get 409, not an empty delta.
-func TestG2RestartedNodeIsBehind(t *testing.T) {
+// TestRestartedNodeIsBehind checks that a restarted node neither issues nor introspects tokens until it
+// reaches a leader. Until then, gateway polls must get 409, not an empty delta.
+func TestRestartedNodeIsBehind(t *testing.T) {
 	t.Parallel()
 	w, nodes := startCluster(t)
 	leader := w.awaitLeader(nodes...)
@@ -370,9 +370,9 @@ func (w *testEnv) assertCaughtUp(n *node, seq, epoch uint64, token string) {
 	}
 }
 
-// TestG7AllNodesGone checks that a gateway without nodes works until its staleness limit and then rejects all
+// TestAllNodesGone checks that a gateway without nodes works until its staleness limit and then rejects all
 // tokens with a reason. A fail-open gateway continues and still enforces known revocations.
-func TestG7AllNodesGone(t *testing.T) {
+func TestAllNodesGone(t *testing.T) {
 	t.Parallel()
 	w, n := startSingleNode(t)
 	const bound = 8 * time.Second

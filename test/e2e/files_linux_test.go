@@ -33,9 +33,9 @@ func (w *testEnv) exhaustFiles(p *proc.Process, addrs ...string) {
 	require.NoError(w.t, unix.Prlimit(p.PID(), unix.RLIMIT_NOFILE, &limit, nil))
 }
 
-// TestO5NoFileDescriptorsLeft checks that a node and a gateway accept connections again after they have run
-// out of file descriptors (MISS-R21).
-func TestO5NoFileDescriptorsLeft(t *testing.T) {
+// TestNoFileDescriptorsLeft checks that a node and a gateway accept connections again after they have run
+// out of file descriptors.
+func TestNoFileDescriptorsLeft(t *testing.T) {
 	t.Parallel()
 	w, n := startSingleNode(t, "--ops-addr", "127.0.0.1:0")
 	g := w.startGateway("gw1", []*node{n}, "--ext-authz-listen", "127.0.0.1:0", "--ext-authz-grpc-listen", "127.0.0.1:0")

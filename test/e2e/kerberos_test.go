@@ -15,7 +15,7 @@ import (
 )
 
 // TestTicketsOnThreeNodes checks that a ticket from a real KDC works on any node. Each authenticator is
-// accepted once per cluster, even after the leader dies (KRB-01).
+// accepted once per cluster, even after the leader dies.
 func TestTicketsOnThreeNodes(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
@@ -88,7 +88,7 @@ func (w ticketTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // TestNTLMOnThreeNodes checks that one node's challenge can be completed on another, even after the first
-// dies, and that each response is accepted once (NTL-01).
+// dies, and that each response is accepted once.
 func TestNTLMOnThreeNodes(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()

@@ -100,9 +100,8 @@ func (w *testEnv) startNginx(bin, gateway, api string, changes ...string) (addr 
 	return addr
 }
 
-// TestG13Nginx runs nginx, the gateway and three nodes. It tests valid and invalid tokens, forged headers
-// (GW-08), and a node killed under load.
-func TestG13Nginx(t *testing.T) {
+// TestNginx runs nginx, the gateway and three nodes. It tests valid and invalid tokens, forged headers, and a node killed under load.
+func TestNginx(t *testing.T) {
 	testsuite.Join(t, "nginx")
 	t.Parallel()
 	bin := testsuite.Program(t, "nginx", "nginx-light")
@@ -152,7 +151,7 @@ func TestG13Nginx(t *testing.T) {
 			t.Error("a refused request reached the API")
 		}
 	})
-	t.Run("GW-08: a client can't speak for the gateway", func(t *testing.T) { defer w.useSubtest(t)(); w.testForgedHeaders(addr, token, api) })
+	t.Run("a client can't speak for the gateway", func(t *testing.T) { defer w.useSubtest(t)(); w.testForgedHeaders(addr, token, api) })
 	t.Run("the API's own errors pass", func(t *testing.T) {
 		defer w.useSubtest(t)()
 		if status, _, body := w.get(front+"/broken", token, nil); status != http.StatusInternalServerError || !strings.HasPrefix(body, "hello") {

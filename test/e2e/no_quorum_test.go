@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestO10MonitoringNeedsNoQuorum freezes two of three voters, so that every request to them hangs.
-func TestO10MonitoringNeedsNoQuorum(t *testing.T) {
+// TestMonitoringNeedsNoQuorum freezes two of three voters, so that every request to them hangs.
+func TestMonitoringNeedsNoQuorum(t *testing.T) {
 	t.Parallel()
 	w, nodes := startCluster(t)
 	last := nodes[0]

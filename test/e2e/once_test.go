@@ -311,8 +311,8 @@ func startQuickCluster(t *testing.T) (*testEnv, []*node) {
 }
 
 // TestTOK15OnceWhileTheLeaderDies presents one code, request_uri, device code or auth_req_id 200 times
-// concurrently while the leader is killed. Only one attempt may succeed (I3, TOK-15, AUT-19, TOK-40). Reusing
-// a code must revoke its tokens (TOK-14).
+// concurrently while the leader is killed. Only one attempt may succeed (I3). Reusing
+// a code must revoke its tokens.
 func TestTOK15OnceWhileTheLeaderDies(t *testing.T) {
 	t.Parallel()
 	w, nodes := startQuickCluster(t)
@@ -384,10 +384,9 @@ func (v *loginClient) preparePushedRequest(t *testing.T) (string, func(*node) at
 	return uri, func(at *node) attemptResult { return v.tryRequestURI(t, at, uri) }
 }
 
-// TestTOK28OneSuccessorWhileTheLeaderDies presents one refresh token 200 times concurrently while the leader
-// is killed. All must get the same successor. A token from two rotations ago must revoke the family (TOK-25,
-// TOK-27, TOK-28).
-func TestTOK28OneSuccessorWhileTheLeaderDies(t *testing.T) {
+// TestOneSuccessorWhileTheLeaderDies presents one refresh token 200 times concurrently while the leader
+// is killed. All must get the same successor. A token from two rotations ago must revoke the family.
+func TestOneSuccessorWhileTheLeaderDies(t *testing.T) {
 	t.Parallel()
 	w, nodes := startQuickCluster(t)
 	v := newLoginClient(t, w, nodes)
@@ -406,7 +405,7 @@ func TestTOK28OneSuccessorWhileTheLeaderDies(t *testing.T) {
 			next := ""
 			for _, a := range append(r.attemptConcurrently(t, token, killAfter, show(t, token)), r.replayOnAllNodes(token, show(t, token))...) {
 				if a.outcome != won || next != "" && a.next != next {
-					t.Fatalf("TOK-28: a try ends with %d, or has another successor", a.outcome)
+					t.Fatalf("a try ends with %d, or has another successor", a.outcome)
 				}
 				next = a.next
 			}
@@ -415,7 +414,7 @@ func TestTOK28OneSuccessorWhileTheLeaderDies(t *testing.T) {
 		}
 		last := r.replayOnAllNodes(token, show(t, token))[0]
 		r.introspectOnAllNodes(t, token, last.access)
-		if a := r.replayOnAllNodes(first, show(t, first))[0]; a.outcome != refused { // TOK-27
+		if a := r.replayOnAllNodes(first, show(t, first))[0]; a.outcome != refused {
 			t.Errorf("a token of three rotations ago ends with %d", a.outcome)
 		}
 		for _, a := range r.replayOnAllNodes(last.next, show(t, last.next)) {
@@ -433,11 +432,11 @@ func TestTOK28OneSuccessorWhileTheLeaderDies(t *testing.T) {
 		r := newAttemptHistory(v)
 		wins := r.attemptConcurrently(t, begun.Refresh, 0, show(t, begun.Refresh))
 		if len(wins) != 1 {
-			t.Fatalf("TOK-25: %d of %d won", len(wins), concurrentAttempts)
+			t.Fatalf("%d of %d won", len(wins), concurrentAttempts)
 		}
 		for _, a := range r.replayOnAllNodes(wins[0].next, show(t, wins[0].next)) {
 			if a.outcome != refused {
-				t.Errorf("TOK-25: after the reuse the newest token ends with %d", a.outcome)
+				t.Errorf("after the reuse the newest token ends with %d", a.outcome)
 			}
 		}
 		r.introspectOnAllNodes(t, begun.Refresh, begun.Access)

@@ -15,8 +15,8 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-// TestE6DifferentSettingsAreReported starts a second node with another signing algorithm.
-func TestE6DifferentSettingsAreReported(t *testing.T) {
+// TestDifferentSettingsAreReported starts a second node with another signing algorithm.
+func TestDifferentSettingsAreReported(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	n1 := w.bootstrapNode("n1")
@@ -33,9 +33,9 @@ func TestE6DifferentSettingsAreReported(t *testing.T) {
 	}
 }
 
-// TestN11GossipIsBlocked sends all gossip between a node and a gateway to a socket that never answers.
-// The gateway must still get every revocation (K29).
-func TestN11GossipIsBlocked(t *testing.T) {
+// TestGossipIsBlocked sends all gossip between a node and a gateway to a socket that never answers.
+// The gateway must still get every revocation.
+func TestGossipIsBlocked(t *testing.T) {
 	t.Parallel()
 	hole, err := net.ListenPacket("udp", "127.0.0.1:0")
 	require.NoError(t, err)

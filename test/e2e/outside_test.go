@@ -58,9 +58,9 @@ func (v *loginClient) postSAMLResponse(t *testing.T, at *node, cookies map[strin
 	return attemptResult{outcome: won}
 }
 
-// TestSAM17OnceWhileTheLeaderDies checks that an assertion is accepted once per cluster, by browser or token
+// TestOnceWhileTheLeaderDies checks that an assertion is accepted once per cluster, by browser or token
 // endpoint, while the leader is killed (I3). A login must complete on another node after its first node dies.
-func TestSAM17OnceWhileTheLeaderDies(t *testing.T) {
+func TestOnceWhileTheLeaderDies(t *testing.T) {
 	t.Parallel()
 	w, nodes := startQuickCluster(t)
 	v := newLoginClient(t, w, nodes, samlGrant)

@@ -10,10 +10,10 @@ import (
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
-// TestN1LeaderAlone isolates the leader. It must stop serving writes and linearizable reads, and issue JWTs
+// TestLeaderAlone isolates the leader. It must stop serving writes and linearizable reads, and issue JWTs
 // only until its staleness limit. The others must elect a leader. After the partition heals, all nodes must
 // agree and keep all acknowledged writes.
-func TestN1LeaderAlone(t *testing.T) {
+func TestLeaderAlone(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	k := newProxyNetwork(w)

@@ -13,10 +13,10 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-// TestMissR1MissR11AProcessRejoins sets n2 back to an older copy of its folder, so that n2 and n3 go on without
-// writes that n1 has applied. The process of n1 must rejoin by itself (MISS-R1). Afterwards the command that a
-// damaged log names must bring n1 back too (MISS-R11).
-func TestMissR1MissR11AProcessRejoins(t *testing.T) {
+// TestAProcessRejoins sets n2 back to an older copy of its folder, so that n2 and n3 go on without
+// writes that n1 has applied. The process of n1 must rejoin by itself. Afterwards the command that a
+// damaged log names must bring n1 back too.
+func TestAProcessRejoins(t *testing.T) {
 	t.Parallel()
 	w, nodes := startCluster(t)
 	n1, n2, n3 := nodes[0], nodes[1], nodes[2]

@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestI8DataFolderOfTheFirstVersion opens the data folder of a killed first-version node and checks its
+// TestDataFolderOfTheFirstVersion opens the data folder of a killed first-version node and checks its
 // contents. Never regenerate the archive: a failure means that old data is unreadable.
-func TestI8DataFolderOfTheFirstVersion(t *testing.T) {
+func TestDataFolderOfTheFirstVersion(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	n := w.newNode("v1", nil)

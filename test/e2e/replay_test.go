@@ -38,17 +38,17 @@ func (l *refreshFamily) assertReuseRevokes(t *testing.T, v *loginClient, old str
 	t.Helper()
 	for _, token := range []string{old, l.newest()} {
 		if a := v.refresh(t, v.nextNode(), token); a.status != http.StatusBadRequest || a.Error != "invalid_grant" {
-			t.Errorf("TOK-26: %+v", a)
+			t.Errorf("%+v", a)
 		}
 	}
 	if must(v.nextNode().IsActive(v.w.stepContext(), v.client, l.access))(t) {
-		t.Error("TOK-24: an access token of the family lives on")
+		t.Error("an access token of the family lives on")
 	}
 }
 
-// TestTOK26OldRefreshTokensStayOld checks that a rotated token is rejected and revokes its family. It tests
+// TestOldRefreshTokensStayOld checks that a rotated token is rejected and revokes its family. It tests
 // this after a leader change, a crash of all nodes, and restoring a backup in which the token was current.
-func TestTOK26OldRefreshTokensStayOld(t *testing.T) {
+func TestOldRefreshTokensStayOld(t *testing.T) {
 	t.Parallel()
 	w, nodes := startCluster(t)
 	v := newLoginClient(t, w, nodes)
@@ -104,12 +104,12 @@ func TestTOK26OldRefreshTokensStayOld(t *testing.T) {
 		for what, token := range map[string]string{"replaced since": replaced.tokens[0], "made since": replaced.newest(), "of before": kept.newest()} {
 			for _, n := range nodes {
 				if a := v.refresh(t, n, token); a.Error != "invalid_grant" {
-					t.Errorf("TOK-26: a token %s: %+v", what, a)
+					t.Errorf("a token %s: %+v", what, a)
 				}
 			}
 		}
 		if a := v.redeem(t, v.nextNode(), code); a.Error != "invalid_grant" {
-			t.Errorf("TOK-15: a code that was used after the backup: %+v", a)
+			t.Errorf("a code that was used after the backup: %+v", a)
 		}
 		again := v.newRefreshFamily(t, 1) // logs in again, because the old session is gone too
 		again.assertReuseRevokes(t, v, again.tokens[0])

@@ -17,9 +17,9 @@ import (
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
-// TestADM12NoSecretIsWritten checks that no log or file contains a plaintext secret, token or key, except
-// files meant for them (I6, D13). It uses real secrets and decoys that only careless logging would reveal.
-func TestADM12NoSecretIsWritten(t *testing.T) {
+// TestNoSecretIsWritten checks that no log or file contains a plaintext secret, token or key, except
+// files meant for them (I6). It uses real secrets and decoys that only careless logging would reveal.
+func TestNoSecretIsWritten(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.dev = false // --dev prints secrets on purpose

@@ -60,7 +60,7 @@ func TestReadyLine(t *testing.T) {
 }
 
 // TestSecondStart checks that data, credentials and tokens survive a restart. With existing state,
-// --bootstrap just starts the node (E2).
+// --bootstrap just starts the node.
 func TestSecondStart(t *testing.T) {
 	t.Parallel()
 	w, n := startSingleNode(t)
@@ -93,8 +93,8 @@ func TestSecondStart(t *testing.T) {
 	}
 }
 
-// TestP7Signals: SIGTERM drains and exits with 0; a second one exits at once.
-func TestP7Signals(t *testing.T) {
+// TestSignals: SIGTERM drains and exits with 0; a second one exits at once.
+func TestSignals(t *testing.T) {
 	t.Parallel()
 	w, n := startSingleNode(t)
 	t.Run("the first drains", func(t *testing.T) {
@@ -187,9 +187,9 @@ func writeFile(t *testing.T, dir, name, text string) string {
 	return path
 }
 
-// TestK26SecondProcess checks that a second process on the same data folder exits with a clear error,
+// TestSecondProcess checks that a second process on the same data folder exits with a clear error,
 // and that the first keeps running.
-func TestK26SecondProcess(t *testing.T) {
+func TestSecondProcess(t *testing.T) {
 	t.Parallel()
 	w, n := startSingleNode(t)
 	got := w.cli(nil, "", "server", "--dev", "--data-dir", n.dir, "--api-addr", "127.0.0.1:0")
@@ -258,9 +258,9 @@ func TestSealKeyMissing(t *testing.T) {
 	}
 }
 
-// TestHTT16Ops checks that metrics and pprof are reachable only on the --ops-addr port, regardless of the
+// TestOps checks that metrics and pprof are reachable only on the --ops-addr port, regardless of the
 // path.
-func TestHTT16Ops(t *testing.T) {
+func TestOps(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.dev = false

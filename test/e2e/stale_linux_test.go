@@ -11,9 +11,9 @@ import (
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
-// TestTOK47AClientThatIsDisabledBehindACut disables a client while a node is partitioned. Gateways and other
+// TestAClientThatIsDisabledBehindACut disables a client while a node is partitioned. Gateways and other
 // nodes must reject the tokens that this node still issues. It must stop issuing at its staleness limit.
-func TestTOK47AClientThatIsDisabledBehindACut(t *testing.T) {
+func TestAClientThatIsDisabledBehindACut(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	k := newProxyNetwork(w)

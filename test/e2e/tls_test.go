@@ -119,7 +119,7 @@ func TestTLSOnThreeNodes(t *testing.T) {
 		run  func(*testing.T, []*node)
 	}{
 		{"openssl resumes at each node", w.checkOpenSSL},
-		{"POP-15 a resumed session is judged by the current CAs", w.checkClientCertificate},
+		{"a resumed session is judged by the current CAs", w.checkClientCertificate},
 		{"a renewal drops no connection", w.checkRenewal},
 		{"a node without a leader resumes, also after its peers have died", w.checkLoneNode},
 	} {

@@ -10,10 +10,10 @@ import (
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
-// TestR11OutcomeUnknown stops the majority after the leader accepts a write but before the commit. Leader and
+// TestOutcomeUnknown stops the majority after the leader accepts a write but before the commit. Leader and
 // follower must return 503 outcome_unknown with Retry-After. Writes must resume when
 // the majority returns.
-func TestR11OutcomeUnknown(t *testing.T) {
+func TestOutcomeUnknown(t *testing.T) {
 	t.Parallel()
 	w, nodes := startCluster(t)
 	c := must(nodes[0].CreateClient(w.stepContext(), map[string]any{"access_token_format": "opaque"}))(t) // issuing an opaque token writes without reading first

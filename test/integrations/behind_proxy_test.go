@@ -34,7 +34,7 @@ func (g *guide) apacheConfig(port int, modules ...string) string {
 const startApache = `exec apache2 -d "$PWD" -f apache.conf -DFOREGROUND`
 
 // checkBehindProxy checks a running proxy on the page's port 8443 in front of a node with the issuer path
-// /auth (MISS-X1, MISS-X3). header is the name of the proxy's certificate header.
+// /auth. header is the name of the proxy's certificate header.
 func (g *guide) checkBehindProxy(proxy, header string) {
 	issuer := fmt.Sprintf("https://localhost:%d/auth", g.ports[8443])
 	curl := "curl -sS --cacert server.pem -d client_id=machine -d grant_type=client_credentials " + issuer + "/oauth2/token "

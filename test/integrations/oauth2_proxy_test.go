@@ -11,8 +11,7 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-// TestGuideOAuth2Proxy also provokes each failure that the page lists, and checks that Keyraft names the cause
-// (MISS-G5).
+// TestGuideOAuth2Proxy also provokes each failure that the page lists, and checks that Keyraft names the cause.
 func TestGuideOAuth2Proxy(t *testing.T) {
 	testsuite.Join(t, "proxies")
 	g := openGuide(t, "oauth2-proxy", 4180, 9000)

@@ -136,21 +136,21 @@ func (p *proxyGuide) checkRules() {
 			t.Errorf("the API got %q", out)
 		}
 	})
-	p.checkFronts("scopes by method", func(t *testing.T, base string) { // MISS-G1, MISS-G3, MISS-G4
+	p.checkFronts("scopes by method", func(t *testing.T, base string) {
 		assertPassed(t, send(t, "DELETE", base+"/orders/5", admin), "DELETE /orders/5", p.identity("admin"))
 		assertRefused(t, send(t, "DELETE", base+"/orders/5", reader), 403, `scope="admin"`)
 		assertRefused(t, send(t, "GET", base+"/orders/5", reader, "X-HTTP-Method-Override", "DELETE"), 403, `scope="admin"`)
 		assertRefused(t, send(t, "POST", base+"/orders/5", admin), 403, "unknown_resource")
 		assertRefused(t, send(t, "GET", base+"/orders/5", ""), 401, `Bearer realm="keyraft"`)
-		assertPassed(t, send(t, "GET", base+"/orders/a%2Fb?api=other", reader), "GET /orders/a%2Fb?api=other", p.identity("read")) // MISS-G6
+		assertPassed(t, send(t, "GET", base+"/orders/a%2Fb?api=other", reader), "GET /orders/a%2Fb?api=other", p.identity("read"))
 	})
 	p.runScript("keyraft client update shop --resource https://other.example")
 	foreign := p.runScript(`curl -sf -u "shop:$(cat shop.secret)" -d grant_type=client_credentials -d scope=read -d resource=https://other.example ` +
 		`"$KEYRAFT_ADDR/oauth2/token" | sed 's/.*"access_token":"\([^"]*\)".*/\1/'`)
-	p.checkFronts("other audience refused", func(t *testing.T, base string) { // MISS-G2
+	p.checkFronts("other audience refused", func(t *testing.T, base string) {
 		assertRefused(t, send(t, "GET", base+"/orders/5", foreign), 401, "wrong_audience")
 	})
-	p.checkFronts("public path and preflight", func(t *testing.T, base string) { // MISS-G4
+	p.checkFronts("public path and preflight", func(t *testing.T, base string) {
 		assertPassed(t, send(t, "GET", base+"/orders/health", ""), "GET /orders/health", anonymous)
 		preflight := send(t, "OPTIONS", base+"/orders/5", "", "Origin", "https://app.example", "Access-Control-Request-Method", "DELETE")
 		assertPassed(t, preflight, "OPTIONS /orders/5", anonymous)
@@ -219,7 +219,7 @@ func (p *proxyGuide) checkOutage() {
 		p.t.Errorf("the gateway ended with the code %d", code)
 	}
 	if list := p.runScript("keyraft gateway list --output json"); strings.Contains(list, `"gw-`) {
-		p.t.Errorf("MISS-G7: the stopped gateway is still listed: %s", list)
+		p.t.Errorf("the stopped gateway is still listed: %s", list)
 	}
 	for _, port := range p.fronts {
 		if r := send(p.t, "GET", "http://"+p.addr(port)+"/orders/5", token); r.status < 500 || r.header.Get("X-Reached-Api") != "" {
@@ -233,7 +233,7 @@ func (p *proxyGuide) checkOutage() {
 	p.awaitProxy()
 }
 
-// check503 checks the response while the gateway cannot decide (MISS-G4).
+// check503 checks the response while the gateway cannot decide.
 func (p *proxyGuide) check503(token string) {
 	p.check("503 in an outage", func(t *testing.T) {
 		for _, port := range p.fronts {

@@ -41,7 +41,7 @@ func TestGuideShibbolethSP(t *testing.T) {
 		p := b.signIn(b.open("http://"+g.addr(8080)+"/wiki/admin/"), "alice")
 		secret := regexp.MustCompile(`<code>([A-Z2-7]{32})</code>`).FindStringSubmatch(p.body)
 		if secret == nil {
-			t.Fatalf("MISS-E1 a password alone leads to %s\n%s", p.url, p.body)
+			t.Fatalf("a password alone leads to %s\n%s", p.url, p.body)
 		}
 		p = b.submit(p, "code", testfactor.CodeAt(t, secret[1], time.Now()))
 		next := regexp.MustCompile(`href="([^"]+)">I have saved the codes<`).FindStringSubmatch(p.body)
@@ -99,7 +99,7 @@ func TestGuidePysaml2(t *testing.T) {
 	plain := g.startScript(startApp, 8080)
 	g.check("login with default settings", func(t *testing.T) {
 		b := newFormBrowser(t)
-		expectText(t, b.signIn(b.open("http://"+g.addr(8080)+"/wiki/"), "alice").body, "Hello alice") // MISS-E5: uid arrives
+		expectText(t, b.signIn(b.open("http://"+g.addr(8080)+"/wiki/"), "alice").body, "Hello alice") // uid arrives
 	})
 	plain.Terminate(10 * time.Second)
 
@@ -185,7 +185,7 @@ func (g *guide) checkSAML(c samlChecks) {
 		}
 	})
 	g.check("logout at Keyraft", func(t *testing.T) {
-		browsers := []*formBrowser{enter(t), enter(t), enter(t)} // MISS-E6: the middle session is neither the oldest nor the newest
+		browsers := []*formBrowser{enter(t), enter(t), enter(t)} // the middle session is neither the oldest nor the newest
 		b := browsers[1]
 		b.loadFrames(b.submit(b.open(g.node.URL+"/oauth2/logout"), "confirm", "yes"))
 		for _, other := range browsers {

@@ -48,7 +48,7 @@ func TestBrowser(t *testing.T) {
 }
 
 // TestBrowserBehindProxy tests an issuer with a path in Chromium, behind a proxy that removes the path and
-// behind a proxy that keeps the path (MISS-X1).
+// behind a proxy that keeps the path.
 func TestBrowserBehindProxy(t *testing.T) {
 	testsuite.Join(t, "browser")
 	requirePrograms(t, "node", chromium())

@@ -28,7 +28,7 @@ func (w *world) checkChain(n *node, v *state.View) {
 }
 
 // checkRejoin checks why a node gives up its data. No simulated fault damages data, so the only good reason
-// is a restore that the cluster did not commit (K11).
+// is a restore that the cluster did not commit.
 func (w *world) checkRejoin(n *node, reason error) {
 	if !w.model.isRestoring() {
 		w.fail("I4", "%s found that its data differs from the cluster's: %v", n.name, reason)
@@ -77,7 +77,7 @@ func (w *world) haveNodesAgreed() bool {
 	return true
 }
 
-// compareNodes compares the stores of all nodes (I4), and each node's memory with its store (S11). It returns
+// compareNodes compares the stores of all nodes (I4), and each node's memory with its store. It returns
 // false if a node has moved on in the meantime.
 func (w *world) compareNodes() bool {
 	var firstIndex uint64

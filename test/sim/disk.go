@@ -123,7 +123,7 @@ func (d *disk) Rename(from, to string) error {
 	return d.FS.Rename(from, to)
 }
 
-// RemoveAll fails for the folder of a whole store while keepsFolders is set (K9).
+// RemoveAll fails for the folder of a whole store while keepsFolders is set.
 func (d *disk) RemoveAll(name string) error {
 	var keeps bool
 	d.change(func() { keeps = d.keepsFolders })

@@ -59,19 +59,19 @@ const ms = time.Millisecond
 
 func (h *history) injectNothing() { h.pause(10*ms, 50*ms) }
 
-// resetConnections loses requests and answers that are on their way (N9, K14).
+// resetConnections loses requests and answers that are on their way.
 func (h *history) resetConnections() {
 	h.net.reset(h.victim().host, 10+h.dice.below(50))
 	h.pause(10*ms, 50*ms)
 }
 
-// slowNetwork delays every packet (N6).
+// slowNetwork delays every packet.
 func (h *history) slowNetwork() {
 	h.net.setLatency(h.dice.between(5*ms, 60*ms))
 	h.pause(20*ms, 80*ms)
 }
 
-// partition cuts off one or two nodes (N1, N2).
+// partition cuts off one or two nodes.
 func (h *history) partition() {
 	side := []*node{h.victim()}
 	if len(h.nodes) > 3 && h.dice.chance(50) {
@@ -81,7 +81,7 @@ func (h *history) partition() {
 	h.pause(20*ms, 300*ms)
 }
 
-// loseOneWay holds some directions of some links (N3).
+// loseOneWay holds some directions of some links.
 func (h *history) loseOneWay() {
 	for _, from := range h.nodes {
 		for _, to := range h.without(from) {
@@ -93,7 +93,7 @@ func (h *history) loseOneWay() {
 	h.pause(20*ms, 250*ms)
 }
 
-// cutAnswers cuts the answers to a gateway at a random byte (G3).
+// cutAnswers cuts the answers to a gateway at a random byte.
 func (h *history) cutAnswers() {
 	h.net.cutAnswers(pick(h.dice, h.edges).host, 1+h.dice.below(2))
 	if t := pickRecent(&h.model, h.dice, &h.model.tokens, 4); t != nil {
@@ -102,7 +102,7 @@ func (h *history) cutAnswers() {
 	h.pause(5*ms, 30*ms)
 }
 
-// transfer moves the leadership (K4, K15).
+// transfer moves the leadership.
 func (h *history) transfer() { h.transferTo(h.follower()) }
 
 func (h *history) transferTo(n *node) {
@@ -113,7 +113,7 @@ func (h *history) transferTo(n *node) {
 	}
 }
 
-// stallDisk blocks a node's writes for a while (D5).
+// stallDisk blocks a node's writes for a while.
 func (h *history) stallDisk() {
 	wait := h.dice.between(10*ms, 130*ms)
 	h.victim().stallDisk(wait)
@@ -128,7 +128,7 @@ func (n *node) stallDisk(wait time.Duration) {
 	})
 }
 
-// hangDisk blocks a node's writes for longer than the node tolerates (K17).
+// hangDisk blocks a node's writes for longer than the node tolerates.
 func (h *history) hangDisk() {
 	n := h.victim()
 	n.stallDisk(stallLimit + time.Second)
@@ -136,13 +136,13 @@ func (h *history) hangDisk() {
 	time.Sleep(stallLimit + time.Second)
 }
 
-// slowApply lets a state machine lag behind its log (K5).
+// slowApply lets a state machine lag behind its log.
 func (h *history) slowApply() {
 	h.victim().current().slowUntil.Store(time.Now().Add(time.Second).UnixNano())
 	h.pause(20*ms, 70*ms)
 }
 
-// takeSnapshot lets a node truncate its log (K8).
+// takeSnapshot lets a node truncate its log.
 func (h *history) takeSnapshot() {
 	h.snapshotAt(h.anyNode())
 	h.pause(5*ms, 30*ms)
@@ -182,7 +182,7 @@ func (h *history) rotateKey() {
 	h.pause(5*ms, 30*ms)
 }
 
-// restartGateway lets a gateway miss a revocation and start from its cache file (G6).
+// restartGateway lets a gateway miss a revocation and start from its cache file.
 func (h *history) restartGateway() {
 	e := pick(h.dice, h.edges)
 	e.shutDown()
@@ -198,7 +198,7 @@ func (h *history) restartGateway() {
 	}
 }
 
-// crashOne kills a node or cuts its power (P1, P2, D4).
+// crashOne kills a node or cuts its power.
 func (h *history) crashOne() {
 	n := h.victim()
 	n.current().crash("crash", h.dice.chance(50))
@@ -207,7 +207,7 @@ func (h *history) crashOne() {
 	h.sendRandom(n)
 }
 
-// crashAll cuts the power of all nodes within a few milliseconds (P3, D4).
+// crashAll cuts the power of all nodes within a few milliseconds.
 func (h *history) crashAll() {
 	for _, n := range h.nodes {
 		n.current().crash("power loss everywhere", true)
@@ -219,17 +219,17 @@ func (h *history) crashAll() {
 	}
 }
 
-// stopOne stops a node as SIGTERM does (P7).
+// stopOne stops a node as SIGTERM does.
 func (h *history) stopOne() {
 	p := h.victim().current()
 	p.stop()
 	h.await(p.node.name+" to stop", p.dead.Load)
 }
 
-// crashInWrite cuts a node's power just before a random disk operation (P4, K8, K20).
+// crashInWrite cuts a node's power just before a random disk operation.
 func (h *history) crashInWrite() { h.setTrap(true) }
 
-// failWrite lets a random disk operation fail (K18, K19, D3).
+// failWrite lets a random disk operation fail.
 func (h *history) failWrite() { h.setTrap(false) }
 
 func (h *history) setTrap(crash bool) {
@@ -247,7 +247,7 @@ func (h *history) setTrap(crash bool) {
 }
 
 // installSnapshot lets a follower fall so far behind that it needs a snapshot. The follower may lose power
-// during the installation (K7), or fail to delete its old store (K9). Its memory must follow the store (S11).
+// during the installation, or fail to delete its old store. Its memory must follow the store.
 func (h *history) installSnapshot() {
 	n := h.follower()
 	h.isolate(holdAll, n)
@@ -286,7 +286,7 @@ func (h *history) installSnapshot() {
 }
 
 // deposeLeader cuts off the leader with the non-voters, while a slow disk keeps the leader from noticing.
-// The other voters elect a leader and revoke a token. The old side must not call the token active (K2, K3).
+// The other voters elect a leader and revoke a token. The old side must not call the token active.
 func (h *history) deposeLeader() {
 	t := h.prepareToken(clientWithJWTs)
 	if t == nil {
@@ -319,7 +319,7 @@ func (h *history) awaitLeader(candidates []*node) (leader *node) {
 }
 
 // delayHeartbeat lets the others replace a leader whose lease is long. The messages of the new leader then
-// reach the old one on one connection after another, each together with a write (K1).
+// reach the old one on one connection after another, each together with a write.
 func (h *history) delayHeartbeat() {
 	old := h.patientNode()
 	h.transferTo(old)
@@ -344,7 +344,7 @@ func (h *history) delayHeartbeat() {
 	}
 }
 
-// isolateForLong cuts off a node and a gateway for longer than they may serve old data (I7, G7).
+// isolateForLong cuts off a node and a gateway for longer than they may serve old data (I7).
 func (h *history) isolateForLong() {
 	t := h.prepareToken(clientWithJWTs)
 	if t == nil {
@@ -366,8 +366,8 @@ func (h *history) isolateForLong() {
 	}
 }
 
-// restoreBackup takes a backup, revokes a token, uses a one-time value, and restores the backup (S6, S7).
-// Sometimes the leader crashes or is cut off during the restore (K11).
+// restoreBackup takes a backup, revokes a token, uses a one-time value, and restores the backup.
+// Sometimes the leader crashes or is cut off during the restore.
 func (h *history) restoreBackup() {
 	t := pickRecent(&h.model, h.dice, &h.model.tokens, 100) // the restore itself revokes tokens of the last second
 	backup := h.send(h.anyNode(), h.adminRequest("back up", "GET", "/cluster/snapshot", ""))
@@ -455,7 +455,7 @@ func (h *history) replaceNode() {
 }
 
 // stopForAnHour revokes a long-lived token and stops everything for more than an hour. The cluster then
-// deletes expired rows, but must keep the revocation (G11).
+// deletes expired rows, but must keep the revocation.
 func (h *history) stopForAnHour() {
 	t := h.prepareToken(clientWithLongJWTs)
 	if t == nil {

@@ -197,7 +197,7 @@ func (h *history) readClient(n *node, c *client) {
 	}
 }
 
-// shortenLifetime changes the client's setting. Its older tokens keep their long lifetime (G11).
+// shortenLifetime changes the client's setting. Its older tokens keep their long lifetime.
 func (h *history) shortenLifetime(n *node, c *client) {
 	h.send(n, h.adminRequest("shorten the tokens of "+c.id, "PATCH", "/clients/"+c.id, `{"access_token_lifetime":600}`))
 }

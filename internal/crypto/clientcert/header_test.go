@@ -64,7 +64,7 @@ func escapeLikeAWS(text string) string {
 	return strings.NewReplacer(" ", "%20", "\n", "%0A").Replace(text)
 }
 
-// TestHeadersOfProxies checks the format of each proxy (MISS-X3).
+// TestHeadersOfProxies checks the format of each proxy.
 func TestHeadersOfProxies(t *testing.T) {
 	ca := newCert(t, "ca", nil)
 	leaf := newCert(t, "client", ca)
@@ -98,7 +98,7 @@ func TestHeadersOfProxies(t *testing.T) {
 	}
 }
 
-// TestForgedHeaders checks that a client cannot add somebody else's certificate to the proxy's value (POP-11).
+// TestForgedHeaders checks that a client cannot add somebody else's certificate to the proxy's value.
 func TestForgedHeaders(t *testing.T) {
 	ca := newCert(t, "ca", nil)
 	victim := newCert(t, "victim", ca)

@@ -8,8 +8,7 @@ import (
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 )
 
-// TestBox checks that a sealed value opens only unmodified and with its own key and label (TOK-20, TOK-21,
-// TOK-22).
+// TestBox checks that a sealed value opens only unmodified and with its own key and label.
 func TestBox(t *testing.T) {
 	t.Parallel()
 	key, other := seal.GenerateKey(), seal.GenerateKey()

@@ -82,7 +82,7 @@ func TestKeyringOpensWhatAnyOfItsKeysSealed(t *testing.T) {
 	}
 }
 
-// TestWrongSealingKeyIsNamed checks that the error identifies the required sealing key (Y4).
+// TestWrongSealingKeyIsNamed checks that the error identifies the required sealing key.
 func TestWrongSealingKeyIsNamed(t *testing.T) {
 	t.Parallel()
 	a, b := mustKeyring(t, GenerateKey()), mustKeyring(t, GenerateKey())

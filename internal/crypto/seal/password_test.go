@@ -143,7 +143,7 @@ func TestPasswordsAreBounded(t *testing.T) {
 		t.Errorf("a third caller: error %v, want ErrBusy", err)
 	}
 	if _, err := p.Hash(t.Context(), "b", "x"); err != nil {
-		t.Errorf("MISS-P11: another tenant: %v", err)
+		t.Errorf("another tenant: %v", err)
 	}
 	cancel()
 	if err := <-waiting; !errors.Is(err, context.Canceled) {

@@ -132,8 +132,8 @@ func TestAPauseOfTheProcessIsNoQueueTime(t *testing.T) {
 	})
 }
 
-// TestO8AFloodDelaysOnlyItsOwnShare sends single requests behind the flood of one client.
-func TestO8AFloodDelaysOnlyItsOwnShare(t *testing.T) {
+// TestAFloodDelaysOnlyItsOwnShare sends single requests behind the flood of one client.
+func TestAFloodDelaysOnlyItsOwnShare(t *testing.T) {
 	faketime.RunInProcess(t, func(t *testing.T) {
 		n := startTestNode(t, 0)
 		n.overload()
@@ -177,9 +177,9 @@ func TestStopStartsEveryRequest(t *testing.T) {
 	})
 }
 
-// TestO1TenTimesTheCapacity simulates a node that starts 8 requests in each round of 4 ms. One client sends ten
+// TestTenTimesTheCapacity simulates a node that starts 8 requests in each round of 4 ms. One client sends ten
 // times as many for five seconds, and then few.
-func TestO1TenTimesTheCapacity(t *testing.T) {
+func TestTenTimesTheCapacity(t *testing.T) {
 	t.Parallel()
 	const capacity, round, floodRounds = 8, 4 * time.Millisecond, 1250
 	c := New(Config{})
@@ -243,8 +243,8 @@ func TestBatchesFollowTheirCost(t *testing.T) {
 	}
 }
 
-// TestO6RefusalsLeaveASlowNodeItsCPU gives refusals the cost that they have on a tenth of a core.
-func TestO6RefusalsLeaveASlowNodeItsCPU(t *testing.T) {
+// TestRefusalsLeaveASlowNodeItsCPU gives refusals the cost that they have on a tenth of a core.
+func TestRefusalsLeaveASlowNodeItsCPU(t *testing.T) {
 	t.Parallel()
 	var budget refusalBudget
 	var total, refusing, round time.Duration

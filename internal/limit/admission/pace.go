@@ -15,7 +15,7 @@ const (
 )
 
 // refusalBudget is the time that the queues may still spend on refusals. It counts measured time and not
-// requests, so it also fits a node that gets only a fraction of a core (O6).
+// requests, so it also fits a node that gets only a fraction of a core.
 type refusalBudget struct{ left time.Duration }
 
 func (b *refusalBudget) earn(passed time.Duration) {

@@ -10,9 +10,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/faketime"
 )
 
-// TestO4AFloodDelaysOnlyItsOwnCaller fills the queue from one address. Another caller of the same tenant still
+// TestAFloodDelaysOnlyItsOwnCaller fills the queue from one address. Another caller of the same tenant still
 // gets a place, and is served second.
-func TestO4AFloodDelaysOnlyItsOwnCaller(t *testing.T) {
+func TestAFloodDelaysOnlyItsOwnCaller(t *testing.T) {
 	t.Parallel()
 	b := newTestQueue(t, 1, 4)
 	b.mustAcquire("a")
@@ -42,8 +42,8 @@ func TestO4AFloodDelaysOnlyItsOwnCaller(t *testing.T) {
 	}
 }
 
-// TestO4ASlowQueueIsCut checks that only a queue that is both slow and long refuses its last waiters.
-func TestO4ASlowQueueIsCut(t *testing.T) {
+// TestASlowQueueIsCut checks that only a queue that is both slow and long refuses its last waiters.
+func TestASlowQueueIsCut(t *testing.T) {
 	faketime.RunInProcess(t, func(t *testing.T) {
 		b := newTestQueue(t, 1, 10)
 		b.queue.LimitWait(time.Second, 2)

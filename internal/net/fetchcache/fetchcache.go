@@ -4,7 +4,7 @@
 // server again. It never keeps an error or an invalid document. Concurrent callers share one fetch.
 //
 // Rate limits keep a stranger from flooding another server through this one. Tenants share neither entries
-// nor limits, and documents that are already in use have their own limits (REG-22). All state is local to one
+// nor limits, and documents that are already in use have their own limits. All state is local to one
 // node. A Cache is safe for concurrent use.
 package fetchcache
 
@@ -44,7 +44,7 @@ const (
 	maxWait    = 3 * time.Second
 )
 
-// The errors of Get. They say nothing about the response, so that a caller cannot probe servers (SSR-06).
+// The errors of Get. They say nothing about the response, so that a caller cannot probe servers.
 var (
 	// ErrUnavailable means that a later attempt may succeed: the server is down, slow or overloaded.
 	ErrUnavailable = errors.New("the document's server does not answer")

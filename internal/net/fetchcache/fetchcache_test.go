@@ -159,7 +159,7 @@ func TestErrorsAreNotCached(t *testing.T) {
 	o.expect(t, r, ErrUnavailable, 10)
 }
 
-// TestStrangersAreLimited checks the rate limits, and that they spare other tenants and known documents (REG-22).
+// TestStrangersAreLimited checks the rate limits, and that they spare other tenants and known documents.
 func TestStrangersAreLimited(t *testing.T) {
 	for name, tt := range map[string]struct {
 		url, address string // formats
@@ -247,7 +247,7 @@ func TestSlowDocumentsShareAFetchAndDelayNoOtherTenant(t *testing.T) {
 	})
 }
 
-// TestADocumentThatNeverEnds checks that the deadline also covers a body that has begun (SSR-05).
+// TestADocumentThatNeverEnds checks that the deadline also covers a body that has begun.
 func TestADocumentThatNeverEnds(t *testing.T) {
 	site := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = w.Write([]byte(`{"client_id":`))

@@ -65,7 +65,7 @@ func (p *Pool) noteLoop() {
 	}
 }
 
-// rejoinLoop periodically contacts expected members that are missing from the pool (K30).
+// rejoinLoop periodically contacts expected members that are missing from the pool.
 func (p *Pool) rejoinLoop() {
 	if p.cfg.Rejoin == nil {
 		return

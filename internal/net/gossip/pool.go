@@ -1,7 +1,7 @@
 // Package gossip provides member discovery and announces new event log heads. It is the only package that
 // imports memberlist (SWIM).
 //
-// Gossip is only a hint (R16), because anyone with the pool's key can forge it. A gossiped head is a reason
+// Gossip is only a hint, because anyone with the pool's key can forge it. A gossiped head is a reason
 // to query a node over an authenticated connection. A gossiped member is an address to try. Nothing else may
 // depend on gossip.
 //
@@ -108,7 +108,7 @@ type intervals struct {
 }
 
 // GatewayName returns a unique gossip member name for a gateway process: its ID plus 64 random bits. Two
-// gateways with the same ID therefore do not conflict (K28).
+// gateways with the same ID therefore do not conflict.
 func GatewayName(id string) string {
 	var b [8]byte
 	_, _ = rand.Read(b[:]) // never fails (crypto/rand)

@@ -215,7 +215,7 @@ func TestWhatIsNotFurtherIsNotTold(t *testing.T) {
 	}
 }
 
-// TestForgedHead checks that real heads are still reported after a holder of the key announces 2^63 (G8).
+// TestForgedHead checks that real heads are still reported after a holder of the key announces 2^63.
 func TestForgedHead(t *testing.T) {
 	t.Parallel()
 	a, b, liar := start(t, "n1", nil), start(t, "n2", nil), start(t, "n3", nil)
@@ -243,7 +243,7 @@ func TestAnnouncementsMerge(t *testing.T) {
 }
 
 // TestPoolsStayApart checks that pools with different cluster labels or different keys never merge, whichever
-// side connects (G10).
+// side connects.
 func TestPoolsStayApart(t *testing.T) {
 	t.Parallel()
 	a := start(t, "n1", nil)
@@ -267,7 +267,7 @@ func TestPoolsStayApart(t *testing.T) {
 	}
 }
 
-// TestReusedName checks that a name conflict logs a warning with both addresses (K28).
+// TestReusedName checks that a name conflict logs a warning with both addresses.
 func TestReusedName(t *testing.T) {
 	t.Parallel()
 	a, b := start(t, "n1", nil), start(t, "n1", nil)
@@ -297,7 +297,7 @@ func TestGatewaysOfOneIDBothLive(t *testing.T) {
 }
 
 // TestOversizedRecord checks that an oversized member record is rejected. memberlist would panic above 512
-// bytes (K28).
+// bytes.
 func TestOversizedRecord(t *testing.T) {
 	t.Parallel()
 	_, err := gossip.Start(gossip.Config{
@@ -327,7 +327,7 @@ func TestOversizedRecord(t *testing.T) {
 	}
 }
 
-// TestKeyRotation tests a gossip key rotation without faults (Y6).
+// TestKeyRotation tests a gossip key rotation without faults.
 func TestKeyRotation(t *testing.T) {
 	t.Parallel()
 	a, b := start(t, "n1", nil), start(t, "n2", nil)
@@ -370,7 +370,7 @@ func TestKeyRotation(t *testing.T) {
 	}
 }
 
-// TestIslandsMerge checks that separated groups of members rejoin each other (K30).
+// TestIslandsMerge checks that separated groups of members rejoin each other.
 func TestIslandsMerge(t *testing.T) {
 	t.Parallel()
 	var bridge atomic.Pointer[string]

@@ -27,7 +27,7 @@ func (l *failingListener) Accept() (net.Conn, error) {
 	return nil, err
 }
 
-// TestAcceptWaitsForResources checks which errors end Accept (MISS-R21).
+// TestAcceptWaitsForResources checks which errors end Accept.
 func TestAcceptWaitsForResources(t *testing.T) {
 	t.Parallel()
 	inner, err := net.Listen("tcp", "127.0.0.1:0")

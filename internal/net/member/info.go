@@ -1,5 +1,5 @@
 // Package member defines the value types that describe cluster members, including the Info record sent by
-// gossip. Info is untrusted (R16).
+// gossip. Info is untrusted.
 package member
 
 import (

@@ -6,7 +6,7 @@ import (
 )
 
 // isAllowed reports whether an address is public or allowed by the operator. An IPv6 address cannot bypass
-// the check by embedding an IPv4 address (SSR-02).
+// the check by embedding an IPv4 address.
 func (c *Client) isAllowed(address netip.Addr) bool {
 	if address.Zone() != "" {
 		return false

@@ -13,7 +13,7 @@ import (
 )
 
 // TestCalls checks that calls pass any method, header, body and status, and have the same restrictions as
-// fetches (SSR-01 to SSR-05).
+// fetches.
 func TestCalls(t *testing.T) {
 	t.Parallel()
 	mux := http.NewServeMux()
@@ -55,7 +55,7 @@ func TestCalls(t *testing.T) {
 		t.Errorf("four calls came by %d connections; want one for the two that may be repeated, and one each for the others", len(connections))
 	}
 	if answer, err := c.Call(t.Context(), Request{Method: http.MethodGet, URL: s.URL + "/redirect", Limit: 1000}); err != nil || answer.Status != http.StatusTemporaryRedirect {
-		t.Errorf("SSR-04: a redirect: %+v %v", answer, err)
+		t.Errorf("a redirect: %+v %v", answer, err)
 	}
 	short, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
@@ -69,10 +69,10 @@ func TestCalls(t *testing.T) {
 		}
 	}
 	if _, err := c.Call(t.Context(), Request{Method: http.MethodPut, URL: s.URL + "/echo", Body: []byte(strings.Repeat("x", 11)), Limit: 10}); !errors.Is(err, ErrTooLarge) {
-		t.Errorf("SSR-05: a long answer: %v", err)
+		t.Errorf("a long answer: %v", err)
 	}
 	if _, err := c.Call(t.Context(), Request{Method: http.MethodGet, URL: "https://169.254.169.254/latest", Limit: 10}); !errors.Is(err, ErrAddress) {
-		t.Errorf("SSR-01: %v", err)
+		t.Errorf("%v", err)
 	}
 	closed := New(Config{RootCAs: pool})
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.URL+"/echo", nil)
@@ -80,7 +80,7 @@ func TestCalls(t *testing.T) {
 		t.Fatal(err)
 	}
 	if resp, err := closed.pooled.RoundTrip(req); !errors.Is(err, ErrAddress) { // bypasses the URL check
-		t.Errorf("SSR-03: a kept connection to a private address was made: %v", err)
+		t.Errorf("a kept connection to a private address was made: %v", err)
 		_ = resp.Body.Close()
 	}
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // responseError is an ErrResponse that also holds the response's status, media type and compression. Its
-// message omits them, because anybody who may register a client could otherwise probe other servers (SSR-06).
+// message omits them, because anybody who may register a client could otherwise probe other servers.
 // The Explain function shows them.
 type responseError struct {
 	status     int

@@ -1,11 +1,11 @@
 // Package outbound sends requests to external servers with protection against SSRF. Every URL supplied by an
 // administrator must go through it. It checks each address after DNS resolution, just before connecting,
-// which defeats DNS rebinding (SSR-01 to SSR-03).
+// which defeats DNS rebinding.
 //
 // Only public addresses and the networks in outbound_allow are reachable. Link-local addresses, used by cloud
-// metadata services, never are. The client uses no proxy from the environment, follows no redirects (SSR-04)
-// and accepts no compression. Each fetch has a deadline and a size limit (SSR-05). Errors never include
-// response content (SSR-06).
+// metadata services, never are. The client uses no proxy from the environment, follows no redirects
+// and accepts no compression. Each fetch has a deadline and a size limit. Errors never include
+// response content.
 //
 // Client is safe for concurrent use. Sizes are in bytes.
 package outbound

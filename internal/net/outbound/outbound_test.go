@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// TestAddresses checks that internal IP addresses are blocked in every representation (SSR-01, SSR-02).
+// TestAddresses checks that internal IP addresses are blocked in every representation.
 func TestAddresses(t *testing.T) {
 	t.Parallel()
 	closed := New(Config{})
@@ -81,7 +81,7 @@ func TestURLs(t *testing.T) {
 	}
 }
 
-// TestFetches checks the fetch restrictions against a real TLS server (SSR-03 to SSR-06).
+// TestFetches checks the fetch restrictions against a real TLS server.
 func TestFetches(t *testing.T) {
 	t.Parallel()
 	var inside atomic.Int64
@@ -152,19 +152,19 @@ func TestFetches(t *testing.T) {
 		}
 	}
 	if err := c.PostForm(t.Context(), "https://169.254.169.254/", nil); !errors.Is(err, ErrAddress) {
-		t.Errorf("SSR-01: a form was sent to an address of a cloud's own: %v", err)
+		t.Errorf("a form was sent to an address of a cloud's own: %v", err)
 	}
 	if inside.Load() != 0 {
-		t.Error("SSR-04: a redirect was followed")
+		t.Error("a redirect was followed")
 	}
 	if _, err := New(Config{Loopback: true}).Get(t.Context(), s.URL+"/good", 1000); !errors.Is(err, ErrUnreachable) {
-		t.Errorf("SSR-05: a certificate of nobody was taken: %v", err)
+		t.Errorf("a certificate of nobody was taken: %v", err)
 	}
-	// The resolved address is checked when connecting (SSR-03).
+	// The resolved address is checked when connecting.
 	closed := New(Config{RootCAs: pool})
 	resp, err := closed.http.Get(s.URL + "/good") // bypasses the URL check
 	if !errors.Is(err, ErrAddress) {
-		t.Errorf("SSR-03: a connection to a private address was allowed: %v", err)
+		t.Errorf("a connection to a private address was allowed: %v", err)
 		_ = resp.Body.Close()
 	}
 }

@@ -138,7 +138,7 @@ func (c *Connector) findClient(ctx context.Context, id string) (*representation,
 }
 
 // Update changes the client fields that Keyraft manages. It returns a secret only if it is new, although
-// Keycloak's API always includes the secret (MISS-P18).
+// Keycloak's API always includes the secret.
 func (c *Connector) Update(ctx context.Context, want keymanagers.Client) (keymanagers.Client, error) {
 	made, before, err := c.updateClient(ctx, want)
 	if made.Secret == before {

@@ -141,7 +141,7 @@ const unfinished = "keyraft.unfinished"
 const undoTime = 10 * time.Second
 
 // PutScope creates or updates a client scope for users with one of the roles, or for all users if roles is
-// empty. A restricted scope is never open to all users, even briefly (MISS-P16). A new scope enters tokens
+// empty. A restricted scope is never open to all users, even briefly. A new scope enters tokens
 // only after its roles are bound, and updates add roles before removing any.
 func (c *Connector) PutScope(ctx context.Context, name, description string, roles []string) error {
 	all, err := c.fetchScopes(ctx)

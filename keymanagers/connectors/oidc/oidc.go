@@ -197,7 +197,7 @@ func (c *Connector) call(ctx context.Context, call keymanagers.Call, of keymanag
 }
 
 // mergeManagement returns a copy of old with the registration access token and client URI from a response
-// (RFC 7592). It ignores a URI whose origin differs from the registration endpoint's (SSR-07).
+// (RFC 7592). It ignores a URI whose origin differs from the registration endpoint's.
 func (c *Connector) mergeManagement(answer Metadata, old map[string]string) map[string]string {
 	out := maps.Clone(old)
 	if out == nil {

@@ -158,7 +158,7 @@ func (s *Seconds) UnmarshalJSON(text []byte) error {
 	if err != nil || n < 0 || math.IsNaN(n) {
 		n = 0
 	}
-	*s = Seconds(min(n, 366*86400)) // at most a year, so that nothing is cached forever (SSR-07)
+	*s = Seconds(min(n, 366*86400)) // at most a year, so that nothing is cached forever
 	return nil
 }
 

@@ -67,8 +67,7 @@ func load(t *testing.T, programs ...Program) *Host {
 	return h
 }
 
-// TestNaughtyPlugins checks that a misbehaving plug-in is killed and that the caller gets a descriptive error
-// (SSR-08).
+// TestNaughtyPlugins checks that a misbehaving plug-in is killed and that the caller gets a descriptive error.
 func TestNaughtyPlugins(t *testing.T) {
 	t.Setenv("KEYRAFT_TEST_SECRET", "of the node")
 	own, err := os.Executable()
@@ -98,7 +97,7 @@ func TestNaughtyPlugins(t *testing.T) {
 	ofNeighbour := func() {
 		t.Helper()
 		if got, err := neighbour.Read(t.Context(), keymanagers.Client{ID: "x", Name: "is well"}); err != nil || got.Name != "is well" {
-			t.Errorf("MISS-P11: at another tenant: %+v %v", got, err)
+			t.Errorf("at another tenant: %+v %v", got, err)
 		}
 	}
 	ofNeighbour()

@@ -68,7 +68,7 @@ func (c *Connector) ListScopes(ctx context.Context) ([]string, error) {
 const undoTime = 10 * time.Second
 
 // PutScope creates or updates a scope and grants it to exactly the given roles. It looks up the roles first,
-// and removes a new scope if granting fails (MISS-P16).
+// and removes a new scope if granting fails.
 func (c *Connector) PutScope(ctx context.Context, name, description string, roles []string) error {
 	c.binding.Lock()
 	defer c.binding.Unlock()

@@ -24,7 +24,7 @@ import (
 // the revoked token has expired. As a margin, nodes store it for at least twice as long.
 const RevocationRetention = 60
 
-// Limits per response. They protect a gateway's memory from a hostile or broken node (GW-05). Nodes split
+// Limits per response. They protect a gateway's memory from a hostile or broken node. Nodes split
 // larger deltas and set Truncated.
 const (
 	MaxItems      = 65536     // events in one delta

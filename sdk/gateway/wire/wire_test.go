@@ -51,7 +51,7 @@ func TestNext(t *testing.T) {
 	}
 }
 
-// TestCutDeltaIsRefused checks that a delta truncated at any byte is rejected (G3).
+// TestCutDeltaIsRefused checks that a delta truncated at any byte is rejected.
 func TestCutDeltaIsRefused(t *testing.T) {
 	t.Parallel()
 	p, j := sampleDelta().AppendProto(nil), sampleDelta().AppendJSON(nil)
@@ -67,7 +67,7 @@ func TestCutDeltaIsRefused(t *testing.T) {
 	}
 }
 
-// TestHostileJSON checks that malicious JSON deltas are rejected (GW-05).
+// TestHostileJSON checks that malicious JSON deltas are rejected.
 func TestHostileJSON(t *testing.T) {
 	t.Parallel()
 	item := `{"seq":1,"kind":"token","target":"x"}`
@@ -128,7 +128,7 @@ func TestUnknownMembersArePassedOver(t *testing.T) {
 	}
 }
 
-// TestHostileProto checks that malicious protobuf deltas are rejected (GW-05).
+// TestHostileProto checks that malicious protobuf deltas are rejected.
 func TestHostileProto(t *testing.T) {
 	t.Parallel()
 	varint := func(b []byte, field protowire.Number, v uint64) []byte {

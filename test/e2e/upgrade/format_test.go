@@ -99,9 +99,9 @@ func (f format) findMisfits() (found []string) {
 	return found
 }
 
-// TestU1AdditionsHaveANewLevel fails if a command kind, a field or a table was added after a release without
+// TestAdditionsHaveANewLevel fails if a command kind, a field or a table was added after a release without
 // a higher feature level. The check in cluster.Node.Propose would let it through to the release's nodes.
-func TestU1AdditionsHaveANewLevel(t *testing.T) {
+func TestAdditionsHaveANewLevel(t *testing.T) {
 	t.Parallel()
 	for _, release := range listRecorded(t) {
 		for _, misfit := range readManifest(t, release).Format.findMisfits() {

@@ -77,9 +77,9 @@ func (r *recording) checkAuthenticator(s *site) {
 	s.redeem(b, web, b.SubmitTo(r.t, s.signIn(b, web, "bob"), "/factor", "code", testfactor.CodeAt(r.t, r.Authenticator, s.now())))
 }
 
-// TestI8DataFolderOfEveryRelease upgrades a recorded node. While an old member is left, this build must do all
-// that the release could do, and must store nothing that the release does not know (U1, U5).
-func TestI8DataFolderOfEveryRelease(t *testing.T) {
+// TestDataFolderOfEveryRelease upgrades a recorded node. While an old member is left, this build must do all
+// that the release could do, and must store nothing that the release does not know.
+func TestDataFolderOfEveryRelease(t *testing.T) {
 	forEachRelease(t, func(t *testing.T, r *recording) {
 		s := r.start(map[string]string{"data-dir": filepath.Join(r.dir, dataFolder)})
 		s.checkSameCluster(&r.Contents[0])
@@ -97,8 +97,8 @@ func TestI8DataFolderOfEveryRelease(t *testing.T) {
 	})
 }
 
-// TestI8BackupOfEveryRelease restores a recorded backup into a new cluster.
-func TestI8BackupOfEveryRelease(t *testing.T) {
+// TestBackupOfEveryRelease restores a recorded backup into a new cluster.
+func TestBackupOfEveryRelease(t *testing.T) {
 	forEachRelease(t, func(t *testing.T, r *recording) {
 		backup, err := os.ReadFile(filepath.Join(r.dir, backupFile))
 		require.NoError(t, err)
@@ -114,9 +114,9 @@ func TestI8BackupOfEveryRelease(t *testing.T) {
 	})
 }
 
-// TestI8LogOfEveryRelease replays a recorded log, from its snapshot and from its first entry. This build must
+// TestLogOfEveryRelease replays a recorded log, from its snapshot and from its first entry. This build must
 // get the same bytes as the release. Otherwise old and new nodes would diverge during an upgrade (I4).
-func TestI8LogOfEveryRelease(t *testing.T) {
+func TestLogOfEveryRelease(t *testing.T) {
 	forEachRelease(t, func(t *testing.T, r *recording) {
 		dir := filepath.Join(r.dir, dataFolder)
 		for _, lost := range []string{"state", "snapshots"} {

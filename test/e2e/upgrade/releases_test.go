@@ -127,7 +127,7 @@ func needGit(t *testing.T, dir string) {
 	}
 }
 
-func TestI8EveryTagHasItsData(t *testing.T) {
+func TestEveryTagHasItsData(t *testing.T) {
 	t.Parallel()
 	needGit(t, repository)
 	require.NoError(t, checkRecorded(repository, listRecorded(t)))

@@ -28,8 +28,8 @@ type rollingUpgrade struct {
 	contents       []contents
 }
 
-// TestU1RollingUpgrade follows docs/operate/upgrade.md with the real binary of the last release, under load.
-func TestU1RollingUpgrade(t *testing.T) {
+// TestRollingUpgrade follows docs/operate/upgrade.md with the real binary of the last release, under load.
+func TestRollingUpgrade(t *testing.T) {
 	testsuite.Join(t, "upgrade")
 	newBin := testsuite.Keyraft(t)
 	release, err := findLastRelease(repository, listRecorded(t))
@@ -187,7 +187,7 @@ func (u *rollingUpgrade) expectReason(what, message string) {
 }
 
 // checkDowngrades starts the old release in the upgraded cluster. It must refuse and do no harm, so that this
-// build works afterwards (U2, U3).
+// build works afterwards.
 func (u *rollingUpgrade) checkDowngrades() {
 	if u.oldLevel == command.Level { // nothing stands in the way
 		u.spare.start(u.oldBin)

@@ -1,5 +1,4 @@
-// What others may try with the portal, in a real browser and under its own policy (WEB-01 to
-// WEB-04, WEB-13, ADM-01): names that are markup, in every field that takes them; another
+// What others may try with the portal, in a real browser and under its own policy: names that are markup, in every field that takes them; another
 // site that has the user's browser; a session that was put there; rights that somebody
 // hasn't got. The routes are those of the server's own document, so a new one is tried too.
 
@@ -107,7 +106,7 @@ async function harmless(window, where) {
   }
 }
 
-test('WEB-03 markup in every name field runs nowhere, breaks no page, and meets no complaint of the policy', async (t) => {
+test('markup in every name field runs nowhere, breaks no page, and meets no complaint of the policy', async (t) => {
   const at = `${address}/t/${tenant}`
   for (const thing of things) await make(thing)
   await admin('PATCH', `/tenants/${tenant}`, { display_name: evil })
@@ -153,7 +152,7 @@ async function foreign(t) {
 
 const signedIn = (window, at = '') => window.evaluate(async (at) => (await fetch(`${at}/portal/session`, { headers: { 'X-Keyraft-Portal': '1' } })).json(), at)
 
-test('WEB-01 another site, or another port of this one, changes nothing and reads nothing', async (t) => {
+test('another site, or another port of this one, changes nothing and reads nothing', async (t) => {
   const window = await byToken(t, address)
   const lists = async () => JSON.stringify(await Promise.all(['clients', 'users', 'roles', 'scopes', 'tenants', 'keys'].map((list) => admin('GET', `/${list}?limit=1000&search=${fresh}`).catch(() => admin('GET', `/${list}`)))))
   const then = await lists()
@@ -184,7 +183,7 @@ test('WEB-01 another site, or another port of this one, changes nothing and read
   assert.equal((await signedIn(window)).signed_in, true) // nor was it signed out
 })
 
-test('WEB-02 nobody shows the portal in a frame', async (t) => {
+test('nobody shows the portal in a frame', async (t) => {
   const window = await byToken(t, address)
   for (const origin of await foreign(t)) {
     const page = await window.context().newPage()
@@ -200,7 +199,7 @@ test('WEB-02 nobody shows the portal in a frame', async (t) => {
   }
 })
 
-test('WEB-04 a session that somebody put into the browser ends with the login, and learns nothing of it', async (t) => {
+test('a session that somebody put into the browser ends with the login, and learns nothing of it', async (t) => {
   const [evil, victim] = [await newUser(), await newUser()]
   const theirs = await byAccount(t, address, evil)
   const planted = (await theirs.context().cookies()).filter((c) => c.name.includes('keyraft-portal'))
@@ -216,7 +215,7 @@ test('WEB-04 a session that somebody put into the browser ends with the login, a
   assert.equal((await signedIn(theirs)).name, evil.username)
   const values = new Set(planted.map((c) => c.value))
   assert.deepEqual((await window.context().cookies()).filter((c) => values.has(c.value)), [])
-  assert.deepEqual(await window.evaluate(() => Object.keys(localStorage).filter((k) => !/language|color-scheme/.test(k))), []) // WEB-13
+  assert.deepEqual(await window.evaluate(() => Object.keys(localStorage).filter((k) => !/language|color-scheme/.test(k))), [])
 })
 
 // tried asks each operation with the session of a window, below a tenant's path, and gives
@@ -244,7 +243,7 @@ test('a developer’s session is refused by every call of administrators, and se
   assert.deepEqual(await tried(window, '', { id, key: 'x', secret: 'x' }, operations.filter((o) => o.path.startsWith('/devportal/') && o.path.includes('{id}'))), [])
 })
 
-test('ADM-01 an administrator’s session is good at no other tenant, and for nothing of the cluster', async (t) => {
+test('an administrator’s session is good at no other tenant, and for nothing of the cluster', async (t) => {
   await admin('POST', '/roles', { name: 'admin' }).catch(() => {}) // another suite's, perhaps
   const boss = await newUser({ roles: ['admin'] })
   const window = await byAccount(t, address, boss, refusals)

@@ -1,5 +1,4 @@
-// The portal and the account pages stay below the issuer's URL, which may have a path
-// (MISS-X1). visit() fails a test if a script, style or image cannot be loaded.
+// The portal and the account pages stay below the issuer's URL, which may have a path. visit() fails a test if a script, style or image cannot be loaded.
 
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'

@@ -59,7 +59,7 @@ async function signInByRedirect(window, user) {
   await heading(window, 'Signed in')
 }
 
-test('MISS-C1 login by redirect, userinfo, refresh, revocation and logout', async (t) => {
+test('login by redirect, userinfo, refresh, revocation and logout', async (t) => {
   const app = await startApp(t)
   const window = await visit(t, { allowed: /status of 400/ })
   await window.goto(app.url)
@@ -80,7 +80,7 @@ test('MISS-C1 login by redirect, userinfo, refresh, revocation and logout', asyn
   await heading(window, 'Sign in')
 })
 
-test('MISS-C1 a page reads the DPoP nonce and gets a bound token', async (t) => {
+test('a page reads the DPoP nonce and gets a bound token', async (t) => {
   const app = await startApp(t)
   const window = await visit(t, { allowed: /status of 400/ }) // use_dpop_nonce
   await window.goto(app.url)
@@ -90,7 +90,7 @@ test('MISS-C1 a page reads the DPoP nonce and gets a bound token', async (t) => 
   assert.equal((await window.evaluate(() => users.getUser())).token_type, 'DPoP')
 })
 
-test('MISS-C1 another origin reads the metadata, and tokens only once the client allows that origin', async (t) => {
+test('another origin reads the metadata, and tokens only once the client allows that origin', async (t) => {
   const app = await startApp(t)
   const other = await serveApp(t, app.id)
   const window = await visit(t, { allowed: /CORS policy|ERR_FAILED|status of 400/ })
@@ -103,7 +103,7 @@ test('MISS-C1 another origin reads the metadata, and tokens only once the client
   assert.equal(await redeem(), 400)
 })
 
-test('MISS-C2 login and logout in a popup', async (t) => {
+test('login and logout in a popup', async (t) => {
   const app = await startApp(t)
   const user = await newUser()
   const window = await visit(t)

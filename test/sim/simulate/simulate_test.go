@@ -24,7 +24,7 @@ func checkSyntax(t *testing.T, o overlay) {
 }
 
 // TestMutantsStillApply fails when a change of the product moves the place of a mutant, such as those for K1,
-// K2, K7, K9, G11 and S11. Adapt the mutant, and run `make mutants`.
+// Adapt the mutant, and run `make mutants`.
 func TestMutantsStillApply(t *testing.T) {
 	o := overlay{}
 	root := "../../.."

@@ -121,7 +121,7 @@ func (b *Browser) followRedirects(t testing.TB, method, path string, form url.Va
 			t.Fatal(err)
 		}
 		if p.Status != http.StatusSeeOther {
-			t.Fatalf("%s %s is redirected with status %d, which may resend the form (AUT-18)", method, path, p.Status)
+			t.Fatalf("%s %s is redirected with status %d, which may resend the form", method, path, p.Status)
 		}
 		if next.Host != issuer.Host {
 			p.ExternalURL = next
@@ -169,7 +169,7 @@ func (b *Browser) roundTrip(t testing.TB, method, path string, form url.Values, 
 	defer func() { _ = resp.Body.Close() }() // only read
 	for _, c := range resp.Cookies() {
 		if !c.HttpOnly || c.SameSite != http.SameSiteLaxMode || c.Path != cmp.Or(b.BasePath, "/") || c.Domain != "" {
-			t.Errorf("the cookie %s is not HttpOnly, SameSite=Lax and host-only (WEB-04)", c.Name)
+			t.Errorf("the cookie %s is not HttpOnly, SameSite=Lax and host-only", c.Name)
 		}
 		if c.Value == "" {
 			delete(b.Cookies, c.Name)

@@ -24,7 +24,7 @@ func (n *Node) Backup(t testing.TB) []byte {
 	return out.Bytes()
 }
 
-// Restore replaces the node's state with a backup, using fsm.RewriteBackup like a real restore (R15).
+// Restore replaces the node's state with a backup, using fsm.RewriteBackup like a real restore.
 func (n *Node) Restore(t testing.TB, backup []byte) {
 	t.Helper()
 	n.mu.Lock()

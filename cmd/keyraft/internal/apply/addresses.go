@@ -6,7 +6,7 @@ import (
 )
 
 // A file may leave members out, and a tenant's administrator may then set them. The checks in this file keep an
-// update from lending the pipeline's secrets or permissions to such members (docs/internals/threats.md, ADM-22).
+// update from lending the pipeline's secrets or permissions to such members (docs/internals/threats.md).
 
 // keyManagerAddresses lists the members of a key manager that may receive its secrets, besides those of its
 // connection. The server has the same list in keymanagers/destination.go.

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A plug-in may read an address from any text, so each text of its connection counts as one (ADM-22).
+// A plug-in may read an address from any text, so each text of its connection counts as one.
 func TestPluginSecretGoesOnlyToNamedTexts(t *testing.T) {
 	t.Parallel()
 	const fields = `[{"name":"host","kind":"text"},{"name":"region","kind":"text","default":["eu"]},

@@ -122,7 +122,7 @@ func zitadelLogin(t *testing.T, party rp.RelyingParty, u user) {
 	if err != nil || info.Name != "Ada Lovelace" || !bool(info.EmailVerified) {
 		t.Errorf("userinfo %+v, %v", info, err)
 	}
-	current := cmp.Or(next.RefreshToken, tokens.RefreshToken) // a client with private_key_jwt keeps its token (MISS-O2)
+	current := cmp.Or(next.RefreshToken, tokens.RefreshToken) // a client with private_key_jwt keeps its token
 	if err := rp.RevokeToken(ctx, party, current, "refresh_token"); err != nil {
 		t.Error(err)
 	}
