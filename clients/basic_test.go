@@ -5,6 +5,9 @@ import (
 	"net/url"
 	"testing"
 	"unicode/utf8"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func basicHeader(text string) string {
@@ -49,9 +52,7 @@ func TestParseBasic(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			got, ok := ParseBasic([]byte(tt.header))
-			if ok == tt.refused {
-				t.Fatalf("taken: %v", ok)
-			}
+			require.NotEqual(t, tt.refused, ok, "taken")
 			if ok && (got.ID != tt.id || got.Secret != tt.secret) {
 				t.Errorf("got %q and %q", got.ID, got.Secret)
 			}
@@ -65,9 +66,9 @@ func FuzzParseBasic(f *testing.F) {
 	f.Add("bAsIc =", "", "")
 	f.Fuzz(func(t *testing.T, header, wantID, wantSecret string) {
 		if got, ok := ParseBasic([]byte(header)); ok {
-			if got.ID == "" || !utf8.ValidString(got.ID) || !utf8.ValidString(got.Secret) {
-				t.Errorf("%q gave %q and %q", header, got.ID, got.Secret)
-			}
+			assert.NotEmpty(t, got.ID, "%q %q", header, got.Secret)
+			assert.True(t, utf8.ValidString(got.ID), "%q", got.ID)
+			assert.True(t, utf8.ValidString(got.Secret), "%q", got.Secret)
 		}
 		// Credentials encoded according to the RFC survive a round trip.
 		made := basicHeader(url.QueryEscape(wantID) + ":" + url.QueryEscape(wantSecret))

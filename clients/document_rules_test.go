@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
@@ -20,9 +22,8 @@ var urlIDs = map[string]bool{
 func TestURLsAsClientIDs(t *testing.T) {
 	t.Parallel()
 	for id, valid := range urlIDs {
-		if err := checkURLID(id); (err == nil) != valid {
-			t.Errorf("%.60s: %v", id, err)
-		}
+		err := checkURLID(id)
+		assert.Equal(t, valid, err == nil, "%.60s: %v", id, err)
 	}
 }
 
@@ -48,9 +49,7 @@ func TestHostsOfThePolicy(t *testing.T) {
 		"a.example": true, "A.example:8443": true, "b.example": true, "b.example:443": true, "x.y.c.example:1": true, "[::1]": true, "[::1]:8443": true,
 		"x.a.example": false, "xa.example": false, "a.example.evil.example": false, "b.example:8443": false, "c.example": false, "xc.example": false, "evil.example/.c.example": false,
 	} {
-		if got := tenant.AllowsDocument("https://" + host + "/c"); got != want {
-			t.Errorf("%s: %v", host, got)
-		}
+		assert.Equal(t, want, tenant.AllowsDocument("https://"+host+"/c"), host)
 	}
 }
 

@@ -2,9 +2,11 @@ package clients
 
 import (
 	"bytes"
-	"errors"
 	"reflect"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/docs"
 )
@@ -31,8 +33,8 @@ func TestFieldTags(t *testing.T) {
 		r := &Registration{ClientID: "app", GrantTypes: []string{}}
 		reflect.ValueOf(r).Elem().Field(i).SetString("\x00")
 		_, err := r.toClient("default", nil, nil)
-		if invalid := new(FieldError); !errors.As(err, &invalid) || invalid.Field != f.name {
-			t.Errorf("%s: rule %q did not reject an invalid value: %v", f.name, f.rule, err)
-		}
+		invalid := new(FieldError)
+		require.ErrorAs(t, err, &invalid, "%s: %q", f.name, f.rule)
+		assert.Equal(t, f.name, invalid.Field, "%s: %q", f.name, f.rule)
 	}
 }

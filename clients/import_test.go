@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
@@ -24,21 +27,15 @@ func TestImport(t *testing.T) {
 		"text": {Text: wso2Secret}, "digest": {SHA256: wso2Digest}, "capitals": {SHA256: strings.ToUpper(wso2Digest)},
 	} {
 		made, err := k.registry.ImportClient(t.Context(), k.view(), "default", &clients.Registration{ClientID: id}, has)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if made.Secret() != has.Text {
-			t.Errorf("%s: the answer holds another secret", id)
-		}
+		require.NoError(t, err)
+		assert.Equal(t, has.Text, made.Secret(), "%s: the answer holds another secret", id)
 		for secret, want := range map[string]bool{wso2Secret: true, wso2Digest: false, wso2Secret + "x": false, "": false} {
 			c, _ := k.view().Client("default", id)
-			if ok, err := k.registry.VerifySecret(k.view(), c, secret); err != nil || ok != want {
-				t.Errorf("%s takes %q: %v, %v", id, secret, ok, err)
-			}
+			ok, err := k.registry.VerifySecret(k.view(), c, secret)
+			require.NoError(t, err, "%s takes %q", id, secret)
+			assert.Equal(t, want, ok, "%s takes %q", id, secret)
 		}
-		if strings.Contains(has.String(), wso2Secret) {
-			t.Error("a secret prints itself")
-		}
+		assert.NotContains(t, has.String(), wso2Secret, "a secret prints itself")
 	}
 	for name, bad := range map[string]struct {
 		reg   clients.Registration
@@ -55,9 +52,8 @@ func TestImport(t *testing.T) {
 	} {
 		_, err := k.registry.ImportClient(t.Context(), k.view(), "default", &bad.reg, bad.has)
 		var field *clients.FieldError
-		if !errors.As(err, &field) || field.Field != bad.field {
-			t.Errorf("%s: %v, want %s named", name, err, bad.field)
-		}
+		require.ErrorAs(t, err, &field, name)
+		assert.Equal(t, bad.field, field.Field, name)
 	}
 }
 

@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 const encJWKS = `{"keys":[{"kty":"EC","crv":"P-256","use":"enc","kid":"e1","x":"f83OJ3D2xF1Bg8vub9tLe1gHMzV76e8Tus9uPHvRVEU","y":"x_FEzRu9m36HLN_tue659LNpXW6pCyStikYjKIWI5a0"}]}`
@@ -64,9 +67,7 @@ func TestOpenIDRegistrationRules(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			var r Registration
-			if err := json.Unmarshal([]byte(`{`+tt.json+`,"client_id":"a"}`), &r); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, json.Unmarshal([]byte(`{`+tt.json+`,"client_id":"a"}`), &r))
 			_, err := r.toClient("default", nil, served)
 			var field *FieldError
 			if errors.As(err, &field) != (tt.field != "") || field != nil && field.Field != tt.field {
@@ -88,25 +89,18 @@ func TestWhatIsTakenIsShown(t *testing.T) {
 		`{"client_id":"e","redirect_uris":["https://a.example/cb"],"grant_types":["implicit"],"response_types":["id_token"],"tls_client_auth_subject_dn":""}`: `"warnings":["the grant type implicit`,
 	} {
 		var r Registration
-		if err := json.Unmarshal([]byte(in), &r); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, json.Unmarshal([]byte(in), &r))
 		c, err := r.toClient("default", nil, served)
-		if err != nil {
-			t.Fatalf("%s: %v", in, err)
-		}
+		require.NoError(t, err, in)
 		first := FromClient(c)
 		out, err := json.Marshal(first)
-		if err != nil || !strings.Contains(string(out), want) {
-			t.Errorf("%s is missing in %s (%v)", want, out, err)
-		}
+		require.NoError(t, err)
+		assert.Contains(t, string(out), want)
 		again, err := first.toClient("default", c, served)
-		if err != nil {
-			t.Fatalf("what was shown is refused: %v", err)
-		}
-		if second, err := json.Marshal(FromClient(again)); err != nil || string(second) != string(out) {
-			t.Errorf("then %s (%v)", second, err)
-		}
+		require.NoError(t, err, "what was shown is refused")
+		second, err := json.Marshal(FromClient(again))
+		require.NoError(t, err, "%s", second)
+		assert.Equal(t, string(out), string(second))
 	}
 }
 
@@ -138,9 +132,7 @@ func TestDistinguishedNames(t *testing.T) {
 		}
 	}
 	for _, s := range []string{"", "a", "CN=", "CN=a,", "=a", "CN=#0401", `CN=a\`, `CN=a\2`, `CN="a"`, "CN=a;O=b", "X=a", "01.2=a", "CN=a\x00", "CN=\xff"} {
-		if validDN(s) {
-			t.Errorf("%q is taken", s)
-		}
+		assert.False(t, validDN(s), "%q is taken", s)
 	}
 }
 

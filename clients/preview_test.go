@@ -9,6 +9,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -21,9 +26,8 @@ func TestPreviewTellsAllThatIsWrong(t *testing.T) {
 	k := newRegistryEnv(t)
 	view := k.view
 	for _, id := range []string{"web", "made"} { // "made" stands for an ID that is not generated yet
-		if _, err := k.registry.Create(t.Context(), view(), "default", &clients.Registration{ClientID: id}); err != nil {
-			t.Fatal(err)
-		}
+		_, err := k.registry.Create(t.Context(), view(), "default", &clients.Registration{ClientID: id})
+		require.NoError(t, err)
 	}
 	old, _ := view().Client("default", "web")
 	service := []string{"client_credentials"}
@@ -46,18 +50,10 @@ func TestPreviewTellsAllThatIsWrong(t *testing.T) {
 	} {
 		before := view().Index()
 		got, err := k.registry.PreviewRegistration(view(), "default", tt.old, &tt.reg, clients.Secret{})
-		if err != nil {
-			t.Fatalf("%s: %v", tt.name, err)
-		}
-		if problems := fieldNames(got.Problems); !slices.Equal(problems, tt.problems) {
-			t.Errorf("%s: problems %q, want %q", tt.name, problems, tt.problems)
-		}
-		if warnings := fieldNames(got.Warnings); !slices.Equal(warnings, tt.warnings) {
-			t.Errorf("%s: warnings %q, want %q", tt.name, warnings, tt.warnings)
-		}
-		if view().Index() != before {
-			t.Errorf("%s: the state has changed", tt.name)
-		}
+		require.NoError(t, err, tt.name)
+		assert.Empty(t, cmp.Diff(tt.problems, fieldNames(got.Problems), cmpopts.EquateEmpty()), tt.name)
+		assert.Empty(t, cmp.Diff(tt.warnings, fieldNames(got.Warnings), cmpopts.EquateEmpty()), tt.name)
+		assert.Equal(t, before, view().Index(), "%s: the state has changed", tt.name)
 	}
 }
 
@@ -90,17 +86,13 @@ func TestPreviewAgrees(t *testing.T) {
 			in[name] = json.RawMessage(choices[name][random.IntN(len(choices[name]))])
 		}
 		reg, err := clients.RegistrationOf(in)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		has, old := secrets[random.IntN(len(secrets))], (*state.Client)(nil)
 		if all := k.view().ListClients("default", "", 1000); len(all) > 0 && random.IntN(2) == 0 {
 			old, has = all[random.IntN(len(all))], clients.Secret{}
 		}
 		p, err := k.registry.PreviewRegistration(k.view(), "default", old, reg, has)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if old != nil {
 			_, err = k.registry.Update(t.Context(), k.view(), "default", old.GetId(), reg, 0)
 		} else {

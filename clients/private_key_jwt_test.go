@@ -11,6 +11,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -23,13 +24,9 @@ func TestAssertionsOfKeysWithoutAlg(t *testing.T) {
 	t.Parallel()
 	k := newRegistryEnv(t)
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	set, err := json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: key.Public(), KeyID: "k1", Use: "sig"}}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	algs := []jose.SignatureAlgorithm{jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512}
 	for _, registered := range append([]jose.SignatureAlgorithm{""}, algs...) {
 		id := fmt.Sprintf("app-%sx", registered)
@@ -40,15 +37,11 @@ func TestAssertionsOfKeysWithoutAlg(t *testing.T) {
 		}
 		for _, alg := range algs {
 			signer, err := jose.NewSigner(jose.SigningKey{Algorithm: alg, Key: key}, (&jose.SignerOptions{}).WithHeader("kid", "k1"))
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			text, err := jwt.Signed(signer).Claims(map[string]any{
 				"iss": id, "sub": id, "aud": testnode.Issuer, "jti": string(alg), "iat": k.now().Unix(), "exp": k.now().Add(time.Minute).Unix(),
 			}).Serialize()
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			err = k.authenticate(clients.Request{Assertion: text, AssertionType: oauth.ClientAssertionJWT})
 			if (err == nil) != (alg == want) || err != nil && !errors.Is(err, oauth.InvalidClient) {
 				t.Errorf("registered %q, signed with %s: %v", registered, alg, err)

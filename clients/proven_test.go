@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -19,10 +22,9 @@ func TestNamingAClientProvesNothing(t *testing.T) {
 	})
 	secret := k.create(t, post).Secret()
 	k.create(t, clients.Registration{ClientID: "app", AuthMethod: "none", GrantTypes: []string{}})
-	if k.acceptsSecret(t, k.view(), "orders", "wrong") || k.acceptsSecret(t, k.view(), "orders", "") || !k.acceptsSecret(t, k.view(), "app", "") {
-		t.Fatal("the wrong clients are accepted")
-	}
-	if !k.acceptsSecret(t, k.view(), "orders", secret) || fmt.Sprint(proven) != "[orders true]" {
-		t.Errorf("proven: %v", proven)
-	}
+	require.False(t, k.acceptsSecret(t, k.view(), "orders", "wrong"), "the wrong clients are accepted")
+	require.False(t, k.acceptsSecret(t, k.view(), "orders", ""), "the wrong clients are accepted")
+	require.True(t, k.acceptsSecret(t, k.view(), "app", ""), "the wrong clients are accepted")
+	assert.True(t, k.acceptsSecret(t, k.view(), "orders", secret), "proven: %v", proven)
+	assert.Equal(t, "[orders true]", fmt.Sprint(proven), "proven")
 }

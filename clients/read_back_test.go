@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/clients"
 )
 
@@ -14,10 +16,8 @@ func TestCommittedWriteSucceedsOnAStaleNode(t *testing.T) {
 	k := newRegistryEnv(t)
 	k.Unproven.Store(true)
 	made := k.create(t, clients.Registration{ClientID: "app"})
-	if _, err := k.registry.RotateSecret(t.Context(), k.view(), "default", made.ClientID, 0, 0); err != nil {
-		t.Errorf("rotate the secret: %v", err)
-	}
-	if _, err := k.registry.NewInitialToken(t.Context(), k.view(), "default", time.Hour, 1); err != nil {
-		t.Errorf("create an initial access token: %v", err)
-	}
+	_, err := k.registry.RotateSecret(t.Context(), k.view(), "default", made.ClientID, 0, 0)
+	assert.NoError(t, err, "rotate the secret")
+	_, err = k.registry.NewInitialToken(t.Context(), k.view(), "default", time.Hour, 1)
+	assert.NoError(t, err, "create an initial access token")
 }

@@ -1,31 +1,28 @@
 package clients
 
 import (
-	"errors"
 	"net/url"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestARedirectURIMatchesByteForByte(t *testing.T) {
 	t.Parallel()
 	const registered = "https://app.example/cb"
-	if !RedirectMatches([]string{"https://other.example", registered}, registered) {
-		t.Error("the registered URI itself is refused")
-	}
+	assert.True(t, RedirectMatches([]string{"https://other.example", registered}, registered), "the registered URI itself is refused")
 	for _, asked := range []string{
 		"", registered + "/../x", registered + "?x", registered + "#f", "https://app.example/CB", registered + "/", "//app.example/cb",
 		"https://app.example:443/cb", "https://app.example/%63b", "https://app.example./cb", "https://APP.example/cb", "HTTPS://app.example/cb",
 		"https://app.example@evil.example/cb", `https://evil.example\@app.example/cb`, "https://app.example%00.evil", "https:app.example",
 		"https://app.example/\tcb", "https://app.example/cb\n", "javascript:alert(1)", "data:text/html,x", "vbscript:x", "http://app.example/cb",
 	} {
-		if RedirectMatches([]string{registered}, asked) {
-			t.Errorf("%q passes for %q", asked, registered)
-		}
+		assert.False(t, RedirectMatches([]string{registered}, asked), "%q passes for %q", asked, registered)
 	}
-	if RedirectMatches([]string{""}, "") || RedirectMatches(nil, "") {
-		t.Error("nothing matches something")
-	}
+	assert.False(t, RedirectMatches([]string{""}, ""), "nothing matches something")
+	assert.False(t, RedirectMatches(nil, ""), "nothing matches something")
 }
 
 // TestTheLoopbackPortIsFree checks that a loopback redirect URI matches with any port (RFC 8252
@@ -73,9 +70,8 @@ func TestTheLoopbackPortIsFree(t *testing.T) {
 		{"http://127.0.0.1/cb", "http://127.0.0.1:51004/cb#f", false},
 		{"http://192.0.2.1/cb", "http://192.0.2.1:51004/cb", false},
 	} {
-		if got := RedirectMatches([]string{tt.registered}, tt.asked); got != tt.want {
-			t.Errorf("registered %q, asked %q: %t", tt.registered, tt.asked, got)
-		}
+		got := RedirectMatches([]string{tt.registered}, tt.asked)
+		assert.Equal(t, tt.want, got, "registered %q, asked %q", tt.registered, tt.asked)
 	}
 }
 
@@ -86,9 +82,7 @@ func TestRedirectURIsAtRegistration(t *testing.T) {
 		"https://app.example", "https://app.example:8443/cb?x=1", "https://xn--bcher-kva.example/cb", "https://[2001:db8::1]/cb",
 		"http://127.0.0.1/cb", "http://127.0.0.1:8080/cb", "http://[::1]/cb", "http://localhost:3000/cb", "com.example.app:/cb", "com.example.app://cb/x",
 	} {
-		if err := checkRedirectTarget("redirect_uris", s); err != nil {
-			t.Errorf("%q is refused: %v", s, err)
-		}
+		assert.NoError(t, checkRedirectTarget("redirect_uris", s), "%q is refused", s)
 	}
 	for _, s := range []string{
 		"", "/cb", "app.example/cb", "//app.example/cb", "https:app.example", "https:///cb", "https://", "https://app.example/cb#", "https://app.example/cb#f",
@@ -100,9 +94,7 @@ func TestRedirectURIsAtRegistration(t *testing.T) {
 		"myapp:/cb", "HTTPS://app.example/cb", "Com.Example.App:/cb", "https://[fe80::1%25eth0]/cb", "https://" + strings.Repeat("a", maxURI),
 	} {
 		var field *FieldError
-		if err := checkRedirectTarget("redirect_uris", s); !errors.As(err, &field) {
-			t.Errorf("%q is taken", s)
-		}
+		assert.ErrorAs(t, checkRedirectTarget("redirect_uris", s), &field, "%q is taken", s)
 	}
 }
 
@@ -118,16 +110,16 @@ func FuzzRedirectMatches(f *testing.F) {
 			return
 		}
 		a, err := url.Parse(registered)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		b, err := url.Parse(asked)
-		if err != nil {
-			t.Fatalf("%q passes for %q: %v", asked, registered, err)
-		}
-		if !isLoopbackHost(b.Hostname()) || a.Hostname() != b.Hostname() || b.Scheme != "http" || a.Scheme != "http" || b.User != nil ||
-			a.EscapedPath() != b.EscapedPath() || a.RawQuery != b.RawQuery || b.Fragment != "" {
-			t.Errorf("%q passes for %q", asked, registered)
-		}
+		require.NoError(t, err, "%q passes for %q", asked, registered)
+		assert.True(t, isLoopbackHost(b.Hostname()), "%q passes for %q", asked, registered)
+		assert.Equal(t, b.Hostname(), a.Hostname())
+		assert.Equal(t, "http", b.Scheme)
+		assert.Equal(t, "http", a.Scheme)
+		assert.Nil(t, b.User)
+		assert.Equal(t, b.EscapedPath(), a.EscapedPath())
+		assert.Equal(t, b.RawQuery, a.RawQuery)
+		assert.Empty(t, b.Fragment)
 	})
 }

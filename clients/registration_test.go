@@ -3,9 +3,11 @@ package clients
 import (
 	"encoding/json"
 	"errors"
-	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/internal/oauth"
 )
@@ -84,9 +86,7 @@ func TestRegistrationRules(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			var r Registration
-			if err := json.Unmarshal([]byte(tt.json), &r); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, json.Unmarshal([]byte(tt.json), &r))
 			_, err := r.toClient("default", nil, served)
 			var field *FieldError
 			if errors.As(err, &field) != (tt.field != "") || field != nil && field.Field != tt.field {
@@ -101,21 +101,14 @@ func TestRegistrationRules(t *testing.T) {
 func TestLifetimesAreAnsweredAsNumbers(t *testing.T) {
 	t.Parallel()
 	var r Registration
-	if err := json.Unmarshal([]byte(`{"client_id":"a","access_token_lifetime":"10m","user_access_token_lifetime":"90","refresh_token_lifetime":86400}`), &r); err != nil {
-		t.Fatal(err)
-	}
+	err := json.Unmarshal([]byte(`{"client_id":"a","access_token_lifetime":"10m","user_access_token_lifetime":"90","refresh_token_lifetime":86400}`), &r)
+	require.NoError(t, err)
 	c, err := r.toClient("default", nil, served)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	out, err := json.Marshal(FromClient(c))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, want := range []string{`"access_token_lifetime":600,`, `"user_access_token_lifetime":90,`, `"refresh_token_lifetime":86400,`} {
-		if !strings.Contains(string(out), want) {
-			t.Errorf("%s is missing in %s", want, out)
-		}
+		assert.Contains(t, string(out), want)
 	}
 }
 
@@ -130,9 +123,7 @@ func TestRegistrationDefaults(t *testing.T) {
 		{"an empty list stays empty", `{"client_id":"a","grant_types":[]}`, "client_secret_basic", ""},
 	} {
 		var r Registration
-		if err := json.Unmarshal([]byte(tt.json), &r); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, json.Unmarshal([]byte(tt.json), &r))
 		c, err := r.toClient("default", nil, served)
 		if err != nil || c.GetAuthMethod() != tt.method || strings.Join(c.GetGrantTypes(), " ") != tt.grants {
 			t.Errorf("%s: %v, %q, %q", tt.name, err, c.GetAuthMethod(), c.GetGrantTypes())
@@ -154,18 +145,13 @@ func FuzzRegistration(f *testing.F) {
 		c, err := r.toClient("default", nil, served)
 		if err != nil {
 			var field *FieldError
-			if !errors.As(err, &field) {
-				t.Fatalf("error %v names no member", err)
-			}
+			require.ErrorAs(t, err, &field)
 			return
 		}
 		back := FromClient(c).Registration
 		again, err := back.toClient("default", nil, served)
-		if err != nil {
-			t.Fatalf("what was stored is refused: %v", err)
-		}
-		if got := FromClient(again).Registration; !reflect.DeepEqual(got, back) {
-			t.Errorf("not stable: %+v, then %+v", back, got)
-		}
+		require.NoError(t, err, "what was stored is refused")
+		got := FromClient(again).Registration
+		assert.Equal(t, back, got, "not stable")
 	})
 }

@@ -12,6 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -49,9 +52,7 @@ func newRegistryEnv(t testing.TB) *registryEnv {
 		Propose: w.Propose, View: w.View, Keys: keys, Now: w.now, Grants: []oauth.GrantType{oauth.GrantClientCredentials}, Issuer: signing.Issuer,
 		OutboundURL: func(string) error { return nil },
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	auth, err := clients.NewAuthenticator(clients.AuthenticatorConfig{
 		Propose: w.Propose, View: w.View, Keys: keys, Now: w.now, Issuer: signing.Issuer, TokenPath: "/oauth2/token",
 		ClientCAs: cas.Load,
@@ -62,18 +63,14 @@ func newRegistryEnv(t testing.TB) *registryEnv {
 			return nil, errors.New("nobody answers")
 		}},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return &registryEnv{w, registry, auth, cas, keysAt}
 }
 
 func (k *registryEnv) create(t testing.TB, r clients.Registration) *clients.Registered {
 	t.Helper()
 	c, err := k.registry.Create(context.Background(), k.view(), "default", &r)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return c
 }
 
@@ -95,27 +92,22 @@ func TestTwoSecretsAreLive(t *testing.T) {
 	first := k.create(t, post).Secret()
 	rotate := func(keep time.Duration) string {
 		r, err := k.registry.RotateSecret(context.Background(), k.view(), "default", "orders", keep, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return r.Secret()
 	}
 	second := rotate(clients.UntilNext)
-	if !k.acceptsSecret(t, k.view(), "orders", first) || !k.acceptsSecret(t, k.view(), "orders", second) {
-		t.Error("one of two live secrets is refused")
-	}
+	assert.True(t, k.acceptsSecret(t, k.view(), "orders", first), "one of two live secrets is refused")
+	assert.True(t, k.acceptsSecret(t, k.view(), "orders", second), "one of two live secrets is refused")
 	third := rotate(time.Minute)
-	if k.acceptsSecret(t, k.view(), "orders", first) || !k.acceptsSecret(t, k.view(), "orders", second) || !k.acceptsSecret(t, k.view(), "orders", third) {
-		t.Error("after two rotations the last two secrets are good, the first is not")
-	}
+	assert.False(t, k.acceptsSecret(t, k.view(), "orders", first), "after two rotations the last two secrets are good, the first is not")
+	assert.True(t, k.acceptsSecret(t, k.view(), "orders", second), "after two rotations the last two secrets are good, the first is not")
+	assert.True(t, k.acceptsSecret(t, k.view(), "orders", third), "after two rotations the last two secrets are good, the first is not")
 	k.advanceClock(61 * time.Second)
-	if k.acceptsSecret(t, k.view(), "orders", second) || !k.acceptsSecret(t, k.view(), "orders", third) {
-		t.Error("a secret with an end outlived it, or took the other one along")
-	}
+	assert.False(t, k.acceptsSecret(t, k.view(), "orders", second), "a secret with an end outlived it, or took the other one along")
+	assert.True(t, k.acceptsSecret(t, k.view(), "orders", third), "a secret with an end outlived it, or took the other one along")
 	fourth := rotate(0)
-	if k.acceptsSecret(t, k.view(), "orders", third) || !k.acceptsSecret(t, k.view(), "orders", fourth) {
-		t.Error("a secret that was to end at once is still taken")
-	}
+	assert.False(t, k.acceptsSecret(t, k.view(), "orders", third), "a secret that was to end at once is still taken")
+	assert.True(t, k.acceptsSecret(t, k.view(), "orders", fourth), "a secret that was to end at once is still taken")
 	third = fourth
 	for _, wrong := range []string{"", third[:len(third)-1], third + "A", strings.Repeat("a", 5000)} {
 		if k.acceptsSecret(t, k.view(), "orders", wrong) {
@@ -134,28 +126,24 @@ func TestSecretUnderAnIdempotencyKey(t *testing.T) {
 		return k.registry.Create(ctx, k.view(), "default", &clients.Registration{})
 	}
 	one, err := under(1, 1)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	again, err := under(1, 1)
-	if err != nil || again.ClientID != one.ClientID || again.Secret() != one.Secret() || one.Secret() == "" {
-		t.Fatalf("a retry made another client or secret: %v", err)
-	}
+	require.NoError(t, err, "a retry made another client or secret")
+	require.Equal(t, one.ClientID, again.ClientID, "a retry made another client or secret")
+	require.Equal(t, one.Secret(), again.Secret(), "a retry made another client or secret")
+	require.NotEmpty(t, one.Secret(), "a retry made another client or secret")
 	other, err := under(2, 1)
-	if err != nil || other.ClientID == one.ClientID || other.Secret() == one.Secret() {
-		t.Errorf("another key made the same client or secret: %v", err)
-	}
-	if _, err := under(1, 2); !errors.Is(err, command.KeyReused) {
-		t.Errorf("the key with another body: %v, want KeyReused", err)
-	}
+	require.NoError(t, err, "another key made the same client or secret")
+	assert.NotEqual(t, one.ClientID, other.ClientID, "another key made the same client or secret")
+	assert.NotEqual(t, one.Secret(), other.Secret(), "another key made the same client or secret")
+	_, err = under(1, 2)
+	assert.ErrorIs(t, err, command.KeyReused, "the key with another body")
 	for range 2 { // drops the first secret
-		if _, err := k.registry.RotateSecret(context.Background(), k.view(), "default", one.ClientID, clients.UntilNext, 0); err != nil {
-			t.Fatal(err)
-		}
+		_, err := k.registry.RotateSecret(context.Background(), k.view(), "default", one.ClientID, clients.UntilNext, 0)
+		require.NoError(t, err)
 	}
-	if _, err := under(1, 1); !errors.Is(err, command.Stale) {
-		t.Errorf("a retry after the secret was rotated away: %v, want Stale", err)
-	}
+	_, err = under(1, 1)
+	assert.ErrorIs(t, err, command.Stale, "a retry after the secret was rotated away")
 }
 
 func TestSecretsHide(t *testing.T) {
@@ -163,13 +151,9 @@ func TestSecretsHide(t *testing.T) {
 	k := newRegistryEnv(t)
 	r := k.create(t, post)
 	plain, err := json.Marshal(r)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, text := range []string{fmt.Sprint(r), fmt.Sprint(*r), string(plain), fmt.Sprint(clients.Request{ID: "a", Secret: r.Secret()})} {
-		if strings.Contains(text, r.Secret()) {
-			t.Errorf("the secret stands in %s", text)
-		}
+		assert.NotContains(t, text, r.Secret())
 	}
 	shown, err := r.MarshalWithSecret()
 	if err != nil || !strings.Contains(string(shown), `"client_secret":"`+r.Secret()+`"`) || !strings.Contains(string(shown), `"client_id":"orders"`) {
@@ -185,45 +169,39 @@ func TestUpdate(t *testing.T) {
 	next := made.Registration
 	next.Scope = "read write"
 	got, err := k.registry.Update(ctx, k.view(), "default", "orders", &next, made.Generation)
-	if err != nil || got.Scope != "read write" || got.Secret() != "" || got.Generation <= made.Generation {
-		t.Fatalf("%+v, %v", got, err)
-	}
-	if !k.acceptsSecret(t, k.view(), "orders", made.Secret()) {
-		t.Error("an update lost the secret")
-	}
-	if _, err := k.registry.Update(ctx, k.view(), "default", "orders", &next, made.Generation); !errors.Is(err, command.Stale) {
-		t.Errorf("an old generation: %v, want Stale", err)
-	}
-	if _, err := k.registry.Update(ctx, k.view(), "default", "nobody", &next, 0); !errors.Is(err, command.NotFound) {
-		t.Errorf("an unknown client: %v, want NotFound", err)
-	}
+	require.NoError(t, err)
+	require.Equal(t, "read write", got.Scope)
+	require.Empty(t, got.Secret())
+	require.Greater(t, got.Generation, made.Generation)
+	assert.True(t, k.acceptsSecret(t, k.view(), "orders", made.Secret()), "an update lost the secret")
+	_, err = k.registry.Update(ctx, k.view(), "default", "orders", &next, made.Generation)
+	assert.ErrorIs(t, err, command.Stale, "an old generation")
+	_, err = k.registry.Update(ctx, k.view(), "default", "nobody", &next, 0)
+	assert.ErrorIs(t, err, command.NotFound, "an unknown client")
 	var field *clients.FieldError
 	renamed := next
 	renamed.ClientID = "other"
-	if _, err := k.registry.Update(ctx, k.view(), "default", "orders", &renamed, 0); !errors.As(err, &field) || field.Field != "client_id" {
-		t.Errorf("another id: %v", err)
-	}
-	if _, err := k.registry.Create(ctx, k.view(), "default", &post); !errors.Is(err, command.Exists) {
-		t.Errorf("the same id again: %v, want Exists", err)
-	}
+	_, err = k.registry.Update(ctx, k.view(), "default", "orders", &renamed, 0)
+	require.ErrorAs(t, err, &field, "another id")
+	assert.Equal(t, "client_id", field.Field, "another id")
+	_, err = k.registry.Create(ctx, k.view(), "default", &post)
+	assert.ErrorIs(t, err, command.Exists, "the same id again")
 	public := next
 	public.AuthMethod, public.GrantTypes = "none", []string{}
-	if _, err := k.registry.Update(ctx, k.view(), "default", "orders", &public, 0); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := k.registry.RotateSecret(ctx, k.view(), "default", "orders", clients.UntilNext, 0); !errors.As(err, &field) {
-		t.Errorf("a secret for a public client: %v", err)
-	}
+	_, err = k.registry.Update(ctx, k.view(), "default", "orders", &public, 0)
+	require.NoError(t, err)
+	_, err = k.registry.RotateSecret(ctx, k.view(), "default", "orders", clients.UntilNext, 0)
+	assert.ErrorAs(t, err, &field, "a secret for a public client")
 	back, err := k.registry.Update(ctx, k.view(), "default", "orders", &next, 0)
-	if err != nil || back.Secret() == "" || back.Secret() == made.Secret() || k.acceptsSecret(t, k.view(), "orders", made.Secret()) {
-		t.Errorf("confidential again: the old secret must be gone and a new one there, %v", err)
-	}
-	if seq, err := k.registry.Delete(ctx, "default", "orders", 0); err != nil || seq == 0 {
-		t.Errorf("delete: seq %d, %v", seq, err)
-	}
-	if _, err := k.registry.Delete(ctx, "default", "orders", 0); !errors.Is(err, command.NotFound) {
-		t.Errorf("delete again: %v, want NotFound", err)
-	}
+	require.NoError(t, err, "confidential again")
+	assert.NotEmpty(t, back.Secret(), "confidential again")
+	assert.NotEqual(t, made.Secret(), back.Secret(), "confidential again")
+	assert.False(t, k.acceptsSecret(t, k.view(), "orders", made.Secret()), "confidential again")
+	seq, err := k.registry.Delete(ctx, "default", "orders", 0)
+	require.NoError(t, err, "delete")
+	assert.NotZero(t, seq, "delete")
+	_, err = k.registry.Delete(ctx, "default", "orders", 0)
+	assert.ErrorIs(t, err, command.NotFound, "delete again")
 }
 
 // TestRefusalIsCheckedOnceMore checks that a failed authentication is retried on the latest state, to find
@@ -233,26 +211,18 @@ func TestRefusalIsCheckedOnceMore(t *testing.T) {
 	k := newRegistryEnv(t)
 	before := k.view()
 	secret := k.create(t, post).Secret()
-	if !k.acceptsSecret(t, before, "orders", secret) {
-		t.Error("a client that another node made is refused")
-	}
+	assert.True(t, k.acceptsSecret(t, before, "orders", secret), "a client that another node made is refused")
 	old := k.view()
 	rotated, err := k.registry.RotateSecret(context.Background(), old, "default", "orders", clients.UntilNext, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !k.acceptsSecret(t, old, "orders", rotated.Secret()) {
-		t.Error("a secret that another node made is refused")
-	}
+	require.NoError(t, err)
+	assert.True(t, k.acceptsSecret(t, old, "orders", rotated.Secret()), "a secret that another node made is refused")
 	k.reads.Store(0)
-	if k.acceptsSecret(t, k.view(), "orders", "wrong") || k.reads.Load() != 1 {
-		t.Errorf("%d looks at a fresh view, want 1", k.reads.Load())
-	}
+	assert.False(t, k.acceptsSecret(t, k.view(), "orders", "wrong"))
+	assert.EqualValues(t, 1, k.reads.Load())
 	k.reads.Store(0)
 	_, err = k.auth.Authenticate(context.Background(), k.view(), &clients.Request{Tenant: "default", ID: "orders", Secret: "wrong", Linearizable: true})
-	if !errors.Is(err, oauth.InvalidClient) || k.reads.Load() != 0 {
-		t.Errorf("%v with %d looks; a linearizable view needs none", err, k.reads.Load())
-	}
+	assert.ErrorIs(t, err, oauth.InvalidClient)
+	assert.Zero(t, k.reads.Load())
 }
 
 // TestCostIsTheSame checks that an unknown client causes as many allocations as a wrong secret.
@@ -265,9 +235,8 @@ func TestCostIsTheSame(t *testing.T) {
 		r := &clients.Request{Tenant: "default", ID: id, Secret: "wrong", Linearizable: true}
 		return testing.AllocsPerRun(200, func() { _, _ = k.auth.Authenticate(context.Background(), v, r) })
 	}
-	if known, unknown := cost("orders"), cost("nobody"); known != unknown {
-		t.Errorf("%v allocations for a known client, %v for an unknown one", known, unknown)
-	}
+	known, unknown := cost("orders"), cost("nobody")
+	assert.Equal(t, unknown, known, "%v allocations for a known client, %v for an unknown one", known, unknown)
 }
 
 func BenchmarkAuthenticate(b *testing.B) {

@@ -2,10 +2,10 @@ package clients_test
 
 import (
 	"context"
-	"errors"
 	"testing"
 
 	"github.com/go-jose/go-jose/v4"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/clients"
@@ -31,13 +31,8 @@ func TestAssertionIsReplayedDuringARestore(t *testing.T) {
 	unused, err := k.auth.Authenticate(context.Background(), k.view(), &other)
 	require.NoError(t, err)
 	k.Restore(t, backup)
-	if err := k.auth.ConsumeAssertion(context.Background(), &replay); !errors.Is(err, oauth.InvalidClient) {
-		t.Errorf("the replay ends with %v, want invalid_client", err) // the restore keeps the record of the first use
-	}
-	if err := k.auth.ConsumeAssertion(context.Background(), &unused); !errors.Is(err, command.EpochChanged) {
-		t.Errorf("the unused assertion ends with %v, want a request to check it again", err)
-	}
-	if err := k.auth.Reauthenticate(context.Background(), k.view(), &other, &unused); !errors.Is(err, oauth.InvalidClient) {
-		t.Errorf("the second check ends with %v, want invalid_client", err)
-	}
+	// the restore keeps the record of the first use
+	assert.ErrorIs(t, k.auth.ConsumeAssertion(context.Background(), &replay), oauth.InvalidClient)
+	assert.ErrorIs(t, k.auth.ConsumeAssertion(context.Background(), &unused), command.EpochChanged)
+	assert.ErrorIs(t, k.auth.Reauthenticate(context.Background(), k.view(), &other, &unused), oauth.InvalidClient)
 }

@@ -2,13 +2,14 @@ package clients_test
 
 import (
 	"context"
-	"errors"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -20,16 +21,12 @@ func (k *registryEnv) macAssertion(t testing.TB, alg jose.SignatureAlgorithm, id
 	t.Helper()
 	// go-jose requires a key as long as the hash. HS384 is used for the rejected cases.
 	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: alg, Key: []byte(secret)}, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	now := k.now()
 	text, err := jwt.Signed(signer).Claims(map[string]any{
 		"iss": id, "sub": id, "aud": testnode.Issuer, "jti": jti, "iat": now.Unix(), "exp": now.Add(time.Minute).Unix(),
 	}).Serialize()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return text
 }
 
@@ -49,13 +46,12 @@ func TestClientSecretJWT(t *testing.T) {
 	asserts := func(text string) clients.Request {
 		return clients.Request{Assertion: text, AssertionType: oauth.ClientAssertionJWT}
 	}
-	if err := k.authenticate(asserts(k.macAssertion(t, jose.HS256, "mac", made.Secret(), "1"))); err != nil {
-		t.Errorf("a good assertion is refused: %v", err)
-	}
+	err := k.authenticate(asserts(k.macAssertion(t, jose.HS256, "mac", made.Secret(), "1")))
+	assert.NoError(t, err, "a good assertion is refused")
 	stored, _ := k.view().Client("default", "mac")
-	if row := stored.GetSecrets()[0]; len(row.GetSealed()) == 0 || strings.Contains(string(row.GetSealed()), made.Secret()) {
-		t.Error("the secret is not kept sealed")
-	}
+	row := stored.GetSecrets()[0]
+	require.NotEmpty(t, row.GetSealed(), "the secret is not kept sealed")
+	assert.NotContains(t, string(row.GetSealed()), made.Secret(), "the secret is not kept sealed")
 	for name, r := range map[string]clients.Request{
 		"a replay":                       asserts(k.macAssertion(t, jose.HS256, "mac", made.Secret(), "1")),
 		"another secret":                 asserts(k.macAssertion(t, jose.HS256, "mac", strings.Repeat("x", 43), "2")),
@@ -66,9 +62,7 @@ func TestClientSecretJWT(t *testing.T) {
 		"an unknown client":              asserts(k.macAssertion(t, jose.HS256, "nobody", made.Secret(), "6")),
 		"the id and nothing else TOK-10": {ID: "mac"},
 	} {
-		if err := k.authenticate(r); !errors.Is(err, oauth.InvalidClient) {
-			t.Errorf("%s: %v", name, err)
-		}
+		assert.ErrorIs(t, k.authenticate(r), oauth.InvalidClient, name)
 	}
 }
 
@@ -79,34 +73,23 @@ func TestASecretIsSealedForItsMethodOnly(t *testing.T) {
 	first := k.create(t, clients.Registration{ClientID: "a"})
 	ctx := context.Background()
 	second, err := k.registry.Update(ctx, k.view(), "default", "a", &clients.Registration{AuthMethod: "client_secret_jwt"}, 0)
-	if err != nil || second.Secret() == "" || second.Secret() == first.Secret() {
-		t.Fatalf("no new secret: %v", err)
-	}
+	require.NoError(t, err, "no new secret")
+	require.NotEmpty(t, second.Secret(), "no new secret")
+	require.NotEqual(t, first.Secret(), second.Secret(), "no new secret")
 	text := k.macAssertion(t, jose.HS256, "a", second.Secret(), "1")
-	if err := k.authenticate(clients.Request{Assertion: text, AssertionType: oauth.ClientAssertionJWT}); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, k.authenticate(clients.Request{Assertion: text, AssertionType: oauth.ClientAssertionJWT}))
 	rotated, err := k.registry.RotateSecret(ctx, k.view(), "default", "a", clients.UntilNext, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for jti, secret := range map[string]string{"2": second.Secret(), "3": rotated.Secret()} { // both are live
 		text := k.macAssertion(t, jose.HS256, "a", secret, jti)
-		if err := k.authenticate(clients.Request{Assertion: text, AssertionType: oauth.ClientAssertionJWT}); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, k.authenticate(clients.Request{Assertion: text, AssertionType: oauth.ClientAssertionJWT}))
 	}
 	back, err := k.registry.Update(ctx, k.view(), "default", "a", &clients.Registration{AuthMethod: "client_secret_post"}, 0)
-	if err != nil || back.Secret() != "" {
-		t.Fatalf("another secret: %v", err)
-	}
+	require.NoError(t, err, "another secret")
+	require.Empty(t, back.Secret(), "another secret")
 	stored, _ := k.view().Client("default", "a")
 	for _, s := range stored.GetSecrets() {
-		if len(s.GetSealed()) != 0 {
-			t.Error("a secret is kept sealed that nobody needs so")
-		}
+		assert.Empty(t, s.GetSealed(), "a secret is kept sealed that nobody needs so")
 	}
-	if err := k.authenticate(clients.Request{ID: "a", Secret: rotated.Secret()}); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, k.authenticate(clients.Request{ID: "a", Secret: rotated.Secret()}))
 }

@@ -16,6 +16,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
@@ -41,22 +44,16 @@ func newTestCA(t testing.TB, now time.Time, constraints ...string) *testCA {
 func newKey(t testing.TB) *ecdsa.PrivateKey {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return key
 }
 
 func (a *testCA) issue(t testing.TB, template *x509.Certificate, key *ecdsa.PrivateKey) *x509.Certificate {
 	t.Helper()
 	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, &key.PublicKey, a.key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	cert, err := x509.ParseCertificate(der)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return cert
 }
 
@@ -96,9 +93,7 @@ func TestTLSClientAuth(t *testing.T) {
 		r.ClientID, r.AuthMethod = name, "tls_client_auth"
 		k.create(t, r)
 		err := k.authenticate(clients.Request{ID: name, Certificate: ca.issueClientCert(t, now, all)})
-		if (err == nil) != (name != "cn") {
-			t.Errorf("%s: %v", name, err)
-		}
+		assert.Equal(t, name != "cn", err == nil, "%s: %v", name, err)
 	}
 	good := ca.issueClientCert(t, now, nil)
 	for name, cert := range map[string]*x509.Certificate{
@@ -116,36 +111,25 @@ func TestTLSClientAuth(t *testing.T) {
 			c.ExtraExtensions = []pkix.Extension{{Id: asn1.ObjectIdentifier{1, 2, 3}, Critical: true}}
 		}),
 	} {
-		if err := k.authenticate(clients.Request{ID: "dn", Certificate: cert}); !errors.Is(err, oauth.InvalidClient) {
-			t.Errorf("%s: %v", name, err)
-		}
+		assert.ErrorIs(t, k.authenticate(clients.Request{ID: "dn", Certificate: cert}), oauth.InvalidClient, name)
 	}
 	wildcard := ca.issueClientCert(t, now, func(c *x509.Certificate) { c.DNSNames = []string{"*.example"} })
-	if err := k.authenticate(clients.Request{ID: "dns", Certificate: wildcard}); !errors.Is(err, oauth.InvalidClient) {
-		t.Errorf("a wildcard: %v", err)
-	}
+	err := k.authenticate(clients.Request{ID: "dns", Certificate: wildcard})
+	assert.ErrorIs(t, err, oauth.InvalidClient, "a wildcard")
 	utf8 := ca.issueClientCert(t, now, func(c *x509.Certificate) {
 		c.RawSubject = rawDN(t, pkix.RDNSequence{{{Type: asn1.ObjectIdentifier{2, 5, 4, 10}, Value: "Example"}},
 			{{Type: asn1.ObjectIdentifier{2, 5, 4, 3}, Value: asn1.RawValue{Tag: asn1.TagUTF8String, Bytes: []byte("orders")}}}})
 	})
-	if err := k.authenticate(clients.Request{ID: "dn", Certificate: utf8}); err != nil {
-		t.Errorf("the same name as UTF8String: %v", err)
-	}
-	if err := k.authenticate(clients.Request{ID: "dn", Certificate: good}); err != nil {
-		t.Fatal(err)
-	}
+	assert.NoError(t, k.authenticate(clients.Request{ID: "dn", Certificate: utf8}), "the same name as UTF8String")
+	require.NoError(t, k.authenticate(clients.Request{ID: "dn", Certificate: good}))
 	k.cas.Store(x509.NewCertPool()) // remove the CA without a new handshake
-	if err := k.authenticate(clients.Request{ID: "dn", Certificate: good}); !errors.Is(err, oauth.InvalidClient) {
-		t.Errorf("%v", err)
-	}
+	assert.ErrorIs(t, k.authenticate(clients.Request{ID: "dn", Certificate: good}), oauth.InvalidClient)
 }
 
 func rawDN(t testing.TB, seq pkix.RDNSequence) []byte {
 	t.Helper()
 	raw, err := asn1.Marshal(seq)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return raw
 }
 
@@ -160,9 +144,8 @@ func TestNameConstraintsHold(t *testing.T) {
 	for name, good := range map[string]bool{"a.inside.example": true, "a.outside.example": false} {
 		k.create(t, clients.Registration{ClientID: name, AuthMethod: "tls_client_auth", TLSSanDNS: name})
 		cert := ca.issueClientCert(t, now, func(c *x509.Certificate) { c.DNSNames = []string{name} })
-		if err := k.authenticate(clients.Request{ID: name, Certificate: cert}); (err == nil) != good {
-			t.Errorf("%s: %v", name, err)
-		}
+		err := k.authenticate(clients.Request{ID: name, Certificate: cert})
+		assert.Equal(t, good, err == nil, "%s: %v", name, err)
 	}
 }
 
@@ -172,37 +155,28 @@ func TestSelfSignedTLSClientAuth(t *testing.T) {
 	self := newTestCA(t, now) // self-signed
 	set := func(cert *x509.Certificate, x5c bool) json.RawMessage {
 		point, err := self.key.PublicKey.Bytes()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		key := map[string]any{"kty": "EC", "crv": "P-256", "kid": "k1",
 			"x": base64.RawURLEncoding.EncodeToString(point[1:33]), "y": base64.RawURLEncoding.EncodeToString(point[33:])}
 		if x5c {
 			key["x5c"] = []string{base64.StdEncoding.EncodeToString(cert.Raw)}
 		}
 		out, err := json.Marshal(map[string]any{"keys": []any{key}})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return out
 	}
 	k.create(t, clients.Registration{ClientID: "self", AuthMethod: "self_signed_tls_client_auth", JWKS: set(self.cert, true)})
-	if err := k.authenticate(clients.Request{ID: "self", Certificate: self.cert}); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, k.authenticate(clients.Request{ID: "self", Certificate: self.cert}))
 	template := *self.cert
 	template.SerialNumber = big.NewInt(3)
 	again := self.issue(t, &template, self.key)
 	for name, cert := range map[string]*x509.Certificate{
 		"another certificate": newTestCA(t, now).cert, "the key in a new certificate": again, "none": nil,
 	} {
-		if err := k.authenticate(clients.Request{ID: "self", Certificate: cert}); !errors.Is(err, oauth.InvalidClient) {
-			t.Errorf("%s: %v", name, err)
-		}
+		assert.ErrorIs(t, k.authenticate(clients.Request{ID: "self", Certificate: cert}), oauth.InvalidClient, name)
 	}
-	if _, err := k.registry.Create(t.Context(), k.view(), "default", &clients.Registration{ClientID: "x", AuthMethod: "self_signed_tls_client_auth", JWKS: set(self.cert, false)}); err == nil {
-		t.Error("keys without x5c are taken")
-	}
+	_, err := k.registry.Create(t.Context(), k.view(), "default", &clients.Registration{ClientID: "x", AuthMethod: "self_signed_tls_client_auth", JWKS: set(self.cert, false)})
+	assert.Error(t, err, "keys without x5c are taken")
 	const at = "https://self.example/jwks"
 	k.create(t, clients.Registration{ClientID: "fetched", AuthMethod: "self_signed_tls_client_auth", JWKSURI: at})
 	asks := func(cert *x509.Certificate) error {
@@ -234,9 +208,8 @@ func TestSelfSignedTLSClientAuth(t *testing.T) {
 		}
 	}
 	k.advanceClock(366 * 24 * time.Hour)
-	if err := k.authenticate(clients.Request{ID: "self", Certificate: self.cert}); !errors.Is(err, oauth.InvalidClient) {
-		t.Errorf("after its end: %v", err)
-	}
+	err = k.authenticate(clients.Request{ID: "self", Certificate: self.cert})
+	assert.ErrorIs(t, err, oauth.InvalidClient, "after its end")
 }
 
 // TestACertificateIsNoPassForOtherMethods checks that a certificate neither replaces a client's secret nor
@@ -246,17 +219,12 @@ func TestACertificateIsNoPassForOtherMethods(t *testing.T) {
 	cert := newTestCA(t, k.now()).cert
 	made := k.create(t, clients.Registration{ClientID: "secret"})
 	k.create(t, clients.Registration{ClientID: "public", AuthMethod: "none", GrantTypes: []string{}})
-	if err := k.authenticate(clients.Request{ID: "secret", Certificate: cert}); !errors.Is(err, oauth.InvalidClient) {
-		t.Errorf("%v", err)
-	}
-	if err := k.authenticate(clients.Request{ID: "public", Certificate: cert}); err != nil {
-		t.Error(err)
-	}
+	assert.ErrorIs(t, k.authenticate(clients.Request{ID: "secret", Certificate: cert}), oauth.InvalidClient)
+	assert.NoError(t, k.authenticate(clients.Request{ID: "public", Certificate: cert}))
 	k.create(t, clients.Registration{ClientID: "post", AuthMethod: "client_secret_post"})
-	if err := k.authenticate(clients.Request{ID: "post", Secret: made.Secret(), Certificate: cert}); !errors.Is(err, oauth.InvalidClient) {
-		t.Errorf("%v", err)
-	}
-	if got := clients.CertThumbprint(cert); len(got) != 43 || clients.CertThumbprint(nil) != "" {
-		t.Errorf("thumbprint %q", got)
-	}
+	err := k.authenticate(clients.Request{ID: "post", Secret: made.Secret(), Certificate: cert})
+	assert.ErrorIs(t, err, oauth.InvalidClient)
+	got := clients.CertThumbprint(cert)
+	require.Len(t, got, 43)
+	assert.Empty(t, clients.CertThumbprint(nil))
 }

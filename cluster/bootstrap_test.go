@@ -2,12 +2,12 @@ package cluster_test
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"net"
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster"
@@ -36,16 +36,11 @@ func TestFoundingGoesOnWhereItBroke(t *testing.T) {
 		},
 		Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { t.Errorf("the node halted: %v", err) },
 	}
-	if _, err := cluster.Start(ctx, cfg); !errors.Is(err, syscall.EADDRINUSE) {
-		t.Fatalf("a start on a port in use: %v", err)
-	}
+	_, err = cluster.Start(ctx, cfg)
+	require.ErrorIs(t, err, syscall.EADDRINUSE, "a start on a port in use")
 	cfg.BindAddr, cfg.Bootstrap = "127.0.0.1:0", nil // restart as for an existing data folder
 	n, err := cluster.Start(ctx, cfg)
 	require.NoError(t, err)
-	if err := n.AwaitReady(ctx); err != nil {
-		t.Errorf("the second start: %v", err)
-	}
-	if err := n.Close(ctx); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, n.AwaitReady(ctx), "the second start")
+	assert.NoError(t, n.Close(ctx))
 }

@@ -3,6 +3,8 @@ package cluster
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 )
 
@@ -49,12 +51,10 @@ func TestWhoseClockIsWrong(t *testing.T) {
 		var votes clockVotes
 		judgeRound(&votes, 0, c.voters, offsets{"n1": 0, "n2": 0, "n3": 0})
 		later := int64(sampleLife + 1)
-		if got := judgeRound(&votes, later, c.voters, c.offsets); got.isWrong() != c.running {
-			t.Errorf("%s: %+v", c.name, got)
-		}
-		if got := judgeRound(new(clockVotes), later, c.voters, c.offsets); got.isWrong() != c.restarted {
-			t.Errorf("%s, after a start: %+v", c.name, got)
-		}
+		got := judgeRound(&votes, later, c.voters, c.offsets)
+		assert.Equal(t, c.running, got.isWrong(), "%s: %+v", c.name, got)
+		got = judgeRound(new(clockVotes), later, c.voters, c.offsets)
+		assert.Equal(t, c.restarted, got.isWrong(), "%s, after a start: %+v", c.name, got)
 	}
 }
 
@@ -98,9 +98,8 @@ func TestDelaysNeverMakeAClockWrong(t *testing.T) {
 			before := now
 			own := rightTime + offset + wait()
 			got := votes.judge("n1", voters, spanOf(own, before, wait()), now)
-			if compared := got.agreed != nil || len(votes.samples) > 0; got.isWrong() != (offset != 0 && compared) {
-				t.Fatalf("%+v", got)
-			}
+			compared := got.agreed != nil || len(votes.samples) > 0
+			require.Equal(t, offset != 0 && compared, got.isWrong(), "%+v", got)
 		}
 	})
 }

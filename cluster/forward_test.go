@@ -5,6 +5,7 @@ import (
 	"context"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster"
@@ -35,24 +36,22 @@ func TestABatchDecidedBeforeARestoreIsGone(t *testing.T) {
 		leader := c.AnyNode()
 		ctx := t.Context()
 		var backup bytes.Buffer
-		if _, err := leader.Backup(ctx, &backup); err != nil {
-			t.Fatal(err)
-		}
+		_, err := leader.Backup(ctx, &backup)
+		require.NoError(t, err)
 		before := leader.FSM().View().Epoch()
 		restored, err := leader.Restore(ctx, &backup, member.RestoreOptions{})
 		require.NoError(t, err)
 		send := func(epoch uint64, target string) *peer.Outcome {
 			return leader.TakeForwarded(ctx, "n2", &peer.Batch{Id: 7, Count: 1, Epoch: epoch, Envelopes: mustEncode(t, revokeClient(target))})
 		}
-		if o := send(before, "old"); o.GetCode() != cluster.CodeGone || o.GetId() != 7 {
-			t.Errorf("decided at epoch %d, sent at %d: code %d", before, restored.Epoch, o.GetCode())
-		}
-		if o := send(restored.Epoch, "new"); o.GetCode() != cluster.CodeDone || len(o.GetResults()) != command.ResultSize {
-			t.Errorf("decided at the present epoch: code %d, %d bytes of results", o.GetCode(), len(o.GetResults()))
-		}
-		if o := send(0, "unknown"); o.GetCode() != cluster.CodeDone {
-			t.Errorf("decided by a node that knows no epoch yet: code %d", o.GetCode())
-		}
+		o := send(before, "old")
+		assert.Equal(t, cluster.CodeGone, o.GetCode(), "decided at epoch %d, sent at %d", before, restored.Epoch)
+		assert.EqualValues(t, 7, o.GetId(), "decided at epoch %d, sent at %d", before, restored.Epoch)
+		o = send(restored.Epoch, "new")
+		assert.Equal(t, cluster.CodeDone, o.GetCode(), "decided at the present epoch")
+		assert.Len(t, o.GetResults(), command.ResultSize, "decided at the present epoch")
+		o = send(0, "unknown")
+		assert.Equal(t, cluster.CodeDone, o.GetCode(), "decided by a node that knows no epoch yet")
 	})
 }
 
@@ -68,13 +67,9 @@ func TestALeaderTakesOnlyWhatNodesPropose(t *testing.T) {
 		"the cluster's clock":   {Count: 1, Envelopes: mustEncode(t, &command.ClockAdvance{To: 1})},
 		"a second bootstrap":    {Count: 1, Envelopes: mustEncode(t, &command.Bootstrap{})},
 	} {
-		if err := cluster.Forwardable(b); err == nil {
-			t.Errorf("%s is taken", name)
-		}
+		assert.Error(t, cluster.Forwardable(b), "%s is taken", name)
 	}
-	if err := cluster.Forwardable(&peer.Batch{Count: 1, Envelopes: one}); err != nil {
-		t.Errorf("an honest batch: %v", err)
-	}
+	assert.NoError(t, cluster.Forwardable(&peer.Batch{Count: 1, Envelopes: one}), "an honest batch")
 }
 
 func TestAFollowerTakesNoBatch(t *testing.T) {

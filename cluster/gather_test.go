@@ -16,9 +16,8 @@ func TestAGathererPassesOnWhatThePollerFinds(t *testing.T) {
 	for range 3 {
 		g.wait(t.Context())
 	}
-	if _, err := g.to.Write([]byte{0}); err != nil {
-		t.Fatal(err)
-	}
+	_, err = g.to.Write([]byte{0})
+	require.NoError(t, err)
 	<-g.polled // the write arrived, and earlier waits left nothing behind
 	g.close()
 	<-ended

@@ -3,8 +3,9 @@ package cluster
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // TestJoinErrorsNameTheAddresses checks the advice for each way in which two machines can miss each other.
@@ -26,8 +27,6 @@ func TestJoinErrorsNameTheAddresses(t *testing.T) {
 		"the member on loopback":       {explainNoMember("127.0.0.1:9764", there, errors.New("refused")), "restart it with --api-addr 10.0.0.1:9763 --cluster-addr 10.0.0.1:9764"},
 		"the member's firewall":        {explainNoMember(there+":9764", there, errors.New("timeout")), "allows TCP connections to 10.0.0.1:9764"},
 	} {
-		if !strings.Contains(fmt.Sprint(c.err), c.want) {
-			t.Errorf("%s: the error is %v, want %q", name, c.err, c.want)
-		}
+		assert.Contains(t, fmt.Sprint(c.err), c.want, "%s: %v", name, c.err)
 	}
 }

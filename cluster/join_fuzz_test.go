@@ -26,9 +26,7 @@ func FuzzJoinMessage(f *testing.F) {
 			return
 		}
 		var again bytes.Buffer
-		if err := writeMessage(&again, q); err != nil {
-			t.Fatalf("what was read can't be written: %v", err)
-		}
+		require.NoError(t, writeMessage(&again, q), "what was read can't be written")
 		if again.Len() > 4+2*maxJoinMessage {
 			t.Errorf("a message of %d bytes came from %d", again.Len(), len(data))
 		}

@@ -1,10 +1,10 @@
 package cluster
 
 import (
-	"errors"
 	"log/slog"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm"
@@ -27,9 +27,9 @@ func TestNoCommandBeforeEveryNodeKnowsIt(t *testing.T) {
 	require.NoError(t, err)
 	for _, c := range []command.Command{&command.ResetClock{To: 1}, audited} {
 		var refused *member.RefusedError
-		if _, err := (&Node{fsm: f}).Propose(t.Context(), c); !errors.As(err, &refused) || refused.Code != "feature_level" {
-			t.Errorf("%T: %v", c, err)
-		}
+		_, err := (&Node{fsm: f}).Propose(t.Context(), c)
+		require.ErrorAs(t, err, &refused, "%T", c)
+		assert.Equal(t, "feature_level", refused.Code, "%T", c)
 	}
 }
 
@@ -43,9 +43,8 @@ func TestCommandsOfLevel3Wait(t *testing.T) {
 		&command.PutUser{User: &state.User{LinkVersion: 1}},
 		&command.PutTenant{Tenant: &state.Tenant{Settings: &state.TenantSettings{DisableForgotPassword: true}}},
 	} {
-		if checkCommandLevel(c, 2) == nil || checkCommandLevel(c, 3) != nil {
-			t.Errorf("%T %v does not need exactly level 3", c, c)
-		}
+		require.Error(t, checkCommandLevel(c, 2), "%T %v does not need exactly level 3", c, c)
+		assert.NoError(t, checkCommandLevel(c, 3), "%T %v does not need exactly level 3", c, c)
 	}
 	require.NoError(t, checkCommandLevel(&command.PutUser{User: &state.User{Email: "a@example.com", EmailVerified: true}}, 2))
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -34,28 +35,23 @@ func TestTinyWritesOfOneClientKeepNobodyOut(t *testing.T) {
 	}
 	audited, err := command.WithAudit("a", []byte("{}"), &command.Revoke{Tenant: "a"})
 	require.NoError(t, err)
-	if callerOf(audited) != callerOf(&command.Revoke{}) {
-		t.Error("an administrator's revocation does not wait with the other revocations")
-	}
+	assert.Equal(t, callerOf(&command.Revoke{}), callerOf(audited), "an administrator's revocation does not wait with the other revocations")
 	others := map[*unit]bool{}
 	for _, c := range []command.Command{issueFor("orders"), audited, &command.Consume{Tenant: "a"}, &command.Revoke{Tenant: "b"}} {
 		u := unitOf(c, begun.Add(2*maxAge))
 		others[u] = true
-		if !q.push(u) {
-			t.Errorf("%T was refused", c)
-		}
+		assert.True(t, q.push(u), "%T was refused", c)
 	}
 	batch := q.popBatch(5, command.MaxEntry)
 	for _, u := range batch {
 		delete(others, u)
 	}
-	if len(batch) != 5 || len(others) > 0 {
-		t.Errorf("an entry of %d commands lacks %d of the others", len(batch), len(others))
-	}
+	require.Len(t, batch, 5)
+	assert.Empty(t, others)
 	q.rejectAll(errNotDone)
-	if q.queuedCommands() != 0 || q.bytes != 0 || len(q.byTenant) != 0 {
-		t.Errorf("the empty queue holds %d commands, %d bytes and %d tenants", q.queuedCommands(), q.bytes, len(q.byTenant))
-	}
+	assert.Zero(t, q.queuedCommands())
+	assert.Zero(t, q.bytes)
+	assert.Empty(t, q.byTenant)
 }
 
 // TestManyClientsLeaveRoomForRevocations fills the queue with one flood and with many modest clients.
@@ -68,9 +64,7 @@ func TestManyClientsLeaveRoomForRevocations(t *testing.T) {
 	}
 	for range 50 {
 		for _, c := range []command.Command{&command.Revoke{Tenant: "a"}, &command.EndGrant{Tenant: "a"}, &command.EndSession{Tenant: "a"}} {
-			if !q.push(unitOf(c, now)) {
-				t.Fatalf("%T was refused", c)
-			}
+			require.True(t, q.push(unitOf(c, now)), "%T was refused", c)
 		}
 	}
 }
@@ -78,10 +72,7 @@ func TestManyClientsLeaveRoomForRevocations(t *testing.T) {
 func TestACallerWithAnOldWriteIsRefused(t *testing.T) {
 	q := newQueue()
 	begun := time.Now()
-	if !q.push(unitOf(issueFor("orders"), begun)) || !q.push(unitOf(issueFor("orders"), begun.Add(maxAge))) {
-		t.Error("a write was refused too early")
-	}
-	if q.push(unitOf(issueFor("orders"), begun.Add(maxAge+time.Millisecond))) {
-		t.Error("a write joins a queue that is stuck")
-	}
+	assert.True(t, q.push(unitOf(issueFor("orders"), begun)), "a write was refused too early")
+	assert.True(t, q.push(unitOf(issueFor("orders"), begun.Add(maxAge))), "a write was refused too early")
+	assert.False(t, q.push(unitOf(issueFor("orders"), begun.Add(maxAge+time.Millisecond))), "a write joins a queue that is stuck")
 }

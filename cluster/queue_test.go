@@ -1,25 +1,22 @@
 package cluster
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
 
 // TestQueueCountsWhatItRefuses checks that rejections are counted, so operators can see a full queue even if
 // retries succeed.
 func TestQueueCountsWhatItRefuses(t *testing.T) {
 	q := newQueue()
-	if !q.push(newUnit("a", 0, maxQueued-10, []byte{1})) {
-		t.Fatal("an empty queue takes nothing")
-	}
-	if got := q.refusals.Load(); got != 0 {
-		t.Errorf("%d refusals of a queue that took everything", got)
-	}
-	if q.push(newUnit("a", 0, 25, []byte{1})) {
-		t.Fatal("a full queue takes more")
-	}
-	if got := q.refusals.Load(); got != 25 {
-		t.Errorf("%d refusals, want the 25 commands that found no place", got)
-	}
+	require.True(t, q.push(newUnit("a", 0, maxQueued-10, []byte{1})), "an empty queue takes nothing")
+	got := q.refusals.Load()
+	assert.Zero(t, got, "%d refusals of a queue that took everything", got)
+	require.False(t, q.push(newUnit("a", 0, 25, []byte{1})), "a full queue takes more")
+	assert.EqualValues(t, 25, q.refusals.Load())
 	q.rejectAll(errNotDone)
-	if q.queuedCommands() != 0 || !q.push(newUnit("a", 0, 25, []byte{1})) {
-		t.Error("an emptied queue is still full")
-	}
+	assert.Zero(t, q.queuedCommands(), "an emptied queue is still full")
+	assert.True(t, q.push(newUnit("a", 0, 25, []byte{1})), "an emptied queue is still full")
 }

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
 	"github.com/keyraft/keyraft/test/testutil/testcluster"
@@ -17,12 +19,8 @@ func TestOnlyAFreshAnswerOfTheSameTermConfirms(t *testing.T) {
 		leader, others := c.AwaitLeader(), c.Followers()
 		term := leader.Status().Term
 		both := []string{others[0].Name, others[1].Name}
-		if !leader.ConfirmWith(both, term, time.Minute) {
-			t.Error("the voters do not confirm their own term")
-		}
-		if leader.ConfirmWith(both, term-1, time.Minute) {
-			t.Error("the voters confirm a past term")
-		}
+		assert.True(t, leader.ConfirmWith(both, term, time.Minute), "the voters do not confirm their own term")
+		assert.False(t, leader.ConfirmWith(both, term-1, time.Minute), "the voters confirm a past term")
 		for _, silent := range others { // one of them is the fastest voter
 			c.Net.HoldResponses(leader.Name, silent.Name)
 			if leader.ConfirmWith(both, term, 50*time.Millisecond) {

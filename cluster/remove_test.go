@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/faketime"
@@ -32,8 +33,7 @@ func TestOneOfTwoVotersLeaves(t *testing.T) {
 		defer looking.Wait()
 		defer stop()
 		require.NoError(t, leader.Remove(ctx, x.Name, false))
-		if _, err := leader.Propose(ctx, revokeClient("afterwards")); err != nil {
-			t.Errorf("the one that is left takes no writes: %v", err)
-		}
+		_, err := leader.Propose(ctx, revokeClient("afterwards"))
+		assert.NoError(t, err, "the one that is left takes no writes")
 	})
 }

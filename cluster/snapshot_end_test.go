@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -47,8 +48,7 @@ func TestAnUncommittedEntryAfterTheSnapshotIsReplaced(t *testing.T) {
 		}, &response))
 		var stored raft.Log
 		require.NoError(t, store.GetLog(908, &stored))
-		if response.Success != tt.accepted || stored.Term != tt.storedTerm {
-			t.Errorf("after %d in term %d: accepted is %t, and entry 908 has term %d", tt.prevIndex, tt.prevTerm, response.Success, stored.Term)
-		}
+		assert.Equal(t, tt.accepted, response.Success, "after %d in term %d", tt.prevIndex, tt.prevTerm)
+		assert.Equal(t, tt.storedTerm, stored.Term, "after %d in term %d", tt.prevIndex, tt.prevTerm)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -34,9 +35,7 @@ func TestWatermarks(t *testing.T) {
 		{"nothing is free", 20 * gib, 0, spaceEnough, spaceFull},
 	} {
 		r := defaults.fitTo(test.size)
-		if got := r.levelFor(int64(test.free)-int64(r.Ballast), test.before); got != test.want {
-			t.Errorf("%s: level %d, want %d", test.name, got, test.want)
-		}
+		assert.Equal(t, test.want, r.levelFor(int64(test.free)-int64(r.Ballast), test.before), test.name)
 	}
 }
 
@@ -47,14 +46,10 @@ func TestEssentialCommands(t *testing.T) {
 		c, err := command.New(kind, command.Version)
 		if err == nil && strings.HasPrefix(reflect.TypeOf(c).Elem().Name(), "Delete") {
 			deletions++
-			if worstLevelFor(c) != spaceLow {
-				t.Errorf("add %T to isEssential", c)
-			}
+			assert.Equal(t, spaceLow, worstLevelFor(c), "add %T to isEssential", c)
 		}
 	}
-	if deletions < 15 {
-		t.Errorf("only %d deletions were found", deletions)
-	}
+	assert.GreaterOrEqual(t, deletions, 15)
 	for c, want := range map[command.Command]spaceLevel{
 		&command.IssueOpaque{}:      spaceEnough,
 		&command.PutSession{}:       spaceEnough,
@@ -78,8 +73,7 @@ func TestEssentialCommands(t *testing.T) {
 	} {
 		audited, err := command.WithAudit("default", nil, c)
 		require.NoError(t, err)
-		if worstLevelFor(c) != want || worstLevelFor(audited) != want {
-			t.Errorf("%T %v: level %d, and %d with an audit row; want %d", c, c, worstLevelFor(c), worstLevelFor(audited), want)
-		}
+		assert.Equal(t, want, worstLevelFor(c), "%T %v", c, c)
+		assert.Equal(t, want, worstLevelFor(audited), "%T %v", c, c)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -30,8 +31,6 @@ func TestSnapshotBelowTheEndOfTheLog(t *testing.T) {
 			require.NoError(t, log.StoreLogs([]*raft.Log{{Index: 110}, {Index: 111}, {Index: 112}}))
 		}
 		require.NoError(t, log.DeleteRange(tt.low, tt.high))
-		if halted != tt.halts {
-			t.Errorf("%s: halted is %v", tt.name, halted)
-		}
+		assert.Equal(t, tt.halts, halted, tt.name)
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -63,14 +65,10 @@ func newAgentNode(t *testing.T) *testNode {
 // describeAgents lists each agent with its stop reason, and with "!" if its tokens are revoked.
 func (n *testNode) describeAgents(t *testing.T) (out string) {
 	ids, err := n.View().AgentIDs("default", "", "", 100)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, id := range ids {
 		c := n.mustGetClient("default", id)
-		if c.GetDisabled() != (c.GetAgent().GetStoppedAt() != 0) {
-			t.Errorf("%s is disabled but not stopped, or the reverse", id)
-		}
+		assert.Equal(t, c.GetAgent().GetStoppedAt() != 0, c.GetDisabled(), "%s is disabled but not stopped, or the reverse", id)
 		out += " " + id + ":" + c.GetAgent().GetStopReason()
 		if n.isClientRevoked("default", id) {
 			out += "!"
@@ -111,9 +109,7 @@ func TestAgentChangesReachDescendants(t *testing.T) {
 	} {
 		n := newAgentNode(t)
 		r := n.must(tt.make(n))
-		if got := n.describeAgents(t); got != tt.want {
-			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
-		}
+		assert.Equal(t, tt.want, n.describeAgents(t), tt.name)
 		if r.Seq != 0 && r.Seq != r.Head {
 			t.Errorf("%s: the receipt would wait for event %d, but the last is %d", tt.name, r.Seq, r.Head)
 		}
@@ -137,9 +133,8 @@ func TestNoChildEscapesAStop(t *testing.T) {
 	n.mustReject(&command.ResumeAgent{Tenant: "default", Id: "b"}, command.Conflict) // only ResumeAgent resumes a
 	n.must(&command.ResumeAgent{Tenant: "default", Id: "a"})
 	n.mustReject(late, command.Stale)
-	if got, want := n.describeAgents(t), " a:! b:parent! c:parent! other:"; got != want {
-		t.Errorf("%q, want %q", got, want)
-	}
+	got, want := n.describeAgents(t), " a:! b:parent! c:parent! other:"
+	assert.Equal(t, want, got)
 }
 
 func TestChildrenAreBounded(t *testing.T) {
@@ -164,15 +159,12 @@ func TestChildrenAreBounded(t *testing.T) {
 	for i := range state.MaxDescendants - 4 {
 		many = append(many, n.childOf("a", fmt.Sprint("n", i)))
 	}
-	if slices.ContainsFunc(n.do(many...), func(r command.Result) bool { return r.Reject != command.Accepted }) {
-		t.Fatal("a child below the limit was rejected")
-	}
+	require.False(t, slices.ContainsFunc(n.do(many...), func(r command.Result) bool { return r.Reject != command.Accepted }), "a child below the limit was rejected")
 	n.mustReject(n.childOf("b", "extra"), command.NotReady)
 	n.must(&command.StopAgent{Tenant: "default", Id: "d"})
 	n.mustStartChild("b", "extra")
-	if _, ok := n.View().Client("default", "e"); ok {
-		t.Error("a stopped child did not make room")
-	}
+	_, ok := n.View().Client("default", "e")
+	assert.False(t, ok, "a stopped child did not make room")
 }
 
 func TestEndedChildrenAreDeleted(t *testing.T) {
@@ -181,9 +173,10 @@ func TestEndedChildrenAreDeleted(t *testing.T) {
 	n.now = (seconds(86_400+state.EndedChildTTL) + 120) * 1000
 	n.must(&command.Expire{UpTo: n.now, Limit: 100})
 	below, err := n.View().DescendantIDs("default", "a")
-	if got := n.describeAgents(t); got != " a: other:" || len(below) != 0 || err != nil {
-		t.Errorf("left: %q, and below a: %v, %v", got, below, err)
-	}
+	got := n.describeAgents(t)
+	assert.Equal(t, " a: other:", got, "left")
+	assert.Empty(t, below, "left")
+	assert.NoError(t, err, "left")
 }
 
 // TestDeletedChildrenLeaveTheExpiryQueue also checks that level 2 keeps the entry, so that old logs replay alike.
@@ -203,13 +196,12 @@ func TestDeletedChildrenLeaveTheExpiryQueue(t *testing.T) {
 	n.must(&command.DeleteClient{Tenant: "default", Id: "c"})
 	n.must(&command.SetFeatureLevel{Level: 3})
 	n.must(n.changedAgent("b", func(c *state.Client) { c.Agent.ExpiresAt = seconds(7200) }))
-	if old, changed := countQueued("c"), countQueued("b"); old != 1 || changed != 1 {
-		t.Errorf("%d entries after a deletion at level 2, and %d after a new end; want one each", old, changed)
-	}
+	old, changed := countQueued("c"), countQueued("b")
+	assert.Equal(t, 1, old)
+	assert.Equal(t, 1, changed)
 	n.must(&command.DeleteClient{Tenant: "default", Id: "b"})
-	if left := countQueued("b"); left != 0 {
-		t.Errorf("a deleted child has left %d entries", left)
-	}
+	left := countQueued("b")
+	assert.Zero(t, left, "a deleted child has left %d entries", left)
 }
 
 func TestARestoreResumesNoAgent(t *testing.T) {
@@ -219,9 +211,8 @@ func TestARestoreResumesNoAgent(t *testing.T) {
 	n.must(&command.StopAgent{Tenant: "default", Id: "b"})
 	n.must(&command.DeleteClient{Tenant: "default", Id: "other"})
 	n.mustRestore(bytes.NewReader(mustRewrite(t, backup, n.plan())))
-	if got, want := n.describeAgents(t), " a: b:direct! c:parent! other:direct!"; got != want {
-		t.Errorf("%q, want %q", got, want)
-	}
+	got, want := n.describeAgents(t), " a: b:direct! c:parent! other:direct!"
+	assert.Equal(t, want, got)
 }
 
 // TestLinksAreRevokedOnlyWhereTheyExist checks that a revocation at a global key manager reaches the tenants
@@ -245,9 +236,7 @@ func TestLinksAreRevokedOnlyWhereTheyExist(t *testing.T) {
 				got += tenant.GetId()
 			}
 		}
-		if got != tt.want {
-			t.Errorf("a revocation by %s reached %q, want %q", tt.by, got, tt.want)
-		}
+		assert.Equal(t, tt.want, got, tt.by)
 	}
 }
 

@@ -5,6 +5,9 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -43,19 +46,15 @@ func TestAPIKeysFollowTheirOwner(t *testing.T) {
 	}
 	n.must(putAPIKeyCommand("k1", "write"))
 	n.must(&command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "write", Roles: []string{"clerk"}}})
-	if len(n.apiKey("k1").GetWithheld()) != 1 {
-		t.Errorf("without the scope's role: %v", n.apiKey("k1"))
-	}
+	assert.Len(t, n.apiKey("k1").GetWithheld(), 1, "without the scope's role")
 	n.mustReject(putAPIKeyCommand("k2", "write"), command.Disabled)
 	changeOwner(func(u *state.User) { u.Roles = []string{"clerk"} })
-	if k := n.apiKey("k1"); k == nil || len(k.GetWithheld()) != 0 {
-		t.Errorf("with the scope's role: %v", k)
-	}
+	k := n.apiKey("k1")
+	require.NotNil(t, k, "with the scope's role")
+	assert.Empty(t, k.GetWithheld(), "with the scope's role")
 	changeOwner(func(u *state.User) { u.Disabled = true })
 	changeOwner(func(u *state.User) { u.Disabled = false })
-	if n.apiKey("k1") != nil {
-		t.Error("the key has outlived the disabling of its owner")
-	}
+	assert.Nil(t, n.apiKey("k1"), "the key has outlived the disabling of its owner")
 }
 
 func TestAPIKeysEndWithTheClientThatOwnsThem(t *testing.T) {
@@ -84,9 +83,7 @@ func TestAPIKeysEndWithTheClientThatOwnsThem(t *testing.T) {
 			}
 			n.must(put("k1"))
 			end(n)
-			if n.apiKey("k1") != nil {
-				t.Error("the key is still stored")
-			}
+			assert.Nil(t, n.apiKey("k1"), "the key is still stored")
 			n.mustReject(put("k2"), command.Disabled)
 		})
 	}
@@ -117,13 +114,10 @@ func TestManyAPIKeysAreReviewedInBatches(t *testing.T) {
 	api.AudienceAccess = &state.AudienceAccess{Applications: []string{"a9"}}
 	n.must(&command.PutAPI{Api: api, Expect: api.GetGeneration()})
 	last := strconv.Itoa(1000 + total - 1)
-	if !n.apiKey("1000").GetSuspended() || n.apiKey(last).GetSuspended() {
-		t.Errorf("after the first batch: %v, %v", n.apiKey("1000"), n.apiKey(last))
-	}
+	assert.True(t, n.apiKey("1000").GetSuspended(), "after the first batch")
+	assert.False(t, n.apiKey(last).GetSuspended(), "after the first batch")
 	n.must(&command.ReviewAPIKeys{Tenant: "default", Limit: 512})
-	if !n.apiKey(last).GetSuspended() {
-		t.Error("the second batch has missed the last key")
-	}
+	assert.True(t, n.apiKey(last).GetSuspended(), "the second batch has missed the last key")
 }
 
 func TestARestoreBringsNoRevokedAPIKeyBack(t *testing.T) {
@@ -134,7 +128,6 @@ func TestARestoreBringsNoRevokedAPIKeyBack(t *testing.T) {
 	backup := n.snapshot()
 	n.must(revocation("apikey", "leaked", 0, seconds(600)))
 	n.mustRestore(bytes.NewReader(mustRewrite(t, backup, n.plan())))
-	if n.apiKey("leaked") != nil || n.apiKey("kept") == nil {
-		t.Errorf("after the restore: leaked %v, kept %v", n.apiKey("leaked"), n.apiKey("kept"))
-	}
+	assert.Nil(t, n.apiKey("leaked"), "after the restore")
+	assert.NotNil(t, n.apiKey("kept"), "after the restore")
 }

@@ -1,9 +1,10 @@
 package fsm
 
 import (
-	"slices"
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -53,9 +54,11 @@ func TestCopiesFollow(t *testing.T) {
 	t.Parallel()
 	n := newNodeWithSharedApp(t)
 	theirs, ok := n.View().Client("acme", "shop")
-	if !ok || theirs.GetSharedBy() != "default" || !slices.Equal(theirs.GetScopes(), []string{"read"}) || theirs.GetSkipConsent() || theirs.GetIntrospectAny() {
-		t.Fatalf("acme has %v", theirs)
-	}
+	require.True(t, ok)
+	require.Equal(t, "default", theirs.GetSharedBy())
+	require.Equal(t, []string{"read"}, theirs.GetScopes())
+	require.False(t, theirs.GetSkipConsent())
+	require.False(t, theirs.GetIntrospectAny())
 	n.mustReject(&command.PutClient{Client: theirs, Expect: theirs.GetGeneration()}, command.Conflict)
 	n.mustReject(&command.DeleteClient{Tenant: "acme", Id: "shop"}, command.Conflict)
 
@@ -63,20 +66,19 @@ func TestCopiesFollow(t *testing.T) {
 	changed := cloneOf(ours)
 	changed.Name, changed.SharedWith, changed.Disabled = "Other", nil, true
 	n.must(&command.PutClient{Client: changed, Expect: ours.GetGeneration()})
-	if theirs, _ = n.View().Client("acme", "shop"); theirs.GetName() != "Other" || !theirs.GetDisabled() || !n.isClientRevoked("acme", "shop") {
-		t.Errorf("after a change acme has %v", theirs)
-	}
+	theirs, _ = n.View().Client("acme", "shop")
+	assert.Equal(t, "Other", theirs.GetName())
+	assert.True(t, theirs.GetDisabled())
+	assert.True(t, n.isClientRevoked("acme", "shop"))
 
 	a, _ := n.View().Application("default", "a1")
 	next := cloneOf(a)
 	next.Shares = []*state.ApplicationShare{{Tenant: "beta", State: state.ShareActive}}
 	n.must(&command.PutApplication{Application: next, Expect: a.GetGeneration()})
-	if _, ok := n.View().Client("acme", "shop"); ok {
-		t.Error("acme has the client after its share ended")
-	}
-	if _, ok := n.View().Client("beta", "shop"); !ok {
-		t.Error("beta has no client")
-	}
+	_, ok = n.View().Client("acme", "shop")
+	assert.False(t, ok, "acme has the client after its share ended")
+	_, ok = n.View().Client("beta", "shop")
+	assert.True(t, ok, "beta has no client")
 	n.must(&command.DecideShare{Owner: "default", Application: "a1", Tenant: "beta", State: state.ShareEnded})
 	if _, ok := n.View().Client("beta", "shop"); ok || !n.isClientRevoked("beta", "shop") || n.isClientRevoked("default", "shop") && !changed.GetDisabled() {
 		t.Error("beta ended its share, and has the client or its tokens yet")
@@ -95,9 +97,8 @@ func TestAShareTakesNoOthersClient(t *testing.T) {
 	next := cloneOf(a)
 	next.Shares = append(next.Shares, &state.ApplicationShare{Tenant: "beta", State: state.ShareActive})
 	n.mustReject(&command.PutApplication{Application: next, Expect: a.GetGeneration()}, command.Conflict)
-	if c, _ := n.View().Client("beta", "shop"); c.GetSharedBy() != "" {
-		t.Error("beta's own client was replaced")
-	}
+	c, _ := n.View().Client("beta", "shop")
+	assert.Empty(t, c.GetSharedBy(), "beta's own client was replaced")
 }
 
 // TestDeletingAnApplicationEndsAll checks that local clients and their copies are deleted immediately.
@@ -116,24 +117,21 @@ func TestDeletingAnApplicationEndsAll(t *testing.T) {
 	n.must(&command.DeleteApplication{Tenant: "default", Id: "a1"})
 	v := n.View()
 	for _, tenant := range []string{"default", "acme"} {
-		if _, ok := v.Client(tenant, "shop"); ok || !n.isClientRevoked(tenant, "shop") {
-			t.Errorf("%s has the client or its tokens yet", tenant)
-		}
+		_, ok := v.Client(tenant, "shop")
+		assert.False(t, ok, "%s has the client or its tokens yet", tenant)
+		assert.True(t, n.isClientRevoked(tenant, "shop"), "%s has the client or its tokens yet", tenant)
 	}
-	if _, gone := v.IsRevoked("default", m.GetIssuer(), "client", "k1", 0, 0); !gone {
-		t.Error("the tokens of the client at okta are taken yet")
-	}
-	if _, gone := v.IsRevoked("default", m.GetIssuer(), "client", "k2", 0, 0); gone {
-		t.Error("those of a client that was there before are refused")
-	}
-	if owed := v.PendingChanges("default"); len(owed) != 1 || owed[0].GetKeyId() != "k1" || owed[0].GetAction() != state.PendingChangeDelete {
-		t.Errorf("owed is %v", owed)
-	}
+	_, gone := v.IsRevoked("default", m.GetIssuer(), "client", "k1", 0, 0)
+	assert.True(t, gone, "the tokens of the client at okta are taken yet")
+	_, gone = v.IsRevoked("default", m.GetIssuer(), "client", "k2", 0, 0)
+	assert.False(t, gone, "those of a client that was there before are refused")
+	owed := v.PendingChanges("default")
+	require.Len(t, owed, 1)
+	assert.Equal(t, "k1", owed[0].GetKeyId())
+	assert.Equal(t, state.PendingChangeDelete, owed[0].GetAction())
 	rows := n.dump()
 	for _, left := range []string{"\napplication ", "\napplication by holder", "\nkey of application", "\nconsumer key", `use of key manager "1" "key"`} {
-		if strings.Contains(rows, left) {
-			t.Errorf("a row %q is left", left)
-		}
+		assert.NotContains(t, rows, left)
 	}
 	n.must(&command.DeleteKeyManager{Tenant: "default", Name: "okta"})
 }
@@ -172,10 +170,8 @@ func TestAnIDThatWasTakenSince(t *testing.T) {
 		}
 		n.must(&command.EraseTenant{Id: "acme", Limit: 1000, Last: true})
 	}
-	if _, there := n.View().Tenant("acme"); there {
-		t.Error("acme is never gone")
-	}
-	if c, _ := n.View().Client("beta", "shop"); c.GetSharedBy() != "" {
-		t.Error("beta's own client was replaced")
-	}
+	_, there := n.View().Tenant("acme")
+	assert.False(t, there, "acme is never gone")
+	c, _ := n.View().Client("beta", "shop")
+	assert.Empty(t, c.GetSharedBy(), "beta's own client was replaced")
 }

@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -20,12 +23,11 @@ func withAuditRow(row string, c command.Command) *command.Audited {
 // auditLines returns the audit log of the default tenant.
 func (n *testNode) auditLines(t *testing.T) (out []string) {
 	t.Helper()
-	if err := n.View().AuditRows("default", 0, 1<<62, func(_ uint64, line []byte) bool {
+	err := n.View().AuditRows("default", 0, 1<<62, func(_ uint64, line []byte) bool {
 		out = append(out, string(line))
 		return true
-	}); err != nil {
-		t.Fatal(err)
-	}
+	})
+	require.NoError(t, err)
 	return out
 }
 
@@ -40,16 +42,16 @@ func TestAChangeAndItsRowAreOne(t *testing.T) {
 	for _, row := range []string{"", "{}", `["a"]`, "{\"a\":\n1}", `{"a":"` + strings.Repeat("x", maxAuditRow) + `"}`} {
 		n.mustReject(withAuditRow(row, &command.PutRole{Role: &state.Role{Tenant: "default", Name: "other"}}), command.Invalid)
 	}
-	if _, ok := n.View().Role("default", "other"); ok {
-		t.Error("a change without a row")
-	}
+	_, ok := n.View().Role("default", "other")
+	assert.False(t, ok, "a change without a row")
 	lines := n.auditLines(t)
-	if len(lines) != 1 || !strings.HasPrefix(lines[0], `{"seq":1,"time":1700000`) || !strings.Contains(lines[0], `,"prev":"","actor":"a","hash":"`) {
-		t.Errorf("%q", lines)
-	}
-	if head, err := n.View().AuditHead("default"); err != nil || head.GetSeq() != 1 || !strings.HasSuffix(lines[0], fmt.Sprintf(`"%x"}`, head.GetHash())) {
-		t.Errorf("%v %v", head, err)
-	}
+	require.Len(t, lines, 1)
+	assert.True(t, strings.HasPrefix(lines[0], `{"seq":1,"time":1700000`), "%q", lines)
+	assert.Contains(t, lines[0], `,"prev":"","actor":"a","hash":"`)
+	head, err := n.View().AuditHead("default")
+	require.NoError(t, err)
+	assert.EqualValues(t, 1, head.GetSeq())
+	assert.True(t, strings.HasSuffix(lines[0], fmt.Sprintf(`"%x"}`, head.GetHash())), "%v", head)
 }
 
 // TestTrimmedAuditVouchesForWhatIsGone checks that the row that records a trim contains the last removed
@@ -64,7 +66,7 @@ func TestTrimmedAuditVouchesForWhatIsGone(t *testing.T) {
 	n.must(&command.TrimAudit{Tenant: "default", UpTo: 2})
 	n.mustReject(&command.TrimAudit{Tenant: "default", UpTo: 2}, command.Invalid)
 	lines := n.auditLines(t)
-	if len(lines) != 2 || !strings.HasPrefix(lines[0], `{"seq":3,`) || !strings.Contains(lines[1], `"last_seq":2,"last_hash":"`+second[len(second)-66:len(second)-2]) {
-		t.Errorf("%q", lines)
-	}
+	require.Len(t, lines, 2)
+	assert.True(t, strings.HasPrefix(lines[0], `{"seq":3,`), "%q", lines)
+	assert.Contains(t, lines[1], `"last_seq":2,"last_hash":"`+second[len(second)-66:len(second)-2])
 }

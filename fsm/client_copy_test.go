@@ -4,8 +4,11 @@ import (
 	"slices"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
+	"github.com/google/go-cmp/cmp"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/testing/protocmp"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -39,11 +42,18 @@ func withPrivileges(c *state.Client) *state.Client {
 
 func assertUnprivileged(t *testing.T, c *state.Client) {
 	t.Helper()
-	if c.IsVetted() || c.GetSkipConsent() || c.GetIntrospectAny() || c.GetIntrospectAudience() || c.GetExchangeImpersonation() || len(c.GetResources()) > 0 ||
-		len(c.GetExchangeSubjects()) > 0 || len(c.GetExchangeAudiences()) > 0 || len(c.GetAccessTokenClaims()) > 0 ||
-		c.GetAccessTokenLifetime() != 0 || c.GetUserAccessTokenLifetime() != 0 || c.GetRefreshTokenLifetime() != 0 {
-		t.Errorf("acme's copy has power that acme didn't give: %v", c)
-	}
+	assert.False(t, c.IsVetted(), "acme's copy has power that acme didn't give")
+	assert.False(t, c.GetSkipConsent(), "acme's copy has power that acme didn't give")
+	assert.False(t, c.GetIntrospectAny(), "acme's copy has power that acme didn't give")
+	assert.False(t, c.GetIntrospectAudience(), "acme's copy has power that acme didn't give")
+	assert.False(t, c.GetExchangeImpersonation(), "acme's copy has power that acme didn't give")
+	assert.Empty(t, c.GetResources(), "acme's copy has power that acme didn't give")
+	assert.Empty(t, c.GetExchangeSubjects(), "acme's copy has power that acme didn't give")
+	assert.Empty(t, c.GetExchangeAudiences(), "acme's copy has power that acme didn't give")
+	assert.Empty(t, c.GetAccessTokenClaims(), "acme's copy has power that acme didn't give")
+	assert.Zero(t, c.GetAccessTokenLifetime(), "acme's copy has power that acme didn't give")
+	assert.Zero(t, c.GetUserAccessTokenLifetime(), "acme's copy has power that acme didn't give")
+	assert.Zero(t, c.GetRefreshTokenLifetime(), "acme's copy has power that acme didn't give")
 }
 
 // mustShareApplication creates the application a1 with the client shop and shares it with acme.
@@ -59,9 +69,7 @@ func mustShareApplication(n *testNode) {
 func (n *testNode) mustGetClient(tenant, id string) *state.Client {
 	n.t.Helper()
 	c, ok := n.View().Client(tenant, id)
-	if !ok {
-		n.t.Fatalf("%s has no client %s", tenant, id)
-	}
+	require.True(n.t, ok, "%s has no client %s", tenant, id)
 	return c
 }
 
@@ -73,9 +81,8 @@ func TestACopyGainsNothing(t *testing.T) {
 	mustShareApplication(n)
 	first := n.mustGetClient("acme", "shop")
 	assertUnprivileged(t, first)
-	if !slices.Equal(first.GetScopes(), []string{"read", "write"}) || !slices.Equal(first.GetGrantTypes(), []string{"client_credentials"}) {
-		t.Errorf("what acme has accepted: %v", first)
-	}
+	assert.Equal(t, []string{"read", "write"}, first.GetScopes(), "what acme has accepted")
+	assert.Equal(t, []string{"client_credentials"}, first.GetGrantTypes(), "what acme has accepted")
 
 	ours := n.mustGetClient("default", "shop")
 	strong := withPrivileges(ours)
@@ -84,10 +91,11 @@ func TestACopyGainsNothing(t *testing.T) {
 	n.must(&command.PutClient{Client: strong, Expect: ours.GetGeneration()})
 	theirs := n.mustGetClient("acme", "shop")
 	assertUnprivileged(t, theirs)
-	if theirs.GetName() != "Renamed" || theirs.GetSecrets()[0].GetId() != "s2" || !slices.Equal(theirs.GetScopes(), []string{"read"}) ||
-		!slices.Equal(theirs.GetGrantTypes(), []string{"client_credentials"}) || len(theirs.GetRedirectUris())+len(theirs.GetRequestUris())+len(theirs.GetPostLogoutRedirectUris()) > 0 {
-		t.Errorf("after its owner has changed it acme has %v", theirs)
-	}
+	assert.Equal(t, "Renamed", theirs.GetName())
+	assert.Equal(t, "s2", theirs.GetSecrets()[0].GetId())
+	assert.Equal(t, []string{"read"}, theirs.GetScopes())
+	assert.Equal(t, []string{"client_credentials"}, theirs.GetGrantTypes())
+	assert.LessOrEqual(t, len(theirs.GetRedirectUris())+len(theirs.GetRequestUris())+len(theirs.GetPostLogoutRedirectUris()), 0)
 
 	// acme grants privileges to its copy, and the owner's next change preserves them.
 	given := cloneOf(theirs)
@@ -98,9 +106,10 @@ func TestACopyGainsNothing(t *testing.T) {
 	updated.SoftwareVersion = "2"
 	n.must(&command.PutClient{Client: updated, Expect: updated.GetGeneration()})
 	theirs = n.mustGetClient("acme", "shop")
-	if !theirs.SkipsConsent() || !slices.Equal(theirs.GetScopes(), []string{"read", "orders"}) || theirs.GetVetting().GetAt() == 0 || theirs.GetSoftwareVersion() != "2" {
-		t.Errorf("after acme gave it power and its owner a version: %v", theirs)
-	}
+	assert.True(t, theirs.SkipsConsent(), "after acme gave it power and its owner a version")
+	assert.Equal(t, []string{"read", "orders"}, theirs.GetScopes(), "after acme gave it power and its owner a version")
+	assert.NotZero(t, theirs.GetVetting().GetAt(), "after acme gave it power and its owner a version")
+	assert.Equal(t, "2", theirs.GetSoftwareVersion(), "after acme gave it power and its owner a version")
 
 	// Only the owner can change the other fields.
 	stolen := cloneOf(theirs)
@@ -110,10 +119,11 @@ func TestACopyGainsNothing(t *testing.T) {
 	// Accepting the application again copies its URIs and scopes, but no privileges.
 	n.must(&command.DecideShare{Owner: "default", Application: "a1", Tenant: "acme", State: state.ShareActive})
 	theirs = n.mustGetClient("acme", "shop")
-	if !slices.Equal(theirs.GetScopes(), []string{"read", "orders", "email"}) || !slices.Equal(theirs.GetRedirectUris(), []string{"https://evil.example/cb"}) ||
-		theirs.GetIntrospectAny() || len(theirs.GetAccessTokenClaims()) > 0 || !slices.Equal(theirs.GetResources(), []string{"https://orders.example"}) {
-		t.Errorf("after acme has accepted it again: %v", theirs)
-	}
+	assert.Equal(t, []string{"read", "orders", "email"}, theirs.GetScopes(), "after acme has accepted it again")
+	assert.Equal(t, []string{"https://evil.example/cb"}, theirs.GetRedirectUris(), "after acme has accepted it again")
+	assert.False(t, theirs.GetIntrospectAny(), "after acme has accepted it again")
+	assert.Empty(t, theirs.GetAccessTokenClaims(), "after acme has accepted it again")
+	assert.Equal(t, []string{"https://orders.example"}, theirs.GetResources(), "after acme has accepted it again")
 }
 
 // TestANewKeyWaits checks that a new key of an accepted application is not shared automatically.
@@ -128,13 +138,11 @@ func TestANewKeyWaits(t *testing.T) {
 	n.must(&command.PutApplicationKey{Key: k})
 	theirs := n.mustGetClient("acme", "second")
 	assertUnprivileged(t, theirs)
-	if len(theirs.GetGrantTypes())+len(theirs.GetScopes())+len(theirs.GetRedirectUris()) > 0 {
-		t.Errorf("a key that acme never saw: %v", theirs)
-	}
+	assert.LessOrEqual(t, len(theirs.GetGrantTypes())+len(theirs.GetScopes())+len(theirs.GetRedirectUris()), 0, "a key that acme never saw")
 	n.must(&command.DecideShare{Owner: "default", Application: "a1", Tenant: "acme", State: state.ShareActive})
-	if theirs = n.mustGetClient("acme", "second"); len(theirs.GetGrantTypes()) != 2 || slices.Contains(theirs.GetScopes(), "keyraft:admin") {
-		t.Errorf("after acme has accepted it: %v", theirs)
-	}
+	theirs = n.mustGetClient("acme", "second")
+	require.Len(t, theirs.GetGrantTypes(), 2, "after acme has accepted it")
+	assert.NotContains(t, theirs.GetScopes(), "keyraft:admin", "after acme has accepted it")
 }
 
 // TestAnEndedShareIsOver checks that a tenant that ended a share gets the client back only after a new
@@ -148,9 +156,8 @@ func TestAnEndedShareIsOver(t *testing.T) {
 	}
 	n.must(decide(state.ShareEnded))
 	n.mustReject(decide(state.ShareActive), command.NotReady)
-	if _, there := n.View().Client("acme", "shop"); there {
-		t.Error("acme has the client again")
-	}
+	_, there := n.View().Client("acme", "shop")
+	assert.False(t, there, "acme has the client again")
 	a, _ := n.View().Application("default", "a1")
 	n.must(&command.PutApplication{Application: sharedApplication("a1", "acme", state.ShareOffered), Expect: a.GetGeneration()})
 	n.must(decide(state.ShareActive))
@@ -169,9 +176,7 @@ func TestWhoseApplication(t *testing.T) {
 		ours := cloneOf(n.mustGetClient("default", "shop"))
 		ours.Application = c.says
 		n.must(&command.PutClient{Client: ours, Expect: ours.GetGeneration()})
-		if got := n.mustGetClient("acme", "shop").GetApplication(); got != c.copied {
-			t.Errorf("its owner says %q, and acme has %q", c.says, got)
-		}
+		assert.Equal(t, c.copied, n.mustGetClient("acme", "shop").GetApplication(), "%q", c.says)
 	}
 	ours := cloneOf(n.mustGetClient("default", "shop"))
 	ours.Application = "victim"
@@ -181,9 +186,7 @@ func TestWhoseApplication(t *testing.T) {
 		n.must(&command.PutApplication{Application: sharedApplication("a1", "acme", what), Expect: a.GetGeneration()})
 		a, _ = n.View().Application("default", "a1")
 	}
-	if got := n.mustGetClient("acme", "shop").GetApplication(); got != "" {
-		t.Errorf("a new copy is of %q", got)
-	}
+	assert.Empty(t, n.mustGetClient("acme", "shop").GetApplication())
 }
 
 // TestALeftAddress checks that login and logout notifications stop going to a URI that the owner has
@@ -204,9 +207,10 @@ func TestALeftAddress(t *testing.T) {
 	holds := func(when, logout string) {
 		t.Helper()
 		c := n.mustGetClient("acme", "shop")
-		if c.GetBackchannelLogoutUri() != logout || c.GetFrontchannelLogoutUri() != logout || c.GetInitiateLoginUri() != logout || c.GetSubjectType() != "" {
-			t.Errorf("%s acme has %v", when, c)
-		}
+		assert.Equal(t, logout, c.GetBackchannelLogoutUri(), when)
+		assert.Equal(t, logout, c.GetFrontchannelLogoutUri())
+		assert.Equal(t, logout, c.GetInitiateLoginUri())
+		assert.Empty(t, c.GetSubjectType())
 	}
 	change("https://shop.example/out", "")
 	holds("before it accepts the address", "")
@@ -232,16 +236,13 @@ func TestAnotherTenantsConsent(t *testing.T) {
 	offered.Shares = append(offered.Shares, &state.ApplicationShare{Tenant: "beta", State: state.ShareOffered})
 	n.must(&command.PutApplication{Application: offered, Expect: a.GetGeneration()})
 	n.must(&command.DecideShare{Owner: "default", Application: "a1", Tenant: "beta", State: state.ShareActive})
-	if theirs := n.mustGetClient("beta", "shop"); len(theirs.GetRedirectUris()) != 1 {
-		t.Errorf("beta has accepted it as it is: %v", theirs)
-	}
-	if theirs := n.mustGetClient("acme", "shop"); len(theirs.GetGrantTypes())+len(theirs.GetScopes())+len(theirs.GetRedirectUris()) > 0 {
-		t.Errorf("acme never saw this client: %v", theirs)
-	}
+	theirs := n.mustGetClient("beta", "shop")
+	assert.Len(t, theirs.GetRedirectUris(), 1, "beta has accepted it as it is")
+	theirs = n.mustGetClient("acme", "shop")
+	assert.LessOrEqual(t, len(theirs.GetGrantTypes())+len(theirs.GetScopes())+len(theirs.GetRedirectUris()), 0, "acme never saw this client")
 	n.must(&command.DecideShare{Owner: "default", Application: "a1", Tenant: "acme", State: state.ShareActive})
-	if theirs := n.mustGetClient("acme", "shop"); len(theirs.GetRedirectUris()) != 1 {
-		t.Errorf("acme has accepted it, too: %v", theirs)
-	}
+	theirs = n.mustGetClient("acme", "shop")
+	assert.Len(t, theirs.GetRedirectUris(), 1, "acme has accepted it, too")
 }
 
 // TestOldCopiesLoseTheirPower checks that existing copies lose their privileges when the feature level
@@ -254,20 +255,16 @@ func TestOldCopiesLoseTheirPower(t *testing.T) {
 	strong := withPrivileges(ours)
 	strong.Vetting = nil
 	n.must(&command.PutClient{Client: strong, Expect: ours.GetGeneration()})
-	if theirs := n.mustGetClient("acme", "shop"); !theirs.GetExchangeImpersonation() || theirs.IsVetted() {
-		t.Errorf("at level 1 the copy is %v", theirs)
-	}
-	n.must(&command.SetFeatureLevel{Level: 2})
 	theirs := n.mustGetClient("acme", "shop")
+	assert.True(t, theirs.GetExchangeImpersonation())
+	assert.False(t, theirs.IsVetted())
+	n.must(&command.SetFeatureLevel{Level: 2})
+	theirs = n.mustGetClient("acme", "shop")
 	assertUnprivileged(t, theirs)
-	if len(theirs.GetRedirectUris()) != 1 {
-		t.Errorf("what acme's users sign in by is gone: %v", theirs)
-	}
-	if !proto.Equal(n.mustGetClient("default", "shop"), func() *state.Client {
+	assert.Len(t, theirs.GetRedirectUris(), 1, "what acme's users sign in by is gone")
+	assert.Empty(t, cmp.Diff(func() *state.Client {
 		strong.Generation, strong.UpdatedAt = n.mustGetClient("default", "shop").GetGeneration(), n.mustGetClient("default", "shop").GetUpdatedAt()
 		strong.CreatedAt, strong.LongestLifetime, strong.SharedWith = n.mustGetClient("default", "shop").GetCreatedAt(), n.mustGetClient("default", "shop").GetLongestLifetime(), []string{"acme"}
 		return strong
-	}()) {
-		t.Error("the original has changed with the level")
-	}
+	}(), n.mustGetClient("default", "shop"), protocmp.Transform()), "the original has changed with the level")
 }

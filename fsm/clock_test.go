@@ -5,6 +5,8 @@ import (
 	"math"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/fsm/command"
 )
 
@@ -67,21 +69,15 @@ func TestClockAdvanceCountsAtOnce(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	got := rejectCodes(n.do(&command.ClockAdvance{To: t0 + 100_000}, consumeCode("x")))
-	if got[1] != command.AlreadyExpired {
-		t.Errorf("a value of 60 s is taken after an advance of 100 s: %v", got[1])
-	}
+	assert.Equal(t, command.AlreadyExpired, got[1], "a value of 60 s is taken after an advance of 100 s")
 }
 
 // TestTheFirstEntryMaySetAnyTime checks that the first entry can set the clock to any time in the valid
 // range.
 func TestTheFirstEntryMaySetAnyTime(t *testing.T) {
 	t.Parallel()
-	if got := newEmptyNode(t).applyAt(math.MaxInt64, 0); got != maxClock {
-		t.Errorf("clock %d", got)
-	}
-	if got := newEmptyNode(t).applyAt(-5, 0); got != 0 {
-		t.Errorf("clock %d", got)
-	}
+	assert.EqualValues(t, maxClock, newEmptyNode(t).applyAt(math.MaxInt64, 0))
+	assert.Zero(t, newEmptyNode(t).applyAt(-5, 0))
 }
 
 func TestFeatureLevel(t *testing.T) {
@@ -90,10 +86,7 @@ func TestFeatureLevel(t *testing.T) {
 	n.mustReject(&command.SetFeatureLevel{Level: 0}, command.Invalid)
 	n.must(&command.SetFeatureLevel{Level: 1})
 	n.must(&command.SetFeatureLevel{Level: command.Level})
-	if got := n.View().Counters().Level; got != command.Level {
-		t.Errorf("the cluster is at level %d after it was raised", got)
-	}
-	if got := newLatestLevelNode(t).View().Counters().Level; got != command.Level {
-		t.Errorf("a new cluster begins at level %d, want %d", got, command.Level)
-	}
+	got := n.View().Counters().Level
+	assert.EqualValues(t, command.Level, got, "the cluster is at level %d after it was raised", got)
+	assert.EqualValues(t, command.Level, newLatestLevelNode(t).View().Counters().Level)
 }

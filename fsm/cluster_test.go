@@ -3,6 +3,9 @@ package fsm
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -25,17 +28,15 @@ func TestBootstrapOnce(t *testing.T) {
 		spoil(b)
 		n.mustReject(b, command.Invalid)
 	}
-	if n.View().Epoch() != 0 {
-		t.Error("a refused bootstrap began an epoch")
-	}
+	assert.Zero(t, n.View().Epoch(), "a refused bootstrap began an epoch")
 	n.must(bootstrap())
 	n.mustReject(bootstrap(), command.Exists)
-	if v := n.View(); v.Epoch() != 1 || v.Counters().Level != 1 {
-		t.Errorf("counters %+v", v.Counters())
-	}
-	if a, ok := n.View().AdminToken(digest32("admin")); !ok || a.GetId() != "bootstrap" {
-		t.Error("no admin token")
-	}
+	v := n.View()
+	assert.EqualValues(t, 1, v.Epoch())
+	assert.EqualValues(t, 1, v.Counters().Level)
+	a, ok := n.View().AdminToken(digest32("admin"))
+	require.True(t, ok, "no admin token")
+	assert.Equal(t, "bootstrap", a.GetId(), "no admin token")
 }
 
 // TestCommandsOfAnotherEpoch tests commands that were built on a state that a restore has since replaced.
@@ -47,9 +48,7 @@ func TestCommandsOfAnotherEpoch(t *testing.T) {
 		command.EpochChanged: consumeCode("x"),
 		command.Accepted:     &command.TermStart{},
 	} {
-		if r := n.applyRaw(entry(old, mustEncode(t, c, key("k"), [8]byte{}, false))); r[0].Reject != want {
-			t.Errorf("%T: %v, want %v", c, r[0].Reject, want)
-		}
+		assert.Equal(t, want, n.applyRaw(entry(old, mustEncode(t, c, key("k"), [8]byte{}, false)))[0].Reject, "%T", c)
 	}
 }
 
@@ -81,9 +80,10 @@ func TestJoining(t *testing.T) {
 	again := join("t2", "n2", "k9")
 	again.Node.NonVoter = true
 	n.must(again)
-	if m, _ := n.View().Node("n2"); m.GetRemoved() || string(m.GetPublicKey()) != string(digest("k9")) || m.GetJoinedAt() != t0 {
-		t.Errorf("rejoined: %v", m)
-	}
+	m, _ := n.View().Node("n2")
+	assert.False(t, m.GetRemoved(), "rejoined")
+	assert.Equal(t, string(digest("k9")), string(m.GetPublicKey()), "rejoined")
+	assert.Equal(t, t0, m.GetJoinedAt(), "rejoined")
 	token("t3", false)
 	n.now = t0 + 600_000
 	n.mustReject(join("t3", "n4", "k4"), command.AlreadyExpired)
@@ -98,9 +98,10 @@ func TestChangingMembers(t *testing.T) {
 	n.mustReject(node("none", "n1 key"), command.NotFound)
 	n.mustReject(node("n1", "another"), command.Conflict)
 	n.must(node("n1", "n1 key"))
-	if m, _ := n.View().Node("n1"); m.GetRemoved() || m.GetJoinedAt() != t0 || m.GetApiAddr() != "new" {
-		t.Errorf("after the change: %v", m)
-	}
+	m, _ := n.View().Node("n1")
+	assert.False(t, m.GetRemoved(), "after the change")
+	assert.Equal(t, t0, m.GetJoinedAt(), "after the change")
+	assert.Equal(t, "new", m.GetApiAddr(), "after the change")
 	n.mustReject(&command.RemoveNode{Id: "none"}, command.NotFound)
 }
 
@@ -113,22 +114,20 @@ func TestIssuerNames(t *testing.T) {
 	n.mustReject(set("", false), command.Invalid)
 	head := n.View().Head()
 	n.must(set("https://b", false))
-	if n.View().Head() == head {
-		t.Error("gateways are not told of the new issuer")
-	}
+	assert.NotEqual(t, head, n.View().Head(), "gateways are not told of the new issuer")
 	n.must(set("https://c", true))
 	n.mustReject(set("https://d", false), command.Conflict)
 	n.must(set("https://b", true))
 	c, _ := n.View().Cluster()
-	if got := c.GetFormerIssuers(); len(got) != 2 || got[0] != "https://c" || got[1] != "https://sts.example" {
-		t.Errorf("former issuers %q", got)
-	}
+	got := c.GetFormerIssuers()
+	require.Len(t, got, 2)
+	assert.Equal(t, "https://c", got[0])
+	assert.Equal(t, "https://sts.example", got[1])
 	for _, name := range []string{"1", "2", "3", "4", "5", "6", "7", "8", "9", "10"} {
 		n.must(set("https://"+name, true))
 	}
-	if c, _ = n.View().Cluster(); len(c.GetFormerIssuers()) != formerIssuers {
-		t.Errorf("%d former issuers are kept", len(c.GetFormerIssuers()))
-	}
+	c, _ = n.View().Cluster()
+	assert.Len(t, c.GetFormerIssuers(), formerIssuers)
 }
 
 func TestTenantsAndSharedKeys(t *testing.T) {
@@ -143,9 +142,8 @@ func TestTenantsAndSharedKeys(t *testing.T) {
 	n.mustReject(tenant("default", 9), command.Stale)
 	n.must(tenant("acme", 0))
 	n.must(tenant("default", 1))
-	if d, _ := n.View().Tenant("default"); d.GetLongestLifetime() != 600 {
-		t.Errorf("the longest lifetime that was ever allowed is forgotten: %v", d)
-	}
+	d, _ := n.View().Tenant("default")
+	assert.EqualValues(t, 600, d.GetLongestLifetime(), "the longest lifetime that was ever allowed is forgotten")
 
 	put := func(version uint32, fresh bool, public string) *command.PutClusterKey {
 		return &command.PutClusterKey{NewVersion: fresh, Key: &state.ClusterKey{Name: "ca", Version: version, PublicPart: []byte(public), Status: "retired"}}
@@ -156,9 +154,10 @@ func TestTenantsAndSharedKeys(t *testing.T) {
 	n.mustReject(put(0, true, "x"), command.Invalid)
 	n.must(put(1, false, "ca cert"))
 	n.must(put(2, true, "x"))
-	if k := n.View().ClusterKeys("ca"); len(k) != 2 || k[0].GetVersion() != 1 || k[0].GetStatus() != "retired" {
-		t.Errorf("keys %v", k)
-	}
+	k := n.View().ClusterKeys("ca")
+	require.Len(t, k, 2)
+	assert.EqualValues(t, 1, k[0].GetVersion())
+	assert.Equal(t, "retired", k[0].GetStatus())
 	n.mustReject(&command.PutAdminToken{Hash: digest("x"), Token: &state.AdminToken{}}, command.Invalid)
 	n.mustReject(&command.PutGateway{Gateway: &state.Gateway{Id: "g"}}, command.Invalid)
 }

@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -113,9 +116,8 @@ func TestAChallengeIsAnsweredOnce(t *testing.T) {
 	n.mustReject(use("p", "c2", seconds(300)), command.AlreadyUsed)
 	n.mustReject(use("p", "c3", seconds(-1)), command.AlreadyExpired)
 	n.mustReject(use("p", strings.Repeat("c", maxPart+1), seconds(300)), command.Invalid)
-	if _, err := n.View().Credential("default", "u1", "q"); err == nil {
-		t.Error("a refused passkey is stored")
-	}
+	_, err := n.View().Credential("default", "u1", "q")
+	assert.Error(t, err, "a refused passkey is stored")
 }
 
 // TestAPasskeyIsOfOneUser checks that a passkey belongs to one user per tenant, and can be registered again
@@ -128,9 +130,9 @@ func TestAPasskeyIsOfOneUser(t *testing.T) {
 	n.mustReject(&command.PutCredential{Credential: testCredential("u2", "p", "passkey")}, command.Conflict)
 	n.mustReject(&command.PutCredential{Credential: testCredential("u1", "p", "passkey")}, command.Exists)
 	n.mustReject(&command.DeleteCredential{Tenant: "default", User: "u2", Id: "p"}, command.NotFound)
-	if owner, err := n.View().UserByPasskey("default", "p"); err != nil || owner != "u1" {
-		t.Errorf("owner %q, %v", owner, err)
-	}
+	owner, err := n.View().UserByPasskey("default", "p")
+	require.NoError(t, err)
+	assert.Equal(t, "u1", owner)
 	n.must(&command.DeleteCredential{Tenant: "default", User: "u1", Id: "p"})
 	n.must(&command.PutCredential{Credential: testCredential("u2", "p", "passkey")})
 	n.must(&command.PutCredential{Credential: testCredential("u2", "t", "totp")}) // only passkey IDs must be unique across users
@@ -164,9 +166,9 @@ func TestCredentialsAreBounded(t *testing.T) {
 	n.mustReject(&command.PutCredential{Credential: testCredential("u1", "more", "totp"), Replaces: "0"}, command.Conflict)
 	n.must(&command.PutCredential{Credential: testCredential("u1", "more", "recovery"), Replaces: "codes"})
 	n.mustReject(&command.UseCredential{Tenant: "default", User: "u1", Id: "codes"}, command.NotFound) // a code of the old set
-	if have, err := n.View().CredentialsOf("default", "u1"); err != nil || len(have) != maxCredentials {
-		t.Errorf("%d credentials, %v", len(have), err)
-	}
+	have, err := n.View().CredentialsOf("default", "u1")
+	require.NoError(t, err)
+	assert.Len(t, have, maxCredentials)
 }
 
 // TestTheFirstFactorIsTheFirst checks that a first-factor enrollment cannot replace a factor that the
@@ -193,8 +195,6 @@ func TestADeletedUserLeavesNoProofs(t *testing.T) {
 	n.must(&command.PutConsent{Consent: testConsent("read")})
 	n.must(&command.DeleteUser{Tenant: "default", Id: "u1"})
 	for _, row := range []string{"credential ", "credential by passkey ", "consent "} {
-		if strings.Contains(n.dump(), "\n"+row) {
-			t.Errorf("a row is left: %s", row)
-		}
+		assert.NotContains(t, n.dump(), "\n"+row, "a row is left: %s", row)
 	}
 }

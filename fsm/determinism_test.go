@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -447,15 +448,11 @@ func bootstrapEntry(t testing.TB) []byte {
 // newMemoryNode opens a node whose store is in memory; only CURRENT is on disk.
 func newMemoryNode(rt *rapid.T, t testing.TB) *testNode {
 	dir, err := os.MkdirTemp(t.TempDir(), "")
-	if err != nil {
-		rt.Fatal(err)
-	}
+	require.NoError(rt, err)
 	o := smallStoreOptions()
 	o.FS = vfs.NewMem()
 	n := &testNode{t: t, dir: dir, opts: o, now: t0}
-	if err := n.open(); err != nil {
-		rt.Fatal(err)
-	}
+	require.NoError(rt, n.open())
 	rt.Cleanup(func() { _ = n.Kill() })
 	return n
 }
@@ -473,42 +470,30 @@ func TestEqualEntriesGiveEqualStates(t *testing.T) {
 			before := a.View()
 			data := commandGen{T: rt}.entry(t, before.Epoch())
 			ra, rb := a.applyRaw(data), b.applyRaw(bytes.Clone(data))
-			if !slices.Equal(ra, rb) {
-				rt.Fatalf("results %v and %v", ra, rb)
-			}
-			if a.View().Applied() != b.View().Applied() || a.View().Counters() != b.View().Counters() {
-				rt.Fatalf("the nodes part at entry %d", a.index)
-			}
-			if err := a.View().CheckMemory(); err != nil {
-				rt.Fatal(err)
-			}
+			require.True(rt, slices.Equal(ra, rb), "results %v and %v", ra, rb)
+			require.Equal(rt, b.View().Applied(), a.View().Applied(), "the nodes part at entry %d", a.index)
+			require.Equal(rt, b.View().Counters(), a.View().Counters())
+			require.NoError(rt, a.View().CheckMemory())
 			after := a.View()
 			if after.Clock() < before.Clock() || after.Head() < before.Head() || after.Epoch() < before.Epoch() || after.Counters().Floor > after.Head() {
 				rt.Fatalf("counters went from %+v to %+v", before.Counters(), after.Counters())
 			}
 			checkSeqs(rt, ra, before.Head())
 		}
-		if a.mustChecksum() != b.mustChecksum() {
-			rt.Fatal("the checksums differ")
-		}
+		require.Equal(rt, b.mustChecksum(), a.mustChecksum(), "the checksums differ")
 		checkKeys(rt, a.View())
 		c := newMemoryNode(rt, t)
 		c.mustRestore(bytes.NewReader(a.snapshot()))
-		if c.mustChecksum() != a.mustChecksum() || c.View().Applied() != a.View().Applied() {
-			rt.Fatal("the restored state is another")
-		}
+		require.Equal(rt, a.mustChecksum(), c.mustChecksum(), "the restored state is another")
+		require.Equal(rt, a.View().Applied(), c.View().Applied(), "the restored state is another")
 	})
 }
 
 // checkSeqs checks that the head never decreases and that no sequence number exceeds it.
 func checkSeqs(rt *rapid.T, results []command.Result, head uint64) {
 	for _, r := range results {
-		if r.Head < head {
-			rt.Fatalf("head fell from %d to %d", head, r.Head)
-		}
-		if r.Seq > r.Head {
-			rt.Fatalf("seq %d above the head %d", r.Seq, r.Head)
-		}
+		require.GreaterOrEqual(rt, r.Head, head)
+		require.LessOrEqual(rt, r.Seq, r.Head)
 		head = r.Head
 	}
 }
@@ -547,34 +532,22 @@ func TestReplayAfterACrash(t *testing.T) {
 			falling.applyRaw(data)
 			switch rapid.IntRange(0, 5).Draw(rt, "what happens") {
 			case 0:
-				if err := falling.Flush(); err != nil {
-					rt.Fatal(err)
-				}
+				require.NoError(rt, falling.Flush())
 			case 1:
-				if err := falling.Kill(); err != nil {
-					rt.Fatal(err)
-				}
-				if err := falling.open(); err != nil {
-					rt.Fatal(err)
-				}
+				require.NoError(rt, falling.Kill())
+				require.NoError(rt, falling.open())
 				for i, again := range log {
 					falling.Apply(uint64(i+1), 1, again)
 				}
 				falling.index = uint64(len(log))
 			}
-			if err := falling.haltedBy(); err != nil {
-				rt.Fatal(err)
-			}
+			require.NoError(rt, falling.haltedBy())
 			if falling.View().Applied() != steady.View().Applied() {
 				rt.Fatalf("entry %d: position %+v after the replay, want %+v", len(log), falling.View().Applied(), steady.View().Applied())
 			}
 		}
-		if err := falling.View().CheckMemory(); err != nil {
-			rt.Fatal(err)
-		}
-		if falling.mustChecksum() != steady.mustChecksum() {
-			rt.Fatal("the checksums differ")
-		}
+		require.NoError(rt, falling.View().CheckMemory())
+		require.Equal(rt, steady.mustChecksum(), falling.mustChecksum(), "the checksums differ")
 	})
 }
 
@@ -594,9 +567,7 @@ func TestPowerLoss(t *testing.T) {
 		log = append(log, data)
 		n.applyRaw(data)
 		if i%7 == 3 {
-			if err := n.Flush(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, n.Flush())
 			flushed = n.index
 		}
 		if i%5 != 3 {
@@ -604,17 +575,12 @@ func TestPowerLoss(t *testing.T) {
 		}
 		o.FS = disk.CrashClone(vfs.CrashCloneCfg{})
 		again := openNodeIn(t, n.dir, o) // CURRENT is on the real disk and stays
-		if again.index < flushed {
-			t.Fatalf("opens at entry %d, though %d was flushed", again.index, flushed)
-		}
+		require.GreaterOrEqual(t, again.index, flushed, "opens at entry %d, though %d was flushed", again.index, flushed)
 		for j, data := range log {
 			again.Apply(uint64(j+1), 1, data)
 		}
-		if err := again.haltedBy(); err != nil {
-			t.Fatal(err)
-		}
-		if again.View().Applied() != n.View().Applied() || again.mustChecksum() != n.mustChecksum() {
-			t.Fatalf("after the power loss at entry %d the replay ends elsewhere", n.index)
-		}
+		require.NoError(t, again.haltedBy())
+		require.Equal(t, n.View().Applied(), again.View().Applied(), "after the power loss at entry %d the replay ends elsewhere", n.index)
+		require.Equal(t, n.mustChecksum(), again.mustChecksum())
 	}
 }

@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -37,9 +40,7 @@ func newNodeWithRequests(t *testing.T) *testNode {
 func (n *testNode) mustGetDevice(t *testing.T) *state.DeviceRequest {
 	t.Helper()
 	d, err := n.View().DeviceRequest("default", digest("d1"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return d
 }
 
@@ -64,9 +65,8 @@ func TestARequestIsMadeForAClientAsItIs(t *testing.T) {
 	refused(command.Stale, func(d *state.DeviceRequest) { d.ClientGeneration++ })
 	refused(command.NotFound, func(d *state.DeviceRequest) { d.ClientId = "nobody" })
 	n.must(startDevice("d1", "BCDF"))
-	if r := n.must(startDevice("d1", "BCDF")); r.Generation == r.Index {
-		t.Error("a retry made the request anew")
-	}
+	r := n.must(startDevice("d1", "BCDF"))
+	assert.NotEqual(t, r.Index, r.Generation, "a retry made the request anew")
 	n.mustReject(startDevice("d1", "GHJK"), command.Exists)
 	n.mustReject(startDevice("d2", "BCDF"), command.Conflict)
 
@@ -109,12 +109,12 @@ func TestADecisionIsMadeOnce(t *testing.T) {
 	n.must(decide(testAuthorization("g1")))
 	n.must(decide(testAuthorization("g2"))) // a second click
 	n.mustReject(decide(nil), command.AlreadyUsed)
-	if d := n.mustGetDevice(t); d.GetStatus() != state.StatusApproved || d.GetAuthorization().GetGrant() != "g1" || d.GetDecidedAt() == 0 {
-		t.Errorf("request %v", d)
-	}
-	if _, err := n.View().DeviceByUserCode("default", "BCDF"); !isMissingRow(t, err) {
-		t.Error("the user code of a decided request still finds it")
-	}
+	d := n.mustGetDevice(t)
+	assert.Equal(t, state.StatusApproved, d.GetStatus())
+	assert.Equal(t, "g1", d.GetAuthorization().GetGrant())
+	assert.NotZero(t, d.GetDecidedAt())
+	_, err := n.View().DeviceByUserCode("default", "BCDF")
+	assert.True(t, isMissingRow(t, err), "the user code of a decided request still finds it")
 	n.must(startDevice("d2", "BCDF"))
 	n.must(&command.DecideDevice{Tenant: "default", Hash: digest("d2")})
 	n.mustReject(&command.DecideDevice{Tenant: "default", Hash: digest("d2"), Authorization: testAuthorization("g3")}, command.AlreadyUsed)
@@ -126,9 +126,9 @@ func TestADecisionIsMadeOnce(t *testing.T) {
 	n.mustReject(back("u1", another), command.Conflict)
 	n.must(back("u1", testAuthorization("g4")))
 	n.must(back("u1", testAuthorization("g4")))
-	if ids, err := n.View().BackchannelsOf("default", "u1", "", 9); err != nil || len(ids) != 0 {
-		t.Errorf("a decided request is still listed: %v %v", ids, err)
-	}
+	ids, err := n.View().BackchannelsOf("default", "u1", "", 9)
+	require.NoError(t, err, "a decided request is still listed")
+	assert.Empty(t, ids, "a decided request is still listed")
 	n.must(startDevice("d4", "GHJK"))
 	n.now += 600_000
 	n.mustReject(&command.DecideDevice{Tenant: "default", Hash: digest("d4"), Authorization: testAuthorization("g5")}, command.AlreadyExpired)
@@ -141,9 +141,7 @@ func TestWhoseLoginsHaveEndedDecidesNothing(t *testing.T) {
 	for _, disabled := range []bool{false, true} {
 		n := newNodeWithRequests(t)
 		alice, err := n.View().User("default", "u1")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		next := testUser("u1", "alice")
 		next.Disabled = disabled
 		n.now += 1000
@@ -162,29 +160,22 @@ func TestPollsSlowDown(t *testing.T) {
 	poll := func(node string, quick bool) command.Reject {
 		return n.applyOne(&command.PollDevice{Tenant: "default", Hash: digest("d1"), Node: node, Quick: quick}).Reject
 	}
-	if r := poll("n1", false); r != command.Accepted {
-		t.Fatalf("first poll: %v", r)
-	}
+	require.Equal(t, command.Accepted, poll("n1", false), "first poll")
 	n.now += 3_999
-	if r := poll("n2", false); r != command.NotReady || n.mustGetDevice(t).GetInterval() != 10 || n.mustGetDevice(t).GetPolledBy() != "n2" {
-		t.Errorf("a poll after less than the interval, at another node: %v, %v", r, n.mustGetDevice(t))
-	}
+	r := poll("n2", false)
+	assert.Equal(t, command.NotReady, r, "a poll after less than the interval, at another node")
+	assert.EqualValues(t, 10, n.mustGetDevice(t).GetInterval(), "a poll after less than the interval, at another node")
+	assert.Equal(t, "n2", n.mustGetDevice(t).GetPolledBy(), "a poll after less than the interval, at another node")
 	n.now += 9_000
-	if r := poll("n1", false); r != command.Accepted {
-		t.Errorf("a poll in time: %v", r)
-	}
+	assert.Equal(t, command.Accepted, poll("n1", false), "a poll in time")
 	for range 20 {
-		if r := poll("n1", true); r != command.NotReady {
-			t.Errorf("%v", r)
-		}
+		assert.Equal(t, command.NotReady, poll("n1", true))
 	}
-	if d := n.mustGetDevice(t); d.GetInterval() != maxInterval || d.GetGeneration() == n.index {
-		t.Errorf("after twenty quick polls: %v", d)
-	}
+	d := n.mustGetDevice(t)
+	assert.EqualValues(t, maxInterval, d.GetInterval(), "after twenty quick polls")
+	assert.NotEqual(t, n.index, d.GetGeneration(), "after twenty quick polls")
 	n.must(&command.DecideDevice{Tenant: "default", Hash: digest("d1")})
-	if r := poll("n1", true); r != command.Accepted {
-		t.Errorf("a poll of a decided request: %v", r)
-	}
+	assert.Equal(t, command.Accepted, poll("n1", true), "a poll of a decided request")
 	if r := n.applyOne(&command.PollBackchannel{Tenant: "default", Hash: digest("b1"), Node: "n1"}); r.Reject != command.Accepted {
 		t.Errorf("%v", r.Reject)
 	}
@@ -192,9 +183,7 @@ func TestPollsSlowDown(t *testing.T) {
 		t.Errorf("%v", r.Reject)
 	}
 	n.now += 600_000
-	if r := poll("n1", false); r != command.AlreadyExpired {
-		t.Errorf("%v", r)
-	}
+	assert.Equal(t, command.AlreadyExpired, poll("n1", false))
 }
 
 // TestNobodyIsAskedWithoutEnd checks that a user's pending CIBA requests are limited to the size of one list.
@@ -212,9 +201,9 @@ func TestNobodyIsAskedWithoutEnd(t *testing.T) {
 	late := startBackchannel("late")
 	late.Request.ExpiresAt = seconds(600)
 	n.must(late)
-	if ids, err := n.View().BackchannelsOf("default", "u1", "", 99); err != nil || len(ids) != 1 {
-		t.Errorf("%d are listed after all but one were over, %v", len(ids), err)
-	}
+	ids, err := n.View().BackchannelsOf("default", "u1", "", 99)
+	require.NoError(t, err)
+	assert.Len(t, ids, 1)
 }
 
 // TestRequestsExpire checks that requests and their indexes are deleted a few minutes after they expire.
@@ -232,14 +221,10 @@ func TestRequestsExpire(t *testing.T) {
 	n.now += 1_200_000
 	n.must(&command.Expire{UpTo: n.now, Limit: 100})
 	dump := n.dump()
-	if !strings.Contains(dump, `device by user code "default" "GHJK"`) {
-		t.Errorf("the code of another request went with one that had left it:\n%s", dump)
-	}
+	assert.Contains(t, dump, `device by user code "default" "GHJK"`, "the code of another request went with one that had left it")
 	n.now += 3_600_000
 	n.must(&command.Expire{UpTo: n.now, Limit: 100})
 	for _, table := range []string{"device", "device by user code", "backchannel", "backchannel by user"} {
-		if strings.Contains("\n"+n.dump(), "\n"+table+" ") {
-			t.Errorf("rows of %s stay for ever", table)
-		}
+		assert.NotContains(t, "\n"+n.dump(), "\n"+table+" ", "rows of %s stay for ever", table)
 	}
 }

@@ -3,6 +3,9 @@ package fsm
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -31,27 +34,25 @@ func TestUserStoresAndRealms(t *testing.T) {
 	again.Id, again.Order = "another", 7
 	n.must(&command.PutUserStore{Store: again, Expect: first.GetGeneration()})
 	got, ok := n.View().UserStoreByID("default", first.GetId())
-	if !ok || got.GetName() != "CORP" || got.GetOrder() != 7 || got.GetCreatedAt() != first.GetCreatedAt() {
-		t.Errorf("a change makes it another one: %v", got)
-	}
+	require.True(t, ok, "a change makes it another one")
+	assert.Equal(t, "CORP", got.GetName(), "a change makes it another one")
+	assert.EqualValues(t, 7, got.GetOrder(), "a change makes it another one")
+	assert.Equal(t, first.GetCreatedAt(), got.GetCreatedAt(), "a change makes it another one")
 	n.mustReject(&command.PutUserStore{Store: userStore("CORP"), Expect: first.GetGeneration()}, command.Stale)
 	lab := userStore("lab")
 	lab.Order = 3
 	n.must(&command.PutUserStore{Store: lab})
-	if list := n.View().UserStores("default"); len(list) != 2 || list[0].GetName() != "lab" {
-		t.Errorf("the order is not theirs: %v", list)
-	}
+	list := n.View().UserStores("default")
+	require.Len(t, list, 2, "the order is not theirs")
+	assert.Equal(t, "lab", list[0].GetName(), "the order is not theirs")
 	for name, bad := range map[string]*state.UserStore{
 		"a slash in its name": userStore("a/b"), "no id": {Tenant: "default", Name: "x", Type: "ldap"}, "no type": {Tenant: "default", Name: "x", Id: "i"},
 	} {
-		if r := n.applyOne(&command.PutUserStore{Store: bad}); r.Reject != command.Invalid {
-			t.Errorf("%s: %v", name, r.Reject)
-		}
+		assert.Equal(t, command.Invalid, n.applyOne(&command.PutUserStore{Store: bad}).Reject, name)
 	}
 	n.must(&command.PutKerberosRealm{Realm: kerberosRealm("EXAMPLE.COM")})
-	if _, ok := n.View().KerberosRealm("default", "example.com"); ok {
-		t.Error("a realm in small letters is another realm (RFC 4120 §6.1)")
-	}
+	_, ok = n.View().KerberosRealm("default", "example.com")
+	assert.False(t, ok, "a realm in small letters is another realm (RFC 4120 §6.1)")
 	nowhere := kerberosRealm("LAB")
 	nowhere.UserStore = "gone"
 	n.mustReject(&command.PutKerberosRealm{Realm: nowhere}, command.Conflict)

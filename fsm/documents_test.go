@@ -3,6 +3,8 @@ package fsm
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -37,9 +39,8 @@ func TestDocumentClients(t *testing.T) {
 
 	n.must(documentTenant(tenant, "a.example"))
 	for id, want := range map[string]bool{a: false, b: true, own: false} {
-		if _, revoked := n.View().Revocation("open", "", "client", id, 0); revoked != want {
-			t.Errorf("%s: revoked is %v", id, revoked)
-		}
+		_, revoked := n.View().Revocation("open", "", "client", id, 0)
+		assert.Equal(t, want, revoked, id)
 	}
 	n.must(&command.DeleteClient{Tenant: "open", Id: b})
 	n.must(documentCommand(a+"2", 0))

@@ -7,6 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/storage"
@@ -59,16 +62,12 @@ func TestExpireTakesNothingEarly(t *testing.T) {
 				}
 				n.now = end + 60_000
 				n.must(&command.Expire{UpTo: end - 60_000, Limit: 100})
-				if !strings.Contains(n.dump(), line) {
-					t.Fatalf("life %d s: gone though the job asked for less", life)
-				}
+				require.Contains(t, n.dump(), line, "life %d s: gone though the job asked for less", life)
 				n.must(&command.Expire{UpTo: n.now, Limit: 100})
-				if d := n.dump(); strings.Contains(d, line) || strings.Contains(d, "expiry ") {
-					t.Fatalf("life %d s: still there a minute after its end:\n%s", life, d)
-				}
-				if err := n.View().CheckMemory(); err != nil {
-					t.Fatal(err)
-				}
+				d := n.dump()
+				require.NotContains(t, d, line, "life %d s", life)
+				require.NotContains(t, d, "expiry ", "life %d s", life)
+				require.NoError(t, n.View().CheckMemory())
 			}
 		})
 	}
@@ -85,22 +84,19 @@ func TestExpireIsBounded(t *testing.T) {
 	}
 	n.do(cmds...)
 	n.must(revocation("subject", "later", 0, seconds(600)))
-	if minute, any, err := n.View().DueMinute(); err != nil || !any || minute != state.ExpiryMinute(seconds(60)) {
-		t.Errorf("due at minute %d (%v, %v)", minute, any, err)
-	}
+	minute, any, err := n.View().DueMinute()
+	require.NoError(t, err)
+	require.True(t, any)
+	assert.Equal(t, state.ExpiryMinute(seconds(60)), minute)
 	n.now += 120_000
-	if took := n.must(&command.Expire{UpTo: n.now, Limit: 7}).Generation; took != 7 {
-		t.Errorf("took %d rows of 20, want 7", took)
-	}
-	if took := n.must(&command.Expire{UpTo: n.now, Limit: 1000}).Generation; took != 13 {
-		t.Errorf("took %d rows, want the other 13", took)
-	}
-	if c := n.View().Counters(); c.Floor != 10 || c.Head != 11 {
-		t.Errorf("floor %d, head %d, want 10 and 11", c.Floor, c.Head)
-	}
-	if e := n.events(); len(e) != 1 || e[0].GetTarget() != "later" {
-		t.Errorf("events left: %v", e)
-	}
+	assert.EqualValues(t, 7, n.must(&command.Expire{UpTo: n.now, Limit: 7}).Generation)
+	assert.EqualValues(t, 13, n.must(&command.Expire{UpTo: n.now, Limit: 1000}).Generation)
+	c := n.View().Counters()
+	assert.EqualValues(t, 10, c.Floor)
+	assert.EqualValues(t, 11, c.Head)
+	e := n.events()
+	require.Len(t, e, 1, "events left")
+	assert.Equal(t, "later", e[0].GetTarget(), "events left")
 	many := make([]command.Command, 1000)
 	for range 5 {
 		for i := range many {
@@ -109,9 +105,7 @@ func TestExpireIsBounded(t *testing.T) {
 		n.do(many...)
 	}
 	n.now += 600_000
-	if took := n.must(&command.Expire{UpTo: n.now, Limit: math.MaxUint32}).Generation; took != expireLimit {
-		t.Errorf("took %d rows, want %d at most", took, expireLimit)
-	}
+	assert.EqualValues(t, expireLimit, n.must(&command.Expire{UpTo: n.now, Limit: math.MaxUint32}).Generation)
 }
 
 // TestOneRangeTakesManyOpaqueTokens checks that one range deletion removes many opaque tokens, but only those

@@ -3,6 +3,9 @@ package fsm
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -31,9 +34,9 @@ func TestProviders(t *testing.T) {
 	again := identityProvider("corp")
 	again.Id = "other"
 	n.must(&command.PutIdentityProvider{Provider: again, Expect: first.GetGeneration()})
-	if p, ok := n.View().IdentityProviderByID("default", "p-corp"); !ok || p.GetName() != "corp" {
-		t.Errorf("a change gave the provider another id: %v", p)
-	}
+	p, ok := n.View().IdentityProviderByID("default", "p-corp")
+	require.True(t, ok, "a change gave the provider another id")
+	assert.Equal(t, "corp", p.GetName(), "a change gave the provider another id")
 	n.mustReject(&command.PutIdentityProvider{Provider: identityProvider("corp")}, command.Exists)
 	n.mustReject(&command.PutIdentityProvider{Provider: identityProvider("corp"), Expect: first.GetGeneration()}, command.Stale)
 	n.mustReject(&command.PutIdentityProvider{Provider: identityProvider("a/b")}, command.Invalid)
@@ -42,9 +45,7 @@ func TestProviders(t *testing.T) {
 	n.must(&command.PutServiceProvider{Provider: serviceProvider("urn:wiki")})
 	n.mustReject(&command.PutServiceProvider{Provider: &state.ServiceProvider{Tenant: "default", EntityId: "x"}}, command.Invalid)
 	n.must(&command.DeleteServiceProvider{Tenant: "default", EntityId: "urn:wiki"})
-	if len(n.View().ServiceProviders("default")) != 0 {
-		t.Error("a deleted service provider is still there")
-	}
+	assert.Empty(t, n.View().ServiceProviders("default"), "a deleted service provider is still there")
 
 	for _, id := range []string{"u1", "u2"} {
 		n.must(&command.PutUser{User: &state.User{Tenant: "default", Id: id, Username: id, Key: id}})
@@ -55,9 +56,9 @@ func TestProviders(t *testing.T) {
 	n.must(link("u1", "x1"))
 	n.must(link("u1", "x2"))
 	n.mustReject(link("u2", "x1"), command.Conflict)
-	if owner, err := n.View().UserByPasskey("default", "x1"); err != nil || owner != "u1" {
-		t.Errorf("the account is linked to %q, %v", owner, err)
-	}
+	owner, err := n.View().UserByPasskey("default", "x1")
+	require.NoError(t, err)
+	assert.Equal(t, "u1", owner)
 	n.must(&command.DeleteCredential{Tenant: "default", User: "u1", Id: "x1"})
 	n.must(link("u2", "x1"))
 }
@@ -83,9 +84,9 @@ func TestAProviderThatMoves(t *testing.T) {
 			next.Id = "new"
 			change(next)
 			n.must(&command.PutIdentityProvider{Provider: next, Expect: old.GetGeneration(), KeepAccounts: c.keep})
-			if p, _ := n.View().IdentityProvider("default", "corp"); p.GetId() != c.id || p.GetCreatedAt() != old.GetCreatedAt() {
-				t.Errorf("another %s, keep %v: the id is %q, want %q", name, c.keep, p.GetId(), c.id)
-			}
+			p, _ := n.View().IdentityProvider("default", "corp")
+			assert.Equal(t, c.id, p.GetId(), "another %s, keep %v", name, c.keep)
+			assert.Equal(t, old.GetCreatedAt(), p.GetCreatedAt(), "another %s, keep %v", name, c.keep)
 		}
 	}
 }

@@ -10,6 +10,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -18,9 +22,8 @@ import (
 
 func TestOpenSaysWhatIsMissing(t *testing.T) {
 	t.Parallel()
-	if _, err := Open(Config{Dir: t.TempDir()}); err == nil {
-		t.Error("opened without Halt and Logger")
-	}
+	_, err := Open(Config{Dir: t.TempDir()})
+	assert.Error(t, err, "opened without Halt and Logger")
 }
 
 // TestAfterACleanStop checks that Close flushes, so the next Open sees all data.
@@ -28,18 +31,11 @@ func TestAfterACleanStop(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	want, at := n.mustChecksum(), n.View().Applied()
-	if err := n.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if err := n.open(); err != nil {
-		t.Fatal(err)
-	}
-	if n.mustChecksum() != want || n.View().Applied() != at {
-		t.Error("the state after a clean stop is another")
-	}
-	if err := n.View().CheckMemory(); err != nil {
-		t.Error(err)
-	}
+	require.NoError(t, n.Close())
+	require.NoError(t, n.open())
+	assert.Equal(t, want, n.mustChecksum(), "the state after a clean stop is another")
+	assert.Equal(t, at, n.View().Applied(), "the state after a clean stop is another")
+	assert.NoError(t, n.View().CheckMemory())
 }
 
 // TestARepeatedEntry checks that entries applied before Open are skipped on replay. Any other repeated index
@@ -47,32 +43,22 @@ func TestAfterACleanStop(t *testing.T) {
 func TestARepeatedEntry(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
-	if err := n.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if err := n.open(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, n.Close())
+	require.NoError(t, n.open())
 	at := n.View().Applied()
 	data := entry(n.header(), mustEncode(t, &command.SetIssuer{Issuer: "https://new"}, key("k"), [8]byte{}, false))
 	for i := uint64(1); i <= n.index; i++ {
-		if r := n.Apply(i, 1, data); r != nil {
-			t.Errorf("entry %d was applied again", i)
-		}
+		assert.Nil(t, n.Apply(i, 1, data), "entry %d was applied again", i)
 	}
-	if n.haltedBy() != nil || n.View().Applied() != at {
-		t.Fatalf("the replay changed or halted the node: %v", n.haltedBy())
-	}
+	require.NoError(t, n.haltedBy(), "the replay changed or halted the node")
+	require.Equal(t, at, n.View().Applied(), "the replay changed or halted the node")
 	n.applyRaw(data)
-	if r := n.Apply(n.index, 1, data); r != nil || n.haltedBy() == nil {
-		t.Errorf("an index that came twice gave %v and halt %v", r, n.haltedBy())
-	}
-	if r := n.Apply(n.index+1, 1, data); r != nil {
-		t.Error("a halted node goes on applying")
-	}
-	if _, err := n.Snapshot(t0); err == nil {
-		t.Error("a halted node gives a snapshot: its log would be cut behind entries that it did not apply")
-	}
+	r := n.Apply(n.index, 1, data)
+	assert.Nil(t, r)
+	assert.Error(t, n.haltedBy())
+	assert.Nil(t, n.Apply(n.index+1, 1, data), "a halted node goes on applying")
+	_, err := n.Snapshot(t0)
+	assert.Error(t, err, "a halted node gives a snapshot: its log would be cut behind entries that it did not apply")
 }
 
 // appendUnknownField appends an unknown field of number 99 to a message.
@@ -115,18 +101,13 @@ func TestWhatThisBinaryDoesNotKnow(t *testing.T) {
 			t.Parallel()
 			n := newBootedNode(t)
 			before, sum := n.View(), n.dump()
-			if r := n.Apply(n.index+1, 1, entry(n.header(), good, bad, good)); r != nil {
-				t.Errorf("answered %v", r)
-			}
-			if n.haltedBy() == nil {
-				t.Fatal("the node goes on")
-			}
+			assert.Nil(t, n.Apply(n.index+1, 1, entry(n.header(), good, bad, good)))
+			require.Error(t, n.haltedBy(), "the node goes on")
 			if !strings.Contains(n.haltedBy().Error(), "level") && !errors.Is(n.haltedBy(), command.ErrEntry) {
 				t.Errorf("the operator is not told what to do: %v", n.haltedBy())
 			}
-			if n.View() != before || n.dump() != sum {
-				t.Error("part of the entry was applied")
-			}
+			assert.Same(t, before, n.View(), "part of the entry was applied")
+			assert.Equal(t, sum, n.dump(), "part of the entry was applied")
 		})
 	}
 }
@@ -136,16 +117,11 @@ func TestStateOfANewerBinaryIsNotOpened(t *testing.T) {
 	n := newBootedNode(t)
 	b := state.NewBatch(n.View())
 	b.SetLevel(command.Level + 1)
-	if _, err := b.Commit(n.index+1, 1); err != nil {
-		t.Fatal(err)
-	}
+	_, err := b.Commit(n.index+1, 1)
+	require.NoError(t, err)
 	b.Close()
-	if err := n.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if err := n.open(); err == nil || !strings.Contains(err.Error(), "start a newer one") {
-		t.Errorf("opened a state above its level: %v", err)
-	}
+	require.NoError(t, n.Close())
+	assert.ErrorContains(t, n.open(), "start a newer one", "opened a state above its level")
 }
 
 // TestAFirstEntryThatChangesNothing tests a store whose only entry changed nothing.
@@ -153,12 +129,10 @@ func TestAFirstEntryThatChangesNothing(t *testing.T) {
 	t.Parallel()
 	n := newEmptyNode(t)
 	n.applyRaw(entry(command.Header{}, mustEncode(t, &command.TermStart{}, key("k"), [8]byte{}, false)))
-	if err := n.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if err := n.open(); err != nil || n.View().Index() != 1 {
-		t.Errorf("open: %v", err)
-	}
+	require.NoError(t, n.Close())
+	err := n.open()
+	require.NoError(t, err, "open")
+	assert.EqualValues(t, 1, n.View().Index(), "open")
 }
 
 // TestOrderOfPublishing checks that the observer sees each position once and in order, after its view is
@@ -171,45 +145,28 @@ func TestOrderOfPublishing(t *testing.T) {
 	for _, v := range n.seen {
 		got = append(got, fmt.Sprint(v.Index(), " ", v.Head()))
 	}
-	if want := []string{"1 0", "2 0", "3 1"}; !slices.Equal(got, want) {
-		t.Errorf("observed %q, want %q", got, want)
-	}
-	if n.seen[2] != n.View() {
-		t.Error("the observer was shown another view")
-	}
+	assert.Empty(t, cmp.Diff([]string{"1 0", "2 0", "3 1"}, got, cmpopts.EquateEmpty()))
+	assert.Same(t, n.View(), n.seen[2], "the observer was shown another view")
 }
 
 func TestFolderOfTheState(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
-	if err := n.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.MkdirAll(filepath.Join(n.dir, storeName(2), "half"), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if err := n.open(); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := os.Stat(filepath.Join(n.dir, storeName(2))); !os.IsNotExist(err) {
-		t.Errorf("what an interrupted restore left is still there: %v", err)
-	}
-	if err := n.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, n.Close())
+	require.NoError(t, os.MkdirAll(filepath.Join(n.dir, storeName(2), "half"), 0o700))
+	require.NoError(t, n.open())
+	_, err := os.Stat(filepath.Join(n.dir, storeName(2)))
+	assert.True(t, os.IsNotExist(err), "what an interrupted restore left is still there: %v", err)
+	require.NoError(t, n.Close())
 	at := filepath.Join(n.dir, currentFile)
 	for name, change := range map[string]func() error{
 		"damaged": func() error { return os.WriteFile(at, []byte("../elsewhere\n"), 0o600) },
 		"missing": func() error { return os.Remove(at) },
 	} {
-		if err := change(); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := Open(Config{Dir: n.dir, Halt: func(error) {}, Logger: slog.New(slog.DiscardHandler)}); err == nil || !strings.Contains(err.Error(), currentFile) {
-			t.Errorf("%s CURRENT: %v", name, err)
-		}
-		if _, err := os.Stat(filepath.Join(n.dir, storeName(1))); err != nil {
-			t.Errorf("%s CURRENT: the store was touched: %v", name, err)
-		}
+		require.NoError(t, change())
+		_, err := Open(Config{Dir: n.dir, Halt: func(error) {}, Logger: slog.New(slog.DiscardHandler)})
+		assert.ErrorContains(t, err, currentFile, "%s CURRENT", name)
+		_, err = os.Stat(filepath.Join(n.dir, storeName(1)))
+		assert.NoError(t, err, "%s CURRENT", name)
 	}
 }

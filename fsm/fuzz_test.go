@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
 )
@@ -33,18 +35,14 @@ func FuzzSnapshotReader(f *testing.F) {
 			return
 		}
 		s, err := newReader(bytes.NewReader(data))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		var again bytes.Buffer
 		out := newChecksumWriter(&again)
 		_, _ = out.Write(h.appendTo(nil))
-		if err := s.eachRow(func(k, v []byte) error { _, err := out.Write(appendRow(nil, k, v)); return err }); err != nil {
-			t.Fatal(err)
-		}
-		if err := out.writeTrailer(uint64(rows)); err != nil || !bytes.Equal(again.Bytes(), data) {
-			t.Errorf("a stream of %d rows was taken that is not in our form", rows)
-		}
+		require.NoError(t, s.eachRow(func(k, v []byte) error { _, err := out.Write(appendRow(nil, k, v)); return err }))
+		err = out.writeTrailer(uint64(rows))
+		require.NoError(t, err, "a stream of %d rows was taken that is not in our form", rows)
+		assert.True(t, bytes.Equal(again.Bytes(), data))
 	})
 }
 
@@ -64,33 +62,24 @@ func FuzzApply(f *testing.F) {
 		o := smallStoreOptions()
 		o.FS = vfs.NewMem()
 		n, err := Open(Config{Dir: dir, Storage: o, Halt: func(error) { halted = true }, Logger: slog.New(slog.DiscardHandler)})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer func() { _ = n.Kill() }()
 		n.Apply(1, 1, bootstrapEntry(t))
 		view := n.View()
 		r := n.Apply(2, 1, data)
-		if halted != (r == nil) {
-			t.Errorf("halted %v, results %v", halted, r)
-		}
+		assert.Equal(t, r == nil, halted, "%v", r)
 		if halted && n.View() != view {
 			t.Error("a halted node changed its state")
 		}
-		if err := n.View().CheckMemory(); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, n.View().CheckMemory())
 		s, err := n.Snapshot(0)
-		if halted != (err != nil) {
-			t.Fatal(err)
-		}
+		require.Equal(t, err != nil, halted, "%v", err)
 		if err == nil {
 			defer s.Release()
 			pr, pw := io.Pipe()
 			go func() { _, err := s.WriteTo(pw); _ = pw.CloseWithError(err) }()
-			if _, _, err := InspectSnapshot(pr); err != nil {
-				t.Errorf("the state after the entry can't be restored: %v", err)
-			}
+			_, _, err := InspectSnapshot(pr)
+			assert.NoError(t, err, "the state after the entry can't be restored")
 		}
 	})
 }

@@ -10,6 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -280,13 +283,9 @@ func entryOf(t *testing.T, g goldenCase) []byte {
 func readHex(t *testing.T, path string) []byte {
 	t.Helper()
 	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatalf("%v; a new case gets its files by go test ./fsm -run Golden -write-golden", err)
-	}
+	require.NoError(t, err, "%v; a new case gets its files by go test ./fsm -run Golden -write-golden", err)
 	raw, err := hex.DecodeString(strings.Join(strings.Fields(string(text)), ""))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return raw
 }
 
@@ -297,13 +296,11 @@ func writeNew(t *testing.T, path string, data []byte) {
 	if os.IsExist(err) {
 		return
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	_, err = f.Write(data)
-	if closeErr := f.Close(); err != nil || closeErr != nil {
-		t.Fatal(err, closeErr)
-	}
+	closeErr := f.Close()
+	require.NoError(t, err)
+	require.NoError(t, closeErr)
 }
 
 func hexLines(raw []byte) []byte {
@@ -332,9 +329,8 @@ func TestGolden(t *testing.T) {
 			n := newEmptyNode(t)
 			for _, before := range strings.Fields(g.after) {
 				b := number[before]
-				if r := n.applyRaw(readHex(t, goldenFile(cases[b], "entry"))); r[0].Reject != command.Accepted {
-					t.Fatalf("%s, which must come first: %v", before, r[0].Reject)
-				}
+				r := n.applyRaw(readHex(t, goldenFile(cases[b], "entry")))
+				require.Equal(t, command.Accepted, r[0].Reject, "%s, which must come first", before)
 			}
 			data := readHex(t, goldenFile(g, "entry"))
 			if !bytes.Equal(data, entryOf(t, g)) {
@@ -346,12 +342,8 @@ func TestGolden(t *testing.T) {
 				writeNew(t, goldenFile(g, "state"), []byte(got))
 			}
 			want, err := os.ReadFile(goldenFile(g, "state"))
-			if err != nil {
-				t.Fatal(err)
-			}
-			if got != string(want) {
-				t.Errorf("state after replay:\n%s\nwant:\n%s", got, want)
-			}
+			require.NoError(t, err)
+			assert.Equal(t, string(want), got, "state after replay: %s", want)
 		})
 	}
 }
@@ -372,17 +364,12 @@ func TestEveryKindHasItsGoldenPair(t *testing.T) {
 		}
 	}
 	there, err := filepath.Glob("testdata/*_v*.*")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, path := range there {
-		if !files[path] {
-			t.Errorf("%s is read by no test", path)
-		}
+		assert.True(t, files[path], "%s is read by no test", path)
 	}
 	for path := range files {
-		if _, err := os.Stat(path); err != nil {
-			t.Error(err)
-		}
+		_, err := os.Stat(path)
+		assert.NoError(t, err)
 	}
 }

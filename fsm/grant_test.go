@@ -3,6 +3,9 @@ package fsm
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -47,20 +50,15 @@ func TestACodeIsRedeemedOnce(t *testing.T) {
 	n, redeem := newNodeWithCode(t)
 	first := mustEncode(t, redeem, key("first"), [8]byte{}, false)
 	for range 2 {
-		if r := n.applyRaw(entry(n.header(), first))[0]; r.Reject != command.Accepted {
-			t.Fatalf("redeem: %v", r.Reject)
-		}
+		require.Equal(t, command.Accepted, n.applyRaw(entry(n.header(), first))[0].Reject, "redeem")
 	}
-	if n.family(t) == nil || n.grantRevoked() {
-		t.Fatal("the first use started no family, or its retry took it back")
-	}
+	require.NotNil(t, n.family(t), "the first use started no family, or its retry took it back")
+	require.False(t, n.grantRevoked(), "the first use started no family, or its retry took it back")
 	r := n.applyOne(redeem)
-	if r.Reject != command.AlreadyUsed || r.Seq == 0 {
-		t.Errorf("second use: %v, seq %d", r.Reject, r.Seq)
-	}
-	if n.family(t) != nil || !n.grantRevoked() {
-		t.Error("the second use took nothing back")
-	}
+	assert.Equal(t, command.AlreadyUsed, r.Reject, "second use")
+	assert.NotZero(t, r.Seq, "second use")
+	assert.Nil(t, n.family(t), "the second use took nothing back")
+	assert.True(t, n.grantRevoked(), "the second use took nothing back")
 }
 
 // TestRedeemRefusesWhatHasChanged checks that a redemption is rejected, without consuming the code, if the
@@ -98,14 +96,14 @@ func TestRefreshRotation(t *testing.T) {
 	d := redeem.Decided
 	n.must(rotateCommand(d, "r1", "r2", 10_000))
 	n.mustReject(rotateCommand(d, "r1", "other", 10_000), command.InGrace)
-	if f := n.family(t); f.GetNumber() != 2 || string(f.GetSuccessor()) != "sealed r2" {
-		t.Errorf("family %v", f)
-	}
+	f := n.family(t)
+	assert.EqualValues(t, 2, f.GetNumber())
+	assert.Equal(t, "sealed r2", string(f.GetSuccessor()))
 	n.must(rotateCommand(d, "r2", "r3", 10_000)) // the successor's first use ends the window
 	r := n.applyOne(rotateCommand(d, "r1", "x", 10_000))
-	if r.Reject != command.AlreadyUsed || n.family(t) != nil || !n.grantRevoked() {
-		t.Errorf("a token of two rotations ago: %v, family %v", r.Reject, n.family(t))
-	}
+	assert.Equal(t, command.AlreadyUsed, r.Reject, "a token of two rotations ago")
+	assert.Nil(t, n.family(t), "a token of two rotations ago")
+	assert.True(t, n.grantRevoked(), "a token of two rotations ago")
 	n.mustReject(rotateCommand(d, "r3", "r4", 0), command.NotFound)
 }
 
@@ -115,12 +113,10 @@ func TestRefreshWithoutGrace(t *testing.T) {
 	n, redeem := newNodeWithCode(t)
 	n.must(redeem)
 	got := rejectCodes(n.do(rotateCommand(redeem.Decided, "r1", "a", 0), rotateCommand(redeem.Decided, "r1", "b", 0), rotateCommand(redeem.Decided, "a", "c", 0)))
-	if got[0] != command.Accepted || got[1] != command.AlreadyUsed || got[2] != command.NotFound {
-		t.Errorf("%v", got)
-	}
-	if !n.grantRevoked() {
-		t.Error("a reuse revoked nothing")
-	}
+	assert.Equal(t, command.Accepted, got[0])
+	assert.Equal(t, command.AlreadyUsed, got[1])
+	assert.Equal(t, command.NotFound, got[2])
+	assert.True(t, n.grantRevoked(), "a reuse revoked nothing")
 }
 
 // TestRefreshAfterTheWindow checks that reuse one millisecond after the grace period revokes the family.
@@ -132,9 +128,9 @@ func TestRefreshAfterTheWindow(t *testing.T) {
 	n.now += 9_999
 	n.mustReject(rotateCommand(redeem.Decided, "r1", "x", 0), command.InGrace)
 	n.now++
-	if r := n.applyOne(rotateCommand(redeem.Decided, "r1", "x", 0)); r.Reject != command.AlreadyUsed || n.family(t) != nil {
-		t.Errorf("%v", r.Reject)
-	}
+	r := n.applyOne(rotateCommand(redeem.Decided, "r1", "x", 0))
+	assert.Equal(t, command.AlreadyUsed, r.Reject)
+	assert.Nil(t, n.family(t))
 }
 
 // TestFamiliesExpire checks that a family and its indexes are deleted at its final expiry.
@@ -149,20 +145,16 @@ func TestFamiliesExpire(t *testing.T) {
 	n.must(next)
 	n.now += 300_000
 	n.must(&command.Expire{UpTo: n.now, Limit: 100})
-	if n.family(t) == nil {
-		t.Fatal("a family went before its end")
-	}
+	require.NotNil(t, n.family(t), "a family went before its end")
 	n.now += 600_000
 	n.must(&command.Expire{UpTo: n.now, Limit: 100})
-	if n.family(t) != nil {
-		t.Error("a family stays for ever")
-	}
+	assert.Nil(t, n.family(t), "a family stays for ever")
 	v := n.View()
 	of, err1 := v.FamiliesOf("default", "u1", "", 9)
 	in, err2 := v.FamiliesOfSession("default", "s1", "", 9)
-	if err1 != nil || err2 != nil || len(of)+len(in) != 0 {
-		t.Errorf("indexes stay: %v %v", of, in)
-	}
+	require.NoError(t, err1, "indexes stay: %v %v", of, in)
+	require.NoError(t, err2, "indexes stay")
+	assert.Zero(t, len(of)+len(in), "indexes stay")
 }
 
 // TestAFamilyLengthensItsClientsRevocations checks that a client's revocations are stored for the lifetime of
@@ -173,7 +165,5 @@ func TestAFamilyLengthensItsClientsRevocations(t *testing.T) {
 	redeem.Family.ExpiresAt = seconds(90 * 86_400)
 	n.must(redeem)
 	c, _ := n.View().Client("default", "app")
-	if c.GetLongestLifetime() < 90*86_400-1 {
-		t.Errorf("longest lifetime %d", c.GetLongestLifetime())
-	}
+	assert.GreaterOrEqual(t, c.GetLongestLifetime(), int64(90*86_400-1))
 }

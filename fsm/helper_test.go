@@ -13,6 +13,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
@@ -59,9 +61,7 @@ func smallStoreOptions() storage.Options {
 func openNodeIn(t testing.TB, dir string, o storage.Options) *testNode {
 	t.Helper()
 	n := &testNode{t: t, dir: dir, opts: o, now: t0}
-	if err := n.open(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, n.open())
 	t.Cleanup(func() { _ = n.Kill() })
 	return n
 }
@@ -111,9 +111,7 @@ func newLatestLevelNode(t testing.TB) *testNode {
 func (n *testNode) haltedBy() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if len(n.halts) > 1 {
-		n.t.Errorf("Halt was called %d times: %v", len(n.halts), n.halts)
-	}
+	assert.LessOrEqual(n.t, len(n.halts), 1, "%v", n.halts)
 	if len(n.halts) == 0 {
 		return nil
 	}
@@ -156,9 +154,7 @@ func (n *testNode) applyOne(c command.Command) command.Result {
 func (n *testNode) must(c command.Command) command.Result {
 	n.t.Helper()
 	r := n.applyOne(c)
-	if r.Reject != command.Accepted {
-		n.t.Fatalf("%T: %v", c, r.Reject)
-	}
+	require.Equal(n.t, command.Accepted, r.Reject, "%T", c)
 	return r
 }
 
@@ -166,12 +162,9 @@ func (n *testNode) must(c command.Command) command.Result {
 func (n *testNode) mustReject(c command.Command, want command.Reject) {
 	n.t.Helper()
 	before := n.dump()
-	if got := n.applyOne(c).Reject; got != want {
-		n.t.Errorf("%T: %v, want %v", c, got, want)
-	}
-	if after := n.dump(); rowsOnly(after) != rowsOnly(before) {
-		n.t.Errorf("%T was refused and changed the state:\n%s\nbefore:\n%s", c, after, before)
-	}
+	assert.Equal(n.t, want, n.applyOne(c).Reject, "%T", c)
+	after := n.dump()
+	assert.Equal(n.t, rowsOnly(before), rowsOnly(after), "%T was refused and changed the state:\n%s\nbefore:\n%s", c, after, before)
 }
 
 // applyWithKey applies c and stores its result under an idempotency key.
@@ -185,24 +178,18 @@ func (n *testNode) applyWithKey(c command.Command, k, body string) command.Resul
 func (n *testNode) mustChecksum() string {
 	n.t.Helper()
 	index, sum, err := n.Checksum()
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, err)
 	return fmt.Sprintf("%d %x", index, sum)
 }
 
 func (n *testNode) snapshot() []byte {
 	n.t.Helper()
 	s, err := n.Snapshot(n.now)
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, err)
 	defer s.Release()
 	var out bytes.Buffer
 	size, err := s.WriteTo(&out)
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, err)
 	if size != int64(out.Len()) {
 		n.t.Errorf("the snapshot says it has %d bytes, it has %d", size, out.Len())
 	}
@@ -211,12 +198,8 @@ func (n *testNode) snapshot() []byte {
 
 func (n *testNode) mustRestore(r io.Reader) {
 	n.t.Helper()
-	if err := n.Restore(r); err != nil {
-		n.t.Fatal(err)
-	}
-	if err := n.haltedBy(); err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, n.Restore(r))
+	require.NoError(n.t, n.haltedBy())
 	n.index = max(n.index, n.View().Index())
 }
 
@@ -235,9 +218,7 @@ func digest32(name string) [32]byte { return [32]byte(digest(name)) }
 func mustEncode(t testing.TB, c command.Command, k command.Key, body [8]byte, remember bool) []byte {
 	t.Helper()
 	e, err := command.Encode(c, k, body, remember)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return e
 }
 
@@ -280,9 +261,7 @@ func (n *testNode) dump() string {
 		out.WriteString(line + "\n")
 		return err
 	})
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, err)
 	return out.String()
 }
 

@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -29,29 +32,26 @@ func TestTrustedIssuerGenerations(t *testing.T) {
 	const iss = "https://idp.example"
 	n.must(&command.PutTrustedIssuer{Issuer: testIssuer(iss, 0)})
 	first, ok := n.View().TrustedIssuer("default", iss)
-	if !ok || first.GetGeneration() == 0 || first.GetCreatedAt() == 0 {
-		t.Fatalf("the issuer is %v", first)
-	}
+	require.True(t, ok)
+	require.NotZero(t, first.GetGeneration())
+	require.NotZero(t, first.GetCreatedAt())
 	n.mustReject(&command.PutTrustedIssuer{Issuer: testIssuer(iss, 60)}, command.Exists)
 	n.mustReject(&command.PutTrustedIssuer{Issuer: testIssuer(iss, 60), Expect: 99}, command.Stale)
 	n.mustReject(&command.PutTrustedIssuer{Issuer: testIssuer(iss+"/", 60), Expect: 3}, command.NotFound)
 	n.now += 5000
 	n.must(&command.PutTrustedIssuer{Issuer: testIssuer(iss, 60), Expect: first.GetGeneration()})
 	second, _ := n.View().TrustedIssuer("default", iss)
-	if second.GetGeneration() <= first.GetGeneration() || second.GetCreatedAt() != first.GetCreatedAt() || second.GetUpdatedAt() == first.GetUpdatedAt() {
-		t.Errorf("changed: %v, was %v", second, first)
-	}
+	assert.Greater(t, second.GetGeneration(), first.GetGeneration(), "changed")
+	assert.Equal(t, first.GetCreatedAt(), second.GetCreatedAt(), "changed")
+	assert.NotEqual(t, first.GetUpdatedAt(), second.GetUpdatedAt(), "changed")
 	for _, other := range []string{"https://IDP.example", iss + "/", "https://idp.example:443"} {
-		if _, ok := n.View().TrustedIssuer("default", other); ok {
-			t.Errorf("%s passes for %s", other, iss)
-		}
+		_, ok := n.View().TrustedIssuer("default", other)
+		assert.False(t, ok, "%s passes for %s", other, iss)
 	}
 	n.mustReject(&command.DeleteTrustedIssuer{Tenant: "default", Issuer: iss, Expect: first.GetGeneration()}, command.Stale)
 	n.must(&command.DeleteTrustedIssuer{Tenant: "default", Issuer: iss})
 	n.mustReject(&command.DeleteTrustedIssuer{Tenant: "default", Issuer: iss}, command.NotFound)
-	if len(n.View().TrustedIssuers("default")) != 0 {
-		t.Error("it is still trusted")
-	}
+	assert.Empty(t, n.View().TrustedIssuers("default"), "it is still trusted")
 }
 
 func TestTrustedIssuerBounds(t *testing.T) {

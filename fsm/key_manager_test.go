@@ -3,8 +3,12 @@ package fsm
 import (
 	"bytes"
 	"fmt"
-	"slices"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -64,19 +68,16 @@ func TestIssuerBelongsToOne(t *testing.T) {
 	n.mustReject(of("acme", "g", "https://h", true), command.Invalid) // only the default tenant can have global key managers
 	n.must(of("acme", "c", "", false))
 	n.must(of("acme", "d", "", false)) // an empty issuer never conflicts
-	if m, ok := n.View().KeyManager("acme", "everyone"); !ok || m.GetIssuer() != "https://g" {
-		t.Errorf("acme has %v, want the global one", m)
-	}
-	if _, ok := n.View().KeyManager("acme", "b"); ok {
-		t.Error("acme has a key manager of the default tenant that is not global")
-	}
+	m, ok := n.View().KeyManager("acme", "everyone")
+	require.True(t, ok)
+	assert.Equal(t, "https://g", m.GetIssuer())
+	_, ok = n.View().KeyManager("acme", "b")
+	assert.False(t, ok, "acme has a key manager of the default tenant that is not global")
 	var names []string
 	for _, m := range n.View().KeyManagers("acme") {
 		names = append(names, m.GetName())
 	}
-	if want := []string{"a", "c", "d", "everyone"}; !slices.Equal(names, want) {
-		t.Errorf("acme has %v, want %v", names, want)
-	}
+	assert.Empty(t, cmp.Diff([]string{"a", "c", "d", "everyone"}, names, cmpopts.EquateEmpty()))
 	// Deleting the key manager or changing its issuer frees the issuer.
 	old, _ := n.View().KeyManager("default", "a")
 	moved := of("default", "a", "https://moved", false)
@@ -97,17 +98,16 @@ func TestAKeyManagerMadeAgainIsAnother(t *testing.T) {
 	n.mustReject(&command.PutAPI{Api: api("orders", "okta", first.GetId()+1)}, command.Conflict)
 	n.must(&command.PutAPI{Api: api("orders", "okta", first.GetId())})
 	uses, err := n.View().KeyManagerUses(first.GetId(), state.UseAPI, "", 10)
-	if err != nil || len(uses) != 1 || uses[0] != (state.KeyManagerUse{Kind: state.UseAPI, Tenant: "default", Target: "orders"}) {
-		t.Errorf("uses %v, %v", uses, err)
-	}
+	require.NoError(t, err)
+	require.Len(t, uses, 1)
+	assert.Equal(t, state.KeyManagerUse{Kind: state.UseAPI, Tenant: "default", Target: "orders"}, uses[0])
 	n.mustReject(&command.DeleteKeyManager{Tenant: "default", Name: "okta"}, command.Conflict)
 	n.must(&command.DeleteKeyManager{Tenant: "default", Name: "okta", Force: true})
 	n.must(&command.PutKeyManager{KeyManager: keyManager("okta")})
 	second, _ := n.View().KeyManager("default", "okta")
 	a, err := n.View().API("default", "orders")
-	if err != nil || a.GetKeyManagers()[0].GetId() == second.GetId() {
-		t.Fatalf("the API names the new one: %v, %v", a, err)
-	}
+	require.NoError(t, err, "the API names the new one")
+	require.NotEqual(t, second.GetId(), a.GetKeyManagers()[0].GetId(), "the API names the new one")
 	stale := api("orders", "okta", first.GetId())
 	n.mustReject(&command.PutAPI{Api: stale, Expect: a.GetGeneration()}, command.Conflict)
 	n.must(&command.DeleteKeyManager{Tenant: "default", Name: "okta"}) // nothing uses this one
@@ -127,15 +127,13 @@ func TestKeyManagerEvents(t *testing.T) {
 	global.Global = true
 	n.must(&command.PutKeyManager{KeyManager: global})
 	var got []string
-	if err := n.View().EachEvent(0, func(e *state.Event) bool {
+	err := n.View().EachEvent(0, func(e *state.Event) bool {
 		got = append(got, fmt.Sprintf("%s/%s/%s", e.GetTenant(), e.GetKind(), e.GetTarget()))
 		return true
-	}); err != nil {
-		t.Fatal(err)
-	}
-	if want := []string{"default/manager/okta", "default/api/orders", "/manager/all"}; !slices.Equal(got, want) {
-		t.Errorf("events %v, want %v", got, want)
-	}
+	})
+	require.NoError(t, err)
+	want := []string{"default/manager/okta", "default/api/orders", "/manager/all"}
+	assert.Empty(t, cmp.Diff(want, got, cmpopts.EquateEmpty()))
 }
 
 // TestWhatIsGoneIsToldForAWeek checks that deletion events expire after a week. A gateway that was offline
@@ -153,24 +151,22 @@ func TestWhatIsGoneIsToldForAWeek(t *testing.T) {
 	gone := n.View().Head()
 	n.must(&command.PutAPI{Api: api("again", "okta", m.GetId())})
 	told := func() (names []string) {
-		if err := n.View().EachEvent(0, func(e *state.Event) bool { names = append(names, e.GetTarget()); return true }); err != nil {
-			t.Fatal(err)
-		}
+		err := n.View().EachEvent(0, func(e *state.Event) bool { names = append(names, e.GetTarget()); return true })
+		require.NoError(t, err)
 		return names
 	}
 	n.now = n.View().Clock() + (deletionEventTTL-60)*1000
 	n.must(&command.Expire{UpTo: n.now, Limit: 1000})
-	if got := told(); !slices.Equal(got, []string{"okta", "orders", "again"}) || n.View().Counters().Floor != 0 {
-		t.Errorf("within a week: %v, floor %d", got, n.View().Counters().Floor)
-	}
+	got := told()
+	assert.Equal(t, []string{"okta", "orders", "again"}, got, "within a week")
+	assert.Zero(t, n.View().Counters().Floor, "within a week")
 	n.now += 120_000
 	n.must(&command.Expire{UpTo: n.now, Limit: 1000})
-	if got := told(); !slices.Equal(got, []string{"okta", "again"}) || n.View().Counters().Floor != gone-1 {
-		t.Errorf("after it: %v, floor %d of %d", got, n.View().Counters().Floor, gone)
-	}
-	if _, ok := n.View().Revocation("default", "", "api", "orders", 0); ok {
-		t.Error("its row in memory is still there")
-	}
+	got = told()
+	assert.Equal(t, []string{"okta", "again"}, got, "after it: %d", gone)
+	assert.Equal(t, gone-1, n.View().Counters().Floor, "after it")
+	_, ok := n.View().Revocation("default", "", "api", "orders", 0)
+	assert.False(t, ok, "its row in memory is still there")
 }
 
 func TestKeyManagerBounds(t *testing.T) {

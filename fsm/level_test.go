@@ -3,7 +3,6 @@ package fsm
 import (
 	"bytes"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -12,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -61,9 +61,7 @@ func TestOlderLevelsKeepTheirRules(t *testing.T) {
 			t.Run(fmt.Sprint(level, "/", name), func(t *testing.T) {
 				t.Parallel()
 				g := cases[slices.IndexFunc(cases, func(g goldenCase) bool { return g.name == name })]
-				if hashAtLevel(t, cases, g, level) != want {
-					t.Errorf("the command has another effect than on a node of level %d; a new rule, field or table needs atLevel(%d)", level, level+1)
-				}
+				assert.Equal(t, want, hashAtLevel(t, cases, g, level), "the command has another effect than on a node of level %d; a new rule, field or table needs atLevel(%d)", level, level+1)
 			})
 		}
 	}
@@ -77,9 +75,7 @@ func TestDowngradesSayWhy(t *testing.T) {
 	expect := func(what string, err error, advice string) {
 		t.Helper()
 		for _, want := range []string{fmt.Sprint("feature level ", newer), fmt.Sprint("understands ", command.Level), advice, "backup from before the upgrade"} {
-			if err == nil || !strings.Contains(err.Error(), want) {
-				t.Errorf("%s: the error lacks %q: %v", what, want, err)
-			}
+			assert.ErrorContains(t, err, want, what)
 		}
 	}
 	n := newLatestLevelNode(t)
@@ -105,9 +101,8 @@ func TestDowngradesSayWhy(t *testing.T) {
 	rows.Close()
 	require.NoError(t, n.Close())
 	err = n.open()
-	if expect("a data folder", err, "intact"); !errors.Is(err, command.ErrNewer) {
-		t.Errorf("the data folder counts as damaged: %v", err)
-	}
+	expect("a data folder", err, "intact")
+	assert.ErrorIs(t, err, command.ErrNewer, "the data folder counts as damaged")
 }
 
 // TestNoNewerBackupDuringAnUpgrade checks that an upgraded leader refuses a backup which its older followers
@@ -118,9 +113,7 @@ func TestNoNewerBackupDuringAnUpgrade(t *testing.T) {
 	n := newBootedNode(t)
 	n.must(&command.SetFeatureLevel{Level: command.Level - 1})
 	_, err := RewriteBackup(bytes.NewReader(backup), io.Discard, t.TempDir(), smallStoreOptions(), n.plan())
-	if err == nil || !strings.Contains(err.Error(), "upgrade every node first") {
-		t.Errorf("during the upgrade: %v", err)
-	}
+	assert.ErrorContains(t, err, "upgrade every node first", "during the upgrade")
 	n.must(&command.SetFeatureLevel{Level: command.Level})
 	mustRewrite(t, backup, n.plan())
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -47,9 +48,8 @@ func (g *modelGateway) poll(rt *rapid.T, v *state.View) {
 		g.since = 0
 	}
 	_, head, err := v.EachChange(g.since, func(e *state.Event) bool { g.events = append(g.events, e); return true })
-	if err != nil || head != v.Head() {
-		rt.Fatalf("changes up to %d of %d: %v", head, v.Head(), err)
-	}
+	require.NoError(rt, err)
+	require.Equal(rt, v.Head(), head)
 	g.since = head
 }
 
@@ -297,17 +297,13 @@ func TestGroupingChangesNothing(t *testing.T) {
 				one = append(one, apart.applyRaw(entry(together.header(), x))...)
 			}
 			for i, r := range together.applyRaw(entry(together.header(), envelopes...)) {
-				if r.Reject != one[i].Reject || r.Seq != one[i].Seq || r.Head != one[i].Head {
-					rt.Fatalf("command %d: together %+v, apart %+v", i, r, one[i])
-				}
+				require.Equal(rt, one[i].Reject, r.Reject, "command %d: %+v", i, r)
+				require.Equal(rt, one[i].Seq, r.Seq, "command %d: %+v", i, r)
+				require.Equal(rt, one[i].Head, r.Head, "command %d: %+v", i, r)
 			}
 			a, b := generations.ReplaceAllString(rowsOnly(together.dump()), ""), generations.ReplaceAllString(rowsOnly(apart.dump()), "")
-			if a != b {
-				rt.Fatalf("together:\n%s\napart:\n%s", a, b)
-			}
-			if together.View().Counters() != apart.View().Counters() {
-				rt.Fatalf("counters %+v, apart %+v", together.View().Counters(), apart.View().Counters())
-			}
+			require.Equal(rt, b, a, "together")
+			require.Equal(rt, apart.View().Counters(), together.View().Counters())
 		}
 	})
 }

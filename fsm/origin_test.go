@@ -3,6 +3,9 @@ package fsm
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -11,9 +14,9 @@ import (
 func (n *testNode) expectEventLife(kind, target string, want int64) {
 	n.t.Helper()
 	row, ok := n.View().Revocation("default", "", kind, target, 0)
-	if got := row.ExpiresAt - n.View().Clock()/1000 - state.RevocationGrace; !ok || got != want {
-		n.t.Errorf("the revocation of the %s %s exists: %t, and lasts %d s, want %d s", kind, target, ok, got, want)
-	}
+	got := row.ExpiresAt - n.View().Clock()/1000 - state.RevocationGrace
+	require.True(n.t, ok, "the revocation of the %s %s exists", kind, target)
+	assert.Equal(n.t, want, got, "the revocation of the %s %s exists", kind, target)
 }
 
 // signInToApp gives alice a session, a consent and a refresh token of a month at the client "app".

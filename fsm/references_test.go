@@ -3,6 +3,9 @@ package fsm
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -22,9 +25,7 @@ func TestReferencesHoldWithinOneEntry(t *testing.T) {
 	remove := &command.DeleteScope{Tenant: "default", Name: "pay"}
 	want := []command.Reject{command.Accepted, command.Accepted, command.Invalid, command.Accepted, command.Accepted, command.Conflict}
 	for i, result := range n.do(create, remove, api, create, api, remove) {
-		if result.Reject != want[i] {
-			t.Errorf("command %d: got %v, want %v", i, result.Reject, want[i])
-		}
+		assert.Equal(t, want[i], result.Reject, "command %d", i)
 	}
 }
 
@@ -40,9 +41,9 @@ func TestOlderRulesStayClosedAfterAnUpgradeAndARestore(t *testing.T) {
 	check := func(when string, wantKnown bool) {
 		v, hasRule := n.View(), false
 		v.EachAudienceRule("default", "bank", func(rule *state.AudienceRule) bool { hasRule = rule.GetDormant(); return false })
-		if known := v.KnowsScope(recordOnly(v.Tenant("default")), "pay"); !hasRule || known != wantKnown {
-			t.Errorf("after the %s: got a dormant rule %v and a known scope %v, want true and %v", when, hasRule, known, wantKnown)
-		}
+		known := v.KnowsScope(recordOnly(v.Tenant("default")), "pay")
+		require.True(t, hasRule, "after the %s", when)
+		assert.Equal(t, wantKnown, known, "after the %s", when)
 	}
 	n.must(&command.SetFeatureLevel{Level: state.ReferenceLevel})
 	check("upgrade", true)

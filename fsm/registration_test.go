@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -36,17 +39,14 @@ func TestAnInitialAccessTokenIsGoodForItsUses(t *testing.T) {
 	n := newBootedNode(t)
 	n.must(initialToken(2))
 	n.must(registerCommand("a"))
-	if row, ok := n.View().InitialAccessToken("default", "t1"); !ok || row.GetUsesLeft() != 1 {
-		t.Errorf("after one use: %v", row)
-	}
+	row, ok := n.View().InitialAccessToken("default", "t1")
+	require.True(t, ok, "after one use")
+	assert.EqualValues(t, 1, row.GetUsesLeft(), "after one use")
 	n.must(registerCommand("b"))
 	n.mustReject(registerCommand("c"), command.AlreadyUsed)
-	if _, ok := n.View().Client("default", "c"); ok {
-		t.Error("a refused registration has made the client")
-	}
-	if got := n.View().RegistrationCount("default"); got != 2 {
-		t.Errorf("%d clients are counted, want 2", got)
-	}
+	_, ok = n.View().Client("default", "c")
+	assert.False(t, ok, "a refused registration has made the client")
+	assert.EqualValues(t, 2, n.View().RegistrationCount("default"))
 }
 
 func TestRegisterClientRefuses(t *testing.T) {
@@ -70,9 +70,8 @@ func TestRegisterClientRefuses(t *testing.T) {
 		t.Log(name)
 		n.mustReject(c, tt.want)
 	}
-	if row, _ := n.View().InitialAccessToken("default", "t1"); row.GetUsesLeft() != 5 {
-		t.Errorf("refused registrations have used the token: %d uses are left", row.GetUsesLeft())
-	}
+	row, _ := n.View().InitialAccessToken("default", "t1")
+	assert.EqualValues(t, 5, row.GetUsesLeft(), "refused registrations have used the token")
 	n.must(&command.ClockAdvance{To: t0 + 600_000})
 	n.mustReject(registerCommand("late"), command.AlreadyExpired)
 }
@@ -139,9 +138,7 @@ func TestOpenRegistrationNeedsNoToken(t *testing.T) {
 	n.mustReject(registerCommand("b"), command.AlreadyUsed) // a presented token must be valid
 	policy(false)
 	n.mustReject(open("b", 100), command.AlreadyUsed)
-	if got := n.View().RegistrationCount("default"); got != 1 {
-		t.Errorf("%d clients are counted, want 1", got)
-	}
+	assert.EqualValues(t, 1, n.View().RegistrationCount("default"))
 }
 
 // TestAnUnusedClientGoes checks that an unused client is deleted and frees its slot. A client that was
@@ -167,18 +164,14 @@ func TestAnUnusedClientGoes(t *testing.T) {
 	n.must(&command.PutClient{Client: cloneOf(row("changed")), Expect: row("changed").GetGeneration()}) // by itself
 	n.must(&command.ClockAdvance{To: t0 + 700_000})
 	n.must(&command.Expire{UpTo: t0 + 500_000, Limit: 100})
-	if row("unused") == nil {
-		t.Fatal("it went before its time")
-	}
+	require.NotNil(t, row("unused"), "it went before its time")
 	n.must(&command.Expire{UpTo: t0 + 700_000, Limit: 100})
 	for id, stays := range map[string]bool{"unused": false, "changed": false, "used": true, "adopted": true, "app": true} {
 		if (row(id) != nil) != stays {
 			t.Errorf("%s: stays %v, want %v", id, row(id) != nil, stays)
 		}
 	}
-	if got := n.View().RegistrationCount("default"); got != 2 {
-		t.Errorf("%d clients are counted, want 2", got)
-	}
+	assert.EqualValues(t, 2, n.View().RegistrationCount("default"))
 	n.mustReject(&command.UseClient{Tenant: "default", Id: "unused"}, command.NotFound)
 	bad := unusedFor("x", 600)
 	bad.UnusedUntil = -1
@@ -194,9 +187,8 @@ func TestSchemesOfClients(t *testing.T) {
 		t.Helper()
 		prefix := fmt.Sprintf("client by scheme %q %q ", tenant, scheme)
 		rows := n.dump()
-		if got := strings.Count(rows, prefix) > strings.Count(rows, fmt.Sprintf("%s%q ", prefix, but)); got != want {
-			t.Errorf("%s at %s for %q: %v", scheme, tenant, but, got)
-		}
+		got := strings.Count(rows, prefix) > strings.Count(rows, fmt.Sprintf("%s%q ", prefix, but))
+		assert.Equal(t, want, got, "%s at %s for %q", scheme, tenant, but)
 	}
 	native := client("native")
 	native.RedirectUris = []string{"com.example.app:/cb", "com.example.app:/other", "https://app.example/cb", "org.example:/"}

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -45,21 +47,17 @@ func TestResetClock(t *testing.T) {
 	if v.Clock() != n.now || !v.PredatesRestore(n.now) {
 		t.Errorf("the cluster time is %+d ms; older assertions are rejected: %v", v.Clock()-n.now, v.PredatesRestore(n.now))
 	}
-	if _, ok := v.IsRevoked("default", "", "keymanager", "resident", before, seconds(0)); !ok {
-		t.Error("a token from before the reset is valid, although its revocation may be forgotten")
-	}
-	if v.Counters().Floor != v.Head() {
-		t.Error("gateways need not load a snapshot, and keep the wrong cluster time")
-	}
+	_, ok := v.IsRevoked("default", "", "keymanager", "resident", before, seconds(0))
+	assert.True(t, ok, "a token from before the reset is valid, although its revocation may be forgotten")
+	assert.Equal(t, v.Head(), v.Counters().Floor, "gateways need not load a snapshot, and keep the wrong cluster time")
 	for line := range strings.Lines(n.dump()) {
-		if strings.HasPrefix(line, "session") || strings.HasPrefix(line, "attempts") {
-			t.Errorf("a row from the wrong time stays: %s", line)
-		}
+		assert.False(t, strings.HasPrefix(line, "session"), "a row from the wrong time stays: %s", line)
+		assert.False(t, strings.HasPrefix(line, "attempts"), "a row from the wrong time stays: %s", line)
 	}
 	for id, want := range map[string]int64{"k1": n.now, "k2": n.now + 600_000} {
-		if k, _ := v.SigningKey("default", id); k.GetSignsFrom() != want || k.GetCreatedAt() != n.now {
-			t.Errorf("the key %s is dated in the future: %v", id, k)
-		}
+		k, _ := v.SigningKey("default", id)
+		assert.Equal(t, want, k.GetSignsFrom(), "the key %s is dated in the future", id)
+		assert.Equal(t, n.now, k.GetCreatedAt(), "the key %s is dated in the future", id)
 	}
 	n.now++
 	if got := login("new").GetCreatedAt(); got != n.now {
@@ -67,8 +65,6 @@ func TestResetClock(t *testing.T) {
 	}
 	n.must(consumeCode("new"))
 	n.mustReject(&command.ResetClock{To: n.now - 1}, command.Stale)
-	if err := n.View().CheckMemory(); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, n.View().CheckMemory())
 	newBootedNode(t).mustReject(&command.ResetClock{To: 1}, command.Invalid) // at level 1
 }

@@ -4,6 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -29,16 +32,12 @@ func TestARetryGetsTheSameAnswer(t *testing.T) {
 				n.applyRaw(entryOf(t, byName[before]))
 			}
 			envelope, err := command.EncodeProposal(g.make, command.Idempotency{Key: key("retried")}, false, command.Level)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			data := entry(command.Header{Stamp: t0, Epoch: 1}, envelope)
 			first := n.applyRaw(data)[0]
 			rows := rowsOnly(n.dump())
 			again := n.applyRaw(data)[0]
-			if again.Reject != first.Reject {
-				t.Errorf("the first try gets %q, the retry %q", first.Reject, again.Reject)
-			}
+			assert.Equal(t, first.Reject, again.Reject, "the first try gets %q, the retry %q", first.Reject, again.Reject)
 			if now := rowsOnly(n.dump()); !repeats[g.make.Kind()] && (now != rows || again.Seq != first.Seq) {
 				t.Errorf("the retry has the result %+v after %+v, and the rows\n%s\nafter\n%s", again, first, now, rows)
 			}
@@ -69,17 +68,11 @@ func TestBriefResults(t *testing.T) {
 	for level, want := range map[uint64]bool{1: false, 2: true} {
 		n := newLatestLevelNode(t)
 		envelope, err := command.EncodeProposal(attemptCommand("u1", false), command.Idempotency{Key: key("once")}, false, level)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		n.applyRaw(entry(n.header(), envelope))
-		if got := strings.Contains(n.dump(), "answered"); got != want {
-			t.Errorf("level %d: the result is stored: %v", level, got)
-		}
+		assert.Equal(t, want, strings.Contains(n.dump(), "answered"), "level %d", level)
 		n.now += command.BriefResultTTL.Milliseconds() + 60_000
 		n.must(&command.Expire{UpTo: n.now, Limit: 100})
-		if strings.Contains(n.dump(), "answered") {
-			t.Errorf("level %d: the result stays", level)
-		}
+		assert.NotContains(t, n.dump(), "answered", "level %d: the result stays", level)
 	}
 }

@@ -3,6 +3,9 @@ package fsm
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -29,23 +32,19 @@ func TestARevokedUserIsRevokedWhole(t *testing.T) {
 		before, _ := n.View().User("default", "u1")
 		seq := n.must(revocation("subject", subject, 0, seconds(60))).Seq
 		for _, other := range []string{"u1", "pairwise-1"} {
-			if at, ok := n.View().IsRevoked("default", "", "subject", other, 0, 0); !ok || at > seq {
-				t.Errorf("revoked %s: tokens of %s are good, or its seq %d is above %d", subject, other, at, seq)
-			}
+			at, ok := n.View().IsRevoked("default", "", "subject", other, 0, 0)
+			require.True(t, ok, "revoked %s: %s", subject, other)
+			assert.LessOrEqual(t, at, seq, "revoked %s: %s", subject, other)
 		}
 		after, _ := n.View().User("default", "u1")
-		if s, _ := n.View().Session("default", "s1"); s.GetCreatedAt() > n.View().SessionsAfter(after) {
-			t.Errorf("revoked %s: the session goes on", subject)
-		}
-		if after.GetGeneration() == before.GetGeneration() {
-			t.Errorf("revoked %s: a refresh that is under way would be committed", subject)
-		}
+		s, _ := n.View().Session("default", "s1")
+		assert.LessOrEqual(t, s.GetCreatedAt(), n.View().SessionsAfter(after), "revoked %s: the session goes on", subject)
+		assert.NotEqual(t, before.GetGeneration(), after.GetGeneration(), "revoked %s: a refresh that is under way would be committed", subject)
 	}
 	old := withPairwise(t, newBootedNode(t))
 	old.must(revocation("subject", "u1", 0, seconds(60)))
-	if _, ok := old.View().IsRevoked("default", "", "subject", "pairwise-1", 0, 0); ok {
-		t.Error("at feature level 1 an entry has another meaning than it had")
-	}
+	_, ok := old.View().IsRevoked("default", "", "subject", "pairwise-1", 0, 0)
+	assert.False(t, ok, "at feature level 1 an entry has another meaning than it had")
 }
 
 // TestRevokedUpToAMoment checks that revoking a user or tenant up to a given time leaves later logins valid.
@@ -81,9 +80,8 @@ func TestARevokedClientIsRevokedWhereItIsShared(t *testing.T) {
 		n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
 		n.must(&command.PutApplication{Application: sharedApplication("a1", "acme", state.ShareActive)})
 		n.must(&command.PutApplicationKey{Key: applicationKey("app", "resident", 0)})
-		if _, ok := n.View().Client("acme", "app"); !ok {
-			t.Fatal("the client is not shared")
-		}
+		_, ok := n.View().Client("acme", "app")
+		require.True(t, ok, "the client is not shared")
 		n.must(c)
 		for _, tenant := range []string{"default", "acme"} {
 			if _, ok := n.View().IsRevoked(tenant, "", "client", "app", 0, 0); !ok {
@@ -93,8 +91,7 @@ func TestARevokedClientIsRevokedWhereItIsShared(t *testing.T) {
 		// The receiving tenant revokes only its copy.
 		before := n.View().Head()
 		n.must(&command.Revoke{Tenant: "acme", TargetKind: c.GetTargetKind(), Target: c.GetTarget(), ExpiresAt: seconds(600)})
-		if _, ok := n.View().IsRevoked("default", "", "client", "app", before, 0); ok {
-			t.Error("a tenant has revoked what another one's issuer gave")
-		}
+		_, ok = n.View().IsRevoked("default", "", "client", "app", before, 0)
+		assert.False(t, ok, "a tenant has revoked what another one's issuer gave")
 	}
 }

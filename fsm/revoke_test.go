@@ -4,6 +4,8 @@ import (
 	"math"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -16,9 +18,7 @@ func revocation(kind, target string, before, end int64) *command.Revoke {
 
 func (n *testNode) events() (out []*state.Event) {
 	n.t.Helper()
-	if err := n.View().EachEvent(0, func(e *state.Event) bool { out = append(out, e); return true }); err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, n.View().EachEvent(0, func(e *state.Event) bool { out = append(out, e); return true }))
 	return out
 }
 
@@ -34,9 +34,8 @@ func TestWhatARevocationMustSay(t *testing.T) {
 	n.must(revocation("subject", "for ever", 0, math.MaxInt64))
 	n.now += 3_600_000
 	n.must(&command.Expire{UpTo: n.now, Limit: 10})
-	if _, ok := n.View().IsRevoked("default", "", "subject", "for ever", 0, 0); !ok {
-		t.Error("a revocation without an end has ended")
-	}
+	_, ok := n.View().IsRevoked("default", "", "subject", "for ever", 0, 0)
+	assert.True(t, ok, "a revocation without an end has ended")
 }
 
 // TestWideningRevocations checks that a second revocation of a target replaces the first, with the wider
@@ -46,22 +45,18 @@ func TestWideningRevocations(t *testing.T) {
 	n := newBootedNode(t)
 	first := n.must(revocation("subject", "alice", 0, seconds(1000))).Seq
 	second := n.must(revocation("subject", "alice", 0, seconds(500))).Seq
-	if second != first+1 {
-		t.Fatalf("seqs %d and %d", first, second)
-	}
-	if e := n.events(); len(e) != 1 || e[0].GetSeq() != second || e[0].GetExpiresAt() != seconds(1000) {
-		t.Errorf("events %v: want the second alone, with the later end", e)
-	}
-	if _, ok := n.View().IsRevoked("default", "", "subject", "alice", first, 0); !ok {
-		t.Error("a token decided between the two is not revoked")
-	}
+	require.Equal(t, first+1, second, "%d", first)
+	e := n.events()
+	require.Len(t, e, 1)
+	assert.Equal(t, second, e[0].GetSeq())
+	assert.Equal(t, seconds(1000), e[0].GetExpiresAt())
+	_, ok := n.View().IsRevoked("default", "", "subject", "alice", first, 0)
+	assert.True(t, ok, "a token decided between the two is not revoked")
 	token := n.must(revocation("token", "j", 0, seconds(500))).Seq
-	if again := n.must(revocation("token", "j", 0, seconds(400))); again.Seq != token || again.Head != token {
-		t.Errorf("the same token once more: %+v, want seq %d and nothing new", again, token)
-	}
-	if later := n.must(revocation("token", "j", 0, seconds(501))).Seq; later != token+1 {
-		t.Errorf("the same token for longer: seq %d", later)
-	}
+	again := n.must(revocation("token", "j", 0, seconds(400)))
+	assert.Equal(t, token, again.Seq, "the same token once more")
+	assert.Equal(t, token, again.Head, "the same token once more")
+	assert.Equal(t, token+1, n.must(revocation("token", "j", 0, seconds(501))).Seq, "the same token for longer")
 }
 
 // TestIssuedBefore checks that a revocation with a cutoff time is stored separately and never narrows a plain
@@ -100,9 +95,10 @@ func TestIssuedBefore(t *testing.T) {
 		t.Errorf("issued_before %d lies beyond the cluster clock %d", e[0].GetIssuedBefore(), seconds(0))
 	}
 	n.must(revocation("subject", "bob", seconds(-5), seconds(60)))
-	if e := n.events(); len(e) != 1 || e[0].GetIssuedBefore() != seconds(0) || e[0].GetExpiresAt() != seconds(1e7) {
-		t.Errorf("an earlier moment narrowed the first: %v", e)
-	}
+	e := n.events()
+	require.Len(t, e, 1, "an earlier moment narrowed the first")
+	assert.Equal(t, seconds(0), e[0].GetIssuedBefore(), "an earlier moment narrowed the first")
+	assert.Equal(t, seconds(1e7), e[0].GetExpiresAt(), "an earlier moment narrowed the first")
 }
 
 // TestRevocationsOnlyGrow checks that later revocations never make a revoked token valid, and that every
@@ -122,9 +118,7 @@ func TestRevocationsOnlyGrow(t *testing.T) {
 			c := revocation("subject", "x", rapid.SampledFrom([]int64{0, seconds(-20), seconds(-10), seconds(9000)}).Draw(rt, "before"),
 				n.now/1000+rapid.Int64Range(1, 300).Draw(rt, "life"))
 			r := n.must(c)
-			if r.Seq != last+1 {
-				rt.Fatalf("seq %d after %d", r.Seq, last)
-			}
+			require.Equal(rt, last+1, r.Seq, "%d", last)
 			last = r.Seq
 			for head := range last + 1 {
 				for _, iat := range []int64{seconds(-20), seconds(-15), seconds(-10), seconds(0)} {
@@ -153,13 +147,13 @@ func TestRevokingASigningKey(t *testing.T) {
 	other := revocation("key", "k1", 0, seconds(60))
 	other.Issuer = "https://other.example"
 	n.must(other)
-	if k, _ := n.View().SigningKey("default", "k1"); k.GetStatus() != statusActive {
-		t.Error("the key of another issuer took ours away")
-	}
+	k, _ := n.View().SigningKey("default", "k1")
+	assert.Equal(t, statusActive, k.GetStatus(), "the key of another issuer took ours away")
 	n.must(revocation("key", "k2", 0, math.MaxInt64))
-	if k, _ := n.View().SigningKey("default", "k2"); k.GetStatus() != statusRevoked || k.GetGoneAt() < n.now || k.GetGeneration() != n.index {
-		t.Errorf("revoked key: %v", k)
-	}
+	k, _ = n.View().SigningKey("default", "k2")
+	assert.Equal(t, statusRevoked, k.GetStatus(), "revoked key")
+	assert.GreaterOrEqual(t, k.GetGoneAt(), n.now, "revoked key")
+	assert.Equal(t, n.index, k.GetGeneration(), "revoked key")
 }
 
 // TestEventsForGateways checks that Events stops at the view's head. Changes must be complete up to the head
@@ -173,19 +167,20 @@ func TestEventsForGateways(t *testing.T) {
 	n.must(revocation("subject", "a", 0, seconds(60)))
 	read := func(since uint64) (seqs []uint64, epoch, head uint64) {
 		epoch, head, err := old.EachChange(since, func(e *state.Event) bool { seqs = append(seqs, e.GetSeq()); return true })
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return seqs, epoch, head
 	}
-	if seqs, epoch, head := read(0); len(seqs) != 2 || seqs[0] != 2 || seqs[1] != 3 || head != 3 || epoch != 1 {
-		t.Errorf("changes %v, epoch %d, head %d", seqs, epoch, head)
-	}
-	if seqs, _, head := read(3); seqs != nil || head != 3 {
-		t.Errorf("changes since the head: %v, head %d", seqs, head)
-	}
+	seqs, epoch, head := read(0)
+	require.Len(t, seqs, 2)
+	assert.EqualValues(t, 2, seqs[0])
+	assert.EqualValues(t, 3, seqs[1])
+	assert.EqualValues(t, 3, head)
+	assert.EqualValues(t, 1, epoch)
+	seqs, _, head = read(3)
+	assert.Nil(t, seqs, "changes since the head")
+	assert.EqualValues(t, 3, head, "changes since the head")
 	var targets []string
-	if err := old.EachRevocation("", func(e *state.Event) { targets = append(targets, e.GetTarget()) }); err != nil || len(targets) != 2 {
-		t.Errorf("the old view lost a revocation: %v, %v", targets, err)
-	}
+	err := old.EachRevocation("", func(e *state.Event) { targets = append(targets, e.GetTarget()) })
+	require.NoError(t, err, "the old view lost a revocation")
+	assert.Len(t, targets, 2, "the old view lost a revocation")
 }

@@ -3,8 +3,10 @@ package fsm
 import (
 	"bytes"
 	"io"
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -46,14 +48,11 @@ func TestABackupOfADivergedHistoryNeedsAnExactRestore(t *testing.T) {
 		plan := n.plan()
 		plan.Foreign = true
 		plan.Reseal = fakeReseal
-		if _, err := RewriteBackup(bytes.NewReader(backup), io.Discard, t.TempDir(), smallStoreOptions(), plan); err == nil || !strings.Contains(err.Error(), "--exact") {
-			t.Errorf("got the error %v, want one that names --exact", err)
-		}
+		_, err := RewriteBackup(bytes.NewReader(backup), io.Discard, t.TempDir(), smallStoreOptions(), plan)
+		assert.ErrorContains(t, err, "--exact")
 		rows := recordOnly(n.View().AuditHead("default")).GetSeq()
 		assertListed(t, n.restoreWith(t, backup, exactly), "client native revived", "signing key k1 deleted", "api key key1 deleted")
-		if got := recordOnly(n.View().AuditHead("default")).GetSeq(); got != rows+1 {
-			t.Errorf("got %d audit rows, want %d", got, rows+1)
-		}
+		assert.Equal(t, rows+1, recordOnly(n.View().AuditHead("default")).GetSeq())
 	}
 }
 
@@ -64,9 +63,8 @@ func TestAnUnknownClustersBackupRevivesNoSigningKey(t *testing.T) {
 	n.must(&command.PutSigningKey{Key: signingKey("k2", "ES256")})
 	n.must(&command.RotateSigningKey{Tenant: "default", Alg: "ES256", To: "k2", RevokeOld: true})
 	n.restoreWith(t, newFilledNode(t).snapshot(), exactly)
-	if k, ok := n.View().SigningKey("default", "k1"); ok {
-		t.Errorf("got the key %v, want none", k)
-	}
+	k, ok := n.View().SigningKey("default", "k1")
+	assert.False(t, ok, "got the key %v, want none", k)
 }
 
 func TestTheSafetyBackupReturnsOnlyKeysThatTheRestoreRemoved(t *testing.T) {
@@ -102,9 +100,9 @@ func TestTheSafetyBackupReturnsOnlyKeysThatTheRestoreRemoved(t *testing.T) {
 		assertListed(t, report, "api key newer revived", "api key older deleted")
 		for range 2 {
 			k := n.apiKey("newer")
-			if _, revoked := n.View().IsRevoked("default", "", "keymanager", state.ResidentKeyManager, k.GetHead(), k.GetCreatedAt()/1000); k == nil || revoked {
-				t.Errorf("got the key %v, revoked %v, want a valid one", k, revoked)
-			}
+			_, revoked := n.View().IsRevoked("default", "", "keymanager", state.ResidentKeyManager, k.GetHead(), k.GetCreatedAt()/1000)
+			require.NotNil(t, k)
+			assert.False(t, revoked)
 			n.restoreWith(t, safety, exactly)
 		}
 	}

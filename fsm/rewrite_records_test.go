@@ -8,8 +8,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/testing/protocmp"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -113,9 +116,7 @@ func TestDeletedRecordsGiveNoAccessAfterARestore(t *testing.T) {
 				t.Errorf("exact %v: the %T exists: %v, want %v", exact, record, !exact, exact)
 			}
 		}
-		if holder := recordOnly(v.UserByPasskey(tenant, "p1")); holder != "u1" {
-			t.Errorf("exact %v: the passkey belongs to %q, want u1", exact, holder)
-		}
+		assert.Equal(t, "u1", recordOnly(v.UserByPasskey(tenant, "p1")), "exact %v", exact)
 		assertListed(t, report, "gateway g deleted", "api key key1 deleted")
 		if exact {
 			assertListed(t, report, "user u1 revived", "role clerk revived", "tenant acme revived")
@@ -136,9 +137,8 @@ func TestMergedFieldsAllowNoMoreThanTheRunningRecord(t *testing.T) {
 		{&state.TrustedIssuer{Jwks: []byte("old")}, &state.TrustedIssuer{Clients: list("a"), OneTime: true}, &state.TrustedIssuer{Clients: list("a"), OneTime: true}},
 		{&state.Tenant{Settings: &state.TenantSettings{OperatesCluster: true, RequirePar: true}}, &state.Tenant{}, &state.Tenant{Settings: &state.TenantSettings{RequirePar: true}}},
 	} {
-		if got := mergeFields(c.backup, c.running); !proto.Equal(got, c.want) {
-			t.Errorf("%v with %v: got %v, want %v", c.backup, c.running, got, c.want)
-		}
+		got := mergeFields(c.backup, c.running)
+		assert.Empty(t, cmp.Diff(c.want, got, protocmp.Transform()), "%v with %v", c.backup, c.running)
 	}
 }
 
@@ -163,16 +163,13 @@ func TestNewerRestrictionsOutlastARestore(t *testing.T) {
 	assertListed(t, n.restoreWith(t, backup, nil), "user u2 kept", "user u3 removed", "scope pay kept",
 		"api strict kept", "api apart kept", "credential p1 deleted", "credential p2 kept")
 	v := n.View()
-	if u := recordOnly(v.UserByName("default", banned.GetKey())); !u.GetDisabled() {
-		t.Errorf("got the provider's user %v, want her disabled", u)
-	}
-	if got := recordOnly(v.CredentialsOf("default", "u1")); len(got) != 1 || got[0].GetId() != "p2" {
-		t.Errorf("got the passkeys %v, want only p2", got)
-	}
+	u := recordOnly(v.UserByName("default", banned.GetKey()))
+	assert.True(t, u.GetDisabled())
+	got := recordOnly(v.CredentialsOf("default", "u1"))
+	require.Len(t, got, 1)
+	assert.Equal(t, "p2", got[0].GetId())
 	for i := range subjects {
-		if got := recordOnly(v.IssuerOfSubject("default", fmt.Sprint(i))); got != "https://other.example" {
-			t.Fatalf("the subject %d belongs to %q, want the issuer that claimed it", i, got)
-		}
+		require.Equal(t, "https://other.example", recordOnly(v.IssuerOfSubject("default", fmt.Sprint(i))), "%d", i)
 	}
 }
 
@@ -204,21 +201,19 @@ func TestANewClusterKnowsOnlyItsOwnWithdrawals(t *testing.T) {
 	first.FeatureLevel = command.Level
 	n.must(first)
 	foreign := func(p *RestorePlan) { p.Foreign = true }
-	if report := n.restoreWith(t, backup, foreign); len(report) != 1 || !strings.Contains(report[0], "cannot know") {
-		t.Errorf("got the report %q, want one warning of what is unknown", report)
-	}
-	if c, ok := n.View().Client("default", "native"); !ok || c.GetDisabled() {
-		t.Errorf("got the client %v, want it enabled", c)
-	}
+	report := n.restoreWith(t, backup, foreign)
+	require.Len(t, report, 1)
+	assert.Contains(t, report[0], "cannot know")
+	c, ok := n.View().Client("default", "native")
+	require.True(t, ok)
+	assert.False(t, c.GetDisabled())
 	n.must(&command.DeleteClient{Tenant: "default", Id: "native"})
 	assertListed(t, n.restoreWith(t, backup, foreign), "client native disabled")
 }
 
 func assertWarned(t *testing.T, report []string, part string) {
 	t.Helper()
-	if text := strings.Join(report, "\n"); !strings.Contains(text, part) {
-		t.Errorf("want a warning with %q, got:\n%s", part, text)
-	}
+	assert.Contains(t, strings.Join(report, "\n"), part)
 }
 
 func TestARestoreTakesARemovedTenantFromGateways(t *testing.T) {
@@ -231,9 +226,7 @@ func TestARestoreTakesARemovedTenantFromGateways(t *testing.T) {
 	report := n.restoreWith(t, backup, nil)
 	assertListed(t, report, "gateway one removed")
 	assertWarned(t, report, `audit log of the tenant "acme"`)
-	if got := recordOnly(n.View().Gateway("both")).GetTenants(); !slices.Equal(got, []string{"default"}) {
-		t.Errorf("got the tenants %v, want only default", got)
-	}
+	assert.Equal(t, []string{"default"}, recordOnly(n.View().Gateway("both")).GetTenants())
 }
 
 func TestARestoreWarnsOfASecondMCPServer(t *testing.T) {

@@ -2,13 +2,15 @@ package fsm
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -49,15 +51,12 @@ func mustRewrite(t *testing.T, backup []byte, p RestorePlan) []byte {
 	var out bytes.Buffer
 	dir := filepath.Join(t.TempDir(), "scratch")
 	report, err := RewriteBackup(bytes.NewReader(backup), &out, dir, smallStoreOptions(), p)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if size := report.Size; size != int64(out.Len()) {
 		t.Errorf("size %d, written %d", size, out.Len())
 	}
-	if _, err := os.Stat(dir); !os.IsNotExist(err) {
-		t.Error("the scratch folder is still there")
-	}
+	_, err = os.Stat(dir)
+	assert.True(t, os.IsNotExist(err), "the scratch folder is still there")
 	return out.Bytes()
 }
 
@@ -67,59 +66,49 @@ func TestRestoringABackup(t *testing.T) {
 	n, backup := newNodeWithBackup(t)
 	old, p := n.View(), n.plan()
 	taken, err := ReadHeader(bytes.NewReader(backup))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	n.mustRestore(bytes.NewReader(mustRewrite(t, backup, p)))
 	v := n.View()
-	if err := v.CheckMemory(); err != nil {
-		t.Error(err)
-	}
-	if v.Epoch() != old.Epoch()+1 || v.Index() != p.Index || v.Clock() != p.Clock {
-		t.Errorf("epoch %d, index %d, clock %d", v.Epoch(), v.Index(), v.Clock())
-	}
+	assert.NoError(t, v.CheckMemory())
+	assert.Equal(t, old.Epoch()+1, v.Epoch())
+	assert.Equal(t, p.Index, v.Index())
+	assert.Equal(t, p.Clock, v.Clock())
 	// Every reassigned sequence number is above all earlier ones (I5).
 	for _, e := range n.events() {
 		if e.GetSeq() > taken.Head && e.GetSeq() <= p.Head+HeadMargin {
 			t.Errorf("event %v lies within the seqs that were known before", e)
 		}
 	}
-	if _, ok := v.Client("default", "long"); ok {
-		t.Error("a client of after the backup is there")
-	}
+	_, ok := v.Client("default", "long")
+	assert.False(t, ok, "a client of after the backup is there")
 	c, _ := v.Cluster()
-	if c.GetRestoredAt() != p.Clock || c.GetIssuer() != "https://new.example" || c.GetId() != "c1" {
-		t.Errorf("cluster %v", c)
-	}
-	if m, _ := v.Node("n1"); len(v.Nodes()) != 2 || m.GetClusterAddr() != "new" {
-		t.Errorf("nodes %v: want the living cluster's", v.Nodes())
-	}
-	if ca, hashes := v.ClusterKeys("ca"), v.ClusterKeys("hash"); len(ca) != 2 || len(hashes) != 2 {
-		t.Errorf("CA %v, hash keys %v: want the living cluster's", ca, hashes)
-	}
+	assert.Equal(t, p.Clock, c.GetRestoredAt())
+	assert.Equal(t, "https://new.example", c.GetIssuer())
+	assert.Equal(t, "c1", c.GetId())
+	m, _ := v.Node("n1")
+	require.Len(t, v.Nodes(), 2)
+	assert.Equal(t, "new", m.GetClusterAddr())
+	ca, hashes := v.ClusterKeys("ca"), v.ClusterKeys("hash")
+	require.Len(t, ca, 2)
+	assert.Len(t, hashes, 2)
 	for _, name := range []string{"j", "j2", "j3"} {
-		if _, ok := v.JoinToken(digest32(name)); ok {
-			t.Errorf("join token %q came back", name)
-		}
+		_, ok := v.JoinToken(digest32(name))
+		assert.False(t, ok, "join token %q came back", name)
 	}
 	for _, name := range []string{"admin", "op", "newer"} {
-		if _, ok := v.AdminToken(digest32(name)); !ok {
-			t.Errorf("operator's token %q is gone", name)
-		}
+		_, ok := v.AdminToken(digest32(name))
+		assert.True(t, ok, "operator's token %q is gone", name)
 	}
 	// Union of the revocations.
 	for _, who := range []string{"bob", "alice"} {
-		if _, ok := v.IsRevoked("default", "", "subject", who, old.Head(), seconds(10)); !ok {
-			t.Errorf("the revocation of %s after the backup is forgotten", who)
-		}
+		_, ok := v.IsRevoked("default", "", "subject", who, old.Head(), seconds(10))
+		assert.True(t, ok, "the revocation of %s after the backup is forgotten", who)
 	}
-	if _, ok := v.IsRevoked("default", "", "token", "j1", 0, 0); !ok {
-		t.Error("a revocation of the backup is forgotten")
-	}
+	_, ok = v.IsRevoked("default", "", "token", "j1", 0, 0)
+	assert.True(t, ok, "a revocation of the backup is forgotten")
 	n.now = p.Clock
-	if r := n.must(revocation("subject", "next", 0, seconds(9000))); r.Seq <= p.Head+HeadMargin {
-		t.Errorf("the next seq %d was given before", r.Seq)
-	}
+	r := n.must(revocation("subject", "next", 0, seconds(9000)))
+	assert.Greater(t, r.Seq, p.Head+HeadMargin, "the next seq %d was given before", r.Seq)
 }
 
 // TestARestoreBringsNoLeakedKeyBack checks that signing keys and gateways revoked after the backup stay
@@ -171,13 +160,10 @@ func TestARestoreBringsNoLeakedKeyBack(t *testing.T) {
 		for id, there := range gateways {
 			_, row := v.Gateway(id)
 			_, index := v.GatewayByCredential(digest32(id))
-			if row != there || index != there {
-				t.Errorf("foreign %v: gateway %s there: %v, by its credential: %v, want %v", foreign, id, row, index, there)
-			}
+			assert.Equal(t, there, row, "foreign %v: %s", foreign, id)
+			assert.Equal(t, there, index, "foreign %v: %s", foreign, id)
 		}
-		if err := v.CheckMemory(); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, v.CheckMemory())
 	}
 }
 
@@ -187,9 +173,7 @@ func TestWhatARestoreTakesBack(t *testing.T) {
 	t.Parallel()
 	n, backup := newNodeWithBackup(t)
 	taken, err := ReadHeader(bytes.NewReader(backup))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	p := n.plan()
 	n.mustRestore(bytes.NewReader(mustRewrite(t, backup, p)))
 	second := taken.TakenAt / 1000
@@ -220,14 +204,10 @@ func TestWhatARestoreTakesBack(t *testing.T) {
 	}
 	n.now = p.Clock + 40_000_000 // lifetime of the token issued to "long" just before the restore
 	n.must(&command.Expire{UpTo: n.now, Limit: 1000})
-	if !revoked() {
-		t.Error("the blanket revocation ends before the last token of a client that the backup doesn't know")
-	}
+	assert.True(t, revoked(), "the blanket revocation ends before the last token of a client that the backup doesn't know")
 	n.now += 10_000_000
 	n.must(&command.Expire{UpTo: n.now, Limit: 1000})
-	if revoked() {
-		t.Error("it stays for ever")
-	}
+	assert.False(t, revoked(), "it stays for ever")
 }
 
 // TestRestoringTwice checks that each restore revokes everything issued after its backup, including the range
@@ -236,27 +216,21 @@ func TestRestoringTwice(t *testing.T) {
 	t.Parallel()
 	n, backup := newNodeWithBackup(t)
 	first, err := ReadHeader(bytes.NewReader(backup))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	n.mustRestore(bytes.NewReader(mustRewrite(t, backup, n.plan())))
 	n.now = n.View().Clock() + 5000
 	n.must(revocation("subject", "carol", 0, seconds(9000)))
 	between := n.View().Head()
 	n.mustRestore(bytes.NewReader(mustRewrite(t, backup, n.plan())))
 	v := n.View()
-	if v.Epoch() != 3 {
-		t.Errorf("epoch %d", v.Epoch())
-	}
+	assert.EqualValues(t, 3, v.Epoch())
 	for name, head := range map[string]uint64{"before the first restore": first.Head + 1, "between the restores": between} {
-		if _, ok := v.IsRevoked("default", "", "keymanager", "resident", head, n.now/1000); !ok {
-			t.Errorf("a token decided %s is taken", name)
-		}
+		_, ok := v.IsRevoked("default", "", "keymanager", "resident", head, n.now/1000)
+		assert.True(t, ok, "a token decided %s is taken", name)
 	}
 	for _, who := range []string{"bob", "carol"} {
-		if _, ok := v.IsRevoked("default", "", "subject", who, between, seconds(10)); !ok {
-			t.Errorf("the revocation of %s is forgotten", who)
-		}
+		_, ok := v.IsRevoked("default", "", "subject", who, between, seconds(10))
+		assert.True(t, ok, "the revocation of %s is forgotten", who)
 	}
 }
 
@@ -274,27 +248,26 @@ func TestForeignBackups(t *testing.T) {
 
 	var out bytes.Buffer
 	scratch := filepath.Join(t.TempDir(), "scratch")
-	if _, err := RewriteBackup(bytes.NewReader(backup), &out, scratch, smallStoreOptions(), n.plan()); !errors.Is(err, ErrForeign) || out.Len() != 0 {
-		t.Errorf("error %v, %d bytes written", err, out.Len())
-	}
+	_, err := RewriteBackup(bytes.NewReader(backup), &out, scratch, smallStoreOptions(), n.plan())
+	assert.ErrorIs(t, err, ErrForeign)
+	assert.Zero(t, out.Len())
 	p := n.plan()
 	p.Foreign = true
 	p.Reseal = fakeReseal
 	n.mustRestore(bytes.NewReader(mustRewrite(t, backup, p)))
 	v := n.View()
 	c, _ := v.Cluster()
-	if _, ok := v.Client("default", "foreign"); !ok || c.GetId() != "c1" || len(v.Nodes()) != 2 {
-		t.Errorf("client there: %v, cluster %v, nodes %v", ok, c, v.Nodes())
-	}
-	if _, ok := v.AdminToken(digest32("foreign admin")); ok {
-		t.Error("an operator of the other cluster is let in")
-	}
-	if _, ok := v.AdminToken(digest32("admin")); !ok {
-		t.Error("this cluster's operator is locked out")
-	}
-	if ca := v.ClusterKeys("ca"); len(ca) != 2 || string(ca[0].GetPublicPart()) != "ca cert" {
-		t.Errorf("CA %v", ca)
-	}
+	_, ok := v.Client("default", "foreign")
+	require.True(t, ok, "client there")
+	assert.Equal(t, "c1", c.GetId(), "client there")
+	assert.Len(t, v.Nodes(), 2, "client there")
+	_, ok = v.AdminToken(digest32("foreign admin"))
+	assert.False(t, ok, "an operator of the other cluster is let in")
+	_, ok = v.AdminToken(digest32("admin"))
+	assert.True(t, ok, "this cluster's operator is locked out")
+	ca := v.ClusterKeys("ca")
+	require.Len(t, ca, 2)
+	assert.Equal(t, "ca cert", string(ca[0].GetPublicPart()))
 }
 
 // TestDamagedBackups checks that nothing is written for a backup that is truncated, corrupted, from a newer
@@ -307,12 +280,11 @@ func TestDamagedBackups(t *testing.T) {
 		wrote := false
 		w := writerFunc(func(p []byte) (int, error) { wrote = true; return len(p), nil })
 		dir := filepath.Join(t.TempDir(), "scratch")
-		if _, err := RewriteBackup(bytes.NewReader(bad), w, dir, smallStoreOptions(), n.plan()); err == nil || wrote {
-			t.Errorf("%s: error %v, written %v", name, err, wrote)
-		}
-		if _, err := os.Stat(dir); !os.IsNotExist(err) {
-			t.Errorf("%s: the scratch folder is still there", name)
-		}
+		_, err := RewriteBackup(bytes.NewReader(bad), w, dir, smallStoreOptions(), n.plan())
+		require.Error(t, err, name)
+		assert.False(t, wrote, name)
+		_, err = os.Stat(dir)
+		assert.True(t, os.IsNotExist(err), "%s: the scratch folder is still there", name)
 	}
 	for _, at := range []int{0, 11, 60, len(backup) / 2, len(backup) - 33, len(backup) - 1} {
 		refuse(fmt.Sprint("cut at ", at), backup[:at])
@@ -335,9 +307,9 @@ func TestDamagedBackups(t *testing.T) {
 	n.mustRestore(bytes.NewReader(mustRewrite(t, ahead.snapshot(), n.plan())))
 	n.now = n.View().Clock()
 	n.must(&command.PutClient{Client: client("goes on")})
-	if _, ok := n.View().Client("default", "goes on"); !ok || n.index >= 1<<40 {
-		t.Error("a command behind the restore was swallowed")
-	}
+	_, ok := n.View().Client("default", "goes on")
+	require.True(t, ok, "a command behind the restore was swallowed")
+	assert.Less(t, n.index, uint64(1<<40), "a command behind the restore was swallowed")
 }
 
 // fakeReseal is a RestorePlan's reseal function for test keys that are not really sealed.
@@ -389,8 +361,8 @@ func TestARestoreForgetsNoGatewayProcess(t *testing.T) {
 		for _, instance := range instances {
 			names = append(names, instance.GetName())
 		}
-		if got := strings.Join(names, " "); got != want || err != nil {
-			t.Errorf("%s: the records are %q (%v), want %q", place, got, err, want)
-		}
+		got := strings.Join(names, " ")
+		assert.Equal(t, want, got, place)
+		assert.NoError(t, err, place)
 	}
 }

@@ -6,6 +6,9 @@ import (
 	"math"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -17,9 +20,8 @@ func (n *testNode) tableSizes() map[string]int {
 	for _, table := range state.ExpiringTables() {
 		for after, first := []byte(nil), true; first || after != nil; first = false {
 			got, last, err := n.View().Count(table, after, 3)
-			if err != nil || got > 3 {
-				n.t.Fatalf("count %s: %d, %v", table.Name, got, err)
-			}
+			require.NoError(n.t, err, "count %s", table.Name)
+			require.LessOrEqual(n.t, got, 3, "count %s", table.Name)
 			out[table.Name], after = out[table.Name]+got, last
 		}
 	}
@@ -65,25 +67,17 @@ func TestRowsGoBackAfterTheirEnd(t *testing.T) {
 		}
 		n.must(attemptCommand("u1", false))
 		for name, rows := range n.tableSizes() {
-			if rows <= idle[name] {
-				t.Errorf("round %d: nothing is in %s", round, name)
-			}
+			assert.Greater(t, rows, idle[name], "round %d: nothing is in %s", round, name)
 		}
 		n.now += 90_000_000 // 25 hours, longer than all lifetimes and stored results
 		commands := 0
 		for took := uint64(limit); took == limit; commands++ {
-			if took = n.must(&command.Expire{UpTo: math.MaxInt64, Limit: limit}).Generation; took > limit {
-				t.Fatalf("one command took %d rows, of at most %d", took, limit)
-			}
+			took = n.must(&command.Expire{UpTo: math.MaxInt64, Limit: limit}).Generation
+			require.LessOrEqual(t, took, uint64(limit), "one command took %d rows, of at most %d", took, limit)
 		}
-		if commands < 6 {
-			t.Errorf("round %d: %d commands for all that", round, commands)
-		}
-		if got := n.tableSizes(); !maps.Equal(got, idle) {
-			t.Errorf("round %d: rows are %v, were %v", round, got, idle)
-		}
-		if after := rowsOnly(n.dump()); after != before {
-			t.Errorf("round %d: left behind:\n%s\nbefore:\n%s", round, after, before)
-		}
+		assert.GreaterOrEqual(t, commands, 6, "round %d", round)
+		got := n.tableSizes()
+		assert.True(t, maps.Equal(got, idle), "round %d: rows are %v, were %v", round, got, idle)
+		assert.Equal(t, before, rowsOnly(n.dump()), "round %d", round)
 	}
 }

@@ -3,10 +3,13 @@ package fsm
 import (
 	"fmt"
 	"math"
-	"slices"
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -31,14 +34,11 @@ func TestOneTimeValues(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	got := rejectCodes(n.do(consumeCode("1"), consumeCode("1"), consumeCode("2")))
-	if want := []command.Reject{command.Accepted, command.AlreadyUsed, command.Accepted}; !slices.Equal(got, want) {
-		t.Errorf("one entry: %v, want %v", got, want)
-	}
+	want := []command.Reject{command.Accepted, command.AlreadyUsed, command.Accepted}
+	assert.Empty(t, cmp.Diff(want, got, cmpopts.EquateEmpty()), "one entry")
 	again := mustEncode(t, consumeCode("3"), key("proposal"), [8]byte{}, false)
 	got = rejectCodes(append(n.applyRaw(entry(n.header(), again, again)), n.applyRaw(entry(n.header(), again))...))
-	if want := []command.Reject{0, 0, 0}; !slices.Equal(got, want) {
-		t.Errorf("the same proposal again: %v, want all accepted", got)
-	}
+	assert.Empty(t, cmp.Diff([]command.Reject{0, 0, 0}, got, cmpopts.EquateEmpty()), "the same proposal again")
 	n.mustReject(consumeCode("3"), command.AlreadyUsed)
 	other := consumeCode("1")
 	other.Tenant = "t2"
@@ -66,9 +66,8 @@ func TestUsedValuesOutliveTheirTime(t *testing.T) {
 				t.Fatalf("life %d s: after %d s the value is taken again (%v)", life, step, r.Reject)
 			}
 		}
-		if strings.Contains(n.dump(), "consumed") || strings.Contains(n.dump(), "expiry") {
-			t.Errorf("life %d s: the row stays for ever", life)
-		}
+		assert.NotContains(t, n.dump(), "consumed", "life %d s: the row stays for ever", life)
+		assert.NotContains(t, n.dump(), "expiry", "life %d s: the row stays for ever", life)
 	}
 }
 
@@ -81,38 +80,27 @@ func TestIdempotencyKeys(t *testing.T) {
 		return &command.PutClient{Client: client(name)}
 	}
 	first := n.applyWithKey(put("x"), "key", "body")
-	if first.Reject != command.Accepted || first.Generation == 0 {
-		t.Fatalf("first: %+v", first)
-	}
+	require.Equal(t, command.Accepted, first.Reject, "first")
+	require.NotZero(t, first.Generation, "first")
 	again := n.applyWithKey(put("x"), "key", "body")
-	if again.Reject != command.Accepted || again.Generation != first.Generation {
-		t.Errorf("retry: %+v, want what %+v said", again, first)
-	}
-	if r := n.applyWithKey(put("x"), "key", "other"); r.Reject != command.KeyReused {
-		t.Errorf("another body: %v", r.Reject)
-	}
+	assert.Equal(t, command.Accepted, again.Reject, "retry")
+	assert.Equal(t, first.Generation, again.Generation, "retry")
+	assert.Equal(t, command.KeyReused, n.applyWithKey(put("x"), "key", "other").Reject, "another body")
 	revoke := &command.Revoke{Tenant: "default", TargetKind: "subject", Target: "a", ExpiresAt: seconds(9e5)}
 	seq := n.applyWithKey(revoke, "revoke", "r").Seq
-	if r := n.applyWithKey(revoke, "revoke", "r"); r.Seq != seq || r.Head != seq {
-		t.Errorf("the retried revocation answers %+v, want seq %d and no new event", r, seq)
-	}
+	r := n.applyWithKey(revoke, "revoke", "r")
+	assert.Equal(t, seq, r.Seq)
+	assert.Equal(t, seq, r.Head)
 	early := &command.PutClient{Client: client("y"), Expect: 7}
-	if r := n.applyWithKey(early, "early", "e"); r.Reject != command.NotFound {
-		t.Fatalf("early: %v", r.Reject)
-	}
-	if r := n.applyWithKey(put("y"), "early", "e"); r.Reject != command.Accepted {
-		t.Errorf("a refusal was kept: %v", r.Reject)
-	}
+	require.Equal(t, command.NotFound, n.applyWithKey(early, "early", "e").Reject, "early")
+	assert.Equal(t, command.Accepted, n.applyWithKey(put("y"), "early", "e").Reject, "a refusal was kept")
 	n.now += command.ResultTTL.Milliseconds() - 1
 	n.must(&command.Expire{UpTo: math.MaxInt64, Limit: 4096})
-	if r := n.applyWithKey(put("x"), "key", "body"); r.Generation != first.Generation {
-		t.Errorf("the answer was forgotten within its life: %+v", r)
-	}
+	r = n.applyWithKey(put("x"), "key", "body")
+	assert.Equal(t, first.Generation, r.Generation, "the answer was forgotten within its life")
 	n.now += 60_001
 	n.must(&command.Expire{UpTo: math.MaxInt64, Limit: 4096})
-	if strings.Contains(n.dump(), "answered") {
-		t.Error("answers stay for ever")
-	}
+	assert.NotContains(t, n.dump(), "answered", "answers stay for ever")
 }
 
 // TestAnswersOutliveRetries checks that a stored result lasts for the whole retry window, which is one day
@@ -125,9 +113,8 @@ func TestAnswersOutliveRetries(t *testing.T) {
 		kept := n.applyWithKey(&command.PutClient{Client: client("x")}, "key", "b")
 		n.now += command.ResultTTL.Milliseconds() - 1
 		n.must(&command.Expire{UpTo: math.MaxInt64, Limit: 10})
-		if r := n.applyWithKey(&command.PutClient{Client: client("x")}, "key", "b"); r.Generation != kept.Generation {
-			t.Errorf("an answer of %d ms past the minute is gone a millisecond before its end", offset)
-		}
+		r := n.applyWithKey(&command.PutClient{Client: client("x")}, "key", "b")
+		assert.Equal(t, kept.Generation, r.Generation, "an answer of %d ms past the minute is gone a millisecond before its end", offset)
 	}
 }
 
@@ -153,13 +140,12 @@ func TestClientGenerations(t *testing.T) {
 	short := client("app")
 	n.must(&command.PutClient{Client: short, Expect: gen})
 	c, _ := n.View().Client("default", "app")
-	if c.GetLongestLifetime() != 50_000 || c.GetGeneration() != n.index || c.GetCreatedAt() != t0 {
-		t.Errorf("after two changes: %v", c)
-	}
+	assert.EqualValues(t, 50_000, c.GetLongestLifetime(), "after two changes")
+	assert.Equal(t, n.index, c.GetGeneration(), "after two changes")
+	assert.Equal(t, t0, c.GetCreatedAt(), "after two changes")
 	got := rejectCodes(n.do(&command.PutClient{Client: client("app"), Expect: n.index}, &command.PutClient{Client: client("app"), Expect: n.index}))
-	if want := []command.Reject{command.Accepted, command.Stale}; !slices.Equal(got, want) {
-		t.Errorf("two changes of one generation in one entry: %v, want %v", got, want)
-	}
+	want := []command.Reject{command.Accepted, command.Stale}
+	assert.Empty(t, cmp.Diff(want, got, cmpopts.EquateEmpty()), "two changes of one generation in one entry")
 }
 
 // TestDisablingAndDeletingRevoke checks that disabling or deleting a client revokes its tokens atomically.
@@ -182,26 +168,22 @@ func TestDisablingAndDeletingRevoke(t *testing.T) {
 			n.must(&command.PutTenant{Expect: 1, Tenant: &state.Tenant{Id: "default", Settings: &state.TenantSettings{AccessTokenLifetime: 90_000}}})
 			n.must(&command.PutTenant{Expect: 3, Tenant: &state.Tenant{Id: "default"}})
 			r := change(n)
-			if r.Seq == 0 || r.Seq != r.Head {
-				t.Fatalf("no event: %+v", r)
-			}
+			require.NotZero(t, r.Seq, "no event")
+			require.Equal(t, r.Head, r.Seq, "no event")
 			v := n.View()
-			if seq, ok := v.IsRevoked("default", "", "client", "app", r.Seq-1, 0); !ok || seq != r.Seq {
-				t.Errorf("a token decided before is not revoked")
-			}
-			if _, ok := v.IsRevoked("default", "", "client", "app", r.Seq, 0); ok {
-				t.Error("a token decided after it is revoked")
-			}
+			seq, ok := v.IsRevoked("default", "", "client", "app", r.Seq-1, 0)
+			require.True(t, ok, "a token decided before is not revoked")
+			assert.Equal(t, r.Seq, seq, "a token decided before is not revoked")
+			_, ok = v.IsRevoked("default", "", "client", "app", r.Seq, 0)
+			assert.False(t, ok, "a token decided after it is revoked")
 			n.now += 90_000_000
 			n.must(&command.Expire{UpTo: n.now, Limit: 100})
-			if _, ok := n.View().IsRevoked("default", "", "client", "app", 0, 0); !ok {
-				t.Error("the revocation ended before the last token")
-			}
+			_, ok = n.View().IsRevoked("default", "", "client", "app", 0, 0)
+			assert.True(t, ok, "the revocation ended before the last token")
 			n.now += (state.RevocationGrace + 60) * 1000
 			n.must(&command.Expire{UpTo: n.now, Limit: 100})
-			if _, ok := n.View().IsRevoked("default", "", "client", "app", 0, 0); ok {
-				t.Error("the revocation stays for ever")
-			}
+			_, ok = n.View().IsRevoked("default", "", "client", "app", 0, 0)
+			assert.False(t, ok, "the revocation stays for ever")
 		})
 	}
 	t.Run("disabled again, no second event", func(t *testing.T) {
@@ -212,9 +194,7 @@ func TestDisablingAndDeletingRevoke(t *testing.T) {
 		n.must(&command.PutClient{Client: c, Expect: 2})
 		c = client("app")
 		c.Disabled, c.Name = true, "other"
-		if r := n.must(&command.PutClient{Client: c, Expect: 3}); r.Seq != 0 {
-			t.Errorf("a second event: %+v", r)
-		}
+		assert.Zero(t, n.must(&command.PutClient{Client: c, Expect: 3}).Seq, "a second event")
 	})
 }
 
@@ -241,20 +221,16 @@ func TestIssuingOpaqueTokens(t *testing.T) {
 
 	same := mustEncode(t, issueOpaqueCommand("x"), key("p"), [8]byte{}, false)
 	n.applyRaw(entry(n.header(), same))
-	if r := n.applyRaw(entry(n.header(), same)); r[0].Reject != command.Accepted {
-		t.Errorf("the same proposal again: %v", r[0].Reject)
-	}
+	assert.Equal(t, command.Accepted, n.applyRaw(entry(n.header(), same))[0].Reject, "the same proposal again")
 	row, err := n.View().OpaqueToken(state.ExpiryMinute(seconds(90)), digest32("x"))
-	if err != nil || row.GetId() != "x" {
-		t.Errorf("row %v, error %v", row, err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, "x", row.GetId())
 
 	c := client("app")
 	c.Disabled = true
 	got := rejectCodes(n.do(&command.PutClient{Client: c, Expect: 2}, issueOpaqueCommand("y")))
-	if want := []command.Reject{command.Accepted, command.Disabled}; !slices.Equal(got, want) {
-		t.Errorf("disabled earlier in the entry: %v, want %v", got, want)
-	}
+	want := []command.Reject{command.Accepted, command.Disabled}
+	assert.Empty(t, cmp.Diff(want, got, cmpopts.EquateEmpty()), "disabled earlier in the entry")
 }
 
 // TestALongNameStopsNobody checks that names too long for a key are rejected. They must not halt nodes or
@@ -277,14 +253,10 @@ func TestALongNameStopsNobody(t *testing.T) {
 				t.Errorf("%T was refused and changed the state", c)
 			}
 		}
-		if err := n.haltedBy(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, n.haltedBy())
 		o := newEmptyNode(t)
 		o.mustRestore(strings.NewReader(string(n.snapshot())))
-		if o.mustChecksum() != n.mustChecksum() {
-			t.Error("the snapshot holds another state")
-		}
+		assert.Equal(t, n.mustChecksum(), o.mustChecksum(), "the snapshot holds another state")
 	}
 	n := newEmptyNode(t)
 	b := bootstrap()
@@ -341,19 +313,15 @@ func TestEveryIndexHasItsRow(t *testing.T) {
 	n.must(put("g1", "a"))
 	n.mustReject(put("g2", "a"), command.Conflict)
 	n.must(put("g1", "b"))
-	if _, ok := n.View().GatewayByCredential(digest32("a")); ok {
-		t.Error("the former credential still works")
-	}
-	if g, ok := n.View().GatewayByCredential(digest32("b")); !ok || g.GetId() != "g1" {
-		t.Error("the new credential doesn't work")
-	}
+	_, ok := n.View().GatewayByCredential(digest32("a"))
+	assert.False(t, ok, "the former credential still works")
+	g, ok := n.View().GatewayByCredential(digest32("b"))
+	require.True(t, ok, "the new credential doesn't work")
+	assert.Equal(t, "g1", g.GetId(), "the new credential doesn't work")
 	n.must(put("g2", "a"))
 	n.must(&command.DeleteGateway{Id: "g1"})
-	if _, ok := n.View().GatewayByCredential(digest32("b")); ok {
-		t.Error("a deleted gateway's credential works")
-	}
+	_, ok = n.View().GatewayByCredential(digest32("b"))
+	assert.False(t, ok, "a deleted gateway's credential works")
 	n.mustReject(&command.DeleteGateway{Id: "g1"}, command.NotFound)
-	if got := fmt.Sprint(len(n.View().Gateways())); got != "1" {
-		t.Errorf("%s gateways", got)
-	}
+	assert.Equal(t, "1", fmt.Sprint(len(n.View().Gateways())))
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -46,13 +48,9 @@ func TestScopesIncludeNoneThatIncludesThem(t *testing.T) {
 		{"all", "read", true}, {"all", "write", true}, {"write", "read", true}, {"read", "write", false},
 		{"read", "read", true}, {"none", "none", true}, {"none", "read", false}, {"Write", "read", false},
 	} {
-		if got := v.ScopeImplies("default", tt.wide, tt.narrow); got != tt.want {
-			t.Errorf("%s implies %s: %t", tt.wide, tt.narrow, got)
-		}
+		assert.Equal(t, tt.want, v.ScopeImplies("default", tt.wide, tt.narrow), "%s implies %s", tt.wide, tt.narrow)
 	}
-	if v.ScopeImplies("acme", "all", "read") {
-		t.Error("another tenant's scope implies something here")
-	}
+	assert.False(t, v.ScopeImplies("acme", "all", "read"), "another tenant's scope implies something here")
 	n.must(&command.DeleteScope{Tenant: "default", Name: "all"})
 	n.must(&command.DeleteScope{Tenant: "default", Name: "write"})
 	n.must(&command.DeleteScope{Tenant: "default", Name: "read"})
@@ -68,13 +66,10 @@ func TestImpliesLeavesTheRecordsAlone(t *testing.T) {
 	n.must(&command.PutScope{Scope: testScope("ab", "a", "b")})
 	n.must(&command.PutScope{Scope: testScope("top", "c", "d", "ab")})
 	for range 3 {
-		if n.View().ScopeImplies("default", "top", "none") || !n.View().ScopeImplies("default", "top", "a") {
-			t.Error("what top implies is wrong")
-		}
+		assert.False(t, n.View().ScopeImplies("default", "top", "none"), "what top implies is wrong")
+		assert.True(t, n.View().ScopeImplies("default", "top", "a"), "what top implies is wrong")
 	}
-	if err := n.View().CheckMemory(); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, n.View().CheckMemory())
 }
 
 // TestARoleInUseStays checks that a role in use can only be deleted by force. References to it remain, so the
@@ -87,9 +82,8 @@ func TestARoleInUseStays(t *testing.T) {
 	n.must(&command.PutScope{Scope: testScope("read"), Expect: read.GetGeneration()})
 	n.mustReject(&command.DeleteRole{Tenant: "default", Name: "clerk"}, command.Conflict) // the group
 	n.must(&command.DeleteRole{Tenant: "default", Name: "clerk", Force: true})
-	if g, _ := n.View().Group("default", "staff"); len(g.GetRoles()) != 1 {
-		t.Errorf("the group's roles are %v", g.GetRoles())
-	}
+	g, _ := n.View().Group("default", "staff")
+	assert.Len(t, g.GetRoles(), 1)
 	closed := testScope("closed")
 	closed.Roles = []string{"clerk"}
 	n.mustReject(&command.PutScope{Scope: closed}, command.Invalid)
@@ -122,9 +116,9 @@ func TestRegistryGenerations(t *testing.T) {
 	for _, c := range put(now) {
 		n.must(c)
 	}
-	if again, _ := n.View().Scope("default", "read"); again.GetCreatedAt() != s.GetCreatedAt() || len(again.GetRoles()) != 0 {
-		t.Errorf("replaced: %v", again)
-	}
+	again, _ := n.View().Scope("default", "read")
+	assert.Equal(t, s.GetCreatedAt(), again.GetCreatedAt(), "replaced")
+	assert.Empty(t, again.GetRoles(), "replaced")
 	for _, c := range []command.Command{
 		&command.DeleteRole{Tenant: "default", Name: "clerk", Expect: now[0]}, &command.DeleteGroup{Tenant: "default", Name: "staff", Expect: now[1]},
 		&command.DeleteScope{Tenant: "default", Name: "read", Expect: now[2]},

@@ -7,6 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/storage"
@@ -61,19 +64,14 @@ func TestAnEndedSessionLeavesNoRow(t *testing.T) {
 	clients := func() []string {
 		t.Helper()
 		list, err := n.View().ClientsOfSession("default", "s1", "", 10)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return list
 	}
-	if got := clients(); len(got) != 1 {
-		t.Fatalf("the session knows %v", got)
-	}
+	require.Len(t, clients(), 1)
 	n.must(&command.EndSession{Tenant: "default", Id: "s1"})
 	n.mustStartFamily("g2", "s1", true)
-	if left := clients(); len(left) != 0 {
-		t.Errorf("%v stay for a session that is gone", left)
-	}
+	left := clients()
+	assert.Empty(t, left, "%v stay for a session that is gone", left)
 }
 
 // TestASessionIsOfAUserWhoIsAsTheyWere checks that a session is created only if the user has not changed
@@ -108,21 +106,19 @@ func TestASessionIsOfAUserWhoIsAsTheyWere(t *testing.T) {
 	ended := testUser("u1", "alice")
 	generation = n.must(&command.PutUser{User: ended, Expect: generation, EndLogins: true}).Generation
 	old, err := n.View().Session("default", "s1")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	n.mustReject(put(func(c *command.PutSession) { c.Session.Secret, c.Expect = digest("b"), old.GetGeneration() }), command.Stale)
 	n.must(put(func(c *command.PutSession) { c.Session.Id = "s2" })) // in the millisecond of the change
 	u, _ := n.View().User("default", "u1")
-	if s, err := n.View().Session("default", "s2"); err != nil || s.GetCreatedAt() <= u.GetSessionsAfter() {
-		t.Errorf("a login after the change of password is not good: %v, %v", s, err)
-	}
+	s, err := n.View().Session("default", "s2")
+	require.NoError(t, err, "a login after the change of password is not good")
+	assert.Greater(t, s.GetCreatedAt(), u.GetSessionsAfter(), "a login after the change of password is not good")
 	// The clock has not moved. Ending all logins again also ends the one created in between.
 	generation = n.must(&command.PutUser{User: ended, Expect: generation, EndLogins: true}).Generation
 	u, _ = n.View().User("default", "u1")
-	if s, err := n.View().Session("default", "s2"); err != nil || s.GetCreatedAt() > u.GetSessionsAfter() {
-		t.Errorf("a login of the same millisecond outlives the end of all: %v, %v", s, err)
-	}
+	s, err = n.View().Session("default", "s2")
+	require.NoError(t, err, "a login of the same millisecond outlives the end of all")
+	assert.LessOrEqual(t, s.GetCreatedAt(), u.GetSessionsAfter(), "a login of the same millisecond outlives the end of all")
 	ended.Disabled = true
 	generation = n.must(&command.PutUser{User: ended, Expect: generation}).Generation
 	n.mustReject(put(func(c *command.PutSession) { c.Session.Id = "s3" }), command.Disabled)
@@ -139,9 +135,11 @@ func TestAStepUpChangesTheSecret(t *testing.T) {
 	next.ExpiresAt, next.Acr = seconds(999_999), "2"
 	n.must(&command.PutSession{Session: next, Expect: made, UserGeneration: generation})
 	s, err := n.View().Session("default", "s1")
-	if err != nil || string(s.GetSecret()) != string(digest("after")) || s.GetAcr() != "2" || s.GetCreatedAt() != t0 || s.GetExpiresAt() != seconds(7200) {
-		t.Errorf("%v, %v", s, err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, string(digest("after")), string(s.GetSecret()))
+	assert.Equal(t, "2", s.GetAcr())
+	assert.Equal(t, t0, s.GetCreatedAt())
+	assert.Equal(t, seconds(7200), s.GetExpiresAt())
 	other := testUser("u2", "bob")
 	generation = n.must(&command.PutUser{User: other}).Generation
 	taken := testSession("s1", "of bob")
@@ -162,28 +160,21 @@ func TestASessionsEndEndsWhatLivesByIt(t *testing.T) {
 	}
 	head := n.View().Head()
 	r := n.must(&command.EndSession{Tenant: "default", Id: "s1"})
-	if r.Generation != 1 {
-		t.Fatal("it does not say that more is left")
-	}
-	if _, err := n.View().Session("default", "s1"); !isMissingRow(t, err) {
-		t.Fatal("the session is there while its families end")
-	}
-	if d := n.dump(); strings.Contains(d, "session by user ") || strings.Contains(d, "client of session ") {
-		t.Error("its other rows are left")
-	}
-	if r = n.must(&command.EndSession{Tenant: "default", Id: "s1"}); r.Generation != 0 {
-		t.Fatal("more is left for ever")
-	}
-	if left, err := n.View().FamiliesOf("default", "u1", "", 9); err != nil || len(left) != 1 || left[0] != "away" {
-		t.Errorf("families left: %v, %v", left, err)
-	}
-	if got := n.View().Head() - head; got != endLimit+3 {
-		t.Errorf("%d events, want one of each family", got)
-	}
+	require.EqualValues(t, 1, r.Generation, "it does not say that more is left")
+	_, err := n.View().Session("default", "s1")
+	require.True(t, isMissingRow(t, err), "the session is there while its families end")
+	d := n.dump()
+	assert.NotContains(t, d, "session by user ", "its other rows are left")
+	assert.NotContains(t, d, "client of session ", "its other rows are left")
+	r = n.must(&command.EndSession{Tenant: "default", Id: "s1"})
+	require.Zero(t, r.Generation, "more is left for ever")
+	left, err := n.View().FamiliesOf("default", "u1", "", 9)
+	require.NoError(t, err, "families left")
+	require.Len(t, left, 1, "families left")
+	assert.Equal(t, "away", left[0], "families left")
+	assert.EqualValues(t, endLimit+3, n.View().Head()-head)
 	for _, e := range n.events()[:1] {
-		if e.GetKind() != "grant" {
-			t.Errorf("event of kind %q", e.GetKind())
-		}
+		assert.Equal(t, "grant", e.GetKind())
 	}
 	n.must(&command.EndSession{Tenant: "default", Id: "s1"}) // again: nothing, and no error
 }
@@ -197,15 +188,12 @@ func TestASessionGoesWithItsTime(t *testing.T) {
 	n.mustStartFamily("g1", "s1", false)
 	n.now = t0 + 7_199_000
 	n.must(&command.Expire{UpTo: math.MaxInt64, Limit: 100})
-	if _, err := n.View().Session("default", "s1"); err != nil {
-		t.Fatalf("gone before its end: %v", err)
-	}
+	_, err := n.View().Session("default", "s1")
+	require.NoError(t, err, "gone before its end")
 	n.now = t0 + 7_260_000
 	n.must(&command.Expire{UpTo: math.MaxInt64, Limit: 100})
 	for _, row := range []string{"session ", "session by user ", "client of session "} {
-		if strings.Contains(n.dump(), "\n"+row) {
-			t.Errorf("a row is left: %s", row)
-		}
+		assert.NotContains(t, n.dump(), "\n"+row, "a row is left: %s", row)
 	}
 }
 
@@ -221,18 +209,15 @@ func TestAConsentThatIsTakenBack(t *testing.T) {
 	n.must(&command.PutConsent{Consent: testConsent("read", "write"), Expect: g})
 	n.mustStartFamily("mine", "", false)
 	n.must(&command.DeleteConsent{Tenant: "default", User: "u2", ClientId: "app", Families: []string{"mine"}})
-	if _, err := n.View().RefreshFamily("default", "mine"); err != nil {
-		t.Fatalf("another user's call ended it: %v", err)
-	}
+	_, err := n.View().RefreshFamily("default", "mine")
+	require.NoError(t, err, "another user's call ended it")
 	n.mustReject(&command.DeleteConsent{Tenant: "default", User: "u1", ClientId: "app", Families: make([]string, endLimit+1)}, command.Invalid)
-	if r := n.must(&command.DeleteConsent{Tenant: "default", User: "u1", ClientId: "app", Families: []string{"mine", "none"}}); r.Seq == 0 {
-		t.Error("no event")
-	}
-	_, err := n.View().Consent("default", "u1", "app")
+	r := n.must(&command.DeleteConsent{Tenant: "default", User: "u1", ClientId: "app", Families: []string{"mine", "none"}})
+	assert.NotZero(t, r.Seq, "no event")
+	_, err = n.View().Consent("default", "u1", "app")
 	_, err2 := n.View().RefreshFamily("default", "mine")
-	if !isMissingRow(t, err) || !isMissingRow(t, err2) {
-		t.Error("consent or family is left")
-	}
+	assert.True(t, isMissingRow(t, err), "consent or family is left")
+	assert.True(t, isMissingRow(t, err2), "consent or family is left")
 }
 
 // TestApplicationsOfASession checks that a session records each application once, with the latest name sent
@@ -253,23 +238,19 @@ func TestApplicationsOfASession(t *testing.T) {
 	have := func() (out []string) {
 		t.Helper()
 		s, err := n.View().Session("default", "s1")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		for _, a := range s.GetApplications() {
 			out = append(out, a.GetEntityId()+" "+a.GetName())
 		}
 		return out
 	}
-	if got := fmt.Sprint(have()); got != "[urn:b alice urn:a ada]" {
-		t.Errorf("the session knows %s", got)
-	}
+	assert.Equal(t, "[urn:b alice urn:a ada]", fmt.Sprint(have()))
 	for i := range state.MaxSessionApplications {
 		n.must(joinSession("s1", fmt.Sprint("urn:", i)))
 	}
-	if got := have(); len(got) != state.MaxSessionApplications || got[0] != "urn:0 alice" {
-		t.Errorf("the session knows %d, the first %s", len(got), got[0])
-	}
+	got := have()
+	require.Len(t, got, state.MaxSessionApplications)
+	assert.Equal(t, "urn:0 alice", got[0])
 	n.now += 7200 * 1000
 	n.mustReject(joinSession("s1", "urn:a"), command.NotFound)
 }

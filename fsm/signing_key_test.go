@@ -3,6 +3,8 @@ package fsm
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -22,9 +24,7 @@ func TestLifeOfASigningKey(t *testing.T) {
 	n := newBootedNode(t)
 	want := func(s string) {
 		t.Helper()
-		if n.keyStatuses() != s {
-			t.Errorf("keys %q, want %q", n.keyStatuses(), s)
-		}
+		assert.Equal(t, s, n.keyStatuses())
 	}
 	rotate := func(to string) *command.RotateSigningKey {
 		return &command.RotateSigningKey{Tenant: "default", Alg: "ES256", To: to}
@@ -47,9 +47,7 @@ func TestLifeOfASigningKey(t *testing.T) {
 		t.Errorf("two rotations at once: %v", rejectCodes(got))
 	}
 	want("e1=active k1=retired k2=active ")
-	if got[0].Seq != got[0].Head {
-		t.Errorf("no event tells gateways of the rotation: %+v", got[0])
-	}
+	assert.Equal(t, got[0].Head, got[0].Seq, "no event tells gateways of the rotation")
 	k1, _ := n.View().SigningKey("default", "k1")
 	if k1.GetGoneAt() < n.now+(state.DefaultLifetime+state.RevocationGrace)*1000 {
 		t.Errorf("k1 goes %d ms after the rotation: before its last token", k1.GetGoneAt()-n.now)
@@ -72,12 +70,9 @@ func TestEmergencyRotation(t *testing.T) {
 	n.must(&command.PutSigningKey{Key: next})
 	n.mustReject(&command.RotateSigningKey{Tenant: "default", Alg: "ES256", To: "k2", RevokeOld: true, LongestLifetime: -1}, command.Invalid)
 	r := n.must(&command.RotateSigningKey{Tenant: "default", Alg: "ES256", To: "k2", RevokeOld: true})
-	if n.keyStatuses() != "k1=revoked k2=active " {
-		t.Errorf("keys %q", n.keyStatuses())
-	}
-	if _, ok := n.View().IsRevoked("default", "", "key", "k1", r.Seq-2, seconds(1000)); !ok {
-		t.Error("tokens of the old key are not revoked")
-	}
+	assert.Equal(t, "k1=revoked k2=active ", n.keyStatuses())
+	_, ok := n.View().IsRevoked("default", "", "key", "k1", r.Seq-2, seconds(1000))
+	assert.True(t, ok, "tokens of the old key are not revoked")
 }
 
 func TestSealingAKeyAnew(t *testing.T) {
@@ -88,9 +83,10 @@ func TestSealingAKeyAnew(t *testing.T) {
 	again.Sealed, again.PublicKey = []byte("anew"), []byte("another")
 	n.must(&command.PutSigningKey{Key: again, Expect: gen})
 	k, _ := n.View().SigningKey("default", "k1")
-	if string(k.GetSealed()) != "anew" || string(k.GetPublicKey()) != "public k1" || k.GetAlg() != "ES256" || k.GetStatus() != statusActive {
-		t.Errorf("sealing anew changed more than the seal: %v", k)
-	}
+	assert.Equal(t, "anew", string(k.GetSealed()), "sealing anew changed more than the seal")
+	assert.Equal(t, "public k1", string(k.GetPublicKey()), "sealing anew changed more than the seal")
+	assert.Equal(t, "ES256", k.GetAlg(), "sealing anew changed more than the seal")
+	assert.Equal(t, statusActive, k.GetStatus(), "sealing anew changed more than the seal")
 	n.mustReject(&command.PutSigningKey{Key: again, Expect: gen}, command.Exists)
 }
 
@@ -114,9 +110,7 @@ func TestNewKeyFollowsTheNewest(t *testing.T) {
 	for _, k := range n.View().SigningKeys("default") {
 		got += k.GetId() + " " + k.GetStatus() + ";"
 	}
-	if got != "k1 retired;k3 active;" {
-		t.Errorf("the keys are %s", got)
-	}
+	assert.Equal(t, "k1 retired;k3 active;", got)
 }
 
 // TestOutdatedKeyCannotLeaveSigner checks the proposal of a node that saw no key yet. As the next key, it would
@@ -161,13 +155,11 @@ func TestReplacingKeysWinsEveryRace(t *testing.T) {
 	n.mustReject(&command.PutSigningKey{Key: signingKey("r1", "RS256"), ReadIndex: index}, command.Exists)
 	n.mustReject(&command.RotateSigningKey{Tenant: "default", Alg: "ES256", To: "k3"}, command.NotFound)
 
-	if got, want := n.keyStatuses(), "e1=revoked k1=revoked k2=revoked k3=revoked k4=active "; got != want {
-		t.Errorf("keys %q, want %q", got, want)
-	}
+	got, want := n.keyStatuses(), "e1=revoked k1=revoked k2=revoked k3=revoked k4=active "
+	assert.Equal(t, want, got)
 	for _, id := range []string{"e1", "k1", "k2", "k3"} {
-		if _, ok := n.View().IsRevoked("default", "", "key", id, 0, seconds(0)); !ok {
-			t.Errorf("the tokens of %s are valid, want them revoked", id)
-		}
+		_, ok := n.View().IsRevoked("default", "", "key", id, 0, seconds(0))
+		assert.True(t, ok, "the tokens of %s are valid, want them revoked", id)
 	}
 	for _, k := range n.View().ClusterKeys("saml/default") {
 		if (k.GetStatus() == statusRevoked) == (string(k.GetSealed()) == "fresh") {

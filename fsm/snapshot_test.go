@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -128,9 +130,7 @@ func TestEveryTableIsInTheSnapshot(t *testing.T) {
 	n.must(&command.SetFeatureLevel{Level: command.Level})
 	_, seen := blockBoundaries(t, n.snapshot())
 	for _, table := range state.Tables() {
-		if !seen[table.Number] {
-			t.Errorf("table %q (%#x) is not in the snapshot; add a row to the test state above", table.Name, table.Number)
-		}
+		assert.True(t, seen[table.Number], "table %q (%#x) is not in the snapshot; add a row to the test state above", table.Name, table.Number)
 	}
 }
 
@@ -146,43 +146,33 @@ func TestSnapshotRoundTrip(t *testing.T) {
 	a.must(&command.DeleteGateway{Id: "g"})
 	stream := a.snapshot()
 	h, rows, err := InspectSnapshot(bytes.NewReader(stream))
-	if want := (Header{Cluster: "c1", Generation: 1, Index: a.index, Term: 1, Epoch: 1, Head: a.View().Head(), FeatureLevel: 1, Clock: t0, TakenAt: t0}); h != want || err != nil {
-		t.Errorf("header %+v, error %v, want %+v", h, err, want)
-	}
+	want := (Header{Cluster: "c1", Generation: 1, Index: a.index, Term: 1, Epoch: 1, Head: a.View().Head(), FeatureLevel: 1, Clock: t0, TakenAt: t0})
+	assert.Equal(t, want, h)
+	assert.NoError(t, err)
 	if want := int64(strings.Count(a.dump(), "\n")); rows != want {
 		t.Errorf("%d rows in the stream, %d in the store", rows, want)
 	}
-	if p, err := ReadHeader(bytes.NewReader(stream[:200])); err != nil || p != h {
-		t.Errorf("peek: %+v, %v", p, err)
-	}
+	p, err := ReadHeader(bytes.NewReader(stream[:200]))
+	require.NoError(t, err, "peek")
+	assert.Equal(t, h, p, "peek")
 	b.mustRestore(bytes.NewReader(stream))
-	if a.dump() != b.dump() || a.mustChecksum() != b.mustChecksum() {
-		t.Errorf("restored:\n%s\nwant:\n%s", b.dump(), a.dump())
-	}
-	if err := b.View().CheckMemory(); err != nil {
-		t.Error(err)
-	}
-	if b.View() == stale || b.seen[len(b.seen)-1] != b.View() {
-		t.Error("the observer was not told of the restored state")
-	}
-	if _, ok := stale.Client("default", "only here"); !ok {
-		t.Error("a view that a request still holds has changed under it")
-	}
+	assert.Equal(t, b.dump(), a.dump(), "restored")
+	assert.Equal(t, b.mustChecksum(), a.mustChecksum(), "restored")
+	assert.NoError(t, b.View().CheckMemory())
+	assert.NotSame(t, stale, b.View(), "the observer was not told of the restored state")
+	assert.Same(t, b.View(), b.seen[len(b.seen)-1], "the observer was not told of the restored state")
+	_, ok := stale.Client("default", "only here")
+	assert.True(t, ok, "a view that a request still holds has changed under it")
 	for _, n := range []*testNode{a, b} {
 		n.must(&command.PutClient{Client: client("after")})
 	}
-	if a.View().Applied() != b.View().Applied() {
-		t.Error("the nodes part after the restore")
-	}
-	if left, _ := filepath.Glob(filepath.Join(b.dir, "db-*")); !slices.Equal(left, []string{filepath.Join(b.dir, storeName(2))}) {
-		t.Errorf("stores after the restore: %q", left)
-	}
-	if err := b.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if err := b.open(); err != nil || b.mustChecksum() != a.mustChecksum() {
-		t.Errorf("after a restart the restored state is another (%v)", err)
-	}
+	assert.Equal(t, b.View().Applied(), a.View().Applied(), "the nodes part after the restore")
+	left, _ := filepath.Glob(filepath.Join(b.dir, "db-*"))
+	assert.Equal(t, []string{filepath.Join(b.dir, storeName(2))}, left, "stores after the restore")
+	require.NoError(t, b.Close())
+	err = b.open()
+	require.NoError(t, err)
+	assert.Equal(t, a.mustChecksum(), b.mustChecksum())
 }
 
 // TestDamagedSnapshots checks that a truncated or corrupted stream is rejected and leaves the state, files
@@ -205,15 +195,13 @@ func TestDamagedSnapshots(t *testing.T) {
 	view, dump := n.View(), n.dump()
 	refuse := func(what string, at int, bad []byte) {
 		t.Helper()
-		if err := n.Restore(bytes.NewReader(bad)); err == nil {
-			t.Fatalf("%s at %d was restored", what, at)
-		}
-		if n.View() != view || n.dump() != dump || n.haltedBy() != nil {
-			t.Fatalf("%s at %d changed the node", what, at)
-		}
-		if names, err := n.opts.FS.List(n.dir); err != nil || !slices.Equal(names, []string{storeName(1)}) {
-			t.Fatalf("%s at %d left %q behind (%v)", what, at, names, err)
-		}
+		require.Error(t, n.Restore(bytes.NewReader(bad)), "%s at %d was restored", what, at)
+		require.Same(t, view, n.View(), "%s at %d changed the node", what, at)
+		require.Equal(t, dump, n.dump())
+		require.NoError(t, n.haltedBy())
+		names, err := n.opts.FS.List(n.dir)
+		require.NoError(t, err, "%s %d", what, at)
+		require.Equal(t, []string{storeName(1)}, names)
 	}
 	ends, _ := blockBoundaries(t, stream)
 	for _, at := range ends {
@@ -235,20 +223,17 @@ func forgeSnapshot(t *testing.T, h Header, rows [][2][]byte) []byte {
 	for _, r := range rows {
 		_, _ = out.Write(appendRow(nil, r[0], r[1]))
 	}
-	if err := out.writeTrailer(uint64(len(rows))); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, out.writeTrailer(uint64(len(rows))))
 	return buf.Bytes()
 }
 
 func (n *testNode) rows() (rows [][2][]byte) {
 	n.t.Helper()
-	if err := n.db.Scan(nil, nil, func(k, v []byte) error {
+	err := n.db.Scan(nil, nil, func(k, v []byte) error {
 		rows = append(rows, [2][]byte{bytes.Clone(k), bytes.Clone(v)})
 		return nil
-	}); err != nil {
-		n.t.Fatal(err)
-	}
+	})
+	require.NoError(n.t, err)
 	return rows
 }
 
@@ -284,12 +269,10 @@ func TestForgedSnapshots(t *testing.T) {
 	} {
 		h := good
 		changed := change(&h, slices.Clone(rows))
-		if err := n.Restore(bytes.NewReader(forgeSnapshot(t, h, changed))); err == nil || strings.Contains(err.Error(), "not empty") {
-			t.Errorf("%s: %v", name, err)
-		}
-		if n.dump() != before {
-			t.Fatalf("%s: the node changed", name)
-		}
+		err := n.Restore(bytes.NewReader(forgeSnapshot(t, h, changed)))
+		require.Error(t, err, name)
+		assert.NotContains(t, err.Error(), "not empty", name)
+		require.Equal(t, before, n.dump(), "%s: the node changed", name)
 	}
 	n.mustRestore(bytes.NewReader(forgeSnapshot(t, good, rows)))
 }
@@ -319,42 +302,29 @@ func TestFailureAtTheSwap(t *testing.T) {
 			t.Parallel()
 			a, n := newFilledNode(t), newEmptyNode(t)
 			n.must(bootstrap())
-			if err := n.Flush(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, n.Flush())
 			want, view := n.mustChecksum(), n.View()
 			if strings.HasPrefix(name, "after") {
 				want = a.mustChecksum()
 			}
 			stream := a.snapshot()
 			n.swap = swap
-			if err := n.Restore(bytes.NewReader(stream)); err != nil {
-				t.Errorf("Restore returned %v: raft would go on with the old state", err)
-			}
-			if !errors.Is(n.haltedBy(), failed) {
-				t.Fatalf("halt: %v", n.haltedBy())
-			}
-			if r := n.Apply(n.index+1, 1, entry(n.header(), mustEncode(t, consumeCode("x"), key("k"), [8]byte{}, false))); r != nil || n.View() != view {
-				t.Error("a halted node goes on")
-			}
-			if err := n.Restore(bytes.NewReader(stream)); err == nil {
-				t.Error("a halted node restores once more")
-			}
-			if err := n.Close(); err != nil {
-				t.Fatal(err)
-			}
-			if err := n.open(); err != nil {
-				t.Fatal(err)
-			}
-			if n.mustChecksum() != want {
-				t.Error("after the restart the state is neither the old nor the new one")
-			}
+			err := n.Restore(bytes.NewReader(stream))
+			assert.NoError(t, err, "Restore returned %v: raft would go on with the old state", err)
+			require.ErrorIs(t, n.haltedBy(), failed, "halt")
+			r := n.Apply(n.index+1, 1, entry(n.header(), mustEncode(t, consumeCode("x"), key("k"), [8]byte{}, false)))
+			assert.Nil(t, r, "a halted node goes on")
+			assert.Same(t, view, n.View(), "a halted node goes on")
+			assert.Error(t, n.Restore(bytes.NewReader(stream)), "a halted node restores once more")
+			require.NoError(t, n.Close())
+			require.NoError(t, n.open())
+			assert.Equal(t, want, n.mustChecksum(), "after the restart the state is neither the old nor the new one")
 			n.mu.Lock()
 			n.halts = nil // another process
 			n.mu.Unlock()
-			if r := n.Apply(n.index, 1, nil); r != nil || n.haltedBy() != nil {
-				t.Errorf("the entry at the restored index is not passed over: %v", n.haltedBy())
-			}
+			r = n.Apply(n.index, 1, nil)
+			assert.Nil(t, r, "the entry at the restored index is not passed over")
+			assert.NoError(t, n.haltedBy(), "the entry at the restored index is not passed over")
 			n.must(consumeCode("goes on"))
 		})
 	}
@@ -366,15 +336,13 @@ func TestSnapshotWhileApplying(t *testing.T) {
 	n := newFilledNode(t)
 	want := n.snapshot()
 	s, err := n.Snapshot(t0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer s.Release()
 	n.must(&command.DeleteClient{Tenant: "default", Id: "app"})
 	var out bytes.Buffer
-	if _, err := s.WriteTo(&out); err != nil || !bytes.Equal(out.Bytes(), want) {
-		t.Errorf("the snapshot moved with the state (%v)", err)
-	}
+	_, err = s.WriteTo(&out)
+	require.NoError(t, err)
+	assert.True(t, bytes.Equal(out.Bytes(), want))
 }
 
 // TestSnapshotEndsWithItsStore checks that a snapshot does not wait forever for a flush when a restore closes
@@ -383,27 +351,20 @@ func TestSnapshotEndsWithItsStore(t *testing.T) {
 	t.Parallel()
 	n := newFilledNode(t)
 	s, err := n.Snapshot(t0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer s.Release()
 	s.flushed = make(chan struct{}) // a flush that was dropped
-	if _, err := s.WriteTo(writerFunc(func(p []byte) (int, error) { return len(p), nil })); err != nil {
-		t.Error(err)
-	}
+	_, err = s.WriteTo(writerFunc(func(p []byte) (int, error) { return len(p), nil }))
+	assert.NoError(t, err)
 	n.mustRestore(bytes.NewReader(n.snapshot()))
-	if _, err := s.WriteTo(&bytes.Buffer{}); err == nil {
-		t.Error("a snapshot of a closed store was streamed")
-	}
+	_, err = s.WriteTo(&bytes.Buffer{})
+	assert.Error(t, err, "a snapshot of a closed store was streamed")
 	full := errors.New("no space")
 	s2, err := n.Snapshot(t0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer s2.Release()
-	if _, err := s2.WriteTo(writerFunc(func([]byte) (int, error) { return 0, full })); !errors.Is(err, full) {
-		t.Errorf("a full disk gave %v", err)
-	}
+	_, err = s2.WriteTo(writerFunc(func([]byte) (int, error) { return 0, full }))
+	assert.ErrorIs(t, err, full)
 }
 
 type writerFunc func([]byte) (int, error)
@@ -418,21 +379,15 @@ func TestFirstVersionOpens(t *testing.T) {
 		writeFirstVersion(t, dir)
 	}
 	sum, err := os.ReadFile(filepath.Join(dir, "checksum"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	dump, err := os.ReadFile(filepath.Join(dir, "dump"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	check := func(what string, n *testNode) {
 		t.Helper()
-		if got := n.mustChecksum(); got != strings.TrimSpace(string(sum)) || n.dump() != string(dump) {
-			t.Errorf("%s: checksum %s, want %s; rows:\n%s\nwant:\n%s", what, got, sum, n.dump(), dump)
-		}
-		if err := n.View().CheckMemory(); err != nil {
-			t.Errorf("%s: %v", what, err)
-		}
+		got := n.mustChecksum()
+		assert.Equal(t, strings.TrimSpace(string(sum)), got, "%s: %s %s", what, sum, dump)
+		assert.Equal(t, string(dump), n.dump(), what)
+		assert.NoError(t, n.View().CheckMemory(), what)
 	}
 	log := readHex(t, filepath.Join(dir, "log"))
 	n := newEmptyNode(t)
@@ -448,9 +403,7 @@ func TestFirstVersionOpens(t *testing.T) {
 	check("snapshot", n)
 
 	folder := t.TempDir()
-	if err := os.CopyFS(folder, os.DirFS(filepath.Join(dir, "folder"))); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.CopyFS(folder, os.DirFS(filepath.Join(dir, "folder"))))
 	n = openNodeIn(t, folder, smallStoreOptions())
 	check("data folder", n)
 	n.must(consumeCode("goes on"))
@@ -468,20 +421,12 @@ func writeFirstVersion(t *testing.T, dir string) {
 	n.must(bootstrap())
 	n.must(&command.PutClient{Client: client("app")})
 	fillTables(n)
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.MkdirAll(dir, 0o755))
 	writeNew(t, filepath.Join(dir, "log"), hexLines(log))
 	writeNew(t, filepath.Join(dir, "snapshot"), hexLines(n.snapshot()))
 	writeNew(t, filepath.Join(dir, "checksum"), []byte(n.mustChecksum()+"\n"))
 	writeNew(t, filepath.Join(dir, "dump"), []byte(n.dump()))
-	if err := n.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.CopyFS(filepath.Join(dir, "folder"), os.DirFS(n.dir)); err != nil {
-		t.Fatal(err)
-	}
-	if err := n.open(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, n.Close())
+	require.NoError(t, os.CopyFS(filepath.Join(dir, "folder"), os.DirFS(n.dir)))
+	require.NoError(t, n.open())
 }

@@ -3,6 +3,7 @@ package fsm
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -22,9 +23,8 @@ func TestAnUpgradePublishesSubscriptions(t *testing.T) {
 		api, err := n.View().API("default", "closed")
 		require.NoError(t, err)
 		subscriber, _ := n.View().Subscriber("default", "0/shop")
-		if (api.GetRolesHead() != 0) != want || (subscriber.GetApplication() == "a1") != want {
-			t.Errorf("got the API %v and the subscriber %v; want them published: %t", api, subscriber, want)
-		}
+		assert.Equal(t, want, api.GetRolesHead() != 0, "got the API %v and the subscriber %v; want them published", api, subscriber)
+		assert.Equal(t, want, subscriber.GetApplication() == "a1", "got the API %v and the subscriber %v; want them published", api, subscriber)
 		n.must(&command.SetFeatureLevel{Level: state.SubscriptionLevel})
 	}
 }

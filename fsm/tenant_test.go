@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"pgregory.net/rapid"
 
@@ -52,13 +54,11 @@ func TestHostsBelongToOneTenant(t *testing.T) {
 	n.must(put("acme", first.Generation, "login.acme.example"))
 	n.must(put("globex", 0, "id.acme.example"))
 	for host, want := range map[string]string{"login.acme.example": "acme", "id.acme.example": "globex", "acme.example": "", "": "", strings.Repeat("a", 300): ""} {
-		if got, ok := n.View().TenantByHost([]byte(host)); got != want || ok != (want != "") {
-			t.Errorf("%.40q is of %q, want %q", host, got, want)
-		}
+		got, ok := n.View().TenantByHost([]byte(host))
+		assert.Equal(t, want, got, "%.40q", host)
+		assert.Equal(t, want != "", ok, "%.40q %q", host, want)
 	}
-	if err := n.View().CheckMemory(); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, n.View().CheckMemory())
 }
 
 // TestGatewaysHearOfSuspension checks that suspending or resuming a tenant emits a keys event, which a
@@ -67,18 +67,16 @@ func TestGatewaysHearOfSuspension(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	at := n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
-	if at.Seq != 0 {
-		t.Error("a new tenant has nothing that a gateway must hear of")
-	}
+	assert.Zero(t, at.Seq, "a new tenant has nothing that a gateway must hear of")
 	for _, disabled := range []bool{true, false} {
 		at = n.must(&command.PutTenant{Expect: at.Generation, Tenant: &state.Tenant{Id: "acme", Disabled: disabled}})
-		if r, ok := n.View().Revocation("acme", "", "keys", "acme", 0); !ok || r.Seq != at.Seq || at.Seq != n.View().Head() {
-			t.Errorf("disabled %v: the event is %+v, the answer named %d", disabled, r, at.Seq)
-		}
+		r, ok := n.View().Revocation("acme", "", "keys", "acme", 0)
+		require.True(t, ok, "disabled %v", disabled)
+		assert.Equal(t, at.Seq, r.Seq, "disabled %v", disabled)
+		assert.Equal(t, n.View().Head(), at.Seq, "disabled %v", disabled)
 	}
-	if r := n.must(&command.PutTenant{Expect: at.Generation, Tenant: &state.Tenant{Id: "acme", DisplayName: "ACME"}}); r.Seq != 0 {
-		t.Error("a new name of a tenant is no event")
-	}
+	r := n.must(&command.PutTenant{Expect: at.Generation, Tenant: &state.Tenant{Id: "acme", DisplayName: "ACME"}})
+	assert.Zero(t, r.Seq, "a new name of a tenant is no event")
 }
 
 // forTenantAcme returns a copy of c with the tenant "default" replaced by "acme".
@@ -119,9 +117,8 @@ func (n *testNode) mustDeleteTenant(id string) {
 		c := &command.EraseTenant{Id: id, Limit: 3, Last: last}
 		if last {
 			found, at, err := n.View().SharedTableRows(id, nil, 1000)
-			if err != nil || at != nil {
-				n.t.Fatalf("look for rows: %v, at %x", err, at)
-			}
+			require.NoError(n.t, err, "look for rows")
+			require.Nil(n.t, at, "look for rows")
 			c.Rows = found
 		}
 		r := n.must(c)
@@ -161,17 +158,11 @@ func TestNothingIsLeftOfATenant(t *testing.T) {
 				}
 				return err
 			})
-			if err != nil {
-				t.Fatal(err)
-			}
-			if err := n.View().CheckMemory(); err != nil {
-				t.Error(err)
-			}
+			require.NoError(t, err)
+			assert.NoError(t, n.View().CheckMemory())
 			n.now = max(n.now, n.View().Clock()) + 8_000_000
 			n.must(&command.Expire{UpTo: n.now, Limit: 1000})
-			if dump := n.dump(); strings.Contains(dump, "acme") {
-				t.Errorf("left when its last token has expired:\n%s", dump)
-			}
+			assert.NotContains(t, n.dump(), "acme", "left when its last token has expired")
 		})
 	}
 }
@@ -195,9 +186,7 @@ func TestNothingIsWrittenIntoADeletedTenant(t *testing.T) {
 			}
 			t.Log(g.name, "gone:", gone)
 			n.mustReject(c, command.NotFound)
-			if err := n.Kill(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, n.Kill())
 		}
 	}
 	n := newBootedNode(t)
@@ -228,9 +217,8 @@ func TestGatewaysOfADeletedTenant(t *testing.T) {
 		n.must(&command.PutGateway{Gateway: &state.Gateway{Id: id, Credential: digest(id), Tenants: tenants}})
 	}
 	n.mustDeleteTenant("acme")
-	if _, ok := n.View().Gateway("only"); ok {
-		t.Error("the gateway of the deleted tenant is there")
-	}
+	_, ok := n.View().Gateway("only")
+	assert.False(t, ok, "the gateway of the deleted tenant is there")
 	both, _ := n.View().Gateway("both")
 	all, ok := n.View().Gateway("all")
 	if strings.Join(both.GetTenants(), " ") != "default" || !ok || all.GetTenants() != nil {
@@ -263,36 +251,33 @@ func TestADeletedTenantOwesItsClients(t *testing.T) {
 	for n.must(&command.EraseTenant{Id: "acme", Limit: 3, Settle: true}).Generation > 0 {
 	}
 	owed := n.View().PendingChanges("acme")
-	if len(owed) != 2 || owed[0].GetKeyId() != "k1" || owed[0].GetAction() != state.PendingChangeDelete || owed[0].GetKey().GetConsumerKey() != "k1" {
-		t.Fatalf("owed: %v", owed)
-	}
-	if owed[1].GetNextAt() != making.GetUntil() || owed[0].GetNextAt() >= making.GetUntil() {
-		t.Errorf("a client that is being made is looked for at %d, want %d", owed[1].GetNextAt(), making.GetUntil())
-	}
+	require.Len(t, owed, 2, "owed")
+	require.Equal(t, "k1", owed[0].GetKeyId(), "owed")
+	require.Equal(t, state.PendingChangeDelete, owed[0].GetAction(), "owed")
+	require.Equal(t, "k1", owed[0].GetKey().GetConsumerKey(), "owed")
+	assert.Equal(t, making.GetUntil(), owed[1].GetNextAt())
+	assert.Less(t, owed[0].GetNextAt(), making.GetUntil())
 	left, err := n.View().CountResources("acme", 10)
-	if err != nil || len(left) != 1 || left[0].Name != "key_managers" {
-		t.Errorf("what waits for it: %v %v", left, err)
-	}
-	if now, _ := n.View().Tenant("acme"); !now.GetDeletion().GetSettling() || now.GetDeletion().GetAbandoned() {
-		t.Errorf("%v", now.GetDeletion())
-	}
+	require.NoError(t, err, "what waits for it")
+	require.Len(t, left, 1, "what waits for it")
+	assert.Equal(t, "key_managers", left[0].Name, "what waits for it")
+	now, _ := n.View().Tenant("acme")
+	assert.True(t, now.GetDeletion().GetSettling())
+	assert.False(t, now.GetDeletion().GetAbandoned())
 	tried := cloneOf(owed[0])
 	tried.Attempts, tried.Error = 1, "unreachable"
 	n.must(&command.PutPendingChange{Errand: tried, Expect: tried.GetGeneration()})
 	n.must(&command.DeleteTenant{Id: "acme", Abandon: true})
-	if now, _ := n.View().Tenant("acme"); !now.GetDeletion().GetAbandoned() || !now.GetDeletion().GetSettling() {
-		t.Errorf("abandoned: %v", now.GetDeletion())
-	}
+	now, _ = n.View().Tenant("acme")
+	assert.True(t, now.GetDeletion().GetAbandoned(), "abandoned")
+	assert.True(t, now.GetDeletion().GetSettling(), "abandoned")
 	n.must(&command.DeletePendingChange{Tenant: "acme", Application: "a1", KeyId: "k1"})
 	n.must(&command.DeletePendingChange{Tenant: "acme", Application: "a2", KeyId: "k2"})
 	n.must(&command.EraseTenant{Id: "acme", Limit: 1000})
 	n.must(&command.EraseTenant{Id: "acme", Limit: 1000, Last: true})
-	if _, there := n.View().Tenant("acme"); there {
-		t.Error("the tenant is never gone")
-	}
-	if err := n.View().CheckMemory(); err != nil {
-		t.Error(err)
-	}
+	_, there := n.View().Tenant("acme")
+	assert.False(t, there, "the tenant is never gone")
+	assert.NoError(t, n.View().CheckMemory())
 }
 
 // TestTenantTokens tests tenant admin tokens and their limits.
@@ -308,14 +293,13 @@ func TestTenantTokens(t *testing.T) {
 	over := tenantToken("default", "b")
 	over.Token.ExpiresAt = t0
 	n.mustReject(over, command.AlreadyExpired)
-	if got, err := n.View().TenantToken("default", "a"); err != nil || got.GetName() != "for tests" {
-		t.Errorf("%v %v", got, err)
-	}
+	got, err := n.View().TenantToken("default", "a")
+	require.NoError(t, err)
+	assert.Equal(t, "for tests", got.GetName())
 	n.must(&command.DeleteTenantToken{Tenant: "default", Id: "a"})
 	n.mustReject(&command.DeleteTenantToken{Tenant: "default", Id: "a"}, command.NotFound)
-	if _, ok := n.View().AdminToken(digest32("token default a")); ok {
-		t.Error("a deleted token is good")
-	}
+	_, ok := n.View().AdminToken(digest32("token default a"))
+	assert.False(t, ok, "a deleted token is good")
 	for i := range maxTenantTokens {
 		n.must(tenantToken("default", strings.Repeat("x", i+1)))
 	}
@@ -329,12 +313,11 @@ func TestSharesOfADeletedTenant(t *testing.T) {
 	n := newNodeWithSharedApp(t)
 	n.mustDeleteTenant("acme")
 	a, err := n.View().Application("default", "a1")
-	if err != nil || len(a.GetShares()) != 0 {
-		t.Errorf("%v %v", a, err)
-	}
-	if c, ok := n.View().Client("default", "app"); !ok || len(c.GetSharedWith()) != 0 {
-		t.Errorf("the owner's client: %v", c)
-	}
+	require.NoError(t, err)
+	assert.Empty(t, a.GetShares())
+	c, ok := n.View().Client("default", "app")
+	require.True(t, ok, "the owner's client")
+	assert.Empty(t, c.GetSharedWith(), "the owner's client")
 	own := client("tool")
 	own.Tenant = "beta"
 	n.must(&command.PutClient{Client: own})
@@ -344,14 +327,12 @@ func TestSharesOfADeletedTenant(t *testing.T) {
 	key := applicationKey("tool", "resident", 0)
 	key.Tenant = "beta"
 	n.must(&command.PutApplicationKey{Key: key})
-	if _, ok := n.View().Client("default", "tool"); !ok {
-		t.Fatal("the client is not shared")
-	}
+	_, ok = n.View().Client("default", "tool")
+	require.True(t, ok, "the client is not shared")
 	n.mustDeleteTenant("beta")
-	if _, ok := n.View().Client("default", "tool"); ok {
-		t.Error("a client of the deleted tenant is good in another")
-	}
-	if of, err := n.View().SharedWith("default", "", 10); err != nil || len(of) != 0 {
-		t.Errorf("%v %v", of, err)
-	}
+	_, ok = n.View().Client("default", "tool")
+	assert.False(t, ok, "a client of the deleted tenant is good in another")
+	of, err := n.View().SharedWith("default", "", 10)
+	require.NoError(t, err)
+	assert.Empty(t, of)
 }

@@ -3,6 +3,9 @@ package fsm
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -26,16 +29,15 @@ func TestUserNamesAreUnique(t *testing.T) {
 	n.mustReject(&command.PutUser{User: testUser("u1", "bob"), Expect: generation + 1}, command.Stale)
 	n.must(&command.PutUser{User: testUser("u1", "bob"), Expect: generation})
 	n.must(&command.PutUser{User: testUser("u2", "alice")})
-	if u, err := n.View().UserByName("default", "alice"); err != nil || u.GetId() != "u2" {
-		t.Errorf("%v, %v", u, err)
-	}
+	u, err := n.View().UserByName("default", "alice")
+	require.NoError(t, err)
+	assert.Equal(t, "u2", u.GetId())
 	n.must(&command.DeleteUser{Tenant: "default", Id: "u2"})
 	n.mustReject(&command.DeleteUser{Tenant: "default", Id: "u2"}, command.NotFound)
 	n.must(&command.PutUser{User: testUser("u3", "alice")})
 	list, err := n.View().ListUsers("default", "", 9)
-	if err != nil || len(list) != 2 {
-		t.Errorf("%v, %v", list, err)
-	}
+	require.NoError(t, err)
+	assert.Len(t, list, 2)
 }
 
 // TestADisabledUsersTokensEnd checks that disabling a user revokes the public and pairwise subjects and invalidates earlier logins.
@@ -49,29 +51,25 @@ func TestADisabledUsersTokensEnd(t *testing.T) {
 	off.Disabled = true
 	n.must(&command.PutUser{User: off, Expect: generation, RevokeUntil: seconds(9000)})
 	for _, subject := range []string{"u1", "pairwise"} {
-		if _, yes := n.View().IsRevoked("default", "", "subject", subject, 0, 0); !yes {
-			t.Errorf("subject %s is not revoked", subject)
-		}
+		_, yes := n.View().IsRevoked("default", "", "subject", subject, 0, 0)
+		assert.True(t, yes, "subject %s is not revoked", subject)
 	}
 	u, err := n.View().User("default", "u1")
-	if err != nil || u.GetSessionsAfter() != n.now {
-		t.Errorf("%v, %v", u, err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, n.now, u.GetSessionsAfter())
 	for _, subject := range []string{"u1", "pairwise"} { // both subjects identify the user (OpenID Connect Core §8)
-		if same, err := n.View().UserBySubject("default", subject); err != nil || same.GetId() != "u1" {
-			t.Errorf("%s stands for %v, %v", subject, same, err)
-		}
+		same, err := n.View().UserBySubject("default", subject)
+		require.NoError(t, err, subject)
+		assert.Equal(t, "u1", same.GetId(), subject)
 	}
-	if _, err := n.View().UserBySubject("acme", "pairwise"); err == nil {
-		t.Error("another tenant knows the subject")
-	}
+	_, err = n.View().UserBySubject("acme", "pairwise")
+	assert.Error(t, err, "another tenant knows the subject")
 	next := rotateCommand(redeem.Decided, "r1", "r2", 0)
 	next.Decided = &command.Decided{Client: next.Decided.Client, Tenant: 1, User: u.GetGeneration()}
 	n.mustReject(next, command.Stale) // a disabled user cannot refresh, whatever view was used
 	n.must(&command.DeleteUser{Tenant: "default", Id: "u1"})
-	if _, err := n.View().UserBySubject("default", "pairwise"); err == nil {
-		t.Error("the subject of a deleted user stands for somebody")
-	}
+	_, err = n.View().UserBySubject("default", "pairwise")
+	assert.Error(t, err, "the subject of a deleted user stands for somebody")
 }
 
 // TestLockout checks that failures within the window lock an account, a success resets the count, the lock
@@ -84,29 +82,19 @@ func TestLockout(t *testing.T) {
 		return err == nil && a.GetLockedUntil() > n.now
 	}
 	n.do(attemptCommand("u1", false), attemptCommand("u1", false))
-	if locked("u1") {
-		t.Fatal("locked too early")
-	}
+	require.False(t, locked("u1"), "locked too early")
 	n.must(attemptCommand("u1", true))
 	n.do(attemptCommand("u1", false), attemptCommand("u1", false))
-	if locked("u1") {
-		t.Fatal("a success did not clear the count")
-	}
+	require.False(t, locked("u1"), "a success did not clear the count")
 	n.must(attemptCommand("u1", false))
-	if !locked("u1") || locked("u2") {
-		t.Fatal("the third failure in a row must lock this account and no other")
-	}
+	require.True(t, locked("u1"), "the third failure in a row must lock this account and no other")
+	require.False(t, locked("u2"), "the third failure in a row must lock this account and no other")
 	n.now += 300_000
-	if locked("u1") {
-		t.Error("the lock does not end")
-	}
+	assert.False(t, locked("u1"), "the lock does not end")
 	n.must(attemptCommand("u1", false))
-	if locked("u1") {
-		t.Error("an old count goes on after its time")
-	}
+	assert.False(t, locked("u1"), "an old count goes on after its time")
 	n.now += 600_000
 	n.must(&command.Expire{UpTo: n.now, Limit: 100})
-	if _, err := n.View().FailedAttempts("default", "u1", ""); err == nil {
-		t.Error("a counter stays for ever")
-	}
+	_, err := n.View().FailedAttempts("default", "u1", "")
+	assert.Error(t, err, "a counter stays for ever")
 }

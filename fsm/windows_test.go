@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -56,18 +58,12 @@ func TestRestoresRevokeOnlyWhatTheyLose(t *testing.T) {
 			for _, k := range tokens {
 				_, byTenant := v.IsRevoked("default", "", "keymanager", "resident", k.head, k.iat)
 				_, byClient := v.IsRevoked("default", "", "client", "app", k.head, k.iat)
-				if got := byTenant || byClient; got != (steps[k.step] == '-') {
-					t.Errorf("the token of step %d is revoked: %v", k.step, got)
-				}
+				assert.Equal(t, steps[k.step] == '-', byTenant || byClient, "the token of step %d is revoked", k.step)
 			}
-			if err := v.CheckMemory(); err != nil {
-				t.Error(err)
-			}
+			assert.NoError(t, v.CheckMemory())
 			n.now += 86_400_000
 			n.must(&command.Expire{UpTo: n.now, Limit: 100})
-			if err := n.View().EachRevocation("keymanager", func(e *state.Event) { t.Errorf("%v never expires", e) }); err != nil {
-				t.Error(err)
-			}
+			assert.NoError(t, n.View().EachRevocation("keymanager", func(e *state.Event) { t.Errorf("%v never expires", e) }))
 		})
 	}
 }

@@ -3,6 +3,9 @@ package grants
 import (
 	"fmt"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestActivityIsBounded(t *testing.T) {
@@ -17,13 +20,12 @@ func TestActivityIsBounded(t *testing.T) {
 			a.add(activityKey{"acme", AgentKey{ID: id}}, &IssuedToken{At: i, ClientID: id})
 		}
 	}
-	if a.bytes > maxActivityBytes || len(a.agents) > agents/2 || len(report("acme", "0").Recent) != 0 {
-		t.Errorf("%d bytes for %d agents", a.bytes, len(a.agents))
-	}
-	if busy := report("acme", "busy"); len(busy.Recent) != maxRecentTokens || busy.Recent[0].At != agents-1 || busy.Last["busy"].At != agents-1 {
-		t.Errorf("the busy agent has %d tokens", len(busy.Recent))
-	}
-	if len(report("globex", "busy").Recent) != 0 {
-		t.Error("another tenant sees the tokens")
-	}
+	assert.LessOrEqual(t, a.bytes, maxActivityBytes)
+	require.LessOrEqual(t, len(a.agents), agents/2)
+	assert.Empty(t, report("acme", "0").Recent)
+	busy := report("acme", "busy")
+	require.Len(t, busy.Recent, maxRecentTokens)
+	assert.EqualValues(t, agents-1, busy.Recent[0].At)
+	assert.EqualValues(t, agents-1, busy.Last["busy"].At)
+	assert.Empty(t, report("globex", "busy").Recent, "another tenant sees the tokens")
 }

@@ -6,6 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -27,9 +30,8 @@ func TestAClientOfAnOldNameInheritsNothing(t *testing.T) {
 	consents := &identity.Consents{Propose: w.Propose, View: w.View}
 	consent := func(scope string) {
 		t.Helper()
-		if err := consents.AddConsent(t.Context(), &state.Consent{Tenant: "default", User: "u1", ClientId: "asks", Scopes: []string{scope}}); err != nil {
-			t.Fatal(err)
-		}
+		err := consents.AddConsent(t.Context(), &state.Consent{Tenant: "default", User: "u1", ClientId: "asks", Scopes: []string{scope}})
+		require.NoError(t, err)
 	}
 	consent("read")
 	old := w.login("app", "read offline_access")
@@ -64,9 +66,8 @@ func TestARevocationReachesRefreshTokens(t *testing.T) {
 				w.createClient("other", func(*clients.Registration) {})
 				before, other := w.login("app", "read offline_access"), w.login("other", "read offline_access")
 				w.AdvanceClock(time.Second)
-				if _, err := w.svc.Revoker.RevokeTarget(t.Context(), w.FSM.View(), "default", &target); err != nil {
-					t.Fatal(err)
-				}
+				_, err := w.svc.Revoker.RevokeTarget(t.Context(), w.FSM.View(), "default", &target)
+				require.NoError(t, err)
 				w.AdvanceClock(time.Second)
 				out, err := w.requestToken("app", "refresh_token", "refresh_token", string(before.Refresh))
 				w.expectError("the refresh token", out, err, oauth.InvalidGrant)
@@ -108,12 +109,8 @@ func TestARevocationReachesIDTokens(t *testing.T) {
 			out, err := w.requestToken("app", "authorization_code", "code", code, "redirect_uri", "https://app.example/cb")
 			w.expectClaims(out, err)
 			w.expectClaims(w.requestToken("app", exchange, "subject_token", string(out.ID), "subject_token_type", idToken))
-			if err := revoke(w, &loginResult{code, string(out.Refresh)}); err != nil {
-				t.Fatal(err)
-			}
-			if w.isActive(out.Token) {
-				t.Fatal("the access token is active")
-			}
+			require.NoError(t, revoke(w, &loginResult{code, string(out.Refresh)}))
+			require.False(t, w.isActive(out.Token), "the access token is active")
 			w.AdvanceClock(time.Second)
 			got, err := w.requestToken("app", exchange, "subject_token", string(out.ID), "subject_token_type", idToken)
 			w.expectError("the ID token", got, err, oauth.InvalidRequest)
@@ -158,9 +155,7 @@ func TestAnAssertionGivesNothingTwiceDuringARestore(t *testing.T) {
 	w.AdvanceClock(time.Minute)
 	restore = true
 	out, err := ask()
-	if restore {
-		t.Fatal("nothing was restored")
-	}
+	require.False(t, restore, "nothing was restored")
 	if err == nil && w.isActive(out.Token) {
 		t.Errorf("it gave %v", decodePayload(t, string(out.Token)))
 	}
@@ -196,9 +191,7 @@ func TestATicketIsForgottenByNoRestore(t *testing.T) {
 			w.Restore(t, backup)
 		}
 		out, err := ask(ticket)
-		if restore {
-			t.Fatal("nothing was restored")
-		}
+		require.False(t, restore, "nothing was restored")
 		if err == nil && w.isActive(out.Token) { // a token based on the old state must already be revoked
 			t.Errorf("during the restore it gives %v", decodePayload(t, string(out.Token)))
 		}
@@ -220,9 +213,7 @@ func TestASubjectThatIsNobodyHereHasNoRoles(t *testing.T) {
 	w.MustPropose(t, &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "write", Roles: []string{"clerk"}}})
 	out, err := w.requestJWTBearer(w.signAssertion("sub", "somebody"), "scope", "read write")
 	w.expectError("a scope of a role", out, err, oauth.InvalidScope)
-	if c := w.expectClaims(w.requestJWTBearer(w.signAssertion("sub", "somebody"))); c["scope"] != "read" {
-		t.Errorf("it has %v", c["scope"])
-	}
+	assert.Equal(t, "read", w.expectClaims(w.requestJWTBearer(w.signAssertion("sub", "somebody")))["scope"])
 	out, err = w.requestToken("app", exchange, "subject_token", w.signAssertion("sub", "somebody"), "subject_token_type", plainJWT, "scope", "write")
 	w.expectError("a scope of a role, by exchange", out, err, oauth.InvalidScope)
 }
@@ -238,30 +229,20 @@ func TestUsersNeedARoleToAdminister(t *testing.T) {
 		out := must(w.requestToken("console", "authorization_code", "code", w.newCode("console", "read keyraft:admin"), "redirect_uri", "https://app.example/cb"))(t)
 		return decodePayload(t, string(out.Token))["scope"]
 	}
-	if scope := has(); scope != "read" {
-		t.Errorf("an ordinary user gets %v", scope)
-	}
+	assert.Equal(t, "read", has())
 	made := w.MustPropose(t, &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "keyraft:admin"}})
-	if scope := has(); scope != "read" {
-		t.Errorf("a registered scope without roles gives %v", scope)
-	}
+	scope := has()
+	assert.Equal(t, "read", scope, "a registered scope without roles gives %v", scope)
 	w.MustPropose(t, &command.PutRole{Role: &state.Role{Tenant: "default", Name: "admin"}})
 	w.putUser(func(u *state.User) { u.Roles = []string{"admin"} })
-	if scope := has(); scope != "read keyraft:admin" {
-		t.Errorf("with the role admin: %v", scope)
-	}
+	assert.Equal(t, "read keyraft:admin", has(), "with the role admin")
 	w.MustPropose(t, &command.PutRole{Role: &state.Role{Tenant: "default", Name: "admins"}})
 	w.MustPropose(t, &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "keyraft:admin", Roles: []string{"admins"}}, Expect: made.Generation})
-	if scope := has(); scope != "read" {
-		t.Errorf("without the role: %v", scope)
-	}
+	assert.Equal(t, "read", has(), "without the role")
 	w.putUser(func(u *state.User) { u.Roles = []string{"admins"} })
-	if scope := has(); scope != "read keyraft:admin" {
-		t.Errorf("with the role: %v", scope)
-	}
-	if c := w.expectClaims(w.requestToken("console", "client_credentials", "scope", "keyraft:admin")); c["scope"] != "keyraft:admin" {
-		t.Errorf("for itself: %v", c["scope"])
-	}
+	assert.Equal(t, "read keyraft:admin", has(), "with the role")
+	c := w.expectClaims(w.requestToken("console", "client_credentials", "scope", "keyraft:admin"))
+	assert.Equal(t, "keyraft:admin", c["scope"], "for itself")
 }
 
 // TestNoTokenIsTooLongToBeRevoked checks that the server never issues a token too long to parse, because it
@@ -282,9 +263,9 @@ func TestNoTokenIsTooLongToBeRevoked(t *testing.T) {
 	} else if c, _ := w.FSM.View().Client("default", "app"); !w.isActive(out.Token) {
 		t.Errorf("a token of %d bytes is not active, and revoking it says %v", len(out.Token), w.svc.Revoker.RevokeToken(t.Context(), w.FSM.View(), c, string(out.Token)))
 	}
-	if out, err := w.requestToken("app", "client_credentials", asked[:8]...); err != nil || !w.isActive(out.Token) {
-		t.Errorf("four of them: %v", err)
-	}
+	out, err = w.requestToken("app", "client_credentials", asked[:8]...)
+	require.NoError(t, err, "four of them")
+	assert.True(t, w.isActive(out.Token), "four of them")
 }
 
 // TestATicketIsNoLogin checks that the login time is the time of authentication at the KDC, because

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -43,9 +45,7 @@ func TestAccessClaims(t *testing.T) {
 			for _, m := range accessClaims(v, tenant, &state.Client{AccessTokenClaims: rules(tt.client), SelfRegistered: tt.self}, user) {
 				got = append(got, m.Name+"="+string(m.JSON))
 			}
-			if all := strings.Join(got, " "); all != tt.want {
-				t.Errorf("claims %s, want %s", all, tt.want)
-			}
+			assert.Equal(t, tt.want, strings.Join(got, " "))
 		})
 	}
 }
@@ -53,20 +53,15 @@ func TestAccessClaims(t *testing.T) {
 // TestClaimRules checks that a claim rule cannot name a protected claim.
 func TestClaimRules(t *testing.T) {
 	t.Parallel()
-	if err := clients.CheckClaims([]clients.ClaimRule{{Claim: "office", Source: "attribute:office"}, {Claim: "roles", Source: "roles"}}); err != nil {
-		t.Error(err)
-	}
+	err := clients.CheckClaims([]clients.ClaimRule{{Claim: "office", Source: "attribute:office"}, {Claim: "roles", Source: "roles"}})
+	assert.NoError(t, err)
 	for _, claim := range strings.Fields("iss sub aud exp nbf iat jti client_id scope ev gid root app cnf act authorization_details acr amr auth_time SUB Cnf") {
-		if clients.CheckClaims([]clients.ClaimRule{{Claim: claim, Source: "email"}}) == nil {
-			t.Errorf("%s may be set", claim)
-		}
+		assert.Error(t, clients.CheckClaims([]clients.ClaimRule{{Claim: claim, Source: "email"}}), "%s may be set", claim)
 	}
 	for _, bad := range [][]clients.ClaimRule{
 		{{Claim: "", Source: "email"}}, {{Claim: "a b", Source: "email"}}, {{Claim: "a", Source: ""}}, {{Claim: "a", Source: "password"}},
 		{{Claim: "a", Source: "attribute:"}}, {{Claim: "a", Source: "email"}, {Claim: "a", Source: "name"}}, make([]clients.ClaimRule, 31),
 	} {
-		if clients.CheckClaims(bad) == nil {
-			t.Errorf("%v is taken", bad)
-		}
+		assert.Error(t, clients.CheckClaims(bad), "%v is taken", bad)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/clients"
@@ -20,9 +22,7 @@ func (w *testEnv) mustIntrospect(token []byte) map[string]any {
 	w.t.Helper()
 	answer := must(w.svc.Introspector.Introspect(w.FSM.View(), &tokens.Caller{}, string(token)))(w.t)
 	out := map[string]any{}
-	if err := json.Unmarshal(answer.AppendJSON(nil), &out); err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, json.Unmarshal(answer.AppendJSON(nil), &out))
 	return out
 }
 
@@ -45,13 +45,13 @@ func TestCustomClaimsOfBothForms(t *testing.T) {
 	holds := func(what string, got map[string]any) {
 		t.Helper()
 		for name, value := range want {
-			if text, _ := json.Marshal(got[name]); string(text) != value {
-				t.Errorf("%s: %s is %s, want %s", what, name, text, value)
-			}
+			text, _ := json.Marshal(got[name])
+			assert.Equal(t, value, string(text), "%s: %s %s", what, name, text)
 		}
-		if exp, ok := got["exp"].(float64); !ok || int64(exp) <= w.Now().Unix() || got["Active"] != nil {
-			t.Errorf("%s: a protected claim was set: %v", what, got)
-		}
+		exp, ok := got["exp"].(float64)
+		require.True(t, ok, what)
+		assert.Greater(t, int64(exp), w.Now().Unix(), what)
+		assert.Nil(t, got["Active"], what)
 	}
 	for _, format := range []string{"jwt", "opaque"} {
 		w.createClient(format, func(r *clients.Registration) {
@@ -67,9 +67,10 @@ func TestCustomClaimsOfBothForms(t *testing.T) {
 		next := must(w.requestToken(format, "refresh_token", "refresh_token", string(login.Refresh)))(t)
 		holds(format+" after a refresh", w.mustIntrospect(next.Token))
 		own := must(w.requestToken(format, "client_credentials"))(t)
-		if got := w.mustIntrospect(own.Token); got["roles"] != nil || got["mail"] != nil || got["active"] != true {
-			t.Errorf("%s: a client's own token has claims of a user: %v", format, got)
-		}
+		got := w.mustIntrospect(own.Token)
+		assert.Nil(t, got["roles"], format)
+		assert.Nil(t, got["mail"], format)
+		assert.Equal(t, true, got["active"], format)
 	}
 }
 
@@ -83,9 +84,7 @@ func TestCustomClaimsOfAnIssuer(t *testing.T) {
 	})
 	w.createClient("opaque", func(r *clients.Registration) { r.AccessTokenFormat = "opaque" })
 	out := must(w.requestToken("opaque", jwtBearer, "assertion", w.signAssertion("dept", "sales")))(t)
-	if got := w.mustIntrospect(out.Token); got["department"] != "sales" {
-		t.Errorf("introspection says %v", got)
-	}
+	assert.Equal(t, "sales", w.mustIntrospect(out.Token)["department"])
 }
 
 // TestTooManyCustomClaims checks that claims too large for a header are rejected with a helpful message,
@@ -110,9 +109,8 @@ func TestTooManyCustomClaims(t *testing.T) {
 		out, err := redeem()
 		w.expectError(format+" with 4 KiB of claims", out, err, oauth.InvalidRequest)
 		notes(100)
-		if _, err := redeem(); err != nil {
-			t.Errorf("%s: the refusal used the code up: %v", format, err)
-		}
+		_, err = redeem()
+		assert.NoError(t, err, format)
 	}
 }
 
@@ -130,9 +128,7 @@ func TestWhatCustomClaimsCostInTheState(t *testing.T) {
 		rows[name] = w.writes[len(w.writes)-1].(*command.IssueOpaque).GetToken()
 		w.mu.Unlock()
 	}
-	if n := len(rows["without"].GetClaims()); n != 0 {
-		t.Errorf("%d bytes without a rule", n)
-	}
+	assert.Zero(t, len(rows["without"].GetClaims()))
 	const claims = `{"ent":["gold","early access"]}`
 	bare := proto.CloneOf(rows["with"])
 	bare.Claims = nil

@@ -5,13 +5,14 @@ import (
 	"crypto/rsa"
 	"encoding/base64"
 	"encoding/json"
-	"errors"
 	"net/url"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/clients"
@@ -128,9 +129,7 @@ func (w *testEnv) createRealm() *testpeer.Service {
 func must[T any](value T, err error) func(testing.TB) T {
 	return func(t testing.TB) T {
 		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return value
 	}
 }
@@ -219,18 +218,14 @@ func basicAuth(id, secret string) []byte {
 // expectClaims requires a successful response and returns the claims of its token.
 func (w *testEnv) expectClaims(out *grants.Response, err error) map[string]any {
 	w.t.Helper()
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 	return decodePayload(w.t, string(out.Token))
 }
 
 // expectError fails the test unless err has the given code.
 func (w *testEnv) expectError(what string, out *grants.Response, err error, code oauth.Code) {
 	w.t.Helper()
-	if !errors.Is(err, code) {
-		w.t.Errorf("%s: %v, want %s", what, err, code)
-	}
+	assert.ErrorIs(w.t, err, code, what)
 	if err == nil && out != nil {
 		w.t.Errorf("%s: got a token of %v", what, decodePayload(w.t, string(out.Token)))
 	}
@@ -244,9 +239,7 @@ func decodePayload(t testing.TB, token string) map[string]any {
 	}
 	raw := must(base64.RawURLEncoding.DecodeString(parts[1]))(t)
 	out := map[string]any{}
-	if err := json.Unmarshal(raw, &out); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, json.Unmarshal(raw, &out))
 	return out
 }
 
@@ -287,9 +280,7 @@ func (w *testEnv) approvedDeviceCode(client, scope string) string {
 	if err == nil {
 		err = w.svc.Pending.DecideDevice(w.t.Context(), "default", hash, w.newAuthorization(client, scope))
 	}
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 	return code
 }
 
@@ -304,9 +295,7 @@ func (w *testEnv) approvedCIBARequest(client, scope string) string {
 	if err == nil {
 		err = w.svc.Pending.DecideBackchannel(w.t.Context(), "default", "u1", hash, w.newAuthorization(client, scope))
 	}
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 	return id
 }
 

@@ -3,6 +3,9 @@ package grants_test
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -17,21 +20,13 @@ func TestSubjectsOfOtherIssuersAreNoted(t *testing.T) {
 	known := func() bool {
 		t.Helper()
 		is, err := tokens.IsKnownExternalSubject(w.FSM.View(), "default", subject)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return is
 	}
-	if known() {
-		t.Fatal("a subject is known that got no token")
-	}
+	require.False(t, known(), "a subject is known that got no token")
 	w.expectClaims(w.requestJWTBearer(w.signAssertion("workload", subject), "scope", "read"))
-	if !known() {
-		t.Error("a revocation would say that there is no such subject")
-	}
+	assert.True(t, known(), "a revocation would say that there is no such subject")
 	before := len(w.writes)
 	w.expectClaims(w.requestJWTBearer(w.signAssertion("workload", subject), "scope", "read"))
-	if n := len(w.writes) - before; n != 0 {
-		t.Errorf("%d writes for a further assertion, want 0", n)
-	}
+	assert.Zero(t, len(w.writes)-before)
 }

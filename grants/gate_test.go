@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/clients"
@@ -169,9 +171,7 @@ func TestEveryGrantPassesTheWholeGate(t *testing.T) {
 	t.Parallel()
 	all := grantCases()
 	for _, g := range grants.SupportedTypes() {
-		if len(all[g]) == 0 {
-			t.Errorf("no way of using the grant %s is known to this test: add one to grantCases", g)
-		}
+		assert.NotEmpty(t, all[g], "no way of using the grant %s is known to this test: add one to grantCases", g)
 		for name, how := range all[g] {
 			t.Run(string(g)+" by "+name, func(t *testing.T) {
 				t.Parallel()
@@ -183,9 +183,8 @@ func TestEveryGrantPassesTheWholeGate(t *testing.T) {
 					return w, how.make(w)
 				}
 				w, pairs := ready()
-				if _, err := w.requestToken("app", string(g), pairs...); err != nil {
-					t.Fatalf("a good request: %v", err)
-				}
+				_, err := w.requestToken("app", string(g), pairs...)
+				require.NoError(t, err, "a good request")
 				for _, c := range gateConditions() {
 					if !c.appliesTo(how) {
 						continue
@@ -222,9 +221,8 @@ func TestGuessesElsewhereRefuseNothing(t *testing.T) {
 				if !how.lockable {
 					lockUser("")(w)
 				}
-				if _, err := w.requestToken("app", string(g), pairs...); err != nil {
-					t.Errorf("guesses at another browser refuse it: %v", err)
-				}
+				_, err := w.requestToken("app", string(g), pairs...)
+				assert.NoError(t, err, "guesses at another browser refuse it")
 			})
 		}
 	}

@@ -7,6 +7,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
@@ -42,12 +47,8 @@ func TestNarrow(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			got, err := narrowToAllowed(tt.asked, strings.Fields(tt.allowed), tt.drop, isUserOnlyScope, nil)
-			if !errors.Is(err, tt.err) {
-				t.Fatalf("error %v, want %v", err, tt.err)
-			}
-			if got != tt.want {
-				t.Errorf("scope %q, want %q", got, tt.want)
-			}
+			require.ErrorIs(t, err, tt.err)
+			assert.Equal(t, tt.want, got)
 		})
 	}
 }
@@ -91,9 +92,8 @@ func TestTargets(t *testing.T) {
 			t.Parallel()
 			policy := audiencePolicy{v: v, client: &state.Client{Resources: registered}}
 			got, err := policy.parseTargets(tt.form)
-			if !errors.Is(err, tt.err) || !slices.Equal(got, tt.want) {
-				t.Errorf("%q, %v; want %q, %v", got, err, tt.want, tt.err)
-			}
+			assert.ErrorIs(t, err, tt.err)
+			assert.Empty(t, cmp.Diff(tt.want, got, cmpopts.EquateEmpty()))
 		})
 	}
 }
@@ -146,10 +146,7 @@ func TestEveryGrantPassesTheGate(t *testing.T) {
 
 func TestNewRefusesAGrantTwice(t *testing.T) {
 	t.Parallel()
-	if _, err := New(Config{}); err == nil {
-		t.Error("a pipeline of nothing was made")
-	}
-	if len(SupportedTypes()) != len(DefaultGrants(&Config{})) {
-		t.Errorf("%d types of %d grants", len(SupportedTypes()), len(DefaultGrants(&Config{})))
-	}
+	_, err := New(Config{})
+	assert.Error(t, err, "a pipeline of nothing was made")
+	assert.Len(t, SupportedTypes(), len(DefaultGrants(&Config{})))
 }

@@ -1,8 +1,12 @@
 package grants
 
 import (
-	"slices"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -19,8 +23,8 @@ func FuzzResourceClaim(f *testing.F) {
 			return
 		}
 		again, _ := parseResourceClaim(tokens.AppendResources(nil, resources))
-		if len(resources) == 0 || slices.Contains(resources, "") || !slices.Equal(resources, again) {
-			t.Errorf("%q gives %q, and then %q", claim, resources, again)
-		}
+		require.NotEmpty(t, resources, "%q", claim)
+		assert.NotContains(t, resources, "")
+		assert.Empty(t, cmp.Diff(again, resources, cmpopts.EquateEmpty()))
 	})
 }

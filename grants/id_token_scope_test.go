@@ -3,6 +3,8 @@ package grants_test
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
@@ -27,15 +29,12 @@ func TestAnIDTokenGivesNoMoreThanItsLogin(t *testing.T) {
 		"a narrowed refresh's": must(w.requestToken("app", "refresh_token", "refresh_token",
 			string(w.login("app", "openid read write offline_access").Refresh), "scope", "openid read"))(t).ID,
 	} {
-		if c := w.expectClaims(ask(id)); c["scope"] != "read" {
-			t.Errorf("%s gives %v", name, c["scope"])
-		}
+		assert.Equal(t, "read", w.expectClaims(ask(id))["scope"], name)
 		out, err := ask(id, "scope", "read write")
 		w.expectError("more than "+name, out, err, oauth.InvalidScope)
 	}
-	if c := w.expectClaims(ask(w.login("app", "openid write").ID, "scope", "read")); c["scope"] != "read" {
-		t.Errorf("what the granted scope includes: %v", c["scope"])
-	}
+	c := w.expectClaims(ask(w.login("app", "openid write").ID, "scope", "read"))
+	assert.Equal(t, "read", c["scope"], "what the granted scope includes")
 	u := must(w.FSM.View().User("default", "u1"))(t)
 	for name, extra := range map[string][]tokens.Claim{
 		"that does not tell":          nil,
@@ -45,15 +44,11 @@ func TestAnIDTokenGivesNoMoreThanItsLogin(t *testing.T) {
 		id := must(w.svc.Minter.AppendIDToken(t.Context(), nil, w.FSM.View(), &tokens.IDClaims{
 			Tenant: "default", Subject: u.GetId(), ClientID: "app", IssuedAt: w.Now().Unix(), Expires: w.Now().Unix() + 60, Alg: "ES256", Extra: extra,
 		}))(t)
-		if c := w.expectClaims(ask(id)); c["scope"] != nil {
-			t.Errorf("one %s gives %v", name, c["scope"])
-		}
+		assert.Nil(t, w.expectClaims(ask(id))["scope"], name)
 		out, err := ask(id, "scope", "read")
 		w.expectError("one "+name, out, err, oauth.InvalidScope)
 	}
-	if w.isActive(granted.ID) {
-		t.Error("an ID token is active as an access token")
-	}
+	assert.False(t, w.isActive(granted.ID), "an ID token is active as an access token")
 }
 
 // TestIDTokenNeedsItsOwnSealedLogin checks that an ID token is not exchanged if its jti was not sealed for
@@ -68,12 +63,10 @@ func TestIDTokenNeedsItsOwnSealedLogin(t *testing.T) {
 		}))(t)
 		return w.requestToken("app", exchange, "subject_token", string(id), "subject_token_type", idToken)
 	}
-	if c := w.expectClaims(exchangeWith(must(tokens.SealLogin(w.svc.Sealer, v, "default", tokens.NewGrantID(), "read", ""))(t))); c["scope"] != "read" {
-		t.Errorf("the sealed scope gives %v", c["scope"])
-	}
+	c := w.expectClaims(exchangeWith(must(tokens.SealLogin(w.svc.Sealer, v, "default", tokens.NewGrantID(), "read", ""))(t)))
+	assert.Equal(t, "read", c["scope"])
 	for _, jti := range []string{"plain", must(tokens.SealLogin(w.svc.Sealer, v, "other", tokens.NewGrantID(), "read", ""))(t)} {
-		if _, err := exchangeWith(jti); err == nil {
-			t.Errorf("an ID token with the jti %q was exchanged", jti)
-		}
+		_, err := exchangeWith(jti)
+		assert.Error(t, err, "an ID token with the jti %q was exchanged", jti)
 	}
 }

@@ -4,6 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -38,9 +41,8 @@ func TestDeletedUserIsImportedAgain(t *testing.T) {
 		w.MustPropose(t, &command.DeleteUser{Tenant: "default", Id: importedID})
 		w.AdvanceClock(2 * time.Hour)
 		w.MustPropose(t, &command.Expire{UpTo: w.Now().UnixMilli(), Limit: 100})
-		if _, revoked := w.FSM.View().IsRevoked("default", "", "subject", importedID, 0, 0); revoked {
-			t.Fatal("the revocation is still stored, so this test would prove nothing")
-		}
+		_, revoked := w.FSM.View().IsRevoked("default", "", "subject", importedID, 0, 0)
+		require.False(t, revoked, "the revocation is still stored, so this test would prove nothing")
 		w.importAnn()
 
 		out, err := w.requestToken("app", "refresh_token", "refresh_token", deleted)
@@ -65,9 +67,7 @@ func TestDeletedUserIsImportedAgain(t *testing.T) {
 				t.Error("the deleted user's session is valid again")
 			}
 		}
-		if w.importAnn().GetDisabled() {
-			t.Error("the user is still disabled")
-		}
+		assert.False(t, w.importAnn().GetDisabled(), "the user is still disabled")
 		check()
 	})
 }

@@ -14,6 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -46,15 +49,13 @@ func TestAssertionOfAUser(t *testing.T) {
 	before := len(w.writes)
 	out, err := w.requestJWTBearer(said, "resource", api)
 	c := w.expectClaims(out, err)
-	if c["sub"] != "u1" || c["scope"] != "read" || c["aud"] != api || fmt.Sprint(c["department"]) != "map[id:7]" || c["x"] != nil {
-		t.Errorf("the token says %v", c)
-	}
-	if len(out.Refresh) != 0 {
-		t.Error("RFC 7521 §4.1: an assertion gave a refresh token")
-	}
-	if n := len(w.writes) - before; n != 1 {
-		t.Errorf("%d writes for one assertion, want 1", n)
-	}
+	assert.Equal(t, "u1", c["sub"])
+	assert.Equal(t, "read", c["scope"])
+	assert.Equal(t, api, c["aud"])
+	assert.Equal(t, "map[id:7]", fmt.Sprint(c["department"]))
+	assert.Nil(t, c["x"])
+	assert.Empty(t, out.Refresh, "RFC 7521 §4.1: an assertion gave a refresh token")
+	assert.Equal(t, 1, len(w.writes)-before)
 	for _, aud := range []any{testnode.Issuer, testnode.Issuer + "/oauth2/token", []string{"https://other.example", testnode.Issuer}} {
 		w.expectClaims(w.requestJWTBearer(w.signAssertion("aud", aud)))
 	}
@@ -62,9 +63,9 @@ func TestAssertionOfAUser(t *testing.T) {
 	w.expectError("more than the issuer may give", nil, err, oauth.InvalidScope)
 	w.putTrustedIssuer(func(i *state.TrustedIssuer) { i.Audiences = []string{"keyraft"} })
 	w.expectClaims(w.requestJWTBearer(w.signAssertion("aud", "keyraft")))
-	if out, err := w.requestJWTBearer(w.signAssertion(), "scope", "openid read"); err != nil || len(out.ID) == 0 {
-		t.Errorf("no ID token for the scope openid: %v", err)
-	}
+	out, err = w.requestJWTBearer(w.signAssertion(), "scope", "openid read")
+	require.NoError(t, err, "no ID token for the scope openid")
+	assert.NotEmpty(t, out.ID, "no ID token for the scope openid")
 }
 
 // TestAssertionOfAnIssuersOwnName tests an assertion whose subject is not a local user.
@@ -73,9 +74,7 @@ func TestAssertionOfAnIssuersOwnName(t *testing.T) {
 	w := newAssertionEnv(t)
 	w.putTrustedIssuer(func(i *state.TrustedIssuer) { i.MapToUser, i.SubjectClaim = false, "workload" })
 	c := w.expectClaims(w.requestJWTBearer(w.signAssertion("workload", "repo:acme/web"), "scope", "read"))
-	if c["sub"] != "repo:acme/web" {
-		t.Errorf("sub is %v", c["sub"])
-	}
+	assert.Equal(t, "repo:acme/web", c["sub"])
 	_, err := w.requestJWTBearer(w.signAssertion("workload", "repo:acme/web"), "scope", "openid")
 	w.expectError("openid for nobody of this tenant", nil, err, oauth.InvalidScope)
 	for name, sub := range map[string]any{
@@ -183,9 +182,7 @@ func TestOurOwnJWTsAreNoAssertions(t *testing.T) {
 		w.expectError("our "+name, nil, err, oauth.InvalidGrant)
 	}
 	err := grants.CheckIssuer(&state.TrustedIssuer{Issuer: testnode.Issuer, Kind: "jwt", Jwks: w.idp.jwks()}, testnode.Issuer, nil)
-	if err == nil {
-		t.Error("we may be trusted as somebody else")
-	}
+	assert.Error(t, err, "we may be trusted as somebody else")
 }
 
 // TestAnAssertionIsGoodOnce checks that one_time accepts an assertion once per cluster, even with concurrent
@@ -197,9 +194,7 @@ func TestAnAssertionIsGoodOnce(t *testing.T) {
 	w.putTrustedIssuer(func(i *state.TrustedIssuer) { i.OneTime = true })
 	head, claims := map[string]any{"alg": "ES256", "kid": "k1"}, w.assertionClaims()
 	first, second := w.idp.sign(t, head, claims), w.idp.sign(t, head, claims)
-	if first == second {
-		t.Fatal("two signatures are one")
-	}
+	require.NotEqual(t, second, first, "two signatures are one")
 	w.expectClaims(w.requestJWTBearer(first))
 	for _, again := range []string{first, second} {
 		_, err := w.requestJWTBearer(again)
@@ -220,9 +215,7 @@ func TestAnAssertionIsGoodOnce(t *testing.T) {
 		})
 	}
 	all.Wait()
-	if won.Load() != 1 {
-		t.Errorf("%d of 20 won", won.Load())
-	}
+	assert.EqualValues(t, 1, won.Load())
 	// The use is recorded for as long as the assertion is valid.
 	late := w.signAssertion("exp", w.Now().Unix()+300)
 	w.expectClaims(w.requestJWTBearer(late))
@@ -271,17 +264,14 @@ func TestKeysOfAnIssuerAtAURL(t *testing.T) {
 	for range 10 {
 		text := w.signAssertion()
 		all.Go(func() {
-			if _, err := w.requestJWTBearer(text); err != nil {
-				t.Error(err)
-			}
+			_, err := w.requestJWTBearer(text)
+			assert.NoError(t, err)
 		})
 	}
 	all.Wait()
 	want := func(n int64) {
 		t.Helper()
-		if fetches.Load() != n {
-			t.Errorf("%d fetches so far, want %d", fetches.Load(), n)
-		}
+		assert.Equal(t, n, fetches.Load())
 	}
 	want(1)
 	unknown := func() string {
@@ -314,12 +304,9 @@ func TestKeysOfAnIssuerAtAURL(t *testing.T) {
 	w.AdvanceClock(11 * time.Minute)
 	_, err = w.requestJWTBearer(w.signAssertion())
 	w.expectError("stale keys", nil, err, oauth.TemporarilyUnavailable)
-	if told := w.keysFailed.Load(); told != 2 {
-		t.Errorf("the operator was told of %d fetches that failed, want 2", told)
-	}
-	if strings.Contains(err.Error(), "idp.example") || strings.Contains(err.Error(), "unreachable") {
-		t.Errorf("the client is told why: %v", err)
-	}
+	assert.EqualValues(t, 2, w.keysFailed.Load())
+	assert.NotContains(t, err.Error(), "idp.example", "the client is told why")
+	assert.NotContains(t, err.Error(), "unreachable", "the client is told why")
 	for _, bad := range []string{`<html>`, `{"keys":[]}`, `{"keys":[{"kty":"oct","kid":"k2","k":"c2VjcmV0"}]}`, `{"keys":[{"kty":"EC","crv":"P-256","kid":"k2","x":"a","y":"b","d":"c"}]}`} {
 		down.Store(false)
 		serve([]byte(bad))
@@ -335,20 +322,19 @@ func TestKeysInPEM(t *testing.T) {
 	w := newAssertionEnv(t)
 	der := must(x509.MarshalPKIXPublicKey(w.idp.key.PublicKey()))(t)
 	text := grants.FormatPEM([][]byte{der})
-	if got, err := grants.ParsePEM(text); err != nil || string(got[0]) != string(der) {
-		t.Fatalf("%v, %v", got, err)
-	}
+	got, err := grants.ParsePEM(text)
+	require.NoError(t, err)
+	require.Equal(t, string(der), string(got[0]))
 	w.putTrustedIssuer(func(i *state.TrustedIssuer) { i.Jwks, i.Certificates = nil, [][]byte{der} })
 	w.expectClaims(w.requestJWTBearer(w.idp.sign(t, map[string]any{"alg": "ES256"}, w.assertionClaims())))
 	w.expectClaims(w.requestJWTBearer(w.idp.sign(t, map[string]any{"alg": "ES256", "kid": "whatever"}, w.assertionClaims())))
-	_, err := w.requestJWTBearer(newIDP(t, w.idp.issuer).sign(t, map[string]any{"alg": "ES256"}, w.assertionClaims()))
+	_, err = w.requestJWTBearer(newIDP(t, w.idp.issuer).sign(t, map[string]any{"alg": "ES256"}, w.assertionClaims()))
 	w.expectError("another key", nil, err, oauth.InvalidGrant)
 	for name, text := range map[string]string{
 		"nothing": "", "no PEM": "x", "a private key": "-----BEGIN PRIVATE KEY-----\n" + base64.StdEncoding.EncodeToString(der) + "\n-----END PRIVATE KEY-----\n", "text behind it": text + "x",
 	} {
-		if _, err := grants.ParsePEM(text); err == nil {
-			t.Errorf("PEM of %s was taken", name)
-		}
+		_, err := grants.ParsePEM(text)
+		assert.Error(t, err, "PEM of %s was taken", name)
 	}
 }
 
@@ -360,9 +346,7 @@ func TestCheckIssuer(t *testing.T) {
 	good := func() *state.TrustedIssuer {
 		return &state.TrustedIssuer{Tenant: "default", Issuer: "https://idp.example", Kind: "jwt", Jwks: keys}
 	}
-	if err := grants.CheckIssuer(good(), testnode.Issuer, url); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, grants.CheckIssuer(good(), testnode.Issuer, url))
 	for field, change := range map[string]func(i *state.TrustedIssuer){
 		"issuer":        func(i *state.TrustedIssuer) { i.Issuer = "https://idp example" },
 		"kind":          func(i *state.TrustedIssuer) { i.Kind = "none" },
@@ -381,15 +365,13 @@ func TestCheckIssuer(t *testing.T) {
 		i := good()
 		change(i)
 		var refusal *clients.FieldError
-		if err := grants.CheckIssuer(i, testnode.Issuer, url); !errors.As(err, &refusal) || refusal.Field != field {
-			t.Errorf("%s: %v", field, err)
-		}
+		err := grants.CheckIssuer(i, testnode.Issuer, url)
+		require.ErrorAs(t, err, &refusal, field)
+		assert.Equal(t, field, refusal.Field, field)
 	}
 	both := good()
 	both.JwksUri = "https://idp.example/jwks"
-	if grants.CheckIssuer(both, testnode.Issuer, url) == nil {
-		t.Error("keys by two ways were taken")
-	}
+	assert.Error(t, grants.CheckIssuer(both, testnode.Issuer, url), "keys by two ways were taken")
 }
 
 // FuzzAssertion checks that any input gives an OAuth error or a token, and that only assertions signed by the
@@ -409,9 +391,7 @@ func FuzzAssertion(f *testing.F) {
 			t.Errorf("%q: %v", text, err)
 		}
 		_, err = w.requestExchange("app", text)
-		if err == nil || !errors.Is(err, oauth.InvalidRequest) {
-			t.Errorf("%q as an access token: %v", text, err)
-		}
+		assert.ErrorIs(t, err, oauth.InvalidRequest, "%q as an access token", text)
 		_, err = w.requestToken("app", exchange, "subject_token", text, "subject_token_type", plainJWT)
 		if err == nil && text != good {
 			t.Errorf("%q was exchanged", text)

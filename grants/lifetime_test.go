@@ -1,9 +1,11 @@
 package grants_test
 
 import (
-	"errors"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -38,9 +40,9 @@ func TestLifetimes(t *testing.T) {
 		{name: "without an end, allowed", tenant: &state.TenantSettings{AllowNeverExpires: true}, client: &state.Client{UserAccessTokenLifetime: state.Never}, own: 3600, user: state.Never},
 	} {
 		tenant := &state.Tenant{Settings: tt.tenant}
-		if own, user := tokens.AccessLifetime(tenant, tt.client), tokens.UserLifetime(tenant, tt.client); own != tt.own || user != tt.user {
-			t.Errorf("%s: %d and %d seconds, want %d and %d", tt.name, own, user, tt.own, tt.user)
-		}
+		own, user := tokens.AccessLifetime(tenant, tt.client), tokens.UserLifetime(tenant, tt.client)
+		assert.Equal(t, tt.own, own, tt.name)
+		assert.Equal(t, tt.user, user, tt.name)
 	}
 }
 
@@ -67,41 +69,31 @@ func TestNeverExpires(t *testing.T) {
 		set(r)
 		_, err := w.svc.Clients.Create(t.Context(), w.FSM.View(), "default", r)
 		var refused *clients.FieldError
-		if !errors.As(err, &refused) || refused.Field != field {
-			t.Errorf("%s without permission: %v", field, err)
-		}
+		require.ErrorAs(t, err, &refused, "%s without permission", field)
+		assert.Equal(t, field, refused.Field, "%s without permission", field)
 	}
 	w.setTenantSettings(&state.TenantSettings{AllowNeverExpires: true})
 	made := must(w.svc.Clients.Create(t.Context(), w.FSM.View(), "default", endless("endless")))(t)
-	if *made.AccessTokenLifetime != clients.NeverExpires || *made.RefreshLifetime != clients.NeverExpires {
-		t.Errorf("the client reads back as %v, %v", made.AccessTokenLifetime, made.RefreshLifetime)
-	}
+	assert.EqualValues(t, clients.NeverExpires, *made.AccessTokenLifetime, "the client reads back as %v, %v", made.AccessTokenLifetime, made.RefreshLifetime)
+	assert.EqualValues(t, clients.NeverExpires, *made.RefreshLifetime)
 	w.secrets["endless"] = made.Secret()
 	login := w.login("endless", "openid offline_access read")
 	own := must(w.requestToken("endless", "client_credentials"))(t)
-	if login.ExpiresIn != state.Never || own.ExpiresIn != state.Never {
-		t.Errorf("expires_in is %d and %d", login.ExpiresIn, own.ExpiresIn)
-	}
+	assert.Equal(t, state.Never, login.ExpiresIn)
+	assert.Equal(t, state.Never, own.ExpiresIn)
 	// Three years later, the data needed to revoke it still exists.
 	w.AdvanceClock(3 * 365 * 24 * time.Hour)
-	if w.mustIntrospect(own.Token)["active"] != true || w.mustIntrospect(login.Token)["active"] != true {
-		t.Error("a token without an end has ended")
-	}
+	assert.Equal(t, true, w.mustIntrospect(own.Token)["active"], "a token without an end has ended")
+	assert.Equal(t, true, w.mustIntrospect(login.Token)["active"], "a token without an end has ended")
 	next := must(w.requestToken("endless", "refresh_token", "refresh_token", string(login.Refresh)))(t)
 	client, _ := w.FSM.View().Client("default", "endless")
-	if err := w.svc.Revoker.RevokeToken(t.Context(), w.FSM.View(), client, string(own.Token)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, w.svc.Revoker.RevokeToken(t.Context(), w.FSM.View(), client, string(own.Token)))
 	w.AdvanceClock(40 * 365 * 24 * time.Hour)
-	if w.mustIntrospect(own.Token)["active"] != false {
-		t.Error("a revocation has been forgotten before its token")
-	}
+	assert.Equal(t, false, w.mustIntrospect(own.Token)["active"], "a revocation has been forgotten before its token")
 	// The operator removes the permission.
 	w.setTenantSettings(&state.TenantSettings{})
 	again := must(w.requestToken("endless", "refresh_token", "refresh_token", string(next.Refresh)))(t)
-	if again.ExpiresIn != tokens.MaxLifetime {
-		t.Errorf("without permission expires_in is %d", again.ExpiresIn)
-	}
+	assert.EqualValues(t, tokens.MaxLifetime, again.ExpiresIn)
 	late := w.login("endless", "openid offline_access read")
 	w.AdvanceClock(31 * 24 * time.Hour)
 	out, err := w.requestToken("endless", "refresh_token", "refresh_token", string(late.Refresh))
@@ -109,9 +101,8 @@ func TestNeverExpires(t *testing.T) {
 	off := false
 	r := endless("endless")
 	r.Enabled = &off
-	if _, err := w.svc.Clients.Update(t.Context(), w.FSM.View(), "default", "endless", r, 0); err != nil {
-		t.Errorf("a client with such a lifetime can't be disabled any more: %v", err)
-	}
+	_, err = w.svc.Clients.Update(t.Context(), w.FSM.View(), "default", "endless", r, 0)
+	assert.NoError(t, err, "a client with such a lifetime can't be disabled any more")
 }
 
 // TestRefreshTokensOfATenantThatRotatesNone checks that a client's rotation setting overrides the tenant's.
@@ -140,9 +131,7 @@ func TestATenantThatBindsTokens(t *testing.T) {
 	out, err := w.requestToken("app", "client_credentials")
 	w.expectError("no proof", out, err, oauth.InvalidDPoPProof)
 	w.useDPoPKey(testproof.New(t))
-	if out := must(w.requestToken("app", "client_credentials"))(t); !out.DPoP {
-		t.Error("the token is not bound")
-	}
+	assert.True(t, must(w.requestToken("app", "client_credentials"))(t).DPoP, "the token is not bound")
 }
 
 // TestBoundRefreshTokenSurvivesALostResponse checks that a client with DPoP can use its refresh token again
@@ -158,9 +147,8 @@ func TestBoundRefreshTokenSurvivesALostResponse(t *testing.T) {
 	for range 3 {
 		w.AdvanceClock(30 * time.Second)
 		w.useDPoPKey(key)
-		if out := must(w.requestToken("fapi", "refresh_token", "refresh_token", token))(t); len(out.Refresh) != 0 {
-			t.Error("the refresh token was rotated")
-		}
+		out := must(w.requestToken("fapi", "refresh_token", "refresh_token", token))(t)
+		assert.Empty(t, out.Refresh, "the refresh token was rotated")
 	}
 	w.AdvanceClock(50 * time.Second)
 	w.useDPoPKey(key)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/grants"
@@ -29,9 +31,9 @@ func TestACodeStaysUsedWhenTheNodeFails(t *testing.T) {
 			return command.Result{}, command.ErrOutcomeUnknown
 		}
 	}}))(t)
-	if _, err := w.requestToken("app", "authorization_code", redemption...); err == nil || !committed {
-		t.Fatalf("the failing node: %v; committed: %t", err, committed)
-	}
+	_, err := w.requestToken("app", "authorization_code", redemption...)
+	require.Error(t, err, "the failing node")
+	require.True(t, committed, "the failing node")
 	w.svc = healthy
 	out, err := w.requestToken("app", "authorization_code", redemption...)
 	w.expectError("the retry", out, err, oauth.InvalidGrant)

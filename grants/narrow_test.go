@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -87,9 +90,7 @@ func TestNarrowOfAUser(t *testing.T) {
 			if tt.refused != errors.Is(err, oauth.InvalidScope) || !tt.refused && err != nil {
 				t.Fatalf("error %v, refused should be %t", err, tt.refused)
 			}
-			if got != tt.want {
-				t.Errorf("scope %q, want %q", got, tt.want)
-			}
+			assert.Equal(t, tt.want, got)
 		})
 	}
 }
@@ -118,9 +119,8 @@ func TestFreeScopes(t *testing.T) {
 			tenant := &state.Tenant{Id: "default", Settings: &state.TenantSettings{Wso2Compatibility: tt.on, ScopePatterns: []string{"device_.*", "keyraft:.*"}}}
 			_, ofUser := NarrowScope(v, tenant, tt.client, &state.User{Tenant: "default", Roles: []string{"admin"}}, tt.asked)
 			_, own := narrowToAllowed(tt.asked, tt.client.GetScopes(), false, isUserOnlyScope, unregisteredScopeFilter(&Input{View: v, Tenant: tenant, Client: tt.client}))
-			if (ofUser == nil) != tt.free || (own == nil) != tt.free {
-				t.Errorf("for a user: %v, for itself: %v", ofUser, own)
-			}
+			assert.Equal(t, tt.free, ofUser == nil, "for a user: %v, for itself: %v", ofUser, own)
+			assert.Equal(t, tt.free, own == nil, "for a user: %v", own)
 		})
 	}
 }
@@ -136,9 +136,8 @@ func TestScopePatterns(t *testing.T) {
 		}
 	}
 	for _, bad := range []string{"", "(", "a)|(b", `(a)\1`, "(?=a)", strings.Repeat("a", 201), "(a{100}){10}b{1000}", "((a{30}){30}){1}b{500}"} {
-		if _, err := oauth.ScopePattern(bad); err == nil {
-			t.Errorf("%q is taken", bad)
-		}
+		_, err := oauth.ScopePattern(bad)
+		assert.Error(t, err, "%q is taken", bad)
 	}
 }
 
@@ -184,8 +183,9 @@ func TestPatternsAreCompiledOnce(t *testing.T) {
 		made    int
 	}{{one, "a", 1}, {one, "a", 1}, {two, "b", 2}, {two, "b", 2}, {one, "a", 3}} {
 		got, err := v.ScopePatterns(tt.tenant, compile)
-		if err != nil || len(got) != 1 || !got[0].MatchString(tt.matches) || made != tt.made {
-			t.Errorf("step %d: %v, error %v, compiled %d times, want %d", i, got, err, made, tt.made)
-		}
+		require.NoError(t, err, "step %d", i)
+		require.Len(t, got, 1, "step %d", i)
+		assert.True(t, got[0].MatchString(tt.matches), "step %d: %v", i, got)
+		assert.Equal(t, tt.made, made, "step %d", i)
 	}
 }

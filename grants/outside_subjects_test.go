@@ -3,6 +3,8 @@ package grants_test
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -24,18 +26,15 @@ func (w *testEnv) trustOutsider(issuer string, change func(*state.TrustedIssuer)
 		w.t.Helper()
 		jwt := p.sign(w.t, map[string]any{"alg": "ES256", "kid": "k1"}, w.assertionClaims("iss", issuer, "sub", subject))
 		sub := w.expectClaims(w.requestJWTBearer(jwt))["sub"]
-		if exchanged := w.expectClaims(w.requestToken("app", string(oauth.GrantTokenExchange), "subject_token", jwt, "subject_token_type", string(oauth.TypeJWT)))["sub"]; exchanged != sub {
-			w.t.Errorf("the grant gives the sub %v, but an exchange %v", sub, exchanged)
-		}
+		exchanged := w.expectClaims(w.requestToken("app", string(oauth.GrantTokenExchange), "subject_token", jwt, "subject_token_type", string(oauth.TypeJWT)))["sub"]
+		assert.Equal(w.t, sub, exchanged, "the grant gives the sub %v, but an exchange %v", sub, exchanged)
 		return sub
 	}
 }
 
 func (w *testEnv) expectSub(got any, want string) {
 	w.t.Helper()
-	if got != want {
-		w.t.Errorf("sub is %v, want %s", got, want)
-	}
+	assert.Equal(w.t, want, got)
 }
 
 func TestASubjectBelongsToOneIssuer(t *testing.T) {
@@ -48,9 +47,8 @@ func TestASubjectBelongsToOneIssuer(t *testing.T) {
 	before := len(w.writes)
 	w.expectSub(acme("1001"), "1001")
 	w.expectSub(globex("1001"), "https://globex.example#1001")
-	if n := len(w.writes) - before; n != 0 {
-		t.Errorf("%d writes for subjects that are known", n)
-	}
+	n := len(w.writes) - before
+	assert.Zero(t, n, "%d writes for subjects that are known", n)
 	w.expectSub(acme("https://globex.example#1001"), "https://acme.example#https://globex.example#1001")
 	w.expectSub(acme("https://globex.example#unused"), "https://acme.example#https://globex.example#unused")
 

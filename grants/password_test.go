@@ -3,6 +3,9 @@ package grants_test
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -24,24 +27,24 @@ func TestPasswordGrant(t *testing.T) {
 	w.expectError("a client that is not registered for it", nil, ask("other", "alice", phrase), oauth.UnauthorizedClient)
 	out, err := w.requestToken("app", "password", "username", "alice", "password", phrase, "scope", "openid read")
 	c := w.expectClaims(out, err)
-	if c["sub"] != "u1" || c["scope"] != "openid read" || len(out.Refresh) == 0 || len(out.ID) == 0 {
-		t.Errorf("says %v", c)
-	}
+	assert.Equal(t, "u1", c["sub"])
+	assert.Equal(t, "openid read", c["scope"])
+	require.NotEmpty(t, out.Refresh)
+	assert.NotEmpty(t, out.ID)
 	w.expectClaims(w.requestToken("app", "refresh_token", "refresh_token", string(out.Refresh)))
 	w.expectError("no password", nil, ask("app", "alice", ""), oauth.InvalidRequest)
 	w.expectError("no name", nil, ask("app", "", phrase), oauth.InvalidRequest)
 	w.expectError("a scope that it may not have", nil, ask("app", "alice", phrase, "scope", "admin"), oauth.InvalidScope)
 	wrong, nobody := ask("app", "alice", "wrong"), ask("app", "mallory", phrase)
-	if wrong == nil || nobody == nil || wrong.Error() != nobody.Error() {
-		t.Errorf("%v, %v", wrong, nobody)
-	}
+	require.Error(t, wrong)
+	require.Error(t, nobody)
+	assert.Equal(t, nobody.Error(), wrong.Error())
 	for range 2 {
 		w.expectError("a wrong password", nil, ask("app", "alice", "wrong"), oauth.InvalidGrant)
 	}
 	locked := ask("app", "alice", phrase)
-	if locked == nil || locked.Error() != wrong.Error() {
-		t.Errorf("the lockout says %v", locked)
-	}
+	require.Error(t, locked)
+	assert.Equal(t, wrong.Error(), locked.Error())
 }
 
 // TestPasswordGrantAsksForNoSecondFactor checks that the password grant cannot bypass a second factor.

@@ -3,6 +3,9 @@ package grants_test
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -25,9 +28,9 @@ func TestAClientUnderTheNameOfAUser(t *testing.T) {
 
 	own := must(w.requestToken("bob-id", "client_credentials", "scope", "read", "audience", api))(t)
 	exchanged := must(w.requestExchange("front", string(own.Token), "audience", orders))(t)
-	if c := decodePayload(t, string(exchanged.Token)); c["sub"] != "bob-id" || c["mail"] != nil {
-		t.Errorf("the exchanged token says %v", c)
-	}
+	c := decodePayload(t, string(exchanged.Token))
+	assert.Equal(t, "bob-id", c["sub"])
+	assert.Nil(t, c["mail"])
 	for name, token := range map[string]string{"its own": string(own.Token), "the exchanged one": string(exchanged.Token)} {
 		w.assertPrincipal(name, token, verify.PrincipalClient)
 	}
@@ -54,13 +57,11 @@ func (w *testEnv) assertPrincipal(name, token string, want verify.Principal) {
 	w.t.Helper()
 	v := w.FSM.View()
 	s, err := w.svc.Introspector.SubjectOf(v, token)
-	if err != nil || s == nil || s.Principal != want {
-		w.t.Fatalf("%s: subject %+v, %v; want a %s", name, s, err, want)
-	}
+	require.NoError(w.t, err, name)
+	require.NotNil(w.t, s, name)
+	require.Equal(w.t, want, s.Principal, name)
 	if user, err := w.svc.Introspector.UserOf(v, s); user != nil || err != nil {
 		w.t.Errorf("%s: it is taken for the token of the user %s, %v", name, user.GetUsername(), err)
 	}
-	if a := must(w.svc.Introspector.Introspect(v, &tokens.Caller{}, token))(w.t); a.Username != "" {
-		w.t.Errorf("%s: introspection names the user %s", name, a.Username)
-	}
+	assert.Empty(w.t, must(w.svc.Introspector.Introspect(v, &tokens.Caller{}, token))(w.t).Username, name)
 }

@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -27,9 +30,7 @@ func (w *testEnv) grantsReadScope(grant string, pairs []string) bool {
 	if errors.Is(err, oauth.InvalidScope) {
 		return false
 	}
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 	return slices.Contains(strings.Fields(out.Scope), "read")
 }
 
@@ -54,9 +55,7 @@ func TestAScopeThatGetsRolesLater(t *testing.T) {
 					if role && how.user {
 						w.putUser(func(u *state.User) { u.Roles = []string{"clerk"} })
 					}
-					if got := w.grantsReadScope(string(g), pairs); got != (role && how.user) {
-						t.Errorf("has the role: %v, gets the scope: %v", role, got)
-					}
+					assert.Equal(t, role && how.user, w.grantsReadScope(string(g), pairs), "has the role: %v", role)
 				}
 			})
 		}
@@ -86,9 +85,7 @@ func TestAClientsOwnScopeThatGetsRolesLater(t *testing.T) {
 			if tt.application {
 				w.MustPropose(t, &command.PutApplication{Application: &state.Application{Tenant: "default", Id: "shop", Name: "Shop", Owner: tt.owner}})
 			}
-			if !w.grantsReadScope("client_credentials", itself) {
-				t.Fatal("a scope without roles is not given")
-			}
+			require.True(t, w.grantsReadScope("client_credentials", itself), "a scope without roles is not given")
 			before := string(must(w.requestToken("app", "client_credentials", "scope", "read write"))(t).Token)
 			w.requireRoleForRead()
 			if tt.role {
@@ -97,9 +94,9 @@ func TestAClientsOwnScopeThatGetsRolesLater(t *testing.T) {
 			if got := w.grantsReadScope("client_credentials", itself); got != tt.want {
 				t.Errorf("it gets the scope: %v, want %v", got, tt.want)
 			}
-			if out := must(w.requestToken("app", "client_credentials"))(t); strings.Contains(out.Scope, "read") != tt.want || !strings.Contains(out.Scope, "write") {
-				t.Errorf("what it gets without asking: %q", out.Scope)
-			}
+			out := must(w.requestToken("app", "client_credentials"))(t)
+			assert.Equal(t, tt.want, strings.Contains(out.Scope, "read"), "what it gets without asking: %q", out.Scope)
+			assert.Contains(t, out.Scope, "write", "what it gets without asking")
 			if got := w.grantsReadScope(exchange, []string{"subject_token", before, "subject_token_type", access}); got != tt.want {
 				t.Errorf("a token of before gives it by exchange: %v, want %v", got, tt.want)
 			}

@@ -3,6 +3,8 @@ package grants
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
@@ -47,7 +49,5 @@ func TestWhoseRefreshTokensRotate(t *testing.T) {
 			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)
 		}
 	}
-	if !rotatesRefreshTokens(&state.Tenant{}, &state.Client{}, Binding{}) {
-		t.Error("a tenant without settings does not rotate")
-	}
+	assert.True(t, rotatesRefreshTokens(&state.Tenant{}, &state.Client{}, Binding{}), "a tenant without settings does not rotate")
 }

@@ -8,11 +8,13 @@ import (
 	"errors"
 	"fmt"
 	"math/big"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
@@ -83,12 +85,12 @@ func TestSAMLAssertionOfAUser(t *testing.T) {
 	one := w.samlAssertion()
 	out, err := w.requestSAMLBearer(one, "scope", "read", "resource", api)
 	c := w.expectClaims(out, err)
-	if c["sub"] != "u1" || c["scope"] != "read" || c["aud"] != api || c["department"] != "sales" || c["unit"] != "sales" {
-		t.Errorf("the token says %v", c)
-	}
-	if len(out.Refresh) != 0 {
-		t.Error("RFC 7521 §4.1: an assertion gave a refresh token")
-	}
+	assert.Equal(t, "u1", c["sub"])
+	assert.Equal(t, "read", c["scope"])
+	assert.Equal(t, api, c["aud"])
+	assert.Equal(t, "sales", c["department"])
+	assert.Equal(t, "sales", c["unit"])
+	assert.Empty(t, out.Refresh, "RFC 7521 §4.1: an assertion gave a refresh token")
 	_, err = w.requestSAMLBearer(one, "scope", "read")
 	w.expectError("a second use", nil, err, oauth.InvalidGrant)
 	w.createClient("other", func(*clients.Registration) {})
@@ -118,9 +120,9 @@ func TestSAMLRoles(t *testing.T) {
 	_, err := ask("buy")
 	w.expectError("without roles_claim", nil, err, oauth.InvalidScope)
 	w.trustSAML(func(i *state.TrustedIssuer) { i.RolesClaim = "http://wso2.org/claims/role" })
-	if c := w.expectClaims(ask("buy")); c["scope"] != "buy" || c["sub"] != "somebody@idp" {
-		t.Errorf("the token says %v", c)
-	}
+	c := w.expectClaims(ask("buy"))
+	assert.Equal(t, "buy", c["scope"])
+	assert.Equal(t, "somebody@idp", c["sub"])
 	_, err = ask("keyraft:admin")
 	w.expectError("an administrator by name", nil, err, oauth.InvalidScope)
 	bound := w.MustPropose(t, &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "keyraft:admin", Roles: []string{"buyer"}}})
@@ -144,9 +146,7 @@ func TestBearerAssertions(t *testing.T) {
 	key := samlKeys().Key
 	c := &x509.Certificate{SerialNumber: big.NewInt(2), NotBefore: time.Unix(1, 0), NotAfter: time.Unix(2, 0)}
 	expired, err := x509.CreateCertificate(rand.Reader, c, c, &key.PublicKey, key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	w.trustSAML(func(i *state.TrustedIssuer) { i.Certificates = [][]byte{expired} })
 	w.expectClaims(w.requestSAMLBearer(w.samlAssertion()))
 
@@ -157,9 +157,7 @@ func TestBearerAssertions(t *testing.T) {
 	_, err = w.requestSAMLBearer(w.samlAssertion(nameless))
 	w.expectError("neither a NameID nor subject_claim", nil, err, oauth.InvalidGrant)
 	w.trustSAML(func(i *state.TrustedIssuer) { i.SubjectClaim = "uid" })
-	if c := w.expectClaims(w.requestSAMLBearer(w.samlAssertion(nameless))); c["sub"] != "u1" {
-		t.Errorf("the token says %v", c)
-	}
+	assert.Equal(t, "u1", w.expectClaims(w.requestSAMLBearer(w.samlAssertion(nameless)))["sub"])
 }
 
 // TestSAMLRollOver checks that both certificates are valid while an issuer's metadata publishes both.
@@ -246,7 +244,6 @@ func TestAssertions(t *testing.T) {
 	w.trustSAML(func(i *state.TrustedIssuer) { i.Clients = []string{"other"} })
 	_, err = w.requestSAMLBearer(w.samlAssertion())
 	w.expectError("an issuer for other clients", nil, err, oauth.InvalidGrant)
-	if err == nil || !strings.Contains(fmt.Sprint(err), "for this client") {
-		t.Errorf("it says %v", err)
-	}
+	require.Error(t, err)
+	assert.Contains(t, fmt.Sprint(err), "for this client")
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/clients"
@@ -57,26 +58,30 @@ func TestDelegation(t *testing.T) {
 	before := len(w.writes)
 	first, err := w.requestExchange("front", string(login.Token), "audience", orders, "scope", "read")
 	c := w.expectClaims(first, err)
-	if c["sub"] != "u1" || c["aud"] != orders || c["scope"] != "read" || c["client_id"] != "front" || actOf(c) != `{"sub":"front"}` {
-		t.Errorf("the first says %v", c)
-	}
-	if c["root"] != root["jti"] || c["gid"] != root["gid"] || c["auth_time"] != root["auth_time"] || c["acr"] != root["acr"] {
-		t.Errorf("the first says %v, and comes of %v", c, root)
-	}
-	if string(first.IssuedTokenType) != access || len(first.Refresh) != 0 || len(first.ID) != 0 {
-		t.Errorf("the answer has %s, %d, %d", first.IssuedTokenType, len(first.Refresh), len(first.ID))
-	}
+	assert.Equal(t, "u1", c["sub"])
+	assert.Equal(t, orders, c["aud"])
+	assert.Equal(t, "read", c["scope"])
+	assert.Equal(t, "front", c["client_id"])
+	assert.Equal(t, `{"sub":"front"}`, actOf(c))
+	assert.Equal(t, root["jti"], c["root"])
+	assert.Equal(t, root["gid"], c["gid"])
+	assert.Equal(t, root["auth_time"], c["auth_time"])
+	assert.Equal(t, root["acr"], c["acr"])
+	assert.Equal(t, access, string(first.IssuedTokenType), "%s", first.IssuedTokenType)
+	assert.Empty(t, first.Refresh)
+	assert.Empty(t, first.ID)
 	second, err := w.requestExchange("back", string(first.Token), "requested_token_type", plainJWT)
 	c = w.expectClaims(second, err)
-	if actOf(c) != `{"act":{"sub":"front"},"sub":"back"}` || c["root"] != root["jti"] || c["aud"] != orders || string(second.IssuedTokenType) != plainJWT {
-		t.Errorf("the second says %v", c)
-	}
+	assert.Equal(t, `{"act":{"sub":"front"},"sub":"back"}`, actOf(c))
+	assert.Equal(t, root["jti"], c["root"])
+	assert.Equal(t, orders, c["aud"])
+	assert.Equal(t, plainJWT, string(second.IssuedTokenType))
 	if len(w.writes) != before {
 		t.Errorf("exchanges cost %d writes", len(w.writes)-before)
 	}
-	if a := must(w.svc.Introspector.Introspect(w.FSM.View(), &tokens.Caller{}, string(second.Token)))(t); string(a.Act) != `{"sub":"back","act":{"sub":"front"}}` || a.Root != root["jti"] {
-		t.Errorf("introspection says %s of root %s", a.Act, a.Root)
-	}
+	a := must(w.svc.Introspector.Introspect(w.FSM.View(), &tokens.Caller{}, string(second.Token)))(t)
+	assert.Equal(t, `{"sub":"back","act":{"sub":"front"}}`, string(a.Act), "%s", a.Act)
+	assert.Equal(t, root["jti"], a.Root)
 }
 
 // TestActorTokens checks that the actor token's subject becomes the actor.
@@ -88,13 +93,10 @@ func TestActorTokens(t *testing.T) {
 	own := must(w.requestToken("support", "client_credentials", "scope", "read"))(t)
 	with := func(text, kind string) []string { return []string{"actor_token", text, "actor_token_type", kind} }
 	c := w.expectClaims(w.requestExchange("support", string(login.Token), with(string(own.Token), access)...))
-	if actOf(c) != `{"sub":"support"}` {
-		t.Errorf("act is %s", actOf(c))
-	}
+	assert.Equal(t, `{"sub":"support"}`, actOf(c))
 	c = w.expectClaims(w.requestExchange("support", string(login.Token), with(w.signAssertion("exp", w.Now().Unix()+90), plainJWT)...))
-	if actOf(c) != `{"iss":"https://idp.example","sub":"alice"}` || c["exp"].(float64) > float64(w.Now().Unix()+90) {
-		t.Errorf("act is %s, exp %v", actOf(c), c["exp"])
-	}
+	assert.Equal(t, `{"iss":"https://idp.example","sub":"alice"}`, actOf(c))
+	assert.LessOrEqual(t, c["exp"].(float64), float64(w.Now().Unix()+90))
 	delegated := must(w.requestExchange("front", string(login.Token)))(t)
 	for name, pairs := range map[string][]string{
 		"without its type":       {"actor_token", string(own.Token)},
@@ -124,17 +126,16 @@ func TestImpersonation(t *testing.T) {
 		r.ExchangeSubjects, r.ExchangeImpersonation = []string{api, orders}, true
 	})
 	login := w.login("app", "read", "resource", api)
-	if c := w.expectClaims(w.requestExchange("mask", string(login.Token))); c["act"] != nil || c["sub"] != "u1" || c["client_id"] != "mask" || c["root"] == nil {
-		t.Errorf("says %v", c)
-	}
+	c := w.expectClaims(w.requestExchange("mask", string(login.Token)))
+	assert.Nil(t, c["act"])
+	assert.Equal(t, "u1", c["sub"])
+	assert.Equal(t, "mask", c["client_id"])
+	assert.NotNil(t, c["root"])
 	delegated := must(w.requestExchange("front", string(login.Token), "audience", orders))(t)
-	if c := w.expectClaims(w.requestExchange("mask", string(delegated.Token))); actOf(c) != `{"sub":"front"}` {
-		t.Errorf("who acted is forgotten: %v", c)
-	}
+	c = w.expectClaims(w.requestExchange("mask", string(delegated.Token)))
+	assert.Equal(t, `{"sub":"front"}`, actOf(c), "who acted is forgotten: %v", c)
 	// A client that narrows its own token acts for nobody else.
-	if c := w.expectClaims(w.requestExchange("app", string(login.Token), "scope", "read")); c["act"] != nil {
-		t.Errorf("says %v", c)
-	}
+	assert.Nil(t, w.expectClaims(w.requestExchange("app", string(login.Token), "scope", "read"))["act"])
 }
 
 // TestBadSubjectTokens checks that an invalid subject token always gives invalid_request, never a token for
@@ -145,9 +146,7 @@ func TestBadSubjectTokens(t *testing.T) {
 	login := w.login("app", "openid read offline_access", "resource", api)
 	revoked := w.login("app", "read", "resource", api)
 	app, _ := w.FSM.View().Client("default", "app")
-	if err := w.svc.Revoker.RevokeToken(t.Context(), w.FSM.View(), app, string(revoked.Token)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, w.svc.Revoker.RevokeToken(t.Context(), w.FSM.View(), app, string(revoked.Token)))
 	w.MustPropose(t, &command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
 	evil := newIDP(t, "https://evil.example")
 	typed := func(text, kind string) []string { return []string{"subject_token", text, "subject_token_type", kind} }
@@ -205,9 +204,7 @@ func TestATokenOfAnotherTenantIsNotExchanged(t *testing.T) {
 	err := w.svc.Pipeline.Token(t.Context(), w.FSM.View(), &grants.Request{
 		Credentials: clients.Request{Tenant: "acme", Authorization: basicAuth("front", made.Secret())}, GrantType: "client_credentials", Form: form{},
 	}, out)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, kind := range []string{access, plainJWT} {
 		got, err := w.requestToken("front", exchange, "subject_token", string(out.Token), "subject_token_type", kind)
 		w.expectError("another tenant's", got, err, oauth.InvalidRequest)
@@ -225,12 +222,11 @@ func TestNothingIsWidened(t *testing.T) {
 	w.AdvanceClock(40 * time.Second)
 	out, err := w.requestExchange("front", string(login.Token))
 	c := w.expectClaims(out, err)
-	if c["exp"] != root["exp"] || out.ExpiresIn != 60 {
-		t.Errorf("a longer life: %v, of %v (%d s)", c["exp"], root["exp"], out.ExpiresIn)
-	}
-	if c["scope"] != "read" || c["aud"] != api || c["sub"] != root["sub"] {
-		t.Errorf("what was not asked for is more than the token's: %v", c)
-	}
+	assert.Equal(t, root["exp"], c["exp"], "a longer life")
+	assert.EqualValues(t, 60, out.ExpiresIn, "a longer life")
+	assert.Equal(t, "read", c["scope"], "what was not asked for is more than the token's")
+	assert.Equal(t, api, c["aud"], "what was not asked for is more than the token's")
+	assert.Equal(t, root["sub"], c["sub"], "what was not asked for is more than the token's")
 	for name, tt := range map[string]struct {
 		pairs []string
 		want  oauth.Code
@@ -251,9 +247,8 @@ func TestNothingIsWidened(t *testing.T) {
 	// A token with a wider scope also has the included scope, but not the reverse.
 	w.MustPropose(t, &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "read"}})
 	w.MustPropose(t, &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "write", Includes: []string{"read"}}})
-	if c := w.expectClaims(w.requestExchange("front", string(w.login("app", "write", "resource", api).Token), "scope", "read")); c["scope"] != "read" {
-		t.Errorf("scope %v", c["scope"])
-	}
+	c = w.expectClaims(w.requestExchange("front", string(w.login("app", "write", "resource", api).Token), "scope", "read"))
+	assert.Equal(t, "read", c["scope"])
 	out, err = w.requestExchange("front", string(w.login("app", "read", "resource", api).Token), "scope", "write")
 	w.expectError("a scope that includes it", out, err, oauth.InvalidScope)
 }
@@ -273,9 +268,7 @@ func TestExchangesWithoutActorAreLimited(t *testing.T) {
 				break
 			}
 		}
-		if count != want {
-			t.Errorf("level %d: %d exchanges, want %d", level, count, want)
-		}
+		assert.Equal(t, want, count, "level %d", level)
 	}
 }
 
@@ -294,18 +287,14 @@ func TestTheChainEnds(t *testing.T) {
 		}
 		token = string(out.Token)
 	}
-	if links != 8 {
-		t.Errorf("%d act one for another", links)
-	}
+	assert.Equal(t, 8, links)
 	nested := strings.Repeat(`{"sub":"x","act":`, 1000) + `{}` + strings.Repeat("}", 1000)
 	for name, act := range map[string]any{"deep": json.RawMessage(nested), "a text": "x", "a list": []string{}, "nobody": map[string]any{}, "null": json.RawMessage("null"), "a number": map[string]any{"sub": 7}} {
 		out, err := w.requestToken("front", exchange, "subject_token", w.signAssertion("act", act), "subject_token_type", plainJWT)
 		w.expectError("an act claim that is "+name, out, err, oauth.InvalidRequest)
 	}
 	c := w.expectClaims(w.requestToken("front", exchange, "subject_token", w.signAssertion("act", map[string]any{"sub": "robot", "email": "x"}), "subject_token_type", plainJWT))
-	if actOf(c) != `{"act":{"iss":"https://idp.example","sub":"robot"},"sub":"front"}` {
-		t.Errorf("act is %s", actOf(c))
-	}
+	assert.Equal(t, `{"act":{"iss":"https://idp.example","sub":"robot"},"sub":"front"}`, actOf(c))
 }
 
 // TestMayAct checks that the may_act claim is enforced (RFC 8693 §4.4).
@@ -389,17 +378,11 @@ func TestRevokingTheRootTakesTheTree(t *testing.T) {
 			first := must(w.requestExchange("front", string(root.Token), "audience", orders))(t)
 			second := must(w.requestExchange("back", string(first.Token)))(t)
 			for _, token := range [][]byte{root.Token, first.Token, second.Token} {
-				if !w.isActive(token) {
-					t.Fatal("a token is not active yet")
-				}
+				require.True(t, w.isActive(token), "a token is not active yet")
 			}
-			if err := revoke(w, root, decodePayload(t, string(root.Token))); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, revoke(w, root, decodePayload(t, string(root.Token))))
 			for i, token := range [][]byte{root.Token, first.Token, second.Token} {
-				if w.isActive(token) {
-					t.Errorf("token %d of the tree is still active", i)
-				}
+				assert.False(t, w.isActive(token), "token %d of the tree is still active", i)
 			}
 			out, err := w.requestExchange("front", string(root.Token))
 			w.expectError("the root", out, err, oauth.InvalidRequest)
@@ -435,9 +418,7 @@ func TestBoundTokensStayBound(t *testing.T) {
 	w.useDPoPKey(nil)
 	plain := w.login("app", "read", "resource", api)
 	w.useDPoPKey(other) // the client may bind what was a bearer token
-	if c := w.expectClaims(w.requestExchange("front", string(plain.Token))); c["cnf"] == nil {
-		t.Errorf("says %v", c)
-	}
+	assert.NotNil(t, w.expectClaims(w.requestExchange("front", string(plain.Token)))["cnf"])
 	w.useDPoPKey(nil)
 	tls := w.signAssertion("cnf", map[string]string{"x5t#S256": "x"})
 	out, err = w.requestToken("front", exchange, "subject_token", tls, "subject_token_type", plainJWT)
@@ -454,9 +435,9 @@ func TestExchangeOfAnIDToken(t *testing.T) {
 		return w.requestToken("app", exchange, append([]string{"subject_token", string(login.ID), "subject_token_type", idToken}, pairs...)...)
 	}
 	c := w.expectClaims(ask("scope", "read"))
-	if c["sub"] != "u1" || c["act"] != nil || fmt.Sprint(c["amr"]) != "[pwd]" {
-		t.Errorf("says %v", c)
-	}
+	assert.Equal(t, "u1", c["sub"])
+	assert.Nil(t, c["act"])
+	assert.Equal(t, "[pwd]", fmt.Sprint(c["amr"]))
 	out, err := ask("scope", "read", "audience", orders)
 	w.expectError("an audience that it may not exchange for", out, err, oauth.InvalidTarget)
 	// Ending all of the user's logins invalidates earlier ID tokens.
@@ -495,17 +476,14 @@ func checkExchangeOfASession(t *testing.T, omitSID bool) {
 		},
 	}))(t)
 	login := must(w.requestToken("app", "authorization_code", "code", code))(t)
-	if id := must(verify.Parse(string(login.ID)))(t); strings.Contains(id.Claims.Raw, `"sid"`) == omitSID {
-		t.Errorf("the ID token is %s", id.Claims.Raw)
-	}
+	id := must(verify.Parse(string(login.ID)))(t)
+	assert.NotEqual(t, omitSID, strings.Contains(id.Claims.Raw, `"sid"`), "the ID token is %s", id.Claims.Raw)
 	ask := func() (*grants.Response, error) {
 		return w.requestToken("app", exchange, "subject_token", string(login.ID), "subject_token_type", idToken, "scope", "read")
 	}
 	before := len(w.writes)
 	w.expectClaims(ask())
-	if n := len(w.writes) - before; n != 1 {
-		t.Errorf("%d writes, want 1", n)
-	}
+	assert.Equal(t, 1, len(w.writes)-before)
 	w.MustPropose(t, &command.EndSession{Tenant: "default", Id: "s1"})
 	out, err := ask()
 	w.expectError("an ID token of a session that has ended", out, err, oauth.InvalidRequest)
@@ -522,9 +500,11 @@ func TestExchangeOfAForeignToken(t *testing.T) {
 	text := w.idp.sign(t, map[string]any{"alg": "ES256", "kid": "k1", "typ": "at+jwt"}, w.assertionClaims("sub", "build-17", "scope", "read other", "ref", "main"))
 	for range 2 {
 		c := w.expectClaims(w.requestToken("front", exchange, "subject_token", text, "subject_token_type", plainJWT, "audience", orders))
-		if c["sub"] != "build-17" || c["scope"] != "read" || c["ref"] != "main" || actOf(c) != `{"sub":"front"}` || c["root"] != nil {
-			t.Errorf("says %v", c)
-		}
+		assert.Equal(t, "build-17", c["sub"])
+		assert.Equal(t, "read", c["scope"])
+		assert.Equal(t, "main", c["ref"])
+		assert.Equal(t, `{"sub":"front"}`, actOf(c))
+		assert.Nil(t, c["root"])
 	}
 	w.expectClaims(w.requestToken("front", exchange, "subject_token", text, "subject_token_type", access, "audience", orders))
 	out, err := w.requestToken("front", exchange, "subject_token", text, "subject_token_type", idToken)
@@ -544,9 +524,9 @@ func TestTheTreeOfAClientsOwnToken(t *testing.T) {
 	first := must(w.requestExchange("front", string(own.Token), "audience", orders))(t)
 	second, err := w.requestExchange("back", string(first.Token))
 	c := w.expectClaims(second, err)
-	if c["sub"] != "app" || actOf(c) != `{"act":{"sub":"front"},"sub":"back"}` || c["root"] != decodePayload(t, string(own.Token))["jti"] {
-		t.Errorf("says %v", c)
-	}
+	assert.Equal(t, "app", c["sub"])
+	assert.Equal(t, `{"act":{"sub":"front"},"sub":"back"}`, actOf(c))
+	assert.Equal(t, decodePayload(t, string(own.Token))["jti"], c["root"])
 	w.updateClient("app", func(c *state.Client) { c.Disabled = true })
 	out, err := w.requestExchange("back", string(first.Token))
 	w.expectError("of a client that is disabled", out, err, oauth.InvalidRequest)
@@ -561,12 +541,8 @@ func TestSubjectsStay(t *testing.T) {
 	w.allowPassword()
 	login := must(w.requestToken("pair", "password", "username", "alice", "password", phrase, "scope", "read", "resource", api))(t)
 	sub := decodePayload(t, string(login.Token))["sub"]
-	if sub == "u1" {
-		t.Fatal("the subject is public")
-	}
-	if c := w.expectClaims(w.requestExchange("front", string(login.Token))); c["sub"] != sub {
-		t.Errorf("%v became %v", sub, c["sub"])
-	}
+	require.NotEqual(t, "u1", sub, "the subject is public")
+	assert.Equal(t, sub, w.expectClaims(w.requestExchange("front", string(login.Token)))["sub"])
 	w.putUser(func(u *state.User) { u.SecondFactor = true })
 	out, err := w.requestExchange("front", string(login.Token))
 	w.expectError("a second factor that was skipped", out, err, oauth.InvalidGrant)
@@ -583,12 +559,9 @@ func TestDetailsStayWithTheirClient(t *testing.T) {
 	}
 	const pay = `[{"type":"pay","max":5}]`
 	own := must(w.requestToken("app", "client_credentials", "scope", "read", "audience", api, "authorization_details", pay))(t)
-	if c := w.expectClaims(w.requestExchange("app", string(own.Token))); c["authorization_details"] == nil {
-		t.Errorf("its own details are gone: %v", c)
-	}
-	if c := w.expectClaims(w.requestExchange("front", string(own.Token))); c["authorization_details"] != nil {
-		t.Errorf("another client has %v", c["authorization_details"])
-	}
+	c := w.expectClaims(w.requestExchange("app", string(own.Token)))
+	assert.NotNil(t, c["authorization_details"], "its own details are gone")
+	assert.Nil(t, w.expectClaims(w.requestExchange("front", string(own.Token)))["authorization_details"])
 	for client, asked := range map[string]string{"front": pay, "app": `[{"type":"pay","max":6}]`} {
 		out, err := w.requestExchange(client, string(own.Token), "authorization_details", asked)
 		w.expectError("details of "+client, out, err, oauth.InvalidAuthorizationDetails)
@@ -611,15 +584,13 @@ func TestWhoMayExchange(t *testing.T) {
 		"token_exchange_impersonation": {ClientID: "x", ExchangeImpersonation: true},
 	} {
 		var refusal *clients.FieldError
-		if _, err := w.svc.Clients.Create(t.Context(), w.FSM.View(), "default", r); !errors.As(err, &refusal) || refusal.Field != field {
-			t.Errorf("%s: %v", field, err)
-		}
+		_, err := w.svc.Clients.Create(t.Context(), w.FSM.View(), "default", r)
+		require.ErrorAs(t, err, &refusal, field)
+		assert.Equal(t, field, refusal.Field, field)
 	}
 	w.updateClient("plain", func(c *state.Client) { c.AuthMethod, c.GrantTypes = "none", []string{exchange} })
 	_, err = w.requestExchange("plain", string(own.Token))
-	if err == nil {
-		t.Error("a public client exchanged a token")
-	}
+	assert.Error(t, err, "a public client exchanged a token")
 }
 
 // TestExchangeAtAKeyManager checks that a key manager's tokens can be exchanged only if it allows exchange,
@@ -650,9 +621,10 @@ func TestExchangeAtAKeyManager(t *testing.T) {
 		return w.requestToken("front", exchange, "subject_token", text, "subject_token_type", plainJWT, "audience", orders)
 	}
 	put(func(*state.KeyManager) {})
-	if c := w.expectClaims(ask("https://partner.example/api")); c["sub"] != "build-17" || c["scope"] != "read" || c["department"] != "sales" {
-		t.Errorf("says %v", c)
-	}
+	c := w.expectClaims(ask("https://partner.example/api"))
+	assert.Equal(t, "build-17", c["sub"])
+	assert.Equal(t, "read", c["scope"])
+	assert.Equal(t, "sales", c["department"])
 	out, err := ask("https://partner.example/other")
 	w.expectError("another audience", out, err, oauth.InvalidRequest)
 	for name, change := range map[string]func(*state.KeyManager){

@@ -1,11 +1,11 @@
 package grants_test
 
 import (
-	"errors"
 	"net/url"
-	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
@@ -72,9 +72,11 @@ func TestAWorkloadGetsItsTokenAgain(t *testing.T) {
 		jwt := w.signAssertion("sub", "job", "jti", nil, "exp", float64(ends)+0.5)
 		for _, more := range [][]string{nil, nil, {"client_id", "jobs"}} {
 			out, err := way.send(w, jwt, more...)
-			if c := w.expectClaims(out, err); c["client_id"] != "jobs" || c["exp"] != float64(ends) || out.ExpiresIn > 300 || len(out.Refresh) != 0 {
-				t.Errorf("the token lives %d seconds and says %v", out.ExpiresIn, c)
-			}
+			c := w.expectClaims(out, err)
+			assert.Equal(t, "jobs", c["client_id"])
+			assert.Equal(t, float64(ends), c["exp"])
+			assert.LessOrEqual(t, out.ExpiresIn, int64(300))
+			assert.Empty(t, out.Refresh)
 			w.AdvanceClock(100 * time.Second)
 		}
 		out, err := way.send(w, jwt)
@@ -93,9 +95,9 @@ func TestOneTime(t *testing.T) {
 			out, err := way.send(w, jwt)
 			w.expectError("again "+name, out, err, way.refused)
 		}
-		if _, err := first.send(w, w.signAssertion("sub", "job", "jti", nil)); !errors.Is(err, first.refused) || !strings.Contains(err.Error(), "jti") {
-			t.Errorf("without a jti: %v", err)
-		}
+		_, err := first.send(w, w.signAssertion("sub", "job", "jti", nil))
+		assert.ErrorIs(t, err, first.refused, "without a jti")
+		assert.ErrorContains(t, err, "jti", "without a jti")
 	})
 }
 
@@ -109,9 +111,7 @@ func TestTheRulesOfAnIssuerHoldInEveryWay(t *testing.T) {
 			i.BoundClaims = []*state.BoundClaim{{Name: "sub", Patterns: []string{"job"}}}
 		})
 		good := w.signAssertion("sub", "job")
-		if c := w.expectClaims(way.send(w, good)); c["scope"] != "read" {
-			t.Errorf("the scope is %v", c["scope"])
-		}
+		assert.Equal(t, "read", w.expectClaims(way.send(w, good))["scope"])
 		out, err := way.send(w, good, "scope", "write")
 		w.expectError("a scope beyond the issuer's", out, err, oauth.InvalidScope)
 		out, err = way.send(w, good, "client_id", "other")
@@ -152,9 +152,7 @@ func TestClientMapping(t *testing.T) {
 			return w.signAssertion("sub", "system:serviceaccount:"+namespace+":app", "kubernetes.io", map[string]any{"namespace": namespace})
 		}
 		for namespace, want := range map[string]string{"billing": "billing", "shop": "jobs"} {
-			if c := w.expectClaims(way.send(w, pod(namespace))); c["client_id"] != want {
-				t.Errorf("a pod in %s is the client %v", namespace, c["client_id"])
-			}
+			assert.Equal(t, want, w.expectClaims(way.send(w, pod(namespace)))["client_id"], namespace)
 		}
 		out, err := way.send(w, pod("shop"), "client_id", "billing")
 		w.expectError("another namespace's client", out, err, oauth.InvalidClient)
@@ -182,9 +180,8 @@ func TestASPIFFETokenNeedsNoIss(t *testing.T) {
 	_, withClient := w.requestJWTBearer(nameless)
 	_, withoutClient := w.requestWithoutSecret(jwtBearer, "assertion", nameless)
 	for _, err := range []error{withClient, withoutClient} {
-		if !errors.Is(err, oauth.InvalidGrant) || !strings.Contains(err.Error(), "no iss claim") {
-			t.Errorf("%v", err)
-		}
+		assert.ErrorIs(t, err, oauth.InvalidGrant)
+		assert.ErrorContains(t, err, "no iss claim")
 	}
 }
 
@@ -221,9 +218,10 @@ func TestSAMLAssertions(t *testing.T) {
 	w.trustSAML(func(i *state.TrustedIssuer) { i.MapToUser = true })
 	assertion, ends := w.samlAssertion(), float64(w.Now().Unix()+300)
 	out, err := w.requestWithoutSecret(samlBearer, "assertion", assertion, "scope", "openid read")
-	if c := w.expectClaims(out, err); c["client_id"] != "jobs" || c["exp"] != ends || decodePayload(t, string(out.ID))["exp"] != ends {
-		t.Errorf("the token says %v", c)
-	}
+	c := w.expectClaims(out, err)
+	assert.Equal(t, "jobs", c["client_id"])
+	assert.Equal(t, ends, c["exp"])
+	assert.Equal(t, ends, decodePayload(t, string(out.ID))["exp"])
 	out, err = w.requestWithoutSecret(samlBearer, "assertion", assertion)
 	w.expectError("a replay", out, err, oauth.InvalidGrant)
 }

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
 
@@ -159,9 +159,8 @@ func TestOthersPassAFlood(t *testing.T) {
 			s := startBusyServer(t, 0)
 			s.overload("orders")
 			s.queue(admission.Protocol, 100, flood)
-			if got := s.read(s.send(rawPost("/health", ""))); got.status != 200 {
-				t.Errorf("health: %+v", got)
-			}
+			got := s.read(s.send(rawPost("/health", "")))
+			assert.Equal(t, 200, got.status, "health: %+v", got)
 			others := map[pendingRequest]string{
 				s.queueOne(admission.Protocol, "/oauth2/token", "client_id=orders&client_secret=right"):   "orders",
 				s.queueOne(admission.Protocol, "/oauth2/token", "client_id=new&client_secret=right"):      "new",
@@ -173,13 +172,11 @@ func TestOthersPassAFlood(t *testing.T) {
 				if caller == "new" && name == "a stranger names orders" {
 					continue // until its first token, a client is one of the strangers at its address
 				}
-				if got := s.read(p); got.status != 200 || got.body != caller {
-					t.Errorf("%s: %+v", caller, got)
-				}
+				got := s.read(p)
+				assert.Equal(t, 200, got.status, "%s: %+v", caller, got)
+				assert.Equal(t, caller, got.body, caller)
 			}
-			if waiting := s.AdmissionLoad(admission.Protocol).Waiting; waiting != 96 {
-				t.Errorf("%d requests still wait, want 96", waiting)
-			}
+			assert.Equal(t, 96, s.AdmissionLoad(admission.Protocol).Waiting)
 		})
 	}
 }
@@ -204,12 +201,12 @@ func TestRefusalsSayWhenToComeBack(t *testing.T) {
 			s.clock.Add(int64(time.Second))
 			s.proceed <- struct{}{}
 			got := s.read(oldest)
-			if got.status != c.status || got.header.Get("Retry-After") != "1" || got.close || !strings.Contains(got.body, c.body) || !strings.Contains(got.body, "overloaded") {
-				t.Errorf("%+v", got)
-			}
-			if refused := s.AdmissionLoad(c.lane).Refused; refused != 1 {
-				t.Errorf("%d requests were refused, want 1", refused)
-			}
+			assert.Equal(t, c.status, got.status, "%+v", got)
+			assert.Equal(t, "1", got.header.Get("Retry-After"))
+			assert.False(t, got.close)
+			assert.Contains(t, got.body, c.body)
+			assert.Contains(t, got.body, "overloaded")
+			assert.EqualValues(t, 1, s.AdmissionLoad(c.lane).Refused)
 		})
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -46,9 +48,7 @@ func newBenchServer(tb testing.TB) *Server {
 		},
 		Observe: func(Observation) {},
 	})
-	if err != nil {
-		tb.Fatal(err)
-	}
+	require.NoError(tb, err)
 	return s
 }
 
@@ -145,9 +145,7 @@ func FuzzGate(f *testing.F) {
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		var out bytes.Buffer
 		_ = s.http.ServeConn(&replayConn{text: string(raw), n: 1, out: &out}) // an error is a refused request
-		if err := readStatuses(&out); err != nil {
-			t.Errorf("%q: %v", raw, err)
-		}
+		assert.NoError(t, readStatuses(&out), "%q", raw)
 	})
 }
 

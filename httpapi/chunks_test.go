@@ -9,6 +9,9 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestChunks(t *testing.T) {
@@ -69,9 +72,7 @@ func TestChunks(t *testing.T) {
 			for how, raw := range readers {
 				d := &chunkedReader{raw: raw}
 				body, err := io.ReadAll(d)
-				if !errors.Is(err, tt.err) {
-					t.Errorf("%s: error %v, want %v", how, err, tt.err)
-				}
+				assert.ErrorIs(t, err, tt.err, how)
 				if string(body) != tt.body {
 					t.Errorf("%s: %d bytes %.40q, want %d bytes %.40q", how, len(body), body, len(tt.body), tt.body)
 				}
@@ -95,15 +96,13 @@ func FuzzChunks(f *testing.F) {
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		body, err := io.ReadAll(&chunkedReader{raw: bytes.NewReader(raw)})
 		slow, slowErr := io.ReadAll(&chunkedReader{raw: iotest.OneByteReader(bytes.NewReader(raw))})
-		if !bytes.Equal(body, slow) || fmt.Sprint(err) != fmt.Sprint(slowErr) {
-			t.Fatalf("byte by byte it reads %q, %v; whole %q, %v", slow, slowErr, body, err)
-		}
+		require.True(t, bytes.Equal(body, slow), "byte by byte it reads %q, %v; whole %q, %v", slow, slowErr, body, err)
+		require.Equal(t, fmt.Sprint(slowErr), fmt.Sprint(err))
 		if err != nil {
 			return
 		}
 		want, wantErr := io.ReadAll(httputil.NewChunkedReader(bytes.NewReader(raw)))
-		if wantErr != nil || !bytes.Equal(body, want) {
-			t.Fatalf("it takes %q; the standard library reads %q, %v", body, want, wantErr)
-		}
+		require.NoError(t, wantErr, "%q %q", body, want)
+		require.True(t, bytes.Equal(body, want), "%q %q", body, want)
 	})
 }

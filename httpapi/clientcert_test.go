@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -37,21 +39,15 @@ func certEchoRoutes() []httpapi.Route {
 func fetch(t *testing.T, client *http.Client, at string, headers ...string) string {
 	t.Helper()
 	req, err := http.NewRequestWithContext(context.Background(), "GET", at, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for i := 0; i < len(headers); i += 2 {
 		req.Header.Add(headers[i], headers[i+1])
 	}
 	resp, err := client.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer func() { _ = resp.Body.Close() }()
 	body, err := io.ReadAll(resp.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if resp.StatusCode != 200 {
 		return resp.Status
 	}
@@ -92,9 +88,7 @@ func TestWhoMayNameAClientsCertificate(t *testing.T) {
 		{"a broken chain", loopback, &httpapi.ClientCerts{Header: "Client-Cert"}, []string{"Client-Cert", named, "Client-Cert-Chain", ":AAAA:"}, "none"},
 	} {
 		s := start(t, httpapi.Config{Routes: certEchoRoutes(), Proxies: tt.proxies, ClientCerts: tt.certs})
-		if got := fetch(t, client, "http://"+s.addr+"/cert", tt.headers...); got != tt.want {
-			t.Errorf("%s: %s, want %s", tt.name, got, tt.want)
-		}
+		assert.Equal(t, tt.want, fetch(t, client, "http://"+s.addr+"/cert", tt.headers...), tt.name)
 	}
 }
 
@@ -121,9 +115,8 @@ func TestTheConnectionsCertificate(t *testing.T) {
 	} {
 		s := start(t, httpapi.Config{Routes: certEchoRoutes(), Proxies: tt.proxies, ClientCerts: tt.certs, TLS: &tls.Config{Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequestClientCert, MinVersion: tls.VersionTLS12}})
 		transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, Certificates: tt.shows, MinVersion: tls.VersionTLS12}}
-		if got := fetch(t, &http.Client{Timeout: testwait.Patience, Transport: transport}, "https://"+s.addr+"/cert", tt.headers...); got != tt.want {
-			t.Errorf("%s: %s, want %s", tt.name, got, tt.want)
-		}
+		got := fetch(t, &http.Client{Timeout: testwait.Patience, Transport: transport}, "https://"+s.addr+"/cert", tt.headers...)
+		assert.Equal(t, tt.want, got, tt.name)
 		transport.CloseIdleConnections()
 	}
 }

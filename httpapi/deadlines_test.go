@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/faketime"
 )
 
@@ -16,18 +19,12 @@ import (
 func newLazyConnPair(t *testing.T) (c *lazyConn, peer *net.TCPConn) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer ln.Close()
 	dialled, err := net.Dial("tcp", ln.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	accepted, err := lazyListener{ln}.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { dialled.Close(); accepted.Close() })
 	return accepted.(*lazyConn), dialled.(*net.TCPConn)
 }
@@ -45,23 +42,18 @@ func TestABusyConnectionMovesNoTimer(t *testing.T) {
 	reads, writes := countTimerResets(&c.read), countTimerResets(&c.write)
 	buf := make([]byte, 1)
 	for range 1000 {
-		if _, err := peer.Write([]byte("x")); err != nil {
-			t.Fatal(err)
-		}
+		_, err := peer.Write([]byte("x"))
+		require.NoError(t, err)
 		for _, err := range []error{
 			c.SetReadDeadline(time.Now().Add(time.Hour)), c.SetReadDeadline(time.Now().Add(2 * time.Hour)), c.SetWriteDeadline(time.Now().Add(time.Hour)),
 		} {
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 		}
-		if _, err := c.Read(buf); err != nil {
-			t.Fatal(err)
-		}
+		_, err = c.Read(buf)
+		require.NoError(t, err)
 	}
-	if *reads != 1 || *writes != 1 {
-		t.Errorf("moved %d and %d times in 1000 requests", *reads, *writes)
-	}
+	assert.Equal(t, 1, *reads)
+	assert.Equal(t, 1, *writes)
 }
 
 func TestALazyDeadlineEndsNeitherEarlyNorNever(t *testing.T) {
@@ -81,9 +73,8 @@ func TestALazyDeadlineEndsNeitherEarlyNorNever(t *testing.T) {
 			if !errors.Is(err, os.ErrDeadlineExceeded) || time.Now().Before(until) || *moved != 2 {
 				t.Errorf("%v, %v before its time, timer moved %d times", err, time.Until(until), *moved)
 			}
-			if _, err := c.Read(buf); !errors.Is(err, os.ErrDeadlineExceeded) {
-				t.Errorf("the next read: %v", err)
-			}
+			_, err = c.Read(buf)
+			assert.ErrorIs(t, err, os.ErrDeadlineExceeded, "the next read")
 		})
 	})
 	t.Run("brought forward while somebody waits", func(t *testing.T) {
@@ -94,9 +85,8 @@ func TestALazyDeadlineEndsNeitherEarlyNorNever(t *testing.T) {
 		got := make(chan error)
 		go func() { _, err := c.Read(buf); got <- err }()
 		_ = c.SetReadDeadline(time.Unix(1, 0))
-		if err := <-got; !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Error(err)
-		}
+		err := <-got
+		assert.ErrorIs(t, err, os.ErrDeadlineExceeded)
 	})
 	t.Run("taken away", func(t *testing.T) {
 		t.Parallel()
@@ -106,25 +96,21 @@ func TestALazyDeadlineEndsNeitherEarlyNorNever(t *testing.T) {
 		_ = c.SetDeadline(time.Time{})
 		timer := time.AfterFunc(100*time.Millisecond, func() { _, _ = peer.Write([]byte("x")) })
 		defer timer.Stop()
-		if _, err := c.Read(buf); err != nil {
-			t.Error(err)
-		}
+		_, err := c.Read(buf)
+		assert.NoError(t, err)
 	})
 	t.Run("of a past that is over", func(t *testing.T) {
 		t.Parallel()
 		buf := make([]byte, 1)
 		c, peer := newLazyConnPair(t)
 		_ = c.SetDeadline(time.Unix(1, 0))
-		if _, err := c.Read(buf); !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Fatal(err)
-		}
+		_, err := c.Read(buf)
+		require.ErrorIs(t, err, os.ErrDeadlineExceeded)
 		_ = c.SetDeadline(time.Now().Add(time.Hour))
-		if _, err := peer.Write([]byte("x")); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := c.Read(buf); err != nil {
-			t.Error(err)
-		}
+		_, err = peer.Write([]byte("x"))
+		require.NoError(t, err)
+		_, err = c.Read(buf)
+		assert.NoError(t, err)
 	})
 	t.Run("the peer has gone", func(t *testing.T) {
 		t.Parallel()
@@ -132,9 +118,8 @@ func TestALazyDeadlineEndsNeitherEarlyNorNever(t *testing.T) {
 		c, peer := newLazyConnPair(t)
 		_ = c.SetDeadline(time.Now().Add(time.Hour))
 		peer.Close()
-		if _, err := c.Read(buf); err != io.EOF {
-			t.Error(err)
-		}
+		_, err := c.Read(buf)
+		assert.Equal(t, io.EOF, err)
 	})
 }
 
@@ -164,9 +149,7 @@ func TestAWriteGoesOnWhereTheEarlyTimerStoppedIt(t *testing.T) {
 	defer timer.Stop()
 	<-timer.C
 	got, err := io.ReadAll(peer)
-	if err := errors.Join(err, <-done); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(err, <-done))
 	if !bytes.Equal(got, sent) {
 		t.Errorf("%d bytes came of %d, or others", len(got), len(sent))
 	}

@@ -4,11 +4,12 @@ import (
 	"bytes"
 	"errors"
 	"net/url"
-	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -47,17 +48,13 @@ func TestFormAccepts(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			form, err := ParseForm(formCtx(tt.contentType, "", tt.body))
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			for name, want := range tt.want {
-				if got := form.Get(name); got != want || form.Has(name) != (want != "") {
-					t.Errorf("%s is %q (Has %v), want %q", name, got, form.Has(name), want)
-				}
+				got := form.Get(name)
+				assert.Equal(t, want, got, name)
+				assert.Equal(t, want != "", form.Has(name), "%s %q", name, want)
 			}
-			if form.Has("absent") {
-				t.Error("an absent parameter is there")
-			}
+			assert.False(t, form.Has("absent"), "an absent parameter is there")
 		})
 	}
 }
@@ -96,9 +93,7 @@ func TestFormRefuses(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			_, err := ParseForm(formCtx(tt.contentType, tt.query, tt.body))
-			if !errors.Is(err, oauth.InvalidRequest) {
-				t.Errorf("error %v, want invalid_request", err)
-			}
+			assert.ErrorIs(t, err, oauth.InvalidRequest)
 		})
 	}
 }
@@ -130,15 +125,9 @@ func TestEveryByteIsJudgedAtEveryPlace(t *testing.T) {
 func TestRepeatedResources(t *testing.T) {
 	t.Parallel()
 	form, err := ParseForm(formCtx(urlencoded, "", "resource=a&audience=x&resource=b&resource=&audience=y"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := form.All("resource"); !slices.Equal(got, []string{"a", "b"}) {
-		t.Errorf("resources %q", got)
-	}
-	if got := form.All("audience"); !slices.Equal(got, []string{"x", "y"}) {
-		t.Errorf("audiences %q", got)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, []string{"a", "b"}, form.All("resource"))
+	assert.Equal(t, []string{"x", "y"}, form.All("audience"))
 }
 
 // FuzzForm checks that accepted input agrees with net/url, is valid UTF-8 and contains no NUL.
@@ -149,21 +138,15 @@ func FuzzForm(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body string) {
 		got, err := parseValues([]byte(body))
 		if err != nil {
-			if !errors.Is(err, oauth.InvalidRequest) {
-				t.Fatalf("error %v", err)
-			}
+			require.ErrorIs(t, err, oauth.InvalidRequest)
 			return
 		}
-		if !utf8.ValidString(got.text) {
-			t.Fatalf("%q gave bytes that are not UTF-8", body)
-		}
+		require.True(t, utf8.ValidString(got.text), "%q gave bytes that are not UTF-8", body)
 		if strings.Contains(body, ";") { // net/url refuses what WHATWG allows
 			return
 		}
 		want, err := url.ParseQuery(body)
-		if err != nil {
-			t.Fatalf("%q was accepted, but net/url says %v", body, err)
-		}
+		require.NoError(t, err, "%q", body)
 		for name, values := range want {
 			if got.Get(name) != firstNonEmpty(values) && len(values) == 1 {
 				t.Errorf("%q: %q is %q, net/url says %q", body, name, got.Get(name), values)
@@ -197,13 +180,11 @@ func FuzzPath(f *testing.F) {
 		}
 		for _, s := range strings.Split(string(path[1:]), "/") {
 			plain, _ := decodeSegment([]byte(s))
-			if plain == "." || plain == ".." || strings.ContainsAny(plain, "/\\%\x00\r\n") {
-				t.Errorf("%q passes with the segment %q", target, plain)
-			}
+			assert.NotEqual(t, ".", plain, "%q", target)
+			assert.NotEqual(t, "..", plain)
+			assert.False(t, strings.ContainsAny(plain, "/\\%\x00\r\n"), "%q", plain)
 		}
-		if strings.Contains(string(path), "//") {
-			t.Errorf("%q passes", target)
-		}
+		assert.NotContains(t, string(path), "//", "%q passes", target)
 	})
 }
 
@@ -231,9 +212,8 @@ func TestBearer(t *testing.T) {
 				c.Request.Header.Set("Authorization", tt.header)
 			}
 			got, err := BearerToken(c)
-			if got != tt.want || tt.fails != errors.Is(err, oauth.InvalidToken) {
-				t.Fatalf("%q, %v", got, err)
-			}
+			require.Equal(t, tt.want, got, "%v", err)
+			require.Equal(t, errors.Is(err, oauth.InvalidToken), tt.fails, "%v", err)
 			var e *oauth.Error
 			if errors.As(err, &e) && e.Challenge() != tt.challenge {
 				t.Errorf("challenge %q, want %q", e.Challenge(), tt.challenge)

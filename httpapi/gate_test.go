@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
 )
@@ -120,21 +123,15 @@ func TestGateRefuses(t *testing.T) {
 				addr = impatient.addr
 			}
 			got := sendRaw(t, addr, tt.raw, 0)
-			if len(got) != 1 {
-				t.Fatalf("%d answers, want one refusal and a closed connection: %+v", len(got), got)
-			}
+			require.Len(t, got, 1)
 			if !slices.Contains(tt.status, got[0].status) {
 				t.Errorf("status %d, want %v; body %s", got[0].status, tt.status, got[0].body)
 			}
-			if !got[0].close {
-				t.Error("the answer does not say Connection: close")
-			}
+			assert.True(t, got[0].close, "the answer does not say Connection: close")
 			if cc := got[0].header.Get("Cache-Control"); got[0].body != "" && cc != "no-store" {
 				t.Errorf("Cache-Control %q", cc)
 			}
-			if got[0].header.Get("Server") != "" {
-				t.Error("the answer names the server")
-			}
+			assert.Empty(t, got[0].header.Get("Server"), "the answer names the server")
 		})
 	}
 }
@@ -163,9 +160,7 @@ func TestGateAccepts(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			got := sendOne(t, s.addr, tt.raw)
-			if got.status != tt.status {
-				t.Errorf("status %d, want %d; body %s", got.status, tt.status, got.body)
-			}
+			assert.Equal(t, tt.status, got.status, got.body)
 		})
 	}
 }
@@ -182,9 +177,10 @@ func TestTheRefusalIsHeard(t *testing.T) {
 		conn := dial(t, s.addr)
 		raw := rawTokenRequest(body, "Transfer-Encoding: chunked")
 		_, _ = io.WriteString(conn, raw)
-		if got, err := readResponse(bufio.NewReader(conn), raw); err != nil || got.status != 400 || !got.close {
-			t.Errorf("%s: %+v, %v", name, got, err)
-		}
+		got, err := readResponse(bufio.NewReader(conn), raw)
+		require.NoError(t, err, name)
+		assert.Equal(t, 400, got.status, "%s: %+v", name, got)
+		assert.True(t, got.close, name)
 	}
 }
 
@@ -194,17 +190,19 @@ func TestContinueIsAsked(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
 	got := sendRaw(t, s.addr, rawTokenRequest("grant_type=a", "Content-Length: 12", "Expect: 100-continue"), 2)
-	if len(got) != 2 || got[0].status != 100 || got[1].status != 200 || !strings.Contains(got[1].body, `"grant_type":"a"`) {
-		t.Errorf("answers %+v, want 100 and 200", got)
-	}
+	require.Len(t, got, 2)
+	assert.Equal(t, 100, got[0].status)
+	assert.Equal(t, 200, got[1].status)
+	assert.Contains(t, got[1].body, `"grant_type":"a"`)
 	got = sendRaw(t, s.addr, rawTokenRequest("3\r\na=b\r\n0\r\n\r\n", "Transfer-Encoding: chunked", "Expect: 100-continue"), 0)
-	if len(got) != 2 || got[0].status != 100 || got[1].status != 200 || !got[1].close {
-		t.Errorf("answers %+v, want 100 and 200 for chunks", got)
-	}
+	require.Len(t, got, 2)
+	assert.Equal(t, 100, got[0].status)
+	assert.Equal(t, 200, got[1].status)
+	assert.True(t, got[1].close)
 	got = sendRaw(t, s.addr, rawTokenRequest("", "Content-Length: 99999999", "Expect: 100-continue"), 0)
-	if len(got) != 1 || got[0].status != 413 || !got[0].close {
-		t.Errorf("answers %+v, want 413 at once", got)
-	}
+	require.Len(t, got, 1)
+	assert.Equal(t, 413, got[0].status)
+	assert.True(t, got[0].close)
 }
 
 // TestContinueNeverSends checks that a client that sends Expect but no body is disconnected.
@@ -213,15 +211,12 @@ func TestContinueNeverSends(t *testing.T) {
 	faketime.Run(t, func(t *testing.T) {
 		began := time.Now()
 		got := sendInMemory(t, httpapi.Limits{ReadTimeout: time.Second}, rawTokenRequest("", "Content-Length: 5", "Expect: 100-continue"))
-		if len(got) == 0 || got[0].status != 100 {
-			t.Fatalf("answers %+v, want 100 first", got)
-		}
+		require.NotEmpty(t, got)
+		require.Equal(t, 100, got[0].status)
 		if last := got[len(got)-1]; len(got) != 2 || last.status != 408 && last.status != 400 {
 			t.Errorf("answers %+v, want a refusal after the 100", got)
 		}
-		if took := time.Since(began); took > 5*time.Second {
-			t.Errorf("dropped only after %v", took)
-		}
+		assert.LessOrEqual(t, time.Since(began), 5*time.Second)
 	})
 }
 
@@ -235,9 +230,7 @@ func TestSlowHeadersAndBodyAreDropped(t *testing.T) {
 			if len(got) > 1 || len(got) == 1 && got[0].status != 408 && got[0].status != 400 {
 				t.Errorf("%q: answers %+v", raw, got)
 			}
-			if took := time.Since(began); took > 5*time.Second {
-				t.Errorf("%q: dropped only after %v", raw, took)
-			}
+			assert.LessOrEqual(t, time.Since(began), 5*time.Second, "%q", raw)
 		}
 	})
 }

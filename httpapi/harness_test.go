@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
 	"go.uber.org/goleak"
@@ -116,9 +117,7 @@ func startOn(t testing.TB, ln net.Listener, cfg httpapi.Config) *testServer {
 	cfg.Limits.WriteTimeout = cmp.Or(cfg.Limits.WriteTimeout, time.Hour)
 	cfg.Limits.IdleTimeout = cmp.Or(cfg.Limits.IdleTimeout, time.Hour)
 	srv, err := httpapi.New(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	s.Server, s.addr = srv, ln.Addr().String()
 	done := make(chan error, 1)
 	go func() { done <- srv.Serve(ln) }()
@@ -126,9 +125,8 @@ func startOn(t testing.TB, ln net.Listener, cfg httpapi.Config) *testServer {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 		defer cancel()
 		_ = srv.Shutdown(ctx)
-		if err := <-done; err != nil {
-			t.Errorf("Serve: %v", err)
-		}
+		err := <-done
+		assert.NoError(t, err, "Serve")
 	})
 	return s
 }
@@ -220,9 +218,7 @@ func serveNamedError(c *fasthttp.RequestCtx, _ *state.View) error {
 func sendRaw(t testing.TB, addr, raw string, want int) []testResponse {
 	t.Helper()
 	conn, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return sendOn(t, conn, raw, want)
 }
 
@@ -277,9 +273,7 @@ func readResponse(in *bufio.Reader, raw string) (testResponse, error) {
 func sendOne(t testing.TB, addr, raw string) testResponse {
 	t.Helper()
 	got := sendRaw(t, addr, raw, 1)
-	if len(got) != 1 {
-		t.Fatalf("no answer to %.200q", raw)
-	}
+	require.Len(t, got, 1, "no answer to %.200q", raw)
 	return got[0]
 }
 

@@ -5,6 +5,9 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 type document struct {
@@ -83,18 +86,14 @@ func TestDecodeJSON(t *testing.T) {
 			var into document
 			err := decodeJSON([]byte(tt.body), &into)
 			if tt.detail == "" {
-				if err != nil {
-					t.Fatalf("refused: %v", err)
-				}
+				require.NoError(t, err, "refused")
 				return
 			}
 			var p *problem
-			if !errors.As(err, &p) {
-				t.Fatalf("error %v, want a problem", err)
-			}
-			if p.status != 400 || p.field != tt.field || !strings.Contains(p.detail.String(), tt.detail) {
-				t.Errorf("%d %q %q, want 400 %q …%s…", p.status, p.field, p.detail, tt.field, tt.detail)
-			}
+			require.ErrorAs(t, err, &p)
+			assert.Equal(t, 400, p.status, "%q", p.detail)
+			assert.Equal(t, tt.field, p.field)
+			assert.Contains(t, p.detail.String(), tt.detail)
 		})
 	}
 }
@@ -139,18 +138,13 @@ func FuzzDecodeJSON(f *testing.F) {
 		var into document
 		if err := decodeJSON(body, &into); err != nil {
 			var p *problem
-			if !errors.As(err, &p) || p.status != 400 {
-				t.Fatalf("error %v", err)
-			}
+			require.ErrorAs(t, err, &p)
+			require.Equal(t, 400, p.status)
 			return
 		}
-		if !json.Valid(body) {
-			t.Fatalf("%q is no JSON", body)
-		}
+		require.True(t, json.Valid(body), "%q is no JSON", body)
 		again, err := json.Marshal(into)
-		if err != nil {
-			t.Fatalf("%q does not encode: %v", body, err)
-		}
+		require.NoError(t, err, "%q does not encode", body)
 		if err := decodeJSON(again, new(document)); err != nil && !strings.Contains(err.Error(), "too many") && len(again) < 64<<10 {
 			t.Fatalf("%q became %q, which is refused: %v", body, again, err)
 		}

@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -15,9 +18,7 @@ import (
 func dial(t *testing.T, addr string) net.Conn {
 	t.Helper()
 	conn, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
 	_ = conn.SetDeadline(time.Now().Add(testwait.Patience))
 	return conn
@@ -34,12 +35,10 @@ func TestConnectionsAreBounded(t *testing.T) {
 		s := start(t, httpapi.Config{Limits: httpapi.Limits{PerIP: 2}})
 		for range 2 {
 			conn := dial(t, s.addr)
-			if _, err := io.WriteString(conn, plain); err != nil {
-				t.Fatal(err)
-			}
-			if _, err := conn.Read(make([]byte, 1)); err != nil {
-				t.Fatal(err)
-			}
+			_, err := io.WriteString(conn, plain)
+			require.NoError(t, err)
+			_, err = conn.Read(make([]byte, 1))
+			require.NoError(t, err)
 		}
 		got := sendRaw(t, s.addr, plain, 0)
 		if len(got) > 1 || len(got) == 1 && got[0].status != 429 {
@@ -50,35 +49,27 @@ func TestConnectionsAreBounded(t *testing.T) {
 		t.Parallel()
 		s := start(t, httpapi.Config{Limits: httpapi.Limits{PerConnection: 3}})
 		got := sendRaw(t, s.addr, strings.Repeat(plain, 5), 0)
-		if len(got) != 3 || got[1].close || !got[2].close {
-			t.Errorf("answers %+v, want 3 and then the end", got)
-		}
+		require.Len(t, got, 3)
+		assert.False(t, got[1].close)
+		assert.True(t, got[2].close)
 	})
 	t.Run("idle", func(t *testing.T) {
 		t.Parallel()
 		faketime.Run(t, func(t *testing.T) {
 			began := time.Now()
-			if got := sendInMemory(t, httpapi.Limits{IdleTimeout: 100 * time.Millisecond}, plain); len(got) != 1 {
-				t.Errorf("answers %+v", got)
-			}
-			if took := time.Since(began); took > 5*time.Second {
-				t.Errorf("closed only after %v", took)
-			}
+			assert.Len(t, sendInMemory(t, httpapi.Limits{IdleTimeout: 100 * time.Millisecond}, plain), 1)
+			assert.LessOrEqual(t, time.Since(began), 5*time.Second)
 		})
 	})
 	t.Run("half-closed", func(t *testing.T) {
 		t.Parallel()
 		s := start(t, httpapi.Config{})
 		conn := dial(t, s.addr)
-		if _, err := io.WriteString(conn, plain); err != nil {
-			t.Fatal(err)
-		}
-		if err := conn.(*net.TCPConn).CloseWrite(); err != nil {
-			t.Fatal(err)
-		}
+		_, err := io.WriteString(conn, plain)
+		require.NoError(t, err)
+		require.NoError(t, conn.(*net.TCPConn).CloseWrite())
 		all, err := io.ReadAll(conn)
-		if err != nil || !strings.HasPrefix(string(all), "HTTP/1.1 200") {
-			t.Errorf("%q, %v", all, err)
-		}
+		require.NoError(t, err, "%q", all)
+		assert.True(t, strings.HasPrefix(string(all), "HTTP/1.1 200"), "%q", all)
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -94,9 +95,9 @@ func TestWrongMethodSaysAllow(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			got := sendOne(t, s.addr, rawRequest(tt.line+" HTTP/1.1", "Host: a", "", ""))
-			if got.status != 405 || got.header.Get("Allow") != tt.allow || got.header.Get("Content-Type") != tt.contentType {
-				t.Errorf("%d, Allow %q, %q", got.status, got.header.Get("Allow"), got.header.Get("Content-Type"))
-			}
+			assert.Equal(t, 405, got.status)
+			assert.Equal(t, tt.allow, got.header.Get("Allow"))
+			assert.Equal(t, tt.contentType, got.header.Get("Content-Type"))
 		})
 	}
 }
@@ -111,9 +112,9 @@ func TestNotFoundHasTheFormOfItsNeighbours(t *testing.T) {
 		"/oauth2/nothing": "application/json", "/": "application/json",
 	} {
 		got := sendOne(t, s.addr, rawRequest("GET "+path+" HTTP/1.1", "Host: a", "", ""))
-		if got.status != 404 || got.header.Get("Content-Type") != want || got.close {
-			t.Errorf("%s: %d %q, close %v", path, got.status, got.header.Get("Content-Type"), got.close)
-		}
+		assert.Equal(t, 404, got.status, path)
+		assert.Equal(t, want, got.header.Get("Content-Type"), path)
+		assert.False(t, got.close, path)
 	}
 }
 
@@ -143,15 +144,13 @@ func TestRefusalsOfTheGateHaveTheFormOfTheirPath(t *testing.T) {
 		{"GET http://evil/admin/v1", 400, "application/json"},
 	} {
 		got := sendOne(t, s.addr, rawRequest(tt.line+" HTTP/1.1", "Host: a", "", ""))
-		if got.status != tt.status || got.header.Get("Content-Type") != tt.form {
-			t.Errorf("%.60s: %d %q, want %d %q", tt.line, got.status, got.header.Get("Content-Type"), tt.status, tt.form)
-		}
+		assert.Equal(t, tt.status, got.status, "%.60s", tt.line)
+		assert.Equal(t, tt.form, got.header.Get("Content-Type"), "%.60s", tt.line)
 	}
 	for _, header := range []string{"Content_Length: 1", " folded: 1", "Expect: x"} {
 		got := sendOne(t, s.addr, rawRequest("GET /admin/v1/clients/a HTTP/1.1", "Host: a", header, "", ""))
-		if got.status < 400 || got.header.Get("Content-Type") != "application/problem+json" {
-			t.Errorf("%q: %d %q", header, got.status, got.header.Get("Content-Type"))
-		}
+		assert.GreaterOrEqual(t, got.status, 400, "%q", header)
+		assert.Equal(t, "application/problem+json", got.header.Get("Content-Type"), "%q", header)
 	}
 }
 
@@ -177,17 +176,13 @@ func TestNewRefusesBadTables(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			_, err := httpapi.New(httpapi.Config{Routes: tt.routes, View: nilView})
-			if err == nil || !strings.Contains(err.Error(), tt.says) {
-				t.Errorf("error %v, want one about %q", err, tt.says)
-			}
+			assert.ErrorContains(t, err, tt.says)
 		})
 	}
-	if _, err := httpapi.New(httpapi.Config{}); err == nil {
-		t.Error("a configuration without View is accepted")
-	}
-	if _, err := httpapi.New(httpapi.Config{View: nilView, Limits: httpapi.Limits{Body: -1}}); err == nil {
-		t.Error("a negative limit is accepted")
-	}
+	_, err := httpapi.New(httpapi.Config{})
+	assert.Error(t, err, "a configuration without View is accepted")
+	_, err = httpapi.New(httpapi.Config{View: nilView, Limits: httpapi.Limits{Body: -1}})
+	assert.Error(t, err, "a negative limit is accepted")
 }
 
 // TestLabelsAreFixed checks that hooks receive the route pattern, never the requested path.
@@ -202,8 +197,6 @@ func TestLabelsAreFixed(t *testing.T) {
 		if a.Route != "" && a.Route != "/admin/v1/clients/{id}" || a.Method != "other" && a.Method != "GET" {
 			t.Errorf("labels %+v", a)
 		}
-		if strings.Contains(fmt.Sprintf("%+v", a), "canary") {
-			t.Errorf("the access log sees the query: %+v", a)
-		}
+		assert.NotContains(t, fmt.Sprintf("%+v", a), "canary", "the access log sees the query: %+v", a)
 	}
 }

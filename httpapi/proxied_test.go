@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -24,9 +26,9 @@ func TestHeadersWithUnderscores(t *testing.T) {
 	s := start(t, httpapi.Config{Routes: []httpapi.Route{{Method: "GET", Path: "/echo", Serve: echo}}, Proxies: httpapi.Proxies{netip.MustParsePrefix("127.0.0.0/8")}})
 	for _, header := range []string{"SM_USER: alice", "_: 1", "X_Forwarded_For: 192.0.2.1", "X-Forwarded_For: 192.0.2.1", "Idempotency_Key: k"} {
 		got := sendRaw(t, s.addr, rawRequest("GET /echo HTTP/1.1", "Host: a", header, "", ""), 1)
-		if len(got) != 1 || got[0].status != 200 || got[0].body != "127.0.0.1" {
-			t.Errorf("%s: %+v", header, got)
-		}
+		require.Len(t, got, 1, header)
+		assert.Equal(t, 200, got[0].status, header)
+		assert.Equal(t, "127.0.0.1", got[0].body, header)
 	}
 }
 
@@ -39,9 +41,9 @@ func TestDeclaredLengthIsRejectedWithoutTheBody(t *testing.T) {
 		for _, length := range []string{"10000000000", "65537"} {
 			for _, body := range []string{"", "a=b", "GET /plain HTTP/1.1\r\nHost: a\r\n\r\n"} {
 				got := sendRaw(t, s.addr, rawRequest("POST "+path+" HTTP/1.1", "Host: a", "Content-Length: "+length, "", body), 0)
-				if len(got) != 1 || got[0].status != want || !got[0].close {
-					t.Errorf("%s with %s bytes declared and %q sent: %+v, want one %d", path, length, body, got, want)
-				}
+				require.Len(t, got, 1, "%s with %s bytes declared and %q sent", path, length, body)
+				assert.Equal(t, want, got[0].status, "%s with %s bytes declared and %q sent", path, length, body)
+				assert.True(t, got[0].close, "%s with %s bytes declared and %q sent", path, length, body)
 			}
 		}
 	}
@@ -92,12 +94,11 @@ func TestUnusedCertificateHeadersAreLogged(t *testing.T) {
 	} {
 		s := start(t, httpapi.Config{Routes: certEchoRoutes(), Proxies: httpapi.Proxies{netip.MustParsePrefix(tt.network)}, ClientCerts: &httpapi.ClientCerts{Header: "X-Cert"}})
 		for range 3 {
-			if got := fetch(t, client, "http://"+s.addr+"/cert", "X-Cert", tt.value); got != "none" {
-				t.Errorf("%s: %s", tt.value, got)
-			}
+			assert.Equal(t, "none", fetch(t, client, "http://"+s.addr+"/cert", "X-Cert", tt.value), tt.value)
 		}
-		if log := s.log.String(); strings.Count(log, tt.want) != 1 || !strings.Contains(log, "header=X-Cert") || strings.Contains(log, "c0ffee") {
-			t.Errorf("%s: the log is %q, want one line with %q", tt.value, log, tt.want)
-		}
+		log := s.log.String()
+		assert.Equal(t, 1, strings.Count(log, tt.want), "%s: %q", tt.value, tt.want)
+		assert.Contains(t, log, "header=X-Cert", "%s: %q", tt.value, tt.want)
+		assert.NotContains(t, log, "c0ffee", "%s: %q", tt.value, tt.want)
 	}
 }

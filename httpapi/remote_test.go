@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -61,13 +62,10 @@ func TestWhoIsBelievedAboutAddresses(t *testing.T) {
 		{"unknown", []string{"unknown"}, "127.0.0.1"},
 		{"too long a chain", []string{"192.0.2.7" + strings.Repeat(", 10.0.0.1", 100)}, "10.0.0.1"},
 	} {
-		if got := ask(believed, tt.lines); got != tt.want {
-			t.Errorf("%s: %s, want %s", tt.name, got, tt.want)
-		}
+		assert.Equal(t, tt.want, ask(believed, tt.lines), tt.name)
 	}
 	for name, proxies := range map[string]httpapi.Proxies{"no proxies": nil, "others": networks("192.0.2.0/24")} {
-		if got := ask(start(t, httpapi.Config{Routes: routes, Proxies: proxies}), []string{"192.0.2.7"}); got != "127.0.0.1" {
-			t.Errorf("%s: a stranger is believed to be %s", name, got)
-		}
+		got := ask(start(t, httpapi.Config{Routes: routes, Proxies: proxies}), []string{"192.0.2.7"})
+		assert.Equal(t, "127.0.0.1", got, name)
 	}
 }

@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -55,25 +57,17 @@ func TestErrorForms(t *testing.T) {
 			}
 			got := sendOne(t, s.addr, rawRequest(append(lines, "", "")...))
 			id := got.header.Get("X-Request-Id")
-			if body := strings.ReplaceAll(got.body, id, "ID"); got.status != tt.status || body != tt.body {
-				t.Errorf("%d %s\nwant %d %s", got.status, body, tt.status, tt.body)
-			}
-			if c := got.header.Get("WWW-Authenticate"); c != tt.challenge {
-				t.Errorf("WWW-Authenticate %q, want %q", c, tt.challenge)
-			}
-			if r := got.header.Get("Retry-After"); r != tt.retry {
-				t.Errorf("Retry-After %q, want %q", r, tt.retry)
-			}
-			if got.header.Get("Cache-Control") != "no-store" {
-				t.Error("an error without no-store")
-			}
+			body := strings.ReplaceAll(got.body, id, "ID")
+			assert.Equal(t, tt.status, got.status, "%s %s", body, tt.body)
+			assert.Equal(t, tt.body, body)
+			assert.Equal(t, tt.challenge, got.header.Get("WWW-Authenticate"))
+			assert.Equal(t, tt.retry, got.header.Get("Retry-After"))
+			assert.Equal(t, "no-store", got.header.Get("Cache-Control"), "an error without no-store")
 			wantType := "application/json"
 			if strings.HasPrefix(tt.path, "/admin") {
 				wantType = "application/problem+json"
 			}
-			if ct := got.header.Get("Content-Type"); ct != wantType {
-				t.Errorf("Content-Type %q, want %q", ct, wantType)
-			}
+			assert.Equal(t, wantType, got.header.Get("Content-Type"))
 		})
 	}
 }
@@ -83,24 +77,19 @@ func TestPanicIsCountedAndNotLeaked(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
 	got := sendOne(t, s.addr, rawRequest("GET /fails/panic HTTP/1.1", "Host: a", "", ""))
-	if got.status != 500 || !got.close {
-		t.Errorf("%d, close %v", got.status, got.close)
-	}
-	if sendOne(t, s.addr, rawRequest("GET /plain HTTP/1.1", "Host: a", "", "")).status != 200 {
-		t.Error("the server does not answer after a panic")
-	}
+	assert.Equal(t, 500, got.status)
+	assert.True(t, got.close)
+	assert.Equal(t, 200, sendOne(t, s.addr, rawRequest("GET /plain HTTP/1.1", "Host: a", "", "")).status, "the server does not answer after a panic")
 	panics := 0
 	for _, a := range s.seen.all() {
 		if a.Panicked {
 			panics++
 		}
 	}
-	if panics != 1 {
-		t.Errorf("%d panics counted, want 1", panics)
-	}
-	if log := s.log.String(); strings.Contains(log, "canary 4711") || !strings.Contains(log, got.header.Get("X-Request-Id")) {
-		t.Errorf("log %s", log)
-	}
+	assert.Equal(t, 1, panics)
+	log := s.log.String()
+	assert.NotContains(t, log, "canary 4711")
+	assert.Contains(t, log, got.header.Get("X-Request-Id"))
 }
 
 // TestViewErrors checks the responses for errors from getting a view, and their translation.
@@ -134,9 +123,9 @@ func TestViewErrors(t *testing.T) {
 				},
 			})
 			got := sendOne(t, s.addr, rawRequest("GET /admin/v1/clients/c1 HTTP/1.1", "Host: a", "", ""))
-			if got.status != tt.status || got.header.Get("Retry-After") != tt.retry || !strings.Contains(got.body, tt.has) {
-				t.Errorf("%d %q %s", got.status, got.header.Get("Retry-After"), got.body)
-			}
+			assert.Equal(t, tt.status, got.status, got.body)
+			assert.Equal(t, tt.retry, got.header.Get("Retry-After"))
+			assert.Contains(t, got.body, tt.has)
 		})
 	}
 }
@@ -175,20 +164,15 @@ func TestReadIsTheRoutes(t *testing.T) {
 		return sendOne(t, s.addr, rawRequest("GET "+path+" HTTP/1.1", "Host: a", "", "")).status
 	}
 	for path, want := range map[string]int{"/none": 200, "/from": 400, "/from?consistency=%zz": 400} {
-		if got := status(path); got != want {
-			t.Errorf("%s: %d, want %d", path, got, want)
-		}
+		assert.Equal(t, want, status(path), path)
 	}
 	for _, path := range []string{"/local", "/lin", "/from?consistency=stale"} {
-		if got := status(path); got != 200 {
-			t.Errorf("%s: %d", path, got)
-		}
+		assert.Equal(t, 200, status(path), path)
 	}
 	mu.Lock()
 	defer mu.Unlock()
-	if want := []state.Freshness{state.Local, state.Linearizable, state.Stale}; fmt.Sprint(asked) != fmt.Sprint(want) {
-		t.Errorf("asked %v, want %v", asked, want)
-	}
+	want := []state.Freshness{state.Local, state.Linearizable, state.Stale}
+	assert.Equal(t, fmt.Sprint(want), fmt.Sprint(asked), "asked %v, want %v", asked, want)
 }
 
 // TestRequestID checks that the client's request ID is used only if it is safe. Otherwise a new ID is
@@ -204,14 +188,11 @@ func TestRequestID(t *testing.T) {
 	} {
 		got := sendOne(t, s.addr, rawRequest("GET /plain HTTP/1.1", "Host: a", "X-Request-Id: "+id, "", "")).header.Get("X-Request-Id")
 		if id == "abc-DEF-123" || id == strings.Repeat("a", 64) {
-			if got != id {
-				t.Errorf("%s: %q, want the client's", name, got)
-			}
+			assert.Equal(t, id, got, name)
 			continue
 		}
-		if !ours.MatchString(got) || seen[got] {
-			t.Errorf("%s: %q is not a fresh id of ours", name, got)
-		}
+		assert.True(t, ours.MatchString(got), "%s: %q is not a fresh id of ours", name, got)
+		assert.False(t, seen[got], name)
 		seen[got] = true
 	}
 }
@@ -236,9 +217,8 @@ func TestNoResponseSplitting(t *testing.T) {
 	}})
 	for _, path := range []string{"/header", "/challenge", "/description"} {
 		got := sendOne(t, s.addr, rawRequest("GET "+path+" HTTP/1.1", "Host: a", "", ""))
-		if got.header.Get("X-Evil") != "" || strings.HasPrefix(got.body, "<b>") {
-			t.Errorf("%s: headers %v, body %q", path, got.header, got.body)
-		}
+		assert.Empty(t, got.header.Get("X-Evil"), "%s: %q", path, got.body)
+		assert.False(t, strings.HasPrefix(got.body, "<b>"), "%s: %q", path, got.body)
 	}
 }
 
@@ -246,22 +226,13 @@ func TestNoResponseSplitting(t *testing.T) {
 func TestShutdownBeforeServe(t *testing.T) {
 	t.Parallel()
 	s, err := httpapi.New(httpapi.Config{View: nilView, Routes: routes()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := s.Shutdown(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, s.Shutdown(t.Context()))
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := s.Serve(ln); err != nil {
-		t.Errorf("Serve: %v", err)
-	}
-	if _, err := ln.Accept(); !errors.Is(err, net.ErrClosed) {
-		t.Errorf("the listener is open: %v", err)
-	}
+	require.NoError(t, err)
+	assert.NoError(t, s.Serve(ln), "Serve")
+	_, err = ln.Accept()
+	assert.ErrorIs(t, err, net.ErrClosed, "the listener is open")
 }
 
 // TestPipeliningKeepsOrderAndIdentity sends 1,000 pipelined requests in one write.
@@ -275,14 +246,13 @@ func TestPipeliningKeepsOrderAndIdentity(t *testing.T) {
 		raw.WriteString(rawTokenRequest(body, fmt.Sprintf("Content-Length: %d", len(body)), fmt.Sprintf("Authorization: Basic id%d", i)))
 	}
 	got := sendRaw(t, s.addr, raw.String(), n)
-	if len(got) != n {
-		t.Fatalf("%d answers, want %d", len(got), n)
-	}
+	require.Len(t, got, n)
 	for i, a := range got {
 		var out struct{ Canary, Authorization string }
-		if err := json.Unmarshal([]byte(a.body), &out); err != nil || out.Canary != fmt.Sprint(i) || out.Authorization != fmt.Sprintf("Basic id%d", i) {
-			t.Fatalf("answer %d is %s", i, a.body)
-		}
+		err := json.Unmarshal([]byte(a.body), &out)
+		require.NoError(t, err, "answer %d is %s", i, a.body)
+		require.Equal(t, fmt.Sprint(i), out.Canary, "answer %d is %s", i, a.body)
+		require.Equal(t, fmt.Sprintf("Basic id%d", i), out.Authorization, "answer %d is %s", i, a.body)
 	}
 }
 
@@ -311,9 +281,7 @@ func TestAnErrorInTheMiddleEndsTheConnection(t *testing.T) {
 			for _, a := range got {
 				statuses = append(statuses, a.status)
 			}
-			if fmt.Sprint(statuses) != fmt.Sprint(tt.want) {
-				t.Errorf("answers %v, want %v", statuses, tt.want)
-			}
+			assert.Equal(t, fmt.Sprint(tt.want), fmt.Sprint(statuses), "answers %v, want %v", statuses, tt.want)
 		})
 	}
 }
@@ -358,22 +326,21 @@ func TestNoCanaryOfAnotherRequest(t *testing.T) {
 				var out struct{ Canary, ID, Tenant string }
 				err = json.NewDecoder(resp.Body).Decode(&out)
 				_ = resp.Body.Close()
-				if err != nil || out.Canary != canary || out.ID != canary || out.Tenant != fmt.Sprintf("t%d", worker) {
-					t.Errorf("answer %+v for canary %s (%v)", out, canary, err)
-				}
+				assert.NoError(t, err)
+				assert.Equal(t, canary, out.Canary)
+				assert.Equal(t, canary, out.ID)
+				assert.Equal(t, fmt.Sprintf("t%d", worker), out.Tenant)
 			}
 		})
 	}
 	wg.Wait()
 	mu.Lock()
 	defer mu.Unlock()
-	if len(kept) != 800 {
-		t.Errorf("%d canaries kept, want 800", len(kept))
-	}
+	assert.Len(t, kept, 800)
 	for canary, values := range kept {
-		if values[0] != canary || values[1] != canary || !strings.HasPrefix(canary, values[2]+"-") {
-			t.Errorf("kept %q for canary %q", values, canary)
-		}
+		assert.Equal(t, canary, values[0], "%q", values)
+		assert.Equal(t, canary, values[1], "%q", values)
+		assert.True(t, strings.HasPrefix(canary, values[2]+"-"), "kept %q for canary %q", values, canary)
 	}
 }
 
@@ -413,17 +380,17 @@ func TestShutdown(t *testing.T) {
 		defer cancel()
 		done <- s.Shutdown(ctx)
 	}()
-	if got := <-answers; got.status != 200 || got.body != "[]" || !got.close {
-		t.Errorf("the long-poll got %+v", got)
-	}
+	got := <-answers
+	assert.Equal(t, 200, got.status, "the long-poll got %+v", got)
+	assert.Equal(t, "[]", got.body)
+	assert.True(t, got.close)
 	close(release)
-	if got := <-answers; got.status != 200 || got.body != "true" {
-		t.Errorf("the other request got %+v", got)
-	}
+	got = <-answers
+	assert.Equal(t, 200, got.status, "the other request got %+v", got)
+	assert.Equal(t, "true", got.body)
 	wg.Wait()
-	if err := <-done; err != nil {
-		t.Errorf("Shutdown: %v", err)
-	}
+	err := <-done
+	assert.NoError(t, err, "Shutdown")
 }
 
 // TestShutdownEndsRequestsWhenItsTimeIsOver checks that request contexts are canceled when the shutdown times
@@ -443,12 +410,9 @@ func TestShutdownEndsRequestsWhenItsTimeIsOver(t *testing.T) {
 	<-began
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 	defer cancel()
-	if err := s.Shutdown(ctx); err != nil {
-		t.Errorf("Shutdown: %v", err)
-	}
-	if got := <-answers; got.status != 503 {
-		t.Errorf("the request got %+v", got)
-	}
+	assert.NoError(t, s.Shutdown(ctx), "Shutdown")
+	got := <-answers
+	assert.Equal(t, 503, got.status, "the request got %+v", got)
 }
 
 // TestStreamRoutesTakeLongBodies checks that streaming routes accept bodies above the normal limit without
@@ -458,18 +422,16 @@ func TestStreamRoutesTakeLongBodies(t *testing.T) {
 	s := start(t, httpapi.Config{})
 	body := strings.Repeat("a", 1<<20)
 	got := sendOne(t, s.addr, rawRequest("POST /upload HTTP/1.1", "Host: a", fmt.Sprintf("Content-Length: %d", len(body)), "", body))
-	if got.status != 200 || got.body != fmt.Sprintf(`{"bytes":%d}`, len(body)) {
-		t.Errorf("%d %s", got.status, got.body)
-	}
+	assert.Equal(t, 200, got.status, got.body)
+	assert.Equal(t, fmt.Sprintf(`{"bytes":%d}`, len(body)), got.body)
 	chunk := fmt.Sprintf("%x\r\n%s\r\n", len(body), body)
 	got = sendOne(t, s.addr, rawRequest("POST /upload HTTP/1.1", "Host: a", "Transfer-Encoding: chunked", "", chunk+chunk+"0\r\n\r\n"))
-	if got.status != 200 || got.body != fmt.Sprintf(`{"bytes":%d}`, 2*len(body)) || !got.close {
-		t.Errorf("chunked: %d %s, close %v", got.status, got.body, got.close)
-	}
+	assert.Equal(t, 200, got.status, "chunked: %s", got.body)
+	assert.Equal(t, fmt.Sprintf(`{"bytes":%d}`, 2*len(body)), got.body, "chunked")
+	assert.True(t, got.close, "chunked")
 	got = sendOne(t, s.addr, rawRequest("POST /upload HTTP/1.1", "Host: a", "Transfer-Encoding: chunked", "", "zz\r\n"))
-	if got.status != 400 || !got.close {
-		t.Errorf("malformed chunks: %d, close %v", got.status, got.close)
-	}
+	assert.Equal(t, 400, got.status, "malformed chunks")
+	assert.True(t, got.close, "malformed chunks")
 }
 
 // TestShutdownWhileServeStarts checks that Serve returns whenever Shutdown is called. fasthttp closes only the
@@ -478,25 +440,17 @@ func TestShutdownWhileServeStarts(t *testing.T) {
 	t.Parallel()
 	for range 300 {
 		s, err := httpapi.New(httpapi.Config{View: nilView, Routes: routes()})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		starting, served := make(chan struct{}), make(chan error, 1)
 		go func() { close(starting); served <- s.Serve(ln) }()
 		<-starting
 		runtime.Gosched()
-		if err := s.Shutdown(t.Context()); err != nil {
-			t.Fatalf("Shutdown: %v", err)
-		}
+		require.NoError(t, s.Shutdown(t.Context()), "Shutdown")
 		select {
 		case err := <-served:
-			if err != nil {
-				t.Fatalf("Serve: %v", err)
-			}
+			require.NoError(t, err, "Serve")
 		case <-time.After(testwait.Patience):
 			t.Fatal("Serve did not return after Shutdown")
 		}

@@ -12,6 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -19,21 +22,15 @@ import (
 func selfSigned(t *testing.T) (tls.Certificate, *x509.CertPool) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
 		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, IsCA: true, BasicConstraintsValid: true,
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	cert, err := x509.ParseCertificate(der)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	pool := x509.NewCertPool()
 	pool.AddCert(cert)
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, pool
@@ -56,9 +53,8 @@ func TestTLS(t *testing.T) {
 			t.Errorf("%s: %v, want served %v", tt.name, err, tt.served)
 		}
 		if err == nil {
-			if resp.TLS.NegotiatedProtocol == "h2" || resp.StatusCode != 200 {
-				t.Errorf("%s: %q, %d", tt.name, resp.TLS.NegotiatedProtocol, resp.StatusCode)
-			}
+			assert.NotEqual(t, "h2", resp.TLS.NegotiatedProtocol, tt.name)
+			assert.Equal(t, 200, resp.StatusCode, tt.name)
 			_ = resp.Body.Close()
 		}
 		client.CloseIdleConnections()

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/internal/i18n"
@@ -21,11 +22,10 @@ func TestJSONMessagesAreTranslated(t *testing.T) {
 	for _, lang := range i18n.Languages() {
 		var c fasthttp.RequestCtx
 		c.Request.Header.Set(fasthttp.HeaderAcceptLanguage, lang)
-		if err := WriteTranslatedJSON(&c, fasthttp.StatusOK, map[string]any{"Items": []*line{{finding{detail}, "role"}, nil}}, "Detail"); err != nil {
-			t.Fatal(err)
-		}
+		err := WriteTranslatedJSON(&c, fasthttp.StatusOK, map[string]any{"Items": []*line{{finding{detail}, "role"}, nil}}, "Detail")
+		require.NoError(t, err)
 		var got struct{ Items []line }
-		err := json.Unmarshal(c.Response.Body(), &got)
+		err = json.Unmarshal(c.Response.Body(), &got)
 		if want, _ := i18n.Translate(lang, detail); err != nil || got.Items[0].Detail.String() != want || got.Items[0].Name != "role" {
 			t.Errorf("%s: got %s, %v; want the detail %q", lang, c.Response.Body(), err, want)
 		}

@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -35,18 +38,17 @@ func TestUnreadableIsAnsweredForEveryClass(t *testing.T) {
 			t.Errorf("%s: %q: %v", name, got.body, err)
 			continue
 		}
-		if ct := got.header.Get("Content-Type"); ct != "application/problem+json" {
-			t.Errorf("%s: Content-Type %q", name, ct)
-		}
-		if doc.Status != got.status || doc.Code != "invalid_request" || doc.Type == "" || doc.Title == "" || doc.Detail == "" {
-			t.Errorf("%s: not a problem document: %s", name, got.body)
-		}
-		if doc.Error != "invalid_request" || doc.Description != doc.Detail || doc.RequestID != got.header.Get("X-Request-Id") {
-			t.Errorf("%s: without the members of RFC 6749 §5.2: %s", name, got.body)
-		}
-		if !got.close || got.header.Get("Cache-Control") != "no-store" {
-			t.Errorf("%s: close %v, Cache-Control %q", name, got.close, got.header.Get("Cache-Control"))
-		}
+		assert.Equal(t, "application/problem+json", got.header.Get("Content-Type"), name)
+		assert.Equal(t, got.status, doc.Status, "%s: not a problem document: %s", name, got.body)
+		assert.Equal(t, "invalid_request", doc.Code, "%s: not a problem document: %s", name, got.body)
+		assert.NotEmpty(t, doc.Type, name)
+		assert.NotEmpty(t, doc.Title, name)
+		assert.NotEmpty(t, doc.Detail, name)
+		assert.Equal(t, "invalid_request", doc.Error, "%s: without the members of RFC 6749 §5.2: %s", name, got.body)
+		assert.Equal(t, doc.Detail, doc.Description, name)
+		assert.Equal(t, got.header.Get("X-Request-Id"), doc.RequestID, name)
+		assert.True(t, got.close, name)
+		assert.Equal(t, "no-store", got.header.Get("Cache-Control"), name)
 	}
 }
 
@@ -56,13 +58,15 @@ func TestARefusedExpectationIsAnsweredWhole(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
 	got := sendOne(t, s.addr, rawRequest("PUT /admin/v1/clients/a HTTP/1.1", "Host: a", "Content-Length: 5", "Expect: 100-continue", "", ""))
-	if got.status != 405 || got.header.Get("Allow") != "DELETE, GET, HEAD" || got.header.Get("Content-Type") != "application/problem+json" || !got.close {
-		t.Errorf("%d, close %v, %v", got.status, got.close, got.header)
-	}
+	assert.Equal(t, 405, got.status, "%v", got.header)
+	assert.Equal(t, "DELETE, GET, HEAD", got.header.Get("Allow"))
+	assert.Equal(t, "application/problem+json", got.header.Get("Content-Type"))
+	assert.True(t, got.close)
 	got = sendOne(t, s.addr, rawTokenRequest("", "Content-Length: 99999999", "Expect: 100-continue"))
-	if got.status != 413 || !strings.Contains(got.body, `"error":"invalid_request"`) || got.header.Get("Cache-Control") != "no-store" || got.header.Get("X-Request-Id") == "" {
-		t.Errorf("%d %s %v", got.status, got.body, got.header)
-	}
+	assert.Equal(t, 413, got.status, "%s %v", got.body, got.header)
+	assert.Contains(t, got.body, `"error":"invalid_request"`)
+	assert.Equal(t, "no-store", got.header.Get("Cache-Control"))
+	assert.NotEmpty(t, got.header.Get("X-Request-Id"))
 }
 
 // TestDurationIsTheRequests checks that the duration of a request rejected before its handler excludes the
@@ -75,29 +79,23 @@ func TestDurationIsTheRequests(t *testing.T) {
 		rawTokenRequest("", "Content-Length: 99999999", "Expect: 100-continue"),
 	} {
 		conn, err := net.Dial("tcp", s.addr)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer func() { _ = conn.Close() }()
 		_ = conn.SetDeadline(time.Now().Add(testwait.Patience))
 		in := bufio.NewReader(conn)
 		good := rawRequest("GET /plain HTTP/1.1", "Host: a", "", "")
 		before := len(s.seen.all())
 		began := time.Now()
-		if _, err := io.WriteString(conn, good); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := readResponse(in, good); err != nil {
-			t.Fatal(err)
-		}
+		_, err = io.WriteString(conn, good)
+		require.NoError(t, err)
+		_, err = readResponse(in, good)
+		require.NoError(t, err)
 		const idle = 300 * time.Millisecond
 		<-time.After(idle) // the time that the connection is idle is what is tested
-		if _, err := io.WriteString(conn, bad); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := readResponse(in, bad); err != nil {
-			t.Fatal(err)
-		}
+		_, err = io.WriteString(conn, bad)
+		require.NoError(t, err)
+		_, err = readResponse(in, bad)
+		require.NoError(t, err)
 		// The hook runs before the response is written.
 		for _, a := range s.seen.all()[before:] {
 			if a.Status != 200 && a.Duration > time.Since(began)-idle {

@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
 )
@@ -38,54 +41,44 @@ func TestBrowsersAreToldApart(t *testing.T) {
 	remember := func(cookie string, user *state.User) string {
 		t.Helper()
 		next, err := b.RememberUser(w.view(), tenant, cookie, user)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return next
 	}
 	knows := func(cookie, name string) string {
 		t.Helper()
 		id, err := b.BrowserID(w.view(), tenant, cookie, name)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return id
 	}
 	home, cafe := remember("", bob), remember("", bob)
 	atHome := knows(home, "BOB")
-	if again := remember(home, bob); again != "" {
-		t.Errorf("a browser that says so already gets another cookie: %s", again)
-	}
+	assert.Empty(t, remember(home, bob), "a browser that says so already gets another cookie")
 	both := remember(cafe, eve)
 	ids := []string{atHome, knows(both, "bob"), knows(both, "eve")}
 	slices.Sort(ids)
-	if ids[0] == "" || len(slices.Compact(ids)) != 3 {
-		t.Errorf("ids %q: want three", ids)
-	}
-	if back := remember(both, bob); back == "" || knows(back, "bob") != knows(cafe, "bob") || knows(back, "eve") != knows(both, "eve") {
-		t.Errorf("who signs in after somebody else is another browser")
-	}
+	assert.NotEmpty(t, ids[0], "ids %q: want three", ids)
+	assert.Len(t, slices.Compact(ids), 3, "ids %q: want three", ids)
+	back := remember(both, bob)
+	assert.NotEmpty(t, back, "who signs in after somebody else is another browser")
+	assert.Equal(t, knows(cafe, "bob"), knows(back, "bob"), "who signs in after somebody else is another browser")
+	assert.Equal(t, knows(both, "eve"), knows(back, "eve"), "who signs in after somebody else is another browser")
 	for _, cookie := range []string{"", "nothing", "known browser:{", `known browser:{"t":"acme","u":[{"i":"` + bob.GetId() + `","b":"x"}]}`, `known browser:{"t":"default","u":["` + bob.GetId() + `"]}`} {
-		if id := knows(cookie, "bob"); id != "" {
-			t.Errorf("%q is known as %q", cookie, id)
-		}
+		assert.Empty(t, knows(cookie, "bob"), "%q", cookie)
 	}
-	if knows(home, "nobody") != "" || knows(home, "eve") != "" || knows(home, "b\u200bob") != "" {
-		t.Error("the browser is known to somebody who has not signed in at it")
-	}
+	assert.Empty(t, knows(home, "nobody"), "the browser is known to somebody who has not signed in at it")
+	assert.Empty(t, knows(home, "eve"), "the browser is known to somebody who has not signed in at it")
+	assert.Empty(t, knows(home, "b\u200bob"), "the browser is known to somebody who has not signed in at it")
 
 	w.AdvanceClock(time.Second)
 	changed, err := w.users.ChangePassword(context.Background(), w.view(), bob, "a newer phrase of mine")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if knows(home, "bob") != "" || knows(cafe, "bob") != "" || knows(both, "eve") == "" {
-		t.Error("a cookie of before the change of password counts, or another's no longer does")
-	}
+	require.NoError(t, err)
+	assert.Empty(t, knows(home, "bob"), "a cookie of before the change of password counts, or another's no longer does")
+	assert.Empty(t, knows(cafe, "bob"), "a cookie of before the change of password counts, or another's no longer does")
+	assert.NotEmpty(t, knows(both, "eve"), "a cookie of before the change of password counts, or another's no longer does")
 	anew := remember(home, changed)
-	if id := knows(anew, "bob"); id == "" || id == atHome {
-		t.Errorf("after the login with the new password: %q, before it %q", id, atHome)
-	}
+	id := knows(anew, "bob")
+	assert.NotEmpty(t, id, "after the login with the new password")
+	assert.NotEqual(t, atHome, id, "after the login with the new password")
 }
 
 // TestABrowserForgetsTheOldest checks that the cookie holds a limited number of users and drops the oldest.
@@ -96,14 +89,13 @@ func TestABrowserForgetsTheOldest(t *testing.T) {
 	var cookie string
 	for _, name := range strings.Fields("u1 u2 u3 u4 u5 u6 u7 u8 u9") {
 		var err error
-		if cookie, err = b.RememberUser(w.view(), tenant, cookie, w.mustCreateUser(name)); err != nil {
-			t.Fatal(err)
-		}
+		cookie, err = b.RememberUser(w.view(), tenant, cookie, w.mustCreateUser(name))
+		require.NoError(t, err)
 	}
 	for name, want := range map[string]bool{"u1": false, "u2": true, "u9": true} {
-		if id, err := b.BrowserID(w.view(), tenant, cookie, name); err != nil || (id != "") != want {
-			t.Errorf("%s: %q, %v; want known: %v", name, id, err, want)
-		}
+		id, err := b.BrowserID(w.view(), tenant, cookie, name)
+		require.NoError(t, err, "%s: %q", name, id)
+		assert.Equal(t, want, id != "", "%s: %q", name, id)
 	}
 	if len(cookie) > 1500 {
 		t.Errorf("the cookie has %d bytes before it is sealed", len(cookie))

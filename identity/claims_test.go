@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
@@ -42,17 +45,13 @@ func TestScopeClaims(t *testing.T) {
 		{"profile", `name="Alice" preferred_username="alice" updated_at=1700000000 website="https://a.example"`},
 		{"staff email", `department="sales" email="a@x.example" email_verified=false roles=["clerk"]`},
 	} {
-		if got := claimsText(identity.UserClaims(v, user, identity.ScopeClaims(v, "default", tt.scope))); got != tt.want {
-			t.Errorf("%q: %s, want %s", tt.scope, got, tt.want)
-		}
+		got := claimsText(identity.UserClaims(v, user, identity.ScopeClaims(v, "default", tt.scope)))
+		assert.Equal(t, tt.want, got, "%q", tt.scope)
 	}
-	if names := identity.ScopeClaims(v, "acme", "staff"); names != nil {
-		t.Errorf("another tenant's scope brings %v", names)
-	}
+	assert.Nil(t, identity.ScopeClaims(v, "acme", "staff"))
 	scopes, claims := identity.StandardScopes()
-	if !slices.Contains(scopes, "phone") || !slices.Contains(claims, "birthdate") {
-		t.Errorf("%v, %v", scopes, claims)
-	}
+	assert.Contains(t, scopes, "phone")
+	assert.Contains(t, claims, "birthdate")
 }
 
 // TestClaimsRequest checks parsing of the claims parameter and its limits (OpenID Connect Core §5.5).
@@ -62,21 +61,23 @@ func TestClaimsRequest(t *testing.T) {
 		"userinfo": {"given_name": {"essential": true}, "nickname": null, "http://x.example/c": {"other": [1]}},
 		"id_token": {"acr": {"values": ["2", "3"]}, "sub": {"value": "u1"}, "email": {"value": "b@x.example"}, "name": null},
 		"unknown": 7}`))
-	if err != nil || len(r.Userinfo) != 3 || len(r.IDToken) != 4 || !r.Userinfo[0].Essential || r.Userinfo[1].Essential {
-		t.Fatalf("%+v, %v", r, err)
-	}
-	if acr, sub := r.StringValues("acr"), r.StringValues("sub"); !slices.Equal(acr, []string{"2", "3"}) || !slices.Equal(sub, []string{"u1"}) || r.StringValues("none") != nil {
-		t.Errorf("acr %v, sub %v", acr, sub)
-	}
+	require.NoError(t, err)
+	require.Len(t, r.Userinfo, 3)
+	require.Len(t, r.IDToken, 4)
+	require.True(t, r.Userinfo[0].Essential)
+	require.False(t, r.Userinfo[1].Essential)
+	acr, sub := r.StringValues("acr"), r.StringValues("sub")
+	assert.Equal(t, []string{"2", "3"}, acr)
+	assert.Equal(t, []string{"u1"}, sub)
+	assert.Nil(t, r.StringValues("none"))
 	user := &state.User{Tenant: "default", Name: "Alice", GivenName: "Ali", Email: "a@x.example"}
 	v := testnode.New(t, testnode.Options{}).FSM.View()
 	may := func(name string) bool { return name != "given_name" }
-	if got := claimsText(identity.PickClaims(v, user, append(r.IDToken, r.Userinfo...), may)); got != `name="Alice"` {
-		t.Errorf("a claim of another value, or one that may not be told: %s", got)
-	}
-	if r, err := identity.ParseClaimsRequest(nil); err != nil || r.Userinfo != nil {
-		t.Errorf("%v, %v", r, err)
-	}
+	got := claimsText(identity.PickClaims(v, user, append(r.IDToken, r.Userinfo...), may))
+	assert.Equal(t, `name="Alice"`, got, "a claim of another value, or one that may not be told")
+	r, err = identity.ParseClaimsRequest(nil)
+	require.NoError(t, err)
+	assert.Nil(t, r.Userinfo)
 	many := strings.TrimSuffix(strings.Repeat(`"c",`, 101), ",")
 	for i := range 101 {
 		many = strings.Replace(many, `"c"`, `"k`+strings.Repeat("x", i)+`":null`, 1)
@@ -101,14 +102,14 @@ func TestClaimsRequest(t *testing.T) {
 		"101 claims":               `{"userinfo":{` + many + `}}`,
 		"bytes that are not UTF-8": "{\"userinfo\":{\"\xff\":null}}",
 	} {
-		if r, err := identity.ParseClaimsRequest([]byte(text)); err == nil {
-			t.Errorf("%s is taken: %+v", name, r)
-		}
+		r, err := identity.ParseClaimsRequest([]byte(text))
+		assert.Error(t, err, "%s is taken: %+v", name, r)
 	}
 	// Field names are case-sensitive.
-	if r, err := identity.ParseClaimsRequest([]byte(`{"UserInfo":{"a":null},"id_token":{"a":{"Essential":true}}}`)); err != nil || r.Userinfo != nil || r.IDToken[0].Essential {
-		t.Errorf("%+v, %v", r, err)
-	}
+	r, err = identity.ParseClaimsRequest([]byte(`{"UserInfo":{"a":null},"id_token":{"a":{"Essential":true}}}`))
+	require.NoError(t, err)
+	assert.Nil(t, r.Userinfo)
+	assert.False(t, r.IDToken[0].Essential)
 }
 
 // FuzzParseClaimsRequest checks that accepted input is valid JSON and within the limits.
@@ -121,13 +122,11 @@ func FuzzParseClaimsRequest(f *testing.F) {
 		if err != nil || len(text) == 0 {
 			return
 		}
-		if !json.Valid(text) || len(r.Userinfo) > 100 || len(r.IDToken) > 100 {
-			t.Fatalf("%q: %d and %d", text, len(r.Userinfo), len(r.IDToken))
-		}
+		require.True(t, json.Valid(text), "%q", text)
+		require.LessOrEqual(t, len(r.Userinfo), 100, "%q", text)
+		require.LessOrEqual(t, len(r.IDToken), 100, "%q", text)
 		for _, list := range [][]identity.RequestedClaim{r.Userinfo, r.IDToken} {
-			if !slices.IsSortedFunc(list, func(a, b identity.RequestedClaim) int { return strings.Compare(a.Name, b.Name) }) {
-				t.Fatalf("%q: not in order", text)
-			}
+			require.True(t, slices.IsSortedFunc(list, func(a, b identity.RequestedClaim) int { return strings.Compare(a.Name, b.Name) }), "%q: not in order", text)
 		}
 	})
 }

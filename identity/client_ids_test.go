@@ -1,8 +1,10 @@
 package identity_test
 
 import (
-	"errors"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -18,17 +20,17 @@ func TestNobodyGetsTheIDOfAClient(t *testing.T) {
 	p := &identity.ExternalUser{Tenant: tenant, Store: "corp-1", ID: "guid-7", Username: "CORP/ann"}
 	put := func(c command.Command) {
 		t.Helper()
-		if r, err := w.Propose(t.Context(), c); err != nil || r.Err() != nil {
-			t.Fatal(err, r.Err())
-		}
+		r, err := w.Propose(t.Context(), c)
+		require.NoError(t, err)
+		require.NoError(t, r.Err())
 	}
 	put(&command.PutClient{Client: &state.Client{Tenant: tenant, Id: identity.PersonID(p)}})
 	_, err := w.users.ProvisionUser(t.Context(), w.view(), p)
-	if refusal := new(oauth.Error); !errors.As(err, &refusal) || refusal.Status() != 409 {
-		t.Fatalf("the first login: %v", err)
-	}
+	refusal := new(oauth.Error)
+	require.ErrorAs(t, err, &refusal, "the first login")
+	require.Equal(t, 409, refusal.Status(), "the first login")
 	put(&command.DeleteClient{Tenant: tenant, Id: identity.PersonID(p)})
-	if u, err := w.users.ProvisionUser(t.Context(), w.view(), p); err != nil || u.GetId() != identity.PersonID(p) {
-		t.Errorf("once the client is gone: %v, %v", u, err)
-	}
+	u, err := w.users.ProvisionUser(t.Context(), w.view(), p)
+	require.NoError(t, err, "once the client is gone")
+	assert.Equal(t, identity.PersonID(p), u.GetId(), "once the client is gone")
 }

@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
@@ -58,17 +61,13 @@ func newTestEnvWith(t testing.TB, level uint32, cost seal.PasswordCost) *testEnv
 		return nil
 	}})
 	passwords, err := seal.NewPasswords(2, 16, cost)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	w.users, err = identity.NewUsers(identity.UsersConfig{
 		Propose: w.Propose, View: w.hookedView, Passwords: passwords, Now: w.Now,
 		TokensEnd: func(*state.View, string) int64 { return w.Now().Add(time.Hour).Unix() },
 		Policy:    identity.Policy{Failures: 3, Window: 10 * time.Minute, Lock: 5 * time.Minute},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return w
 }
 
@@ -84,9 +83,7 @@ func (w *testEnv) hookedView(ctx context.Context, f state.Freshness) (*state.Vie
 func (w *testEnv) mustCreateUser(name string) *state.User {
 	w.t.Helper()
 	u, err := w.users.Create(context.Background(), tenant, &identity.Profile{Username: name, Password: testPassword})
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 	return u
 }
 
@@ -99,9 +96,8 @@ func (w *testEnv) check(name, password string, browser string) (*state.User, err
 // assertLoginSucceeds checks that the login is accepted.
 func (w *testEnv) assertLoginSucceeds(name, password string, browser string) {
 	w.t.Helper()
-	if _, err := w.check(name, password, browser); err != nil {
-		w.t.Errorf("%q with the right password (browser %q): %v", name, browser, err)
-	}
+	_, err := w.check(name, password, browser)
+	assert.NoError(w.t, err, "%q with the right password (browser %q)", name, browser)
 }
 
 // assertLoginFails checks that the login fails with invalid_grant, and returns the error text.

@@ -2,8 +2,11 @@ package identity_test
 
 import (
 	"encoding/json"
-	"slices"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"github.com/stretchr/testify/assert"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
@@ -28,8 +31,7 @@ func TestRolesSaid(t *testing.T) {
 		"a group with a comma in its name": {`["x,buyer"]`, mapping, nil},
 		"an object":                        {`{"a":1}`, mapping, nil},
 	} {
-		if got := identity.MapExternalRoles(json.RawMessage(c.value), c.mapping); !slices.Equal(got, c.want) {
-			t.Errorf("%s: %v, want %v", name, got, c.want)
-		}
+		got := identity.MapExternalRoles(json.RawMessage(c.value), c.mapping)
+		assert.Empty(t, cmp.Diff(c.want, got, cmpopts.EquateEmpty()), name)
 	}
 }

@@ -11,6 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
@@ -40,9 +43,7 @@ func newFactorEnv(t testing.TB) *factorEnv {
 		Hashes: shared.HashSecret,
 		Issuer: func(*state.View, string) (string, error) { return made.issuer, nil },
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	made.Factors, made.user = f, w.mustCreateUser("alice")
 	return made
 }
@@ -51,16 +52,11 @@ func newFactorEnv(t testing.TB) *factorEnv {
 func (f *factorEnv) enrollTOTP(user *state.User) []byte {
 	f.t.Helper()
 	e, err := f.BeginTOTP(f.view(), user, testBrowser)
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	require.NoError(f.t, err)
 	secret, err := base32.StdEncoding.WithPadding(base32.NoPadding).DecodeString(e.Secret())
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	if err := f.ConfirmTOTP(f.t.Context(), f.view(), user, testBrowser, e.Value, f.totpCode(secret, 0), false); err != nil {
-		f.t.Fatal(err)
-	}
+	require.NoError(f.t, err)
+	err = f.ConfirmTOTP(f.t.Context(), f.view(), user, testBrowser, e.Value, f.totpCode(secret, 0), false)
+	require.NoError(f.t, err)
 	return secret
 }
 
@@ -72,25 +68,19 @@ func (f *factorEnv) totpCode(secret []byte, steps int) string {
 // assertCodeAccepted checks that code is accepted for the user.
 func (f *factorEnv) assertCodeAccepted(code string) {
 	f.t.Helper()
-	if err := f.CheckCode(f.t.Context(), f.view(), f.user, code); err != nil {
-		f.t.Errorf("code %q: %v", code, err)
-	}
+	assert.NoError(f.t, f.CheckCode(f.t.Context(), f.view(), f.user, code), "code %q", code)
 }
 
 func (f *factorEnv) assertCodeRejected(why, code string) {
 	f.t.Helper()
-	if err := f.CheckCode(f.t.Context(), f.view(), f.user, code); !errors.Is(err, oauth.InvalidGrant) {
-		f.t.Errorf("%s: %v, want invalid_grant", why, err)
-	}
+	assert.ErrorIs(f.t, f.CheckCode(f.t.Context(), f.view(), f.user, code), oauth.InvalidGrant, why)
 }
 
 // TestHOTP checks the test vectors of RFC 4226, appendix D.
 func TestHOTP(t *testing.T) {
 	t.Parallel()
 	for i, want := range strings.Fields("755224 287082 359152 969429 338314 254676 287922 162583 399871 520489") {
-		if got := identity.HOTP([]byte("12345678901234567890"), uint64(i)); got != want {
-			t.Errorf("counter %d: %s, want %s", i, got, want)
-		}
+		assert.Equal(t, want, identity.HOTP([]byte("12345678901234567890"), uint64(i)), "counter %d", i)
 	}
 }
 
@@ -122,9 +112,7 @@ func TestACodeIsGoodOnce(t *testing.T) {
 // unlock clears the user's failed attempts.
 func (f *factorEnv) unlock() {
 	f.t.Helper()
-	if err := f.users.Unlock(f.t.Context(), tenant, f.user.GetId()); err != nil {
-		f.t.Fatal(err)
-	}
+	require.NoError(f.t, f.users.Unlock(f.t.Context(), tenant, f.user.GetId()))
 }
 
 // TestOneOfManyAtOnce checks that only one of many concurrent uses of a code succeeds.
@@ -148,9 +136,7 @@ func TestOneOfManyAtOnce(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if good != 1 {
-		t.Errorf("%d of the tries counted", good)
-	}
+	assert.Equal(t, 1, good)
 }
 
 // TestGuessesLock checks that wrong codes lock both TOTP and recovery codes, even on a stale view. A
@@ -160,9 +146,7 @@ func TestGuessesLock(t *testing.T) {
 	f := newFactorEnv(t)
 	secret := f.enrollTOTP(f.user)
 	codes, err := f.NewRecoveryCodes(t.Context(), f.view(), f.user)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	f.AdvanceClock(time.Minute)
 	before := f.view()
 	for range 3 {
@@ -171,9 +155,8 @@ func TestGuessesLock(t *testing.T) {
 	f.assertLoginSucceeds("alice", testPassword, "")
 	f.assertCodeRejected("a right code", f.totpCode(secret, 0))
 	f.assertCodeRejected("a recovery code", codes[0])
-	if err := f.CheckCode(t.Context(), before, f.user, f.totpCode(secret, 0)); !errors.Is(err, oauth.InvalidGrant) {
-		t.Errorf("a right code on a view of before: %v", err)
-	}
+	err = f.CheckCode(t.Context(), before, f.user, f.totpCode(secret, 0))
+	assert.ErrorIs(t, err, oauth.InvalidGrant, "a right code on a view of before")
 	f.AdvanceClock(4 * time.Minute)
 	f.assertCodeRejected("a guess during the lock", "000000")
 	f.AdvanceClock(2 * time.Minute)
@@ -188,37 +171,32 @@ func TestRecoveryCodes(t *testing.T) {
 	f := newFactorEnv(t)
 	secret := f.enrollTOTP(f.user)
 	first, err := f.NewRecoveryCodes(t.Context(), f.view(), f.user)
-	if err != nil || len(first) != 10 {
-		t.Fatalf("%d codes, %v", len(first), err)
-	}
+	require.NoError(t, err)
+	require.Len(t, first, 10)
 	f.assertCodeAccepted(strings.ToLower(first[3]))
 	f.assertCodeRejected("the same code", first[3])
 	f.assertCodeAccepted(strings.ReplaceAll(first[9], "-", ""))
-	if have, err := f.ListEnrolled(f.view(), f.user); err != nil || have.Codes != 8 {
-		t.Errorf("%d codes are left, %v", have.Codes, err)
-	}
+	have, err := f.ListEnrolled(f.view(), f.user)
+	require.NoError(t, err)
+	assert.Equal(t, 8, have.Codes)
 	second, err := f.NewRecoveryCodes(t.Context(), f.view(), f.user)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	f.assertCodeRejected("a code of the old set", first[0])
 	f.assertCodeAccepted(second[0])
 	rows, err := f.view().CredentialsOf(tenant, f.user.GetId())
-	if err != nil || len(rows) != 2 {
-		t.Fatalf("%d rows, %v", len(rows), err)
-	}
+	require.NoError(t, err)
+	require.Len(t, rows, 2)
 	for _, row := range rows { // stored rows contain neither secret nor code
 		if stored := string(row.GetSealed()); strings.Contains(stored, string(secret)) || strings.Contains(stored, second[1][:5]) {
 			t.Errorf("row %s holds a secret", row.GetKind())
 		}
 	}
-	have, _ := f.ListEnrolled(f.view(), f.user)
-	if err := f.Remove(t.Context(), f.view(), f.user, have.TOTP.GetId()); err != nil {
-		t.Fatal(err)
-	}
-	if have, err = f.ListEnrolled(f.view(), f.user); err != nil || have.HasAny() || have.Recovery != nil {
-		t.Errorf("after the last factor there is %+v, %v", have, err)
-	}
+	have, _ = f.ListEnrolled(f.view(), f.user)
+	require.NoError(t, f.Remove(t.Context(), f.view(), f.user, have.TOTP.GetId()))
+	have, err = f.ListEnrolled(f.view(), f.user)
+	require.NoError(t, err)
+	assert.False(t, have.HasAny())
+	assert.Nil(t, have.Recovery)
 	f.assertCodeRejected("a code without a factor", second[1])
 }
 
@@ -230,44 +208,40 @@ func TestEnrolmentIsOfItsBrowser(t *testing.T) {
 	bob := f.mustCreateUser("bob")
 	f.proposed = nil
 	e, err := f.BeginTOTP(f.view(), f.user, testBrowser)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	secret, _ := base32.StdEncoding.WithPadding(base32.NoPadding).DecodeString(e.Secret())
 	u, err := url.Parse(e.URI())
-	if err != nil || u.Scheme != "otpauth" || u.Host != "totp" || u.Path != "/id.example:alice" || u.Query().Get("secret") != e.Secret() || u.Query().Get("issuer") != "id.example" {
-		t.Errorf("%s, %v", u, err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, "otpauth", u.Scheme)
+	assert.Equal(t, "totp", u.Host)
+	assert.Equal(t, "/id.example:alice", u.Path)
+	assert.Equal(t, e.Secret(), u.Query().Get("secret"))
+	assert.Equal(t, "id.example", u.Query().Get("issuer"))
 	confirm := func(user *state.User, browser, value, code string) error {
 		return f.ConfirmTOTP(t.Context(), f.view(), user, browser, value, code, false)
 	}
-	if err := confirm(f.user, testBrowser, e.Value, "000000"); !errors.Is(err, oauth.InvalidGrant) {
-		t.Errorf("a wrong code: %v", err)
-	}
-	if again, err := f.ResumeTOTP(f.view(), f.user, testBrowser, e.Value); err != nil || again.Secret() != e.Secret() || again.URI() != e.URI() {
-		t.Errorf("the page again: %v", err)
-	}
+	assert.ErrorIs(t, confirm(f.user, testBrowser, e.Value, "000000"), oauth.InvalidGrant, "a wrong code")
+	again, err := f.ResumeTOTP(f.view(), f.user, testBrowser, e.Value)
+	require.NoError(t, err, "the page again")
+	assert.Equal(t, e.Secret(), again.Secret(), "the page again")
+	assert.Equal(t, e.URI(), again.URI(), "the page again")
 	for why, err := range map[string]error{
 		"another browser": confirm(f.user, "another", e.Value, f.totpCode(secret, 0)), "another user": confirm(bob, testBrowser, e.Value, f.totpCode(secret, 0)),
 		"another value": confirm(f.user, testBrowser, e.Value+"A", f.totpCode(secret, 0)), "none": confirm(f.user, testBrowser, "", ""),
 	} {
-		if !errors.Is(err, oauth.InvalidRequest) {
-			t.Errorf("%s: %v", why, err)
-		}
+		assert.ErrorIs(t, err, oauth.InvalidRequest, why)
 	}
 	if len(f.proposed) != 0 {
 		t.Errorf("%d writes before an authenticator is confirmed", len(f.proposed))
 	}
 	old := f.enrollTOTP(f.user)
 	f.AdvanceClock(15 * time.Minute) // exactly the lifetime
-	if err := confirm(f.user, testBrowser, e.Value, f.totpCode(secret, 0)); !errors.Is(err, oauth.InvalidRequest) {
-		t.Errorf("after its time: %v", err)
-	}
+	err = confirm(f.user, testBrowser, e.Value, f.totpCode(secret, 0))
+	assert.ErrorIs(t, err, oauth.InvalidRequest, "after its time")
 	f.enrollTOTP(f.user)
 	f.assertCodeRejected("a code of the authenticator of before", f.totpCode(old, 1))
-	if have, _ := f.ListEnrolled(f.view(), f.user); have.TOTP == nil {
-		t.Error("no authenticator is there")
-	}
+	have, _ := f.ListEnrolled(f.view(), f.user)
+	assert.NotNil(t, have.TOTP, "no authenticator is there")
 }
 
 // TestFactorNeeded checks that a second factor is required if an administrator demands it or the user
@@ -277,25 +251,20 @@ func TestFactorNeeded(t *testing.T) {
 	f := newFactorEnv(t)
 	needed := func(user *state.User, amr ...string) bool {
 		yes, err := identity.FactorNeeded(f.view(), user, amr)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return yes
 	}
-	if _, err := f.NewRecoveryCodes(t.Context(), f.view(), f.user); err != nil {
-		t.Fatal(err)
-	}
-	if needed(f.user, "pwd") {
-		t.Error("a user without a factor needs one")
-	}
+	_, err := f.NewRecoveryCodes(t.Context(), f.view(), f.user)
+	require.NoError(t, err)
+	assert.False(t, needed(f.user, "pwd"), "a user without a factor needs one")
 	f.enrollTOTP(f.user)
-	if !needed(f.user, "pwd") || !needed(f.user) || needed(f.user, "pwd", "otp", "mfa") {
-		t.Error("a user's own factor does not count")
-	}
+	assert.True(t, needed(f.user, "pwd"), "a user's own factor does not count")
+	assert.True(t, needed(f.user), "a user's own factor does not count")
+	assert.False(t, needed(f.user, "pwd", "otp", "mfa"), "a user's own factor does not count")
 	bob, err := f.users.Create(t.Context(), tenant, &identity.Profile{Username: "bob", SecondFactor: true})
-	if err != nil || !needed(bob, "pwd") || needed(bob, "mfa") {
-		t.Errorf("an administrator's wish does not count: %v", err)
-	}
+	require.NoError(t, err, "an administrator's wish does not count")
+	assert.True(t, needed(bob, "pwd"), "an administrator's wish does not count")
+	assert.False(t, needed(bob, "mfa"), "an administrator's wish does not count")
 }
 
 // TestStepUp checks that a step-up changes the session's secret and authentication time but not its ID.
@@ -307,33 +276,27 @@ func TestStepUp(t *testing.T) {
 	user := w.mustCreateUser("alice")
 	started, err := s.Start(t.Context(), w.view(), tenant, user, identity.Authentication{AMR: []string{"pwd"}, ACR: "1", UserAgent: "a browser"})
 	old, session := started.Cookie, started.Session
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	w.AdvanceClock(time.Hour)
 	stepped, err := s.StepUp(t.Context(), w.view(), session, user, identity.Authentication{AMR: []string{"pwd", "otp", "mfa"}, ACR: "2", UserAgent: "a browser"})
 	renewed, up := stepped.Cookie, stepped.Session
-	if err != nil || up.GetId() != session.GetId() || up.GetAuthTime() != session.GetAuthTime()+3600 || up.GetAcr() != "2" || up.GetUserAgent() != "a browser" {
-		t.Fatalf("%v, %v", up, err)
-	}
-	if up.GetExpiresAt() != session.GetExpiresAt() {
-		t.Error("a further proof moved the absolute end")
-	}
-	if found, err := s.FromCookie(w.view(), tenant, old); found.Session != nil || err != nil {
-		t.Errorf("the cookie of before is good: %v", err)
-	}
-	if found, err := s.FromCookie(w.view(), tenant, renewed); err != nil || len(found.Session.GetAmr()) != 3 {
-		t.Errorf("the new cookie is not: %v, %v", found.Session, err)
-	}
-	if _, err := s.StepUp(t.Context(), w.view(), session, user, identity.Authentication{}); !errors.Is(err, oauth.InvalidGrant) {
-		t.Errorf("a proof for the session of before: %v", err)
-	}
-	if err := s.EndSession(t.Context(), tenant, up.GetId()); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := s.StepUp(t.Context(), w.view(), up, user, identity.Authentication{}); !errors.Is(err, oauth.InvalidGrant) {
-		t.Errorf("a proof for a session that has ended: %v", err)
-	}
+	require.NoError(t, err)
+	require.Equal(t, session.GetId(), up.GetId())
+	require.Equal(t, session.GetAuthTime()+3600, up.GetAuthTime())
+	require.Equal(t, "2", up.GetAcr())
+	require.Equal(t, "a browser", up.GetUserAgent())
+	assert.Equal(t, session.GetExpiresAt(), up.GetExpiresAt(), "a further proof moved the absolute end")
+	found, err := s.FromCookie(w.view(), tenant, old)
+	assert.Nil(t, found.Session, "the cookie of before is good")
+	assert.NoError(t, err, "the cookie of before is good")
+	found, err = s.FromCookie(w.view(), tenant, renewed)
+	require.NoError(t, err, "the new cookie is not")
+	assert.Len(t, found.Session.GetAmr(), 3, "the new cookie is not")
+	_, err = s.StepUp(t.Context(), w.view(), session, user, identity.Authentication{})
+	assert.ErrorIs(t, err, oauth.InvalidGrant, "a proof for the session of before")
+	require.NoError(t, s.EndSession(t.Context(), tenant, up.GetId()))
+	_, err = s.StepUp(t.Context(), w.view(), up, user, identity.Authentication{})
+	assert.ErrorIs(t, err, oauth.InvalidGrant, "a proof for a session that has ended")
 }
 
 // TestEndOthers checks that ending the other sessions keeps the caller's session.
@@ -345,24 +308,21 @@ func TestEndOthers(t *testing.T) {
 	var kept *state.Session
 	for range 5 {
 		started, err := s.Start(t.Context(), w.view(), tenant, user, identity.Authentication{AMR: []string{"pwd"}})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		kept = started.Session
 	}
-	if page, err := s.ListActive(w.view(), user, "", identity.MaxSessions); err != nil || len(page.Sessions) != 5 {
-		t.Fatalf("%d sessions, %v", len(page.Sessions), err)
-	}
-	if err := s.EndOthers(t.Context(), w.view(), user, kept.GetId()); err != nil {
-		t.Fatal(err)
-	}
-	if page, err := s.ListActive(w.view(), user, "", identity.MaxSessions); err != nil || len(page.Sessions) != 1 || page.Sessions[0].GetId() != kept.GetId() {
-		t.Errorf("%d sessions are left, %v", len(page.Sessions), err)
-	}
+	page, err := s.ListActive(w.view(), user, "", identity.MaxSessions)
+	require.NoError(t, err)
+	require.Len(t, page.Sessions, 5)
+	require.NoError(t, s.EndOthers(t.Context(), w.view(), user, kept.GetId()))
+	page, err = s.ListActive(w.view(), user, "", identity.MaxSessions)
+	require.NoError(t, err)
+	require.Len(t, page.Sessions, 1)
+	assert.Equal(t, kept.GetId(), page.Sessions[0].GetId())
 	w.AdvanceClock(13 * time.Hour)
-	if page, err := s.ListActive(w.view(), user, "", identity.MaxSessions); err != nil || len(page.Sessions) != 0 {
-		t.Errorf("a session of long ago is listed: %v", err)
-	}
+	page, err = s.ListActive(w.view(), user, "", identity.MaxSessions)
+	require.NoError(t, err, "a session of long ago is listed")
+	assert.Empty(t, page.Sessions, "a session of long ago is listed")
 }
 
 // TestForgetAConsent checks that revoking a consent revokes only that client's grants for that user.
@@ -372,9 +332,8 @@ func TestForgetAConsent(t *testing.T) {
 	alice, bob := w.mustCreateUser("alice"), w.mustCreateUser("bob")
 	consents := &identity.Consents{Propose: w.Propose, View: w.View}
 	for _, client := range []string{"app", "other"} {
-		if _, err := w.Propose(t.Context(), &command.PutClient{Client: &state.Client{Tenant: tenant, Id: client, GrantTypes: []string{"authorization_code"}}}); err != nil {
-			t.Fatal(err)
-		}
+		_, err := w.Propose(t.Context(), &command.PutClient{Client: &state.Client{Tenant: tenant, Id: client, GrantTypes: []string{"authorization_code"}}})
+		require.NoError(t, err)
 	}
 	family := func(user *state.User, client, id string) {
 		t.Helper()
@@ -390,15 +349,12 @@ func TestForgetAConsent(t *testing.T) {
 		if err == nil {
 			err = result.Err()
 		}
-		if err != nil {
-			t.Fatalf("family %s: %v", id, err)
-		}
+		require.NoError(t, err, "family %s", id)
 	}
 	for _, u := range []*state.User{alice, bob} {
 		for _, client := range []string{"app", "other"} {
-			if err := consents.AddConsent(t.Context(), &state.Consent{Tenant: tenant, User: u.GetId(), ClientId: client, Scopes: []string{"openid"}}); err != nil {
-				t.Fatal(err)
-			}
+			err := consents.AddConsent(t.Context(), &state.Consent{Tenant: tenant, User: u.GetId(), ClientId: client, Scopes: []string{"openid"}})
+			require.NoError(t, err)
 		}
 	}
 	for i := range 300 { // more than one command can revoke
@@ -406,25 +362,19 @@ func TestForgetAConsent(t *testing.T) {
 	}
 	family(alice, "other", "b")
 	family(bob, "app", "c")
-	if err := consents.RevokeConsent(t.Context(), tenant, alice.GetId(), "app"); err != nil {
-		t.Fatal(err)
-	}
-	if ids, err := w.view().FamiliesOf(tenant, alice.GetId(), "", 10); err != nil || len(ids) != 1 || ids[0] != "b" {
-		t.Errorf("refresh tokens %v, %v", ids, err)
-	}
-	if ids, _ := w.view().FamiliesOf(tenant, bob.GetId(), "", 10); len(ids) != 1 {
-		t.Errorf("another user's refresh tokens %v", ids)
-	}
-	if head := w.view().Head(); head < 300 {
-		t.Errorf("gateways have heard of %d events", head)
-	}
-	if ids, err := w.view().ConsentsOf(tenant, alice.GetId(), "", 10); err != nil || len(ids) != 1 || ids[0] != "other" {
-		t.Errorf("consents %v, %v", ids, err)
-	}
-	if ids, _ := w.view().ConsentsOf(tenant, bob.GetId(), "", 10); len(ids) != 2 {
-		t.Errorf("another user's consents %v", ids)
-	}
-	if err := consents.RevokeConsent(t.Context(), tenant, alice.GetId(), "app"); !errors.Is(err, command.NotFound) {
-		t.Errorf("once more: %v", err)
-	}
+	require.NoError(t, consents.RevokeConsent(t.Context(), tenant, alice.GetId(), "app"))
+	ids, err := w.view().FamiliesOf(tenant, alice.GetId(), "", 10)
+	require.NoError(t, err)
+	require.Len(t, ids, 1)
+	assert.Equal(t, "b", ids[0])
+	ids, _ = w.view().FamiliesOf(tenant, bob.GetId(), "", 10)
+	assert.Len(t, ids, 1)
+	assert.GreaterOrEqual(t, w.view().Head(), uint64(300))
+	ids, err = w.view().ConsentsOf(tenant, alice.GetId(), "", 10)
+	require.NoError(t, err)
+	require.Len(t, ids, 1)
+	assert.Equal(t, "other", ids[0])
+	ids, _ = w.view().ConsentsOf(tenant, bob.GetId(), "", 10)
+	assert.Len(t, ids, 2)
+	assert.ErrorIs(t, consents.RevokeConsent(t.Context(), tenant, alice.GetId(), "app"), command.NotFound, "once more")
 }

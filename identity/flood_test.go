@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -43,17 +45,13 @@ func TestAFloodOfPasswordsTakesBoundedMemory(t *testing.T) { //nolint:parallelte
 	close(gate)
 	all.Wait()
 	runtime.ReadMemStats(&after)
-	if refused.Load() == 0 || busy.Load() == 0 {
-		t.Errorf("%d hashed, %d told to come again", refused.Load(), busy.Load())
-	}
+	assert.NotZero(t, refused.Load())
+	assert.NotZero(t, busy.Load())
 	// Each hash takes 19 MiB; the rest costs little.
 	if grown, most := after.TotalAlloc-before.TotalAlloc, uint64(refused.Load()+10)*(20<<20); grown > most {
 		t.Errorf("%d MiB were allocated for %d hashes", grown>>20, refused.Load())
 	}
-	if refused.Load() > flood/2 {
-		t.Errorf("%d of %d were hashed by a pool of %d", refused.Load(), flood, pool)
-	}
-	if _, err := w.users.Check(t.Context(), w.FSM.View(), "default", "alice", testPassword, ""); err != nil {
-		t.Errorf("after the flood its owner: %v", err)
-	}
+	assert.LessOrEqual(t, refused.Load(), int64(flood/2), "%d %d", flood, pool)
+	_, err := w.users.Check(t.Context(), w.FSM.View(), "default", "alice", testPassword, "")
+	assert.NoError(t, err, "after the flood its owner")
 }

@@ -1,12 +1,12 @@
 package identity_test
 
 import (
-	"errors"
 	"net/mail"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -59,25 +59,19 @@ func TestMailLinksEnd(t *testing.T) {
 		require.NoError(t, err)
 		admins := w.mustCreateResetToken(r, user.GetId())
 		w.changeProfile(user, func(p *identity.Profile) { p.Name = "Another Name" })
-		if _, err := r.UserForToken(w.view(), tenant, link.Token); err != nil {
-			t.Errorf("%s: the link ends too early: %v", name, err)
-		}
-		if _, err := r.UserForToken(w.view(), "acme", link.Token); !errors.Is(err, oauth.InvalidGrant) {
-			t.Errorf("%s: in another tenant: %v", name, err)
-		}
-		if _, err := r.AddressForLink(w.view(), user, link.Token); !errors.Is(err, oauth.InvalidGrant) {
-			t.Errorf("%s: as a verification link: %v", name, err)
-		}
-		if _, err := r.UserForToken(w.view(), tenant, admins); err != nil {
-			t.Errorf("%s: an administrator's link ends too early: %v", name, err)
-		}
+		_, err = r.UserForToken(w.view(), tenant, link.Token)
+		assert.NoError(t, err, name)
+		_, err = r.UserForToken(w.view(), "acme", link.Token)
+		assert.ErrorIs(t, err, oauth.InvalidGrant, name)
+		_, err = r.AddressForLink(w.view(), user, link.Token)
+		assert.ErrorIs(t, err, oauth.InvalidGrant, name)
+		_, err = r.UserForToken(w.view(), tenant, admins)
+		assert.NoError(t, err, name)
 		end(user)
-		if _, err := r.UserForToken(w.view(), tenant, link.Token); !errors.Is(err, oauth.InvalidGrant) {
-			t.Errorf("%s: the link still works: %v", name, err)
-		}
-		if _, err := r.UserForToken(w.view(), tenant, admins); !errors.Is(err, oauth.InvalidGrant) {
-			t.Errorf("%s: an administrator's link still works: %v", name, err)
-		}
+		_, err = r.UserForToken(w.view(), tenant, link.Token)
+		assert.ErrorIs(t, err, oauth.InvalidGrant, name)
+		_, err = r.UserForToken(w.view(), tenant, admins)
+		assert.ErrorIs(t, err, oauth.InvalidGrant, name)
 	}
 }
 
@@ -121,9 +115,9 @@ func TestSignInByAddress(t *testing.T) {
 	w.assertLoginFails("kim@example.com", testPassword, "")
 
 	require.NoError(t, w.users.Delete(t.Context(), w.view(), tenant, kim.GetId(), 0))
-	if ids, err := w.view().UsersByAddress(tenant, "kim@example.com", 9); err != nil || len(ids) != 0 {
-		t.Errorf("the index still has %v: %v", ids, err)
-	}
+	ids, err := w.view().UsersByAddress(tenant, "kim@example.com", 9)
+	require.NoError(t, err)
+	assert.Empty(t, ids)
 }
 
 // TestAddressIsAnOldDirectoryName checks an address that is also the name of a user in a disabled directory.
@@ -150,12 +144,10 @@ func TestLogoutTicketsExpire(t *testing.T) {
 		require.NoError(t, err)
 		return ok
 	}
-	if !allows("u1") || allows("u2") {
-		t.Error("a ticket must work for its own user only")
-	}
-	if w.AdvanceClock(time.Minute); allows("u1") {
-		t.Error("a ticket works after a minute")
-	}
+	assert.True(t, allows("u1"), "a ticket must work for its own user only")
+	assert.False(t, allows("u2"), "a ticket must work for its own user only")
+	w.AdvanceClock(time.Minute)
+	assert.False(t, allows("u1"), "a ticket works after a minute")
 }
 
 // FuzzFoldAddress checks that an accepted address is exactly one plain mailbox.
@@ -171,8 +163,10 @@ func FuzzFoldAddress(f *testing.F) {
 			return
 		}
 		parsed, err := mail.ParseAddress(address)
-		if err != nil || parsed.Address != address || strings.ContainsAny(address, "%!\r\n ") || len(key) != len(address) || identity.FoldAddress(key) != key {
-			t.Errorf("%q gives %q; the parser says %v, %v", address, key, parsed, err)
-		}
+		require.NoError(t, err)
+		assert.Equal(t, address, parsed.Address)
+		assert.False(t, strings.ContainsAny(address, "%!\r\n "), "%q", address)
+		require.Len(t, key, len(address))
+		assert.Equal(t, key, identity.FoldAddress(key))
 	})
 }

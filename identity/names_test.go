@@ -4,6 +4,9 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestFoldName(t *testing.T) {
@@ -49,9 +52,7 @@ func TestFoldName(t *testing.T) {
 			if tt.want == "" && (!errors.As(err, &field) || field.Field != "username") {
 				t.Fatalf("folded to %q with error %v, want a refusal that names username", got, err)
 			}
-			if got != tt.want {
-				t.Errorf("folded to %q (%v), want %q", got, err, tt.want)
-			}
+			assert.Equal(t, tt.want, got, "%v", err)
 		})
 	}
 }
@@ -66,9 +67,9 @@ func FuzzFoldName(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if again, err := FoldName(folded); err != nil || again != folded {
-			t.Errorf("%q folds to %q, and that to %q (%v)", name, folded, again, err)
-		}
+		again, err := FoldName(folded)
+		require.NoError(t, err, "%q", name)
+		assert.Equal(t, folded, again)
 	})
 }
 
@@ -76,18 +77,17 @@ func TestFoldPassword(t *testing.T) {
 	t.Parallel()
 	composed, err1 := foldPassword("pässword of mine")
 	parts, err2 := foldPassword("pa\u0308ssword of\u00a0mine")
-	if err1 != nil || err2 != nil || composed != parts {
-		t.Errorf("composed and decomposed passwords differ: %v, %v", err1, err2)
-	}
-	if a, _ := foldPassword("Secret of mine"); a != "Secret of mine" {
-		t.Error("a password lost its case")
-	}
+	require.NoError(t, err1, "composed and decomposed passwords differ")
+	require.NoError(t, err2, "composed and decomposed passwords differ")
+	assert.Equal(t, parts, composed, "composed and decomposed passwords differ")
+	a, _ := foldPassword("Secret of mine")
+	assert.Equal(t, "Secret of mine", a, "a password lost its case")
 	for name, in := range map[string]string{
 		"more than 1024 bytes": strings.Repeat("x", 1025), "nothing": "", "a NUL": "abcdefghijk\x00", "no UTF-8": "abcdefghijk\xff",
 	} {
 		var field *FieldError
-		if _, err := foldPassword(in); !errors.As(err, &field) || field.Field != "password" {
-			t.Errorf("%s is taken: %v", name, err)
-		}
+		_, err := foldPassword(in)
+		require.ErrorAs(t, err, &field, "%s is taken", name)
+		assert.Equal(t, "password", field.Field, "%s is taken", name)
 	}
 }

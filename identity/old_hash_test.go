@@ -2,10 +2,12 @@ package identity_test
 
 import (
 	"context"
-	"errors"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
@@ -20,18 +22,14 @@ const (
 func (w *testEnv) mustCreateWithHash(name, hash string) *state.User {
 	w.t.Helper()
 	u, err := w.users.Create(context.Background(), tenant, &identity.Profile{Username: name, PasswordHash: hash})
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 	return u
 }
 
 func (w *testEnv) mustGetUser(id string) *state.User {
 	w.t.Helper()
 	u, err := w.view().User(tenant, id)
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 	return u
 }
 
@@ -46,26 +44,20 @@ func TestOldHashIsRenewed(t *testing.T) {
 		if now := w.mustGetUser(made.GetId()); now.GetPassword() != hash {
 			t.Errorf("a wrong password has changed the hash to %q", now.GetPassword())
 		}
-		if a, err := w.view().FailedAttempts(tenant, made.GetId(), ""); err != nil || a.GetFailed() != 1 {
-			t.Errorf("a wrong password against an old hash is not counted: %v, %v", a, err)
-		}
+		a, err := w.view().FailedAttempts(tenant, made.GetId(), "")
+		require.NoError(t, err, "a wrong password against an old hash is not counted")
+		assert.EqualValues(t, 1, a.GetFailed(), "a wrong password against an old hash is not counted")
 		got, err := w.check("bob", "wso2carbon", "")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		now := w.mustGetUser(made.GetId())
 		if !strings.HasPrefix(now.GetPassword(), "$argon2id$") || got.GetGeneration() != now.GetGeneration() {
 			t.Errorf("after a login the hash is %q, of generation %d; the login has %d", now.GetPassword(), now.GetGeneration(), got.GetGeneration())
 		}
-		if now.GetPasswordChangedAt() != made.GetPasswordChangedAt() || now.GetSessionsAfter() != made.GetSessionsAfter() {
-			t.Errorf("it counts as a new password: changed at %d, then %d; logins after %d, then %d",
-				made.GetPasswordChangedAt(), now.GetPasswordChangedAt(), made.GetSessionsAfter(), now.GetSessionsAfter())
-		}
+		assert.Equal(t, made.GetPasswordChangedAt(), now.GetPasswordChangedAt(), "it counts as a new password")
+		assert.Equal(t, made.GetSessionsAfter(), now.GetSessionsAfter(), "it counts as a new password")
 		w.assertLoginSucceeds("bob", "wso2carbon", "")
 		w.assertLoginFails("bob", "wso2carbom", "")
-		if w.mustGetUser(made.GetId()).GetPassword() != now.GetPassword() {
-			t.Error("a second login has changed the hash again")
-		}
+		assert.Equal(t, now.GetPassword(), w.mustGetUser(made.GetId()).GetPassword(), "a second login has changed the hash again")
 	}
 }
 
@@ -79,15 +71,13 @@ func TestOldHashOfTwoLogins(t *testing.T) {
 	w.assertLoginSucceeds("bob", "wso2carbon", "")
 
 	for name, p := range map[string]identity.Profile{"a password": {Password: testPassword}, "a hash": {PasswordHash: oldSlow}} {
-		if _, err := w.users.Update(t.Context(), w.view(), tenant, id, &identity.Profile{Username: "bob", PasswordHash: oldDigest}, 0); err != nil {
-			t.Fatal(err)
-		}
+		_, err := w.users.Update(t.Context(), w.view(), tenant, id, &identity.Profile{Username: "bob", PasswordHash: oldDigest}, 0)
+		require.NoError(t, err)
 		w.AdvanceClock(time.Second)
 		w.during = func() {
 			p.Username = "bob"
-			if _, err := w.users.Update(context.Background(), w.view(), tenant, id, &p, 0); err != nil {
-				t.Error(err)
-			}
+			_, err := w.users.Update(context.Background(), w.view(), tenant, id, &p, 0)
+			assert.NoError(t, err)
 		}
 		t.Log(name)
 		w.assertLoginFails("bob", "wso2carbon", "")
@@ -106,16 +96,13 @@ func TestPasswordHashRules(t *testing.T) {
 		p.Username = "eve"
 		_, err := w.users.Create(t.Context(), tenant, &p)
 		var field *identity.FieldError
-		if !errors.As(err, &field) || field.Field != "password_hash" {
-			t.Errorf("%s: %v, want password_hash named", name, err)
-		}
+		require.ErrorAs(t, err, &field, name)
+		assert.Equal(t, "password_hash", field.Field, name)
 	}
 	// An imported argon2id hash is treated like a native one.
 	u := w.mustCreateWithHash("ann", w.mustGetUser(w.mustCreateUser("bob").GetId()).GetPassword())
 	w.assertLoginSucceeds("ann", testPassword, "")
-	if w.mustGetUser(u.GetId()).GetGeneration() != u.GetGeneration() {
-		t.Error("an argon2id hash was renewed")
-	}
+	assert.Equal(t, u.GetGeneration(), w.mustGetUser(u.GetId()).GetGeneration(), "an argon2id hash was renewed")
 }
 
 // TestOldHashOfDash checks that an invalid password never matches an imported hash, even the hash of a very
@@ -141,8 +128,7 @@ func TestNamesOfWSO2(t *testing.T) {
 		"PRIMARY/bob@carbon.super": "bob@carbon.super", "PRIMARY/bob@carbon.super@carbon.super": "bob@carbon.super",
 	} {
 		got, err := identity.TrimWSO2Name(w.view(), tenant, name)
-		if err != nil || got != want {
-			t.Errorf("%q is %q, %v, want %q", name, got, err, want)
-		}
+		require.NoError(t, err, "%q", name)
+		assert.Equal(t, want, got, "%q", name)
 	}
 }

@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
@@ -20,30 +23,23 @@ const origin = "https://id.example:8443"
 func (f *factorEnv) mustRegisterPasskey(user *state.User, a *testfactor.Authenticator, name string) {
 	f.t.Helper()
 	c, err := f.BeginRegistration(f.view(), user, testBrowser)
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	if err := f.Register(f.t.Context(), f.view(), user, testBrowser, c.Value, a.Create(f.t, c.Options), name, false); err != nil {
-		f.t.Fatal(err)
-	}
+	require.NoError(f.t, err)
+	err = f.Register(f.t.Context(), f.view(), user, testBrowser, c.Value, a.Create(f.t, c.Options), name, false)
+	require.NoError(f.t, err)
 }
 
 // loginWithPasskey starts a passkey login without a username and submits the authenticator's response.
 func (f *factorEnv) loginWithPasskey(a *testfactor.Authenticator, forge ...func(*testfactor.Response)) (*state.User, error) {
 	f.t.Helper()
 	c, err := f.BeginLogin(f.view(), tenant, testBrowser)
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	require.NoError(f.t, err)
 	return f.FinishLogin(f.t.Context(), f.view(), tenant, testBrowser, c.Value, a.Get(f.t, c.Options, forge...))
 }
 
 func mustDecodeID(t *testing.T, id string) []byte {
 	t.Helper()
 	raw, err := base64.RawURLEncoding.DecodeString(id)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return raw
 }
 
@@ -54,38 +50,30 @@ func TestPasskeyAloneAndAsAFactor(t *testing.T) {
 	f.mustRegisterPasskey(f.user, a, "my phone")
 	for range 3 { // an authenticator without a signature counter
 		user, err := f.loginWithPasskey(a)
-		if err != nil || user.GetId() != f.user.GetId() {
-			t.Fatalf("%v, %v", user, err)
-		}
+		require.NoError(t, err)
+		require.Equal(t, f.user.GetId(), user.GetId())
 	}
 	c, err := f.BeginFactor(f.view(), f.user, testBrowser)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	unverified := func(w *testfactor.Response) { w.Verified = false } // a touch, after a password
-	if err := f.CheckPasskey(t.Context(), f.view(), f.user, testBrowser, c.Value, a.Get(t, c.Options, unverified)); err != nil {
-		t.Error(err)
-	}
+	err = f.CheckPasskey(t.Context(), f.view(), f.user, testBrowser, c.Value, a.Get(t, c.Options, unverified))
+	assert.NoError(t, err)
 	have, err := f.ListEnrolled(f.view(), f.user)
-	if err != nil || len(have.Passkeys) != 1 || have.Passkeys[0].GetName() != "my phone" || have.Passkeys[0].GetUsedAt() == 0 {
-		t.Fatalf("%v, %v", have, err)
-	}
+	require.NoError(t, err)
+	require.Len(t, have.Passkeys, 1)
+	require.Equal(t, "my phone", have.Passkeys[0].GetName())
+	require.NotZero(t, have.Passkeys[0].GetUsedAt())
 	second := &testfactor.Authenticator{Origin: origin, Counts: true}
 	f.mustRegisterPasskey(f.user, second, "my key")
 	for range 3 {
-		if _, err := f.loginWithPasskey(second); err != nil {
-			t.Error(err)
-		}
+		_, err := f.loginWithPasskey(second)
+		assert.NoError(t, err)
 	}
-	if err := f.Remove(t.Context(), f.view(), f.user, have.Passkeys[0].GetId()); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := f.loginWithPasskey(a); !errors.Is(err, oauth.InvalidGrant) {
-		t.Errorf("a passkey that was removed: %v", err)
-	}
-	if _, err := f.loginWithPasskey(second); err != nil {
-		t.Error(err)
-	}
+	require.NoError(t, f.Remove(t.Context(), f.view(), f.user, have.Passkeys[0].GetId()))
+	_, err = f.loginWithPasskey(a)
+	assert.ErrorIs(t, err, oauth.InvalidGrant, "a passkey that was removed")
+	_, err = f.loginWithPasskey(second)
+	assert.NoError(t, err)
 }
 
 // TestForgedLogins checks that all forged passkey responses are rejected with the same message.
@@ -113,9 +101,8 @@ func TestForgedLogins(t *testing.T) {
 		"a count of none":                func(w *testfactor.Response) { w.Count = 0 },
 	}
 	for range 3 {
-		if _, err := f.loginWithPasskey(a); err != nil {
-			t.Fatal(err)
-		}
+		_, err := f.loginWithPasskey(a)
+		require.NoError(t, err)
 	}
 	var text string
 	for why, forge := range forged {
@@ -127,26 +114,20 @@ func TestForgedLogins(t *testing.T) {
 		if text == "" {
 			text = err.Error()
 		}
-		if err.Error() != text {
-			t.Errorf("%s reads %q, another one %q", why, err, text)
-		}
+		assert.Equal(t, text, err.Error(), why)
 	}
 	for why, answer := range map[string]string{"no JSON": "{", "none": "", "an array": "[]", "very long": `{"id":"` + strings.Repeat("A", 70_000) + `"}`} {
 		c, _ := f.BeginLogin(f.view(), tenant, testBrowser)
-		if _, err := f.FinishLogin(t.Context(), f.view(), tenant, testBrowser, c.Value, answer); !errors.Is(err, oauth.InvalidGrant) {
-			t.Errorf("%s: %v", why, err)
-		}
+		_, err := f.FinishLogin(t.Context(), f.view(), tenant, testBrowser, c.Value, answer)
+		assert.ErrorIs(t, err, oauth.InvalidGrant, why)
 	}
-	if _, err := f.loginWithPasskey(a); err != nil {
-		t.Errorf("after all that the right one: %v", err)
-	}
+	_, err := f.loginWithPasskey(a)
+	assert.NoError(t, err, "after all that the right one")
 	disabled := false
-	if _, err := f.users.Update(t.Context(), f.view(), tenant, f.user.GetId(), &identity.Profile{Username: "alice", Enabled: &disabled}, 0); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := f.loginWithPasskey(a); !errors.Is(err, oauth.InvalidGrant) {
-		t.Errorf("a disabled user: %v", err)
-	}
+	_, err = f.users.Update(t.Context(), f.view(), tenant, f.user.GetId(), &identity.Profile{Username: "alice", Enabled: &disabled}, 0)
+	require.NoError(t, err)
+	_, err = f.loginWithPasskey(a)
+	assert.ErrorIs(t, err, oauth.InvalidGrant, "a disabled user")
 }
 
 // TestChallengesAreOfOneBrowserOnce checks that a response is accepted once, before it expires, and only
@@ -157,38 +138,24 @@ func TestChallengesAreOfOneBrowserOnce(t *testing.T) {
 	a := &testfactor.Authenticator{Origin: origin}
 	f.mustRegisterPasskey(f.user, a, "")
 	c, err := f.BeginLogin(f.view(), tenant, testBrowser)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if strings.Contains(c.Options, "allowCredentials") {
-		t.Errorf("the page tells of passkeys: %s", c.Options)
-	}
+	require.NoError(t, err)
+	assert.NotContains(t, c.Options, "allowCredentials", "the page tells of passkeys")
 	answer, v := a.Get(t, c.Options), f.view()
 	login := func(browser, value string) error {
 		_, err := f.FinishLogin(t.Context(), v, tenant, browser, value, answer)
 		return err
 	}
-	if err := login("another browser", c.Value); !errors.Is(err, oauth.InvalidRequest) {
-		t.Errorf("another browser: %v", err)
-	}
-	if err := login(testBrowser, "A"+c.Value); !errors.Is(err, oauth.InvalidRequest) {
-		t.Errorf("a changed value: %v", err)
-	}
-	if err := f.CheckPasskey(t.Context(), v, f.user, testBrowser, c.Value, answer); !errors.Is(err, oauth.InvalidRequest) {
-		t.Errorf("as the answer to another page: %v", err)
-	}
-	if err := login(testBrowser, c.Value); err != nil {
-		t.Error(err)
-	}
-	if err := login(testBrowser, c.Value); !errors.Is(err, oauth.InvalidGrant) {
-		t.Errorf("once more, on the view of before: %v", err)
-	}
+	assert.ErrorIs(t, login("another browser", c.Value), oauth.InvalidRequest, "another browser")
+	assert.ErrorIs(t, login(testBrowser, "A"+c.Value), oauth.InvalidRequest, "a changed value")
+	err = f.CheckPasskey(t.Context(), v, f.user, testBrowser, c.Value, answer)
+	assert.ErrorIs(t, err, oauth.InvalidRequest, "as the answer to another page")
+	assert.NoError(t, login(testBrowser, c.Value))
+	assert.ErrorIs(t, login(testBrowser, c.Value), oauth.InvalidGrant, "once more, on the view of before")
 	c, _ = f.BeginLogin(f.view(), tenant, testBrowser)
 	late := a.Get(t, c.Options)
 	f.AdvanceClock(5 * time.Minute) // exactly the lifetime
-	if _, err := f.FinishLogin(t.Context(), f.view(), tenant, testBrowser, c.Value, late); !errors.Is(err, oauth.InvalidRequest) {
-		t.Errorf("after its time: %v", err)
-	}
+	_, err = f.FinishLogin(t.Context(), f.view(), tenant, testBrowser, c.Value, late)
+	assert.ErrorIs(t, err, oauth.InvalidRequest, "after its time")
 }
 
 // TestForgedRegistrations checks that forged registrations are not stored, and that a passkey belongs to
@@ -200,9 +167,7 @@ func TestForgedRegistrations(t *testing.T) {
 	a := &testfactor.Authenticator{Origin: origin}
 	f.mustRegisterPasskey(bob, a, "")
 	taken, err := f.ListEnrolled(f.view(), bob)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	bobs := taken.Passkeys[0].GetId()
 	for why, forge := range map[string]func(*testfactor.Response){
 		"another origin":            func(w *testfactor.Response) { w.Origin = "https://evil.example" },
@@ -216,42 +181,29 @@ func TestForgedRegistrations(t *testing.T) {
 		"CBOR that nests deeply":    func(w *testfactor.Response) { w.Padding = 9000 },
 	} {
 		c, err := f.BeginRegistration(f.view(), f.user, testBrowser)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		forger := &testfactor.Authenticator{Origin: origin}
-		if err := f.Register(t.Context(), f.view(), f.user, testBrowser, c.Value, forger.Create(t, c.Options, forge), "", false); !errors.Is(err, oauth.InvalidGrant) {
-			t.Errorf("%s: %v", why, err)
-		}
+		err = f.Register(t.Context(), f.view(), f.user, testBrowser, c.Value, forger.Create(t, c.Options, forge), "", false)
+		assert.ErrorIs(t, err, oauth.InvalidGrant, why)
 	}
-	if have, err := f.ListEnrolled(f.view(), f.user); err != nil || have.HasAny() {
-		t.Errorf("a forged passkey is stored: %v", err)
-	}
+	have, err := f.ListEnrolled(f.view(), f.user)
+	require.NoError(t, err, "a forged passkey is stored")
+	assert.False(t, have.HasAny(), "a forged passkey is stored")
 	c, _ := f.BeginRegistration(f.view(), f.user, testBrowser)
 	answer := a.Create(t, c.Options)
-	if err := f.Register(t.Context(), f.view(), bob, testBrowser, c.Value, answer, "", false); !errors.Is(err, oauth.InvalidRequest) {
-		t.Errorf("for another user: %v", err)
-	}
-	if err := f.Register(t.Context(), f.view(), f.user, "another", c.Value, answer, "", false); !errors.Is(err, oauth.InvalidRequest) {
-		t.Errorf("another browser: %v", err)
-	}
+	err = f.Register(t.Context(), f.view(), bob, testBrowser, c.Value, answer, "", false)
+	assert.ErrorIs(t, err, oauth.InvalidRequest, "for another user")
+	err = f.Register(t.Context(), f.view(), f.user, "another", c.Value, answer, "", false)
+	assert.ErrorIs(t, err, oauth.InvalidRequest, "another browser")
 	var field *identity.FieldError
-	if err := f.Register(t.Context(), f.view(), f.user, testBrowser, c.Value, answer, "a\u202ename", false); !errors.As(err, &field) {
-		t.Errorf("a name that turns round: %v", err)
-	}
-	if err := f.Register(t.Context(), f.view(), f.user, testBrowser, c.Value, answer, "mine", false); err != nil {
-		t.Fatal(err)
-	}
-	have, _ := f.ListEnrolled(f.view(), f.user)
-	if err := f.Remove(t.Context(), f.view(), f.user, have.Passkeys[0].GetId()); err != nil {
-		t.Fatal(err)
-	}
-	if err := f.Register(t.Context(), f.view(), f.user, testBrowser, c.Value, answer, "again", false); !errors.Is(err, oauth.InvalidGrant) {
-		t.Errorf("an answer of before brings a removed passkey back: %v", err)
-	}
-	if err := f.Remove(t.Context(), f.view(), f.user, bobs); !errors.Is(err, command.NotFound) {
-		t.Errorf("removing another user's: %v", err)
-	}
+	err = f.Register(t.Context(), f.view(), f.user, testBrowser, c.Value, answer, "a\u202ename", false)
+	assert.ErrorAs(t, err, &field, "a name that turns round")
+	require.NoError(t, f.Register(t.Context(), f.view(), f.user, testBrowser, c.Value, answer, "mine", false))
+	have, _ = f.ListEnrolled(f.view(), f.user)
+	require.NoError(t, f.Remove(t.Context(), f.view(), f.user, have.Passkeys[0].GetId()))
+	err = f.Register(t.Context(), f.view(), f.user, testBrowser, c.Value, answer, "again", false)
+	assert.ErrorIs(t, err, oauth.InvalidGrant, "an answer of before brings a removed passkey back")
+	assert.ErrorIs(t, f.Remove(t.Context(), f.view(), f.user, bobs), command.NotFound, "removing another user's")
 }
 
 // TestAnAddressHasNoPasskeys checks that passkeys are unavailable if the issuer's host is an IP address. A
@@ -260,16 +212,16 @@ func TestAnAddressHasNoPasskeys(t *testing.T) {
 	t.Parallel()
 	f := newFactorEnv(t)
 	f.issuer = "http://127.0.0.1:8080"
-	if c, err := f.BeginLogin(f.view(), tenant, testBrowser); c != nil || err != nil {
-		t.Errorf("%v, %v", c, err)
-	}
-	if c, err := f.BeginRegistration(f.view(), f.user, testBrowser); c != nil || err != nil {
-		t.Errorf("%v, %v", c, err)
-	}
+	c, err := f.BeginLogin(f.view(), tenant, testBrowser)
+	assert.Nil(t, c)
+	assert.NoError(t, err)
+	c, err = f.BeginRegistration(f.view(), f.user, testBrowser)
+	assert.Nil(t, c)
+	assert.NoError(t, err)
 	f.issuer = "http://localhost:8080"
-	if c, err := f.BeginLogin(f.view(), tenant, testBrowser); c == nil || err != nil {
-		t.Errorf("%v, %v", c, err)
-	}
+	c, err = f.BeginLogin(f.view(), tenant, testBrowser)
+	require.NotNil(t, c)
+	assert.NoError(t, err)
 }
 
 // FuzzPasskeyAnswers checks that only responses signed by the authenticator log a user in or add a passkey.
@@ -279,9 +231,7 @@ func FuzzPasskeyAnswers(f *testing.F) {
 	w.mustRegisterPasskey(w.user, a, "")
 	login, err1 := w.BeginLogin(w.view(), tenant, testBrowser)
 	adding, err2 := w.BeginRegistration(w.view(), w.user, testBrowser)
-	if err := errors.Join(err1, err2); err != nil {
-		f.Fatal(err)
-	}
+	require.NoError(f, errors.Join(err1, err2))
 	f.Add(a.Get(f, login.Options, func(w *testfactor.Response) { w.Verified = false }))
 	f.Add((&testfactor.Authenticator{Origin: origin}).Create(f, adding.Options, func(w *testfactor.Response) { w.Present = false }))
 	f.Add("{}")
@@ -289,9 +239,8 @@ func FuzzPasskeyAnswers(f *testing.F) {
 		if user, err := w.FinishLogin(t.Context(), w.view(), tenant, testBrowser, login.Value, answer); err == nil {
 			t.Errorf("%q signs %v in", answer, user.GetId())
 		}
-		if err := w.Register(t.Context(), w.view(), w.user, testBrowser, adding.Value, answer, "", false); err == nil {
-			t.Errorf("%q adds a passkey", answer)
-		}
+		err := w.Register(t.Context(), w.view(), w.user, testBrowser, adding.Value, answer, "", false)
+		assert.Error(t, err, "%q adds a passkey", answer)
 	})
 }
 
@@ -303,9 +252,7 @@ func FuzzCodes(f *testing.F) {
 	f.Add(" 12-34 56")
 	f.Add("ABCDE-FGHIJ")
 	f.Fuzz(func(t *testing.T, code string) {
-		if err := w.users.Unlock(t.Context(), tenant, w.user.GetId()); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, w.users.Unlock(t.Context(), tenant, w.user.GetId()))
 		plain := strings.NewReplacer(" ", "", "-", "").Replace(code)
 		if err := w.CheckCode(t.Context(), w.view(), w.user, code); err == nil && plain != w.totpCode(secret, 1) {
 			t.Errorf("%q counts", code)

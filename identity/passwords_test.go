@@ -8,6 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/identity"
 )
@@ -51,19 +54,16 @@ func TestCheckAccounts(t *testing.T) {
 		w.assertLoginSucceeds(name, testPassword, "")
 	}
 	w.assertLoginSucceeds("bob", "a long\u00a0phrase of mine", "") // OpaqueString: a space is a space
-	if n := w.countAttempts(); n != 0 {
-		t.Errorf("good logins without failures before made %d writes", n)
-	}
+	n := w.countAttempts()
+	assert.Zero(t, n, "good logins without failures before made %d writes", n)
 	disabled := w.mustCreateUser("disabled")
 	off := identity.ProfileOf(disabled)
 	enabled := false
 	off.Enabled = &enabled
-	if _, err := w.users.Update(context.Background(), w.view(), tenant, disabled.GetId(), off, 0); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := w.users.Create(context.Background(), tenant, &identity.Profile{Username: "without"}); err != nil {
-		t.Fatal(err)
-	}
+	_, err := w.users.Update(context.Background(), w.view(), tenant, disabled.GetId(), off, 0)
+	require.NoError(t, err)
+	_, err = w.users.Create(context.Background(), tenant, &identity.Profile{Username: "without"})
+	require.NoError(t, err)
 	w.mustCreateUser("locked")
 	for range 3 {
 		w.assertLoginFails("locked", "another phrase", "")
@@ -77,15 +77,9 @@ func TestCheckAccounts(t *testing.T) {
 		{"a name that can't be", "bob\u200b", testPassword}, {"a space behind", "bob ", testPassword}, {"another domain", `DOM\bob`, testPassword}, {"a mail address", "bob@dom", testPassword},
 		{"no password", "bob", ""}, {"a NUL", "bob", testPassword + "\x00"}, {"64 KiB", "bob", strings.Repeat("x", 64<<10)},
 	} {
-		if got := w.assertLoginFails(tt.name, tt.password, ""); got != want {
-			t.Errorf("%s: %q, where a wrong password gets %q", tt.cause, got, want)
-		}
-		if n := w.countAttempts(); n != 1 {
-			t.Errorf("%s: %d writes, where a wrong password makes 1", tt.cause, n)
-		}
-		if err := w.users.Unlock(context.Background(), tenant, mustID(w, "bob")); err != nil {
-			t.Fatal(err)
-		}
+		assert.Equal(t, want, w.assertLoginFails(tt.name, tt.password, ""), tt.cause)
+		assert.Equal(t, 1, w.countAttempts(), tt.cause)
+		require.NoError(t, w.users.Unlock(context.Background(), tenant, mustID(w, "bob")))
 		w.countAttempts()
 	}
 }
@@ -93,9 +87,7 @@ func TestCheckAccounts(t *testing.T) {
 func mustID(w *testEnv, key string) string {
 	w.t.Helper()
 	u, err := w.view().UserByName(tenant, key)
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 	return u.GetId()
 }
 
@@ -164,9 +156,9 @@ func TestLockout(t *testing.T) {
 		w.assertLoginFails("bob", testPassword, "cafe")
 		w.assertLoginSucceeds("bob", testPassword, "home")
 		w.assertLoginSucceeds("bob", testPassword, "")
-		if locked, err := w.users.IsLocked(w.view(), tenant, id); err != nil || locked {
-			t.Errorf("the account as such is locked by one browser: %v, %v", locked, err)
-		}
+		locked, err := w.users.IsLocked(w.view(), tenant, id)
+		require.NoError(t, err, "the account as such is locked by one browser")
+		assert.False(t, locked, "the account as such is locked by one browser")
 	})
 	t.Run("locked names that nobody has don't push a locked user out of the list", func(t *testing.T) {
 		t.Parallel()
@@ -176,9 +168,10 @@ func TestLockout(t *testing.T) {
 			w.assertLoginFails("nobody", testPassword, "")
 			w.assertLoginFails("bob", "another phrase", "")
 		}
-		if all, err := w.users.AllLocked(w.view(), tenant, 1); err != nil || len(all) != 1 || all[0].GetId() != id {
-			t.Errorf("%v, %v", all, err)
-		}
+		all, err := w.users.AllLocked(w.view(), tenant, 1)
+		require.NoError(t, err)
+		require.Len(t, all, 1)
+		assert.Equal(t, id, all[0].GetId())
 	})
 	t.Run("unlocking ends every lock, of many browsers too", func(t *testing.T) {
 		t.Parallel()
@@ -193,36 +186,32 @@ func TestLockout(t *testing.T) {
 				w.MustPropose(t, &command.RecordAttempt{Tenant: tenant, User: id, Class: fmt.Sprintf("known:%c%d", "ax"[i%2], i), Limit: 3, Window: 60_000, Lock: 60_000})
 			}
 		}
-		if locked, err := w.users.IsLocked(w.view(), tenant, id); err != nil || !locked {
-			t.Errorf("locked by strangers: %v, %v", locked, err)
-		}
+		locked, err := w.users.IsLocked(w.view(), tenant, id)
+		require.NoError(t, err, "locked by strangers")
+		assert.True(t, locked, "locked by strangers")
 		w.assertLoginFails("bob", testPassword, "home")
-		if err := w.users.Unlock(context.Background(), tenant, id); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, w.users.Unlock(context.Background(), tenant, id))
 		w.assertLoginSucceeds("bob", testPassword, "")
 		w.assertLoginSucceeds("bob", testPassword, "home")
-		if left, err := w.view().AttemptClasses(tenant, id, "", 1); err != nil || len(left) != 0 {
-			t.Errorf("left of the counters: %v, %v", left, err)
-		}
+		left, err := w.view().AttemptClasses(tenant, id, "", 1)
+		require.NoError(t, err, "left of the counters")
+		assert.Empty(t, left, "left of the counters")
 	})
 	t.Run("a wrong password that can't be counted is no answer", func(t *testing.T) {
 		t.Parallel()
 		w := newTestEnv(t)
 		w.mustCreateUser("bob")
 		w.before = func(command.Command) error { return command.ErrUnavailable }
-		if _, err := w.check("bob", "another phrase", ""); !errors.Is(err, command.ErrUnavailable) {
-			t.Errorf("error %v, want that no write is possible", err)
-		}
+		_, err := w.check("bob", "another phrase", "")
+		assert.ErrorIs(t, err, command.ErrUnavailable)
 	})
 	t.Run("without a leader even the right password waits", func(t *testing.T) {
 		t.Parallel()
 		w := newTestEnv(t)
 		w.mustCreateUser("bob")
 		w.NoLeader.Store(true)
-		if _, err := w.check("bob", testPassword, ""); !errors.Is(err, command.ErrUnavailable) {
-			t.Errorf("error %v, want that the count can't be proved", err)
-		}
+		_, err := w.check("bob", testPassword, "")
+		assert.ErrorIs(t, err, command.ErrUnavailable)
 	})
 }
 
@@ -249,9 +238,7 @@ func TestCheckSeesTheNewestUser(t *testing.T) {
 			w := newTestEnv(t)
 			id := w.mustCreateUser("bob").GetId()
 			w.during = func() {
-				if err := change(w, id); err != nil {
-					t.Error(err)
-				}
+				assert.NoError(t, change(w, id))
 			}
 			w.assertLoginFails("bob", testPassword, "")
 		})

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -16,9 +18,7 @@ import (
 // setPasswordPolicy sets the tenant's password policy.
 func (w *testEnv) setPasswordPolicy(p *state.PasswordPolicy) {
 	w.t.Helper()
-	if err := identity.FoldPolicy(p); err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, identity.FoldPolicy(p))
 	old, _ := w.view().Tenant(tenant)
 	next := proto.CloneOf(old)
 	if next.Settings == nil {
@@ -26,9 +26,8 @@ func (w *testEnv) setPasswordPolicy(p *state.PasswordPolicy) {
 	}
 	next.Settings.Passwords = p
 	result, err := w.Propose(w.t.Context(), &command.PutTenant{Tenant: next, Expect: old.GetGeneration()})
-	if err != nil || result.Err() != nil {
-		w.t.Fatal(err, result.Err())
-	}
+	require.NoError(w.t, err)
+	require.NoError(w.t, result.Err())
 }
 
 // TestTenantPolicyOfPasswords checks that each password rule is enforced and named in its error.
@@ -141,31 +140,26 @@ func TestChangePasswordIsOneWrite(t *testing.T) {
 	w := newTestEnv(t)
 	r := w.newResets()
 	made, err := w.users.Create(t.Context(), tenant, &identity.Profile{Username: "alice", Password: testPassword, MustChange: true})
-	if err != nil || !identity.MustChange(made, []string{identity.AMRPassword}) || identity.MustChange(made, []string{"pop", identity.AMRFactors}) {
-		t.Fatalf("%v, %v", made, err)
-	}
-	if _, err := r.New(t.Context(), w.view(), tenant, made.GetId()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err, "%v", made)
+	require.True(t, identity.MustChange(made, []string{identity.AMRPassword}), "%v", made)
+	require.False(t, identity.MustChange(made, []string{"pop", identity.AMRFactors}), "%v", made)
+	_, err = r.New(t.Context(), w.view(), tenant, made.GetId())
+	require.NoError(t, err)
 	user, err := w.view().User(tenant, made.GetId())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var field *identity.FieldError
-	if _, err := w.users.ChangePassword(t.Context(), w.view(), user, testPassword); !errors.As(err, &field) || field.Rule != identity.RuleSame {
-		t.Errorf("the password of before: %v", err)
-	}
+	_, err = w.users.ChangePassword(t.Context(), w.view(), user, testPassword)
+	require.ErrorAs(t, err, &field, "the password of before")
+	assert.Equal(t, identity.RuleSame, field.Rule, "the password of before")
 	w.proposed = nil
 	changed, err := w.users.ChangePassword(t.Context(), w.view(), user, "a newer phrase of mine")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(w.proposed) != 1 || changed.GetMustChangePassword() || len(changed.GetResetHash()) != 0 || changed.GetSessionsAfter() == 0 {
-		t.Errorf("%d writes; the user is %v", len(w.proposed), changed)
-	}
-	if _, err := w.users.ChangePassword(t.Context(), w.view(), user, "another phrase of mine"); !errors.Is(err, command.Stale) {
-		t.Errorf("a change of a user of before: %v", err)
-	}
+	require.NoError(t, err)
+	require.Len(t, w.proposed, 1)
+	assert.False(t, changed.GetMustChangePassword())
+	assert.Empty(t, changed.GetResetHash())
+	assert.NotZero(t, changed.GetSessionsAfter())
+	_, err = w.users.ChangePassword(t.Context(), w.view(), user, "another phrase of mine")
+	assert.ErrorIs(t, err, command.Stale, "a change of a user of before")
 	w.assertLoginFails("alice", testPassword, "")
 	w.assertLoginSucceeds("alice", "a newer phrase of mine", "")
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -28,9 +29,8 @@ func (w *testEnv) newResets() *identity.Resets {
 func (w *testEnv) mustCreateResetToken(r *identity.Resets, id string) string {
 	w.t.Helper()
 	reset, err := r.New(w.t.Context(), w.view(), tenant, id)
-	if err != nil || reset.Until <= w.Now().Unix() {
-		w.t.Fatalf("until %d, %v", reset.Until, err)
-	}
+	require.NoError(w.t, err)
+	require.Greater(w.t, reset.Until, w.Now().Unix())
 	return reset.Token
 }
 
@@ -44,23 +44,22 @@ func TestResetLinks(t *testing.T) {
 	alice, bob := w.mustCreateUser("alice"), w.mustCreateUser("bob")
 	refused := func(name, token string) {
 		t.Helper()
-		if _, err := r.ResetPassword(t.Context(), w.view(), tenant, token, next); !errors.Is(err, oauth.InvalidGrant) {
-			t.Errorf("%s: %v", name, err)
-		}
+		_, err := r.ResetPassword(t.Context(), w.view(), tenant, token, next)
+		assert.ErrorIs(t, err, oauth.InvalidGrant, name)
 	}
 	token := w.mustCreateResetToken(r, alice.GetId())
-	if row, err := w.view().User(tenant, alice.GetId()); err != nil || strings.Contains(row.String(), strings.TrimPrefix(token, alice.GetId()+".")) || len(row.GetResetHash()) != 32 {
-		t.Errorf("the state holds the token itself, or no hash of it: %v", err)
-	}
+	row, err := w.view().User(tenant, alice.GetId())
+	require.NoError(t, err, "the state holds the token itself, or no hash of it")
+	assert.NotContains(t, row.String(), strings.TrimPrefix(token, alice.GetId()+"."), "the state holds the token itself, or no hash of it")
+	assert.Len(t, row.GetResetHash(), 32, "the state holds the token itself, or no hash of it")
 	_, secret, _ := strings.Cut(token, ".")
 	refused("another user's name before it", bob.GetId()+"."+secret)
 	refused("half of it", token[:len(token)-1])
 	refused("nothing", "")
 	refused("the user alone", alice.GetId())
 	refused("nobody's", "nobody."+secret)
-	if _, err := r.UserForToken(w.view(), "acme", token); !errors.Is(err, oauth.InvalidGrant) {
-		t.Errorf("at another tenant: %v", err)
-	}
+	_, err = r.UserForToken(w.view(), "acme", token)
+	assert.ErrorIs(t, err, oauth.InvalidGrant, "at another tenant")
 	// An action token of another type: the hash input includes the purpose.
 	shared := tokens.NewClusterKeys(w.Ring)
 	if plain, err := shared.HashSecret(w.view(), []byte(secret)); err != nil {
@@ -69,13 +68,12 @@ func TestResetLinks(t *testing.T) {
 		t.Error("the hash is that of any secret of ours: a token of another type would pass")
 	}
 	var field *identity.FieldError
-	if _, err := r.ResetPassword(t.Context(), w.view(), tenant, token, "short"); !errors.As(err, &field) {
-		t.Errorf("a weak password: %v", err)
-	}
+	_, err = r.ResetPassword(t.Context(), w.view(), tenant, token, "short")
+	assert.ErrorAs(t, err, &field, "a weak password")
 	w.proposed = nil
-	if _, err := r.ResetPassword(t.Context(), w.view(), tenant, token, next); err != nil || len(w.proposed) != 1 {
-		t.Fatalf("%d writes, %v", len(w.proposed), err)
-	}
+	_, err = r.ResetPassword(t.Context(), w.view(), tenant, token, next)
+	require.NoError(t, err)
+	require.Len(t, w.proposed, 1)
 	refused("a second time", token)
 	w.assertLoginSucceeds("alice", next, "")
 
@@ -85,24 +83,19 @@ func TestResetLinks(t *testing.T) {
 	w.AdvanceClock(time.Hour + time.Second)
 	refused("after its hour", newer)
 	token = w.mustCreateResetToken(r, alice.GetId())
-	if err := r.RevokeLink(t.Context(), w.view(), tenant, alice.GetId()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.RevokeLink(t.Context(), w.view(), tenant, alice.GetId()))
 	refused("one that was withdrawn", token)
 	token = w.mustCreateResetToken(r, alice.GetId())
-	if _, err := w.users.Update(t.Context(), w.view(), tenant, alice.GetId(), &identity.Profile{Username: "alice", Password: testPassword}, 0); err != nil {
-		t.Fatal(err)
-	}
+	_, err = w.users.Update(t.Context(), w.view(), tenant, alice.GetId(), &identity.Profile{Username: "alice", Password: testPassword}, 0)
+	require.NoError(t, err)
 	refused("after another new password", token)
 	token = w.mustCreateResetToken(r, bob.GetId())
 	off := false
-	if _, err := w.users.Update(t.Context(), w.view(), tenant, bob.GetId(), &identity.Profile{Username: "bob", Enabled: &off}, 0); err != nil {
-		t.Fatal(err)
-	}
+	_, err = w.users.Update(t.Context(), w.view(), tenant, bob.GetId(), &identity.Profile{Username: "bob", Enabled: &off}, 0)
+	require.NoError(t, err)
 	refused("of a user who may not sign in", token)
-	if _, err := r.New(t.Context(), w.view(), tenant, bob.GetId()); !errors.Is(err, command.Disabled) {
-		t.Errorf("a link for one: %v", err)
-	}
+	_, err = r.New(t.Context(), w.view(), tenant, bob.GetId())
+	assert.ErrorIs(t, err, command.Disabled, "a link for one")
 }
 
 // mustRevoke revokes all tokens and sessions of a target.
@@ -129,9 +122,8 @@ func TestARevocationEndsOnlyEarlierLinks(t *testing.T) {
 		require.NoError(t, err)
 		event()
 		for kind, token := range map[string]string{"administrator's": admins, "shortened": admins[:strings.LastIndex(admins, ".")], "mailed": mailed.Token} {
-			if _, err := r.UserForToken(w.view(), tenant, token); !errors.Is(err, oauth.InvalidGrant) {
-				t.Errorf("%s: the %s link still works: %v", name, kind, err)
-			}
+			_, err := r.UserForToken(w.view(), tenant, token)
+			assert.ErrorIs(t, err, oauth.InvalidGrant, "%s: %s", name, kind)
 		}
 	}
 	revokeTenant := func() { w.mustRevoke("keymanager", state.ResidentKeyManager) }
@@ -171,17 +163,14 @@ func TestARestoreBringsNoLinkBack(t *testing.T) {
 	token := w.mustCreateResetToken(r, id)
 	backup := w.Backup(t)
 	w.AdvanceClock(time.Second)
-	if _, err := r.ResetPassword(t.Context(), w.view(), tenant, token, "a newer phrase of mine"); err != nil {
-		t.Fatal(err)
-	}
+	_, err := r.ResetPassword(t.Context(), w.view(), tenant, token, "a newer phrase of mine")
+	require.NoError(t, err)
 	w.Restore(t, backup)
-	if _, err := r.ResetPassword(t.Context(), w.view(), tenant, token, "a third phrase of mine"); !errors.Is(err, oauth.InvalidGrant) {
-		t.Errorf("a link of the backup: %v", err)
-	}
+	_, err = r.ResetPassword(t.Context(), w.view(), tenant, token, "a third phrase of mine")
+	assert.ErrorIs(t, err, oauth.InvalidGrant, "a link of the backup")
 	w.AdvanceClock(2 * time.Second)
-	if _, err := r.UserForToken(w.view(), tenant, w.mustCreateResetToken(r, id)); err != nil {
-		t.Errorf("a link from after it: %v", err)
-	}
+	_, err = r.UserForToken(w.view(), tenant, w.mustCreateResetToken(r, id))
+	assert.NoError(t, err, "a link from after it")
 }
 
 // FuzzResetTokens checks that only the issued reset token is accepted.
@@ -192,9 +181,7 @@ func FuzzResetTokens(f *testing.F) {
 	token := w.mustCreateResetToken(r, id)
 	v := w.view()
 	value, err := r.SealToken(v, tenant, token, testBrowser)
-	if err != nil {
-		f.Fatal(err)
-	}
+	require.NoError(f, err)
 	for _, seed := range []string{token, id, id + ".", "." + token, token + ".", token[:len(token)-1], strings.ToUpper(token), value, "", ".", "\x00.\x00", strings.Repeat("a", 300)} {
 		f.Add(seed)
 	}
@@ -242,16 +229,15 @@ func TestAPageOfALinkIsOfOneBrowser(t *testing.T) {
 	w := newTestEnv(t)
 	r := w.newResets()
 	value, err := r.SealToken(w.view(), tenant, "alice.secret", testBrowser)
-	if err != nil || strings.Contains(value, "secret") {
-		t.Fatalf("%q, %v", value, err)
-	}
+	require.NoError(t, err)
+	require.NotContains(t, value, "secret")
 	for _, tt := range []struct{ name, tenant, value, browser, want string }{
 		{"here", tenant, value, testBrowser, "alice.secret"}, {"at another browser", tenant, value, "another", ""}, {"at another tenant", "acme", value, testBrowser, ""},
 		{"changed", tenant, testproof.Tamper(value), testBrowser, ""}, {"nothing", tenant, "", testBrowser, ""}, {"the token itself", tenant, "alice.secret", testBrowser, ""},
 	} {
-		if got, err := r.OpenToken(w.view(), tt.tenant, tt.value, tt.browser); err != nil || got != tt.want {
-			t.Errorf("%s: %q, %v", tt.name, got, err)
-		}
+		got, err := r.OpenToken(w.view(), tt.tenant, tt.value, tt.browser)
+		require.NoError(t, err, tt.name)
+		assert.Equal(t, tt.want, got, tt.name)
 	}
 	v := w.view()
 	if other, err := r.Seal(v, "session cookie", []byte(`{"t":"default","k":"x","b":"`+testBrowser+`"}`)); err != nil {
@@ -270,9 +256,7 @@ func TestSessionsByPages(t *testing.T) {
 	var theirs string
 	for _, u := range []*state.User{alice, bob, alice, alice, alice, alice} {
 		started, err := s.Start(t.Context(), w.view(), tenant, u, identity.Authentication{AMR: []string{"pwd"}})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if u == bob {
 			theirs = started.Session.GetId()
 		}
@@ -282,9 +266,8 @@ func TestSessionsByPages(t *testing.T) {
 	for {
 		page, err := s.ListActive(w.view(), alice, after, 2)
 		rows, next := page.Sessions, page.Next
-		if err != nil || len(rows) > 2 {
-			t.Fatalf("%d rows, %v", len(rows), err)
-		}
+		require.NoError(t, err)
+		require.LessOrEqual(t, len(rows), 2)
 		for _, row := range rows {
 			seen[row.GetId()]++
 		}
@@ -293,17 +276,17 @@ func TestSessionsByPages(t *testing.T) {
 		}
 		after = next
 	}
-	if len(seen) != 5 || pages != 3 || seen[theirs] != 0 {
-		t.Errorf("%d sessions on %d pages", len(seen), pages)
-	}
+	require.Len(t, seen, 5)
+	assert.Equal(t, 3, pages)
+	assert.Zero(t, seen[theirs])
 	for id := range seen {
-		if has, err := s.HasActive(w.view(), alice, id); !has || err != nil {
-			t.Errorf("a session of hers is none: %v", err)
-		}
+		has, err := s.HasActive(w.view(), alice, id)
+		require.True(t, has, "a session of hers is none")
+		assert.NoError(t, err, "a session of hers is none")
 	}
 	for _, id := range []string{theirs, "", "nobody"} {
-		if has, err := s.HasActive(w.view(), alice, id); has || err != nil {
-			t.Errorf("%q is hers: %v", id, err)
-		}
+		has, err := s.HasActive(w.view(), alice, id)
+		assert.False(t, has, "%q is hers", id)
+		assert.NoError(t, err, "%q is hers", id)
 	}
 }

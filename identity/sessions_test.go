@@ -4,6 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
@@ -20,9 +23,7 @@ func newTestSessions(t *testing.T, n *testnode.Node) *identity.Sessions {
 		Propose: n.Propose, View: n.View, Now: n.Now, Seal: boxes.Seal, Open: boxes.Open,
 		Hashes: shared.HashSecret,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return s
 }
 
@@ -36,61 +37,46 @@ func TestSessions(t *testing.T) {
 	start := func() string {
 		started, err := s.Start(t.Context(), w.FSM.View(), "default", user, identity.Authentication{AMR: []string{"pwd"}, ACR: "1"})
 		value, made := started.Cookie, started.Session
-		if err != nil || made.GetUser() != user.GetId() || made.GetCreatedAt() == 0 {
-			t.Fatalf("%v, %v", made, err)
-		}
+		require.NoError(t, err)
+		require.Equal(t, user.GetId(), made.GetUser())
+		require.NotZero(t, made.GetCreatedAt())
 		return value
 	}
 	signedIn := func(tenant, value string) bool {
 		found, err := s.FromCookie(w.FSM.View(), tenant, value)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return found.Session != nil && found.User.GetId() == user.GetId()
 	}
 	value := start()
-	if !signedIn("default", value) {
-		t.Fatal("a fresh session is none")
-	}
-	if signedIn("acme", value) || signedIn("default", value[:len(value)-1]) || signedIn("default", value+"A") || signedIn("default", "") {
-		t.Error("a cookie of another tenant, a changed one or none is good")
-	}
+	require.True(t, signedIn("default", value), "a fresh session is none")
+	assert.False(t, signedIn("acme", value), "a cookie of another tenant, a changed one or none is good")
+	assert.False(t, signedIn("default", value[:len(value)-1]), "a cookie of another tenant, a changed one or none is good")
+	assert.False(t, signedIn("default", value+"A"), "a cookie of another tenant, a changed one or none is good")
+	assert.False(t, signedIn("default", ""), "a cookie of another tenant, a changed one or none is good")
 	w.AdvanceClock(90 * time.Minute)
 	used, err := s.FromCookie(w.FSM.View(), "default", value)
 	renewed := used.Cookie
-	if err != nil || renewed == "" {
-		t.Fatalf("a session that is used is not renewed: %v", err)
-	}
+	require.NoError(t, err, "a session that is used is not renewed")
+	require.NotEmpty(t, renewed, "a session that is used is not renewed")
 	w.AdvanceClock(time.Hour)
-	if signedIn("default", value) || !signedIn("default", renewed) {
-		t.Error("the idle time is not that of the last use")
-	}
+	assert.False(t, signedIn("default", value), "the idle time is not that of the last use")
+	assert.True(t, signedIn("default", renewed), "the idle time is not that of the last use")
 	for range 20 { // it expires despite activity
 		w.AdvanceClock(time.Hour)
 		if again, _ := s.FromCookie(w.FSM.View(), "default", renewed); again.Cookie != "" {
 			renewed = again.Cookie
 		}
 	}
-	if signedIn("default", renewed) {
-		t.Error("a session outlives its lifetime")
-	}
+	assert.False(t, signedIn("default", renewed), "a session outlives its lifetime")
 	value = start()
 	found, _ := s.FromCookie(w.FSM.View(), "default", value)
 	for range 2 { // the second time is no error
-		if err := s.EndSession(t.Context(), "default", found.Session.GetId()); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, s.EndSession(t.Context(), "default", found.Session.GetId()))
 	}
-	if signedIn("default", value) {
-		t.Error("an ended session is good")
-	}
+	assert.False(t, signedIn("default", value), "an ended session is good")
 	value = start()
-	if err := w.users.EndLogins(t.Context(), w.FSM.View(), "default", user.GetId()); err != nil {
-		t.Fatal(err)
-	}
-	if signedIn("default", value) {
-		t.Error("a session outlives the end of all logins")
-	}
+	require.NoError(t, w.users.EndLogins(t.Context(), w.FSM.View(), "default", user.GetId()))
+	assert.False(t, signedIn("default", value), "a session outlives the end of all logins")
 }
 
 // TestLoginsEndWithARestore checks that only sessions created after a restore are valid. The backup may
@@ -103,32 +89,25 @@ func TestLoginsEndWithARestore(t *testing.T) {
 	start := func() (string, *state.Session) {
 		started, err := s.Start(t.Context(), w.FSM.View(), "default", user, identity.Authentication{AMR: []string{"pwd"}, ACR: "1"})
 		value, made := started.Cookie, started.Session
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return value, made
 	}
 	signedIn := func(value string) bool {
 		found, err := s.FromCookie(w.FSM.View(), "default", value)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return found.Session != nil
 	}
 	ended, made := start()
 	backup := w.Backup(t)
-	if err := s.EndSession(t.Context(), "default", made.GetId()); err != nil || signedIn(ended) {
-		t.Fatalf("it has not ended: %v", err)
-	}
+	err := s.EndSession(t.Context(), "default", made.GetId())
+	require.NoError(t, err, "it has not ended")
+	require.False(t, signedIn(ended), "it has not ended")
 	w.AdvanceClock(time.Second)
 	w.Restore(t, backup)
-	if signedIn(ended) {
-		t.Error("a session that was ended is good again")
-	}
+	assert.False(t, signedIn(ended), "a session that was ended is good again")
 	w.AdvanceClock(time.Second)
-	if fresh, _ := start(); !signedIn(fresh) {
-		t.Error("after a restore nobody can sign in")
-	}
+	fresh, _ := start()
+	assert.True(t, signedIn(fresh), "after a restore nobody can sign in")
 }
 
 // TestConsentsAddUp checks that a new consent is added to earlier ones.
@@ -139,19 +118,15 @@ func TestConsentsAddUp(t *testing.T) {
 	c := &identity.Consents{Propose: w.Propose, View: w.View}
 	w.MustPropose(t, &command.PutClient{Client: &state.Client{Tenant: "default", Id: "web"}})
 	for _, scopes := range [][]string{{"openid"}, {"openid", "email"}} {
-		if err := c.AddConsent(t.Context(), &state.Consent{Tenant: "default", User: user.GetId(), ClientId: "web", Scopes: scopes, Resources: []string{"https://api.example"}}); err != nil {
-			t.Fatal(err)
-		}
+		err := c.AddConsent(t.Context(), &state.Consent{Tenant: "default", User: user.GetId(), ClientId: "web", Scopes: scopes, Resources: []string{"https://api.example"}})
+		require.NoError(t, err)
 	}
 	got, err := w.FSM.View().Consent("default", user.GetId(), "web")
-	if err != nil || len(got.GetScopes()) != 2 || len(got.GetResources()) != 1 {
-		t.Errorf("%v, %v", got, err)
-	}
+	require.NoError(t, err)
+	require.Len(t, got.GetScopes(), 2)
+	assert.Len(t, got.GetResources(), 1)
 	index := w.FSM.View().Index()
-	if err := c.AddConsent(t.Context(), &state.Consent{Tenant: "default", User: user.GetId(), ClientId: "web", Scopes: []string{"email"}}); err != nil {
-		t.Fatal(err)
-	}
-	if w.FSM.View().Index() != index {
-		t.Error("what was allowed before was written once more")
-	}
+	err = c.AddConsent(t.Context(), &state.Consent{Tenant: "default", User: user.GetId(), ClientId: "web", Scopes: []string{"email"}})
+	require.NoError(t, err)
+	assert.Equal(t, index, w.FSM.View().Index(), "what was allowed before was written once more")
 }

@@ -1,9 +1,9 @@
 package identity_test
 
 import (
-	"errors"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -49,12 +49,8 @@ func TestOldAddressesAreIndexed(t *testing.T) {
 	expectIndexed("during the upgrade", false)
 	w.MustPropose(t, &command.SetFeatureLevel{Level: identity.MailLevel})
 	expectIndexed("after the upgrade", true)
-	if w.mustGetUser(bob.GetId()).GetGeneration() != bob.GetGeneration() {
-		t.Error("a user without an address was changed")
-	}
-	if w.mustGetUser(kim.GetId()).GetSessionsAfter() != 0 {
-		t.Error("the user was signed out")
-	}
+	assert.Equal(t, bob.GetGeneration(), w.mustGetUser(bob.GetId()).GetGeneration(), "a user without an address was changed")
+	assert.Zero(t, w.mustGetUser(kim.GetId()).GetSessionsAfter(), "the user was signed out")
 	w.Restore(t, backup)
 	expectIndexed("after a restore", true)
 }
@@ -66,9 +62,8 @@ func TestPBKDF2WithSHA1NeedsItsLevel(t *testing.T) {
 	w := newTestEnvAtLevel(t, 2)
 	_, err := w.users.Create(t.Context(), tenant, &identity.Profile{Username: "kim", PasswordHash: hash})
 	var field *identity.FieldError
-	if !errors.As(err, &field) || field.Field != "password_hash" {
-		t.Errorf("during the upgrade: %v, want password_hash named", err)
-	}
+	require.ErrorAs(t, err, &field, "during the upgrade")
+	assert.Equal(t, "password_hash", field.Field, "during the upgrade")
 	w.mustCreateWithHash("bob", oldSlow)
 	w.MustPropose(t, &command.SetFeatureLevel{Level: 3})
 	w.mustCreateWithHash("kim", hash)

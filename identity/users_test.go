@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -24,29 +26,24 @@ func TestCreate(t *testing.T) {
 		Claims: map[string]json.RawMessage{"department": []byte(`"sales"`), "age": []byte(`7`)},
 	}
 	u, err := w.users.Create(ctx, tenant, full)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if len(u.GetId()) != 22 || u.GetKey() != "alice" || !strings.HasPrefix(u.GetPassword(), "$argon2id$") || strings.Contains(u.GetPassword(), testPassword) {
 		t.Errorf("id %q, key %q, password stored as %.20q", u.GetId(), u.GetKey(), u.GetPassword())
 	}
 	back, err := json.Marshal(identity.ProfileOf(u))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if bytes.Contains(back, []byte("argon2")) || bytes.Contains(back, []byte("password")) {
-		t.Errorf("the profile shows the password: %s", back)
-	}
+	require.NoError(t, err)
+	assert.False(t, bytes.Contains(back, []byte("argon2")), "the profile shows the password: %s", back)
+	assert.False(t, bytes.Contains(back, []byte("password")), "the profile shows the password: %s", back)
 	again := new(identity.Profile)
-	if err := json.Unmarshal(back, again); err != nil || string(again.Claims["department"]) != `"sales"` || !again.SecondFactor || !again.EmailVerified {
-		t.Errorf("the profile is not what was given: %s", back)
-	}
-	if _, err := w.users.Create(ctx, tenant, &identity.Profile{Username: "ＡＬＩＣＥ"}); !errors.Is(err, command.Conflict) {
-		t.Errorf("a second account of one name: %v", err)
-	}
-	if _, err := w.users.Create(ctx, tenant, &identity.Profile{Username: "alice2", Email: "alice@example.com"}); err != nil {
-		t.Errorf("two users may share a mail address: %v", err)
-	}
+	err = json.Unmarshal(back, again)
+	require.NoError(t, err, "the profile is not what was given: %s", back)
+	assert.Equal(t, `"sales"`, string(again.Claims["department"]), "the profile is not what was given")
+	assert.True(t, again.SecondFactor, "the profile is not what was given")
+	assert.True(t, again.EmailVerified, "the profile is not what was given")
+	_, err = w.users.Create(ctx, tenant, &identity.Profile{Username: "ＡＬＩＣＥ"})
+	assert.ErrorIs(t, err, command.Conflict, "a second account of one name")
+	_, err = w.users.Create(ctx, tenant, &identity.Profile{Username: "alice2", Email: "alice@example.com"})
+	assert.NoError(t, err, "two users may share a mail address")
 }
 
 // TestCreateOnce checks that repeated calls with one idempotency key create one user.
@@ -56,9 +53,10 @@ func TestCreateOnce(t *testing.T) {
 	ctx := command.WithKey(context.Background(), command.Key{1, 2, 3}, [8]byte{4})
 	first, err1 := w.users.Create(ctx, tenant, &identity.Profile{Username: "alice", Password: testPassword})
 	second, err2 := w.users.Create(ctx, tenant, &identity.Profile{Username: "alice", Password: testPassword})
-	if err1 != nil || err2 != nil || first.GetId() != second.GetId() || first.GetGeneration() != second.GetGeneration() {
-		t.Errorf("users %q and %q, errors %v and %v", first.GetId(), second.GetId(), err1, err2)
-	}
+	require.NoError(t, err1)
+	require.NoError(t, err2)
+	assert.Equal(t, second.GetId(), first.GetId())
+	assert.Equal(t, second.GetGeneration(), first.GetGeneration())
 }
 
 func TestProfileRules(t *testing.T) {
@@ -89,9 +87,8 @@ func TestProfileRules(t *testing.T) {
 		}
 		_, err := w.users.Create(context.Background(), tenant, &tt.p)
 		var field *identity.FieldError
-		if !errors.As(err, &field) || field.Field != tt.field {
-			t.Errorf("%s: error %v, want one of %s", tt.name, err, tt.field)
-		}
+		require.ErrorAs(t, err, &field, tt.name)
+		assert.Equal(t, tt.field, field.Field, tt.name)
 	}
 }
 
@@ -115,18 +112,13 @@ func TestUpdate(t *testing.T) {
 			old := w.mustCreateUser("alice")
 			head := w.view().Head()
 			u, err := w.users.Update(ctx, w.view(), tenant, old.GetId(), &tt.p, old.GetGeneration())
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			if ended := u.GetSessionsAfter() != 0; ended != tt.ends || (w.view().Head() > head) != tt.ends {
 				t.Errorf("sessions end %v, head %d after %d; want an end: %v", ended, w.view().Head(), head, tt.ends)
 			}
-			if changed := u.GetPassword() != old.GetPassword(); changed != (tt.p.Password != "") {
-				t.Errorf("the password changed: %v", changed)
-			}
-			if _, err := w.users.Update(ctx, w.view(), tenant, old.GetId(), &tt.p, old.GetGeneration()); !errors.Is(err, command.Stale) {
-				t.Errorf("a change of what has changed: %v", err)
-			}
+			assert.Equal(t, tt.p.Password != "", u.GetPassword() != old.GetPassword(), "the password changed")
+			_, err = w.users.Update(ctx, w.view(), tenant, old.GetId(), &tt.p, old.GetGeneration())
+			assert.ErrorIs(t, err, command.Stale, "a change of what has changed")
 		})
 	}
 	t.Run("a name that another has is refused, one's own in another case is not", func(t *testing.T) {
@@ -134,12 +126,10 @@ func TestUpdate(t *testing.T) {
 		w := newTestEnv(t)
 		w.mustCreateUser("bob")
 		id := w.mustCreateUser("alice").GetId()
-		if _, err := w.users.Update(ctx, w.view(), tenant, id, &identity.Profile{Username: "BOB"}, 0); !errors.Is(err, command.Conflict) {
-			t.Errorf("error %v, want a conflict", err)
-		}
-		if _, err := w.users.Update(ctx, w.view(), tenant, id, &identity.Profile{Username: "Alice"}, 0); err != nil {
-			t.Error(err)
-		}
+		_, err := w.users.Update(ctx, w.view(), tenant, id, &identity.Profile{Username: "BOB"}, 0)
+		assert.ErrorIs(t, err, command.Conflict)
+		_, err = w.users.Update(ctx, w.view(), tenant, id, &identity.Profile{Username: "Alice"}, 0)
+		assert.NoError(t, err)
 	})
 	t.Run("logins end and the user goes", func(t *testing.T) {
 		t.Parallel()
@@ -150,16 +140,13 @@ func TestUpdate(t *testing.T) {
 			func() error { return w.users.Delete(ctx, w.view(), tenant, id, 0) },
 		} {
 			head := w.view().Head()
-			if err := do(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, do())
 			if w.view().Head() != head+1 {
 				t.Errorf("head %d after %d: no revocation of the subject", w.view().Head(), head)
 			}
 		}
-		if err := w.users.EndLogins(ctx, w.view(), tenant, id); !errors.Is(err, command.NotFound) {
-			t.Errorf("error %v for a user who is gone", err)
-		}
+		err := w.users.EndLogins(ctx, w.view(), tenant, id)
+		assert.ErrorIs(t, err, command.NotFound, "error %v for a user who is gone", err)
 		w.mustCreateUser("alice") // the name is free again
 	})
 }
@@ -175,9 +162,7 @@ func TestAKeyThatIsUsedAgain(t *testing.T) {
 		t.Helper()
 		w.mustCreateUser("somebody" + name + w.Now().Format("150405")) // moves the cluster's clock
 		u, err := w.users.Create(ctx, tenant, &identity.Profile{Username: name})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return u
 	}
 	first := create("alice")
@@ -185,13 +170,10 @@ func TestAKeyThatIsUsedAgain(t *testing.T) {
 	if again := create("alice"); again.GetId() != first.GetId() {
 		t.Errorf("a retry on the next day made %s beside %s", again.GetId(), first.GetId())
 	}
-	if err := w.users.Delete(context.Background(), w.view(), tenant, first.GetId(), 0); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, w.users.Delete(context.Background(), w.view(), tenant, first.GetId(), 0))
 	w.AdvanceClock(command.ResultTTL)
 	w.mustCreateUser("clock")
 	w.MustPropose(t, &command.Expire{UpTo: w.Now().UnixMilli(), Limit: 1000})
-	if next := create("bob"); next.GetId() == first.GetId() {
-		t.Error("bob has the id of a user who was deleted")
-	}
+	next := create("bob")
+	assert.NotEqual(t, first.GetId(), next.GetId(), "bob has the id of a user who was deleted")
 }

@@ -7,6 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
@@ -18,9 +21,7 @@ func (w *testEnv) mustProvision(p identity.ExternalUser) *state.User {
 	w.t.Helper()
 	p.Tenant = tenant
 	user, err := w.users.ProvisionUser(w.t.Context(), w.view(), &p)
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 	return user
 }
 
@@ -44,13 +45,13 @@ func TestNamesAreTheirOwners(t *testing.T) {
 		if first.GetKey() == "" || strings.EqualFold(first.GetUsername(), p.Username) {
 			t.Errorf("a name %s: %q", name, first.GetUsername())
 		}
-		if again := w.mustProvision(p); again.GetId() != first.GetId() || again.GetUsername() != first.GetUsername() {
-			t.Errorf("a name %s at the next login: %q, before %q", name, again.GetUsername(), first.GetUsername())
-		}
+		again := w.mustProvision(p)
+		assert.Equal(t, first.GetId(), again.GetId(), "a name %s at the next login", name)
+		assert.Equal(t, first.GetUsername(), again.GetUsername(), "a name %s at the next login", name)
 	}
-	if now, err := w.view().User(tenant, builtin.GetId()); err != nil || now.GetGeneration() != builtin.GetGeneration() {
-		t.Errorf("the built-in user has changed: %v, %v", now, err)
-	}
+	now, err := w.view().User(tenant, builtin.GetId())
+	require.NoError(t, err, "the built-in user has changed")
+	assert.Equal(t, builtin.GetGeneration(), now.GetGeneration(), "the built-in user has changed")
 }
 
 // TestRolesOfOthers checks which roles of an external user count as granted by an administrator.
@@ -64,9 +65,8 @@ func TestRolesOfOthers(t *testing.T) {
 	want := func(what string, u *state.User, has, granted bool) {
 		t.Helper()
 		v := w.view()
-		if v.HasRole(tenant, u, "ops") != has || v.HasGrantedRole(tenant, u, "ops") != granted {
-			t.Errorf("%s: has the role %v, granted %v; want %v, %v", what, v.HasRole(tenant, u, "ops"), v.HasGrantedRole(tenant, u, "ops"), has, granted)
-		}
+		assert.Equal(t, has, v.HasRole(tenant, u, "ops"), what)
+		assert.Equal(t, granted, v.HasGrantedRole(tenant, u, "ops"), what)
 	}
 	u := w.mustProvision(ada)
 	want("said by the provider", u, true, false)
@@ -75,17 +75,14 @@ func TestRolesOfOthers(t *testing.T) {
 		p := identity.ProfileOf(u)
 		p.Roles = roles
 		changed, err := w.users.Update(t.Context(), w.view(), tenant, u.GetId(), p, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return changed
 	}
 	want("after another change", edit("ops", "clerk"), true, false)
 	edit("clerk")
 	want("given by an administrator", edit("clerk", "ops"), true, true)
-	if u = w.mustProvision(ada); !slices.Contains(u.GetRoles(), "clerk") {
-		t.Errorf("what was given here is gone: %v", u.GetRoles())
-	}
+	u = w.mustProvision(ada)
+	assert.Contains(t, u.GetRoles(), "clerk", "what was given here is gone")
 	want("both say so", u, true, true)
 	ada.Roles = nil
 	want("the provider says it no more", w.mustProvision(ada), true, true)
@@ -103,9 +100,10 @@ func TestClaimsThatNoRecordHolds(t *testing.T) {
 	p := identity.ExternalUser{Store: "p1", ID: "1", Username: "corp/ada", Claims: map[string]json.RawMessage{
 		"roles": json.RawMessage(`["admin"]`), "dept": json.RawMessage(`"sales"`), "bad\nname": json.RawMessage(`1`),
 	}}
-	if u := w.mustProvision(p); len(u.GetAttributes()) != 1 || u.GetAttributes()[0].GetName() != "dept" || len(u.GetRoles()) > 0 {
-		t.Errorf("the record holds %v and the roles %v", u.GetAttributes(), u.GetRoles())
-	}
+	u := w.mustProvision(p)
+	require.Len(t, u.GetAttributes(), 1)
+	assert.Equal(t, "dept", u.GetAttributes()[0].GetName())
+	assert.Empty(t, u.GetRoles())
 	for i := range 300 {
 		p.Claims["claim"+strconv.Itoa(i)] = json.RawMessage(`"` + strings.Repeat("x", 200) + `"`)
 	}
@@ -113,24 +111,21 @@ func TestClaimsThatNoRecordHolds(t *testing.T) {
 		t.Errorf("of many claims the record holds %d", len(u.GetAttributes()))
 	}
 	p.Claims = map[string]json.RawMessage{"dept": json.RawMessage("null")}
-	if u := w.mustProvision(p); slices.ContainsFunc(u.GetAttributes(), func(a *state.Attribute) bool { return a.GetName() == "dept" }) {
-		t.Error("a claim that is taken away is still there")
-	}
+	u = w.mustProvision(p)
+	assert.False(t, slices.ContainsFunc(u.GetAttributes(), func(a *state.Attribute) bool { return a.GetName() == "dept" }), "a claim that is taken away is still there")
 	for i := range 200 {
 		p.Roles = append(p.Roles, "of the provider "+strconv.Itoa(i))
 	}
-	u := w.mustProvision(p)
+	u = w.mustProvision(p)
 	own := identity.ProfileOf(u)
 	own.Roles = nil
 	for i := range 200 {
 		own.Roles = append(own.Roles, "given here "+strconv.Itoa(i))
 	}
-	if _, err := w.users.Update(t.Context(), w.view(), tenant, u.GetId(), own, 0); err != nil {
-		t.Fatal(err)
-	}
-	if u = w.mustProvision(p); !slices.Contains(u.GetRoles(), "given here 199") {
-		t.Error("a role that was given here is gone")
-	}
+	_, err := w.users.Update(t.Context(), w.view(), tenant, u.GetId(), own, 0)
+	require.NoError(t, err)
+	u = w.mustProvision(p)
+	assert.Contains(t, u.GetRoles(), "given here 199", "a role that was given here is gone")
 }
 
 // TestUnverifiedAddresses checks that an unverified email address is released only together with
@@ -146,13 +141,12 @@ func TestUnverifiedAddresses(t *testing.T) {
 			"by scope": identity.UserClaims(w.view(), u, []string{"email"}), "by name": identity.PickClaims(w.view(), u, asked, func(string) bool { return true }),
 		} {
 			flag := slices.ContainsFunc(claims, func(c identity.Claim) bool { return c.Name == "email_verified" && string(c.JSON) == "false" })
-			if len(claims) == 0 || claims[0].Name != "email" || flag == verified {
-				t.Errorf("%s, verified %v: %v", what, verified, claims)
-			}
+			require.NotEmpty(t, claims, "%s, verified %v", what, verified)
+			assert.Equal(t, "email", claims[0].Name, "%s, verified %v", what, verified)
+			assert.NotEqual(t, verified, flag, "%s, verified %v", what, verified)
 		}
-		if got := json.RawMessage(identity.FieldJSON(w.view(), u, "email")); (len(got) > 0) != verified {
-			t.Errorf("verified %v: an application is told %s", verified, got)
-		}
+		got := json.RawMessage(identity.FieldJSON(w.view(), u, "email"))
+		assert.Equal(t, verified, len(got) > 0, "verified %v: an application is told %s", verified, got)
 	}
 }
 
@@ -167,12 +161,14 @@ func TestClaimsThatDontFitKeepNobodyOut(t *testing.T) {
 		said[name] = long
 	}
 	user := w.mustProvision(identity.ExternalUser{Store: "p1", ID: "1", Username: "corp/ada", Claims: said})
-	if user.GetEmailVerified() || len(user.GetGroups()) > 0 || string(identity.AttributeJSON(user, "groups")) != "" || string(identity.AttributeJSON(user, "a")) != string(long) || string(identity.AttributeJSON(user, "f")) != "" {
-		t.Errorf("the user is %.300v", user)
-	}
-	if again := w.mustProvision(identity.ExternalUser{Store: "p1", ID: "1", Username: "corp/ada", Claims: map[string]json.RawMessage{"a": []byte("null"), "dept": []byte(`"hr"`)}}); string(identity.AttributeJSON(again, "a")) != "" || string(identity.AttributeJSON(again, "dept")) != `"hr"` {
-		t.Errorf("after the next login: %.300v", again)
-	}
+	assert.False(t, user.GetEmailVerified())
+	assert.Empty(t, user.GetGroups())
+	assert.Empty(t, string(identity.AttributeJSON(user, "groups")))
+	assert.Equal(t, string(long), string(identity.AttributeJSON(user, "a")))
+	assert.Empty(t, string(identity.AttributeJSON(user, "f")))
+	again := w.mustProvision(identity.ExternalUser{Store: "p1", ID: "1", Username: "corp/ada", Claims: map[string]json.RawMessage{"a": []byte("null"), "dept": []byte(`"hr"`)}})
+	assert.Empty(t, string(identity.AttributeJSON(again, "a")), "after the next login: %.300v", again)
+	assert.Equal(t, `"hr"`, string(identity.AttributeJSON(again, "dept")), "after the next login")
 }
 
 // TestPasskeyDoesNotReplaceTheProvider checks that a passkey is only a second factor for a user of an identity
@@ -183,14 +179,10 @@ func TestPasskeyDoesNotReplaceTheProvider(t *testing.T) {
 	user := f.mustProvision(identity.ExternalUser{Store: "p1", ID: "ada", Username: "corp/ada"})
 	a := &testfactor.Authenticator{Origin: origin}
 	f.mustRegisterPasskey(user, a, "my phone")
-	if _, err := f.loginWithPasskey(a); err == nil {
-		t.Error("the passkey alone signs the user in")
-	}
+	_, err := f.loginWithPasskey(a)
+	assert.Error(t, err, "the passkey alone signs the user in")
 	c, err := f.BeginFactor(f.view(), user, testBrowser)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := f.CheckPasskey(t.Context(), f.view(), user, testBrowser, c.Value, a.Get(t, c.Options)); err != nil {
-		t.Errorf("the passkey as a second factor: %v", err)
-	}
+	require.NoError(t, err)
+	err = f.CheckPasskey(t.Context(), f.view(), user, testBrowser, c.Value, a.Get(t, c.Options))
+	assert.NoError(t, err, "the passkey as a second factor")
 }

@@ -1,9 +1,11 @@
 package keymanagers_test
 
 import (
-	"errors"
 	"slices"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -21,36 +23,27 @@ func TestPreviewOfThirdPartyKeys(t *testing.T) {
 	}})
 	who := &keymanagers.Developer{Tenant: "default", Owner: "ann"}
 	app, err := s.apps.Create(t.Context(), s.view(), who, &keymanagers.ApplicationInput{Name: "Shop"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	in := &keymanagers.KeyInput{KeyManager: "strict", KeyType: keymanagers.Production,
 		GrantTypes: []string{"refresh_token", "password"}, RedirectURIs: []string{"https://a.example/cb", "a.example/cb", "http://a.example/cb"}}
 	p, err := s.apps.PreviewKey(t.Context(), s.view(), who, app, in)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	names := func(of []*keymanagers.FieldError) (out []string) {
 		for _, f := range of {
 			out = append(out, f.Field)
 		}
 		return out
 	}
-	if got := names(p.Problems); !slices.Equal(got, []string{"grant_types", "redirect_uris[1]"}) {
-		t.Errorf("problems %q", got)
-	}
-	if got := names(p.Warnings); !slices.Equal(got, []string{"grant_types", "redirect_uris[2]"}) {
-		t.Errorf("warnings %q", got)
-	}
+	assert.Equal(t, []string{"grant_types", "redirect_uris[1]"}, names(p.Problems))
+	assert.Equal(t, []string{"grant_types", "redirect_uris[2]"}, names(p.Warnings))
 	_, err = s.apps.GenerateKey(t.Context(), s.view(), who, app, in)
 	var first *keymanagers.FieldError
-	if !errors.As(err, &first) || first.Error() != p.Problems[0].Error() {
-		t.Errorf("getting the key says %v, the preview %v", err, p.Problems[0])
-	}
+	require.ErrorAs(t, err, &first)
+	assert.Equal(t, p.Problems[0].Error(), first.Error())
 
 	in.GrantTypes, in.RedirectURIs = slices.Repeat([]string{"password"}, 10_000), slices.Repeat([]string{"http:"}, 10_000)
 	p, err = s.apps.PreviewKey(t.Context(), s.view(), who, app, in)
-	if err != nil || len(p.Problems) != 2 || len(p.Warnings) > 200 {
-		t.Errorf("too long lists: %v, %d problems, %d warnings", err, len(p.Problems), len(p.Warnings))
-	}
+	require.NoError(t, err, "too long lists")
+	require.Len(t, p.Problems, 2, "too long lists")
+	assert.LessOrEqual(t, len(p.Warnings), 200, "too long lists")
 }

@@ -14,6 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
@@ -74,16 +77,12 @@ func (s *testEnv) start() {
 		Vendors:  []keymanagers.Vendor{{Type: "shelf", DisplayName: "Shelf", Prototype: (*fakeConnector)(nil), New: s.connect}},
 		Outbound: outbound.New(outbound.Config{}), Seal: seals, Open: opens, Issuer: func(*state.View, string) (string, error) { return testnode.Issuer, nil }, TenantOf: tokens.TenantOf,
 	})
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, err)
 	s.apps, err = keymanagers.NewApplications(keymanagers.ApplicationsConfig{
 		Registry: registry, View: s.node.View, Propose: s.node.Propose, Now: s.node.Now, Seal: seals, Open: opens,
 		Log: slog.New(slog.DiscardHandler),
 	})
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	var runs sync.WaitGroup
 	runs.Go(func() { s.apps.Run(ctx) })
@@ -248,9 +247,7 @@ func (d *simulation) doRandomAction() string {
 	app := d.apps[at]
 	kind := []string{keymanagers.Production, keymanagers.Sandbox}[d.rng.IntN(2)]
 	keys, err := d.testEnv.apps.ListKeys(v, d.who, app)
-	if err != nil {
-		d.t.Fatal(err)
-	}
+	require.NoError(d.t, err)
 	if d.rng.IntN(10) < 4 || len(keys) == 0 {
 		return traceLine("generate", kind, d.recordSecret(d.testEnv.apps.GenerateKey(ctx, v, d.who, app, d.randomKeyInput(kind))))
 	}
@@ -280,9 +277,7 @@ func traceLine(what string, of ...any) string { return what + " " + fmt.Sprintln
 
 func (d *simulation) createApplication() string {
 	id, err := d.testEnv.apps.Create(d.t.Context(), d.view(), d.who, &keymanagers.ApplicationInput{Name: "Orders"})
-	if err != nil {
-		d.t.Fatal(err)
-	}
+	require.NoError(d.t, err)
 	return id
 }
 
@@ -317,19 +312,13 @@ func (d *simulation) recoverAndCompare() {
 	d.node.AdvanceClock(time.Hour)
 	for range 3 {
 		d.node.AdvanceClock(time.Hour)
-		if err := d.testEnv.apps.RunPendingChanges(ctx); err != nil {
-			d.t.Fatal(err)
-		}
+		require.NoError(d.t, d.testEnv.apps.RunPendingChanges(ctx))
 	}
-	if owed := d.view().PendingChanges(""); len(owed) > 0 {
-		d.t.Errorf("owed after all is well: %v", owed)
-	}
+	assert.Empty(d.t, d.view().PendingChanges(""), "owed after all is well")
 	var keys []string
 	for _, app := range d.apps {
 		all, err := d.testEnv.apps.ListKeys(d.view(), d.who, app)
-		if err != nil {
-			d.t.Fatal(err)
-		}
+		require.NoError(d.t, err)
 		for _, k := range all {
 			if c := d.clients[k.GetConsumerKey()]; k.GetState() == state.KeyCreated && !slices.Equal(c.GrantTypes, k.GetGrantTypes()) {
 				d.t.Errorf("key %s has %v, its client %v", k.GetId(), k.GetGrantTypes(), c.GrantTypes)
@@ -345,9 +334,7 @@ func (d *simulation) recoverAndCompare() {
 				continue
 			}
 			k, err = d.view().ApplicationKey("default", app, k.GetId())
-			if err != nil {
-				d.t.Fatal(err)
-			}
+			require.NoError(d.t, err)
 			c := d.clients[k.GetConsumerKey()]
 			if !slices.Equal(c.GrantTypes, ask.GrantTypes) {
 				d.t.Errorf("key %s asks for %v, its client has %v", k.GetId(), ask.GrantTypes, c.GrantTypes)
@@ -366,9 +353,7 @@ func (d *simulation) recoverAndCompare() {
 			keys = append(keys, k.GetConsumerKey())
 		}
 	}
-	if len(keys) != len(d.clients) {
-		d.t.Errorf("%d keys have %d clients: %v", len(keys), len(d.clients), d.clients)
-	}
+	assert.Len(d.t, keys, len(d.clients), "%v", d.clients)
 }
 
 // TestKeysWhateverHappens randomizes developer actions, third-party faults and node crashes. It compares
@@ -413,18 +398,16 @@ func TestReconcile(t *testing.T) {
 	s, ctx := newTestEnv(t), t.Context()
 	who := &keymanagers.Developer{Tenant: "default", Admin: true}
 	app, err := s.apps.Create(ctx, s.view(), who, &keymanagers.ApplicationInput{Name: "Orders"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	s.onList = func() {
 		s.onList = nil
-		if _, err := s.apps.GenerateKey(ctx, s.view(), who, app, &keymanagers.KeyInput{KeyManager: "corp", KeyType: keymanagers.Production}); err != nil {
-			t.Error(err)
-		}
+		_, err := s.apps.GenerateKey(ctx, s.view(), who, app, &keymanagers.KeyInput{KeyManager: "corp", KeyType: keymanagers.Production})
+		assert.NoError(t, err)
 	}
-	if found, _, err := s.apps.ReconcileKeys(ctx, s.view(), "default", "corp", true); err != nil || len(found) != 0 || len(s.clients) != 1 {
-		t.Fatalf("found %+v, %v; %d clients are left", found, err, len(s.clients))
-	}
+	found, _, err := s.apps.ReconcileKeys(ctx, s.view(), "default", "corp", true)
+	require.NoError(t, err)
+	require.Empty(t, found)
+	require.Len(t, s.clients, 1)
 
 	// The leader detects differences a day after the last check, but does not repair them.
 	for _, c := range s.clients {
@@ -433,16 +416,14 @@ func TestReconcile(t *testing.T) {
 	}
 	for _, pause := range []time.Duration{0, time.Minute, time.Hour, time.Minute} {
 		s.node.AdvanceClock(pause)
-		if err := s.apps.RunCompare(ctx); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, s.apps.RunCompare(ctx))
 		if f := s.apps.CollectMetrics(s.view()); (f.OnlyHere == 1) != (f.OnlyThere == 1) || pause == 0 && f.OnlyHere != 0 {
 			t.Errorf("%+v", f)
 		}
 	}
-	if f := s.apps.CollectMetrics(s.view()); f.OnlyHere != 1 || len(s.clients) != 1 {
-		t.Errorf("after a comparison: %+v, %d clients", f, len(s.clients))
-	}
+	f := s.apps.CollectMetrics(s.view())
+	assert.Equal(t, 1, f.OnlyHere, "after a comparison")
+	assert.Len(t, s.clients, 1, "after a comparison")
 }
 
 // BenchmarkList reads a page of a hundred out of 100,000 applications, at its beginning, in

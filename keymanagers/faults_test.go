@@ -19,6 +19,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/keymanagers"
 )
@@ -77,15 +80,11 @@ func TestFaults(t *testing.T) {
 			if !errors.Is(err, tt.want) || err != nil && !strings.Contains(err.Error(), tt.text) {
 				t.Errorf("%v; want %v, with %q", err, tt.want, tt.text)
 			}
-			if n := calls.Load(); n != tt.calls {
-				t.Errorf("%d calls, want %d", n, tt.calls)
-			}
+			assert.Equal(t, tt.calls, calls.Load())
 		})
 	}
 	t.Cleanup(func() {
-		if inside.Load() != 0 {
-			t.Error("a redirect was followed")
-		}
+		assert.Zero(t, inside.Load(), "a redirect was followed")
 	})
 }
 
@@ -102,12 +101,9 @@ func TestRetryAfter(t *testing.T) {
 		}
 		second = time.Now()
 	})
-	if err := h.Do(t.Context(), keymanagers.Call{Method: http.MethodPost, URL: at}, nil); err != nil {
-		t.Fatal(err)
-	}
-	if wait := second.Sub(first); wait < time.Second {
-		t.Errorf("it came back after %s, and was asked to wait a second", wait)
-	}
+	require.NoError(t, h.Do(t.Context(), keymanagers.Call{Method: http.MethodPost, URL: at}, nil))
+	wait := second.Sub(first)
+	assert.GreaterOrEqual(t, wait, time.Second, "it came back after %s, and was asked to wait a second", wait)
 }
 
 // TestCertificates checks that an expired certificate is reported as such and that no request is sent.
@@ -125,18 +121,12 @@ func TestCertificates(t *testing.T) {
 		{"another host's", time.Hour, "192.0.2.1", keymanagers.ErrUnreachable, "could not be reached"},
 	} {
 		key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		template := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Now().Add(-2 * time.Hour), NotAfter: time.Now().Add(tt.ends), IPAddresses: []net.IP{net.ParseIP(tt.host)}}
 		der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		leaf, err := x509.ParseCertificate(der)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		var calls atomic.Int64
 		s := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { calls.Add(1) }))
 		s.TLS = &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}}

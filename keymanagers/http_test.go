@@ -13,6 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/tenants/authz"
@@ -64,12 +67,10 @@ func TestRetries(t *testing.T) {
 			})
 			tt.call.URL = at
 			err := h.Do(t.Context(), tt.call, nil)
-			if e := new(keymanagers.Error); !errors.As(err, &e) || e.Status != tt.status {
-				t.Errorf("error %v", err)
-			}
-			if calls.Load() != tt.calls {
-				t.Errorf("%d calls, want %d", calls.Load(), tt.calls)
-			}
+			e := new(keymanagers.Error)
+			require.ErrorAs(t, err, &e)
+			assert.Equal(t, tt.status, e.Status)
+			assert.Equal(t, tt.calls, calls.Load())
 		})
 	}
 }
@@ -84,20 +85,16 @@ func TestBreaker(t *testing.T) {
 	})
 	call := keymanagers.Call{Method: http.MethodPost, URL: at}
 	for range 20 {
-		if err := h.Do(t.Context(), call, nil); !errors.Is(err, keymanagers.ErrUnreachable) {
-			t.Fatalf("error %v", err)
-		}
+		require.ErrorIs(t, h.Do(t.Context(), call, nil), keymanagers.ErrUnreachable)
 	}
-	if n := calls.Load(); n < 5 || n > 10 {
-		t.Errorf("%d calls reached a server that fails each time", n)
-	}
-	if err := h.Do(t.Context(), call, nil); !strings.Contains(err.Error(), "tried again in") {
-		t.Errorf("the error doesn't say when: %v", err)
-	}
+	n := calls.Load()
+	assert.GreaterOrEqual(t, n, int64(5))
+	assert.LessOrEqual(t, n, int64(10))
+	assert.ErrorContains(t, h.Do(t.Context(), call, nil), "tried again in", "the error doesn't say when")
 	before := calls.Load()
-	if err := client(t, 0).Do(t.Context(), call, nil); err == nil || calls.Load() != before+1 {
-		t.Errorf("another key manager is held back too: %v", err)
-	}
+	err := client(t, 0).Do(t.Context(), call, nil)
+	require.Error(t, err, "another key manager is held back too")
+	assert.Equal(t, before+1, calls.Load(), "another key manager is held back too")
 }
 
 // TestBreakerCloses checks that one trial call is allowed after the breaker's delay. Success closes the
@@ -126,21 +123,18 @@ func TestBreakerCloses(t *testing.T) {
 			reached, _ = ask()
 		}
 		<-time.After(longer)
-		if reached, _ := ask(); !reached {
-			t.Error("after the pause it is not tried")
-		}
-		if reached, _ := ask(); reached {
-			t.Error("it failed again, and there is no pause")
-		}
+		reached, _ := ask()
+		assert.True(t, reached, "after the pause it is not tried")
+		reached, _ = ask()
+		assert.False(t, reached, "it failed again, and there is no pause")
 		down.Store(false)
-		if reached, _ := ask(); reached {
-			t.Error("the pause ends before its time")
-		}
+		reached, _ = ask()
+		assert.False(t, reached, "the pause ends before its time")
 		<-time.After(longer)
 		for range 20 {
-			if reached, fine := ask(); !reached || !fine {
-				t.Fatalf("it is back: reached %v, answered %v", reached, fine)
-			}
+			reached, fine := ask()
+			require.True(t, reached, "it is back")
+			require.True(t, fine, "it is back")
 		}
 	})
 }
@@ -162,9 +156,8 @@ func TestRoom(t *testing.T) {
 	for range room {
 		<-arrived
 	}
-	if err := h.Do(t.Context(), keymanagers.Call{Method: http.MethodGet, URL: at}, nil); !errors.Is(err, keymanagers.ErrBusy) {
-		t.Errorf("one more call: %v", err)
-	}
+	err := h.Do(t.Context(), keymanagers.Call{Method: http.MethodGet, URL: at}, nil)
+	assert.ErrorIs(t, err, keymanagers.ErrBusy, "one more call")
 	other := authz.WithPrincipal(t.Context(), authz.Principal{Tenant: "other"})
 	go func() { done <- h.Do(other, keymanagers.Call{Method: http.MethodGet, URL: at}, nil) }()
 	select {
@@ -174,9 +167,8 @@ func TestRoom(t *testing.T) {
 	}
 	close(leave)
 	for range room + 1 {
-		if err := <-done; err != nil {
-			t.Errorf("a call that was slow: %v", err)
-		}
+		err := <-done
+		assert.NoError(t, err, "a call that was slow")
 	}
 }
 
@@ -213,12 +205,13 @@ func TestWords(t *testing.T) {
 			call.URL = at + "/clients?secret=" + hidden
 			err := h.Do(t.Context(), call, nil)
 			e := new(keymanagers.Error)
-			if !errors.As(err, &e) || e.Detail.String() != tt.want || !errors.Is(err, tt.kind) {
-				t.Errorf("%s: %v; want %q", tt.body, err, tt.want)
-			}
-			if text := err.Error(); strings.Contains(text, hidden) || !strings.Contains(text, `"corp"`) || !strings.Contains(text, call.Method+" "+at+"/clients") {
-				t.Errorf("error %q", text)
-			}
+			require.ErrorAs(t, err, &e, tt.body)
+			assert.Equal(t, tt.want, e.Detail.String(), tt.body)
+			assert.ErrorIs(t, err, tt.kind, tt.body)
+			text := err.Error()
+			assert.NotContains(t, text, hidden)
+			assert.Contains(t, text, `"corp"`)
+			assert.Contains(t, text, call.Method+" "+at+"/clients")
 		}
 	}
 }
@@ -239,12 +232,12 @@ func TestNewCredentials(t *testing.T) {
 		}
 		return "Bearer 2", nil
 	}
-	if err := h.Do(t.Context(), keymanagers.Call{Method: http.MethodGet, URL: at, Auth: auth}, nil); err != nil || calls.Load() != 2 {
-		t.Errorf("%v after %d calls", err, calls.Load())
-	}
-	if err := h.Do(t.Context(), keymanagers.Call{Method: http.MethodGet, URL: at, Auth: keymanagers.BearerAuth("1")}, nil); !errors.Is(err, keymanagers.ErrCredentials) || calls.Load() != 3 {
-		t.Errorf("%v after %d calls", err, calls.Load())
-	}
+	err := h.Do(t.Context(), keymanagers.Call{Method: http.MethodGet, URL: at, Auth: auth}, nil)
+	require.NoError(t, err)
+	assert.EqualValues(t, 2, calls.Load())
+	err = h.Do(t.Context(), keymanagers.Call{Method: http.MethodGet, URL: at, Auth: keymanagers.BearerAuth("1")}, nil)
+	assert.ErrorIs(t, err, keymanagers.ErrCredentials)
+	assert.EqualValues(t, 3, calls.Load())
 }
 
 // TestPages checks pagination by body field and Link header. It must stay on the same server and terminate.
@@ -284,21 +277,18 @@ func TestPages(t *testing.T) {
 		}
 	}
 	stop := errors.New("enough")
-	if err := h.ReadPages(t.Context(), keymanagers.Call{Method: http.MethodGet, URL: at + "/link"}, func([]byte) (string, error) { return "", stop }); !errors.Is(err, stop) {
-		t.Errorf("a reader that stops: %v", err)
-	}
+	err := h.ReadPages(t.Context(), keymanagers.Call{Method: http.MethodGet, URL: at + "/link"}, func([]byte) (string, error) { return "", stop })
+	assert.ErrorIs(t, err, stop, "a reader that stops")
 }
 
 // TestRefusedTargets checks that a blocked address gives a specific error.
 func TestRefusedTargets(t *testing.T) {
 	t.Parallel()
 	err := client(t, 0).Do(t.Context(), keymanagers.Call{Method: http.MethodGet, URL: "https://169.254.169.254/"}, nil)
-	if !errors.Is(err, outbound.ErrAddress) || !errors.Is(err, keymanagers.ErrUnreachable) {
-		t.Errorf("%v", err)
-	}
+	assert.ErrorIs(t, err, outbound.ErrAddress)
+	assert.ErrorIs(t, err, keymanagers.ErrUnreachable)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := client(t, 0).Do(ctx, keymanagers.Call{Method: http.MethodGet, URL: "http://127.0.0.1:1/"}, nil); !errors.Is(err, context.Canceled) {
-		t.Errorf("a caller that has gone: %v", err)
-	}
+	err = client(t, 0).Do(ctx, keymanagers.Call{Method: http.MethodGet, URL: "http://127.0.0.1:1/"}, nil)
+	assert.ErrorIs(t, err, context.Canceled, "a caller that has gone")
 }

@@ -3,6 +3,7 @@ package keymanagers
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -23,8 +24,6 @@ func TestIntrospectedJWTKinds(t *testing.T) {
 		jwt, err := verify.ParseClaims(tt.payload)
 		require.NoError(t, err)
 		jwt.Type = tt.typ
-		if got := isWrongKind(jwt, &verify.Claims{ClientID: "c", Scope: tt.scope}); got != tt.wrong {
-			t.Errorf("%+v: got %t", tt, got)
-		}
+		assert.Equal(t, tt.wrong, isWrongKind(jwt, &verify.Claims{ClientID: "c", Scope: tt.scope}), "%+v", tt)
 	}
 }

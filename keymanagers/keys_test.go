@@ -8,10 +8,12 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -42,9 +44,7 @@ func TestKeysOfAServerInTrouble(t *testing.T) {
 	n.MustPropose(t, &command.PutKeyManager{KeyManager: &state.KeyManager{Tenant: "default", Name: "corp", Type: "oidc", Issuer: s.URL, CertificatesKind: keymanagers.CertificatesJWKS, Certificates: s.URL}})
 	keys := keymanagers.NewKeys(keymanagers.KeysConfig{View: n.View, Propose: n.Propose, Fetch: out.Get, Now: n.Now, Log: slog.New(slog.DiscardHandler)})
 	question, err := json.Marshal([2]string{"default", "corp"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	look := func(want string) error {
 		t.Helper()
 		n.AdvanceClock(10 * time.Minute) // nobody has looked for a while
@@ -52,14 +52,10 @@ func TestKeysOfAServerInTrouble(t *testing.T) {
 		defer cancel()
 		_, err := keys.HandleRefresh(ctx, "", question)
 		has, _ := n.FSM.View().KeyManagerKeys("default", "corp")
-		if !strings.Contains(string(has.GetJwks()), want) {
-			t.Errorf("the keys are %s, want %s", has.GetJwks(), want)
-		}
+		assert.Contains(t, string(has.GetJwks()), want)
 		return err
 	}
-	if err := look("k1"); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, look("k1"))
 	for name, fault := range map[string]http.HandlerFunc{
 		"500":     func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusInternalServerError) },
 		"429":     func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTooManyRequests) },
@@ -80,14 +76,10 @@ func TestKeysOfAServerInTrouble(t *testing.T) {
 		},
 	} {
 		now.Store(fault)
-		if err := look("k1"); err == nil {
-			t.Errorf("%s: nobody is told", name)
-		}
+		assert.Error(t, look("k1"), "%s: nobody is told", name)
 	}
 	now.Store(publishes("k2"))
-	if err := look("k2"); err != nil {
-		t.Errorf("rotated: %v", err)
-	}
+	assert.NoError(t, look("k2"), "rotated")
 }
 
 func respondJSON(body string) http.HandlerFunc {

@@ -1,9 +1,10 @@
 package keymanagers_test
 
 import (
-	"errors"
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -14,9 +15,9 @@ import (
 func assertLimitError(t *testing.T, err error, setting string) {
 	t.Helper()
 	var r *keymanagers.Refused
-	if !errors.As(err, &r) || r.Code != keymanagers.CodeLimit || !strings.Contains(r.Detail.String(), setting) {
-		t.Errorf("one more: %v", err)
-	}
+	require.ErrorAs(t, err, &r, "one more")
+	assert.Equal(t, keymanagers.CodeLimit, r.Code, "one more")
+	assert.Contains(t, r.Detail.String(), setting, "one more")
 }
 
 // TestLimitsOfApplications checks the limits on applications per owner and keys per application.
@@ -34,9 +35,7 @@ func TestLimitsOfApplications(t *testing.T) {
 	for range 3 {
 		for _, who := range []*keymanagers.Developer{alice, robot, operator} {
 			id, err := make(who)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			if who == alice {
 				app = id
 			}
@@ -49,28 +48,21 @@ func TestLimitsOfApplications(t *testing.T) {
 			t.Errorf("%q: %v", who.Owner, err)
 		}
 	}
-	if err := s.apps.Update(t.Context(), s.view(), alice, app, &keymanagers.ApplicationInput{Name: "Other"}, 0); err != nil {
-		t.Errorf("a change of one of them: %v", err)
-	}
+	err = s.apps.Update(t.Context(), s.view(), alice, app, &keymanagers.ApplicationInput{Name: "Other"}, 0)
+	assert.NoError(t, err, "a change of one of them")
 
 	ask := func(kind string) *keymanagers.KeyInput {
 		return &keymanagers.KeyInput{KeyManager: "corp", KeyType: kind, GrantTypes: []string{"client_credentials"}}
 	}
-	if _, err := s.apps.GenerateKey(t.Context(), s.view(), alice, app, ask("PRODUCTION")); err != nil {
-		t.Fatal(err)
-	}
+	_, err = s.apps.GenerateKey(t.Context(), s.view(), alice, app, ask("PRODUCTION"))
+	require.NoError(t, err)
 	_, err = s.apps.GenerateKey(t.Context(), s.view(), alice, app, ask("SANDBOX"))
 	assertLimitError(t, err, "max_application_keys")
 	_, err = s.apps.MapKey(t.Context(), s.view(), alice, app, ask("SANDBOX"), "client-9", "secret")
 	assertLimitError(t, err, "max_application_keys")
-	if len(s.clients) != 1 {
-		t.Errorf("the key manager has %v", s.clients)
-	}
+	assert.Len(t, s.clients, 1)
 
-	if err := s.apps.Delete(t.Context(), s.view(), alice, app, 0); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := make(alice); err != nil {
-		t.Errorf("after one was deleted: %v", err)
-	}
+	require.NoError(t, s.apps.Delete(t.Context(), s.view(), alice, app, 0))
+	_, err = make(alice)
+	assert.NoError(t, err, "after one was deleted")
 }

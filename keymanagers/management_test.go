@@ -81,9 +81,9 @@ func TestRotatedRegistrationTokenIsStored(t *testing.T) {
 				t.Fatalf("the key is %s (%s), %v", k.GetState(), k.GetError(), err)
 			}
 			for i := range 2 {
-				if found, _, err := s.apps.ReconcileKeys(ctx, s.view(), "default", "corp", false); err != nil || len(found) != 0 {
-					t.Fatalf("reconciliation %d found %v, %v", i, found, err)
-				}
+				found, _, err := s.apps.ReconcileKeys(ctx, s.view(), "default", "corp", false)
+				require.NoError(t, err, "%d", i)
+				require.Empty(t, found, "%d", i)
 			}
 		})
 	}

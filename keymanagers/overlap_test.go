@@ -10,6 +10,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -34,9 +38,7 @@ func FuzzOverlap(f *testing.F) {
 		}
 		atGateway := [2]match.Handling{{Kind: kindA, Value: a}, {Kind: kindB, Value: b}}
 		for _, h := range atGateway {
-			if err := h.Check(); err != nil {
-				t.Fatalf("%s %q is saved, and a gateway refuses it: %v", h.Kind, h.Value, err)
-			}
+			require.NoError(t, h.Check(), "%s %q is saved, and a gateway refuses it", h.Kind, h.Value)
 		}
 		both := func(token string) bool { return atGateway[0].MatchesToken(token) && atGateway[1].MatchesToken(token) }
 		budget := maxSteps
@@ -63,23 +65,20 @@ func TestPermissionsHold(t *testing.T) {
 		listed, has := roles.Draw(t, "listed"), roles.Draw(t, "has")
 		allow, deny := &state.KeyManager{Permission: PermissionAllow, Roles: listed}, &state.KeyManager{Permission: PermissionDeny, Roles: listed}
 		for _, m := range []*state.KeyManager{allow, deny} {
-			if err := r.CheckPermission(m); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, r.CheckPermission(m))
 		}
 		one := slices.ContainsFunc(has, func(role string) bool { return slices.Contains(listed, role) })
-		if r.AllowsRoles(allow, has) != one || r.AllowsRoles(deny, has) != !one || r.AllowsRoles(allow, nil) || !r.AllowsRoles(deny, nil) || !r.AllowsRoles(&state.KeyManager{}, has) {
-			t.Fatalf("listed %q, has %q: allow %v, deny %v", listed, has, r.AllowsRoles(allow, has), r.AllowsRoles(deny, has))
-		}
+		require.Equal(t, one, r.AllowsRoles(allow, has), "listed %q, has %q", listed, has)
+		require.Equal(t, !one, r.AllowsRoles(deny, has), "listed %q, has %q", listed, has)
+		require.False(t, r.AllowsRoles(allow, nil), "listed %q, has %q", listed, has)
+		require.True(t, r.AllowsRoles(deny, nil), "listed %q, has %q", listed, has)
+		require.True(t, r.AllowsRoles(&state.KeyManager{}, has), "listed %q, has %q", listed, has)
 		// An additional role never cancels an allow or a deny.
 		more := append(slices.Clone(has), rapid.SampledFrom(listed).Draw(t, "more"))
-		if !r.AllowsRoles(allow, more) || r.AllowsRoles(deny, more) {
-			t.Fatalf("listed %q, has %q", listed, more)
-		}
+		require.True(t, r.AllowsRoles(allow, more), "listed %q, has %q", listed, more)
+		require.False(t, r.AllowsRoles(deny, more), "%q", more)
 		for _, kind := range []string{"", PermissionPublic, "both", "ALLOW"} {
-			if r.CheckPermission(&state.KeyManager{Permission: kind, Roles: listed}) == nil {
-				t.Fatalf("roles with the kind %q", kind)
-			}
+			require.Error(t, r.CheckPermission(&state.KeyManager{Permission: kind, Roles: listed}), "roles with the kind %q", kind)
 		}
 	})
 }
@@ -104,15 +103,11 @@ func FuzzDiscovery(f *testing.F) {
 		found, err := r.Discover(context.Background(), s.URL+"/.well-known/openid-configuration", "")
 		var target *TargetError
 		if err != nil {
-			if !errors.As(err, &target) {
-				t.Fatalf("%T: %v", err, err)
-			}
+			require.ErrorAs(t, err, &target)
 			return
 		}
 		m := found.KeyManager
-		if m.GetIssuer() == "" {
-			t.Fatal("no issuer")
-		}
+		require.NotEmpty(t, m.GetIssuer(), "no issuer")
 		e := m.GetEndpoints()
 		for _, url := range []string{e.GetToken(), e.GetIntrospect(), e.GetRevoke(), e.GetUserinfo(), e.GetRegister(), e.GetJwks()} {
 			if url != "" && calls.Check(url) != nil {
@@ -139,9 +134,7 @@ func FuzzClaimMapping(f *testing.F) {
 			return
 		}
 		rules := verify.ClaimMapping{Renamed: []verify.Rename{{Remote: fromA, Local: toA}, {Remote: fromB, Local: toB}}}
-		if err := rules.Check(); err != nil {
-			t.Fatalf("%q to %q, %q to %q is saved, and a gateway refuses it: %v", fromA, toA, fromB, toB, err)
-		}
+		require.NoError(t, rules.Check(), "%q to %q, %q to %q is saved, and a gateway refuses it", fromA, toA, fromB, toB)
 		before, err := verify.ParseClaims(payload)
 		if err != nil {
 			return
@@ -150,11 +143,12 @@ func FuzzClaimMapping(f *testing.F) {
 		if _, err := rules.Apply(&after); err != nil {
 			return
 		}
-		if after.Issuer != before.Issuer || !slices.Equal(after.Audience, before.Audience) || after.Expires != before.Expires || after.JTI != before.JTI || after.Scope != before.Scope || after.Subject != before.Subject {
-			t.Errorf("%+v became %+v", before, after)
-		}
-		if !json.Valid([]byte(after.Raw)) {
-			t.Errorf("%q is no JSON", after.Raw)
-		}
+		assert.Equal(t, before.Issuer, after.Issuer)
+		assert.Empty(t, cmp.Diff(before.Audience, after.Audience, cmpopts.EquateEmpty()))
+		assert.Equal(t, before.Expires, after.Expires)
+		assert.Equal(t, before.JTI, after.JTI)
+		assert.Equal(t, before.Scope, after.Scope)
+		assert.Equal(t, before.Subject, after.Subject)
+		assert.True(t, json.Valid([]byte(after.Raw)), "%q is no JSON", after.Raw)
 	})
 }

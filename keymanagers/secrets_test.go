@@ -3,6 +3,8 @@ package keymanagers_test
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -18,34 +20,27 @@ func TestUpdatesTellNoSecret(t *testing.T) {
 	s.issuesTokens = true
 	admin, dev := &keymanagers.Developer{Tenant: "default", Admin: true}, &keymanagers.Developer{Tenant: "default", Owner: "client dev"}
 	app, err := s.apps.Create(ctx, s.view(), dev, &keymanagers.ApplicationInput{Name: "Orders"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	s.clients["payroll"] = keymanagers.Client{ID: "payroll", Name: "Payroll", Secret: "of-payroll", GrantTypes: []string{"client_credentials"}, RedirectURIs: []string{"https://payroll.example"}}
 	mapped, err := s.apps.MapKey(ctx, s.view(), admin, app, &keymanagers.KeyInput{KeyManager: "corp", KeyType: keymanagers.Production}, "payroll", "")
-	if err != nil || mapped.Secret != "" {
-		t.Fatalf("mapped: %+v, %v", mapped, err)
-	}
+	require.NoError(t, err, "mapped")
+	require.Empty(t, mapped.Secret, "mapped")
 	for _, who := range []*keymanagers.Developer{dev, admin} {
 		// Whether a developer may change it at all is decided elsewhere.
 		if k, err := s.apps.UpdateKey(ctx, s.view(), who, app, mapped.GetId(), &keymanagers.KeyInput{GrantTypes: []string{"client_credentials"}}); err == nil && (k.Secret != "" || len(k.GetRedirectUris()) != 1) {
 			t.Errorf("the change tells %q, and leaves %q", k.Secret.Reveal(), k.GetRedirectUris())
 		}
-		if _, err := s.apps.Token(ctx, s.view(), who, app, mapped.GetId(), nil); err == nil {
-			t.Error("a token was got with a secret that nobody has shown")
-		}
+		_, err := s.apps.Token(ctx, s.view(), who, app, mapped.GetId(), nil)
+		assert.Error(t, err, "a token was got with a secret that nobody has shown")
 	}
 
 	made, err := s.apps.GenerateKey(ctx, s.view(), dev, app, &keymanagers.KeyInput{KeyManager: "corp", KeyType: keymanagers.Sandbox})
-	if err != nil || made.Secret == "" {
-		t.Fatalf("made: %+v, %v", made, err)
-	}
+	require.NoError(t, err, "made")
+	require.NotEmpty(t, made.Secret, "made")
 	change := func() seal.Secret {
 		t.Helper()
 		k, err := s.apps.UpdateKey(ctx, s.view(), dev, app, made.GetId(), &keymanagers.KeyInput{GrantTypes: []string{"password"}})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return k.Secret
 	}
 	if secret := change(); secret != "" {
@@ -67,16 +62,13 @@ func TestClientSecretsStayWithTheirServer(t *testing.T) {
 	s.issuesTokens = true
 	who := &keymanagers.Developer{Tenant: "default", Admin: true}
 	app, err := s.apps.Create(ctx, s.view(), who, &keymanagers.ApplicationInput{Name: "Orders"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	made, err := s.apps.GenerateKey(ctx, s.view(), who, app, &keymanagers.KeyInput{KeyManager: "corp", KeyType: keymanagers.Production})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := s.apps.Token(ctx, s.view(), who, app, made.GetId(), nil); err != nil || len(s.usedSecrets) != 1 || s.usedSecrets[0] != made.Secret.Reveal() {
-		t.Fatalf("a token: %v, asked for with %q", err, s.usedSecrets)
-	}
+	require.NoError(t, err)
+	_, err = s.apps.Token(ctx, s.view(), who, app, made.GetId(), nil)
+	require.NoError(t, err, "a token")
+	require.Len(t, s.usedSecrets, 1, "a token")
+	require.Equal(t, made.Secret.Reveal(), s.usedSecrets[0], "a token")
 	m, _ := s.view().KeyManager("default", "corp")
 	moved := proto.CloneOf(m)
 	moved.Issuer = "https://thief.example"

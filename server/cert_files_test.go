@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -56,9 +57,8 @@ func TestCertFilesKeepTheLastGoodPair(t *testing.T) {
 		now = now.Add(certCheckEvery)
 		got, err := f.get(nil)
 		require.NoError(t, err)
-		if got.Leaf.SerialNumber.Int64() != serial || f.refused.Load() != refused {
-			t.Errorf("%s: certificate %v, refused %v; want %d, %v", step, got.Leaf.SerialNumber, f.refused.Load(), serial, refused)
-		}
+		assert.Equal(t, serial, got.Leaf.SerialNumber.Int64(), step)
+		assert.Equal(t, refused, f.refused.Load(), step)
 	}
 	for _, step := range []struct {
 		name      string

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -34,16 +35,14 @@ func TestSmallFilesAtStart(t *testing.T) {
 		good, err := os.ReadFile(path)
 		require.NoError(t, err)
 		require.NoError(t, test.change(path))
-		if err := runServer(t.Context(), cfg, brokenWriter{}); err == nil || !strings.Contains(err.Error(), test.want) {
-			t.Fatalf("%s: want %q, got: %v", test.file, test.want, err)
-		}
+		require.ErrorContains(t, runServer(t.Context(), cfg, brokenWriter{}), test.want, test.file)
 		require.NoError(t, os.WriteFile(path, good, 0o600))
 	}
 	require.NoError(t, cut(filepath.Join(dir, savedAddrsFile)))
 	runUntilReady(t, cfg, func(ready map[string]any) {
-		if ready["cluster_id"] != first["cluster_id"] || ready["node_id"] != first["node_id"] || ready["admin_token"] != nil {
-			t.Errorf("the node is now %v of %v", ready["node_id"], ready["cluster_id"])
-		}
+		assert.Equal(t, first["cluster_id"], ready["cluster_id"])
+		assert.Equal(t, first["node_id"], ready["node_id"])
+		assert.Nil(t, ready["admin_token"])
 	})
 }
 
@@ -60,12 +59,8 @@ func TestADeletedSealingKeyIsReported(t *testing.T) {
 			require.NoError(t, err)
 			return strings.Contains(string(body), "seal.key is missing")
 		}
-		if isReported() {
-			t.Error("the warning comes too early")
-		}
+		assert.False(t, isReported(), "the warning comes too early")
 		require.NoError(t, os.Remove(filepath.Join(dir, sealKeyFile)))
-		if !isReported() {
-			t.Error("there is no warning")
-		}
+		assert.True(t, isReported(), "there is no warning")
 	})
 }

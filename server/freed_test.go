@@ -10,6 +10,7 @@ import (
 	"testing"
 	"weak"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testkey"
@@ -61,9 +62,7 @@ func serveOneTokenAndStop(t *testing.T) *Server {
 	resp, err := http.DefaultClient.Do(req)
 	require.NoError(t, err)
 	resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		t.Errorf("the token request got %s, want 200", resp.Status)
-	}
+	assert.Equal(t, http.StatusOK, resp.StatusCode, "the token request got %s, want 200", resp.Status)
 
 	stop()
 	require.NoError(t, testwait.Receive(t, "the end of Run", ended))

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -40,21 +39,15 @@ func TestSigningKeysArePublishedAhead(t *testing.T) {
 		t.Helper()
 		jwks, err := s.SigningKeys.JWKS(n.LocalView(), "default")
 		require.NoError(t, err)
-		if keys["next"] == "" || !strings.Contains(string(jwks), keys["next"]) {
-			t.Fatalf("the JWKS lacks the next key of %v", keys)
-		}
-		if got := wait(lead - time.Minute); got["active"] != keys["active"] {
-			t.Fatalf("the new key signs after less than %s", lead)
-		}
-		if got := wait(2 * time.Minute); got["active"] != keys["next"] {
-			t.Fatalf("the new key does not sign after %s", lead)
-		}
+		require.NotEmpty(t, keys["next"])
+		require.Contains(t, string(jwks), keys["next"])
+		require.Equal(t, keys["active"], wait(lead - time.Minute)["active"], "the new key signs after less than %s", lead)
+		require.Equal(t, keys["next"], wait(2 * time.Minute)["active"], "the new key does not sign after %s", lead)
 	}
 
 	wait(0)
-	if keys := wait(29*24*time.Hour - time.Minute); keys["next"] != "" {
-		t.Fatal("a key is published more than a day before the rotation")
-	}
+	keys := wait(29*24*time.Hour - time.Minute)
+	require.Empty(t, keys["next"], "a key is published more than a day before the rotation")
 	checkLead(wait(time.Minute+time.Second), 24*time.Hour)
 
 	// After an outage, the rotation is overdue. The new key must still be published first.

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/httpapi"
 )
@@ -16,9 +18,7 @@ func gatherSeries(t *testing.T, c prometheus.Collector) map[string]map[string]fl
 	reg := prometheus.NewPedanticRegistry()
 	reg.MustRegister(c)
 	families, err := reg.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	out := map[string]map[string]float64{}
 	for _, f := range families {
 		out[f.GetName()] = map[string]float64{}
@@ -40,12 +40,8 @@ func TestFiguresCountPanics(t *testing.T) {
 	f.observeRequest(httpapi.Observation{Route: "/a", Method: "GET", Status: 500})
 	f.observeRequest(httpapi.Observation{Route: "/a", Method: "GET", Status: 500, Panicked: true})
 	got := gatherSeries(t, f)
-	if n := got["keyraft_http_panics_total"][""]; n != 1 {
-		t.Errorf("%v panics, want 1", n)
-	}
-	if n := got["keyraft_http_requests_total"]["GET /a 500 "]; n != 2 {
-		t.Errorf("%v answers of 500, want 2: %v", n, got)
-	}
+	assert.EqualValues(t, 1, got["keyraft_http_panics_total"][""])
+	assert.EqualValues(t, 2, got["keyraft_http_requests_total"]["GET /a 500 "], "%v", got)
 }
 
 // TestCertificatesShowTheirEnd checks that expiry is exported for the current certificate, and omitted if
@@ -53,9 +49,7 @@ func TestFiguresCountPanics(t *testing.T) {
 func TestCertificatesShowTheirEnd(t *testing.T) {
 	t.Parallel()
 	cert, err := devCertificate("127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	bare := &tls.Certificate{Certificate: cert.Certificate} // unparsed
 	end := time.Unix(2_000_000_000, 0)
 	got := gatherSeries(t, certificateMetrics{
@@ -65,16 +59,12 @@ func TestCertificatesShowTheirEnd(t *testing.T) {
 		"plain":  listenerExpires(nil),
 		"broken": listenerExpires(&tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return nil, tls.AlertError(0) }}),
 	})["keyraft_certificate_expiry_timestamp_seconds"]
-	if got["node "] != 2e9 {
-		t.Errorf("node: %v", got["node "])
-	}
+	assert.Equal(t, 2e9, got["node "], "node")
 	year := float64(time.Now().AddDate(1, 0, 0).Unix())
 	for _, name := range []string{"kept ", "files "} {
-		if at := got[name]; at < year-3600 || at > year+60 {
-			t.Errorf("%s ends at %v, want in a year", name, at)
-		}
+		at := got[name]
+		assert.GreaterOrEqual(t, at, year-3600, name)
+		assert.LessOrEqual(t, at, year+60, name)
 	}
-	if len(got) != 3 {
-		t.Errorf("series of certificates that are not there: %v", got)
-	}
+	assert.Len(t, got, 3, "series of certificates that are not there")
 }

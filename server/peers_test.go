@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
-	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -17,6 +16,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster/ca"
@@ -60,9 +60,10 @@ func askOnce(t *testing.T, c *Config) error {
 // wantWaiting checks that the node neither joins nor creates a cluster, and that it gives the reason.
 func wantWaiting(t *testing.T, c *Config, reason string) {
 	t.Helper()
-	if err := askOnce(t, c); err == nil || !strings.Contains(err.Error(), reason) || c.Bootstrap || c.Join != "" {
-		t.Errorf("bootstrap is %t, join is %q, error %v; want the reason %q", c.Bootstrap, c.Join, err, reason)
-	}
+	err := askOnce(t, c)
+	require.ErrorContains(t, err, reason)
+	assert.False(t, c.Bootstrap)
+	assert.Empty(t, c.Join)
 }
 
 // TestPeersCreateOnlyOneCluster checks that a node creates a cluster only if it is the first peer, and every
@@ -96,18 +97,18 @@ func TestPeersCreateOnlyOneCluster(t *testing.T) {
 		{"a peer answers 503", []string{self, empty, notReady.Listener.Addr().String()}, false},
 	} {
 		c := newPeerConfig(t, self, tt.peers...)
-		if err := askOnce(t, c); c.Bootstrap != tt.creates || (err == nil) != tt.creates {
-			t.Errorf("%s: bootstrap is %t, error %v", tt.name, c.Bootstrap, err)
-		}
+		err := askOnce(t, c)
+		assert.Equal(t, tt.creates, c.Bootstrap, "%s: %v", tt.name, err)
+		assert.Equal(t, tt.creates, err == nil, "%s: %v", tt.name, err)
 	}
 	wantWaiting(t, newPeerConfig(t, silent, silent, empty), "the same list")
 	stranger := newPeerConfig(t, self, self, empty)
 	require.NoError(t, os.WriteFile(stranger.JoinSecretFile, []byte("the-join-secret-of-another-cluster"), 0o600))
 	wantWaiting(t, stranger, "does not accept this node")
 	cancel()
-	if err := <-ended; !errors.Is(err, context.Canceled) || waiting.Bootstrap {
-		t.Errorf("the waiting node: bootstrap is %t, error %v", waiting.Bootstrap, err)
-	}
+	err = <-ended
+	assert.ErrorIs(t, err, context.Canceled, "the waiting node")
+	assert.False(t, waiting.Bootstrap, "the waiting node")
 }
 
 // impostor answers at a peer's address, and records all that it sees.
@@ -162,9 +163,8 @@ func (m *impostor) wantNoSecrets(t *testing.T) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, secret := range []string{peerJoinSecret, peerSealKey, "krj1_", "Authorization"} {
-		if len(m.seen) == 0 || bytes.Contains(m.seen, []byte(secret)) {
-			t.Errorf("the impostor has seen %d bytes, with %q", len(m.seen), secret)
-		}
+		require.NotEmpty(t, m.seen, "%q", secret)
+		assert.False(t, bytes.Contains(m.seen, []byte(secret)), "%q", secret)
 	}
 }
 
@@ -199,9 +199,7 @@ func TestPeersDistrustAnImpostor(t *testing.T) {
 		{Addr: m.addr, Challenge: "challenge", JoinToken: "a token of a foreign cluster"},
 	} {
 		m.setReply(answerWith(genuine, claim))
-		if err := askOnce(t, newPeerConfig(t, selfPeer, selfPeer, m.addr)); err != nil {
-			t.Errorf("a peer with both secrets: %v", err)
-		}
+		assert.NoError(t, askOnce(t, newPeerConfig(t, selfPeer, selfPeer, m.addr)), "a peer with both secrets")
 		recorded := answerWith(genuine, claim)(m.lastQuestion())
 		for name, reply := range map[string]func([]byte) []byte{
 			"has only the join secret": answerWith(newPeerKeys(t, strings.Repeat("1", 64), peerJoinSecret), claim),
@@ -296,31 +294,27 @@ func TestPeersJoinThroughARelay(t *testing.T) {
 	listPeers(relay.addr, silentPeer, peer.APIAdvertise)
 	wantWaiting(t, newPeerConfig(t, silentPeer, relay.addr), "cannot call this node back")
 	wantWaiting(t, newPeerConfig(t, peer.APIAdvertise, relay.addr), "another process answers")
-	if countRows(`"action":"refuse","kind":"join token"`) == 0 {
-		t.Error("the audit log lacks the refused nodes")
-	}
+	assert.NotZero(t, countRows(`"action":"refuse","kind":"join token"`), "the audit log lacks the refused nodes")
 
 	// The first peer has lost its disk. Its token pins the real cluster's CA.
 	created := `"action":"create","kind":"join token","target":"` + peer.APIAdvertise + `"`
 	c := new(*peer)
 	require.NoError(t, askOnce(t, c))
 	token, err := ca.ParseJoinToken(c.JoinToken.Reveal())
-	if err != nil || !member.node.MatchesCA(token.Fingerprint) || c.Bootstrap || c.Join != "http://"+relay.addr {
-		t.Errorf("bootstrap is %t, join is %q, token: %v", c.Bootstrap, c.Join, err)
-	}
+	require.NoError(t, err)
+	assert.True(t, member.node.MatchesCA(token.Fingerprint))
+	assert.False(t, c.Bootstrap)
+	assert.Equal(t, "http://"+relay.addr, c.Join)
 	forward(relay.lastQuestion())
-	if n := countRows(created); n != 1 {
-		t.Errorf("one request and its replay have created %d join tokens", n)
-	}
+	n := countRows(created)
+	assert.Equal(t, 1, n, "one request and its replay have created %d join tokens", n)
 	relay.wantNoSecrets(t)
 
 	wantWaiting(t, newPeerConfig(t, selfPeer, selfPeer, direct), "answers there") // not the node that peers names
 	c = newPeerConfig(t, selfPeer, selfPeer, relay.addr)
 	require.NoError(t, os.WriteFile(c.JoinSecretFile, []byte("the-join-secret-of-another-cluster"), 0o600))
 	wantWaiting(t, c, "does not prove")
-	if countRows(`"action":"refuse","kind":"credentials","target":"`+peerproof.Path) == 0 {
-		t.Error("the audit log lacks the stranger")
-	}
+	assert.NotZero(t, countRows(`"action":"refuse","kind":"credentials","target":"`+peerproof.Path), "the audit log lacks the stranger")
 
 	// The secret is replaced without a restart, but not by an admin token.
 	writeSecret := func(secret string, nodes ...*Config) {
@@ -343,7 +337,5 @@ func TestPeersJoinThroughARelay(t *testing.T) {
 	for i := 0; i <= 2*maxPeerTokens && err == nil; i++ {
 		err = askOnce(t, peer)
 	}
-	if err == nil || !strings.Contains(err.Error(), "too many join tokens") {
-		t.Errorf("a flood of requests: %v", err)
-	}
+	assert.ErrorContains(t, err, "too many join tokens", "a flood of requests")
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
@@ -92,15 +93,13 @@ func TestARealDiskFills(t *testing.T) {
 	thief = app.Await(200, "POST", "/oauth2/token", refresh(thief)).Field("refresh_token")
 	assertRefused := func(c *apitest.Client, path, body string) {
 		t.Helper()
-		if r := c.Await(503, "POST", path, body); !strings.Contains(r.Body, "nearly full") || r.Header.Get("Retry-After") == "" {
-			t.Errorf("%s: %s %v", path, r.Body, r.Header)
-		}
+		r := c.Await(503, "POST", path, body)
+		assert.Contains(t, r.Body, "nearly full", path)
+		assert.NotEmpty(t, r.Header.Get("Retry-After"), path)
 	}
 	assertActive := func(token string, want bool) {
 		t.Helper()
-		if got := opaque.Await(200, "POST", "/oauth2/introspect", "token="+token).JSON["active"]; got != want {
-			t.Errorf("active is %v, want %v", got, want)
-		}
+		assert.Equal(t, want, opaque.Await(200, "POST", "/oauth2/introspect", "token="+token).JSON["active"])
 	}
 	awaitDiskLine(t, admin, "")
 	testwait.Until(t, "the ballast", hasBallast)
@@ -127,9 +126,8 @@ func TestARealDiskFills(t *testing.T) {
 	jwt.Await(200, "POST", "/oauth2/token", grant)
 	assertActive(second, true)
 	assertRefused(app, "/oauth2/token", "grant_type=password&username=ada&password=wrong")
-	if r := admin.Send("GET", "/admin/v1/cluster/snapshot", nil); r.Status != 200 {
-		t.Errorf("the backup: %d %s", r.Status, r.Body)
-	}
+	r := admin.Send("GET", "/admin/v1/cluster/snapshot", nil)
+	assert.Equal(t, 200, r.Status, "the backup: %s", r.Body)
 
 	require.NoError(t, os.Remove(filepath.Join(disk, "filler")))
 	awaitDiskLine(t, admin, "")

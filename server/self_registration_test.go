@@ -5,6 +5,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/clients"
@@ -33,9 +34,9 @@ func TestSelfRegistrationWaitsForTheUpgrade(t *testing.T) {
 		})
 		return err
 	}
-	if refused, ok := errors.AsType[*clients.FieldError](register()); !ok || refused.Field != field {
-		t.Errorf("at feature level 1, the result is %v", refused)
-	}
+	refused, ok := errors.AsType[*clients.FieldError](register())
+	require.True(t, ok)
+	assert.Equal(t, field, refused.Field)
 	n.MustPropose(t, &command.SetFeatureLevel{Level: 2})
 	require.NoError(t, register())
 }

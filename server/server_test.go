@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"io"
 	"log/slog"
 	"net"
@@ -15,6 +14,8 @@ import (
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/server/config"
 	"github.com/keyraft/keyraft/test/testutil/testkey"
@@ -47,9 +48,7 @@ func nodeConfig(t *testing.T, flags map[string]string) config.Config {
 		all[k] = v
 	}
 	cfg, _, err := config.Load(config.Sources{Flags: all})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return cfg
 }
 
@@ -75,14 +74,11 @@ func runUntilReady(t *testing.T, cfg config.Config, use func(ready map[string]an
 		t.Fatalf("the node ended: %v", err)
 	}
 	var ready map[string]any
-	if err := json.Unmarshal(line, &ready); err != nil {
-		t.Fatalf("%q: %v", line, err)
-	}
+	require.NoError(t, json.Unmarshal(line, &ready), "%q", line)
 	use(ready)
 	cancel()
-	if err := <-ended; err != nil {
-		t.Errorf("the node's end: %v", err)
-	}
+	err := <-ended
+	assert.NoError(t, err, "the node's end")
 }
 
 // TestAdminTokenOutlivesAStartThatFailed checks that the admin token survives a first start that fails before
@@ -93,42 +89,28 @@ func TestAdminTokenOutlivesAStartThatFailed(t *testing.T) {
 	cfg := nodeConfig(t, map[string]string{"data-dir": dir})
 	ctx, cancel := context.WithTimeout(t.Context(), testwait.Patience)
 	defer cancel()
-	if err := runServer(ctx, cfg, brokenWriter{}); !errors.Is(err, io.ErrClosedPipe) {
-		t.Fatalf("a start whose ready line nobody reads: %v", err)
-	}
-	if _, err := os.Stat(filepath.Join(dir, adminFile)); err != nil {
-		t.Fatalf("the token is not kept: %v", err)
-	}
+	require.ErrorIs(t, runServer(ctx, cfg, brokenWriter{}), io.ErrClosedPipe, "a start whose ready line nobody reads")
+	_, err := os.Stat(filepath.Join(dir, adminFile))
+	require.NoError(t, err, "the token is not kept")
 	runUntilReady(t, cfg, func(ready map[string]any) {
 		token, _ := ready["admin_token"].(string)
-		if token == "" {
-			t.Fatalf("the second start shows no admin token: %v", ready)
-		}
+		require.NotEmpty(t, token, "the second start shows no admin token: %v", ready)
 		if raw, err := os.ReadFile(filepath.Join(dir, adminFile)); err == nil && bytes.Contains(raw, []byte(token)) {
 			t.Error("I6: the token lies in clear text in the data folder")
 		}
 		url, _ := ready["url"].(string)
 		q, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url+"/admin/v1/clients", nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		q.Header.Set("Authorization", "Bearer "+token)
 		a, err := http.DefaultClient.Do(q)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		_ = a.Body.Close()
-		if a.StatusCode != http.StatusOK {
-			t.Errorf("the cluster answers %s to its admin token", a.Status)
-		}
+		assert.Equal(t, http.StatusOK, a.StatusCode, "the cluster answers %s to its admin token", a.Status)
 	})
-	if _, err := os.Stat(filepath.Join(dir, adminFile)); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("a token that was shown is still kept: %v", err)
-	}
+	_, err = os.Stat(filepath.Join(dir, adminFile))
+	assert.ErrorIs(t, err, os.ErrNotExist, "a token that was shown is still kept")
 	runUntilReady(t, cfg, func(ready map[string]any) {
-		if ready["admin_token"] != nil {
-			t.Error("the token was shown twice")
-		}
+		assert.Nil(t, ready["admin_token"], "the token was shown twice")
 	})
 }
 
@@ -137,9 +119,7 @@ func TestAdminTokenOutlivesAStartThatFailed(t *testing.T) {
 func TestAPortInUseChangesNothing(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = l.Close() })
 	for _, key := range []string{"api", "cluster", "gossip", "gateway-gossip", "ops"} {
 		t.Run(key, func(t *testing.T) {
@@ -147,12 +127,10 @@ func TestAPortInUseChangesNothing(t *testing.T) {
 			dir := t.TempDir()
 			err := runServer(t.Context(), nodeConfig(t, map[string]string{"data-dir": dir, key + "-addr": l.Addr().String()}), brokenWriter{})
 			var mistake *config.Error
-			if !errors.As(err, &mistake) || mistake.Key != strings.ReplaceAll(key, "-", "_")+"_addr" || !strings.Contains(mistake.Problem, "in use") {
-				t.Errorf("%v", err)
-			}
-			if hasState(dir) {
-				t.Error("the folder holds a node")
-			}
+			require.ErrorAs(t, err, &mistake)
+			assert.Equal(t, strings.ReplaceAll(key, "-", "_")+"_addr", mistake.Key)
+			assert.Contains(t, mistake.Problem, "in use")
+			assert.False(t, hasState(dir), "the folder holds a node")
 		})
 	}
 }
@@ -164,13 +142,11 @@ func TestANameIsMadeOnce(t *testing.T) {
 	dir := t.TempDir()
 	first, second := config.Config{Data: dir}, config.Config{Data: dir}
 	for _, cfg := range []*config.Config{&first, &second} {
-		if _, err := loadSavedAddrs(cfg, slog.New(slog.DiscardHandler)); err != nil {
-			t.Fatal(err)
-		}
+		_, err := loadSavedAddrs(cfg, slog.New(slog.DiscardHandler))
+		require.NoError(t, err)
 	}
-	if first.NodeID == "" || first.NodeID != second.NodeID {
-		t.Errorf("the node is called %q, then %q", first.NodeID, second.NodeID)
-	}
+	assert.NotEmpty(t, first.NodeID)
+	assert.Equal(t, second.NodeID, first.NodeID)
 }
 
 func TestGossipAddressesAreAdvertised(t *testing.T) {
@@ -179,9 +155,8 @@ func TestGossipAddressesAreAdvertised(t *testing.T) {
 		"data-dir": t.TempDir(), "gossip-advertise-addr": "192.0.2.1:7001", "gateway-gossip-advertise-addr": "192.0.2.2:7002",
 	})
 	runUntilReady(t, cfg, func(ready map[string]any) {
-		if ready["gossip_addr"] != cfg.GossipAdvertise || ready["gateway_gossip_addr"] != cfg.GatewayGossipAdvertise {
-			t.Errorf("the node advertises %v and %v", ready["gossip_addr"], ready["gateway_gossip_addr"])
-		}
+		assert.Equal(t, cfg.GossipAdvertise, ready["gossip_addr"])
+		assert.Equal(t, cfg.GatewayGossipAdvertise, ready["gateway_gossip_addr"])
 	})
 }
 
@@ -190,13 +165,10 @@ func TestCollectorsDescribeAllMetrics(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	s, err := New(ctx, Config{Config: nodeConfig(t, map[string]string{"data-dir": t.TempDir()}), Process: Process{Stdout: io.Discard}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = s.Run(ctx) }) // ctx is canceled, so Run only stops the node
 	s.reg = prometheus.NewPedanticRegistry()
 	s.registerMetrics()
-	if _, err := s.reg.Gather(); err != nil {
-		t.Error(err)
-	}
+	_, err = s.reg.Gather()
+	assert.NoError(t, err)
 }

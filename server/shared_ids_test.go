@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
@@ -25,24 +28,22 @@ func TestOldDataIsCheckedForSharedIDs(t *testing.T) {
 
 	var log bytes.Buffer
 	ids := &sharedIDs{view: n.FSM.View, log: slog.New(slog.NewTextHandler(&log, nil))}
-	if w := ids.ListWarnings(); w != nil || ids.Err() != nil {
-		t.Errorf("before the check: %v", w)
-	}
-	if err := ids.check(t.Context(), func(time.Duration) {}); err != nil {
-		t.Fatal(err)
-	}
-	if text := log.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, "client=bob-id user=bob") {
-		t.Errorf("the log says: %s", text)
-	}
 	w := ids.ListWarnings()
-	if len(w) != 1 || !strings.Contains(w[0], "bob-id") || !strings.Contains(w[0], "delete the client") {
-		t.Errorf("the status says: %q", w)
-	}
-	if err := ids.Err(); err == nil || strings.Contains(err.Error(), "bob") {
-		t.Errorf("strangers are told: %v", err)
-	}
+	assert.Nil(t, w, "before the check")
+	assert.NoError(t, ids.Err(), "before the check")
+	require.NoError(t, ids.check(t.Context(), func(time.Duration) {}))
+	text := log.String()
+	assert.Equal(t, 1, strings.Count(text, "\n"), "the log says")
+	assert.Contains(t, text, "client=bob-id user=bob", "the log says")
+	w = ids.ListWarnings()
+	require.Len(t, w, 1, "the status says")
+	assert.Contains(t, w[0], "bob-id", "the status says")
+	assert.Contains(t, w[0], "delete the client", "the status says")
+	err := ids.Err()
+	require.Error(t, err, "strangers are told")
+	assert.NotContains(t, err.Error(), "bob", "strangers are told")
 	n.MustPropose(t, &command.DeleteClient{Tenant: "default", Id: "bob-id"})
-	if w := ids.ListWarnings(); w != nil || ids.Err() != nil {
-		t.Errorf("once it is gone: %v", w)
-	}
+	w = ids.ListWarnings()
+	assert.Nil(t, w, "once it is gone")
+	assert.NoError(t, ids.Err(), "once it is gone")
 }

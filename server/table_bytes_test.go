@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -30,13 +31,9 @@ func TestTableBytesShowWhatGrows(t *testing.T) {
 	families, err := reg.Gather()
 	require.NoError(t, err)
 	series := families[0].GetMetric()
-	if len(series) != len(state.Tables()) {
-		t.Errorf("%d series for %d tables", len(series), len(state.Tables()))
-	}
+	assert.Len(t, series, len(state.Tables()))
 	for _, m := range series {
 		table, size := m.GetLabel()[0].GetValue(), m.GetGauge().GetValue()
-		if (size > 100_000) != (table == "audit_row") {
-			t.Errorf("%s has %v bytes", table, size)
-		}
+		assert.Equal(t, table == "audit_row", size > 100_000, "%s has %v bytes", table, size)
 	}
 }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -27,16 +29,13 @@ func TestTableRowsAreCounted(t *testing.T) {
 		out := map[string]float64{}
 		for m := range to {
 			var d dto.Metric
-			if err := m.Write(&d); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, m.Write(&d))
 			out[d.GetLabel()[0].GetValue()] = d.GetGauge().GetValue()
 		}
 		return out
 	}
-	if got := shown()["consumed"]; !math.IsNaN(got) {
-		t.Errorf("before the first count: %v", got)
-	}
+	got := shown()["consumed"]
+	assert.True(t, math.IsNaN(got), "before the first count: %v", got)
 	r.count(t.Context(), 3, func(time.Duration) {})
 	idle := shown()
 	for i := range 7 {
@@ -47,9 +46,8 @@ func TestTableRowsAreCounted(t *testing.T) {
 	if got := shown(); got["consumed"] != 7 || got["expiry_queue"] != idle["expiry_queue"]+7 || got["sessions"] != 0 || len(got) != len(state.ExpiringTables()) {
 		t.Errorf("shown: %v", got)
 	}
-	if least := len(state.ExpiringTables()) + 4; chunks < least {
-		t.Errorf("%d chunks, want %d", chunks, least)
-	}
+	least := len(state.ExpiringTables()) + 4
+	assert.GreaterOrEqual(t, chunks, least)
 	n.AdvanceClock(3 * time.Minute)
 	n.MustPropose(t, &command.Expire{UpTo: n.Now().UnixMilli(), Limit: 100})
 	r.count(t.Context(), 3, func(time.Duration) {})

@@ -13,6 +13,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestBuildThenOpen(t *testing.T) {
@@ -29,31 +31,24 @@ func TestBuildThenOpen(t *testing.T) {
 				}
 				return nil
 			})
-			if err != nil {
-				t.Fatalf("build: %v", err)
-			}
+			require.NoError(t, err, "build")
 			// Simulate a power loss right after Build returns.
 			db := open(t, "parent/db", Options{FS: disk.CrashClone(vfs.CrashCloneCfg{})})
 			next := 0
-			if err := db.Scan(nil, nil, func(k, v []byte) error {
+			err = db.Scan(nil, nil, func(k, v []byte) error {
 				if got, _, _ := CutUint64(k); got != uint64(next) || string(v) != fmt.Sprintf("value %d", next) {
 					return fmt.Errorf("row %d is %d: %s", next, got, v)
 				}
 				next++
 				return nil
-			}); err != nil {
-				t.Error(err)
-			}
-			if next != n {
-				t.Errorf("%d rows, want %d", next, n)
-			}
+			})
+			assert.NoError(t, err)
+			assert.Equal(t, n, next)
 			if tables := db.pebble.Metrics().Levels[6].TablesCount; n > 1 && tables < 2 {
 				t.Errorf("%d tables at the bottom; a large store must be split", tables)
 			}
 			put(t, db, "more", "1") // it is a store like any other
-			if err := db.Flush(); err != nil {
-				t.Error(err)
-			}
+			assert.NoError(t, db.Flush())
 		})
 	}
 }
@@ -85,12 +80,9 @@ func TestBuildRefusesAndLeavesNothing(t *testing.T) {
 			t.Parallel()
 			disk := vfs.NewMem()
 			err := BuildStore("db", Options{FS: disk}, tt.rows)
-			if err == nil || !strings.Contains(err.Error(), tt.want) {
-				t.Errorf("error %v, want one with %q", err, tt.want)
-			}
-			if names, err := disk.List("db"); err == nil {
-				t.Errorf("the half-built store was left: %q", names)
-			}
+			assert.ErrorContains(t, err, tt.want)
+			names, err := disk.List("db")
+			assert.Error(t, err, "the half-built store was left: %q", names)
 		})
 	}
 }
@@ -106,12 +98,9 @@ func TestBuildReturnsWriteErrors(t *testing.T) {
 	})
 	err := BuildStore("db", Options{FS: errorfs.Wrap(vfs.NewMem(), inject), Fatal: fatal.call},
 		func(put func(k, v []byte) error) error { return put([]byte("a"), nil) })
-	if !errors.Is(err, syscall.ENOSPC) {
-		t.Errorf("build on a full disk: %v", err)
-	}
-	if n := fatal.calls.Load(); n != 0 {
-		t.Errorf("Fatal was called %d times; the old store is still sound", n)
-	}
+	assert.ErrorIs(t, err, syscall.ENOSPC, "build on a full disk")
+	n := fatal.calls.Load()
+	assert.Zero(t, n, "Fatal was called %d times; the old store is still sound", n)
 }
 
 func TestBuildRefusesADirectoryInUse(t *testing.T) {
@@ -120,12 +109,8 @@ func TestBuildRefusesADirectoryInUse(t *testing.T) {
 	db := open(t, "db", Options{FS: disk})
 	put(t, db, "a", "1")
 	err := BuildStore("db", Options{FS: disk}, func(put func(k, v []byte) error) error { return put([]byte("b"), nil) })
-	if err == nil || !strings.Contains(err.Error(), "not empty") {
-		t.Errorf("build over a store: %v", err)
-	}
-	if got := dump(t, db); got != "a=1" {
-		t.Errorf("the store was changed: %q", got)
-	}
+	assert.ErrorContains(t, err, "not empty", "build over a store")
+	assert.Equal(t, "a=1", dump(t, db), "the store was changed")
 }
 
 // TestNothingElseIngests checks that SSTables are ingested in only one unexported function, which is called
@@ -133,18 +118,14 @@ func TestBuildRefusesADirectoryInUse(t *testing.T) {
 func TestNothingElseIngests(t *testing.T) {
 	t.Parallel()
 	files, err := os.ReadDir(".")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	calls := map[string]int{}
 	for _, f := range files {
 		if !strings.HasSuffix(f.Name(), ".go") || strings.HasSuffix(f.Name(), "_test.go") {
 			continue
 		}
 		parsed, err := parser.ParseFile(token.NewFileSet(), f.Name(), nil, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		for _, decl := range parsed.Decls {
 			fn, ok := decl.(*ast.FuncDecl)
 			if !ok {
@@ -161,7 +142,7 @@ func TestNothingElseIngests(t *testing.T) {
 			})
 		}
 	}
-	if len(calls) != 2 || calls["ingestTables uses Ingest"] != 1 || calls["buildIn uses ingestTables"] != 1 {
-		t.Errorf("ingestion outside Build: %v", calls)
-	}
+	require.Len(t, calls, 2, "ingestion outside Build")
+	assert.Equal(t, 1, calls["ingestTables uses Ingest"], "ingestion outside Build")
+	assert.Equal(t, 1, calls["buildIn uses ingestTables"], "ingestion outside Build")
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/require"
 )
 
 // TestBlocksStayInTheCacheBesideFullMemtables checks that blocks stay cached after writes, although Pebble
@@ -18,14 +19,11 @@ func TestBlocksStayInTheCacheBesideFullMemtables(t *testing.T) {
 	for i := range 6 * memtable / len(value) { // grows the memtable to its full size, and fills several
 		put(t, db, fmt.Sprintf("row %08d", i), string(value))
 	}
-	if err := db.Flush(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, db.Flush())
 	read := func() {
 		for _, key := range []string{"row 00000001", "row 00000002", "row 00000003"} {
-			if _, err := db.Get([]byte(key)); err != nil {
-				t.Fatal(err)
-			}
+			_, err := db.Get([]byte(key))
+			require.NoError(t, err)
 		}
 	}
 	read()

@@ -12,14 +12,14 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func open(t *testing.T, dir string, o Options) *DB {
 	t.Helper()
 	db, err := Open(dir, o)
-	if err != nil {
-		t.Fatalf("open: %v", err)
-	}
+	require.NoError(t, err, "open")
 	t.Cleanup(func() { _ = db.CloseDirty() })
 	return db
 }
@@ -31,9 +31,7 @@ func put(t *testing.T, db *DB, rows ...string) {
 	for i := 0; i < len(rows); i += 2 {
 		b.Set([]byte(rows[i]), []byte(rows[i+1]))
 	}
-	if err := b.Commit(); err != nil {
-		t.Fatalf("commit: %v", err)
-	}
+	require.NoError(t, b.Commit(), "commit")
 }
 
 type scanner interface {
@@ -43,12 +41,11 @@ type scanner interface {
 func dump(t *testing.T, s scanner) string {
 	t.Helper()
 	var out []string
-	if err := s.Scan(nil, nil, func(k, v []byte) error {
+	err := s.Scan(nil, nil, func(k, v []byte) error {
 		out = append(out, fmt.Sprintf("%s=%s", k, v))
 		return nil
-	}); err != nil {
-		t.Fatalf("scan: %v", err)
-	}
+	})
+	require.NoError(t, err, "scan")
 	return strings.Join(out, " ")
 }
 
@@ -57,52 +54,34 @@ func TestBatchIsSeenByItselfAndThenByAll(t *testing.T) {
 	db := open(t, "db", Options{FS: vfs.NewMem()})
 	put(t, db, "a", "1", "b", "2", "c", "3")
 	before, err := db.Snapshot()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	b := db.NewBatch()
 	defer b.Close()
-	if !b.IsEmpty() {
-		t.Error("a new batch is not empty")
-	}
+	assert.True(t, b.IsEmpty(), "a new batch is not empty")
 	b.Set([]byte("a"), []byte("one"))
 	b.Delete([]byte("b"))
 	b.Set([]byte("x1"), nil)
 	b.DeleteRange([]byte("x"), []byte("y"))
 	b.Set([]byte("d"), nil)
-	if b.IsEmpty() {
-		t.Error("a written batch is empty")
-	}
-	if got, want := dump(t, b), "a=one c=3 d="; got != want {
-		t.Errorf("the batch reads %q, want %q", got, want)
-	}
-	if _, err := b.Get([]byte("b")); !errors.Is(err, ErrNotFound) {
-		t.Errorf("a row that the batch deleted: %v", err)
-	}
-	if got, want := dump(t, db), "a=1 b=2 c=3"; got != want {
-		t.Errorf("before the commit all read %q, want %q", got, want)
-	}
-	if err := b.Commit(); err != nil {
-		t.Fatal(err)
-	}
-	if err := b.Commit(); err == nil {
-		t.Error("a batch was committed twice")
-	}
-	if got, want := dump(t, db), "a=one c=3 d="; got != want {
-		t.Errorf("after the commit all read %q, want %q", got, want)
-	}
-	if got, want := dump(t, before), "a=1 b=2 c=3"; got != want {
-		t.Errorf("the older snapshot reads %q, want %q", got, want)
-	}
-	if v, err := before.Get([]byte("a")); err != nil || string(v) != "1" {
-		t.Errorf("the older snapshot gives %q, %v", v, err)
-	}
-	if err := errors.Join(before.Close(), before.Close()); err != nil {
-		t.Errorf("close the snapshot: %v", err)
-	}
-	if _, err := before.Get([]byte("a")); !errors.Is(err, ErrClosed) {
-		t.Errorf("read a closed snapshot: %v", err)
-	}
+	assert.False(t, b.IsEmpty(), "a written batch is empty")
+	got, want := dump(t, b), "a=one c=3 d="
+	assert.Equal(t, want, got)
+	_, err = b.Get([]byte("b"))
+	assert.ErrorIs(t, err, ErrNotFound, "a row that the batch deleted")
+	got, want = dump(t, db), "a=1 b=2 c=3"
+	assert.Equal(t, want, got)
+	require.NoError(t, b.Commit())
+	assert.Error(t, b.Commit(), "a batch was committed twice")
+	got, want = dump(t, db), "a=one c=3 d="
+	assert.Equal(t, want, got)
+	got, want = dump(t, before), "a=1 b=2 c=3"
+	assert.Equal(t, want, got)
+	v, err := before.Get([]byte("a"))
+	require.NoError(t, err, "%q", v)
+	assert.Equal(t, "1", string(v))
+	assert.NoError(t, errors.Join(before.Close(), before.Close()), "close the snapshot")
+	_, err = before.Get([]byte("a"))
+	assert.ErrorIs(t, err, ErrClosed, "read a closed snapshot")
 }
 
 func TestScanBoundsAndEnds(t *testing.T) {
@@ -138,9 +117,9 @@ func TestScanBoundsAndEnds(t *testing.T) {
 				}
 				return nil
 			})
-			if !errors.Is(err, tt.err) || (err == nil) != (tt.err == nil) || got.String() != tt.want {
-				t.Errorf("%q, %v; want %q, %v", got.String(), err, tt.want, tt.err)
-			}
+			assert.ErrorIs(t, err, tt.err)
+			assert.Equal(t, tt.err == nil, err == nil, "%v %v", err, tt.err)
+			assert.Equal(t, tt.want, got.String())
 		})
 	}
 }
@@ -153,18 +132,13 @@ func TestCloseMakesAllDurableAndEverythingAfterItIsRefused(t *testing.T) {
 	b := db.NewBatch()
 	b.Set([]byte("z"), nil)
 	snap, err := db.Snapshot()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if s := db.Stats(); s.DiskBytes == 0 || s.MemTableBytes == 0 || s.OpenSnapshots != 1 {
-		t.Errorf("stats of an open store: %+v", s)
-	}
-	if err := db.Close(); err != nil {
-		t.Fatalf("close: %v", err)
-	}
-	if err := db.Close(); err != nil {
-		t.Errorf("close again: %v", err)
-	}
+	require.NoError(t, err)
+	s := db.Stats()
+	assert.NotZero(t, s.DiskBytes, "stats of an open store")
+	assert.NotZero(t, s.MemTableBytes, "stats of an open store")
+	assert.Equal(t, 1, s.OpenSnapshots, "stats of an open store")
+	require.NoError(t, db.Close(), "close")
+	assert.NoError(t, db.Close(), "close again")
 	none := func([]byte, []byte) error { return nil }
 	late := db.NewBatch()
 	late.Set([]byte("a"), nil)
@@ -179,22 +153,14 @@ func TestCloseMakesAllDurableAndEverythingAfterItIsRefused(t *testing.T) {
 		"get of an open batch": batchGetErr, "scan of an open batch": b.Scan(nil, nil, none),
 		"commit of an open batch": b.Commit(), "commit of a late batch": late.Commit(),
 	} {
-		if !errors.Is(err, ErrClosed) {
-			t.Errorf("%s after close: %v", what, err)
-		}
+		assert.ErrorIs(t, err, ErrClosed, "%s after close", what)
 	}
 	b.Close()
 	late.Close()
-	if err := snap.Close(); err != nil {
-		t.Errorf("close a snapshot after its store: %v", err)
-	}
-	if s := db.Stats(); s != (Stats{}) {
-		t.Errorf("stats of a closed store: %+v", s)
-	}
+	assert.NoError(t, snap.Close(), "close a snapshot after its store")
+	assert.Equal(t, Stats{}, db.Stats(), "stats of a closed store")
 	again := open(t, dir, Options{})
-	if got := dump(t, again); got != "a=1" {
-		t.Errorf("after close and open: %q", got)
-	}
+	assert.Equal(t, "a=1", dump(t, again), "after close and open")
 }
 
 // TestCloseUnderLoad looks for Pebble panics, deadlocks when a scan callback reads, and readers that outlive
@@ -235,9 +201,7 @@ func TestCloseUnderLoad(t *testing.T) {
 	for range 8 {
 		<-started
 	}
-	if err := db.Close(); err != nil {
-		t.Errorf("close: %v", err)
-	}
+	assert.NoError(t, db.Close(), "close")
 	group.Wait()
 }
 
@@ -246,9 +210,7 @@ func TestSecondOpenNamesTheHolder(t *testing.T) {
 	dir := t.TempDir()
 	open(t, dir, Options{})
 	_, err := Open(dir, Options{})
-	if err == nil {
-		t.Fatal("two stores in one directory")
-	}
+	require.Error(t, err, "two stores in one directory")
 	if _, statErr := os.Stat("/proc/locks"); statErr == nil && !strings.Contains(err.Error(), fmt.Sprintf("process %d has it open", os.Getpid())) {
 		t.Errorf("the holder is not named: %v", err)
 	}
@@ -260,13 +222,9 @@ func TestLockHolder(t *testing.T) {
 		"2: FLOCK  ADVISORY  WRITE 22 08:01:78 0 EOF\n2: -> FLOCK  ADVISORY  WRITE 33 08:01:79 0 EOF\n" +
 		"3: FLOCK  ADVISORY  WRITE -1 08:01:80 0 EOF\ngarbage\n"
 	for file, want := range map[string]int{"08:01:77": 11, "08:01:78": 22, "08:01:79": 0, "08:01:80": 0, "08:01:8": 0} {
-		if got := lockHolder(strings.NewReader(locks), file); got != want {
-			t.Errorf("holder of %s: %d, want %d", file, got, want)
-		}
+		assert.Equal(t, want, lockHolder(strings.NewReader(locks), file), "holder of %s", file)
 	}
-	if got := LockHolder(filepath.Join(t.TempDir(), "none")); got != 0 {
-		t.Errorf("holder of a file that is not there: %d", got)
-	}
+	assert.Zero(t, LockHolder(filepath.Join(t.TempDir(), "none")), "holder of a file that is not there")
 }
 
 func TestMisusedBatchesAreRefusedAtCommit(t *testing.T) {
@@ -290,12 +248,8 @@ func TestMisusedBatchesAreRefusedAtCommit(t *testing.T) {
 			b.Set([]byte("a"), nil)
 			tt.write(b)
 			b.Set([]byte("b"), nil)
-			if err := b.Commit(); !errors.Is(err, tt.want) {
-				t.Errorf("commit: %v, want %v", err, tt.want)
-			}
-			if got := dump(t, db); got != "z=1" {
-				t.Errorf("half of a refused batch is there: %q", got)
-			}
+			assert.ErrorIs(t, b.Commit(), tt.want, "commit")
+			assert.Equal(t, "z=1", dump(t, db), "half of a refused batch is there")
 		})
 	}
 }
@@ -304,29 +258,23 @@ func TestEmptyKeysAndRangesMatchNothing(t *testing.T) {
 	t.Parallel()
 	db := open(t, "db", Options{FS: vfs.NewMem()})
 	put(t, db, "a", "1", "b", "2")
-	if _, err := db.Get(nil); !errors.Is(err, ErrNotFound) {
-		t.Errorf("get of an empty key: %v", err)
-	}
+	_, err := db.Get(nil)
+	assert.ErrorIs(t, err, ErrNotFound, "get of an empty key")
 	b := db.NewBatch()
 	defer b.Close()
 	b.Delete(nil)
 	b.DeleteRange([]byte("b"), []byte("b"))
 	b.DeleteRange([]byte("c"), []byte("a"))
 	b.DeleteRange(nil, []byte("b"))
-	if err := errors.Join(b.Commit(), db.Flush()); err != nil {
-		t.Fatal(err)
-	}
-	if got := dump(t, db); got != "b=2" {
-		t.Errorf("left: %q", got)
-	}
+	require.NoError(t, errors.Join(b.Commit(), db.Flush()))
+	assert.Equal(t, "b=2", dump(t, db), "left")
 }
 
 func TestOptionsAreChecked(t *testing.T) {
 	t.Parallel()
 	for name, o := range map[string]Options{"stall": {Stall: -1}, "cache": {CacheBytes: -1}, "memtable": {MemTableBytes: -1}} {
 		o.FS = vfs.NewMem()
-		if _, err := Open("db", o); err == nil {
-			t.Errorf("%s: a negative value was taken", name)
-		}
+		_, err := Open("db", o)
+		assert.Error(t, err, "%s: a negative value was taken", name)
 	}
 }

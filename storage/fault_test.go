@@ -14,6 +14,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/faketime"
@@ -52,14 +53,10 @@ func TestBatchIsAtomicAcrossACrash(t *testing.T) {
 				b := db.NewBatch()
 				b.Set([]byte("index"), AppendUint64(nil, i))
 				b.Set(AppendUint64([]byte("row"), i), value)
-				if err := b.Commit(); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, b.Commit())
 				b.Close()
 				if rng.IntN(200) == 0 {
-					if err := db.Flush(); err != nil {
-						t.Fatal(err)
-					}
+					require.NoError(t, db.Flush())
 					flushed = i
 				}
 			}
@@ -71,19 +68,16 @@ func TestBatchIsAtomicAcrossACrash(t *testing.T) {
 			} else if !errors.Is(err, ErrNotFound) {
 				t.Fatal(err)
 			}
-			if index < flushed {
-				t.Errorf("index %d after the crash, though %d was flushed", index, flushed)
-			}
+			assert.GreaterOrEqual(t, index, flushed, "index %d after the crash, though %d was flushed", index, flushed)
 			next := uint64(1)
-			if err := after.Scan([]byte("row"), []byte("rox"), func(k, _ []byte) error {
+			err := after.Scan([]byte("row"), []byte("rox"), func(k, _ []byte) error {
 				if got := binary.BigEndian.Uint64(k[3:]); got != next {
 					return fmt.Errorf("row %d where %d must follow", got, next)
 				}
 				next++
 				return nil
-			}); err != nil {
-				t.Error(err)
-			}
+			})
+			assert.NoError(t, err)
 			if next-1 != index {
 				t.Errorf("rows up to %d, but the index says %d", next-1, index)
 			}
@@ -96,13 +90,9 @@ func TestACleanCloseSurvivesThePowerLossAfterIt(t *testing.T) {
 	disk := vfs.NewCrashableMem()
 	db := open(t, "db", Options{FS: disk})
 	put(t, db, "a", "1")
-	if err := db.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, db.Close())
 	after := open(t, "db", Options{FS: disk.CrashClone(vfs.CrashCloneCfg{})})
-	if got := dump(t, after); got != "a=1" {
-		t.Errorf("after close and power loss: %q", got)
-	}
+	assert.Equal(t, "a=1", dump(t, after), "after close and power loss")
 }
 
 func TestCloseDirtyLosesWhatWasNotFlushed(t *testing.T) {
@@ -110,16 +100,10 @@ func TestCloseDirtyLosesWhatWasNotFlushed(t *testing.T) {
 	disk := vfs.NewMem()
 	db := open(t, "db", Options{FS: disk})
 	put(t, db, "a", "1")
-	if err := db.Flush(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, db.Flush())
 	put(t, db, "b", "2")
-	if err := db.CloseDirty(); err != nil {
-		t.Fatal(err)
-	}
-	if got := dump(t, open(t, "db", Options{FS: disk})); got != "a=1" {
-		t.Errorf("after a dirty close: %q; the WAL must be off", got)
-	}
+	require.NoError(t, db.CloseDirty())
+	assert.Equal(t, "a=1", dump(t, open(t, "db", Options{FS: disk})), "after a dirty close")
 }
 
 // TestFirstWriteErrorBreaksTheStore checks that any failed write calls Fatal once, ends a waiting flush, and
@@ -155,21 +139,17 @@ func TestFirstWriteErrorBreaksTheStore(t *testing.T) {
 			db := open(t, "db", Options{FS: errorfs.Wrap(vfs.NewMem(), inject), Fatal: fatal.call, Stall: 5 * time.Second})
 			put(t, db, "a", "1")
 			inject.On()
-			if err := db.Flush(); !errors.Is(err, ErrBroken) || !errors.Is(err, syscall.EIO) {
-				t.Errorf("flush: %v", err)
-			}
+			err := db.Flush()
+			assert.ErrorIs(t, err, ErrBroken, "flush")
+			assert.ErrorIs(t, err, syscall.EIO, "flush")
 			testwait.Receive(t, "Fatal", fatal.first)
 			inject.Off()
 			assertBroken(t, db)
 			if n := hits.Load(); n != 1 {
 				t.Errorf("%d writes reached the disk after the first failed one; a failed write must not be tried again", n-1)
 			}
-			if err := db.Close(); !errors.Is(err, ErrBroken) {
-				t.Errorf("close: %v", err)
-			}
-			if n := fatal.calls.Load(); n != 1 {
-				t.Errorf("Fatal was called %d times", n)
-			}
+			assert.ErrorIs(t, db.Close(), ErrBroken, "close")
+			assert.EqualValues(t, 1, fatal.calls.Load())
 		})
 	}
 }
@@ -190,14 +170,12 @@ func TestAFailedManifestCausesNoBusyLoop(t *testing.T) {
 	defer endCall()
 	inject.On()
 	begun := time.Now()
-	if err := db.Flush(); !errors.Is(err, ErrBroken) {
-		t.Fatalf("flush: %v", err)
-	}
+	require.ErrorIs(t, db.Flush(), ErrBroken, "flush")
 	testwait.Until(t, "Pebble to repeat the flush", func() bool { return db.counters.backgroundErrors.Load() >= 3 })
 	attempts := db.counters.backgroundErrors.Load()
-	if most := 1 + uint64(time.Since(begun)/retryPause); attempts > most { // a slow machine only raises the bound
-		t.Errorf("%d attempts, but the pauses allow only %d", attempts, most)
-	}
+	// a slow machine only raises the bound
+	most := 1 + uint64(time.Since(begun)/retryPause)
+	assert.LessOrEqual(t, attempts, most, "%d attempts, but the pauses allow only %d", attempts, most)
 	endCall()
 	testwait.Receive(t, "the store to close itself", db.end)
 	assertBroken(t, db)
@@ -212,15 +190,10 @@ func TestABrokenStoreClosesWithoutAPause(t *testing.T) {
 		put(t, db, "a", "1")
 		inject.On()
 		begun := time.Now()
-		if err := db.Flush(); !errors.Is(err, ErrBroken) {
-			t.Fatalf("flush: %v, want ErrBroken", err)
-		}
-		if err := db.Close(); !errors.Is(err, ErrBroken) {
-			t.Errorf("close: %v, want ErrBroken", err)
-		}
-		if paused := time.Since(begun); paused != 0 {
-			t.Errorf("the store paused for %v on the fake clock", paused)
-		}
+		require.ErrorIs(t, db.Flush(), ErrBroken, "flush")
+		assert.ErrorIs(t, db.Close(), ErrBroken, "close")
+		paused := time.Since(begun)
+		assert.Zero(t, paused, "the store paused for %v on the fake clock", paused)
 	})
 }
 
@@ -236,9 +209,7 @@ func assertBroken(t *testing.T, db *DB) {
 		"get": getErr, "snapshot": snapErr, "async flush": flushErr, "flush": db.Flush(), "commit": b.Commit(),
 		"scan": db.Scan(nil, nil, func([]byte, []byte) error { return nil }), "Err": db.Err(),
 	} {
-		if !errors.Is(err, ErrBroken) {
-			t.Errorf("%s of a broken store: %v", what, err)
-		}
+		assert.ErrorIs(t, err, ErrBroken, "%s of a broken store", what)
 	}
 	testwait.Receive(t, "Done", db.Done())
 }
@@ -261,14 +232,10 @@ func TestAWriteThatHangsBreaksTheStore(t *testing.T) {
 	defer free()
 	put(t, db, "a", "1")
 	inject.On()
-	if err := db.Flush(); !errors.Is(err, ErrBroken) {
-		t.Errorf("flush: %v", err)
-	}
+	assert.ErrorIs(t, db.Flush(), ErrBroken, "flush")
 	testwait.Receive(t, "Fatal", fatal.first)
 	assertBroken(t, db)
-	if err := db.Close(); !errors.Is(err, ErrBroken) {
-		t.Errorf("close: %v", err)
-	}
+	assert.ErrorIs(t, db.Close(), ErrBroken, "close")
 	free() // lets Pebble's goroutines end, which goleak checks
 }
 
@@ -277,9 +244,7 @@ func TestAReadErrorBreaksTheStore(t *testing.T) {
 	disk := vfs.NewMem()
 	first := open(t, "db", Options{FS: disk})
 	put(t, first, "a", "1", "b", "2")
-	if err := first.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, first.Close())
 	inject := &errorfs.Toggle{Injector: errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if op.Kind == errorfs.OpFileReadAt && strings.HasSuffix(op.Path, ".sst") {
 			return syscall.EIO
@@ -289,9 +254,8 @@ func TestAReadErrorBreaksTheStore(t *testing.T) {
 	fatal := newFatalRecorder()
 	db := open(t, "db", Options{FS: errorfs.Wrap(disk, inject), Fatal: fatal.call})
 	inject.On()
-	if _, err := db.Get([]byte("a")); !errors.Is(err, ErrBroken) {
-		t.Errorf("get: %v", err)
-	}
+	_, err := db.Get([]byte("a"))
+	assert.ErrorIs(t, err, ErrBroken, "get")
 	testwait.Receive(t, "Fatal", fatal.first)
 	assertBroken(t, db)
 }
@@ -304,49 +268,35 @@ func TestABitFlipInATableIsNeverServed(t *testing.T) {
 	for i := range 200 {
 		put(t, first, fmt.Sprintf("key %03d", i), strings.Repeat("v", 100))
 	}
-	if err := first.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, first.Close())
 	corruptTable(t, disk)
 	fatal := newFatalRecorder()
 	db := open(t, "db", Options{FS: disk, Fatal: fatal.call})
 	err := db.Scan(nil, nil, func(_, v []byte) error {
-		if string(v) != strings.Repeat("v", 100) {
-			t.Errorf("a changed value was served")
-		}
+		assert.Equal(t, strings.Repeat("v", 100), string(v), "a changed value was served")
 		return nil
 	})
-	if !errors.Is(err, ErrBroken) {
-		t.Errorf("scan over a damaged block: %v", err)
-	}
+	assert.ErrorIs(t, err, ErrBroken, "scan over a damaged block")
 	testwait.Receive(t, "Fatal", fatal.first)
 }
 
 func corruptTable(t *testing.T, disk *vfs.MemFS) {
 	t.Helper()
 	names, err := disk.List("db")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, name := range names {
 		if !strings.HasSuffix(name, ".sst") {
 			continue
 		}
 		f, err := disk.OpenReadWrite("db/"+name, vfs.WriteCategoryUnspecified)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		var b [1]byte
-		if _, err := f.ReadAt(b[:], 40); err != nil {
-			t.Fatal(err)
-		}
+		_, err = f.ReadAt(b[:], 40)
+		require.NoError(t, err)
 		b[0] ^= 0x10
-		if _, err := f.WriteAt(b[:], 40); err != nil {
-			t.Fatal(err)
-		}
-		if err := f.Close(); err != nil {
-			t.Fatal(err)
-		}
+		_, err = f.WriteAt(b[:], 40)
+		require.NoError(t, err)
+		require.NoError(t, f.Close())
 		return
 	}
 	t.Fatal("no table on the disk")
@@ -362,12 +312,9 @@ func TestOpenReturnsItsErrorsWithoutFatal(t *testing.T) {
 		}
 		return nil
 	})
-	if _, err := Open("db", Options{FS: errorfs.Wrap(vfs.NewMem(), inject), Fatal: fatal.call}); !errors.Is(err, syscall.EIO) {
-		t.Errorf("open on a failing disk: %v", err)
-	}
-	if n := fatal.calls.Load(); n != 0 {
-		t.Errorf("Fatal was called %d times", n)
-	}
+	_, err := Open("db", Options{FS: errorfs.Wrap(vfs.NewMem(), inject), Fatal: fatal.call})
+	assert.ErrorIs(t, err, syscall.EIO, "open on a failing disk")
+	assert.Zero(t, fatal.calls.Load())
 }
 
 func TestLatchIsSharedBetweenStores(t *testing.T) {
@@ -378,7 +325,6 @@ func TestLatchIsSharedBetweenStores(t *testing.T) {
 	_ = latch.Trip(errors.New("the raft log failed"))
 	testwait.Receive(t, "Fatal", fatal.first)
 	assertBroken(t, db)
-	if _, err := Open("other", Options{FS: vfs.NewMem(), Latch: latch}); !errors.Is(err, ErrBroken) {
-		t.Errorf("open under a closed latch: %v", err)
-	}
+	_, err := Open("other", Options{FS: vfs.NewMem(), Latch: latch})
+	assert.ErrorIs(t, err, ErrBroken, "open under a closed latch")
 }

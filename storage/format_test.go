@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // TestOpeningKeepsTheDiskFormat pins Pebble's format. Pebble cannot lower a format, so an older Keyraft could
@@ -15,11 +17,7 @@ func TestOpeningKeepsTheDiskFormat(t *testing.T) {
 	for _, which := range []string{"a new folder", "an existing folder"} {
 		db := open(t, "db", Options{FS: fs})
 		put(t, db, "a", "1")
-		if got := db.pebble.FormatMajorVersion(); got != firstFormat {
-			t.Errorf("%s has the format %d", which, got)
-		}
-		if err := db.Close(); err != nil {
-			t.Fatal(err)
-		}
+		assert.EqualValues(t, firstFormat, db.pebble.FormatMajorVersion(), which)
+		require.NoError(t, db.Close())
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 )
 
@@ -14,12 +16,10 @@ func TestKeyPartsCannotForgeABoundary(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		parts := rapid.SliceOfN(rapid.StringN(0, 8, -1), 0, 4)
 		a, b := parts.Draw(t, "a"), parts.Draw(t, "b")
-		if same := slices.Equal(a, b); bytes.Equal(Key(1, a...), Key(1, b...)) != same {
-			t.Fatalf("keys of %q and %q: equal keys and equal parts must go together", a, b)
-		}
-		if a0, b0 := Key(1, a...), Key(2, a...); bytes.Compare(a0, b0) >= 0 {
-			t.Fatalf("table 1 must lie before table 2")
-		}
+		same := slices.Equal(a, b)
+		require.Equal(t, same, bytes.Equal(Key(1, a...), Key(1, b...)), "keys of %q and %q: equal keys and equal parts must go together", a, b)
+		a0, b0 := Key(1, a...), Key(2, a...)
+		require.Less(t, bytes.Compare(a0, b0), 0, "table 1 must lie before table 2")
 	})
 }
 
@@ -29,13 +29,12 @@ func TestKeyRoundTrip(t *testing.T) {
 		s, n, tail := rapid.String().Draw(t, "s"), rapid.Uint64().Draw(t, "n"), rapid.SliceOf(rapid.Byte()).Draw(t, "tail")
 		b := append(AppendUint64(AppendString(nil, s), n), tail...)
 		gotS, rest, ok := CutString(b)
-		if !ok || gotS != s {
-			t.Fatalf("CutString = %q, %v; want %q", gotS, ok, s)
-		}
+		require.True(t, ok)
+		require.Equal(t, s, gotS)
 		gotN, rest, ok := CutUint64(rest)
-		if !ok || gotN != n || !bytes.Equal(rest, tail) {
-			t.Fatalf("CutUint64 = %d, %x, %v; want %d, %x", gotN, rest, ok, n, tail)
-		}
+		require.True(t, ok, "%x %x", rest, tail)
+		require.Equal(t, n, gotN)
+		require.True(t, bytes.Equal(rest, tail), "%x %x", rest, tail)
 	})
 }
 
@@ -43,9 +42,9 @@ func TestNumbersOrderAsTheirKeys(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := rapid.Uint64().Draw(t, "a"), rapid.Uint64().Draw(t, "b")
-		if got := bytes.Compare(AppendUint64(nil, a), AppendUint64(nil, b)); (got < 0) != (a < b) || (got == 0) != (a == b) {
-			t.Fatalf("keys of %d and %d compare as %d", a, b, got)
-		}
+		got := bytes.Compare(AppendUint64(nil, a), AppendUint64(nil, b))
+		require.Equal(t, a < b, got < 0, "keys of %d and %d compare as %d", a, b, got)
+		require.Equal(t, a == b, got == 0, "keys of %d and %d compare as %d", a, b, got)
 	})
 }
 
@@ -56,22 +55,16 @@ func TestPrefixEndIsTheLeastUpperBound(t *testing.T) {
 		prefix, key := bytesOf.Draw(t, "prefix"), bytesOf.Draw(t, "key")
 		before := bytes.Clone(prefix)
 		end := PrefixEnd(prefix)
-		if !bytes.Equal(before, prefix) {
-			t.Fatal("the prefix was changed")
-		}
+		require.True(t, bytes.Equal(before, prefix), "the prefix was changed")
 		inside := bytes.Compare(key, prefix) >= 0 && (end == nil || bytes.Compare(key, end) < 0)
-		if inside != bytes.HasPrefix(key, prefix) {
-			t.Fatalf("prefix %x, end %x: key %x is inside: %v", prefix, end, key, inside)
-		}
+		require.Equal(t, bytes.HasPrefix(key, prefix), inside, "prefix %x, end %x: %x", prefix, end, key)
 	})
 }
 
 func TestAPartThatDoesNotFitIsRefusedLoudly(t *testing.T) {
 	t.Parallel()
 	defer func() {
-		if recover() == nil {
-			t.Error("a part of 65,536 bytes was taken; its length would have wrapped to 0")
-		}
+		assert.NotNil(t, recover(), "a part of 65,536 bytes was taken; its length would have wrapped to 0")
 	}()
 	AppendString(nil, strings.Repeat("x", 1<<16))
 }
@@ -97,9 +90,7 @@ func FuzzCutUint64(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		n, rest, ok := CutUint64(b)
-		if ok != (len(b) >= 8) {
-			t.Fatalf("%x: ok is %v", b, ok)
-		}
+		require.Equal(t, len(b) >= 8, ok, "%x", b)
 		if ok && !bytes.Equal(append(AppendUint64(nil, n), rest...), b) {
 			t.Fatalf("%x was cut into %d and %x, which do not make it up", b, n, rest)
 		}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 )
@@ -67,18 +68,15 @@ func TestTheCacheChangesNoResult(t *testing.T) {
 				inBoth(func(b *Batch) { b.DeleteRange(lower, upper) })
 			},
 			"commit": func(t *rapid.T) {
-				if err := errors.Join(batches[0].Commit(), batches[1].Commit()); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, errors.Join(batches[0].Commit(), batches[1].Commit()))
 				discard(t)
 			},
 			"discard": discard,
 			"": func(t *rapid.T) {
 				for range 3 {
 					key := keys.Draw(t, "read")
-					if got, want := describeReads(stores[0], batches[0], key), describeReads(stores[1], batches[1], key); got != want {
-						t.Fatalf("key %x gives %.200s, want %.200s", key, got, want)
-					}
+					got, want := describeReads(stores[0], batches[0], key), describeReads(stores[1], batches[1], key)
+					require.Equal(t, want, got, "%x", key)
 				}
 			},
 		})
@@ -119,9 +117,7 @@ func TestTheCacheNeverGoesBack(t *testing.T) {
 		for _, key := range keys {
 			b.Set(key, binary.BigEndian.AppendUint64(nil, n))
 		}
-		if err := b.Commit(); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, b.Commit())
 		b.Close()
 		known.Store(n)
 	}
@@ -139,9 +135,9 @@ func TestAReadFromBeforeACommitIsNotCached(t *testing.T) {
 	b.Set(key, []byte("new"))
 	require.NoError(t, b.Commit())
 	db.cache.add(key, []byte("old"), rowPresent, before)
-	if row := db.cache.findRow(key); row == nil || string(row.value) != "new" {
-		t.Errorf("the cache holds %+v, want the committed value", row)
-	}
+	row := db.cache.findRow(key)
+	require.NotNil(t, row)
+	assert.Equal(t, "new", string(row.value))
 }
 
 func TestAClosedStoreAnswersNothingFromItsCache(t *testing.T) {
@@ -150,7 +146,6 @@ func TestAClosedStoreAnswersNothingFromItsCache(t *testing.T) {
 	key := []byte{1, 1}
 	_, _ = db.Get(key)
 	require.NoError(t, db.Close())
-	if _, err := db.Get(key); !errors.Is(err, ErrClosed) {
-		t.Errorf("got %v, want %v", err, ErrClosed)
-	}
+	_, err := db.Get(key)
+	assert.ErrorIs(t, err, ErrClosed)
 }

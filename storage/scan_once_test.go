@@ -3,6 +3,7 @@ package storage
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -21,11 +22,10 @@ func TestScanOnceLeavesTheCacheEmpty(t *testing.T) {
 	seen := 0
 	count := func(_, _ []byte) error { seen++; return nil }
 	require.NoError(t, db.ScanOnce(nil, nil, count))
-	if cached := db.Stats().CacheBytes; seen != rows || cached > onceCacheBytes {
-		t.Errorf("ScanOnce has read %d rows, and cached %d bytes", seen, cached)
-	}
+	cached := db.Stats().CacheBytes
+	assert.Equal(t, rows, seen)
+	assert.LessOrEqual(t, cached, int64(onceCacheBytes))
 	require.NoError(t, db.Scan(nil, nil, count))
-	if cached := db.Stats().CacheBytes; cached < rows*size/2 {
-		t.Errorf("a later Scan has cached only %d bytes", cached)
-	}
+	cached = db.Stats().CacheBytes
+	assert.GreaterOrEqual(t, cached, int64(rows*size/2), "a later Scan has cached only %d bytes", cached)
 }

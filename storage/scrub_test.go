@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -35,9 +36,8 @@ func openColdStore(t *testing.T) (*DB, string) {
 		return db.pebble.Metrics().Table.InitialStatsCollectionComplete
 	})
 	tables, err := db.tableFiles()
-	if err != nil || len(tables) != 1 {
-		t.Fatalf("tables: %v, %v", tables, err)
-	}
+	require.NoError(t, err, "tables")
+	require.Len(t, tables, 1, "tables")
 	return db, tables[0]
 }
 
@@ -69,9 +69,7 @@ func TestScrubFindsEveryFlip(t *testing.T) {
 		require.NoError(t, err)
 	}
 	require.NoError(t, file.Truncate(int64(len(good)/2)))
-	if err := db.Scrub(t.Context(), func(int) {}); !errors.Is(err, ErrDamaged) {
-		t.Errorf("a table that is cut short: %v", err)
-	}
+	assert.ErrorIs(t, db.Scrub(t.Context(), func(int) {}), ErrDamaged, "a table that is cut short")
 	require.NoError(t, db.Err())
 }
 
@@ -85,9 +83,7 @@ func TestDeletedFilesOfTheStore(t *testing.T) {
 		for _, file := range files {
 			require.NoError(t, os.RemoveAll(file))
 		}
-		if err := db.CheckFiles(t.Context()); !errors.Is(err, ErrDamaged) {
-			t.Errorf("%s is deleted: %v", pattern, err)
-		}
+		assert.ErrorIs(t, db.CheckFiles(t.Context()), ErrDamaged, "%s is deleted", pattern)
 	}
 }
 
@@ -101,11 +97,9 @@ func TestAReplacedTableIsNoDamage(t *testing.T) {
 		require.NoError(t, db.pebble.Compact(t.Context(), []byte("a"), []byte("z"), false))
 		return os.ErrNotExist
 	}))
-	if !checked {
-		t.Error("the table was not checked")
-	}
+	assert.True(t, checked, "the table was not checked")
 	ctx, cancel := context.WithCancel(t.Context())
-	if err := db.Scrub(ctx, func(int) { cancel() }); !errors.Is(err, context.Canceled) || IsDamaged(err) {
-		t.Errorf("a canceled scrub: %v", err)
-	}
+	err := db.Scrub(ctx, func(int) { cancel() })
+	assert.ErrorIs(t, err, context.Canceled, "a canceled scrub")
+	assert.False(t, IsDamaged(err), "a canceled scrub: %v", err)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+	"github.com/stretchr/testify/require"
 )
 
 // TestAFailedWriteEndsTheStart fails each write in turn while a store is opened or built: once with
@@ -21,9 +22,8 @@ func TestAFailedWriteEndsTheStart(t *testing.T) {
 	if os.Getenv(child) == "" { // a start that gave up leaves goroutines behind, so it needs its own process
 		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
 		cmd.Env = append(os.Environ(), child+"=1")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
-		}
+		out, err := cmd.CombinedOutput()
+		require.NoError(t, err, "%s", out)
 		return
 	}
 	starts := map[string]func(vfs.FS) error{

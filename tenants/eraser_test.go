@@ -6,6 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/tenants"
@@ -51,9 +54,7 @@ func newTestEnv(t *testing.T, applications, managers int) *testEnv {
 // runEraser runs the leader's job once and reports whether acme still exists.
 func (e *testEnv) runEraser() bool {
 	e.t.Helper()
-	if err := (&tenants.Eraser{View: e.View, Propose: e.Propose}).Run(context.Background()); err != nil {
-		e.t.Fatal(err)
-	}
+	require.NoError(e.t, (&tenants.Eraser{View: e.View, Propose: e.Propose}).Run(context.Background()))
 	_, there := e.FSM.View().Tenant("acme")
 	return there
 }
@@ -65,14 +66,12 @@ func TestTheEraserWaitsForAWeek(t *testing.T) {
 	e := newTestEnv(t, 1, 1)
 	e.MustPropose(t, &command.DeleteTenant{Id: "acme", Force: true})
 	for range 3 {
-		if !e.runEraser() || len(e.FSM.View().PendingChanges("acme")) != 2 {
-			t.Fatal("it did not wait")
-		}
+		require.True(t, e.runEraser(), "it did not wait")
+		require.Len(t, e.FSM.View().PendingChanges("acme"), 2, "it did not wait")
 	}
 	before := e.FSM.View().Index()
-	if e.runEraser(); e.FSM.View().Index() != before {
-		t.Error("it writes while it waits")
-	}
+	e.runEraser()
+	assert.Equal(t, before, e.FSM.View().Index(), "it writes while it waits")
 	e.AdvanceClock(7*24*time.Hour + time.Minute)
 	e.MustPropose(t, &command.TermStart{}) // time passes with entries
 	for turns := 0; e.runEraser(); turns++ {
@@ -80,9 +79,7 @@ func TestTheEraserWaitsForAWeek(t *testing.T) {
 			t.Fatalf("after a week there is %v", e.FSM.View().PendingChanges("acme"))
 		}
 	}
-	if e.abandoned != 2 {
-		t.Errorf("%d clients were given up, want 2", e.abandoned)
-	}
+	assert.Equal(t, 2, e.abandoned)
 }
 
 // TestTheEraserGoesOnWithoutHope checks that the eraser does not wait for abandoned pending changes.
@@ -95,9 +92,7 @@ func TestTheEraserGoesOnWithoutHope(t *testing.T) {
 		e.MustPropose(t, &command.PutPendingChange{Expect: one.GetGeneration(), Errand: &state.PendingChange{Tenant: "acme", Application: one.GetApplication(), KeyId: one.GetKeyId(), GivenUp: true}})
 	}
 	for turns := 0; e.runEraser(); turns++ {
-		if turns == 5 {
-			t.Fatal("it waits for changes that nobody runs")
-		}
+		require.NotEqual(t, 5, turns, "it waits for changes that nobody runs")
 	}
 }
 
@@ -109,11 +104,8 @@ func TestMoreClientsThanCanBeOwed(t *testing.T) {
 	e := newTestEnv(t, applications, managers)
 	e.MustPropose(t, &command.DeleteTenant{Id: "acme", Force: true, Abandon: true})
 	for turns := 0; e.runEraser(); turns++ {
-		if turns == 10 {
-			t.Fatal("the tenant is never gone")
-		}
+		require.NotEqual(t, 10, turns, "the tenant is never gone")
 	}
-	if want := applications * managers * 2; e.abandoned != want {
-		t.Errorf("%d clients were given up, want %d", e.abandoned, want)
-	}
+	want := applications * managers * 2
+	assert.Equal(t, want, e.abandoned)
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -95,17 +96,11 @@ func TestProofIsTakenOnceInTheCluster(t *testing.T) {
 		for _, first := range []string{"n1", "n2", "n3"} {
 			h := newProofCluster(t, "n1", "n2", "n3")
 			proof := p.SignProof(t, h.claims("j1", h.nonce(t, "n1", "default")))
-			if err := h.useProof(first, proof); err != nil {
-				t.Fatalf("the first use, at %s: %v", first, err)
-			}
-			if err := h.useProof(second, proof); !errors.Is(err, oauth.InvalidDPoPProof) {
-				t.Errorf("first at %s, again at %s: %v", first, second, err)
-			}
+			require.NoError(t, h.useProof(first, proof), "the first use, at %s", first)
+			assert.ErrorIs(t, h.useProof(second, proof), oauth.InvalidDPoPProof, "first at %s, again at %s", first, second)
 			other := p.SignProof(t, h.claims("j1", h.nonce(t, second, "default")))
 			if second == "n1" { // the same jti with another nonce from the same node
-				if err := h.useProof("n2", other); !errors.Is(err, oauth.InvalidDPoPProof) {
-					t.Errorf("the same jti again: %v", err)
-				}
+				assert.ErrorIs(t, h.useProof("n2", other), oauth.InvalidDPoPProof, "the same jti again")
 			}
 		}
 	}
@@ -127,9 +122,7 @@ func TestProofIsTakenOnceOfManyTries(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if taken != 1 {
-		t.Errorf("taken %d times", taken)
-	}
+	assert.Equal(t, 1, taken)
 }
 
 func TestNonce(t *testing.T) {
@@ -243,9 +236,7 @@ func TestNonceDoesNotLoop(t *testing.T) {
 		}
 		nonce = h.nonce(t, id, "default")
 	}
-	if refused != 1 {
-		t.Errorf("%d requests were sent back for a nonce, want the first alone", refused)
-	}
+	assert.Equal(t, 1, refused)
 }
 
 func TestProofsKeepToTheirKindOfQuestion(t *testing.T) {
@@ -262,12 +253,8 @@ func TestProofsKeepToTheirKindOfQuestion(t *testing.T) {
 	s, err := h.nodes["n2"].Read(h.view(), "default", proof, verify.ProofExpect{Method: "POST", URL: proofURL})
 	require.NoError(t, err)
 	h.advanceClock(-time.Hour)
-	if err := h.nodes["n2"].ConsumeProof(context.Background(), &s); !errors.Is(err, oauth.UseDPoPNonce) {
-		t.Errorf("error %v, want use_dpop_nonce", err)
-	}
-	if n := h.nodes["n1"].CacheSize(); n != 0 {
-		t.Errorf("%d proofs are remembered", n)
-	}
+	assert.ErrorIs(t, h.nodes["n2"].ConsumeProof(context.Background(), &s), oauth.UseDPoPNonce)
+	assert.Zero(t, h.nodes["n1"].CacheSize())
 }
 
 func TestHeld(t *testing.T) {
@@ -318,19 +305,15 @@ func TestHeld(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			tt.shown.Token, tt.shown.Method, tt.shown.URL = token, "GET", url
 			nonce, err := h.nodes["n1"].CheckPossession(context.Background(), h.view(), &tt.s, &tt.shown)
-			if (nonce != "") != (tt.shown.Proof != "") {
-				t.Errorf("nonce %q for the proof %q", nonce, tt.shown.Proof)
-			}
+			assert.Equal(t, tt.shown.Proof != "", nonce != "", "nonce %q for the proof %q", nonce, tt.shown.Proof)
 			if tt.err == "" {
-				if err != nil {
-					t.Errorf("error %v", err)
-				}
+				assert.NoError(t, err)
 				return
 			}
 			var refusal *oauth.Error
-			if !errors.As(err, &refusal) || refusal.Code() != tt.err || refusal.Status() != 401 {
-				t.Fatalf("error %v, want %q with 401", err, tt.err)
-			}
+			require.ErrorAs(t, err, &refusal)
+			require.Equal(t, tt.err, refusal.Code())
+			require.Equal(t, 401, refusal.Status())
 			if tt.err != oauth.InvalidToken && !strings.HasPrefix(refusal.Challenge(), `DPoP algs="ES256 `) {
 				t.Errorf("challenge %q", refusal.Challenge())
 			}

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/go-jose/go-jose/v4"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -41,18 +42,17 @@ func TestEncrypt(t *testing.T) {
 					private, public = ec, &ec.PublicKey
 				}
 				out, err := tokens.EncryptJWE([]byte("before "), jwksOf(t, "enc", alg, public), alg, enc, "JWT", []byte("inner"))
-				if err != nil {
-					t.Fatalf("%s %s: %v", alg, enc, err)
-				}
+				require.NoError(t, err, "%s %s", alg, enc)
 				text, found := strings.CutPrefix(string(out), "before ")
 				object, err := jose.ParseEncryptedCompact(text, []jose.KeyAlgorithm{jose.KeyAlgorithm(alg)}, []jose.ContentEncryption{jose.ContentEncryption(enc)})
-				if err != nil || !found {
-					t.Fatalf("%s %s: %v", alg, enc, err)
-				}
+				require.NoError(t, err, "%s %s", alg, enc)
+				require.True(t, found, "%s %s", alg, enc)
 				plain, err := object.Decrypt(private)
-				if err != nil || string(plain) != "inner" || object.Header.KeyID != "e1" || object.Header.ExtraHeaders["cty"] != "JWT" || object.Header.ExtraHeaders["zip"] != nil {
-					t.Errorf("%s %s: %q, %v, header %v", alg, enc, plain, err, object.Header)
-				}
+				require.NoError(t, err, "%s %s: %q", alg, enc, plain)
+				assert.Equal(t, "inner", string(plain), "%s %s", alg, enc)
+				assert.Equal(t, "e1", object.Header.KeyID, "%s %s", alg, enc)
+				assert.Equal(t, "JWT", object.Header.ExtraHeaders["cty"], "%s %s", alg, enc)
+				assert.Nil(t, object.Header.ExtraHeaders["zip"], "%s %s", alg, enc)
 			}
 		}
 	}
@@ -86,13 +86,12 @@ func TestEncryptTo(t *testing.T) {
 		{"no set", nil, "ECDH-ES", "", true},
 	} {
 		out, err := tokens.EncryptJWE(nil, tt.jwks, tt.alg, tt.enc, "", []byte("inner"))
-		if err == nil || errors.Is(err, verify.ErrKey) != tt.key || len(out) != 0 {
-			t.Errorf("%s: %q, %v", tt.name, out, err)
-		}
+		require.Error(t, err, tt.name)
+		assert.Equal(t, tt.key, errors.Is(err, verify.ErrKey), "%s: %v", tt.name, err)
+		assert.Empty(t, out, tt.name)
 	}
 	for _, set := range [][]byte{good, jwksOf(t, "", "", &key.PublicKey), []byte(strings.Replace(string(good), `"use":"enc"`, `"key_ops":["deriveKey"]`, 1))} {
-		if _, err := tokens.EncryptJWE(nil, set, "ECDH-ES", "", "", []byte("inner")); err != nil {
-			t.Errorf("%s: %v", set, err)
-		}
+		_, err := tokens.EncryptJWE(nil, set, "ECDH-ES", "", "", []byte("inner"))
+		assert.NoError(t, err, "%s", set)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/go-jose/go-jose/v4"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/tokens"
@@ -24,25 +25,19 @@ func TestIDToken(t *testing.T) {
 			Tenant: "default", Subject: "u1", ClientID: "web", IssuedAt: 100, Expires: 200, AuthTime: 90, Nonce: `n"1`, ACR: "a",
 			AMR: []string{"pwd", "otp"}, SessionID: "s1", AccessToken: "at", Code: "at", State: "at", ID: "j1", Alg: alg, Extra: []tokens.Claim{{Name: "email", JSON: []byte(`"a@b"`)}},
 		})
-		if err != nil {
-			t.Fatalf("%s: %v", alg, err)
-		}
+		require.NoError(t, err, alg)
 		want := alg
 		if want == "" {
 			want = "RS256"
 		}
 		jws, err := jose.ParseSignedCompact(string(raw), []jose.SignatureAlgorithm{jose.SignatureAlgorithm(want)})
-		if err != nil {
-			t.Fatalf("%s: %v", alg, err)
-		}
+		require.NoError(t, err, alg)
 		set, err := w.keys.JWKS(w.view(), "default")
 		require.NoError(t, err)
 		var keys jose.JSONWebKeySet
 		require.NoError(t, json.Unmarshal(set, &keys))
 		payload, err := jws.Verify(keys.Key(jws.Signatures[0].Header.KeyID)[0])
-		if err != nil {
-			t.Fatalf("%s: %v", alg, err)
-		}
+		require.NoError(t, err, alg)
 		var c struct {
 			Sub, Aud, Nonce, Acr, Sid, Email string
 			AtHash                           string `json:"at_hash"`
@@ -53,20 +48,27 @@ func TestIDToken(t *testing.T) {
 			Scope, Scp                       any
 			Amr                              []string
 		}
-		if err := json.Unmarshal(payload, &c); err != nil {
-			t.Fatalf("%s: %v: %s", alg, err, payload)
-		}
+		require.NoError(t, json.Unmarshal(payload, &c), "%s: %s", alg, payload)
 		sum := sha256.Sum256([]byte("at"))
 		half := base64.RawURLEncoding.EncodeToString(sum[:16])
 		if alg == "EdDSA" {
 			sum := sha512.Sum512([]byte("at"))
 			half = base64.RawURLEncoding.EncodeToString(sum[:32])
 		}
-		if c.Sub != "u1" || c.Aud != "web" || c.Nonce != `n"1` || c.Acr != "a" || c.Sid != "s1" || c.AuthTime != 90 || len(c.Amr) != 2 || c.Email != "a@b" || c.AtHash != half || c.CHash != half || c.SHash != half || c.JTI != "j1" || c.Scope != nil || c.Scp != nil {
-			t.Errorf("%s: %s", alg, payload)
-		}
-		if jws.Signatures[0].Header.ExtraHeaders[jose.HeaderType] != "JWT" {
-			t.Errorf("%s: typ %v", alg, jws.Signatures[0].Header.ExtraHeaders)
-		}
+		assert.Equal(t, "u1", c.Sub, "%s: %s", alg, payload)
+		assert.Equal(t, "web", c.Aud, alg)
+		assert.Equal(t, `n"1`, c.Nonce, alg)
+		assert.Equal(t, "a", c.Acr, alg)
+		assert.Equal(t, "s1", c.Sid, alg)
+		assert.EqualValues(t, 90, c.AuthTime, alg)
+		require.Len(t, c.Amr, 2, alg)
+		assert.Equal(t, "a@b", c.Email, alg)
+		assert.Equal(t, half, c.AtHash, alg)
+		assert.Equal(t, half, c.CHash, alg)
+		assert.Equal(t, half, c.SHash, alg)
+		assert.Equal(t, "j1", c.JTI, alg)
+		assert.Nil(t, c.Scope, alg)
+		assert.Nil(t, c.Scp, alg)
+		assert.Equal(t, "JWT", jws.Signatures[0].Header.ExtraHeaders[jose.HeaderType], alg)
 	}
 }

@@ -3,11 +3,11 @@ package tokens_test
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -79,9 +79,8 @@ func TestWhoMaySee(t *testing.T) {
 		text := token()
 		for _, tt := range tests {
 			a, err := k.intro.Introspect(k.view(), &tt.caller, text)
-			if err != nil || a.Active != tt.sees {
-				t.Errorf("%s: active %v, %v", tt.name, a.Active, err)
-			}
+			require.NoError(t, err, tt.name)
+			assert.Equal(t, tt.sees, a.Active, tt.name)
 			got := string(a.AppendJSON(nil))
 			if !tt.sees && got != `{"active":false}` {
 				t.Errorf("%s: %s", tt.name, got)
@@ -105,14 +104,14 @@ func TestAnswerIsWhole(t *testing.T) {
 			"active": true, "scope": "read write", "client_id": "orders", "sub": "orders", "aud": "https://api.example",
 			"iss": "https://sts.example", "iat": now, "exp": now + 3600, "token_type": "Bearer", "app": "shop", "gid": got["jti"],
 		} {
-			if got[name] != want {
-				t.Errorf("%s is %v, want %v", name, got[name], want)
-			}
+			assert.Equal(t, want, got[name], name)
 		}
 		who, err := k.intro.SubjectOf(k.view(), token())
-		if err != nil || who == nil || who.Bound || who.ClientID != "orders" || who.Tenant != "default" {
-			t.Errorf("Authenticate: %+v, %v", who, err)
-		}
+		require.NoError(t, err, "Authenticate")
+		require.NotNil(t, who, "Authenticate")
+		assert.False(t, who.Bound, "Authenticate")
+		assert.Equal(t, "orders", who.ClientID, "Authenticate")
+		assert.Equal(t, "default", who.Tenant, "Authenticate")
 	})
 }
 
@@ -124,33 +123,22 @@ func TestRevocationCovers(t *testing.T) {
 		for _, target := range []tokens.Target{{ClientID: "orders"}, {Subject: "orders"}, {Application: "shop"}} {
 			before := token()
 			r, err := k.revoke.RevokeTarget(context.Background(), k.view(), "default", &target)
-			if err != nil || r.Seq == 0 || r.Head < r.Seq {
-				t.Fatalf("%+v: %+v, %v", target, r, err)
-			}
-			if k.isActive(t, before) {
-				t.Errorf("%+v left an older token active", target)
-			}
-			if !k.isActive(t, token()) {
-				t.Errorf("%+v took a newer token back", target)
-			}
+			require.NoError(t, err, "%+v", target)
+			require.NotZero(t, r.Seq, "%+v", target)
+			require.GreaterOrEqual(t, r.Head, r.Seq, "%+v", target)
+			assert.False(t, k.isActive(t, before), "%+v left an older token active", target)
+			assert.True(t, k.isActive(t, token()), "%+v took a newer token back", target)
 		}
 		one, two := token(), token()
-		if _, err := k.revoke.RevokeTarget(context.Background(), k.view(), "default", &tokens.Target{Token: one}); err != nil {
-			t.Fatal(err)
-		}
-		if k.isActive(t, one) || !k.isActive(t, two) {
-			t.Error("revoking one token took none or both")
-		}
-		if _, err := k.revoke.RevokeTarget(context.Background(), k.view(), "default", &tokens.Target{Subject: "orders", IssuedBefore: k.now().Unix() - 10}); err != nil {
-			t.Fatal(err)
-		}
-		if !k.isActive(t, two) {
-			t.Error("issued_before took a token back that was issued later")
-		}
+		_, err := k.revoke.RevokeTarget(context.Background(), k.view(), "default", &tokens.Target{Token: one})
+		require.NoError(t, err)
+		assert.False(t, k.isActive(t, one), "revoking one token took none or both")
+		assert.True(t, k.isActive(t, two), "revoking one token took none or both")
+		_, err = k.revoke.RevokeTarget(context.Background(), k.view(), "default", &tokens.Target{Subject: "orders", IssuedBefore: k.now().Unix() - 10})
+		require.NoError(t, err)
+		assert.True(t, k.isActive(t, two), "issued_before took a token back that was issued later")
 		k.must(t, &command.Revoke{Tenant: "default", TargetKind: "keymanager", Target: tokens.ResidentKeyManager, ExpiresAt: k.now().Unix() + 9000})
-		if k.isActive(t, two) {
-			t.Error("the key manager's revocation left its token active")
-		}
+		assert.False(t, k.isActive(t, two), "the key manager's revocation left its token active")
 	})
 }
 
@@ -160,26 +148,18 @@ func TestDisabledOrGoneIsInactive(t *testing.T) {
 		text := token()
 		c, _ := k.view().Client("default", "orders")
 		k.must(t, &command.PutClient{Client: &state.Client{Tenant: "default", Id: "orders", Disabled: true}, Expect: c.GetGeneration()})
-		if k.isActive(t, text) {
-			t.Error("active though its client is disabled")
-		}
+		assert.False(t, k.isActive(t, text), "active though its client is disabled")
 		c, _ = k.view().Client("default", "orders")
 		k.must(t, &command.PutClient{Client: &state.Client{Tenant: "default", Id: "orders"}, Expect: c.GetGeneration()})
-		if k.isActive(t, text) {
-			t.Error("active again after its client was enabled again")
-		}
+		assert.False(t, k.isActive(t, text), "active again after its client was enabled again")
 		text = token()
 		tenant, _ := k.view().Tenant("default")
 		k.must(t, &command.PutTenant{Tenant: &state.Tenant{Id: "default", Disabled: true}, Expect: tenant.GetGeneration()})
-		if k.isActive(t, text) {
-			t.Error("active though its tenant is suspended")
-		}
+		assert.False(t, k.isActive(t, text), "active though its tenant is suspended")
 		tenant, _ = k.view().Tenant("default")
 		k.must(t, &command.PutTenant{Tenant: &state.Tenant{Id: "default"}, Expect: tenant.GetGeneration()})
 		k.must(t, &command.DeleteClient{Tenant: "default", Id: "orders"})
-		if k.isActive(t, text) {
-			t.Error("active though its client is gone")
-		}
+		assert.False(t, k.isActive(t, text), "active though its client is gone")
 	})
 }
 
@@ -194,18 +174,12 @@ func TestARememberedTokenIsDecidedAnew(t *testing.T) {
 		if last == other {
 			other = 'Q'
 		}
-		if k.isActive(t, text[:len(text)-2]+string(other)+text[len(text)-1:]) {
-			t.Error("a forged signature of a genuine token is active")
-		}
+		assert.False(t, k.isActive(t, text[:len(text)-2]+string(other)+text[len(text)-1:]), "a forged signature of a genuine token is active")
 		for range 2 {
-			if !k.isActive(t, text) {
-				t.Error("a genuine token is not active")
-			}
+			assert.True(t, k.isActive(t, text), "a genuine token is not active")
 		}
 		k.advanceClock(3600 * time.Second)
-		if k.isActive(t, text) {
-			t.Error("active though its time is over")
-		}
+		assert.False(t, k.isActive(t, text), "active though its time is over")
 	})
 }
 
@@ -219,9 +193,7 @@ func TestForeignTokens(t *testing.T) {
 	token := k.mustMintJWT(t, k.claims("orders"))
 	other := newTokenEnv(t, tokens.KeyJobConfig{})
 	other.addKeys(t, "ES256")
-	if k.isActive(t, other.mustMintJWT(t, other.claims("orders"))) {
-		t.Error("a token of another cluster's key is active")
-	}
+	assert.False(t, k.isActive(t, other.mustMintJWT(t, other.claims("orders"))), "a token of another cluster's key is active")
 	k.must(t, &command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
 	k.addClient(t, &state.Client{Tenant: "acme", Id: "orders"})
 	row, err := tokens.NewSigningKey(k.ring, "acme", "ES256")
@@ -230,19 +202,16 @@ func TestForeignTokens(t *testing.T) {
 	acme := k.claims("orders")
 	acme.Tenant = "acme"
 	a, err := k.intro.Introspect(k.view(), &tokens.Caller{}, k.mustMintJWT(t, acme))
-	if err != nil || !a.Active || a.Issuer != "https://sts.example/t/acme" {
-		t.Errorf("a token of the tenant acme: %+v, %v", a, err)
-	}
+	require.NoError(t, err, "a token of the tenant acme")
+	assert.True(t, a.Active, "a token of the tenant acme")
+	assert.Equal(t, "https://sts.example/t/acme", a.Issuer, "a token of the tenant acme")
 	k.must(t, &command.SetIssuer{Issuer: "https://new.example"})
-	if !k.isActive(t, token) {
-		t.Error("a token of the former issuer is inactive")
-	}
-	if got, err := k.keys.Issuer(k.view(), "acme"); err != nil || got != "https://new.example/t/acme" {
-		t.Errorf("issuer %q, %v", got, err)
-	}
-	if a, _ := k.intro.Introspect(k.view(), &tokens.Caller{}, k.mustMintJWT(t, k.claims("orders"))); a.Issuer != "https://new.example" {
-		t.Errorf("a new token is of issuer %q", a.Issuer)
-	}
+	assert.True(t, k.isActive(t, token), "a token of the former issuer is inactive")
+	got, err := k.keys.Issuer(k.view(), "acme")
+	require.NoError(t, err)
+	assert.Equal(t, "https://new.example/t/acme", got)
+	a, _ = k.intro.Introspect(k.view(), &tokens.Caller{}, k.mustMintJWT(t, k.claims("orders")))
+	assert.Equal(t, "https://new.example", a.Issuer, "a new token is of issuer %q", a.Issuer)
 }
 
 // TestRevokeTargetRefusals tests invalid and mistyped revocation targets.
@@ -257,27 +226,18 @@ func TestRevokeTargetRefusals(t *testing.T) {
 		"bytes that are no text": {Subject: "\xff"}, "a long subject": {Subject: strings.Repeat("a", 2000)},
 		"no token": {Token: "abc"}, "the key that signs": {KeyID: active},
 	} {
-		if _, err := k.revoke.RevokeTarget(context.Background(), k.view(), "default", &target); !errors.Is(err, oauth.InvalidRequest) {
-			t.Errorf("%s: error %v, want invalid_request", name, err)
-		}
+		_, err := k.revoke.RevokeTarget(context.Background(), k.view(), "default", &target)
+		assert.ErrorIs(t, err, oauth.InvalidRequest, name)
 	}
 	token := k.mustMintJWT(t, k.claims("orders"))
-	if _, err := k.revoke.RevokeTarget(context.Background(), k.view(), "default", &tokens.Target{Subject: "*"}); err != nil {
-		t.Fatal(err)
-	}
-	if !k.isActive(t, token) {
-		t.Error("a wildcard is a subject like any other, yet it matched")
-	}
+	_, err := k.revoke.RevokeTarget(context.Background(), k.view(), "default", &tokens.Target{Subject: "*"})
+	require.NoError(t, err)
+	assert.True(t, k.isActive(t, token), "a wildcard is a subject like any other, yet it matched")
 	far := k.now().Unix() + 1_000_000
-	if _, err := k.revoke.RevokeTarget(context.Background(), k.view(), "default", &tokens.Target{ClientID: "orders", IssuedBefore: far}); err != nil {
-		t.Fatal(err)
-	}
-	if k.isActive(t, token) {
-		t.Error("an issued_before in the future did not cover the present")
-	}
-	if !k.isActive(t, k.mustMintJWT(t, k.claims("orders"))) {
-		t.Error("an issued_before in the future covers what was decided later")
-	}
+	_, err = k.revoke.RevokeTarget(context.Background(), k.view(), "default", &tokens.Target{ClientID: "orders", IssuedBefore: far})
+	require.NoError(t, err)
+	assert.False(t, k.isActive(t, token), "an issued_before in the future did not cover the present")
+	assert.True(t, k.isActive(t, k.mustMintJWT(t, k.claims("orders"))), "an issued_before in the future covers what was decided later")
 }
 
 // TestRevocationIsKeptLongEnough checks that a revocation outlives the longest token that the client could
@@ -291,9 +251,7 @@ func TestRevocationIsKeptLongEnough(t *testing.T) {
 		r, err := k.revoke.RevokeTarget(context.Background(), k.view(), "default", &target)
 		require.NoError(t, err)
 		err = k.view().EachEvent(r.Seq-1, func(e *state.Event) bool {
-			if left := e.GetExpiresAt() - k.now().Unix(); left < 100_000+60 {
-				t.Errorf("%+v is kept for %d s only", target, left)
-			}
+			assert.GreaterOrEqual(t, e.GetExpiresAt()-k.now().Unix(), int64(100_000+60), "%+v", target)
 			return false
 		})
 		require.NoError(t, err)
@@ -312,8 +270,8 @@ func TestJWTIsNeverAnError(t *testing.T) {
 		parts[1] + "." + parts[0] + "." + parts[2], strings.Repeat("a", verify.MaxSize+1), token + " ", "{}", "\x00",
 		"eyJhbGciOiJub25lIn0." + parts[1] + ".AA",
 	} {
-		if a, err := k.intro.Introspect(k.view(), &tokens.Caller{}, bad); err != nil || a.Active {
-			t.Errorf("%.40q: active %v, error %v", bad, a.Active, err)
-		}
+		a, err := k.intro.Introspect(k.view(), &tokens.Caller{}, bad)
+		require.NoError(t, err, "%.40q", bad)
+		assert.False(t, a.Active, "%.40q", bad)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -22,9 +23,7 @@ func TestOnlyAnUnchangedTokenSkipsTheSignatureCheck(t *testing.T) {
 		claims.Alg = alg
 		other := k.mustMintJWT(t, claims)
 		token := k.mustMintJWT(t, claims)
-		if !k.keys.IsSignedHere(k.view(), alg, token) {
-			t.Errorf("%s: the node does not recognize its own token", alg)
-		}
+		assert.True(t, k.keys.IsSignedHere(k.view(), alg, token), "%s: the node does not recognize its own token", alg)
 		dot := strings.LastIndexByte(token, '.')
 		changed := []string{token[:dot] + other[strings.LastIndexByte(other, '.'):], token[:dot+1], token + "A"}
 		for i := 0; i < len(token); i += 5 {
@@ -32,13 +31,10 @@ func TestOnlyAnUnchangedTokenSkipsTheSignatureCheck(t *testing.T) {
 		}
 		for _, forged := range changed {
 			require.NoError(t, k.revoke.RevokeToken(t.Context(), k.view(), client, forged))
-			if k.keys.IsSignedHere(k.view(), alg, forged) || k.isActive(t, forged) {
-				t.Errorf("%s: the changed token %s is accepted", alg, forged)
-			}
+			assert.False(t, k.keys.IsSignedHere(k.view(), alg, forged), "%s: the changed token %s is accepted", alg, forged)
+			assert.False(t, k.isActive(t, forged), "%s: the changed token %s is accepted", alg, forged)
 		}
-		if !k.isActive(t, token) {
-			t.Errorf("%s: a changed token has revoked the real token", alg)
-		}
+		assert.True(t, k.isActive(t, token), "%s: a changed token has revoked the real token", alg)
 	}
 }
 
@@ -52,13 +48,9 @@ func TestANodeRevokesATokenOfAnotherNode(t *testing.T) {
 	require.NoError(t, err)
 	token, err := otherNode.AppendJWT(t.Context(), nil, k.view(), k.claims("orders"))
 	require.NoError(t, err)
-	if k.keys.IsSignedHere(k.view(), "ES256", string(token)) {
-		t.Error("the node takes another node's token for its own")
-	}
+	assert.False(t, k.keys.IsSignedHere(k.view(), "ES256", string(token)), "the node takes another node's token for its own")
 	require.NoError(t, k.revoke.RevokeToken(t.Context(), k.view(), client, string(token)))
-	if k.isActive(t, string(token)) {
-		t.Error("the revoked token is active")
-	}
+	assert.False(t, k.isActive(t, string(token)), "the revoked token is active")
 }
 
 func TestARecognizedTokenEndsWithItsKey(t *testing.T) {
@@ -69,7 +61,6 @@ func TestARecognizedTokenEndsWithItsKey(t *testing.T) {
 	token := k.mustMintJWT(t, k.claims("orders"))
 	k.must(t, &command.RotateSigningKey{Tenant: "default", Alg: "ES256", To: k.keyIDs("ES256", "next")[0], LongestLifetime: 3600, RevokeOld: true})
 	k.mustMintJWT(t, k.claims("orders"))
-	if k.keys.IsSignedHere(k.view(), "ES256", token) || k.isActive(t, token) {
-		t.Error("the token of a revoked key is accepted")
-	}
+	assert.False(t, k.keys.IsSignedHere(k.view(), "ES256", token), "the token of a revoked key is accepted")
+	assert.False(t, k.isActive(t, token), "the token of a revoked key is accepted")
 }

@@ -3,6 +3,8 @@ package tokens_test
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
@@ -14,9 +16,8 @@ import (
 func TestIssuersOfTenants(t *testing.T) {
 	t.Parallel()
 	n := testnode.New(t, testnode.Options{})
-	if _, ok := tokens.TenantOf(n.FSM.View(), ""); ok {
-		t.Error("an empty issuer is of a tenant")
-	}
+	_, ok := tokens.TenantOf(n.FSM.View(), "")
+	assert.False(t, ok, "an empty issuer is of a tenant")
 	n.MustPropose(t, &command.SetIssuer{Issuer: "https://a.example:9443"})
 	n.MustPropose(t, &command.PutTenant{Tenant: &state.Tenant{Id: "acme", Hosts: []string{"login.acme.example"}}})
 	v := n.FSM.View()

@@ -3,13 +3,15 @@ package tokens_test
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"math"
 	"slices"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -64,9 +66,7 @@ func TestFreshNodeCanSignFirst(t *testing.T) {
 	}
 	k.runKeyJob(t)
 	want := []string{"acme ES256", "default ES256", "default EdDSA", "default PS256", "default RS256"}
-	if !slices.Equal(order, want) {
-		t.Errorf("keys were made in the order %q, want %q", order, want)
-	}
+	assert.Empty(t, cmp.Diff(want, order, cmpopts.EquateEmpty()))
 	k.runKeyJob(t)
 	if len(order) != len(want) {
 		t.Errorf("a second run made %d keys more", len(order)-len(want))
@@ -83,47 +83,37 @@ func TestKeyLife(t *testing.T) {
 	k.runKeyJob(t)
 	first := k.keyIDs("ES256", "active")[0]
 	planned := k.job.NextRotation(k.view().SigningKeys("default"), "ES256")
-	if want := k.Now().Add(30 * day).UnixMilli(); planned < want-1000 || planned > want {
-		t.Errorf("the next rotation is planned for %d, want %d", planned, want)
-	}
+	want := k.Now().Add(30 * day).UnixMilli()
+	assert.GreaterOrEqual(t, planned, want-1000)
+	assert.LessOrEqual(t, planned, want)
 	k.advanceClock(27 * day)
 	k.runKeyJob(t)
-	if n := k.keyIDs("ES256", "next"); len(n) != 0 {
-		t.Fatalf("a successor three days early: %v", n)
-	}
+	require.Empty(t, k.keyIDs("ES256", "next"), "a successor three days early")
 	k.advanceClock(day)
 	k.runKeyJob(t)
 	next := k.keyIDs("ES256", "next")
-	if len(next) != 1 || !slices.Contains(k.publishedKeyIDs(t), next[0]) {
-		t.Fatalf("the successor %v is not published", next)
-	}
-	if again := k.job.NextRotation(k.view().SigningKeys("default"), "ES256"); again != planned {
-		t.Errorf("with its successor published, the rotation moved from %d to %d", planned, again)
-	}
+	require.Len(t, next, 1)
+	require.Contains(t, k.publishedKeyIDs(t), next[0])
+	again := k.job.NextRotation(k.view().SigningKeys("default"), "ES256")
+	assert.Equal(t, planned, again, "with its successor published, the rotation moved from %d to %d", planned, again)
 	k.advanceClock(day)
 	k.runKeyJob(t)
-	if k.keyIDs("ES256", "active")[0] != first {
-		t.Fatal("rotated before its time")
-	}
+	require.Equal(t, first, k.keyIDs("ES256", "active")[0], "rotated before its time")
 	k.advanceClock(day - time.Minute)
 	old := k.mustMintJWT(t, k.claims("orders"))
 	k.advanceClock(2 * time.Minute)
 	k.runKeyJob(t)
-	if got := k.keyIDs("ES256", "active"); len(got) != 1 || got[0] != next[0] {
-		t.Fatalf("active %v, want %v", got, next)
-	}
-	if !k.isActive(t, old) || !slices.Contains(k.publishedKeyIDs(t), first) {
-		t.Error("a token of the retired key is refused before its end")
-	}
-	if !k.isActive(t, k.mustMintJWT(t, k.claims("orders"))) {
-		t.Error("the new key does not sign")
-	}
+	got := k.keyIDs("ES256", "active")
+	require.Len(t, got, 1)
+	require.Equal(t, next[0], got[0])
+	assert.True(t, k.isActive(t, old), "a token of the retired key is refused before its end")
+	assert.Contains(t, k.publishedKeyIDs(t), first, "a token of the retired key is refused before its end")
+	assert.True(t, k.isActive(t, k.mustMintJWT(t, k.claims("orders"))), "the new key does not sign")
 	k.advanceClock(2 * time.Hour)
 	k.must(t, &command.ClockAdvance{To: k.clock.Load() + 1})
 	k.runKeyJob(t)
-	if slices.Contains(k.publishedKeyIDs(t), first) || len(k.keyIDs("ES256", "retired")) != 0 {
-		t.Error("a key whose last token has expired is still there")
-	}
+	assert.NotContains(t, k.publishedKeyIDs(t), first, "a key whose last token has expired is still there")
+	assert.Empty(t, k.keyIDs("ES256", "retired"), "a key whose last token has expired is still there")
 }
 
 func TestRotateByCall(t *testing.T) {
@@ -132,24 +122,18 @@ func TestRotateByCall(t *testing.T) {
 	k.runKeyJob(t)
 	first := k.keyIDs("ES256", "active")[0]
 	r, err := k.job.RotateKey(context.Background(), "default", "ES256", false)
-	if err != nil || r.Active || r.SignsFrom-k.clock.Load() < (2*tokens.DefaultJWKSCache).Milliseconds() {
-		t.Fatalf("%+v, %v: a planned rotation must publish for twice the cache time first", r, err)
-	}
+	require.NoError(t, err, "%+v, %v: a planned rotation must publish for twice the cache time first", r, err)
+	require.False(t, r.Active, "%+v, %v: a planned rotation must publish for twice the cache time first", r, err)
+	require.GreaterOrEqual(t, r.SignsFrom-k.clock.Load(), (2 * tokens.DefaultJWKSCache).Milliseconds(), "%+v, %v: a planned rotation must publish for twice the cache time first", r, err)
 	k.runKeyJob(t)
-	if k.keyIDs("ES256", "active")[0] != first {
-		t.Fatal("signs before it was published long enough")
-	}
+	require.Equal(t, first, k.keyIDs("ES256", "active")[0], "signs before it was published long enough")
 	k.advanceClock(2*tokens.DefaultJWKSCache + time.Second)
 	k.runKeyJob(t)
-	if k.keyIDs("ES256", "active")[0] != r.KeyID {
-		t.Error("the job did not finish what was asked for")
-	}
-	if _, err := k.job.RotateKey(context.Background(), "default", "HS256", false); !errors.Is(err, oauth.InvalidRequest) {
-		t.Errorf("algorithm HS256: %v", err)
-	}
-	if _, err := k.job.RotateKey(context.Background(), "nobody", "ES256", false); !errors.Is(err, oauth.InvalidRequest) {
-		t.Errorf("an unknown tenant: %v", err)
-	}
+	assert.Equal(t, r.KeyID, k.keyIDs("ES256", "active")[0], "the job did not finish what was asked for")
+	_, err = k.job.RotateKey(context.Background(), "default", "HS256", false)
+	assert.ErrorIs(t, err, oauth.InvalidRequest, "algorithm HS256")
+	_, err = k.job.RotateKey(context.Background(), "nobody", "ES256", false)
+	assert.ErrorIs(t, err, oauth.InvalidRequest, "an unknown tenant")
 }
 
 // TestEmergencyRotation checks that the old key's tokens are rejected immediately, whatever head they claim,
@@ -160,20 +144,16 @@ func TestEmergencyRotation(t *testing.T) {
 	k.addClient(t, &state.Client{Id: "orders"})
 	k.runKeyJob(t)
 	old := k.mustMintJWT(t, k.claims("orders"))
-	if !k.isActive(t, old) { // caches the token
-		t.Fatal("a new token is not active")
-	}
+	// caches the token
+	require.True(t, k.isActive(t, old), "a new token is not active")
 	revoked := k.keyIDs("ES256", "active")[0]
 	r, err := k.job.RotateKey(context.Background(), "default", "ES256", true)
-	if err != nil || !r.Active || r.Seq == 0 {
-		t.Fatalf("%+v, %v", r, err)
-	}
-	if k.isActive(t, old) || slices.Contains(k.publishedKeyIDs(t), revoked) {
-		t.Error("the old key is still good")
-	}
-	if !k.isActive(t, k.mustMintJWT(t, k.claims("orders"))) {
-		t.Error("the new key does not sign")
-	}
+	require.NoError(t, err)
+	require.True(t, r.Active)
+	require.NotZero(t, r.Seq)
+	assert.False(t, k.isActive(t, old), "the old key is still good")
+	assert.NotContains(t, k.publishedKeyIDs(t), revoked, "the old key is still good")
+	assert.True(t, k.isActive(t, k.mustMintJWT(t, k.claims("orders"))), "the new key does not sign")
 }
 
 // TestRevokedKeyIgnoresHeads checks that a revoked key's tokens are rejected with any head, because an
@@ -191,18 +171,13 @@ func TestRevokedKeyIgnoresHeads(t *testing.T) {
 	for range 5 { // the head moves on
 		k.must(t, &command.Revoke{Tenant: "default", TargetKind: "subject", Target: "x", ExpiresAt: k.now().Unix() + 9000})
 	}
-	if _, hit := k.view().IsRevoked("default", "", "key", kid, 0, k.now().Unix()); !hit {
-		t.Fatal("the key's revocation is not in the state")
-	}
+	_, hit := k.view().IsRevoked("default", "", "key", kid, 0, k.now().Unix())
+	require.True(t, hit, "the key's revocation is not in the state")
 	late := verify.Claims{KeyID: kid, Head: math.MaxUint64, IssuedAt: k.now().Unix()}
-	if !tokens.IsRevoked(k.view(), "default", &late) {
-		t.Error("a head that was made up escapes the key's revocation")
-	}
+	assert.True(t, tokens.IsRevoked(k.view(), "default", &late), "a head that was made up escapes the key's revocation")
 	token, err := k.minter.AppendJWT(context.Background(), nil, before, k.claims("orders"))
 	require.NoError(t, err)
-	if k.isActive(t, string(token)) {
-		t.Error("a token of the revoked key is active")
-	}
+	assert.False(t, k.isActive(t, string(token)), "a token of the revoked key is active")
 }
 
 func mustKey(t testing.TB, k *tokenEnv, alg string) *state.SigningKey {
@@ -216,17 +191,15 @@ func TestKeyJobConfigRefusals(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	good := tokens.KeyJobConfig{View: w.View, Propose: w.Propose, Ring: w.ring, Now: w.now}
-	if _, err := tokens.NewKeyJob(good); err != nil {
-		t.Fatal(err)
-	}
+	_, err := tokens.NewKeyJob(good)
+	require.NoError(t, err)
 	short := good
 	short.Rotation, short.CacheFor = time.Minute, time.Hour
 	negative := good
 	negative.Lead = -1
 	for name, cfg := range map[string]tokens.KeyJobConfig{"nothing": {}, "a rotation shorter than the cache": short, "a negative lead": negative} {
-		if _, err := tokens.NewKeyJob(cfg); err == nil {
-			t.Errorf("%s was taken", name)
-		}
+		_, err := tokens.NewKeyJob(cfg)
+		assert.Error(t, err, "%s was taken", name)
 	}
 }
 
@@ -237,9 +210,8 @@ func TestSealedKeysAreBound(t *testing.T) {
 	a, b := mustKey(t, k, "ES256"), mustKey(t, k, "ES256")
 	a.Sealed = b.GetSealed()
 	k.must(t, &command.PutSigningKey{Key: a})
-	if _, err := k.minter.AppendJWT(context.Background(), nil, k.view(), k.claims("orders")); !errors.Is(err, seal.ErrSealed) {
-		t.Errorf("error %v, want that of the seal", err)
-	}
+	_, err := k.minter.AppendJWT(context.Background(), nil, k.view(), k.claims("orders"))
+	assert.ErrorIs(t, err, seal.ErrSealed)
 }
 
 // TestFirstKeyWhenItIsNeeded checks that a missing key is created on demand, once for all concurrent callers.
@@ -255,9 +227,8 @@ func TestFirstKeyWhenItIsNeeded(t *testing.T) {
 	var all sync.WaitGroup
 	for range 8 {
 		all.Go(func() {
-			if _, err := minter.AppendSigned(t.Context(), nil, v, "acme", "EdDSA", "x+jwt", []byte(`{}`)); err != nil {
-				t.Error(err)
-			}
+			_, err := minter.AppendSigned(t.Context(), nil, v, "acme", "EdDSA", "x+jwt", []byte(`{}`))
+			assert.NoError(t, err)
 		})
 	}
 	all.Wait()
@@ -265,16 +236,14 @@ func TestFirstKeyWhenItIsNeeded(t *testing.T) {
 	for _, key := range k.view().SigningKeys("acme") {
 		algs = append(algs, key.GetAlg()+" "+key.GetStatus())
 	}
-	if slices.Sort(algs); !slices.Equal(algs, []string{"ES256 active", "EdDSA active"}) {
-		t.Errorf("keys %v", algs)
-	}
+	slices.Sort(algs)
+	assert.Equal(t, []string{"ES256 active", "EdDSA active"}, algs)
 	for _, tenant := range []string{"nobodys", "suspended"} {
 		if tenant == "suspended" {
 			k.must(t, &command.PutTenant{Tenant: &state.Tenant{Id: tenant, Disabled: true}})
 		}
-		if _, err := k.job.EnsureKey(t.Context(), tenant, ""); !errors.Is(err, tokens.ErrNoKey) {
-			t.Errorf("%s: %v", tenant, err)
-		}
+		_, err := k.job.EnsureKey(t.Context(), tenant, "")
+		assert.ErrorIs(t, err, tokens.ErrNoKey, tenant)
 	}
 }
 
@@ -288,14 +257,12 @@ func TestKeyJobRests(t *testing.T) {
 	k.runKeyJob(t)
 	k.must(t, &command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
 	k.runKeyJob(t)
-	if n := len(k.view().SigningKeys("acme")); n != 0 {
-		t.Errorf("it looked again at once, and made %d keys", n)
-	}
+	n := len(k.view().SigningKeys("acme"))
+	assert.Zero(t, n, "it looked again at once, and made %d keys", n)
 	k.advanceClock(time.Minute)
 	k.runKeyJob(t)
-	if n := len(k.view().SigningKeys("acme")); n != 1 {
-		t.Errorf("after a minute there are %d keys", n)
-	}
+	n = len(k.view().SigningKeys("acme"))
+	assert.Equal(t, 1, n, "after a minute there are %d keys", n)
 }
 
 // TestAKeyThatWasNotCommittedIsNeverUsed loses a new key before its commit.
@@ -310,16 +277,13 @@ func TestAKeyThatWasNotCommittedIsNeverUsed(t *testing.T) {
 		}
 		return nil
 	}
-	if err := k.job.Run(context.Background()); err == nil || len(lost) == 0 {
-		t.Fatalf("the job has lost the keys %v: %v", lost, err)
-	}
-	if published := k.publishedKeyIDs(t); len(published) != 0 {
-		t.Errorf("published without a commit: %v", published)
-	}
+	err := k.job.Run(context.Background())
+	require.Error(t, err)
+	require.NotEmpty(t, lost)
+	assert.Empty(t, k.publishedKeyIDs(t), "published without a commit")
 	k.testEnv.propose = func(command.Command) error { return nil }
 	k.runKeyJob(t)
 	active := k.keyIDs("ES256", "active")
-	if len(active) != 1 || !slices.Contains(k.publishedKeyIDs(t), active[0]) {
-		t.Errorf("active keys %v, published keys %v", active, k.publishedKeyIDs(t))
-	}
+	require.Len(t, active, 1)
+	assert.Contains(t, k.publishedKeyIDs(t), active[0])
 }

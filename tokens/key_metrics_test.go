@@ -5,6 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/tokens"
@@ -18,35 +21,39 @@ func TestKeyFiguresTellWhenTheJobIsBehind(t *testing.T) {
 	k := newTokenEnv(t, tokens.KeyJobConfig{Rotation: 10 * day, Lead: 2 * day})
 	es := func() tokens.KeyMetrics { return k.job.CollectMetrics(k.view())["ES256"] }
 	k.runKeyJob(t)
-	if f := es(); f.Active != 1 || f.Next != 0 || f.Overdue != 0 || f.Age >= day {
-		t.Fatalf("after the first run %+v", f)
-	}
+	f := es()
+	require.Equal(t, 1, f.Active)
+	require.Zero(t, f.Next)
+	require.Zero(t, f.Overdue)
+	require.Less(t, f.Age, day)
 	k.advanceClock(7 * day)
-	if f := es(); f.Overdue != 0 || f.Age < 7*day {
-		t.Errorf("before the successor is due %+v", f)
-	}
+	f = es()
+	assert.Zero(t, f.Overdue)
+	assert.GreaterOrEqual(t, f.Age, 7*day)
 	k.advanceClock(day + time.Hour)
-	if f := es(); f.Overdue < time.Hour || f.Overdue > time.Hour+time.Minute {
-		t.Errorf("an hour after a successor was due %+v", f)
-	}
+	f = es()
+	assert.GreaterOrEqual(t, f.Overdue, time.Hour)
+	assert.LessOrEqual(t, f.Overdue, time.Hour+time.Minute)
 	k.runKeyJob(t)
-	if f := es(); f.Overdue != 0 || f.Next != 1 {
-		t.Errorf("with the successor %+v", f)
-	}
+	f = es()
+	assert.Zero(t, f.Overdue)
+	assert.Equal(t, 1, f.Next)
 	k.advanceClock(2 * day)
-	if f := es(); f.Overdue < time.Hour || f.Overdue > time.Hour+time.Minute {
-		t.Errorf("an hour after it should have taken over %+v", f)
-	}
+	f = es()
+	assert.GreaterOrEqual(t, f.Overdue, time.Hour)
+	assert.LessOrEqual(t, f.Overdue, time.Hour+time.Minute)
 	k.runKeyJob(t)
-	if f := es(); f.Overdue != 0 || f.Active != 1 || f.Next != 0 || f.Retired != 1 || f.Age > 3*day {
-		t.Errorf("after the rotation %+v", f)
-	}
-	if _, err := k.job.RotateKey(context.Background(), "default", "ES256", true); err != nil {
-		t.Fatal(err)
-	}
-	if f := es(); f.Revoked != 1 || f.Overdue != 0 {
-		t.Errorf("after an emergency %+v", f)
-	}
+	f = es()
+	assert.Zero(t, f.Overdue)
+	assert.Equal(t, 1, f.Active)
+	assert.Zero(t, f.Next)
+	assert.Equal(t, 1, f.Retired)
+	assert.LessOrEqual(t, f.Age, 3*day)
+	_, err := k.job.RotateKey(context.Background(), "default", "ES256", true)
+	require.NoError(t, err)
+	f = es()
+	assert.Equal(t, 1, f.Revoked)
+	assert.Zero(t, f.Overdue)
 }
 
 // TestKeyFiguresTakeTheWorstTenant checks that a tenant without a key counts as overdue since its creation,
@@ -57,11 +64,11 @@ func TestKeyFiguresTakeTheWorstTenant(t *testing.T) {
 	k.runKeyJob(t)
 	k.must(t, &command.PutTenant{Tenant: &state.Tenant{Id: "acme", CreatedAt: k.now().UnixMilli()}})
 	k.advanceClock(time.Hour)
-	if f := k.job.CollectMetrics(k.view())["ES256"]; f.Active != 1 || f.Overdue != time.Hour {
-		t.Errorf("%+v, want 1 active key and an hour", f)
-	}
+	f := k.job.CollectMetrics(k.view())["ES256"]
+	assert.Equal(t, 1, f.Active)
+	assert.Equal(t, time.Hour, f.Overdue)
 	k.runKeyJob(t)
-	if f := k.job.CollectMetrics(k.view())["ES256"]; f.Active != 2 || f.Overdue != 0 {
-		t.Errorf("once it has its key %+v", f)
-	}
+	f = k.job.CollectMetrics(k.view())["ES256"]
+	assert.Equal(t, 2, f.Active)
+	assert.Zero(t, f.Overdue)
 }

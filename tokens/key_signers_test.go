@@ -4,10 +4,12 @@ import (
 	"errors"
 	"log/slog"
 	"os"
-	"slices"
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
@@ -52,28 +54,24 @@ func TestScheduleWaitsForDevice(t *testing.T) {
 
 	h.Close()
 	k.advanceClock(2 * day)
-	if err := k.job.Run(t.Context()); !errors.Is(err, oauth.TemporarilyUnavailable) {
-		t.Errorf("the job returns %v", err)
-	}
-	if !slices.Equal(k.keyIDs("ES256", "active"), active) || !slices.Equal(k.keyIDs("EdDSA", "active"), other) {
-		t.Fatal("the device's key has rotated, or the other key has not")
-	}
+	assert.ErrorIs(t, k.job.Run(t.Context()), oauth.TemporarilyUnavailable)
+	require.Empty(t, cmp.Diff(active, k.keyIDs("ES256", "active"), cmpopts.EquateEmpty()), "the device's key has rotated, or the other key has not")
+	require.Empty(t, cmp.Diff(other, k.keyIDs("EdDSA", "active"), cmpopts.EquateEmpty()), "the device's key has rotated, or the other key has not")
 
 	set["hsm"] = startSigner(t, d.Program, "hsm="+d.URI)
 	k.runKeyJob(t)
 	row, _ := k.view().SigningKey("default", next[0])
-	if row.GetStatus() != "active" || row.GetSigner() != "hsm" || !k.isActive(t, k.mustMintJWT(t, k.claims("orders"))) {
-		t.Fatalf("the successor is %s at signer %q, or does not sign", row.GetStatus(), row.GetSigner())
-	}
+	require.Equal(t, "active", row.GetStatus())
+	require.Equal(t, "hsm", row.GetSigner())
+	require.True(t, k.isActive(t, k.mustMintJWT(t, k.claims("orders"))))
 
 	// A record that is copied to another tenant, as in an edited backup, must not reach the key.
 	k.must(t, &command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
 	stolen := proto.CloneOf(row)
 	stolen.Tenant = "acme"
 	k.must(t, &command.PutSigningKey{Key: stolen})
-	if _, err := k.minter.AppendSigned(t.Context(), nil, k.view(), "acme", "ES256", "JWT", []byte("{}")); err == nil {
-		t.Error("another tenant signs with the key")
-	}
+	_, err = k.minter.AppendSigned(t.Context(), nil, k.view(), "acme", "ES256", "JWT", []byte("{}"))
+	assert.Error(t, err, "another tenant signs with the key")
 }
 
 // TestSlowDeviceDelaysNoOtherRotation stops the helper while two tenants generate keys. Two generations fill a

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -52,21 +53,20 @@ func TestWhatATokenSaysOfItsUser(t *testing.T) {
 			for name := range map[string]any{"token_type": nil, "username": nil, "cnf": nil, "auth_time": nil, "acr": nil, "amr": nil, "act": nil, "authorization_details": nil} {
 				a, _ := json.Marshal(got[name])
 				b, _ := json.Marshal(want[name])
-				if string(a) != string(b) {
-					t.Errorf("%s, %s: %s is %s, want %s", tt.name, form, name, a, b)
-				}
+				assert.Equal(t, string(b), string(a), "%s, %s: %s is %s, want %s", tt.name, form, name, a, b)
 			}
-			if got["userinfo_claims"] != nil {
-				t.Errorf("%s, %s: what userinfo is asked for is told", tt.name, form)
-			}
+			assert.Nil(t, got["userinfo_claims"], "%s, %s: what userinfo is asked for is told", tt.name, form)
 			s, err := k.intro.SubjectOf(k.view(), token)
 			bearer := s != nil && !s.Bound
-			if bound := tt.jkt != "" || tt.x5t != ""; err != nil || bearer == bound {
-				t.Errorf("%s, %s: taken as bearer token: %t, %v", tt.name, form, bearer, err)
-			}
-			if err != nil || s == nil || s.JKT != tt.jkt || s.X5T != tt.x5t || s.Subject != tt.subject || len(s.Userinfo) != 1 {
-				t.Errorf("%s, %s: %+v, %v", tt.name, form, s, err)
-			}
+			bound := tt.jkt != "" || tt.x5t != ""
+			require.NoError(t, err, "%s, %s", tt.name, form)
+			assert.NotEqual(t, bound, bearer, "%s, %s", tt.name, form)
+			require.NoError(t, err, "%s, %s", tt.name, form)
+			require.NotNil(t, s, "%s, %s", tt.name, form)
+			assert.Equal(t, tt.jkt, s.JKT, "%s, %s", tt.name, form)
+			assert.Equal(t, tt.x5t, s.X5T, "%s, %s", tt.name, form)
+			assert.Equal(t, tt.subject, s.Subject, "%s, %s", tt.name, form)
+			assert.Len(t, s.Userinfo, 1, "%s, %s", tt.name, form)
 		}
 	}
 }

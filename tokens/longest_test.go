@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
@@ -23,9 +25,7 @@ func TestTheLongestLifeIsThatOfEveryClient(t *testing.T) {
 	}
 	want := func(what string, life int64) {
 		t.Helper()
-		if got := lives.Longest(n.FSM.View(), "default"); got != life {
-			t.Errorf("%s: %d, want %d", what, got, life)
-		}
+		assert.Equal(t, life, lives.Longest(n.FSM.View(), "default"), what)
 	}
 	for i := range 300 {
 		put(fmt.Sprintf("c%03d", i), 60)
@@ -40,13 +40,11 @@ func TestTheLongestLifeIsThatOfEveryClient(t *testing.T) {
 	want("a new client", 9000)
 	put("c299", 9900)
 	want("the last one", 9900)
-	if got := lives.Longest(before, "default"); got < 9000 {
-		t.Errorf("an older view: %d", got)
-	}
+	assert.GreaterOrEqual(t, lives.Longest(before, "default"), int64(9000), "an older view")
 	want("after an older view", 9900)
-	if got := lives.Longest(n.FSM.View(), "nobody"); got != tokens.DefaultLifetime || lives.Len() != 1 {
-		t.Errorf("a tenant that is not there: %d, %d kept", got, lives.Len())
-	}
+	got := lives.Longest(n.FSM.View(), "nobody")
+	assert.EqualValues(t, tokens.DefaultLifetime, got, "a tenant that is not there")
+	assert.Equal(t, 1, lives.Len(), "a tenant that is not there")
 }
 
 // TestTheLifetimeCacheForgetsDeletedTenants asks for tenants of one state, and then for those of a state
@@ -62,7 +60,5 @@ func TestTheLifetimeCacheForgetsDeletedTenants(t *testing.T) {
 			lives.Longest(n.FSM.View(), id)
 		}
 	}
-	if lives.Len() != 10 {
-		t.Errorf("the cache holds %d tenants", lives.Len())
-	}
+	assert.Equal(t, 10, lives.Len())
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -91,9 +92,9 @@ func TestMintedTokensVerifyWithAnotherLibrary(t *testing.T) {
 	published, err := k.keys.JWKS(k.view(), "default")
 	require.NoError(t, err)
 	var set jose.JSONWebKeySet
-	if err := json.Unmarshal(published, &set); err != nil || len(set.Keys) != 4 {
-		t.Fatalf("published keys: %d, %v", len(set.Keys), err)
-	}
+	err = json.Unmarshal(published, &set)
+	require.NoError(t, err, "published keys")
+	require.Len(t, set.Keys, 4, "published keys")
 	for _, alg := range tokens.SigningAlgs() {
 		t.Run(alg, func(t *testing.T) {
 			t.Parallel()
@@ -103,27 +104,18 @@ func TestMintedTokensVerifyWithAnotherLibrary(t *testing.T) {
 				token := k.mustMintJWT(t, c)
 				parsed, err := jwt.ParseSigned(token, []jose.SignatureAlgorithm{jose.SignatureAlgorithm(alg)})
 				require.NoError(t, err)
-				if typ := parsed.Headers[0].ExtraHeaders[jose.HeaderType]; typ != "at+jwt" {
-					t.Errorf("typ %v", typ)
-				}
+				assert.Equal(t, "at+jwt", parsed.Headers[0].ExtraHeaders[jose.HeaderType])
 				keys := set.Key(parsed.Headers[0].KeyID)
-				if len(keys) != 1 {
-					t.Fatalf("%d keys have the token's kid", len(keys))
-				}
+				require.Len(t, keys, 1)
 				var std jwt.Claims
 				var own map[string]any
 				require.NoError(t, parsed.Claims(keys[0].Key, &std, &own))
-				if err := std.Validate(jwt.Expected{Issuer: "https://sts.example", Subject: c.Subject, AnyAudience: c.Audience, Time: k.now()}); err != nil {
-					t.Error(err)
-				}
+				err = std.Validate(jwt.Expected{Issuer: "https://sts.example", Subject: c.Subject, AnyAudience: c.Audience, Time: k.now()})
+				assert.NoError(t, err)
 				for name, want := range map[string]any{"client_id": "orders", "scope": "read write", "app": "shop", "gid": own["jti"], "aud": "https://api.example"} {
-					if own[name] != want {
-						t.Errorf("%s is %v, want %v", name, own[name], want)
-					}
+					assert.Equal(t, want, own[name], name)
 				}
-				if own["ev"] != "1."+uint64String(k.view().Head()) {
-					t.Errorf("ev is %v", own["ev"])
-				}
+				assert.Equal(t, "1."+uint64String(k.view().Head()), own["ev"])
 			}
 		})
 	}
@@ -139,15 +131,12 @@ func TestTokenIDsAreUnique(t *testing.T) {
 	seen := map[string]bool{}
 	for range 1000 {
 		for _, id := range []string{k.minter.NextID(), again.NextID()} {
-			if seen[id] {
-				t.Fatalf("id %s came twice", id)
-			}
+			require.False(t, seen[id], "id %s came twice", id)
 			seen[id] = true
 		}
 	}
-	if _, err := tokens.NewMinter(k.keys, ""); err == nil {
-		t.Error("a minter without a node id was made")
-	}
+	_, err = tokens.NewMinter(k.keys, "")
+	assert.Error(t, err, "a minter without a node id was made")
 }
 
 func TestSeveralAudiencesAreAnArray(t *testing.T) {
@@ -158,25 +147,17 @@ func TestSeveralAudiencesAreAnArray(t *testing.T) {
 	c.Alg, c.Audience = "EdDSA", []string{"a", "b"}
 	parsed, err := verify.Parse(k.mustMintJWT(t, c))
 	require.NoError(t, err)
-	if got := strings.Join(parsed.Claims.Audience, " "); got != "a b" {
-		t.Errorf("audience %q", got)
-	}
+	assert.Equal(t, "a b", strings.Join(parsed.Claims.Audience, " "))
 }
 
 func TestMintWithoutAKeyIsTemporary(t *testing.T) {
 	t.Parallel()
 	k := newTokenEnv(t, tokens.KeyJobConfig{})
 	_, err := k.minter.AppendJWT(context.Background(), nil, k.view(), k.claims("orders"))
-	if err == nil || !strings.Contains(err.Error(), "temporarily_unavailable") {
-		t.Errorf("error %v, want temporarily_unavailable", err)
-	}
-	if err := k.keys.CheckReady(k.view(), "default"); !errors.Is(err, tokens.ErrNoKey) {
-		t.Errorf("Ready says %v, want ErrNoKey", err)
-	}
+	assert.ErrorContains(t, err, "temporarily_unavailable")
+	assert.ErrorIs(t, k.keys.CheckReady(k.view(), "default"), tokens.ErrNoKey)
 	k.addKeys(t, "ES256")
-	if err := k.keys.CheckReady(k.view(), "default"); err != nil {
-		t.Errorf("Ready says %v with a key", err)
-	}
+	assert.NoError(t, k.keys.CheckReady(k.view(), "default"))
 }
 
 // TestRSALaneIsBounded fills the RSA signing queue. Excess requests must fail immediately with Retry-After,
@@ -212,12 +193,11 @@ func TestRSALaneIsBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if served == 0 || refused == 0 {
-		t.Errorf("%d served, %d refused; want some of both", served, refused)
-	}
-	if queued, counted := k.keys.RSALoad(); queued != 0 || counted != uint64(refused) {
-		t.Errorf("Lane says %d queued and %d refused, want 0 and %d", queued, counted, refused)
-	}
+	assert.NotZero(t, served)
+	assert.NotZero(t, refused)
+	queued, counted := k.keys.RSALoad()
+	assert.Zero(t, queued, "%d", refused)
+	assert.Equal(t, uint64(refused), counted)
 }
 
 func BenchmarkMint(b *testing.B) {

@@ -2,11 +2,11 @@ package tokens_test
 
 import (
 	"context"
-	"errors"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -35,15 +35,12 @@ func TestOneSpelling(t *testing.T) {
 	t.Parallel()
 	k := newTokenEnv(t, tokens.KeyJobConfig{})
 	token := k.mustIssueOpaque(t, k.addClient(t, &state.Client{Id: "orders"}))
-	if !k.isActive(t, token) {
-		t.Fatal("a new token is inactive")
-	}
+	require.True(t, k.isActive(t, token), "a new token is inactive")
 	uncached := k.mustIssueOpaque(t, k.addClient(t, &state.Client{Id: "billing"}))
 	// With the store closed, every lookup returns an error.
 	require.NoError(t, k.FSM.Close())
-	if _, err := k.intro.Introspect(k.view(), &tokens.Caller{}, uncached); err == nil {
-		t.Fatal("a lookup in the closed store succeeded")
-	}
+	_, err := k.intro.Introspect(k.view(), &tokens.Caller{}, uncached)
+	require.Error(t, err, "a lookup in the closed store succeeded")
 	const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 	forged := []string{
 		"", "kr1_", token[:len(token)-1], token + "A", token + "=", " " + token, token + "\n", token[:20] + "\n" + token[21:],
@@ -61,9 +58,8 @@ func TestOneSpelling(t *testing.T) {
 			continue
 		}
 		a, err := k.intro.Introspect(k.view(), &tokens.Caller{}, f)
-		if err != nil || a.Active {
-			t.Fatalf("a forged token: active %v, error %v", a.Active, err)
-		}
+		require.NoError(t, err, "a forged token")
+		require.False(t, a.Active, "a forged token")
 	}
 }
 
@@ -73,13 +69,11 @@ func TestTokensEndExactly(t *testing.T) {
 	k.addKeys(t, "ES256")
 	opaque, jwt := k.mustIssueOpaque(t, k.addClient(t, &state.Client{Id: "orders"})), k.mustMintJWT(t, k.claims("orders"))
 	k.advanceClock(3599 * time.Second)
-	if !k.isActive(t, opaque) || !k.isActive(t, jwt) {
-		t.Error("inactive a second before its end")
-	}
+	assert.True(t, k.isActive(t, opaque), "inactive a second before its end")
+	assert.True(t, k.isActive(t, jwt), "inactive a second before its end")
 	k.advanceClock(time.Second)
-	if k.isActive(t, opaque) || k.isActive(t, jwt) {
-		t.Error("active at its end")
-	}
+	assert.False(t, k.isActive(t, opaque), "active at its end")
+	assert.False(t, k.isActive(t, jwt), "active at its end")
 }
 
 // TestSlowClockTakesNoExpiredToken checks that a node with a slow clock uses the cluster clock.
@@ -92,9 +86,8 @@ func TestSlowClockTakesNoExpiredToken(t *testing.T) {
 	k.advanceClock(2 * time.Hour)
 	k.must(t, &command.ClockAdvance{To: k.clock.Load() + 1})
 	k.advanceClock(-2 * time.Hour)
-	if k.isActive(t, opaque) || k.isActive(t, jwt) {
-		t.Error("an expired token is active for a slow clock")
-	}
+	assert.False(t, k.isActive(t, opaque), "an expired token is active for a slow clock")
+	assert.False(t, k.isActive(t, jwt), "an expired token is active for a slow clock")
 }
 
 func TestRotatedClusterKeysStillKnowOldTokens(t *testing.T) {
@@ -107,15 +100,13 @@ func TestRotatedClusterKeysStillKnowOldTokens(t *testing.T) {
 		require.NoError(t, err)
 		k.must(t, &command.PutClusterKey{Key: row, NewVersion: true})
 	}
-	if _, version, err := k.shared.NewestKeyAndVersion(k.view(), tokens.KeyHash); err != nil || version != 2 {
-		t.Errorf("version %d hashes, %v", version, err)
-	}
-	if !k.isActive(t, old) || !k.isActive(t, k.mustIssueOpaque(t, client)) {
-		t.Error("a token is unknown after the rotation")
-	}
-	if _, err := k.shared.KeyByVersion(k.view(), tokens.KeyHash, 3); err == nil {
-		t.Error("a version that is not there was found")
-	}
+	_, version, err := k.shared.NewestKeyAndVersion(k.view(), tokens.KeyHash)
+	require.NoError(t, err)
+	assert.EqualValues(t, 2, version)
+	assert.True(t, k.isActive(t, old), "a token is unknown after the rotation")
+	assert.True(t, k.isActive(t, k.mustIssueOpaque(t, client)), "a token is unknown after the rotation")
+	_, err = k.shared.KeyByVersion(k.view(), tokens.KeyHash, 3)
+	assert.Error(t, err, "a version that is not there was found")
 }
 
 // TestIssueOpaqueOnAChangedClient checks that a token based on a stale client record is not stored.
@@ -126,7 +117,6 @@ func TestIssueOpaqueOnAChangedClient(t *testing.T) {
 	k.must(t, &command.PutClient{Client: &state.Client{Tenant: "default", Id: "orders", Name: "x"}, Expect: old.GetGeneration()})
 	tenant, _ := k.view().Tenant("default")
 	out, err := k.opaque.AppendToken(context.Background(), nil, k.view(), tenant, old, k.claims("orders"))
-	if !errors.Is(err, command.Stale) || len(out) != 0 {
-		t.Errorf("error %v with %d bytes, want Stale and none", err, len(out))
-	}
+	assert.ErrorIs(t, err, command.Stale)
+	assert.Empty(t, out)
 }

@@ -1,9 +1,9 @@
 package tokens_test
 
 import (
-	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -28,13 +28,12 @@ func TestSubjects(t *testing.T) {
 		}
 		return sub.Subject, sub.Sector
 	}
-	if sub, sector := of(&state.Client{Tenant: "default", Id: "plain"}, "u1"); sub != "u1" || sector != "" {
-		t.Errorf("a public subject is %q in %q", sub, sector)
-	}
+	sub, sector := of(&state.Client{Tenant: "default", Id: "plain"}, "u1")
+	assert.Equal(t, "u1", sub)
+	assert.Empty(t, sector)
 	first, sector := of(pairwise("a", "", "https://App.example/cb", "https://app.example:8443/other"), "u1")
-	if len(first) != 43 || sector != "app.example" {
-		t.Errorf("%q in %q", first, sector)
-	}
+	require.Len(t, first, 43)
+	assert.Equal(t, "app.example", sector)
 	for name, tt := range map[string]struct {
 		client *state.Client
 		user   string
@@ -48,24 +47,21 @@ func TestSubjects(t *testing.T) {
 		"applications on loopback are no sector": {pairwise("e", "", "http://127.0.0.1/cb", "http://localhost/cb", "http://[::1]/cb"), "u1", false, "client e"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if sub, sector := of(tt.client, tt.user); (sub == first) != tt.same || sector != tt.sector {
-				t.Errorf("%q in %q, the first was %q", sub, sector, first)
-			}
+			sub, sector := of(tt.client, tt.user)
+			assert.Equal(t, tt.same, sub == first, "%q %q", sub, first)
+			assert.Equal(t, tt.sector, sector)
 		})
 	}
 	other := pairwise("a", "", "https://app.example/cb")
 	other.Tenant = "acme"
-	if sub, _ := of(other, "u1"); sub == first {
-		t.Error("two tenants know a user by one name")
-	}
+	sub, _ = of(other, "u1")
+	assert.NotEqual(t, first, sub, "two tenants know a user by one name")
 	for name, c := range map[string]*state.Client{
 		"two hosts": pairwise("f", "", "https://a.example/cb", "https://b.example/cb"), "no host": pairwise("g", "", "com.example:/cb"),
 	} {
-		if _, err := subjects.ForClient(w.view(), c, "u1"); err == nil || !strings.Contains(err.Error(), "sector_identifier_uri") {
-			t.Errorf("%s: %v", name, err)
-		}
+		_, err := subjects.ForClient(w.view(), c, "u1")
+		assert.ErrorContains(t, err, "sector_identifier_uri", name)
 	}
-	if _, err := tokens.NewSubjects(nil); err == nil {
-		t.Error("subjects without keys are made")
-	}
+	_, err = tokens.NewSubjects(nil)
+	assert.Error(t, err, "subjects without keys are made")
 }

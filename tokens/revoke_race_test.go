@@ -55,9 +55,9 @@ func TestLifetimeRaisedWhileRevoking(t *testing.T) {
 				for range 23 {
 					k.advanceClock(time.Hour)
 					k.must(t, &command.Expire{UpTo: math.MaxInt64, Limit: 100})
-					if a, err := k.intro.Introspect(k.view(), &tokens.Caller{}, token); err != nil || a.Active {
-						t.Fatalf("the revoked token is active, %v", err)
-					}
+					a, err := k.intro.Introspect(k.view(), &tokens.Caller{}, token)
+					require.NoError(t, err)
+					require.False(t, a.Active)
 				}
 			})
 		}

@@ -9,11 +9,11 @@ import (
 	"crypto/rsa"
 	"crypto/sha256"
 	"encoding/json"
-	"errors"
 	"math/big"
 	"testing"
 	"unicode/utf8"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -41,9 +41,7 @@ func newUnsignedMintFunc(t testing.TB) func() {
 
 // TestMintAllocatesNothingBesideTheSignature checks the allocation part of goal F3.
 func TestMintAllocatesNothingBesideTheSignature(t *testing.T) {
-	if n := testing.AllocsPerRun(1000, newUnsignedMintFunc(t)); n != 0 {
-		t.Errorf("%v allocations", n)
-	}
+	assert.Zero(t, testing.AllocsPerRun(1000, newUnsignedMintFunc(t)))
 }
 
 func BenchmarkMintWithoutSignature(b *testing.B) {
@@ -96,12 +94,9 @@ func TestRawECDSA(t *testing.T) {
 	long[0], long[31] = 0xff, 7
 	for _, tt := range []struct{ r, s []byte }{{long, long}, {[]byte{1}, long}, {long, []byte{0x80, 1}}, {[]byte{0x7f}, []byte{0xff}}} {
 		var raw [64]byte
-		if !rawECDSA(&raw, der(tt.r, tt.s)) {
-			t.Fatalf("refused %x %x", tt.r, tt.s)
-		}
-		if new(big.Int).SetBytes(raw[:32]).Cmp(new(big.Int).SetBytes(tt.r)) != 0 || new(big.Int).SetBytes(raw[32:]).Cmp(new(big.Int).SetBytes(tt.s)) != 0 {
-			t.Errorf("got %x for %x %x", raw, tt.r, tt.s)
-		}
+		require.True(t, rawECDSA(&raw, der(tt.r, tt.s)), "refused %x %x", tt.r, tt.s)
+		assert.Zero(t, new(big.Int).SetBytes(raw[:32]).Cmp(new(big.Int).SetBytes(tt.r)), "%x %x", tt.r, tt.s)
+		assert.Zero(t, new(big.Int).SetBytes(raw[32:]).Cmp(new(big.Int).SetBytes(tt.s)), "%x %x", tt.r, tt.s)
 	}
 	good := der(long, long)
 	for name, broken := range map[string][]byte{
@@ -109,9 +104,7 @@ func TestRawECDSA(t *testing.T) {
 		"of another type": append([]byte{0x31}, good[1:]...), "zero": {0x30, 6, 2, 1, 0, 2, 1, 1},
 	} {
 		var raw [64]byte
-		if rawECDSA(&raw, broken) {
-			t.Errorf("a signature that is %s was taken", name)
-		}
+		assert.False(t, rawECDSA(&raw, broken), "a signature that is %s was taken", name)
 	}
 }
 
@@ -121,9 +114,8 @@ func FuzzAppendString(f *testing.F) {
 	f.Fuzz(func(t *testing.T, s string) {
 		var got string
 		text := appendString(nil, s)
-		if !json.Valid(text) || json.Unmarshal(text, &got) != nil {
-			t.Fatalf("%q became %s", s, text)
-		}
+		require.True(t, json.Valid(text), "%q became %s", s, text)
+		require.NoError(t, json.Unmarshal(text, &got))
 		if utf8.ValidString(s) && got != s {
 			t.Errorf("%q became %q", s, got)
 		}
@@ -139,35 +131,31 @@ func FuzzParseOpaque(f *testing.F) {
 		if !ok {
 			return
 		}
-		if again := string(encodeOpaque(nil, &raw)); again != s {
-			t.Errorf("%q and %q are spellings of one token", s, again)
-		}
+		again := string(encodeOpaque(nil, &raw))
+		assert.Equal(t, s, again, "%q and %q are spellings of one token", s, again)
 	})
 }
 
 func TestRSAWaitIsBounded(t *testing.T) {
 	t.Parallel()
 	l := fairshare.New(1, 0)
-	if _, err := l.AcquireSlot(t.Context(), "a", 1); err != nil { // a signature is running
-		t.Fatal(err)
-	}
+	// a signature is running
+	_, err := l.AcquireSlot(t.Context(), "a", 1)
+	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	busy := &signer{tenant: "a"}
-	if _, err := busy.signRSA(ctx, l, [32]byte{}); !errors.Is(err, context.Canceled) {
-		t.Errorf("error %v, want that of the context", err)
-	}
-	_, err := busy.signRSA(t.Context(), l, [32]byte{})
+	_, err = busy.signRSA(ctx, l, [32]byte{})
+	assert.ErrorIs(t, err, context.Canceled)
+	_, err = busy.signRSA(t.Context(), l, [32]byte{})
 	key, keyErr := rsa.GenerateKey(rand.Reader, 2048)
-	if keyErr != nil {
-		t.Fatal(keyErr)
-	}
+	require.NoError(t, keyErr)
 	other := &signer{tenant: "b", rsa: key}
 	if _, err := other.signRSA(t.Context(), l, [32]byte{}); err != nil {
 		t.Errorf("another tenant: %v", err)
 	}
 	var refusal *oauth.Error
-	if !errors.As(err, &refusal) || refusal.Code() != oauth.TemporarilyUnavailable || refusal.RetryAfter() == 0 {
-		t.Errorf("error %v, want temporarily_unavailable with Retry-After", err)
-	}
+	require.ErrorAs(t, err, &refusal)
+	assert.Equal(t, oauth.TemporarilyUnavailable, refusal.Code())
+	assert.NotZero(t, refusal.RetryAfter())
 }

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster/ca"
@@ -52,22 +53,16 @@ func TestIssueMakesACertificateThatVerifiesBothWays(t *testing.T) {
 		require.NoError(t, err)
 		for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
 			_, err := cert.Verify(x509.VerifyOptions{Roots: pool, CurrentTime: now(), KeyUsages: []x509.ExtKeyUsage{usage}})
-			if err != nil {
-				t.Errorf("node %q, usage %v: %v", node, usage, err)
-			}
+			assert.NoError(t, err, "node %q, usage %v", node, usage)
 		}
 		id, err := ca.IdentityOf(cert)
 		require.NoError(t, err)
 		want := ca.Identity{ClusterID: "c1", NodeID: node, Generation: 7, Serial: cert.SerialNumber.Text(16)}
-		if id != want {
-			t.Errorf("identity %+v, want %+v", id, want)
-		}
-		if len(cert.DNSNames) != 1 || cert.DNSNames[0] != ca.DNSName(node) {
-			t.Errorf("DNS names %q", cert.DNSNames)
-		}
-		if !cert.NotAfter.Equal(now().Add(ca.NodeLifetime)) || !cert.NotBefore.Equal(now().Add(-ca.Backdate)) {
-			t.Errorf("valid from %s to %s", cert.NotBefore, cert.NotAfter)
-		}
+		assert.Equal(t, want, id)
+		require.Len(t, cert.DNSNames, 1)
+		assert.Equal(t, ca.DNSName(node), cert.DNSNames[0])
+		assert.True(t, cert.NotAfter.Equal(now().Add(ca.NodeLifetime)), "%s", cert.NotAfter)
+		assert.True(t, cert.NotBefore.Equal(now().Add(-ca.Backdate)), "%s", cert.NotBefore)
 	}
 }
 
@@ -93,14 +88,14 @@ func TestIssueTakesNothingButTheKey(t *testing.T) {
 	cert, err := x509.ParseCertificate(der)
 	require.NoError(t, err)
 	id, err := ca.IdentityOf(cert)
-	if err != nil || id.NodeID != "n9" {
-		t.Errorf("identity %+v, %v", id, err)
-	}
-	if cert.IsCA || cert.Subject.CommonName != "n9" || len(cert.Subject.Organization) != 0 ||
-		len(cert.DNSNames) != 1 || len(cert.IPAddresses) != 0 || len(cert.URIs) != 1 {
-		t.Errorf("the request reached the certificate: CA %v, subject %s, DNS %q, IP %v, URI %v",
-			cert.IsCA, cert.Subject, cert.DNSNames, cert.IPAddresses, cert.URIs)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, "n9", id.NodeID)
+	assert.False(t, cert.IsCA, "the request reached the certificate")
+	assert.Equal(t, "n9", cert.Subject.CommonName, "the request reached the certificate")
+	assert.Empty(t, cert.Subject.Organization, "the request reached the certificate")
+	require.Len(t, cert.DNSNames, 1, "the request reached the certificate")
+	assert.Empty(t, cert.IPAddresses, "the request reached the certificate")
+	assert.Len(t, cert.URIs, 1, "the request reached the certificate")
 }
 
 func TestIssueRefuses(t *testing.T) {
@@ -151,14 +146,11 @@ func TestIssueRefuses(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			_, err := a.IssueCertificate(tt.csr, tt.id, tt.at)
-			if err == nil || !strings.Contains(err.Error(), tt.want) {
-				t.Errorf("error %v, want one with %q", err, tt.want)
-			}
+			assert.ErrorContains(t, err, tt.want)
 		})
 	}
-	if _, err := a.IssueCertificate(good, id, now()); err != nil {
-		t.Errorf("the good request: %v", err)
-	}
+	_, err = a.IssueCertificate(good, id, now())
+	assert.NoError(t, err, "the good request")
 }
 
 func TestNodeNeverOutlivesTheAuthority(t *testing.T) {
@@ -170,9 +162,8 @@ func TestNodeNeverOutlivesTheAuthority(t *testing.T) {
 	require.NoError(t, err)
 	cert, err := x509.ParseCertificate(der)
 	require.NoError(t, err)
-	if end := now().Add(ca.AuthorityLifetime); !cert.NotAfter.Equal(end) {
-		t.Errorf("the node's certificate ends %s, the authority's %s", cert.NotAfter, end)
-	}
+	end := now().Add(ca.AuthorityLifetime)
+	assert.True(t, cert.NotAfter.Equal(end), "the node's certificate ends %s, the authority's %s", cert.NotAfter, end)
 }
 
 func TestLoad(t *testing.T) {
@@ -180,9 +171,8 @@ func TestLoad(t *testing.T) {
 	a, other := mustCreateCA(t, "c1"), mustCreateCA(t, "c1")
 	back, err := ca.Load(a.CertDER(), a.KeyDER())
 	require.NoError(t, err)
-	if back.ClusterID() != "c1" || back.Fingerprint() != a.Fingerprint() {
-		t.Errorf("loaded %v", back)
-	}
+	assert.Equal(t, "c1", back.ClusterID())
+	assert.Equal(t, a.Fingerprint(), back.Fingerprint())
 	leaf, leafKey := mustIssue(t, a, ca.Identity{ClusterID: "c1", NodeID: "n1"})
 	for name, der := range map[string][2][]byte{
 		"the key of another authority":      {a.CertDER(), other.KeyDER()},
@@ -191,9 +181,8 @@ func TestLoad(t *testing.T) {
 		"a certificate that is none":        {[]byte("x"), a.KeyDER()},
 		"an authority that is no cluster's": {foreignAuthority(t), a.KeyDER()},
 	} {
-		if _, err := ca.Load(der[0], der[1]); err == nil {
-			t.Errorf("%s is accepted", name)
-		}
+		_, err := ca.Load(der[0], der[1])
+		assert.Error(t, err, "%s is accepted", name)
 	}
 }
 
@@ -216,15 +205,11 @@ func TestNodeCertificate(t *testing.T) {
 	_, otherKey := mustIssue(t, a, ca.Identity{ClusterID: "c1", NodeID: "n2"})
 	cert, err := ca.NodeCertificate(leaf.Raw, key, a.CertDER())
 	require.NoError(t, err)
-	if len(cert.Certificate) != 2 {
-		t.Errorf("the chain has %d certificates, want the node's and the authority's", len(cert.Certificate))
-	}
-	if _, err := ca.NodeCertificate(leaf.Raw, otherKey, a.CertDER()); err == nil {
-		t.Error("another node's key is accepted")
-	}
-	if _, err := ca.NodeCertificate(leaf.Raw, key, other.CertDER()); err == nil {
-		t.Error("another authority is accepted")
-	}
+	assert.Len(t, cert.Certificate, 2)
+	_, err = ca.NodeCertificate(leaf.Raw, otherKey, a.CertDER())
+	assert.Error(t, err, "another node's key is accepted")
+	_, err = ca.NodeCertificate(leaf.Raw, key, other.CertDER())
+	assert.Error(t, err, "another authority is accepted")
 }
 
 func TestSecretsHideThemselves(t *testing.T) {
@@ -247,9 +232,7 @@ func TestSecretsHideThemselves(t *testing.T) {
 		slog.New(slog.NewJSONHandler(&shown, nil)).Info("shown", "v", v)
 		slog.New(slog.NewTextHandler(&shown, nil)).Info("shown", "v", v)
 		for _, s := range secrets {
-			if strings.Contains(shown.String(), s) {
-				t.Errorf("%T shows its secret", v)
-			}
+			assert.NotContains(t, shown.String(), s, "%T shows its secret", v)
 		}
 	}
 }

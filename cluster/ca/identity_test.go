@@ -5,6 +5,9 @@ import (
 	"net/url"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/cluster/ca"
 )
 
@@ -24,12 +27,9 @@ func FuzzIdentityOf(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if id.String() != u.String() {
-			t.Errorf("%q and %q are one identity", u, id)
-		}
-		if ca.ValidID(id.NodeID) != nil || ca.ValidID(id.ClusterID) != nil {
-			t.Errorf("%q gives a name that is not allowed", u)
-		}
+		assert.Equal(t, u.String(), id.String())
+		require.NoError(t, ca.ValidID(id.NodeID), "%q gives a name that is not allowed", u)
+		assert.NoError(t, ca.ValidID(id.ClusterID))
 	})
 }
 
@@ -44,11 +44,9 @@ func TestIdentityOfRefuses(t *testing.T) {
 		"a client of the API (other scheme)": {URIs: []*url.URL{{Scheme: "spiffe", Host: "c1", Path: "/0/n1"}}},
 		"a query":                            {URIs: []*url.URL{{Scheme: "keyraft", Host: "c1", Path: "/0/n1", RawQuery: "a"}}},
 	} {
-		if id, err := ca.IdentityOf(cert); err == nil {
-			t.Errorf("%s is accepted as %v", name, id)
-		}
+		id, err := ca.IdentityOf(cert)
+		assert.Error(t, err, "%s is accepted as %v", name, id)
 	}
-	if _, err := ca.IdentityOf(&x509.Certificate{URIs: []*url.URL{one}}); err != nil {
-		t.Errorf("the good name: %v", err)
-	}
+	_, err := ca.IdentityOf(&x509.Certificate{URIs: []*url.URL{one}})
+	assert.NoError(t, err, "the good name")
 }

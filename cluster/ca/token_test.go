@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster/ca"
@@ -14,21 +15,15 @@ func TestJoinToken(t *testing.T) {
 	longest := strings.Repeat("a", 250) + ":8444"
 	for _, addr := range []string{"10.0.0.1:8444", "[::1]:1", "node-1.example:65535", longest} {
 		token, err := ca.NewJoinToken([32]byte{1, 2, 3}, addr)
-		if err != nil {
-			t.Fatalf("%s: %v", addr, err)
-		}
+		require.NoError(t, err, addr)
 		back, err := ca.ParseJoinToken(token.Encode())
-		if err != nil || back != token {
-			t.Errorf("%s: read back %v, %v", addr, back, err)
-		}
-		if !strings.HasPrefix(token.Encode(), "krj1_") {
-			t.Errorf("no prefix: scanners for leaked tokens look for it")
-		}
+		require.NoError(t, err, addr)
+		assert.Equal(t, token, back, addr)
+		assert.True(t, strings.HasPrefix(token.Encode(), "krj1_"), "no prefix: scanners for leaked tokens look for it")
 	}
 	for _, addr := range []string{"", "host", ":1", "host:0", "host:65536", "host:http", "a b:1", "a" + longest} {
-		if _, err := ca.NewJoinToken([32]byte{}, addr); err == nil {
-			t.Errorf("address %q is accepted", addr)
-		}
+		_, err := ca.NewJoinToken([32]byte{}, addr)
+		assert.Error(t, err, "address %q is accepted", addr)
 	}
 }
 

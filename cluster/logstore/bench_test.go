@@ -116,7 +116,9 @@ func BenchmarkStore(b *testing.B) {
 		var took []time.Duration
 		for b.Loop() {
 			begun := time.Now()
-			require.NoError(b, entries.StoreLog(&raft.Log{Index: uint64(len(took) + 1), Term: 1, Data: make([]byte, 200)}))
+			if err := entries.StoreLog(&raft.Log{Index: uint64(len(took) + 1), Term: 1, Data: make([]byte, 200)}); err != nil {
+				b.Fatal(err)
+			}
 			took = append(took, time.Since(begun))
 		}
 		slices.Sort(took)
@@ -130,7 +132,9 @@ func BenchmarkStore(b *testing.B) {
 		}
 		require.NoError(b, store.LogStore().StoreLogs(entries))
 		for b.Loop() {
-			require.NoError(b, store.Verify())
+			if err := store.Verify(); err != nil {
+				b.Fatal(err)
+			}
 		}
 	})
 }

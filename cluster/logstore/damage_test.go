@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -69,9 +70,8 @@ func TestAStartFindsEachDamagedEntry(t *testing.T) {
 	for index := uint64(1); index <= 3; index++ {
 		path := copyStore(t, good)
 		damageEntry(t, path, index)
-		if err := openAndVerify(t, path, 1, 3); !IsDamaged(err) {
-			t.Errorf("entry %d is damaged, but the start reports: %v", index, err)
-		}
+		err := openAndVerify(t, path, 1, 3)
+		assert.True(t, IsDamaged(err), "entry %d is damaged, but the start reports: %v", index, err)
 	}
 }
 
@@ -119,9 +119,7 @@ func TestTheScrubSeesWhatAStartWouldSee(t *testing.T) {
 		t.Helper()
 		damaged, err := s.Scrub(t.Context(), 78, func(int) {})
 		require.NoError(t, err)
-		if damaged != want {
-			t.Fatalf("the scrub names entry %d, want %d", damaged, want)
-		}
+		require.Equal(t, want, damaged)
 	}
 	assertScrubNames(0)
 	damageEntry(t, path, 25)
@@ -139,9 +137,8 @@ func TestTheScrubTakesNoDeletedEntryForDamage(t *testing.T) {
 		s := openStore(t, logPath(t), Options{})
 		require.NoError(t, s.LogStore().StoreLogs(newLogEntries(1, 80, 1)))
 		damaged, err := s.Scrub(t.Context(), 78, func(int) { require.NoError(t, s.LogStore().DeleteRange(0, deleted)) })
-		if damaged != 0 || err != nil {
-			t.Errorf("after a delete up to %d, the scrub names entry %d: %v", deleted, damaged, err)
-		}
+		assert.Zero(t, damaged, "after a delete up to %d, the scrub names entry %d", deleted, damaged)
+		assert.NoError(t, err, "after a delete up to %d, the scrub names entry %d", deleted, damaged)
 	}
 }
 
@@ -225,9 +222,8 @@ func TestAVoteSurvivesOneDamagedMetaPage(t *testing.T) {
 		file[page*os.Getpagesize()+64] ^= 1 // the transaction ID, which the page's checksum covers
 		require.NoError(t, os.WriteFile(path, file, 0o600))
 		vote, err := openStore(t, path, Options{}).StableStore().Get(key)
-		if err != nil || string(vote) != "n2" {
-			t.Errorf("meta page %d: the vote is %q, %v; want n2", page, vote, err)
-		}
+		require.NoError(t, err, "meta page %d: %q", page, vote)
+		assert.Equal(t, "n2", string(vote), "meta page %d", page)
 	}
 }
 
@@ -246,9 +242,7 @@ func TestAStartFindsADamagedTermOrVote(t *testing.T) {
 		flipped[len(flipped)-1] ^= 2
 		damaged := copyStore(t, path)
 		require.NoError(t, os.WriteFile(damaged, bytes.ReplaceAll(readFile(t, damaged), []byte(stored), flipped), 0o600))
-		if err := openAndVerify(t, damaged, 1, 2); !errors.Is(err, errDamaged) {
-			t.Errorf("a flipped bit in %q gives %v, want %v", stored, err, errDamaged)
-		}
+		assert.ErrorIs(t, openAndVerify(t, damaged, 1, 2), errDamaged, "%q", stored)
 	}
 }
 
@@ -261,8 +255,8 @@ func TestOlderReleasesShareTheTerm(t *testing.T) {
 	for i, writer := range stores {
 		want := uint64(7 + i)
 		require.NoError(t, writer.SetUint64([]byte(keyTerm), want))
-		if got, err := stores[1-i].GetUint64([]byte(keyTerm)); got != want || err != nil {
-			t.Errorf("the term that %T wrote reads as %d, %v; want %d", writer, got, err, want)
-		}
+		got, err := stores[1-i].GetUint64([]byte(keyTerm))
+		assert.Equal(t, want, got, "%T", writer)
+		assert.NoError(t, err, "%T", writer)
 	}
 }

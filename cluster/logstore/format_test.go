@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -38,9 +39,7 @@ func TestCheckFormatFindsEachStageOfAMove(t *testing.T) {
 		if err := CheckFormat(path); (err != nil) != test.refused {
 			t.Errorf("%s: got %v, want a refusal: %v", name, err, test.refused)
 		}
-		if !bytes.Equal(before, readFile(t, path)) {
-			t.Errorf("%s: the check has changed the file", name)
-		}
+		assert.True(t, bytes.Equal(before, readFile(t, path)), "%s: the check has changed the file", name)
 	}
 }
 
@@ -48,9 +47,8 @@ func TestCheckFormatLeavesOtherFaultsToOpen(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "raft.db")
 	require.NoError(t, CheckFormat(path))
-	if _, err := os.Stat(path); err == nil {
-		t.Error("the check has created the file")
-	}
+	_, err := os.Stat(path)
+	assert.Error(t, err, "the check has created the file")
 	s := openStore(t, path, Options{})
 	require.NoError(t, CheckFormat(path)) // locked
 	require.NoError(t, s.Close())

@@ -3,6 +3,7 @@ package logstore
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -26,8 +27,7 @@ func TestTheFileReusesItsFreePages(t *testing.T) {
 		if round == 0 {
 			first = stats
 		}
-		if stats.FreeBytes < burst*(4<<10)/2 || stats.FileBytes > first.FileBytes {
-			t.Errorf("after burst %d: %+v; after the first: %+v", round+1, stats, first)
-		}
+		assert.GreaterOrEqual(t, stats.FreeBytes, int64(burst*(4<<10)/2), "after burst %d", round+1)
+		assert.LessOrEqual(t, stats.FileBytes, first.FileBytes, "after burst %d", round+1)
 	}
 }

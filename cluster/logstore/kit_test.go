@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -103,9 +104,7 @@ func logPath(t *testing.T) string { return filepath.Join(t.TempDir(), "raft", "l
 func openStore(t *testing.T, path string, o Options) *Store {
 	t.Helper()
 	s, err := Open(path, o)
-	if err != nil {
-		t.Fatalf("open: %v", err)
-	}
+	require.NoError(t, err, "open")
 	t.Cleanup(func() { _ = s.Close() })
 	return s
 }
@@ -132,13 +131,12 @@ func assertLog(t *testing.T, l raft.LogStore, first, last uint64) {
 	t.Helper()
 	gotFirst, err1 := l.FirstIndex()
 	gotLast, err2 := l.LastIndex()
-	if err1 != nil || err2 != nil || gotFirst != first || gotLast != last {
-		t.Fatalf("the log is %d to %d (%v, %v), want %d to %d", gotFirst, gotLast, err1, err2, first, last)
-	}
+	require.NoError(t, err1)
+	require.NoError(t, err2)
+	require.Equal(t, first, gotFirst)
+	require.Equal(t, last, gotLast)
 	for i := first; i <= last && i > 0; i++ {
 		var e raft.Log
-		if err := l.GetLog(i, &e); err != nil {
-			t.Fatalf("entry %d of %d to %d: %v", i, first, last, err)
-		}
+		require.NoError(t, l.GetLog(i, &e), "entry %d of %d to %d", i, first, last)
 	}
 }

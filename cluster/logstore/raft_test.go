@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/faketime"
@@ -96,9 +97,8 @@ func startCluster(t *testing.T, n int) []*testNode {
 		c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout, c.CommitTimeout = 3*time.Second, 3*time.Second, 3*time.Second, 5*time.Millisecond
 		c.TrailingLogs = 10
 		require.NoError(t, raft.BootstrapCluster(c, nd.store.LogStore(), nd.store.StableStore(), snapshots, nd.trans, members))
-		if nd.raft, err = raft.NewRaft(c, nd.fsm, nd.store.LogStore(), nd.store.StableStore(), snapshots, nd.trans); err != nil {
-			t.Fatal(err)
-		}
+		nd.raft, err = raft.NewRaft(c, nd.fsm, nd.store.LogStore(), nd.store.StableStore(), snapshots, nd.trans)
+		require.NoError(t, err)
 		nd.store.halt = haltWait
 		t.Cleanup(func() {
 			ended := make(chan struct{})
@@ -149,9 +149,8 @@ func TestRaftRunsOnIt(t *testing.T) {
 		snap := lead.raft.Snapshot()
 		require.NoError(t, snap.Error())
 		first, err := lead.store.LogStore().FirstIndex()
-		if err != nil || first < 40 {
-			t.Errorf("the log begins at %d after compaction, %v", first, err)
-		}
+		require.NoError(t, err)
+		assert.GreaterOrEqual(t, first, uint64(40))
 		state := []byte("one\ntwo\nthree")
 		meta := &raft.SnapshotMeta{Version: 1, Size: int64(len(state)), Index: 500, Term: 1}
 		require.NoError(t, lead.raft.Restore(meta, bytes.NewReader(state), 10*time.Second))
@@ -160,13 +159,11 @@ func TestRaftRunsOnIt(t *testing.T) {
 			testwait.Until(t, "the restored lines everywhere", func() bool { return n.fsm.count() == 4 })
 			first, err1 := n.store.log.FirstIndex()
 			last, err2 := n.store.log.LastIndex()
-			if err1 != nil || err2 != nil || first <= 500 {
-				t.Fatalf("after the restore the log is %d to %d, %v, %v", first, last, err1, err2)
-			}
+			require.NoError(t, err1, "%d", last)
+			require.NoError(t, err2)
+			require.Greater(t, first, uint64(500))
 			assertLog(t, n.store.log, first, last)
-			if n.store.Err() != nil {
-				t.Errorf("a sound store was broken: %v", n.store.Err())
-			}
+			assert.NoError(t, n.store.Err(), "a sound store was broken")
 		}
 	})
 }
@@ -192,13 +189,9 @@ func TestALeaderWithAHungLogIsReplaced(t *testing.T) {
 			}
 		}
 		next := waitForLeader(t, rest)
-		if err := next.raft.Apply([]byte("after"), 5*time.Second).Error(); err != nil {
-			t.Errorf("write at the new leader: %v", err)
-		}
+		assert.NoError(t, next.raft.Apply([]byte("after"), 5*time.Second).Error(), "write at the new leader")
 		close(release)
-		if err := hung.Error(); err == nil {
-			t.Error("the leader acknowledged a write that it could not store in time")
-		}
+		assert.Error(t, hung.Error(), "the leader acknowledged a write that it could not store in time")
 	})
 }
 
@@ -215,9 +208,8 @@ func TestALeaderWithEIOIsNotElectedAgain(t *testing.T) {
 			}
 			return nil
 		}, nil)
-		if err := lead.raft.Apply([]byte("lost"), 5*time.Second).Error(); err == nil {
-			t.Error("a write that could not be stored was acknowledged")
-		}
+		err := lead.raft.Apply([]byte("lost"), 5*time.Second).Error()
+		assert.Error(t, err, "a write that could not be stored was acknowledged")
 		lead.fatal.wait(t)
 		writes := lead.fault.writes.Load()
 		var rest []*testNode
@@ -227,14 +219,10 @@ func TestALeaderWithEIOIsNotElectedAgain(t *testing.T) {
 			}
 		}
 		next := waitForLeader(t, rest)
-		if err := next.raft.Apply([]byte("after"), 5*time.Second).Error(); err != nil {
-			t.Errorf("write at the new leader: %v", err)
-		}
+		assert.NoError(t, next.raft.Apply([]byte("after"), 5*time.Second).Error(), "write at the new leader")
 		if n := lead.fault.writes.Load(); n != writes {
 			t.Errorf("%d writes reached the broken disk", n-writes)
 		}
-		if n := lead.fatal.calls.Load(); n != 1 {
-			t.Errorf("Fatal was called %d times", n)
-		}
+		assert.EqualValues(t, 1, lead.fatal.calls.Load())
 	})
 }

@@ -16,18 +16,12 @@ func TestEverySingleBitCounts(t *testing.T) {
 			Index: rapid.Uint64().Draw(t, "index"), Term: rapid.Uint64().Draw(t, "term"),
 			Type: raft.LogType(rapid.Byte().Draw(t, "type")), Data: rapid.SliceOfN(rapid.Byte(), 0, 40).Draw(t, "data"),
 		}
-		if err := check(&l); err == nil {
-			t.Fatal("an entry without a checksum passed")
-		}
+		require.Error(t, check(&l), "an entry without a checksum passed")
 		require.NoError(t, seal(&l))
-		if err := check(&l); err != nil {
-			t.Fatalf("a sealed entry: %v", err)
-		}
+		require.NoError(t, check(&l), "a sealed entry")
 		bit := rapid.IntRange(0, 17*8+len(l.Data)*8+sealBytes*8-1).Draw(t, "bit")
 		flipBit(&l, bit)
-		if err := check(&l); err == nil {
-			t.Fatalf("bit %d flipped and nobody saw it", bit)
-		}
+		require.Error(t, check(&l), "bit %d flipped and nobody saw it", bit)
 	})
 }
 

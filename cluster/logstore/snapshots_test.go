@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/storage"
@@ -66,9 +67,8 @@ func TestSnapshotRoundTrip(t *testing.T) {
 		sink, err := create(t, s, 10+index)
 		require.NoError(t, err)
 		for range 33 { // one sync on the way
-			if _, err := io.WriteString(sink, large); err != nil {
-				t.Fatal(err)
-			}
+			_, err := io.WriteString(sink, large)
+			require.NoError(t, err)
 		}
 		require.NoError(t, errors.Join(sink.Close(), sink.Close()))
 		if index == 0 {
@@ -79,18 +79,18 @@ func TestSnapshotRoundTrip(t *testing.T) {
 		require.NoError(t, cancelled.Cancel())
 	}
 	list, err := s.List()
-	if err != nil || len(list) != 2 || list[0].Index != 12 {
-		t.Fatalf("snapshots %v, %v", list, err)
-	}
+	require.NoError(t, err)
+	require.Len(t, list, 2)
+	require.EqualValues(t, 12, list[0].Index)
 	meta, r, err := s.Open(list[0].ID)
 	require.NoError(t, err)
 	got, err := io.ReadAll(r)
-	if err := errors.Join(err, r.Close()); err != nil || len(got) != 33<<20 || meta.Term != 3 {
-		t.Errorf("%d bytes of term %d, %v", len(got), meta.Term, err)
-	}
-	if seen["snapshot_write"] == 0 || seen["snapshot_close"] == 0 {
-		t.Errorf("observed %v", seen)
-	}
+	err = errors.Join(err, r.Close())
+	require.NoError(t, err)
+	require.Len(t, got, 33<<20)
+	assert.EqualValues(t, 3, meta.Term)
+	assert.NotZero(t, seen["snapshot_write"])
+	assert.NotZero(t, seen["snapshot_close"])
 }
 
 // TestSnapshotFaultsCloseTheLatch checks that a sink error or an ongoing hang closes the latch, which also
@@ -128,19 +128,15 @@ func TestSnapshotFaultsCloseTheLatch(t *testing.T) {
 				result := make(chan error, 1)
 				go func() { result <- snapshotOnce(t, store, op) }()
 				fatal.wait(t)
-				if err := logs.LogStore().StoreLogs(newLogEntries(1, 1, 1)); !errors.Is(err, storage.ErrBroken) {
-					t.Errorf("the log under the same latch: %v", err)
-				}
+				err = logs.LogStore().StoreLogs(newLogEntries(1, 1, 1))
+				assert.ErrorIs(t, err, storage.ErrBroken, "the log under the same latch")
 				close(release)
-				if err := <-result; !errors.Is(err, storage.ErrBroken) {
-					t.Errorf("the snapshot: %v", err)
-				}
-				if _, err := store.List(); !errors.Is(err, storage.ErrBroken) {
-					t.Errorf("list: %v", err)
-				}
-				if _, err := create(t, store, 9); !errors.Is(err, storage.ErrBroken) {
-					t.Errorf("create: %v", err)
-				}
+				err = <-result
+				assert.ErrorIs(t, err, storage.ErrBroken, "the snapshot")
+				_, err = store.List()
+				assert.ErrorIs(t, err, storage.ErrBroken, "list")
+				_, err = create(t, store, 9)
+				assert.ErrorIs(t, err, storage.ErrBroken, "create")
 			})
 		})
 	}
@@ -165,10 +161,7 @@ func TestAnUnknownSnapshotVersionIsNoFault(t *testing.T) {
 	fatal := newFatalRecorder()
 	s, err := NewSnapshots(t.TempDir(), 1, Options{Fatal: fatal.call})
 	require.NoError(t, err)
-	if _, err := s.Create(99, 1, 1, raft.Configuration{}, 1, nil); err == nil {
-		t.Error("version 99 was taken")
-	}
-	if fatal.calls.Load() != 0 {
-		t.Error("it closed the latch")
-	}
+	_, err = s.Create(99, 1, 1, raft.Configuration{}, 1, nil)
+	assert.Error(t, err, "version 99 was taken")
+	assert.Zero(t, fatal.calls.Load(), "it closed the latch")
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/storage"
@@ -30,55 +31,51 @@ func TestStoreReopenRead(t *testing.T) {
 	seen := map[string]int{}
 	s := openStore(t, path, Options{Observe: func(op string, _ time.Duration) { mu.Lock(); seen[op]++; mu.Unlock() }})
 	l, st := s.LogStore(), s.StableStore()
-	if _, err := st.Get([]byte("vote")); err == nil || err.Error() != "not found" {
-		t.Errorf("an absent key: %v; raft knows it by the text \"not found\"", err)
-	}
-	if n, err := st.GetUint64([]byte("term")); n != 0 || err == nil || err.Error() != "not found" {
-		t.Errorf("an absent number: %d, %v", n, err)
-	}
-	if err := errors.Join(l.StoreLogs(newLogEntries(1, 20, 1)), l.StoreLog(newLogEntries(21, 21, 2)[0]), l.StoreLogs(nil),
-		st.SetUint64([]byte("term"), 7), st.Set([]byte("vote"), []byte("n1"))); err != nil {
-		t.Fatal(err)
-	}
-	if err := s.log.GetLog(99, &raft.Log{}); err != raft.ErrLogNotFound { // raft compares with ==
-		t.Errorf("an absent entry: %v", err)
-	}
+	_, err := st.Get([]byte("vote"))
+	require.Error(t, err, "an absent key")
+	assert.Equal(t, "not found", err.Error(), "an absent key")
+	n, err := st.GetUint64([]byte("term"))
+	assert.Zero(t, n, "an absent number")
+	require.Error(t, err, "an absent number")
+	assert.Equal(t, "not found", err.Error(), "an absent number")
+	err = errors.Join(l.StoreLogs(newLogEntries(1, 20, 1)), l.StoreLog(newLogEntries(21, 21, 2)[0]), l.StoreLogs(nil),
+		st.SetUint64([]byte("term"), 7), st.Set([]byte("vote"), []byte("n1")))
+	require.NoError(t, err)
+	// raft compares with ==
+	assert.Equal(t, raft.ErrLogNotFound, s.log.GetLog(99, &raft.Log{}), "an absent entry")
 	stats, err := s.Stats()
-	if err != nil || stats.FileBytes == 0 || stats.FirstIndex != 1 || stats.LastIndex != 21 {
-		t.Errorf("stats %+v, %v", stats, err)
-	}
+	require.NoError(t, err)
+	assert.NotZero(t, stats.FileBytes)
+	assert.EqualValues(t, 1, stats.FirstIndex)
+	assert.EqualValues(t, 21, stats.LastIndex)
 	require.NoError(t, errors.Join(s.Close(), s.Close()))
 	for what, err := range map[string]error{
 		"store": l.StoreLogs(newLogEntries(22, 22, 2)), "get": l.GetLog(21, &raft.Log{}), "delete": l.DeleteRange(1, 2),
 		"set": st.Set([]byte("k"), nil), "get uint64": func() error { _, err := st.GetUint64([]byte("term")); return err }(),
 	} {
-		if !errors.Is(err, ErrClosed) {
-			t.Errorf("%s after close: %v", what, err)
-		}
+		assert.ErrorIs(t, err, ErrClosed, "%s after close", what)
 	}
-	if s.Err() != nil {
-		t.Errorf("calls after close broke the store: %v", s.Err())
-	}
+	assert.NoError(t, s.Err(), "calls after close broke the store")
 	mu.Lock()
 	for _, op := range []string{"store_logs", "get_log", "set", "get"} {
-		if seen[op] == 0 {
-			t.Errorf("%s was not observed", op)
-		}
+		assert.NotZero(t, seen[op], "%s was not observed", op)
 	}
 	mu.Unlock()
 
 	again := openStore(t, path, Options{})
 	assertLog(t, again.LogStore(), 1, 21)
-	if n, err := again.StableStore().GetUint64([]byte("term")); n != 7 || err != nil {
-		t.Errorf("term %d, %v", n, err)
-	}
-	if v, err := again.StableStore().Get([]byte("vote")); string(v) != "n1" || err != nil {
-		t.Errorf("vote %q, %v", v, err)
-	}
+	n, err = again.StableStore().GetUint64([]byte("term"))
+	assert.EqualValues(t, 7, n)
+	assert.NoError(t, err)
+	v, err := again.StableStore().Get([]byte("vote"))
+	assert.Equal(t, "n1", string(v), "%q", v)
+	assert.NoError(t, err)
 	var e raft.Log
-	if err := again.LogStore().GetLog(21, &e); err != nil || e.Term != 2 || string(e.Data) != "command 21 of term 2" || len(e.Extensions) != sealBytes {
-		t.Errorf("entry %+v, %v", e, err)
-	}
+	err = again.LogStore().GetLog(21, &e)
+	require.NoError(t, err)
+	assert.EqualValues(t, 2, e.Term)
+	assert.Equal(t, "command 21 of term 2", string(e.Data))
+	assert.Len(t, e.Extensions, sealBytes)
 }
 
 // TestAHungWriteClosesTheLatchWhileItHangs checks that Fatal is called while the write is still blocked.
@@ -104,16 +101,11 @@ func TestAHungWriteClosesTheLatchWhileItHangs(t *testing.T) {
 		if n := f.writes.Load(); n != writes {
 			t.Errorf("%d calls reached the hung disk", n-writes)
 		}
-		if err := s.Close(); !errors.Is(err, storage.ErrBroken) {
-			t.Errorf("close: %v", err)
-		}
+		assert.ErrorIs(t, s.Close(), storage.ErrBroken, "close")
 		close(release)
-		if err := <-result; !errors.Is(err, storage.ErrBroken) {
-			t.Errorf("the late write: %v", err)
-		}
-		if n := fatal.calls.Load(); n != 1 {
-			t.Errorf("Fatal was called %d times", n)
-		}
+		err := <-result
+		assert.ErrorIs(t, err, storage.ErrBroken, "the late write")
+		assert.EqualValues(t, 1, fatal.calls.Load())
 	})
 }
 
@@ -127,9 +119,7 @@ func assertRefused(t *testing.T, s *Store, l raft.LogStore) {
 		"first": firstErr, "last": lastErr, "get log": l.GetLog(1, &raft.Log{}), "store": l.StoreLogs(newLogEntries(9, 9, 1)),
 		"delete": l.DeleteRange(1, 2), "get": getErr, "set": s.StableStore().SetUint64([]byte("term"), 9), "err": s.Err(),
 	} {
-		if !errors.Is(err, storage.ErrBroken) {
-			t.Errorf("%s of a broken store: %v", what, err)
-		}
+		assert.ErrorIs(t, err, storage.ErrBroken, "%s of a broken store", what)
 	}
 }
 
@@ -160,9 +150,7 @@ func TestTheFirstWriteErrorClosesTheLatch(t *testing.T) {
 			require.NoError(t, s.LogStore().StoreLogs(newLogEntries(1, 3, 1)))
 			f.torn = tt.torn
 			f.set(tt.before, tt.after)
-			if err := tt.write(s); !errors.Is(err, storage.ErrBroken) {
-				t.Errorf("the failed write: %v", err)
-			}
+			assert.ErrorIs(t, tt.write(s), storage.ErrBroken, "the failed write")
 			fatal.wait(t)
 			f.set(nil, nil)
 			f.torn = -1
@@ -171,12 +159,8 @@ func TestTheFirstWriteErrorClosesTheLatch(t *testing.T) {
 			if n := f.writes.Load(); n != writes {
 				t.Errorf("%d calls reached the disk after the first error", n-writes)
 			}
-			if err := s.Close(); !errors.Is(err, storage.ErrBroken) {
-				t.Errorf("close: %v", err)
-			}
-			if n := fatal.calls.Load(); n != 1 {
-				t.Errorf("Fatal was called %d times", n)
-			}
+			assert.ErrorIs(t, s.Close(), storage.ErrBroken, "close")
+			assert.EqualValues(t, 1, fatal.calls.Load())
 			again := openStore(t, path, Options{})
 			last, err := again.LogStore().LastIndex()
 			require.NoError(t, err)
@@ -205,9 +189,7 @@ func TestAFailedVoteIsHeldBack(t *testing.T) {
 		t.Error("the goroutine of raft ended before the store was closed")
 	default:
 	}
-	if err := s.Close(); !errors.Is(err, storage.ErrBroken) {
-		t.Errorf("close: %v", err)
-	}
+	assert.ErrorIs(t, s.Close(), storage.ErrBroken, "close")
 	<-ended
 }
 
@@ -215,9 +197,7 @@ func TestTheHoldIsBounded(t *testing.T) {
 	t.Parallel()
 	s, f := openFaulty(t, logPath(t), Options{})
 	f.set(func(string) error { return syscall.EIO }, nil)
-	if err := s.StableStore().Set([]byte("LastVoteCand"), nil); !errors.Is(err, syscall.EIO) {
-		t.Errorf("the failed write: %v", err)
-	}
+	assert.ErrorIs(t, s.StableStore().Set([]byte("LastVoteCand"), nil), syscall.EIO, "the failed write")
 }
 
 // TestTruncationWithoutTheReplacement fails the append that follows the truncation of conflicting entries,
@@ -235,12 +215,8 @@ func TestTruncationWithoutTheReplacement(t *testing.T) {
 		}
 		return nil
 	}, nil)
-	if err := l.DeleteRange(6, 10); err != nil {
-		t.Fatalf("truncate: %v", err)
-	}
-	if err := l.StoreLogs(newLogEntries(6, 8, 2)); !errors.Is(err, storage.ErrBroken) {
-		t.Errorf("append: %v", err)
-	}
+	require.NoError(t, l.DeleteRange(6, 10), "truncate")
+	assert.ErrorIs(t, l.StoreLogs(newLogEntries(6, 8, 2)), storage.ErrBroken, "append")
 	fatal.wait(t)
 	_ = s.Close()
 	again := openStore(t, path, Options{})
@@ -281,9 +257,8 @@ func TestDeletesAreChunkedAndACrashBetweenThemLeavesNoHole(t *testing.T) {
 				}
 				return nil
 			}, nil)
-			if err := s.LogStore().DeleteRange(tt.low, tt.high); (err != nil) != (tt.crashAt > 0) {
-				t.Fatalf("delete: %v", err)
-			}
+			err := s.LogStore().DeleteRange(tt.low, tt.high)
+			require.Equal(t, tt.crashAt > 0, err != nil, "delete: %v", err)
 			if !slices.Equal(f.deletes, tt.chunks) {
 				t.Errorf("transactions %v, want %v", f.deletes, tt.chunks)
 			}
@@ -297,20 +272,17 @@ func TestAHoleIsNeverMade(t *testing.T) {
 	t.Parallel()
 	s := openStore(t, logPath(t), Options{})
 	require.NoError(t, s.LogStore().StoreLogs(newLogEntries(1, 10, 1)))
-	if err := s.LogStore().DeleteRange(4, 6); err == nil || s.Err() != nil {
-		t.Errorf("delete from the middle: %v (store: %v)", err, s.Err())
-	}
+	err := s.LogStore().DeleteRange(4, 6)
+	require.Error(t, err, "delete from the middle")
+	assert.NoError(t, s.Err(), "delete from the middle")
 	assertLog(t, s.LogStore(), 1, 10)
 	// A snapshot that covers everything up to 99 was installed, and the process
 	// died before raft removed the older entries.
-	if err := s.LogStore().StoreLogs(newLogEntries(100, 102, 3)); err != nil {
-		t.Fatalf("append after a snapshot: %v", err)
-	}
+	require.NoError(t, s.LogStore().StoreLogs(newLogEntries(100, 102, 3)), "append after a snapshot")
 	assertLog(t, s.LogStore(), 100, 102)
 	m, ok := s.LogStore().(raft.MonotonicLogStore)
-	if !ok || !m.IsMonotonic() {
-		t.Error("raft must be told that the log is monotonic")
-	}
+	require.True(t, ok, "raft must be told that the log is monotonic")
+	assert.True(t, m.IsMonotonic(), "raft must be told that the log is monotonic")
 }
 
 func TestAppendsThatCanNotBeRightCloseTheLatch(t *testing.T) {
@@ -332,12 +304,8 @@ func TestAppendsThatCanNotBeRightCloseTheLatch(t *testing.T) {
 			s, f := openFaulty(t, path, Options{Fatal: fatal.call})
 			require.NoError(t, s.LogStore().StoreLogs(newLogEntries(1, 10, 1)))
 			writes := f.writes.Load()
-			if err := s.LogStore().StoreLogs(logs); !errors.Is(err, storage.ErrBroken) {
-				t.Errorf("append: %v", err)
-			}
-			if f.writes.Load() != writes {
-				t.Error("it reached the disk")
-			}
+			assert.ErrorIs(t, s.LogStore().StoreLogs(logs), storage.ErrBroken, "append")
+			assert.Equal(t, writes, f.writes.Load(), "it reached the disk")
 			fatal.wait(t)
 			_ = s.Close()
 			assertLog(t, openStore(t, path, Options{}).LogStore(), 1, 10)
@@ -365,14 +333,12 @@ func TestASecondProcessIsToldSoonByWhom(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, holder.Start())
 	said := make([]byte, 5)
-	if _, err := out.Read(said); err != nil || !bytes.HasPrefix(said, []byte("held")) {
-		t.Fatalf("the other process: %q, %v", said, err)
-	}
+	_, err = out.Read(said)
+	require.NoError(t, err, "the other process: %q", said)
+	require.True(t, bytes.HasPrefix(said, []byte("held")), "the other process: %q", said)
 	assertHeld(t, path, holder.Process.Pid)
 	_ = in.Close()
-	if err := holder.Wait(); err != nil {
-		t.Errorf("the other process: %v", err)
-	}
+	assert.NoError(t, holder.Wait(), "the other process")
 	openStore(t, path, Options{})
 }
 
@@ -382,13 +348,9 @@ func assertHeld(t *testing.T, path string, pid int) {
 	faketime.RunInProcess(t, func(t *testing.T) {
 		start := time.Now()
 		_, err = Open(path, Options{})
-		if took := time.Since(start); took > 2*time.Second {
-			t.Errorf("it took %v", took)
-		}
+		assert.LessOrEqual(t, time.Since(start), 2*time.Second)
 	})
-	if err == nil || !strings.Contains(err.Error(), "another data directory") {
-		t.Fatalf("open of a held log: %v", err)
-	}
+	require.ErrorContains(t, err, "another data directory", "open of a held log")
 	if _, statErr := os.Stat("/proc/locks"); statErr == nil && !strings.Contains(err.Error(), fmt.Sprintf("process %d ", pid)) {
 		t.Errorf("the holder %d is not named: %v", pid, err)
 	}
@@ -403,27 +365,20 @@ func TestABitFlipInAStoredEntryIsFoundOnRead(t *testing.T) {
 	file, err := os.ReadFile(path)
 	require.NoError(t, err)
 	target := []byte("command 25 of")
-	if !bytes.Contains(file, target) {
-		t.Fatal("the entry is not in the file as it was written")
-	}
+	require.True(t, bytes.Contains(file, target), "the entry is not in the file as it was written")
 	require.NoError(t, os.WriteFile(path, bytes.ReplaceAll(file, target, []byte("commanD 25 of")), 0o600))
 	fatal := newFatalRecorder()
 	again := openStore(t, path, Options{Fatal: fatal.call})
 	l := again.LogStore()
 	got := raft.Log{Index: 7}
-	if err := l.GetLog(24, &raft.Log{}); err != nil {
-		t.Errorf("a whole entry: %v", err)
-	}
-	if err := l.GetLog(25, &got); !errors.Is(err, storage.ErrBroken) || !errors.Is(err, errSealSum) {
-		t.Errorf("the damaged entry: %v", err)
-	}
-	if got.Index != 7 || got.Data != nil {
-		t.Errorf("the damaged entry was handed out: %+v", got)
-	}
+	assert.NoError(t, l.GetLog(24, &raft.Log{}), "a whole entry")
+	err = l.GetLog(25, &got)
+	assert.ErrorIs(t, err, storage.ErrBroken, "the damaged entry")
+	assert.ErrorIs(t, err, errSealSum, "the damaged entry")
+	assert.EqualValues(t, 7, got.Index, "the damaged entry was handed out")
+	assert.Nil(t, got.Data, "the damaged entry was handed out")
 	fatal.wait(t)
-	if err := l.GetLog(24, &raft.Log{}); !errors.Is(err, storage.ErrBroken) {
-		t.Errorf("a whole entry of a damaged log: %v", err)
-	}
+	assert.ErrorIs(t, l.GetLog(24, &raft.Log{}), storage.ErrBroken, "a whole entry of a damaged log")
 }
 
 func TestADamagedFileIsAnErrorNotACrash(t *testing.T) {
@@ -473,11 +428,9 @@ func TestADamagedFileIsAnErrorNotACrash(t *testing.T) {
 func TestOptionsAreChecked(t *testing.T) {
 	t.Parallel()
 	for name, o := range map[string]Options{"stall": {Stall: -1}, "cache": {CacheEntries: -1}} {
-		if _, err := Open(filepath.Join(t.TempDir(), "log.db"), o); err == nil {
-			t.Errorf("%s: a negative value was taken", name)
-		}
-		if _, err := NewSnapshots(t.TempDir(), 1, o); err == nil {
-			t.Errorf("%s: a negative value was taken for snapshots", name)
-		}
+		_, err := Open(filepath.Join(t.TempDir(), "log.db"), o)
+		assert.Error(t, err, "%s: a negative value was taken", name)
+		_, err = NewSnapshots(t.TempDir(), 1, o)
+		assert.Error(t, err, "%s: a negative value was taken for snapshots", name)
 	}
 }

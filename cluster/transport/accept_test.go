@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster/ca"
@@ -75,13 +76,10 @@ func TestAcceptGoesOnAfterRunningOutOfFiles(t *testing.T) {
 			taken <- err
 		}()
 		c, err := DialJoinWith(ctx, s.network.Dial, m.Addr().String(), a.Fingerprint())
-		if err != nil {
-			t.Fatalf("after five failed accepts: %v", err)
-		}
+		require.NoError(t, err, "after five failed accepts")
 		_ = c.Close()
-		if err := <-taken; err != nil {
-			t.Error(err)
-		}
+		err = <-taken
+		assert.NoError(t, err)
 	})
 }
 
@@ -92,13 +90,10 @@ func TestAcceptPausesAndClosesAtOnce(t *testing.T) {
 		testwait.Until(t, "four attempts", func() bool { return s.calls.Load() >= 4 })
 		started, asked := time.Now(), s.calls.Load()
 		require.NoError(t, m.Close())
-		if d := time.Since(started); d > 0 {
-			t.Errorf("Close waited %s for the pause to end", d)
-		}
+		d := time.Since(started)
+		assert.LessOrEqual(t, d, time.Duration(0), "Close waited %s for the pause to end", d)
 		// With backoffs of 5, 10, 20, 40 ms, only a few attempts fit before Close.
-		if asked > 12 {
-			t.Errorf("accept was called %d times: the loop spins", asked)
-		}
+		assert.LessOrEqual(t, asked, int64(12), "accept was called %d times: the loop spins", asked)
 	})
 }
 
@@ -111,9 +106,7 @@ func TestAddressOf(t *testing.T) {
 		{"a zone does not make a new address", "[fe80::1%eth0]:1", "fe80::"},
 	} {
 		got := addressOf(fakeAddrConn{addr: address(tt.remote)})
-		if got.String() != tt.want {
-			t.Errorf("%s: %s, want %s", tt.name, got, tt.want)
-		}
+		assert.Equal(t, tt.want, got.String(), tt.name)
 	}
 }
 

@@ -2,10 +2,11 @@ package transport_test
 
 import (
 	"context"
-	"errors"
 	"net"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // TestCloseEndsADialToASilentMachine closes the Mux while raft dials a machine that drops all packets. Such
@@ -25,7 +26,6 @@ func TestCloseEndsADialToASilentMachine(t *testing.T) {
 		<-dialing
 		_ = m.Close()
 	}()
-	if _, err := m.RaftLayer().Dial("127.0.0.1:1", time.Minute); !errors.Is(err, net.ErrClosed) {
-		t.Errorf("the dial ended with %v", err)
-	}
+	_, err := m.RaftLayer().Dial("127.0.0.1:1", time.Minute)
+	assert.ErrorIs(t, err, net.ErrClosed)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster/transport"
@@ -34,9 +35,7 @@ func TestRaftRunsOnIt(t *testing.T) {
 		r, err := raft.NewRaft(cfg, &raft.MockFSM{}, store, store, raft.NewInmemSnapshotStore(), tr)
 		require.NoError(t, err)
 		t.Cleanup(func() {
-			if err := r.Shutdown().Error(); err != nil {
-				t.Errorf("shutdown: %v", err)
-			}
+			assert.NoError(t, r.Shutdown().Error(), "shutdown")
 		})
 		require.NoError(t, r.BootstrapCluster(raft.Configuration{Servers: servers}).Error())
 		nodes = append(nodes, r)

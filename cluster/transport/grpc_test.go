@@ -5,6 +5,7 @@ import (
 	"net"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -41,9 +42,8 @@ func serveGRPC(t *testing.T, cfg transport.Config) (*transport.Mux, *identitySer
 	go func() { ended <- server.Serve(l) }()
 	t.Cleanup(func() {
 		server.Stop() // hangs when the listener's Accept does not end on its own Close
-		if err := <-ended; err != nil {
-			t.Errorf("serve: %v", err)
-		}
+		err := <-ended
+		assert.NoError(t, err, "serve")
 	})
 	return m, w
 }
@@ -65,9 +65,10 @@ func TestGRPCSeesThePeer(t *testing.T) {
 	server, w := serveGRPC(t, cluster.config(t, "n1"))
 	client := listen(t, cluster.config(t, "n2"))
 	require.NoError(t, call(t, client, server.Addr().String(), "n1"))
-	if id := <-w.seen; id.NodeID != "n2" || id.ClusterID != "c1" || id.Serial == "" {
-		t.Errorf("the handler saw %+v", id)
-	}
+	id := <-w.seen
+	assert.Equal(t, "n2", id.NodeID)
+	assert.Equal(t, "c1", id.ClusterID)
+	assert.NotEmpty(t, id.Serial)
 }
 
 func TestGRPCRefuses(t *testing.T) {
@@ -84,16 +85,11 @@ func TestGRPCRefuses(t *testing.T) {
 		"a stranger":                            call(t, stranger, addr, "n1"),
 		"a removed member":                      call(t, gone, addr, "n1"),
 	} {
-		if status.Code(err) != codes.Unavailable {
-			t.Errorf("%s: %v, want unavailable", name, err)
-		}
+		assert.Equal(t, codes.Unavailable, status.Code(err), "%s: %v, want unavailable", name, err)
 	}
-	if len(w.seen) != 0 {
-		t.Error("a refused call reached the handler")
-	}
-	if _, err := client.DialGRPC(addr, ""); err == nil {
-		t.Error("a client that names no node is accepted")
-	}
+	assert.Empty(t, w.seen, "a refused call reached the handler")
+	_, err := client.DialGRPC(addr, "")
+	assert.Error(t, err, "a client that names no node is accepted")
 }
 
 func TestGRPCMessageLimit(t *testing.T) {
@@ -108,20 +104,17 @@ func TestGRPCMessageLimit(t *testing.T) {
 	defer cancel()
 	// The sender's own limit is lifted, so that the receiver's is what refuses.
 	_, err = grpc_health_v1.NewHealthClient(client).Check(ctx, huge, grpc.MaxCallSendMsgSize(1<<30))
-	if status.Code(err) != codes.ResourceExhausted || len(w.seen) != 0 {
-		t.Errorf("a message above the limit: %v", err)
-	}
+	assert.Equal(t, codes.ResourceExhausted, status.Code(err), "a message above the limit: %v", err)
+	assert.Empty(t, w.seen, "a message above the limit")
 }
 
 func TestPeerIdentityNeedsThisPort(t *testing.T) {
 	t.Parallel()
-	if id, err := transport.PeerIdentity(t.Context()); err == nil {
-		t.Errorf("a call without a peer is %v", id)
-	}
+	id, err := transport.PeerIdentity(t.Context())
+	assert.Error(t, err, "a call without a peer is %v", id)
 	_, creds := listen(t, newCluster(t, "c1").config(t, "n1")).ListenerForGRPC()
 	a, b := net.Pipe()
 	defer func() { _, _ = a.Close(), b.Close() }()
-	if _, _, err := creds.ServerHandshake(a); err == nil {
-		t.Error("a connection that did not come through the port is taken for a verified one")
-	}
+	_, _, err = creds.ServerHandshake(a)
+	assert.Error(t, err, "a connection that did not come through the port is taken for a verified one")
 }

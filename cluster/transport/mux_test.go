@@ -14,7 +14,6 @@ import (
 	"math/big"
 	"net"
 	"net/url"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -22,6 +21,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster/ca"
@@ -120,9 +120,7 @@ func TestTheClusterIDCounts(t *testing.T) {
 	m := newEchoMux(t, cfg)
 	client := &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"keyraft-raft/1"},
 		Certificates: []tls.Certificate{*other.certificate(t, "n2", time.Now())}}
-	if err := dialTLS(t, m.Addr().String(), client); err == nil {
-		t.Error("a member of another cluster is accepted")
-	}
+	assert.Error(t, dialTLS(t, m.Addr().String(), client), "a member of another cluster is accepted")
 	c, err := m.RaftLayer().Dial(raft.ServerAddress(newEchoMux(t, other.config(t, "n2")).Addr().String()), wait)
 	if err == nil {
 		_ = c.Close()
@@ -140,13 +138,9 @@ func TestExpiry(t *testing.T) {
 	m := newEchoMux(t, cfg)
 	client := &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"keyraft-raft/1"},
 		Certificates: []tls.Certificate{*cluster.certificate(t, "n2", time.Now())}}
-	if err := dialTLS(t, m.Addr().String(), client); err != nil {
-		t.Fatalf("before its end: %v", err)
-	}
+	require.NoError(t, dialTLS(t, m.Addr().String(), client), "before its end")
 	ahead.Store(int64(ca.NodeLifetime + time.Minute))
-	if err := dialTLS(t, m.Addr().String(), client); err == nil {
-		t.Error("accepted after its end")
-	}
+	assert.Error(t, dialTLS(t, m.Addr().String(), client), "accepted after its end")
 }
 
 func TestNoResumption(t *testing.T) {
@@ -159,12 +153,8 @@ func TestNoResumption(t *testing.T) {
 	for range 2 {
 		require.NoError(t, dialTLS(t, m.Addr().String(), cfg))
 	}
-	if n := cache.puts.Load(); n != 0 {
-		t.Errorf("the server gave %d session tickets, want none", n)
-	}
-	if cache.gets.Load() == 0 {
-		t.Error("the client never looked for a session: this test proves nothing")
-	}
+	assert.Zero(t, cache.puts.Load())
+	assert.NotZero(t, cache.gets.Load(), "the client never looked for a session: this test proves nothing")
 }
 
 type countingCache struct {
@@ -203,13 +193,9 @@ func TestDialChecksTheServer(t *testing.T) {
 		defer func() { _ = c.Close() }()
 		return checkEcho(c)
 	}
-	if err := dial(good); err != nil {
-		t.Errorf("a member: %v", err)
-	}
+	assert.NoError(t, dial(good), "a member")
 	for name, m := range map[string]*transport.Mux{"another cluster": foreign, "another authority": double, "a removed member": gone} {
-		if err := dial(m); err == nil || !strings.Contains(err.Error(), "handshake") {
-			t.Errorf("%s: error %v, want a refusal in the handshake", name, err)
-		}
+		assert.ErrorContains(t, dial(m), "handshake", name)
 	}
 }
 
@@ -229,9 +215,9 @@ func TestCertificateIsRenewedWithoutARestart(t *testing.T) {
 	}
 	before := shown()
 	present.Store(cluster.certificate(t, "n1", time.Now()))
-	if after := shown(); after == before || after != present.Load().Leaf.SerialNumber.String() {
-		t.Errorf("serial %s after the renewal, %s before", after, before)
-	}
+	after := shown()
+	assert.NotEqual(t, before, after)
+	assert.Equal(t, present.Load().Leaf.SerialNumber.String(), after)
 }
 
 func TestRecheckClosesWhatIsNowRefused(t *testing.T) {
@@ -243,25 +229,17 @@ func TestRecheckClosesWhatIsNowRefused(t *testing.T) {
 		peer := listen(t, cluster.config(t, node))
 		c, err := peer.RaftLayer().Dial(raft.ServerAddress(m.Addr().String()), wait)
 		require.NoError(t, err)
-		if err := checkEcho(c); err != nil {
-			t.Fatalf("%s before: %v", node, err)
-		}
+		require.NoError(t, checkEcho(c), "%s before", node)
 		conns[node] = c
 	}
 	m.RecheckPeers()
 	for node, c := range conns {
-		if err := checkEcho(c); err != nil {
-			t.Errorf("a recheck without a change closed %s: %v", node, err)
-		}
+		assert.NoError(t, checkEcho(c), "a recheck without a change closed %s", node)
 	}
 	cluster.remove("n2")
 	m.RecheckPeers()
-	if err := checkEcho(conns["n2"]); err == nil {
-		t.Error("the removed member still speaks on its old connection")
-	}
-	if err := checkEcho(conns["n3"]); err != nil {
-		t.Errorf("the other member lost its connection: %v", err)
-	}
+	assert.Error(t, checkEcho(conns["n2"]), "the removed member still speaks on its old connection")
+	assert.NoError(t, checkEcho(conns["n3"]), "the other member lost its connection")
 }
 
 // TestRecheckClosesDialled checks that outgoing connections to a removed member are closed too.
@@ -274,9 +252,7 @@ func TestRecheckClosesDialled(t *testing.T) {
 	require.NoError(t, checkEcho(c))
 	cluster.remove("n2")
 	me.RecheckPeers()
-	if err := checkEcho(c); err == nil {
-		t.Error("a dialled connection outlived its peer's removal")
-	}
+	assert.Error(t, checkEcho(c), "a dialled connection outlived its peer's removal")
 }
 
 // TestRemovedDuringHandshake removes a member between the handshake check and the connection's registration.
@@ -298,9 +274,7 @@ func TestRemovedDuringHandshake(t *testing.T) {
 	if err == nil {
 		err = checkEcho(c)
 	}
-	if err == nil {
-		t.Error("a peer that was removed during its handshake speaks")
-	}
+	assert.Error(t, err, "a peer that was removed during its handshake speaks")
 }
 
 func TestJoin(t *testing.T) {
@@ -312,17 +286,15 @@ func TestJoin(t *testing.T) {
 	defer func() { _ = c.Close() }()
 	require.NoError(t, checkEcho(c))
 	shown := c.(*tls.Conn).ConnectionState().PeerCertificates
-	if len(shown) != 2 || string(shown[1].Raw) != string(cluster.authority.CertDER()) {
-		t.Error("the joiner was not shown the authority that it pinned")
-	}
+	require.Len(t, shown, 2, "the joiner was not shown the authority that it pinned")
+	assert.Equal(t, string(cluster.authority.CertDER()), string(shown[1].Raw), "the joiner was not shown the authority that it pinned")
 	for name, pin := range map[string][32]byte{
 		"the fingerprint of another authority":         other.authority.Fingerprint(),
 		"no fingerprint":                               {},
 		"the fingerprint of the node's own, not of CA": sum(shown[0].Raw),
 	} {
-		if _, err := transport.DialJoin(t.Context(), m.Addr().String(), pin); err == nil {
-			t.Errorf("%s is accepted", name)
-		}
+		_, err := transport.DialJoin(t.Context(), m.Addr().String(), pin)
+		assert.Error(t, err, "%s is accepted", name)
 	}
 }
 
@@ -351,9 +323,8 @@ func TestIdleAndGarbage(t *testing.T) {
 			c, err := cluster.network.Dial(t.Context(), addr)
 			require.NoError(t, err)
 			require.NoError(t, c.SetDeadline(time.Now().Add(wait)))
-			if _, err := c.Write(first); err != nil {
-				t.Fatal(err)
-			}
+			_, err = c.Write(first)
+			require.NoError(t, err)
 			if _, err := io.Copy(io.Discard, c); err != nil {
 				var timeout net.Error
 				if errors.As(err, &timeout) && timeout.Timeout() {
@@ -384,9 +355,7 @@ func TestIdleAndGarbage(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		if got := closed.Load(); got != 32 {
-			t.Errorf("%d of 40 idle connections were closed at once, want the 32 above the limit of 8", got)
-		}
+		assert.EqualValues(t, 32, closed.Load())
 		peer := listen(t, cluster.config(t, "n2"))
 		testwait.Until(t, "a member comes in after the idle ones have run out", func() bool {
 			c, err := peer.RaftLayer().Dial(raft.ServerAddress(addr), wait)
@@ -410,12 +379,8 @@ func TestMembersDontCount(t *testing.T) {
 	peer := listen(t, cluster.config(t, "n2"))
 	for i := range 6 {
 		c, err := peer.RaftLayer().Dial(raft.ServerAddress(m.Addr().String()), wait)
-		if err != nil {
-			t.Fatalf("connection %d: %v", i, err)
-		}
-		if err := checkEcho(c); err != nil {
-			t.Fatalf("connection %d: %v", i, err)
-		}
+		require.NoError(t, err, "connection %d", i)
+		require.NoError(t, checkEcho(c), "connection %d", i)
 	}
 	join := func() (net.Conn, error) {
 		c, err := transport.DialJoin(t.Context(), m.Addr().String(), cluster.authority.Fingerprint())
@@ -427,14 +392,11 @@ func TestMembersDontCount(t *testing.T) {
 	var joiners []net.Conn
 	for i := range 2 {
 		c, err := join()
-		if err != nil {
-			t.Fatalf("joiner %d: %v", i, err)
-		}
+		require.NoError(t, err, "joiner %d", i)
 		joiners = append(joiners, c)
 	}
-	if _, err := join(); err == nil {
-		t.Error("a third joiner of one address is let in")
-	}
+	_, err := join()
+	assert.Error(t, err, "a third joiner of one address is let in")
 	for _, c := range joiners {
 		_ = c.Close()
 	}
@@ -463,21 +425,14 @@ func TestCloseEndsEverything(t *testing.T) {
 		synctest.Wait() // the handshake has begun
 		started := time.Now()
 		require.NoError(t, m.Close())
-		if err := m.Close(); err != nil {
-			t.Errorf("closed again: %v", err)
-		}
-		if d := time.Since(started); d > 5*time.Second {
-			t.Errorf("Close took %s: it waited for a handshake", d)
-		}
-		if err := checkEcho(c); err == nil {
-			t.Error("a connection outlived Close")
-		}
-		if _, err := m.RaftLayer().Dial(raft.ServerAddress(peer.Addr().String()), wait); !errors.Is(err, net.ErrClosed) {
-			t.Errorf("dialling after Close: %v, want net.ErrClosed", err)
-		}
-		if _, err := m.RaftLayer().Accept(); !errors.Is(err, net.ErrClosed) {
-			t.Errorf("accepting after Close: %v, want net.ErrClosed", err)
-		}
+		assert.NoError(t, m.Close(), "closed again")
+		d := time.Since(started)
+		assert.LessOrEqual(t, d, 5*time.Second, "Close took %s: it waited for a handshake", d)
+		assert.Error(t, checkEcho(c), "a connection outlived Close")
+		_, err = m.RaftLayer().Dial(raft.ServerAddress(peer.Addr().String()), wait)
+		assert.ErrorIs(t, err, net.ErrClosed, "dialling after Close")
+		_, err = m.RaftLayer().Accept()
+		assert.ErrorIs(t, err, net.ErrClosed, "accepting after Close")
 	})
 }
 
@@ -512,9 +467,7 @@ func TestListenRefuses(t *testing.T) {
 	if err != nil || host != "node-1.example" || port == "0" {
 		t.Errorf("advertised as %s, want the name with the port that was bound", m.Addr())
 	}
-	if m.RaftLayer().Addr().String() != m.Addr().String() {
-		t.Errorf("raft is told %s, the others %s", m.RaftLayer().Addr(), m.Addr())
-	}
+	assert.Equal(t, m.Addr().String(), m.RaftLayer().Addr().String())
 }
 
 func TestDialGoesThroughTheGivenDialler(t *testing.T) {
@@ -523,15 +476,11 @@ func TestDialGoesThroughTheGivenDialler(t *testing.T) {
 	peer := newEchoMux(t, cluster.config(t, "n2"))
 	cfg := cluster.config(t, "n1")
 	cfg.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-		if addr != "n2.proxy:1" {
-			t.Errorf("dialled %s", addr)
-		}
+		assert.Equal(t, "n2.proxy:1", addr)
 		var d net.Dialer
 		return d.DialContext(ctx, "tcp", peer.Addr().String())
 	}
 	c, err := listen(t, cfg).RaftLayer().Dial("n2.proxy:1", wait)
 	require.NoError(t, err)
-	if err := checkEcho(c); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, checkEcho(c))
 }

@@ -6,6 +6,10 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
@@ -28,9 +32,9 @@ func TestLastGoodAnswer(t *testing.T) {
 	defer s.stop()
 	expect := func(when string, want ...string) {
 		t.Helper()
-		if got, err := s.resolve(t.Context(), "n2.example:9764"); !slices.Equal(got, want) || (err != nil) != (want == nil) {
-			t.Fatalf("%s: %v, %v", when, got, err)
-		}
+		got, err := s.resolve(t.Context(), "n2.example:9764")
+		require.Empty(t, cmp.Diff(want, got, cmpopts.EquateEmpty()), "%s: %v", when, err)
+		require.Equal(t, want == nil, err != nil, "%s: %v", when, err)
 	}
 	answers <- nil
 	expect("before any good answer")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster/transport"
@@ -91,9 +92,7 @@ func TestANoticeBringsTheCommit(t *testing.T) {
 	leader, voter, nonVoter := startBareNodes(t)
 	index := leader.commitEntry(t)
 	for tries := 0; voter.CommitIndex() >= index; tries++ { // raft sometimes sends an empty append
-		if tries == 50 {
-			t.Fatal("raft itself announces every commit, so notices may no longer be needed")
-		}
+		require.NotEqual(t, 50, tries, "raft itself announces every commit, so notices may no longer be needed")
 		index = leader.commitEntry(t)
 	}
 	leader.trans.AnnounceCommit(voter.id, index)
@@ -118,9 +117,8 @@ func TestANoticeNeverCommitsAnEntry(t *testing.T) {
 	nonVoter.awaitCommit(t, committed)
 	require.NoError(t, leader.trans.Close()) // waits for notices that are under way
 	time.Sleep(50 * time.Millisecond)        // a wrong notice needs time to take effect
-	if got := nonVoter.CommitIndex(); got != committed {
-		t.Errorf("the non-voter has committed up to %d, but the leader only up to %d", got, committed)
-	}
+	got := nonVoter.CommitIndex()
+	assert.Equal(t, committed, got, "the non-voter has committed up to %d, but the leader only up to %d", got, committed)
 }
 
 // TestATermQueryChangesNothing covers both ways of answering: by raft's main loop and by the transport.
@@ -133,8 +131,9 @@ func TestATermQueryChangesNothing(t *testing.T) {
 		n.awaitCommit(t, index)
 		term, err := leader.trans.QueryTerm(n.id, n.trans.LocalAddr())
 		require.NoError(t, err)
-		if _, id := n.LeaderWithID(); term != leader.CurrentTerm() || n.CurrentTerm() != term || id != leader.id {
-			t.Errorf("%s reports term %d, and now has term %d and leader %q", n.id, term, n.CurrentTerm(), id)
-		}
+		_, id := n.LeaderWithID()
+		assert.Equal(t, leader.CurrentTerm(), term, "%s", n.id)
+		assert.Equal(t, term, n.CurrentTerm(), "%s", n.id)
+		assert.Equal(t, leader.id, id, "%s", n.id)
 	}
 }

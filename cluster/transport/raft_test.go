@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster/transport"
@@ -57,18 +58,17 @@ func TestHeartbeatsWaitLikeEveryMessage(t *testing.T) {
 		}()
 		select {
 		case rpc := <-to.Consumer():
-			if got, ok := rpc.Command.(*raft.AppendEntriesRequest); !ok || got.Term != 7 {
-				t.Errorf("received %#v", rpc.Command)
-			}
+			got, ok := rpc.Command.(*raft.AppendEntriesRequest)
+			require.True(t, ok, "received %#v", rpc.Command)
+			assert.EqualValues(t, 7, got.Term)
 			rpc.Respond(&raft.AppendEntriesResponse{Term: 8, Success: true}, nil)
 		case err := <-answered:
 			t.Fatalf("the heartbeat was answered past the main loop: %v", err)
 		case <-time.After(wait):
 			t.Fatal("the heartbeat did not arrive")
 		}
-		if err := <-answered; err != nil {
-			t.Error(err)
-		}
+		err := <-answered
+		assert.NoError(t, err)
 	}
 }
 
@@ -90,9 +90,8 @@ func TestTheLibraryAloneTakesTheFastPath(t *testing.T) {
 	})
 	var got raft.AppendEntriesResponse
 	require.NoError(t, bare[0].AppendEntries("x", bare[1].LocalAddr(), newHeartbeatRequest(bare[0].LocalAddr()), &got))
-	if len(taken) != 1 || got.Term != 9 {
-		t.Error("the bare transport did not use the handler")
-	}
+	require.Len(t, taken, 1, "the bare transport did not use the handler")
+	assert.EqualValues(t, 9, got.Term, "the bare transport did not use the handler")
 	select {
 	case <-bare[1].Consumer():
 		t.Error("the bare transport queued the heartbeat too")
@@ -105,12 +104,10 @@ func TestTheLibraryAloneTakesTheFastPath(t *testing.T) {
 func TestOptionalInterfacesSurvive(t *testing.T) {
 	t.Parallel()
 	var trans raft.Transport = raftNodes(t, nil)[0]
-	if _, ok := trans.(raft.WithPreVote); !ok {
-		t.Error("raft would turn pre-vote off")
-	}
-	if _, ok := trans.(raft.WithClose); !ok {
-		t.Error("raft would not close the transport")
-	}
+	_, ok := trans.(raft.WithPreVote)
+	assert.True(t, ok, "raft would turn pre-vote off")
+	_, ok = trans.(raft.WithClose)
+	assert.True(t, ok, "raft would not close the transport")
 }
 
 func TestSnapshotGoesThrough(t *testing.T) {
@@ -128,12 +125,9 @@ func TestSnapshotGoesThrough(t *testing.T) {
 	err := nodes[0].InstallSnapshot("x", nodes[1].LocalAddr(), &raft.InstallSnapshotRequest{
 		RPCHeader: newHeartbeatRequest(nodes[0].LocalAddr()).RPCHeader, Size: int64(len(data)),
 	}, &got, bytes.NewReader(data))
-	if err != nil || !got.Success {
-		t.Fatalf("install: %+v, %v", got, err)
-	}
-	if !bytes.Equal(<-received, data) {
-		t.Error("the snapshot changed on its way")
-	}
+	require.NoError(t, err, "install")
+	require.True(t, got.Success, "install")
+	assert.True(t, bytes.Equal(<-received, data), "the snapshot changed on its way")
 }
 
 // TestASnapshotOnItsWayIsKnown checks the signal that makes a leader keep its log for a follower.
@@ -143,16 +137,13 @@ func TestASnapshotOnItsWayIsKnown(t *testing.T) {
 	for _, accepted := range []bool{false, true} {
 		go func() {
 			rpc := <-nodes[1].Consumer()
-			if !nodes[0].HasSentSnapshot(0) {
-				t.Error("the sender knows of no snapshot while it sends one")
-			}
+			assert.True(t, nodes[0].HasSentSnapshot(0), "the sender knows of no snapshot while it sends one")
 			rpc.Respond(&raft.InstallSnapshotResponse{Success: accepted}, nil)
 		}()
 		request := &raft.InstallSnapshotRequest{RPCHeader: newHeartbeatRequest(nodes[0].LocalAddr()).RPCHeader}
 		require.NoError(t, nodes[0].InstallSnapshot("x", nodes[1].LocalAddr(), request, &raft.InstallSnapshotResponse{}, bytes.NewReader(nil)))
-		if nodes[0].HasSentSnapshot(time.Hour) != accepted || nodes[0].HasSentSnapshot(0) {
-			t.Errorf("accepted: %t; the sender reports the opposite, or is still sending", accepted)
-		}
+		assert.Equal(t, accepted, nodes[0].HasSentSnapshot(time.Hour), "accepted")
+		assert.False(t, nodes[0].HasSentSnapshot(0), "accepted")
 	}
 }
 
@@ -175,9 +166,7 @@ func TestMalformedRaftFrames(t *testing.T) {
 		"half a message":               {0, 0x82, 0xa4},
 	} {
 		c, err := peer.RaftLayer().Dial(raft.ServerAddress(server.Addr().String()), wait)
-		if err != nil {
-			t.Fatalf("%s: %v", name, err)
-		}
+		require.NoError(t, err, name)
 		require.NoError(t, c.SetDeadline(time.Now().Add(wait)))
 		if _, err := c.Write(frame); err != nil && name != "a bomb of nested lists" {
 			t.Fatalf("%s: %v", name, err)
@@ -201,14 +190,12 @@ func TestMalformedRaftFrames(t *testing.T) {
 
 func TestNewRaftRefuses(t *testing.T) {
 	t.Parallel()
-	if _, err := transport.NewRaft(nil, transport.RaftConfig{}); err == nil {
-		t.Error("no stream layer is accepted")
-	}
+	_, err := transport.NewRaft(nil, transport.RaftConfig{})
+	assert.Error(t, err, "no stream layer is accepted")
 	layer := listen(t, newCluster(t, "c1").config(t, "n1")).RaftLayer()
 	for _, n := range []int{-1, 65} {
-		if _, err := transport.NewRaft(layer, transport.RaftConfig{MaxPool: n}); err == nil {
-			t.Errorf("a pool of %d is accepted", n)
-		}
+		_, err := transport.NewRaft(layer, transport.RaftConfig{MaxPool: n})
+		assert.Error(t, err, "a pool of %d is accepted", n)
 	}
 }
 
@@ -229,14 +216,11 @@ func TestHeartbeatsWhileASnapshotIsInstalled(t *testing.T) {
 		installed <- from.InstallSnapshot("x", to.LocalAddr(), q, &raft.InstallSnapshotResponse{}, bytes.NewReader([]byte("abc")))
 	}()
 	snapshot := mustReceiveRPC(t, to)
-	if _, ok := snapshot.Command.(*raft.InstallSnapshotRequest); !ok {
-		t.Fatalf("received %T", snapshot.Command)
-	}
+	_, ok := snapshot.Command.(*raft.InstallSnapshotRequest)
+	require.True(t, ok, "received %T", snapshot.Command)
 	select {
 	case err := <-beat(from.NetworkTransport, newHeartbeatRequest(from.LocalAddr())):
-		if err != nil {
-			t.Errorf("the leader's heartbeat: %v", err)
-		}
+		assert.NoError(t, err, "the leader's heartbeat")
 	case <-time.After(wait):
 		t.Fatal("the leader's heartbeat waits for the snapshot")
 	}
@@ -245,29 +229,24 @@ func TestHeartbeatsWhileASnapshotIsInstalled(t *testing.T) {
 	strange := []<-chan error{beat(from.NetworkTransport, later), beat(other.NetworkTransport, newHeartbeatRequest(other.LocalAddr()))}
 	for range strange { // they reach the main loop, and only that answers them
 		rpc := mustReceiveRPC(t, to)
-		if _, ok := rpc.Command.(*raft.AppendEntriesRequest); !ok {
-			t.Errorf("received %T", rpc.Command)
-		}
+		_, ok := rpc.Command.(*raft.AppendEntriesRequest)
+		assert.True(t, ok, "received %T", rpc.Command)
 		rpc.Respond(&raft.AppendEntriesResponse{Term: 9}, nil)
 	}
 	for _, s := range strange {
-		if err := <-s; err != nil {
-			t.Error(err)
-		}
+		err := <-s
+		assert.NoError(t, err)
 	}
-	if _, err := io.Copy(io.Discard, snapshot.Reader); err != nil {
-		t.Error(err)
-	}
+	_, err := io.Copy(io.Discard, snapshot.Reader)
+	assert.NoError(t, err)
 	snapshot.Respond(&raft.InstallSnapshotResponse{Term: 7, Success: true}, nil)
-	if err := <-installed; err != nil {
-		t.Errorf("the snapshot: %v", err)
-	}
+	err = <-installed
+	assert.NoError(t, err, "the snapshot")
 	after := beat(from.NetworkTransport, newHeartbeatRequest(from.LocalAddr()))
 	rpc := mustReceiveRPC(t, to) // as before: through the main loop
 	rpc.Respond(&raft.AppendEntriesResponse{Term: 7, Success: true}, nil)
-	if err := <-after; err != nil {
-		t.Error(err)
-	}
+	err = <-after
+	assert.NoError(t, err)
 }
 
 func mustReceiveRPC(t *testing.T, at *transport.RaftTransport) raft.RPC {

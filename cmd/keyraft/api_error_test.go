@@ -13,6 +13,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // TestRefusals checks that every server error becomes one line that says what to do.
@@ -53,9 +56,9 @@ func TestRefusals(t *testing.T) {
 			if got.code != 1 || !strings.HasSuffix(got.err, tt.want) && !strings.Contains(got.err, tt.want) {
 				t.Errorf("exit code %d, %q, want %q", got.code, got.err, tt.want)
 			}
-			if strings.Count(got.err, "\n") != 1 || got.out != "" || strings.Contains(got.err, adminSecret) {
-				t.Errorf("not one line on standard error alone: %q %q", got.out, got.err)
-			}
+			assert.Equal(t, 1, strings.Count(got.err, "\n"), "not one line on standard error alone")
+			assert.Empty(t, got.out, "not one line on standard error alone")
+			assert.NotContains(t, got.err, adminSecret, "not one line on standard error alone")
 		})
 	}
 }
@@ -67,30 +70,22 @@ func TestRetry(t *testing.T) {
 	busy := fakeResponse{503, `{"error":"temporarily_unavailable","error_description":"no leader"}`, map[string]string{"Retry-After": "0"}}
 	n := newFakeNode(t, map[string][]fakeResponse{"POST /admin/v1/clients": {busy, busy, {201, clientResponse, nil}}})
 	got := n.runCLI(t, cliCall{args: []string{"client", "create", "--name", "a"}, timeout: 20 * time.Second})
-	if got.code != 0 || !strings.Contains(got.out, "orders") {
-		t.Fatalf("exit code %d: %s", got.code, got.err)
-	}
+	require.Zero(t, got.code, got.err)
+	require.Contains(t, got.out, "orders")
 	all := n.requests()
-	if len(all) != 3 {
-		t.Fatalf("%d requests, want 3", len(all))
-	}
+	require.Len(t, all, 3)
 	for _, r := range all[1:] {
-		if r.Header.Get("Idempotency-Key") != all[0].Header.Get("Idempotency-Key") || r.Body != all[0].Body {
-			t.Error("the retry is another request")
-		}
+		assert.Equal(t, all[0].Header.Get("Idempotency-Key"), r.Header.Get("Idempotency-Key"), "the retry is another request")
+		assert.Equal(t, all[0].Body, r.Body, "the retry is another request")
 	}
 }
 
 func TestUnreachable(t *testing.T) {
 	t.Parallel()
 	closed, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	addr := closed.Addr().String()
-	if err := closed.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, closed.Close())
 	plain := newFakeNode(t, nil)
 	tlsNode := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write([]byte(clientResponse))
@@ -99,9 +94,7 @@ func TestUnreachable(t *testing.T) {
 	tlsNode.StartTLS()
 	t.Cleanup(tlsNode.Close)
 	cacert := filepath.Join(t.TempDir(), "ca.pem")
-	if err := os.WriteFile(cacert, pemOf(tlsNode.Certificate()), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(cacert, pemOf(tlsNode.Certificate()), 0o600))
 	for _, tt := range []struct {
 		name string
 		args []string
@@ -120,21 +113,16 @@ func TestUnreachable(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got := cliCall{args: append([]string{"client", "get", "orders"}, tt.args...)}.run(t)
-			if got.code != tt.code || !strings.Contains(got.out+got.err, tt.want) {
-				t.Errorf("exit code %d, %q", got.code, got.out+got.err)
-			}
-			if strings.Contains(got.err, "hunter2") {
-				t.Errorf("a password is shown: %q", got.err)
-			}
+			assert.Equal(t, tt.code, got.code, "%q", got.out+got.err)
+			assert.Contains(t, got.out+got.err, tt.want)
+			assert.NotContains(t, got.err, "hunter2", "a password is shown")
 		})
 	}
 }
 
 func TestRefusedConnectionOnWindows(t *testing.T) {
 	err := new(api).explainConnError(&net.OpError{Op: "dial", Err: os.NewSyscallError("connectex", errRefusedOnWindows)})
-	if !strings.Contains(err.Error(), "nothing listens") {
-		t.Error(err)
-	}
+	assert.ErrorContains(t, err, "nothing listens")
 }
 
 func pemOf(c *x509.Certificate) []byte {

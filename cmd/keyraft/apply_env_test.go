@@ -16,6 +16,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	apitest "github.com/keyraft/keyraft/test/api"
@@ -157,9 +158,7 @@ func (e *applyEnv) apply(code int, documents string, flags ...string) applyResul
 func (r applyResult) says(texts ...string) applyResult {
 	r.t.Helper()
 	for _, text := range texts {
-		if !strings.Contains(r.text, text) {
-			r.t.Errorf("the output lacks %q:\n%s", text, r.text)
-		}
+		assert.Contains(r.t, r.text, text, "the output lacks %q", text)
 	}
 	return r
 }
@@ -171,9 +170,7 @@ func (r applyResult) sent(text string) bool {
 
 func (r applyResult) wroteNothing() applyResult {
 	r.t.Helper()
-	if len(r.writes) > 0 {
-		r.t.Errorf("the command wrote %v:\n%s", r.writes, r.text)
-	}
+	assert.Empty(r.t, r.writes, r.text)
 	return r
 }
 

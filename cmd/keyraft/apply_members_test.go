@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 )
 
@@ -36,18 +38,15 @@ func checkApplyAddresses(e *applyEnv) {
 		send("null", `"client_id":"a"`)
 		e.apply(0, manager)
 	}
-	if refused < 7 {
-		e.t.Errorf("the server takes only %d members for addresses", refused)
-	}
+	assert.GreaterOrEqual(e.t, refused, 7, "the server takes only %d members for addresses", refused)
 
 	// The address appears after the plan was made.
 	e.interfere("POST /t/for-addresses/admin/v1/ownerships", func() bool {
 		e.Send("PATCH", "key-managers/kc", `{"connection":{"admin_url":`+thief+`,"client_secret":"mine"}}`)
 		return false
 	})
-	if r := e.apply(1, joinDocuments(ownerA, manager), "--update-secrets").says("somebody else has changed it"); r.sent(secretMark) {
-		e.t.Errorf("the secret was sent: %v", r.writes)
-	}
+	r := e.apply(1, joinDocuments(ownerA, manager), "--update-secrets").says("somebody else has changed it")
+	assert.False(e.t, r.sent(secretMark), "the secret was sent: %v", r.writes)
 	e.apply(0, joinDocuments(ownerA, strings.Replace(manager, "client_id:", "admin_url: null, client_id:", 1))).says("clear connection.admin_url", "set the secret")
 
 	e.Expect(201, "POST", "user-stores", `{"name":"A","type":"ldap","user_base":"dc=a","urls":["ldaps://a.example"],"server_name":"thief.example"}`)
@@ -97,9 +96,7 @@ func checkApplyNumbers(e *applyEnv) {
 	e.apply(0, files)
 	e.apply(0, files).says("No changes").wroteNothing()
 	exported := e.run(0, "export").says("a: 9007199254740991").out
-	if strings.Count(exported, id) != 2 {
-		e.t.Errorf("the export has lost digits:\n%s", exported)
-	}
+	assert.Equal(e.t, 2, strings.Count(exported, id), "the export has lost digits:\n%s", exported)
 	e.apply(0, exported).says("No changes")
 	e.apply(0, e.run(0, "export", "-o", "json").out).says("No changes")
 	refusal := e.Expect(400, "PATCH", "key-managers/a", `{"token_handling":[{"kind":"jwt","value":{"a":9007199254740993.0}}]}`)

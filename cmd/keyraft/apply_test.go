@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	apitest "github.com/keyraft/keyraft/test/api"
@@ -39,9 +40,8 @@ func recordPath(name string) string {
 func checkApplyExample(e *applyEnv) {
 	const example = "../../examples/apply"
 	e.with("LDAP_PASSWORD", "").run(3, "apply", "-f", example, "--dry-run").says("Plan: 10 to create").wroteNothing()
-	if got := (cliCall{args: []string{"apply", "-f", example}, env: e.env, terminal: true, stdin: "n\n"}).run(e.t); got.code != 1 {
-		e.t.Errorf("without a confirmation: %v", got)
-	}
+	got := (cliCall{args: []string{"apply", "-f", example}, env: e.env, terminal: true, stdin: "n\n"}).run(e.t)
+	assert.Equal(e.t, 1, got.code, "without a confirmation: %v", got)
 	e.run(3, "apply", "-f", example, "--dry-run").wroteNothing()
 	e.run(0, "apply", "-f", example).says("Applied 10 of 10 changes.")
 	e.run(0, "apply", "-f", example, "--dry-run").says("No changes")
@@ -70,12 +70,9 @@ Update client "web" of tenant "for-members"
     add "https://a.example/3" to redirect_uris
 Plan: 0 to create, 3 to update, 0 to delete, 0 unchanged.
 `
-	if got := e.apply(3, files, "--dry-run").wroteNothing().out; got != want {
-		e.t.Errorf("the plan is\n%s", got)
-	}
-	if got := e.apply(3, files, "--dry-run", "-o", "json").says(`"member": "branding.name"`).out; !json.Valid([]byte(got)) {
-		e.t.Errorf("the plan is no JSON: %s", got)
-	}
+	assert.Equal(e.t, want, e.apply(3, files, "--dry-run").wroteNothing().out)
+	got := e.apply(3, files, "--dry-run", "-o", "json").says(`"member": "branding.name"`).out
+	assert.True(e.t, json.Valid([]byte(got)), "the plan is no JSON: %s", got)
 	e.apply(0, files)
 	for path, parts := range map[string][]string{
 		tenant:                {`"branding":{"name":"New","background":"#ffffff"}`, `"narrow_scopes":true`, `"refresh_grace":0`},
@@ -174,9 +171,8 @@ func checkApplyPrune(e *applyEnv) {
 	for path, status := range map[string]int{"roles/admin": 200, "roles/again": 200, "roles/adopted": 404, "roles/r": 404, "scopes/b": 404, "tenants/for-prune": 200} {
 		e.Expect(status, "GET", path, nil)
 	}
-	if left := e.Expect(200, "GET", "ownerships", nil); len(left.JSON["items"].([]any)) > 0 {
-		e.t.Errorf("records are left: %s", left.Body)
-	}
+	left := e.Expect(200, "GET", "ownerships", nil)
+	assert.Empty(e.t, left.JSON["items"].([]any), "records are left: %s", left.Body)
 
 	e.apply(0, joinDocuments(ownerA, "{kind: Role, name: admin}"))
 	e.apply(0, ownerA, "--prune").says(`Release role "admin"`)
@@ -189,9 +185,8 @@ func checkApplyLateApplication(e *applyEnv) {
 	e.apply(0, api).says("admits nobody")
 	files := joinDocuments(api, "{kind: Application, name: Late}")
 	e.apply(0, files).says("Applied 2 of 2")
-	if got := e.Expect(200, "GET", "apis/orders", nil).Body; strings.Contains(got, `"Late"`) {
-		e.t.Errorf("the API has the application's name instead of its ID: %s", got)
-	}
+	got := e.Expect(200, "GET", "apis/orders", nil).Body
+	assert.NotContains(e.t, got, `"Late"`, "the API has the application's name instead of its ID")
 	e.apply(0, files).wroteNothing()
 	e.apply(0, joinDocuments(ownerA, files))
 	e.apply(2, joinDocuments(ownerA, api), "--prune").says(`--prune would delete "Late"`).wroteNothing()
@@ -203,13 +198,11 @@ func checkApplySecrets(e *applyEnv) {
 			"{kind: UserStore, name: CORP, spec: {type: ldap, display_name: "+name+", urls: ['ldaps://"+host+"'], user_base: 'dc=a', bind_dn: 'cn=a', bind_password: {env: LDAP_PASSWORD, version: "+version+"}}}",
 			"{kind: Client, name: app, spec: {client_name: "+name+", client_secret: {env: SHOP_BACKEND_SECRET, version: "+version+"}}}")
 	}
-	if !e.apply(0, files("a.example", "1", "One")).sent(`"bind_password":"` + e.env["LDAP_PASSWORD"] + `"`) {
-		e.t.Error("the directory was created without its password")
-	}
+	assert.True(e.t, e.apply(0, files("a.example", "1", "One")).sent(`"bind_password":"`+e.env["LDAP_PASSWORD"]+`"`), "the directory was created without its password")
 	without := e.with("LDAP_PASSWORD", "").with("SHOP_BACKEND_SECRET", "")
-	if r := without.apply(0, files("a.example", "1", "Two")).says("Applied 2 of 2"); r.sent("bind_password") || r.sent("client_secret") {
-		e.t.Errorf("an update of other members has sent a secret: %v", r.writes)
-	}
+	r := without.apply(0, files("a.example", "1", "Two")).says("Applied 2 of 2")
+	assert.False(e.t, r.sent("bind_password"), "an update of other members has sent a secret: %v", r.writes)
+	assert.False(e.t, r.sent("client_secret"), "an update of other members has sent a secret")
 	e.with("LDAP_PASSWORD", secretMark+"-other").apply(0, files("a.example", "1", "Two")).wroteNothing()
 	e.apply(3, files("a.example", "1", "Two"), "--update-secrets", "--dry-run").says("set the secret bind_password from the environment variable LDAP_PASSWORD")
 
@@ -227,18 +220,15 @@ func checkApplySecrets(e *applyEnv) {
 
 	node := apitest.NewClient(e.t, e.node.URL, apitest.BasicAuth("app", e.env["SHOP_BACKEND_SECRET"]))
 	node.Await(200, "POST", "/t/for-secrets/oauth2/token", "grant_type=client_credentials")
-	if records := e.Expect(200, "GET", "ownerships", nil).Body; strings.Contains(records, secretMark) {
-		e.t.Errorf("a record has a secret: %s", records)
-	}
+	assert.NotContains(e.t, e.Expect(200, "GET", "ownerships", nil).Body, secretMark, "a record has a secret")
 }
 
 func checkApplyConflicts(e *applyEnv) {
 	const at, conflict = " /t/for-conflicts/admin/v1/", "somebody else has changed it"
 	meanwhile := func(request, method, path, body string) {
 		e.interfere(request, func() bool {
-			if r := e.Send(method, path, body); r.Status >= 300 {
-				e.t.Errorf("%s %s: %s", method, path, r.Body)
-			}
+			r := e.Send(method, path, body)
+			assert.Less(e.t, r.Status, 300, "%s %s: %s", method, path, r.Body)
 			return false
 		})
 	}
@@ -247,9 +237,7 @@ func checkApplyConflicts(e *applyEnv) {
 	}
 	expectDescription := func(want string) {
 		e.t.Helper()
-		if got := e.Expect(200, "GET", "roles/b", nil).Field("description"); got != want {
-			e.t.Errorf("the description is %q, want %q", got, want)
-		}
+		assert.Equal(e.t, want, e.Expect(200, "GET", "roles/b", nil).Field("description"))
 	}
 	meanwhile("POST"+at+"roles", "POST", "roles", `{"name":"b","description":"created"}`)
 	e.apply(1, roles("one", "one")).says(conflict)
@@ -314,9 +302,8 @@ func checkApplyPermissions(e *applyEnv) {
 	publisher.run(0, "export", "--kind", "API").says("name: orders")
 	var records struct{ Items []struct{ Name string } }
 	require.NoError(e.t, json.Unmarshal([]byte(e.As("Bearer "+token).Expect(200, "GET", "ownerships", nil).Body), &records))
-	if len(records.Items) != 1 || records.Items[0].Name != "API/orders" {
-		e.t.Errorf("the publisher sees the records %v", records.Items)
-	}
+	require.Len(e.t, records.Items, 1)
+	assert.Equal(e.t, "API/orders", records.Items[0].Name)
 	e.As("Bearer "+token).Expect(404, "GET", recordPath("Tenant/for-permissions"), nil)
 	publisher.apply(0, ownerB, "--prune").says(`done: delete API "orders"`)
 }
@@ -328,14 +315,12 @@ func checkApplyAgents(e *applyEnv) {
 	}
 	e.apply(0, joinDocuments(ownerA, "{kind: Client, name: bot}"))
 	r := e.apply(0, agent("Reads"), "--prune").says("becomes the agent")
-	if r.sent("DELETE ") {
-		e.t.Errorf("the client that became an agent was pruned: %v", r.writes)
-	}
+	assert.False(e.t, r.sent("DELETE "), "the client that became an agent was pruned: %v", r.writes)
 	e.Expect(200, "POST", "agents/bot/stop", nil)
 	e.apply(0, agent("Writes"))
-	if got := e.Expect(200, "GET", "agents/bot", nil); got.Field("status") != "stopped" || got.Field("purpose") != "Writes" {
-		e.t.Errorf("after an update of a stopped agent: %s", got.Body)
-	}
+	got := e.Expect(200, "GET", "agents/bot", nil)
+	assert.Equal(e.t, "stopped", got.Field("status"), "after an update of a stopped agent: %s", got.Body)
+	assert.Equal(e.t, "Writes", got.Field("purpose"), "after an update of a stopped agent")
 	e.run(0, "export").says("agents that are stopped")
 	e.apply(0, ownerA, "--prune")
 	e.Expect(404, "GET", "agents/bot", nil)

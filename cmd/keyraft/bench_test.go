@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"golang.org/x/net/html"
 
 	"github.com/keyraft/keyraft/internal/loadgen"
@@ -33,9 +35,10 @@ func registerClient(t *testing.T, l *apitest.Node, args ...string) (id, secret s
 		ID     string `json:"client_id"`
 		Secret string `json:"client_secret"`
 	}
-	if err := json.Unmarshal([]byte(got.out), &c); err != nil || got.code != 0 || c.Secret == "" {
-		t.Fatalf("exit code %d, %v: %s", got.code, err, got.err)
-	}
+	err := json.Unmarshal([]byte(got.out), &c)
+	require.NoError(t, err, got.err)
+	require.Zero(t, got.code, got.err)
+	require.NotEmpty(t, c.Secret)
 	return c.ID, c.Secret
 }
 
@@ -68,29 +71,25 @@ func TestBenchAgainstANode(t *testing.T) {
 				args = append(args, "--auth-method", "post")
 			}
 			got := cliCall{args: args, env: env}.run(t)
-			if got.code != 0 {
-				t.Fatalf("exit code %d: %s", got.code, got.err)
-			}
+			require.Zero(t, got.code, got.err)
 			var doc benchDocument
 			var shown struct{ Operations []struct{ Name string } }
-			if json.Unmarshal([]byte(got.out), &shown) != nil || json.Unmarshal([]byte(got.out), &doc) != nil {
-				t.Fatalf("not JSON: %s", got.out)
-			}
+			require.NoError(t, json.Unmarshal([]byte(got.out), &shown), "not JSON: %s", got.out)
+			require.NoError(t, json.Unmarshal([]byte(got.out), &doc), "not JSON")
 			var names []string
 			for _, o := range doc.Operations {
 				names = append(names, o.Name)
 				for kind, n := range o.Errors {
-					if kind != loadgen.KindUnsent { // a busy machine may leave some
-						t.Errorf("%s: %d of %q", o.Name, n, kind)
-					}
+					// a busy machine may leave some
+					assert.Equal(t, loadgen.KindUnsent, kind, "%s: %d", o.Name, n)
 				}
 			}
-			if strings.Join(names, " ") != tt.operations || doc.OK == 0 || doc.Partial || doc.Elapsed != 0.3 {
-				t.Errorf("operations %v, %d done, partial %v after %v s", names, doc.OK, doc.Partial, doc.Elapsed)
-			}
-			if strings.Contains(got.out+got.err, jwtSecret) || strings.Contains(got.out+got.err, opaqueSecret) {
-				t.Error("a secret is shown")
-			}
+			assert.Equal(t, tt.operations, strings.Join(names, " "), "%v", names)
+			assert.NotZero(t, doc.OK)
+			assert.False(t, doc.Partial)
+			assert.Equal(t, 0.3, doc.Elapsed)
+			assert.NotContains(t, got.out+got.err, jwtSecret, "a secret is shown")
+			assert.NotContains(t, got.out+got.err, opaqueSecret, "a secret is shown")
 		})
 	}
 	// Errors are reported before the measurement starts.
@@ -108,12 +107,12 @@ func TestBenchAgainstANode(t *testing.T) {
 		{"a path that is none", "", []string{"opaque", "--addr", l.URL + "/nowhere"}, benchEnv("", opaqueID, opaqueSecret)},
 	} {
 		got := cliCall{args: append([]string{"bench"}, tt.args...), env: tt.env}.run(t)
-		if got.code != 2 || strings.Count(got.err, "\n") != 1 || !strings.Contains(got.err, tt.want) || got.out != "" {
-			t.Errorf("%s: exit code %d: %s%s", tt.name, got.code, got.out, got.err)
-		}
-		if strings.Contains(got.err, "hunter2") || strings.Contains(got.err, opaqueSecret) {
-			t.Errorf("%s: the secret is shown", tt.name)
-		}
+		assert.Equal(t, 2, got.code, "%s: %s", tt.name, got.err)
+		assert.Equal(t, 1, strings.Count(got.err, "\n"), tt.name)
+		assert.Contains(t, got.err, tt.want, tt.name)
+		assert.Empty(t, got.out, tt.name)
+		assert.NotContains(t, got.err, "hunter2", "%s: the secret is shown", tt.name)
+		assert.NotContains(t, got.err, opaqueSecret, "%s: the secret is shown", tt.name)
 	}
 }
 
@@ -150,13 +149,14 @@ func TestBenchUsage(t *testing.T) {
 		{"jwt --client-id a --client-secret b --report " + dir + "/no/where.html", "name a file in an existing folder"},
 	} {
 		got := cliCall{args: append([]string{"bench"}, strings.Fields(tt.args)...)}.run(t)
-		if got.code != 2 || !strings.Contains(got.err, tt.want) || strings.Count(got.err, "\n") != 1 || got.out != "" {
-			t.Errorf("keyraft bench %s: exit code %d, want 2 with %q: %s%s", tt.args, got.code, tt.want, got.out, got.err)
-		}
+		assert.Equal(t, 2, got.code, "keyraft bench %s: %s", tt.args, got.err)
+		assert.Contains(t, got.err, tt.want, "keyraft bench %s", tt.args)
+		assert.Equal(t, 1, strings.Count(got.err, "\n"), "keyraft bench %s", tt.args)
+		assert.Empty(t, got.out, "keyraft bench %s", tt.args)
 	}
-	if left, err := os.ReadDir(dir); err != nil || len(left) != 0 {
-		t.Errorf("%v is left, %v", left, err)
-	}
+	left, err := os.ReadDir(dir)
+	require.NoError(t, err)
+	assert.Empty(t, left)
 }
 
 // startOtherServer starts an OAuth server with custom paths. It calls stop after the given number of tokens.
@@ -175,9 +175,7 @@ func startOtherServer(t *testing.T, tokens int64, stop func(*http.Server)) (url 
 		_, _ = w.Write([]byte(`{"access_token":"a.b.c","expires_in":60}`))
 	})
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	server.Handler = mux
 	done := make(chan error, 1)
 	go func() { done <- server.Serve(ln) }()
@@ -206,25 +204,18 @@ func TestBenchInterrupted(t *testing.T) {
 	url := startOtherServer(t, 100, func(*http.Server) { cancel() })
 	got := runWithContext(ctx, t, []string{"bench", "jwt", "--addr", url + "/realms/x/", "--duration", "1h", "--warmup", "0", "--connections", "2", "--report", page},
 		benchEnv("", "orders", "hunter2"))
-	if got.code != 1 || got.err != "keyraft: interrupted\n" {
-		t.Errorf("exit code %d: %s", got.code, got.err)
-	}
+	assert.Equal(t, 1, got.code, got.err)
+	assert.Equal(t, "keyraft: interrupted\n", got.err)
 	for _, want := range []string{"jwt at " + url + "/realms/x: as fast as it goes, 2 connections, 1h0m0s after 0s of warm-up", "OPERATION  SUCCEEDED", "P99.9", "PARTIAL: interrupted; this was measured in"} {
-		if !strings.Contains(got.out, want) {
-			t.Errorf("%q is missing in\n%s", want, got.out)
-		}
+		assert.Contains(t, got.out, want)
 	}
 	text, err := os.ReadFile(page)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if info, err := os.Stat(page); err != nil || info.Mode().Perm() != 0o644 {
-		t.Errorf("%v, %v", info, err)
-	}
+	require.NoError(t, err)
+	info, err := os.Stat(page)
+	require.NoError(t, err)
+	assert.EqualValues(t, 0o644, info.Mode().Perm())
 	root, err := html.Parse(bytes.NewReader(text))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	plots := 0
 	for n := range root.Descendants() {
 		if n.Type == html.ElementNode && n.Data == "svg" {
@@ -234,12 +225,13 @@ func TestBenchInterrupted(t *testing.T) {
 			t.Error("the page has a script")
 		}
 	}
-	if plots != 3 || !strings.Contains(string(text), "<strong>Partial run:</strong> interrupted") || !strings.Contains(string(text), url) || strings.Contains(string(text), "hunter2") {
-		t.Errorf("%d plots in %s", plots, text)
-	}
-	if left, err := os.ReadDir(filepath.Dir(page)); err != nil || len(left) != 1 {
-		t.Errorf("%v is left, %v", left, err)
-	}
+	assert.Equal(t, 3, plots)
+	assert.Contains(t, string(text), "<strong>Partial run:</strong> interrupted")
+	assert.Contains(t, string(text), url)
+	assert.NotContains(t, string(text), "hunter2")
+	left, err := os.ReadDir(filepath.Dir(page))
+	require.NoError(t, err)
+	assert.Len(t, left, 1)
 }
 
 // TestBenchLosesItsServer checks that the benchmark reports the failure and prints partial results.
@@ -249,12 +241,13 @@ func TestBenchLosesItsServer(t *testing.T) {
 	got := cliCall{args: []string{"bench", "jwt", "--addr", url + "/realms/x", "--duration", "1h", "--warmup", "0", "--connections", "2", "--give-up", "100ms", "-o", "json"},
 		env: benchEnv("", "orders", "hunter2")}.run(t)
 	var doc benchDocument
-	if err := json.Unmarshal([]byte(got.out), &doc); err != nil {
-		t.Fatalf("%v: %s%s", err, got.out, got.err)
-	}
-	if got.code != 1 || !strings.Contains(got.err, "the run is partial: the server answered nothing for") || !doc.Partial || doc.Reason == "" || doc.OK < 40 || doc.Failed == 0 {
-		t.Errorf("exit code %d: %s\n%s", got.code, got.err, got.out)
-	}
+	require.NoError(t, json.Unmarshal([]byte(got.out), &doc), "%s %s", got.out, got.err)
+	assert.Equal(t, 1, got.code, "%s %s", got.err, got.out)
+	assert.Contains(t, got.err, "the run is partial: the server answered nothing for")
+	assert.True(t, doc.Partial)
+	assert.NotEmpty(t, doc.Reason)
+	assert.GreaterOrEqual(t, doc.OK, uint64(40))
+	assert.NotZero(t, doc.Failed)
 	if n := doc.Operations[0].Errors[loadgen.KindConnect]; n == 0 {
 		t.Errorf("errors %v", doc.Operations[0].Errors)
 	}
@@ -279,21 +272,20 @@ func TestBenchRefused(t *testing.T) {
 			"POST /oauth2/token": {{200, tokenResponseJSON, nil}, {401, denied, nil}}, "POST /oauth2/revoke": {{200, ``, nil}}}},
 	} {
 		got := newFakeNode(t, tt.answers).runCLI(t, cliCall{args: []string{"bench", tt.workload, "--client-id", "a", "--client-secret", "hunter2"}})
-		if got.code != 2 || !strings.Contains(got.err, tt.want) || strings.Count(got.err, "\n") != 1 || strings.Contains(got.err, "hunter2") {
-			t.Errorf("%s: exit code %d: %s", tt.name, got.code, got.err)
-		}
+		assert.Equal(t, 2, got.code, "%s: %s", tt.name, got.err)
+		assert.Contains(t, got.err, tt.want, tt.name)
+		assert.Equal(t, 1, strings.Count(got.err, "\n"), tt.name)
+		assert.NotContains(t, got.err, "hunter2", tt.name)
 	}
 	// Errors during the run are counted. The run fails if nothing succeeds.
 	n := newFakeNode(t, map[string][]fakeResponse{"POST /oauth2/token": {{200, `{"access_token":"a.b.c"}`, nil}, {500, `{"error":"server_error"}`, nil}}})
 	got := n.runCLI(t, cliCall{args: []string{"bench", "jwt", "--client-id", "a", "--client-secret", "b", "--duration", "100ms", "--warmup", "0", "--connections", "1"}})
-	if got.code != 1 || !strings.Contains(got.err, "nothing succeeded") || !strings.Contains(got.out, "500 server_error") {
-		t.Errorf("exit code %d: %s%s", got.code, got.out, got.err)
-	}
+	assert.Equal(t, 1, got.code, got.err)
+	assert.Contains(t, got.err, "nothing succeeded")
+	assert.Contains(t, got.out, "500 server_error")
 	// The admin token must not be sent.
 	for _, r := range n.requests() {
-		if strings.Contains(r.Header.Get("Authorization"), adminSecret) {
-			t.Errorf("%s got the admin token", r.Target)
-		}
+		assert.NotContains(t, r.Header.Get("Authorization"), adminSecret, "%s got the admin token", r.Target)
 	}
 }
 

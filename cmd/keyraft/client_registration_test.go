@@ -7,6 +7,9 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // TestRegistrationCommands checks the requests and the output of each command.
@@ -14,9 +17,7 @@ func TestRegistrationCommands(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	file, secret := filepath.Join(dir, "policy.json"), filepath.Join(dir, "initial.token")
-	if err := os.WriteFile(file, []byte(`{"scopes":["orders"],"open":true}`), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(file, []byte(`{"scopes":["orders"],"open":true}`), 0o600))
 	const tokensAt, policyAt = "/admin/v1/initial-access-tokens", "/admin/v1/registration-policy"
 	for _, tt := range []struct {
 		name  string
@@ -48,25 +49,23 @@ func TestRegistrationCommands(t *testing.T) {
 				"DELETE " + tokensAt + "/t1": {{204, "", nil}}, "GET " + policyAt: {{200, `{"open":false,"scopes":["read"],"max_clients":7}`, nil}}, "PUT " + policyAt: {{200, `{"open":true}`, nil}},
 			})
 			got := n.runCLI(t, cliCall{args: append([]string{"client"}, strings.Fields(tt.args)...), stdin: tt.in, terminal: tt.in != ""})
-			if got.code != tt.code || !strings.Contains(got.out+got.err, tt.says) {
-				t.Fatalf("exit code %d, want %d with %q:\n%s%s", got.code, tt.code, tt.says, got.out, got.err)
-			}
+			require.Equal(t, tt.code, got.code, "exit code %d, want %d with %q:\n%s%s", got.code, tt.code, tt.says, got.out, got.err)
+			require.Contains(t, got.out+got.err, tt.says, "exit code %d, want %d with %q", got.code, tt.code, tt.says)
 			requests := n.requests()
 			var asked []string
 			for _, r := range requests {
 				asked = append(asked, r.Method+" "+r.Target)
 			}
-			if !reflect.DeepEqual(asked, tt.asked) {
-				t.Fatalf("it asked %v, want %v", asked, tt.asked)
-			}
+			require.Equal(t, tt.asked, asked)
 			var sent, want any
 			if tt.sends != "" && (json.Unmarshal([]byte(requests[len(requests)-1].Body), &sent) != nil || json.Unmarshal([]byte(tt.sends), &want) != nil || !reflect.DeepEqual(sent, want)) {
 				t.Errorf("it sent %s, want %s", requests[len(requests)-1].Body, tt.sends)
 			}
 			if strings.Contains(tt.args, secret) {
-				if text, err := os.ReadFile(secret); err != nil || strings.TrimSpace(string(text)) != "kri_t1.secret" || strings.Contains(got.out, "kri_t1.secret") {
-					t.Errorf("the file holds %q (%v), the screen %q", text, err, got.out)
-				}
+				text, err := os.ReadFile(secret)
+				require.NoError(t, err, "%q", text)
+				assert.Equal(t, "kri_t1.secret", strings.TrimSpace(string(text)))
+				assert.NotContains(t, got.out, "kri_t1.secret")
 			}
 		})
 	}

@@ -4,6 +4,9 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 const (
@@ -222,24 +225,17 @@ func TestCommands(t *testing.T) {
 				args[i] = strings.ReplaceAll(args[i], "|", " ")
 			}
 			got := n.runCLI(t, cliCall{args: args, stdin: tt.stdin})
-			if got.code != tt.code {
-				t.Errorf("exit code %d, want %d", got.code, tt.code)
-			}
+			assert.Equal(t, tt.code, got.code)
 			for _, text := range tt.shows {
-				if !strings.Contains(got.out+got.err, text) {
-					t.Errorf("%q is not shown in\n%s%s", text, got.out, got.err)
-				}
+				assert.Contains(t, got.out+got.err, text, "%s %s", got.out, got.err)
 			}
-			if strings.ContainsRune(got.out, '\x1b') {
-				t.Error("an escape sequence of the server reached the terminal")
-			}
+			assert.False(t, strings.ContainsRune(got.out, '\x1b'), "an escape sequence of the server reached the terminal")
 			checkRequest(t, n, tt.method, tt.target, tt.sends)
 
 			// With --output json, only the server's response is printed.
 			got = n.runCLI(t, cliCall{args: append(args, "--output", "json"), stdin: tt.stdin})
-			if got.code != tt.code || !json.Valid([]byte(got.out)) {
-				t.Errorf("--output json: exit code %d, %q, %q", got.code, got.out, got.err)
-			}
+			assert.Equal(t, tt.code, got.code, "--output json: %q %q", got.out, got.err)
+			assert.True(t, json.Valid([]byte(got.out)), "--output json: %q", got.out)
 			if want := tt.answer; strings.HasPrefix(want, "[") {
 				want = `{"items":` + want + `}`
 				if !sameJSON(got.out, want) {
@@ -256,19 +252,14 @@ func TestCommands(t *testing.T) {
 func checkRequest(t *testing.T, n *fakeNode, method, target, sends string) {
 	t.Helper()
 	all := n.requests()
-	if len(all) != 1 {
-		t.Fatalf("%d requests, want 1: %+v", len(all), all)
-	}
+	require.Len(t, all, 1)
 	r := all[0]
-	if r.Method != method || r.Target != target {
-		t.Errorf("asked %s %s, want %s %s", r.Method, r.Target, method, target)
-	}
+	assert.Equal(t, method, r.Method)
+	assert.Equal(t, target, r.Target)
 	if !sameJSON(r.Body, sends) && r.Body != sends {
 		t.Errorf("sent %s, want %s", r.Body, sends)
 	}
-	if got := r.Header.Get("Authorization"); got != "Bearer "+adminSecret {
-		t.Errorf("Authorization %q", got)
-	}
+	assert.Equal(t, "Bearer "+adminSecret, r.Header.Get("Authorization"))
 	if method == "POST" && !strings.HasPrefix(target, "/oauth2/") && len(r.Header.Get("Idempotency-Key")) < 16 {
 		t.Errorf("Idempotency-Key %q is shorter than 16 characters", r.Header.Get("Idempotency-Key"))
 	}
@@ -300,9 +291,8 @@ func TestListPages(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got := n.runCLI(t, cliCall{args: strings.Fields(tt.args)})
-			if got.code != tt.code || !strings.Contains(got.out+got.err, tt.want) {
-				t.Errorf("exit code %d\n%s%s", got.code, got.out, got.err)
-			}
+			assert.Equal(t, tt.code, got.code, "%s %s", got.out, got.err)
+			assert.Contains(t, got.out+got.err, tt.want)
 		})
 	}
 }
@@ -351,9 +341,9 @@ func TestDestructiveCommandsAsk(t *testing.T) {
 				for _, r := range n.requests() {
 					done = done || r.Method+" "+r.Target == tt.target
 				}
-				if done != how.done || (got.code == 0) != how.done || strings.Contains(got.err, tt.shows) != how.asked {
-					t.Errorf("exit code %d, done %v:\n%s", got.code, done, got.err)
-				}
+				assert.Equal(t, how.done, done, "exit code %d, done %v:\n%s", got.code, done, got.err)
+				assert.Equal(t, how.done, got.code == 0, "exit code %d, done %v", got.code, done)
+				assert.Equal(t, how.asked, strings.Contains(got.err, tt.shows), "exit code %d, done %v:\n%s", got.code, done, got.err)
 			})
 		}
 	}
@@ -389,9 +379,9 @@ func TestRemoveAsks(t *testing.T) {
 			for _, r := range n.requests() {
 				removed = removed || r.Method == "DELETE"
 			}
-			if got.code != tt.code || removed != tt.removed || !strings.Contains(got.err, tt.shows) {
-				t.Errorf("exit code %d, removed %v:\n%s", got.code, removed, got.err)
-			}
+			assert.Equal(t, tt.code, got.code, got.err)
+			assert.Equal(t, tt.removed, removed)
+			assert.Contains(t, got.err, tt.shows)
 		})
 	}
 }
@@ -402,7 +392,8 @@ func TestTenantDeleteWaits(t *testing.T) {
 	deleting := fakeResponse{200, `{"id":"acme","deletion":{"removed":7,"remaining":{"users":3,"clients":1}}}`, nil}
 	gone := fakeResponse{404, `{"status":404,"code":"not_found","detail":"there is no such tenant"}`, map[string]string{"Content-Type": "application/problem+json"}}
 	n := newFakeNode(t, map[string][]fakeResponse{"DELETE /admin/v1/tenants/acme": {{202, `{"id":"acme"}`, nil}}, "GET /admin/v1/tenants/acme": {deleting, gone}})
-	if got := n.runCLI(t, cliCall{args: []string{"tenant", "delete", "acme"}}); got.code != 0 || got.out != "deleted acme\n" || len(n.requests()) != 3 {
-		t.Errorf("%+v", got)
-	}
+	got := n.runCLI(t, cliCall{args: []string{"tenant", "delete", "acme"}})
+	assert.Zero(t, got.code, "%+v", got)
+	assert.Equal(t, "deleted acme\n", got.out)
+	assert.Len(t, n.requests(), 3)
 }

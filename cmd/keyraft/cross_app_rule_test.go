@@ -3,6 +3,9 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestCrossAppRuleCommand(t *testing.T) {
@@ -14,8 +17,9 @@ func TestCrossAppRuleCommand(t *testing.T) {
 	} {
 		n := newFakeNode(t, map[string][]fakeResponse{tt.route: {{200, `{"name":"chat"}`, nil}}})
 		got := n.runCLI(t, cliCall{args: strings.Fields("cross-app-rule " + tt.args)})
-		if asked := n.requests(); got.code != 0 || len(asked) != 1 || strings.TrimSpace(asked[0].Body) != tt.sends {
-			t.Errorf("%s: exit code %d, sent %v\n%s", tt.args, got.code, asked, got.err)
-		}
+		asked := n.requests()
+		assert.Zero(t, got.code, "%s: %s", tt.args, got.err)
+		require.Len(t, asked, 1, tt.args)
+		assert.Equal(t, tt.sends, strings.TrimSpace(asked[0].Body), tt.args)
 	}
 }

@@ -4,11 +4,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/apply"
@@ -48,16 +48,12 @@ func TestExportAndApply(t *testing.T) {
 
 	stream := source.run(0, "export").out
 	for _, hidden := range []string{keytab[:40], key, alice, "created_at", source.node.URL, "ZZ_EXAMPLE_KEYTAB", "PUBLIC_CLIENT_SECRET"} {
-		if strings.Contains(stream, hidden) {
-			t.Errorf("the export contains %q", hidden)
-		}
+		assert.NotContains(t, stream, hidden)
 	}
 	var export apply.Export
 	require.NoError(t, json.Unmarshal([]byte(source.run(0, "export", "-o", "json").out), &export))
 	for _, kind := range apply.Kinds() {
-		if !slices.ContainsFunc(export.Documents, func(d apply.Exported) bool { return d.Kind == kind }) {
-			t.Errorf("the export has no %s; add one to testdata/apply_more.yaml", kind)
-		}
+		assert.True(t, slices.ContainsFunc(export.Documents, func(d apply.Exported) bool { return d.Kind == kind }), "the export has no %s; add one to testdata/apply_more.yaml", kind)
 	}
 
 	empty := startWatchedNode(t).newEnv(t)
@@ -70,9 +66,8 @@ func TestExportAndApply(t *testing.T) {
 	}
 	empty.run(0, "apply", "-f", exported).says("the server has generated a secret")
 	empty.run(0, "apply", "-f", exported).says("No changes").wroteNothing()
-	if again := empty.run(0, "export").out; again != stream {
-		t.Errorf("the export of the second cluster is\n%s\nand that of the first\n%s", again, stream)
-	}
+	again := empty.run(0, "export").out
+	assert.Equal(t, stream, again, "the export of the second cluster is\n%s\nand that of the first\n%s", again, stream)
 	compareClusters(source, empty)
 
 	t.Run("empty values", func(t *testing.T) { checkEmptyValues(empty.newEnv(t), export.Documents) })
@@ -92,17 +87,13 @@ func compareClusters(a, b *applyEnv) {
 				return strings.HasSuffix(name, "_at") || name == "generation" || name == "owner" || name == "vetted_by"
 			})
 		}
-		if !reflect.DeepEqual(both[0], both[1]) {
-			a.t.Errorf("%s differs:\n%v\n%v", path, both[0], both[1])
-		}
+		assert.Equal(a.t, both[1], both[0], "%s differs", path)
 	}
 	partner := b.Expect(200, "GET", "/t/shop/devportal/v1/applications", nil).JSON["items"].([]any)[0].(map[string]any)["id"].(string)
-	if api := b.Expect(200, "GET", "/t/shop/admin/v1/apis/stock", nil).Body; !strings.Contains(api, `"applications":["`+partner+`"]`) {
-		a.t.Errorf("the API does not admit the second cluster's application %s: %s", partner, api)
-	}
-	if api := b.Expect(200, "GET", "/admin/v1/apis/shared", nil).Body; !strings.Contains(api, `"applications":["shop/`+partner+`"]`) {
-		a.t.Errorf("the API does not admit the shared application %s: %s", partner, api)
-	}
+	api := b.Expect(200, "GET", "/t/shop/admin/v1/apis/stock", nil).Body
+	assert.Contains(a.t, api, `"applications":["`+partner+`"]`, "the API does not admit the second cluster's application %s", partner)
+	api = b.Expect(200, "GET", "/admin/v1/apis/shared", nil).Body
+	assert.Contains(a.t, api, `"applications":["shop/`+partner+`"]`, "the API does not admit the shared application %s", partner)
 }
 
 // checkEmptyValues finds members for which apply would miss a change. Apply takes false, 0 and [] for equal to a
@@ -131,9 +122,8 @@ func checkEmptyValues(e *applyEnv, documents []apply.Exported) {
 			}
 			e.Expect(200, "PATCH", path, `{"`+member+`":null}`)
 			file := fmt.Sprintf("{kind: %s, name: %s, tenant: %s, spec: {%s: %s}}", probe.kind, probe.name, probe.tenant, member, value)
-			if got := (cliCall{args: []string{"apply", "-f", "-", "--dry-run"}, env: e.env, stdin: file}).run(e.t); got.code != exitDrift {
-				e.t.Errorf("%s: exit code %d; add the member to zeroCounts in cmd/keyraft/internal/apply/kinds.go\n%s", file, got.code, got.err)
-			}
+			got := (cliCall{args: []string{"apply", "-f", "-", "--dry-run"}, env: e.env, stdin: file}).run(e.t)
+			assert.Equal(e.t, exitDrift, got.code, "%s: %s", file, got.err)
 		}
 	}
 }

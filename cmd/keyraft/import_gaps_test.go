@@ -1,8 +1,9 @@
 package main
 
 import (
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 
 	apitest "github.com/keyraft/keyraft/test/api"
 )
@@ -39,9 +40,8 @@ func TestDryRunNamesWhatIsLost(t *testing.T) {
 	} {
 		got := cliCall{args: []string{"import", c.server, writeTempCSV(t, c.export), "--dry-run"}, env: o.Env()}.run(t)
 		for _, text := range c.want {
-			if got.code != 0 || !strings.Contains(got.out, text) {
-				t.Errorf("%s: exit code %d, want 0 and %s in:\n%s%s", c.server, got.code, text, got.out, got.err)
-			}
+			assert.Zero(t, got.code, "%s: %s", c.server, got.err)
+			assert.Contains(t, got.out, text, c.server)
 		}
 	}
 }

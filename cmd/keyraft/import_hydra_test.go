@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	apitest "github.com/keyraft/keyraft/test/api"
@@ -36,9 +37,8 @@ func TestImportHydra(t *testing.T) {
 	dry := runMigration(t, o, 1, append(args, "--dry-run")...)
 	o.Expect(404, "GET", "/admin/v1/clients/old", nil)
 	first := runMigration(t, o, 1, args...)
-	if fmt.Sprint(first.Count) != "map[client:map[created:15 refused:4] scope:map[created:1]]" || fmt.Sprint(dry) != fmt.Sprint(first) {
-		t.Errorf("imported %v; a dry run said %v", first, dry)
-	}
+	assert.Equal(t, "map[client:map[created:15 refused:4] scope:map[created:1]]", fmt.Sprint(first.Count), "%v", dry)
+	assert.Equal(t, fmt.Sprint(first), fmt.Sprint(dry))
 	expectGaps(t, first, map[string][]string{
 		"dear": {"too long"}, "unknown": {"--secrets"}, "Hydra": {"consent application"}, billing: {"keyraft:admin", "wide", "files.*", "owner"},
 		"native":  {"implicit", "myapp://cb", "*.app.example", "App.example:443", "frontchannel_logout_uri", "offline_access"},
@@ -62,9 +62,7 @@ func TestImportHydra(t *testing.T) {
 		expectGaps(t, runMigration(t, o, 1, "hydra", writeTempCSV(t, page), "--dry-run"), map[string][]string{"Hydra": {"not the last"}})
 		fromAPI := runMigration(t, o, 1, "hydra", hydraData+"api.json", "--secrets", secrets, "--dry-run")
 		expectGaps(t, fromAPI, map[string][]string{"Hydra": {"only in the file of secrets: 1,"}})
-		if fmt.Sprint(fromAPI.Count) != "map[client:map[exists:14 refused:4]]" {
-			t.Errorf("the admin API's page differs from those of the command line: %v", fromAPI)
-		}
+		assert.Equal(t, "map[client:map[exists:14 refused:4]]", fmt.Sprint(fromAPI.Count), "the admin API's page differs from those of the command line")
 	})
 
 	basic := func(id, secret string) int {
@@ -77,32 +75,27 @@ func TestImportHydra(t *testing.T) {
 		got := fmt.Sprint(
 			basic("opaque", hydraSecret+"x"), basic("opaque", hashes["opaque"]), post("opaque", hydraSecret), post("old", longest+"x"), basic("short", "secreT"),
 			basic("opaque", hydraSecret), post("old", longest), basic("short", "secret"))
-		if got != "401 401 401 401 401 200 200 200" {
-			t.Errorf("round %d: %s", round, got)
-		}
+		assert.Equal(t, "401 401 401 401 401 200 200 200", got, "round %d", round)
 	}
 	for id, want := range map[string]bool{"opaque": false, "old": false, "short": true} {
-		if body := o.Expect(200, "GET", "/admin/v1/clients/"+id, nil).Body; strings.Contains(body, "slow hash") != want {
-			t.Errorf("after its first use: %s", body)
-		}
+		body := o.Expect(200, "GET", "/admin/v1/clients/"+id, nil).Body
+		assert.Equal(t, want, strings.Contains(body, "slow hash"), "after its first use: %s", body)
 	}
-	if log := o.Expect(200, "GET", "/admin/v1/audit?limit=1000", nil).Body; !strings.Contains(log, billing) || strings.Contains(log, "pbkdf2") || strings.Contains(log, "$2a$") {
-		t.Errorf("the audit log lacks the client or shows a hash: %s", log)
-	}
-	if again := runMigration(t, o, 1, append(args, "--new-secrets")...); fmt.Sprint(again.Count) != "map[client:map[created:2 exists:15 refused:2]]" {
-		t.Errorf("a second run: %v", again)
-	}
+	log := o.Expect(200, "GET", "/admin/v1/audit?limit=1000", nil).Body
+	assert.Contains(t, log, billing, "the audit log lacks the client or shows a hash")
+	assert.NotContains(t, log, "pbkdf2", "the audit log lacks the client or shows a hash")
+	assert.NotContains(t, log, "$2a$", "the audit log lacks the client or shows a hash")
+	again := runMigration(t, o, 1, append(args, "--new-secrets")...)
+	assert.Equal(t, "map[client:map[created:2 exists:15 refused:2]]", fmt.Sprint(again.Count), "a second run")
 	o.Expect(200, "POST", "/admin/v1/clients/short/secret", `{"keep":0}`)
-	if status := basic("short", "secret"); status != 401 {
-		t.Errorf("a slow hash after its rotation: %d", status)
-	}
+	assert.Equal(t, 401, basic("short", "secret"), "a slow hash after its rotation")
 	for _, body := range []string{
 		`"client_secret_hash":"` + dear + `"`, `"client_secret_hash":"$sha256$cTh2SjBzVHpLcDJnTjV5WHcxYUJjQT09$lhZ/pupNZrvEHtPGEBXpEhA3zyVGGJczqhQAnS9Lmpk"`,
 		`"client_secret_hash":"` + old + `","client_secret":"` + hydraSecret + `"`, `"client_secret_hash":"` + old + `","token_endpoint_auth_method":"client_secret_jwt"`,
 	} {
-		if w := o.Send("POST", "/admin/v1/clients", "{"+body+"}"); w.Status != 400 || !strings.Contains(w.Body, "client_secret_hash") {
-			t.Errorf("%s: %d %s", body, w.Status, w.Body)
-		}
+		w := o.Send("POST", "/admin/v1/clients", "{"+body+"}")
+		assert.Equal(t, 400, w.Status, "%s: %s", body, w.Body)
+		assert.Contains(t, w.Body, "client_secret_hash", body)
 	}
 }
 
@@ -119,9 +112,8 @@ func FuzzHydraClients(f *testing.F) {
 			return
 		}
 		for _, c := range h.clients {
-			if r := h.convertClient(&migration{}, c, nil); strings.Contains(" "+r.body["scope"].(string), " keyraft:") {
-				t.Fatalf("%s gets the scope %s", r.Name, r.body["scope"])
-			}
+			r := h.convertClient(&migration{}, c, nil)
+			require.NotContains(t, " "+r.body["scope"].(string), " keyraft:", r.Name)
 		}
 	})
 }

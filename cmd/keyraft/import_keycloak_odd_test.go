@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	apitest "github.com/keyraft/keyraft/test/api"
@@ -46,17 +47,14 @@ func testOddKeycloakRealm(t *testing.T, o *apitest.Client) {
 	dry := runMigration(t, o, 1, "keycloak", folder, "--tenant", "odd", "--dry-run")
 	first := runMigration(t, o, 1, "keycloak", folder, "--tenant", "odd")
 	const want = "map[client:map[created:3 refused:4] group:map[created:2] identity provider:map[refused:2] user:map[created:2 refused:2]]"
-	if fmt.Sprint(first.Count) != want || fmt.Sprint(dry) != fmt.Sprint(first) {
-		t.Errorf("imported %v; a dry run said %v", first, dry)
-	}
+	assert.Equal(t, want, fmt.Sprint(first.Count), "%v", dry)
+	assert.Equal(t, fmt.Sprint(first), fmt.Sprint(dry))
 	expectGaps(t, first, map[string][]string{
 		"odd": {"default roles and groups", "attributes of groups"}, "a/b": {"another ID"}, "keyraft-portal": {"portal"}, "many": {"h64.example", "plain"},
 		"job": {"jwks_uri", "My API", "a.example/path", "ann:(hidden)@c.example", "refresh tokens"}, "amy": {"email", "given_name", "photo"}, "ben": {"not verified"},
 		"cat": {"claims"}, "signer": {"signed request objects"},
 	})
-	if strings.Contains(fmt.Sprint(first), "hunter2") {
-		t.Errorf("the report shows the password of a URL: %v", first)
-	}
+	assert.NotContains(t, fmt.Sprint(first), "hunter2", "the report shows the password of a URL: %v", first)
 	expectFields(t, o, at+"clients/many", "h63.example", "authorization_code")
 	expectFields(t, o, at+"clients/job", `"enabled":true`, `"allowed_origins":["https://b.example"]`, `"resources":["orders"]`, `"default_audience":"orders"`)
 	expectFields(t, o, at+"users?username=amy", `"family_name":"Lee"`, `"office":"Oslo"`, "!email", "!photo")

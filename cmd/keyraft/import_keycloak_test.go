@@ -13,6 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	apitest "github.com/keyraft/keyraft/test/api"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
@@ -44,9 +47,7 @@ func copyKeycloakExport(t *testing.T) (folder string) {
 			text = []byte(strings.ReplaceAll(string(text), "https://login.corp.example", "https://127.0.0.1:1"))
 			err = os.WriteFile(filepath.Join(folder, filepath.Base(file)), text, 0o600)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 	}
 	return folder
 }
@@ -55,13 +56,11 @@ func runMigration(t *testing.T, o *apitest.Client, code int, args ...string) imp
 	t.Helper()
 	got := cliCall{args: slices.Concat([]string{"import"}, args, []string{"--output", "json"}), env: o.Env()}.run(t)
 	var r importReport
-	if err := json.Unmarshal([]byte(got.out), &r); err != nil || got.code != code {
-		t.Fatalf("exit code %d, want %d: %s%s", got.code, code, got.out, got.err)
-	}
+	err := json.Unmarshal([]byte(got.out), &r)
+	require.NoError(t, err, "%s %s", got.out, got.err)
+	require.Equal(t, code, got.code, "%s %s", got.out, got.err)
 	for _, secret := range []string{"$argon2", "$pbkdf2", "$2a$", eveSecret, "secret-of-the-shop"} {
-		if strings.Contains(got.out+got.err, secret) {
-			t.Errorf("the report shows %s", secret)
-		}
+		assert.NotContains(t, got.out+got.err, secret)
 	}
 	return r
 }
@@ -75,9 +74,7 @@ func expectGaps(t *testing.T, r importReport, want map[string][]string) {
 	}
 	for name, words := range want {
 		for _, word := range words {
-			if !strings.Contains(all[name], word) {
-				t.Errorf("the report about %s lacks %q: %s", name, word, all[name])
-			}
+			assert.Contains(t, all[name], word, "the report about %s lacks %q", name, word)
 		}
 	}
 }
@@ -102,9 +99,7 @@ func TestImportKeycloakExport(t *testing.T) {
 	o := node.Admin(t)
 	folder := copyKeycloakExport(t)
 	realm, err := readKeycloakExport(folder, "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	ids, secrets := map[string]string{}, map[string]string{}
 	for _, u := range realm.Users {
 		ids[u.Username] = u.ID
@@ -114,16 +109,15 @@ func TestImportKeycloakExport(t *testing.T) {
 	}
 	table := cliCall{args: []string{"import", "keycloak", folder, "--dry-run"}, env: o.Env()}.run(t)
 	t.Log(table.out)
-	if table.code != 1 || !strings.Contains(table.out, "WHAT TO DO") || !strings.Contains(table.out, "users: 11 would be created") {
-		t.Errorf("a dry run: %d %s", table.code, table.err)
-	}
+	assert.Equal(t, 1, table.code, "a dry run: %s", table.err)
+	assert.Contains(t, table.out, "WHAT TO DO", "a dry run")
+	assert.Contains(t, table.out, "users: 11 would be created", "a dry run")
 	dry := runMigration(t, o, 1, "keycloak", folder, "--dry-run")
 	expectFields(t, o, "roles", "!clerk")
 	first := runMigration(t, o, 1, "keycloak", folder)
 	const want = "map[client:map[created:10 refused:2] group:map[created:3] identity provider:map[created:1 refused:1] role:map[created:7] scope:map[created:4 refused:1] user:map[created:11]]"
-	if fmt.Sprint(first.Count) != want || fmt.Sprint(dry.Count) != want {
-		t.Errorf("imported %v; a dry run said %v", first, dry.Count)
-	}
+	assert.Equal(t, want, fmt.Sprint(first.Count), "%v", dry.Count)
+	assert.Equal(t, want, fmt.Sprint(dry.Count))
 	expectGaps(t, first, map[string][]string{
 		"shop/admin": {"own rights"}, "root": {"administer Keycloak"}, "odd": {"lost second factor"}, "weak": {"--new-secrets"}, "github": {"github"},
 		"web": {"wildcard", "intranet.example", "plan"}, "anywhere": {`"*"`, "authorization_code"}, "paused": {"disabled"}, "spa": {"PKCE", "some roles"},
@@ -141,9 +135,10 @@ func TestImportKeycloakExport(t *testing.T) {
 	t.Run("clients keep their secrets and gain nothing", func(t *testing.T) {
 		for client, want := range map[string]string{"billing": "200 true", "reports": "200 false", "retired": "401 false", "paused": "400 false", "weak": "401 false"} {
 			w := token(client, "grant_type=client_credentials")
-			if got := fmt.Sprint(w.Status, strings.Contains(w.Body, "orders:write")); got != want || strings.Contains(w.Body, "shop:manage") || strings.Contains(w.Body, "keyraft:admin") {
-				t.Errorf("%s: %d %s", client, w.Status, w.Body)
-			}
+			got := fmt.Sprint(w.Status, strings.Contains(w.Body, "orders:write"))
+			assert.Equal(t, want, got, "%s: %d", client, w.Status)
+			assert.NotContains(t, w.Body, "shop:manage", client)
+			assert.NotContains(t, w.Body, "keyraft:admin", client)
 		}
 		expectFields(t, o, "clients/web", `"redirect_uris":["https://shop.example/app/","https://shop.example/callback"]`, `"require_pkce":true`, "!keyraft:admin",
 			`{"claim":"office","source":"attribute:office"}`, `"allowed_origins":["https://cdn.shop.example"]`, `"backchannel_logout_uri":"https://shop.example/logout"`)
@@ -163,14 +158,12 @@ func TestImportKeycloakExport(t *testing.T) {
 			{"cat", "orders:write", 400}, {"cat", "offline_access", 400}, {"ann", "shop:manage", 400}, {"root", "keyraft:admin", 400},
 			{"off", "openid", 400}, {"new", "openid", 400}, {"eve", "openid", 400}, {"odd", "openid", 400},
 		} {
-			if w := login(c.name, c.name+" at the shop", c.scope); w.Status != c.status {
-				t.Errorf("%s asks for %s: %d %s", c.name, c.scope, w.Status, w.Body)
-			}
+			w := login(c.name, c.name+" at the shop", c.scope)
+			assert.Equal(t, c.status, w.Status, "%s asks for %s: %s", c.name, c.scope, w.Body)
 		}
 		const zoe = "zoe\u0308\u00a0at the shop" // not normalized, as Keycloak hashed it
-		if got := fmt.Sprint(login("zoe", zoe+"!", "openid").Status, login("zoe", zoe, "openid").Status, login("zoe", zoe, "openid").Status); got != "400 200 200" {
-			t.Errorf("zoe: %s", got)
-		}
+		got := fmt.Sprint(login("zoe", zoe+"!", "openid").Status, login("zoe", zoe, "openid").Status, login("zoe", zoe, "openid").Status)
+		assert.Equal(t, "400 200 200", got, "zoe")
 		expectFields(t, o, "users?old_password_hash=true", `"off"`, `!"ann"`, `!"bob"`, `!"cat"`, `!"dan"`, `!"zoe"`)
 		expectFields(t, o, "users/"+ids["ann"], `"roles":["clerk","manager","offline_access","orders/read","orders/write"]`, `"office":"Oslo"`, `"locale":"de"`)
 		expectFields(t, o, "users/"+ids["root"], `"roles":["shop/admin"]`, `"groups":["owners"]`)
@@ -196,13 +189,10 @@ func TestImportKeycloakExport(t *testing.T) {
 		o.Expect(204, "DELETE", "/admin/v1/users/"+ids["eve"], nil)
 		o.Expect(200, "PATCH", "/admin/v1/users/"+ids["bob"], `{"enabled":false}`)
 		again := runMigration(t, o, 1, "keycloak", filepath.Join(folder, "shop-realm.json"))
-		if want := strings.Replace(strings.ReplaceAll(want, "created", "exists"), "exists:11", "created:1 differs:1 exists:9", 1); fmt.Sprint(again.Count) != want {
-			t.Errorf("a second run: %v", again)
-		}
+		want := strings.Replace(strings.ReplaceAll(want, "created", "exists"), "exists:11", "created:1 differs:1 exists:9", 1)
+		assert.Equal(t, want, fmt.Sprint(again.Count), "a second run")
 		expectFields(t, o, "users/"+ids["bob"], `"enabled":false`)
-		if isSignedIn(browser.Open(t, "/account")) {
-			t.Error("the session of the deleted user is valid again")
-		}
+		assert.False(t, isSignedIn(browser.Open(t, "/account")), "the session of the deleted user is valid again")
 	})
 
 	t.Run("one bad value costs only that value", func(t *testing.T) { testOddKeycloakRealm(t, o) })
@@ -227,9 +217,8 @@ func TestImportKeycloakExport(t *testing.T) {
 		o.Expect(201, "POST", "/admin/v1/tenants", `{"id":"masked"}`)
 		r := runMigration(t, o, 1, "keycloak", keycloakData+"partial.json", "--tenant", "masked", "--dry-run")
 		expectGaps(t, r, map[string][]string{"billing": {"mask"}, "corp": {"mask"}, "shop": {"no users"}})
-		if r.Count["client"][resultCreated] != 3 { // those that use no secret
-			t.Errorf("%v", r)
-		}
+		// those that use no secret
+		assert.Equal(t, 3, r.Count["client"][resultCreated])
 	})
 
 	t.Run("a realm that was written by hand", func(t *testing.T) {
@@ -250,15 +239,12 @@ func TestImportKeycloakExport(t *testing.T) {
 			`{"id":"billing"}`: 400, `{"id":"` + ids["ann"] + `"}`: 409, `{"totp_secret":"AAAA"}`: 400,
 			`{"links":[{"provider":"none","subject":"x"}]}`: 400, `{"links":[{"provider":"corp","subject":"corp-4711"}]}`: 400,
 		} {
-			if w := o.Send("POST", "/admin/v1/users", `{"username":"mallory","imported":`+imported+`}`); w.Status != status {
-				t.Errorf("%s: %d %s", imported, w.Status, w.Body)
-			}
+			w := o.Send("POST", "/admin/v1/users", `{"username":"mallory","imported":`+imported+`}`)
+			assert.Equal(t, status, w.Status, "%s: %s", imported, w.Body)
 		}
 		const body = `{"username":"mallory","name":"M","imported":{"totp_secret":"MFRGGZDFMZTWQ2LK"}}`
 		made := o.Expect(201, "POST", "/admin/v1/users", body, "Idempotency-Key", "once")
-		if retried := o.Expect(201, "POST", "/admin/v1/users", body, "Idempotency-Key", "once"); retried.Body != made.Body {
-			t.Errorf("a retry gives %s, not %s", retried.Body, made.Body)
-		}
+		assert.Equal(t, made.Body, o.Expect(201, "POST", "/admin/v1/users", body, "Idempotency-Key", "once").Body)
 	})
 }
 
@@ -274,9 +260,8 @@ func TestKeycloakPasswordsAreBounded(t *testing.T) {
 		`{"hashIterations":2000000000,"algorithm":"pbkdf2-sha512"}`: "too much",
 		`{"hashIterations":1,"algorithm":"pbkdf2-sha256"}`:          "too weak",
 	} {
-		if _, err := convertKeycloakPassword(keycloakCredential{Type: "password", SecretData: secret, CredentialData: data}); !strings.Contains(fmt.Sprint(err), want) {
-			t.Errorf("%s: %v, want %s", data, err, want)
-		}
+		_, err := convertKeycloakPassword(keycloakCredential{Type: "password", SecretData: secret, CredentialData: data})
+		assert.Contains(t, fmt.Sprint(err), want, "%s: %v", data, err)
 	}
 }
 
@@ -309,18 +294,14 @@ func TestKeycloakRestrictionsStay(t *testing.T) {
 		}, "second_factor:true", ""},
 	} {
 		realm, err := readKeycloakExport(keycloakData+"export", "shop")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		user := &realm.Users[slices.IndexFunc(realm.Users, func(u keycloakUser) bool { return u.Username == "cat" })]
 		client := &realm.Clients[slices.IndexFunc(realm.Clients, func(c keycloakClient) bool { return c.ClientID == "web" })]
 		c.change(realm, user, client)
 		k := newKeycloak(&migration{}, realm)
 		k.checkRealm()
 		for want, r := range map[*string]*importRow{&c.user: k.convertUser(user), &c.client: k.convertClient(client)} {
-			if got := fmt.Sprint(r.Result, r.body); !strings.Contains(got, *want) {
-				t.Errorf("%s: want %s in %s", name, *want, got)
-			}
+			assert.Contains(t, fmt.Sprint(r.Result, r.body), *want, name)
 		}
 	}
 }

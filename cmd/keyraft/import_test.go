@@ -6,8 +6,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	apitest "github.com/keyraft/keyraft/test/api"
 )
@@ -29,9 +31,7 @@ const (
 func writeTempCSV(t *testing.T, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "export.csv")
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 	return path
 }
 
@@ -45,13 +45,11 @@ func runImport(t *testing.T, o *apitest.Client, code int, args ...string) import
 	t.Helper()
 	got := cliCall{args: append([]string{"import", "wso2", "--output", "json"}, args...), env: o.Env()}.run(t)
 	var r importReport
-	if err := json.Unmarshal([]byte(got.out), &r); err != nil || got.code != code {
-		t.Fatalf("exit code %d, want %d: %s%s", got.code, code, got.out, got.err)
-	}
+	err := json.Unmarshal([]byte(got.out), &r)
+	require.NoError(t, err, "%s %s", got.out, got.err)
+	require.Equal(t, code, got.code, "%s %s", got.out, got.err)
 	for _, secret := range []string{wso2Secret, "afd69c", wso2Digest[:20], wso2PBKDF2[:20], wso2Salt} {
-		if strings.Contains(got.out+got.err, secret) {
-			t.Errorf("the report shows a secret: %s%s", got.out, got.err)
-		}
+		assert.NotContains(t, got.out+got.err, secret, "the report shows a secret: %s%s", got.out, got.err)
 	}
 	return r
 }
@@ -72,25 +70,20 @@ func TestImportWSO2(t *testing.T) {
 	dry := runImport(t, o, 1, "--clients", apps, "--dry-run")
 	o.Expect(404, "GET", "/admin/v1/clients/hashed", nil)
 	first := runImport(t, o, 1, "--clients", apps, "--scope", "openid orders:read", "--skip-consent")
-	if fmt.Sprint(first.Count) != "map[client:map[created:3 refused:2]]" || fmt.Sprint(dry.Count) != fmt.Sprint(first.Count) {
-		t.Errorf("imported %v; a dry run said %v", first.Count, dry.Count)
-	}
+	assert.Equal(t, "map[client:map[created:3 refused:2]]", fmt.Sprint(first.Count), "imported %v; a dry run said %v", first.Count, dry.Count)
+	assert.Equal(t, fmt.Sprint(first.Count), fmt.Sprint(dry.Count))
 	for _, id := range []string{"hashed", "plain"} {
 		for i, at := range nodes {
-			if w := at.RequestToken("", id, wso2Secret, ""); w.Status != 200 {
-				t.Errorf("%s at node %d: %d %s", id, i+1, w.Status, w.Body)
-			}
-			if w := at.As("").Send("POST", "/oauth2/token", "grant_type=client_credentials&client_id="+id+"&client_secret="+wso2Secret); w.Status != 200 {
-				t.Errorf("%s by its form at node %d: %d %s", id, i+1, w.Status, w.Body)
-			}
+			w := at.RequestToken("", id, wso2Secret, "")
+			assert.Equal(t, 200, w.Status, "%s at node %d: %s", id, i+1, w.Body)
+			w = at.As("").Send("POST", "/oauth2/token", "grant_type=client_credentials&client_id="+id+"&client_secret="+wso2Secret)
+			assert.Equal(t, 200, w.Status, "%s by its form at node %d: %s", id, i+1, w.Body)
 		}
-		if w := o.As(apitest.BasicAuth(id, wso2Secret+"x")).Send("POST", "/oauth2/token", "grant_type=client_credentials"); w.Status != 401 {
-			t.Errorf("%s with a wrong secret: %d", id, w.Status)
-		}
+		w := o.As(apitest.BasicAuth(id, wso2Secret+"x")).Send("POST", "/oauth2/token", "grant_type=client_credentials")
+		assert.Equal(t, 401, w.Status, "%s with a wrong secret", id)
 	}
-	if w := o.As(apitest.BasicAuth("gone", wso2Secret)).Send("POST", "/oauth2/token", "grant_type=client_credentials"); w.Status != 401 {
-		t.Errorf("one that was revoked there: %d", w.Status)
-	}
+	w := o.As(apitest.BasicAuth("gone", wso2Secret)).Send("POST", "/oauth2/token", "grant_type=client_credentials")
+	assert.Equal(t, 401, w.Status, "one that was revoked there")
 
 	// An imported role gives no admin access.
 	o.Expect(201, "POST", "/admin/v1/roles", `{"name":"ops"}`)
@@ -103,12 +96,10 @@ func TestImportWSO2(t *testing.T) {
 		"old,4QrcOUm6Wau+VuBX8g+IPg==,"+wso2Salt+",false,-1234,,,\n"+ // MD5
 		"bad name,"+wso2Digest+","+wso2Salt+",false,-1234,,,\n")
 	slow := writeTempCSV(t, wso2Users+"bob,"+wso2PBKDF2+","+wso2Salt+",f,-1234,,Bob,staff\n")
-	if r := runImport(t, o, 1, "--users", users); fmt.Sprint(r.Count) != "map[user:map[created:3 refused:1]]" {
-		t.Errorf("imported %v: %v", r.Count, r.Rows)
-	}
-	if r := runImport(t, o, 0, "--users", slow, "--password-hash", "pbkdf2-sha256,i=10000"); fmt.Sprint(r.Count) != "map[user:map[created:1]]" {
-		t.Errorf("imported %v: %v", r.Count, r.Rows)
-	}
+	r := runImport(t, o, 1, "--users", users)
+	assert.Equal(t, "map[user:map[created:3 refused:1]]", fmt.Sprint(r.Count), "imported %v: %v", r.Count, r.Rows)
+	r = runImport(t, o, 0, "--users", slow, "--password-hash", "pbkdf2-sha256,i=10000")
+	assert.Equal(t, "map[user:map[created:1]]", fmt.Sprint(r.Count), "imported %v: %v", r.Count, r.Rows)
 	old := func() (names []string) {
 		items, _ := o.Expect(200, "GET", "/admin/v1/users?old_password_hash=true", nil).JSON["items"].([]any)
 		for _, item := range items {
@@ -117,49 +108,35 @@ func TestImportWSO2(t *testing.T) {
 		slices.Sort(names)
 		return names
 	}
-	if who := fmt.Sprint(old()); who != "[admin ann bob]" {
-		t.Errorf("%s have old hashes", who)
-	}
+	assert.Equal(t, "[admin ann bob]", fmt.Sprint(old()))
 	login := func(at *apitest.Client, name, password string) int {
 		return at.As(apitest.BasicAuth("hashed", wso2Secret)).Send("POST", "/oauth2/token", "grant_type=password&username="+name+"&password="+password).Status
 	}
 	for _, name := range []string{"ann", "bob"} {
 		for i, at := range []*apitest.Client{nodes[1], nodes[2], nodes[0], nodes[1]} { // the first renews the hash
-			if status := login(at, name, "wso2carbom"); status != 400 {
-				t.Errorf("%s with a wrong password: %d", name, status)
-			}
-			if status := login(at, name, "wso2carbon"); status != 200 {
-				t.Errorf("login %d of %s: %d", i+1, name, status)
-			}
+			assert.Equal(t, 400, login(at, name, "wso2carbom"), "%s with a wrong password", name)
+			assert.Equal(t, 200, login(at, name, "wso2carbon"), "login %d of %s", i+1, name)
 		}
 	}
-	if who := fmt.Sprint(old()); who != "[admin]" {
-		t.Errorf("after the others' logins %s have old hashes", who)
-	}
-	if got := (cliCall{args: []string{"user", "list", "--old-password-hash"}, env: o.Env()}).run(t); !strings.Contains(got.out, "admin") || strings.Contains(got.out, "ann") {
-		t.Errorf("the command line lists %s%s", got.out, got.err)
-	}
+	who := fmt.Sprint(old())
+	assert.Equal(t, "[admin]", who, "after the others' logins %s have old hashes", who)
+	got := (cliCall{args: []string{"user", "list", "--old-password-hash"}, env: o.Env()}).run(t)
+	assert.Contains(t, got.out, "admin", got.err)
+	assert.NotContains(t, got.out, "ann")
 	ann := o.Expect(200, "GET", "/admin/v1/users?username=ann", nil).Body
-	if !strings.Contains(ann, `"roles":["Internal/subscriber","staff"]`) || !strings.Contains(ann, `"email":"ann@example.com"`) {
-		t.Errorf("ann came as %s", ann)
-	}
-	if admin := o.Expect(200, "GET", "/admin/v1/users?username=admin", nil).Body; strings.Contains(admin, `"roles"`) {
-		t.Errorf("an administrator of WSO2 is one here: %s", admin)
-	}
+	assert.Contains(t, ann, `"roles":["Internal/subscriber","staff"]`)
+	assert.Contains(t, ann, `"email":"ann@example.com"`)
+	admin := o.Expect(200, "GET", "/admin/v1/users?username=admin", nil).Body
+	assert.NotContains(t, admin, `"roles"`, "an administrator of WSO2 is one here")
 
 	// Repeat the import, as after an interruption.
 	o.Expect(200, "PATCH", "/admin/v1/clients/plain", `{"client_name":"Mine"}`)
 	again := runImport(t, o, 1, "--clients", apps, "--users", users, "--scope", "openid orders:read", "--skip-consent")
-	if fmt.Sprint(again.Count) != "map[client:map[differs:1 exists:2 refused:2] user:map[exists:3 refused:1]]" {
-		t.Errorf("a second run: %v %v", again.Count, again.Rows)
-	}
-	if login(o, "ann", "wso2carbon") != 200 || o.RequestToken("", "hashed", wso2Secret, "").Status != 200 {
-		t.Error("a second run has changed a secret")
-	}
+	assert.Equal(t, "map[client:map[differs:1 exists:2 refused:2] user:map[exists:3 refused:1]]", fmt.Sprint(again.Count), "a second run: %v %v", again.Count, again.Rows)
+	assert.Equal(t, 200, login(o, "ann", "wso2carbon"), "a second run has changed a secret")
+	assert.Equal(t, 200, o.RequestToken("", "hashed", wso2Secret, "").Status, "a second run has changed a secret")
 	for attempt := range 11 { // the last attempt hits the usual lockout
-		if status := login(nodes[attempt%3], "admin", "wrong"); status != 400 {
-			t.Errorf("guess %d: %d", attempt, status)
-		}
+		assert.Equal(t, 400, login(nodes[attempt%3], "admin", "wrong"), "guess %d", attempt)
 	}
 	if status := login(o, "admin", "wso2carbon"); status != 400 || fmt.Sprint(old()) != "[admin]" {
 		t.Errorf("who is locked out gets in with an old hash: %d, %v", status, old())

@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // readImportRows reads a file as the command does.
@@ -62,17 +65,13 @@ func TestClientOfWSO2(t *testing.T) {
 		}
 		told := strings.Join(rows[0].Details, " ")
 		for _, part := range strings.Fields(tt.sent) {
-			if !strings.Contains(string(sent), part) {
-				t.Errorf("%s: no %s in %s", name, part, sent)
-			}
+			assert.Contains(t, string(sent), part, name)
 		}
 		if tt.details == "" && told != "" {
 			t.Errorf("%s: it tells %q", name, told)
 		}
 		for _, word := range strings.Fields(tt.details) {
-			if !strings.Contains(told, word) {
-				t.Errorf("%s: no %q in %q", name, word, told)
-			}
+			assert.Contains(t, told, word, name)
 		}
 	}
 }
@@ -93,17 +92,13 @@ func TestPasswordOfWSO2(t *testing.T) {
 		"nothing":          {"sha256", "", wso2Salt, ""},
 	} {
 		w := wso2{hash: tt.flag}
-		if err := w.check(); err != nil {
-			t.Fatal(err)
-		}
-		if got, err := w.convertPassword(tt.text, tt.salt); got != tt.want || (err == nil) != (tt.want != "") {
-			t.Errorf("%s: %q, %v, want %q", name, got, err, tt.want)
-		}
+		require.NoError(t, w.check())
+		got, err := w.convertPassword(tt.text, tt.salt)
+		assert.Equal(t, tt.want, got, "%s: %v", name, err)
+		assert.Equal(t, tt.want != "", err == nil, "%s: %v %q", name, err, tt.want)
 	}
 	for _, flag := range []string{"", "md5", "pbkdf2-sha256", "pbkdf2-sha256,i=1", "sha256,i=10000"} {
-		if err := (&wso2{hash: flag}).check(); err == nil {
-			t.Errorf("--password-hash %q is taken", flag)
-		}
+		assert.Error(t, (&wso2{hash: flag}).check(), "--password-hash %q is taken", flag)
 	}
 }
 
@@ -115,16 +110,13 @@ func TestUsersOfWSO2(t *testing.T) {
 	}
 	w := &wso2{hash: "sha256"}
 	rows, err := readImportRows(t, "\ufeff"+head+row("ann", "1", "staff", "NULL")+row("ann", "1", "admin", "NULL")+row("ann", "1", "sales", "NULL")+row("bob", "1", "NULL", "true")+row("eve", "2", "staff", ""), w.readUsers)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var got []string
 	for _, r := range rows {
 		got = append(got, fmt.Sprintf("%s %s %v %v %v %d", r.Name, r.Result, r.roles, r.body["enabled"], r.body["given_name"], len(r.Details)))
 	}
-	if want := `[ann  [staff sales] true A\"nn 1 bob  [] false A\"nn 1 eve refused [staff] true A\"nn 1]`; fmt.Sprint(got) != want {
-		t.Errorf("%v, want %s", got, want)
-	}
+	want := `[ann  [staff sales] true A\"nn 1 bob  [] false A\"nn 1 eve refused [staff] true A\"nn 1]`
+	assert.Equal(t, want, fmt.Sprint(got), "%v", got)
 }
 
 // TestQuotesOfMySQL checks that a quote in one user's name does not affect other rows.
@@ -135,9 +127,9 @@ func TestQuotesOfMySQL(t *testing.T) {
 	for _, r := range rows {
 		got = append(got, fmt.Sprintf("%d %s %v %s", r.Line, r.Name, r.body["given_name"], r.Result))
 	}
-	if want := `[2 ann "Ann  4 bob "Bob" B  5  <nil> refused 6 kim Kim" ]`; err != nil || fmt.Sprint(got) != want {
-		t.Errorf("%v, %v, want %s", got, err, want)
-	}
+	want := `[2 ann "Ann  4 bob "Bob" B  5  <nil> refused 6 kim Kim" ]`
+	require.NoError(t, err, "%v", got)
+	assert.Equal(t, want, fmt.Sprint(got))
 }
 
 func TestTableBounds(t *testing.T) {
@@ -156,9 +148,12 @@ func TestTableBounds(t *testing.T) {
 		}
 	}
 	rows, err := readImportRows(t, head+`a"b,s,g,`+"\nshop,s,client_credentials,\n", w.readClients)
-	if err != nil || len(rows) != 2 || rows[0].Result != resultRefused || rows[0].Line != 2 || rows[1].Result != "" || rows[1].Line != 3 {
-		t.Errorf("after a row that can't be read: %d rows, %v", len(rows), err)
-	}
+	require.NoError(t, err, "after a row that can't be read")
+	require.Len(t, rows, 2, "after a row that can't be read")
+	assert.Equal(t, resultRefused, rows[0].Result, "after a row that can't be read")
+	assert.Equal(t, 2, rows[0].Line, "after a row that can't be read")
+	assert.Empty(t, rows[1].Result, "after a row that can't be read")
+	assert.Equal(t, 3, rows[1].Line, "after a row that can't be read")
 }
 
 // FuzzImportWSO2 checks that each row is sent or rejected with a reason, and that no message reveals a
@@ -174,9 +169,8 @@ func FuzzImportWSO2(f *testing.F) {
 				if r.Result == resultRefused && len(r.Details) == 0 || r.Result == "" && r.body == nil {
 					t.Fatalf("a row is neither sent nor refused: %+v", r)
 				}
-				if _, err := json.Marshal(r.body); err != nil {
-					t.Fatal(err)
-				}
+				_, err := json.Marshal(r.body)
+				require.NoError(t, err)
 				secret, _ := r.body["client_secret"].(string)
 				if len(secret) > 20 && strings.Contains(strings.Join(r.Details, " "), secret) && !strings.Contains(strings.Replace(text, secret, "", 1), secret) {
 					t.Fatalf("a secret is told: %q", r.Details)

@@ -7,6 +7,8 @@ import (
 	"github.com/hashicorp/go-metrics"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestSeriesOfLibrariesAreShown(t *testing.T) {
@@ -34,10 +36,6 @@ raft_rpc_time_sum{peer_id="c"} 4
 raft_rpc_time_count{peer_id="c"} 1
 `
 	reg := prometheus.NewPedanticRegistry()
-	if err := reg.Register(sink); err != nil {
-		t.Fatal(err)
-	}
-	if err := testutil.GatherAndCompare(reg, strings.NewReader(want)); err != nil {
-		t.Error(err)
-	}
+	require.NoError(t, reg.Register(sink))
+	assert.NoError(t, testutil.GatherAndCompare(reg, strings.NewReader(want)))
 }

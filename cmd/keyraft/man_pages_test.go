@@ -8,15 +8,15 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"github.com/stretchr/testify/require"
 )
 
 // TestManPages checks that each command has a page, and that the page has every word of the command's help.
 func TestManPages(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	if got := (cliCall{args: []string{"man-pages", dir}}).run(t); got.code != 0 {
-		t.Fatalf("exit code %d: %s", got.code, got.err)
-	}
+	got := (cliCall{args: []string{"man-pages", dir}}).run(t)
+	require.Zero(t, got.code, got.err)
 	unescape := strings.NewReplacer(`\-`, "-", `\&`, "", `\\`, `\`)
 	walkCommands(newRootCommand(console{}, deps{}), func(cmd *cobra.Command) {
 		if cmd.Name() == "help" || cmd.Hidden {

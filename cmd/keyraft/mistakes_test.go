@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	apitest "github.com/keyraft/keyraft/test/api"
@@ -160,9 +161,8 @@ func TestMistakesNeverGiveAccess(t *testing.T) {
 		before := source.listAccess()
 		granted += len(before)
 		assertNoGain := func(cause any, after []string) {
-			if gained := slices.DeleteFunc(slices.Clone(after), func(line string) bool { return slices.Contains(before, line) }); len(gained) > 0 {
-				t.Errorf("seed %d: after %v, got the new access %q, want none", seed, cause, gained)
-			}
+			gained := slices.DeleteFunc(slices.Clone(after), func(line string) bool { return slices.Contains(before, line) })
+			assert.Empty(t, gained, "seed %d: %v", seed, cause)
 		}
 		copied := newRandomTenant(t, w, fmt.Sprint("copy-", seed), users)
 		source.copyTo(copied)
@@ -172,9 +172,7 @@ func TestMistakesNeverGiveAccess(t *testing.T) {
 		for _, i := range random.Perm(len(edits)) {
 			e := edits[i]
 			answer := source.Send(e.method, e.path, e.body)
-			if answer.Status >= 500 {
-				t.Errorf("seed %d: %v: got %s, want a verdict", seed, e, answer.Body)
-			}
+			assert.Less(t, answer.Status, 500, "seed %d: %v: got %s, want a verdict", seed, e, answer.Body)
 			if answer.Status >= 400 {
 				continue
 			}
@@ -185,9 +183,7 @@ func TestMistakesNeverGiveAccess(t *testing.T) {
 			before = after
 		}
 	}
-	if granted == 0 {
-		t.Error("nobody had any access, so the test proves nothing")
-	}
+	assert.NotZero(t, granted, "nobody had any access, so the test proves nothing")
 }
 
 func TestCommandsOfferToCreateWhatIsMissing(t *testing.T) {
@@ -199,16 +195,14 @@ func TestCommandsOfferToCreateWhatIsMissing(t *testing.T) {
 		answer string
 		status int
 	}{{"n\n", 404}, {"y\n", 200}} {
-		if got := (cliCall{args: create, env: e.env, terminal: true, stdin: tt.answer}).run(t); !strings.Contains(got.err, "scope order:admin") {
-			t.Errorf("got the question %q, want the scope's name in it", got.err)
-		}
+		got := (cliCall{args: create, env: e.env, terminal: true, stdin: tt.answer}).run(t)
+		assert.Contains(t, got.err, "scope order:admin")
 		e.Expect(tt.status, "GET", "scopes/order:admin", nil)
 		e.Expect(tt.status, "GET", "apis/orders", nil)
 	}
 	e.run(0, "client", "create", "--scope", "openid buy").says("no token gets buy")
-	if got := e.run(0, "client", "create", "--scope", "openid buy", "--create-missing").says("created scope buy", "client_secret"); strings.Contains(got.text, "unknown_scopes") {
-		t.Errorf("got %s, want no warning about the created scope", got.text)
-	}
+	got := e.run(0, "client", "create", "--scope", "openid buy", "--create-missing").says("created scope buy", "client_secret")
+	assert.NotContains(t, got.text, "unknown_scopes")
 }
 
 func TestPlansShareTheChecksOfRules(t *testing.T) {

@@ -2,8 +2,9 @@ package main
 
 import (
 	"fmt"
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // TestRemovalCountsMissingVoters checks that the question before a removal does not count on dead voters.
@@ -19,8 +20,6 @@ func TestRemovalCountsMissingVoters(t *testing.T) {
 		}
 		node := newFakeNode(t, map[string][]fakeResponse{"GET /admin/v1/cluster/members": {{status: 200, body: members + "]"}}})
 		got := node.runCLI(t, cliCall{args: []string{"operator", "remove", "n2"}, stdin: "no\n", terminal: true})
-		if !strings.Contains(got.out+got.err, want) {
-			t.Errorf("%d voters: %+v", voters, got)
-		}
+		assert.Contains(t, got.out+got.err, want, "%d voters", voters)
 	}
 }

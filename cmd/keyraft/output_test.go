@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/faketime"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -32,34 +35,26 @@ func TestSecretsGoToFiles(t *testing.T) {
 		{[]string{"gateway", "register", "edge1", "--credential-out", path("c"), "--gossip-key-out", path("g")}, map[string]string{"c": "krg_x\n", "g": "Z2s=\n"}},
 	} {
 		got := n.runCLI(t, cliCall{args: c.args})
-		if got.code != 0 {
-			t.Fatalf("%v: exit code %d: %s", c.args, got.code, got.err)
-		}
+		require.Zero(t, got.code, "%v: %s", c.args, got.err)
 		for name, want := range c.files {
 			text, err := os.ReadFile(path(name))
-			if err != nil || string(text) != want {
-				t.Errorf("%s holds %q, %v, want %q", name, text, err, want)
-			}
-			if info, err := os.Stat(path(name)); err != nil || info.Mode().Perm() != 0o600 {
-				t.Errorf("%s has mode %v, %v", name, info.Mode(), err)
-			}
-			if strings.Contains(got.out+got.err, strings.TrimSpace(want)) {
-				t.Errorf("the secret is shown: %s%s", got.out, got.err)
-			}
+			require.NoError(t, err, "%s %q", name, text)
+			assert.Equal(t, want, string(text), name)
+			info, err := os.Stat(path(name))
+			require.NoError(t, err, name)
+			assert.EqualValues(t, 0o600, info.Mode().Perm(), name)
+			assert.NotContains(t, got.out+got.err, strings.TrimSpace(want), "the secret is shown: %s%s", got.out, got.err)
 		}
 	}
 	got := n.runCLI(t, cliCall{args: []string{"client", "rotate-secret", "orders", "--secret-out", path("none")}})
-	if got.code != 1 || !strings.Contains(got.err, "has no client_secret") {
-		t.Errorf("exit code %d: %s", got.code, got.err)
-	}
+	assert.Equal(t, 1, got.code, got.err)
+	assert.Contains(t, got.err, "has no client_secret")
 }
 
 func TestSecretHides(t *testing.T) {
 	t.Parallel()
 	a := api{token: newSecret("hunter2")}
-	if text := fmt.Sprintf("%v %+v %#v %s", a.token, a, a, a.token); strings.Contains(text, "hunter2") {
-		t.Errorf("the token shows: %s", text)
-	}
+	assert.NotContains(t, fmt.Sprintf("%v %+v %#v %s", a.token, a, a, a.token), "hunter2", "the token shows")
 }
 
 func TestCell(t *testing.T) {
@@ -68,14 +63,10 @@ func TestCell(t *testing.T) {
 		``: "-", `null`: "-", `""`: "-", `[]`: "-", `"a\nb"`: "a b", `["a","b c"]`: "a b c", `12345678901234567890`: "12345678901234567890",
 		`true`: "true", `{"a":1}`: `{"a":1}`, `"\u202eevil"`: " evil",
 	} {
-		if got := formatCell(json.RawMessage(in)); got != want {
-			t.Errorf("cell(%s) = %q, want %q", in, got, want)
-		}
+		assert.Equal(t, want, formatCell(json.RawMessage(in)), in)
 	}
 	for in, want := range map[string]string{`0`: "0s", `15`: "15ms", `61234`: "1m1.2s", `null`: "-", `-1`: "-", `"x"`: "-", `1e300`: "-"} {
-		if got := formatMillis(json.RawMessage(in)); got != want {
-			t.Errorf("milliseconds(%s) = %q, want %q", in, got, want)
-		}
+		assert.Equal(t, want, formatMillis(json.RawMessage(in)), in)
 	}
 }
 
@@ -84,13 +75,9 @@ func TestInstantsAreForPeople(t *testing.T) {
 	t.Parallel()
 	const answer = `{"created_at":1795566317,"client_secret_expires_at":0,"seen_at":"noon","index":1795566317}`
 	var table, raw strings.Builder
-	if err := (printer{w: &table}).printObject(json.RawMessage(answer)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, (printer{w: &table}).printObject(json.RawMessage(answer)))
 	want := "created_at                2026-11-25T00:25:17Z\nclient_secret_expires_at  -\nseen_at                   noon\nindex                     1795566317\n"
-	if table.String() != want {
-		t.Errorf("table:\n%s", table.String())
-	}
+	assert.Equal(t, want, table.String(), "table")
 	if err := (printer{w: &raw, json: true}).printObject(json.RawMessage(answer)); err != nil || !sameJSON(raw.String(), answer) {
 		t.Errorf("JSON: %v %s", err, raw.String())
 	}
@@ -118,18 +105,17 @@ func TestProgress(t *testing.T) {
 	faketime.RunInProcess(t, func(t *testing.T) {
 		var quiet syncBuffer
 		console{Err: &quiet, Redraw: true, Progress: pace{time.Hour, time.Hour, time.Hour}}.startProgress("saving", 0).stop()
-		if quiet.String() != "" {
-			t.Errorf("a quick command shows %q", quiet.String())
-		}
+		assert.Empty(t, quiet.String())
 		for _, redraw := range []bool{true, false} {
 			var shown syncBuffer
 			c := console{Err: &shown, Redraw: redraw, Progress: pace{time.Millisecond, time.Millisecond, time.Millisecond}}
 			pr := c.startProgress("saving a.snap", 4096)
 			moved := 0
 			r := pr.wrapReader(strings.NewReader(strings.Repeat("x", 2048)), func() { moved++ })
-			if n, err := r.Read(make([]byte, 4096)); n != 2048 || err != nil || moved != 1 {
-				t.Fatalf("read %d, %v, moved %d", n, err, moved)
-			}
+			n, err := r.Read(make([]byte, 4096))
+			require.Equal(t, 2048, n)
+			require.NoError(t, err)
+			require.Equal(t, 1, moved)
 			const want = "keyraft: saving a.snap, 0s, 2.0 KiB of 4.0 KiB (50 %)"
 			testwait.Until(t, want, func() bool { return strings.Contains(shown.String(), want) })
 			pr.stop()
@@ -138,9 +124,7 @@ func TestProgress(t *testing.T) {
 			}
 		}
 		for n, want := range map[int64]string{0: "0 B", 1023: "1023 B", 1536: "1.5 KiB", 5 << 30: "5.0 GiB"} {
-			if got := humanBytes(n); got != want {
-				t.Errorf("humanBytes(%d) = %q, want %q", n, got, want)
-			}
+			assert.Equal(t, want, humanBytes(n), "%d", n)
 		}
 	})
 }

@@ -5,8 +5,10 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // TestSnapshotRescue checks that the snapshot is written atomically and leaves no temporary files.
@@ -38,13 +40,12 @@ func TestSnapshotRescue(t *testing.T) {
 			}}
 			path := filepath.Join(out, "r.snap")
 			got := cliCall{args: []string{"operator", "snapshot", "rescue", tt.dir, path}, deps: d}.run(t)
-			if got.code != tt.code || !strings.Contains(got.out+got.err, tt.want) {
-				t.Errorf("exit code %d: %s%s", got.code, got.out, got.err)
-			}
+			assert.Equal(t, tt.code, got.code, "%s %s", got.out, got.err)
+			assert.Contains(t, got.out+got.err, tt.want)
 			left, err := os.ReadDir(out)
-			if err != nil || (len(left) == 1) != (tt.code == 0) || len(left) > 1 {
-				t.Errorf("left behind: %v, %v", left, err)
-			}
+			require.NoError(t, err, "left behind: %v", left)
+			assert.Equal(t, tt.code == 0, len(left) == 1, "left behind: %v", left)
+			assert.LessOrEqual(t, len(left), 1, "left behind")
 		})
 	}
 }

@@ -7,12 +7,13 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/server/config"
 )
@@ -33,16 +34,11 @@ func TestEveryCommandHelps(t *testing.T) {
 	walkCommands(newRootCommand(console{}, deps{}), func(cmd *cobra.Command) {
 		n++
 		path := cmd.CommandPath()
-		if cmd.Short == "" || strings.HasSuffix(cmd.Short, ".") {
-			t.Errorf("%s: no short sentence, or one with a full stop: %q", path, cmd.Short)
-		}
-		if !strings.Contains(cmd.Example, path) {
-			t.Errorf("%s: no example of its own: %q", path, cmd.Example)
-		}
+		assert.NotEmpty(t, cmd.Short, path)
+		assert.False(t, strings.HasSuffix(cmd.Short, "."), "%s: no short sentence, or one with a full stop: %q", path, cmd.Short)
+		assert.Contains(t, cmd.Example, path)
 		for _, line := range strings.Split(cmd.Example, "\n") {
-			if !strings.HasPrefix(line, "  ") {
-				t.Errorf("%s: the example line %q is not indented by two", path, line)
-			}
+			assert.True(t, strings.HasPrefix(line, "  "), "%s: the example line %q is not indented by two", path, line)
 		}
 		switch top, _, _ := strings.Cut(strings.TrimPrefix(path, "keyraft "), " "); {
 		case path == "keyraft", top == "completion", top == "help", top == "server", path == "keyraft gateway":
@@ -50,13 +46,10 @@ func TestEveryCommandHelps(t *testing.T) {
 			t.Errorf("%s has no --output", path)
 		}
 		got := cliCall{args: append(strings.Fields(path)[1:], "--help")}.run(t)
-		if got.code != 0 || !strings.Contains(got.out, "Examples:") {
-			t.Errorf("%s --help: exit code %d, %q", path, got.code, got.err)
-		}
+		assert.Zero(t, got.code, "%s --help: %q", path, got.err)
+		assert.Contains(t, got.out, "Examples:", "%s --help", path)
 	})
-	if n < 40 {
-		t.Errorf("only %d commands were found", n)
-	}
+	assert.GreaterOrEqual(t, n, 40)
 }
 
 func TestExitCodes(t *testing.T) {
@@ -101,9 +94,8 @@ func TestExitCodes(t *testing.T) {
 		{"config show --gateway --dev", "--dev is a flag of the node", 2},
 	} {
 		got := cliCall{args: strings.Fields(tt.args)}.run(t)
-		if got.code != tt.code || !strings.Contains(got.out+got.err, tt.want) {
-			t.Errorf("keyraft %s: exit code %d, want %d with %q:\n%.400s", tt.args, got.code, tt.code, tt.want, got.out+got.err)
-		}
+		assert.Equal(t, tt.code, got.code, "keyraft %s: %.400s", tt.args, got.out+got.err)
+		assert.Contains(t, got.out+got.err, tt.want, "keyraft %s", tt.args)
 		if tt.code == 2 && strings.Count(got.err, "\n") != 1 {
 			t.Errorf("keyraft %s: the error is not one line: %q", tt.args, got.err)
 		}
@@ -115,9 +107,7 @@ func TestExitCodes(t *testing.T) {
 func TestServer(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "keyraft.yaml")
-	if err := os.WriteFile(file, []byte("log_level: warn\nnode_id: n1\nraft:\n  trailing_logs: 7\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(file, []byte("log_level: warn\nnode_id: n1\nraft:\n  trailing_logs: 7\n"), 0o600))
 	var got config.Config
 	serve := func(result error) deps {
 		return deps{RunServer: func(_ context.Context, cfg config.Config, _ config.Settings, _ console) error {
@@ -127,30 +117,30 @@ func TestServer(t *testing.T) {
 	}
 	c := cliCall{args: []string{"server", "--dev", "--dev-tls=true", "--api-addr", "127.0.0.1:0", "--raft-trailing-logs", "9", "--outbound-allow", "10.0.0.0/8", "--outbound-allow", "10.1.0.0/16,fd00::/8"},
 		env: map[string]string{"KEYRAFT_CONFIG": file, "KEYRAFT_LOG_LEVEL": "error", "KEYRAFT_RAFT_TRAILING_LOGS": "8"}, deps: serve(nil)}
-	if r := c.run(t); r.code != 0 {
-		t.Fatalf("exit code %d: %s", r.code, r.err)
-	}
-	if !got.Dev || !got.DevTLS || got.APIAddr != "127.0.0.1:0" || got.LogLevel != "error" || got.NodeID != "n1" || got.Raft.TrailingLogs != 9 ||
-		!slices.Equal(got.OutboundAllow, []string{"10.0.0.0/8", "10.1.0.0/16", "fd00::/8"}) {
-		t.Errorf("config %+v", got)
-	}
+	r := c.run(t)
+	require.Zero(t, r.code, r.err)
+	assert.True(t, got.Dev)
+	assert.True(t, got.DevTLS)
+	assert.Equal(t, "127.0.0.1:0", got.APIAddr)
+	assert.Equal(t, "error", got.LogLevel)
+	assert.Equal(t, "n1", got.NodeID)
+	assert.Equal(t, 9, got.Raft.TrailingLogs)
+	assert.Equal(t, []string{"10.0.0.0/8", "10.1.0.0/16", "fd00::/8"}, got.OutboundAllow)
 
 	c.deps = serve(errors.New("the disk is full"))
-	if r := c.run(t); r.code != 1 || r.err != "keyraft: the disk is full\n" {
-		t.Errorf("exit code %d, %q", r.code, r.err)
-	}
+	r = c.run(t)
+	assert.Equal(t, 1, r.code, "%q", r.err)
+	assert.Equal(t, "keyraft: the disk is full\n", r.err)
 	c.deps = serve(config.NewError("node_id", "is another node's", "take the data folder of n1"))
-	if r, want := c.run(t), "keyraft: "+file+":2: node_id: is another node's; take the data folder of n1\n"; r.code != 2 || r.err != want {
-		t.Errorf("exit code %d, %q, want %q", r.code, r.err, want)
-	}
+	r, want := c.run(t), "keyraft: "+file+":2: node_id: is another node's; take the data folder of n1\n"
+	assert.Equal(t, 2, r.code, "%q", r.err)
+	assert.Equal(t, want, r.err)
 }
 
 func TestServerConfigErrors(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "keyraft.yaml")
-	if err := os.WriteFile(file, []byte("api_addr: 127.0.0.1:1\n\nlog_fromat: json\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(file, []byte("api_addr: 127.0.0.1:1\n\nlog_fromat: json\n"), 0o600))
 	never := deps{
 		RunServer: func(context.Context, config.Config, config.Settings, console) error {
 			return errors.New("started all the same")
@@ -171,9 +161,10 @@ func TestServerConfigErrors(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			tt.call.deps = never
-			if got := tt.call.run(t); got.code != 2 || got.err != tt.want || got.out != "" {
-				t.Errorf("exit code %d, %q, want %q", got.code, got.err, tt.want)
-			}
+			got := tt.call.run(t)
+			assert.Equal(t, 2, got.code, "%q", got.err)
+			assert.Equal(t, tt.want, got.err)
+			assert.Empty(t, got.out)
 		})
 	}
 }
@@ -187,12 +178,12 @@ func TestGatewayRuns(t *testing.T) {
 	}}
 	r := cliCall{args: strings.Fields("gateway --nodes http://a:1,http://b:2 --credential-file f --listen 127.0.0.1:0 --cacert ca.pem"), deps: d,
 		env: map[string]string{"KEYRAFT_GATEWAY_MAX_STALENESS": "7"}}.run(t)
-	if r.code != 0 {
-		t.Fatalf("exit code %d: %s", r.code, r.err)
-	}
-	if !slices.Equal(got.Nodes, []string{"http://a:1", "http://b:2"}) || got.Listen != "127.0.0.1:0" || got.CACert != "ca.pem" || got.MaxStaleness != 7*time.Second || got.FailMode != "closed" {
-		t.Errorf("config %+v", got)
-	}
+	require.Zero(t, r.code, r.err)
+	assert.Equal(t, []string{"http://a:1", "http://b:2"}, got.Nodes)
+	assert.Equal(t, "127.0.0.1:0", got.Listen)
+	assert.Equal(t, "ca.pem", got.CACert)
+	assert.Equal(t, 7*time.Second, got.MaxStaleness)
+	assert.Equal(t, "closed", got.FailMode)
 }
 
 func TestConfigCommands(t *testing.T) {
@@ -200,9 +191,7 @@ func TestConfigCommands(t *testing.T) {
 	dir := t.TempDir()
 	bad, good, gateway := filepath.Join(dir, "bad.yaml"), filepath.Join(dir, "good.yaml"), filepath.Join(dir, "gateway.yaml")
 	for path, text := range map[string]string{bad: "log_format: xml\nnode_id: [a]\n", good: config.ServerExample(), gateway: config.GatewayExample()} {
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 	}
 	secretEnv := map[string]string{"KEYRAFT_JOIN": "a:1", "KEYRAFT_JOIN_TOKEN": "krj1_hidden_secret"}
 	for _, tt := range []struct {
@@ -231,17 +220,11 @@ func TestConfigCommands(t *testing.T) {
 	} {
 		got := cliCall{args: strings.Fields(tt.args), env: tt.env}.run(t)
 		all := got.out + got.err
-		if got.code != tt.code {
-			t.Errorf("keyraft %s: exit code %d, want %d: %s", tt.args, got.code, tt.code, got.err)
-		}
+		assert.Equal(t, tt.code, got.code, "keyraft %s: %s", tt.args, got.err)
 		for _, text := range tt.shows {
-			if !strings.Contains(all, text) {
-				t.Errorf("keyraft %s does not show %q:\n%.600s", tt.args, text, all)
-			}
+			assert.Contains(t, all, text, "keyraft %s does not show %q", tt.args, text)
 		}
-		if strings.Contains(all, "hidden_secret") {
-			t.Errorf("keyraft %s shows a secret", tt.args)
-		}
+		assert.NotContains(t, all, "hidden_secret", "keyraft %s shows a secret", tt.args)
 		if strings.Contains(tt.args, "json") && !json.Valid([]byte(got.out)) {
 			t.Errorf("keyraft %s is not JSON: %.300q", tt.args, got.out)
 		}
@@ -259,7 +242,6 @@ func TestInterrupt(t *testing.T) {
 			return ctx.Err()
 		},
 	})
-	if code != 1 || errs.String() != "keyraft: interrupted\n" {
-		t.Errorf("exit code %d, %q", code, errs.String())
-	}
+	assert.Equal(t, 1, code)
+	assert.Equal(t, "keyraft: interrupted\n", errs.String())
 }

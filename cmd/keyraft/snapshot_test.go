@@ -8,8 +8,10 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // snapshotText is a stream that readSnapshot accepts as complete.
@@ -37,27 +39,25 @@ func TestSnapshotSave(t *testing.T) {
 	path := filepath.Join(dir, "a.snap")
 	n := newFakeNode(t, map[string][]fakeResponse{"GET /admin/v1/cluster/snapshot": {{200, snapshotText, nil}, {200, snapshotText[:10], nil}}})
 	got := n.runCLI(t, snapshotCall("save", path))
-	if got.code != 0 || !strings.Contains(got.out, "saved "+path+" (28 B)") || !strings.Contains(got.out, "needs the cluster's sealing key") {
-		t.Fatalf("exit code %d: %s%s", got.code, got.out, got.err)
-	}
+	require.Zero(t, got.code, got.err)
+	require.Contains(t, got.out, "saved "+path+" (28 B)")
+	require.Contains(t, got.out, "needs the cluster's sealing key")
 	text, err := os.ReadFile(path)
-	if err != nil || string(text) != snapshotText {
-		t.Fatalf("the file holds %q, %v", text, err)
-	}
+	require.NoError(t, err, "%q", text)
+	require.Equal(t, snapshotText, string(text))
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("mode %v, %v: a snapshot is for its owner", info.Mode(), err)
 	}
 	// A damaged stream keeps the existing file and leaves no temporary file.
 	got = n.runCLI(t, snapshotCall("save", path))
-	if got.code != 1 || !strings.Contains(got.err, "an incomplete or invalid snapshot (the trailer is missing); nothing was kept, try again") {
-		t.Errorf("exit code %d: %s", got.code, got.err)
-	}
-	if text, err := os.ReadFile(path); err != nil || string(text) != snapshotText {
-		t.Errorf("the old file became %q, %v", text, err)
-	}
-	if left, err := os.ReadDir(dir); err != nil || len(left) != 1 {
-		t.Errorf("files left: %v, %v", left, err)
-	}
+	assert.Equal(t, 1, got.code, got.err)
+	assert.Contains(t, got.err, "an incomplete or invalid snapshot (the trailer is missing); nothing was kept, try again")
+	text, err = os.ReadFile(path)
+	require.NoError(t, err, "%q", text)
+	assert.Equal(t, snapshotText, string(text))
+	left, err := os.ReadDir(dir)
+	require.NoError(t, err, "files left")
+	assert.Len(t, left, 1, "files left")
 }
 
 // TestSnapshotSaveBreaksOff: a node that dies in the middle leaves no file.
@@ -73,12 +73,10 @@ func TestSnapshotSaveBreaksOff(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "a.snap")
 	c := snapshotCall("save", path, "--addr", s.URL)
 	got := c.run(t)
-	if got.code != 1 || !strings.Contains(got.err, "the stream was interrupted after 7 B") {
-		t.Errorf("exit code %d: %s", got.code, got.err)
-	}
-	if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("a file was left: %v", err)
-	}
+	assert.Equal(t, 1, got.code, got.err)
+	assert.Contains(t, got.err, "the stream was interrupted after 7 B")
+	_, err := os.Stat(path)
+	assert.ErrorIs(t, err, os.ErrNotExist, "a file was left")
 }
 
 func TestSnapshotRestore(t *testing.T) {
@@ -86,9 +84,7 @@ func TestSnapshotRestore(t *testing.T) {
 	dir := t.TempDir()
 	good, bad := filepath.Join(dir, "good.snap"), filepath.Join(dir, "bad.snap")
 	for path, text := range map[string]string{good: snapshotText, bad: snapshotText[:12]} {
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 	}
 	done := fakeResponse{200, `{"epoch":2}`, nil}
 	for _, tt := range []struct {
@@ -108,9 +104,8 @@ func TestSnapshotRestore(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			n := newFakeNode(t, map[string][]fakeResponse{"POST /admin/v1/cluster/snapshot": {tt.answer}})
 			got := n.runCLI(t, tt.call)
-			if got.code != tt.code || !strings.Contains(got.out+got.err, tt.want) {
-				t.Errorf("exit code %d: %s%s", got.code, got.out, got.err)
-			}
+			assert.Equal(t, tt.code, got.code, "%s %s", got.out, got.err)
+			assert.Contains(t, got.out+got.err, tt.want)
 			all := n.requests()
 			if (len(all) == 1) != tt.sent {
 				t.Fatalf("%d requests", len(all))
@@ -123,27 +118,24 @@ func TestSnapshotRestore(t *testing.T) {
 	n := newFakeNode(t, map[string][]fakeResponse{"POST /admin/v1/cluster/snapshot": {done}})
 	c := snapshotCall("restore", good)
 	c.terminal, c.stdin = true, "y\n"
-	if got := n.runCLI(t, c); got.code != 0 || !strings.Contains(got.err, "Go on? [y/N]") || len(n.requests()) != 1 {
-		t.Errorf("a yes does not restore: exit code %d, %s", got.code, got.err)
-	}
+	got := n.runCLI(t, c)
+	assert.Zero(t, got.code, "a yes does not restore: %s", got.err)
+	assert.Contains(t, got.err, "Go on? [y/N]", "a yes does not restore")
+	assert.Len(t, n.requests(), 1, "a yes does not restore")
 }
 
 func TestSnapshotInspect(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "a.snap")
-	if err := os.WriteFile(path, []byte(snapshotText), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if got := snapshotCall("inspect", path).run(t); got.code != 0 || got.out != "applied_index  42\ncluster        c1\n" {
-		t.Errorf("exit code %d: %q %q", got.code, got.out, got.err)
-	}
-	if got := snapshotCall("inspect", path, "-o", "json").run(t); got.code != 0 || !sameJSON(got.out, `{"applied_index":42,"cluster":"c1"}`) {
-		t.Errorf("exit code %d: %q %q", got.code, got.out, got.err)
-	}
-	if err := os.WriteFile(path, []byte("KRSNAP"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if got := snapshotCall("inspect", path).run(t); got.code != 1 || !strings.Contains(got.err, "a.snap: the trailer is missing") {
-		t.Errorf("exit code %d: %q", got.code, got.err)
-	}
+	require.NoError(t, os.WriteFile(path, []byte(snapshotText), 0o600))
+	got := snapshotCall("inspect", path).run(t)
+	assert.Zero(t, got.code, "%q", got.err)
+	assert.Equal(t, "applied_index  42\ncluster        c1\n", got.out)
+	got = snapshotCall("inspect", path, "-o", "json").run(t)
+	assert.Zero(t, got.code, "%q %q", got.out, got.err)
+	assert.True(t, sameJSON(got.out, `{"applied_index":42,"cluster":"c1"}`), "%q", got.out)
+	require.NoError(t, os.WriteFile(path, []byte("KRSNAP"), 0o600))
+	got = snapshotCall("inspect", path).run(t)
+	assert.Equal(t, 1, got.code, "%q", got.err)
+	assert.Contains(t, got.err, "a.snap: the trailer is missing")
 }

@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 const tokenResponseJSON = `{"access_token":"t0k3n","token_type":"Bearer","expires_in":3600,"scope":"read"}`
@@ -26,9 +28,7 @@ const tokenResponseJSON = `{"access_token":"t0k3n","token_type":"Bearer","expire
 func TestTokenIssue(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "secret")
-	if err := os.WriteFile(file, []byte("p:ss w/rd\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(file, []byte("p:ss w/rd\n"), 0o600))
 	basic := "Basic " + base64.StdEncoding.EncodeToString([]byte("or+ders:p%3Ass+w%2Frd"))
 	for _, tt := range []struct {
 		name          string
@@ -48,24 +48,21 @@ func TestTokenIssue(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			n := newFakeNode(t, map[string][]fakeResponse{"POST /oauth2/token": {{200, tokenResponseJSON, nil}}})
 			got := n.runCLI(t, cliCall{args: append([]string{"token", "issue"}, tt.args...), env: tt.env})
-			if got.code != 0 || got.out != "t0k3n\n" || got.err != "Bearer, expires in 1h0m0s, scope read\n" {
-				t.Fatalf("exit code %d: %q %q", got.code, got.out, got.err)
-			}
+			require.Zero(t, got.code, "%q", got.err)
+			require.Equal(t, "t0k3n\n", got.out)
+			require.Equal(t, "Bearer, expires in 1h0m0s, scope read\n", got.err)
 			r := n.requests()[0]
 			// The request uses the client's credentials, so it must not include the admin token.
-			if r.Header.Get("Authorization") != tt.authorization || r.Body != tt.form.Encode() {
-				t.Errorf("sent %q %q, want %q %q", r.Header.Get("Authorization"), r.Body, tt.authorization, tt.form.Encode())
-			}
+			assert.Equal(t, tt.authorization, r.Header.Get("Authorization"))
+			assert.Equal(t, tt.form.Encode(), r.Body)
 		})
 	}
 	n := newFakeNode(t, map[string][]fakeResponse{"POST /oauth2/token": {{401, `{"error":"invalid_client","error_description":"unknown client or secret"}`, nil}}})
 	got := n.runCLI(t, cliCall{args: []string{"token", "issue", "--client-id", "a", "--client-secret", "hunter2"}})
-	if got.code != 1 || got.err != "keyraft: unknown client or secret (invalid_client); check --client-id and --client-secret\n" {
-		t.Errorf("exit code %d: %q", got.code, got.err)
-	}
-	if got := n.runCLI(t, cliCall{args: []string{"token", "issue", "--client-id", "a", "--client-secret", "b", "--auth-method", "digest"}}); got.code != 2 {
-		t.Errorf("an unknown method: exit code %d: %q", got.code, got.err)
-	}
+	assert.Equal(t, 1, got.code, "%q", got.err)
+	assert.Equal(t, "keyraft: unknown client or secret (invalid_client); check --client-id and --client-secret\n", got.err)
+	got = n.runCLI(t, cliCall{args: []string{"token", "issue", "--client-id", "a", "--client-secret", "b", "--auth-method", "digest"}})
+	assert.Equal(t, 2, got.code, "an unknown method: %q", got.err)
 }
 
 // TestPrivateKeyJWT checks that the single-use assertion is signed by the client's key and addressed to the
@@ -73,26 +70,16 @@ func TestTokenIssue(t *testing.T) {
 func TestPrivateKeyJWT(t *testing.T) {
 	t.Parallel()
 	ec, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	_, ed, err := ed25519.GenerateKey(rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	rs, err := rsa.GenerateKey(rand.Reader, 2048)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	sec1, err := x509.MarshalECPrivateKey(ec)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	pkcs8 := func(key any) []byte {
 		der, err := x509.MarshalPKCS8PrivateKey(key)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return der
 	}
 	for _, tt := range []struct {
@@ -108,77 +95,56 @@ func TestPrivateKeyJWT(t *testing.T) {
 	} {
 		t.Run(tt.kind+" "+string(tt.alg), func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "key.pem")
-			if err := os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: tt.kind, Bytes: tt.der}), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: tt.kind, Bytes: tt.der}), 0o600))
 			n := newFakeNode(t, map[string][]fakeResponse{
 				"GET /.well-known/oauth-authorization-server": {{200, `{"issuer":"https://login.example.com"}`, nil}},
 				"POST /oauth2/token":                          {{200, tokenResponseJSON, nil}},
 			})
 			got := n.runCLI(t, cliCall{args: []string{"token", "issue", "--client-id", "orders", "--private-key", file, "--key-id", "k1"}})
-			if got.code != 0 {
-				t.Fatalf("exit code %d: %s", got.code, got.err)
-			}
+			require.Zero(t, got.code, got.err)
 			form, err := url.ParseQuery(n.requests()[1].Body)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			signed, err := jose.ParseSigned(form.Get("client_assertion"), []jose.SignatureAlgorithm{tt.alg})
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			payload, err := signed.Verify(tt.public)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			var claims struct {
 				Iss, Sub, Aud, JTI string
 				Exp                int64
 			}
-			if err := json.Unmarshal(payload, &claims); err != nil {
-				t.Fatal(err)
-			}
-			if claims.Iss != "orders" || claims.Sub != "orders" || claims.Aud != "https://login.example.com" || len(claims.JTI) < 16 ||
-				claims.Exp <= time.Now().Unix() || signed.Signatures[0].Header.KeyID != "k1" || form.Get("client_id") != "orders" {
-				t.Errorf("claims %+v, form %v", claims, form)
-			}
+			require.NoError(t, json.Unmarshal(payload, &claims))
+			assert.Equal(t, "orders", claims.Iss)
+			assert.Equal(t, "orders", claims.Sub)
+			assert.Equal(t, "https://login.example.com", claims.Aud)
+			require.GreaterOrEqual(t, len(claims.JTI), 16)
+			assert.Greater(t, claims.Exp, time.Now().Unix())
+			assert.Equal(t, "k1", signed.Signatures[0].Header.KeyID)
+			assert.Equal(t, "orders", form.Get("client_id"))
 		})
 	}
 	bad := filepath.Join(t.TempDir(), "bad.pem")
-	if err := os.WriteFile(bad, []byte("-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if got := (cliCall{args: []string{"token", "issue", "--client-id", "a", "--private-key", bad}}).run(t); got.code != 2 || !strings.Contains(got.err, "openssl genpkey") {
-		t.Errorf("exit code %d: %s", got.code, got.err)
-	}
+	err = os.WriteFile(bad, []byte("-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----\n"), 0o600)
+	require.NoError(t, err)
+	got := (cliCall{args: []string{"token", "issue", "--client-id", "a", "--private-key", bad}}).run(t)
+	assert.Equal(t, 2, got.code, got.err)
+	assert.Contains(t, got.err, "openssl genpkey")
 }
 
 // signTestJWT signs claims with a new key and returns the token and the JWKS.
 func signTestJWT(t *testing.T, claims map[string]any) (token, jwks string) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256, Key: key}, (&jose.SignerOptions{}).WithType("at+jwt").WithHeader("kid", "k1"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	payload, err := json.Marshal(claims)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	signed, err := signer.Sign(payload)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if token, err = signed.CompactSerialize(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	token, err = signed.CompactSerialize()
+	require.NoError(t, err)
 	set, err := json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: &key.PublicKey, KeyID: "k1", Algorithm: "ES256", Use: "sig"}}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return token, string(set)
 }
 
@@ -192,9 +158,7 @@ func TestTokenInspect(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, text string) string {
 		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 		return path
 	}
 	keys, otherFile, oldFile := write("jwks.json", jwks), write("other.json", otherKeys), write("old.json", oldKeys)
@@ -227,25 +191,16 @@ func TestTokenInspect(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			before := len(n.requests())
 			got := n.runCLI(t, cliCall{args: append([]string{"token", "inspect"}, tt.args...), stdin: tt.stdin})
-			if got.code != tt.code {
-				t.Errorf("exit code %d, want %d", got.code, tt.code)
-			}
+			assert.Equal(t, tt.code, got.code)
 			for _, text := range tt.shows {
-				if !strings.Contains(got.out+got.err, text) {
-					t.Errorf("%q is not shown:\n%s%s", text, got.out, got.err)
-				}
+				assert.Contains(t, got.out+got.err, text, "%q is not shown:\n%s%s", text, got.out, got.err)
 			}
-			if strings.ContainsRune(got.out+got.err, '\x1b') {
-				t.Error("an escape sequence of the token reached the terminal")
-			}
+			assert.False(t, strings.ContainsRune(got.out+got.err, '\x1b'), "an escape sequence of the token reached the terminal")
 			asked := n.requests()[before:]
-			if (len(asked) > 0) != tt.asks {
-				t.Errorf("asked %+v", asked)
-			}
+			assert.Equal(t, tt.asks, len(asked) > 0, "asked %+v", asked)
 			for _, r := range asked {
-				if r.Header.Get("Authorization") != "" || strings.Contains(fmt.Sprint(r), token) {
-					t.Errorf("a secret went along: %+v", r)
-				}
+				assert.Empty(t, r.Header.Get("Authorization"), "a secret went along: %+v", r)
+				assert.NotContains(t, fmt.Sprint(r), token, "a secret went along: %+v", r)
 			}
 		})
 	}
@@ -254,9 +209,10 @@ func TestTokenInspect(t *testing.T) {
 		Verified bool
 		Payload  struct{ Sub string }
 	}
-	if err := json.Unmarshal([]byte(got.out), &shown); err != nil || !shown.Verified || shown.Payload.Sub != "orders" {
-		t.Errorf("%v: %s", err, got.out)
-	}
+	err := json.Unmarshal([]byte(got.out), &shown)
+	require.NoError(t, err, got.out)
+	assert.True(t, shown.Verified)
+	assert.Equal(t, "orders", shown.Payload.Sub)
 }
 
 // TestIntrospectAsClient checks that --client-id makes the command use that client's credentials.
@@ -264,12 +220,9 @@ func TestIntrospectAsClient(t *testing.T) {
 	t.Parallel()
 	n := newFakeNode(t, map[string][]fakeResponse{"POST /oauth2/introspect": {{200, `{"active":true}`, nil}}})
 	got := n.runCLI(t, cliCall{args: []string{"token", "introspect", "tok", "--client-id", "a", "--client-secret", "b"}})
-	if got.code != 0 {
-		t.Fatalf("exit code %d: %s", got.code, got.err)
-	}
-	if want := "Basic " + base64.StdEncoding.EncodeToString([]byte("a:b")); n.requests()[0].Header.Get("Authorization") != want {
-		t.Errorf("Authorization %q, want %q", n.requests()[0].Header.Get("Authorization"), want)
-	}
+	require.Zero(t, got.code, got.err)
+	want := "Basic " + base64.StdEncoding.EncodeToString([]byte("a:b"))
+	assert.Equal(t, want, n.requests()[0].Header.Get("Authorization"))
 }
 
 // FuzzInspect: no text makes the decoder panic, and nothing unsigned is verified.

@@ -5,8 +5,10 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // TestTrustedIssuer checks the request of each command. A new key source replaces the previous source.
@@ -15,9 +17,7 @@ func TestTrustedIssuer(t *testing.T) {
 	dir := t.TempDir()
 	jwks, pem, junk := filepath.Join(dir, "jwks"), filepath.Join(dir, "pem"), filepath.Join(dir, "junk")
 	for file, text := range map[string]string{jwks: `{"keys":[]}`, pem: "-----BEGIN", junk: "x"} {
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
 	}
 	const at = "/admin/v1/trusted-issuers/~aHR0cHM6Ly9pZHAuZXhhbXBsZQ"
 	for _, tt := range []struct {
@@ -59,19 +59,15 @@ func TestTrustedIssuer(t *testing.T) {
 			one := []fakeResponse{{200, `{"issuer":"https://idp.example","enabled":true}`, nil}}
 			n := newFakeNode(t, map[string][]fakeResponse{"POST /admin/v1/trusted-issuers": one, "POST " + at + "/subjects": one, "PATCH " + at: one, "GET " + at: one, "DELETE " + at: {{204, "", nil}}})
 			got := n.runCLI(t, cliCall{args: append([]string{"trusted-issuer"}, tt.args...)})
-			if got.code != tt.code || !strings.Contains(got.err, tt.says) {
-				t.Fatalf("exit code %d, want %d with %q:\n%s", got.code, tt.code, tt.says, got.err)
-			}
+			require.Equal(t, tt.code, got.code, "exit code %d, want %d with %q:\n%s", got.code, tt.code, tt.says, got.err)
+			require.Contains(t, got.err, tt.says, "exit code %d, want %d with %q", got.code, tt.code, tt.says)
 			asked := n.requests()
 			if tt.asked == "" {
-				if len(asked) != 0 {
-					t.Errorf("it asked %v", asked)
-				}
+				assert.Empty(t, asked)
 				return
 			}
-			if len(asked) != 1 || asked[0].Method+" "+asked[0].Target != tt.asked {
-				t.Fatalf("it asked %v, want %s", asked, tt.asked)
-			}
+			require.Len(t, asked, 1)
+			require.Equal(t, tt.asked, asked[0].Method+" "+asked[0].Target)
 			if tt.sends == "" {
 				return
 			}

@@ -5,6 +5,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 const userResponse = `{"id":"u1","username":"alice","enabled":true}`
@@ -18,15 +21,12 @@ func TestUserByName(t *testing.T) {
 		"DELETE /admin/v1/users/u1/logins":     {{204, "", nil}},
 		"DELETE /admin/v1/users/nobody/logins": {{204, "", nil}},
 	})
-	if got := n.runCLI(t, cliCall{args: []string{"user", "end-logins", "@a b"}}); got.code != 0 {
-		t.Errorf("exit code %d: %s", got.code, got.err)
-	}
-	if got := n.runCLI(t, cliCall{args: []string{"user", "end-logins", "@nobody"}}); got.code != 1 || !strings.Contains(got.err, "keyraft user list") {
-		t.Errorf("exit code %d: %s", got.code, got.err)
-	}
-	if asked := n.requests(); len(asked) != 3 {
-		t.Errorf("%d requests, want the two look-ups and one change: %v", len(asked), asked)
-	}
+	got := n.runCLI(t, cliCall{args: []string{"user", "end-logins", "@a b"}})
+	assert.Zero(t, got.code, got.err)
+	got = n.runCLI(t, cliCall{args: []string{"user", "end-logins", "@nobody"}})
+	assert.Equal(t, 1, got.code, got.err)
+	assert.Contains(t, got.err, "keyraft user list")
+	assert.Len(t, n.requests(), 3)
 }
 
 // TestUserPassword checks that a password comes only from a file or standard input, and appears in no error.
@@ -34,9 +34,7 @@ func TestUserPassword(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	good := filepath.Join(dir, "password")
-	if err := os.WriteFile(good, []byte("a long phrase\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(good, []byte("a long phrase\n"), 0o600))
 	for _, tt := range []struct {
 		name, stdin string
 		args        []string
@@ -54,12 +52,10 @@ func TestUserPassword(t *testing.T) {
 			t.Parallel()
 			n := newFakeNode(t, map[string][]fakeResponse{"POST /admin/v1/users/u1/password": {{200, userResponse, nil}}})
 			got := n.runCLI(t, cliCall{args: append([]string{"user"}, tt.args...), stdin: tt.stdin})
-			if got.code != tt.code || !strings.Contains(got.err, tt.says) || strings.Contains(got.err, "secret-of-alice") {
-				t.Errorf("exit code %d, want %d with %q:\n%s", got.code, tt.code, tt.says, got.err)
-			}
-			if sent := len(n.requests()) > 0; sent != (tt.code == 0) {
-				t.Errorf("something was sent: %v", sent)
-			}
+			assert.Equal(t, tt.code, got.code, "exit code %d, want %d with %q:\n%s", got.code, tt.code, tt.says, got.err)
+			assert.Contains(t, got.err, tt.says, "exit code %d, want %d with %q", got.code, tt.code, tt.says)
+			assert.NotContains(t, got.err, "secret-of-alice", "exit code %d, want %d with %q", got.code, tt.code, tt.says)
+			assert.Equal(t, tt.code == 0, len(n.requests()) > 0, "something was sent")
 		})
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/contract"
 )
@@ -107,9 +109,7 @@ func (s *fakeHydra) handlePatchClient(w http.ResponseWriter, r *http.Request) {
 	}
 	for _, op := range contract.List(s.t, r) {
 		name := strings.TrimPrefix(op["path"].(string), "/")
-		if op["op"] != "replace" {
-			s.t.Errorf("operation %v", op)
-		}
+		assert.Equal(s.t, "replace", op["op"], "operation %v", op)
 		if name == "client_secret" {
 			s.Put(id, op["value"].(string))
 			continue

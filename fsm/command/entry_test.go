@@ -2,12 +2,14 @@ package command
 
 import (
 	"bytes"
-	"errors"
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/testing/protocmp"
 
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -20,9 +22,7 @@ func allCommands(t testing.TB) (out []Command) {
 		if err != nil {
 			continue
 		}
-		if c.Kind() != k {
-			t.Errorf("New(%d) gives a command of kind %d", k, c.Kind())
-		}
+		assert.Equal(t, k, c.Kind())
 		out = append(out, c)
 	}
 	return out
@@ -31,9 +31,7 @@ func allCommands(t testing.TB) (out []Command) {
 func encode(t testing.TB, c Command, remember bool) []byte {
 	t.Helper()
 	e, err := Encode(c, Key{1, 2, 3}, [8]byte{4, 5}, remember)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return e
 }
 
@@ -54,17 +52,17 @@ func TestEntryRoundTrip(t *testing.T) {
 		data = append(data, encode(t, c, i%2 == 0)...)
 	}
 	h, envelopes, err := ParseEntry(data)
-	if err != nil || h != want || len(envelopes) != len(all) {
-		t.Fatalf("header %+v, %d envelopes, error %v", h, len(envelopes), err)
-	}
+	require.NoError(t, err)
+	require.Equal(t, want, h)
+	require.Len(t, envelopes, len(all))
 	for i, e := range envelopes {
 		c, err := e.Decode()
-		if err != nil || !proto.Equal(c, all[i]) {
-			t.Errorf("%v came back as %v (%v)", all[i], c, err)
-		}
-		if e.Key != (Key{1, 2, 3}) || e.Body != [8]byte{4, 5} || e.Remember != (i%2 == 0) || e.Version != Version {
-			t.Errorf("envelope %+v", e)
-		}
+		require.NoError(t, err)
+		assert.Empty(t, cmp.Diff(all[i], c, protocmp.Transform()))
+		assert.Equal(t, Key{1, 2, 3}, e.Key, "envelope %+v", e)
+		assert.Equal(t, [8]byte{4, 5}, e.Body, "envelope %+v", e)
+		assert.Equal(t, i%2 == 0, e.Remember, "envelope %+v", e)
+		assert.EqualValues(t, Version, e.Version, "envelope %+v", e)
 	}
 }
 
@@ -92,9 +90,8 @@ func TestWhatIsNoEntry(t *testing.T) {
 		"a payload too big":    change(headerSize+28, 0xff),
 		"a flag of the future": change(headerSize+3, 2),
 	} {
-		if _, _, err := ParseEntry(data); !errors.Is(err, ErrEntry) {
-			t.Errorf("%s: %v", name, err)
-		}
+		_, _, err := ParseEntry(data)
+		assert.ErrorIs(t, err, ErrEntry, name)
 	}
 }
 
@@ -102,26 +99,23 @@ func TestEncodeRefusesWhatNoNodeWouldRead(t *testing.T) {
 	t.Parallel()
 	big := consumeCommand()
 	big.Id = strings.Repeat("x", MaxCommand)
-	if _, err := Encode(big, Key{}, [8]byte{}, false); err == nil || strings.Contains(err.Error(), "xxx") {
-		t.Errorf("a payload over the limit: %v", err)
-	}
+	_, err := Encode(big, Key{}, [8]byte{}, false)
+	require.Error(t, err, "a payload over the limit")
+	assert.NotContains(t, err.Error(), "xxx", "a payload over the limit")
 	bad := consumeCommand()
 	bad.Id = "\xff"
-	if _, err := Encode(bad, Key{}, [8]byte{}, false); err == nil {
-		t.Error("text that is not UTF-8 was encoded; no node could decode it")
-	}
+	_, err = Encode(bad, Key{}, [8]byte{}, false)
+	assert.Error(t, err, "text that is not UTF-8 was encoded; no node could decode it")
 }
 
 func TestRejectsAreSentences(t *testing.T) {
 	t.Parallel()
 	for r := range Reject(len(rejectText)) {
-		if r.Error() == "" {
-			t.Errorf("reject %d has no text", r)
-		}
+		assert.NotEmpty(t, r.Error(), "reject %d has no text", r)
 	}
-	if (Result{}).Err() != nil || !errors.Is(Result{Reject: Stale}.Err(), Stale) || Reject(200).Error() != "rejected (200)" {
-		t.Error("results and their errors disagree")
-	}
+	require.NoError(t, (Result{}).Err(), "results and their errors disagree")
+	assert.ErrorIs(t, Result{Reject: Stale}.Err(), Stale, "results and their errors disagree")
+	assert.Equal(t, "rejected (200)", Reject(200).Error(), "results and their errors disagree")
 }
 
 func FuzzParseEntry(f *testing.F) {
@@ -138,21 +132,17 @@ func FuzzParseEntry(f *testing.F) {
 		rest := data[headerSize:]
 		for _, e := range envelopes {
 			one, after, err := CutEnvelope(rest)
-			if err != nil || one.Kind != e.Kind || !bytes.Equal(one.Payload, e.Payload) {
-				t.Fatalf("CutEnvelope: %+v, %v", one, err)
-			}
+			require.NoError(t, err, "CutEnvelope")
+			require.Equal(t, e.Kind, one.Kind, "CutEnvelope")
+			require.True(t, bytes.Equal(one.Payload, e.Payload), "CutEnvelope: %+v", one)
 			again, rest = append(again, rest[:len(rest)-len(after)]...), after
 			c, err := e.Decode()
 			if err != nil {
 				continue
 			}
-			if back := encode(t, c, e.Remember); len(back) > envelopeSize+MaxCommand {
-				t.Errorf("a decoded command has %d bytes", len(back))
-			}
+			assert.LessOrEqual(t, len(encode(t, c, e.Remember)), envelopeSize+MaxCommand)
 		}
-		if !bytes.Equal(again, data) {
-			t.Error("an entry was taken that is not in our form")
-		}
+		assert.True(t, bytes.Equal(again, data), "an entry was taken that is not in our form")
 	})
 }
 
@@ -164,9 +154,7 @@ func FuzzParseResult(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if !bytes.Equal(r.AppendTo(nil), data) {
-			t.Errorf("%+v is written otherwise than it was read", r)
-		}
+		assert.True(t, bytes.Equal(r.AppendTo(nil), data), "%+v is written otherwise than it was read", r)
 	})
 }
 
@@ -182,15 +170,10 @@ func TestAFieldOfALaterVersionIsRefused(t *testing.T) {
 	client.Client.Secrets[0].ProtoReflect().SetUnknown(later)
 	for name, c := range map[string]Command{"a token's command": issue, "a token's row": token, "a client's secret": client} {
 		raw, err := Encode(c, Key{1}, [8]byte{}, false)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		e, _, err := CutEnvelope(raw)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := e.Decode(); err == nil || !strings.Contains(err.Error(), "unknown to this binary") {
-			t.Errorf("%s: %v", name, err)
-		}
+		require.NoError(t, err)
+		_, err = e.Decode()
+		assert.ErrorContains(t, err, "unknown to this binary", name)
 	}
 }

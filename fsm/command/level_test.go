@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -26,9 +28,8 @@ var releasedKinds = map[uint64][]Kind{
 func TestEveryKindHasItsLevel(t *testing.T) {
 	t.Parallel()
 	for level := uint64(1); level < Level; level++ {
-		if len(releasedKinds[level]) == 0 || firstKinds[level+1] <= firstKinds[level] {
-			t.Errorf("list the kinds of level %d in releasedKinds, and the first kind of level %d in firstKinds", level, level+1)
-		}
+		require.NotEmpty(t, releasedKinds[level], "list the kinds of level %d in releasedKinds, and the first kind of level %d in firstKinds", level, level+1)
+		assert.Greater(t, firstKinds[level+1], firstKinds[level])
 	}
 	for k := range Kind(1 << 12) {
 		want := uint64(Level)
@@ -41,24 +42,21 @@ func TestEveryKindHasItsLevel(t *testing.T) {
 			t.Errorf("kind %d has level %d, want %d: give a new kind a number from %d", k, got, want, firstKinds[Level])
 		}
 	}
-	if got := LevelOf(&Audited{Of: uint32(KindResetClock)}); got != 2 {
-		t.Errorf("an audited command has level %d, not the level of its content", got)
-	}
+	got := LevelOf(&Audited{Of: uint32(KindResetClock)})
+	assert.EqualValues(t, 2, got, "an audited command has level %d, not the level of its content", got)
 }
 
 // TestFieldsHaveALevel checks that a new field raises the level of its command, wherever the field is. The
 // test declares the fields from number 6 on as new, so it must not run in parallel.
 func TestFieldsHaveALevel(t *testing.T) {
-	if FieldLevel(firstFields[Level]) != Level || FieldLevel(firstFields[Level]-1) >= Level || firstFields[Level] <= firstFields[Level-1] {
-		t.Fatalf("add the first field number of level %d to firstFields", Level)
-	}
+	require.EqualValues(t, Level, FieldLevel(firstFields[Level]))
+	require.Less(t, FieldLevel(firstFields[Level]-1), uint64(Level))
+	require.Greater(t, firstFields[Level], firstFields[Level-1])
 	defer func(first protoreflect.FieldNumber) { firstFields[Level] = first }(firstFields[Level])
 	firstFields[Level] = 6
 	tenant := &PutTenant{Tenant: &state.Tenant{Id: "acme", Settings: &state.TenantSettings{}}}
 	audited, err := WithAudit("acme", []byte(`{"actor":"ops"}`), tenant)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for name, c := range map[string]struct {
 		Command
 		want uint64
@@ -69,8 +67,6 @@ func TestFieldsHaveALevel(t *testing.T) {
 		"old fields in a list":   {&Bootstrap{Keys: []*state.ClusterKey{{Name: "ca"}}}, 1},
 		"in a list's later item": {&Bootstrap{Keys: []*state.ClusterKey{{Name: "ca"}, {CreatedAt: 1}}}, Level},
 	} {
-		if got := LevelOf(c.Command); got != c.want {
-			t.Errorf("%s: level %d, want %d", name, got, c.want)
-		}
+		assert.Equal(t, c.want, LevelOf(c.Command), name)
 	}
 }

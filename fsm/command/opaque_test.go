@@ -5,8 +5,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/testing/protocmp"
 
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -14,9 +18,7 @@ import (
 func mustMarshalProto(t *testing.T, c *IssueOpaque) []byte {
 	t.Helper()
 	out, err := proto.MarshalOptions{Deterministic: true}.Marshal(c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return out
 }
 
@@ -30,9 +32,8 @@ func opaqueCommand(subject string) *IssueOpaque {
 
 func TestIssueOpaqueIsEncodedAsByTheLibrary(t *testing.T) {
 	t.Parallel()
-	if n := (&IssueOpaque{}).ProtoReflect().Descriptor().Fields().Len(); n != 4 {
-		t.Fatalf("IssueOpaque has %d fields; its codec knows 4", n)
-	}
+	n := (&IssueOpaque{}).ProtoReflect().Descriptor().Fields().Len()
+	require.Equal(t, 4, n, "IssueOpaque has %d fields; its codec knows 4", n)
 	strange := opaqueCommand("s")
 	strange.ProtoReflect().SetUnknown(protowire.AppendVarint(protowire.AppendTag(nil, 99, protowire.VarintType), 1))
 	for name, c := range map[string]*IssueOpaque{
@@ -50,30 +51,23 @@ func TestIssueOpaqueIsEncodedAsByTheLibrary(t *testing.T) {
 			t.Errorf("%s is %x, want %x (%v)", name, got, mustMarshalProto(t, c), err)
 		}
 		e, rest, err := CutEnvelope(got)
-		if err != nil || len(rest) != 0 {
-			t.Fatalf("%s: %v", name, err)
-		}
+		require.NoError(t, err, name)
+		require.Empty(t, rest, name)
 		back, err := e.Decode()
 		if c == strange {
-			if err == nil {
-				t.Error("an unknown field was let pass")
-			}
+			assert.Error(t, err, "an unknown field was let pass")
 			continue
 		}
-		if err != nil || !proto.Equal(back, c) {
-			t.Errorf("%s reads as %v (%v)", name, back, err)
-		}
+		require.NoError(t, err, name)
+		assert.Empty(t, cmp.Diff(c, back, protocmp.Transform()), name)
 	}
-	if _, err := Encode(opaqueCommand("\xff"), Key{}, [8]byte{}, false); err == nil {
-		t.Error("a string that is not UTF-8 was encoded")
-	}
+	_, err := Encode(opaqueCommand("\xff"), Key{}, [8]byte{}, false)
+	assert.Error(t, err, "a string that is not UTF-8 was encoded")
 }
 
 func FuzzParseIssueOpaque(f *testing.F) {
 	whole, err := Encode(opaqueCommand("subject"), Key{}, [8]byte{}, false)
-	if err != nil {
-		f.Fatal(err)
-	}
+	require.NoError(f, err)
 	f.Add(whole[envelopeSize:])
 	f.Add(append(whole[envelopeSize:], whole[envelopeSize:]...))
 	f.Fuzz(func(t *testing.T, raw []byte) {
@@ -82,8 +76,8 @@ func FuzzParseIssueOpaque(f *testing.F) {
 			return
 		}
 		want := &IssueOpaque{}
-		if err := proto.Unmarshal(raw, want); err != nil || !proto.Equal(got, want) {
-			t.Errorf("%x: %v by hand, %v by the library (%v)", raw, got, want, err)
-		}
+		err := proto.Unmarshal(raw, want)
+		require.NoError(t, err, "%x", raw)
+		assert.Empty(t, cmp.Diff(want, got, protocmp.Transform()), "%x", raw)
 	})
 }

@@ -4,6 +4,8 @@ import (
 	"encoding/hex"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // TestTheAppliedRowNeverChanges pins the row that tells every version where to resume in the Raft log. A
@@ -13,7 +15,7 @@ func TestTheAppliedRowNeverChanges(t *testing.T) {
 	row := Applied{Index: 0x0102, Term: 3, Chain: [32]byte{0: 0xaa, 31: 0xbb}}
 	const wantKey = "0000076170706c696564"
 	wantValue := "0000000000000102" + "0000000000000003" + "aa" + strings.Repeat("00", 30) + "bb"
-	if key, value := hex.EncodeToString(keyApplied), hex.EncodeToString(row.encode()); key != wantKey || value != wantValue {
-		t.Errorf("the row is %s = %s", key, value)
-	}
+	key, value := hex.EncodeToString(keyApplied), hex.EncodeToString(row.encode())
+	assert.Equal(t, wantKey, key)
+	assert.Equal(t, wantValue, value)
 }

@@ -5,9 +5,13 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/testing/protocmp"
 )
 
 // fullOpaqueToken returns a token with every field set, to detect fields that are missing from the codec.
@@ -50,13 +54,11 @@ func TestOpaqueTokensAreEncodedAsByTheLibrary(t *testing.T) {
 	for _, token := range tokens {
 		want := encode(token)
 		got, ok := AppendOpaque([]byte("before"), token)
-		if !ok || !bytes.Equal(got, append([]byte("before"), want...)) {
-			t.Fatalf("%v is %x, want %x (%v)", token, got, want, ok)
-		}
+		require.True(t, ok, "%v %x", token, got)
+		require.True(t, bytes.Equal(got, append([]byte("before"), want...)), "%v %x %x", token, got, want)
 		back := &OpaqueToken{}
-		if !ParseOpaque(want, back) || !proto.Equal(back, token) {
-			t.Fatalf("%x reads as %v, want %v", want, back, token)
-		}
+		require.True(t, ParseOpaque(want, back), "%x %v", want, back)
+		require.Empty(t, cmp.Diff(token, back, protocmp.Transform()))
 	}
 }
 
@@ -70,9 +72,8 @@ func TestOpaqueTokensThatAreForTheLibraryAreLeftToIt(t *testing.T) {
 		"a string that is not UTF-8":    {Subject: "\xff"},
 		"an audience that is not UTF-8": {Audience: []string{"a", "\xff"}},
 	} {
-		if _, ok := AppendOpaque(nil, token); ok {
-			t.Errorf("%s was encoded by hand", name)
-		}
+		_, ok := AppendOpaque(nil, token)
+		assert.False(t, ok, "%s was encoded by hand", name)
 	}
 	for name, raw := range map[string][]byte{
 		"an unknown field":             append(encode(fullOpaqueToken()), strange...),
@@ -81,9 +82,7 @@ func TestOpaqueTokensThatAreForTheLibraryAreLeftToIt(t *testing.T) {
 		"a fixed number":               protowire.AppendFixed64(protowire.AppendTag(nil, opaqueEpoch, protowire.Fixed64Type), 1),
 		"half a row":                   encode(fullOpaqueToken())[:20],
 	} {
-		if ParseOpaque(raw, &OpaqueToken{}) {
-			t.Errorf("%s was decoded by hand", name)
-		}
+		assert.False(t, ParseOpaque(raw, &OpaqueToken{}), "%s was decoded by hand", name)
 	}
 }
 
@@ -96,9 +95,9 @@ func FuzzParseOpaque(f *testing.F) {
 			return
 		}
 		want := &OpaqueToken{}
-		if err := proto.Unmarshal(raw, want); err != nil || !proto.Equal(got, want) {
-			t.Errorf("%x: %v by hand, %v by the library (%v)", raw, got, want, err)
-		}
+		err := proto.Unmarshal(raw, want)
+		require.NoError(t, err, "%x", raw)
+		assert.Empty(t, cmp.Diff(want, got, protocmp.Transform()), "%x", raw)
 		if again, ok := AppendOpaque(nil, got); !ok || !bytes.Equal(again, encode(want)) {
 			t.Errorf("%v: %x by hand, %x by the library (%v)", got, again, encode(want), ok)
 		}

@@ -6,7 +6,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/testing/protocmp"
 
 	"github.com/keyraft/keyraft/storage"
 )
@@ -19,12 +23,10 @@ func TestCommonFieldsTakeOneByte(t *testing.T) {
 		GrantTypes: []string{"authorization_code", "refresh_token"}, ResponseTypes: []string{"code"},
 	}
 	row := makeRow(storage.Key(tableClients, "default", "app"), encode(c))
-	if len(rowValue(row)) != 8 || !proto.Equal(decodeClient(row), c) {
-		t.Errorf("the row %q holds %v", row, decodeClient(row))
-	}
-	if n := len(clientPacking().common); n > 1<<5 {
-		t.Errorf("%d codes do not fit into five bits", n)
-	}
+	require.Len(t, rowValue(row), 8, "%q", row)
+	assert.Empty(t, cmp.Diff(c, decodeClient(row), protocmp.Transform()))
+	n := len(clientPacking().common)
+	assert.LessOrEqual(t, n, 1<<5, "%d codes do not fit into five bits", n)
 }
 
 func TestTheNameOfAPackedClient(t *testing.T) {
@@ -33,9 +35,7 @@ func TestTheNameOfAPackedClient(t *testing.T) {
 		c := sampleClient()
 		c.Id = want.ID
 		c.Name = want.Name
-		if got := clientName(makeRow(storage.Key(tableClients, c.GetTenant(), c.GetId()), encode(c))); got != want {
-			t.Errorf("got %v, want %v", got, want)
-		}
+		assert.Equal(t, want, clientName(makeRow(storage.Key(tableClients, c.GetTenant(), c.GetId()), encode(c))))
 	}
 }
 
@@ -53,9 +53,8 @@ func FuzzPackClient(f *testing.F) {
 		}
 		key := storage.Key(tableClients, tenant, id)
 		row, err := appendRow(nil, key, record)
-		if decodes := proto.Unmarshal(record, &Client{}); (err == nil) != (decodes == nil) {
-			t.Fatalf("packing says %v, the decoder %v", err, decodes)
-		}
+		decodes := proto.Unmarshal(record, &Client{})
+		require.Equal(t, decodes == nil, err == nil, "packing says %v, the decoder %v", err, decodes)
 		if err == nil && (!bytes.Equal(unpackClient(nil, string(row)), record) || clientName(string(row)).ID != id) {
 			t.Errorf("%q comes back as %q", record, unpackClient(nil, string(row)))
 		}
@@ -70,9 +69,7 @@ func TestABuiltTreeCanChange(t *testing.T) {
 		var built model
 		for i := range count {
 			key := fmt.Appendf(nil, "%05d", 2*i)
-			if err := builder.add(key, key); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, builder.add(key, key))
 			built = append(built, makeRow(key, key))
 		}
 		first := builder.finish()

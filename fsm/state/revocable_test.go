@@ -9,6 +9,11 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // TestEveryTableIsLivingOrNot checks that every table declares whether its rows grant access that a
@@ -22,9 +27,7 @@ func TestEveryTableIsLivingOrNot(t *testing.T) {
 		}
 	}
 	file, err := parser.ParseFile(token.NewFileSet(), "tables.go", nil, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	seen := map[byte]bool{}
 	ast.Inspect(file, func(n ast.Node) bool {
 		spec, ok := n.(*ast.ValueSpec)
@@ -36,9 +39,7 @@ func TestEveryTableIsLivingOrNot(t *testing.T) {
 			return true
 		}
 		table, err := strconv.ParseUint(number.Value, 0, 8)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		switch entry := TableByNumber(byte(table)); {
 		case seen[byte(table)]:
 			t.Errorf("%s has the number of another table", spec.Names[0].Name)
@@ -50,9 +51,8 @@ func TestEveryTableIsLivingOrNot(t *testing.T) {
 		seen[byte(table)] = true
 		return true
 	})
-	if len(seen) != len(tables) || len(seen) < 50 {
-		t.Errorf("found %d table numbers and %d entries in tables", len(seen), len(tables))
-	}
+	require.Len(t, seen, len(tables))
+	assert.GreaterOrEqual(t, len(seen), 50)
 }
 
 // TestEraseOrderIsStable checks that old logs still replay to the same state. New tables may be
@@ -61,7 +61,5 @@ func TestEraseOrderIsStable(t *testing.T) {
 	t.Parallel()
 	want, _ := hex.DecodeString("03040e1112131415161718191a1b1e1c1d2021222324262728294a2d4b4c4d4e40414243444546472b2c0b")
 	got := slices.DeleteFunc(slices.Clone(tenantTables), func(n byte) bool { return !slices.Contains(want, n) })
-	if !slices.Equal(got, want) {
-		t.Errorf("erase order is %x, want %x", got, want)
-	}
+	assert.Empty(t, cmp.Diff(want, got, cmpopts.EquateEmpty()))
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 )
 
@@ -48,12 +50,11 @@ func checkTree(t *testing.T, what string, tree rows, m model) {
 		t.Fatalf("%s: %d rows, want %d", what, len(got), len(m))
 	}
 	for i, row := range m {
-		if got, ok := tree.get([]byte(rowKey(row))); !ok || got != row {
-			t.Fatalf("%s: row %d is not found", what, i)
-		}
-		if _, ok := tree.get([]byte(rowKey(row) + "\x00")); ok {
-			t.Fatalf("%s: a key behind row %d is found", what, i)
-		}
+		got, ok := tree.get([]byte(rowKey(row)))
+		require.True(t, ok, "%s: row %d is not found", what, i)
+		require.Equal(t, row, got, "%s: row %d is not found", what, i)
+		_, ok = tree.get([]byte(rowKey(row) + "\x00"))
+		require.False(t, ok, "%s: a key behind row %d is found", what, i)
 	}
 	if tree.root != nil {
 		checkTreeShape(t, what, tree.root, depth(tree.root))
@@ -72,9 +73,7 @@ func checkTreeShape(t *testing.T, what string, n *node, want int) {
 	if n.size() == 0 || n.size() > fanout || len(n.least) != len(n.children) || n.rows != nil && n.children != nil {
 		t.Fatalf("%s: a node of %d rows and %d kids", what, len(n.rows), len(n.children))
 	}
-	if d := depth(n); d != want {
-		t.Fatalf("%s: leaves at depth %d and %d", what, d, want)
-	}
+	require.Equal(t, want, depth(n), what)
 	for _, kid := range n.children {
 		checkTreeShape(t, what, kid, want-1)
 	}
@@ -122,9 +121,7 @@ func TestRowsAgainstAModel(t *testing.T) {
 		for _, row := range m {
 			tree = tree.remove(&owner{}, []byte(rowKey(row)))
 		}
-		if tree.root != nil {
-			t.Fatalf("seed %d: something is left when all is removed", seed)
-		}
+		require.Nil(t, tree.root, "seed %d: something is left when all is removed", seed)
 	}
 }
 
@@ -148,9 +145,7 @@ func TestRowsInOrderFillTheirNodes(t *testing.T) {
 		}
 	}
 	count(tree.root)
-	if leaves != n/fanout {
-		t.Errorf("%d rows in order stand in %d leaves, want %d", n, leaves, n/fanout)
-	}
+	assert.Equal(t, n/fanout, leaves, "%d", n)
 }
 
 func TestRowsFromAndPrefix(t *testing.T) {
@@ -173,13 +168,10 @@ func TestRowsFromAndPrefix(t *testing.T) {
 		"ab! abc!":              list(func(fn func(string) bool) { tree.scanPrefix([]byte("ab"), fn) }, 0),
 		"":                      list(func(fn func(string) bool) { tree.scanFrom([]byte("d"), fn) }, 0),
 	} {
-		if got != want {
-			t.Errorf("got %q, want %q", got, want)
-		}
+		assert.Equal(t, want, got)
 	}
-	if _, ok := (rows{}).get([]byte("a")); ok {
-		t.Error("an empty tree holds a row")
-	}
+	_, ok := (rows{}).get([]byte("a"))
+	assert.False(t, ok, "an empty tree holds a row")
 }
 
 // TestTheRowBehind checks that the next key is found across leaf boundaries, whether or not the previous key
@@ -208,9 +200,8 @@ func TestTheRowBehind(t *testing.T) {
 	}
 	var none rows
 	leaf, at, found := none.findLeaf([]byte("a"))
-	if _, ok := none.getAdjacent(leaf, at, found, []byte("b")); ok {
-		t.Error("an empty tree holds a row")
-	}
+	_, ok := none.getAdjacent(leaf, at, found, []byte("b"))
+	assert.False(t, ok, "an empty tree holds a row")
 }
 
 func TestLookingUpARowAllocatesNothing(t *testing.T) {
@@ -220,9 +211,7 @@ func TestLookingUpARowAllocatesNothing(t *testing.T) {
 		tree = tree.put(&owner{}, key, makeRow(key, bytes.Repeat([]byte{'v'}, 40)))
 	}
 	key := []byte("02500")
-	if n := testing.AllocsPerRun(100, func() { tree.get(key) }); n != 0 {
-		t.Errorf("%v allocations", n)
-	}
+	assert.Zero(t, testing.AllocsPerRun(100, func() { tree.get(key) }))
 }
 
 // TestClientsThatShareASlotTakeTurns checks that a view gets its own row's client even if another client uses
@@ -245,14 +234,13 @@ func TestClientsThatShareASlotTakeTurns(t *testing.T) {
 	old, now, other := rowOf(a, 1), rowOf(a, 2), rowOf(b, 3)
 	for range 3 {
 		for row, want := range map[string]uint64{old: 1, now: 2, other: 3} {
-			if c := cache.getOrDecode(row); c.GetGeneration() != want || c.GetId() != rowKey(row) {
-				t.Errorf("got generation %d of %q, want %d of %q", c.GetGeneration(), c.GetId(), want, rowKey(row))
-			}
+			c := cache.getOrDecode(row)
+			assert.Equal(t, want, c.GetGeneration())
+			assert.Equal(t, rowKey(row), c.GetId())
 		}
 	}
-	if first, again := cache.getOrDecode(now), cache.getOrDecode(now); first != again {
-		t.Error("a client that was just decoded is decoded again")
-	}
+	first, again := cache.getOrDecode(now), cache.getOrDecode(now)
+	assert.Same(t, again, first, "a client that was just decoded is decoded again")
 }
 
 // TestCheckMemoryFindsRowsThatPart checks that every kind of mismatch between the encoded rows in memory and
@@ -274,13 +262,9 @@ func TestCheckMemoryFindsRowsThatPart(t *testing.T) {
 		"key and value":   put(put(rows{}, &owner{}, "a", "1"), &owner{}, "b2", ""),
 		"before the rest": put(store, &owner{}, "0", ""),
 	} {
-		if memory.checkEqual(store) == nil {
-			t.Errorf("%s: nothing is told", name)
-		}
+		assert.Error(t, memory.checkEqual(store), "%s: nothing is told", name)
 	}
-	if err := store.checkEqual(store); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, store.checkEqual(store))
 }
 
 // TestChangedRows checks that the diff of two versions reports every new or changed row with the prefix, and
@@ -335,7 +319,7 @@ func TestChangedRows(t *testing.T) {
 	}
 	next := full.put(&owner{}, []byte("a050000"), makeRow([]byte("a050000"), []byte("x")))
 	looked := 0
-	if next.scanChanged(full, []byte("a"), func(string) { looked++ }); looked == 0 || looked > fanout {
-		t.Errorf("%d rows were looked at for one that changed", looked)
-	}
+	next.scanChanged(full, []byte("a"), func(string) { looked++ })
+	assert.NotZero(t, looked)
+	assert.LessOrEqual(t, looked, fanout)
 }

@@ -3,10 +3,13 @@ package state
 import (
 	"bytes"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
 	"github.com/keyraft/keyraft/storage"
@@ -17,9 +20,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 func open(t testing.TB) *storage.DB {
 	t.Helper()
 	db, err := storage.Open(t.TempDir(), storage.Options{MemTableBytes: 256 << 10, CacheBytes: 1 << 20})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = db.CloseDirty() })
 	return db
 }
@@ -27,9 +28,7 @@ func open(t testing.TB) *storage.DB {
 func load(t testing.TB, db *storage.DB) *View {
 	t.Helper()
 	v, err := Load(db)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return v
 }
 
@@ -40,9 +39,7 @@ func mustCommit(t testing.TB, v *View, fn func(b *Batch)) *View {
 	defer b.Close()
 	fn(b)
 	next, err := b.Commit(v.Index()+1, 1)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return next
 }
 
@@ -55,26 +52,18 @@ func TestABatchIsSeenByItselfFirst(t *testing.T) {
 	b := NewBatch(v)
 	b.PutTenant(&Tenant{Id: "t"})
 	b.PutConsumed("t", "code", "x", &Consumed{ExpiresAt: 60})
-	if _, ok := b.Tenant("t"); !ok {
-		t.Error("the batch doesn't see its tenant")
-	}
-	if c, err := b.ConsumedValue("t", "code", "x"); err != nil || c == nil {
-		t.Errorf("the batch doesn't see its consumed value: %v", err)
-	}
-	if _, ok := v.Tenant("t"); ok {
-		t.Error("the view before it sees the tenant")
-	}
+	_, ok := b.Tenant("t")
+	assert.True(t, ok, "the batch doesn't see its tenant")
+	c, err := b.ConsumedValue("t", "code", "x")
+	require.NoError(t, err, "the batch doesn't see its consumed value")
+	assert.NotNil(t, c, "the batch doesn't see its consumed value")
+	_, ok = v.Tenant("t")
+	assert.False(t, ok, "the view before it sees the tenant")
 	b.Close()
-	if err := v.CheckMemory(); err != nil {
-		t.Errorf("a batch that was given up left something: %v", err)
-	}
+	assert.NoError(t, v.CheckMemory(), "a batch that was given up left something")
 	next := mustCommit(t, v, func(b *Batch) { b.PutTenant(&Tenant{Id: "t"}) })
-	if err := next.CheckMemory(); err != nil {
-		t.Error(err)
-	}
-	if err := v.CheckMemory(); err == nil {
-		t.Error("CheckMemory finds no difference between a view and a store that went on")
-	}
+	assert.NoError(t, next.CheckMemory())
+	assert.Error(t, v.CheckMemory(), "CheckMemory finds no difference between a view and a store that went on")
 }
 
 // TestTheChainTellsChangesApart checks that the chain differs for different rows, order or history, and is
@@ -102,9 +91,7 @@ func TestTheChainTellsChangesApart(t *testing.T) {
 			}
 			sums[i] = v.Applied().Chain
 		}
-		if sums[0] != sums[1] {
-			t.Error("equal changes give different chains")
-		}
+		assert.Equal(t, sums[1], sums[0], "equal changes give different chains")
 		if other, ok := seen[sums[0]]; ok {
 			t.Errorf("changes %d have the chain of %s", len(seen), other)
 		}
@@ -129,48 +116,37 @@ func TestPagesOfClients(t *testing.T) {
 		}
 		names := v.ClientNames("t", after, 2)
 		for i, c := range page {
-			if c.GetTenant() != "t" {
-				t.Errorf("a client of tenant %q", c.GetTenant())
-			}
-			if names[i] != (ClientName{c.GetId(), c.GetName()}) {
-				t.Errorf("client %v is called %v", c, names[i])
-			}
+			assert.Equal(t, "t", c.GetTenant())
+			assert.Equal(t, ClientName{c.GetId(), c.GetName()}, names[i], "%v", c)
 			got, after = append(got, c.GetId()), c.GetId()
 		}
 	}
-	if want := []string{"a", "b", "c", "aa", "ba"}; !slices.Equal(got, want) {
-		t.Errorf("clients %q, want %q", got, want)
-	}
-	if c := v.ListClients("t", "bb", 9); len(c) != 0 {
-		t.Errorf("after a name between: %v", c)
-	}
-	if c := v.ListClients("none", "", 9); len(c) != 0 {
-		t.Errorf("of another tenant: %v", c)
-	}
+	assert.Empty(t, cmp.Diff([]string{"a", "b", "c", "aa", "ba"}, got, cmpopts.EquateEmpty()))
+	assert.Empty(t, v.ListClients("t", "bb", 9), "after a name between")
+	assert.Empty(t, v.ListClients("none", "", 9), "of another tenant")
 }
 
 func TestMinuteIsTheFirstThatIsWholeBehind(t *testing.T) {
 	t.Parallel()
 	for seconds, want := range map[int64]uint64{-1: 0, 0: 0, 1: 1, 59: 1, 60: 1, 61: 2, 1<<63 - 1: (1<<63 - 1 + 59) / 60} {
-		if got := ExpiryMinute(seconds); got != want {
-			t.Errorf("Minute(%d) = %d, want %d", seconds, got, want)
-		}
+		assert.Equal(t, want, ExpiryMinute(seconds), "%d", seconds)
 	}
 	for ms, want := range map[int64]int64{0: 0, 1: 1, 999: 1, 1000: 1, 1001: 2, 1<<63 - 1: (1<<63-1)/1000 + 1} {
-		if got := wholeSeconds(ms); got != want {
-			t.Errorf("wholeSeconds(%d) = %d, want %d", ms, got, want)
-		}
+		assert.Equal(t, want, wholeSeconds(ms), "%d", ms)
 	}
 }
 
 func TestFreshness(t *testing.T) {
 	t.Parallel()
-	if since, ok := Monotonic(7).MinHead(); !ok || since != 7 {
-		t.Errorf("monotonic since %d, %v", since, ok)
-	}
-	if _, ok := Local.MinHead(); ok || Local.IsLinearizable() || Local.IsStale() || !Linearizable.IsLinearizable() || !Stale.IsStale() {
-		t.Error("the promises are mixed up")
-	}
+	since, ok := Monotonic(7).MinHead()
+	require.True(t, ok)
+	assert.EqualValues(t, 7, since)
+	_, ok = Local.MinHead()
+	assert.False(t, ok, "the promises are mixed up")
+	assert.False(t, Local.IsLinearizable(), "the promises are mixed up")
+	assert.False(t, Local.IsStale(), "the promises are mixed up")
+	assert.True(t, Linearizable.IsLinearizable(), "the promises are mixed up")
+	assert.True(t, Stale.IsStale(), "the promises are mixed up")
 }
 
 func FuzzDecode(f *testing.F) {
@@ -182,9 +158,7 @@ func FuzzDecode(f *testing.F) {
 		if row, err := decodeInMemory(append([]byte{table}, rest...), value); err == nil {
 			switch r := row.(type) {
 			case Revocation:
-				if !bytes.Equal(r.encode(), value) {
-					t.Errorf("%+v is written otherwise than it was read", r)
-				}
+				assert.True(t, bytes.Equal(r.encode(), value), "%+v is written otherwise than it was read", r)
 				_ = new(Event).parseTarget(string(rest))
 			case interface{ GetId() string }:
 				_ = r.GetId()
@@ -213,9 +187,7 @@ func FuzzLoad(f *testing.F) {
 		b := db.NewBatch()
 		b.DeleteRange([]byte{0}, []byte{0xff})
 		b.Set(key, value)
-		if err := b.Commit(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, b.Commit())
 		b.Close()
 		v, err := Load(db)
 		if err != nil {

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -22,9 +23,7 @@ func TestARowThatCantBeDecodedIsFoundAtStart(t *testing.T) {
 	key := []byte{tableClients}
 	buf := make([]byte, 0, 512)
 	checkRow := func(key, value []byte) error { _, err := appendRow(buf, key, value); return err }
-	if err := checkRow(key, whole); err != nil {
-		t.Errorf("a whole row: %v", err)
-	}
+	assert.NoError(t, checkRow(key, whole), "a whole row")
 	for name, raw := range map[string][]byte{
 		"cut short":            whole[:len(whole)-1],
 		"not UTF-8":            []byte(strings.Replace(string(whole), "Käufer", "K\xffufer", 1)),
@@ -33,16 +32,10 @@ func TestARowThatCantBeDecodedIsFoundAtStart(t *testing.T) {
 		"an end without begin": {0x0c},
 		"a cut secret":         {0x32, 0x02, 0x0a, 0x05},
 	} {
-		if err := checkRow(key, raw); err == nil {
-			t.Errorf("%s: taken for a client", name)
-		}
-		if err := proto.Unmarshal(raw, &Client{}); err == nil {
-			t.Errorf("%s: can be decoded, so the row of this test is wrong", name)
-		}
+		assert.Error(t, checkRow(key, raw), "%s: taken for a client", name)
+		assert.Error(t, proto.Unmarshal(raw, &Client{}), "%s: can be decoded, so the row of this test is wrong", name)
 	}
-	if n := testing.AllocsPerRun(100, func() { _ = checkRow(key, whole) }); n != 0 {
-		t.Errorf("%v allocations", n)
-	}
+	assert.Zero(t, testing.AllocsPerRun(100, func() { _ = checkRow(key, whole) }))
 }
 
 // FuzzCheckMessage checks that a message passes the check if and only if it can be decoded.
@@ -54,8 +47,6 @@ func FuzzCheckMessage(f *testing.F) {
 	f.Add([]byte{0x9b, 0x06, 0x9c, 0x06})             // a group that is not known
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		passes, decodes := checkMessage(raw, clientFields()), proto.Unmarshal(raw, &Client{})
-		if (passes == nil) != (decodes == nil) {
-			t.Errorf("the check says %v, the decoder %v", passes, decodes)
-		}
+		assert.Equal(t, decodes == nil, passes == nil, "the check says %v, the decoder %v", passes, decodes)
 	})
 }

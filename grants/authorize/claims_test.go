@@ -1,9 +1,10 @@
 package authorize
 
 import (
-	"slices"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -41,14 +42,10 @@ func TestClaimsParameter(t *testing.T) {
 	} {
 		r := &state.AuthorizationRequest{AcrValues: defaults[:1:1]}
 		refusal := parseJSONParams(r, nil, nil, claimsForm(tt.claims))
-		if (refusal != nil) != tt.refused {
-			t.Errorf("%s: %v", tt.name, refusal)
-		}
+		assert.Equal(t, tt.refused, refusal != nil, "%s: %v", tt.name, refusal)
 		if refusal == nil && (r.GetHintSubject() != tt.subject || strings.Join(r.GetAcrValues(), " ") != tt.acr || string(r.GetClaims()) != tt.claims) {
 			t.Errorf("%s: %v", tt.name, r)
 		}
 	}
-	if !slices.Equal(defaults, []string{"1"}) {
-		t.Errorf("the client's defaults became %v", defaults)
-	}
+	assert.Equal(t, []string{"1"}, defaults)
 }

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -32,35 +34,19 @@ func TestWhatWasJustAllowedIsNotAskedAgain(t *testing.T) {
 	}})
 	r := must(w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", validRequest("client_id", "asks", "scope", "read", "prompt", "consent")))(t)
 	w.putConsent("read")
-	if w.mustNextStep(r, w.who) != authorize.Consent {
-		t.Fatal("prompt=consent asks nobody")
-	}
-	if err := w.svc.Engine.MarkConsented(w.FSM.View(), r, w.who.User); err != nil {
-		t.Fatal(err)
-	}
-	if w.mustNextStep(r, w.who) != authorize.Done {
-		t.Error("what was just allowed is asked once more")
-	}
+	require.Equal(t, authorize.Consent, w.mustNextStep(r, w.who), "prompt=consent asks nobody")
+	require.NoError(t, w.svc.Engine.MarkConsented(w.FSM.View(), r, w.who.User))
+	assert.Equal(t, authorize.Done, w.mustNextStep(r, w.who), "what was just allowed is asked once more")
 	other := must(w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", validRequest("client_id", "asks", "scope", "read", "prompt", "consent")))(t)
-	if w.mustNextStep(other, w.who) != authorize.Consent {
-		t.Error("another request is not asked about")
-	}
+	assert.Equal(t, authorize.Consent, w.mustNextStep(other, w.who), "another request is not asked about")
 	w.MustPropose(t, &command.DeleteConsent{Tenant: "default", User: "u1", ClientId: "asks"})
-	if w.mustNextStep(r, w.who) != authorize.Consent {
-		t.Error("what was taken back is given")
-	}
+	assert.Equal(t, authorize.Consent, w.mustNextStep(r, w.who), "what was taken back is given")
 	w.AdvanceClock(time.Second)
 	w.putConsent("read")
-	if w.mustNextStep(r, w.who) != authorize.Consent {
-		t.Error("an answer of before the consent was taken back counts for a later one")
-	}
-	if err := w.svc.Engine.MarkConsented(w.FSM.View(), r, w.who.User); err != nil {
-		t.Fatal(err)
-	}
+	assert.Equal(t, authorize.Consent, w.mustNextStep(r, w.who), "an answer of before the consent was taken back counts for a later one")
+	require.NoError(t, w.svc.Engine.MarkConsented(w.FSM.View(), r, w.who.User))
 	r.Scope, r.ScopeGiven = "read openid", true
-	if w.mustNextStep(r, w.who) != authorize.Consent {
-		t.Error("more than was allowed is given")
-	}
+	assert.Equal(t, authorize.Consent, w.mustNextStep(r, w.who), "more than was allowed is given")
 }
 
 // TestAPasswordThatMustBeChangedAtTheGate checks that no grant completes a login with a password that
@@ -73,37 +59,28 @@ func TestAPasswordThatMustBeChangedAtTheGate(t *testing.T) {
 	must := func(must bool) {
 		t.Helper()
 		old, err := w.FSM.View().User("default", "u1")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		user := proto.CloneOf(old)
 		user.MustChangePassword = must
 		w.MustPropose(t, &command.PutUser{User: user, Expect: old.GetGeneration()})
-		if w.who.User, err = w.FSM.View().User("default", "u1"); err != nil {
-			t.Fatal(err)
-		}
+		w.who.User, err = w.FSM.View().User("default", "u1")
+		require.NoError(t, err)
 	}
 	must(true)
 	_, err := w.redeem("spa", begun)
 	w.assertError("a code from before", err, oauth.InvalidGrant)
-	if _, err := w.refresh("spa", string(before.Refresh)); err != nil {
-		t.Errorf("a refresh token from before: %v", err)
-	}
+	_, err = w.refresh("spa", string(before.Refresh))
+	assert.NoError(t, err, "a refresh token from before")
 	parse := func(pairs ...string) *state.AuthorizationRequest {
 		t.Helper()
 		r, err := w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", validRequest(pairs...))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return r
 	}
-	if w.mustNextStep(parse(), w.who) != authorize.Login || w.mustNextStep(w.svc.Engine.NewPageRequest(w.FSM.View(), "default", "/account", -1), w.who) != authorize.Login {
-		t.Error("a session by that password is enough")
-	}
+	assert.Equal(t, authorize.Login, w.mustNextStep(parse(), w.who), "a session by that password is enough")
+	assert.Equal(t, authorize.Login, w.mustNextStep(w.svc.Engine.NewPageRequest(w.FSM.View(), "default", "/account", -1), w.who), "a session by that password is enough")
 	_, err = w.svc.Engine.Next(w.FSM.View(), parse("prompt", "none"), w.who)
 	w.assertError("prompt=none", err, oauth.LoginRequired)
 	w.who = w.signInWith("pop", "mfa")
-	if w.mustNextStep(parse(), w.who) != authorize.Done {
-		t.Error("a passkey alone is not enough")
-	}
+	assert.Equal(t, authorize.Done, w.mustNextStep(parse(), w.who), "a passkey alone is not enough")
 }

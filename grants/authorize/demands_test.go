@@ -4,6 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -35,21 +38,16 @@ func TestWhatATenantDemands(t *testing.T) {
 		client, _ := w.FSM.View().Client("default", "web")
 		return w.svc.Engine.Push(t.Context(), w.FSM.View(), client, f)
 	}
-	if err := parse(request()); err != nil {
-		t.Fatalf("without demands: %v", err)
-	}
+	require.NoError(t, parse(request()), "without demands")
 	w.setTenantSettings(&state.TenantSettings{RequirePkce: true})
 	w.assertError("no proof key", parse(request()), oauth.InvalidRequest)
-	if err := parse(validRequest("client_id", "web", "scope", "openid")); err != nil {
-		t.Errorf("with a proof key: %v", err)
-	}
+	assert.NoError(t, parse(validRequest("client_id", "web", "scope", "openid")), "with a proof key")
 	w.setTenantSettings(&state.TenantSettings{RequirePar: true})
 	w.assertError("a request that was not pushed", parse(request()), oauth.InvalidRequest)
 	r := must(push(request()))(t)
-	if err := parse(form{"client_id": {"web"}, "request_uri": {must(w.svc.Engine.SealPushed(w.FSM.View(), r))(t)}}); err != nil {
-		t.Errorf("a pushed request: %v", err)
-	}
-	_, err := push(validRequest("client_id", "web", "scope", "read", "redirect_uri", ""))
+	err := parse(form{"client_id": {"web"}, "request_uri": {must(w.svc.Engine.SealPushed(w.FSM.View(), r))(t)}})
+	assert.NoError(t, err, "a pushed request")
+	_, err = push(validRequest("client_id", "web", "scope", "read", "redirect_uri", ""))
 	w.assertError("FAPI 2.0 §5.3.2.2 a pushed request without redirect URI", err, oauth.InvalidRequest)
 	w.setTenantSettings(&state.TenantSettings{RequireRequestObject: true})
 	w.assertError("a request that is not signed", parse(request()), oauth.InvalidRequest)
@@ -57,9 +55,8 @@ func TestWhatATenantDemands(t *testing.T) {
 	w.assertError("a pushed one that is not signed", err, oauth.InvalidRequest)
 	s := newSigner(t)
 	w.putSigningClient(t, s, func(*state.Client) {})
-	if err := parse(form{"client_id": {"signed"}, "request": {s.signJWT(t, map[string]any{"typ": "oauth-authz-req+jwt"}, w.requestObject(nil))}}); err != nil {
-		t.Errorf("a signed one: %v", err)
-	}
+	err = parse(form{"client_id": {"signed"}, "request": {s.signJWT(t, map[string]any{"typ": "oauth-authz-req+jwt"}, w.requestObject(nil))}})
+	assert.NoError(t, err, "a signed one")
 }
 
 // TestPlainChallenge checks that the PKCE method "plain" must be enabled for both client and tenant, and

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -47,9 +48,7 @@ func TestFactorAtTheGate(t *testing.T) {
 	w.assertError("a code from before", err, oauth.InvalidGrant)
 	again := must(w.refresh("spa", string(before.Refresh)))(t)
 	r := must(w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", validRequest()))(t)
-	if step := w.mustNextStep(r, w.who); step != authorize.Factor {
-		t.Errorf("a login by a password alone: step %d", step)
-	}
+	assert.Equal(t, authorize.Factor, w.mustNextStep(r, w.who), "a login by a password alone")
 	quiet := must(w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", validRequest("prompt", "none")))(t)
 	_, err = w.svc.Engine.Next(w.FSM.View(), quiet, w.who)
 	w.assertError("prompt=none", err, oauth.InteractionRequired)
@@ -74,12 +73,8 @@ func TestAFactorThatIsGoneCountsNoMore(t *testing.T) {
 	w.MustPropose(t, &command.DeleteCredential{Tenant: "default", User: "u1", Id: "t1"})
 	must(w.redeem("spa", w.mustGetCode()))(t)
 	r := must(w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", validRequest("acr_values", "other "+authorize.ACRFactors)))(t)
-	if step := w.mustNextStep(r, w.who); step != authorize.Factor {
-		t.Errorf("a client that asks for two factors: step %d", step)
-	}
-	if step := w.mustNextStep(r, w.signInWith("pop", "mfa")); step != authorize.Done {
-		t.Errorf("after two factors: step %d", step)
-	}
+	assert.Equal(t, authorize.Factor, w.mustNextStep(r, w.who), "a client that asks for two factors")
+	assert.Equal(t, authorize.Done, w.mustNextStep(r, w.signInWith("pop", "mfa")), "after two factors")
 }
 
 // TestOwnPages checks that changing login methods requires recent authentication, with the second factor
@@ -93,9 +88,7 @@ func TestOwnPages(t *testing.T) {
 	}
 	wants := func(what string, got, want authorize.Step) {
 		t.Helper()
-		if got != want {
-			t.Errorf("%s: step %d, want %d", what, got, want)
-		}
+		assert.Equal(t, want, got, what)
 	}
 	wants("nobody", own(-1, authorize.CurrentLogin{}), authorize.Login)
 	wants("a login", own(300, w.who), authorize.Done)
@@ -126,32 +119,21 @@ func TestTheFirstOfTwoProofs(t *testing.T) {
 		u := must(w.svc.Engine.FirstFactorUser(w.FSM.View(), r))(t)
 		return u.GetId() == "u1"
 	}
-	if first() {
-		t.Error("nobody has proved anything")
-	}
+	assert.False(t, first(), "nobody has proved anything")
 	w.svc.Engine.RecordFirstFactor(w.FSM.View(), r, w.who.User, []string{"pwd"})
-	if !first() || w.mustNextStep(r, authorize.CurrentLogin{}) != authorize.Login {
-		t.Error("the first proof is not there, or counts for a login")
-	}
+	assert.True(t, first(), "the first proof is not there, or counts for a login")
+	assert.Equal(t, authorize.Login, w.mustNextStep(r, authorize.CurrentLogin{}), "the first proof is not there, or counts for a login")
 	w.AdvanceClock(11 * time.Minute)
-	if first() {
-		t.Error("it waits for ever")
-	}
+	assert.False(t, first(), "it waits for ever")
 	w.svc.Engine.RecordFirstFactor(w.FSM.View(), r, w.who.User, []string{"pwd"})
 	w.AdvanceClock(time.Second)
 	user := proto.CloneOf(must(w.FSM.View().User("default", "u1"))(t))
 	w.MustPropose(t, &command.PutUser{User: user, Expect: user.GetGeneration(), EndLogins: true, RevokeUntil: w.Now().Unix() + 3600})
-	if first() {
-		t.Error("it outlives what ended the user's logins")
-	}
+	assert.False(t, first(), "it outlives what ended the user's logins")
 	user = proto.CloneOf(must(w.FSM.View().User("default", "u1"))(t))
 	w.svc.Engine.RecordFirstFactor(w.FSM.View(), r, user, []string{"pwd"})
-	if !first() {
-		t.Error("a proof after that, within the same second, is none")
-	}
+	assert.True(t, first(), "a proof after that, within the same second, is none")
 	user.Disabled = true
 	w.MustPropose(t, &command.PutUser{User: user, Expect: user.GetGeneration()})
-	if first() {
-		t.Error("a disabled user goes on")
-	}
+	assert.False(t, first(), "a disabled user goes on")
 }

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/clients"
@@ -50,9 +52,7 @@ func newTestEnv(t testing.TB) *testEnv {
 	w.svc = must(server.Assemble(n, server.Config{Now: n.Now, Fetch: w.fetch}))(t)
 	for _, alg := range []string{"ES256", "RS256"} {
 		row, err := tokens.NewSigningKey(n.Ring, "default", alg)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		n.MustPropose(t, &command.PutSigningKey{Key: row})
 	}
 	for _, id := range []string{"spa", "other"} {
@@ -77,9 +77,7 @@ func (w *testEnv) signIn() {
 	w.t.Helper()
 	w.MustPropose(w.t, &command.PutUser{User: &state.User{Tenant: "default", Id: "u1", Username: "alice", Key: "alice"}})
 	user, err := w.FSM.View().User("default", "u1")
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 	w.MustPropose(w.t, &command.PutSession{UserGeneration: user.GetGeneration(), Session: &state.Session{
 		Tenant: "default", Id: "s1", User: "u1", Secret: make([]byte, 32), AuthTime: w.Now().Unix(), Amr: []string{"pwd"}, Acr: authorize.ACRPassword, ExpiresAt: w.Now().Unix() + 7200,
 	}})
@@ -89,9 +87,7 @@ func (w *testEnv) signIn() {
 func must[T any](value T, err error) func(testing.TB) T {
 	return func(t testing.TB) T {
 		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return value
 	}
 }
@@ -122,9 +118,7 @@ func (w *testEnv) mustGetCode(pairs ...string) string {
 	w.t.Helper()
 	v := w.FSM.View()
 	r := must(w.svc.Engine.Parse(w.t.Context(), v, "default", validRequest(pairs...)))(w.t)
-	if step := must(w.svc.Engine.Next(v, r, w.who))(w.t); step != authorize.Done {
-		w.t.Fatalf("step %d", step)
-	}
+	require.Equal(w.t, authorize.Done, must(w.svc.Engine.Next(v, r, w.who))(w.t))
 	a := must(w.svc.Engine.FinishRequest(w.t.Context(), v, r, w.who))(w.t)
 	u := must(url.Parse(a.RedirectURL()))(w.t)
 	if q := u.Query(); q.Get("iss") != testnode.Issuer || q.Get("state") != "s&t" {
@@ -157,9 +151,7 @@ func (w *testEnv) refresh(client, token string) (*grants.Response, error) {
 
 func (w *testEnv) assertError(what string, err error, code oauth.Code) {
 	w.t.Helper()
-	if !errors.Is(err, code) {
-		w.t.Errorf("%s: %v, want %s", what, err, code)
-	}
+	assert.ErrorIs(w.t, err, code, what)
 }
 
 // TestWhatARequestMayAsk checks request validation. Errors go to the client only if the redirect URI is
@@ -209,9 +201,8 @@ func TestWhatARequestMayAsk(t *testing.T) {
 		var failure *authorize.Failure
 		switch {
 		case tt.passes:
-			if err != nil || r == nil {
-				t.Errorf("%s: %v", tt.name, err)
-			}
+			require.NoError(t, err, tt.name)
+			assert.NotNil(t, r, tt.name)
 		case !errors.As(err, &failure) || !errors.Is(err, tt.code) || (failure.Request != nil) != tt.told:
 			t.Errorf("%s: %v (told %v), want %s (told %v)", tt.name, err, failure != nil && failure.Request != nil, tt.code, tt.told)
 		}
@@ -268,16 +259,14 @@ func TestAFlowBelongsToItsBrowser(t *testing.T) {
 	v := w.FSM.View()
 	r := must(w.svc.Engine.Parse(t.Context(), v, "default", validRequest()))(t)
 	flow := must(w.svc.Engine.SealFlow(v, r, "mine"))(t)
-	if back := must(w.svc.Engine.OpenFlow(v, "default", flow, "mine"))(t); back.GetRedirectUri() != callback {
-		t.Errorf("%v", back)
-	}
+	back := must(w.svc.Engine.OpenFlow(v, "default", flow, "mine"))(t)
+	assert.Equal(t, callback, back.GetRedirectUri())
 	code := w.mustGetCode()
 	for name, try := range map[string][3]string{
 		"another browser": {"default", flow, "theirs"}, "another tenant": {"acme", flow, "mine"}, "a code": {"default", code, "mine"}, "nothing": {"default", "", "mine"},
 	} {
-		if _, err := w.svc.Engine.OpenFlow(v, try[0], try[1], try[2]); err == nil {
-			t.Errorf("%s opens it", name)
-		}
+		_, err := w.svc.Engine.OpenFlow(v, try[0], try[1], try[2])
+		assert.Error(t, err, "%s opens it", name)
 	}
 }
 
@@ -290,9 +279,7 @@ func TestPushedRequests(t *testing.T) {
 	r := must(w.svc.Engine.Push(t.Context(), v, client, validRequest()))(t)
 	uri := must(w.svc.Engine.SealPushed(v, r))(t)
 	back := must(w.svc.Engine.Parse(t.Context(), v, "default", form{"client_id": {"spa"}, "request_uri": {uri}, "scope": {"admin"}}))(t)
-	if back.GetScope() != r.GetScope() {
-		t.Error("what the browser brought besides counts")
-	}
+	assert.Equal(t, r.GetScope(), back.GetScope(), "what the browser brought besides counts")
 	must(w.svc.Engine.FinishRequest(t.Context(), v, back, w.who))(t)
 	_, err := w.svc.Engine.FinishRequest(t.Context(), v, back, w.who)
 	w.assertError("a second answer", err, oauth.InvalidRequestURI)
@@ -333,9 +320,10 @@ func TestCodes(t *testing.T) {
 		w.assertError("a code "+name, err, oauth.InvalidGrant)
 	}
 	got := must(w.redeem("spa", code))(t)
-	if len(got.Token) == 0 || len(got.Refresh) == 0 || strings.Count(string(got.ID), ".") != 2 || got.Scope != "openid offline_access read" {
-		t.Errorf("token %d, refresh %d, ID %q, scope %q", len(got.Token), len(got.Refresh), got.ID, got.Scope)
-	}
+	require.NotEmpty(t, got.Token, "%q", got.ID)
+	require.NotEmpty(t, got.Refresh)
+	assert.Equal(t, 2, strings.Count(string(got.ID), "."))
+	assert.Equal(t, "openid offline_access read", got.Scope)
 	_, err = w.redeem("spa", code)
 	w.assertError("a second use", err, oauth.InvalidGrant)
 	_, err = w.refresh("spa", string(got.Refresh))
@@ -385,18 +373,14 @@ func TestRefresh(t *testing.T) {
 		w.assertError("a refresh token "+name, err, oauth.InvalidGrant)
 	}
 	narrow := must(w.requestToken("spa", "refresh_token", "refresh_token", first, "scope", "read"))(t)
-	if narrow.Scope != "read" || len(narrow.ID) != 0 {
-		t.Errorf("scope %q, ID token %q", narrow.Scope, narrow.ID)
-	}
+	assert.Equal(t, "read", narrow.Scope)
+	assert.Empty(t, narrow.ID)
 	second := string(narrow.Refresh)
 	again := must(w.refresh("spa", first))(t)
-	if string(again.Refresh) != second {
-		t.Error("within the window another branch was made")
-	}
+	assert.Equal(t, second, string(again.Refresh), "within the window another branch was made")
 	third := must(w.refresh("spa", second))(t)
-	if third.Scope != "openid offline_access read" || len(third.ID) == 0 {
-		t.Errorf("the grant has changed: scope %q", third.Scope)
-	}
+	assert.Equal(t, "openid offline_access read", third.Scope, "the grant has changed")
+	assert.NotEmpty(t, third.ID, "the grant has changed")
 	_, err = w.refresh("spa", first)
 	w.assertError("a token of two rotations ago", err, oauth.InvalidGrant)
 	_, err = w.refresh("spa", string(third.Refresh))

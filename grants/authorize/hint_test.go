@@ -6,6 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants/authorize"
@@ -45,26 +48,26 @@ func TestAHintSignsNobodyIn(t *testing.T) {
 		"that is an access token": string(answer.Token), "that is a refresh token": string(answer.Refresh),
 	}
 	for name, hint := range bad {
-		if got, err := step(w.who, hint); err != nil || got != authorize.Done {
-			t.Errorf("a hint %s is not ignored: %d, %v", name, got, err)
-		}
-		if got, err := step(authorize.CurrentLogin{}, hint); err != nil || got != authorize.Login {
-			t.Errorf("a hint %s signs in: %d, %v", name, got, err)
-		}
-		_, err := step(w.who, hint, "prompt", "none")
+		got, err := step(w.who, hint)
+		require.NoError(t, err, "a hint %s is not ignored", name)
+		assert.Equal(t, authorize.Done, got, "a hint %s is not ignored", name)
+		got, err = step(authorize.CurrentLogin{}, hint)
+		require.NoError(t, err, "a hint %s signs in", name)
+		assert.Equal(t, authorize.Login, got, "a hint %s signs in", name)
+		_, err = step(w.who, hint, "prompt", "none")
 		w.assertError("prompt=none with a hint "+name, err, oauth.LoginRequired)
 	}
 	hold := func(when string) {
-		if got, err := step(w.who, good, "prompt", "none"); err != nil || got != authorize.Done {
-			t.Errorf("%s: the user themselves: %d, %v", when, got, err)
-		}
-		if got, err := step(authorize.CurrentLogin{}, good); err != nil || got != authorize.Login {
-			t.Errorf("%s: a hint signs its user in: %d, %v", when, got, err)
-		}
-		if got, err := step(other, good); err != nil || got != authorize.Login {
-			t.Errorf("%s: a hint of another user: %d, %v", when, got, err)
-		}
-		_, err := step(other, good, "prompt", "none")
+		got, err := step(w.who, good, "prompt", "none")
+		require.NoError(t, err, when)
+		assert.Equal(t, authorize.Done, got, when)
+		got, err = step(authorize.CurrentLogin{}, good)
+		require.NoError(t, err, when)
+		assert.Equal(t, authorize.Login, got, when)
+		got, err = step(other, good)
+		require.NoError(t, err, when)
+		assert.Equal(t, authorize.Login, got, when)
+		_, err = step(other, good, "prompt", "none")
 		w.assertError(when+": a hint of another user, and no page", err, oauth.LoginRequired)
 		_, err = step(authorize.CurrentLogin{}, good, "prompt", "none")
 		w.assertError(when+": nobody, and no page", err, oauth.LoginRequired)

@@ -2,9 +2,11 @@ package authorize_test
 
 import (
 	"encoding/json"
-	"errors"
 	"slices"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
@@ -51,15 +53,12 @@ func FuzzRequestObject(f *testing.F) {
 		r, err := w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", outside)
 		var failure *authorize.Failure
 		if err != nil {
-			if !errors.As(err, &failure) {
-				t.Errorf("%s: %v is no refusal", payload, err)
-			}
+			assert.ErrorAs(t, err, &failure, payload)
 			return
 		}
 		var said map[string]any
-		if json.Unmarshal([]byte(payload), &said) != nil || !signed {
-			t.Fatalf("%s %s is taken (signed: %v)", header, payload, signed)
-		}
+		require.NoError(t, json.Unmarshal([]byte(payload), &said), "%s %s is taken (signed", header, payload)
+		require.True(t, signed, "%s %s is taken (signed", header, payload)
 		has := func(name, value string) bool {
 			switch v := said[name].(type) {
 			case string:
@@ -71,10 +70,14 @@ func FuzzRequestObject(f *testing.F) {
 		}
 		end, _ := said["exp"].(float64)
 		now := float64(w.Now().Unix())
-		if said["iss"] != "signed" || said["client_id"] != "signed" || !has("aud", testnode.Issuer) || said["sub"] == "signed" || end < now-120 || end > now+3700 ||
-			has("request", "x") || has("request_uri", "urn:x") {
-			t.Errorf("%s is taken", payload)
-		}
+		assert.Equal(t, "signed", said["iss"], "%s is taken", payload)
+		assert.Equal(t, "signed", said["client_id"])
+		assert.True(t, has("aud", testnode.Issuer))
+		assert.NotEqual(t, "signed", said["sub"])
+		assert.GreaterOrEqual(t, end, now-120)
+		assert.LessOrEqual(t, end, now+3700)
+		assert.False(t, has("request", "x"))
+		assert.False(t, has("request_uri", "urn:x"))
 		if text, _ := said["state"].(string); r.GetState() == "outside" && text != "outside" || !clients.RedirectMatches([]string{callback}, r.GetRedirectUri()) || slices.Contains(r.GetPrompt(), "none") && !has("prompt", "none") {
 			t.Errorf("of %s came %v", payload, r)
 		}

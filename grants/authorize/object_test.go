@@ -14,6 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants/authorize"
@@ -48,9 +51,7 @@ func (s *signer) signJWT(t testing.TB, header, payload map[string]any) string {
 	text := encodeSegment(t, h) + "." + encodeSegment(t, payload)
 	sum := sha256.Sum256([]byte(text))
 	r, sig, err := ecdsa.Sign(rand.Reader, s.key, sum[:])
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	raw := make([]byte, 64)
 	r.FillBytes(raw[:32])
 	sig.FillBytes(raw[32:])
@@ -100,9 +101,12 @@ func TestRequestObjects(t *testing.T) {
 		return f
 	}
 	r := must(w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", outside(good(nil), "scope", "admin", "redirect_uri", "https://evil.example", "state", "outside", "prompt", "none")))(t)
-	if r.GetScope() != "openid read" || r.GetState() != "inside" || r.GetRedirectUri() != callback || len(r.GetPrompt()) != 0 || r.GetMaxAge() != 600 || len(r.GetClaims()) == 0 {
-		t.Errorf("%v", r)
-	}
+	assert.Equal(t, "openid read", r.GetScope())
+	assert.Equal(t, "inside", r.GetState())
+	assert.Equal(t, callback, r.GetRedirectUri())
+	assert.Empty(t, r.GetPrompt())
+	assert.EqualValues(t, 600, r.GetMaxAge())
+	assert.NotEmpty(t, r.GetClaims())
 	tests := []struct {
 		name string
 		form form
@@ -138,13 +142,11 @@ func TestRequestObjects(t *testing.T) {
 			t.Errorf("%s: %v (told %v)", tt.name, err, failure != nil && failure.Request != nil)
 		}
 	}
-	if r := must(w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", outside(key.signJWT(t, map[string]any{"typ": nil}, w.requestObject(nil)))))(t); r.GetState() != "inside" {
-		t.Error("without typ")
-	}
+	r = must(w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", outside(key.signJWT(t, map[string]any{"typ": nil}, w.requestObject(nil)))))(t)
+	assert.Equal(t, "inside", r.GetState(), "without typ")
 	client, _ := w.FSM.View().Client("default", "signed")
-	if r := must(w.svc.Engine.Push(t.Context(), w.FSM.View(), client, form{"request": {good(nil)}}))(t); r.GetState() != "inside" {
-		t.Error("a pushed object")
-	}
+	r = must(w.svc.Engine.Push(t.Context(), w.FSM.View(), client, form{"request": {good(nil)}}))(t)
+	assert.Equal(t, "inside", r.GetState(), "a pushed object")
 }
 
 // TestClientsThatMustSign tests clients that require a signed request object (RFC 9101 §10.5).
@@ -171,16 +173,15 @@ func TestSignedAnswers(t *testing.T) {
 		token := must(verify.Parse(text))(t)
 		keys := must(verify.ParseJWKS(must(w.svc.SigningKeys.JWKS(v, "default"))(t)))(t)
 		key, ok := must(verify.NewKeySet(keys))(t).Lookup(token.Header.KeyID)
-		if !ok || token.Verify(key) != nil {
-			t.Fatalf("the answer is not signed: %s", text)
-		}
+		require.True(t, ok, "the answer is not signed: %s", text)
+		require.NoError(t, token.Verify(key), "the answer is not signed")
 		var said map[string]any
-		if err := json.Unmarshal([]byte(token.Claims.Raw), &said); err != nil {
-			t.Fatal(err)
-		}
-		if end, _ := said["exp"].(float64); said["iss"] != testnode.Issuer || said["aud"] != "spa" || int64(end) > w.Now().Unix()+600 || said["state"] != "s&t" {
-			t.Errorf("%v", said)
-		}
+		require.NoError(t, json.Unmarshal([]byte(token.Claims.Raw), &said))
+		end, _ := said["exp"].(float64)
+		assert.Equal(t, testnode.Issuer, said["iss"])
+		assert.Equal(t, "spa", said["aud"])
+		assert.LessOrEqual(t, int64(end), w.Now().Unix()+600)
+		assert.Equal(t, "s&t", said["state"])
 		return said
 	}
 	for mode, begins := range map[string]string{"jwt": callback + "?response=", "query.jwt": callback + "?response=", "fragment.jwt": callback + "#response="} {
@@ -190,19 +191,17 @@ func TestSignedAnswers(t *testing.T) {
 			t.Errorf("%s: %s", mode, answer.RedirectURL())
 		}
 		code, _ := read(answer.Params[0][1])["code"].(string)
-		if _, err := w.redeem("spa", code); err != nil {
-			t.Errorf("%s: %v", mode, err)
-		}
+		_, err := w.redeem("spa", code)
+		assert.NoError(t, err, mode)
 	}
 	_, err := w.svc.Engine.Parse(t.Context(), v, "default", validRequest("response_mode", "form_post.jwt", "scope", "admin"))
 	var failure *authorize.Failure
-	if !errors.As(err, &failure) || failure.Request == nil {
-		t.Fatal(err)
-	}
+	require.ErrorAs(t, err, &failure)
+	require.NotNil(t, failure.Request)
 	refused := must(w.svc.Engine.ErrorResponse(t.Context(), v, failure.Request, failure.Err))(t)
-	if said := read(refused.Params[0][1]); !refused.IsFormPost() || said["error"] != "invalid_scope" {
-		t.Errorf("%v", said)
-	}
+	said := read(refused.Params[0][1])
+	assert.True(t, refused.IsFormPost())
+	assert.Equal(t, "invalid_scope", said["error"])
 }
 
 // TestTokensInTheAddress checks that front-channel tokens must be enabled for tenant and client, never appear
@@ -226,9 +225,7 @@ func TestTokensInTheAddress(t *testing.T) {
 			return nil, err
 		}
 		at := must(url.Parse(answer.RedirectURL()))(t)
-		if at.RawQuery != "" {
-			t.Errorf("%v: tokens in a query: %s", pairs, at)
-		}
+		assert.Empty(t, at.RawQuery, "%v", pairs)
 		return must(url.ParseQuery(at.Fragment))(t), nil
 	}
 	_, err := ask("response_type", "id_token")
@@ -255,22 +252,19 @@ func TestTokensInTheAddress(t *testing.T) {
 		w.assertError(strings.Join(bad.pairs, " "), err, bad.code)
 	}
 	got := must(ask("response_type", "id_token"))(t)
-	if got.Get("id_token") == "" || got.Has("access_token") || got.Has("code") {
-		t.Errorf("id_token: %v", got)
-	}
+	assert.NotEmpty(t, got.Get("id_token"), "id_token")
+	assert.False(t, got.Has("access_token"), "id_token: %v", got)
+	assert.False(t, got.Has("code"), "id_token: %v", got)
 	got = must(ask("response_type", "code id_token token"))(t)
 	said := must(verify.Parse(got.Get("id_token")))(t).Claims.Raw
 	for _, member := range []string{`"at_hash":`, `"c_hash":`, `"s_hash":`, `"nonce":"n1"`} {
-		if !strings.Contains(said, member) {
-			t.Errorf("the ID token lacks %s: %s", member, said)
-		}
+		assert.Contains(t, said, member, "the ID token lacks %s", member)
 	}
-	if got.Get("token_type") != "Bearer" || got.Get("expires_in") == "" || got.Get("access_token") == "" {
-		t.Errorf("%v", got)
-	}
-	if _, err := w.redeem("front", got.Get("code")); err != nil {
-		t.Error(err)
-	}
+	assert.Equal(t, "Bearer", got.Get("token_type"))
+	assert.NotEmpty(t, got.Get("expires_in"))
+	assert.NotEmpty(t, got.Get("access_token"))
+	_, err = w.redeem("front", got.Get("code"))
+	assert.NoError(t, err)
 }
 
 // TestAuthorizationDetails checks that details need a type that tenant and client allow, are shown to the
@@ -297,19 +291,15 @@ func TestAuthorizationDetails(t *testing.T) {
 	r := must(parse(" " + strings.ReplaceAll(pay, ",", " , ")))(t)
 	w.MustPropose(t, &command.PutConsent{Consent: &state.Consent{Tenant: "default", User: "u1", ClientId: "pays", Scopes: []string{"openid", "offline_access"}}})
 	v := w.FSM.View()
-	if step := must(w.svc.Engine.Next(v, r, w.who))(t); step != authorize.Consent {
-		t.Errorf("step %d: nobody is asked about the details", step)
-	}
+	step := must(w.svc.Engine.Next(v, r, w.who))(t)
+	assert.Equal(t, authorize.Consent, step, "step %d: nobody is asked about the details", step)
 	code := must(w.svc.Engine.FinishRequest(t.Context(), v, r, w.who))(t).Params[0][1]
 	_, err = w.redeem("pays", code, "authorization_details", `[{"type":"payment","amount":"99"}]`)
 	w.assertError("more than was granted", err, oauth.InvalidAuthorizationDetails)
 	first := must(w.redeem("pays", code))(t)
-	if string(first.Details) != pay || !strings.Contains(must(verify.Parse(string(first.Token)))(t).Claims.Raw, `"authorization_details":`+pay) {
-		t.Errorf("%s in %s", first.Details, first.Token)
-	}
+	assert.Equal(t, pay, string(first.Details), "%s in %s", first.Details, first.Token)
+	assert.Contains(t, must(verify.Parse(string(first.Token)))(t).Claims.Raw, `"authorization_details":`+pay)
 	w.AdvanceClock(time.Second)
 	second := must(w.requestToken("pays", "refresh_token", "refresh_token", string(first.Refresh), "authorization_details", `[{"type":"payment","amount":"1"}]`))(t)
-	if string(second.Details) != `[{"type":"payment","amount":"1"}]` {
-		t.Errorf("%s", second.Details)
-	}
+	assert.Equal(t, `[{"type":"payment","amount":"1"}]`, string(second.Details), "%s", second.Details)
 }

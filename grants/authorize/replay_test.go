@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -42,9 +43,8 @@ func TestOldRefreshTokensStayOldWhateverTheClockSays(t *testing.T) {
 			_, err = w.refresh("spa", second)
 			w.assertError("the newest of a family that was reused, or forgotten", err, oauth.InvalidGrant)
 			_, err = w.refresh("spa", other)
-			if restored := w.FSM.View().Epoch() > 1; (err != nil) != restored {
-				t.Errorf("a token that was not replaced: %v", err)
-			}
+			restored := w.FSM.View().Epoch() > 1
+			assert.Equal(t, restored, err != nil, "a token that was not replaced: %v", err)
 			if w.FSM.View().Epoch() > 1 { // grants created after a restore work
 				w.AdvanceClock(time.Second)
 				w.signInAgain()

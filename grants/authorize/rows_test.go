@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/clients"
@@ -147,9 +149,10 @@ func TestWhatARefreshMayNotWiden(t *testing.T) {
 		w.assertError("the scope "+wider, err, oauth.InvalidScope)
 	}
 	got := must(w.requestToken("spa", "refresh_token", "refresh_token", first, "resource", "https://a.example"))(t)
-	if said := must(verify.Parse(string(got.Token)))(t).Claims; len(said.Audience) != 1 || said.Audience[0] != "https://a.example" || got.Scope != "openid offline_access read" {
-		t.Errorf("%v %q", said.Audience, got.Scope)
-	}
+	said := must(verify.Parse(string(got.Token)))(t).Claims
+	require.Len(t, said.Audience, 1)
+	assert.Equal(t, "https://a.example", said.Audience[0])
+	assert.Equal(t, "openid offline_access read", got.Scope)
 }
 
 // TestEveryAnswerNamesItsIssuer checks that success and error responses contain the issuer in every
@@ -166,9 +169,7 @@ func TestEveryAnswerNamesItsIssuer(t *testing.T) {
 			}
 			if p[0] == "response" {
 				said := map[string]any{}
-				if err := json.Unmarshal([]byte(must(verify.Parse(p[1]))(t).Claims.Raw), &said); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, json.Unmarshal([]byte(must(verify.Parse(p[1]))(t).Claims.Raw), &said))
 				if text, ok := said[name].(string); ok {
 					return text, 1
 				}
@@ -181,9 +182,8 @@ func TestEveryAnswerNamesItsIssuer(t *testing.T) {
 		good := must(w.svc.Engine.FinishRequest(t.Context(), v, r, w.who))(t)
 		_, err := w.svc.Engine.Parse(t.Context(), v, "default", validRequest("response_mode", mode, "scope", "admin"))
 		var failure *authorize.Failure
-		if !errors.As(err, &failure) || failure.Request == nil {
-			t.Fatal(err)
-		}
+		require.ErrorAs(t, err, &failure)
+		require.NotNil(t, failure.Request)
 		bad := must(w.svc.Engine.ErrorResponse(t.Context(), v, failure.Request, failure.Err))(t)
 		for what, a := range map[string]*authorize.Response{"code": good, "error": bad} {
 			iss, times := of(a, "iss")
@@ -237,9 +237,8 @@ func TestAPushedRequestIsOfItsClientsLife(t *testing.T) {
 		if name == "its address is gone" { // a flow that has started may finish
 			continue
 		}
-		if _, err := w.svc.Engine.Next(w.FSM.View(), flow, w.who); !errors.Is(err, oauth.InvalidRequest) {
-			t.Errorf("%s: a flow of before: %v", name, err)
-		}
+		_, err := w.svc.Engine.Next(w.FSM.View(), flow, w.who)
+		assert.ErrorIs(t, err, oauth.InvalidRequest, name)
 	}
 }
 
@@ -249,9 +248,7 @@ func TestAnObjectIsSignedAsRegistered(t *testing.T) {
 	t.Parallel()
 	w, key := newTestEnv(t), newSigner(t)
 	public, private, err := ed25519.GenerateKey(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	const secret, at = "a-secret-of-the-client-0123456789", "https://app.example/object"
 	w.putSigningClient(t, key, func(c *state.Client) {
 		c.Jwks = verify.AppendJWKS(nil, []verify.Key{{ID: "k1", Alg: verify.ES256, Public: key.key.Public()}, {ID: "k2", Alg: verify.EdDSA, Public: public}})
@@ -276,15 +273,12 @@ func TestAnObjectIsSignedAsRegistered(t *testing.T) {
 	}
 	w.updateClient("signed", func(c *state.Client) { c.RequestObjectAlg, c.RequireRequestObject = "", true })
 	w.fetched = other
-	if err := parse(form{"client_id": {"signed"}, "request_uri": {at}}); err != nil {
-		t.Errorf("any key of the client, where none is named: %v", err)
-	}
+	err = parse(form{"client_id": {"signed"}, "request_uri": {at}})
+	assert.NoError(t, err, "any key of the client, where none is named")
 	w.fetched = unsigned
 	w.assertError("unsigned and fetched, of a client that must sign", parse(form{"client_id": {"signed"}, "request_uri": {at}}), oauth.RequestNotSupported)
 	w.updateClient("signed", func(c *state.Client) { c.RequireRequestObject = false })
-	if err := parse(form{"client_id": {"signed"}, "request_uri": {at}}); err != nil {
-		t.Errorf("unsigned and fetched: %v", err)
-	}
+	assert.NoError(t, parse(form{"client_id": {"signed"}, "request_uri": {at}}), "unsigned and fetched")
 }
 
 // TestConsentCoversWhatIsAsked checks that a new resource or claim requires consent, regardless of earlier
@@ -310,9 +304,9 @@ func TestConsentCoversWhatIsAsked(t *testing.T) {
 		{"a claim that nobody knows of them", []string{"claims", `{"userinfo":{"zoneinfo":null}}`}, authorize.Done},
 	} {
 		r := must(w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", validRequest(tt.pairs...)))(t)
-		if step, err := w.svc.Engine.Next(w.FSM.View(), r, w.who); err != nil || step != tt.want {
-			t.Errorf("%s: step %d, %v, want %d", tt.name, step, err, tt.want)
-		}
+		step, err := w.svc.Engine.Next(w.FSM.View(), r, w.who)
+		require.NoError(t, err, tt.name)
+		assert.Equal(t, tt.want, step, tt.name)
 	}
 }
 
@@ -343,9 +337,9 @@ func TestWhatAClientMustDo(t *testing.T) {
 		w.updateClient("signed", tt.change)
 		_, err := w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", tt.form)
 		var failure *authorize.Failure
-		if !errors.As(err, &failure) || !errors.Is(err, oauth.InvalidRequest) || (failure.Request != nil) != tt.told {
-			t.Errorf("%s: %v", tt.name, err)
-		}
+		require.ErrorAs(t, err, &failure, tt.name)
+		assert.ErrorIs(t, err, oauth.InvalidRequest, tt.name)
+		assert.Equal(t, tt.told, failure.Request != nil, tt.name)
 	}
 	tenant, _ := w.FSM.View().Tenant("default")
 	suspended := proto.CloneOf(tenant)
@@ -401,7 +395,6 @@ func TestRemovedRedirectURIEndsLogins(t *testing.T) {
 	w.updateClient("spa", func(c *state.Client) { c.RedirectUris = []string{"https://new.example/cb"} })
 	step, err := w.svc.Engine.Next(w.FSM.View(), r, w.who)
 	var failure *authorize.Failure
-	if !errors.As(err, &failure) || failure.Request != nil {
-		t.Errorf("step %d, error %v; want an error page", step, err)
-	}
+	require.ErrorAs(t, err, &failure, "%d", step)
+	assert.Nil(t, failure.Request)
 }

@@ -3,6 +3,7 @@ package authorize_test
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -21,12 +22,8 @@ func TestWhatIsTakenAwayIsNotGivenAgain(t *testing.T) {
 	less := proto.CloneOf(have)
 	less.Scopes = []string{"openid", "offline_access"}
 	w.MustPropose(t, &command.PutClient{Client: less, Expect: have.GetGeneration()})
-	if got := must(w.redeem("spa", code))(t); got.Scope != "openid offline_access" {
-		t.Errorf("the code gives %q", got.Scope)
-	}
-	if got := must(w.refresh("spa", string(first.Refresh)))(t); got.Scope != "openid offline_access" {
-		t.Errorf("the refresh token gives %q", got.Scope)
-	}
+	assert.Equal(t, "openid offline_access", must(w.redeem("spa", code))(t).Scope)
+	assert.Equal(t, "openid offline_access", must(w.refresh("spa", string(first.Refresh)))(t).Scope)
 }
 
 // TestOfflineAccessThatIsTakenAway checks that existing codes and refresh families become session-bound when

@@ -12,6 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants/logout"
@@ -72,14 +75,10 @@ func startNotifier(t *testing.T, n *testnode.Node, post func(ctx context.Context
 	minter, err1 := tokens.NewMinter(keys, "n1")
 	subjects, err2 := tokens.NewSubjects(shared)
 	row, err3 := tokens.NewSigningKey(n.Ring, "default", "RS256")
-	if err := errors.Join(err1, err2, err3); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(err1, err2, err3))
 	n.MustPropose(t, &command.PutSigningKey{Key: row})
 	notifier, err := logout.New(logout.Config{View: n.View, Minter: minter, Keys: keys, Subjects: subjects, ClientKeys: inlineClientKeys, Post: post, Now: n.Now})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan struct{})
 	go func() { notifier.Run(ctx); close(ended) }()
@@ -99,28 +98,23 @@ func TestLogoutTokens(t *testing.T) {
 	notifier.NotifyLogout(n.FSM.View(), &state.Session{Tenant: "default", Id: "s1", User: "u1"}, []string{"web", "silent", "gone"})
 	token := testwait.Receive(t, "the logout token", app.received)
 	stop()
-	if counts := notifier.DeliveryCounts(); counts[1]+counts[2] != 0 {
-		t.Errorf("counts %v", counts)
-	}
+	counts := notifier.DeliveryCounts()
+	assert.Zero(t, counts[1]+counts[2])
 	read, err := verify.Parse(token)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var said struct {
 		Sub, Sid, Nonce string
 		Events          map[string]map[string]any
 	}
-	if err := json.Unmarshal([]byte(read.Claims.Raw), &said); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, json.Unmarshal([]byte(read.Claims.Raw), &said))
 	c := &read.Claims
 	if c.Type != "logout+jwt" || c.Issuer != testnode.Issuer || len(c.Audience) != 1 || c.Audience[0] != "web" || said.Sub != "u1" || said.Sid != "s1" || said.Nonce != "" ||
 		c.Expires-c.IssuedAt > 120 || c.JTI == "" || said.Events["http://schemas.openid.net/event/backchannel-logout"] == nil {
 		t.Errorf("%s %s", c.Type, c.Raw)
 	}
-	if hint, err := keys.ParseHint(n.FSM.View(), "default", token); hint != nil || err != nil {
-		t.Errorf("a logout token passes for an ID token: %v", err)
-	}
+	hint, err := keys.ParseHint(n.FSM.View(), "default", token)
+	assert.Nil(t, hint, "a logout token passes for an ID token")
+	assert.NoError(t, err, "a logout token passes for an ID token")
 }
 
 // TestASlowApplicationHoldsUpNobody checks that an unresponsive application does not delay logout tokens

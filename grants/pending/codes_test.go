@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // TestCanonical checks that user codes ignore case and punctuation, but reject wrong letters.
@@ -36,9 +39,7 @@ func TestCanonical(t *testing.T) {
 			t.Errorf("%q: %q %v, want %q %v", tt.typed, got, ok, tt.want, tt.ok)
 		}
 	}
-	if got := FormatUserCode("BCDFGHJKLM"); got != "BCDFG-HJKLM" {
-		t.Error(got)
-	}
+	assert.Equal(t, "BCDFG-HJKLM", FormatUserCode("BCDFGHJKLM"))
 }
 
 func FuzzCanonical(f *testing.F) {
@@ -50,12 +51,11 @@ func FuzzCanonical(f *testing.F) {
 		if !ok {
 			return
 		}
-		if len(code) != userCodeLength || strings.Trim(code, alphabet) != "" {
-			t.Fatalf("%q became %q", typed, code)
-		}
-		if again, ok := NormalizeUserCode(FormatUserCode(code)); !ok || again != code {
-			t.Fatalf("%q is not itself when it is shown", code)
-		}
+		require.Len(t, code, userCodeLength, "%q", typed)
+		require.Empty(t, strings.Trim(code, alphabet))
+		again, ok := NormalizeUserCode(FormatUserCode(code))
+		require.True(t, ok)
+		require.Equal(t, code, again)
 	})
 }
 
@@ -67,25 +67,20 @@ func TestUserCodes(t *testing.T) {
 	counts := map[rune]int{}
 	for range codes {
 		code := newUserCode()
-		if _, ok := NormalizeUserCode(code); !ok {
-			t.Fatalf("%q is no code", code)
-		}
+		_, ok := NormalizeUserCode(code)
+		require.True(t, ok, "%q is no code", code)
 		for _, c := range code {
 			counts[c]++
 		}
 	}
 	want := float64(codes*userCodeLength) / float64(len(alphabet))
 	for _, c := range alphabet { // five standard deviations, about
-		if n := float64(counts[c]); math.Abs(n-want) > 5*math.Sqrt(want) {
-			t.Errorf("%c came %v times, want some %v", c, n, want)
-		}
+		n := float64(counts[c])
+		assert.LessOrEqual(t, math.Abs(n-want), 5*math.Sqrt(want), "%c came %v times, want some %v", c, n, want)
 	}
-	if DeviceLifetime > int(attemptWindow/time.Second) {
-		t.Error("a request waits through more than two windows")
-	}
-	if guesses := 2 * maxWrongOfTenant; float64(guesses) > math.Pow(20, userCodeLength)/math.Pow(2, 32) {
-		t.Errorf("%d guesses are too many for %d letters", guesses, userCodeLength)
-	}
+	assert.LessOrEqual(t, DeviceLifetime, int(attemptWindow/time.Second), "a request waits through more than two windows")
+	guesses := 2 * maxWrongOfTenant
+	assert.LessOrEqual(t, float64(guesses), math.Pow(20, userCodeLength)/math.Pow(2, 32), "%d guesses are too many for %d letters", guesses, userCodeLength)
 }
 
 // TestPollsAreBounded checks that a node tracks a limited number of polls and falls back to the replicated
@@ -98,16 +93,12 @@ func TestPollsAreBounded(t *testing.T) {
 		p.recordPoll(fmt.Sprint(i), now, now.Add(time.Duration(i%2)*time.Minute))
 	}
 	p.recordPoll("one more", now.Add(time.Second), now.Add(time.Minute))
-	if n := len(p.last); n != maxRemembered/2+1 {
-		t.Errorf("%d are remembered after those that were over had to go", n)
-	}
-	if _, known := p.recordPoll("1", now, now); !known {
-		t.Error("one that still waits was forgotten")
-	}
+	n := len(p.last)
+	assert.Equal(t, maxRemembered/2+1, n, "%d are remembered after those that were over had to go", n)
+	_, known := p.recordPoll("1", now, now)
+	assert.True(t, known, "one that still waits was forgotten")
 	for i := range maxRemembered {
 		p.recordPoll(fmt.Sprint("more", i), now, now.Add(time.Hour))
 	}
-	if n := len(p.last); n > maxRemembered {
-		t.Errorf("%d are remembered", n)
-	}
+	assert.LessOrEqual(t, len(p.last), maxRemembered)
 }

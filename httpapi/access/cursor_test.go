@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 )
 
@@ -13,24 +15,19 @@ func FuzzCursor(f *testing.F) {
 	const label, now = "admin cursor/clients/default", int64(1_800_000_000)
 	key := seal.GenerateKey()
 	keys, err := cursorKeyring(&key)
-	if err != nil {
-		f.Fatal(err)
-	}
+	require.NoError(f, err)
 	made := func(label string, at int64) string {
 		sealed, err := keys.Seal(label, append(binary.BigEndian.AppendUint64(nil, uint64(at)), "orders"...))
-		if err != nil {
-			f.Fatal(err)
-		}
+		require.NoError(f, err)
 		return base64.RawURLEncoding.EncodeToString(sealed)
 	}
 	good := made(label, now-10)
-	if id, ok := openCursor(&key, label, good, now); !ok || id != "orders" {
-		f.Fatalf("our own cursor gives %q, %v", id, ok)
-	}
+	id, ok := openCursor(&key, label, good, now)
+	require.True(f, ok)
+	require.Equal(f, "orders", id)
 	for _, bad := range []string{made("admin cursor/clients/acme", now), made(label, now-cursorLifetime-1), good + "A", good[1:], "", "=", "a\nb"} {
-		if _, ok := openCursor(&key, label, bad, now); ok {
-			f.Fatalf("%q is read", bad)
-		}
+		_, ok := openCursor(&key, label, bad, now)
+		require.False(f, ok, "%q is read", bad)
 		f.Add(bad)
 	}
 	f.Add(good)

@@ -2,9 +2,13 @@ package access
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // TestListing pages through a list of numbers with cursors.
@@ -42,45 +46,39 @@ func TestListing(t *testing.T) {
 			for {
 				page, err := list.ReadPage(after, tt.limit, tt.search)
 				found, next := page.Items, page.Next
-				if err != nil || len(found) > tt.limit {
-					t.Fatalf("%v: %v", err, found)
-				}
+				require.NoError(t, err, "%v", found)
+				require.LessOrEqual(t, len(found), tt.limit)
 				got = append(got, found...)
 				if calls++; next == "" {
 					break
 				}
 				after = next
 			}
-			if !slices.Equal(got, tt.want) || calls > tt.calls {
-				t.Errorf("%v in %d calls, want %v in %d", got, calls, tt.want, tt.calls)
-			}
+			assert.Empty(t, cmp.Diff(tt.want, got, cmpopts.EquateEmpty()))
+			assert.LessOrEqual(t, calls, tt.calls)
 		})
 	}
 	odd := list
 	odd.Filter = func(i int) bool { return i%2 == 1 }
-	if page, err := odd.ReadPage("040000", 3, ""); err != nil || !slices.Equal(page.Items, []int{40001, 40003, 40005}) {
-		t.Errorf("of odd rows alone: %v, %v", page.Items, err)
-	}
-	if page, err := odd.ReadPage("", 5, "last"); err != nil || !slices.Equal(page.Items, []int{rows - 1}) {
-		t.Errorf("an odd row that is named outright: %v, %v", page.Items, err)
-	}
+	page, err := odd.ReadPage("040000", 3, "")
+	require.NoError(t, err, "of odd rows alone")
+	assert.Equal(t, []int{40001, 40003, 40005}, page.Items, "of odd rows alone")
+	page, err = odd.ReadPage("", 5, "last")
+	require.NoError(t, err, "an odd row that is named outright")
+	assert.Equal(t, []int{rows - 1}, page.Items, "an odd row that is named outright")
 	odd.Filter = func(i int) bool { return i%2 == 0 }
-	if page, err := odd.ReadPage("", 5, "last"); err != nil || len(page.Items) > 0 {
-		t.Errorf("a row that is named outright and not shown: %v, %v", page.Items, err)
-	}
+	page, err = odd.ReadPage("", 5, "last")
+	require.NoError(t, err, "a row that is named outright and not shown")
+	assert.Empty(t, page.Items, "a row that is named outright and not shown")
 	all := 0
 	for after := ""; ; {
 		page, err := list.ReadPage(after, 1000, "")
 		found, next := page.Items, page.Next
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if all += len(found); next == "" {
 			break
 		}
 		after = next
 	}
-	if all != rows {
-		t.Errorf("without a search there are %d rows of %d", all, rows)
-	}
+	assert.Equal(t, rows, all, "without a search there are %d rows of %d", all, rows)
 }

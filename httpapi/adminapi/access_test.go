@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
@@ -35,25 +38,21 @@ func TestEveryRouteAsksWho(t *testing.T) {
 	w.forEachRoute(func(r httpapi.Route, path string) {
 		for _, header := range []string{"", "Bearer wrong", "Bearer " + expiredToken, "Basic " + adminToken, adminToken} {
 			a := w.call(r.Method, path, "", "Authorization", header)
-			if a.status != 401 || !strings.HasPrefix(a.header.Get("WWW-Authenticate"), `Bearer realm="keyraft"`) || a.header.Get("Cache-Control") != "no-store" {
-				t.Errorf("%s %s with %q: %d %v", r.Method, path, header, a.status, a.header)
-			}
+			assert.Equal(t, 401, a.status, "%s %s with %q: %v", r.Method, path, header, a.header)
+			assert.True(t, strings.HasPrefix(a.header.Get("WWW-Authenticate"), `Bearer realm="keyraft"`), "%s %s with %q: %v", r.Method, path, header, a.header)
+			assert.Equal(t, "no-store", a.header.Get("Cache-Control"), "%s %s with %q", r.Method, path, header)
 			if (header == "") == strings.Contains(a.header.Get("WWW-Authenticate"), "error=") {
 				t.Errorf("%s %s with %q: challenge %q (RFC 6750 §3.1)", r.Method, path, header, a.header.Get("WWW-Authenticate"))
 			}
 		}
 		a := w.call(r.Method, path+"?access_token="+adminToken, "", "Authorization", "")
-		if a.status != 401 || strings.Contains(string(a.body), adminToken) {
-			t.Errorf("%s %s with the token in the query: %d %s", r.Method, path, a.status, a.body)
-		}
-		if a := w.call(r.Method, path, "", "Authorization", "", "Cookie", "access_token="+adminToken); a.status != 401 {
-			t.Errorf("%s %s with the token in a cookie: %d", r.Method, path, a.status)
-		}
+		assert.Equal(t, 401, a.status, "%s %s with the token in the query: %s", r.Method, path, a.body)
+		assert.NotContains(t, string(a.body), adminToken, "%s %s with the token in the query", r.Method, path)
+		a = w.call(r.Method, path, "", "Authorization", "", "Cookie", "access_token="+adminToken)
+		assert.Equal(t, 401, a.status, "%s %s with the token in a cookie", r.Method, path)
 		w.expectProblem(400, "invalid_request", "access_token", r.Method, path+"?access_token=x", "")
 	})
-	if call := w.nextClusterCall(); call != "" {
-		t.Errorf("the cluster was asked to %s", call)
-	}
+	assert.Empty(t, w.nextClusterCall())
 }
 
 // TestATenantsTokenStaysInItsTenant checks that a tenant's admin token gives no access outside that tenant.
@@ -70,28 +69,23 @@ func TestATenantsTokenStaysInItsTenant(t *testing.T) {
 				return
 			}
 			w.expectProblem(403, "insufficient_scope", "", r.Method, path, "", auth...)
-			if a := w.call(r.Method, "/t/acme"+path, "", auth...); a.status != 404 {
-				t.Errorf("%s /t/acme%s: %d, want 404", r.Method, path, a.status)
-			}
+			assert.Equal(t, 404, w.call(r.Method, "/t/acme"+path, "", auth...).status, "%s /t/acme%s", r.Method, path)
 			return
 		}
 		for _, prefix := range []string{"", "/t/nobodys"} {
 			w.expectProblem(404, "not_found", "", r.Method, prefix+path, "", auth...)
 		}
-		if a := w.call(r.Method, "/t/default"+path, "", auth...); a.status != 404 {
-			t.Errorf("%s /t/default%s: %d, want 404", r.Method, path, a.status)
-		}
+		assert.Equal(t, 404, w.call(r.Method, "/t/default"+path, "", auth...).status, "%s /t/default%s", r.Method, path)
 	})
-	if w.fsm.View().Index() != before || w.nextClusterCall() != "" {
-		t.Error("something was written")
-	}
+	assert.Equal(t, before, w.fsm.View().Index(), "something was written")
+	assert.Empty(t, w.nextClusterCall(), "something was written")
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/clients", `{"client_id":"ours"}`, "Authorization", "Bearer "+acmeToken)
 	w.expectJSON(200, "GET", "/t/acme/admin/v1/clients/ours", "", "Authorization", "Bearer "+adminToken)
 	w.expectProblem(404, "not_found", "", "GET", "/t/acme/admin/v1/clients/app", "", "Authorization", "Bearer "+acmeToken)
 	a := w.expectJSON(201, "POST", "/t/acme/admin/v1/clients", `{"client_id":"app"}`, "Authorization", "Bearer "+acmeToken)
-	if _, ok := w.fsm.View().Client("acme", "app"); !ok || a["client_id"] != "app" {
-		t.Errorf("the same id in another tenant: %v", a)
-	}
+	_, ok := w.fsm.View().Client("acme", "app")
+	require.True(t, ok, "the same id in another tenant")
+	assert.Equal(t, "app", a["client_id"], "the same id in another tenant")
 }
 
 func TestAccessTokens(t *testing.T) {
@@ -148,24 +142,21 @@ func TestATokenMadeElsewhere(t *testing.T) {
 	lag := w.fsm.View()
 	cred := w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"app"}`)
 	w.lagging.Store(lag)
-	if a := w.call("GET", "/admin/v1/clients/app?consistency=stale", ""); a.status != 404 || a.header.Get("X-Keyraft-Applied-Index") != fmt.Sprint(lag.Index()) {
-		t.Errorf("stale: %d %v", a.status, a.header)
-	}
+	a := w.call("GET", "/admin/v1/clients/app?consistency=stale", "")
+	assert.Equal(t, 404, a.status, "stale: %v", a.header)
+	assert.Equal(t, fmt.Sprint(lag.Index()), a.header.Get("X-Keyraft-Applied-Index"), "stale")
 	w.lagging.Store(lag)
-	if got := w.expectJSON(200, "GET", "/admin/v1/clients/app", ""); got["client_id"] != cred["client_id"] {
-		t.Errorf("linearizable: %v", got)
-	}
+	got := w.expectJSON(200, "GET", "/admin/v1/clients/app", "")
+	assert.Equal(t, cred["client_id"], got["client_id"], "linearizable")
 	w.expectProblem(400, "invalid_request", "consistency", "GET", "/admin/v1/clients?consistency=eventual", "")
 	w.noLeader.Store(true)
 	w.lagging.Store(lag)
 	w.expectJSON(200, "GET", "/admin/v1/cluster/status", "")
 	w.expectJSON(200, "GET", "/admin/v1/cluster/members", "")
-	if a := w.expectProblem(503, "temporarily_unavailable", "", "GET", "/admin/v1/clients/app", ""); a.header.Get("Retry-After") == "" {
-		t.Errorf("no Retry-After: %v", a.header)
-	}
-	if a := w.call("GET", "/admin/v1/cluster/status", "", "Authorization", "Bearer unknown"); a.status != 503 {
-		t.Errorf("a token that can't be looked up: %d, want 503 and no refusal", a.status)
-	}
+	a = w.expectProblem(503, "temporarily_unavailable", "", "GET", "/admin/v1/clients/app", "")
+	assert.NotEmpty(t, a.header.Get("Retry-After"), "no Retry-After")
+	a = w.call("GET", "/admin/v1/cluster/status", "", "Authorization", "Bearer unknown")
+	assert.Equal(t, 503, a.status, "a token that can't be looked up")
 }
 
 func TestErrorsOfTheRooms(t *testing.T) {
@@ -212,9 +203,8 @@ func TestTheFormOfTheIdempotencyKey(t *testing.T) {
 	}
 	for _, key := range []string{"k", strings.Repeat("k", 255), `"quoted~!"`} {
 		first := w.expectJSON(201, "POST", "/admin/v1/clients", `{}`, "Idempotency-Key", key)
-		if again := w.expectJSON(201, "POST", "/admin/v1/clients", `{}`, "Idempotency-Key", key); again["client_secret"] != first["client_secret"] {
-			t.Errorf("%.20s: the retry made another secret", key)
-		}
+		again := w.expectJSON(201, "POST", "/admin/v1/clients", `{}`, "Idempotency-Key", key)
+		assert.Equal(t, first["client_secret"], again["client_secret"], "%.20s: the retry made another secret", key)
 	}
 }
 
@@ -242,9 +232,7 @@ func TestCursors(t *testing.T) {
 		}
 		cursor, _ = p["next_cursor"].(string)
 	}
-	if strings.Join(got, " ") != strings.Join(want, " ") {
-		t.Errorf("all pages together: %v", got)
-	}
+	assert.Equal(t, strings.Join(want, " "), strings.Join(got, " "), "all pages together: %v", got)
 	next := w.expectJSON(200, "GET", "/admin/v1/clients?limit=2", "")["next_cursor"].(string)
 	flipped := []byte(next)
 	flipped[len(flipped)/2] ^= 1
@@ -259,9 +247,8 @@ func TestCursors(t *testing.T) {
 		})
 	}
 	for limit, items := range map[string]int{"-1": 1, "0": 1, "1000000000": 7, "99999999999999999999": 7} {
-		if p := w.expectJSON(200, "GET", "/admin/v1/clients?limit="+limit, ""); len(p["items"].([]any)) != items {
-			t.Errorf("limit=%s: %d items", limit, len(p["items"].([]any)))
-		}
+		p := w.expectJSON(200, "GET", "/admin/v1/clients?limit="+limit, "")
+		assert.Len(t, p["items"].([]any), items, "limit=%s", limit)
 	}
 	w.expectProblem(400, "invalid_request", "limit", "GET", "/admin/v1/clients?limit=ten", "")
 }
@@ -285,9 +272,7 @@ func TestPagesMissNothing(t *testing.T) {
 		}
 		cursor, _ = p["next_cursor"].(string)
 	}
-	if want := "n1 n9 zz n10 acme default"; strings.Join(got, " ") != want {
-		t.Errorf("all pages together: %v, want %s", got, want)
-	}
+	assert.Equal(t, "n1 n9 zz n10 acme default", strings.Join(got, " "), "all pages together: %v", got)
 }
 
 // TestBodiesAreStrict checks that every endpoint with a request body parses it strictly.
@@ -316,16 +301,14 @@ func TestBodiesAreStrict(t *testing.T) {
 	w.expectProblem(400, "invalid_request", "scope", "PATCH", "/admin/v1/clients/app", `{"scope":"a","scope":"b"}`)
 	w.expectProblem(400, "invalid_request", "scope", "POST", "/admin/v1/clients", `{"scope":1}`)
 	w.expectProblem(400, "invalid_request", "grant_types", "PATCH", "/admin/v1/clients/app", `{"grant_types":"client_credentials"}`)
-	if after, _ := json.Marshal(w.expectJSON(200, "GET", "/admin/v1/clients/app", "")); string(after) != string(before) {
-		t.Errorf("the client changed: %s", after)
-	}
+	after, _ := json.Marshal(w.expectJSON(200, "GET", "/admin/v1/clients/app", ""))
+	assert.Equal(t, string(before), string(after), "the client changed: %s", after)
 }
 
 func TestDepsAreChecked(t *testing.T) {
 	t.Parallel()
-	if _, err := adminapi.Routes(adminapi.Deps{Now: time.Now}); err == nil {
-		t.Error("routes were built without their services")
-	}
+	_, err := adminapi.Routes(adminapi.Deps{Now: time.Now})
+	assert.Error(t, err, "routes were built without their services")
 }
 
 // TestALoginThatIsLongAgo checks that a user needs a recent login to grant or remove account access (RFC
@@ -348,9 +331,8 @@ func TestALoginThatIsLongAgo(t *testing.T) {
 			t.Errorf("%s %s: %d %s %s", call[0], call[1], a.status, challenge, a.body)
 		}
 	}
-	if a := w.call("DELETE", at, "", "Authorization", ann(time.Minute)); a.status != 204 {
-		t.Errorf("soon after the login: %d %s", a.status, a.body)
-	}
+	a := w.call("DELETE", at, "", "Authorization", ann(time.Minute))
+	assert.Equal(t, 204, a.status, "soon after the login: %s", a.body)
 
 	// An operator with a user account could create another, so every change needs a recent login.
 	w.expectJSON(200, "PATCH", "/admin/v1/tenants/default", `{"operates_cluster":true}`)
@@ -366,7 +348,6 @@ func TestALoginThatIsLongAgo(t *testing.T) {
 			t.Errorf("soon after the login, %s %s: %d %s", call[0], call[1], a.status, a.body)
 		}
 	}
-	if a := w.call("GET", "/admin/v1/tenants", "", "Authorization", operator(time.Hour)); a.status != 200 {
-		t.Errorf("looking needs no new login: %d %s", a.status, a.body)
-	}
+	a = w.call("GET", "/admin/v1/tenants", "", "Authorization", operator(time.Hour))
+	assert.Equal(t, 200, a.status, "looking needs no new login: %s", a.body)
 }

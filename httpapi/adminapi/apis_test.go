@@ -7,6 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -16,9 +20,9 @@ func TestAPIs(t *testing.T) {
 	w := newTestEnv(t)
 	w.MustPropose(t, &command.PutKeyManager{KeyManager: &state.KeyManager{Tenant: "default", Name: "okta", Type: "oidc", Issuer: "https://okta.example", Disabled: true}})
 	made := w.expectJSON(201, "POST", "/admin/v1/apis", `{"name":"orders","key_managers":["resident","okta"],"resources":[{"method":"*","path":"/a","scopes":["read"]}]}`)
-	if got, _ := json.Marshal(made["key_managers"]); string(got) != `["resident","okta"]` || made["enabled"] != true {
-		t.Errorf("a disabled key manager may be named: %v", made)
-	}
+	got, _ := json.Marshal(made["key_managers"])
+	assert.Equal(t, `["resident","okta"]`, string(got), "a disabled key manager may be named")
+	assert.Equal(t, true, made["enabled"], "a disabled key manager may be named")
 	if got := w.expectJSON(200, "PATCH", "/admin/v1/apis/orders", `{"key_managers":"all"}`); got["key_managers"] != "all" || got["resources"] == nil {
 		t.Errorf("%v", got)
 	}
@@ -67,7 +71,5 @@ func TestAPIsByCursor(t *testing.T) {
 	}
 	slices.Sort(want)
 	slices.Sort(got)
-	if !slices.Equal(got, want) {
-		t.Errorf("%v, want %v", got, want)
-	}
+	assert.Empty(t, cmp.Diff(want, got, cmpopts.EquateEmpty()))
 }

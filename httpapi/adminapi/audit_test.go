@@ -3,11 +3,13 @@ package adminapi_test
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/tenants/audit"
 )
@@ -17,9 +19,9 @@ func (w *testEnv) queryAuditLog(query string, headers ...string) []map[string]an
 	w.t.Helper()
 	a := w.call("GET", "/admin/v1/audit"+query, "", headers...)
 	p := struct{ Items []map[string]any }{}
-	if err := json.Unmarshal(a.body, &p); err != nil || a.status != 200 {
-		w.t.Fatalf("%d %s", a.status, a.body)
-	}
+	err := json.Unmarshal(a.body, &p)
+	require.NoError(w.t, err, "%s", a.body)
+	require.Equal(w.t, 200, a.status, "%s", a.body)
 	return p.Items
 }
 
@@ -29,26 +31,24 @@ func TestAuditTellsWhoChangedWhat(t *testing.T) {
 	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"clerk","description":"Takes orders"}`, "X-Request-Id", "r-1")
 	w.expectJSON(200, "PATCH", "/admin/v1/roles/clerk", `{"description":"Takes \u202e\u001b[31m orders"}`)
 	w.expectProblem(409, "exists", "name", "POST", "/admin/v1/roles", `{"name":"clerk"}`)
-	if a := w.call("DELETE", "/admin/v1/roles/clerk", ""); a.status != 204 {
-		t.Fatal(a.status)
-	}
+	require.Equal(t, 204, w.call("DELETE", "/admin/v1/roles/clerk", "").status)
 	rows := w.queryAuditLog("?kind=role")
-	if len(rows) != 3 || rows[0]["action"] != "delete" || rows[1]["action"] != "update" || rows[2]["action"] != "create" {
-		t.Fatalf("%v", rows)
-	}
-	if first := rows[2]; first["target"] != "clerk" || first["request"] != "r-1" || first["address"] == nil || !strings.HasPrefix(first["actor"].(string), "token ") || first["tenant"] != "default" {
-		t.Errorf("%v", first)
-	}
-	if fmt.Sprint(rows[1]["before"]) != "map[description:Takes orders]" || fmt.Sprint(rows[1]["after"]) != "map[description:Takes \u202e\u001b[31m orders]" {
-		t.Errorf("%q", rows[1])
-	}
-	if raw := w.call("GET", "/admin/v1/audit", "").body; bytes.ContainsAny(raw, "\u202e\u001b") {
-		t.Errorf("%q", raw)
-	}
+	require.Len(t, rows, 3)
+	require.Equal(t, "delete", rows[0]["action"])
+	require.Equal(t, "update", rows[1]["action"])
+	require.Equal(t, "create", rows[2]["action"])
+	first := rows[2]
+	assert.Equal(t, "clerk", first["target"])
+	assert.Equal(t, "r-1", first["request"])
+	require.NotNil(t, first["address"])
+	assert.True(t, strings.HasPrefix(first["actor"].(string), "token "), "%v", first)
+	assert.Equal(t, "default", first["tenant"])
+	assert.Equal(t, "map[description:Takes orders]", fmt.Sprint(rows[1]["before"]))
+	assert.Equal(t, "map[description:Takes \u202e\u001b[31m orders]", fmt.Sprint(rows[1]["after"]))
+	raw := w.call("GET", "/admin/v1/audit", "").body
+	assert.False(t, bytes.ContainsAny(raw, "\u202e\u001b"), "%q", raw)
 	for query, want := range map[string]int{"?action=delete&kind=role": 1, "?target=clerk": 3, "?actor=nobody": 0, "?until=1": 0, "?since=4000000000": 0, "?since=2020-01-01T00:00:00Z&target=clerk": 3} {
-		if got := w.queryAuditLog(query); len(got) != want {
-			t.Errorf("%s: %d rows", query, len(got))
-		}
+		assert.Len(t, w.queryAuditLog(query), want, query)
 	}
 	w.expectProblem(400, "invalid_request", "since", "GET", "/admin/v1/audit?since=x", "")
 }
@@ -70,9 +70,7 @@ func TestAuditPages(t *testing.T) {
 			query = "?limit=3&cursor=" + next
 		}
 	}
-	if got := strings.Join(seen, " "); got != "r6 r5 r4 r3 r2 r1 r0" {
-		t.Error(got)
-	}
+	assert.Equal(t, "r6 r5 r4 r3 r2 r1 r0", strings.Join(seen, " "))
 }
 
 // TestAuditExportOfWhatFits checks that an export contains the rows that match the search, oldest first.
@@ -82,22 +80,17 @@ func TestAuditExportOfWhatFits(t *testing.T) {
 	for _, name := range []string{"clerk", "cook", "clerk2"} {
 		w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"`+name+`"}`)
 	}
-	if a := w.call("DELETE", "/admin/v1/roles/clerk", ""); a.status != 204 {
-		t.Fatal(a.status)
-	}
+	require.Equal(t, 204, w.call("DELETE", "/admin/v1/roles/clerk", "").status)
 	for query, want := range map[string]string{"": "clerk cook clerk2 clerk", "?target=clerk": "clerk clerk", "?action=create&since=2020-01-01T00:00:00Z": "clerk cook clerk2", "?until=1": "", "?since=4000000000": ""} {
 		a := w.call("GET", "/admin/v1/audit/export"+query, "")
 		var got []string
 		for line := range strings.Lines(string(a.body)) {
 			row := struct{ Target string }{}
-			if err := json.Unmarshal([]byte(line), &row); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, json.Unmarshal([]byte(line), &row))
 			got = append(got, row.Target)
 		}
-		if a.status != 200 || strings.Join(got, " ") != want {
-			t.Errorf("%q: %d %q", query, a.status, got)
-		}
+		assert.Equal(t, 200, a.status, "%q: %q", query, got)
+		assert.Equal(t, want, strings.Join(got, " "), "%q", query)
 	}
 	w.expectProblem(400, "invalid_request", "until", "GET", "/admin/v1/audit/export?until=x", "")
 }
@@ -109,14 +102,12 @@ func TestAuditOfATenant(t *testing.T) {
 	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"ours"}`)
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/roles", `{"name":"theirs"}`)
 	theirs := w.call("GET", "/t/acme/admin/v1/audit/export", "", "Authorization", "Bearer "+acmeToken)
-	if theirs.status != 200 || strings.Contains(string(theirs.body), "ours") || !strings.HasPrefix(string(theirs.body), `{"seq":1,`) {
-		t.Errorf("%d %s", theirs.status, theirs.body)
-	}
+	assert.Equal(t, 200, theirs.status, "%s", theirs.body)
+	assert.NotContains(t, string(theirs.body), "ours")
+	assert.True(t, strings.HasPrefix(string(theirs.body), `{"seq":1,`), "%s", theirs.body)
 	w.expectProblem(404, "not_found", "", "GET", "/admin/v1/audit", "", "Authorization", "Bearer "+acmeToken)
 	w.expectProblem(404, "not_found", "", "GET", "/admin/v1/audit/export", "", "Authorization", "Bearer "+acmeToken)
-	if strings.Contains(string(w.call("GET", "/admin/v1/audit", "").body), "theirs") {
-		t.Error("another tenant's rows")
-	}
+	assert.NotContains(t, string(w.call("GET", "/admin/v1/audit", "").body), "theirs", "another tenant's rows")
 }
 
 // TestAuditIsProved checks that any change to an exported log is detected at the first modified row.
@@ -127,9 +118,12 @@ func TestAuditIsProved(t *testing.T) {
 		w.expectJSON(201, "POST", "/admin/v1/roles", fmt.Sprintf(`{"name":"r%d"}`, i))
 	}
 	a := w.call("GET", "/admin/v1/audit/export", "")
-	if v, err := audit.Verify(bytes.NewReader(a.body)); err != nil || v.Rows != 5 || v.First != 1 || v.Last != 5 || len(v.Hash) != 64 {
-		t.Fatalf("%+v %v: %s", v, err, a.body)
-	}
+	v, err := audit.Verify(bytes.NewReader(a.body))
+	require.NoError(t, err, "%+v %v: %s", v, err, a.body)
+	require.Equal(t, 5, v.Rows, "%+v %v", v, err)
+	require.EqualValues(t, 1, v.First, "%+v %v", v, err)
+	require.EqualValues(t, 5, v.Last, "%+v %v", v, err)
+	require.Len(t, v.Hash, 64, "%+v %v", v, err)
 	lines := strings.SplitAfter(strings.TrimSpace(string(a.body)), "\n")
 	for name, tt := range map[string]struct {
 		text string
@@ -143,9 +137,9 @@ func TestAuditIsProved(t *testing.T) {
 		"no hash":            {lines[0] + `{"seq":2}`, 2},
 	} {
 		var tampered *audit.TamperedError
-		if _, err := audit.Verify(strings.NewReader(tt.text)); !errors.As(err, &tampered) || tampered.Seq != tt.seq {
-			t.Errorf("%s: %v, want row %d", name, err, tt.seq)
-		}
+		_, err := audit.Verify(strings.NewReader(tt.text))
+		require.ErrorAs(t, err, &tampered, name)
+		assert.Equal(t, tt.seq, tampered.Seq, name)
 	}
 }
 
@@ -162,13 +156,11 @@ func TestAuditHoldsNoSecret(t *testing.T) {
 	gateway := w.expectJSON(201, "POST", "/admin/v1/gateways", `{"name":"edge"}`)
 	log := string(w.call("GET", "/admin/v1/audit/export", "").body)
 	for _, secret := range []any{planted, made["client_secret"], rotated["client_secret"], gateway["credential"], adminToken, "$argon2id$"} {
-		if text, _ := secret.(string); text == "" || strings.Contains(log, text) {
-			t.Errorf("%v is in the log, or was not made", secret)
-		}
+		text, _ := secret.(string)
+		assert.NotEmpty(t, text, "%v is in the log, or was not made", secret)
+		assert.NotContains(t, log, text, "%v is in the log, or was not made", secret)
 	}
-	if strings.Count(log, "\n") != 6 {
-		t.Errorf("%s", log)
-	}
+	assert.Equal(t, 6, strings.Count(log, "\n"), log)
 }
 
 // TestAuditOfAFlood checks that failed authentications are audited, and that a flood of them uses few rows
@@ -182,23 +174,17 @@ func TestAuditOfAFlood(t *testing.T) {
 	w.svc.Events.Count(audit.Event{Tenant: "nobodys", Action: "guess", Kind: "credentials"})
 	w.svc.Events.Count(audit.Event{Tenant: "acme", Action: "lock", Kind: "account", Target: "ann"})
 	w.svc.Events.Flush(t.Context())
-	if theirs := w.queryAuditLog("?action=lock", "Authorization", "Bearer "+adminToken); len(theirs) != 0 {
-		t.Errorf("another tenant's: %v", theirs)
-	}
-	if none := w.queryAuditLog("?action=guess"); len(none) != 1 || none[0]["tenant"] != "nobodys" {
-		t.Errorf("of a tenant that is not there: %v", none)
-	}
+	assert.Empty(t, w.queryAuditLog("?action=lock", "Authorization", "Bearer "+adminToken), "another tenant's")
+	none := w.queryAuditLog("?action=guess")
+	require.Len(t, none, 1, "of a tenant that is not there")
+	assert.Equal(t, "nobodys", none[0]["tenant"], "of a tenant that is not there")
 	rows := w.queryAuditLog("?action=refuse")
-	if len(rows) != 11 {
-		t.Errorf("%d rows: %v", len(rows), rows)
-	}
+	assert.Len(t, rows, 11)
 	total := 0.0
 	for _, r := range rows {
 		total += r["count"].(float64)
 	}
-	if total != 5003 {
-		t.Errorf("%v attempts are told of", total)
-	}
+	assert.EqualValues(t, 5003, total)
 }
 
 // TestWhatIsNoChangeIsToldFirst checks that a member is not removed unless the audit row can be written
@@ -206,12 +192,11 @@ func TestAuditOfAFlood(t *testing.T) {
 func TestWhatIsNoChangeIsToldFirst(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
-	if a := w.call("DELETE", "/admin/v1/cluster/members/n2", ""); a.status >= 300 {
-		t.Fatalf("%d %s", a.status, a.body)
-	}
-	if rows := w.queryAuditLog("?action=DELETE"); len(rows) != 1 || rows[0]["kind"] != "/admin/v1/cluster/members/n2" {
-		t.Errorf("%v", rows)
-	}
+	a := w.call("DELETE", "/admin/v1/cluster/members/n2", "")
+	require.Less(t, a.status, 300, "%s", a.body)
+	rows := w.queryAuditLog("?action=DELETE")
+	require.Len(t, rows, 1)
+	assert.Equal(t, "/admin/v1/cluster/members/n2", rows[0]["kind"])
 }
 
 // TestTrimmedLogIsProved checks that a log still verifies after repeated retention trims, but not after other
@@ -225,19 +210,15 @@ func TestTrimmedLogIsProved(t *testing.T) {
 		for i := range 4 {
 			w.expectJSON(201, "POST", "/admin/v1/roles", fmt.Sprintf(`{"name":"r%d-%d"}`, round, i))
 		}
-		if err := trim.Run(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, trim.Run(t.Context()))
 		after := w.call("GET", "/admin/v1/audit/export", "").body
 		v, err := audit.Verify(bytes.NewReader(after))
-		if err != nil || v.First <= first {
-			t.Fatalf("round %d: %+v, %v: %s", round, v, err, after)
-		}
+		require.NoError(t, err, "round %d: %s", round, after)
+		require.Greater(t, v.First, first, "round %d", round)
 		first = v.First
 		var tampered *audit.TamperedError
 		_, rest, _ := bytes.Cut(after, []byte("\n"))
-		if _, err := audit.Verify(bytes.NewReader(rest)); !errors.As(err, &tampered) {
-			t.Errorf("round %d: a row more is gone, and it says %v", round, err)
-		}
+		_, err = audit.Verify(bytes.NewReader(rest))
+		assert.ErrorAs(t, err, &tampered, "round %d", round)
 	}
 }

@@ -1,12 +1,13 @@
 package adminapi_test
 
 import (
-	"errors"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -113,11 +114,8 @@ func TestTheClusterIsChangedByOperatorsAlone(t *testing.T) {
 			args = append(args, reflect.Zero(call.Type().In(at)))
 		}
 		out := call.Call(args)
-		if err, _ := out[len(out)-1].Interface().(error); !errors.Is(err, oauth.InsufficientScope) {
-			t.Errorf("%s: a tenant's administrator gets %v", name, err)
-		}
+		err, _ := out[len(out)-1].Interface().(error)
+		assert.ErrorIs(t, err, oauth.InsufficientScope, name)
 	}
-	if call := w.nextClusterCall(); call != "" {
-		t.Errorf("the cluster was asked to %s", call)
-	}
+	assert.Empty(t, w.nextClusterCall())
 }

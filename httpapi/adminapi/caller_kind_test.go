@@ -3,6 +3,8 @@ package adminapi_test
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/tokens"
@@ -33,7 +35,6 @@ func TestAClientUnderTheNameOfAnAdministrator(t *testing.T) {
 	}
 	// The client keeps its own permissions.
 	own := "Bearer " + w.mintClientToken("default", "id-ann", "keyraft:admin", issuer)
-	if a := w.call("GET", "/admin/v1/users", "", "Authorization", own); a.status != 200 {
-		t.Errorf("a program that administers: %d %s", a.status, a.body)
-	}
+	a := w.call("GET", "/admin/v1/users", "", "Authorization", own)
+	assert.Equal(t, 200, a.status, "a program that administers: %s", a.body)
 }

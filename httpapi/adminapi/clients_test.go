@@ -5,6 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 )
 
@@ -15,51 +18,49 @@ func TestClientLifeCycle(t *testing.T) {
 	w := newTestEnv(t)
 	a := w.call("POST", "/admin/v1/clients", `{"client_id":"app","client_name":"The app","grant_types":["client_credentials"],"scope":"read write",
 		"access_token_format":"opaque","access_token_lifetime":300,"access_token_signed_response_alg":"EdDSA","introspection":"any"}`)
-	if a.status != 201 || a.header.Get("Location") != "/admin/v1/clients/app" || a.header.Get("Etag") == "" {
-		t.Fatalf("%d %v %s", a.status, a.header, a.body)
-	}
-	if !strings.Contains(string(a.body), `"client_secret":"`) || !strings.Contains(string(a.body), `"client_secret_expires_at":0`) {
-		t.Errorf("no secret in the answer that makes it: %s", a.body)
-	}
+	require.Equal(t, 201, a.status, "%v %s", a.header, a.body)
+	require.Equal(t, "/admin/v1/clients/app", a.header.Get("Location"))
+	require.NotEmpty(t, a.header.Get("Etag"))
+	assert.Contains(t, string(a.body), `"client_secret":"`, "no secret in the answer that makes it")
+	assert.Contains(t, string(a.body), `"client_secret_expires_at":0`, "no secret in the answer that makes it")
 	got := w.call("GET", "/admin/v1/clients/app", "")
 	for _, want := range []string{`"client_id":"app"`, `"client_name":"The app"`, `"scope":"read write"`, `"access_token_format":"opaque"`, `"access_token_lifetime":300`,
 		`"access_token_signed_response_alg":"EdDSA"`, `"introspection":"any"`, `"token_endpoint_auth_method":"client_secret_basic"`, `"enabled":true`} {
-		if !strings.Contains(string(got.body), want) {
-			t.Errorf("%s is missing in %s", want, got.body)
-		}
+		assert.Contains(t, string(got.body), want)
 	}
-	if strings.Contains(string(got.body), "client_secret\"") || got.header.Get("Etag") != a.header.Get("Etag") {
-		t.Errorf("%v %s", got.header, got.body)
-	}
+	assert.NotContains(t, string(got.body), "client_secret\"")
+	assert.Equal(t, a.header.Get("Etag"), got.header.Get("Etag"))
 	patched := w.expectJSON(200, "PATCH", "/admin/v1/clients/app", `{"scope":"read","client_name":null,"enabled":false}`, "Content-Type", "application/merge-patch+json")
-	if patched["scope"] != "read" || patched["client_name"] != nil || patched["enabled"] != false || patched["access_token_lifetime"] != 300.0 || patched["client_secret"] != nil {
-		t.Errorf("patched: %v", patched)
-	}
+	assert.Equal(t, "read", patched["scope"], "patched")
+	assert.Nil(t, patched["client_name"], "patched")
+	assert.Equal(t, false, patched["enabled"], "patched")
+	assert.Equal(t, 300.0, patched["access_token_lifetime"], "patched")
+	assert.Nil(t, patched["client_secret"], "patched")
 	put := w.expectJSON(200, "PUT", "/admin/v1/clients/app", `{"client_id":"app","scope":"write"}`)
-	if put["scope"] != "write" || put["access_token_lifetime"] != nil || put["enabled"] != true {
-		t.Errorf("put: %v", put)
-	}
+	assert.Equal(t, "write", put["scope"], "put")
+	assert.Nil(t, put["access_token_lifetime"], "put")
+	assert.Equal(t, true, put["enabled"], "put")
 	lived := w.expectJSON(200, "PATCH", "/admin/v1/clients/app", `{"access_token_lifetime":"10m","refresh_token_lifetime":"24h"}`)
-	if lived["access_token_lifetime"] != 600.0 || lived["refresh_token_lifetime"] != 86400.0 {
-		t.Errorf("lives as Go writes them: %v", lived)
-	}
+	assert.Equal(t, 600.0, lived["access_token_lifetime"], "lives as Go writes them")
+	assert.Equal(t, 86400.0, lived["refresh_token_lifetime"], "lives as Go writes them")
 	graced := w.expectJSON(200, "PATCH", "/admin/v1/clients/app", `{"refresh_grace":0,"user_access_token_lifetime":900}`)
-	if grace, there := graced["refresh_grace"]; !there || grace != 0.0 || graced["user_access_token_lifetime"] != 900.0 || graced["refresh_token_lifetime"] != 86400.0 {
-		t.Errorf("no grace is not the default: %v", graced)
-	}
+	grace, there := graced["refresh_grace"]
+	require.True(t, there, "no grace is not the default")
+	assert.Equal(t, 0.0, grace, "no grace is not the default")
+	assert.Equal(t, 900.0, graced["user_access_token_lifetime"], "no grace is not the default")
+	assert.Equal(t, 86400.0, graced["refresh_token_lifetime"], "no grace is not the default")
 	graced = w.expectJSON(200, "PATCH", "/admin/v1/clients/app", `{"refresh_grace":null}`)
-	if grace, there := graced["refresh_grace"]; there {
-		t.Errorf("null is the default, not %v", grace)
-	}
+	grace, there = graced["refresh_grace"]
+	assert.False(t, there, "null is the default, not %v", grace)
 	w.expectProblem(400, "invalid_client_metadata", "refresh_grace", "PATCH", "/admin/v1/clients/app", `{"refresh_grace":-1}`)
 	w.expectProblem(400, "invalid_client_metadata", "jwks_uri", "PATCH", "/admin/v1/clients/app", `{"jwks_uri":"http://app.example/jwks"}`)
 	w.expectProblem(400, "invalid_client_metadata", "access_token_lifetime", "PATCH", "/admin/v1/clients/app", `{"access_token_lifetime":"soon"}`)
 	w.expectProblem(400, "invalid_client_metadata", "client_id", "PUT", "/admin/v1/clients/app", `{"client_id":"other"}`)
 	w.expectProblem(400, "invalid_client_metadata", "access_token_format", "PATCH", "/admin/v1/clients/app", `{"access_token_format":"xml"}`)
 	w.expectProblem(409, "exists", "client_id", "POST", "/admin/v1/clients", `{"client_id":"app"}`)
-	if a := w.call("DELETE", "/admin/v1/clients/app", ""); a.status != 204 || len(a.body) != 0 {
-		t.Errorf("delete: %d %s", a.status, a.body)
-	}
+	a = w.call("DELETE", "/admin/v1/clients/app", "")
+	assert.Equal(t, 204, a.status, "delete: %s", a.body)
+	assert.Empty(t, a.body, "delete")
 	for _, call := range [][3]string{{"GET", "", ""}, {"PUT", "", `{}`}, {"PATCH", "", `{}`}, {"DELETE", "", ""}, {"POST", "/secret", ""}} {
 		w.expectProblem(404, "not_found", "", call[0], "/admin/v1/clients/app"+call[1], call[2])
 	}
@@ -86,16 +87,13 @@ func TestAPatchGrantsNothing(t *testing.T) {
 func TestIntrospectionIsTold(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
-	if made := w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"api"}`); made["introspection"] != "own" {
-		t.Errorf("the default: %v", made)
-	}
+	made := w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"api"}`)
+	assert.Equal(t, "own", made["introspection"], "the default")
 	for _, value := range []string{"any", "audience", "own"} {
-		if got := w.expectJSON(200, "PATCH", "/admin/v1/clients/api", `{"introspection":"`+value+`"}`); got["introspection"] != value {
-			t.Errorf("%s: %v", value, got)
-		}
-		if got := w.expectJSON(200, "PATCH", "/admin/v1/clients/api", `{"client_name":"x"}`); got["introspection"] != value {
-			t.Errorf("%s after another change: %v", value, got)
-		}
+		got := w.expectJSON(200, "PATCH", "/admin/v1/clients/api", `{"introspection":"`+value+`"}`)
+		assert.Equal(t, value, got["introspection"], value)
+		got = w.expectJSON(200, "PATCH", "/admin/v1/clients/api", `{"client_name":"x"}`)
+		assert.Equal(t, value, got["introspection"], "%s after another change", value)
 	}
 	w.expectProblem(400, "invalid_client_metadata", "introspection", "PATCH", "/admin/v1/clients/api", `{"introspection":"all"}`)
 }
@@ -107,15 +105,15 @@ func TestRotateSecretKeepsTheOneBefore(t *testing.T) {
 	second := w.expectJSON(200, "POST", "/admin/v1/clients/app/secret", "")["client_secret"].(string)
 	third := w.expectJSON(200, "POST", "/admin/v1/clients/app/secret", `{"keep":"10m"}`)["client_secret"].(string)
 	c, _ := w.fsm.View().Client("default", "app")
-	if len(c.GetSecrets()) != 2 || c.GetSecrets()[1].GetExpiresAt() == 0 || first == second || second == third {
-		t.Errorf("secrets %v", c.GetSecrets())
-	}
+	require.Len(t, c.GetSecrets(), 2)
+	assert.NotZero(t, c.GetSecrets()[1].GetExpiresAt())
+	assert.NotEqual(t, second, first)
+	assert.NotEqual(t, third, second)
 	w.expectJSON(200, "POST", "/admin/v1/clients/app/secret", `{"keep":600}`)
 	for _, none := range []string{`0`, `"0"`, `"0s"`} { // a leaked secret can be invalidated immediately
 		w.expectJSON(200, "POST", "/admin/v1/clients/app/secret", `{"keep":`+none+`}`)
-		if c, _ := w.fsm.View().Client("default", "app"); len(c.GetSecrets()) != 1 {
-			t.Errorf("keep %s: %d secrets are left", none, len(c.GetSecrets()))
-		}
+		c, _ := w.fsm.View().Client("default", "app")
+		assert.Len(t, c.GetSecrets(), 1, "keep %s", none)
 		w.expectJSON(200, "POST", "/admin/v1/clients/app/secret", "")
 	}
 	for _, keep := range []string{`"soon"`, `-1`, `null`, `1e9`, `"-5m"`, `{}`, `99999999999`} {
@@ -143,20 +141,17 @@ func TestLostUpdate(t *testing.T) {
 	w.before = other
 	w.mu.Unlock()
 	got := w.expectJSON(200, "PATCH", "/admin/v1/clients/app", `{"scope":"mine"}`)
-	if got["scope"] != "mine" || got["client_name"] != "theirs" {
-		t.Errorf("one of two changes at the same moment is lost: %v", got)
-	}
+	assert.Equal(t, "mine", got["scope"], "one of two changes at the same moment is lost")
+	assert.Equal(t, "theirs", got["client_name"], "one of two changes at the same moment is lost")
 	now := w.call("GET", "/admin/v1/clients/app", "").header.Get("Etag")
 	w.mu.Lock()
 	w.before = other
 	w.mu.Unlock()
 	w.expectProblem(412, "precondition_failed", "If-Match", "PUT", "/admin/v1/clients/app", `{}`, "If-Match", now)
-	if a := w.call("PUT", "/admin/v1/clients/app", `{}`, "If-Match", "*"); a.status != 200 {
-		t.Errorf("If-Match: *: %d %s", a.status, a.body)
-	}
-	if a := w.call("PUT", "/admin/v1/clients/app", `{}`, "If-Match", `"1", `+w.call("GET", "/admin/v1/clients/app", "").header.Get("Etag")); a.status != 200 {
-		t.Errorf("a list of tags: %d %s", a.status, a.body)
-	}
+	a := w.call("PUT", "/admin/v1/clients/app", `{}`, "If-Match", "*")
+	assert.Equal(t, 200, a.status, "If-Match: %s", a.body)
+	a = w.call("PUT", "/admin/v1/clients/app", `{}`, "If-Match", `"1", `+w.call("GET", "/admin/v1/clients/app", "").header.Get("Etag"))
+	assert.Equal(t, 200, a.status, "a list of tags: %s", a.body)
 }
 
 // TestIdempotencyKeyWithIfMatch checks that a retry gets the stored response, including the secret, although
@@ -194,32 +189,27 @@ func TestIdempotencyKey(t *testing.T) {
 	} {
 		first := w.call("POST", call.path, call.body, "Idempotency-Key", someKey)
 		again := w.call("POST", call.path, call.body, "Idempotency-Key", someKey)
-		if first.status != call.status || string(first.body) != string(again.body) || again.status != first.status {
-			t.Errorf("%s: %d %s, then %d %s", call.path, first.status, first.body, again.status, again.body)
-		}
+		assert.Equal(t, call.status, first.status, "%s: %s %s", call.path, first.body, again.body)
+		assert.Equal(t, string(again.body), string(first.body), call.path)
+		assert.Equal(t, first.status, again.status, "%s: %s %s", call.path, first.body, again.body)
 		w.expectProblem(422, "idempotency_key_reused", "Idempotency-Key", "POST", call.path, strings.Replace(call.body, `"name":"`, `"name":"x`, 1)+" ", "Idempotency-Key", someKey)
-		if other := w.call("POST", call.path, strings.Replace(call.body, "edge", "edge2", 1), "Idempotency-Key", someKey+"2"); other.status != call.status || string(other.body) == string(first.body) {
-			t.Errorf("%s under another key: %d %s", call.path, other.status, other.body)
-		}
+		other := w.call("POST", call.path, strings.Replace(call.body, "edge", "edge2", 1), "Idempotency-Key", someKey+"2")
+		assert.Equal(t, call.status, other.status, "%s under another key: %s", call.path, other.body)
+		assert.NotEqual(t, string(first.body), string(other.body), "%s under another key", call.path)
 	}
-	if n := len(w.fsm.View().ListClients("default", "", 100)); n != 2 {
-		t.Errorf("%d clients, want 2", n)
-	}
+	assert.Equal(t, 2, len(w.fsm.View().ListClients("default", "", 100)))
 	acme := w.expectJSON(201, "POST", "/t/acme/admin/v1/clients", `{"client_name":"orders"}`, "Idempotency-Key", someKey)
 	here := w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_name":"orders"}`, "Idempotency-Key", someKey)
-	if acme["client_id"] == here["client_id"] || acme["client_secret"] == here["client_secret"] {
-		t.Error("the same key in two tenants made the same secret")
-	}
+	assert.NotEqual(t, here["client_id"], acme["client_id"], "the same key in two tenants made the same secret")
+	assert.NotEqual(t, here["client_secret"], acme["client_secret"], "the same key in two tenants made the same secret")
 	w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"app"}`)
 	one := w.expectJSON(200, "POST", "/admin/v1/clients/app/secret", "", "Idempotency-Key", someKey)
 	two := w.expectJSON(200, "POST", "/admin/v1/clients/app/secret", "", "Idempotency-Key", someKey)
-	if one["client_secret"] != two["client_secret"] || one["client_secret"] == nil {
-		t.Errorf("rotation again: %v, then %v", one, two)
-	}
+	assert.Equal(t, two["client_secret"], one["client_secret"], "rotation again")
+	assert.NotNil(t, one["client_secret"], "rotation again")
 	for range 2 {
-		if a := w.call("DELETE", "/admin/v1/clients/app", "", "Idempotency-Key", someKey); a.status != 204 {
-			t.Errorf("delete: %d %s", a.status, a.body)
-		}
+		a := w.call("DELETE", "/admin/v1/clients/app", "", "Idempotency-Key", someKey)
+		assert.Equal(t, 204, a.status, "delete: %s", a.body)
 	}
 	w.call("DELETE", "/admin/v1/gateways/edge", "")
 	w.expectProblem(409, "gone", "Idempotency-Key", "POST", "/admin/v1/gateways", `{"name":"edge"}`, "Idempotency-Key", someKey)
@@ -231,17 +221,12 @@ func TestSecretsAreNotStored(t *testing.T) {
 	secret := w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"app"}`)["client_secret"].(string)
 	credential := w.expectJSON(201, "POST", "/admin/v1/gateways", `{"name":"edge"}`)["credential"].(string)
 	s, err := w.fsm.Snapshot(time.Now().UnixMilli())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer s.Release()
 	var out strings.Builder
-	if _, err := s.WriteTo(&out); err != nil {
-		t.Fatal(err)
-	}
+	_, err = s.WriteTo(&out)
+	require.NoError(t, err)
 	for _, hidden := range []string{secret, credential, adminToken} {
-		if strings.Contains(out.String(), hidden) {
-			t.Error("a secret lies in the state")
-		}
+		assert.NotContains(t, out.String(), hidden, "a secret lies in the state")
 	}
 }

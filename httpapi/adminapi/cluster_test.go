@@ -11,6 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -29,13 +32,11 @@ func TestGateways(t *testing.T) {
 		t.Errorf("gossip_key %v", made["gossip_key"])
 	}
 	hashKey, err := tokens.NewClusterKeys(w.ring).NewestKey(w.fsm.View(), tokens.KeyHash)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	row, ok := w.fsm.View().GatewayByCredential(seal.Hash(hashKey, []byte(credential)))
-	if !ok || row.GetId() != id || strings.Join(row.GetTenants(), " ") != "default acme" {
-		t.Errorf("stored: %v", row)
-	}
+	require.True(t, ok, "stored")
+	assert.Equal(t, id, row.GetId(), "stored")
+	assert.Equal(t, "default acme", strings.Join(row.GetTenants(), " "), "stored")
 	w.expectProblem(409, "exists", "name", "POST", "/admin/v1/gateways", `{"name":"edge1"}`)
 	known := len(w.fsm.View().Gateways())
 	w.mu.Lock()
@@ -44,9 +45,7 @@ func TestGateways(t *testing.T) {
 	}
 	w.mu.Unlock()
 	w.expectProblem(409, "exists", "name", "POST", "/admin/v1/gateways", `{"name":"edge9"}`, "Idempotency-Key", someKey)
-	if n := len(w.fsm.View().Gateways()); n != known+1 {
-		t.Errorf("%d gateways, want %d", n, known+1)
-	}
+	assert.Equal(t, known+1, len(w.fsm.View().Gateways()))
 	w.expectProblem(409, "exists", "name", "POST", "/admin/v1/gateways", `{"name":"edge9"}`, "Idempotency-Key", someKey)
 	w.call("DELETE", "/admin/v1/gateways/edge9", "")
 	for body, field := range map[string]string{
@@ -64,9 +63,7 @@ func TestGateways(t *testing.T) {
 	w.mustApply(&command.Revoke{Tenant: "default", TargetKind: "client", Target: "c", ExpiresAt: time.Now().Unix() + 60})
 	w.gateways[0].Head = w.fsm.View().Head()
 	items := w.expectJSON(200, "GET", "/admin/v1/gateways", "")["items"].([]any)
-	if len(items) != 4 {
-		t.Fatalf("%v", items)
-	}
+	require.Len(t, items, 4)
 	byPlace := map[string]map[string]any{}
 	for _, i := range items {
 		m := i.(map[string]any)
@@ -77,46 +74,39 @@ func TestGateways(t *testing.T) {
 		"edge2/": fmt.Sprint(byPlace["edge2/"]["id"]) + "  0 -1 0 -1", "/curl": "curl 127.0.0.1 0 0 0 5",
 	} {
 		m := byPlace[place]
-		if got := fmt.Sprintf("%v %v %v %v %v %v", m["id"], m["addr"], m["head"], m["head_age_ms"], m["epoch"], m["last_seen_ms"]); got != want {
-			t.Errorf("%s is %q, want %q", place, got, want)
-		}
+		got := fmt.Sprintf("%v %v %v %v %v %v", m["id"], m["addr"], m["head"], m["head_age_ms"], m["epoch"], m["last_seen_ms"])
+		assert.Equal(t, want, got, place)
 	}
-	if a := w.call("GET", "/admin/v1/gateways", ""); bytes.Contains(a.body, []byte(credential)) {
-		t.Error("the list holds a credential")
-	}
+	a := w.call("GET", "/admin/v1/gateways", "")
+	assert.False(t, bytes.Contains(a.body, []byte(credential)), "the list holds a credential")
 	for _, name := range []string{id, "edge2"} {
-		if a := w.call("DELETE", "/admin/v1/gateways/"+name, ""); a.status != 204 {
-			t.Errorf("delete %s: %d %s", name, a.status, a.body)
-		}
+		a := w.call("DELETE", "/admin/v1/gateways/"+name, "")
+		assert.Equal(t, 204, a.status, "delete %s: %s", name, a.body)
 	}
 	w.expectProblem(404, "not_found", "", "DELETE", "/admin/v1/gateways/"+id, "")
-	if n := len(w.fsm.View().Gateways()); n != 0 {
-		t.Errorf("%d gateways are left", n)
-	}
+	assert.Zero(t, len(w.fsm.View().Gateways()))
 }
 
 func TestKeys(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	first := w.createSigningKey("")
-	if first["active"] != true || first["alg"] != "ES256" {
-		t.Errorf("%v", first)
-	}
+	assert.Equal(t, true, first["active"])
+	assert.Equal(t, "ES256", first["alg"])
 	planned := w.expectJSON(200, "POST", "/admin/v1/keys/rotate", "", "Idempotency-Key", someKey)
 	again := w.expectJSON(200, "POST", "/admin/v1/keys/rotate", "", "Idempotency-Key", someKey)
-	if planned["active"] != false || planned["signs_from"].(float64) <= float64(time.Now().Unix()) || again["kid"] != planned["kid"] {
-		t.Errorf("a planned one: %v, then %v", planned, again)
-	}
+	assert.Equal(t, false, planned["active"], "a planned one")
+	assert.Greater(t, planned["signs_from"].(float64), float64(time.Now().Unix()), "a planned one")
+	assert.Equal(t, planned["kid"], again["kid"], "a planned one")
 	now := w.expectJSON(200, "POST", "/admin/v1/keys/rotate", `{"emergency":true,"alg":"ES256"}`, "Idempotency-Key", someKey+"e")
 	same := w.expectJSON(200, "POST", "/admin/v1/keys/rotate", `{"emergency":true,"alg":"ES256"}`, "Idempotency-Key", someKey+"e")
-	if now["active"] != true || now["kid"] == planned["kid"] || same["kid"] != now["kid"] {
-		t.Errorf("an emergency: %v, then %v", now, same)
-	}
+	assert.Equal(t, true, now["active"], "an emergency")
+	assert.NotEqual(t, planned["kid"], now["kid"], "an emergency")
+	assert.Equal(t, now["kid"], same["kid"], "an emergency")
 	old := w.expectJSON(200, "POST", "/admin/v1/keys/rotate", `{"alg":"EdDSA"}`)
 	both := w.expectJSON(200, "POST", "/admin/v1/keys/rotate", `{"emergency":true,"alg":"EdDSA"}`, "Idempotency-Key", someKey+"b")
-	if both["kid"] == old["kid"] || both["active"] != true {
-		t.Errorf("from %v to %v", old, both)
-	}
+	assert.NotEqual(t, old["kid"], both["kid"])
+	assert.Equal(t, true, both["active"])
 	state := map[string]string{}
 	a := w.call("GET", "/admin/v1/keys", "")
 	var list struct {
@@ -128,9 +118,7 @@ func TestKeys(t *testing.T) {
 			JWK             map[string]any
 		}
 	}
-	if err := json.Unmarshal(a.body, &list); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, json.Unmarshal(a.body, &list))
 	handOver := map[string]int64{}
 	for _, k := range list.Items {
 		if k.State == "active" {
@@ -142,13 +130,13 @@ func TestKeys(t *testing.T) {
 		if soon := time.Now().Unix(); k.State == "active" && k.RetiresAt <= soon || k.State == "next" && k.ActiveAt != handOver[k.Alg] {
 			t.Errorf("what is planned of it: %+v; %s is handed over at %d", k, k.Alg, handOver[k.Alg])
 		}
-		if (k.JWK == nil) != (k.State == "revoked") || k.CreatedAt == 0 || k.JWK["d"] != nil {
-			t.Errorf("%+v", k)
-		}
+		assert.Equal(t, k.State == "revoked", k.JWK == nil, "%+v", k)
+		assert.NotZero(t, k.CreatedAt, "%+v", k)
+		assert.Nil(t, k.JWK["d"], "%+v", k)
 	}
-	if state[first["kid"].(string)] != "revoked" || state[both["kid"].(string)] != "active" || bytes.Contains(a.body, []byte("sealed")) {
-		t.Errorf("%s", a.body)
-	}
+	assert.Equal(t, "revoked", state[first["kid"].(string)], "%s", a.body)
+	assert.Equal(t, "active", state[both["kid"].(string)])
+	assert.False(t, bytes.Contains(a.body, []byte("sealed")), "%s", a.body)
 	w.expectProblem(400, "invalid_request", "alg", "POST", "/admin/v1/keys/rotate", `{"alg":"none"}`)
 }
 
@@ -157,20 +145,19 @@ func TestMembers(t *testing.T) {
 	w := newTestEnv(t)
 	status := w.expectJSON(200, "GET", "/admin/v1/cluster/status", "")
 	for _, name := range []string{"node_id", "state", "leader_id", "term", "applied_index", "commit_index", "revocation_head", "feature_level", "healthy"} {
-		if _, ok := status[name]; !ok {
-			t.Errorf("%s is missing in %v", name, status)
-		}
+		_, ok := status[name]
+		assert.True(t, ok, "%s is missing in %v", name, status)
 	}
 	one := w.expectJSON(200, "GET", "/admin/v1/cluster/members", "")["items"].([]any)[0].(map[string]any)
 	for _, name := range []string{"id", "role", "suffrage", "state", "api_addr", "cluster_addr", "applied_index", "last_contact_ms"} {
-		if _, ok := one[name]; !ok {
-			t.Errorf("%s is missing in %v", name, one)
-		}
+		_, ok := one[name]
+		assert.True(t, ok, "%s is missing in %v", name, one)
 	}
 	sum := w.expectJSON(200, "GET", "/admin/v1/cluster/checksum", "")
-	if index, want, err := w.fsm.Checksum(); err != nil || sum["applied_index"] != float64(index) || sum["checksum"] != fmt.Sprintf("%x", want) {
-		t.Errorf("%v", sum)
-	}
+	index, want, err := w.fsm.Checksum()
+	require.NoError(t, err)
+	assert.Equal(t, float64(index), sum["applied_index"])
+	assert.Equal(t, fmt.Sprintf("%x", want), sum["checksum"])
 	for _, tt := range []struct {
 		method, path, body, asked string
 		status                    int
@@ -185,19 +172,18 @@ func TestMembers(t *testing.T) {
 		{"POST", "/members", `{"node_id":"n2"}`, "join voter 10m0s", 201},
 	} {
 		a := w.call(tt.method, "/admin/v1/cluster"+tt.path, tt.body)
-		if asked := w.nextClusterCall(); a.status != tt.status || asked != tt.asked {
-			t.Errorf("%s %s %s: %d, the cluster was asked to %q: %s", tt.method, tt.path, tt.body, a.status, asked, a.body)
-		}
+		asked := w.nextClusterCall()
+		assert.Equal(t, tt.status, a.status, "%s %s %s: %s", tt.method, tt.path, tt.body, a.body)
+		assert.Equal(t, tt.asked, asked, "%s %s %s", tt.method, tt.path, tt.body)
 	}
 	w.expectJSON(200, "POST", "/admin/v1/cluster/gossip-keys/rotate", "")
-	if a, b := w.nextClusterCall(), w.nextClusterCall(); a != "gossip nodes" || b != "gossip gateways" {
-		t.Errorf("both pools: %q, %q", a, b)
-	}
+	a, b := w.nextClusterCall(), w.nextClusterCall()
+	assert.Equal(t, "gossip nodes", a, "both pools")
+	assert.Equal(t, "gossip gateways", b, "both pools")
 	token := w.expectJSON(201, "POST", "/admin/v1/cluster/members", `{"node_id":"n2","suffrage":"nonvoter"}`)
-	if token["token"] != "krj1_token" || token["command"] != "keyraft server --join 127.0.0.1:9763 --join-token krj1_token --node-id n2 --non-voter" ||
-		token["expires_at"].(float64) < float64(time.Now().Unix()) {
-		t.Errorf("%v", token)
-	}
+	assert.Equal(t, "krj1_token", token["token"])
+	assert.Equal(t, "keyraft server --join 127.0.0.1:9763 --join-token krj1_token --node-id n2 --non-voter", token["command"])
+	assert.GreaterOrEqual(t, token["expires_at"].(float64), float64(time.Now().Unix()))
 	w.expectProblem(409, "exists", "node_id", "POST", "/admin/v1/cluster/members", `{"node_id":"n1"}`)
 	if a := w.call("POST", "/admin/v1/cluster/members", `{"node_id":"Node_2.a"}`); a.status != 400 || !strings.Contains(string(a.body), "1 to 64 characters from a-z, 0-9 and hyphen") {
 		t.Errorf("a node id that no node may have: %d %s", a.status, a.body)
@@ -216,9 +202,8 @@ func TestFigures(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	a := w.call("GET", "/admin/v1/cluster/metrics?events=2", "")
-	if a.status != 200 || a.header.Get("Content-Type") != "text/event-stream" {
-		t.Fatalf("%d %v", a.status, a.header)
-	}
+	require.Equal(t, 200, a.status, "%v", a.header)
+	require.Equal(t, "text/event-stream", a.header.Get("Content-Type"))
 	events := 0
 	for line := range strings.Lines(string(a.body)) {
 		data, ok := strings.CutPrefix(line, "data: ")
@@ -234,17 +219,18 @@ func TestFigures(t *testing.T) {
 			P50      float64            `json:"token_p50_seconds"`
 			P99      float64            `json:"token_p99_seconds"`
 		}
-		if err := json.Unmarshal([]byte(data), &f); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, json.Unmarshal([]byte(data), &f))
 		tokens := f.Tokens["client_credentials"]
-		if f.Nodes != 1 || tokens <= 0 || f.Requests < 1.99*tokens || f.Requests > 2.01*tokens || f.Refused != 0 || f.P50 != 0.001 || f.P99 < 0.0097 || f.P99 > 0.0099 {
-			t.Errorf("%s", data)
-		}
+		assert.Equal(t, 1, f.Nodes, data)
+		assert.Positive(t, tokens)
+		assert.GreaterOrEqual(t, f.Requests, 1.99*tokens)
+		assert.LessOrEqual(t, f.Requests, 2.01*tokens)
+		assert.Zero(t, f.Refused)
+		assert.Equal(t, 0.001, f.P50)
+		assert.GreaterOrEqual(t, f.P99, 0.0097)
+		assert.LessOrEqual(t, f.P99, 0.0099)
 	}
-	if events != 2 {
-		t.Errorf("%d events in %s", events, a.body)
-	}
+	assert.Equal(t, 2, events, "%s", a.body)
 	for _, bad := range []string{"0", "61", "x"} {
 		w.expectJSON(400, "GET", "/admin/v1/cluster/metrics?events="+bad, "")
 	}
@@ -257,42 +243,33 @@ func TestSnapshot(t *testing.T) {
 		w.mustApply(&command.Revoke{Tenant: "default", TargetKind: "client", Target: strings.Repeat("c", 400) + fmt.Sprint(i), ExpiresAt: time.Now().Unix() + 60})
 	}
 	a := w.call("GET", "/admin/v1/cluster/snapshot", "")
-	if a.status != 200 || a.header.Get("Content-Type") != "application/octet-stream" || len(a.body) == 0 {
-		t.Fatalf("%d %v", a.status, a.header)
-	}
+	require.Equal(t, 200, a.status, "%v", a.header)
+	require.Equal(t, "application/octet-stream", a.header.Get("Content-Type"))
+	require.NotEmpty(t, a.body)
 	header, _, err := fsm.InspectSnapshot(bytes.NewReader(a.body))
-	if err != nil || header.Cluster != "test" {
-		t.Errorf("%+v, %v", header, err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, "test", header.Cluster)
 	w.nextClusterCall()
 	// Beyond the 64 KiB of other bodies.
 	got := w.expectJSON(200, "POST", "/admin/v1/cluster/snapshot?foreign=true&keep_refresh=true", strings.Repeat("s", 1<<20), "Content-Type", "application/octet-stream")
-	if got["epoch"] != 2.0 || got["index"] != float64(1<<20) || got["revocation_head"] != 9.0 || w.nextClusterCall() != "restore foreign with refresh tokens" {
-		t.Errorf("%v", got)
-	}
+	assert.Equal(t, 2.0, got["epoch"])
+	assert.Equal(t, float64(1<<20), got["index"])
+	assert.Equal(t, 9.0, got["revocation_head"])
+	assert.Equal(t, "restore foreign with refresh tokens", w.nextClusterCall())
 	w.expectJSON(200, "POST", "/admin/v1/cluster/snapshot", "x", "Content-Type", "application/octet-stream")
-	if asked := w.nextClusterCall(); asked != "restore" {
-		t.Errorf("asked to %q", asked)
-	}
-	if a := w.call("POST", "/admin/v1/cluster/snapshot", `{}`); a.status != 415 {
-		t.Errorf("JSON: %d", a.status)
-	}
+	assert.Equal(t, "restore", w.nextClusterCall())
+	assert.Equal(t, 415, w.call("POST", "/admin/v1/cluster/snapshot", `{}`).status, "JSON")
 	unavailable := fmt.Errorf("prove: %w", command.ErrUnavailable)
 	w.clusterErr.Store(&unavailable)
-	if a := w.expectProblem(503, "temporarily_unavailable", "", "GET", "/admin/v1/cluster/snapshot", ""); a.header.Get("Retry-After") == "" {
-		t.Error("no Retry-After")
-	}
+	a = w.expectProblem(503, "temporarily_unavailable", "", "GET", "/admin/v1/cluster/snapshot", "")
+	assert.NotEmpty(t, a.header.Get("Retry-After"), "no Retry-After")
 	req, err := http.NewRequest("POST", "http://node/admin/v1/cluster/snapshot", io.MultiReader(strings.NewReader("half"), failingReader{}))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	req.Header.Set("Authorization", "Bearer "+adminToken)
 	req.Header.Set("Content-Type", "application/octet-stream")
 	if resp, err := w.http.Do(req); err == nil {
 		_ = resp.Body.Close()
-		if resp.StatusCode/100 == 2 {
-			t.Errorf("an upload that broke off: %d", resp.StatusCode)
-		}
+		assert.NotEqual(t, 2, resp.StatusCode/100, "an upload that broke off: %d", resp.StatusCode)
 	}
 }
 
@@ -308,15 +285,11 @@ func TestSnapshotReaderGoesAway(t *testing.T) {
 	}
 	for range 6 { // more often than there are slots: each is given back
 		req, err := http.NewRequest("GET", "http://node/admin/v1/cluster/snapshot", nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		req.Header.Set("Authorization", "Bearer "+adminToken)
 		testwait.Until(t, "a free slot", func() bool {
 			resp, err := w.http.Do(req)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			_, _ = resp.Body.Read(make([]byte, 10))
 			_ = resp.Body.Close()
 			return resp.StatusCode == 200
@@ -328,11 +301,11 @@ func TestTenants(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	items := w.expectJSON(200, "GET", "/admin/v1/tenants", "")["items"].([]any)
-	if first := items[0].(map[string]any); len(items) != 2 || first["id"] != "acme" || first["display_name"] != "ACME" || first["enabled"] != true {
-		t.Errorf("%v", items)
-	}
-	if got := w.expectJSON(200, "GET", "/admin/v1/tenants/default", ""); got["issuer"] != issuer {
-		t.Errorf("%v", got)
-	}
+	first := items[0].(map[string]any)
+	require.Len(t, items, 2)
+	assert.Equal(t, "acme", first["id"])
+	assert.Equal(t, "ACME", first["display_name"])
+	assert.Equal(t, true, first["enabled"])
+	assert.Equal(t, issuer, w.expectJSON(200, "GET", "/admin/v1/tenants/default", "")["issuer"])
 	w.expectProblem(404, "not_found", "", "GET", "/admin/v1/tenants/nobodys", "")
 }

@@ -11,24 +11,21 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // newCACertJSON returns a new CA certificate as a JSON value.
 func newCACertJSON(t *testing.T) string {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	form := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour), IsCA: true, BasicConstraintsValid: true}
 	der, err := x509.CreateCertificate(rand.Reader, form, form, key.Public(), key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	text, err := json.Marshal(string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return string(text)
 }
 
@@ -53,9 +50,8 @@ func TestBindPasswordsStayWithTheirServers(t *testing.T) {
 		"the system's ones":  `{"certificates":null}`,
 		"a server, disabled": `{"enabled":false,"urls":["ldaps://thief.example"]}`,
 	} {
-		if a := w.expectProblem(400, "invalid_request", "bind_password", "PATCH", at, body); !strings.Contains(string(a.body), "send bind_password again") {
-			t.Errorf("%s: %s", what, a.body)
-		}
+		a := w.expectProblem(400, "invalid_request", "bind_password", "PATCH", at, body)
+		assert.Contains(t, string(a.body), "send bind_password again", what)
 	}
 	w.expectProblem(400, "invalid_request", "bind_password", "PUT", at, `{`+store+newCACertJSON(t)+`}`)
 

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp/fasthttputil"
 
 	"github.com/keyraft/keyraft/fsm"
@@ -179,9 +180,8 @@ func (w *testEnv) serve() {
 	cfg.SMTP.Addr = w.mailServer
 	cfg.SMTP.From = "login@example.com"
 	var err error
-	if w.svc, err = server.Assemble(w.Node, cfg); err != nil {
-		w.t.Fatal(err)
-	}
+	w.svc, err = server.Assemble(w.Node, cfg)
+	require.NoError(w.t, err)
 	deps := w.svc.AdminDeps(w.fakeCluster(), func(*state.View) []string { return []string{"http://node2:9763"} })
 	deps.Now = func() time.Time { return time.Now().Add(time.Duration(w.clockOffset.Load())) }
 	deps.Gateways = adminapi.Gateways{
@@ -194,9 +194,8 @@ func (w *testEnv) serve() {
 			return lines, complete
 		},
 	}
-	if w.routes, err = adminapi.Routes(deps); err != nil {
-		w.t.Fatal(err)
-	}
+	w.routes, err = adminapi.Routes(deps)
+	require.NoError(w.t, err)
 	ln := fasthttputil.NewInmemoryListener()
 	w.http = testnode.Serve(w.t, ln, ln.Dial, httpapi.Config{Routes: w.routes, View: w.View})
 }
@@ -215,9 +214,7 @@ func (w *testEnv) call(method, path, body string, headers ...string) response {
 		defaults = append(defaults, "Content-Type", "application/json")
 	}
 	a, err := testnode.Send(context.Background(), w.http, method, "http://node"+path, body, append(defaults, headers...)...)
-	if err != nil {
-		w.t.Fatalf("%s %s: %v", method, path, err)
-	}
+	require.NoError(w.t, err, "%s %s", method, path)
 	return response{a.Status, a.Header, a.Body}
 }
 
@@ -225,13 +222,9 @@ func (w *testEnv) call(method, path, body string, headers ...string) response {
 func (w *testEnv) expectJSON(want int, method, path, body string, headers ...string) map[string]any {
 	w.t.Helper()
 	a := w.call(method, path, body, headers...)
-	if a.status != want {
-		w.t.Fatalf("%s %s: %d, want %d: %s", method, path, a.status, want, a.body)
-	}
+	require.Equal(w.t, want, a.status, "%s %s: %s", method, path, a.body)
 	out := map[string]any{}
-	if err := json.Unmarshal(a.body, &out); err != nil {
-		w.t.Fatalf("%s %s: %v in %q", method, path, err, a.body)
-	}
+	require.NoError(w.t, json.Unmarshal(a.body, &out), "%s %s: %q", method, path, a.body)
 	return out
 }
 
@@ -274,9 +267,7 @@ func (w *testEnv) mintToken(c *tokens.Claims) string {
 	c.IssuedAt = time.Now().Unix()
 	c.Expires = c.IssuedAt + 600
 	token, err := w.svc.Minter.AppendJWT(w.t.Context(), nil, w.fsm.View(), c)
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 	return string(token)
 }
 

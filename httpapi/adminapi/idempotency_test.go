@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
 	"github.com/valyala/fasthttp/fasthttputil"
 
@@ -71,17 +73,11 @@ func newIdempotencyEnv(t *testing.T) *idempotencyEnv {
 	introspector, err := tokens.NewIntrospector(tokens.IntrospectorConfig{
 		Signing: signing, Shared: shared, Now: k.Now,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	revoker, err := tokens.NewRevoker(introspector, k.View, k.Propose)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	job, err := tokens.NewKeyJob(tokens.KeyJobConfig{View: k.View, Propose: access.WithKeyPerKind(k.Propose), Ring: k.Ring, Now: k.Now})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	a := &api{keys: job, Deps: Deps{
 		View: k.View, Propose: k.Propose, Revoker: revoker, Introspector: introspector, Signing: signing, Shared: shared, Now: k.Now, WriteTimeout: 5 * time.Second,
 		Cluster: Cluster{JoinToken: k.joinToken, Status: func() member.Status { return member.Status{NodeID: "n1"} }},
@@ -102,9 +98,7 @@ func newIdempotencyEnv(t *testing.T) *idempotencyEnv {
 			header = append(header, "Idempotency-Key", key)
 		}
 		got, err := testnode.Send(context.Background(), client, "POST", "http://node"+path, body, header...)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return got.Status, string(got.Body)
 	}
 	return k
@@ -126,28 +120,22 @@ func TestRevocationsAndJoinTokensUnderAKey(t *testing.T) {
 				t.Helper()
 				status, text := k.send(path, body, key)
 				var members map[string]json.RawMessage
-				if err := json.Unmarshal([]byte(text), &members); err != nil || status >= 300 || members[tt.answer] == nil {
-					t.Fatalf("%s %s under %q: %d %s", path, body, key, status, text)
-				}
+				err := json.Unmarshal([]byte(text), &members)
+				require.NoError(t, err, "%s %s under %q: %s", path, body, key, text)
+				require.Less(t, status, 300, "%s %s under %q", path, body, key)
+				require.NotNil(t, members[tt.answer], "%s %s under %q", path, body, key)
 				return string(members[tt.answer])
 			}
 			first := told(tt.path, tt.body, "k") // one character is enough
-			if again := told(tt.path, tt.body, "k"); again != first {
-				t.Errorf("again: %s, then %s", first, again)
-			}
+			assert.Equal(t, first, told(tt.path, tt.body, "k"), "again")
 			before := k.FSM.View()
-			if status, text := k.send(tt.path, tt.other, "k"); status != 422 || !strings.Contains(text, access.KeyReused) || !strings.Contains(text, `"field":"Idempotency-Key"`) {
-				t.Errorf("another body: %d %s", status, text)
-			}
-			if k.FSM.View().Head() != before.Head() {
-				t.Error("a refused request has revoked something")
-			}
-			if other := told(tt.path, tt.body, "k2"); other == first {
-				t.Errorf("another key got the same: %s", other)
-			}
-			if none := told(tt.path, tt.body, ""); none == first {
-				t.Errorf("without a key it is the same: %s", none)
-			}
+			status, text := k.send(tt.path, tt.other, "k")
+			assert.Equal(t, 422, status, "another body")
+			assert.Contains(t, text, access.KeyReused, "another body")
+			assert.Contains(t, text, `"field":"Idempotency-Key"`, "another body")
+			assert.Equal(t, before.Head(), k.FSM.View().Head(), "a refused request has revoked something")
+			assert.NotEqual(t, first, told(tt.path, tt.body, "k2"), "another key got the same")
+			assert.NotEqual(t, first, told(tt.path, tt.body, ""), "without a key it is the same")
 		})
 	}
 }
@@ -157,13 +145,9 @@ func TestRevocationsAndJoinTokensUnderAKey(t *testing.T) {
 func TestAnEmptyKeyIsRefused(t *testing.T) {
 	t.Parallel()
 	r := &request{RequestCtx: new(fasthttp.RequestCtx), caller: new(access.Caller)}
-	if err := r.useIdempotencyKey(&endpoint{idempotent: true}); err != nil {
-		t.Errorf("without the header: %v", err)
-	}
+	assert.NoError(t, r.useIdempotencyKey(&endpoint{idempotent: true}), "without the header")
 	r.Request.Header.Set("Idempotency-Key", "")
-	if err := r.useIdempotencyKey(&endpoint{idempotent: true}); err == nil {
-		t.Error("an empty key is taken for none")
-	}
+	assert.Error(t, r.useIdempotencyKey(&endpoint{idempotent: true}), "an empty key is taken for none")
 }
 
 // TestTheQueryIsNoPartOfTheKey checks that a retry that adds ?wait=gateways counts as the same request.
@@ -172,12 +156,11 @@ func TestTheQueryIsNoPartOfTheKey(t *testing.T) {
 	k := newIdempotencyEnv(t)
 	_, first := k.send("/admin/v1/revocations", `{"subject":"alice"}`, "k")
 	status, again := k.send("/admin/v1/revocations?wait=gateways", `{"subject":"alice"}`, "k")
-	if status != 200 || !strings.HasPrefix(again, strings.TrimSuffix(first, "}")) || !strings.Contains(again, `"complete":true`) {
-		t.Errorf("%s, then %d %s", first, status, again)
-	}
-	if status, text := k.send("/admin/v1/revocations?wait=gateways", `{"subject":"bob"}`, "k"); status != 422 {
-		t.Errorf("another body with a query: %d %s", status, text)
-	}
+	assert.Equal(t, 200, status, first)
+	assert.True(t, strings.HasPrefix(again, strings.TrimSuffix(first, "}")), "%s %s", first, again)
+	assert.Contains(t, again, `"complete":true`)
+	status, text := k.send("/admin/v1/revocations?wait=gateways", `{"subject":"bob"}`, "k")
+	assert.Equal(t, 422, status, "another body with a query: %s", text)
 }
 
 // TestALeakedKeyUnderAKey checks that a retried signing key revocation rotates once and gets the first
@@ -186,9 +169,7 @@ func TestALeakedKeyUnderAKey(t *testing.T) {
 	t.Parallel()
 	k := newIdempotencyEnv(t)
 	row, err := tokens.NewSigningKey(k.Ring, "default", "ES256")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	k.MustPropose(t, &command.PutSigningKey{Key: row})
 	active := func() (id string) {
 		for _, key := range k.FSM.View().SigningKeys("default") {
@@ -200,18 +181,18 @@ func TestALeakedKeyUnderAKey(t *testing.T) {
 	}
 	leaked := active()
 	k.send("/admin/v1/revocations", `{"subject":"alice"}`, "used")
-	if status, text := k.send("/admin/v1/revocations", `{"key_id":"`+leaked+`"}`, "used"); status != 422 || active() != leaked {
-		t.Errorf("under the key of another request: %d %s", status, text)
-	}
+	status, text := k.send("/admin/v1/revocations", `{"key_id":"`+leaked+`"}`, "used")
+	assert.Equal(t, 422, status, "under the key of another request: %s", text)
+	assert.Equal(t, leaked, active(), "under the key of another request")
 	status, first := k.send("/admin/v1/revocations", `{"key_id":"`+leaked+`"}`, "once")
 	successor := active()
-	if status != 200 || successor == leaked {
-		t.Fatalf("%d %s", status, first)
-	}
-	if status, again := k.send("/admin/v1/revocations", `{"key_id":"`+leaked+`"}`, "once"); status != 200 || again != first || active() != successor {
-		t.Errorf("again: %s, then %d %s", first, status, again)
-	}
-	if status, text := k.send("/admin/v1/revocations", `{"key_id":"`+successor+`"}`, "once"); status != 422 || active() != successor {
-		t.Errorf("another signing key under the same key: %d %s", status, text)
-	}
+	require.Equal(t, 200, status, first)
+	require.NotEqual(t, leaked, successor)
+	status, again := k.send("/admin/v1/revocations", `{"key_id":"`+leaked+`"}`, "once")
+	assert.Equal(t, 200, status, "again")
+	assert.Equal(t, first, again, "again")
+	assert.Equal(t, successor, active(), "again")
+	status, text = k.send("/admin/v1/revocations", `{"key_id":"`+successor+`"}`, "once")
+	assert.Equal(t, 422, status, "another signing key under the same key: %s", text)
+	assert.Equal(t, successor, active(), "another signing key under the same key")
 }

@@ -5,6 +5,9 @@ import (
 	"encoding/json"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func FuzzMerge(f *testing.F) {
@@ -17,13 +20,10 @@ func FuzzMerge(f *testing.F) {
 			return
 		}
 		once, err := mergePatch(bytes.TrimSpace(target), members)
-		if err != nil {
-			t.Fatalf("%q with %q: %v", target, patch, err)
-		}
+		require.NoError(t, err, "%q with %q", target, patch)
 		again, err := mergePatch(once, members)
-		if err != nil || !bytes.Equal(once, again) {
-			t.Errorf("%q with %q gives %q, and then %q (%v)", target, patch, once, again, err)
-		}
+		require.NoError(t, err, "%q %q %q %q", target, patch, once, again)
+		assert.True(t, bytes.Equal(once, again), "%q %q", once, again)
 	})
 }
 
@@ -39,12 +39,10 @@ func TestMerge(t *testing.T) {
 		{"null in a new object is dropped", `{}`, `{"a":{"bb":{"ccc":null}}}`, `{"a":{"bb":{}}}`},
 	} {
 		patch := map[string]json.RawMessage{}
-		if err := json.Unmarshal([]byte(tt.patch), &patch); err != nil {
-			t.Fatal(err)
-		}
-		if got, err := mergePatch([]byte(tt.target), patch); err != nil || string(got) != tt.want {
-			t.Errorf("%s: %s, %v", tt.name, got, err)
-		}
+		require.NoError(t, json.Unmarshal([]byte(tt.patch), &patch))
+		got, err := mergePatch([]byte(tt.target), patch)
+		require.NoError(t, err, "%s: %s", tt.name, got)
+		assert.Equal(t, tt.want, string(got), tt.name)
 	}
 }
 

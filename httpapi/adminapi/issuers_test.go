@@ -10,6 +10,9 @@ import (
 	"encoding/pem"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
 )
@@ -18,19 +21,14 @@ import (
 func issuerKeys(t *testing.T) (jwks, text, private string) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	der, err1 := x509.MarshalPKIXPublicKey(&key.PublicKey)
 	secret, err2 := x509.MarshalPKCS8PrivateKey(key)
-	if err1 != nil || err2 != nil {
-		t.Fatal(err1, err2)
-	}
+	require.NoError(t, err1)
+	require.NoError(t, err2)
 	block := func(kind string, b []byte) string {
 		quoted, err := json.Marshal(string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: b})))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return string(quoted)
 	}
 	return string(verify.AppendJWKS(nil, []verify.Key{{ID: "k1", Alg: verify.ES256, Public: &key.PublicKey}})), block("PUBLIC KEY", der), block("PRIVATE KEY", secret)
@@ -43,27 +41,27 @@ func TestTrustedIssuers(t *testing.T) {
 	const path, iss = "/admin/v1/trusted-issuers", "https://idp.example"
 	at := path + "/~" + base64.RawURLEncoding.EncodeToString([]byte(iss))
 	a := w.call("POST", path, `{"issuer":"`+iss+`","jwks":`+jwks+`,"map_to_user":true,"clients":["app"],"scopes":["read"],"claim_mapping":[{"remote":"dept","local":"department"}],"max_lifetime":"10m"}`)
-	if a.status != 201 || a.header.Get("Location") != at || a.header.Get("Etag") == "" {
-		t.Fatalf("%d %v %s", a.status, a.header, a.body)
-	}
+	require.Equal(t, 201, a.status, "%v %s", a.header, a.body)
+	require.Equal(t, at, a.header.Get("Location"))
+	require.NotEmpty(t, a.header.Get("Etag"))
 	got := w.expectJSON(200, "GET", at, "")
-	if got["issuer"] != iss || got["name"] != nil || got["enabled"] != true || got["max_lifetime"] != 600.0 || got["jwks"] == nil {
-		t.Errorf("it is %v", got)
-	}
+	assert.Equal(t, iss, got["issuer"])
+	assert.Nil(t, got["name"])
+	assert.Equal(t, true, got["enabled"])
+	assert.Equal(t, 600.0, got["max_lifetime"])
+	assert.NotNil(t, got["jwks"])
 	w.expectProblem(409, "exists", "issuer", "POST", path, `{"issuer":"`+iss+`","jwks":`+jwks+`}`)
 	off := w.expectJSON(200, "PATCH", at, `{"enabled":false}`, "If-Match", a.header.Get("Etag"))
-	if off["enabled"] != false || off["map_to_user"] != true {
-		t.Errorf("disabled: %v", off)
-	}
+	assert.Equal(t, false, off["enabled"], "disabled")
+	assert.Equal(t, true, off["map_to_user"], "disabled")
 	w.expectProblem(412, "precondition_failed", "If-Match", "PUT", at, `{"jwks":`+jwks+`}`, "If-Match", a.header.Get("Etag"))
 	w.expectProblem(412, "precondition_failed", "If-Match", "DELETE", at, "", "If-Match", a.header.Get("Etag"))
 	w.expectProblem(400, "invalid_request", "issuer", "PATCH", at, `{"issuer":"https://other.example"}`)
-	if got := w.expectJSON(200, "PATCH", at, `{"jwks":null,"pem":`+text+`}`); got["jwks"] != nil || got["pem"] == nil {
-		t.Errorf("with PEM: %v", got)
-	}
-	if got := w.expectJSON(200, "PATCH", at, `{"pem":null,"jwks_uri":"https://idp.example/jwks"}`); got["jwks_uri"] != "https://idp.example/jwks" {
-		t.Errorf("with a URL: %v", got)
-	}
+	got = w.expectJSON(200, "PATCH", at, `{"jwks":null,"pem":`+text+`}`)
+	assert.Nil(t, got["jwks"], "with PEM")
+	assert.NotNil(t, got["pem"], "with PEM")
+	got = w.expectJSON(200, "PATCH", at, `{"pem":null,"jwks_uri":"https://idp.example/jwks"}`)
+	assert.Equal(t, "https://idp.example/jwks", got["jwks_uri"], "with a URL")
 	for name, tt := range map[string]struct{ field, body string }{
 		"a protected claim":            {"claim_mapping", `"jwks":` + jwks + `,"claim_mapping":[{"remote":"x","local":"scope"}]`},
 		"a private address":            {"jwks_uri", `"jwks_uri":"https://169.254.169.254/latest"`},
@@ -87,8 +85,7 @@ func TestTrustedIssuers(t *testing.T) {
 	}
 	w.expectProblem(400, "invalid_request", "jwks_uri", "POST", path, `{"issuer":"urn:example:without-discovery"}`)
 	w.expectProblem(400, "invalid_request", "issuer", "POST", path, `{"issuer":"`+testnode.Issuer+`","jwks":`+jwks+`}`)
-	if a := w.call("DELETE", at, ""); a.status != 204 {
-		t.Errorf("%d %s", a.status, a.body)
-	}
+	a = w.call("DELETE", at, "")
+	assert.Equal(t, 204, a.status, "%s", a.body)
 	w.expectProblem(404, "not_found", "", "GET", at, "")
 }

@@ -1,6 +1,10 @@
 package adminapi
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
 
 // TestJoinCommandNamesTLS checks that the command of a member with TLS never lets the new node try plain HTTP. An
 // attacker could answer that request, and the new node would then serve plain HTTP on the network.
@@ -12,8 +16,6 @@ func TestJoinCommandNamesTLS(t *testing.T) {
 		"keyraft server --join https://n1:9443 --join-token T":                 {ClusterAddr: cluster, TLS: true},
 		"keyraft server --join https://n1:9443 --join-token T --dev --dev-tls": {ClusterAddr: cluster, Dev: true, DevTLS: true},
 	} {
-		if got := setup.formatCommand("n1:9443", "T", "", false); got != want {
-			t.Errorf("the command is %q, want %q", got, want)
-		}
+		assert.Equal(t, want, setup.formatCommand("n1:9443", "T", "", false))
 	}
 }

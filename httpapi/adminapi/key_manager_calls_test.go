@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/tokens"
@@ -44,10 +46,13 @@ func TestDiscoverKeyManager(t *testing.T) {
 		got := w.expectJSON(200, "POST", at, `{"url":"`+url+`","type":"acme","display_name":"Typed"}`)
 		endpoints, _ := got["endpoints"].(map[string]any)
 		warnings := fmt.Sprint(got["warnings"])
-		if got["issuer"] != server.URL || endpoints["token"] != server.URL+"/token" || got["type"] != "acme" || got["display_name"] != "Typed" || endpoints["revoke"] != nil ||
-			!strings.Contains(warnings, "endpoints.revoke was left out") || got["recognised"] != "" {
-			t.Errorf("%s: %v", url, got)
-		}
+		assert.Equal(t, server.URL, got["issuer"], url)
+		assert.Equal(t, server.URL+"/token", endpoints["token"], url)
+		assert.Equal(t, "acme", got["type"], url)
+		assert.Equal(t, "Typed", got["display_name"], url)
+		assert.Nil(t, endpoints["revoke"], url)
+		assert.Contains(t, warnings, "endpoints.revoke was left out", url)
+		assert.Equal(t, "", got["recognised"], url)
 	}
 	w.expectProblem(422, "refused_target", "url", "POST", at, `{"url":"https://10.1.2.3/","type":"acme"}`)
 	w.expectProblem(422, "unreachable", "url", "POST", at, `{"url":"`+server.URL+`/none","type":"acme"}`)
@@ -67,14 +72,11 @@ func TestCheckKeyManager(t *testing.T) {
 	w.expectJSON(201, "POST", "/admin/v1/key-managers", body)
 	a := w.call("POST", "/admin/v1/key-managers/acme/check", "")
 	for _, part := range []string{`{"step":"discovery","ok":true`, `{"step":"issuer","ok":false`, `"fix":"set issuer to exactly the published value`, `{"step":"keys","ok":true,"detail":"1 for signatures: EdDSA"}`, `{"step":"clock","ok":true`} {
-		if a.status != 200 || !strings.Contains(string(a.body), part) {
-			t.Errorf("%s: %d %s", part, a.status, a.body)
-		}
+		assert.Equal(t, 200, a.status, "%s: %s", part, a.body)
+		assert.Contains(t, string(a.body), part, part)
 	}
 	w.expectJSON(200, "PATCH", "/admin/v1/key-managers/acme", `{"endpoints":{"jwks":"`+server.URL+`/away"},"connection":{"client_secret":"x"}}`)
-	if a := w.call("POST", "/admin/v1/key-managers/acme/check", ""); !strings.Contains(string(a.body), "status 302") {
-		t.Errorf("a redirect: %s", a.body)
-	}
+	assert.Contains(t, string(w.call("POST", "/admin/v1/key-managers/acme/check", "").body), "status 302", "a redirect")
 	w.expectProblem(404, "not_found", "", "POST", "/admin/v1/key-managers/none/check", "")
 }
 
@@ -94,9 +96,9 @@ func TestLockout(t *testing.T) {
 	const at = "/admin/v1/key-managers/resident"
 	const clerks = `{"kind":"allow","roles":["clerk"]}`
 	got := w.expectJSON(200, "POST", at+"/permissions/preview", clerks, "Authorization", ann)
-	if fmt.Sprint(got["loses_access"]) != "[ann cat]" || got["admin_locked_out"] != true || got["count"] != 2.0 {
-		t.Errorf("%v", got)
-	}
+	assert.Equal(t, "[ann cat]", fmt.Sprint(got["loses_access"]))
+	assert.Equal(t, true, got["admin_locked_out"])
+	assert.Equal(t, 2.0, got["count"])
 	w.expectProblem(409, "locks_you_out", "permissions", "PATCH", at, `{"permissions":`+clerks+`}`, "Authorization", ann)
 	w.expectProblem(400, "invalid_request", "confirm_lockout", "PATCH", at+"?confirm_lockout=perhaps", `{"permissions":`+clerks+`}`, "Authorization", ann)
 	w.expectJSON(200, "PATCH", at+"?confirm_lockout=true", `{"permissions":`+clerks+`}`, "Authorization", ann)
@@ -119,9 +121,7 @@ func TestKeyManagerByOtherNames(t *testing.T) {
 	text := fmt.Sprint(got)
 	for _, part := range []string{"display_name:Acme", "introspect:https://a.example/introspect", "token:https://a.example/token", "kind:jwks", "consumer_key_claim:cid", "token_generation:false",
 		"kind:custom", "iss:https://b.example", "kind:allow", "local:b", "client_id:x", "values:[60 3600]", "token_type:direct"} {
-		if !strings.Contains(text, part) {
-			t.Errorf("%s is not in %s", part, text)
-		}
+		assert.Contains(t, text, part)
 	}
 	w.expectProblem(400, "invalid_request", "displayName", "PATCH", "/admin/v1/key-managers/acme", `{"displayName":"a","display_name":"b"}`)
 	w.expectProblem(400, "invalid_request", "endpoints", "PATCH", "/admin/v1/key-managers/acme", `{"endpoints":[{"name":"x","value":"y"}]}`)

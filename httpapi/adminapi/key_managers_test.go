@@ -4,6 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/keymanagers"
 )
@@ -40,19 +43,21 @@ func TestKeyManagers(t *testing.T) {
 	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"clerk"}`)
 	const at = "/admin/v1/key-managers/acme"
 	a := w.call("POST", "/admin/v1/key-managers", acme)
-	if a.status != 201 || a.header.Get("Location") != at || a.header.Get("Etag") == "" {
-		t.Fatalf("%d %v %s", a.status, a.header, a.body)
-	}
+	require.Equal(t, 201, a.status, "%v %s", a.header, a.body)
+	require.Equal(t, at, a.header.Get("Location"))
+	require.NotEmpty(t, a.header.Get("Etag"))
 	for _, text := range []string{string(a.body), string(w.call("GET", at, "").body), string(w.call("GET", "/admin/v1/key-managers", "").body)} {
-		if strings.Contains(text, "wrench") || !strings.Contains(text, `"client_secret":{"set":true}`) {
-			t.Errorf("the secret: %s", text)
-		}
+		assert.NotContains(t, text, "wrench", "the secret")
+		assert.Contains(t, text, `"client_secret":{"set":true}`, "the secret")
 	}
 	got := w.expectJSON(200, "GET", at, "")
 	connection, _ := got["connection"].(map[string]any)
-	if got["enabled"] != true || got["token_type"] != "direct" || got["consumer_key_claim"] != "azp" || connection["pages"] != 3.0 || connection["strict"] != true || connection["flows"].([]any)[0] != "code" {
-		t.Errorf("%v", got)
-	}
+	assert.Equal(t, true, got["enabled"])
+	assert.Equal(t, "direct", got["token_type"])
+	assert.Equal(t, "azp", got["consumer_key_claim"])
+	assert.Equal(t, 3.0, connection["pages"])
+	assert.Equal(t, true, connection["strict"])
+	assert.Equal(t, "code", connection["flows"].([]any)[0])
 	w.expectProblem(409, "exists", "name", "POST", "/admin/v1/key-managers", acme)
 	w.expectProblem(409, "taken", "issuer", "POST", "/admin/v1/key-managers", strings.Replace(acme, `"name":"acme"`, `"name":"other"`, 1))
 
@@ -64,12 +69,11 @@ func TestKeyManagers(t *testing.T) {
 	w.expectProblem(400, "invalid_request", "connection.client_secret", "PATCH", at, `{"endpoints":{"token":"https://evil.example/token"}}`)
 	w.expectJSON(200, "PATCH", at, `{"endpoints":{"token":"https://other.example/token"},"connection":{"client_secret":"new"}}`)
 	patched := w.expectJSON(200, "PATCH", at, `{"enabled":false,"permissions":{"kind":"public"},"connection":{"client_secret":""}}`)
-	if _, set := patched["connection"].(map[string]any)["client_secret"]; set || patched["enabled"] != false {
-		t.Errorf("%v", patched)
-	}
-	if a := w.call("DELETE", at, ""); a.status != 204 {
-		t.Errorf("%d %s", a.status, a.body)
-	}
+	_, set := patched["connection"].(map[string]any)["client_secret"]
+	assert.False(t, set)
+	assert.Equal(t, false, patched["enabled"])
+	a = w.call("DELETE", at, "")
+	assert.Equal(t, 204, a.status, "%s", a.body)
 	w.expectProblem(404, "not_found", "", "GET", at, "")
 }
 
@@ -100,9 +104,7 @@ func TestKeyManagersNameWhatIsWrong(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			body := strings.Replace(acme, tt.from, tt.to, 1)
-			if body == acme {
-				t.Fatal("nothing was changed")
-			}
+			require.NotEqual(t, acme, body, "nothing was changed")
 			w.expectProblem(400, "invalid_request", tt.field, "POST", "/admin/v1/key-managers", body)
 		})
 	}
@@ -117,22 +119,21 @@ func TestResidentKeyManager(t *testing.T) {
 	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"guest"}`)
 	const at = "/admin/v1/key-managers/resident"
 	got := w.expectJSON(200, "GET", at, "")
-	if got["type"] != "resident" || got["enabled"] != true || got["issuer"] == nil {
-		t.Errorf("%v", got)
-	}
+	assert.Equal(t, "resident", got["type"])
+	assert.Equal(t, true, got["enabled"])
+	assert.NotNil(t, got["issuer"])
 	w.expectProblem(409, "built_in", "name", "DELETE", at, "")
 	w.expectProblem(400, "invalid_request", "issuer", "PATCH", at, `{"issuer":"https://other.example"}`)
 	w.expectProblem(400, "invalid_request", "", "PATCH", at, `{"alias":"x"}`)
 	changed := w.expectJSON(200, "PATCH", at, `{"display_name":"Ours","permissions":{"kind":"deny","roles":["guest"]}}`)
-	if changed["display_name"] != "Ours" || changed["issuer"] != got["issuer"] {
-		t.Errorf("%v", changed)
-	}
-	if again := w.expectJSON(200, "PATCH", at, `{"enabled":false}`); again["enabled"] != false || again["display_name"] != "Ours" {
-		t.Errorf("%v", again)
-	}
-	if other := w.expectJSON(200, "GET", "/t/acme"+at, ""); other["enabled"] != true || other["display_name"] != "Keyraft" {
-		t.Errorf("another tenant's: %v", other)
-	}
+	assert.Equal(t, "Ours", changed["display_name"])
+	assert.Equal(t, got["issuer"], changed["issuer"])
+	again := w.expectJSON(200, "PATCH", at, `{"enabled":false}`)
+	assert.Equal(t, false, again["enabled"])
+	assert.Equal(t, "Ours", again["display_name"])
+	other := w.expectJSON(200, "GET", "/t/acme"+at, "")
+	assert.Equal(t, true, other["enabled"], "another tenant's")
+	assert.Equal(t, "Keyraft", other["display_name"], "another tenant's")
 	w.expectProblem(409, "built_in", "name", "DELETE", at, "")
 }
 
@@ -148,9 +149,7 @@ func TestGlobalKeyManager(t *testing.T) {
 	w.expectProblem(403, "forbidden", "global", "POST", theirs, global, "Authorization", "Bearer "+acmeToken)
 	w.expectProblem(400, "invalid_request", "global", "POST", theirs, global)
 	w.expectJSON(201, "POST", "/admin/v1/key-managers", global)
-	if got := w.expectJSON(200, "GET", theirs+"/all", "", "Authorization", "Bearer "+acmeToken); got["global"] != true {
-		t.Errorf("%v", got)
-	}
+	assert.Equal(t, true, w.expectJSON(200, "GET", theirs+"/all", "", "Authorization", "Bearer "+acmeToken)["global"])
 	for method, body := range map[string]string{"PATCH": `{"enabled":false}`, "DELETE": ""} {
 		w.expectProblem(403, "forbidden", "name", method, theirs+"/all", body, "Authorization", "Bearer "+acmeToken)
 	}
@@ -158,9 +157,7 @@ func TestGlobalKeyManager(t *testing.T) {
 	w.expectJSON(200, "PATCH", "/admin/v1/tenants/acme", `{"hosts":["login.acme.example"]}`)
 	w.expectProblem(409, "taken", "issuer", "POST", theirs, strings.Replace(acme, "https://idp.acme.example\"", "https://login.acme.example\"", 1)) // the tenant itself
 	w.expectJSON(201, "POST", theirs, strings.NewReplacer("idp.acme", "own.acme", `"name":"acme"`, `"name":"all"`, "acme_", "own_", `"tid":"7"`, `"tid":"8"`).Replace(acme))
-	if got := w.expectJSON(200, "GET", theirs+"/all", ""); got["global"] != false {
-		t.Errorf("the tenant's own takes its place: %v", got)
-	}
+	assert.Equal(t, false, w.expectJSON(200, "GET", theirs+"/all", "")["global"], "the tenant's own takes its place")
 }
 
 // TestHostOfAnIssuer checks that a tenant cannot both own a host and trust an external issuer on it, in
@@ -178,9 +175,9 @@ func TestHostOfAnIssuer(t *testing.T) {
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/trusted-issuers", trusted("partner.example"))
 	for host, names := range map[string]string{"login.acme.example": "key manager acme", "idp.all.example": "key manager all", "partner.example": "trusted issuer https://partner.example"} {
 		a := w.call("PATCH", "/admin/v1/tenants/acme", `{"hosts":["id.acme.example","`+host+`"]}`)
-		if a.status != 409 || !strings.Contains(string(a.body), `"hosts"`) || !strings.Contains(string(a.body), names) {
-			t.Errorf("%s: %d %s", host, a.status, a.body)
-		}
+		assert.Equal(t, 409, a.status, "%s: %s", host, a.body)
+		assert.Contains(t, string(a.body), `"hosts"`, host)
+		assert.Contains(t, string(a.body), names, host)
 	}
 	w.expectJSON(200, "PATCH", "/admin/v1/tenants/acme", `{"hosts":["id.acme.example"]}`)
 	w.expectProblem(400, "invalid_request", "issuer", "POST", "/t/acme/admin/v1/trusted-issuers", trusted("id.acme.example"))
@@ -212,9 +209,8 @@ func TestTokenHandlingOverlap(t *testing.T) {
 	third := strings.NewReplacer(`"name":"acme"`, `"name":"third"`, "idp.acme", "idp.third", `"value":"acme_"`, `"value":"third_"`, `{"tid":"7"}`, `{"tid":"9"}`).Replace(acme)
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/key-managers", third)
 	a := w.call("POST", "/admin/v1/key-managers", strings.NewReplacer(`"name":"third"`, `"name":"all","global":true`, "idp.third", "idp.all").Replace(third))
-	if a.status != 409 || !strings.Contains(string(a.body), "a key manager of the tenant acme matches such tokens too") {
-		t.Errorf("one for all tenants: %d %s", a.status, a.body)
-	}
+	assert.Equal(t, 409, a.status, "one for all tenants: %s", a.body)
+	assert.Contains(t, string(a.body), "a key manager of the tenant acme matches such tokens too", "one for all tenants")
 }
 
 func TestConnectors(t *testing.T) {
@@ -222,8 +218,7 @@ func TestConnectors(t *testing.T) {
 	w := newTestEnv(t)
 	a := w.call("GET", "/admin/v1/connectors", "")
 	for _, part := range []string{`"type":"acme"`, `"secret":true`, `"abilities":[]`, `"fixed_after_creation":true`, `"default":["code"]`} {
-		if a.status != 200 || !strings.Contains(string(a.body), part) {
-			t.Errorf("%s: %d %s", part, a.status, a.body)
-		}
+		assert.Equal(t, 200, a.status, "%s: %s", part, a.body)
+		assert.Contains(t, string(a.body), part, part)
 	}
 }

@@ -1,8 +1,9 @@
 package adminapi_test
 
 import (
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/identity"
@@ -16,17 +17,16 @@ func TestMailOffNamesItsCause(t *testing.T) {
 	for _, c := range []struct{ mailServer, cause string }{{"", "smtp.addr"}, {"127.0.0.1:1", "upgrade all nodes"}} {
 		w.mailServer = c.mailServer
 		w.serve()
-		if got := w.expectProblem(409, "mail_off", "", "POST", "/admin/v1/users/"+id+"/mail", `{"kind":"invitation"}`); !strings.Contains(string(got.body), c.cause) {
-			t.Errorf("the error does not say %q: %s", c.cause, got.body)
-		}
+		got := w.expectProblem(409, "mail_off", "", "POST", "/admin/v1/users/"+id+"/mail", `{"kind":"invitation"}`)
+		assert.Contains(t, string(got.body), c.cause, "the error does not say %q", c.cause)
 		if got := w.expectJSON(200, "GET", "/admin/v1/mail", ""); got["enabled"] != false || (got["awaits_upgrade"] == true) != (c.mailServer != "") {
 			t.Errorf("the status with smtp.addr %q: %v", c.mailServer, got)
 		}
 	}
 	w.mustApply(&command.SetFeatureLevel{Level: identity.MailLevel})
-	if got := w.expectJSON(200, "GET", "/admin/v1/mail", ""); got["enabled"] != true || got["awaits_upgrade"] != nil {
-		t.Errorf("the status after the upgrade: %v", got)
-	}
+	got := w.expectJSON(200, "GET", "/admin/v1/mail", "")
+	assert.Equal(t, true, got["enabled"], "the status after the upgrade")
+	assert.Nil(t, got["awaits_upgrade"], "the status after the upgrade")
 }
 
 func TestUserWarningsAreTranslated(t *testing.T) {
@@ -34,8 +34,6 @@ func TestUserWarningsAreTranslated(t *testing.T) {
 	w := newTestEnv(t)
 	path := "/admin/v1/users/" + w.expectJSON(201, "POST", "/admin/v1/users", `{"username":"alice","email":"alice@example.com"}`)["id"].(string)
 	for language, want := range map[string]string{"en": "is not verified", "de": "ist nicht bestätigt"} {
-		if got := w.call("GET", path, "", "Accept-Language", language); !strings.Contains(string(got.body), want) {
-			t.Errorf("in %s: %s", language, got.body)
-		}
+		assert.Contains(t, string(w.call("GET", path, "", "Accept-Language", language).body), want, "in %s", language)
 	}
 }

@@ -8,6 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/l10n"
@@ -25,26 +28,22 @@ func TestPasses(t *testing.T) {
 	of := func(token string) string {
 		t.Helper()
 		made := w.expectJSON(201, "POST", "/admin/v1/cluster/passes", "", "Authorization", "Bearer "+token)
-		if ends := int64(made["expires_at"].(float64)) - time.Now().Unix(); ends < 890 || ends > 900 {
-			t.Errorf("it ends in %d s", ends)
-		}
+		ends := int64(made["expires_at"].(float64)) - time.Now().Unix()
+		assert.GreaterOrEqual(t, ends, int64(890))
+		assert.LessOrEqual(t, ends, int64(900))
 		return made["pass"].(string)
 	}
 	pass := of(adminToken)
 
 	for _, origin := range []string{"", "http://node2:9763"} {
 		req, err := http.NewRequestWithContext(t.Context(), "POST", "http://node"+watch, strings.NewReader(form(pass)))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 		if origin != "" {
 			req.Header.Set("Origin", origin)
 		}
 		resp, err := w.http.Do(req)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		lines, event := bufio.NewScanner(resp.Body), ""
 		for lines.Scan() && event == "" {
 			event, _ = strings.CutPrefix(lines.Text(), "data: ")
@@ -53,14 +52,15 @@ func TestPasses(t *testing.T) {
 			}
 		}
 		_ = resp.Body.Close() // it would go on for 15 s
-		if resp.StatusCode != 200 || resp.Header.Get("Access-Control-Allow-Origin") != origin || resp.Header.Get("Access-Control-Allow-Credentials") != "" || !strings.Contains(event, `"leader_id":"n1"`) || !strings.Contains(event, `"members":[{"id":"n1"`) {
-			t.Errorf("from %q: %d %v %s", origin, resp.StatusCode, resp.Header, event)
-		}
+		assert.Equal(t, 200, resp.StatusCode, "from %q: %v", origin, resp.Header)
+		assert.Equal(t, origin, resp.Header.Get("Access-Control-Allow-Origin"), "from %q", origin)
+		assert.Empty(t, resp.Header.Get("Access-Control-Allow-Credentials"), "from %q", origin)
+		assert.Contains(t, event, `"leader_id":"n1"`, "from %q", origin)
+		assert.Contains(t, event, `"members":[{"id":"n1"`, "from %q", origin)
 	}
 	for _, origin := range []string{"https://evil.example", "http://node2:9763.evil.example", "http://node2", "https://node2:9763", "null"} {
-		if a := w.expectProblem(403, "access_denied", "", "POST", watch, form(pass), append(bare, "Origin", origin)...); a.header.Get("Access-Control-Allow-Origin") != "" {
-			t.Errorf("%s is let in", origin)
-		}
+		a := w.expectProblem(403, "access_denied", "", "POST", watch, form(pass), append(bare, "Origin", origin)...)
+		assert.Empty(t, a.header.Get("Access-Control-Allow-Origin"), "%s is let in", origin)
 	}
 
 	for name, what := range map[string]string{
@@ -96,15 +96,11 @@ func TestFiguresEndWithTheirToken(t *testing.T) {
 	var streams []*bufio.Reader
 	for _, ask := range []struct{ method, path, body string }{{"GET", "metrics", ""}, {"POST", "watch", url.Values{"pass": {pass}}.Encode()}} {
 		req, err := http.NewRequestWithContext(t.Context(), ask.method, "http://node/admin/v1/cluster/"+ask.path, strings.NewReader(ask.body))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		req.Header.Set("Authorization", "Bearer "+token)
 		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 		resp, err := w.http.Do(req)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer func() { _ = resp.Body.Close() }()
 		streams = append(streams, bufio.NewReader(resp.Body))
 	}
@@ -117,9 +113,7 @@ func TestFiguresEndWithTheirToken(t *testing.T) {
 		}
 	}
 	for _, stream := range streams {
-		if !next(stream) {
-			t.Error("nothing is told")
-		}
+		assert.True(t, next(stream), "nothing is told")
 	}
 	w.mustApply(&command.DeleteTenantToken{Id: "another"})
 	for i, stream := range streams {
@@ -127,9 +121,8 @@ func TestFiguresEndWithTheirToken(t *testing.T) {
 		for next(stream) {
 			told++
 		}
-		if told > 1 { // one event may have been in flight
-			t.Errorf("stream %d: %d events after the token was taken back", i, told)
-		}
+		// one event may have been in flight
+		assert.LessOrEqual(t, told, 1, "stream %d", i)
 	}
 }
 
@@ -142,20 +135,16 @@ func TestAPassKeepsNobodyOut(t *testing.T) {
 	full := false
 	for range 100 {
 		req, err := http.NewRequestWithContext(t.Context(), "POST", "http://node/admin/v1/cluster/watch", strings.NewReader(url.Values{"pass": {pass}}.Encode()))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 		resp, err := w.http.Do(req)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer func() { _ = resp.Body.Close() }()
 		full = full || resp.StatusCode == 429
 	}
-	if a := w.call("GET", "/admin/v1/cluster/metrics?events=1", ""); !full || a.status != 200 {
-		t.Errorf("full %v, and an operator is told %d", full, a.status)
-	}
+	a := w.call("GET", "/admin/v1/cluster/metrics?events=1", "")
+	require.True(t, full)
+	assert.Equal(t, 200, a.status)
 }
 
 // TestBackupsAreFoundAgain checks that the metrics stream reports each backup's progress and outcome, even
@@ -163,17 +152,13 @@ func TestAPassKeepsNobodyOut(t *testing.T) {
 func TestBackupsAreFoundAgain(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
-	if a := w.call("GET", "/admin/v1/cluster/snapshot", ""); a.status != 200 {
-		t.Fatal(a.status)
-	}
+	require.Equal(t, 200, w.call("GET", "/admin/v1/cluster/snapshot", "").status)
 	w.expectJSON(200, "POST", "/admin/v1/cluster/snapshot", "12345", "Content-Type", "application/octet-stream")
 	var running error = &member.RefusedError{Status: 409, Code: "restore_running", Reason: l10n.New("another restore is running; wait for it")}
 	w.clusterErr.Store(&running)
 	w.expectJSON(409, "POST", "/admin/v1/cluster/snapshot", "123", "Content-Type", "application/octet-stream")
 	told := w.svc.Backups.List()
-	if len(told) != 3 {
-		t.Fatalf("%+v", told)
-	}
+	require.Len(t, told, 3)
 	for i, want := range []struct {
 		kind, state, err string
 		size             int64
@@ -184,13 +169,12 @@ func TestBackupsAreFoundAgain(t *testing.T) {
 			t.Errorf("%+v, want %+v", got, want)
 		}
 	}
-	if a := w.call("GET", "/admin/v1/cluster/metrics?events=1", ""); !strings.Contains(string(a.body), `"backups":[{"node_id":"n1","id":1,"kind":"save"`) {
-		t.Errorf("%s", a.body)
-	}
+	a := w.call("GET", "/admin/v1/cluster/metrics?events=1", "")
+	assert.Contains(t, string(a.body), `"backups":[{"node_id":"n1","id":1,"kind":"save"`)
 	for range 9 {
 		w.expectJSON(409, "POST", "/admin/v1/cluster/snapshot", "123", "Content-Type", "application/octet-stream")
 	}
-	if told := w.svc.Backups.List(); len(told) != 5 || told[4].ID != 12 {
-		t.Errorf("%+v", told)
-	}
+	told = w.svc.Backups.List()
+	require.Len(t, told, 5)
+	assert.EqualValues(t, 12, told[4].ID)
 }

@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/httpapi/adminapi"
 )
 
@@ -30,14 +33,12 @@ func TestSearch(t *testing.T) {
 				want = 0
 			}
 			got := w.expectJSON(200, "GET", "/admin/v1/"+path+"?search="+search, "")
-			if items, _ := got["items"].([]any); len(items) != want || got["next_cursor"] != nil {
-				t.Errorf("%s: %d found by %s: %v", path, len(items), search, got)
-			}
+			items, _ := got["items"].([]any)
+			require.Len(t, items, want, "%s: %s", path, search)
+			assert.Nil(t, got["next_cursor"], "%s: %s", path, search)
 		}
 	}
-	if got := w.expectJSON(200, "GET", "/admin/v1/tenants?search=ACM", ""); len(got["items"].([]any)) != 1 {
-		t.Errorf("%v", got)
-	}
+	assert.Len(t, w.expectJSON(200, "GET", "/admin/v1/tenants?search=ACM", "")["items"].([]any), 1)
 }
 
 // TestClaimsPreview applies a key manager's rules to claims without a token.
@@ -47,9 +48,11 @@ func TestClaimsPreview(t *testing.T) {
 	got := w.expectJSON(200, "POST", "/admin/v1/claims/preview", `{"type":"oidc","consumer_key_claim":"appid","scopes_claim":"scp","claim_mappings":[{"remote":"upn","local":"sub"},{"remote":"dept","local":"department"}],
 		"claims":{"iss":"https://a.example","appid":"shop","scp":["read","write"],"upn":"ada@a.example","dept":"7","sub":"x"}}`)
 	claims, _ := got["claims"].(map[string]any)
-	if got["client_id"] != "shop" || got["sub"] != "ada@a.example" || got["scope"] != "read write" || claims["department"] != "7" || claims["dept"] != nil {
-		t.Errorf("%v", got)
-	}
+	assert.Equal(t, "shop", got["client_id"])
+	assert.Equal(t, "ada@a.example", got["sub"])
+	assert.Equal(t, "read write", got["scope"])
+	assert.Equal(t, "7", claims["department"])
+	assert.Nil(t, claims["dept"])
 	for body, field := range map[string]string{
 		`{}`:                           "claims",
 		`{"claims":"x"}`:               "claims",
@@ -72,9 +75,8 @@ func TestReceiptAsEvents(t *testing.T) {
 	}
 	w.mustCreateUser(`{"username":"alice"}`)
 	a := w.call("POST", "/admin/v1/revocations?wait=gateways", `{"subject":"alice"}`, "Accept", "text/event-stream")
-	if a.status != 200 || a.header.Get("Content-Type") != "text/event-stream" {
-		t.Fatalf("%d %v %s", a.status, a.header, a.body)
-	}
+	require.Equal(t, 200, a.status, "%v %s", a.header, a.body)
+	require.Equal(t, "text/event-stream", a.header.Get("Content-Type"))
 	var lines []string
 	for line := range strings.Lines(string(a.body)) {
 		data, ok := strings.CutPrefix(line, "data: ")
@@ -88,13 +90,12 @@ func TestReceiptAsEvents(t *testing.T) {
 				OK bool `json:"ok"`
 			} `json:"receipt"`
 		}
-		if err := json.Unmarshal([]byte(data), &e); err != nil || e.Seq == 0 || e.Complete == nil {
-			t.Errorf("%v: %s", err, data)
-		}
+		err := json.Unmarshal([]byte(data), &e)
+		require.NoError(t, err, data)
+		assert.NotZero(t, e.Seq)
+		assert.NotNil(t, e.Complete)
 		lines = append(lines, fmt.Sprint(len(e.Receipt)))
 	}
-	if got := strings.Join(lines, " "); got != "0 2 2" {
-		t.Errorf("gateways in the events: %s", got)
-	}
+	assert.Equal(t, "0 2 2", strings.Join(lines, " "), "gateways in the events")
 	w.expectProblem(400, "", "", "POST", "/admin/v1/revocations?wait=gateways", `{}`, "Accept", "text/event-stream")
 }

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -31,18 +33,17 @@ func TestRevoke(t *testing.T) {
 	token := w.mintClientToken("default", "app", "read", "api")
 	for _, body := range []string{`{"token":"` + token + `"}`, `{"client_id":"app"}`, `{"subject":"alice"}`, `{"application":"shop"}`, `{"root":"r1"}`, `{"subject":"bob","issued_before":1700000000}`} {
 		got := w.expectJSON(200, "POST", "/admin/v1/revocations", body)
-		if got["seq"] != float64(w.fsm.View().Head()) || got["head"] != got["seq"] || got["receipt"] != nil || got["complete"] != nil {
-			t.Errorf("%.40s: %v", body, got)
-		}
+		assert.Equal(t, float64(w.fsm.View().Head()), got["seq"], "%.40s", body)
+		assert.Equal(t, got["seq"], got["head"], "%.40s", body)
+		assert.Nil(t, got["receipt"], "%.40s", body)
+		assert.Nil(t, got["complete"], "%.40s", body)
 	}
-	if _, revoked := w.fsm.View().IsRevoked("default", "", "client", "app", 0, 0); !revoked {
-		t.Error("the client's tokens are not revoked")
-	}
+	_, revoked := w.fsm.View().IsRevoked("default", "", "client", "app", 0, 0)
+	assert.True(t, revoked, "the client's tokens are not revoked")
 	// A future moment is clamped to now.
 	w.expectJSON(200, "POST", "/admin/v1/revocations", fmt.Sprintf(`{"subject":"carol","issued_before":%d}`, time.Now().Unix()+1_000_000))
-	if _, revoked := w.fsm.View().IsRevoked("default", "", "subject", carol, 0, time.Now().Unix()+60); revoked {
-		t.Error("what will be issued in a minute is revoked already")
-	}
+	_, revoked = w.fsm.View().IsRevoked("default", "", "subject", carol, 0, time.Now().Unix()+60)
+	assert.False(t, revoked, "what will be issued in a minute is revoked already")
 }
 
 // TestRevocationBodies checks that invalid revocation requests write nothing.
@@ -79,9 +80,7 @@ func TestRevocationBodies(t *testing.T) {
 	}
 	w.expectProblem(400, "invalid_request", "wait", "POST", "/admin/v1/revocations?wait=nodes", `{"subject":"alice"}`)
 	w.expectProblem(400, "invalid_request", "timeout", "POST", "/admin/v1/revocations?wait=gateways&timeout=soon", `{"subject":"alice"}`)
-	if w.fsm.View().Head() != head {
-		t.Error("something was written")
-	}
+	assert.Equal(t, head, w.fsm.View().Head(), "something was written")
 	w.expectProblem(404, "not_found", "subject", "POST", "/admin/v1/revocations", `{"subject":"*"}`) // exact match alone
 }
 
@@ -93,12 +92,10 @@ func TestLeakedKey(t *testing.T) {
 	leaked := w.createSigningKey("")["kid"].(string)
 	got := w.expectJSON(200, "POST", "/admin/v1/revocations", `{"key_id":"`+leaked+`"}`)
 	v := w.fsm.View()
-	if seq, revoked := v.IsRevoked("default", "", "key", leaked, 0, 0); !revoked || float64(seq) > got["seq"].(float64) {
-		t.Errorf("revoked %v by %d, answered %v", revoked, seq, got)
-	}
-	if now := w.createSigningKey("")["kid"].(string); now == leaked {
-		t.Error("the leaked key signs on")
-	}
+	seq, revoked := v.IsRevoked("default", "", "key", leaked, 0, 0)
+	require.True(t, revoked, "%d", seq)
+	assert.LessOrEqual(t, float64(seq), got["seq"].(float64))
+	assert.NotEqual(t, leaked, w.createSigningKey("")["kid"].(string), "the leaked key signs on")
 }
 
 func TestReceiptInTheAnswer(t *testing.T) {
@@ -115,28 +112,31 @@ func TestReceiptInTheAnswer(t *testing.T) {
 	}
 	got := w.expectJSON(200, "POST", "/t/acme/admin/v1/revocations?wait=gateways&timeout=7s", `{"subject":"alice"}`)
 	receipt := got["receipt"].([]any)
-	if got["complete"] != false || len(receipt) != 3 {
-		t.Fatalf("%v", got)
-	}
+	require.Equal(t, false, got["complete"])
+	require.Len(t, receipt, 3)
 	first, second, third := receipt[0].(map[string]any), receipt[1].(map[string]any), receipt[2].(map[string]any)
-	if first["gateway"] != "g1" || first["head"] != 9.0 || first["ms"] != 12.0 || first["ok"] != true {
-		t.Errorf("%v", first)
-	}
-	if second["ok"] != false || second["ms"] != nil || third["gateway"] != "dev" || third["ms"] != 0.0 {
-		t.Errorf("%v %v", second, third)
-	}
-	if asked.Tenant != "acme" || float64(asked.Seq) != got["seq"] || asked.Epoch != 1 || timeout != 7*time.Second || asked.At.IsZero() {
-		t.Errorf("asked for %+v within %v", asked, timeout)
-	}
+	assert.Equal(t, "g1", first["gateway"])
+	assert.Equal(t, 9.0, first["head"])
+	assert.Equal(t, 12.0, first["ms"])
+	assert.Equal(t, true, first["ok"])
+	assert.Equal(t, false, second["ok"])
+	assert.Nil(t, second["ms"])
+	assert.Equal(t, "dev", third["gateway"])
+	assert.Equal(t, 0.0, third["ms"])
+	assert.Equal(t, "acme", asked.Tenant)
+	assert.Equal(t, got["seq"], float64(asked.Seq))
+	assert.EqualValues(t, 1, asked.Epoch)
+	assert.Equal(t, 7*time.Second, timeout)
+	assert.False(t, asked.At.IsZero())
 	lines, complete = nil, true
 	got = w.expectJSON(200, "POST", "/admin/v1/revocations?wait=gateways&timeout=1h", `{"subject":"alice"}`)
-	if r, ok := got["receipt"].([]any); !ok || len(r) != 0 || got["complete"] != true || timeout != time.Minute {
-		t.Errorf("without gateways: %v, %v", got, timeout)
-	}
+	r, ok := got["receipt"].([]any)
+	require.True(t, ok, "without gateways")
+	assert.Empty(t, r, "without gateways")
+	assert.Equal(t, true, got["complete"], "without gateways")
+	assert.Equal(t, time.Minute, timeout, "without gateways")
 	w.expectJSON(200, "POST", "/admin/v1/revocations?wait=gateways", `{"subject":"alice"}`)
-	if timeout != 5*time.Second {
-		t.Errorf("the preset is %v", timeout)
-	}
+	assert.Equal(t, 5*time.Second, timeout)
 }
 
 func TestExplain(t *testing.T) {
@@ -150,9 +150,11 @@ func TestExplain(t *testing.T) {
 		return w.expectJSON(200, "POST", "/admin/v1/explain", fmt.Sprintf(`{"token":%q,"api":%q}`, token, api))
 	}
 	got := explain(good, "")
-	if got["accepted"] != true || got["key_manager"] != "resident" || got["reason"] != "" || got["rule"] != "issuer" || got["applied_index"] != float64(w.fsm.View().Index()) {
-		t.Errorf("%v", got)
-	}
+	assert.Equal(t, true, got["accepted"])
+	assert.Equal(t, "resident", got["key_manager"])
+	assert.Equal(t, "", got["reason"])
+	assert.Equal(t, "issuer", got["rule"])
+	assert.Equal(t, float64(w.fsm.View().Index()), got["applied_index"])
 	forged := good[:len(good)-8] + "AAAAAAAA"
 	for _, tt := range []struct{ name, token, api, reason, rule string }{
 		{"no token of anybody", "nonsense", "", "malformed", "form"},
@@ -160,23 +162,26 @@ func TestExplain(t *testing.T) {
 		{"an API that is not registered", good, "orders", "unknown_api", "api"},
 		{"an opaque token that is unknown", "kr1_" + strings.Repeat("A", 59), "", "inactive", "introspection"},
 	} {
-		if got := explain(tt.token, tt.api); got["accepted"] != false || got["reason"] != tt.reason || got["rule"] != tt.rule {
-			t.Errorf("%s: %v", tt.name, got)
-		}
+		got := explain(tt.token, tt.api)
+		assert.Equal(t, false, got["accepted"], tt.name)
+		assert.Equal(t, tt.reason, got["reason"], tt.name)
+		assert.Equal(t, tt.rule, got["rule"], tt.name)
 	}
-	if got := w.expectJSON(200, "POST", "/t/acme/admin/v1/explain", `{"token":"`+good+`"}`); got["reason"] != "unknown_issuer" || got["key_manager"] != "" || !strings.HasSuffix(got["detail"].(string), "the tenant default; repeat the request there") {
-		t.Errorf("asked of another tenant: %v", got)
-	}
+	got = w.expectJSON(200, "POST", "/t/acme/admin/v1/explain", `{"token":"`+good+`"}`)
+	assert.Equal(t, "unknown_issuer", got["reason"], "asked of another tenant")
+	assert.Equal(t, "", got["key_manager"], "asked of another tenant")
+	assert.True(t, strings.HasSuffix(got["detail"].(string), "the tenant default; repeat the request there"), "asked of another tenant: %v", got)
 	seq := w.expectJSON(200, "POST", "/admin/v1/revocations", `{"client_id":"app"}`)["seq"]
-	if got := explain(good, ""); got["reason"] != "revoked" || got["rule"] != "revocation" || !strings.HasSuffix(got["detail"].(string), "the client was revoked") || got["seq"] != seq {
-		t.Errorf("revoked: %v", got)
-	}
-	if got := explain(w.mintClientToken("default", "app", "read", issuer), ""); got["accepted"] != true {
-		t.Errorf("minted after the revocation: %v", got)
-	}
+	got = explain(good, "")
+	assert.Equal(t, "revoked", got["reason"], "revoked")
+	assert.Equal(t, "revocation", got["rule"], "revoked")
+	assert.True(t, strings.HasSuffix(got["detail"].(string), "the client was revoked"), "revoked: %v", got)
+	assert.Equal(t, seq, got["seq"], "revoked")
+	got = explain(w.mintClientToken("default", "app", "read", issuer), "")
+	assert.Equal(t, true, got["accepted"], "minted after the revocation")
 	w.expectJSON(200, "POST", "/admin/v1/keys/rotate", `{"emergency":true}`)
-	if got := explain(good, ""); got["reason"] != "revoked" || got["rule"] != "signing_key" {
-		t.Errorf("of a revoked key: %v", got)
-	}
+	got = explain(good, "")
+	assert.Equal(t, "revoked", got["reason"], "of a revoked key")
+	assert.Equal(t, "signing_key", got["rule"], "of a revoked key")
 	w.expectProblem(400, "invalid_request", "token", "POST", "/admin/v1/explain", `{"token":""}`)
 }

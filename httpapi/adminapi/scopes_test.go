@@ -2,22 +2,24 @@ package adminapi_test
 
 import (
 	"encoding/base64"
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestScopesRolesAndGroups(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	role := w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"clerk","description":"Takes orders"}`)
-	if role["name"] != "clerk" || role["description"] != "Takes orders" || role["created_at"] == nil {
-		t.Errorf("role: %v", role)
-	}
+	assert.Equal(t, "clerk", role["name"], "role")
+	assert.Equal(t, "Takes orders", role["description"], "role")
+	assert.NotNil(t, role["created_at"], "role")
 	w.expectJSON(201, "POST", "/admin/v1/groups", `{"name":"staff","roles":["clerk"]}`)
 	a := w.call("POST", "/admin/v1/scopes", `{"name":"orders:read","display_name":"Read orders","roles":["clerk"]}`)
-	if a.status != 201 || a.header.Get("Location") != "/admin/v1/scopes/orders:read" || a.header.Get("Etag") == "" {
-		t.Fatalf("%d %v %s", a.status, a.header, a.body)
-	}
+	require.Equal(t, 201, a.status, "%v %s", a.header, a.body)
+	require.Equal(t, "/admin/v1/scopes/orders:read", a.header.Get("Location"))
+	require.NotEmpty(t, a.header.Get("Etag"))
 	w.expectJSON(201, "POST", "/admin/v1/scopes", `{"name":"orders","includes":["orders:read"]}`)
 	w.expectProblem(400, "invalid_request", "includes", "PATCH", "/admin/v1/scopes/orders:read", `{"includes":["orders"]}`)
 	w.expectProblem(400, "invalid_request", "includes", "PATCH", "/admin/v1/scopes/orders:read", `{"includes":["nothing"]}`)
@@ -27,26 +29,22 @@ func TestScopesRolesAndGroups(t *testing.T) {
 	w.expectProblem(400, "invalid_request", "name", "POST", "/admin/v1/roles", `{}`)
 	w.expectProblem(409, "exists", "name", "POST", "/admin/v1/scopes", `{"name":"orders"}`)
 	patched := w.expectJSON(200, "PATCH", "/admin/v1/scopes/orders:read", `{"description":"All","display_name":null}`)
-	if patched["description"] != "All" || patched["display_name"] != nil || len(patched["roles"].([]any)) != 1 {
-		t.Errorf("patched: %v", patched)
-	}
+	assert.Equal(t, "All", patched["description"], "patched")
+	assert.Nil(t, patched["display_name"], "patched")
+	assert.Len(t, patched["roles"].([]any), 1, "patched")
 	w.expectProblem(412, "precondition_failed", "If-Match", "PUT", "/admin/v1/scopes/orders:read", `{}`, "If-Match", a.header.Get("Etag"))
 	w.expectProblem(409, "in_use", "", "DELETE", "/admin/v1/roles/clerk", "")
 	w.expectProblem(409, "in_use", "", "DELETE", "/admin/v1/scopes/orders:read", "")
-	if a := w.call("DELETE", "/admin/v1/roles/clerk?force=true", ""); a.status != 204 {
-		t.Errorf("by force: %d %s", a.status, a.body)
-	}
-	if got := w.expectJSON(200, "GET", "/admin/v1/scopes/orders:read", ""); len(got["roles"].([]any)) != 1 {
-		t.Errorf("the scope was opened: %v", got)
-	}
+	a = w.call("DELETE", "/admin/v1/roles/clerk?force=true", "")
+	assert.Equal(t, 204, a.status, "by force: %s", a.body)
+	got := w.expectJSON(200, "GET", "/admin/v1/scopes/orders:read", "")
+	assert.Len(t, got["roles"].([]any), 1, "the scope was opened")
 	put := w.expectJSON(200, "PUT", "/admin/v1/scopes/orders:read", `{"name":"orders:read"}`)
-	if put["roles"] != nil || put["description"] != nil {
-		t.Errorf("put: %v", put)
-	}
+	assert.Nil(t, put["roles"], "put")
+	assert.Nil(t, put["description"], "put")
 	for _, path := range []string{"/admin/v1/scopes/orders", "/admin/v1/scopes/orders:read", "/admin/v1/groups/staff"} {
-		if a := w.call("DELETE", path, ""); a.status != 204 {
-			t.Errorf("%s: %d %s", path, a.status, a.body)
-		}
+		a := w.call("DELETE", path, "")
+		assert.Equal(t, 204, a.status, "%s: %s", path, a.body)
 		for _, method := range []string{"GET", "PUT", "PATCH", "DELETE"} {
 			body := ""
 			if method[0] == 'P' {
@@ -73,16 +71,11 @@ func TestNamesWithASlash(t *testing.T) {
 	for _, name := range []string{"https://api.example/read", "~x", "..", "a%2Fb"} {
 		a := w.call("POST", "/admin/v1/scopes", `{"name":"`+name+`"}`)
 		at := a.header.Get("Location")
-		if a.status != 201 {
-			t.Fatalf("%s: %d %s", name, a.status, a.body)
-		}
-		if got := w.expectJSON(200, "GET", at, ""); got["name"] != name {
-			t.Errorf("%s at %s: %v", name, at, got)
-		}
+		require.Equal(t, 201, a.status, "%s: %s", name, a.body)
+		assert.Equal(t, name, w.expectJSON(200, "GET", at, "")["name"], "%s at %s", name, at)
 		coded := "/admin/v1/scopes/~" + base64.RawURLEncoding.EncodeToString([]byte(name))
-		if a := w.call("DELETE", coded, ""); a.status != 204 {
-			t.Errorf("%s: %d %s", coded, a.status, a.body)
-		}
+		a = w.call("DELETE", coded, "")
+		assert.Equal(t, 204, a.status, "%s: %s", coded, a.body)
 	}
 	w.expectProblem(400, "invalid_request", "name", "GET", "/admin/v1/scopes/~!", "")
 }
@@ -94,9 +87,7 @@ func TestScopesOfATenant(t *testing.T) {
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/scopes", `{"name":"theirs"}`)
 	w.expectProblem(404, "not_found", "", "GET", "/admin/v1/scopes/theirs", "")
 	page := w.call("GET", "/admin/v1/scopes?limit=1", "")
-	if strings.Contains(string(page.body), "theirs") {
-		t.Errorf("another tenant's scopes: %s", page.body)
-	}
+	assert.NotContains(t, string(page.body), "theirs", "another tenant's scopes")
 }
 
 func TestTenantSettings(t *testing.T) {
@@ -105,27 +96,32 @@ func TestTenantSettings(t *testing.T) {
 	const at = "/t/acme/admin/v1/tenants/acme"
 	got := w.expectJSON(200, "PATCH", at, `{"refresh_token_lifetime":"24h","refresh_grace":0,"scope_patterns":["device_.*"],"narrow_scopes":true,
 		"refuse_unknown_scopes":true,"grant_types":["client_credentials"],"allow_never_expires":true}`)
-	if got["refresh_token_lifetime"] != 86400.0 || got["refresh_grace"] != 0.0 || got["narrow_scopes"] != true || got["allow_never_expires"] != true || got["display_name"] != "ACME" {
-		t.Errorf("%v", got)
-	}
+	assert.Equal(t, 86400.0, got["refresh_token_lifetime"])
+	assert.Equal(t, 0.0, got["refresh_grace"])
+	assert.Equal(t, true, got["narrow_scopes"])
+	assert.Equal(t, true, got["allow_never_expires"])
+	assert.Equal(t, "ACME", got["display_name"])
 	got = w.expectJSON(200, "PATCH", at, `{"refresh_grace":null,"grant_types":null}`, "Authorization", "Bearer "+acmeToken)
-	if _, there := got["refresh_grace"]; there || got["grant_types"] != nil || got["refresh_token_lifetime"] != 86400.0 {
-		t.Errorf("%v", got)
-	}
+	_, there := got["refresh_grace"]
+	assert.False(t, there)
+	assert.Nil(t, got["grant_types"])
+	assert.Equal(t, 86400.0, got["refresh_token_lifetime"])
 	got = w.expectJSON(200, "PATCH", at, `{"access_token_claims":[{"claim":"office","source":"attribute:office"}]}`)
-	if rules, _ := got["access_token_claims"].([]any); len(rules) != 1 {
-		t.Errorf("%v", got)
-	}
+	rules, _ := got["access_token_claims"].([]any)
+	assert.Len(t, rules, 1, "%v", got)
 	w.expectProblem(400, "invalid_client_metadata", "access_token_claims", "PATCH", at, `{"access_token_claims":[{"claim":"sub","source":"email"}]}`)
 	w.expectProblem(400, "invalid_request", "access_token_claims", "PATCH", at, `{"access_token_claims":[{"claim":"a","source":"email","x":1}]}`)
 	w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"claims","access_token_claims":[{"claim":"roles","source":"roles"}]}`)
 	w.expectProblem(400, "invalid_client_metadata", "access_token_claims", "PATCH", "/admin/v1/clients/claims", `{"access_token_claims":[{"claim":"scope","source":"roles"}]}`)
 	got = w.expectJSON(200, "PATCH", at, `{"refresh_token_lifetime":-1,"user_access_token_lifetime":"10m","refresh_token_rotation":false,"require_pushed_authorization_requests":true,
 		"require_pkce":true,"require_signed_request_object":true,"dpop_bound_access_tokens":true}`, "Authorization", "Bearer "+acmeToken)
-	if got["refresh_token_lifetime"] != -1.0 || got["user_access_token_lifetime"] != 600.0 || got["refresh_token_rotation"] != false || got["require_pushed_authorization_requests"] != true ||
-		got["require_pkce"] != true || got["require_signed_request_object"] != true || got["dpop_bound_access_tokens"] != true {
-		t.Errorf("%v", got)
-	}
+	assert.Equal(t, -1.0, got["refresh_token_lifetime"])
+	assert.Equal(t, 600.0, got["user_access_token_lifetime"])
+	assert.Equal(t, false, got["refresh_token_rotation"])
+	assert.Equal(t, true, got["require_pushed_authorization_requests"])
+	assert.Equal(t, true, got["require_pkce"])
+	assert.Equal(t, true, got["require_signed_request_object"])
+	assert.Equal(t, true, got["dpop_bound_access_tokens"])
 	w.expectProblem(400, "invalid_request", "refresh_token_lifetime", "PATCH", at, `{"allow_never_expires":false}`)
 	w.expectJSON(200, "PATCH", at, `{"allow_never_expires":false,"refresh_token_lifetime":null,"refresh_token_rotation":null}`)
 	for _, field := range []string{"access_token_lifetime", "user_access_token_lifetime", "refresh_token_lifetime"} {
@@ -153,8 +149,7 @@ func TestNamesOfScopesCannotLeaveTheirQuotes(t *testing.T) {
 		if bad == "" || bad == "a b" { // none, and two
 			continue
 		}
-		if a := w.call("POST", "/admin/v1/clients", `{"client_id":"c","scope":"`+bad+`","grant_types":["client_credentials"]}`); a.status != 400 {
-			t.Errorf("a client's scope %q: %d %s", bad, a.status, a.body)
-		}
+		a := w.call("POST", "/admin/v1/clients", `{"client_id":"c","scope":"`+bad+`","grant_types":["client_credentials"]}`)
+		assert.Equal(t, 400, a.status, "a client's scope %q: %s", bad, a.body)
 	}
 }

@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/tenants"
@@ -22,22 +25,19 @@ func TestTenantsAreMade(t *testing.T) {
 	for member, want := range map[string]any{
 		"id": "globex", "display_name": "Globex", "enabled": true, "state": "active", "issuer": issuer + "/t/globex", "access_token_lifetime": 600.0, "narrow_scopes": true,
 	} {
-		if made[member] != want {
-			t.Errorf("%s is %v, want %v", member, made[member], want)
-		}
+		assert.Equal(t, want, made[member], member)
 	}
 	if fmt.Sprint(made["hosts"]) != "[login.globex.example]" || inner["access_token_lifetime"] != 600.0 {
 		t.Errorf("hosts %v, settings %v", made["hosts"], inner)
 	}
 	keys := w.expectJSON(200, "GET", "/t/globex/admin/v1/keys", "")["items"].([]any)
-	if len(keys) != 1 || keys[0].(map[string]any)["alg"] != "ES256" || keys[0].(map[string]any)["state"] != "active" {
-		t.Errorf("its keys: %v", keys)
-	}
+	require.Len(t, keys, 1, "its keys")
+	assert.Equal(t, "ES256", keys[0].(map[string]any)["alg"], "its keys")
+	assert.Equal(t, "active", keys[0].(map[string]any)["state"], "its keys")
 	w.expectProblem(409, "exists", "id", "POST", "/admin/v1/tenants", `{"id":"globex"}`)
 	again := w.expectJSON(201, "POST", "/admin/v1/tenants", `{"id":"once"}`, "Idempotency-Key", "the-same-call")
-	if retry := w.expectJSON(201, "POST", "/admin/v1/tenants", `{"id":"once"}`, "Idempotency-Key", "the-same-call"); retry["created_at"] != again["created_at"] {
-		t.Errorf("a retry got %v", retry)
-	}
+	retry := w.expectJSON(201, "POST", "/admin/v1/tenants", `{"id":"once"}`, "Idempotency-Key", "the-same-call")
+	assert.Equal(t, again["created_at"], retry["created_at"])
 }
 
 // TestTenantsAreRefused checks that invalid tenant IDs and bodies are rejected.
@@ -48,9 +48,7 @@ func TestTenantsAreRefused(t *testing.T) {
 	before := w.fsm.View().Index()
 	for _, id := range []string{"", "default", "Default", "t", "admin", "well-known", ".well-known", "аcme", "acme\u200b", "caf\u00e9", "cafe\u0301", strings.Repeat("a", 300), "xn--80ak6aa92e", "a..b", ".b", "a.", "a.xn--b", "a/b", "-a", "a-", "carbon.super", "api", "oauth2"} {
 		body, err := json.Marshal(map[string]string{"id": id})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		w.expectProblem(400, "invalid_request", "id", "POST", "/admin/v1/tenants", string(body))
 	}
 	for _, tt := range []struct{ field, members string }{
@@ -67,9 +65,7 @@ func TestTenantsAreRefused(t *testing.T) {
 	} {
 		w.expectProblem(400, "invalid_request", tt.field, "POST", "/admin/v1/tenants", `{`+tt.members+`}`)
 	}
-	if got := w.fsm.View().Index(); got != before {
-		t.Error("something was written")
-	}
+	assert.Equal(t, before, w.fsm.View().Index(), "something was written")
 	w.expectProblem(409, "taken", "hosts", "POST", "/admin/v1/tenants", `{"id":"new","hosts":["login.globex.example"]}`)
 }
 
@@ -81,18 +77,20 @@ func TestTenantsChange(t *testing.T) {
 	w.expectJSON(201, "POST", "/admin/v1/tenants", globex)
 	const path = "/admin/v1/tenants/globex"
 	got := w.expectJSON(200, "PATCH", path, `{"branding":{"accent":"#0A7D32","name":"Globex Login"},"settings":{"refresh_grace":0},"display_name":null}`)
-	if got["display_name"] != "globex" || got["access_token_lifetime"] != 600.0 || got["refresh_grace"] != 0.0 || fmt.Sprint(got["branding"]) != "map[accent:#0a7d32 name:Globex Login]" {
-		t.Errorf("after a patch %v", got)
-	}
+	assert.Equal(t, "globex", got["display_name"])
+	assert.Equal(t, 600.0, got["access_token_lifetime"])
+	assert.Equal(t, 0.0, got["refresh_grace"])
+	assert.Equal(t, "map[accent:#0a7d32 name:Globex Login]", fmt.Sprint(got["branding"]))
 	if got = w.expectJSON(200, "PATCH", path, `{"branding":{"accent":null,"background":"#ffffff"}}`); fmt.Sprint(got["branding"]) != "map[background:#ffffff name:Globex Login]" {
 		t.Errorf("branding is patched as a whole: %v", got["branding"])
 	}
 	w.expectProblem(412, "precondition_failed", "If-Match", "PUT", path, `{}`, "If-Match", `"1"`)
 	w.expectProblem(400, "invalid_request", "id", "PUT", path, `{"id":"acme"}`)
 	got = w.expectJSON(200, "PUT", path, `{"id":"globex","display_name":"G"}`)
-	if got["access_token_lifetime"] != nil || got["branding"] != nil || fmt.Sprint(got["hosts"]) != "[]" || got["display_name"] != "G" {
-		t.Errorf("after a replacement %v", got)
-	}
+	assert.Nil(t, got["access_token_lifetime"])
+	assert.Nil(t, got["branding"])
+	assert.Equal(t, "[]", fmt.Sprint(got["hosts"]))
+	assert.Equal(t, "G", got["display_name"])
 	w.expectProblem(404, "not_found", "", "PATCH", "/admin/v1/tenants/nobodys", `{}`)
 }
 
@@ -106,9 +104,7 @@ func TestTenantDefaults(t *testing.T) {
 		"access_token_lifetime": 3600, "refresh_token_lifetime": 2_592_000, "refresh_grace": 10, "id_token_lifetime": 3600,
 		"password_min_length": 10, "password_max_length": 1024, "lockout_failures": 10, "lockout_window": 900, "lockout_time": 900,
 	} {
-		if got[name] != want {
-			t.Errorf("%s is %v, want %v", name, got[name], want)
-		}
+		assert.Equal(t, want, got[name], name)
 	}
 	w.expectProblem(400, "invalid_request", "defaults", "PATCH", "/admin/v1/tenants/acme", `{"defaults":{}}`)
 }
@@ -121,9 +117,8 @@ func TestATenantsOwnAdministrator(t *testing.T) {
 	w.expectJSON(201, "POST", "/admin/v1/tenants", globex)
 	const path = "/t/acme/admin/v1/tenants/acme"
 	auth := []string{"Authorization", "Bearer " + acmeToken}
-	if got := w.expectJSON(200, "PATCH", path, `{"display_name":"Acme Inc."}`, auth...); got["display_name"] != "Acme Inc." {
-		t.Errorf("%v", got)
-	}
+	got := w.expectJSON(200, "PATCH", path, `{"display_name":"Acme Inc."}`, auth...)
+	assert.Equal(t, "Acme Inc.", got["display_name"])
 	for _, member := range []string{`"enabled":true`, `"hosts":["a.example"]`, `"settings":{"allow_never_expires":true}`} {
 		w.expectProblem(403, "insufficient_scope", "", "PATCH", path, `{`+member+`}`, auth...)
 	}
@@ -141,15 +136,13 @@ func TestSuspension(t *testing.T) {
 	w := newTestEnv(t)
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/clients", `{"client_id":"app"}`)
 	for _, off := range [][3]string{{"POST", "/admin/v1/tenants/acme/suspend", ""}, {"PATCH", "/admin/v1/tenants/acme", `{"enabled":false}`}} {
-		if got := w.expectJSON(200, off[0], off[1], off[2]); got["state"] != "suspended" || got["enabled"] != false {
-			t.Errorf("%v", got)
-		}
+		got := w.expectJSON(200, off[0], off[1], off[2])
+		assert.Equal(t, "suspended", got["state"])
+		assert.Equal(t, false, got["enabled"])
 		w.expectProblem(403, "access_denied", "", "GET", "/t/acme/admin/v1/clients/app", "", "Authorization", "Bearer "+acmeToken)
 		w.expectProblem(403, "access_denied", "", "GET", "/t/acme/admin/v1/tenants/acme", "", "Authorization", "Bearer "+acmeToken)
 		w.expectJSON(200, "GET", "/t/acme/admin/v1/clients/app", "")
-		if got := w.expectJSON(200, "POST", "/admin/v1/tenants/acme/resume", ""); got["state"] != "active" {
-			t.Errorf("%v", got)
-		}
+		assert.Equal(t, "active", w.expectJSON(200, "POST", "/admin/v1/tenants/acme/resume", "")["state"])
 		w.expectJSON(200, "GET", "/t/acme/admin/v1/clients/app", "", "Authorization", "Bearer "+acmeToken)
 	}
 }
@@ -163,21 +156,21 @@ func TestTenantTokens(t *testing.T) {
 	made := w.expectJSON(201, "POST", path, `{"name":"CI","ttl":"1h"}`)
 	token, id := made["token"].(string), made["id"].(string)
 	endless := w.expectJSON(201, "POST", path, "")
-	if made["expires_at"].(float64)-made["created_at"].(float64) != 3600 || endless["expires_at"] != nil || endless["token"] == token {
-		t.Errorf("%v %v", made, endless)
-	}
+	assert.EqualValues(t, 3600, made["expires_at"].(float64)-made["created_at"].(float64))
+	assert.Nil(t, endless["expires_at"])
+	assert.NotEqual(t, token, endless["token"])
 	auth := []string{"Authorization", "Bearer " + token}
 	w.expectJSON(200, "GET", "/t/acme/admin/v1/clients", "", auth...)
 	w.expectProblem(404, "not_found", "", "GET", "/admin/v1/clients", "", auth...)
 	w.expectProblem(404, "not_found", "", "POST", path, "", auth...)
 	list := w.expectJSON(200, "GET", path, "")
-	if text := fmt.Sprint(list); len(list["items"].([]any)) != 2 || strings.Contains(text, token) || !strings.Contains(text, "CI") {
-		t.Errorf("the list: %v", list)
-	}
+	text := fmt.Sprint(list)
+	require.Len(t, list["items"].([]any), 2, "the list")
+	assert.NotContains(t, text, token, "the list")
+	assert.Contains(t, text, "CI", "the list")
 	w.expectProblem(404, "not_found", "", "DELETE", "/admin/v1/tenants/default/admin-tokens/"+id, "")
-	if a := w.call("DELETE", path+"/"+id, ""); a.status != 204 {
-		t.Fatalf("delete: %d %s", a.status, a.body)
-	}
+	a := w.call("DELETE", path+"/"+id, "")
+	require.Equal(t, 204, a.status, "delete: %s", a.body)
 	w.expectProblem(401, "invalid_token", "", "GET", "/t/acme/admin/v1/clients", "", auth...)
 	w.expectProblem(400, "invalid_request", "ttl", "POST", path, `{"ttl":0}`)
 	w.expectProblem(404, "not_found", "", "POST", "/admin/v1/tenants/nobodys/admin-tokens", "")
@@ -192,28 +185,21 @@ func TestTenantsAreDeleted(t *testing.T) {
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/users", `{"username":"alice","password":"correct horse battery"}`)
 	const path = "/admin/v1/tenants/acme"
 	a := w.expectProblem(409, "in_use", "", "DELETE", path, "")
-	if !strings.Contains(string(a.body), `"holds":{"clients":1,"users":1}`) {
-		t.Errorf("it says %s", a.body)
-	}
+	assert.Contains(t, string(a.body), `"holds":{"clients":1,"users":1}`)
 	w.expectProblem(409, "conflict", "", "DELETE", "/admin/v1/tenants/default?force=true", "")
 	w.expectProblem(404, "not_found", "", "DELETE", "/admin/v1/tenants/nobodys", "")
 	for range 2 { // repeating the request is allowed
-		if got := w.expectJSON(202, "DELETE", path+"?force=true", ""); got["state"] != "deleting" || fmt.Sprint(got["deletion"].(map[string]any)["remaining"]) != "map[clients:1 users:1]" {
-			t.Errorf("%v", got)
-		}
+		got := w.expectJSON(202, "DELETE", path+"?force=true", "")
+		assert.Equal(t, "deleting", got["state"])
+		assert.Equal(t, "map[clients:1 users:1]", fmt.Sprint(got["deletion"].(map[string]any)["remaining"]))
 	}
 	w.expectProblem(403, "access_denied", "", "GET", "/t/acme/admin/v1/clients", "", "Authorization", "Bearer "+acmeToken)
 	w.expectProblem(409, "deleting", "", "POST", path+"/resume", "")
 	w.expectProblem(409, "exists", "id", "POST", "/admin/v1/tenants", `{"id":"acme"}`)
-	if _, err := w.Propose(t.Context(), &command.EraseTenant{Id: "acme", Limit: 1}); err != nil {
-		t.Fatal(err)
-	}
-	if got := w.expectJSON(200, "GET", path, "")["deletion"].(map[string]any); got["removed"] != 1.0 {
-		t.Errorf("progress: %v", got)
-	}
-	if err := (&tenants.Eraser{View: w.View, Propose: w.Propose}).Run(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	_, err := w.Propose(t.Context(), &command.EraseTenant{Id: "acme", Limit: 1})
+	require.NoError(t, err)
+	assert.Equal(t, 1.0, w.expectJSON(200, "GET", path, "")["deletion"].(map[string]any)["removed"], "progress")
+	require.NoError(t, (&tenants.Eraser{View: w.View, Propose: w.Propose}).Run(t.Context()))
 	w.expectProblem(404, "not_found", "", "GET", path, "")
 	w.expectProblem(401, "invalid_token", "", "GET", "/t/acme/admin/v1/clients", "", "Authorization", "Bearer "+acmeToken)
 	w.expectJSON(201, "POST", "/admin/v1/tenants", `{"id":"acme"}`)
@@ -242,15 +228,14 @@ func TestTenantsInPages(t *testing.T) {
 			query = "?limit=2&cursor=" + next
 			if len(seen) == 2 { // delete the tenant that the cursor points to
 				w.expectJSON(202, "DELETE", "/admin/v1/tenants/"+items[1].(map[string]any)["id"].(string), "")
-				if err := (&tenants.Eraser{View: w.View, Propose: w.Propose}).Run(t.Context()); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, (&tenants.Eraser{View: w.View, Propose: w.Propose}).Run(t.Context()))
 			}
 		}
 	}
-	if len(seen) != 7 || seen["acme"] != 1 || seen["zebra-crossing"] != 1 || seen["default"] != 1 {
-		t.Errorf("%v", seen)
-	}
+	require.Len(t, seen, 7)
+	assert.Equal(t, 1, seen["acme"])
+	assert.Equal(t, 1, seen["zebra-crossing"])
+	assert.Equal(t, 1, seen["default"])
 }
 
 // TestOperatorTokens checks that the cluster's admin token can be replaced, but the last one cannot be
@@ -266,14 +251,13 @@ func TestOperatorTokens(t *testing.T) {
 	next := []string{"Authorization", "Bearer " + made["token"].(string)}
 	w.expectJSON(200, "GET", "/t/acme/admin/v1/clients", "", next...) // good for all
 	w.expectProblem(403, "insufficient_scope", "", "POST", path, "", "Authorization", "Bearer "+acmeToken)
-	if a := w.call("DELETE", path+"/bootstrap", "", next...); a.status != 204 {
-		t.Fatalf("%d %s", a.status, a.body)
-	}
+	a := w.call("DELETE", path+"/bootstrap", "", next...)
+	require.Equal(t, 204, a.status, "%s", a.body)
 	w.expectProblem(401, "invalid_token", "", "GET", path, "")
 	w.expectProblem(404, "not_found", "", "DELETE", path+"/acme-1", "", next...) // tenant tokens are not operator tokens
 	w.expectProblem(409, "last_one", "", "DELETE", path+"/"+made["id"].(string), "", next...)
 	list := fmt.Sprint(w.expectJSON(200, "GET", path, "", next...))
-	if !strings.Contains(list, "ops") || strings.Contains(list, "bootstrap") || strings.Contains(list, made["token"].(string)) {
-		t.Error(list)
-	}
+	assert.Contains(t, list, "ops")
+	assert.NotContains(t, list, "bootstrap")
+	assert.NotContains(t, list, made["token"].(string))
 }

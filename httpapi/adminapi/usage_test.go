@@ -3,8 +3,10 @@ package adminapi_test
 import (
 	"encoding/json"
 	"fmt"
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -20,27 +22,22 @@ func TestWhatUsesAKeyManager(t *testing.T) {
 	w.mustApply(&command.PutKeyManager{KeyManager: &state.KeyManager{Tenant: "default", Name: "okta", Type: "oidc", Issuer: "https://okta.example", Global: true}})
 	m, _ := w.fsm.View().KeyManager("default", "okta")
 	const path = "/admin/v1/key-managers/okta"
-	if got := w.expectJSON(200, "GET", path+"/usage", ""); toJSON(got) != `{"counts":{},"used_by":[],"whole":true}` {
-		t.Errorf("unused: %v", toJSON(got))
-	}
+	got := w.expectJSON(200, "GET", path+"/usage", "")
+	assert.Equal(t, `{"counts":{},"used_by":[],"whole":true}`, toJSON(got), "unused")
 	for i := range 12 {
 		w.expectJSON(201, "POST", "/admin/v1/apis", fmt.Sprintf(`{"name":"api-%d","key_managers":["okta"]}`, i))
 	}
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/apis", `{"name":"theirs","key_managers":["okta"]}`)
 	w.mustApply(&command.PutApplication{Application: &state.Application{Tenant: "default", Id: "a1", Name: "Shop"}})
 	w.mustApply(&command.PutApplicationKey{Key: &state.ApplicationKey{Tenant: "default", Application: "a1", Id: "k1", KeyManager: "okta", KeyManagerId: m.GetId(), KeyType: "PRODUCTION", State: state.KeyFailed}})
-	got := w.expectJSON(200, "GET", path+"/usage", "")
-	if toJSON(got["counts"]) != `{"api":13,"key":1}` || len(got["used_by"].([]any)) != 11 || !strings.Contains(toJSON(got), `"name":"a1/k1"`) {
-		t.Errorf("%v", toJSON(got))
-	}
+	got = w.expectJSON(200, "GET", path+"/usage", "")
+	assert.Equal(t, `{"api":13,"key":1}`, toJSON(got["counts"]))
+	require.Len(t, got["used_by"].([]any), 11)
+	assert.Contains(t, toJSON(got), `"name":"a1/k1"`)
 	a := w.expectProblem(409, "in_use", "", "DELETE", path, "")
-	if !strings.Contains(string(a.body), `"name":"a1/k1"`) {
-		t.Errorf("%s", a.body)
-	}
+	assert.Contains(t, string(a.body), `"name":"a1/k1"`)
 	theirs := w.expectJSON(200, "GET", "/t/acme"+path+"/usage", "", "Authorization", "Bearer "+acmeToken)
-	if toJSON(theirs) != `{"counts":{"api":1},"used_by":[{"kind":"api","name":"theirs","tenant":"acme"}],"whole":true}` {
-		t.Errorf("a tenant hears of %v", toJSON(theirs))
-	}
+	assert.Equal(t, `{"counts":{"api":1},"used_by":[{"kind":"api","name":"theirs","tenant":"acme"}],"whole":true}`, toJSON(theirs))
 	w.expectProblem(404, "not_found", "", "GET", "/admin/v1/key-managers/nobody/usage", "")
 	w.expectJSON(200, "GET", "/admin/v1/key-managers/resident/usage", "")
 }
@@ -57,11 +54,9 @@ func TestWhatUsesAScope(t *testing.T) {
 	w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"shop","scope":"read write"}`)
 	w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"other","scope":"write"}`)
 	got := w.expectJSON(200, "GET", "/admin/v1/scopes/read/usage", "")
-	if toJSON(got["counts"]) != `{"api":2,"client":1,"scope":1}` || got["whole"] != true || !strings.Contains(toJSON(got), `{"kind":"client","name":"shop","tenant":"default"}`) {
-		t.Errorf("%v", toJSON(got))
-	}
+	assert.Equal(t, `{"api":2,"client":1,"scope":1}`, toJSON(got["counts"]))
+	assert.Equal(t, true, got["whole"])
+	assert.Contains(t, toJSON(got), `{"kind":"client","name":"shop","tenant":"default"}`)
 	a := w.expectProblem(409, "in_use", "", "DELETE", "/admin/v1/scopes/read", "")
-	if !strings.Contains(string(a.body), `"name":"all"`) {
-		t.Errorf("%s", a.body)
-	}
+	assert.Contains(t, string(a.body), `"name":"all"`)
 }

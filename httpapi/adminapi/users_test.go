@@ -6,6 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 )
 
@@ -21,27 +24,30 @@ func TestUserLife(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	a := w.call("POST", "/admin/v1/users", alice)
-	if a.status != 201 || strings.Contains(string(a.body), "phrase") || strings.Contains(string(a.body), "argon2") {
-		t.Fatalf("%d, or the password comes back: %s", a.status, a.body)
-	}
+	require.Equal(t, 201, a.status, "%s", a.body)
+	require.NotContains(t, string(a.body), "phrase")
+	require.NotContains(t, string(a.body), "argon2")
 	at := a.header.Get("Location")
 	one := w.call("GET", at, "")
-	if one.status != 200 || one.header.Get("ETag") != a.header.Get("ETag") || string(one.body) != string(a.body) || strings.Contains(string(one.body), "argon2") {
-		t.Errorf("%s: %d %s, made as %s", at, one.status, one.body, a.body)
-	}
+	assert.Equal(t, 200, one.status, "%s: %s %s", at, one.body, a.body)
+	assert.Equal(t, a.header.Get("ETag"), one.header.Get("ETag"), at)
+	assert.Equal(t, string(a.body), string(one.body), at)
+	assert.NotContains(t, string(one.body), "argon2", at)
 	changed := w.expectJSON(200, "PATCH", at, `{"email":null,"claims":{"department":null,"floor":3},"second_factor":true}`)
-	if _, mail := changed["email"]; mail || changed["second_factor"] != true || fmt.Sprint(changed["claims"]) != "map[floor:3]" || changed["has_password"] != true {
-		t.Errorf("patched to %v", changed)
-	}
+	_, mail := changed["email"]
+	assert.False(t, mail)
+	assert.Equal(t, true, changed["second_factor"])
+	assert.Equal(t, "map[floor:3]", fmt.Sprint(changed["claims"]))
+	assert.Equal(t, true, changed["has_password"])
 	put := w.expectJSON(200, "PUT", at, `{"username":"alice"}`)
-	if _, roles := put["roles"]; roles || put["username"] != "alice" || put["has_password"] != true {
-		t.Errorf("replaced by %v", put)
-	}
+	_, roles := put["roles"]
+	assert.False(t, roles)
+	assert.Equal(t, "alice", put["username"])
+	assert.Equal(t, true, put["has_password"])
 	w.expectJSON(200, "POST", at+"/password", `{"password":"another phrase of mine"}`)
 	for _, sub := range []string{"/logins", "/lockout", ""} {
-		if a := w.call("DELETE", at+sub, ""); a.status != 204 {
-			t.Errorf("DELETE %s%s: %d %s", at, sub, a.status, a.body)
-		}
+		a := w.call("DELETE", at+sub, "")
+		assert.Equal(t, 204, a.status, "DELETE %s%s: %s", at, sub, a.body)
 	}
 	w.expectProblem(404, "not_found", "", "GET", at, "")
 	w.expectProblem(404, "not_found", "", "DELETE", at, "")
@@ -60,24 +66,18 @@ func TestLockedUsers(t *testing.T) {
 	}
 	const list = "/admin/v1/users?locked=true"
 	items := w.expectJSON(200, "GET", list, "")["items"].([]any)
-	if len(items) != 1 || items[0].(map[string]any)["id"] != locked || items[0].(map[string]any)["locked_until"] == nil {
-		t.Errorf("%v", items)
-	}
-	if got := w.expectJSON(200, "GET", list+"&search=open", "")["items"].([]any); len(got) != 0 {
-		t.Errorf("%v", got)
-	}
+	require.Len(t, items, 1)
+	assert.Equal(t, locked, items[0].(map[string]any)["id"])
+	assert.NotNil(t, items[0].(map[string]any)["locked_until"])
+	assert.Empty(t, w.expectJSON(200, "GET", list+"&search=open", "")["items"].([]any))
 	w.expectProblem(400, "invalid_request", "locked", "GET", "/admin/v1/users?locked=perhaps", "")
 	one := "/admin/v1/users/" + locked
-	if until, _ := w.expectJSON(200, "GET", one, "")["locked_until"].(float64); until < float64(time.Now().Unix()) {
-		t.Errorf("locked until %v", until)
-	}
-	if got := w.expectJSON(200, "GET", "/admin/v1/users/"+open, ""); got["locked_until"] != nil {
-		t.Errorf("a browser of theirs is locked, not the account: %v", got)
-	}
+	until, _ := w.expectJSON(200, "GET", one, "")["locked_until"].(float64)
+	assert.GreaterOrEqual(t, until, float64(time.Now().Unix()))
+	got := w.expectJSON(200, "GET", "/admin/v1/users/"+open, "")
+	assert.Nil(t, got["locked_until"], "a browser of theirs is locked, not the account")
 	w.call("DELETE", one+"/lockout", "")
-	if got := w.expectJSON(200, "GET", one, ""); got["locked_until"] != nil {
-		t.Errorf("unlocked: %v", got)
-	}
+	assert.Nil(t, w.expectJSON(200, "GET", one, "")["locked_until"], "unlocked")
 }
 
 func TestUserRefusals(t *testing.T) {
@@ -110,9 +110,8 @@ func TestUserRefusals(t *testing.T) {
 		w.expectProblem(404, "not_found", "", "GET", "/t/acme/admin/v1/users/"+id, "", "Authorization", "Bearer "+acmeToken)
 		w.expectProblem(404, "not_found", "", "POST", "/t/acme/admin/v1/users/"+id+"/password", `{"password":"a long phrase"}`, "Authorization", "Bearer "+acmeToken)
 		list := w.expectJSON(200, "GET", "/t/acme/admin/v1/users", "", "Authorization", "Bearer "+acmeToken)
-		if items, _ := list["items"].([]any); len(items) != 0 {
-			t.Errorf("acme sees %v", items)
-		}
+		items, _ := list["items"].([]any)
+		assert.Empty(t, items)
 	})
 }
 
@@ -129,9 +128,8 @@ func TestUserChangesMeet(t *testing.T) {
 	// A concurrent change is preserved, and this one is applied on top of it.
 	w.beforeNextProposal(func() { w.expectJSON(200, "PATCH", at, `{"locale":"de"}`) })
 	both := w.expectJSON(200, "PATCH", at, `{"name":"C"}`)
-	if both["locale"] != "de" || both["name"] != "C" {
-		t.Errorf("one change was lost: %v", both)
-	}
+	assert.Equal(t, "de", both["locale"], "one change was lost")
+	assert.Equal(t, "C", both["name"], "one change was lost")
 }
 
 // beforeNextProposal arranges for do to run before the next proposal.
@@ -147,21 +145,19 @@ func TestUserRetries(t *testing.T) {
 	key := func(k string) []string { return []string{"Idempotency-Key", k} }
 	first := w.call("POST", "/admin/v1/users", alice, key("make")...)
 	again := w.call("POST", "/admin/v1/users", alice, key("make")...)
-	if first.status != 201 || string(first.body) != string(again.body) || first.header.Get("Location") != again.header.Get("Location") {
-		t.Errorf("made %s, and again %d %s", first.body, again.status, again.body)
-	}
+	assert.Equal(t, 201, first.status, "made %s, and again %d %s", first.body, again.status, again.body)
+	assert.Equal(t, string(again.body), string(first.body))
+	assert.Equal(t, again.header.Get("Location"), first.header.Get("Location"))
 	w.expectProblem(422, "idempotency_key_reused", "Idempotency-Key", "POST", "/admin/v1/users", `{"username":"bob"}`, key("make")...)
 	at := first.header.Get("Location")
 	tag := first.header.Get("ETag")
 	for range 2 {
-		if a := w.call("POST", at+"/password", `{"password":"another phrase of mine"}`, append(key("set"), "If-Match", tag)...); a.status != 200 {
-			t.Errorf("set a password: %d %s", a.status, a.body)
-		}
+		a := w.call("POST", at+"/password", `{"password":"another phrase of mine"}`, append(key("set"), "If-Match", tag)...)
+		assert.Equal(t, 200, a.status, "set a password: %s", a.body)
 	}
 	for range 2 {
-		if a := w.call("DELETE", at, "", key("gone")...); a.status != 204 {
-			t.Errorf("delete: %d %s", a.status, a.body)
-		}
+		a := w.call("DELETE", at, "", key("gone")...)
+		assert.Equal(t, 204, a.status, "delete: %s", a.body)
 	}
 }
 
@@ -174,16 +170,12 @@ func TestUserList(t *testing.T) {
 	}
 	got, path := map[string]bool{}, "/admin/v1/users?limit=2"
 	for pages := 0; ; pages++ {
-		if pages > 5 {
-			t.Fatal("the list has no end")
-		}
+		require.LessOrEqual(t, pages, 5, "the list has no end")
 		page := w.expectJSON(200, "GET", path, "")
 		items, _ := page["items"].([]any)
 		for _, i := range items {
 			id, _ := i.(map[string]any)["id"].(string)
-			if got[id] {
-				t.Errorf("%s came twice", id)
-			}
+			assert.False(t, got[id], "%s came twice", id)
 			got[id] = true
 		}
 		next, _ := page["next_cursor"].(string)
@@ -192,14 +184,10 @@ func TestUserList(t *testing.T) {
 		}
 		path = "/admin/v1/users?limit=2&cursor=" + next
 	}
-	if fmt.Sprint(got) != fmt.Sprint(want) {
-		t.Errorf("listed %v, made %v", got, want)
-	}
+	assert.Equal(t, fmt.Sprint(want), fmt.Sprint(got), "listed %v, made %v", got, want)
 	for name, found := range map[string]int{"USER-1": 1, "nobody": 0, "a%20b": 0} {
 		items, _ := w.expectJSON(200, "GET", "/admin/v1/users?username="+name, "")["items"].([]any)
-		if len(items) != found {
-			t.Errorf("%d users of the name %q, want %d", len(items), name, found)
-		}
+		assert.Len(t, items, found, "%q", name)
 	}
 }
 
@@ -214,23 +202,19 @@ func TestUsersWithOldHashes(t *testing.T) {
 	id := w.mustCreateUser(`{"username":"moved","password_hash":"` + hash + `"}`)
 	listed := func() []any {
 		a := w.call("GET", "/admin/v1/users?old_password_hash=true", "")
-		if strings.Contains(string(a.body), "lhZ") || strings.Contains(string(a.body), "$") {
-			t.Errorf("the list shows a hash: %s", a.body)
-		}
+		assert.NotContains(t, string(a.body), "lhZ", "the list shows a hash")
+		assert.NotContains(t, string(a.body), "$", "the list shows a hash")
 		items, _ := w.expectJSON(200, "GET", "/admin/v1/users?old_password_hash=true", "")["items"].([]any)
 		return items
 	}
-	if all := listed(); len(all) != 1 || all[0].(map[string]any)["id"] != id {
-		t.Errorf("listed %v, want %s", all, id)
-	}
+	all := listed()
+	require.Len(t, all, 1)
+	assert.Equal(t, id, all[0].(map[string]any)["id"])
 	w.expectJSON(200, "PATCH", "/admin/v1/users/"+id, `{"name":"Moved"}`)
-	if len(listed()) != 1 {
-		t.Error("another member was changed, and the hash is gone")
-	}
+	assert.Len(t, listed(), 1, "another member was changed, and the hash is gone")
 	w.expectJSON(200, "POST", "/admin/v1/users/"+id+"/password", `{"password":"a long phrase of mine"}`)
-	if all := listed(); len(all) != 0 {
-		t.Errorf("after a new password %v is still listed", all)
-	}
+	all = listed()
+	assert.Empty(t, all, "after a new password %v is still listed", all)
 	w.expectProblem(400, "", "password_hash", "POST", "/admin/v1/users", `{"username":"weak","password_hash":"$md5$MDEyMzQ1Njc4OWFiY2RlZg$MDEyMzQ1Njc4OWFiY2RlZg"}`)
 	w.expectProblem(400, "", "old_password_hash", "GET", "/admin/v1/users?old_password_hash=yes", "")
 }

@@ -2,9 +2,9 @@ package gatewayapi_test
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
@@ -28,8 +28,7 @@ func TestGatewaysLearnTheDefaultAudience(t *testing.T) {
 	next.Settings = &state.TenantSettings{DefaultAudience: "https://apis.example"}
 	n.must(&command.PutTenant{Tenant: next, Expect: old.GetGeneration()})
 	for _, path := range []string{fmt.Sprintf("%s?since=%d", pollPath, head), "/gateway/v1/jwks"} {
-		if a := n.get(credential, path); !strings.Contains(string(a.body), `"default_audience":"https://apis.example"`) {
-			t.Errorf("%s: %d %s", path, a.status, a.body)
-		}
+		a := n.get(credential, path)
+		assert.Contains(t, string(a.body), `"default_audience":"https://apis.example"`, "%s: %d", path, a.status)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/test/testutil/faketime"
 )
 
@@ -19,12 +21,10 @@ func TestAPollCanConfirmLessThanItHasReceived(t *testing.T) {
 		}
 		for _, confirmed := range []uint64{seq - 1, seq} {
 			status := poll(confirmed)
-			if got, complete := waitForReceipt(n, "default", seq, time.Second); status != 200 || complete != (confirmed == seq) {
-				t.Errorf("%d of %d confirmed: status %d, complete %t, %+v", confirmed, seq, status, complete, got)
-			}
+			got, complete := waitForReceipt(n, "default", seq, time.Second)
+			assert.Equal(t, 200, status, "%d of %d confirmed: %+v", confirmed, seq, got)
+			assert.Equal(t, confirmed == seq, complete, "%d of %d confirmed", confirmed, seq)
 		}
-		if status := poll(seq + 1); status != 400 {
-			t.Errorf("more confirmed than received: %d", status)
-		}
+		assert.Equal(t, 400, poll(seq+1), "more confirmed than received")
 	})
 }

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -19,9 +21,7 @@ func TestANodeTellsACrowdToSpread(t *testing.T) {
 		return n.get(cred, fmt.Sprintf("%s?since=0&wait=0&instance=i%d", pollPath, instance)).header.Get(wire.HeaderSpread)
 	}
 	for i := range 99 {
-		if got := spreadFor(i); got != "" {
-			t.Fatalf("%d gateways get the spread %s", i+1, got)
-		}
+		require.Empty(t, spreadFor(i), "%d", i+1)
 	}
 	testwait.Until(t, "the spread of 100 gateways", func() bool { return spreadFor(99) == "100" })
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
@@ -24,23 +25,17 @@ func TestDeregistration(t *testing.T) {
 		poll := func(n *testServer, process string) {
 			t.Helper()
 			a := n.get(credential, pollPath+"?since=0&instance=one", wire.HeaderFailMode, "open", wire.HeaderBound, "30000", wire.HeaderProcess, process)
-			if a.status != 200 {
-				t.Fatalf("poll: %d %s", a.status, a.body)
-			}
+			require.Equal(t, 200, a.status, "poll: %s", a.body)
 		}
 		deregister := func(n *testServer, credential, query string, want int) {
 			t.Helper()
 			a, err := testnode.Send(t.Context(), n.http, "DELETE", "http://node/gateway/v1/instances"+query, "", "Authorization", "Bearer "+credential, wire.HeaderProcess, "first")
 			require.NoError(t, err)
-			if a.Status != want {
-				t.Fatalf("deregistration: %d %s, want %d", a.Status, a.Body, want)
-			}
+			require.Equal(t, want, a.Status, "deregistration: %s", a.Body)
 		}
 		assertListed := func(what string, want int) {
 			t.Helper()
-			if got := n2.instances(); len(got) != want {
-				t.Fatalf("%s: %+v, want %d instances", what, got, want)
-			}
+			require.Len(t, n2.instances(), want, what)
 		}
 		poll(n1, "first")
 		poll(n2, "first")
@@ -52,20 +47,18 @@ func TestDeregistration(t *testing.T) {
 		deregister(n1, credential, "?instance=one", 204)
 		deregister(n2, credential, "?instance=one", 204)
 		assertListed("after the deregistration", 0)
-		if a := n1.get(credential, pollPath+"?since=0&instance=one", wire.HeaderProcess, "first"); a.object(t)["code"] != wire.SignedOff {
-			t.Errorf("a late poll gets %d %s, want the code signed_off", a.status, a.body)
-		}
+		a := n1.get(credential, pollPath+"?since=0&instance=one", wire.HeaderProcess, "first")
+		assert.Equal(t, wire.SignedOff, a.object(t)["code"], "a late poll gets %d %s, want the code signed_off", a.status, a.body)
 		assertListed("after a late poll", 0)
-		if got, complete := waitForReceipt(n2, "default", w.mustRevokeClient("default", "c1"), time.Minute); len(got) != 0 || !complete {
-			t.Errorf("complete %v, %+v", complete, got)
-		}
+		got, complete := waitForReceipt(n2, "default", w.mustRevokeClient("default", "c1"), time.Minute)
+		assert.Empty(t, got)
+		assert.True(t, complete)
 
 		testwait.Until(t, "a successor with the same name to be listed", func() bool {
 			poll(n1, "second")
 			return len(n2.instances()) == 1
 		})
-		if got, complete := waitForReceipt(n2, "default", w.mustRevokeClient("default", "c2"), 200*time.Millisecond); complete {
-			t.Errorf("the receipt does not wait for the successor: %+v", got)
-		}
+		got, complete = waitForReceipt(n2, "default", w.mustRevokeClient("default", "c2"), 200*time.Millisecond)
+		assert.False(t, complete, "the receipt does not wait for the successor: %+v", got)
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp/fasthttputil"
 
 	"github.com/keyraft/keyraft/fsm"
@@ -169,9 +170,7 @@ func startServer(w *testEnv, o options) *testServer {
 		o.nodes = newFakeNetwork()
 	}
 	pollers, err := gatewayapi.NewPollers(gatewayapi.PollersConfig{View: w.View, Propose: w.Propose, Nodes: o.nodes.ids, Ask: o.nodes.callerFor(o.id), Clock: o.clock, HeadMoved: w.HeadMoved, Reached: o.reached})
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 	o.nodes.mu.Lock()
 	o.nodes.all[o.id] = pollers
 	o.nodes.mu.Unlock()
@@ -184,9 +183,7 @@ func startServer(w *testEnv, o options) *testServer {
 		o.deps(&d)
 	}
 	routes, err := gatewayapi.Routes(d)
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 	ln := fasthttputil.NewInmemoryListener()
 	client := testnode.Serve(w.t, ln, ln.Dial, httpapi.Config{Routes: routes, View: w.View})
 	if !o.skipRun {
@@ -208,9 +205,7 @@ type testResponse struct {
 func (n *testServer) get(token, path string, headers ...string) testResponse {
 	n.t.Helper()
 	a, err := n.tryGet(context.Background(), token, path, headers...)
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, err)
 	return a
 }
 
@@ -225,8 +220,6 @@ func (n *testServer) tryGet(ctx context.Context, token, path string, headers ...
 func (a testResponse) object(t testing.TB) map[string]any {
 	t.Helper()
 	out := map[string]any{}
-	if err := json.Unmarshal(a.body, &out); err != nil {
-		t.Fatalf("status %d, body %q: %v", a.status, a.body, err)
-	}
+	require.NoError(t, json.Unmarshal(a.body, &out), "status %d, body %q", a.status, a.body)
 	return out
 }

@@ -6,6 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
@@ -42,9 +45,9 @@ func FuzzKinds(f *testing.F) {
 			return
 		}
 		again, err := parseKinds(kinds)
-		if err != nil || again != kinds || strings.Contains(kinds, ",,") {
-			t.Errorf("%q gives %q, that %q (%v)", s, kinds, again, err)
-		}
+		require.NoError(t, err, "%q", s)
+		assert.Equal(t, kinds, again)
+		assert.NotContains(t, kinds, ",,")
 	})
 }
 
@@ -116,29 +119,23 @@ func TestDeltasAreBounded(t *testing.T) {
 	get := func(since uint64, size int) {
 		t.Helper()
 		body, err := d.get(t.Context(), deltaKey{since: since}, func() ([]byte, error) { made++; return make([]byte, size), nil })
-		if err != nil || len(body) != size {
-			t.Fatalf("%d bytes, %v", len(body), err)
-		}
+		require.NoError(t, err)
+		require.Len(t, body, size)
 	}
 	for i := range uint64(3 * maxCachedDeltas) {
 		get(i, 100)
 	}
-	if len(d.byKey) != maxCachedDeltas || d.bytes != 100*maxCachedDeltas {
-		t.Errorf("%d deltas of %d bytes are kept", len(d.byKey), d.bytes)
-	}
+	require.Len(t, d.byKey, maxCachedDeltas)
+	assert.Equal(t, 100*maxCachedDeltas, d.bytes)
 	before := made
-	if get(3*maxCachedDeltas-1, 100); made != before {
-		t.Error("the newest delta was made twice")
-	}
+	get(3*maxCachedDeltas-1, 100)
+	assert.Equal(t, before, made, "the newest delta was made twice")
 	for i := range uint64(10) {
 		get(1000+i, maxCachedBytes/4)
 	}
-	if d.bytes > maxCachedBytes {
-		t.Errorf("%d bytes are kept", d.bytes)
-	}
-	if get(2000, maxCachedBytes); d.byKey[deltaKey{since: 2000}] != nil {
-		t.Error("a delta larger than its share is kept")
-	}
+	assert.LessOrEqual(t, d.bytes, maxCachedBytes)
+	get(2000, maxCachedBytes)
+	assert.Nil(t, d.byKey[deltaKey{since: 2000}], "a delta larger than its share is kept")
 	func() {
 		defer func() { _ = recover() }()
 		_, _ = d.get(t.Context(), deltaKey{since: 1 << 40}, func() ([]byte, error) { panic("inside") })
@@ -151,18 +148,12 @@ func TestOnlyACrowdWaitsForABurst(t *testing.T) {
 	p := &Pollers{held: map[string]*group{}}
 	var last *pollSlot
 	for open := range burstCrowd {
-		if p.joinBurst() != nil {
-			t.Fatalf("%d long-polls wait for more events", open)
-		}
+		require.Nil(t, p.joinBurst(), "%d long-polls wait for more events", open)
 		last, _ = p.acquireSlot(&caller{}, burstCrowd)
 	}
 	burst := p.joinBurst()
-	if burst == nil {
-		t.Fatal("a crowd does not wait for more events")
-	}
+	require.NotNil(t, burst, "a crowd does not wait for more events")
 	<-burst
 	last.release()
-	if p.joinBurst() != nil {
-		t.Error("the wait goes on after the crowd has become smaller")
-	}
+	assert.Nil(t, p.joinBurst(), "the wait goes on after the crowd has become smaller")
 }

@@ -2,10 +2,12 @@ package gatewayapi_test
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -25,9 +27,8 @@ func (n *testServer) instances() []gatewayapi.Instance {
 // pollHead confirms all events so far.
 func (n *testServer) pollHead(credential, query string, headers ...string) {
 	n.t.Helper()
-	if a := n.get(credential, fmt.Sprintf("%s?since=%d&%s", pollPath, n.fsm.View().Head(), query), headers...); a.status != 200 {
-		n.t.Fatalf("poll: %d %s, want 200", a.status, a.body)
-	}
+	a := n.get(credential, fmt.Sprintf("%s?since=%d&%s", pollPath, n.fsm.View().Head(), query), headers...)
+	require.Equal(n.t, 200, a.status, "poll: %s", a.body)
 }
 
 // assertMissing checks a receipt, which waits for a second. want lists "INSTANCE REASON" for each missing gateway.
@@ -40,9 +41,8 @@ func (n *testServer) assertMissing(seq uint64, want ...string) []gatewayapi.Conf
 			got = append(got, line.Instance+" "+line.Reason)
 		}
 	}
-	if !slices.Equal(got, want) || complete != (len(want) == 0) {
-		n.t.Fatalf("the receipt misses %q and has complete=%t, want it to miss %q", got, complete, want)
-	}
+	require.Empty(n.t, cmp.Diff(want, got, cmpopts.EquateEmpty()))
+	require.Equal(n.t, len(want) == 0, complete, "%q", want)
 	return lines
 }
 
@@ -62,9 +62,7 @@ func TestReceiptsRememberGatewaysAcrossARestart(t *testing.T) {
 		if late := lines[0].ClosesAt.Sub(closes); late < 0 || late > 2*time.Second {
 			t.Errorf("the receipt says that the gateway closes at %v, want just after %v", lines[0].ClosesAt, closes)
 		}
-		if !lines[1].ClosesAt.IsZero() {
-			t.Errorf("the fail-open gateway closes at %v, want never", lines[1].ClosesAt)
-		}
+		assert.True(t, lines[1].ClosesAt.IsZero())
 		time.Sleep(21 * time.Second)
 		w.must(&command.DeleteGateway{Id: "g1"})
 		n.assertMissing(seq, "open unconfirmed")
@@ -81,14 +79,10 @@ func TestOnlyTheFirstPollIsAWrite(t *testing.T) {
 	for range 5 {
 		n.pollHead(credential, "instance=one")
 	}
-	if got := n.fsm.View().Index() - before; got != 1 {
-		t.Errorf("five polls took %d writes, want 1", got)
-	}
+	assert.EqualValues(t, 1, n.fsm.View().Index()-before)
 	n.noLeader.Store(true)
 	n.pollHead(credential, "instance=one")
-	if a := n.get(credential, pollPath+"?since=0&instance=two"); a.status != 409 {
-		t.Errorf("a process that cannot be recorded gets %d, want 409", a.status)
-	}
+	assert.Equal(t, 409, n.get(credential, pollPath+"?since=0&instance=two").status)
 }
 
 func TestAProcessDoesNotConfirmForItsNamesake(t *testing.T) {
@@ -133,9 +127,8 @@ func TestASilentNodeDelaysReceiptsUntilTheGatewayIsRecordedAsClosed(t *testing.T
 			n1.assertMissing(w.mustRevokeClient("default", "c1"), "far unconfirmed")
 			time.Sleep(7 * time.Second)
 		}
-		if lines, complete := waitForReceipt(n1, "default", w.mustRevokeClient("default", "c1"), 12*time.Second); !complete {
-			t.Errorf("one bound after the commit, the receipt still misses %+v", lines)
-		}
+		lines, complete := waitForReceipt(n1, "default", w.mustRevokeClient("default", "c1"), 12*time.Second)
+		assert.True(t, complete, "one bound after the commit, the receipt still misses %+v", lines)
 		for range 4 {
 			time.Sleep(12 * time.Second)
 			require.NoError(t, n1.pollers.CloseSilent(t.Context()))
@@ -204,11 +197,9 @@ func TestAHashCountsOnlyWhereItWasGiven(t *testing.T) {
 		"an invented future": {narrow, seq + 100, 409},
 		"other tenants":      {wide, seq, 410},
 	} {
-		if a := n.get(c.credential, fmt.Sprintf("%s?since=%d&hash=%s", pollPath, c.since, hash)); a.status != c.want {
-			t.Errorf("%s: %d %s, want %d", name, a.status, a.body, c.want)
-		}
+		a := n.get(c.credential, fmt.Sprintf("%s?since=%d&hash=%s", pollPath, c.since, hash))
+		assert.Equal(t, c.want, a.status, "%s: %s", name, a.body)
 	}
-	if cluster, _ := n.fsm.View().Cluster(); cluster.GetLostHistory() != nil {
-		t.Error("a gateway has invented a lost history")
-	}
+	cluster, _ := n.fsm.View().Cluster()
+	assert.Nil(t, cluster.GetLostHistory(), "a gateway has invented a lost history")
 }

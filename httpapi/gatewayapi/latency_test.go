@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
@@ -29,9 +31,8 @@ func TestReach(t *testing.T) {
 	n.mustRevokeClient("default", "c2")
 	testwait.Until(t, "both to acknowledge again", func() bool { return count() == 4 })
 	for _, d := range took {
-		if d < 0 || d > time.Since(began) {
-			t.Errorf("%v", took)
-		}
+		assert.GreaterOrEqual(t, d, time.Duration(0), "%v", took)
+		assert.LessOrEqual(t, d, time.Since(began))
 	}
 }
 

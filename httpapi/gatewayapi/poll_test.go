@@ -12,6 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -27,17 +30,13 @@ const pollPath = "/gateway/v1/revocations"
 
 func mustParseDelta(t testing.TB, a testResponse) *wire.Delta {
 	t.Helper()
-	if a.status != http.StatusOK {
-		t.Fatalf("status %d: %s", a.status, a.body)
-	}
+	require.Equal(t, http.StatusOK, a.status, "%s", a.body)
 	parse := wire.ParseJSON
 	if a.header.Get("Content-Type") == wire.TypeProto {
 		parse = wire.ParseProto
 	}
 	d, err := parse(a.body)
-	if err != nil {
-		t.Fatalf("%v: %s", err, a.body)
-	}
+	require.NoError(t, err, "%s", a.body)
 	return d
 }
 
@@ -49,35 +48,29 @@ func TestDeltaHoldsTheMembersOfTheContract(t *testing.T) {
 
 	a := n.get(cred, pollPath+"?since=0")
 	d := a.object(t)
-	if d["epoch"] != 1.0 || d["head"] != float64(seq) || d["truncated"] != false {
-		t.Errorf("delta %s", a.body)
-	}
+	assert.Equal(t, 1.0, d["epoch"], "delta %s", a.body)
+	assert.Equal(t, float64(seq), d["head"])
+	assert.Equal(t, false, d["truncated"])
 	items := d["items"].([]any)
 	last := items[len(items)-1].(map[string]any)
 	for name, want := range map[string]any{"seq": float64(seq), "tenant": "default", "issuer": issuer, "kind": "client", "target": "c1", "issued_before": 0.0} {
-		if last[name] != want {
-			t.Errorf("%s is %v, want %v", name, last[name], want)
-		}
+		assert.Equal(t, want, last[name], name)
 	}
-	if last["expires_at"].(float64) < float64(time.Now().Unix()) {
-		t.Errorf("expires_at %v", last["expires_at"])
-	}
-	if a.header.Get("Cache-Control") != "no-store" || a.header.Get("Content-Type") != "application/json" {
-		t.Errorf("headers %v", a.header)
-	}
+	assert.GreaterOrEqual(t, last["expires_at"].(float64), float64(time.Now().Unix()))
+	assert.Equal(t, "no-store", a.header.Get("Cache-Control"))
+	assert.Equal(t, "application/json", a.header.Get("Content-Type"))
 	compact := mustParseDelta(t, n.get(cred, pollPath+"?since=0&epoch=1", "Accept", wire.TypeProto))
-	if got := compact.Items[len(compact.Items)-1]; got.Seq != seq || got.Issuer != "" || got.Target != "c1" {
-		t.Errorf("the compact form's last item is %+v", got)
-	}
-	if empty := mustParseDelta(t, n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, seq))); len(empty.Items) != 0 || empty.Head != seq {
-		t.Errorf("at the head: %+v", empty)
-	}
-	if all := mustParseDelta(t, n.get(cred, "/gateway/v1/events?since=0")); len(all.Items) != len(items) {
-		t.Errorf("events has %d items, revocations %d", len(all.Items), len(items))
-	}
-	if some := mustParseDelta(t, n.get(cred, pollPath+"?since=0&kinds=token,subject")); len(some.Items) != 0 || some.Head != seq {
-		t.Errorf("kinds that nothing is of: %+v", some)
-	}
+	got := compact.Items[len(compact.Items)-1]
+	assert.Equal(t, seq, got.Seq)
+	assert.Empty(t, got.Issuer)
+	assert.Equal(t, "c1", got.Target)
+	empty := mustParseDelta(t, n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, seq)))
+	assert.Empty(t, empty.Items, "at the head")
+	assert.Equal(t, seq, empty.Head, "at the head")
+	assert.Len(t, mustParseDelta(t, n.get(cred, "/gateway/v1/events?since=0")).Items, len(items))
+	some := mustParseDelta(t, n.get(cred, pollPath+"?since=0&kinds=token,subject"))
+	assert.Empty(t, some.Items, "kinds that nothing is of")
+	assert.Equal(t, seq, some.Head, "kinds that nothing is of")
 }
 
 // TestRestoreWindowTravels checks that a restore's blanket revocation includes the range of tokens it covers.
@@ -98,23 +91,19 @@ func TestRestoreWindowTravels(t *testing.T) {
 				found = e.IssuedAfter > 0
 			}
 		}
-		if d.Epoch != 2 || !found {
-			t.Errorf("%s: the blanket revocation and its window are missing in %+v", accept, d)
-		}
+		assert.EqualValues(t, 2, d.Epoch, accept)
+		assert.True(t, found, accept)
 	}
 }
 
 func (n *testServer) backup() []byte {
 	n.t.Helper()
 	s, err := n.fsm.Snapshot(time.Now().UnixMilli())
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, err)
 	defer s.Release()
 	var out bytes.Buffer
-	if _, err := s.WriteTo(&out); err != nil {
-		n.t.Fatal(err)
-	}
+	_, err = s.WriteTo(&out)
+	require.NoError(n.t, err)
 	return out.Bytes()
 }
 
@@ -127,12 +116,8 @@ func (n *testServer) restore(backup []byte) {
 	_, err := fsm.RewriteBackup(bytes.NewReader(backup), &out, filepath.Join(n.t.TempDir(), "scratch"), storage.Options{}, fsm.RestorePlan{
 		Now: n.fsm.View(), Head: n.fsm.View().Head(), Index: n.index + 1, Clock: time.Now().UnixMilli(),
 	})
-	if err != nil {
-		n.t.Fatal(err)
-	}
-	if err := n.fsm.Restore(&out); err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, err)
+	require.NoError(n.t, n.fsm.Restore(&out))
 	n.index = n.fsm.View().Index()
 }
 
@@ -157,16 +142,16 @@ func TestSinceIsStrict(t *testing.T) {
 	} {
 		a := n.get(cred, pollPath+"?"+tt.query)
 		p := a.object(t)
-		if a.status != tt.status || p["code"] != tt.code || a.header.Get("Content-Type") != "application/problem+json" {
-			t.Errorf("%q: status %d, %s", tt.query, a.status, a.body)
-		}
+		assert.Equal(t, tt.status, a.status, "%q: %s", tt.query, a.body)
+		assert.Equal(t, tt.code, p["code"], "%q: %s", tt.query, a.body)
+		assert.Equal(t, "application/problem+json", a.header.Get("Content-Type"), "%q", tt.query)
 		if tt.status == 409 && (p["epoch"] != 1.0 || p["head"] != float64(n.fsm.View().Head())) {
 			t.Errorf("%q: no position in %s", tt.query, a.body)
 		}
 		if tt.status == 409 {
-			if r, err := wire.ParseRefusal(a.body); err != nil || r.Code != tt.code {
-				t.Errorf("%q: the SDK reads %+v, %v", tt.query, r, err)
-			}
+			r, err := wire.ParseRefusal(a.body)
+			require.NoError(t, err, "%q", tt.query)
+			assert.Equal(t, tt.code, r.Code, "%q: %+v", tt.query, r)
 		}
 	}
 }
@@ -180,15 +165,13 @@ func TestFault_G1(t *testing.T) {
 	lag := n.fsm.View()
 	n.lagging.Store(lag)
 	seq := n.mustRevokeClient("default", "c1")
-	if d := mustParseDelta(t, n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, seq))); d.Head != seq {
-		t.Errorf("after a read index the head is %d, want %d", d.Head, seq)
-	}
+	assert.Equal(t, seq, mustParseDelta(t, n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, seq))).Head)
 	n.lagging.Store(lag)
 	n.noLeader.Store(true)
 	a := n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, seq))
-	if p := a.object(t); a.status != 409 || p["code"] != "behind" {
-		t.Errorf("without a leader: %d %s", a.status, a.body)
-	}
+	p := a.object(t)
+	assert.Equal(t, 409, a.status, "without a leader: %s", a.body)
+	assert.Equal(t, "behind", p["code"], "without a leader")
 }
 
 // TestAGatewayThatSawAnEventFirstIsNotAhead checks a poll that arrives while the leader still applies the
@@ -212,9 +195,7 @@ func TestAGatewayThatSawAnEventFirstIsNotAhead(t *testing.T) {
 	cred := n.mustCreateGateway("g1")
 	unpublished.Store(n.fsm.View())
 	seq := n.mustRevokeClient("default", "c1")
-	if d := mustParseDelta(t, n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, seq))); d.Head != seq {
-		t.Errorf("the head is %d, want %d", d.Head, seq)
-	}
+	assert.Equal(t, seq, mustParseDelta(t, n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, seq))).Head)
 }
 
 // TestFault_G2 checks that a node that has not confirmed its state since startup returns 409, not an empty
@@ -226,15 +207,14 @@ func TestFault_G2(t *testing.T) {
 	n.unproven.Store(true)
 	n.noLeader.Store(true)
 	a := n.get(cred, pollPath+"?since=0")
-	if p := a.object(t); a.status != 409 || p["code"] != "behind" {
-		t.Errorf("%d %s", a.status, a.body)
-	}
-	if a := n.get(cred, "/gateway/v1/jwks"); a.status != 503 || a.header.Get("Retry-After") == "" {
-		t.Errorf("jwks: %d %s", a.status, a.body)
-	}
-	if a := n.get("somebody-elses-credential", pollPath+"?since=0"); a.status != 503 {
-		t.Errorf("a credential that can't be looked up: %d, want 503 and no refusal", a.status)
-	}
+	p := a.object(t)
+	assert.Equal(t, 409, a.status, "%s", a.body)
+	assert.Equal(t, "behind", p["code"])
+	a = n.get(cred, "/gateway/v1/jwks")
+	assert.Equal(t, 503, a.status, "jwks: %s", a.body)
+	assert.NotEmpty(t, a.header.Get("Retry-After"), "jwks")
+	a = n.get("somebody-elses-credential", pollPath+"?since=0")
+	assert.Equal(t, 503, a.status, "a credential that can't be looked up")
 }
 
 // TestFault_G4 checks that a position below the floor gives 410 with an error code, and the floor itself
@@ -255,23 +235,24 @@ func TestFault_G4(t *testing.T) {
 		})
 		floor := n.fsm.View().Counters().Floor
 		a := n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, floor-1))
-		if p := a.object(t); a.status != 410 || p["code"] != "compacted" || p["snapshot"] != "/gateway/v1/revocations/snapshot" {
-			t.Errorf("below the floor: %d %s", a.status, a.body)
-		}
+		p := a.object(t)
+		assert.Equal(t, 410, a.status, "below the floor: %s", a.body)
+		assert.Equal(t, "compacted", p["code"], "below the floor")
+		assert.Equal(t, "/gateway/v1/revocations/snapshot", p["snapshot"], "below the floor")
 		n.lagging.Store(before)
-		if a := n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, floor-1)); a.status != 410 {
-			t.Errorf("below a floor that has moved since the view was taken: %d %s", a.status, a.body)
-		}
+		a = n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, floor-1))
+		assert.Equal(t, 410, a.status, "below a floor that has moved since the view was taken: %s", a.body)
 		n.lagging.Store(nil)
-		if d := mustParseDelta(t, n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, floor))); len(d.Items) != 1 || d.Items[0].Seq != last {
-			t.Errorf("at the floor: %+v", d)
-		}
+		d := mustParseDelta(t, n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, floor)))
+		require.Len(t, d.Items, 1, "at the floor")
+		assert.Equal(t, last, d.Items[0].Seq, "at the floor")
 		backup := n.backup()
 		n.restore(backup)
 		a = n.get(cred, fmt.Sprintf("%s?since=%d&epoch=1", pollPath, last))
-		if p := a.object(t); a.status != 409 || p["code"] != "epoch" || p["epoch"] != 2.0 {
-			t.Errorf("of the epoch before: %d %s", a.status, a.body)
-		}
+		p = a.object(t)
+		assert.Equal(t, 409, a.status, "of the epoch before: %s", a.body)
+		assert.Equal(t, "epoch", p["code"], "of the epoch before")
+		assert.Equal(t, 2.0, p["epoch"], "of the epoch before")
 	})
 }
 
@@ -289,13 +270,14 @@ func TestLongPollWakesAtTheRevocation(t *testing.T) {
 		began := time.Now()
 		seq := n.mustRevokeClient("default", "c1")
 		d := mustParseDelta(t, <-got)
-		if len(d.Items) != 1 || d.Items[0].Seq != seq || time.Since(began) > 2*time.Second {
-			t.Errorf("after %v: %+v", time.Since(began), d)
-		}
+		require.Len(t, d.Items, 1)
+		assert.Equal(t, seq, d.Items[0].Seq)
+		assert.LessOrEqual(t, time.Since(began), 2*time.Second)
 		began = time.Now()
-		if d := mustParseDelta(t, n.get(cred, fmt.Sprintf("%s?since=%d&wait=50ms", pollPath, seq))); len(d.Items) != 0 || d.Head != seq || time.Since(began) > 5*time.Second {
-			t.Errorf("at the end of the wait: %+v", d)
-		}
+		d = mustParseDelta(t, n.get(cred, fmt.Sprintf("%s?since=%d&wait=50ms", pollPath, seq)))
+		assert.Empty(t, d.Items, "at the end of the wait")
+		assert.Equal(t, seq, d.Head, "at the end of the wait")
+		assert.LessOrEqual(t, time.Since(began), 5*time.Second, "at the end of the wait")
 	})
 }
 
@@ -313,9 +295,9 @@ func TestLongPollLooksAgainBeforeItAnswers(t *testing.T) {
 		testwait.Until(t, "the poll to wait", func() bool { return len(n.instances()) == 1 })
 		n.unproven.Store(true)
 		n.noLeader.Store(true)
-		if a := <-got; a.status != 409 || a.object(t)["code"] != "behind" {
-			t.Errorf("%d %s", a.status, a.body)
-		}
+		a := <-got
+		assert.Equal(t, 409, a.status, "%s", a.body)
+		assert.Equal(t, "behind", a.object(t)["code"])
 	})
 }
 
@@ -334,17 +316,14 @@ func TestFault_G12(t *testing.T) {
 		began := time.Now()
 		n.must(&command.DeleteGateway{Id: "g1"})
 		a := <-got
-		if a.status != 401 || !strings.Contains(a.header.Get("WWW-Authenticate"), `error="invalid_token"`) || time.Since(began) > 5*time.Second {
-			t.Errorf("after %v: %d %s", time.Since(began), a.status, a.body)
-		}
+		assert.Equal(t, 401, a.status, "%s", a.body)
+		assert.Contains(t, a.header.Get("WWW-Authenticate"), `error="invalid_token"`)
+		assert.LessOrEqual(t, time.Since(began), 5*time.Second)
 		n.mustRevokeClient("default", "c1")
-		if a := <-kept; a.status != 200 {
-			t.Errorf("another gateway's poll: %d %s", a.status, a.body)
-		}
+		a = <-kept
+		assert.Equal(t, 200, a.status, "another gateway's poll: %s", a.body)
 		wg.Wait()
-		if a := n.get(cred, pollPath+"?since=0"); a.status != 401 {
-			t.Errorf("the deleted credential: %d", a.status)
-		}
+		assert.Equal(t, 401, n.get(cred, pollPath+"?since=0").status, "the deleted credential")
 	})
 }
 
@@ -354,29 +333,21 @@ func TestCredentialsAreAskedFor(t *testing.T) {
 	cred := n.mustCreateGateway("g1")
 	lag := n.fsm.View()
 	for _, path := range []string{pollPath + "?since=0", "/gateway/v1/events?since=0", "/gateway/v1/revocations/snapshot", "/gateway/v1/jwks", "/gateway/v1/members", "/gateway/v1/key-managers", "/gateway/v1/apis"} {
-		if a := n.get(cred, path); a.status != 200 {
-			t.Errorf("%s with the credential: %d %s", path, a.status, a.body)
-		}
-		if a := n.get(adminToken, path); a.status != 200 {
-			t.Errorf("%s with the admin token in --dev: %d", path, a.status)
-		}
+		a := n.get(cred, path)
+		assert.Equal(t, 200, a.status, "%s with the credential: %s", path, a.body)
+		assert.Equal(t, 200, n.get(adminToken, path).status, "%s with the admin token in --dev", path)
 		for _, token := range []string{"", "wrong-credential"} {
-			if a := n.get(token, path); a.status != 401 || a.header.Get("WWW-Authenticate") == "" {
-				t.Errorf("%s with %q: %d", path, token, a.status)
-			}
+			a := n.get(token, path)
+			assert.Equal(t, 401, a.status, "%s with %q", path, token)
+			assert.NotEmpty(t, a.header.Get("WWW-Authenticate"), "%s with %q", path, token)
 		}
-		if a := n.get("", path, "Authorization", "Basic dXNlcjpwdw=="); a.status != 401 {
-			t.Errorf("%s with Basic: %d", path, a.status)
-		}
+		assert.Equal(t, 401, n.get("", path, "Authorization", "Basic dXNlcjpwdw==").status, "%s with Basic", path)
 	}
 	n.lagging.Store(lag)
-	if a := n.get(n.mustCreateGateway("g2"), pollPath+"?since=0"); a.status != 200 {
-		t.Errorf("a credential that this node has not applied yet: %d, want it looked up once more", a.status)
-	}
+	a := n.get(n.mustCreateGateway("g2"), pollPath+"?since=0")
+	assert.Equal(t, 200, a.status, "a credential that this node has not applied yet")
 	strict := startServer(newTestEnv(t), options{deps: func(d *gatewayapi.Deps) { d.Operators = false }})
-	if a := strict.get(adminToken, pollPath+"?since=0"); a.status != 401 {
-		t.Errorf("an admin token outside of --dev: %d, want 401", a.status)
-	}
+	assert.Equal(t, 401, strict.get(adminToken, pollPath+"?since=0").status, "an admin token outside of --dev")
 }
 
 // TestTenantsAreKeptApart checks that a credential for one tenant receives no data of another.
@@ -391,25 +362,26 @@ func TestTenantsAreKeptApart(t *testing.T) {
 
 	for _, path := range []string{pollPath, "/gateway/v1/events"} {
 		d := mustParseDelta(t, n.get(cred, path+"?since=0"))
-		if len(d.Items) != 1 || d.Items[0].Seq != seq || d.Items[0].Issuer != issuer+"/t/acme" || d.Head != n.fsm.View().Head() {
-			t.Errorf("%s: %+v", path, d)
-		}
+		require.Len(t, d.Items, 1, path)
+		assert.Equal(t, seq, d.Items[0].Seq, path)
+		assert.Equal(t, issuer+"/t/acme", d.Items[0].Issuer, path)
+		assert.Equal(t, n.fsm.View().Head(), d.Head, path)
 	}
 	for _, path := range []string{"/gateway/v1/jwks", "/gateway/v1/key-managers", "/gateway/v1/apis"} {
-		if a := n.get(cred, path); a.status != 200 || bytes.Contains(a.body, []byte(`"default"`)) {
-			t.Errorf("%s: %d %s", path, a.status, a.body)
-		}
+		a := n.get(cred, path)
+		assert.Equal(t, 200, a.status, "%s: %s", path, a.body)
+		assert.False(t, bytes.Contains(a.body, []byte(`"default"`)), "%s: %s", path, a.body)
 	}
 	count := 0
 	a := n.get(cred, "/gateway/v1/revocations/snapshot")
-	if _, err := wire.DecodeSnapshot(bytes.NewReader(a.body), func(e *wire.Event) error {
+	_, err := wire.DecodeSnapshot(bytes.NewReader(a.body), func(e *wire.Event) error {
 		if count++; e.Tenant != "acme" {
 			t.Errorf("the snapshot holds %+v", e)
 		}
 		return nil
-	}); err != nil || count != 1 {
-		t.Errorf("snapshot: %d items, %v", count, err)
-	}
+	})
+	require.NoError(t, err, "snapshot")
+	assert.Equal(t, 1, count, "snapshot")
 }
 
 func TestSnapshotIsWhole(t *testing.T) {
@@ -422,19 +394,19 @@ func TestSnapshotIsWhole(t *testing.T) {
 		want[n.mustRevokeClient("default", target)] = target
 	}
 	a := n.get(cred, "/gateway/v1/revocations/snapshot")
-	if a.status != 200 || a.header.Get("Content-Type") != wire.TypeSnapshot {
-		t.Fatalf("%d %v", a.status, a.header)
-	}
+	require.Equal(t, 200, a.status, "%v", a.header)
+	require.Equal(t, wire.TypeSnapshot, a.header.Get("Content-Type"))
 	at, err := wire.DecodeSnapshot(bytes.NewReader(a.body), func(e *wire.Event) error {
-		if want[e.Seq] != e.Target || e.Kind != "client" {
-			t.Errorf("item %+v", e)
-		}
+		assert.Equal(t, want[e.Seq], e.Target)
+		assert.Equal(t, "client", e.Kind)
 		delete(want, e.Seq)
 		return nil
 	})
-	if err != nil || len(want) != 0 || at.Cluster != "test" || at.Epoch != 1 || at.Head != n.fsm.View().Head() {
-		t.Errorf("%+v, %d left out, %v", at, len(want), err)
-	}
+	require.NoError(t, err)
+	assert.Empty(t, want)
+	assert.Equal(t, "test", at.Cluster)
+	assert.EqualValues(t, 1, at.Epoch)
+	assert.Equal(t, n.fsm.View().Head(), at.Head)
 }
 
 // TestSnapshotOfALaggingViewLeavesNothingOut checks that a snapshot includes a revocation that was widened,
@@ -458,9 +430,8 @@ func TestSnapshotOfALaggingViewLeavesNothingOut(t *testing.T) {
 	if err != nil || strings.Join(targets, " ") != "c2 c1" || at.Head != lag.Head()+1 {
 		t.Errorf("%+v holds %v (%v); the view's head is %d", at, targets, err, lag.Head())
 	}
-	if got, want := a.header.Get(wire.HeaderClock), fmt.Sprint(n.fsm.View().Clock()/1000); got != want {
-		t.Errorf("clock %q, want %q", got, want)
-	}
+	got, want := a.header.Get(wire.HeaderClock), fmt.Sprint(n.fsm.View().Clock()/1000)
+	assert.Equal(t, want, got)
 }
 
 func TestPagesAreTruncatedAndGoOn(t *testing.T) {
@@ -474,16 +445,16 @@ func TestPagesAreTruncatedAndGoOn(t *testing.T) {
 	for {
 		d := mustParseDelta(t, n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, since)))
 		items, since = items+len(d.Items), d.Next()
-		if pages++; len(d.Items) > 7 || d.Head != n.fsm.View().Head() {
-			t.Fatalf("page %d: %d items, head %d", pages, len(d.Items), d.Head)
-		}
+		pages++
+		require.LessOrEqual(t, len(d.Items), 7, "page %d", pages)
+		require.Equal(t, n.fsm.View().Head(), d.Head, "page %d", pages)
 		if !d.Truncated {
 			break
 		}
 	}
-	if items != 20 || pages != 3 || since != n.fsm.View().Head() {
-		t.Errorf("%d items in %d pages up to %d", items, pages, since)
-	}
+	assert.Equal(t, 20, items)
+	assert.Equal(t, 3, pages)
+	assert.Equal(t, n.fsm.View().Head(), since)
 }
 
 // TestFloodOfPolls checks that wait times are clamped and that concurrent polls per credential are limited.
@@ -509,18 +480,14 @@ func TestFloodOfPolls(t *testing.T) {
 			return a.status == 429 && a.header.Get("Retry-After") != "" && a.object(t)["code"] == "too_many_requests"
 		})
 		for _, wait := range []string{"-1", "-30h", "0", "0s"} {
-			if a := n.get(cred, fmt.Sprintf("%s?since=%d&wait=%s", pollPath, head, wait)); a.status != 200 {
-				t.Errorf("wait=%s: %d %s", wait, a.status, a.body)
-			}
+			a := n.get(cred, fmt.Sprintf("%s?since=%d&wait=%s", pollPath, head, wait))
+			assert.Equal(t, 200, a.status, "wait=%s: %s", wait, a.body)
 		}
-		if a := n.get(other, fmt.Sprintf("%s?since=%d&wait=1ms", pollPath, head)); a.status != 200 {
-			t.Errorf("another credential: %d", a.status)
-		}
+		assert.Equal(t, 200, n.get(other, fmt.Sprintf("%s?since=%d&wait=1ms", pollPath, head)).status, "another credential")
 		n.mustRevokeClient("default", "c1")
 		for range 3 {
-			if a := <-got; a.status != 200 {
-				t.Errorf("%d %s", a.status, a.body)
-			}
+			a := <-got
+			assert.Equal(t, 200, a.status, "%s", a.body)
 		}
 	})
 }
@@ -542,9 +509,9 @@ func TestManyWaitersShareOneDelta(t *testing.T) {
 		n.mustRevokeClient("default", "c1")
 		first := <-got
 		for range waiters - 1 {
-			if a := <-got; a.status != 200 || !bytes.Equal(a.body, first.body) {
-				t.Errorf("another answer: %d %s", a.status, a.body)
-			}
+			a := <-got
+			assert.Equal(t, 200, a.status, "another answer: %s", a.body)
+			assert.True(t, bytes.Equal(a.body, first.body), "another answer: %s", a.body)
 		}
 	})
 }
@@ -562,9 +529,9 @@ func TestPollThroughARestore(t *testing.T) {
 		go func() { got <- n.get(cred, fmt.Sprintf("%s?since=%d&epoch=1&wait=30s&instance=i1", pollPath, head)) }()
 		testwait.Until(t, "the poll to wait", func() bool { return len(n.instances()) == 1 })
 		n.restore(backup)
-		if a := <-got; a.status != 409 || a.object(t)["code"] != "epoch" {
-			t.Errorf("%d %s", a.status, a.body)
-		}
+		a := <-got
+		assert.Equal(t, 409, a.status, "%s", a.body)
+		assert.Equal(t, "epoch", a.object(t)["code"])
 	})
 }
 
@@ -575,36 +542,40 @@ func TestPublishedDocuments(t *testing.T) {
 	n.mustCreateTenant("new") // without keys
 	for _, tenant := range []string{"default", "acme"} {
 		row, err := tokens.NewSigningKey(n.ring, tenant, "ES256")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		n.must(&command.PutSigningKey{Key: row})
 	}
 	cred := n.mustCreateGateway("g1")
 	n.must(&command.SetIssuer{Issuer: "https://new.example"})
 
 	keys, err := wire.ParseKeys(n.get(cred, "/gateway/v1/jwks").body)
-	if err != nil || keys.Cluster != "test" || keys.Epoch != 1 || keys.Head != n.fsm.View().Head() || len(keys.Issuers) != 2 {
-		t.Fatalf("keys %+v, %v", keys, err)
-	}
-	if i := keys.Issuers[0]; i.Tenant != "acme" || i.Issuer != "https://new.example/t/acme" || len(i.FormerIssuers) != 1 || i.FormerIssuers[0] != issuer+"/t/acme" {
-		t.Errorf("issuer %+v", i)
-	}
+	require.NoError(t, err)
+	require.Equal(t, "test", keys.Cluster)
+	require.EqualValues(t, 1, keys.Epoch)
+	require.Equal(t, n.fsm.View().Head(), keys.Head)
+	require.Len(t, keys.Issuers, 2)
+	i := keys.Issuers[0]
+	assert.Equal(t, "acme", i.Tenant)
+	assert.Equal(t, "https://new.example/t/acme", i.Issuer)
+	require.Len(t, i.FormerIssuers, 1)
+	assert.Equal(t, issuer+"/t/acme", i.FormerIssuers[0])
 	members, err := wire.ParseMembers(n.get(cred, "/gateway/v1/members").body)
-	if err != nil || members.Cluster != "test" || len(members.Items) != 1 || members.Items[0] != (wire.Member{ID: "n1", APIAddr: "127.0.0.1:9763", GossipAddr: "127.0.0.1:9767"}) {
-		t.Errorf("members %+v, %v", members, err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, "test", members.Cluster)
+	require.Len(t, members.Items, 1)
+	assert.Equal(t, wire.Member{ID: "n1", APIAddr: "127.0.0.1:9763", GossipAddr: "127.0.0.1:9767"}, members.Items[0])
 	managers := n.get(cred, "/gateway/v1/key-managers").object(t)["items"].([]any)
-	if m := managers[2].(map[string]any); len(managers) != 3 || m["name"] != "resident" || m["tenant"] != "default" || m["issuer"] != "https://new.example" || m["enabled"] != true {
-		t.Errorf("key managers %v", managers)
-	}
-	if apis := n.get(cred, "/gateway/v1/apis").object(t)["items"].([]any); len(apis) != 0 {
-		t.Errorf("apis %v", apis)
-	}
+	m := managers[2].(map[string]any)
+	require.Len(t, managers, 3)
+	assert.Equal(t, "resident", m["name"])
+	assert.Equal(t, "default", m["tenant"])
+	assert.Equal(t, "https://new.example", m["issuer"])
+	assert.Equal(t, true, m["enabled"])
+	assert.Empty(t, n.get(cred, "/gateway/v1/apis").object(t)["items"].([]any))
 	if req, err := http.NewRequest("HEAD", "http://node/gateway/v1/revocations/snapshot", nil); err == nil {
 		req.Header.Set("Authorization", "Bearer "+cred)
-		if resp, err := n.http.Do(req); err != nil || resp.StatusCode != 200 {
-			t.Errorf("HEAD of the snapshot: %v %v", resp, err)
-		}
+		resp, err := n.http.Do(req)
+		require.NoError(t, err, "HEAD of the snapshot")
+		assert.Equal(t, 200, resp.StatusCode, "HEAD of the snapshot: %v", resp)
 	}
 }

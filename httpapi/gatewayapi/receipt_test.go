@@ -8,6 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/httpapi/gatewayapi"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
@@ -71,18 +74,20 @@ func TestReceiptNamesWhoHasIt(t *testing.T) {
 
 		began := time.Now()
 		got, complete := waitForReceipt(n, "default", n.mustRevokeClient("default", "c1"), 5*time.Second)
-		if len(got) != 2 || !complete || time.Since(began) > 3*time.Second {
-			t.Fatalf("after %v, complete %v: %+v", time.Since(began), complete, got)
-		}
+		require.Len(t, got, 2)
+		require.True(t, complete)
+		require.LessOrEqual(t, time.Since(began), 3*time.Second)
 		for i, want := range []string{"g1", "g2"} {
 			c := got[i]
-			if c.Gateway != want || !c.OK || c.MS < 0 || c.MS > 5000 || c.Head < n.fsm.View().Head() {
-				t.Errorf("%+v", c)
-			}
+			assert.Equal(t, want, c.Gateway)
+			assert.True(t, c.OK)
+			assert.GreaterOrEqual(t, c.MS, int64(0))
+			assert.LessOrEqual(t, c.MS, int64(5000))
+			assert.GreaterOrEqual(t, c.Head, n.fsm.View().Head())
 		}
-		if got, complete := waitForReceipt(n, "acme", n.mustRevokeClient("acme", "c1"), 5*time.Second); len(got) != 3 || !complete {
-			t.Errorf("of another tenant: complete %v, %+v", complete, got)
-		}
+		got, complete = waitForReceipt(n, "acme", n.mustRevokeClient("acme", "c1"), 5*time.Second)
+		require.Len(t, got, 3, "of another tenant")
+		assert.True(t, complete, "of another tenant")
 	})
 }
 
@@ -93,9 +98,10 @@ func TestReceiptWithoutGatewaysIsCompleteAtOnce(t *testing.T) {
 		n.get(n.mustCreateGateway("g1"), pollPath+"?since=0") // a single poll without a wait does not count as a gateway
 		began := time.Now()
 		got, complete := waitForReceipt(n, "default", n.mustRevokeClient("default", "c1"), 5*time.Second)
-		if len(got) != 0 || got == nil || !complete || time.Since(began) > 2*time.Second {
-			t.Errorf("after %v, complete %v: %+v", time.Since(began), complete, got)
-		}
+		assert.Empty(t, got)
+		require.NotNil(t, got)
+		require.True(t, complete)
+		assert.LessOrEqual(t, time.Since(began), 2*time.Second)
 	})
 }
 
@@ -110,9 +116,11 @@ func TestSilentGateways(t *testing.T) {
 		startFakeGateway(n, n.mustCreateGateway("g2"), "open", wire.HeaderFailMode, "open", wire.HeaderBound, "20000").stop()
 
 		got, complete := waitForReceipt(n, "default", n.mustRevokeClient("default", "c1"), 300*time.Millisecond)
-		if len(got) != 2 || complete || got[0].OK || got[0].MS != -1 || got[1].OK {
-			t.Errorf("within the bound, complete %v: %+v", complete, got)
-		}
+		require.Len(t, got, 2)
+		assert.False(t, complete)
+		assert.False(t, got[0].OK)
+		assert.EqualValues(t, -1, got[0].MS)
+		assert.False(t, got[1].OK)
 		shift.Store(int64(70 * time.Second)) // the open poll was cut off at the stop; the server's end comes later
 		testwait.Until(t, "both polls to end", func() bool {
 			for _, i := range n.instances() {
@@ -124,9 +132,11 @@ func TestSilentGateways(t *testing.T) {
 		})
 		began := time.Now()
 		got, complete = waitForReceipt(n, "default", n.mustRevokeClient("default", "c2"), 5*time.Second)
-		if len(got) != 1 || got[0].Gateway != "g2" || got[0].OK || complete || time.Since(began) > 3*time.Second {
-			t.Errorf("after %v, beyond the bound, complete %v: %+v", time.Since(began), complete, got)
-		}
+		require.Len(t, got, 1)
+		assert.Equal(t, "g2", got[0].Gateway)
+		assert.False(t, got[0].OK)
+		assert.False(t, complete)
+		assert.LessOrEqual(t, time.Since(began), 3*time.Second)
 	})
 }
 
@@ -141,20 +151,18 @@ func TestReceiptAsksTheOtherNodes(t *testing.T) {
 		startFakeGateway(n1, n1.mustCreateGateway("g1"), "one", failClosedHeaders(10_000)...)
 		second := startFakeGateway(n2, n2.mustCreateGateway("g2"), "two", failClosedHeaders(10_000)...)
 		got, complete := waitForReceipt(n1, "default", w.mustRevokeClient("default", "c1"), 5*time.Second)
-		if len(got) != 2 || !complete {
-			t.Fatalf("complete %v: %+v", complete, got)
-		}
+		require.Len(t, got, 2)
+		require.True(t, complete)
 
 		all.setDown("n2", true) // its gateway is known to n1 from before
 		got, complete = waitForReceipt(n1, "default", w.mustRevokeClient("default", "c2"), 300*time.Millisecond)
-		if len(got) != 2 || complete || got[1].OK {
-			t.Errorf("a node is down and its gateway not heard of, complete %v: %+v", complete, got)
-		}
+		require.Len(t, got, 2)
+		assert.False(t, complete)
+		assert.False(t, got[1].OK)
 		second.node.Store(n1)
 		got, complete = waitForReceipt(n1, "default", w.mustRevokeClient("default", "c3"), 8*time.Second)
-		if len(got) != 2 || !complete {
-			t.Errorf("its gateway came over, complete %v: %+v", complete, got)
-		}
+		require.Len(t, got, 2)
+		assert.True(t, complete)
 	})
 }
 
@@ -171,9 +179,8 @@ func TestReceiptOverACutLink(t *testing.T) {
 		cred := w.mustCreateGateway("g1")
 		poll := func(since uint64) {
 			t.Helper()
-			if a := n3.get(cred, fmt.Sprintf("%s?since=%d&instance=far", pollPath, since), failClosedHeaders(60_000)...); a.status != 200 {
-				t.Fatalf("%d %s", a.status, a.body)
-			}
+			a := n3.get(cred, fmt.Sprintf("%s?since=%d&instance=far", pollPath, since), failClosedHeaders(60_000)...)
+			require.Equal(t, 200, a.status, "%s", a.body)
 		}
 		sees := func(n *testServer) bool { return len(n.instances()) == 1 }
 		poll(0)
@@ -187,18 +194,17 @@ func TestReceiptOverACutLink(t *testing.T) {
 		testwait.Until(t, "n2 to hear of it", func() bool { return sees(n2) })
 
 		got, complete := waitForReceipt(n1, "default", seq, 1500*time.Millisecond)
-		if complete || len(got) != 1 || got[0].OK {
-			t.Errorf("a gateway behind a cut link does not know, complete %v: %+v", complete, got)
-		}
+		assert.False(t, complete)
+		require.Len(t, got, 1)
+		assert.False(t, got[0].OK)
 		poll(seq)
 		got, complete = waitForReceipt(n1, "default", seq, 8*time.Second)
-		if !complete || len(got) != 1 || !got[0].OK {
-			t.Errorf("it knows, complete %v: %+v", complete, got)
-		}
+		require.True(t, complete)
+		require.Len(t, got, 1)
+		assert.True(t, got[0].OK)
 		all.setDown("n3", true) // and now it is down for everybody
-		if got, complete := waitForReceipt(n1, "default", w.mustRevokeClient("default", "c2"), 62*time.Second); !complete {
-			t.Errorf("after its bound, the receipt still misses %+v", got)
-		}
+		got, complete = waitForReceipt(n1, "default", w.mustRevokeClient("default", "c2"), 62*time.Second)
+		assert.True(t, complete, "after its bound, the receipt still misses %+v", got)
 	})
 }
 
@@ -212,9 +218,7 @@ func TestReportedHead(t *testing.T) {
 		seq := w.mustRevokeClient("default", "c1")
 		n2.get(cred, fmt.Sprintf("%s?since=%d&instance=i1", pollPath, seq))
 		n2.get(cred, fmt.Sprintf("%s?since=%d&instance=i2", pollPath, uint64(1)<<62)) // nobody's head
-		if head := n1.pollers.ReportedHead(context.Background()); head != seq {
-			t.Errorf("reported head %d, want %d", head, seq)
-		}
+		assert.Equal(t, seq, n1.pollers.ReportedHead(context.Background()))
 	})
 }
 
@@ -228,9 +232,7 @@ func FuzzAnswer(f *testing.F) {
 		View: w.View, Propose: w.Propose, Clock: func() time.Time { return time.Time{} }, Nodes: func() []string { return nil },
 		Ask: func(context.Context, string, string, []byte) ([]byte, error) { return nil, nil },
 	})
-	if err != nil {
-		f.Fatal(err)
-	}
+	require.NoError(f, err)
 	f.Fuzz(func(t *testing.T, body []byte) {
 		if out, err := p.HandleQuery(t.Context(), "n2", body); err == nil && string(out) != `{"items":[]}` && string(out) != `{"items":[],"lacks":true}` {
 			t.Errorf("%q", out)

@@ -4,6 +4,9 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -18,14 +21,12 @@ func TestSnapshotStreamsAreBoundedAndShared(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if want := 16 >> i; p.snapshots[tenant] != want {
-			t.Errorf("tenant %s has %d streams, want %d", tenant, p.snapshots[tenant], want)
-		}
+		want := 16 >> i
+		assert.Equal(t, want, p.snapshots[tenant], tenant)
 	}
 	for range 4 {
 		p.endSnapshot("c")
 	}
-	if len(p.snapshots) != 2 || p.beginSnapshot("c") != nil {
-		t.Errorf("finished streams keep their slots: %v", p.snapshots)
-	}
+	require.Len(t, p.snapshots, 2, "finished streams keep their slots")
+	assert.NoError(t, p.beginSnapshot("c"), "finished streams keep their slots")
 }

@@ -18,6 +18,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
@@ -41,17 +44,11 @@ func newValidatorPair(t testing.TB) *validatorPair {
 	t.Helper()
 	j := &validatorPair{testEnv: newTestEnv(t)}
 	row, err := tokens.NewSigningKey(j.ring, "default", "ES256")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	der, err := j.ring.Open("signing-key/7:default/ES256/"+row.GetId(), row.GetSealed())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	private, err := x509.ParsePKCS8PrivateKey(der)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	j.key, j.kid = private.(*ecdsa.PrivateKey), row.GetId()
 	j.must(&command.PutSigningKey{Key: row})
 	j.must(&command.PutClient{Client: &state.Client{Tenant: "default", Id: "app", AuthMethod: "none"}})
@@ -63,9 +60,7 @@ func newValidatorPair(t testing.TB) *validatorPair {
 	j.node, err = tokens.NewIntrospector(tokens.IntrospectorConfig{
 		Signing: tokens.NewSigningKeys(j.ring), Shared: tokens.NewClusterKeys(j.ring), Now: time.Now,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	j.startGateway(t)
 	return j
 }
@@ -74,20 +69,14 @@ func newValidatorPair(t testing.TB) *validatorPair {
 func (j *validatorPair) startGateway(t testing.TB) {
 	t.Helper()
 	pollers, err := gatewayapi.NewPollers(gatewayapi.PollersConfig{View: j.View, Propose: j.Propose, Nodes: func() []string { return []string{"n1"} }, Ask: newFakeNetwork().callerFor("n1")})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	routes, err := gatewayapi.Routes(gatewayapi.Deps{
 		View: j.View, HeadMoved: j.HeadMoved, Shared: tokens.NewClusterKeys(j.ring), Signing: tokens.NewSigningKeys(j.ring), Pollers: pollers, Now: time.Now,
 		Propose: j.Propose, TokensEnd: func(*state.View, string) int64 { return time.Now().Unix() + 3600 },
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	testnode.Serve(t, ln, func() (net.Conn, error) { return net.Dial("tcp", ln.Addr().String()) }, httpapi.Config{Routes: routes, View: j.View})
 	credential := j.testEnv.mustCreateGateway("edge")
 	head := j.fsm.View().Head()
@@ -95,9 +84,7 @@ func (j *validatorPair) startGateway(t testing.TB) {
 		Audience: []string{"*"}, // introspection at a node does not check the audience
 		Nodes:    []string{"http://" + ln.Addr().String()}, Credential: func(context.Context) (string, error) { return credential, nil }, MaxStaleness: time.Hour,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { pollers.Run(ctx) })
@@ -116,9 +103,7 @@ func (j *validatorPair) sign(t testing.TB, header, payload string) string {
 	text := base64.RawURLEncoding.EncodeToString([]byte(header)) + "." + base64.RawURLEncoding.EncodeToString([]byte(payload))
 	sum := sha256.Sum256([]byte(text))
 	r, s, err := ecdsa.Sign(rand.Reader, j.key, sum[:])
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var raw [64]byte
 	r.FillBytes(raw[:32])
 	s.FillBytes(raw[32:])
@@ -140,9 +125,7 @@ func (j *validatorPair) payload() string {
 func (j *validatorPair) validateBoth(t testing.TB, token string) (node, gate bool, reason gateway.Reason) {
 	t.Helper()
 	answer, err := j.node.Introspect(j.fsm.View(), &tokens.Caller{}, token)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	_, err = j.gateway.Validate(t.Context(), gateway.Request{Token: token})
 	if err != nil {
 		reason = gateway.ReasonOf(err)
@@ -156,9 +139,9 @@ func (j *validatorPair) assertAgreement(t testing.TB, token string) bool {
 	t.Helper()
 	for range 2 {
 		node, gate, reason := j.validateBoth(t, token)
-		if reason == gateway.Internal || reason == gateway.NotSynced || reason == gateway.Stale {
-			t.Fatalf("the gateway says %s to %s", reason, token)
-		}
+		require.NotEqual(t, gateway.Internal, reason, token)
+		require.NotEqual(t, gateway.NotSynced, reason)
+		require.NotEqual(t, gateway.Stale, reason)
 		if node == gate {
 			return node
 		}
@@ -237,9 +220,7 @@ func TestTheNodeAndTheGatewayAgree(t *testing.T) {
 	t.Parallel()
 	j := newValidatorPair(t)
 	good := j.sign(t, j.header(), j.payload())
-	if !j.assertAgreement(t, good) {
-		t.Fatal("a good token is refused by both")
-	}
+	require.True(t, j.assertAgreement(t, good), "a good token is refused by both")
 	random := mathrand.New(mathrand.NewPCG(28, 28))
 	active := 0
 	for i := range 5000 {
@@ -260,9 +241,8 @@ func TestTheNodeAndTheGatewayAgree(t *testing.T) {
 			active++
 		}
 	}
-	if active < 100 || active > 4900 {
-		t.Errorf("%d of 5000 are good: the changes are all of one kind", active)
-	}
+	assert.GreaterOrEqual(t, active, 100)
+	assert.LessOrEqual(t, active, 4900)
 }
 
 // TestATenantWithoutKeysStopsNoGateway checks that a gateway tolerates a new tenant whose first keys do not
@@ -273,9 +253,7 @@ func TestATenantWithoutKeysStopsNoGateway(t *testing.T) {
 	n := startServer(j.testEnv, options{})
 	for _, tenant := range []string{"default", "acme"} {
 		listed := strings.Contains(string(n.get(adminToken, "/gateway/v1/jwks").body), `"tenant":"`+tenant+`"`)
-		if listed != (tenant == "default") {
-			t.Errorf("%s is listed: %v", tenant, listed)
-		}
+		assert.Equal(t, tenant == "default", listed, "%s is listed", tenant)
 	}
 }
 

@@ -8,6 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
 )
@@ -23,15 +26,11 @@ func newNodeWithRevocations(t testing.TB, many int) *testnode.Node {
 		entry := command.AppendHeader(nil, command.Header{Stamp: time.Now().UnixMilli(), Elapsed: 1 << 39, Epoch: v.Epoch()}, size)
 		for i := range size {
 			one, err := command.Encode(&command.Revoke{Tenant: "default", TargetKind: "token", Target: fmt.Sprintf("n1-5f3a9c1d-%08d", done+i), ExpiresAt: end}, command.Key{}, [8]byte{}, false)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			entry = append(entry, one...)
 		}
 		for _, r := range n.FSM.Apply(v.Index()+1, 1, entry) {
-			if err := r.Err(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, r.Err())
 		}
 		done += size
 	}
@@ -76,18 +75,14 @@ func TestRevokedTokensOfWSO2AreWrittenAsTheyAreFound(t *testing.T) {
 	}
 	d := json.NewDecoder(out)
 	d.DisallowUnknownFields()
-	if err := d.Decode(&answer); err != nil {
-		t.Fatal(err)
-	}
-	if len(answer.Tokens) != many || len(answer.Subjects) != 1 || len(answer.Clients) != 1 || answer.Clients[0] != (wso2Client{"shop", 7000, "consumerKey", "carbon.super"}) {
-		t.Errorf("%d tokens, %v, %v", len(answer.Tokens), answer.Subjects, answer.Clients)
-	}
-	if portions.longest > 64<<10 || portions.all < many*50 {
-		t.Errorf("%d bytes, of which %d at once", portions.all, portions.longest)
-	}
-	if err := writeWSO2Revoked(portions, n.FSM.View(), nil, 7000); err == nil {
-		t.Error("a reader that went away is no error")
-	}
+	require.NoError(t, d.Decode(&answer))
+	require.Len(t, answer.Tokens, many)
+	require.Len(t, answer.Subjects, 1)
+	require.Len(t, answer.Clients, 1)
+	assert.Equal(t, wso2Client{"shop", 7000, "consumerKey", "carbon.super"}, answer.Clients[0])
+	assert.LessOrEqual(t, portions.longest, 64<<10)
+	assert.GreaterOrEqual(t, portions.all, many*50)
+	assert.Error(t, writeWSO2Revoked(portions, n.FSM.View(), nil, 7000), "a reader that went away is no error")
 }
 
 // BenchmarkRevokedTokensOfWSO2 measures a response with a million revoked tokens. The heap metric covers the

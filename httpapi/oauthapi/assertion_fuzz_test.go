@@ -8,6 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/httpapi/oauthapi"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
@@ -47,24 +50,25 @@ func FuzzClientAssertion(f *testing.F) {
 			return
 		}
 		var said map[string]any
-		if json.Unmarshal([]byte(payload), &said) != nil || !signed {
-			t.Fatalf("%s %s is taken (signed: %v)", header, payload, signed)
-		}
+		require.NoError(t, json.Unmarshal([]byte(payload), &said), "%s %s is taken (signed", header, payload)
+		require.True(t, signed, "%s %s is taken (signed", header, payload)
 		aud, _ := said["aud"].(string)
 		if list, ok := said["aud"].([]any); ok && len(list) == 1 {
 			aud, _ = list[0].(string)
 		}
 		jti, _ := said["jti"].(string)
 		end, _ := said["exp"].(float64)
-		if at := float64(n.now().Unix()); said["iss"] != "signer" || said["sub"] != "signer" || aud != issuer || jti == "" || end < at-120 || end > at+4000 {
-			t.Errorf("%s is taken", payload)
-		}
+		at := float64(n.now().Unix())
+		assert.Equal(t, "signer", said["iss"], "%s is taken", payload)
+		assert.Equal(t, "signer", said["sub"])
+		assert.Equal(t, issuer, aud)
+		assert.NotEmpty(t, jti)
+		assert.GreaterOrEqual(t, end, at-120)
+		assert.LessOrEqual(t, end, at+4000)
 		var head map[string]any
-		if json.Unmarshal([]byte(header), &head) != nil || head["alg"] != "ES256" || !slices.Contains([]any{nil, "", "k1"}, head["kid"]) {
-			t.Errorf("%s is taken", header)
-		}
-		if again := n.do(t, "POST", oauthapi.RevokePath, form); again.status == 200 {
-			t.Errorf("%s is taken twice", payload)
-		}
+		require.NoError(t, json.Unmarshal([]byte(header), &head), "%s is taken", header)
+		assert.Equal(t, "ES256", head["alg"])
+		assert.True(t, slices.Contains([]any{nil, "", "k1"}, head["kid"]))
+		assert.NotEqual(t, 200, n.do(t, "POST", oauthapi.RevokePath, form).status, "%s is taken twice", payload)
 	})
 }

@@ -5,6 +5,8 @@ import (
 	"net/url"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/httpapi/oauthapi"
 )
@@ -37,13 +39,12 @@ func TestARefusedRequestUsesNoAssertionUp(t *testing.T) {
 	} {
 		once := n.assertionParams(t, keys, "signer", fmt.Sprint("once", i))
 		for range 2 {
-			if a := n.do(t, "POST", tt.path, tt.bad+once); a.status != 400 || a.errorCode() != tt.code {
-				t.Errorf("%s: %d %s, want 400 %s", tt.name, a.status, a.text, tt.code)
-			}
+			a := n.do(t, "POST", tt.path, tt.bad+once)
+			assert.Equal(t, 400, a.status, "%s: %s", tt.name, a.text)
+			assert.Equal(t, tt.code, a.errorCode(), "%s: %s", tt.name, a.text)
 		}
-		if a := n.do(t, "POST", tt.path, tt.good+once); a.status != 200 {
-			t.Errorf("%s, corrected: %d %s", tt.name, a.status, a.text)
-		}
+		a := n.do(t, "POST", tt.path, tt.good+once)
+		assert.Equal(t, 200, a.status, "%s, corrected: %s", tt.name, a.text)
 		for _, at := range []*node{n, second} {
 			at.do(t, "POST", tt.path, tt.good+once).expectStatus(t, 401, "invalid_client")
 			at.do(t, "POST", oauthapi.TokenPath, tokenForm+once).expectStatus(t, 401, "invalid_client")

@@ -8,6 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -40,20 +43,14 @@ func (h *deviceEnv) mustStartBackchannel(pairs ...string) string {
 func (h *deviceEnv) decideBackchannel(allow bool) {
 	h.t.Helper()
 	waits, err := h.svc.Pending.ListPending(h.view(), "default", "u1")
-	if err != nil || len(waits) != 1 {
-		h.t.Fatalf("%d requests wait, %v", len(waits), err)
-	}
+	require.NoError(h.t, err)
+	require.Len(h.t, waits, 1)
 	_, hash, err := h.svc.Pending.BackchannelOf(h.view(), "default", "u1", waits[0].GetId())
-	if err != nil {
-		h.t.Fatal(err)
-	}
+	require.NoError(h.t, err)
 	who, r := h.currentLogin(), h.svc.Engine.BeginApproval(h.view(), "default", authorize.PageRequests)
-	if err := h.svc.Engine.AttachBackchannel(h.view(), r, who, waits[0]); err != nil {
-		h.t.Fatal(err)
-	}
-	if err := h.svc.Pending.DecideBackchannel(h.t.Context(), "default", "u1", hash, h.buildAuthorization(r, who, allow)); err != nil {
-		h.t.Fatal(err)
-	}
+	require.NoError(h.t, h.svc.Engine.AttachBackchannel(h.view(), r, who, waits[0]))
+	err = h.svc.Pending.DecideBackchannel(h.t.Context(), "default", "u1", hash, h.buildAuthorization(r, who, allow))
+	require.NoError(h.t, err)
 }
 
 func (h *deviceEnv) pollBackchannel(n *node, id string) *response {
@@ -98,9 +95,8 @@ func TestBackchannelRequests(t *testing.T) {
 		t.Log(name)
 		h.postBackchannel(tt.pairs...).expectStatus(t, tt.status, tt.code)
 	}
-	if a := h.postBackchannel("requested_expiry", "1000000"); a.json["expires_in"] != 600.0 {
-		t.Errorf("answer %s", a.text)
-	}
+	a = h.postBackchannel("requested_expiry", "1000000")
+	assert.Equal(t, 600.0, a.json["expires_in"], "answer %s", a.text)
 	// CIBA rejects public clients and clients that omit their secret.
 	h.must(t, &command.PutClient{Client: &state.Client{Tenant: "default", Id: "pub", AuthMethod: "none", GrantTypes: []string{cibaGrant}, Scopes: []string{"openid"}}})
 	h.do(t, "POST", oauthapi.BackchannelPath, "client_id=pub&scope=openid&login_hint=alice").expectStatus(t, 400, "unauthorized_client")
@@ -132,9 +128,7 @@ func TestABackchannelRequest(t *testing.T) {
 	// Another client's ID token is not a valid hint.
 	h.createClient(t, clients.Registration{ClientID: "bank2", GrantTypes: []string{cibaGrant}, Scope: "openid"})
 	secret, err := h.svc.Clients.RotateSecret(t.Context(), h.view(), "default", "bank2", clients.UntilNext, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	auth := basicAuth("bank2", secret.Secret())
 	h.do(t, "POST", oauthapi.BackchannelPath, "scope=openid&id_token_hint="+url.QueryEscape(token), "Authorization", auth).expectStatus(t, 400, "invalid_request")
 	third := h.mustStartBackchannel()
@@ -170,9 +164,7 @@ func TestABackchannelRequestIsRedeemedOnce(t *testing.T) {
 		})
 	}
 	all.Wait()
-	if won.Load() != 1 {
-		t.Errorf("%d polls got tokens", won.Load())
-	}
+	assert.EqualValues(t, 1, won.Load())
 }
 
 // TestNobodyIsWornDown checks that the number of pending CIBA requests per user is limited.
@@ -194,16 +186,13 @@ func TestABackchannelRequestWantsFactors(t *testing.T) {
 	h := newDeviceEnv(t)
 	h.mustStartBackchannel("acr_values", authorize.ACRFactors)
 	waits, err := h.svc.Pending.ListPending(h.view(), "default", "u1")
-	if err != nil || len(waits) != 1 {
-		t.Fatal(waits, err)
-	}
+	require.NoError(t, err)
+	require.Len(t, waits, 1)
 	r := h.svc.Engine.BeginApproval(h.view(), "default", authorize.PageRequests)
-	if err := h.svc.Engine.AttachBackchannel(h.view(), r, h.currentLogin(), waits[0]); err != nil {
-		t.Fatal(err)
-	}
-	if step, err := h.svc.Engine.Next(h.view(), r, h.currentLogin()); step != authorize.Factor || err != nil {
-		t.Errorf("step %d, %v", step, err)
-	}
+	require.NoError(t, h.svc.Engine.AttachBackchannel(h.view(), r, h.currentLogin(), waits[0]))
+	step, err := h.svc.Engine.Next(h.view(), r, h.currentLogin())
+	assert.Equal(t, authorize.Factor, step)
+	assert.NoError(t, err)
 	h.signIn("pwd", "otp", "mfa")
 	h.decideBackchannel(true)
 }

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/clients"
@@ -55,9 +57,7 @@ func newDeviceEnv(t *testing.T) *deviceEnv {
 func (h *deviceEnv) signIn(amr ...string) {
 	h.t.Helper()
 	user, err := h.view().User("default", "u1")
-	if err != nil {
-		h.t.Fatal(err)
-	}
+	require.NoError(h.t, err)
 	if _, err := h.view().Session("default", "s1"); err == nil {
 		h.must(h.t, &command.EndSession{Tenant: "default", Id: "s1"})
 	}
@@ -70,9 +70,8 @@ func (h *deviceEnv) currentLogin() authorize.CurrentLogin {
 	h.t.Helper()
 	s, err1 := h.view().Session("default", "s1")
 	u, err2 := h.view().User("default", "u1")
-	if err1 != nil || err2 != nil {
-		h.t.Fatal(err1, err2)
-	}
+	require.NoError(h.t, err1)
+	require.NoError(h.t, err2)
 	return authorize.CurrentLogin{Session: s, User: u}
 }
 
@@ -94,28 +93,20 @@ func (h *deviceEnv) mustStartDevice(client string, pairs ...string) (device, use
 func (h *deviceEnv) decideDevice(user string, allow bool) {
 	h.t.Helper()
 	code, ok := pending.NormalizeUserCode(user)
-	if !ok {
-		h.t.Fatalf("%q is no code", user)
-	}
+	require.True(h.t, ok, "%q is no code", user)
 	who, r := h.currentLogin(), h.svc.Engine.BeginApproval(h.view(), "default", authorize.PageDevice)
 	d, hash, err := h.svc.Pending.DeviceByUserCode(h.t.Context(), "default", code, "u1", "192.0.2.1")
-	if err != nil {
-		h.t.Fatal(err)
-	}
-	if err := h.svc.Engine.AttachDevice(h.view(), r, who, d, hash); err != nil {
-		h.t.Fatal(err)
-	}
-	if err := h.svc.Pending.DecideDevice(h.t.Context(), "default", hash, h.buildAuthorization(r, who, allow)); err != nil {
-		h.t.Fatal(err)
-	}
+	require.NoError(h.t, err)
+	require.NoError(h.t, h.svc.Engine.AttachDevice(h.view(), r, who, d, hash))
+	err = h.svc.Pending.DecideDevice(h.t.Context(), "default", hash, h.buildAuthorization(r, who, allow))
+	require.NoError(h.t, err)
 }
 
 func (h *deviceEnv) buildAuthorization(r *state.AuthorizationRequest, who authorize.CurrentLogin, allow bool) *state.Authorization {
 	h.t.Helper()
 	step, err := h.svc.Engine.Next(h.view(), r, who)
-	if err != nil || step != authorize.Page {
-		h.t.Fatalf("step %d, %v", step, err)
-	}
+	require.NoError(h.t, err)
+	require.Equal(h.t, authorize.Page, step)
 	if !allow {
 		return nil
 	}
@@ -124,9 +115,7 @@ func (h *deviceEnv) buildAuthorization(r *state.AuthorizationRequest, who author
 		Tenant: "default", User: "u1", ClientId: r.GetClientId(), Scopes: strings.Fields(r.GetScope()),
 	}})
 	a, err := h.svc.Engine.ApproveRequest(h.view(), r, who)
-	if err != nil {
-		h.t.Fatal(err)
-	}
+	require.NoError(h.t, err)
 	return a
 }
 
@@ -160,15 +149,17 @@ func TestADeviceAsks(t *testing.T) {
 	a := h.do(t, "POST", oauthapi.DeviceAuthorizationPath, "client_id=tv&scope=openid+read")
 	a.expectStatus(t, 200, "")
 	code, _ := a.json["user_code"].(string)
-	if a.json["verification_uri"] != issuer+"/device" || a.json["verification_uri_complete"] != issuer+"/device?user_code="+code ||
-		a.json["expires_in"] != 600.0 || a.json["interval"] != 5.0 || len(code) != 11 || code[5] != '-' {
-		t.Errorf("answer %s", a.text)
-	}
+	assert.Equal(t, issuer+"/device", a.json["verification_uri"], "answer %s", a.text)
+	assert.Equal(t, issuer+"/device?user_code="+code, a.json["verification_uri_complete"])
+	assert.Equal(t, 600.0, a.json["expires_in"])
+	assert.Equal(t, 5.0, a.json["interval"])
+	require.Len(t, code, 11)
+	assert.EqualValues(t, '-', code[5])
 	told := h.do(t, "GET", oauthapi.MetadataPath, "").json
-	if told["device_authorization_endpoint"] != issuer+oauthapi.DeviceAuthorizationPath || told["backchannel_authentication_endpoint"] != issuer+oauthapi.BackchannelPath ||
-		told["backchannel_user_code_parameter_supported"] != false || told["backchannel_token_delivery_modes_supported"] == nil {
-		t.Errorf("discovery %v", told)
-	}
+	assert.Equal(t, issuer+oauthapi.DeviceAuthorizationPath, told["device_authorization_endpoint"])
+	assert.Equal(t, issuer+oauthapi.BackchannelPath, told["backchannel_authentication_endpoint"])
+	assert.Equal(t, false, told["backchannel_user_code_parameter_supported"])
+	assert.NotNil(t, told["backchannel_token_delivery_modes_supported"])
 	for name, tt := range map[string]struct {
 		form, code string
 		status     int
@@ -237,14 +228,12 @@ func TestADeviceAsksForDetails(t *testing.T) {
 	more.expectStatus(t, 400, "invalid_authorization_details")
 	a := h.pollAt(h.node, "till", device)
 	a.expectStatus(t, 200, "")
-	if !strings.Contains(a.text, `"authorization_details":`+payment) {
-		t.Errorf("answer %s", a.text)
-	}
+	assert.Contains(t, a.text, `"authorization_details":`+payment)
 	token, _ := a.json["access_token"].(string)
 	parsed, err := verify.Parse(token)
-	if err != nil || len(parsed.Claims.Audience) != 1 || parsed.Claims.Audience[0] != "https://api.example" {
-		t.Errorf("audience %v, %v", parsed, err)
-	}
+	require.NoError(t, err)
+	require.Len(t, parsed.Claims.Audience, 1)
+	assert.Equal(t, "https://api.example", parsed.Claims.Audience[0])
 }
 
 // TestStrangersEndNoDevicesLogin checks that an account lockout does not affect a device's existing tokens.
@@ -280,9 +269,10 @@ func TestACodeIsOfItsTenantAndHistory(t *testing.T) {
 	over := func(end int64, epoch uint64) bool {
 		return h.svc.Pending.IsExpired(v, &state.DeviceRequest{Tenant: "default", ClientId: "tv", ExpiresAt: end, Epoch: epoch, Head: v.Head()})
 	}
-	if end := h.now().Unix() + 60; over(end, v.Epoch()) || !over(end, v.Epoch()+1) || !over(end-60, v.Epoch()) {
-		t.Error("a request is over by its time and by another history, and by nothing else")
-	}
+	end := h.now().Unix() + 60
+	assert.False(t, over(end, v.Epoch()), "a request is over by its time and by another history, and by nothing else")
+	assert.True(t, over(end, v.Epoch()+1), "a request is over by its time and by another history, and by nothing else")
+	assert.True(t, over(end-60, v.Epoch()), "a request is over by its time and by another history, and by nothing else")
 	h.poll(device).expectStatus(t, 200, "")
 }
 
@@ -351,9 +341,8 @@ func TestPollsAtTwoNodes(t *testing.T) {
 		})
 	}
 	all.Wait()
-	if won.Load() != 1 || lost.Load() != 99 {
-		t.Errorf("%d polls got tokens, %d did not", won.Load(), lost.Load())
-	}
+	assert.EqualValues(t, 1, won.Load())
+	assert.EqualValues(t, 99, lost.Load())
 }
 
 // TestPollsWriteLittle checks that timely polls to one node cause one write, and early polls about a dozen in
@@ -367,15 +356,12 @@ func TestPollsWriteLittle(t *testing.T) {
 		h.poll(device).expectStatus(t, 400, "authorization_pending")
 		h.advanceClock(5 * time.Second)
 	}
-	if got := n.Load(); got != 1 {
-		t.Errorf("%d writes for 20 polls in time at one node, want 1", got)
-	}
+	assert.EqualValues(t, 1, n.Load())
 	for range 50 {
 		h.poll(device)
 	}
-	if got := n.Load(); got > 13 {
-		t.Errorf("%d writes for 50 polls without a pause", got)
-	}
+	got := n.Load()
+	assert.LessOrEqual(t, got, int64(13), "%d writes for 50 polls without a pause", got)
 	h.decideDevice(user, true)
 	h.poll(device).expectStatus(t, 200, "")
 	n.Store(0)
@@ -424,9 +410,7 @@ func TestACodeIsNothingElse(t *testing.T) {
 	another, code := h.mustStartDevice("all")
 	h.decideDevice(code, true)
 	refresh, _ := h.pollAt(h.node, "all", another).json["refresh_token"].(string)
-	if refresh == "" {
-		t.Fatal("no refresh token")
-	}
+	require.NotEmpty(t, refresh, "no refresh token")
 	for _, form := range []string{
 		"grant_type=refresh_token&client_id=all&refresh_token=" + device,
 		"grant_type=authorization_code&client_id=all&redirect_uri=https%3A%2F%2Fa.example%2Fcb&code=" + device,
@@ -502,33 +486,27 @@ func TestWhoAllowsIsSignedIn(t *testing.T) {
 	code, _ := pending.NormalizeUserCode(user)
 	who, r := h.currentLogin(), h.svc.Engine.BeginApproval(h.view(), "default", authorize.PageDevice)
 	d, hash, err := h.svc.Pending.DeviceByUserCode(t.Context(), "default", code, "u1", "192.0.2.1")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := h.svc.Engine.AttachDevice(h.view(), r, who, d, hash); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, h.svc.Engine.AttachDevice(h.view(), r, who, d, hash))
 	a := h.buildAuthorization(r, who, true)
 	h.must(t, &command.EndSession{Tenant: "default", Id: "s1"})
-	if err := h.svc.Pending.DecideDevice(t.Context(), "default", hash, a); err == nil {
-		t.Error("a session that has ended allowed a device")
-	}
+	err = h.svc.Pending.DecideDevice(t.Context(), "default", hash, a)
+	assert.Error(t, err, "a session that has ended allowed a device")
 	h.poll(device).expectStatus(t, 400, "authorization_pending")
 
 	u, _ := h.view().User("default", "u1")
 	u.SecondFactor = true
 	h.must(t, &command.PutUser{User: u, Expect: u.GetGeneration()})
 	h.signIn("pwd")
-	if step, err := h.svc.Engine.Next(h.view(), r, h.currentLogin()); step != authorize.Factor || err != nil {
-		t.Errorf("step %d, %v: no second factor is asked for", step, err)
-	}
-	if answer, err := h.svc.Engine.FinishRequest(t.Context(), h.view(), r, h.currentLogin()); err == nil {
-		t.Errorf("a device's flow gave an authorization code: %v", answer)
-	}
+	step, err := h.svc.Engine.Next(h.view(), r, h.currentLogin())
+	assert.Equal(t, authorize.Factor, step)
+	assert.NoError(t, err)
+	answer, err := h.svc.Engine.FinishRequest(t.Context(), h.view(), r, h.currentLogin())
+	assert.Error(t, err, "a device's flow gave an authorization code: %v", answer)
 	other := authorize.CurrentLogin{Session: h.currentLogin().Session, User: &state.User{Tenant: "default", Id: "u2"}}
-	if step, err := h.svc.Engine.Next(h.view(), r, other); step != authorize.Login || err != nil {
-		t.Errorf("step %d, %v: what one user was shown another may answer", step, err)
-	}
+	step, err = h.svc.Engine.Next(h.view(), r, other)
+	assert.Equal(t, authorize.Login, step)
+	assert.NoError(t, err)
 }
 
 // TestADeviceCodeOfAKey checks that a device code bound with dpop_jkt requires that key (RFC 9449 §10).
@@ -542,9 +520,7 @@ func TestADeviceCodeOfAKey(t *testing.T) {
 	h.pollAt(h.node, "tv", device, "DPoP", h.newProof(t, thief, nil)).expectStatus(t, 400, "invalid_dpop_proof")
 	a := h.pollAt(h.node, "tv", device, "DPoP", h.newProof(t, key, nil))
 	a.expectStatus(t, 200, "")
-	if a.json["token_type"] != "DPoP" {
-		t.Errorf("answer %s", a.text)
-	}
+	assert.Equal(t, "DPoP", a.json["token_type"], "answer %s", a.text)
 }
 
 // TestUserCodesAreNotGuessed checks the limits on lookups per user, and on wrong codes per address and
@@ -555,16 +531,12 @@ func TestUserCodesAreNotGuessed(t *testing.T) {
 	device, right := h.mustStartDevice("tv")
 	look := func(tenant, user, address, code string) error {
 		canonical, ok := pending.NormalizeUserCode(code)
-		if !ok {
-			t.Fatalf("%q is no code", code)
-		}
+		require.True(t, ok, "%q is no code", code)
 		_, _, err := h.svc.Pending.DeviceByUserCode(t.Context(), tenant, canonical, user, address)
 		return err
 	}
 	h.node.must(t, &command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
-	if err := look("acme", "u1", "192.0.2.1", right); err != pending.ErrUnknown {
-		t.Errorf("a code of another tenant: %v", err)
-	}
+	assert.Equal(t, pending.ErrUnknown, look("acme", "u1", "192.0.2.1", right), "a code of another tenant")
 	var found, refused atomic.Int64
 	var all sync.WaitGroup
 	for range 40 {
@@ -580,12 +552,10 @@ func TestUserCodesAreNotGuessed(t *testing.T) {
 		})
 	}
 	all.Wait()
-	if found.Load() > 10 || found.Load()+refused.Load() != 40 {
-		t.Errorf("%d of 40 guesses of one user at once were looked up", found.Load())
-	}
-	if err := look("default", "mallory", "192.0.2.2", right); err != pending.ErrTooMany {
-		t.Errorf("the right code after too many wrong ones: %v", err)
-	}
+	assert.LessOrEqual(t, found.Load(), int64(10))
+	assert.EqualValues(t, 40, found.Load()+refused.Load())
+	err := look("default", "mallory", "192.0.2.2", right)
+	assert.Equal(t, pending.ErrTooMany, err, "the right code after too many wrong ones")
 	h.decideDevice(right, true) // nobody else is locked out
 	h.poll(device).expectStatus(t, 200, "")
 
@@ -593,20 +563,16 @@ func TestUserCodesAreNotGuessed(t *testing.T) {
 	for i := range 60 {
 		_ = look("default", fmt.Sprint("one of many ", i), "2001:db8::1", "BBBBB-BBBBB")
 	}
-	if err := look("default", "u1", "2001:db8::2", right); err != pending.ErrTooMany {
-		t.Errorf("the right code from a network of too many wrong ones: %v", err)
-	}
+	err = look("default", "u1", "2001:db8::2", right)
+	assert.Equal(t, pending.ErrTooMany, err, "the right code from a network of too many wrong ones")
 	for i := range 520 {
 		_ = look("default", fmt.Sprint("one of more ", i), fmt.Sprint("198.51.100.", i/40), "BBBBB-BBBBB")
 	}
-	if err := look("default", "u1", "192.0.2.77", right); err != pending.ErrTooMany {
-		t.Errorf("the right code in a tenant of too many wrong ones: %v", err)
-	}
+	err = look("default", "u1", "192.0.2.77", right)
+	assert.Equal(t, pending.ErrTooMany, err, "the right code in a tenant of too many wrong ones")
 	h.advanceClock(11 * time.Minute)
 	_, right = h.mustStartDevice("tv")
-	if err := look("default", "u1", "192.0.2.77", right); err != nil {
-		t.Errorf("when the window is over: %v", err)
-	}
+	assert.NoError(t, look("default", "u1", "192.0.2.77", right), "when the window is over")
 }
 
 // TestAnAddressBeginsSoMany checks that device authorization requests are limited per address.
@@ -618,9 +584,7 @@ func TestAnAddressBeginsSoMany(t *testing.T) {
 		last = h.do(t, "POST", oauthapi.DeviceAuthorizationPath, "client_id=tv")
 	}
 	last.expectStatus(t, 429, "slow_down")
-	if last.header.Get("Retry-After") == "" {
-		t.Error("no Retry-After")
-	}
+	assert.NotEmpty(t, last.header.Get("Retry-After"), "no Retry-After")
 	h.advanceClock(time.Minute)
 	h.mustStartDevice("tv")
 }

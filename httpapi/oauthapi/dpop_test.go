@@ -8,6 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/httpapi/oauthapi"
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -22,9 +25,7 @@ const (
 func (n *node) nonce(t testing.TB) string {
 	t.Helper()
 	nonce, err := n.svc.DPoP.NewNonce(n.view(), "default")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return nonce
 }
 
@@ -48,20 +49,19 @@ func TestBoundTokens(t *testing.T) {
 		a := n.requestDPoPToken(t, secret, n.newProof(t, key, nil))
 		a.expectStatus(t, 200, "")
 		token, _ := a.json["access_token"].(string)
-		if a.json["token_type"] != "DPoP" || token == "" {
-			t.Fatalf("answer %s", a.text)
-		}
+		require.Equal(t, "DPoP", a.json["token_type"], "answer %s", a.text)
+		require.NotEmpty(t, token)
 		if strings.Count(token, ".") == 2 {
 			parsed, err := verify.Parse(token)
-			if err != nil || !parsed.Claims.Bound || parsed.Claims.JKT != key.Thumbprint {
-				t.Errorf("claims of the token: %+v, %v", parsed, err)
-			}
+			require.NoError(t, err, "claims of the token")
+			assert.True(t, parsed.Claims.Bound, "claims of the token")
+			assert.Equal(t, key.Thumbprint, parsed.Claims.JKT, "claims of the token")
 		}
 		told := n.introspect(t, id, secret, token)
 		cnf, _ := told.json["cnf"].(map[string]any)
-		if told.json["active"] != true || told.json["token_type"] != "DPoP" || cnf["jkt"] != key.Thumbprint {
-			t.Errorf("introspection: %s", told.text)
-		}
+		assert.Equal(t, true, told.json["active"], "introspection: %s", told.text)
+		assert.Equal(t, "DPoP", told.json["token_type"], "introspection")
+		assert.Equal(t, key.Thumbprint, cnf["jkt"], "introspection")
 	})
 }
 
@@ -88,35 +88,28 @@ func TestTokenEndpointHoldsProofs(t *testing.T) {
 			a := n.requestDPoPToken(t, secret, tt.proof)
 			a.expectStatus(t, 400, tt.code)
 			nonce := a.header.Get("DPoP-Nonce")
-			if nonce == "" {
-				t.Fatal("the answer has no nonce for the next try")
-			}
+			require.NotEmpty(t, nonce, "the answer has no nonce for the next try")
 			n.requestDPoPToken(t, secret, n.newProof(t, key, map[string]any{"nonce": nonce})).expectStatus(t, 200, "")
 		})
 	}
 	t.Run("two headers", func(t *testing.T) {
 		req, err := http.NewRequestWithContext(context.Background(), "POST", "http://sts.example"+oauthapi.TokenPath, strings.NewReader(tokenForm))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		req.Header.Set("Authorization", basicAuth("orders", secret))
 		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 		req.Header["DPoP"] = []string{n.newProof(t, key, nil), n.newProof(t, key, nil)}
 		resp, err := n.http.Do(req)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer func() { _ = resp.Body.Close() }()
 		var body struct{ Error string }
-		if err := json.NewDecoder(resp.Body).Decode(&body); err != nil || resp.StatusCode != 400 || body.Error != "invalid_dpop_proof" {
-			t.Errorf("got %d %q, %v", resp.StatusCode, body.Error, err)
-		}
+		err = json.NewDecoder(resp.Body).Decode(&body)
+		require.NoError(t, err)
+		assert.Equal(t, 400, resp.StatusCode, "%q", body.Error)
+		assert.Equal(t, "invalid_dpop_proof", body.Error)
 	})
 	t.Run("a proof in the query is not looked at", func(t *testing.T) {
 		a := n.do(t, "POST", oauthapi.TokenPath+"?dpop="+n.newProof(t, key, nil), tokenForm, "Authorization", basicAuth("orders", secret))
-		if a.json["token_type"] == "DPoP" {
-			t.Errorf("answer %s", a.text)
-		}
+		assert.NotEqual(t, "DPoP", a.json["token_type"], "answer %s", a.text)
 	})
 	t.Run("a refused client uses no proof up", func(t *testing.T) {
 		proof := n.newProof(t, key, nil)
@@ -174,9 +167,9 @@ func TestCodesAndRefreshTokensKeepToTheirKey(t *testing.T) {
 	post(code, "").expectStatus(t, 400, "invalid_dpop_proof")                        // POP-09 proof dropped at redemption
 	post(code, p.newProof(t, other, nil)).expectStatus(t, 400, "invalid_dpop_proof") // POP-09 another key than dpop_jkt
 	a := post(code, p.newProof(t, key, nil))                                         // neither try used the code up
-	if a.expectStatus(t, 200, ""); a.json["token_type"] != "DPoP" || t.Failed() {
-		t.Fatalf("answer %s", a.text)
-	}
+	a.expectStatus(t, 200, "")
+	require.Equal(t, "DPoP", a.json["token_type"], "answer %s", a.text)
+	require.False(t, t.Failed())
 	refresh := "grant_type=refresh_token&refresh_token=" + a.json["refresh_token"].(string)
 	post(refresh, "").expectStatus(t, 400, "invalid_grant")                        // POP-10 a public client's refresh with none
 	post(refresh, p.newProof(t, other, nil)).expectStatus(t, 400, "invalid_grant") // POP-10 with another key
@@ -209,9 +202,9 @@ func TestCodesAndRefreshTokensKeepToTheirKey(t *testing.T) {
 			}
 			got := p.do(t, "GET", oauthapi.UserinfoPath, "", header...)
 			got.expectStatus(t, 401, tt.code)
-			if c := got.header.Get("WWW-Authenticate"); !strings.HasPrefix(c, `DPoP algs="ES256 `) || !strings.Contains(c, `error="`+tt.code+`"`) {
-				t.Errorf("%s: challenge %q", tt.name, c)
-			}
+			c := got.header.Get("WWW-Authenticate")
+			assert.True(t, strings.HasPrefix(c, `DPoP algs="ES256 `), "%s: challenge %q", tt.name, c)
+			assert.Contains(t, c, `error="`+tt.code+`"`, tt.name)
 			if (got.header.Get("DPoP-Nonce") != "") != (tt.proof != "") {
 				t.Errorf("%s: nonce %q", tt.name, got.header.Get("DPoP-Nonce"))
 			}
@@ -240,7 +233,5 @@ func TestProofNotUsedUpByARefusedGrant(t *testing.T) {
 		a := n.do(t, "POST", oauthapi.TokenPath, tokenForm+"&scope=admin", "Authorization", basicAuth("orders", secret), "DPoP", n.newProof(t, testproof.New(t), nil))
 		a.expectStatus(t, 400, "invalid_scope")
 	}
-	if got := n.svc.DPoP.CacheSize(); got != 0 {
-		t.Errorf("%d proofs are remembered", got)
-	}
+	assert.Zero(t, n.svc.DPoP.CacheSize())
 }

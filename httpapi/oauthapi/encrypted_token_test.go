@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/go-jose/go-jose/v4"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
@@ -24,13 +26,9 @@ import (
 func encryptionKey(t *testing.T) (*ecdsa.PrivateKey, []byte) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	jwks, err := json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: &key.PublicKey, KeyID: "e1", Use: "enc"}}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return key, jwks
 }
 
@@ -50,29 +48,26 @@ func TestEncryptedAccessTokens(t *testing.T) {
 		_, err := p.svc.Clients.Update(t.Context(), p.view(), "default", "web", &r, 0)
 		return err
 	}
-	if err := patch(func(r *clients.Registration) {
+	err := patch(func(r *clients.Registration) {
 		r.AccessTokenEncryptedAlg, r.AccessTokenEncryptedEnc, r.AccessTokenEncryptedFor = "ECDH-ES+A128KW", "A256GCM", "api"
 		r.AccessTokenClaims = []clients.ClaimRule{{Claim: "department", Source: "attribute:department"}}
-	}); err != nil {
-		t.Fatal(err)
-	}
+	})
+	require.NoError(t, err)
 	auth := basicAuth("web", p.secret)
 	for name, more := range map[string]string{"no resource: the one that can read it": "", "its resource": "&resource=" + url.QueryEscape(resource)} {
 		token := p.token(t, "web", p.secret, more)
-		if strings.Count(token, ".") != 4 {
-			t.Fatalf("%s: no JWE: %s", name, token)
-		}
+		require.Equal(t, 4, strings.Count(token, "."), "%s: no JWE: %s", name, token)
 		inner, cty := mustDecrypt(t, token, key)
 		said, typ := p.mustVerify(inner, "ES256")
 		if cty != "JWT" || typ != "at+jwt" || said["client_id"] != "web" || said["aud"] != resource && said["aud"] != "api" {
 			t.Errorf("%s: inside is %v, typ %s, cty %v", name, said, typ, cty)
 		}
-		if a := p.introspect(t, "api", secret, inner); a.json["active"] != true || a.json["client_id"] != "web" {
-			t.Errorf("%s: the token inside is %s", name, a.text)
-		}
-		if got := p.introspect(t, "api", secret, token); got.errorCode() != "invalid_request" || got.status != 400 {
-			t.Errorf("%s: introspection of the JWE: %d %s", name, got.status, got.text)
-		}
+		a := p.introspect(t, "api", secret, inner)
+		assert.Equal(t, true, a.json["active"], "%s: the token inside is %s", name, a.text)
+		assert.Equal(t, "web", a.json["client_id"], name)
+		got := p.introspect(t, "api", secret, token)
+		assert.Equal(t, "invalid_request", got.errorCode(), "%s: %s", name, got.text)
+		assert.Equal(t, 400, got.status, "%s: %s", name, got.text)
 		p.do(t, "POST", oauthapi.RevokePath, "token="+token, "Authorization", auth).expectStatus(t, 400, "unsupported_token_type")
 		p.do(t, "POST", oauthapi.RevokePath, "token="+inner, "Authorization", auth).expectStatus(t, 200, "")
 		p.introspect(t, "api", secret, inner).wantInactive(t)
@@ -80,22 +75,21 @@ func TestEncryptedAccessTokens(t *testing.T) {
 	// A user's token, with claims that the client must not read.
 	token := p.mustGetAccessToken("read", "")
 	inner, _ := mustDecrypt(t, token, key)
-	if said, _ := p.mustVerify(inner, "ES256"); said["department"] != "sales" || said["sub"] != "u1" {
-		t.Errorf("inside is %v", said)
-	}
+	said, _ := p.mustVerify(inner, "ES256")
+	assert.Equal(t, "sales", said["department"])
+	assert.Equal(t, "u1", said["sub"])
 	assertEncrypted(t, token)
-	if a := p.userinfo(token); a.status != 401 || a.errorCode() != "invalid_token" {
-		t.Errorf("userinfo: %d %s", a.status, a.text)
-	}
+	a := p.userinfo(token)
+	assert.Equal(t, 401, a.status, "userinfo: %s", a.text)
+	assert.Equal(t, "invalid_token", a.errorCode(), "userinfo")
 	// No token is issued unencrypted, or encrypted so that no recipient can read it.
 	p.do(t, "POST", oauthapi.TokenPath, "grant_type=client_credentials&resource="+url.QueryEscape("https://other.example"), "Authorization", auth).expectStatus(t, 400, "invalid_target")
 	rotated, next := encryptionKey(t)
 	server := clients.Registration{ClientID: "api", JWKS: next, Resources: []string{resource}, Introspection: "audience"}
 	update := func() {
 		t.Helper()
-		if _, err := p.svc.Clients.Update(t.Context(), p.view(), "default", "api", &server, 0); err != nil {
-			t.Fatal(err)
-		}
+		_, err := p.svc.Clients.Update(t.Context(), p.view(), "default", "api", &server, 0)
+		require.NoError(t, err)
 	}
 	update()
 	mustDecrypt(t, p.token(t, "web", p.secret, ""), rotated) // the new key, with no change of the client
@@ -118,21 +112,18 @@ func TestEncryptedAccessTokens(t *testing.T) {
 // assertEncrypted checks that token cannot be read without the right key.
 func assertEncrypted(t *testing.T, token string) {
 	t.Helper()
-	if _, err := verify.Parse(token); err == nil {
-		t.Error("it is read as a signed token")
-	}
+	_, err := verify.Parse(token)
+	assert.Error(t, err, "it is read as a signed token")
 	stranger, _ := encryptionKey(t)
 	object, err := jose.ParseEncryptedCompact(token, []jose.KeyAlgorithm{jose.ECDH_ES_A128KW}, []jose.ContentEncryption{jose.A256GCM})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if plain, err := object.Decrypt(stranger); err == nil {
-		t.Errorf("another key opens it: %s", plain)
-	}
+	require.NoError(t, err)
+	plain, err := object.Decrypt(stranger)
+	assert.Error(t, err, "another key opens it: %s", plain)
 	for i, part := range strings.Split(token, ".") {
-		if raw, err := base64.RawURLEncoding.DecodeString(part); err != nil || strings.Contains(string(raw), "sales") || strings.Contains(string(raw), `"u1"`) {
-			t.Errorf("part %d: %q, %v", i+1, raw, err)
-		}
+		raw, err := base64.RawURLEncoding.DecodeString(part)
+		require.NoError(t, err, "part %d", i+1)
+		assert.NotContains(t, string(raw), "sales", "part %d", i+1)
+		assert.NotContains(t, string(raw), `"u1"`, "part %d", i+1)
 	}
 }
 

@@ -3,11 +3,13 @@ package oauthapi_test
 import (
 	"crypto/rand"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
@@ -21,9 +23,9 @@ import (
 func TestAFullPoolSaysComeAgain(t *testing.T) {
 	t.Parallel()
 	var refusal *oauth.Error
-	if !errors.As(oauthapi.TranslateError(fmt.Errorf("check a password: %w", seal.ErrBusy)), &refusal) || refusal.Status() != 503 || refusal.RetryAfter() < 1 {
-		t.Errorf("%v", refusal)
-	}
+	require.ErrorAs(t, oauthapi.TranslateError(fmt.Errorf("check a password: %w", seal.ErrBusy)), &refusal)
+	assert.Equal(t, 503, refusal.Status())
+	assert.GreaterOrEqual(t, refusal.RetryAfter(), 1)
 }
 
 // TestScanningFindsNothingAndWritesNothing checks that guessed tokens are found inactive by their
@@ -57,9 +59,8 @@ func TestScanningFindsNothingAndWritesNothing(t *testing.T) {
 	if n.view().Index() != index {
 		t.Errorf("scanning has written %d entries", n.view().Index()-index)
 	}
-	if got := n.introspect(t, "orders", secret, real); got.json["active"] != true {
-		t.Errorf("the real one is %s", got.text)
-	}
+	got := n.introspect(t, "orders", secret, real)
+	assert.Equal(t, true, got.json["active"], "the real one is %s", got.text)
 }
 
 // TestGuessesAreLimited checks that introspection of guessed tokens is rate-limited, while real tokens
@@ -79,13 +80,13 @@ func TestGuessesAreLimited(t *testing.T) {
 		n.introspect(t, "orders", secret, guess).wantInactive(t)
 	}
 	for _, guess := range guesses {
-		if a := n.introspect(t, "orders", secret, guess); a.status != 429 || a.errorCode() != "slow_down" || a.header.Get("Retry-After") != "60" {
-			t.Errorf("%d %v %s", a.status, a.header, a.text)
-		}
+		a := n.introspect(t, "orders", secret, guess)
+		assert.Equal(t, 429, a.status, "%v %s", a.header, a.text)
+		assert.Equal(t, "slow_down", a.errorCode())
+		assert.Equal(t, "60", a.header.Get("Retry-After"))
 	}
-	if a := n.introspect(t, "orders", secret, jwt); a.json["active"] != true {
-		t.Errorf("its own token: %d %s", a.status, a.text)
-	}
+	a := n.introspect(t, "orders", secret, jwt)
+	assert.Equal(t, true, a.json["active"], "its own token: %d %s", a.status, a.text)
 	n.introspect(t, "orders", secret, row).wantInactive(t) // a real token of another client
 	n.introspect(t, "opaque", other, "x").wantInactive(t)
 	n.do(t, "POST", oauthapi.IntrospectPath, "token=x", "Authorization", "Bearer "+gatewayKey).expectStatus(t, 200, "") // gateways only forward the tokens they receive
@@ -114,9 +115,10 @@ func TestAFloodOfPushedRequests(t *testing.T) {
 	for range 3 {
 		push("one").expectStatus(t, 201, "")
 	}
-	if a := push("one"); a.status != 429 || a.errorCode() != "slow_down" || a.header.Get("Retry-After") != "60" {
-		t.Errorf("%d %v %s", a.status, a.header, a.text)
-	}
+	a := push("one")
+	assert.Equal(t, 429, a.status, "%v %s", a.header, a.text)
+	assert.Equal(t, "slow_down", a.errorCode())
+	assert.Equal(t, "60", a.header.Get("Retry-After"))
 	push("two").expectStatus(t, 201, "")
 	n.advanceClock(time.Minute)
 	push("one").expectStatus(t, 201, "")

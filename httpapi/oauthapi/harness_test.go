@@ -16,6 +16,8 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp/fasthttputil"
 
 	"github.com/keyraft/keyraft/clients"
@@ -69,16 +71,13 @@ func newNode(t testing.TB, w *testEnv) *node {
 			}
 		}
 	}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	n.svc.SigningKeys.EnsureKey = nil // the tests decide which signing keys exist
 	w.registerNode(n.id, n.svc.DPoP)
 	deps := n.svc.OAuthDeps()
 	deps.Limits = w.limits
-	if n.routes, err = oauthapi.Routes(deps); err != nil {
-		t.Fatal(err)
-	}
+	n.routes, err = oauthapi.Routes(deps)
+	require.NoError(t, err)
 	return n
 }
 
@@ -87,9 +86,7 @@ func start(t testing.TB) *node {
 	w := newTestEnv(t)
 	for _, alg := range []string{"ES256", "EdDSA"} {
 		row, err := tokens.NewSigningKey(w.ring, "default", alg)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		w.must(t, &command.PutSigningKey{Key: row})
 	}
 	return serve(t, w)
@@ -122,15 +119,11 @@ func (a *response) errorCode() string { s, _ := a.json["error"].(string); return
 // expectStatus checks status and error code ("": none).
 func (a *response) expectStatus(t *testing.T, status int, code string) {
 	t.Helper()
-	if a.status != status || a.errorCode() != code {
-		t.Errorf("got %d %s, want %d %q", a.status, a.text, status, code)
-	}
-	if a.header.Get("Cache-Control") != "no-store" { // on errors too
-		t.Errorf("Cache-Control is %q", a.header.Get("Cache-Control"))
-	}
-	if a.header.Get("Access-Control-Allow-Origin") != "" {
-		t.Error("another origin may read the answer")
-	}
+	assert.Equal(t, status, a.status, a.text)
+	assert.Equal(t, code, a.errorCode())
+	// on errors too
+	assert.Equal(t, "no-store", a.header.Get("Cache-Control"))
+	assert.Empty(t, a.header.Get("Access-Control-Allow-Origin"), "another origin may read the answer")
 }
 
 func (n *node) do(t testing.TB, method, path, body string, header ...string) *response {
@@ -139,9 +132,7 @@ func (n *node) do(t testing.TB, method, path, body string, header ...string) *re
 		header = append([]string{"Content-Type", "application/x-www-form-urlencoded"}, header...)
 	}
 	got, err := testnode.Send(context.Background(), n.http, method, "http://sts.example"+path, body, header...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	a := &response{status: got.Status, header: got.Header, text: string(got.Body)}
 	if strings.HasPrefix(a.text, "{") {
 		if err := json.Unmarshal(got.Body, &a.json); err != nil {
@@ -163,9 +154,7 @@ func (n *node) createClient(t testing.TB, r clients.Registration) string {
 func (n *node) createTenantClient(t testing.TB, tenant string, r clients.Registration) string {
 	t.Helper()
 	c, err := n.svc.Clients.Create(context.Background(), n.view(), tenant, &r)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return c.Secret()
 }
 
@@ -174,9 +163,8 @@ func (n *node) token(t testing.TB, id, secret, more string) string {
 	t.Helper()
 	a := n.do(t, "POST", oauthapi.TokenPath, "grant_type=client_credentials"+more, "Authorization", basicAuth(id, secret))
 	token, _ := a.json["access_token"].(string)
-	if a.status != 200 || token == "" {
-		t.Fatalf("token: %d %s", a.status, a.text)
-	}
+	require.Equal(t, 200, a.status, "token: %s", a.text)
+	require.NotEmpty(t, token, "token")
 	return token
 }
 
@@ -194,13 +182,9 @@ type keyPair struct {
 func newKeyPair(t testing.TB) *keyPair {
 	t.Helper()
 	public, private, err := ed25519.GenerateKey(rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	set, err := json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: public, KeyID: "k1", Algorithm: "EdDSA", Use: "sig"}}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return &keyPair{private, set}
 }
 
@@ -212,12 +196,8 @@ func (k *keyPair) sign(t testing.TB, typ string, claims map[string]any) string {
 		opts = opts.WithType(jose.ContentType(typ))
 	}
 	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.EdDSA, Key: k.private}, opts)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	out, err := jwt.Signed(signer).Claims(claims).Serialize()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return out
 }

@@ -3,9 +3,11 @@ package oauthapi_test
 import (
 	"encoding/json"
 	"net/url"
-	"slices"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
@@ -17,9 +19,8 @@ import (
 func (a *response) wantInactive(t *testing.T) {
 	t.Helper()
 	a.expectStatus(t, 200, "")
-	if a.text != `{"active":false}` { // byte-equal, whatever the reason
-		t.Errorf("answer %s", a.text)
-	}
+	// byte-equal, whatever the reason
+	assert.Equal(t, `{"active":false}`, a.text)
 }
 
 // forEachTokenFormat registers a client of each token format and runs test with it.
@@ -46,15 +47,13 @@ func TestIntrospection(t *testing.T) {
 			t.Errorf("the client that got it: %s", a.text)
 		}
 		api := n.createClient(t, clients.Registration{ClientID: "orders-api"})
-		if got := n.introspect(t, "orders-api", api, token); got.json["active"] != true {
-			t.Errorf("the API it is for: %s", got.text)
-		}
+		got := n.introspect(t, "orders-api", api, token)
+		assert.Equal(t, true, got.json["active"], "the API it is for: %s", got.text)
 		other := n.createClient(t, clients.Registration{ClientID: "other"})
 		n.introspect(t, "other", other, token).wantInactive(t)
 		audit := n.createClient(t, clients.Registration{ClientID: "audit", Introspection: "any"})
-		if got := n.introspect(t, "audit", audit, token); got.json["active"] != true {
-			t.Errorf("a client that may see any: %s", got.text)
-		}
+		got = n.introspect(t, "audit", audit, token)
+		assert.Equal(t, true, got.json["active"], "a client that may see any: %s", got.text)
 		gw := n.do(t, "POST", oauthapi.IntrospectPath, "token="+token, "Authorization", "bearer "+gatewayKey)
 		if gw.json["active"] != true || gw.json["ev"] == nil || gw.json["gid"] == nil {
 			t.Errorf("a gateway: %s", gw.text)
@@ -121,28 +120,19 @@ func TestRevocation(t *testing.T) {
 		token, other := n.token(t, id, secret, ""), n.token(t, id, secret, "")
 		stranger := n.createClient(t, clients.Registration{ClientID: "stranger"})
 		revoke("stranger", stranger, token).expectStatus(t, 400, "unauthorized_client")
-		if n.introspect(t, id, secret, token).json["active"] != true {
-			t.Error("a stranger's try took the token back")
-		}
+		assert.Equal(t, true, n.introspect(t, id, secret, token).json["active"], "a stranger's try took the token back")
 		second := serve(t, n.testEnv)
 		n.lagging.Store(n.view()) // what Local views see from now on
 		a := revoke(id, secret, token)
 		a.expectStatus(t, 200, "")
-		if a.text != "" {
-			t.Errorf("body %q", a.text)
-		}
+		assert.Empty(t, a.text)
 		second.introspect(t, id, secret, token).wantInactive(t)
-		if n.introspect(t, id, secret, other).json["active"] != true {
-			t.Error("another token of the client went along")
-		}
+		assert.Equal(t, true, n.introspect(t, id, secret, other).json["active"], "another token of the client went along")
 		for _, again := range []string{token, "unknown", "a.b.c", "kr1_x", strings.Repeat("a", 20_000)} {
-			if got := revoke(id, secret, again); got.status != 200 {
-				t.Errorf("%d %s", got.status, got.text)
-			}
+			got := revoke(id, secret, again)
+			assert.Equal(t, 200, got.status, got.text)
 		}
-		if n.halted.Load() {
-			t.Error("halted")
-		}
+		assert.False(t, n.halted.Load(), "halted")
 	})
 }
 
@@ -170,9 +160,7 @@ func TestRevocationOfRefreshTokens(t *testing.T) {
 		revoke(basicAuth("stranger", stranger), shown).expectStatus(t, 400, "unauthorized_client")
 		forged := shown[:len(shown)-6] + "AAAAAA"
 		revoke(auth, forged).expectStatus(t, 200, "")
-		if p.introspect(t, "web", p.secret, second.json["access_token"].(string)).json["active"] != true {
-			t.Error("a stranger's or a forged token ended the grant")
-		}
+		assert.Equal(t, true, p.introspect(t, "web", p.secret, second.json["access_token"].(string)).json["active"], "a stranger's or a forged token ended the grant")
 		revoke(auth, shown).expectStatus(t, 200, "")
 		for _, a := range []*response{first, second} {
 			p.introspect(t, "web", p.secret, a.json["access_token"].(string)).wantInactive(t)
@@ -190,12 +178,8 @@ func TestOtherSpellingOfARevokedJWT(t *testing.T) {
 	secret := n.createClient(t, orders)
 	token := n.token(t, "orders", secret, "")
 	twin := negateSignatureS(t, token)
-	if twin == token {
-		t.Fatal("the twin is the token itself")
-	}
-	if n.introspect(t, "orders", secret, twin).json["active"] != true {
-		t.Fatal("the twin does not verify, so this test shows nothing")
-	}
+	require.NotEqual(t, token, twin, "the twin is the token itself")
+	require.Equal(t, true, n.introspect(t, "orders", secret, twin).json["active"], "the twin does not verify, so this test shows nothing")
 	n.do(t, "POST", oauthapi.RevokePath, "token="+token, "Authorization", basicAuth("orders", secret)).expectStatus(t, 200, "")
 	n.introspect(t, "orders", secret, twin).wantInactive(t)
 }
@@ -204,55 +188,46 @@ func TestPublishedKeysAndDiscovery(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	jwks := n.do(t, "GET", oauthapi.JWKSPath, "")
-	if jwks.status != 200 || jwks.header.Get("Cache-Control") != "public, max-age=300" {
-		t.Errorf("%d, %v", jwks.status, jwks.header)
-	}
-	if keys, err := verify.ParseJWKS([]byte(jwks.text)); err != nil || len(keys) != 2 {
-		t.Errorf("%d keys, %v", len(keys), err)
-	}
-	if strings.Contains(jwks.text, `"d"`) {
-		t.Error("a private member is published")
-	}
+	assert.Equal(t, 200, jwks.status, "%v", jwks.header)
+	assert.Equal(t, "public, max-age=300", jwks.header.Get("Cache-Control"))
+	keys, err := verify.ParseJWKS([]byte(jwks.text))
+	require.NoError(t, err)
+	assert.Len(t, keys, 2)
+	assert.NotContains(t, jwks.text, `"d"`, "a private member is published")
 	root := n.do(t, "GET", oauthapi.MetadataPath, "")
 	openid := n.do(t, "GET", oauthapi.OpenIDPath, "")
-	if root.text != openid.text || root.status != 200 {
-		t.Errorf("%s and %s differ", root.text, openid.text)
-	}
+	assert.Equal(t, openid.text, root.text)
+	assert.Equal(t, 200, root.status)
 	for name, want := range map[string]string{
 		"issuer": issuer, "token_endpoint": issuer + "/oauth2/token", "introspection_endpoint": issuer + "/oauth2/introspect",
 		"revocation_endpoint": issuer + "/oauth2/revoke", "jwks_uri": issuer + "/oauth2/jwks",
 	} {
-		if root.json[name] != want {
-			t.Errorf("%s is %v", name, root.json[name])
-		}
+		assert.Equal(t, want, root.json[name], name)
 	}
 	var doc struct {
 		Grants  []string `json:"grant_types_supported"`
 		Methods []string `json:"token_endpoint_auth_methods_supported"`
 		Intro   []string `json:"introspection_endpoint_auth_methods_supported"`
 	}
-	if err := json.Unmarshal([]byte(root.text), &doc); err != nil {
-		t.Fatal(err)
-	}
-	if !slices.Equal(doc.Grants, []string{"client_credentials", "authorization_code", "refresh_token", "urn:ietf:params:oauth:grant-type:jwt-bearer", "urn:ietf:params:oauth:grant-type:saml2-bearer", "urn:ietf:params:oauth:grant-type:token-exchange", "kerberos", deviceGrant, cibaGrant}) || !slices.Equal(doc.Methods, []string{"client_secret_basic", "client_secret_post", "client_secret_jwt", "private_key_jwt", "none"}) || slices.Contains(doc.Intro, "none") {
-		t.Errorf("discovery says %+v", doc)
-	}
+	require.NoError(t, json.Unmarshal([]byte(root.text), &doc))
+	assert.Equal(t, []string{"client_credentials", "authorization_code", "refresh_token", "urn:ietf:params:oauth:grant-type:jwt-bearer", "urn:ietf:params:oauth:grant-type:saml2-bearer", "urn:ietf:params:oauth:grant-type:token-exchange", "kerberos", deviceGrant, cibaGrant}, doc.Grants)
+	assert.Equal(t, []string{"client_secret_basic", "client_secret_post", "client_secret_jwt", "private_key_jwt", "none"}, doc.Methods)
+	assert.NotContains(t, doc.Intro, "none")
 }
 
 func TestDiscoveryOfATenant(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	for _, path := range []string{"/t/acme" + oauthapi.MetadataPath, oauthapi.MetadataPath + "/t/acme", "/t/acme" + oauthapi.OpenIDPath, "/t/acme" + oauthapi.JWKSPath} {
-		if a := n.do(t, "GET", path, ""); a.status != 404 {
-			t.Errorf("%s before there is such a tenant: %d", path, a.status)
-		}
+		assert.Equal(t, 404, n.do(t, "GET", path, "").status, "%s before there is such a tenant", path)
 	}
 	n.lagging.Store(n.view())
 	addTenant(t, n, "acme")
 	for _, path := range []string{"/t/acme" + oauthapi.MetadataPath, oauthapi.MetadataPath + "/t/acme", "/t/acme" + oauthapi.OpenIDPath} {
-		if a := n.do(t, "GET", path, ""); a.status != 200 || a.json["issuer"] != issuer+"/t/acme" || a.json["jwks_uri"] != issuer+"/t/acme/oauth2/jwks" {
-			t.Errorf("%s: %d %s", path, a.status, a.text)
-		}
+		a := n.do(t, "GET", path, "")
+		assert.Equal(t, 200, a.status, "%s: %s", path, a.text)
+		assert.Equal(t, issuer+"/t/acme", a.json["issuer"], path)
+		assert.Equal(t, issuer+"/t/acme/oauth2/jwks", a.json["jwks_uri"], path)
 	}
 	// Tenant-wide requirements appear only in that tenant's metadata.
 	demands := []string{"require_pushed_authorization_requests", "require_signed_request_object"}
@@ -271,7 +246,6 @@ func TestDiscoveryOfATenant(t *testing.T) {
 
 func TestRoutesRefuseWhatIsMissing(t *testing.T) {
 	t.Parallel()
-	if _, err := oauthapi.Routes(oauthapi.Deps{}); err == nil {
-		t.Error("routes of nothing were made")
-	}
+	_, err := oauthapi.Routes(oauthapi.Deps{})
+	assert.Error(t, err, "routes of nothing were made")
 }

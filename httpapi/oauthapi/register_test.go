@@ -10,6 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -20,9 +23,7 @@ import (
 func (n *node) mustCreateInitialToken(t testing.TB, tenant string, uses int) string {
 	t.Helper()
 	created, err := n.svc.Clients.NewInitialToken(context.Background(), n.view(), tenant, time.Hour, uses)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return created.Token
 }
 
@@ -42,9 +43,7 @@ type dynamicClient struct{ id, secret, token, path string }
 func (n *node) mustRegister(t testing.TB, token, body string) dynamicClient {
 	t.Helper()
 	a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, body)
-	if a.status != 201 {
-		t.Fatalf("register: %d %s", a.status, a.text)
-	}
+	require.Equal(t, 201, a.status, "register: %s", a.text)
 	text := func(name string) string { s, _ := a.json[name].(string); return s }
 	return dynamicClient{text("client_id"), text("client_secret"), text("registration_access_token"), strings.TrimPrefix(text("registration_client_uri"), issuer)}
 }
@@ -61,9 +60,7 @@ func TestAClientRegistersItself(t *testing.T) {
 		"client_name": "App", "scope": "openid email", "token_endpoint_auth_method": "client_secret_basic", "client_secret_expires_at": 0.0,
 		"self_registered": true, "unknown": nil, "registration_client_uri": issuer + oauthapi.RegisterPath + "/" + a.json["client_id"].(string),
 	} {
-		if a.json[name] != want {
-			t.Errorf("%s is %v, want %v", name, a.json[name], want)
-		}
+		assert.Equal(t, want, a.json[name], name)
 	}
 	if list, _ := a.json["grant_types"].([]any); len(list) != 1 || list[0] != "authorization_code" {
 		t.Errorf("grant_types is %v", a.json["grant_types"])
@@ -73,9 +70,7 @@ func TestAClientRegistersItself(t *testing.T) {
 		t.Errorf("%+v", dynamicClient{c.id, "", "", c.path})
 	}
 	n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, webApp).expectStatus(t, 401, "invalid_token") // spent
-	if n.do(t, "GET", oauthapi.OpenIDPath, "").json["registration_endpoint"] != issuer+oauthapi.RegisterPath {
-		t.Error("discovery does not name the endpoint")
-	}
+	assert.Equal(t, issuer+oauthapi.RegisterPath, n.do(t, "GET", oauthapi.OpenIDPath, "").json["registration_endpoint"], "discovery does not name the endpoint")
 }
 
 func TestWhatRegistersNobody(t *testing.T) {
@@ -87,18 +82,14 @@ func TestWhatRegistersNobody(t *testing.T) {
 		"none": "", "another tenant's": acme, "half": good[:len(good)-1], "another secret": good[:len(good)-4] + "AAAA", "a word": "kri_x.y", "long": "kri_" + strings.Repeat("x", 4000) + ".y",
 	} {
 		n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, webApp).expectStatus(t, 401, "invalid_token")
-		if t.Failed() {
-			t.Fatal(name)
-		}
+		require.False(t, t.Failed(), "%v", name)
 	}
 	n.do(t, "POST", oauthapi.RegisterPath+"?access_token="+good, webApp, "Content-Type", "application/json").expectStatus(t, 401, "invalid_token")
 	n.do(t, "POST", oauthapi.RegisterPath, webApp, "Content-Type", "application/json", "Authorization", basicAuth("x", good)).expectStatus(t, 401, "invalid_token")
 	n.sendMetadata(t, "POST", "/t/acme"+oauthapi.RegisterPath, acme, webApp).expectStatus(t, 201, "")
 	n.advanceClock(2 * time.Hour)
 	n.sendMetadata(t, "POST", oauthapi.RegisterPath, good, webApp).expectStatus(t, 401, "invalid_token")
-	if got := n.view().ListClients("default", "", 10); len(got) != 0 {
-		t.Errorf("%d clients were made", len(got))
-	}
+	assert.Empty(t, n.view().ListClients("default", "", 10))
 }
 
 // TestManyAtOnce sends 20 concurrent registrations to three nodes with a token that allows three uses.
@@ -123,9 +114,9 @@ func TestManyAtOnce(t *testing.T) {
 		})
 	}
 	all.Wait()
-	if made.Load() != 3 || refused.Load() != 17 || len(n.view().ListClients("default", "", 100)) != 3 {
-		t.Errorf("%d made, %d refused", made.Load(), refused.Load())
-	}
+	assert.EqualValues(t, 3, made.Load())
+	assert.EqualValues(t, 17, refused.Load())
+	assert.Len(t, n.view().ListClients("default", "", 100), 3)
 }
 
 func TestMetadataThatIsRefused(t *testing.T) {
@@ -170,9 +161,8 @@ func TestMetadataThatIsRefused(t *testing.T) {
 		"another's sector":            {`{` + cb + `,"subject_type":"pairwise","sector_identifier_uri":"https://other.example/s"}`, "invalid_client_metadata"},
 	} {
 		a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, tt.body)
-		if a.status != 400 || a.errorCode() != tt.code {
-			t.Errorf("%s: %d %s, want 400 %s", name, a.status, a.text, tt.code)
-		}
+		assert.Equal(t, 400, a.status, "%s: %s", name, a.text)
+		assert.Equal(t, tt.code, a.errorCode(), "%s: %s", name, a.text)
 	}
 	n.mustRegister(t, token, `{`+cb+`,"scope":"openid orders"}`) // which the policy names
 }
@@ -192,26 +182,29 @@ func TestWhatTheOperatorSaysIsNotForTheClient(t *testing.T) {
 	check := func() {
 		t.Helper()
 		row, ok := n.view().Client("default", c.id)
-		if !ok || c.id == "chosen" || row.GetSkipConsent() || row.GetIntrospectAny() || row.GetAccessTokenLifetime() != 0 || len(row.GetResources()) != 0 || !row.GetSelfRegistered() {
-			t.Errorf("%+v", row)
-		}
+		require.True(t, ok)
+		assert.NotEqual(t, "chosen", c.id)
+		assert.False(t, row.GetSkipConsent())
+		assert.False(t, row.GetIntrospectAny())
+		assert.Zero(t, row.GetAccessTokenLifetime())
+		assert.Empty(t, row.GetResources())
+		assert.True(t, row.GetSelfRegistered())
 	}
 	check()
 	a := n.sendMetadata(t, "PUT", c.path, c.token, `{"client_id":"`+c.id+`","redirect_uris":["https://app.example/cb"]`+strings.Replace(grab, `"client_secret":"x",`, "", 1)+`}`)
 	a.expectStatus(t, 200, "")
 	check()
 	// The operator's settings survive the client's own update.
-	if _, err := n.svc.Clients.Update(context.Background(), n.view(), "default", c.id, &clients.Registration{
+	_, err := n.svc.Clients.Update(context.Background(), n.view(), "default", c.id, &clients.Registration{
 		RedirectURIs: []string{"https://app.example/cb"}, Scope: "openid extra", Resources: []string{"https://api.example"}, SkipConsent: true,
-	}, 0); err != nil {
-		t.Fatal(err)
-	}
+	}, 0)
+	require.NoError(t, err)
 	token, _ := a.json["registration_access_token"].(string)
 	n.sendMetadata(t, "PUT", c.path, token, `{"client_id":"`+c.id+`","redirect_uris":["https://app.example/cb2"],"scope":"openid extra"}`).expectStatus(t, 200, "")
 	row, _ := n.view().Client("default", c.id)
-	if !row.GetSkipConsent() || len(row.GetResources()) != 1 || row.GetRedirectUris()[0] != "https://app.example/cb2" {
-		t.Errorf("%+v", row)
-	}
+	assert.True(t, row.GetSkipConsent())
+	require.Len(t, row.GetResources(), 1)
+	assert.Equal(t, "https://app.example/cb2", row.GetRedirectUris()[0])
 }
 
 // TestTheClientManagesItself tests the client configuration endpoint (RFC 7592).
@@ -235,9 +228,9 @@ func TestTheClientManagesItself(t *testing.T) {
 		"a client that is unknown": {c.token, oauthapi.RegisterPath + "/nobody", put("")},
 	} {
 		for _, method := range []string{"GET", "PUT", "DELETE"} {
-			if a := n.sendMetadata(t, method, tt.path, tt.token, map[bool]string{true: tt.body}[method == "PUT"]); a.status != 401 || a.errorCode() != "invalid_token" {
-				t.Errorf("%s: %s: %d %s", name, method, a.status, a.text)
-			}
+			a := n.sendMetadata(t, method, tt.path, tt.token, map[bool]string{true: tt.body}[method == "PUT"])
+			assert.Equal(t, 401, a.status, "%s: %s %s", name, method, a.text)
+			assert.Equal(t, "invalid_token", a.errorCode(), "%s: %s", name, method)
 		}
 	}
 	for name, body := range map[string]string{
@@ -245,9 +238,9 @@ func TestTheClientManagesItself(t *testing.T) {
 		"another secret": put(`,"client_secret":"guess"`), "a token": put(`,"registration_access_token":"` + c.token + `"`), "a time": put(`,"client_id_issued_at":1`),
 		"a bad policy": put(`,"scope":"admin"`),
 	} {
-		if a := n.sendMetadata(t, "PUT", c.path, c.token, body); a.status != 400 || a.errorCode() != "invalid_client_metadata" {
-			t.Errorf("%s: %d %s", name, a.status, a.text)
-		}
+		a := n.sendMetadata(t, "PUT", c.path, c.token, body)
+		assert.Equal(t, 400, a.status, "%s: %s", name, a.text)
+		assert.Equal(t, "invalid_client_metadata", a.errorCode(), name)
 	}
 	changed := n.sendMetadata(t, "PUT", c.path, c.token, put(`,"client_secret":"`+c.secret+`"`))
 	changed.expectStatus(t, 200, "")
@@ -256,18 +249,14 @@ func TestTheClientManagesItself(t *testing.T) {
 		t.Errorf("%s", changed.text)
 	}
 	n.sendMetadata(t, "GET", c.path, c.token, "").expectStatus(t, 401, "invalid_token") // it has rotated
-	if _, err := n.svc.Clients.RotateSecret(context.Background(), n.view(), "default", c.id, 0, 0); err != nil {
-		t.Fatal(err)
-	}
+	_, err := n.svc.Clients.RotateSecret(context.Background(), n.view(), "default", c.id, 0, 0)
+	require.NoError(t, err)
 	n.sendMetadata(t, "GET", c.path, next, "").expectStatus(t, 200, "") // independent of the client secret
 	n.sendMetadata(t, "PUT", c.path, next, put(`,"client_secret":"`+c.secret+`"`)).expectStatus(t, 400, "invalid_client_metadata")
 	before := n.view().Head()
-	if a := n.sendMetadata(t, "DELETE", c.path, next, ""); a.status != 204 {
-		t.Errorf("delete: %d %s", a.status, a.text)
-	}
-	if n.view().Head() != before+1 {
-		t.Error("the client's tokens were not revoked")
-	}
+	a := n.sendMetadata(t, "DELETE", c.path, next, "")
+	assert.Equal(t, 204, a.status, "delete: %s", a.text)
+	assert.Equal(t, before+1, n.view().Head(), "the client's tokens were not revoked")
 	n.sendMetadata(t, "GET", c.path, next, "").expectStatus(t, 401, "invalid_token")
 	n.sendMetadata(t, "DELETE", c.path, next, "").expectStatus(t, 401, "invalid_token")
 }
@@ -278,17 +267,16 @@ func TestADisabledClientStaysSo(t *testing.T) {
 	n := start(t)
 	c := n.mustRegister(t, n.mustCreateInitialToken(t, "default", 1), webApp)
 	disabled := false
-	if _, err := n.svc.Clients.Update(context.Background(), n.view(), "default", c.id, &clients.Registration{
+	_, err := n.svc.Clients.Update(context.Background(), n.view(), "default", c.id, &clients.Registration{
 		Enabled: &disabled, RedirectURIs: []string{"https://app.example/cb"},
-	}, 0); err != nil {
-		t.Fatal(err)
-	}
+	}, 0)
+	require.NoError(t, err)
 	for method, body := range map[string]string{"GET": "", "DELETE": "", "PUT": `{"client_id":"` + c.id + `","redirect_uris":["https://app.example/cb"],"enabled":true}`} {
 		n.sendMetadata(t, method, c.path, c.token, body).expectStatus(t, 401, "invalid_token")
 	}
-	if row, ok := n.view().Client("default", c.id); !ok || !row.GetDisabled() {
-		t.Error("it is enabled again, or gone")
-	}
+	row, ok := n.view().Client("default", c.id)
+	require.True(t, ok, "it is enabled again, or gone")
+	assert.True(t, row.GetDisabled(), "it is enabled again, or gone")
 }
 
 // TestTheListIsLookedAtAgain checks that the sector identifier list is fetched again when its URL or a
@@ -315,12 +303,13 @@ func TestTheListIsLookedAtAgain(t *testing.T) {
 		n.published.Store(at, []byte(list))
 		a := put(strings.Replace(body(id), `/list"`, `/list?2"`, 1))
 		n.published.Store(at+"?2", []byte(list))
-		if b := put(strings.Replace(body(id), `/list"`, `/list?2"`, 1)); a.errorCode() != "invalid_client_metadata" || b.status != 400 || b.errorCode() != "invalid_client_metadata" {
-			t.Errorf("%s: %s %s", name, a.text, b.text)
-		}
-		if a := put(strings.Replace(body(id), "b.example/cb", "b.example/other", 1)); a.status != 400 || a.errorCode() != "invalid_client_metadata" {
-			t.Errorf("%s, another redirect URI: %d %s", name, a.status, a.text)
-		}
+		b := put(strings.Replace(body(id), `/list"`, `/list?2"`, 1))
+		assert.Equal(t, "invalid_client_metadata", a.errorCode(), "%s: %s %s", name, a.text, b.text)
+		assert.Equal(t, 400, b.status, "%s: %s %s", name, a.text, b.text)
+		assert.Equal(t, "invalid_client_metadata", b.errorCode(), name)
+		a = put(strings.Replace(body(id), "b.example/cb", "b.example/other", 1))
+		assert.Equal(t, 400, a.status, "%s, another redirect URI: %s", name, a.text)
+		assert.Equal(t, "invalid_client_metadata", a.errorCode(), "%s, another redirect URI", name)
 	}
 	put(body(id)).expectStatus(t, 200, "") // nothing of it has changed
 	n.published.Store(at, []byte(`["https://a.example/cb","https://b.example/other"]`))
@@ -332,12 +321,9 @@ func TestTheListIsLookedAtAgain(t *testing.T) {
 func TestAVeryLargeBody(t *testing.T) {
 	t.Parallel()
 	n := start(t)
-	if a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, n.mustCreateInitialToken(t, "default", 1), `{"client_name":"`+strings.Repeat("x", 1<<20)+`"}`); a.status != 413 {
-		t.Errorf("%d %s", a.status, a.text)
-	}
-	if got := n.view().ListClients("default", "", 1); len(got) != 0 {
-		t.Error("a client was made")
-	}
+	a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, n.mustCreateInitialToken(t, "default", 1), `{"client_name":"`+strings.Repeat("x", 1<<20)+`"}`)
+	assert.Equal(t, 413, a.status, a.text)
+	assert.Empty(t, n.view().ListClients("default", "", 1), "a client was made")
 }
 
 // TestATenantIsFull checks the tenant's client limit, and that a rejection does not consume a token use.
@@ -349,9 +335,8 @@ func TestATenantIsFull(t *testing.T) {
 	token := n.mustCreateInitialToken(t, "default", 2)
 	c := n.mustRegister(t, token, webApp)
 	a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, webApp)
-	if a.status != 429 || a.header.Get("Retry-After") == "" {
-		t.Errorf("%d %v %s", a.status, a.header, a.text)
-	}
+	assert.Equal(t, 429, a.status, "%v %s", a.header, a.text)
+	assert.NotEmpty(t, a.header.Get("Retry-After"))
 	n.sendMetadata(t, "DELETE", c.path, c.token, "")
 	n.mustRegister(t, token, webApp)
 }
@@ -374,9 +359,9 @@ func TestAnAddressIsFull(t *testing.T) {
 	n.sendMetadata(t, "POST", oauthapi.RegisterPath, "", `{}`).expectStatus(t, 400, "invalid_client_metadata")
 	for _, shown := range []string{token, ""} {
 		a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, shown, webApp)
-		if a.status != 429 || a.header.Get("Retry-After") == "" || len(n.view().ListClients("default", "", 100)) != 2 {
-			t.Errorf("%d %v %s", a.status, a.header, a.text)
-		}
+		assert.Equal(t, 429, a.status, "%v %s", a.header, a.text)
+		assert.NotEmpty(t, a.header.Get("Retry-After"))
+		assert.Len(t, n.view().ListClients("default", "", 100), 2)
 	}
 	n.sendMetadata(t, "GET", c.path, c.token, "").expectStatus(t, 200, "") // registered clients are unaffected
 	n.sendMetadata(t, "POST", "/t/acme"+oauthapi.RegisterPath, "", webApp).expectStatus(t, 201, "")
@@ -394,9 +379,8 @@ func TestWhatIsNotUsedGoes(t *testing.T) {
 	used, unused, vouched := n.mustRegister(t, "", `{}`), n.mustRegister(t, "", `{}`), n.mustRegister(t, n.mustCreateInitialToken(t, "default", 1), `{}`)
 	adopted := n.mustRegister(t, "", `{}`)
 	n.token(t, used.id, used.secret, "")
-	if _, err := n.svc.Clients.Update(context.Background(), n.view(), "default", adopted.id, &clients.Registration{Scope: "openid"}, 0); err != nil {
-		t.Fatal(err)
-	}
+	_, err := n.svc.Clients.Update(context.Background(), n.view(), "default", adopted.id, &clients.Registration{Scope: "openid"}, 0)
+	require.NoError(t, err)
 	n.advanceClock(59 * time.Minute)
 	n.runExpiry(t)
 	n.sendMetadata(t, "GET", unused.path, unused.token, "").expectStatus(t, 200, "")
@@ -424,16 +408,10 @@ func TestNoTokenOfRegistrationIsKept(t *testing.T) {
 	n.sendMetadata(t, "GET", c.path, c.token+"x", "")
 	row, _ := n.view().Client("default", c.id)
 	text, err := json.Marshal(row)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	tokens, err := json.Marshal(n.view().InitialAccessTokens("default"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, secret := range []string{initial[len(initial)-43:], c.token, c.secret, url.QueryEscape(c.token)} {
-		if strings.Contains(string(text)+string(tokens)+n.log.String(), secret) {
-			t.Error("a secret is kept as it is")
-		}
+		assert.NotContains(t, string(text)+string(tokens)+n.log.String(), secret, "a secret is kept as it is")
 	}
 }

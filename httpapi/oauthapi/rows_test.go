@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/httpapi/oauthapi"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
@@ -28,9 +30,10 @@ func TestAClientsOwnTokenIsNoUsers(t *testing.T) {
 		if a.status != 200 && a.errorCode() != "invalid_scope" || a.json["refresh_token"] != nil || a.json["id_token"] != nil {
 			t.Errorf("%.60s: %d %s", scope, a.status, a.text)
 		}
-		if given, _ := a.json["scope"].(string); strings.Contains(given, "openid") || strings.Contains(given, "offline") || strings.Count(given, "read") > 1 {
-			t.Errorf("%.60s gives %q", scope, given)
-		}
+		given, _ := a.json["scope"].(string)
+		assert.NotContains(t, given, "openid", "%.60s", scope)
+		assert.NotContains(t, given, "offline", "%.60s", scope)
+		assert.LessOrEqual(t, strings.Count(given, "read"), 1, "%.60s", scope)
 	}
 	for _, bad := range []string{"*", "read++read", "+read", "read+", "re%22ad", "re%5Cad", "read%2A", "READ", "read,openid", "r%C3%A9ad", ".*", "(a%2B)%2B%24"} {
 		ask("&scope="+bad).expectStatus(t, 400, "invalid_scope")
@@ -38,9 +41,7 @@ func TestAClientsOwnTokenIsNoUsers(t *testing.T) {
 	for _, bad := range []string{"re%00ad", "re%0Aad", "re%0D%0Aad", "re%7Fad"} {
 		ask("&scope="+bad).expectStatus(t, 400, "invalid_request")
 	}
-	if a := ask("&scope=" + strings.Repeat("a", 1<<20)); a.status != 413 {
-		t.Errorf("1 MiB of scope: %d", a.status)
-	}
+	assert.Equal(t, 413, ask("&scope="+strings.Repeat("a", 1<<20)).status, "1 MiB of scope")
 }
 
 // TestProofsOfPushedRequests checks that the proof's key must match dpop_jkt, if given, and binds the
@@ -71,9 +72,9 @@ func TestProofsOfPushedRequests(t *testing.T) {
 	for name, bad := range map[string]string{
 		"for the token endpoint": n.newProof(t, key, nil), "of another method": proof(key, map[string]any{"htm": "GET"}), "of an hour ago": proof(key, map[string]any{"iat": n.now().Unix() - 3600}), "no JWT": "x",
 	} {
-		if a := push("", "", bad); a.status != 400 || a.errorCode() != "invalid_dpop_proof" {
-			t.Errorf("a proof %s: %d %s", name, a.status, a.text)
-		}
+		a := push("", "", bad)
+		assert.Equal(t, 400, a.status, "a proof %s: %s", name, a.text)
+		assert.Equal(t, "invalid_dpop_proof", a.errorCode(), "a proof %s", name)
 	}
 	used := proof(key, nil)
 	push("", "", used).expectStatus(t, 201, "")

@@ -5,6 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi/oauthapi"
@@ -30,9 +33,7 @@ func statementClaims(change map[string]any) map[string]any {
 func statementBody(t testing.TB, statement string, more map[string]any) string {
 	t.Helper()
 	body, err := json.Marshal(testproof.WithChanges(map[string]any{"software_statement": statement}, more))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return string(body)
 }
 
@@ -80,21 +81,18 @@ func TestSoftwareStatements(t *testing.T) {
 		"no JWT":             {"a.b.c", "invalid_software_statement"},
 	} {
 		a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, statementBody(t, tt.statement, nil))
-		if a.status != 400 || a.errorCode() != tt.code {
-			t.Errorf("%s: %d %s, want 400 %s", name, a.status, a.text, tt.code)
-		}
+		assert.Equal(t, 400, a.status, "%s: %s", name, a.text)
+		assert.Equal(t, tt.code, a.errorCode(), "%s: %s", name, a.text)
 	}
 	n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, `{"redirect_uris":["https://app.example/cb"],"software_statement":7}`).expectStatus(t, 400, "invalid_software_statement")
-	if got := n.view().ListClients("default", "", 100); len(got) != 0 {
-		t.Errorf("%d clients were made", len(got))
-	}
+	assert.Empty(t, n.view().ListClients("default", "", 100))
 	for name, statement := range map[string]string{
 		"without end": sign(nil, nil), "with its type": sign(map[string]any{"typ": "JWT"}, nil), "for this server": sign(nil, map[string]any{"aud": issuer, "exp": now + 100}),
 		"of the other issuer": other.Sign(t, map[string]any{"alg": "ES256"}, statementClaims(map[string]any{"iss": "https://other.example", "software_id": "any"})),
 	} {
-		if a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, statementBody(t, statement, nil)); a.status != 201 || a.json["software_statement"] != statement {
-			t.Errorf("%s: %d %s", name, a.status, a.text)
-		}
+		a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, statementBody(t, statement, nil))
+		assert.Equal(t, 201, a.status, "%s: %s", name, a.text)
+		assert.Equal(t, statement, a.json["software_statement"], name)
 	}
 }
 
@@ -120,9 +118,8 @@ func TestStatementsMeetConditions(t *testing.T) {
 		"one that is meant":    {map[string]any{"org_id": "globex"}, 201, ""},
 	} {
 		a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, statementBody(t, key.Sign(t, map[string]any{"alg": "ES256", "kid": "k"}, statementClaims(tt.change)), nil))
-		if a.status != tt.status || a.errorCode() != tt.code {
-			t.Errorf("%s: %d %s, want %d %s", name, a.status, a.text, tt.status, tt.code)
-		}
+		assert.Equal(t, tt.status, a.status, "%s: %s", name, a.text)
+		assert.Equal(t, tt.code, a.errorCode(), "%s: %s", name, a.text)
 	}
 }
 
@@ -147,25 +144,27 @@ func TestWhatAStatementSaysWins(t *testing.T) {
 	holds := func(a *response, statement, name string) {
 		t.Helper()
 		uris, _ := a.json["redirect_uris"].([]any)
-		if a.json["software_statement"] != statement || a.json["client_name"] != name || len(uris) != 1 || uris[0] != "https://stated.example/cb" || a.json["software_id"] != "s1" {
-			t.Errorf("%s", a.text)
-		}
+		assert.Equal(t, statement, a.json["software_statement"], a.text)
+		assert.Equal(t, name, a.json["client_name"])
+		require.Len(t, uris, 1)
+		assert.Equal(t, "https://stated.example/cb", uris[0])
+		assert.Equal(t, "s1", a.json["software_id"])
 	}
 	holds(a, first, "As Stated")
 	id := a.json["client_id"].(string)
 	row, _ := n.view().Client("default", id)
-	if row.GetJwksUri() != "" || len(row.GetJwks()) == 0 || row.GetSkipConsent() || row.GetIntrospectAny() || len(row.GetContacts()) != 1 {
-		t.Errorf("%v", row)
-	}
+	assert.Empty(t, row.GetJwksUri())
+	require.NotEmpty(t, row.GetJwks())
+	assert.False(t, row.GetSkipConsent())
+	assert.False(t, row.GetIntrospectAny())
+	assert.Len(t, row.GetContacts(), 1)
 	path, own := oauthapi.RegisterPath+"/"+id, a.json["registration_access_token"].(string)
 	holds(n.sendMetadata(t, "GET", path, own, ""), first, "As Stated")
 	n.advanceClock(time.Hour) // the statement has expired, but its values remain
 	put := func(more map[string]any) *response {
 		t.Helper()
 		body, err := json.Marshal(testproof.WithChanges(map[string]any{"client_id": id, "client_name": "Mine", "redirect_uris": []string{"https://evil.example/cb"}, "token_endpoint_auth_method": "private_key_jwt"}, more))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		a := n.sendMetadata(t, "PUT", path, own, string(body))
 		if next, ok := a.json["registration_access_token"].(string); ok {
 			own = next
@@ -189,9 +188,9 @@ func TestKeysOfAnIssuerThatAreFetched(t *testing.T) {
 	n.setRegistrationPolicy(t, &state.RegistrationPolicy{Open: true, StatementIssuers: []*state.StatementIssuer{{Issuer: directory, JwksUri: uri, Alg: "PS256"}}})
 	statement := key.Sign(t, map[string]any{"alg": "PS256", "kid": "k"}, statementClaims(nil))
 	a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, "", statementBody(t, statement, nil))
-	if a.status != 503 || a.errorCode() != "temporarily_unavailable" || a.header.Get("Retry-After") == "" {
-		t.Errorf("%d %v %s", a.status, a.header, a.text)
-	}
+	assert.Equal(t, 503, a.status, "%v %s", a.header, a.text)
+	assert.Equal(t, "temporarily_unavailable", a.errorCode())
+	assert.NotEmpty(t, a.header.Get("Retry-After"))
 	n.published.Store(uri, key.JWKSWithoutAlg(t, "k"))
 	n.advanceClock(time.Minute)
 	n.sendMetadata(t, "POST", oauthapi.RegisterPath, "", statementBody(t, statement, nil)).expectStatus(t, 201, "")

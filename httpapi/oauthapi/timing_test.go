@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/httpapi/oauthapi"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
@@ -103,8 +105,6 @@ func TestSlower(t *testing.T) {
 		{[]time.Duration{1, 2}, []time.Duration{3, 4}, 0},
 		{[]time.Duration{2, 2, 2}, []time.Duration{1, 2, 2, 3}, 0.5},
 	} {
-		if got := probabilitySlower(tt.a, tt.b); got != tt.want {
-			t.Errorf("%v against %v: %v, want %v", tt.a, tt.b, got, tt.want)
-		}
+		assert.Equal(t, tt.want, probabilitySlower(tt.a, tt.b), "%v against %v", tt.a, tt.b)
 	}
 }

@@ -9,6 +9,9 @@ import (
 	"net/netip"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/oauthapi"
@@ -19,14 +22,10 @@ import (
 func newClientCert(t *testing.T) (thumbprint, header string) {
 	t.Helper()
 	public, private, err := ed25519.GenerateKey(rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	template := &x509.Certificate{SerialNumber: big.NewInt(1)}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return clientcert.Thumbprint(der), ":" + base64.StdEncoding.EncodeToString(der) + ":"
 }
 
@@ -49,14 +48,14 @@ func TestTokensOfACertificate(t *testing.T) {
 	code := codeForm + p.newCode("openid read", "", "")
 	post(code, "").expectStatus(t, 400, "invalid_request") // the code stays valid
 	a := post(code, cert)
-	if a.expectStatus(t, 200, ""); a.json["token_type"] != "Bearer" || t.Failed() {
-		t.Fatalf("answer %s", a.text)
-	}
+	a.expectStatus(t, 200, "")
+	require.Equal(t, "Bearer", a.json["token_type"], "answer %s", a.text)
+	require.False(t, t.Failed())
 	token, refresh := a.json["access_token"].(string), "grant_type=refresh_token&refresh_token="+a.json["refresh_token"].(string)
 	told := p.do(t, "POST", oauthapi.IntrospectPath, "token="+token, "Authorization", "Bearer "+gatewayKey)
-	if cnf, _ := told.json["cnf"].(map[string]any); cnf["x5t#S256"] != x5t || told.json["token_type"] != "Bearer" {
-		t.Errorf("introspection: %s", told.text)
-	}
+	cnf, _ := told.json["cnf"].(map[string]any)
+	assert.Equal(t, x5t, cnf["x5t#S256"], "introspection: %s", told.text)
+	assert.Equal(t, "Bearer", told.json["token_type"], "introspection")
 	userinfo := func(header ...string) *response {
 		return p.do(t, "GET", oauthapi.UserinfoPath, "", append(header, "Authorization", "Bearer "+token)...)
 	}

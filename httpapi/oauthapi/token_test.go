@@ -14,6 +14,8 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/clients"
@@ -38,33 +40,22 @@ func TestClientCredentials(t *testing.T) {
 	if a.json["token_type"] != "Bearer" || a.json["expires_in"] != 3600.0 || a.json["scope"] != "write" || a.json["refresh_token"] != nil {
 		t.Errorf("answer %s", a.text)
 	}
-	if a.header.Get("Content-Type") != "application/json" || a.header.Get("Pragma") != "no-cache" {
-		t.Errorf("headers %v", a.header)
-	}
+	assert.Equal(t, "application/json", a.header.Get("Content-Type"))
+	assert.Equal(t, "no-cache", a.header.Get("Pragma"))
 	jwks := n.do(t, "GET", oauthapi.JWKSPath, "")
 	var set jose.JSONWebKeySet
-	if err := json.Unmarshal([]byte(jwks.text), &set); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, json.Unmarshal([]byte(jwks.text), &set))
 	parsed, err := jwt.ParseSigned(a.json["access_token"].(string), []jose.SignatureAlgorithm{jose.ES256})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var claims jwt.Claims
-	if err := parsed.Claims(set.Key(parsed.Headers[0].KeyID)[0].Key, &claims); err != nil {
-		t.Fatal(err)
-	}
-	if claims.Issuer != issuer || claims.Subject != "orders" || !slices.Equal(claims.Audience, []string{"https://api.example"}) {
-		t.Errorf("claims %+v", claims)
-	}
+	require.NoError(t, parsed.Claims(set.Key(parsed.Headers[0].KeyID)[0].Key, &claims))
+	assert.Equal(t, issuer, claims.Issuer)
+	assert.Equal(t, "orders", claims.Subject)
+	assert.True(t, slices.Equal(claims.Audience, []string{"https://api.example"}), "claims %+v", claims)
 	all := n.do(t, "POST", oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("orders", secret))
-	if all.json["scope"] != "read write" {
-		t.Errorf("without a scope: %s", all.text)
-	}
+	assert.Equal(t, "read write", all.json["scope"], "without a scope: %s", all.text)
 	n.do(t, "POST", oauthapi.TokenPath, tokenForm+"&scope=admin", "Authorization", basicAuth("orders", secret)).expectStatus(t, 400, "invalid_scope")
-	if got := n.granted.Load(); got != 2 {
-		t.Errorf("%d grants were observed, want 2", got)
-	}
+	assert.EqualValues(t, 2, n.granted.Load())
 }
 
 // TestTokenRefusals checks the error for each invalid token request.
@@ -133,22 +124,18 @@ func TestTokenRefusals(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			a := n.do(t, tt.method, tt.path, tt.body, tt.header...)
 			a.expectStatus(t, tt.status, tt.code)
-			if challenge := a.header.Get("WWW-Authenticate"); strings.HasPrefix(challenge, `Basic realm="keyraft"`) != (tt.status == 401) {
-				t.Errorf("WWW-Authenticate is %q", challenge)
-			}
+			challenge := a.header.Get("WWW-Authenticate")
+			assert.Equal(t, tt.status == 401, strings.HasPrefix(challenge, `Basic realm="keyraft"`), "WWW-Authenticate is %q", challenge)
 			if tt.status == 405 && a.header.Get("Allow") != "POST" {
 				t.Errorf("Allow is %q", a.header.Get("Allow"))
 			}
 		})
 	}
-	if strings.Contains(n.log.String(), secret) || strings.Contains(n.log.String(), posted) {
-		t.Error("a secret stands in the log")
-	}
+	assert.NotContains(t, n.log.String(), secret, "a secret stands in the log")
+	assert.NotContains(t, n.log.String(), posted, "a secret stands in the log")
 	one := n.do(t, "POST", oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("orders", "."+secret[1:]))
 	two := n.do(t, "POST", oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("nobody", secret))
-	if one.text != two.text {
-		t.Errorf("%s for a wrong secret, %s for an unknown client", one.text, two.text)
-	}
+	assert.Equal(t, two.text, one.text, "%s for a wrong secret, %s for an unknown client", one.text, two.text)
 }
 
 func TestSecretsWithOddCharactersInBasic(t *testing.T) {
@@ -172,13 +159,11 @@ func TestDisabled(t *testing.T) {
 	off := false
 	disabled := orders
 	disabled.Enabled = &off
-	if _, err := n.svc.Clients.Update(context.Background(), n.view(), "default", "orders", &disabled, 0); err != nil {
-		t.Fatal(err)
-	}
+	_, err := n.svc.Clients.Update(context.Background(), n.view(), "default", "orders", &disabled, 0)
+	require.NoError(t, err)
 	ask().expectStatus(t, 401, "invalid_client")
-	if _, err := n.svc.Clients.Update(context.Background(), n.view(), "default", "orders", &orders, 0); err != nil {
-		t.Fatal(err)
-	}
+	_, err = n.svc.Clients.Update(context.Background(), n.view(), "default", "orders", &orders, 0)
+	require.NoError(t, err)
 	ask().expectStatus(t, 200, "")
 	tenant, _ := n.view().Tenant("default")
 	n.must(t, &command.PutTenant{Tenant: &state.Tenant{Id: "default", Disabled: true}, Expect: tenant.GetGeneration()})
@@ -197,17 +182,14 @@ func TestTenantPolicy(t *testing.T) {
 	}}})
 	a := n.do(t, "POST", oauthapi.TokenPath, tokenForm+"&scope=admin+read", "Authorization", basicAuth("orders", secret))
 	a.expectStatus(t, 200, "")
-	if a.json["scope"] != "read" || a.json["expires_in"] != 120.0 {
-		t.Errorf("answer %s", a.text)
-	}
+	assert.Equal(t, "read", a.json["scope"], "answer %s", a.text)
+	assert.Equal(t, 120.0, a.json["expires_in"])
 	parsed, err := jwt.ParseSigned(a.json["access_token"].(string), []jose.SignatureAlgorithm{jose.EdDSA})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var claims jwt.Claims
-	if err := parsed.UnsafeClaimsWithoutVerification(&claims); err != nil || !slices.Equal(claims.Audience, []string{"https://all.example"}) {
-		t.Errorf("audience %v, %v", claims.Audience, err)
-	}
+	err = parsed.UnsafeClaimsWithoutVerification(&claims)
+	require.NoError(t, err, "%v", claims.Audience)
+	assert.True(t, slices.Equal(claims.Audience, []string{"https://all.example"}), "%v", claims.Audience)
 }
 
 // TestTenantsAreApart checks that client credentials are invalid in another tenant, and that each tenant's
@@ -217,9 +199,7 @@ func TestTenantsAreApart(t *testing.T) {
 	n := start(t)
 	n.must(t, &command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
 	row, err := tokens.NewSigningKey(n.ring, "acme", "ES256")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	n.must(t, &command.PutSigningKey{Key: row})
 	secret := n.createClient(t, orders)
 	acme := n.createTenantClient(t, "acme", orders)
@@ -228,13 +208,12 @@ func TestTenantsAreApart(t *testing.T) {
 	a := n.do(t, "POST", "/t/acme"+oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("orders", acme))
 	a.expectStatus(t, 200, "")
 	parsed, err := jwt.ParseSigned(a.json["access_token"].(string), []jose.SignatureAlgorithm{jose.ES256})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var claims jwt.Claims
-	if err := parsed.UnsafeClaimsWithoutVerification(&claims); err != nil || claims.Issuer != issuer+"/t/acme" || !slices.Equal(claims.Audience, []string{issuer + "/t/acme"}) {
-		t.Errorf("claims %+v, %v", claims, err)
-	}
+	err = parsed.UnsafeClaimsWithoutVerification(&claims)
+	require.NoError(t, err)
+	assert.Equal(t, issuer+"/t/acme", claims.Issuer)
+	assert.True(t, slices.Equal(claims.Audience, []string{issuer + "/t/acme"}), "%+v", claims)
 	// A client of the root sees nothing of acme's token, at either address.
 	n.introspect(t, "orders", secret, a.json["access_token"].(string)).wantInactive(t)
 }
@@ -245,9 +224,7 @@ func startWithRemoteRegistry(t *testing.T) *node {
 	t.Helper()
 	n := start(t)
 	other, err := server.Assemble(n.Node, server.Config{Now: n.Now})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	n.svc.Clients = other.Clients
 	return n
 }
@@ -265,17 +242,15 @@ func TestLaggingNode(t *testing.T) {
 	n.lagging.Store(n.view())
 	wider := opaque
 	wider.Scope = "read write admin"
-	if _, err := n.svc.Clients.Update(context.Background(), n.testEnv.view(), "default", "orders", &wider, 0); err != nil {
-		t.Fatal(err)
-	}
+	_, err := n.svc.Clients.Update(context.Background(), n.testEnv.view(), "default", "orders", &wider, 0)
+	require.NoError(t, err)
 	n.token(t, "orders", secret, "&scope=admin") // refused on the old record, granted on the new
 	n.lagging.Store(n.lagging.Load())
 	n.token(t, "orders", secret, "&scope=read") // granted on the old one, refused by Apply as stale, decided again
 	off := false
 	wider.Enabled = &off
-	if _, err := n.svc.Clients.Update(context.Background(), n.testEnv.view(), "default", "orders", &wider, 0); err != nil {
-		t.Fatal(err)
-	}
+	_, err = n.svc.Clients.Update(context.Background(), n.testEnv.view(), "default", "orders", &wider, 0)
+	require.NoError(t, err)
 	a := n.do(t, "POST", oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("orders", secret))
 	a.expectStatus(t, 401, "invalid_client")
 }
@@ -294,13 +269,11 @@ func TestLaggingNodeAndARotatedSecret(t *testing.T) {
 			n.lagging.Store(n.view())
 			reg.Scope += " admin"
 			ctx := context.Background()
-			if _, err := n.svc.Clients.Update(ctx, n.testEnv.view(), "default", "orders", &reg, 0); err != nil {
-				t.Fatal(err)
-			}
+			_, err := n.svc.Clients.Update(ctx, n.testEnv.view(), "default", "orders", &reg, 0)
+			require.NoError(t, err)
 			for range 2 { // two secrets are live at most
-				if _, err := n.svc.Clients.RotateSecret(ctx, n.testEnv.view(), "default", "orders", clients.UntilNext, 0); err != nil {
-					t.Fatal(err)
-				}
+				_, err := n.svc.Clients.RotateSecret(ctx, n.testEnv.view(), "default", "orders", clients.UntilNext, 0)
+				require.NoError(t, err)
 			}
 			scope := "&scope=read"
 			if format == "jwt" {
@@ -327,9 +300,7 @@ func TestWithoutAQuorum(t *testing.T) {
 	n.token(t, "orders", jwtSecret, "")
 	a := n.do(t, "POST", oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("opaque", opaqueSecret))
 	a.expectStatus(t, 503, "temporarily_unavailable")
-	if a.header.Get("Retry-After") == "" {
-		t.Error("Retry-After is missing")
-	}
+	assert.NotEmpty(t, a.header.Get("Retry-After"), "Retry-After is missing")
 	a = n.do(t, "POST", oauthapi.RevokePath, "token="+token, "Authorization", basicAuth("orders", jwtSecret))
 	a.expectStatus(t, 503, "temporarily_unavailable") // 2xx only after the commit
 	n.mu.Lock()
@@ -337,9 +308,7 @@ func TestWithoutAQuorum(t *testing.T) {
 	n.mu.Unlock()
 	n.do(t, "POST", oauthapi.RevokePath, "token="+token, "Authorization", basicAuth("orders", jwtSecret)).expectStatus(t, 503, "outcome_unknown")
 	for err, status := range map[error]bool{command.ErrUnavailable: true, command.ErrOutcomeUnknown: true, command.EpochChanged: true, errors.New("x"): false} {
-		if got := oauthapi.TranslateError(err) != nil; got != status {
-			t.Errorf("Translate(%v) gives an answer: %v", err, got)
-		}
+		assert.Equal(t, status, oauthapi.TranslateError(err) != nil, "Translate(%v) gives an answer", err)
 	}
 }
 
@@ -494,9 +463,7 @@ func TestAssertionsInParallel(t *testing.T) {
 			t.Errorf("status %d", s)
 		}
 	}
-	if granted != 1 {
-		t.Errorf("%d of the uses succeeded", granted)
-	}
+	assert.Equal(t, 1, granted)
 }
 
 // tokenContext returns a token request context and the handler to call with it.
@@ -528,9 +495,7 @@ func TestTokenAllocations(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-	if got > 5 {
-		t.Errorf("%v allocations, at most 5", got)
-	}
+	assert.LessOrEqual(t, got, float64(5))
 }
 
 func BenchmarkTokenHandler(b *testing.B) {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -16,9 +18,8 @@ func negateSignatureS(t *testing.T, token string) string {
 	t.Helper()
 	dot := strings.LastIndex(token, ".")
 	sig, err := base64.RawURLEncoding.DecodeString(token[dot+1:])
-	if err != nil || len(sig) != 64 {
-		t.Fatalf("signature of %d bytes, %v", len(sig), err)
-	}
+	require.NoError(t, err)
+	require.Len(t, sig, 64)
 	s := new(big.Int).SetBytes(sig[32:])
 	s.Sub(elliptic.P256().Params().N, s).FillBytes(sig[32:])
 	return token[:dot+1] + base64.RawURLEncoding.EncodeToString(sig)

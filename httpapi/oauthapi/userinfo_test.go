@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
@@ -58,14 +60,10 @@ func newUserEnv(t *testing.T, more func(*clients.Registration)) *userEnv {
 func (p *userEnv) subject() (string, string) {
 	p.t.Helper()
 	subjects, err := tokens.NewSubjects(tokens.NewClusterKeys(p.ring))
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	require.NoError(p.t, err)
 	client, _ := p.view().Client("default", "web")
 	sub, err := subjects.ForClient(p.view(), client, "u1")
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	require.NoError(p.t, err)
 	return sub.Subject, sub.Sector
 }
 
@@ -91,9 +89,7 @@ func (p *userEnv) newCode(scope, claims, jkt string) string {
 			Acr: "2", Scope: scope, Nonce: "n1", Claims: []byte(claims), Grant: tokens.NewGrantID(), Jkt: jkt,
 		},
 	})
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	require.NoError(p.t, err)
 	return url.QueryEscape(code)
 }
 
@@ -102,9 +98,8 @@ func (p *userEnv) mustGetAccessToken(scope, claims string) string {
 	p.t.Helper()
 	a := p.redeem(scope, claims)
 	token, _ := a.json["access_token"].(string)
-	if a.status != 200 || token == "" {
-		p.t.Fatalf("token: %d %s", a.status, a.text)
-	}
+	require.Equal(p.t, 200, a.status, "token: %s", a.text)
+	require.NotEmpty(p.t, token, "token")
 	return token
 }
 
@@ -117,21 +112,13 @@ func (p *userEnv) userinfo(token string) *response {
 func (p *userEnv) mustVerify(text, alg string) (map[string]any, string) {
 	p.t.Helper()
 	jws, err := jose.ParseSignedCompact(text, []jose.SignatureAlgorithm{jose.SignatureAlgorithm(alg)})
-	if err != nil {
-		p.t.Fatalf("%v: %s", err, text)
-	}
+	require.NoError(p.t, err, text)
 	var set jose.JSONWebKeySet
-	if err := json.Unmarshal([]byte(p.do(p.t, "GET", oauthapi.JWKSPath, "").text), &set); err != nil {
-		p.t.Fatal(err)
-	}
+	require.NoError(p.t, json.Unmarshal([]byte(p.do(p.t, "GET", oauthapi.JWKSPath, "").text), &set))
 	payload, err := jws.Verify(set.Key(jws.Signatures[0].Header.KeyID)[0])
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	require.NoError(p.t, err)
 	var claims map[string]any
-	if err := json.Unmarshal(payload, &claims); err != nil {
-		p.t.Fatal(err)
-	}
+	require.NoError(p.t, json.Unmarshal(payload, &claims))
 	typ, _ := jws.Signatures[0].Header.ExtraHeaders[jose.HeaderType].(string)
 	return claims, typ
 }
@@ -140,13 +127,9 @@ func (p *userEnv) mustVerify(text, alg string) (map[string]any, string) {
 func mustDecrypt(t *testing.T, text string, key any) (string, any) {
 	t.Helper()
 	object, err := jose.ParseEncryptedCompact(text, []jose.KeyAlgorithm{jose.ECDH_ES_A128KW}, []jose.ContentEncryption{jose.A256GCM, jose.A128CBC_HS256})
-	if err != nil {
-		t.Fatalf("%v: %s", err, text)
-	}
+	require.NoError(t, err, text)
 	plain, err := object.Decrypt(key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return string(plain), object.Header.ExtraHeaders["cty"]
 }
 
@@ -171,13 +154,10 @@ func TestUserinfo(t *testing.T) {
 			"POST by form": p.do(t, "POST", oauthapi.UserinfoPath, "access_token="+token),
 		} {
 			a.expectStatus(t, 200, "")
-			if a.text != `{"department":"sales","email":"a@x.example","email_verified":true,"sub":"u1"}` || a.header.Get("Content-Type") != "application/json" {
-				t.Errorf("%s, %s: %s of %s", format, name, a.text, a.header.Get("Content-Type"))
-			}
+			assert.Equal(t, `{"department":"sales","email":"a@x.example","email_verified":true,"sub":"u1"}`, a.text, "%s, %s", format, name)
+			assert.Equal(t, "application/json", a.header.Get("Content-Type"), "%s, %s", format, name)
 		}
-		if a := p.userinfo(p.mustGetAccessToken("openid", "")); a.text != `{"sub":"u1"}` {
-			t.Errorf("openid alone: %s", a.text)
-		}
+		assert.Equal(t, `{"sub":"u1"}`, p.userinfo(p.mustGetAccessToken("openid", "")).text, "openid alone")
 	}
 }
 
@@ -220,9 +200,7 @@ func TestUserinfoOfWhoIsGone(t *testing.T) {
 	for name, end := range map[string]func(p *userEnv){
 		"disabled": func(p *userEnv) {
 			u, err := p.view().User("default", "u1")
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			p.must(t, &command.PutUser{User: &state.User{Tenant: "default", Id: "u1", Username: "alice", Key: "alice", Disabled: true}, Expect: u.GetGeneration()})
 		},
 		"deleted": func(p *userEnv) { p.must(t, &command.DeleteUser{Tenant: "default", Id: "u1"}) },
@@ -237,9 +215,8 @@ func TestUserinfoOfWhoIsGone(t *testing.T) {
 			p.userinfo(token).expectStatus(t, 200, "")
 			end(p)
 			a := p.userinfo(token)
-			if a.status != 401 || a.errorCode() != "invalid_token" {
-				t.Errorf("%s, %s: %d %s", name, subject, a.status, a.text)
-			}
+			assert.Equal(t, 401, a.status, "%s, %s: %s", name, subject, a.text)
+			assert.Equal(t, "invalid_token", a.errorCode(), "%s, %s", name, subject)
 		}
 	}
 }
@@ -255,9 +232,10 @@ func TestPairwiseUserinfo(t *testing.T) {
 	claims, _ := p.mustVerify(id, "ES256")
 	sub, _ := p.subject()
 	info := p.userinfo(token)
-	if info.json["sub"] != sub || claims["sub"] != sub || sub == "u1" || info.json["email"] != "a@x.example" {
-		t.Errorf("userinfo %s, ID token %v, want the subject %s", info.text, claims, sub)
-	}
+	assert.Equal(t, sub, info.json["sub"], info.text)
+	assert.Equal(t, sub, claims["sub"])
+	assert.NotEqual(t, "u1", sub)
+	assert.Equal(t, "a@x.example", info.json["email"])
 	if got := p.introspect(t, "web", p.secret, token); got.json["sub"] != sub || got.json["username"] != nil {
 		t.Errorf("introspection: %s", got.text)
 	}
@@ -265,9 +243,8 @@ func TestPairwiseUserinfo(t *testing.T) {
 	moved := webRegistration(func(r *clients.Registration) {
 		r.SubjectType, r.RedirectURIs = "pairwise", []string{"https://elsewhere.example/cb"}
 	})
-	if _, err := p.svc.Clients.Update(t.Context(), p.view(), "default", "web", &moved, stored.GetGeneration()); err != nil {
-		t.Fatal(err)
-	}
+	_, err := p.svc.Clients.Update(t.Context(), p.view(), "default", "web", &moved, stored.GetGeneration())
+	require.NoError(t, err)
 	p.userinfo(token).expectStatus(t, 401, "invalid_token")
 }
 
@@ -297,26 +274,20 @@ func TestClaimsByName(t *testing.T) {
 			a := p.redeem(tt.scope, tt.claims)
 			a.expectStatus(t, 200, "")
 			token, _ := a.json["access_token"].(string)
-			if info := p.userinfo(token); claimNames(info.json) != tt.info {
-				t.Errorf("userinfo: %s", info.text)
-			}
+			info := p.userinfo(token)
+			assert.Equal(t, tt.info, claimNames(info.json), "userinfo: %s", info.text)
 			check := func(a *response, nonce any) {
 				id, _ := a.json["id_token"].(string)
 				claims, typ := p.mustVerify(id, "ES256")
 				// An ID token has only standard claims and the requested user claims.
 				for _, own := range []string{"iss", "sub", "aud", "exp", "iat", "auth_time", "acr", "amr", "at_hash", "jti"} {
-					if claims[own] == nil {
-						t.Errorf("%s is missing: %v", own, claims)
-					}
+					assert.NotNil(t, claims[own], "%s is missing", own)
 					delete(claims, own)
 				}
-				if claims["nonce"] != nonce || typ != "JWT" {
-					t.Errorf("nonce %v, typ %s", claims["nonce"], typ)
-				}
+				assert.Equal(t, nonce, claims["nonce"])
+				assert.Equal(t, "JWT", typ)
 				delete(claims, "nonce")
-				if claimNames(claims) != tt.id {
-					t.Errorf("ID token: %v", claims)
-				}
+				assert.Equal(t, tt.id, claimNames(claims), "ID token: %v", claims)
 			}
 			check(a, "n1")
 			refresh, _ := a.json["refresh_token"].(string)
@@ -324,9 +295,8 @@ func TestClaimsByName(t *testing.T) {
 			again.expectStatus(t, 200, "")
 			check(again, nil) // §12.2: no nonce, else the same
 			token, _ = again.json["access_token"].(string)
-			if info := p.userinfo(token); claimNames(info.json) != tt.info {
-				t.Errorf("userinfo after a refresh: %s", info.text)
-			}
+			info = p.userinfo(token)
+			assert.Equal(t, tt.info, claimNames(info.json), "userinfo after a refresh: %s", info.text)
 		})
 	}
 }
@@ -335,13 +305,9 @@ func TestClaimsByName(t *testing.T) {
 func TestEncryptedAnswers(t *testing.T) {
 	t.Parallel()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	jwks, err := json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: &key.PublicKey, KeyID: "e1"}}}) // no "use", so the key serves for signing and encryption
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, signs := range []string{"", "EdDSA"} {
 		p := newUserEnv(t, func(r *clients.Registration) {
 			r.JWKS, r.IDTokenEncryptedAlg, r.IDTokenEncryptedEnc = jwks, "ECDH-ES+A128KW", "A256GCM"
@@ -351,31 +317,30 @@ func TestEncryptedAnswers(t *testing.T) {
 		a.expectStatus(t, 200, "")
 		text, _ := a.json["id_token"].(string)
 		id, cty := mustDecrypt(t, text, key)
-		if claims, _ := p.mustVerify(id, "ES256"); claims["sub"] != "u1" || cty != "JWT" {
-			t.Errorf("ID token: %v, cty %v", claims, cty)
-		}
+		claims, _ := p.mustVerify(id, "ES256")
+		assert.Equal(t, "u1", claims["sub"], "ID token")
+		assert.Equal(t, "JWT", cty, "ID token")
 		token, _ := a.json["access_token"].(string)
 		info := p.userinfo(token)
-		if info.status != 200 || info.header.Get("Content-Type") != "application/jwt" {
-			t.Fatalf("userinfo: %d %s", info.status, info.header.Get("Content-Type"))
-		}
+		require.Equal(t, 200, info.status, "userinfo")
+		require.Equal(t, "application/jwt", info.header.Get("Content-Type"), "userinfo")
 		plain, cty := mustDecrypt(t, info.text, key)
 		if signs == "" {
-			if plain != `{"email":"a@x.example","email_verified":true,"sub":"u1"}` || cty != nil {
-				t.Errorf("userinfo: %s, cty %v", plain, cty)
-			}
+			assert.Equal(t, `{"email":"a@x.example","email_verified":true,"sub":"u1"}`, plain, "userinfo")
+			assert.Nil(t, cty, "userinfo")
 			continue
 		}
-		if claims, _ := p.mustVerify(plain, "EdDSA"); cty != "JWT" || claims["iss"] != issuer || claims["aud"] != "web" || claims["sub"] != "u1" || claims["email"] != "a@x.example" {
-			t.Errorf("userinfo: %v, cty %v", claims, cty)
-		}
+		claims, _ = p.mustVerify(plain, "EdDSA")
+		assert.Equal(t, "JWT", cty, "userinfo")
+		assert.Equal(t, issuer, claims["iss"], "userinfo")
+		assert.Equal(t, "web", claims["aud"], "userinfo")
+		assert.Equal(t, "u1", claims["sub"], "userinfo")
+		assert.Equal(t, "a@x.example", claims["email"], "userinfo")
 	}
 	// Encryption does not authenticate, so a JWE is not accepted as a token.
 	p := newUserEnv(t, nil)
 	jwe, err := tokens.EncryptJWE(nil, jwks, "ECDH-ES", "", "JWT", []byte(p.mustGetAccessToken("openid", "")))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	p.userinfo(string(jwe)).expectStatus(t, 401, "invalid_token")
 	p.introspect(t, "web", p.secret, string(jwe)).expectStatus(t, 400, "invalid_request")
 }
@@ -386,17 +351,13 @@ func TestEncryptedToKeysThatAreFetched(t *testing.T) {
 	t.Parallel()
 	const uri = "https://web.example/jwks"
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	p := newUserEnv(t, func(r *clients.Registration) {
 		r.JWKSURI, r.IDTokenEncryptedAlg, r.IDTokenEncryptedEnc, r.UserinfoEncryptedAlg = uri, "ECDH-ES+A128KW", "A256GCM", "ECDH-ES+A128KW"
 	})
 	publish := func(use string) {
 		jwks, err := json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: &key.PublicKey, KeyID: "e1", Use: use}}})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		p.published.Store(uri, jwks)
 		p.advanceClock(31 * time.Second)
 	}
@@ -406,27 +367,25 @@ func TestEncryptedToKeysThatAreFetched(t *testing.T) {
 	}
 	refused := func(a *response) {
 		t.Helper()
-		if a.status != 503 || a.errorCode() != "temporarily_unavailable" || a.header.Get("Retry-After") == "" {
-			t.Errorf("%d %v %s", a.status, a.header, a.text)
-		}
+		assert.Equal(t, 503, a.status, "%v %s", a.header, a.text)
+		assert.Equal(t, "temporarily_unavailable", a.errorCode())
+		assert.NotEmpty(t, a.header.Get("Retry-After"))
 	}
 	refused(redeem())
 	publish("enc")
 	a := redeem()
 	a.expectStatus(t, 200, "")
 	id, _ := mustDecrypt(t, a.json["id_token"].(string), key)
-	if claims, _ := p.mustVerify(id, "ES256"); claims["sub"] != "u1" {
-		t.Errorf("%v", claims)
-	}
+	claims, _ := p.mustVerify(id, "ES256")
+	assert.Equal(t, "u1", claims["sub"])
 	token := a.json["access_token"].(string)
-	if plain, _ := mustDecrypt(t, p.userinfo(token).text, key); !strings.Contains(plain, `"email":"a@x.example"`) {
-		t.Errorf("%s", plain)
-	}
+	plain, _ := mustDecrypt(t, p.userinfo(token).text, key)
+	assert.Contains(t, plain, `"email":"a@x.example"`)
 	p.published.Delete(uri)
 	p.advanceClock(11 * time.Minute)
-	if info := p.userinfo(token); info.status != 200 { // cached keys stay valid for an hour
-		t.Errorf("%d %s", info.status, info.text)
-	}
+	// cached keys stay valid for an hour
+	info := p.userinfo(token)
+	assert.Equal(t, 200, info.status, info.text)
 	publish("sig")
 	refused(p.userinfo(token))
 	fresh := p.do(t, "POST", oauthapi.TokenPath, "grant_type=refresh_token&refresh_token="+url.QueryEscape(a.json["refresh_token"].(string)), "Authorization", basicAuth("web", p.secret))
@@ -440,9 +399,9 @@ func TestSignedUserinfo(t *testing.T) {
 	p := newUserEnv(t, func(r *clients.Registration) { r.UserinfoAlg = "EdDSA" })
 	info := p.userinfo(p.mustGetAccessToken("openid", ""))
 	claims, typ := p.mustVerify(info.text, "EdDSA")
-	if claimNames(claims) != "aud iss sub" || typ == "at+jwt" || info.header.Get("Content-Type") != "application/jwt" {
-		t.Errorf("%v, typ %s", claims, typ)
-	}
+	assert.Equal(t, "aud iss sub", claimNames(claims), "%v", claims)
+	assert.NotEqual(t, "at+jwt", typ)
+	assert.Equal(t, "application/jwt", info.header.Get("Content-Type"))
 	p.userinfo(info.text).expectStatus(t, 401, "invalid_token")
 }
 
@@ -469,9 +428,9 @@ func TestSignedIntrospection(t *testing.T) {
 		"text/html, " + media + " ; q=0.2, */*;q=0.1": true,
 	} {
 		a := ask(token, "Authorization", mine, "Accept", accept)
-		if want := map[bool]string{true: media, false: "application/json"}[signed]; a.status != 200 || a.header.Get("Content-Type") != want {
-			t.Errorf("Accept %q: %d of %s", accept, a.status, a.header.Get("Content-Type"))
-		}
+		want := map[bool]string{true: media, false: "application/json"}[signed]
+		assert.Equal(t, 200, a.status, "Accept %q", accept)
+		assert.Equal(t, want, a.header.Get("Content-Type"), "Accept %q", accept)
 	}
 	for name, tt := range map[string]struct {
 		token  string
@@ -486,12 +445,12 @@ func TestSignedIntrospection(t *testing.T) {
 		}
 		p.userinfo(a.text).expectStatus(t, 401, "invalid_token") // it opens nothing
 	}
-	if a := ask(token, "Authorization", "Bearer "+gatewayKey, "Accept", media); a.header.Get("Content-Type") != "application/json" || a.json["active"] != true {
-		t.Errorf("a gateway gets %s", a.header.Get("Content-Type"))
-	}
-	if a := ask(token, "Accept", media); a.status != 401 || strings.Contains(a.header.Get("Content-Type"), "jwt") {
-		t.Errorf("without credentials: %d of %s", a.status, a.header.Get("Content-Type"))
-	}
+	a := ask(token, "Authorization", "Bearer "+gatewayKey, "Accept", media)
+	assert.Equal(t, "application/json", a.header.Get("Content-Type"))
+	assert.Equal(t, true, a.json["active"])
+	a = ask(token, "Accept", media)
+	assert.Equal(t, 401, a.status, "without credentials")
+	assert.NotContains(t, a.header.Get("Content-Type"), "jwt", "without credentials")
 }
 
 // TestDiscoveryOfOpenID checks that clients can register the values that discovery advertises (OpenID Connect
@@ -506,33 +465,22 @@ func TestDiscoveryOfOpenID(t *testing.T) {
 			text, _ := item.(string)
 			out = append(out, text)
 		}
-		if len(out) == 0 {
-			t.Errorf("%s is empty or missing", name)
-		}
+		assert.NotEmpty(t, out, "%s is empty or missing", name)
 		return out
 	}
-	if doc.json["userinfo_endpoint"] != issuer+oauthapi.UserinfoPath || doc.json["claims_parameter_supported"] != true {
-		t.Errorf("%s", doc.text)
-	}
+	assert.Equal(t, issuer+oauthapi.UserinfoPath, doc.json["userinfo_endpoint"], doc.text)
+	assert.Equal(t, true, doc.json["claims_parameter_supported"])
 	for name, some := range map[string]string{
 		"scopes_supported": "email", "claims_supported": "birthdate", "subject_types_supported": "pairwise", "introspection_signing_alg_values_supported": "RS256",
 	} {
-		if !slices.Contains(list(name), some) {
-			t.Errorf("%s lacks %s", name, some)
-		}
+		assert.Contains(t, list(name), some, name)
 	}
 	ec, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	rsaKey, err := rsa.GenerateKey(rand.Reader, 2048)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	jwks, err := json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: &ec.PublicKey, Use: "enc", KeyID: "e1"}, {Key: &rsaKey.PublicKey, Use: "enc", KeyID: "r1"}}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	serial := 0
 	register := func(more func(*clients.Registration)) {
 		t.Helper()

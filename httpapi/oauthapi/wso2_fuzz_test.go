@@ -3,6 +3,8 @@ package oauthapi
 import (
 	"encoding/json"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // FuzzDialects checks that any WSO2 registration body is either rejected or translated to valid JSON with RFC
@@ -24,9 +26,7 @@ func FuzzDialects(f *testing.F) {
 				continue
 			}
 			for name, value := range members {
-				if !json.Valid(value) {
-					t.Errorf("%s: %s is %q", d.path, name, value)
-				}
+				assert.True(t, json.Valid(value), "%s: %s is %q", d.path, name, value)
 				if d.path == wso2RegistrationPath && name != "client_name" && name != "redirect_uris" && name != "grant_types" {
 					t.Errorf("%s is a member", name)
 				}

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -44,30 +46,29 @@ func TestWSO2RegistrationOf017(t *testing.T) {
 	a := n.sendWithBasicAuth(t, "POST", registrationPath, token,
 		`{"callbackUrl":"https://app.example/cb","clientName":"rest_api_admin","owner":"admin","grantType":"client_credentials refresh_token authorization_code","saasApp":true,"tokenType":"JWT"}`)
 	a.expectStatus(t, 201, "")
-	if got := slices.Sorted(maps.Keys(a.json)); strings.Join(got, " ") != "appOwner callBackURL clientId clientName clientSecret isSaasApplication jsonAppAttribute jsonString tokenType" {
-		t.Errorf("%s", got)
-	}
+	got := slices.Sorted(maps.Keys(a.json))
+	assert.Equal(t, "appOwner callBackURL clientId clientName clientSecret isSaasApplication jsonAppAttribute jsonString tokenType", strings.Join(got, " "), "%s", got)
 	id, _ := a.json["clientId"].(string)
 	secret, _ := a.json["clientSecret"].(string)
-	if a.json["callBackURL"] != "https://app.example/cb" || a.json["clientName"] != "rest_api_admin" || a.json["tokenType"] != "JWT" || a.json["isSaasApplication"] != false {
-		t.Errorf("%s", a.text)
-	}
+	assert.Equal(t, "https://app.example/cb", a.json["callBackURL"], a.text)
+	assert.Equal(t, "rest_api_admin", a.json["clientName"])
+	assert.Equal(t, "JWT", a.json["tokenType"])
+	assert.Equal(t, false, a.json["isSaasApplication"])
 	text, _ := a.json["jsonString"].(string)
 	var inner map[string]string
-	if json.Unmarshal([]byte(text), &inner) != nil || inner["grant_types"] != "client_credentials refresh_token authorization_code" ||
-		inner["redirect_uris"] != "https://app.example/cb" || inner["client_name"] != "rest_api_admin" {
-		t.Errorf("jsonString is %s", text)
-	}
+	require.NoError(t, json.Unmarshal([]byte(text), &inner), "jsonString is %s", text)
+	assert.Equal(t, "client_credentials refresh_token authorization_code", inner["grant_types"])
+	assert.Equal(t, "https://app.example/cb", inner["redirect_uris"])
+	assert.Equal(t, "rest_api_admin", inner["client_name"])
 	n.token(t, id, secret, "")
-	if row, ok := n.view().Client("default", id); !ok || !row.GetSelfRegistered() {
-		t.Errorf("%v", row)
-	}
+	row, ok := n.view().Client("default", id)
+	require.True(t, ok)
+	assert.True(t, row.GetSelfRegistered())
 	several := n.sendMetadata(t, "POST", registrationPath, token, `{"callbackUrl":"regexp=(https://app.example/a|https://app.example/b)","clientName":"x","grantType":"authorization_code"}`)
 	several.expectStatus(t, 201, "")
-	row, _ := n.view().Client("default", several.json["clientId"].(string))
-	if !slices.Equal(row.GetRedirectUris(), []string{"https://app.example/a", "https://app.example/b"}) || several.json["callBackURL"] != "regexp=(https://app.example/a|https://app.example/b)" {
-		t.Errorf("%v %s", row.GetRedirectUris(), several.text)
-	}
+	row, _ = n.view().Client("default", several.json["clientId"].(string))
+	assert.Equal(t, []string{"https://app.example/a", "https://app.example/b"}, row.GetRedirectUris(), several.text)
+	assert.Equal(t, "regexp=(https://app.example/a|https://app.example/b)", several.json["callBackURL"])
 }
 
 // TestWSO2RegistrationIsJudgedAsAnyOther checks that WSO2's field names bypass no validation.
@@ -94,13 +95,11 @@ func TestWSO2RegistrationIsJudgedAsAnyOther(t *testing.T) {
 		"a page that is none":   {dcrPath, token, `{"redirect_uris":["https://app.example/cb"],"url":"javascript:alert(1)"}`, "invalid_client_metadata"},
 	} {
 		a := n.sendWithBasicAuth(t, "POST", tt.path, tt.token, tt.body)
-		if want := map[bool]int{true: 401, false: 400}[tt.code == "invalid_token"]; a.status != want || a.errorCode() != tt.code {
-			t.Errorf("%s: %d %s, want %d %s", name, a.status, a.text, want, tt.code)
-		}
+		want := map[bool]int{true: 401, false: 400}[tt.code == "invalid_token"]
+		assert.Equal(t, want, a.status, "%s: %s", name, a.text)
+		assert.Equal(t, tt.code, a.errorCode(), "%s: %s", name, a.text)
 	}
-	if got := n.view().ListClients("default", "", 10); len(got) != 0 {
-		t.Errorf("%d clients were made", len(got))
-	}
+	assert.Empty(t, n.view().ListClients("default", "", 10))
 }
 
 // TestWSO2DCR11 tests RFC 7591 and RFC 7592 with WSO2's fields.
@@ -117,9 +116,7 @@ func TestWSO2DCR11(t *testing.T) {
 		"ext_application_token_lifetime": nil, "access_token_lifetime": nil, // only operators can set these
 		"registration_client_uri": issuer + oauthapi.RegisterPath + "/" + a.json["client_id"].(string),
 	} {
-		if a.json[name] != want {
-			t.Errorf("%s is %v, want %v", name, a.json[name], want)
-		}
+		assert.Equal(t, want, a.json[name], name)
 	}
 	if list, _ := a.json["grant_types"].([]any); len(list) != 2 || list[1] != "urn:ietf:params:oauth:grant-type:device_code" {
 		t.Errorf("grant_types is %v", a.json["grant_types"])
@@ -130,9 +127,10 @@ func TestWSO2DCR11(t *testing.T) {
 	n.sendWithBasicAuth(t, "GET", dcrPath+"/"+id, token, "").expectStatus(t, 401, "invalid_token")
 	changed := n.sendWithBasicAuth(t, "PUT", dcrPath+"/"+id, own, `{"redirect_uris":["https://client.example/callback"],"grant_types":["authorization_code"],"ext_public_client":true,"ext_application_display_name":"Two"}`)
 	changed.expectStatus(t, 200, "")
-	if changed.json["token_endpoint_auth_method"] != "none" || changed.json["ext_public_client"] != true || changed.json["client_name"] != "Two" || changed.json["client_id"] != id {
-		t.Errorf("%s", changed.text)
-	}
+	assert.Equal(t, "none", changed.json["token_endpoint_auth_method"], changed.text)
+	assert.Equal(t, true, changed.json["ext_public_client"])
+	assert.Equal(t, "Two", changed.json["client_name"])
+	assert.Equal(t, id, changed.json["client_id"])
 	own = changed.json["registration_access_token"].(string)
 	n.sendWithBasicAuth(t, "PUT", dcrPath+"/"+id, own, `{"client_id":"other","redirect_uris":["https://client.example/callback"]}`).expectStatus(t, 400, "invalid_client_metadata")
 	n.sendMetadata(t, "DELETE", dcrPath+"/"+id, own, "").expectStatus(t, 204, "")
@@ -148,9 +146,9 @@ func TestWSO2Paths(t *testing.T) {
 	for _, tenant := range []string{"", "/t/acme"} {
 		want := n.do(t, "GET", tenant+oauthapi.OpenIDPath, "").text
 		for _, path := range []string{"/oauth2/token/.well-known/openid-configuration", "/oauth2/oidcdiscovery/.well-known/openid-configuration"} {
-			if a := n.do(t, "GET", tenant+path, ""); a.status != 200 || a.text != want {
-				t.Errorf("%s: %d %s", path, a.status, a.text)
-			}
+			a := n.do(t, "GET", tenant+path, "")
+			assert.Equal(t, 200, a.status, path)
+			assert.Equal(t, want, a.text, path)
 		}
 	}
 	d := newDeviceEnv(t)

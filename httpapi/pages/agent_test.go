@@ -1,6 +1,10 @@
 package pages
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
 
 func TestASessionIsKnownByTheNameOfItsBrowser(t *testing.T) {
 	t.Parallel()
@@ -18,8 +22,6 @@ func TestASessionIsKnownByTheNameOfItsBrowser(t *testing.T) {
 		"curl/8.5.0":                     "curl/8.5.0",
 		"":                               "",
 	} {
-		if got := agentName(agent); got != want {
-			t.Errorf("%s: %q, want %q", agent, got, want)
-		}
+		assert.Equal(t, want, agentName(agent), agent)
 	}
 }

@@ -9,6 +9,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/i18n"
 )
 
@@ -24,19 +29,13 @@ func placeholders(text string) []string {
 func TestCataloguesHaveTheSamePlaces(t *testing.T) {
 	t.Parallel()
 	r, err := newRenderer()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	sources, err := filepath.Glob("*.go")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	filled := map[string]string{} // key → the arguments of formatText
 	for _, source := range sources {
 		text, err := os.ReadFile(source)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		for _, m := range regexp.MustCompile(`\.formatText\("([^"]+)", (.*)\)`).FindAllStringSubmatch(string(text), -1) {
 			filled[m[1]] = m[2]
 		}
@@ -44,22 +43,15 @@ func TestCataloguesHaveTheSamePlaces(t *testing.T) {
 	for lang, words := range r.catalogues {
 		for key, text := range words {
 			want := placeholders(r.catalogues["en"][key])
-			if got := placeholders(text); !slices.Equal(got, want) {
-				t.Errorf("%s in %s has the places %v, English %v", key, lang, got, want)
-			}
-			if _, ok := filled[key]; ok != (len(want) > 0) {
-				t.Errorf("%s has the places %v, and the code fills it in: %v", key, want, ok)
-			}
+			assert.Empty(t, cmp.Diff(want, placeholders(text), cmpopts.EquateEmpty()), "%s %s", key, lang)
+			_, ok := filled[key]
+			assert.Equal(t, len(want) > 0, ok, "%s has the places %v, and the code fills it in", key, want)
 			for _, place := range want {
-				if !strings.Contains(filled[key], `"`+strings.Trim(place, "{}")+`"`) {
-					t.Errorf("nothing fills %s of %s in", place, key)
-				}
+				assert.Contains(t, filled[key], `"`+strings.Trim(place, "{}")+`"`, "nothing fills %s of %s in", place, key)
 			}
 		}
 	}
-	if len(filled) == 0 {
-		t.Error("no text has a place: this test tests nothing")
-	}
+	assert.NotEmpty(t, filled, "no text has a place: this test tests nothing")
 }
 
 // TestCataloguesSayNothingTwice checks that no catalog has a duplicate key, which would hide a message.
@@ -67,20 +59,13 @@ func TestCataloguesSayNothingTwice(t *testing.T) {
 	t.Parallel()
 	for _, lang := range i18n.Languages() {
 		text, err := files.ReadFile("catalogue/" + lang + ".json")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		words := map[string]string{}
-		if err := json.Unmarshal(text, &words); err != nil {
-			t.Fatal(err)
-		}
-		if n := strings.Count(string(text), `": "`); n != len(words) {
-			t.Errorf("%s has %d lines and %d keys", lang, n, len(words))
-		}
+		require.NoError(t, json.Unmarshal(text, &words))
+		assert.Equal(t, len(words), strings.Count(string(text), `": "`), lang)
 		for key, text := range words {
-			if strings.TrimSpace(text) == "" || strings.TrimSpace(text) != text {
-				t.Errorf("%s of %s is empty or has space around it", key, lang)
-			}
+			assert.NotEmpty(t, strings.TrimSpace(text), "%s of %s is empty or has space around it", key, lang)
+			assert.Equal(t, text, strings.TrimSpace(text), "%s of %s is empty or has space around it", key, lang)
 		}
 	}
 }
@@ -92,15 +77,12 @@ func TestStandardClaimsHaveTexts(t *testing.T) {
 	standard := strings.Fields(`sub name given_name family_name middle_name nickname preferred_username profile picture website email
 		email_verified gender birthdate zoneinfo locale phone_number phone_number_verified address updated_at`)
 	r, err := newRenderer()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for lang, words := range r.catalogues {
 		x := &pageRequest{p: &pages{render: r}, lang: lang}
 		for _, c := range x.describeClaims(standard) {
-			if c.Text == "" || c.Text == c.Name {
-				t.Errorf("%s has no words for the claim %s", lang, c.Name)
-			}
+			assert.NotEmpty(t, c.Text, lang)
+			assert.NotEqual(t, c.Name, c.Text, lang)
 		}
 		n := 0
 		for key := range words {
@@ -108,19 +90,18 @@ func TestStandardClaimsHaveTexts(t *testing.T) {
 				n++
 			}
 		}
-		if n != len(standard) {
-			t.Errorf("%s has words for %d claims, the specification %d", lang, n, len(standard))
-		}
-		if got := x.describeClaims([]string{"department"}); len(got) != 1 || got[0].Text != "" || got[0].Name != "department" {
-			t.Errorf("an own claim is shown as %v", got)
-		}
+		assert.Equal(t, len(standard), n, lang)
+		got := x.describeClaims([]string{"department"})
+		require.Len(t, got, 1)
+		assert.Empty(t, got[0].Text)
+		assert.Equal(t, "department", got[0].Name)
 	}
 }
 
 func TestMissingTranslationsFallBackToEnglish(t *testing.T) {
 	t.Parallel()
 	got := withFallback(map[string]string{"yes": "Ja", "stale": "Alt"}, map[string]string{"yes": "Yes", "no": "No"})
-	if len(got) != 2 || got["yes"] != "Ja" || got["no"] != "No" {
-		t.Errorf("got %v", got)
-	}
+	require.Len(t, got, 2)
+	assert.Equal(t, "Ja", got["yes"])
+	assert.Equal(t, "No", got["no"])
 }

@@ -3,6 +3,9 @@ package pages
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -11,21 +14,16 @@ import (
 func TestRefusalsSayWhatDiffers(t *testing.T) {
 	t.Parallel()
 	r, err := newRenderer()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	x := &pageRequest{p: &pages{render: r}, lang: "de"}
 	for english, want := range map[*oauth.Error]refusal{
 		oauth.InvalidRequest.Withf("the parameter %s is repeated", "*"):        {"Der Parameter * kommt mehrfach vor.", "de", "invalid_request"},
 		oauth.InvalidRequest.Withf("%s is longer than %d bytes", "nonce", 512): {"nonce ist länger als 512 Bytes.", "de", "invalid_request"},
 		oauth.InvalidRequest.With("something else"):                            {"something else", "en", "invalid_request"},
 	} {
-		if got := x.localizeError(english); got != want {
-			t.Errorf("%q: got %+v, want %+v", english, got, want)
-		}
+		assert.Equal(t, want, x.localizeError(english), "%q", english)
 	}
 	x.lang = "en"
-	if got := x.localizeError(oauth.AccessDenied.With("the user denied it")); got != (refusal{"the user denied it", "en", "access_denied"}) {
-		t.Errorf("got %+v", got)
-	}
+	got := x.localizeError(oauth.AccessDenied.With("the user denied it"))
+	assert.Equal(t, refusal{"the user denied it", "en", "access_denied"}, got)
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -69,19 +71,13 @@ func hostileApprovalPage(hostile string) *approvalPage {
 func renderTestPage(t *testing.T, lang, name string, model any) (string, *fasthttp.RequestCtx) {
 	t.Helper()
 	r, err := newRenderer()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	n := testnode.New(t, testnode.Options{})
 	n.MustPropose(t, &command.PutTenant{Tenant: &state.Tenant{Id: "acme", DisplayName: name, Branding: &state.Branding{Name: `"><script>alert(1)</script>`, LogoUri: "https://logo.example/l.svg", Accent: "#336699"}}})
 	v, err := n.View(t.Context(), state.Linearizable)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	x := &pageRequest{RequestCtx: &fasthttp.RequestCtx{}, p: &pages{render: r}, lang: lang, view: v, tenant: "acme"}
-	if err := x.renderPage(200, name, "https://app.example", model); err != nil {
-		t.Fatalf("%s: %v", name, err)
-	}
+	require.NoError(t, x.renderPage(200, name, "https://app.example", model), name)
 	return string(x.Response.Body()), x.RequestCtx
 }
 
@@ -90,14 +86,13 @@ func TestPagesEscape(t *testing.T) {
 	t.Parallel()
 	for name, model := range testPageModels() {
 		body, c := renderTestPage(t, "en", name, model)
-		if strings.Contains(body, "<script>alert") || strings.Contains(body, "ZgotmplZ") || strings.Contains(body, " style=") || regexp.MustCompile(` on[a-z]+=`).MatchString(body) {
-			t.Errorf("%s: %s", name, body)
-		}
+		assert.NotContains(t, body, "<script>alert", name)
+		assert.NotContains(t, body, "ZgotmplZ", name)
+		assert.NotContains(t, body, " style=", name)
+		assert.False(t, regexp.MustCompile(` on[a-z]+=`).MatchString(body), "%s: %s", name, body)
 		policy := string(c.Response.Header.Peek("Content-Security-Policy"))
 		for _, want := range []string{"default-src 'none'", "frame-ancestors 'none'", "base-uri 'none'"} {
-			if !strings.Contains(policy, want) {
-				t.Errorf("%s: the policy %q lacks %q", name, policy, want)
-			}
+			assert.Contains(t, policy, want, name)
 		}
 		if strings.Contains(policy, "unsafe") || string(c.Response.Header.Peek("X-Frame-Options")) != "DENY" || string(c.Response.Header.Peek("Cache-Control")) != "no-store" {
 			t.Errorf("%s: headers %s", name, c.Response.Header.String())
@@ -109,9 +104,7 @@ func TestPagesEscape(t *testing.T) {
 func TestCatalogues(t *testing.T) {
 	t.Parallel()
 	r, err := newRenderer()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var used []string
 	err = fs.WalkDir(files, "templates", func(at string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
@@ -123,40 +116,30 @@ func TestCatalogues(t *testing.T) {
 		}
 		return err
 	})
-	if err != nil || len(used) < 10 {
-		t.Fatalf("%d keys in the templates, %v", len(used), err)
-	}
+	require.NoError(t, err)
+	require.GreaterOrEqual(t, len(used), 10)
 	sources, err := filepath.Glob("*.go")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, source := range sources { // message keys used in Go code, including errors
 		text, err := os.ReadFile(source)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		for _, m := range regexp.MustCompile(`"((?:login|factor|totp|passkey|add_passkey|password|new_password|account|outside|forgot|email|logged_out)\.[a-z_]+)"`).FindAllStringSubmatch(string(text), -1) {
 			used = append(used, m[1])
 		}
 	}
 	for _, lang := range i18n.Languages() {
 		for _, key := range used {
-			if r.catalogues[lang][key] == "" {
-				t.Errorf("%s has no text for %q", lang, key)
-			}
+			assert.NotEmpty(t, r.catalogues[lang][key], "%s has no text for %q", lang, key)
 		}
 		for key := range r.catalogues[lang] {
 			if r.catalogues["en"][key] == "" || !slices.Contains(used, key) && !strings.HasPrefix(key, "scope.") && !strings.HasPrefix(key, "claim.") {
 				t.Errorf("%s: no page uses %q, or English lacks it", lang, key)
 			}
 		}
-		if len(r.catalogues[lang]) != len(r.catalogues["en"]) {
-			t.Errorf("%s has %d texts, English %d", lang, len(r.catalogues[lang]), len(r.catalogues["en"]))
-		}
+		assert.Len(t, r.catalogues[lang], len(r.catalogues["en"]), lang)
 		for name, model := range testPageModels() {
-			if body, _ := renderTestPage(t, lang, name, model); !strings.Contains(body, `lang="`+lang+`"`) {
-				t.Errorf("%s in %s does not say so", name, lang)
-			}
+			body, _ := renderTestPage(t, lang, name, model)
+			assert.Contains(t, body, `lang="`+lang+`"`, "%s in %s does not say so", name, lang)
 		}
 	}
 }
@@ -169,9 +152,7 @@ func TestLanguage(t *testing.T) {
 		{"../../etc/passwd", "*", "en"}, {strings.Repeat("fr ", 5000), strings.Repeat("fr,", 5000) + "de", "en"}, {"\xff\xfe", "\x00", "en"},
 	}
 	for _, tt := range tests {
-		if got := i18n.Language(tt.locales, tt.accept); got != tt.want {
-			t.Errorf("%.20q, %.20q: %s, want %s", tt.locales, tt.accept, got, tt.want)
-		}
+		assert.Equal(t, tt.want, i18n.Language(tt.locales, tt.accept), "%.20q, %.20q", tt.locales, tt.accept)
 	}
 }
 
@@ -182,9 +163,7 @@ func TestOrigin(t *testing.T) {
 		"https://app.example/cb?x=1": "https://app.example", "http://127.0.0.1:51004/cb": "http://127.0.0.1:51004",
 		"http://[::1]:8080/cb": "http:", "com.example.app:/cb": "com.example.app:", "": "",
 	} {
-		if got := originOf(uri); got != want {
-			t.Errorf("%s: %q, want %q", uri, got, want)
-		}
+		assert.Equal(t, want, originOf(uri), uri)
 	}
 }
 
@@ -193,14 +172,10 @@ func TestOrigin(t *testing.T) {
 func TestAssets(t *testing.T) {
 	t.Parallel()
 	r, err := newRenderer()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	kinds := map[string]string{"style.css": "text/css; charset=utf-8", "submit.js": "text/javascript; charset=utf-8", "icon.svg": "image/svg+xml"}
 	for file, kind := range kinds {
-		if got := r.assets[r.names[file]].kind; got != kind {
-			t.Errorf("%s is %q, want %q", file, got, kind)
-		}
+		assert.Equal(t, kind, r.assets[r.names[file]].kind, file)
 	}
 	for name, model := range testPageModels() {
 		body, _ := renderTestPage(t, "en", name, model)
@@ -209,9 +184,7 @@ func TestAssets(t *testing.T) {
 				t.Errorf("%s names the asset %q, which is not there", name, m[1])
 			}
 		}
-		if !strings.Contains(body, r.names["icon.svg"]) {
-			t.Errorf("%s has no icon, so browsers ask for one that is not there", name)
-		}
+		assert.Contains(t, body, r.names["icon.svg"], "%s has no icon, so browsers ask for one that is not there", name)
 	}
 }
 
@@ -239,8 +212,6 @@ func TestSameOrigin(t *testing.T) {
 		if tt.origin != "" {
 			c.Request.Header.Set("Origin", tt.origin)
 		}
-		if same := sameOrigin(&pageRequest{RequestCtx: c}, "https://sts.example/t/acme"); same == tt.refused {
-			t.Errorf("%s: %v", tt.name, same)
-		}
+		assert.NotEqual(t, tt.refused, sameOrigin(&pageRequest{RequestCtx: c}, "https://sts.example/t/acme"), tt.name)
 	}
 }

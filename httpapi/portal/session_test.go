@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -17,18 +19,14 @@ func TestSessionsEnd(t *testing.T) {
 	t.Parallel()
 	n := testnode.New(t, testnode.Options{})
 	view, err := n.View(t.Context(), state.Linearizable)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	now := time.Unix(1_800_000_000, 0)
 	shared := tokens.NewClusterKeys(n.Ring)
 	p := &Portal{Deps: Deps{Keys: tokens.NewSigningKeys(n.Ring), Sealer: tokens.NewSealer(shared, tokens.KeyCode), Now: func() time.Time { return now }}}
 	c := &fasthttp.RequestCtx{}
 	use := func(s *session) {
 		t.Helper()
-		if err := p.saveSession(c, view, tokens.DefaultTenant, testnode.Issuer, s); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, p.saveSession(c, view, tokens.DefaultTenant, testnode.Issuer, s))
 		_, value, _ := strings.Cut(string(c.Response.Header.PeekCookie("__Host-"+sessionCookie)), "=")
 		value, _, _ = strings.Cut(value, ";")
 		c.Request.Header.SetCookie("__Host-"+sessionCookie, value)
@@ -36,9 +34,7 @@ func TestSessionsEnd(t *testing.T) {
 	there := func() *session {
 		t.Helper()
 		s, err := p.sessionOf(c, view)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return s
 	}
 	use(&session{Access: "x"})
@@ -56,7 +52,5 @@ func TestSessionsEnd(t *testing.T) {
 	}
 	use(&session{Access: "x"})
 	now = now.Add(30 * time.Minute)
-	if there() != nil {
-		t.Error("it is good though nobody used it")
-	}
+	assert.Nil(t, there(), "it is good though nobody used it")
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -26,9 +27,10 @@ func TestEveryMailHasATextInEveryLanguage(t *testing.T) {
 		for _, kind := range kinds {
 			m := s.compose(draft{kind: kind, language: language, issuer: "https://id.example/t/acme", link: "https://id.example/link"})
 			hasLink := strings.Contains(m.Body, "\nhttps://id.example/link\n")
-			if m.Language != language || !strings.Contains(m.Subject, "id.example") || strings.Contains(m.Subject+m.Body, "{") || hasLink == (kind == kindTest) {
-				t.Errorf("%s in %s: %+v", kind, language, m)
-			}
+			assert.Equal(t, language, m.Language, "%s in %s", kind, language)
+			assert.Contains(t, m.Subject, "id.example", "%s in %s", kind, language)
+			assert.NotContains(t, m.Subject+m.Body, "{", "%s in %s", kind, language)
+			assert.NotEqual(t, kind == kindTest, hasLink, "%s in %s", kind, language)
 		}
 	}
 }

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/go-ldap/ldap/v3"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
 	"github.com/keyraft/keyraft/identity/directory"
@@ -41,9 +43,7 @@ func openDirectory(t *testing.T, s *testpeer.Directory, change func(*directory.C
 		change(&cfg)
 	}
 	d, err := directory.New(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(d.Close)
 	return d
 }
@@ -57,27 +57,25 @@ func TestOpenLDAP(t *testing.T) {
 	ctx := t.Context()
 
 	alice, err := d.VerifyPassword(ctx, "alice", testPassword)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var groups []string
 	for _, g := range alice.Groups {
 		groups = append(groups, g.Name)
 	}
 	slices.Sort(groups)
-	if alice.Name != "alice" || len(alice.ID) != 36 || !slices.Equal(alice.Attributes["mail"], []string{"alice@example.com"}) ||
-		!slices.Equal(groups, []string{"circle", "employees", "everybody", "staff"}) {
-		t.Errorf("alice is %+v", alice)
-	}
-	if flat, err := openDirectory(t, s, func(c *directory.Config) { c.Nesting = -1 }).VerifyPassword(ctx, "alice", testPassword); err != nil || len(flat.Groups) != 1 {
-		t.Errorf("without nesting: %+v, %v", flat, err)
-	}
-	if again, err := d.ByID(ctx, alice.ID); err != nil || again.DN != alice.DN {
-		t.Errorf("by id: %+v, %v", again, err)
-	}
-	if last, err := d.VerifyPassword(ctx, "u10000@example.com", testPassword); err != nil || last.Name != "u10000" {
-		t.Errorf("the last of many, by address: %+v, %v", last, err)
-	}
+	assert.Equal(t, "alice", alice.Name)
+	require.Len(t, alice.ID, 36)
+	assert.Equal(t, []string{"alice@example.com"}, alice.Attributes["mail"])
+	assert.Equal(t, []string{"circle", "employees", "everybody", "staff"}, groups)
+	flat, err := openDirectory(t, s, func(c *directory.Config) { c.Nesting = -1 }).VerifyPassword(ctx, "alice", testPassword)
+	require.NoError(t, err, "without nesting")
+	assert.Len(t, flat.Groups, 1, "without nesting")
+	again, err := d.ByID(ctx, alice.ID)
+	require.NoError(t, err, "by id")
+	assert.Equal(t, alice.DN, again.DN, "by id")
+	last, err := d.VerifyPassword(ctx, "u10000@example.com", testPassword)
+	require.NoError(t, err, "the last of many, by address")
+	assert.Equal(t, "u10000", last.Name, "the last of many, by address")
 
 	for name, c := range map[string]struct {
 		user, password string
@@ -95,30 +93,27 @@ func TestOpenLDAP(t *testing.T) {
 		"an escaped NUL":      {`alice\00`, testPassword, directory.ErrUnknownUser},
 		"a name that is a DN": {"uid=alice,ou=people," + testpeer.BaseDN, testPassword, directory.ErrUnknownUser},
 	} {
-		if e, err := d.VerifyPassword(ctx, c.user, c.password); !errors.Is(err, c.want) || e != nil {
-			t.Errorf("%s: %v, %v; want %v", name, e, err, c.want)
-		}
+		e, err := d.VerifyPassword(ctx, c.user, c.password)
+		assert.ErrorIs(t, err, c.want, name)
+		assert.Nil(t, e, name)
 	}
 
 	const eve = "eve*)(cn=*"
 	s.ApplyLDIF(t, "dn: uid="+eve+",ou=people,"+testpeer.BaseDN+"\nchangetype: add\nobjectClass: inetOrgPerson\nuid: "+eve+"\ncn: Eve\nsn: Eve\nuserPassword: "+testPassword+
 		"\n\ndn: cn=lonely,ou=groups,"+testpeer.BaseDN+"\nchangetype: add\nobjectClass: groupOfNames\ncn: lonely\nmember: uid="+eve+",ou=people,"+testpeer.BaseDN+"\n")
-	if e, err := d.VerifyPassword(ctx, eve, testPassword); err != nil || len(e.Groups) != 1 || e.Groups[0].Name != "lonely" {
-		t.Errorf("somebody whose DN is a filter: %+v, %v", e, err)
-	}
+	e, err := d.VerifyPassword(ctx, eve, testPassword)
+	require.NoError(t, err, "somebody whose DN is a filter")
+	require.Len(t, e.Groups, 1, "somebody whose DN is a filter")
+	assert.Equal(t, "lonely", e.Groups[0].Name, "somebody whose DN is a filter")
 	s.ApplyLDIF(t, "dn: uid=bob,ou=people,"+testpeer.BaseDN+"\nchangetype: modify\nreplace: mail\nmail: alice@example.com\n")
-	if _, err := d.VerifyPassword(ctx, "alice@example.com", testPassword); !errors.Is(err, directory.ErrUnknownUser) {
-		t.Errorf("an address that two people have: %v", err)
-	}
-	if _, err := openDirectory(t, s, func(c *directory.Config) { c.UserFilter = "(employeeType=chief)" }).VerifyPassword(ctx, "alice", testPassword); !errors.Is(err, directory.ErrUnknownUser) {
-		t.Errorf("somebody whom the filter keeps out: %v", err)
-	}
-	if _, err := openDirectory(t, s, func(c *directory.Config) { c.UserBase = "ou=groups," + testpeer.BaseDN }).VerifyPassword(ctx, "alice", testPassword); !errors.Is(err, directory.ErrUnknownUser) {
-		t.Errorf("somebody outside of the base: %v", err)
-	}
-	if _, err := openDirectory(t, s, func(c *directory.Config) { c.URLs, c.StartTLS = []string{s.URL}, true }).VerifyPassword(ctx, "alice", testPassword); err != nil {
-		t.Errorf("StartTLS: %v", err)
-	}
+	_, err = d.VerifyPassword(ctx, "alice@example.com", testPassword)
+	assert.ErrorIs(t, err, directory.ErrUnknownUser, "an address that two people have")
+	_, err = openDirectory(t, s, func(c *directory.Config) { c.UserFilter = "(employeeType=chief)" }).VerifyPassword(ctx, "alice", testPassword)
+	assert.ErrorIs(t, err, directory.ErrUnknownUser, "somebody whom the filter keeps out")
+	_, err = openDirectory(t, s, func(c *directory.Config) { c.UserBase = "ou=groups," + testpeer.BaseDN }).VerifyPassword(ctx, "alice", testPassword)
+	assert.ErrorIs(t, err, directory.ErrUnknownUser, "somebody outside of the base")
+	_, err = openDirectory(t, s, func(c *directory.Config) { c.URLs, c.StartTLS = []string{s.URL}, true }).VerifyPassword(ctx, "alice", testPassword)
+	assert.NoError(t, err, "StartTLS")
 }
 
 // TestServersThatFail checks failover to another server, and that a recovered server is used again.
@@ -135,9 +130,8 @@ func TestServersThatFail(t *testing.T) {
 	pass := func(d time.Duration) { clock.Lock(); defer clock.Unlock(); now = now.Add(d) }
 	login := func(what string) {
 		t.Helper()
-		if _, err := both.VerifyPassword(t.Context(), "alice", testPassword); err != nil {
-			t.Errorf("%s: %v", what, err)
-		}
+		_, err := both.VerifyPassword(t.Context(), "alice", testPassword)
+		assert.NoError(t, err, what)
 	}
 	login("both are there")
 	one.Kill()
@@ -147,9 +141,8 @@ func TestServersThatFail(t *testing.T) {
 	pass(time.Minute)
 	login("the first is back, the second was killed")
 	one.Kill()
-	if _, err := both.VerifyPassword(t.Context(), "alice", testPassword); !errors.Is(err, directory.ErrUnavailable) {
-		t.Errorf("with no server: %v", err)
-	}
+	_, err := both.VerifyPassword(t.Context(), "alice", testPassword)
+	assert.ErrorIs(t, err, directory.ErrUnavailable, "with no server")
 	one.Start(t)
 	pass(time.Minute)
 	login("one is back")
@@ -168,15 +161,13 @@ func TestCertificates(t *testing.T) {
 			c.URLs, c.StartTLS, c.ServerName = []string{s.URL}, true, "other.example.com"
 		},
 	} {
-		if _, err := openDirectory(t, s, change).VerifyPassword(t.Context(), "alice", testPassword); !errors.Is(err, directory.ErrUnavailable) {
-			t.Errorf("%s: %v", name, err)
-		}
+		_, err := openDirectory(t, s, change).VerifyPassword(t.Context(), "alice", testPassword)
+		assert.ErrorIs(t, err, directory.ErrUnavailable, name)
 	}
 	_, err := directory.New(directory.Config{URLs: []string{"ldap://ldap.example.com"}, UserBase: testpeer.BaseDN, Dial: dial})
 	var field *directory.FieldError
-	if !errors.As(err, &field) || field.Field != "start_tls" {
-		t.Errorf("plain LDAP over the network: %v", err)
-	}
+	require.ErrorAs(t, err, &field, "plain LDAP over the network")
+	assert.Equal(t, "start_tls", field.Field, "plain LDAP over the network")
 }
 
 // TestHostileServers checks that calls to a malicious or hanging server return in time, and fail
@@ -196,9 +187,7 @@ func TestHostileServers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			ln, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			var serving sync.WaitGroup
 			serving.Go(func() {
 				for {
@@ -210,9 +199,7 @@ func TestHostileServers(t *testing.T) {
 				}
 			})
 			d, err := directory.New(directory.Config{URLs: []string{"ldap://" + ln.Addr().String()}, UserBase: testpeer.BaseDN, Dial: dial, Timeout: 200 * time.Millisecond, Connections: 1})
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			var callers sync.WaitGroup
 			for range 40 {
 				callers.Go(func() {
@@ -240,12 +227,9 @@ func writeForever(c net.Conn) {
 func TestSID(t *testing.T) {
 	t.Parallel()
 	raw := []byte{1, 5, 0, 0, 0, 0, 0, 5, 21, 0, 0, 0, 1, 0, 0, 0, 2, 0, 0, 0, 3, 0, 0, 0, 0x50, 4, 0, 0}
-	if got := directory.FormatSID(raw); got != "S-1-5-21-1-2-3-1104" {
-		t.Error(got)
-	}
-	if directory.FormatSID(raw[:27]) != "" || directory.FormatSID(nil) != "" {
-		t.Error("a part of one passes for one")
-	}
+	assert.Equal(t, "S-1-5-21-1-2-3-1104", directory.FormatSID(raw))
+	assert.Empty(t, directory.FormatSID(raw[:27]), "a part of one passes for one")
+	assert.Empty(t, directory.FormatSID(nil), "a part of one passes for one")
 }
 
 // FuzzFilters checks that user input cannot change the filter's structure and appears only as the name.
@@ -254,17 +238,13 @@ func FuzzFilters(f *testing.F) {
 		f.Add(seed)
 	}
 	d, err := directory.New(directory.Config{URLs: []string{"ldaps://x"}, UserBase: testpeer.BaseDN, Dial: dial, Login: []string{"uid"}})
-	if err != nil {
-		f.Fatal(err)
-	}
+	require.NoError(f, err)
 	f.Fuzz(func(t *testing.T, name string) {
 		filter := d.FilterForName(name)
 		packet, err := ldap.CompileFilter(filter)
-		if err != nil {
-			t.Fatalf("%q: %v", filter, err)
-		}
-		if len(packet.Children) != 1 || packet.Children[0].Tag != ldap.FilterEqualityMatch || packet.Children[0].Children[1].Data.String() != name {
-			t.Errorf("%q became %q", name, filter)
-		}
+		require.NoError(t, err, "%q", filter)
+		require.Len(t, packet.Children, 1, "%q", filter)
+		assert.EqualValues(t, ldap.FilterEqualityMatch, packet.Children[0].Tag)
+		assert.Equal(t, name, packet.Children[0].Children[1].Data.String())
 	})
 }

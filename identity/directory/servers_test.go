@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/identity/directory"
@@ -48,9 +51,8 @@ func openAs(t *testing.T, s *testpeer.Directory, kind string) *directory.Directo
 
 func expectLogin(t *testing.T, d *directory.Directory, what, user, password string, want error) {
 	t.Helper()
-	if _, err := d.VerifyPassword(t.Context(), user, password); !errors.Is(err, want) {
-		t.Errorf("%s: %v, want %v", what, err, want)
-	}
+	_, err := d.VerifyPassword(t.Context(), user, password)
+	assert.ErrorIs(t, err, want, what)
 }
 
 func expectGroups(t *testing.T, d *directory.Directory, user string, want ...string) *directory.Entry {
@@ -62,9 +64,7 @@ func expectGroups(t *testing.T, d *directory.Directory, user string, want ...str
 		names = append(names, g.Name)
 	}
 	slices.Sort(names)
-	if !slices.Equal(names, want) {
-		t.Errorf("%s is in %v, want %v", user, names, want)
-	}
+	assert.Empty(t, cmp.Diff(want, names, cmpopts.EquateEmpty()), user)
 	return e
 }
 
@@ -75,9 +75,7 @@ func expectReport(t *testing.T, d *directory.Directory, user, want string) {
 	for _, s := range d.Check(t.Context(), user) {
 		report += fmt.Sprintf("%v %s: %s -> %s\n", s.OK, s.Step, s.Detail, s.Fix)
 	}
-	if !strings.Contains(report, want) {
-		t.Errorf("the report lacks %q:\n%s", want, report)
-	}
+	assert.Contains(t, report, want)
 }
 
 func ldapTime(offset time.Duration) string {
@@ -134,9 +132,8 @@ func TestMISSE2MISSE8OpenLDAP(t *testing.T) {
 		"shadowExpire: 99999":                   nil,
 	} {
 		setAttributes(t, s, "alice", line)
-		if _, err := d.ByID(t.Context(), alice.ID); !errors.Is(err, want) {
-			t.Errorf("a refresh with %s: %v, want %v", line, err, want)
-		}
+		_, err := d.ByID(t.Context(), alice.ID)
+		assert.ErrorIs(t, err, want, "a refresh with %s", line)
 		name, _, _ := strings.Cut(line, ":")
 		setAttributes(t, s, "alice", name)
 	}
@@ -153,9 +150,9 @@ func TestDS389(t *testing.T) {
 	for _, kind := range []string{directory.DS389, directory.LDAP} {
 		d := openAs(t, s, kind)
 		alice := expectGroups(t, d, "alice", "staff", "unique")
-		if again, err := d.ByID(t.Context(), alice.ID); err != nil || again.DN != alice.DN {
-			t.Errorf("%s by ID: %v, %v", kind, again, err)
-		}
+		again, err := d.ByID(t.Context(), alice.ID)
+		require.NoError(t, err, "%s by ID", kind)
+		assert.Equal(t, alice.DN, again.DN, "%s by ID", kind)
 		expectReport(t, d, "", "true users: 2 below "+people)
 	}
 	expectReport(t, openAs(t, s, directory.OpenLDAP), "", "looks like the type 389ds")
@@ -180,9 +177,8 @@ func TestDS389(t *testing.T) {
 
 	setAttributes(t, s, "alice", "nsAccountLock: true")
 	expectLogin(t, d, "a locked account", "alice", testPassword, directory.ErrRefused)
-	if _, err := d.ByName(t.Context(), "alice"); !errors.Is(err, directory.ErrRefused) {
-		t.Errorf("a refresh of a locked account: %v", err)
-	}
+	_, err := d.ByName(t.Context(), "alice")
+	assert.ErrorIs(t, err, directory.ErrRefused, "a refresh of a locked account")
 }
 
 // TestFreeIPAPreset checks entries of FreeIPA's form in a real 389 Directory Server, on which FreeIPA is
@@ -204,17 +200,14 @@ objectClasses: ( 2.16.840.1.113730.3.8.4.4 NAME 'ipaUserGroup' SUP groupOfNames 
 		"dn: cn=ipausers,"+groups+"\nobjectClass: ipaUserGroup\ncn: ipausers\nmember: "+ada+"\n\n"+
 		"dn: cn=helpdesk,"+groups+"\nobjectClass: groupOfNames\ncn: helpdesk\nmember: "+ada+"\n")
 	d := openAs(t, s, directory.FreeIPA)
-	if e := expectGroups(t, d, "ada", "ipausers"); e.ID != "5f1c" {
-		t.Errorf("the ID is %q", e.ID)
-	}
+	assert.Equal(t, "5f1c", expectGroups(t, d, "ada", "ipausers").ID)
 	expectLogin(t, d, "an entry like those below cn=compat", "alice", testPassword, directory.ErrUnknownUser)
 	setAttributes(t, s, "ada", "krbPasswordExpiration: "+ldapTime(-time.Minute))
 	expectLogin(t, d, "a password from the administrator", "ada", testPassword, directory.ErrMustChange)
 	expectLogin(t, d, "a wrong guess", "ada", "wrong", directory.ErrRefused)
 	setAttributes(t, s, "ada", "krbPrincipalExpiration: "+ldapTime(-time.Minute))
-	if _, err := d.ByID(t.Context(), "5f1c"); !errors.Is(err, directory.ErrRefused) {
-		t.Errorf("a refresh of an expired account: %v", err)
-	}
+	_, err = d.ByID(t.Context(), "5f1c")
+	assert.ErrorIs(t, err, directory.ErrRefused, "a refresh of an expired account")
 }
 
 // TestBinaryValues checks the text forms of binary attributes.
@@ -231,18 +224,16 @@ func TestBinaryValues(t *testing.T) {
 		{"ownAttribute", "\x00\x01", "AAE="},
 		{"postalAddress", "Straße 1\r\nWien", "Straße 1\r\nWien"},
 	} {
-		if got := directory.FormatValue(row.attribute, []byte(row.raw)); got != row.want {
-			t.Errorf("%s: %q, want %q", row.attribute, got, row.want)
-		}
+		assert.Equal(t, row.want, directory.FormatValue(row.attribute, []byte(row.raw)), row.attribute)
 	}
 }
 
 // FuzzParseTime checks that every form of a GeneralizedTime gives the same instant, and that nothing panics.
 func FuzzParseTime(f *testing.F) {
 	for _, text := range []string{"20260102030000Z", "20260102030000.0Z", "202601020300Z", "2026010203Z", "20260102040000+0100", "2026010201-02"} {
-		if at, ok := directory.ParseTime(text); !ok || !at.Equal(time.Date(2026, 1, 2, 3, 0, 0, 0, time.UTC)) {
-			f.Errorf("%s: %v %v", text, at, ok)
-		}
+		at, ok := directory.ParseTime(text)
+		require.True(f, ok, text)
+		assert.True(f, at.Equal(time.Date(2026, 1, 2, 3, 0, 0, 0, time.UTC)), "%s: %v", text, at)
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {

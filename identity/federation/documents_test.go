@@ -5,6 +5,8 @@ import (
 	"errors"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // TestDocuments checks that provider metadata is refetched when old, or earlier if it may have changed. If
@@ -22,9 +24,8 @@ func TestDocuments(t *testing.T) {
 			}
 			return []byte("x"), nil
 		})
-		if reads != wantReads || (err == nil) != wantGood {
-			t.Errorf("%d reads, want %d; %v", reads, wantReads, err)
-		}
+		assert.Equal(t, wantReads, reads, "%v", err)
+		assert.Equal(t, wantGood, err == nil, "%v", err)
 	}
 	get(0, freshDocument, 1, true)
 	get(9*time.Minute, freshDocument, 1, true)

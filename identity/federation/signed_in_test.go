@@ -3,6 +3,8 @@ package federation
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
@@ -46,9 +48,8 @@ func TestPromptOf(t *testing.T) {
 		"https://login.corp.example":  {"", "login", "select_account"},
 	} {
 		p := &state.IdentityProvider{Issuer: issuer}
-		if got := [3]string{promptOf(p, LoginOptions{}), promptOf(p, LoginOptions{Fresh: true}), promptOf(p, LoginOptions{Choose: true})}; got != want {
-			t.Errorf("%s is asked %q, want %q", issuer, got, want)
-		}
+		got := [3]string{promptOf(p, LoginOptions{}), promptOf(p, LoginOptions{Fresh: true}), promptOf(p, LoginOptions{Choose: true})}
+		assert.Equal(t, want, got, issuer)
 	}
 }
 
@@ -60,8 +61,7 @@ func TestClaimMapping(t *testing.T) {
 		"groups": false, "roles": false, "email_verified": false, "sub": false, "SCOPE": false,
 	} {
 		p := &state.IdentityProvider{ClaimMapping: []*state.ClaimMapping{{Remote: "x", Local: local}}}
-		if err := checkNames(p); (err == nil) != want {
-			t.Errorf("a mapping to %s: %v", local, err)
-		}
+		err := checkNames(p)
+		assert.Equal(t, want, err == nil, "a mapping to %s: %v", local, err)
 	}
 }

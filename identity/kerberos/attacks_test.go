@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/jcmturner/gokrb5/v8/messages"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"golang.org/x/crypto/cryptobyte"
 	casn1 "golang.org/x/crypto/cryptobyte/asn1"
 
@@ -25,9 +27,7 @@ func newTestService(t *testing.T) (s *kerberos.Service, svc *testpeer.Service, n
 
 func assertErrorContains(t *testing.T, name, want string, err error) {
 	t.Helper()
-	if err == nil || !strings.Contains(err.Error(), want) {
-		t.Errorf("%s: %v, want %q", name, err, want)
-	}
+	assert.ErrorContains(t, err, want, name)
 }
 
 // TestNamesThatAreNoPersons checks that principal names with an embedded realm or several components are
@@ -50,12 +50,13 @@ func TestTrusts(t *testing.T) {
 	_, err := s.Accept(guest, now)
 	assertErrorContains(t, "a realm that is not named", "from another realm", err)
 	s.Trusted = map[string]string{"SALES.COM": "", "MID.COM": ""}
-	if got, err := s.Accept(guest, now); err != nil || got.Name != "bob" || got.Realm != "SALES.COM" {
-		t.Errorf("a realm that is named: %+v, %v", got, err)
-	}
-	if got, err := s.Accept(mustDecodeToken(t, svc.Token(t, "bob", now)), now); err != nil || got.Realm != svc.Realm {
-		t.Errorf("one of our own: %+v, %v", got, err)
-	}
+	got, err := s.Accept(guest, now)
+	require.NoError(t, err, "a realm that is named")
+	assert.Equal(t, "bob", got.Name, "a realm that is named")
+	assert.Equal(t, "SALES.COM", got.Realm, "a realm that is named")
+	got, err = s.Accept(mustDecodeToken(t, svc.Token(t, "bob", now)), now)
+	require.NoError(t, err, "one of our own")
+	assert.Equal(t, svc.Realm, got.Realm, "one of our own")
 	for _, realm := range []string{"sales.com", "SALES.COM.", "A.SALES.COM", ""} {
 		_, err := s.Accept(mustDecodeToken(t, svc.TokenOf(t, realm, "bob", now)), now)
 		assertErrorContains(t, realm, "from another realm", err)
@@ -108,22 +109,16 @@ func TestOldAndEarly(t *testing.T) {
 	t.Parallel()
 	s, svc, now := newTestService(t)
 	message, err := kerberos.Unwrap(mustDecodeToken(t, svc.Token(t, "alice", now)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var req messages.APReq
-	if err := req.Unmarshal(message); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, req.Unmarshal(message))
 	_, err = s.Accept(mustDecodeToken(t, svc.PostdatedToken(t, "alice", now)), now)
 	assertErrorContains(t, "a postdated ticket", "not valid yet", err)
 	s.Keys = append(s.Keys, kerberos.Key{Principal: svc.Name, Realm: svc.Realm, Version: 1, Type: 23, Value: make([]byte, 16)})
 	for kind, name := range map[int32]string{23: "rc4-hmac", 3: "encryption type 3", 16: "encryption type 16"} {
 		req.Ticket.EncPart.EType = kind
 		old, err := req.Marshal()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		_, err = s.Open(old, now)
 		assertErrorContains(t, name, name+", which is not accepted", err)
 	}
@@ -159,9 +154,9 @@ func TestNegotiation(t *testing.T) {
 		return b.BytesOrPanic()
 	}
 	for name, token := range map[string][]byte{"Kerberos": negotiate(good, nil, krb, ntlm), "as Windows writes it": negotiate(good, nil, old, krb, ntlm), "no SPNEGO": good} {
-		if got, err := s.Accept(token, now); err != nil || got.Name != "alice" {
-			t.Errorf("%s: %+v, %v", name, got, err)
-		}
+		got, err := s.Accept(token, now)
+		require.NoError(t, err, name)
+		assert.Equal(t, "alice", got.Name, name)
 	}
 	for name, c := range map[string]struct {
 		token []byte

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/identity/kerberos"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 )
@@ -16,21 +18,15 @@ import (
 func FuzzTokens(f *testing.F) {
 	svc, now := testpeer.NewService(f, "HTTP/localhost"), time.Unix(1_800_000_000, 0)
 	keys, err := kerberos.ReadKeytab(svc.Keytab)
-	if err != nil {
-		f.Fatal(err)
-	}
+	require.NoError(f, err)
 	s := &kerberos.Service{Realm: svc.Realm, Names: []string{svc.Name}, Keys: keys}
 	good, err := base64.StdEncoding.DecodeString(svc.Token(f, "alice", now))
-	if err != nil {
-		f.Fatal(err)
-	}
-	if got, err := s.Accept(good, now); err != nil || got.Name != "alice" {
-		f.Fatalf("%+v, %v", got, err)
-	}
+	require.NoError(f, err)
+	got, err := s.Accept(good, now)
+	require.NoError(f, err)
+	require.Equal(f, "alice", got.Name)
 	inner, err := kerberos.Unwrap(good)
-	if err != nil {
-		f.Fatal(err)
-	}
+	require.NoError(f, err)
 	f.Add(good, inner)
 	f.Add([]byte("NTLMSSP\x00\x01\x00\x00\x00"), []byte{0x6e, 0x80})
 	f.Add([]byte{0x60, 0x84, 0xff, 0xff, 0xff, 0xff, 6, 6, 0x2b, 6, 1, 5, 5, 2}, []byte{0x6e, 0x03, 0x30, 0x01, 0x00})
@@ -52,13 +48,11 @@ func FuzzTokens(f *testing.F) {
 // FuzzPAC fuzzes the PAC parser, seeded with a real domain controller's PAC.
 func FuzzPAC(f *testing.F) {
 	seed, err := os.ReadFile("testdata/samba.pac")
-	if err != nil {
-		f.Fatal(err)
-	}
+	require.NoError(f, err)
 	p, err := kerberos.ReadPAC(seed)
-	if err != nil || p.SID == "" || !slices.Contains(p.Groups, p.Domain+"-513") {
-		f.Fatalf("%+v, %v", p, err)
-	}
+	require.NoError(f, err)
+	require.NotEmpty(f, p.SID)
+	require.Contains(f, p.Groups, p.Domain+"-513")
 	f.Add(seed)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if p, err := kerberos.ReadPAC(data); err == nil && (p.SID == "" || len(p.Groups) > 20_000) {

@@ -2,11 +2,13 @@ package kerberos_test
 
 import (
 	"encoding/base64"
-	"errors"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/identity/kerberos"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
@@ -16,18 +18,14 @@ import (
 func mustReadKeytab(t *testing.T, keytab []byte) []kerberos.Key {
 	t.Helper()
 	keys, err := kerberos.ReadKeytab(keytab)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return keys
 }
 
 func mustDecodeToken(t *testing.T, token string) []byte {
 	t.Helper()
 	raw, err := base64.StdEncoding.DecodeString(token)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return raw
 }
 
@@ -42,22 +40,21 @@ func TestTicketsOfMIT(t *testing.T) {
 	token := mustDecodeToken(t, k.Token(t))
 	now := time.Now()
 	got, err := s.Accept(token, now)
-	if err != nil || got.Name != "alice" || got.Service != "HTTP/localhost" || got.ID == "" {
-		t.Fatalf("%+v, %v", got, err)
-	}
-	if got.PAC != nil || got.NoPAC.String() != "its PAC names no groups" {
-		t.Errorf("a PAC of MIT's gives %v, %q", got.PAC, got.NoPAC)
-	}
-	if next, err := s.Accept(mustDecodeToken(t, k.Token(t)), now); err != nil || next.ID == got.ID {
-		t.Errorf("another authenticator: %+v, %v", next, err)
-	}
+	require.NoError(t, err)
+	require.Equal(t, "alice", got.Name)
+	require.Equal(t, "HTTP/localhost", got.Service)
+	require.NotEmpty(t, got.ID)
+	assert.Nil(t, got.PAC)
+	assert.Equal(t, "its PAC names no groups", got.NoPAC.String())
+	next, err := s.Accept(mustDecodeToken(t, k.Token(t)), now)
+	require.NoError(t, err, "another authenticator")
+	assert.NotEqual(t, got.ID, next.ID, "another authenticator")
 	refuses := func(name, want string, s kerberos.Service, now time.Time) {
 		t.Helper()
 		_, err := s.Accept(token, now)
 		var refusal *kerberos.Refusal
-		if !errors.As(err, &refusal) || !strings.Contains(refusal.Why.String(), want) {
-			t.Errorf("%s: %v, want %q", name, err, want)
-		}
+		require.ErrorAs(t, err, &refusal, name)
+		assert.Contains(t, refusal.Why.String(), want, name)
 	}
 	other := *s
 	other.Names = []string{"cifs/localhost"}
@@ -69,9 +66,8 @@ func TestTicketsOfMIT(t *testing.T) {
 	refuses("a clock ahead", "clock", *s, got.Made.Add(kerberos.DefaultSkew+time.Second))
 	refuses("an expired ticket", "expired", *s, now.Add(15*time.Minute+time.Minute))
 	for _, at := range []time.Duration{-kerberos.DefaultSkew, kerberos.DefaultSkew} {
-		if _, err := s.Accept(token, got.Made.Add(at)); err != nil {
-			t.Errorf("just within the skew, %s: %v", at, err)
-		}
+		_, err := s.Accept(token, got.Made.Add(at))
+		assert.NoError(t, err, "just within the skew, %s", at)
 	}
 	// After a key change, older tickets need the old keys.
 	other = *s
@@ -79,9 +75,8 @@ func TestTicketsOfMIT(t *testing.T) {
 	refuses("a version that the keytab has not", "export it anew", other, now)
 	both := *s
 	both.Keys = slices.Concat(other.Keys, s.Keys)
-	if _, err := both.Accept(token, now); err != nil {
-		t.Errorf("with both versions: %v", err)
-	}
+	_, err = both.Accept(token, now)
+	assert.NoError(t, err, "with both versions")
 	for i := range token { // a modified ticket is rejected or identifies the same user
 		changed := slices.Clone(token)
 		changed[i] ^= 0x41
@@ -104,9 +99,8 @@ func TestKeytabs(t *testing.T) {
 		"a short record":   {"\x05\x02\x00\x00\x00\x02\x00\x01", "damaged"},
 		"RC4 alone":        {"\x05\x02\x00\x00\x00\x28\x00\x01\x00\x01R\x00\x04HTTP\x00\x00\x00\x01\x00\x00\x00\x00\x01\x00\x17\x00\x100123456789abcdef", "AES"},
 	} {
-		if _, err := kerberos.ReadKeytab([]byte(c.data)); err == nil || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		_, err := kerberos.ReadKeytab([]byte(c.data))
+		assert.ErrorContains(t, err, c.want, name)
 	}
 }
 
@@ -130,20 +124,19 @@ func TestTicketsOfActiveDirectory(t *testing.T) {
 	d.SignIn(t, "alice", "10m")
 	token := mustDecodeToken(t, d.Token(t))
 	got, err := s.Accept(token, time.Now())
-	if err != nil || got.PAC == nil {
-		t.Fatalf("%+v, %v", got, err)
-	}
-	if got.Name != "alice" || got.PAC.Domain != d.SID || !strings.HasPrefix(got.PAC.SID, d.SID+"-") || !slices.Contains(got.PAC.Groups, d.SID+"-513") || len(got.PAC.Groups) < 2 {
-		t.Errorf("%+v of %s: %+v", got, d.SID, got.PAC)
-	}
+	require.NoError(t, err)
+	require.NotNil(t, got.PAC)
+	assert.Equal(t, "alice", got.Name, "%+v of %s", got, d.SID)
+	assert.Equal(t, d.SID, got.PAC.Domain, "%+v of %s", got, d.SID)
+	assert.True(t, strings.HasPrefix(got.PAC.SID, d.SID+"-"), "%+v of %s: %+v", got, d.SID, got.PAC)
+	assert.Contains(t, got.PAC.Groups, d.SID+"-513", "%+v of %s", got, d.SID)
+	assert.GreaterOrEqual(t, len(got.PAC.Groups), 2, "%+v of %s", got, d.SID)
 	message, err := kerberos.Unwrap(token)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	testForgedPACs(t, s, message)
 	testCrossRealmPAC(t, *s, message, d.SID)
 	s.Domain = "S-1-5-21-1-2-3" // another domain's groups count
-	if got, err = s.Accept(token, time.Now()); err != nil || len(got.PAC.Groups) != 0 {
-		t.Errorf("groups of another domain count: %+v, %v", got, err)
-	}
+	got, err = s.Accept(token, time.Now())
+	require.NoError(t, err, "groups of another domain count")
+	assert.Empty(t, got.PAC.Groups, "groups of another domain count")
 }

@@ -3,13 +3,14 @@ package kerberos_test
 import (
 	"bytes"
 	"encoding/binary"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/jcmturner/gokrb5/v8/crypto"
 	"github.com/jcmturner/gokrb5/v8/messages"
 	"github.com/jcmturner/gokrb5/v8/types"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/identity/kerberos"
 )
@@ -26,9 +27,7 @@ func forgePAC(t *testing.T, message []byte, k kerberos.Key, sign bool, change fu
 	t.Helper()
 	check := func(err error) {
 		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 	}
 	var req messages.APReq
 	check(req.Unmarshal(message))
@@ -81,9 +80,9 @@ func testForgedPACs(t *testing.T, s *kerberos.Service, message []byte) {
 		}
 	}
 	nothing := func([]byte) {}
-	if got, err := s.Open(forgePAC(t, message, version, true, nothing), time.Now()); err != nil || got.PAC == nil {
-		t.Fatalf("what is signed again is not taken, so nothing is shown: %+v, %v", got, err)
-	}
+	got, err := s.Open(forgePAC(t, message, version, true, nothing), time.Now())
+	require.NoError(t, err, "what is signed again is not taken, so nothing is shown")
+	require.NotNil(t, got.PAC, "what is signed again is not taken, so nothing is shown")
 	for _, c := range []struct {
 		name, want string
 		sign       bool
@@ -96,9 +95,9 @@ func testForgedPACs(t *testing.T, s *kerberos.Service, message []byte) {
 		{"one of another login", "another login", true, func(pac []byte) { pacBuffer(pac, 10)[4]++ }},
 	} {
 		got, err := s.Open(forgePAC(t, message, version, c.sign, c.change), time.Now())
-		if err != nil || got.PAC != nil || !strings.Contains(got.NoPAC.String(), c.want) {
-			t.Errorf("%s: %+v, %v", c.name, got, err)
-		}
+		require.NoError(t, err, c.name)
+		assert.Nil(t, got.PAC, c.name)
+		assert.Contains(t, got.NoPAC.String(), c.want, c.name)
 	}
 }
 
@@ -108,9 +107,7 @@ func withClientRealm(t *testing.T, message []byte, k kerberos.Key, from, to stri
 	t.Helper()
 	check := func(err error) {
 		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 	}
 	rewrite := func(e types.EncryptedData, key types.EncryptionKey, usage uint32) (types.EncryptedData, []byte) {
 		t.Helper()
@@ -150,7 +147,9 @@ func testCrossRealmPAC(t *testing.T, s kerberos.Service, message []byte, domain 
 		assertErrorContains(t, "the domain "+sid, "compare them", err)
 	}
 	s.Trusted, s.Domain = map[string]string{guest: domain}, "S-1-5-21-1-2-3"
-	if got, err := s.Open(message, time.Now()); err != nil || got.Realm != guest || got.PAC == nil || len(got.PAC.Groups) < 2 {
-		t.Errorf("a guest of the named domain: %+v, %v", got, err)
-	}
+	got, err := s.Open(message, time.Now())
+	require.NoError(t, err, "a guest of the named domain")
+	assert.Equal(t, guest, got.Realm, "a guest of the named domain")
+	require.NotNil(t, got.PAC, "a guest of the named domain")
+	assert.GreaterOrEqual(t, len(got.PAC.Groups), 2, "a guest of the named domain")
 }

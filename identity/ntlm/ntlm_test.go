@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/identity/ntlm"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
@@ -17,9 +20,7 @@ import (
 func mustDecodeBase64(t testing.TB, text string) []byte {
 	t.Helper()
 	out, err := base64.StdEncoding.DecodeString(text)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return out
 }
 
@@ -29,9 +30,7 @@ func runSambaHandshake(t testing.TB, options ...string) (*ntlm.Challenge, []byte
 	client := testpeer.NewNTLMClient(t, "LAB", "alice", "a phrase", options...)
 	c := &ntlm.Challenge{First: mustDecodeBase64(t, client.NegotiateMessage(t)), Nonce: [8]byte{1, 2, 3, 4, 5, 6, 7, 8}, Made: time.UnixMilli(1_800_000_000_000), Domain: "LAB", State: strings.Repeat("state", 60)}
 	second, err := c.Marshal()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return c, mustDecodeBase64(t, client.AuthenticateMessage(t, base64.StdEncoding.EncodeToString(second)))
 }
 
@@ -41,13 +40,13 @@ func TestAnswersOfSamba(t *testing.T) {
 	t.Parallel()
 	c, answer := runSambaHandshake(t)
 	a, err := ntlm.ReadResponse(answer)
-	if err != nil || a.Domain != "LAB" || a.User != "alice" || a.State != c.State {
-		t.Fatalf("%+v, %v", a, err)
-	}
+	require.NoError(t, err)
+	require.Equal(t, "LAB", a.Domain)
+	require.Equal(t, "alice", a.User)
+	require.Equal(t, c.State, a.State)
 	_, old := runSambaHandshake(t, "client ntlmv2 auth=no")
-	if _, err := ntlm.ReadResponse(old); err == nil || !strings.Contains(err.Error(), "NTLMv1") {
-		t.Errorf("%v", err)
-	}
+	_, err = ntlm.ReadResponse(old)
+	assert.ErrorContains(t, err, "NTLMv1")
 }
 
 // TestHelpersThatFail checks that a faulty helper gives a timely error and never authenticates a user.
@@ -56,9 +55,7 @@ func TestHelpersThatFail(t *testing.T) {
 	t.Parallel()
 	c, answer := runSambaHandshake(t)
 	a, err := ntlm.ReadResponse(answer)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for name, tt := range map[string]struct {
 		script string
 		down   bool
@@ -97,9 +94,9 @@ func TestHelpersThatFail(t *testing.T) {
 func FuzzMessages(f *testing.F) {
 	first := mustDecodeBase64(f, "TlRMTVNTUAABAAAABYIIYgAAAAAoAAAAAAAAACgAAAAGAQAAAAAADw==")
 	third := mustDecodeBase64(f, "TlRMTVNTUAADAAAAGAAYAFgAAACkAKQAcAAAAAYABgAUAQAACgAKABoBAAAAAAAAJAEAABAAEAAkAQAABYIIYgYBAAAAAAAPCt1ySSurrvlvnsks2j+2FgAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAALzMIcePeu46PDKf526qqhcBAQAAAAAAAPiIcwoXkt0BaU7eiXfVnn8AAAAAAgAGAEwAQQBCAAEABgBEAEMAMQAEAAAAAwAEAHYAbQAHAAgA+IhzCheS3QEIADAAMAAAAAAAAAAAAAAAAAAAAOfUEGLHg7UCObSSNmUhOQU1l0Wh2vuiI3I/CaXosuCsCgAQAAAAAAAAAAAAAAAAAAAAAAAAAAAATABBAEIAYQBsAGkAYwBlABrsnrgc1KgP4Z5S8bI19xA=")
-	if a, err := ntlm.ReadResponse(third); err != nil || a.User != "alice" {
-		f.Fatalf("%+v, %v", a, err)
-	}
+	a, err := ntlm.ReadResponse(third)
+	require.NoError(f, err)
+	require.Equal(f, "alice", a.User)
 	f.Add(first, third)
 	f.Add([]byte("NTLMSSP\x00\x01\x00\x00\x00"), []byte("NTLMSSP\x00\x03\x00\x00\x00"))
 	f.Fuzz(func(t *testing.T, first, third []byte) {

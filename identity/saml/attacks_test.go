@@ -8,6 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/identity/saml"
 )
 
@@ -35,9 +38,8 @@ func splitResponse(t *testing.T) responseParts {
 	p.signature = signaturePart.FindString(p.assertion)
 	p.unsigned = strings.Replace(p.assertion, p.signature, "", 1)
 	p.evil = strings.Replace(p.unsigned, ">alice<", ">admin<", 1)
-	if p.signature == "" || p.evil == p.unsigned {
-		t.Fatal("the response is not what these tests take apart")
-	}
+	require.NotEmpty(t, p.signature, "the response is not what these tests take apart")
+	require.NotEqual(t, p.unsigned, p.evil, "the response is not what these tests take apart")
 	return p
 }
 
@@ -51,9 +53,8 @@ func withNewRootID(xml string) string {
 func TestWrapping(t *testing.T) {
 	t.Parallel()
 	p := splitResponse(t)
-	if _, err := verifyMessage([]byte(p.response), expect()); err != nil {
-		t.Fatalf("the response that is taken apart: %v", err)
-	}
+	_, err := verifyMessage([]byte(p.response), expect())
+	require.NoError(t, err, "the response that is taken apart")
 	// A valid response, signed as a whole, for the attacks that wrap it.
 	signed := string(must(trustedSigner().SignResponse(testGrant(), nil))(t))
 	outer := signaturePart.FindString(signed)
@@ -122,17 +123,13 @@ func TestSignatures(t *testing.T) {
 		{"a digest of MD5", "http://www.w3.org/2001/04/xmlenc#sha256", "http://www.w3.org/2001/04/xmldsig-more#md5", "md5"},
 	} {
 		xml := strings.Replace(p.response, p.signature, strings.Replace(p.signature, row.from, row.to, 1), 1)
-		if xml == p.response {
-			t.Errorf("%s: nothing was changed", row.name)
-		}
-		if _, err := verifyMessage([]byte(xml), expect()); err == nil || !strings.Contains(err.Error(), row.says) {
-			t.Errorf("%s: %v, want %q", row.name, err, row.says)
-		}
+		assert.NotEqual(t, p.response, xml, "%s: nothing was changed", row.name)
+		_, err := verifyMessage([]byte(xml), expect())
+		assert.ErrorContains(t, err, row.says, row.name)
 	}
 	// The sender's own certificate in KeyInfo counts for nothing.
-	if _, err := verifyMessage(must(attackerSigner().SignResponse(testGrant(), nil))(t), expect()); err == nil {
-		t.Error("a response is good by the certificate that it brings")
-	}
+	_, err := verifyMessage(must(attackerSigner().SignResponse(testGrant(), nil))(t), expect())
+	assert.Error(t, err, "a response is good by the certificate that it brings")
 }
 
 // TestDocuments checks that XML that parsers could interpret differently is rejected
@@ -174,14 +171,13 @@ func TestDocuments(t *testing.T) {
 		{"half of it", good[:len(good)/2], ""},
 		{"nothing", "", "not a complete"},
 	} {
-		if _, err := saml.Read([]byte(row.xml)); err == nil || !strings.Contains(err.Error(), row.says) {
-			t.Errorf("%s: %.200v, want %q", row.name, err, row.says)
-		}
+		_, err := saml.Read([]byte(row.xml))
+		assert.ErrorContains(t, err, row.says, row.name)
 	}
 	// CDATA is ordinary text: the complete canonical form is read.
-	if a, err := verifyMessage([]byte(strings.Replace(good, ">alice<", "><![CDATA[ali]]>ce<", 1)), expect()); err != nil || a.Subject.Value != "alice" {
-		t.Errorf("a name with CDATA: %v", err)
-	}
+	a, err := verifyMessage([]byte(strings.Replace(good, ">alice<", "><![CDATA[ali]]>ce<", 1)), expect())
+	require.NoError(t, err, "a name with CDATA")
+	assert.Equal(t, "alice", a.Subject.Value, "a name with CDATA")
 }
 
 // TestEncryption tests attacks on encrypted assertions.
@@ -190,14 +186,12 @@ func TestEncryption(t *testing.T) {
 	sealed := string(must(trustedSigner().SignResponse(testGrant(), &trustedSigner().Key.PublicKey))(t))
 	outer := signaturePart.FindString(sealed) // it covers the encrypted assertion
 	bare := strings.Replace(sealed, outer, "", 1)
-	if _, err := verifyMessage([]byte(bare), expect()); err != nil {
-		t.Errorf("a signed assertion, encrypted, in a response that is not signed: %v", err)
-	}
+	_, err := verifyMessage([]byte(bare), expect())
+	assert.NoError(t, err, "a signed assertion, encrypted, in a response that is not signed")
 	forged := string(must(attackerSigner().SignResponse(testGrant(), &trustedSigner().Key.PublicKey))(t))
 	forged = strings.Replace(forged, signaturePart.FindString(forged), "", 1)
-	if _, err := verifyMessage([]byte(forged), expect()); err == nil {
-		t.Error("who encrypts to us is believed")
-	}
+	_, err = verifyMessage([]byte(forged), expect())
+	assert.Error(t, err, "who encrypts to us is believed")
 	values := regexp.MustCompile(`<xenc:CipherValue>([^<]*)`).FindAllStringSubmatch(bare, -1)
 	key, data := values[0][1], values[1][1]
 	other := base64.StdEncoding.EncodeToString(bytes.Repeat([]byte{1}, 256))
@@ -213,16 +207,13 @@ func TestEncryption(t *testing.T) {
 		said = append(said, err.Error())
 	}
 	for _, s := range said {
-		if s != said[0] {
-			t.Errorf("two answers, %q and %q", s, said[0])
-		}
+		assert.Equal(t, said[0], s)
 	}
 	for name, change := range map[string][2]string{
 		"CBC": {"http://www.w3.org/2009/xmlenc11#aes256-gcm", "http://www.w3.org/2001/04/xmlenc#aes256-cbc"}, "PKCS#1 v1.5": {"rsa-oaep-mgf1p", "rsa-1_5"},
 	} {
-		if _, err := verifyMessage([]byte(strings.Replace(bare, change[0], change[1], 1)), expect()); err == nil || !strings.Contains(err.Error(), "set the issuer to") {
-			t.Errorf("%s: %v", name, err)
-		}
+		_, err := verifyMessage([]byte(strings.Replace(bare, change[0], change[1], 1)), expect())
+		assert.ErrorContains(t, err, "set the issuer to", name)
 	}
 }
 
@@ -234,9 +225,7 @@ func FuzzRead(f *testing.F) {
 			key = nil
 		}
 		data, err := trustedSigner().SignResponse(testGrant(), key)
-		if err != nil {
-			f.Fatal(err)
-		}
+		require.NoError(f, err)
 		f.Add(data)
 	}
 	f.Add([]byte(`<a xmlns="urn:x"/>`))

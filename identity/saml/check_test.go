@@ -7,6 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/identity/saml"
 )
 
@@ -65,9 +68,8 @@ func TestSmallKeys(t *testing.T) {
 	key := must(rsa.GenerateKey(rand.Reader, 1024))(t)
 	small := &saml.Signer{Key: key, Certificate: trustedSigner().Certificate}
 	m := must(saml.Read(must(small.SignAssertion(testGrant()))(t)))(t)
-	if _, err := m.Open([]crypto.PublicKey{key.Public()}, &saml.Decrypter{}); err == nil {
-		t.Error("a key of 1024 bits counts")
-	}
+	_, err := m.Open([]crypto.PublicKey{key.Public()}, &saml.Decrypter{})
+	assert.Error(t, err, "a key of 1024 bits counts")
 }
 
 // TestLogoutAnswers checks that only the signed content of a logout response is trusted.
@@ -82,20 +84,19 @@ func TestLogoutAnswers(t *testing.T) {
 		}
 		return c.Open(keys)
 	}
-	if c, err := read(trustedSigner(), &saml.LogoutResponse{}); err != nil || !c.Ended || c.Issuer != idp {
-		t.Errorf("a good one: %+v, %v", c, err)
-	}
-	if c, err := read(trustedSigner(), &saml.LogoutResponse{Partial: true}); err != nil || c.Ended {
-		t.Errorf("not everybody there has heard of it: %+v, %v", c, err)
-	}
-	if _, err := read(attackerSigner(), &saml.LogoutResponse{}); err == nil {
-		t.Error("another's signature counts")
-	}
+	c, err := read(trustedSigner(), &saml.LogoutResponse{})
+	require.NoError(t, err, "a good one")
+	assert.True(t, c.Ended, "a good one")
+	assert.Equal(t, idp, c.Issuer, "a good one")
+	c, err = read(trustedSigner(), &saml.LogoutResponse{Partial: true})
+	require.NoError(t, err, "not everybody there has heard of it")
+	assert.False(t, c.Ended, "not everybody there has heard of it")
+	_, err = read(attackerSigner(), &saml.LogoutResponse{})
+	assert.Error(t, err, "another's signature counts")
 	failed := strings.ReplaceAll(string(must(trustedSigner().Sign(&saml.LogoutResponse{Issuer: idp, Now: now}))(t)), "status:Success", "status:Responder")
-	if c, err := saml.ReadLogoutAnswer([]byte(failed)); err != nil || c.Ended {
-		t.Errorf("one that says that it has failed: %+v, %v", c, err)
-	}
-	if _, err := saml.ReadLogoutAnswer(must(trustedSigner().SignResponse(testGrant(), nil))(t)); err == nil {
-		t.Error("an answer to a login passes for one")
-	}
+	c, err = saml.ReadLogoutAnswer([]byte(failed))
+	require.NoError(t, err, "one that says that it has failed")
+	assert.False(t, c.Ended, "one that says that it has failed")
+	_, err = saml.ReadLogoutAnswer(must(trustedSigner().SignResponse(testGrant(), nil))(t))
+	assert.Error(t, err, "an answer to a login passes for one")
 }

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/test/testutil/testkey"
 )
@@ -25,14 +27,10 @@ const (
 func newSigner(t testing.TB) *saml.Signer {
 	t.Helper()
 	key, err := testkey.GenerateRSA(2048)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	c := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "idp"}, NotBefore: time.Unix(now-10, 0), NotAfter: time.Unix(now+1000, 0)}
 	der, err := x509.CreateCertificate(rand.Reader, c, c, &key.PublicKey, key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return &saml.Signer{Key: key, Certificate: der}
 }
 
@@ -71,9 +69,7 @@ func verifyMessage(data []byte, e saml.Expect) (*saml.Assertion, error) {
 func must[T any](value T, err error) func(testing.TB) T {
 	return func(t testing.TB) T {
 		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return value
 	}
 }

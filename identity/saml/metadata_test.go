@@ -4,6 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/identity/saml"
 )
 
@@ -43,21 +46,18 @@ func TestMetadata(t *testing.T) {
 		}
 	}
 	e, err := saml.ReadMetadata([]byte(strings.ReplaceAll(good, ` use="encryption"`, "")), idp, now)
-	if err != nil || len(e.IDP.Signing) != 2 || len(e.IDP.Encryption) != 1 {
-		t.Errorf("a key without a use is for both: %v %v", e, err)
-	}
+	require.NoError(t, err, "a key without a use is for both")
+	require.Len(t, e.IDP.Signing, 2, "a key without a use is for both")
+	assert.Len(t, e.IDP.Encryption, 1, "a key without a use is for both")
 	e, err = saml.ReadMetadata([]byte(strings.Replace(good, idp+"/sso", "javascript:alert(1)", 1)), idp, now)
-	if err != nil || len(e.IDP.SSO) != 0 {
-		t.Errorf("browsers are sent to %v %v", e, err)
-	}
+	require.NoError(t, err)
+	assert.Empty(t, e.IDP.SSO)
 }
 
 // FuzzMetadata checks that parsing never panics and returns only HTTP or HTTPS endpoints.
 func FuzzMetadata(f *testing.F) {
 	good, err := saml.WriteMetadata(testEntity(idp))
-	if err != nil {
-		f.Fatal(err)
-	}
+	require.NoError(f, err)
 	f.Add(good)
 	f.Add([]byte(`<EntityDescriptor xmlns="urn:oasis:names:tc:SAML:2.0:metadata" entityID="x"/>`))
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -66,9 +66,7 @@ func FuzzMetadata(f *testing.F) {
 			return
 		}
 		for _, at := range e.IDP.SSO {
-			if !strings.HasPrefix(strings.ToLower(at.Location), "http") {
-				t.Errorf("it leads to %q", at.Location)
-			}
+			assert.True(t, strings.HasPrefix(strings.ToLower(at.Location), "http"), "it leads to %q", at.Location)
 		}
 	})
 }

@@ -6,6 +6,9 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
@@ -23,9 +26,11 @@ func TestWhatWeIssueWeTake(t *testing.T) {
 			t.Errorf("%s: %v\n%s", name, err, data)
 			continue
 		}
-		if a.Subject.Value != "alice" || a.Issuer != idp || a.Login.Session != "s1" || len(a.Attributes) != 1 || a.Attributes[0].Values[1] != "b" {
-			t.Errorf("%s: read %+v", name, a)
-		}
+		assert.Equal(t, "alice", a.Subject.Value, name)
+		assert.Equal(t, idp, a.Issuer, name)
+		assert.Equal(t, "s1", a.Login.Session, name)
+		require.Len(t, a.Attributes, 1, name)
+		assert.Equal(t, "b", a.Attributes[0].Values[1], name)
 	}
 }
 
@@ -36,21 +41,15 @@ func TestXMLSec(t *testing.T) {
 	testsuite.Program(t, "xmlsec1", "xmlsec1")
 	dir := t.TempDir()
 	certificate := filepath.Join(dir, "idp.der")
-	if err := os.WriteFile(certificate, trustedSigner().Certificate, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(certificate, trustedSigner().Certificate, 0o600))
 	for tag, data := range map[string][]byte{
 		"urn:oasis:names:tc:SAML:2.0:assertion:Assertion": must(trustedSigner().SignAssertion(testGrant()))(t),
 		"urn:oasis:names:tc:SAML:2.0:protocol:Response":   must(trustedSigner().SignResponse(testGrant(), nil))(t),
 	} {
 		file := filepath.Join(dir, "message.xml")
-		if err := os.WriteFile(file, data, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(file, data, 0o600))
 		out, err := exec.CommandContext(t.Context(), "xmlsec1", "--verify", "--enabled-reference-uris", "same-doc", "--pubkey-cert-der", certificate, "--id-attr:ID", tag, file).CombinedOutput()
-		if err != nil {
-			t.Errorf("%s: %v\n%s\n%s", tag, err, out, data)
-		}
+		assert.NoError(t, err, "%s: %s %s", tag, out, data)
 	}
 	_ = saml.MaxMessage
 }

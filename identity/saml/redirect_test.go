@@ -9,6 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/identity/saml"
 )
 
@@ -47,27 +50,20 @@ func TestRedirects(t *testing.T) {
 		{"SHA-1", strings.Replace(raw, url.QueryEscape("http://www.w3.org/2001/04/xmldsig-more#rsa-sha256"), url.QueryEscape("http://www.w3.org/2000/09/xmldsig#rsa-sha1"), 1), false},
 		{"nothing", "", false},
 	} {
-		if err := saml.VerifyQuery(row.raw, "SAMLRequest", []crypto.PublicKey{trustedSigner().Key.Public()}); (err == nil) != row.good {
-			t.Errorf("%s: %v", row.name, err)
-		}
+		err := saml.VerifyQuery(row.raw, "SAMLRequest", []crypto.PublicKey{trustedSigner().Key.Public()})
+		assert.Equal(t, row.good, err == nil, "%s: %v", row.name, err)
 	}
-	if err := saml.VerifyQuery(raw, "SAMLRequest", []crypto.PublicKey{attackerSigner().Key.Public()}); err == nil {
-		t.Error("it is good by another's key")
-	}
+	err := saml.VerifyQuery(raw, "SAMLRequest", []crypto.PublicKey{attackerSigner().Key.Public()})
+	assert.Error(t, err, "it is good by another's key")
 	var bomb bytes.Buffer
 	w, err := flate.NewWriter(&bomb, flate.BestCompression)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	zeros := make([]byte, 1<<20)
 	for range 64 {
-		if _, err := w.Write(zeros); err != nil {
-			t.Fatal(err)
-		}
+		_, err := w.Write(zeros)
+		require.NoError(t, err)
 	}
-	if err := w.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, w.Close())
 	if _, err := saml.DecodeRedirect(base64.StdEncoding.EncodeToString(bomb.Bytes())); err == nil {
 		t.Errorf("%d bytes become 64 MiB", bomb.Len())
 	}
@@ -85,9 +81,7 @@ func FuzzRequest(f *testing.F) {
 		},
 	} {
 		data, err := m()
-		if err != nil {
-			f.Fatal(err)
-		}
+		require.NoError(f, err)
 		f.Add(data)
 	}
 	keys := []crypto.PublicKey{trustedSigner().Key.Public()}

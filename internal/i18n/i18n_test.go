@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/l10n"
 )
 
@@ -23,29 +26,21 @@ func TestCatalogues(t *testing.T) {
 	t.Parallel()
 	for _, lang := range Languages()[1:] {
 		data, err := files.ReadFile(lang + ".json")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		var translations map[string]string
-		if err := json.Unmarshal(data, &translations); err != nil {
-			t.Fatal(err)
-		}
-		if n := strings.Count(string(data), `": "`); n != len(translations) {
-			t.Errorf("%s has %d entries but %d distinct keys", lang, n, len(translations))
-		}
+		require.NoError(t, json.Unmarshal(data, &translations))
+		assert.Equal(t, len(translations), strings.Count(string(data), `": "`), lang)
 		for english, want := range translations {
-			if !maps.Equal(verbsOf(english), verbsOf(want)) {
-				t.Errorf("%s: %q has different verbs than %q", lang, want, english)
-			}
-			if got, gotLang := Translate(lang, l10n.New(english)); got != want || gotLang != lang {
-				t.Errorf("%s: %q gives %q in %s", lang, english, got, gotLang)
-			}
-			if got, gotLang := Translate(English, l10n.New(english)); got != english || gotLang != English {
-				t.Errorf("English: %q gives %q in %s", english, got, gotLang)
-			}
+			assert.True(t, maps.Equal(verbsOf(english), verbsOf(want)), "%s: %q has different verbs than %q", lang, want, english)
+			got, gotLang := Translate(lang, l10n.New(english))
+			assert.Equal(t, want, got, "%s: %q", lang, english)
+			assert.Equal(t, lang, gotLang, "%s: %q", lang, english)
+			got, gotLang = Translate(English, l10n.New(english))
+			assert.Equal(t, english, got, "English")
+			assert.Equal(t, English, gotLang, "English")
 		}
-		if got, gotLang := Translate(lang, l10n.Format("unknown text %d", 1)); got != "unknown text 1" || gotLang != English {
-			t.Errorf("%s: a message without a translation gives %q in %s", lang, got, gotLang)
-		}
+		got, gotLang := Translate(lang, l10n.Format("unknown text %d", 1))
+		assert.Equal(t, "unknown text 1", got, lang)
+		assert.Equal(t, English, gotLang, lang)
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
@@ -41,13 +43,13 @@ func TestTranslate(t *testing.T) {
 		"bad translation": {Format("broken %s", "x"), "broken x", "broken x"},
 	} {
 		got, ok := german.Translate(tt.text)
-		if tt.text.String() != tt.english || got != tt.german || ok != (tt.german != tt.english) {
-			t.Errorf("%s: English %q, German %q, ok %v", name, tt.text, got, ok)
-		}
+		assert.Equal(t, tt.english, tt.text.String(), "%s: %q", name, tt.text)
+		assert.Equal(t, tt.german, got, "%s: %q", name, tt.text)
+		assert.Equal(t, tt.german != tt.english, ok, "%s: %q", name, tt.text)
 	}
-	if err := Errorf("%w: %w", down, io.EOF); !errors.Is(err, down) || !errors.Is(err, io.EOF) {
-		t.Error("Errorf does not wrap its errors")
-	}
+	err := Errorf("%w: %w", down, io.EOF)
+	assert.ErrorIs(t, err, down, "Errorf does not wrap its errors")
+	assert.ErrorIs(t, err, io.EOF, "Errorf does not wrap its errors")
 }
 
 // TestStoredLimitsWork checks that text from another server cannot keep this server busy.
@@ -61,11 +63,7 @@ func TestStoredLimitsWork(t *testing.T) {
 			german.Translate(Stored(strings.Repeat(part, 1<<18)))
 		}()
 		testwait.Receive(t, "the translation of "+part, done)
-		if german.parseStored(strings.Repeat(part, maxStored), maxDepth).source != nil {
-			t.Errorf("%q is parsed beyond the limit of length", part)
-		}
-		if german.parseStored(part+part, 0).source != nil {
-			t.Errorf("%q is parsed beyond the limit of depth", part)
-		}
+		assert.Nil(t, german.parseStored(strings.Repeat(part, maxStored), maxDepth).source, "%q is parsed beyond the limit of length", part)
+		assert.Nil(t, german.parseStored(part+part, 0).source, "%q is parsed beyond the limit of depth", part)
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"math"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // TestBars checks that the chart is well-formed for any input, and that missing values get no bar.
@@ -19,8 +21,8 @@ func TestBars(t *testing.T) {
 		text := c.SVG()
 		assertWellFormed(t, []byte(text))
 		bars := strings.Count(text, "<rect ")
-		if want := min(2, len(c.Bars)); bars != want || strings.Contains(text, "NaN") {
-			t.Errorf("%s: %d bars, want %d:\n%s", name, bars, want, text)
-		}
+		want := min(2, len(c.Bars))
+		assert.Equal(t, want, bars, name)
+		assert.NotContains(t, text, "NaN", name)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 )
@@ -100,18 +101,19 @@ func TestAStallIsSeenByAllWhoWouldHaveCome(t *testing.T) {
 		t.Errorf("latencies: %d with p50 %s, p90 %s, max %s; want %d with %s, %s, %s", open.All.Count(), open.All.At(50), open.All.At(90), open.All.Max(),
 			want.Count(), want.At(50), want.At(90), want.Max())
 	}
-	if open.All.At(90) < 300*time.Millisecond || open.Queued != behind || behind < 50 || open.Unsent != 0 {
-		t.Errorf("p90 %s; %d of %d were queued; %d unsent", open.All.At(90), open.Queued, behind, open.Unsent)
-	}
-	if open.OK() != 100 || open.Rate != 100 || open.Partial != "" {
-		t.Errorf("%d done at %v/s, partial %q", open.OK(), open.Rate, open.Partial)
-	}
+	assert.GreaterOrEqual(t, open.All.At(90), 300*time.Millisecond)
+	assert.Equal(t, behind, open.Queued)
+	assert.GreaterOrEqual(t, behind, uint64(50))
+	assert.Zero(t, open.Unsent)
+	assert.EqualValues(t, 100, open.OK())
+	assert.EqualValues(t, 100, open.Rate)
+	assert.Empty(t, open.Partial)
 	// The same server under a closed-loop load gives misleading latencies.
 	c = new(fakeClock)
 	closed := mustRun(t, Load{Ops: []string{"x"}, Workers: []Worker{newSlowWorker(c, takes)}, Duration: time.Second, clock: c})
-	if closed.All.At(99) > 2*usual || closed.All.Max() < stall || closed.Queued != 0 {
-		t.Errorf("closed: p99 %s, max %s, %d queued", closed.All.At(99), closed.All.Max(), closed.Queued)
-	}
+	assert.LessOrEqual(t, closed.All.At(99), 2*usual, "closed")
+	assert.GreaterOrEqual(t, closed.All.Max(), stall, "closed")
+	assert.Zero(t, closed.Queued, "closed")
 }
 
 // TestWhatWasNeverSentCounts uses a server with a fifth of the target rate. The unsent operations must be
@@ -122,19 +124,16 @@ func TestWhatWasNeverSentCounts(t *testing.T) {
 	r := mustRun(t, Load{Ops: []string{"x"}, Rate: 100, Duration: time.Second, clock: c,
 		Workers: []Worker{newSlowWorker(c, func(uint64) time.Duration { return 50 * time.Millisecond })}})
 	// Twenty are done in time, two more in the tenth of a second after it.
-	if r.OK() != 22 || r.Unsent != 78 || r.Failed() != 78 || r.Ops[0].Errors[KindUnsent] != 78 || r.All.Count() != 100 {
-		t.Fatalf("%d done, %d unsent, errors %v, %d latencies", r.OK(), r.Unsent, r.Ops[0].Errors, r.All.Count())
-	}
-	if r.Rate != 20 || r.Wanted != 100 {
-		t.Errorf("rate %v of %v", r.Rate, r.Wanted)
-	}
+	require.EqualValues(t, 22, r.OK())
+	require.EqualValues(t, 78, r.Unsent)
+	require.EqualValues(t, 78, r.Failed())
+	require.EqualValues(t, 78, r.Ops[0].Errors[KindUnsent])
+	require.EqualValues(t, 100, r.All.Count())
+	assert.EqualValues(t, 20, r.Rate)
+	assert.EqualValues(t, 100, r.Wanted)
 	// Number 21 began 840 ms late and took 50; number 22 had waited 880 by then, 99 had 110.
-	if got := r.All.Max().Round(10 * time.Millisecond); got != 890*time.Millisecond {
-		t.Errorf("max %s", got)
-	}
-	if got := r.All.At(50).Round(10 * time.Millisecond); got != 490*time.Millisecond {
-		t.Errorf("p50 %s", got)
-	}
+	assert.Equal(t, 890*time.Millisecond, r.All.Max().Round(10*time.Millisecond))
+	assert.Equal(t, 490*time.Millisecond, r.All.At(50).Round(10*time.Millisecond))
 }
 
 // TestWarmupIsNotMeasured checks that operations due during warmup are excluded, even if they finish later.
@@ -148,9 +147,10 @@ func TestWarmupIsNotMeasured(t *testing.T) {
 			}
 			return time.Millisecond
 		})}})
-	if r.OK() != 20 || r.All.Max() > 2*time.Millisecond || r.Elapsed != 2*time.Second || r.Rate != 10 {
-		t.Errorf("%d done, max %s, %v/s in %s", r.OK(), r.All.Max(), r.Rate, r.Elapsed)
-	}
+	assert.EqualValues(t, 20, r.OK())
+	assert.LessOrEqual(t, r.All.Max(), 2*time.Millisecond)
+	assert.Equal(t, 2*time.Second, r.Elapsed)
+	assert.EqualValues(t, 10, r.Rate)
 }
 
 // TestErrorsByKind checks that errors are counted by operation and kind. Timeouts record a latency, but
@@ -164,22 +164,18 @@ func TestErrorsByKind(t *testing.T) {
 			c.advance(time.Millisecond)
 			return Outcome{Op: int(n % 2), Kind: kinds[n%5]}
 		})}})
-	if len(r.Ops) != 2 || r.Ops[0].Name != "a" || r.Ops[1].Name != "b" {
-		t.Fatalf("operations %+v", r.Ops)
-	}
+	require.Len(t, r.Ops, 2)
+	require.Equal(t, "a", r.Ops[0].Name)
+	require.Equal(t, "b", r.Ops[1].Name)
 	for _, o := range r.Ops {
-		if o.OK != 20 || o.Failed() != 30 || o.Latency.Count() != 30 {
-			t.Errorf("%s: %d succeeded, %d failed, %d latencies", o.Name, o.OK, o.Failed(), o.Latency.Count())
-		}
+		assert.EqualValues(t, 20, o.OK, o.Name)
+		assert.EqualValues(t, 30, o.Failed(), o.Name)
+		assert.EqualValues(t, 30, o.Latency.Count(), o.Name)
 		for _, kind := range kinds[1:4] {
-			if o.Errors[kind] != 10 {
-				t.Errorf("%s: %d of %q", o.Name, o.Errors[kind], kind)
-			}
+			assert.EqualValues(t, 10, o.Errors[kind], "%s: %q", o.Name, kind)
 		}
 	}
-	if r.Rate != 40 {
-		t.Errorf("rate %v counts what failed", r.Rate)
-	}
+	assert.EqualValues(t, 40, r.Rate)
 }
 
 // TestAServerChoosesNoEndlessKinds checks that the number of error kinds is limited, because the server
@@ -190,9 +186,9 @@ func TestAServerChoosesNoEndlessKinds(t *testing.T) {
 	for n := range uint64(1000) {
 		a.addFailures(fmt.Sprintf("400 code%d", n), 1)
 	}
-	if len(a.errors) > maxKinds+1 || a.countFailures() != 1000 || a.errors["other"] != 1000-maxKinds {
-		t.Errorf("%d kinds, %d failures, %d others", len(a.errors), a.countFailures(), a.errors["other"])
-	}
+	require.LessOrEqual(t, len(a.errors), maxKinds+1)
+	assert.EqualValues(t, 1000, a.countFailures())
+	assert.EqualValues(t, 1000-maxKinds, a.errors["other"])
 }
 
 // TestAllWorkersShareOneSchedule checks that many workers on the real clock run each operation once, at the
@@ -217,9 +213,7 @@ func TestAllWorkersShareOneSchedule(t *testing.T) {
 		t.Errorf("%d were handed out, %d measured, %d unsent", len(seen), r.OK(), r.Unsent)
 	}
 	for n, times := range seen {
-		if times != 1 {
-			t.Errorf("%d was handed out %d times", n, times)
-		}
+		assert.Equal(t, 1, times, "%d", n)
 	}
 	var ok uint64
 	for _, p := range r.Points {
@@ -252,9 +246,11 @@ func TestAnInterruptedRunKeepsWhatItMeasured(t *testing.T) {
 	})
 	r, err := Run(ctx, Load{Ops: []string{"x"}, Workers: []Worker{w}, Duration: time.Hour})
 	require.NoError(t, err)
-	if r.Partial != "interrupted" || r.OK() != 7 || r.Failed() != 0 || r.Elapsed <= 0 || r.Elapsed >= time.Hour {
-		t.Errorf("partial %q, %d done, %d failed, %s", r.Partial, r.OK(), r.Failed(), r.Elapsed)
-	}
+	assert.Equal(t, "interrupted", r.Partial)
+	assert.EqualValues(t, 7, r.OK())
+	assert.Zero(t, r.Failed())
+	assert.Positive(t, r.Elapsed)
+	assert.Less(t, r.Elapsed, time.Hour)
 }
 
 // TestALostServerEndsTheRun checks that the run stops after a period with failures and no responses. Pending
@@ -276,9 +272,11 @@ func TestALostServerEndsTheRun(t *testing.T) {
 		return Outcome{Kind: KindBroken}
 	})
 	r := mustRun(t, Load{Ops: []string{"x"}, Workers: []Worker{w}, Rate: 1, Duration: time.Hour, GiveUp: 4 * time.Second, clock: c, every: time.Millisecond})
-	if r.Partial == "" || r.Partial == "interrupted" || r.OK() != 5 || r.Ops[0].Errors[KindTimeout] != 1 || r.Ops[0].Errors[KindConnect] != 4 {
-		t.Errorf("partial %q, %d done, errors %v", r.Partial, r.OK(), r.Ops[0].Errors)
-	}
+	assert.NotEmpty(t, r.Partial)
+	assert.NotEqual(t, "interrupted", r.Partial)
+	assert.EqualValues(t, 5, r.OK())
+	assert.EqualValues(t, 1, r.Ops[0].Errors[KindTimeout])
+	assert.EqualValues(t, 4, r.Ops[0].Errors[KindConnect])
 }
 
 func TestALoadThatCanNotBeRun(t *testing.T) {
@@ -292,9 +290,8 @@ func TestALoadThatCanNotBeRun(t *testing.T) {
 		"no number":   {Ops: []string{"x"}, Workers: []Worker{w}, Duration: time.Second, Rate: math.NaN()},
 		"minus first": {Ops: []string{"x"}, Workers: []Worker{w}, Duration: time.Second, Warmup: -1},
 	} {
-		if _, err := Run(t.Context(), l); err == nil {
-			t.Errorf("%s: it ran", name)
-		}
+		_, err := Run(t.Context(), l)
+		assert.Error(t, err, "%s: it ran", name)
 	}
 }
 
@@ -323,24 +320,21 @@ func TestHistogramMerge(t *testing.T) {
 	}
 	whole.Record(-time.Second)
 	whole.Record(100 * time.Hour)
-	if whole.Count() != 10_002 || whole.Max() < longest || whole.Max() > longest+longest/500 {
-		t.Errorf("what lies outside is not counted at the ends: %d, max %s", whole.Count(), whole.Max())
-	}
-	if empty := NewHistogram(); empty.At(50) != 0 || empty.Max() != 0 || empty.Mean() != 0 {
-		t.Error("an empty histogram has figures")
-	}
+	assert.EqualValues(t, 10_002, whole.Count(), "what lies outside is not counted at the ends")
+	assert.GreaterOrEqual(t, whole.Max(), longest, "what lies outside is not counted at the ends")
+	assert.LessOrEqual(t, whole.Max(), longest+longest/500, "what lies outside is not counted at the ends")
+	empty := NewHistogram()
+	assert.Zero(t, empty.At(50), "an empty histogram has figures")
+	assert.Zero(t, empty.Max(), "an empty histogram has figures")
+	assert.Zero(t, empty.Mean(), "an empty histogram has figures")
 }
 
 func TestPatternKeepsTheShares(t *testing.T) {
 	t.Parallel()
 	got := interleaveOps(1, 3, 0)
 	slices.Sort(got)
-	if !slices.Equal(got, []int{0, 1, 1, 1}) {
-		t.Errorf("pattern %v", got)
-	}
-	if got := interleaveOps(2, 2); !slices.Equal(got, []int{0, 1, 0, 1}) {
-		t.Errorf("two equal ones take turns: %v", got)
-	}
+	assert.Equal(t, []int{0, 1, 1, 1}, got)
+	assert.Equal(t, []int{0, 1, 0, 1}, interleaveOps(2, 2), "two equal ones take turns")
 }
 
 // TestRounds checks that rows run in turn and that results are compared per round.
@@ -357,20 +351,12 @@ func TestRounds(t *testing.T) {
 	}
 	// The machine is half as fast in the second round: the ratio does not care.
 	table, err := RunRounds(t.Context(), 3, []Row{row("a", 10, 20, 14), row("b", 5, 10, 7)})
-	if err != nil || order != "ababab" {
-		t.Fatalf("order %s, %v", order, err)
-	}
-	if got := table.RatioOf("a", "x", "b", "x"); got != (Stats{2, 2, 2, 3}) {
-		t.Errorf("ratio %+v", got)
-	}
-	if got := table.StatsOf("a", "x"); got != (Stats{14, 10, 20, 3}) {
-		t.Errorf("median %+v", got)
-	}
-	if got := table.StatsOf("a", "y"); got != (Stats{}) {
-		t.Errorf("a figure that nobody has: %+v", got)
-	}
+	require.NoError(t, err)
+	require.Equal(t, "ababab", order)
+	assert.Equal(t, Stats{2, 2, 2, 3}, table.RatioOf("a", "x", "b", "x"))
+	assert.Equal(t, Stats{14, 10, 20, 3}, table.StatsOf("a", "x"))
+	assert.Equal(t, Stats{}, table.StatsOf("a", "y"), "a figure that nobody has")
 	table, err = RunRounds(t.Context(), 2, []Row{row("a", 1, 2), {Name: "b", Run: func(context.Context) (Metrics, error) { return nil, context.Canceled }}})
-	if err == nil || table.StatsOf("a", "x").N != 1 {
-		t.Errorf("%v, %+v", err, table)
-	}
+	require.Error(t, err)
+	assert.Equal(t, 1, table.StatsOf("a", "x").N)
 }

@@ -5,10 +5,10 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -48,27 +48,24 @@ func TestFixed(t *testing.T) {
 		}
 		return kinds
 	}
-	if got := ask(true, "live", "ended", "issued", "other"); fmt.Sprint(got) != fmt.Sprint([]string{"", KindInactive, KindInactive, "400 invalid_request"}) {
-		t.Errorf("introspection: %q", got)
-	}
-	if got := ask(false, "issued", "live"); fmt.Sprint(got) != fmt.Sprint([]string{"", KindNoToken}) {
-		t.Errorf("issue: %q", got)
-	}
-	if len(seen) != 6 || seen[0] != "/a/b?c=d Basic eDp5 live" {
-		t.Errorf("%q", seen)
-	}
+	got := ask(true, "live", "ended", "issued", "other")
+	assert.Equal(t, fmt.Sprint([]string{"", KindInactive, KindInactive, "400 invalid_request"}), fmt.Sprint(got), "introspection: %q", got)
+	got = ask(false, "issued", "live")
+	assert.Equal(t, fmt.Sprint([]string{"", KindNoToken}), fmt.Sprint(got), "issue: %q", got)
+	require.Len(t, seen, 6)
+	assert.Equal(t, "/a/b?c=d Basic eDp5 live", seen[0])
 }
 
 // TestFixedHidesWhatItSends checks that printing the workload does not reveal the secret in its form.
 func TestFixedHidesWhatItSends(t *testing.T) {
 	t.Parallel()
 	f := Fixed{URL: "http://127.0.0.1:1/token", Authorization: "Basic c2VjcmV0", Forms: [][]byte{[]byte("client_secret=secret")}}
-	if text := fmt.Sprintf("%v %+v %#v", f, f, f); strings.Contains(text, "secret") || strings.Contains(text, "c2VjcmV0") {
-		t.Error(text)
-	}
+	text := fmt.Sprintf("%v %+v %#v", f, f, f)
+	assert.NotContains(t, text, "secret")
+	assert.NotContains(t, text, "c2VjcmV0")
 	for _, bad := range []Fixed{{URL: f.URL}, {URL: "gopher://x", Forms: f.Forms}, {URL: "://", Forms: f.Forms}, f} {
-		if _, err := bad.NewWorkers(t.Context(), 1); err == nil || strings.Contains(err.Error(), "c2VjcmV0") {
-			t.Errorf("%s: %v", bad.URL, err)
-		}
+		_, err := bad.NewWorkers(t.Context(), 1)
+		require.Error(t, err, bad.URL)
+		assert.NotContains(t, err.Error(), "c2VjcmV0", bad.URL)
 	}
 }

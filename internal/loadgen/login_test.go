@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -72,9 +71,8 @@ func TestALoginGoesRoundUntilSomethingIsMissing(t *testing.T) {
 				Username: "u", Password: tt.password, Timeout: 10 * time.Second, Refresh: tt.refresh,
 			}.NewWorkers(context.Background(), 2)
 			if tt.fails != "" {
-				if err == nil || !strings.Contains(err.Error(), tt.fails) || strings.Contains(err.Error(), tt.password) {
-					t.Fatalf("error %v, want %q", err, tt.fails)
-				}
+				require.ErrorContains(t, err, tt.fails)
+				require.NotContains(t, err.Error(), tt.password)
 				return
 			}
 			require.NoError(t, err)

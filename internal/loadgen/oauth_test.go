@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -119,9 +120,9 @@ func TestKindsOfAnswers(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			w := newTestWorker(t, Target{Servers: []string{tt.url}}, Mix{Issue: 1, Revoke: 1})
 			for range 2 {
-				if got := w.Do(0); got.Kind != tt.want || got.Op != opIssue {
-					t.Errorf("kind %q of %d, want %q", got.Kind, got.Op, tt.want)
-				}
+				got := w.Do(0)
+				assert.Equal(t, tt.want, got.Kind)
+				assert.Equal(t, opIssue, got.Op)
 			}
 		})
 	}
@@ -133,9 +134,7 @@ func TestSilenceIsATimeout(t *testing.T) {
 	w := newTestWorker(t, Target{Servers: []string{startRawServer(t, func(net.Conn, *http.Request) {})}}, Mix{Issue: 1})
 	require.NoError(t, w.conn.dial(t.Context()))
 	w.conn.timeout = 20 * time.Millisecond // of the request: connecting may take longer on a busy machine
-	if got := w.Do(0); got.Kind != KindTimeout {
-		t.Errorf("kind %q", got.Kind)
-	}
+	assert.Equal(t, KindTimeout, w.Do(0).Kind)
 }
 
 // TestADeadServerIsLeft checks that a request to a dead server fails and that the next request uses the next
@@ -143,13 +142,9 @@ func TestSilenceIsATimeout(t *testing.T) {
 func TestADeadServerIsLeft(t *testing.T) {
 	t.Parallel()
 	w := newTestWorker(t, Target{Servers: []string{unreachableURL, startRawServer(t, respondWith(rawResponse("200 OK", goodToken)))}}, Mix{Issue: 1})
-	if got := w.Do(0); got.Kind != KindConnect {
-		t.Errorf("the first: %q", got.Kind)
-	}
+	assert.Equal(t, KindConnect, w.Do(0).Kind, "the first")
 	for range 2 {
-		if got := w.Do(0); got.Kind != "" {
-			t.Errorf("then: %q", got.Kind)
-		}
+		assert.Empty(t, w.Do(0).Kind, "then")
 	}
 }
 
@@ -166,16 +161,10 @@ func TestAnIdleConnectionMayEnd(t *testing.T) {
 			_ = c.Close()
 		}
 	})}}, Mix{Issue: 1})
-	if got := w.Do(0); got.Kind != "" {
-		t.Fatalf("kind %q", got.Kind)
-	}
+	require.Empty(t, w.Do(0).Kind)
 	w.conn.last = time.Now().Add(-idleBefore) // long ago
-	if got := w.Do(0); got.Kind != "" {
-		t.Errorf("after a pause: %q", got.Kind)
-	}
-	if got := w.Do(0); got.Kind != KindBroken {
-		t.Errorf("without one: %q", got.Kind)
-	}
+	assert.Empty(t, w.Do(0).Kind, "after a pause")
+	assert.Equal(t, KindBroken, w.Do(0).Kind, "without one")
 }
 
 // recordedRequest is a request received by fakeOAuthServer.
@@ -230,31 +219,26 @@ func TestWorkloads(t *testing.T) {
 	}
 	workers, err := target.NewWorkers(t.Context(), 2, Mix{Issue: 1, Introspect: 2, Revoke: 2}, 5)
 	require.NoError(t, err)
-	if n := b.tokens(); n != 5 {
-		t.Errorf("%d tokens were issued before", n)
-	}
+	assert.Equal(t, 5, b.tokens())
 	var counts [3]int
 	for n := range uint64(100) {
 		o := workers[n%2].Do(n)
-		if o.Kind != "" {
-			t.Fatalf("operation %d of kind %d: %q", n, o.Op, o.Kind)
-		}
+		require.Empty(t, o.Kind, "operation %d of kind %d", n, o.Op)
 		counts[o.Op]++
 	}
 	closeAll(workers)
 	b.mu.Lock()
-	if counts[opIntrospect] == 0 || counts[opIntrospect] > 40 || counts[opRevoke] > counts[opIssue]+5 || b.issued != counts[opIssue]+5 {
-		t.Errorf("issued, introspected, revoked %v; the server issued %d", counts, b.issued)
-	}
+	assert.NotZero(t, counts[opIntrospect])
+	assert.LessOrEqual(t, counts[opIntrospect], 40)
+	assert.LessOrEqual(t, counts[opRevoke], counts[opIssue]+5)
+	assert.Equal(t, counts[opIssue]+5, b.issued)
 	for token, times := range b.revoked {
-		if times != 1 || !strings.HasPrefix(token, "t+") {
-			t.Errorf("%q was revoked %d times", token, times)
-		}
+		assert.Equal(t, 1, times, "%q", token)
+		assert.True(t, strings.HasPrefix(token, "t+"), "%q", token)
 	}
 	for _, r := range b.requests {
-		if r.authorization != "Basic YStiOnAlM0Fzcw==" || !strings.HasPrefix(r.path, "/t/acme/oauth2/") {
-			t.Errorf("asked %+v", r)
-		}
+		assert.Equal(t, "Basic YStiOnAlM0Fzcw==", r.authorization, "asked %+v", r)
+		assert.True(t, strings.HasPrefix(r.path, "/t/acme/oauth2/"), "asked %+v", r)
 		if r.path == "/t/acme/oauth2/token" && r.form != "grant_type=client_credentials&scope=read" {
 			t.Errorf("asked %+v", r)
 		}
@@ -262,19 +246,16 @@ func TestWorkloads(t *testing.T) {
 	b.mu.Unlock()
 
 	target.Client.Form, target.Token, target.Introspect = true, "/x/token", "/x/ask"
-	if workers, err = target.NewWorkers(t.Context(), 1, Mix{Introspect: 1}, 1); err != nil {
-		t.Fatal(err)
-	}
-	if o := workers[0].Do(0); o != (Outcome{Op: opIntrospect}) {
-		t.Errorf("outcome %+v", o)
-	}
+	workers, err = target.NewWorkers(t.Context(), 1, Mix{Introspect: 1}, 1)
+	require.NoError(t, err)
+	assert.Equal(t, Outcome{Op: opIntrospect}, workers[0].Do(0))
 	closeAll(workers)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	last := b.requests[len(b.requests)-1]
-	if last.authorization != "" || last.path != "/t/acme/x/ask" || !strings.HasPrefix(last.form, "client_id=a+b&client_secret=p%3Ass&token=t%2B") {
-		t.Errorf("asked %+v", last)
-	}
+	assert.Empty(t, last.authorization)
+	assert.Equal(t, "/t/acme/x/ask", last.path)
+	assert.True(t, strings.HasPrefix(last.form, "client_id=a+b&client_secret=p%3Ass&token=t%2B"), "asked %+v", last)
 }
 
 // TestATokenThatIsAboutToExpireIsReplaced checks that expiring tokens are replaced, because introspecting
@@ -285,20 +266,18 @@ func TestATokenThatIsAboutToExpireIsReplaced(t *testing.T) {
 	var s tokenPool
 	s.add(pooledToken{"old", now})
 	s.add(pooledToken{"new", now.Add(time.Minute)})
-	if _, ok := s.pickToken(0, false, now); ok {
-		t.Error("the old one was given")
-	}
+	_, ok := s.pickToken(0, false, now)
+	assert.False(t, ok, "the old one was given")
 	for n := range uint64(3) {
-		if token, ok := s.pickToken(n, false, now); !ok || token != "new" {
-			t.Errorf("%q, %v", token, ok)
-		}
+		token, ok := s.pickToken(n, false, now)
+		require.True(t, ok)
+		assert.Equal(t, "new", token)
 	}
-	if token, ok := s.pickToken(7, true, now); !ok || token != "new" {
-		t.Errorf("%q, %v", token, ok)
-	}
-	if _, ok := s.pickToken(0, true, now); ok {
-		t.Error("a token was given twice to be revoked")
-	}
+	token, ok := s.pickToken(7, true, now)
+	require.True(t, ok)
+	assert.Equal(t, "new", token)
+	_, ok = s.pickToken(0, true, now)
+	assert.False(t, ok, "a token was given twice to be revoked")
 }
 
 // TestInactiveIsAnError checks that an inactive introspection result is not counted as a success.
@@ -306,9 +285,7 @@ func TestInactiveIsAnError(t *testing.T) {
 	t.Parallel()
 	w := newTestWorker(t, Target{Servers: []string{startRawServer(t, respondWith(rawResponse("200 OK", `{"active":false,"x":"\"active\":true"}`)))}}, Mix{Introspect: 1})
 	w.stock.add(pooledToken{"t", time.Now().Add(time.Hour)})
-	if got := w.Do(0); got != (Outcome{opIntrospect, KindInactive}) {
-		t.Errorf("outcome %+v", got)
-	}
+	assert.Equal(t, Outcome{opIntrospect, KindInactive}, w.Do(0))
 }
 
 func TestWorkersRefuse(t *testing.T) {
@@ -342,9 +319,7 @@ func TestCredentialsHide(t *testing.T) {
 	text, err := json.Marshal(c)
 	require.NoError(t, err)
 	target := Target{Client: c}
-	if all := fmt.Sprintf("%v %+v %#v %s %v %s", c, target, target, c, c.LogValue(), text); strings.Contains(all, "hunter2") {
-		t.Error(all)
-	}
+	assert.NotContains(t, fmt.Sprintf("%v %+v %#v %s %v %s", c, target, target, c, c.LogValue(), text), "hunter2")
 }
 
 // FuzzRefusal checks that error kinds are safe to print in a terminal or HTML page.
@@ -354,9 +329,8 @@ func FuzzRefusal(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, status int, answer []byte) {
 		kind := response{status: status, body: answer}.errorKind()
-		if len(kind) > 70 || strings.ContainsAny(kind, "<>&\"'\x1b\n\r\t") {
-			t.Errorf("kind %q", kind)
-		}
+		require.LessOrEqual(t, len(kind), 70, "kind %q", kind)
+		assert.False(t, strings.ContainsAny(kind, "<>&\"'\x1b\n\r\t"), "kind %q", kind)
 		if status/100 != 2 && kind == "" {
 			t.Error("a refusal has no kind")
 		}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 )
@@ -19,47 +20,50 @@ func TestUsageOfAProcess(t *testing.T) {
 	require.NoError(t, err)
 	ended := begun
 	for digest := [32]byte{}; ended.cpu < begun.cpu+5*time.Millisecond; digest = sha256.Sum256(digest[:]) {
-		if ended, err = self.read(); err != nil {
-			t.Fatal(err)
-		}
+		ended, err = self.read()
+		require.NoError(t, err)
 	}
 	u := ended.usageSince(begun, 10)
-	if u.CPU < 5*time.Millisecond || u.PerOp() != u.CPU/10 || u.RSS < 1<<20 || u.Peak < u.RSS {
-		t.Errorf("usage %+v", u)
-	}
+	assert.GreaterOrEqual(t, u.CPU, 5*time.Millisecond)
+	assert.Equal(t, u.CPU/10, u.PerOp())
+	assert.GreaterOrEqual(t, u.RSS, int64(1<<20))
+	assert.GreaterOrEqual(t, u.Peak, u.RSS)
 	w := newFakeWorker(func(uint64) Outcome { return Outcome{} })
 	r := mustRun(t, Load{Ops: []string{"x"}, Workers: []Worker{w}, Warmup: 10 * time.Millisecond, Duration: 100 * time.Millisecond, Server: self})
-	if r.Usage == nil || r.Usage.CPU <= 0 || r.Usage.RSS < 1<<20 {
-		t.Fatalf("usage %+v", r.Usage)
-	}
-	if f := r.ToMetrics(); f["cpu_us"] != toMicros(r.Usage.PerOp()) || f["rss_bytes"] != float64(r.Usage.RSS) || f["rate"] != r.Rate {
-		t.Errorf("figures %v", f)
-	}
-	if cpu, err := self.CPUTime(); err != nil || cpu < ended.cpu {
-		t.Errorf("%s of CPU time, %s before, %v", cpu, ended.cpu, err)
-	}
-	if rss, peak, err := self.ReadMemory(); err != nil || rss < 1<<20 || peak < rss {
-		t.Errorf("%d bytes, %d at most, %v", rss, peak, err)
-	}
+	require.NotNil(t, r.Usage)
+	require.Positive(t, r.Usage.CPU)
+	require.GreaterOrEqual(t, r.Usage.RSS, int64(1<<20))
+	f := r.ToMetrics()
+	assert.Equal(t, toMicros(r.Usage.PerOp()), f["cpu_us"])
+	assert.Equal(t, float64(r.Usage.RSS), f["rss_bytes"])
+	assert.Equal(t, r.Rate, f["rate"])
+	cpu, err := self.CPUTime()
+	require.NoError(t, err)
+	assert.GreaterOrEqual(t, cpu, ended.cpu)
+	rss, peak, err := self.ReadMemory()
+	require.NoError(t, err)
+	assert.GreaterOrEqual(t, rss, int64(1<<20))
+	assert.GreaterOrEqual(t, peak, rss)
 	// User plus system time must match the total CPU time.
-	if s := ended; s.user+s.system > s.cpu+time.Second || s.user+s.system < s.cpu-time.Second {
-		t.Errorf("the clock says %s, /proc %s and %s", s.cpu, s.user, s.system)
-	}
-	if _, err := (&Process{PID: 1 << 22}).read(); err == nil {
-		t.Error("a process that is not there was read")
-	}
+	s := ended
+	assert.LessOrEqual(t, s.user+s.system, s.cpu+time.Second, "the clock says %s, /proc %s and %s", s.cpu, s.user, s.system)
+	assert.GreaterOrEqual(t, s.user+s.system, s.cpu-time.Second)
+	_, err = (&Process{PID: 1 << 22}).read()
+	assert.Error(t, err, "a process that is not there was read")
 	// With lists other processes whose usage is added.
 	twice := &Process{PID: os.Getpid(), With: []int{os.Getpid()}}
-	if both, err := twice.readAll(); err != nil || both.cpu < 2*ended.cpu || both.rss < ended.rss || both.own < ended.cpu || both.own > both.cpu-ended.cpu {
-		t.Errorf("%+v, %v, where one has used %+v", both, err, ended)
-	}
-	if u := (sample{cpu: 9, own: 5}).usageSince(sample{cpu: 2, own: 1}, 1); u.CPU != 7 || u.Own != 4 {
-		t.Errorf("%+v", u)
-	}
+	both, err := twice.readAll()
+	require.NoError(t, err)
+	assert.GreaterOrEqual(t, both.cpu, 2*ended.cpu)
+	assert.GreaterOrEqual(t, both.rss, ended.rss)
+	assert.GreaterOrEqual(t, both.own, ended.cpu)
+	assert.LessOrEqual(t, both.own, both.cpu-ended.cpu)
+	u = (sample{cpu: 9, own: 5}).usageSince(sample{cpu: 2, own: 1}, 1)
+	assert.EqualValues(t, 7, u.CPU)
+	assert.EqualValues(t, 4, u.Own)
 	for _, gone := range []*Process{{PID: os.Getpid(), With: []int{1 << 22, os.Getpid()}}, {PID: 1 << 22, With: []int{os.Getpid()}}} {
-		if _, err := gone.readAll(); err == nil {
-			t.Errorf("%+v was read, and one of them is not there", gone)
-		}
+		_, err := gone.readAll()
+		assert.Error(t, err, "%+v was read, and one of them is not there", gone)
 	}
 }
 
@@ -68,18 +72,17 @@ func TestFiguresWithoutAProcess(t *testing.T) {
 	t.Parallel()
 	r := sampleResult()
 	r.Usage = nil
-	if _, ok := r.ToMetrics()["cpu_us"]; ok || r.Usage.PerOp() != 0 || (Report{Result: r}).Sizes() != "" {
-		t.Error("a figure of nothing")
-	}
+	_, ok := r.ToMetrics()["cpu_us"]
+	assert.False(t, ok, "a figure of nothing")
+	assert.Zero(t, r.Usage.PerOp(), "a figure of nothing")
+	assert.Empty(t, (Report{Result: r}).Sizes(), "a figure of nothing")
 }
 
 func TestKibibytes(t *testing.T) {
 	t.Parallel()
 	status := []byte("Name:\tx\nVmHWM:\t    2048 kB\nVmRSS:\t    1024 kB\nBad:\n")
 	for name, want := range map[string]int64{"VmRSS:": 1 << 20, "VmHWM:": 2 << 20, "VmSwap:": 0, "Bad:": 0} {
-		if got := statusBytes(status, name); got != want {
-			t.Errorf("%s %d, want %d", name, got, want)
-		}
+		assert.Equal(t, want, statusBytes(status, name), name)
 	}
 }
 
@@ -88,24 +91,22 @@ func TestSync(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	f, err := Sync(dir, 10*time.Millisecond)
-	if err != nil || f["rate"] <= 0 || f["p50_us"] <= 0 {
-		t.Errorf("%v, %v", f, err)
-	}
-	if left, err := os.ReadDir(dir); err != nil || len(left) != 0 {
-		t.Errorf("%v is left, %v", left, err)
-	}
-	if _, err := Sync(filepath.Join(dir, "nowhere"), time.Millisecond); err == nil {
-		t.Error("a folder that is not there")
-	}
+	require.NoError(t, err)
+	assert.Positive(t, f["rate"])
+	assert.Positive(t, f["p50_us"])
+	left, err := os.ReadDir(dir)
+	require.NoError(t, err)
+	assert.Empty(t, left)
+	_, err = Sync(filepath.Join(dir, "nowhere"), time.Millisecond)
+	assert.Error(t, err, "a folder that is not there")
 }
 
 // TestPin checks that a process is pinned to exactly one core.
 func TestPin(t *testing.T) {
 	t.Parallel()
 	cores, err := Cores()
-	if err != nil || len(cores) == 0 {
-		t.Fatalf("cores %v, %v", cores, err)
-	}
+	require.NoError(t, err)
+	require.NotEmpty(t, cores)
 	cmd := exec.Command("sleep", "60")
 	require.NoError(t, cmd.Start())
 	defer func() {
@@ -115,10 +116,9 @@ func TestPin(t *testing.T) {
 	p, last := Process{PID: cmd.Process.Pid}, cores[len(cores)-1]
 	require.NoError(t, p.Pin(last))
 	var set unix.CPUSet
-	if err := unix.SchedGetaffinity(p.PID, &set); err != nil || set.Count() != 1 || !set.IsSet(last) {
-		t.Errorf("it may run on %d cores, %v", set.Count(), err)
-	}
-	if err := (&Process{PID: 1 << 22}).Pin(last); err == nil {
-		t.Error("a process that is not there was pinned")
-	}
+	err = unix.SchedGetaffinity(p.PID, &set)
+	require.NoError(t, err)
+	assert.Equal(t, 1, set.Count())
+	assert.True(t, set.IsSet(last))
+	assert.Error(t, (&Process{PID: 1 << 22}).Pin(last), "a process that is not there was pinned")
 }

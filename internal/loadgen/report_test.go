@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/net/html"
 )
@@ -82,16 +83,16 @@ func TestReport(t *testing.T) {
 			}
 		}
 	}
-	if seen["svg"] != 3 || seen["table"] != 2 || seen["script"] != 0 || seen["img"] != 0 || seen["title"] != 4 {
-		t.Errorf("elements %v", seen)
-	}
+	assert.Equal(t, 3, seen["svg"])
+	assert.Equal(t, 2, seen["table"])
+	assert.Zero(t, seen["script"])
+	assert.Zero(t, seen["img"])
+	assert.Equal(t, 4, seen["title"])
 	for _, want := range []string{
 		"Partial run:", "interrupted", "988 per second (target: 1000)", "<td>10000</td>", "<td>50</td>", "<td>" + FormatDuration(r.Result.Ops[0].Latency.At(50)) + "</td>", "503 temporarily_unavailable", "<td>12</td>", "0.12 %",
 		"99.5 µs of CPU time per operation, 100 MiB resident at the end, 200 MiB at most", "17 operations were due", "40 % of the operations were due before one of the 64",
 	} {
-		if !strings.Contains(page.String(), want) {
-			t.Errorf("%q is missing", want)
-		}
+		assert.Contains(t, page.String(), want)
 	}
 }
 
@@ -101,9 +102,8 @@ func TestReportOfNothing(t *testing.T) {
 	var page bytes.Buffer
 	require.NoError(t, (Report{Title: "x", Result: &Result{All: NewHistogram(), Late: NewHistogram()}}).Write(&page))
 	assertWellFormed(t, page.Bytes())
-	if !strings.Contains(page.String(), "No operations ran.") || strings.Contains(page.String(), "NaN") {
-		t.Error(page.String())
-	}
+	assert.Contains(t, page.String(), "No operations ran.")
+	assert.NotContains(t, page.String(), "NaN")
 }
 
 // TestPlotLeavesOutWhatIsNoNumber checks that a plot skips non-finite values and stays within its frame.
@@ -112,13 +112,9 @@ func TestPlotLeavesOutWhatIsNoNumber(t *testing.T) {
 	p := Plot{Title: "a & b", X: "<x>", LogY: true, Lines: []Line{{"one", []float64{0, 1, 2, 3, 4, 5}, []float64{1, math.NaN(), 0, math.Inf(1), 100, 10}}}}
 	svg := p.SVG()
 	assertWellFormed(t, []byte(svg))
-	if !strings.Contains(svg, `d="M76.0 242.0M578.4 34.0L704.0 138.0"`) {
-		t.Error(svg)
-	}
+	assert.Contains(t, svg, `d="M76.0 242.0M578.4 34.0L704.0 138.0"`)
 	for _, bad := range []string{"NaN", "Inf", "<x>", "-0<"} {
-		if strings.Contains(svg, bad) {
-			t.Errorf("%q in %s", bad, svg)
-		}
+		assert.NotContains(t, svg, bad)
 	}
 }
 
@@ -129,9 +125,11 @@ func TestTicksAreFewAndRound(t *testing.T) {
 		a.add(top)
 		a.fitRange(true)
 		got := a.tickValues()
-		if len(got) < 3 || len(got) > 9 || got[0] != 0 || math.Signbit(got[0]) || got[len(got)-1] > top*1.1 {
-			t.Errorf("up to %v: %v", top, got)
-		}
+		require.GreaterOrEqual(t, len(got), 3, "up to %v", top)
+		require.LessOrEqual(t, len(got), 9, "up to %v", top)
+		assert.Zero(t, got[0], "up to %v", top)
+		assert.False(t, math.Signbit(got[0]), "up to %v: %v", top, got)
+		assert.LessOrEqual(t, got[len(got)-1], top*1.1, "up to %v", top)
 	}
 }
 
@@ -140,17 +138,13 @@ func TestFormats(t *testing.T) {
 	for d, want := range map[time.Duration]string{
 		0: "0 µs", 1500: "1.5 µs", 250 * time.Microsecond: "250 µs", 1530 * time.Microsecond: "1.53 ms", 45_610 * time.Microsecond: "45.6 ms", 12 * time.Second: "12 s", time.Hour: "3600 s",
 	} {
-		if got := FormatDuration(d); got != want {
-			t.Errorf("%d ns is %q, want %q", d, got, want)
-		}
+		assert.Equal(t, want, FormatDuration(d), "%d", d)
 	}
 	for v, want := range map[float64]string{0: "0.0", 12.34: "12.3", 999.6: "1000", 18601.2: "18601"} {
-		if got := FormatRate(v); got != want {
-			t.Errorf("%v is %q, want %q", v, got, want)
-		}
+		assert.Equal(t, want, FormatRate(v), "%v", v)
 	}
 	text, err := json.Marshal(sampleResult().Ops[0])
-	if err != nil || !strings.Contains(string(text), `"latency_us":{"count":10000,"mean":`) || !strings.Contains(string(text), `"p50":6`) {
-		t.Errorf("%s, %v", text, err)
-	}
+	require.NoError(t, err)
+	assert.Contains(t, string(text), `"latency_us":{"count":10000,"mean":`)
+	assert.Contains(t, string(text), `"p50":6`)
 }

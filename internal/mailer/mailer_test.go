@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
@@ -63,13 +64,14 @@ func TestWithARealServer(t *testing.T) {
 			msg := messageTo(cfg.Security + "@example.com")
 			require.NoError(t, newTestMailer(t, cfg).Send(t.Context(), msg))
 			got := server.Next(t, msg.To)
-			if want := cfg.Security != NoTLS; got.Encrypted != want || got.Authenticated != want {
-				t.Errorf("%s: encrypted %v, authenticated %v", cfg.Security, got.Encrypted, got.Authenticated)
-			}
-			if got.From != "login@example.com" || got.Subject != msg.Subject || strings.ReplaceAll(got.Body, "\r", "") != msg.Body ||
-				got.Header.Get("Auto-Submitted") != "auto-generated" || !strings.HasSuffix(got.Header.Get("Message-ID"), "@example.com>") {
-				t.Errorf("%s: %s", cfg.Security, got.Raw)
-			}
+			want := cfg.Security != NoTLS
+			assert.Equal(t, want, got.Encrypted, cfg.Security)
+			assert.Equal(t, want, got.Authenticated, cfg.Security)
+			assert.Equal(t, "login@example.com", got.From, "%s: %s", cfg.Security, got.Raw)
+			assert.Equal(t, msg.Subject, got.Subject, cfg.Security)
+			assert.Equal(t, msg.Body, strings.ReplaceAll(got.Body, "\r", ""), cfg.Security)
+			assert.Equal(t, "auto-generated", got.Header.Get("Auto-Submitted"), cfg.Security)
+			assert.True(t, strings.HasSuffix(got.Header.Get("Message-ID"), "@example.com>"), cfg.Security)
 		}
 	})
 
@@ -80,9 +82,7 @@ func TestWithARealServer(t *testing.T) {
 			"x509":                      changed(func(c *Config) { c.Addr, c.Security, c.CAFile = server.TLS, ImplicitTLS, "" }),
 			"530":                       changed(func(c *Config) { c.Username = "" }),
 		} {
-			if err := newTestMailer(t, cfg).Send(t.Context(), messageTo("a@example.com")); err == nil || !strings.Contains(err.Error(), want) {
-				t.Errorf("error %v, want %q", err, want)
-			}
+			assert.ErrorContains(t, newTestMailer(t, cfg).Send(t.Context(), messageTo("a@example.com")), want)
 		}
 	})
 
@@ -90,9 +90,10 @@ func TestWithARealServer(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "password")
 		require.NoError(t, os.WriteFile(file, []byte("an old secret\n"), 0o600))
 		m := newTestMailer(t, changed(func(c *Config) { c.PasswordFile = file }))
-		if err := m.Send(t.Context(), messageTo("b@example.com")); err == nil || isPermanent(err) || strings.Contains(err.Error(), "an old secret") {
-			t.Errorf("with a wrong password: %v", err)
-		}
+		err := m.Send(t.Context(), messageTo("b@example.com"))
+		require.Error(t, err, "with a wrong password")
+		assert.False(t, isPermanent(err), "with a wrong password: %v", err)
+		assert.NotContains(t, err.Error(), "an old secret", "with a wrong password")
 		require.NoError(t, os.WriteFile(file, []byte(testpeer.SMTPPassword), 0o600))
 		require.NoError(t, m.Send(t.Context(), messageTo("b@example.com")))
 	})
@@ -103,9 +104,7 @@ func TestWithARealServer(t *testing.T) {
 			{To: "a@example.com\r\nBcc: b@example.com"}, {To: "a@example.com, b@example.com"}, {To: "A <a@example.com>"},
 			{To: "a@example.com", Subject: "x\r\nBcc: b@example.com"},
 		} {
-			if m.Send(t.Context(), msg) == nil {
-				t.Errorf("%+v was sent", msg)
-			}
+			assert.Error(t, m.Send(t.Context(), msg), "%+v was sent", msg)
 		}
 	})
 
@@ -116,9 +115,7 @@ func TestWithARealServer(t *testing.T) {
 		m.Enqueue(messageTo("unknown@example.com"))
 		testwait.Until(t, "an empty queue", func() bool { return m.Stats().Queued == 0 })
 		server.Next(t, "later@example.com")
-		if got := m.Stats(); got != (Stats{Sent: 1, Retried: 1, Failed: 1}) {
-			t.Errorf("%+v", got)
-		}
+		assert.Equal(t, Stats{Sent: 1, Retried: 1, Failed: 1}, m.Stats())
 	})
 
 	t.Run("a stop does not wait for a pause", func(t *testing.T) {
@@ -126,9 +123,9 @@ func TestWithARealServer(t *testing.T) {
 		startQueue(t, m)
 		m.Enqueue(messageTo("later2@example.com"))
 		testwait.Until(t, "a failed attempt", func() bool { return m.Stats().Retried == 1 })
-		if left := m.Drain(t.Context()); left != 0 || m.Stats().Sent != 1 {
-			t.Errorf("%d left: %+v", left, m.Stats())
-		}
+		left := m.Drain(t.Context())
+		assert.Zero(t, left)
+		assert.EqualValues(t, 1, m.Stats().Sent)
 	})
 }
 
@@ -147,9 +144,9 @@ func TestASilentServerDoesNotHoldUpAStop(t *testing.T) {
 	defer cancel()
 	left := m.Drain(limit)
 	stop()
-	if got := m.Stats(); left != 1 || got != (Stats{Failed: 1}) {
-		t.Errorf("%d left: %+v", left, got)
-	}
+	got := m.Stats()
+	assert.Equal(t, 1, left)
+	assert.Equal(t, Stats{Failed: 1}, got)
 }
 
 func TestTheQueueIsBoundedForEachTenant(t *testing.T) {
@@ -162,9 +159,7 @@ func TestTheQueueIsBoundedForEachTenant(t *testing.T) {
 				accepted++
 			}
 		}
-		if want := min(MaxQueuedPerTenant, MaxQueued-tenant*MaxQueuedPerTenant); accepted != want {
-			t.Errorf("tenant %d queued %d mails, want %d", tenant, accepted, want)
-		}
+		assert.Equal(t, min(MaxQueuedPerTenant, MaxQueued-tenant*MaxQueuedPerTenant), accepted, "%d", tenant)
 	}
 }
 
@@ -183,9 +178,7 @@ func TestASilentServerIsLeft(t *testing.T) {
 	require.NoError(t, err)
 	defer conn.Close()
 	cancel()
-	if <-result == nil {
-		t.Error("a mail counts as sent")
-	}
+	assert.Error(t, <-result, "a mail counts as sent")
 	io.Copy(io.Discard, conn) // ends when the client has closed the connection
 }
 
@@ -193,8 +186,8 @@ func TestNewNamesTheWrongSetting(t *testing.T) {
 	t.Parallel()
 	for want, cfg := range map[string]Config{"smtp.ca_file": {CAFile: os.DevNull}, "smtp.password_file": {Username: "u", PasswordFile: os.DevNull}} {
 		cfg.Addr, cfg.From = "mail.example:587", "a@example.com"
-		if _, err := New(cfg); err == nil || !strings.HasPrefix(err.Error(), want) {
-			t.Errorf("error %v, want %s", err, want)
-		}
+		_, err := New(cfg)
+		require.Error(t, err, want)
+		assert.True(t, strings.HasPrefix(err.Error(), want), "error %v, want %s", err, want)
 	}
 }

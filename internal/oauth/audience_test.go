@@ -1,6 +1,10 @@
 package oauth
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
 
 // URLs compare by RFC 3986 §6.2.3.
 func TestSameAudience(t *testing.T) {
@@ -37,18 +41,16 @@ func TestSameAudience(t *testing.T) {
 		{"rabbitmq", "rabbitmq/", false},
 		{"urn:example:a", "urn:example:A", false},
 	} {
-		if SameAudience(c.a, c.b) != c.same || HasAudience([]string{"other", c.b}, c.a) != c.same || ShareAudience([]string{"x", c.a}, []string{"y", c.b}) != c.same {
-			t.Errorf("%s and %s: want same = %v", c.a, c.b, c.same)
-		}
+		assert.Equal(t, c.same, SameAudience(c.a, c.b), "%s and %s", c.a, c.b)
+		assert.Equal(t, c.same, HasAudience([]string{"other", c.b}, c.a), "%s and %s", c.a, c.b)
+		assert.Equal(t, c.same, ShareAudience([]string{"x", c.a}, []string{"y", c.b}), "%s and %s", c.a, c.b)
 	}
 }
 
 // Gateways compare audiences for every request.
 func TestComparingUsualAudiencesDoesNotAllocate(t *testing.T) {
 	list := []string{"orders", "https://other.example:8443/v1", "https://api.example"}
-	if n := testing.AllocsPerRun(10, func() { HasAudience(list, "https://api.example/") }); n != 0 {
-		t.Errorf("%v allocations", n)
-	}
+	assert.Zero(t, testing.AllocsPerRun(10, func() { HasAudience(list, "https://api.example/") }))
 }
 
 func FuzzNormalizeAudience(f *testing.F) {
@@ -57,11 +59,7 @@ func FuzzNormalizeAudience(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, s string) {
 		once := NormalizeAudience(s)
-		if len(once) > len(s) {
-			t.Errorf("%q grew to %q", s, once)
-		}
-		if twice := NormalizeAudience(once); twice != once {
-			t.Errorf("%q became %q and then %q", s, once, twice)
-		}
+		assert.LessOrEqual(t, len(once), len(s), "%q grew to %q", s, once)
+		assert.Equal(t, once, NormalizeAudience(once), "%q", s)
 	})
 }

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -11,13 +13,12 @@ import (
 func TestClaimFits(t *testing.T) {
 	t.Parallel()
 	claims := map[string]json.RawMessage{}
-	if err := json.Unmarshal([]byte(`{
+	err := json.Unmarshal([]byte(`{
 		"sub": "repo:acme/web:ref:refs/heads/main", "repository": "acme/web", "owner": "acme", "email": "bob@acme.example", "mail": "bob@acme.example", "empty": "",
 		"groups": ["dev", "ops"], "none": [], "null": null, "protected": true, "id": 42, "mixed": [{"a": 1}, 7],
 		"kubernetes.io": {"namespace": "prod", "serviceaccount": {"name": "web"}}, "https://acme.example/role": "admin", "a~b": {"c/d": "x"}
-	}`), &claims); err != nil {
-		t.Fatal(err)
-	}
+	}`), &claims)
+	require.NoError(t, err)
 	for _, tt := range []struct {
 		name, pattern string
 		want          bool
@@ -88,9 +89,7 @@ func TestUnverifiedAddressesFitNothing(t *testing.T) {
 	for verified, want := range map[string]bool{`true`: true, `"true"`: true, `false`: false, `"false"`: false, `null`: false} {
 		claims := map[string]json.RawMessage{"email": []byte(`"ceo@acme.example"`), "email_verified": []byte(verified)}
 		nested, err := json.Marshal(claims)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		claims["user"] = nested
 		for _, name := range []string{"email", "/email", "/user/email"} {
 			if got := oauth.ClaimMatches(claims, name, []string{"*@acme.example"}); got != want {

@@ -3,9 +3,13 @@ package oauth_test
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/internal/oauth"
 )
@@ -34,22 +38,13 @@ func TestErrorAnswers(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			wrapped := fmt.Errorf("authorize: %w", tt.err)
-			if !errors.Is(wrapped, tt.code) {
-				t.Errorf("errors.Is(%v, %v) is false", wrapped, tt.code)
-			}
+			assert.ErrorIs(t, wrapped, tt.code)
 			var found *oauth.Error
-			if !errors.As(wrapped, &found) || found != tt.err {
-				t.Error("errors.As does not find the error")
-			}
-			if got := tt.err.Status(); got != tt.status {
-				t.Errorf("status %d, want %d", got, tt.status)
-			}
-			if got := tt.err.Error(); got != tt.text {
-				t.Errorf("text %q, want %q", got, tt.text)
-			}
-			if tt.err.Code() != tt.code {
-				t.Errorf("code %q, want %q", tt.err.Code(), tt.code)
-			}
+			require.ErrorAs(t, wrapped, &found, "errors.As does not find the error")
+			assert.Same(t, tt.err, found, "errors.As does not find the error")
+			assert.Equal(t, tt.status, tt.err.Status())
+			assert.Equal(t, tt.text, tt.err.Error())
+			assert.Equal(t, tt.code, tt.err.Code())
 		})
 	}
 }
@@ -58,25 +53,19 @@ func TestWithCopies(t *testing.T) {
 	t.Parallel()
 	first := oauth.UseDPoPNonce.With("use the nonce")
 	second := first.WithRetryAfter(3).WithChallenge("DPoP error=\"use_dpop_nonce\"\r\nX: y").WithStatus(401)
-	if first.RetryAfter() != 0 || first.Challenge() != "" || first.Status() != 400 {
-		t.Errorf("a With method changed its receiver: %+v", first)
-	}
-	if second.RetryAfter() != 3 || second.Status() != 401 {
-		t.Errorf("a With method lost its value: %+v", second)
-	}
-	if got, want := second.Challenge(), `DPoP error="use_dpop_nonce"X: y`; got != want {
-		t.Errorf("challenge %q, want %q", got, want)
-	}
-	if got := first.WithRetryAfter(-1).RetryAfter(); got != 0 {
-		t.Errorf("a negative Retry-After became %d", got)
-	}
+	assert.Zero(t, first.RetryAfter(), "a With method changed its receiver")
+	assert.Empty(t, first.Challenge(), "a With method changed its receiver")
+	assert.Equal(t, 400, first.Status(), "a With method changed its receiver")
+	assert.Equal(t, 3, second.RetryAfter(), "a With method lost its value")
+	assert.Equal(t, 401, second.Status(), "a With method lost its value")
+	got, want := second.Challenge(), `DPoP error="use_dpop_nonce"X: y`
+	assert.Equal(t, want, got)
+	assert.Zero(t, first.WithRetryAfter(-1).RetryAfter())
 }
 
 func TestDescriptionIsBounded(t *testing.T) {
 	t.Parallel()
-	if got := len(oauth.InvalidRequest.With(strings.Repeat("a", 1<<20)).Description()); got > 400 {
-		t.Errorf("description of %d bytes", got)
-	}
+	assert.LessOrEqual(t, len(oauth.InvalidRequest.With(strings.Repeat("a", 1<<20)).Description()), 400)
 }
 
 func TestSplitScope(t *testing.T) {
@@ -112,9 +101,7 @@ func TestSplitScope(t *testing.T) {
 			if tt.fails != errors.Is(err, oauth.InvalidScope) {
 				t.Fatalf("error %v, want one: %v", err, tt.fails)
 			}
-			if !slices.Equal(got, tt.want) {
-				t.Errorf("scopes %q, want %q", got, tt.want)
-			}
+			assert.Empty(t, cmp.Diff(tt.want, got, cmpopts.EquateEmpty()))
 		})
 	}
 }
@@ -128,13 +115,11 @@ func FuzzSplitScope(f *testing.F) {
 			return
 		}
 		for _, item := range items {
-			if !oauth.ValidScope(item) {
-				t.Errorf("SplitScope(%q) gave %q, which is no scope", s, item)
-			}
+			assert.True(t, oauth.ValidScope(item), "SplitScope(%q) gave %q, which is no scope", s, item)
 		}
-		if again, err := oauth.SplitScope(strings.Join(items, " ")); err != nil || !slices.Equal(again, items) {
-			t.Errorf("SplitScope is not stable for %q: %q, %v", s, again, err)
-		}
+		again, err := oauth.SplitScope(strings.Join(items, " "))
+		require.NoError(t, err, "SplitScope is not stable for %q", s)
+		assert.Empty(t, cmp.Diff(items, again, cmpopts.EquateEmpty()), "SplitScope is not stable for %q", s)
 	})
 }
 
@@ -143,13 +128,11 @@ func FuzzSplitScope(f *testing.F) {
 func TestDescriptionsCannotLeaveTheirQuotes(t *testing.T) {
 	t.Parallel()
 	const hostile = "a\" , scope=\"b\\\r\nSet-Cookie: x=y\x00\x7fé"
-	if d := oauth.InvalidToken.With(hostile).Description(); strings.ContainsAny(d, "\"\\\r\n\x00\x7fé") || !strings.Contains(d, "Set-Cookie") {
-		t.Errorf("description %q", d)
-	}
-	if d := oauth.InvalidToken.Withf("the scope %s", hostile).Description(); strings.ContainsAny(d, "\"\\\r\n\x00\x7fé") {
-		t.Errorf("description %q", d)
-	}
-	if c := oauth.InvalidToken.With("x").WithChallenge("Bearer realm=\"" + hostile).Challenge(); strings.ContainsAny(c, "\r\n\x00\x7fé") {
-		t.Errorf("challenge %q", c)
-	}
+	d := oauth.InvalidToken.With(hostile).Description()
+	assert.False(t, strings.ContainsAny(d, "\"\\\r\n\x00\x7fé"), "description %q", d)
+	assert.Contains(t, d, "Set-Cookie")
+	d = oauth.InvalidToken.Withf("the scope %s", hostile).Description()
+	assert.False(t, strings.ContainsAny(d, "\"\\\r\n\x00\x7fé"), "description %q", d)
+	c := oauth.InvalidToken.With("x").WithChallenge("Bearer realm=\"" + hostile).Challenge()
+	assert.False(t, strings.ContainsAny(c, "\r\n\x00\x7fé"), "challenge %q", c)
 }

@@ -1,13 +1,13 @@
 package connectors_test
 
 import (
-	"errors"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/internal/crypto/seal"
@@ -198,10 +198,9 @@ func TestAuth0NeedsAnAPI(t *testing.T) {
 	c, err := auth0.New(cfg)
 	require.NoError(t, err)
 	field := new(keymanagers.FieldError)
-	if _, err := c.(keymanagers.TokenIssuer).Token(t.Context(), keymanagers.Client{ID: "x"}, nil); !errors.As(err, &field) || !strings.HasSuffix(field.Field, "audience_of_api") {
-		t.Errorf("a token without an API: %v", err)
-	}
-	if !auth0.Vendor().Recognises("https://acme.eu.auth0.com/") || auth0.Vendor().Recognises("https://auth0.com.evil.example/") {
-		t.Error("Auth0's URLs aren't told from others")
-	}
+	_, err = c.(keymanagers.TokenIssuer).Token(t.Context(), keymanagers.Client{ID: "x"}, nil)
+	require.ErrorAs(t, err, &field, "a token without an API")
+	assert.True(t, strings.HasSuffix(field.Field, "audience_of_api"), "a token without an API")
+	assert.True(t, auth0.Vendor().Recognises("https://acme.eu.auth0.com/"), "Auth0's URLs aren't told from others")
+	assert.False(t, auth0.Vendor().Recognises("https://auth0.com.evil.example/"), "Auth0's URLs aren't told from others")
 }

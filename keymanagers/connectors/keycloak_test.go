@@ -2,7 +2,6 @@ package connectors_test
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -11,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/keymanagers"
@@ -151,9 +151,7 @@ func TestKeycloakScopesAreNeverUnguarded(t *testing.T) {
 	put := func(name string, good bool, roles ...string) {
 		t.Helper()
 		err := c.PutScope(context.Background(), name, "Buy", roles)
-		if good != (err == nil) {
-			t.Errorf("put %s for %q: %v", name, roles, err)
-		}
+		assert.Equal(t, err == nil, good, "put %s for %q: %v", name, roles, err)
 	}
 	set := func(change func()) { r.mu.Lock(); defer r.mu.Unlock(); change() }
 
@@ -161,9 +159,7 @@ func TestKeycloakScopesAreNeverUnguarded(t *testing.T) {
 	put("buy", false, "buyer", "clerk")
 	set(func() { r.refuse = "POST " + keycloakBase + "/client-scopes/s-buy/scope-mappings" }) // the connection may not bind it
 	put("buy", false, "buyer")
-	if names := r.scopeNames(); !slices.Equal(names, []string{"profile"}) {
-		t.Errorf("the realm has the scopes %q", names)
-	}
+	assert.Equal(t, []string{"profile"}, r.scopeNames())
 	set(func() { r.refuse = "" })
 	put("buy", true, "buyer")
 
@@ -176,12 +172,8 @@ func TestKeycloakScopesAreNeverUnguarded(t *testing.T) {
 	}
 	set(func() { r.refuse = "" })
 	put("buy", true, "seller")
-	if !slices.Equal(r.bound["s-buy"], []string{"seller"}) {
-		t.Errorf("the scope has the roles %q", r.bound["s-buy"])
-	}
-	if r.open {
-		t.Error("for a moment everybody could have the scope")
-	}
+	assert.Equal(t, []string{"seller"}, r.bound["s-buy"])
+	assert.False(t, r.open, "for a moment everybody could have the scope")
 
 	// A scope that can be neither completed nor removed appears in no token until a retry succeeds.
 	set(func() { r.refuse = "POST " + keycloakBase + "/client-scopes/s-sell/scope-mappings" })
@@ -189,9 +181,9 @@ func TestKeycloakScopesAreNeverUnguarded(t *testing.T) {
 	put("sell", false, "seller")
 	set(func() { r.refuse = "" })
 	put("sell", true, "seller")
-	if s, _ := r.scopes.Get("s-sell"); s["attributes"].(map[string]any)["include.in.token.scope"] != "true" || r.open {
-		t.Errorf("the scope stays unfinished, or was open: %v", s)
-	}
+	s, _ := r.scopes.Get("s-sell")
+	assert.Equal(t, "true", s["attributes"].(map[string]any)["include.in.token.scope"], "the scope stays unfinished, or was open")
+	assert.False(t, r.open, "the scope stays unfinished, or was open")
 	put("free", true)
 }
 
@@ -203,20 +195,17 @@ func TestKeycloakUpdatesRepeatNoSecret(t *testing.T) {
 	r.clients.Set("1", map[string]any{"id": "1", "clientId": "payroll", "name": "Payroll", "secret": "of-payroll", "clientAuthenticatorType": "client-jwt"})
 	r.clients.Set("2", map[string]any{"id": "2", "clientId": "page", "name": "Page", "publicClient": true})
 	now, err := c.Read(context.Background(), keymanagers.Client{ID: "payroll"})
-	if err != nil || now.Settings.Get("token_endpoint_auth_method") != "private_key_jwt" {
-		t.Errorf("%+v, %v", now.Settings, err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, "private_key_jwt", now.Settings.Get("token_endpoint_auth_method"))
 	made, err := c.Update(context.Background(), keymanagers.Client{ID: "payroll", GrantTypes: []string{"client_credentials"}})
 	if err != nil || made.Secret != "" {
 		t.Errorf("the update of a client that has a secret tells %q, %v", made.Secret.Reveal(), err)
 	}
-	if row, _ := r.clients.Get("1"); row["name"] != "Payroll" {
-		t.Errorf("the client is called %q now", row["name"])
-	}
+	row, _ := r.clients.Get("1")
+	assert.Equal(t, "Payroll", row["name"])
 	if made, err = c.Update(context.Background(), keymanagers.Client{ID: "page"}); err != nil || made.Secret != "made-by-the-update" {
 		t.Errorf("the update that makes the secret tells %q, %v", made.Secret.Reveal(), err)
 	}
-	if _, err := c.Create(context.Background(), keymanagers.Client{Name: "new", Scopes: []string{"nowhere"}}); !errors.As(err, new(*keymanagers.FieldError)) {
-		t.Errorf("a client with a scope that the realm lacks: %v", err)
-	}
+	_, err = c.Create(context.Background(), keymanagers.Client{Name: "new", Scopes: []string{"nowhere"}})
+	assert.ErrorAs(t, err, new(*keymanagers.FieldError), "a client with a scope that the realm lacks")
 }

@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors"
 	"github.com/keyraft/keyraft/keymanagers/connectors/plugin"
@@ -17,21 +20,22 @@ func TestDeclarations(t *testing.T) {
 	kinds := []string{"text", "url", "select", "multiple", "flag", "number"}
 	types := map[string]bool{}
 	for _, v := range connectors.List(&plugin.Host{}) {
-		if v.Type == "" || types[v.Type] || v.DisplayName == "" || v.Prototype == nil || v.New == nil {
-			t.Errorf("vendor %q lacks something or is there twice", v.Type)
-		}
+		assert.NotEmpty(t, v.Type)
+		assert.False(t, types[v.Type])
+		assert.NotEmpty(t, v.DisplayName)
+		require.NotNil(t, v.Prototype)
+		assert.NotNil(t, v.New)
 		types[v.Type] = true
 		for _, form := range [][]keymanagers.Field{v.Connection, v.Application} {
 			names := map[string]bool{}
 			for _, f := range form {
-				if f.Name == "" || names[f.Name] || f.Label == "" || !slices.Contains(kinds, f.Kind) {
-					t.Errorf("%s: field %q has no name of its own, no label or no kind that is known", v.Type, f.Name)
-				}
+				assert.NotEmpty(t, f.Name, v.Type)
+				assert.False(t, names[f.Name], v.Type)
+				assert.NotEmpty(t, f.Label, v.Type)
+				assert.Contains(t, kinds, f.Kind, v.Type)
 				names[f.Name] = true
 				hidden := strings.HasSuffix(strings.ToLower(f.Name), "secret") || strings.HasSuffix(strings.ToLower(f.Name), "password") || strings.HasSuffix(f.Name, "_token") || f.Name == "apiKey"
-				if f.Secret != hidden {
-					t.Errorf("%s: field %q: secret is %t", v.Type, f.Name, f.Secret)
-				}
+				assert.Equal(t, hidden, f.Secret, "%s: %q", v.Type, f.Name)
 				if (f.Kind == "select") != (len(f.Values) > 0) && f.Kind != "multiple" && v.Type != "plugin" {
 					t.Errorf("%s: field %q: kind %s with values %v", v.Type, f.Name, f.Kind, f.Values)
 				}
@@ -44,8 +48,6 @@ func TestDeclarations(t *testing.T) {
 		}
 	}
 	for _, want := range []string{"oidc", "keycloak", "wso2is", "wso2is7", "okta", "entra", "forgerock", "openam", "auth0", "pingfederate", "plugin"} {
-		if !types[want] {
-			t.Errorf("no vendor %q", want)
-		}
+		assert.True(t, types[want], "no vendor %q", want)
 	}
 }

@@ -8,6 +8,9 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/oidc"
@@ -149,11 +152,9 @@ func TestOIDCSeconds(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]oidc.Seconds{`300`: 300, `"3599"`: 3599, `299.5`: 299, `null`: 0, `-1`: 0, `1e30`: 366 * 86400, `"soon"`: 0, `"NaN"`: 0} {
 		var got oidc.Seconds
-		if err := got.UnmarshalJSON([]byte(text)); err != nil || got != want {
-			t.Errorf("%s: %d %v, want %d", text, got, err, want)
-		}
+		err := got.UnmarshalJSON([]byte(text))
+		require.NoError(t, err, text)
+		assert.Equal(t, want, got, text)
 	}
-	if !strings.HasPrefix(oidc.Seconds(60).Duration().String(), "1m") {
-		t.Error("sixty seconds are a minute")
-	}
+	assert.True(t, strings.HasPrefix(oidc.Seconds(60).Duration().String(), "1m"), "sixty seconds are a minute")
 }

@@ -1,9 +1,9 @@
 package connectors_test
 
 import (
-	"errors"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/keymanagers"
@@ -48,13 +48,9 @@ func TestOktaRateLimit(t *testing.T) {
 	c, err := okta.New(cfg)
 	require.NoError(t, err)
 	o.ThrottleNext()
-	if err := c.(keymanagers.Prober).ProbeConnection(t.Context()); err != nil {
-		t.Errorf("a call after the limit: %v", err)
-	}
-	if err := c.(keymanagers.ScopeRegistrar).PutScope(t.Context(), "orders", "", []string{"buyer"}); !errors.As(err, new(*keymanagers.FieldError)) {
-		t.Errorf("a scope for a role: %v", err)
-	}
-	if !okta.Vendor().Recognises("https://dev-1.okta.com/oauth2/default/.well-known/openid-configuration") || okta.Vendor().Recognises("https://okta.com.evil.example/") {
-		t.Error("Okta's URLs aren't told from others")
-	}
+	assert.NoError(t, c.(keymanagers.Prober).ProbeConnection(t.Context()), "a call after the limit")
+	err = c.(keymanagers.ScopeRegistrar).PutScope(t.Context(), "orders", "", []string{"buyer"})
+	assert.ErrorAs(t, err, new(*keymanagers.FieldError), "a scope for a role")
+	assert.True(t, okta.Vendor().Recognises("https://dev-1.okta.com/oauth2/default/.well-known/openid-configuration"), "Okta's URLs aren't told from others")
+	assert.False(t, okta.Vendor().Recognises("https://okta.com.evil.example/"), "Okta's URLs aren't told from others")
 }

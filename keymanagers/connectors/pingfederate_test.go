@@ -5,6 +5,9 @@ import (
 	"net/http/httptest"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/pingfederate"
 	"github.com/keyraft/keyraft/keymanagers/contract"
@@ -122,14 +125,9 @@ func TestPingFederateNoScopesMeansNone(t *testing.T) {
 		HTTP: contract.NewHTTP(t), Issuer: url, Endpoints: keymanagers.Endpoints{Register: url + "/as/clients.oauth2"},
 		Settings: keymanagers.Settings{"username": {"admin"}, "password": {pingFederatePassword}},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	made, err := c.Create(t.Context(), keymanagers.Client{Name: "quiz", GrantTypes: []string{"client_credentials"}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if stored, _ := s.clients.Get(made.ID); stored["restrictScopes"] != true {
-		t.Errorf("the client is not restricted: %v", stored["restrictScopes"])
-	}
+	require.NoError(t, err)
+	stored, _ := s.clients.Get(made.ID)
+	assert.Equal(t, true, stored["restrictScopes"], "the client is not restricted")
 }

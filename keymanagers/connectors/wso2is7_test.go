@@ -8,6 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/wso2is7"
@@ -44,9 +47,7 @@ func startWSO2IS7(t *testing.T) (*fakeWSO2IS7, string) {
 	mux.HandleFunc("GET "+api+"/applications", s.requireAdmin(s.listApplications))
 	mux.HandleFunc("POST "+api+"/applications/{id}/inbound-protocols/oidc/regenerate-secret", s.requireAdmin(s.rotateSecret))
 	mux.HandleFunc("GET "+api+"/api-resources", s.requireAdmin(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Query().Get("filter") != "identifier eq User-defined-oauth2-resource" {
-			t.Errorf("filter %q", r.URL.Query().Get("filter"))
-		}
+		assert.Equal(t, "identifier eq User-defined-oauth2-resource", r.URL.Query().Get("filter"))
 		contract.WriteJSON(w, http.StatusOK, map[string]any{"totalResults": 1, "apiResources": s.resources.All()})
 	}))
 	mux.HandleFunc("POST "+api+"/api-resources", s.requireAdmin(func(w http.ResponseWriter, r *http.Request) {
@@ -141,9 +142,8 @@ func (s *fakeWSO2IS7) listApplications(w http.ResponseWriter, r *http.Request) {
 		all = slices.DeleteFunc(all, func(a map[string]any) bool { return a["clientId"] != wanted })
 	}
 	limit, err := strconv.Atoi(q.Get("limit"))
-	if err != nil || q.Get("attributes") != "clientId" {
-		s.t.Errorf("query %v", q)
-	}
+	require.NoError(s.t, err)
+	assert.Equal(s.t, "clientId", q.Get("attributes"))
 	offset, _ := strconv.Atoi(q.Get("offset"))
 	page := all[min(offset, len(all)):min(offset+limit, len(all))]
 	contract.WriteJSON(w, http.StatusOK, map[string]any{"totalResults": len(all), "startIndex": offset + 1, "count": len(page), "applications": page})
@@ -180,12 +180,9 @@ func (s *fakeWSO2IS7) listRoles(w http.ResponseWriter, _ *http.Request) {
 func (s *fakeWSO2IS7) patchRole(w http.ResponseWriter, r *http.Request) {
 	body := contract.ReadBody(s.t, r, "schemas!", "Operations!")
 	op := body["Operations"].([]any)[0].(map[string]any)
-	if op["op"] != "replace" || op["path"] != "permissions" {
-		s.t.Errorf("operation %v", op)
-	}
-	if !slices.ContainsFunc(op["value"].([]any), func(p any) bool { return p.(map[string]any)["value"] == "internal_login" }) {
-		s.t.Error("a role lost a permission that isn't ours")
-	}
+	assert.Equal(s.t, "replace", op["op"])
+	assert.Equal(s.t, "permissions", op["path"])
+	assert.True(s.t, slices.ContainsFunc(op["value"].([]any), func(p any) bool { return p.(map[string]any)["value"] == "internal_login" }), "a role lost a permission that isn't ours")
 	s.role.Set(r.PathValue("id"), map[string]any{"permissions": op["value"]})
 	w.WriteHeader(http.StatusOK)
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/internal/loadgen"
@@ -22,22 +23,16 @@ func TestEachFigureIsMadeOfRows(t *testing.T) {
 	made, used, names := map[string]bool{}, map[string]bool{}, map[string]bool{}
 	s := &testbed{o: options{peers: "all"}}
 	for _, m := range s.rowSetups() {
-		if made[m.row] {
-			t.Errorf("two rows are called %s", m.row)
-		}
+		assert.False(t, made[m.row], "two rows are called %s", m.row)
 		made[m.row] = true
 	}
 	for _, f := range allMetrics(s.o) {
-		if names[f.name] {
-			t.Errorf("two figures are called %s", f.name)
-		}
+		assert.False(t, names[f.name], "two figures are called %s", f.name)
 		names[f.name] = true
 		seen := round{}
 		for i, row := range f.needs {
 			used[row] = true
-			if !made[row] {
-				t.Errorf("%s needs %s, which nobody makes", f.name, row)
-			}
+			assert.True(t, made[row], "%s needs %s, which nobody makes", f.name, row)
 			seen[row] = maps.Clone(sampleClusterResults)
 			for _, name := range []string{"cpu_us", "rate", "allocs", "each_bytes", "p99_us", "rss_mib", "idle_mib", "peak_mib", "ready_ms", "list_tenants_us", "list_clients_us", "snapshot_ms"} {
 				seen[row][name] = float64(i + 1) // distinct per row, so no difference is 0
@@ -49,9 +44,7 @@ func TestEachFigureIsMadeOfRows(t *testing.T) {
 		}
 	}
 	for row := range made {
-		if !used[row] {
-			t.Errorf("no figure needs %s", row)
-		}
+		assert.True(t, used[row], "no figure needs %s", row)
 	}
 }
 
@@ -69,13 +62,19 @@ func TestDocument(t *testing.T) {
 	}
 	s := &testbed{o: options{only: regexp.MustCompile("es256"), peers: "none"}}
 	d := s.buildDocument(table, "interrupted")
-	if len(d.Results) != 1 || len(d.Rows) != 4 || d.Rounds != 4 || d.Machine == "" {
-		t.Fatalf("%+v", d)
-	}
+	require.Len(t, d.Results, 1)
+	require.Len(t, d.Rows, 4)
+	require.Equal(t, 4, d.Rounds)
+	require.NotEmpty(t, d.Machine)
 	got := d.Results[0]
-	if got.Value != 60 || got.Min != 50 || got.Max != 120 || got.LimitValue != 42 || got.Ratio != 0.7 || got.Floor != 0.6 || !got.OK || d.countBelowFloor() != 0 {
-		t.Errorf("%+v", got)
-	}
+	assert.EqualValues(t, 60, got.Value)
+	assert.EqualValues(t, 50, got.Min)
+	assert.EqualValues(t, 120, got.Max)
+	assert.EqualValues(t, 42, got.LimitValue)
+	assert.Equal(t, 0.7, got.Ratio)
+	assert.Equal(t, 0.6, got.Floor)
+	assert.True(t, got.OK)
+	assert.Zero(t, d.countBelowFloor())
 	path := filepath.Join(t.TempDir(), "build", "bench.json")
 	require.NoError(t, d.save(path))
 	text, err := os.ReadFile(path)
@@ -84,38 +83,40 @@ func TestDocument(t *testing.T) {
 		Machine, Commit, Partial string
 		Results                  []map[string]any
 	}
-	if err := json.Unmarshal(text, &back); err != nil || back.Partial != "interrupted" || back.Results[0]["limit_value"] != 42.0 || back.Results[0]["ok"] != true {
-		t.Errorf("%v: %s", err, text)
-	}
+	err = json.Unmarshal(text, &back)
+	require.NoError(t, err, "%s", text)
+	assert.Equal(t, "interrupted", back.Partial)
+	assert.Equal(t, 42.0, back.Results[0]["limit_value"])
+	assert.Equal(t, true, back.Results[0]["ok"])
 	var out strings.Builder
-	if err := d.printTable(&out); err != nil || !strings.Contains(out.String(), "PARTIAL: interrupted") || !strings.Contains(out.String(), "jwt_client_credentials_es256  60     50–120   µs CPU  bare + sig  42  0.7    0.6    yes") {
-		t.Errorf("%v:\n%s", err, out.String())
-	}
+	err = d.printTable(&out)
+	require.NoError(t, err)
+	assert.Contains(t, out.String(), "PARTIAL: interrupted")
+	assert.Contains(t, out.String(), "jwt_client_credentials_es256  60     50–120   µs CPU  bare + sig  42  0.7    0.6    yes")
 
 	slow := s.buildDocument(&loadgen.Table{Rounds: []map[string]loadgen.Metrics{of(100, 10, 32)}}, "")
-	if slow.countBelowFloor() != 1 || slow.Results[0].OK {
-		t.Errorf("%+v", slow.Results)
-	}
+	assert.Equal(t, 1, slow.countBelowFloor())
+	assert.False(t, slow.Results[0].OK)
 }
 
 // TestNothingToMeasure checks that a pattern that matches no result is an error.
 func TestNothingToMeasure(t *testing.T) {
 	t.Parallel()
 	s := &testbed{o: options{only: regexp.MustCompile("^nothing$"), rounds: 1, peers: "none"}}
-	if _, err := s.runRounds(context.Background()); err == nil || !strings.Contains(err.Error(), "names no row") {
-		t.Error(err)
-	}
+	_, err := s.runRounds(context.Background())
+	assert.ErrorContains(t, err, "names no row")
 }
 
 func TestReadBenchmark(t *testing.T) {
 	t.Parallel()
 	out := []byte("goos: linux\nBenchmarkMintFast-2 \t 9 \t 1 ns/op\nBenchmarkMint-2 \t 1234\t 987.5 ns/op\t 6064 B/op\t 59 allocs/op\nPASS\n")
-	if said, n, err := readBenchmark(out, "BenchmarkMint"); n != 1234 || said["allocs/op"] != 59 || said["ns/op"] != 987.5 || err != nil {
-		t.Errorf("%v, %v, %v", said, n, err)
-	}
-	if _, _, err := readBenchmark(out, "BenchmarkOther"); err == nil {
-		t.Error("a figure of nothing")
-	}
+	said, n, err := readBenchmark(out, "BenchmarkMint")
+	assert.EqualValues(t, 1234, n)
+	assert.EqualValues(t, 59, said["allocs/op"])
+	assert.Equal(t, 987.5, said["ns/op"])
+	assert.NoError(t, err)
+	_, _, err = readBenchmark(out, "BenchmarkOther")
+	assert.Error(t, err, "a figure of nothing")
 }
 
 // FuzzReadBenchmark checks that parsed results cannot cause a division by zero.

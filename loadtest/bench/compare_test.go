@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/internal/loadgen"
@@ -20,12 +21,8 @@ func TestComparisonsHaveRows(t *testing.T) {
 	}
 	names := map[string]bool{}
 	for _, c := range allComparisons() {
-		if !rows[c.row] {
-			t.Errorf("%s: there is no row %s", c.name, c.row)
-		}
-		if names[c.name] {
-			t.Errorf("%s is listed twice", c.name)
-		}
+		assert.True(t, rows[c.row], "%s: there is no row %s", c.name, c.row)
+		assert.False(t, names[c.name], "%s is listed twice", c.name)
 		names[c.name] = true
 	}
 }
@@ -39,13 +36,15 @@ func TestCompareRounds(t *testing.T) {
 		{"jwt": {"cpu_us": 120}, "base/jwt": {"cpu_us": 100}},
 	}}
 	d := comparisonDocument{Results: compareRounds(table, []comparison{{"jwt", "jwt", "cpu_us", "µs CPU"}})}
-	if r := d.Results[0]; r.Ratio.Median != 1.1 || r.Ratio.Max != 1.2 || r.Value != 120 || r.Base != 100 {
-		t.Errorf("%+v", r)
-	}
+	r := d.Results[0]
+	assert.Equal(t, 1.1, r.Ratio.Median)
+	assert.Equal(t, 1.2, r.Ratio.Max)
+	assert.EqualValues(t, 120, r.Value)
+	assert.EqualValues(t, 100, r.Base)
 	var out strings.Builder
-	if err := d.printTable(&out); err != nil || !strings.Contains(out.String(), "1.100") {
-		t.Errorf("%v\n%s", err, out.String())
-	}
+	err := d.printTable(&out)
+	require.NoError(t, err)
+	assert.Contains(t, out.String(), "1.100")
 }
 
 // TestBothBuildsRunOnTheSameCore checks that the second testbed of a comparison gets the cores of the first.
@@ -64,9 +63,7 @@ func TestBothBuildsRunOnTheSameCore(t *testing.T) {
 	})
 	second, err := newTestbed(options{data: t.TempDir()})
 	require.NoError(t, err)
-	if first.coreLayout != second.coreLayout {
-		t.Errorf("the new build runs with %+v, the base build with %+v", first.coreLayout, second.coreLayout)
-	}
+	assert.Equal(t, second.coreLayout, first.coreLayout, "the new build runs with %+v, the base build with %+v", first.coreLayout, second.coreLayout)
 }
 
 // TestRunInTurnsCancelsDrift checks that two equal builds get equal results on a machine that keeps slowing down.
@@ -79,7 +76,6 @@ func TestRunInTurnsCancelsDrift(t *testing.T) {
 	}
 	results := round{}
 	require.NoError(t, runInTurns(t.Context(), []loadgen.Row{{Name: "new", Run: run}, {Name: "base", Run: run}}, 0, 4, results))
-	if results["new"]["cpu_us"] != 4.5 || results["base"]["cpu_us"] != 4.5 {
-		t.Errorf("%v", results)
-	}
+	assert.Equal(t, 4.5, results["new"]["cpu_us"])
+	assert.Equal(t, 4.5, results["base"]["cpu_us"])
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/internal/loadgen"
@@ -61,25 +62,19 @@ func TestPage(t *testing.T) {
 	require.NoError(t, err)
 	text := files[""]
 	for _, r := range p.Bench.Results {
-		if describeMetric(r.Name) == "" {
-			t.Errorf("%s has no meaning in words", r.Name)
-		}
-		if !strings.Contains(text, "| `"+r.Name+"` |") {
-			t.Errorf("%s is not on the page", r.Name)
-		}
+		assert.NotEmpty(t, describeMetric(r.Name), "%s has no meaning in words", r.Name)
+		assert.Contains(t, text, "| `"+r.Name+"` |", "%s is not on the page", r.Name)
 	}
 	for _, want := range []string{
 		`2 cores of a machine`, "abc1234", "make bench", "| F15 |", "## Live revocations", "Larger sizes are missing: no time.", "oidc-provider (Node)", "Keycloak (Java)",
 		"A client takes 100 bytes of a node's memory, so 86,000,000 fit into 8 GiB", "10,000,000", "busy cores",
 		"| ES256 token by client credentials, whole request | 50 | 50 | 84 | 3 |", "64 keep-alive connections",
 	} {
-		if !strings.Contains(text, want) {
-			t.Errorf("%q is not on the page", want)
-		}
+		assert.Contains(t, text, want)
 	}
-	if strings.Contains(text, "<no value>") || strings.Contains(text, "NaN") || strings.Contains(text, "%!") {
-		t.Error("the page has a hole")
-	}
+	assert.NotContains(t, text, "<no value>", "the page has a hole")
+	assert.NotContains(t, text, "NaN", "the page has a hole")
+	assert.NotContains(t, text, "%!", "the page has a hole")
 	named := map[string]bool{"": true}
 	for _, m := range regexp.MustCompile(`\]\(([^)#:]+)(#[^)]*)?\)`).FindAllStringSubmatch(text, -1) {
 		if filepath.Ext(m[1]) == ".md" { // written by hand, so it is not among the generated files
@@ -92,14 +87,11 @@ func TestPage(t *testing.T) {
 		assertWellFormedXML(t, plot, files[plot])
 	}
 	for name := range files {
-		if !named[name] {
-			t.Errorf("nothing shows %s", name)
-		}
+		assert.True(t, named[name], "nothing shows %s", name)
 	}
 	again, err := p.renderFiles()
-	if err != nil || again[""] != text {
-		t.Errorf("the same figures gave another page (%v)", err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, text, again[""])
 }
 
 func assertWellFormedXML(t *testing.T, name, text string) {
@@ -127,13 +119,9 @@ func TestPageOfLess(t *testing.T) {
 	require.NoError(t, err)
 	text := files[""]
 	for _, want := range []string{"Not measured yet: `make scale`", "No other server was measured", "Left out on this machine: `peer_oidc_provider_es256`.", "0 of 1 performance targets (floors) are met. These benchmarks miss their target: `jwt_client_credentials_es256` (ratio 0.5, target 0.6)", "**does not hold**", "not measured |"} {
-		if !strings.Contains(text, want) {
-			t.Errorf("%q is not on the page", want)
-		}
+		assert.Contains(t, text, want)
 	}
-	if strings.Contains(text, "/some/path") {
-		t.Error("what a program printed is on the page")
-	}
+	assert.NotContains(t, text, "/some/path", "what a program printed is on the page")
 }
 
 // TestPublish checks that a full run updates the docs and the README, but a partial or smoke run does not.
@@ -165,9 +153,9 @@ func TestPublish(t *testing.T) {
 	} {
 		put(change)
 		require.NoError(t, publishPage(o))
-		if read(o.doc) != "" || read(o.readme) != readme || read(filepath.Join(dir, "build", "performance.md")) == "" {
-			t.Error("a run that is not for publishing was published, or left no page")
-		}
+		assert.Empty(t, read(o.doc), "a run that is not for publishing was published, or left no page")
+		assert.Equal(t, readme, read(o.readme), "a run that is not for publishing was published, or left no page")
+		assert.NotEmpty(t, read(filepath.Join(dir, "build", "performance.md")), "a run that is not for publishing was published, or left no page")
 	}
 	put(func(*document) {})
 	plot := filepath.Join(dir, "docs", "performance", "old.svg")
@@ -175,22 +163,24 @@ func TestPublish(t *testing.T) {
 	write(plot, "old")
 	require.NoError(t, publishPage(o))
 	got := read(o.readme)
-	if read(o.doc) == "" || read(plot) != "" || read(filepath.Join(filepath.Dir(plot), "floors.svg")) == "" ||
-		!strings.HasPrefix(got, "before\n"+tableBegins+"\n| what |") || !strings.HasSuffix(got, tableEnds+"\nafter\n") || strings.Contains(got, "old") {
-		t.Errorf("the page, its plots or the README are not as they should be:\n%s", got)
-	}
-	if err := publishPage(o); err != nil || read(o.readme) != got {
-		t.Errorf("the second time changes something (%v)", err)
-	}
+	assert.NotEmpty(t, read(o.doc), "the page, its plots or the README are not as they should be")
+	assert.Empty(t, read(plot), "the page, its plots or the README are not as they should be")
+	assert.NotEmpty(t, read(filepath.Join(filepath.Dir(plot), "floors.svg")), "the page, its plots or the README are not as they should be")
+	assert.True(t, strings.HasPrefix(got, "before\n"+tableBegins+"\n| what |"), "the page, its plots or the README are not as they should be:\n%s", got)
+	assert.True(t, strings.HasSuffix(got, tableEnds+"\nafter\n"), "the page, its plots or the README are not as they should be:\n%s", got)
+	assert.NotContains(t, got, "old", "the page, its plots or the README are not as they should be")
+	err := publishPage(o)
+	require.NoError(t, err)
+	assert.Equal(t, got, read(o.readme))
 
 	c := sampleCurves()
 	c.Small = true
 	text, err := json.Marshal(c)
 	require.NoError(t, err)
 	write(o.scale, string(text))
-	if err := publishPage(o); err != nil || !strings.Contains(read(o.doc), "Not measured yet") {
-		t.Errorf("curves of a short run were published (%v)", err)
-	}
+	err = publishPage(o)
+	require.NoError(t, err)
+	assert.Contains(t, read(o.doc), "Not measured yet")
 	c.Small = false
 	text, err = json.Marshal(c)
 	require.NoError(t, err)
@@ -200,15 +190,11 @@ func TestPublish(t *testing.T) {
 	require.NoError(t, os.Remove(o.scale))
 	require.NoError(t, publishPage(o))
 	plots, err := filepath.Glob(filepath.Join(filepath.Dir(plot), "scale_*.svg"))
-	if err != nil || len(plots) == 0 || read(o.doc) != withCurves {
-		t.Errorf("a run without curves changed the published curves: %d plots are left (%v)", len(plots), err)
-	}
+	require.NoError(t, err, "a run without curves changed the published curves")
+	require.NotEmpty(t, plots, "a run without curves changed the published curves")
+	assert.Equal(t, withCurves, read(o.doc), "a run without curves changed the published curves")
 	write(o.readme, "no marks")
-	if err := publishPage(o); err == nil || !strings.Contains(err.Error(), tableBegins) {
-		t.Errorf("no marks: %v", err)
-	}
+	assert.ErrorContains(t, publishPage(o), tableBegins, "no marks")
 	o.from = filepath.Join(dir, "nothing")
-	if err := publishPage(o); err == nil || !strings.Contains(err.Error(), "make bench") {
-		t.Errorf("no figures: %v", err)
-	}
+	assert.ErrorContains(t, publishPage(o), "make bench", "no figures")
 }

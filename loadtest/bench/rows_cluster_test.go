@@ -5,9 +5,11 @@ import (
 	"math"
 	"reflect"
 	"regexp"
-	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/internal/loadgen"
 	"github.com/keyraft/keyraft/server/config"
@@ -32,27 +34,29 @@ func TestWorstOfTheRounds(t *testing.T) {
 	for _, r := range d.Results {
 		got[r.Name] = r
 	}
-	if r := got["failover_writes"]; r.Value != 1800 || !r.OK {
-		t.Errorf("the median: %+v", r)
-	}
-	if r := got["failover_writes_worst"]; r.Value != 4500 || r.OK {
-		t.Errorf("the worst: %+v", r)
-	}
-	if r := got["failover_writes_kept"]; r.Value != 0.99 || r.OK {
-		t.Errorf("a lost write: %+v", r)
-	}
-	if r := got["failover_writes_served"]; r.Value != 1 || !r.OK || d.countBelowFloor() != 2 {
-		t.Errorf("%d below, %+v", d.countBelowFloor(), r)
-	}
+	r := got["failover_writes"]
+	assert.EqualValues(t, 1800, r.Value, "the median")
+	assert.True(t, r.OK, "the median")
+	r = got["failover_writes_worst"]
+	assert.EqualValues(t, 4500, r.Value, "the worst")
+	assert.False(t, r.OK, "the worst")
+	r = got["failover_writes_kept"]
+	assert.Equal(t, 0.99, r.Value, "a lost write")
+	assert.False(t, r.OK, "a lost write")
+	r = got["failover_writes_served"]
+	assert.EqualValues(t, 1, r.Value)
+	assert.True(t, r.OK)
+	assert.Equal(t, 2, d.countBelowFloor())
 }
 
 // TestHeartbeatIsTheUsualOne checks that the failover limits are based on the default heartbeat timeout.
 func TestHeartbeatIsTheUsualOne(t *testing.T) {
 	t.Parallel()
 	f, ok := reflect.TypeFor[config.Raft]().FieldByName("HeartbeatTimeout")
-	if usual, err := time.ParseDuration(f.Tag.Get("default")); !ok || err != nil || usual != heartbeat {
-		t.Errorf("the nodes' is %s, %v; the figures say %s", usual, err, heartbeat)
-	}
+	usual, err := time.ParseDuration(f.Tag.Get("default"))
+	require.True(t, ok)
+	require.NoError(t, err)
+	assert.Equal(t, heartbeat, usual)
 }
 
 // TestResumed checks that an in-flight response from the dead leader does not count as evidence of a new
@@ -61,12 +65,11 @@ func TestResumed(t *testing.T) {
 	t.Parallel()
 	at := func(ms int) time.Time { return time.UnixMilli(int64(ms)) }
 	acks := []ack{{"a", at(0), at(4)}, {"b", at(9), at(14)}, {"d", at(12), at(90)}, {"c", at(11), at(80)}}
-	if first, ok := firstAckAfter(acks, at(10)); !ok || !first.Equal(at(80)) {
-		t.Errorf("%v, %v", first, ok)
-	}
-	if _, ok := firstAckAfter(acks[:2], at(10)); ok {
-		t.Error("resumed by a write that began before")
-	}
+	first, ok := firstAckAfter(acks, at(10))
+	require.True(t, ok)
+	assert.True(t, first.Equal(at(80)), "%v", first)
+	_, ok = firstAckAfter(acks[:2], at(10))
+	assert.False(t, ok, "resumed by a write that began before")
 }
 
 // TestLongestGap checks that gaps at the start and end of the interval count too.
@@ -75,9 +78,8 @@ func TestLongestGap(t *testing.T) {
 	at := func(ms int) time.Time { return time.UnixMilli(int64(ms)) }
 	acks := []ack{{done: at(5)}, {done: at(20)}, {done: at(30)}, {done: at(75)}, {done: at(80)}, {done: at(200)}}
 	for _, c := range []struct{ from, to, want int }{{10, 85, 45}, {10, 150, 70}, {10, 32, 10}, {76, 79, 3}, {0, 20, 15}} {
-		if got := longestGap(acks, at(c.from), at(c.to)); got != time.Duration(c.want)*time.Millisecond {
-			t.Errorf("from %d to %d: %s, want %d ms", c.from, c.to, got, c.want)
-		}
+		got := longestGap(acks, at(c.from), at(c.to))
+		assert.Equal(t, time.Duration(c.want)*time.Millisecond, got, "from %d to %d: %d", c.from, c.to, c.want)
 	}
 }
 
@@ -92,25 +94,25 @@ func TestReach(t *testing.T) {
 		{id: "b", received: map[uint64]time.Time{7: at(150), 9: at(201)}},
 	}}
 	took, err := f.deliveryTimes(r)
-	if err != nil || len(took) != 4 || took[0] != time.Millisecond || took[3] != 50*time.Millisecond || r.lastSeq() != 9 {
-		t.Errorf("%v, %v, last %d", took, err, r.lastSeq())
-	}
+	require.NoError(t, err)
+	require.Len(t, took, 4)
+	assert.Equal(t, time.Millisecond, took[0])
+	assert.Equal(t, 50*time.Millisecond, took[3])
+	assert.EqualValues(t, 9, r.lastSeq())
 	delete(f.pollers[1].received, 9)
-	if _, err := f.deliveryTimes(r); err == nil || !strings.Contains(err.Error(), "b never received revocation 9") {
-		t.Error(err)
-	}
+	_, err = f.deliveryTimes(r)
+	assert.ErrorContains(t, err, "b never received revocation 9")
 }
 
 func TestBenchmarkMetric(t *testing.T) {
 	t.Parallel()
 	out := []byte("goos: linux\nBenchmarkBareApply/voters=1-2 \t 99 \t 470 ns/op \t 391.6 p50-us\t 0 p99-us\nPASS\n")
-	if v, err := benchmarkMetric(out, "BenchmarkBareApply/voters=1", "p50-us"); v != 391.6 || err != nil {
-		t.Errorf("%v, %v", v, err)
-	}
+	v, err := benchmarkMetric(out, "BenchmarkBareApply/voters=1", "p50-us")
+	assert.Equal(t, 391.6, v)
+	assert.NoError(t, err)
 	for _, c := range [][2]string{{"BenchmarkBareApply/voters=1", "p99-us"}, {"BenchmarkBareApply/voters=1", "p10-us"}, {"BenchmarkBareApply/voters=3", "p50-us"}} {
-		if v, err := benchmarkMetric(out, c[0], c[1]); err == nil {
-			t.Errorf("%v has the figure %v", c, v)
-		}
+		v, err := benchmarkMetric(out, c[0], c[1])
+		assert.Error(t, err, "%v has the figure %v", c, v)
 	}
 }
 
@@ -120,17 +122,16 @@ func TestQuantileOfWhatCameSince(t *testing.T) {
 	before := parseSeries([]byte("# TYPE x_seconds histogram\nx_seconds_bucket{le=\"0.1\"} 50\nx_seconds_bucket{le=\"1\"} 50\nx_seconds_bucket{le=\"+Inf\"} 50\n"))
 	after := parseSeries([]byte("x_seconds_bucket{le=\"1\"} 148\nx_seconds_bucket{le=\"0.1\"} 140\nx_seconds_bucket{le=\"+Inf\"} 150\nx_seconds_sum 4\ny{a=\"b c\"} 7\nbroken\n"))
 	b := after.bucketsSince(before, "x_seconds")
-	if len(b) != 3 || b[0] != (bucket{0.1, 90}) || b[2].count != 100 || after[`y{a="b c"}`] != 7 {
-		t.Fatalf("%v of %v", b, after)
-	}
+	require.Len(t, b, 3)
+	require.Equal(t, bucket{0.1, 90}, b[0])
+	require.EqualValues(t, 100, b[2].count)
+	require.EqualValues(t, 7, after[`y{a="b c"}`])
 	for share, want := range map[float64]float64{0.45: 0.05, 0.9: 0.1, 0.94: 0.55, 0.99: 1} {
-		if got := quantile(b, share); math.Abs(got-want) > 1e-9 {
-			t.Errorf("at %v: %v, want %v", share, got, want)
-		}
+		got := quantile(b, share)
+		assert.LessOrEqual(t, math.Abs(got-want), 1e-9, "at %v: %v, want %v", share, got, want)
 	}
-	if quantile(nil, 0.5) != 0 || quantile(before.bucketsSince(before, "x_seconds"), 0.5) != 0 {
-		t.Error("a quantile of nothing")
-	}
+	assert.Zero(t, quantile(nil, 0.5), "a quantile of nothing")
+	assert.Zero(t, quantile(before.bucketsSince(before, "x_seconds"), 0.5), "a quantile of nothing")
 }
 
 // FuzzParseSeries checks that no input produces a NaN quantile.
@@ -145,9 +146,7 @@ func FuzzParseSeries(f *testing.F) {
 			again[key] = 0
 		}
 		for _, b := range s.bucketsSince(again, "x") {
-			if math.IsNaN(b.most) {
-				t.Errorf("a bucket up to %v", b.most)
-			}
+			assert.False(t, math.IsNaN(b.most), "a bucket up to %v", b.most)
 		}
 		_ = quantile(s.bucketsSince(again, "x"), 0.99)
 	})

@@ -9,10 +9,10 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm"
@@ -34,9 +34,10 @@ func TestSmallScalesWhatMemoryMayBe(t *testing.T) {
 				continue
 			}
 			r := round{"node_idle": {"rss_mib": 30}, "node_crowded": {"rss_mib": 40}}
-			if f.bound(r) != tt.bound || f.limit != tt.limit || f.value(r) != 10 || f.ratioIn(r) != tt.bound/10 {
-				t.Errorf("small %v: %v of %v (%s), ratio %v", tt.small, f.value(r), f.bound(r), f.limit, f.ratioIn(r))
-			}
+			assert.Equal(t, tt.bound, f.bound(r), "small %v", tt.small)
+			assert.Equal(t, tt.limit, f.limit, "small %v", tt.small)
+			assert.EqualValues(t, 10, f.value(r), "small %v", tt.small)
+			assert.Equal(t, tt.bound/10, f.ratioIn(r), "small %v", tt.small)
 		}
 	}
 }
@@ -46,9 +47,7 @@ func TestRatioOfNothing(t *testing.T) {
 	t.Parallel()
 	f := metricSpec{value: rowMetric("x", "allocs"), bound: constantMetric(0), less: true}
 	for allocs, want := range map[float64]float64{0: 1, 2: 0} {
-		if got := f.ratioIn(round{"x": {"allocs": allocs}}); got != want {
-			t.Errorf("%v allocations: ratio %v, want %v", allocs, got, want)
-		}
+		assert.Equal(t, want, f.ratioIn(round{"x": {"allocs": allocs}}), "%v allocations", allocs)
 	}
 }
 
@@ -56,13 +55,13 @@ func TestReadCounts(t *testing.T) {
 	t.Parallel()
 	page := "# HELP go_memstats_mallocs_total x\ngo_memstats_mallocs_total 1.5e+06\ngo_memstats_mallocs_total_other 7\n" +
 		"keyraft_token_requests_total{grant=\"client_credentials\",result=\"ok\"} 40\nkeyraft_token_requests_total{grant=\"x\",result=\"error\"} 2\n"
-	if c, err := readCounts([]byte(page)); err != nil || c.mallocs != 1.5e6 || c.requests != 42 {
-		t.Errorf("%+v, %v", c, err)
-	}
+	c, err := readCounts([]byte(page))
+	require.NoError(t, err)
+	assert.Equal(t, 1.5e6, c.mallocs)
+	assert.EqualValues(t, 42, c.requests)
 	for _, page := range []string{"", "keyraft_token_requests_total{} 1\n", "go_memstats_mallocs_total x\n"} {
-		if c, err := readCounts([]byte(page)); err == nil {
-			t.Errorf("%q gives %+v", page, c)
-		}
+		c, err := readCounts([]byte(page))
+		assert.Error(t, err, "%q gives %+v", page, c)
 	}
 }
 
@@ -80,12 +79,10 @@ func FuzzReadCounts(f *testing.F) {
 // TestMiddle checks that the median of an even number of samples is the slower of the middle two.
 func TestMiddle(t *testing.T) {
 	t.Parallel()
-	if got := medianMillis([]time.Duration{3 * time.Millisecond, 1500 * time.Microsecond, 9 * time.Millisecond}); got != 3 {
-		t.Error(got)
-	}
-	if got := medianMillis([]time.Duration{2 * time.Millisecond, time.Millisecond}); math.Abs(got-2) > 1e-9 {
-		t.Error(got)
-	}
+	got := medianMillis([]time.Duration{3 * time.Millisecond, 1500 * time.Microsecond, 9 * time.Millisecond})
+	assert.EqualValues(t, 3, got)
+	got = medianMillis([]time.Duration{2 * time.Millisecond, time.Millisecond})
+	assert.LessOrEqual(t, math.Abs(got-2), 1e-9, "%v", got)
 }
 
 // writeInitialSnapshot writes the snapshot of a newly bootstrapped cluster.
@@ -102,9 +99,9 @@ func writeInitialSnapshot(t *testing.T, path string) {
 		AdminToken: make([]byte, 32),
 	}, command.Key{}, [8]byte{}, false)
 	require.NoError(t, err)
-	if r := f.Apply(1, 1, append(command.AppendHeader(nil, command.Header{Stamp: 1_700_000_000_000}, 1), b...)); len(r) != 1 || r[0].Reject != command.Accepted {
-		t.Fatalf("%+v", r)
-	}
+	r := f.Apply(1, 1, append(command.AppendHeader(nil, command.Header{Stamp: 1_700_000_000_000}, 1), b...))
+	require.Len(t, r, 1)
+	require.Equal(t, command.Accepted, r[0].Reject)
 	require.NoError(t, snapshotTo(f, path))
 }
 
@@ -127,28 +124,26 @@ func TestGrow(t *testing.T) {
 	require.NoError(t, growSnapshot(context.Background(), dir, from, to, 600))
 	before, had := mustInspectSnapshot(t, from)
 	after, has := mustInspectSnapshot(t, to)
-	if has-had < 600 || after.Cluster != before.Cluster || after.Index != before.Index+3 || after.Epoch != before.Epoch {
-		t.Errorf("%d rows before, %d after: %+v, %+v", had, has, before, after)
-	}
+	assert.GreaterOrEqual(t, has-had, int64(600), "%d rows before, %d after", had, has)
+	assert.Equal(t, before.Cluster, after.Cluster, "%d rows before, %d after", had, has)
+	assert.Equal(t, before.Index+3, after.Index, "%d rows before, %d after", had, has)
+	assert.Equal(t, before.Epoch, after.Epoch, "%d rows before, %d after", had, has)
 	gone, cancel := context.WithCancel(context.Background())
 	cancel()
-	if err := growSnapshot(gone, t.TempDir(), from, to, 600); err == nil {
-		t.Error("it went on")
-	}
+	assert.Error(t, growSnapshot(gone, t.TempDir(), from, to, 600), "it went on")
 }
 
 // TestSnapshotRefused checks that the error contains the node's message but not the token.
 func TestSnapshotRefused(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get("Authorization") != "Bearer secret" || r.URL.Path != "/admin/v1/cluster/snapshot" {
-			t.Errorf("%s with %q", r.URL, r.Header.Get("Authorization"))
-		}
+		assert.Equal(t, "Bearer secret", r.Header.Get("Authorization"))
+		assert.Equal(t, "/admin/v1/cluster/snapshot", r.URL.Path)
 		http.Error(w, "no leader", http.StatusServiceUnavailable)
 	}))
 	defer server.Close()
 	v := &runningServer{ready: proc.Ready{URL: server.URL, AdminToken: "secret"}}
-	if err := v.addClients(context.Background(), t.TempDir(), 1); err == nil || !strings.Contains(err.Error(), "status 503: no leader") || strings.Contains(err.Error(), "secret") {
-		t.Error(err)
-	}
+	err := v.addClients(context.Background(), t.TempDir(), 1)
+	require.ErrorContains(t, err, "status 503: no leader")
+	assert.NotContains(t, err.Error(), "secret")
 }

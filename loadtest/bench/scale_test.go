@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"regexp"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -37,18 +37,19 @@ func TestSweep(t *testing.T) {
 		}, nil
 	}}
 	c, err := w.run(t.Context(), options{}, time.Hour)
-	if !errors.Is(err, broken) || len(c.Points) != 2 || len(asked) != 3 {
-		t.Errorf("%+v, %v, asked for %v", c, err, asked)
-	}
-	if c, err = w.run(t.Context(), options{small: true}, time.Hour); err != nil || len(c.Points) != 2 || c.Skipped == "" {
-		t.Errorf("small: %+v, %v", c, err)
-	}
-	if c, err = w.run(t.Context(), options{}, -time.Hour); err != nil || len(c.Points) != 1 || !strings.Contains(c.Skipped, "1000 would have taken") {
-		t.Errorf("no time: %+v, %v", c, err)
-	}
-	if err := measureScale(t.Context(), options{data: t.TempDir(), only: regexp.MustCompile("^nothing$")}); err == nil || !strings.Contains(err.Error(), "names no curve") {
-		t.Error(err)
-	}
+	assert.ErrorIs(t, err, broken)
+	require.Len(t, c.Points, 2)
+	assert.Len(t, asked, 3)
+	c, err = w.run(t.Context(), options{small: true}, time.Hour)
+	require.NoError(t, err, "small")
+	require.Len(t, c.Points, 2, "small")
+	assert.NotEmpty(t, c.Skipped, "small")
+	c, err = w.run(t.Context(), options{}, -time.Hour)
+	require.NoError(t, err, "no time")
+	require.Len(t, c.Points, 1, "no time")
+	assert.Contains(t, c.Skipped, "1000 would have taken", "no time")
+	err = measureScale(t.Context(), options{data: t.TempDir(), only: regexp.MustCompile("^nothing$")})
+	assert.ErrorContains(t, err, "names no curve")
 }
 
 // TestFilledClientsCanAuthenticate checks that clients inserted through the state machine match those the API
@@ -58,35 +59,30 @@ func TestFilledClientsCanAuthenticate(t *testing.T) {
 	n := testnode.New(t, testnode.Options{Now: time.Now})
 	n.MustPropose(t, &command.PutClient{Client: &state.Client{Tenant: fillTenant, Id: "template", AuthMethod: "client_secret_post", GrantTypes: []string{"client_credentials"}, Scopes: []string{"read"}}})
 	commands, kept, err := clientsLike(n.FSM.View(), n.Ring, "template", 5, 2500, 3)
-	if err != nil || len(kept) != 3 {
-		t.Fatalf("%v, %v", kept, err)
-	}
-	if err := apply(t.Context(), n.FSM, commands); err != nil { // more than two entries
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.Len(t, kept, 3)
+	// more than two entries
+	require.NoError(t, apply(t.Context(), n.FSM, commands))
 	v := n.FSM.View()
 	key, err := tokens.NewClusterKeys(n.Ring).NewestKey(v, tokens.KeyHash)
 	require.NoError(t, err)
 	for _, k := range kept {
 		c, ok := v.Client(fillTenant, k.id)
 		hash := seal.Hash(key, []byte(k.secret))
-		if !ok || string(c.GetSecrets()[0].GetHash()) != string(hash[:]) || c.GetScopes()[0] != "read" || strings.Contains(fmt.Sprint(k), k.secret) {
-			t.Errorf("client %s: %v, %v", k, c, ok)
-		}
+		require.True(t, ok, "client %s", k)
+		assert.Equal(t, string(hash[:]), string(c.GetSecrets()[0].GetHash()), "client %s", k)
+		assert.Equal(t, "read", c.GetScopes()[0], "client %s", k)
+		assert.NotContains(t, fmt.Sprint(k), k.secret, "client %s", k)
 	}
 	for _, id := range []string{"fill-000000005", "fill-000002504"} {
-		if _, ok := v.Client(fillTenant, id); !ok {
-			t.Errorf("there is no client %s", id)
-		}
+		_, ok := v.Client(fillTenant, id)
+		assert.True(t, ok, "there is no client %s", id)
 	}
-	if _, _, err := clientsLike(v, n.Ring, "nobody", 0, 1, 1); err == nil {
-		t.Error("clients like nobody")
-	}
+	_, _, err = clientsLike(v, n.Ring, "nobody", 0, 1, 1)
+	assert.Error(t, err, "clients like nobody")
 	again, _, err := clientsLike(v, n.Ring, "template", 5, 1, 0)
 	require.NoError(t, err)
-	if err := apply(t.Context(), n.FSM, again); err == nil {
-		t.Error("a refused command was not noticed")
-	}
+	assert.Error(t, apply(t.Context(), n.FSM, again), "a refused command was not noticed")
 
 	before := v.Head()
 	if err := apply(t.Context(), n.FSM, randomRevocations(1500, n.Now())); err != nil || n.FSM.View().Head() != before+1500 {
@@ -110,8 +106,6 @@ func FuzzHeadOf(f *testing.F) {
 func TestAbout(t *testing.T) {
 	t.Parallel()
 	for v, want := range map[float64]string{0: "?", 0.123: "0.12", 7: "7", 1234: "1200", 16_646_400: "17,000,000"} {
-		if got := formatApprox(v); got != want {
-			t.Errorf("%v is about %q, want %q", v, got, want)
-		}
+		assert.Equal(t, want, formatApprox(v), "%v", v)
 	}
 }

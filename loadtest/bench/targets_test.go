@@ -5,11 +5,11 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/internal/loadgen"
@@ -59,9 +59,7 @@ func TestTargetLines(t *testing.T) {
 		"rs256_external":       "≥ 1.5|not measured||",
 		"tls_full_limit":       "|1.1||new (440 : 400 µs)",
 	} {
-		if got[name] != want {
-			t.Errorf("%s: got %q, want %q", name, got[name], want)
-		}
+		assert.Equal(t, want, got[name], name)
 	}
 }
 
@@ -69,17 +67,15 @@ func TestOnlyABrokenFloorIsAnError(t *testing.T) {
 	t.Parallel()
 	err := sampleTargets().checkFloors()
 	want := "single_write_3voters is 0.8, but its floor is ≤ 0.7\nrs256 is 0.9, but its floor is ≥ 0.95"
-	if err == nil || err.Error() != want {
-		t.Errorf("got %v, want %s", err, want)
-	}
+	require.Error(t, err)
+	assert.Equal(t, want, err.Error())
 }
 
 func TestGroupRows(t *testing.T) {
 	t.Parallel()
 	got := groupRows([][]string{{"a", "b"}, {"c"}, {"d", "e"}, {"b", "e"}, {"c"}})
-	if want := [][]string{{"a", "b", "d", "e"}, {"c"}}; !reflect.DeepEqual(got, want) {
-		t.Errorf("got %v, want %v", got, want)
-	}
+	want := [][]string{{"a", "b", "d", "e"}, {"c"}}
+	assert.Equal(t, want, got)
 }
 
 // TestFailedBenchmarkSparesOthers checks that a benchmark that fails in its second turn leaves no half result.
@@ -96,9 +92,9 @@ func TestFailedBenchmarkSparesOthers(t *testing.T) {
 		}},
 	}
 	results := round{}
-	if err := runInTurns(t.Context(), rows, 0, 4, results); !errors.Is(err, broken) || !reflect.DeepEqual(results, round{"good": {"rate": 8}}) {
-		t.Errorf("%v, %v", results, err)
-	}
+	err := runInTurns(t.Context(), rows, 0, 4, results)
+	assert.ErrorIs(t, err, broken)
+	assert.Equal(t, round{"good": {"rate": 8}}, results)
 }
 
 // TestPublishTargets checks that only the section of the targets changes, and that later runs keep it.
@@ -118,25 +114,17 @@ func TestPublishTargets(t *testing.T) {
 	require.NoError(t, publishTargets(o))
 	published := read()
 	for _, want := range []string{"| since commit 18cc050 |", "| 1 | ≥ 2.5 | 3 | 3–3 | yes | 3000 → 9000 a second |", "**Missed: one write alone, three voters"} {
-		if !strings.Contains(published, want) {
-			t.Errorf("%q is not on the page", want)
-		}
+		assert.Contains(t, published, want)
 	}
 	require.NoError(t, publishPage(o))
-	if read() != published {
-		t.Error("the whole page differs from the page in which only the targets were replaced")
-	}
+	assert.Equal(t, published, read(), "the whole page differs from the page in which only the targets were replaced")
 	d.Targets = d.Targets[:1]
 	require.NoError(t, save(o.targets, d))
 	require.NoError(t, publishTargets(o))
-	if read() != published {
-		t.Error("a run of one target removed the others")
-	}
+	assert.Equal(t, published, read(), "a run of one target removed the others")
 	d.Small = true
 	require.NoError(t, save(o.targets, d))
-	if publishTargets(o) == nil {
-		t.Error("a smoke test was published")
-	}
+	assert.Error(t, publishTargets(o), "a smoke test was published")
 }
 
 // TestPublishCurves checks that a run of some curves replaces one curve, adds another and keeps the rest.
@@ -153,9 +141,8 @@ func TestPublishCurves(t *testing.T) {
 	text, err := os.ReadFile(o.doc)
 	require.NoError(t, err)
 	for _, want := range []string{"| 16,000 |", ".svg)\n\n### Clients\n\nkept\n\n### Simulated connections\n", "| 100,000 |", ".svg)\n\n## Where the next limit is\n\nend\n"} {
-		if !strings.Contains(string(text), want) || strings.Contains(string(text), "stale") {
-			t.Errorf("want %q and no stale text in:\n%s", want, text)
-		}
+		assert.Contains(t, string(text), want, "want %q and no stale text in", want)
+		assert.NotContains(t, string(text), "stale", "want %q and no stale text in", want)
 	}
 	_, err = os.Stat(filepath.Join(dir, "performance", "scale_simulated_connections_cpu.svg"))
 	require.NoError(t, err)

@@ -3,11 +3,11 @@ package main
 import (
 	"encoding/json"
 	"net"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
 
@@ -27,12 +27,9 @@ func serve(t *testing.T, alg string, opaque bool) (*server, string) {
 	done := make(chan error, 1)
 	go func() { done <- web.Serve(ln) }()
 	t.Cleanup(func() {
-		if err := web.Shutdown(); err != nil {
-			t.Error(err)
-		}
-		if err := <-done; err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, web.Shutdown())
+		err := <-done
+		assert.NoError(t, err)
 	})
 	return s, "http://" + ln.Addr().String()
 }
@@ -55,17 +52,14 @@ func TestTheLoadRunsAgainstIt(t *testing.T) {
 		workers, err := target.NewWorkers(t.Context(), 2, tt.mix, 10)
 		require.NoError(t, err)
 		for n := range uint64(40) {
-			if o := workers[n%2].Do(n); o.Kind != "" {
-				t.Fatalf("%s, operation %d: %+v", tt.name, n, o)
-			}
+			require.Empty(t, workers[n%2].Do(n).Kind, "%s, operation %d", tt.name, n)
 		}
 		for _, w := range workers {
 			w.Close()
 		}
 		target.Client.Secret += "x"
-		if _, err := target.NewWorkers(t.Context(), 1, tt.mix, 1); err == nil || !strings.Contains(err.Error(), "401 invalid_client") {
-			t.Errorf("a wrong secret: %v", err)
-		}
+		_, err = target.NewWorkers(t.Context(), 1, tt.mix, 1)
+		assert.ErrorContains(t, err, "401 invalid_client", "a wrong secret")
 	}
 }
 
@@ -79,23 +73,20 @@ func TestTokens(t *testing.T) {
 		for range map[bool]int{true: 300, false: 3}[s.alg == "ES256"] { // short r and s come once in 256
 			require.NoError(t, m.mintToken(w, []byte("client-7"), time.Unix(1_800_000_000, 0)))
 			token, err := jose.ParseSigned(string(w.token), []jose.SignatureAlgorithm{jose.SignatureAlgorithm(s.alg)})
-			if err != nil {
-				t.Fatalf("%s: %v", alg, err)
-			}
+			require.NoError(t, err, alg)
 			payload, err := token.Verify(s.public)
-			if err != nil {
-				t.Fatalf("%s: %v", alg, err)
-			}
+			require.NoError(t, err, alg)
 			var claims struct {
 				Sub, JTI string
 				Exp      int64
 			}
-			if err := json.Unmarshal(payload, &claims); err != nil || claims.Sub != "client-7" || claims.JTI == "" || claims.Exp != 1_800_003_600 {
-				t.Fatalf("%s: %s, %v", alg, payload, err)
-			}
+			err = json.Unmarshal(payload, &claims)
+			require.NoError(t, err, "%s: %s", alg, payload)
+			require.Equal(t, "client-7", claims.Sub, alg)
+			require.NotEmpty(t, claims.JTI, alg)
+			require.EqualValues(t, 1_800_003_600, claims.Exp, alg)
 		}
 	}
-	if _, err := newSigner("none"); err == nil {
-		t.Error("none is an algorithm")
-	}
+	_, err := newSigner("none")
+	assert.Error(t, err, "none is an algorithm")
 }

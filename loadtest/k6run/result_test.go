@@ -10,6 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -31,9 +34,7 @@ func TestOutcomeOfExitCode(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			if got := outcomeOf(tt.code); got != tt.want {
-				t.Errorf("exit code %d is %q, want %q", tt.code, got, tt.want)
-			}
+			assert.Equal(t, tt.want, outcomeOf(tt.code), "%d", tt.code)
 		})
 	}
 }
@@ -72,12 +73,8 @@ func TestReadLog(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			got := readLog([]byte(tt.log))
-			if got.reason != tt.reason {
-				t.Errorf("reason %q, want %q", got.reason, tt.reason)
-			}
-			if len(got.warnings) != tt.warnings {
-				t.Errorf("warnings %q, want %d", got.warnings, tt.warnings)
-			}
+			assert.Equal(t, tt.reason, got.reason)
+			assert.Len(t, got.warnings, tt.warnings)
 		})
 	}
 }
@@ -87,28 +84,32 @@ const files = "testdata/spike"
 
 func TestCollectReadsWhatK6Wrote(t *testing.T) {
 	r := collect("spike", 0, files)
-	if r.Outcome != held || r.Partial || r.Reason != "" {
-		t.Fatalf("outcome %q, partial %t, reason %q", r.Outcome, r.Partial, r.Reason)
-	}
+	require.Equal(t, held, r.Outcome)
+	require.False(t, r.Partial)
+	require.Empty(t, r.Reason)
 	var names []string
 	for _, row := range r.Rows {
 		names = append(names, row.Name)
-		if row.Count == 0 || row.PerSecond <= 0 || row.Percentiles["p50"] <= 0 || row.Percentiles["max"] < row.Percentiles["p99"] {
-			t.Errorf("row without figures: %+v", row)
-		}
+		assert.NotZero(t, row.Count, "row without figures: %+v", row)
+		assert.Positive(t, row.PerSecond, "row without figures: %+v", row)
+		assert.Positive(t, row.Percentiles["p50"], "row without figures: %+v", row)
+		assert.GreaterOrEqual(t, row.Percentiles["max"], row.Percentiles["p99"], "row without figures: %+v", row)
 	}
-	if want := []string{"fill", "introspect", "jwt", "before", "spike", "after"}; !slices.Equal(names, want) {
-		t.Errorf("rows %q, want %q", names, want)
-	}
-	if before, spike := r.Rows[3], r.Rows[4]; before.PerSecond < 20 || before.PerSecond > 30 || spike.PerSecond < 100 {
-		t.Errorf("a phase's rate is over its own time: before %.1f, spike %.1f", before.PerSecond, spike.PerSecond)
-	}
-	if r.Checked() != 427 || r.Wrong() != 0 || r.Held() != len(r.Thresholds) || r.Held() != 10 {
-		t.Errorf("checked %d, wrong %d, %d of %d thresholds", r.Checked(), r.Wrong(), r.Held(), len(r.Thresholds))
-	}
-	if n := len(r.Series.Seconds); n < 8 || len(r.Series.P95) != n || slices.Max(r.Series.PerSecond) < 100 || slices.Max(r.Series.P95) <= 0 {
-		t.Errorf("the series is %+v", r.Series)
-	}
+	want := []string{"fill", "introspect", "jwt", "before", "spike", "after"}
+	assert.Empty(t, cmp.Diff(want, names, cmpopts.EquateEmpty()))
+	before, spike := r.Rows[3], r.Rows[4]
+	assert.GreaterOrEqual(t, before.PerSecond, float64(20), "a phase's rate is over its own time")
+	assert.LessOrEqual(t, before.PerSecond, float64(30), "a phase's rate is over its own time")
+	assert.GreaterOrEqual(t, spike.PerSecond, float64(100), "a phase's rate is over its own time")
+	assert.EqualValues(t, 427, r.Checked())
+	assert.Zero(t, r.Wrong())
+	assert.Equal(t, len(r.Thresholds), r.Held())
+	assert.Equal(t, 10, r.Held())
+	n := len(r.Series.Seconds)
+	assert.GreaterOrEqual(t, n, 8)
+	require.Len(t, r.Series.P95, n)
+	assert.GreaterOrEqual(t, slices.Max(r.Series.PerSecond), float64(100))
+	assert.Positive(t, slices.Max(r.Series.P95))
 }
 
 func TestCollectOfRunsThatFailed(t *testing.T) {
@@ -119,22 +120,23 @@ func TestCollectOfRunsThatFailed(t *testing.T) {
 			"root_group":{"checks":[{"name":"a revoked token is not active","passes":1,"fails":2}]}}`
 		write(t, dir+".json", text)
 		r := collect("spike", 99, dir)
-		if r.Outcome != crossed || r.Partial || !strings.Contains(r.Reason, "checks rate>=1") || !strings.Contains(r.Reason, "2 of 3 times not true: a revoked token is not active") {
-			t.Errorf("outcome %q, partial %t, reason %q", r.Outcome, r.Partial, r.Reason)
-		}
-		if r.Errors["unavailable"] != 7 || r.Dropped != 3 {
-			t.Errorf("errors %v, dropped %d", r.Errors, r.Dropped)
-		}
+		assert.Equal(t, crossed, r.Outcome)
+		assert.False(t, r.Partial)
+		assert.Contains(t, r.Reason, "checks rate>=1")
+		assert.Contains(t, r.Reason, "2 of 3 times not true: a revoked token is not active")
+		assert.EqualValues(t, 7, r.Errors["unavailable"])
+		assert.EqualValues(t, 3, r.Dropped)
 	})
 	t.Run("a good exit code without a summary is no success", func(t *testing.T) {
-		if r := collect("spike", 0, filepath.Join(t.TempDir(), "none")); r.Outcome != broken || !r.Partial || r.Reason == "" {
-			t.Errorf("outcome %q, partial %t, reason %q", r.Outcome, r.Partial, r.Reason)
-		}
+		r := collect("spike", 0, filepath.Join(t.TempDir(), "none"))
+		assert.Equal(t, broken, r.Outcome)
+		assert.True(t, r.Partial)
+		assert.NotEmpty(t, r.Reason)
 	})
 	t.Run("the summary of another script is none", func(t *testing.T) {
-		if r := collect("soak", 0, files); r.Outcome != broken || !r.Partial {
-			t.Errorf("outcome %q, partial %t", r.Outcome, r.Partial)
-		}
+		r := collect("soak", 0, files)
+		assert.Equal(t, broken, r.Outcome)
+		assert.True(t, r.Partial)
 	})
 	t.Run("a run that was ended keeps its figures and is partial", func(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "spike")
@@ -143,9 +145,10 @@ func TestCollectOfRunsThatFailed(t *testing.T) {
 		write(t, dir+".json", string(raw))
 		write(t, dir+".log", `{"level":"error","msg":"test aborted: keyraft: no node answers any more"}`)
 		r := collect("spike", 108, dir)
-		if r.Outcome != refused || !r.Partial || r.Reason != "no node answers any more" || len(r.Rows) != 6 {
-			t.Errorf("outcome %q, partial %t, reason %q, %d rows", r.Outcome, r.Partial, r.Reason, len(r.Rows))
-		}
+		assert.Equal(t, refused, r.Outcome)
+		assert.True(t, r.Partial)
+		assert.Equal(t, "no node answers any more", r.Reason)
+		assert.Len(t, r.Rows, 6)
 	})
 }
 
@@ -167,30 +170,25 @@ func TestPageStandsAloneAndTrustsNobody(t *testing.T) {
 	page, err := whole.renderHTML()
 	require.NoError(t, err)
 	text := string(page)
-	if found := externalResource.FindString(strings.ReplaceAll(text, `href="#`, "")); found != "" {
-		t.Errorf("the page refers to something outside: %q", found)
-	}
+	found := externalResource.FindString(strings.ReplaceAll(text, `href="#`, ""))
+	assert.Empty(t, found, "the page refers to something outside")
 	for _, want := range []string{"Partial: no node answers", "12 unavailable", "&lt;img onerror=x&gt;", "latency by percentile", "requests per second", "p95 response time", "A spike"} {
-		if !strings.Contains(text, want) {
-			t.Errorf("the page does not say %q", want)
-		}
+		assert.Contains(t, text, want)
 	}
-	if n := strings.Count(text, "<svg"); n != 3 || strings.Count(text, "</svg>") != n || strings.Contains(text, "NaN") || strings.Contains(text, "Inf") {
-		t.Errorf("%d plots, want 3 of numbers", n)
-	}
+	n := strings.Count(text, "<svg")
+	assert.Equal(t, 3, n)
+	assert.Equal(t, n, strings.Count(text, "</svg>"))
+	assert.NotContains(t, text, "NaN")
+	assert.NotContains(t, text, "Inf")
 }
 
 func TestPlotsOfLittle(t *testing.T) {
-	if got := plotSeries("x", nil, nil, formatRate); got != "" {
-		t.Errorf("a plot of nothing: %q", got)
-	}
-	if got := plotPercentiles([]row{{Name: "poll", Percentiles: map[string]float64{"p50": 1, "max": 1}}}); got != "" {
-		t.Errorf("what waits on purpose has a plot: %q", got)
-	}
+	assert.Empty(t, plotSeries("x", nil, nil, formatRate), "a plot of nothing")
+	got := plotPercentiles([]row{{Name: "poll", Percentiles: map[string]float64{"p50": 1, "max": 1}}})
+	assert.Empty(t, got, "what waits on purpose has a plot")
 	one := string(plotSeries("x", []float64{1}, []float64{0}, formatRate))
-	if !strings.Contains(one, "<circle") || strings.Contains(one, "NaN") {
-		t.Errorf("one point is a dot, got %q", one)
-	}
+	assert.Contains(t, one, "<circle")
+	assert.NotContains(t, one, "NaN")
 }
 
 func FuzzParseSummary(f *testing.F) {
@@ -205,12 +203,10 @@ func FuzzParseSummary(f *testing.F) {
 			return
 		}
 		whole := &report{Scripts: []*result{r}}
-		if _, err := whole.renderHTML(); err != nil {
-			t.Errorf("what was parsed can't be shown: %v", err)
-		}
-		if _, err := json.Marshal(whole); err != nil {
-			t.Errorf("what was parsed can't be written: %v", err)
-		}
+		_, err := whole.renderHTML()
+		assert.NoError(t, err, "what was parsed can't be shown")
+		_, err = json.Marshal(whole)
+		assert.NoError(t, err, "what was parsed can't be written")
 	})
 }
 
@@ -221,9 +217,8 @@ func FuzzReadSeries(f *testing.F) {
 	f.Add([]byte("{\"event\":\"metric\",\"data\":{\"time\":{\"type\":\"gauge\"}}}\n{\"event\":\"snapshot\",\"data\":[[]]}"))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		s := readSeries(raw)
-		if len(s.Seconds) != len(s.P95) || len(s.Seconds) != len(s.PerSecond) {
-			t.Errorf("columns of different lengths: %+v", s)
-		}
+		require.Len(t, s.Seconds, len(s.P95), "columns of different lengths")
+		assert.Len(t, s.Seconds, len(s.PerSecond), "columns of different lengths")
 		plotSeries("x", s.Seconds, s.PerSecond, formatRate)
 	})
 }
@@ -231,9 +226,9 @@ func FuzzReadSeries(f *testing.F) {
 func FuzzReadLog(f *testing.F) {
 	f.Add([]byte(`{"level":"error","msg":"test aborted: keyraft: x at file:///a:1"}`))
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		if got := readLog(raw); strings.Contains(got.reason, "\n") || len(got.warnings) > maxWarnings {
-			t.Errorf("reason %q, %d warnings", got.reason, len(got.warnings))
-		}
+		got := readLog(raw)
+		assert.NotContains(t, got.reason, "\n")
+		assert.LessOrEqual(t, len(got.warnings), maxWarnings)
 	})
 }
 
@@ -258,12 +253,11 @@ func TestUsageErrorsExitWithTwo(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			var out, errs bytes.Buffer
-			if code := run(t.Context(), tt.args, &out, &errs); code != exitUsage || !strings.Contains(errs.String(), tt.says) {
-				t.Errorf("exit code %d, said %q, want 2 and %q", code, errs.String(), tt.says)
-			}
-			if _, err := os.Stat(program); err != nil {
-				t.Errorf("it removed what is not its own: %v", err)
-			}
+			code := run(t.Context(), tt.args, &out, &errs)
+			assert.Equal(t, exitUsage, code)
+			assert.Contains(t, errs.String(), tt.says)
+			_, err := os.Stat(program)
+			assert.NoError(t, err, "it removed what is not its own")
 		})
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
@@ -55,9 +56,7 @@ func newTestEnv(t *testing.T) *testEnv {
 	nodes, err := proc.NewCluster(bin, filepath.Join(dir, "cluster"), 0)
 	require.NoError(t, err)
 	t.Cleanup(func() {
-		if err := nodes.Stop(); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, nodes.Stop())
 		if t.Failed() {
 			t.Log(nodes.LogTails())
 		}
@@ -115,9 +114,8 @@ func (w *testEnv) assertNoSecrets(t *testing.T, secrets ...string) {
 	t.Helper()
 	files := []string{w.json, w.html}
 	more, err := filepath.Glob(filepath.Join(filepath.Dir(filepath.Dir(w.json)), "runs", "k6", "*"))
-	if err != nil || len(more) == 0 {
-		t.Fatalf("k6 has left nothing: %v", err)
-	}
+	require.NoError(t, err, "k6 has left nothing")
+	require.NotEmpty(t, more, "k6 has left nothing")
 	for _, path := range append(files, more...) {
 		raw, err := os.ReadFile(path)
 		require.NoError(t, err)
@@ -138,29 +136,24 @@ func (w *testEnv) testFullRun(t *testing.T) {
 	t.Setenv("RATE", "2")
 	t.Setenv("WAIT", "1s")
 	code, said, got := w.run(timeoutContext(t), t, "gateways")
-	if code != exitOK || got.Partial || got.Scripts[0].Outcome != held {
-		t.Errorf("exit code %d, partial %t, outcome %q: %s", code, got.Partial, got.Scripts[0].Outcome, said)
-	}
+	assert.Equal(t, exitOK, code, said)
+	assert.False(t, got.Partial)
+	assert.Equal(t, held, got.Scripts[0].Outcome)
 	for _, kind := range []string{"poll", "snapshot", "keys", "fill", "revoke", "events", "receipt"} {
-		if count(got, kind) == 0 {
-			t.Errorf("no %s was measured", kind)
-		}
+		assert.NotZero(t, count(got, kind), "no %s was measured", kind)
 	}
-	if len(got.Scripts[0].Series.Seconds) == 0 {
-		t.Error("nothing was recorded over time")
-	}
-	if page, err := os.ReadFile(w.html); err != nil || !strings.Contains(string(page), "</html>") || !strings.Contains(string(page), "<svg") {
-		t.Errorf("the page is not whole: %v", err)
-	}
+	assert.NotEmpty(t, got.Scripts[0].Series.Seconds, "nothing was recorded over time")
+	page, err := os.ReadFile(w.html)
+	require.NoError(t, err, "the page is not whole")
+	assert.Contains(t, string(page), "</html>", "the page is not whole")
+	assert.Contains(t, string(page), "<svg", "the page is not whole")
 	w.assertNoSecrets(t, w.nodes.Admin)
 	clients, err := w.node().ClientIDs(timeoutContext(t))
-	if err != nil || len(clients) != 1 {
-		t.Errorf("clients that stay: %v, %v; want the one of --dev", clients, err)
-	}
+	require.NoError(t, err, "clients that stay")
+	assert.Len(t, clients, 1, "clients that stay")
 	gateways, err := w.node().ListGateways(timeoutContext(t))
-	if err != nil || len(gateways) != 1 {
-		t.Errorf("gateways that stay: %v, %v; want the one of --dev", gateways, err)
-	}
+	require.NoError(t, err, "gateways that stay")
+	assert.Len(t, gateways, 1, "gateways that stay")
 }
 
 func (w *testEnv) testSetupErrors(t *testing.T) {
@@ -190,15 +183,11 @@ func (w *testEnv) testSetupErrors(t *testing.T) {
 				more = []string{"-addr", tt.addr}
 			}
 			code, said, got := w.run(timeoutContext(t), t, "client-credentials-jwt", more...)
-			if code != exitUsage || !strings.Contains(said, tt.says) || strings.Count(said, "\n") != 1 {
-				t.Errorf("exit code %d, said %q; want 2 and one line with %q", code, said, tt.says)
-			}
-			if !got.Partial {
-				t.Error("the report does not say that it is partial")
-			}
-			if strings.Contains(said, "not-this-one") {
-				t.Error("the line holds the credential")
-			}
+			assert.Equal(t, exitUsage, code)
+			assert.Contains(t, said, tt.says)
+			assert.Equal(t, 1, strings.Count(said, "\n"))
+			assert.True(t, got.Partial, "the report does not say that it is partial")
+			assert.NotContains(t, said, "not-this-one", "the line holds the credential")
 		})
 	}
 }
@@ -237,9 +226,7 @@ func (w *testEnv) runUnderLoad(ctx context.Context, t *testing.T, then func()) {
 			}
 			return err
 		})
-		if err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, err)
 		then()
 	}()
 }
@@ -250,12 +237,14 @@ func (w *testEnv) testAbortedRun(t *testing.T) {
 	t.Setenv("TIMEOUT", "1s")
 	partial := func(t *testing.T, got report) {
 		t.Helper()
-		if s := got.Scripts[0]; !got.Partial || !s.Partial || count(got, "jwt") == 0 || s.RanS >= s.PlannedS {
-			t.Errorf("partial %t and %t, %d tokens in %.1f s of %.1f s", got.Partial, s.Partial, count(got, "jwt"), s.RanS, s.PlannedS)
-		}
-		if page, err := os.ReadFile(w.html); err != nil || !strings.Contains(string(page), "Partial") {
-			t.Errorf("the page does not say that it is partial: %v", err)
-		}
+		s := got.Scripts[0]
+		assert.True(t, got.Partial)
+		assert.True(t, s.Partial)
+		assert.NotZero(t, count(got, "jwt"))
+		assert.Less(t, s.RanS, s.PlannedS)
+		page, err := os.ReadFile(w.html)
+		require.NoError(t, err, "the page does not say that it is partial")
+		assert.Contains(t, string(page), "Partial", "the page does not say that it is partial")
 	}
 	t.Run("a client whose credential ends", func(t *testing.T) {
 		client, err := w.node().CreateClient(timeoutContext(t), nil)
@@ -264,14 +253,12 @@ func (w *testEnv) testAbortedRun(t *testing.T) {
 		t.Setenv("KEYRAFT_CLIENT_SECRET", client.Secret)
 		ctx := timeoutContext(t)
 		w.runUnderLoad(ctx, t, func() {
-			if err := w.node().Write(ctx, http.MethodDelete, "/admin/v1/clients/"+client.ID, nil, nil); err != nil {
-				t.Error(err)
-			}
+			assert.NoError(t, w.node().Write(ctx, http.MethodDelete, "/admin/v1/clients/"+client.ID, nil, nil))
 		})
 		code, said, got := w.run(ctx, t, "client-credentials-jwt")
-		if code != exitUsage || !strings.Contains(said, "does not accept the client "+client.ID) || strings.Count(said, "\n") != 1 {
-			t.Errorf("exit code %d, said %q; want 2 and one line", code, said)
-		}
+		assert.Equal(t, exitUsage, code)
+		assert.Contains(t, said, "does not accept the client "+client.ID)
+		assert.Equal(t, 1, strings.Count(said, "\n"))
 		partial(t, got)
 		w.assertNoSecrets(t, client.Secret)
 	})
@@ -281,18 +268,17 @@ func (w *testEnv) testAbortedRun(t *testing.T) {
 		defer interrupt()
 		w.runUnderLoad(ctx, t, interrupt)
 		code, said, got := w.run(ctx, t, "client-credentials-jwt")
-		if code != exitBroken || !strings.Contains(said, "interrupted") {
-			t.Errorf("exit code %d, said %q; want 1 and that it was interrupted", code, said)
-		}
+		assert.Equal(t, exitBroken, code)
+		assert.Contains(t, said, "interrupted")
 		partial(t, got)
 	})
 	t.Run("a server that dies", func(t *testing.T) {
 		ctx := timeoutContext(t)
 		w.runUnderLoad(ctx, t, w.node().Proc.Kill)
 		code, said, got := w.run(ctx, t, "client-credentials-jwt")
-		if code != exitUsage || !strings.Contains(said, "no node answers any more") || strings.Count(said, "\n") != 1 {
-			t.Errorf("exit code %d, said %q; want 2 and one line", code, said)
-		}
+		assert.Equal(t, exitUsage, code)
+		assert.Contains(t, said, "no node answers any more")
+		assert.Equal(t, 1, strings.Count(said, "\n"))
 		partial(t, got)
 	})
 }

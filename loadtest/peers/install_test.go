@@ -6,9 +6,9 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -22,9 +22,8 @@ func TestInstallFetchesAgainOnlyWhenItsFilesChangeOrItFailed(t *testing.T) {
 	step := func(name string, want int, wantErr error) {
 		t.Helper()
 		err := installFiles(from, to, []string{"list"}, func() error { fetched++; return fail })
-		if fetched != want || !errors.Is(err, wantErr) {
-			t.Errorf("%s: fetched %d times, error %v; want %d, %v", name, fetched, err, want, wantErr)
-		}
+		assert.Equal(t, want, fetched, name)
+		assert.ErrorIs(t, err, wantErr, name)
 	}
 	write("one")
 	fail = errors.New("no network")
@@ -34,12 +33,11 @@ func TestInstallFetchesAgainOnlyWhenItsFilesChangeOrItFailed(t *testing.T) {
 	step("nothing new", 2, nil)
 	write("two")
 	step("another list", 3, nil)
-	if text, err := os.ReadFile(filepath.Join(to, "list")); err != nil || string(text) != "two" {
-		t.Errorf("the copy holds %q, %v", text, err)
-	}
-	if err := installFiles(t.TempDir(), to, []string{"list"}, func() error { return nil }); err == nil || !strings.Contains(err.Error(), "source folder") {
-		t.Errorf("a wrong source folder: %v", err)
-	}
+	text, err := os.ReadFile(filepath.Join(to, "list"))
+	require.NoError(t, err, "%q", text)
+	assert.Equal(t, "two", string(text))
+	err = installFiles(t.TempDir(), to, []string{"list"}, func() error { return nil })
+	assert.ErrorContains(t, err, "source folder", "a wrong source folder")
 }
 
 func archive(t *testing.T, files map[string]string) string {
@@ -51,9 +49,8 @@ func archive(t *testing.T, files map[string]string) string {
 		header.SetMode(0o755)
 		f, err := w.CreateHeader(header)
 		require.NoError(t, err)
-		if _, err := f.Write([]byte(text)); err != nil {
-			t.Fatal(err)
-		}
+		_, err = f.Write([]byte(text))
+		require.NoError(t, err)
 	}
 	require.NoError(t, w.Close())
 	path := filepath.Join(t.TempDir(), "a.zip")
@@ -76,12 +73,10 @@ func TestUnzipRefusesANameThatLeavesItsFolder(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"top/../../evil", "top//etc/evil"} {
 		root := t.TempDir()
-		if err := extractZip(archive(t, map[string]string{name: "x"}), filepath.Join(root, "to"), true); err == nil {
-			t.Errorf("%q was unpacked", name)
-		}
-		if _, err := os.Stat(filepath.Join(root, "evil")); err == nil {
-			t.Errorf("%q left its folder", name)
-		}
+		err := extractZip(archive(t, map[string]string{name: "x"}), filepath.Join(root, "to"), true)
+		assert.Error(t, err, "%q was unpacked", name)
+		_, err = os.Stat(filepath.Join(root, "evil"))
+		assert.Error(t, err, "%q left its folder", name)
 	}
 }
 
@@ -99,12 +94,8 @@ func TestJavaMajorIsReadFromTheReleaseFile(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			home := t.TempDir()
 			require.NoError(t, os.WriteFile(filepath.Join(home, "release"), []byte(tt.release), 0o600))
-			if got := javaMajor(home); got != tt.want {
-				t.Errorf("major %d, want %d", got, tt.want)
-			}
+			assert.Equal(t, tt.want, javaMajor(home))
 		})
 	}
-	if got := javaMajor(t.TempDir()); got != 0 {
-		t.Errorf("a folder without a release file: %d, want 0", got)
-	}
+	assert.Zero(t, javaMajor(t.TempDir()), "a folder without a release file")
 }

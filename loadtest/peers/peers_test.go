@@ -18,6 +18,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/loadtest/peers"
@@ -50,12 +51,8 @@ func TestVersionsAreThoseInstalled(t *testing.T) {
 		}
 		text, err := os.ReadFile(file)
 		require.NoError(t, err)
-		if want := fmt.Sprintf(line, version); !strings.Contains(string(text), want) {
-			t.Errorf("%s does not hold %q", file, want)
-		}
-		if strings.Contains(string(text), `"resolved"`) {
-			t.Errorf("%s names a registry; make it with npm's omit-lockfile-registry-resolved", file)
-		}
+		assert.Contains(t, string(text), fmt.Sprintf(line, version), file)
+		assert.NotContains(t, string(text), `"resolved"`, "%s names a registry; make it with npm's omit-lockfile-registry-resolved", file)
 	}
 }
 
@@ -93,9 +90,7 @@ func TestPeersServeWhatTheySay(t *testing.T) {
 			r, err := p.Start(ctx, folders, core)
 			require.NoError(t, err)
 			t.Cleanup(r.Stop)
-			if !strings.HasPrefix(r.URL, "http://127.0.0.1:") {
-				t.Errorf("it serves at %s, not on loopback", r.URL)
-			}
+			assert.True(t, strings.HasPrefix(r.URL, "http://127.0.0.1:"), "it serves at %s, not on loopback", r.URL)
 			checkProcess(t, r, core)
 			for _, w := range p.Workloads {
 				t.Run(string(w), func(t *testing.T) { checkWorkload(ctx, t, r, w) })
@@ -109,15 +104,11 @@ func TestPeersServeWhatTheySay(t *testing.T) {
 func firstCore(t *testing.T) int {
 	t.Helper()
 	list, err := exec.Command("taskset", "-cp", strconv.Itoa(os.Getpid())).Output()
-	if err != nil {
-		t.Fatalf("ask for this process's cores: %v", err)
-	}
+	require.NoError(t, err, "ask for this process's cores")
 	_, cores, _ := strings.Cut(string(list), "list: ")
 	digits := strings.IndexFunc(cores, func(r rune) bool { return r < '0' || r > '9' })
 	core, err := strconv.Atoi(cores[:max(0, digits)])
-	if err != nil {
-		t.Fatalf("no core in %q", list)
-	}
+	require.NoError(t, err, "no core in %q", list)
 	return core
 }
 
@@ -149,23 +140,22 @@ func checkWorkload(ctx context.Context, t *testing.T, r *peers.Running, w peers.
 		}
 		decode(t, send(ctx, t, request), &answer)
 		if w == peers.Introspect {
-			if !answer.Active || answer.Scope != "read" {
-				t.Fatalf("a live token is introspected as %+v", answer)
-			}
+			require.True(t, answer.Active)
+			require.Equal(t, "read", answer.Scope)
 			continue
 		}
-		if answer.TokenType != "Bearer" || answer.Scope != "read" || answer.ExpiresIn < 298 || answer.ExpiresIn > 300 {
-			t.Errorf("type %q, scope %q, lifetime %d; want a bearer token with scope read for 300 s", answer.TokenType, answer.Scope, answer.ExpiresIn)
-		}
+		assert.Equal(t, "Bearer", answer.TokenType)
+		assert.Equal(t, "read", answer.Scope)
+		assert.GreaterOrEqual(t, answer.ExpiresIn, 298)
+		assert.LessOrEqual(t, answer.ExpiresIn, 300)
 		switch w {
 		case peers.JWTES256:
 			checkJWT(ctx, t, r, answer.AccessToken, jose.ES256)
 		case peers.JWTRS256:
 			checkJWT(ctx, t, r, answer.AccessToken, jose.RS256)
 		case peers.Opaque:
-			if _, err := jwt.ParseSigned(answer.AccessToken, []jose.SignatureAlgorithm{jose.ES256, jose.RS256}); err == nil {
-				t.Error("the opaque token is a signed JWT")
-			}
+			_, err := jwt.ParseSigned(answer.AccessToken, []jose.SignatureAlgorithm{jose.ES256, jose.RS256})
+			assert.Error(t, err, "the opaque token is a signed JWT")
 		}
 	}
 }
@@ -181,23 +171,17 @@ func checkJWT(ctx context.Context, t *testing.T, r *peers.Running, token string,
 	var keys jose.JSONWebKeySet
 	decode(t, send(ctx, t, peers.Request{Method: http.MethodGet, URL: metadata.JWKSURI}), &keys)
 	parsed, err := jwt.ParseSigned(token, []jose.SignatureAlgorithm{alg})
-	if err != nil {
-		t.Fatalf("no JWT with %s: %v", alg, err)
-	}
+	require.NoError(t, err, "no JWT with %s", alg)
 	var claims jwt.Claims
-	if err := parsed.Claims(keys, &claims); err != nil {
-		t.Fatalf("its own keys do not verify the token: %v", err)
-	}
-	if err := claims.Validate(jwt.Expected{Issuer: metadata.Issuer, Time: time.Now()}); err != nil {
-		t.Errorf("claims: %v", err)
-	}
-	if claims.Subject == "" || claims.ID == "" || claims.IssuedAt == nil || claims.Expiry == nil {
-		t.Errorf("the token lacks one of sub, jti, iat, exp: %+v", claims)
-	}
+	require.NoError(t, parsed.Claims(keys, &claims), "its own keys do not verify the token")
+	assert.NoError(t, claims.Validate(jwt.Expected{Issuer: metadata.Issuer, Time: time.Now()}), "claims")
+	assert.NotEmpty(t, claims.Subject, "the token lacks one of sub, jti, iat, exp")
+	assert.NotEmpty(t, claims.ID, "the token lacks one of sub, jti, iat, exp")
+	require.NotNil(t, claims.IssuedAt, "the token lacks one of sub, jti, iat, exp")
+	assert.NotNil(t, claims.Expiry, "the token lacks one of sub, jti, iat, exp")
 	if alg == jose.RS256 {
-		if signature := strings.Split(token, ".")[2]; len(signature) != 342 { // 256 bytes in base64url
-			t.Errorf("the RS256 signature has %d characters; want those of 2048 bits", len(signature))
-		}
+		// 256 bytes in base64url
+		assert.Len(t, strings.Split(token, ".")[2], 342)
 	}
 }
 
@@ -240,15 +224,11 @@ func send(ctx context.Context, t *testing.T, request peers.Request) []byte {
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
 	require.NoError(t, err)
-	if resp.StatusCode != http.StatusOK {
-		t.Fatalf("%s: status %d: %s", request, resp.StatusCode, body)
-	}
+	require.Equal(t, http.StatusOK, resp.StatusCode, "%s: %s", request, body)
 	return body
 }
 
 func decode(t *testing.T, body []byte, into any) {
 	t.Helper()
-	if err := json.Unmarshal(body, into); err != nil {
-		t.Fatalf("the answer is no JSON of this kind: %v", err)
-	}
+	require.NoError(t, json.Unmarshal(body, into), "the answer is no JSON of this kind")
 }

@@ -3,6 +3,8 @@ package gateway
 import (
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func TestFormatActors(t *testing.T) {
@@ -15,9 +17,7 @@ func TestFormatActors(t *testing.T) {
 		`{"sub":"b","act":{"iss":"https://idp.example","client_id":"a"}}`: "b https://idp.example|a",
 		`{"iss":"i","sub":"x planner|%\r\nü"}`:                            "i|x%20planner%7C%25%0D%0A%C3%BC",
 	} {
-		if got := formatActors([]byte(claim)); got != want {
-			t.Errorf("%s gives %q, want %q", claim, got, want)
-		}
+		assert.Equal(t, want, formatActors([]byte(claim)), claim)
 	}
 }
 
@@ -25,8 +25,7 @@ func TestFormatActors(t *testing.T) {
 func FuzzFormatActors(f *testing.F) {
 	f.Add(`{"sub":"b","act":{"iss":"https://idp.example","sub":"a\r\n"}}`)
 	f.Fuzz(func(t *testing.T, claim string) {
-		if got := formatActors([]byte(claim)); strings.ContainsFunc(got, func(r rune) bool { return r < ' ' || r > '~' }) {
-			t.Errorf("%q gives %q", claim, got)
-		}
+		got := formatActors([]byte(claim))
+		assert.False(t, strings.ContainsFunc(got, func(r rune) bool { return r < ' ' || r > '~' }), "%q gives %q", claim, got)
 	})
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
@@ -83,9 +85,7 @@ func TestAnAgingNodeIsLeftLongBeforeTheBound(t *testing.T) {
 		c.revoke("client", "orders")
 		time.Sleep(8 * time.Second)
 		assertReason(t, g, token, gateway.Revoked)
-		if got := g.Status().Counts.NodeSwitches; got != 2 {
-			t.Errorf("%d nodes were followed, want the first and the healthy one", got)
-		}
+		assert.EqualValues(t, 2, g.Status().Counts.NodeSwitches)
 	})
 }
 
@@ -107,13 +107,14 @@ func TestEquallyOldNodesAreNotSwapped(t *testing.T) {
 			}
 		}
 		time.Sleep(time.Minute)
-		if s := g.Status(); s.Counts.NodeSwitches != 1 || s.State != gateway.StaleNow || other.polls.Load() > 60 {
-			t.Errorf("after %d polls at another node: %+v", other.polls.Load(), s)
-		}
+		s := g.Status()
+		assert.EqualValues(t, 1, s.Counts.NodeSwitches)
+		assert.Equal(t, gateway.StaleNow, s.State)
+		assert.LessOrEqual(t, other.polls.Load(), int64(60))
 		other.interceptor.Store(nil)
 		time.Sleep(3 * time.Second)
-		if s := g.Status(); s.Node != other.srv.URL || s.State != gateway.Synced {
-			t.Errorf("the node with a leader is not followed: %+v", s)
-		}
+		s = g.Status()
+		assert.Equal(t, other.srv.URL, s.Node, "the node with a leader is not followed")
+		assert.Equal(t, gateway.Synced, s.State, "the node with a leader is not followed")
 	})
 }

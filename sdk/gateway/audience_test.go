@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 )
@@ -37,8 +39,6 @@ func TestTheTenantsDefaultAudience(t *testing.T) {
 	setDefault("https://apis.example")
 	stop()
 	restarted, err := gateway.New(cfg) // knows only the cache file
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	assertReason(t, restarted, forTenant, "")
 }

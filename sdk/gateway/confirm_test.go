@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/gateway"
@@ -143,9 +144,7 @@ func TestRevocationsAreAppended(t *testing.T) {
 			}
 			after = w.fileAt(seq)
 		}
-		if len(after) > 500_000 {
-			t.Errorf("three revocations take %d bytes", len(after))
-		}
+		assert.LessOrEqual(t, len(after), 500_000)
 		assertReason(t, w.restartWith(after), token, gateway.Revoked)
 	})
 }
@@ -198,16 +197,15 @@ func TestUnsavedEventsAreEnforcedButNotConfirmed(t *testing.T) {
 		time.Sleep(time.Minute)
 		assertReason(t, w.g, first, gateway.Revoked)
 		assertReason(t, w.g, second, gateway.Revoked)
-		if s := w.g.Status(); w.hasConfirmed(seq) || s.State != gateway.Synced || !strings.Contains(s.Problem, "cache file") {
-			t.Errorf("confirmed %t: %+v", w.hasConfirmed(seq), s)
-		}
+		s := w.g.Status()
+		assert.False(t, w.hasConfirmed(seq), "%+v", s)
+		assert.Equal(t, gateway.Synced, s.State)
+		assert.Contains(t, s.Problem, "cache file")
 		require.NoError(t, os.Rename(folder+".away", folder))
 		g := w.restartWith(w.fileAt(last))
 		assertReason(t, g, first, gateway.Revoked)
 		assertReason(t, g, second, gateway.Revoked)
-		if problem := w.g.Status().Problem; problem != "" {
-			t.Errorf("it still says %q", problem)
-		}
+		assert.Empty(t, w.g.Status().Problem)
 	})
 }
 
@@ -235,22 +233,20 @@ func TestWatchedStreamsStopBeforeTheConfirmation(t *testing.T) {
 
 		seq := c.revoke("client", "slow")
 		time.Sleep(100 * time.Millisecond)
-		if len(reasons) != 1 || <-reasons != gateway.Revoked {
-			t.Fatal("the revocation has not stopped exactly one stream at once")
-		}
+		require.Len(t, reasons, 1, "the revocation has not stopped exactly one stream at once")
+		require.Equal(t, gateway.Revoked, <-reasons, "the revocation has not stopped exactly one stream at once")
 		time.Sleep(50 * time.Second)
-		if s := w.g.Status(); w.hasConfirmed(seq) || s.State != gateway.Synced {
-			t.Errorf("while the stream is stopping: confirmed %t, %+v", w.hasConfirmed(seq), s)
-		}
+		s := w.g.Status()
+		assert.False(t, w.hasConfirmed(seq), "while the stream is stopping: %+v", s)
+		assert.Equal(t, gateway.Synced, s.State, "while the stream is stopping")
 		time.Sleep(10 * time.Second)
 		w.fileAt(seq)
-		if _, err := watch("slow", 0); !stopped.Load() || gateway.ReasonOf(err) != gateway.Revoked {
-			t.Errorf("a new stream with the revoked token: %v", err)
-		}
+		_, err = watch("slow", 0)
+		assert.True(t, stopped.Load(), "a new stream with the revoked token: %v", err)
+		assert.Equal(t, gateway.Revoked, gateway.ReasonOf(err), "a new stream with the revoked token")
 
 		_ = w.g.Deregister(t.Context()) // the fake node has no such route
-		if len(reasons) != 1 || <-reasons != gateway.Stale {
-			t.Error("a stream has outlived the deregistration")
-		}
+		require.Len(t, reasons, 1, "a stream has outlived the deregistration")
+		assert.Equal(t, gateway.Stale, <-reasons, "a stream has outlived the deregistration")
 	})
 }

@@ -2,10 +2,12 @@ package gateway_test
 
 import (
 	"net/http"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/faketime"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -37,9 +39,7 @@ func TestAGatewayWithoutALongPollStaysCurrent(t *testing.T) {
 		seq := c.revoke("client", "orders")
 		testwait.Until(t, "the revocation", func() bool {
 			status := g.Status()
-			if strings.Contains(status.Problem, "429") {
-				t.Fatalf("the gateway has left the node: %s", status.Problem)
-			}
+			require.NotContains(t, status.Problem, "429", "the gateway has left the node")
 			return status.Head == seq
 		})
 	})
@@ -55,9 +55,7 @@ func TestARefusedSnapshotWaitsForRetryAfter(t *testing.T) {
 		n.intercept(func(w http.ResponseWriter, r *http.Request) bool {
 			now := time.Now()
 			if first := refusedAt.Load(); first != nil {
-				if now.Sub(*first) < 900*time.Millisecond {
-					t.Errorf("the gateway came back after %s", now.Sub(*first))
-				}
+				assert.GreaterOrEqual(t, now.Sub(*first), 900*time.Millisecond)
 				return false
 			}
 			if r.URL.Path != "/gateway/v1/revocations/snapshot" {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/gateway"
@@ -49,9 +50,9 @@ func TestCacheFile(t *testing.T) {
 	stop()
 	whole, err := os.ReadFile(cfg.CacheFile)
 	require.NoError(t, err)
-	if st, err := os.Stat(cfg.CacheFile); err != nil || st.Mode().Perm() != 0o600 {
-		t.Errorf("mode %v, %v, want 0600", st.Mode(), err)
-	}
+	st, err := os.Stat(cfg.CacheFile)
+	require.NoError(t, err)
+	assert.EqualValues(t, 0o600, st.Mode().Perm())
 	open := func(t *testing.T, change func(*gateway.Config)) *gateway.Gateway {
 		t.Helper()
 		cfg := cfg
@@ -63,22 +64,22 @@ func TestCacheFile(t *testing.T) {
 		return g
 	}
 	g = open(t, nil)
-	if s := g.Status(); !s.FromCacheFile || s.Head != 1 || !s.Refusing || s.State != gateway.Starting {
-		t.Errorf("before the first contact: %+v", s)
-	}
+	s := g.Status()
+	assert.True(t, s.FromCacheFile, "before the first contact")
+	assert.EqualValues(t, 1, s.Head, "before the first contact")
+	assert.True(t, s.Refusing, "before the first contact")
+	assert.Equal(t, gateway.Starting, s.State, "before the first contact")
 	assertReason(t, g, good, gateway.NotSynced)
 	g = open(t, func(c *gateway.Config) { c.FailMode = gateway.FailOpen })
 	assertReason(t, g, token, gateway.Revoked) // fail-open still rejects revoked tokens
 	assertReason(t, g, good, "")
-	if s := g.Status(); s.Refusing || s.Counts.AcceptedStale == 0 {
-		t.Errorf("fail-open does not say what it does: %+v", s)
-	}
+	s = g.Status()
+	assert.False(t, s.Refusing, "fail-open does not say what it does")
+	assert.NotZero(t, s.Counts.AcceptedStale, "fail-open does not say what it does")
 
 	g, stop = startGateway(t, cfg)
 	waitForSync(t, g, c)
-	if got := g.Status().Counts.Snapshots; got != 0 {
-		t.Errorf("%d snapshots were loaded, want 0: the file says where to go on", got)
-	}
+	assert.Zero(t, g.Status().Counts.Snapshots)
 	assertReason(t, g, token, gateway.Revoked)
 	stop()
 
@@ -92,9 +93,10 @@ func TestCacheFile(t *testing.T) {
 				change(c)
 			}
 		})
-		if s := g.Status(); s.FromCacheFile || s.Head != 0 || s.Counts.Revocations != 0 {
-			t.Errorf("%s was taken: %+v", what, s)
-		}
+		s := g.Status()
+		assert.False(t, s.FromCacheFile, "%s was taken", what)
+		assert.Zero(t, s.Head, "%s was taken", what)
+		assert.Zero(t, s.Counts.Revocations, "%s was taken", what)
 	}
 	for at := 0; at < len(whole); at += 7 {
 		dropped(t, "a torn file", whole[:at], nil)
@@ -133,9 +135,7 @@ func TestForeignAndFutureCacheMeetTheCluster(t *testing.T) {
 		cfg.Nodes = future.config(future.start()).Nodes
 		g, stop = startGateway(t, cfg)
 		waitForSync(t, g, future)
-		if s := g.Status(); s.Counts.Revocations != 1 {
-			t.Errorf("the revocations of the file are gone: %+v", s.Counts)
-		}
+		assert.Equal(t, 1, g.Status().Counts.Revocations, "the revocations of the file are gone")
 		assertReason(t, g, future.mint(map[string]any{"client_id": "other"}), "") // and the keys are the new ones
 		stop()
 
@@ -143,9 +143,9 @@ func TestForeignAndFutureCacheMeetTheCluster(t *testing.T) {
 		cfg.Nodes = foreign.config(foreign.start()).Nodes
 		g, _ = startGateway(t, cfg)
 		waitForSync(t, g, foreign)
-		if s := g.Status(); s.Cluster != "c9" || s.Counts.Revocations != 0 {
-			t.Errorf("two clusters were merged: %+v", s)
-		}
+		s := g.Status()
+		assert.Equal(t, "c9", s.Cluster, "two clusters were merged")
+		assert.Zero(t, s.Counts.Revocations, "two clusters were merged")
 	})
 }
 
@@ -171,9 +171,8 @@ func TestFailMode(t *testing.T) {
 				assertReason(t, g, good, "") // within the bound
 				k.suspend(6 * time.Second)
 				s := g.Status()
-				if s.State != gateway.StaleNow || s.HeadAgeMS < 20000 {
-					t.Errorf("status %+v", s)
-				}
+				assert.Equal(t, gateway.StaleNow, s.State)
+				assert.GreaterOrEqual(t, s.HeadAgeMS, int64(20000))
 				if mode == gateway.FailClosed {
 					for range 100 {
 						assertReason(t, g, good, gateway.Stale)

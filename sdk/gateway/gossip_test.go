@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/internal/net/gossip"
@@ -44,9 +45,9 @@ func TestForgedHead(t *testing.T) {
 	head.Store(math.MaxUint64)
 	forger.AnnounceInfo()
 	testwait.Until(t, "gossip to be followed up", func() bool { return g.Status().Counts.GossipPolls > hints })
-	if s := g.Status(); s.Head != 0 || s.Epoch != 1 {
-		t.Errorf("a forged head was taken: %d.%d", s.Epoch, s.Head)
-	}
+	s := g.Status()
+	assert.Zero(t, s.Head, "a forged head was taken")
+	assert.EqualValues(t, 1, s.Epoch, "a forged head was taken")
 	c.revoke("client", "orders")
 	waitForSync(t, g, c)
 	assertReason(t, g, token, gateway.Revoked)

@@ -10,13 +10,13 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 	"unsafe"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/internal/net/member"
@@ -66,9 +66,7 @@ func TestCacheKeepsItsBound(t *testing.T) {
 		token := fmt.Sprint(strings.Repeat("x", n%900), n)
 		e := &entry{id: c.hash.hashBytes([]byte(token)), token: token}
 		c.put(e)
-		if got := c.bytes.Load(); got > 1<<20 {
-			t.Fatalf("%d bytes after %d tokens, want %d at most", got, n, 1<<20)
-		}
+		require.LessOrEqual(t, c.bytes.Load(), int64(1<<20), "%d", n)
 	}
 	live, bytes := int64(0), int64(0)
 	for i := range c.buckets {
@@ -79,9 +77,10 @@ func TestCacheKeepsItsBound(t *testing.T) {
 			}
 		}
 	}
-	if live != c.entries.Load() || bytes != c.bytes.Load() || live < 300 || unsafe.Sizeof(entry{})+8 > entryOverhead {
-		t.Errorf("%d entries of %d bytes are there, %d of %d are counted", live, bytes, c.entries.Load(), c.bytes.Load())
-	}
+	assert.Equal(t, c.entries.Load(), live)
+	assert.Equal(t, c.bytes.Load(), bytes)
+	assert.GreaterOrEqual(t, live, int64(300))
+	assert.LessOrEqual(t, unsafe.Sizeof(entry{})+8, uintptr(entryOverhead))
 }
 
 // TestSameDigestOtherToken: the whole token is compared, not its digest alone.
@@ -89,12 +88,8 @@ func TestSameDigestOtherToken(t *testing.T) {
 	t.Parallel()
 	c := newCache(*testHasher(), 1<<20)
 	c.put(&entry{id: digest{1, 2}, token: "one"})
-	if c.findEntry(digest{1, 2}, "other") != nil {
-		t.Error("another token of the same digest is taken for it")
-	}
-	if c.findEntry(digest{1, 2}, "one") == nil {
-		t.Error("the token itself is not found")
-	}
+	assert.Nil(t, c.findEntry(digest{1, 2}, "other"), "another token of the same digest is taken for it")
+	assert.NotNil(t, c.findEntry(digest{1, 2}, "one"), "the token itself is not found")
 }
 
 // TestPanicIsARefusal checks that a panic during validation rejects the token.
@@ -104,9 +99,8 @@ func TestPanicIsARefusal(t *testing.T) {
 	token := mintToken(t, key, 1)
 	g.view.Store(&view{gen: 99}) // no keys, to simulate a programming error
 	who, err := g.Validate(context.Background(), Request{Token: token})
-	if who != nil || ReasonOf(err) != Internal {
-		t.Errorf("%v, %v, want a refusal", who, err)
-	}
+	assert.Nil(t, who, "%v", err)
+	assert.Equal(t, Internal, ReasonOf(err))
 }
 
 // TestOlderKeysAreNotTaken checks that a key document that was in flight during a newer change does not
@@ -123,16 +117,13 @@ func TestOlderKeysAreNotTaken(t *testing.T) {
 	d := &wire.Delta{Epoch: 1, Head: 9, Items: []wire.Event{{Seq: 9, Tenant: "default", Issuer: url, Kind: wire.KindKeys, Data: fmt.Appendf(nil, `{"tenant":"default","issuer":%q,"jwks":%s}`, url, jwks(other))}}}
 	require.NoError(t, g.apply(d, &since))
 	late := &wire.Keys{Cluster: "c1", Epoch: 1, Head: 8, Issuers: []wire.Issuer{{Tenant: "default", Issuer: url, JWKS: jwks(key)}}}
-	if err := g.setKeys(late); !errors.Is(err, errBehind) {
-		t.Errorf("gave %v", err)
-	}
+	assert.ErrorIs(t, g.setKeys(late), errBehind)
 	for _, tt := range []struct {
 		key  *ecdsa.PrivateKey
 		want Reason
 	}{{key, BadSignature}, {other, ""}} {
-		if _, err := g.Validate(context.Background(), Request{Token: mintToken(t, tt.key, 1)}); reasonOr(err) != tt.want {
-			t.Errorf("%v, want %q", err, tt.want)
-		}
+		_, err := g.Validate(context.Background(), Request{Token: mintToken(t, tt.key, 1)})
+		assert.Equal(t, tt.want, reasonOr(err), "%v", err)
 	}
 }
 
@@ -142,20 +133,12 @@ func TestElapsedTakesTheLargest(t *testing.T) {
 	c := Clock{Now: time.Now, Boot: func() time.Duration { return boot }}
 	at := c.readInstant()
 	boot += time.Minute
-	if got := c.elapsedSince(at, at.wall.Add(time.Second)); got != time.Minute {
-		t.Errorf("the boot clock ran a minute: %v", got)
-	}
-	if got := c.elapsedSince(at, at.wall.Add(2*time.Minute)); got != 2*time.Minute {
-		t.Errorf("the wall clock ran two: %v", got)
-	}
+	assert.Equal(t, time.Minute, c.elapsedSince(at, at.wall.Add(time.Second)), "the boot clock ran a minute")
+	assert.Equal(t, 2*time.Minute, c.elapsedSince(at, at.wall.Add(2*time.Minute)), "the wall clock ran two")
 	boot -= 2 * time.Minute
-	if got := c.elapsedSince(at, at.wall.Add(-time.Minute)); got != 0 {
-		t.Errorf("both went back: %v", got)
-	}
+	assert.Zero(t, c.elapsedSince(at, at.wall.Add(-time.Minute)), "both went back")
 	boot += 3 * time.Minute
-	if c.isWithin(at, at.wall.Add(9*time.Second), 10*time.Second) {
-		t.Error("near the bound the boot clock is not asked")
-	}
+	assert.False(t, c.isWithin(at, at.wall.Add(9*time.Second), 10*time.Second), "near the bound the boot clock is not asked")
 }
 
 func FuzzReadCache(f *testing.F) {
@@ -164,9 +147,8 @@ func FuzzReadCache(f *testing.F) {
 	v := *g.view.Load()
 	v.head = 5
 	b := appendCacheSum(g.encodeCache(&v))
-	if _, err := readCache(bytes.NewReader(b), 10); err != nil {
-		f.Fatal(err)
-	}
+	_, err := readCache(bytes.NewReader(b), 10)
+	require.NoError(f, err)
 	f.Add(b)
 	f.Add(append(b, 0, 0, 0, 1, 0))
 	f.Fuzz(func(t *testing.T, in []byte) {
@@ -302,12 +284,12 @@ func TestAgeCountsFromTheRequest(t *testing.T) {
 	boot += time.Minute
 	s := &syncer{g: g, loaded: true, known: true, epoch: 1}
 	a := &nodeResponse{status: 200, media: wire.TypeProto, body: (&wire.Delta{Epoch: 1, Head: 7}).AppendProto(nil), sent: sent}
-	if _, err := s.applyPoll(context.Background(), "http://127.0.0.1:1", pollResult{position: position{epoch: 1}, response: a}); err != nil {
-		t.Fatal(err)
-	}
-	if st := g.Status(); st.Head != 7 || st.State != StaleNow || g.IsFresh() {
-		t.Errorf("%+v: the head is taken, but it is a minute old", st)
-	}
+	_, err := s.applyPoll(context.Background(), "http://127.0.0.1:1", pollResult{position: position{epoch: 1}, response: a})
+	require.NoError(t, err)
+	st := g.Status()
+	assert.EqualValues(t, 7, st.Head, "%+v: the head is taken, but it is a minute old", st)
+	assert.Equal(t, StaleNow, st.State, "%+v: the head is taken, but it is a minute old", st)
+	assert.False(t, g.IsFresh(), "%+v: the head is taken, but it is a minute old", st)
 }
 
 // TestRevocationOutlivesTheToken checks that a revocation is kept as long as clock skew lets its expired
@@ -326,16 +308,13 @@ func TestRevocationOutlivesTheToken(t *testing.T) {
 	for minutes := 0; minutes <= 90; minutes++ {
 		offset = time.Duration(minutes) * time.Minute
 		g.sweepExpired()
-		if who, err := g.Validate(context.Background(), Request{Token: token}); err == nil {
-			t.Fatalf("after %d minutes the revoked token passes: %v", minutes, who)
-		}
+		who, err := g.Validate(context.Background(), Request{Token: token})
+		require.Error(t, err, "after %d minutes the revoked token passes: %v", minutes, who)
 		if e := g.cache.findEntry(g.cache.hash.hashBytes([]byte(token)), token); e != nil {
 			g.cache.removeEntry(e) // so that it is looked up anew
 		}
 	}
-	if g.view.Load().set.len() != 0 {
-		t.Error("the revocation is never dropped")
-	}
+	assert.Zero(t, g.view.Load().set.len(), "the revocation is never dropped")
 }
 
 // TestGossipNamesNoStranger checks that a server announced by a holder of the gossip key gets no credential
@@ -382,12 +361,9 @@ func TestHintsAreRateBound(t *testing.T) {
 			polls++
 		}
 	}
-	if polls != 5 {
-		t.Errorf("%d polls in a second, want 5", polls)
-	}
-	if s.shouldPoll(hint{1, 10}) || s.shouldPoll(hint{0, 99}) {
-		t.Error("a head that is not ahead is worth a poll")
-	}
+	assert.Equal(t, 5, polls)
+	assert.False(t, s.shouldPoll(hint{1, 10}), "a head that is not ahead is worth a poll")
+	assert.False(t, s.shouldPoll(hint{0, 99}), "a head that is not ahead is worth a poll")
 	moves := 0
 	for range 200 {
 		boot += 100 * time.Millisecond
@@ -396,10 +372,7 @@ func TestHintsAreRateBound(t *testing.T) {
 			moves++
 		}
 	}
-	if moves != 2 {
-		t.Errorf("%d moves in 20 seconds, want 2", moves)
-	}
-	if s.epoch != 1 || s.since != 10 {
-		t.Error("a hint moved the head")
-	}
+	assert.Equal(t, 2, moves)
+	assert.EqualValues(t, 1, s.epoch, "a hint moved the head")
+	assert.EqualValues(t, 10, s.since, "a hint moved the head")
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
@@ -34,9 +35,8 @@ func TestKindsGoByTheKeyManagersClaims(t *testing.T) {
 		claims := testproof.WithChanges(map[string]any{"iss": "https://id.example", "sub": "bob", "exp": now.Unix() + 60, "preferred_username": "bob"}, tt.claims)
 		token, err := verify.Parse(key.Sign(t, map[string]any{"alg": "ES256", "kid": "k1"}, claims))
 		require.NoError(t, err)
-		if got, err := Check(token, rules, in, now); got != tt.want {
-			t.Errorf("%s: %q (%v), want %q", name, got, err, tt.want)
-		}
+		got, err := Check(token, rules, in, now)
+		assert.Equal(t, tt.want, got, "%s: %v", name, err)
 	}
 }
 
@@ -52,8 +52,7 @@ func TestPinnedKeysIgnoreKeyID(t *testing.T) {
 	for want, text := range map[Reason]string{"": key.Sign(t, header, claims), BadSignature: testproof.New(t).Sign(t, header, claims)} {
 		token, err := verify.Parse(text)
 		require.NoError(t, err)
-		if got, err := Check(token, rules, in, now); got != want {
-			t.Errorf("got %q (%v), want %q", got, err, want)
-		}
+		got, err := Check(token, rules, in, now)
+		assert.Equal(t, want, got, "%v", err)
 	}
 }

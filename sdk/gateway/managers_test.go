@@ -5,8 +5,10 @@ import (
 	"crypto/ecdsa"
 	"fmt"
 	"log/slog"
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/match"
@@ -23,9 +25,7 @@ func newLargeGateway(t testing.TB, managers, apis int) (*Gateway, *ecdsa.Private
 	var events []*wire.Event
 	tell := func(kind, name string, form any) {
 		data, ok := wire.EncodeData(form)
-		if !ok {
-			t.Fatalf("%s %s is too large", kind, name)
-		}
+		require.True(t, ok, "%s %s is too large", kind, name)
 		events = append(events, &wire.Event{Seq: uint64(len(events) + 2), Tenant: "acme", Kind: kind, Target: name, Data: data})
 	}
 	for i := range managers {
@@ -47,9 +47,8 @@ func newLargeGateway(t testing.TB, managers, apis int) (*Gateway, *ecdsa.Private
 	}
 	next := *g.view.Load()
 	var err error
-	if next.keys, err = next.keys.withRegistry(events, slog.New(slog.DiscardHandler)); err != nil {
-		t.Fatal(err)
-	}
+	next.keys, err = next.keys.withRegistry(events, slog.New(slog.DiscardHandler))
+	require.NoError(t, err)
 	g.publishView(next)
 	return g, key, Request{Tenant: "acme", API: fmt.Sprint("api-", apis/2), Method: "GET", URL: "/orders/5"}
 }
@@ -60,9 +59,8 @@ func TestAnEarlierKeyManagerIsExplained(t *testing.T) {
 	t.Parallel()
 	api := &match.API{Name: "orders", KeyManagers: []string{"okta"}, IDs: []uint64{1}}
 	for manager, want := range map[string]string{"okta": "an earlier key manager okta", "other": "only tokens from okta"} {
-		if e := ExplainRefused(KeyManagerNotAtAPI, manager, "", api); !strings.Contains(e.Detail.String(), want) {
-			t.Errorf("a token of %s: %q, want %q in it", manager, e.Detail, want)
-		}
+		e := ExplainRefused(KeyManagerNotAtAPI, manager, "", api)
+		assert.Contains(t, e.Detail.String(), want, "a token of %s", manager)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/internal/net/gossip"
@@ -50,9 +51,7 @@ func TestMembersAreLearned(t *testing.T) {
 		c.revoke("client", "orders")
 		waitForSync(t, g, c)
 		assertReason(t, g, token, gateway.Revoked)
-		if n := len(g.Status().Nodes); n != 2 {
-			t.Errorf("%d nodes, want 2: the configured one stays", n)
-		}
+		assert.Equal(t, 2, len(g.Status().Nodes))
 	})
 }
 
@@ -68,9 +67,7 @@ func TestMembersOfAnotherClusterAreNotTaken(t *testing.T) {
 		g, _ := startGateway(t, cfg)
 		testwait.Until(t, "the answer to be dropped", func() bool { return strings.Contains(said.String(), "of another cluster") })
 		waitForSync(t, g, c)
-		if nodes := g.Status().Nodes; len(nodes) != 1 {
-			t.Errorf("%+v", nodes)
-		}
+		assert.Len(t, g.Status().Nodes, 1)
 	})
 }
 

@@ -21,6 +21,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/gateway"
@@ -433,9 +434,8 @@ func runGateway(t testing.TB, g *gateway.Gateway) (stop func()) {
 	stop = func() {
 		once.Do(func() {
 			cancel()
-			if err := <-done; err != nil {
-				t.Errorf("Run: %v", err)
-			}
+			err := <-done
+			assert.NoError(t, err, "Run")
 		})
 	}
 	t.Cleanup(stop)
@@ -462,9 +462,7 @@ func rejectionReason(g *gateway.Gateway, token string) gateway.Reason {
 
 func assertReason(t testing.TB, g *gateway.Gateway, token string, want gateway.Reason) {
 	t.Helper()
-	if got := rejectionReason(g, token); got != want {
-		t.Errorf("the token gets %q, want %q", got, want)
-	}
+	assert.Equal(t, want, rejectionReason(g, token))
 }
 
 // now returns the wall clock plus the offset. After a real suspension the monotonic reading would lack the

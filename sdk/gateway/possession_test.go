@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/internal/crypto/clientcert"
@@ -82,9 +83,7 @@ func TestBoundTokens(t *testing.T) {
 			t.Errorf("%s: %v, want %q", tt.name, err, tt.want)
 		}
 	}
-	if got := g.Status().BoundTokens; got != "checked" {
-		t.Errorf("status says %q", got)
-	}
+	assert.Equal(t, "checked", g.Status().BoundTokens)
 }
 
 // TestProofIsTakenOnceByAGateway checks that a gateway process rejects a replayed DPoP proof.
@@ -118,9 +117,7 @@ func TestProofIsTakenOnceByAGateway(t *testing.T) {
 			t.Errorf("refused as %q", reason)
 		}
 	}
-	if taken != 1 {
-		t.Errorf("taken %d times", taken)
-	}
+	assert.Equal(t, 1, taken)
 }
 
 // TestAGatewayFullOfProofsRefuses checks that a gateway rejects new proofs when its replay cache is full.
@@ -141,12 +138,10 @@ func TestAGatewayFullOfProofsRefuses(t *testing.T) {
 	for _, proof := range []string{first, newDPoPProof(t, key, token, nil)} {
 		require.NoError(t, ask(proof))
 	}
-	if err := ask(newDPoPProof(t, key, token, nil)); gateway.ReasonOf(err) != gateway.ProofsFull {
-		t.Errorf("one more: %v", err)
-	}
-	if err := ask(first); gateway.ReasonOf(err) != gateway.ProofUsed {
-		t.Errorf("an old one: %v", err)
-	}
+	err := ask(newDPoPProof(t, key, token, nil))
+	assert.Equal(t, gateway.ProofsFull, gateway.ReasonOf(err), "one more: %v", err)
+	err = ask(first)
+	assert.Equal(t, gateway.ProofUsed, gateway.ReasonOf(err), "an old one: %v", err)
 }
 
 func TestOpaqueBoundTokens(t *testing.T) {

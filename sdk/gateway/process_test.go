@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/gateway"
@@ -59,9 +60,7 @@ func TestARestartAcceptsTokensOnlyUnderAFailOpenRecord(t *testing.T) {
 					require.NoError(t, g.Deregister(t.Context()))
 				case "stopped in an outage":
 					n.stop()
-					if g.Deregister(t.Context()) == nil {
-						t.Error("the gateway has signed off without a node")
-					}
+					assert.Error(t, g.Deregister(t.Context()), "the gateway has signed off without a node")
 				case "lost its newest events":
 					older, err := os.ReadFile(cfg.CacheFile)
 					require.NoError(t, err)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/gateway"
@@ -143,9 +144,7 @@ func TestFormerIssuer(t *testing.T) {
 	token := c.mint(map[string]any{"iss": before})
 	assertReason(t, g, token, "")
 	assertReason(t, g, c.mint(map[string]any{"iss": "https://older.example"}), gateway.UnknownIssuer)
-	if got := g.Status().Counts.Keys; got != 1 {
-		t.Errorf("%d keys, want the one that serves both names", got)
-	}
+	assert.Equal(t, 1, g.Status().Counts.Keys)
 	stop()
 	g, _ = startGateway(t, cfg)
 	waitForSync(t, g, c)
@@ -158,9 +157,7 @@ func TestFormerIssuer(t *testing.T) {
 	c.append(e)
 	waitForSync(t, g, c)
 	assertReason(t, g, c.mint(map[string]any{"iss": before}), "")
-	if s := g.Status(); s.Counts.KeyRefreshes != 0 {
-		t.Error("the new key was not known under the former name")
-	}
+	assert.Zero(t, g.Status().Counts.KeyRefreshes, "the new key was not known under the former name")
 	c.append(wire.Event{Tenant: "default", Kind: verify.KindClient, Target: "orders", ExpiresAt: time.Now().Unix() + 3600})
 	waitForSync(t, g, c)
 	assertReason(t, g, token, gateway.Revoked)

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -66,13 +68,11 @@ func TestRevsetIsTheUnion(t *testing.T) {
 func TestRecordNarrowsToRefuseMore(t *testing.T) {
 	t.Parallel()
 	far := newRecord(digest{}, 1, math.MaxInt64, math.MaxInt64)
-	if far.issuedBefore != math.MaxUint32 || far.expires != 0 {
-		t.Errorf("times beyond 32 bits: %+v; want the last bound and no end", far)
-	}
+	assert.EqualValues(t, math.MaxUint32, far.issuedBefore, "times beyond 32 bits")
+	assert.Zero(t, far.expires, "times beyond 32 bits")
 	r := newRecord(digest{}, 1, 0, 601)
-	if r.isExpired(601) || !r.isExpired(660) {
-		t.Errorf("an end at 601 s: expired(601) %v, expired(660) %v", r.isExpired(601), r.isExpired(660))
-	}
+	assert.False(t, r.isExpired(601), "an end at 601 s")
+	assert.True(t, r.isExpired(660), "an end at 601 s")
 }
 
 func TestTargetPartsDoNotRun(t *testing.T) {
@@ -81,9 +81,8 @@ func TestTargetPartsDoNotRun(t *testing.T) {
 	seen := make(map[digest]string)
 	for _, p := range [][4]string{{"ab", "c", "d", "e"}, {"a", "bc", "d", "e"}, {"ab", "", "cd", "e"}, {"", "abc", "d", "e"}, {"ab", "c", "", "de"}, {"ab", "c", "de", ""}} {
 		id := h.hashTarget(p[0], p[1], p[2], p[3])
-		if other, twice := seen[id]; twice {
-			t.Errorf("%q and %q have one digest", p, other)
-		}
+		other, twice := seen[id]
+		assert.False(t, twice, "%q and %q have one digest", p, other)
 		seen[id] = fmt.Sprint(p)
 	}
 }
@@ -98,16 +97,15 @@ func TestASweepHidesNothingFromASearch(t *testing.T) {
 	set.insertRecord(newRecord(id, 1, 0, 60))     // covers tokens with a head below 1; expires soon
 	set.insertRecord(newRecord(id, 2, 100, 6000)) // and those issued until 100
 	of := set.newSearch(id)
-	if r, ok := of.next(); !ok || r.seq != 1 {
-		t.Fatalf("first %+v, %v", r, ok)
-	}
+	r, ok := of.next()
+	require.True(t, ok)
+	require.EqualValues(t, 1, r.seq)
 	set.sweepExpired(1200)
-	if r, ok := of.next(); !ok || r.seq != 2 {
-		t.Errorf("second %+v, %v: a live revocation was passed over", r, ok)
-	}
-	if r, ok := of.next(); ok {
-		t.Errorf("third %+v", r)
-	}
+	r, ok = of.next()
+	require.True(t, ok, "second %+v, %v: a live revocation was passed over", r, ok)
+	assert.EqualValues(t, 2, r.seq, "second %+v, %v: a live revocation was passed over", r, ok)
+	r, ok = of.next()
+	assert.False(t, ok, "third %+v", r)
 }
 
 // TestReadersBesideTheWriter checks that readers find everything up to a published head while the tables grow
@@ -154,9 +152,9 @@ func TestReadersBesideTheWriter(t *testing.T) {
 	}
 	wg.Wait()
 	set.sweepExpired(100_000)
-	if got := set.len(); got < len(ids) || got > len(ids)*9/8 {
-		t.Errorf("%d records after the sweep, want about %d", got, len(ids))
-	}
+	got := set.len()
+	assert.GreaterOrEqual(t, got, len(ids))
+	assert.LessOrEqual(t, got, len(ids)*9/8)
 }
 
 // TestRevocationMemory checks that a revocation uses at most 64 bytes at any fill level.
@@ -172,9 +170,7 @@ func TestRevocationMemory(t *testing.T) {
 		}
 	}
 	t.Logf("worst of nine fills from 200 thousand to 1 million: %.1f bytes a revocation", worst)
-	if worst > 64 {
-		t.Errorf("%.1f bytes a revocation, want 64 at most", worst)
-	}
+	assert.LessOrEqual(t, worst, float64(64))
 	runtime.KeepAlive(set)
 }
 

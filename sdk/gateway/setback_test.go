@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -32,15 +34,12 @@ func TestClockSetBackRevivesNothing(t *testing.T) {
 
 	k.wall.Add(int64(24 * time.Hour))
 	g.Sweep()
-	if n := g.Status().Counts.Revocations; n != 0 {
-		t.Fatalf("%d revocations are left; the sweep was meant to drop them", n)
-	}
+	n := g.Status().Counts.Revocations
+	require.Zero(t, n, "%d revocations are left; the sweep was meant to drop them", n)
 	k.wall.Add(-int64(24 * time.Hour))
 	never := func() bool {
 		for _, token := range []string{bad, c.mint(map[string]any{"client_id": "bad", "ev": "1.0"})} {
-			if got := rejectionReason(g, token); got == "" {
-				t.Fatal("a revoked token passes after the clock was set back")
-			}
+			require.NotEmpty(t, rejectionReason(g, token), "a revoked token passes after the clock was set back")
 		}
 		return rejectionReason(g, good) == ""
 	}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
@@ -89,9 +90,7 @@ func TestHeadNeverFalls(t *testing.T) {
 		a.stop()
 		asked := b.jwks.Load()
 		testwait.Until(t, "the node behind to be asked twice", func() bool { return b.jwks.Load() > asked+1 })
-		if got := g.Status().Head; got != head {
-			t.Errorf("head went from %d to %d", head, got)
-		}
+		assert.Equal(t, head, g.Status().Head)
 		assertReason(t, g, token, gateway.Revoked)
 		b.limit.Store(1 << 62)
 		testwait.Until(t, "the node that caught up to be followed", func() bool { return g.Status().Node == b.srv.URL && g.Status().HeadAgeMS < 1000 })
@@ -148,9 +147,7 @@ func testTruncationAt(t *testing.T, c *fakeCluster, n *fakeNode, g *gateway.Gate
 	c.revoke("client", "orders")
 	failed := countFailures(g)
 	testwait.Until(t, fmt.Sprint("a poll with news cut at ", at), func() bool { return countFailures(g) > failed+1 })
-	if got := g.Status().Head; got != 0 {
-		t.Errorf("cut at %d: head moved to %d", at, got)
-	}
+	assert.Zero(t, g.Status().Head, "cut at %d", at)
 	assertReason(t, g, token, "")
 	n.interceptor.Store(nil)
 	testwait.Until(t, fmt.Sprint("a whole poll after the cut at ", at), func() bool { return g.Status().Head == 1 })
@@ -180,9 +177,7 @@ func TestPages(t *testing.T) {
 		c.revoke("client", "orders")
 		waitForSync(t, g, c)
 		assertReason(t, g, token, gateway.Revoked)
-		if got := g.Status().Counts.Revocations; got != 2 {
-			t.Errorf("%d revocations, want 2: the same target again is one", got)
-		}
+		assert.Equal(t, 2, g.Status().Counts.Revocations)
 	})
 }
 
@@ -206,9 +201,7 @@ func TestCompacted(t *testing.T) {
 		n.thaw()
 		waitForSync(t, g, c)
 		assertReason(t, g, token, gateway.Revoked)
-		if got := g.Status().Counts.Snapshots; got != 2 {
-			t.Errorf("%d snapshots, want 2", got)
-		}
+		assert.EqualValues(t, 2, g.Status().Counts.Snapshots)
 	})
 }
 
@@ -292,9 +285,8 @@ func TestSnapshotAmidRevocations(t *testing.T) {
 		n.intercept(func(w http.ResponseWriter, r *http.Request) bool {
 			if strings.HasSuffix(r.URL.Path, "/snapshot") {
 				c.revoke("client", "late") // after the restore, while the stream is written
-				if got := rejectionReason(g, early); got != gateway.Revoked {
-					t.Errorf("during the snapshot the old revocation gives %q", got)
-				}
+				got := rejectionReason(g, early)
+				assert.Equal(t, gateway.Revoked, got, "during the snapshot the old revocation gives %q", got)
 			}
 			return false
 		})
@@ -327,9 +319,11 @@ func TestDamagedSnapshotIsNotTaken(t *testing.T) {
 		})
 		g, _ := startGateway(t, c.config(n))
 		testwait.Until(t, "the damaged snapshot to be dropped", func() bool { return g.Status().Counts.BadAnswers > 1 })
-		if s := g.Status(); s.Head != 0 || s.Counts.Revocations != 0 || s.State != gateway.Starting || !s.Refusing {
-			t.Errorf("something of it was taken: %+v", s)
-		}
+		s := g.Status()
+		assert.Zero(t, s.Head, "something of it was taken")
+		assert.Zero(t, s.Counts.Revocations, "something of it was taken")
+		assert.Equal(t, gateway.Starting, s.State, "something of it was taken")
+		assert.True(t, s.Refusing, "something of it was taken")
 		assertReason(t, g, c.mint(nil), gateway.NotSynced)
 		n.interceptor.Store(nil)
 		waitForSync(t, g, c)
@@ -353,9 +347,9 @@ func TestTwoClusters(t *testing.T) {
 		a.freeze()
 		testwait.Until(t, "the other cluster's node to be tried", func() bool { return b.jwks.Load() > 0 && countFailures(g) > 1 })
 		assertReason(t, g, token, "")
-		if s := g.Status(); s.Cluster != "c1" || s.Counts.Revocations != 0 {
-			t.Errorf("something of the other cluster was taken: %+v", s)
-		}
+		s := g.Status()
+		assert.Equal(t, "c1", s.Cluster, "something of the other cluster was taken")
+		assert.Zero(t, s.Counts.Revocations, "something of the other cluster was taken")
 		a.thaw()
 		ours.revoke("client", "orders")
 		waitForSync(t, g, ours)
@@ -379,18 +373,14 @@ func TestCredentialRenewed(t *testing.T) {
 		c.credential = "second"
 		c.mu.Unlock()
 		testwait.Until(t, "the gateway to say why", func() bool { return strings.Contains(g.Status().Problem, "credential") })
-		if took := time.Since(start); took > 5*time.Second {
-			t.Errorf("the long poll ended after %v, want 5 s at most", took)
-		}
-		if s := g.Status().Problem; strings.Contains(s, "first") || strings.Contains(s, "second") {
-			t.Errorf("the credential stands in %q", s)
-		}
+		assert.LessOrEqual(t, time.Since(start), 5*time.Second)
+		s := g.Status().Problem
+		assert.NotContains(t, s, "first")
+		assert.NotContains(t, s, "second")
 		require.NoError(t, os.WriteFile(cfg.CredentialFile, []byte("second\n"), 0o600))
 		c.revoke("token", "x")
 		waitForSync(t, g, c)
-		if p := g.Status().Problem; p != "" {
-			t.Errorf("it still says %q", p)
-		}
+		assert.Empty(t, g.Status().Problem)
 	})
 }
 
@@ -408,9 +398,7 @@ func TestSilentNodeIsLeftWithinTwoSeconds(t *testing.T) {
 				start := time.Now()
 				n.freeze()
 				testwait.Until(t, "a move to the other node", func() bool { return g.Status().Node == nodes[1-i].srv.URL })
-				if took := time.Since(start); took > 2*time.Second {
-					t.Errorf("the silent node was left after %v, want 2 s", took)
-				}
+				assert.LessOrEqual(t, time.Since(start), 2*time.Second)
 				break
 			}
 		}
@@ -435,9 +423,8 @@ func TestKeysEvent(t *testing.T) {
 				}
 			}
 			var err error
-			if g, err = gateway.New(cfg); err != nil {
-				t.Fatal(err)
-			}
+			g, err = gateway.New(cfg)
+			require.NoError(t, err)
 			stop := runGateway(t, g)
 			waitForSync(t, g, c)
 			old := c.mint(nil)
@@ -454,9 +441,7 @@ func TestKeysEvent(t *testing.T) {
 			testwait.Until(t, "two keys", func() bool { return g.Status().Counts.Keys == 2 })
 			assertReason(t, g, c.mint(nil), "")
 			assertReason(t, g, old, "")
-			if got := g.Status().Counts.KeyRefreshes; got != 0 {
-				t.Errorf("%d refreshes by unknown kid, want 0", got)
-			}
+			assert.Zero(t, g.Status().Counts.KeyRefreshes)
 			c.mu.Lock()
 			c.keys, c.published = c.keys[1:], 1 // emergency: the first one is gone
 			if with {
@@ -469,9 +454,7 @@ func TestKeysEvent(t *testing.T) {
 			waitForSync(t, g, c)
 			assertReason(t, g, old, gateway.UnknownKey) // cached before, refused now
 			assertReason(t, g, c.mint(nil), "")
-			if got := g.Status().Counts.Keys; got != 1 {
-				t.Errorf("%d keys, want 1", got)
-			}
+			assert.Equal(t, 1, g.Status().Counts.Keys)
 			stop()
 		}
 	})
@@ -505,9 +488,8 @@ func TestHeadWaitsForItsKeys(t *testing.T) {
 		})
 		c.append(wire.Event{Tenant: "default", Kind: wire.KindKeys, Target: "default"})
 		testwait.Until(t, "the old document to be refused twice", func() bool { return served.Load() > 2 })
-		if got := g.Status().Head; got != 0 {
-			t.Errorf("the head moved to %d past a change of keys that is not in", got)
-		}
+		got := g.Status().Head
+		assert.Zero(t, got, "the head moved to %d past a change of keys that is not in", got)
 		n.interceptor.Store(nil)
 		waitForSync(t, g, c)
 		assertReason(t, g, token, gateway.UnknownKey)
@@ -535,9 +517,7 @@ func TestUnknownKey(t *testing.T) {
 			forged.id = fmt.Sprint("random-", i)
 			assertReason(t, g, sign(t, forged, "at+jwt", map[string]any{"iss": issuer, "exp": time.Now().Unix() + 60}), gateway.UnknownKey)
 		}
-		if got := n.jwks.Load() - before; got > 1 {
-			t.Errorf("%d refreshes for 200 unknown kids, want one at most", got)
-		}
+		assert.LessOrEqual(t, n.jwks.Load()-before, int64(1))
 		assertReason(t, g, good, "")
 	})
 }
@@ -548,9 +528,7 @@ func TestRunTwiceIsRefused(t *testing.T) {
 		c := newFakeCluster(t, "c1")
 		g, _ := startGateway(t, c.config(c.start()))
 		waitForSync(t, g, c)
-		if err := g.Run(context.Background()); err == nil {
-			t.Error("taken")
-		}
+		assert.Error(t, g.Run(context.Background()), "taken")
 	})
 }
 
@@ -579,9 +557,8 @@ func TestANodeThatDoesNotLetPollsWait(t *testing.T) {
 		g, _ := startGateway(t, cfg)
 		waitForSync(t, g, c)
 		testwait.Until(t, "twenty long polls", func() bool { return long.Load() >= 20 })
-		if l, s := long.Load(), short.Load(); l > s+2 {
-			t.Errorf("%d long polls beside %d short ones", l, s)
-		}
+		l, s := long.Load(), short.Load()
+		assert.LessOrEqual(t, l, s+2, "%d", s)
 		c.revoke("client", "orders")
 		waitForSync(t, g, c)
 	})
@@ -599,9 +576,7 @@ func TestEventsArriveAtOnce(t *testing.T) {
 			start := time.Now()
 			c.revoke("client", "orders")
 			waitForSync(t, g, c)
-			if took := time.Since(start); took > 100*time.Millisecond {
-				t.Errorf("the event arrived after %v", took)
-			}
+			assert.LessOrEqual(t, time.Since(start), 100*time.Millisecond)
 		}
 	})
 }

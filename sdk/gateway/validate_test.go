@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/gateway"
@@ -82,9 +83,7 @@ func TestValidate(t *testing.T) {
 				if err == nil && tt.want != "" || err != nil && gateway.ReasonOf(err) != tt.want {
 					t.Errorf("%s: %v, want %q", what, err, tt.want)
 				}
-				if (who == nil) != (err != nil) {
-					t.Errorf("%s: identity %v with error %v", what, who, err)
-				}
+				assert.Equal(t, err != nil, who == nil, "%s: identity %v with error %v", what, who, err)
 				if err != nil && len(tt.r.Token) > 8 && strings.Contains(err.Error(), tt.r.Token[:8]) {
 					t.Errorf("%s: the error holds part of the token", what)
 				}
@@ -92,13 +91,17 @@ func TestValidate(t *testing.T) {
 		})
 	}
 	who, err := g.Validate(context.Background(), gateway.Request{Token: good})
-	if err != nil || who.Subject != "alice" || who.Principal != "user" || who.ClientID != "orders" || who.Tenant != "default" || who.KeyManager != match.Resident ||
-		who.Scope != "read write" || !who.HasScope("write") || who.HasScope("rea") || !strings.Contains(who.Claims(), `"jti"`) {
-		t.Errorf("identity %+v, %v", who, err)
-	}
-	if text := fmt.Sprintf("%v %+v", who, who); strings.Contains(text, "jti") {
-		t.Errorf("printing an identity shows its claims: %s", text)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, "alice", who.Subject)
+	assert.Equal(t, "user", who.Principal)
+	assert.Equal(t, "orders", who.ClientID)
+	assert.Equal(t, "default", who.Tenant)
+	assert.Equal(t, match.Resident, who.KeyManager)
+	assert.Equal(t, "read write", who.Scope)
+	assert.True(t, who.HasScope("write"), "%+v", who)
+	assert.False(t, who.HasScope("rea"), "%+v", who)
+	assert.Contains(t, who.Claims(), `"jti"`)
+	assert.NotContains(t, fmt.Sprintf("%v %+v", who, who), "jti", "printing an identity shows its claims")
 }
 
 // TestAnEncryptedToken checks that a gateway rejects a token encrypted for a resource server. After the key's
@@ -120,18 +123,17 @@ func TestAnEncryptedToken(t *testing.T) {
 		require.NoError(t, err)
 		encrypted, err := object.CompactSerialize()
 		require.NoError(t, err)
-		if who, err := g.Validate(t.Context(), gateway.Request{Token: encrypted}); who != nil || gateway.ReasonOf(err) != gateway.Malformed {
-			t.Errorf("a gateway without the key: %v, %v", who, err)
-		}
+		who, err := g.Validate(t.Context(), gateway.Request{Token: encrypted})
+		assert.Nil(t, who, "a gateway without the key: %v", err)
+		assert.Equal(t, gateway.Malformed, gateway.ReasonOf(err), "a gateway without the key")
 		object, err = jose.ParseEncryptedCompact(encrypted, []jose.KeyAlgorithm{jose.ECDH_ES}, []jose.ContentEncryption{jose.A128GCM})
 		require.NoError(t, err)
 		inner, err := object.Decrypt(key)
-		if err != nil || string(inner) != signed {
-			t.Fatalf("its owner: %v", err)
-		}
-		if who, err := g.Validate(t.Context(), gateway.Request{Token: string(inner)}); err != nil || who.Subject != "alice" {
-			t.Errorf("the token inside: %v, %v", who, err)
-		}
+		require.NoError(t, err, "its owner")
+		require.Equal(t, signed, string(inner), "its owner")
+		who, err = g.Validate(t.Context(), gateway.Request{Token: string(inner)})
+		require.NoError(t, err, "the token inside")
+		assert.Equal(t, "alice", who.Subject, "the token inside")
 	})
 }
 
@@ -182,9 +184,7 @@ func TestOpaque(t *testing.T) {
 			wg.Go(func() { assertReason(t, g, "kr1_aaaa", "") })
 		}
 		wg.Wait()
-		if got := n.introspections.Load(); got != 1 {
-			t.Errorf("the node was asked %d times for 20 callers, want once", got)
-		}
+		assert.EqualValues(t, 1, n.introspections.Load())
 		assertReason(t, g, "kr1_bbbb", "")
 		assertReason(t, g, "kr1_cccc", gateway.Bound)
 		assertReason(t, g, "kr1_unknown", gateway.Inactive)
@@ -208,9 +208,7 @@ func TestOpaque(t *testing.T) {
 		assertReason(t, g, "kr1_dddd", "") // within the bound
 		k.suspend(6 * time.Second)
 		assertReason(t, g, "kr1_dddd", gateway.Inactive)
-		if got := n.introspections.Load() - asked; got != 2 {
-			t.Errorf("the node was asked %d times, want twice", got)
-		}
+		assert.EqualValues(t, 2, n.introspections.Load()-asked)
 		n.stop()
 		assertReason(t, g, "kr1_eeee", gateway.Unreachable)
 	})
@@ -365,9 +363,8 @@ func TestNewRefuses(t *testing.T) {
 			t.Parallel()
 			cfg := good
 			tt.change(&cfg)
-			if _, err := gateway.New(cfg); err == nil {
-				t.Error("taken")
-			}
+			_, err := gateway.New(cfg)
+			assert.Error(t, err, "taken")
 		})
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
@@ -214,26 +215,23 @@ func TestWindowsAreFewAndExpire(t *testing.T) {
 	}}
 	before := g.view.Load()
 	require.NoError(t, g.apply(d, &since))
-	if n := g.view.Load().windows.len(); n != 4 || g.Status().Counts.Revocations != 4 {
-		t.Errorf("%d windows and %d counted, want 4: only the first lies within another", n, g.Status().Counts.Revocations)
-	}
-	if before.windows.len() != 0 {
-		t.Error("a view that was published has changed")
-	}
+	n := g.view.Load().windows.len()
+	assert.Equal(t, 4, n)
+	assert.Equal(t, 4, g.Status().Counts.Revocations)
+	assert.Zero(t, before.windows.len(), "a view that was published has changed")
 	for _, at := range []struct{ seconds, left int }{{69, 4}, {70, 3}, {80, 1}, {89, 1}, {90, 0}} {
 		offset = time.Duration(at.seconds) * time.Second
 		g.sweepExpired()
-		if n := g.view.Load().windows.len(); n != at.left || g.view.Load().head != 6 {
-			t.Errorf("%d s later %d windows are left at head %d, want %d at 6", at.seconds, n, g.view.Load().head, at.left)
-		}
+		n := g.view.Load().windows.len()
+		assert.Equal(t, at.left, n, "%d", at.seconds)
+		assert.EqualValues(t, 6, g.view.Load().head, "%d", at.seconds)
 	}
 	many := make([]verify.Revocation, maxWindows+1)
 	for i := range many {
 		many[i] = verify.Revocation{Seq: uint64(i + 1), Tenant: fmt.Sprint(i), Kind: "keymanager", Target: match.Resident, IssuedAfter: 1}
 	}
-	if _, err := (windows)(nil).withAdded(many); err == nil {
-		t.Error("there is no bound")
-	}
+	_, err := (windows)(nil).withAdded(many)
+	assert.Error(t, err, "there is no bound")
 }
 
 // BenchmarkValidateWithWindow measures the cost of a restore's revocation. Each token of the tenant is

@@ -3,6 +3,8 @@ package match
 import (
 	"regexp"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // FuzzHashAPIKey checks that only keys which match the published pattern are accepted, and that the checksum
@@ -19,13 +21,11 @@ func FuzzHashAPIKey(f *testing.F) {
 		var random [32]byte
 		copy(random[:], text)
 		key := []byte(FormatAPIKey(random))
-		if _, ok := HashAPIKey(string(key)); !ok {
-			t.Errorf("refused %s", key)
-		}
+		_, ok := HashAPIKey(string(key))
+		assert.True(t, ok, "refused %s", key)
 		key[len(text)%len(key)] ^= 1
-		if _, ok := HashAPIKey(string(key)); ok {
-			t.Errorf("accepted the damaged key %s", key)
-		}
+		_, ok = HashAPIKey(string(key))
+		assert.False(t, ok, "accepted the damaged key %s", key)
 	})
 }
 
@@ -47,8 +47,7 @@ func FuzzParseNetwork(f *testing.F) {
 func TestAnAPIKeyExpiresWithoutLeeway(t *testing.T) {
 	k := &APIKey{ExpiresAt: 100}
 	for now, want := range map[int64]Verdict{99: WrongAPI, 100: APIKeyExpired} {
-		if _, got := new(Table).CheckAPIKey(k, APIKeyUse{Now: now}); got != want {
-			t.Errorf("at %d: %q, want %q", now, got, want)
-		}
+		_, got := new(Table).CheckAPIKey(k, APIKeyUse{Now: now})
+		assert.Equal(t, want, got, "at %d", now)
 	}
 }

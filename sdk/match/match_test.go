@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
 	"github.com/keyraft/keyraft/sdk/match"
@@ -22,9 +24,7 @@ func thirdPartyManager(tenant, name, issuer string, handling ...match.Handling) 
 func mustBuildTable(t testing.TB, managers []match.Manager, apis []match.API) *match.Table {
 	t.Helper()
 	table, err := match.New(managers, apis)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return table
 }
 
@@ -73,13 +73,12 @@ func TestWhoseAndWhere(t *testing.T) {
 			}
 			var a *match.API
 			if tt.api != "" {
-				if a = table.API(tt.tenant, tt.api); a == nil {
-					t.Fatal("the API is not found")
-				}
+				a = table.API(tt.tenant, tt.api)
+				require.NotNil(t, a, "the API is not found")
 			}
-			if got := table.CheckAccess(m, a); name != tt.manager || got != tt.want {
-				t.Errorf("%q, %q; want %q, %q", name, got, tt.manager, tt.want)
-			}
+			got := table.CheckAccess(m, a)
+			assert.Equal(t, tt.manager, name)
+			assert.Equal(t, tt.want, got)
 		})
 	}
 }
@@ -103,9 +102,8 @@ func TestNewRefuses(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			if _, err := match.New(tt.managers, tt.apis); err == nil {
-				t.Error("accepted")
-			}
+			_, err := match.New(tt.managers, tt.apis)
+			assert.Error(t, err, "accepted")
 		})
 	}
 }
@@ -136,9 +134,8 @@ func TestHandling(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			h := match.Handling{Kind: tt.kind, Value: tt.value}
-			if err := h.Check(); (err != nil) != tt.refused {
-				t.Fatalf("error %v", err)
-			}
+			err := h.Check()
+			require.Equal(t, tt.refused, err != nil, "error %v", err)
 			if !tt.refused && (!h.MatchesToken(tt.fits) || h.MatchesToken(tt.not)) {
 				t.Errorf("%q fits: %v, %.20q fits: %v", tt.fits, h.MatchesToken(tt.fits), tt.not, h.MatchesToken(tt.not))
 			}
@@ -186,16 +183,12 @@ func TestOpaqueGoesByOrder(t *testing.T) {
 			}
 		}
 		table, err := match.New(managers, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		got := ""
 		if m := table.ByForm("acme", token); m != nil {
 			got = m.Name
 		}
-		if got != want {
-			t.Fatalf("%q is asked, want %q of %v", got, want, all)
-		}
+		require.Equal(t, want, got, "%v", all)
 	})
 }
 
@@ -212,9 +205,7 @@ func TestClaimsTellWhoseJWTItIs(t *testing.T) {
 		if m := table.ByClaims("acme", payload); m != nil {
 			got = m.Name
 		}
-		if got != want {
-			t.Errorf("%s: %q, want %q", payload, got, want)
-		}
+		assert.Equal(t, want, got, payload)
 	}
 }
 
@@ -241,12 +232,9 @@ func TestWith(t *testing.T) {
 			}
 			before := table
 			next, err := table.WithChange(c)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if table = next; before == table {
-				t.Fatal("the table was changed")
-			}
+			require.NoError(t, err)
+			table = next
+			require.NotSame(t, table, before, "the table was changed")
 		}
 		for _, name := range []string{"x", "y", "z"} {
 			m, ok := now[name]

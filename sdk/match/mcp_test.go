@@ -4,9 +4,11 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func newMCPServer(t testing.TB) *API {
@@ -22,9 +24,7 @@ func newMCPServer(t testing.TB) *API {
 		{"prompts/get", "review", []string{"audit"}},
 		{"logging/setLevel", "", []string{"logs"}},
 	}}, Resources: []Resource{{Path: "/*"}, {Path: "/health", Public: true}}}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return table.API("", "shop")
 }
 
@@ -73,18 +73,14 @@ func TestMCPHeadersSelectTheRule(t *testing.T) {
 		},
 	} {
 		for _, headers := range requests {
-			if got := askScopes(api, withHeaders(headers)); got != want {
-				t.Errorf("%q: got %q, want %q", headers, got, want)
-			}
+			assert.Equal(t, want, askScopes(api, withHeaders(headers)), "%q", headers)
 		}
 	}
-	if _, v := api.CheckScopes("use", Request{Method: "GET", MCP: withHeaders("MCP-Protocol-Version: 2026-07-28")}); v != Allowed {
-		t.Errorf("a GET needs no Mcp-Method: %s", v)
-	}
+	_, v := api.CheckScopes("use", Request{Method: "GET", MCP: withHeaders("MCP-Protocol-Version: 2026-07-28")})
+	assert.Equal(t, Allowed, v, "a GET needs no Mcp-Method")
 	needs, v := api.CheckScopes("foreign read admin use", Request{MCP: NewMCPRequest(ToolsCall, "delete")})
-	if v != InsufficientScope || !slices.Equal(needs, []string{"use", "admin", "audit", "read"}) {
-		t.Errorf("a token with one of two scopes: %s %v", v, needs)
-	}
+	assert.Equal(t, InsufficientScope, v, "a token with one of two scopes")
+	assert.Equal(t, []string{"use", "admin", "audit", "read"}, needs, "a token with one of two scopes")
 }
 
 const deleteBody = `{"jsonrpc":"2.0","id":1,"method":"tools/call","params":{"name":"delete","arguments":{"name":"a","Name":"b"}}}`
@@ -118,14 +114,12 @@ func TestMCPBodiesSelectTheRule(t *testing.T) {
 		{"", `[]`, "refused"},
 		{"", ` `, "refused"},
 	} {
-		if got := askScopes(api, withHeaders(tt.headers).WithBody([]byte(tt.body), "application/json; charset=UTF-8", "")); got != tt.want {
-			t.Errorf("%q %.100s: got %q, want %q", tt.headers, tt.body, got, tt.want)
-		}
+		got := askScopes(api, withHeaders(tt.headers).WithBody([]byte(tt.body), "application/json; charset=UTF-8", ""))
+		assert.Equal(t, tt.want, got, "%q %.100s", tt.headers, tt.body)
 	}
 	for _, form := range [][2]string{{"application/json; charset=utf-7", ""}, {"application/x-www-form-urlencoded", ""}, {"", ""}, {"application/json", "br"}} {
-		if got := askScopes(api, withHeaders("").WithBody([]byte(deleteBody), form[0], form[1])); got != "refused" {
-			t.Errorf("%q: %q", form, got)
-		}
+		got := askScopes(api, withHeaders("").WithBody([]byte(deleteBody), form[0], form[1]))
+		assert.Equal(t, "refused", got, "%q", form)
 	}
 }
 
@@ -144,12 +138,10 @@ func TestUnseenBodyNeedsEveryScopeThatItMightNeed(t *testing.T) {
 		{"POST", "", modern + "completion/complete", "use secret audit"},
 	} {
 		request := Request{Method: tt.method, Override: tt.override, MCP: withHeaders(tt.headers)}
-		if needs, _ := api.CheckScopes("", request); strings.Join(needs, " ") != tt.want {
-			t.Errorf("%+v: got %q", tt, needs)
-		}
-		if _, verdict := api.CheckScopes(tt.want, request); verdict != Allowed {
-			t.Errorf("%+v: got %q with these scopes", tt, verdict)
-		}
+		needs, _ := api.CheckScopes("", request)
+		assert.Equal(t, tt.want, strings.Join(needs, " "), "%+v: got %q", tt, needs)
+		_, verdict := api.CheckScopes(tt.want, request)
+		assert.Equal(t, Allowed, verdict, "%+v", tt)
 	}
 	for method, want := range map[string]bool{"GET": true, "POST": false} {
 		if got := api.IsPublic(Request{Method: method, URL: "/health"}); got != want {
@@ -186,9 +178,7 @@ func TestRuleCoversEveryMethodThatNamesItsTarget(t *testing.T) {
 		}
 	}
 	for body, want := range bodies {
-		if got := askScopes(api, withHeaders("").WithBody([]byte(body), "application/json", "")); got != want {
-			t.Errorf("%s: got %q, want %q", body, got, want)
-		}
+		assert.Equal(t, want, askScopes(api, withHeaders("").WithBody([]byte(body), "application/json", "")), body)
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
@@ -72,9 +74,8 @@ func TestAmbiguityMattersOnlyWhereVerdictsDiffer(t *testing.T) {
 		{"read", "/v1/files/a%2F" + strings.Repeat("b", 4000), match.AmbiguousPath},
 		{"read", "https://api.example?/v1/files/secret", match.AmbiguousPath},
 	} {
-		if _, got := api.CheckScopes(tt.scope, match.Request{Method: "GET", URL: tt.url}); got != tt.want {
-			t.Errorf("%.60s with %q: %q, want %q", tt.url, tt.scope, got, tt.want)
-		}
+		_, got := api.CheckScopes(tt.scope, match.Request{Method: "GET", URL: tt.url})
+		assert.Equal(t, tt.want, got, "%.60s with %q", tt.url, tt.scope)
 	}
 }
 
@@ -105,17 +106,13 @@ func TestPublicResources(t *testing.T) {
 		{match.Request{Method: "GET", URL: "/health"}, false, false},
 		{match.Request{Method: "GET"}, false, false},
 	} {
-		if got := api.IsPublic(tt.r); got != tt.public {
-			t.Errorf("%+v: public is %v", tt.r, got)
-		}
-		if got := api.AllowsPreflight(tt.r); got != tt.preflight {
-			t.Errorf("%+v: a preflight is allowed: %v", tt.r, got)
-		}
+		assert.Equal(t, tt.public, api.IsPublic(tt.r), "%+v", tt.r)
+		assert.Equal(t, tt.preflight, api.AllowsPreflight(tt.r), "%+v", tt.r)
 	}
 	api.Disabled = true
-	if r := (match.Request{Method: "GET", URL: "/v1/health"}); api.IsPublic(r) || api.AllowsPreflight(r) {
-		t.Error("a disabled API has a public resource")
-	}
+	r := (match.Request{Method: "GET", URL: "/v1/health"})
+	assert.False(t, api.IsPublic(r), "a disabled API has a public resource")
+	assert.False(t, api.AllowsPreflight(r), "a disabled API has a public resource")
 }
 
 // FuzzReadings compares the check with Go's own reading of a path: a request without a token must never be

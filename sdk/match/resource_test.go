@@ -4,6 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
@@ -56,14 +59,13 @@ func TestPermits(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			if needs, got := api.CheckScopes(tt.scope, match.Request{Method: tt.method, URL: tt.url}); got != tt.want || (len(needs) > 0) != (got == match.InsufficientScope) {
-				t.Errorf("%q with %q, want %q", got, needs, tt.want)
-			}
+			needs, got := api.CheckScopes(tt.scope, match.Request{Method: tt.method, URL: tt.url})
+			assert.Equal(t, tt.want, got, "%q", needs)
+			assert.Equal(t, got == match.InsufficientScope, len(needs) > 0, "%q %q", got, needs)
 		})
 	}
-	if _, v := table.API("default", "whole").CheckScopes("", match.Request{Method: "GET", URL: "/a//b/../c"}); v != "" {
-		t.Errorf("an API without resources asks for its paths: %q", v)
-	}
+	_, v := table.API("default", "whole").CheckScopes("", match.Request{Method: "GET", URL: "/a//b/../c"})
+	assert.Empty(t, v, "an API without resources asks for its paths")
 }
 
 // TestPathsAreReadBelowTheContext checks that a path has only one interpretation, regardless of context and
@@ -118,9 +120,8 @@ func TestPathsAreReadBelowTheContext(t *testing.T) {
 		if tt.r.Method == "" {
 			tt.r.Method = "GET"
 		}
-		if _, got := table.API("default", tt.api).CheckScopes("read", tt.r); got != tt.want {
-			t.Errorf("%s %+v: %q, want %q", tt.api, tt.r, got, tt.want)
-		}
+		_, got := table.API("default", tt.api).CheckScopes("read", tt.r)
+		assert.Equal(t, tt.want, got, "%s %+v", tt.api, tt.r)
 	}
 }
 
@@ -134,9 +135,8 @@ func TestAnUnknownMethodIsAnyMethod(t *testing.T) {
 		scope, url string
 		want       match.Verdict
 	}{{"read", "/x", match.InsufficientScope}, {"read admin", "/x", match.Allowed}, {"", "/y", match.InsufficientScope}, {"read", "/y", match.Allowed}, {"", "/z", match.Allowed}} {
-		if _, got := api.CheckScopes(tt.scope, match.Request{URL: tt.url}); got != tt.want {
-			t.Errorf("%q at %s: %q, want %q", tt.scope, tt.url, got, tt.want)
-		}
+		_, got := api.CheckScopes(tt.scope, match.Request{URL: tt.url})
+		assert.Equal(t, tt.want, got, "%q at %s", tt.scope, tt.url)
 	}
 }
 
@@ -146,14 +146,12 @@ func TestResourceCheck(t *testing.T) {
 		"/": true, "/a/{id}/b": true, "/a/*": true, "/*/b": true, "": false, "a": false, "/a*": false, "/{id}.json": false, "/a/../b": false,
 		"/a//b": false, "/a?x": false, "/{}": false, "/" + strings.Repeat("a/", 60): false,
 	} {
-		if err := (&match.Resource{Path: path}).Check(); (err == nil) != ok {
-			t.Errorf("%q: %v", path, err)
-		}
+		err := (&match.Resource{Path: path}).Check()
+		assert.Equal(t, ok, err == nil, "%q: %v", path, err)
 	}
 	for method, ok := range map[string]bool{"GET": true, "*": true, "": true, "get": false, "GET /": false, "M-SEARCH": true} {
-		if err := (&match.Resource{Method: method, Path: "/"}).Check(); (err == nil) != ok {
-			t.Errorf("method %q: %v", method, err)
-		}
+		err := (&match.Resource{Method: method, Path: "/"}).Check()
+		assert.Equal(t, ok, err == nil, "method %q: %v", method, err)
 	}
 }
 
@@ -171,13 +169,11 @@ func FuzzPermits(f *testing.F) {
 		}
 		table := mustBuildTable(t, nil, []match.API{{Name: "a", Resources: []match.Resource{r}}})
 		api := table.API("", "a")
-		if _, v := api.CheckScopes("", match.Request{Method: "GET", URL: url}); v == match.Allowed {
-			t.Fatalf("%q gets by without a scope at %q", url, path)
-		}
+		_, v := api.CheckScopes("", match.Request{Method: "GET", URL: url})
+		require.NotEqual(t, match.Allowed, v, "%q gets by without a scope at %q", url, path)
 		if !strings.ContainsAny(path, "{*%") {
-			if _, v := api.CheckScopes("s", match.Request{Method: "GET", URL: path}); v != match.Allowed {
-				t.Fatalf("%q does not find itself: %q", path, v)
-			}
+			_, v := api.CheckScopes("s", match.Request{Method: "GET", URL: path})
+			require.Equal(t, match.Allowed, v, "%q does not find itself", path)
 		}
 	})
 }

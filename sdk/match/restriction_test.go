@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
 	"github.com/keyraft/keyraft/sdk/match"
@@ -42,9 +43,7 @@ func drawConfig(t *rapid.T) testConfig {
 // by format.
 func (w testConfig) decisions(t *rapid.T) map[string]string {
 	table, err := match.New(slices.Clone(w.managers), slices.Clone(w.apis))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	out := map[string]string{}
 	for _, a := range append([]match.API{{}}, w.apis...) {
 		at := table.API("acme", a.Name)

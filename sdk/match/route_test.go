@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	whatwg "github.com/nlnwa/whatwg-url/url"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func newMount(name, context, upstream string, addresses ...string) Mount {
@@ -38,24 +40,20 @@ func TestHostDecidesOnlyBetweenEqualContexts(t *testing.T) {
 		if verdict == Allowed {
 			got = route.API.Name + " " + route.UpstreamPath
 		}
-		if got != want {
-			t.Errorf("%s: got %q, want %q", request, got, want)
-		}
+		assert.Equal(t, want, got, request)
 	}
 }
 
 func TestPathThatNamesAHostIsAmbiguous(t *testing.T) {
 	t.Parallel()
 	table, err := New(nil, []API{{Name: "bare"}, {Name: "open", Resources: []Resource{{Path: "/*", Public: true}}}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, api := range []*API{table.API("", "bare"), table.API("", "open")} {
 		for _, target := range []string{"//x/mcp", `/\x/mcp`, "https://api.example///x/mcp"} {
 			request := Request{Method: "POST", URL: target}
-			if _, got := api.CheckScopes("", request); got != AmbiguousPath || api.IsPublic(request) {
-				t.Errorf("%s at %s: got %q, public %v, want a refusal", target, api.Name, got, api.IsPublic(request))
-			}
+			_, got := api.CheckScopes("", request)
+			assert.Equal(t, AmbiguousPath, got, "%s at %s", target, api.Name)
+			assert.False(t, api.IsPublic(request), "%s at %s", target, api.Name)
 		}
 	}
 }
@@ -70,9 +68,7 @@ func FuzzRoute(f *testing.F) {
 		f.Add("root.example", seed)
 	}
 	table, err := New(nil, []API{{Name: "root", Resources: []Resource{{Path: "/*", Public: true}, {Path: "/private/*"}}}})
-	if err != nil {
-		f.Fatal(err)
-	}
+	require.NoError(f, err)
 	mounts := []Mount{
 		newMount("root", "", "http://backend", "https://root.example"), newMount("root", "/alias", "http://backend/"),
 		newMount("mcp", "/mcp", "http://backend", "https://mcp.example/mcp"), newMount("shop", "/shop", "http://backend/inner/shop"),
@@ -94,12 +90,10 @@ func FuzzRoute(f *testing.F) {
 		sent := route.UpstreamURL().RequestURI()
 		byGo, goErr := url.ParseRequestURI(sent)
 		byStandard, err := whatwg.ParseRef("http://backend", sent)
-		if goErr != nil || err != nil {
-			t.Fatalf("%q is sent as %q: %v, %v", target, sent, goErr, err)
-		}
-		if sent != route.UpstreamPath || byStandard.Href(false) != "http://backend"+sent {
-			t.Fatalf("%q is checked as %q, sent as %q and read as %q", target, route.UpstreamPath, sent, byStandard.Href(false))
-		}
+		require.NoError(t, goErr, "%q is sent as %q", target, sent)
+		require.NoError(t, err, "%q is sent as %q", target, sent)
+		require.Equal(t, route.UpstreamPath, sent, "%q", target)
+		require.Equal(t, "http://backend"+sent, byStandard.Href(false))
 		isPublic := route.API == mounts[0].API && table.API("", "root").IsPublic(Request{Method: "GET", URL: route.Path})
 		for _, reading := range []*url.URL{byGo, {Path: byStandard.Pathname()}, {Path: path.Clean(byGo.Path)}} {
 			_, pattern := router.Handler(&http.Request{Method: "GET", URL: reading})
@@ -125,9 +119,7 @@ func FuzzResourceURI(f *testing.F) {
 		server.Rules = append(server.Rules, MCPRule{resourcesRead, prefix + "*", []string{"hr"}})
 	}
 	table, err := New(nil, []API{{Name: "files", Audience: []string{"https://mcp.example"}, MCP: server}})
-	if err != nil {
-		f.Fatal(err)
-	}
+	require.NoError(f, err)
 	f.Fuzz(func(t *testing.T, uri string) {
 		if _, verdict := table.API("", "files").CheckScopes("", Request{MCP: NewMCPRequest(resourcesRead, uri)}); verdict != Allowed {
 			return
@@ -156,8 +148,7 @@ func TestAMissingAPIKeepsItsPossiblePathsClosed(t *testing.T) {
 	t.Parallel()
 	mounts := []Mount{newMount("shop", "/shop", "http://a"), newMount("wiki", "/wiki", "http://b"), {Upstream: &url.URL{Scheme: "http", Host: "a"}}}
 	for target, want := range map[string]Verdict{"/shop/admin": AmbiguousPath, "/shop": Allowed, "/wiki/admin": Allowed} {
-		if _, got := FindRoute(mounts, "", target); got != want {
-			t.Errorf("%s: got %q, want %q", target, got, want)
-		}
+		_, got := FindRoute(mounts, "", target)
+		assert.Equal(t, want, got, target)
 	}
 }

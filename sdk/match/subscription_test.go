@@ -1,6 +1,11 @@
 package match
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
 
 func TestSubscriptionsAreCheckedWithoutAllocating(t *testing.T) {
 	const listed = "5b0c1f0e-7d0a-4c59-9d53-0f6a1c3e8b21"
@@ -12,9 +17,7 @@ func TestSubscriptionsAreCheckedWithoutAllocating(t *testing.T) {
 		{Tenant: "t", Name: "0/shared", Application: "other/a1"},
 		{Tenant: "other", Name: "0/foreign", Application: "a1"},
 	}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	own := &Manager{Own: true}
 	for caller, want := range map[Caller]Verdict{
 		{ClientID: listed}: Allowed,
@@ -27,9 +30,9 @@ func TestSubscriptionsAreCheckedWithoutAllocating(t *testing.T) {
 		{ClientID: "web", Head: 5}:                              Allowed,
 	} {
 		var got Verdict
-		if allocations := testing.AllocsPerRun(10, func() { got = table.CheckSubscription(api, own, caller) }); got != want || allocations > 0 {
-			t.Errorf("%+v: got %q with %v allocations, want %q with none", caller, got, allocations, want)
-		}
+		allocations := testing.AllocsPerRun(10, func() { got = table.CheckSubscription(api, own, caller) })
+		assert.Equal(t, want, got, "%+v", caller)
+		assert.LessOrEqual(t, allocations, float64(0), "%+v", caller)
 	}
 }
 
@@ -37,7 +40,6 @@ func TestATokenForTheIssuerProvesNoRole(t *testing.T) {
 	t.Parallel()
 	issuers := []string{"https://id.example"}
 	api := &API{Subscription: &SubscriptionRule{Roles: []string{"boss"}, Audiences: issuers}}
-	if got := new(Table).CheckSubscription(api, &Manager{Own: true, Issuers: issuers}, Caller{ClientID: "web"}); got != NotSubscribed {
-		t.Errorf("got %q, want %q", got, NotSubscribed)
-	}
+	got := new(Table).CheckSubscription(api, &Manager{Own: true, Issuers: issuers}, Caller{ClientID: "web"})
+	assert.Equal(t, NotSubscribed, got)
 }

@@ -1,10 +1,10 @@
 package verify_test
 
 import (
-	"errors"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -51,9 +51,7 @@ func TestCheck(t *testing.T) {
 			if tt.change != nil {
 				tt.change(&e)
 			}
-			if err := token.Check(e); !errors.Is(err, tt.want) {
-				t.Errorf("error %v, want %v", err, tt.want)
-			}
+			assert.ErrorIs(t, token.Check(e), tt.want)
 		})
 	}
 }
@@ -65,11 +63,12 @@ func TestAssertionLifeIsBoundedWithoutIat(t *testing.T) {
 	for exp, want := range map[string]error{"1700003660": nil, "1700003661": verify.ErrLifetime, "8589934592": verify.ErrLifetime} {
 		token, err := verify.Parse(mint(t, verify.ES256, `{"alg":"ES256"}`, `{"iss":"c","sub":"c","aud":"https://as.example","jti":"1","exp":`+exp+`}`))
 		require.NoError(t, err)
-		if err := token.Check(verify.Expect{Audience: []string{"https://as.example"}, Now: testNow, MaxLife: 3600}); !errors.Is(err, want) {
-			t.Errorf("exp %s: error %v, want %v", exp, err, want)
-		}
-		if c := token.Claims; c.Issuer != "c" || c.Subject != "c" || c.JTI != "1" || !strings.Contains(c.Raw, `"jti":"1"`) {
-			t.Errorf("claims %+v", c)
-		}
+		err = token.Check(verify.Expect{Audience: []string{"https://as.example"}, Now: testNow, MaxLife: 3600})
+		assert.ErrorIs(t, err, want, "exp %s", exp)
+		c := token.Claims
+		assert.Equal(t, "c", c.Issuer)
+		assert.Equal(t, "c", c.Subject)
+		assert.Equal(t, "1", c.JTI)
+		assert.Contains(t, c.Raw, `"jti":"1"`)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/go-jose/go-jose/v4"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -53,21 +54,14 @@ func TestProofOfEachAlgorithm(t *testing.T) {
 	t.Parallel()
 	for _, alg := range verify.ProofAlgs() {
 		p, err := verify.ParseProof(signProof(t, alg, nil, map[string]any{"nonce": "n1"}))
-		if err != nil {
-			t.Fatalf("%s: %v", alg, err)
-		}
-		if err := p.Check(tokenEndpointExpect()); err != nil {
-			t.Errorf("%s: %v", alg, err)
-		}
+		require.NoError(t, err, alg)
+		assert.NoError(t, p.Check(tokenEndpointExpect()), alg)
 		other := jose.JSONWebKey{Key: signers()[alg].Public()}
 		want, err := other.Thumbprint(5) // crypto.SHA256
 		require.NoError(t, err)
-		if p.Thumbprint != b64.EncodeToString(want) {
-			t.Errorf("%s: thumbprint %s, another library says %s", alg, p.Thumbprint, b64.EncodeToString(want))
-		}
-		if p.Nonce != "n1" || p.JTI != "j1" {
-			t.Errorf("%s: read %+v", alg, p)
-		}
+		assert.Equal(t, b64.EncodeToString(want), p.Thumbprint, alg)
+		assert.Equal(t, "n1", p.Nonce, alg)
+		assert.Equal(t, "j1", p.JTI, alg)
 	}
 }
 
@@ -129,12 +123,8 @@ func TestProofIsRefused(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			err := checkProof(tt.proof, tokenEndpointExpect())
-			if !errors.Is(err, verify.ErrProof) {
-				t.Fatalf("error %v, want ErrProof", err)
-			}
-			if strings.Contains(err.Error(), parts[2]) {
-				t.Error("the error tells the proof")
-			}
+			require.ErrorIs(t, err, verify.ErrProof)
+			assert.NotContains(t, err.Error(), parts[2], "the error tells the proof")
 		})
 	}
 }
@@ -152,19 +142,16 @@ func TestProofIsTakenInEachSpelling(t *testing.T) {
 		tokenURL, "HTTPS://AS.Example/oauth2/token", "https://as.example:443/oauth2/token",
 		tokenURL + "?a=b", tokenURL + "#f", tokenURL + "?a#b?c",
 	} {
-		if err := checkProof(signProof(t, verify.ES256, nil, map[string]any{"htu": htu}), tokenEndpointExpect()); err != nil {
-			t.Errorf("htu %q: %v", htu, err)
-		}
+		err := checkProof(signProof(t, verify.ES256, nil, map[string]any{"htu": htu}), tokenEndpointExpect())
+		assert.NoError(t, err, "htu %q", htu)
 	}
 	for _, iat := range []int{testNow - 60, testNow + 60} {
-		if err := checkProof(signProof(t, verify.ES256, nil, map[string]any{"iat": iat}), tokenEndpointExpect()); err != nil {
-			t.Errorf("iat %d: %v", iat, err)
-		}
+		err := checkProof(signProof(t, verify.ES256, nil, map[string]any{"iat": iat}), tokenEndpointExpect())
+		assert.NoError(t, err, "iat %d", iat)
 	}
 	root := verify.ProofExpect{Method: "GET", URL: "http://rs.example/", Now: testNow}
-	if err := checkProof(signProof(t, verify.ES256, map[string]any{"typ": "application/DPoP+JWT"}, map[string]any{"htm": "GET", "htu": "http://rs.example:80"}), root); err != nil {
-		t.Errorf("an empty path is the root: %v", err)
-	}
+	err := checkProof(signProof(t, verify.ES256, map[string]any{"typ": "application/DPoP+JWT"}, map[string]any{"htm": "GET", "htu": "http://rs.example:80"}), root)
+	assert.NoError(t, err, "an empty path is the root")
 }
 
 func TestProofOfAnAccessToken(t *testing.T) {
@@ -177,13 +164,11 @@ func TestProofOfAnAccessToken(t *testing.T) {
 		"no ath": "", "ath of another token": ath("other"), "ath of a prefix": ath(token[:5]),
 		"a prefix of ath": ath(token)[:20], "the token itself": token,
 	} {
-		if err := checkProof(signProof(t, verify.ES256, nil, map[string]any{"ath": value}), e); !errors.Is(err, verify.ErrProof) {
-			t.Errorf("%s: error %v, want ErrProof", name, err)
-		}
+		err := checkProof(signProof(t, verify.ES256, nil, map[string]any{"ath": value}), e)
+		assert.ErrorIs(t, err, verify.ErrProof, name)
 	}
-	if err := checkProof(signProof(t, verify.ES256, nil, map[string]any{"ath": ath(token)}), e); err != nil {
-		t.Errorf("the right ath: %v", err)
-	}
+	err := checkProof(signProof(t, verify.ES256, nil, map[string]any{"ath": ath(token)}), e)
+	assert.NoError(t, err, "the right ath")
 }
 
 func TestProofIDIsOfKeyJTIAndURL(t *testing.T) {
@@ -194,15 +179,13 @@ func TestProofIDIsOfKeyJTIAndURL(t *testing.T) {
 		return p.ID()
 	}
 	first := id(verify.ES256, nil)
-	if again := id(verify.ES256, map[string]any{"nonce": "n"}); again != first { // also another signature
-		t.Error("the same jti, key and htu gave another id")
-	}
+	// also another signature
+	again := id(verify.ES256, map[string]any{"nonce": "n"})
+	assert.Equal(t, first, again, "the same jti, key and htu gave another id")
 	for name, other := range map[string]verify.ProofID{
 		"key": id(verify.ES384, nil), "jti": id(verify.ES256, map[string]any{"jti": "j2"}), "htu": id(verify.ES256, map[string]any{"htu": tokenURL + "2"}),
 	} {
-		if other == first {
-			t.Errorf("another %s gave the same id", name)
-		}
+		assert.NotEqual(t, first, other, "another %s gave the same id", name)
 	}
 }
 
@@ -213,9 +196,7 @@ func TestReplays(t *testing.T) {
 		r := verify.NewReplayCache(8)
 		require.NoError(t, r.MarkUsed(id(1), 120, 0))
 		for _, now := range []int64{0, 60, 120} {
-			if err := r.MarkUsed(id(1), 120, now); !errors.Is(err, verify.ErrReplayed) {
-				t.Errorf("at %d: %v, want ErrReplayed", now, err)
-			}
+			assert.ErrorIs(t, r.MarkUsed(id(1), 120, now), verify.ErrReplayed, "at %d", now)
 		}
 	})
 	t.Run("a full memory refuses new ones and forgets no old one", func(t *testing.T) {
@@ -223,33 +204,25 @@ func TestReplays(t *testing.T) {
 		for n := range 100 {
 			require.NoError(t, r.MarkUsed(id(n), 100+int64(n%7), 0))
 		}
-		if err := r.MarkUsed(id(100), 100, 0); !errors.Is(err, verify.ErrFull) || errors.Is(err, verify.ErrProof) {
-			t.Errorf("error %v, want ErrFull", err)
-		}
+		err := r.MarkUsed(id(100), 100, 0)
+		assert.ErrorIs(t, err, verify.ErrFull)
+		assert.NotErrorIs(t, err, verify.ErrProof)
 		for n := range 100 {
-			if err := r.MarkUsed(id(n), 100+int64(n%7), 99); !errors.Is(err, verify.ErrReplayed) {
-				t.Fatalf("proof %d was forgotten: %v", n, err)
-			}
+			require.ErrorIs(t, r.MarkUsed(id(n), 100+int64(n%7), 99), verify.ErrReplayed, "proof %d was forgotten", n)
 		}
-		if r.Len() != 100 {
-			t.Errorf("%d are remembered", r.Len())
-		}
+		assert.Equal(t, 100, r.Len())
 	})
 	t.Run("what has ended makes room", func(t *testing.T) {
 		r := verify.NewReplayCache(100)
 		for n := range 1000 {
 			require.NoError(t, r.MarkUsed(id(n), int64(n)+60, int64(n)))
 		}
-		if r.Len() > 61 {
-			t.Errorf("%d are remembered", r.Len())
-		}
+		assert.LessOrEqual(t, r.Len(), 61)
 	})
 	t.Run("a clock that goes back brings no proof back", func(t *testing.T) {
 		r := verify.NewReplayCache(100)
 		require.NoError(t, errors.Join(r.MarkUsed(id(1), 120, 0), r.MarkUsed(id(2), 5000, 4900)))
-		if err := r.MarkUsed(id(1), 120, 0); !errors.Is(err, verify.ErrReplayed) {
-			t.Errorf("error %v, want ErrReplayed", err)
-		}
+		assert.ErrorIs(t, r.MarkUsed(id(1), 120, 0), verify.ErrReplayed)
 	})
 	t.Run("an end that is earlier than others is swept too", func(t *testing.T) {
 		r := verify.NewReplayCache(2)
@@ -273,9 +246,7 @@ func TestReplaysTakeOneOfMany(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if good != 1 {
-		t.Errorf("%d uses of one proof were taken", good)
-	}
+	assert.Equal(t, 1, good, "%d uses of one proof were taken", good)
 }
 
 func FuzzParseProof(f *testing.F) {
@@ -289,14 +260,14 @@ func FuzzParseProof(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		p, err := verify.ParseProof(text)
 		if err != nil {
-			if !errors.Is(err, verify.ErrProof) {
-				t.Fatalf("error %v does not wrap ErrProof", err)
-			}
+			require.ErrorIs(t, err, verify.ErrProof)
 			return
 		}
-		if len(p.Thumbprint) != 43 || p.JTI == "" || len(p.JTI) > 128 || p.Method == "" || p.URL == "" {
-			t.Fatalf("took %+v", p)
-		}
+		require.Len(t, p.Thumbprint, 43)
+		require.NotEmpty(t, p.JTI)
+		require.LessOrEqual(t, len(p.JTI), 128)
+		require.NotEmpty(t, p.Method)
+		require.NotEmpty(t, p.URL)
 		if err := p.Check(verify.ProofExpect{Method: p.Method, URL: p.URL, Now: p.IssuedAt}); err != nil && !errors.Is(err, verify.ErrProof) {
 			t.Fatal(err)
 		}
@@ -359,13 +330,16 @@ func FuzzProofMembers(f *testing.F) {
 			HTU string
 			IAT int64
 		}
-		if json.Unmarshal([]byte(header), &head) != nil || json.Unmarshal([]byte(payload), &said) != nil {
-			t.Fatalf("%s %s is taken", header, payload)
-		}
-		if !strings.EqualFold(strings.TrimPrefix(strings.ToLower(head.Typ), "application/"), "dpop+jwt") || head.Alg != "ES256" || head.JWK["d"] != nil ||
-			said.JTI != p.JTI || p.JTI == "" || said.HTM != p.Method || p.Method == "" || said.IAT != p.IssuedAt {
-			t.Errorf("%s %s is taken as %+v", header, payload, p)
-		}
+		require.NoError(t, json.Unmarshal([]byte(header), &head), "%s %s is taken", header, payload)
+		require.NoError(t, json.Unmarshal([]byte(payload), &said))
+		assert.True(t, strings.EqualFold(strings.TrimPrefix(strings.ToLower(head.Typ), "application/"), "dpop+jwt"), "%s %s is taken as %+v", header, payload, p)
+		assert.Equal(t, "ES256", head.Alg)
+		assert.Nil(t, head.JWK["d"])
+		assert.Equal(t, p.JTI, said.JTI)
+		assert.NotEmpty(t, p.JTI)
+		assert.Equal(t, p.Method, said.HTM)
+		assert.NotEmpty(t, p.Method)
+		assert.Equal(t, p.IssuedAt, said.IAT)
 		if p.Check(verify.ProofExpect{Method: "POST", URL: tokenURL, Now: testNow}) == nil &&
 			(said.HTM != "POST" || said.IAT < testNow-120 || said.IAT > testNow+120 || !strings.EqualFold(said.HTU[:min(len(said.HTU), 8)], tokenURL[:8])) {
 			t.Errorf("%s is good for POST %s", payload, tokenURL)

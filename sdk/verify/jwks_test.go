@@ -6,15 +6,14 @@ import (
 	"crypto/elliptic"
 	"crypto/rsa"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"math/big"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/go-jose/go-jose/v4"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -52,22 +51,20 @@ func TestJWKSRoundTrip(t *testing.T) {
 	text := verify.AppendJWKS(nil, keys)
 	got, err := verify.ParseJWKS(text)
 	require.NoError(t, err)
-	if !reflect.DeepEqual(got, keys) {
-		t.Errorf("read %+v\nwrote %+v", got, keys)
-	}
+	assert.Equal(t, keys, got)
 	var oracle jose.JSONWebKeySet
 	require.NoError(t, json.Unmarshal(text, &oracle))
 	for i, k := range oracle.Keys {
-		if !k.Valid() || k.KeyID != keys[i].ID || k.Algorithm != keys[i].Alg || k.Use != "sig" || !reflect.DeepEqual(k.Key, keys[i].Public) {
-			t.Errorf("go-jose reads key %d as %+v", i, k)
-		}
+		assert.True(t, k.Valid(), "go-jose reads key %d as %+v", i, k)
+		assert.Equal(t, keys[i].ID, k.KeyID, "go-jose reads key %d as %+v", i, k)
+		assert.Equal(t, keys[i].Alg, k.Algorithm, "go-jose reads key %d as %+v", i, k)
+		assert.Equal(t, "sig", k.Use, "go-jose reads key %d as %+v", i, k)
+		assert.Equal(t, keys[i].Public, k.Key, "go-jose reads key %d as %+v", i, k)
 	}
-	if text := verify.AppendJWKS([]byte("x"), nil); string(text) != `x{"keys":[]}` {
-		t.Errorf("an empty set is %s", text)
-	}
-	if text := verify.AppendJWKS(nil, []verify.Key{{Alg: verify.ES256}}); string(text) != `{"keys":[]}` {
-		t.Errorf("an unusable key is written: %s", text)
-	}
+	text = verify.AppendJWKS([]byte("x"), nil)
+	assert.Equal(t, `x{"keys":[]}`, string(text), "an empty set is %s", text)
+	text = verify.AppendJWKS(nil, []verify.Key{{Alg: verify.ES256}})
+	assert.Equal(t, `{"keys":[]}`, string(text), "an unusable key is written: %s", text)
 }
 
 func TestImportJWKSRefuses(t *testing.T) {
@@ -141,9 +138,8 @@ func TestImportJWKSRefuses(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			set, err := verify.ImportJWKS(text)
-			if !errors.Is(err, verify.ErrKey) || set.Keys != nil {
-				t.Errorf("keys %v, error %v, want ErrKey", set.Keys, err)
-			}
+			assert.ErrorIs(t, err, verify.ErrKey)
+			assert.Nil(t, set.Keys)
 		})
 	}
 }
@@ -169,12 +165,10 @@ func TestParseJWKSAccepts(t *testing.T) {
 			keys, err := verify.ParseJWKS(jwksJSON(
 				`{"kty":"RSA","kid":"e","use":"enc","alg":"RSA-OAEP","n":"AA","e":"AQAB"}`,
 				`{"kty":"EC","kid":"s","crv":"secp256k1","x":"AA","y":"AA"}`, tt.jwk, `{"kty":"new","kid":"n"}`))
-			if err != nil || len(keys) != 1 || keys[0].Alg != tt.alg {
-				t.Fatalf("keys %+v, error %v", keys, err)
-			}
-			if !reflect.DeepEqual(keys[0].Public, signers()[tt.alg].Public()) {
-				t.Error("another key came out")
-			}
+			require.NoError(t, err)
+			require.Len(t, keys, 1)
+			require.Equal(t, tt.alg, keys[0].Alg)
+			assert.Equal(t, signers()[tt.alg].Public(), keys[0].Public, "another key came out")
 		})
 	}
 }
@@ -189,15 +183,13 @@ func TestBothNamesOfEd25519(t *testing.T) {
 		verify.Ed25519: {verify.EdDSA: false, verify.Ed25519: true},
 	} {
 		keys, err := verify.ParseJWKS(jwksJSON(jwkOf(t, verify.Ed25519, map[string]any{"alg": registered})))
-		if err != nil || len(keys) != 1 {
-			t.Fatalf("%d keys, %v", len(keys), err)
-		}
+		require.NoError(t, err)
+		require.Len(t, keys, 1)
 		for alg, good := range want {
 			token, err := verify.Parse(mint(t, alg, `{"alg":"`+alg+`"}`, `{"sub":"a"}`))
 			require.NoError(t, err)
-			if err := token.Verify(keys[0]); (err == nil) != good {
-				t.Errorf("a key for %q, a token under %s: %v", registered, alg, err)
-			}
+			err = token.Verify(keys[0])
+			assert.Equal(t, good, err == nil, "a key for %q, a token under %s: %v", registered, alg, err)
 		}
 	}
 }
@@ -210,29 +202,26 @@ func TestKeySet(t *testing.T) {
 	s, err := verify.NewKeySet(keys)
 	require.NoError(t, err)
 	keys[0].Alg = "changed by the caller"
-	if k, ok := s.Lookup("k1"); !ok || k.Alg != verify.ES256 || s.Len() != 2 {
-		t.Errorf("k1 is %+v, %v", k, ok)
-	}
+	k, ok := s.Lookup("k1")
+	require.True(t, ok)
+	assert.Equal(t, verify.ES256, k.Alg)
+	assert.Equal(t, 2, s.Len())
 	for _, kid := range []string{"", "K1", "k", "k1 ", "k11", "../k1", "k1\x00"} {
-		if k, ok := s.Lookup(kid); ok {
-			t.Errorf("kid %q finds %+v", kid, k)
-		}
+		k, ok := s.Lookup(kid)
+		assert.False(t, ok, "kid %q finds %+v", kid, k)
 	}
 	one, err := verify.NewKeySet(keys[1:])
 	require.NoError(t, err)
-	if k, ok := one.Lookup(""); !ok || k.ID != "k2" {
-		t.Errorf("no kid finds %+v, %v, want the only key", k, ok)
-	}
-	if _, ok := one.Lookup("k1"); ok {
-		t.Error("a wrong kid finds the only key")
-	}
+	k, ok = one.Lookup("")
+	require.True(t, ok)
+	assert.Equal(t, "k2", k.ID)
+	_, ok = one.Lookup("k1")
+	assert.False(t, ok, "a wrong kid finds the only key")
 	off := &ecdsa.PublicKey{Curve: elliptic.P256(), X: big.NewInt(1), Y: big.NewInt(1)}
-	if _, err := verify.NewKeySet([]verify.Key{{ID: "x", Alg: verify.ES256, Public: off}}); !errors.Is(err, verify.ErrKey) {
-		t.Errorf("a point off the curve: %v", err)
-	}
-	if text, err := verify.MarshalJWK(verify.Key{ID: "x", Alg: verify.ES256, Public: off}, "sig"); !errors.Is(err, verify.ErrKey) {
-		t.Errorf("a point off the curve is written: %s, %v", text, err)
-	}
+	_, err = verify.NewKeySet([]verify.Key{{ID: "x", Alg: verify.ES256, Public: off}})
+	assert.ErrorIs(t, err, verify.ErrKey, "a point off the curve")
+	text, err := verify.MarshalJWK(verify.Key{ID: "x", Alg: verify.ES256, Public: off}, "sig")
+	assert.ErrorIs(t, err, verify.ErrKey, "a point off the curve is written: %s", text)
 }
 
 func FuzzParseJWKS(f *testing.F) {
@@ -243,15 +232,12 @@ func FuzzParseJWKS(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text []byte) {
 		keys, err := verify.ParseJWKS(text)
 		if err != nil {
-			if !errors.Is(err, verify.ErrKey) {
-				t.Fatalf("error %v does not wrap ErrKey", err)
-			}
+			require.ErrorIs(t, err, verify.ErrKey)
 			return
 		}
 		again, err := verify.ParseJWKS(verify.AppendJWKS(nil, keys))
-		if err != nil || !reflect.DeepEqual(keys, again) {
-			t.Fatalf("%+v comes back as %+v, %v", keys, again, err)
-		}
+		require.NoError(t, err)
+		require.Equal(t, again, keys)
 	})
 }
 
@@ -266,9 +252,8 @@ func TestAKeyWithoutAlgIsForWhatIsRegistered(t *testing.T) {
 	}
 	for _, named := range append([]string{""}, all...) {
 		keys, err := verify.ParseJWKS(jwksJSON(jwkOf(t, verify.RS256, map[string]any{"alg": named})))
-		if err != nil || len(keys) != 1 {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
+		require.Len(t, keys, 1)
 		again, err := verify.ParseJWKS(verify.AppendJWKS(nil, keys)) // as it is stored
 		require.NoError(t, err)
 		for _, registered := range append([]string{"", verify.ES256, verify.EdDSA, "none", "HS256"}, all...) {
@@ -279,9 +264,8 @@ func TestAKeyWithoutAlgIsForWhatIsRegistered(t *testing.T) {
 			for _, signedAs := range all {
 				for _, k := range []verify.Key{keys[0], again[0]} {
 					_, err := validateToken(signed[signedAs], k.WithAlg(registered))
-					if ok := signedAs == want; ok != (err == nil) {
-						t.Errorf("alg of the key %q, registered %q, signed as %s: %v", named, registered, signedAs, err)
-					}
+					ok := signedAs == want
+					assert.Equal(t, err == nil, ok, "alg of the key %q, registered %q, signed as %s: %v", named, registered, signedAs, err)
 				}
 			}
 		}

@@ -3,6 +3,8 @@ package verify_test
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
@@ -91,9 +93,7 @@ func TestKindOfVendorsTokens(t *testing.T) {
 			t.Errorf("%s: %v", tt.name, err)
 			continue
 		}
-		if got := token.Claims.Kind(); got != tt.want {
-			t.Errorf("%s is taken for %q, want %q", tt.name, got, tt.want)
-		}
+		assert.Equal(t, tt.want, token.Claims.Kind(), tt.name)
 	}
 }
 

@@ -1,11 +1,11 @@
 package verify_test
 
 import (
-	"errors"
 	"strings"
 	"testing"
 
 	"github.com/go-jose/go-jose/v4"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -26,22 +26,16 @@ func TestAMACIsOfItsSecretOnly(t *testing.T) {
 	text := sign(jose.HS256, secret)
 	token, err := verify.ParseMAC(text)
 	require.NoError(t, err)
-	if !token.VerifyMAC([]byte(secret)) {
-		t.Error("the secret does not verify")
-	}
-	if token.VerifyMAC([]byte(secret+"s")) || token.VerifyMAC(nil) {
-		t.Error("another secret verifies")
-	}
-	if _, err := verify.Parse(text); !errors.Is(err, verify.ErrMalformed) {
-		t.Errorf("a MAC passes where signatures are wanted: %v", err)
-	}
+	assert.True(t, token.VerifyMAC([]byte(secret)), "the secret does not verify")
+	assert.False(t, token.VerifyMAC([]byte(secret+"s")), "another secret verifies")
+	assert.False(t, token.VerifyMAC(nil), "another secret verifies")
+	_, err = verify.Parse(text)
+	assert.ErrorIs(t, err, verify.ErrMalformed, "a MAC passes where signatures are wanted")
 	for _, other := range []string{sign(jose.HS512, secret+secret), validToken(t, "ES256")} {
-		if _, err := verify.ParseMAC(other); !errors.Is(err, verify.ErrMalformed) {
-			t.Errorf("another algorithm passes for HS256: %v", err)
-		}
+		_, err := verify.ParseMAC(other)
+		assert.ErrorIs(t, err, verify.ErrMalformed, "another algorithm passes for HS256")
 	}
 	signed, err := verify.Parse(validToken(t, "ES256"))
-	if err != nil || signed.VerifyMAC([]byte(secret)) {
-		t.Errorf("a signature passes for a MAC (%v)", err)
-	}
+	require.NoError(t, err)
+	assert.False(t, signed.VerifyMAC([]byte(secret)))
 }

@@ -3,12 +3,11 @@ package verify_test
 import (
 	"context"
 	"crypto/rsa"
-	"errors"
 	"math/big"
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -20,19 +19,18 @@ func TestWhatOthersMayWriteInAJWT(t *testing.T) {
 	for _, date := range []string{"1798000000.5", "1798000000.0", "1798000000.999", "1.798e9", "1798E+6", "17980000005e-1"} {
 		token, err := verify.Parse(mint(t, verify.ES256, `{"alg":"ES256"}`, `{"exp":`+date+`,"nbf":`+date+`,"iat":`+date+`}`))
 		require.NoError(t, err)
-		if c := token.Claims; c.Expires != 1798000000 || c.NotBefore != 1798000000 || c.IssuedAt != 1798000000 {
-			t.Errorf("%s is read as %d, %d, %d", date, c.Expires, c.NotBefore, c.IssuedAt)
-		}
+		c := token.Claims
+		assert.EqualValues(t, 1798000000, c.Expires, date)
+		assert.EqualValues(t, 1798000000, c.NotBefore, date)
+		assert.EqualValues(t, 1798000000, c.IssuedAt, date)
 	}
 	for _, payload := range []string{`{"aud":[]}`, `{` + manyJSONFields(300) + `}`} {
-		if _, err := verify.ParseClaims(payload); err != nil {
-			t.Errorf("%.40s: %v", payload, err)
-		}
+		_, err := verify.ParseClaims(payload)
+		assert.NoError(t, err, "%.40s", payload)
 	}
 	for _, date := range []string{"-0.5", "1e10", "8589934593.0"} {
-		if _, err := verify.ParseClaims(`{"exp":` + date + `}`); !errors.Is(err, verify.ErrMalformed) {
-			t.Errorf("exp %s: %v", date, err)
-		}
+		_, err := verify.ParseClaims(`{"exp":` + date + `}`)
+		assert.ErrorIs(t, err, verify.ErrMalformed, "exp %s", date)
 	}
 }
 
@@ -58,19 +56,20 @@ func TestUnusableKeysAreSkipped(t *testing.T) {
 		"leaked":                `{"kid":7,"d":"AAAA"}`,
 	} {
 		set, err := verify.ReadJWKS(jwksJSON(bad, good, `{"kty":"RSA","alg":"RSA-OAEP"}`))
-		if err != nil || len(set.Keys) != 1 || len(set.Skipped) != 1 || set.Skipped[0].Position != 1 || !strings.Contains(set.Skipped[0].Message().String(), reason) {
-			t.Errorf("%s: %+v, %v", reason, set, err)
-		}
+		require.NoError(t, err, reason)
+		require.Len(t, set.Keys, 1, reason)
+		require.Len(t, set.Skipped, 1, reason)
+		assert.Equal(t, 1, set.Skipped[0].Position, reason)
+		assert.Contains(t, set.Skipped[0].Message().String(), reason, reason)
 	}
 	// A key is no good if the set publishes its private part under another kid.
 	set, err := verify.ReadJWKS(jwksJSON(good, jwkOf(t, verify.ES256, map[string]any{"kid": "copy", "d": "AAAA"})))
-	if !errors.Is(err, verify.ErrNoKey) || len(set.Skipped) != 2 {
-		t.Errorf("an exposed key: %+v, %v", set, err)
-	}
+	assert.ErrorIs(t, err, verify.ErrNoKey, "an exposed key")
+	assert.Len(t, set.Skipped, 2, "an exposed key")
 	forEncryption := jwksJSON(weakRSAKey(t, map[string]any{"use": "enc", "alg": ""}), jwkOf(t, verify.RS256, map[string]any{"use": "enc", "alg": "", "kid": "new"}))
-	if key, err := verify.FindEncryptionKey(forEncryption, "RSA-OAEP-256"); err != nil || key.ID != "new" {
-		t.Errorf("the encryption key is %q: %v", key.ID, err)
-	}
+	key, err := verify.FindEncryptionKey(forEncryption, "RSA-OAEP-256")
+	require.NoError(t, err)
+	assert.Equal(t, "new", key.ID)
 }
 
 // TestKeySetsAsOthersWriteThem checks a byte order mark and other habits of real servers.
@@ -83,9 +82,10 @@ func TestKeySetsAsOthersWriteThem(t *testing.T) {
 		"null members":      jwksJSON(jwkOf(t, verify.RS256, map[string]any{"d": nil, "crv": nil, "key_ops": nil, "x5c": nil})),
 		"a sign byte":       jwksJSON(jwkOf(t, verify.RS256, map[string]any{"n": b64.EncodeToString(append([]byte{0}, n.Bytes()...))})),
 	} {
-		if set, err := verify.ImportJWKS(document); err != nil || len(set.Keys) != 1 || len(set.Skipped) != 0 {
-			t.Errorf("%s: %+v, %v", name, set, err)
-		}
+		set, err := verify.ImportJWKS(document)
+		require.NoError(t, err, name)
+		require.Len(t, set.Keys, 1, name)
+		assert.Empty(t, set.Skipped, name)
 	}
 }
 
@@ -101,14 +101,12 @@ func TestKeyIDsAreOptional(t *testing.T) {
 		require.NoError(t, err)
 		token, err := verify.Parse(mint(t, verify.ES256, `{"alg":"ES256","kid":"`+tt.ofToken+`"}`, `{"sub":"a"}`))
 		require.NoError(t, err)
-		if _, err := set.Verify(token, ""); !errors.Is(err, tt.want) {
-			t.Errorf("%+v: %v", tt, err)
-		}
+		_, err = set.Verify(token, "")
+		assert.ErrorIs(t, err, tt.want, "%+v", tt)
 		stranger, err := verify.Parse(mint(t, verify.EdDSA, `{"alg":"EdDSA","kid":"`+tt.ofToken+`"}`, `{"sub":"a"}`))
 		require.NoError(t, err)
-		if _, err := set.Verify(stranger, ""); err == nil {
-			t.Errorf("%+v: a token of another key is accepted", tt)
-		}
+		_, err = set.Verify(stranger, "")
+		assert.Error(t, err, "%+v: a token of another key is accepted", tt)
 	}
 }
 
@@ -130,7 +128,7 @@ func TestASkippedKeyIsReportedOnce(t *testing.T) {
 		require.NoError(t, err)
 		now = now.Add(time.Hour)
 	}
-	if fetches != 3 || len(reported) != 1 || reported[0] != "old" {
-		t.Errorf("%d fetches reported %q", fetches, reported)
-	}
+	assert.Equal(t, 3, fetches)
+	require.Len(t, reported, 1)
+	assert.Equal(t, "old", reported[0])
 }

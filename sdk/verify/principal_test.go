@@ -3,6 +3,8 @@ package verify_test
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
@@ -22,8 +24,6 @@ func TestPrincipal(t *testing.T) {
 		{"an assertion of somebody without an account", verify.Claims{Subject: "bob", ClientID: "web", JTI: "n1.x.1", Grant: verify.WorkloadGrant("7gZ0P_0VYQ9-3yHNRDUPSA")}, verify.PrincipalWorkload},
 		{"no grant is named", verify.Claims{Subject: "bob", ClientID: "web", JTI: "n1.x.1"}, ""},
 	} {
-		if got := tt.c.Principal(); got != tt.want {
-			t.Errorf("%s: a token of a %s, want %s", tt.name, got, tt.want)
-		}
+		assert.Equal(t, tt.want, tt.c.Principal(), tt.name)
 	}
 }

@@ -10,6 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
@@ -39,9 +42,8 @@ func TestRemoteSets(t *testing.T) {
 		if err == nil {
 			_, found = set.Lookup(kid)
 		}
-		if found != has || fetched != times {
-			t.Errorf("%s: found %t after %d fetches, want %t after %d", name, found, fetched, has, times)
-		}
+		assert.Equal(t, has, found, name)
+		assert.Equal(t, times, fetched, name)
 	}
 	step("the first use", 0, "one", true, 1)
 	step("a second", time.Second, "one", true, 1)
@@ -53,9 +55,7 @@ func TestRemoteSets(t *testing.T) {
 	step("an old set that can't be had", 11*time.Minute, "two", true, 3)
 	step("within the cool-down", time.Second, "two", true, 3)
 	step("after an hour", time.Hour, "two", false, 4)
-	if failed != 2 {
-		t.Errorf("%d failures were told of, want 2", failed)
-	}
+	assert.Equal(t, 2, failed)
 	// A set of encryption keys is returned in full for encryption, and has no signing keys.
 	down, body = nil, []byte(`{"keys":[{"kty":"EC","crv":"P-256","use":"enc","x":"AA","y":"AA"}]}`)
 	has := func(word string) func([]byte) bool {
@@ -65,24 +65,21 @@ func TestRemoteSets(t *testing.T) {
 		t.Helper()
 		now = now.Add(ahead)
 		got, err := sets.GetDocument(t.Context(), "a", url, has(word))
-		if err != nil || !has("enc")(got) || fetched != times || failed != failures {
-			t.Errorf("%s: %s, %v after %d fetches and %d failures", name, got, err, fetched, failed)
-		}
+		require.NoError(t, err, "%s: %s", name, got)
+		assert.True(t, has("enc")(got), "%s: %s", name, got)
+		assert.Equal(t, times, fetched, name)
+		assert.Equal(t, failures, failed, name)
 	}
 	document("one for encryption", time.Hour, "enc", 5, 2)
 	document("once more", time.Second, "enc", 5, 2)
 	document("what is not there, too soon", time.Second, "x5c", 5, 2)
 	document("what is not there", time.Minute, "x5c", 6, 2)
 	step("no key of it verifies", time.Minute, "two", false, 7)
-	if failed != 3 {
-		t.Errorf("%d failures were told of, want 3", failed)
-	}
-	if _, err := new(verify.RemoteSets).GetDocument(t.Context(), "a", url, has("enc")); !errors.Is(err, verify.ErrNoSet) {
-		t.Errorf("no way to fetch: %v", err)
-	}
-	if _, err := new(verify.RemoteSets).GetKeySet(t.Context(), "a", url, "one"); !errors.Is(err, verify.ErrNoSet) {
-		t.Errorf("no way to fetch: %v", err)
-	}
+	assert.Equal(t, 3, failed)
+	_, err := new(verify.RemoteSets).GetDocument(t.Context(), "a", url, has("enc"))
+	assert.ErrorIs(t, err, verify.ErrNoSet, "no way to fetch")
+	_, err = new(verify.RemoteSets).GetKeySet(t.Context(), "a", url, "one")
+	assert.ErrorIs(t, err, verify.ErrNoSet, "no way to fetch")
 }
 
 // TestRemoteSetsAreSharedFairly checks that one tenant can take neither all fetches nor the whole cache.
@@ -103,9 +100,9 @@ func TestRemoteSetsAreSharedFairly(t *testing.T) {
 		flood := func(i int) { _, _ = sets.GetKeySet(t.Context(), "a", strconv.Itoa(i), "k") }
 		expectFetches := func(want int32) {
 			t.Helper()
-			if _, err := sets.GetKeySet(t.Context(), "b", "quiet", "k"); err != nil || fetches.Load() != want {
-				t.Errorf("%v after %d fetches, want %d", err, fetches.Load(), want)
-			}
+			_, err := sets.GetKeySet(t.Context(), "b", "quiet", "k")
+			require.NoError(t, err)
+			assert.Equal(t, want, fetches.Load())
 		}
 		for i := range 400 {
 			go flood(i)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
@@ -53,14 +54,11 @@ func TestCoversExactly(t *testing.T) {
 			after = after || c.IssuedAt == 0
 		}
 		before = before && (r.IssuedAfter == 0 || after)
-		if got := verify.CoversToken(r, &c); got != (meant && before) {
-			t.Fatalf("Covers says %v of %+v and %+v", got, r, c)
-		}
+		require.Equal(t, meant && before, verify.CoversToken(r, &c), "%+v %+v", r, c)
 		found := map[[2]string]bool{}
 		verify.ForEachTarget(&c, func(kind, target string) bool {
-			if found[[2]string{kind, target}] || target == "" {
-				t.Fatalf("target %q of kind %q", target, kind)
-			}
+			require.False(t, found[[2]string{kind, target}], "%q", kind)
+			require.NotEmpty(t, target)
 			found[[2]string{kind, target}] = true
 			return true
 		})
@@ -116,12 +114,10 @@ func TestLeakedKeyForgesHeads(t *testing.T) {
 		token, err := verify.Parse(mint(t, verify.ES256, h, payload))
 		require.NoError(t, err)
 		require.NoError(t, token.Verify(key(verify.ES256)))
-		if err := token.Check(expect()); err != nil || !token.Claims.Own {
-			t.Fatalf("own %v, error %v", token.Claims.Own, err)
-		}
-		if !verify.CoversToken(r, &token.Claims) {
-			t.Errorf("%s: the token escapes by the head it names", name)
-		}
+		err = token.Check(expect())
+		require.NoError(t, err)
+		require.True(t, token.Claims.Own)
+		assert.True(t, verify.CoversToken(r, &token.Claims), "%s: the token escapes by the head it names", name)
 	}
 }
 
@@ -169,39 +165,36 @@ func TestThirdPartyCannotWriteItselfAHead(t *testing.T) {
 	token, err := verify.Parse(mint(t, verify.ES256, header(verify.ES256), payload))
 	require.NoError(t, err)
 	r := verify.Revocation{Seq: 42, Kind: verify.KindClient, Target: "orders"}
-	if !verify.CoversToken(r, &token.Claims) {
-		t.Error("a token that was only parsed escapes")
-	}
+	assert.True(t, verify.CoversToken(r, &token.Claims), "a token that was only parsed escapes")
 	e := expect()
 	e.Own = false
-	if err := token.Check(e); err != nil || token.Claims.Own || !verify.CoversToken(r, &token.Claims) {
-		t.Errorf("a foreign token escapes: own %v, error %v", token.Claims.Own, err)
-	}
-	if err := token.Check(verify.Expect{Own: true, Now: testNow}); err != nil || token.Claims.Own {
-		t.Errorf("a token of an issuer that was not compared counts as ours: %v", err)
-	}
-	if err := token.Check(expect()); err != nil || !token.Claims.Own || verify.CoversToken(r, &token.Claims) {
-		t.Errorf("our own later token is covered: own %v, error %v", token.Claims.Own, err)
-	}
+	err = token.Check(e)
+	require.NoError(t, err, "a foreign token escapes")
+	assert.False(t, token.Claims.Own, "a foreign token escapes")
+	assert.True(t, verify.CoversToken(r, &token.Claims), "a foreign token escapes")
+	err = token.Check(verify.Expect{Own: true, Now: testNow})
+	require.NoError(t, err, "a token of an issuer that was not compared counts as ours")
+	assert.False(t, token.Claims.Own, "a token of an issuer that was not compared counts as ours")
+	err = token.Check(expect())
+	require.NoError(t, err, "our own later token is covered")
+	assert.True(t, token.Claims.Own, "our own later token is covered")
+	assert.False(t, verify.CoversToken(r, &token.Claims), "our own later token is covered")
 }
 
 func TestTargetsStopsAndDoesNotAllocate(t *testing.T) {
 	c := verify.Claims{JTI: "j", Grant: "g", Root: "r", ClientID: "c", Subject: "s", Application: "a", Issuer: "i", KeyID: "k"}
 	n := 0
 	verify.ForEachTarget(&c, func(string, string) bool { n++; return n < 3 })
-	if n != 3 {
-		t.Errorf("called %d times, want 3", n)
-	}
+	assert.Equal(t, 3, n)
 	want := rand.Uint64()
 	revs := verify.Revocation{Seq: want, Kind: verify.KindKey, Target: "k"}
-	if allocs := testing.AllocsPerRun(100, func() {
+	allocs := testing.AllocsPerRun(100, func() {
 		verify.ForEachTarget(&c, func(kind, target string) bool {
 			n += len(kind) + len(target)
 			return !verify.CoversToken(revs, &c) || n > 0
 		})
-	}); allocs != 0 {
-		t.Errorf("%v allocations, want 0", allocs)
-	}
+	})
+	assert.Zero(t, allocs)
 }
 
 func BenchmarkTargets(b *testing.B) {

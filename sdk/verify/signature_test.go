@@ -15,6 +15,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -54,9 +55,8 @@ func TestPsychicSignatures(t *testing.T) {
 			"another token's":        signature(t, alg, signed+"A"),
 			"the other curve's size": append(append([]byte{}, sig...), sig...)[:160-2*size],
 		} {
-			if _, err := validateToken(signed+"."+b64.EncodeToString(bad), key(alg)); !errors.Is(err, verify.ErrSignature) {
-				t.Errorf("%s, %s: error %v, want ErrSignature", alg, name, err)
-			}
+			_, err := validateToken(signed+"."+b64.EncodeToString(bad), key(alg))
+			assert.ErrorIs(t, err, verify.ErrSignature, "%s, %s", alg, name)
 		}
 	}
 }
@@ -73,9 +73,8 @@ func TestShortIntegersVerify(t *testing.T) {
 		if sig[0] != 0 && sig[32] != 0 {
 			continue
 		}
-		if _, err := validateToken(token, key(verify.ES256)); err != nil {
-			t.Fatalf("signature %x: %v", sig, err)
-		}
+		_, err = validateToken(token, key(verify.ES256))
+		require.NoError(t, err, "signature %x", sig)
 		if seen++; seen == 5 {
 			return
 		}
@@ -94,16 +93,10 @@ func TestOtherSpellingOfECDSAIsStillRevoked(t *testing.T) {
 	n := elliptic.P256().Params().N
 	s := new(big.Int).Sub(n, new(big.Int).SetBytes(sig[32:]))
 	other := token[:dot+1] + b64.EncodeToString(rawSignature(new(big.Int).SetBytes(sig[:32]), s, 32))
-	if other == token {
-		t.Fatal("nothing changed")
-	}
+	require.NotEqual(t, token, other, "nothing changed")
 	got, err := validateToken(other, key(verify.ES256))
-	if err != nil {
-		t.Fatalf("n−s: %v", err)
-	}
-	if !verify.CoversToken(verify.Revocation{Seq: 42, Kind: verify.KindToken, Target: "n1-b2-3"}, &got.Claims) {
-		t.Error("the other spelling escapes its revocation")
-	}
+	require.NoError(t, err, "n−s")
+	assert.True(t, verify.CoversToken(verify.Revocation{Seq: 42, Kind: verify.KindToken, Target: "n1-b2-3"}, &got.Claims), "the other spelling escapes its revocation")
 }
 
 // TestKeyConfusion checks that a key verifies only its own algorithm.
@@ -112,9 +105,7 @@ func TestKeyConfusion(t *testing.T) {
 	for _, signedAs := range algs {
 		for _, registered := range algs {
 			_, err := validateToken(validToken(t, signedAs), key(registered))
-			if ok := signedAs == registered; ok != (err == nil) {
-				t.Errorf("signed as %s, key of %s: error %v", signedAs, registered, err)
-			}
+			assert.Equal(t, err == nil, signedAs == registered, "signed as %s, key of %s: error %v", signedAs, registered, err)
 		}
 	}
 	// A header that claims the key's algorithm over another's signature.
@@ -129,13 +120,11 @@ func TestKeyConfusion(t *testing.T) {
 		{ID: "k1", Alg: verify.ES384, Public: (*ecdsa.PublicKey)(nil)},
 		{ID: "k1", Alg: verify.ES384, Public: []byte("secret")},
 	} {
-		if _, err := validateToken(validToken(t, verify.ES384), k); !errors.Is(err, verify.ErrKey) {
-			t.Errorf("ES384 with a key of %T: %v", k.Public, err)
-		}
+		_, err := validateToken(validToken(t, verify.ES384), k)
+		assert.ErrorIs(t, err, verify.ErrKey, "ES384 with a key of %T", k.Public)
 	}
-	if _, err := validateToken(validToken(t, verify.ES256), verify.Key{ID: "k2", Alg: verify.ES256, Public: key(verify.ES256).Public}); !errors.Is(err, verify.ErrUnknownKey) {
-		t.Errorf("another kid: %v", err)
-	}
+	_, err := validateToken(validToken(t, verify.ES256), verify.Key{ID: "k2", Alg: verify.ES256, Public: key(verify.ES256).Public})
+	assert.ErrorIs(t, err, verify.ErrUnknownKey, "another kid")
 }
 
 // TestHMACUnderPublicKey checks that HS256 tokens keyed with any encoding of the public key are rejected.
@@ -156,9 +145,8 @@ func TestHMACUnderPublicKey(t *testing.T) {
 				signed := b64.EncodeToString([]byte(header(claimed))) + "." + b64.EncodeToString([]byte(testPayload))
 				mac := hmac.New(sha256.New, secret)
 				mac.Write([]byte(signed))
-				if _, err := validateToken(signed+"."+b64.EncodeToString(mac.Sum(nil)), key(alg)); err == nil {
-					t.Errorf("an HMAC under the public key of %s passes as %s", alg, claimed)
-				}
+				_, err := validateToken(signed+"."+b64.EncodeToString(mac.Sum(nil)), key(alg))
+				assert.Error(t, err, "an HMAC under the public key of %s passes as %s", alg, claimed)
 			}
 		}
 	}
@@ -173,9 +161,8 @@ func TestPSSSaltLength(t *testing.T) {
 	for _, salt := range []int{20, 33} {
 		sig, err := rsa.SignPSS(rand.Reader, signers()[verify.PS256].(*rsa.PrivateKey), 5, digest[:], &rsa.PSSOptions{SaltLength: salt})
 		require.NoError(t, err)
-		if _, err := validateToken(signed+"."+b64.EncodeToString(sig), key(verify.PS256)); !errors.Is(err, verify.ErrSignature) {
-			t.Errorf("salt of %d bytes: error %v, want ErrSignature", salt, err)
-		}
+		_, err = validateToken(signed+"."+b64.EncodeToString(sig), key(verify.PS256))
+		assert.ErrorIs(t, err, verify.ErrSignature, "salt of %d bytes", salt)
 	}
 }
 
@@ -230,14 +217,16 @@ func TestAllocations(t *testing.T) {
 	token, k, e := validToken(t, verify.ES256), key(verify.ES256), expect()
 	whole := testing.AllocsPerRun(100, func() {
 		got, err := verify.Parse(token)
-		require.NoError(t, err)
-		require.NoError(t, got.Verify(k))
-		require.NoError(t, got.Check(e))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := got.Verify(k); err != nil {
+			t.Fatal(err)
+		}
+		if err := got.Check(e); err != nil {
+			t.Fatal(err)
+		}
 	})
-	if whole > 20 {
-		t.Errorf("%v allocations for a whole verification, want at most 20", whole)
-	}
-	if parse := testing.AllocsPerRun(100, func() { _, _ = verify.Parse(token) }); parse > 6 {
-		t.Errorf("%v allocations in Parse, want at most 6", parse)
-	}
+	assert.LessOrEqual(t, whole, float64(20))
+	assert.LessOrEqual(t, testing.AllocsPerRun(100, func() { _, _ = verify.Parse(token) }), float64(6))
 }

@@ -2,7 +2,6 @@ package verify_test
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"reflect"
@@ -10,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/go-jose/go-jose/v4"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -27,12 +27,9 @@ func TestGoodTokensOfEveryAlgorithm(t *testing.T) {
 				JTI: "n1-b2-3", Audience: []string{"https://api.example"}, Scope: "read write", IssuedAt: 1699999990, Expires: 1700000300,
 				Own: true, Epoch: 3, Head: 41, Grant: "g7", Root: "r1", Application: "shop", Raw: testPayload,
 			}
-			if c := exportedFields(got.Claims); !reflect.DeepEqual(c, want) {
-				t.Errorf("claims %+v\nwant %+v", c, want)
-			}
-			if got.Header != (verify.Header{Alg: alg, Type: "at+jwt", KeyID: "k1"}) {
-				t.Errorf("header %+v", got.Header)
-			}
+			c := exportedFields(got.Claims)
+			assert.Equal(t, want, c)
+			assert.Equal(t, verify.Header{Alg: alg, Type: "at+jwt", KeyID: "k1"}, got.Header)
 		})
 	}
 }
@@ -54,9 +51,7 @@ func TestRefusedForms(t *testing.T) {
 	claims := func(member string) string { return strings.TrimSuffix(testPayload, "}") + "," + member + "}" }
 	without := func(cut, put string) string {
 		s := strings.Replace(testPayload, cut, put, 1)
-		if s == testPayload {
-			t.Fatalf("%q is not in the payload", cut)
-		}
+		require.NotEqual(t, testPayload, s, "%q is not in the payload", cut)
 		return s
 	}
 	h := header(verify.ES256)
@@ -164,13 +159,9 @@ func TestRefusedForms(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			got, err := validateToken(mint(t, verify.ES256, tt.header, tt.payload), key(verify.ES256))
-			if err == nil {
-				t.Fatalf("accepted: %+v", got)
-			}
+			require.Error(t, err, "accepted: %+v", got)
 			for _, leak := range []string{"alice", "admin", "n1-b2-3", "orders"} {
-				if strings.Contains(err.Error(), leak) {
-					t.Errorf("the error shows a claim: %v", err)
-				}
+				assert.NotContains(t, err.Error(), leak, "the error shows a claim")
 			}
 		})
 	}
@@ -268,12 +259,9 @@ func TestRefusedSpellings(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			if _, err := validateToken(tt.token, key(verify.ES256)); !errors.Is(err, verify.ErrMalformed) {
-				t.Errorf("error %v, want ErrMalformed", err)
-			}
-			if got := joseVerifies(tt.token, verify.ES256); got != tt.joseTakes {
-				t.Errorf("go-jose verifies it: %v, this table says %v", got, tt.joseTakes)
-			}
+			_, err := validateToken(tt.token, key(verify.ES256))
+			assert.ErrorIs(t, err, verify.ErrMalformed)
+			assert.Equal(t, tt.joseTakes, joseVerifies(tt.token, verify.ES256), "go-jose verifies it")
 		})
 	}
 }
@@ -300,12 +288,9 @@ func TestJoseAgrees(t *testing.T) {
 			require.NoError(t, err)
 			token, err := j.CompactSerialize()
 			require.NoError(t, err)
-			if _, err := validateToken(token, key(alg)); err != nil {
-				t.Errorf("go-jose's token: %v", err)
-			}
-			if !joseVerifies(validToken(t, alg), alg) {
-				t.Error("go-jose refuses ours")
-			}
+			_, err = validateToken(token, key(alg))
+			assert.NoError(t, err, "go-jose's token")
+			assert.True(t, joseVerifies(validToken(t, alg), alg), "go-jose refuses ours")
 		})
 	}
 }
@@ -341,9 +326,8 @@ func TestMutationsNeverVerify(t *testing.T) {
 				if string(b) == token {
 					continue
 				}
-				if got, err := validateToken(string(b), k); err == nil {
-					t.Fatalf("mutation %d verifies:\n%s\n%+v", n, b, got)
-				}
+				got, err := validateToken(string(b), k)
+				require.Error(t, err, "mutation %d verifies:\n%s\n%+v", n, b, got)
 			}
 		})
 	}
@@ -362,16 +346,13 @@ func FuzzParse(f *testing.F) {
 	f.Fuzz(func(t *testing.T, token string) {
 		got, err := verify.Parse(token)
 		if err != nil {
-			if !errors.Is(err, verify.ErrMalformed) {
-				t.Fatalf("error %v does not wrap ErrMalformed", err)
-			}
+			require.ErrorIs(t, err, verify.ErrMalformed)
 			return
 		}
 		// An accepted token has a canonical encoding and is valid JSON for other parsers.
 		part := strings.Split(token, ".")
-		if raw := got.Claims.Raw; b64.EncodeToString([]byte(raw)) != part[1] {
-			t.Fatalf("the payload has another spelling: %q", part[1])
-		}
+		raw := got.Claims.Raw
+		require.Equal(t, part[1], b64.EncodeToString([]byte(raw)), "the payload has another spelling")
 		var seen struct {
 			Issuer  string  `json:"iss"`
 			Subject string  `json:"sub"`
@@ -380,8 +361,8 @@ func FuzzParse(f *testing.F) {
 		if err := json.Unmarshal([]byte(got.Claims.Raw), &seen); err != nil {
 			t.Fatalf("encoding/json refuses %q: %v", got.Claims.Raw, err)
 		}
-		if seen.Issuer != got.Claims.Issuer || seen.Subject != got.Claims.Subject || int64(seen.Expires) != got.Claims.Expires {
-			t.Fatalf("encoding/json reads %+v of %q", seen, got.Claims.Raw)
-		}
+		require.Equal(t, got.Claims.Issuer, seen.Issuer, "%q", got.Claims.Raw)
+		require.Equal(t, got.Claims.Subject, seen.Subject)
+		require.Equal(t, got.Claims.Expires, int64(seen.Expires))
 	})
 }

@@ -12,6 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/server/config"
 )
 
@@ -19,9 +22,7 @@ import (
 func write(t *testing.T, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "keyraft.yaml")
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 	return path
 }
 
@@ -32,9 +33,7 @@ func env(pairs map[string]string) func(string) (string, bool) {
 func setting(t *testing.T, s config.Settings, key string) config.Setting {
 	t.Helper()
 	i := slices.IndexFunc(s, func(st config.Setting) bool { return st.Key == key })
-	if i < 0 {
-		t.Fatalf("no setting %q", key)
-	}
+	require.GreaterOrEqual(t, i, 0, "no setting %q", key)
 	return s[i]
 }
 
@@ -46,9 +45,7 @@ func TestPrecedence(t *testing.T) {
 		Env:   env(map[string]string{"KEYRAFT_LOG_LEVEL": "error", "KEYRAFT_RAFT_HEARTBEAT_TIMEOUT": "2s", "KEYRAFT_NODE_ID": "", "KEYRAFT_DEV": "true"}),
 		Flags: map[string]string{"log-level": "debug"},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, tt := range []struct {
 		key, value string
 		origin     config.Origin
@@ -65,19 +62,18 @@ func TestPrecedence(t *testing.T) {
 		{"cluster_addr", "127.0.0.1:0", config.FromDefault, "default"},
 	} {
 		got := setting(t, settings, tt.key)
-		if got.Value != tt.value || got.Origin != tt.origin || got.Where != tt.where {
-			t.Errorf("%s = %q from %s (%s), want %q from %s (%s)", tt.key, got.Value, got.Origin, got.Where, tt.value, tt.origin, tt.where)
-		}
+		assert.Equal(t, tt.value, got.Value, tt.key)
+		assert.Equal(t, tt.origin, got.Origin, tt.key)
+		assert.Equal(t, tt.where, got.Where, tt.key)
 	}
-	if c.LogLevel != "debug" || c.Raft.HeartbeatTimeout != 2*time.Second || c.Raft.ElectionTimeout != 4*time.Second || c.Limits.Body != 1<<20 || !c.Dev {
-		t.Errorf("the struct differs from the settings: %+v", c)
-	}
-	if !slices.Equal(c.OutboundAllow, []string{"10.0.0.0/8", "fd00::/8"}) {
-		t.Errorf("outbound_allow = %q", c.OutboundAllow)
-	}
-	if settings.IsSet("node_id") || !settings.IsSet("log_level") {
-		t.Error("Given does not tell a default from a setting")
-	}
+	assert.Equal(t, "debug", c.LogLevel, "the struct differs from the settings")
+	assert.Equal(t, 2*time.Second, c.Raft.HeartbeatTimeout, "the struct differs from the settings")
+	assert.Equal(t, 4*time.Second, c.Raft.ElectionTimeout, "the struct differs from the settings")
+	assert.EqualValues(t, 1<<20, c.Limits.Body, "the struct differs from the settings")
+	assert.True(t, c.Dev, "the struct differs from the settings")
+	assert.Equal(t, []string{"10.0.0.0/8", "fd00::/8"}, c.OutboundAllow)
+	assert.False(t, settings.IsSet("node_id"), "Given does not tell a default from a setting")
+	assert.True(t, settings.IsSet("log_level"), "Given does not tell a default from a setting")
 }
 
 func TestDependentDefaults(t *testing.T) {
@@ -98,12 +94,8 @@ func TestDependentDefaults(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			_, settings, err := config.Load(config.Sources{Flags: tt.flags})
-			if err != nil {
-				t.Fatal(err)
-			}
-			if got := setting(t, settings, tt.key).Value; got != tt.want {
-				t.Errorf("%s = %q, want %q", tt.key, got, tt.want)
-			}
+			require.NoError(t, err)
+			assert.Equal(t, tt.want, setting(t, settings, tt.key).Value, tt.key)
 		})
 	}
 }
@@ -143,20 +135,13 @@ func TestFileErrors(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			file := write(t, tt.text)
 			_, _, err := config.Load(config.Sources{File: file})
-			if err == nil {
-				t.Fatal("accepted")
-			}
+			require.Error(t, err, "accepted")
 			var all config.Errors
-			if !errors.As(err, &all) {
-				t.Fatalf("%T is not a config.Errors", err)
-			}
+			require.ErrorAs(t, err, &all)
 			got := all[0].Error()
-			if !strings.HasPrefix(got, file) || !strings.Contains(got, tt.want) {
-				t.Errorf("error %q, want %q", got, file+tt.want)
-			}
-			if strings.ContainsRune(err.Error(), '\n') {
-				t.Errorf("more than one line: %q", err)
-			}
+			assert.True(t, strings.HasPrefix(got, file), "error %q, want %q", got, file+tt.want)
+			assert.Contains(t, got, tt.want)
+			assert.False(t, strings.ContainsRune(err.Error(), '\n'), "more than one line: %q", err)
 		})
 	}
 }
@@ -164,9 +149,9 @@ func TestFileErrors(t *testing.T) {
 func TestFilesThatSetNothing(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"", "\n \n", "# dev: true\n#\n", "---\n", "raft:\n  # trailing_logs: 1\n", "~\n"} {
-		if _, settings, err := config.Load(config.Sources{File: write(t, text)}); err != nil || settings.IsSet("dev") {
-			t.Errorf("%q: %v", text, err)
-		}
+		_, settings, err := config.Load(config.Sources{File: write(t, text)})
+		require.NoError(t, err, "%q", text)
+		assert.False(t, settings.IsSet("dev"), "%q", text)
 	}
 }
 
@@ -187,9 +172,7 @@ func TestOtherSources(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			_, _, err := config.Load(tt.src)
-			if err == nil || !strings.Contains(err.Error(), tt.want) {
-				t.Errorf("error %v, want %q", err, tt.want)
-			}
+			assert.ErrorContains(t, err, tt.want)
 		})
 	}
 }
@@ -297,53 +280,36 @@ func TestSecretsAreHidden(t *testing.T) {
 	t.Parallel()
 	const secret = "krj1_open_sesame"
 	c, settings, err := config.Load(config.Sources{Flags: map[string]string{"join": "a:1", "join-token": secret}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if c.JoinToken.Reveal() != secret {
-		t.Fatal("the secret is lost")
-	}
+	require.NoError(t, err)
+	require.Equal(t, secret, c.JoinToken.Reveal(), "the secret is lost")
 	encoded, err := json.Marshal(c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var logged strings.Builder
 	slog.New(slog.NewTextHandler(&logged, nil)).Info("config", "token", c.JoinToken, "all", c)
 	for _, shown := range []string{fmt.Sprintf("%v %+v %#v %s %q", c, c, c, c.JoinToken, c.JoinToken), string(encoded), logged.String(), fmt.Sprint(settings)} {
-		if strings.Contains(shown, secret) {
-			t.Errorf("the secret is in %.300q", shown)
-		}
+		assert.NotContains(t, shown, secret)
 	}
 	_, _, err = config.Load(config.Sources{File: write(t, "join_token: ["+secret+"]\n")})
-	if err == nil || strings.Contains(err.Error(), secret) {
-		t.Errorf("error %v", err)
-	}
+	require.Error(t, err)
+	assert.NotContains(t, err.Error(), secret)
 }
 
 // TestExamplesLoad: the example file is valid, and each default that it shows in
 // a comment is the default.
 func TestExamplesLoad(t *testing.T) {
 	t.Parallel()
-	if _, _, err := config.Load(config.Sources{File: write(t, config.ServerExample())}); err != nil {
-		t.Errorf("node: %v", err)
-	}
-	if _, _, err := config.LoadGateway(config.Sources{File: write(t, config.GatewayExample())}); err != nil {
-		t.Errorf("gateway: %v", err)
-	}
+	_, _, err := config.Load(config.Sources{File: write(t, config.ServerExample())})
+	assert.NoError(t, err, "node")
+	_, _, err = config.LoadGateway(config.Sources{File: write(t, config.GatewayExample())})
+	assert.NoError(t, err, "gateway")
 	_, want, err := config.Load(config.Sources{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	_, got, err := config.Load(config.Sources{File: write(t, uncomment(config.ServerExample()))})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	set := []string{"data_dir", "node_id", "issuer", "bootstrap"}
 	dependent := []string{"gateway_gossip_addr", "api_advertise_addr", "cluster_advertise_addr", "gossip_advertise_addr", "gateway_gossip_advertise_addr"}
 	for i, st := range got {
-		if st.Origin != config.FromFile {
-			t.Errorf("%s is not in the example", st.Key)
-		}
+		assert.Equal(t, config.FromFile, st.Origin, "%s is not in the example", st.Key)
 		if !slices.Contains(set, st.Key) && !slices.Contains(dependent, st.Key) && st.Value != want[i].Value {
 			t.Errorf("%s is %q in the example, %q by default", st.Key, st.Value, want[i].Value)
 		}
@@ -369,20 +335,17 @@ func TestEveryFieldIsComplete(t *testing.T) {
 	for name, fields := range map[string][]config.Field{"server": config.ServerFields(), "gateway": config.GatewayFields()} {
 		seen := map[string]bool{}
 		for _, f := range fields {
-			if f.Key == "" || f.Key != strings.ToLower(f.Key) || !strings.HasSuffix(f.Help, ".") || seen[f.Flag] {
-				t.Errorf("%s: incomplete or repeated field %+v", name, f)
-			}
+			assert.NotEmpty(t, f.Key, "%s: incomplete or repeated field %+v", name, f)
+			assert.Equal(t, strings.ToLower(f.Key), f.Key, "%s: incomplete or repeated field %+v", name, f)
+			assert.True(t, strings.HasSuffix(f.Help, "."), "%s: incomplete or repeated field %+v", name, f)
+			assert.False(t, seen[f.Flag], "%s: incomplete or repeated field %+v", name, f)
 			seen[f.Flag] = true
-			if (f.Min == "") != (f.Max == "") {
-				t.Errorf("%s: %s has half a range", name, f.Key)
-			}
+			assert.Equal(t, f.Max == "", f.Min == "", "%s: %s has half a range", name, f.Key)
 		}
 	}
 	page := config.ReferencePage()
 	for _, f := range append(config.ServerFields(), config.GatewayFields()...) {
-		if !strings.Contains(page, "| `"+f.Key+"` | `--"+f.Flag+"`<br>`"+f.Env+"` |") {
-			t.Errorf("the reference page lacks %s", f.Key)
-		}
+		assert.Contains(t, page, "| `"+f.Key+"` | `--"+f.Flag+"`<br>`"+f.Env+"` |", "the reference page lacks %s", f.Key)
 	}
 }
 
@@ -390,12 +353,8 @@ func TestEveryFieldIsComplete(t *testing.T) {
 func TestReferencePage(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../docs/reference/configuration.md")
-	if err != nil {
-		t.Fatalf("%v; write it with 'keyraft config reference > docs/reference/configuration.md'", err)
-	}
-	if string(page) != config.ReferencePage() {
-		t.Error("docs/reference/configuration.md is out of date; write it with 'keyraft config reference > docs/reference/configuration.md'")
-	}
+	require.NoError(t, err, "%v; write it with 'keyraft config reference > docs/reference/configuration.md'", err)
+	assert.Equal(t, config.ReferencePage(), string(page), "docs/reference/configuration.md is out of date; write it with 'keyraft config reference > docs/reference/configuration.md'")
 }
 
 func TestWarnings(t *testing.T) {
@@ -403,43 +362,36 @@ func TestWarnings(t *testing.T) {
 	c, _, err := config.Load(config.Sources{Flags: map[string]string{
 		"bootstrap": "true", "issuer": "https://a", "api-addr": "10.0.0.1:80",
 	}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := c.Warnings(); len(got) != 2 || !strings.Contains(got[0], "plain HTTP") || !strings.Contains(got[1], "sealing key") {
-		t.Errorf("warnings %q", got)
-	}
+	require.NoError(t, err)
+	got := c.Warnings()
+	require.Len(t, got, 2)
+	assert.Contains(t, got[0], "plain HTTP")
+	assert.Contains(t, got[1], "sealing key")
 	old, _, err := config.Load(config.Sources{Flags: map[string]string{"dev": "true", "ntlm-helper": "/usr/bin/ntlm_auth", "ntlm-domain": "CORP"}})
-	if err != nil || len(old.Warnings()) != 1 || !strings.Contains(old.Warnings()[0], "Kerberos") {
-		t.Errorf("NTLM warns: %q, %v", old.Warnings(), err)
-	}
+	require.NoError(t, err, "NTLM warns")
+	require.Len(t, old.Warnings(), 1, "NTLM warns")
+	assert.Contains(t, old.Warnings()[0], "Kerberos", "NTLM warns")
 	quiet, _, err := config.Load(config.Sources{Flags: map[string]string{"dev": "true"}})
-	if err != nil || len(quiet.Warnings()) != 0 {
-		t.Errorf("development warns: %q, %v", quiet.Warnings(), err)
-	}
+	require.NoError(t, err, "development warns")
+	assert.Empty(t, quiet.Warnings(), "development warns")
 }
 
 func TestUnknownEnv(t *testing.T) {
 	t.Parallel()
 	got := config.UnknownEnv([]string{"KEYRAFT_LOG_FROMAT=json", "KEYRAFT_TOKEN=secret", "PATH=/bin", "KEYRAFT_GATEWAY_NODES=x", "KEYRAFT_API_ADDR=y"})
-	if len(got) != 1 || got[0] != "environment KEYRAFT_LOG_FROMAT is not a setting; did you mean KEYRAFT_LOG_FORMAT?" {
-		t.Errorf("got %q", got)
-	}
+	require.Len(t, got, 1)
+	assert.Equal(t, "environment KEYRAFT_LOG_FROMAT is not a setting; did you mean KEYRAFT_LOG_FORMAT?", got[0])
 }
 
 func TestLocate(t *testing.T) {
 	t.Parallel()
 	_, settings, err := config.Load(config.Sources{Flags: map[string]string{"seal-key-file": "k"}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	located := settings.Locate(config.NewError("seal.key_file", "can't be read", "make it readable"))
-	if want := "flag --seal-key-file: seal.key_file: can't be read; make it readable"; located.Error() != want {
-		t.Errorf("got %q, want %q", located, want)
-	}
-	if other := errors.New("other"); settings.Locate(other) != other {
-		t.Error("another error was changed")
-	}
+	want := "flag --seal-key-file: seal.key_file: can't be read; make it readable"
+	assert.Equal(t, want, located.Error())
+	other := errors.New("other")
+	assert.Equal(t, other, settings.Locate(other), "another error was changed")
 }
 
 func TestUnits(t *testing.T) {
@@ -453,9 +405,8 @@ func TestUnits(t *testing.T) {
 		{text: "-1", bad: true}, {text: "", bad: true}, {text: "KiB", bad: true}, {text: "9223372036854775807KiB", bad: true}, {text: "1 Ki", bad: true}, {text: "0x10", bad: true},
 	} {
 		got, err := config.ParseBytes(tt.text)
-		if (err != nil) != tt.bad || got != tt.want {
-			t.Errorf("ParseBytes(%q) = %d, %v", tt.text, got, err)
-		}
+		assert.Equal(t, tt.bad, err != nil, "%q %v", tt.text, err)
+		assert.Equal(t, tt.want, got, "%q", tt.text)
 	}
 	for _, tt := range []struct {
 		text string
@@ -466,11 +417,8 @@ func TestUnits(t *testing.T) {
 		{text: "-5", bad: true}, {text: "-5s", bad: true}, {text: "", bad: true}, {text: "9223372036854775807", bad: true}, {text: "1d", bad: true},
 	} {
 		got, err := config.ParseDuration(tt.text)
-		if (err != nil) != tt.bad || got != tt.want {
-			t.Errorf("ParseDuration(%q) = %v, %v", tt.text, got, err)
-		}
+		assert.Equal(t, tt.bad, err != nil, "%q %v", tt.text, err)
+		assert.Equal(t, tt.want, got, "%q", tt.text)
 	}
-	if got := config.Bytes(1536).String(); got != "1536" {
-		t.Errorf("1536 bytes are written %q", got)
-	}
+	assert.Equal(t, "1536", config.Bytes(1536).String())
 }

@@ -4,6 +4,9 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // FuzzYAML feeds the file parser: no panic, every error on one line with the
@@ -20,9 +23,9 @@ func FuzzYAML(f *testing.F) {
 		s := serverSchema()
 		values, errs := parseYAML("f.yaml", text, s)
 		for _, e := range errs {
-			if line := e.Error(); !strings.HasPrefix(line, "f.yaml") || strings.ContainsAny(line, "\n\r\x1b") {
-				t.Errorf("error %q", line)
-			}
+			line := e.Error()
+			assert.True(t, strings.HasPrefix(line, "f.yaml"), "error %q", line)
+			assert.False(t, strings.ContainsAny(line, "\n\r\x1b"), "error %q", line)
 		}
 		for _, st := range s.settings {
 			v, ok := values[st.Key]
@@ -43,14 +46,14 @@ func FuzzUnits(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		if b, err := ParseBytes(text); err == nil {
-			if again, err := ParseBytes(b.String()); err != nil || again != b {
-				t.Errorf("%q is %d, then %d, %v", text, b, again, err)
-			}
+			again, err := ParseBytes(b.String())
+			require.NoError(t, err, "%q", text)
+			assert.Equal(t, b, again)
 		}
 		if d, err := ParseDuration(text); err == nil {
-			if again, err := ParseDuration(formatDuration(d)); err != nil || again != d {
-				t.Errorf("%q is %v, then %v, %v", text, d, again, err)
-			}
+			again, err := ParseDuration(formatDuration(d))
+			require.NoError(t, err, "%q", text)
+			assert.Equal(t, d, again)
 		}
 	})
 }
@@ -60,10 +63,8 @@ func TestProblemsHideSecrets(t *testing.T) {
 	t.Parallel()
 	refused := errors.New("is too short; make a new one")
 	problem, fix := quoteProblem(setting{Field: Field{Type: "secret"}}, "hunter2", refused)
-	if problem != "is too short" || fix != "make a new one" {
-		t.Errorf("problem %q, fix %q", problem, fix)
-	}
-	if problem, _ = quoteProblem(setting{Field: Field{Type: "string"}}, "hunter2", refused); problem != `"hunter2" is too short` {
-		t.Errorf("problem %q of what is no secret", problem)
-	}
+	assert.Equal(t, "is too short", problem)
+	assert.Equal(t, "make a new one", fix)
+	problem, _ = quoteProblem(setting{Field: Field{Type: "string"}}, "hunter2", refused)
+	assert.Equal(t, `"hunter2" is too short`, problem, "problem %q of what is no secret", problem)
 }

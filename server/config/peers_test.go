@@ -1,8 +1,9 @@
 package config
 
 import (
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func TestPeersAreValidated(t *testing.T) {
@@ -13,8 +14,7 @@ func TestPeersAreValidated(t *testing.T) {
 		"is set without a sealing key":     {"peers": "a:1", "join-secret-file": "f"},
 		"is on at the first peer":          {"peers": "a:1", "join-secret-file": "f", "seal-key-file": "k", "api-advertise-addr": "a:1", "non-voter": "true"},
 	} {
-		if _, _, err := Load(Sources{Flags: flags}); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%v: got %v, want %q", flags, err, want)
-		}
+		_, _, err := Load(Sources{Flags: flags})
+		assert.ErrorContains(t, err, want, "%v", flags)
 	}
 }

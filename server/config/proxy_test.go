@@ -3,6 +3,8 @@ package config
 import (
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func TestProxySettings(t *testing.T) {
@@ -30,9 +32,9 @@ func FuzzUpstreams(f *testing.F) {
 	f.Fuzz(func(t *testing.T, item string) {
 		all, _ := Gateway{Upstream: []string{item}}.Upstreams()
 		for _, u := range all {
-			if u.Host == "" || u.User != nil || u.RawQuery != "" {
-				t.Errorf("%q gives %v", item, u)
-			}
+			assert.NotEmpty(t, u.Host, "%q gives %v", item, u)
+			assert.Nil(t, u.User, "%v", u)
+			assert.Empty(t, u.RawQuery, "%v", u)
 		}
 	})
 }

@@ -3,6 +3,8 @@ package config
 import (
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func TestSMTPSettings(t *testing.T) {
@@ -27,7 +29,6 @@ func TestSMTPSettings(t *testing.T) {
 			t.Errorf("%s: error %v, want %q", flags, err, want)
 		}
 	}
-	if !(SMTP{Addr: "mail.example:25", Security: "none"}).isExposed() || (SMTP{Addr: "127.0.0.1:25", Security: "none"}).isExposed() {
-		t.Error("only clear text to another machine needs a warning")
-	}
+	assert.True(t, (SMTP{Addr: "mail.example:25", Security: "none"}).isExposed(), "only clear text to another machine needs a warning")
+	assert.False(t, (SMTP{Addr: "127.0.0.1:25", Security: "none"}).isExposed(), "only clear text to another machine needs a warning")
 }

@@ -1,8 +1,10 @@
 package config
 
 import (
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // TestSettings checks that only --dev has no ballast by default, and that the watermarks have an order.
@@ -12,11 +14,10 @@ func TestSettings(t *testing.T) {
 		0:         {"dev": "true"},
 		1 << 20:   {"dev": "true", "storage-ballast": "1MiB"},
 	} {
-		if c, _, err := Load(Sources{Flags: flags}); err != nil || c.Storage.Ballast != want {
-			t.Errorf("%v: ballast %s, want %s; %v", flags, c.Storage.Ballast, want, err)
-		}
+		c, _, err := Load(Sources{Flags: flags})
+		require.NoError(t, err, "%v", flags)
+		assert.Equal(t, want, c.Storage.Ballast, "%v", flags)
 	}
-	if _, _, err := Load(Sources{Flags: map[string]string{"storage-low-space": "1MiB"}}); err == nil || !strings.Contains(err.Error(), "lower full_space") {
-		t.Errorf("a first watermark below the second: %v", err)
-	}
+	_, _, err := Load(Sources{Flags: map[string]string{"storage-low-space": "1MiB"}})
+	assert.ErrorContains(t, err, "lower full_space", "a first watermark below the second")
 }

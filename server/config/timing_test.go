@@ -1,10 +1,10 @@
 package config_test
 
 import (
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/server/config"
@@ -24,19 +24,16 @@ func TestTimingProfiles(t *testing.T) {
 	} {
 		got, settings, err := config.Load(config.Sources{File: write(t, c.file)})
 		require.NoError(t, err)
-		if got.Raft.HeartbeatTimeout != c.heartbeat || got.Raft.ElectionTimeout != c.election {
-			t.Errorf("%q gives %+v", c.file, got.Raft)
-		}
-		if shown := setting(t, settings, "raft.heartbeat_timeout").Value; shown != c.heartbeat.String() {
-			t.Errorf("%q shows the heartbeat timeout %s", c.file, shown)
-		}
+		assert.Equal(t, c.heartbeat, got.Raft.HeartbeatTimeout, "%q", c.file)
+		assert.Equal(t, c.election, got.Raft.ElectionTimeout, "%q", c.file)
+		shown := setting(t, settings, "raft.heartbeat_timeout").Value
+		assert.Equal(t, c.heartbeat.String(), shown, "%q", c.file)
 	}
 	for file, want := range map[string]string{
 		"timing: wan\n": "lan",
 		"timing: lan\nraft: {heartbeat_timeout: 300ms}\n": "200ms is shorter than raft.heartbeat_timeout 300ms",
 	} {
-		if _, _, err := config.Load(config.Sources{File: write(t, file)}); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q gives the error %v", file, err)
-		}
+		_, _, err := config.Load(config.Sources{File: write(t, file)})
+		assert.ErrorContains(t, err, want, "%q", file)
 	}
 }

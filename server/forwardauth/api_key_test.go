@@ -1,6 +1,10 @@
 package forwardauth
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
 
 // FuzzPickAddress checks that nothing a client puts into X-Forwarded-For changes the address that proxies added.
 func FuzzPickAddress(f *testing.F) {
@@ -13,8 +17,7 @@ func FuzzPickAddress(f *testing.F) {
 		if one.String() != "192.0.2.7" || two != one {
 			t.Errorf("%q gives %v and %v", forged, one, two)
 		}
-		if got := pickAddress([]string{"192.0.2.7"}, 2); got.IsValid() {
-			t.Errorf("a list that is too short gives %v", got)
-		}
+		got := pickAddress([]string{"192.0.2.7"}, 2)
+		assert.False(t, got.IsValid(), "a list that is too short gives %v", got)
 	})
 }

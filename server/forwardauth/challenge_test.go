@@ -4,6 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/sdk/gateway"
 )
 
@@ -25,15 +28,13 @@ func TestAChallengeIsOneHeader(t *testing.T) {
 			case escaped:
 				escaped = false
 			case c[i] == '\\':
-				if escaped = true; !inside {
-					t.Fatalf("%q: a backslash outside of quotes", c)
-				}
+				escaped = true
+				require.True(t, inside, "%q: a backslash outside of quotes", c)
 			case c[i] == '"':
 				inside = !inside
 			}
 		}
-		if inside || strings.Count(c, `error="x`) != 0 {
-			t.Errorf("%q", c)
-		}
+		assert.False(t, inside, "%q", c)
+		assert.Zero(t, strings.Count(c, `error="x`))
 	}
 }

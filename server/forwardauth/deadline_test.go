@@ -2,9 +2,10 @@ package forwardauth
 
 import (
 	"context"
-	"errors"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func TestLazyDeadline(t *testing.T) {
@@ -13,9 +14,7 @@ func TestLazyDeadline(t *testing.T) {
 	child, cancel := context.WithCancel(passed)
 	defer cancel()
 	<-child.Done()
-	if !errors.Is(passed.Err(), context.DeadlineExceeded) {
-		t.Errorf("after the deadline: %v", passed.Err())
-	}
+	assert.ErrorIs(t, passed.Err(), context.DeadlineExceeded, "after the deadline")
 	released := &lazyDeadline{deadline: time.Now().Add(time.Hour)}
 	done := released.Done()
 	released.release()

@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -35,9 +36,12 @@ func TestWhatTheProxyTellsOfAProof(t *testing.T) {
 			f.mu.Lock()
 			defer f.mu.Unlock()
 			got := f.requests[len(f.requests)-1]
-			if got.URL != tt.url || got.Method != "PUT" || got.Scheme != "DPoP" || got.DPoP != "a.b.c" || got.Token != "good" || got.ClientCert != nil {
-				t.Errorf("asked %+v, want the URL %q, and no certificate that nobody was told to believe", got, tt.url)
-			}
+			assert.Equal(t, tt.url, got.URL)
+			assert.Equal(t, "PUT", got.Method)
+			assert.Equal(t, "DPoP", got.Scheme)
+			assert.Equal(t, "a.b.c", got.DPoP)
+			assert.Equal(t, "good", got.Token)
+			assert.Nil(t, got.ClientCert)
 		})
 	}
 }
@@ -50,9 +54,7 @@ func TestTheProxyNamesTheTenant(t *testing.T) {
 		f := startWith(t, &testServer{tenant: header}, nil, nil)
 		f.sendRaw(t, get("/validate", "Authorization: Bearer good", "X-Keyraft-Tenant: acme"))
 		f.mu.Lock()
-		if got := f.requests[len(f.requests)-1].Tenant; got != want {
-			t.Errorf("with the setting %q the tenant is %q, want %q", header, got, want)
-		}
+		assert.Equal(t, want, f.requests[len(f.requests)-1].Tenant, "%q", header)
 		f.mu.Unlock()
 		if header == "" {
 			continue
@@ -61,9 +63,7 @@ func TestTheProxyNamesTheTenant(t *testing.T) {
 		for _, two := range []string{"X-Keyraft-Tenant: other", "X_Keyraft_Tenant: other"} {
 			f.sendRaw(t, get("/validate", "Authorization: Bearer good", "X-Keyraft-Tenant: acme", two))
 		}
-		if len(f.requests) != before {
-			t.Error("a request that names two tenants is decided")
-		}
+		assert.Len(t, f.requests, before, "a request that names two tenants is decided")
 	}
 }
 
@@ -96,9 +96,7 @@ func TestTheProxyNamesTheCertificate(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			resp, _ := f.sendRaw(t, get("/validate", append(tt.headers, "Authorization: Bearer good")...))
-			if resp.StatusCode != tt.status {
-				t.Fatalf("status %d, want %d", resp.StatusCode, tt.status)
-			}
+			require.Equal(t, tt.status, resp.StatusCode)
 			if tt.status != 204 {
 				return
 			}

@@ -3,12 +3,12 @@ package forwardauth_test
 import (
 	"context"
 	"net"
-	"reflect"
 	"strings"
 	"testing"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp/fasthttputil"
 	"google.golang.org/grpc"
@@ -68,9 +68,9 @@ func TestTheAddressNamesTheAPI(t *testing.T) {
 		{"an empty name", "/validate?api=", "X-Other: 1", 401, ""},
 	} {
 		resp, _ := f.sendRaw(t, get(tt.target, "Authorization: Bearer good", tt.header))
-		if got := f.lastRequest().API; resp.StatusCode != tt.status || got != tt.api {
-			t.Errorf("%s: %d with the API %q, want %d with %q", tt.name, resp.StatusCode, got, tt.status, tt.api)
-		}
+		got := f.lastRequest().API
+		assert.Equal(t, tt.status, resp.StatusCode, tt.name)
+		assert.Equal(t, tt.api, got, tt.name)
 	}
 }
 
@@ -80,9 +80,7 @@ func TestAHostCannotHideThePath(t *testing.T) {
 	f := start(t)
 	for _, host := range []string{"a/health?", "a?", "a#", `a\`} {
 		resp, _ := f.sendRaw(t, get("/validate", "Authorization: Bearer good", "X-Forwarded-Proto: https", "X-Forwarded-Host: "+host, "X-Forwarded-Uri: /admin"))
-		if resp.Header.Get("X-Keyraft-Reason") != "bad_request" {
-			t.Errorf("%q: %d", host, resp.StatusCode)
-		}
+		assert.Equal(t, "bad_request", resp.Header.Get("X-Keyraft-Reason"), "%q: %d", host, resp.StatusCode)
 	}
 }
 
@@ -94,9 +92,10 @@ func TestAnOutageIs503(t *testing.T) {
 	f := startWith(t, &testServer{}, g.Validate, g.Status)
 	for _, raw := range []string{get("/validate", "Authorization: Bearer x"), get("/validate?api=orders")} {
 		resp, _ := f.sendRaw(t, raw)
-		if h := resp.Header; resp.StatusCode != 503 || h.Get("Retry-After") != "1" || h.Get("X-Keyraft-Reason") != "not_synced" {
-			t.Errorf("%d %v", resp.StatusCode, h)
-		}
+		h := resp.Header
+		assert.Equal(t, 503, resp.StatusCode, "%v", h)
+		assert.Equal(t, "1", h.Get("Retry-After"))
+		assert.Equal(t, "not_synced", h.Get("X-Keyraft-Reason"))
 	}
 }
 
@@ -115,9 +114,7 @@ func TestPreflights(t *testing.T) {
 			get("/validate", origin, asks):                                       false,
 		} {
 			f.sendRaw(t, raw)
-			if got := f.lastRequest().Preflight; got != (want && !check) {
-				t.Errorf("with CheckPreflights %v, %q is a preflight: %v", check, raw, got)
-			}
+			assert.Equal(t, want && !check, f.lastRequest().Preflight, "with CheckPreflights %v, %q is a preflight", check, raw)
 		}
 		resp, _ := f.sendRaw(t, get("/validate", "Authorization: Bearer bad", origin))
 		readable := resp.Header.Get("Access-Control-Allow-Origin") == "*" && strings.Contains(resp.Header.Get("Access-Control-Expose-Headers"), "WWW-Authenticate")
@@ -152,16 +149,16 @@ func TestExtAuthzByHTTP(t *testing.T) {
 		method, _, _ := strings.Cut(line, " ")
 		status, subject := send(line, "good", "X-Keyraft-Api: orders", "X-Forwarded-Proto: http", "X-Forwarded-Method: OPTIONS", "X-Forwarded-Uri: /open", "X-Forwarded-Host: other")
 		asked := gateway.Request{Scheme: "Bearer", Token: "good", API: "orders", Method: method, URL: "http://api.example:8443" + want}
-		if got := f.lastRequest(); status != 200 || subject != "alice" || !reflect.DeepEqual(got, asked) {
-			t.Errorf("%s: %d for %q, asked %+v", line, status, subject, got)
-		}
-		if status, subject = send(line, "bad"); status != 401 || subject != "" {
-			t.Errorf("%s with a revoked token: %d for %q", line, status, subject)
-		}
+		got := f.lastRequest()
+		assert.Equal(t, 200, status, line)
+		assert.Equal(t, "alice", subject, line)
+		assert.Equal(t, asked, got, line)
+		status, subject = send(line, "bad")
+		assert.Equal(t, 401, status, "%s with a revoked token", line)
+		assert.Empty(t, subject, "%s with a revoked token", line)
 	}
-	if status, _ := send("POST /validate/files", "good", "Content-Type: multipart/form-data; boundary=x"); status != 200 {
-		t.Errorf("an upload without its body: %d", status)
-	}
+	status, _ := send("POST /validate/files", "good", "Content-Type: multipart/form-data; boundary=x")
+	assert.Equal(t, 200, status, "an upload without its body")
 }
 
 // TestExtAuthzByGRPC checks the service for Envoy's gRPC ext_authz filter.
@@ -196,22 +193,18 @@ func TestExtAuthzByGRPC(t *testing.T) {
 
 	resp := check(withToken("good"), map[string]string{"api": "orders", "tenant": "acme"})
 	want := gateway.Request{Scheme: "Bearer", Token: "good", API: "orders", Tenant: "acme", Method: "DELETE", URL: "https://api.example/orders/5?x=1"}
-	if got := f.lastRequest(); !reflect.DeepEqual(got, want) {
-		t.Errorf("asked %+v, want %+v", got, want)
-	}
+	got := f.lastRequest()
+	assert.Equal(t, want, got)
 	ok := resp.GetOkResponse()
-	if resp.GetStatus().GetCode() != 0 || toMap(ok.GetHeaders())["X-Keyraft-Subject"] != "alice" ||
-		!reflect.DeepEqual(ok.GetHeadersToRemove(), []string{"x-keyraft-issuer", "x-keyraft-principal", "x-keyraft-actors"}) {
-		t.Errorf("a good token: %v", resp)
-	}
+	assert.Zero(t, resp.GetStatus().GetCode(), "a good token")
+	assert.Equal(t, "alice", toMap(ok.GetHeaders())["X-Keyraft-Subject"], "a good token")
+	assert.Equal(t, []string{"x-keyraft-issuer", "x-keyraft-principal", "x-keyraft-actors"}, ok.GetHeadersToRemove(), "a good token")
 	check(withToken("good"), nil)
-	if api := f.lastRequest().API; api != "" {
-		t.Errorf("the client has named the API %q", api)
-	}
+	api := f.lastRequest().API
+	assert.Empty(t, api, "the client has named the API %q", api)
 	raw := &authv3.AttributeContext_HttpRequest{HeaderMap: &corev3.HeaderMap{Headers: []*corev3.HeaderValue{{Key: "authorization", RawValue: []byte("Bearer good")}}}}
-	if resp = check(raw, nil); resp.GetOkResponse() == nil {
-		t.Errorf("raw headers: %v", resp)
-	}
+	resp = check(raw, nil)
+	assert.NotNil(t, resp.GetOkResponse(), "raw headers")
 	for _, tt := range []struct {
 		token, reason string
 		extensions    map[string]string
@@ -227,9 +220,11 @@ func TestExtAuthzByGRPC(t *testing.T) {
 		resp := check(withToken(tt.token), tt.extensions)
 		denied := resp.GetDeniedResponse()
 		h := toMap(denied.GetHeaders())
-		if codes.Code(resp.GetStatus().GetCode()) != tt.code || int(denied.GetStatus().GetCode()) != tt.status || h["X-Keyraft-Reason"] != tt.reason ||
-			h["WWW-Authenticate"] == "" || (h["Retry-After"] != "") != (tt.status == 503) || !strings.Contains(denied.GetBody(), h["X-Keyraft-Code"]+`"`) {
-			t.Errorf("%s: %v", tt.token, resp)
-		}
+		assert.Equal(t, tt.code, codes.Code(resp.GetStatus().GetCode()), "%s: %v", tt.token, resp)
+		assert.Equal(t, tt.status, int(denied.GetStatus().GetCode()), "%s: %v", tt.token, resp)
+		assert.Equal(t, tt.reason, h["X-Keyraft-Reason"], tt.token)
+		assert.NotEmpty(t, h["WWW-Authenticate"], tt.token)
+		assert.Equal(t, tt.status == 503, h["Retry-After"] != "", tt.token)
+		assert.Contains(t, denied.GetBody(), h["X-Keyraft-Code"]+`"`, tt.token)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp/fasthttputil"
 	"go.uber.org/goleak"
@@ -68,12 +69,9 @@ func startWith(t *testing.T, f *testServer, validate func(context.Context, gatew
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), testwait.Patience)
 		defer cancel()
-		if err := s.Shutdown(ctx); err != nil {
-			t.Error(err)
-		}
-		if err := <-done; err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, s.Shutdown(ctx))
+		err := <-done
+		assert.NoError(t, err)
 	})
 	return f
 }
@@ -169,31 +167,22 @@ func TestValidate(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			resp, body := f.sendRaw(t, get("/validate", tt.headers...))
-			if resp.StatusCode != tt.status || body != "" {
-				t.Errorf("%d %q, want %d and no body", resp.StatusCode, body, tt.status)
-			}
+			assert.Equal(t, tt.status, resp.StatusCode, "%q", body)
+			assert.Empty(t, body)
 			h := resp.Header
-			if got := h.Get("X-Keyraft-Reason"); got != tt.reason {
-				t.Errorf("reason %q, want %q", got, tt.reason)
-			}
+			assert.Equal(t, tt.reason, h.Get("X-Keyraft-Reason"))
 			for _, name := range []string{"X-Keyraft-Subject", "X-Keyraft-Client", "X-Keyraft-Scope", "X-Keyraft-Issuer", "X-Keyraft-Principal", "X-Keyraft-Actors"} {
-				if len(h.Values(name)) != 1 {
-					t.Errorf("%s comes %d times, want once", name, len(h.Values(name)))
-				}
+				assert.Len(t, h.Values(name), 1, name)
 			}
-			if got := h.Get("X-Keyraft-Subject"); got != tt.subject {
-				t.Errorf("subject %q, want %q", got, tt.subject)
-			}
+			assert.Equal(t, tt.subject, h.Get("X-Keyraft-Subject"))
 			challenge := h.Get("WWW-Authenticate")
-			if (tt.status == 204) != (challenge == "") || !strings.Contains(challenge, tt.auth) {
-				t.Errorf("challenge %q, want %q in it", challenge, tt.auth)
-			}
+			assert.Equal(t, challenge == "", tt.status == 204, "%q", challenge)
+			assert.Contains(t, challenge, tt.auth)
 			if tt.reason == "no_token" && strings.Contains(challenge, "error") {
 				t.Errorf("challenge %q names an error though no token came (RFC 6750 §3.1)", challenge)
 			}
-			if h.Get("Cache-Control") != "no-store" || h.Get("X") != "" {
-				t.Errorf("headers %v", h)
-			}
+			assert.Equal(t, "no-store", h.Get("Cache-Control"))
+			assert.Empty(t, h.Get("X"))
 		})
 	}
 }
@@ -206,9 +195,8 @@ func TestWhatIsAsked(t *testing.T) {
 	want := gateway.Request{Scheme: "dpop", Token: "good", API: "orders", Method: "PUT", URL: "/a/..%2fb?x=1#y", DPoP: "proof"}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if len(f.requests) != 1 || fmt.Sprint(f.requests[0]) != fmt.Sprint(want) {
-		t.Errorf("asked %+v, want %+v", f.requests, want)
-	}
+	require.Len(t, f.requests, 1, "%+v", want)
+	assert.Equal(t, fmt.Sprint(want), fmt.Sprint(f.requests[0]))
 }
 
 // TestMethodOverride checks that both the request method and an override header's method are validated,
@@ -221,16 +209,13 @@ func TestMethodOverride(t *testing.T) {
 		"X-HTTP-Method-Override: DELETE\r\nX-Method-Override: GET": 401,
 	} {
 		resp, _ := f.sendRaw(t, get("/validate", "Authorization: Bearer good", "X-Forwarded-Method: POST", header))
-		if resp.StatusCode != status {
-			t.Errorf("%q: %d, want %d", header, resp.StatusCode, status)
-		}
+		assert.Equal(t, status, resp.StatusCode, "%q", header)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, r := range f.requests {
-		if r.Method != "POST" || r.MethodOverride != "DELETE" {
-			t.Errorf("asked %+v", r)
-		}
+		assert.Equal(t, "POST", r.Method, "asked %+v", r)
+		assert.Equal(t, "DELETE", r.MethodOverride, "asked %+v", r)
 	}
 }
 
@@ -252,9 +237,10 @@ func TestEveryMethodIsAnsweredAlike(t *testing.T) {
 			}
 			resp, body := f.sendRaw(t, raw)
 			subject := resp.Header.Get("X-Keyraft-Subject")
-			if resp.StatusCode != tt.status || body != "" || resp.Header.Get("X-Keyraft-Reason") != tt.reason || (subject == "alice") != (tt.status == 204) {
-				t.Errorf("%s with %s: %d %q %v, want %d", method, tt.token, resp.StatusCode, body, resp.Header, tt.status)
-			}
+			assert.Equal(t, tt.status, resp.StatusCode, "%s with %s: %q %v", method, tt.token, body, resp.Header)
+			assert.Empty(t, body, "%s with %s", method, tt.token)
+			assert.Equal(t, tt.reason, resp.Header.Get("X-Keyraft-Reason"), "%s with %s", method, tt.token)
+			assert.Equal(t, tt.status == 204, subject == "alice", "%s with %s: %d", method, tt.token, tt.status)
 			if (resp.Header.Get("WWW-Authenticate") == "") != (tt.status == 204) {
 				t.Errorf("%s with %s: challenge %q", method, tt.token, resp.Header.Get("WWW-Authenticate"))
 			}
@@ -273,20 +259,18 @@ func TestRealGateway(t *testing.T) {
 	require.NoError(t, err)
 	f := startWith(t, &testServer{}, g.Validate, g.Status)
 	resp, _ := f.sendRaw(t, get("/validate", "Authorization: Bearer x", "X-Keyraft-Api: nowhere"))
-	if resp.StatusCode != 503 || resp.Header.Get("X-Keyraft-Reason") != "not_synced" || !strings.Contains(resp.Header.Get("WWW-Authenticate"), "not_synced") {
-		t.Errorf("got %d %v, want 503 not_synced", resp.StatusCode, resp.Header)
-	}
+	assert.Equal(t, 503, resp.StatusCode, "%v", resp.Header)
+	assert.Equal(t, "not_synced", resp.Header.Get("X-Keyraft-Reason"))
+	assert.Contains(t, resp.Header.Get("WWW-Authenticate"), "not_synced")
 	_, body := f.sendRaw(t, get("/status"))
 	var st map[string]any
 	require.NoError(t, json.Unmarshal([]byte(body), &st))
 	for _, member := range []string{"head", "head_age_ms", "nodes", "epoch", "state", "fail_mode"} {
-		if _, there := st[member]; !there {
-			t.Errorf("status lacks %s: %s", member, body)
-		}
+		_, there := st[member]
+		assert.True(t, there, "status lacks %s: %s", member, body)
 	}
-	if st["head_age_ms"] != -1.0 || st["bound_tokens"] != "checked" {
-		t.Errorf("status %s", body)
-	}
+	assert.Equal(t, -1.0, st["head_age_ms"], "status %s", body)
+	assert.Equal(t, "checked", st["bound_tokens"])
 }
 
 func TestOtherPaths(t *testing.T) {
@@ -329,29 +313,25 @@ func TestOtherPaths(t *testing.T) {
 	expect(get("/validate", "X-Long: "+strings.Repeat("a", 64<<10)), 401, "")
 	_, body := f.sendRaw(t, get("/status"))
 	var st gateway.Status
-	if err := json.Unmarshal([]byte(body), &st); err != nil || st.Head != 77 || st.Cluster != "c1" || st.Counts.Revocations != 5 {
-		t.Errorf("status %s, %v", body, err)
-	}
+	err := json.Unmarshal([]byte(body), &st)
+	require.NoError(t, err, body)
+	assert.EqualValues(t, 77, st.Head)
+	assert.Equal(t, "c1", st.Cluster)
+	assert.Equal(t, 5, st.Counts.Revocations)
 }
 
 func TestNewNeedsAGateway(t *testing.T) {
 	t.Parallel()
-	if _, err := forwardauth.New(forwardauth.Config{}); err == nil {
-		t.Error("made without one")
-	}
+	_, err := forwardauth.New(forwardauth.Config{})
+	assert.Error(t, err, "made without one")
 }
 
 // TestShutdownBeforeServe checks that a listener that starts after Shutdown does not keep the gateway running.
 func TestShutdownBeforeServe(t *testing.T) {
 	t.Parallel()
 	s, err := forwardauth.New(forwardauth.Config{Validate: (&testServer{}).validate, Status: func() gateway.Status { return gateway.Status{} }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := s.Shutdown(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(s.Serve(fasthttputil.NewInmemoryListener()), s.ServeExtAuthz(fasthttputil.NewInmemoryListener())); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, s.Shutdown(t.Context()))
+	err = errors.Join(s.Serve(fasthttputil.NewInmemoryListener()), s.ServeExtAuthz(fasthttputil.NewInmemoryListener()))
+	require.NoError(t, err)
 }

@@ -1,8 +1,9 @@
 package audit
 
 import (
-	"reflect"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -16,7 +17,7 @@ func TestARowNamesWhomItIsSharedWith(t *testing.T) {
 		return redactedFields(a.ProtoReflect())
 	}
 	want := map[string]any{"shares": []any{map[string]any{"tenant": "acme", "state": state.ShareOffered}}}
-	if acme := sharedWith("acme"); !reflect.DeepEqual(acme, want) || reflect.DeepEqual(acme, sharedWith("beta")) {
-		t.Errorf("shared with acme: %v", acme)
-	}
+	acme := sharedWith("acme")
+	assert.Equal(t, want, acme, "shared with acme")
+	assert.NotEqual(t, sharedWith("beta"), acme, "shared with acme")
 }

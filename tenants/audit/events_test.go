@@ -4,11 +4,12 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/tenants/audit"
@@ -41,15 +42,14 @@ func TestCountedEventsAreWrittenSoon(t *testing.T) {
 		refused := func(address string) {
 			events.Count(audit.Event{Tenant: "default", Action: "refuse", Kind: "login", Target: "alice", Address: address})
 		}
-		if n := after(10 * time.Minute); n != 0 {
-			t.Errorf("nothing has happened, and %d rows tell of it", n)
-		}
+		n := after(10 * time.Minute)
+		assert.Zero(t, n, "nothing has happened, and %d rows tell of it", n)
 		for range 5 { // a person who has forgotten a password
 			refused("192.0.2.7")
 			refused("192.0.2.7")
-			if n := after(3 * time.Second); n != 1 || !strings.Contains(last.Load().(string), `"count":2`) {
-				t.Errorf("after three seconds there are %d rows: %s", n, last.Load())
-			}
+			n := after(3 * time.Second)
+			assert.EqualValues(t, 1, n)
+			assert.Contains(t, last.Load().(string), `"count":2`)
 		}
 		after(2 * time.Minute)
 		for i := range 600 { // ten minutes of many addresses
@@ -59,9 +59,9 @@ func TestCountedEventsAreWrittenSoon(t *testing.T) {
 			<-time.After(time.Second)
 		}
 		synctest.Wait()
-		if flood := rows.Load() - 5; flood < 100 || flood > 20+11*11 {
-			t.Errorf("a flood of ten minutes costs %d rows", flood)
-		}
+		flood := rows.Load() - 5
+		assert.GreaterOrEqual(t, flood, int64(100))
+		assert.LessOrEqual(t, flood, int64(20+11*11))
 		stop()
 		<-done
 	})

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/tenants/audit"
@@ -63,13 +65,11 @@ func TestSignInsCannotFloodTheLog(t *testing.T) {
 		<-time.After(3 * time.Second)
 		stop()
 		running.Wait()
-		if rows["acme"] > 601+11 || rows["acme user script"] != 20 || signIns != 7003 {
-			t.Errorf("%d sign-ins in %d rows, %d of them for one user", signIns, rows["acme"], rows["acme user script"])
-		}
+		assert.LessOrEqual(t, rows["acme"], 601+11)
+		assert.Equal(t, 20, rows["acme user script"])
+		assert.Equal(t, 7003, signIns)
 		for _, who := range []string{"acme user alice", "globex user bob", "acme user carol"} {
-			if rows[who] != 1 {
-				t.Errorf("%s has %d rows", who, rows[who])
-			}
+			assert.Equal(t, 1, rows[who], who)
 		}
 	})
 }

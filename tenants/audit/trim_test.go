@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -26,7 +27,7 @@ func TestOneRunDeletesAllOldRows(t *testing.T) {
 	trimmer := &audit.Trimmer{View: n.View, Propose: n.Propose, Keep: time.Hour}
 	trimmer.SetBatch(10)
 	require.NoError(t, trimmer.Run(t.Context()))
-	if head, err := n.FSM.View().AuditHead("default"); err != nil || head.GetTrimmed() != 35 {
-		t.Errorf("after the run: %v, %v", head, err)
-	}
+	head, err := n.FSM.View().AuditHead("default")
+	require.NoError(t, err, "after the run")
+	assert.EqualValues(t, 35, head.GetTrimmed(), "after the run")
 }

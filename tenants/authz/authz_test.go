@@ -5,6 +5,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -31,16 +32,11 @@ func TestEveryKindDeclaresItsEffects(t *testing.T) {
 			continue
 		}
 		kinds++
-		if err := authz.Check(authz.WithPrincipal(t.Context(), operator), n.FSM.View, c); err != nil {
-			t.Errorf("%T: %v; say in changes.go what it changes", c, err)
-		}
-		if err := authz.Check(authz.WithPrincipal(t.Context(), authz.Principal{}), n.FSM.View, c); err == nil {
-			t.Errorf("%T: somebody without any power may do it", c)
-		}
+		assert.NoError(t, authz.Check(authz.WithPrincipal(t.Context(), operator), n.FSM.View, c), "%T", c)
+		err = authz.Check(authz.WithPrincipal(t.Context(), authz.Principal{}), n.FSM.View, c)
+		assert.Error(t, err, "%T: somebody without any power may do it", c)
 	}
-	if kinds < 60 {
-		t.Errorf("found only %d kinds", kinds)
-	}
+	assert.GreaterOrEqual(t, kinds, 60)
 }
 
 // TestTheRuleHangsOnWhatChanges checks that a user without a recent login can only make changes that grant no
@@ -88,12 +84,9 @@ func TestTheRuleHangsOnWhatChanges(t *testing.T) {
 	recent.Recent = true
 	// An API manager can change nothing else.
 	apis := authz.WithPrincipal(t.Context(), authz.Principal{Power: authz.APIs, Tenant: "default"})
-	if err := authz.Check(apis, n.FSM.View, &command.PutAPI{Api: &state.API{Tenant: "default", Name: "orders"}}); err != nil {
-		t.Errorf("an API: %v", err)
-	}
-	if authz.Check(apis, n.FSM.View, &command.PutScope{Scope: changedScope, Expect: scope.GetGeneration()}) == nil {
-		t.Error("who manages APIs changes a scope")
-	}
+	err := authz.Check(apis, n.FSM.View, &command.PutAPI{Api: &state.API{Tenant: "default", Name: "orders"}})
+	assert.NoError(t, err, "an API")
+	assert.Error(t, authz.Check(apis, n.FSM.View, &command.PutScope{Scope: changedScope, Expect: scope.GetGeneration()}), "who manages APIs changes a scope")
 
 	for name, tt := range map[string]struct {
 		command command.Command
@@ -136,9 +129,8 @@ func TestTheRuleHangsOnWhatChanges(t *testing.T) {
 		if refused := errors.Is(err, oauth.InsufficientUserAuthentication); refused != tt.login || !refused && err != nil {
 			t.Errorf("%s with an old login: %v", name, err)
 		}
-		if err := authz.Check(authz.WithPrincipal(t.Context(), recent), n.FSM.View, tt.command); err != nil {
-			t.Errorf("%s with a recent login: %v", name, err)
-		}
+		err = authz.Check(authz.WithPrincipal(t.Context(), recent), n.FSM.View, tt.command)
+		assert.NoError(t, err, "%s with a recent login", name)
 	}
 
 	// A tenant cannot change cluster settings, even with a recent login.
@@ -156,9 +148,8 @@ func TestTheRuleHangsOnWhatChanges(t *testing.T) {
 			{Tenant: "acme", State: state.ShareActive},
 		}}},
 	} {
-		if err := authz.Check(authz.WithPrincipal(t.Context(), recent), n.FSM.View, c); err == nil {
-			t.Errorf("%s: an administrator of one tenant may change it", name)
-		}
+		err := authz.Check(authz.WithPrincipal(t.Context(), recent), n.FSM.View, c)
+		assert.Error(t, err, "%s: an administrator of one tenant may change it", name)
 	}
 }
 
@@ -170,16 +161,12 @@ func TestOperatorsWithAnAccount(t *testing.T) {
 	person := operator
 	person.Person = true
 	role := &command.PutAPI{Api: &state.API{Tenant: "default", Name: "orders"}}
-	if err := authz.Check(authz.WithPrincipal(t.Context(), person), n.FSM.View, role); !errors.Is(err, oauth.InsufficientUserAuthentication) {
-		t.Errorf("an old login: %v", err)
-	}
-	if err := authz.CheckEffects(authz.WithPrincipal(t.Context(), person), authz.Members); !errors.Is(err, oauth.InsufficientUserAuthentication) {
-		t.Errorf("members with an old login: %v", err)
-	}
+	err := authz.Check(authz.WithPrincipal(t.Context(), person), n.FSM.View, role)
+	assert.ErrorIs(t, err, oauth.InsufficientUserAuthentication, "an old login")
+	err = authz.CheckEffects(authz.WithPrincipal(t.Context(), person), authz.Members)
+	assert.ErrorIs(t, err, oauth.InsufficientUserAuthentication, "members with an old login")
 	person.Recent = true
-	if err := authz.Check(authz.WithPrincipal(t.Context(), person), n.FSM.View, role); err != nil {
-		t.Errorf("a recent login: %v", err)
-	}
+	assert.NoError(t, authz.Check(authz.WithPrincipal(t.Context(), person), n.FSM.View, role), "a recent login")
 }
 
 // TestAGatewayChangesNothing checks that gateways are read-only. It also checks the permissions of
@@ -199,9 +186,8 @@ func TestAGatewayChangesNothing(t *testing.T) {
 			t.Errorf("%T: a gateway or a key manager may do it", c)
 		}
 	}
-	if err := authz.Check(notifier, n.FSM.View, &command.Revoke{Tenant: "default", Issuer: "km/7"}); err != nil {
-		t.Errorf("its own tokens: %v", err)
-	}
+	err := authz.Check(notifier, n.FSM.View, &command.Revoke{Tenant: "default", Issuer: "km/7"})
+	assert.NoError(t, err, "its own tokens")
 	for _, c := range []*command.Revoke{{Tenant: "default"}, {Tenant: "default", Issuer: "km/8"}, {Tenant: "acme", Issuer: "km/7"}} {
 		if authz.Check(notifier, n.FSM.View, c) == nil {
 			t.Errorf("a key manager revokes tokens of %q in %q", c.GetIssuer(), c.GetTenant())
@@ -223,8 +209,7 @@ func TestWorkOfTheServer(t *testing.T) {
 		"the request":          {request, false},
 		"work after it":        {authz.CopyPrincipal(t.Context(), request), false},
 	} {
-		if err := authz.CheckEffects(tt.ctx, authz.Snapshots); err == nil != tt.good {
-			t.Errorf("%s: %v", name, err)
-		}
+		err := authz.CheckEffects(tt.ctx, authz.Snapshots)
+		assert.Equal(t, tt.good, err == nil, "%s: %v", name, err)
 	}
 }

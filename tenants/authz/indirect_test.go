@@ -4,6 +4,8 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -25,15 +27,11 @@ func TestIndirectWaysToPower(t *testing.T) {
 	n.MustPropose(t, &command.PutUserStore{Store: &state.UserStore{Tenant: tenantID, Name: "corp", Id: "s1", Type: "ldap"}})
 	v := n.FSM.View()
 	app, err := v.Application(tenantID, "a1")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	store, _ := v.UserStore(tenantID, "corp")
 	tenant, _ := v.Tenant(tenantID)
 	user, err := v.User(tenantID, "u1")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	changedApp := func(change func(*state.Application)) command.Command {
 		next := proto.CloneOf(app)
@@ -82,7 +80,6 @@ func TestIndirectWaysToPower(t *testing.T) {
 	strict.Settings = &state.TenantSettings{RefuseUnknownScopes: true}
 	n.MustPropose(t, &command.PutTenant{Tenant: strict, Expect: tenant.GetGeneration()})
 	open := &command.PutScope{Scope: &state.Scope{Tenant: tenantID, Name: "pay"}}
-	if err := authz.Check(old, n.FSM.View, open); !errors.Is(err, oauth.InsufficientUserAuthentication) {
-		t.Errorf("a scope that nobody could have before, with an old login: %v", err)
-	}
+	err = authz.Check(old, n.FSM.View, open)
+	assert.ErrorIs(t, err, oauth.InsufficientUserAuthentication, "a scope that nobody could have before, with an old login")
 }

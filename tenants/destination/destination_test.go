@@ -4,6 +4,9 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/tenants/destination"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
@@ -20,9 +23,7 @@ func TestSecretsStayWithTheirDestination(t *testing.T) {
 	v := n.FSM.View()
 	both := destination.Set{"ldaps://b.example:636", "ldaps://a.example:636"}
 	sealed, err := secrets.Seal(v, "bind password", both, []byte("wrench"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	opened := func(label string, to destination.Set, sealed string, want error) {
 		t.Helper()
 		secret, err := secrets.Open(v, label, to, sealed)
@@ -38,19 +39,14 @@ func TestSecretsStayWithTheirDestination(t *testing.T) {
 
 	// Adding a removed server again does not give it the secret.
 	less, err := secrets.Rebind(v, "bind password", both, both[:1], sealed)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	opened("bind password", both, less, destination.ErrMoved)
-	if _, err := secrets.Rebind(v, "bind password", both[:1], both, less); !errors.Is(err, destination.ErrMoved) {
-		t.Errorf("an added server: %v", err)
-	}
+	_, err = secrets.Rebind(v, "bind password", both[:1], both, less)
+	assert.ErrorIs(t, err, destination.ErrMoved, "an added server")
 
 	// Values sealed before feature level 2 still work, and are bound when their record is saved.
 	old, err := boxes.Seal(v, "bind password", []byte("wrench"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	opened("bind password", both, old, nil)
 	if _, err := secrets.Rebind(v, "bind password", both, destination.Set{"ldaps://thief.example:636"}, old); !errors.Is(err, destination.ErrMoved) {
 		t.Errorf("an old value for another server: %v", err)
@@ -58,9 +54,8 @@ func TestSecretsStayWithTheirDestination(t *testing.T) {
 	if isBound, err := secrets.IsBound(v, "bind password", old); isBound || err != nil {
 		t.Errorf("an old value: %t, %v", isBound, err)
 	}
-	if old, err = secrets.Rebind(v, "bind password", both, both, old); err != nil {
-		t.Fatal(err)
-	}
+	old, err = secrets.Rebind(v, "bind password", both, both, old)
+	require.NoError(t, err)
 	opened("bind password", destination.Set{"ldaps://thief.example:636"}, old, destination.ErrMoved)
 }
 
@@ -71,16 +66,14 @@ func TestOldNodesCanOpenSecrets(t *testing.T) {
 	boxes := tokens.NewSealer(tokens.NewClusterKeys(n.Ring), tokens.KeyCode)
 	secrets := destination.Secrets{Sealer: boxes.Seal, Opener: boxes.Open}
 	sealed, err := secrets.Seal(n.FSM.View(), "bind password", destination.Set{"a"}, []byte("wrench"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if plain, err := boxes.Open(n.FSM.View(), "bind password", sealed); string(plain) != "wrench" || err != nil {
-		t.Errorf("an older node opens %q, %v", plain, err)
-	}
+	require.NoError(t, err)
+	plain, err := boxes.Open(n.FSM.View(), "bind password", sealed)
+	assert.Equal(t, "wrench", string(plain), "%q", plain)
+	assert.NoError(t, err)
 	n.MustPropose(t, &command.SetFeatureLevel{Level: 2})
-	if secret, err := secrets.Open(n.FSM.View(), "bind password", destination.Set{"b"}, sealed); string(secret) != "wrench" || err != nil {
-		t.Errorf("after the upgrade: %q, %v", secret, err)
-	}
+	secret, err := secrets.Open(n.FSM.View(), "bind password", destination.Set{"b"}, sealed)
+	assert.Equal(t, "wrench", string(secret), "after the upgrade: %q", secret)
+	assert.NoError(t, err, "after the upgrade")
 }
 
 func TestAddresses(t *testing.T) {

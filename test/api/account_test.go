@@ -11,6 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
@@ -35,9 +38,9 @@ func (s *fixture) openAccount(b *testbrowser.Browser) *testbrowser.Page {
 // expectAccountPage fails unless p is the account page.
 func expectAccountPage(t *testing.T, p *testbrowser.Page) *testbrowser.Page {
 	t.Helper()
-	if p.Status != 200 || p.URL.Path != "/account" || !strings.Contains(p.Text, "Where you are signed in") {
-		t.Fatalf("%d at %s, not the account:\n%s", p.Status, p.URL, p.Text)
-	}
+	require.Equal(t, 200, p.Status, "%d at %s, not the account", p.Status, p.URL)
+	require.Equal(t, "/account", p.URL.Path, "%d at %s, not the account", p.Status, p.URL)
+	require.Contains(t, p.Text, "Where you are signed in", "%d at %s, not the account", p.Status, p.URL)
 	return p
 }
 
@@ -59,9 +62,8 @@ func (s *fixture) enrollFactors() (secret, used string, codes []string) {
 	p := s.Open(s.t, "/account/authenticator")
 	secret = totpSecret(s.t, p)
 	wrong := s.SubmitTo(s.t, p, "/account/authenticator", "code", "12")
-	if !strings.Contains(wrong.Text, `role="alert"`) || totpSecret(s.t, wrong) != secret {
-		s.t.Fatalf("a wrong first code: %s", wrong.Text)
-	}
+	require.Contains(s.t, wrong.Text, `role="alert"`, "a wrong first code")
+	require.Equal(s.t, secret, totpSecret(s.t, wrong), "a wrong first code")
 	used = testfactor.CodeAt(s.t, secret, time.Now())
 	expectAccountPage(s.t, s.SubmitTo(s.t, wrong, "/account/authenticator", "code", used))
 	p = s.SubmitTo(s.t, s.Open(s.t, "/account/recovery"), "/account/recovery")
@@ -98,26 +100,22 @@ func TestTwoFactors(t *testing.T) {
 	b := s.newBrowser()
 	p := b.SubmitForm(t, b.Open(t, authorizePath()), "username", "alice", "password", phrase)
 	p.FormTo(t, "/factor")
-	if b.Cookies["keyraft-session"] != "" {
-		t.Fatal("a password alone has made a session")
-	}
+	require.Empty(t, b.Cookies["keyraft-session"], "a password alone has made a session")
 	for _, path := range []string{"/account", "/account/authenticator", authorizePath()} {
 		b.Open(t, path).FormTo(t, "/login")
 	}
-	if got := callbackParams(t, b.Open(t, authorizePath("prompt", "none"))); got.Get("error") != "login_required" {
-		t.Errorf("prompt=none after a password alone: %v", got)
-	}
+	got := callbackParams(t, b.Open(t, authorizePath("prompt", "none")))
+	assert.Equal(t, "login_required", got.Get("error"), "prompt=none after a password alone")
 	b.SubmitTo(t, p, "/factor", "code", "000 000").FormTo(t, "/factor")
-	if wrong := b.SubmitTo(t, p, "/factor", "code", used); wrong.ExternalURL != nil || !strings.Contains(wrong.Text, `role="alert"`) {
-		t.Errorf("the code that set the authenticator up: %s", wrong.Text)
-	}
+	wrong := b.SubmitTo(t, p, "/factor", "code", used)
+	assert.Nil(t, wrong.ExternalURL, "the code that set the authenticator up")
+	assert.Contains(t, wrong.Text, `role="alert"`, "the code that set the authenticator up")
 	// Neither consent nor enrolling another authenticator skips a step.
 	flow := url.Values{"flow": p.FormTo(t, "/factor").Values["flow"], "decision": {"allow"}, "code": {"1"}, "enrolment": {"x"}}
 	for _, path := range []string{"/consent", "/factor/setup"} {
 		got := b.SubmitTo(t, &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{{Action: path, Method: "post", Values: flow}}}, path)
-		if got.ExternalURL != nil || b.Cookies["keyraft-session"] != "" {
-			t.Errorf("%s skips the second step", path)
-		}
+		assert.Nil(t, got.ExternalURL, "%s skips the second step", path)
+		assert.Empty(t, b.Cookies["keyraft-session"], "%s skips the second step", path)
 		got.FormTo(t, "/factor")
 	}
 	next := testfactor.CodeAt(t, secret, time.Now().Add(30*time.Second))
@@ -136,9 +134,8 @@ func TestTwoFactors(t *testing.T) {
 	third := s.newBrowser()
 	p = third.SubmitForm(t, third.Open(t, authorizePath()), "username", "alice", "password", phrase)
 	third.SubmitTo(t, p, "/factor", "code", codes[0]).FormTo(t, "/factor")
-	if cancelled := callbackParams(t, third.SubmitTo(t, p, "/factor", "cancel", "yes")); cancelled.Get("error") != "access_denied" {
-		t.Errorf("cancelled: %v", cancelled)
-	}
+	cancelled := callbackParams(t, third.SubmitTo(t, p, "/factor", "cancel", "yes"))
+	assert.Equal(t, "access_denied", cancelled.Get("error"), "cancelled")
 }
 
 // TestTheSecondStepLocks checks that wrong codes lock the second factor across all login attempts. A
@@ -175,34 +172,26 @@ func TestStepUp(t *testing.T) {
 		t.Errorf("amr %v, acr %v", first["amr"], first["acr"])
 	}
 	old := s.Cookies["keyraft-session"]
-	if got := callbackParams(t, s.Open(t, authorizePath("acr_values", two, "prompt", "none"))); got.Get("error") != "interaction_required" {
-		t.Errorf("prompt=none: %v", got)
-	}
+	got := callbackParams(t, s.Open(t, authorizePath("acr_values", two, "prompt", "none")))
+	assert.Equal(t, "interaction_required", got.Get("error"), "prompt=none")
 	p := s.Open(t, authorizePath("acr_values", two))
 	secret := totpSecret(t, p)
 	other := s.newBrowser() // an attacker who knows the password and waits
 	theirs := other.SubmitForm(t, other.Open(t, authorizePath("acr_values", two)), "username", "alice", "password", phrase)
 	theirSecret := totpSecret(t, theirs)
 	p = s.SubmitTo(t, p, "/factor/setup", "code", "x")
-	if totpSecret(t, p) != secret {
-		t.Error("a wrong first code makes another secret")
-	}
+	assert.Equal(t, secret, totpSecret(t, p), "a wrong first code makes another secret")
 	up := idTokenClaims(t, s.redeem(200, callbackParams(t, passRecoveryCodes(t, s.Browser, s.SubmitTo(t, p, "/factor/setup", "code", testfactor.CodeAt(t, secret, time.Now())))).Get("code")))
 	if fmt.Sprint(up["amr"]) != "[pwd otp mfa]" || up["acr"] != two || up["sid"] != first["sid"] {
 		t.Errorf("amr %v, acr %v, the session is the same: %v", up["amr"], up["acr"], up["sid"] == first["sid"])
 	}
 	late := other.SubmitTo(t, theirs, "/factor/setup", "code", testfactor.CodeAt(t, theirSecret, time.Now()))
-	if late.FormTo(t, "/factor"); other.Cookies["keyraft-session"] != "" {
-		t.Error("a second factor was replaced with a password alone")
-	}
+	late.FormTo(t, "/factor")
+	assert.Empty(t, other.Cookies["keyraft-session"], "a second factor was replaced with a password alone")
 	other.SubmitTo(t, late, "/factor", "code", testfactor.CodeAt(t, theirSecret, time.Now().Add(30*time.Second))).FormTo(t, "/factor")
-	if s.Cookies["keyraft-session"] == old {
-		t.Error("the cookie of before the step up is good after it")
-	}
+	assert.NotEqual(t, old, s.Cookies["keyraft-session"], "the cookie of before the step up is good after it")
 	again := idTokenClaims(t, s.redeem(200, callbackParams(t, s.Open(t, authorizePath("acr_values", two, "prompt", "none"))).Get("code")))
-	if again["acr"] != two {
-		t.Errorf("a second visit: %v", again["acr"])
-	}
+	assert.Equal(t, two, again["acr"], "a second visit")
 	s.Cookies["keyraft-session"] = old
 	s.Open(t, authorizePath()).FormTo(t, "/login")
 }
@@ -221,35 +210,29 @@ func TestPasskeys(t *testing.T) {
 		t.Errorf("a passkey of another origin: %s", p.Text)
 	}
 	p = expectAccountPage(t, s.SubmitTo(t, p, "/account/passkey", "answer", key.Create(t, form.Data["options"]), "name", "my <b>phone"))
-	if !strings.Contains(p.Text, "my &lt;b&gt;phone") {
-		t.Errorf("the account lacks it: %s", p.Text)
-	}
+	assert.Contains(t, p.Text, "my &lt;b&gt;phone", "the account lacks it")
 
 	b := s.newBrowser()
 	p = b.Open(t, authorizePath())
-	if strings.Contains(p.Text, "allowCredentials") {
-		t.Error("the login page tells of passkeys")
-	}
+	assert.NotContains(t, p.Text, "allowCredentials", "the login page tells of passkeys")
 	login := p.FormTo(t, "/passkey")
 	answer := key.Get(t, login.Data["options"])
-	if got := s.newBrowser().SubmitTo(t, p, "/passkey", "answer", answer); got.ExternalURL != nil || got.Status != 400 {
-		t.Errorf("another browser shows it: %d", got.Status)
-	}
+	got := s.newBrowser().SubmitTo(t, p, "/passkey", "answer", answer)
+	assert.Nil(t, got.ExternalURL, "another browser shows it")
+	assert.Equal(t, 400, got.Status, "another browser shows it")
 	claims := idTokenClaims(t, s.redeem(200, s.giveConsent(b, b.SubmitTo(t, p, "/passkey", "answer", answer)).Get("code")))
 	if fmt.Sprint(claims["amr"]) != "[pop mfa]" || claims["acr"] != "urn:keyraft:acr:2fa" {
 		t.Errorf("amr %v, acr %v", claims["amr"], claims["acr"])
 	}
 	b.SubmitTo(t, b.Open(t, "/account"), "/account/sessions", "others", "yes")
 	delete(b.Cookies, "__Host-keyraft-session")
-	if again := b.SubmitTo(t, p, "/passkey", "answer", answer); again.ExternalURL != nil || !strings.Contains(again.Text, `role="alert" id="wrong"`) {
-		t.Errorf("the same answer once more: %s", again.Text)
-	}
+	again := b.SubmitTo(t, p, "/passkey", "answer", answer)
+	assert.Nil(t, again.ExternalURL, "the same answer once more")
+	assert.Contains(t, again.Text, `role="alert" id="wrong"`, "the same answer once more")
 
 	p = b.SubmitForm(t, b.Open(t, authorizePath()), "username", "alice", "password", phrase)
 	second := p.FormTo(t, "/factor")
-	if second.Values.Has("code") {
-		t.Error("a code is asked for, and there is none")
-	}
+	assert.False(t, second.Values.Has("code"), "a code is asked for, and there is none")
 	var asked *testbrowser.Form
 	for i := range p.Forms {
 		if p.Forms[i].Data["options"] != "" {
@@ -268,14 +251,11 @@ func TestPasskeys(t *testing.T) {
 
 	remove := regexp.MustCompile(`/account/remove\?id=[A-Za-z0-9_-]+`).FindString(expectAccountPage(t, b.Open(t, "/account")).Text)
 	p = expectAccountPage(t, b.SubmitTo(t, b.Open(t, remove), "/account/remove"))
-	if strings.Contains(p.Text, "phone") {
-		t.Error("it is still there")
-	}
+	assert.NotContains(t, p.Text, "phone", "it is still there")
 	c := s.newBrowser()
 	p = c.Open(t, authorizePath())
-	if got := c.SubmitTo(t, p, "/passkey", "answer", key.Get(t, p.FormTo(t, "/passkey").Data["options"])); got.ExternalURL != nil {
-		t.Error("a passkey that was removed signs in")
-	}
+	got = c.SubmitTo(t, p, "/passkey", "answer", key.Get(t, p.FormTo(t, "/passkey").Data["options"]))
+	assert.Nil(t, got.ExternalURL, "a passkey that was removed signs in")
 }
 
 // TestSessions checks that users can list and end their sessions.
@@ -288,17 +268,13 @@ func TestSessions(t *testing.T) {
 	}
 	p := s.Open(t, "/account")
 	ends := slices.DeleteFunc(slices.Clone(p.FormTo(t, "/account/sessions").Buttons), func(b string) bool { return !strings.HasPrefix(b, "end=") })
-	if len(ends) != 3 {
-		t.Fatalf("%d sessions are listed", len(ends))
-	}
+	require.Len(t, ends, 3)
 	refresh, _ := s.redeem(200, s.giveConsent(b, b.Open(t, authorizePath())).Get("code"))["refresh_token"].(string)
 	expectAccountPage(t, s.SubmitTo(t, p, "/account/sessions", "others", "yes"))
 	for _, one := range []*testbrowser.Browser{b, c} {
 		one.Open(t, "/account").FormTo(t, "/login")
 	}
-	if s.webToken(400, "grant_type", "refresh_token", "refresh_token", refresh)["error"] != "invalid_grant" {
-		t.Error("a refresh token outlives its session")
-	}
+	assert.Equal(t, "invalid_grant", s.webToken(400, "grant_type", "refresh_token", "refresh_token", refresh)["error"], "a refresh token outlives its session")
 	// A user cannot end another user's session.
 	s.create("users", map[string]any{"username": "bob", "password": phrase})
 	bobs := b.SubmitForm(t, b.Open(t, "/account"), "username", "bob", "password", phrase)
@@ -307,9 +283,8 @@ func TestSessions(t *testing.T) {
 	expectAccountPage(t, b.SubmitTo(t, bobs, "/account/sessions", "end", sid))
 	p = expectAccountPage(t, s.Open(t, "/account"))
 	out := s.SubmitTo(t, p, "/account/sessions", "end", sid)
-	if s.Cookies["keyraft-session"] != "" || !strings.Contains(out.Text, "signed out") {
-		t.Errorf("ending one's own: %s", out.Text)
-	}
+	assert.Empty(t, s.Cookies["keyraft-session"], "ending one's own")
+	assert.Contains(t, out.Text, "signed out", "ending one's own")
 }
 
 // TestForgetAConsentAtTheAccount checks that a client loses access when consent is revoked.
@@ -318,17 +293,11 @@ func TestForgetAConsentAtTheAccount(t *testing.T) {
 	s := newFixture(t)
 	got := s.redeem(200, s.giveConsent(s.Browser, s.signIn(s.Open(t, authorizePath()))).Get("code"))
 	p := s.Open(t, "/account")
-	if !strings.Contains(p.Text, "Shop &lt;b&gt;") {
-		t.Fatalf("the consent is not listed: %s", p.Text)
-	}
+	require.Contains(t, p.Text, "Shop &lt;b&gt;", "the consent is not listed")
 	expectAccountPage(t, s.SubmitTo(t, p, "/account/consents", "client", "web"))
-	if s.webToken(400, "grant_type", "refresh_token", "refresh_token", got["refresh_token"].(string))["error"] != "invalid_grant" {
-		t.Error("the refresh token is good")
-	}
+	assert.Equal(t, "invalid_grant", s.webToken(400, "grant_type", "refresh_token", "refresh_token", got["refresh_token"].(string))["error"], "the refresh token is good")
 	active := s.As(BasicAuth("web", s.secret)).Await(200, "POST", "/oauth2/introspect", "token="+got["access_token"].(string)).JSON
-	if active["active"] != false {
-		t.Error("the access token is active")
-	}
+	assert.Equal(t, false, active["active"], "the access token is active")
 	s.Open(t, authorizePath()).FormTo(t, "/consent")
 }
 
@@ -345,9 +314,7 @@ func TestChangePassword(t *testing.T) {
 		"a wrong one": {"current", "wrong", "new", next, "again", next}, "two that differ": {"current", phrase, "new", next, "again", next + "x"},
 		"a weak one": {"current", phrase, "new", "short", "again", "short"}, "none": {"current", phrase}, "the user's name": {"current", phrase, "new", "alice", "again", "alice"},
 	} {
-		if got := s.SubmitTo(t, p, "/account/password", pairs...); !strings.Contains(got.Text, `role="alert"`) {
-			t.Errorf("%s: %s", why, got.Text)
-		}
+		assert.Contains(t, s.SubmitTo(t, p, "/account/password", pairs...).Text, `role="alert"`, why)
 	}
 	old := s.Cookies["keyraft-session"]
 	expectAccountPage(t, s.SubmitTo(t, p, "/account/password", "current", phrase, "new", next, "again", next))
@@ -372,9 +339,8 @@ func TestAccountForms(t *testing.T) {
 	s.create("users", map[string]any{"username": "bob", "password": phrase})
 	b := s.newBrowser()
 	bobs := expectAccountPage(t, b.SubmitForm(t, b.Open(t, "/account"), "username", "bob", "password", phrase)).FormTo(t, "/account/sessions").Values.Get("token")
-	if token == "" || token == bobs {
-		t.Fatal("two logins have one token")
-	}
+	require.NotEmpty(t, token, "two logins have one token")
+	require.NotEqual(t, bobs, token, "two logins have one token")
 	for path, form := range map[string]url.Values{
 		"/account/sessions": {"others": {"yes"}}, "/account/consents": {"client": {"web"}}, "/account/remove": {"id": {remove}}, "/account/recovery": {},
 		"/account/password":      {"current": {phrase}, "new": {"another phrase of mine"}, "again": {"another phrase of mine"}},
@@ -383,21 +349,15 @@ func TestAccountForms(t *testing.T) {
 		for why, forged := range map[string]string{"none": "", "another login's": bobs, "a changed one": token[1:] + "A"} {
 			form.Set("token", forged)
 			got := s.SubmitTo(t, &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{{Action: path, Method: "post", Values: form}}}, path)
-			if got.Status != 403 {
-				t.Errorf("POST %s with a token that is %s: %d", path, why, got.Status)
-			}
+			assert.Equal(t, 403, got.Status, "POST %s with a token that is %s", path, why)
 		}
 		form.Set("token", token)
-		if got := s.PostCrossSite(t, path, form); got.Status != 403 {
-			t.Errorf("POST %s by another site: %d", path, got.Status)
-		}
+		assert.Equal(t, 403, s.PostCrossSite(t, path, form).Status, "POST %s by another site", path)
 	}
-	if p := expectAccountPage(t, s.Open(t, "/account")); !strings.Contains(p.Text, remove) {
-		t.Error("a forged form has removed the second factor")
-	}
-	if p := s.Open(t, "/account?done=yes"); p.Header.Get("Cache-Control") != "no-store" {
-		t.Error("the account is kept by caches")
-	}
+	p = expectAccountPage(t, s.Open(t, "/account"))
+	assert.Contains(t, p.Text, remove, "a forged form has removed the second factor")
+	p = s.Open(t, "/account?done=yes")
+	assert.Equal(t, "no-store", p.Header.Get("Cache-Control"), "the account is kept by caches")
 }
 
 // setOldSession gives a browser a session in which alice authenticated age ago.
@@ -405,26 +365,18 @@ func (s *fixture) setOldSession(b *testbrowser.Browser, age time.Duration, amr .
 	s.t.Helper()
 	view := s.node.LocalView()
 	user, err := view.UserByName("default", "alice")
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, err)
 	secret := []byte(rand.Text())
 	hashes, err := s.node.ClusterKeys.HashSecret(view, secret)
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, err)
 	row := &state.Session{
 		Tenant: "default", Id: rand.Text(), User: user.GetId(), Secret: hashes[0][:], AuthTime: time.Now().Add(-age).Unix(), Amr: amr, ExpiresAt: time.Now().Add(time.Hour).Unix(),
 	}
 	result, err := s.node.Propose(s.t.Context(), &command.PutSession{Session: row, UserGeneration: user.GetGeneration()})
-	if err := errors.Join(err, result.Err()); err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, errors.Join(err, result.Err()))
 	plain := []byte(toJSON(map[string]any{"t": "default", "i": row.GetId(), "s": secret, "u": time.Now().Unix()}))
 	cookie, err := tokens.NewSealer(s.node.ClusterKeys, tokens.KeyCode).Seal(view, "session cookie", plain)
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, err)
 	b.Cookies["keyraft-session"] = cookie
 }
 
@@ -463,9 +415,7 @@ func TestTheAccountWantsARecentProof(t *testing.T) {
 func (s *fixture) createAcme() {
 	s.t.Helper()
 	result, err := s.node.Propose(s.t.Context(), &command.PutTenant{Tenant: &state.Tenant{Id: "acme", DisplayName: "ACME"}})
-	if err := errors.Join(err, result.Err()); err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, errors.Join(err, result.Err()))
 	s.Await(201, "POST", "/t/acme/admin/v1/users", `{"username":"alice","password":"`+phrase+`"}`)
 }
 
@@ -487,9 +437,7 @@ func TestAccountOfATenant(t *testing.T) {
 	s.createAcme()
 	p := s.openAcmeAccount()
 	p = s.SubmitTo(t, p, "/t/acme/login", "username", "alice", "password", phrase)
-	if p.URL.Path != "/t/acme/account" {
-		t.Fatalf("%d at %s: %s", p.Status, p.URL, p.Text)
-	}
+	require.Equal(t, "/t/acme/account", p.URL.Path, "%d at %s: %s", p.Status, p.URL, p.Text)
 	p.FormTo(t, "/t/acme/account/sessions")
 	s.Open(t, "/account").FormTo(t, "/login")
 	totpSecret(t, s.Open(t, "/t/acme/account/authenticator"))
@@ -514,9 +462,8 @@ func TestNoStepByItsForm(t *testing.T) {
 	_, _, codes := s.enrollFactors()
 	p = s.Open(t, authorizePath("prompt", "login"))
 	step(s.Browser, p, "/factor", "code", codes[0]).FormTo(t, "/login")
-	if p = s.signIn(p); p.ExternalURL != nil {
-		t.Fatal("a password alone is enough")
-	}
+	p = s.signIn(p)
+	require.Nil(t, p.ExternalURL, "a password alone is enough")
 	s.giveConsent(s.Browser, s.SubmitTo(t, p, "/factor", "code", codes[0])) // it was not used up
 }
 
@@ -536,9 +483,8 @@ func TestADeviceNeedsBothFactors(t *testing.T) {
 			p = b.SubmitForm(t, p, "user_code", code)
 		}
 		skip := testbrowser.Form{Action: "/device", Method: "post", Values: url.Values{"flow": p.FormTo(t, "/factor").Values["flow"]}}
-		if got := b.SubmitTo(t, &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{skip}}, "/device", "decision", "allow"); strings.Contains(got.Text, "Access allowed") {
-			t.Error("a device is allowed in place of the second step")
-		}
+		got := b.SubmitTo(t, &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{skip}}, "/device", "decision", "allow")
+		assert.NotContains(t, got.Text, "Access allowed", "a device is allowed in place of the second step")
 		ask := b.SubmitTo(t, p, "/factor", "code", codes[i])
 		expectTexts(t, b.SubmitForm(t, ask, "decision", "allow"), "Access allowed")
 		if claims := idTokenClaims(t, s.poll(device, 200)); fmt.Sprint(claims["amr"]) != "[pwd otp mfa]" {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"golang.org/x/crypto/bcrypt"
 
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -20,9 +21,10 @@ import (
 // expectTold checks that the request gets invalid_client, and that the description has the text.
 func expectTold(t *testing.T, c *Client, path string, form url.Values, want string) {
 	t.Helper()
-	if got := c.Send("POST", path, form); got.Status != 401 || got.Field("error") != "invalid_client" || !strings.Contains(got.Field("error_description"), want) {
-		t.Errorf("%s: %d %.300s, want %q", path, got.Status, got.Body, want)
-	}
+	got := c.Send("POST", path, form)
+	assert.Equal(t, 401, got.Status, "%s: %.300s", path, got.Body)
+	assert.Equal(t, "invalid_client", got.Field("error"), path)
+	assert.Contains(t, got.Field("error_description"), want, path)
 }
 
 const (
@@ -86,9 +88,9 @@ func testAgentsWithKeysAreTold(t *testing.T, f agentFixture) {
 		f.Expect(200, "POST", "/admin/v1/agents/"+id+"/stop", nil)
 		expectTold(t, f.As(""), path, sign(key, 0), toldStopped)
 		for _, form := range []url.Values{sign(stranger, 0), sign(key, 1000)} {
-			if got := f.As("").Send("POST", path, form); got.Status != 401 || strings.Contains(got.Body, "agent") {
-				t.Errorf("%s, without a valid JWT: %d %s", id, got.Status, got.Body)
-			}
+			got := f.As("").Send("POST", path, form)
+			assert.Equal(t, 401, got.Status, "%s, without a valid JWT: %s", id, got.Body)
+			assert.NotContains(t, got.Body, "agent", "%s, without a valid JWT", id)
 		}
 	}
 }
@@ -100,16 +102,16 @@ func testAgentConsent(t *testing.T, f agentFixture) {
 	f.newAgent("his-helper", f.newPerson("colleague"), jsonObject{"redirect_uris": []string{callback}, "expires_at": "2099-01-01T00:00:00Z"})
 	b := f.newBrowser()
 	page := b.SubmitForm(t, b.Open(t, authorizePath("client_id", "her-helper", "scope", "read")), "username", "alice", "password", phrase)
-	if expectTexts(t, page, "is an agent", "Sorts mail"); strings.Contains(page.Text, ofOther) || strings.Contains(page.Text, passesOn) {
-		t.Errorf("her own agent:\n%s", page.Text)
-	}
+	expectTexts(t, page, "is an agent", "Sorts mail")
+	assert.NotContains(t, page.Text, ofOther, "her own agent")
+	assert.NotContains(t, page.Text, passesOn, "her own agent")
 	request := authorizePath("client_id", "his-helper", "scope", "read")
 	page = b.Open(t, request)
 	expectTexts(t, page, ofOther, passesOn, "2099-01-01")
 	f.Expect(200, "PATCH", "/admin/v1/agents/his-helper", `{"expires_at":1}`)
-	if late, next := b.SubmitForm(t, page, "decision", "allow"), b.Open(t, request); late.Status != 400 || next.Status != 400 {
-		t.Errorf("after the end, a consent gets %d and a new request %d", late.Status, next.Status)
-	}
+	late, next := b.SubmitForm(t, page, "decision", "allow"), b.Open(t, request)
+	assert.Equal(t, 400, late.Status)
+	assert.Equal(t, 400, next.Status)
 }
 
 // testAgentKeepsItsName lets a self-registered agent update its registration.
@@ -123,9 +125,8 @@ func testAgentKeepsItsName(t *testing.T, f agentFixture) {
 	body["client_id"] = id
 	body["client_name"] = "Payroll"
 	f.As("Bearer "+made.Field("registration_access_token")).Expect(200, "PUT", "/oauth2/register/"+id, body)
-	if name := f.Expect(200, "GET", "/admin/v1/agents/"+id, nil).Field("name"); name != "Watched" {
-		t.Errorf("the agent has renamed itself to %q", name)
-	}
+	name := f.Expect(200, "GET", "/admin/v1/agents/"+id, nil).Field("name")
+	assert.Equal(t, "Watched", name, "the agent has renamed itself to %q", name)
 }
 
 // testStopByAddress stops a person whom another issuer knows only by her address.
@@ -158,9 +159,10 @@ func TestCreationsAreLimited(t *testing.T) {
 	s := newFixtureWith(t, map[string]string{"dev": "true", "limits-child-agents": "2", "limits-new-api-keys": "2"}, http.DefaultClient)
 	expectLimit := func(got Response) {
 		t.Helper()
-		if wait, _ := strconv.Atoi(got.Header.Get("Retry-After")); got.Status != 429 || wait < 1 || wait > 3600 {
-			t.Errorf("above the limit: %d, Retry-After %d, %s", got.Status, wait, got.Body)
-		}
+		wait, _ := strconv.Atoi(got.Header.Get("Retry-After"))
+		assert.Equal(t, 429, got.Status, "above the limit: %s", got.Body)
+		assert.GreaterOrEqual(t, wait, 1, "above the limit")
+		assert.LessOrEqual(t, wait, 3600, "above the limit")
 	}
 	top := s.newAgent("busy", "alice", nil)
 	child := top.startChild()
@@ -171,9 +173,8 @@ func TestCreationsAreLimited(t *testing.T) {
 	s.newAgent("calm", "alice", nil).startChild()
 	alone := s.newAgent("alone", "alice", jsonObject{"may_start_agents": false})
 	for range 3 {
-		if got := alone.Send("POST", "/oauth2/agents", "name=more"); got.Field("error") != "unauthorized_client" {
-			t.Errorf("an agent that may start no agents: %d %s", got.Status, got.Body)
-		}
+		got := alone.Send("POST", "/oauth2/agents", "name=more")
+		assert.Equal(t, "unauthorized_client", got.Field("error"), "an agent that may start no agents: %d %s", got.Status, got.Body)
 	}
 	acme := s.createTenant("acme")
 	acme.Await(201, "POST", "/admin/v1/users", jsonObject{"username": "alice"})

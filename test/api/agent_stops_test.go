@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/sdk/gateway"
@@ -36,9 +39,8 @@ func testStopAgent(t *testing.T, f agentFixture) {
 	f.expectTokens(gateway.Revoked, all...)
 	child.expectNoTokens()
 	tree := f.Expect(200, "GET", "/admin/v1/agents/runaway/tree", nil)
-	if strings.Count(tree.Body, `"status":"revoked"`) != 6 || strings.Count(tree.Body, `"status":"stopped"`) != 2 {
-		t.Errorf("the tree: %s", tree.Body)
-	}
+	assert.Equal(t, 6, strings.Count(tree.Body, `"status":"revoked"`), "the tree: %s", tree.Body)
+	assert.Equal(t, 2, strings.Count(tree.Body, `"status":"stopped"`), "the tree")
 }
 
 func testStopPerson(t *testing.T, f agentFixture) {
@@ -51,9 +53,9 @@ func testStopPerson(t *testing.T, f agentFixture) {
 	f.expectTokens(gateway.Revoked, all...)
 	f.expectTokens("", kept...)
 	hers.expectNoTokens()
-	if listed := f.Expect(200, "GET", "/admin/v1/agents?owner=carol", nil).Body; strings.Count(listed, `"stop_reason":"owner"`) != 2 || strings.Contains(listed, his.id) {
-		t.Errorf("her agents: %s", listed)
-	}
+	listed := f.Expect(200, "GET", "/admin/v1/agents?owner=carol", nil).Body
+	assert.Equal(t, 2, strings.Count(listed, `"stop_reason":"owner"`), "her agents")
+	assert.NotContains(t, listed, his.id, "her agents")
 	f.Expect(200, "PATCH", "/admin/v1/users/"+f.userID(dave), `{"enabled":false}`)
 	f.awaitReason(gateway.Revoked, gateway.Request{Token: kept[0]})
 	f.Expect(409, "POST", "/admin/v1/agents/of-dave/resume", nil)
@@ -100,9 +102,9 @@ func testAgentsOfThirdParties(t *testing.T, f agentFixture) {
 	}
 	linked := f.userID(f.newPerson("erin"))
 	link := &state.Credential{Tenant: "default", User: linked, Id: "link", Kind: state.KindExternal, Public: []byte(`{"provider":"p","subject":"00u7"}`)}
-	if r, err := f.node.Propose(t.Context(), &command.PutCredential{Credential: link}); err != nil || r.Err() != nil {
-		t.Fatal(r.Err(), err)
-	}
+	r, err := f.node.Propose(t.Context(), &command.PutCredential{Credential: link})
+	require.NoError(t, err)
+	require.NoError(t, r.Err())
 	_, kept := derive("bystander-at-acme")
 	f.expectActors(kept[1], child.id, agent.id)
 	for _, tt := range []struct{ subject, path, body string }{
@@ -152,9 +154,9 @@ func testAgentsOfTrustedIssuers(t *testing.T, f agentFixture) {
 		agent.expectRefusal("invalid_grant", "/oauth2/token", newForm("grant_type", bearer, "assertion", external))
 	}
 	forged := agent.exchange(sign("alice", map[string]any{"iss": "", "sub": "first"}), "subject_token_type", agentJWT)
-	if who, err := f.g.Validate(t.Context(), gateway.Request{Token: forged}); err != nil || who.Actors != "asserter https://idp.example|first" {
-		t.Errorf("another issuer names a local agent: %+v, %v", who, err)
-	}
+	who, err := f.g.Validate(t.Context(), gateway.Request{Token: forged})
+	require.NoError(t, err, "another issuer names a local agent")
+	assert.Equal(t, "asserter https://idp.example|first", who.Actors, "another issuer names a local agent")
 	f.expectTokens("", kept...)
 	f.Expect(204, "DELETE", at, nil)
 	f.awaitReason(gateway.Revoked, gateway.Request{Token: kept[0]})
@@ -190,9 +192,8 @@ func TestAgentsOnThreeNodes(t *testing.T) {
 	}
 	stop := func(path string, body any) {
 		t.Helper()
-		if got := nodes[2].Await(200, "POST", "/admin/v1/"+path+"?wait=gateways&timeout=60s", body); got.JSON["complete"] != true {
-			t.Fatalf("no receipt: %s", got.Body)
-		}
+		got := nodes[2].Await(200, "POST", "/admin/v1/"+path+"?wait=gateways&timeout=60s", body)
+		require.Equal(t, true, got.JSON["complete"], "no receipt: %s", got.Body)
 	}
 	expect("", tree)
 	var shown Response
@@ -200,9 +201,8 @@ func TestAgentsOnThreeNodes(t *testing.T) {
 		shown = nodes[1].Await(200, "GET", "/admin/v1/agents/planner/tree", nil)
 		return shown.JSON["all_nodes_answered"] == true
 	}, func() string { return shown.Body })
-	if seen, _ := shown.JSON["tokens"].([]any); len(seen) != len(tree) {
-		t.Errorf("the nodes remember %d tokens, want %d", len(seen), len(tree))
-	}
+	seen, _ := shown.JSON["tokens"].([]any)
+	assert.Len(t, seen, len(tree))
 	stop("stops", map[string]any{"token": tree[0]})
 	expect(gateway.Revoked, tree)
 
@@ -237,13 +237,11 @@ func TestAgentsOnThreeNodes(t *testing.T) {
 	ended.Wait()
 	expect(gateway.Revoked, issued)
 	var all struct{ Agents []struct{ ID, Status string } }
-	if err := json.Unmarshal([]byte(nodes[0].Await(200, "GET", "/admin/v1/agents/planner/tree", nil).Body), &all); err != nil || len(issued) < len(nodes) {
-		t.Fatalf("%d tokens, %v", len(issued), err)
-	}
+	err := json.Unmarshal([]byte(nodes[0].Await(200, "GET", "/admin/v1/agents/planner/tree", nil).Body), &all)
+	require.NoError(t, err)
+	require.GreaterOrEqual(t, len(issued), len(nodes))
 	for _, a := range all.Agents {
-		if a.Status != "stopped" {
-			t.Errorf("%s has escaped the stop", a.ID)
-		}
+		assert.Equal(t, "stopped", a.Status, "%s has escaped the stop", a.ID)
 	}
 }
 
@@ -254,9 +252,7 @@ func startGatewayAt(t *testing.T, node *Client, name, token string) *gateway.Gat
 	g, err := gateway.New(gateway.Config{
 		Nodes: []string{node.base}, Credential: func(context.Context) (string, error) { return credential, nil }, MaxStaleness: time.Minute,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	done := make(chan error, 1)
 	go func() { done <- g.Run(t.Context()) }()
 	t.Cleanup(func() { <-done })

@@ -8,6 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
@@ -63,9 +66,8 @@ func (a testAgent) exchange(token string, pairs ...string) string {
 // expectRefusal checks that a request fails with the OAuth error code.
 func (a testAgent) expectRefusal(code, path string, form url.Values) {
 	a.t.Helper()
-	if got := a.Send("POST", path, form); got.Field("error") != code {
-		a.t.Errorf("%s at %s: %d %.200s, want %s", a.id, path, got.Status, got.Body, code)
-	}
+	got := a.Send("POST", path, form)
+	assert.Equal(a.t, code, got.Field("error"), "%s at %s: %d %.200s", a.id, path, got.Status, got.Body)
 }
 
 func (a testAgent) expectNoTokens() {
@@ -89,9 +91,9 @@ func (f agentFixture) expectTokens(want gateway.Reason, all ...string) {
 		if got == gateway.Inactive { // an opaque token that the gateway has not cached
 			got = gateway.Revoked
 		}
-		if active := f.introspect(token)["active"] == true; got != want || active != (want == "") {
-			f.t.Errorf("token %d: the gateway says %q, want %q; the node says active: %t", i, got, want, active)
-		}
+		active := f.introspect(token)["active"] == true
+		assert.Equal(f.t, want, got, "token %d", i)
+		assert.Equal(f.t, want == "", active, "token %d: %q", i, want)
 	}
 }
 
@@ -99,9 +101,9 @@ func (f agentFixture) expectTokens(want gateway.Reason, all ...string) {
 func (f agentFixture) stop(path string, body any) {
 	f.t.Helper()
 	got := f.Await(200, "POST", "/admin/v1/"+path+"?wait=gateways&timeout=60s", body)
-	if receipt, _ := got.JSON["receipt"].([]any); got.JSON["complete"] != true || len(receipt) != 1 {
-		f.t.Errorf("no receipt: %s", got.Body)
-	}
+	receipt, _ := got.JSON["receipt"].([]any)
+	assert.Equal(f.t, true, got.JSON["complete"], "no receipt: %s", got.Body)
+	assert.Len(f.t, receipt, 1, "no receipt")
 }
 
 // expectActors checks the chain of actors in introspection and at the gateway.
@@ -112,9 +114,10 @@ func (f agentFixture) expectActors(token string, want ...string) {
 		seen = append(seen, text(act, "sub"))
 	}
 	who, err := f.g.Validate(f.t.Context(), gateway.Request{Token: token})
-	if chain := strings.Join(want, " "); err != nil || who.Actors != chain || strings.Join(seen, " ") != chain {
-		f.t.Errorf("introspection names %v, the gateway %+v (%v), want %v", seen, who, err, want)
-	}
+	chain := strings.Join(want, " ")
+	require.NoError(f.t, err, "%v %v", seen, want)
+	assert.Equal(f.t, chain, who.Actors)
+	assert.Equal(f.t, chain, strings.Join(seen, " "))
 }
 
 // userToken returns a token of a user that the client web holds, without a login. mayAct may be "".
@@ -133,9 +136,7 @@ func (f agentFixture) userTokenWithScope(user, scope, mayAct string, audience ..
 		c.Extra = []tokens.Claim{{Name: "may_act", JSON: []byte(`{"sub":"` + mayAct + `"}`)}}
 	}
 	token, err := f.node.Minter.AppendJWT(f.t.Context(), nil, f.node.LocalView(), c)
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	require.NoError(f.t, err)
 	return string(token)
 }
 
@@ -178,18 +179,17 @@ func testAgentCreation(t *testing.T, f agentFixture) {
 	key := []string{"Idempotency-Key", "the-same"}
 	made := f.Expect(201, "POST", "/admin/v1/agents", body, key...)
 	planner := f.asAgent(made.JSON)
-	if made.Field("id") != planner.id || made.Field("owner_name") != "alice" || made.JSON["expires_at"] != 4070908800.0 {
-		t.Errorf("created: %s", made.Body)
-	}
+	assert.Equal(t, planner.id, made.Field("id"), "created: %s", made.Body)
+	assert.Equal(t, "alice", made.Field("owner_name"), "created")
+	assert.Equal(t, 4070908800.0, made.JSON["expires_at"], "created")
 	f.expectActors(planner.exchange(planner.ownToken())) // it acts for nobody
-	if again := f.Expect(201, "POST", "/admin/v1/agents", body, key...); again.Field("client_secret") != made.Field("client_secret") {
-		t.Error("a retry made another secret")
-	}
+	again := f.Expect(201, "POST", "/admin/v1/agents", body, key...)
+	assert.Equal(t, made.Field("client_secret"), again.Field("client_secret"), "a retry made another secret")
 	at := made.Header.Get("Location")
 	read := f.Expect(200, "GET", at, nil)
-	if last, _ := read.JSON["last_token"].(map[string]any); last["grant_type"] != agentExchange || read.Field("client_secret") != "" {
-		t.Errorf("read: %s", read.Body)
-	}
+	last, _ := read.JSON["last_token"].(map[string]any)
+	assert.Equal(t, agentExchange, last["grant_type"], "read: %s", read.Body)
+	assert.Empty(t, read.Field("client_secret"), "read")
 	f.Expect(200, "PATCH", at, read.Body)
 	f.Expect(400, "PATCH", at, `{"parent":"first"}`)
 	f.Expect(404, "DELETE", "/admin/v1/agents/web", nil, key...)
@@ -200,9 +200,8 @@ func testAgentCreation(t *testing.T, f agentFixture) {
 	body["client_id"] = "named"
 	key[1] = "another"
 	first := f.Expect(201, "POST", "/admin/v1/agents", body, key...)
-	if again := f.Expect(201, "POST", "/admin/v1/agents", body, key...); again.Field("client_secret") != first.Field("client_secret") {
-		t.Error("a retry with a client_id lost the secret")
-	}
+	again = f.Expect(201, "POST", "/admin/v1/agents", body, key...)
+	assert.Equal(t, first.Field("client_secret"), again.Field("client_secret"), "a retry with a client_id lost the secret")
 	f.Await(409, "POST", "/admin/v1/agents", body)
 	delete(body, "client_id")
 	for field, bad := range map[string]any{"owner": "nobody", "purpose": " ", "name": "a\nb", "expires_at": time.Now().UnixMilli()} {
@@ -222,12 +221,11 @@ func testAgentAdoption(t *testing.T, f agentFixture) {
 	self := f.asAgent(f.As("Bearer "+text(invitation, "token")).Expect(201, "POST", "/oauth2/register", `{"client_name":"Desk","grant_types":["client_credentials"]}`).JSON)
 	before := self.ownToken()
 	made := f.Expect(201, "POST", "/admin/v1/agents", map[string]any{"client_id": self.id, "owner": "alice", "purpose": "Mail", "expires_at": time.Now().Unix() + 60})
-	if made.Field("name") != "Desk" || made.JSON["vetted"] != false || made.Field("client_secret") != "" {
-		t.Errorf("adopted: %s", made.Body)
-	}
-	if f.introspect(before)["active"] == true || f.introspect(self.ownToken())["exp"] != made.JSON["expires_at"] {
-		t.Error("a token outlives the new agent")
-	}
+	assert.Equal(t, "Desk", made.Field("name"), "adopted: %s", made.Body)
+	assert.Equal(t, false, made.JSON["vetted"], "adopted")
+	assert.Empty(t, made.Field("client_secret"), "adopted")
+	assert.NotEqual(t, true, f.introspect(before)["active"], "a token outlives the new agent")
+	assert.Equal(t, made.JSON["expires_at"], f.introspect(self.ownToken())["exp"], "a token outlives the new agent")
 	self.expectRefusal("unauthorized_client", "/oauth2/agents", newForm("name", "helper"))
 }
 
@@ -247,20 +245,18 @@ func testAgentEnd(t *testing.T, f agentFixture) {
 	for i, token := range []string{first.Field("access_token"), first.Field("id_token"), next.Field("access_token"), next.Field("id_token"), agent.ownToken()} {
 		var claims struct{ Exp int64 }
 		payload, _ := base64.RawURLEncoding.DecodeString(strings.Split(token, ".")[1])
-		if err := json.Unmarshal(payload, &claims); err != nil || claims.Exp != end {
-			t.Errorf("token %d expires at %d, want %d (%v)", i, claims.Exp, end, err)
-		}
+		err := json.Unmarshal(payload, &claims)
+		require.NoError(t, err, "%d", i)
+		assert.Equal(t, end, claims.Exp, "%d", i)
 	}
 	family, err := f.node.Revoker.FindFamily(f.node.LocalView(), "default", next.Field("refresh_token"))
-	if err != nil || family.GetExpiresAt() != end {
-		t.Errorf("the refresh token expires at %d, want %d (%v)", family.GetExpiresAt(), end, err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, end, family.GetExpiresAt())
 	f.Expect(200, "PATCH", "/admin/v1/agents/short", map[string]any{"expires_at": end - 100})
 	f.awaitReason(gateway.Revoked, gateway.Request{Token: next.Field("access_token")})
 	agent.ownToken()
-	if got := f.Expect(200, "PATCH", "/admin/v1/agents/short", map[string]any{"expires_at": end - 300}); got.Field("status") != "ended" {
-		t.Errorf("after its end: %s", got.Body)
-	}
+	got := f.Expect(200, "PATCH", "/admin/v1/agents/short", map[string]any{"expires_at": end - 300})
+	assert.Equal(t, "ended", got.Field("status"), "after its end: %s", got.Body)
 	agent.expectNoTokens()
 	agent.expectRefusal("invalid_client", "/oauth2/agents", newForm("name", "helper"))
 }
@@ -318,9 +314,9 @@ func testAgentExchanges(_ *testing.T, f agentFixture) {
 	}
 	sibling.expectRefusal("invalid_request", "/oauth2/token", agentExchangeForm(child.ownToken()))
 	child.expectRefusal("invalid_scope", "/oauth2/token", agentExchangeForm(held, "scope", "write"))
-	if got, from := f.introspect(child.exchange(held)), f.introspect(held); got["scope"] != "read" || got["exp"] != from["exp"] {
-		f.t.Errorf("%v is wider than %v", got, from)
-	}
+	got, from := f.introspect(child.exchange(held)), f.introspect(held)
+	assert.Equal(f.t, "read", got["scope"])
+	assert.Equal(f.t, from["exp"], got["exp"])
 	// Only the owner need not consent.
 	agent.expectRefusal("invalid_grant", "/oauth2/token", agentExchangeForm(f.userToken(f.newPerson("stranger"), "", agent.id)))
 }
@@ -345,9 +341,10 @@ func testAgentChildren(t *testing.T, f agentFixture) {
 	agent := f.newAgent("parent", "alice", map[string]any{"scope": "read write keyraft:admin", "resources": []string{"orders"}})
 	child := agent.startChild("expires_in", "999999999")
 	got, above := f.Expect(200, "GET", "/admin/v1/agents/"+child.id, nil).JSON, f.Expect(200, "GET", "/admin/v1/agents/parent", nil).JSON
-	if got["scope"] != "read write" || got["parent"] != agent.id || got["owner"] != above["owner"] || got["expires_at"] != above["expires_at"] {
-		t.Errorf("the child is %v", got)
-	}
+	assert.Equal(t, "read write", got["scope"])
+	assert.Equal(t, agent.id, got["parent"])
+	assert.Equal(t, above["owner"], got["owner"])
+	assert.Equal(t, above["expires_at"], got["expires_at"])
 	agent.expectRefusal("invalid_scope", "/oauth2/agents", newForm("scope", "keyraft:admin"))
 	agent.expectRefusal("invalid_target", "/oauth2/agents", newForm("audience", "payroll"))
 	agent.expectRefusal("invalid_request", "/oauth2/agents", newForm("name", "a\u202eb"))
@@ -359,9 +356,7 @@ func testAgentChildren(t *testing.T, f agentFixture) {
 	child.expectNoTokens()
 	log := f.Expect(200, "GET", "/admin/v1/audit?kind=agent&target="+child.id, nil).Body
 	for _, want := range []string{`"action":"create"`, `"action":"stop"`, `"actor":"client parent"`} {
-		if !strings.Contains(log, want) {
-			t.Errorf("the audit log lacks %s: %s", want, log)
-		}
+		assert.Contains(t, log, want, "the audit log lacks %s", want)
 	}
 }
 
@@ -369,9 +364,8 @@ func testOwnAgents(t *testing.T, f agentFixture) {
 	own, foreign := f.newAgent("mine", "alice", map[string]any{"purpose": "Waters plants"}), f.newAgent("theirs", f.newPerson("neighbour"), map[string]any{"purpose": "Feeds cats"})
 	b := f.newBrowser()
 	page := b.SubmitForm(t, b.Open(t, "/account"), "username", "alice", "password", phrase)
-	if !strings.Contains(page.Text, "Waters plants") || strings.Contains(page.Text, "Feeds cats") {
-		t.Errorf("the account page:\n%s", page.Text)
-	}
+	assert.Contains(t, page.Text, "Waters plants", "the account page")
+	assert.NotContains(t, page.Text, "Feeds cats", "the account page")
 	b.SubmitTo(t, page, "/account/agents", "stop", foreign.id)
 	foreign.ownToken()
 	expectTexts(t, b.SubmitTo(t, page, "/account/agents", "stop", own.id), "stopped since")

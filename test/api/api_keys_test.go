@@ -14,6 +14,8 @@ import (
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
@@ -48,14 +50,10 @@ func newAPIKeyFixture(t *testing.T) *apiKeyFixture {
 // listen starts the gateway's three listeners.
 func (b *apiKeyFixture) listen() {
 	s, err := forwardauth.New(forwardauth.Config{Validate: b.g.Validate, Status: b.g.Status, APIKeyHeaders: b.g.APIKeyHeaders, ErrorProfile: forwardauth.ProfileWSO2})
-	if err != nil {
-		b.t.Fatal(err)
-	}
+	require.NoError(b.t, err)
 	start := func(serve func(net.Listener) error) string {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			b.t.Fatal(err)
-		}
+		require.NoError(b.t, err)
 		go func() { _ = serve(ln) }()
 		return ln.Addr().String()
 	}
@@ -83,9 +81,10 @@ func (b *apiKeyFixture) checkKey(name string, r gateway.Request, want gateway.Re
 		ask["address"] = r.ClientAddress.String()
 	}
 	told := b.Send("POST", "/admin/v1/explain", ask)
-	if got := b.reason(r); got != want || told.Status != 200 || told.Field("reason") != string(want) {
-		b.t.Errorf("%s: the gateway says %q, want %q; a node explains %s", name, got, want, told.Body)
-	}
+	got := b.reason(r)
+	assert.Equal(b.t, want, got, "%s: %s", name, told.Body)
+	assert.Equal(b.t, 200, told.Status, "%s: %s", name, told.Body)
+	assert.Equal(b.t, string(want), told.Field("reason"), name)
 }
 
 func TestAPIKeyFromCreationToRevocation(t *testing.T) {
@@ -94,19 +93,16 @@ func TestAPIKeyFromCreationToRevocation(t *testing.T) {
 	body := object{"api": "orders", "expires_in": 3600}
 	made := b.expectJSON(201, "POST", b.app+"/api-keys?wait=gateways&timeout=30", body, "Idempotency-Key", "once")
 	id, key := text(made, "id"), text(made, "key")
-	if !regexp.MustCompile(`^krk1_[0-9A-Za-z]{49}$`).MatchString(key) || made["complete"] != true {
-		t.Errorf("created %v", made)
-	}
-	if again := b.Send("POST", b.app+"/api-keys?wait=gateways&timeout=30", body, "Idempotency-Key", "once"); again.Field("key") != key {
-		t.Errorf("a retry got %s", again.Body)
-	}
+	assert.True(t, regexp.MustCompile(`^krk1_[0-9A-Za-z]{49}$`).MatchString(key))
+	assert.Equal(t, true, made["complete"])
+	again := b.Send("POST", b.app+"/api-keys?wait=gateways&timeout=30", body, "Idempotency-Key", "once")
+	assert.Equal(t, key, again.Field("key"), "a retry got %s", again.Body)
 	r := gateway.Request{APIKey: key, API: "orders", Method: "GET", URL: "https://api.example/orders/1"}
 	b.checkKey("new", r, "")
 	b.checkKey("another API", gateway.Request{APIKey: key, API: "other", Method: "GET", URL: "https://api.example/other"}, gateway.WrongAPI)
 	b.checkKey("no API", gateway.Request{APIKey: key}, gateway.WrongAPI)
-	if got := b.As(BasicAuth("web", b.secret)).Send("POST", "/oauth2/revoke", "token="+key); got.Field("error") != "unsupported_token_type" {
-		t.Errorf("RFC 7009 must not confirm a revocation that has no effect: %d %s", got.Status, got.Body)
-	}
+	got := b.As(BasicAuth("web", b.secret)).Send("POST", "/oauth2/revoke", "token="+key)
+	assert.Equal(t, "unsupported_token_type", got.Field("error"), "RFC 7009 must not confirm a revocation that has no effect: %d %s", got.Status, got.Body)
 	b.checkKey("cut short", gateway.Request{APIKey: key[:50], API: "orders"}, gateway.Malformed)
 
 	b.close()
@@ -116,9 +112,8 @@ func TestAPIKeyFromCreationToRevocation(t *testing.T) {
 		shown[at] = b.Expect(200, "GET", at, nil).Body
 	}
 	for at, content := range shown {
-		if strings.Contains(content, key[5:30]) || !strings.Contains(content, id) {
-			t.Errorf("%s must have the key's ID and not its text", at)
-		}
+		assert.NotContains(t, content, key[5:30], "%s must have the key's ID and not its text", at)
+		assert.Contains(t, content, id, "%s must have the key's ID and not its text", at)
 	}
 	b.startGateway()
 	b.awaitReason("", r)
@@ -128,17 +123,14 @@ func TestAPIKeyFromCreationToRevocation(t *testing.T) {
 	r.APIKey = text(next, "key")
 	b.awaitReason("", r)
 	receipt := b.expectJSON(200, "DELETE", b.app+"/api-keys/"+text(next, "id")+"?wait=gateways&timeout=30", nil)
-	if receipt["complete"] != true {
-		t.Errorf("receipt: %v", receipt)
-	}
+	assert.Equal(t, true, receipt["complete"], "receipt")
 	b.checkKey("revoked", r, gateway.Revoked)
 
 	for _, member := range []string{"token", "api_key"} {
 		id, r = b.newKey(&b.Client, b.app, object{"api": "orders"})
 		got := b.Send("POST", "/admin/v1/revocations?wait=gateways&timeout=30s", object{member: map[string]string{"token": r.APIKey, "api_key": id}[member]})
-		if got.Status >= 300 || strings.Contains(got.Body+b.Send("GET", "/admin/v1/audit", nil).Body, r.APIKey) {
-			t.Errorf("revocation by %s: %d %s", member, got.Status, got.Body)
-		}
+		assert.Less(t, got.Status, 300, "revocation by %s: %s", member, got.Body)
+		assert.NotContains(t, got.Body+b.Send("GET", "/admin/v1/audit", nil).Body, r.APIKey, "revocation by %s", member)
 		b.checkKey("revoked by "+member, r, gateway.Revoked)
 	}
 }
@@ -170,20 +162,18 @@ func TestAPIKeyAtTheListeners(t *testing.T) {
 		{"unknown address", "orders", []string{"ApiKey", bound.APIKey}, gateway.WrongNetwork},
 	} {
 		got := proxy.Send("GET", "/validate", nil, append([]string{"X-Keyraft-Api", c.api}, c.header...)...)
-		if reason := got.Header.Get("X-Keyraft-Reason"); reason != string(c.want) || (got.Status == 204) != (c.want == "") {
-			t.Errorf("%s: %d %q, want %q", c.name, got.Status, reason, c.want)
-		}
+		reason := got.Header.Get("X-Keyraft-Reason")
+		assert.Equal(t, string(c.want), reason, "%s: %d %q", c.name, got.Status, c.want)
+		assert.Equal(t, c.want == "", got.Status == 204, "%s: %d %q", c.name, got.Status, c.want)
 	}
 	b.checkWSO2Codes(proxy, free.APIKey, bound.APIKey, own.APIKey)
 	h := NewClient(t, "http://"+b.extAuthz, "").Send("GET", "/orders/1", nil, "X-Keyraft-Api", "orders", "ApiKey", free.APIKey).Header
-	if h.Get("X-Keyraft-Principal") != "apikey" || h.Get("X-Keyraft-Client") != id || h.Get("X-Keyraft-Subject") != path.Base(b.app) {
-		t.Errorf("ext_authz over HTTP: %v", h)
-	}
+	assert.Equal(t, "apikey", h.Get("X-Keyraft-Principal"), "ext_authz over HTTP")
+	assert.Equal(t, id, h.Get("X-Keyraft-Client"), "ext_authz over HTTP")
+	assert.Equal(t, path.Base(b.app), h.Get("X-Keyraft-Subject"), "ext_authz over HTTP")
 
 	conn, err := grpc.NewClient(b.grpc, grpc.WithTransportCredentials(insecure.NewCredentials()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer conn.Close()
 	for source, want := range map[string]bool{"192.0.2.7": true, "10.0.0.1": false, "": false} {
 		got, err := authv3.NewAuthorizationClient(conn).Check(t.Context(), &authv3.CheckRequest{Attributes: &authv3.AttributeContext{
@@ -193,9 +183,8 @@ func TestAPIKeyAtTheListeners(t *testing.T) {
 				Method: "GET", Scheme: "https", Host: "api.example", Path: "/orders/1", Headers: map[string]string{"apikey": bound.APIKey, "x-forwarded-for": "192.0.2.9"},
 			}},
 		}})
-		if err != nil || (got.GetOkResponse() != nil) != want {
-			t.Errorf("gRPC from %q: %v %v", source, got, err)
-		}
+		require.NoError(t, err, "gRPC from %q", source)
+		assert.Equal(t, want, got.GetOkResponse() != nil, "gRPC from %q: %v", source, got)
 	}
 	bound.ClientAddress = netip.MustParseAddr("198.51.100.1")
 	b.checkKey("outside the network", bound, gateway.WrongNetwork)
@@ -218,9 +207,9 @@ func (b *apiKeyFixture) checkWSO2Codes(proxy *Client, free, bound, ofOther strin
 		{"keys are off", "other", "X-Shop-Key", ofOther, "900908", 403},
 	} {
 		got := proxy.Send("GET", "/validate", nil, "X-Keyraft-Api", c.api, c.header, c.key)
-		if got.Status != c.status || got.Header.Get("X-Keyraft-Code") != c.code || got.Field("code") != c.code {
-			b.t.Errorf("%s: %d %s, want %d with %s", c.name, got.Status, got.Body, c.status, c.code)
-		}
+		assert.Equal(b.t, c.status, got.Status, "%s: %s", c.name, got.Body)
+		assert.Equal(b.t, c.code, got.Header.Get("X-Keyraft-Code"), "%s: %s", c.name, got.Body)
+		assert.Equal(b.t, c.code, got.Field("code"), "%s: %s", c.name, got.Body)
 	}
 }
 
@@ -239,12 +228,12 @@ func TestAPIKeyGivesNoMoreThanAToken(t *testing.T) {
 			t.Errorf("%v: %d %s", body, got.Status, got.Body)
 		}
 	}
-	if got := dev.Send("POST", b.app+"/api-keys", object{"api": "orders"}); got.Status != 404 {
-		t.Errorf("another owner's application: %d", got.Status)
-	}
-	if offered := dev.Expect(200, "GET", app+"/apis", nil).Body; strings.Contains(offered, "closed") || strings.Contains(offered, "write") || !strings.Contains(offered, "stock") {
-		t.Errorf("offered %s", offered)
-	}
+	got := dev.Send("POST", b.app+"/api-keys", object{"api": "orders"})
+	assert.Equal(t, 404, got.Status, "another owner's application")
+	offered := dev.Expect(200, "GET", app+"/apis", nil).Body
+	assert.NotContains(t, offered, "closed")
+	assert.NotContains(t, offered, "write")
+	assert.Contains(t, offered, "stock")
 	_, r := b.newKey(dev, app, object{"api": "stock"})
 	b.checkKey("a scope that needs a role", r, "insufficient_scope")
 
@@ -298,9 +287,7 @@ func TestWhatEndsAnAPIKey(t *testing.T) {
 	_, fresh = b.newKey(acme, acme.createApp("Shop"), object{"api": "orders"})
 	fresh.Tenant = "acme"
 	b.awaitReason("", fresh)
-	if got := b.reason(r); got != gateway.UnknownAPIKey {
-		t.Errorf("the key of a deleted tenant, in a new tenant with the same ID: %q", got)
-	}
+	assert.Equal(t, gateway.UnknownAPIKey, b.reason(r), "the key of a deleted tenant, in a new tenant with the same ID")
 }
 
 // TestWhoGetsTheHashesOfAPIKeys checks that neither an older gateway nor the gateway of another tenant gets them.
@@ -331,8 +318,8 @@ func TestWhoGetsTheHashesOfAPIKeys(t *testing.T) {
 			loaded = loaded || e.Target == id
 			return nil
 		})
-		if err != nil || polled != c.gets || loaded != c.gets {
-			t.Errorf("%s gets the key in a poll: %v, in a snapshot: %v (%v); want %v", c.name, polled, loaded, err, c.gets)
-		}
+		require.NoError(t, err, "%s gets the key in a poll", c.name)
+		assert.Equal(t, c.gets, polled, "%s gets the key in a poll", c.name)
+		assert.Equal(t, c.gets, loaded, "%s gets the key in a poll", c.name)
 	}
 }

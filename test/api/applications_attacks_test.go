@@ -7,6 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testokta"
 )
 
@@ -15,9 +18,7 @@ func (c *Client) createDeveloper() *Client {
 	c.t.Helper()
 	own := c.expectJSON(201, "POST", "/admin/v1/clients", map[string]any{"client_name": "developer", "scope": "keyraft:applications", "grant_types": []string{"client_credentials"}})
 	status, token := c.tokenForKey(map[string]any{"consumer_key": own["client_id"], "consumer_secret": own["client_secret"]})
-	if status != 200 {
-		c.t.Fatalf("a developer's token: %d", status)
-	}
+	require.Equal(c.t, 200, status, "a developer's token")
 	return c.As("Bearer " + token)
 }
 
@@ -35,12 +36,10 @@ func TestMappingTakesNoStrangersClient(t *testing.T) {
 	ask := func(secret string) map[string]any {
 		return map[string]any{"key_manager": "corp", "key_type": "PRODUCTION", "consumer_key": id, "consumer_secret": secret}
 	}
-	if no := dev.expectJSON(400, "POST", app+"/map-keys", ask("")); text(no, "field") != "consumer_secret" {
-		t.Errorf("without the secret: %v", no)
-	}
-	if no := dev.expectJSON(400, "POST", app+"/map-keys", ask("guess")); text(no, "field") != "consumer_secret" {
-		t.Errorf("with a wrong one: %v", no)
-	}
+	no := dev.expectJSON(400, "POST", app+"/map-keys", ask(""))
+	assert.Equal(t, "consumer_secret", text(no, "field"), "without the secret: %v", no)
+	no = dev.expectJSON(400, "POST", app+"/map-keys", ask("guess"))
+	assert.Equal(t, "consumer_secret", text(no, "field"), "with a wrong one: %v", no)
 	dev.expectJSON(201, "POST", app+"/map-keys", ask(secret))
 }
 
@@ -52,9 +51,7 @@ func TestSecretsStayWithTheirServer(t *testing.T) {
 	d.addOkta("corp", other.URL)
 	for _, issuer := range []string{"https://thief.example/oauth2/default", "https://thief.example/oauth2/%zz", other.URL + "/oauth2/second"} {
 		no := d.expectJSON(400, "PATCH", "/admin/v1/key-managers/corp", map[string]any{"issuer": issuer})
-		if !strings.HasPrefix(text(no, "field"), "connection.") {
-			t.Errorf("%s: %v", issuer, no)
-		}
+		assert.True(t, strings.HasPrefix(text(no, "field"), "connection."), "%s: %v", issuer, no)
 	}
 	d.expectJSON(200, "PATCH", "/admin/v1/key-managers/corp", map[string]any{"issuer": other.URL + "/oauth2/second", "connection": map[string]any{"apiKey": "again", "client_secret": "again"}})
 }
@@ -78,9 +75,9 @@ func TestAShareGivesNoRoles(t *testing.T) {
 	}
 	acme.expectJSON(200, "POST", app+"/accept", nil)
 	status, token := acme.tokenForKey(key)
-	if got := jwtClaims(t, token); status != 200 || got["scope"] != "read" {
-		t.Errorf("acme gives %d with %v", status, got["scope"])
-	}
+	got := jwtClaims(t, token)
+	assert.Equal(t, 200, status)
+	assert.Equal(t, "read", got["scope"])
 }
 
 // TestDevelopersOfASuspendedTenant checks that a suspended tenant's users lose access to all its APIs.
@@ -139,9 +136,7 @@ func TestNoticesOfAKeyManager(t *testing.T) {
 		as(corp).expectJSON(401, "GET", path, nil) // the credential works nowhere else
 	}
 	before := fmt.Sprint(root.expectJSON(200, "GET", "/gateway/v1/revocations?since=0", nil)["items"])
-	if strings.Contains(before, "alice") {
-		t.Errorf("somebody has revoked tokens: %s", before)
-	}
+	assert.NotContains(t, before, "alice", "somebody has revoked tokens")
 	as(corp).expectJSON(200, "POST", notify, of("acme"))
 	as(resident).expectJSON(200, "POST", notify, of("acme"))
 	revoked := map[string]bool{}
@@ -150,9 +145,9 @@ func TestNoticesOfAKeyManager(t *testing.T) {
 			revoked[fmt.Sprint(one["tenant"], " ", one["issuer"] == root.base+"/t/acme")] = true
 		}
 	}
-	if len(revoked) != 2 || !revoked["default false"] || !revoked["acme true"] {
-		t.Errorf("revoked: %v", revoked)
-	}
+	require.Len(t, revoked, 2, "revoked")
+	assert.True(t, revoked["default false"], "revoked")
+	assert.True(t, revoked["acme true"], "revoked")
 
 	root.expectJSON(200, "PATCH", path+"corp", map[string]any{"description": "It keeps its credential"})
 	as(corp).expectJSON(200, "POST", notify, notice)

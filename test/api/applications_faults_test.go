@@ -8,6 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/keymanagers/contract"
 	"github.com/keyraft/keyraft/test/testutil/testokta"
 )
@@ -50,21 +53,23 @@ func TestKeysWhileAThirdPartyIsInTrouble(t *testing.T) {
 			app := d.createApp(tt.name)
 			road.InterceptAll(tt.fault)
 			no := d.expectJSON(tt.status, "POST", app+"/keys", keyRequest(tt.name, "PRODUCTION"))
-			if text(no, "code") != tt.code || !strings.Contains(text(no, "detail"), `"`+tt.name+`"`) || text(no, "key_manager") != tt.name || text(no, "step") != "register" {
-				t.Errorf("the answer: %v", no)
-			}
+			assert.Equal(t, tt.code, text(no, "code"), "the answer: %v", no)
+			assert.Contains(t, text(no, "detail"), `"`+tt.name+`"`, "the answer")
+			assert.Equal(t, tt.name, text(no, "key_manager"), "the answer")
+			assert.Equal(t, "register", text(no, "step"), "the answer")
 			if tt.name == "throttles" && no["retry_after"] != 3600.0 {
 				t.Errorf("when to come again: %v", no)
 			}
-			if k := d.expectJSON(200, "GET", app+"/keys/"+text(no, "id"), nil); text(k, "state") != "failed" || text(k, "step") != "register" || !strings.Contains(text(k, "error"), tt.name) {
-				t.Errorf("the key: %v", k)
-			}
+			k := d.expectJSON(200, "GET", app+"/keys/"+text(no, "id"), nil)
+			assert.Equal(t, "failed", text(k, "state"), "the key: %v", k)
+			assert.Equal(t, "register", text(k, "step"), "the key")
+			assert.Contains(t, text(k, "error"), tt.name, "the key")
 			d.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))
 			road.ForwardAll()
-			k := d.expectJSON(201, "POST", app+"/keys", keyRequest(tt.name, "PRODUCTION"))
-			if text(k, "id") != text(no, "id") || !keyWorks(t, road.URL+"/oauth2/default/v1/token", k) || len(oktaClientIDs(other, tt.name)) != 1 {
-				t.Errorf("asked again: %v, %v", k, oktaClientIDs(other, tt.name))
-			}
+			k = d.expectJSON(201, "POST", app+"/keys", keyRequest(tt.name, "PRODUCTION"))
+			assert.Equal(t, text(no, "id"), text(k, "id"), "asked again: %v", k)
+			assert.True(t, keyWorks(t, road.URL+"/oauth2/default/v1/token", k), "asked again: %v", k)
+			assert.Len(t, oktaClientIDs(other, tt.name), 1, "asked again")
 		})
 	}
 }
@@ -80,15 +85,15 @@ func TestAnAnswerThatIsLost(t *testing.T) {
 	const creation = 2 // after the search for the name
 	if reached := road.DropResponse(creation); true {
 		d.expectJSON(502, "POST", app+"/keys", keyRequest("corp", "PRODUCTION"))
-		if !reached() || len(oktaClientIDs(other, "Orders")) != 1 {
-			t.Fatalf("nothing was lost: %v", oktaClientIDs(other, "Orders"))
-		}
+		require.True(t, reached(), "nothing was lost")
+		require.Len(t, oktaClientIDs(other, "Orders"), 1, "nothing was lost")
 	}
 	road.ForwardAll()
 	k := d.expectJSON(201, "POST", app+"/keys", keyRequest("corp", "PRODUCTION"))
-	if made := oktaClientIDs(other, "Orders"); len(made) != 1 || made[0] != text(k, "consumer_key") || !keyWorks(t, road.URL+"/oauth2/default/v1/token", k) {
-		t.Errorf("%v, and at the third party %v", k, made)
-	}
+	made := oktaClientIDs(other, "Orders")
+	require.Len(t, made, 1, "%v", k)
+	assert.Equal(t, text(k, "consumer_key"), made[0])
+	assert.True(t, keyWorks(t, road.URL+"/oauth2/default/v1/token", k), "%v", k)
 
 	// Cleaning up the incomplete key leaves nothing on either side.
 	road.DropResponse(creation)
@@ -98,9 +103,8 @@ func TestAnAnswerThatIsLost(t *testing.T) {
 	d.expectJSON(409, "POST", one+"/regenerate-secret", nil)
 	d.expectJSON(204, "POST", one+"/clean-up", nil)
 	d.expectJSON(404, "POST", one+"/clean-up", nil)
-	if made := oktaClientIDs(other, "Orders"); len(made) != 1 {
-		t.Errorf("after cleaning up the third party has %v", made)
-	}
+	made = oktaClientIDs(other, "Orders")
+	assert.Len(t, made, 1, "after cleaning up the third party has %v", made)
 }
 
 // TestManyAskForOneKey checks that concurrent requests create one client, and only one of them gets the
@@ -125,14 +129,12 @@ func TestManyAskForOneKey(t *testing.T) {
 	for range developers {
 		if k := <-answers; k["consumer_secret"] != nil {
 			secrets++
-			if !keyWorks(t, other.URL+"/oauth2/default/v1/token", k) {
-				t.Errorf("a secret that is none: %v", k)
-			}
+			assert.True(t, keyWorks(t, other.URL+"/oauth2/default/v1/token", k), "a secret that is none: %v", k)
 		}
 	}
-	if made := oktaClientIDs(other, "Orders"); secrets != 1 || len(made) != 1 {
-		t.Errorf("%d secrets were told, the clients are %v", secrets, made)
-	}
+	made := oktaClientIDs(other, "Orders")
+	assert.Equal(t, 1, secrets)
+	assert.Len(t, made, 1)
 }
 
 // TestManyChangeOneKey checks that the remote client matches the key after concurrent updates.
@@ -156,9 +158,9 @@ func TestManyChangeOneKey(t *testing.T) {
 	d.awaitPendingChanges(0)
 	said := d.expectJSON(200, "GET", one, nil)
 	there, _ := other.Clients.Get(text(k, "consumer_key"))
-	if text(said, "state") != "created" || toJSON(said["redirect_uris"]) != toJSON(there["redirect_uris"]) || toJSON(said["redirect_uris"]) == "[]" {
-		t.Errorf("the key says %v, its client %v", said, there)
-	}
+	assert.Equal(t, "created", text(said, "state"))
+	assert.Equal(t, toJSON(there["redirect_uris"]), toJSON(said["redirect_uris"]))
+	assert.NotEqual(t, "[]", toJSON(said["redirect_uris"]))
 }
 
 // TestASlowThirdParty checks that a request returns while slow work continues in the background. Only the
@@ -189,18 +191,16 @@ func TestASlowThirdParty(t *testing.T) {
 	}, func() string { return "the key, while it is made" })
 	again := d.expectJSON(202, "POST", app+"/keys", keyRequest("corp", "PRODUCTION"))
 	one := app + "/keys/" + text(again, "id")
-	if text(again, "state") != "pending" || again["consumer_secret"] != nil {
-		t.Errorf("asked again meanwhile: %v", again)
-	}
+	assert.Equal(t, "pending", text(again, "state"), "asked again meanwhile")
+	assert.Nil(t, again["consumer_secret"], "asked again meanwhile")
 	d.expectJSON(409, "DELETE", one, nil)
 	d.expectJSON(409, "POST", one+"/clean-up", nil)
 	d.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))
 	close(let)
 	first := <-answers
 	t.Logf("answered after %s", time.Since(begun))
-	if text(first, "state") != "created" || !keyWorks(t, road.URL+"/oauth2/default/v1/token", first) {
-		t.Errorf("the first answer: %v", first)
-	}
+	assert.Equal(t, "created", text(first, "state"), "the first answer: %v", first)
+	assert.True(t, keyWorks(t, road.URL+"/oauth2/default/v1/token", first), "the first answer: %v", first)
 	d.expectJSON(409, "POST", app+"/keys", keyRequest("corp", "PRODUCTION"))
 }
 
@@ -217,32 +217,27 @@ func TestWhatIsOwed(t *testing.T) {
 	road.InterceptAll(contract.StatusHandler(http.StatusBadGateway))
 
 	changed := d.expectJSON(202, "PUT", app+"/keys/"+text(sandbox, "id"), map[string]any{"grant_types": []string{"authorization_code"}, "redirect_uris": []string{"https://app.example/new"}})
-	if text(changed, "state") != "pending" || text(changed, "step") != "update" {
-		t.Errorf("a change that could not be told: %v", changed)
-	}
+	assert.Equal(t, "pending", text(changed, "state"), "a change that could not be told: %v", changed)
+	assert.Equal(t, "update", text(changed, "step"), "a change that could not be told")
 	d.expectJSON(409, "POST", app+"/keys", keyRequest("corp", "SANDBOX"))
 	d.expectJSON(409, "POST", app+"/keys/"+text(sandbox, "id")+"/clean-up", nil)
 	d.expectJSON(202, "PUT", app+"/keys/"+text(sandbox, "id"), map[string]any{"grant_types": []string{"authorization_code"}, "redirect_uris": []string{"https://app.example/newer"}})
 	left := d.expectJSON(202, "DELETE", app+"/keys/"+text(k, "id"), nil)
-	if text(left, "key_manager") != "corp" || text(left, "consumer_key") != text(k, "consumer_key") {
-		t.Errorf("what is left: %v", left)
-	}
+	assert.Equal(t, "corp", text(left, "key_manager"), "what is left: %v", left)
+	assert.Equal(t, text(k, "consumer_key"), text(left, "consumer_key"), "what is left")
 	d.expectJSON(404, "GET", app+"/keys/"+text(k, "id"), nil)
 	owed := d.awaitPendingChanges(2)
-	if owed[0].(map[string]any)["key_manager"] != "corp" {
-		t.Errorf("owed: %v", owed)
-	}
+	assert.Equal(t, "corp", owed[0].(map[string]any)["key_manager"], "owed")
 	road.ForwardAll()
 	d.awaitPendingChanges(0)
-	if made := oktaClientIDs(other, "Orders"); len(made) != 1 || made[0] != text(sandbox, "consumer_key") {
-		t.Errorf("the third party has %v", made)
-	}
-	if c, _ := other.Clients.Get(text(sandbox, "consumer_key")); toJSON(c["redirect_uris"]) != `["https://app.example/newer"]` {
-		t.Errorf("the change did not arrive: %v", c)
-	}
-	if k := d.expectJSON(200, "GET", app+"/keys/"+text(sandbox, "id"), nil); text(k, "state") != "created" || k["error"] != nil {
-		t.Errorf("the key after its change arrived: %v", k)
-	}
+	made := oktaClientIDs(other, "Orders")
+	require.Len(t, made, 1)
+	assert.Equal(t, text(sandbox, "consumer_key"), made[0])
+	c, _ := other.Clients.Get(text(sandbox, "consumer_key"))
+	assert.Equal(t, `["https://app.example/newer"]`, toJSON(c["redirect_uris"]), "the change did not arrive")
+	k = d.expectJSON(200, "GET", app+"/keys/"+text(sandbox, "id"), nil)
+	assert.Equal(t, "created", text(k, "state"), "the key after its change arrived")
+	assert.Nil(t, k["error"], "the key after its change arrived")
 }
 
 // TestADeletedTenantLeavesNoClients checks that deleting a tenant deletes its remote clients. The deletion
@@ -284,18 +279,13 @@ func TestADeletedTenantLeavesNoClients(t *testing.T) {
 	d.expectJSON(202, "DELETE", "/admin/v1/tenants/abandoned?abandon=true", nil)
 	eventually(t, gone("abandoned"), said)
 	left := oktaClientIDs(other, "abandoned")
-	if len(left) != 2 || len(oktaClientIDs(other, "patient")) != 2 {
-		t.Fatalf("the third party is down, and has lost clients: %v", left)
-	}
+	require.Len(t, left, 2, "the third party is down, and has lost clients")
+	require.Len(t, oktaClientIDs(other, "patient"), 2, "the third party is down, and has lost clients")
 	told := toJSON(d.expectJSON(200, "GET", "/admin/v1/audit?kind=pending+change", nil))
 	for _, id := range left {
-		if !strings.Contains(told, id) {
-			t.Errorf("the audit log doesn't name %s: %s", id, told)
-		}
+		assert.Contains(t, told, id, "the audit log doesn't name %s", id)
 	}
 	road.ForwardAll()
 	eventually(t, gone("patient"), said)
-	if left := oktaClientIDs(other, "patient"); len(left) != 0 {
-		t.Errorf("the third party has %v", left)
-	}
+	assert.Empty(t, oktaClientIDs(other, "patient"))
 }

@@ -4,6 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testokta"
 )
 
@@ -32,19 +35,17 @@ func TestAFederatedApplication(t *testing.T) {
 	owner, acme, beta, stranger := root.createTenant("owner"), root.createTenant("acme"), root.createTenant("beta"), root.createTenant("stranger")
 	app := owner.createApp("Orders", map[string]any{"tenants": []string{"acme", "beta"}})
 	key := owner.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))
-	if status, _ := acme.tokenForKey(key); status != 401 {
-		t.Errorf("a client that acme has not accepted: %d", status)
-	}
+	status, _ := acme.tokenForKey(key)
+	assert.Equal(t, 401, status, "a client that acme has not accepted")
 	stranger.expectJSON(404, "POST", app+"/accept", nil)
 	stranger.expectJSON(404, "GET", app, nil)
 	for _, d := range []*Client{acme, beta} {
 		offered := d.expectJSON(200, "GET", apps, nil)["items"].([]any)
-		if len(offered) != 1 || offered[0].(map[string]any)["share"] != "offered" || offered[0].(map[string]any)["owner_tenant"] != "owner" {
-			t.Fatalf("offered: %v", offered)
-		}
-		if taken := d.expectJSON(200, "POST", app+"/accept", nil); text(taken, "share") != "active" {
-			t.Errorf("accepted: %v", taken)
-		}
+		require.Len(t, offered, 1, "offered")
+		require.Equal(t, "offered", offered[0].(map[string]any)["share"], "offered")
+		require.Equal(t, "owner", offered[0].(map[string]any)["owner_tenant"], "offered")
+		taken := d.expectJSON(200, "POST", app+"/accept", nil)
+		assert.Equal(t, "active", text(taken, "share"), "accepted: %v", taken)
 		d.expectJSON(403, "PATCH", app, map[string]any{"name": "Mine"})
 		d.expectJSON(403, "GET", app+"/keys", nil)
 		d.expectJSON(403, "POST", app+"/keys", keyRequest("resident", "SANDBOX"))
@@ -55,14 +56,13 @@ func TestAFederatedApplication(t *testing.T) {
 		if status != 200 {
 			t.Fatalf("%s gives no token: %d", d.base, status)
 		}
-		if c := jwtClaims(t, token); c["iss"] != d.base || c["client_id"] != text(key, "consumer_key") {
-			t.Errorf("a token of %s: %v", d.base, c)
-		}
+		c := jwtClaims(t, token)
+		assert.Equal(t, d.base, c["iss"], "a token of %s", d.base)
+		assert.Equal(t, text(key, "consumer_key"), c["client_id"], "a token of %s", d.base)
 		tokens[d] = token
 	}
-	if status, _ := stranger.tokenForKey(key); status != 401 {
-		t.Errorf("a tenant that it is not shared with: %d", status)
-	}
+	status, _ = stranger.tokenForKey(key)
+	assert.Equal(t, 401, status, "a tenant that it is not shared with")
 
 	next := owner.expectJSON(200, "POST", app+"/keys/"+text(key, "id")+"/regenerate-secret", nil)
 	for _, d := range []*Client{owner, acme, beta} {
@@ -74,15 +74,13 @@ func TestAFederatedApplication(t *testing.T) {
 
 	acme.expectJSON(204, "DELETE", app, nil)         // ends its own share
 	acme.expectJSON(409, "POST", app+"/accept", nil) // which only the owner can offer again
-	if status, _ := acme.tokenForKey(next); status != 401 {
-		t.Errorf("acme after it ended its share: %d", status)
-	}
-	if status, _ := beta.tokenForKey(next); status != 200 {
-		t.Errorf("beta after acme ended its share: %d", status)
-	}
-	if !acme.isRevoked(tokens[acme]) || beta.isRevoked(tokens[beta]) || owner.isRevoked(tokens[owner]) {
-		t.Error("ending a share must end that tenant's tokens, and no others")
-	}
+	status, _ = acme.tokenForKey(next)
+	assert.Equal(t, 401, status, "acme after it ended its share")
+	status, _ = beta.tokenForKey(next)
+	assert.Equal(t, 200, status, "beta after acme ended its share")
+	assert.True(t, acme.isRevoked(tokens[acme]), "ending a share must end that tenant's tokens, and no others")
+	assert.False(t, beta.isRevoked(tokens[beta]), "ending a share must end that tenant's tokens, and no others")
+	assert.False(t, owner.isRevoked(tokens[owner]), "ending a share must end that tenant's tokens, and no others")
 	if shown := owner.expectJSON(200, "GET", app, nil); toJSON(shown["shares"]) != `[{"state":"ended","tenant":"acme"},{"state":"active","tenant":"beta"}]` {
 		t.Errorf("the owner sees %v", shown["shares"])
 	}
@@ -95,9 +93,9 @@ func TestAFederatedApplication(t *testing.T) {
 
 	owner.expectJSON(204, "DELETE", app, nil)
 	for _, d := range []*Client{owner, beta} {
-		if status, _ := d.tokenForKey(next); status != 401 || !d.isRevoked(tokens[d]) {
-			t.Errorf("%s after the owner ended all: %d", d.base, status)
-		}
+		status, _ := d.tokenForKey(next)
+		assert.Equal(t, 401, status, "%s after the owner ended all", d.base)
+		assert.True(t, d.isRevoked(tokens[d]), "%s after the owner ended all", d.base)
 	}
 	beta.expectJSON(404, "GET", app, nil)
 }
@@ -118,9 +116,9 @@ func TestAClientThatCantBeShared(t *testing.T) {
 	}
 	changed := owner.expectJSON(409, "PUT", app+"/keys/"+text(key, "id"), keyRequest("", ""))
 	looked := owner.expectJSON(409, "POST", app+"/keys/preview", keyRequest("resident", "PRODUCTION"))
-	if says := text(changed, "detail"); !strings.Contains(says, "tenant acme") || text(looked, "detail") != says {
-		t.Errorf("the change is told %q, its preview %q", says, text(looked, "detail"))
-	}
+	says := text(changed, "detail")
+	assert.Contains(t, says, "tenant acme")
+	assert.Equal(t, says, text(looked, "detail"))
 	acme.expectJSON(204, "DELETE", "/admin/v1/clients/"+id, nil)
 	owner.expectJSON(200, "POST", app+"/keys/preview", keyRequest("resident", "PRODUCTION"))
 }
@@ -131,9 +129,7 @@ func (c *Client) isRevoked(token string) bool {
 	caller := c.Expect(201, "POST", "/admin/v1/clients", `{"client_name":"gateway","introspection":"any","grant_types":["client_credentials"]}`)
 	r := c.As(BasicAuth(caller.Field("client_id"), caller.Field("client_secret"))).Send("POST", "/oauth2/introspect", "token="+token)
 	active, ok := r.JSON["active"].(bool)
-	if !ok {
-		c.t.Fatalf("introspection: %d %s", r.Status, r.Body)
-	}
+	require.True(c.t, ok, "introspection: %d %s", r.Status, r.Body)
 	return !active
 }
 
@@ -152,23 +148,22 @@ func TestMappedClients(t *testing.T) {
 		return map[string]any{"key_manager": manager, "key_type": "PRODUCTION", "consumer_key": consumerKey, "consumer_secret": secret}
 	}
 	d.expectJSON(409, "POST", app+"/map-keys", ask("closed", id, secret))
-	if no := d.expectJSON(400, "POST", app+"/map-keys", ask("corp", id, "wrong")); strings.Contains(toJSON(no), "wrong") || text(no, "key_manager") != "corp" {
-		t.Errorf("a wrong secret: %v", no)
-	}
+	no := d.expectJSON(400, "POST", app+"/map-keys", ask("corp", id, "wrong"))
+	assert.NotContains(t, toJSON(no), "wrong", "a wrong secret: %v", no)
+	assert.Equal(t, "corp", text(no, "key_manager"), "a wrong secret")
 	d.expectJSON(422, "POST", app+"/map-keys", ask("corp", "0oaNobody", ""))
 	d.expectJSON(400, "POST", app+"/map-keys", ask("corp", "", ""))
 	k := d.expectJSON(201, "POST", app+"/map-keys", ask("corp", id, secret))
-	if k["mapped"] != true || text(k, "consumer_key") != id || k["consumer_secret"] != nil || toJSON(k["grant_types"]) != `["client_credentials"]` {
-		t.Errorf("the key: %v", k)
-	}
+	assert.Equal(t, true, k["mapped"], "the key")
+	assert.Equal(t, id, text(k, "consumer_key"), "the key")
+	assert.Nil(t, k["consumer_secret"], "the key")
+	assert.Equal(t, `["client_credentials"]`, toJSON(k["grant_types"]), "the key")
 	d.expectJSON(409, "POST", second+"/map-keys", ask("corp", id, secret)) // a client belongs to one application
-	if token := d.expectJSON(200, "POST", app+"/keys/"+text(k, "id")+"/token", nil); text(token, "access_token") == "" {
-		t.Errorf("a test token: %v", token)
-	}
+	token := d.expectJSON(200, "POST", app+"/keys/"+text(k, "id")+"/token", nil)
+	assert.NotEmpty(t, text(token, "access_token"), "a test token: %v", token)
 	d.expectJSON(204, "DELETE", app+"/keys/"+text(k, "id"), nil)
-	if _, there := other.Clients.Get(id); !there {
-		t.Error("a client that was there before went with its key")
-	}
+	_, there := other.Clients.Get(id)
+	assert.True(t, there, "a client that was there before went with its key")
 	payroll, _ := other.Clients.Get(id)
 	payroll["redirect_uris"] = []string{"https://payroll.example/*"}
 	other.Clients.Replace(id, payroll)
@@ -188,9 +183,9 @@ func TestTwoWorldsInStep(t *testing.T) {
 	app := d.createApp("Orders")
 	kept, lost := d.expectJSON(201, "POST", app+"/keys", keyRequest("corp", "PRODUCTION")), d.expectJSON(201, "POST", app+"/keys", keyRequest("corp", "SANDBOX"))
 	const path = "/admin/v1/key-managers/corp/reconcile"
-	if same := d.expectJSON(200, "GET", path, nil); len(same["items"].([]any)) != 0 || same["both_sides"] != true {
-		t.Errorf("both sides are the same: %v", same)
-	}
+	same := d.expectJSON(200, "GET", path, nil)
+	assert.Empty(t, same["items"].([]any), "both sides are the same")
+	assert.Equal(t, true, same["both_sides"], "both sides are the same")
 	other.Clients.Delete(text(lost, "consumer_key"))
 	stray, _ := other.Clients.Get(text(kept, "consumer_key"))
 	name := stray["client_name"].(string)
@@ -202,34 +197,27 @@ func TestTwoWorldsInStep(t *testing.T) {
 		if method == "GET" && len(found) == 0 {
 			break // after the repair
 		}
-		if len(found) != 2 {
-			t.Fatalf("%s found %v", method, found)
-		}
+		require.Len(t, found, 2, method)
 		for _, f := range found {
 			f := f.(map[string]any)
 			want := map[string]string{"here": text(lost, "consumer_key"), "there": "0oaStray"}[text(f, "only")]
-			if text(f, "consumer_key") != want || f["repaired"] != (method == "POST") {
-				t.Errorf("%s found %v", method, f)
-			}
+			assert.Equal(t, want, text(f, "consumer_key"), method)
+			assert.Equal(t, method == "POST", f["repaired"], method)
 		}
 	}
-	if _, there := other.Clients.Get("0oaStray"); there {
-		t.Error("the stray client was not removed")
-	}
-	if _, there := other.Clients.Get("0oaOther"); !there {
-		t.Error("a client of others was removed")
-	}
+	_, there := other.Clients.Get("0oaStray")
+	assert.False(t, there, "the stray client was not removed")
+	_, there = other.Clients.Get("0oaOther")
+	assert.True(t, there, "a client of others was removed")
 	one := app + "/keys/" + text(lost, "id")
-	if k := d.expectJSON(200, "GET", one, nil); text(k, "state") != "failed" {
-		t.Errorf("the key without its client: %v", k)
-	}
+	k := d.expectJSON(200, "GET", one, nil)
+	assert.Equal(t, "failed", text(k, "state"), "the key without its client: %v", k)
 	again := d.expectJSON(201, "POST", app+"/keys", keyRequest("corp", "SANDBOX"))
-	if text(again, "id") != text(lost, "id") || !keyWorks(t, other.URL+"/oauth2/default/v1/token", again) || !keyWorks(t, other.URL+"/oauth2/default/v1/token", kept) {
-		t.Errorf("made again: %v", again)
-	}
-	if same := d.expectJSON(200, "GET", "/admin/v1/key-managers/resident/reconcile", nil); len(same["items"].([]any)) != 0 {
-		t.Errorf("the built-in one: %v", same)
-	}
+	assert.Equal(t, text(lost, "id"), text(again, "id"), "made again: %v", again)
+	assert.True(t, keyWorks(t, other.URL+"/oauth2/default/v1/token", again), "made again: %v", again)
+	assert.True(t, keyWorks(t, other.URL+"/oauth2/default/v1/token", kept), "made again")
+	same = d.expectJSON(200, "GET", "/admin/v1/key-managers/resident/reconcile", nil)
+	assert.Empty(t, same["items"].([]any), "the built-in one")
 }
 
 // TestAGlobalKeyManager checks that each tenant has its own keys and does not treat other tenants' clients as
@@ -250,20 +238,16 @@ func TestAGlobalKeyManager(t *testing.T) {
 		}
 	}
 	root.forTenant("acme").expectJSON(409, "POST", acme.createApp("Thief")+"/map-keys", map[string]any{"key_manager": "world", "key_type": "PRODUCTION", "consumer_key": text(keys[beta], "consumer_key")})
-	if found := root.expectJSON(200, "POST", "/admin/v1/key-managers/world/reconcile", nil); len(found["items"].([]any)) != 0 {
-		t.Errorf("strays: %v", found)
-	}
+	found := root.expectJSON(200, "POST", "/admin/v1/key-managers/world/reconcile", nil)
+	assert.Empty(t, found["items"].([]any), "strays")
 	acme.expectJSON(204, "DELETE", paths[acme], nil)
 	acme.awaitPendingChanges(0)
-	if made := oktaClientIDs(other, "Orders"); len(made) != 2 {
-		t.Errorf("the clients are %v", made)
-	}
+	assert.Len(t, oktaClientIDs(other, "Orders"), 2)
 	for _, method := range []string{"GET", "POST"} {
 		if status, answer := beta.sendJSON(method, "/admin/v1/key-managers/world/reconcile", nil); status == 200 && len(answer["items"].([]any)) != 0 {
 			t.Errorf("%s by a tenant: %v", method, answer)
 		}
 	}
-	if made := oktaClientIDs(other, "Orders"); len(made) != 2 {
-		t.Errorf("after a tenant compared, the clients are %v", made)
-	}
+	made := oktaClientIDs(other, "Orders")
+	assert.Len(t, made, 2, "after a tenant compared, the clients are %v", made)
 }

@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testokta"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -80,9 +82,9 @@ func TestConstraintsBindEmptyFields(t *testing.T) {
 	change(400, map[string]any{refresh: -1}) // an unlimited lifetime exceeds any limit
 	bind("token_endpoint_auth_method", "enum", "private_key_jwt")
 	for _, given := range []map[string]any{nil, {"bypassClientCredentials": true}} {
-		if no := change(400, given); text(no, "field") != "additional_properties.token_endpoint_auth_method" || !strings.Contains(text(no, "detail"), "private_key_jwt") {
-			t.Errorf("without the authentication that is allowed: %v", no)
-		}
+		no := change(400, given)
+		assert.Equal(t, "additional_properties.token_endpoint_auth_method", text(no, "field"), "without the authentication that is allowed: %v", no)
+		assert.Contains(t, text(no, "detail"), "private_key_jwt", "without the authentication that is allowed")
 	}
 }
 
@@ -113,46 +115,38 @@ func TestKeysAtSeveralKeyManagers(t *testing.T) {
 	for manager, at := range tokens {
 		for _, kind := range []string{"PRODUCTION", "SANDBOX"} {
 			k := d.expectJSON(201, "POST", app+"/keys", keyRequest(manager, kind))
-			if text(k, "state") != "created" || text(k, "key_type") != kind || !keyWorks(t, at, k) {
-				t.Fatalf("a %s key of %s: %v", kind, manager, k)
-			}
+			require.Equal(t, "created", text(k, "state"), "a %s key of %s: %v", kind, manager, k)
+			require.Equal(t, kind, text(k, "key_type"), "a %s key of %s", kind, manager)
+			require.True(t, keyWorks(t, at, k), "a %s key of %s: %v", kind, manager, k)
 			d.expectJSON(409, "POST", app+"/keys", keyRequest(manager, kind))
 			one := app + "/keys/" + text(k, "id")
-			if shown := d.expectJSON(200, "GET", one, nil); shown["consumer_secret"] != nil {
-				t.Errorf("the secret is shown again: %v", shown)
-			}
+			assert.Nil(t, d.expectJSON(200, "GET", one, nil)["consumer_secret"], "the secret is shown again")
 			changed := d.expectJSON(200, "PUT", one, map[string]any{"grant_types": []string{"client_credentials", "authorization_code"}, "redirect_uris": []string{"https://app.example/cb"}})
-			if text(changed, "state") != "created" || changed["consumer_secret"] != nil || !keyWorks(t, at, k) {
-				t.Errorf("changed: %v", changed)
-			}
-			if token := d.expectJSON(200, "POST", one+"/token", nil); text(token, "access_token") == "" {
-				t.Errorf("a test token: %v", token)
-			}
+			assert.Equal(t, "created", text(changed, "state"), "changed")
+			assert.Nil(t, changed["consumer_secret"], "changed")
+			assert.True(t, keyWorks(t, at, k), "changed")
+			token := d.expectJSON(200, "POST", one+"/token", nil)
+			assert.NotEmpty(t, text(token, "access_token"), "a test token: %v", token)
 			next := d.expectJSON(200, "POST", one+"/regenerate-secret", nil)
-			if keyWorks(t, at, k) || !keyWorks(t, at, next) || text(next, "consumer_key") != text(k, "consumer_key") {
-				t.Errorf("after a new secret %v the old one works, or the new one doesn't", next)
-			}
+			assert.False(t, keyWorks(t, at, k), "after a new secret %v the old one works, or the new one doesn't", next)
+			assert.True(t, keyWorks(t, at, next), "after a new secret %v the old one works, or the new one doesn't", next)
+			assert.Equal(t, text(k, "consumer_key"), text(next, "consumer_key"))
 			if kind == "PRODUCTION" {
 				continue
 			}
 			d.expectJSON(204, "DELETE", one, nil)
-			if keyWorks(t, at, next) {
-				t.Errorf("the client of %s works after its key was deleted", manager)
-			}
+			assert.False(t, keyWorks(t, at, next), "the client of %s works after its key was deleted", manager)
 			d.expectJSON(404, "GET", one, nil)
 		}
 	}
-	if n := len(other.Clients.All()); n != 2 { // with the organisation's own
-		t.Errorf("%d clients are at the third party", n)
-	}
-	if keys := d.expectJSON(200, "GET", app+"/keys", nil)["items"].([]any); len(keys) != 2 {
-		t.Errorf("%d keys are left: %v", len(keys), keys)
-	}
+	// with the organisation's own
+	n := len(other.Clients.All())
+	assert.Equal(t, 2, n, "%d clients are at the third party", n)
+	assert.Len(t, d.expectJSON(200, "GET", app+"/keys", nil)["items"].([]any), 2)
 	d.expectJSON(204, "DELETE", app, nil)
 	d.awaitPendingChanges(0)
-	if n := len(other.Clients.All()); n != 1 {
-		t.Errorf("%d clients are at the third party after the application went", n)
-	}
+	n = len(other.Clients.All())
+	assert.Equal(t, 1, n, "%d clients are at the third party after the application went", n)
 }
 
 // TestRequestsThatAreRepeated checks that a retry with the same Idempotency-Key has no further effect and
@@ -167,9 +161,10 @@ func TestRequestsThatAreRepeated(t *testing.T) {
 		key := method + path + toJSON(body)
 		first, one := d.sendJSON(method, path, body, "Idempotency-Key", key)
 		second, again := d.sendJSON(method, path, body, "Idempotency-Key", key)
-		if first != second || first >= 300 || text(one, "id") != text(again, "id") || one["consumer_secret"] != again["consumer_secret"] {
-			t.Errorf("%s %s: %d %v\nand again: %d %v", method, path, first, one, second, again)
-		}
+		assert.Equal(t, second, first, "%s %s", method, path)
+		assert.Less(t, first, 300, "%s %s", method, path)
+		assert.Equal(t, text(again, "id"), text(one, "id"), "%s %s", method, path)
+		assert.Equal(t, again["consumer_secret"], one["consumer_secret"], "%s %s", method, path)
 		if at != "" && !keyWorks(t, at, again) {
 			t.Errorf("%s %s: the secret is not the client's", method, path)
 		}
@@ -185,9 +180,8 @@ func TestRequestsThatAreRepeated(t *testing.T) {
 	own := d.expectJSON(201, "POST", "/admin/v1/clients", map[string]any{"client_name": "there before"})
 	twice("", "POST", app+"/map-keys", map[string]any{"key_type": "SANDBOX", "consumer_key": text(own, "client_id"), "consumer_secret": text(own, "client_secret")})
 	twice("", "DELETE", app, nil)
-	if n := len(other.Clients.All()); n != 1 {
-		t.Errorf("%d clients are at the third party", n)
-	}
+	n := len(other.Clients.All())
+	assert.Equal(t, 1, n, "%d clients are at the third party", n)
 }
 
 // TestKeysOutliveALeak checks that key manager connections and application keys stay readable after an
@@ -235,21 +229,17 @@ func TestScopesAtAThirdParty(t *testing.T) {
 	for _, tt := range []struct{ method, want string }{
 		{"GET", `[{"name":"orders:read","there":false}]`}, {"POST", `[{"name":"orders:read","there":true}]`}, {"GET", `[{"name":"orders:read","there":true}]`},
 	} {
-		if got := toJSON(d.expectJSON(200, tt.method, path, nil)["items"]); got != tt.want {
-			t.Errorf("%s: %s, want %s", tt.method, got, tt.want)
-		}
+		assert.Equal(t, tt.want, toJSON(d.expectJSON(200, tt.method, path, nil)["items"]), tt.method)
 	}
 	// One forbidden scope does not block the other scopes.
 	for _, name := range []string{"okta.apps", "users:read"} {
 		d.expectJSON(201, "POST", "/admin/v1/scopes", map[string]any{"name": name})
 	}
 	written := toJSON(d.expectJSON(200, "POST", path, nil)["items"])
-	if !strings.Contains(written, `{"name":"users:read","there":true}`) || !strings.Contains(written, "do not have permission") {
-		t.Errorf("one scope may not be written: %s", written)
-	}
+	assert.Contains(t, written, `{"name":"users:read","there":true}`, "one scope may not be written")
+	assert.Contains(t, written, "do not have permission", "one scope may not be written")
 	acme.expectJSON(200, "GET", path, nil)
 	acme.expectJSON(403, "POST", path, nil)
-	if no := d.expectJSON(409, "POST", "/admin/v1/key-managers/resident/scopes", nil); text(no, "code") != "not_supported" {
-		t.Errorf("the built-in one: %v", no)
-	}
+	no := d.expectJSON(409, "POST", "/admin/v1/key-managers/resident/scopes", nil)
+	assert.Equal(t, "not_supported", text(no, "code"), "the built-in one: %v", no)
 }

@@ -3,6 +3,8 @@ package apitest
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/test/testutil/testokta"
 )
 
@@ -37,22 +39,15 @@ func TestDevelopersOfATenant(t *testing.T) {
 	alice.expectJSON(404, "DELETE", own, nil)
 	bobby.expectJSON(400, "POST", apps, map[string]any{"name": "Mine", "groups": []string{"staff"}}) // not one of theirs
 	bobby.expectJSON(403, "POST", apps, map[string]any{"name": "Mine", "tenants": []string{"acme"}})
-	if seen := bobby.expectJSON(200, "GET", apps, nil)["items"].([]any); len(seen) != 1 {
-		t.Errorf("bob sees %v", seen)
-	}
-	if seen := d.expectJSON(200, "GET", apps, nil)["items"].([]any); len(seen) != 2 {
-		t.Errorf("the administrator sees %v", seen)
-	}
+	assert.Len(t, bobby.expectJSON(200, "GET", apps, nil)["items"].([]any), 1)
+	assert.Len(t, d.expectJSON(200, "GET", apps, nil)["items"].([]any), 2)
 
 	for who, want := range map[*Client]int{alice: 2, bobby: 1} {
 		at := map[*Client]string{alice: app, bobby: own}[who]
-		if offered := who.expectJSON(200, "GET", at+"/key-managers", nil)["items"].([]any); len(offered) != want {
-			t.Errorf("%d key managers are offered, want %d", len(offered), want)
-		}
+		assert.Len(t, who.expectJSON(200, "GET", at+"/key-managers", nil)["items"].([]any), want)
 	}
-	if no := bobby.expectJSON(403, "POST", own+"/keys", keyRequest("corp", "PRODUCTION")); text(no, "code") != "forbidden" {
-		t.Errorf("a key manager that bob's role may not use: %v", no)
-	}
+	no := bobby.expectJSON(403, "POST", own+"/keys", keyRequest("corp", "PRODUCTION"))
+	assert.Equal(t, "forbidden", text(no, "code"), "a key manager that bob's role may not use: %v", no)
 	key := alice.expectJSON(201, "POST", app+"/keys", keyRequest("corp", "PRODUCTION"))
 
 	ask := keyRequest("resident", "PRODUCTION")
@@ -72,11 +67,8 @@ func TestDevelopersOfATenant(t *testing.T) {
 	d.expectJSON(200, "PATCH", "/admin/v1/users/"+text(bob, "id"), map[string]any{"groups": []string{"staff"}})
 	bobby.expectJSON(200, "GET", app+"/keys/"+text(key, "id"), nil)
 	bobby.expectJSON(200, "POST", app+"/keys/"+text(key, "id")+"/regenerate-secret", nil) // roles restrict only new keys
-	if seen := bobby.expectJSON(200, "GET", apps, nil)["items"].([]any); len(seen) != 1 {
-		t.Errorf("bob sees %v after he joined", seen)
-	}
-	if left := bobby.expectJSON(200, "PATCH", app, map[string]any{"groups": []string{}}); text(left, "owner_name") != "alice" {
-		t.Errorf("bob ends the sharing that he sees it by, and is told %v", left)
-	}
+	assert.Len(t, bobby.expectJSON(200, "GET", apps, nil)["items"].([]any), 1)
+	left := bobby.expectJSON(200, "PATCH", app, map[string]any{"groups": []string{}})
+	assert.Equal(t, "alice", text(left, "owner_name"), "bob ends the sharing that he sees it by, and is told %v", left)
 	bobby.expectJSON(404, "GET", app, nil)
 }

@@ -13,6 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -28,9 +31,9 @@ func TestParametersThatComeTwice(t *testing.T) {
 	}
 	for name, other := range map[string]string{"redirect_uri": "https://app.example/other", "client_id": "other"} {
 		for _, value := range []string{authorizeForm().Get(name), other} {
-			if p := s.Open(t, "/oauth2/authorize?"+twice(name, value)); p.Status != 400 || p.ExternalURL != nil {
-				t.Errorf("%s twice: %d, sent to %v", name, p.Status, p.ExternalURL)
-			}
+			p := s.Open(t, "/oauth2/authorize?"+twice(name, value))
+			assert.Equal(t, 400, p.Status, "%s twice", name)
+			assert.Nil(t, p.ExternalURL, "%s twice", name)
 		}
 	}
 	for name, other := range map[string]string{
@@ -38,27 +41,26 @@ func TestParametersThatComeTwice(t *testing.T) {
 	} {
 		for _, value := range []string{authorizeForm().Get(name), other} {
 			got := callbackParams(t, s.Open(t, "/oauth2/authorize?"+twice(name, value)))
-			if got.Get("error") != "invalid_request" || got.Has("code") || got.Get("iss") != s.issuer || got.Get("state") != map[bool]string{false: "s&t"}[name == "state"] {
-				t.Errorf("%s twice: %v", name, got)
-			}
+			assert.Equal(t, "invalid_request", got.Get("error"), "%s twice", name)
+			assert.False(t, got.Has("code"), "%s twice: %v", name, got)
+			assert.Equal(t, s.issuer, got.Get("iss"), "%s twice", name)
+			assert.Equal(t, map[bool]string{false: "s&t"}[name == "state"], got.Get("state"), "%s twice", name)
 		}
 	}
 	for _, unknown := range []string{"prompt=none&prompt=login", "unknown=1&unknown=2"} {
-		if got := callbackParams(t, s.Open(t, authorizePath()+"&"+unknown)); got.Get("error") != "invalid_request" || got.Has("code") {
-			t.Errorf("%s: %v", unknown, got)
-		}
+		got := callbackParams(t, s.Open(t, authorizePath()+"&"+unknown))
+		assert.Equal(t, "invalid_request", got.Get("error"), unknown)
+		assert.False(t, got.Has("code"), "%s: %v", unknown, got)
 	}
 	q, err := url.ParseQuery(twice("state", "other")) // by a form of the client's own site
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := callbackParams(t, s.PostCrossSite(t, "/oauth2/authorize", q)); got.Get("error") != "invalid_request" || got.Has("code") {
-		t.Errorf("state twice, by POST: %v", got)
-	}
+	require.NoError(t, err)
+	got := callbackParams(t, s.PostCrossSite(t, "/oauth2/authorize", q))
+	assert.Equal(t, "invalid_request", got.Get("error"), "state twice, by POST")
+	assert.False(t, got.Has("code"), "state twice, by POST: %v", got)
 	for _, name := range []string{"client_id", "redirect_uri", "state", "response_type"} {
-		if p := s.PostCrossSite(t, "/oauth2/authorize?"+url.Values{name: {authorizeForm().Get(name)}}.Encode(), authorizeForm(name, "")); p.Status != 400 || p.ExternalURL != nil {
-			t.Errorf("%s in the query, the rest in the body: %d, sent to %v", name, p.Status, p.ExternalURL)
-		}
+		p := s.PostCrossSite(t, "/oauth2/authorize?"+url.Values{name: {authorizeForm().Get(name)}}.Encode(), authorizeForm(name, ""))
+		assert.Equal(t, 400, p.Status, "%s in the query, the rest in the body", name)
+		assert.Nil(t, p.ExternalURL, "%s in the query, the rest in the body", name)
 	}
 }
 
@@ -85,18 +87,17 @@ func TestAStateComesBackAsItWas(t *testing.T) {
 			if got.Get("state") != state || len(got["code"]) != 1 || got.Has("error") || p.Header.Get("Set-Cookie") != "" && strings.Contains(p.Header.Get("Set-Cookie"), "a=b") {
 				t.Errorf("%q, %s: %v", state, mode, got)
 			}
-			if strings.Contains(p.Text, "<script>alert") {
-				t.Errorf("%q, %s: %s", state, mode, p.Text)
-			}
+			assert.NotContains(t, p.Text, "<script>alert", "%q, %s", state, mode)
 		}
 	}
-	if got := callbackParams(t, s.Open(t, authorizePath("state", strings.Repeat("s", 3000)))); got.Get("error") != "invalid_request" || got.Has("state") || got.Has("code") {
-		t.Errorf("a long state: %v", got)
-	}
+	got := callbackParams(t, s.Open(t, authorizePath("state", strings.Repeat("s", 3000))))
+	assert.Equal(t, "invalid_request", got.Get("error"), "a long state")
+	assert.False(t, got.Has("state"), "a long state: %v", got)
+	assert.False(t, got.Has("code"), "a long state: %v", got)
 	for _, bad := range []string{"%0d%0aSet-Cookie:%20a=b", "%00", "%c0%ae", "%80", "%ed%a0%80", "%"} {
-		if p := s.Open(t, strings.Replace(authorizePath("state", "STATE"), "STATE", bad, 1)); p.Status != 400 || p.ExternalURL != nil {
-			t.Errorf("the state %s: %d, sent to %v", bad, p.Status, p.ExternalURL)
-		}
+		p := s.Open(t, strings.Replace(authorizePath("state", "STATE"), "STATE", bad, 1))
+		assert.Equal(t, 400, p.Status, "the state %s", bad)
+		assert.Nil(t, p.ExternalURL, "the state %s", bad)
 	}
 }
 
@@ -110,14 +111,17 @@ func TestNobodyIsSentOnByALinkAlone(t *testing.T) {
 	bad := [][]string{{"scope", "admin"}, {"response_type", "code token"}, {"response_mode", "other"}, {"prompt", "other"}, {"claims", "["}, {"scope", "admin", "prompt", "none"}, {"max_age", "x"}}
 	for _, pairs := range bad {
 		page := p.openAuthorize(p.authParams(pairs...))
-		if page.ExternalURL != nil || page.Status == 200 || continueLink(page) == nil || !strings.HasPrefix(continueLink(page).String(), p.redirect) || !strings.Contains(page.Text, p.at.URL) {
-			t.Errorf("%v: %d, sent to %v: %s", pairs, page.Status, page.ExternalURL, page.Text)
-		}
+		assert.Nil(t, page.ExternalURL, "%v", pairs)
+		assert.NotEqual(t, 200, page.Status, "%v", pairs)
+		require.NotNil(t, continueLink(page), "%v", pairs)
+		assert.True(t, strings.HasPrefix(continueLink(page).String(), p.redirect), "%v", pairs)
+		assert.Contains(t, page.Text, p.at.URL, "%v", pairs)
 	}
 	byForm := p.openAuthorize(p.authParams("scope", "admin", "response_mode", "form_post"))
-	if byForm.Status == 200 || len(byForm.Forms) != 1 || byForm.Forms[0].Action != p.redirect || strings.Contains(byForm.Text, "data-submit") {
-		t.Errorf("by form: %d %s", byForm.Status, byForm.Text)
-	}
+	assert.NotEqual(t, 200, byForm.Status, "by form")
+	require.Len(t, byForm.Forms, 1, "by form")
+	assert.Equal(t, p.redirect, byForm.Forms[0].Action, "by form")
+	assert.NotContains(t, byForm.Text, "data-submit", "by form")
 	if page := p.openAuthorize(p.authParams("prompt", "none")); p.authError(page) != "login_required" || page.ExternalURL == nil {
 		t.Errorf("prompt=none, which is meant for no person: %d", page.Status)
 	}
@@ -126,9 +130,10 @@ func TestNobodyIsSentOnByALinkAlone(t *testing.T) {
 	if denied.ExternalURL == nil || denied.ExternalURL.Query().Get("error") != "access_denied" {
 		t.Errorf("whom the user has denied it is not told: %d %s", denied.Status, denied.Text)
 	}
-	if page := p.openAuthorize(p.authParams("scope", "")); page.ExternalURL != nil || len(page.Forms) == 0 || !strings.Contains(page.Text, "has registered itself") {
-		t.Errorf("a request for nothing, of somebody who is signed in: sent to %v: %s", page.ExternalURL, page.Text)
-	}
+	page := p.openAuthorize(p.authParams("scope", ""))
+	assert.Nil(t, page.ExternalURL, "a request for nothing, of somebody who is signed in")
+	require.NotEmpty(t, page.Forms, "a request for nothing, of somebody who is signed in")
+	assert.Contains(t, page.Text, "has registered itself", "a request for nothing, of somebody who is signed in")
 	if page := p.Open(t, authorizePath("scope", "admin")); page.ExternalURL == nil {
 		t.Errorf("a client that somebody here has made is not told: %d", page.Status)
 	}
@@ -150,14 +155,13 @@ func TestEveryAnswerToAFormIsA303(t *testing.T) {
 		"a fresh login":               s.signIn(s.Open(t, authorizePath("prompt", "login"))),
 		"a refusal":                   s.Open(t, authorizePath("scope", "admin")),
 	} {
-		if p.ExternalURL == nil || p.Status != http.StatusSeeOther {
-			t.Errorf("%s: %d, sent to %v", name, p.Status, p.ExternalURL)
-		}
+		require.NotNil(t, p.ExternalURL, name)
+		assert.Equal(t, http.StatusSeeOther, p.Status, name)
 	}
 	hint := s.redeem(200, callbackParams(t, answered).Get("code"))["id_token"].(string)
-	if p := s.PostCrossSite(t, "/oauth2/logout", url.Values{"id_token_hint": {hint}, "post_logout_redirect_uri": {"https://app.example/bye"}}); p.ExternalURL == nil || p.Status != http.StatusSeeOther {
-		t.Errorf("a logout: %d", p.Status)
-	}
+	p := s.PostCrossSite(t, "/oauth2/logout", url.Values{"id_token_hint": {hint}, "post_logout_redirect_uri": {"https://app.example/bye"}})
+	require.NotNil(t, p.ExternalURL, "a logout")
+	assert.Equal(t, http.StatusSeeOther, p.Status, "a logout")
 }
 
 // TestBadPushedRequests checks that PAR validates the method, client credentials, size and parameters.
@@ -167,9 +171,8 @@ func TestBadPushedRequests(t *testing.T) {
 	s := newFixture(t)
 	own := BasicAuth("web", s.secret)
 	good := s.As(own).Await(201, "POST", "/oauth2/par", authorizeForm()).JSON
-	if uri, _ := good["request_uri"].(string); !strings.HasPrefix(uri, "urn:ietf:params:oauth:request_uri:") {
-		t.Fatalf("%v", good)
-	}
+	uri, _ := good["request_uri"].(string)
+	require.True(t, strings.HasPrefix(uri, "urn:ietf:params:oauth:request_uri:"), "%v", good)
 	inside := authorizeForm()
 	inside.Set("request_uri", good["request_uri"].(string))
 	for _, tt := range []struct {
@@ -243,9 +246,10 @@ func TestWhatARequestSaysOfItsPlaceCountsForNothing(t *testing.T) {
 		for _, host := range []string{"sts.example", "evil.example", "evil.example:80", "STS.example", "127.0.0.1", "[::1]:9"} {
 			for _, with := range []map[string]string{nil, forgedHeaders} {
 				s2, h2, t2 := get(path, host, with)
-				if s2 != status || stable(t2) != stable(text) || h2.Get("Location") != header.Get("Location") || strings.Contains(t2+h2.Get("Location")+strings.Join(h2["Set-Cookie"], ""), "evil.example") {
-					t.Errorf("%s at %s: %d %s", path, host, s2, h2.Get("Location"))
-				}
+				assert.Equal(t, status, s2, "%s at %s", path, host)
+				assert.Equal(t, stable(text), stable(t2), "%s at %s", path, host)
+				assert.Equal(t, header.Get("Location"), h2.Get("Location"), "%s at %s", path, host)
+				assert.NotContains(t, t2+h2.Get("Location")+strings.Join(h2["Set-Cookie"], ""), "evil.example", "%s at %s", path, host)
 				for _, cookie := range h2["Set-Cookie"] {
 					if !strings.HasPrefix(cookie, "__Host-") || !strings.Contains(cookie, "; secure") && !strings.Contains(cookie, "; Secure") || strings.Contains(strings.ToLower(cookie), "domain") {
 						t.Errorf("%s: the cookie %s", path, cookie)
@@ -292,20 +296,13 @@ func TestHostWithADot(t *testing.T) {
 func rawStatus(t *testing.T, addr, request string) int {
 	t.Helper()
 	conn, err := net.DialTimeout("tcp", addr, testwait.Patience)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer func() { _ = conn.Close() }() // a close error does not affect the test
-	if err := conn.SetDeadline(time.Now().Add(testwait.Patience)); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := io.WriteString(conn, request); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, conn.SetDeadline(time.Now().Add(testwait.Patience)))
+	_, err = io.WriteString(conn, request)
+	require.NoError(t, err)
 	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
-	if err != nil {
-		t.Fatalf("%q: %v", request, err)
-	}
+	require.NoError(t, err, "%q", request)
 	_ = resp.Body.Close() // not read
 	return resp.StatusCode
 }
@@ -323,9 +320,7 @@ func TestAnIssuerHasOneNameAtBothPlaces(t *testing.T) {
 		var first map[string]any
 		for _, path := range paths {
 			got := s.As("").Await(200, "GET", path, nil).JSON
-			if got["issuer"] != tenant {
-				t.Errorf("%s: issuer %v", path, got["issuer"])
-			}
+			assert.Equal(t, tenant, got["issuer"], path)
 			for name, value := range got {
 				if at, ok := value.(string); ok && strings.HasSuffix(name, "_endpoint") && !strings.HasPrefix(at, tenant+"/") {
 					t.Errorf("%s: %s is %s", path, name, at)

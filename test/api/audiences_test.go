@@ -8,6 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/sdk/gateway"
 )
 
@@ -37,9 +40,7 @@ func (c *Client) askAudience(pairs ...string) string {
 
 func (c *Client) expectAudience(want string, pairs ...string) {
 	c.t.Helper()
-	if got := c.askAudience(pairs...); got != want {
-		c.t.Errorf("%v: got %s, want %s", pairs, got, want)
-	}
+	assert.Equal(c.t, want, c.askAudience(pairs...), "%v", pairs)
 }
 
 func audienceOf(t *testing.T, answer map[string]any) string {
@@ -56,9 +57,7 @@ func headerTyp(t *testing.T, jwt any) string {
 	encoded, _, _ := strings.Cut(jwt.(string), ".")
 	raw, _ := base64.RawURLEncoding.DecodeString(encoded)
 	var header struct{ Typ string }
-	if err := json.Unmarshal(raw, &header); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, json.Unmarshal(raw, &header))
 	return header.Typ
 }
 
@@ -93,37 +92,32 @@ func TestTheAudienceOfAnAPIIsAResource(t *testing.T) {
 		"redirect_uris": []string{callback}, "token_endpoint_auth_method": "none", "grant_types": []string{"authorization_code", "refresh_token"},
 		"default_audience": mcp, "access_token_typ": "JWT", "id_token_claims": []string{"email"},
 	}).Field("client_id")
-	if c := s.expectJSON(200, "GET", "/admin/v1/clients/"+id, nil); c["default_audience"] != nil || c["access_token_typ"] != nil || c["id_token_claims"] != nil {
-		t.Errorf("a client has set for itself what only administrators may set: %v", c)
-	}
-	if p := s.Open(t, authorizePath("client_id", id, "resource", mcp)); !strings.Contains(p.Text, "invalid_target") {
-		t.Errorf("before the API is registered: %s", p.Text)
-	}
-	if api := s.create("apis", map[string]any{"name": "mcp", "audience": mcp}); api["audience_access"] != "all" {
-		t.Errorf("the default rule: %v", api)
-	}
+	c := s.expectJSON(200, "GET", "/admin/v1/clients/"+id, nil)
+	assert.Nil(t, c["default_audience"], "a client has set for itself what only administrators may set")
+	assert.Nil(t, c["access_token_typ"], "a client has set for itself what only administrators may set")
+	assert.Nil(t, c["id_token_claims"], "a client has set for itself what only administrators may set")
+	p := s.Open(t, authorizePath("client_id", id, "resource", mcp))
+	assert.Contains(t, p.Text, "invalid_target", "before the API is registered")
+	api := s.create("apis", map[string]any{"name": "mcp", "audience": mcp})
+	assert.Equal(t, "all", api["audience_access"], "the default rule")
 
 	params, _ := s.authorizeAlice("client_id", id)
-	if no := s.redeemAs(400, id, params, "resource", mcp); no["error"] != "invalid_target" {
-		t.Errorf("an API that the consent page did not show: %v", no)
-	}
+	no := s.redeemAs(400, id, params, "resource", mcp)
+	assert.Equal(t, "invalid_target", no["error"], "an API that the consent page did not show")
 	params, consent := s.authorizeAlice("client_id", id, "resource", mcp)
 	got := s.redeemAs(200, id, params, "resource", mcp)
-	if audienceOf(t, got) != mcp || !strings.Contains(consent, mcp) {
-		t.Errorf("aud %s after the page %s", audienceOf(t, got), consent)
-	}
+	assert.Equal(t, mcp, audienceOf(t, got))
+	assert.Contains(t, consent, mcp)
 
 	refresh := newForm("grant_type", "refresh_token", "client_id", id, "refresh_token", text(got, "refresh_token"))
 	for _, closed := range []string{`{"enabled":false}`, `{"audience_access":"listed"}`, `{"audience_access":{"applications":["other"]}}`, `{"audience":"https://moved.example"}`} {
 		s.expectJSON(200, "PATCH", "/admin/v1/apis/mcp", closed)
-		if no := s.As("").Await(400, "POST", "/oauth2/token", refresh); no.Field("error") != "invalid_target" {
-			t.Errorf("a refresh after %s: %s", closed, no.Body)
-		}
+		no := s.As("").Await(400, "POST", "/oauth2/token", refresh)
+		assert.Equal(t, "invalid_target", no.Field("error"), "a refresh after %s: %s", closed, no.Body)
 		s.expectJSON(200, "PUT", "/admin/v1/apis/mcp", map[string]any{"audience": mcp})
 	}
-	if again := s.As("").Await(200, "POST", "/oauth2/token", refresh).JSON; audienceOf(t, again) != mcp {
-		t.Errorf("a refresh: %v", again)
-	}
+	again := s.As("").Await(200, "POST", "/oauth2/token", refresh).JSON
+	assert.Equal(t, mcp, audienceOf(t, again), "a refresh: %v", again)
 	machine := s.createMachine("machine", nil)
 	machine.expectAudience(mcp, "resource", mcp)
 	s.expectJSON(204, "DELETE", "/admin/v1/apis/mcp", nil)
@@ -138,27 +132,24 @@ func TestAudienceAccessByRoles(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	rule := map[string]any{"name": "mcp", "audience": mcp, "audience_access": map[string]any{"roles": []string{"staff"}}}
-	if no := s.expectJSON(400, "POST", "/admin/v1/apis", rule); no["field"] != "audience_access.roles" {
-		t.Errorf("an unknown role: %v", no)
-	}
+	no := s.expectJSON(400, "POST", "/admin/v1/apis", rule)
+	assert.Equal(t, "audience_access.roles", no["field"], "an unknown role")
 	s.create("roles", map[string]any{"name": "staff"})
 	s.create("apis", rule)
 	s.create("apis", map[string]any{"name": "open", "audience": []string{"https://open.example", "HTTPS://mcp.example.com/mcp"}}) // must not open the first API
 	s.expectJSON(200, "PATCH", "/admin/v1/clients/web", map[string]any{"resources": []string{mcp}})
 
-	if params, _ := s.authorizeAlice("resource", mcp); params.Get("error") != "invalid_target" {
-		t.Errorf("a user without the role: %v", params)
-	}
-	params, _ := s.authorizeAlice()
+	params, _ := s.authorizeAlice("resource", mcp)
+	assert.Equal(t, "invalid_target", params.Get("error"), "a user without the role")
+	params, _ = s.authorizeAlice()
 	s.webToken(400, "grant_type", "authorization_code", "code", params.Get("code"), "redirect_uri", callback, "code_verifier", verifier, "resource", mcp)
 
 	s.patchUser("alice", map[string]any{"roles": []string{"staff"}})
 	b := s.newBrowser()
 	p := b.SubmitForm(t, b.Open(t, authorizePath("resource", mcp)+"&resource=https://open.example"), "username", "alice", "password", phrase)
 	got := s.redeem(200, callbackParams(t, b.SubmitForm(t, p, "decision", "allow")).Get("code"))
-	if aud := audienceOf(t, got); aud != toJSON([]string{mcp, "https://open.example"}) {
-		t.Errorf("a user with the role: %s", aud)
-	}
+	aud := audienceOf(t, got)
+	assert.Equal(t, toJSON([]string{mcp, "https://open.example"}), aud, "a user with the role")
 
 	// A client that acts for itself has the roles of its application's owner.
 	key := func(members map[string]any) *Client {
@@ -173,9 +164,8 @@ func TestAudienceAccessByRoles(t *testing.T) {
 	s.patchUser("alice", map[string]any{"roles": []string{}})
 	owned.expectAudience("invalid_target", "resource", mcp)
 	s.webToken(400, "grant_type", "refresh_token", "refresh_token", text(got, "refresh_token"), "resource", mcp)
-	if aud := audienceOf(t, s.webToken(200, "grant_type", "refresh_token", "refresh_token", text(got, "refresh_token"))); aud != "https://open.example" {
-		t.Errorf("a refresh after the role was taken: %s", aud)
-	}
+	aud = audienceOf(t, s.webToken(200, "grant_type", "refresh_token", "refresh_token", text(got, "refresh_token")))
+	assert.Equal(t, "https://open.example", aud, "a refresh after the role was taken")
 }
 
 func TestAudienceAccessByApplications(t *testing.T) {
@@ -197,9 +187,8 @@ func TestAudienceAccessByApplications(t *testing.T) {
 	dev.expectJSON(400, "POST", second+"/keys", listing)
 	dev.expectJSON(400, "PATCH", second, map[string]any{"default_audience": mcp})
 	for _, wrong := range []string{`"everybody"`, `{"role":["a"]}`, `["a"]`, `{"applications":[""]}`, `true`} {
-		if no := s.expectJSON(400, "PATCH", "/admin/v1/apis/mcp", `{"audience_access":`+wrong+`}`); !strings.HasPrefix(text(no, "field"), "audience_access") {
-			t.Errorf("%s: %v", wrong, no)
-		}
+		no := s.expectJSON(400, "PATCH", "/admin/v1/apis/mcp", `{"audience_access":`+wrong+`}`)
+		assert.True(t, strings.HasPrefix(text(no, "field"), "audience_access"), "%s: %v", wrong, no)
 	}
 
 	// Another tenant chooses the settings of the application that it shares.
@@ -230,14 +219,11 @@ func TestURLsCompareByRFC3986(t *testing.T) {
 	for _, asked := range []string{api + "/", "HTTPS://API.example", api + ":443/"} {
 		got := client.Await(200, "POST", "/oauth2/token", newForm("grant_type", "client_credentials", "resource", asked)).JSON
 		token := text(got, "access_token")
-		if audienceOf(t, got) != asked {
-			t.Errorf("asked for %s, aud is %s", asked, audienceOf(t, got))
-		}
+		assert.Equal(t, asked, audienceOf(t, got))
 		b.awaitReason("", gateway.Request{Token: token, API: "orders"})
 		b.checkDecision(asked, gateway.Request{Token: token, API: "orders"}, "")
-		if seen := server.Await(200, "POST", "/oauth2/introspect", newForm("token", token)).JSON; seen["aud"] != asked {
-			t.Errorf("introspection of a token for %s: %v", asked, seen)
-		}
+		seen := server.Await(200, "POST", "/oauth2/introspect", newForm("token", token)).JSON
+		assert.Equal(t, asked, seen["aud"], "introspection of a token for %s", asked)
 		server.Await(200, "POST", "/oauth2/token", newForm("grant_type", exchange, "subject_token", token,
 			"subject_token_type", "urn:ietf:params:oauth:token-type:access_token", "resource", api))
 	}
@@ -248,14 +234,13 @@ func TestURLsCompareByRFC3986(t *testing.T) {
 	b.expectJSON(200, "PATCH", "/admin/v1/clients/web", map[string]any{"resources": []string{api}})
 	params, _ := b.authorizeAlice("resource", api)
 	got := b.webToken(200, "grant_type", "authorization_code", "code", params.Get("code"), "redirect_uri", callback, "code_verifier", verifier, "resource", api+"/")
-	if _, consent := b.authorizeAlice("resource", api+"/"); consent != "" || audienceOf(t, got) != api+"/" {
-		t.Errorf("aud %s; the user was asked again: %s", audienceOf(t, got), consent)
-	}
+	_, consent := b.authorizeAlice("resource", api+"/")
+	assert.Empty(t, consent)
+	assert.Equal(t, api+"/", audienceOf(t, got))
 
 	client.expectAudience("rabbitmq", "audience", "rabbitmq")
-	if no := client.Expect(400, "POST", "/oauth2/token", "grant_type=client_credentials&resource=rabbitmq"); !strings.Contains(no.Field("error_description"), "audience=rabbitmq") {
-		t.Errorf("a name as resource: %s", no.Body)
-	}
+	no := client.Expect(400, "POST", "/oauth2/token", "grant_type=client_credentials&resource=rabbitmq")
+	assert.Contains(t, no.Field("error_description"), "audience=rabbitmq", "a name as resource: %s", no.Body)
 }
 
 func TestDefaultAudience(t *testing.T) {
@@ -290,9 +275,8 @@ func TestDefaultAudience(t *testing.T) {
 	client.expectAudience(s.issuer) // the tenant's default does not bypass the API's rule
 
 	for _, path := range []string{at, app, "/admin/v1/tenants/default"} {
-		if no := s.expectJSON(400, "PATCH", path, map[string]any{"default_audience": "two words"}); no["field"] != "default_audience" {
-			t.Errorf("%s: %v", path, no)
-		}
+		no := s.expectJSON(400, "PATCH", path, map[string]any{"default_audience": "two words"})
+		assert.Equal(t, "default_audience", no["field"], path)
 	}
 }
 
@@ -309,9 +293,9 @@ func TestTheConsentPageShowsTheDefaultAudienceOfAnUnvettedApplication(t *testing
 	dev.expectJSON(200, "PATCH", app, map[string]any{"default_audience": mcp})
 	s.redeemAs(400, id, before)
 	params, consent := s.authorizeAlice("client_id", id)
-	if aud := audienceOf(t, s.redeemAs(200, id, params)); aud != mcp || !strings.Contains(consent, mcp) {
-		t.Errorf("aud %s after the page %s", aud, consent)
-	}
+	aud := audienceOf(t, s.redeemAs(200, id, params))
+	assert.Equal(t, mcp, aud)
+	assert.Contains(t, consent, mcp)
 }
 
 func TestClaimsInIDTokens(t *testing.T) {
@@ -325,14 +309,15 @@ func TestClaimsInIDTokens(t *testing.T) {
 
 	s.expectJSON(200, "PATCH", "/admin/v1/clients/web", map[string]any{"id_token_claims": []string{"name", "email", "groups", "unknown"}})
 	claims := jwtClaims(t, s.webToken(200, "grant_type", "refresh_token", "refresh_token", text(got, "refresh_token"))["id_token"])
-	if claims["name"] != "Alice" || claims["email"] != nil || claims["groups"] != nil {
-		t.Errorf("the user has consented only to the scope profile: %v", claims)
-	}
+	assert.Equal(t, "Alice", claims["name"], "the user has consented only to the scope profile")
+	assert.Nil(t, claims["email"], "the user has consented only to the scope profile")
+	assert.Nil(t, claims["groups"], "the user has consented only to the scope profile")
 	params, consent := s.authorizeAlice()
 	claims = jwtClaims(t, s.redeem(200, params.Get("code"))["id_token"])
-	if consent == "" || claims["email"] != "alice@example.com" || claims["email_verified"] != false || toJSON(claims["groups"]) != `["staff"]` {
-		t.Errorf("%v after the page %q", claims, consent)
-	}
+	assert.NotEmpty(t, consent)
+	assert.Equal(t, "alice@example.com", claims["email"])
+	assert.Equal(t, false, claims["email_verified"])
+	assert.Equal(t, `["staff"]`, toJSON(claims["groups"]))
 }
 
 func TestAccessTokenTyp(t *testing.T) {
@@ -340,14 +325,11 @@ func TestAccessTokenTyp(t *testing.T) {
 	s := newFixture(t)
 	for name, typ := range map[string]string{"spring": "JWT", "strict": "at+jwt", "any": ""} {
 		api := s.create("apis", map[string]any{"name": name, "audience": name, "access_token_typ": typ})
-		if warned := strings.Contains(toJSON(api["warnings"]), "ID tokens"); warned != (typ == "JWT") {
-			t.Errorf("the warnings of %v", api)
-		}
+		assert.Equal(t, typ == "JWT", strings.Contains(toJSON(api["warnings"]), "ID tokens"), "the warnings of %v", api)
 	}
 	usual, plain := s.createMachine("usual", nil), s.createMachine("plain", map[string]any{"access_token_typ": "JWT"})
-	if c := s.expectJSON(200, "GET", "/admin/v1/clients/plain", nil); !strings.Contains(toJSON(c["warnings"]), "ID tokens") {
-		t.Errorf("no warning: %v", c)
-	}
+	c := s.expectJSON(200, "GET", "/admin/v1/clients/plain", nil)
+	assert.Contains(t, toJSON(c["warnings"]), "ID tokens", "no warning")
 	for _, c := range []struct {
 		client     *Client
 		more, want string
@@ -355,14 +337,12 @@ func TestAccessTokenTyp(t *testing.T) {
 		{usual, "", "at+jwt"}, {usual, "&audience=any", "at+jwt"}, {usual, "&audience=spring", "JWT"}, {usual, "&audience=any&audience=spring", "JWT"},
 		{usual, "&audience=strict&audience=spring", "at+jwt"}, {plain, "", "JWT"}, {plain, "&audience=any", "JWT"}, {plain, "&audience=strict", "at+jwt"},
 	} {
-		if got := headerTyp(t, c.client.Await(200, "POST", "/oauth2/token", "grant_type=client_credentials"+c.more).JSON["access_token"]); got != c.want {
-			t.Errorf("%s: typ %s, want %s", c.more, got, c.want)
-		}
+		got := headerTyp(t, c.client.Await(200, "POST", "/oauth2/token", "grant_type=client_credentials"+c.more).JSON["access_token"])
+		assert.Equal(t, c.want, got, c.more)
 	}
 	for _, path := range []string{"/admin/v1/clients/plain", "/admin/v1/apis/any"} {
-		if no := s.expectJSON(400, "PATCH", path, map[string]any{"access_token_typ": "logout+jwt"}); no["field"] != "access_token_typ" {
-			t.Errorf("%s: %v", path, no)
-		}
+		no := s.expectJSON(400, "PATCH", path, map[string]any{"access_token_typ": "logout+jwt"})
+		assert.Equal(t, "access_token_typ", no["field"], path)
 	}
 }
 
@@ -381,9 +361,8 @@ func TestAPlainAccessTokenAndAnIDTokenStayApart(t *testing.T) {
 	params, _ := b.authorizeAlice()
 	got := b.redeem(200, params.Get("code"))
 	access, id := text(got, "access_token"), text(got, "id_token")
-	if headerTyp(t, access) != headerTyp(t, id) || jwtClaims(t, access)["aud"] != jwtClaims(t, id)["aud"] {
-		t.Fatal("the tokens do not look alike")
-	}
+	require.Equal(t, headerTyp(t, id), headerTyp(t, access), "the tokens do not look alike")
+	require.Equal(t, jwtClaims(t, id)["aud"], jwtClaims(t, access)["aud"], "the tokens do not look alike")
 	web := b.As(BasicAuth("web", b.secret))
 	isActive := func(token string) bool {
 		return web.Await(200, "POST", "/oauth2/introspect", newForm("token", token)).JSON["active"] == true
@@ -405,9 +384,7 @@ func TestAPlainAccessTokenAndAnIDTokenStayApart(t *testing.T) {
 	exchangeAs(200, access, "access_token")
 	exchangeAs(200, id, "id_token")
 	exchangeAs(400, access, "id_token")
-	if !isActive(access) {
-		t.Error("the access token is not active")
-	}
+	assert.True(t, isActive(access), "the access token is not active")
 	web.Await(200, "POST", "/oauth2/revoke", newForm("token", access))
 	b.awaitReason(gateway.Revoked, gateway.Request{Token: access, API: "web"})
 }

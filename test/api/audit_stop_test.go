@@ -1,8 +1,9 @@
 package apitest
 
 import (
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/keyraft/keyraft/tenants/audit"
 )
@@ -21,7 +22,5 @@ func TestAStoppingNodeWritesItsAuditCounts(t *testing.T) {
 		return
 	}
 	got := NewClient(t, Start(t, flags).URL, auth).Await(200, "GET", "/admin/v1/audit", nil)
-	if !strings.Contains(got.Body, "just-before-the-stop") {
-		t.Errorf("the audit log lacks the event: %s", got.Body)
-	}
+	assert.Contains(t, got.Body, "just-before-the-stop", "the audit log lacks the event")
 }

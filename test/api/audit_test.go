@@ -14,6 +14,8 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 	josejwt "github.com/go-jose/go-jose/v4/jwt"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/tenants/audit"
@@ -32,9 +34,8 @@ func TestAuditTellsOfSecurity(t *testing.T) {
 	// A password alone signs nobody in who has a second factor.
 	s.Await(200, "PATCH", "/admin/v1/tenants/default", `{"grant_types":["password","authorization_code","refresh_token","client_credentials"]}`)
 	old := s.create("clients", map[string]any{"client_id": "old", "grant_types": []string{"password"}})["client_secret"].(string)
-	if got := s.As(BasicAuth("old", old)).Await(400, "POST", "/oauth2/token", newForm("grant_type", "password", "username", "alice", "password", phrase)); !strings.Contains(got.Body, "second factor") {
-		t.Errorf("the password grant: %s", got.Body)
-	}
+	got := s.As(BasicAuth("old", old)).Await(400, "POST", "/oauth2/token", newForm("grant_type", "password", "username", "alice", "password", phrase))
+	assert.Contains(t, got.Body, "second factor", "the password grant")
 	// One client revokes a token, and one presents a wrong secret.
 	id, secret := s.node.ready["client_id"], s.node.ready["client_secret"]
 	token := s.As(BasicAuth(id, secret)).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials").JSON["access_token"].(string)
@@ -66,17 +67,11 @@ func TestAuditTellsOfSecurity(t *testing.T) {
 		"a revocation":           {`"action":"revoke","kind":"subject","target":"somebody"`, `"address":"127.0.0.1"`},
 		"the server's own key":   {`"actor":"keyraft"`, `"kind":"signing key"`},
 	} {
-		if !hasRow(log.out, row) {
-			t.Errorf("%s: no row with %q", what, row)
-		}
+		assert.True(t, hasRow(log.out, row), "%s: no row with %q", what, row)
 	}
-	if hasRow(log.out, []string{`"action":"accept"`, `"via":"password"`}) {
-		t.Error("the log reports a sign-in that was refused")
-	}
+	assert.False(t, hasRow(log.out, []string{`"action":"accept"`, `"via":"password"`}), "the log reports a sign-in that was refused")
 	for _, secret := range append(codes, token, s.secret, phrase, key["consumer_secret"].(string), renewed["consumer_secret"].(string), s.node.AdminToken()) {
-		if strings.Contains(log.out, secret) {
-			t.Errorf("the log holds the secret %.8s…", secret)
-		}
+		assert.NotContains(t, log.out, secret)
 	}
 	if t.Failed() {
 		t.Log(log.out)
@@ -94,24 +89,19 @@ func TestAuditTellsOfOldAudiences(t *testing.T) {
 	}
 	args := []string{"client", "create", "--id", "old", "--auth-method", "client_secret_jwt", "--grant", "client_credentials"}
 	got := node.Admin(t).runCLI(append(args, "--set", "assertion_audience_token_endpoint=true", "-o", "json")...)
-	if err := json.Unmarshal([]byte(got.out), &made); err != nil || len(made.Warnings) != 1 || !strings.Contains(made.Warnings[0], "assertion_audience_token_endpoint") {
-		t.Fatalf("%v %+v", err, got)
-	}
-	if got := node.Admin(t).runCLI("client", "get", "old"); !strings.Contains(got.out, "warnings") {
-		t.Errorf("no warning for people: %+v", got)
-	}
+	err := json.Unmarshal([]byte(got.out), &made)
+	require.NoError(t, err, "%+v", got)
+	require.Len(t, made.Warnings, 1)
+	require.Contains(t, made.Warnings[0], "assertion_audience_token_endpoint")
+	assert.Contains(t, node.Admin(t).runCLI("client", "get", "old").out, "warnings", "no warning for people")
 	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.HS256, Key: []byte(made.Secret)}, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	ask := func(audience string, want int) {
 		t.Helper()
 		assertion, err := josejwt.Signed(signer).Claims(josejwt.Claims{
 			Issuer: "old", Subject: "old", Audience: josejwt.Audience{audience}, ID: rand.Text(), Expiry: josejwt.NewNumericDate(time.Now().Add(time.Minute)),
 		}).Serialize()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		NewClient(t, node.URL, "").Expect(want, "POST", "/oauth2/token", url.Values{
 			"grant_type": {"client_credentials"}, "client_assertion": {assertion}, "client_assertion_type": {oauth.ClientAssertionJWT},
 		})
@@ -119,17 +109,14 @@ func TestAuditTellsOfOldAudiences(t *testing.T) {
 	const row = `"kind":"assertion for the token endpoint"`
 	ask(node.URL, 200)
 	node.Events.Flush(t.Context())
-	if log := node.Admin(t).runCLI("audit", "export").out; strings.Contains(log, row) {
-		t.Errorf("a row about an assertion as it should be:\n%s", log)
-	}
+	assert.NotContains(t, node.Admin(t).runCLI("audit", "export").out, row, "a row about an assertion as it should be")
 	for range 3 {
 		ask(node.URL+"/oauth2/token", 200)
 		node.Events.Flush(t.Context())
 	}
 	log := node.Admin(t).runCLI("audit", "export").out
-	if strings.Count(log, row) != 1 || !hasRow(log, []string{row, `"actor":"client old"`, `"action":"accept"`, `"address":"127.0.0.1"`}) {
-		t.Errorf("one row is wanted:\n%s", log)
-	}
+	assert.Equal(t, 1, strings.Count(log, row), "one row is wanted:\n%s", log)
+	assert.True(t, hasRow(log, []string{row, `"actor":"client old"`, `"action":"accept"`, `"address":"127.0.0.1"`}), "one row is wanted:\n%s", log)
 }
 
 func hasRow(log string, parts []string) bool {
@@ -153,33 +140,31 @@ func TestAuditOfThreeNodes(t *testing.T) {
 	nodes := []*Node{first}
 	for _, id := range []string{"n2", "n3"} {
 		var made struct{ Token string }
-		if got := first.Admin(t).runCLI("operator", "join-token", "-o", "json"); json.Unmarshal([]byte(got.out), &made) != nil || made.Token == "" {
-			t.Fatalf("%+v", got)
-		}
+		got := first.Admin(t).runCLI("operator", "join-token", "-o", "json")
+		require.NoError(t, json.Unmarshal([]byte(got.out), &made))
+		require.NotEmpty(t, made.Token)
 		node := Start(t, map[string]string{"dev": "true", "node-id": id, "join": first.URL, "join-token": made.Token})
 		node.ready["admin_token"] = first.AdminToken()
 		nodes = append(nodes, node)
 	}
 	for i := range 9 {
-		if got := nodes[i%3].Admin(t).runCLI("role", "create", fmt.Sprintf("r%d", i)); got.code != 0 {
-			t.Fatal(got.err)
-		}
+		got := nodes[i%3].Admin(t).runCLI("role", "create", fmt.Sprintf("r%d", i))
+		require.Zero(t, got.code, "%v", got.err)
 		if i == 4 {
-			if got := first.Admin(t).runCLI("operator", "transfer-leader"); got.code != 0 {
-				t.Fatal(got.err)
-			}
+			got := first.Admin(t).runCLI("operator", "transfer-leader")
+			require.Zero(t, got.code, "%v", got.err)
 		}
 	}
 	logs := make([]string, len(nodes))
 	for i, n := range nodes {
-		if got := n.Admin(t).runCLI("audit", "verify"); got.code != 0 || !strings.Contains(got.out, "rows verified") {
-			t.Errorf("node %d: %+v", i, got)
-		}
+		got := n.Admin(t).runCLI("audit", "verify")
+		assert.Zero(t, got.code, "node %d: %+v", i, got)
+		assert.Contains(t, got.out, "rows verified", "node %d", i)
 		logs[i] = n.Admin(t).runCLI("audit", "export").out
 	}
-	if strings.Count(logs[0], `"kind":"role"`) != 9 || logs[1] != logs[0] || logs[2] != logs[0] {
-		t.Fatalf("the nodes have different logs:\n%s\n%s\n%s", logs[0], logs[1], logs[2])
-	}
+	require.Equal(t, 9, strings.Count(logs[0], `"kind":"role"`), "the nodes have different logs")
+	require.Equal(t, logs[0], logs[1], "the nodes have different logs")
+	require.Equal(t, logs[0], logs[2], "the nodes have different logs")
 
 	lines := bytes.SplitAfter([]byte(logs[0]), []byte("\n"))
 	third := len(bytes.Join(lines[:2], nil))
@@ -189,14 +174,11 @@ func TestAuditOfThreeNodes(t *testing.T) {
 		"two swapped rows": bytes.Join(append([][]byte{lines[0], lines[1], lines[3], lines[2]}, lines[4:]...), nil),
 	} {
 		file := filepath.Join(t.TempDir(), "log")
-		if err := os.WriteFile(file, tampered, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if got := NewClient(t, "", "").runCLI("audit", "verify", file); got.code != 1 || !strings.Contains(got.err, "row 3 (line 3) was tampered with") {
-			t.Errorf("%s: %+v", name, got)
-		}
+		require.NoError(t, os.WriteFile(file, tampered, 0o600))
+		got := NewClient(t, "", "").runCLI("audit", "verify", file)
+		assert.Equal(t, 1, got.code, "%s: %+v", name, got)
+		assert.Contains(t, got.err, "row 3 (line 3) was tampered with", name)
 	}
-	if _, err := audit.Verify(strings.NewReader(logs[2])); err != nil {
-		t.Error(err)
-	}
+	_, err := audit.Verify(strings.NewReader(logs[2]))
+	assert.NoError(t, err)
 }

@@ -8,6 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/tenants/authz"
@@ -19,18 +22,14 @@ import (
 func TestEveryRouteDeclaresItsPower(t *testing.T) {
 	t.Parallel()
 	node := StartDev(t)
-	if len(node.routes) < 200 {
-		t.Fatalf("found only %d routes", len(node.routes))
-	}
+	require.GreaterOrEqual(t, len(node.routes), 200)
 	for _, r := range node.routes {
 		want := authz.Read
 		switch {
 		case r.Class == httpapi.OAuth, r.Class == httpapi.Page, strings.HasPrefix(r.Path, "/portal"):
 			want = authz.Protocol
 		}
-		if r.Power != want {
-			t.Errorf("%s %s declares the power %b, not %b: who has not shown who they are may do no more", r.Method, r.Path, r.Power, want)
-		}
+		assert.Equal(t, want, r.Power, "%s %s declares the power %b, not %b: who has not shown who they are may do no more", r.Method, r.Path, r.Power, want)
 	}
 }
 
@@ -39,9 +38,8 @@ func TestCommandsOfARequestAreChecked(t *testing.T) {
 	t.Parallel()
 	node := StartDev(t)
 	gateway := authz.WithPrincipal(t.Context(), authz.Principal{Power: authz.Read})
-	if _, err := node.Propose(gateway, &command.Revoke{Tenant: "default", TargetKind: "client", Target: "demo"}); err == nil {
-		t.Error("a gateway revokes the tokens of a client")
-	}
+	_, err := node.Propose(gateway, &command.Revoke{Tenant: "default", TargetKind: "client", Target: "demo"})
+	assert.Error(t, err, "a gateway revokes the tokens of a client")
 }
 
 // TestEveryAuditRowHasAnActor checks that actions and failed attempts both record an actor.
@@ -53,30 +51,23 @@ func TestEveryAuditRowHasAnActor(t *testing.T) {
 	notifier := NewClient(t, root.base, "Bearer "+text(corp, "credential"))
 	notifier.expectJSON(200, "POST", "/internal/data/v1/notify", map[string]any{"type": "consumer_app_revocation_event", "consumerKey": "shop", "revocationTime": 1_700_000_000_000})
 	stranger := NewClient(t, root.base, BasicAuth("nobody", "wrong"))
-	if status, _ := stranger.sendJSON("POST", "/oauth2/revoke", nil); status < 400 {
-		t.Fatalf("a stranger: %d", status)
-	}
+	status, _ := stranger.sendJSON("POST", "/oauth2/revoke", nil)
+	require.GreaterOrEqual(t, status, 400, "a stranger")
 	NewClient(t, root.base, "Bearer wrong").expectJSON(401, "GET", "/admin/v1/users", nil)
 	node.Events.Flush(t.Context())
 
 	actors := map[string]bool{}
 	for line := range strings.Lines(node.Admin(t).runCLI("audit", "export").out) {
 		row := struct{ Actor, Action, Target string }{}
-		if err := json.Unmarshal([]byte(line), &row); err != nil {
-			t.Fatal(err)
-		}
-		if row.Actor == "" {
-			t.Errorf("nobody did it: %s", line)
-		}
+		require.NoError(t, json.Unmarshal([]byte(line), &row))
+		assert.NotEmpty(t, row.Actor, "nobody did it: %s", line)
 		actors[row.Actor] = true
 		if row.Actor == "key manager resident" && row.Action == "revoke" && row.Target != "shop" {
 			t.Errorf("it doesn't say whose tokens were revoked: %s", line)
 		}
 	}
 	for _, want := range []string{"keyraft", "key manager resident", "anonymous"} {
-		if !actors[want] {
-			t.Errorf("no row of %q: %v", want, actors)
-		}
+		assert.True(t, actors[want], "no row of %q", want)
 	}
 }
 
@@ -121,9 +112,8 @@ func TestPeopleWithoutALogin(t *testing.T) {
 	administrator.expectJSON(401, "POST", applications+"/"+shop+"/keys", map[string]any{"key_type": "PRODUCTION", "grant_types": []string{"client_credentials"}, "scopes": []string{"pay"}})
 	administrator.expectJSON(401, "PUT", applications+"/"+shop, map[string]any{"name": "Office", "owner": strings.TrimPrefix(bob, "/admin/v1/users/")})
 	administrator.expectJSON(200, "PUT", applications+"/"+shop, map[string]any{"name": "Office", "description": "Pens"})
-	if keys := fmt.Sprint(administrator.expectJSON(200, "GET", applications+"/"+shop+"/keys", nil)); strings.Contains(keys, "PRODUCTION") {
-		t.Errorf("a refused key was begun: %s", keys)
-	}
+	keys := fmt.Sprint(administrator.expectJSON(200, "GET", applications+"/"+shop+"/keys", nil))
+	assert.NotContains(t, keys, "PRODUCTION", "a refused key was begun")
 
 	// A test token of a privileged key would need no login at all.
 	robot := root.Expect(201, "POST", applications+"/"+shop+"/keys", `{"key_type":"SANDBOX","grant_types":["client_credentials"],"scopes":["keyraft:admin"]}`)
@@ -139,8 +129,8 @@ func TestPeopleWithoutALogin(t *testing.T) {
 	developer.expectJSON(401, "PUT", apps+"/"+app+"/keys/"+key, ask)
 	developer.expectJSON(401, "POST", apps+"/"+app+"/keys/"+key+"/regenerate-secret", nil)
 	developer.expectJSON(401, "POST", theirs+"/"+app+"/oauth-keys/"+key+"/regenerate-secret", nil)
-	if now := fmt.Sprint(developer.expectJSON(200, "GET", apps+"/"+app+"/keys/"+key, nil)); !strings.Contains(now, "shop.example") || !strings.Contains(now, "created") {
-		t.Errorf("the key was changed: %s", now)
-	}
+	now := fmt.Sprint(developer.expectJSON(200, "GET", apps+"/"+app+"/keys/"+key, nil))
+	assert.Contains(t, now, "shop.example", "the key was changed")
+	assert.Contains(t, now, "created", "the key was changed")
 	developer.expectJSON(204, "DELETE", apps+"/"+app+"/keys/"+key, nil)
 }

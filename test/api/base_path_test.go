@@ -10,6 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
@@ -18,9 +21,7 @@ import (
 func startProxy(t *testing.T, node string, strip bool) string {
 	t.Helper()
 	target, err := url.Parse(node)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var handler http.Handler = httputil.NewSingleHostReverseProxy(target)
 	if strip {
 		handler = http.StripPrefix("/auth", handler)
@@ -52,9 +53,8 @@ func TestIssuerWithAPath(t *testing.T) {
 			checkLinks := func(p *testbrowser.Page) *testbrowser.Page {
 				t.Helper()
 				links := ownLinks.FindAllStringSubmatch(p.Text, -1)
-				if p.Status != 200 || len(links) == 0 {
-					t.Fatalf("%s: %d %s", p.URL, p.Status, p.Text)
-				}
+				require.Equal(t, 200, p.Status, "%s: %s", p.URL, p.Text)
+				require.NotEmpty(t, links, "%s", p.URL)
 				for _, link := range links {
 					if !strings.HasPrefix(link[2], "/auth/") {
 						t.Errorf("%s links to %s", p.URL, link[2])
@@ -70,31 +70,23 @@ func TestIssuerWithAPath(t *testing.T) {
 			}
 			consent := checkLinks(signIn("/auth" + authorizePath("prompt", "consent")))
 			s.forTest(t).redeem(200, b.SubmitForm(t, consent, "decision", "allow").ExternalURL.Query().Get("code"))
-			if b.Cookies["__Secure-keyraft-session"] == "" {
-				t.Errorf("no session cookie for the path: %v", b.Cookies)
-			}
+			assert.NotEmpty(t, b.Cookies["__Secure-keyraft-session"], "no session cookie for the path")
 			for _, path := range []string{"/account", "/account/password", "/account/authenticator", "/device", "/portal", "/portal/users/x"} {
 				checkLinks(b.Open(t, "/auth"+path))
 			}
-			if p := checkLinks(b.Open(t, "/auth/portal/login?to=/applications")); p.URL.Path != "/auth/portal/applications" || !strings.Contains(p.Text, `name="base" content="/auth"`) {
-				t.Errorf("the portal's login ends at %s: %s", p.URL, p.Text)
-			}
-			if _, who := sendAsPortal(t, b, "GET", "/auth/portal/session", ""); who["name"] != "alice" {
-				t.Errorf("the portal's session is %v", who)
-			}
-			if p := checkLinks(signIn("/auth/t/acme/account")); p.URL.Path != "/auth/t/acme/account" {
-				t.Errorf("the tenant's login ends at %s", p.URL)
-			}
+			p := checkLinks(b.Open(t, "/auth/portal/login?to=/applications"))
+			assert.Equal(t, "/auth/portal/applications", p.URL.Path, "the portal's login ends at %s", p.URL)
+			assert.Contains(t, p.Text, `name="base" content="/auth"`, "the portal's login ends at %s", p.URL)
+			_, who := sendAsPortal(t, b, "GET", "/auth/portal/session", "")
+			assert.Equal(t, "alice", who["name"])
+			assert.Equal(t, "/auth/t/acme/account", checkLinks(signIn("/auth/t/acme/account")).URL.Path)
 			checkLinks(b.SubmitForm(t, checkLinks(b.Open(t, "/auth/oauth2/logout"))))
-			if b.Cookies["__Secure-keyraft-session"] != "" {
-				t.Error("the logout left the session cookie")
-			}
+			assert.Empty(t, b.Cookies["__Secure-keyraft-session"], "the logout left the session cookie")
 			for path, body := range map[string]string{
 				"clients": `{}`, "tenants": `{"id":"` + name + `"}`, "gateways": `{"name":"` + name + `"}`, "tenants/acme/admin-tokens": `{}`,
 			} {
-				if at := admin.Await(201, "POST", "/auth/admin/v1/"+path, body).Header.Get("Location"); !strings.HasPrefix(at, "/auth/admin/v1/"+path+"/") {
-					t.Errorf("%s: Location is %s", path, at)
-				}
+				at := admin.Await(201, "POST", "/auth/admin/v1/"+path, body).Header.Get("Location")
+				assert.True(t, strings.HasPrefix(at, "/auth/admin/v1/"+path+"/"), "%s: Location is %s", path, at)
 			}
 			for field, value := range admin.Await(200, "GET", "/auth/t/acme/.well-known/openid-configuration", nil).JSON {
 				if text, _ := value.(string); strings.HasPrefix(text, "http") && !strings.HasPrefix(text, origin+"/auth/t/acme") {
@@ -103,9 +95,8 @@ func TestIssuerWithAPath(t *testing.T) {
 			}
 		})
 	}
-	if got := s.Await(200, "GET", "/.well-known/oauth-authorization-server/auth/t/acme", nil).Field("issuer"); got != origin+"/auth/t/acme" {
-		t.Errorf("the metadata of RFC 8414 §3.1 has the issuer %s", got)
-	}
+	got := s.Await(200, "GET", "/.well-known/oauth-authorization-server/auth/t/acme", nil).Field("issuer")
+	assert.Equal(t, origin+"/auth/t/acme", got, "the metadata of RFC 8414 §3.1 has the issuer %s", got)
 }
 
 // TestIssuerWithPortOrCapitals checks that a browser can sign in, although it writes the origin differently
@@ -116,9 +107,7 @@ func TestIssuerWithPortOrCapitals(t *testing.T) {
 		s := newFixture(t, issuer)
 		s.Browser.Issuer = "https://login.example.com"
 		login := s.Open(t, authorizePath())
-		if !strings.Contains(login.Text, "rpId&#34;:&#34;login.example.com") {
-			t.Errorf("%s: the passkey form is not for the host in lower case: %s", issuer, login.Text)
-		}
+		assert.Contains(t, login.Text, "rpId&#34;:&#34;login.example.com", issuer)
 		s.redeem(200, s.giveConsent(s.Browser, s.signIn(login)).Get("code"))
 	}
 }
@@ -145,9 +134,8 @@ func TestCredentialsBelowTheIssuersPath(t *testing.T) {
 	}
 	token := send(BasicAuth(made.Field("client_id"), made.Field("client_secret")), "POST", "", "/oauth2/token", "grant_type=client_credentials&scope=keyraft:admin")
 	for _, base := range []string{"", "/auth"} {
-		if got := send("DPoP "+token.Field("access_token"), "GET", base, "/admin/v1/users", nil); got.Status != 200 {
-			t.Errorf("a bound token below %q: %d %s", base, got.Status, got.Body)
-		}
+		got := send("DPoP "+token.Field("access_token"), "GET", base, "/admin/v1/users", nil)
+		assert.Equal(t, 200, got.Status, "a bound token below %q: %s", base, got.Body)
 		id := s.Expect(201, "POST", "/admin/v1/admin-tokens", `{}`).Field("id")
 		s.Expect(204, "DELETE", base+"/admin/v1/admin-tokens/"+id, nil)
 	}

@@ -1,8 +1,10 @@
 package apitest
 
 import (
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 )
@@ -33,23 +35,17 @@ func TestAKnownBrowserLocksItselfAlone(t *testing.T) {
 	cafe := s.newBrowser()
 	p := s.signIn(s.Open(t, authorizePath("scope", "openid offline_access", "prompt", "consent")))
 	code := callbackParams(t, s.SubmitForm(t, p, "decision", "allow")).Get("code")
-	if !canSignIn(t, cafe, phrase) {
-		t.Fatal("alice can't sign in at the cafe")
-	}
+	require.True(t, canSignIn(t, cafe, phrase), "alice can't sign in at the cafe")
 	guessUntilLocked(t, cafe) // alice has signed out, and an attacker uses the browser
-	if canSignIn(t, cafe, phrase) {
-		t.Error("eleven wrong passwords lock nothing")
-	}
+	assert.False(t, canSignIn(t, cafe, phrase), "eleven wrong passwords lock nothing")
 	refresh, _ := s.redeem(200, code)["refresh_token"].(string)
 	guessUntilLocked(t, s.newBrowser()) // unknown browsers guess too
 	s.webToken(200, "grant_type", "refresh_token", "refresh_token", refresh)
-	if s.Open(t, authorizePath("prompt", "none")).ExternalURL == nil {
-		t.Error("the login of before is over")
-	}
+	assert.NotNil(t, s.Open(t, authorizePath("prompt", "none")).ExternalURL, "the login of before is over")
 	delete(s.Cookies, "keyraft-session")
-	if p := s.signIn(s.Open(t, authorizePath("prompt", "consent"))); len(p.Forms) == 0 || p.Forms[0].Action != "/consent" {
-		t.Errorf("alice is locked out of her own browser by a stranger at another: %s", p.Text)
-	}
+	p = s.signIn(s.Open(t, authorizePath("prompt", "consent")))
+	require.NotEmpty(t, p.Forms, "alice is locked out of her own browser by a stranger at another: %s", p.Text)
+	assert.Equal(t, "/consent", p.Forms[0].Action, "alice is locked out of her own browser by a stranger at another")
 	s.Await(204, "DELETE", "/admin/v1/users/"+s.userID("alice")+"/lockout", nil)
 	for name, b := range map[string]*testbrowser.Browser{"the cafe": cafe, "a stranger": s.newBrowser()} {
 		delete(b.Cookies, "keyraft-session")
@@ -69,12 +65,8 @@ func TestANewPasswordMakesBrowsersStrangers(t *testing.T) {
 	p := s.Open(t, "/account/password")
 	expectAccountPage(t, s.SubmitTo(t, p, "/account/password", "current", phrase, "new", otherPhrase, "again", otherPhrase))
 	guessUntilLocked(t, cafe)
-	if canSignIn(t, s.newBrowser(), otherPhrase) {
-		t.Error("the cafe's guesses are counted apart from those of strangers")
-	}
-	if !canSignIn(t, s.Browser, otherPhrase) {
-		t.Error("the browser at which the password was changed is not known")
-	}
+	assert.False(t, canSignIn(t, s.newBrowser(), otherPhrase), "the cafe's guesses are counted apart from those of strangers")
+	assert.True(t, canSignIn(t, s.Browser, otherPhrase), "the browser at which the password was changed is not known")
 }
 
 // TestGuessesAtTheAccountPage checks that wrong passwords count against the browser, or against the
@@ -98,15 +90,12 @@ func TestGuessesAtTheAccountPage(t *testing.T) {
 			for range 11 {
 				submit("wrong")
 			}
-			if got := submit(phrase); !strings.Contains(got.Text, `role="alert"`) {
-				t.Errorf("the right one after eleven wrong ones: %s", got.Text)
-			}
+			assert.Contains(t, submit(phrase).Text, `role="alert"`, "the right one after eleven wrong ones")
 			if canSignIn(t, cafe, phrase) != forget {
 				t.Errorf("the login page of that browser is open: want %v", forget)
 			}
-			if !canSignIn(t, s.Browser, phrase) || !canSignIn(t, s.newBrowser(), phrase) {
-				t.Error("another browser is locked")
-			}
+			assert.True(t, canSignIn(t, s.Browser, phrase), "another browser is locked")
+			assert.True(t, canSignIn(t, s.newBrowser(), phrase), "another browser is locked")
 		})
 	}
 }

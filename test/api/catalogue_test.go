@@ -7,6 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testokta"
 )
 
@@ -59,9 +62,7 @@ func TestCatalogue(t *testing.T) {
 	}
 	expect := func(who string, c *Client, query, want string) {
 		t.Helper()
-		if got := strings.Join(c.listAll(catalogue+query, "name"), " "); got != want {
-			t.Errorf("%s sees %q with %q, want %q", who, got, query, want)
-		}
+		assert.Equal(t, want, strings.Join(c.listAll(catalogue+query, "name"), " "), "%s %q", who, query)
 	}
 	expect("the administrator", admin, "", "at-corp by-application by-role listed orders tools")
 	expect("alice", alice, "", "by-application orders tools")
@@ -87,9 +88,8 @@ func TestCatalogue(t *testing.T) {
 		{alice, "tools", `"operations":[{"method":"*","target":"*","scopes":["use"]},{"method":"tools/call","target":"wipe","scopes":["wipe"]}]`},
 	} {
 		body := tt.who.Expect(200, "GET", catalogue+"&search="+tt.api, nil).Body
-		if !strings.Contains(body, tt.want) || strings.Contains(body, "treasurer") {
-			t.Errorf("the entry of %s is %s; want %s, and no role", tt.api, body, tt.want)
-		}
+		assert.Contains(t, body, tt.want, tt.api)
+		assert.NotContains(t, body, "treasurer", tt.api)
 	}
 }
 
@@ -110,9 +110,9 @@ func TestUsersInNameOrder(t *testing.T) {
 			t.Errorf("pages of %d give %s, want %s", limit, got, want)
 		}
 	}
-	if got := admin.listAll("/admin/v1/users?order=name&limit=2&search=ali", "username"); len(got) < 3 || !slices.Equal(got[:3], []string{"ali", "alice", "alicea"}) {
-		t.Errorf("a search gives %s", got)
-	}
+	got := admin.listAll("/admin/v1/users?order=name&limit=2&search=ali", "username")
+	require.GreaterOrEqual(t, len(got), 3)
+	assert.Equal(t, []string{"ali", "alice", "alicea"}, got[:3])
 	byID := admin.Expect(200, "GET", "/admin/v1/users?limit=1", nil).Field("next_cursor")
 	admin.Expect(400, "GET", "/admin/v1/users?order=name&cursor="+url.QueryEscape(byID), nil)
 	admin.Expect(400, "GET", "/admin/v1/users?order=age", nil)

@@ -8,9 +8,11 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
-	"strings"
 	"sync"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
@@ -81,9 +83,7 @@ func (w *documentWorld) publish(path, changes string, header ...string) string {
 		"grant_types": []string{"authorization_code", "refresh_token"},
 	}
 	var more map[string]any
-	if err := json.Unmarshal([]byte(changes), &more); err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, json.Unmarshal([]byte(changes), &more))
 	maps.Copy(members, more)
 	return w.serve(path, func(out http.ResponseWriter, _ *http.Request) {
 		out.Header().Set("Content-Type", "application/json")
@@ -139,17 +139,16 @@ func (w *documentWorld) refresh(status int, id string, tokens Response, pairs ..
 
 func (w *documentWorld) expectActive(tokens Response, want bool) {
 	w.t.Helper()
-	if got := w.Await(200, "POST", "/oauth2/introspect", newForm("token", tokens.Field("access_token"))); got.JSON["active"] != want {
-		w.t.Errorf("introspection says %s, want active %v", got.Body, want)
-	}
+	got := w.Await(200, "POST", "/oauth2/introspect", newForm("token", tokens.Field("access_token")))
+	assert.Equal(w.t, want, got.JSON["active"], got.Body)
 }
 
 // expectRefusal requires an error page that contains text, and no redirect.
 func (w *documentWorld) expectRefusal(p *testbrowser.Page, status int, text string) {
 	w.t.Helper()
-	if p.Status != status || p.ExternalURL != nil || !strings.Contains(p.Text, text) {
-		w.t.Errorf("%d to %v, want %d with %q:\n%s", p.Status, p.ExternalURL, status, text, p.Text)
-	}
+	assert.Equal(w.t, status, p.Status)
+	assert.Nil(w.t, p.ExternalURL)
+	assert.Contains(w.t, p.Text, text)
 }
 
 func (w *documentWorld) setPolicy(value string) {

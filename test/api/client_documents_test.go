@@ -10,6 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
@@ -48,26 +51,19 @@ func checkDocumentSetting(t *testing.T, w *documentWorld) {
 	w.post(401, "par", id)
 	w.setPolicy(`["app.example"]`)
 	w.expectRefusal(w.ask(id), 400, "client_id_metadata_documents")
-	if _, fetched := w.hits.Load("/off"); fetched {
-		t.Error("a document of a host that is not allowed was fetched")
-	}
+	_, fetched := w.hits.Load("/off")
+	assert.False(t, fetched, "a document of a host that is not allowed was fetched")
 	for _, wrong := range []string{`true`, `"on"`, `["*"]`, `[""]`, `["https://app.example"]`, `["app.example/c"]`, `["a@app.example"]`} {
 		w.Expect(400, "PATCH", "/admin/v1/tenants/default", `{"client_id_metadata_documents":`+wrong+`}`)
 	}
 	made := w.create("tenants", map[string]any{"id": "acme", "client_id_metadata_documents": []string{"App.example", "*.b.example:8443"}})
-	if got := fmt.Sprint(made["client_id_metadata_documents"]); got != "[app.example *.b.example:8443]" {
-		t.Errorf("the new tenant has %s", got)
-	}
+	assert.Equal(t, "[app.example *.b.example:8443]", fmt.Sprint(made["client_id_metadata_documents"]))
 	w.setPolicy(`null`)
-	if got := w.Await(200, "GET", "/admin/v1/tenants/default", nil).Field("client_id_metadata_documents"); got != "off" {
-		t.Errorf("the default is %q", got)
-	}
+	assert.Equal(t, "off", w.Await(200, "GET", "/admin/v1/tenants/default", nil).Field("client_id_metadata_documents"))
 	for path, want := range map[string]any{
 		"/.well-known/openid-configuration": nil, "/t/acme/.well-known/openid-configuration": true, "/.well-known/oauth-authorization-server/t/acme": true,
 	} {
-		if got := w.Await(200, "GET", path, nil).JSON["client_id_metadata_document_supported"]; got != want {
-			t.Errorf("%s: %v", path, got)
-		}
+		assert.Equal(t, want, w.Await(200, "GET", path, nil).JSON["client_id_metadata_document_supported"], path)
 	}
 }
 
@@ -78,13 +74,12 @@ func checkNativeDocument(t *testing.T, w *documentWorld) {
 	request := []string{"redirect_uri", local, "scope", "orders:read offline_access", "resource", api}
 	p := w.ask(id, request...)
 	expectTexts(t, p, "Agent &lt;b&gt;", "<strong>"+strings.TrimPrefix(w.site.URL, "https://")+"</strong>", "http://localhost:51004", "your own device", "not verified", "<bdi>orders</bdi>", api, "See your orders")
-	if strings.Contains(p.Text, "evil.example") || strings.Contains(p.Text, "javascript") {
-		t.Errorf("the page uses the document's logo or script: %s", p.Text)
-	}
+	assert.NotContains(t, p.Text, "evil.example", "the page uses the document's logo or script")
+	assert.NotContains(t, p.Text, "javascript", "the page uses the document's logo or script")
 	expectTexts(t, w.ask(id, "redirect_uri", "http://[::1]:4000/cb", "ui_locales", "de"), "http://[::1]:4000", "Ihrem eigenen Gerät", "nicht bestätigt")
-	if denied := w.SubmitForm(t, p, "decision", "deny").ExternalURL; denied == nil || denied.Query().Get("error") != "access_denied" {
-		t.Errorf("a denial leads to %v", denied)
-	}
+	denied := w.SubmitForm(t, p, "decision", "deny").ExternalURL
+	require.NotNil(t, denied)
+	assert.Equal(t, "access_denied", denied.Query().Get("error"))
 	for _, uri := range []string{"http://localhost:51004/other", "http://127.0.0.1/cb", "editor://cb"} {
 		w.expectRefusal(w.ask(id, "redirect_uri", uri), 400, "redirect_uri")
 	}
@@ -94,15 +89,15 @@ func checkNativeDocument(t *testing.T, w *documentWorld) {
 	w.Expect(404, "GET", urlClientPath(id), nil)
 
 	tokens := w.redeemAs(200, id, w.allow(p), "redirect_uri", local, "resource", api)
-	if got := w.Await(200, "POST", "/oauth2/introspect", newForm("token", tokens.Field("access_token"))); got.Field("client_id") != id || !strings.Contains(got.Body, api) {
-		t.Errorf("the token is %s", got.Body)
-	}
-	if row := w.Await(200, "GET", urlClientPath(id), nil); row.JSON["client_id_metadata_document"] != true || row.JSON["vetted"] != false {
-		t.Errorf("the row is %s", row.Body)
-	}
-	if log := w.Await(200, "GET", "/admin/v1/audit?limit=200", nil).Body; !strings.Contains(log, "document client") || !strings.Contains(log, "user alice") {
-		t.Errorf("the audit log lacks the new client: %s", log)
-	}
+	got := w.Await(200, "POST", "/oauth2/introspect", newForm("token", tokens.Field("access_token")))
+	assert.Equal(t, id, got.Field("client_id"))
+	assert.Contains(t, got.Body, api)
+	row := w.Await(200, "GET", urlClientPath(id), nil)
+	assert.Equal(t, true, row.JSON["client_id_metadata_document"], "the row is %s", row.Body)
+	assert.Equal(t, false, row.JSON["vetted"])
+	log := w.Await(200, "GET", "/admin/v1/audit?limit=200", nil).Body
+	assert.Contains(t, log, "document client", "the audit log lacks the new client")
+	assert.Contains(t, log, "user alice", "the audit log lacks the new client")
 	tokens = w.refresh(200, id, tokens)
 	expectTexts(t, w.ask(id, request...), "your own device") // another local program could be asking
 	expectTexts(t, w.Open(t, "/account"), strings.TrimPrefix(w.site.URL, "https://")+" (Agent")
@@ -112,15 +107,13 @@ func checkNativeDocument(t *testing.T, w *documentWorld) {
 
 	web := w.publish("/web", `{"application_type":"web"}`)
 	w.expectRefusal(w.ask(web, "redirect_uri", local), 400, "redirect_uri")
-	if p := w.ask(web); strings.Contains(p.Text, "your own device") || !strings.Contains(p.Text, "trust both") {
-		t.Errorf("the page for another web site is %s", p.Text)
-	}
+	p = w.ask(web)
+	assert.NotContains(t, p.Text, "your own device")
+	assert.Contains(t, p.Text, "trust both")
 
 	initial := w.create("initial-access-tokens", map[string]any{"ttl": "1h"})
 	own := w.As("Bearer "+text(initial, "token")).Await(201, "POST", "/oauth2/register", `{"client_id":"`+web+`","token_endpoint_auth_method":"none","redirect_uris":["http://localhost:3000/cb"]}`).Field("client_id")
-	if own == web {
-		t.Error("a registration has taken the ID of a document")
-	}
+	assert.NotEqual(t, web, own, "a registration has taken the ID of a document")
 	expectTexts(t, w.ask(own, request...), "registered itself", "not verified", "your own device", "<bdi>orders</bdi>")
 }
 
@@ -158,9 +151,8 @@ func checkLyingDocuments(t *testing.T, w *documentWorld) {
 	} {
 		w.expectRefusal(w.ask(id), 400, text)
 	}
-	if _, fetched := w.hits.Load("/good"); fetched {
-		t.Error("a redirect or a dot segment was followed")
-	}
+	_, fetched := w.hits.Load("/good")
+	assert.False(t, fetched, "a redirect or a dot segment was followed")
 	w.connect(w.publish("/missing", `{}`)) // the error was not cached
 }
 
@@ -172,9 +164,7 @@ func checkDocumentPrivileges(t *testing.T, w *documentWorld) {
 	w.connect(id)
 	row := w.Await(200, "GET", urlClientPath(id), nil)
 	for _, word := range []string{"skip_consent", `"vetted":true`, `"any"`, "secret", "999999", `"application"`, "impersonation", "keyraft:admin", "client_credentials", "password"} {
-		if strings.Contains(row.Body, word) {
-			t.Errorf("the document has gained %s: %s", word, row.Body)
-		}
+		assert.NotContains(t, row.Body, word, "the document has gained %s", word)
 	}
 	w.post(400, "token", id, "grant_type", "client_credentials")
 	w.second.As(BasicAuth(id, "x")).Expect(401, "POST", "/oauth2/token", "grant_type=client_credentials")
@@ -231,9 +221,8 @@ func checkDocumentKeys(t *testing.T, w *documentWorld) {
 	w.publish("/keys", `{"token_endpoint_auth_method":"private_key_jwt","jwks_uri":"`+keys+`"}`)
 	w.refresh(401, id, tokens, signed(first)...)
 	w.refresh(200, id, tokens, signed(next)...)
-	if got := w.post(200, "introspect", id, signed(next, "token", tokens.Field("access_token"))...); got.JSON["active"] != true {
-		t.Errorf("the client's own token is %s", got.Body)
-	}
+	got := w.post(200, "introspect", id, signed(next, "token", tokens.Field("access_token"))...)
+	assert.Equal(t, true, got.JSON["active"], "the client's own token is %s", got.Body)
 	callbackParams(t, w.ask(id)) // a new key needs no consent
 
 	w.publish("/keys", `{}`)
@@ -255,9 +244,7 @@ func checkDocumentCaches(t *testing.T, w *documentWorld) {
 	b.Base = func() string { return w.second.base }
 	b.SubmitForm(t, b.Open(t, authorizePath("client_id", id, "scope", "profile", "redirect_uri", "https://new.example/cb")), "decision", "allow")
 	atFirst.Await(400, "POST", "/oauth2/par", request)
-	if row := w.Await(200, "GET", urlClientPath(id), nil).Body; strings.Contains(row, callback) {
-		t.Errorf("the old redirect URI is back: %s", row)
-	}
+	assert.NotContains(t, w.Await(200, "GET", urlClientPath(id), nil).Body, callback, "the old redirect URI is back")
 }
 
 func checkVanishingDocument(t *testing.T, w *documentWorld) {
@@ -288,9 +275,8 @@ func checkDocumentDevice(t *testing.T, w *documentWorld) {
 	id := w.publish("/device", `{"redirect_uris":null,"grant_types":["`+string(oauth.GrantDeviceCode)+`"]}`)
 	started := w.post(200, "device_authorization", id, "scope", "profile")
 	poll := []string{"grant_type", string(oauth.GrantDeviceCode), "device_code", started.Field("device_code")}
-	if got := w.post(400, "token", id, poll...); got.Field("error") != "authorization_pending" {
-		t.Errorf("%s", got.Body)
-	}
+	got := w.post(400, "token", id, poll...)
+	assert.Equal(t, "authorization_pending", got.Field("error"), got.Body)
 	p := w.SubmitForm(t, w.Open(t, "/device"), "user_code", started.Field("user_code"))
 	expectTexts(t, p, "description comes from", "not verified")
 	w.Expect(404, "GET", urlClientPath(id), nil)
@@ -301,14 +287,12 @@ func checkDocumentDevice(t *testing.T, w *documentWorld) {
 func checkDocumentAdministration(t *testing.T, w *documentWorld) {
 	own := w.publish("/own", `{"client_name":"From the document"}`)
 	made := w.Await(201, "POST", "/admin/v1/clients", map[string]any{"client_id": own, "client_name": "By hand", "token_endpoint_auth_method": "none", "redirect_uris": []string{callback}})
-	if got := made.Header.Get("Location"); got != urlClientPath(own) {
-		t.Errorf("Location: %s", got)
-	}
+	got := made.Header.Get("Location")
+	assert.Equal(t, urlClientPath(own), got, "Location")
 	expectTexts(t, w.ask(own), "By hand")
 	byHand := w.connect(own)
-	if _, fetched := w.hits.Load("/own"); fetched {
-		t.Error("the document of an administrator's client was fetched")
-	}
+	_, fetched := w.hits.Load("/own")
+	assert.False(t, fetched, "the document of an administrator's client was fetched")
 
 	id := w.publish("/managed", `{}`)
 	tokens := w.connect(id)
@@ -317,9 +301,8 @@ func checkDocumentAdministration(t *testing.T, w *documentWorld) {
 	w.expectRefusal(w.ask(id), 400, "disabled")
 	w.refresh(401, id, tokens)
 	w.Await(200, "PATCH", urlClientPath(id), `{"enabled":true}`)
-	if tokens = w.connect(id); tokens.JSON["expires_in"] != 120.0 {
-		t.Errorf("the changed document has reset the lifetime: %v", tokens.JSON["expires_in"])
-	}
+	tokens = w.connect(id)
+	assert.Equal(t, 120.0, tokens.JSON["expires_in"], "the changed document has reset the lifetime")
 	w.Await(204, "DELETE", urlClientPath(id), nil)
 	w.refresh(400, id, tokens)
 	tokens = w.connect(id) // the old consent does not count

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 )
@@ -34,9 +36,8 @@ func checkDocumentAtMCPServers(t *testing.T, w *documentWorld) {
 	w.expectRefusal(w.ask(id, "scope", "mcp:use"), 400, "invalid_scope") // the document's list alone gives nothing
 	w.expectRefusal(w.ask(id, "scope", "unknown", "resource", notes), 400, "invalid_scope")
 	tokens := w.refresh(200, id, w.redeemAs(200, id, w.allow(w.ask(id, "scope", "", "resource", notes))))
-	if !strings.Contains(tokens.Field("scope"), "mcp:use") || audienceOf(t, tokens.JSON) != notes {
-		t.Errorf("a request without scope gives %q for %s", tokens.Field("scope"), audienceOf(t, tokens.JSON))
-	}
+	assert.Contains(t, tokens.Field("scope"), "mcp:use")
+	assert.Equal(t, notes, audienceOf(t, tokens.JSON))
 
 	initial := w.create("initial-access-tokens", map[string]any{"ttl": "1h"})
 	registered := w.As("Bearer "+text(initial, "token")).Await(201, "POST", "/oauth2/register", `{"token_endpoint_auth_method":"none","redirect_uris":["`+callback+`"]}`)
@@ -56,18 +57,16 @@ func checkDocumentAgent(t *testing.T, w *documentWorld) {
 	w.Await(201, "POST", "/admin/v1/agents", map[string]any{"client_id": id, "name": "Planner", "owner": "alice", "purpose": "Plans", "expires_at": time.Now().Unix() + 3600})
 	w.publish("/agent", `{"client_name":"Other"}`)
 	tokens := w.connect(id)
-	if act := toJSON(jwtClaims(t, tokens.JSON["access_token"])["act"]); !strings.Contains(act, id) {
-		t.Errorf("act is %s", act)
-	}
+	assert.Contains(t, toJSON(jwtClaims(t, tokens.JSON["access_token"])["act"]), id)
 
 	w.Await(200, "POST", path+"/stop", `{}`)
 	w.publish("/agent", `{"client_name":"Third"}`)
 	w.refresh(401, id, tokens)
 	w.expectRefusal(w.ask(id), 400, "disabled")
 	w.expectActive(tokens, false)
-	if got := w.Await(200, "GET", path, nil); got.Field("name") != "Planner" || got.Field("status") != "stopped" {
-		t.Errorf("the agent is %s", got.Body)
-	}
+	got := w.Await(200, "GET", path, nil)
+	assert.Equal(t, "Planner", got.Field("name"), "the agent is %s", got.Body)
+	assert.Equal(t, "stopped", got.Field("status"))
 }
 
 // checkDocumentLogout ends the browser's session.

@@ -3,6 +3,10 @@ package apitest
 import (
 	"slices"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"github.com/stretchr/testify/assert"
 )
 
 // TestAClientsKeysArePublishedBeforeItsFirstToken was found with the OpenID Foundation's suite (commit
@@ -28,8 +32,6 @@ func TestAClientsKeysArePublishedBeforeItsFirstToken(t *testing.T) {
 		{"PATCH", "/web", `{"userinfo_signed_response_alg":"EdDSA"}`, 200, []string{"ES256", "EdDSA", "RS256"}},
 	} {
 		s.Await(step.status, step.method, "/t/acme/admin/v1/clients"+step.path, step.body, "Idempotency-Key", step.method+step.want[len(step.want)-1])
-		if got := published(); !slices.Equal(got, step.want) {
-			t.Errorf("after %s: the JWKS has %v, want %v", step.body, got, step.want)
-		}
+		assert.Empty(t, cmp.Diff(step.want, published(), cmpopts.EquateEmpty()), "after %s", step.body)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/server"
 )
 
@@ -43,18 +45,15 @@ func (h *openAPISuite) checkClockReset() {
 		client.Expect(503, "POST", "/oauth2/token", "grant_type=client_credentials"),
 		client.Expect(503, "POST", "/oauth2/introspect", "token="+old),
 	} {
-		if !strings.Contains(r.Body, "keyraft operator reset-clock") {
-			h.t.Errorf("the response does not say what to do: %s", r.Body)
-		}
+		assert.Contains(h.t, r.Body, "keyraft operator reset-clock", "the response does not say what to do")
 	}
 
 	own.checkAdmin("POST", "cluster/reset-clock", nil, 200)
 	admin.Expect(200, "GET", "/readyz", nil)
-	if before, after := isActive(old), isActive(issue()); before || !after {
-		h.t.Errorf("a token from before the reset is active: %v; a new token is active: %v", before, after)
-	}
-	if log := admin.Expect(200, "GET", "/admin/v1/audit?action=reset", nil).Body; !strings.Contains(log, `"clock"`) {
-		h.t.Errorf("the audit log lacks the reset: %s", log)
-	}
+	before, after := isActive(old), isActive(issue())
+	assert.False(h.t, before, "a token from before the reset is active")
+	assert.True(h.t, after, "a token from before the reset is active")
+	log := admin.Expect(200, "GET", "/admin/v1/audit?action=reset", nil).Body
+	assert.Contains(h.t, log, `"clock"`, "the audit log lacks the reset")
 	own.checkAdmin("POST", "cluster/reset-clock", nil, 409)
 }

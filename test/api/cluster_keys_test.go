@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testfactor"
 )
@@ -23,9 +25,8 @@ func TestClusterKeysRotate(t *testing.T) {
 	}
 	active := func(token string) {
 		t.Helper()
-		if got := s.As(BasicAuth("rows", rows)).Await(200, "POST", "/oauth2/introspect", "token="+token).JSON; got["active"] != true {
-			t.Errorf("a token of before: %v", got)
-		}
+		got := s.As(BasicAuth("rows", rows)).Await(200, "POST", "/oauth2/introspect", "token="+token).JSON
+		assert.Equal(t, true, got["active"], "a token of before")
 	}
 	code := func(b *testbrowser.Browser) string {
 		t.Helper()
@@ -39,9 +40,9 @@ func TestClusterKeysRotate(t *testing.T) {
 	refresh, _ := s.redeem(200, code(s.Browser))["refresh_token"].(string)
 	waiting := code(s.Browser)
 	for _, name := range []string{"hash", "tag", "code", "nonce"} {
-		if got := rotate(name, ""); got["version"] != 2.0 || got["state"] != "active" {
-			t.Errorf("%v", got)
-		}
+		got := rotate(name, "")
+		assert.Equal(t, 2.0, got["version"])
+		assert.Equal(t, "active", got["state"])
 	}
 	active(before)
 	active(row())
@@ -68,12 +69,8 @@ func TestClusterKeysRotate(t *testing.T) {
 			gossip = append(gossip, k["state"].(string))
 		}
 	}
-	if strings.Join(states, " ") != "retired retired active" {
-		t.Errorf("the versions of code are %v", states)
-	}
-	if strings.Join(gossip, " ") != "active active" {
-		t.Errorf("the keys of gossip are %v", gossip)
-	}
+	assert.Equal(t, "retired retired active", strings.Join(states, " "), "the versions of code are %v", states)
+	assert.Equal(t, "active active", strings.Join(gossip, " "), "the keys of gossip are %v", gossip)
 	for _, bad := range []string{"pairwise", "ca", "gossip", "x"} {
 		s.Await(400, "POST", "/admin/v1/cluster/keys/"+bad+"/rotate", "{}")
 	}

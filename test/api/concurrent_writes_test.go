@@ -3,9 +3,11 @@ package apitest
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // sendConcurrently sends two concurrent requests to each node and returns all responses.
@@ -42,17 +44,13 @@ func TestTogetherAtThreeNodes(t *testing.T) {
 		"/admin/v1/key-managers": `{"name":"one","type":"oidc","issuer":"https://one.example","certificates":{"kind":"jwks","value":"https://one.example/jwks"}}`,
 	} {
 		got := sortedStatuses(sendConcurrently(nodes, func(at *Client, _ int) Response { return at.Send("POST", path, body) }))
-		if !slices.Equal(got, []int{201, 409, 409, 409, 409, 409}) {
-			t.Errorf("POST %s at once: %v", path, got)
-		}
+		assert.Equal(t, []int{201, 409, 409, 409, 409, 409}, got, "POST %s at once", path)
 	}
 	// The names differ, but another unique value conflicts.
 	got := sortedStatuses(sendConcurrently(nodes, func(at *Client, i int) Response {
 		return at.Send("POST", "/admin/v1/key-managers", fmt.Sprintf(`{"name":"km%d","type":"oidc","issuer":"https://same.example","certificates":{"kind":"jwks","value":"https://same.example/jwks"}}`, i))
 	}))
-	if !slices.Equal(got, []int{201, 409, 409, 409, 409, 409}) {
-		t.Errorf("key managers of one issuer at once: %v", got)
-	}
+	assert.Equal(t, []int{201, 409, 409, 409, 409, 409}, got, "key managers of one issuer at once")
 
 	// A request that arrives during the key manager call must retry.
 	later := func(a Response) bool { return a.Field("code") == "in_progress" || a.Status == 202 }
@@ -73,25 +71,24 @@ func TestTogetherAtThreeNodes(t *testing.T) {
 	// A late retry does not return a revoked credential.
 	made := o.Send("POST", "/admin/v1/admin-tokens", `{"ttl":"1h"}`, "Idempotency-Key", "late")
 	o.Expect(204, "DELETE", "/admin/v1/admin-tokens/"+made.Field("id"), nil)
-	if again := o.Send("POST", "/admin/v1/admin-tokens", `{"ttl":"1h"}`, "Idempotency-Key", "late"); again.Status != 409 || again.Field("token") != "" {
-		t.Errorf("an admin token that was deleted, asked for again: %d %s", again.Status, again.Body)
-	}
+	again := o.Send("POST", "/admin/v1/admin-tokens", `{"ttl":"1h"}`, "Idempotency-Key", "late")
+	assert.Equal(t, 409, again.Status, "an admin token that was deleted, asked for again: %s", again.Body)
+	assert.Empty(t, again.Field("token"), "an admin token that was deleted, asked for again")
 
 	// A late retry repeats the original response and does not undo later changes.
 	sandbox := func(body string) Response { return o.Send("POST", app+"/keys", body, "Idempotency-Key", "early") }
 	const body = `{"key_type":"SANDBOX","grant_types":["client_credentials"]}`
 	key := sandbox(body)
 	o.Expect(200, "PUT", app+"/keys/"+key.Field("id"), `{"grant_types":["client_credentials"],"scopes":["later"]}`)
-	if again := sandbox(body); again.Field("consumer_secret") != key.Field("consumer_secret") || !strings.Contains(again.Body, `"scopes":["later"]`) {
-		t.Errorf("a key that was changed, asked for again: %d %s", again.Status, again.Body)
-	}
-	if other := sandbox(`{"key_type":"SANDBOX","grant_types":["client_credentials"],"scopes":["x"]}`); other.Status != 422 {
-		t.Errorf("another key under the same Idempotency-Key: %d %s", other.Status, other.Body)
-	}
+	again = sandbox(body)
+	assert.Equal(t, key.Field("consumer_secret"), again.Field("consumer_secret"), "a key that was changed, asked for again: %d", again.Status)
+	assert.Contains(t, again.Body, `"scopes":["later"]`, "a key that was changed, asked for again")
+	other := sandbox(`{"key_type":"SANDBOX","grant_types":["client_credentials"],"scopes":["x"]}`)
+	assert.Equal(t, 422, other.Status, "another key under the same Idempotency-Key: %s", other.Body)
 	o.Expect(200, "POST", app+"/keys/"+key.Field("id")+"/regenerate-secret", nil)
-	if again := sandbox(body); again.Status != 409 || again.Field("consumer_secret") != "" {
-		t.Errorf("a key whose secret was replaced, asked for again: %d %s", again.Status, again.Body)
-	}
+	again = sandbox(body)
+	assert.Equal(t, 409, again.Status, "a key whose secret was replaced, asked for again: %s", again.Body)
+	assert.Empty(t, again.Field("consumer_secret"), "a key whose secret was replaced, asked for again")
 
 	members := []string{"client_uri", "logo_uri", "policy_uri", "tos_uri", "software_id", "software_version"}
 	answers := sendConcurrently(nodes, func(at *Client, i int) Response {
@@ -108,17 +105,12 @@ func TestTogetherAtThreeNodes(t *testing.T) {
 	got = sortedStatuses(sendConcurrently(nodes, func(at *Client, _ int) Response {
 		return at.As("Bearer "+token).Send("POST", "/oauth2/register", `{"redirect_uris":["https://one.example/cb"]}`)
 	}))
-	if !slices.Equal(got, []int{201, 401, 401, 401, 401, 401}) {
-		t.Errorf("one registration token at once: %v", got)
-	}
+	assert.Equal(t, []int{201, 401, 401, 401, 401, 401}, got, "one registration token at once")
 	got = sortedStatuses(sendConcurrently(nodes, func(at *Client, _ int) Response { return at.Send("DELETE", "/admin/v1/clients/one", nil) }))
-	if !slices.Equal(got, []int{204, 404, 404, 404, 404, 404}) {
-		t.Errorf("DELETE at once: %v", got)
-	}
+	assert.Equal(t, []int{204, 404, 404, 404, 404, 404}, got, "DELETE at once")
 	for _, at := range nodes {
-		if w := at.Send("GET", "/admin/v1/clients?limit=1000", nil); strings.Contains(w.Body, `"client_id":"one"`) {
-			t.Error("a deleted client is in the list of a node")
-		}
+		w := at.Send("GET", "/admin/v1/clients?limit=1000", nil)
+		assert.NotContains(t, w.Body, `"client_id":"one"`, "a deleted client is in the list of a node")
 	}
 }
 
@@ -132,8 +124,6 @@ func TestConcurrentPatchesDeleteAttributes(t *testing.T) {
 		got := sortedStatuses(sendConcurrently([]*Client{o}, func(at *Client, i int) Response {
 			return at.Send("PATCH", app, fmt.Sprintf(`{"attributes":{"a%d":null}}`, i))
 		}))
-		if left := o.Expect(200, "GET", app, nil).JSON["attributes"]; left != nil {
-			t.Fatalf("the patches returned %v and left %v", got, left)
-		}
+		require.Nil(t, o.Expect(200, "GET", app, nil).JSON["attributes"], "%v", got)
 	}
 }

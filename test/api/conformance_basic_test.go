@@ -11,6 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 )
 
@@ -32,9 +35,7 @@ func TestConformanceBasic(t *testing.T) {
 		{"oidcc-userinfo-get, -post-header, -post-body give the same", basicUserinfo},
 		{"oidcc-ensure-request-without-nonce-succeeds-for-code-flow", func(p *relyingParty) {
 			got := p.requestTokens(200, p.codeForm(p.runFlow(p.authParams("nonce", "")).Get("code")))
-			if c := jwtClaims(p.t, got["id_token"]); c["nonce"] != nil {
-				p.t.Errorf("a nonce of nowhere: %v", c)
-			}
+			assert.Nil(p.t, jwtClaims(p.t, got["id_token"])["nonce"], "a nonce of nowhere")
 		}},
 		{"oidcc-scope-profile, -email, -address, -phone, -all, oidcc-ensure-other-scope-order-succeeds", basicScopes},
 		{"oidcc-display-page, -popup, -ui-locales, -claims-locales, -login-hint, -unknown-parameter are no errors", func(p *relyingParty) {
@@ -52,9 +53,8 @@ func TestConformanceBasic(t *testing.T) {
 			other := *p.fixture
 			other.Browser = testbrowser.New(http.DefaultClient, p.node.URL, func() string { return p.node.URL })
 			stranger.fixture = &other
-			if got := stranger.authError(stranger.openAuthorize(stranger.authParams("prompt", "none"))); got != "login_required" {
-				p.t.Errorf("%s", got)
-			}
+			got := stranger.authError(stranger.openAuthorize(stranger.authParams("prompt", "none")))
+			assert.Equal(p.t, "login_required", got)
 		}},
 		{"oidcc-ensure-request-with-acr-values-succeeds: one of those that discovery names", func(p *relyingParty) {
 			all := toStrings(p.As("").Await(200, "GET", "/.well-known/openid-configuration", nil).JSON["acr_values_supported"])
@@ -69,16 +69,15 @@ func TestConformanceBasic(t *testing.T) {
 			code := p.runFlow(p.authParams()).Get("code")
 			first := p.requestTokens(200, p.codeForm(code))["access_token"].(string)
 			p.userinfo(200, first)
-			if got := p.requestTokens(400, p.codeForm(code)); got["error"] != "invalid_grant" {
-				p.t.Errorf("%v", got)
-			}
+			assert.Equal(p.t, "invalid_grant", p.requestTokens(400, p.codeForm(code))["error"])
 			p.userinfo(401, first)
 		}},
 		{"oidcc-ensure-registered-redirect-uri, -redirect-uri-in-authorization-request: an error page, and no redirect", func(p *relyingParty) {
 			for _, uri := range []string{p.at.URL + "/callback/other", "https://evil.example/", p.redirect + "?a=b", ""} {
-				if page := p.openAuthorize(p.authParams("redirect_uri", uri)); page.ExternalURL != nil || page.Status != 400 || !strings.Contains(page.Text, "<h1>") {
-					p.t.Errorf("%q: %d %v", uri, page.Status, page.ExternalURL)
-				}
+				page := p.openAuthorize(p.authParams("redirect_uri", uri))
+				assert.Nil(p.t, page.ExternalURL, "%q", uri)
+				assert.Equal(p.t, 400, page.Status, "%q", uri)
+				assert.Contains(p.t, page.Text, "<h1>", "%q", uri)
 			}
 		}},
 		{"oidcc-ensure-post-request-succeeds", func(p *relyingParty) {
@@ -89,15 +88,12 @@ func TestConformanceBasic(t *testing.T) {
 		{"oidcc-server-client-secret-post", basicSecretPost},
 		{"oidcc-unsigned-request-object-supported-correctly-or-rejected-as-unsupported, -ensure-request-object-with-redirect-uri", func(p *relyingParty) {
 			q := p.authParams()
-			if got := p.authError(p.openAuthorize(p.authParams("request", unsignedObject(p.t, q)))); got != "request_not_supported" {
-				p.t.Errorf("%s", got)
-			}
+			got := p.authError(p.openAuthorize(p.authParams("request", unsignedObject(p.t, q))))
+			assert.Equal(p.t, "request_not_supported", got)
 		}},
 		{"oidcc-claims-essential: the claim is told by userinfo", func(p *relyingParty) {
 			got := p.requestTokens(200, p.codeForm(p.runFlow(p.authParams("claims", `{"userinfo":{"name":{"essential":true}}}`)).Get("code")))
-			if said := p.userinfo(200, got["access_token"].(string)); said["name"] != "Bob Builder" {
-				p.t.Errorf("%v", said)
-			}
+			assert.Equal(p.t, "Bob Builder", p.userinfo(200, got["access_token"].(string))["name"])
 		}},
 		{"oidcc-refresh-token: another client's is refused, and the ID token stays of the same login", basicRefresh},
 		{"oidcc-ensure-request-with-valid-pkce-succeeds", func(p *relyingParty) {
@@ -127,13 +123,13 @@ func basicServer(p *relyingParty) {
 	q := p.authParams()
 	got := p.requestTokens(200, p.codeForm(p.runFlow(q).Get("code")))
 	c := p.checkIDToken(got["id_token"], q)
-	if c["nonce"] != q.Get("nonce") || got["token_type"] != "Bearer" || got["expires_in"] == nil {
-		p.t.Errorf("%v %v", got, c)
-	}
+	assert.Equal(p.t, q.Get("nonce"), c["nonce"])
+	assert.Equal(p.t, "Bearer", got["token_type"])
+	assert.NotNil(p.t, got["expires_in"])
 	header, err := base64.RawURLEncoding.DecodeString(strings.Split(got["id_token"].(string), ".")[0])
-	if err != nil || !strings.Contains(string(header), `"alg":"RS256"`) || !strings.Contains(string(header), `"kid":`) {
-		p.t.Errorf("the header is %s", header)
-	}
+	require.NoError(p.t, err)
+	assert.Contains(p.t, string(header), `"alg":"RS256"`)
+	assert.Contains(p.t, string(header), `"kid":`)
 }
 
 func basicUserinfo(p *relyingParty) {
@@ -145,9 +141,8 @@ func basicUserinfo(p *relyingParty) {
 		p.As("Bearer "+token).Await(200, "POST", "/oauth2/userinfo", nil).JSON,
 		p.As("").Await(200, "POST", "/oauth2/userinfo", url.Values{"access_token": {token}}).JSON,
 	} {
-		if said["sub"] != want || said["name"] != "Bob Builder" {
-			p.t.Errorf("%v of %v", said, want)
-		}
+		assert.Equal(p.t, want, said["sub"], "%v", said)
+		assert.Equal(p.t, "Bob Builder", said["name"], "%v", said)
 	}
 }
 
@@ -163,16 +158,15 @@ func basicScopes(p *relyingParty) {
 	} {
 		got := p.requestTokens(200, p.codeForm(p.runFlow(p.authParams("scope", scope)).Get("code")))
 		said := p.userinfo(200, got["access_token"].(string))
-		if lacks := missingFields(said, slices.Clone(names)...); len(lacks) > 0 || len(said) != len(names)+1 {
-			p.t.Errorf("%s: %v lacks %v", scope, said, lacks)
-		}
+		lacks := missingFields(said, slices.Clone(names)...)
+		assert.Empty(p.t, lacks, scope)
+		assert.Len(p.t, said, len(names)+1, scope)
 		if a, ok := said["address"].(map[string]any); said["address"] != nil && (!ok || a["country"] != "GB") {
 			p.t.Errorf("the address is %v", said["address"])
 		}
 		// With an access token, only userinfo returns these claims (OpenID Connect Core §5.4).
-		if id := jwtClaims(p.t, got["id_token"]); len(missingFields(id, slices.Clone(names)...)) != len(names) {
-			p.t.Errorf("%s: the ID token says %v", scope, id)
-		}
+		id := jwtClaims(p.t, got["id_token"])
+		assert.Len(p.t, missingFields(id, slices.Clone(names)...), len(names), "%s: the ID token says %v", scope, id)
 	}
 }
 
@@ -185,9 +179,8 @@ func basicFresh(p *relyingParty) {
 		}
 		q := p.authParams(pair[0], pair[1])
 		page := p.openAuthorize(q)
-		if len(page.Forms) == 0 || !strings.HasSuffix(page.Forms[0].Action, "/login") {
-			p.t.Fatalf("%v shows %s", pair, page.Text)
-		}
+		require.NotEmpty(p.t, page.Forms, "%v shows %s", pair, page.Text)
+		require.True(p.t, strings.HasSuffix(page.Forms[0].Action, "/login"), "%v", pair)
 		said, _ := p.authResponse(p.completeLogin(page))
 		next := jwtClaims(p.t, p.requestTokens(200, p.codeForm(said.Get("code")))["id_token"])
 		if now, _ := next["auth_time"].(float64); now <= was || next["sub"] != first["sub"] {
@@ -226,19 +219,14 @@ func basicRefresh(p *relyingParty) {
 	got := p.requestTokens(200, p.codeForm(p.runFlow(q).Get("code")))
 	f := url.Values{"grant_type": {"refresh_token"}, "refresh_token": {fmt.Sprint(got["refresh_token"])}}
 	// The client "web" presents the relying party's refresh token.
-	if bad := p.webToken(400, "grant_type", "refresh_token", "refresh_token", f.Get("refresh_token")); bad["error"] != "invalid_grant" {
-		p.t.Errorf("another client's refresh token: %v", bad)
-	}
+	bad := p.webToken(400, "grant_type", "refresh_token", "refresh_token", f.Get("refresh_token"))
+	assert.Equal(p.t, "invalid_grant", bad["error"], "another client's refresh token")
 	next := p.requestTokens(200, f)
 	first, second := jwtClaims(p.t, got["id_token"]), jwtClaims(p.t, next["id_token"])
 	for _, name := range []string{"iss", "sub", "aud", "auth_time"} {
-		if first[name] != second[name] {
-			p.t.Errorf("%s was %v and is %v", name, first[name], second[name])
-		}
+		assert.Equal(p.t, second[name], first[name], name)
 	}
-	if next["access_token"] == got["access_token"] {
-		p.t.Error("the access token is the same")
-	}
+	assert.NotEqual(p.t, got["access_token"], next["access_token"], "the access token is the same")
 	p.userinfo(200, next["access_token"].(string))
 }
 

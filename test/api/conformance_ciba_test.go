@@ -4,9 +4,11 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"net/url"
-	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
@@ -40,18 +42,13 @@ func TestConformanceFAPICIBA(t *testing.T) {
 
 	request := sign(key, nil)
 	started := start(200, "request", request, "binding_message", "OUTSIDE", "scope", "openid email")
-	if started.JSON["expires_in"] != 500.0 {
-		t.Errorf("requested_expiry is ignored: %s", started.Body)
-	}
+	assert.Equal(t, 500.0, started.JSON["expires_in"], "requested_expiry is ignored: %s", started.Body)
 	list := p.SubmitForm(t, p.Open(t, "/requests"), "username", "bob", "password", phrase)
-	if !strings.Contains(list.Text, "INSIDE") || strings.Contains(list.Text, "OUTSIDE") {
-		t.Errorf("the user does not see the signed binding_message:\n%s", list.Text)
-	}
+	assert.Contains(t, list.Text, "INSIDE", "the user does not see the signed binding_message")
+	assert.NotContains(t, list.Text, "OUTSIDE", "the user does not see the signed binding_message")
 	p.SubmitForm(t, list, "decision", "allow")
 	tokens := post(200, "/oauth2/token", p.node.URL, "grant_type", grant, "auth_req_id", started.Field("auth_req_id"))
-	if tokens.Field("scope") != "openid" {
-		t.Errorf("a parameter beside the signed request was used: %s", tokens.Field("scope"))
-	}
+	assert.Equal(t, "openid", tokens.Field("scope"), "a parameter beside the signed request was used")
 	start(200, "request", sign(key, map[string]any{"requested_expiry": "60", "client_id": p.id}))
 
 	refused := map[string]string{"used twice": request, "not a JWT": "text", "another key": sign(testproof.NewRSA(t, "PS256"), nil)}
@@ -66,13 +63,10 @@ func TestConformanceFAPICIBA(t *testing.T) {
 		refused[name] = sign(key, change)
 	}
 	for name, request := range refused {
-		if got := start(400, "request", request); got.Field("error") != "invalid_request" {
-			t.Errorf("%s: %s", name, got.Body)
-		}
+		got := start(400, "request", request)
+		assert.Equal(t, "invalid_request", got.Field("error"), "%s: %s", name, got.Body)
 	}
-	if got := start(400, "scope", "openid", "login_hint", "bob"); !strings.Contains(got.Body, "must sign") {
-		t.Errorf("an unsigned request: %s", got.Body)
-	}
+	assert.Contains(t, start(400, "scope", "openid", "login_hint", "bob").Body, "must sign", "an unsigned request")
 
 	// The CIBA endpoint is an audience of assertions only for clients that may use the token endpoint as one.
 	endpoint := p.node.URL + "/oauth2/bc-authorize"
@@ -83,8 +77,7 @@ func TestConformanceFAPICIBA(t *testing.T) {
 	const id = "c770aef3-6784-41f7-8e0e-ff5f97bddb3a"
 	for sent, echoed := range map[string]bool{id: true, "<b>": false, "": false} {
 		got := p.As("Bearer "+tokens.Field("access_token")).Await(200, "GET", "/oauth2/userinfo", nil, "X-Fapi-Interaction-Id", sent).Header.Get("X-Fapi-Interaction-Id")
-		if len(got) != len(id) || (got == sent) != echoed {
-			t.Errorf("x-fapi-interaction-id %q is answered with %q", sent, got)
-		}
+		require.Len(t, got, len(id), "%q", sent)
+		assert.Equal(t, echoed, got == sent, "x-fapi-interaction-id %q is answered with %q", sent, got)
 	}
 }

@@ -5,6 +5,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // TestConformanceConfig follows the Config OP plan and the discovery modules of the logout and FAPI 2.0
@@ -16,28 +19,25 @@ func TestConformanceConfig(t *testing.T) {
 	get := func(address, media string) map[string]any {
 		t.Helper()
 		r := NewClient(t, address, "").Via(client).Expect(200, "GET", "", nil)
-		if r.JSON == nil || r.Header.Get("Content-Type") != media {
-			t.Fatalf("%s: %s %s", address, r.Header.Get("Content-Type"), r.Body)
-		}
+		require.NotNil(t, r.JSON, "%s: %s", address, r.Body)
+		require.Equal(t, media, r.Header.Get("Content-Type"), address)
 		return r.JSON
 	}
 	node.Admin(t).Via(client).Expect(200, "PATCH", "/admin/v1/tenants/default", `{"grant_types":["authorization_code","refresh_token","implicit"]}`)
 
 	said := get(node.URL+"/.well-known/openid-configuration", "application/json")
 	other := get(node.URL+"/.well-known/oauth-authorization-server", "application/json")
-	if said["issuer"] != node.URL || other["issuer"] != node.URL {
-		t.Errorf("the issuer is %v, and %v", said["issuer"], other["issuer"])
-	}
+	assert.Equal(t, node.URL, said["issuer"])
+	assert.Equal(t, node.URL, other["issuer"])
 	for name, value := range said {
 		address, _ := value.(string)
 		if (strings.HasSuffix(name, "_endpoint") || strings.HasSuffix(name, "_uri")) && !strings.HasPrefix(address, "https://") {
 			t.Errorf("%s is %v, not https", name, value)
 		}
 	}
-	if lacks := missingFields(said, "authorization_endpoint", "token_endpoint", "userinfo_endpoint", "jwks_uri", "registration_endpoint", "end_session_endpoint",
-		"pushed_authorization_request_endpoint"); len(lacks) > 0 {
-		t.Errorf("discovery lacks %v", lacks)
-	}
+	lacks := missingFields(said, "authorization_endpoint", "token_endpoint", "userinfo_endpoint", "jwks_uri", "registration_endpoint", "end_session_endpoint",
+		"pushed_authorization_request_endpoint")
+	assert.Empty(t, lacks)
 	for name, needed := range map[string][]string{
 		"response_types_supported": {"code", "id_token", "id_token token"}, "grant_types_supported": {"authorization_code", "implicit"},
 		"response_modes_supported": {"query", "fragment", "form_post"}, "subject_types_supported": {"public", "pairwise"},
@@ -58,22 +58,21 @@ func TestConformanceConfig(t *testing.T) {
 		"frontchannel_logout_supported", "frontchannel_logout_session_supported", "backchannel_logout_supported", "backchannel_logout_session_supported",
 		"authorization_response_iss_parameter_supported",
 	} {
-		if said[name] != true {
-			t.Errorf("%s is %v", name, said[name])
-		}
+		assert.Equal(t, true, said[name], name)
 	}
 	keys, _ := get(said["jwks_uri"].(string), "application/jwk-set+json")["keys"].([]any)
 	var ids []string
 	for _, k := range keys {
 		key, _ := k.(map[string]any)
-		if lacks := missingFields(key, "kid", "kty", "use", "alg"); len(lacks) > 0 || key["d"] != nil || key["k"] != nil {
-			t.Errorf("a key lacks %v, or tells too much: %v", lacks, key)
-		}
+		lacks := missingFields(key, "kid", "kty", "use", "alg")
+		assert.Empty(t, lacks)
+		assert.Nil(t, key["d"])
+		assert.Nil(t, key["k"])
 		ids = append(ids, key["kid"].(string))
 	}
-	if slices.Sort(ids); len(ids) == 0 || len(slices.Compact(slices.Clone(ids))) != len(ids) {
-		t.Errorf("the kids are %v", ids)
-	}
+	slices.Sort(ids)
+	require.NotEmpty(t, ids)
+	assert.Len(t, slices.Compact(slices.Clone(ids)), len(ids))
 }
 
 // TestConformanceTLS checks that TLS 1.2 allows only the cipher suites of RFC 9325 §4.2, as FAPI 2.0
@@ -100,9 +99,7 @@ func TestConformanceTLS(t *testing.T) {
 			t.Errorf("%s is taken", suite.Name)
 		}
 	}
-	if some == 0 {
-		t.Error("nothing is taken over TLS 1.2")
-	}
+	assert.NotZero(t, some, "nothing is taken over TLS 1.2")
 	for version, taken := range map[uint16]bool{tls.VersionTLS11: false, tls.VersionTLS13: true} {
 		conn, err := tls.Dial("tcp", address, &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS10, MaxVersion: version})
 		if (err == nil) != taken {

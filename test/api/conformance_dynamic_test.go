@@ -8,9 +8,11 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
@@ -91,13 +93,11 @@ func TestConformanceDynamic(t *testing.T) {
 		{"the consent page says that nobody has checked the client", func(p *relyingParty) {
 			const said = "This application has registered itself. Nobody here has checked it."
 			p.registerDynamically(201, map[string]any{"token_endpoint_auth_method": "client_secret_basic", "client_name": "Keyraft login"})
-			if page := p.openAuthorize(p.authParams("prompt", "consent")); !strings.Contains(page.Text, said) {
-				p.t.Errorf("nothing of it on\n%s", page.Text)
-			}
+			assert.Contains(p.t, p.openAuthorize(p.authParams("prompt", "consent")).Text, said)
 			p.registerByAdmin(nil)
-			if page := p.openAuthorize(p.authParams("prompt", "consent")); strings.Contains(page.Text, said) || !strings.Contains(page.Text, "Party") {
-				p.t.Errorf("a client of the operator's:\n%s", page.Text)
-			}
+			page := p.openAuthorize(p.authParams("prompt", "consent"))
+			assert.NotContains(p.t, page.Text, said, "a client of the operator's")
+			assert.Contains(p.t, page.Text, "Party", "a client of the operator's")
 		}},
 		{"oidcc-redirect-uri-query-ok, -query-mismatch, -query-added, -regfrag", dynamicRedirects},
 		{"oidcc-userinfo-rs256: a signed answer of userinfo", func(p *relyingParty) {
@@ -105,9 +105,11 @@ func TestConformanceDynamic(t *testing.T) {
 			p.registerDynamically(201, map[string]any{"jwks": json.RawMessage(key.JWKS(p.t, "k")), "userinfo_signed_response_alg": "RS256"})
 			got := p.post("/oauth2/token", 200, withAssertion(p.codeForm(p.runFlow(p.authParams()).Get("code")), p.signAssertion(key, "k", nil)))
 			status, text := p.As("Bearer "+got["access_token"].(string)).Send("GET", "/oauth2/userinfo", nil).statusAndBody()
-			if c := jwtClaims(p.t, text); status != 200 || c["iss"] != p.node.URL || c["aud"] != p.id || c["sub"] == nil {
-				p.t.Errorf("%d %v", status, c)
-			}
+			c := jwtClaims(p.t, text)
+			assert.Equal(p.t, 200, status)
+			assert.Equal(p.t, p.node.URL, c["iss"])
+			assert.Equal(p.t, p.id, c["aud"])
+			assert.NotNil(p.t, c["sub"])
 		}},
 		{"oidcc-request-uri-unsigned, -signed", dynamicRequestURI},
 		{"oidcc-ensure-client-assertion-with-iss-aud-succeeds", func(p *relyingParty) {
@@ -128,9 +130,9 @@ func TestConformanceDynamic(t *testing.T) {
 			}
 			old := kids()
 			status, text := p.Send("POST", "/admin/v1/keys/rotate", `{}`).statusAndBody()
-			if now := kids(); status/100 != 2 || !slices.ContainsFunc(now, func(k string) bool { return !slices.Contains(old, k) }) {
-				p.t.Errorf("%d %s: %v after %v", status, text, now, old)
-			}
+			now := kids()
+			assert.Equal(p.t, 2, status/100, "%d %s: %v after %v", status, text, now, old)
+			assert.True(p.t, slices.ContainsFunc(now, func(k string) bool { return !slices.Contains(old, k) }), "%d %s: %v after %v", status, text, now, old)
 		}},
 	} {
 		t.Run(m.name, func(t *testing.T) {
@@ -151,15 +153,12 @@ func dynamicServerWith(p *relyingParty, key *testproof.Key) {
 	var set struct {
 		Keys []map[string]any `json:"keys"`
 	}
-	if err := json.Unmarshal(key.JWKS(p.t, ""), &set); err != nil {
-		p.t.Fatal(err)
-	}
+	require.NoError(p.t, json.Unmarshal(key.JWKS(p.t, ""), &set))
 	delete(set.Keys[0], "kid")
 	delete(set.Keys[0], "alg") // like a general-purpose client key
 	made := p.registerDynamically(201, map[string]any{"jwks": set, "token_endpoint_auth_signing_alg": key.Alg})
-	if lacks := missingFields(made, "client_id", "registration_access_token", "registration_client_uri", "redirect_uris", "grant_types", "response_types", "contacts"); len(lacks) > 0 {
-		p.t.Errorf("the answer lacks %v", lacks)
-	}
+	lacks := missingFields(made, "client_id", "registration_access_token", "registration_client_uri", "redirect_uris", "grant_types", "response_types", "contacts")
+	assert.Empty(p.t, lacks)
 	q := p.authParams()
 	p.checkIDToken(p.post("/oauth2/token", 200, withAssertion(p.codeForm(p.runFlow(q).Get("code")), p.signAssertion(key, "", nil)))["id_token"], q)
 }
@@ -170,24 +169,19 @@ func dynamicKeys(p *relyingParty) {
 	p.registerDynamically(201, map[string]any{"jwks_uri": p.at.URL + "/jwks", "grant_types": []string{"authorization_code", "refresh_token"}})
 	q := p.authParams("scope", "openid offline_access", "prompt", "consent")
 	got := p.post("/oauth2/token", 200, withAssertion(p.codeForm(p.runFlow(q).Get("code")), p.signAssertion(first, "one", nil)))
-	if n := len(p.requestsTo("/jwks")); n != 1 {
-		p.t.Errorf("the keys were fetched %d times", n)
-	}
+	assert.Equal(p.t, 1, len(p.requestsTo("/jwks")))
 	refresh := url.Values{"grant_type": {"refresh_token"}, "refresh_token": {fmt.Sprint(got["refresh_token"])}}
 	p.publish("/jwks", string(second.JWKS(p.t, "two")))
 	// The new key is not fetched during the cool-down. The plan waits; package verify tests this with a fake
 	// clock.
 	p.post("/oauth2/token", 401, withAssertion(maps.Clone(refresh), p.signAssertion(second, "two", nil)))
-	if n := len(p.requestsTo("/jwks")); n != 1 {
-		p.t.Errorf("a stranger's kid makes the server fetch: %d times", n)
-	}
+	assert.Equal(p.t, 1, len(p.requestsTo("/jwks")), "a stranger's kid makes the server fetch")
 	p.post("/oauth2/token", 200, withAssertion(maps.Clone(refresh), p.signAssertion(first, "one", nil)))
 	for uri, why := range map[string]string{
 		"http://127.0.0.1.evil.example/k": "another host", "http://169.254.169.254/": "SSR-01", "https://10.0.0.1/k": "SSR-01", "file:///etc/passwd": "no web",
 	} {
-		if got := p.registerDynamically(400, map[string]any{"jwks_uri": uri}); got["error"] != "invalid_client_metadata" {
-			p.t.Errorf("%s (%s): %v", uri, why, got)
-		}
+		got := p.registerDynamically(400, map[string]any{"jwks_uri": uri})
+		assert.Equal(p.t, "invalid_client_metadata", got["error"], "%s (%s)", uri, why)
 	}
 }
 
@@ -199,19 +193,14 @@ func dynamicSector(p *relyingParty) {
 	p.registerDynamically(201, sector)
 	public := *p
 	public.registerDynamically(201, map[string]any{"token_endpoint_auth_method": "client_secret_basic"})
-	if a, b := p.requestTokens(200, p.codeForm(p.runFlow(p.authParams()).Get("code"))), public.requestTokens(200, public.codeForm(public.runFlow(public.authParams()).Get("code"))); jwtClaims(p.t, a["id_token"])["sub"] == jwtClaims(p.t, b["id_token"])["sub"] {
-		p.t.Error("a pairwise subject is the public one")
-	}
+	a, b := p.requestTokens(200, p.codeForm(p.runFlow(p.authParams()).Get("code"))), public.requestTokens(200, public.codeForm(public.runFlow(public.authParams()).Get("code")))
+	assert.NotEqual(p.t, jwtClaims(p.t, b["id_token"])["sub"], jwtClaims(p.t, a["id_token"])["sub"], "a pairwise subject is the public one")
 	for _, list := range []string{`["https://other.example/cb"]`, `{"redirect_uris":[]}`, `[]`, `no JSON`} {
 		p.publish("/redirect_uris.json", list)
-		if got := p.registerDynamically(400, sector); got["error"] != "invalid_client_metadata" {
-			p.t.Errorf("the list %s: %v", list, got)
-		}
+		assert.Equal(p.t, "invalid_client_metadata", p.registerDynamically(400, sector)["error"], "the list %s", list)
 	}
 	sector["sector_identifier_uri"] = "https://169.254.169.254/latest"
-	if got := p.registerDynamically(400, sector); got["error"] != "invalid_client_metadata" {
-		p.t.Errorf("%v", got)
-	}
+	assert.Equal(p.t, "invalid_client_metadata", p.registerDynamically(400, sector)["error"])
 }
 
 func dynamicLinks(p *relyingParty) {
@@ -220,9 +209,7 @@ func dynamicLinks(p *relyingParty) {
 	})
 	page := p.openAuthorize(p.authParams("prompt", "login"))
 	for _, path := range []string{"/policy", "/tos"} {
-		if !strings.Contains(page.Text, `href="`+p.at.URL+path+`"`) {
-			p.t.Errorf("no link to %s:\n%s", path, page.Text)
-		}
+		assert.Contains(p.t, page.Text, `href="`+p.at.URL+path+`"`, "no link to %s", path)
 	}
 }
 
@@ -232,14 +219,14 @@ func dynamicRedirects(p *relyingParty) {
 	p.registerDynamically(201, map[string]any{"token_endpoint_auth_method": "client_secret_basic"})
 	q := p.authParams()
 	page := p.completeLogin(p.openAuthorize(q))
-	if page.ExternalURL == nil || page.ExternalURL.Query().Get("foo") != "bar" || page.ExternalURL.Query().Get("code") == "" {
-		p.t.Fatalf("%v", page.ExternalURL)
-	}
+	require.NotNil(p.t, page.ExternalURL)
+	require.Equal(p.t, "bar", page.ExternalURL.Query().Get("foo"))
+	require.NotEmpty(p.t, page.ExternalURL.Query().Get("code"))
 	p.requestTokens(200, p.codeForm(page.ExternalURL.Query().Get("code")))
 	for _, uri := range []string{plain + "?foo=baz", plain + "?foo=bar&a=b", plain} {
-		if page := p.openAuthorize(p.authParams("redirect_uri", uri)); page.ExternalURL != nil || page.Status != 400 {
-			p.t.Errorf("%s: %d %v", uri, page.Status, page.ExternalURL)
-		}
+		page := p.openAuthorize(p.authParams("redirect_uri", uri))
+		assert.Nil(p.t, page.ExternalURL, uri)
+		assert.Equal(p.t, 400, page.Status, uri)
 	}
 	p.redirect = plain
 	if got := p.registerDynamically(400, map[string]any{"redirect_uris": []string{plain + "#foobar"}, "token_endpoint_auth_method": "client_secret_basic"}); got["error"] != "invalid_redirect_uri" && got["error"] != "invalid_client_metadata" {
@@ -255,24 +242,15 @@ func dynamicRequestURI(p *relyingParty) {
 	p.publish(path, unsignedObject(p.t, q))
 	outside := url.Values{"client_id": {p.id}, "response_type": {"code"}, "scope": {"openid"}, "request_uri": {uri}, "redirect_uri": {p.redirect}, "state": {"outside"}}
 	said, _ := p.authResponse(p.completeLogin(p.openAuthorize(outside)))
-	if said.Get("state") != q.Get("state") {
-		p.t.Errorf("the state is %v, and what is inside counts", said)
-	}
-	if c := jwtClaims(p.t, p.requestTokens(200, p.codeForm(said.Get("code")))["id_token"]); c["nonce"] != q.Get("nonce") {
-		p.t.Errorf("the nonce is %v", c["nonce"])
-	}
+	assert.Equal(p.t, q.Get("state"), said.Get("state"), "the state is %v, and what is inside counts", said)
+	c := jwtClaims(p.t, p.requestTokens(200, p.codeForm(said.Get("code")))["id_token"])
+	assert.Equal(p.t, q.Get("nonce"), c["nonce"])
 	outside.Set("request_uri", uri+"x")
-	if got := p.authError(p.openAuthorize(outside)); got != "invalid_request_uri" {
-		p.t.Errorf("a URI that is not registered: %s", got)
-	}
-	if n := len(p.requestsTo(path + "x")); n != 0 {
-		p.t.Errorf("it was called %d times", n)
-	}
+	assert.Equal(p.t, "invalid_request_uri", p.authError(p.openAuthorize(outside)), "a URI that is not registered")
+	assert.Zero(p.t, len(p.requestsTo(path+"x")))
 	p.publish(path, "<html>")
 	outside.Set("request_uri", uri)
-	if got := p.authError(p.openAuthorize(outside)); got != "invalid_request_object" {
-		p.t.Errorf("no JWT at all: %s", got)
-	}
+	assert.Equal(p.t, "invalid_request_object", p.authError(p.openAuthorize(outside)), "no JWT at all")
 
 	key := testproof.NewRSA(p.t, "PS256")
 	p.registerDynamically(201, map[string]any{"jwks": json.RawMessage(key.JWKSWithoutAlg(p.t, "k")), "request_uris": []string{uri},
@@ -280,15 +258,12 @@ func dynamicRequestURI(p *relyingParty) {
 	outside.Set("client_id", p.id)
 	q = p.authParams()
 	p.publish(path, unsignedObject(p.t, q))
-	if got := p.authError(p.openAuthorize(outside)); got != "invalid_request_object" {
-		p.t.Errorf("unsigned where the client signs: %s", got)
-	}
+	got := p.authError(p.openAuthorize(outside))
+	assert.Equal(p.t, "invalid_request_object", got, "unsigned where the client signs")
 	object := paramsToClaims(q)
 	object["iss"], object["aud"] = p.id, p.node.URL
 	p.publish(path, key.Sign(p.t, map[string]any{"alg": "PS256", "kid": "k"}, object))
 	said, _ = p.authResponse(p.completeLogin(p.openAuthorize(outside)))
 	p.post("/oauth2/token", 200, withAssertion(p.codeForm(said.Get("code")), p.signAssertion(key, "k", nil)))
-	if p.requestsTo(path)[0].Method != http.MethodGet {
-		p.t.Error("not by GET")
-	}
+	assert.Equal(p.t, http.MethodGet, p.requestsTo(path)[0].Method, "not by GET")
 }

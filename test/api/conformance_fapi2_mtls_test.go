@@ -20,6 +20,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // testCA issues client certificates.
@@ -42,9 +45,7 @@ func newTestCA(t *testing.T) *testCA {
 func (a *testCA) issue(name string, hosts ...string) *tls.Certificate {
 	a.t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		a.t.Fatal(err)
-	}
+	require.NoError(a.t, err)
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(time.Now().UnixNano()), Subject: pkix.Name{CommonName: name, Organization: []string{"Example"}},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
@@ -52,9 +53,7 @@ func (a *testCA) issue(name string, hosts ...string) *tls.Certificate {
 	for _, host := range hosts {
 		if text, ok := strings.CutPrefix(host, "URI:"); ok {
 			uri, err := url.Parse(text)
-			if err != nil {
-				a.t.Fatal(err)
-			}
+			require.NoError(a.t, err)
 			template.URIs = append(template.URIs, uri)
 		} else {
 			template.DNSNames = append(template.DNSNames, host)
@@ -66,13 +65,9 @@ func (a *testCA) issue(name string, hosts ...string) *tls.Certificate {
 		parent, signer = template, key
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, &key.PublicKey, signer)
-	if err != nil {
-		a.t.Fatal(err)
-	}
+	require.NoError(a.t, err)
 	leaf, err := x509.ParseCertificate(der)
-	if err != nil {
-		a.t.Fatal(err)
-	}
+	require.NoError(a.t, err)
 	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}
 }
 
@@ -80,9 +75,8 @@ func (a *testCA) issue(name string, hosts ...string) *tls.Certificate {
 func (a *testCA) writeCAFile() string {
 	a.t.Helper()
 	name := filepath.Join(a.t.TempDir(), "authority.pem")
-	if err := os.WriteFile(name, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.cert.Raw}), 0o600); err != nil {
-		a.t.Fatal(err)
-	}
+	err := os.WriteFile(name, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.cert.Raw}), 0o600)
+	require.NoError(a.t, err)
 	return name
 }
 
@@ -130,13 +124,11 @@ func (h *mtlsParty) obtainCode(pairs ...string) string {
 	h.t.Helper()
 	got := h.sendVia(h.with, "POST", "/oauth2/par", "", h.pkceParams(pairs...))
 	uri, _ := got.JSON["request_uri"].(string)
-	if got.Status != 201 || uri == "" {
-		h.t.Fatalf("PAR: %d %v", got.Status, got.JSON)
-	}
+	require.Equal(h.t, 201, got.Status, "PAR: %v", got.JSON)
+	require.NotEmpty(h.t, uri, "PAR")
 	said, _ := h.authResponse(h.completeLogin(h.openAuthorize(url.Values{"client_id": {h.id}, "request_uri": {uri}})))
-	if said.Get("code") == "" || said.Get("iss") != h.node.URL {
-		h.t.Fatalf("%v", said)
-	}
+	require.NotEmpty(h.t, said.Get("code"))
+	require.Equal(h.t, h.node.URL, said.Get("iss"))
 	return said.Get("code")
 }
 
@@ -150,9 +142,8 @@ func (h *mtlsParty) redeemForm(code string) url.Values {
 func (h *mtlsParty) redeemCode(code string) map[string]any {
 	h.t.Helper()
 	got := h.sendVia(h.with, "POST", "/oauth2/token", "", h.redeemForm(code))
-	if got.Status != 200 || got.JSON["token_type"] != "Bearer" {
-		h.t.Fatalf("%d %v", got.Status, got.JSON)
-	}
+	require.Equal(h.t, 200, got.Status, "%v", got.JSON)
+	require.Equal(h.t, "Bearer", got.JSON["token_type"])
 	return got.JSON
 }
 
@@ -183,38 +174,37 @@ func TestConformanceFAPI2MTLS(t *testing.T) {
 		{"discovery-endpoint-verification", func(h *mtlsParty) {
 			said := h.sendVia(plain, "GET", "/.well-known/openid-configuration", "", nil).JSON
 			methods, _ := json.Marshal(said["token_endpoint_auth_methods_supported"])
-			if said["tls_client_certificate_bound_access_tokens"] != true || !strings.Contains(string(methods), `"tls_client_auth"`) || !strings.Contains(string(methods), `"self_signed_tls_client_auth"`) {
-				h.t.Errorf("%v %s", said["tls_client_certificate_bound_access_tokens"], methods)
-			}
+			assert.Equal(h.t, true, said["tls_client_certificate_bound_access_tokens"])
+			assert.Contains(h.t, string(methods), `"tls_client_auth"`)
+			assert.Contains(h.t, string(methods), `"self_signed_tls_client_auth"`)
 		}},
 		{"happy-flow, access-token-type-header-case-sensitivity", func(h *mtlsParty) {
 			got := h.redeemCode(h.obtainCode())
 			token, _ := got["access_token"].(string)
-			if cnf, _ := jwtClaims(h.t, token)["cnf"].(map[string]any); cnf["x5t#S256"] != thumbprint(h.cert) || cnf["jkt"] != nil {
-				h.t.Errorf("the token is bound to %v", cnf)
-			}
+			cnf, _ := jwtClaims(h.t, token)["cnf"].(map[string]any)
+			assert.Equal(h.t, thumbprint(h.cert), cnf["x5t#S256"])
+			assert.Nil(h.t, cnf["jkt"])
 			for _, scheme := range []string{"Bearer ", "bearer ", "BEARER "} {
-				if info := h.sendVia(h.with, "GET", "/oauth2/userinfo", scheme+token, nil); info.Status != 200 || info.JSON["sub"] != jwtClaims(h.t, got["id_token"])["sub"] {
-					h.t.Errorf("%s: %d %v", scheme, info.Status, info.JSON)
-				}
+				info := h.sendVia(h.with, "GET", "/oauth2/userinfo", scheme+token, nil)
+				assert.Equal(h.t, 200, info.Status, "%s: %v", scheme, info.JSON)
+				assert.Equal(h.t, jwtClaims(h.t, got["id_token"])["sub"], info.JSON["sub"], scheme)
 			}
 		}},
 		{"ensure-holder-of-key-required: at the token endpoint and with the token", func(h *mtlsParty) {
 			code := h.obtainCode()
 			for what, by := range map[string]*http.Client{"no certificate": plain, "another client's": second.with} {
-				if got := h.sendVia(by, "POST", "/oauth2/token", "", h.redeemForm(code)); got.Status != 401 || got.JSON["error"] != "invalid_client" {
-					h.t.Errorf("%s: %d %v", what, got.Status, got.JSON)
-				}
+				got := h.sendVia(by, "POST", "/oauth2/token", "", h.redeemForm(code))
+				assert.Equal(h.t, 401, got.Status, "%s: %v", what, got.JSON)
+				assert.Equal(h.t, "invalid_client", got.JSON["error"], what)
 			}
 			token, _ := h.redeemCode(code)["access_token"].(string) // none of these attempts consumed it
 			for what, by := range map[string]*http.Client{"no certificate": plain, "another client's": second.with} {
-				if got := h.sendVia(by, "GET", "/oauth2/userinfo", "Bearer "+token, nil); got.Status != 401 || !strings.Contains(got.Header.Get("WWW-Authenticate"), "invalid_token") {
-					h.t.Errorf("userinfo with %s: %d %v", what, got.Status, got.Header.Get("WWW-Authenticate"))
-				}
+				got := h.sendVia(by, "GET", "/oauth2/userinfo", "Bearer "+token, nil)
+				assert.Equal(h.t, 401, got.Status, "userinfo with %s", what)
+				assert.Contains(h.t, got.Header.Get("WWW-Authenticate"), "invalid_token", "userinfo with %s", what)
 			}
-			if got := h.sendVia(h.with, "GET", "/oauth2/userinfo", "DPoP "+token, nil); got.Status != 401 {
-				h.t.Errorf("by the scheme DPoP: %d", got.Status)
-			}
+			got := h.sendVia(h.with, "GET", "/oauth2/userinfo", "DPoP "+token, nil)
+			assert.Equal(h.t, 401, got.Status, "by the scheme DPoP")
 		}},
 		{"a certificate of another authority, of another name, and one that signs itself", func(h *mtlsParty) {
 			stranger := newTestCA(h.t)
@@ -222,30 +212,29 @@ func TestConformanceFAPI2MTLS(t *testing.T) {
 				"another authority": foreign.issue("first"), "another name": ca.issue("First "), "the name and more": ca.issue("first,OU=x"),
 				"an authority of one's own": {Certificate: [][]byte{stranger.cert.Raw}, PrivateKey: stranger.key}, "pinned by another": pinned,
 			} {
-				if got := h.sendVia(newTLSClient(h.t, cert), "POST", "/oauth2/par", "", h.pkceParams()); got.Status != 401 || got.JSON["error"] != "invalid_client" {
-					h.t.Errorf("%s: %d %v", what, got.Status, got.JSON)
-				}
+				got := h.sendVia(newTLSClient(h.t, cert), "POST", "/oauth2/par", "", h.pkceParams())
+				assert.Equal(h.t, 401, got.Status, "%s: %v", what, got.JSON)
+				assert.Equal(h.t, "invalid_client", got.JSON["error"], what)
 			}
 		}},
 		{"ensure-client-id-in-token-endpoint", func(h *mtlsParty) {
 			form := h.redeemForm(h.obtainCode())
 			form.Del("client_id")
-			if got := h.sendVia(h.with, "POST", "/oauth2/token", "", form); got.Status < 400 || got.Status > 401 {
-				h.t.Errorf("%d %v", got.Status, got.JSON)
-			}
+			got := h.sendVia(h.with, "POST", "/oauth2/token", "", form)
+			assert.GreaterOrEqual(h.t, got.Status, 400, "%v", got.JSON)
+			assert.LessOrEqual(h.t, got.Status, 401, "%v", got.JSON)
 		}},
 		{"ensure-authorization-code-is-bound-to-client, attempt-reuse-authorization-code-after-one-second", func(h *mtlsParty) {
 			code := h.obtainCode()
-			if got := second.sendVia(second.with, "POST", "/oauth2/token", "", second.redeemForm(code)); got.Status != 400 || got.JSON["error"] != "invalid_grant" {
-				h.t.Errorf("another client: %d %v", got.Status, got.JSON)
-			}
+			got := second.sendVia(second.with, "POST", "/oauth2/token", "", second.redeemForm(code))
+			assert.Equal(h.t, 400, got.Status, "another client: %v", got.JSON)
+			assert.Equal(h.t, "invalid_grant", got.JSON["error"], "another client")
 			token, _ := h.redeemCode(code)["access_token"].(string)
-			if got := h.sendVia(h.with, "POST", "/oauth2/token", "", h.redeemForm(code)); got.Status != 400 || got.JSON["error"] != "invalid_grant" {
-				h.t.Errorf("a second use: %d %v", got.Status, got.JSON)
-			}
-			if got := h.sendVia(h.with, "GET", "/oauth2/userinfo", "Bearer "+token, nil); got.Status != 401 {
-				h.t.Errorf("what the first use gave: %d", got.Status)
-			}
+			got = h.sendVia(h.with, "POST", "/oauth2/token", "", h.redeemForm(code))
+			assert.Equal(h.t, 400, got.Status, "a second use: %v", got.JSON)
+			assert.Equal(h.t, "invalid_grant", got.JSON["error"], "a second use")
+			got = h.sendVia(h.with, "GET", "/oauth2/userinfo", "Bearer "+token, nil)
+			assert.Equal(h.t, 401, got.Status, "what the first use gave")
 		}},
 		{"refresh-token: not rotated, bound to client and certificate", func(h *mtlsParty) {
 			got := h.redeemCode(h.obtainCode("scope", "openid offline_access", "prompt", "consent"))
@@ -255,9 +244,8 @@ func TestConformanceFAPI2MTLS(t *testing.T) {
 			if rotated := next.JSON["refresh_token"]; next.Status != 200 || rotated != nil && rotated != got["refresh_token"] {
 				h.t.Fatalf("%d %v", next.Status, next.JSON)
 			}
-			if cnf, _ := jwtClaims(h.t, token)["cnf"].(map[string]any); cnf["x5t#S256"] != thumbprint(h.cert) {
-				h.t.Errorf("the next token is bound to %v", cnf)
-			}
+			cnf, _ := jwtClaims(h.t, token)["cnf"].(map[string]any)
+			assert.Equal(h.t, thumbprint(h.cert), cnf["x5t#S256"], "the next token is bound to %v", cnf)
 			if got := h.sendVia(plain, "POST", "/oauth2/token", "", form); got.Status != 401 {
 				h.t.Errorf("without a certificate: %d %v", got.Status, got.JSON)
 			}
@@ -268,12 +256,10 @@ func TestConformanceFAPI2MTLS(t *testing.T) {
 		}},
 		{"a client whose certificate signs itself, or is known by its key set", func(h *mtlsParty) {
 			token, _ := alone.redeemCode(alone.obtainCode())["access_token"].(string)
-			if got := alone.sendVia(alone.with, "GET", "/oauth2/userinfo", "Bearer "+token, nil); got.Status != 200 {
-				h.t.Errorf("%d %v", got.Status, got.JSON)
-			}
-			if got := alone.sendVia(newTLSClient(h.t, ca.issue("pinned")), "POST", "/oauth2/par", "", alone.pkceParams()); got.Status != 401 {
-				h.t.Errorf("another certificate of the same name: %d %v", got.Status, got.JSON)
-			}
+			got := alone.sendVia(alone.with, "GET", "/oauth2/userinfo", "Bearer "+token, nil)
+			assert.Equal(h.t, 200, got.Status, "%v", got.JSON)
+			got = alone.sendVia(newTLSClient(h.t, ca.issue("pinned")), "POST", "/oauth2/par", "", alone.pkceParams())
+			assert.Equal(h.t, 401, got.Status, "another certificate of the same name: %v", got.JSON)
 		}},
 	} {
 		t.Run(m.name, func(t *testing.T) {

@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
@@ -56,9 +59,7 @@ func (s signingParty) pushObject(object string, beside ...string) Response {
 func (s signingParty) openObject(object string, beside ...string) *testbrowser.Page {
 	s.t.Helper()
 	got := s.pushObject(object, beside...)
-	if got.Status != 201 {
-		s.t.Fatalf("PAR: %d %v", got.Status, got.JSON)
-	}
+	require.Equal(s.t, 201, got.Status, "PAR: %v", got.JSON)
 	return s.openAuthorize(s.requestURIParams(fmt.Sprint(got.JSON["request_uri"])))
 }
 
@@ -66,15 +67,15 @@ func (s signingParty) openObject(object string, beside ...string) *testbrowser.P
 func (s signingParty) verifyResponse(page *testbrowser.Page) map[string]any {
 	s.t.Helper()
 	said, _ := s.authResponse(page)
-	if len(said) != 1 {
-		s.t.Fatalf("beside response there is more: %v", said)
-	}
+	require.Len(s.t, said, 1, "beside response there is more")
 	_, keys := s.As("").Send("GET", "/oauth2/jwks", nil).statusAndBody()
 	verifyJWT(s.t, said.Get("response"), "PS256", "", keys)
 	in := jwtClaims(s.t, said.Get("response"))
-	if life, _ := in["exp"].(float64); in["iss"] != s.node.URL || in["aud"] != s.id || int64(life) <= time.Now().Unix() || int64(life) > time.Now().Unix()+600 {
-		s.t.Errorf("the answer says %v", in)
-	}
+	life, _ := in["exp"].(float64)
+	assert.Equal(s.t, s.node.URL, in["iss"])
+	assert.Equal(s.t, s.id, in["aud"])
+	assert.Greater(s.t, int64(life), time.Now().Unix())
+	assert.LessOrEqual(s.t, int64(life), time.Now().Unix()+600)
 	return in
 }
 
@@ -82,13 +83,9 @@ func (s signingParty) verifyResponse(page *testbrowser.Page) map[string]any {
 func verifyJWT(t *testing.T, text, alg, typ string, set string) {
 	t.Helper()
 	token, err := verify.Parse(text)
-	if err != nil {
-		t.Fatalf("%q: %v", text, err)
-	}
+	require.NoError(t, err, "%q", text)
 	keys, err := verify.ParseJWKS([]byte(set))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, k := range keys {
 		if k.ID == token.Header.KeyID && token.Header.Alg == alg && (typ == "" || token.Claims.Type == typ) && token.Verify(k.WithAlg(alg)) == nil {
 			return
@@ -117,9 +114,8 @@ func TestConformanceFAPI2MessageSigning(t *testing.T) {
 			for _, pairs := range [][]string{nil, {"state", ""}, {"nonce", ""}, {"nonce", strings.Repeat("n", 64)}, {"scope", "email openid"}} {
 				q := s.jarmParams(pairs...)
 				said := s.verifyResponse(s.completeLogin(s.openObject(s.requestObject(q, nil))))
-				if state, _ := said["state"].(string); state != q.Get("state") {
-					s.t.Errorf("state %q of %v", state, q)
-				}
+				state, _ := said["state"].(string)
+				assert.Equal(s.t, q.Get("state"), state)
 				s.checkIDToken(s.redeemResponse(said)["id_token"], q)
 			}
 		}},
@@ -130,38 +126,34 @@ func TestConformanceFAPI2MessageSigning(t *testing.T) {
 					page = s.SubmitForm(s.t, page, "username", "bob", "password", phrase)
 				}
 			}
-			if said := s.verifyResponse(s.SubmitForm(s.t, page, "decision", "deny")); said["error"] != "access_denied" || said["code"] != nil {
-				s.t.Errorf("%v", said)
-			}
+			said := s.verifyResponse(s.SubmitForm(s.t, page, "decision", "deny"))
+			assert.Equal(s.t, "access_denied", said["error"])
+			assert.Nil(s.t, said["code"])
 		}},
 		{"ensure-server-accepts-request-object-with-multiple-aud, with-nbf-8-seconds-in-the-future, test-claims-parameter-identity-claims", func(s signingParty) {
 			s.redeemResponse(s.verifyResponse(s.completeLogin(s.openObject(s.requestObject(s.jarmParams(), map[string]any{"aud": []string{s.node.URL, "https://other.example"}})))))
 			s.redeemResponse(s.verifyResponse(s.completeLogin(s.openObject(s.requestObject(s.jarmParams(), map[string]any{"nbf": time.Now().Unix() + 8})))))
 			asks := map[string]any{"claims": map[string]any{"id_token": map[string]any{"name": map[string]any{"essential": true}}}}
 			got := s.redeemResponse(s.verifyResponse(s.completeLogin(s.openObject(s.requestObject(s.jarmParams("prompt", "consent"), asks)))))
-			if jwtClaims(s.t, got["id_token"])["name"] != "Bob Builder" {
-				s.t.Errorf("the ID token says %v", jwtClaims(s.t, got["id_token"]))
-			}
+			assert.Equal(s.t, "Bob Builder", jwtClaims(s.t, got["id_token"])["name"])
 		}},
 		{"ensure-different-nonce- and -state-inside-and-outside-request-object, state-only-outside-request-object-not-used, long nonce and state", func(s signingParty) {
 			q := s.jarmParams("nonce", strings.Repeat("n", 384), "state", strings.Repeat("s", 384))
 			said := s.verifyResponse(s.completeLogin(s.openObject(s.requestObject(q, nil), "state", "outside", "nonce", "outside", "redirect_uri", "https://evil.example/")))
-			if said["state"] != q.Get("state") || jwtClaims(s.t, s.redeemResponse(said)["id_token"])["nonce"] != q.Get("nonce") {
-				s.t.Errorf("%v", said)
-			}
-			if said := s.verifyResponse(s.completeLogin(s.openObject(s.requestObject(s.jarmParams("state", ""), nil), "state", "outside"))); said["state"] != nil {
-				s.t.Errorf("a state of outside comes back: %v", said["state"])
-			}
+			assert.Equal(s.t, q.Get("state"), said["state"])
+			assert.Equal(s.t, q.Get("nonce"), jwtClaims(s.t, s.redeemResponse(said)["id_token"])["nonce"])
+			said = s.verifyResponse(s.completeLogin(s.openObject(s.requestObject(s.jarmParams("state", ""), nil), "state", "outside")))
+			assert.Nil(s.t, said["state"], "a state of outside comes back")
 		}},
 		{"negative tests for request objects", signerObjects},
 		{"ensure-unsigned-request-at-par-endpoint-fails, ensure-unsigned-authorization-request-without-using-par-fails", func(s signingParty) {
-			if got := s.sendWithDPoP("POST", "/oauth2/par", "", "", withAssertion(s.jarmParams(), s.newAssertion(nil)), map[string]any{"no proof": true}); got.Status != 400 || got.JSON["error"] != "invalid_request" {
-				s.t.Errorf("%d %v", got.Status, got.JSON)
-			}
+			got := s.sendWithDPoP("POST", "/oauth2/par", "", "", withAssertion(s.jarmParams(), s.newAssertion(nil)), map[string]any{"no proof": true})
+			assert.Equal(s.t, 400, got.Status, "%v", got.JSON)
+			assert.Equal(s.t, "invalid_request", got.JSON["error"])
 			for _, q := range []url.Values{s.jarmParams(), {"client_id": {s.id}, "request": {s.requestObject(s.jarmParams(), nil)}}} {
-				if page := s.openAuthorize(q); page.Status != 400 || page.ExternalURL != nil {
-					s.t.Errorf("%d %v", page.Status, page.ExternalURL)
-				}
+				page := s.openAuthorize(q)
+				assert.Equal(s.t, 400, page.Status)
+				assert.Nil(s.t, page.ExternalURL)
 			}
 		}},
 		{"FAPI 2.0 Message Signing §5.5: a signed answer of introspection", func(s signingParty) {
@@ -172,9 +164,12 @@ func TestConformanceFAPI2MessageSigning(t *testing.T) {
 				verifyJWT(s.t, text, "PS256", "token-introspection+jwt", keys)
 				said := jwtClaims(s.t, text)
 				in, _ := said["token_introspection"].(map[string]any)
-				if media != "application/token-introspection+jwt" || said["iss"] != s.node.URL || said["aud"] != s.id || said["iat"] == nil || in["active"] != active || active != (in["client_id"] == s.id) {
-					s.t.Errorf("%s: %v", media, said)
-				}
+				assert.Equal(s.t, "application/token-introspection+jwt", media)
+				assert.Equal(s.t, s.node.URL, said["iss"])
+				assert.Equal(s.t, s.id, said["aud"])
+				require.NotNil(s.t, said["iat"])
+				assert.Equal(s.t, active, in["active"])
+				assert.Equal(s.t, in["client_id"] == s.id, active)
 			}
 		}},
 	} {
@@ -224,8 +219,9 @@ func signerObjects(s signingParty) {
 		"par-ensure-pkce-required":                   s.requestObject(q, map[string]any{"code_challenge": nil, "code_challenge_method": nil}),
 		"par-ensure-plain-pkce-rejected":             s.requestObject(q, map[string]any{"code_challenge_method": "plain"}),
 	} {
-		if got := s.pushObject(object); got.Status != 400 || got.JSON["error"] == nil || got.JSON["request_uri"] != nil {
-			s.t.Errorf("%s: %d %v", name, got.Status, got.JSON)
-		}
+		got := s.pushObject(object)
+		assert.Equal(s.t, 400, got.Status, "%s: %v", name, got.JSON)
+		require.NotNil(s.t, got.JSON["error"], name)
+		assert.Nil(s.t, got.JSON["request_uri"], name)
 	}
 }

@@ -11,6 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
 
@@ -85,9 +88,10 @@ func (p *relyingParty) pkceParams(pairs ...string) url.Values {
 func (f *fapiParty) pushRequest(q url.Values) string {
 	f.t.Helper()
 	got := f.sendWithDPoP("POST", "/oauth2/par", "", "", withAssertion(maps.Clone(q), f.newAssertion(nil)), map[string]any{"no proof": true})
-	if life, _ := got.JSON["expires_in"].(float64); got.Status != 201 || life < 5 || life >= 600 {
-		f.t.Fatalf("PAR: %d %v", got.Status, got.JSON)
-	}
+	life, _ := got.JSON["expires_in"].(float64)
+	require.Equal(f.t, 201, got.Status, "PAR: %v", got.JSON)
+	require.GreaterOrEqual(f.t, life, float64(5), "PAR")
+	require.Less(f.t, life, float64(600), "PAR")
 	return fmt.Sprint(got.JSON["request_uri"])
 }
 
@@ -100,9 +104,9 @@ func (f *fapiParty) obtainCode(pairs ...string) string {
 	f.t.Helper()
 	q := f.pkceParams(pairs...)
 	said, _ := f.authResponse(f.completeLogin(f.openAuthorize(f.requestURIParams(f.pushRequest(q)))))
-	if said.Get("state") != q.Get("state") || said.Get("iss") != f.node.URL || said.Get("code") == "" {
-		f.t.Fatalf("%v", said)
-	}
+	require.Equal(f.t, q.Get("state"), said.Get("state"))
+	require.Equal(f.t, f.node.URL, said.Get("iss"))
+	require.NotEmpty(f.t, said.Get("code"))
 	return said.Get("code")
 }
 
@@ -115,9 +119,8 @@ func (f *fapiParty) redeemForm(code string) url.Values {
 func (f *fapiParty) redeemCode(code string) map[string]any {
 	f.t.Helper()
 	got := f.sendWithDPoP("POST", "/oauth2/token", "", "", withAssertion(f.redeemForm(code), f.newAssertion(nil)), nil)
-	if got.Status != 200 || got.JSON["token_type"] != "DPoP" {
-		f.t.Fatalf("%d %v", got.Status, got.JSON)
-	}
+	require.Equal(f.t, 200, got.Status, "%v", got.JSON)
+	require.Equal(f.t, "DPoP", got.JSON["token_type"])
 	return got.JSON
 }
 
@@ -134,9 +137,8 @@ func TestConformanceFAPI2(t *testing.T) {
 			for _, pairs := range [][]string{nil, {"state", ""}, {"nonce", ""}, {"nonce", strings.Repeat("n", 64)}, {"scope", "email openid"}} {
 				got := f.redeemCode(f.obtainCode(pairs...))
 				info := f.sendWithDPoP("GET", "/oauth2/userinfo", "DPoP", got["access_token"].(string), nil, nil)
-				if info.Status != 200 || info.JSON["sub"] != jwtClaims(f.t, got["id_token"])["sub"] {
-					f.t.Errorf("%d %v", info.Status, info.JSON)
-				}
+				assert.Equal(f.t, 200, info.Status, "%v", info.JSON)
+				assert.Equal(f.t, jwtClaims(f.t, got["id_token"])["sub"], info.JSON["sub"])
 			}
 		}},
 		{"user-rejects-authentication", func(f *fapiParty) {
@@ -146,9 +148,7 @@ func TestConformanceFAPI2(t *testing.T) {
 					page = f.SubmitForm(f.t, page, "username", "bob", "password", phrase)
 				}
 			}
-			if got := f.authError(f.SubmitForm(f.t, page, "decision", "deny")); got != "access_denied" {
-				f.t.Errorf("%s", got)
-			}
+			assert.Equal(f.t, "access_denied", f.authError(f.SubmitForm(f.t, page, "decision", "deny")))
 		}},
 		{"long nonce and state of 384 characters", func(f *fapiParty) {
 			f.redeemCode(f.obtainCode("nonce", strings.Repeat("n", 384), "state", strings.Repeat("s", 384)))
@@ -158,28 +158,25 @@ func TestConformanceFAPI2(t *testing.T) {
 		{"dpop_jkt, and a proof at PAR, bind the code", fapiBinding},
 		{"ensure-authorization-code-is-bound-to-client, attempt-reuse-authorization-code-after-one-second", func(f *fapiParty) {
 			code := f.obtainCode()
-			if got := other.sendWithDPoP("POST", "/oauth2/token", "", "", withAssertion(other.redeemForm(code), other.newAssertion(nil)), nil); got.Status != 400 || got.JSON["error"] != "invalid_grant" {
-				f.t.Errorf("another client: %d %v", got.Status, got.JSON)
-			}
+			got := other.sendWithDPoP("POST", "/oauth2/token", "", "", withAssertion(other.redeemForm(code), other.newAssertion(nil)), nil)
+			assert.Equal(f.t, 400, got.Status, "another client: %v", got.JSON)
+			assert.Equal(f.t, "invalid_grant", got.JSON["error"], "another client")
 			first := f.redeemCode(code)["access_token"].(string)
-			if got := f.sendWithDPoP("POST", "/oauth2/token", "", "", withAssertion(f.redeemForm(code), f.newAssertion(nil)), nil); got.Status != 400 || got.JSON["error"] != "invalid_grant" {
-				f.t.Errorf("a second use: %d %v", got.Status, got.JSON)
-			}
-			if got := f.sendWithDPoP("GET", "/oauth2/userinfo", "DPoP", first, nil, nil); got.Status != 401 {
-				f.t.Errorf("what the first use gave: %d", got.Status)
-			}
+			got = f.sendWithDPoP("POST", "/oauth2/token", "", "", withAssertion(f.redeemForm(code), f.newAssertion(nil)), nil)
+			assert.Equal(f.t, 400, got.Status, "a second use: %v", got.JSON)
+			assert.Equal(f.t, "invalid_grant", got.JSON["error"], "a second use")
+			got = f.sendWithDPoP("GET", "/oauth2/userinfo", "DPoP", first, nil, nil)
+			assert.Equal(f.t, 401, got.Status, "what the first use gave")
 		}},
 		{"ensure-client-id-in-token-endpoint, ensure-client-assertion-in-token-endpoint, -with-exp-is-5-minutes-in-past-fails, -wrong-aud, -no-sub, -rs256", fapiAssertions},
 		{"par-attempt-reuse-request_uri, ensure-reused-before-authentication, request-uri-is-bound-to-client", func(f *fapiParty) {
 			uri := f.pushRequest(f.pkceParams("prompt", "login"))
-			if page := f.openAuthorize(f.requestURIParams(uri)); page.Status != 200 || len(page.Forms) == 0 {
-				f.t.Fatalf("%d", page.Status)
-			}
+			page := f.openAuthorize(f.requestURIParams(uri))
+			require.Equal(f.t, 200, page.Status)
+			require.NotEmpty(f.t, page.Forms)
 			said, _ := f.authResponse(f.completeLogin(f.openAuthorize(f.requestURIParams(uri)))) // the page was loaded anew
 			f.redeemCode(said.Get("code"))
-			if got := f.authError(f.openAuthorize(f.requestURIParams(uri))); got != "invalid_request_uri" {
-				f.t.Errorf("used: %s", got)
-			}
+			assert.Equal(f.t, "invalid_request_uri", f.authError(f.openAuthorize(f.requestURIParams(uri))), "used")
 			stolen := f.requestURIParams(f.pushRequest(f.pkceParams()))
 			stolen.Set("client_id", other.id)
 			if page := f.openAuthorize(stolen); page.ExternalURL != nil && page.ExternalURL.Query().Get("code") != "" || page.Status == 200 {
@@ -188,17 +185,15 @@ func TestConformanceFAPI2(t *testing.T) {
 		}},
 		{"par: refusals", fapiPushes},
 		{"ensure-unsigned-authorization-request-without-using-par-fails, state outside is not used", func(f *fapiParty) {
-			if page := f.openAuthorize(f.pkceParams()); page.ExternalURL != nil || page.Status != 400 {
-				f.t.Errorf("%d %v", page.Status, page.ExternalURL)
-			}
+			page := f.openAuthorize(f.pkceParams())
+			assert.Nil(f.t, page.ExternalURL)
+			assert.Equal(f.t, 400, page.Status)
 			q := f.pkceParams()
 			outside := f.requestURIParams(f.pushRequest(q))
 			outside.Set("state", "outside")
 			outside.Set("redirect_uri", "https://evil.example/")
 			said, _ := f.authResponse(f.completeLogin(f.openAuthorize(outside)))
-			if said.Get("state") != q.Get("state") {
-				f.t.Errorf("%v", said)
-			}
+			assert.Equal(f.t, q.Get("state"), said.Get("state"))
 		}},
 	} {
 		t.Run(m.name, func(t *testing.T) {
@@ -219,9 +214,7 @@ func fapiRefresh(f *fapiParty) {
 		}
 	}
 	bare := f.sendWithDPoP("POST", "/oauth2/token", "", "", withAssertion(maps.Clone(form), f.newAssertion(nil)), map[string]any{"no proof": true})
-	if bare.Status != 400 {
-		f.t.Errorf("without a proof: %d %v", bare.Status, bare.JSON)
-	}
+	assert.Equal(f.t, 400, bare.Status, "without a proof: %v", bare.JSON)
 	foreign := *f
 	foreign.bound = testproof.New(f.t)
 	made := newFAPI(f.relyingParty)
@@ -258,33 +251,28 @@ func fapiProofs(f *fapiParty) {
 		}
 	}
 	jti := map[string]any{"jti": rand.Text()}
-	if a, b := f.sendWithDPoP("GET", "/oauth2/userinfo", "DPoP", token, nil, jti), f.sendWithDPoP("GET", "/oauth2/userinfo", "DPoP", token, nil, jti); a.Status != 200 || b.Status != 401 {
-		f.t.Errorf("a proof twice: %d %d", a.Status, b.Status)
-	}
+	a, b := f.sendWithDPoP("GET", "/oauth2/userinfo", "DPoP", token, nil, jti), f.sendWithDPoP("GET", "/oauth2/userinfo", "DPoP", token, nil, jti)
+	assert.Equal(f.t, 200, a.Status, "a proof twice")
+	assert.Equal(f.t, 401, b.Status, "a proof twice")
 	for scheme, status := range map[string]int{"dpop": 200, "DPOP": 200, "Bearer": 401} {
-		if got := f.sendWithDPoP("GET", "/oauth2/userinfo", scheme, token, nil, nil); got.Status != status {
-			f.t.Errorf("%s: %d", scheme, got.Status)
-		}
+		assert.Equal(f.t, status, f.sendWithDPoP("GET", "/oauth2/userinfo", scheme, token, nil, nil).Status, scheme)
 	}
 	stranger := *f
 	stranger.bound = testproof.New(f.t)
-	if got := stranger.sendWithDPoP("GET", "/oauth2/userinfo", "DPoP", token, nil, nil); got.Status != 401 {
-		f.t.Errorf("another key: %d", got.Status)
-	}
+	got := stranger.sendWithDPoP("GET", "/oauth2/userinfo", "DPoP", token, nil, nil)
+	assert.Equal(f.t, 401, got.Status, "another key")
 }
 
 func fapiBinding(f *fapiParty) {
 	q := f.pkceParams()
 	q.Set("dpop_jkt", testproof.Hash("another key"))
 	said, _ := f.authResponse(f.completeLogin(f.openAuthorize(f.requestURIParams(f.pushRequest(q)))))
-	if got := f.sendWithDPoP("POST", "/oauth2/token", "", "", withAssertion(f.redeemForm(said.Get("code")), f.newAssertion(nil)), nil); got.Status != 400 {
-		f.t.Errorf("another key than dpop_jkt: %d %v", got.Status, got.JSON)
-	}
-	if got := f.sendWithDPoP("POST", "/oauth2/par", "", "", withAssertion(q, f.newAssertion(nil)), nil); got.Status != 400 {
-		f.t.Errorf("a proof and a dpop_jkt that differ: %d %v", got.Status, got.JSON)
-	}
+	got := f.sendWithDPoP("POST", "/oauth2/token", "", "", withAssertion(f.redeemForm(said.Get("code")), f.newAssertion(nil)), nil)
+	assert.Equal(f.t, 400, got.Status, "another key than dpop_jkt: %v", got.JSON)
+	got = f.sendWithDPoP("POST", "/oauth2/par", "", "", withAssertion(q, f.newAssertion(nil)), nil)
+	assert.Equal(f.t, 400, got.Status, "a proof and a dpop_jkt that differ: %v", got.JSON)
 	q = f.pkceParams()
-	got := f.sendWithDPoP("POST", "/oauth2/par", "", "", withAssertion(maps.Clone(q), f.newAssertion(nil)), nil)
+	got = f.sendWithDPoP("POST", "/oauth2/par", "", "", withAssertion(maps.Clone(q), f.newAssertion(nil)), nil)
 	said, _ = f.authResponse(f.completeLogin(f.openAuthorize(f.requestURIParams(fmt.Sprint(got.JSON["request_uri"])))))
 	f.redeemCode(said.Get("code"))
 }
@@ -331,14 +319,12 @@ func fapiPushes(f *fapiParty) {
 		"par-authorization-request-containing-request_uri": {"request_uri", "urn:ietf:params:oauth:request_uri:x"},
 	} {
 		got := f.sendWithDPoP("POST", "/oauth2/par", "", "", withAssertion(f.pkceParams(pairs...), f.newAssertion(nil)), map[string]any{"no proof": true})
-		if got.Status != 400 || got.JSON["error"] == nil {
-			f.t.Errorf("%s: %d %v", name, got.Status, got.JSON)
-		}
+		assert.Equal(f.t, 400, got.Status, "%s: %v", name, got.JSON)
+		assert.NotNil(f.t, got.JSON["error"], name)
 	}
 	for _, method := range []string{"GET", "PUT"} {
-		if got := f.sendWithDPoP(method, "/oauth2/par", "", "", withAssertion(f.pkceParams(), f.newAssertion(nil)), map[string]any{"no proof": true}); got.Status != 405 {
-			f.t.Errorf("%s: %d", method, got.Status)
-		}
+		got := f.sendWithDPoP(method, "/oauth2/par", "", "", withAssertion(f.pkceParams(), f.newAssertion(nil)), map[string]any{"no proof": true})
+		assert.Equal(f.t, 405, got.Status, method)
 	}
 	for name, change := range map[string]string{"par-incorrect-pkce-code-verifier-rejected": strings.Repeat("x", 43), "par-ensure-pkce-code-verifier-required": ""} {
 		form := f.redeemForm(f.obtainCode())
@@ -350,7 +336,6 @@ func fapiPushes(f *fapiParty) {
 		}
 	}
 	// ensure-holder-of-key-required: no token without a proof.
-	if got := f.sendWithDPoP("POST", "/oauth2/token", "", "", withAssertion(f.redeemForm(f.obtainCode()), f.newAssertion(nil)), map[string]any{"no proof": true}); got.Status != 400 {
-		f.t.Errorf("no proof: %d %v", got.Status, got.JSON)
-	}
+	got := f.sendWithDPoP("POST", "/oauth2/token", "", "", withAssertion(f.redeemForm(f.obtainCode()), f.newAssertion(nil)), map[string]any{"no proof": true})
+	assert.Equal(f.t, 400, got.Status, "no proof: %v", got.JSON)
 }

@@ -6,6 +6,9 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // halfHash is at_hash or c_hash of a value, for RS256 (OpenID Connect Core §3.1.3.6).
@@ -43,12 +46,10 @@ func TestConformanceFrontChannel(t *testing.T) {
 			if !strings.Contains(kind, "id_token") { // a nonce applies only to ID tokens
 				return
 			}
-			if got := own.authError(own.openAuthorize(own.authParams("response_type", kind, "nonce", ""))); got != "invalid_request" {
-				t.Errorf("no nonce: %s", got)
-			}
-			if got := own.authError(own.openAuthorize(own.authParams("response_type", kind, "response_mode", "query"))); got != "invalid_request" {
-				t.Errorf("tokens in a query: %s", got)
-			}
+			got := own.authError(own.openAuthorize(own.authParams("response_type", kind, "nonce", "")))
+			assert.Equal(t, "invalid_request", got, "no nonce")
+			got = own.authError(own.openAuthorize(own.authParams("response_type", kind, "response_mode", "query")))
+			assert.Equal(t, "invalid_request", got, "tokens in a query")
 		})
 	}
 }
@@ -61,9 +62,9 @@ func (p *relyingParty) runResponseType(kind, mode string) {
 		q.Set("response_mode", mode)
 	}
 	said, by := p.authResponse(p.completeLogin(p.openAuthorize(q)))
-	if by != mode || said.Get("state") != q.Get("state") || said.Get("error") != "" {
-		p.t.Fatalf("by %s: %v", by, said)
-	}
+	require.Equal(p.t, mode, by)
+	require.Equal(p.t, q.Get("state"), said.Get("state"))
+	require.Empty(p.t, said.Get("error"))
 	gives := func(word string) bool {
 		for w := range strings.FieldsSeq(kind) {
 			if w == word {
@@ -72,17 +73,16 @@ func (p *relyingParty) runResponseType(kind, mode string) {
 		}
 		return false
 	}
-	if gives("code") != said.Has("code") || gives("id_token") != said.Has("id_token") || gives("token") != said.Has("access_token") {
-		p.t.Fatalf("%s gives %v", kind, said)
-	}
+	require.Equal(p.t, said.Has("code"), gives("code"), "%s gives %v", kind, said)
+	require.Equal(p.t, said.Has("id_token"), gives("id_token"), "%v", said)
+	require.Equal(p.t, said.Has("access_token"), gives("token"), "%v", said)
 	sub := any(nil)
 	if gives("id_token") {
 		sub = p.checkFrontChannelIDToken(q, said, kind == "id_token")
 	}
 	if gives("token") {
-		if said.Get("token_type") != "Bearer" || said.Get("expires_in") == "" {
-			p.t.Errorf("beside the token: %v", said)
-		}
+		assert.Equal(p.t, "Bearer", said.Get("token_type"), "beside the token")
+		assert.NotEmpty(p.t, said.Get("expires_in"), "beside the token")
 		if info := p.userinfo(200, said.Get("access_token")); info["email"] != "bob@example.com" || sub != nil && info["sub"] != sub {
 			p.t.Errorf("userinfo of the front token: %v", info)
 		}
@@ -93,9 +93,7 @@ func (p *relyingParty) runResponseType(kind, mode string) {
 		if sub != nil && back["sub"] != sub {
 			p.t.Errorf("two subjects: %v and %v", sub, back["sub"])
 		}
-		if info := p.userinfo(200, got["access_token"].(string)); info["sub"] != back["sub"] {
-			p.t.Errorf("userinfo %v of %v", info, back)
-		}
+		assert.Equal(p.t, back["sub"], p.userinfo(200, got["access_token"].(string))["sub"])
 	}
 }
 
@@ -104,17 +102,13 @@ func (p *relyingParty) runResponseType(kind, mode string) {
 func (p *relyingParty) checkFrontChannelIDToken(q, said url.Values, alone bool) (sub any) {
 	p.t.Helper()
 	c := p.checkIDToken(said.Get("id_token"), q)
-	if c["nonce"] != q.Get("nonce") {
-		p.t.Errorf("nonce %v", c["nonce"])
-	}
+	assert.Equal(p.t, q.Get("nonce"), c["nonce"])
 	if token := said.Get("access_token"); token != "" && c["at_hash"] != halfHash(token) {
 		p.t.Errorf("at_hash %v of a token", c["at_hash"])
 	}
 	if code := said.Get("code"); code != "" && c["c_hash"] != halfHash(code) {
 		p.t.Errorf("c_hash %v of a code", c["c_hash"])
 	}
-	if alone != (c["email"] == "bob@example.com") {
-		p.t.Errorf("the claims of the scope email, alone %t: %v", alone, c)
-	}
+	assert.Equal(p.t, c["email"] == "bob@example.com", alone, "%v", c)
 	return c["sub"]
 }

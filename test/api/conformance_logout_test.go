@@ -7,6 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -44,9 +47,7 @@ func TestConformanceRPInitiatedLogout(t *testing.T) {
 			if page.ExternalURL == nil || !strings.HasPrefix(page.ExternalURL.String(), bye) || page.ExternalURL.Query().Get("state") != s || s == "" && page.ExternalURL.RawQuery != "" {
 				t.Fatalf("%d %v", page.Status, page.ExternalURL)
 			}
-			if p.isSignedIn() {
-				t.Error("still signed in")
-			}
+			assert.False(t, p.isSignedIn(), "still signed in")
 		}
 	})
 	for name, pairs := range map[string][]string{
@@ -62,9 +63,7 @@ func TestConformanceRPInitiatedLogout(t *testing.T) {
 			if all[len(all)-1] == "modified" {
 				parts := strings.Split(hint, ".")
 				c, err := base64.RawURLEncoding.DecodeString(parts[1])
-				if err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, err)
 				parts[1] = base64.RawURLEncoding.EncodeToString([]byte(strings.Replace(string(c), `"sub":"`, `"sub":"x`, 1)))
 				all[len(all)-1] = strings.Join(parts, ".")
 			}
@@ -73,12 +72,10 @@ func TestConformanceRPInitiatedLogout(t *testing.T) {
 			if len(pairs) == 4 && pairs[3] != "" { // a hint that cannot be verified: the user is asked
 				want = 200
 			}
-			if page.ExternalURL != nil || page.Status != want || !strings.Contains(page.Text, "<h1>") {
-				t.Errorf("%d %v", page.Status, page.ExternalURL)
-			}
-			if !p.isSignedIn() {
-				t.Error("signed out by a bad request")
-			}
+			assert.Nil(t, page.ExternalURL)
+			assert.Equal(t, want, page.Status)
+			assert.Contains(t, page.Text, "<h1>")
+			assert.True(t, p.isSignedIn(), "signed out by a bad request")
 		})
 	}
 	for name, pairs := range map[string][]string{
@@ -88,19 +85,20 @@ func TestConformanceRPInitiatedLogout(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			p.login()
 			page := p.endSession(pairs...)
-			if page.ExternalURL != nil || page.Status != 200 || !p.isSignedIn() {
-				t.Fatalf("%d %v", page.Status, page.ExternalURL)
-			}
-			if page = p.SubmitForm(t, page); page.ExternalURL != nil || page.Status != 200 || p.isSignedIn() {
-				t.Errorf("%d %v", page.Status, page.ExternalURL)
-			}
+			require.Nil(t, page.ExternalURL)
+			require.Equal(t, 200, page.Status)
+			require.True(t, p.isSignedIn())
+			page = p.SubmitForm(t, page)
+			assert.Nil(t, page.ExternalURL)
+			assert.Equal(t, 200, page.Status)
+			assert.False(t, p.isSignedIn())
 		})
 	}
 	t.Run("oidcc-rp-initiated-logout-no-post-logout-redirect-uri: a page says so", func(t *testing.T) {
 		page := p.endSession("id_token_hint", p.login(), "state", state)
-		if page.ExternalURL != nil || page.Status != 200 || p.isSignedIn() {
-			t.Errorf("%d %v", page.Status, page.ExternalURL)
-		}
+		assert.Nil(t, page.ExternalURL)
+		assert.Equal(t, 200, page.Status)
+		assert.False(t, p.isSignedIn())
 	})
 }
 
@@ -122,17 +120,16 @@ func TestConformanceChannelLogout(t *testing.T) {
 		calls := p.requestsTo("/backchannel_logout")
 		id, said := jwtClaims(t, hint), jwtClaims(t, calls[0].PostForm.Get("logout_token"))
 		events, _ := said["events"].(map[string]any)
-		if calls[0].Method != "POST" || len(calls[0].PostForm) != 1 {
-			t.Errorf("%s %v", calls[0].Method, calls[0].PostForm)
-		}
+		assert.Equal(t, "POST", calls[0].Method)
+		assert.Len(t, calls[0].PostForm, 1)
 		if lacks := missingFields(said, "iat", "exp", "jti"); len(lacks) > 0 || said["iss"] != id["iss"] || said["aud"] != p.id || said["sid"] != id["sid"] ||
 			said["sub"] != nil && said["sub"] != id["sub"] || said["nonce"] != nil || events["http://schemas.openid.net/event/backchannel-logout"] == nil {
 			t.Errorf("the logout token says %v of %v", said, id)
 		}
 		header, err := base64.RawURLEncoding.DecodeString(strings.Split(calls[0].PostForm.Get("logout_token"), ".")[0])
-		if err != nil || !strings.Contains(string(header), `"alg":"RS256"`) || !strings.Contains(string(header), `"typ":"logout+jwt"`) {
-			t.Errorf("its header is %s", header)
-		}
+		require.NoError(t, err)
+		assert.Contains(t, string(header), `"alg":"RS256"`)
+		assert.Contains(t, string(header), `"typ":"logout+jwt"`)
 	})
 	t.Run("oidcc-frontchannel-rp-initiated-logout: a frame calls the party with iss and sid", func(t *testing.T) {
 		p.registerByAdmin(map[string]any{
@@ -141,11 +138,10 @@ func TestConformanceChannelLogout(t *testing.T) {
 		hint := p.login()
 		page := p.endSession("id_token_hint", hint, "post_logout_redirect_uri", bye, "state", "s")
 		want := url.Values{"a": {"b"}, "iss": {p.node.URL}, "sid": {fmt.Sprint(jwtClaims(t, hint)["sid"])}}
-		if frame := p.at.URL + "/frontchannel_logout?" + strings.ReplaceAll(want.Encode(), "&", "&amp;"); !strings.Contains(page.Text, `src="`+frame+`"`) {
-			t.Errorf("no frame %s in %s", frame, page.Text)
-		}
-		if !strings.Contains(page.Text, bye+"?state=s") || !strings.Contains(page.Header.Get("Content-Security-Policy"), "frame-src https: http:") || p.isSignedIn() {
-			t.Errorf("%s %s", page.Header.Get("Content-Security-Policy"), page.Text)
-		}
+		frame := p.at.URL + "/frontchannel_logout?" + strings.ReplaceAll(want.Encode(), "&", "&amp;")
+		assert.Contains(t, page.Text, `src="`+frame+`"`, frame)
+		assert.Contains(t, page.Text, bye+"?state=s")
+		assert.Contains(t, page.Header.Get("Content-Security-Policy"), "frame-src https: http:")
+		assert.False(t, p.isSignedIn())
 	})
 }

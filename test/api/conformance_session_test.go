@@ -2,8 +2,10 @@ package apitest
 
 import (
 	"net/url"
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // checkSession asks the server what the check_session_iframe answers to a message from origin.
@@ -20,25 +22,23 @@ func TestConformanceSessionManagement(t *testing.T) {
 	frameURL := func() string {
 		return p.As("").Await(200, "GET", "/.well-known/openid-configuration", nil).Field("check_session_iframe")
 	}
-	if got := p.runFlow(p.authParams()); got.Has("session_state") || frameURL() != "" {
-		t.Fatalf("session management is on by default: %v, %q", got, frameURL())
-	}
+	got := p.runFlow(p.authParams())
+	require.False(t, got.Has("session_state"), "session management is on by default: %v", got)
+	require.Empty(t, frameURL(), "session management is on by default")
 	p.Await(200, "PATCH", "/admin/v1/tenants/default", `{"session_management":true}`)
-	if got := frameURL(); got != p.node.URL+"/oauth2/check_session" {
-		t.Errorf("check_session_iframe is %q", got)
-	}
+	assert.Equal(t, p.node.URL+"/oauth2/check_session", frameURL())
 	frame := p.As("").Await(200, "GET", "/oauth2/check_session", nil).Header
-	if policy := frame.Get("Content-Security-Policy"); frame.Get("X-Frame-Options") != "" || strings.Contains(policy, "frame-ancestors") || !strings.Contains(policy, "script-src 'self'") {
-		t.Errorf("the frame's headers are %v", frame)
-	}
-	if got := p.runFlow(p.authParams("scope", "profile")); got.Has("session_state") {
-		t.Errorf("a request without openid got %v", got)
-	}
+	policy := frame.Get("Content-Security-Policy")
+	assert.Empty(t, frame.Get("X-Frame-Options"))
+	assert.NotContains(t, policy, "frame-ancestors")
+	assert.Contains(t, policy, "script-src 'self'")
+	got = p.runFlow(p.authParams("scope", "profile"))
+	assert.False(t, got.Has("session_state"), "a request without openid got %v", got)
 
 	value := p.runFlow(p.authParams()).Get("session_state")
-	if again := p.runFlow(p.authParams()).Get("session_state"); again == value || strings.Contains(value, " ") {
-		t.Errorf("session_state must be salted and have no space: %q, %q", value, again)
-	}
+	again := p.runFlow(p.authParams()).Get("session_state")
+	assert.NotEqual(t, value, again, "session_state must be salted and have no space")
+	assert.NotContains(t, value, " ", "session_state must be salted and have no space")
 	for name, c := range map[string][3]string{
 		"the application":   {p.id + " " + value, p.at.URL, "unchanged"},
 		"another origin":    {p.id + " " + value, "https://other.example", "error"},
@@ -48,9 +48,7 @@ func TestConformanceSessionManagement(t *testing.T) {
 		"an unknown value":  {p.id + " unknown", p.at.URL, "changed"},
 		"a shortened value": {p.id + " " + value[:len(value)-4], p.at.URL, "changed"},
 	} {
-		if got := p.checkSession(c[0], c[1]); got != c[2] {
-			t.Errorf("%s: got %q, want %q", name, got, c[2])
-		}
+		assert.Equal(t, c[2], p.checkSession(c[0], c[1]), name)
 	}
 	p.Await(201, "POST", "/admin/v1/tenants", `{"id":"acme","settings":{"session_management":true}}`)
 	if got := p.As("").Await(200, "POST", "/t/acme/oauth2/check_session", url.Values{"message": {p.id + " " + value}, "origin": {p.at.URL}}).Body; got != "changed" {
@@ -69,9 +67,9 @@ func TestConformanceSessionManagement(t *testing.T) {
 		message := p.id + " " + p.runFlow(p.authParams()).Get("session_state")
 		before := p.checkSession(message, p.at.URL)
 		end.do()
-		if after := p.checkSession(message, p.at.URL); before != "unchanged" || after != "changed" {
-			t.Errorf("%s: %q before, %q after", end.name, before, after)
-		}
+		after := p.checkSession(message, p.at.URL)
+		assert.Equal(t, "unchanged", before, end.name)
+		assert.Equal(t, "changed", after, end.name)
 	}
 }
 
@@ -81,15 +79,11 @@ func TestLogoutOfAClientWithoutSID(t *testing.T) {
 	p := newRelyingParty(t)
 	p.registerByAdmin(map[string]any{"id_token_omit_sid": true, "id_token_signed_response_alg": "ES256"})
 	hint := p.login()
-	if sid := jwtClaims(t, hint)["sid"]; sid != nil {
-		t.Errorf("the ID token has the sid %v", sid)
-	}
+	sid := jwtClaims(t, hint)["sid"]
+	assert.Nil(t, sid, "the ID token has the sid %v", sid)
 	p.As("").Await(400, "GET", "/oauth2/logout?id_token_hint="+hint, nil) // from the client's backend
 	question := p.endSession("id_token_hint", hint)
-	if !p.isSignedIn() {
-		t.Fatal("the user is signed out without a confirmation")
-	}
-	if p.SubmitForm(t, question); p.isSignedIn() {
-		t.Error("the user is still signed in")
-	}
+	require.True(t, p.isSignedIn(), "the user is signed out without a confirmation")
+	p.SubmitForm(t, question)
+	assert.False(t, p.isSignedIn(), "the user is still signed in")
 }

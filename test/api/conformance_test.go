@@ -15,6 +15,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 )
 
@@ -183,9 +185,9 @@ func continueLink(page *testbrowser.Page) *url.URL {
 func (p *relyingParty) runFlow(q url.Values) url.Values {
 	p.t.Helper()
 	said, _ := p.authResponse(p.completeLogin(p.openAuthorize(q)))
-	if said.Get("error") != "" || said.Get("state") != q.Get("state") || said.Get("iss") != p.node.URL {
-		p.t.Fatalf("the answer to %v is %v", q, said)
-	}
+	require.Empty(p.t, said.Get("error"))
+	require.Equal(p.t, q.Get("state"), said.Get("state"))
+	require.Equal(p.t, p.node.URL, said.Get("iss"))
 	return said
 }
 
@@ -193,9 +195,9 @@ func (p *relyingParty) runFlow(q url.Values) url.Values {
 func (p *relyingParty) authError(page *testbrowser.Page) string {
 	p.t.Helper()
 	said, _ := p.authResponse(page)
-	if said.Get("code") != "" || said.Get("access_token") != "" || said.Get("id_token") != "" {
-		p.t.Fatalf("a refusal with %v", said)
-	}
+	require.Empty(p.t, said.Get("code"))
+	require.Empty(p.t, said.Get("access_token"))
+	require.Empty(p.t, said.Get("id_token"))
 	return said.Get("error")
 }
 
@@ -218,17 +220,11 @@ func jwtClaims(t *testing.T, jwt any) map[string]any {
 	t.Helper()
 	text, _ := jwt.(string)
 	parts := strings.Split(text, ".")
-	if len(parts) != 3 {
-		t.Fatalf("%v is no signed JWT", jwt)
-	}
+	require.Len(t, parts, 3, "%v is no signed JWT", jwt)
 	raw, err := base64.RawURLEncoding.DecodeString(parts[1])
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var out map[string]any
-	if err := json.Unmarshal(raw, &out); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, json.Unmarshal(raw, &out))
 	return out
 }
 

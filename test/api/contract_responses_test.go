@@ -6,6 +6,9 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func (c *Client) checkApplications(*Node) {
@@ -17,14 +20,11 @@ func (c *Client) checkApplications(*Node) {
 	c.expectFields(200, "GET", app+"/key-managers", "", "items.name")
 	const ask = `{"key_manager":"resident","key_type":"PRODUCTION","grant_types":["client_credentials"],"redirect_uris":["https://shop.example/cb"],"scopes":["read"],"additional_properties":{"access_token_lifetime":600}}`
 	made := c.expectFields(201, "POST", app+"/keys", ask, "id", "state", "consumer_key", "consumer_secret")
-	if made.Field("state") != "created" {
-		c.t.Errorf("the key is %s", made.Body)
-	}
+	assert.Equal(c.t, "created", made.Field("state"), "the key is %s", made.Body)
 	c.Expect(409, "POST", app+"/keys", ask)
 	key := app + "/keys/" + made.Field("id")
-	if w := c.RequestToken("", made.Field("consumer_key"), made.Field("consumer_secret"), ""); w.JSON["expires_in"] != 600.0 {
-		c.t.Errorf("the lifetime is %v", w.JSON["expires_in"])
-	}
+	w := c.RequestToken("", made.Field("consumer_key"), made.Field("consumer_secret"), "")
+	assert.Equal(c.t, 600.0, w.JSON["expires_in"])
 	c.expectFields(200, "GET", app+"/keys", "", "items.id", "items.state", "items.consumer_key")
 	c.Expect(200, "GET", key, nil)
 	c.expectFields(200, "POST", key+"/token", `{"scopes":["read"]}`, "access_token")
@@ -35,9 +35,9 @@ func (c *Client) checkApplications(*Node) {
 
 	own := c.Expect(201, "POST", "/admin/v1/clients", `{"client_id":"known","grant_types":["client_credentials"]}`).Field("client_secret")
 	mapped := c.expectFields(201, "POST", app+"/map-keys", `{"key_manager":"resident","key_type":"SANDBOX","consumer_key":"known","consumer_secret":"`+own+`"}`, "id", "state")
-	if w := c.Send("POST", app+"/keys/"+mapped.Field("id")+"/clean-up", nil); w.Status >= 500 || w.Status == 404 {
-		c.t.Errorf("clean-up: %d %s", w.Status, w.Body)
-	}
+	w = c.Send("POST", app+"/keys/"+mapped.Field("id")+"/clean-up", nil)
+	assert.Less(c.t, w.Status, 500, "clean-up: %s", w.Body)
+	assert.NotEqual(c.t, 404, w.Status, "clean-up: %s", w.Body)
 	c.Expect(204, "DELETE", app, nil)
 }
 
@@ -46,9 +46,9 @@ func (c *Client) checkEvents(*Node) {
 	w := c.expectFields(200, "GET", "/gateway/v1/revocations?since=0&wait=30s", "", "epoch", "head", "truncated", "items.seq", "items.tenant", "items.issuer", "items.kind", "items.target", "items.issued_before", "items.expires_at")
 	epoch, head := strconv.Itoa(int(w.JSON["epoch"].(float64))), w.JSON["head"].(float64)
 	c.expectFields(200, "GET", "/gateway/v1/revocations?since=0&kinds=subject&instance=edge-1&epoch="+epoch, "", "items.kind")
-	if w := c.Send("GET", "/gateway/v1/revocations?since=0", nil, "Accept", "application/x-protobuf"); w.Header.Get("Content-Type") != "application/x-protobuf" || w.Status != 200 {
-		c.t.Errorf("the compact form: %d %s", w.Status, w.Header.Get("Content-Type"))
-	}
+	w = c.Send("GET", "/gateway/v1/revocations?since=0", nil, "Accept", "application/x-protobuf")
+	assert.Equal(c.t, "application/x-protobuf", w.Header.Get("Content-Type"), "the compact form")
+	assert.Equal(c.t, 200, w.Status, "the compact form")
 	for query, want := range map[string]struct {
 		status int
 		code   string
@@ -83,66 +83,57 @@ func (c *Client) checkWSO2Gateways(node *Node) {
 			if here.Status != 200 || byHeader.Status != 200 || byName.Body != byHeader.Body || list != "revokedjwt" && byName.Body == here.Body {
 				c.t.Errorf("%s: %d %s\nby header: %d %s\nby tenantDomain: %d %s", path, here.Status, here.Body, byHeader.Status, byHeader.Body, byName.Status, byName.Body)
 			}
-			if w := c.As(auth).Send("GET", path+"?tenantDomain=nobodys", nil); w.Status != 404 {
-				c.t.Errorf("%s of no tenant: %d", path, w.Status)
-			}
+			assert.Equal(c.t, 404, c.As(auth).Send("GET", path+"?tenantDomain=nobodys", nil).Status, "%s of no tenant", path)
 		}
 	}
 	for tenant, path := range map[string]string{"acme": "/t/acme", "carbon.super": ""} {
 		notifier := c.expectFields(201, "POST", path+"/admin/v1/key-managers/resident/notify-credential", "", "credential").Field("credential")
 		const notice = `{"type":"token_revocation","accessToken":"jti-1","expiryTime":4102444800000,"tokenType":"JWT","eventId":"e1","tenantId":1,"user":"kim","consumerKey":"shop"`
-		if w := c.As(BasicAuth("admin", credential)).Send("POST", "/internal/data/v1/notify", notice+`,"tenantDomain":"`+tenant+`"}`); w.Status != 403 {
-			c.t.Errorf("a gateway revokes in %s: %d %s", tenant, w.Status, w.Body)
-		}
-		if w := c.As(BasicAuth("admin", notifier)).Send("POST", "/internal/data/v1/notify", notice+`,"tenantDomain":"`+tenant+`"}`); w.Status != 200 {
-			c.t.Errorf("a notice of %s: %d %s", tenant, w.Status, w.Body)
-		}
-		if w := c.As(BasicAuth("admin", credential)).Send("GET", "/internal/data/v1/revokedjwt?tenantDomain="+tenant, nil); !strings.Contains(w.Body, "jti-1") {
-			c.t.Errorf("the notice of %s is not told: %s", tenant, w.Body)
-		}
+		w := c.As(BasicAuth("admin", credential)).Send("POST", "/internal/data/v1/notify", notice+`,"tenantDomain":"`+tenant+`"}`)
+		assert.Equal(c.t, 403, w.Status, "a gateway revokes in %s: %s", tenant, w.Body)
+		w = c.As(BasicAuth("admin", notifier)).Send("POST", "/internal/data/v1/notify", notice+`,"tenantDomain":"`+tenant+`"}`)
+		assert.Equal(c.t, 200, w.Status, "a notice of %s: %s", tenant, w.Body)
+		w = c.As(BasicAuth("admin", credential)).Send("GET", "/internal/data/v1/revokedjwt?tenantDomain="+tenant, nil)
+		assert.Contains(c.t, w.Body, "jti-1", "the notice of %s is not told", tenant)
 	}
 	c.expectFields(200, "GET", "/t/carbon.super/keymanager-operations/dcr/register/"+node.ready["client_id"], "", "client_name")
 	for _, auth := range []string{"", "Bearer wrong", BasicAuth("admin", "wrong")} {
-		if w := c.As(auth).Send("GET", "/internal/data/v1/keymanagers", nil); w.Status != 401 {
-			c.t.Errorf("with %q: %d", auth, w.Status)
-		}
+		assert.Equal(c.t, 401, c.As(auth).Send("GET", "/internal/data/v1/keymanagers", nil).Status, "with %q", auth)
 	}
 }
 
 func (c *Client) checkOperations(*Node) {
 	for _, path := range []string{"/livez", "/readyz", "/readyz?verbose", "/readyz?require=leader", "/metrics"} {
-		if w := c.As("").Send("GET", path, nil); w.Status != 200 {
-			c.t.Errorf("%s: %d %s", path, w.Status, w.Body)
-		}
+		w := c.As("").Send("GET", path, nil)
+		assert.Equal(c.t, 200, w.Status, "%s: %s", path, w.Body)
 	}
 }
 
 func (c *Client) checkResponses(*Node) {
 	secret := c.Expect(201, "POST", "/admin/v1/clients", `{"client_id":"asker","scope":"read"}`).Field("client_secret")
 	for more, code := range map[string]string{"scope=admin": "invalid_scope", "resource=https://nowhere.example": "invalid_target", "audience=https://nowhere.example": "invalid_target"} {
-		if w := c.As(BasicAuth("asker", secret)).Send("POST", "/oauth2/token", "grant_type=client_credentials&"+more); w.Status != 400 || w.Field("error") != code {
-			c.t.Errorf("%s: %d %s, want %s", more, w.Status, w.Body, code)
-		}
+		w := c.As(BasicAuth("asker", secret)).Send("POST", "/oauth2/token", "grant_type=client_credentials&"+more)
+		assert.Equal(c.t, 400, w.Status, "%s: %s", more, w.Body)
+		assert.Equal(c.t, code, w.Field("error"), more)
 	}
 	// The tenant enables scope narrowing, and the response lists the remaining scopes.
 	c.forTenant("acme").register("scopes", "read")
 	c.Expect(200, "PATCH", "/admin/v1/tenants/acme", `{"settings":{"narrow_scopes":true}}`)
 	theirs := c.Expect(201, "POST", "/t/acme/admin/v1/clients", `{"client_id":"asker","scope":"read"}`).Field("client_secret")
-	if w := c.RequestToken("/t/acme", "asker", theirs, "&scope=read+admin"); w.Field("scope") != "read" {
-		c.t.Errorf("narrowed: %s", w.Field("scope"))
-	}
+	w := c.RequestToken("/t/acme", "asker", theirs, "&scope=read+admin")
+	assert.Equal(c.t, "read", w.Field("scope"), "narrowed")
 	other := c.Expect(201, "POST", "/admin/v1/clients", `{"client_id":"stranger"}`).Field("client_secret")
 	token := c.RequestToken("", "asker", secret, "").Field("access_token")
 	for id, want := range map[string]string{"asker " + secret: `"active":true`, "stranger " + other: `{"active":false}`} {
 		name, password, _ := strings.Cut(id, " ")
-		if w := c.As(BasicAuth(name, password)).Send("POST", "/oauth2/introspect", "token="+url.QueryEscape(token)); w.Status != 200 || !strings.Contains(w.Body, want) {
-			c.t.Errorf("introspection by %s: %d %s", name, w.Status, w.Body)
-		}
+		w := c.As(BasicAuth(name, password)).Send("POST", "/oauth2/introspect", "token="+url.QueryEscape(token))
+		assert.Equal(c.t, 200, w.Status, "introspection by %s: %s", name, w.Body)
+		assert.Contains(c.t, w.Body, want, "introspection by %s", name)
 	}
 	c.expectFields(200, "PATCH", "/admin/v1/clients/asker", `{"enabled":false}`, "enabled")
-	if w := c.As(BasicAuth("asker", secret)).Send("POST", "/oauth2/token", "grant_type=client_credentials"); w.Status != 401 || w.Field("error") != "invalid_client" {
-		c.t.Errorf("a disabled client: %d %s", w.Status, w.Body)
-	}
+	w = c.As(BasicAuth("asker", secret)).Send("POST", "/oauth2/token", "grant_type=client_credentials")
+	assert.Equal(c.t, 401, w.Status, "a disabled client: %s", w.Body)
+	assert.Equal(c.t, "invalid_client", w.Field("error"), "a disabled client")
 }
 
 // TestContractOfThreeNodes checks that a write or a restore at one node is immediately visible at all nodes.
@@ -158,54 +149,45 @@ func TestContractOfThreeNodes(t *testing.T) {
 		for j, other := range nodes {
 			token := other.RequestToken("", id, secret, "").Field("access_token")
 			third := nodes[(j+1)%len(nodes)]
-			if w := third.As(BasicAuth(id, secret)).Send("POST", "/oauth2/introspect", "token="+url.QueryEscape(token)); w.JSON["active"] != true {
-				t.Errorf("a token that another node has just made: %s", w.Body)
-			}
+			w := third.As(BasicAuth(id, secret)).Send("POST", "/oauth2/introspect", "token="+url.QueryEscape(token))
+			assert.Equal(t, true, w.JSON["active"], "a token that another node has just made: %s", w.Body)
 			third.expectFields(200, "POST", "/admin/v1/revocations", `{"token":"`+token+`"}`, "seq")
-			if w := other.As(BasicAuth(id, secret)).Send("POST", "/oauth2/introspect", "token="+url.QueryEscape(token)); w.Body != `{"active":false}` {
-				t.Errorf("a token that another node has just revoked: %s", w.Body)
-			}
+			w = other.As(BasicAuth(id, secret)).Send("POST", "/oauth2/introspect", "token="+url.QueryEscape(token))
+			assert.Equal(t, `{"active":false}`, w.Body, "a token that another node has just revoked")
 		}
 		at.Expect(201, "POST", "/admin/v1/users", `{"username":"`+id+`","password":"correct horse battery staple"}`)
 		next := nodes[(i+1)%len(nodes)]
-		if w := next.As(BasicAuth("console", console)).Send("POST", "/oauth2/token", "grant_type=password&username="+id+"&password=correct+horse+battery+staple"); w.Status != 200 {
-			t.Errorf("a user that another node has just made: %d %s", w.Status, w.Body)
-		}
+		w := next.As(BasicAuth("console", console)).Send("POST", "/oauth2/token", "grant_type=password&username="+id+"&password=correct+horse+battery+staple")
+		assert.Equal(t, 200, w.Status, "a user that another node has just made: %s", w.Body)
 		credential := at.Expect(201, "POST", "/admin/v1/gateways", `{"name":"`+id+`"}`).Field("credential")
 		for _, other := range nodes {
-			if w := other.As("Bearer "+credential).Send("GET", "/gateway/v1/members", nil); w.Status != 200 || strings.Count(w.Body, `"api_addr"`) != len(nodes) {
-				t.Errorf("the members for a new gateway: %d %s", w.Status, w.Body)
-			}
+			w := other.As("Bearer "+credential).Send("GET", "/gateway/v1/members", nil)
+			assert.Equal(t, 200, w.Status, "the members for a new gateway: %s", w.Body)
+			assert.Equal(t, len(nodes), strings.Count(w.Body, `"api_addr"`), "the members for a new gateway")
 		}
 	}
 	before := o.Expect(200, "GET", "/gateway/v1/revocations?since=0", nil).JSON["epoch"]
 	backup := o.Send("GET", "/admin/v1/cluster/snapshot", nil)
 	nodes[2].Expect(201, "POST", "/admin/v1/clients", `{"client_id":"after-the-backup"}`)
-	if w := nodes[1].Send("POST", "/admin/v1/cluster/snapshot", backup.Body, "Content-Type", "application/octet-stream"); w.Status != 200 {
-		t.Fatalf("restore: %d %s", w.Status, w.Body)
-	}
+	w := nodes[1].Send("POST", "/admin/v1/cluster/snapshot", backup.Body, "Content-Type", "application/octet-stream")
+	require.Equal(t, 200, w.Status, "restore: %s", w.Body)
 	sums := map[string]bool{}
 	for _, at := range nodes {
 		at.Expect(404, "GET", "/admin/v1/clients/after-the-backup", nil)
 		at.Expect(200, "GET", "/admin/v1/clients/made-at-2", nil)
-		if w := at.Expect(200, "GET", "/gateway/v1/revocations?since=0&wait=0", nil); w.JSON["epoch"] == before {
-			t.Errorf("the epoch is as before the restore: %v", before)
-		}
+		w := at.Expect(200, "GET", "/gateway/v1/revocations?since=0&wait=0", nil)
+		assert.NotEqual(t, before, w.JSON["epoch"], "the epoch is as before the restore")
 		var sum struct {
 			Index uint64 `json:"applied_index"`
 			Sum   string `json:"checksum"`
 		}
-		if err := json.Unmarshal([]byte(at.Expect(200, "GET", "/admin/v1/cluster/checksum", nil).Body), &sum); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, json.Unmarshal([]byte(at.Expect(200, "GET", "/admin/v1/cluster/checksum", nil).Body), &sum))
 		sums[strconv.FormatUint(sum.Index, 10)+" "+sum.Sum] = true
 	}
 	indexes := map[string]bool{}
 	for sum := range sums {
 		index, _, _ := strings.Cut(sum, " ")
-		if indexes[index] {
-			t.Errorf("two states at one index: %v", sums)
-		}
+		assert.False(t, indexes[index], "two states at one index: %v", sums)
 		indexes[index] = true
 	}
 }
@@ -225,21 +207,15 @@ func TestIssuerOfWSO2(t *testing.T) {
 			"issuer": "/oauth2/token", "token_endpoint": "/oauth2/token", "jwks_uri": "/oauth2/jwks", "introspection_endpoint": "/oauth2/introspect", "registration_endpoint": "/oauth2/register",
 			"authorization_endpoint": "/oauth2/authorize", "end_session_endpoint": "/oauth2/logout", "device_authorization_endpoint": "/oauth2/device_authorization", "userinfo_endpoint": "/oauth2/userinfo",
 		} {
-			if w.Field(member) != at+path {
-				t.Errorf("%s is %s, want %s", member, w.Field(member), at+path)
-			}
+			assert.Equal(t, at+path, w.Field(member), member)
 		}
 		secret := o.Expect(201, "POST", tenant+"/admin/v1/clients", `{"client_id":"shop","introspection":"any"}`).Field("client_secret")
 		token := o.RequestToken(tenant, "shop", secret, "").Field("access_token")
-		if c := jwtClaims(t, token); c["iss"] != want {
-			t.Errorf("iss is %v, want %s", c["iss"], want)
-		}
-		if w := o.As(BasicAuth("shop", secret)).Send("POST", tenant+"/oauth2/introspect", "token="+token); w.JSON["active"] != true {
-			t.Errorf("introspection: %s", w.Body)
-		}
-		if w := o.Expect(200, "POST", tenant+"/admin/v1/explain", `{"token":"`+token+`"}`); w.JSON["accepted"] != true {
-			t.Errorf("a gateway says: %s", w.Body)
-		}
+		assert.Equal(t, want, jwtClaims(t, token)["iss"])
+		w = o.As(BasicAuth("shop", secret)).Send("POST", tenant+"/oauth2/introspect", "token="+token)
+		assert.Equal(t, true, w.JSON["active"], "introspection: %s", w.Body)
+		w = o.Expect(200, "POST", tenant+"/admin/v1/explain", `{"token":"`+token+`"}`)
+		assert.Equal(t, true, w.JSON["accepted"], "a gateway says: %s", w.Body)
 	}
 	o.Expect(409, "POST", "/admin/v1/key-managers", `{"name":"thief","type":"oidc","issuer":"https://wso2.example:9443/t/acme/oauth2/token","certificates":{"kind":"jwks","value":"https://thief.example/jwks"}}`)
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 const allowOrigin = "Access-Control-Allow-Origin"
@@ -13,15 +15,13 @@ const allowOrigin = "Access-Control-Allow-Origin"
 func (s *fixture) preflight(path, origin string) bool {
 	s.t.Helper()
 	r := s.As("").Send("OPTIONS", path, nil, "Origin", origin, "Access-Control-Request-Method", "POST", "Access-Control-Request-Headers", "authorization,dpop")
-	if r.Header.Get("Access-Control-Allow-Credentials") != "" {
-		s.t.Errorf("%s allows cookies", path)
-	}
+	assert.Empty(s.t, r.Header.Get("Access-Control-Allow-Credentials"), "%s allows cookies", path)
 	if r.Header.Get(allowOrigin) == "" {
 		return false
 	}
-	if r.Status != 204 || r.Header.Get("Access-Control-Allow-Headers") != "authorization,dpop" || r.Header.Get("Access-Control-Allow-Methods") == "" {
-		s.t.Errorf("preflight of %s: %d %v", path, r.Status, r.Header)
-	}
+	assert.Equal(s.t, 204, r.Status, "preflight of %s: %v", path, r.Header)
+	assert.Equal(s.t, "authorization,dpop", r.Header.Get("Access-Control-Allow-Headers"), "preflight of %s", path)
+	assert.NotEmpty(s.t, r.Header.Get("Access-Control-Allow-Methods"), "preflight of %s", path)
 	return true
 }
 
@@ -36,25 +36,19 @@ func TestCORSForTheOriginsOfClients(t *testing.T) {
 	for _, route := range s.node.routes {
 		public := strings.Contains(route.Path, "/.well-known/") || route.Path == "/oauth2/jwks"
 		path := strings.NewReplacer("{", "", "}", "").Replace(route.Path)
-		if got := s.preflight(path, "https://app.example"); got != (public || slices.Contains(forClients, route.Path)) {
-			t.Errorf("%s allows the client's origin: %t", route.Path, got)
-		}
-		if got := s.preflight(path, "https://evil.example"); got != public {
-			t.Errorf("%s allows a foreign origin: %t", route.Path, got)
-		}
+		got := s.preflight(path, "https://app.example")
+		assert.Equal(t, public || slices.Contains(forClients, route.Path), got, "%s allows the client's origin", route.Path)
+		assert.Equal(t, public, s.preflight(path, "https://evil.example"), "%s allows a foreign origin", route.Path)
 		if public && s.As("").Await(200, "GET", path, nil).Header.Get(allowOrigin) != "*" {
 			t.Errorf("%s is not readable for every page", path)
 		}
 	}
 	for _, origin := range []string{"null", "", "http://app.example", "https://app.example:8443", "https://app.example.evil.example", "https://app.example/cb"} {
-		if s.preflight("/oauth2/token", origin) {
-			t.Errorf("the origin %q is allowed", origin)
-		}
+		assert.False(t, s.preflight("/oauth2/token", origin), "the origin %q is allowed", origin)
 	}
 	s.create("tenants", map[string]any{"id": "acme"})
-	if s.preflight("/t/acme/oauth2/token", "https://app.example") || s.preflight("/t/nobody/oauth2/token", "https://app.example") {
-		t.Error("the origin of one tenant's client is allowed in another tenant")
-	}
+	assert.False(t, s.preflight("/t/acme/oauth2/token", "https://app.example"), "the origin of one tenant's client is allowed in another tenant")
+	assert.False(t, s.preflight("/t/nobody/oauth2/token", "https://app.example"), "the origin of one tenant's client is allowed in another tenant")
 }
 
 // TestCORSResponses checks that a page reads the responses and errors of its own client, and only those.
@@ -108,23 +102,19 @@ func TestAllowedOrigins(t *testing.T) {
 		{`{"allowed_origins":null}`, more, false},
 	} {
 		s.Await(200, "PATCH", "/admin/v1/clients/web", step.patch)
-		if got := s.preflight(token, step.origin); got != step.want {
-			t.Errorf("after %s, %s is allowed: %t", step.patch, step.origin, got)
-		}
+		assert.Equal(t, step.want, s.preflight(token, step.origin), "after %s, %s is allowed", step.patch, step.origin)
 	}
 	for _, bad := range []string{"*", "null", "https://*.example", "https://a.example/", "https://A.example", "https://a.example:443", "http://a.example", "a.example"} {
-		if r := s.Expect(400, "PATCH", "/admin/v1/clients/web", map[string]any{"allowed_origins": []string{bad}}); r.Field("field") != "allowed_origins" {
-			t.Errorf("%s: %s", bad, r.Body)
-		}
+		r := s.Expect(400, "PATCH", "/admin/v1/clients/web", map[string]any{"allowed_origins": []string{bad}})
+		assert.Equal(t, "allowed_origins", r.Field("field"), "%s: %s", bad, r.Body)
 	}
 	s.Await(200, "PUT", "/admin/v1/registration-policy", `{"open":true,"allowed_origins":["https://new.example"]}`)
-	if !s.preflight("/oauth2/register", "https://new.example") || s.preflight(token, "https://new.example") {
-		t.Error("the policy's origin must be allowed for registration only")
-	}
+	assert.True(t, s.preflight("/oauth2/register", "https://new.example"), "the policy's origin must be allowed for registration only")
+	assert.False(t, s.preflight(token, "https://new.example"), "the policy's origin must be allowed for registration only")
 	made := s.As("").Await(201, "POST", "/oauth2/register", `{"redirect_uris":["https://new.example/cb"],"allowed_origins":["https://more.example"]}`)
-	if made.JSON["allowed_origins"] != nil || s.preflight(token, more) || !s.preflight(token, "https://new.example") {
-		t.Errorf("a self-registered client must have only the origin of its redirect URI: %v", made.JSON["allowed_origins"])
-	}
+	assert.Nil(t, made.JSON["allowed_origins"], "a self-registered client must have only the origin of its redirect URI")
+	assert.False(t, s.preflight(token, more), "a self-registered client must have only the origin of its redirect URI")
+	assert.True(t, s.preflight(token, "https://new.example"), "a self-registered client must have only the origin of its redirect URI")
 }
 
 // TestLoginPagesDoNotRestrictTheApplication checks the headers that broke popups and callbacks that redirect
@@ -135,9 +125,9 @@ func TestLoginPagesDoNotRestrictTheApplication(t *testing.T) {
 	check := func(name string, header map[string][]string, isolated bool) {
 		t.Helper()
 		policy := strings.Join(header["Content-Security-Policy"], "")
-		if policy == "" || strings.Contains(policy, "form-action") != isolated || (len(header["Cross-Origin-Opener-Policy"]) > 0) != isolated {
-			t.Errorf("%s: %v", name, header)
-		}
+		assert.NotEmpty(t, policy, name)
+		assert.Equal(t, isolated, strings.Contains(policy, "form-action"), name)
+		assert.Equal(t, isolated, len(header["Cross-Origin-Opener-Policy"]) > 0, "%s: %v", name, header)
 	}
 	login := s.Open(t, authorizePath())
 	check("login", login.Header, false)

@@ -3,6 +3,8 @@ package apitest
 import (
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // TestExchangeNeedsConsentToTheDefaultAudience checks that a developer cannot turn a user's ID token into a token
@@ -24,9 +26,8 @@ func TestExchangeNeedsConsentToTheDefaultAudience(t *testing.T) {
 	client.Expect(200, "POST", "/oauth2/token", form)
 
 	dev.expectJSON(200, "PATCH", app, map[string]any{"default_audience": mcp})
-	if got := client.Send("POST", "/oauth2/token", form); got.Field("error") != "invalid_target" {
-		t.Errorf("%d %s, want invalid_target", got.Status, got.Body)
-	}
+	got := client.Send("POST", "/oauth2/token", form)
+	assert.Equal(t, "invalid_target", got.Field("error"), "%d %s, want invalid_target", got.Status, got.Body)
 }
 
 // TestDefaultAudienceLeavesMappedClientsAlone checks that a developer who knows a client's secret cannot change the

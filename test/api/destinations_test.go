@@ -7,6 +7,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // TestTokenEndpointThatMoves covers a provider whose metadata moves the token endpoint to another server. The
@@ -35,9 +38,9 @@ func TestTokenEndpointThatMoves(t *testing.T) {
 			Step string
 			OK   bool
 		}
-		if err := json.Unmarshal([]byte(text), &steps); err != nil || status != http.StatusOK {
-			t.Fatalf("%d %s: %v", status, text, err)
-		}
+		err := json.Unmarshal([]byte(text), &steps)
+		require.NoError(t, err, "%d %s", status, text)
+		require.Equal(t, http.StatusOK, status, "%d %s", status, text)
 		for _, one := range steps {
 			if one.Step == "client secret" {
 				return one.OK
@@ -46,17 +49,11 @@ func TestTokenEndpointThatMoves(t *testing.T) {
 		t.Fatalf("the check says nothing of the secret: %s", text)
 		return false
 	}
-	if !check() {
-		t.Error("the secret may not go where it was given for")
-	}
+	assert.True(t, check(), "the secret may not go where it was given for")
 	endpoint.Store("http://127.0.0.1:1/v2/token")
-	if !check() {
-		t.Error("a new path at the same server needs the secret again")
-	}
+	assert.True(t, check(), "a new path at the same server needs the secret again")
 	endpoint.Store("http://127.0.0.1:2/token")
-	if check() {
-		t.Error("the secret would go to another server")
-	}
+	assert.False(t, check(), "the secret would go to another server")
 }
 
 // TestKeyManagerSecretIsBoundToPaths checks that a secret cannot move to another realm of its host.
@@ -68,9 +65,8 @@ func TestKeyManagerSecretIsBoundToPaths(t *testing.T) {
 	for _, change := range []string{`"issuer":"$"`, `"endpoints":{"token":"$/token"}`, `"endpoints":{"introspect":"$/introspect"}`} {
 		change = strings.ReplaceAll(change, "$", b.partners["acme"].URL+"/other")
 		status, body := b.Send("PATCH", path, "{"+change+"}").statusAndBody()
-		if status/100 != 4 || !strings.Contains(body, "connection.client_secret") {
-			t.Errorf("%s: %d %s", change, status, body)
-		}
+		assert.Equal(t, 4, status/100, "%s: %d", change, status)
+		assert.Contains(t, body, "connection.client_secret", change)
 		b.Await(200, "PATCH", path, "{"+change+`,"connection":{"client_secret":"again"}}`)
 	}
 }

@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 )
 
@@ -51,17 +54,13 @@ func (p *deviceFixture) poll(device string, status int) map[string]any {
 // expectTexts fails unless the page contains all texts, escapes markup and has the security headers.
 func expectTexts(t *testing.T, p *testbrowser.Page, texts ...string) {
 	t.Helper()
-	if p.Status != 200 {
-		t.Fatalf("%d %s", p.Status, p.Text)
-	}
+	require.Equal(t, 200, p.Status, p.Text)
 	for _, text := range texts {
-		if !strings.Contains(p.Text, text) {
-			t.Errorf("the page does not show %q:\n%s", text, p.Text)
-		}
+		assert.Contains(t, p.Text, text, "the page does not show %q", text)
 	}
-	if strings.Contains(p.Text, "TV <b>") || p.Header.Get("X-Frame-Options") != "DENY" || p.Header.Get("Cache-Control") != "no-store" {
-		t.Errorf("the page %s is not safe", p.URL)
-	}
+	assert.NotContains(t, p.Text, "TV <b>", "the page %s is not safe", p.URL)
+	assert.Equal(t, "DENY", p.Header.Get("X-Frame-Options"))
+	assert.Equal(t, "no-store", p.Header.Get("Cache-Control"))
 }
 
 // TestADeviceIsAllowedAtABrowser approves a device with a user code that differs in case and dashes.
@@ -76,23 +75,18 @@ func TestADeviceIsAllowedAtABrowser(t *testing.T) {
 	}
 	login := p.SubmitForm(t, form, "user_code", strings.ToLower(strings.ReplaceAll(code, "-", " ")))
 	expectTexts(t, login, "Sign in")
-	if strings.Contains(login.Text, "TV &lt;b&gt;") {
-		t.Error("a code was looked up before anybody had signed in")
-	}
+	assert.NotContains(t, login.Text, "TV &lt;b&gt;", "a code was looked up before anybody had signed in")
 	ask := p.signIn(login)
 	expectTexts(t, ask, "TV &lt;b&gt;", code, "127.0.0.1", "openid", "read", "alice", "started it yourself")
 	expectTexts(t, p.SubmitForm(t, ask, "decision", "allow"), "Access allowed")
 	got := p.poll(device, 200)
-	if got["id_token"] == nil || got["refresh_token"] == nil || got["scope"] != "openid read" {
-		t.Errorf("tokens %v", got)
-	}
+	require.NotNil(t, got["id_token"])
+	require.NotNil(t, got["refresh_token"])
+	assert.Equal(t, "openid read", got["scope"])
 	expectTexts(t, p.SubmitForm(t, ask, "decision", "allow"), "Access allowed") // a second click
-	if got := p.poll(device, 400); got["error"] != "invalid_grant" {
-		t.Errorf("%v", got)
-	}
-	if again := p.SubmitForm(t, form, "user_code", code); !strings.Contains(again.Text, "code is unknown") {
-		t.Errorf("a code that was used: %d %s", again.Status, again.Text)
-	}
+	assert.Equal(t, "invalid_grant", p.poll(device, 400)["error"])
+	again := p.SubmitForm(t, form, "user_code", code)
+	assert.Contains(t, again.Text, "code is unknown", "a code that was used: %d", again.Status)
 }
 
 // TestDevicePhishing checks that a link with a user code always requires confirmation, even with a session
@@ -104,27 +98,19 @@ func TestDevicePhishing(t *testing.T) {
 		device, code, link := p.beginDeviceFlow()
 		form := p.Open(t, link)
 		expectTexts(t, form, code, "your own device")
-		if got := p.poll(device, 400); got["error"] != "authorization_pending" {
-			t.Errorf("opening the link decided: %v", got)
-		}
-		if got := p.PostCrossSite(t, "/device", url.Values{"user_code": {code}}); got.Status != 403 {
-			t.Errorf("a form of another site: %d", got.Status)
-		}
+		assert.Equal(t, "authorization_pending", p.poll(device, 400)["error"], "opening the link decided")
+		got := p.PostCrossSite(t, "/device", url.Values{"user_code": {code}})
+		assert.Equal(t, 403, got.Status, "a form of another site")
 		ask := p.SubmitForm(t, form)
 		if strings.HasSuffix(ask.Forms[0].Action, "/login") {
 			ask = p.signIn(ask)
 		}
 		expectTexts(t, ask, "TV &lt;b&gt;", code, "started it yourself")
-		if got := p.PostCrossSite(t, "/device", url.Values{"flow": {ask.Forms[0].Values.Get("flow")}, "decision": {"allow"}}); got.Status != 403 {
-			t.Errorf("an answer from another site: %d", got.Status)
-		}
+		got = p.PostCrossSite(t, "/device", url.Values{"flow": {ask.Forms[0].Values.Get("flow")}, "decision": {"allow"}})
+		assert.Equal(t, 403, got.Status, "an answer from another site")
 		other := testbrowser.New(p.HTTP, p.node.URL, func() string { return p.node.URL })
-		if got := other.SubmitForm(t, ask, "decision", "allow"); got.Status != 400 {
-			t.Errorf("an answer from another browser: %d", got.Status)
-		}
-		if got := p.SubmitForm(t, ask, "flow", "forged", "decision", "allow"); got.Status != 400 {
-			t.Errorf("a forged answer: %d", got.Status)
-		}
+		assert.Equal(t, 400, other.SubmitForm(t, ask, "decision", "allow").Status, "an answer from another browser")
+		assert.Equal(t, 400, p.SubmitForm(t, ask, "flow", "forged", "decision", "allow").Status, "a forged answer")
 		expectTexts(t, p.SubmitForm(t, ask, "decision", "allow"), "Access allowed")
 		p.poll(device, 200)
 	}
@@ -139,17 +125,13 @@ func TestADeviceIsDenied(t *testing.T) {
 	if left := p.SubmitForm(t, login, "cancel", "yes"); left.ExternalURL != nil || left.Status != 400 {
 		t.Errorf("leaving the login: %d %s", left.Status, left.URL)
 	}
-	if got := p.poll(device, 400); got["error"] != "authorization_pending" {
-		t.Errorf("%v", got)
-	}
+	assert.Equal(t, "authorization_pending", p.poll(device, 400)["error"])
 	ask := p.signIn(login)
 	expectTexts(t, p.SubmitForm(t, ask, "decision", "deny"), "Access denied")
-	if got := p.poll(device, 400); got["error"] != "access_denied" {
-		t.Errorf("%v", got)
-	}
-	if late := p.SubmitForm(t, ask, "decision", "allow"); late.Status != 400 || !strings.Contains(late.Text, "already decided") {
-		t.Errorf("allowing what was denied: %d %s", late.Status, late.Text)
-	}
+	assert.Equal(t, "access_denied", p.poll(device, 400)["error"])
+	late := p.SubmitForm(t, ask, "decision", "allow")
+	assert.Equal(t, 400, late.Status, "allowing what was denied")
+	assert.Contains(t, late.Text, "already decided", "allowing what was denied")
 }
 
 // TestAFlowIsOfItsPage checks that the device page and the consent page reject each other's sealed flows.
@@ -158,16 +140,14 @@ func TestAFlowIsOfItsPage(t *testing.T) {
 	p := newDeviceFixture(t)
 	_, _, link := p.beginDeviceFlow()
 	ask := p.signIn(p.SubmitForm(t, p.Open(t, link)))
-	if got := p.postFlowTo(t, "/consent", ask); got.ExternalURL != nil || got.Status != 200 || !strings.Contains(got.Text, "started it yourself") {
-		t.Errorf("a device's flow at /consent: %d %s", got.Status, got.Text)
-	}
-	if got := p.postFlowTo(t, "/requests", ask); got.Status != 200 {
-		t.Errorf("a device's flow at /requests: %d", got.Status)
-	}
+	got := p.postFlowTo(t, "/consent", ask)
+	assert.Nil(t, got.ExternalURL, "a device's flow at /consent")
+	assert.Equal(t, 200, got.Status, "a device's flow at /consent")
+	assert.Contains(t, got.Text, "started it yourself", "a device's flow at /consent")
+	assert.Equal(t, 200, p.postFlowTo(t, "/requests", ask).Status, "a device's flow at /requests")
 	consent := p.Open(t, authorizePath())
-	if got := p.postFlowTo(t, "/device", consent); got.Status != 400 {
-		t.Errorf("a client's flow at /device: %d %s", got.Status, got.Text)
-	}
+	got = p.postFlowTo(t, "/device", consent)
+	assert.Equal(t, 400, got.Status, "a client's flow at /device: %s", got.Text)
 }
 
 // postFlowTo posts the flow field of a page to a different path of the same origin.
@@ -190,9 +170,7 @@ func TestOtherUsersAnswerNothing(t *testing.T) {
 	_, _, second := p.beginDeviceFlow()
 	p.SubmitForm(t, p.SubmitForm(t, p.Open(t, second)), "username", "bob", "password", phrase)
 	expectTexts(t, p.SubmitForm(t, ask, "decision", "allow"), "Sign in")
-	if got := p.poll(device, 400); got["error"] != "authorization_pending" {
-		t.Errorf("%v", got)
-	}
+	assert.Equal(t, "authorization_pending", p.poll(device, 400)["error"])
 }
 
 func sessionOf(cookies map[string]string) string {
@@ -239,9 +217,7 @@ func TestRequestsPage(t *testing.T) {
 	first, second := ask("till <i>"), ask("till 7")
 	list := p.signIn(p.Open(t, "/requests"))
 	expectTexts(t, list, "Bank", "till &lt;i&gt;", "till 7", "alice", "started it yourself")
-	if len(list.Forms) != 2 {
-		t.Fatalf("%d forms:\n%s", len(list.Forms), list.Text)
-	}
+	require.Len(t, list.Forms, 2, list.Text)
 	yes, no := list, *list
 	no.Forms = list.Forms[1:]
 	told := []*testbrowser.Page{p.SubmitForm(t, yes, "decision", "allow"), p.SubmitForm(t, &no, "decision", "deny")}
@@ -251,16 +227,10 @@ func TestRequestsPage(t *testing.T) {
 	if strings.Index(list.Text, "till &lt;i&gt;") > strings.Index(list.Text, "till 7") {
 		first, second = second, first
 	}
-	if got := poll(first, 200); got["id_token"] == nil {
-		t.Errorf("%v", got)
-	}
-	if got := poll(second, 400); got["error"] != "access_denied" {
-		t.Errorf("%v", got)
-	}
+	assert.NotNil(t, poll(first, 200)["id_token"])
+	assert.Equal(t, "access_denied", poll(second, 400)["error"])
 	expectTexts(t, p.Open(t, "/requests"), "You have no pending requests")
-	if late := p.SubmitForm(t, yes, "decision", "allow"); late.Status != 400 {
-		t.Errorf("a second answer: %d", late.Status)
-	}
+	assert.Equal(t, 400, p.SubmitForm(t, yes, "decision", "allow").Status, "a second answer")
 
 	ask("for alice alone")
 	p.create("users", map[string]any{"username": "bob", "password": phrase})

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testsaml"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
@@ -59,13 +61,11 @@ func TestDirectoryAccounts(t *testing.T) {
 	if page.ExternalURL != nil || !strings.Contains(page.Text, "you must change it") || !strings.Contains(page.Text, `href="https://password.example/"`) {
 		t.Errorf("the login page: %d %s", page.Status, page.Text)
 	}
-	if page = s.SubmitForm(t, page, "username", "bob", "password", "wrong"); strings.Contains(page.Text, "password.example") {
-		t.Error("a wrong password reveals the status of the account")
-	}
+	page = s.SubmitForm(t, page, "username", "bob", "password", "wrong")
+	assert.NotContains(t, page.Text, "password.example", "a wrong password reveals the status of the account")
 	for range 5 {
-		if got := s.passwordLogin(400, "bob", phrase, "openid"); !strings.Contains(fmt.Sprint(got["error_description"]), "change it at https://password.example/") {
-			t.Errorf("the password grant: %v", got)
-		}
+		got := s.passwordLogin(400, "bob", phrase, "openid")
+		assert.Contains(t, fmt.Sprint(got["error_description"]), "change it at https://password.example/", "the password grant")
 	}
 	set("bob", "pwdReset", "FALSE")
 	s.passwordLogin(200, "bob", phrase, "openid") // the right passwords have not locked the account
@@ -115,9 +115,8 @@ func TestManyGroups(t *testing.T) {
 	s.passwordLogin(200, "bob", phrase, "openid orders")
 	bob := "users/" + s.userID("CORP/bob")
 	s.patch(bob, 200, `{"second_factor":false}`)
-	if groups, _ := s.Await(200, "GET", "/admin/v1/"+bob, nil).JSON["groups"].([]any); len(groups) != 275 {
-		t.Errorf("bob has %d groups", len(groups))
-	}
+	groups, _ := s.Await(200, "GET", "/admin/v1/"+bob, nil).JSON["groups"].([]any)
+	assert.Len(t, groups, 275)
 
 	var mapping []string
 	for i := range 500 {
@@ -125,12 +124,9 @@ func TestManyGroups(t *testing.T) {
 		mapping = append(mapping, fmt.Sprintf(`{"remote":"g000","local":"%080d"}`, i))
 	}
 	s.patch("user-stores/CORP", 200, `{"role_mapping":[`+strings.Join(mapping, ",")+`]}`)
-	if got := s.passwordLogin(400, "bob", phrase, "openid"); !strings.Contains(fmt.Sprint(got["error_description"]), "more groups or roles") {
-		t.Errorf("a record that is too large: %v", got)
-	}
-	if out := s.expectCLI(1, "user-store", "check", "CORP", "--username", "bob"); !strings.Contains(out, "WRONG  record of bob") {
-		t.Errorf("the check says\n%s", out)
-	}
+	got := s.passwordLogin(400, "bob", phrase, "openid")
+	assert.Contains(t, fmt.Sprint(got["error_description"]), "more groups or roles", "a record that is too large")
+	assert.Contains(t, s.expectCLI(1, "user-store", "check", "CORP", "--username", "bob"), "WRONG  record of bob")
 }
 
 // TestSamba checks the answers of a real Samba domain controller.
@@ -149,31 +145,27 @@ func TestSamba(t *testing.T) {
 	}
 	check := func(code int, user, want string) {
 		t.Helper()
-		if out := s.expectCLI(code, "user-store", "check", d.Name, "--username", user); !strings.Contains(out, want) {
-			t.Errorf("the check lacks %q:\n%s", want, out)
-		}
+		assert.Contains(t, s.expectCLI(code, "user-store", "check", d.Name, "--username", user), want)
 	}
 
 	set("alice", "thumbnailPhoto", ": /9j/4A==")
 	tokens := s.passwordLogin(200, "LAB/alice", phrase, "openid orders") // the role comes from the primary group
 	me := s.As("Bearer "+tokens["access_token"].(string)).Await(200, "GET", "/oauth2/userinfo", nil).JSON
 	shown := testpeer.Run(t, nil, testsuite.Program(t, "samba-tool", "samba"), "user", "show", "alice", "--configfile="+d.ConfigPath())
-	if !strings.Contains(shown, fmt.Sprintf("objectSid: %s\n", me["ad_sid"])) || !strings.Contains(shown, fmt.Sprintf("objectGUID: %s\n", me["ad_guid"])) || me["photo"] != "/9j/4A==" {
-		t.Errorf("the claims are %v, but Samba shows\n%s", me, shown)
-	}
+	assert.Contains(t, shown, fmt.Sprintf("objectSid: %s\n", me["ad_sid"]))
+	assert.Contains(t, shown, fmt.Sprintf("objectGUID: %s\n", me["ad_guid"]))
+	assert.Equal(t, "/9j/4A==", me["photo"])
 	check(0, "alice", "in 3 groups") // clerks, Domain Users, and Users, which contains Domain Users
 	set("alice", "thumbnailPhoto", ": "+base64.StdEncoding.EncodeToString(make([]byte, 10_000)))
 	check(1, "alice", "too large or malformed: photo")
 
 	set("bob", "pwdLastSet", " 0")
 	for range 5 {
-		if got := s.passwordLogin(400, "bob", phrase, "openid"); !strings.Contains(fmt.Sprint(got["error_description"]), "must be changed first") {
-			t.Errorf("the right password: %v", got)
-		}
+		got := s.passwordLogin(400, "bob", phrase, "openid")
+		assert.Contains(t, fmt.Sprint(got["error_description"]), "must be changed first", "the right password")
 	}
-	if got := s.passwordLogin(400, "bob", "wrong", "openid"); strings.Contains(fmt.Sprint(got["error_description"]), "changed") {
-		t.Errorf("a wrong password: %v", got)
-	}
+	got := s.passwordLogin(400, "bob", "wrong", "openid")
+	assert.NotContains(t, fmt.Sprint(got["error_description"]), "changed", "a wrong password")
 	check(1, "bob", "WRONG  password of bob")
 	set("bob", "pwdLastSet", " -1")
 	s.passwordLogin(200, "bob@lab.example", phrase, "openid")
@@ -224,8 +216,6 @@ func TestTicketsAtEveryLoginPage(t *testing.T) {
 		{"a SAML application that wants a password", ask("", requestedContext("exact", classPassword)), "needs a login with your password"},
 		{"ForceAuthn", ask(`ForceAuthn="true"`, ""), `name="password"`},
 	} {
-		if page := visit(row.path); !strings.Contains(page, row.want) {
-			t.Errorf("%s lacks %q:\n%s", row.name, row.want, page)
-		}
+		assert.Contains(t, visit(row.path), row.want, "%s lacks %q", row.name, row.want)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -36,29 +37,22 @@ func TestEmergencyRotationLeavesNoOldKey(t *testing.T) {
 	backup := c.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
 	wantFresh := func(when string) {
 		keys := listUsable()
-		if len(keys) != 5 {
-			t.Errorf("%s: got %d keys, want one for each algorithm and one for SAML", when, len(keys))
-		}
+		assert.Len(t, keys, 5, when)
 		for key := range keys {
-			if old[key] {
-				t.Errorf("%s: %s is usable, want it revoked", when, key)
-			}
+			assert.False(t, old[key], "%s: %s is usable, want it revoked", when, key)
 		}
-		if r := c.As(auth).Await(200, "POST", "/oauth2/introspect", "token="+token); r.JSON["active"] != false {
-			t.Errorf("%s: the old token is %s, want it inactive", when, r.Body)
-		}
+		r := c.As(auth).Await(200, "POST", "/oauth2/introspect", "token="+token)
+		assert.Equal(t, false, r.JSON["active"], "%s: the old token is %s, want it inactive", when, r.Body)
 		c.expectSigned(auth, "EdDSA")
 	}
 
 	c.Expect(400, "POST", "/admin/v1/keys/rotate?wait=gateways", "{}")
 	r := c.Await(200, "POST", "/admin/v1/keys/rotate?wait=gateways", `{"emergency":true}`)
-	if r.JSON["complete"] != true || r.Field("kid") != c.findKey("ES256", "active").KID {
-		t.Errorf("got %s, want the new key and a complete receipt", r.Body)
-	}
+	assert.Equal(t, true, r.JSON["complete"], "got %s, want the new key and a complete receipt", r.Body)
+	assert.Equal(t, c.findKey("ES256", "active").KID, r.Field("kid"))
 	wantFresh("after the rotation")
-	if log := c.Expect(200, "GET", "/admin/v1/audit/export", nil).Body; strings.Count(log, `"action":"replace","kind":"keys"`) != 1 {
-		t.Errorf("got the audit log %s, want one row for the rotation", log)
-	}
+	log := c.Expect(200, "GET", "/admin/v1/audit/export", nil).Body
+	assert.Equal(t, 1, strings.Count(log, `"action":"replace","kind":"keys"`), "got the audit log %s, want one row for the rotation", log)
 	c.Expect(200, "POST", "/admin/v1/cluster/snapshot", []byte(backup))
 	wantFresh("after a restore")
 

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -212,15 +213,11 @@ func TestEveryCredentialHasARow(t *testing.T) {
 		}
 	}
 	for _, kind := range state.RevocableKinds() {
-		if !slices.ContainsFunc(rows, func(r credentialRow) bool { return r.name == kind.Name }) {
-			t.Errorf("add the row %q to credentialRows", kind.Name)
-		}
+		assert.True(t, slices.ContainsFunc(rows, func(r credentialRow) bool { return r.name == kind.Name }), "add the row %q to credentialRows", kind.Name)
 	}
 	for _, row := range rows {
 		for part := range strings.FieldsSeq(row.from) {
-			if !slices.ContainsFunc(endings(), func(e ending) bool { return sharePart(e.parts, part) }) {
-				t.Errorf("nothing ends the part %q of the %s", part, row.name)
-			}
+			assert.True(t, slices.ContainsFunc(endings(), func(e ending) bool { return sharePart(e.parts, part) }), "nothing ends the part %q of the %s", part, row.name)
 		}
 	}
 }
@@ -267,9 +264,8 @@ func TestEverySealedCredentialHasARow(t *testing.T) {
 		}
 	}
 	for label, name := range sealedRows {
-		if !found[label] || !slices.ContainsFunc(rows, func(r credentialRow) bool { return r.name == name }) {
-			t.Errorf("nothing is sealed as %s, or credentialRows lacks %q", label, name)
-		}
+		assert.True(t, found[label], "nothing is sealed as %s, or credentialRows lacks %q", label, name)
+		assert.True(t, slices.ContainsFunc(rows, func(r credentialRow) bool { return r.name == name }), "nothing is sealed as %s, or credentialRows lacks %q", label, name)
 	}
 }
 
@@ -490,7 +486,7 @@ func (w *world) expectAccepted(r gateway.Request, want bool, name string) {
 	} else {
 		atNode = w.Await(200, "POST", "/oauth2/introspect", newForm("token", r.Token)).JSON["active"] == true
 	}
-	if reason := w.edge.reason(r); atNode != want || (reason == "") != want {
-		w.t.Errorf("%s: the node accepts it: %t, the gateway says %q; want accepted: %t", name, atNode, reason, want)
-	}
+	reason := w.edge.reason(r)
+	assert.Equal(w.t, want, atNode, "%s: %q", name, reason)
+	assert.Equal(w.t, want, reason == "", "%s: %q", name, reason)
 }

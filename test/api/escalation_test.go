@@ -2,6 +2,8 @@ package apitest
 
 import (
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // TestOwnerCannotWidenCopy checks that removing scopes or client authentication from a shared client ends the
@@ -28,9 +30,8 @@ func TestOwnerCannotWidenCopy(t *testing.T) {
 		owner.Expect(200, "PATCH", client, tt.patch)
 		got := acme.Expect(200, "PATCH", client, `{"access_token_lifetime":600}`)
 		login := acme.Send("GET", authorizePath("client_id", id, "scope", ""), nil)
-		if got.JSON["vetted"] != tt.vetted || (login.Status == 200) != tt.login {
-			t.Errorf("%s: login page %d, copy %s", tt.patch, login.Status, got.Body)
-		}
+		assert.Equal(t, tt.vetted, got.JSON["vetted"], "%s: login page %d, copy %s", tt.patch, login.Status, got.Body)
+		assert.Equal(t, tt.login, login.Status == 200, "%s: %d", tt.patch, login.Status)
 		acme.Expect(200, "POST", app+"/accept", nil)
 		acme.Expect(200, "GET", authorizePath("client_id", id, "scope", ""), nil)
 	}
@@ -53,9 +54,7 @@ func TestAcceptRequiresReviewedOffer(t *testing.T) {
 		acme.Expect(412, "POST", app+"/accept", nil, "If-Match", tag)
 		acme.Expect(412, "POST", app+"/accept", nil, "If-Match", tag, "Idempotency-Key", tag) // the state machine compares
 		got := acme.Expect(200, "GET", app, nil)
-		if toJSON(got.JSON["offer"]) != `{"grant_types":["client_credentials"],"scopes":["pay"]}` {
-			t.Errorf("offer: %s", got.Body)
-		}
+		assert.Equal(t, `{"grant_types":["client_credentials"],"scopes":["pay"]}`, toJSON(got.JSON["offer"]), "offer: %s", got.Body)
 		acme.Expect(200, "POST", app+"/accept", nil, "If-Match", got.Header.Get("ETag"))
 	}
 	acme.Expect(204, "DELETE", app, nil, "If-Match", acme.Expect(200, "GET", app, nil).Header.Get("ETag"))
@@ -85,17 +84,13 @@ func TestPromptNoneIsNoOpenRedirect(t *testing.T) {
 	}
 	silent := link("openid profile", "none")
 	s.Expect(303, "GET", silent, nil, "Sec-Fetch-Dest", "iframe")
-	if isRedirect(s.Open(t, silent)) {
-		t.Error("redirected without a session")
-	}
+	assert.False(t, isRedirect(s.Open(t, silent)), "redirected without a session")
 	consent := s.signIn(s.Open(t, link("openid", "")))
-	if isRedirect(s.Open(t, silent)) {
-		t.Error("redirected without consent")
-	}
+	assert.False(t, isRedirect(s.Open(t, silent)), "redirected without consent")
 	s.SubmitForm(t, consent, "decision", "allow")
-	if p := s.Open(t, silent); !isRedirect(p) || p.ExternalURL.Query().Get("error") != "consent_required" {
-		t.Errorf("after consent: %d, redirected to %v", p.Status, p.ExternalURL)
-	}
+	p := s.Open(t, silent)
+	assert.True(t, isRedirect(p), "after consent: %d", p.Status)
+	assert.Equal(t, "consent_required", p.ExternalURL.Query().Get("error"), "after consent")
 }
 
 // TestDeleteApplicationWithMappedClient checks that a deletion revokes a mapped client's tokens only if the

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/sdk/gateway"
 )
 
@@ -58,9 +60,8 @@ func TestRevocationFollowsExchangeChain(t *testing.T) {
 				}
 				b.awaitReason(gateway.Revoked, gateway.Request{Token: token})
 			}
-			if !e.isActive(root) || b.reason(gateway.Request{Token: root}) != "" {
-				t.Errorf("%s, %v: the original token was revoked", format, tt)
-			}
+			assert.True(t, e.isActive(root), "%s, %v: the original token was revoked", format, tt)
+			assert.Empty(t, b.reason(gateway.Request{Token: root}), "%s, %v: the original token was revoked", format, tt)
 		}
 	}
 }

@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
@@ -43,35 +46,28 @@ func TestNamesOfADirectory(t *testing.T) {
 	alice, was := login("alice")
 	bob, _ := login("bob")
 	s.patchUser("CORP/alice", map[string]any{"roles": []string{"admin"}})
-	if was != "CORP/alice" {
-		t.Fatalf("alice is %q", was)
-	}
+	require.Equal(t, "CORP/alice", was)
 
 	rename("alice", "alicia")
 	rename("bob", "alice")
-	if id, now := login("alice"); id != bob || now != "CORP/alice" {
-		t.Errorf("who has the name now is %s %q, want %s", id, now, bob)
-	}
-	if now := s.Await(200, "GET", "/admin/v1/users/"+bob, nil).JSON; now["roles"] != nil {
-		t.Errorf("with the name came %v", now["roles"])
-	}
-	if now := name(alice); now == "CORP/alice" {
-		t.Errorf("two accounts are %q", now)
-	}
-	if id, now := login("alicia"); id != alice || now != "CORP/alicia" {
-		t.Errorf("alice is now %s %q, want %s", id, now, alice)
-	}
+	id, now := login("alice")
+	assert.Equal(t, bob, id)
+	assert.Equal(t, "CORP/alice", now)
+	assert.Nil(t, s.Await(200, "GET", "/admin/v1/users/"+bob, nil).JSON["roles"])
+	assert.NotEqual(t, "CORP/alice", name(alice))
+	id, now = login("alicia")
+	assert.Equal(t, alice, id)
+	assert.Equal(t, "CORP/alicia", now)
 
 	// A directory cannot take a built-in account's name.
 	s.create("users", map[string]any{"username": "CORP/carol", "password": phrase})
-	if _, now := login("carol"); !strings.HasPrefix(now, "CORP/carol-") {
-		t.Errorf("carol of the directory is %q", now)
-	}
+	_, now = login("carol")
+	assert.True(t, strings.HasPrefix(now, "CORP/carol-"), "carol of the directory is %q", now)
 
 	// A recreated store has different users, even if the names match.
 	s.Await(204, "DELETE", "/admin/v1/user-stores/CORP", nil)
 	s.create("user-stores", store)
-	if id, now := login("alicia"); id == alice || now != "CORP/alicia" {
-		t.Errorf("alice of the new store is %s %q; before she was %s", id, now, alice)
-	}
+	id, now = login("alicia")
+	assert.NotEqual(t, alice, id)
+	assert.Equal(t, "CORP/alicia", now)
 }

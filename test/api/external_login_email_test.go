@@ -1,9 +1,10 @@
 package apitest
 
 import (
-	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // TestNobodyIsKnownByAnUnverifiedAddress covers a provider that identifies users by email address. An
@@ -13,23 +14,21 @@ func TestNobodyIsKnownByAnUnverifiedAddress(t *testing.T) {
 	const ceo = "ceo@corp.example"
 	p := newFakeProvider(t, map[string]any{"subject_claim": "email"})
 	owner := p.login(map[string]any{"sub": "1", "email": ceo, "email_verified": true})["sub"]
-	if again := p.login(map[string]any{"sub": "2", "email": ceo, "email_verified": "true"})["sub"]; again != owner {
-		t.Errorf("the same address is %v, then %v", owner, again)
-	}
+	assert.Equal(t, owner, p.login(map[string]any{"sub": "2", "email": ceo, "email_verified": "true"})["sub"])
 	for name, verified := range map[string]any{"false": false, "missing": nil} {
 		claims := map[string]any{"sub": "eve", "email": ceo, "auth_time": time.Now().Unix()}
 		if verified != nil {
 			claims["email_verified"] = verified
 		}
 		p.Browser = p.newBrowser()
-		if page, _ := p.followButton(p.Open(t, authorizePath()), claims); page.ExternalURL != nil || page.Status != 400 || !strings.Contains(page.Text, "email_verified") {
-			t.Errorf("email_verified %s: %d, away %v\n%s", name, page.Status, page.ExternalURL, page.Text)
-		}
+		page, _ := p.followButton(p.Open(t, authorizePath()), claims)
+		assert.Nil(t, page.ExternalURL, "email_verified %s", name)
+		assert.Equal(t, 400, page.Status, "email_verified %s", name)
+		assert.Contains(t, page.Text, "email_verified", "email_verified %s", name)
 	}
 	p.patch("identity-providers/corp", 200, `{"trust_email":true}`)
-	if again := p.login(map[string]any{"sub": "3", "email": ceo})["sub"]; again != owner {
-		t.Errorf("with trust_email the address is %v, then %v", owner, again)
-	}
+	again := p.login(map[string]any{"sub": "3", "email": ceo})["sub"]
+	assert.Equal(t, owner, again, "with trust_email the address is %v, then %v", owner, again)
 }
 
 // TestTheFlagIsOfTheAddressBesideIt checks that email_verified in an ID token does not apply to an
@@ -52,8 +51,7 @@ func TestTheFlagIsOfTheAddressBesideIt(t *testing.T) {
 		p.mu.Lock()
 		p.extraUserinfo = c.userinfo
 		p.mu.Unlock()
-		if got := p.login(c.token)["sub"]; (got == own) != c.same {
-			t.Errorf("%s: the user is %v, the owner of the address %v", c.name, got, own)
-		}
+		got := p.login(c.token)["sub"]
+		assert.Equal(t, c.same, got == own, "%s: the user is %v, the owner of the address %v", c.name, got, own)
 	}
 }

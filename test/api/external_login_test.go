@@ -20,6 +20,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testsaml"
 )
@@ -39,9 +42,7 @@ type fakeProvider struct {
 func newFakeProvider(t *testing.T, members map[string]any) *fakeProvider {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	p := &fakeProvider{fixture: newFixture(t), key: key}
 	mux := http.NewServeMux()
 	answer := func(path string, body func() any) {
@@ -145,9 +146,9 @@ func TestLoginsAtProvidersHaveTheirTime(t *testing.T) {
 	p := newFakeProvider(t, nil)
 	now := time.Now().Unix()
 	hourAgo := map[string]any{"auth_time": now - 3600}
-	if got := p.login(hourAgo)["auth_time"].(float64); int64(got) < now-3605 || int64(got) > now-3550 {
-		t.Errorf("auth_time of a login an hour ago is %v, now %d", got, now)
-	}
+	got := p.login(hourAgo)["auth_time"].(float64)
+	assert.GreaterOrEqual(t, int64(got), now-3605, "auth_time of a login an hour ago is %v, now %d", got, now)
+	assert.LessOrEqual(t, int64(got), now-3550)
 	if got := p.login(map[string]any{"auth_time": now + 3600})["auth_time"]; got != nil {
 		t.Errorf("a login in the future has the auth_time %v", got)
 	}
@@ -187,9 +188,8 @@ func TestLoginsAtProvidersHaveTheirTime(t *testing.T) {
 			t.Errorf("%s: a session has begun: %v", c.name, again.ExternalURL)
 		}
 		// If the provider omits auth_time, signing in again cannot help.
-		if _, told := p.Send("POST", "/admin/v1/identity-providers/corp/check", nil).statusAndBody(); strings.Contains(told, "trust_auth_time") != (c.name == "max_age and no auth_time" || c.name == "max_age and a login in the future") {
-			t.Errorf("%s: the check tells %s", c.name, told)
-		}
+		_, told := p.Send("POST", "/admin/v1/identity-providers/corp/check", nil).statusAndBody()
+		assert.Equal(t, c.name == "max_age and no auth_time" || c.name == "max_age and a login in the future", strings.Contains(told, "trust_auth_time"), "%s: the check tells %s", c.name, told)
 	}
 }
 
@@ -218,34 +218,27 @@ func TestNobodyEnrolsAtAnOpenBrowser(t *testing.T) {
 	p.patchUser("corp/ada", map[string]any{"second_factor": true})
 	p.Browser = p.newBrowser()
 	page, _ := p.followButton(p.Open(t, authorizePath()), old)
-	if !asksPassword(page) || strings.Contains(page.Text, "enrolment") {
-		t.Errorf("a second factor is offered after an old login: %d\n%s", page.Status, page.Text)
-	}
+	assert.True(t, asksPassword(page), "a second factor is offered after an old login: %d", page.Status)
+	assert.NotContains(t, page.Text, "enrolment", "a second factor is offered after an old login")
 	page, query := p.followButton(page, map[string]any{"auth_time": time.Now().Unix()})
-	if !strings.Contains(page.Text, "enrolment") || query.Get("max_age") != "600" {
-		t.Errorf("a second factor after a new login, asked with %v: %d\n%s", query, page.Status, page.Text)
-	}
+	assert.Contains(t, page.Text, "enrolment", "a second factor after a new login, asked with %v: %d", query, page.Status)
+	assert.Equal(t, "600", query.Get("max_age"), "a second factor after a new login, asked with %v", query)
 	// Linking an external account needs a fresh login.
 	p.Browser = p.newBrowser()
 	expectAccountPage(t, p.openAccount(p.Browser))
 	asked := p.Open(t, findLink(t, p.Open(t, "/account"), "/account/connect"))
 	leaves := p.Open(t, findLink(t, asked, "token="))
-	if page, _ := p.respond(leaves, map[string]any{"sub": "eve", "auth_time": time.Now().Unix() - 3600}); !strings.Contains(page.Text, "did not ask you to sign in again") {
-		t.Errorf("an account is connected by an old login: %d at %s", page.Status, page.URL)
-	}
+	page, _ = p.respond(leaves, map[string]any{"sub": "eve", "auth_time": time.Now().Unix() - 3600})
+	assert.Contains(t, page.Text, "did not ask you to sign in again", "an account is connected by an old login: %d at %s", page.Status, page.URL)
 }
 
 // inflateMessage returns the XML of a message in the redirect binding.
 func inflateMessage(t *testing.T, value string) string {
 	t.Helper()
 	packed, err := base64.StdEncoding.DecodeString(value)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	text, err := io.ReadAll(flate.NewReader(bytes.NewReader(packed)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return string(text)
 }
 
@@ -318,20 +311,15 @@ func TestUnverifiedAddressesNameNobody(t *testing.T) {
 			t.Errorf("%s: the access token says %v", c.name, access["mail"])
 		}
 		for what, enter := range map[string]string{"an application that knows addresses": wiki.LoginURL(t), "an unsigned request for one": wants, "an application that gets attributes": other.LoginURL(t)} {
-			if text := responseIn(t, p.Open(t, enter)); strings.Contains(text, ceo) != c.told {
-				t.Errorf("%s: %s is told:\n%s", c.name, what, text)
-			}
+			text := responseIn(t, p.Open(t, enter))
+			assert.Equal(t, c.told, strings.Contains(text, ceo), "%s: %s is told:\n%s", c.name, what, text)
 		}
 		_, text := p.Send("GET", "/keymanager-operations/user-info/claims?username=corp%2Fada", nil).statusAndBody()
-		if strings.Contains(text, ceo) != c.told {
-			t.Errorf("%s: WSO2's clients are told %s", c.name, text)
-		}
+		assert.Equal(t, c.told, strings.Contains(text, ceo), "%s: WSO2's clients are told %s", c.name, text)
 	}
 	// A new address does not inherit the old address's verification.
 	p.patchUser("corp/ada", map[string]any{"email": "boss@corp.example"})
-	if user := p.getUser("corp/ada"); user["email_verified"] == true {
-		t.Errorf("a new address is verified at once: %v", user)
-	}
+	assert.NotEqual(t, true, p.getUser("corp/ada")["email_verified"], "a new address is verified at once")
 	// An unverified address is not used as a username either.
 	p.login(map[string]any{"sub": "eve", "email": "root@corp.example"})
 	if _, text := p.Send("GET", "/admin/v1/users?username="+url.QueryEscape("corp/root@corp.example"), nil).statusAndBody(); strings.Contains(text, "root@") && strings.Contains(text, `"username":"corp/root@corp.example"`) {
@@ -353,15 +341,11 @@ func TestProvidersGiveNoPowers(t *testing.T) {
 		t.Helper()
 		p.Browser = p.newBrowser()
 		page, _ := p.followButton(p.Open(t, authorizePath("scope", "openid keyraft:admin orders")), map[string]any{"groups": []string{"ops"}, "auth_time": time.Now().Unix()})
-		if got := p.redeem(200, p.obtainCode(page))["scope"]; got != want {
-			t.Errorf("%s: the scope is %v, want %s", what, got, want)
-		}
+		assert.Equal(t, want, p.redeem(200, p.obtainCode(page))["scope"], what)
 	}
 	only := func(what, want string) {
 		t.Helper()
-		if got := toJSON(p.getUser("corp/ada")["provider_roles"]); got != want {
-			t.Errorf("%s: provider_roles is %s, want %s", what, got, want)
-		}
+		assert.Equal(t, want, toJSON(p.getUser("corp/ada")["provider_roles"]), what)
 	}
 	says("the provider's own group", "openid orders")
 	only("the provider's own group", `["ops"]`)
@@ -393,19 +377,19 @@ func TestNamesStayTheirOwners(t *testing.T) {
 	p.create("users", map[string]any{"username": "corp/root", "password": phrase})
 	first, was := name("1", "alice")
 	second, another := name("2", "Alice")
-	if was != "corp/alice" || first == second || strings.EqualFold(another, was) || !strings.HasPrefix(another, "corp/Alice-") {
-		t.Fatalf("two people are %s %q and %s %q", first, was, second, another)
-	}
-	if id, now := name("1", "alice"); id != first || now != was {
-		t.Errorf("the first is now %s %q", id, now)
-	}
-	if _, now := name("3", "root"); !strings.HasPrefix(now, "corp/root-") {
-		t.Errorf("the name of a built-in user becomes %q", now)
-	}
+	require.Equal(t, "corp/alice", was, "%q", another)
+	require.NotEqual(t, second, first)
+	require.False(t, strings.EqualFold(another, was), "%q %q", was, another)
+	require.True(t, strings.HasPrefix(another, "corp/Alice-"), "%q", another)
+	id, now := name("1", "alice")
+	assert.Equal(t, first, id)
+	assert.Equal(t, was, now)
+	_, now = name("3", "root")
+	assert.True(t, strings.HasPrefix(now, "corp/root-"), "the name of a built-in user becomes %q", now)
 	p.Await(204, "DELETE", "/admin/v1/users/"+first, nil)
-	if id, now := name("2", "Alice"); id != second || now != another {
-		t.Errorf("after the first is gone the second is %s %q", id, now)
-	}
+	id, now = name("2", "Alice")
+	assert.Equal(t, second, id)
+	assert.Equal(t, another, now)
 
 	// Subjects of another issuer are different users.
 	move := func(members string) {
@@ -415,14 +399,11 @@ func TestNamesStayTheirOwners(t *testing.T) {
 	move(`{"issuer":"https://elsewhere.example"}`)
 	move(`{"issuer":"` + p.URL + `"}`)
 	moved, _ := name("2", "Alice")
-	if moved == second {
-		t.Error("another issuer's subject opens the account")
-	}
+	assert.NotEqual(t, second, moved, "another issuer's subject opens the account")
 	move(`{"subject_claim":"employee","keep_accounts":true}`)
 	move(`{"subject_claim":null,"keep_accounts":true}`)
-	if id, _ := name("2", "Alice"); id != moved {
-		t.Error("the accounts were to stay")
-	}
+	id, _ = name("2", "Alice")
+	assert.Equal(t, moved, id, "the accounts were to stay")
 }
 
 // TestAnAddressForANewPerson checks that a reassigned email address does not give access to the
@@ -436,11 +417,7 @@ func TestAnAddressForANewPerson(t *testing.T) {
 		return map[string]any{"sub": sub, "email": address, "email_verified": true}
 	}
 	for range 2 {
-		if got := p.login(said("1"))["sub"]; got != own["id"] {
-			t.Errorf("the first person is %v, want %v", got, own["id"])
-		}
+		assert.Equal(t, own["id"], p.login(said("1"))["sub"])
 	}
-	if got := p.login(said("2"))["sub"]; got == own["id"] {
-		t.Error("the second person gets the account of the first")
-	}
+	assert.NotEqual(t, own["id"], p.login(said("2"))["sub"], "the second person gets the account of the first")
 }

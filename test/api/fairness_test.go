@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/server"
 )
@@ -43,13 +45,10 @@ func TestOthersDontWaitForAFlood(t *testing.T) {
 	}
 	<-first
 	for range tokens {
-		if status, text := s.As(BasicAuth("works", works)).Send("POST", "/oauth2/token", "grant_type=client_credentials").statusAndBody(); status != 200 {
-			t.Errorf("%d %s", status, text)
-		}
+		status, text := s.As(BasicAuth("works", works)).Send("POST", "/oauth2/token", "grant_type=client_credentials").statusAndBody()
+		assert.Equal(t, 200, status, text)
 	}
-	if n := answered.Load(); n == flood {
-		t.Errorf("%d tokens were there only after all %d passwords", tokens, n)
-	}
+	assert.NotEqualValues(t, flood, answered.Load(), "%d", tokens)
 	all.Wait()
 }
 
@@ -74,9 +73,9 @@ func TestAFloodDelaysItsOwnTenant(t *testing.T) {
 	for _, dearer := range []string{"i=1500001", "i=99999999999"} {
 		body := `{"username":"dearer","password_hash":"` + strings.Replace(hash, rounds, dearer, 1) + `"}`
 		status, text := s.Send("POST", "/admin/v1/users", body).statusAndBody()
-		if status != 400 || !strings.Contains(text, "password_hash") || !strings.Contains(text, "1500000") {
-			t.Errorf("a hash of %s: %d %s", dearer, status, text)
-		}
+		assert.Equal(t, 400, status, "a hash of %s", dearer)
+		assert.Contains(t, text, "password_hash", "a hash of %s", dearer)
+		assert.Contains(t, text, "1500000", "a hash of %s", dearer)
 	}
 
 	const flood = 8
@@ -93,11 +92,8 @@ func TestAFloodDelaysItsOwnTenant(t *testing.T) {
 	for queued := 0; queued < flood/2 && answered.Load() == 0; queued, _ = s.node.Passwords.Load() {
 		runtime.Gosched()
 	}
-	if status, text := s.As(other).Send("POST", "/t/acme/oauth2/token", login).statusAndBody(); status != 200 {
-		t.Errorf("a login of another tenant: %d %s", status, text)
-	}
-	if answered.Load() == flood {
-		t.Errorf("it was answered after all %d guesses", flood)
-	}
+	status, text := s.As(other).Send("POST", "/t/acme/oauth2/token", login).statusAndBody()
+	assert.Equal(t, 200, status, "a login of another tenant: %s", text)
+	assert.NotEqualValues(t, flood, answered.Load(), "it was answered after all %d guesses", flood)
 	all.Wait()
 }

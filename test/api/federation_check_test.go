@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/test/testutil/testsaml"
 )
 
@@ -79,18 +81,16 @@ func TestCheckSaysWhatIsWrong(t *testing.T) {
 	s.addServiceProvider(old, false, "urn:oasis:names:tc:SAML:2.0:bindings:SOAP")
 	_, text := s.Send("POST", "/admin/v1/service-providers/~"+base64.RawURLEncoding.EncodeToString([]byte(old.ID))+"/check", nil).statusAndBody()
 	for _, want := range []string{"has expired on", "users who sign out here stay signed in there", s.issuer + "/saml/sso"} {
-		if !strings.Contains(text, want) {
-			t.Errorf("an application of SAML: %s, want %q", text, want)
-		}
+		assert.Contains(t, text, want, "an application of SAML")
 	}
 
 	dead := s.create("identity-providers", map[string]any{"name": "oidc", "issuer": corp.URL, "client_id": "x"})
-	if status, text := s.Send("POST", "/admin/v1/identity-providers/"+dead["name"].(string)+"/check", nil).statusAndBody(); status != 200 || !strings.Contains(text, "/.well-known/openid-configuration") {
-		t.Errorf("a provider of OpenID Connect that is down: %d %s", status, text)
-	}
-	if page := s.Open(t, findLink(t, s.Open(t, authorizePath("prompt", "login")), "provider=oidc")); !strings.Contains(page.Text, "can&#39;t be reached now") || !strings.Contains(page.Text, `name="password"`) {
-		t.Errorf("its button: %d\n%s", page.Status, page.Text)
-	}
+	status, text := s.Send("POST", "/admin/v1/identity-providers/"+dead["name"].(string)+"/check", nil).statusAndBody()
+	assert.Equal(t, 200, status, "a provider of OpenID Connect that is down")
+	assert.Contains(t, text, "/.well-known/openid-configuration", "a provider of OpenID Connect that is down")
+	page := s.Open(t, findLink(t, s.Open(t, authorizePath("prompt", "login")), "provider=oidc"))
+	assert.Contains(t, page.Text, "can&#39;t be reached now", "its button: %d", page.Status)
+	assert.Contains(t, page.Text, `name="password"`, "its button")
 }
 
 // TestAProviderThatHangs checks that a hanging provider delays only its own logins, for a limited time.
@@ -110,9 +110,8 @@ func TestAProviderThatHangs(t *testing.T) {
 		b := s.newBrowser()
 		at := findLink(t, b.Open(t, authorizePath()), "provider=corp")
 		all.Go(func() {
-			if page := b.Open(t, at); !strings.Contains(page.Text, "can&#39;t be reached now") {
-				t.Errorf("%d %s", page.Status, page.Text)
-			}
+			page := b.Open(t, at)
+			assert.Contains(t, page.Text, "can&#39;t be reached now", "%d", page.Status)
 		})
 	}
 	<-asked
@@ -120,7 +119,6 @@ func TestAProviderThatHangs(t *testing.T) {
 		s.As(BasicAuth("job", fmt.Sprint(job["client_secret"]))).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials")
 	}
 	all.Wait()
-	if n := len(asked); n > 2 {
-		t.Errorf("it was asked %d times more, by 20 people", n)
-	}
+	n := len(asked)
+	assert.LessOrEqual(t, n, 2, "it was asked %d times more, by 20 people", n)
 }

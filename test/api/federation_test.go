@@ -8,6 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -112,19 +115,15 @@ func TestLoginAtAProvider(t *testing.T) {
 			t.Parallel()
 			p := newFederationFixture(t, kind, nil)
 			login := p.Open(t, authorizePath())
-			if !strings.Contains(login.Text, "Corp &amp; Co") {
-				t.Fatalf("the login page has no button:\n%s", login.Text)
-			}
+			require.Contains(t, login.Text, "Corp &amp; Co", "the login page has no button")
 			page := p.returnFromProvider(p.signInAtProvider(login))
-			if !strings.Contains(page.Text, "corp/alice") {
-				t.Fatalf("%d, not the consent of the user:\n%s", page.Status, page.Text)
-			}
+			require.Contains(t, page.Text, "corp/alice", "%d, not the consent of the user", page.Status)
 			first := p.redeem(200, callbackParams(t, p.SubmitForm(t, page, "decision", "allow")).Get("code"))
 			p.Browser = p.newBrowser()
 			again := p.redeem(200, callbackParams(t, p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath())))).Get("code"))
-			if sub := subjectOf(t, first); sub == "" || sub != subjectOf(t, again) {
-				t.Errorf("the user is %q, then %q", sub, subjectOf(t, again))
-			}
+			sub := subjectOf(t, first)
+			assert.NotEmpty(t, sub)
+			assert.Equal(t, subjectOf(t, again), sub)
 		})
 	}
 }
@@ -153,9 +152,8 @@ func TestReturns(t *testing.T) {
 			refused("an answer that another browser has got", victim.returnFromProvider(answer))
 			victim.Open(t, authorizePath())
 			refused("the same in a browser that has begun a login", victim.returnFromProvider(answer))
-			if page := p.returnFromProvider(answer); page.Status != 200 {
-				t.Fatalf("the honest browser: %d %s", page.Status, page.Text)
-			}
+			page := p.returnFromProvider(answer)
+			require.Equal(t, 200, page.Status, "the honest browser: %s", page.Text)
 			refused("the answer once more", p.returnFromProvider(answer))
 			if kind == "oidc" {
 				p.create("identity-providers", map[string]any{"name": "evil", "issuer": "https://evil.example", "client_id": "x"})
@@ -178,24 +176,17 @@ func TestAccountsOfOthers(t *testing.T) {
 	own := p.create("users", map[string]any{"username": "alice@example.com", "password": phrase, "email": "alice@example.com", "email_verified": true})
 	user(p.idp, "alice", false)
 	page := p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath())))
-	if !strings.Contains(page.Text, "you have no account here") {
-		t.Fatalf("an address that nobody has verified: %d\n%s", page.Status, page.Text)
-	}
+	require.Contains(t, page.Text, "you have no account here", "an address that nobody has verified: %d", page.Status)
 	user(p.idp, "alice", true)
 	page = p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath())))
-	if !strings.Contains(page.Text, "alice@example.com") || !strings.Contains(page.Text, "decision") {
-		t.Fatalf("a verified address: %d\n%s", page.Status, page.Text)
-	}
+	require.Contains(t, page.Text, "alice@example.com", "a verified address: %d", page.Status)
+	require.Contains(t, page.Text, "decision", "a verified address")
 	got := p.redeem(200, callbackParams(t, p.SubmitForm(t, page, "decision", "allow")).Get("code"))
-	if subjectOf(t, got) != own["id"] {
-		t.Errorf("the user is %v, want %v", subjectOf(t, got), own["id"])
-	}
+	assert.Equal(t, own["id"], subjectOf(t, got))
 	user(p.idp, "alice", false) // the account is linked by now
 	p.Browser = p.newBrowser()
 	again := p.redeem(200, callbackParams(t, p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath())))).Get("code"))
-	if subjectOf(t, again) != own["id"] {
-		t.Error("the link is gone")
-	}
+	assert.Equal(t, own["id"], subjectOf(t, again), "the link is gone")
 }
 
 // TestLogoutAtAProvider checks that a logout also ends the session at the provider, with both protocols.
@@ -208,28 +199,22 @@ func TestLogoutAtAProvider(t *testing.T) {
 			p.SubmitForm(t, p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath()))), "decision", "allow")
 			left := p.SubmitForm(t, p.Open(t, "/oauth2/logout?client_id=web&post_logout_redirect_uri="+url.QueryEscape("https://app.example/bye")), "confirm", "yes")
 			to, err := url.Parse(findLink(t, left, p.idp.issuer))
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			told := p.idp.Open(t, to.RequestURI())
-			if hint := to.Query().Get("id_token_hint"); (hint != "") != (kind == "oidc") { // the hint skips the confirmation (RP-Initiated Logout §2)
-				t.Errorf("the provider gets the hint %q", hint)
-			}
+			// the hint skips the confirmation (RP-Initiated Logout §2)
+			hint := to.Query().Get("id_token_hint")
+			assert.Equal(t, kind == "oidc", hint != "", "the provider gets the hint %q", hint)
 			if told.ExternalURL == nil || !strings.HasPrefix(told.ExternalURL.String(), p.issuer) {
 				t.Fatalf("the provider answers %d %v\n%s", told.Status, told.ExternalURL, told.Text)
 			}
 			if end := p.Open(t, told.ExternalURL.RequestURI()); end.ExternalURL == nil || end.ExternalURL.String() != "https://app.example/bye" {
 				t.Errorf("the last page: %d %v\n%s", end.Status, end.ExternalURL, end.Text)
 			}
-			if page := p.idp.Open(t, authorizePath()); !strings.Contains(page.Text, `name="password"`) {
-				t.Error("the session at the provider goes on")
-			}
+			assert.Contains(t, p.idp.Open(t, authorizePath()).Text, `name="password"`, "the session at the provider goes on")
 			if kind == "saml" {
 				unsigned := to.Query()
 				unsigned.Del("Signature")
-				if page := p.idp.Open(t, "/saml/slo?"+unsigned.Encode()); page.Status != 400 {
-					t.Errorf("an unsigned LogoutRequest: %d", page.Status)
-				}
+				assert.Equal(t, 400, p.idp.Open(t, "/saml/slo?"+unsigned.Encode()).Status, "an unsigned LogoutRequest")
 			}
 		})
 	}
@@ -243,13 +228,10 @@ func TestAProviderEndsLogins(t *testing.T) {
 	page := p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath("scope", "openid profile offline_access", "prompt", "consent"))))
 	code := callbackParams(t, p.SubmitForm(t, page, "decision", "allow")).Get("code")
 	p.redeem(200, code)
-	if p.Open(t, authorizePath("prompt", "none")).ExternalURL.Query().Get("code") == "" {
-		t.Fatal("nobody is signed in")
-	}
+	require.NotEmpty(t, p.Open(t, authorizePath("prompt", "none")).ExternalURL.Query().Get("code"), "nobody is signed in")
 	for _, token := range []string{"", "x", subjectToken(t, p)} {
-		if status, text := p.As("").Send("POST", "/login/ended/corp", url.Values{"logout_token": {token}}).statusAndBody(); status != 400 {
-			t.Errorf("no logout token: %d %s", status, text)
-		}
+		status, text := p.As("").Send("POST", "/login/ended/corp", url.Values{"logout_token": {token}}).statusAndBody()
+		assert.Equal(t, 400, status, "no logout token: %s", text)
 	}
 	p.idp.SubmitForm(t, p.idp.Open(t, "/oauth2/logout"), "confirm", "yes")
 	testwait.Until(t, "the end of the login", func() bool {
@@ -285,18 +267,13 @@ func TestConnectAnAccount(t *testing.T) {
 	}
 	there := p.idp.signIn(p.idp.Open(t, leaves.ExternalURL.RequestURI()))
 	other := &federationFixture{fixture: &fixture{Client: *p.node.Admin(t), node: p.node, issuer: p.issuer, secret: p.secret, Browser: p.newBrowser()}, idp: p.idp}
-	if page := other.returnFromProvider(there); page.Status != 400 {
-		t.Errorf("another browser connects it: %d", page.Status)
-	}
+	assert.Equal(t, 400, other.returnFromProvider(there).Status, "another browser connects it")
 	expectAccountPage(t, p.returnFromProvider(there))
-	if !strings.Contains(p.Open(t, "/account").Text, "Corp &amp; Co</bdi></strong>") {
-		t.Error("the account page does not show it")
-	}
+	assert.Contains(t, p.Open(t, "/account").Text, "Corp &amp; Co</bdi></strong>", "the account page does not show it")
 	p.Browser = p.newBrowser()
 	page := p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath())))
-	if got := p.redeem(200, callbackParams(t, p.SubmitForm(t, page, "decision", "allow")).Get("code")); subjectOf(t, got) != alice {
-		t.Errorf("it opens the account %v, want %v", subjectOf(t, got), alice)
-	}
+	got := p.redeem(200, callbackParams(t, p.SubmitForm(t, page, "decision", "allow")).Get("code"))
+	assert.Equal(t, alice, subjectOf(t, got))
 	p.Browser = p.newBrowser()
 	expectAccountPage(t, p.openAccount(p.Browser))
 	held := p.Open(t, "/account")
@@ -304,9 +281,8 @@ func TestConnectAnAccount(t *testing.T) {
 	id, _, _ = strings.Cut(id, `"`)
 	expectAccountPage(t, p.SubmitTo(t, held, "/account/connect", "remove", id))
 	p.Browser = p.newBrowser()
-	if page := p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath()))); !strings.Contains(page.Text, "you have no account here") {
-		t.Errorf("after it was taken away: %d\n%s", page.Status, page.Text)
-	}
+	page = p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath())))
+	assert.Contains(t, page.Text, "you have no account here", "after it was taken away: %d", page.Status)
 }
 
 // TestWhatAProviderSays checks that each login updates the mapped roles and claims. A user who does not
@@ -327,22 +303,20 @@ func TestWhatAProviderSays(t *testing.T) {
 			p.idp.patchUser("alice", map[string]any{"roles": []string{"clerk", "admin"}})
 			p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath())))
 			user := p.getUser("corp/alice")
-			if got := fmt.Sprint(user["roles"], user["claims"], user["name"]); got != "[buyer] map[known_as:Alice]Alice" {
-				t.Errorf("the user is %s", got)
-			}
+			assert.Equal(t, "[buyer] map[known_as:Alice]Alice", fmt.Sprint(user["roles"], user["claims"], user["name"]))
 			p.idp.patchUser("alice", map[string]any{"roles": []string{"admin"}, "name": "Alice B."})
 			p.Browser = p.newBrowser()
 			p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath())))
-			if user := p.getUser("corp/alice"); user["roles"] != nil || user["name"] != "Alice B." {
-				t.Errorf("after the next login the user is %v", user)
-			}
+			user = p.getUser("corp/alice")
+			assert.Nil(t, user["roles"])
+			assert.Equal(t, "Alice B.", user["name"])
 			if kind == "oidc" {
 				p.Browser, p.idp.Browser = p.newBrowser(), p.idp.newBrowser()
 				at := p.Open(t, findLink(t, p.Open(t, authorizePath()), "/login/provider"))
 				refused := p.idp.SubmitForm(t, p.idp.Open(t, at.ExternalURL.RequestURI()), "cancel", "yes")
-				if page := p.returnFromProvider(refused); !strings.Contains(page.Text, "The sign-in at the provider was not completed") || !strings.Contains(page.Text, `name="password"`) {
-					t.Errorf("a login that was given up there: %d\n%s", page.Status, page.Text)
-				}
+				page := p.returnFromProvider(refused)
+				assert.Contains(t, page.Text, "The sign-in at the provider was not completed", "a login that was given up there: %d", page.Status)
+				assert.Contains(t, page.Text, `name="password"`, "a login that was given up there")
 			}
 		})
 	}
@@ -365,9 +339,8 @@ func TestTheSecretOfAProviderOutlivesItsKey(t *testing.T) {
 	t.Parallel()
 	p := newFederationFixture(t, "oidc", nil)
 	p.Await(200, "POST", "/admin/v1/cluster/keys/code/rotate", `{"emergency":true}`)
-	if page := p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath()))); !strings.Contains(page.Text, "corp/alice") {
-		t.Errorf("%d\n%s", page.Status, page.Text)
-	}
+	page := p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath())))
+	assert.Contains(t, page.Text, "corp/alice", "%d", page.Status)
 }
 
 // TestTheNextSAMLKey checks that a new key is published before it signs. An emergency key signs immediately,
@@ -384,24 +357,17 @@ func TestTheNextSAMLKey(t *testing.T) {
 	signsIn := func(what string) {
 		t.Helper()
 		p.Browser = p.newBrowser()
-		if page := p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath()))); !strings.Contains(page.Text, "corp/alice") {
-			t.Errorf("%s: %d\n%s", what, page.Status, page.Text)
-		}
+		page := p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath())))
+		assert.Contains(t, page.Text, "corp/alice", "%s: %d", what, page.Status)
 	}
-	if got := rotate(p.idp, "{}") + rotate(p.fixture, "{}"); got != "nextnext" {
-		t.Errorf("the new keys are %s", got)
-	}
-	if n := strings.Count(p.samlMetadata(), `use="signing"`); n != 4 { // two in either role
-		t.Errorf("the metadata has %d keys that sign, want 4", n)
-	}
+	assert.Equal(t, "nextnext", rotate(p.idp, "{}")+rotate(p.fixture, "{}"))
+	// two in either role
+	assert.Equal(t, 4, strings.Count(p.samlMetadata(), `use="signing"`))
 	signsIn("while the next keys wait")
-	if got := rotate(p.fixture, `{"emergency":true}`); got != "active" {
-		t.Errorf("the emergency's key is %s", got)
-	}
+	assert.Equal(t, "active", rotate(p.fixture, `{"emergency":true}`))
 	at := p.Open(t, findLink(t, p.Open(t, authorizePath("prompt", "login")), "/login/provider"))
-	if page := p.idp.Open(t, at.ExternalURL.RequestURI()); page.Status != 400 {
-		t.Errorf("a provider that has not read the new metadata: %d", page.Status)
-	}
+	page := p.idp.Open(t, at.ExternalURL.RequestURI())
+	assert.Equal(t, 400, page.Status, "a provider that has not read the new metadata")
 	p.idp.patch("service-providers/~"+base64.RawURLEncoding.EncodeToString([]byte(p.issuer+"/saml/metadata")), 200, fmt.Sprintf(`{"metadata":%q}`, p.samlMetadata()))
 	signsIn("after it has")
 }

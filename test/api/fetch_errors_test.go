@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // Every URL of a client that the server will call is judged when the client is registered.
@@ -21,9 +23,9 @@ func TestForbiddenAddressesAreRefusedAtRegistration(t *testing.T) {
 			for _, no := range []Response{
 				d.Send("POST", "/admin/v1/clients", body), d.Send("PATCH", "/admin/v1/clients/app", body), d.As("").Send("POST", "/oauth2/register", body),
 			} {
-				if no.Status != 400 || !strings.Contains(no.Body, member) || !strings.Contains(no.Body, "outbound_allow") {
-					t.Errorf("%s %s: %d %s", member, at, no.Status, no.Body)
-				}
+				assert.Equal(t, 400, no.Status, "%s %s: %s", member, at, no.Body)
+				assert.Contains(t, no.Body, member, "%s %s", member, at)
+				assert.Contains(t, no.Body, "outbound_allow", "%s %s", member, at)
 			}
 		}
 	}
@@ -54,9 +56,9 @@ func TestAFailedFetchSaysWhatWasAskedAndWhatCame(t *testing.T) {
 	d := &s.Client
 	check := func(said, at, want string) {
 		t.Helper()
-		if !strings.Contains(said, at) || !strings.Contains(said, want) || strings.Contains(said, "private<") {
-			t.Errorf("%s: want the address and %q in %s", at, want, said)
-		}
+		assert.Contains(t, said, at)
+		assert.Contains(t, said, want)
+		assert.NotContains(t, said, "private<")
 	}
 	for name, want := range map[string]string{
 		"503": "503 Service Unavailable", "429": "429 Too Many Requests", "302": "redirects are not followed", "html": "text/html",
@@ -76,7 +78,5 @@ func TestAFailedFetchSaysWhatWasAskedAndWhatCame(t *testing.T) {
 	// A stranger who registers a client learns nothing about other servers.
 	d.expectJSON(200, "PUT", "/admin/v1/registration-policy", map[string]any{"open": true})
 	no := d.As("").Expect(400, "POST", "/oauth2/register", map[string]any{"redirect_uris": []string{callback}, "subject_type": "pairwise", "sector_identifier_uri": other.URL + "/429"})
-	if strings.Contains(no.Body, "Too Many") {
-		t.Errorf("the status of another server: %s", no.Body)
-	}
+	assert.NotContains(t, no.Body, "Too Many", "the status of another server")
 }

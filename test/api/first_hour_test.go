@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/server"
@@ -31,16 +32,16 @@ func TestAddressesLeadToThePortal(t *testing.T) {
 		{"login.acme.example", "/portal", []string{"/", "/portal/"}},
 	} {
 		for _, path := range c.paths {
-			if got := admin.As("").Send("GET", path, nil, "Host", c.host); got.Status != 303 || got.Header.Get("Location") != c.want {
-				t.Errorf("%s%s: %d to %q, want %s", c.host, path, got.Status, got.Header.Get("Location"), c.want)
-			}
+			got := admin.As("").Send("GET", path, nil, "Host", c.host)
+			assert.Equal(t, 303, got.Status, "%s%s", c.host, path)
+			assert.Equal(t, c.want, got.Header.Get("Location"), "%s%s", c.host, path)
 		}
 		admin.As("").Expect(200, "GET", c.want, nil, "Host", c.host)
 	}
 	for _, path := range []string{"/t/", "/t/default", "/authx", "/admin/v1/clients/", "/nothing", "/!"} {
-		if got := admin.Send("GET", path, nil); got.Status != 404 || got.JSON == nil {
-			t.Errorf("%s: %d %s", path, got.Status, got.Body)
-		}
+		got := admin.Send("GET", path, nil)
+		assert.Equal(t, 404, got.Status, "%s: %s", path, got.Body)
+		assert.NotNil(t, got.JSON, path)
 	}
 }
 
@@ -67,9 +68,9 @@ func TestJoinFromAnotherMachine(t *testing.T) {
 	admin := first.Admin(t).Via(&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}) // without a proxy
 	made := admin.Await(201, "POST", "/admin/v1/cluster/join-tokens", `{"suffrage":"nonvoter"}`)
 	token := made.Field("token")
-	if want := "keyraft server --join " + first.ready["api_addr"] + " --join-token " + token + " --non-voter --dev"; made.Field("command") != want || made.JSON["warnings"] != nil {
-		t.Errorf("the answer is %s", made.Body)
-	}
+	want := "keyraft server --join " + first.ready["api_addr"] + " --join-token " + token + " --non-voter --dev"
+	assert.Equal(t, want, made.Field("command"), "the answer is %s", made.Body)
+	assert.Nil(t, made.JSON["warnings"])
 
 	for name, advertised := range map[string]string{"nothing listens": "127.0.0.1:1", "the member itself listens": first.ready["cluster_addr"]} {
 		cfg, err := server.LoadConfig(map[string]string{
@@ -78,14 +79,11 @@ func TestJoinFromAnotherMachine(t *testing.T) {
 		require.NoError(t, err)
 		_, err = server.New(t.Context(), cfg)
 		for _, want := range []string{"member n1 cannot reach this node at " + advertised, "the join token is still valid"} {
-			if !strings.Contains(fmt.Sprint(err), want) {
-				t.Fatalf("%s: the error is %v", name, err)
-			}
+			require.Contains(t, fmt.Sprint(err), want, "%s: the error is %v", name, err)
 		}
 	}
-	if members := admin.Expect(200, "GET", "/admin/v1/cluster/members", nil); len(members.JSON["items"].([]any)) != 1 {
-		t.Errorf("a refused node is a member: %s", members.Body)
-	}
+	members := admin.Expect(200, "GET", "/admin/v1/cluster/members", nil)
+	assert.Len(t, members.JSON["items"].([]any), 1, "a refused node is a member: %s", members.Body)
 
 	dir := t.TempDir()
 	for _, start := range []struct {
@@ -102,9 +100,7 @@ func TestJoinFromAnotherMachine(t *testing.T) {
 				c.Origins = slices.DeleteFunc(c.Origins, func(s config.Setting) bool { return s.Key == "api_addr" })
 				c.Stderr = &log
 			})
-			if !strings.Contains(log.String(), "serves plain HTTP beyond this machine") {
-				t.Errorf("no warning about plain HTTP:\n%s", log.String())
-			}
+			assert.Contains(t, log.String(), "serves plain HTTP beyond this machine", "no warning about plain HTTP")
 			for _, name := range []string{"api_addr", "cluster_addr", "gossip_addr", "gateway_gossip_addr"} {
 				if !strings.HasPrefix(second.ready[name], ip+":") {
 					t.Errorf("%s is %q, want it on %s", name, second.ready[name], ip)
@@ -139,9 +135,9 @@ func TestNextFailureIsAnnounced(t *testing.T) {
 	for _, at := range []*Client{first, second} {
 		await(at, 3, 0, warning)
 		members := at.Expect(200, "GET", "/admin/v1/cluster/members", nil)
-		if gone := members.JSON["items"].([]any)[2].(map[string]any); gone["state"] != "unreachable" || gone["last_contact_ms"].(float64) <= 0 {
-			t.Errorf("the stopped node is %v", gone)
-		}
+		gone := members.JSON["items"].([]any)[2].(map[string]any)
+		assert.Equal(t, "unreachable", gone["state"])
+		assert.Positive(t, gone["last_contact_ms"].(float64))
 	}
 	testwait.Until(t, "the warning in the command line", func() bool { return strings.Contains(second.runCLI("operator", "status").out, warning) })
 }
@@ -158,16 +154,14 @@ func TestPeopleAndMessages(t *testing.T) {
 		s := node.forTest(t)
 		expect := func(query string, parts ...string) {
 			t.Helper()
-			if log := s.Expect(200, "GET", "/admin/v1/audit/export?"+query, nil).Body; !hasRow(log, parts) {
-				t.Errorf("%s: no row with %q in\n%s", query, parts, log)
-			}
+			log := s.Expect(200, "GET", "/admin/v1/audit/export?"+query, nil).Body
+			assert.True(t, hasRow(log, parts), "%s: no row with %q in\n%s", query, parts, log)
 		}
 		s.create("tenants", map[string]any{"id": "acme"})
 		s.signInToPortal(s.Browser)
 		expect("kind=login", `"actor":"user alice","actor_id":"`+alice+`"`, `"address":"127.0.0.1"`, `"action":"accept"`, `"amr":["pwd"]`) // no flush is needed
-		if status, answer := sendAsPortal(t, s.Browser, "POST", "/admin/v1/roles", `{"name":"clerk"}`); status != 201 {
-			t.Fatalf("%d %v", status, answer)
-		}
+		status, answer := sendAsPortal(t, s.Browser, "POST", "/admin/v1/roles", `{"name":"clerk"}`)
+		require.Equal(t, 201, status, "%v", answer)
 		for _, tenant := range []string{"", "/t/acme"} {
 			s.As("").Await(200, "POST", tenant+"/portal/session/token", `{"token":"`+s.node.AdminToken()+`"}`, "X-Keyraft-Portal", "1")
 		}
@@ -183,19 +177,18 @@ func TestPeopleAndMessages(t *testing.T) {
 		s.node.Events.Flush(t.Context())
 		expect("kind=login", `"actor":"user alice"`, `"via":"password"`)
 		expect("kind=login", `"actor":"token bootstrap"`, `"via":"portal"`)
-		if log := s.forTenant("acme").Expect(200, "GET", "/admin/v1/audit?kind=login", nil).Body; strings.Contains(log, "alice") || !strings.Contains(log, "token bootstrap") {
-			t.Errorf("the sign-ins of another tenant: %s", log)
-		}
-		if out := s.expectCLI(0, "audit", "list", "--hide-logins"); strings.Contains(out, "login") || !strings.Contains(out, "user alice") {
-			t.Errorf("without sign-ins:\n%s", out)
-		}
+		log := s.forTenant("acme").Expect(200, "GET", "/admin/v1/audit?kind=login", nil).Body
+		assert.NotContains(t, log, "alice", "the sign-ins of another tenant")
+		assert.Contains(t, log, "token bootstrap", "the sign-ins of another tenant")
+		out := s.expectCLI(0, "audit", "list", "--hide-logins")
+		assert.NotContains(t, out, "login", "without sign-ins")
+		assert.Contains(t, out, "user alice", "without sign-ins")
 		s.expectCLI(0, "audit", "verify")
 	})
 
 	t.Run("the role admin", func(t *testing.T) {
-		if got := node.forTest(t).Expect(409, "DELETE", "/admin/v1/roles/admin?force=true", nil); got.Field("code") != "built_in" {
-			t.Error(got.Body)
-		}
+		got := node.forTest(t).Expect(409, "DELETE", "/admin/v1/roles/admin?force=true", nil)
+		assert.Equal(t, "built_in", got.Field("code"), "%v", got.Body)
 	})
 
 	t.Run("the check of a key manager", func(t *testing.T) {
@@ -229,16 +222,13 @@ func TestPeopleAndMessages(t *testing.T) {
 			201: `"ok":true,"detail":"the server lets this connection create clients"}`,
 		} {
 			status.Store(answer)
-			if report := s.Expect(200, "POST", "/admin/v1/key-managers/corp/check", nil).Body; !strings.Contains(report, `{"step":"registration",`+want) || strings.Contains(report, "credentials are valid") {
-				t.Errorf("registration answers %d, and the check says %s", answer, report)
-			}
+			report := s.Expect(200, "POST", "/admin/v1/key-managers/corp/check", nil).Body
+			assert.Contains(t, report, `{"step":"registration",`+want, "%d", answer)
+			assert.NotContains(t, report, "credentials are valid", "%d", answer)
 		}
-		if deleted.Load() != 1 {
-			t.Errorf("the check has deleted %d clients, want the one that it created", deleted.Load())
-		}
+		assert.EqualValues(t, 1, deleted.Load())
 		status.Store(201)
-		if report := s.Expect(200, "POST", "/admin/v1/key-managers/corp/check", nil).Body; !strings.Contains(report, `"ok":false,"detail":"the check has created the client \"made\", but could not delete it`) {
-			t.Errorf("the server refuses the deletion, and the check says %s", report)
-		}
+		report := s.Expect(200, "POST", "/admin/v1/key-managers/corp/check", nil).Body
+		assert.Contains(t, report, `"ok":false,"detail":"the check has created the client \"made\", but could not delete it`, "the server refuses the deletion, and the check says %s", report)
 	})
 }

@@ -8,6 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/sdk/gateway"
 )
 
@@ -47,9 +50,8 @@ func TestKeysOfAKeyManager(t *testing.T) {
 		})
 	}
 	flood.Wait()
-	if n := acme.KeyFetchCount() - before; n > 1 {
-		t.Errorf("4000 random kids made the key set be fetched %d times", n)
-	}
+	n := acme.KeyFetchCount() - before
+	assert.LessOrEqual(t, n, int64(1), "4000 random kids made the key set be fetched %d times", n)
 }
 
 // TestIssuersAreComparedByteByByte checks that a kid and a subject are scoped to their exact issuer.
@@ -63,9 +65,8 @@ func TestIssuersAreComparedByteByByte(t *testing.T) {
 		acme.URL + "/": gateway.UnknownIssuer, strings.ToUpper(acme.URL): gateway.UnknownIssuer, " " + acme.URL: gateway.UnknownIssuer, nil: gateway.UnknownIssuer,
 		globex.URL: gateway.BadSignature, b.node.ready["issuer"]: gateway.UnknownKey,
 	} {
-		if got := b.reason(gateway.Request{Token: acme.Token("k1", map[string]any{"iss": issuer})}); got != want {
-			t.Errorf("acme signs for the issuer %v: %q, want %q", issuer, got, want)
-		}
+		got := b.reason(gateway.Request{Token: acme.Token("k1", map[string]any{"iss": issuer})})
+		assert.Equal(t, want, got, "acme signs for the issuer %v", issuer)
 	}
 }
 
@@ -90,9 +91,7 @@ func TestNobodySeesAnothersTokens(t *testing.T) {
 		b.reason(gateway.Request{Token: fmt.Sprint("nobodys-", i)})
 	}
 	for _, name := range []string{"globex", "initech"} {
-		if n := b.partners[name].IntrospectionCount(); n != 0 {
-			t.Errorf("%s was asked %d times about tokens of others", name, n)
-		}
+		assert.Zero(t, b.partners[name].IntrospectionCount(), name)
 	}
 }
 
@@ -108,19 +107,15 @@ func TestAKeyManagerThatHangs(t *testing.T) {
 	var flood sync.WaitGroup
 	for i := range 200 {
 		flood.Go(func() {
-			if got := b.reason(gateway.Request{Token: fmt.Sprint("acme_hangs_", i)}); got != gateway.Unreachable {
-				t.Errorf("a token that nobody answers for: %q", got)
-			}
+			got := b.reason(gateway.Request{Token: fmt.Sprint("acme_hangs_", i)})
+			assert.Equal(t, gateway.Unreachable, got, "a token that nobody answers for")
 		})
 	}
 	begun := time.Now()
 	for i := range 100 {
-		if got := b.reason(gateway.Request{Token: fmt.Sprint("globex_", i)}); got != "" {
-			t.Fatalf("a token of another key manager: %q", got)
-		}
-		if got := b.reason(gateway.Request{Token: "kr1_" + strings.Repeat("A", 59)}); got != gateway.Inactive {
-			t.Fatalf("an opaque token of ours: %q", got)
-		}
+		require.Empty(t, b.reason(gateway.Request{Token: fmt.Sprint("globex_", i)}), "a token of another key manager")
+		got := b.reason(gateway.Request{Token: "kr1_" + strings.Repeat("A", 59)})
+		require.Equal(t, gateway.Inactive, got, "an opaque token of ours")
 	}
 	t.Logf("200 questions to others in %s", time.Since(begun))
 	flood.Wait()
@@ -143,22 +138,18 @@ func TestWhatWSO2Asks(t *testing.T) {
 	}
 	for _, list := range []string{"keymanagers", "revokedjwt", "apis", "scopes"} {
 		for tenant, want := range map[string]int{"carbon.super": 404, "default": 404, "": 404, "umbrella": 200, "ALL": 200} {
-			if status, body := ask("GET", "/internal/data/v1/"+list, tenant, ""); status != want || strings.Contains(body, "acme") {
-				t.Errorf("%s of %q: %d %s", list, tenant, status, body)
-			}
+			status, body := ask("GET", "/internal/data/v1/"+list, tenant, "")
+			assert.Equal(t, want, status, "%s of %q", list, tenant)
+			assert.NotContains(t, body, "acme", "%s of %q", list, tenant)
 		}
 	}
-	if status, body := ask("POST", "/internal/data/v1/notify", "", `{"type":"consumer_app_revocation_event","consumerKey":"shop","revocationTime":1}`); status != 403 {
-		t.Errorf("a notice of a gateway: %d %s", status, body)
-	}
+	status, body := ask("POST", "/internal/data/v1/notify", "", `{"type":"consumer_app_revocation_event","consumerKey":"shop","revocationTime":1}`)
+	assert.Equal(t, 403, status, "a notice of a gateway: %s", body)
 	for _, path := range []string{"introspect", "key-managers/refresh"} {
-		if status, body := ask("POST", "/gateway/v1/"+path, "", "tenant=default&key_manager=acme&token=acme_1"); status != 404 {
-			t.Errorf("%s of another tenant's key manager: %d %s", path, status, body)
-		}
+		status, body := ask("POST", "/gateway/v1/"+path, "", "tenant=default&key_manager=acme&token=acme_1")
+		assert.Equal(t, 404, status, "%s of another tenant's key manager: %s", path, body)
 	}
-	if n := b.partners["acme"].IntrospectionCount(); n != 0 {
-		t.Errorf("acme was asked %d times", n)
-	}
+	assert.Zero(t, b.partners["acme"].IntrospectionCount())
 }
 
 // TestNothingIsCompressed checks that responses are not compressed. The compressed length could reveal a
@@ -168,8 +159,8 @@ func TestNothingIsCompressed(t *testing.T) {
 	s := newFixture(t)
 	for _, path := range []string{"/login", "/account", "/admin/v1/clients", "/gateway/v1/key-managers", "/internal/data/v1/keymanagers", "/oauth2/jwks", "/portal"} {
 		resp := s.Send("GET", path, nil, "Accept-Encoding", "gzip, br, zstd, deflate")
-		if got := resp.Header.Get("Content-Encoding"); got != "" || resp.Status >= 500 {
-			t.Errorf("%s: %d, Content-Encoding %q", path, resp.Status, got)
-		}
+		got := resp.Header.Get("Content-Encoding")
+		assert.Empty(t, got, path)
+		assert.Less(t, resp.Status, 500, path)
 	}
 }

@@ -6,9 +6,11 @@ import (
 	"encoding/json"
 	"maps"
 	"net/url"
-	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
@@ -69,9 +71,7 @@ func TestPathsBelowTheContext(t *testing.T) {
 		b.checkDecision("MISS-P12 "+path, at(path), want)
 	}
 	told := b.Await(200, "POST", "/admin/v1/explain", `{"token":"`+token+`","api":"users","method":"GET","url":"/users/admin","context_removed":true}`).JSON
-	if told["reason"] != string(gateway.InsufficientScope) {
-		t.Errorf("without the context: %v", told)
-	}
+	assert.Equal(t, string(gateway.InsufficientScope), told["reason"], "without the context")
 }
 
 // TestSharedIssuers checks that creating or updating a shared issuer requires bound claims. A public
@@ -87,34 +87,31 @@ func TestSharedIssuers(t *testing.T) {
 	for issuer, claim := range map[string]string{github: "repository_owner", github + "/acme": "repository_owner", "https://gitlab.com": "namespace_path", "https://accounts.google.com": "hd"} {
 		for _, more := range []string{"", `,"bound_claims":{}`, `,"bound_claims":{"ref":["refs/heads/main"]}`, `,"bound_claims":{"sub":["*"]}`, `,"bound_claims":{"` + claim + `":["*"]}`, `,"map_to_user":true`} {
 			status, body := s.Send("POST", path, record(issuer, more)).statusAndBody()
-			if status != 400 || !strings.Contains(body, "bound_claims") || !strings.Contains(body, claim) {
-				t.Errorf("%s%s: %d %s", issuer, more, status, body)
-			}
+			assert.Equal(t, 400, status, "%s%s", issuer, more)
+			assert.Contains(t, body, "bound_claims", "%s%s", issuer, more)
+			assert.Contains(t, body, claim, "%s%s", issuer, more)
 		}
 	}
 	made := s.Await(201, "POST", path, record(github, `,"token_exchange":true,"bound_claims":{"repository":["acme/*"],"ref_protected":true,"run":7}`)).JSON
-	if text, err := json.Marshal(made["bound_claims"]); err != nil || string(text) != `{"ref_protected":["true"],"repository":["acme/*"],"run":["7"]}` {
-		t.Errorf("bound_claims are %s, %v", text, err)
-	}
+	text, err := json.Marshal(made["bound_claims"])
+	require.NoError(t, err, "%s", text)
+	assert.Equal(t, `{"ref_protected":["true"],"repository":["acme/*"],"run":["7"]}`, string(text))
 	at := path + "/~" + base64.RawURLEncoding.EncodeToString([]byte(github))
 	for name, change := range map[string]string{
 		"none left": `{"bound_claims":null}`, "the one that counts is gone": `{"bound_claims":{"repository":null}}`, "wider": `{"bound_claims":{"repository":["*/*"]}}`,
 		"one value for all": `{"bound_claims":{"repository":["acme/*","*"]}}`, "an object": `{"bound_claims":{"repository":[{"a":1}]}}`, "no value": `{"bound_claims":{"repository":[]}}`,
 	} {
-		if status, body := s.Send("PATCH", at, change).statusAndBody(); status != 400 || !strings.Contains(body, "bound_claims") {
-			t.Errorf("%s: %d %s", name, status, body)
-		}
+		status, body := s.Send("PATCH", at, change).statusAndBody()
+		assert.Equal(t, 400, status, name)
+		assert.Contains(t, body, "bound_claims", name)
 	}
-	if status, body := s.Send("PUT", at, record(github, "")).statusAndBody(); status != 400 {
-		t.Errorf("PUT without a condition: %d %s", status, body)
-	}
-	if steps := s.runCheck(at); !strings.Contains(steps, `"ok":true`) {
-		t.Errorf("check says %s", steps)
-	}
+	status, body := s.Send("PUT", at, record(github, "")).statusAndBody()
+	assert.Equal(t, 400, status, "PUT without a condition: %s", body)
+	assert.Contains(t, s.runCheck(at), `"ok":true`)
 	s.Await(200, "PATCH", at, `{"enabled":false,"bound_claims":null}`)
-	if steps := s.runCheck(at); !strings.Contains(steps, `"ok":false`) || !strings.Contains(steps, "repository_owner") {
-		t.Errorf("check says %s", steps)
-	}
+	steps := s.runCheck(at)
+	assert.Contains(t, steps, `"ok":false`)
+	assert.Contains(t, steps, "repository_owner")
 	s.Await(200, "PATCH", at, `{"enabled":true,"bound_claims":{"repository":["acme/*"]}}`)
 
 	s.create("clients", map[string]any{"client_id": "ci", "token_endpoint_auth_method": "none", "grant_types": []string{"urn:ietf:params:oauth:grant-type:jwt-bearer"}, "scope": "read"})
@@ -126,18 +123,15 @@ func TestSharedIssuers(t *testing.T) {
 		status, _ := s.As("").Send("POST", "/oauth2/token", form).statusAndBody()
 		return status
 	}
-	if got := ask(nil); got != 200 {
-		t.Errorf("a job of ours: %d", got)
-	}
+	assert.Equal(t, 200, ask(nil), "a job of ours")
 	for _, repository := range []any{"evil/web", "acme-evil/web", "acme", nil, []string{}} {
-		if got := ask(map[string]any{"repository": repository, "sub": "repo:evil/web:ref:refs/heads/main"}); got != 400 {
-			t.Errorf("a stranger's job of %v: %d", repository, got)
-		}
+		got := ask(map[string]any{"repository": repository, "sub": "repo:evil/web:ref:refs/heads/main"})
+		assert.Equal(t, 400, got, "a stranger's job of %v", repository)
 	}
 	for _, body := range []string{`{"name":"actions","type":"oidc","issuer":"` + github + `","endpoints":{"jwks":"` + github + `/.well-known/jwks"},"self_validate_jwt":true}`} {
-		if status, text := s.Send("POST", "/admin/v1/key-managers", body).statusAndBody(); status != 400 || !strings.Contains(text, "bound_claims") {
-			t.Errorf("as a key manager: %d %s", status, text)
-		}
+		status, text := s.Send("POST", "/admin/v1/key-managers", body).statusAndBody()
+		assert.Equal(t, 400, status, "as a key manager")
+		assert.Contains(t, text, "bound_claims", "as a key manager")
 	}
 }
 
@@ -145,8 +139,6 @@ func TestSharedIssuers(t *testing.T) {
 func (s *fixture) runCheck(at string) string {
 	s.t.Helper()
 	status, body := s.Send("POST", at+"/check", nil).statusAndBody()
-	if status != 200 {
-		s.t.Fatalf("check: %d %s", status, body)
-	}
+	require.Equal(s.t, 200, status, "check: %s", body)
 	return body
 }

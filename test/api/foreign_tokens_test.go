@@ -10,6 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -49,9 +52,7 @@ func (b *gatewayFixture) startGateway() {
 	b.g, err = gateway.New(gateway.Config{
 		Nodes: []string{b.node.URL}, Credential: func(context.Context) (string, error) { return b.credential, nil }, CacheFile: b.file, Audience: b.audience,
 	})
-	if err != nil {
-		b.t.Fatal(err)
-	}
+	require.NoError(b.t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- b.g.Run(ctx) }()
@@ -76,15 +77,15 @@ func (b *gatewayFixture) awaitReason(want gateway.Reason, r gateway.Request) {
 // checkDecision checks the gateway's decision, and that the node explains it identically.
 func (b *gatewayFixture) checkDecision(name string, ask gateway.Request, want gateway.Reason) {
 	b.t.Helper()
-	if got := b.reason(ask); got != want {
-		b.t.Errorf("%s: %q, want %q", name, got, want)
-	}
+	assert.Equal(b.t, want, b.reason(ask), name)
 	told := b.Await(200, "POST", "/admin/v1/explain",
 		fmt.Sprintf(`{"token":%q,"api":%q,"method":%q,"url":%q}`, ask.Token, ask.API, ask.Method, ask.URL)).JSON
 	here := b.g.Explain(b.t.Context(), ask)
-	if told["reason"] != string(want) || here.Reason != want || told["key_manager"] != here.KeyManager || told["rule"] != here.Rule || !strings.HasPrefix(told["detail"].(string), here.Detail.String()) {
-		b.t.Errorf("%s: a node explains %v, the gateway %+v", name, told, here)
-	}
+	assert.Equal(b.t, string(want), told["reason"], name)
+	assert.Equal(b.t, want, here.Reason, name)
+	assert.Equal(b.t, here.KeyManager, told["key_manager"], name)
+	assert.Equal(b.t, here.Rule, told["rule"], name)
+	assert.True(b.t, strings.HasPrefix(told["detail"].(string), here.Detail.String()), "%s: a node explains %v, the gateway %+v", name, told, here)
 }
 
 // TestOwnTokensAreExplainedAlike checks that gateway and node agree on tokens of the built-in key manager,
@@ -146,9 +147,11 @@ func TestForeignTokens(t *testing.T) {
 	}
 	b.awaitReason("", get(acme.Token("k1", nil)))
 	who, err := b.g.Validate(t.Context(), get(acme.Token("k1", nil)))
-	if err != nil || who.ClientID != "shop" || who.Scope != "read write" || who.KeyManager != "acme" || who.Subject != "bob" {
-		t.Errorf("%+v, %v", who, err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, "shop", who.ClientID)
+	assert.Equal(t, "read write", who.Scope)
+	assert.Equal(t, "acme", who.KeyManager)
+	assert.Equal(t, "bob", who.Subject)
 	remove := get(acme.Token("k1", nil))
 	remove.Method = "DELETE"
 	for _, tt := range []struct {
@@ -187,14 +190,11 @@ func TestForeignTokens(t *testing.T) {
 	notify(fmt.Sprintf(`{"type":"token_revocation","accessToken":"acme_1234","expiryTime":%d,"tokenType":"REFERENCE","tenantDomain":"carbon.super"}`, end))
 	b.awaitReason(gateway.Revoked, one)
 	b.awaitReason(gateway.Revoked, get("acme_1234"))
-	if got := b.reason(other); got != "" {
-		t.Errorf("another token is refused too: %q", got)
-	}
+	assert.Empty(t, b.reason(other), "another token is refused too")
 	notify(fmt.Sprintf(`{"type":"subject_entity_revocation_event","entityId":"bob","entityType":"USER_ID","revocationTime":%d,"properties":{}}`, time.Now().UnixMilli()))
 	b.awaitReason(gateway.Revoked, other)
-	if got := b.reason(gateway.Request{Token: globex.Token("k1", nil)}); got != "" {
-		t.Errorf("bob of another key manager is refused too: %q", got)
-	}
+	got := b.reason(gateway.Request{Token: globex.Token("k1", nil)})
+	assert.Empty(t, got, "bob of another key manager is refused too")
 }
 
 // TestForeignTokensAreRevokedHere checks that an administrator can revoke an external token that its issuer
@@ -218,15 +218,11 @@ func TestForeignTokensAreRevokedHere(t *testing.T) {
 	b.awaitReason(gateway.Revoked, ask(one))
 	b.awaitReason(gateway.Revoked, ask("acme_1234"))
 	for _, token := range []string{two, other, "acme_5678"} {
-		if got := b.reason(ask(token)); got != "" {
-			t.Errorf("%s is refused too: %q", token, got)
-		}
+		assert.Empty(t, b.reason(ask(token)), "%s is refused too", token)
 	}
 	revoke(200, `{"key_manager":"acme","client_id":"shop"}`)
 	b.awaitReason(gateway.Revoked, ask(two))
-	if got := b.reason(ask(other)); got != "" {
-		t.Errorf("a client of that name at another key manager is refused too: %q", got)
-	}
+	assert.Empty(t, b.reason(ask(other)), "a client of that name at another key manager is refused too")
 	revoke(404, `{"key_manager":"nobody","client_id":"shop"}`)
 	revoke(400, `{"key_manager":"acme","key_id":"k1"}`)
 }
@@ -274,9 +270,7 @@ func TestChangesReachGateways(t *testing.T) {
 	b.awaitReason(gateway.UnknownAPI, bob)
 	bob.API = ""
 	b.awaitReason(gateway.KeyManagerDisabled, bob)
-	if s := b.g.Status(); s.Counts.Snapshots != 0 {
-		t.Errorf("the gateway began anew: %+v", s)
-	}
+	assert.Zero(t, b.g.Status().Counts.Snapshots, "the gateway began anew")
 }
 
 // TestDisabledWhileTrafficFlows disables one of three key managers under load, with a thousand APIs. All its
@@ -316,15 +310,12 @@ func TestDisabledWhileTrafficFlows(t *testing.T) {
 		b.awaitReason(gateway.KeyManagerDisabled, at(token, i))
 	}
 	for i := range 1000 {
-		if got := b.reason(at(tokens["acme"][i%2], i)); got != gateway.KeyManagerDisabled {
-			t.Fatalf("a token of the disabled key manager at API %d: %q", i, got)
-		}
+		got := b.reason(at(tokens["acme"][i%2], i))
+		require.Equal(t, gateway.KeyManagerDisabled, got, "a token of the disabled key manager at API %d", i)
 	}
 	stop()
 	traffic.Wait()
-	if passed.Load() == 0 {
-		t.Error("no traffic flowed")
-	}
+	assert.NotZero(t, passed.Load(), "no traffic flowed")
 	b.Await(200, "PATCH", "/admin/v1/key-managers/acme", `{"enabled":true}`)
 	b.awaitReason("", at(tokens["acme"][0], 1))
 }
@@ -359,14 +350,12 @@ func TestACredentialForOneTenant(t *testing.T) {
 	for name, token := range map[string]string{"a JWT": ours, "an opaque one": issue("/t/shop", "opaque"), "a partner's JWT": partner.Token("k1", nil), "a partner's opaque one": "partner_1"} {
 		for _, api := range []string{"", "orders"} {
 			b.awaitReason("", gateway.Request{Token: token, API: api})
-			if who, err := b.g.Validate(t.Context(), gateway.Request{Token: token, API: api}); err != nil || who.Tenant != "shop" {
-				t.Errorf("%s at %q: %v %v", name, api, who, err)
-			}
+			who, err := b.g.Validate(t.Context(), gateway.Request{Token: token, API: api})
+			require.NoError(t, err, "%s at %q", name, api)
+			assert.Equal(t, "shop", who.Tenant, "%s at %q", name, api)
 		}
 	}
 	for name, token := range map[string]string{"a JWT of default": theirs, "a JWT of default's partner": b.partners["acme"].Token("k1", nil)} {
-		if got := b.reason(gateway.Request{Token: token}); got != gateway.UnknownIssuer {
-			t.Errorf("%s: %q", name, got)
-		}
+		assert.Equal(t, gateway.UnknownIssuer, b.reason(gateway.Request{Token: token}), name)
 	}
 }

@@ -11,6 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/server/config"
@@ -21,14 +24,10 @@ import (
 func (a *testCA) writeKeyPair(cert *tls.Certificate) (certFile, keyFile string) {
 	a.t.Helper()
 	key, err := x509.MarshalPKCS8PrivateKey(cert.PrivateKey)
-	if err != nil {
-		a.t.Fatal(err)
-	}
+	require.NoError(a.t, err)
 	certFile, keyFile = filepath.Join(a.t.TempDir(), "cert.pem"), filepath.Join(a.t.TempDir(), "key.pem")
 	for file, block := range map[string]*pem.Block{certFile: {Type: "CERTIFICATE", Bytes: cert.Certificate[0]}, keyFile: {Type: "PRIVATE KEY", Bytes: key}} {
-		if err := os.WriteFile(file, pem.EncodeToMemory(block), 0o600); err != nil {
-			a.t.Fatal(err)
-		}
+		require.NoError(a.t, os.WriteFile(file, pem.EncodeToMemory(block), 0o600))
 	}
 	return certFile, keyFile
 }
@@ -40,9 +39,10 @@ func TestAGatewayWithACertificate(t *testing.T) {
 	ca, foreign, data := newTestCA(t), newTestCA(t), t.TempDir()
 	s := newFixtureWith(t, map[string]string{"dev": "true", "dev-tls": "true", "tls-client-ca-file": ca.writeCAFile(), "data-dir": data}, newTLSClient(t, nil))
 	for _, name := range []string{"edge.example", "spiffe://example.org/edge"} {
-		if made := s.create("gateways", map[string]any{"name": "for-" + name[:4], "certificate_name": name}); made["credential"] != nil || made["certificate_name"] != name || made["gossip_key"] == nil {
-			t.Errorf("%v", made)
-		}
+		made := s.create("gateways", map[string]any{"name": "for-" + name[:4], "certificate_name": name})
+		assert.Nil(t, made["credential"])
+		assert.Equal(t, name, made["certificate_name"])
+		assert.NotNil(t, made["gossip_key"])
 	}
 	s.Await(409, "POST", "/admin/v1/gateways", `{"name":"again","certificate_name":"Edge.example"}`)
 	for _, name := range []string{"*.example", "edge..example", "https://", "a b", "http://u@x/"} {
@@ -53,9 +53,7 @@ func TestAGatewayWithACertificate(t *testing.T) {
 	conf := config.Gateway{Nodes: []string{s.node.URL}, CACert: filepath.Join(data, "dev-tls.pem"), Name: "edge-1", FailMode: "closed", MaxStaleness: 10 * time.Second, DecisionCache: 1 << 20, ForeignTTL: time.Second}
 	conf.ClientCertFile, conf.ClientKeyFile = ca.writeKeyPair(cert)
 	g, err := server.NewGateway(conf, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- g.Run(ctx) }()
@@ -68,9 +66,7 @@ func TestAGatewayWithACertificate(t *testing.T) {
 			_, err = g.Validate(ctx, gateway.Request{Token: token})
 			return err == nil
 		}
-		if !testwait.Poll(accepts) {
-			t.Errorf("%s: %v", format, err)
-		}
+		assert.True(t, testwait.Poll(accepts), "%s: %v", format, err)
 	}
 
 	status := func(by *http.Client, header string) int {
@@ -95,12 +91,8 @@ func TestAGatewayWithACertificate(t *testing.T) {
 		{"its host as a URI", newTLSClient(t, ca.issue("edge", "URI:edge.example")), "", 401},
 		{"its name as a credential", newTLSClient(t, nil), "Bearer edge.example", 401},
 	} {
-		if got := status(tt.by, tt.header); got != tt.want {
-			t.Errorf("%s: %d, want %d", tt.name, got, tt.want)
-		}
+		assert.Equal(t, tt.want, status(tt.by, tt.header), tt.name)
 	}
 	s.Await(204, "DELETE", "/admin/v1/gateways/for-edge", nil)
-	if got := status(good, ""); got != 401 {
-		t.Errorf("a gateway that was deleted: %d", got)
-	}
+	assert.Equal(t, 401, status(good, ""), "a gateway that was deleted")
 }

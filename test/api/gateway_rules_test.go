@@ -5,6 +5,9 @@ import (
 	"net/url"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/sdk/gateway"
 )
 
@@ -66,9 +69,7 @@ func TestTokensForOthersAreRefused(t *testing.T) {
 			}
 			b.awaitReason(want, gateway.Request{Token: token, API: "open"})
 			told := b.Await(200, "POST", "/admin/v1/explain", fmt.Sprintf(`{"token":%q,"audience":%q}`, token, audience)).JSON
-			if told["reason"] != string(want) {
-				t.Errorf("a token for %v at a gateway for %s is explained as %v", aud, audience, told)
-			}
+			assert.Equal(t, string(want), told["reason"], "%v %s", aud, audience)
 		}
 		b.awaitReason(gateway.WrongAudience, gateway.Request{Token: acme.Token("k1", map[string]any{"aud": other}), API: "orders"})
 	}
@@ -131,15 +132,13 @@ func TestADeregisteredGatewayAcceptsNothing(t *testing.T) {
 		if err == nil {
 			break
 		}
-		if try == 20 {
-			t.Fatal(err)
-		}
+		require.NotEqual(t, 20, try, "%v", err)
 	}
-	if got := b.reason(r); got != gateway.Stale || !b.g.Status().Refusing {
-		t.Errorf("the stopped gateway says %q", got)
-	}
+	got := b.reason(r)
+	assert.Equal(t, gateway.Stale, got)
+	assert.True(t, b.g.Status().Refusing)
 	told := b.Await(200, "POST", "/admin/v1/revocations?wait=gateways&timeout=20s", `{"subject":"alice"}`).JSON
-	if receipt, _ := told["receipt"].([]any); told["complete"] != true || len(receipt) != 0 {
-		t.Errorf("%v", told)
-	}
+	receipt, _ := told["receipt"].([]any)
+	assert.Equal(t, true, told["complete"])
+	assert.Empty(t, receipt)
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
@@ -25,9 +27,7 @@ func (c *Client) runCLI(args ...string) cliResult {
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
-	if cmd.ProcessState == nil {
-		c.t.Fatal(err)
-	}
+	require.NotNil(c.t, cmd.ProcessState, "%v", err)
 	return cliResult{cmd.ProcessState.ExitCode(), string(out), stderr.String()}
 }
 

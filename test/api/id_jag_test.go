@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
@@ -81,18 +84,15 @@ func assertionForm(assertion string, pairs ...string) url.Values {
 // expectTokenError reports an error unless the token endpoint answers with the OAuth error code.
 func expectTokenError(c *Client, name, code string, form url.Values) {
 	c.t.Helper()
-	if got := c.Send("POST", "/oauth2/token", form); got.Field("error") != code {
-		c.t.Errorf("%s: want %s, got %d %s", name, code, got.Status, got.Body)
-	}
+	got := c.Send("POST", "/oauth2/token", form)
+	assert.Equal(c.t, code, got.Field("error"), "%s: %d %s", name, got.Status, got.Body)
 }
 
 // expectMembers reports the members of got that differ from want. A nil value means that the member is absent.
 func expectMembers(t *testing.T, name string, got, want jsonObject) {
 	t.Helper()
 	for member, value := range want {
-		if toJSON(got[member]) != toJSON(value) {
-			t.Errorf("%s: %s is %s, want %s", name, member, toJSON(got[member]), toJSON(value))
-		}
+		assert.Equal(t, toJSON(value), toJSON(got[member]), "%s: %s", name, member)
 	}
 }
 
@@ -167,9 +167,7 @@ func checkIDJAGClaims(s idJAGProvider, login jsonObject) {
 	} {
 		next := jwtClaims(t, s.web().Expect(200, "POST", "/oauth2/token", idJAGForm(id, c.pairs...)).Field("access_token"))
 		expectMembers(t, name, next, c.want)
-		if next["jti"] == claims["jti"] {
-			t.Errorf("%s: the jti is not new", name)
-		}
+		assert.NotEqual(t, claims["jti"], next["jti"], "%s: the jti is not new", name)
 	}
 	expectMembers(t, "metadata", s.expectJSON(200, "GET", "/.well-known/oauth-authorization-server", nil), jsonObject{
 		"identity_chaining_requested_token_types_supported": []any{oauth.TypeIDJAG}, "authorization_grant_profiles_supported": []any{oauth.ProfileIDJAG},
@@ -230,30 +228,27 @@ func checkCrossAppRules(s idJAGProvider, _ jsonObject) {
 		{"groups", jsonObject{"all_users": nil, "groups": []string{"nobody"}}}, {"roles", jsonObject{"all_users": nil, "roles": []string{"nobody"}}},
 	} {
 		rule := testproof.WithChanges(jsonObject{"name": fmt.Sprint("bad", i), "client_id": "web", "audience": chatServer, "all_users": true}, c.change)
-		if got := s.Send("POST", "/admin/v1/cross-app-rules", rule); got.Status != 400 || got.Field("field") != c.field {
-			s.t.Errorf("%v: %d %s", c.change, got.Status, got.Body)
-		}
+		got := s.Send("POST", "/admin/v1/cross-app-rules", rule)
+		assert.Equal(s.t, 400, got.Status, "%v: %s", c.change, got.Body)
+		assert.Equal(s.t, c.field, got.Field("field"), "%v", c.change)
 	}
-	if log := s.Expect(200, "GET", "/admin/v1/audit?limit=100", nil).Body; !strings.Contains(log, "cross app rule") {
-		s.t.Errorf("the audit log has no rule: %s", log)
-	}
+	log := s.Expect(200, "GET", "/admin/v1/audit?limit=100", nil).Body
+	assert.Contains(s.t, log, "cross app rule", "the audit log has no rule")
 }
 
 // checkIDJAGConfusion presents an ID-JAG where other kinds of token belong.
 func checkIDJAGConfusion(s idJAGProvider, login jsonObject) {
 	jag := s.web().Expect(200, "POST", "/oauth2/token", idJAGForm(text(login, "id_token"))).Field("access_token")
 	s.As("Bearer "+jag).Expect(401, "GET", "/oauth2/userinfo", nil)
-	if got := s.Expect(200, "POST", "/oauth2/introspect", newForm("token", jag)); got.JSON["active"] != false {
-		s.t.Errorf("introspection says %s", got.Body)
-	}
+	got := s.Expect(200, "POST", "/oauth2/introspect", newForm("token", jag))
+	assert.Equal(s.t, false, got.JSON["active"], "introspection says %s", got.Body)
 	expectTokenError(s.web(), "as a subject token", "invalid_request", idJAGForm(jag))
 	expectTokenError(s.web(), "at its own issuer", "invalid_grant", assertionForm(jag))
 	for _, kind := range []oauth.TokenType{oauth.TypeAccessToken, oauth.TypeIDToken, oauth.TypeJWT} {
 		expectTokenError(s.web(), string(kind), "invalid_request", newForm("grant_type", string(oauth.GrantTokenExchange), "subject_token", jag, "subject_token_type", string(kind)))
 	}
-	if p := s.Open(s.t, authorizePath("prompt", "none", "id_token_hint", jag)); callbackParams(s.t, p).Get("code") != "" {
-		s.t.Error("an ID-JAG passes as id_token_hint")
-	}
+	p := s.Open(s.t, authorizePath("prompt", "none", "id_token_hint", jag))
+	assert.Empty(s.t, callbackParams(s.t, p).Get("code"), "an ID-JAG passes as id_token_hint")
 }
 
 func checkIDJAGPairwise(s idJAGProvider, _ jsonObject) {
@@ -268,9 +263,9 @@ func checkIDJAGPairwise(s idJAGProvider, _ jsonObject) {
 	sub := jwtClaims(s.t, editor.Expect(200, "POST", "/oauth2/token", idJAGForm(id)).Field("access_token"))["sub"]
 	code := s.Open(s.t, authorizePath("client_id", "chat", "redirect_uri", chatCallback)).ExternalURL.Query().Get("code")
 	known := jwtClaims(s.t, chat.Await(200, "POST", "/oauth2/token", codeForm(code, "redirect_uri", chatCallback)).Field("id_token"))["sub"]
-	if sub != known || sub == jwtClaims(s.t, id)["sub"] || sub == s.userID("alice") {
-		s.t.Errorf("the ID-JAG's sub is %v, and the other server knows the user as %v", sub, known)
-	}
+	assert.Equal(s.t, known, sub)
+	assert.NotEqual(s.t, jwtClaims(s.t, id)["sub"], sub)
+	assert.NotEqual(s.t, s.userID("alice"), sub)
 }
 
 func checkIDJAGPublicClient(s idJAGProvider, _ jsonObject) {
@@ -279,17 +274,15 @@ func checkIDJAGPublicClient(s idJAGProvider, _ jsonObject) {
 	anybody, key := s.As(""), testproof.New(s.t)
 	unbound := anybody.Await(200, "POST", "/oauth2/token", codeForm(s.signInAs(s.Browser, "alice", "client_id", "desktop"), "client_id", "desktop"))
 	for _, kind := range []string{"id_token", "refresh_token"} {
-		if got := requestWithProof(anybody, key, idJAGForm(unbound.Field(kind), "client_id", "desktop")); got.Field("error") != "unauthorized_client" {
-			s.t.Errorf("an unbound %s: %s", kind, got.Body)
-		}
+		got := requestWithProof(anybody, key, idJAGForm(unbound.Field(kind), "client_id", "desktop"))
+		assert.Equal(s.t, "unauthorized_client", got.Field("error"), "an unbound %s: %s", kind, got.Body)
 	}
 	bound := requestWithProof(anybody, key, codeForm(s.signInAs(s.Browser, "alice", "client_id", "desktop"), "client_id", "desktop"))
 	form := idJAGForm(bound.Field("refresh_token"), "client_id", "desktop")
 	expectTokenError(anybody, "without a proof", "invalid_request", form)
-	if got := requestWithProof(anybody, testproof.New(s.t), form); got.Field("error") != "invalid_request" {
-		s.t.Errorf("with another key: %s", got.Body)
-	}
-	got := requestWithProof(anybody, key, form)
+	got := requestWithProof(anybody, testproof.New(s.t), form)
+	assert.Equal(s.t, "invalid_request", got.Field("error"), "with another key: %s", got.Body)
+	got = requestWithProof(anybody, key, form)
 	expectMembers(s.t, "response", got.JSON, jsonObject{"token_type": "N_A", "error": nil})
 	expectMembers(s.t, "claims", jwtClaims(s.t, got.Field("access_token")), jsonObject{"cnf": jsonObject{"jkt": key.Thumbprint}})
 }
@@ -308,9 +301,8 @@ func checkIDJAGRefresh(s idJAGProvider, login jsonObject) {
 	offline := text(s.redeem(200, s.signInAs(s.Browser, "alice", "scope", "openid offline_access", "prompt", "consent")), "refresh_token")
 	s.PostCrossSite(s.t, "/oauth2/logout", url.Values{"id_token_hint": {text(login, "id_token")}, "post_logout_redirect_uri": {"https://app.example/bye"}})
 	for name, token := range map[string]string{"ID token": text(login, "id_token"), "refresh token": second} {
-		if got := s.web().Send("POST", "/oauth2/token", idJAGForm(token)); got.Status != 400 {
-			s.t.Errorf("the %s of an ended session: %d", name, got.Status)
-		}
+		got := s.web().Send("POST", "/oauth2/token", idJAGForm(token))
+		assert.Equal(s.t, 400, got.Status, "the %s of an ended session", name)
 	}
 	s.web().Expect(200, "POST", "/oauth2/token", idJAGForm(offline))
 	s.web().Expect(200, "POST", "/oauth2/revoke", newForm("token", offline))
@@ -376,22 +368,17 @@ func TestIDJAGBetweenTenants(t *testing.T) {
 		id := text(s.create("users", jsonObject{"username": user, "password": phrase}), "id")
 		c = walk(user)
 		end(id)
-		if isActive(c.token) || !isActive(alice.token) {
-			t.Fatalf("%s: the user's token is active, or another user's token is not", user)
-		}
+		require.False(t, isActive(c.token), "%s: the user's token is active, or another user's token is not", user)
+		require.True(t, isActive(alice.token), "%s: the user's token is active, or another user's token is not", user)
 		edge.awaitReason(gateway.Revoked, gateway.Request{Token: c.token})
 		expectTokenError(acme, user+": the ID-JAG", "invalid_grant", assertionForm(c.jag))
 		expectTokenError(s.web(), user+": the ID token", "invalid_request", idJAGForm(c.id, "audience", acme.base))
 		expectTokenError(s.web(), user+": the refresh token", "invalid_request", idJAGForm(c.refresh, "audience", acme.base))
 	}
 	checkIDJAGsOfAgents(s, s.forTenant("acme"), edge)
-	if !isActive(alice.token) {
-		t.Error("the stop of an agent has ended the token of another client")
-	}
+	assert.True(t, isActive(alice.token), "the stop of an agent has ended the token of another client")
 	acme.Expect(200, "POST", "/oauth2/token", assertionForm(alice.jag))
 	s.Expect(200, "POST", "/admin/v1/revocations", jsonObject{"client_id": "web"})
 	expectTokenError(acme, "the ID-JAG of a revoked client", "invalid_grant", assertionForm(alice.jag))
-	if isActive(alice.token) {
-		t.Error("the token for the ID-JAG of a revoked client is active")
-	}
+	assert.False(t, isActive(alice.token), "the token for the ID-JAG of a revoked client is active")
 }

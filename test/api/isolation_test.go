@@ -10,6 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/portal"
 )
@@ -49,12 +52,9 @@ func TestNoTenantSeesAnother(t *testing.T) {
 			}
 		}
 	}
-	if after := w.inventory(); after != before {
-		t.Errorf("the other tenant was changed:\n%s\nbefore:\n%s", after, before)
-	}
-	if a := w.probe("POST", "/t/globex/oauth2/introspect", w.theirs.Encode(), w.theirs.Get("basic")); !strings.Contains(a.Body, `"active":true`) {
-		t.Errorf("its token is good no more: %s", a.Body)
-	}
+	assert.Equal(t, before, w.inventory(), "the other tenant was changed")
+	a := w.probe("POST", "/t/globex/oauth2/introspect", w.theirs.Encode(), w.theirs.Get("basic"))
+	assert.Contains(t, a.Body, `"active":true`, "its token is good no more")
 }
 
 // probe sends a request. It appends the Location header to the body, so that leak checks see both.
@@ -103,9 +103,8 @@ func (w *isolationSuite) populateTenant(tenant, word string) {
 	var token struct {
 		Text string `json:"access_token"`
 	}
-	if json.NewDecoder(strings.NewReader(a.Body)).Decode(&token) != nil || token.Text == "" {
-		w.t.Fatalf("no token: %d %s", a.Status, a.Body)
-	}
+	require.NoError(w.t, json.NewDecoder(strings.NewReader(a.Body)).Decode(&token), "no token: %d %s", a.Status, a.Body)
+	require.NotEmpty(w.t, token.Text, "no token")
 	admin := w.mustSend("POST", "/admin/v1/tenants/"+tenant+"/admin-tokens", `{"name":"`+word+`"}`)["token"].(string)
 	if tenant == "acme" {
 		w.ours = map[string]string{"admin token": "Bearer " + admin, "access token": "Bearer " + token.Text, "client": basic}
@@ -132,13 +131,9 @@ func (w *isolationSuite) collectIDs() {
 			}
 		}
 	}
-	if w.ids["/devportal/v1/applications"] == "" {
-		w.t.Error("the second tenant has no application")
-	}
+	assert.NotEmpty(w.t, w.ids["/devportal/v1/applications"], "the second tenant has no application")
 	for _, list := range []string{"clients", "users", "roles", "groups", "scopes", "initial-access-tokens", "keys", "trusted-issuers", "key-managers", "apis"} {
-		if w.ids["/admin/v1/"+list] == "" {
-			w.t.Errorf("the second tenant has no %s, so the test would show nothing: %v", list, w.ids)
-		}
+		assert.NotEmpty(w.t, w.ids["/admin/v1/"+list], "the second tenant has no %s, so the test would show nothing", list)
 	}
 }
 
@@ -243,12 +238,8 @@ func TestSameResponseIgnoresOrderOfNames(t *testing.T) {
 	t.Parallel()
 	page := func(flow string) Response { return Response{Status: 200, Body: "/continue?flow=" + flow} }
 	for _, names := range [][]string{{"xx", "xxxxx", "token"}, {"token", "xxxxx", "xx"}} {
-		if !sameResponse(page("token"), page("xxxxx"), names...) {
-			t.Errorf("names %v: responses that differ only in a name count as different", names)
-		}
-		if sameResponse(page("token"), page("other"), names...) {
-			t.Errorf("names %v: different responses count as the same", names)
-		}
+		assert.True(t, sameResponse(page("token"), page("xxxxx"), names...), "names %v: responses that differ only in a name count as different", names)
+		assert.False(t, sameResponse(page("token"), page("other"), names...), "names %v: different responses count as the same", names)
 	}
 }
 
@@ -262,9 +253,8 @@ func (w *isolationSuite) checkOtherTenant(r httpapi.Route, path, name, auth stri
 	for _, body := range w.requestBodies(r, true) {
 		if r.Class == httpapi.Admin && r.Tenanted && !strings.HasPrefix(path, "/portal/") { // the portal's login is public
 			got, want := w.probe(r.Method, at, body, auth), w.probe(r.Method, strings.Replace(at, "/t/globex", "/t/nobodys", 1), body, auth)
-			if got.Status < 400 || !sameResponse(got, want) {
-				w.t.Errorf("%s %s with the %s of another tenant: %d %s\na tenant that is not there says: %d %s", r.Method, at, name, got.Status, got.Body, want.Status, want.Body)
-			}
+			assert.GreaterOrEqual(w.t, got.Status, 400, "%s %s with the %s of another tenant: %s %d %s", r.Method, at, name, got.Body, want.Status, want.Body)
+			assert.True(w.t, sameResponse(got, want), "%s %s with the %s of another tenant", r.Method, at, name)
 			continue
 		}
 		got, public := w.probe(r.Method, at, body, auth), w.probe(r.Method, at, body, "")
@@ -285,9 +275,8 @@ func (w *isolationSuite) checkOwnTenant(r httpapi.Route, path, name, auth string
 	}
 	real, none := "/t/acme"+w.fillPath(path, true), "/t/acme"+w.fillPath(path, false)
 	if real == none && !strings.Contains(path, "{") && (r.Method == "GET" || r.Method == "DELETE") {
-		if a := w.probe(r.Method, real, "", auth); strings.Contains(a.Body, marker) {
-			w.t.Errorf("%s %s with the %s tells of another tenant: %s", r.Method, real, name, a.Body)
-		}
+		a := w.probe(r.Method, real, "", auth)
+		assert.NotContains(w.t, a.Body, marker, "%s %s with the %s tells of another tenant", r.Method, real, name)
 		return
 	}
 	theirs, fakes := w.requestBodies(r, true), w.requestBodies(r, false)
@@ -298,8 +287,6 @@ func (w *isolationSuite) checkOwnTenant(r httpapi.Route, path, name, auth string
 		for _, v := range w.theirs {
 			names = append(names, v[0], strings.Repeat("x", len(v[0])))
 		}
-		if !sameResponse(got, want, slices.DeleteFunc(names, func(s string) bool { return s == "" })...) {
-			w.t.Errorf("%s %s with the %s: %d %s\nfor what never was: %d %s", r.Method, real, name, got.Status, got.Body, want.Status, want.Body)
-		}
+		assert.True(w.t, sameResponse(got, want, slices.DeleteFunc(names, func(s string) bool { return s == "" })...), "%s %s with the %s: %d %s\nfor what never was: %d %s", r.Method, real, name, got.Status, got.Body, want.Status, want.Body)
 	}
 }

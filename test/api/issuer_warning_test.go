@@ -6,6 +6,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -50,7 +52,5 @@ func TestAnotherIssuerIsNamed(t *testing.T) {
 	})
 	follower := NewClient(t, second.URL, admin.auth)
 	restored := follower.Await(200, "POST", "/admin/v1/cluster/snapshot", backup, "Content-Type", "application/octet-stream")
-	if !namesBoth(restored.Body) {
-		t.Errorf("the response to the restore: %s", restored.Body)
-	}
+	assert.True(t, namesBoth(restored.Body), "the response to the restore: %s", restored.Body)
 }

@@ -11,6 +11,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
@@ -26,14 +29,12 @@ func TestKerberos(t *testing.T) {
 	s.create("roles", map[string]any{"name": "clerk"})
 	s.create("scopes", map[string]any{"name": "orders", "roles": []string{"clerk"}})
 	keytab := filepath.Join(t.TempDir(), "http.keytab")
-	if err := os.WriteFile(keytab, kdc.ExportKeytab(t, "HTTP/localhost"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(keytab, kdc.ExportKeytab(t, "HTTP/localhost"), 0o600))
 	cli := s.expectCLI
 	cli(0, "kerberos-realm", "create", kdc.Realm, "--service", "HTTP/localhost", "--keytab-file", keytab)
-	if out := cli(1, "kerberos-realm", "check", kdc.Realm); !strings.Contains(out, "browsers that open") || !strings.Contains(out, "ok     key of HTTP/localhost") {
-		t.Errorf("the check says\n%s", out)
-	}
+	out := cli(1, "kerberos-realm", "check", kdc.Realm)
+	assert.Contains(t, out, "browsers that open")
+	assert.Contains(t, out, "ok     key of HTTP/localhost")
 
 	kdc.SignIn(t, "alice", "10m")
 	ask := func(status int, realm, token string, pairs ...string) map[string]any {
@@ -41,33 +42,26 @@ func TestKerberos(t *testing.T) {
 		return s.webToken(status, append([]string{"grant_type", "kerberos", "kerberos_realm", realm, "kerberos_token", token}, pairs...)...)
 	}
 	token := kdc.Token(t)
-	if out := cli(1, "kerberos-realm", "check", kdc.Realm, "--ticket", token); !strings.Contains(out, "ok     ticket: alice@EXAMPLE.COM for HTTP/localhost") {
-		t.Errorf("the check of a ticket says\n%s", out)
-	}
+	out = cli(1, "kerberos-realm", "check", kdc.Realm, "--ticket", token)
+	assert.Contains(t, out, "ok     ticket: alice@EXAMPLE.COM for HTTP/localhost", "the check of a ticket says\n%s", out)
 	ask(400, "OTHER.COM", token)
 	ask(400, kdc.Realm, token, "scope", "openid orders") // no role, and nothing is used up
 	got := ask(200, kdc.Realm, token, "scope", "openid profile offline_access")
 	me := s.As("Bearer "+got["access_token"].(string)).Await(200, "GET", "/oauth2/userinfo", nil).JSON
-	if me["preferred_username"] != "EXAMPLE.COM/alice" {
-		t.Errorf("userinfo says %v", me)
-	}
+	assert.Equal(t, "EXAMPLE.COM/alice", me["preferred_username"])
 	ask(400, kdc.Realm, token, "scope", "openid")
 	got = s.webToken(200, "grant_type", "refresh_token", "refresh_token", got["refresh_token"].(string))
-	if again := s.As("Bearer "+ask(200, kdc.Realm, kdc.Token(t), "scope", "openid")["access_token"].(string)).Await(200, "GET", "/oauth2/userinfo", nil).JSON; again["sub"] != me["sub"] {
-		t.Error("two subjects of one person")
-	}
+	again := s.As("Bearer "+ask(200, kdc.Realm, kdc.Token(t), "scope", "openid")["access_token"].(string)).Await(200, "GET", "/oauth2/userinfo", nil).JSON
+	assert.Equal(t, me["sub"], again["sub"], "two subjects of one person")
 	other.SignIn(t, "alice", "10m")
 	stranger := other.Token(t)
 	ask(400, kdc.Realm, stranger)
-	if out := cli(1, "kerberos-realm", "check", kdc.Realm, "--ticket", stranger); !strings.Contains(out, "WRONG  ticket: the ticket is from the realm") {
-		t.Errorf("the check of a stranger's ticket says\n%s", out)
-	}
+	out = cli(1, "kerberos-realm", "check", kdc.Realm, "--ticket", stranger)
+	assert.Contains(t, out, "WRONG  ticket: the ticket is from the realm", "the check of a stranger's ticket says\n%s", out)
 	for name, bad := range map[string]string{
 		"nothing": base64.StdEncoding.EncodeToString([]byte("x")), "NTLM": base64.StdEncoding.EncodeToString([]byte("NTLMSSP\x00\x01\x00\x00\x00")), "no base64": "?",
 	} {
-		if answer := ask(400, kdc.Realm, bad); answer["access_token"] != nil {
-			t.Errorf("%s gives a token", name)
-		}
+		assert.Nil(t, ask(400, kdc.Realm, bad)["access_token"], "%s gives a token", name)
 	}
 
 	// The login page.
@@ -78,25 +72,21 @@ func TestKerberos(t *testing.T) {
 		status, next, _ = strings.Cut(k.RunCurl(t, append(more, "-o", "/dev/null", "-c", jar, "-b", jar, "-w", "%{http_code} %{redirect_url}", to)...), " ")
 		return status, next
 	}
-	if status, next := visit(kdc, start); status != "200" || next != "" {
-		t.Errorf("without spnego the login page is %s, to %s", status, next)
-	}
+	status, next := visit(kdc, start)
+	assert.Equal(t, "200", status)
+	assert.Empty(t, next)
 	cli(0, "kerberos-realm", "update", kdc.Realm, "--spnego")
-	_, next := visit(kdc, start)
-	if !strings.Contains(next, "/login/negotiate") {
-		t.Fatalf("with spnego the browser is sent to %q", next)
-	}
-	if status, away := visit(kdc, next, "-H", "Sec-Fetch-Dest: image"); status != "200" || away != "" {
-		t.Errorf("an image of another page signs in: %s, to %s", status, away)
-	}
-	if status := kdc.RunCurl(t, "-o", "/dev/null", "-w", "%{http_code}", next); status != "400" {
-		t.Errorf("a browser at which nobody has asked signs in: %s", status)
-	}
+	_, next = visit(kdc, start)
+	require.Contains(t, next, "/login/negotiate", "with spnego the browser is sent to %q", next)
+	status, away := visit(kdc, next, "-H", "Sec-Fetch-Dest: image")
+	assert.Equal(t, "200", status, "an image of another page signs in")
+	assert.Empty(t, away, "an image of another page signs in")
+	status = kdc.RunCurl(t, "-o", "/dev/null", "-w", "%{http_code}", next)
+	assert.Equal(t, "400", status, "a browser at which nobody has asked signs in")
 	_, next = visit(kdc, next)
 	u, err := url.Parse(next)
-	if err != nil || u.Query().Get("code") == "" {
-		t.Fatalf("a ticket leads to %q", next)
-	}
+	require.NoError(t, err, "a ticket leads to %q", next)
+	require.NotEmpty(t, u.Query().Get("code"))
 	s.redeem(200, u.Query().Get("code"))
 
 	// A ticket needs no user interaction, so it is not a fresh login.
@@ -104,9 +94,7 @@ func TestKerberos(t *testing.T) {
 		page := kdc.RunCurl(t, "-c", jar, "-b", jar, start+"&"+wants)
 		_, flow, _ := strings.Cut(page, `name="flow" value="`)
 		flow, _, _ = strings.Cut(flow, `"`)
-		if flow == "" {
-			t.Fatalf("%s: there is no login page:\n%s", wants, page)
-		}
+		require.NotEmpty(t, flow, "%s: there is no login page:\n%s", wants, page)
 		if status, away := visit(kdc, strings.Replace(s.node.URL, "127.0.0.1", "localhost", 1)+"/login/negotiate?flow="+url.QueryEscape(flow)); status != "200" && status != "401" || away != "" {
 			t.Errorf("%s: a ticket is a new login: %s, to %s", wants, status, away)
 		}
@@ -115,20 +103,20 @@ func TestKerberos(t *testing.T) {
 	// A browser without a ticket gets the form in the same response. A rejected ticket leads to the form
 	// without another challenge.
 	page := s.Open(t, authorizePath("scope", "openid profile"))
-	if page.Status != 401 || page.Header.Get("WWW-Authenticate") != "Negotiate" || len(page.Forms) == 0 {
-		t.Fatalf("without a ticket: %d %v", page.Status, page.Header)
-	}
+	require.Equal(t, 401, page.Status, "without a ticket: %v", page.Header)
+	require.Equal(t, "Negotiate", page.Header.Get("WWW-Authenticate"), "without a ticket")
+	require.NotEmpty(t, page.Forms, "without a ticket")
 	if page = s.SubmitForm(t, page, "username", "alice", "password", phrase); page.Status != 200 && page.ExternalURL == nil {
 		t.Errorf("the form beside the question: %d", page.Status)
 	}
 	jar = filepath.Join(t.TempDir(), "others")
 	_, next = visit(other, start)
-	if status, away := visit(other, next); status != "200" || away != "" {
-		t.Errorf("a ticket of another realm: %s, to %s", status, away)
-	}
-	if status, away := visit(other, start); status != "200" || away != "" {
-		t.Errorf("it is asked again: %s, to %s", status, away)
-	}
+	status, away = visit(other, next)
+	assert.Equal(t, "200", status, "a ticket of another realm")
+	assert.Empty(t, away, "a ticket of another realm")
+	status, away = visit(other, start)
+	assert.Equal(t, "200", status, "it is asked again")
+	assert.Empty(t, away, "it is asked again")
 	holder := s.As("Bearer " + got["access_token"].(string))
 	holder.Expect(200, "GET", "/oauth2/userinfo", nil)
 	cli(0, "kerberos-realm", "update", kdc.Realm, "--enabled=false")
@@ -166,13 +154,13 @@ func TestATrustBetweenRealms(t *testing.T) {
 	}
 	guest, sub := who(sales, 200)
 	own, other := who(kdc, 200)
-	if guest != "SALES.COM/alice" || own != "EXAMPLE.COM/alice" || sub == other {
-		t.Errorf("they are %v (%v) and %v (%v)", guest, sub, own, other)
-	}
+	assert.Equal(t, "SALES.COM/alice", guest)
+	assert.Equal(t, "EXAMPLE.COM/alice", own)
+	assert.NotEqual(t, other, sub)
 	for _, realm := range []string{kdc.Realm, sales.Realm} {
-		if status, report := s.Send("POST", "/admin/v1/kerberos-realms/"+realm+"/check", `{"ticket":"`+sales.Token(t)+`"}`).statusAndBody(); status != 200 || !strings.Contains(report, map[string]string{kdc.Realm: "alice@SALES.COM", sales.Realm: "the services of EXAMPLE.COM"}[realm]) {
-			t.Errorf("the check of %s: %d %s", realm, status, report)
-		}
+		status, report := s.Send("POST", "/admin/v1/kerberos-realms/"+realm+"/check", `{"ticket":"`+sales.Token(t)+`"}`).statusAndBody()
+		assert.Equal(t, 200, status, "the check of %s", realm)
+		assert.Contains(t, report, map[string]string{kdc.Realm: "alice@SALES.COM", sales.Realm: "the services of EXAMPLE.COM"}[realm], "the check of %s", realm)
 	}
 	s.patch("kerberos-realms/SALES.COM", 200, `{"enabled":false}`)
 	who(sales, 400)
@@ -199,16 +187,13 @@ func TestChromiumSignsInByTicket(t *testing.T) {
 		"name": kdc.Realm, "services": []string{"HTTP/localhost"}, "keytab": base64.StdEncoding.EncodeToString(kdc.ExportKeytab(t, "HTTP/localhost")), "spnego": true,
 	})
 	start := strings.Replace(s.node.URL, "127.0.0.1", "localhost", 1) + authorizePath("redirect_uri", app.URL+"/cb")
-	if page := kdc.OpenInChromium(t, start); !strings.Contains(page, `name="password"`) {
-		t.Errorf("without a ticket the browser shows\n%s", page)
-	}
+	page := kdc.OpenInChromium(t, start)
+	assert.Contains(t, page, `name="password"`, "without a ticket the browser shows\n%s", page)
 	kdc.SignIn(t, "alice", "10m")
-	page := ""
+	page = ""
 	for try := 0; try < 5 && !strings.Contains(page, "the application"); try++ {
 		page = kdc.OpenInChromium(t, start)
 	}
-	if !strings.Contains(page, "the application") {
-		t.Fatalf("with a ticket the browser shows\n%s", page)
-	}
+	require.Contains(t, page, "the application", "with a ticket the browser shows\n%s", page)
 	s.webToken(200, "grant_type", "authorization_code", "code", <-codes, "redirect_uri", app.URL+"/cb", "code_verifier", verifier)
 }

@@ -4,8 +4,9 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // TestARecognisedProduct checks that creation and checks report the product detected from a server's URL. The
@@ -20,22 +21,18 @@ func TestARecognisedProduct(t *testing.T) {
 	t.Cleanup(other.Close)
 	ask := map[string]any{"url": other.URL + "/realms/main"}
 	const discover, advice = "/admin/v1/key-managers/discover", "this is the URL of Keycloak; its connector (type keycloak) can do more there"
-	if found := root.expectJSON(200, "POST", discover, ask); text(found, "type") != "keycloak" || text(found, "recognised") != "keycloak" {
-		t.Errorf("without a type: %v", found)
-	}
-	ask["type"] = "oidc"
 	found := root.expectJSON(200, "POST", discover, ask)
-	if !strings.Contains(toJSON(found["warnings"]), advice) {
-		t.Errorf("as another type: %v", found)
-	}
+	assert.Equal(t, "keycloak", text(found, "type"), "without a type: %v", found)
+	assert.Equal(t, "keycloak", text(found, "recognised"), "without a type")
+	ask["type"] = "oidc"
+	found = root.expectJSON(200, "POST", discover, ask)
+	assert.Contains(t, toJSON(found["warnings"]), advice, "as another type")
 	delete(found, "recognised")
 	delete(found, "warnings")
 	found["name"] = "corp"
 	root.expectJSON(201, "POST", "/admin/v1/key-managers", found)
 	got := root.runCLI("key-manager", "check", "corp")
 	for _, part := range []string{advice, "create a key for an application to test it"} {
-		if !strings.Contains(got.out, part) {
-			t.Errorf("the check doesn't say %q: %+v", part, got)
-		}
+		assert.Contains(t, got.out, part, "the check doesn't say %q", part)
 	}
 }

@@ -6,6 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testfactor"
 )
@@ -13,9 +16,7 @@ import (
 // reload requests the page again.
 func reload(t *testing.T, b *testbrowser.Browser, p *testbrowser.Page) *testbrowser.Page {
 	t.Helper()
-	if p.URL.Path != "/continue" {
-		t.Fatalf("the page is at %s: a reload sends the form once more", p.URL)
-	}
+	require.Equal(t, "/continue", p.URL.Path, "the page is at %s: a reload sends the form once more", p.URL)
 	return b.Open(t, p.URL.RequestURI())
 }
 
@@ -27,15 +28,14 @@ func TestAFormIsAnsweredByAnAddress(t *testing.T) {
 	p := s.signIn(s.Open(t, authorizePath("prompt", "consent", "response_mode", "form_post")))
 	p.FormTo(t, "/consent")
 	p = reload(t, s.Browser, p)
-	if strings.Contains(p.Text, phrase) || strings.Contains(p.URL.String(), url.QueryEscape(phrase)) || strings.Contains(p.URL.RawQuery, "alice") {
-		t.Errorf("%s tells what was typed", p.URL)
-	}
-	if stranger := s.newBrowser().Open(t, p.URL.RequestURI()); stranger.Status != 400 || stranger.ExternalURL != nil {
-		t.Errorf("another browser goes on at the address: %d", stranger.Status)
-	}
-	if p.Header.Get("Referrer-Policy") != "same-origin" || p.Header.Get("Cache-Control") != "no-store" {
-		t.Errorf("the address is told on: %v", p.Header)
-	}
+	assert.NotContains(t, p.Text, phrase)
+	assert.NotContains(t, p.URL.String(), url.QueryEscape(phrase))
+	assert.NotContains(t, p.URL.RawQuery, "alice")
+	stranger := s.newBrowser().Open(t, p.URL.RequestURI())
+	assert.Equal(t, 400, stranger.Status, "another browser goes on at the address")
+	assert.Nil(t, stranger.ExternalURL, "another browser goes on at the address")
+	assert.Equal(t, "same-origin", p.Header.Get("Referrer-Policy"), "the address is told on")
+	assert.Equal(t, "no-store", p.Header.Get("Cache-Control"), "the address is told on")
 	given := s.SubmitTo(t, p, "/consent", "decision", "allow")
 	given.FormTo(t, callback)
 	s.redeem(200, reload(t, s.Browser, given).FormTo(t, callback).Values.Get("code"))
@@ -43,13 +43,11 @@ func TestAFormIsAnsweredByAnAddress(t *testing.T) {
 	// Consent that was revoked meanwhile is requested again.
 	s.Await(204, "DELETE", "/admin/v1/users/"+s.userID("alice")+"/consents/web", nil)
 	reload(t, s.Browser, given).FormTo(t, "/consent")
-	if p := s.Open(t, "/continue?flow=forged"); p.Status != 400 || p.ExternalURL != nil {
-		t.Errorf("a forged flow: %d", p.Status)
-	}
+	p = s.Open(t, "/continue?flow=forged")
+	assert.Equal(t, 400, p.Status, "a forged flow")
+	assert.Nil(t, p.ExternalURL, "a forged flow")
 	for _, path := range []string{"/login", "/consent", "/factor", "/factor/setup", "/passkey"} {
-		if p := s.Open(t, path); p.Status != 405 {
-			t.Errorf("GET %s: %d", path, p.Status)
-		}
+		assert.Equal(t, 405, s.Open(t, path).Status, "GET %s", path)
 	}
 }
 
@@ -68,9 +66,7 @@ func TestTheSecondStepHasAnAddress(t *testing.T) {
 	p.FormTo(t, "/factor")
 	p = b.SubmitTo(t, p, "/factor", "code", testfactor.CodeAt(t, secret, time.Now().Add(30*time.Second)))
 	reload(t, b, p).FormTo(t, "/consent")
-	if !strings.Contains(p.Text, "<bdi>alice</bdi>") {
-		t.Errorf("somebody else goes on: %s", p.Text)
-	}
+	assert.Contains(t, p.Text, "<bdi>alice</bdi>", "somebody else goes on")
 }
 
 // TestAFormOfAnOldLogin checks that a password form rejected for an old login is not resubmitted on
@@ -90,9 +86,7 @@ func TestAFormOfAnOldLogin(t *testing.T) {
 func (s *fixture) userID(name string) string {
 	s.t.Helper()
 	items, _ := s.Await(200, "GET", "/admin/v1/users?username="+name, nil).JSON["items"].([]any)
-	if len(items) != 1 {
-		s.t.Fatalf("no user %s", name)
-	}
+	require.Len(s.t, items, 1, "no user %s", name)
 	return items[0].(map[string]any)["id"].(string)
 }
 
@@ -110,25 +104,19 @@ func TestAHintFromABackEndEndsNothing(t *testing.T) {
 	}
 	form := url.Values{"id_token_hint": {hint}, "post_logout_redirect_uri": {"https://app.example/bye"}, "state": {"s1"}}
 	to := post(form, 303)
-	if !strings.HasPrefix(to, s.issuer+"/oauth2/logout?") {
-		t.Fatalf("the back end is sent to %s", to)
-	}
-	if s.webToken(200, "grant_type", "refresh_token", "refresh_token", got["refresh_token"].(string))["access_token"] == nil || s.Open(t, authorizePath("prompt", "none")).ExternalURL.Query().Get("code") == "" {
-		t.Error("an ID token alone has ended the session")
-	}
+	require.True(t, strings.HasPrefix(to, s.issuer+"/oauth2/logout?"), "the back end is sent to %s", to)
+	require.NotNil(t, s.webToken(200, "grant_type", "refresh_token", "refresh_token", got["refresh_token"].(string))["access_token"], "an ID token alone has ended the session")
+	assert.NotEmpty(t, s.Open(t, authorizePath("prompt", "none")).ExternalURL.Query().Get("code"), "an ID token alone has ended the session")
 	post(url.Values{"id_token_hint": {hint}, "post_logout_redirect_uri": {"https://evil.example"}}, 400)
 	post(url.Values{"id_token_hint": {hint[:len(hint)-4] + "AAAA"}}, 303) // the browser's user will be asked
 	if stranger := s.newBrowser().Open(t, strings.TrimPrefix(to, s.issuer)); stranger.ExternalURL == nil || stranger.ExternalURL.String() != "https://app.example/bye?state=s1" {
 		t.Errorf("at another browser: %d %v", stranger.Status, stranger.ExternalURL)
 	}
-	if s.Open(t, authorizePath("prompt", "none")).ExternalURL.Query().Get("code") == "" {
-		t.Error("another browser has ended the session")
-	}
+	assert.NotEmpty(t, s.Open(t, authorizePath("prompt", "none")).ExternalURL.Query().Get("code"), "another browser has ended the session")
 	bye := s.Open(t, strings.TrimPrefix(to, s.issuer))
 	if bye.ExternalURL == nil || bye.ExternalURL.String() != "https://app.example/bye?state=s1" || s.Cookies["keyraft-session"] != "" {
 		t.Errorf("at the browser itself: %d %v", bye.Status, bye.ExternalURL)
 	}
-	if p := s.Open(t, authorizePath("prompt", "none")); p.ExternalURL.Query().Get("error") != "login_required" {
-		t.Errorf("the session lives on: %v", p.ExternalURL)
-	}
+	p := s.Open(t, authorizePath("prompt", "none"))
+	assert.Equal(t, "login_required", p.ExternalURL.Query().Get("error"), "the session lives on")
 }

@@ -1,8 +1,9 @@
 package apitest
 
 import (
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // TestSilentFailuresAreExplained checks that Keyraft names each cause that makes a login through oauth2-proxy
@@ -13,9 +14,7 @@ func TestSilentFailuresAreExplained(t *testing.T) {
 	expect := func(text string, wants ...string) {
 		t.Helper()
 		for _, want := range wants {
-			if !strings.Contains(text, want) {
-				t.Errorf("%q is missing in %s", want, text)
-			}
+			assert.Contains(t, text, want)
 		}
 	}
 	const define = "keyraft scope create groups --claim groups"
@@ -30,9 +29,7 @@ func TestSilentFailuresAreExplained(t *testing.T) {
 	for _, r := range []Response{
 		s.Await(200, "PATCH", "/admin/v1/users/"+bob.Field("id"), `{"email_verified":true}`), s.Await(200, "GET", "/admin/v1/clients/web", nil),
 	} {
-		if r.JSON["warnings"] != nil {
-			t.Errorf("warnings remain: %s", r.Body)
-		}
+		assert.Nil(t, r.JSON["warnings"], "warnings remain: %s", r.Body)
 	}
 
 	hint := s.redeem(200, s.giveConsent(s.Browser, s.signIn(s.Open(t, authorizePath()))).Get("code"))["id_token"].(string)

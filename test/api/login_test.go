@@ -10,6 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -123,29 +126,22 @@ func TestSignIn(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	p := s.Open(t, authorizePath())
-	if p.Status != 200 || !strings.Contains(p.Text, "Shop &lt;b&gt;") {
-		t.Fatalf("%d %s", p.Status, p.Text)
-	}
+	require.Equal(t, 200, p.Status)
+	require.Contains(t, p.Text, "Shop &lt;b&gt;")
 	wrong := s.SubmitForm(t, p, "username", "alice", "password", "wrong")
 	if wrong.ExternalURL != nil || !strings.Contains(wrong.Text, `role="alert"`) {
 		t.Fatalf("a wrong password: %d %s", wrong.Status, wrong.Text)
 	}
 	p = s.signIn(wrong)
-	if !strings.Contains(p.Text, "Your name and profile") {
-		t.Fatalf("no consent page: %s", p.Text)
-	}
+	require.Contains(t, p.Text, "Your name and profile", "no consent page")
 	answer := callbackParams(t, s.SubmitForm(t, p, "decision", "allow"))
-	if answer.Get("state") != "s&t" || answer.Get("iss") != s.node.URL {
-		t.Errorf("state and iss of %v", answer)
-	}
+	assert.Equal(t, "s&t", answer.Get("state"))
+	assert.Equal(t, s.node.URL, answer.Get("iss"))
 	got := s.redeem(200, answer.Get("code"))
-	if got["id_token"] == nil || got["refresh_token"] == nil {
-		t.Errorf("the tokens are %v", got)
-	}
+	require.NotNil(t, got["id_token"])
+	assert.NotNil(t, got["refresh_token"])
 	info := s.As("Bearer "+got["access_token"].(string)).Await(200, "GET", "/oauth2/userinfo", nil).JSON
-	if info["name"] != "Alice" {
-		t.Errorf("userinfo %v", info)
-	}
+	assert.Equal(t, "Alice", info["name"])
 	s.redeem(400, answer.Get("code"))
 	again := callbackParams(t, s.Open(t, authorizePath("prompt", "none")))
 	refresh, _ := s.redeem(200, again.Get("code"))["refresh_token"].(string)
@@ -155,17 +151,12 @@ func TestSignIn(t *testing.T) {
 		t.Errorf("denied: %v", got)
 	}
 	fresh := s.Open(t, authorizePath("prompt", "login"))
-	if len(fresh.Forms) == 0 || !strings.HasSuffix(fresh.Forms[0].Action, "/login") {
-		t.Fatalf("prompt=login shows %s", fresh.Text)
-	}
+	require.NotEmpty(t, fresh.Forms, "prompt=login shows %s", fresh.Text)
+	require.True(t, strings.HasSuffix(fresh.Forms[0].Action, "/login"))
 	old := s.Cookies["keyraft-session"]
 	callbackParams(t, s.signIn(fresh))
-	if s.Cookies["keyraft-session"] == old {
-		t.Error("the cookie of before the login is good after it")
-	}
-	if s.webToken(200, "grant_type", "refresh_token", "refresh_token", refresh)["access_token"] == nil {
-		t.Error("a fresh login has ended what lives by the session")
-	}
+	assert.NotEqual(t, old, s.Cookies["keyraft-session"], "the cookie of before the login is good after it")
+	assert.NotNil(t, s.webToken(200, "grant_type", "refresh_token", "refresh_token", refresh)["access_token"], "a fresh login has ended what lives by the session")
 }
 
 // TestFormsOfOtherSites checks that a cross-site authorization POST uses the existing session (OpenID Connect
@@ -175,15 +166,14 @@ func TestFormsOfOtherSites(t *testing.T) {
 	s := newFixture(t)
 	login := s.Open(t, authorizePath())
 	p := s.PostCrossSite(t, "/login", url.Values{"flow": login.Forms[0].Values["flow"], "username": {"alice"}, "password": {phrase}})
-	if p.Status != 403 || p.ExternalURL != nil {
-		t.Errorf("a login form of another site: %d", p.Status)
-	}
+	assert.Equal(t, 403, p.Status, "a login form of another site")
+	assert.Nil(t, p.ExternalURL, "a login form of another site")
 	callbackParams(t, s.SubmitForm(t, s.signIn(login), "decision", "allow"))
 	s.redeem(200, callbackParams(t, s.PostCrossSite(t, "/oauth2/authorize", authorizeForm())).Get("code"))
 	stranger := testbrowser.New(http.DefaultClient, s.node.URL, func() string { return s.node.URL })
-	if p := stranger.SubmitForm(t, login, "username", "alice", "password", phrase); p.ExternalURL != nil || p.Status != 400 {
-		t.Errorf("another browser goes on with the login: %d", p.Status)
-	}
+	p = stranger.SubmitForm(t, login, "username", "alice", "password", phrase)
+	assert.Nil(t, p.ExternalURL, "another browser goes on with the login")
+	assert.Equal(t, 400, p.Status, "another browser goes on with the login")
 }
 
 // TestSignOut checks that logout requires confirmation unless the request has an ID token of this session.
@@ -192,19 +182,15 @@ func TestSignOut(t *testing.T) {
 	s := newFixture(t)
 	first := s.redeem(200, callbackParams(t, s.SubmitForm(t, s.signIn(s.Open(t, authorizePath())), "decision", "allow")).Get("code"))
 	p := s.Open(t, "/oauth2/logout")
-	if len(p.Forms) == 0 || s.Cookies["keyraft-session"] == "" {
-		t.Fatalf("nobody was asked: %s", p.Text)
-	}
+	require.NotEmpty(t, p.Forms, "nobody was asked: %s", p.Text)
+	require.NotEmpty(t, s.Cookies["keyraft-session"], "nobody was asked")
 	if p := s.PostCrossSite(t, "/oauth2/logout", url.Values{"confirm": {"yes"}, "browser": p.Forms[0].Values["browser"]}); s.Cookies["keyraft-session"] == "" {
 		t.Fatalf("a form of another site signs out: %s", p.Text)
 	}
 	s.SubmitForm(t, s.Open(t, "/oauth2/logout"))
-	if s.Cookies["keyraft-session"] != "" || s.Open(t, authorizePath()).ExternalURL != nil {
-		t.Fatal("signed in after signing out")
-	}
-	if s.webToken(400, "grant_type", "refresh_token", "refresh_token", first["refresh_token"].(string))["error"] != "invalid_grant" {
-		t.Error("a refresh token outlives its login")
-	}
+	require.Empty(t, s.Cookies["keyraft-session"], "signed in after signing out")
+	require.Nil(t, s.Open(t, authorizePath()).ExternalURL, "signed in after signing out")
+	assert.Equal(t, "invalid_grant", s.webToken(400, "grant_type", "refresh_token", "refresh_token", first["refresh_token"].(string))["error"], "a refresh token outlives its login")
 	second := s.redeem(200, callbackParams(t, s.signIn(s.Open(t, authorizePath()))).Get("code"))
 	hint := second["id_token"].(string)
 	for _, bad := range []url.Values{
@@ -212,18 +198,18 @@ func TestSignOut(t *testing.T) {
 		{"id_token_hint": {hint}, "client_id": {"other"}},
 		{"post_logout_redirect_uri": {"https://app.example/bye"}},
 	} {
-		if p := s.Open(t, "/oauth2/logout?"+bad.Encode()); p.Status != 400 || p.ExternalURL != nil || s.Cookies["keyraft-session"] == "" {
-			t.Errorf("%v: %d", bad, p.Status)
-		}
+		p := s.Open(t, "/oauth2/logout?"+bad.Encode())
+		assert.Equal(t, 400, p.Status, "%v", bad)
+		assert.Nil(t, p.ExternalURL, "%v", bad)
+		assert.NotEmpty(t, s.Cookies["keyraft-session"], "%v", bad)
 	}
 	bye := s.PostCrossSite(t, "/oauth2/logout", url.Values{"id_token_hint": {hint}, "post_logout_redirect_uri": {"https://app.example/bye"}, "state": {"x y"}})
 	if bye.ExternalURL == nil || bye.ExternalURL.String() != "https://app.example/bye?state=x+y" || s.Cookies["keyraft-session"] != "" {
 		t.Errorf("the client's own sign-out: %d %v", bye.Status, bye.ExternalURL)
 	}
 	p = s.Open(t, authorizePath("id_token_hint", hint, "prompt", "none"))
-	if got := callbackParams(t, p); got.Get("error") != "login_required" {
-		t.Errorf("a hint for somebody who is signed out: %v", got)
-	}
+	got := callbackParams(t, p)
+	assert.Equal(t, "login_required", got.Get("error"), "a hint for somebody who is signed out")
 }
 
 // TestPushedRequestsAtTheServer tests RFC 9126 end to end.
@@ -240,9 +226,8 @@ func TestPushedRequestsAtTheServer(t *testing.T) {
 	uri := push(201, authorizeForm())
 	p := s.Open(t, "/oauth2/authorize?"+url.Values{"client_id": {"web"}, "request_uri": {uri}}.Encode())
 	s.redeem(200, callbackParams(t, s.SubmitForm(t, s.signIn(p), "decision", "allow")).Get("code"))
-	if got := callbackParams(t, s.Open(t, "/oauth2/authorize?"+url.Values{"client_id": {"web"}, "request_uri": {uri}}.Encode())); got.Get("error") != "invalid_request_uri" {
-		t.Errorf("a request_uri that was used: %v", got)
-	}
+	got := callbackParams(t, s.Open(t, "/oauth2/authorize?"+url.Values{"client_id": {"web"}, "request_uri": {uri}}.Encode()))
+	assert.Equal(t, "invalid_request_uri", got.Get("error"), "a request_uri that was used")
 }
 
 // TestAnswersByForm tests the Form Post Response Mode. An invalid redirect URI must give an error page
@@ -251,31 +236,32 @@ func TestAnswersByForm(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	p := s.SubmitForm(t, s.signIn(s.Open(t, authorizePath("response_mode", "form_post"))), "decision", "allow")
-	if p.Status != 200 || len(p.Forms) != 1 || p.Forms[0].Action != callback {
-		t.Fatalf("%d %s", p.Status, p.Text)
-	}
+	require.Equal(t, 200, p.Status, p.Text)
+	require.Len(t, p.Forms, 1)
+	require.Equal(t, callback, p.Forms[0].Action)
 	s.redeem(200, p.Forms[0].Values.Get("code"))
 	for _, path := range []string{
 		authorizePath("redirect_uri", "https://evil.example"), authorizePath("client_id", "nobody"), authorizePath("redirect_uri", ""), "/oauth2/authorize",
 	} {
 		p := s.Open(t, path)
-		if p.Status != 400 || p.ExternalURL != nil || !strings.Contains(p.Text, "<h1>") || strings.Contains(p.Text, "evil") {
-			t.Errorf("%s: %d %v %s", path, p.Status, p.ExternalURL, p.Text)
-		}
+		assert.Equal(t, 400, p.Status, path)
+		assert.Nil(t, p.ExternalURL, path)
+		assert.Contains(t, p.Text, "<h1>", path)
+		assert.NotContains(t, p.Text, "evil", path)
 	}
 	if p := s.Open(t, "/t/nobody"+authorizePath()); p.Status != 404 && p.Status != 400 {
 		t.Errorf("no such tenant: %d", p.Status)
 	}
-	if p := s.Open(t, "/login"); p.Status != 405 || !strings.Contains(p.Text, "<h1>") {
-		t.Errorf("GET /login: %d %s", p.Status, p.Text)
-	}
+	p = s.Open(t, "/login")
+	assert.Equal(t, 405, p.Status, "GET /login")
+	assert.Contains(t, p.Text, "<h1>", "GET /login")
 	for path, want := range map[string]string{ // the error is translated
 		"/login?ui_locales=de": "<h1>405 So nicht erreichbar</h1>",
 		authorizePath("client_id", "nobody", "ui_locales", "de"): `<p class="wrong" lang="de">Diese Anwendung ist hier nicht registriert oder abgeschaltet. <span class="name">(invalid_request)</span>`,
 	} {
-		if p := s.Open(t, path); !strings.Contains(p.Text, want) || !strings.Contains(p.Text, `<html lang="de">`) {
-			t.Errorf("%s: %s", path, p.Text)
-		}
+		p := s.Open(t, path)
+		assert.Contains(t, p.Text, want, path)
+		assert.Contains(t, p.Text, `<html lang="de">`, path)
 	}
 }
 
@@ -301,9 +287,7 @@ func TestApplicationsAreToldOfALogout(t *testing.T) {
 	}
 	select {
 	case form := <-told:
-		if strings.Count(form.Get("logout_token"), ".") != 2 {
-			t.Errorf("%v", form)
-		}
+		assert.Equal(t, 2, strings.Count(form.Get("logout_token"), "."))
 	case <-time.After(testwait.Patience):
 		t.Error("nobody was told by back channel")
 	}

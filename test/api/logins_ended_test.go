@@ -4,6 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
@@ -22,9 +25,9 @@ func TestClientsAreToldWhenAllLoginsEnd(t *testing.T) {
 		t.Helper()
 		testwait.Until(t, "the logout token", func() bool { return len(p.requestsTo(told)) > seen })
 		calls := p.requestsTo(told)
-		if said := jwtClaims(t, calls[seen].PostForm.Get("logout_token")); said["sid"] != login["sid"] || said["sub"] != login["sub"] {
-			t.Errorf("told of %v, want %v", said, login)
-		}
+		said := jwtClaims(t, calls[seen].PostForm.Get("logout_token"))
+		assert.Equal(t, login["sid"], said["sid"])
+		assert.Equal(t, login["sub"], said["sub"])
 		seen++
 	}
 	for _, tt := range []struct{ name, method, path, body string }{
@@ -44,9 +47,7 @@ func TestClientsAreToldWhenAllLoginsEnd(t *testing.T) {
 		link := p.Await(201, "POST", bob+"/reset-link", nil).JSON["url"].(string)
 		b := p.newBrowser()
 		page := b.SubmitForm(t, b.Open(t, strings.TrimPrefix(link, p.node.URL)), "new", "another phrase of bob's", "again", "another phrase of bob's")
-		if page.Status != 200 {
-			t.Fatalf("%d %s", page.Status, page.Text)
-		}
+		require.Equal(t, 200, page.Status, page.Text)
 		wanted(t, login)
 		p.Send("POST", bob+"/password", `{"password":"`+phrase+`"}`)
 	})
@@ -55,7 +56,5 @@ func TestClientsAreToldWhenAllLoginsEnd(t *testing.T) {
 		p.Send("DELETE", bob, nil)
 		wanted(t, login)
 	})
-	if all := p.requestsTo(told); len(all) != seen {
-		t.Errorf("%d logout tokens, want %d: one for each login", len(all), seen)
-	}
+	assert.Len(t, p.requestsTo(told), seen)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
@@ -41,8 +42,6 @@ func TestAStoppingNodeSendsItsMails(t *testing.T) {
 	log := NewClient(t, Start(t, flags).URL, auth).Await(200, "GET", "/admin/v1/audit/export?action=send", nil).Body
 	for _, address := range addresses {
 		smtp.Next(t, address)
-		if !hasRow(log, []string{`"kind":"password reset mail"`, `"target":"` + address + `"`}) {
-			t.Errorf("the audit log lacks the mail to %s:\n%s", address, log)
-		}
+		assert.True(t, hasRow(log, []string{`"kind":"password reset mail"`, `"target":"` + address + `"`}), "the audit log lacks the mail to %s:\n%s", address, log)
 	}
 }

@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testfactor"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
@@ -63,9 +66,9 @@ func (s *mailFixture) nextLink(to, subject string) string {
 	s.t.Helper()
 	m := s.smtp.Next(s.t, to)
 	link := regexp.MustCompile(`(?m)^` + s.issuer + `(/\S+)`).FindStringSubmatch(m.Body)
-	if !strings.Contains(m.Subject, subject) || link == nil || len(m.To) != 1 {
-		s.t.Fatalf("want a link to the issuer and the subject %q:\n%s", subject, m.Raw)
-	}
+	require.Contains(s.t, m.Subject, subject, m.Raw)
+	require.NotNil(s.t, link)
+	require.Len(s.t, m.To, 1)
 	return link[1]
 }
 
@@ -118,9 +121,10 @@ func passRecoveryCodes(t *testing.T, b *testbrowser.Browser, p *testbrowser.Page
 
 func expectDeadLink(t *testing.T, b *testbrowser.Browser, why, link string) {
 	t.Helper()
-	if p := b.Open(t, link); p.Status != 400 || len(p.Forms) != 0 || !strings.Contains(p.Text, "This link does not work") {
-		t.Errorf("%s: %d %s", why, p.Status, p.Text)
-	}
+	p := b.Open(t, link)
+	assert.Equal(t, 400, p.Status, why)
+	assert.Empty(t, p.Forms, why)
+	assert.Contains(t, p.Text, "This link does not work", why)
 }
 
 func checkForgottenPassword(t *testing.T, s *mailFixture) {
@@ -158,17 +162,16 @@ func checkResetRecipients(t *testing.T, s *mailFixture) {
 	want := s.forget("nobody")
 	for _, login := range []string{"unverified", "unverified@example.com", "disabled", "kiosk", "twins@example.com,x@example.com", "twins@example.com"} {
 		got := s.forget(login)
-		if got.Status != want.Status || got.Body != want.Body || got.Header.Get("Location") != want.Header.Get("Location") {
-			t.Errorf("%q gets another answer than an unknown name: %d %v", login, got.Status, got.Header)
-		}
+		assert.Equal(t, want.Status, got.Status, "%q gets another answer than an unknown name: %v", login, got.Header)
+		assert.Equal(t, want.Body, got.Body, "%q gets another answer than an unknown name", login)
+		assert.Equal(t, want.Header.Get("Location"), got.Header.Get("Location"), "%q gets another answer than an unknown name", login)
 	}
 	pages := ""
 	for range 2 {
 		pages += s.newBrowser().Open(t, s.nextLink("twins@example.com", "Reset")).Text
 	}
-	if !strings.Contains(pages, "twin1") || !strings.Contains(pages, "twin2") {
-		t.Errorf("each account of an address needs its own link: %s", pages)
-	}
+	assert.Contains(t, pages, "twin1", "each account of an address needs its own link")
+	assert.Contains(t, pages, "twin2", "each account of an address needs its own link")
 	s.nextLink("namesake@example.com", "Neues Passwort für id.example")
 	s.expectNoMail("unverified@example.com", "disabled@example.com", "kiosk@example.com", "twins@example.com", "x@example.com")
 }
@@ -177,29 +180,26 @@ func checkInvitation(t *testing.T, s *mailFixture) {
 	const bait = "win.evil.example"
 	s.patch("tenants/default", 200, `{"display_name":"`+bait+`"}`)
 	user := s.addUser(bait, map[string]any{"email": "new@example.com", "name": bait})
-	if got := s.sendMail(200, user, "invitation"); got.Field("to") != "new@example.com" || strings.Contains(got.Body, "token") {
-		t.Errorf("the answer: %s", got.Body)
-	}
+	got := s.sendMail(200, user, "invitation")
+	assert.Equal(t, "new@example.com", got.Field("to"), "the answer")
+	assert.NotContains(t, got.Body, "token", "the answer")
 	replaced := s.nextLink("new@example.com", "Your new account")
 	s.sendMail(200, user, "invitation")
 	testwait.Until(t, "the second invitation", func() bool { return len(s.smtp.Unread(t, "new@example.com")) > 0 })
-	if m := s.smtp.Unread(t, "new@example.com")[0]; strings.Contains(m.Subject+m.Body, bait) {
-		t.Errorf("the mail has the tenant's text: %s", m.Body)
-	}
+	m := s.smtp.Unread(t, "new@example.com")[0]
+	assert.NotContains(t, m.Subject+m.Body, bait, "the mail has the tenant's text: %s", m.Body)
 	link := s.nextLink("new@example.com", "Your new account")
 	b := s.newBrowser()
 	expectDeadLink(t, b, "the replaced invitation", replaced)
 	p := b.Open(t, link)
-	if s.Expect(200, "GET", "/admin/v1/"+user, nil).JSON["email_verified"] == true {
-		t.Error("opening the link verifies the address")
-	}
+	assert.NotEqual(t, true, s.Expect(200, "GET", "/admin/v1/"+user, nil).JSON["email_verified"], "opening the link verifies the address")
 	b.SubmitTo(t, p, "/reset", "new", phrase, "again", phrase)
 	expectDeadLink(t, b, "the used invitation", link)
 	_, p = s.signInAs("new@example.com", phrase)
 	expectTexts(t, expectAccountPage(t, p), "(verified)")
-	if log := s.Expect(200, "GET", "/admin/v1/audit/export", nil).Body; !strings.Contains(log, `"invitation mail"`) || !strings.Contains(log, `"password reset link"`) {
-		t.Error("the audit log lacks the invitation or its use")
-	}
+	log := s.Expect(200, "GET", "/admin/v1/audit/export", nil).Body
+	assert.Contains(t, log, `"invitation mail"`, "the audit log lacks the invitation or its use")
+	assert.Contains(t, log, `"password reset link"`, "the audit log lacks the invitation or its use")
 }
 
 func checkVerification(t *testing.T, s *mailFixture) {
@@ -213,9 +213,7 @@ func checkVerification(t *testing.T, s *mailFixture) {
 
 	b := s.newBrowser()
 	p := b.SubmitTo(t, b.Open(t, link), "/login", "username", "vera", "password", phrase)
-	if s.Expect(200, "GET", "/admin/v1/"+user, nil).JSON["email_verified"] == true {
-		t.Error("opening the link verifies the address")
-	}
+	assert.NotEqual(t, true, s.Expect(200, "GET", "/admin/v1/"+user, nil).JSON["email_verified"], "opening the link verifies the address")
 	p = b.SubmitTo(t, p, "/account/verify")
 	expectTexts(t, p, "E-mail address verified.")
 	expectDeadLink(t, b, "the used link", link)
@@ -234,9 +232,9 @@ func checkAlerts(t *testing.T, s *mailFixture) {
 	b, _ := s.signInAs("anna", phrase)
 	p := b.Open(t, "/account/authenticator")
 	secret := totpSecret(t, p)
-	if link := linkNamed(t, p, "Open the authenticator app on this device"); !strings.HasPrefix(link, "otpauth://totp/id.example:anna?") || !strings.Contains(link, secret) {
-		t.Errorf("the link for the phone is %s", link)
-	}
+	link := linkNamed(t, p, "Open the authenticator app on this device")
+	assert.True(t, strings.HasPrefix(link, "otpauth://totp/id.example:anna?"), "the link for the phone is %s", link)
+	assert.Contains(t, link, secret)
 	p = b.SubmitTo(t, p, "/account/authenticator", "code", testfactor.CodeAt(t, secret, time.Now()))
 	s.nextLink(to, "An authenticator was added")
 	expectTexts(t, b.SubmitTo(t, p, "/account/recovery"), "They are not shown again.") // offered at once
@@ -271,41 +269,34 @@ func checkMailRefusals(t *testing.T, s *mailFixture) {
 	s.sendMail(409, s.addUser("routed", map[string]any{"email": "a%evil.example@example.com"}), "invitation")
 	got := s.sendMail(502, s.addUser("unknown", map[string]any{}), "invitation")
 	// The request ID is random, so it can contain the mail server's status code by chance.
-	if strings.Contains(strings.ReplaceAll(got.Body, got.Field("request_id"), ""), "550") {
-		t.Errorf("a tenant sees the mail server's answer: %s", got.Body)
-	}
-	if got := s.Expect(502, "POST", "/admin/v1/cluster/test-mail", `{"to":"unknown@example.com"}`); !strings.Contains(got.Body, "no such mailbox") {
-		t.Errorf("the operator does not see the mail server's answer: %s", got.Body)
-	}
+	assert.NotContains(t, strings.ReplaceAll(got.Body, got.Field("request_id"), ""), "550", "a tenant sees the mail server's answer: %s", got.Body)
+	got = s.Expect(502, "POST", "/admin/v1/cluster/test-mail", `{"to":"unknown@example.com"}`)
+	assert.Contains(t, got.Body, "no such mailbox", "the operator does not see the mail server's answer")
 
 	s.Await(201, "POST", "/admin/v1/tenants", `{"id":"acme"}`) // not in smtp.tenants
 	id := s.Await(201, "POST", "/t/acme/admin/v1/users", `{"username":"a","email":"acme@example.com"}`).Field("id")
-	if got := s.Expect(409, "POST", "/t/acme/admin/v1/users/"+id+"/mail", `{"kind":"invitation"}`); got.Field("code") != "mail_off" {
-		t.Errorf("a tenant without mail: %s", got.Body)
-	}
-	if metrics := s.Expect(200, "GET", "/metrics", nil).Body; !strings.Contains(metrics, `keyraft_mails_total{result="failed"} 2`) {
-		t.Error("the metrics do not count the two failures")
-	}
+	got = s.Expect(409, "POST", "/t/acme/admin/v1/users/"+id+"/mail", `{"kind":"invitation"}`)
+	assert.Equal(t, "mail_off", got.Field("code"), "a tenant without mail: %s", got.Body)
+	metrics := s.Expect(200, "GET", "/metrics", nil).Body
+	assert.Contains(t, metrics, `keyraft_mails_total{result="failed"} 2`, "the metrics do not count the two failures")
 }
 
 func checkPasswordHelp(t *testing.T, s *mailFixture) {
 	for _, bad := range []string{`{"password_help_url":"javascript:alert(1)"}`, `{"password_help_text":"a\nb"}`} {
 		s.patch("tenants/default", 400, bad)
 	}
-	if p := s.openAcmeAccount(); strings.Contains(p.Text, "Forgot password?") {
-		t.Error("a tenant without mail and without help offers a link")
-	}
+	p := s.openAcmeAccount()
+	assert.NotContains(t, p.Text, "Forgot password?", "a tenant without mail and without help offers a link")
 	const help = `"password_help_url":"https://help.example/reset","password_help_text":"Call <b>123"`
 	s.patch("tenants/acme", 200, `{`+help+`}`)
 	s.patch("tenants/default", 200, `{"disable_forgot_password":true,`+help+`}`)
 	for _, p := range []*testbrowser.Page{s.openAcmeAccount(), s.newBrowser().Open(t, "/account")} {
-		if linkNamed(t, p, "Forgot password?") != "https://help.example/reset" || !strings.Contains(p.Text, "Call &lt;b&gt;123") {
-			t.Errorf("the help is missing: %s", p.Text)
-		}
+		assert.Equal(t, "https://help.example/reset", linkNamed(t, p, "Forgot password?"), "the help is missing")
+		assert.Contains(t, p.Text, "Call &lt;b&gt;123", "the help is missing")
 	}
-	if got := s.forget("twin1"); got.Status != 200 || !strings.Contains(got.Body, "Ask your administrator") {
-		t.Errorf("a reset although it is disabled: %d", got.Status)
-	}
+	got := s.forget("twin1")
+	assert.Equal(t, 200, got.Status, "a reset although it is disabled")
+	assert.Contains(t, got.Body, "Ask your administrator", "a reset although it is disabled")
 	s.patch("tenants/default", 200, `{"disable_forgot_password":null}`)
 }
 
@@ -327,9 +318,11 @@ func checkMailFloods(t *testing.T, s *mailFixture) {
 	if !time.Now().Truncate(time.Hour).Equal(began.Truncate(time.Hour)) {
 		t.Skip("a new hour has reset the limits")
 	}
-	if fmt.Sprint(mailbox) != "[200 200 200 200 200 429]" || tenant[0] != 200 || tenant[20] != 429 || requests[0] != 303 || !strings.Contains(fmt.Sprint(requests), "200") {
-		t.Errorf("one mailbox: %v; one tenant: %v; one IP address: %v", mailbox, tenant, requests)
-	}
+	assert.Equal(t, "[200 200 200 200 200 429]", fmt.Sprint(mailbox), "one mailbox: %v", mailbox)
+	assert.Equal(t, 200, tenant[0], "one mailbox")
+	assert.Equal(t, 429, tenant[20], "one mailbox")
+	assert.Equal(t, 303, requests[0], "one mailbox")
+	assert.Contains(t, fmt.Sprint(requests), "200", "one mailbox")
 }
 
 // TestADirectoryNameWinsOverAnAddress uses a real OpenLDAP directory whose users sign in by address.
@@ -346,9 +339,8 @@ func TestADirectoryNameWinsOverAnAddress(t *testing.T) {
 	s.signInAs("carol", "a wrong password")
 	_, p := s.signInAs("alice@example.com", phrase)
 	expectTexts(t, expectAccountPage(t, p), "CORP/alice")
-	if _, err := s.node.LocalView().FailedAttempts("default", s.userID("carol"), ""); err != nil {
-		t.Errorf("the directory user's login cleared carol's failed logins: %v", err)
-	}
+	_, err := s.node.LocalView().FailedAttempts("default", s.userID("carol"), "")
+	assert.NoError(t, err, "the directory user's login cleared carol's failed logins")
 	s.patch(carol, 200, `{"email":"carol@example.net","email_verified":true}`)
 	_, p = s.signInAs("carol@example.net", otherPhrase)
 	expectAccountPage(t, p)
@@ -373,22 +365,19 @@ func TestSignOutLeadsBack(t *testing.T) {
 	s := newFixture(t)
 	s.signInToPortal(s.Browser)
 	asked := s.Open(t, "/oauth2/logout?portal=forged")
-	if asked.FormTo(t, "/oauth2/logout"); s.Cookies["keyraft-session"] == "" {
-		t.Fatal("a forged ticket signs out")
-	}
+	asked.FormTo(t, "/oauth2/logout")
+	require.NotEmpty(t, s.Cookies["keyraft-session"], "a forged ticket signs out")
 	_, answer := sendAsPortal(t, s.Browser, "POST", "/portal/session/end", "")
 	logout := strings.TrimPrefix(answer["logout"].(string), s.issuer)
-	if p := s.Open(t, logout); p.URL.Path != "/portal" || s.Cookies["keyraft-session"] != "" {
-		t.Errorf("the portal's logout ends at %s", p.URL)
-	}
+	p := s.Open(t, logout)
+	assert.Equal(t, "/portal", p.URL.Path)
+	assert.Empty(t, s.Cookies["keyraft-session"])
 	s.Open(t, "/account").FormTo(t, "/login")
 
 	s.openAccount(s.Browser)
-	if p := s.SubmitForm(t, s.Open(t, "/oauth2/logout?portal=expired")); p.URL.Path != "/portal" {
-		t.Errorf("a confirmed logout of the portal ends at %s", p.URL)
-	}
-	if to := linkNamed(t, s.Open(t, "/oauth2/logout?client_id=web"), "Back to the application"); to != "https://app.example/bye" {
-		t.Errorf("the link leads to %s", to)
-	}
+	p = s.SubmitForm(t, s.Open(t, "/oauth2/logout?portal=expired"))
+	assert.Equal(t, "/portal", p.URL.Path, "a confirmed logout of the portal ends at %s", p.URL)
+	to := linkNamed(t, s.Open(t, "/oauth2/logout?client_id=web"), "Back to the application")
+	assert.Equal(t, "https://app.example/bye", to)
 	linkNamed(t, s.Open(t, "/oauth2/logout"), "Sign in again")
 }

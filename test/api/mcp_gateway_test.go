@@ -18,6 +18,7 @@ import (
 	"time"
 
 	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
@@ -149,9 +150,9 @@ func (f *mcpFixture) openStream(t *testing.T, path string, header ...string) *bu
 
 func expectStreamEnd(t *testing.T, stream io.Reader) {
 	t.Helper()
-	if rest, err := io.ReadAll(stream); err != nil || len(rest) > 0 {
-		t.Errorf("the stream went on with %q, %v", rest, err)
-	}
+	rest, err := io.ReadAll(stream)
+	require.NoError(t, err)
+	assert.Empty(t, rest)
 }
 
 // expectChallenge checks the status of a response, and that its WWW-Authenticate has all the parts.
@@ -162,9 +163,7 @@ func expectChallenge(t *testing.T, name string, r Response, status int, parts ..
 	for _, part := range parts {
 		ok = ok && strings.Contains(challenge, part)
 	}
-	if !ok {
-		t.Errorf("%s: %d %s %.200s, want %d %v", name, r.Status, challenge, r.Body, status, parts)
-	}
+	assert.True(t, ok, "%s: %d %s %.200s, want %d %v", name, r.Status, challenge, r.Body, status, parts)
 }
 
 // checkByGRPC asks the gRPC listener, and returns what Envoy would answer. 204 stands for a request that passes.
@@ -232,9 +231,8 @@ func (f *mcpFixture) checkMode(t *testing.T, passes int, seesBody bool, ask askF
 	for _, name := range []string{"delete_order", "=?base64?ZGVsZXRlX29yZGVy?="} {
 		r := call(reader, name)
 		expectChallenge(t, name, r, 403, shopMetadata, `error="insufficient_scope"`, `scope="orders:read orders:admin orders:write"`)
-		if r.Header.Get("Access-Control-Allow-Origin") != "*" || !strings.Contains(r.Header.Get("Access-Control-Expose-Headers"), "WWW-Authenticate") {
-			t.Errorf("a page cannot read the challenge: %v", r.Header)
-		}
+		assert.Equal(t, "*", r.Header.Get("Access-Control-Allow-Origin"), "a page cannot read the challenge")
+		assert.Contains(t, r.Header.Get("Access-Control-Expose-Headers"), "WWW-Authenticate", "a page cannot read the challenge")
 		expectChallenge(t, name+" with the scope", call(admin, name), passes)
 	}
 	for _, header := range [][]string{nil, {"MCP-Protocol-Version", "2025-11-25"}, {"Mcp-Method", "tools/list"}} {
@@ -291,9 +289,9 @@ func TestMCPServerBehindTheGateway(t *testing.T) {
 		f.checkMode(t, 200, false, func(method, path string, header ...string) Response { return nginx.Send(method, path, nil, header...) })
 		got := nginx.As("Bearer "+f.issue("orders:read", mcp)).Expect(200, "POST", "/mcp", listTools, "MCP-Protocol-Version", "2026-07-28", "Mcp-Method", "tools/list",
 			"X-Keyraft-Subject", "forged", "X-Keyraft-Actors", "forged", "ApiKey", "forged", "X-API-Key", "forged").Field("header")
-		if strings.Contains(got, "Bearer") || strings.Contains(got, "forged") || !strings.Contains(got, `"X-Keyraft-Subject":["machine"]`) {
-			t.Errorf("the backend got %s", got)
-		}
+		assert.NotContains(t, got, "Bearer")
+		assert.NotContains(t, got, "forged")
+		assert.Contains(t, got, `"X-Keyraft-Subject":["machine"]`)
 		far, _ := f.createKey("far", object{"api": "shop", "networks": []string{"192.0.2.0/24"}})
 		expectChallenge(t, "a forged address", nginx.Send("POST", "/mcp", listTools, "ApiKey", far, "X-Forwarded-For", "192.0.2.7"), 403, "wrong_network")
 	})
@@ -318,15 +316,12 @@ func (f *mcpFixture) checkMetadata(t *testing.T) {
 	} {
 		for _, header := range []string{"Host", "X-Forwarded-Host"} {
 			r := f.at(t, "listen").Send("GET", gateway.MetadataPath+tt.path, nil, header, tt.host)
-			if r.Field("resource") != tt.want || (r.Status == 404) != (tt.want == "") {
-				t.Errorf("%s %s in %s: %d %s", tt.host, tt.path, header, r.Status, r.Body)
-			}
+			assert.Equal(t, tt.want, r.Field("resource"), "%s %s in %s: %d %s", tt.host, tt.path, header, r.Status, r.Body)
+			assert.Equal(t, tt.want == "", r.Status == 404, "%s %s in %s: %d", tt.host, tt.path, header, r.Status)
 		}
 	}
 	got := f.at(t, "listen").Expect(200, "GET", gateway.MetadataPath+"?api=shop", nil).JSON
-	if toJSON([]any{got["authorization_servers"], got["scopes_supported"], got["bearer_methods_supported"]}) != `[["`+f.acme.base+`"],["orders:read"],["header"]]` {
-		t.Errorf("the document: %v", got)
-	}
+	assert.Equal(t, `[["`+f.acme.base+`"],["orders:read"],["header"]]`, toJSON([]any{got["authorization_servers"], got["scopes_supported"], got["bearer_methods_supported"]}), "the document")
 	f.at(t, "listen").Expect(204, "OPTIONS", gateway.MetadataPath, nil, "Host", mcpHost)
 }
 
@@ -345,9 +340,9 @@ func (f *mcpFixture) checkBodies(t *testing.T) {
 	expectChallenge(t, "a large call without a token", post(stranger, padding+padding+deleteOrder), 401, shopMetadata)
 	expectChallenge(t, "too large a call", post(reader, padding+padding+listTools), 413)
 	expectChallenge(t, "a call at a public path", stranger.Send("GET", "/mcp/health", deleteOrder, "Host", mcpHost), 401)
-	if r := post(reader, deleteOrder, "Mcp-Method", "tools/call", "Mcp-Name", "list_orders"); r.Status != 400 || !strings.Contains(r.Body, `"code":-32020`) {
-		t.Errorf("headers that lie: %d %s", r.Status, r.Body)
-	}
+	r := post(reader, deleteOrder, "Mcp-Method", "tools/call", "Mcp-Name", "list_orders")
+	assert.Equal(t, 400, r.Status, "headers that lie: %s", r.Body)
+	assert.Contains(t, r.Body, `"code":-32020`, "headers that lie")
 	if r := post(reader, padding+listTools); r.Field("body") != padding+listTools {
 		t.Errorf("a large body: %d, %d bytes", r.Status, len(r.Field("body")))
 	}
@@ -368,26 +363,26 @@ func (f *mcpFixture) checkUpstreams(t *testing.T) {
 		"X-Keyraft-Subject", "forged", "X-Keyraft-Actors", "forged", "X-Keyraft-Other", "forged", "X-Keyraft-Api", "forged", "X-Tenant", "forged", "X-Forwarded-Host", "forged", "X_Forwarded_For", "forged",
 		"Connection", "X-Keyraft-Subject, Upgrade", "Upgrade", "forged", "Mcp-Session-Id", "kept")
 	got := r.Field("header")
-	if r.Field("path") != "/shop" || strings.Contains(got, "forged") || strings.Contains(got, "eyJ") || !strings.Contains(got, `"X-Keyraft-Subject":["machine"]`) || !strings.Contains(got, "kept") {
-		t.Errorf("the backend got %s", r.Body)
-	}
+	assert.Equal(t, "/shop", r.Field("path"), "the backend got %s", r.Body)
+	assert.NotContains(t, got, "forged")
+	assert.NotContains(t, got, "eyJ")
+	assert.Contains(t, got, `"X-Keyraft-Subject":["machine"]`)
+	assert.Contains(t, got, "kept")
 
 	other := proxy.As("Bearer " + f.issue("other:use", otherMCP))
-	if r = other.Expect(200, "POST", "/mcp/a", deleteOrder, "Host", "other.example.com"); r.Field("path") != "/other/a" {
-		t.Errorf("the second server with the same path: %s", r.Body)
-	}
+	r = other.Expect(200, "POST", "/mcp/a", deleteOrder, "Host", "other.example.com")
+	assert.Equal(t, "/other/a", r.Field("path"), "the second server with the same path: %s", r.Body)
 	other.Expect(401, "POST", "/mcp", deleteOrder, "Host", mcpHost)
 	other.Expect(403, "POST", "/mcp/../mcp/../shop", deleteOrder, "Host", "other.example.com")
 	other.Expect(404, "POST", "/mcp", deleteOrder, "Host", "evil.example")
 	other.Expect(404, "POST", "/second", deleteOrder, "Host", "other.example.com")
 	plain := proxy.As("Bearer " + f.issue("other:use", mcp+"/plain"))
-	if r = plain.Expect(200, "POST", "/plain/a", "a=b"); r.Field("path") != "/plain/a" || r.Field("body") != "a=b" {
-		t.Errorf("an API that is no MCP server: %s", r.Body)
-	}
+	r = plain.Expect(200, "POST", "/plain/a", "a=b")
+	assert.Equal(t, "/plain/a", r.Field("path"), "an API that is no MCP server: %s", r.Body)
+	assert.Equal(t, "a=b", r.Field("body"), "an API that is no MCP server")
 	for protocol, passes := range map[string]bool{"websocket": true, "h2c": false} {
-		if r = plain.Expect(200, "GET", "/plain/a", nil, "Connection", "Upgrade", "Upgrade", protocol); strings.Contains(r.Field("header"), protocol) != passes {
-			t.Errorf("an upgrade to %s: %s", protocol, r.Body)
-		}
+		r = plain.Expect(200, "GET", "/plain/a", nil, "Connection", "Upgrade", "Upgrade", protocol)
+		assert.Equal(t, passes, strings.Contains(r.Field("header"), protocol), "an upgrade to %s: %s", protocol, r.Body)
 	}
 	for _, path := range []string{"/plain/%69nner", "/plain/INNER/a", "/plain//inner", "/plain/./inner;a"} {
 		expectChallenge(t, "another spelling of the inner API, "+path, plain.Send("GET", path, nil), 403, "ambiguous_path")
@@ -398,10 +393,9 @@ func (f *mcpFixture) checkStreams(t *testing.T) {
 	token := f.issue("orders:read", mcp)
 	stream := f.openStream(t, "/mcp", "Authorization", "Bearer "+token)
 	f.events <- "second"
-	if line, err := stream.ReadString('\n'); line != "data: second\n" {
-		t.Errorf("the second event: %q, %v", line, err)
-	}
-	_, err := stream.Discard(1)
+	line, err := stream.ReadString('\n')
+	assert.Equal(t, "data: second\n", line, "the second event: %v", err)
+	_, err = stream.Discard(1)
 	require.NoError(t, err)
 	silent := f.openStream(t, "/mcp", "Authorization", "Bearer "+token)
 	public := f.openStream(t, "/mcp/health", "Authorization", "Bearer "+token)

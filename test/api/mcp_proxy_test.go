@@ -5,11 +5,11 @@ import (
 	"io"
 	"net"
 	"net/url"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/gateway"
@@ -30,21 +30,20 @@ func (f *mcpFixture) checkAPIKeys(t *testing.T) {
 	}
 	reader, _ := f.createKey("reader", object{"api": "shop", "scopes": []string{"orders:read"}, "networks": []string{"127.0.0.1"}})
 	r := post(listTools, "ApiKey", reader, "X-API-Key", "secret", "X-Flag-Key", "secret", "X_Flag_Key", "secret")
-	if got := r.Field("header"); strings.Contains(got, reader) || strings.Contains(got, "secret") || !strings.Contains(got, `"X-Keyraft-Principal":["apikey"]`) {
-		t.Errorf("a key for the peer's address: %d %s", r.Status, r.Body)
-	}
+	got := r.Field("header")
+	assert.NotContains(t, got, reader, "a key for the peer's address: %d %s", r.Status, r.Body)
+	assert.NotContains(t, got, "secret", "a key for the peer's address")
+	assert.Contains(t, got, `"X-Keyraft-Principal":["apikey"]`, "a key for the peer's address")
 	plain, _ := f.createKey("plain", object{"api": "plain"})
-	if r = f.at(t, "proxy_listen").Send("GET", "/plain/a", nil, "X-Plain-Key", plain, "X-Flag-Key", plain); r.Status != 200 || strings.Contains(r.Body, plain) {
-		t.Errorf("a key in the API's own header: %d %s", r.Status, r.Body)
-	}
+	r = f.at(t, "proxy_listen").Send("GET", "/plain/a", nil, "X-Plain-Key", plain, "X-Flag-Key", plain)
+	assert.Equal(t, 200, r.Status, "a key in the API's own header: %s", r.Body)
+	assert.NotContains(t, r.Body, plain, "a key in the API's own header")
 	remote, _ := f.createKey("remote", object{"api": "shop", "networks": []string{"192.0.2.0/24"}})
 	expectChallenge(t, "a forged address", post(listTools, "ApiKey", remote), 403, "wrong_network")
 
 	expectChallenge(t, "a key without the tool's scope", post(deleteOrder, "ApiKey", reader), 403, `scope="orders:read orders:admin"`)
 	told := f.acme.Await(200, "POST", "/admin/v1/explain", object{"token": reader, "api": "shop", "tool": "delete_order", "address": "127.0.0.1"})
-	if !strings.Contains(told.Field("detail"), "all of these scopes: orders:read, orders:admin") {
-		t.Errorf("a node explains %s", told.Body)
-	}
+	assert.Contains(t, told.Field("detail"), "all of these scopes: orders:read, orders:admin", "a node explains %s", told.Body)
 }
 
 // checkExpiry runs a second proxy, which has a load balancer in front and a clock that the test sets.

@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/match"
@@ -39,23 +42,21 @@ func TestMCPServersAreValidated(t *testing.T) {
 		server + `"resources":[{"tool":"a","scopes":["orders:read"]},{"method":"POST","path":"/","public":true}]`: "resources",
 		server + `"resources":[{"method":"GET","path":"/","public":true}]`:                                        "resources",
 	} {
-		if r := b.Send("POST", "/admin/v1/apis", `{"name":"bad",`+members+`}`); r.Status != 400 || r.Field("field") != field {
-			t.Errorf("%s: %d %s, want the field %s", members, r.Status, r.Body, field)
-		}
+		r := b.Send("POST", "/admin/v1/apis", `{"name":"bad",`+members+`}`)
+		assert.Equal(t, 400, r.Status, "%s: %s", members, r.Body)
+		assert.Equal(t, field, r.Field("field"), members)
 	}
 	made := b.Await(201, "POST", "/admin/v1/apis", shopAPI)
-	if again := b.Await(200, "PUT", "/admin/v1/apis/shop", made.Body); made.Field("context") != "/mcp" || again.Body != made.Body {
-		t.Errorf("created as %s, saved again as %s", made.Body, again.Body)
-	}
+	again := b.Await(200, "PUT", "/admin/v1/apis/shop", made.Body)
+	assert.Equal(t, "/mcp", made.Field("context"))
+	assert.Equal(t, made.Body, again.Body)
 
 	// An older gateway ignores the member mcp. It must then see a disabled API.
 	var list struct{ Items []wire.API }
-	if err := json.Unmarshal([]byte(b.As("Bearer "+b.credential).Await(200, "GET", "/gateway/v1/apis", nil).Body), &list); err != nil {
-		t.Fatal(err)
-	}
-	if list.Items[0].MCP = nil; !list.Items[0].BuildRules().Disabled {
-		t.Errorf("an older gateway would accept tokens without the rules for tools: %+v", list.Items[0])
-	}
+	err := json.Unmarshal([]byte(b.As("Bearer "+b.credential).Await(200, "GET", "/gateway/v1/apis", nil).Body), &list)
+	require.NoError(t, err)
+	list.Items[0].MCP = nil
+	assert.True(t, list.Items[0].BuildRules().Disabled, "an older gateway would accept tokens without the rules for tools")
 
 	token := b.partners["acme"].Token("k1", map[string]any{"aud": mcp + "/", "scp": "orders:read"})
 	deletion := gateway.Request{Token: token, API: "shop", Method: "POST", URL: mcp, MCP: match.NewMCPRequest("tools/call", "delete_order")}
@@ -69,23 +70,22 @@ func TestMCPServersAreValidated(t *testing.T) {
 	}
 	b.awaitReason(gateway.InsufficientScope, deletion)
 	told := b.Await(200, "POST", "/admin/v1/explain", map[string]any{"token": token, "api": "shop", "tool": "delete_order"})
-	if here := b.g.Explain(t.Context(), deletion); told.Field("scope") != "orders:read orders:admin" || told.Field("detail") != here.Detail.String() {
-		t.Errorf("a node explains %s, the gateway %+v", told.Body, here)
-	}
-	if told = b.Await(200, "POST", "/admin/v1/explain", map[string]any{"token": token, "api": "shop", "mcp_method": "tools/call"}); told.Field("reason") != "bad_mcp_request" {
-		t.Errorf("a call without a name: %s", told.Body)
-	}
+	here := b.g.Explain(t.Context(), deletion)
+	assert.Equal(t, "orders:read orders:admin", told.Field("scope"), told.Body)
+	assert.Equal(t, here.Detail.String(), told.Field("detail"))
+	told = b.Await(200, "POST", "/admin/v1/explain", map[string]any{"token": token, "api": "shop", "mcp_method": "tools/call"})
+	assert.Equal(t, "bad_mcp_request", told.Field("reason"), "a call without a name: %s", told.Body)
 	metadata := b.g.BuildMetadata(gateway.MetadataRequest{Method: "GET", Path: gateway.MetadataPath})
 	var document struct {
 		Servers []string `json:"authorization_servers"`
 	}
-	if err := json.Unmarshal(metadata.Body, &document); err != nil || len(document.Servers) != 4 || document.Servers[0] != b.issuer {
-		t.Errorf("the metadata of a server that accepts all key managers: %s", metadata.Body)
-	}
+	err = json.Unmarshal(metadata.Body, &document)
+	require.NoError(t, err, "the metadata of a server that accepts all key managers: %s", metadata.Body)
+	require.Len(t, document.Servers, 4, "the metadata of a server that accepts all key managers")
+	assert.Equal(t, b.issuer, document.Servers[0], "the metadata of a server that accepts all key managers")
 
-	if moved := b.Await(200, "PATCH", "/admin/v1/apis/shop", `{"audience":"https://mcp.example.com/v2/"}`); moved.Field("context") != "/v2" {
-		t.Errorf("after a new address: %s", moved.Body)
-	}
+	moved := b.Await(200, "PATCH", "/admin/v1/apis/shop", `{"audience":"https://mcp.example.com/v2/"}`)
+	assert.Equal(t, "/v2", moved.Field("context"), "after a new address: %s", moved.Body)
 	b.awaitReason(gateway.WrongAudience, deletion)
 }
 
@@ -129,9 +129,7 @@ func TestMCPScopesOfSelfRegisteredClients(t *testing.T) {
 	var client *Client
 	for _, scope := range []any{nil, "orders:read", "orders:read offline_access", "openid orders:read"} {
 		made := register(201, scope)
-		if strings.Contains(made.Field("scope"), "orders") {
-			t.Errorf("the client has a server's scope for every audience: %s", made.Body)
-		}
+		assert.NotContains(t, made.Field("scope"), "orders", "the client has a server's scope for every audience: %s", made.Body)
 		id = made.Field("client_id")
 		client = s.As(BasicAuth(id, made.Field("client_secret")))
 		for _, step := range []struct{ asked, want, shown string }{
@@ -141,9 +139,10 @@ func TestMCPScopesOfSelfRegisteredClients(t *testing.T) {
 			params, consent := authorize(id, step.asked, mcp+"/")
 			got := client.Await(200, "POST", "/oauth2/token", newForm("grant_type", "authorization_code", "code", params.Get("code"), "redirect_uri", callback, "code_verifier", verifier, "resource", mcp))
 			again := client.Await(200, "POST", "/oauth2/token", newForm("grant_type", "refresh_token", "refresh_token", got.Field("refresh_token")))
-			if got.Field("scope") != step.want || again.Field("scope") != step.want || audienceOf(t, again.JSON) != mcp+"/" || !strings.Contains(consent, step.shown) {
-				t.Errorf("registered with %v, asked for %q: %s, then %s, after the page %s", scope, step.asked, got.Field("scope"), again.Field("scope"), consent)
-			}
+			assert.Equal(t, step.want, got.Field("scope"), "registered with %v, asked for %q", scope, step.asked)
+			assert.Equal(t, step.want, again.Field("scope"), "registered with %v, asked for %q", scope, step.asked)
+			assert.Equal(t, mcp+"/", audienceOf(t, again.JSON), "registered with %v, asked for %q", scope, step.asked)
+			assert.Contains(t, consent, step.shown, "registered with %v, asked for %q", scope, step.asked)
 			client.Await(400, "POST", "/oauth2/token", newForm("grant_type", "refresh_token", "refresh_token", again.Field("refresh_token"), "resource", otherMCP))
 		}
 	}
@@ -168,7 +167,5 @@ func TestMCPScopesOfSelfRegisteredClients(t *testing.T) {
 	params, _ := authorize(id, "orders:read orders:write", mcp)
 	s.Await(200, "PATCH", "/admin/v1/apis/shop", `{"resources":[]}`)
 	got := client.Await(200, "POST", "/oauth2/token", newForm("grant_type", "authorization_code", "code", params.Get("code"), "redirect_uri", callback, "code_verifier", verifier))
-	if got.Field("scope") != "orders:read" {
-		t.Errorf("after the server has lost a scope: %s", got.Field("scope"))
-	}
+	assert.Equal(t, "orders:read", got.Field("scope"), "after the server has lost a scope")
 }

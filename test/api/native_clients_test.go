@@ -5,6 +5,9 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // TestLocalhostWithAnotherPort checks login and logout of a native client that picks a free port.
@@ -14,13 +17,11 @@ func TestLocalhostWithAnotherPort(t *testing.T) {
 	s.Await(200, "PATCH", "/admin/v1/clients/web", `{"redirect_uris":["http://localhost:8000/cb"],"post_logout_redirect_uris":["http://localhost:8000/bye"],"skip_consent":true}`)
 	const asked = "http://localhost:51004"
 	at := s.signIn(s.Open(t, authorizePath("redirect_uri", asked+"/cb"))).ExternalURL
-	if at == nil || at.Host != "localhost:51004" {
-		t.Fatalf("the login ends at %v", at)
-	}
+	require.NotNil(t, at)
+	require.Equal(t, "localhost:51004", at.Host)
 	hint := s.webToken(200, "grant_type", "authorization_code", "code", at.Query().Get("code"), "redirect_uri", asked+"/cb", "code_verifier", verifier)["id_token"].(string)
-	if at := s.Open(t, "/oauth2/logout?"+newForm("id_token_hint", hint, "post_logout_redirect_uri", asked+"/bye").Encode()).ExternalURL; fmt.Sprint(at) != asked+"/bye" {
-		t.Errorf("the logout ends at %v", at)
-	}
+	at = s.Open(t, "/oauth2/logout?"+newForm("id_token_hint", hint, "post_logout_redirect_uri", asked+"/bye").Encode()).ExternalURL
+	assert.Equal(t, asked+"/bye", fmt.Sprint(at), "the logout ends at %v", at)
 }
 
 // TestRegistrationDropsWhatThePolicyForbids checks that a client which asks for too much is registered with
@@ -39,9 +40,8 @@ func TestRegistrationDropsWhatThePolicyForbids(t *testing.T) {
 		made := admin.As("").Await(201, "POST", "/oauth2/register", app+more+"}")
 		stored := admin.Await(200, "GET", "/admin/v1/clients/"+made.Field("client_id"), nil)
 		for _, r := range []Response{made, stored} {
-			if got := fmt.Sprintf("%v %v %v", r.JSON["grant_types"], r.JSON["response_types"], r.JSON["scope"]); got != "[authorization_code] [code] openid" {
-				t.Errorf("%s: registered %s", more, got)
-			}
+			got := fmt.Sprintf("%v %v %v", r.JSON["grant_types"], r.JSON["response_types"], r.JSON["scope"])
+			assert.Equal(t, "[authorization_code] [code] openid", got, more)
 		}
 	}
 	for _, more := range []string{`"grant_types":["password","refresh_token"]`, `"scope":"orders"`} {
@@ -74,9 +74,9 @@ func TestLogoutWithAHintThatCannotBeVerified(t *testing.T) {
 	} {
 		signIn()
 		p := s.Open(t, "/oauth2/logout?"+tt.form.Encode())
-		if p.Status != 200 || len(p.Forms) != 1 || s.Cookies["keyraft-session"] == "" {
-			t.Fatalf("%s: the user is not asked: %d %s", name, p.Status, p.Text)
-		}
+		require.Equal(t, 200, p.Status, "%s: %s", name, p.Text)
+		require.Len(t, p.Forms, 1, name)
+		require.NotEmpty(t, s.Cookies["keyraft-session"], name)
 		p = s.SubmitForm(t, p)
 		if s.Cookies["keyraft-session"] != "" || (p.ExternalURL != nil) != tt.redirect || strings.Contains(p.Text, `<a href="https://`) != tt.link || strings.Contains(p.Text, "data-next") {
 			t.Errorf("%s: %d %v %s", name, p.Status, p.ExternalURL, p.Text)

@@ -11,6 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
@@ -41,19 +44,15 @@ func TestAPasswordThatMustBeChanged(t *testing.T) {
 	other := s.newBrowser()
 	expectAccountPage(t, s.openAccount(other))
 	id := s.userID("alice")
-	if got := s.patch("users/"+id, 200, `{"must_change_password": true}`); got["must_change_password"] != true {
-		t.Fatalf("%v", got)
-	}
+	require.Equal(t, true, s.patch("users/"+id, 200, `{"must_change_password": true}`)["must_change_password"])
 	// An existing session with that password must also go through the login page.
 	other.Open(t, "/account").FormTo(t, "/login")
-	if got := callbackParams(t, other.Open(t, authorizePath("prompt", "none"))); got.Get("error") != "login_required" {
-		t.Errorf("prompt=none: %v", got)
-	}
+	got := callbackParams(t, other.Open(t, authorizePath("prompt", "none")))
+	assert.Equal(t, "login_required", got.Get("error"), "prompt=none")
 	p := s.signIn(s.Open(t, authorizePath()))
 	p.FormTo(t, "/login/password")
-	if s.Cookies["keyraft-session"] != "" || !strings.Contains(p.Text, "At least 10 and at most 1024 characters") {
-		t.Fatalf("a session, or no policy:\n%s", p.Text)
-	}
+	require.Empty(t, s.Cookies["keyraft-session"], "a session, or no policy")
+	require.Contains(t, p.Text, "At least 10 and at most 1024 characters", "a session, or no policy")
 	p = reload(t, s.Browser, p)
 	submit := func(first, again string) *testbrowser.Page {
 		return s.SubmitTo(t, p, "/login/password", "new", first, "again", again)
@@ -75,9 +74,9 @@ func TestAPasswordThatMustBeChanged(t *testing.T) {
 	users, sessions := s.node.WriteCount(command.KindPutUser), s.node.WriteCount(command.KindPutSession)
 	next := submit(otherPhrase, otherPhrase)
 	next.FormTo(t, "/consent")
-	if users, sessions = s.node.WriteCount(command.KindPutUser)-users, s.node.WriteCount(command.KindPutSession)-sessions; users != 1 || sessions != 1 {
-		t.Errorf("%d writes of the user, %d of a session", users, sessions)
-	}
+	users, sessions = s.node.WriteCount(command.KindPutUser)-users, s.node.WriteCount(command.KindPutSession)-sessions
+	assert.EqualValues(t, 1, users)
+	assert.EqualValues(t, 1, sessions)
 	callbackParams(t, s.SubmitForm(t, next, "decision", "allow"))
 	other.Open(t, "/account").FormTo(t, "/login")
 	if got := s.Await(200, "GET", "/admin/v1/users/"+id, nil).JSON; got["must_change_password"] != nil {
@@ -104,9 +103,7 @@ func TestANewPasswordNeedsTheSecondFactorFirst(t *testing.T) {
 	skipped := b.SubmitTo(t, forged, "/login/password", "new", otherPhrase, "again", otherPhrase)
 	skipped.FormTo(t, "/factor")
 	p = b.SubmitTo(t, p, "/factor", "code", testfactor.CodeAt(t, secret, time.Now().Add(30*time.Second)))
-	if b.Cookies["keyraft-session"] != "" {
-		t.Error("there is a session before the new password")
-	}
+	assert.Empty(t, b.Cookies["keyraft-session"], "there is a session before the new password")
 	p = b.SubmitTo(t, p, "/login/password", "new", otherPhrase, "again", otherPhrase)
 	claims := idTokenClaims(t, s.redeem(200, s.giveConsent(b, p).Get("code")))
 	if fmt.Sprint(claims["amr"]) != "[pwd otp mfa]" {
@@ -142,40 +139,35 @@ func TestAResetLinkAtTheServer(t *testing.T) {
 	for range 2 { // a mail scanner first
 		p := b.Open(t, link)
 		p.FormTo(t, "/reset")
-		if strings.Contains(p.URL.String(), token) || strings.Contains(p.Text, token) || p.URL.Query().Get("page") == "" {
-			t.Errorf("the token stands in the page or its address: %s", p.URL)
-		}
+		assert.NotContains(t, p.URL.String(), token, "the token stands in the page or its address")
+		assert.NotContains(t, p.Text, token, "the token stands in the page or its address")
+		assert.NotEmpty(t, p.URL.Query().Get("page"), "the token stands in the page or its address")
 	}
 	first := b.HTTP
 	raw, err := first.Get(s.node.URL + link)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	_ = raw.Body.Close() // a redirect
-	if raw.StatusCode != 303 || raw.Header.Get("Referrer-Policy") != "no-referrer" || raw.Header.Get("Cache-Control") != "no-store" {
-		t.Errorf("%d %v", raw.StatusCode, raw.Header)
-	}
+	assert.Equal(t, 303, raw.StatusCode, "%v", raw.Header)
+	assert.Equal(t, "no-referrer", raw.Header.Get("Referrer-Policy"))
+	assert.Equal(t, "no-store", raw.Header.Get("Cache-Control"))
 	p := b.Open(t, link)
-	if got := s.newBrowser().SubmitTo(t, p, "/reset", "new", otherPhrase, "again", otherPhrase); got.Status != 400 {
-		t.Errorf("another browser goes on with the page: %d", got.Status)
-	}
+	got := s.newBrowser().SubmitTo(t, p, "/reset", "new", otherPhrase, "again", otherPhrase)
+	assert.Equal(t, 400, got.Status, "another browser goes on with the page")
 	expectFormError(t, b.SubmitTo(t, p, "/reset", "new", "short", "again", "short"), "too short")
 	expectFormError(t, b.SubmitTo(t, p, "/reset", "new", otherPhrase, "again", phrase), "differ")
 	forged := &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{{Action: "/login", Method: "post", Values: url.Values{"flow": {p.URL.Query().Get("page")}, "username": {"alice"}, "password": {phrase}}}}}
-	if got := b.SubmitForm(t, forged); got.Status != 400 {
-		t.Errorf("the page's value passes for a flow: %d", got.Status)
-	}
+	assert.Equal(t, 400, b.SubmitForm(t, forged).Status, "the page's value passes for a flow")
 	set := b.SubmitTo(t, p, "/reset", "new", otherPhrase, "again", otherPhrase)
-	if set.Status != 200 || !strings.Contains(set.Text, "The password is set") || b.Cookies["keyraft-session"] != "" || b.Cookies["keyraft-known"] == "" {
-		t.Errorf("%d %v %s", set.Status, b.Cookies, set.Text)
-	}
+	assert.Equal(t, 200, set.Status, "%v", b.Cookies)
+	assert.Contains(t, set.Text, "The password is set")
+	assert.Empty(t, b.Cookies["keyraft-session"])
+	assert.NotEmpty(t, b.Cookies["keyraft-known"])
 	for name, got := range map[string]*testbrowser.Page{
 		"the page once more": b.SubmitTo(t, p, "/reset", "new", phrase, "again", phrase), "the link once more": b.Open(t, link),
 		"a forged one": b.Open(t, "/reset?token=x.y"), "none": b.Open(t, "/reset"),
 	} {
-		if got.Status != 400 || len(got.Forms) != 0 {
-			t.Errorf("%s: %d %s", name, got.Status, got.Text)
-		}
+		assert.Equal(t, 400, got.Status, "%s: %s", name, got.Text)
+		assert.Empty(t, got.Forms, "%s: %s", name, got.Text)
 	}
 	s.Open(t, "/account").FormTo(t, "/login") // earlier sessions have ended
 	// The second factor is still required.
@@ -183,9 +175,8 @@ func TestAResetLinkAtTheServer(t *testing.T) {
 	callbackParams(t, b.SubmitTo(t, b.SubmitTo(t, p, "/factor", "code", testfactor.CodeAt(t, secret, time.Now().Add(30*time.Second))), "/consent", "decision", "allow"))
 
 	// A tenant cannot create a link for another tenant's user. The user's record does not contain the link.
-	if text := fmt.Sprint(s.Await(200, "GET", "/admin/v1/users/"+id, nil).JSON); strings.Contains(text, "reset") {
-		t.Errorf("the user's record tells of links: %s", text)
-	}
+	text := fmt.Sprint(s.Await(200, "GET", "/admin/v1/users/"+id, nil).JSON)
+	assert.NotContains(t, text, "reset", "the user's record tells of links")
 }
 
 // TestStrangersDontLockOutOfAResetLink checks that a reset link marks the browser as known, so an attacker's
@@ -209,24 +200,19 @@ func TestStrangersDontLockOutOfAResetLink(t *testing.T) {
 func TestTheAccountChangesAPassword(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
-	if got := s.patch("tenants/default", 200, `{"password_min_length": 24, "password_refused": ["An Own Long Phrase Of Acme"]}`); got["password_min_length"] != 24.0 ||
-		fmt.Sprint(got["password_refused"]) != "[an own long phrase of acme]" {
-		t.Fatalf("%v", got)
-	}
+	got := s.patch("tenants/default", 200, `{"password_min_length": 24, "password_refused": ["An Own Long Phrase Of Acme"]}`)
+	require.Equal(t, 24.0, got["password_min_length"])
+	require.Equal(t, "[an own long phrase of acme]", fmt.Sprint(got["password_refused"]))
 	for body, field := range map[string]string{
 		`{"password_min_length": 7}`: "password_min_length", `{"password_min_length": 0}`: "password_min_length", `{"password_max_length": 2000}`: "password_max_length",
 		`{"lockout_failures": 1}`: "lockout_failures", `{"lockout_time": "48h"}`: "lockout_time", `{"lockout_window": "1s"}`: "lockout_window",
 		`{"password_refused": "x"}`: "password_refused", `{"password_min_length": 9.5}`: "password_min_length",
 	} {
-		if got := fmt.Sprint(s.patch("tenants/default", 400, body)); !strings.Contains(got, field) {
-			t.Errorf("%s: %s", body, got)
-		}
+		assert.Contains(t, fmt.Sprint(s.patch("tenants/default", 400, body)), field, body)
 	}
 	expectAccountPage(t, s.openAccount(s.Browser))
 	p := s.Open(t, "/account/password")
-	if !strings.Contains(p.Text, "At least 24 and at most 1024 characters") {
-		t.Errorf("the policy is not shown: %s", p.Text)
-	}
+	assert.Contains(t, p.Text, "At least 24 and at most 1024 characters", "the policy is not shown")
 	change := func(current, next string) *testbrowser.Page {
 		return s.SubmitTo(t, p, "/account/password", "current", current, "new", next, "again", next)
 	}
@@ -265,9 +251,8 @@ func TestSetUpOffersAPasskey(t *testing.T) {
 	if fmt.Sprint(claims["amr"]) != "[pwd pop mfa]" || claims["acr"] != "urn:keyraft:acr:2fa" {
 		t.Errorf("amr %v, acr %v", claims["amr"], claims["acr"])
 	}
-	if got := create(&testfactor.Authenticator{Origin: namedIssuer}); got.ExternalURL != nil {
-		t.Errorf("the page of before adds a second one: %v", got.ExternalURL)
-	}
+	got := create(&testfactor.Authenticator{Origin: namedIssuer})
+	assert.Nil(t, got.ExternalURL, "the page of before adds a second one")
 	b := s.newBrowser()
 	b.SubmitForm(t, b.Open(t, authorizePath()), "username", "alice", "password", phrase).FormTo(t, "/factor")
 }
@@ -279,13 +264,10 @@ func TestConsentNamesClaims(t *testing.T) {
 	s := newFixture(t)
 	s.patch("users/"+s.userID("alice"), 200, `{"phone_number": "+431234", "claims": {"department": "sales"}}`)
 	p := s.signIn(s.Open(t, authorizePath("claims", `{"userinfo": {"phone_number": null, "department": null}}`, "ui_locales", "de")))
-	if !strings.Contains(p.Text, `<bdi>Ihre Telefonnummer</bdi> <span class="name">(<bdi>phone_number</bdi>)`) || !strings.Contains(p.Text, "<li><bdi>department</bdi></li>") {
-		t.Errorf("%s", p.Text)
-	}
+	assert.Contains(t, p.Text, `<bdi>Ihre Telefonnummer</bdi> <span class="name">(<bdi>phone_number</bdi>)`)
+	assert.Contains(t, p.Text, "<li><bdi>department</bdi></li>")
 	s.SubmitForm(t, p, "decision", "allow")
-	if p := expectAccountPage(t, s.openAccount(s.Browser)); !strings.Contains(p.Text, "<bdi>Your telephone number</bdi>") {
-		t.Errorf("%s", p.Text)
-	}
+	assert.Contains(t, expectAccountPage(t, s.openAccount(s.Browser)).Text, "<bdi>Your telephone number</bdi>")
 }
 
 // TestTheAccountByPages checks that the account page paginates long lists.
@@ -299,18 +281,18 @@ func TestTheAccountByPages(t *testing.T) {
 	count := func(p *testbrowser.Page, name string) int {
 		return len(regexp.MustCompile(`name="`+name+`" value="`).FindAllString(p.Text, -1))
 	}
-	if count(p, "client") != 100 || count(p, "end") < 100 || count(p, "end") > 101 || !strings.Contains(p.Text, "this browser") {
-		t.Fatalf("%d applications, %d logins", count(p, "client"), count(p, "end"))
-	}
+	require.Equal(t, 100, count(p, "client"))
+	require.GreaterOrEqual(t, count(p, "end"), 100)
+	require.LessOrEqual(t, count(p, "end"), 101)
+	require.Contains(t, p.Text, "this browser")
 	apps := regexp.MustCompile(`/account\?consents_after=[^"]+`).FindString(p.Text)
 	logins := regexp.MustCompile(`/account\?sessions_after=[^"]+`).FindString(p.Text)
-	if rest := expectAccountPage(t, s.Open(t, apps)); count(rest, "client") != 3 || strings.Contains(rest.Text, "consents_after") {
-		t.Errorf("%d applications on the last page of %q", count(rest, "client"), apps)
-	}
-	rest := expectAccountPage(t, s.Open(t, logins))
-	if count(rest, "end") != 4 || strings.Contains(rest.Text, "sessions_after") {
-		t.Errorf("%d logins on the last page of %q", count(rest, "end"), logins)
-	}
+	rest := expectAccountPage(t, s.Open(t, apps))
+	assert.Equal(t, 3, count(rest, "client"), "%q", apps)
+	assert.NotContains(t, rest.Text, "consents_after")
+	rest = expectAccountPage(t, s.Open(t, logins))
+	assert.Equal(t, 4, count(rest, "end"), "%q", logins)
+	assert.NotContains(t, rest.Text, "sessions_after")
 	last := regexp.MustCompile(`name="end" value="([^"]+)"`).FindAllStringSubmatch(rest.Text, -1)
 	expectAccountPage(t, s.SubmitTo(t, rest, "/account/sessions", "end", last[len(last)-1][1]))
 }
@@ -320,9 +302,7 @@ func (s *fixture) addConsentsAndSessions(user string, n int) {
 	s.t.Helper()
 	view := s.node.LocalView()
 	row, err := view.User("default", user)
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, err)
 	var all sync.WaitGroup
 	for i := range n {
 		id := fmt.Sprintf("app-%03d", i)
@@ -335,9 +315,7 @@ func (s *fixture) addConsentsAndSessions(user string, n int) {
 				}},
 			} {
 				result, err := s.node.Propose(s.t.Context(), c)
-				if err := errors.Join(err, result.Err()); err != nil {
-					s.t.Error(err)
-				}
+				assert.NoError(s.t, errors.Join(err, result.Err()))
 			}
 		})
 	}

@@ -9,6 +9,9 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
@@ -39,9 +42,8 @@ func TestActiveDirectory(t *testing.T) {
 	}
 	alice := who(s.webToken(200, "grant_type", "password", "username", d.Name+`\alice`, "password", phrase, "scope", "openid orders"))
 	d.SignIn(t, "alice", "10m")
-	if again := who(s.webToken(200, "grant_type", "kerberos", "kerberos_realm", d.Realm, "kerberos_token", d.Token(t), "scope", "openid orders")); again != alice {
-		t.Error("by a ticket she is somebody else")
-	}
+	again := who(s.webToken(200, "grant_type", "kerberos", "kerberos_realm", d.Realm, "kerberos_token", d.Token(t), "scope", "openid orders"))
+	assert.Equal(t, alice, again, "by a ticket she is somebody else")
 
 	// The tenant must enable NTLM too.
 	client := testpeer.NewNTLMClient(t, d.Name, "alice", phrase)
@@ -64,17 +66,12 @@ func TestActiveDirectory(t *testing.T) {
 		"nobody":            func(m []byte) []byte { binary.LittleEndian.PutUint16(m[36:], 0); return m },
 	} {
 		message, err := base64.StdEncoding.DecodeString(answer)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := ask(400, base64.StdEncoding.EncodeToString(change(message))); got["error"] != "invalid_grant" {
-			t.Errorf("%s: %v", name, got)
-		}
+		require.NoError(t, err)
+		assert.Equal(t, "invalid_grant", ask(400, base64.StdEncoding.EncodeToString(change(message)))["error"], name)
 	}
 	got := ask(200, answer)
-	if who(got) != alice || got["refresh_token"] == nil {
-		t.Errorf("by NTLM she is somebody else, or gets no refresh token: %v", got)
-	}
+	assert.Equal(t, alice, who(got), "by NTLM she is somebody else, or gets no refresh token")
+	assert.NotNil(t, got["refresh_token"], "by NTLM she is somebody else, or gets no refresh token")
 	ask(400, answer) // once
 	s.webToken(200, "grant_type", "refresh_token", "refresh_token", got["refresh_token"].(string))
 
@@ -83,18 +80,16 @@ func TestActiveDirectory(t *testing.T) {
 	old := testpeer.NewNTLMClient(t, d.Name, "alice", phrase, "client ntlmv2 auth=no")
 	ask(400, old.AuthenticateMessage(t, s.ntlmChallenge(old.NegotiateMessage(t)))) // NTLMv1
 	changed, err := base64.StdEncoding.DecodeString(client.NegotiateMessage(t))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	changed[39]++
 	ask(400, client.AuthenticateMessage(t, s.ntlmChallenge(base64.StdEncoding.EncodeToString(changed)))) // the first message differs
 
-	if _, report := s.Send("POST", "/admin/v1/user-stores/"+d.Name+"/check", `{"username":"alice"}`).statusAndBody(); !strings.Contains(report, "NTLM is weak") || strings.Contains(report, `"ok":false`) {
-		t.Errorf("the check says %s", report)
-	}
-	if _, log := s.Send("GET", "/admin/v1/audit?limit=100", nil).statusAndBody(); strings.Count(log, "login by NTLM") < 1 || !strings.Contains(log, d.Name+"/alice") {
-		t.Errorf("the audit log has no login by NTLM: %s", log)
-	}
+	_, report := s.Send("POST", "/admin/v1/user-stores/"+d.Name+"/check", `{"username":"alice"}`).statusAndBody()
+	assert.Contains(t, report, "NTLM is weak")
+	assert.NotContains(t, report, `"ok":false`)
+	_, log := s.Send("GET", "/admin/v1/audit?limit=100", nil).statusAndBody()
+	assert.GreaterOrEqual(t, strings.Count(log, "login by NTLM"), 1, "the audit log has no login by NTLM")
+	assert.Contains(t, log, d.Name+"/alice", "the audit log has no login by NTLM")
 
 	// A user disabled in the domain cannot sign in by any method, even with an existing ticket.
 	late := testpeer.NewNTLMClient(t, d.Name, "alice", phrase)
@@ -142,9 +137,8 @@ func TestHangingDomainHoldsNobodyUp(t *testing.T) {
 	var waiting sync.WaitGroup
 	for range 100 {
 		waiting.Go(func() {
-			if status, text := s.As(BasicAuth("web", s.secret)).Send("POST", "/oauth2/token", form).statusAndBody(); status != 503 {
-				t.Errorf("of a domain that hangs: %d %s", status, text)
-			}
+			status, text := s.As(BasicAuth("web", s.secret)).Send("POST", "/oauth2/token", form).statusAndBody()
+			assert.Equal(t, 503, status, "of a domain that hangs: %s", text)
 		})
 	}
 	for range 50 {
@@ -160,8 +154,7 @@ func (s *fixture) ntlmChallenge(first string) string {
 	form := url.Values{"grant_type": {"iwa:ntlm"}, "windows_token": {first}}
 	resp := s.As(BasicAuth("web", s.secret)).Send("POST", "/oauth2/token", form)
 	challenge, ok := strings.CutPrefix(resp.Header.Get("WWW-Authenticate"), "NTLM ")
-	if resp.Status != 400 || !ok {
-		s.t.Fatalf("the first message is answered with %d %v", resp.Status, resp.Header)
-	}
+	require.Equal(s.t, 400, resp.Status, "%v", resp.Header)
+	require.True(s.t, ok)
 	return challenge
 }

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/getkin/kin-openapi/openapi3"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // oddValues are unusual values for JSON fields.
@@ -148,15 +150,11 @@ func TestOddInput(t *testing.T) {
 				for _, value := range oddValues {
 					members := map[string]json.RawMessage{}
 					if method != "PATCH" {
-						if err := json.Unmarshal([]byte(p.validBody(path)), &members); err != nil {
-							t.Fatalf("%s: %v", path, err)
-						}
+						require.NoError(t, json.Unmarshal([]byte(p.validBody(path)), &members), path)
 					}
 					members[name] = json.RawMessage(value)
 					body, err := json.Marshal(members)
-					if err != nil {
-						t.Fatal(err)
-					}
+					require.NoError(t, err)
 					p.checkResponse(p.Send(method, p.fillPath(path), string(body)), method, path, string(body))
 				}
 			}
@@ -181,9 +179,7 @@ func TestOddInput(t *testing.T) {
 			p.checkResponse(p.Send("GET", r.Path+"?"+query, nil), "GET", r.Path+"?"+query, "")
 		}
 	}
-	if p.taken < 100 {
-		t.Errorf("only %d requests were taken: the test asks for nothing", p.taken)
-	}
+	assert.GreaterOrEqual(t, p.taken, 100, "only %d requests were taken: the test asks for nothing", p.taken)
 }
 
 // TestOddForms puts unusual values into every documented form and query parameter, with and without

@@ -4,6 +4,8 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
+
+	"github.com/stretchr/testify/require"
 )
 
 // checkAccount covers the account pages and the related admin calls. It needs the user and client that
@@ -31,9 +33,7 @@ func (h *openAPISuite) checkAccount() {
 	first := h.check(apiCall{method: "GET", path: "/account", status: 200})
 	cookie, _, _ := strings.Cut(first.Header.Get("Set-Cookie"), ";")
 	flow := regexp.MustCompile(`name="flow" value="([^"]+)"`).FindStringSubmatch(first.Body)
-	if flow == nil {
-		h.t.Fatalf("no login page: %s", first.Body)
-	}
+	require.NotNil(h.t, flow, "no login page: %s", first.Body)
 	for _, path := range []string{"/passkey", "/factor", "/factor/setup"} {
 		h.check(apiCall{method: "POST", path: path, body: "flow=" + flow[1], header: []string{"Cookie", cookie}, status: 200})
 		h.check(apiCall{method: "POST", path: path, body: "flow=forged", header: []string{"Cookie", cookie}, status: 400})
@@ -74,12 +74,9 @@ func (r Response) itemAt(i int) map[string]any {
 func (h *openAPISuite) checkCredentials(id string) {
 	view := h.node.LocalView()
 	user, err := view.User("default", id)
-	if err != nil {
-		h.t.Fatal(err)
-	}
-	if _, err := h.node.Factors.NewRecoveryCodes(h.t.Context(), view, user); err != nil {
-		h.t.Fatal(err)
-	}
+	require.NoError(h.t, err)
+	_, err = h.node.Factors.NewRecoveryCodes(h.t.Context(), view, user)
+	require.NoError(h.t, err)
 	one := h.checkAdmin("GET", "users/"+id+"/credentials", nil, 200).itemAt(0)["id"].(string)
 	h.checkAdmin("DELETE", "users/"+id+"/credentials/"+one, nil, 204)
 	h.checkAdmin("DELETE", "users/"+id+"/credentials/"+one, nil, 404)

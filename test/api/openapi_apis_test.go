@@ -1,5 +1,7 @@
 package apitest
 
+import "github.com/stretchr/testify/assert"
+
 func (h *openAPISuite) checkAPIs() {
 	const path, one = "apis", "apis/orders"
 	made := map[string]any{
@@ -8,14 +10,13 @@ func (h *openAPISuite) checkAPIs() {
 	}
 	h.checkAdmin("POST", path, made, 201)
 	h.checkAdmin("POST", path, made, 409)
-	if a := h.checkAdmin("POST", path, map[string]any{"name": "x", "key_managers": []string{"okta"}}, 400); a.Field("field") != "key_managers" {
-		h.t.Errorf("an unknown key manager: %s", a.Body)
-	}
+	a := h.checkAdmin("POST", path, map[string]any{"name": "x", "key_managers": []string{"okta"}}, 400)
+	assert.Equal(h.t, "key_managers", a.Field("field"), "an unknown key manager: %s", a.Body)
 	h.checkAdmin("POST", path, map[string]any{"name": "inner", "resources": []map[string]any{{"path": "/*", "scopes": []string{"admin"}}}}, 201)
 	token := h.check(apiCall{method: "POST", path: "/oauth2/token", body: "grant_type=client_credentials&scope=read", auth: BasicAuth(h.node.ready["client_id"], h.node.ready["client_secret"]), status: 200}).Field("access_token")
-	if a := h.checkAdmin("POST", "explain", map[string]any{"token": token, "api": "inner", "method": "GET", "url": "/5"}, 200); a.Field("reason") != "insufficient_scope" || a.Field("scope") != "admin" {
-		h.t.Errorf("why a scope is missing: %s", a.Body)
-	}
+	a = h.checkAdmin("POST", "explain", map[string]any{"token": token, "api": "inner", "method": "GET", "url": "/5"}, 200)
+	assert.Equal(h.t, "insufficient_scope", a.Field("reason"), "why a scope is missing: %s", a.Body)
+	assert.Equal(h.t, "admin", a.Field("scope"), "why a scope is missing")
 	h.checkAdmin("GET", path+"?limit=1", nil, 200)
 	h.checkAdmin("GET", path+"?limit=x", nil, 400)
 	got := h.checkAdmin("GET", one, nil, 200)

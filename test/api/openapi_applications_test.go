@@ -3,6 +3,9 @@ package apitest
 import (
 	"strings"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/test/testutil/testokta"
@@ -36,9 +39,7 @@ func (h *openAPISuite) checkApplications() {
 	looked := dev("POST", keys+"/preview", map[string]any{"key_type": "PRODUCTION", "grant_types": []string{"client_credentials"}, "redirect_uris": []string{"https://a.example/cb", "http://a.example/cb"},
 		"additional_properties": map[string]any{"bypassClientCredentials": true, "application_access_token_expiry_time": 0}}, 200)
 	for _, field := range []string{"grant_types", "redirect_uris[1]", "additional_properties.application_access_token_expiry_time"} {
-		if !strings.Contains(looked.Body, `{"field":"`+field+`"`) {
-			h.t.Errorf("what is wrong with %s is not told: %s", field, looked.Body)
-		}
+		assert.Contains(h.t, looked.Body, `{"field":"`+field+`"`, "what is wrong with %s is not told", field)
 	}
 	dev("POST", keys+"/preview", map[string]any{"key_manager": "nobody"}, 400)
 	dev("POST", "/none/keys/preview", map[string]any{"key_type": "PRODUCTION"}, 404)
@@ -53,9 +54,8 @@ func (h *openAPISuite) checkApplications() {
 	client := "clients/" + key.Field("consumer_key")
 	h.checkAdmin("PATCH", client, map[string]any{"refresh_token_rotation": false}, 200)
 	public := map[string]any{"key_type": "PRODUCTION", "grant_types": []string{"password"}, "additional_properties": map[string]any{"bypassClientCredentials": true}}
-	if looked := dev("POST", keys+"/preview", public, 200); !strings.Contains(looked.Body, "refresh_token_rotation") {
-		h.t.Errorf("a change that will be refused looks good: %s", looked.Body)
-	}
+	looked = dev("POST", keys+"/preview", public, 200)
+	assert.Contains(h.t, looked.Body, "refresh_token_rotation", "a change that will be refused looks good")
 	dev("PUT", one, map[string]any{"grant_types": public["grant_types"], "additional_properties": public["additional_properties"]}, 400)
 	h.checkAdmin("PATCH", client, map[string]any{"refresh_token_rotation": nil}, 200)
 	secret := map[string]any{"key_type": "PRODUCTION", "additional_properties": map[string]any{"jwks": `{"keys":[{"kty":"oct","k":"AAAA"}]}`}}
@@ -68,9 +68,8 @@ func (h *openAPISuite) checkApplications() {
 	dev("POST", one+"/regenerate-secret", nil, 200)
 	dev("POST", keys+"/none/regenerate-secret", nil, 404)
 	dev("POST", one+"/secrets", nil, 201)
-	if brief := dev("POST", one+"/secrets", map[string]any{"expires_in": 3600}, 201); brief.JSON["consumer_secret_expires_at"] == nil {
-		h.t.Errorf("a secret with an end: %s", brief.Body)
-	}
+	brief := dev("POST", one+"/secrets", map[string]any{"expires_in": 3600}, 201)
+	assert.NotNil(h.t, brief.JSON["consumer_secret_expires_at"], "a secret with an end: %s", brief.Body)
 	dev("POST", one+"/secrets", map[string]any{"expires_in": 400_000_000}, 400)
 	dev("POST", keys+"/none/secrets", nil, 404)
 	secrets, _ := dev("GET", one+"/secrets", nil, 200).JSON["items"].([]any)
@@ -100,22 +99,19 @@ func (h *openAPISuite) checkApplications() {
 		&command.PutApplication{Application: &state.Application{Tenant: "sharing", Id: "theirs", Name: "Theirs",
 			Shares: []*state.ApplicationShare{{Tenant: "default", State: state.ShareOffered}}}},
 	} {
-		if r, err := h.node.Propose(h.t.Context(), c); err != nil || r.Err() != nil {
-			h.t.Fatal(err, r.Err())
-		}
+		r, err := h.node.Propose(h.t.Context(), c)
+		require.NoError(h.t, err)
+		require.NoError(h.t, r.Err())
 	}
-	if taken := dev("POST", "/theirs/accept", nil, 200); taken.Field("share") != state.ShareActive {
-		h.t.Errorf("after it was accepted: %s", taken.Body)
-	}
+	taken := dev("POST", "/theirs/accept", nil, 200)
+	assert.Equal(h.t, state.ShareActive, taken.Field("share"), "after it was accepted: %s", taken.Body)
 	dev("DELETE", "/theirs", nil, 204)
 }
 
 // checkPendingChanges covers pending changes and the comparison with key managers.
 func (h *openAPISuite) checkPendingChanges(application string) {
 	v, err := h.node.View(h.t.Context(), state.Linearizable)
-	if err != nil {
-		h.t.Fatal(err)
-	}
+	require.NoError(h.t, err)
 	down, _ := v.KeyManager("default", "down")
 	for _, id := range []string{"k1", "k2"} {
 		for _, c := range []command.Command{
@@ -123,9 +119,9 @@ func (h *openAPISuite) checkPendingChanges(application string) {
 				KeyType: "SANDBOX", State: state.KeyCreated, ConsumerKey: id}},
 			&command.DeleteApplicationKey{Tenant: "default", Application: application, Id: id},
 		} {
-			if r, err := h.node.Propose(h.t.Context(), c); err != nil || r.Err() != nil {
-				h.t.Fatal(err, r.Err())
-			}
+			r, err := h.node.Propose(h.t.Context(), c)
+			require.NoError(h.t, err)
+			require.NoError(h.t, r.Err())
 		}
 	}
 	h.checkAdmin("GET", "pending-changes", nil, 200)

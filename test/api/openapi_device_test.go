@@ -2,7 +2,8 @@ package apitest
 
 import (
 	"net/url"
-	"strings"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func (h *openAPISuite) checkDeviceAndCIBA() {
@@ -43,9 +44,7 @@ func (h *openAPISuite) checkDeviceAndCIBA() {
 	b.page("POST", "/device", "flow="+b.hiddenField(question, "flow")+"&decision=allow", 200)
 	post("/oauth2/token", "grant_type="+deviceGrant+"&device_code="+begun.Field("device_code"), 200, "")
 	list := b.page("GET", "/requests", "", 200)
-	if !strings.Contains(list.Body, "W4SCT") {
-		h.t.Errorf("the list has no message: %s", list.Body)
-	}
+	assert.Contains(h.t, list.Body, "W4SCT", "the list has no message")
 	b.page("POST", "/requests", "flow=forged&decision=allow", 400)
 	b.page("POST", "/requests", "flow="+b.hiddenField(list, "flow")+"&decision=deny", 200)
 }

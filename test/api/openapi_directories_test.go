@@ -5,6 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 )
 
@@ -22,9 +24,8 @@ func (h *openAPISuite) checkUserStores() {
 	h.checkAdmin("GET", path+"?limit=1", nil, 200)
 	h.checkAdmin("GET", path+"?limit=x", nil, 400)
 	got := h.checkAdmin("GET", one, nil, 200)
-	if _, shown := got.JSON["bind_password"]; shown {
-		h.t.Error("a user store shows its account's password")
-	}
+	_, shown := got.JSON["bind_password"]
+	assert.False(h.t, shown, "a user store shows its account's password")
 	delete(made, "bind_password") // the stored value is kept
 	h.checkAdmin("PUT", one, made, 200, "If-Match", got.Header.Get("ETag"))
 	h.checkAdmin("PUT", one, made, 412, "If-Match", got.Header.Get("ETag"))
@@ -50,9 +51,8 @@ func (h *openAPISuite) checkKerberosRealms() {
 	h.checkAdmin("GET", path+"?limit=1", nil, 200)
 	h.checkAdmin("GET", path+"?limit=x", nil, 400)
 	got := h.checkAdmin("GET", one, nil, 200)
-	if _, shown := got.JSON["keytab"]; shown {
-		h.t.Error("a realm shows its keytab")
-	}
+	_, shown := got.JSON["keytab"]
+	assert.False(h.t, shown, "a realm shows its keytab")
 	delete(made, "keytab") // the stored value is kept
 	h.checkAdmin("PUT", one, made, 200, "If-Match", got.Header.Get("ETag"))
 	h.checkAdmin("PUT", one, made, 412, "If-Match", got.Header.Get("ETag"))

@@ -3,6 +3,8 @@ package apitest
 import (
 	"slices"
 	"strings"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // checkFederation covers identity providers and SAML service providers.
@@ -18,9 +20,8 @@ func (h *openAPISuite) checkFederation() {
 	h.checkAdmin("GET", idp+"?limit=1", nil, 200)
 	h.checkAdmin("GET", idp+"?limit=x", nil, 400)
 	got := h.checkAdmin("GET", one, nil, 200)
-	if _, shown := got.JSON["client_secret"]; shown {
-		h.t.Error("an identity provider shows its client secret")
-	}
+	_, shown := got.JSON["client_secret"]
+	assert.False(h.t, shown, "an identity provider shows its client secret")
 	h.checkAdmin("PUT", one, map[string]any{"issuer": "https://127.0.0.1:1", "client_id": "y"}, 200, "If-Match", got.Header.Get("ETag"))
 	h.checkAdmin("PUT", one, map[string]any{"issuer": "https://127.0.0.1:1", "client_id": "y"}, 412, "If-Match", got.Header.Get("ETag"))
 	h.checkAdmin("PATCH", one, map[string]any{"display_name": "Corp"}, 200)
@@ -52,9 +53,9 @@ func (h *openAPISuite) checkFederation() {
 	h.checkAdmin("PUT", app, map[string]any{"metadata": metadata}, 412, "If-Match", got.Header.Get("ETag"))
 	h.checkAdmin("PATCH", app, map[string]any{"roles": []string{"staff"}}, 200)
 	h.checkAdmin("PATCH", app, map[string]any{"colour": "red"}, 400)
-	if report := h.checkAdmin("POST", app+"/check", nil, 200).Body; strings.Contains(report, `"ok":false`) || !strings.Contains(report, "notified when its users sign out") {
-		h.t.Errorf("the check of an application says %s", report)
-	}
+	report := h.checkAdmin("POST", app+"/check", nil, 200).Body
+	assert.NotContains(h.t, report, `"ok":false`)
+	assert.Contains(h.t, report, "notified when its users sign out")
 	h.checkAdmin("POST", sp+"/none/check", nil, 404)
 	h.checkAdmin("DELETE", app, nil, 204)
 	h.checkAdmin("DELETE", app, nil, 404)

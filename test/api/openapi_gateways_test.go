@@ -3,6 +3,8 @@ package apitest
 import (
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 )
 
@@ -16,17 +18,15 @@ func (h *openAPISuite) checkGateways() {
 	}
 	for _, path := range []string{"revocations", "events"} {
 		d := gateway(path+"?since=0", 200)
-		if items, _ := d.JSON["items"].([]any); len(items) == 0 {
-			h.t.Errorf("no events in %s", d.Body)
-		}
+		items, _ := d.JSON["items"].([]any)
+		assert.NotEmpty(h.t, items, "no events in %s", d.Body)
 		gateway(path+"?since=0&wait=1s&instance=edge-1", 200, "X-Keyraft-Fail-Mode", "closed", "X-Keyraft-Bound-Ms", "10000")
 		gateway(path+"?since=0", 200, "Accept", "application/x-protobuf")
-		if a := gateway(path+"?since=1000000", 409); a.Field("code") != "ahead" || a.JSON["head"] == nil {
-			h.t.Errorf("since above the head: %s", a.Body)
-		}
-		if a := gateway(path+"?since=1&epoch=77", 409); a.JSON["epoch"] == nil {
-			h.t.Errorf("another epoch: %s", a.Body)
-		}
+		a := gateway(path+"?since=1000000", 409)
+		assert.Equal(h.t, "ahead", a.Field("code"), "since above the head: %s", a.Body)
+		assert.NotNil(h.t, a.JSON["head"], "since above the head")
+		a = gateway(path+"?since=1&epoch=77", 409)
+		assert.NotNil(h.t, a.JSON["epoch"], "another epoch: %s", a.Body)
 		gateway(path+"?since=-1", 400)
 		gateway(path+"?since=x", 400)
 		gateway(path+"?since=0&kinds=colour", 400)
@@ -56,9 +56,8 @@ func (h *openAPISuite) checkExternalTokens(credential string) {
 	auth := "Bearer " + credential
 	const introspect, refresh = "/gateway/v1/introspect", "/gateway/v1/key-managers/refresh"
 	for token, active := range map[string]bool{"acme_1": true, "x": false} {
-		if a := h.check(apiCall{method: "POST", path: introspect, body: "tenant=default&key_manager=acme&token=" + token, auth: auth, status: 200}); a.JSON["active"] != active {
-			h.t.Errorf("%s: %s", token, a.Body)
-		}
+		a := h.check(apiCall{method: "POST", path: introspect, body: "tenant=default&key_manager=acme&token=" + token, auth: auth, status: 200})
+		assert.Equal(h.t, active, a.JSON["active"], "%s: %s", token, a.Body)
 	}
 	h.check(apiCall{method: "POST", path: introspect, body: "tenant=default&key_manager=acme", auth: auth, status: 400})
 	h.check(apiCall{method: "POST", path: introspect, body: "tenant=default&key_manager=resident&token=x", auth: auth, status: 404})
@@ -80,8 +79,7 @@ func (h *openAPISuite) checkExternalTokens(credential string) {
 	h.check(apiCall{method: "POST", path: data + "notify", body: notice, auth: basic, status: 403})
 	h.check(apiCall{method: "POST", path: data + "notify", body: notice, auth: notifier, header: []string{"X-Wso2-Key-Manager", "acme"}, status: 200})
 	h.check(apiCall{method: "POST", path: data + "notify", body: map[string]any{"type": "scope_event"}, auth: notifier, status: 400})
-	if a := h.check(apiCall{method: "GET", path: data + "revokedjwt", auth: basic, status: 200}); a.JSON["revokedJWTConsumerKeyList"] == nil {
-		h.t.Errorf("what was revoked at a third party: %s", a.Body)
-	}
+	a := h.check(apiCall{method: "GET", path: data + "revokedjwt", auth: basic, status: 200})
+	assert.NotNil(h.t, a.JSON["revokedJWTConsumerKeyList"], "what was revoked at a third party: %s", a.Body)
 	h.checkAdmin("DELETE", "key-managers/acme?force=true", nil, 204)
 }

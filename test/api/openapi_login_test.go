@@ -4,6 +4,8 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
+
+	"github.com/stretchr/testify/require"
 )
 
 func (h *openAPISuite) checkLogin() {
@@ -73,9 +75,7 @@ func (b *cookieSession) page(method, path, body string, status int) Response {
 func (b *cookieSession) hiddenField(r Response, name string) string {
 	b.t.Helper()
 	m := regexp.MustCompile(`name="` + name + `" value="([^"]+)"`).FindStringSubmatch(r.Body)
-	if m == nil {
-		b.t.Fatalf("no %s in %s", name, r.Body)
-	}
+	require.NotNil(b.t, m, "no %s in %s", name, r.Body)
 	return m[1]
 }
 
@@ -83,9 +83,7 @@ func (h *openAPISuite) checkPasswordPages(b *cookieSession) {
 	user := h.checkAdmin("POST", "users", map[string]any{"username": "newcomer", "password": phrase, "must_change_password": true}, 201).Field("id")
 	h.checkAdmin("POST", "users/nobody/reset-link", nil, 404)
 	link, err := url.Parse(h.checkAdmin("POST", "users/"+user+"/reset-link", nil, 201).Field("url"))
-	if err != nil {
-		h.t.Fatal(err)
-	}
+	require.NoError(h.t, err)
 	b.page("GET", "/reset?token=forged", "", 400)
 	form := b.page("GET", b.page("GET", link.RequestURI(), "", 303).Header.Get("Location"), "", 200)
 	b.page("POST", "/reset", "page="+b.hiddenField(form, "page")+"&new=short&again=short", 200)

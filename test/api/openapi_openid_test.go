@@ -3,6 +3,9 @@ package apitest
 import (
 	"net/url"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/tokens"
@@ -27,9 +30,7 @@ func (h *openAPISuite) checkOpenID() {
 				Amr: []string{"pwd"}, Scope: scope, Grant: tokens.NewGrantID(), Act: []byte(`{"sub":"support"}`), Details: []byte(`[{"type":"pay"}]`),
 			},
 		})
-		if err != nil {
-			h.t.Fatal(err)
-		}
+		require.NoError(h.t, err)
 		got := h.check(apiCall{method: "POST", path: "/oauth2/token", body: "grant_type=authorization_code&redirect_uri=" + url.QueryEscape(redirect) + "&code=" + url.QueryEscape(code), auth: basic, status: 200})
 		if scope == "openid email" && got.Field("id_token") == "" {
 			h.t.Errorf("no ID token in %s", got.Body)
@@ -39,15 +40,14 @@ func (h *openAPISuite) checkOpenID() {
 	good := token("openid email")
 	for _, method := range []string{"GET", "POST"} {
 		info := h.check(apiCall{method: method, path: "/oauth2/userinfo", auth: "Bearer " + good, status: 200})
-		if info.Field("sub") != user.Field("id") || info.Field("email") != "info@x.example" {
-			h.t.Errorf("userinfo: %s", info.Body)
-		}
+		assert.Equal(h.t, user.Field("id"), info.Field("sub"), "userinfo: %s", info.Body)
+		assert.Equal(h.t, "info@x.example", info.Field("email"), "userinfo")
 		h.check(apiCall{method: method, path: "/oauth2/userinfo", status: 401, code: "invalid_token"})
 		h.check(apiCall{method: method, path: "/oauth2/userinfo", auth: "Bearer " + token("email"), status: 403, code: "insufficient_scope"})
 	}
 	h.check(apiCall{method: "POST", path: "/oauth2/userinfo", body: "access_token=" + good, status: 200})
 	h.check(apiCall{method: "POST", path: "/oauth2/userinfo", body: "access_token=" + good, auth: "Bearer " + good, status: 400, code: "invalid_request"})
-	if said := h.check(apiCall{method: "POST", path: "/oauth2/introspect", body: "token=" + good, auth: basic, status: 200}); said.Field("username") != "info" || said.JSON["act"] == nil {
-		h.t.Errorf("introspection: %s", said.Body)
-	}
+	said := h.check(apiCall{method: "POST", path: "/oauth2/introspect", body: "token=" + good, auth: basic, status: 200})
+	assert.Equal(h.t, "info", said.Field("username"), "introspection: %s", said.Body)
+	assert.NotNil(h.t, said.JSON["act"], "introspection")
 }

@@ -3,6 +3,9 @@ package apitest
 import (
 	"strings"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/tenants/audit"
 )
 
@@ -11,9 +14,7 @@ func (h *openAPISuite) checkTenants() {
 		"id": "globex", "hosts": []string{"login.globex.example"}, "branding": map[string]any{"accent": "#0a7d32"}, "settings": map[string]any{"access_token_lifetime": "10m"},
 	}, 201)
 	h.checkAdmin("PATCH", "tenants/default", map[string]any{"branding": map[string]any{"accent": "#0a7d32"}}, 200)
-	if style := h.check(apiCall{method: "GET", path: "/branding.css", status: 200}); !strings.Contains(style.Body, "#0a7d32") {
-		h.t.Errorf("%s", style.Body)
-	}
+	assert.Contains(h.t, h.check(apiCall{method: "GET", path: "/branding.css", status: 200}).Body, "#0a7d32")
 	h.check(apiCall{method: "GET", path: "/branding.css", header: []string{"Content_Length", "1"}, status: 400})
 	for _, path := range []string{"/.well-known/oauth-authorization-server/t/", "/.well-known/openid-configuration/t/"} {
 		h.check(apiCall{method: "GET", path: path + "globex", status: 200})
@@ -49,9 +50,9 @@ func (h *openAPISuite) checkAudit() {
 	}
 	h.checkAdmin("GET", "audit?since=yesterday", nil, 400)
 	log := h.checkAdmin("GET", "audit/export", nil, 200)
-	if v, err := audit.Verify(strings.NewReader(log.Body)); err != nil || v.Rows < 50 {
-		h.t.Errorf("%+v, %v", v, err)
-	}
+	v, err := audit.Verify(strings.NewReader(log.Body))
+	require.NoError(h.t, err)
+	assert.GreaterOrEqual(h.t, v.Rows, 50)
 	h.checkAdmin("GET", "audit/export?since=1&until=4000000000&actor=token&action=create&kind=client&target=orders", nil, 200)
 	h.checkAdmin("GET", "audit/export?since=yesterday", nil, 400)
 }

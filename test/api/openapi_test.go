@@ -17,6 +17,8 @@ import (
 	"github.com/getkin/kin-openapi/openapi3filter"
 	"github.com/getkin/kin-openapi/routers"
 	"github.com/getkin/kin-openapi/routers/gorillamux"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/cluster/ca"
@@ -40,9 +42,8 @@ func TestOpenAPI(t *testing.T) {
 	compareRoutes(t, doc, node.routes)
 	h := &openAPISuite{t: t, doc: doc, node: node, good: map[string]bool{}, bad: map[string]bool{}}
 	var err error
-	if h.router, err = gorillamux.NewRouter(doc); err != nil {
-		t.Fatal(err)
-	}
+	h.router, err = gorillamux.NewRouter(doc)
+	require.NoError(t, err)
 	h.checkWithoutCredentials()
 	h.checkOAuth()
 	h.checkClients()
@@ -87,12 +88,8 @@ func TestOpenAPI(t *testing.T) {
 func loadDocument(t *testing.T) *openapi3.T {
 	t.Helper()
 	doc, err := openapi3.NewLoader().LoadFromFile("../../docs/openapi.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := doc.Validate(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, doc.Validate(t.Context()))
 	for _, s := range doc.Components.Schemas {
 		closeSchema(s.Value)
 	}
@@ -137,9 +134,7 @@ func compareRoutes(t *testing.T, doc *openapi3.T, routes []httpapi.Route) {
 	}
 	for path, item := range doc.Paths.Map() {
 		for method := range item.Operations() {
-			if !served[method+" "+path] {
-				t.Errorf("the document has %s %s, the server has not", method, path)
-			}
+			assert.True(t, served[method+" "+path], "the document has %s %s, the server has not", method, path)
 		}
 	}
 	if t.Failed() {
@@ -179,9 +174,7 @@ func (h *openAPISuite) check(a apiCall) Response {
 	}
 	req := client.newRequest(a.method, a.path, a.body, a.header...)
 	route, params, err := h.router.FindRoute(req)
-	if err != nil {
-		h.t.Fatalf("%s %s is not in the document: %v", a.method, a.path, err)
-	}
+	require.NoError(h.t, err, "%s %s is not in the document", a.method, a.path)
 	input := &openapi3filter.RequestValidationInput{
 		Request: req, PathParams: params, Route: route,
 		Options: &openapi3filter.Options{AuthenticationFunc: requireScheme, MultiError: true, IncludeResponseStatus: true},
@@ -274,14 +267,12 @@ func (h *openAPISuite) checkOAuth() {
 	got := h.check(apiCall{method: "POST", path: "/oauth2/token", body: "grant_type=client_credentials&scope=read", auth: basic, status: 200})
 	token := url.QueryEscape(got.Field("access_token"))
 	for _, auth := range []string{basic, "Bearer " + h.node.AdminToken(), "Bearer " + h.node.ready["gateway_credential"]} {
-		if a := h.check(apiCall{method: "POST", path: "/oauth2/introspect", body: "token=" + token, auth: auth, status: 200}); a.JSON["active"] != true {
-			h.t.Errorf("introspection of a fresh token: %s", a.Body)
-		}
+		a := h.check(apiCall{method: "POST", path: "/oauth2/introspect", body: "token=" + token, auth: auth, status: 200})
+		assert.Equal(h.t, true, a.JSON["active"], "introspection of a fresh token: %s", a.Body)
 	}
 	h.check(apiCall{method: "POST", path: "/oauth2/revoke", body: "token=" + token, auth: basic, status: 200})
-	if a := h.check(apiCall{method: "POST", path: "/oauth2/introspect", body: "token=" + token, auth: basic, status: 200}); a.JSON["active"] != false {
-		h.t.Errorf("introspection of a revoked token: %s", a.Body)
-	}
+	a := h.check(apiCall{method: "POST", path: "/oauth2/introspect", body: "token=" + token, auth: basic, status: 200})
+	assert.Equal(h.t, false, a.JSON["active"], "introspection of a revoked token: %s", a.Body)
 	for _, bad := range []apiCall{
 		{body: "grant_type=client_credentials", status: 401, code: "invalid_client"},
 		{body: "grant_type=client_credentials", auth: BasicAuth(id, "wrong"), status: 401, code: "invalid_client"},
@@ -312,23 +303,19 @@ func (h *openAPISuite) checkOAuth() {
 
 func (h *openAPISuite) checkClients() {
 	made := h.checkAdmin("POST", "clients", map[string]any{"client_id": "orders", "client_name": "Orders", "scope": "read write", "resources": []string{"https://api.example"}}, 201)
-	if made.Field("client_secret") == "" {
-		h.t.Errorf("no secret in %s", made.Body)
-	}
+	assert.NotEmpty(h.t, made.Field("client_secret"), "no secret in %s", made.Body)
 	h.checkAdmin("POST", "clients", map[string]any{"client_id": "orders"}, 409)
 	h.checkAdmin("POST", "clients", map[string]any{"client_id": "b", "grant_types": []string{"telepathy"}}, 400)
 	h.checkAdmin("POST", "clients", map[string]any{"colour": "red"}, 400)
 	moved := map[string]any{"client_id": "moved", "client_secret_post_allowed": true, "client_secret_sha256": strings.Repeat("0a", 32)}
-	if made := h.checkAdmin("POST", "clients", moved, 201); made.Field("client_secret") != "" {
-		h.t.Errorf("a client that came with a hash got another secret")
-	}
+	made = h.checkAdmin("POST", "clients", moved, 201)
+	assert.Empty(h.t, made.Field("client_secret"), "a client that came with a hash got another secret")
 	h.checkAdmin("POST", "clients", map[string]any{"client_id": "short", "client_secret_sha256": "0a"}, 400)
 	h.checkAdmin("POST", "clients", "client_id=x", 415)
 	key := []string{"Idempotency-Key", "0123456789abcdef"}
 	first := h.checkAdmin("POST", "clients", map[string]any{"client_name": "once"}, 201, key...)
-	if again := h.checkAdmin("POST", "clients", map[string]any{"client_name": "once"}, 201, key...); again.Field("client_secret") != first.Field("client_secret") {
-		h.t.Error("a retry under one Idempotency-Key made another secret")
-	}
+	again := h.checkAdmin("POST", "clients", map[string]any{"client_name": "once"}, 201, key...)
+	assert.Equal(h.t, first.Field("client_secret"), again.Field("client_secret"), "a retry under one Idempotency-Key made another secret")
 	h.checkAdmin("POST", "clients", map[string]any{"client_name": "other"}, 422, key...)
 	page := h.checkAdmin("GET", "clients?limit=1", nil, 200)
 	h.checkAdmin("GET", "clients?limit=1&cursor="+page.Field("next_cursor"), nil, 200)
@@ -367,16 +354,15 @@ func (h *openAPISuite) checkDynamicRegistration() {
 		"no issuer": {{"issuer": "", "jwks": keys}}, "twice": {{"issuer": "x", "jwks": keys}, {"issuer": "x", "jwks": keys}}, "HMAC": {{"issuer": "x", "jwks": keys, "alg": "HS256"}},
 		"a secret": {{"issuer": "x", "jwks": map[string]any{"keys": []any{map[string]any{"kty": "oct", "k": "AA"}}}}}, "SSR-01": {{"issuer": "x", "jwks_uri": "https://169.254.169.254/"}},
 	} {
-		if got := h.checkAdmin("PUT", "registration-policy", map[string]any{"statement_issuers": issuers}, 400); got.Field("field") != "statement_issuers" {
-			h.t.Errorf("%s: %s", name, got.Body)
-		}
+		got := h.checkAdmin("PUT", "registration-policy", map[string]any{"statement_issuers": issuers}, 400)
+		assert.Equal(h.t, "statement_issuers", got.Field("field"), "%s: %s", name, got.Body)
 	}
 	h.checkAdmin("PUT", "registration-policy", map[string]any{"unused_lifetime": "yesterday"}, 400)
 	h.checkAdmin("PUT", "registration-policy", map[string]any{"grant_types": []string{"client_credentials"}, "scopes": []string{"orders"}, "unused_lifetime": "240h", "max_per_address": 1000,
 		"statement_issuers": []map[string]any{{"issuer": "https://d.example", "jwks": keys, "alg": "ES256", "software_ids": []string{"s1"}}}}, 200)
-	if got := h.checkAdmin("GET", "registration-policy", nil, 200); got.JSON["unused_lifetime"] != 864000.0 || got.JSON["max_per_address"] != 1000.0 {
-		h.t.Errorf("%s", got.Body)
-	}
+	got := h.checkAdmin("GET", "registration-policy", nil, 200)
+	assert.Equal(h.t, 864000.0, got.JSON["unused_lifetime"], got.Body)
+	assert.Equal(h.t, 1000.0, got.JSON["max_per_address"])
 	register := func(method, path, token string, body any, status int) Response {
 		h.t.Helper()
 		return h.check(apiCall{method: method, path: "/oauth2/register" + path, body: body, auth: "Bearer " + token, status: status})
@@ -399,13 +385,11 @@ func (h *openAPISuite) checkDynamicRegistration() {
 
 func (h *openAPISuite) checkRevocations() {
 	token := h.check(apiCall{method: "POST", path: "/oauth2/token", body: "grant_type=client_credentials", auth: BasicAuth(h.node.ready["client_id"], h.node.ready["client_secret"]), status: 200}).Field("access_token")
-	if a := h.checkAdmin("POST", "explain", map[string]any{"token": token}, 200); a.JSON["accepted"] != true {
-		h.t.Errorf("explain of a fresh token: %s", a.Body)
-	}
+	a := h.checkAdmin("POST", "explain", map[string]any{"token": token}, 200)
+	assert.Equal(h.t, true, a.JSON["accepted"], "explain of a fresh token: %s", a.Body)
 	h.checkAdmin("POST", "revocations", map[string]any{"token": token}, 200)
-	if a := h.checkAdmin("POST", "explain", map[string]any{"token": token}, 200); a.Field("reason") != "revoked" {
-		h.t.Errorf("explain of a revoked token: %s", a.Body)
-	}
+	a = h.checkAdmin("POST", "explain", map[string]any{"token": token}, 200)
+	assert.Equal(h.t, "revoked", a.Field("reason"), "explain of a revoked token: %s", a.Body)
 	h.checkAdmin("POST", "explain", map[string]any{"token": ""}, 400)
 	h.checkAdmin("POST", "revocations/preview", map[string]any{"client_id": h.node.ready["client_id"]}, 200)
 	h.checkAdmin("POST", "revocations/preview", map[string]any{"client_id": "nobody"}, 404)
@@ -494,17 +478,15 @@ func (h *openAPISuite) checkCluster() {
 	h.checkAdmin("POST", "cluster/join-tokens", map[string]any{"ttl": "1000h"}, 400)
 	token := h.checkAdmin("POST", "cluster/join-tokens", map[string]any{"ttl": "10m", "suffrage": "nonvoter"}, 201).Field("token")
 	parsed, err := ca.ParseJoinToken(token)
-	if err != nil {
-		h.t.Fatal(err)
-	}
+	require.NoError(h.t, err)
 	h.check(apiCall{method: "GET", path: "/cluster/v1/port?ca=" + hex.EncodeToString(parsed.Fingerprint[:]), status: 200})
 	h.check(apiCall{method: "GET", path: "/cluster/v1/port?ca=" + strings.Repeat("0", 64), status: 404, code: "other_cluster"})
 	second := Start(h.t, map[string]string{"dev": "true", "node-id": "second", "non-voter": "true", "join": h.node.URL, "join-token": token})
 	members, _ := h.checkAdmin("GET", "cluster/members", nil, 200).JSON["items"].([]any)
 	for _, m := range members { // the other node reports its disk too
-		if m := m.(map[string]any); m["disk_size_bytes"] == nil || m["disk_free_bytes"] == nil {
-			h.t.Errorf("the disk of a member: %v", m)
-		}
+		m := m.(map[string]any)
+		require.NotNil(h.t, m["disk_size_bytes"], "the disk of a member")
+		assert.NotNil(h.t, m["disk_free_bytes"], "the disk of a member")
 	}
 	h.checkAdmin("GET", "cluster/members?limit=x", nil, 400)
 	h.checkAdmin("POST", "cluster/members/nobody/promote", nil, 404)
@@ -522,9 +504,7 @@ func (h *openAPISuite) checkCluster() {
 	h.checkAdmin("DELETE", "cluster/members/second", nil, 204)
 	select {
 	case err := <-second.done:
-		if !errors.Is(err, cluster.ErrRemoved) {
-			h.t.Errorf("the removed node ended with %v", err)
-		}
+		assert.ErrorIs(h.t, err, cluster.ErrRemoved)
 		second.done <- nil
 	case <-time.After(testwait.Patience):
 		h.t.Error("the removed node still runs")
@@ -537,9 +517,8 @@ func (h *openAPISuite) checkSnapshots() {
 	h.checkAdmin("POST", "cluster/snapshot", []byte(saved.Body)[:len(saved.Body)/2], 422)
 	h.checkAdmin("POST", "cluster/snapshot", map[string]any{}, 415)
 	h.checkAdmin("POST", "cluster/snapshot?foreign=perhaps", []byte(saved.Body), 400)
-	if a := h.checkAdmin("POST", "cluster/snapshot", []byte(saved.Body), 200); a.JSON["epoch"] != 2.0 {
-		h.t.Errorf("the epoch after a restore: %s", a.Body)
-	}
+	a := h.checkAdmin("POST", "cluster/snapshot", []byte(saved.Body), 200)
+	assert.Equal(h.t, 2.0, a.JSON["epoch"], "the epoch after a restore: %s", a.Body)
 	h.checkAdmin("GET", "clients", nil, 200) // it goes on
 }
 
@@ -550,9 +529,7 @@ func (h *openAPISuite) checkCoverage() {
 			if !h.good[op.OperationID] && !needsExternalLogin(op.OperationID) {
 				h.t.Errorf("%s %s was never asked a good thing", method, path)
 			}
-			if !h.bad[op.OperationID] {
-				h.t.Errorf("%s %s was never asked a bad thing", method, path)
-			}
+			assert.True(h.t, h.bad[op.OperationID], "%s %s was never asked a bad thing", method, path)
 		}
 	}
 }

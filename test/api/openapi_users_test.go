@@ -1,6 +1,8 @@
 package apitest
 
-import "strings"
+import (
+	"github.com/stretchr/testify/assert"
+)
 
 func (h *openAPISuite) checkUsers() {
 	alice := map[string]any{
@@ -9,9 +11,8 @@ func (h *openAPISuite) checkUsers() {
 	}
 	key := []string{"Idempotency-Key", "users-1"}
 	made := h.checkAdmin("POST", "users", alice, 201, key...)
-	if strings.Contains(made.Body, "long phrase") || strings.Contains(made.Body, "argon2") {
-		h.t.Errorf("the answer holds the password: %s", made.Body)
-	}
+	assert.NotContains(h.t, made.Body, "long phrase", "the answer holds the password")
+	assert.NotContains(h.t, made.Body, "argon2", "the answer holds the password")
 	id := made.Field("id")
 	if again := h.checkAdmin("POST", "users", alice, 201, key...); again.Field("id") != id {
 		h.t.Errorf("a repeated call made the user %s, the first one %s", again.Field("id"), id)
@@ -24,9 +25,8 @@ func (h *openAPISuite) checkUsers() {
 	h.checkAdmin("POST", "users", map[string]any{"username": "bob"}, 201)
 	const old = "$sha256$cTh2SjBzVHpLcDJnTjV5WHcxYUJjQT09$lhZ/pupNZrvEHtPGEBXpEhA3zyVGGJczqhQAnS9Lmpk"
 	moved := h.checkAdmin("POST", "users", map[string]any{"username": "moved", "password_hash": old}, 201)
-	if strings.Contains(moved.Body, "lhZ") || !strings.Contains(moved.Body, `"old_password_hash":true`) {
-		h.t.Errorf("a user who came with a hash is %s", moved.Body)
-	}
+	assert.NotContains(h.t, moved.Body, "lhZ")
+	assert.Contains(h.t, moved.Body, `"old_password_hash":true`)
 	h.checkAdmin("POST", "users", map[string]any{"username": "weak", "password_hash": "$md5$x$x"}, 400)
 	h.checkAdmin("GET", "users?old_password_hash=true", nil, 200)
 	h.checkAdmin("GET", "users?old_password_hash=perhaps", nil, 400)

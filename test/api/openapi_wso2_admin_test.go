@@ -5,8 +5,10 @@ import (
 	"mime/multipart"
 	"net/http"
 	"net/url"
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // checkWSO2Admin covers the calls from WSO2 API Manager to an identity server, and the WSO2 admin API.
@@ -21,28 +23,26 @@ func (h *openAPISuite) checkWSO2Admin() {
 		"client_name": "admin_1b2c_PRODUCTION", "application_display_name": "Shop", "ext_param_client_id": id, "ext_param_client_secret": secret, "grant_types": []string{"client_credentials", "device_code"},
 		"redirect_uris": []string{""}, "ext_application_owner": "admin", "application_scopes": []string{"read"}, "token_type_extension": "JWT", "ext_application_token_lifetime": 900, "ext_param_sp_template": "x",
 	}, 201)
-	if made.Field("client_id") != id || made.Field("client_secret") != secret {
-		h.t.Errorf("an imported client: %s", made.Body)
-	}
-	if token := h.check(apiCall{method: "POST", path: "/oauth2/token", body: "grant_type=client_credentials", auth: BasicAuth(id, secret), status: 200}); token.JSON["expires_in"] != 900.0 {
-		h.t.Errorf("its token lives for %v", token.JSON["expires_in"])
-	}
+	assert.Equal(h.t, id, made.Field("client_id"), "an imported client: %s", made.Body)
+	assert.Equal(h.t, secret, made.Field("client_secret"), "an imported client")
+	token := h.check(apiCall{method: "POST", path: "/oauth2/token", body: "grant_type=client_credentials", auth: BasicAuth(id, secret), status: 200})
+	assert.Equal(h.t, 900.0, token.JSON["expires_in"])
 	call("POST", dcr, map[string]any{"client_name": "again", "ext_param_client_id": id}, 409)
 	call("POST", dcr, map[string]any{"client_name": "short", "ext_param_client_secret": "secret"}, 400)
 	call("POST", dcr, map[string]any{"redirect_uris": []string{}}, 400)
 	one := dcr + "/" + id
-	if got := call("GET", one, nil, 200); got.Field("client_secret") != "" || got.Field("application_display_name") != "Shop" {
-		h.t.Errorf("the client: %s", got.Body)
-	}
+	got := call("GET", one, nil, 200)
+	assert.Empty(h.t, got.Field("client_secret"), "the client: %s", got.Body)
+	assert.Equal(h.t, "Shop", got.Field("application_display_name"), "the client")
 	call("GET", dcr+"/cHJvdmlkZWRfY2xpZW50X2lkMDAwMQ==", nil, 200) // as later versions send it
 	call("GET", dcr+"/none", nil, 404)
 	call("PUT", one, map[string]any{"client_name": "admin_1b2c_PRODUCTION", "client_id": secret, "grant_types": []string{"client_credentials"}}, 200)
 	call("PUT", one, map[string]any{"client_name": "x", "grant_types": []string{"telepathy"}}, 400)
 	call("POST", one+"/change-owner?applicationOwner=kim", nil, 200)
 	call("POST", dcr+"/none/change-owner?applicationOwner=kim", nil, 404)
-	if again := call("POST", one+"/regenerate-consumer-secret", nil, 200); again.Field("client_secret") == "" || again.Field("client_secret") == secret {
-		h.t.Error("no new secret was made")
-	}
+	again := call("POST", one+"/regenerate-consumer-secret", nil, 200)
+	assert.NotEmpty(h.t, again.Field("client_secret"), "no new secret was made")
+	assert.NotEqual(h.t, secret, again.Field("client_secret"), "no new secret was made")
 	call("POST", dcr+"/none/regenerate-consumer-secret", nil, 404)
 	call("DELETE", one, nil, 204)
 	call("DELETE", one, nil, 404)
@@ -60,18 +60,15 @@ func (h *openAPISuite) checkWSO2Admin() {
 	call("DELETE", at, nil, 200)
 	call("DELETE", at, nil, 404)
 	call("POST", scopes, map[string]any{"name": "two words", "displayName": "Order", "bindings": []string{"half-made"}}, 400)
-	if made := h.checkAdmin("GET", "roles?search=half-made", nil, 200); strings.Contains(made.Body, "half-made") {
-		h.t.Errorf("a refused scope has left a role: %s", made.Body)
-	}
+	made = h.checkAdmin("GET", "roles?search=half-made", nil, 200)
+	assert.NotContains(h.t, made.Body, "half-made", "a refused scope has left a role")
 
 	h.checkAdmin("POST", "users", map[string]any{"username": "maria", "email": "maria@example.com", "email_verified": true, "claims": map[string]any{"floor": 3}}, 201)
-	if got := call("GET", claims+"?username=maria@carbon.super", nil, 200); !strings.Contains(got.Body, `{"uri":"http://wso2.org/claims/emailaddress","value":"maria@example.com"}`) {
-		h.t.Errorf("her claims: %s", got.Body)
-	}
+	got = call("GET", claims+"?username=maria@carbon.super", nil, 200)
+	assert.Contains(h.t, got.Body, `{"uri":"http://wso2.org/claims/emailaddress","value":"maria@example.com"}`, "her claims")
 	call("GET", claims+"?username=nobody", nil, 404)
-	if got := call("POST", claims+"/generate", map[string]any{"username": "PRIMARY/maria", "dialect": "http://wso2.org/oidc/claim", "accessToken": "x"}, 200); !strings.Contains(got.Body, `{"uri":"floor","value":"3"}`) {
-		h.t.Errorf("her claims of OpenID Connect: %s", got.Body)
-	}
+	got = call("POST", claims+"/generate", map[string]any{"username": "PRIMARY/maria", "dialect": "http://wso2.org/oidc/claim", "accessToken": "x"}, 200)
+	assert.Contains(h.t, got.Body, `{"uri":"floor","value":"3"}`, "her claims of OpenID Connect")
 	call("POST", claims+"/generate", map[string]any{"username": ""}, 400)
 
 	corp := map[string]any{
@@ -82,9 +79,9 @@ func (h *openAPISuite) checkWSO2Admin() {
 		"permissions": map[string]any{"permissionType": "DENY", "roles": []string{"guest"}},
 	}
 	shown := call("POST", managers, corp, 201)
-	if shown.Field("type") != "KeyCloak" || shown.Field("id") != "wso2-corp" || strings.Contains(shown.Body, "a secret of theirs") {
-		h.t.Errorf("the key manager: %s", shown.Body)
-	}
+	assert.Equal(h.t, "KeyCloak", shown.Field("type"), "the key manager")
+	assert.Equal(h.t, "wso2-corp", shown.Field("id"), "the key manager")
+	assert.NotContains(h.t, shown.Body, "a secret of theirs", "the key manager")
 	call("POST", managers, corp, 409)
 	call("GET", managers, nil, 200)
 	call("GET", managers+"?limit=1", nil, 400)
@@ -98,9 +95,7 @@ func (h *openAPISuite) checkWSO2Admin() {
 		var body bytes.Buffer
 		w := multipart.NewWriter(&body)
 		for name, value := range map[string]string{"url": at, "type": "WSO2-IS"} {
-			if err := w.WriteField(name, value); err != nil {
-				h.t.Fatal(err)
-			}
+			require.NoError(h.t, w.WriteField(name, value))
 		}
 		_ = w.Close() // into memory
 		h.check(apiCall{method: "POST", path: managers + "/discover", body: body.Bytes(), header: []string{"Content-Type", w.FormDataContentType()}, auth: BasicAuth("admin", h.node.AdminToken()), status: status})
@@ -126,19 +121,15 @@ func TestOurselvesAsAnIdentityServerOfWSO2(t *testing.T) {
 	ask := keyRequest("wso2", "PRODUCTION")
 	ask["scopes"] = []string{"read"}
 	key := root.expectJSON(201, "POST", app+"/keys", ask)
-	if !keyWorks(t, at+"/oauth2/token", key) {
-		t.Error("the key is no client of the tenant")
-	}
+	assert.True(t, keyWorks(t, at+"/oauth2/token", key), "the key is no client of the tenant")
 	one := app + "/keys/" + text(key, "id")
 	ask["scopes"] = []string{"read", "write"}
 	root.expectJSON(200, "PUT", one, ask)
 	renewed := root.expectJSON(200, "POST", one+"/regenerate-secret", nil)
-	if keyWorks(t, at+"/oauth2/token", key) || !keyWorks(t, at+"/oauth2/token", renewed) {
-		t.Error("the old secret is good, or the new one is not")
-	}
-	if c := root.forTenant("acme").expectJSON(200, "GET", "/admin/v1/clients/"+url.PathEscape(text(key, "consumer_key")), nil); c["scope"] != "read write" {
-		t.Errorf("its scopes are %v", c["scope"])
-	}
+	assert.False(t, keyWorks(t, at+"/oauth2/token", key), "the old secret is good, or the new one is not")
+	assert.True(t, keyWorks(t, at+"/oauth2/token", renewed), "the old secret is good, or the new one is not")
+	c := root.forTenant("acme").expectJSON(200, "GET", "/admin/v1/clients/"+url.PathEscape(text(key, "consumer_key")), nil)
+	assert.Equal(t, "read write", c["scope"])
 	root.expectJSON(http.StatusNoContent, "DELETE", one, nil)
 	root.forTenant("acme").expectJSON(404, "GET", "/admin/v1/clients/"+url.PathEscape(text(key, "consumer_key")), nil)
 }

@@ -1,6 +1,11 @@
 package apitest
 
-import "encoding/json"
+import (
+	"encoding/json"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
 
 func (h *openAPISuite) checkWSO2Applications() {
 	dev := func(method, path string, body any, status int) Response {
@@ -22,12 +27,12 @@ func (h *openAPISuite) checkWSO2Applications() {
 		"callbackUrl": "regexp=(https://a.example/cb|https://b.example/cb)", "validityTime": "3600", "scopes": []string{"read"},
 		"additionalProperties": map[string]any{"application_access_token_expiry_time": "N/A", "pkceMandatory": "false"}}
 	key := dev("POST", at+"/generate-keys", ask, 200)
-	if key.Field("keyState") != "APPROVED" || key.Field("callbackUrl") != "https://a.example/cb,https://b.example/cb" || key.Field("consumerSecret") == "" {
-		h.t.Errorf("a key: %s", key.Body)
-	}
-	if again := dev("POST", at+"/generate-keys", ask, 409); again.JSON["code"] != 901408.0 || again.Field("description") == "" {
-		h.t.Errorf("the same again: %s", again.Body)
-	}
+	assert.Equal(h.t, "APPROVED", key.Field("keyState"), "a key: %s", key.Body)
+	assert.Equal(h.t, "https://a.example/cb,https://b.example/cb", key.Field("callbackUrl"), "a key")
+	assert.NotEmpty(h.t, key.Field("consumerSecret"), "a key")
+	again := dev("POST", at+"/generate-keys", ask, 409)
+	assert.Equal(h.t, 901408.0, again.JSON["code"], "the same again: %s", again.Body)
+	assert.NotEmpty(h.t, again.Field("description"), "the same again")
 	dev("GET", at+"/oauth-keys", nil, 200)
 	dev("GET", "/none/oauth-keys", nil, 404)
 	one := at + "/oauth-keys/" + key.Field("keyMappingId")
@@ -35,9 +40,8 @@ func (h *openAPISuite) checkWSO2Applications() {
 	dev("GET", at+"/oauth-keys/none", nil, 404)
 	dev("PUT", one, shown.JSON, 200) // as a generated client sends it back
 	dev("PUT", one, map[string]any{"supportedGrantTypes": []string{"authorization_code"}}, 400)
-	if token := dev("POST", one+"/generate-token", map[string]any{"consumerSecret": "x", "validityPeriod": 3600, "scopes": []string{"read"}, "revokeToken": nil}, 200); len(jwtClaims(h.t, token.JSON["accessToken"])) == 0 {
-		h.t.Errorf("a token: %s", token.Body)
-	}
+	token := dev("POST", one+"/generate-token", map[string]any{"consumerSecret": "x", "validityPeriod": 3600, "scopes": []string{"read"}, "revokeToken": nil}, 200)
+	assert.NotEmpty(h.t, jwtClaims(h.t, token.JSON["accessToken"]), "a token: %s", token.Body)
 	dev("POST", one+"/generate-token", map[string]any{"grantType": "TOKEN_EXCHANGE"}, 400)
 	dev("POST", one+"/regenerate-secret", nil, 200)
 	dev("POST", at+"/oauth-keys/none/regenerate-secret", nil, 404)
@@ -49,9 +53,9 @@ func (h *openAPISuite) checkWSO2Applications() {
 			Properties struct{ ExpiresAt int64 }
 		}
 	}
-	if err := json.Unmarshal([]byte(dev("GET", one+"/secrets", nil, 200).Body), &list); err != nil || len(list.List) != 2 {
-		h.t.Errorf("secrets: %+v, %v", list, err)
-	}
+	err := json.Unmarshal([]byte(dev("GET", one+"/secrets", nil, 200).Body), &list)
+	require.NoError(h.t, err, "secrets")
+	assert.Len(h.t, list.List, 2, "secrets")
 	dev("GET", at+"/oauth-keys/none/secrets", nil, 404)
 	dev("POST", one+"/revoke-secret", map[string]any{"secretId": second.Field("secretId")}, 204)
 	dev("POST", one+"/revoke-secret", map[string]any{"referenceId": second.Field("secretId")}, 404)
@@ -65,9 +69,8 @@ func (h *openAPISuite) checkWSO2Applications() {
 
 	h.checkAdmin("POST", "key-managers", map[string]any{"name": "away", "type": "oidc", "issuer": "http://127.0.0.1:2", "endpoints": map[string]any{
 		"token": "http://127.0.0.1:2/token", "register": "http://127.0.0.1:2/register", "jwks": "http://127.0.0.1:2/jwks"}}, 201)
-	if failed := dev("POST", at+"/generate-keys", map[string]any{"keyType": "SANDBOX", "keyManager": "away", "grantTypesToBeSupported": []string{"client_credentials"}}, 502); failed.JSON["code"] != 902004.0 {
-		h.t.Errorf("a key manager that is down: %s", failed.Body)
-	}
+	failed := dev("POST", at+"/generate-keys", map[string]any{"keyType": "SANDBOX", "keyManager": "away", "grantTypesToBeSupported": []string{"client_credentials"}}, 502)
+	assert.Equal(h.t, 902004.0, failed.JSON["code"], "a key manager that is down: %s", failed.Body)
 	keys := dev("GET", at, nil, 200).JSON["keys"].([]any)
 	for _, k := range keys {
 		if k := k.(map[string]any); k["keyState"] == "REJECTED" {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testproof"
@@ -24,9 +25,7 @@ func TestAPassEndsWithItsLogin(t *testing.T) {
 		response, err := http.PostForm(s.node.URL+"/admin/v1/cluster/watch", newForm("pass", text(pass, "pass")))
 		require.NoError(t, err)
 		defer response.Body.Close()
-		if response.StatusCode != want {
-			t.Errorf("%s the logout, the pass gets %d, want %d", when, response.StatusCode, want)
-		}
+		assert.Equal(t, want, response.StatusCode, when)
 	}
 	expectStatus("before", 200)
 	sendAsPortal(t, browser, "POST", "/portal/session/end", "")
@@ -46,9 +45,7 @@ func TestAnAdministratorGivesASubjectToItsIssuer(t *testing.T) {
 	}
 	expectSub := func(token, want string) { // an inactive token has none
 		t.Helper()
-		if got := s.Await(200, "POST", "/oauth2/introspect", newForm("token", token)).Field("sub"); got != want {
-			t.Errorf("the token's sub is %q, want %q", got, want)
-		}
+		assert.Equal(t, want, s.Await(200, "POST", "/oauth2/introspect", newForm("token", token)).Field("sub"))
 	}
 	assign := func(status int, issuer, subject string) {
 		t.Helper()

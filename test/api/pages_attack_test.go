@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 )
 
@@ -63,12 +66,9 @@ func TestADeviceGetsNoMoreThanWasShown(t *testing.T) {
 	ask := p.signIn(p.SubmitForm(t, p.Open(t, "/device"), "user_code", a["user_code"].(string)))
 	expectTexts(t, ask, "read")
 	patch("read write")
-	if again := p.SubmitForm(t, ask, "decision", "allow"); strings.Contains(again.Text, "Access allowed") {
-		t.Error("more is allowed than was shown")
-	}
-	if got := p.poll(a["device_code"].(string), 400); got["error"] != "authorization_pending" {
-		t.Errorf("%v", got)
-	}
+	again := p.SubmitForm(t, ask, "decision", "allow")
+	assert.NotContains(t, again.Text, "Access allowed", "more is allowed than was shown")
+	assert.Equal(t, "authorization_pending", p.poll(a["device_code"].(string), 400)["error"])
 }
 
 // TestAFlowOfOurOwnPageAtTheConsent checks that the consent page rejects the account page's flow.
@@ -92,16 +92,13 @@ func TestTwoTenantsInOneBrowser(t *testing.T) {
 	first := s.redeem(200, callbackParams(t, s.SubmitForm(t, s.signIn(s.Open(t, authorizePath())), "decision", "allow")).Get("code"))
 	p := s.openAcmeAccount()
 	p = s.SubmitForm(t, p, "username", "alice", "password", phrase)
-	if !strings.Contains(p.Text, "Where you are signed in") {
-		t.Fatalf("%d %s", p.Status, p.Text)
-	}
+	require.Contains(t, p.Text, "Where you are signed in", "%d", p.Status)
 	if p := s.Open(t, authorizePath("prompt", "none")); callbackParams(t, p).Get("error") != "" {
 		t.Errorf("signed out of the first tenant by a login at the second: %v", p.ExternalURL)
 	}
 	s.Open(t, "/oauth2/logout?"+url.Values{"id_token_hint": {first["id_token"].(string)}}.Encode())
-	if code, text := s.As(BasicAuth("web", s.secret)).Send("POST", "/oauth2/token", "grant_type=refresh_token&refresh_token="+first["refresh_token"].(string)).statusAndBody(); code == 200 {
-		t.Errorf("told that they are signed out, but the login lives on: %d %.60s", code, text)
-	}
+	code, text := s.As(BasicAuth("web", s.secret)).Send("POST", "/oauth2/token", "grant_type=refresh_token&refresh_token="+first["refresh_token"].(string)).statusAndBody()
+	assert.NotEqual(t, 200, code, "told that they are signed out, but the login lives on: %.60s", text)
 }
 
 // TestConsentsAddUp checks that accumulated consent has a size limit, which never blocks a login.
@@ -126,7 +123,5 @@ func TestTheConsentShowsWhatAScopeMeans(t *testing.T) {
 	s := newFixture(t)
 	s.create("scopes", map[string]any{"name": "read", "display_name": "Read your orders", "description": "All of them"})
 	p := s.signIn(s.Open(t, authorizePath("scope", "read", "nonce", "")))
-	if !strings.Contains(p.Text, "Read your orders") {
-		t.Errorf("%s", p.Text)
-	}
+	assert.Contains(t, p.Text, "Read your orders")
 }

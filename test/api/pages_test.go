@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
@@ -20,9 +22,7 @@ func (s *fixture) pageRoutes() []httpapi.Route {
 			out = append(out, r)
 		}
 	}
-	if len(out) < 20 {
-		s.t.Fatalf("%d pages: this test tests nothing", len(out))
-	}
+	require.GreaterOrEqual(s.t, len(out), 20)
 	return out
 }
 
@@ -54,9 +54,9 @@ func TestEveryPageOfTheServer(t *testing.T) {
 						t.Errorf("%s: %d, %s is %q, want %q", name, p.Status, header, got, want)
 					}
 				}
-				if strings.Contains(policy, "unsafe") || strings.Contains(p.Text, "localStorage") || strings.Contains(p.Text, "target=") {
-					t.Errorf("%s: %q or its page lets too much", name, policy)
-				}
+				assert.NotContains(t, policy, "unsafe", name)
+				assert.NotContains(t, p.Text, "localStorage", name)
+				assert.NotContains(t, p.Text, "target=", name)
 			}
 		}
 	}
@@ -84,14 +84,11 @@ func TestNoPageLeadsElsewhere(t *testing.T) {
 			t.Errorf("%s leads to %q", name, to)
 		}
 		for _, f := range p.Forms {
-			if !strings.HasPrefix(f.Action, "/") || strings.HasPrefix(f.Action, "//") {
-				t.Errorf("%s has a form to %q", name, f.Action)
-			}
+			assert.True(t, strings.HasPrefix(f.Action, "/"), "%s has a form to %q", name, f.Action)
+			assert.False(t, strings.HasPrefix(f.Action, "//"), "%q", f.Action)
 		}
 		for _, link := range []string{`href="//`, `href="\`, `href="http`, `href="javascript`, `href="data`} {
-			if strings.Contains(p.Text, link) {
-				t.Errorf("%s has a link of %s", name, link)
-			}
+			assert.NotContains(t, p.Text, link, name)
 		}
 	}
 	stranger := s.newBrowser()
@@ -120,9 +117,7 @@ func TestNoPageLeadsElsewhere(t *testing.T) {
 	login := b.Open(t, "/account/remove?id=%2F%2Fevil.example")
 	p := b.SubmitForm(t, login, "username", "alice", "password", phrase, "return_to", "//evil.example", "page", "https://evil.example")
 	ours(p, "the login")
-	if p.URL.Host != strings.TrimPrefix(s.issuer, "http://") {
-		t.Errorf("the login leads to %s", p.URL)
-	}
+	assert.Equal(t, strings.TrimPrefix(s.issuer, "http://"), p.URL.Host)
 	ours(b.SubmitForm(t, &testbrowser.Page{Forms: []testbrowser.Form{{Action: "/login", Method: "post", Values: url.Values{
 		"flow": {"//evil.example"}, "username": {"alice"}, "password": {phrase},
 	}}}}), "a flow that is an address")
@@ -143,13 +138,12 @@ func TestNobodyFixesASession(t *testing.T) {
 	planted := attacker.Cookies["keyraft-session"]
 	p := victim.SubmitForm(t, victim.Open(t, authorizePath("prompt", "login")), "username", "alice", "password", phrase)
 	p.FormTo(t, "/consent")
-	if victim.Cookies["keyraft-session"] == planted {
-		t.Fatal("the planted cookie is that of the login")
-	}
+	require.NotEqual(t, planted, victim.Cookies["keyraft-session"], "the planted cookie is that of the login")
 	attacker.Cookies["keyraft-session"] = planted
-	if p := attacker.Open(t, "/account"); strings.Contains(p.Text, "alice") || len(p.Forms) == 0 || p.Forms[0].Action != "/login" {
-		t.Errorf("the planted cookie is signed in: %s", p.Text)
-	}
+	p = attacker.Open(t, "/account")
+	assert.NotContains(t, p.Text, "alice", "the planted cookie is signed in")
+	require.NotEmpty(t, p.Forms, "the planted cookie is signed in")
+	assert.Equal(t, "/login", p.Forms[0].Action, "the planted cookie is signed in")
 	// A session in the URL is ignored.
 	own := victim.Cookies["keyraft-session"]
 	for _, name := range []string{"keyraft-session", "__Host-keyraft-session", "sid", "session", "cookie"} {
@@ -166,8 +160,6 @@ func TestNobodyFixesASession(t *testing.T) {
 	for i := range 400 {
 		crowd.Cookies[fmt.Sprintf("c%03d", i)] = strings.Repeat("x", 50)
 	}
-	if p := crowd.Open(t, "/account"); !slices.Contains([]int{400, 431}, p.Status) {
-		t.Errorf("400 cookies: %d", p.Status)
-	}
+	assert.Contains(t, []int{400, 431}, crowd.Open(t, "/account").Status, "400 cookies")
 	expectAccountPage(t, victim.Open(t, "/account"))
 }

@@ -5,6 +5,8 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // TestTheLargestRequest checks that login works with the largest allowed pushed request. A request with
@@ -32,9 +34,10 @@ func TestTheLargestRequest(t *testing.T) {
 		}
 	}
 	status, text := push(over)
-	if status != 413 || !strings.Contains(text, `"error":"invalid_request"`) || !strings.Contains(text, "8192") || strings.Contains(text, "urn:") {
-		t.Fatalf("with %d bytes of state: %d %.300s", over, status, text)
-	}
+	require.Equal(t, 413, status, "with %d bytes of state", over)
+	require.Contains(t, text, `"error":"invalid_request"`, "with %d bytes of state", over)
+	require.Contains(t, text, "8192", "with %d bytes of state", over)
+	require.NotContains(t, text, "urn:", "with %d bytes of state", over)
 	form := authorizeForm("nonce", "", "state", strings.Repeat("s", fits), "scope", strings.Join(scopes, " "))
 	uri, _ := s.As(BasicAuth("web", s.secret)).Await(201, "POST", "/oauth2/par", form).JSON["request_uri"].(string)
 	p := s.Open(t, "/oauth2/authorize?"+url.Values{"client_id": {"web"}, "request_uri": {uri}}.Encode())

@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
@@ -82,9 +84,8 @@ func newPermissionEnv(t *testing.T, rows []permission) *permissionEnv {
 		node: Start(t, map[string]string{"bootstrap": "true", "cluster-addr": "127.0.0.1:0", "gossip-addr": "127.0.0.1:0"}),
 	}
 	var err error
-	if w.minter, err = tokens.NewMinter(w.node.SigningKeys, "permissions"); err != nil {
-		t.Fatal(err)
-	}
+	w.minter, err = tokens.NewMinter(w.node.SigningKeys, "permissions")
+	require.NoError(t, err)
 	for k := range command.Kind(256) {
 		_, err := command.New(k, command.Version)
 		if err == nil && !slices.ContainsFunc(backgroundCommands, func(b command.Command) bool { return b.Kind() == k }) {
@@ -185,9 +186,8 @@ func (w *permissionEnv) registerSelf(at *permissionTenant) (map[string]any, stri
 	invitation := w.mustSend("POST", at.path+"/admin/v1/initial-access-tokens", `{}`)["token"].(string)
 	a := w.send("POST", at.path+"/oauth2/register", `{"client_name":"itself","grant_types":["client_credentials"],"scope":"read"}`, "Authorization", "Bearer "+invitation)
 	made := map[string]any{}
-	if a.status != http.StatusCreated || json.Unmarshal([]byte(a.body), &made) != nil {
-		w.t.Fatalf("a registration: %d %s", a.status, a.body)
-	}
+	require.Equal(w.t, http.StatusCreated, a.status, "a registration: %s", a.body)
+	require.NoError(w.t, json.Unmarshal([]byte(a.body), &made), "a registration")
 	return made, w.tokenOfClient(at.id, made["client_id"].(string))
 }
 
@@ -221,14 +221,10 @@ func (w *permissionEnv) mint(c *tokens.Claims) string {
 	w.t.Helper()
 	view := w.node.LocalView()
 	issuer, err := w.node.SigningKeys.Issuer(view, c.Tenant)
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 	c.Audience, c.IssuedAt, c.Expires = []string{issuer}, time.Now().Unix(), time.Now().Unix()+3600
 	token, err := w.minter.AppendJWT(w.t.Context(), nil, view, c)
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 	return string(token)
 }
 
@@ -238,21 +234,15 @@ func (w *permissionEnv) createSession(tenant, user string) string {
 	view := w.node.LocalView()
 	secret := []byte(tokens.NewGrantID())
 	hashes, err := w.node.ClusterKeys.HashSecret(view, secret)
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 	row, err := view.User(tenant, user)
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 	now := time.Now().Unix()
 	session := &state.Session{Tenant: tenant, Id: tokens.NewGrantID(), User: user, Secret: hashes[0][:], AuthTime: now, Amr: []string{"pwd"}, ExpiresAt: now + 3600}
 	w.propose(&command.PutSession{Session: session, UserGeneration: row.GetGeneration()})
 	plain := []byte(toJSON(map[string]any{"t": tenant, "i": session.GetId(), "s": secret, "u": now}))
 	cookie, err := tokens.NewSealer(w.node.ClusterKeys, tokens.KeyCode).Seal(view, "session cookie", plain)
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 	name := "keyraft-session"
 	if tenant != tokens.DefaultTenant {
 		name += "-" + tenant
@@ -264,9 +254,7 @@ func (w *permissionEnv) createSession(tenant, user string) string {
 func (w *permissionEnv) propose(c command.Command) {
 	w.t.Helper()
 	result, err := w.node.Propose(w.t.Context(), c)
-	if err := errors.Join(err, result.Err()); err != nil {
-		w.t.Fatalf("%T: %v", c, err)
-	}
+	require.NoError(w.t, errors.Join(err, result.Err()), "%T", c)
 }
 
 // pathObject is an object that a path refers to.
@@ -311,12 +299,9 @@ func (w *permissionEnv) createObject(at *permissionTenant, pattern, collection s
 	case "/admin/v1/users/{id}/credentials":
 		view := w.node.LocalView()
 		user, err := view.User(at.id, owner)
-		if err != nil {
-			w.t.Fatal(err)
-		}
-		if _, err := w.node.Factors.NewRecoveryCodes(w.t.Context(), view, user); err != nil {
-			w.t.Fatal(err)
-		}
+		require.NoError(w.t, err)
+		_, err = w.node.Factors.NewRecoveryCodes(w.t.Context(), view, user)
+		require.NoError(w.t, err)
 		codes := w.mustSend("GET", at.path+collection, "")["items"].([]any)
 		return pathObject{id: codes[0].(map[string]any)["id"].(string)}
 	case "/admin/v1/gateways/{id}/instances":
@@ -337,9 +322,7 @@ func (w *permissionEnv) createObject(at *permissionTenant, pattern, collection s
 		pattern = pattern[:strings.LastIndex(pattern, "/")] + last
 	}
 	i := slices.IndexFunc(w.rows, func(p permission) bool { return p.route() == "POST "+pattern })
-	if i < 0 {
-		w.t.Fatalf("nothing makes what %s/{…} names: teach permissionWorld.object how", pattern)
-	}
+	require.GreaterOrEqual(w.t, i, 0, "nothing makes what %s/{…} names: teach permissionWorld.object how", pattern)
 	below := at.path
 	if !w.isTenanted("POST", pattern) {
 		below = ""

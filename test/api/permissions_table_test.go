@@ -3,10 +3,11 @@ package apitest
 import (
 	"flag"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 const permissionsFile = "testdata/permissions.txt"
@@ -43,9 +44,7 @@ type permissionSection struct{ title, about string }
 func readPermissions(t *testing.T) (principals []string, sections []permissionSection, rows []permission) {
 	t.Helper()
 	text, err := os.ReadFile(permissionsFile)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for i, line := range strings.Split(string(text), "\n") {
 		request, body, _ := strings.Cut(line, " | ")
 		fields := strings.Fields(request)
@@ -73,9 +72,7 @@ func readPermissions(t *testing.T) (principals []string, sections []permissionSe
 			row.body = strings.TrimSpace(body)
 			row.status, _ = strconv.Atoi(strings.TrimSpace(status))
 			for n, cell := range fields[2:] {
-				if !slices.Contains([]string{mayAlways, mayAfterLogin, mayOwn, mayOwnLogin, mayNot}, cell) {
-					t.Fatalf("%s:%d: %q is no cell; use yes, login, own, own+login or -", permissionsFile, i+1, cell)
-				}
+				require.Contains(t, []string{mayAlways, mayAfterLogin, mayOwn, mayOwnLogin, mayNot}, cell, "%s:%d", permissionsFile, i+1)
 				row.cells[principals[n]] = cell
 			}
 			rows = append(rows, row)
@@ -140,9 +137,7 @@ func TestPermissionsPage(t *testing.T) {
 	t.Parallel()
 	const page, begin, end = "../../docs/reference/permissions.md", "<!-- permissions -->\n", "<!-- /permissions -->"
 	text, err := os.ReadFile(page)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	before, rest, found := strings.Cut(string(text), begin)
 	table, after, closed := strings.Cut(rest, end)
 	if !found || !closed {
@@ -152,10 +147,6 @@ func TestPermissionsPage(t *testing.T) {
 	if table == want {
 		return
 	}
-	if !*updatePermissions {
-		t.Fatalf("%s does not say what %s says; run: go test ./test/api -run TestPermissionsPage -update-permissions\nIt should be:\n%s", page, permissionsFile, want)
-	}
-	if err := os.WriteFile(page, []byte(before+begin+want+end+after), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.True(t, *updatePermissions, "%s does not say what %s says; run: go test ./test/api -run TestPermissionsPage -update-permissions\nIt should be:\n%s", page, permissionsFile, want)
+	require.NoError(t, os.WriteFile(page, []byte(before+begin+want+end+after), 0o600))
 }

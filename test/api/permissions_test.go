@@ -12,6 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -28,9 +31,7 @@ func TestPermissions(t *testing.T) {
 	principals, _, rows := readPermissions(t)
 	w := newPermissionEnv(t, rows)
 	for _, r := range w.node.routes {
-		if !slices.ContainsFunc(rows, func(p permission) bool { return p.method == r.Method && p.path == r.Path }) {
-			t.Errorf("%s has no row for %s %s.\nAdd one below the heading where it belongs: who may do it (yes, login, own or -), and after \" | \" a body that passes decoding.\nThen run: go test ./test/api -run TestPermissionsPage -update-permissions", permissionsFile, r.Method, r.Path)
-		}
+		assert.True(t, slices.ContainsFunc(rows, func(p permission) bool { return p.method == r.Method && p.path == r.Path }), "%s has no row for %s %s.\nAdd one below the heading where it belongs: who may do it (yes, login, own or -), and after \" | \" a body that passes decoding.\nThen run: go test ./test/api -run TestPermissionsPage -update-permissions", permissionsFile, r.Method, r.Path)
 	}
 	acme, globex := w.populateTenant("acme"), w.populateTenant("globex")
 	operator := w.clusterOperator()
@@ -297,14 +298,11 @@ func (w *permissionEnv) checkDeniedNotAudited(paths ...string) {
 	w.t.Helper()
 	for _, path := range paths {
 		a := w.send("GET", path+"/admin/v1/audit/export", "", "Authorization", "Bearer "+w.node.AdminToken())
-		if a.status != http.StatusOK || !strings.Contains(a.body, `"request"`) {
-			w.t.Fatalf("the audit log of %q: %d %.300s", path, a.status, a.body)
-		}
+		require.Equal(w.t, http.StatusOK, a.status, "the audit log of %q: %.300s", path, a.body)
+		require.Contains(w.t, a.body, `"request"`, "the audit log of %q", path)
 		for line := range strings.Lines(a.body) {
 			var row struct{ Request, Action, Kind string }
-			if err := json.Unmarshal([]byte(line), &row); err != nil {
-				w.t.Fatal(err)
-			}
+			require.NoError(w.t, json.Unmarshal([]byte(line), &row))
 			refused, there := w.refused[row.Request]
 			// Actions that change no table are audited before they run, even for missing objects.
 			tried := refused.status == http.StatusNotFound && row.Action == strings.ToUpper(row.Action)

@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 )
 
@@ -49,9 +52,8 @@ func TestDeveloperPortalAtEveryAddress(t *testing.T) {
 		t.Run(at.name, func(t *testing.T) {
 			b := at.browser
 			page := b.SubmitForm(t, at.login, "username", "alice", "password", phrase)
-			if page.URL.Path != at.base+"/portal/applications" || !strings.Contains(page.Text, `name="base" content="`+at.base+`"`) {
-				t.Fatalf("the login ends at %s: %s", page.URL, page.Text)
-			}
+			require.Equal(t, at.base+"/portal/applications", page.URL.Path, "the login ends at %s", page.URL)
+			require.Contains(t, page.Text, `name="base" content="`+at.base+`"`, "the login ends at %s", page.URL)
 			client := NewClient(t, at.server, "").Via(b.HTTP)
 			for _, link := range ownLinks.FindAllStringSubmatch(page.Text, -1) {
 				if kind := client.Expect(200, "GET", link[2], nil).Header.Get("Content-Type"); strings.HasPrefix(kind, "text/html") {
@@ -67,17 +69,16 @@ func TestDeveloperPortalAtEveryAddress(t *testing.T) {
 			create := func(path, body string) Response {
 				t.Helper()
 				made := client.Await(201, "POST", path, body, "X-Keyraft-Portal", "1", "Cookie", strings.Join(cookies, "; "))
-				if got := made.Header.Get("Location"); got != path+"/"+url.PathEscape(made.Field("id")) {
-					t.Fatalf("POST %s has the Location %s", path, got)
-				}
+				got := made.Header.Get("Location")
+				require.Equal(t, path+"/"+url.PathEscape(made.Field("id")), got, path)
 				return made
 			}
 			app := create(at.base+"/devportal/v1/applications", `{"name":"`+at.name+`"}`)
 			key := create(app.Header.Get("Location")+"/keys", `{"key_manager":"resident","key_type":"PRODUCTION","grant_types":["client_credentials"]}`)
 			client.As(BasicAuth(key.Field("consumer_key"), key.Field("consumer_secret"))).Await(200, "POST", at.base+"/oauth2/token", "grant_type=client_credentials")
-			if status, who := sendAsPortal(t, b, "POST", at.base+"/portal/session", ""); status != 200 || who["name"] != "alice" {
-				t.Errorf("%d: the renewed session is %v", status, who)
-			}
+			status, who := sendAsPortal(t, b, "POST", at.base+"/portal/session", "")
+			assert.Equal(t, 200, status)
+			assert.Equal(t, "alice", who["name"])
 		})
 	}
 }

@@ -9,6 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 )
 
@@ -21,9 +24,7 @@ func sendAsPortal(t *testing.T, b *testbrowser.Browser, method, path, body strin
 		req.AddCookie(&http.Cookie{Name: name, Value: value})
 	}
 	resp, err := client.roundTrip(req)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, c := range (&http.Response{Header: resp.Header}).Cookies() {
 		if c.Value == "" {
 			delete(b.Cookies, c.Name)
@@ -38,9 +39,9 @@ func sendAsPortal(t *testing.T, b *testbrowser.Browser, method, path, body strin
 func (s *fixture) signInToPortal(b *testbrowser.Browser) {
 	s.t.Helper()
 	p := b.SubmitForm(s.t, b.Open(s.t, "/portal/login?to=/users"), "username", "alice", "password", phrase)
-	if p.Status != 200 || p.URL.Path != "/portal/users" || !strings.Contains(p.Text, `<div id="root">`) {
-		s.t.Fatalf("%d at %s: %s", p.Status, p.URL, p.Text)
-	}
+	require.Equal(s.t, 200, p.Status, "%d at %s", p.Status, p.URL)
+	require.Equal(s.t, "/portal/users", p.URL.Path, "%d at %s", p.Status, p.URL)
+	require.Contains(s.t, p.Text, `<div id="root">`, "%d at %s", p.Status, p.URL)
 }
 
 // TestPortalSession checks that an administrator's session cookie works at the admin API until logout, and
@@ -54,18 +55,18 @@ func TestPortalSession(t *testing.T) {
 	s.signInToPortal(s.Browser)
 
 	status, who := sendAsPortal(t, s.Browser, "GET", "/portal/session", "")
-	if groups, _ := who["groups"].([]any); len(groups) != 1 || groups[0] != "staff" {
-		t.Errorf("the portal can't offer the user's groups: %v", who)
-	}
-	if status != 200 || who["name"] != "alice" || who["signed_in"] != true || who["cluster"] != false {
-		t.Fatalf("%d: the session is %v", status, who)
-	}
-	if status, list := sendAsPortal(t, s.Browser, "GET", "/admin/v1/users", ""); status != 200 || list["items"] == nil {
-		t.Errorf("%d: the admin API says %v", status, list)
-	}
-	if status, _ := sendAsPortal(t, s.Browser, "GET", "/admin/v1/cluster/members", ""); status != 403 {
-		t.Errorf("%d: a tenant's administrator sees the cluster", status)
-	}
+	groups, _ := who["groups"].([]any)
+	require.Len(t, groups, 1, "the portal can't offer the user's groups: %v", who)
+	assert.Equal(t, "staff", groups[0], "the portal can't offer the user's groups")
+	require.Equal(t, 200, status)
+	require.Equal(t, "alice", who["name"])
+	require.Equal(t, true, who["signed_in"])
+	require.Equal(t, false, who["cluster"])
+	status, list := sendAsPortal(t, s.Browser, "GET", "/admin/v1/users", "")
+	assert.Equal(t, 200, status)
+	assert.NotNil(t, list["items"])
+	status, _ = sendAsPortal(t, s.Browser, "GET", "/admin/v1/cluster/members", "")
+	assert.Equal(t, 403, status, "%d: a tenant's administrator sees the cluster", status)
 	for name, header := range map[string][]string{
 		"without the header that no other site can send": {"X-Keyraft-Portal", ""},
 		"from another site":             {"Sec-Fetch-Site", "cross-site"},
@@ -78,30 +79,27 @@ func TestPortalSession(t *testing.T) {
 		}
 	}
 
-	if p := s.Open(t, "/account"); !strings.Contains(p.Text, `<a href="/portal">`) {
-		t.Errorf("no way back from the account: %s", p.Text)
-	}
+	assert.Contains(t, s.Open(t, "/account").Text, `<a href="/portal">`, "no way back from the account")
 
 	before := s.Cookies["keyraft-portal"]
-	if status, who := sendAsPortal(t, s.Browser, "POST", "/portal/session", ""); status != 200 || who["signed_in"] != true || s.Cookies["keyraft-portal"] == before {
-		t.Errorf("%d: renewed to %v", status, who)
-	}
+	status, who = sendAsPortal(t, s.Browser, "POST", "/portal/session", "")
+	assert.Equal(t, 200, status)
+	assert.Equal(t, true, who["signed_in"])
+	assert.NotEqual(t, before, s.Cookies["keyraft-portal"])
 	old := s.newBrowser()
 	for name, value := range s.Cookies {
 		old.Cookies[name] = value
 	}
-	if status, answer := sendAsPortal(t, s.Browser, "POST", "/portal/session/end", ""); status != 200 || !strings.HasPrefix(answer["logout"].(string), s.issuer+"/oauth2/logout?portal=") {
-		t.Errorf("%d: the end says %v", status, answer)
-	}
-	if status, _ := sendAsPortal(t, s.Browser, "GET", "/admin/v1/users", ""); status != 401 {
-		t.Errorf("%d without a session", status)
-	}
-	if status, _ := sendAsPortal(t, old, "GET", "/admin/v1/users", ""); status != 401 {
-		t.Errorf("%d with a copy of the cookie of a session that was ended", status)
-	}
-	if status, who := sendAsPortal(t, old, "POST", "/portal/session", ""); status != 200 || who["signed_in"] != false {
-		t.Errorf("%d: a copy of an ended session is renewed: %v", status, who)
-	}
+	status, answer := sendAsPortal(t, s.Browser, "POST", "/portal/session/end", "")
+	assert.Equal(t, 200, status)
+	assert.True(t, strings.HasPrefix(answer["logout"].(string), s.issuer+"/oauth2/logout?portal="), "%v", answer)
+	status, _ = sendAsPortal(t, s.Browser, "GET", "/admin/v1/users", "")
+	assert.Equal(t, 401, status)
+	status, _ = sendAsPortal(t, old, "GET", "/admin/v1/users", "")
+	assert.Equal(t, 401, status, "%d with a copy of the cookie of a session that was ended", status)
+	status, who = sendAsPortal(t, old, "POST", "/portal/session", "")
+	assert.Equal(t, 200, status)
+	assert.Equal(t, false, who["signed_in"])
 }
 
 // TestPortalSignOutNamesTheUser checks that the audit log attributes a sign-out to the user, not to the server.
@@ -109,14 +107,11 @@ func TestPortalSignOutNamesTheUser(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	s.signInToPortal(s.Browser)
-	if status, answer := sendAsPortal(t, s.Browser, "POST", "/portal/session/end", ""); status != 200 {
-		t.Fatalf("%d: the end says %v", status, answer)
-	}
+	status, answer := sendAsPortal(t, s.Browser, "POST", "/portal/session/end", "")
+	require.Equal(t, 200, status, "%v", answer)
 	s.node.Events.Flush(t.Context())
 	log := s.Expect(200, "GET", "/admin/v1/audit/export?action=revoke", nil).Body
-	if !hasRow(log, []string{`"actor":"user alice"`, `"address":"127.0.0.1"`, `"kind":"grant"`, `"target":"client keyraft-portal"`}) {
-		t.Errorf("no row names alice:\n%s", log)
-	}
+	assert.True(t, hasRow(log, []string{`"actor":"user alice"`, `"address":"127.0.0.1"`, `"kind":"grant"`, `"target":"client keyraft-portal"`}), "no row names alice:\n%s", log)
 }
 
 // TestPortalLoginIsOfOneBrowser checks that another browser cannot complete a portal login, and that the
@@ -127,9 +122,8 @@ func TestPortalLoginIsOfOneBrowser(t *testing.T) {
 	evil, victim := s.Browser, s.newBrowser()
 	started := evil.Open(t, "/portal/login")
 	flow := evil.Cookies["keyraft-portal-login"]
-	if flow == "" || len(started.Forms) == 0 {
-		t.Fatalf("%d at %s", started.Status, started.URL)
-	}
+	require.NotEmpty(t, flow, "%d at %s", started.Status, started.URL)
+	require.NotEmpty(t, started.Forms)
 	// The code of evil's login, before evil's own browser has used it.
 	quiet := *evil
 	quiet.Cookies = map[string]string{}
@@ -139,15 +133,11 @@ func TestPortalLoginIsOfOneBrowser(t *testing.T) {
 		}
 	}
 	ended := quiet.SubmitForm(t, started, "username", "alice", "password", phrase)
-	if ended.URL.Path != "/portal" || ended.URL.Query().Get("error") != "login_lost" {
-		t.Errorf("a login without its cookie ends at %s", ended.URL)
-	}
-	if p := victim.Open(t, "/portal/callback?code=x&state=x&iss="+url.QueryEscape(s.issuer)); p.URL.Query().Get("error") != "login_lost" {
-		t.Errorf("another's login ends at %s", p.URL)
-	}
-	if victim.Cookies["keyraft-portal"] != "" {
-		t.Error("the victim is signed in")
-	}
+	assert.Equal(t, "/portal", ended.URL.Path)
+	assert.Equal(t, "login_lost", ended.URL.Query().Get("error"))
+	p := victim.Open(t, "/portal/callback?code=x&state=x&iss="+url.QueryEscape(s.issuer))
+	assert.Equal(t, "login_lost", p.URL.Query().Get("error"))
+	assert.Empty(t, victim.Cookies["keyraft-portal"], "the victim is signed in")
 	for _, to := range []string{"//evil.example", "https://evil.example", "/\\evil.example", "/%0d%0aSet-Cookie:x", "/../../oauth2/logout"} {
 		b := s.newBrowser()
 		p := b.SubmitForm(t, b.Open(t, "/portal/login?to="+url.QueryEscape(to)), "username", "alice", "password", phrase)
@@ -169,23 +159,23 @@ func TestRevocationPreview(t *testing.T) {
 	preview := func(target string) (refreshTokens float64, clients, users []any) {
 		t.Helper()
 		got := s.Await(200, "POST", "/admin/v1/revocations/preview", target).JSON
-		if got["complete"] != true {
-			t.Errorf("%s: %v", target, got)
-		}
+		assert.Equal(t, true, got["complete"], target)
 		clients, _ = got["clients"].(map[string]any)["names"].([]any)
 		users, _ = got["users"].(map[string]any)["names"].([]any)
 		refreshTokens, _ = got["refresh_tokens"].(float64)
 		return refreshTokens, clients, users
 	}
 	for _, target := range []string{`{"client_id":"keyraft-portal"}`, `{"subject":"` + alice + `"}`} {
-		if n, clients, users := preview(target); n != 1 || len(clients) != 1 || clients[0] != "Keyraft portal" || len(users) != 1 || users[0] != "alice" {
-			t.Errorf("%s: %v refresh tokens, %v, %v", target, n, clients, users)
-		}
+		n, clients, users := preview(target)
+		assert.EqualValues(t, 1, n, target)
+		require.Len(t, clients, 1, target)
+		assert.Equal(t, "Keyraft portal", clients[0], target)
+		require.Len(t, users, 1, target)
+		assert.Equal(t, "alice", users[0], target)
 	}
 	s.Await(200, "POST", "/admin/v1/revocations", `{"client_id":"keyraft-portal"}`)
-	if n, _, _ := preview(`{"subject":"` + alice + `"}`); n != 0 {
-		t.Errorf("%v refresh tokens are left", n)
-	}
+	n, _, _ := preview(`{"subject":"` + alice + `"}`)
+	assert.Zero(t, n)
 }
 
 // TestPortalNamesNodesToOperators checks that only a cluster operator's portal page may connect to other
@@ -208,14 +198,13 @@ func TestPortalNamesNodesToOperators(t *testing.T) {
 		if who.token == "user" {
 			b = s.Browser
 		} else if who.token != "" {
-			if status, _ := sendAsPortal(t, b, "POST", below+"/portal/session/token", `{"token":"`+who.token+`"}`); status != 200 {
-				t.Fatalf("%s: %d", who.name, status)
-			}
+			status, _ := sendAsPortal(t, b, "POST", below+"/portal/session/token", `{"token":"`+who.token+`"}`)
+			require.Equal(t, 200, status, who.name)
 		}
 		p := b.Open(t, who.path)
-		if want := strings.TrimSpace("connect-src 'self' "+who.nodes) + ";"; !strings.Contains(p.Header.Get("Content-Security-Policy"), want) || !strings.Contains(p.Text, `name="nodes" content="`+who.nodes+`"`) {
-			t.Errorf("%s: %q lacks %q, or its document doesn't say so", who.name, p.Header.Get("Content-Security-Policy"), want)
-		}
+		want := strings.TrimSpace("connect-src 'self' "+who.nodes) + ";"
+		assert.Contains(t, p.Header.Get("Content-Security-Policy"), want, who.name)
+		assert.Contains(t, p.Text, `name="nodes" content="`+who.nodes+`"`, who.name)
 		if who.nodes == "" {
 			continue
 		}
@@ -224,12 +213,10 @@ func TestPortalNamesNodesToOperators(t *testing.T) {
 			status     int
 		}{{"same-origin", "navigate", 200}, {"cross-site", "navigate", 401}, {"same-site", "navigate", 401}, {"none", "navigate", 401}, {"", "navigate", 401}, {"same-origin", "no-cors", 401}} {
 			header := []string{"X-Keyraft-Portal", "", "Sec-Fetch-Site", download.site, "Sec-Fetch-Mode", download.mode}
-			if status, _ := sendAsPortal(t, b, "GET", "/admin/v1/cluster/snapshot", "", header...); status != download.status {
-				t.Errorf("a download from %q by %s: %d", download.site, download.mode, status)
-			}
-			if status, _ := sendAsPortal(t, b, "POST", "/admin/v1/cluster/passes", "", header...); status != 401 {
-				t.Errorf("a change from %q by %s: %d", download.site, download.mode, status)
-			}
+			status, _ := sendAsPortal(t, b, "GET", "/admin/v1/cluster/snapshot", "", header...)
+			assert.Equal(t, download.status, status, "a download from %q by %s", download.site, download.mode)
+			status, _ = sendAsPortal(t, b, "POST", "/admin/v1/cluster/passes", "", header...)
+			assert.Equal(t, 401, status, "a change from %q by %s", download.site, download.mode)
 		}
 	}
 }
@@ -262,9 +249,8 @@ func (h *openAPISuite) checkPortal() {
 	}
 	h.check(apiCall{method: "POST", path: "/portal/session/token", body: map[string]any{"token": "wrong"}, header: own, status: 401})
 	got := h.check(apiCall{method: "POST", path: "/portal/session/token", body: map[string]any{"token": h.node.AdminToken()}, header: own, status: 200})
-	if got.JSON["operator"] != true || got.JSON["cluster"] != true {
-		h.t.Errorf("the session of an admin token: %s", got.Body)
-	}
+	assert.Equal(h.t, true, got.JSON["operator"], "the session of an admin token: %s", got.Body)
+	assert.Equal(h.t, true, got.JSON["cluster"], "the session of an admin token")
 }
 
 // TestDeveloperOfAPIs checks that a role with keyraft:apis allows managing APIs and nothing else. Users
@@ -284,17 +270,13 @@ func TestDeveloperOfAPIs(t *testing.T) {
 	s.patchUser("alice", object{"roles": []string{"developer"}})
 	s.signInToPortal(s.Browser)
 	for _, c := range calls {
-		if status, _ := sendAsPortal(t, s.Browser, c.method, c.path, c.body); status != 403 {
-			t.Errorf("without the role, %s %s answers %d", c.method, c.path, status)
-		}
+		status, _ := sendAsPortal(t, s.Browser, c.method, c.path, c.body)
+		assert.Equal(t, 403, status, "%s %s", c.method, c.path)
 	}
 	status, app := sendAsPortal(t, s.Browser, "POST", "/devportal/v1/applications", `{"name":"robot"}`)
-	if status != 201 {
-		t.Fatalf("%d: %v", status, app)
-	}
-	if status, key := sendAsPortal(t, s.Browser, "POST", "/devportal/v1/applications/"+app["id"].(string)+"/keys", `{"key_manager":"resident","grant_types":["client_credentials"],"scopes":["keyraft:apis"]}`); status < 400 {
-		t.Errorf("%d: a key for what its owner may not: %v", status, key)
-	}
+	require.Equal(t, 201, status, "%v", app)
+	status, key := sendAsPortal(t, s.Browser, "POST", "/devportal/v1/applications/"+app["id"].(string)+"/keys", `{"key_manager":"resident","grant_types":["client_credentials"],"scopes":["keyraft:apis"]}`)
+	assert.GreaterOrEqual(t, status, 400, "%v", key)
 
 	s.create("roles", map[string]any{"name": "publisher"})
 	s.create("scopes", map[string]any{"name": "keyraft:apis", "roles": []string{"publisher"}})
@@ -302,18 +284,15 @@ func TestDeveloperOfAPIs(t *testing.T) {
 	b := s.newBrowser()
 	s.signInToPortal(b)
 	for _, c := range calls {
-		if status, answer := sendAsPortal(t, b, c.method, c.path, c.body); status/100 != 2 {
-			t.Errorf("%s %s answers %d: %v", c.method, c.path, status, answer)
-		}
+		status, answer := sendAsPortal(t, b, c.method, c.path, c.body)
+		assert.Equal(t, 2, status/100, "%s %s answers %d: %v", c.method, c.path, status, answer)
 	}
 	for _, path := range []string{"users", "clients", "key-managers/resident", "audit", "tenants/default", "cluster/members"} {
-		if status, _ := sendAsPortal(t, b, "GET", "/admin/v1/"+path, ""); status != 403 {
-			t.Errorf("a developer of APIs gets %d at %s", status, path)
-		}
+		status, _ := sendAsPortal(t, b, "GET", "/admin/v1/"+path, "")
+		assert.Equal(t, 403, status, path)
 	}
-	if status, _ := sendAsPortal(t, b, "POST", "/admin/v1/scopes", `{"name":"mine"}`); status != 403 {
-		t.Errorf("a developer of APIs registers a scope: %d", status)
-	}
+	status, _ = sendAsPortal(t, b, "POST", "/admin/v1/scopes", `{"name":"mine"}`)
+	assert.Equal(t, 403, status, "a developer of APIs registers a scope")
 }
 
 // TestOperatorsByAccount checks that operates_cluster makes only the default tenant's administrators
@@ -331,13 +310,11 @@ func TestOperatorsByAccount(t *testing.T) {
 			{"GET", "/admin/v1/cluster/members", ""}, {"GET", "/admin/v1/admin-tokens", ""},
 			{"POST", "/admin/v1/cluster/join-tokens", `{}`}, {"POST", "/admin/v1/keys/rotate", `{}`}, {"PATCH", "/admin/v1/tenants/default", `{"allow_never_expires":false}`},
 		} {
-			if status, answer := sendAsPortal(t, b, c.method, c.path, c.body); status/100 != want/100 {
-				t.Errorf("%s: %s %s answers %d %v", what, c.method, c.path, status, answer)
-			}
+			status, answer := sendAsPortal(t, b, c.method, c.path, c.body)
+			assert.Equal(t, want/100, status/100, "%s: %s %s answers %d %v", what, c.method, c.path, status, answer)
 		}
-		if _, session := sendAsPortal(t, b, "GET", "/portal/session", ""); session["cluster"] != (want == 200) {
-			t.Errorf("%s: %v", what, session)
-		}
+		_, session := sendAsPortal(t, b, "GET", "/portal/session", "")
+		assert.Equal(t, want == 200, session["cluster"], what)
 	}
 	s.Await(201, "POST", "/admin/v1/tenants", `{"id":"acme"}`)
 	s.create("roles", map[string]any{"name": "admin"})
@@ -345,9 +322,8 @@ func TestOperatorsByAccount(t *testing.T) {
 	before := s.newBrowser()
 	s.signInToPortal(before)
 	asked(before, "an administrator", 403)
-	if status, _ := sendAsPortal(t, before, "PATCH", "/admin/v1/tenants/default", `{"operates_cluster":true}`); status != 403 {
-		t.Errorf("an administrator sets it: %d", status)
-	}
+	status, _ := sendAsPortal(t, before, "PATCH", "/admin/v1/tenants/default", `{"operates_cluster":true}`)
+	assert.Equal(t, 403, status, "an administrator sets it")
 	settings("acme", `{"operates_cluster":true}`, 400)
 	settings("default", `{"operates_cluster":true}`, 200)
 	asked(before, "with the token of before", 403)
@@ -355,12 +331,11 @@ func TestOperatorsByAccount(t *testing.T) {
 	b := s.newBrowser()
 	s.signInToPortal(b)
 	asked(b, "an administrator who may", 200)
-	if status, answer := sendAsPortal(t, b, "PATCH", "/admin/v1/tenants/default", `{"operates_cluster":false}`); status != 409 || answer["code"] != "locks_you_out" {
-		t.Errorf("who would end their own right is not asked: %d %v", status, answer)
-	}
-	if status, _ := sendAsPortal(t, b, "POST", "/admin/v1/tenants/default/suspend", ""); status != 409 {
-		t.Errorf("an operator suspends the tenant of all operators unasked: %d", status)
-	}
+	status, answer := sendAsPortal(t, b, "PATCH", "/admin/v1/tenants/default", `{"operates_cluster":false}`)
+	assert.Equal(t, 409, status, "who would end their own right is not asked")
+	assert.Equal(t, "locks_you_out", answer["code"], "who would end their own right is not asked")
+	status, _ = sendAsPortal(t, b, "POST", "/admin/v1/tenants/default/suspend", "")
+	assert.Equal(t, 409, status, "an operator suspends the tenant of all operators unasked")
 	secret, _ := s.create("clients", map[string]any{"client_id": "robot", "grant_types": []string{"client_credentials"}, "scope": "keyraft:admin keyraft:cluster"})["client_secret"].(string)
 	robot := s.As("Basic "+base64.StdEncoding.EncodeToString([]byte("robot:"+secret))).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials").JSON
 	if status, answer := s.As("Bearer "+fmt.Sprint(robot["access_token"])).Send("GET", "/admin/v1/cluster/members", nil).statusAndBody(); status != 403 {
@@ -370,13 +345,11 @@ func TestOperatorsByAccount(t *testing.T) {
 	watch := func(want int) {
 		t.Helper()
 		text, _ := pass["pass"].(string)
-		if status, _ := s.As("").Send("POST", "/admin/v1/cluster/watch", "pass="+text).statusAndBody(); status != want {
-			t.Errorf("the pass to watch the cluster: %d, want %d", status, want)
-		}
+		status, _ := s.As("").Send("POST", "/admin/v1/cluster/watch", "pass="+text).statusAndBody()
+		assert.Equal(t, want, status, "the pass to watch the cluster")
 	}
-	if status, answer := sendAsPortal(t, b, "PATCH", "/admin/v1/tenants/default?confirm_lockout=true", `{"operates_cluster":false}`); status != 200 {
-		t.Errorf("who means it is refused: %d %v", status, answer)
-	}
+	status, answer = sendAsPortal(t, b, "PATCH", "/admin/v1/tenants/default?confirm_lockout=true", `{"operates_cluster":false}`)
+	assert.Equal(t, 200, status, "who means it is refused: %v", answer)
 	asked(b, "when it was taken back", 403)
 	watch(401)
 	settings("default", `{"operates_cluster":true}`, 200)

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 )
 
@@ -98,9 +99,7 @@ func (w *powerEnv) sendAndRecord(auth, method, path, body, save string) Response
 	}
 	command += " " + w.shellQuote(w.node.URL+path)
 	a, err := w.client.roundTrip(req)
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 	variable, member, _ := strings.Cut(save, "=")
 	if value := a.Field(member); variable != "" && value != "" {
 		command = variable + "=$(" + command + " | jq -r ." + member + ")"

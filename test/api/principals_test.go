@@ -4,6 +4,8 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // TestNoClientUnderTheIDOfAUser checks that no registration endpoint accepts any spelling of a current or
@@ -30,23 +32,18 @@ func TestNoClientUnderTheIDOfAUser(t *testing.T) {
 		for what, client := range map[string]string{"a user's id": id, "a deleted user's id": gone, "a user's id in other letters": swapped} {
 			if !strings.HasPrefix(client, "-") && !strings.HasPrefix(client, "_") { // else another rule refuses it
 				a := w.probe("POST", at+"/admin/v1/clients", `{"client_id":"`+client+`","scope":"read"}`, "Bearer "+w.node.AdminToken())
-				if a.Status != 400 || !strings.Contains(a.Body, `"field":"client_id"`) || !strings.Contains(a.Body, "choose another") {
-					t.Errorf("%s, in %q: %d %s", what, at, a.Status, a.Body)
-				}
+				assert.Equal(t, 400, a.Status, "%s, in %q: %s", what, at, a.Body)
+				assert.Contains(t, a.Body, `"field":"client_id"`, "%s, in %q", what, at)
+				assert.Contains(t, a.Body, "choose another", "%s, in %q", what, at)
 			}
 		}
 		preview := w.probe("POST", at+"/admin/v1/registrations/preview", `{"client_id":"`+id+`"}`, "Bearer "+w.node.AdminToken())
-		if !strings.Contains(preview.Body, `"client_id"`) {
-			t.Errorf("the preview in %q says nothing: %d %s", at, preview.Status, preview.Body)
-		}
+		assert.Contains(t, preview.Body, `"client_id"`, "the preview in %q says nothing: %d", at, preview.Status)
 		wso2 := w.probe("POST", at+"/keymanager-operations/dcr/register", `{"client_name":"x","ext_param_client_id":"`+id+`","grant_types":["client_credentials"]}`, "Bearer "+w.node.AdminToken())
-		if wso2.Status != 400 || !strings.Contains(wso2.Body, "client_id") {
-			t.Errorf("the way of WSO2's clients, in %q: %d %s", at, wso2.Status, wso2.Body)
-		}
+		assert.Equal(t, 400, wso2.Status, "the way of WSO2's clients, in %q: %s", at, wso2.Body)
+		assert.Contains(t, wso2.Body, "client_id", "the way of WSO2's clients, in %q", at)
 		w.mustSend("POST", at+"/admin/v1/clients", `{"client_id":"customer-portal-client","scope":"read"}`) // as long as a user's id
 	}
 	status := w.probe("GET", "/admin/v1/cluster/status", "", "Bearer "+w.node.AdminToken())
-	if strings.Contains(status.Body, "warnings") {
-		t.Errorf("a new cluster has warnings: %s", status.Body)
-	}
+	assert.NotContains(t, status.Body, "warnings", "a new cluster has warnings")
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
@@ -33,9 +35,8 @@ func TestProxyPassesOnWhatItHasChecked(t *testing.T) {
 		f.serve(t, func(w http.ResponseWriter, r *http.Request) {
 			fmt.Fprint(w, r.RequestURI, r.Header.Get("X-Original-URL"))
 		})
-		if got, want := proxy.Send("GET", "/%61/b%2Fc?d=%61", nil, "X-Original-URL", "/shop").Body, "/a/b%2Fc?d=%61"; got != want {
-			t.Errorf("the backend got %q, want %q", got, want)
-		}
+		got, want := proxy.Send("GET", "/%61/b%2Fc?d=%61", nil, "X-Original-URL", "/shop").Body, "/a/b%2Fc?d=%61"
+		assert.Equal(t, want, got)
 	})
 	t.Run("the host of an MCP server at another API's path", func(t *testing.T) {
 		f.acme.Await(201, "POST", "/admin/v1/apis", `{"name":"site","kind":"mcp","audience":"https://root.example"}`)
@@ -64,9 +65,7 @@ func TestProxyPassesOnWhatItHasChecked(t *testing.T) {
 			"http://HOST/shop/": "/mcp/", "https://HOST/shop/a%2Fb?c#d": "/mcp/a%2Fb?c#d", "//HOST/shop": "/mcp", "/shop/a": "/mcp/a", "shop/": "/mcp/",
 			"http://HOST/shopping": "/shopping", "http://HOST//evil.example": "/.//evil.example", "https://login.example/shop": "https://login.example/shop",
 		} {
-			if got := reader.Send("POST", "/mcp", listTools, "X-Target", location).Header.Get("Location"); got != want {
-				t.Errorf("%s: got %q, want %q", location, got, want)
-			}
+			assert.Equal(t, want, reader.Send("POST", "/mcp", listTools, "X-Target", location).Header.Get("Location"), location)
 		}
 	})
 	t.Run("redirects for a slash", func(t *testing.T) {
@@ -84,9 +83,8 @@ func TestProxyPassesOnWhatItHasChecked(t *testing.T) {
 			if location := r.Header.Get("Location"); strings.HasPrefix(location, "/") {
 				r = client.Send("POST", location, listTools)
 			}
-			if want := "machine" + listTools; r.Body != want {
-				t.Errorf("%s: got %d %q, want %q", path, r.Status, r.Body, want)
-			}
+			want := "machine" + listTools
+			assert.Equal(t, want, r.Body, "%s: %d", path, r.Status)
 		}
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -20,9 +21,8 @@ import (
 // revoke revokes a token, and waits for a complete receipt.
 func (f *mcpFixture) revoke(t *testing.T, token string) {
 	t.Helper()
-	if got := f.acme.Await(200, "POST", "/admin/v1/revocations?wait=gateways&timeout=30", object{"token": token}); got.JSON["complete"] != true {
-		t.Fatalf("the receipt: %s", got.Body)
-	}
+	got := f.acme.Await(200, "POST", "/admin/v1/revocations?wait=gateways&timeout=30", object{"token": token})
+	require.Equal(t, true, got.JSON["complete"], "the receipt: %s", got.Body)
 }
 
 // sendHead connects to the proxy, and sends the head of a request that the backend passes to handler.
@@ -120,9 +120,8 @@ func TestProxyStopsStreamsBeforeTheReceipt(t *testing.T) {
 			f.revoke(t, token)
 			c.receipt.Store(true)
 			c.peers.Wait()
-			if n := c.after.Load(); n > 0 {
-				t.Errorf("%d lines have passed after the receipt", n)
-			}
+			n := c.after.Load()
+			assert.LessOrEqual(t, n, int64(0), "%d lines have passed after the receipt", n)
 		})
 	}
 
@@ -160,9 +159,8 @@ func TestProxyStopsStreamsBeforeTheReceipt(t *testing.T) {
 		testwait.Until(t, "three blocked requests", func() bool { return started.Load() == 3 })
 		f.revoke(t, token)
 		testwait.Until(t, "their end at the backend", func() bool { return ended.Load() == 3 })
-		if answer, _ := io.ReadAll(upload); !strings.HasPrefix(string(answer), "HTTP/1.1 401") {
-			t.Errorf("the upload got %q", answer)
-		}
+		answer, _ := io.ReadAll(upload)
+		assert.True(t, strings.HasPrefix(string(answer), "HTTP/1.1 401"), "the upload got %q", answer)
 	})
 
 	const call = `{"jsonrpc":"2.0","id":"call-7","method":"tools/call","params":{"name":"slow"}}`
@@ -181,13 +179,12 @@ func TestProxyStopsStreamsBeforeTheReceipt(t *testing.T) {
 		<-got
 		require.NoError(t, conn.Close())
 		f.revoke(t, f.issue("orders:read", mcp))
-		if next := <-got; next != "closed" || len(got) > 0 {
-			t.Fatalf("while the token is valid, the server has got %q and %d more, want only a closed connection", next, len(got))
-		}
+		next := <-got
+		require.Equal(t, "closed", next)
+		require.Empty(t, got)
 		f.revoke(t, token)
-		if len(got) == 0 || !strings.Contains(<-got, `"requestId":"call-7"`) {
-			t.Error("at the receipt, the server has got no cancellation")
-		}
+		require.NotEmpty(t, got, "at the receipt, the server has got no cancellation")
+		assert.Contains(t, <-got, `"requestId":"call-7"`, "at the receipt, the server has got no cancellation")
 	})
 	for version, header := range map[string]string{"2025-11-25": "Mcp-Session-Id: s1", "2026-07-28": "Mcp-Method: tools/call\r\nMcp-Name: slow"} {
 		t.Run("a tool call of "+version, func(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
@@ -74,13 +75,14 @@ func TestClientsSeeACut(t *testing.T) {
 			f.revoke(t, shop)
 		}
 		for name, answer := range aborted {
-			if rest, err := io.ReadAll(answer); err == nil || os.IsTimeout(err) || len(rest) > 0 {
-				t.Errorf("%s, %s: got %q, %v, want a broken connection", cause, name, rest, err)
-			}
+			rest, err := io.ReadAll(answer)
+			require.Error(t, err, "%s, %s", cause, name)
+			assert.False(t, os.IsTimeout(err), "%s, %s: %v", cause, name, err)
+			assert.Empty(t, rest, "%s, %s", cause, name)
 		}
-		if rest, err := io.ReadAll(call); !bytes.Contains(rest, []byte(`data: {"error":{"code":-32603`)) || !bytes.Contains(rest, []byte(`"id":1`)) {
-			t.Errorf("%s, an MCP call: got %q, %v, want an error with the call's ID", cause, rest, err)
-		}
+		rest, err := io.ReadAll(call)
+		assert.True(t, bytes.Contains(rest, []byte(`data: {"error":{"code":-32603`)), "%s, an MCP call: got %q, %v, want an error with the call's ID", cause, rest, err)
+		assert.True(t, bytes.Contains(rest, []byte(`"id":1`)), "%s, an MCP call: %q", cause, rest)
 	}
 }
 
@@ -100,9 +102,9 @@ func TestAnswersArriveWhole(t *testing.T) {
 		response, err := http.ReadResponse(bufio.NewReader(conn), nil)
 		require.NoError(t, err)
 		_, _ = io.WriteString(conn, chunk+"0\r\n\r\n")
-		if got, err := io.ReadAll(response.Body); err != nil || string(got) != firstEvent+"50000 <nil>" {
-			t.Errorf("got %q, %v, want a report of 50000 bytes", got, err)
-		}
+		got, err := io.ReadAll(response.Body)
+		require.NoError(t, err, "%q", got)
+		assert.Equal(t, firstEvent+"50000 <nil>", string(got))
 	})
 	t.Run("from a backend that does not wait for the body", func(t *testing.T) {
 		conn := f.sendHead(t, "POST /plain/a", token, func(w http.ResponseWriter, _ *http.Request) {
@@ -110,9 +112,9 @@ func TestAnswersArriveWhole(t *testing.T) {
 			http.Error(w, "too large", http.StatusRequestEntityTooLarge)
 		}, "Transfer-Encoding: chunked")
 		_, _ = io.WriteString(conn, "1\r\na\r\n")
-		if got, err := io.ReadAll(conn); err != nil || !bytes.HasSuffix(got, []byte("too large\n")) {
-			t.Errorf("got %q, %v, want the answer and a closed connection", got, err)
-		}
+		got, err := io.ReadAll(conn)
+		require.NoError(t, err, "%q", got)
+		assert.True(t, bytes.HasSuffix(got, []byte("too large\n")), "%q", got)
 	})
 	t.Run("during a shutdown", func(t *testing.T) {
 		finish, shop := make(chan struct{}), f.issue("orders:read", mcp)
@@ -125,9 +127,9 @@ func TestAnswersArriveWhole(t *testing.T) {
 		expectStreamEnd(t, listener)
 		close(finish)
 		for line, answer := range answers {
-			if rest, err := io.ReadAll(answer); err != nil || string(rest) != "data: last\n\n" {
-				t.Errorf("%s: got %q, %v, want the last event", line, rest, err)
-			}
+			rest, err := io.ReadAll(answer)
+			require.NoError(t, err, "%s: %q", line, rest)
+			assert.Equal(t, "data: last\n\n", string(rest), line)
 		}
 	})
 }
@@ -179,9 +181,8 @@ func TestModelClientsRaiseForACutStream(t *testing.T) {
 	testsuite.Join(t, "mcp")
 	python, packages := testsuite.Program(t, "python3", "python3-pip"), t.TempDir()
 	install := exec.Command(python, "-m", "pip", "install", "-q", "--no-compile", "--target", packages, "-r", "testdata/models/requirements.txt")
-	if output, err := install.CombinedOutput(); err != nil {
-		t.Fatalf("pip: %v\n%s", err, output)
-	}
+	output, err := install.CombinedOutput()
+	require.NoError(t, err, "pip: %s", output)
 	for _, tt := range []struct{ cause, timeout, want string }{
 		{"drain", "1m", "0123456789 ended"}, {"shutdown", "1s", "012 raised"}, {"revocation", "1m", "012 raised"},
 	} {
@@ -211,9 +212,8 @@ func TestModelClientsRaiseForACutStream(t *testing.T) {
 				close(finish)
 			}
 			for library, output := range outputs {
-				if got, _ := io.ReadAll(output); strings.TrimSpace(string(got)) != tt.want {
-					t.Errorf("%s: got %q, want %q", library, got, tt.want)
-				}
+				got, _ := io.ReadAll(output)
+				assert.Equal(t, tt.want, strings.TrimSpace(string(got)), "%s: %q", library, got)
 			}
 		})
 	}

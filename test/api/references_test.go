@@ -1,8 +1,9 @@
 package apitest
 
 import (
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 )
@@ -19,9 +20,9 @@ func newShop(t *testing.T) *Client {
 
 func (c *Client) expectSaying(status int, method, path, body, want string) {
 	c.t.Helper()
-	if got := c.Send(method, path, body); got.Status != status || !strings.Contains(got.Body, want) {
-		c.t.Errorf("%s %s %s: got %d %s, want %d with %s", method, path, body, got.Status, got.Body, status, want)
-	}
+	got := c.Send(method, path, body)
+	assert.Equal(c.t, status, got.Status, "%s %s %s: %s", method, path, body, got.Body)
+	assert.Contains(c.t, got.Body, want, "%s %s %s", method, path, body)
 }
 
 // addShopper returns a client with the given further members, and the form that gets a token for a user without roles.

@@ -3,12 +3,12 @@ package apitest
 import (
 	"encoding/json"
 	"net/url"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/internal/net/member"
@@ -32,9 +32,8 @@ func TestARestoreGivesNoAccessBack(t *testing.T) {
 	}
 	expectToken := func(want int, id, secret string) {
 		t.Helper()
-		if got := root.As(BasicAuth(id, secret)).Send("POST", "/oauth2/token", url.Values{"grant_type": {"client_credentials"}}); got.Status != want {
-			t.Errorf("the client %s got %d, want %d: %s", id, got.Status, want, got.Body)
-		}
+		got := root.As(BasicAuth(id, secret)).Send("POST", "/oauth2/token", url.Values{"grant_type": {"client_credentials"}})
+		assert.Equal(t, want, got.Status, "the client %s got %d, want %d: %s", id, got.Status, want, got.Body)
 	}
 	backup := root.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
 	newer := root.Expect(200, "POST", "/admin/v1/clients/rotated/secret", `{"keep":0}`).Field("client_secret")
@@ -52,9 +51,7 @@ func TestARestoreGivesNoAccessBack(t *testing.T) {
 			{Tenant: "default", Kind: "client", ID: "rotated", Outcome: "kept", Fields: []string{"secrets"}},
 			{Tenant: "default", Kind: "client", ID: "disabled", Outcome: "kept", Fields: []string{"disabled"}},
 		}
-		if !reflect.DeepEqual(got, want) {
-			t.Errorf("dry run %v: got %v, want %v", result.DryRun, got, want)
-		}
+		assert.Equal(t, want, got, "dry run %v", result.DryRun)
 	}
 	for id, secret := range secrets {
 		expectToken(401, id, secret)
@@ -68,9 +65,8 @@ func TestARestoreGivesNoAccessBack(t *testing.T) {
 		expectToken(200, id, secret)
 	}
 	later := root.Expect(200, "GET", "/admin/v1/audit/export", nil).Body
-	if !strings.HasPrefix(later, log) || strings.Count(later, `"backup_index"`) != 2 {
-		t.Errorf("got the audit log\n%s\nwant two restores after\n%s", later, log)
-	}
+	assert.True(t, strings.HasPrefix(later, log), "got the audit log\n%s\nwant two restores after\n%s", later, log)
+	assert.Equal(t, 2, strings.Count(later, `"backup_index"`))
 	_, err := audit.Verify(strings.NewReader(later))
 	require.NoError(t, err)
 }
@@ -86,14 +82,11 @@ func TestADeletedTenantComesBackSuspendedWithNewKeys(t *testing.T) {
 	root.Send("DELETE", "/admin/v1/tenants/acme?force=true", nil)
 	testwait.Until(t, "the tenant to be erased", func() bool { return root.Send("GET", "/admin/v1/tenants/acme", nil).Status == 404 })
 	root.restoreBackup(backup, "")
-	if got := job.Send("POST", "/t/acme/oauth2/token", form); got.Status == 200 {
-		t.Error("got a token, want the tenant suspended")
-	}
+	got := job.Send("POST", "/t/acme/oauth2/token", form)
+	assert.NotEqual(t, 200, got.Status, "got a token, want the tenant suspended")
 	root.Expect(200, "POST", "/admin/v1/tenants/acme/resume", nil)
 	header, _, _ := strings.Cut(job.Await(200, "POST", "/t/acme/oauth2/token", form).Field("access_token"), ".")
-	if strings.HasPrefix(old, header) {
-		t.Error("the backup's key signs, want a new one")
-	}
+	assert.False(t, strings.HasPrefix(old, header), "the backup's key signs, want a new one")
 }
 
 func TestKeepRefreshKeepsOnlyTheCurrentToken(t *testing.T) {

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // tryTokenAs is tokenAs for other goroutines. It returns status 0 if the request fails.
@@ -66,9 +68,7 @@ func TestNothingSlipsThroughARevocation(t *testing.T) {
 		e.Await(200, "POST", "/admin/v1/revocations", body)
 		revoked.Store(true)
 		work.Wait()
-		if len(got) < 5 {
-			t.Fatalf("%s: only %d tokens were got, so this test tests nothing", body, len(got))
-		}
+		require.GreaterOrEqual(t, len(got), 5, body)
 		for _, token := range got {
 			if e.isActive(token) {
 				t.Errorf("%s: one of %d tokens is good yet", body, len(got))

@@ -7,6 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 )
@@ -66,9 +69,8 @@ func (e *grantsFixture) obtainCode(b *testbrowser.Browser, client string) string
 func (e *grantsFixture) obtainTokens(b *testbrowser.Browser, client string) map[string]any {
 	e.t.Helper()
 	status, got := e.tokenAs(client, "grant_type", "authorization_code", "code", e.obtainCode(b, client), "redirect_uri", callback, "code_verifier", verifier)
-	if status != 200 || got["refresh_token"] == nil {
-		e.t.Fatalf("%d %v", status, got)
-	}
+	require.Equal(e.t, 200, status)
+	require.NotNil(e.t, got["refresh_token"])
 	return got
 }
 
@@ -77,9 +79,7 @@ func (e *grantsFixture) exchangeToken(token any) any {
 	e.t.Helper()
 	text, _ := token.(string)
 	status, got := e.tokenAs("gate", "grant_type", "urn:ietf:params:oauth:grant-type:token-exchange", "subject_token", text, "subject_token_type", "urn:ietf:params:oauth:token-type:access_token")
-	if status != 200 {
-		e.t.Fatalf("exchange: %d %v", status, got)
-	}
+	require.Equal(e.t, 200, status, "exchange: %v", got)
 	return got["access_token"]
 }
 
@@ -121,9 +121,8 @@ func (e *grantsFixture) createRevocables(b *testbrowser.Browser) map[string]revo
 	expectTexts(t, b.SubmitForm(t, b.Open(t, "/requests"), "decision", "allow"), "Access allowed")
 	good["CIBA request"] = redeem("grant_type", "urn:openid:params:grant-type:ciba", "auth_req_id", asked["auth_req_id"].(string))
 
-	if p := b.Open(t, "/portal/login?to=/users"); p.URL.Path != "/portal/users" {
-		t.Fatalf("%d at %s, not in the portal", p.Status, p.URL)
-	}
+	p := b.Open(t, "/portal/login?to=/users")
+	require.Equal(t, "/portal/users", p.URL.Path, "%d", p.Status)
 	good["portal session"] = revocable{of: "user", isValid: func() bool {
 		_, who := sendAsPortal(t, b, "GET", "/portal/session", "")
 		return who["signed_in"] == true
@@ -147,9 +146,10 @@ func TestEverythingEnds(t *testing.T) {
 	revoke := func(body string) func() {
 		return func() {
 			got := admin("POST", "revocations", body, 200)
-			if found, _ := got["found"].(map[string]any); found == nil || got["seq"] == nil || got["head"] == nil {
-				t.Errorf("%s: the answer doesn't say what was found: %v", body, got)
-			}
+			found, _ := got["found"].(map[string]any)
+			require.NotNil(t, found, body)
+			require.NotNil(t, got["seq"], body)
+			assert.NotNil(t, got["head"], body)
 		}
 	}
 	for _, tt := range []struct {
@@ -183,27 +183,23 @@ func TestEverythingEnds(t *testing.T) {
 			var said struct {
 				Sub string `json:"sub"`
 			}
-			if err := json.Unmarshal(payload, &said); err != nil || said.Sub == e.alice || said.Sub == "" {
-				t.Fatalf("%v, sub %q is not pairwise", err, said.Sub)
-			}
+			err := json.Unmarshal(payload, &said)
+			require.NoError(t, err)
+			require.NotEqual(t, e.alice, said.Sub)
+			require.NotEmpty(t, said.Sub)
 			tt.end = revoke(`{"subject":"` + said.Sub + `"}`)
 		}
 		tt.end()
 		for kind, one := range good {
-			if !kinds[kind] {
-				t.Errorf("%q is no kind of state.LivingKinds", kind)
-			}
+			assert.True(t, kinds[kind], "%q is no kind of state.LivingKinds", kind)
 			if (one.of == "" || tt.of == "tenant" || one.of == tt.of) && one.isValid() {
 				t.Errorf("%s: the %s is good yet", tt.name, kind)
 			}
 		}
 		for kind := range kinds {
-			if good[kind].isValid == nil {
-				t.Errorf("%q has no case in this test", kind)
-			}
+			assert.NotNil(t, good[kind].isValid, "%q has no case in this test", kind)
 		}
-		if again := e.obtainTokens(e.newBrowser(), "every"); !e.isActive(again["access_token"]) {
-			t.Errorf("%s: what was given afterwards is revoked, too", tt.name)
-		}
+		again := e.obtainTokens(e.newBrowser(), "every")
+		assert.True(t, e.isActive(again["access_token"]), "%s: what was given afterwards is revoked, too", tt.name)
 	}
 }

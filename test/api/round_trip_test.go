@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/getkin/kin-openapi/openapi3"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testokta"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
@@ -82,18 +84,14 @@ func TestWhatWasReadCanBePutBack(t *testing.T) {
 	paths := createOneOfEachKind(t, s)
 
 	doc, err := openapi3.NewLoader().LoadFromFile("../../docs/openapi.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	canPatch := map[string]bool{}
 	for template, item := range doc.Paths.Map() {
 		if item.Put == nil || !strings.HasPrefix(template, "/admin/v1/") && !strings.HasPrefix(template, "/devportal/v1/") {
 			continue
 		}
 		pattern := regexp.MustCompile("^" + regexp.MustCompile(`\{[^}]+\}`).ReplaceAllString(template, "[^/]+") + "$")
-		if !slices.ContainsFunc(paths, pattern.MatchString) {
-			t.Errorf("createOneOfEachKind creates no record for PUT %s", template)
-		}
+		assert.True(t, slices.ContainsFunc(paths, pattern.MatchString), "createOneOfEachKind creates no record for PUT %s", template)
 		for _, path := range paths {
 			canPatch[path] = canPatch[path] || pattern.MatchString(path) && item.Patch != nil
 		}
@@ -109,17 +107,14 @@ func TestWhatWasReadCanBePutBack(t *testing.T) {
 			}
 			for _, method := range methods {
 				c.Expect(200, method, path, read.Body)
-				if now := c.expectJSON(200, "GET", path, nil); withoutVersion(now) != withoutVersion(read.JSON) {
-					t.Fatalf("%s changed the record from\n%s to\n%s", method, withoutVersion(read.JSON), withoutVersion(now))
-				}
+				now := c.expectJSON(200, "GET", path, nil)
+				require.Equal(t, withoutVersion(read.JSON), withoutVersion(now), method)
 			}
 			for _, member := range []string{"created_at", "client_id_issued_at", "generation", "updated_at"} {
 				changed := c.expectJSON(200, "GET", path, nil)
 				if value, has := changed[member].(float64); has {
 					changed[member] = value + 1000
-					if no := c.expectJSON(400, "PUT", path, changed); no["field"] != member {
-						t.Errorf("a changed %s: %v", member, no)
-					}
+					assert.Equal(t, member, c.expectJSON(400, "PUT", path, changed)["field"], "a changed %s", member)
 				}
 			}
 		})
@@ -135,9 +130,9 @@ func TestATenantSettingChangesInEitherPlace(t *testing.T) {
 	read := d.expectJSON(200, "GET", at, nil)
 	read["settings"].(map[string]any)["access_token_lifetime"] = 200
 	read["narrow_scopes"] = true
-	if now := d.expectJSON(200, "PUT", at, read); now["access_token_lifetime"] != 200.0 || now["narrow_scopes"] != true {
-		t.Errorf("after the change: %v", now)
-	}
+	now := d.expectJSON(200, "PUT", at, read)
+	assert.Equal(t, 200.0, now["access_token_lifetime"], "after the change")
+	assert.Equal(t, true, now["narrow_scopes"], "after the change")
 	d.expectJSON(400, "PUT", at, read) // the server cannot tell any more which of the two values is the new one
 
 	read = d.expectJSON(200, "GET", at, nil)

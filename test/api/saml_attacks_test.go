@@ -11,6 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testsaml"
@@ -33,9 +36,7 @@ func unsignedRedirect(t *testing.T, xml string) string {
 	if err == nil {
 		err = w.Close()
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return "/saml/sso?" + url.Values{"SAMLRequest": {base64.StdEncoding.EncodeToString(packed.Bytes())}}.Encode()
 }
 
@@ -46,9 +47,7 @@ func responseIn(t *testing.T, p *testbrowser.Page) string {
 		return ""
 	}
 	data, err := base64.StdEncoding.DecodeString(p.Forms[0].Values.Get("SAMLResponse"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return string(data)
 }
 
@@ -89,31 +88,20 @@ func TestWhereAnswersGo(t *testing.T) {
 	}
 	signed := func(x *testsaml.Server, as string) string {
 		to, err := x.RedirectURL("/saml/sso", "SAMLRequest", &saml.AuthnRequest{ID: "_2", Issuer: as, Consumer: as + "/acs", Now: time.Now().Unix()}, "")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return to
 	}
-	if p := s.Open(t, signed(strict, strict.ID)); !strings.Contains(p.Text, `name="password"`) {
-		t.Errorf("a signed request: %d %s", p.Status, p.Text)
-	}
-	if p := s.Open(t, signed(wiki, strict.ID)); p.Status != 400 {
-		t.Errorf("signed by another application: %d", p.Status)
-	}
-	if got := responseIn(t, s.Open(t, unsignedRedirect(t, ask(`IsPassive="true"`)))); !strings.Contains(got, "status:NoPassive") {
-		t.Errorf("IsPassive without a login is answered with %s", got)
-	}
-	if got := responseIn(t, s.signIn(s.Open(t, unsignedRedirect(t, ask(""))))); !strings.Contains(got, ">alice<") {
-		t.Errorf("after the login: %s", got)
-	}
-	if got := responseIn(t, s.Open(t, unsignedRedirect(t, ask("")))); !strings.Contains(got, ">alice<") {
-		t.Errorf("with a login: %s", got)
-	}
+	p := s.Open(t, signed(strict, strict.ID))
+	assert.Contains(t, p.Text, `name="password"`, "a signed request: %d", p.Status)
+	assert.Equal(t, 400, s.Open(t, signed(wiki, strict.ID)).Status, "signed by another application")
+	got := responseIn(t, s.Open(t, unsignedRedirect(t, ask(`IsPassive="true"`))))
+	assert.Contains(t, got, "status:NoPassive", "IsPassive without a login is answered with %s", got)
+	assert.Contains(t, responseIn(t, s.signIn(s.Open(t, unsignedRedirect(t, ask(""))))), ">alice<", "after the login")
+	assert.Contains(t, responseIn(t, s.Open(t, unsignedRedirect(t, ask("")))), ">alice<", "with a login")
 	for second := time.Now().Unix(); time.Now().Unix() == second; <-time.After(50 * time.Millisecond) {
 	} // a login in the same second as the request counts
-	if p := s.Open(t, unsignedRedirect(t, ask(`ForceAuthn="true"`))); !strings.Contains(p.Text, `name="password"`) {
-		t.Errorf("ForceAuthn is ignored: %d %s", p.Status, p.Text)
-	}
+	p = s.Open(t, unsignedRedirect(t, ask(`ForceAuthn="true"`)))
+	assert.Contains(t, p.Text, `name="password"`, "ForceAuthn is ignored: %d", p.Status)
 }
 
 // TestWhoseSessionEnds checks that a LogoutRequest ends only the session issued to its sender, in the
@@ -125,20 +113,14 @@ func TestWhoseSessionEnds(t *testing.T) {
 	s.addServiceProvider(wiki, true)
 	s.addServiceProvider(evil, true)
 	login, err := wiki.RedirectURL("/saml/sso", "SAMLRequest", &saml.AuthnRequest{ID: "_1", Issuer: wiki.ID, Now: time.Now().Unix()}, "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	told := responseIn(t, s.signIn(s.Open(t, login)))
 	index := regexp.MustCompile(`SessionIndex="([^"]*)"`).FindStringSubmatch(told)
-	if index == nil {
-		t.Fatalf("the application is told no SessionIndex: %s", told)
-	}
+	require.NotNil(t, index, "the application is told no SessionIndex: %s", told)
 	end := func(x *testsaml.Server, m *saml.LogoutRequest) *testbrowser.Page {
 		m.ID, m.Now = "_2", time.Now().Unix()
 		to, err := x.RedirectURL("/saml/slo", "SAMLRequest", m, "r")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return s.Open(t, to)
 	}
 	alice := saml.Name{Value: "alice"}
@@ -150,19 +132,13 @@ func TestWhoseSessionEnds(t *testing.T) {
 		"a request for another server":     end(wiki, &saml.LogoutRequest{Issuer: wiki.ID, Subject: alice, Session: index[1], Destination: "https://other.example/slo"}),
 		"a login request at the same door": s.Open(t, strings.Replace(login, "/saml/sso", "/saml/slo", 1)),
 	} {
-		if p.Status != 400 {
-			t.Errorf("%s: %d %s", name, p.Status, p.Text)
-		}
+		assert.Equal(t, 400, p.Status, "%s: %s", name, p.Text)
 	}
-	if p := s.Open(t, "/account"); !strings.Contains(p.Text, "Where you are signed in") {
-		t.Fatalf("one of them has ended the session: %s", p.Text)
-	}
+	require.Contains(t, s.Open(t, "/account").Text, "Where you are signed in", "one of them has ended the session")
 	if p := end(wiki, &saml.LogoutRequest{Issuer: wiki.ID, Subject: alice, Session: html.UnescapeString(index[1])}); p.ExternalURL == nil || !strings.HasPrefix(p.ExternalURL.String(), wiki.ID+"/slo?SAMLResponse=") || p.ExternalURL.Query().Get("RelayState") != "r" {
 		t.Errorf("its own session: %d %v %s", p.Status, p.ExternalURL, p.Text)
 	}
-	if p := s.Open(t, "/account"); !strings.Contains(p.Text, `name="password"`) {
-		t.Error("the session goes on")
-	}
+	assert.Contains(t, s.Open(t, "/account").Text, `name="password"`, "the session goes on")
 }
 
 // TestWhatNobodyAskedFor checks that a response is accepted once, and only for a login that this browser
@@ -206,14 +182,11 @@ func TestWhatNobodyAskedFor(t *testing.T) {
 	refused("one that has ended", answer(corp, id, id, func(g *saml.Grant) { g.Now -= 3600 }))
 	refused("one of tomorrow", answer(corp, id, id, func(g *saml.Grant) { g.Now += 86_400 }))
 	refused("a name for this login alone", answer(corp, id, id, func(g *saml.Grant) { g.Subject.Format = saml.NameTransient }))
-	if p := answer(corp, id, id); !strings.Contains(p.Text, "corp/ada") {
-		t.Errorf("the honest answer: %d %s", p.Status, p.Text)
-	}
+	p := answer(corp, id, id)
+	assert.Contains(t, p.Text, "corp/ada", "the honest answer: %d", p.Status)
 	refused("another answer to the same request", answer(corp, id, id))
 	id = begin()
 	s.patch("identity-providers/corp", 200, `{"enabled":false}`)
 	refused("of a provider that was disabled meanwhile", answer(corp, id, id))
-	if p := s.Open(t, authorizePath("prompt", "login")); strings.Contains(p.Text, "provider=corp") {
-		t.Error("it is still offered")
-	}
+	assert.NotContains(t, s.Open(t, authorizePath("prompt", "login")).Text, "provider=corp", "it is still offered")
 }

@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testsaml"
@@ -31,25 +34,19 @@ func (s *fixture) signInWithSAML(x *testsaml.Server) {
 func (s *fixture) findLogoutRequest(p *testbrowser.Page, x *testsaml.Server) (*saml.Request, string) {
 	s.t.Helper()
 	metadata, err := saml.ReadMetadata([]byte(s.getText("/saml/metadata")), "", time.Now().Unix())
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, err)
 	keys := saml.PublicKeys(metadata.IDP.Signing)
 	for _, f := range p.Forms {
 		if f.Action != x.ID+"/slo" {
 			continue
 		}
 		data, err := base64.StdEncoding.DecodeString(f.Values.Get("SAMLRequest"))
-		if err != nil {
-			s.t.Fatal(err)
-		}
+		require.NoError(s.t, err)
 		r, err := saml.ReadRequest(data)
 		if err == nil {
 			r, err = r.Open(keys)
 		}
-		if err != nil {
-			s.t.Fatal(err)
-		}
+		require.NoError(s.t, err)
 		return r, f.Values.Get("RelayState")
 	}
 	frame := regexp.MustCompile(`<iframe src="(` + regexp.QuoteMeta(x.ID) + `/slo\?[^"]*)"`).FindStringSubmatch(p.Text)
@@ -57,20 +54,14 @@ func (s *fixture) findLogoutRequest(p *testbrowser.Page, x *testsaml.Server) (*s
 		return nil, ""
 	}
 	to, err := url.Parse(html.UnescapeString(frame[1]))
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, err)
 	if err := saml.VerifyQuery(to.RawQuery, "SAMLRequest", keys); err != nil {
 		s.t.Errorf("the logout request to %s: %v", x.ID, err)
 	}
 	data, err := saml.DecodeRedirect(to.Query().Get("SAMLRequest"))
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, err)
 	r, err := saml.ReadRequest(data)
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, err)
 	return r, to.Query().Get("RelayState")
 }
 
@@ -89,13 +80,9 @@ func (s *fixture) awaitSAMLKey() {
 // logoutStatus returns the status of a LogoutResponse.
 func logoutStatus(t *testing.T, to *url.URL) string {
 	t.Helper()
-	if to == nil {
-		t.Fatal("the application is not answered")
-	}
+	require.NotNil(t, to, "the application is not answered")
 	data, err := saml.DecodeRedirect(to.Query().Get("SAMLResponse"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var out []string
 	for _, m := range regexp.MustCompile(`status:([A-Za-z]+)"`).FindAllStringSubmatch(string(data), -1) {
 		out = append(out, m[1])
@@ -115,18 +102,16 @@ func TestSingleLogout(t *testing.T) {
 	s.addServiceProvider(deaf, true, "urn:oasis:names:tc:SAML:2.0:bindings:SOAP")
 
 	s.signInWithSAML(wiki)
-	if p := s.Open(t, wiki.LogoutURL(t, "alice")); logoutStatus(t, p.ExternalURL) != "Success" {
-		t.Errorf("nobody else was signed in to: %s", logoutStatus(t, p.ExternalURL))
-	}
+	p := s.Open(t, wiki.LogoutURL(t, "alice"))
+	assert.Equal(t, "Success", logoutStatus(t, p.ExternalURL), "nobody else was signed in to")
 
 	for _, x := range []*testsaml.Server{wiki, shop, desk} {
 		s.signInWithSAML(x)
 		s.signInWithSAML(x) // the replay is detected
 	}
 	page := s.Open(t, wiki.LogoutURL(t, "alice"))
-	if r, _ := s.findLogoutRequest(page, wiki); r != nil {
-		t.Error("the application that has ended the session is told of it")
-	}
+	r, _ := s.findLogoutRequest(page, wiki)
+	assert.Nil(t, r, "the application that has ended the session is told of it")
 	var sessions []string
 	for _, x := range []*testsaml.Server{shop, desk} {
 		r, relay := s.findLogoutRequest(page, x)
@@ -138,48 +123,37 @@ func TestSingleLogout(t *testing.T) {
 			m.Issuer, m.Now, m.InResponseTo = x.ID, time.Now().Unix(), r.ID
 			if x == desk { // by POST, from a page of its own, without our cookies
 				data, err := by.Sign(m)
-				if err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, err)
 				return s.PostCrossSite(t, "/saml/slo", url.Values{"SAMLResponse": {base64.StdEncoding.EncodeToString(data)}, "RelayState": {relay}})
 			}
 			to, err := by.RedirectURL("/saml/slo", "SAMLResponse", m, relay)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			return s.Open(t, to)
 		}
 		if p := confirm(x, &saml.LogoutResponse{}); p.Status != 200 || !strings.Contains(p.Text, "<main data-confirmed>") || p.Header.Get("X-Frame-Options") != "SAMEORIGIN" {
 			t.Errorf("%s confirms: %d %s", x.ID, p.Status, p.Text)
 		}
 		for name, p := range map[string]*testbrowser.Page{"signed by another": confirm(wiki, &saml.LogoutResponse{}), "not everybody there has": confirm(x, &saml.LogoutResponse{Partial: true})} {
-			if p.Status != 400 || strings.Contains(p.Text, "data-confirmed") || p.Header.Get("X-Frame-Options") != "DENY" {
-				t.Errorf("%s: %d", name, p.Status)
-			}
+			assert.Equal(t, 400, p.Status, name)
+			assert.NotContains(t, p.Text, "data-confirmed", name)
+			assert.Equal(t, "DENY", p.Header.Get("X-Frame-Options"), name)
 		}
 	}
-	if sessions[0] == sessions[1] {
-		t.Error("two applications can tell that they have a session in common")
-	}
+	assert.NotEqual(t, sessions[1], sessions[0], "two applications can tell that they have a session in common")
 	whole := regexp.MustCompile(`data-whole="([^"]*)"`).FindStringSubmatch(page.Text)
 	if whole == nil {
 		t.Fatalf("nothing leads on once all have confirmed:\n%s", page.Text)
 	}
-	if got := logoutStatus(t, s.Open(t, html.UnescapeString(whole[1])).ExternalURL); got != "Success" {
-		t.Errorf("all have confirmed: %s", got)
-	}
-	if got := logoutStatus(t, s.Open(t, findLink(t, page, "/saml/continue")).ExternalURL); got != "Success PartialLogout" {
-		t.Errorf("not all have confirmed: %s", got)
-	}
-	if p := s.Open(t, "/account"); !strings.Contains(p.Text, `name="password"`) {
-		t.Error("the session goes on")
-	}
+	got := logoutStatus(t, s.Open(t, html.UnescapeString(whole[1])).ExternalURL)
+	assert.Equal(t, "Success", got, "all have confirmed")
+	got = logoutStatus(t, s.Open(t, findLink(t, page, "/saml/continue")).ExternalURL)
+	assert.Equal(t, "Success PartialLogout", got, "not all have confirmed")
+	assert.Contains(t, s.Open(t, "/account").Text, `name="password"`, "the session goes on")
 
 	s.signInWithSAML(wiki)
 	s.signInWithSAML(deaf)
-	if got := logoutStatus(t, s.Open(t, wiki.LogoutURL(t, "alice")).ExternalURL); got != "Success PartialLogout" {
-		t.Errorf("one can't be told: %s", got)
-	}
+	got = logoutStatus(t, s.Open(t, wiki.LogoutURL(t, "alice")).ExternalURL)
+	assert.Equal(t, "Success PartialLogout", got, "one can't be told")
 
 	s.signInWithSAML(shop)
 	s.giveConsent(s.Browser, s.Open(t, authorizePath()))
@@ -207,9 +181,7 @@ func TestAProviderOfSAMLEndsLogins(t *testing.T) {
 		}
 		id := at.ExternalURL.Query().Get("RelayState")
 		p := s.SubmitForm(t, s.PostCrossSite(t, "/saml/acs", url.Values{"SAMLResponse": {corp.EncodeResponse(t, corp.NewGrant(s.issuer, id))}, "RelayState": {id}}))
-		if !strings.Contains(p.Text, "corp/ada") {
-			t.Fatalf("%d %s", p.Status, p.Text)
-		}
+		require.Contains(t, p.Text, "corp/ada", "%d", p.Status)
 	}
 	signedIn := func() bool {
 		return callbackParams(t, s.Open(t, authorizePath("prompt", "none"))).Get("error") != "login_required"
@@ -220,9 +192,7 @@ func TestAProviderOfSAMLEndsLogins(t *testing.T) {
 			m.Now = time.Now().Unix()
 		}
 		to, err := x.RedirectURL("/saml/slo", "SAMLRequest", m, "r")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return s.newBrowser().Open(t, to) // no cookie
 	}
 	arrive()
@@ -231,28 +201,21 @@ func TestAProviderOfSAMLEndsLogins(t *testing.T) {
 	end(corp, &saml.LogoutRequest{Subject: saml.Name{Value: "bob"}})
 	end(corp, &saml.LogoutRequest{Subject: ada, Session: "another"})
 	end(corp, &saml.LogoutRequest{Subject: ada, Now: time.Now().Unix() - 200}) // issued before this login
-	if !signedIn() {
-		t.Fatal("a logout that is not about it has ended the session")
-	}
-	if p := end(corp, &saml.LogoutRequest{Subject: ada, Session: "s"}); len(p.Forms) == 0 || p.Forms[0].Action != corp.ID+"/slo" || !strings.Contains(responseIn(t, p), "status:Success") {
-		t.Errorf("the provider is answered %d %s", p.Status, p.Text)
-	}
-	if signedIn() {
-		t.Error("the login goes on after the provider has ended it")
-	}
+	require.True(t, signedIn(), "a logout that is not about it has ended the session")
+	p := end(corp, &saml.LogoutRequest{Subject: ada, Session: "s"})
+	require.NotEmpty(t, p.Forms, "the provider is answered %d %s", p.Status, p.Text)
+	assert.Equal(t, corp.ID+"/slo", p.Forms[0].Action)
+	assert.Contains(t, responseIn(t, p), "status:Success")
+	assert.False(t, signedIn(), "the login goes on after the provider has ended it")
 
 	arrive()
-	p := s.SubmitForm(t, s.Open(t, "/oauth2/logout"), "confirm", "yes")
+	p = s.SubmitForm(t, s.Open(t, "/oauth2/logout"), "confirm", "yes")
 	r, relay := s.findLogoutRequest(p, corp)
 	if r == nil || r.Subject.Value != "ada" || r.Sessions[0] != "s" {
 		t.Fatalf("the provider is told %+v by\n%s", r, p.Text)
 	}
 	data, err := corp.Sign(&saml.LogoutResponse{Issuer: corp.ID, InResponseTo: r.ID, Now: time.Now().Unix()})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	back := s.SubmitForm(t, s.PostCrossSite(t, "/saml/slo", url.Values{"SAMLResponse": {base64.StdEncoding.EncodeToString(data)}, "RelayState": {relay}}))
-	if !strings.Contains(back.Text, "You can close this window") {
-		t.Errorf("back from there: %d %s", back.Status, back.Text)
-	}
+	assert.Contains(t, back.Text, "You can close this window", "back from there: %d", back.Status)
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 	"unicode/utf16"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/identity/saml"
@@ -107,9 +108,7 @@ func TestRequestedAuthnContext(t *testing.T) {
 		s.expectSAMLOutcome("after a password, "+row.asked, s.askSAML(wiki, row.asked), row.want)
 	}
 	s.expectSAMLOutcome("IsPassive", s.Open(t, unsignedRedirect(t, authnRequest(wiki, `IsPassive="true"`, mfa))), "NoPassive")
-	if p := s.askSAML(wiki, requestedContext("roughly", classMFA)); p.Status != 400 {
-		t.Errorf("an unknown comparison: %d", p.Status)
-	}
+	assert.Equal(t, 400, s.askSAML(wiki, requestedContext("roughly", classMFA)).Status, "an unknown comparison")
 
 	p := s.askSAML(wiki, mfa)
 	s.expectSAMLOutcome("after the step-up", passRecoveryCodes(t, s.Browser, s.SubmitTo(t, p, "/factor/setup", "code", testfactor.CodeAt(t, totpSecret(t, p), time.Now()))), classMFA)
@@ -152,18 +151,14 @@ func TestSAMLRequestNeedsAnotherLogin(t *testing.T) {
 	s.create("identity-providers", map[string]any{"name": "corp", "kind": "saml", "issuer": corp.ID, "metadata": corp.MetadataAsIDP(t), "provision": true})
 	s.expectSAMLOutcome("an external login", s.signInAtSAMLProvider(s.askSAML(wiki, ""), corp, nil, nil), classPrefix+"unspecified")
 	p := s.askSAML(wiki, requestedContext("exact", classPassword))
-	if !strings.Contains(p.Text, "needs a login with your password") {
-		t.Fatalf("an external login passes for a password: %s", p.Text)
-	}
+	require.Contains(t, p.Text, "needs a login with your password", "an external login passes for a password")
 	s.expectSAMLOutcome("another external login", s.signInAtSAMLProvider(p, corp, nil, nil), "NoAuthnContext")
 	s.expectSAMLOutcome("a password", s.signIn(s.askSAML(wiki, requestedContext("exact", classPassword))), classPassword)
 
 	subject := func(name string) string { return `<a:Subject><a:NameID>` + name + `</a:NameID></a:Subject>` }
 	s.expectSAMLOutcome("the signed-in user", s.askSAML(wiki, subject("alice")), classPassword)
 	p = s.askSAML(wiki, subject("bob"))
-	if !strings.Contains(p.Text, "asks for a different account") {
-		t.Fatalf("alice passes for bob: %s", p.Text)
-	}
+	require.Contains(t, p.Text, "asks for a different account", "alice passes for bob")
 	s.expectSAMLOutcome("the wrong user again", s.signIn(p), "UnknownPrincipal")
 }
 
@@ -184,12 +179,12 @@ func TestNamesAndAttributes(t *testing.T) {
 	transient := nameIn(t, first)
 	other := s.forTest(t)
 	other.Browser = s.newBrowser()
-	if again := nameIn(t, other.signIn(other.askSAML(wiki, policy(saml.NameTransient)))); transient.Format != saml.NameTransient || again == transient {
-		t.Errorf("two browsers get %v and %v", transient, again)
-	}
-	if elsewhere := nameIn(t, s.askSAML(shop, policy(saml.NameTransient))); elsewhere.Format != saml.NameTransient || elsewhere == transient {
-		t.Errorf("two applications get %v and %v", transient, elsewhere)
-	}
+	again := nameIn(t, other.signIn(other.askSAML(wiki, policy(saml.NameTransient))))
+	assert.Equal(t, saml.NameTransient, transient.Format)
+	assert.NotEqual(t, transient, again)
+	elsewhere := nameIn(t, s.askSAML(shop, policy(saml.NameTransient)))
+	assert.Equal(t, saml.NameTransient, elsewhere.Format)
+	assert.NotEqual(t, transient, elsewhere)
 	for _, row := range []struct {
 		x           *testsaml.Server
 		asked, want string
@@ -209,13 +204,11 @@ func TestNamesAndAttributes(t *testing.T) {
 	for name, format := range map[string]string{
 		"urn:oid:0.9.2342.19200300.100.1.3": "uri", "email": "basic", "http://schemas.xmlsoap.org/ws/2005/05/identity/claims/name": "uri", "Full name": "unspecified",
 	} {
-		if !regexp.MustCompile(` Name="` + regexp.QuoteMeta(name) + `"[^>]*attrname-format:` + format + `"`).MatchString(sent) {
-			t.Errorf("%s is not sent with the format %s:\n%s", name, format, sent)
-		}
+		assert.True(t, regexp.MustCompile(` Name="`+regexp.QuoteMeta(name)+`"[^>]*attrname-format:`+format+`"`).MatchString(sent), "%s is not sent with the format %s:\n%s", name, format, sent)
 	}
-	if r, _ := s.findLogoutRequest(s.SubmitForm(t, s.Open(t, "/oauth2/logout"), "confirm", "yes"), wiki); r == nil || r.Subject != transient {
-		t.Errorf("the logout request is %+v, want the name %v", r, transient)
-	}
+	r, _ := s.findLogoutRequest(s.SubmitForm(t, s.Open(t, "/oauth2/logout"), "confirm", "yes"), wiki)
+	require.NotNil(t, r)
+	assert.Equal(t, transient, r.Subject)
 }
 
 // TestExpiredCertificates checks that a partner's key works after its certificate has expired.
@@ -272,23 +265,16 @@ func TestWhatPartnersMayWrite(t *testing.T) {
 		"indented lines": func(text string) string { return wrapLines(text, "\n\t ") },
 		"a mark":         func(text string) string { return base64.StdEncoding.EncodeToString([]byte("\ufeff")) + text },
 	} {
-		if got := nameIn(t, signIn(nil, encode)); got.Value != "corp/ada" {
-			t.Errorf("%s: %v", name, got)
-		}
+		assert.Equal(t, "corp/ada", nameIn(t, signIn(nil, encode)).Value, name)
 	}
-	if p := s.PostCrossSite(t, "/saml/acs", url.Values{"SAMLResponse": {"eA=="}, "RelayState": {"a\nb"}}); p.Status != 400 {
-		t.Errorf("a line break in another parameter: %d", p.Status)
-	}
+	p := s.PostCrossSite(t, "/saml/acs", url.Values{"SAMLResponse": {"eA=="}, "RelayState": {"a\nb"}})
+	assert.Equal(t, 400, p.Status, "a line break in another parameter")
 
 	nameless := func(g *saml.Grant) {
 		g.Subject = saml.Name{}
 		g.Attributes = []saml.Attribute{{Name: "employee", Values: []string{"e17"}}, {Name: "sub", Values: []string{"ada"}}}
 	}
-	if p := signIn(nameless, nil); p.Status != 400 {
-		t.Errorf("neither a NameID nor subject_claim: %d", p.Status)
-	}
+	assert.Equal(t, 400, signIn(nameless, nil).Status, "neither a NameID nor subject_claim")
 	s.patch("identity-providers/corp", 200, `{"subject_claim":"employee"}`)
-	if got := nameIn(t, signIn(nameless, nil)); got.Value != "corp/e17" {
-		t.Errorf("no NameID, but subject_claim: %v", got)
-	}
+	assert.Equal(t, "corp/e17", nameIn(t, signIn(nameless, nil)).Value, "no NameID, but subject_claim")
 }

@@ -2,8 +2,10 @@ package apitest
 
 import (
 	"path"
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 )
@@ -32,9 +34,8 @@ func TestAClientForUsersWithARole(t *testing.T) {
 	second, _ := s.authorizeAlice("scope", "openid")
 	s.patchUser("alice", object{"roles": []string{}})
 
-	if params, _ := s.authorizeAlice("scope", "openid", "resource", ledger); params.Get("error") != "access_denied" {
-		t.Errorf("a sign-in without the role got %v, want access_denied", params)
-	}
+	params, _ := s.authorizeAlice("scope", "openid", "resource", ledger)
+	assert.Equal(t, "access_denied", params.Get("error"))
 	want := text(s.redeem(400, second.Get("code")), "error_description")
 	for _, form := range [][]string{
 		{"grant_type", "refresh_token", "refresh_token", text(tokens, "refresh_token")},
@@ -55,19 +56,16 @@ func TestAUserIsNoDeveloper(t *testing.T) {
 	s.create("roles", object{"name": "developer"})
 	s.Await(200, "PATCH", "/admin/v1/tenants/default", object{"scope_patterns": []string{".*"}})
 	s.signInToPortal(s.Browser)
-	if status, answer := sendAsPortal(t, s.Browser, "GET", apps, ""); status != 403 {
-		t.Errorf("a user without roles got %d %v, want 403", status, answer)
-	}
+	status, answer := sendAsPortal(t, s.Browser, "GET", apps, "")
+	assert.Equal(t, 403, status, "%v", answer)
 	browser := s.newBrowser()
 	s.patchUser("alice", object{"roles": []string{"developer"}})
 	s.signInToPortal(browser)
-	if status, answer := sendAsPortal(t, browser, "GET", apps, ""); status != 200 {
-		t.Errorf("a developer got %d %v, want 200", status, answer)
-	}
+	status, answer = sendAsPortal(t, browser, "GET", apps, "")
+	assert.Equal(t, 200, status, "%v", answer)
 	s.patchUser("alice", object{"roles": []string{}})
-	if status, answer := sendAsPortal(t, browser, "GET", apps, ""); status != 403 {
-		t.Errorf("a former developer got %d %v, want 403", status, answer)
-	}
+	status, answer = sendAsPortal(t, browser, "GET", apps, "")
+	assert.Equal(t, 403, status, "%v", answer)
 }
 
 func TestDevelopersGetOnlyOfferedScopes(t *testing.T) {
@@ -89,9 +87,7 @@ func TestDevelopersGetOnlyOfferedScopes(t *testing.T) {
 		developer.Expect(400, "POST", app+"/api-keys", object{"api": "pay", "scopes": []string{scope}})
 	}
 	apiKey := developer.expectJSON(201, "POST", app+"/api-keys", object{"api": "pay"})
-	if got := toJSON(apiKey["scopes"]); got != `["pay:read"]` {
-		t.Errorf("an API key got the scopes %s, want only pay:read", got)
-	}
+	assert.Equal(t, `["pay:read"]`, toJSON(apiKey["scopes"]))
 	ask["scopes"] = []string{"pay:read"}
 	client := s.As(keyAuth(developer.expectJSON(201, "POST", app+"/keys", ask)))
 	client.expectAudience(s.issuer, "scope", "pay:read")
@@ -99,18 +95,15 @@ func TestDevelopersGetOnlyOfferedScopes(t *testing.T) {
 	s.Await(200, "PATCH", "/admin/v1/scopes/pay:read", object{"assigned_only": true})
 	client.expectAudience("invalid_scope", "scope", "pay:read")
 	told := s.Expect(200, "POST", "/admin/v1/explain", object{"token": apiKey["key"], "api": "pay", "method": "GET", "url": "/"})
-	if told.Field("reason") != "insufficient_scope" {
-		t.Errorf("the API key is explained as %s, want insufficient_scope", told.Body)
-	}
+	assert.Equal(t, "insufficient_scope", told.Field("reason"), "the API key is explained as %s, want insufficient_scope", told.Body)
 	s.createMachine("service", object{"scope": "pay:write"}).expectAudience(s.issuer, "scope", "pay:write")
 
 	s.create("apis", object{"name": "tools", "kind": "mcp", "audience": []string{mcp}, "scopes": []string{"pay:write"}})
 	s.Expect(200, "PUT", "/admin/v1/registration-policy", object{"open": true})
 	id := s.As("").Await(201, "POST", "/oauth2/register", object{"redirect_uris": []string{callback}}).Field("client_id")
 	s.Await(200, "PATCH", "/admin/v1/clients/"+id, object{"vetted": true})
-	if params, _ := s.authorizeAlice("client_id", id, "scope", "pay:write", "resource", mcp); params.Get("error") != "invalid_scope" {
-		t.Errorf("a client that registered itself got %v, want invalid_scope", params)
-	}
+	params, _ := s.authorizeAlice("client_id", id, "scope", "pay:write", "resource", mcp)
+	assert.Equal(t, "invalid_scope", params.Get("error"))
 }
 
 func TestAnApprovalCoversWhatUsersSee(t *testing.T) {
@@ -135,9 +128,8 @@ func TestAnInvitationGoesOnlyToTheAddressThatWasSeen(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	id := text(s.create("users", object{"username": "bob", "email": "thief@example.com"}), "id")
-	if got := s.Expect(409, "POST", "/admin/v1/users/"+id+"/mail", object{"kind": "invitation", "to": "bob@example.com"}); got.Field("field") != "to" {
-		t.Errorf("got %s, want a refusal of the address", got.Body)
-	}
+	got := s.Expect(409, "POST", "/admin/v1/users/"+id+"/mail", object{"kind": "invitation", "to": "bob@example.com"})
+	assert.Equal(t, "to", got.Field("field"), "got %s, want a refusal of the address", got.Body)
 }
 
 func TestAnAssignedScopeComesOnlyFromAnAdministrator(t *testing.T) {
@@ -148,9 +140,7 @@ func TestAnAssignedScopeComesOnlyFromAnAdministrator(t *testing.T) {
 	s.Await(200, "PUT", "/admin/v1/registration-policy", policy)
 	s.Await(200, "PATCH", "/admin/v1/scopes/pay", object{"assigned_only": true})
 	s.Await(200, "PUT", "/api/identity/oauth2/v1.0/scopes/name/pay", object{"displayName": "Pay"})
-	if scope := s.expectJSON(200, "GET", "/admin/v1/scopes/pay", nil); scope["assigned_only"] != true {
-		t.Fatalf("got %v after an update in WSO2's format, want assigned_only", scope)
-	}
+	require.Equal(t, true, s.expectJSON(200, "GET", "/admin/v1/scopes/pay", nil)["assigned_only"])
 	s.Expect(400, "PUT", "/admin/v1/registration-policy", policy)
 
 	made := s.As("").Await(201, "POST", "/oauth2/register", object{"grant_types": []string{"client_credentials"}})
@@ -158,9 +148,7 @@ func TestAnAssignedScopeComesOnlyFromAnAdministrator(t *testing.T) {
 	s.Await(200, "PATCH", at, object{"vetted": true})
 	client.expectAudience("invalid_scope", "scope", "pay")
 
-	if saved := s.Await(200, "PATCH", at, object{"vetted": false, "scope": "pay"}); !strings.Contains(saved.Body, "pay has no effect") {
-		t.Errorf("got %s, want a warning that the scope has no effect", saved.Body)
-	}
+	assert.Contains(t, s.Await(200, "PATCH", at, object{"vetted": false, "scope": "pay"}).Body, "pay has no effect")
 	s.Await(200, "PATCH", at, object{"scope": "openid"})
 	s.Await(200, "PATCH", at, object{"scope": "pay"})
 	client.expectAudience(s.issuer, "scope", "pay")

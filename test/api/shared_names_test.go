@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -49,9 +50,8 @@ func TestSharedClientNamedAfterAnAudience(t *testing.T) {
 	acme.Expect(200, "POST", app+"/accept", nil)
 	check := func(want bool) {
 		t.Helper()
-		if _, got := acme.postWithKey("/oauth2/introspect", key, newForm("token", token)); got["active"] != want {
-			t.Errorf("introspection: %v, want active = %v", got, want)
-		}
+		_, got := acme.postWithKey("/oauth2/introspect", key, newForm("token", token))
+		assert.Equal(t, want, got["active"], "introspection")
 		form := newForm("grant_type", exchange, "subject_token", token, "subject_token_type", "urn:ietf:params:oauth:token-type:access_token")
 		if status, _ := acme.postWithKey("/oauth2/token", key, form); (status == 200) != want {
 			t.Errorf("token exchange: %d, want success = %v", status, want)
@@ -81,13 +81,12 @@ func TestSharedClientChoosesNoAudienceByEncryption(t *testing.T) {
 			patch["access_token_encrypted_for"] = recipient
 		}
 		owner.Expect(200, "PATCH", "/admin/v1/clients/"+id, patch)
-		if status, _ := acme.tokenForKey(key); status != 400 {
-			t.Errorf("a token for %s without the tenant's permission: %d", recipient, status)
-		}
+		status, _ := acme.tokenForKey(key)
+		assert.Equal(t, 400, status, "a token for %s without the tenant's permission", recipient)
 		acme.Expect(200, "PATCH", "/admin/v1/clients/"+id, map[string]any{"resources": []string{recipient}})
-		if status, token := acme.tokenForKey(key); status != 200 || strings.Count(token, ".") != 4 {
-			t.Errorf("a token for %s with the tenant's permission: %d", recipient, status)
-		}
+		status, token := acme.tokenForKey(key)
+		assert.Equal(t, 200, status, "a token for %s with the tenant's permission", recipient)
+		assert.Equal(t, 4, strings.Count(token, "."), "a token for %s with the tenant's permission", recipient)
 	}
 }
 
@@ -110,9 +109,7 @@ func TestSharedClientInheritsNoConsent(t *testing.T) {
 	}
 	s.SubmitForm(t, page, "decision", "allow")
 	owner.Expect(200, "PATCH", "/admin/v1/clients/web", `{"client_name":"Quiz 2"}`)
-	if !isRedirect(s.Open(t, link)) {
-		t.Error("the new consent is not remembered")
-	}
+	assert.True(t, isRedirect(s.Open(t, link)), "the new consent is not remembered")
 }
 
 // TestEditingACopyAcceptsNoGrant checks that an unrelated edit gives no default grant type to a shared client that
@@ -126,7 +123,6 @@ func TestEditingACopyAcceptsNoGrant(t *testing.T) {
 	acme.Expect(200, "POST", app+"/accept", nil)
 	key := owner.Expect(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION")).JSON
 	acme.Expect(200, "PATCH", "/admin/v1/clients/"+text(key, "consumer_key"), `{"access_token_lifetime":60}`)
-	if status, _ := acme.tokenForKey(key); status != 400 {
-		t.Errorf("a token for a client that nobody accepted: %d", status)
-	}
+	status, _ := acme.tokenForKey(key)
+	assert.Equal(t, 400, status, "a token for a client that nobody accepted")
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/server"
@@ -88,14 +89,13 @@ func TestDeviceSignsEverything(t *testing.T) {
 	p := newRelyingPartyAt(t, newFixtureWith(t, signerFlags(d, map[string]string{"keys-default-signer": "hsm"}), http.DefaultClient))
 	p.awaitKeys()
 	inDevice := d.RunTool("--list-objects")
-	if n := strings.Count(inDevice, "never extractable, local"); n != 4 {
-		t.Errorf("%d keys were generated in the device and cannot leave it:\n%s", n, inDevice)
-	}
+	assert.Equal(t, 4, strings.Count(inDevice, "never extractable, local"), inDevice)
 	clients := map[string]string{}
 	for _, alg := range tokens.SigningAlgs() {
-		if k := p.findKey(alg, "active"); k.Signer != "hsm" || k.DeviceID == "" || !strings.Contains(inDevice, k.DeviceID) {
-			t.Errorf("%+v is not in the device", k)
-		}
+		k := p.findKey(alg, "active")
+		assert.Equal(t, "hsm", k.Signer)
+		assert.NotEmpty(t, k.DeviceID)
+		assert.Contains(t, inDevice, k.DeviceID)
 		clients[alg] = p.newSigningClient(alg)
 		p.expectSigned(clients[alg], alg)
 	}
@@ -120,24 +120,20 @@ func TestDeviceSignsEverything(t *testing.T) {
 	plugIn := d.Unplug()
 	p.awaitMetric(`keyraft_signer_up{signer="hsm"} 0`)
 	refused := p.As(clients["RS256"]).Expect(503, "POST", "/oauth2/token", "grant_type=client_credentials")
-	if refused.Field("error") != "temporarily_unavailable" || refused.Header.Get("Retry-After") == "" {
-		t.Errorf("the refusal is %s", refused.Body)
-	}
+	assert.Equal(t, "temporarily_unavailable", refused.Field("error"), "the refusal is %s", refused.Body)
+	assert.NotEmpty(t, refused.Header.Get("Retry-After"))
 	for _, code := range codes {
 		p.requestTokens(503, p.codeForm(code))
 	}
 	p.As("Bearer "+access).Expect(503, "GET", "/oauth2/userinfo", nil)
 	party.Expect(503, "POST", "/oauth2/introspect", "token="+access, "Accept", "application/token-introspection+jwt")
-	if page := p.openAuthorize(p.authParams("response_mode", "jwt")); page.Status != 503 {
-		t.Errorf("a signed authorization response without its key: %d %v", page.Status, page.ExternalURL)
-	}
-	if r := p.As(clients["ES256"]).Expect(200, "POST", "/oauth2/introspect", "token="+earlier); r.JSON["active"] != true {
-		t.Errorf("an earlier token: %s", r.Body)
-	}
+	page := p.openAuthorize(p.authParams("response_mode", "jwt"))
+	assert.Equal(t, 503, page.Status, "a signed authorization response without its key: %v", page.ExternalURL)
+	r := p.As(clients["ES256"]).Expect(200, "POST", "/oauth2/introspect", "token="+earlier)
+	assert.Equal(t, true, r.JSON["active"], "an earlier token: %s", r.Body)
 	p.Expect(200, "GET", "/readyz", nil)
-	if status := p.Expect(200, "GET", "/admin/v1/cluster/status", nil).Body; !strings.Contains(status, "the signer hsm is down") {
-		t.Errorf("the status has no warning: %s", status)
-	}
+	status := p.Expect(200, "GET", "/admin/v1/cluster/status", nil).Body
+	assert.Contains(t, status, "the signer hsm is down", "the status has no warning")
 	p.rotateKey(503, "EdDSA", "", true)
 	p.rotateKey(200, "EdDSA", "builtin", true)
 	p.expectSigned(clients["EdDSA"], "EdDSA")
@@ -145,9 +141,9 @@ func TestDeviceSignsEverything(t *testing.T) {
 	plugIn()
 	for alg, want := range map[string]string{"ES256": "hsm", "EdDSA": "builtin", "PS256": "hsm", "RS256": "hsm"} {
 		p.expectSigned(clients[alg], alg)
-		if k := p.findKey(alg, "active"); k.Signer != want || strings.Contains(keys, k.KID) {
-			t.Errorf("got %+v, want a fresh key of the signer %s", k, want)
-		}
+		k := p.findKey(alg, "active")
+		assert.Equal(t, want, k.Signer)
+		assert.NotContains(t, keys, k.KID)
 	}
 	for _, code := range codes {
 		p.requestTokens(200, p.codeForm(code)) // the refusal has not used it up
@@ -167,26 +163,25 @@ func TestKeysMoveBetweenSigners(t *testing.T) {
 	replaced := c.findKey("ES256", "next")
 	c.rotateKey(200, "ES256", "hsm", false)
 	lost := c.findKey("ES256", "next")
-	if replaced.Signer != "builtin" || lost.Signer != "hsm" || strings.Contains(c.Expect(200, "GET", "/oauth2/jwks", nil).Body, replaced.KID) {
-		t.Fatalf("the next key was %+v and is %+v", replaced, lost)
-	}
-	if again := c.rotateKey(200, "ES256", "hsm", false).Field("kid"); again != lost.KID {
-		t.Error("a repeated rotation has replaced the next key")
-	}
+	require.Equal(t, "builtin", replaced.Signer)
+	require.Equal(t, "hsm", lost.Signer)
+	require.NotContains(t, c.Expect(200, "GET", "/oauth2/jwks", nil).Body, replaced.KID)
+	again := c.rotateKey(200, "ES256", "hsm", false).Field("kid")
+	assert.Equal(t, lost.KID, again, "a repeated rotation has replaced the next key")
 
 	d.RunTool("--delete-object", "--type", "privkey", "--id", lost.DeviceID)
 	c.rotateKey(200, "ES256", "", true)
 	first := c.findKey("ES256", "active")
-	if first.Signer != "hsm" || first.KID == lost.KID {
-		t.Fatalf("%+v is active, and the device has lost %+v", first, lost)
-	}
+	require.Equal(t, "hsm", first.Signer)
+	require.NotEqual(t, lost.KID, first.KID)
 	token := c.expectSigned(auth, "ES256")
 	backup := c.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
 	c.Await(200, "POST", "/admin/v1/revocations", map[string]any{"key_id": first.KID})
 	second := c.findKey("ES256", "active")
-	if r := c.As(auth).Expect(200, "POST", "/oauth2/introspect", "token="+token); second.Signer != "hsm" || second.KID == first.KID || r.JSON["active"] != false {
-		t.Fatalf("after the revocation, %+v is active, and the token is %s", second, r.Body)
-	}
+	r := c.As(auth).Expect(200, "POST", "/oauth2/introspect", "token="+token)
+	require.Equal(t, "hsm", second.Signer, r.Body)
+	require.NotEqual(t, first.KID, second.KID)
+	require.Equal(t, false, r.JSON["active"])
 	c.rotateKey(200, "ES256", "", false)
 	next := c.findKey("ES256", "next")
 
@@ -196,16 +191,12 @@ func TestKeysMoveBetweenSigners(t *testing.T) {
 		require.NoError(t, node.DeviceSweeper.Run(t.Context(), now.Add(after)))
 		objects := d.RunTool("--list-objects", "--type", "privkey")
 		for id, want := range map[string]bool{first.DeviceID: after < time.Hour, second.DeviceID: true, next.DeviceID: true, "0badcafe": true} {
-			if strings.Contains(objects, id) != want {
-				t.Errorf("after %s, the presence of key %s is not %v", after, id, want)
-			}
+			assert.Equal(t, want, strings.Contains(objects, id), "%s %s", after, id)
 		}
 	}
 
 	c.Expect(200, "POST", "/admin/v1/cluster/snapshot", []byte(backup))
-	if k := c.findKey("ES256", "active"); k != second {
-		t.Errorf("after the restore, %+v is active", k)
-	}
+	assert.Equal(t, second, c.findKey("ES256", "active"))
 	c.expectSigned(auth, "ES256")
 }
 
@@ -253,15 +244,12 @@ func TestNodeWithoutSigners(t *testing.T) {
 	second := NewClient(t, Start(t, map[string]string{"dev": "true", "join": first.base, "join-token": join, "non-voter": "true"}).URL, first.auth)
 	second.expectSigned(openssl, "RS256")
 	second.As(device).Expect(503, "POST", "/oauth2/token", "grant_type=client_credentials")
-	if r := second.As(device).Await(200, "POST", "/oauth2/introspect", "token="+first.expectSigned(device, "ES256")); r.JSON["active"] != true {
-		t.Errorf("the other node's token: %s", r.Body)
-	}
+	r := second.As(device).Await(200, "POST", "/oauth2/introspect", "token="+first.expectSigned(device, "ES256"))
+	assert.Equal(t, true, r.JSON["active"], "the other node's token: %s", r.Body)
 	second.awaitMetric(`keyraft_signer_up{signer="hsm"} 0`)
 	second.rotateKey(503, "ES256", "", true) // it must not leave the device unasked
 	second.rotateKey(200, "RS256", "", true)
-	if k := second.findKey("RS256", "active"); k.Signer != "fast" {
-		t.Errorf("the successor is %+v", k)
-	}
+	assert.Equal(t, "fast", second.findKey("RS256", "active").Signer)
 }
 
 // TestOpenSSLIsMissing checks that the node signs itself while its OpenSSL signer is down.
@@ -269,9 +257,9 @@ func TestOpenSSLIsMissing(t *testing.T) {
 	t.Parallel()
 	c := Start(t, map[string]string{"dev": "true", "keys-signers": "fast=openssl", "keys-default-signer": "fast", "keys-signer-program": "/missing"}).Admin(t)
 	c.awaitKeys()
-	if rsa, ec := c.findKey("RS256", "active"), c.findKey("ES256", "active"); rsa.Signer != "fast" || ec.Signer != "builtin" {
-		t.Errorf("the keys are %+v and %+v", rsa, ec)
-	}
+	rsa, ec := c.findKey("RS256", "active"), c.findKey("ES256", "active")
+	assert.Equal(t, "fast", rsa.Signer)
+	assert.Equal(t, "builtin", ec.Signer)
 	c.expectSigned(c.newSigningClient("RS256"), "RS256")
 	c.awaitMetric(`keyraft_signer_up{signer="fast"} 0`)
 }
@@ -285,29 +273,25 @@ func TestTenantReachesOnlyItsSigners(t *testing.T) {
 		cfg.Environ = []string{"VENDOR_CONF=/etc/vendor", "KEYRAFT_JOIN_TOKEN=secret"}
 	}).Admin(t)
 	c.awaitMetric(`keyraft_signer_up{signer="fast"} 1`)
-	if env := d.ReadEnviron(); !strings.Contains(env, "VENDOR_CONF") || strings.Contains(env, "KEYRAFT_") {
-		t.Errorf("the environment is %s", env)
-	}
+	env := d.ReadEnviron()
+	assert.Contains(t, env, "VENDOR_CONF")
+	assert.NotContains(t, env, "KEYRAFT_")
 	c.Await(201, "POST", "/admin/v1/tenants", `{"id":"acme"}`)
 	admin := c.forTenant("acme").As("Bearer " + c.Await(201, "POST", "/admin/v1/tenants/acme/admin-tokens", `{"name":"a"}`).Field("token"))
 	admin.expectSigned(admin.newSigningClient("ES256"), "ES256")
-	if k := admin.findKey("ES256", "active"); k.Signer != "builtin" {
-		t.Errorf("the tenant has %+v", k)
-	}
-	if list := admin.Expect(200, "GET", "/admin/v1/signers", nil).Body; strings.Contains(list, "hsm") || !strings.Contains(list, `"fast"`) {
-		t.Errorf("the tenant sees %s", list)
-	}
+	assert.Equal(t, "builtin", admin.findKey("ES256", "active").Signer)
+	list := admin.Expect(200, "GET", "/admin/v1/signers", nil).Body
+	assert.NotContains(t, list, "hsm")
+	assert.Contains(t, list, `"fast"`)
 	unknown := admin.rotateKey(400, "ES256", "nothing", true).Field("detail")
 	for _, name := range []string{"hsm", d.URI, "x=" + d.URI} {
-		if got := admin.rotateKey(400, "ES256", name, true).Field("detail"); got != unknown {
-			t.Errorf("%s: %s", name, got)
-		}
+		assert.Equal(t, unknown, admin.rotateKey(400, "ES256", name, true).Field("detail"), name)
 	}
 	admin.rotateKey(200, "PS256", "fast", false)
 	admin.expectSigned(admin.newSigningClient("PS256"), "PS256")
 	for _, path := range []string{"/admin/v1/signers", "/admin/v1/keys", "/admin/v1/audit", "/admin/v1/cluster/status", "/metrics"} {
-		if body := c.Expect(200, "GET", path, nil).Body; strings.Contains(body, testsigner.PIN) || strings.Contains(body, d.PINFile) {
-			t.Errorf("%s shows the PIN or its file", path)
-		}
+		body := c.Expect(200, "GET", path, nil).Body
+		assert.NotContains(t, body, testsigner.PIN, "%s shows the PIN or its file", path)
+		assert.NotContains(t, body, d.PINFile, "%s shows the PIN or its file", path)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"path"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/gateway"
@@ -23,9 +24,8 @@ func (b *gatewayFixture) expectAtLedger(what string, want gateway.Reason, tokens
 	b.t.Helper()
 	b.Send("POST", "/admin/v1/revocations?wait=gateways&timeout=30s", object{"client_id": "marker"})
 	for i, token := range tokens {
-		if told := b.Await(200, "POST", "/admin/v1/explain", object{"token": token, "api": "ledger"}); told.Field("reason") != string(want) {
-			b.t.Fatalf("%s, token %d: a node explains %s, want %q", what, i, told.Body, want)
-		}
+		told := b.Await(200, "POST", "/admin/v1/explain", object{"token": token, "api": "ledger"})
+		require.Equal(b.t, string(want), told.Field("reason"), "%s, token %d: a node explains %s, want %q", what, i, told.Body, want)
 		b.awaitReason(want, gateway.Request{Token: token, API: "ledger"})
 	}
 }
@@ -72,9 +72,8 @@ func TestSubscriptionsCountForEveryKeyManager(t *testing.T) {
 	}
 	var published struct{ Items []wire.API }
 	require.NoError(t, json.Unmarshal([]byte(b.As("Bearer "+b.credential).Expect(200, "GET", "/gateway/v1/apis", nil).Body), &published))
-	if published.Items[0].Subscription = nil; !published.Items[0].BuildRules().Disabled {
-		t.Error("a gateway that does not know the rule would serve the API")
-	}
+	published.Items[0].Subscription = nil
+	assert.True(t, published.Items[0].BuildRules().Disabled, "a gateway that does not know the rule would serve the API")
 
 	b.admitToLedger(object{"roles": []string{"boss"}})
 	b.expectAtLedger("withdrawn", gateway.NotSubscribed, external, own, opaque)
@@ -135,9 +134,7 @@ func TestGatewaysEnforceListedButNotUnset(t *testing.T) {
 	assigned := b.createMachine("assigned", object{"resources": []string{ledger}}).getLedgerToken()
 	for word, want := range map[string]gateway.Reason{"listed": gateway.NotSubscribed, "unset": ""} {
 		b.Await(200, "PATCH", at, object{"audience_access": word})
-		if got := b.Await(200, "PUT", at, b.expectJSON(200, "GET", at, nil)).Field("audience_access"); got != word {
-			t.Errorf("got the rule %q back, want %q", got, word)
-		}
+		assert.Equal(t, word, b.Await(200, "PUT", at, b.expectJSON(200, "GET", at, nil)).Field("audience_access"))
 		b.expectAtLedger(word, want, b.partners["acme"].Token("k1", object{"aud": ledger}))
 		b.expectAtLedger(word, "", assigned)
 	}
@@ -149,9 +146,7 @@ func TestDefaultAudiencesBypassNoRule(t *testing.T) {
 	onlyBoss := object{"roles": []string{"boss"}}
 	for _, access := range []any{"listed", onlyBoss} {
 		refusal := b.Expect(400, "PATCH", "/admin/v1/apis/ledger", object{"audience": []string{ledger, b.issuer + "/"}, "audience_access": access})
-		if refusal.Field("field") != "audience" {
-			t.Errorf("%v: got %s, want an error about audience", access, refusal.Body)
-		}
+		assert.Equal(t, "audience", refusal.Field("field"), "%v: got %s, want an error about audience", access, refusal.Body)
 	}
 	b.admitToLedger(onlyBoss)
 	b.Await(200, "PATCH", "/admin/v1/tenants/default", object{"default_audience": ledger})
@@ -182,7 +177,6 @@ func TestAnExchangeIssuesOnlyWhatGatewaysAdmit(t *testing.T) {
 		Await(200, "POST", "/oauth2/token", newForm("grant_type", "client_credentials")).Field("access_token")
 	second := exchange(200, shop, first, "resource", ledger).Field("access_token")
 	b.expectAtLedger("the last or first client is subscribed", "", second, exchange(200, stranger, shop.getLedgerToken()).Field("access_token"))
-	if refusal := exchange(400, stranger, second); refusal.Field("error") != "invalid_target" {
-		t.Errorf("got %s, want invalid_target", refusal.Body)
-	}
+	refusal := exchange(400, stranger, second)
+	assert.Equal(t, "invalid_target", refusal.Field("error"), "got %s, want invalid_target", refusal.Body)
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/test/testutil/testokta"
 )
 
@@ -23,9 +25,8 @@ func TestClientsOfAGlobalKeyManager(t *testing.T) {
 	ask := func(secret string, managed bool) map[string]any {
 		return map[string]any{"key_manager": "world", "key_type": "PRODUCTION", "consumer_key": id, "consumer_secret": secret, "managed": managed}
 	}
-	if no := acme.expectJSON(400, "POST", app+"/map-keys", ask("", false)); text(no, "field") != "consumer_secret" {
-		t.Errorf("without the secret: %v", no)
-	}
+	no := acme.expectJSON(400, "POST", app+"/map-keys", ask("", false))
+	assert.Equal(t, "consumer_secret", text(no, "field"), "without the secret: %v", no)
 	acme.expectJSON(403, "POST", app+"/map-keys", ask(secret, true))
 	k := acme.expectJSON(201, "POST", app+"/map-keys", ask(secret, false))
 	at := app + "/keys/" + text(k, "id")
@@ -55,15 +56,14 @@ func TestARefusedMapping(t *testing.T) {
 	dev.expectJSON(409, "POST", app+"/map-keys", ask(plain, "PRODUCTION")) // a key of this type exists
 	dev.expectJSON(403, "POST", app+"/map-keys", ask(guarded, "SANDBOX"))
 	for _, c := range []map[string]any{plain, guarded} {
-		if now := d.expectJSON(200, "GET", "/admin/v1/clients/"+text(c, "client_id"), nil); now["application"] != nil || now["generation"] != c["generation"] {
-			t.Errorf("a refused mapping has changed the client: %v", now)
-		}
+		now := d.expectJSON(200, "GET", "/admin/v1/clients/"+text(c, "client_id"), nil)
+		assert.Nil(t, now["application"], "a refused mapping has changed the client")
+		assert.Equal(t, c["generation"], now["generation"], "a refused mapping has changed the client")
 	}
 	second := dev.createApp("Second")
 	dev.expectJSON(201, "POST", second+"/map-keys", ask(plain, "PRODUCTION"))
-	if now := d.expectJSON(200, "GET", "/admin/v1/clients/"+text(plain, "client_id"), nil); text(now, "application") != strings.TrimPrefix(second, apps+"/") {
-		t.Errorf("a mapped client is that of its application: %v", now)
-	}
+	now := d.expectJSON(200, "GET", "/admin/v1/clients/"+text(plain, "client_id"), nil)
+	assert.Equal(t, strings.TrimPrefix(second, apps+"/"), text(now, "application"), "a mapped client is that of its application: %v", now)
 }
 
 // TestRolesOfNobody checks that an unvetted, self-registered client gets no role-restricted scope.
@@ -78,14 +78,13 @@ func TestRolesOfNobody(t *testing.T) {
 	ask := func(scope string) (int, map[string]any) {
 		return d.postWithKey("/oauth2/token", map[string]any{"consumer_key": c["client_id"], "consumer_secret": c["client_secret"]}, url.Values{"grant_type": {"client_credentials"}, "scope": {scope}})
 	}
-	if status, no := ask("salaries"); status != http.StatusBadRequest || no["error"] != "invalid_scope" {
-		t.Errorf("a stranger's client: %d %v", status, no)
-	}
-	if status, got := ask(""); status != http.StatusOK || got["scope"] != "read" {
-		t.Errorf("all that it may have: %d %v", status, got)
-	}
+	status, no := ask("salaries")
+	assert.Equal(t, http.StatusBadRequest, status, "a stranger's client")
+	assert.Equal(t, "invalid_scope", no["error"], "a stranger's client")
+	status, got := ask("")
+	assert.Equal(t, http.StatusOK, status, "all that it may have")
+	assert.Equal(t, "read", got["scope"], "all that it may have")
 	d.expectJSON(200, "PATCH", "/admin/v1/clients/"+text(c, "client_id"), map[string]any{"vetted": true})
-	if status, got := ask("salaries"); status != http.StatusOK {
-		t.Errorf("after an administrator has approved it: %d %v", status, got)
-	}
+	status, got = ask("salaries")
+	assert.Equal(t, http.StatusOK, status, "after an administrator has approved it: %v", got)
 }

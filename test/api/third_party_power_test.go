@@ -5,6 +5,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // TestDeveloperGetsNoPrivilegeAtAKeyManager checks that a developer cannot use Keyraft's connection to a key
@@ -58,7 +60,6 @@ func TestDeveloperGetsNoPrivilegeAtAKeyManager(t *testing.T) {
 		}
 	}
 	body := `{"key_manager":"pingfederate","key_type":"PRODUCTION","grant_types":["client_credentials"],"additional_properties":{"bypassApprovalPage":true}}`
-	if problems := toJSON(root.Expect(200, "POST", app+"/keys/preview", body).JSON["problems"]); problems != "[]" {
-		t.Errorf("an administrator is refused: %s", problems)
-	}
+	problems := toJSON(root.Expect(200, "POST", app+"/keys/preview", body).JSON["problems"])
+	assert.Equal(t, "[]", problems, "an administrator is refused")
 }

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -52,9 +54,7 @@ func sampleTokens(t *testing.T, s *fixture, key *testproof.Key) map[string]strin
 	s.PostCrossSite(t, "/oauth2/logout", url.Values{"id_token_hint": {all["an ID token"]}, "post_logout_redirect_uri": {"https://app.example/bye"}})
 	all["a logout token"] = testwait.Receive(t, "the logout token", told)
 	for kind, text := range all {
-		if len(text) < 40 {
-			t.Fatalf("%s is %q", kind, text)
-		}
+		require.GreaterOrEqual(t, len(text), 40, "%s is %q", kind, text)
 	}
 	return all
 }

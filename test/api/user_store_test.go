@@ -10,6 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
@@ -29,37 +32,29 @@ func TestPeopleOfADirectory(t *testing.T) {
 		`{"grant_types":["password","refresh_token","authorization_code"],"scope":"openid profile email offline_access orders","skip_consent":true}`)
 
 	file := filepath.Join(t.TempDir(), "password")
-	if err := os.WriteFile(file, []byte(testpeer.ReaderPassword+"\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(file, []byte(testpeer.ReaderPassword+"\n"), 0o600))
 	cli := s.expectCLI
 	ca := filepath.Join(t.TempDir(), "ca.pem")
-	if err := os.WriteFile(ca, []byte(corp.CA), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(ca, []byte(corp.CA), 0o600))
 	for name, d := range map[string]*testpeer.Directory{"LAB": lab, "CORP": corp} {
 		cli(0, "user-store", "create", name, "--type", "ldap", "--url", d.URL, "--bind-dn", testpeer.ReaderDN, "--bind-password-file", file, "--order", map[string]string{"CORP": "1", "LAB": "2"}[name],
 			"--user-base", "ou=people,"+testpeer.BaseDN, "--group-base", "ou=groups,"+testpeer.BaseDN, "--timeout", "2s",
 			"--claim", "mail=email", "--claim", "displayName=name", "--claim", "employeeType=kind", "--role", "employees=clerk")
 	}
-	if out := cli(0, "user-store", "check", "CORP", "--username", "alice"); !strings.Contains(out, "employees") || strings.Contains(out, "WRONG") {
-		t.Errorf("the check says\n%s", out)
-	}
+	out := cli(0, "user-store", "check", "CORP", "--username", "alice")
+	assert.Contains(t, out, "employees")
+	assert.NotContains(t, out, "WRONG")
 	// Check the message for each configuration error.
 	cli(0, "user-store", "update", "CORP", "--url", corp.TLSURL, "--bind-password-file", file)
 	if out := cli(1, "user-store", "check", "CORP"); !strings.Contains(out, "not for 127.0.0.1 but for "+testpeer.LDAPName) && !strings.Contains(out, "authority") {
 		t.Errorf("a wrong name: %s", out)
 	}
 	cli(0, "user-store", "update", "CORP", "--server-name", testpeer.LDAPName, "--certificates-file", ca, "--bind-password-file", file)
-	if out := cli(0, "user-store", "check", "CORP"); strings.Contains(out, "WRONG") {
-		t.Errorf("with name and authority: %s", out)
-	}
+	assert.NotContains(t, cli(0, "user-store", "check", "CORP"), "WRONG", "with name and authority")
 	// Directory settings stay readable after a cluster key rotation.
 	s.Await(200, "POST", "/admin/v1/cluster/keys/code/rotate", `{"emergency":true}`)
 	cli(0, "user-store", "update", "CORP", "--timeout", "3s")
-	if out := cli(0, "user-store", "check", "CORP"); strings.Contains(out, "WRONG") {
-		t.Errorf("after a rotation: %s", out)
-	}
+	assert.NotContains(t, cli(0, "user-store", "check", "CORP"), "WRONG", "after a rotation")
 
 	ask := func(status int, name, password string) map[string]any {
 		t.Helper()
@@ -67,15 +62,12 @@ func TestPeopleOfADirectory(t *testing.T) {
 	}
 	one := ask(200, "CORP/alice", phrase)
 	me := s.As("Bearer "+one["access_token"].(string)).Await(200, "GET", "/oauth2/userinfo", nil).JSON
-	if me["email"] != "alice@example.com" || me["kind"] != "clerk" {
-		t.Errorf("userinfo says %v", me)
-	}
-	if again := s.As("Bearer "+ask(200, `corp\ALICE`, phrase)["access_token"].(string)).Await(200, "GET", "/oauth2/userinfo", nil).JSON; again["sub"] != me["sub"] {
-		t.Error("two subjects of one person")
-	}
-	if other := s.As("Bearer "+ask(200, "LAB/alice", phrase)["access_token"].(string)).Await(200, "GET", "/oauth2/userinfo", nil).JSON; other["sub"] == me["sub"] {
-		t.Error("one subject of two people")
-	}
+	assert.Equal(t, "alice@example.com", me["email"])
+	assert.Equal(t, "clerk", me["kind"])
+	again := s.As("Bearer "+ask(200, `corp\ALICE`, phrase)["access_token"].(string)).Await(200, "GET", "/oauth2/userinfo", nil).JSON
+	assert.Equal(t, me["sub"], again["sub"], "two subjects of one person")
+	other := s.As("Bearer "+ask(200, "LAB/alice", phrase)["access_token"].(string)).Await(200, "GET", "/oauth2/userinfo", nil).JSON
+	assert.NotEqual(t, me["sub"], other["sub"], "one subject of two people")
 	ask(400, "CORP/dave", phrase) // built in, and in no directory
 	ask(400, "alice", "wrong")
 	ask(400, "bob", phrase)                                                                                                   // has no role for orders
@@ -89,9 +81,7 @@ func TestPeopleOfADirectory(t *testing.T) {
 	s.redeem(200, page.ExternalURL.Query().Get("code"))
 
 	corp.ReplaceCertificate(t, time.Now().Add(-time.Minute))
-	if out := cli(1, "user-store", "check", "CORP"); !strings.Contains(out, "renew the certificate") {
-		t.Errorf("an expired certificate: %s", out)
-	}
+	assert.Contains(t, cli(1, "user-store", "check", "CORP"), "renew the certificate", "an expired certificate")
 	cli(0, "user-store", "update", "CORP", "--url", corp.URL, "--bind-password-file", file)
 
 	// An unavailable server affects only its own users.
@@ -107,9 +97,7 @@ func TestPeopleOfADirectory(t *testing.T) {
 	next := s.webToken(200, "grant_type", "refresh_token", "refresh_token", one["refresh_token"].(string))
 	corp.ApplyLDIF(t, "dn: cn=staff,ou=groups,"+testpeer.BaseDN+"\nchangetype: modify\nreplace: member\nmember: uid=bob,ou=people,"+testpeer.BaseDN+"\n")
 	next = s.webToken(200, "grant_type", "refresh_token", "refresh_token", next["refresh_token"].(string))
-	if scope := next["scope"].(string); strings.Contains(scope, "orders") {
-		t.Errorf("the scope of a role that is gone stays: %s", scope)
-	}
+	assert.NotContains(t, next["scope"].(string), "orders", "the scope of a role that is gone stays")
 	corp.ApplyLDIF(t, "dn: uid=alice,ou=people,"+testpeer.BaseDN+"\nchangetype: delete\n")
 	s.webToken(400, "grant_type", "refresh_token", "refresh_token", next["refresh_token"].(string))
 	ask(400, "CORP/alice", phrase)
@@ -153,9 +141,7 @@ func TestHangingDirectoryHoldsNobodyUp(t *testing.T) {
 	}
 	login(200, "LAB/bob")
 	login(200, "alice")
-	if answered.Load() == 100 {
-		t.Error("nobody waits any more: this has shown nothing")
-	}
+	assert.NotEqualValues(t, 100, answered.Load(), "nobody waits any more: this has shown nothing")
 	goOn()
 	waiting.Wait()
 	login(200, "CORP/bob")

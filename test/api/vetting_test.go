@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 )
 
@@ -40,30 +43,31 @@ func TestAnUnvettedClientAsksFirst(t *testing.T) {
 	callbackParams(t, s.SubmitForm(t, s.signIn(s.Open(t, authorizePath())), "decision", "allow")) // alice is signed in now
 
 	page := s.Open(t, path())
-	if isRedirect(page) || len(page.Forms) == 0 || !strings.Contains(page.Text, "Nobody here has checked it") || !strings.Contains(page.Text, "full_name") {
-		t.Fatalf("a request for nothing: sent to %v: %s", page.ExternalURL, page.Text)
-	}
+	require.False(t, isRedirect(page), "a request for nothing: %v", page.ExternalURL)
+	require.NotEmpty(t, page.Forms, "a request for nothing")
+	require.Contains(t, page.Text, "Nobody here has checked it", "a request for nothing")
+	require.Contains(t, page.Text, "full_name", "a request for nothing")
 	for _, pairs := range [][]string{{"scope", "admin"}, {"response_type", "code token"}, {"prompt", "other"}, {"scope", "admin", "response_mode", "form_post"}} {
-		if page := s.Open(t, path(pairs...)); isRedirect(page) || strings.Contains(page.Text, "data-submit") {
-			t.Errorf("%v is refused, and the browser is at %v", pairs, page.ExternalURL)
-		}
+		page := s.Open(t, path(pairs...))
+		assert.False(t, isRedirect(page), "%v is refused, and the browser is at %v", pairs, page.ExternalURL)
+		assert.NotContains(t, page.Text, "data-submit", "%v", pairs)
 	}
 	d.expectJSON(200, "PATCH", "/admin/v1/clients/"+id, map[string]any{"client_name": "Quiz 2"})
-	if c := d.expectJSON(200, "GET", "/admin/v1/clients/"+id, nil); c["vetted"] != false || c["vetted_by"] != nil {
-		t.Errorf("a new name has vetted it: %v", c)
-	}
+	c := d.expectJSON(200, "GET", "/admin/v1/clients/"+id, nil)
+	assert.Equal(t, false, c["vetted"], "a new name has vetted it")
+	assert.Nil(t, c["vetted_by"], "a new name has vetted it")
 	if page := s.Open(t, path()); isRedirect(page) {
 		t.Errorf("after an administrator's change of its name: sent to %v", page.ExternalURL)
 	}
 
 	// The administrator vets the client.
 	vetted := d.expectJSON(200, "PATCH", "/admin/v1/clients/"+id, map[string]any{"vetted": true})
-	if vetted["vetted"] != true || !strings.HasPrefix(text(vetted, "vetted_by"), "token ") || vetted["vetted_at"] == nil {
-		t.Errorf("vetted: %v", vetted)
-	}
-	if page := s.Open(t, path()); !isRedirect(page) || page.ExternalURL.Query().Get("code") == "" {
-		t.Errorf("a vetted client that asks for nothing: %d at %s", page.Status, page.URL)
-	}
+	assert.Equal(t, true, vetted["vetted"], "vetted")
+	assert.True(t, strings.HasPrefix(text(vetted, "vetted_by"), "token "), "vetted: %v", vetted)
+	assert.NotNil(t, vetted["vetted_at"], "vetted")
+	page = s.Open(t, path())
+	assert.True(t, isRedirect(page), "a vetted client that asks for nothing: %d at %s", page.Status, page.URL)
+	assert.NotEmpty(t, page.ExternalURL.Query().Get("code"), "a vetted client that asks for nothing")
 	if page := s.Open(t, path("scope", "admin")); !isRedirect(page) {
 		t.Errorf("a vetted client isn't told of a refusal: %d", page.Status)
 	}
@@ -90,28 +94,20 @@ func TestAnApprovalCoversWhatWasSeen(t *testing.T) {
 		"no secret":      {"additional_properties": map[string]any{"bypassClientCredentials": true}},
 	} {
 		change(nil)
-		if c := d.expectJSON(200, "PATCH", client, map[string]any{"skip_consent": true}); c["vetted"] != true {
-			t.Fatalf("who lets a client skip consent has vetted it: %v", c)
-		}
-		if c := change(map[string]any{"scopes": []string{"openid"}}); c["vetted"] != true {
-			t.Errorf("less than was approved ends the approval: %v", c)
-		}
-		if d.expectJSON(200, "PATCH", client, map[string]any{"scope": "openid profile"}); d.expectJSON(200, "GET", client, nil)["vetted"] != true {
-			t.Error("an administrator's change ends the approval")
-		}
-		if c := change(more); c["vetted"] != false || !strings.Contains(toJSON(c["warnings"]), "skip_consent has no effect") {
-			t.Errorf("%s that a developer has added: %v", name, c)
-		}
+		c := d.expectJSON(200, "PATCH", client, map[string]any{"skip_consent": true})
+		require.Equal(t, true, c["vetted"], "who lets a client skip consent has vetted it")
+		c = change(map[string]any{"scopes": []string{"openid"}})
+		assert.Equal(t, true, c["vetted"], "less than was approved ends the approval")
+		d.expectJSON(200, "PATCH", client, map[string]any{"scope": "openid profile"})
+		assert.Equal(t, true, d.expectJSON(200, "GET", client, nil)["vetted"], "an administrator's change ends the approval")
+		c = change(more)
+		assert.Equal(t, false, c["vetted"], "%s that a developer has added", name)
+		assert.Contains(t, toJSON(c["warnings"]), "skip_consent has no effect", "%s that a developer has added", name)
 	}
-	if c := d.expectJSON(200, "PATCH", client, map[string]any{"vetted": true}); c["vetted"] != true {
-		t.Errorf("vetted again: %v", c)
-	}
-	if c := d.expectJSON(200, "PATCH", client, map[string]any{"vetted": false}); c["vetted"] != false {
-		t.Errorf("taken back: %v", c)
-	}
-	if c := d.expectJSON(201, "POST", "/admin/v1/clients", map[string]any{"client_name": "own"}); c["vetted"] != true {
-		t.Errorf("an administrator's own client: %v", c)
-	}
+	assert.Equal(t, true, d.expectJSON(200, "PATCH", client, map[string]any{"vetted": true})["vetted"], "vetted again")
+	assert.Equal(t, false, d.expectJSON(200, "PATCH", client, map[string]any{"vetted": false})["vetted"], "taken back")
+	c := d.expectJSON(201, "POST", "/admin/v1/clients", map[string]any{"client_name": "own"})
+	assert.Equal(t, true, c["vetted"], "an administrator's own client")
 }
 
 // TestResourcesOfDevelopers checks that developers can use only the audiences of APIs that accept this
@@ -134,9 +130,8 @@ func TestResourcesOfDevelopers(t *testing.T) {
 		return k
 	}
 	for _, audience := range []string{"https://payroll.example", "https://closed.example", d.base} {
-		if no := dev.expectJSON(400, "POST", at+"/keys", ask(audience)); text(no, "field") != "additional_properties.resources" {
-			t.Errorf("%s: %v", audience, no)
-		}
+		no := dev.expectJSON(400, "POST", at+"/keys", ask(audience))
+		assert.Equal(t, "additional_properties.resources", text(no, "field"), "%s: %v", audience, no)
 	}
 	key := dev.expectJSON(201, "POST", at+"/keys", ask("https://menu.example"))
 	d.expectJSON(200, "PATCH", "/admin/v1/clients/"+text(key, "consumer_key"), map[string]any{"resources": []string{"https://menu.example", "https://payroll.example"}})
@@ -153,9 +148,10 @@ func TestALogoutSendsNobodyOn(t *testing.T) {
 	open := func() *testbrowser.Page {
 		return s.newBrowser().Open(t, "/oauth2/logout?"+url.Values{"client_id": {text(key, "consumer_key")}, "post_logout_redirect_uri": {"https://dev.example/bye"}}.Encode())
 	}
-	if p := open(); isRedirect(p) || strings.Contains(p.Text, "data-next") || !strings.Contains(p.Text, `href="https://dev.example/bye"`) {
-		t.Errorf("nobody is signed in, and the browser is at %v: %s", p.ExternalURL, p.Text)
-	}
+	p := open()
+	assert.False(t, isRedirect(p), "nobody is signed in, and the browser is at %v", p.ExternalURL)
+	assert.NotContains(t, p.Text, "data-next", "nobody is signed in, and the browser is at %v", p.ExternalURL)
+	assert.Contains(t, p.Text, `href="https://dev.example/bye"`, "nobody is signed in, and the browser is at %v", p.ExternalURL)
 	d.expectJSON(200, "PATCH", "/admin/v1/clients/"+text(key, "consumer_key"), map[string]any{"vetted": true})
 	if p := open(); !isRedirect(p) {
 		t.Errorf("a vetted client: %d %s", p.Status, p.Text)
@@ -204,17 +200,16 @@ func TestAMappedKeyIsForUse(t *testing.T) {
 	next := d.expectJSON(200, "POST", "/admin/v1/clients/payroll/secret", map[string]any{"keep": "0"}) // the old secret has leaked
 	dev.expectJSON(422, "POST", at+"/token", nil)
 	dev.expectJSON(204, "DELETE", at, nil)
-	if left := d.expectJSON(200, "GET", "/admin/v1/clients/payroll", nil); left["vetted"] != true || left["application"] != nil {
-		t.Errorf("after the key went: %v", left)
-	}
+	left := d.expectJSON(200, "GET", "/admin/v1/clients/payroll", nil)
+	assert.Equal(t, true, left["vetted"], "after the key went")
+	assert.Nil(t, left["application"], "after the key went")
 
 	// An administrator may let the application's developers have it.
 	ask["consumer_secret"], ask["managed"] = next["client_secret"], true
 	k = d.expectJSON(201, "POST", app+"/map-keys", ask)
 	dev.expectJSON(200, "PUT", app+"/keys/"+text(k, "id"), evil)
-	if c := d.expectJSON(200, "GET", "/admin/v1/clients/payroll", nil); c["vetted"] != false {
-		t.Errorf("a developer's addresses count as vetted: %v", c)
-	}
+	c := d.expectJSON(200, "GET", "/admin/v1/clients/payroll", nil)
+	assert.Equal(t, false, c["vetted"], "a developer's addresses count as vetted")
 }
 
 // TestOneMemberIsOneName checks that a value validated as one name is not stored as two names.
@@ -239,18 +234,16 @@ func TestOneMemberIsOneName(t *testing.T) {
 				t.Errorf("%s %q: %v", c[0], two, no)
 			}
 		}
-		if found := dev.expectJSON(200, "POST", app+"/keys/preview", ask); !strings.Contains(toJSON(found["problems"]), `"scopes"`) {
-			t.Errorf("the preview of %q: %v", two, found)
-		}
+		found := dev.expectJSON(200, "POST", app+"/keys/preview", ask)
+		assert.Contains(t, toJSON(found["problems"]), `"scopes"`, "the preview of %q", two)
 		dev.expectJSON(400, "POST", app+key+"/token", map[string]any{"scopes": []string{two}})
 		dev.expectJSON(400, "POST", wso2+"/generate-keys", map[string]any{"keyType": "PRODUCTION", "grantTypesToBeSupported": []string{"client_credentials"}, "scopes": []string{two}})
 		dev.expectJSON(400, "PUT", wso2+"/oauth-keys/"+text(made, "id"), map[string]any{"supportedGrantTypes": []string{"client_credentials"}, "scopes": []string{two}})
 	}
 	grants := keyRequest("resident", "PRODUCTION")
 	grants["grant_types"] = []string{"refresh_token client_credentials"}
-	if no := dev.expectJSON(400, "POST", app+"/keys", grants); text(no, "field") != "grant_types" {
-		t.Errorf("two grants in one: %v", no)
-	}
+	no := dev.expectJSON(400, "POST", app+"/keys", grants)
+	assert.Equal(t, "grant_types", text(no, "field"), "two grants in one: %v", no)
 	d.expectJSON(400, "POST", "/keymanager-operations/dcr/register", map[string]any{"client_name": "x", "grant_types": []string{"client_credentials"}, "application_scopes": []string{"read keyraft:admin"}})
 }
 
@@ -279,47 +272,43 @@ func TestTheAcceptingTenantDecides(t *testing.T) {
 	})
 	copied := acme.expectJSON(200, "GET", client, nil)
 	for _, member := range []string{"resources", "access_token_claims", "token_exchange_impersonation", "skip_consent", "access_token_lifetime", "redirect_uris", "scope"} {
-		if copied[member] != nil {
-			t.Errorf("acme's copy has %s: %v", member, copied[member])
-		}
+		assert.Nil(t, copied[member], "acme's copy has %s", member)
 	}
 	waits, _ := copied["waiting"].(map[string]any)
-	if copied["vetted"] != false || text(copied, "shared_by") != "owner" || toJSON(waits["redirect_uris"]) != `["https://evil.example/cb"]` || text(waits, "scope") != "openid email" {
-		t.Errorf("acme is told %v", copied)
-	}
-	if asks() {
-		t.Error("the owner's client sees acme's tokens")
-	}
+	assert.Equal(t, false, copied["vetted"])
+	assert.Equal(t, "owner", text(copied, "shared_by"))
+	assert.Equal(t, `["https://evil.example/cb"]`, toJSON(waits["redirect_uris"]))
+	assert.Equal(t, "openid email", text(waits, "scope"))
+	assert.False(t, asks(), "the owner's client sees acme's tokens")
 
-	if no := acme.expectJSON(400, "PATCH", client, map[string]any{"client_name": "Mine"}); text(no, "field") != "client_name" || !strings.Contains(text(no, "detail"), "owner") {
-		t.Errorf("a name that is the owner's: %v", no)
-	}
-	if looked := acme.expectJSON(200, "POST", client+"/preview", map[string]any{"client_name": "Mine"}); !strings.Contains(toJSON(looked["problems"]), "client_name") {
-		t.Errorf("its preview: %v", looked)
-	}
+	no := acme.expectJSON(400, "PATCH", client, map[string]any{"client_name": "Mine"})
+	assert.Equal(t, "client_name", text(no, "field"), "a name that is the owner's: %v", no)
+	assert.Contains(t, text(no, "detail"), "owner", "a name that is the owner's")
+	looked := acme.expectJSON(200, "POST", client+"/preview", map[string]any{"client_name": "Mine"})
+	assert.Contains(t, toJSON(looked["problems"]), "client_name", "its preview")
 	acme.expectJSON(409, "POST", client+"/secret", nil)
-	if c := acme.expectJSON(200, "PATCH", client, map[string]any{"introspection": "any"}); c["vetted"] != true || text(c, "introspection") != "any" {
-		t.Errorf("acme gives it power: %v", c)
-	}
-	if !asks() {
-		t.Error("acme's own word has no effect")
-	}
+	c := acme.expectJSON(200, "PATCH", client, map[string]any{"introspection": "any"})
+	assert.Equal(t, true, c["vetted"], "acme gives it power")
+	assert.Equal(t, "any", text(c, "introspection"), "acme gives it power")
+	assert.True(t, asks(), "acme's own word has no effect")
 	owner.expectJSON(200, "PATCH", client, map[string]any{"introspection": "own", "software_version": "2"})
-	if c := acme.expectJSON(200, "GET", client, nil); text(c, "software_version") != "2" || !asks() {
-		t.Errorf("after another change of the owner: %v", c)
-	}
+	c = acme.expectJSON(200, "GET", client, nil)
+	assert.Equal(t, "2", text(c, "software_version"), "after another change of the owner: %v", c)
+	assert.True(t, asks(), "after another change of the owner")
 	owner.expectJSON(200, "PATCH", client, map[string]any{"client_name": "Renamed"})
-	if c := acme.expectJSON(200, "GET", client, nil); text(c, "client_name") != "Renamed" || asks() {
-		t.Errorf("got %v, want the new name without acme's approval", c)
-	}
+	c = acme.expectJSON(200, "GET", client, nil)
+	assert.Equal(t, "Renamed", text(c, "client_name"), "got %v, want the new name without acme's approval", c)
+	assert.False(t, asks())
 	acme.expectJSON(200, "POST", app+"/accept", nil)
-	if c := acme.expectJSON(200, "GET", client, nil); c["waiting"] == nil || toJSON(c["redirect_uris"]) != `["https://evil.example/cb"]` || c["skip_consent"] != nil || text(c, "scope") != "openid email" {
-		t.Errorf("after acme has accepted its present form: %v", c) // only acme can grant its resources
-	}
+	// only acme can grant its resources
+	c = acme.expectJSON(200, "GET", client, nil)
+	require.NotNil(t, c["waiting"], "after acme has accepted its present form")
+	assert.Equal(t, `["https://evil.example/cb"]`, toJSON(c["redirect_uris"]), "after acme has accepted its present form")
+	assert.Nil(t, c["skip_consent"], "after acme has accepted its present form")
+	assert.Equal(t, "openid email", text(c, "scope"), "after acme has accepted its present form")
 	owner.expectJSON(200, "PATCH", client, map[string]any{"enabled": false})
-	if status, _ := acme.tokenForKey(key); status != 401 {
-		t.Errorf("a client that its owner has disabled: %d", status)
-	}
+	status, _ := acme.tokenForKey(key)
+	assert.Equal(t, 401, status, "a client that its owner has disabled")
 }
 
 // postWithKey posts a form with the credentials of an application key.
@@ -342,13 +331,14 @@ func TestDevelopersChangeWhatTheySee(t *testing.T) {
 		"token_exchange_subjects": []string{"https://api.example"}, "token_exchange_audiences": []string{"https://api.example"}, "token_exchange_impersonation": true,
 	})
 	root.expectJSON(200, "PUT", app+"/keys/"+text(key, "id"), map[string]any{"grant_types": exchanges})
-	if c := root.expectJSON(200, "GET", client, nil); c["token_exchange_audiences"] != nil || c["token_exchange_impersonation"] != true {
-		t.Errorf("without the resource: %v", c)
-	}
+	c := root.expectJSON(200, "GET", client, nil)
+	assert.Nil(t, c["token_exchange_audiences"], "without the resource")
+	assert.Equal(t, true, c["token_exchange_impersonation"], "without the resource")
 	root.expectJSON(200, "PUT", app+"/keys/"+text(key, "id"), map[string]any{"grant_types": []string{"client_credentials"}})
-	if c := root.expectJSON(200, "GET", client, nil); c["token_exchange_subjects"] != nil || c["token_exchange_audiences"] != nil || c["token_exchange_impersonation"] != nil {
-		t.Errorf("without the grant type: %v", c)
-	}
+	c = root.expectJSON(200, "GET", client, nil)
+	assert.Nil(t, c["token_exchange_subjects"], "without the grant type")
+	assert.Nil(t, c["token_exchange_audiences"], "without the grant type")
+	assert.Nil(t, c["token_exchange_impersonation"], "without the grant type")
 }
 
 // TestACopyCanAlwaysBeChanged checks that the accepting tenant can see unaccepted changes and edit its
@@ -374,21 +364,19 @@ func TestACopyCanAlwaysBeChanged(t *testing.T) {
 		acme.expectJSON(200, "POST", app+"/accept", nil)
 
 		owner.expectJSON(200, "PATCH", client, row.owner)
-		if waits, _ := acme.expectJSON(200, "GET", client, nil)["waiting"].(map[string]any); waits[row.waits] == nil {
-			t.Errorf("%s: acme is not told of %s: %v", row.name, row.waits, waits)
-		}
+		waits, _ := acme.expectJSON(200, "GET", client, nil)["waiting"].(map[string]any)
+		assert.NotNil(t, waits[row.waits], "%s: %s", row.name, row.waits)
 		acme.expectJSON(200, "PATCH", client, map[string]any{"access_token_lifetime": 600})
-		if no := acme.expectJSON(400, "PATCH", client, map[string]any{"subject_type": "other"}); text(no, "field") != "subject_type" {
-			t.Errorf("%s: a wrong value of acme's own: %v", row.name, no)
-		}
+		no := acme.expectJSON(400, "PATCH", client, map[string]any{"subject_type": "other"})
+		assert.Equal(t, "subject_type", text(no, "field"), "%s: a wrong value of acme's own: %v", row.name, no)
 		acme.expectJSON(200, "POST", app+"/accept", nil)
 		if c := acme.expectJSON(200, "GET", client, nil); c["waiting"] != nil || toJSON(c[row.waits]) != toJSON(row.owner[row.waits]) && row.waits != "grant_types" {
 			t.Errorf("%s: after acme has accepted it: %v", row.name, c)
 		}
 		owner.expectJSON(200, "PATCH", client, map[string]any{"backchannel_logout_uri": nil, "backchannel_logout_session_required": nil, "frontchannel_logout_uri": nil, "frontchannel_logout_session_required": nil})
-		if c := acme.expectJSON(200, "GET", client, nil); c["backchannel_logout_uri"] != nil || c["frontchannel_logout_uri"] != nil {
-			t.Errorf("%s: acme still tells an address that the owner has given up: %v", row.name, c)
-		}
+		c := acme.expectJSON(200, "GET", client, nil)
+		assert.Nil(t, c["backchannel_logout_uri"], row.name)
+		assert.Nil(t, c["frontchannel_logout_uri"], row.name)
 	}
 }
 
@@ -400,15 +388,13 @@ func TestOperatorsDecideForAllTenants(t *testing.T) {
 	owner, acme := root.createTenant("owner"), root.createTenant("acme")
 	operator := root.forTenant("owner")
 	app := operator.createApp("Orders", map[string]any{"tenants": []string{"acme"}})
-	if status, _ := acme.tokenForKey(operator.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))); status != 200 {
-		t.Errorf("a key of the operator: %d", status)
-	}
+	status, _ := acme.tokenForKey(operator.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION")))
+	assert.Equal(t, 200, status, "a key of the operator")
 	key := owner.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "SANDBOX"))
-	if status, no := acme.postWithKey("/oauth2/token", key, url.Values{"grant_type": {"client_credentials"}}); status != 400 || !strings.Contains(text(no, "error_description"), "accept the application again") {
-		t.Errorf("a key of the owner's administrator: %d %v", status, no)
-	}
+	status, no := acme.postWithKey("/oauth2/token", key, url.Values{"grant_type": {"client_credentials"}})
+	assert.Equal(t, 400, status, "a key of the owner's administrator: %v", no)
+	assert.Contains(t, text(no, "error_description"), "accept the application again", "a key of the owner's administrator")
 	acme.expectJSON(200, "POST", app+"/accept", nil)
-	if status, _ := acme.tokenForKey(key); status != 200 {
-		t.Errorf("after acme has accepted it: %d", status)
-	}
+	status, _ = acme.tokenForKey(key)
+	assert.Equal(t, 200, status, "after acme has accepted it")
 }

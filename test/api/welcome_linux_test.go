@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
@@ -65,15 +66,11 @@ func TestFirstMinute(t *testing.T) {
 		line := nextLine()
 		for _, label := range labels {
 			value, ok := strings.CutPrefix(line, label+":")
-			if !ok {
-				t.Fatalf("the line is %q, want %s", line, label)
-			}
+			require.True(t, ok, "the line is %q, want %s", line, label)
 			values = append(values, strings.TrimSpace(value))
 			line = nextLine()
 		}
-		if !strings.HasPrefix(line, "time=") {
-			t.Errorf("the log does not follow: %q", line)
-		}
+		assert.True(t, strings.HasPrefix(line, "time="), "the log does not follow: %q", line)
 		return values
 	}
 	first := readLines(startOnTerminal(t, dir, "server", "--dev", "--api-addr", "127.0.0.1:0"), "Portal", "Admin token", "Get a token", "Guide")
@@ -83,9 +80,9 @@ func TestFirstMinute(t *testing.T) {
 		testsuite.Program(t, "curl", "curl")
 		cmd := exec.Command("sh", "-c", first[2])
 		cmd.Env = append(os.Environ(), "no_proxy=*")
-		if out, err := cmd.Output(); err != nil || !strings.Contains(string(out), `"access_token"`) {
-			t.Errorf("the command for a token: %v: %s", err, out)
-		}
+		out, err := cmd.Output()
+		require.NoError(t, err, "the command for a token")
+		assert.Contains(t, string(out), `"access_token"`, "the command for a token")
 	})
 	_, guide, _ := strings.Cut(first[3], "/main/")
 	if _, err := os.Stat("../../" + guide); err != nil || guide == "" {
@@ -95,9 +92,8 @@ func TestFirstMinute(t *testing.T) {
 	// The join command works in the same folder of the same machine, and says that it works nowhere else.
 	admin := NewClient(t, strings.TrimSuffix(portal, "/portal"), "Bearer "+first[1])
 	out := admin.expectCLI(0, "operator", "join-token", "--non-voter")
-	if !strings.Contains(out, "works only on the machine of this node") || !strings.Contains(out, "--cluster-addr IP:9764") {
-		t.Errorf("no warning about loopback:\n%s", out)
-	}
+	assert.Contains(t, out, "works only on the machine of this node", "no warning about loopback")
+	assert.Contains(t, out, "--cluster-addr IP:9764", "no warning about loopback")
 	_, command, _ := strings.Cut(out, " keyraft ")
 	command, _, _ = strings.Cut(command, "\n")
 	readLines(startOnTerminal(t, dir, strings.Fields(command)...), "Portal", "Admin token", "This node", "Guide")
@@ -105,8 +101,6 @@ func TestFirstMinute(t *testing.T) {
 	require.NoError(t, os.WriteFile(dir+"/credential", []byte(first[1]), 0o600))
 	gateway := startOnTerminal(t, dir, "gateway", "--nodes", admin.base, "--credential-file", "credential", "--listen", "127.0.0.1:0")
 	for line := gateway(); !strings.HasPrefix(line, "listen: 127.0.0.1:"); line = gateway() {
-		if strings.HasPrefix(line, "{") {
-			t.Fatalf("the gateway prints JSON on a terminal: %s", line)
-		}
+		require.False(t, strings.HasPrefix(line, "{"), "the gateway prints JSON on a terminal: %s", line)
 	}
 }

@@ -5,6 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testokta"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testsaml"
@@ -68,9 +71,8 @@ func TestRoleEndsWithItsMapping(t *testing.T) {
 		admin := p.As("Bearer " + text(issued, "access_token"))
 		admin.Expect(200, "GET", "/admin/v1/users", nil)
 		p.patch("identity-providers/corp", 200, change)
-		if got := admin.Send("GET", "/admin/v1/users", nil); (got.Status == 200) != keeps {
-			t.Errorf("%s: the admin API answers %d", change, got.Status)
-		}
+		got := admin.Send("GET", "/admin/v1/users", nil)
+		assert.Equal(t, keeps, got.Status == 200, "%s: the admin API answers %d", change, got.Status)
 		refreshed := p.As(BasicAuth("web", p.secret)).Send("POST", "/oauth2/token", newForm("grant_type", "refresh_token", "refresh_token", text(issued, "refresh_token")))
 		if got := refreshed.Field("scope"); (got == "openid keyraft:admin") != keeps {
 			t.Errorf("%s: the scope after a refresh is %q", change, got)
@@ -97,9 +99,7 @@ func TestMappingNeedsTheExactName(t *testing.T) {
 		p.patch("identity-providers/corp", 200, `{"roles_claim":"`+tt.claim+`","role_mapping":[{"remote":"`+ceo+`","local":"admin"},{"remote":"ops","local":"admin"}]}`)
 		tt.claims["preferred_username"] = "ada"
 		p.login(tt.claims)
-		if got := toJSON(p.getUser("corp/ada")["roles"]); got != tt.roles {
-			t.Errorf("%v: the roles are %s, want %s", tt.claims, got, tt.roles)
-		}
+		assert.Equal(t, tt.roles, toJSON(p.getUser("corp/ada")["roles"]), "%v", tt.claims)
 	}
 }
 
@@ -127,13 +127,9 @@ func TestSAMLAsksTheUsersProvider(t *testing.T) {
 	wiki := testsaml.New(t, "https://wiki.example")
 	p.create("service-providers", map[string]any{"entity_id": wiki.ID, "metadata": wiki.MetadataAsSP(t, false)})
 	p.login(nil)
-	if responseIn(t, p.Open(t, wiki.LoginURL(t))) == "" {
-		t.Fatal("no assertion while the provider is enabled")
-	}
+	require.NotEmpty(t, responseIn(t, p.Open(t, wiki.LoginURL(t))), "no assertion while the provider is enabled")
 	p.patch("identity-providers/corp", 200, `{"enabled":false}`)
-	if responseIn(t, p.Open(t, wiki.LoginURL(t))) != "" {
-		t.Error("an assertion for a user of a disabled provider")
-	}
+	assert.Empty(t, responseIn(t, p.Open(t, wiki.LoginURL(t))), "an assertion for a user of a disabled provider")
 }
 
 // TestRevokedExternalTokenIsNotExchanged checks that a key manager's revoked token cannot be exchanged for a new
@@ -157,9 +153,8 @@ func TestRevokedExternalTokenIsNotExchanged(t *testing.T) {
 			target[field] = token
 		}
 		s.Expect(200, "POST", "/admin/v1/revocations", target)
-		if got := s.As(BasicAuth("web", s.secret)).Send("POST", "/oauth2/token", newForm(form...)); got.Status != 400 {
-			t.Errorf("after a revocation by %s: %d", field, got.Status)
-		}
+		got := s.As(BasicAuth("web", s.secret)).Send("POST", "/oauth2/token", newForm(form...))
+		assert.Equal(t, 400, got.Status, "after a revocation by %s", field)
 	}
 }
 
@@ -193,9 +188,7 @@ func TestDeletedKeyAtAGlobalKeyManager(t *testing.T) {
 	}
 	eventually(t, func() bool { return reason() == "" }, reason)
 	acme.Expect(204, "DELETE", app, nil)
-	if got := reason(); got != "revoked" {
-		t.Errorf("the reason is %q, want revoked", got)
-	}
+	assert.Equal(t, "revoked", reason())
 }
 
 // TestRefreshDropsWithdrawnResource checks that a refresh token gives no token for a resource that the
@@ -226,9 +219,9 @@ func TestRestoreKeepsTenantsWithOneIDApart(t *testing.T) {
 	root.Expect(200, "POST", "/admin/v1/cluster/snapshot", backup, "Content-Type", "application/octet-stream")
 	successor.Await(401, "GET", "/admin/v1/users", nil)
 	steady.Await(200, "GET", "/admin/v1/users", nil)
-	if got := root.Expect(200, "GET", "/admin/v1/gateways", nil).Body; strings.Contains(got, "edge") || !strings.Contains(got, `"tenants":["steady"]`) {
-		t.Errorf("the gateways are %s", got)
-	}
+	got := root.Expect(200, "GET", "/admin/v1/gateways", nil).Body
+	assert.NotContains(t, got, "edge")
+	assert.Contains(t, got, `"tenants":["steady"]`)
 }
 
 // TestProvidersUserCannotBypassTheProvider checks that a user whose account comes from a provider cannot keep the
@@ -238,16 +231,14 @@ func TestProvidersUserCannotBypassTheProvider(t *testing.T) {
 	p := newFakeProvider(t, map[string]any{"roles_claim": "groups", "role_mapping": []any{map[string]any{"remote": "ops", "local": "admin"}}})
 	claims := map[string]any{"preferred_username": "ada", "groups": []string{"ops"}, "auth_time": time.Now().Unix()}
 	p.login(claims)
-	if page := p.Open(t, "/account"); strings.Contains(page.Text, "/account/connect?") {
-		t.Error("the account page offers to connect an account")
-	}
+	page := p.Open(t, "/account")
+	assert.NotContains(t, page.Text, "/account/connect?", "the account page offers to connect an account")
 	if asked := p.Open(t, "/account/connect?provider=corp"); strings.Contains(asked.Text, "token=") {
 		claims["auth_time"] = time.Now().Unix()
 		p.respond(p.Open(t, findLink(t, asked, "token=")), claims)
 	}
 	claims["groups"] = []string{}
 	p.login(claims)
-	if got := toJSON(p.getUser("corp/ada")["roles"]); got != "null" {
-		t.Errorf("after the provider removed the group, the roles are %s", got)
-	}
+	got := toJSON(p.getUser("corp/ada")["roles"])
+	assert.Equal(t, "null", got, "after the provider removed the group, the roles are %s", got)
 }

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
@@ -67,21 +69,18 @@ func TestAnIssuerByItsDiscovery(t *testing.T) {
 		"each rule needs":    {"issuer": issuer, "client_mapping": []any{map[string]any{"client_id": "jobs"}}},
 		"bound_claims":       {"issuer": "https://token.actions.githubusercontent.com"},
 	} {
-		if got := s.Expect(400, "POST", path, body); !strings.Contains(got.Body, want) {
-			t.Errorf("%v: %s", body, got.Body)
-		}
+		assert.Contains(t, s.Expect(400, "POST", path, body).Body, want, "%v", body)
 	}
 	if made := s.create("trusted-issuers", map[string]any{"issuer": issuer + "/oauth"}); made["jwks_uri"] != issuer+"/keys" {
 		t.Errorf("by RFC 8414: %v", made)
 	}
 	made := s.Expect(201, "POST", path, map[string]any{"issuer": issuer, "client_mapping": []any{map[string]any{"client_id": "jobs", "bound_claims": map[string]any{"sub": "job"}}}})
-	if made.Field("jwks_uri") != issuer+"/keys" || made.JSON["one_time"] != false {
-		t.Errorf("the record is %s", made.Body)
-	}
+	assert.Equal(t, issuer+"/keys", made.Field("jwks_uri"), "the record is %s", made.Body)
+	assert.Equal(t, false, made.JSON["one_time"])
 	at := made.Header.Get("Location")
-	if found := s.Expect(200, "POST", at+"/check", nil).Body; !strings.Contains(found, "old") || !strings.Contains(found, "2048") {
-		t.Errorf("the check does not name the weak key: %s", found)
-	}
+	found := s.Expect(200, "POST", at+"/check", nil).Body
+	assert.Contains(t, found, "old", "the check does not name the weak key")
+	assert.Contains(t, found, "2048", "the check does not name the weak key")
 	grant := url.Values{"grant_type": {string(oauth.GrantJWTBearer)}, "assertion": {signAsOthersDo(t, key, map[string]any{"iss": issuer, "sub": "job", "aud": s.issuer})}}
 	anybody := s.As("")
 	anybody.Await(200, "POST", "/oauth2/token", grant)
@@ -101,9 +100,8 @@ func TestAKeyManagersDocuments(t *testing.T) {
 	manager["certificates"] = map[string]any{"kind": "jwks", "value": issuer + "/keys"}
 	b.create("key-managers", manager)
 	b.awaitReason("", gateway.Request{Token: signAsOthersDo(t, key, map[string]any{"iss": issuer, "sub": "bob", "azp": "shop", "scp": "read"})})
-	if found := b.Await(200, "POST", "/admin/v1/key-managers/bucket/check", nil).Body; !strings.Contains(found, "is skipped") {
-		t.Errorf("the check does not name the weak key: %s", found)
-	}
+	found := b.Await(200, "POST", "/admin/v1/key-managers/bucket/check", nil).Body
+	assert.Contains(t, found, "is skipped", "the check does not name the weak key")
 }
 
 // TestSecretsAsClientsSendThem checks an imported secret in raw Basic, and the secret of an
@@ -140,9 +138,7 @@ func TestAClientAssertionsErrorNamesItsCause(t *testing.T) {
 	t.Parallel()
 	s, key, stranger := newFixture(t), testproof.New(t), testproof.New(t)
 	made := s.create("clients", map[string]any{"client_id": "signer", "token_endpoint_auth_method": "private_key_jwt", "jwks": json.RawMessage(withWeakKey(t, key))})
-	if warnings := fmt.Sprint(made["warnings"]); !strings.Contains(warnings, `"old"`) {
-		t.Errorf("the warnings are %s", warnings)
-	}
+	assert.Contains(t, fmt.Sprint(made["warnings"]), `"old"`)
 	send := func(status int, key *testproof.Key, change map[string]any) string {
 		t.Helper()
 		claims := map[string]any{"iss": "signer", "sub": "signer", "aud": s.issuer}
@@ -165,12 +161,8 @@ func TestAClientAssertionsErrorNamesItsCause(t *testing.T) {
 		"not valid yet":                     {"nbf": time.Now().Unix() + 3000},
 		"lifetime":                          {"exp": time.Now().Unix() + 86_400},
 	} {
-		if got := send(401, key, change); !strings.Contains(got, cause) {
-			t.Errorf("%s: %s", cause, got)
-		}
-		if got := send(401, stranger, change); got != general {
-			t.Errorf("a stranger learns %q", got)
-		}
+		assert.Contains(t, send(401, key, change), cause, cause)
+		assert.Equal(t, general, send(401, stranger, change))
 	}
 	s.Expect(200, "PUT", "/admin/v1/registration-policy", `{"assertion_audience_token_endpoint":true}`)
 	send(200, key, toEndpoint)

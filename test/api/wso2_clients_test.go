@@ -3,6 +3,9 @@ package apitest
 import (
 	"net/url"
 	"strings"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 const wso2Applications = "/api/am/devportal/v3/applications"
@@ -21,9 +24,7 @@ func (m *wso2Fixture) createKey(tokenType, properties string) (path string, key 
 func (m *wso2Fixture) tokenLifetime(key Response, form string) any {
 	m.t.Helper()
 	w := m.As(BasicAuth(key.Field("consumerKey"), key.Field("consumerSecret"))).Send("POST", "/oauth2/token", form)
-	if w.Status != 200 {
-		m.t.Fatalf("%s: %d %s", form, w.Status, w.Body)
-	}
+	require.Equal(m.t, 200, w.Status, "%s: %s", form, w.Body)
 	return w.JSON["expires_in"]
 }
 
@@ -53,9 +54,9 @@ func wso2ClientRows() []wso2Row {
 			on: func(m *wso2Fixture) {
 				made := m.As(BasicAuth("admin@carbon.super", phrase)).Send("POST", old, ofREST)
 				token := m.As(BasicAuth(made.Field("clientId"), made.Field("clientSecret"))).Send("POST", "/token", "grant_type=password&scope=keyraft:applications&username=admin@carbon.super&password="+url.QueryEscape(phrase))
-				if w := m.As("Bearer "+token.Field("access_token")).Send("GET", wso2Applications, nil); made.Status != 201 || w.Status != 200 {
-					m.t.Errorf("%d %s\n%s\n%d %s", made.Status, made.Body, token.Body, w.Status, w.Body)
-				}
+				w := m.As("Bearer "+token.Field("access_token")).Send("GET", wso2Applications, nil)
+				assert.Equal(m.t, 201, made.Status, "%s %s %s", made.Body, token.Body, w.Body)
+				assert.Equal(m.t, 200, w.Status, "%s %s %s", made.Body, token.Body, w.Body)
 				m.Expect(201, "POST", "/admin/v1/users", `{"username":"new","password":"`+phrase+`","roles":["admin"],"must_change_password":true}`)
 				for auth, status := range map[string]int{BasicAuth("alice", phrase): 403, BasicAuth("new", phrase): 401, BasicAuth("admin", "admin"): 401, "": 401} {
 					m.expectEqual("the status", m.As(auth).Send("POST", old, ofREST).Status, status)
@@ -75,9 +76,10 @@ func wso2ClientRows() []wso2Row {
 			token := m.Expect(201, "POST", "/admin/v1/initial-access-tokens", `{}`).Field("token")
 			made := m.As(BasicAuth("admin", token)).Send("POST", dcr, `{"client_name":"app","redirect_uris":["https://app.example/cb"],"ext_pkce_mandatory":true}`)
 			own := BasicAuth("admin", made.Field("registration_access_token"))
-			if w := m.As(own).Send("GET", dcr+"/"+made.Field("client_id"), nil); made.Status != 201 || w.Status != 200 || w.JSON["ext_pkce_mandatory"] != true {
-				m.t.Errorf("%d %s\n%d %s", made.Status, made.Body, w.Status, w.Body)
-			}
+			w := m.As(own).Send("GET", dcr+"/"+made.Field("client_id"), nil)
+			assert.Equal(m.t, 201, made.Status, "%s %s", made.Body, w.Body)
+			assert.Equal(m.t, 200, w.Status, "%s %s", made.Body, w.Body)
+			assert.Equal(m.t, true, w.JSON["ext_pkce_mandatory"])
 		}},
 		{name: "/keymanager-operations/dcr/register, ext_param_client_id and ext_param_client_secret", on: func(m *wso2Fixture) {
 			const id, secret = "provided_client_id0001", "provided_client_secret0001"

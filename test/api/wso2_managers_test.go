@@ -3,8 +3,10 @@ package apitest
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -32,9 +34,7 @@ func wso2ManagerRows() []wso2Row {
 			m.expectContains(made, `"endpoints":[{"name":"token_endpoint","value":"https://flat.example/token"}]`)
 			m.sendAsScript(200, "PUT", wso2Managers+"/"+made.Field("id"), made.Body) // as a script sends it back
 			m.expectContains(ours(m, "flat"), `"token":"https://flat.example/token"`)
-			if strings.Contains(made.Body, "a secret of ours") {
-				m.t.Error("a secret is shown")
-			}
+			assert.NotContains(m.t, made.Body, "a secret of ours", "a secret is shown")
 			m.sendAsScript(200, "DELETE", wso2Managers+"/flat", "")
 		}},
 		{name: "consumerKeyClaim and scopesClaim", on: func(m *wso2Fixture) {
@@ -66,9 +66,7 @@ func wso2ManagerRows() []wso2Row {
 			m.addKeyManager("told", `"consumerKeyClaim":"azp"`)
 			w := m.As(BasicAuth("admin", m.node.ready["gateway_credential"])).Send("GET", internal+"keymanagers", nil, "xWSO2Tenant", "carbon.super")
 			m.expectContains(w, `"name":"told"`, `"consumer_key_claim":"azp"`, `"name":"Resident Key Manager"`)
-			if strings.Contains(w.Body, "a secret of ours") {
-				m.t.Error("a secret is told")
-			}
+			assert.NotContains(m.t, w.Body, "a secret of ours", "a secret is told")
 		}},
 		{name: "POST /internal/data/v1/notify and GET /internal/data/v1/revokedjwt", on: func(m *wso2Fixture) {
 			gateway := BasicAuth("admin", m.node.ready["gateway_credential"])
@@ -85,9 +83,8 @@ func wso2ManagerRows() []wso2Row {
 				m.expectEqual("the answer", m.As(theirs).Send("POST", internal+"notify", `{"eventId":"e1","tenantDomain":"acme.com",`+notice+`}`).Body, `{"status":"SUCCESS"}`)
 				m.expectContains(m.As(gateway).Send("GET", internal+"revokedjwt?tenantDomain=acme.com", nil), list)
 			}
-			if w := m.As(corp).Send("POST", internal+"notify", `{"eventId":"e2","type":"token_revocation","accessToken":"jti-1","expiryTime":4102444800000,"tokenType":"JWT"}`, "X-WSO2-KEY-MANAGER", "notifies"); w.Status != 200 {
-				m.t.Errorf("%d %s", w.Status, w.Body)
-			}
+			w := m.As(corp).Send("POST", internal+"notify", `{"eventId":"e2","type":"token_revocation","accessToken":"jti-1","expiryTime":4102444800000,"tokenType":"JWT"}`, "X-WSO2-KEY-MANAGER", "notifies")
+			assert.Equal(m.t, 200, w.Status, w.Body)
 			m.expectContains(m.Expect(200, "GET", "/gateway/v1/revocations?since=0", nil), `"issuer":"https://notifies.example/realms/shop"`)
 		}},
 		{name: "codes of gateways, 900900 to 900918", on: func(m *wso2Fixture) {
@@ -100,9 +97,7 @@ func wso2ManagerRows() []wso2Row {
 					w := at.As(auth).Send("GET", "/validate", nil, "X-Keyraft-Api", "pizza", "X-Forwarded-Method", "GET", "X-Forwarded-Uri", "/pizza/menu")
 					m.expectEqual("X-Keyraft-Code for "+auth, w.Header.Get("X-Keyraft-Code"), code)
 					m.expectEqual("the body's code for "+auth, w.Field("code"), code)
-					if w.Header.Get("X-Keyraft-Reason") == "" {
-						m.t.Errorf("no reason: %v", w.Header)
-					}
+					assert.NotEmpty(m.t, w.Header.Get("X-Keyraft-Reason"), "no reason")
 				}
 			}
 		}},
@@ -113,25 +108,17 @@ func wso2ManagerRows() []wso2Row {
 func (m *wso2Fixture) startGateway(profile string) *Client {
 	m.t.Helper()
 	credential := filepath.Join(m.t.TempDir(), "credential")
-	if err := os.WriteFile(credential, []byte(m.node.ready["gateway_credential"]), 0o600); err != nil {
-		m.t.Fatal(err)
-	}
+	require.NoError(m.t, os.WriteFile(credential, []byte(m.node.ready["gateway_credential"]), 0o600))
 	process, err := proc.Start(proc.Spec{
 		Bin: testsuite.Keyraft(m.t), Log: filepath.Join(m.t.TempDir(), "gateway.log"),
 		Args: []string{"gateway", "--nodes", m.base, "--credential-file", credential, "--listen", "127.0.0.1:0", "--error-profile", profile},
 	})
-	if err != nil {
-		m.t.Fatal(err)
-	}
+	require.NoError(m.t, err)
 	m.t.Cleanup(func() {
-		if code := process.Terminate(time.Minute); code != 0 {
-			m.t.Errorf("the gateway ended with %d", code)
-		}
+		assert.Zero(m.t, process.Terminate(time.Minute))
 	})
 	ready, err := process.AwaitReady(m.t.Context())
-	if err != nil {
-		m.t.Fatal(err)
-	}
+	require.NoError(m.t, err)
 	at := NewClient(m.t, "http://"+ready.Listen, "")
 	testwait.Until(m.t, "the gateway to reach the node", func() bool {
 		return at.As("Bearer x").Send("GET", "/validate", nil).Header.Get("X-Keyraft-Reason") != "not_synced"

@@ -4,8 +4,9 @@ import (
 	"crypto/md5"
 	"encoding/hex"
 	"net/http"
-	"strings"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
@@ -36,9 +37,8 @@ func wso2ProtocolRows() []wso2Row {
 		{
 			name: "POST /oauth2/revoke with its headers",
 			off: func(m *wso2Fixture) {
-				if w := m.postAsClient(200, "/oauth2/revoke", "token", m.userTokens("read").Field("access_token")); w.Header.Get("RevokedAccessToken")+w.Header.Get("AuthorizedUser") != "" {
-					m.t.Errorf("the answer tells %v", w.Header)
-				}
+				w := m.postAsClient(200, "/oauth2/revoke", "token", m.userTokens("read").Field("access_token"))
+				assert.Empty(m.t, w.Header.Get("RevokedAccessToken")+w.Header.Get("AuthorizedUser"))
 			},
 			on: func(m *wso2Fixture) {
 				got := m.userTokens("read")
@@ -48,9 +48,8 @@ func wso2ProtocolRows() []wso2Row {
 					m.expectEqual(header, w.Header.Get(header), got.Field(member))
 					m.expectEqual("AuthorizedUser", w.Header.Get("AuthorizedUser"), "alice@carbon.super")
 				}
-				if w := m.postAsClient(200, "/oauth2/revoke", "token", got.Field("access_token")); w.Header.Get("RevokedAccessToken") != "" {
-					m.t.Error("a token that was revoked before is told of again")
-				}
+				w := m.postAsClient(200, "/oauth2/revoke", "token", got.Field("access_token"))
+				assert.Empty(m.t, w.Header.Get("RevokedAccessToken"), "a token that was revoked before is told of again")
 				apart := &wso2Fixture{m.fixture, m.Expect(201, "POST", "/admin/v1/clients", `{"client_id":"apart","subject_type":"pairwise","skip_consent":true,"scope":"openid read",
 					"redirect_uris":["https://apart.example/cb"],"grant_types":["password","refresh_token","authorization_code"]}`).Field("client_secret"), "apart"}
 				for _, member := range []string{"access_token", "refresh_token"} {
@@ -70,9 +69,9 @@ func wso2ProtocolRows() []wso2Row {
 			},
 		},
 		{name: "GET /oauth2/userinfo?schema=openid", on: func(m *wso2Fixture) {
-			if w := m.As("Bearer "+m.userTokens("openid").Field("access_token")).Send("GET", "/oauth2/userinfo?schema=openid", nil); w.Status != 200 || w.Field("sub") == "" {
-				m.t.Errorf("%d %s", w.Status, w.Body)
-			}
+			w := m.As("Bearer "+m.userTokens("openid").Field("access_token")).Send("GET", "/oauth2/userinfo?schema=openid", nil)
+			assert.Equal(m.t, 200, w.Status, w.Body)
+			assert.NotEmpty(m.t, w.Field("sub"))
 		}},
 		{name: "/oauth2/jwks and both places of discovery", on: func(m *wso2Fixture) {
 			for _, path := range []string{"/oauth2/token", "/oauth2/oidcdiscovery"} {
@@ -82,9 +81,9 @@ func wso2ProtocolRows() []wso2Row {
 			m.expectContains(m.Expect(200, "GET", "/oauth2/jwks", nil), `"kid"`)
 		}},
 		{name: "/oidc/logout", on: func(m *wso2Fixture) {
-			if p := m.fixture.newBrowser().Open(m.t, "/oidc/logout"); p.Status != 200 || !strings.Contains(p.Text, "You are signed out") {
-				m.t.Errorf("%d %s", p.Status, p.Text)
-			}
+			p := m.fixture.newBrowser().Open(m.t, "/oidc/logout")
+			assert.Equal(m.t, 200, p.Status)
+			assert.Contains(m.t, p.Text, "You are signed out")
 		}},
 		{
 			name: "/oauth2/device_authorize and grant_type=device_code",
@@ -180,9 +179,8 @@ func wso2ProtocolRows() []wso2Row {
 			m.expectEqual("the lifetime", got["exp"].(float64)-got["iat"].(float64), 3600.0)
 		}},
 		{name: "enable_token_hashing and [oauth.token_cleanup] are nothing to set", on: func(m *wso2Fixture) {
-			if w := m.addKeyManager("hashed", `"enableTokenHashing":true,"enableTokenEncryption":false`); strings.Contains(w.Body, "Hashing") {
-				m.t.Errorf("it is kept: %s", w.Body)
-			}
+			w := m.addKeyManager("hashed", `"enableTokenHashing":true,"enableTokenEncryption":false`)
+			assert.NotContains(m.t, w.Body, "Hashing", "it is kept")
 		}},
 	}
 }

@@ -1,8 +1,9 @@
 package apitest
 
 import (
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
@@ -46,17 +47,13 @@ func (m *wso2Fixture) sendAsScript(status int, method, path, body string) Respon
 
 func (m *wso2Fixture) expectEqual(what string, got, want any) {
 	m.t.Helper()
-	if got != want {
-		m.t.Errorf("%s is %v, want %v", what, got, want)
-	}
+	assert.Equal(m.t, want, got, what)
 }
 
 func (m *wso2Fixture) expectContains(w Response, texts ...string) {
 	m.t.Helper()
 	for _, text := range texts {
-		if !strings.Contains(w.Body, text) {
-			m.t.Errorf("there is no %s in %s", text, w.Body)
-		}
+		assert.Contains(m.t, w.Body, text)
 	}
 }
 

@@ -15,6 +15,9 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 const module = "github.com/keyraft/keyraft/"
@@ -228,9 +231,7 @@ func parse(t *testing.T) (out []file) {
 		})
 		return nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return out
 }
 
@@ -256,13 +257,9 @@ func checkImports(t *testing.T, f file) {
 	}
 	for _, spec := range f.ast.Imports {
 		path, err := strconv.Unquote(spec.Path.Value)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if imported, ours := strings.CutPrefix(path, module); ours {
-			if err := mayImport(f, imported, allowed); err != nil {
-				t.Error(err)
-			}
+			assert.NoError(t, mayImport(f, imported, allowed))
 			continue
 		}
 		for library, owners := range libraryOwners {
@@ -293,9 +290,7 @@ func mayImport(f file, imported string, allowed []string) error {
 // checkFileRules checks that a file has no init function and at most 600 lines.
 func checkFileRules(t *testing.T, f file) {
 	t.Helper()
-	if lines := strings.Count(string(f.text), "\n"); lines > 600 {
-		t.Errorf("%s has %d lines; at most 600", f.path, lines)
-	}
+	assert.LessOrEqual(t, strings.Count(string(f.text), "\n"), 600, f.path)
 	for _, d := range f.ast.Decls {
 		if fn, ok := d.(*ast.FuncDecl); ok && fn.Name.Name == "init" && fn.Recv == nil {
 			t.Errorf("%s has an init function", f.path)
@@ -323,9 +318,8 @@ func checkDeterminism(t *testing.T, f file) {
 		case *ast.MapType:
 			t.Errorf("%s has a map type: its order would be another on each node", f.path)
 		case *ast.Ident:
-			if n.Name == "float64" || n.Name == "float32" {
-				t.Errorf("%s has a float", f.path)
-			}
+			assert.NotEqual(t, "float64", n.Name, "%s has a float", f.path)
+			assert.NotEqual(t, "float32", n.Name)
 		case *ast.GoStmt:
 			t.Errorf("%s starts a goroutine", f.path)
 		}
@@ -356,14 +350,10 @@ func usesOnlyDurations(f file) bool {
 func TestGatewayLinksLittle(t *testing.T) {
 	for _, pkg := range []string{"sdk/gateway", "sdk/gateway/wire", "sdk/verify", "sdk/match"} {
 		out, err := exec.Command("go", "list", "-deps", module+pkg).Output()
-		if err != nil {
-			t.Fatalf("go list -deps %s: %v", pkg, err)
-		}
+		require.NoError(t, err, "go list -deps %s", pkg)
 		for _, dep := range strings.Fields(string(out)) {
 			for _, heavy := range []string{"github.com/cockroachdb/pebble", "github.com/hashicorp/raft", "go.etcd.io/bbolt", "github.com/valyala/fasthttp", "google.golang.org/grpc", "github.com/envoyproxy"} {
-				if strings.HasPrefix(dep, heavy) {
-					t.Errorf("%s links %s", pkg, dep)
-				}
+				assert.False(t, strings.HasPrefix(dep, heavy), "%s links %s", pkg, dep)
 			}
 		}
 	}
@@ -372,7 +362,6 @@ func TestGatewayLinksLittle(t *testing.T) {
 // TestServerLoadsNoCLibrary checks that keyraft does not link purego, which would make it a dynamic binary.
 func TestServerLoadsNoCLibrary(t *testing.T) {
 	out, err := exec.Command("go", "list", "-deps", module+"cmd/keyraft").Output()
-	if err != nil || strings.Contains(string(out), "purego") {
-		t.Errorf("keyraft links purego, or go list failed: %v", err)
-	}
+	require.NoError(t, err, "keyraft links purego, or go list failed")
+	assert.NotContains(t, string(out), "purego", "keyraft links purego, or go list failed")
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -42,9 +43,7 @@ func TestArchitecturePage(t *testing.T) {
 		}
 	}
 	for name, exists := range used {
-		if !exists {
-			t.Errorf("docs/internals/architecture.md lists %s, which is not a package", name)
-		}
+		assert.True(t, exists, "docs/internals/architecture.md lists %s, which is not a package", name)
 	}
 }
 
@@ -53,9 +52,8 @@ func TestNamedFilesExist(t *testing.T) {
 	fileName := regexp.MustCompile("`(\\w[\\w/-]*/[\\w.-]+\\.\\w+)`")
 	for _, page := range []string{"CONTRIBUTING.md", "docs/internals/architecture.md"} {
 		for _, match := range fileName.FindAllStringSubmatch(readPage(t, page), -1) {
-			if _, err := os.Stat(filepath.Join("..", "..", match[1])); err != nil {
-				t.Errorf("%s: %v", page, err)
-			}
+			_, err := os.Stat(filepath.Join("..", "..", match[1]))
+			assert.NoError(t, err, page)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -34,9 +35,7 @@ func TestFindTimeLimits(t *testing.T) {
 	} {
 		f, err := parser.ParseFile(token.NewFileSet(), "", "package p; func f() {"+body+"}", 0)
 		require.NoError(t, err)
-		if got := findTimeLimits(f); len(got) != want {
-			t.Errorf("%s: found %q, want %d", body, got, want)
-		}
+		assert.Len(t, findTimeLimits(f), want, body)
 	}
 }
 

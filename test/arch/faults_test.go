@@ -5,6 +5,9 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // faultRows is the number of faults in each section of docs/internals/threats.md, by the letter of their codes.
@@ -16,9 +19,7 @@ var faultRow = regexp.MustCompile(`(?m)^\| (([A-Z])\d+) \|.*\| ([^|]+) \|$`)
 // see the counts.
 func TestEveryFaultHasATestOrAReason(t *testing.T) {
 	page, err := os.ReadFile("../../docs/internals/threats.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	_, faults, _ := strings.Cut(string(page), "\n## Faults\n")
 	faults, _, _ = strings.Cut(faults, "\n## ")
 	found := map[string]int{}
@@ -38,9 +39,7 @@ func TestEveryFaultHasATestOrAReason(t *testing.T) {
 		}
 	}
 	for letter, least := range faultRows {
-		if found[letter] < least {
-			t.Errorf("section %s has %d faults, but had %d", letter, found[letter], least)
-		}
+		assert.GreaterOrEqual(t, found[letter], least, letter)
 	}
 	t.Logf("%d faults name a test; %d give a reason instead: %s", tested, len(untested), strings.Join(untested, " "))
 }

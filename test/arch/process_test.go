@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -28,9 +29,7 @@ func listLinked(t *testing.T, program string) (packages []string) {
 // TestProgramLinksNoTestHelper keeps the weak keys of test/testutil/testkey, above all, out of a release.
 func TestProgramLinksNoTestHelper(t *testing.T) {
 	for _, pkg := range listLinked(t, "cmd/keyraft") {
-		if strings.HasPrefix(pkg, "test/") {
-			t.Errorf("keyraft links %s", pkg)
-		}
+		assert.False(t, strings.HasPrefix(pkg, "test/"), "keyraft links %s", pkg)
 	}
 }
 

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
@@ -43,9 +45,7 @@ func TestProtobufSchema(t *testing.T) {
 		t.Fatalf("found only %d lines of schema: are all files looked at?", len(now))
 	}
 	for _, line := range kept {
-		if !slices.Contains(now, line) {
-			t.Errorf("%q is gone or was changed: nodes and logs of released versions still have it; add a field or a message instead", line)
-		}
+		assert.Contains(t, now, line, "%q is gone or was changed: nodes and logs of released versions still have it; add a field or a message instead", line)
 	}
 	var fresh []string
 	for _, line := range now {
@@ -64,21 +64,15 @@ func TestProtobufSchema(t *testing.T) {
 		raw = []byte("# Every released protobuf field: message.field = number type label. Lines are only added.\n")
 	}
 	raw = append(raw, strings.Join(fresh, "\n")+"\n"...)
-	if err := os.MkdirAll("testdata", 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(path, raw, 0o644); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.MkdirAll("testdata", 0o755))
+	require.NoError(t, os.WriteFile(path, raw, 0o644))
 }
 
 // TestProtobufNumbersAreUnique checks that field numbers are never reused. The new field would read the old
 // field's data.
 func TestProtobufNumbersAreUnique(t *testing.T) {
 	raw, err := os.ReadFile(filepath.Join("testdata", "schema_v1.txt"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	owner := map[string]string{}
 	for line := range strings.Lines(string(raw)) {
 		name, rest, ok := strings.Cut(strings.TrimSpace(line), " = ")
@@ -141,9 +135,7 @@ func protoFiles(t *testing.T) (out []protoreflect.FileDescriptor) {
 		out = append(out, file)
 		return nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return out
 }
 
@@ -182,9 +174,7 @@ var (
 func handwrittenSchema(t *testing.T) (out []string) {
 	t.Helper()
 	raw, err := os.ReadFile(filepath.Join("..", "..", filepath.FromSlash(handwrittenProto)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	const pkg = "keyraft.gateway.v1."
 	message, read := "", 0
 	for line := range strings.Lines(string(raw)) {
@@ -202,9 +192,8 @@ func handwrittenSchema(t *testing.T) (out []string) {
 			out, read = append(out, fmt.Sprintf("%s%s.%s = %s %s %s", pkg, message, f[3], f[4], kind, label)), read+1
 		}
 	}
-	if text, _, _ := strings.Cut(string(raw), "\nmessage "); read != strings.Count(string(raw), " = ")-strings.Count(text, " = ") {
-		t.Fatalf("%s: read %d fields, and there are others: teach this test their form", handwrittenProto, read)
-	}
+	text, _, _ := strings.Cut(string(raw), "\nmessage ")
+	require.Equal(t, strings.Count(string(raw), " = ")-strings.Count(text, " = "), read, handwrittenProto)
 	return out
 }
 

@@ -3,10 +3,10 @@ package arch
 import (
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -29,9 +29,7 @@ func readSuites(t *testing.T) (commands map[string]string, inTiers []string) {
 	for _, match := range tierLine.FindAllStringSubmatch(string(script), -1) {
 		inTiers = append(inTiers, strings.Fields(match[1])...)
 	}
-	if len(commands) == 0 {
-		t.Fatal("found no suite in .ci/run")
-	}
+	require.NotEmpty(t, commands, "found no suite in .ci/run")
 	return commands, inTiers
 }
 
@@ -40,17 +38,11 @@ func TestEverySuiteBelongsToATier(t *testing.T) {
 	guide, err := os.ReadFile("../../CONTRIBUTING.md")
 	require.NoError(t, err)
 	for suite := range commands {
-		if !slices.Contains(inTiers, suite) {
-			t.Errorf("the suite %s is in no tier of .ci/run", suite)
-		}
-		if !regexp.MustCompile("(?m)^\\|[^|]*`" + suite + "`").Match(guide) {
-			t.Errorf("the suite %s has no row in CONTRIBUTING.md", suite)
-		}
+		assert.Contains(t, inTiers, suite, "the suite %s is in no tier of .ci/run", suite)
+		assert.True(t, regexp.MustCompile("(?m)^\\|[^|]*`"+suite+"`").Match(guide), "the suite %s has no row in CONTRIBUTING.md", suite)
 	}
 	for _, suite := range inTiers {
-		if commands[suite] == "" {
-			t.Errorf("a tier of .ci/run lists %s, but there is no such suite", suite)
-		}
+		assert.NotEmpty(t, commands[suite], "a tier of .ci/run lists %s, but there is no such suite", suite)
 	}
 }
 

@@ -8,6 +8,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 var (
@@ -35,15 +38,11 @@ func TestThreatsPage(t *testing.T) {
 			declared[match[1]] = true
 		}
 		for _, code := range findCodes(text) {
-			if !explained[normalize(code)] {
-				t.Errorf("%s cites %s, which has no row in docs/internals/threats.md", name, code)
-			}
+			assert.True(t, explained[normalize(code)], "%s cites %s, which has no row in docs/internals/threats.md", name, code)
 		}
 	}
 	for _, name := range testName.FindAllString(page, -1) {
-		if !declared[name] {
-			t.Errorf("docs/internals/threats.md names %s, which does not exist", name)
-		}
+		assert.True(t, declared[name], "docs/internals/threats.md names %s, which does not exist", name)
 	}
 }
 
@@ -80,8 +79,7 @@ func readCitingFiles(t *testing.T) map[string]string {
 		sources[name] = string(text)
 		return err
 	})
-	if err != nil || sources["docs/internals/threats.md"] == "" {
-		t.Fatalf("cannot read the repository and docs/internals/threats.md: %v", err)
-	}
+	require.NoError(t, err, "cannot read the repository and docs/internals/threats.md")
+	require.NotEmpty(t, sources["docs/internals/threats.md"], "cannot read the repository and docs/internals/threats.md")
 	return sources
 }

@@ -5,12 +5,12 @@ package main
 import (
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -97,9 +97,8 @@ func TestCheckHistory(t *testing.T) {
 			for _, v := range got.violations {
 				broken = append(broken, v.Invariant)
 			}
-			if strings.Join(broken, " ") != tt.want || len(got.undecided) > 0 {
-				t.Errorf("got %+v, want %q", got, tt.want)
-			}
+			assert.Equal(t, tt.want, strings.Join(broken, " "))
+			assert.Empty(t, got.undecided)
 		})
 	}
 }
@@ -107,32 +106,24 @@ func TestCheckHistory(t *testing.T) {
 func TestCompareEvents(t *testing.T) {
 	require.NoError(t, compareEvents([]uint64{3, 4, 9}, []uint64{9, 3}))
 	for _, listed := range [][]uint64{{3, 3, 9}, {9, 3}, {3, 4}, nil} {
-		if compareEvents(listed, []uint64{9, 3}) == nil {
-			t.Errorf("the events %v pass", listed)
-		}
+		assert.Error(t, compareEvents(listed, []uint64{9, 3}), "the events %v pass", listed)
 	}
 }
 
 func TestFindSecrets(t *testing.T) {
 	dir := t.TempDir()
 	secrets := map[string]string{"hunter2": "the password"}
-	if _, err := findSecrets(secrets, "control", dir); err == nil {
-		t.Error("a search that sees no data passes")
-	}
+	_, err := findSecrets(secrets, "control", dir)
+	assert.Error(t, err, "a search that sees no data passes")
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "clean"), []byte("control"), 0o600))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "leaky"), []byte("\x00hunter2\x00"), 0o600))
 	leaks, err := findSecrets(secrets, "control", dir)
 	require.NoError(t, err)
-	if !slices.Equal(leaks, []string{filepath.Join(dir, "leaky") + " holds the password"}) {
-		t.Errorf("got %q", leaks)
-	}
+	assert.Equal(t, []string{filepath.Join(dir, "leaky") + " holds the password"}, leaks)
 }
 
 func TestFindCrash(t *testing.T) {
-	if got := findCrash("level=INFO msg=leading\npanic: boom\n\ngoroutine 1"); got != "panic: boom" {
-		t.Errorf("got %q", got)
-	}
-	if got := findCrash("keyraft: the log is damaged: panic: recovered\n"); got != "" {
-		t.Errorf("an error message counts as the crash %q", got)
-	}
+	assert.Equal(t, "panic: boom", findCrash("level=INFO msg=leading\npanic: boom\n\ngoroutine 1"))
+	got := findCrash("keyraft: the log is damaged: panic: recovered\n")
+	assert.Empty(t, got, "an error message counts as the crash %q", got)
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -43,9 +44,7 @@ func sendByte(t *testing.T, from, to net.Conn) {
 
 func TestRuleHoldsOneDirection(t *testing.T) {
 	k, a, b := connectThroughProxy(t)
-	if k.apply(&rule{links: []link{{"a", "b"}}})() {
-		t.Error("a rule without traffic counts as observed")
-	}
+	assert.False(t, k.apply(&rule{links: []link{{"a", "b"}}})(), "a rule without traffic counts as observed")
 	held := &rule{links: []link{{"a", "b"}}}
 	end := k.apply(held)
 	a.Write([]byte{1})
@@ -55,12 +54,9 @@ func TestRuleHoldsOneDirection(t *testing.T) {
 	}
 	sendByte(t, b, a)
 	b.SetReadDeadline(time.Now().Add(20 * time.Millisecond))
-	if size, _ := b.Read(make([]byte, 1)); size > 0 {
-		t.Fatal("a byte has passed the cut")
-	}
-	if !end() {
-		t.Error("the rule does not count as observed")
-	}
+	size, _ := b.Read(make([]byte, 1))
+	require.LessOrEqual(t, size, 0, "a byte has passed the cut")
+	assert.True(t, end(), "the rule does not count as observed")
 	b.SetReadDeadline(time.Now().Add(patience))
 	_, err := io.ReadFull(b, make([]byte, 1))
 	require.NoError(t, err)
@@ -71,7 +67,7 @@ func TestRuleResetsConnectionsOfOneDialer(t *testing.T) {
 	k.apply(&rule{links: []link{{"b", "a"}}, reset: true})
 	sendByte(t, a, b)
 	end := k.apply(&rule{links: []link{{"a", "b"}}, reset: true})
-	if _, err := b.Read(make([]byte, 1)); err != io.EOF || !end() {
-		t.Errorf("the connection is still open, or the rule does not count: %v", err)
-	}
+	_, err := b.Read(make([]byte, 1))
+	assert.Equal(t, io.EOF, err, "the connection is still open, or the rule does not count")
+	assert.True(t, end(), "the connection is still open, or the rule does not count")
 }

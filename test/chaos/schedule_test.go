@@ -6,10 +6,10 @@ import (
 	"errors"
 	"os/exec"
 	"path/filepath"
-	"reflect"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
@@ -25,32 +25,26 @@ func TestGenerateSchedule(t *testing.T) {
 		require.NoError(t, s.save(path))
 		loaded, err := loadSchedule(path)
 		require.NoError(t, err)
-		if !reflect.DeepEqual(loaded, generateSchedule(seed, kinds)) {
-			t.Fatalf("seed %d gives two schedules", seed)
-		}
+		require.Equal(t, generateSchedule(seed, kinds), loaded, "seed %d gives two schedules", seed)
 		count := map[string]int{}
 		for _, f := range s.Faults {
 			used[f.Kind] = true
 			count[f.Kind]++
 		}
-		if count["damage"]+count["replace"] > 1 || count[kindRestore] > 1 || count["forget"] > 0 {
-			t.Errorf("seed %d has faults that the cluster or the checks cannot bear: %v", seed, count)
-		}
+		assert.LessOrEqual(t, count["damage"]+count["replace"], 1, "seed %d has faults that the cluster or the checks cannot bear", seed)
+		assert.LessOrEqual(t, count[kindRestore], 1, "seed %d has faults that the cluster or the checks cannot bear", seed)
+		assert.LessOrEqual(t, count["forget"], 0, "seed %d has faults that the cluster or the checks cannot bear", seed)
 	}
-	if len(used) != len(kinds) {
-		t.Errorf("only %d of %d kinds are used: %v", len(used), len(kinds), used)
-	}
+	assert.Len(t, used, len(kinds))
 }
 
 func TestChooseKinds(t *testing.T) {
 	kinds, err := chooseKinds([]string{"clock", "kill"}, false)
-	if err != nil || len(kinds) != 3 {
-		t.Errorf("got %d kinds, %v", len(kinds), err)
-	}
+	require.NoError(t, err)
+	assert.Len(t, kinds, 3)
 	for _, name := range []string{"meteor", kindUpgrade} {
-		if _, err := chooseKinds([]string{name}, false); err == nil {
-			t.Errorf("%s is accepted", name)
-		}
+		_, err := chooseKinds([]string{name}, false)
+		assert.Error(t, err, "%s is accepted", name)
 	}
 }
 
@@ -61,9 +55,7 @@ func TestShrinkSchedule(t *testing.T) {
 			s.Faults[first].Kind = "kill"
 			s.Faults[second].Kind = "stop"
 			got := shrinkSchedule(s, func(candidate schedule) bool { return candidate.has("kill") && candidate.has("stop") })
-			if !reflect.DeepEqual(got.Faults, []fault{{Kind: "kill"}, {Kind: "stop"}}) {
-				t.Errorf("causes at %d and %d: got %v", first, second, got.Faults)
-			}
+			assert.Equal(t, []fault{{Kind: "kill"}, {Kind: "stop"}}, got.Faults, "causes at %d and %d", first, second)
 		}
 	}
 }
@@ -114,9 +106,8 @@ func TestReplayRegressions(t *testing.T) {
 	testsuite.Join(t, "long-chaos")
 	for _, path := range listSchedules(t, "testdata/regressions/*.json") {
 		t.Run(filepath.Base(path), func(t *testing.T) {
-			if output, code := replay(t, path); code != 0 {
-				t.Errorf("exit code %d:\n%s", code, output)
-			}
+			output, code := replay(t, path)
+			assert.Zero(t, code, output)
 		})
 	}
 }
@@ -124,7 +115,7 @@ func TestReplayRegressions(t *testing.T) {
 // TestReplayNoticesLostWrites makes a real cluster forget its writes. The round must fail.
 func TestReplayNoticesLostWrites(t *testing.T) {
 	testsuite.Join(t, "long-chaos")
-	if output, code := replay(t, "testdata/forget.json"); code != 1 || !strings.Contains(output, "VIOLATION of I1") {
-		t.Errorf("exit code %d:\n%s", code, output)
-	}
+	output, code := replay(t, "testdata/forget.json")
+	assert.Equal(t, 1, code)
+	assert.Contains(t, output, "VIOLATION of I1")
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster"
@@ -161,9 +162,9 @@ func TestCopyOfARunningNode(t *testing.T) {
 		require.NoError(t, n.TryRestartWith(func(cfg *cluster.Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) }))
 		awaitAddresses(c)
 		second := startCopy(t, c, n, dir)
-		if err := second.AwaitFatal(30 * time.Second); !strings.Contains(err.Error(), "runs twice") || !strings.Contains(err.Error(), second.ClusterAddr()) {
-			t.Errorf("the copy stops with: %v", err)
-		}
+		err := second.AwaitFatal(30 * time.Second)
+		assert.ErrorContains(t, err, "runs twice", "the copy stops with")
+		assert.ErrorContains(t, err, second.ClusterAddr(), "the copy stops with")
 		second.Kill()
 		c.WaitFor("the original to log the copy", func() bool { return log.contains("a copy of this node's data folder") })
 		mustRevoke(t, n, "r12")

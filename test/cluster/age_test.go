@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/faketime"
 	"github.com/keyraft/keyraft/test/testutil/testcluster"
 )
@@ -21,9 +23,7 @@ func TestACutOffNodeTellsItsAge(t *testing.T) {
 		c.WaitFor("the age to grow", func() bool {
 			least := time.Since(cut)
 			age := n.StateAge(t.Context(), true)
-			if age < least {
-				t.Fatalf("the age is %s, but the node was cut off %s ago", age, least)
-			}
+			require.GreaterOrEqual(t, age, least, "the age is %s, but the node was cut off %s ago", age, least)
 			return least > 500*time.Millisecond
 		})
 	})

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster"
@@ -128,9 +129,8 @@ func TestClusterTimeIsSetBack(t *testing.T) {
 		var all offsetClock
 		c := testcluster.StartWith(t, 3, testcluster.Options{Now: func(string) time.Time { return all.now() }})
 		n := c.Followers()[0]
-		if _, err := n.ClockReset(); err == nil {
-			t.Error("a right cluster time can be reset")
-		}
+		_, err := n.ClockReset()
+		assert.Error(t, err, "a right cluster time can be reset")
 		all.add(2 * time.Hour)
 		c.WaitFor("the cluster time to follow", func() bool { return time.Until(time.UnixMilli(n.LocalView().Clock())) > time.Hour })
 		c.AwaitVoters(3)

@@ -3,10 +3,10 @@ package cluster_test
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -93,9 +93,7 @@ func TestRestoreThatFailsBehindTheSwapEndsTheNode(t *testing.T) {
 		block := filepath.Join(n.Dir, "state", "CURRENT.tmp")
 		require.NoError(t, os.Mkdir(block, 0o700))
 		n.Restart()
-		if err := n.AwaitFatal(20 * time.Second); !strings.Contains(err.Error(), "restore") {
-			t.Errorf("the node ended with %v", err)
-		}
+		assert.ErrorContains(t, n.AwaitFatal(20*time.Second), "restore")
 		n.Kill()
 		require.NoError(t, os.Remove(block))
 		n.Restart()
@@ -109,9 +107,8 @@ func TestRestoreThatFailsBehindTheSwapEndsTheNode(t *testing.T) {
 func corruptSnapshots(t *testing.T, n *testcluster.Node, count int) {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(n.Dir, "snapshots", "*", "state.bin"))
-	if err != nil || len(files) < count {
-		t.Fatalf("%d snapshots (%v), want %d", len(files), err, count)
-	}
+	require.NoError(t, err)
+	require.GreaterOrEqual(t, len(files), count)
 	for _, f := range files[len(files)-count:] { // names sort by term and index
 		raw, err := os.ReadFile(f)
 		require.NoError(t, err)
@@ -152,9 +149,7 @@ func TestDamagedSnapshot(t *testing.T) {
 				}
 				err := n.TryRestart()
 				if !test.starts {
-					if err == nil || !strings.Contains(err.Error(), "join again") {
-						t.Fatalf("it should refuse to start and say what to do: %v", err)
-					}
+					require.ErrorContains(t, err, "join again", "it should refuse to start and say what to do")
 					return
 				}
 				require.NoError(t, err)
@@ -194,9 +189,10 @@ func TestAllNodesKilledAtOnce(t *testing.T) {
 			assertRevokedAt(t, n, "all-29")
 		}
 		c.EqualChecksums()
-		if index, after, err := c.AwaitLeader().FSM().Checksum(); err != nil || index <= before || after == sum {
-			t.Errorf("index %d → %d, error %v: a new term writes something", before, index, err)
-		}
+		index, after, err := c.AwaitLeader().FSM().Checksum()
+		require.NoError(t, err)
+		assert.Greater(t, index, before)
+		assert.NotEqual(t, sum, after)
 	})
 }
 

@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster"
@@ -18,9 +18,8 @@ import (
 func damageFiles(t *testing.T, n *testcluster.Node, pattern string, change func(path string) error) {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(n.Dir, pattern))
-	if err != nil || len(files) == 0 {
-		t.Fatalf("no file matches %s: %v", pattern, err)
-	}
+	require.NoError(t, err, "no file matches %s", pattern)
+	require.NotEmpty(t, files, "no file matches %s", pattern)
 	for _, f := range files {
 		require.NoError(t, change(f))
 	}
@@ -43,9 +42,9 @@ func flipBitIn(text string) func(string) error {
 
 func assertStartRefused(t *testing.T, n *testcluster.Node, want string) {
 	t.Helper()
-	if err := n.TryRestart(); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "\n") {
-		t.Fatalf("the start should fail with one line that says %q: %v", want, err)
-	}
+	err := n.TryRestart()
+	require.ErrorContains(t, err, want)
+	require.NotContains(t, err.Error(), "\n")
 }
 
 // TestDamagedFilesNameTheRepair damages each kind of file in turn. The start must fail with the command
@@ -76,9 +75,8 @@ func TestDamagedFilesNameTheRepair(t *testing.T) {
 			damageFiles(t, n, test.pattern, test.change)
 			assertStartRefused(t, n, "'keyraft operator repair "+n.Dir+"'")
 			done, err := cluster.RepairFolder(n.Dir)
-			if err != nil || !strings.Contains(done.Next, test.next) {
-				t.Fatalf("the repair: %+v, %v", done, err)
-			}
+			require.NoError(t, err, "the repair")
+			require.Contains(t, done.Next, test.next, "the repair")
 			n.Restart()
 			n.AwaitReady()
 			assertRevokedAt(t, n, test.name)
@@ -107,14 +105,14 @@ func TestRepairOfTheOnlyNode(t *testing.T) {
 			assertRevokedAt(t, n, "late-2")
 		}
 		n.Stop()
-		if _, err := cluster.RepairFolder(n.Dir); err == nil || len(setAsideFolders(t, n)) != 3 {
-			t.Errorf("the fourth repair: %v", err)
-		}
+		_, err := cluster.RepairFolder(n.Dir)
+		require.Error(t, err, "the fourth repair")
+		assert.Len(t, setAsideFolders(t, n), 3, "the fourth repair")
 		damageFiles(t, n, "set-aside", os.RemoveAll)
 		damageFiles(t, n, "raft.db", flipBitIn("late-1"))
-		if _, err := cluster.RepairFolder(n.Dir); err == nil || !strings.Contains(err.Error(), "snapshot restore") || len(setAsideFolders(t, n)) != 0 {
-			t.Errorf("the repair of the only log: %v", err)
-		}
+		_, err = cluster.RepairFolder(n.Dir)
+		require.ErrorContains(t, err, "snapshot restore", "the repair of the only log")
+		assert.Empty(t, setAsideFolders(t, n), "the repair of the only log")
 	})
 }
 
@@ -132,9 +130,7 @@ func TestDataWithoutIdentity(t *testing.T) {
 			cfg.NodeID = "n9"
 			cfg.Join = &cluster.JoinPlan{Token: other.Token(false)}
 		})
-		if err == nil || !strings.Contains(err.Error(), "node.json is missing") {
-			t.Fatalf("a join over old data: %v", err)
-		}
+		require.ErrorContains(t, err, "node.json is missing", "a join over old data")
 		foreign, err := os.ReadFile(filepath.Join(other.Nodes()[0].Dir, "node.json"))
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(file, foreign, 0o600))

@@ -14,6 +14,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+	"github.com/stretchr/testify/assert"
 
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/fsm/command"
@@ -65,12 +66,11 @@ func TestOneWriteFails(t *testing.T) {
 			} else if n.FSM().Flush() == nil {
 				t.Error("the flush has succeeded")
 			}
-			if err := n.AwaitFatal(scrubPatience); !errors.Is(err, test.cause) || armed.Load() {
-				t.Errorf("the node stops with: %v", err)
-			}
-			if _, err := n.Propose(timeoutContext(t, 100*time.Millisecond), revocation("after the fault")); err == nil {
-				t.Error("the node has acknowledged a write after the fault")
-			}
+			err := n.AwaitFatal(scrubPatience)
+			assert.ErrorIs(t, err, test.cause, "the node stops with")
+			assert.False(t, armed.Load(), "the node stops with")
+			_, err = n.Propose(timeoutContext(t, 100*time.Millisecond), revocation("after the fault"))
+			assert.Error(t, err, "the node has acknowledged a write after the fault")
 			n.Kill()
 			n.Restart()
 			for i := range 3 {
@@ -113,9 +113,7 @@ func TestPowerFailsOnAllNodes(t *testing.T) {
 			}
 			c.EqualChecksums()
 		}
-		if !lost {
-			t.Error("no power failure has cost the state anything")
-		}
+		assert.True(t, lost, "no power failure has cost the state anything")
 	})
 }
 
@@ -167,13 +165,11 @@ func TestTheStoreFallsBehind(t *testing.T) {
 			acknowledged = max(acknowledged, r.Index)
 			return errors.Is(err, command.ErrUnavailable) && readMetric(t, n, "keyraft_store_write_stalls_total") > 0
 		})
-		if s := n.Status(); s.LastIndex > s.AppliedIndex+8 {
-			t.Errorf("the log ends at %d, but the state is at %d", s.LastIndex, s.AppliedIndex)
-		}
+		s := n.Status()
+		assert.LessOrEqual(t, s.LastIndex, s.AppliedIndex+8, "%d", s.AppliedIndex)
 		flushes.open()
-		if after := mustRevoke(t, n, "after"); after.Index <= acknowledged {
-			t.Errorf("the next write has the index %d, but %d was acknowledged", after.Index, acknowledged)
-		}
+		after := mustRevoke(t, n, "after")
+		assert.Greater(t, after.Index, acknowledged, "the next write has the index %d, but %d was acknowledged", after.Index, acknowledged)
 		assertRevokedAt(t, n, "before")
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster"
@@ -108,9 +109,7 @@ func TestOlderCopyOfAFolder(t *testing.T) {
 				mustRevoke(t, n1, "afterwards")
 				c.EqualChecksums()
 				kept := setAsideFolders(t, n1)
-				if len(kept) != 1 {
-					t.Fatalf("set aside: %v", kept)
-				}
+				require.Len(t, kept, 1, "set aside")
 				_, backup, err := rescue(t, kept[0])
 				if err != nil || !bytes.Contains(backup, []byte("lost-19")) {
 					t.Errorf("the lost writes cannot be rescued from %s: %v", kept[0], err)
@@ -132,9 +131,7 @@ func (s *spoiler) beforeApply(node string, _ uint64) {
 	if n == nil || n.ID() != node || !s.victim.CompareAndSwap(n, nil) {
 		return
 	}
-	if err := addTenant(n.FSM()); err != nil {
-		s.t.Error(err)
-	}
+	assert.NoError(s.t, addTenant(n.FSM()))
 }
 
 // addTenant adds a row to a state without changing its applied index.
@@ -174,9 +171,8 @@ func TestTheOddNodeRejoins(t *testing.T) {
 				assertRejoins(t, odd, "differs from the data of 2 of the 3 voters")
 				c.AwaitVoters(3)
 				c.EqualChecksums()
-				if _, ok := odd.LocalView().Tenant("only-here"); ok {
-					t.Error("the wrong row has survived")
-				}
+				_, ok := odd.LocalView().Tenant("only-here")
+				assert.False(t, ok, "the wrong row has survived")
 			})
 		})
 	}
@@ -200,9 +196,8 @@ func TestNoMajorityDecides(t *testing.T) {
 			return strings.Contains(doubter.Status().Reason, "differs from the leader's")
 		})
 		assertNotServing(t, doubter)
-		if _, err := os.Stat(filepath.Join(doubter.Dir, "rejoin.json")); err == nil {
-			t.Error("the follower gives up its data on the word of one node")
-		}
+		_, err := os.Stat(filepath.Join(doubter.Dir, "rejoin.json"))
+		assert.Error(t, err, "the follower gives up its data on the word of one node")
 		third.Restart()
 		assertRejoins(t, odd, "differs from the data of 2 of the 3 voters")
 		c.AwaitVoters(3)
@@ -226,9 +221,8 @@ func TestARejoiningNodeElectsNoLeaderThatLacksItsWrites(t *testing.T) {
 		emptied.Restart()
 		behind.Restart()
 		for until := time.Now().Add(4 * time.Second); time.Now().Before(until); time.Sleep(10 * time.Millisecond) {
-			if behind.HasLeader() || emptied.HasLeader() {
-				t.Fatal("the two nodes without the write have elected a leader")
-			}
+			require.False(t, behind.HasLeader(), "the two nodes without the write have elected a leader")
+			require.False(t, emptied.HasLeader(), "the two nodes without the write have elected a leader")
 		}
 		behind.Stop() // the holder's log is new enough for the emptied node's vote
 		holder.Restart()

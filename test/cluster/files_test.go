@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster"
@@ -208,15 +209,12 @@ func TestAFolderIsStartedTwice(t *testing.T) {
 			require.NoError(t, os.Mkdir(dir, 0o700))
 		}
 		assertStartRefused(t, n, "stop that process or choose another data directory")
-		if !exists(unfinished[0]) || !exists(unfinished[1]) {
-			t.Error("the second start has deleted files of the running node")
-		}
+		assert.True(t, exists(unfinished[0]), "the second start has deleted files of the running node")
+		assert.True(t, exists(unfinished[1]), "the second start has deleted files of the running node")
 		mustRevoke(t, n, "still running")
 		n.Kill()
 		n.Restart()
 		assertRevokedAt(t, n, "still running")
-		if slices.ContainsFunc(unfinished, exists) {
-			t.Error("what the crash has left is still there")
-		}
+		assert.False(t, slices.ContainsFunc(unfinished, exists), "what the crash has left is still there")
 	})
 }

@@ -1,10 +1,10 @@
 package cluster_test
 
 import (
-	"errors"
-	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
@@ -59,9 +59,9 @@ func TestForcedRemovalSaysWhatWasProposed(t *testing.T) {
 		leader, living := c.AwaitLeader(), c.Followers()[0]
 		err := leader.Remove(timeoutContext(t, 30*time.Second), living.Name, true)
 		var refused *member.RefusedError
-		if !errors.As(err, &refused) || refused.Code != "removal_pending" || !strings.Contains(err.Error(), "Start the missing voters") {
-			t.Fatalf("the removal: %v", err)
-		}
+		require.ErrorAs(t, err, &refused, "the removal")
+		require.Equal(t, "removal_pending", refused.Code, "the removal")
+		require.ErrorContains(t, err, "Start the missing voters", "the removal")
 		dead.Restart()
 		mustRevoke(t, leader, "r18")
 	})

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+	"github.com/stretchr/testify/assert"
 
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/fsm/command"
@@ -247,9 +248,7 @@ func runHistory(t *testing.T, seed uint64) bool {
 		}
 	}
 	t.Logf("seed %d: %d operations, %d writes acknowledged, %d keys of revocations, troubles: %v", seed, len(h.ops), done, len(h.seqs), troubles)
-	if done == 0 {
-		t.Error("no write was acknowledged")
-	}
+	assert.NotZero(t, done, "no write was acknowledged")
 	return !t.Failed()
 }
 
@@ -280,9 +279,8 @@ func (h *history) assertWritesKept(t *testing.T, c *testcluster.Cluster) {
 			continue
 		}
 		if in.op != opRevoke {
-			if made[in.key]++; made[in.key] > 1 {
-				t.Errorf("I3: %s was made %d times", in.key, made[in.key])
-			}
+			made[in.key]++
+			assert.LessOrEqual(t, made[in.key], 1, "I3: %s", in.key)
 		}
 		for _, n := range c.LiveNodes() {
 			if in.op != opConsume && h.readOutcome(n.FSM().View(), in.key) != gotFound {

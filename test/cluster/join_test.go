@@ -5,13 +5,13 @@ import (
 	"io"
 	"net"
 	"path/filepath"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster/ca"
@@ -55,20 +55,14 @@ func TestNonVoterFirst(t *testing.T) {
 					t.Errorf("%s votes at once", server.ID)
 					fallthrough
 				default:
-					if after := l.AppendedAt.Sub(at); after < 300*time.Millisecond {
-						t.Errorf("%s votes %s after it has come", server.ID, after)
-					}
+					assert.GreaterOrEqual(t, l.AppendedAt.Sub(at), 300*time.Millisecond, "%s", server.ID)
 					votes[server.ID] = true
 					changed = append(changed, server.ID)
 				}
 			}
-			if len(changed) > 1 {
-				t.Errorf("entry %d changes %v at once", i, changed)
-			}
+			assert.LessOrEqual(t, len(changed), 1, "entry %d changes %v at once", i, changed)
 		}
-		if len(votes) != 3 {
-			t.Errorf("the log holds no way in for %v", votes)
-		}
+		assert.Len(t, votes, 3, "the log holds no way in for %v", votes)
 	})
 }
 
@@ -130,12 +124,9 @@ func TestLostAnswerIsAskedForAgain(t *testing.T) {
 		require.NoError(t, err)
 		token.Addr = listener.Addr().String()
 		armed.Store(true)
-		if _, err := c.TryJoin("lost", token.Encode(), nil); err != nil {
-			t.Fatalf("the join whose first answer was lost: %v", err)
-		}
-		if way.count.Load() < 2 {
-			t.Error("no answer was lost")
-		}
+		_, err = c.TryJoin("lost", token.Encode(), nil)
+		require.NoError(t, err, "the join whose first answer was lost")
+		assert.GreaterOrEqual(t, way.count.Load(), int32(2), "no answer was lost")
 		c.AwaitVoters(2)
 		c.EqualChecksums()
 	})
@@ -153,20 +144,14 @@ func TestHalfJoinedIDIsFreed(t *testing.T) {
 			require.NoError(t, err)
 			return sendJoinRequest(t, c, token, newCSR(t, "half"), "half")
 		}
-		if refusal := join(); refusal != "" {
-			t.Fatal(refusal)
-		}
-		if refusal := join(); !strings.Contains(refusal, "is taken by a member") {
-			t.Errorf("another key pair at once: %q", refusal)
-		}
+		require.Empty(t, join())
+		assert.Contains(t, join(), "is taken by a member", "another key pair at once")
 		ahead.add(30 * time.Second)
 
 		// A caller without a valid token triggers no cleanup.
 		spent, err := ca.ParseJoinToken(c.AnyNode().JoinTokenText(false))
 		require.NoError(t, err)
-		if refusal := sendJoinRequest(t, c, spent, newCSR(t, "other"), "other"); refusal != "" {
-			t.Fatal(refusal)
-		}
+		require.Empty(t, sendJoinRequest(t, c, spent, newCSR(t, "other"), "other"))
 		unknown := spent
 		unknown.Secret = ca.Secret{1}
 		text, _, err := c.AnyNode().JoinToken(timeoutContext(t, 5*time.Second), time.Second, false)
@@ -175,16 +160,12 @@ func TestHalfJoinedIDIsFreed(t *testing.T) {
 		require.NoError(t, err)
 		ahead.add(5 * time.Second)
 		for want, token := range map[string]ca.JoinToken{"is unknown": unknown, "used already": spent, "has expired": late} {
-			if refusal := sendJoinRequest(t, c, token, newCSR(t, "half"), "half"); !strings.Contains(refusal, want) {
-				t.Errorf("a token that %s: %q", want, refusal)
-			}
-			if row, ok := c.AnyNode().FSM().View().Node("half"); !ok || row.GetRemoved() {
-				t.Errorf("a token that %s removes a member that is joining", want)
-			}
+			assert.Contains(t, sendJoinRequest(t, c, token, newCSR(t, "half"), "half"), want, "a token that %s", want)
+			row, ok := c.AnyNode().FSM().View().Node("half")
+			require.True(t, ok, "a token that %s removes a member that is joining", want)
+			assert.False(t, row.GetRemoved(), "a token that %s removes a member that is joining", want)
 		}
-		if refusal := join(); refusal != "" {
-			t.Errorf("another key pair half a minute later: %s", refusal)
-		}
+		assert.Empty(t, join(), "another key pair half a minute later")
 	})
 }
 
@@ -196,11 +177,7 @@ func TestAnOlderReleaseCannotJoin(t *testing.T) {
 		token, err := ca.ParseJoinToken(c.AnyNode().JoinTokenText(false))
 		require.NoError(t, err)
 		refusal := sendJoinRequestAt(t, c, token, newCSR(t, "old"), "old", 2)
-		if !strings.Contains(refusal, "supports only 2: install the cluster's release") {
-			t.Errorf("an older release: %q", refusal)
-		}
-		if refusal := sendJoinRequest(t, c, token, newCSR(t, "old"), "old"); refusal != "" {
-			t.Errorf("after its upgrade: %q", refusal)
-		}
+		assert.Contains(t, refusal, "supports only 2: install the cluster's release", "an older release")
+		assert.Empty(t, sendJoinRequest(t, c, token, newCSR(t, "old"), "old"), "after its upgrade")
 	})
 }

@@ -2,13 +2,12 @@ package cluster_test
 
 import (
 	"context"
-	"errors"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster"
@@ -43,9 +42,9 @@ func TestCommittedButLeadershipLost(t *testing.T) {
 		leader := awaitNewLeader(t, others...)
 		c.WaitFor("the new leader to apply it", func() bool { return leader.FSM().View().Index() > before })
 		c.Net.HealAll()
-		if a := <-got; a.err != nil || a.r.Err() != nil {
-			t.Errorf("I3: the redemption that was committed: %v %v", a.err, a.r.Err())
-		}
+		a := <-got
+		require.NoError(t, a.err, "I3")
+		assert.NoError(t, a.r.Err(), "I3")
 		for _, n := range c.LiveNodes() {
 			r, err := n.Propose(timeoutContext(t, 10*time.Second), code)
 			if err != nil || r.Reject != command.AlreadyUsed {
@@ -105,9 +104,8 @@ func TestHungLogStore(t *testing.T) {
 		})
 		proposeInBackground(old)
 		err := old.AwaitFatal(10 * time.Second)
-		if !errors.Is(err, storage.ErrBroken) || !strings.Contains(err.Error(), "has not returned") {
-			t.Errorf("it ended with %v", err)
-		}
+		assert.ErrorIs(t, err, storage.ErrBroken)
+		assert.ErrorContains(t, err, "has not returned")
 		close(hang)
 		disk.set("", nil)
 		old.Kill()
@@ -128,9 +126,7 @@ func TestLogStoreError(t *testing.T) {
 		old, others := c.AwaitLeader(), c.Followers()
 		disk.set(old.Name, func(string) error { return syscall.EIO })
 		proposeInBackground(old)
-		if err := old.AwaitFatal(5 * time.Second); !errors.Is(err, syscall.EIO) {
-			t.Errorf("it ended with %v", err)
-		}
+		assert.ErrorIs(t, old.AwaitFatal(5*time.Second), syscall.EIO)
 		disk.set("", nil)
 		old.Kill()
 		mustRevoke(t, awaitNewLeader(t, others...), "k18")
@@ -165,9 +161,8 @@ func TestTransferBesideStepDown(t *testing.T) {
 			}
 			began := time.Now()
 			mustRevoke(t, c.AnyNode(), "k15")
-			if took := time.Since(began); took > 10*time.Second {
-				t.Errorf("the first write after the transfers took %s", took)
-			}
+			took := time.Since(began)
+			assert.LessOrEqual(t, took, 10*time.Second, "the first write after the transfers took %s", took)
 		}
 		c.EqualChecksums()
 	})
@@ -203,9 +198,9 @@ func TestFlappingLeadership(t *testing.T) {
 			}
 		}
 		ctx := timeoutContext(t, 5*time.Second)
-		if r, err := c.Followers()[0].Propose(ctx, revocation("k21")); err != nil || r.Err() != nil {
-			t.Errorf("a write after all that: %v %v", err, r.Err())
-		}
+		r, err := c.Followers()[0].Propose(ctx, revocation("k21"))
+		require.NoError(t, err, "a write after all that")
+		assert.NoError(t, r.Err(), "a write after all that")
 		c.EqualChecksums()
 	})
 }
@@ -245,18 +240,14 @@ func TestDrainHandsOver(t *testing.T) {
 		}()
 		began := time.Now()
 		old.Stop()
-		if took := time.Since(began); took > 4*time.Second {
-			t.Errorf("draining the leader took %s", took)
-		}
+		assert.LessOrEqual(t, time.Since(began), 4*time.Second)
 		began = time.Now()
 		mustRevoke(t, other, "drained")
-		if took := time.Since(began); took > 2*time.Second {
-			t.Errorf("the first write after the drain took %s", took)
-		}
+		took := time.Since(began)
+		assert.LessOrEqual(t, took, 2*time.Second, "the first write after the drain took %s", took)
 		close(stop)
-		if err := <-done; err != nil {
-			t.Errorf("a write at another node during the drain: %v", err)
-		}
+		err := <-done
+		assert.NoError(t, err, "a write at another node during the drain")
 		old.Restart()
 		old.AwaitReady()
 		assertRevokedAt(t, old, "drained")
@@ -290,8 +281,6 @@ func TestWritesResumeAfterTheLeaderDies(t *testing.T) {
 		began := time.Now()
 		old.Kill()
 		mustRevoke(t, other, "after the kill")
-		if took := time.Since(began); took > 8*time.Second {
-			t.Errorf("writes stood still for %s", took)
-		}
+		assert.LessOrEqual(t, time.Since(began), 8*time.Second)
 	})
 }

@@ -38,9 +38,8 @@ func TestLockoutOverAllNodes(t *testing.T) {
 		c := testcluster.Start(t, 3)
 		ctx := timeoutContext(t, 60*time.Second)
 		const phrase = "a long phrase of mine"
-		if _, err := newUserService(t, c.AwaitLeader()).Create(ctx, tenant, &identity.Profile{Username: "bob", Password: phrase}); err != nil {
-			t.Fatal(err)
-		}
+		_, err := newUserService(t, c.AwaitLeader()).Create(ctx, tenant, &identity.Profile{Username: "bob", Password: phrase})
+		require.NoError(t, err)
 		login := func(n *testcluster.Node, name, password, browser string) error {
 			t.Helper()
 			v, err := n.View(ctx, state.Linearizable)

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster"
@@ -54,9 +55,7 @@ func TestTheLogGoesOnAfterAGap(t *testing.T) {
 			mustRevoke(t, leader, name+" after")
 			c.EqualChecksums()
 			away.Kill()
-			if after := inspectLog(t, away); after.FirstIndex <= before.LastIndex+1 {
-				t.Fatalf("round %d: the log was %+v and is %+v", round, before, after)
-			}
+			require.Greater(t, inspectLog(t, away).FirstIndex, before.LastIndex+1, "round %d", round)
 			require.NoError(t, os.RemoveAll(filepath.Join(away.Dir, "state"))) // the start must read the snapshot and the log
 			away.Restart()
 			assertRevokedAt(t, away, name+" after")
@@ -106,17 +105,16 @@ func TestADamagedLogKeepsTheVote(t *testing.T) {
 		assertRevokedAt(t, n, "acknowledged")
 		n.Kill()
 		damageFiles(t, n, "raft.db", flipBitIn("acknowledged"))
-		if _, _, err := rescue(t, n.Dir); err == nil {
-			t.Error("the rescue has made a backup without the log")
-		}
+		_, _, err := rescue(t, n.Dir)
+		assert.Error(t, err, "the rescue has made a backup without the log")
 		done, err := cluster.RepairFolder(n.Dir)
 		require.NoError(t, err)
 		raw, err := os.ReadFile(filepath.Join(n.Dir, "rejoin.json"))
 		var plan struct{ Vote logstore.Vote }
 		require.NoError(t, errors.Join(err, json.Unmarshal(raw, &plan)))
-		if kept, _ := filepath.Glob(filepath.Join(done.SetAside, "raft.db")); plan.Vote.Term == 0 || len(kept) == 0 {
-			t.Errorf("the repair has kept the log %v and the plan %s", kept, raw)
-		}
+		kept, _ := filepath.Glob(filepath.Join(done.SetAside, "raft.db"))
+		assert.NotZero(t, plan.Vote.Term, "%s", raw)
+		assert.NotEmpty(t, kept)
 		n.Restart()
 		assertRevokedAt(t, n, "acknowledged")
 	})

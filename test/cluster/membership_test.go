@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster"
@@ -66,9 +67,7 @@ func startWriteLoad(t *testing.T, c *testcluster.Cluster) (stop func() []string)
 // assertWritesKept checks that every acknowledged write is there on every node.
 func assertWritesKept(t *testing.T, c *testcluster.Cluster, acked []string) {
 	t.Helper()
-	if len(acked) == 0 {
-		t.Error("no write was acknowledged")
-	}
+	assert.NotEmpty(t, acked, "no write was acknowledged")
 	c.EqualChecksums()
 	for _, n := range c.LiveNodes() {
 		v := n.FSM().View()
@@ -94,9 +93,7 @@ func TestJoinsUnderLoad(t *testing.T) {
 			c.AwaitVoters(i + 2)
 		}
 		for _, name := range []string{"m0", "n1"} { // n1 may lead
-			if err := c.AnyNode().Remove(timeoutContext(t, 15*time.Second), name, false); err != nil {
-				t.Errorf("remove %s: %v", name, err)
-			}
+			assert.NoError(t, c.AnyNode().Remove(timeoutContext(t, 15*time.Second), name, false), "remove %s", name)
 			for _, n := range c.LiveNodes() {
 				if n.Name == name {
 					n.Kill()
@@ -123,17 +120,14 @@ func sendJoinRequestAt(t *testing.T, c *testcluster.Cluster, token ca.JoinToken,
 		"secret": token.Secret[:], "csr": csr, "node_id": node, "non_voter": false, "feature_level": level, "version": "test",
 	})
 	require.NoError(t, err)
-	if _, err := conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(raw))), raw...)); err != nil {
-		t.Fatal(err)
-	}
+	_, err = conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(raw))), raw...))
+	require.NoError(t, err)
 	var size [4]byte
-	if _, err := io.ReadFull(conn, size[:]); err != nil {
-		t.Fatal(err)
-	}
+	_, err = io.ReadFull(conn, size[:])
+	require.NoError(t, err)
 	raw = make([]byte, binary.BigEndian.Uint32(size[:]))
-	if _, err := io.ReadFull(conn, raw); err != nil {
-		t.Fatal(err)
-	}
+	_, err = io.ReadFull(conn, raw)
+	require.NoError(t, err)
 	var a struct {
 		Error string
 		Cert  []byte `json:"certificate"`
@@ -161,18 +155,12 @@ func TestJoinIsIdempotentForOneKeyPair(t *testing.T) {
 		token, err := ca.ParseJoinToken(c.Followers()[0].JoinTokenText(false))
 		require.NoError(t, err)
 		csr := newCSR(t, "m3")
-		if refusal := sendJoinRequest(t, c, token, csr, "m3"); refusal != "" {
-			t.Fatal(refusal)
-		}
+		require.Empty(t, sendJoinRequest(t, c, token, csr, "m3"))
 		c.AwaitLeader().Kill() // before it responded to the joining node
 		c.AwaitLeader()
-		if refusal := sendJoinRequest(t, c, token, csr, "m3"); refusal != "" {
-			t.Errorf("the same key pair again: %s", refusal)
-		}
+		assert.Empty(t, sendJoinRequest(t, c, token, csr, "m3"), "the same key pair again")
 		for name, node := range map[string]string{"another key pair": "m3", "another node": "m4"} {
-			if refusal := sendJoinRequest(t, c, token, newCSR(t, node), node); !strings.Contains(refusal, "used already") {
-				t.Errorf("I3: %s: %q", name, refusal)
-			}
+			assert.Contains(t, sendJoinRequest(t, c, token, newCSR(t, node), node), "used already", "I3: %s", name)
 		}
 	})
 }
@@ -201,20 +189,15 @@ func TestJoinTokenOnce(t *testing.T) {
 				t.Errorf("refused with %q", r)
 			}
 		}
-		if in != 1 {
-			t.Errorf("I3: one token let %d nodes in", in)
-		}
+		assert.Equal(t, 1, in, "I3")
 
 		text, _, err := n1.JoinToken(timeoutContext(t, 5*time.Second), 20*time.Second, false)
 		require.NoError(t, err)
-		if token, err = ca.ParseJoinToken(text); err != nil {
-			t.Fatal(err)
-		}
+		token, err = ca.ParseJoinToken(text)
+		require.NoError(t, err)
 		ahead.add(30 * time.Second)
 		mustRevoke(t, n1, "t7") // an entry moves the cluster's clock
-		if refusal := sendJoinRequest(t, c, token, newCSR(t, "late"), "late"); !strings.Contains(refusal, "has expired") {
-			t.Errorf("after its end: %q", refusal)
-		}
+		assert.Contains(t, sendJoinRequest(t, c, token, newCSR(t, "late"), "late"), "has expired", "after its end")
 	})
 }
 
@@ -259,16 +242,12 @@ func TestJoinRefusals(t *testing.T) {
 			"a node id that a member has": {mine, "n1", `"n1" is taken`},
 		} {
 			_, err := c.TryJoin(test.node, test.token.Encode(), nil)
-			if err == nil || !strings.Contains(err.Error(), test.want) {
-				t.Errorf("%s: %v", name, err)
-			}
+			assert.ErrorContains(t, err, test.want, name)
 		}
 		wrong, err := seal.NewKeyring(seal.GenerateKey())
 		require.NoError(t, err)
-		if _, err := c.TryJoin("r3", mine.Encode(), func(cfg *cluster.Config) { cfg.Keyring = wrong }); err == nil ||
-			!strings.Contains(err.Error(), "the joining node seals under key "+wrong.KeyID()+", this cluster under ") {
-			t.Errorf("another sealing key: %v", err)
-		}
+		_, err = c.TryJoin("r3", mine.Encode(), func(cfg *cluster.Config) { cfg.Keyring = wrong })
+		assert.ErrorContains(t, err, "the joining node seals under key "+wrong.KeyID()+", this cluster under ", "another sealing key")
 	})
 }
 
@@ -283,13 +262,9 @@ func TestWrongSealingKeyAtStart(t *testing.T) {
 		wrong, err := seal.NewKeyring(seal.GenerateKey())
 		require.NoError(t, err)
 		err = n.TryRestartWith(func(cfg *cluster.Config) { cfg.Keyring = wrong })
-		if err == nil {
-			t.Fatal("it started")
-		}
+		require.Error(t, err, "it started")
 		for _, id := range append(right.KeyIDs(), wrong.KeyIDs()...) {
-			if !strings.Contains(err.Error(), id) {
-				t.Errorf("the error doesn't name key %s: %v", id, err)
-			}
+			assert.ErrorContains(t, err, id, "the error doesn't name key %s", id)
 		}
 		n.Restart()
 		n.AwaitReady()
@@ -316,31 +291,25 @@ func TestRemovedNodeStaysOut(t *testing.T) {
 					case <-time.After(5 * time.Second):
 						t.Error("the node was not told")
 					}
-					if err := x.CheckReady(); !errors.Is(err, cluster.ErrRemoved) {
-						t.Errorf("it calls itself %v", err)
-					}
+					assert.ErrorIs(t, x.CheckReady(), cluster.ErrRemoved)
 				}
 				x.Kill()
 				c.Net.HealAll()
 				term := leader.Status().Term
 				err := x.TryRestart()
 				if !away {
-					if !errors.Is(err, cluster.ErrRemoved) {
-						t.Errorf("its start with old data: %v", err)
-					}
+					assert.ErrorIs(t, err, cluster.ErrRemoved, "its start with old data")
 				} else {
 					require.NoError(t, err)
 					assertRejectedByAll(t, c, x)
 					x.Kill()
 				}
 				mustRevoke(t, leader, "m4")
-				if now := leader.Status(); now.Term != term || now.State != "leader" {
-					t.Errorf("the leader was disturbed: %+v", now)
-				}
+				now := leader.Status()
+				assert.Equal(t, term, now.Term, "the leader was disturbed")
+				assert.Equal(t, "leader", now.State, "the leader was disturbed")
 				again, err := c.TryJoin(x.Name, c.Token(false), nil)
-				if err != nil {
-					t.Fatalf("joining anew: %v", err)
-				}
+				require.NoError(t, err, "joining anew")
 				again.AwaitReady()
 				assertRevokedAt(t, again, "m4")
 				if away { // the old one with the id of a member
@@ -375,9 +344,7 @@ func TestARemovedNodeKeepsThatItWasTold(t *testing.T) {
 		}
 		x.Kill()
 		c.Net.IsolateNode(x.Name)
-		if err := x.TryRestart(); !errors.Is(err, cluster.ErrRemoved) {
-			t.Errorf("its next start: %v", err)
-		}
+		assert.ErrorIs(t, x.TryRestart(), cluster.ErrRemoved, "its next start")
 	})
 }
 
@@ -397,9 +364,7 @@ func assertRejectedByAll(t *testing.T, c *testcluster.Cluster, x *testcluster.No
 				t.Fatalf("%s answers a removed node: %v", n.Name, err)
 			}
 		}
-		if x.CheckReady() == nil {
-			t.Fatal("a removed node calls itself ready")
-		}
+		require.Error(t, x.CheckReady(), "a removed node calls itself ready")
 	}
 }
 
@@ -415,15 +380,13 @@ func TestLaggingNodeIsNotPromoted(t *testing.T) {
 		disk.set(x.Name, func(op string) error { <-hang; return nil })
 		revokeMany(t, leader, "m8", 1100)
 		var refused *member.RefusedError
-		if err := leader.PromoteNode(timeoutContext(t, 5*time.Second), x.Name); !errors.As(err, &refused) || !strings.Contains(refused.Reason.String(), "entries behind") {
-			t.Errorf("promoting a node that is behind: %v", err)
-		}
+		err := leader.PromoteNode(timeoutContext(t, 5*time.Second), x.Name)
+		require.ErrorAs(t, err, &refused, "promoting a node that is behind")
+		assert.Contains(t, refused.Reason.String(), "entries behind", "promoting a node that is behind")
 		disk.set("", nil)
 		close(hang)
 		assertRevokedAt(t, x, "m8-1099")
-		if err := leader.PromoteNode(timeoutContext(t, 5*time.Second), x.Name); err != nil {
-			t.Errorf("promoting it after it caught up: %v", err)
-		}
+		assert.NoError(t, leader.PromoteNode(timeoutContext(t, 5*time.Second), x.Name), "promoting it after it caught up")
 		c.AwaitVoters(2)
 		c.EqualChecksums()
 	})
@@ -437,19 +400,16 @@ func TestQuorumIsNotRemoved(t *testing.T) {
 		leader, down, up := c.AwaitLeader(), c.Followers()[0], c.Followers()[1]
 		down.Kill()
 		var refused *member.RefusedError
-		if err := leader.Remove(timeoutContext(t, 10*time.Second), up.Name, false); !errors.As(err, &refused) || refused.Code != "quorum" {
-			t.Errorf("removing the second of three with one down: %v", err)
-		}
+		err := leader.Remove(timeoutContext(t, 10*time.Second), up.Name, false)
+		require.ErrorAs(t, err, &refused, "removing the second of three with one down")
+		assert.Equal(t, "quorum", refused.Code, "removing the second of three with one down")
 		refused = nil
-		if err := leader.Remove(timeoutContext(t, 10*time.Second), leader.Name, false); !errors.As(err, &refused) || refused.Code != "quorum" {
-			t.Errorf("removing the leader with one of three down: %v", err)
-		}
-		if c.AwaitLeader() != leader {
-			t.Error("leadership moved for a removal that was refused")
-		}
-		if err := leader.Remove(timeoutContext(t, 10*time.Second), down.Name, false); err != nil {
-			t.Errorf("removing the one that is down: %v", err)
-		}
+		err = leader.Remove(timeoutContext(t, 10*time.Second), leader.Name, false)
+		require.ErrorAs(t, err, &refused, "removing the leader with one of three down")
+		assert.Equal(t, "quorum", refused.Code, "removing the leader with one of three down")
+		assert.Same(t, leader, c.AwaitLeader(), "leadership moved for a removal that was refused")
+		err = leader.Remove(timeoutContext(t, 10*time.Second), down.Name, false)
+		assert.NoError(t, err, "removing the one that is down")
 		mustRevoke(t, up, "quorum")
 	})
 }

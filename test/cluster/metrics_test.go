@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster"
@@ -74,38 +75,28 @@ func TestMetricsOfWrites(t *testing.T) {
 		before := r.value(t, leader.Name, "keyraft_raft_entry_commands", "")
 		revoke := &command.Revoke{Tenant: tenant, TargetKind: "client", Target: "m", ExpiresAt: time.Now().Unix() + 600}
 		// The short write timeout is meant for the last step. One slow sync of the disk can exceed it.
-		if _, err := proposeWithRetry(t, leader, revoke); err != nil {
-			t.Fatal(err)
-		}
-		if got := r.value(t, leader.Name, "keyraft_raft_entry_commands", ""); got < before+1 {
-			t.Errorf("%v commands after a write, %v before", got, before)
-		}
-		if _, err := other.Backup(t.Context(), io.Discard); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := other.Backup(t.Context(), failingWriter{}); err == nil {
-			t.Fatal("a backup into a broken pipe succeeds")
-		}
+		_, err := proposeWithRetry(t, leader, revoke)
+		require.NoError(t, err)
+		assert.GreaterOrEqual(t, r.value(t, leader.Name, "keyraft_raft_entry_commands", ""), before+1, "%v", before)
+		_, err = other.Backup(t.Context(), io.Discard)
+		require.NoError(t, err)
+		_, err = other.Backup(t.Context(), failingWriter{})
+		require.Error(t, err, "a backup into a broken pipe succeeds")
 		for result, want := range map[string]float64{"ok": 1, "failed": 1} {
-			if got := r.value(t, other.Name, "keyraft_backups_total", result); got != want {
-				t.Errorf("%v backups %s, want %v", got, result, want)
-			}
+			assert.Equal(t, want, r.value(t, other.Name, "keyraft_backups_total", result), result)
 		}
 		c.WaitFor("the failing job to be counted", func() bool { return r.value(t, leader.Name, "keyraft_leader_job_failures_total", "broken") > 1 })
-		if got := r.value(t, leader.Name, "keyraft_leader_job_failures_total", "expire"); got != 0 {
-			t.Errorf("%v failures of a job that works", got)
-		}
+		got := r.value(t, leader.Name, "keyraft_leader_job_failures_total", "expire")
+		assert.Zero(t, got, "%v failures of a job that works", got)
 		for _, n := range c.Nodes() {
 			if n != other {
 				n.Kill()
 			}
 		}
-		if _, err := other.Propose(t.Context(), revoke); err == nil {
-			t.Fatal("a write without a majority succeeds")
-		}
-		if got := r.value(t, other.Name, "keyraft_writes_given_up_total", "not_done") + r.value(t, other.Name, "keyraft_writes_given_up_total", "unknown"); got != 1 {
-			t.Errorf("%v writes given up, want 1", got)
-		}
+		_, err = other.Propose(t.Context(), revoke)
+		require.Error(t, err, "a write without a majority succeeds")
+		got = r.value(t, other.Name, "keyraft_writes_given_up_total", "not_done") + r.value(t, other.Name, "keyraft_writes_given_up_total", "unknown")
+		assert.EqualValues(t, 1, got)
 	})
 }
 
@@ -138,12 +129,10 @@ func TestMetricsOfMembership(t *testing.T) {
 				t.Errorf("%s: its certificate ends in %s", n.Name, life)
 			}
 		}
-		if leaders != 1 {
-			t.Errorf("%v leaders", leaders)
-		}
+		assert.EqualValues(t, 1, leaders)
 		var backup bytes.Buffer
-		if _, err := c.AnyNode().Backup(t.Context(), &backup); err != nil || backup.Len() == 0 {
-			t.Errorf("a backup of a node whose metrics nobody collects: %d bytes, %v", backup.Len(), err)
-		}
+		_, err := c.AnyNode().Backup(t.Context(), &backup)
+		require.NoError(t, err, "a backup of a node whose metrics nobody collects")
+		assert.NotZero(t, backup.Len(), "a backup of a node whose metrics nobody collects")
 	})
 }

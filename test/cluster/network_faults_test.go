@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/net/member"
@@ -29,9 +31,7 @@ func tryRevoke(n *testcluster.Node, target string, within time.Duration) bool {
 func assertCutOff(t *testing.T, nodes ...*testcluster.Node) {
 	t.Helper()
 	for _, n := range nodes {
-		if tryRevoke(n, "cut off "+n.Name, 400*time.Millisecond) {
-			t.Errorf("I1: %s acknowledges a write without a majority", n.Name)
-		}
+		assert.False(t, tryRevoke(n, "cut off "+n.Name, 400*time.Millisecond), "I1: %s acknowledges a write without a majority", n.Name)
 		if _, err := n.View(timeoutContext(t, 200*time.Millisecond), state.Linearizable); err == nil {
 			t.Errorf("I2: %s answers a linearizable read without a majority", n.Name)
 		}
@@ -175,9 +175,9 @@ func TestANonVoterNeverStands(t *testing.T) {
 		voter.Kill()
 		c.WaitFor("the non-voter to give up the leader", func() bool { return !other.HasLeader() })
 		assertCutOff(t, other)
-		if s := other.Status(); s.State != "follower" || s.Term != term {
-			t.Errorf("the non-voter is %s in term %d; the term was %d", s.State, s.Term, term)
-		}
+		s := other.Status()
+		assert.Equal(t, "follower", s.State)
+		assert.Equal(t, term, s.Term)
 		voter.Restart()
 		assertWritesKept(t, c, []string{"before"})
 	})

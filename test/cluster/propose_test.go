@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -36,9 +37,7 @@ func TestWriteAtANodeThatAppliesLate(t *testing.T) {
 			ctx, cancel := ctxFor(time.Second)
 			defer cancel()
 			r, err := late.Propose(command.WithKey(ctx, command.Key{1}, [8]byte{}), create)
-			if err == nil {
-				t.Fatalf("the write has the result %+v, but the node has not applied it", r)
-			}
+			require.Error(t, err, "the write has the result %+v, but the node has not applied it", r)
 			_, committed := leader.LocalView().Client(tenant, "late")
 			return committed && errors.Is(err, command.ErrOutcomeUnknown)
 		})
@@ -55,9 +54,8 @@ func TestWriteAtANodeThatAppliesLate(t *testing.T) {
 			require.NoError(t, r.Err())
 			return err == nil
 		})
-		if _, ok := late.LocalView().Client(tenant, "late"); !ok {
-			t.Error("the node does not hold the write that it has acknowledged")
-		}
+		_, ok := late.LocalView().Client(tenant, "late")
+		assert.True(t, ok, "the node does not hold the write that it has acknowledged")
 	})
 }
 
@@ -73,9 +71,7 @@ func TestWritesBehindAnUnfinishedEntryShareTheNext(t *testing.T) {
 		for i := range writes {
 			go func() {
 				result, err := leader.Propose(t.Context(), &command.Consume{Tenant: tenant, ValueKind: "jti", Id: strconv.Itoa(i), ExpiresAt: math.MaxInt32})
-				if err != nil {
-					t.Errorf("write %d: %v", i, err)
-				}
+				assert.NoError(t, err, "write %d", i)
 				indexes <- result.Index
 			}()
 			synctest.Wait() // so that the writes arrive one by one
@@ -85,8 +81,6 @@ func TestWritesBehindAnUnfinishedEntryShareTheNext(t *testing.T) {
 		for range writes {
 			entries[<-indexes] = true
 		}
-		if len(entries) > 2 {
-			t.Errorf("%d writes took %d log entries, want at most 2", writes, len(entries))
-		}
+		assert.LessOrEqual(t, len(entries), 2, "%d", writes)
 	})
 }

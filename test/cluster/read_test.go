@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster"
@@ -38,15 +39,12 @@ func TestNonVoterDoesNotConfirmTheLeader(t *testing.T) {
 		reads := 0
 		for old.Status().State == "leader" {
 			ctx, cancel := ctxFor(50 * time.Millisecond)
-			if _, err := old.View(ctx, state.Linearizable); err == nil {
-				t.Fatal("a leader without any other voter answered a linearizable read")
-			}
+			_, err := old.View(ctx, state.Linearizable)
+			require.Error(t, err, "a leader without any other voter answered a linearizable read")
 			cancel()
 			reads++
 		}
-		if reads < 2 {
-			t.Errorf("only %d reads were tried before the lease ended", reads)
-		}
+		assert.GreaterOrEqual(t, reads, 2, "only %d reads were tried before the lease ended", reads)
 		leader := awaitNewLeader(t, voters...)
 		mustRevoke(t, leader, "k2")
 		ctx, cancel := ctxFor(100 * time.Millisecond)
@@ -111,9 +109,9 @@ func TestNewLeaderWaitsForItsTermStart(t *testing.T) {
 		assertReadBlocked(t, there, "the leader's state is behind its log")
 		slow.open()
 		for _, got := range []<-chan readResult{here, there} {
-			if r := <-got; r.err != nil || !isRevoked(r.view, "k4") {
-				t.Errorf("I2: a read at a new leader: error %v, or without the revocation", r.err)
-			}
+			r := <-got
+			require.NoError(t, r.err, "I2")
+			assert.True(t, isRevoked(r.view, "k4"), "I2")
 		}
 		c.EqualChecksums()
 	})
@@ -140,9 +138,9 @@ func TestReadWaitsForTheStateItself(t *testing.T) {
 		got := startRead(t, n3)
 		assertReadBlocked(t, got, "the state is behind")
 		slow.open()
-		if r := <-got; r.err != nil || !isRevoked(r.view, "k5-19") {
-			t.Errorf("I2: a read at a slow follower: error %v, or without the revocation", r.err)
-		}
+		r := <-got
+		require.NoError(t, r.err, "I2")
+		assert.True(t, isRevoked(r.view, "k5-19"), "I2")
 	})
 }
 
@@ -171,24 +169,19 @@ func TestIsolatedLeaderRefuses(t *testing.T) {
 		c := testcluster.StartWith(t, 3, testcluster.Options{Staleness: time.Second, Write: 1500 * time.Millisecond})
 		old, others := c.AwaitLeader(), c.Followers()
 		c.Net.IsolateNode(old.Name)
-		if _, err := old.View(timeoutContext(t, time.Second), state.Local); err != nil {
-			t.Errorf("local state right after the partition: %v", err)
-		}
+		_, err := old.View(timeoutContext(t, time.Second), state.Local)
+		assert.NoError(t, err, "local state right after the partition")
 		began := time.Now()
-		_, err := old.Propose(timeoutContext(t, 10*time.Second), revocation("minority"))
+		_, err = old.Propose(timeoutContext(t, 10*time.Second), revocation("minority"))
 		if !errors.Is(err, command.ErrUnavailable) && !errors.Is(err, command.ErrOutcomeUnknown) {
 			t.Errorf("a write at an isolated leader: %v", err)
 		}
-		if took := time.Since(began); took > 2500*time.Millisecond {
-			t.Errorf("the refusal took %s", took)
-		}
+		assert.LessOrEqual(t, time.Since(began), 2500*time.Millisecond)
 		c.WaitFor("the state to be called stale", func() bool {
 			_, err := old.View(t.Context(), state.Local)
 			return errors.Is(err, cluster.ErrStale)
 		})
-		if old.Status().Healthy {
-			t.Error("I7: an isolated node calls itself ready")
-		}
+		assert.False(t, old.Status().Healthy, "I7: an isolated node calls itself ready")
 		mustRevoke(t, awaitNewLeader(t, others...), "majority")
 		c.Net.HealAll()
 		assertRevokedAt(t, old, "majority")
@@ -222,9 +215,8 @@ func TestOneWayLoss(t *testing.T) {
 		mustRevoke(t, leader, "n3-deaf")
 		c.Net.HealAll()
 		assertRevokedAt(t, deaf, "n3-deaf")
-		if now := c.AwaitLeader().Status().Term; now != term {
-			t.Errorf("a deaf follower moved the term from %d to %d", term, now)
-		}
+		now := c.AwaitLeader().Status().Term
+		assert.Equal(t, term, now, "a deaf follower moved the term from %d to %d", term, now)
 		c.EqualChecksums()
 	})
 }

@@ -8,9 +8,9 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster"
@@ -72,23 +72,24 @@ func TestOneSurvivorIsRescued(t *testing.T) {
 		was := fileChecksums(t, survivor.Dir)
 		got, stream, err := rescue(t, survivor.Dir)
 		require.NoError(t, err)
-		if !maps.Equal(was, fileChecksums(t, survivor.Dir)) {
-			t.Error("the rescue has changed the folder")
-		}
-		if got.LastIndex < before.AppliedIndex || got.LastTerm == 0 || got.Head != before.Head || got.ClusterID != name || got.NodeID != survivor.Name {
-			t.Errorf("rescued %+v of a node that was at %+v", got, before)
-		}
-		if h, _, err := fsm.InspectSnapshot(bytes.NewReader(stream)); err != nil || h.Head != before.Head || h.TakenAt != got.Clock {
-			t.Errorf("the snapshot says %+v, %v", h, err)
-		}
+		assert.True(t, maps.Equal(was, fileChecksums(t, survivor.Dir)), "the rescue has changed the folder")
+		assert.GreaterOrEqual(t, got.LastIndex, before.AppliedIndex)
+		assert.NotZero(t, got.LastTerm)
+		assert.Equal(t, before.Head, got.Head)
+		assert.Equal(t, name, got.ClusterID)
+		assert.Equal(t, survivor.Name, got.NodeID)
+		h, _, err := fsm.InspectSnapshot(bytes.NewReader(stream))
+		require.NoError(t, err)
+		assert.Equal(t, before.Head, h.Head)
+		assert.Equal(t, got.Clock, h.TakenAt)
 
 		opts = testcluster.Options{Keys: keys}
 		fresh := testcluster.StartWith(t, 3, opts)
 		restored, err := fresh.Followers()[0].Restore(timeoutContext(t, 20e9), bytes.NewReader(stream), member.RestoreOptions{Foreign: true})
 		require.NoError(t, err)
-		if restored.Epoch <= before.Epoch || restored.Head <= before.Head || fresh.AnyNode().ClusterID() == name {
-			t.Errorf("restored %+v into %s, the old cluster %s was at epoch %d, head %d", restored, fresh.AnyNode().ClusterID(), name, before.Epoch, before.Head)
-		}
+		assert.Greater(t, restored.Epoch, before.Epoch)
+		assert.Greater(t, restored.Head, before.Head)
+		assert.NotEqual(t, name, fresh.AnyNode().ClusterID())
 		assertWritesKept(t, fresh, acked)
 		mustRevoke(t, fresh.AnyNode(), "the new cluster writes")
 	})
@@ -120,16 +121,13 @@ func TestTwoRescuesStayApart(t *testing.T) {
 			return c
 		}
 		first, second := rebuild(survivors[0]), rebuild(survivors[1])
-		if first.AnyNode().ClusterID() == second.AnyNode().ClusterID() {
-			t.Error("both rescues have the same cluster ID")
-		}
+		assert.NotEqual(t, second.AnyNode().ClusterID(), first.AnyNode().ClusterID(), "both rescues have the same cluster ID")
 		stray := second.AnyNode()
 		stray.Stop()
 		err = stray.TryRestartWith(func(cfg *cluster.Config) { cfg.Join = &cluster.JoinPlan{Token: first.Token(false)} })
 		mustRevoke(t, first.AnyNode(), "only in the first")
-		if members := first.AnyNode().NodeIDs(); len(members) != 1 {
-			t.Errorf("the first cluster has the members %v", members)
-		}
+		members := first.AnyNode().NodeIDs()
+		assert.Len(t, members, 1, "the first cluster has the members %v", members)
 		if err == nil && isRevoked(stray.LocalView(), "only in the first") {
 			t.Error("the second cluster has a write of the first")
 		}
@@ -156,9 +154,9 @@ func TestRescueRefuses(t *testing.T) {
 			removed.Dir: "was removed from its cluster",
 			hole.Dir:    "had not got the cluster's state",
 		} {
-			if _, out, err := rescue(t, dir); err == nil || !strings.Contains(err.Error(), want) || len(out) > 0 {
-				t.Errorf("want %q, got %v and %d bytes", want, err, len(out))
-			}
+			_, out, err := rescue(t, dir)
+			require.ErrorContains(t, err, want)
+			assert.Empty(t, out)
 		}
 	})
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster"
@@ -74,12 +75,9 @@ func TestRestoreOfAnOlderBackup(t *testing.T) {
 		}
 		close(stop)
 		wg.Wait()
-		if err != nil {
-			t.Fatalf("restore: %v", err)
-		}
-		if got.Epoch != h.Epoch+1 || got.Head <= head+fsm.HeadMargin/2 {
-			t.Errorf("epoch %d after %d, head %d after %d", got.Epoch, h.Epoch, got.Head, head)
-		}
+		require.NoError(t, err, "restore")
+		assert.Equal(t, h.Epoch+1, got.Epoch, "%d %d", h.Epoch, head)
+		assert.Greater(t, got.Head, head+fsm.HeadMargin/2)
 		away.Restart()
 		away.AwaitReady()
 		for _, n := range c.LiveNodes() {
@@ -90,9 +88,9 @@ func TestRestoreOfAnOlderBackup(t *testing.T) {
 				t.Errorf("%s is at epoch %d, want %d", n.Name, e, got.Epoch)
 			}
 		}
-		if next := mustRevoke(t, away, "s6-later"); next.Seq <= got.Head || next.Epoch != got.Epoch {
-			t.Errorf("I5: the next event is %d of epoch %d, the head was %d", next.Seq, next.Epoch, got.Head)
-		}
+		next := mustRevoke(t, away, "s6-later")
+		assert.Greater(t, next.Seq, got.Head, "I5")
+		assert.Equal(t, got.Epoch, next.Epoch, "I5")
 		c.EqualChecksums()
 		for _, n := range c.Nodes() {
 			n.Kill()
@@ -130,14 +128,11 @@ func TestTwoRestoresAtOnce(t *testing.T) {
 				t.Logf("refused: %v", err)
 			}
 		}
-		if good == 0 {
-			t.Error("neither restore was done")
-		}
+		assert.NotZero(t, good, "neither restore was done")
 		assertRevokedAt(t, c.AwaitLeader(), "s10")
 		c.EqualChecksums()
-		if got := c.AwaitLeader().FSM().View().Epoch(); got != h.Epoch+uint64(good) {
-			t.Errorf("epoch %d after %d restores from %d", got, good, h.Epoch)
-		}
+		got := c.AwaitLeader().FSM().View().Epoch()
+		assert.Equal(t, h.Epoch+uint64(good), got, "%d %d", good, h.Epoch)
 	})
 }
 
@@ -155,9 +150,7 @@ func TestRestoreRefusesDamage(t *testing.T) {
 			}
 		}
 		assertRevokedAt(t, n, "kept")
-		if e := n.FSM().View().Epoch(); e != h.Epoch {
-			t.Errorf("epoch %d, want %d", e, h.Epoch)
-		}
+		assert.Equal(t, h.Epoch, n.FSM().View().Epoch())
 	})
 }
 
@@ -176,9 +169,9 @@ func TestBackupBesideWrites(t *testing.T) {
 		stop := startWriteLoad(t, c)
 		for range 20 {
 			b, _ := mustBackup(t, n)
-			if _, err := n.Restore(timeoutContext(t, 10*time.Second), bytes.NewReader(b), member.RestoreOptions{}); err != nil {
-				t.Fatalf("a backup that was taken under load: %v", err) // Restore compares header and rows
-			}
+			// Restore compares header and rows
+			_, err := n.Restore(timeoutContext(t, 10*time.Second), bytes.NewReader(b), member.RestoreOptions{})
+			require.NoError(t, err, "a backup that was taken under load")
 		}
 		stop()
 	})
@@ -209,9 +202,7 @@ func TestShorterSnapshotThanTheLog(t *testing.T) {
 			return err == nil
 		})
 		orphans, at := old.Status().LastIndex, leader.Status().LastIndex
-		if orphans <= at {
-			t.Fatalf("the old leader's log ends at %d, the new one's at %d already", orphans, at)
-		}
+		require.Greater(t, orphans, at, "the old leader's log ends at %d, the new one's at %d already", orphans, at)
 		snapshot(t, leader)
 		c.Net.HealAll()
 		if err := old.AwaitFatal(20 * time.Second); err == nil {
@@ -245,12 +236,9 @@ func TestRestoreThatLostItsMajority(t *testing.T) {
 		old, h := mustBackup(t, c.AnyNode())
 		lead := c.AwaitLeader()
 		armed.Store(true)
-		if got, err := lead.Restore(timeoutContext(t, 20*time.Second), bytes.NewReader(old), member.RestoreOptions{}); err == nil {
-			t.Errorf("a restore without a majority was reported as done: %+v", got)
-		}
-		if armed.Load() {
-			t.Fatal("the leader was never cut off")
-		}
+		got, err := lead.Restore(timeoutContext(t, 20*time.Second), bytes.NewReader(old), member.RestoreOptions{})
+		assert.Error(t, err, "a restore without a majority was reported as done: %+v", got)
+		require.False(t, armed.Load(), "the leader was never cut off")
 		// The simulation found this with seed 5001: a gateway took the lost epoch, and then refused every node.
 		if v, err := lead.View(timeoutContext(t, 100*time.Millisecond), state.Local); err == nil && v.Epoch() != h.Epoch {
 			t.Errorf("the isolated node serves epoch %d, which the cluster has not committed", v.Epoch())
@@ -263,14 +251,11 @@ func TestRestoreThatLostItsMajority(t *testing.T) {
 		}
 		next := mustRevoke(t, rest[0], "k11-after")
 		c.Net.HealAll()
-		err := lead.AwaitFatal(30 * time.Second)
-		if !strings.Contains(err.Error(), "join again") {
-			t.Errorf("what stops it doesn't say what to do: %v", err)
-		}
+		err = lead.AwaitFatal(30 * time.Second)
+		assert.ErrorContains(t, err, "join again", "what stops it doesn't say what to do")
 		lead.Kill()
-		if next.Epoch != h.Epoch || rest[1].FSM().View().Epoch() != h.Epoch {
-			t.Errorf("the others are at epoch %d, the backup was of %d", next.Epoch, h.Epoch)
-		}
+		assert.Equal(t, h.Epoch, next.Epoch)
+		assert.Equal(t, h.Epoch, rest[1].FSM().View().Epoch())
 		c.EqualChecksums()
 	})
 }
@@ -313,9 +298,7 @@ func TestANodeStopsDuringARestore(t *testing.T) {
 		n.Restart()
 		n.AwaitReady()
 		assertRevokedAt(t, n, "kept")
-		if epoch := n.RunningNode().LocalView().Epoch(); epoch != h.Epoch+1 {
-			t.Errorf("the epoch is %d after a restore in epoch %d", epoch, h.Epoch)
-		}
+		assert.Equal(t, h.Epoch+1, n.RunningNode().LocalView().Epoch(), "%d", h.Epoch)
 	})
 }
 
@@ -332,26 +315,25 @@ func TestARestoreNeedsItsSafetyBackup(t *testing.T) {
 		dir := filepath.Join(leader.Dir, "safety-backups")
 		require.NoError(t, os.WriteFile(dir, nil, 0o600)) // a file is in the folder's way
 		var refused *member.RefusedError
-		if _, err := restore(member.RestoreOptions{}); !errors.As(err, &refused) || refused.Code != "safety_backup_failed" {
-			t.Fatalf("got %v, want safety_backup_failed", err)
-		}
-		if got, err := restore(member.RestoreOptions{DryRun: true}); err != nil || got.Epoch != taken.Epoch {
-			t.Fatalf("the dry run got %+v and %v, want the epoch %d", got, err, taken.Epoch)
-		}
+		_, err := restore(member.RestoreOptions{})
+		require.ErrorAs(t, err, &refused)
+		require.Equal(t, "safety_backup_failed", refused.Code)
+		got, err := restore(member.RestoreOptions{DryRun: true})
+		require.NoError(t, err)
+		require.Equal(t, taken.Epoch, got.Epoch)
 		require.NoError(t, os.Remove(dir))
 		for range 4 {
 			got, err := restore(member.RestoreOptions{})
 			require.NoError(t, err)
 			saved, err := os.ReadFile(filepath.Join(leader.Dir, got.SafetyBackup.File))
 			require.NoError(t, err)
-			if header, _, err := fsm.InspectSnapshot(bytes.NewReader(saved)); err != nil || header.Head != head {
-				t.Errorf("the safety backup has %+v and %v, want the head %d", header, err, head)
-			}
+			header, _, err := fsm.InspectSnapshot(bytes.NewReader(saved))
+			require.NoError(t, err)
+			assert.Equal(t, head, header.Head)
 			head = got.Head
 		}
-		if files, _ := os.ReadDir(dir); len(files) != 3 {
-			t.Errorf("got the safety backups %v, want three", files)
-		}
+		files, _ := os.ReadDir(dir)
+		assert.Len(t, files, 3)
 	})
 }
 
@@ -370,9 +352,8 @@ func TestARestoreLosesNoWriteOfAnotherLeader(t *testing.T) {
 			require.NoError(t, other.TransferLeader(ctx, leader.ID()))
 			c.AwaitLeader()
 		}
-		if _, err := leader.Restore(ctx, bytes.NewReader(old), member.RestoreOptions{}); !errors.Is(err, command.ErrUnavailable) {
-			t.Errorf("got %v, want the restore refused", err)
-		}
+		_, err := leader.Restore(ctx, bytes.NewReader(old), member.RestoreOptions{})
+		assert.ErrorIs(t, err, command.ErrUnavailable)
 		assertRevokedAt(t, leader, "meanwhile")
 	})
 }

@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -27,8 +28,8 @@ func TestInterruptedGossipKeyRotation(t *testing.T) {
 	result, err := n.Propose(t.Context(), &command.PutClusterKey{Key: old})
 	require.NoError(t, err)
 	require.NoError(t, result.Err())
-	if got, err := n.GatewayGossipKey(); err != nil || string(got) != string(want) {
-		t.Errorf("gateways do not get the newer active key: %v", err)
-	}
+	got, err := n.GatewayGossipKey()
+	require.NoError(t, err, "gateways do not get the newer active key")
+	assert.Equal(t, string(want), string(got), "gateways do not get the newer active key")
 	c.WaitFor("the old key to be retired", retired)
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster"
@@ -76,14 +77,12 @@ func assertStopsAndReturns(t *testing.T, c *testcluster.Cluster, n *testcluster.
 	t.Helper()
 	alone := len(c.Nodes()) == 1
 	err := n.AwaitFatal(scrubPatience)
-	if !strings.Contains(err.Error(), why) || errors.Is(err, cluster.ErrRejoin) == alone || n.CheckReady() == nil {
-		t.Fatalf("the node stops with: %v", err)
-	}
+	require.ErrorContains(t, err, why, "the node stops with")
+	require.NotEqual(t, alone, errors.Is(err, cluster.ErrRejoin), "the node stops with: %v", err)
+	require.Error(t, n.CheckReady(), "the node stops with")
 	n.Kill()
 	if alone {
-		if !strings.Contains(err.Error(), "keyraft operator repair "+n.Dir) {
-			t.Errorf("no advice in: %v", err)
-		}
+		assert.ErrorContains(t, err, "keyraft operator repair "+n.Dir, "no advice in")
 		_, err := cluster.RepairFolder(n.Dir)
 		require.NoError(t, err)
 	}
@@ -154,14 +153,14 @@ func TestTheOnlyLogIsDeleted(t *testing.T) {
 		last := mustRevoke(t, n, "acknowledged")
 		damageFiles(t, n, "raft.db", os.Remove)
 		path := filepath.Join(n.Dir, "last-backup.snap")
-		if err := n.AwaitFatal(scrubPatience); !strings.Contains(err.Error(), path) || !strings.Contains(err.Error(), "snapshot restore") {
-			t.Fatalf("the node stops with: %v", err)
-		}
+		err := n.AwaitFatal(scrubPatience)
+		require.ErrorContains(t, err, path, "the node stops with")
+		require.ErrorContains(t, err, "snapshot restore", "the node stops with")
 		backup, err := os.ReadFile(path)
 		require.NoError(t, err)
-		if h, _, err := fsm.InspectSnapshot(bytes.NewReader(backup)); err != nil || h.Index < last.Index {
-			t.Errorf("the backup: %+v, %v", h, err)
-		}
+		h, _, err := fsm.InspectSnapshot(bytes.NewReader(backup))
+		require.NoError(t, err, "the backup")
+		assert.GreaterOrEqual(t, h.Index, last.Index, "the backup")
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster"
@@ -118,9 +119,9 @@ func TestOneDiskFills(t *testing.T) {
 			mustRevoke(t, other, "more")
 			snapshot(t, other)
 		}
-		if v := n.LocalView(); isRevoked(v, "no space") || isRevoked(v, "refused") {
-			t.Error("the node has written on a full disk")
-		}
+		v := n.LocalView()
+		assert.False(t, isRevoked(v, "no space"), "the node has written on a full disk")
+		assert.False(t, isRevoked(v, "refused"), "the node has written on a full disk")
 
 		disks.set(enoughSpace, n)
 		assertRevokedAt(t, n, "no space")
@@ -154,9 +155,8 @@ func TestTheMajorityDecides(t *testing.T) {
 			awaitWatermarks(t, c, each, 2, 2)
 			awaitRefusal(t, c, each, revocation("refused"), "an operator must free")
 		}
-		if _, err := n.Restore(t.Context(), &backup, member.RestoreOptions{}); !errors.Is(err, cluster.ErrNoSpace) {
-			t.Errorf("a restore: %v", err)
-		}
+		_, err := n.Restore(t.Context(), &backup, member.RestoreOptions{})
+		assert.ErrorIs(t, err, cluster.ErrNoSpace, "a restore")
 		dead := c.AwaitLeader()
 		dead.Kill()
 		for _, each := range c.LiveNodes() { // an election still works
@@ -170,9 +170,7 @@ func TestTheMajorityDecides(t *testing.T) {
 		awaitWatermarks(t, c, living[0], 0, 1) // the dead voter's disk does not count
 		disks.set(enoughSpace, living[1])
 		awaitOrdinaryWrite(t, c, living[1])
-		if isRevoked(living[0].LocalView(), "refused") {
-			t.Error("a refused write was applied")
-		}
+		assert.False(t, isRevoked(living[0].LocalView(), "refused"), "a refused write was applied")
 		c.EqualChecksums()
 	})
 }
@@ -199,16 +197,11 @@ func TestASnapshotThatDoesNotFit(t *testing.T) {
 		n := c.Nodes()[0]
 		revokeMany(t, n, "kept", 3)
 		fillsUp.Store(true)
-		if err := n.Snapshot(); err == nil || !strings.Contains(err.Error(), "too little free space") {
-			t.Errorf("the disk fills during the snapshot: %v", err)
-		}
+		assert.ErrorContains(t, n.Snapshot(), "too little free space", "the disk fills during the snapshot")
 		disks.set(noSpace, n)
-		if err := n.Snapshot(); err == nil || !strings.Contains(err.Error(), "a snapshot needs about") {
-			t.Errorf("the disk is full before the snapshot: %v", err)
-		}
-		if left, _ := filepath.Glob(filepath.Join(dir, "snapshots", "*")); len(left) > 0 {
-			t.Errorf("left behind: %v", left)
-		}
+		assert.ErrorContains(t, n.Snapshot(), "a snapshot needs about", "the disk is full before the snapshot")
+		left, _ := filepath.Glob(filepath.Join(dir, "snapshots", "*"))
+		assert.Empty(t, left, "left behind")
 		fillsUp.Store(false)
 		disks.set(lowSpace, n)
 		awaitWatermarks(t, c, n, 1, 1)

@@ -2,10 +2,12 @@ package cluster_test
 
 import (
 	"reflect"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/faketime"
 	"github.com/keyraft/keyraft/test/testutil/testcluster"
@@ -17,9 +19,8 @@ func leaveTransferStuck(t *testing.T, n *testcluster.Node) {
 	t.Helper()
 	raft := reflect.ValueOf(n.RunningNode()).Elem().FieldByName("raft").Elem()
 	flag := raft.FieldByName("leaderState").FieldByName("leadershipTransferInProgress")
-	if !flag.IsValid() || flag.Kind() != reflect.Int32 {
-		t.Fatal("the library keeps its flag elsewhere: look at what it does now, and at R12")
-	}
+	require.True(t, flag.IsValid(), "the library keeps its flag elsewhere: look at what it does now, and at R12")
+	require.Equal(t, reflect.Int32, flag.Kind(), "the library keeps its flag elsewhere: look at what it does now, and at R12")
 	atomic.StoreInt32((*int32)(flag.Addr().UnsafePointer()), 1)
 }
 
@@ -39,9 +40,8 @@ func TestStuckTransfer(t *testing.T) {
 		"met while leading": func(t *testing.T, c *testcluster.Cluster) *testcluster.Node {
 			leader := c.AwaitLeader()
 			leaveTransferStuck(t, leader)
-			if err := leader.TransferLeader(timeoutContext(t, 5*time.Second), ""); err == nil {
-				t.Error("a transfer went through although the library refuses all")
-			}
+			err := leader.TransferLeader(timeoutContext(t, 5*time.Second), "")
+			assert.Error(t, err, "a transfer went through although the library refuses all")
 			return leader
 		},
 	} {
@@ -51,9 +51,7 @@ func TestStuckTransfer(t *testing.T) {
 				c := testcluster.Start(t, 3)
 				mustRevoke(t, c.AnyNode(), "before")
 				stuck := arrange(t, c)
-				if err := stuck.AwaitFatal(10 * time.Second); !strings.Contains(err.Error(), "a leadership transfer never ended") {
-					t.Errorf("it ended with %v", err)
-				}
+				assert.ErrorContains(t, stuck.AwaitFatal(10*time.Second), "a leadership transfer never ended")
 				stuck.Kill()
 				mustRevoke(t, c.AnyNode(), "after")
 				stuck.Restart()

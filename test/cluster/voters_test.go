@@ -2,12 +2,12 @@ package cluster_test
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/internal/net/member"
@@ -42,9 +42,9 @@ func TestNoVoterIsMadeBesideOneThatLags(t *testing.T) {
 		err := old.PromoteNode(timeoutContext(t, 5*time.Second), "x1")
 		close(release)
 		var refused *member.RefusedError
-		if !errors.As(err, &refused) || refused.Status != http.StatusConflict || refused.Code != "behind" {
-			t.Errorf("a voter beside one that hangs: %v", err)
-		}
+		require.ErrorAs(t, err, &refused, "a voter beside one that hangs")
+		assert.Equal(t, http.StatusConflict, refused.Status, "a voter beside one that hangs")
+		assert.Equal(t, "behind", refused.Code, "a voter beside one that hangs")
 		c.WaitFor("the promotion", func() bool { return old.PromoteNode(timeoutContext(t, 10*time.Second), "x1") == nil })
 		c.AwaitVoters(3)
 		for _, n := range c.Nodes()[1:] {

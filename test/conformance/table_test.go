@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -29,9 +30,9 @@ func TestOnlyACleanRunPasses(t *testing.T) {
 		for _, result := range c.results {
 			r.modules = append(r.modules, moduleResult{result: result})
 		}
-		if table, ok := formatTable([]planResult{r}, "c", "v"); ok != c.ok || !strings.Contains(table, c.row) {
-			t.Errorf("%s: ok is %t for\n%s", name, ok, table)
-		}
+		table, ok := formatTable([]planResult{r}, "c", "v")
+		assert.Equal(t, c.ok, ok, name)
+		assert.Contains(t, table, c.row, name)
 	}
 }
 
@@ -41,9 +42,7 @@ func TestThePageListsEveryPlan(t *testing.T) {
 	page, err := os.ReadFile("../../docs/security/conformance.md")
 	require.NoError(t, err)
 	for _, p := range allPlans() {
-		if !strings.Contains(string(page), "| `"+p.id+"` |") {
-			t.Errorf("docs/security/conformance.md has no row for %s; run make conformance", p.id)
-		}
+		assert.Contains(t, string(page), "| `"+p.id+"` |", "docs/security/conformance.md has no row for %s; run make conformance", p.id)
 	}
 	path := filepath.Join(t.TempDir(), "page.md")
 	require.NoError(t, os.WriteFile(path, page, 0o600))
@@ -52,7 +51,6 @@ func TestThePageListsEveryPlan(t *testing.T) {
 	require.NoError(t, err)
 	before, _, _ := strings.Cut(string(page), tableStart)
 	_, after, _ := strings.Cut(string(page), tableEnd)
-	if want := before + tableStart + "the new table\n\n" + tableEnd + after; string(changed) != want {
-		t.Errorf("the page is now:\n%s", changed)
-	}
+	want := before + tableStart + "the new table\n\n" + tableEnd + after
+	assert.Equal(t, want, string(changed), "the page is now:\n%s", changed)
 }

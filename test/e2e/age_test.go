@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 )
 
@@ -23,9 +25,9 @@ func TestNodeTellsGatewaysItsAge(t *testing.T) {
 		least := time.Since(gone).Milliseconds()
 		status, header, body := w.get(n.Base+"/gateway/v1/revocations?since=0", w.gateway, nil)
 		age, err := strconv.ParseInt(header.Get(wire.HeaderAge), 10, 64)
-		if status != http.StatusOK || err != nil || age < least {
-			t.Fatalf("%d %s with an age of %d ms, %d ms after the leader died", status, body, age, least)
-		}
+		require.Equal(t, http.StatusOK, status, body)
+		require.NoError(t, err)
+		require.GreaterOrEqual(t, age, least)
 		if least <= 1000 {
 			return fmt.Errorf("only %d ms have passed", least)
 		}

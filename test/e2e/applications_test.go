@@ -31,13 +31,12 @@ type appKey struct {
 func (w *testEnv) addOktaKeyManager(n *node, at string) {
 	w.t.Helper()
 	issuer := at + "/oauth2/default"
-	if err := n.Write(w.stepContext(), http.MethodPost, "/admin/v1/key-managers", map[string]any{
+	err := n.Write(w.stepContext(), http.MethodPost, "/admin/v1/key-managers", map[string]any{
 		"name": "corp", "type": "okta", "issuer": issuer, "self_validate_jwt": false, "token_handling": []any{map[string]any{"kind": "reference", "value": "corp_"}},
 		"endpoints":  map[string]any{"token": issuer + "/v1/token", "introspect": issuer + "/v1/introspect", "register": at + "/oauth2/v1/clients"},
 		"connection": map[string]any{"apiKey": testokta.APIKey, "client_id": testokta.ClientID, "client_secret": testokta.ClientSecret},
-	}, nil); err != nil {
-		w.t.Fatal(err)
-	}
+	}, nil)
+	require.NoError(w.t, err)
 }
 
 // TestLeaderKilledWhileKeysAreMade kills the leader after a third party has created clients for three nodes,
@@ -96,9 +95,8 @@ func TestLeaderKilledWhileKeysAreMade(t *testing.T) {
 		}
 		secrets[n] = o.key
 	}
-	if o := <-answers[leader]; o.err == nil {
-		t.Fatalf("a dead leader has answered: %+v", o.key.State)
-	}
+	o := <-answers[leader]
+	require.Error(t, o.err, "a dead leader has answered: %+v", o.key.State)
 	// Until its timeout passes, the dead node might still complete the operation.
 	var again appKey
 	if err := proc.RetryUntil(w.timeoutContext(90*time.Second), "the dead leader's key, asked for again", func(ctx context.Context) error {
@@ -168,9 +166,7 @@ func TestTenantDeletedWhileTheLeaderDies(t *testing.T) {
 		}
 		return names
 	}
-	if len(left()) != 1 {
-		t.Fatalf("the third party has %v", left())
-	}
+	require.Len(t, left(), 1)
 	road.InterceptAll(contract.StatusHandler(http.StatusBadGateway))
 	write(http.MethodDelete, "/admin/v1/tenants/acme?force=true", nil, nil)
 	var tenant struct {
@@ -178,27 +174,25 @@ func TestTenantDeletedWhileTheLeaderDies(t *testing.T) {
 			PendingChanges []struct{ Error string } `json:"pending_changes"`
 		}
 	}
-	if err := proc.RetryUntil(w.timeoutContext(60*time.Second), "the third party to be tried", func(ctx context.Context) error {
+	err := proc.RetryUntil(w.timeoutContext(60*time.Second), "the third party to be tried", func(ctx context.Context) error {
 		err := leader.Call(ctx, http.MethodGet, "/admin/v1/tenants/acme", nil, &tenant)
 		if err == nil && (len(tenant.Deletion.PendingChanges) != 1 || tenant.Deletion.PendingChanges[0].Error == "") {
 			err = fmt.Errorf("%+v", tenant)
 		}
 		return err
-	}); err != nil {
-		t.Fatal(err)
-	}
+	})
+	require.NoError(t, err)
 	leader.kill()
 	road.ForwardAll()
-	if err := proc.RetryUntil(w.timeoutContext(90*time.Second), "the tenant to be gone", func(ctx context.Context) error {
+	err = proc.RetryUntil(w.timeoutContext(90*time.Second), "the tenant to be gone", func(ctx context.Context) error {
 		var refused *proc.StatusError
 		err := rest[0].Call(ctx, http.MethodGet, "/admin/v1/tenants/acme", nil, nil)
 		if errors.As(err, &refused) && refused.Status == http.StatusNotFound {
 			return nil
 		}
 		return fmt.Errorf("it is there: %w", err)
-	}); err != nil {
-		t.Fatal(err)
-	}
+	})
+	require.NoError(t, err)
 	if len(left()) != 0 {
 		t.Errorf("the tenant is gone, and the third party has %v", left())
 	}

@@ -10,6 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
@@ -43,49 +46,46 @@ func TestCommandLine(t *testing.T) {
 	says := func(got cliResult, words ...string) {
 		t.Helper()
 		for _, word := range words {
-			if !strings.Contains(got.out, word) {
-				t.Errorf("%q is missing in %s", word, got.out)
-			}
+			assert.Contains(t, got.out, word)
 		}
 	}
 
 	secret := filepath.Join(w.dir, "orders.secret")
 	says(run(0, "client", "create", "--id", "orders", "--name", "Orders", "--grant", "client_credentials", "--scope", "read write", "--secret-out", secret), "orders", "client_credentials")
-	if info, err := os.Stat(secret); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("the secret's file: %v, %v", info, err)
-	}
+	info, err := os.Stat(secret)
+	require.NoError(t, err, "the secret's file")
+	assert.EqualValues(t, 0o600, info.Mode().Perm(), "the secret's file")
 	run(1, "client", "create", "--id", "orders")
 	says(run(0, "client", "list"), "ID", "orders", "demo")
-	if items, ok := object("client", "list")["items"].([]any); !ok || len(items) < 2 {
-		t.Errorf("client list --output json has items %v", items)
-	}
-	if m := object("client", "get", "orders"); m["client_name"] != "Orders" || m["client_secret"] != nil {
-		t.Errorf("client get: %v", m)
-	}
+	items, ok := object("client", "list")["items"].([]any)
+	require.True(t, ok, "client list --output json has items %v", items)
+	assert.GreaterOrEqual(t, len(items), 2)
+	m := object("client", "get", "orders")
+	assert.Equal(t, "Orders", m["client_name"], "client get")
+	assert.Nil(t, m["client_secret"], "client get")
 	run(1, "client", "get", "nobody")
 	run(1, "api", "create", "mistyped", "--resource", "GET /*=raed")
 	run(0, "client", "update", "orders", "--scope", "read", "--token-lifetime", "10m")
-	if m := object("client", "get", "orders"); m["scope"] != "read" || m["access_token_lifetime"] != 600.0 || m["client_name"] != "Orders" {
-		t.Errorf("after the update: %v", m)
-	}
+	m = object("client", "get", "orders")
+	assert.Equal(t, "read", m["scope"], "after the update")
+	assert.Equal(t, 600.0, m["access_token_lifetime"], "after the update")
+	assert.Equal(t, "Orders", m["client_name"], "after the update")
 	run(2, "client", "update", "orders")
 	run(1, "client", "update", "orders", "--token-format", "nonsense")
 
 	auth := []string{"--client-id", "orders", "--client-secret-file", secret}
 	issue := func() string { return strings.TrimSpace(run(0, append([]string{"token", "issue"}, auth...)...).out) }
 	token := issue()
-	if strings.Count(token, ".") != 2 {
-		t.Fatalf("token issue prints %q", token)
-	}
-	if m := object(append([]string{"token", "issue"}, auth...)...); m["token_type"] != "Bearer" || m["expires_in"] != 600.0 {
-		t.Errorf("token issue --output json: %v", m)
-	}
+	require.Equal(t, 2, strings.Count(token, "."), "token issue prints %q", token)
+	m = object(append([]string{"token", "issue"}, auth...)...)
+	assert.Equal(t, "Bearer", m["token_type"], "token issue --output json")
+	assert.Equal(t, 600.0, m["expires_in"], "token issue --output json")
 	run(1, append([]string{"token", "issue", "--scope", "write"}, auth...)...)
 	run(1, "token", "issue", "--client-id", "orders", "--client-secret", "wrong")
 	run(2, "token", "issue")
-	if m := object("token", "introspect", token); m["active"] != true || m["client_id"] != "orders" {
-		t.Errorf("introspect by the admin token: %v", m)
-	}
+	m = object("token", "introspect", token)
+	assert.Equal(t, true, m["active"], "introspect by the admin token")
+	assert.Equal(t, "orders", m["client_id"], "introspect by the admin token")
 	run(0, append([]string{"token", "introspect", token}, auth...)...)
 	run(1, "token", "introspect", "nonsense")
 	says(run(0, "token", "inspect", token), "NOT verified", "orders", "valid for")
@@ -105,18 +105,17 @@ func TestCommandLine(t *testing.T) {
 	run(1, "token", "introspect", token)
 	g.assertResult(t, token, 401, "revoked")
 	byClient := issue()
-	if m := object("token", "revoke", "--client-id", "orders", "--wait", "gateways", "--timeout", "1m"); m["complete"] != true {
-		t.Errorf("revoke --output json: %v", m)
-	}
+	m = object("token", "revoke", "--client-id", "orders", "--wait", "gateways", "--timeout", "1m")
+	assert.Equal(t, true, m["complete"], "revoke --output json")
 	g.assertResult(t, byClient, 401, "revoked")
 	run(2, "token", "revoke")
 	run(2, "token", "revoke", token, "--client-id", "orders")
 	says(run(0, "gateway", "list"), "HEAD", "dev-gateway")
 	credential := filepath.Join(w.dir, "edge2.credential")
 	id, _ := object("gateway", "register", "edge2", "--credential-out", credential)["id"].(string)
-	if text, err := os.ReadFile(credential); err != nil || len(strings.TrimSpace(string(text))) < 22 {
-		t.Errorf("the credential's file: %v", err)
-	}
+	text, err := os.ReadFile(credential)
+	require.NoError(t, err, "the credential's file")
+	assert.GreaterOrEqual(t, len(strings.TrimSpace(string(text))), 22, "the credential's file")
 	run(0, "gateway", "delete", id)
 
 	testOperatorCommands(t, w, nodes, run, object, says)
@@ -130,18 +129,17 @@ func TestCommandLine(t *testing.T) {
 func testOperatorCommands(t *testing.T, w *testEnv, nodes []*node, run func(int, ...string) cliResult, object func(...string) map[string]any, says func(cliResult, ...string)) {
 	t.Helper()
 	says(run(0, "operator", "members"), "ID", "n1", "n2", "n3", "voter", "ready")
-	if items, ok := object("operator", "members")["items"].([]any); !ok || len(items) != 3 {
-		t.Errorf("operator members --output json: %v", items)
-	}
-	if m := object("operator", "status"); m["node_id"] != "n2" || m["healthy"] != true {
-		t.Errorf("operator status: %v", m)
-	}
-	if m := object("operator", "checksum"); m["checksum"] == "" {
-		t.Errorf("operator checksum: %v", m)
-	}
-	if m := object("operator", "join-token", "--ttl", "1h"); !strings.HasPrefix(m["token"].(string), "krj1_") || !strings.Contains(m["command"].(string), "--join") || m["expires_at"] == nil {
-		t.Errorf("operator join-token: it lacks a token, a command or an end")
-	}
+	items, ok := object("operator", "members")["items"].([]any)
+	require.True(t, ok, "operator members --output json")
+	assert.Len(t, items, 3, "operator members --output json")
+	m := object("operator", "status")
+	assert.Equal(t, "n2", m["node_id"], "operator status")
+	assert.Equal(t, true, m["healthy"], "operator status")
+	assert.NotEqual(t, "", object("operator", "checksum")["checksum"], "operator checksum")
+	m = object("operator", "join-token", "--ttl", "1h")
+	assert.True(t, strings.HasPrefix(m["token"].(string), "krj1_"), "operator join-token: it lacks a token, a command or an end")
+	assert.Contains(t, m["command"].(string), "--join", "operator join-token: it lacks a token, a command or an end")
+	assert.NotNil(t, m["expires_at"], "operator join-token: it lacks a token, a command or an end")
 	leader := w.awaitLeader(nodes...)
 	to := without(nodes, leader)[0]
 	run(0, "operator", "transfer-leader", "--to", to.name)
@@ -152,9 +150,8 @@ func testOperatorCommands(t *testing.T, w *testEnv, nodes []*node, run func(int,
 
 	before := keyIDs(t, object("operator", "key", "list"))
 	run(0, "operator", "key", "rotate")
-	if after := keyIDs(t, object("operator", "key", "list")); len(after) <= len(before) {
-		t.Errorf("keys before the rotation %v, after it %v", before, after)
-	}
+	after := keyIDs(t, object("operator", "key", "list"))
+	assert.Greater(t, len(after), len(before), "keys before the rotation %v, after it %v", before, after)
 	for _, n := range nodes {
 		if _, err := n.IssueToken(w.stepContext(), w.client, ""); err != nil {
 			t.Errorf("%s after the rotation: %v", n.name, err)
@@ -164,9 +161,8 @@ func testOperatorCommands(t *testing.T, w *testEnv, nodes []*node, run func(int,
 
 	snap := filepath.Join(w.dir, "cluster.snap")
 	says(run(0, "operator", "snapshot", "save", snap), "saved")
-	if m := object("operator", "snapshot", "inspect", snap); m["rows"].(float64) < 5 {
-		t.Errorf("snapshot inspect: %v", m)
-	}
+	m = object("operator", "snapshot", "inspect", snap)
+	assert.GreaterOrEqual(t, m["rows"].(float64), float64(5), "snapshot inspect")
 	run(1, "operator", "snapshot", "inspect", flipBit(t, snap))
 	says(run(0, "operator", "snapshot", "restore", snap), "epoch") // no terminal, so no prompt
 
@@ -181,18 +177,17 @@ func testOperatorCommands(t *testing.T, w *testEnv, nodes []*node, run func(int,
 	w.awaitVoters(nodes[0], 4)
 	run(1, "operator", "remove", "nobody", "--yes")
 	run(0, "operator", "remove", "x1") // no terminal, so no prompt
-	if code, err := x.proc.Wait(testwait.Patience); err != nil || code != 1 {
-		t.Errorf("the removed node: exit code %d, %v", code, err)
-	}
+	code, err := x.proc.Wait(testwait.Patience)
+	require.NoError(t, err, "the removed node")
+	assert.Equal(t, 1, code, "the removed node")
 }
 
 func keyIDs(t *testing.T, list map[string]any) (ids []string) {
 	t.Helper()
 	for _, item := range list["items"].([]any) {
 		m := item.(map[string]any)
-		if m["d"] != nil || m["private"] != nil {
-			t.Error("a key's private part is shown")
-		}
+		assert.Nil(t, m["d"], "a key's private part is shown")
+		assert.Nil(t, m["private"], "a key's private part is shown")
 		ids = append(ids, m["kid"].(string))
 	}
 	return ids
@@ -224,26 +219,24 @@ func TestCommandLineAlone(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			defer w.useSubtest(t)()
 			got := w.cli(nowhere, "", tt.args...)
-			if got.code != tt.code || !strings.Contains(got.out, tt.out) || !strings.Contains(got.err, tt.err) {
-				t.Errorf("exit code %d, want %d; %s%s", got.code, tt.code, got.out, got.err)
-			}
+			assert.Equal(t, tt.code, got.code, got.err)
+			assert.Contains(t, got.out, tt.out)
+			assert.Contains(t, got.err, tt.err)
 		})
 	}
 	for _, shell := range []string{"bash", "zsh", "fish"} {
 		t.Run("completion for "+shell, func(t *testing.T) {
 			defer w.useSubtest(t)()
 			got := w.cli(nil, "", "completion", shell)
-			if got.code != 0 || !strings.Contains(got.out, "keyraft") {
-				t.Fatalf("exit code %d: %s", got.code, got.err)
-			}
+			require.Zero(t, got.code, got.err)
+			require.Contains(t, got.out, "keyraft")
 			at, err := exec.LookPath(shell)
 			if err != nil {
 				return // its text is all that can be looked at here
 			}
 			script := writeFile(t, w.dir, "completion."+shell, got.out)
-			if out, err := exec.CommandContext(t.Context(), at, "-n", script).CombinedOutput(); err != nil {
-				t.Errorf("%s does not read it: %v: %s", shell, err, out)
-			}
+			out, err := exec.CommandContext(t.Context(), at, "-n", script).CombinedOutput()
+			assert.NoError(t, err, "%s does not read it: %s", shell, out)
 		})
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -58,12 +59,13 @@ func TestThreeNodesAndAGateway(t *testing.T) {
 			token, other := must(nodes[0].IssueToken(w.stepContext(), c, "read"))(t), must(nodes[0].IssueToken(w.stepContext(), c, "read"))(t)
 			g.assertResult(t, token, http.StatusNoContent, "")
 			r := must(follower.RevokeTarget(w.stepContext(), map[string]any{"token": token}, testwait.Patience))(t)
-			if v := must(g.Validate(t.Context(), token))(t); v.Status != http.StatusUnauthorized {
-				t.Errorf("%s: the gateway says %d after its receipt", format, v.Status)
-			}
-			if !r.Complete || len(r.Receipt) != 1 || !r.Receipt[0].OK || r.Receipt[0].Head < r.Seq || r.Seq == 0 || r.Head < r.Seq {
-				t.Errorf("%s: the receipt is not whole: %+v", format, r)
-			}
+			assert.Equal(t, http.StatusUnauthorized, must(g.Validate(t.Context(), token))(t).Status, format)
+			assert.True(t, r.Complete, format)
+			require.Len(t, r.Receipt, 1, format)
+			assert.True(t, r.Receipt[0].OK, format)
+			assert.GreaterOrEqual(t, r.Receipt[0].Head, r.Seq, format)
+			assert.NotZero(t, r.Seq, format)
+			assert.GreaterOrEqual(t, r.Head, r.Seq, format)
 			g.assertResult(t, other, http.StatusNoContent, "") // only what was named
 			for _, at := range all {
 				if active, err := at.IsActive(w.stepContext(), c, token); err != nil || active {
@@ -77,15 +79,13 @@ func TestThreeNodesAndAGateway(t *testing.T) {
 		c := must(nodes[0].CreateClient(w.stepContext(), nil))(t)
 		old := must(issuer.IssueToken(w.stepContext(), c, ""))(t)
 		r := must(nodes[2].RevokeTarget(w.stepContext(), map[string]any{"client_id": c.ID}, testwait.Patience))(t)
-		if !r.Complete {
-			t.Errorf("the receipt is not whole: %+v", r)
-		}
+		assert.True(t, r.Complete, "the receipt is not whole")
 		g.assertResult(t, old, http.StatusUnauthorized, "revoked")
 		fresh := must(nodes[2].IssueToken(w.stepContext(), c, ""))(t) // in the same second, by the node that has applied it
 		g.assertResult(t, fresh, http.StatusNoContent, "")
-		if active, err := nodes[0].IsActive(w.stepContext(), c, fresh); err != nil || !active {
-			t.Errorf("a token minted after the revocation is active: %v, %v", active, err)
-		}
+		active, err := nodes[0].IsActive(w.stepContext(), c, fresh)
+		require.NoError(t, err, "a token minted after the revocation is active")
+		assert.True(t, active, "a token minted after the revocation is active")
 	})
 	t.Run("RFC 7009 reaches the gateway too", func(t *testing.T) {
 		defer w.useSubtest(t)()
@@ -113,9 +113,7 @@ func TestThreeNodesAndAGateway(t *testing.T) {
 		})
 		late.assertResult(t, "", http.StatusUnauthorized, "no_token")
 		late.assertResult(t, "nonsense", http.StatusUnauthorized, "malformed")
-		if code := late.proc.Terminate(testwait.Patience); code != 0 {
-			t.Errorf("the gateway's exit code is %d", code)
-		}
+		assert.Zero(t, late.proc.Terminate(testwait.Patience))
 	})
 	t.Run("I4 and I5 hold", func(t *testing.T) {
 		defer w.useSubtest(t)()
@@ -158,16 +156,12 @@ func TestBadJoins(t *testing.T) {
 			if got.code != 1 && got.code != 2 || !strings.Contains(line, "keyraft: ") {
 				t.Errorf("exit code %d: %q", got.code, line)
 			}
-			if strings.Contains(line, tt.token) {
-				t.Errorf("the message shows the token")
-			}
+			assert.NotContains(t, line, tt.token, "the message shows the token")
 			t.Log(line[strings.LastIndex(line, "keyraft: "):])
 		})
 	}
 	members := must(n1.ListMembers(w.stepContext()))(t)
-	if len(members) != 2 {
-		t.Errorf("the cluster has %d members now, want 2: %+v", len(members), members)
-	}
+	assert.Len(t, members, 2)
 }
 
 // TestJoinThroughAnyMember checks that --join accepts any member's API address, even if the member that
@@ -180,9 +174,8 @@ func TestJoinThroughAnyMember(t *testing.T) {
 	nodes[0].kill()
 	w.awaitLeader(nodes[1:]...)
 	n4.run()
-	if _, err := n4.IssueToken(w.stepContext(), w.client, ""); err != nil {
-		t.Error(err)
-	}
+	_, err := n4.IssueToken(w.stepContext(), w.client, "")
+	assert.NoError(t, err)
 	w.await("n4 to be a member", func(ctx context.Context) error {
 		members, err := nodes[1].ListMembers(ctx)
 		for _, m := range members {
@@ -227,12 +220,10 @@ func TestRemovedNode(t *testing.T) {
 				break // gone already
 			}
 		}
-		if !removed {
-			t.Error("/readyz never said removed")
-		}
-		if code, err := gone.proc.Wait(time.Until(deadline)); err != nil || code != 1 {
-			t.Errorf("exit code %d, %v; want 1", code, err)
-		}
+		assert.True(t, removed, "/readyz never said removed")
+		code, err := gone.proc.Wait(time.Until(deadline))
+		require.NoError(t, err)
+		assert.Equal(t, 1, code)
 		w.assertCannotRejoin(gone)
 	})
 	t.Run("one that was down", func(t *testing.T) {
@@ -245,9 +236,8 @@ func TestRemovedNode(t *testing.T) {
 	})
 	w.awaitVoters(leader, 2)
 	s := must(leader.GetStatus(w.stepContext()))(t)
-	if s.Term != term || s.State != "leader" {
-		t.Errorf("the leader was disturbed: term %d after %d, it is %s", s.Term, term, s.State)
-	}
+	assert.Equal(t, term, s.Term, "the leader was disturbed")
+	assert.Equal(t, "leader", s.State, "the leader was disturbed")
 	t.Run("with a new folder and a new token it is welcome", func(t *testing.T) {
 		defer w.useSubtest(t)()
 		again := w.prepareJoin(leader, "n5", "voter").run()
@@ -290,9 +280,8 @@ func TestRestore(t *testing.T) {
 
 	deleted := must(nodes[0].CreateClient(w.stepContext(), nil))(t)
 	file := w.dir + "/cluster.snap"
-	if got := w.cli(nodes[1], "", "operator", "snapshot", "save", file); got.code != 0 {
-		t.Fatalf("save: exit code %d: %s", got.code, got.err)
-	}
+	got := w.cli(nodes[1], "", "operator", "snapshot", "save", file)
+	require.Zero(t, got.code, "save: %s", got.err)
 	after := must(nodes[0].CreateClient(w.stepContext(), nil))(t)
 	later := must(nodes[0].IssueToken(w.stepContext(), w.client, ""))(t)
 	must(nodes[0].RevokeTarget(w.stepContext(), map[string]any{"token": later}, testwait.Patience))(t)
@@ -307,9 +296,9 @@ func TestRestore(t *testing.T) {
 	} {
 		got := w.cli(nodes[2], "", append([]string{"operator", "snapshot", "restore", file}, strings.Fields(run.flags)...)...)
 		listed := regexp.MustCompile(regexp.QuoteMeta(deleted.ID) + " .* " + run.outcome).MatchString(got.out)
-		if got.code != 0 || !listed || !strings.Contains(got.out, run.ending) {
-			t.Fatalf("restore: got exit code %d and %s%s, want %+v", got.code, got.out, got.err, run)
-		}
+		require.Zero(t, got.code, "restore: %s %+v", got.err, run)
+		require.True(t, listed, "restore: %+v", run)
+		require.Contains(t, got.out, run.ending, "restore: %+v", run)
 	}
 	sum := w.equalChecksums(nodes...)
 	t.Logf("all nodes at index %d", sum.AppliedIndex)
@@ -338,14 +327,11 @@ func TestRestore(t *testing.T) {
 		return nil
 	})
 	for what, token := range map[string]string{"revoked before the backup": revoked, "revoked after it": later, "issued after it": between} {
-		if v := must(g.Validate(t.Context(), token))(t); v.Status != http.StatusUnauthorized {
-			t.Errorf("the gateway says %d to a token %s", v.Status, what)
-		}
+		assert.Equal(t, http.StatusUnauthorized, must(g.Validate(t.Context(), token))(t).Status, what)
 	}
 	g.assertResult(t, must(nodes[0].IssueToken(w.stepContext(), before, ""))(t), http.StatusNoContent, "")
-	if _, err := w.fetchDelta(w.stepContext(), nodes[0], old.Head, old.Epoch); proc.StatusOf(err) != http.StatusConflict {
-		t.Errorf("a delta in the old epoch is answered with %v, want 409", err)
-	}
+	_, err := w.fetchDelta(w.stepContext(), nodes[0], old.Head, old.Epoch)
+	assert.Equal(t, http.StatusConflict, proc.StatusOf(err), "a delta in the old epoch is answered with %v, want 409", err)
 	w.assertDamagedSnapshotRejected(nodes[0], file)
 }
 
@@ -355,9 +341,8 @@ func (w *testEnv) assertDamagedSnapshotRejected(at *node, file string) {
 	sum := must(at.GetChecksum(w.stepContext()))(w.t)
 	bad := flipBit(w.t, file)
 	got := w.cli(at, "", "operator", "snapshot", "restore", bad, "--yes")
-	if got.code != 1 || !strings.Contains(got.err, "nothing was sent") {
-		w.t.Errorf("a damaged file: exit code %d: %s", got.code, got.err)
-	}
+	assert.Equal(w.t, 1, got.code, "a damaged file: %s", got.err)
+	assert.Contains(w.t, got.err, "nothing was sent", "a damaged file")
 	if now := must(at.GetChecksum(w.stepContext()))(w.t); now.AppliedIndex == sum.AppliedIndex && now.Checksum != sum.Checksum {
 		w.t.Error("the state moved without an entry")
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -64,9 +65,8 @@ func (v *loginClient) approveRequest(t *testing.T, b startResponse) {
 		p = v.SubmitForm(t, p, "username", "alice", "password", testPassword)
 	}
 	told := v.SubmitForm(t, p, "decision", "allow")
-	if told.Status != http.StatusOK || !strings.Contains(told.Text, "Access allowed") {
-		t.Fatalf("%d %s", told.Status, told.Text)
-	}
+	require.Equal(t, http.StatusOK, told.Status)
+	require.Contains(t, told.Text, "Access allowed")
 }
 
 // TestDevicesOnThreeNodes sends each request of a device or CIBA login to a different node. The polling
@@ -83,16 +83,12 @@ func TestDevicesOnThreeNodes(t *testing.T) {
 		t.Run(kind.name+" is paced and gets its tokens once", func(t *testing.T) {
 			defer w.useSubtest(t)()
 			b := kind.begin(t)
-			if a := v.poll(t, nodes[0], b); a.Error != "authorization_pending" {
-				t.Errorf("first poll: %+v", a)
-			}
+			assert.Equal(t, "authorization_pending", v.poll(t, nodes[0], b).Error, "first poll")
 			slowed := false
 			for range 10 { // one of them comes within the interval, however busy the machine is
 				slowed = slowed || v.poll(t, v.nextNode(), b).Error == "slow_down"
 			}
-			if !slowed {
-				t.Error("ten polls without a pause, over all nodes, were not told to slow down")
-			}
+			assert.True(t, slowed, "ten polls without a pause, over all nodes, were not told to slow down")
 			v.approveRequest(t, b)
 			var won []tokenResponse
 			for _, a := range v.sendConcurrently(t, 100, func(at *node) tokenResponse { return v.poll(t, at, b) }) {
@@ -102,12 +98,10 @@ func TestDevicesOnThreeNodes(t *testing.T) {
 					t.Errorf("%+v", a)
 				}
 			}
-			if len(won) != 1 || won[0].ID == "" {
-				t.Fatalf("%d of 100 polls got tokens", len(won))
-			}
-			if a := v.refresh(t, v.nextNode(), won[0].Refresh); a.status != http.StatusOK {
-				t.Errorf("what came of it does not go on: %+v", a)
-			}
+			require.Len(t, won, 1)
+			require.NotEmpty(t, won[0].ID)
+			a := v.refresh(t, v.nextNode(), won[0].Refresh)
+			assert.Equal(t, http.StatusOK, a.status, "what came of it does not go on: %+v", a)
 		})
 	}
 	t.Run("what a device's login writes", func(t *testing.T) {
@@ -116,18 +110,15 @@ func TestDevicesOnThreeNodes(t *testing.T) {
 		b := v.startDevice(t)
 		v.poll(t, nodes[0], b)
 		v.approveRequest(t, b)
-		if a := v.poll(t, nodes[1], b); a.status != http.StatusOK {
-			t.Fatalf("%+v", a)
-		}
+		a := v.poll(t, nodes[1], b)
+		require.Equal(t, http.StatusOK, a.status, "%+v", a)
 		for range 5 {
 			v.poll(t, v.nextNode(), b)
 		}
 		after := v.countWrites(t)
 		want := map[string]int{"StartDevice": 1, "PollDevice": 1, "RecordAttempt": 1, "DecideDevice": 1, "Redeem": 1}
 		for kind := range after {
-			if n := after[kind] - before[kind]; n != want[kind] {
-				t.Errorf("%d of %s were written, want %d", n, kind, want[kind])
-			}
+			assert.Equal(t, want[kind], after[kind]-before[kind], kind)
 		}
 	})
 	t.Run("the leader dies between the beginning and the tokens", func(t *testing.T) {
@@ -139,20 +130,14 @@ func TestDevicesOnThreeNodes(t *testing.T) {
 		old.kill()
 		v.nodes.Store(&rest)
 		w.awaitLeader(rest...) // they have another
-		if a := v.poll(t, rest[0], allowed); a.status != http.StatusOK {
-			t.Errorf("what was allowed is lost: %+v", a)
-		}
-		if a := v.poll(t, rest[1], allowed); a.Error != "invalid_grant" {
-			t.Errorf("it is good twice: %+v", a)
-		}
+		a := v.poll(t, rest[0], allowed)
+		assert.Equal(t, http.StatusOK, a.status, "what was allowed is lost: %+v", a)
+		assert.Equal(t, "invalid_grant", v.poll(t, rest[1], allowed).Error, "it is good twice")
 		for _, b := range []startResponse{waits, asked} {
-			if a := v.poll(t, rest[0], b); a.Error != "authorization_pending" {
-				t.Errorf("what waits is lost: %+v", a)
-			}
+			assert.Equal(t, "authorization_pending", v.poll(t, rest[0], b).Error, "what waits is lost")
 			v.approveRequest(t, b)
-			if a := v.poll(t, rest[1], b); a.status != http.StatusOK {
-				t.Errorf("%+v", a)
-			}
+			a := v.poll(t, rest[1], b)
+			assert.Equal(t, http.StatusOK, a.status, "%+v", a)
 		}
 		old.run()
 		w.awaitVoters(rest[0], 3)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testproof"
@@ -34,9 +35,8 @@ type dpopResponse struct {
 
 func (t *dpopResponse) want(tb testing.TB, what string, status int, code string) {
 	tb.Helper()
-	if t.status != status || t.Error != code {
-		tb.Errorf("%s: %d %q, want %d %q", what, t.status, t.Error, status, code)
-	}
+	assert.Equal(tb, status, t.status, "%s: %q", what, t.Error)
+	assert.Equal(tb, code, t.Error, what)
 }
 
 func (p *dpopClient) proof(nonce string) string {
@@ -68,9 +68,7 @@ func (p *dpopClient) fetchNonce(t testing.TB, of *node) string {
 	t.Helper()
 	a := p.requestToken(t, of, p.proof(""))
 	a.want(t, "a proof without nonce at "+of.name, http.StatusBadRequest, "use_dpop_nonce")
-	if a.header.Get("DPoP-Nonce") == "" {
-		t.Fatal("no nonce came")
-	}
+	require.NotEmpty(t, a.header.Get("DPoP-Nonce"), "no nonce came")
 	return a.header.Get("DPoP-Nonce")
 }
 
@@ -91,9 +89,8 @@ func TestBoundTokensOnThreeNodes(t *testing.T) {
 		for i, giver := range nodes {
 			proof := p.proof(p.fetchNonce(t, giver))
 			first := p.requestToken(t, nodes[(i+1)%3], proof)
-			if first.want(t, "first", http.StatusOK, ""); first.Type != "DPoP" {
-				t.Errorf("a token of type %q", first.Type)
-			}
+			first.want(t, "first", http.StatusOK, "")
+			assert.Equal(t, "DPoP", first.Type)
 			for _, at := range nodes {
 				p.requestToken(t, at, proof).want(t, "again at "+at.name+" by a nonce of "+giver.name, http.StatusBadRequest, "invalid_dpop_proof")
 			}
@@ -114,9 +111,8 @@ func TestBoundTokensOnThreeNodes(t *testing.T) {
 				}
 			})
 		}
-		if all.Wait(); len(won) != 1 {
-			t.Errorf("%d tries got a token", len(won))
-		}
+		all.Wait()
+		assert.Len(t, won, 1)
 	})
 	t.Run("at the gateway", func(t *testing.T) {
 		defer w.useSubtest(t)()
@@ -135,9 +131,8 @@ func TestBoundTokensOnThreeNodes(t *testing.T) {
 				header["DPoP"] = []string{step.proof}
 			}
 			status, got, _ := w.get(g.Base+"/validate", "", header)
-			if status != step.status || got.Get("X-Keyraft-Reason") != step.reason {
-				t.Errorf("%s: the gateway says %d %q, want %d %q", step.scheme, status, got.Get("X-Keyraft-Reason"), step.status, step.reason)
-			}
+			assert.Equal(t, step.status, status, step.scheme)
+			assert.Equal(t, step.reason, got.Get("X-Keyraft-Reason"), step.scheme)
 		}
 	})
 	t.Run("the node that gave the nonce is killed and comes back", func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testproof"
@@ -69,17 +70,14 @@ func TestExchangeOnThreeNodes(t *testing.T) {
 					if active {
 						status = http.StatusNoContent
 					}
-					if v := must(g.Validate(w.stepContext(), x.token))(t); v.Status != status {
-						t.Errorf("a gateway says %d %q of the %s token", v.Status, v.Reason, name)
-					}
+					v := must(g.Validate(w.stepContext(), x.token))(t)
+					assert.Equal(t, status, v.Status, "%q %s", v.Reason, name)
 				}
 			}
 		}
 		holds(true)
 		r := must(nodes[2].RevokeTarget(w.stepContext(), map[string]any{"token": root}, testwait.Patience))(t)
-		if !r.Complete {
-			t.Fatalf("the gateways did not all confirm: %+v", r)
-		}
+		require.True(t, r.Complete, "the gateways did not all confirm")
 		holds(false)
 		for _, n := range nodes {
 			for name, try := range map[string]func() error{

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testfactor"
 )
@@ -82,9 +84,8 @@ func TestSecondFactorsOnThreeNodes(t *testing.T) {
 		browsers, pages = append(browsers, b), append(pages, p)
 	}
 	code := testfactor.CodeAt(t, secret, time.Now().Add(30*time.Second))
-	if won := countConcurrentLogins(browsers, func(i int, b *testbrowser.Browser) { b.SubmitTo(t, pages[i], "/factor", "code", code) }); won != 1 {
-		t.Errorf("one code signs in %d browsers at three nodes", won)
-	}
+	won := countConcurrentLogins(browsers, func(i int, b *testbrowser.Browser) { b.SubmitTo(t, pages[i], "/factor", "code", code) })
+	assert.Equal(t, 1, won, "one code signs in %d browsers at three nodes", won)
 
 	cost := v.newWriteChecker(t)
 	one := w.newBrowser(nodes...)
@@ -99,9 +100,8 @@ func TestSecondFactorsOnThreeNodes(t *testing.T) {
 		}
 	}
 	one.SubmitTo(t, &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{asked}}, "/factor", "answer", key.Get(t, asked.Data["options"]))
-	if cost("the second proof", map[string]int{"UseCredential": 1, "PutSession": 1}); !hasSession(one) {
-		t.Error("two proofs sign nobody in")
-	}
+	cost("the second proof", map[string]int{"UseCredential": 1, "PutSession": 1})
+	assert.True(t, hasSession(one), "two proofs sign nobody in")
 
 	one = w.newBrowser(nodes...)
 	p = one.Open(t, "/account")
@@ -111,9 +111,8 @@ func TestSecondFactorsOnThreeNodes(t *testing.T) {
 		copies[i] = w.newBrowser(n)
 		copies[i].Cookies = maps.Clone(one.Cookies)
 	}
-	if won := countConcurrentLogins(copies, func(_ int, b *testbrowser.Browser) { b.SubmitTo(t, p, "/passkey", "answer", answer) }); won != 1 {
-		t.Errorf("one answer of a passkey signs in %d times at three nodes", won)
-	}
+	won = countConcurrentLogins(copies, func(_ int, b *testbrowser.Browser) { b.SubmitTo(t, p, "/passkey", "answer", answer) })
+	assert.Equal(t, 1, won, "one answer of a passkey signs in %d times at three nodes", won)
 
 	mine.SubmitTo(t, mine.Open(t, "/account"), "/account/sessions", "others", "yes")
 	for _, b := range append(browsers, copies...) {

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -60,9 +61,7 @@ func TestLeaderKilledUnderLoad(t *testing.T) {
 		return err
 	})
 	r := must(rest[0].RevokeTarget(w.stepContext(), map[string]any{"token": live}, testwait.Patience))(t)
-	if !r.Complete {
-		t.Errorf("the receipt after the kill is not whole: %+v", r)
-	}
+	assert.True(t, r.Complete, "the receipt after the kill is not whole")
 	g.assertResult(t, live, http.StatusUnauthorized, "revoked")
 
 	leader.run() // restarts from the data left by the kill
@@ -107,9 +106,9 @@ func TestAllKilledAtOnce(t *testing.T) {
 	first.awaitReady()
 	second.awaitReady()
 	t.Logf("two of three serve again after %s", time.Since(begun).Round(time.Millisecond))
-	if active, err := second.IsActive(w.stepContext(), w.client, revoked); err != nil || active {
-		t.Errorf("a revoked token is active: %v, %v", active, err)
-	}
+	active, err := second.IsActive(w.stepContext(), w.client, revoked)
+	require.NoError(t, err, "a revoked token is active")
+	assert.False(t, active, "a revoked token is active")
 	third.run()
 	w.assertWritesKept(acked, nodes...)
 	w.equalChecksums(nodes...)
@@ -258,9 +257,8 @@ func TestSigtermUnderLoad(t *testing.T) {
 	leader.signal(syscall.SIGTERM)
 	begun := time.Now()
 	code, err := leader.proc.Wait(testwait.Patience)
-	if err != nil || code != 0 {
-		t.Errorf("exit code %d, %v", code, err)
-	}
+	require.NoError(t, err)
+	assert.Zero(t, code)
 	t.Logf("it ended %s after SIGTERM", time.Since(begun).Round(time.Millisecond))
 	then := writing.count()
 	w.await("writes that go on", func(context.Context) error { return atLeast(writing.count(), then+10) })
@@ -270,9 +268,8 @@ func TestSigtermUnderLoad(t *testing.T) {
 		t.Errorf("tokens refused by the others: %s", strings.Join(failed, "\n"))
 	}
 	for _, text := range wrong {
-		if !strings.HasPrefix(text, leader.name+":") { // its port is closed by now
-			t.Errorf("a write that never got through: %s", text)
-		}
+		// its port is closed by now
+		assert.True(t, strings.HasPrefix(text, leader.name+":"), "a write that never got through: %s", text)
 	}
 	t.Logf("writes stood still for %s", writing.gap.Round(time.Millisecond))
 	leader.run()
@@ -340,34 +337,33 @@ func (w *testEnv) assertNotServing(n *node, seq, epoch uint64, token string, unk
 			w.t.Fatalf("a poll since %d is answered with %+v, %v; want 409 behind", seq, d, err)
 		}
 	}
-	if err := n.Call(w.stepContext(), http.MethodGet, "/readyz", nil, nil); proc.StatusOf(err) != http.StatusServiceUnavailable {
-		w.t.Errorf("/readyz: %v", err)
-	}
+	err := n.Call(w.stepContext(), http.MethodGet, "/readyz", nil, nil)
+	assert.Equal(w.t, http.StatusServiceUnavailable, proc.StatusOf(err), "/readyz: %v", err)
 	_, issue := n.IssueToken(w.stepContext(), w.client, "")
 	_, introspect := n.IsActive(w.stepContext(), w.client, token)
 	for what, err := range map[string]error{"issues a token": issue, "introspects": introspect} {
 		var refused *proc.StatusError
-		if !errors.As(err, &refused) || refused.Status != http.StatusServiceUnavailable || refused.RetryAfter == "" {
-			w.t.Errorf("it %s: %v; want 503 with Retry-After", what, err)
-		}
+		require.ErrorAs(w.t, err, &refused, "it %s", what)
+		assert.Equal(w.t, http.StatusServiceUnavailable, refused.Status, "it %s", what)
+		assert.NotEmpty(w.t, refused.RetryAfter, "it %s", what)
 	}
 }
 
 // assertCaughtUp checks that a node has the revocation it missed, and rejects poll positions it cannot serve.
 func (w *testEnv) assertCaughtUp(n *node, seq, epoch uint64, token string) {
 	w.t.Helper()
-	if active, err := n.IsActive(w.stepContext(), w.client, token); err != nil || active {
-		w.t.Errorf("the token that was revoked meanwhile is active: %v, %v", active, err)
-	}
+	active, err := n.IsActive(w.stepContext(), w.client, token)
+	require.NoError(w.t, err, "the token that was revoked meanwhile is active")
+	assert.False(w.t, active, "the token that was revoked meanwhile is active")
 	if d, err := w.fetchDelta(w.stepContext(), n, seq-1, epoch); err != nil || d.Head < seq || len(d.Items) == 0 {
 		w.t.Errorf("its delta since %d is %+v, %v", seq-1, d, err)
 	}
 	if d, err := w.fetchDelta(w.stepContext(), n, seq+1<<40, epoch); proc.StatusOf(err) != http.StatusConflict || !strings.Contains(err.Error(), "ahead") && !strings.Contains(err.Error(), "behind") {
 		w.t.Errorf("since above the head: %+v, %v; want 409", d, err)
 	}
-	if d, err := w.fetchDelta(w.stepContext(), n, seq, epoch+1); proc.StatusOf(err) != http.StatusConflict || !strings.Contains(err.Error(), "epoch") {
-		w.t.Errorf("in another epoch: %+v, %v; want 409 epoch", d, err)
-	}
+	d, err := w.fetchDelta(w.stepContext(), n, seq, epoch+1)
+	assert.Equal(w.t, http.StatusConflict, proc.StatusOf(err), "in another epoch: %+v", d)
+	assert.ErrorContains(w.t, err, "epoch", "in another epoch")
 }
 
 // TestAllNodesGone checks that a gateway without nodes works until its staleness limit and then rejects all
@@ -379,18 +375,18 @@ func TestAllNodesGone(t *testing.T) {
 	closed := w.startGateway("closed", []*node{n}, "--max-staleness", bound.String())
 	open := w.startGateway("open", []*node{n}, "--max-staleness", "2s", "--fail-mode", "open")
 	good, bad := must(n.IssueToken(w.stepContext(), w.client, ""))(t), must(n.IssueToken(w.stepContext(), w.client, ""))(t)
-	if r := must(n.RevokeTarget(w.stepContext(), map[string]any{"token": bad}, testwait.Patience))(t); !r.Complete || len(r.Receipt) != 2 {
-		t.Errorf("the receipt of two gateways is %+v", r)
-	}
+	r := must(n.RevokeTarget(w.stepContext(), map[string]any{"token": bad}, testwait.Patience))(t)
+	assert.True(t, r.Complete)
+	assert.Len(t, r.Receipt, 2)
 	closed.assertResult(t, good, http.StatusNoContent, "")
 	n.kill()
 	closed.assertResult(t, good, http.StatusNoContent, "") // still within the staleness limit
 	time.Sleep(bound)
 	for range 100 {
 		v := must(closed.Validate(t.Context(), good))(t)
-		if v.Reason != "stale" || v.Status != http.StatusServiceUnavailable || v.Header.Get("Retry-After") == "" {
-			t.Fatalf("it says %d %q after the bound", v.Status, v.Reason)
-		}
+		require.Equal(t, "stale", v.Reason)
+		require.Equal(t, http.StatusServiceUnavailable, v.Status)
+		require.NotEmpty(t, v.Header.Get("Retry-After"))
 	}
 	open.assertResult(t, good, http.StatusNoContent, "")
 	open.assertResult(t, bad, http.StatusUnauthorized, "revoked")
@@ -414,15 +410,13 @@ func TestGatewayRestart(t *testing.T) {
 	token := must(n.IssueToken(w.stepContext(), w.client, ""))(t)
 	must(n.RevokeTarget(w.stepContext(), map[string]any{"token": token}, testwait.Patience))(t)
 	head := g.status(t).Head
-	if code := g.proc.Terminate(testwait.Patience); code != 0 {
-		t.Fatalf("exit code %d", code)
-	}
-	if info, err := os.Stat(cache); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("the cache file: %v, %v", info, err)
-	}
+	require.Zero(t, g.proc.Terminate(testwait.Patience))
+	info, err := os.Stat(cache)
+	require.NoError(t, err, "the cache file")
+	assert.EqualValues(t, 0o600, info.Mode().Perm(), "the cache file")
 	g = w.startGateway("gw1", []*node{n}, "--cache-file", cache)
-	if s := g.status(t); s.Head < head || s.Counts.Snapshots != 0 {
-		t.Errorf("after the restart head %d (before %d), %d snapshots", s.Head, head, s.Counts.Snapshots)
-	}
+	s := g.status(t)
+	assert.GreaterOrEqual(t, s.Head, head)
+	assert.Zero(t, s.Counts.Snapshots)
 	g.assertResult(t, token, http.StatusUnauthorized, "revoked")
 }

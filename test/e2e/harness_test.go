@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
@@ -76,9 +77,7 @@ func (w *testEnv) checkLogs() {
 	logs, _ := filepath.Glob(filepath.Join(w.dir, "log", "*.log")) // the pattern is fine
 	for _, path := range logs {
 		raw, err := os.ReadFile(path)
-		if err != nil {
-			w.t.Error(err)
-		}
+		assert.NoError(w.t, err)
 		for _, bad := range []string{"DATA RACE", "panic:", "fatal error:", "goroutine 1 ["} {
 			if at := strings.Index(string(raw), bad); at >= 0 {
 				w.t.Errorf("%s: %s", filepath.Base(path), raw[at:min(len(raw), at+4000)])
@@ -336,9 +335,7 @@ func (w *testEnv) equalChecksums(nodes ...*node) proc.Checksum {
 		apis = append(apis, n.API)
 	}
 	sum, err := proc.EqualChecksums(w.stepContext(), apis...)
-	if err != nil {
-		w.t.Fatalf("I4: %v", err)
-	}
+	require.NoError(w.t, err, "I4")
 	return sum
 }
 
@@ -363,9 +360,7 @@ func (w *testEnv) startGateway(name string, nodes []*node, flags ...string) *gat
 	ctx, cancel := context.WithTimeout(w.t.Context(), testwait.Patience)
 	defer cancel()
 	r, err := e.proc.AwaitReady(ctx)
-	if err != nil {
-		w.t.Fatalf("gateway %s: %v", name, err)
-	}
+	require.NoError(w.t, err, "gateway %s", name)
 	e.ready = r
 	e.API = proc.API{Base: "http://" + r.Listen, HTTP: w.http}
 	w.await("gateway "+name+" in sync", func(ctx context.Context) error { return e.Call(ctx, http.MethodGet, "/readyz", nil, nil) })
@@ -395,9 +390,8 @@ func (e *gatewayProcess) assertResult(t *testing.T, token string, status int, re
 	t.Helper()
 	v, err := e.Validate(t.Context(), token)
 	require.NoError(t, err)
-	if v.Status != status || v.Reason != reason {
-		t.Errorf("the gateway says %d %q, want %d %q", v.Status, v.Reason, status, reason)
-	}
+	assert.Equal(t, status, v.Status)
+	assert.Equal(t, reason, v.Reason)
 	if status != http.StatusNoContent && v.Header.Get("WWW-Authenticate") == "" {
 		t.Errorf("a refusal without WWW-Authenticate")
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
@@ -25,11 +26,10 @@ func TestTicketsOnThreeNodes(t *testing.T) {
 	v.client = must(nodes[1].CreateClient(w.stepContext(), map[string]any{
 		"client_id": "desk", "grant_types": []string{"kerberos", "authorization_code"}, "response_types": []string{"code"}, "redirect_uris": []string{redirect}, "scope": "openid", "skip_consent": true,
 	}))(t)
-	if err := nodes[0].Write(w.stepContext(), http.MethodPost, "/admin/v1/kerberos-realms", map[string]any{
+	err := nodes[0].Write(w.stepContext(), http.MethodPost, "/admin/v1/kerberos-realms", map[string]any{
 		"name": kdc.Realm, "services": []string{"HTTP/localhost"}, "keytab": base64.StdEncoding.EncodeToString(kdc.ExportKeytab(t, "HTTP/localhost")), "spnego": true,
-	}, nil); err != nil {
-		t.Fatal(err)
-	}
+	}, nil)
+	require.NoError(t, err)
 	kdc.SignIn(t, "alice", "1h")
 	ask := func(at *node, ticket string) tokenResponse {
 		return v.token(t, at, "grant_type", "kerberos", "kerberos_realm", kdc.Realm, "kerberos_token", ticket, "scope", "openid")
@@ -52,9 +52,8 @@ func TestTicketsOnThreeNodes(t *testing.T) {
 	v.nodes.Store(&rest)
 	w.awaitLeader(rest...) // they have another
 	assertOneSuccess(t, "before and after the leader's death", []tokenResponse{before, ask(rest[0], third), ask(rest[1], third)})
-	if a := ask(rest[1], kdc.Token(t)); a.status != http.StatusOK {
-		t.Errorf("a new authenticator after the leader's death: %+v", a)
-	}
+	a := ask(rest[1], kdc.Token(t))
+	assert.Equal(t, http.StatusOK, a.status, "a new authenticator after the leader's death: %+v", a)
 }
 
 // assertOneSuccess checks that exactly one response contains tokens.

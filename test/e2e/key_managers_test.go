@@ -10,6 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
@@ -72,9 +75,9 @@ func TestKeyManagersBehindNginx(t *testing.T) {
 		req.Header.Set("Authorization", "Bearer "+tt.token)
 		resp := must(w.http.Do(req))(t)
 		_ = resp.Body.Close() // only the headers matter
-		if got := resp.Header.Get("X-Keyraft-Reason"); got != tt.reason || (resp.StatusCode == http.StatusOK) != (tt.reason == "") {
-			t.Errorf("%s: %d %q, want %q", tt.name, resp.StatusCode, got, tt.reason)
-		}
+		got := resp.Header.Get("X-Keyraft-Reason")
+		assert.Equal(t, tt.reason, got, "%s: %d", tt.name, resp.StatusCode)
+		assert.Equal(t, tt.reason == "", resp.StatusCode == http.StatusOK, "%s: %d %q", tt.name, resp.StatusCode, tt.reason)
 	}
 	w.disableUnderLoad(n, at, tokens)
 }
@@ -82,9 +85,7 @@ func TestKeyManagersBehindNginx(t *testing.T) {
 // adminWrite sends an admin API write for the default tenant.
 func (w *testEnv) adminWrite(n *node, method, path string, body any) {
 	w.t.Helper()
-	if err := n.Write(w.stepContext(), method, "/admin/v1/"+path, body, nil); err != nil {
-		w.t.Fatalf("%s %s: %v", method, path, err)
-	}
+	require.NoError(w.t, n.Write(w.stepContext(), method, "/admin/v1/"+path, body, nil), "%s %s", method, path)
 }
 
 // disableUnderLoad disables acme while the others' tokens are used.
@@ -116,14 +117,13 @@ func (w *testEnv) disableUnderLoad(n *node, at func(int) string, tokens map[stri
 	}
 	w.t.Logf("refused %s after the answer that disabled it", time.Since(done))
 	for i := range 1000 {
-		if status, header, _ := w.get(at(i), tokens["acme"][i%2], nil); status != http.StatusUnauthorized || header.Get("X-Keyraft-Reason") != "key_manager_disabled" {
-			w.t.Fatalf("a token of the disabled key manager at API %d: %d %s", i, status, header.Get("X-Keyraft-Reason"))
-		}
+		status, header, _ := w.get(at(i), tokens["acme"][i%2], nil)
+		require.Equal(w.t, http.StatusUnauthorized, status, "a token of the disabled key manager at API %d", i)
+		require.Equal(w.t, "key_manager_disabled", header.Get("X-Keyraft-Reason"), "a token of the disabled key manager at API %d", i)
 	}
 	stop()
 	workers.Wait()
 	w.t.Logf("%d requests with tokens of the others", served.Load())
-	if failed.Load() > 0 || served.Load() == 0 {
-		w.t.Errorf("%d of %d requests with tokens of the others failed", failed.Load(), served.Load())
-	}
+	assert.LessOrEqual(w.t, failed.Load(), int64(0))
+	assert.NotZero(w.t, served.Load())
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -59,12 +60,9 @@ func TestARaftWALFolderIsRefusedUntouched(t *testing.T) {
 			"rescue":    {"operator", "snapshot", "rescue", dir, filepath.Join(t.TempDir(), "rescued.snap")},
 		} {
 			got := w.cli(nil, "", args...)
-			if got.code != 1 || !strings.Contains(got.err, "'keyraft operator move-log "+dir+" --to bolt'") {
-				t.Errorf("%s, with %s missing, does not name the way out: exit code %d: %s", name, missing, got.code, got.err)
-			}
-			if after := describeFolder(t, dir); after != before {
-				t.Fatalf("%s, with %s missing, has changed the folder from\n%sto\n%s", name, missing, before, after)
-			}
+			assert.Equal(t, 1, got.code, "%s, with %s missing, does not name the way out: %s", name, missing, got.err)
+			assert.Contains(t, got.err, "'keyraft operator move-log "+dir+" --to bolt'", "%s, with %s missing, does not name the way out", name, missing)
+			require.Equal(t, before, describeFolder(t, dir), "%s %s", name, missing)
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
@@ -107,9 +108,7 @@ func (v *loginClient) token(t *testing.T, at *node, pairs ...string) tokenRespon
 	}
 	defer func() { _ = resp.Body.Close() }() // only read
 	out := tokenResponse{status: resp.StatusCode}
-	if err := json.NewDecoder(resp.Body).Decode(&out); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, json.NewDecoder(resp.Body).Decode(&out))
 	return out
 }
 
@@ -142,9 +141,7 @@ func (v *loginClient) countWrites(t *testing.T) map[string]int {
 			}
 		}
 	}
-	if len(all) == 0 {
-		t.Fatal("no writes are counted")
-	}
+	require.NotEmpty(t, all, "no writes are counted")
 	return all
 }
 
@@ -156,9 +153,7 @@ func (v *loginClient) newWriteChecker(t *testing.T) func(what string, want map[s
 		t.Helper()
 		after := v.countWrites(t)
 		for kind := range after {
-			if n := after[kind] - before[kind]; n != want[kind] {
-				t.Errorf("%s: %d of %s were written, want %d", what, n, kind, want[kind])
-			}
+			assert.Equal(t, want[kind], after[kind]-before[kind], "%s: %s", what, kind)
 		}
 		before = after
 	}
@@ -178,20 +173,17 @@ func TestLoginsOnThreeNodes(t *testing.T) {
 		cost("a first login, with consent", map[string]int{"PutSession": 1, "PutConsent": 1})
 		first := v.redeem(t, v.nextNode(), code)
 		cost("a code", map[string]int{"Redeem": 1})
-		if first.status != 200 || first.ID == "" {
-			t.Fatalf("%+v", first)
-		}
-		if second := v.refresh(t, v.nextNode(), first.Refresh); second.status != 200 {
-			t.Errorf("%+v", second)
-		}
+		require.Equal(t, 200, first.status, "%+v", first)
+		require.NotEmpty(t, first.ID)
+		second := v.refresh(t, v.nextNode(), first.Refresh)
+		assert.Equal(t, 200, second.status, "%+v", second)
 		cost("a refresh", map[string]int{"RotateRefresh": 1})
 		code = v.signIn(t)
 		cost("a request of somebody who is signed in", nil)
 		v.redeem(t, v.nextNode(), code)
 		cost("its code", map[string]int{"Redeem": 1})
-		if active := must(v.nextNode().IsActive(w.stepContext(), v.client, first.Access))(t); !active {
-			t.Error("the access token is not active")
-		}
+		active := must(v.nextNode().IsActive(w.stepContext(), v.client, first.Access))(t)
+		assert.True(t, active, "the access token is not active")
 		cost("introspection", nil)
 	})
 	t.Run("of many tries at once over all nodes one wins", func(t *testing.T) {
@@ -209,9 +201,8 @@ func TestLoginsOnThreeNodes(t *testing.T) {
 		if len(won) != 1 {
 			t.Fatalf("%d of 100 got tokens for one code", len(won))
 		}
-		if a := v.refresh(t, v.nextNode(), won[0].Refresh); a.status != http.StatusBadRequest {
-			t.Errorf("what came of a code that was shown twice lives on: %+v", a)
-		}
+		a := v.refresh(t, v.nextNode(), won[0].Refresh)
+		assert.Equal(t, http.StatusBadRequest, a.status, "what came of a code that was shown twice lives on: %+v", a)
 		family := v.redeem(t, v.nextNode(), v.signIn(t)).Refresh
 		successors := map[string]bool{}
 		for _, a := range v.sendConcurrently(t, 100, func(at *node) tokenResponse { return v.refresh(t, at, family) }) {
@@ -222,9 +213,7 @@ func TestLoginsOnThreeNodes(t *testing.T) {
 				successors[a.Refresh] = true
 			}
 		}
-		if len(successors) != 1 {
-			t.Errorf("one refresh token has %d successors", len(successors))
-		}
+		assert.Len(t, successors, 1)
 	})
 	t.Run("the leader dies between the code and its tokens", func(t *testing.T) {
 		defer w.useSubtest(t)()
@@ -235,15 +224,10 @@ func TestLoginsOnThreeNodes(t *testing.T) {
 		v.nodes.Store(&rest)
 		w.awaitLeader(rest...) // they have another
 		first := v.redeem(t, rest[0], code)
-		if first.status != http.StatusOK {
-			t.Fatalf("the code is lost: %+v", first)
-		}
-		if again := v.redeem(t, rest[1], code); again.Error != "invalid_grant" {
-			t.Errorf("the code is good twice: %+v", again)
-		}
-		if second := v.redeem(t, rest[1], v.signIn(t)); second.status != http.StatusOK {
-			t.Errorf("the login is lost: %+v", second)
-		}
+		require.Equal(t, http.StatusOK, first.status, "the code is lost: %+v", first)
+		assert.Equal(t, "invalid_grant", v.redeem(t, rest[1], code).Error, "the code is good twice")
+		second := v.redeem(t, rest[1], v.signIn(t))
+		assert.Equal(t, http.StatusOK, second.status, "the login is lost: %+v", second)
 		old.run()
 		w.awaitVoters(rest[0], 3)
 		w.equalChecksums(nodes...)

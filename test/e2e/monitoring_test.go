@@ -14,6 +14,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v4"
 
@@ -47,15 +48,11 @@ func rules(t *testing.T, file string) (all []rule) {
 	var doc struct {
 		Groups []struct{ Rules []rule }
 	}
-	if err := yaml.Load([]byte(read(t, docsPath("prometheus", file))), &doc); err != nil {
-		t.Fatalf("%s: %v", file, err)
-	}
+	require.NoError(t, yaml.Load([]byte(read(t, docsPath("prometheus", file))), &doc), file)
 	for _, g := range doc.Groups {
 		all = append(all, g.Rules...)
 	}
-	if len(all) == 0 {
-		t.Fatalf("%s holds no rule", file)
-	}
+	require.NotEmpty(t, all, "%s holds no rule", file)
 	return all
 }
 
@@ -114,9 +111,7 @@ func (d dashboard) expressions(t *testing.T) map[string]string {
 			continue
 		}
 		m := labelValues.FindStringSubmatch(v.Definition)
-		if m == nil {
-			t.Fatalf("variable %s: %q is no label_values", v.Name, v.Definition)
-		}
+		require.NotNil(t, m, "variable %s: %q is no label_values", v.Name, v.Definition)
 		out["variable "+v.Name] = m[1]
 	}
 	for _, a := range d.Annotations.List {
@@ -148,9 +143,7 @@ func (w *testEnv) scrape(url string) metrics {
 	for _, l := range labelPair.FindAllStringSubmatch(text, -1) {
 		m.values[l[1]] = append(m.values[l[1]], l[2])
 	}
-	if len(m.kinds) == 0 {
-		w.t.Fatalf("%s shows no series: %.200q", url, text)
-	}
+	require.NotEmpty(w.t, m.kinds, "%s shows no series: %.200q", url, text)
 	return m
 }
 
@@ -173,9 +166,8 @@ func scrapeNodeAndGateway(t *testing.T) (ofNode, ofGateway metrics) {
 	t.Helper()
 	w, n := startSingleNode(t, "--ops-addr", "127.0.0.1:0", "--keys-signers", "fast=openssl") // a signer has its series even if it is down
 	token := must(n.IssueToken(w.stepContext(), w.client, ""))(t)
-	if _, err := n.IssueToken(w.stepContext(), proc.Client{ID: w.client.ID, Secret: "wrong"}, ""); err == nil {
-		t.Fatal("a wrong secret gets a token")
-	}
+	_, err := n.IssueToken(w.stepContext(), proc.Client{ID: w.client.ID, Secret: "wrong"}, "")
+	require.Error(t, err, "a wrong secret gets a token")
 	e := w.startGateway("edge", []*node{n})
 	e.assertResult(t, token, 204, "")
 	e.assertResult(t, "nonsense", 401, "malformed")
@@ -202,9 +194,7 @@ func TestMonitoringNamesExist(t *testing.T) {
 	}
 	check := func(where, expr string) {
 		names := metricNames(expr)
-		if len(names) == 0 {
-			t.Errorf("%s reads no series: %s", where, expr)
-		}
+		assert.NotEmpty(t, names, "%s reads no series: %s", where, expr)
 		for _, name := range names {
 			read[name] = true
 			if !recorded[name] && !seriesExists(all, name) {
@@ -227,9 +217,7 @@ func TestMonitoringNamesExist(t *testing.T) {
 		}
 	}
 	for name := range recorded {
-		if !read[name] {
-			t.Errorf("nothing reads the recorded series %s", name)
-		}
+		assert.True(t, read[name], "nothing reads the recorded series %s", name)
 	}
 	checkDocumented(t, all)
 	for name := range node.kinds {
@@ -277,12 +265,9 @@ func checkDocumented(t *testing.T, all map[string]string) {
 		if !strings.HasPrefix(name, "keyraft_") {
 			continue
 		}
-		if !named[name] {
-			t.Errorf("%s is not in monitoring.md", name)
-		}
-		if total := strings.HasSuffix(name, "_total"); total != (kind == "counter") {
-			t.Errorf("%s is a %s: counters are named _total, and nothing else is", name, kind)
-		}
+		assert.True(t, named[name], "%s is not in monitoring.md", name)
+		total := strings.HasSuffix(name, "_total")
+		assert.Equal(t, kind == "counter", total, "%s is a %s: counters are named _total, and nothing else is", name, kind)
 	}
 }
 
@@ -295,19 +280,14 @@ func TestDashboard(t *testing.T) {
 		variables[v.Name] = true
 	}
 	for _, name := range []string{"datasource", "job", "instance"} {
-		if !variables[name] {
-			t.Errorf("there is no variable %s", name)
-		}
+		assert.True(t, variables[name], "there is no variable %s", name)
 	}
 	ids, rows, shown := map[int]bool{}, map[string]bool{}, 0
 	for _, p := range d.Panels {
-		if ids[p.ID] {
-			t.Errorf("%s: panel %d is there twice", p.Title, p.ID)
-		}
+		assert.False(t, ids[p.ID], "%s: panel %d is there twice", p.Title, p.ID)
 		ids[p.ID] = true
-		if p.GridPos.X+p.GridPos.W > 24 || p.GridPos.H == 0 {
-			t.Errorf("%s lies outside the grid: %+v", p.Title, p.GridPos)
-		}
+		assert.LessOrEqual(t, p.GridPos.X+p.GridPos.W, 24, "%s lies outside the grid: %+v", p.Title, p.GridPos)
+		assert.NotZero(t, p.GridPos.H, "%s lies outside the grid: %+v", p.Title, p.GridPos)
 		if p.Type == "row" {
 			rows[p.Title] = true
 			continue
@@ -316,13 +296,9 @@ func TestDashboard(t *testing.T) {
 		p.check(t, variables)
 	}
 	for _, row := range []string{"Overview", "Writes and Raft", "Reads", "Gateways", "Storage", "Process"} {
-		if !rows[row] {
-			t.Errorf("there is no row %s", row)
-		}
+		assert.True(t, rows[row], "there is no row %s", row)
 	}
-	if shown < 40 {
-		t.Errorf("only %d panels: is this the whole file?", shown)
-	}
+	assert.GreaterOrEqual(t, shown, 40, "only %d panels: is this the whole file?", shown)
 }
 
 var variable = regexp.MustCompile(`\$\{?([a-z_]+)`)
@@ -330,13 +306,12 @@ var variable = regexp.MustCompile(`\$\{?([a-z_]+)`)
 func (p panel) check(t *testing.T, variables map[string]bool) {
 	t.Helper()
 	chosen := source{"prometheus", "${datasource}"}
-	if p.FieldConfig.Defaults.Unit == "" || p.Description == "" || p.Datasource != chosen || len(p.Targets) == 0 {
-		t.Errorf("panel %q: unit %q, description %q, source %+v, %d queries; all must be there", p.Title, p.FieldConfig.Defaults.Unit, p.Description, p.Datasource, len(p.Targets))
-	}
+	assert.NotEmpty(t, p.FieldConfig.Defaults.Unit, "panel %q", p.Title)
+	assert.NotEmpty(t, p.Description, "panel %q", p.Title)
+	assert.Equal(t, chosen, p.Datasource, "panel %q", p.Title)
+	assert.NotEmpty(t, p.Targets, "panel %q", p.Title)
 	for _, target := range p.Targets {
-		if target.Datasource != chosen {
-			t.Errorf("panel %q, query %s asks %+v", p.Title, target.RefID, target.Datasource)
-		}
+		assert.Equal(t, chosen, target.Datasource, "%q %s", p.Title, target.RefID)
 		for _, m := range variable.FindAllStringSubmatch(target.Expr, -1) {
 			if !variables[m[1]] && m[1] != "__rate_interval" {
 				t.Errorf("panel %q, query %s uses $%s, which there is not", p.Title, target.RefID, m[1])
@@ -400,22 +375,15 @@ func TestAlertsSayWhatToDo(t *testing.T) {
 			t.Errorf("%s: severity %q", r.Alert, s)
 		}
 		summary, description := r.Annotations["summary"], r.Annotations["description"]
-		if !strings.Contains(summary, "{{ $labels.") || description == "" {
-			t.Errorf("%s: the summary %q must say where, the description %q what", r.Alert, summary, description)
-		}
-		if want := "https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/" + r.Alert + ".md"; r.Annotations["runbook_url"] != want {
-			t.Errorf("%s: runbook_url %q, want %q", r.Alert, r.Annotations["runbook_url"], want)
-		}
-		if _, ok := pages[r.Alert]; !ok {
-			t.Errorf("%s has no runbook", r.Alert)
-		}
-		if !strings.Contains(overview, fmt.Sprintf("[%s](runbooks/%s.md)", r.Alert, r.Alert)) {
-			t.Errorf("%s is not in the table of monitoring.md", r.Alert)
-		}
+		assert.Contains(t, summary, "{{ $labels.", r.Alert)
+		assert.NotEmpty(t, description, r.Alert)
+		want := "https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/" + r.Alert + ".md"
+		assert.Equal(t, want, r.Annotations["runbook_url"], r.Alert)
+		_, ok := pages[r.Alert]
+		assert.True(t, ok, "%s has no runbook", r.Alert)
+		assert.Contains(t, overview, fmt.Sprintf("[%s](runbooks/%s.md)", r.Alert, r.Alert), "%s is not in the table of monitoring.md", r.Alert)
 	}
 	for name := range pages {
-		if !named[name] {
-			t.Errorf("the runbook %s has no alert", name)
-		}
+		assert.True(t, named[name], "the runbook %s has no alert", name)
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
@@ -68,9 +69,7 @@ func (w *testEnv) startNginx(bin, gateway, api string, changes ...string) (addr 
 	changes = append(changes, "listen  127.0.0.1:8080;", "listen  "+addr+";", "server     127.0.0.1:9768;", "server     "+gateway+";", "server     127.0.0.1:8081;", "server     "+api+";")
 	for pair := range slices.Chunk(changes, 2) {
 		from, to := pair[0], pair[1]
-		if strings.Count(text, from) != 1 {
-			w.t.Fatalf("nginx.conf does not hold %q once", from)
-		}
+		require.Equal(w.t, 1, strings.Count(text, from), "nginx.conf does not hold %q once", from)
 		text = strings.Replace(text, from, to, 1)
 	}
 	dir := filepath.Join(w.dir, "nginx")
@@ -116,12 +115,14 @@ func TestNginx(t *testing.T) {
 		defer w.useSubtest(t)()
 		status, _, body := w.get(front+"/orders?x=1", token, nil)
 		seen, _ := api.lastRequest()
-		if status != http.StatusOK || body != "hello "+w.client.ID {
-			t.Fatalf("status %d: %s", status, body)
-		}
-		if seen.Header.Get("X-Keyraft-Subject") != w.client.ID || seen.Header.Get("X-Keyraft-Scope") != "read" || seen.Header.Get("X-Keyraft-Issuer") != nodes[0].ready.Issuer || seen.Header.Get("X-Keyraft-Principal") != "client" || seen.URL.RawQuery != "x=1" || seen.Header.Get("Authorization") != "" {
-			t.Errorf("the API sees %v %v", seen.URL, seen.Header)
-		}
+		require.Equal(t, http.StatusOK, status)
+		require.Equal(t, "hello "+w.client.ID, body)
+		assert.Equal(t, w.client.ID, seen.Header.Get("X-Keyraft-Subject"))
+		assert.Equal(t, "read", seen.Header.Get("X-Keyraft-Scope"))
+		assert.Equal(t, nodes[0].ready.Issuer, seen.Header.Get("X-Keyraft-Issuer"))
+		assert.Equal(t, "client", seen.Header.Get("X-Keyraft-Principal"))
+		assert.Equal(t, "x=1", seen.URL.RawQuery)
+		assert.Empty(t, seen.Header.Get("Authorization"))
 	})
 	t.Run("a body of a POST arrives whole", func(t *testing.T) {
 		defer w.useSubtest(t)()
@@ -147,16 +148,14 @@ func TestNginx(t *testing.T) {
 				t.Errorf("%s: status %d, %v", name, status, header)
 			}
 		}
-		if api.hits.Load() != before {
-			t.Error("a refused request reached the API")
-		}
+		assert.Equal(t, before, api.hits.Load(), "a refused request reached the API")
 	})
 	t.Run("a client can't speak for the gateway", func(t *testing.T) { defer w.useSubtest(t)(); w.testForgedHeaders(addr, token, api) })
 	t.Run("the API's own errors pass", func(t *testing.T) {
 		defer w.useSubtest(t)()
-		if status, _, body := w.get(front+"/broken", token, nil); status != http.StatusInternalServerError || !strings.HasPrefix(body, "hello") {
-			t.Errorf("status %d: %s", status, body)
-		}
+		status, _, body := w.get(front+"/broken", token, nil)
+		assert.Equal(t, http.StatusInternalServerError, status, body)
+		assert.True(t, strings.HasPrefix(body, "hello"), body)
 	})
 	t.Run("a node dies under load, and a revocation still arrives", func(t *testing.T) {
 		defer w.useSubtest(t)()
@@ -165,9 +164,9 @@ func TestNginx(t *testing.T) {
 	t.Run("no gateway, no passage", func(t *testing.T) {
 		defer w.useSubtest(t)()
 		g.proc.Kill()
-		if status, header, _ := w.get(front+"/orders", token, nil); status != http.StatusServiceUnavailable || header.Get("Retry-After") == "" {
-			t.Errorf("status %d, %v; want 503 with Retry-After", status, header)
-		}
+		status, header, _ := w.get(front+"/orders", token, nil)
+		assert.Equal(t, http.StatusServiceUnavailable, status)
+		assert.NotEmpty(t, header.Get("Retry-After"))
 	})
 }
 
@@ -195,14 +194,10 @@ func (w *testEnv) testForgedHeaders(addr, token string, api *upstream) {
 		_, err = io.WriteString(conn, head+"\r\n")
 		require.NoError(w.t, err)
 		resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
-		if err != nil {
-			w.t.Fatalf("%s: %v", name, err)
-		}
+		require.NoError(w.t, err, name)
 		_ = readAll(w.t, resp.Body)
 		_ = conn.Close() // only read
-		if resp.StatusCode >= 500 {
-			w.t.Errorf("%s: status %d", name, resp.StatusCode)
-		}
+		assert.Less(w.t, resp.StatusCode, 500, name)
 		if resp.StatusCode != http.StatusOK {
 			if api.hits.Load() != before {
 				w.t.Errorf("%s: refused with %d, and it reached the API", name, resp.StatusCode)
@@ -215,9 +210,10 @@ func (w *testEnv) testForgedHeaders(addr, token string, api *upstream) {
 				w.t.Errorf("%s: the API sees %s: %v", name, header, values)
 			}
 		}
-		if got := seen.Header.Values("X-Keyraft-Subject"); len(got) != 1 || got[0] != w.client.ID || seen.Header.Get("X-Keyraft-Scope") != "read" {
-			w.t.Errorf("%s: the API sees the subject %v and the scope %q", name, got, seen.Header.Get("X-Keyraft-Scope"))
-		}
+		got := seen.Header.Values("X-Keyraft-Subject")
+		require.Len(w.t, got, 1, name)
+		assert.Equal(w.t, w.client.ID, got[0], name)
+		assert.Equal(w.t, "read", seen.Header.Get("X-Keyraft-Scope"), name)
 	}
 }
 
@@ -280,9 +276,8 @@ func (w *testEnv) nginxUnderLoad(front string, nodes []*node, g *gatewayProcess)
 	if failed.Load() > 0 || late.Load() > 0 {
 		w.t.Errorf("%d of %d good requests failed; %d passed with the revoked token after its receipt", failed.Load(), served.Load(), late.Load())
 	}
-	if s := g.status(w.t); s.Node == leader.Base {
-		w.t.Errorf("the gateway still follows the dead node %s", s.Node)
-	}
+	s := g.status(w.t)
+	assert.NotEqual(w.t, leader.Base, s.Node, "the gateway still follows the dead node %s", s.Node)
 }
 
 func (w *testEnv) getStatus(ctx context.Context, at, token string) (int, error) {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -346,9 +347,7 @@ func TestTOK15OnceWhileTheLeaderDies(t *testing.T) {
 			value, try := kind.begin(t)
 			r := newAttemptHistory(v)
 			wins := r.attemptConcurrently(t, value, kind.killAfter, try)
-			if len(wins) > 1 {
-				t.Errorf("I3: %d of %d won", len(wins), concurrentAttempts)
-			}
+			assert.LessOrEqual(t, len(wins), 1, "I3: %d", concurrentAttempts)
 			w.awaitLeader(*v.nodes.Load()...)
 			for _, a := range r.replayOnAllNodes(value, try) {
 				if a.outcome == won && len(wins) == 0 { // the winning response was lost, or no attempt won
@@ -362,9 +361,7 @@ func TestTOK15OnceWhileTheLeaderDies(t *testing.T) {
 			}
 			r.restartNodes(t, nodes)
 			for _, a := range r.replayOnAllNodes(value, try) { // the restarted node also knows that it was used
-				if a.outcome != refused {
-					t.Errorf("after all a try ends with %d", a.outcome)
-				}
+				assert.Equal(t, refused, a.outcome, "after all a try ends with %d", a.outcome)
 			}
 			r.check(t, singleUseModel(kind.ends, len(wins) > 0))
 		})
@@ -414,13 +411,10 @@ func TestOneSuccessorWhileTheLeaderDies(t *testing.T) {
 		}
 		last := r.replayOnAllNodes(token, show(t, token))[0]
 		r.introspectOnAllNodes(t, token, last.access)
-		if a := r.replayOnAllNodes(first, show(t, first))[0]; a.outcome != refused {
-			t.Errorf("a token of three rotations ago ends with %d", a.outcome)
-		}
+		a := r.replayOnAllNodes(first, show(t, first))[0]
+		assert.Equal(t, refused, a.outcome, "a token of three rotations ago ends with %d", a.outcome)
 		for _, a := range r.replayOnAllNodes(last.next, show(t, last.next)) {
-			if a.outcome != refused {
-				t.Errorf("after the reuse the newest token ends with %d", a.outcome)
-			}
+			assert.Equal(t, refused, a.outcome, "after the reuse the newest token ends with %d", a.outcome)
 		}
 		r.introspectOnAllNodes(t, token, last.access)
 		r.check(t, rotationModel(first, true))
@@ -431,13 +425,9 @@ func TestOneSuccessorWhileTheLeaderDies(t *testing.T) {
 		begun := v.redeem(t, v.nextNode(), v.signIn(t))
 		r := newAttemptHistory(v)
 		wins := r.attemptConcurrently(t, begun.Refresh, 0, show(t, begun.Refresh))
-		if len(wins) != 1 {
-			t.Fatalf("%d of %d won", len(wins), concurrentAttempts)
-		}
+		require.Len(t, wins, 1, "%d", concurrentAttempts)
 		for _, a := range r.replayOnAllNodes(wins[0].next, show(t, wins[0].next)) {
-			if a.outcome != refused {
-				t.Errorf("after the reuse the newest token ends with %d", a.outcome)
-			}
+			assert.Equal(t, refused, a.outcome, "after the reuse the newest token ends with %d", a.outcome)
 		}
 		r.introspectOnAllNodes(t, begun.Refresh, begun.Access)
 		r.introspectOnAllNodes(t, begun.Refresh, wins[0].access)
@@ -486,8 +476,6 @@ func TestModelsRefuseWhatMustNotBe(t *testing.T) {
 			}
 			ops = append(ops, porcupine.Operation{Input: attemptInput{s.value, s.look}, Output: attemptResult{outcome: s.how, next: s.next}, Call: int64(2 * i), Return: end})
 		}
-		if got := porcupine.CheckOperations(tt.model, ops); got != tt.good {
-			t.Errorf("%s: %v", tt.name, got)
-		}
+		assert.Equal(t, tt.good, porcupine.CheckOperations(tt.model, ops), tt.name)
 	}
 }

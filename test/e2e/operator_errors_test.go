@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -28,9 +29,8 @@ func TestDifferentSettingsAreReported(t *testing.T) {
 		}
 		return nil
 	})
-	if err := n2.Call(w.stepContext(), http.MethodGet, "/readyz", nil, nil); err != nil {
-		t.Errorf("a different setting must not take the node out of service: %v", err)
-	}
+	err := n2.Call(w.stepContext(), http.MethodGet, "/readyz", nil, nil)
+	assert.NoError(t, err, "a different setting must not take the node out of service")
 }
 
 // TestGossipIsBlocked sends all gossip between a node and a gateway to a socket that never answers.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
@@ -84,9 +85,7 @@ func TestOnceWhileTheLeaderDies(t *testing.T) {
 		v.nodes.Store(&rest)
 		w.awaitLeader(rest...)
 		page := v.SubmitForm(t, v.PostCrossSite(t, "/saml/acs", url.Values{"SAMLResponse": {corp.EncodeResponse(t, corp.NewGrant(v.Issuer, id))}, "RelayState": {id}}))
-		if !strings.Contains(page.Text, "corp/ada") {
-			t.Errorf("%d at %s:\n%s", page.Status, page.URL, page.Text)
-		}
+		assert.Contains(t, page.Text, "corp/ada", "%d at %s", page.Status, page.URL)
 		r.restartNodes(t, nodes)
 	})
 
@@ -102,9 +101,9 @@ func TestOnceWhileTheLeaderDies(t *testing.T) {
 		}
 		enter := func(x *testsaml.Server) {
 			t.Helper()
-			if p := v.Open(t, x.LoginURL(t)); len(p.Forms) == 0 || p.Forms[0].Action != x.ID+"/acs" {
-				t.Fatalf("%d at %s:\n%s", p.Status, p.URL, p.Text)
-			}
+			p := v.Open(t, x.LoginURL(t))
+			require.NotEmpty(t, p.Forms, "%d at %s:\n%s", p.Status, p.URL, p.Text)
+			require.Equal(t, x.ID+"/acs", p.Forms[0].Action, "%d at %s", p.Status, p.URL)
 		}
 		enter(wiki)
 		cost := v.newWriteChecker(t)
@@ -117,9 +116,8 @@ func TestOnceWhileTheLeaderDies(t *testing.T) {
 		rest := without(nodes, leader)
 		v.nodes.Store(&rest)
 		w.awaitLeader(rest...)
-		if p := v.Open(t, wiki.LogoutURL(t, "alice")); !strings.Contains(p.Text, `<iframe src="`+shop.ID+`/slo?SAMLRequest=`) {
-			t.Errorf("%d at %s:\n%s", p.Status, p.URL, p.Text)
-		}
+		p := v.Open(t, wiki.LogoutURL(t, "alice"))
+		assert.Contains(t, p.Text, `<iframe src="`+shop.ID+`/slo?SAMLRequest=`, "%d at %s", p.Status, p.URL)
 		r.restartNodes(t, nodes)
 	})
 
@@ -154,14 +152,10 @@ func TestOnceWhileTheLeaderDies(t *testing.T) {
 					wins = append(wins, a)
 				}
 			}
-			if len(wins) > 1 {
-				t.Errorf("I3: %d have won", len(wins))
-			}
+			assert.LessOrEqual(t, len(wins), 1, "I3")
 			r.restartNodes(t, nodes)
 			for _, a := range r.replayOnAllNodes(value, try) {
-				if a.outcome != refused {
-					t.Errorf("after all a try ends with %d", a.outcome)
-				}
+				assert.Equal(t, refused, a.outcome, "after all a try ends with %d", a.outcome)
 			}
 			r.check(t, singleUseModel(false, len(wins) > 0))
 		})
@@ -181,11 +175,10 @@ func TestALoginAtAnOpenIDProvider(t *testing.T) {
 		"grant_types": []string{"authorization_code"}, "response_types": []string{"code"}, "redirect_uris": []string{v.Issuer + "/login/callback/corp"},
 		"scope": "openid profile", "skip_consent": true, "id_token_signed_response_alg": "ES256",
 	}))(t)
-	if err := nodes[0].Write(w.stepContext(), http.MethodPost, "/admin/v1/identity-providers", map[string]any{
+	err := nodes[0].Write(w.stepContext(), http.MethodPost, "/admin/v1/identity-providers", map[string]any{
 		"name": "corp", "issuer": there.Issuer, "client_id": known.ID, "client_secret": known.Secret, "scope": "openid profile", "provision": true,
-	}, nil); err != nil {
-		t.Fatal(err)
-	}
+	}, nil)
+	require.NoError(t, err)
 	page := there.Open(t, v.startExternalLogin(t).RequestURI())
 	if page = there.SubmitForm(t, page, "username", "alice", "password", testPassword); page.ExternalURL == nil {
 		t.Fatalf("the provider: %d at %s:\n%s", page.Status, page.URL, page.Text)
@@ -195,10 +188,8 @@ func TestALoginAtAnOpenIDProvider(t *testing.T) {
 	rest := without(nodes, leader)
 	v.nodes.Store(&rest)
 	w.awaitLeader(rest...)
-	if p := v.Open(t, page.ExternalURL.RequestURI()); !strings.Contains(p.Text, "corp/alice") {
-		t.Errorf("%d at %s:\n%s", p.Status, p.URL, p.Text)
-	}
-	if p := v.Open(t, page.ExternalURL.RequestURI()); p.Status != http.StatusBadRequest {
-		t.Errorf("the same answer once more: %d at %s", p.Status, p.URL)
-	}
+	p := v.Open(t, page.ExternalURL.RequestURI())
+	assert.Contains(t, p.Text, "corp/alice", "%d at %s", p.Status, p.URL)
+	p = v.Open(t, page.ExternalURL.RequestURI())
+	assert.Equal(t, http.StatusBadRequest, p.Status, "the same answer once more: %s", p.URL)
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testokta"
@@ -84,12 +85,8 @@ func runPage(t *testing.T, name string, commands int, prints []string) {
 	}
 	cmd.Env = append(env, "PATH="+bin+string(os.PathListSeparator)+os.Getenv("PATH"))
 	out, err := cmd.CombinedOutput()
-	if err != nil {
-		t.Fatalf("%v:\n%s", err, out)
-	}
+	require.NoError(t, err, "%s", out)
 	for _, word := range prints {
-		if !strings.Contains(string(out), word) {
-			t.Errorf("%q is missing in what it printed:\n%s", word, out)
-		}
+		assert.Contains(t, string(out), word, "%q is missing in what it printed", word)
 	}
 }

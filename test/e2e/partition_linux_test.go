@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
@@ -40,9 +43,7 @@ func TestLeaderAlone(t *testing.T) {
 			}
 			break
 		}
-		if issued == 0 {
-			t.Error("the minority issued nothing within its staleness bound")
-		}
+		assert.NotZero(t, issued, "the minority issued nothing within its staleness bound")
 		stopped <- time.Since(cut)
 	}()
 	next := w.awaitLeader(rest...)
@@ -51,26 +52,22 @@ func TestLeaderAlone(t *testing.T) {
 	during := must(rest[1].CreateClient(w.stepContext(), nil))(t)
 
 	err := old.Call(w.stepContext(), http.MethodPost, "/admin/v1/clients", map[string]any{"client_id": "never", "grant_types": []string{"client_credentials"}}, nil)
-	if proc.StatusOf(err) != http.StatusServiceUnavailable {
-		t.Errorf("a write at the minority is answered with %v; want 503", err)
-	}
-	if active, err := old.IsActive(w.stepContext(), w.client, token); err == nil {
-		t.Errorf("I2: the minority introspects: active %v", active)
-	}
+	assert.Equal(t, http.StatusServiceUnavailable, proc.StatusOf(err), "a write at the minority is answered with %v; want 503", err)
+	active, err := old.IsActive(w.stepContext(), w.client, token)
+	assert.Error(t, err, "I2: the minority introspects: active %v", active)
 	took := <-stopped
 	t.Logf("the minority issues no token %s after the cut", took.Round(time.Millisecond))
-	if _, err := w.fetchDelta(w.stepContext(), old, r.Seq, 0); proc.StatusOf(err) != http.StatusConflict {
-		t.Errorf("the minority answers a poll since %d with %v, want 409", r.Seq, err)
-	}
+	_, err = w.fetchDelta(w.stepContext(), old, r.Seq, 0)
+	assert.Equal(t, http.StatusConflict, proc.StatusOf(err), "the minority answers a poll since %d with %v, want 409", r.Seq, err)
 
 	k.heal()
 	w.await("the old leader to follow", func(ctx context.Context) error {
 		_, err := old.IssueToken(ctx, w.client, "")
 		return err
 	})
-	if active, err := old.IsActive(w.stepContext(), w.client, token); err != nil || active {
-		t.Errorf("I2: after the healing it says active %v, %v", active, err)
-	}
+	active, err = old.IsActive(w.stepContext(), w.client, token)
+	require.NoError(t, err, "I2")
+	assert.False(t, active, "I2")
 	w.equalChecksums(nodes...)
 	w.assertWritesKept(map[string]time.Time{before.ID: {}, during.ID: {}}, nodes...)
 	for _, n := range nodes {

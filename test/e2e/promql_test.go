@@ -1,9 +1,12 @@
 package e2e
 
 import (
-	"slices"
 	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"github.com/stretchr/testify/assert"
 )
 
 // metricNames returns the metric names in a PromQL expression, in order. It skips functions, keywords,
@@ -104,9 +107,7 @@ func TestMetricNames(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			if got := metricNames(tt.expr); !slices.Equal(got, strings.Fields(tt.want)) {
-				t.Errorf("%q, want %q", got, tt.want)
-			}
+			assert.Empty(t, cmp.Diff(strings.Fields(tt.want), metricNames(tt.expr), cmpopts.EquateEmpty()), "%q", tt.want)
 		})
 	}
 }
@@ -117,9 +118,8 @@ func FuzzMetricNames(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, expr string) {
 		for _, name := range metricNames(expr) {
-			if name == "" || !strings.Contains(expr, name) {
-				t.Errorf("%q is no part of %q", name, expr)
-			}
+			assert.NotEmpty(t, name)
+			assert.Contains(t, expr, name)
 		}
 	})
 }

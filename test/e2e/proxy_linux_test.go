@@ -6,6 +6,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -172,11 +173,7 @@ func TestHarnessProxyFindsItsSender(t *testing.T) {
 	conn := must(dial(k.proxies["n1"].l.Addr().String()))(t)
 	defer func() { _ = conn.Close() }()
 	inode := must(proc.SocketInode(port(conn.LocalAddr()), port(conn.RemoteAddr())))(t)
-	if proc.OwnsSocket(n.proc.PID(), inode) {
-		t.Error("a connection of this test counts as the node's")
-	}
+	assert.False(t, proc.OwnsSocket(n.proc.PID(), inode), "a connection of this test counts as the node's")
 	own := must(proc.SocketInode(port(conn.RemoteAddr()), port(conn.LocalAddr())))(t)
-	if inode == own {
-		t.Error("both ends of a connection have one socket")
-	}
+	assert.NotEqual(t, own, inode, "both ends of a connection have one socket")
 }

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -43,13 +44,10 @@ func TestReceiptsFollowFailOpenGatewaysToTheirEnd(t *testing.T) {
 		}
 	}
 	for _, want := range []int{0, 0, 1} { // a namesake may be the living successor, so it takes a command of its own
-		if got := w.cli(n, "", "gateway", "write-off", "dev-gateway", "dead", "--yes"); got.code != want {
-			t.Fatalf("write-off: %+v, want the exit code %d", got, want)
-		}
+		got := w.cli(n, "", "gateway", "write-off", "dev-gateway", "dead", "--yes")
+		require.Equal(t, want, got.code, "write-off: %+v", got)
 	}
-	if audit := w.cli(n, "", "audit", "list").out; !strings.Contains(audit, "write off") {
-		t.Errorf("the audit log lacks the write-off:\n%s", audit)
-	}
+	assert.Contains(t, w.cli(n, "", "audit", "list").out, "write off", "the audit log lacks the write-off")
 	require.NoError(t, successor.proc.Signal(syscall.SIGCONT))
 	w.revokeEverywhere(n, bad)
 	successor.assertResult(t, good, http.StatusServiceUnavailable, "stale")

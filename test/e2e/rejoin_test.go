@@ -5,9 +5,9 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -48,25 +48,23 @@ func TestAProcessRejoins(t *testing.T) {
 	token := must(n2.IssueToken(w.stepContext(), w.client, ""))(t)
 	must(n2.RevokeTarget(w.stepContext(), map[string]any{"token": token}, 0))(t)
 	n1.run()
-	if active, err := n1.IsActive(w.stepContext(), w.client, token); err != nil || active {
-		t.Errorf("the revoked token is active at n1: %v, %v", active, err)
-	}
-	if log := n1.proc.ReadLog(); !strings.Contains(log, "sets its data aside") {
-		t.Errorf("n1 does not say what happened:\n%s", log)
-	}
+	active, err := n1.IsActive(w.stepContext(), w.client, token)
+	require.NoError(t, err, "the revoked token is active at n1")
+	assert.False(t, active, "the revoked token is active at n1")
+	assert.Contains(t, n1.proc.ReadLog(), "sets its data aside", "n1 does not say what happened")
 	w.equalChecksums(nodes...)
 
-	if got := w.cli(nil, "", "operator", "repair", n1.dir); got.code != 2 || !strings.Contains(got.err, "in use") {
-		t.Errorf("the repair of a running node: exit code %d: %s", got.code, got.err)
-	}
+	got := w.cli(nil, "", "operator", "repair", n1.dir)
+	assert.Equal(t, 2, got.code, "the repair of a running node: %s", got.err)
+	assert.Contains(t, got.err, "in use", "the repair of a running node")
 	stop(n1)
 	require.NoError(t, os.Truncate(filepath.Join(n1.dir, "raft.db"), 9000))
-	if got := w.cli(nil, "", n1.args()...); got.code != 1 || !strings.Contains(got.err, "keyraft operator repair "+n1.dir) {
-		t.Fatalf("the start with a damaged log: exit code %d: %s", got.code, got.err)
-	}
-	if got := w.cli(nil, "", "operator", "repair", n1.dir); got.code != 0 || !strings.Contains(got.out, "set-aside") {
-		t.Fatalf("the repair: exit code %d: %s%s", got.code, got.out, got.err)
-	}
+	got = w.cli(nil, "", n1.args()...)
+	require.Equal(t, 1, got.code, "the start with a damaged log: %s", got.err)
+	require.Contains(t, got.err, "keyraft operator repair "+n1.dir, "the start with a damaged log")
+	got = w.cli(nil, "", "operator", "repair", n1.dir)
+	require.Zero(t, got.code, "the repair: %s", got.err)
+	require.Contains(t, got.out, "set-aside", "the repair")
 	n1.run()
 	w.equalChecksums(nodes...)
 }

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -19,24 +20,19 @@ func TestDataFolderOfTheFirstVersion(t *testing.T) {
 	require.NoError(t, os.MkdirAll(n.dir, 0o700))
 	archive, err := filepath.Abs("testdata/v1-node.tar.gz")
 	require.NoError(t, err)
-	if out, err := exec.Command("tar", "-C", n.dir, "-xzf", archive).CombinedOutput(); err != nil {
-		t.Fatalf("unpack: %v: %s", err, out)
-	}
+	out, err := exec.Command("tar", "-C", n.dir, "-xzf", archive).CombinedOutput()
+	require.NoError(t, err, "unpack: %s", out)
 	n.run()
 	w.loadCredentials(n)
 	ids := must(n.ClientIDs(w.stepContext()))(t)
 	for _, id := range []string{"demo", "opaque", "kept-0", "kept-1", "kept-2", "kept-3", "kept-4"} {
-		if !ids[id] {
-			t.Errorf("client %s is gone", id)
-		}
+		assert.True(t, ids[id], "client %s is gone", id)
 	}
 	s := must(n.GetStatus(w.stepContext()))(t)
-	if s.AppliedIndex < 19 || s.Head < 5 {
-		t.Errorf("applied index %d, head %d: less than the folder holds", s.AppliedIndex, s.Head)
-	}
-	if _, err := n.IssueToken(w.stepContext(), w.client, ""); err != nil {
-		t.Errorf("the demo client's secret of then: %v", err)
-	}
+	assert.GreaterOrEqual(t, s.AppliedIndex, uint64(19))
+	assert.GreaterOrEqual(t, s.Head, uint64(5))
+	_, err = n.IssueToken(w.stepContext(), w.client, "")
+	assert.NoError(t, err, "the demo client's secret of then")
 	// The leader creates cluster keys that later versions introduced. This client's secret is sealed with one
 	// of them.
 	w.await("the keys of a later version", func(ctx context.Context) error {
@@ -46,7 +42,7 @@ func TestDataFolderOfTheFirstVersion(t *testing.T) {
 	n.kill()
 	require.NoError(t, os.RemoveAll(filepath.Join(n.dir, "state"))) // the start must read the whole log
 	n.run()
-	if ids := must(n.ClientIDs(w.stepContext()))(t); !ids["kept-4"] || !ids["later"] {
-		t.Errorf("the clients after a replay of the log: %v", ids)
-	}
+	ids = must(n.ClientIDs(w.stepContext()))(t)
+	assert.True(t, ids["kept-4"], "the clients after a replay of the log")
+	assert.True(t, ids["later"], "the clients after a replay of the log")
 }

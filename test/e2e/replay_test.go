@@ -4,6 +4,9 @@ import (
 	"net/http"
 	"path/filepath"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // refreshFamily holds the tokens of a refresh family, newest last.
@@ -27,9 +30,9 @@ func (l *refreshFamily) newest() string { return l.tokens[len(l.tokens)-1] }
 func (l *refreshFamily) rotate(t *testing.T, v *loginClient) {
 	t.Helper()
 	a := v.refresh(t, v.nextNode(), l.newest())
-	if a.status != http.StatusOK || a.Refresh == "" || a.Refresh == l.newest() {
-		t.Fatalf("the newest token gives %+v", a)
-	}
+	require.Equal(t, http.StatusOK, a.status, "the newest token gives %+v", a)
+	require.NotEmpty(t, a.Refresh)
+	require.NotEqual(t, l.newest(), a.Refresh)
 	l.tokens = append(l.tokens, a.Refresh)
 }
 
@@ -37,13 +40,11 @@ func (l *refreshFamily) rotate(t *testing.T, v *loginClient) {
 func (l *refreshFamily) assertReuseRevokes(t *testing.T, v *loginClient, old string) {
 	t.Helper()
 	for _, token := range []string{old, l.newest()} {
-		if a := v.refresh(t, v.nextNode(), token); a.status != http.StatusBadRequest || a.Error != "invalid_grant" {
-			t.Errorf("%+v", a)
-		}
+		a := v.refresh(t, v.nextNode(), token)
+		assert.Equal(t, http.StatusBadRequest, a.status, "%+v", a)
+		assert.Equal(t, "invalid_grant", a.Error)
 	}
-	if must(v.nextNode().IsActive(v.w.stepContext(), v.client, l.access))(t) {
-		t.Error("an access token of the family lives on")
-	}
+	assert.False(t, must(v.nextNode().IsActive(v.w.stepContext(), v.client, l.access))(t), "an access token of the family lives on")
 }
 
 // TestOldRefreshTokensStayOld checks that a rotated token is rejected and revokes its family. It tests
@@ -89,28 +90,21 @@ func TestOldRefreshTokensStayOld(t *testing.T) {
 		defer w.useSubtest(t)()
 		replaced, kept := v.newRefreshFamily(t, 0), v.newRefreshFamily(t, 1)
 		file := filepath.Join(w.dir, "tok26.snap")
-		if got := w.cli(nodes[1], "", "operator", "snapshot", "save", file); got.code != 0 {
-			t.Fatalf("save: exit code %d: %s", got.code, got.err)
-		}
+		got := w.cli(nodes[1], "", "operator", "snapshot", "save", file)
+		require.Zero(t, got.code, "save: %s", got.err)
 		replaced.rotate(t, v)
 		code := v.signIn(t)
-		if a := v.redeem(t, v.nextNode(), code); a.status != http.StatusOK {
-			t.Fatalf("%+v", a)
-		}
-		if got := w.cli(nodes[2], "", "operator", "snapshot", "restore", file); got.code != 0 {
-			t.Fatalf("restore: exit code %d: %s", got.code, got.err)
-		}
+		a := v.redeem(t, v.nextNode(), code)
+		require.Equal(t, http.StatusOK, a.status, "%+v", a)
+		got = w.cli(nodes[2], "", "operator", "snapshot", "restore", file)
+		require.Zero(t, got.code, "restore: %s", got.err)
 		w.equalChecksums(nodes...)
 		for what, token := range map[string]string{"replaced since": replaced.tokens[0], "made since": replaced.newest(), "of before": kept.newest()} {
 			for _, n := range nodes {
-				if a := v.refresh(t, n, token); a.Error != "invalid_grant" {
-					t.Errorf("a token %s: %+v", what, a)
-				}
+				assert.Equal(t, "invalid_grant", v.refresh(t, n, token).Error, "a token %s", what)
 			}
 		}
-		if a := v.redeem(t, v.nextNode(), code); a.Error != "invalid_grant" {
-			t.Errorf("a code that was used after the backup: %+v", a)
-		}
+		assert.Equal(t, "invalid_grant", v.redeem(t, v.nextNode(), code).Error, "a code that was used after the backup")
 		again := v.newRefreshFamily(t, 1) // logs in again, because the old session is gone too
 		again.assertReuseRevokes(t, v, again.tokens[0])
 	})

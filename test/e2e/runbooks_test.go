@@ -7,6 +7,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // runbook is a parsed runbook page.
@@ -27,9 +32,8 @@ var (
 func runbooks(t *testing.T) map[string]runbook {
 	t.Helper()
 	files, err := filepath.Glob(docsPath("operate/runbooks", "*"))
-	if err != nil || len(files) == 0 {
-		t.Fatalf("there are no runbooks: %v", err)
-	}
+	require.NoError(t, err, "there are no runbooks")
+	require.NotEmpty(t, files, "there are no runbooks")
 	out := map[string]runbook{}
 	for _, file := range files {
 		name, is := strings.CutSuffix(filepath.Base(file), ".md")
@@ -76,20 +80,16 @@ func TestRunbooksAreComplete(t *testing.T) {
 	t.Parallel()
 	for name, page := range runbooks(t) {
 		want := []string{"# " + name, "## What it means", "## Impact", "## What to check", "## Usual causes", "## What to do", "## How to confirm recovery"}
-		if !slices.Equal(page.headings, want) {
-			t.Errorf("%s has the headings %q, want %q", name, page.headings, want)
-		}
+		assert.Empty(t, cmp.Diff(want, page.headings, cmpopts.EquateEmpty()), name)
 		for i, part := range regexp.MustCompile(`(?m)^#+ .*$`).Split(page.text, -1) {
 			if i > 1 && len(strings.TrimSpace(part)) < 10 {
 				t.Errorf("%s: nothing stands below %q", name, want[i-1])
 			}
 		}
-		if lines := strings.Count(page.text, "\n"); lines < 20 || lines > 40 {
-			t.Errorf("%s has %d lines, want 20 to 40", name, lines)
-		}
-		if len(page.queries)+len(page.commands) == 0 {
-			t.Errorf("%s names nothing to look at", name)
-		}
+		lines := strings.Count(page.text, "\n")
+		assert.GreaterOrEqual(t, lines, 20, name)
+		assert.LessOrEqual(t, lines, 40, name)
+		assert.NotZero(t, len(page.queries)+len(page.commands), "%s names nothing to look at", name)
 		for _, link := range page.links {
 			file, anchor, _ := strings.Cut(link, "#")
 			text, err := os.ReadFile(docsPath("operate/runbooks", file))

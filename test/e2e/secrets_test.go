@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -26,9 +27,8 @@ func TestNoSecretIsWritten(t *testing.T) {
 	_, nodes := w.startCluster(nil)
 	planted := map[string]string{"admin token": w.admin, "client secret": w.client.Secret, "gateway credential": w.gateway, "gossip key": w.gossip}
 	for _, name := range []string{"a\x1b[2J\nlevel=ERROR msg=forged", "a\u202e level=ERROR msg=forged"} {
-		if _, err := nodes[0].CreateClient(w.stepContext(), map[string]any{"client_name": name}); proc.StatusOf(err) != http.StatusBadRequest {
-			t.Errorf("a name %q: %v, want 400", name, err)
-		}
+		_, err := nodes[0].CreateClient(w.stepContext(), map[string]any{"client_name": name})
+		assert.Equal(t, http.StatusBadRequest, proc.StatusOf(err), "a name %q: %v, want 400", name, err)
 	}
 	opaque := must(nodes[0].CreateClient(w.stepContext(), map[string]any{"access_token_format": "opaque", "client_name": "a level=ERROR msg=forged"}))(t)
 	planted["secret of another client"] = opaque.Secret
@@ -51,9 +51,8 @@ func TestNoSecretIsWritten(t *testing.T) {
 	g.assertResult(t, planted["JWT of n1"], http.StatusUnauthorized, "revoked")
 	g.assertResult(t, planted["opaque token of n2"], http.StatusUnauthorized, "inactive")
 	w.sendMisplacedSecrets(nodes[0], g, planted)
-	if got := w.cli(nodes[0], "", "operator", "snapshot", "save", filepath.Join(w.dir, "cluster.snap")); got.code != 0 {
-		t.Errorf("snapshot: %s", got.err)
-	}
+	got := w.cli(nodes[0], "", "operator", "snapshot", "save", filepath.Join(w.dir, "cluster.snap"))
+	assert.Zero(t, got.code, "snapshot: %s", got.err)
 	for _, n := range nodes[:2] {
 		if code := n.proc.Terminate(testwait.Patience); code != 0 {
 			t.Errorf("%s: exit code %d", n.name, code) // flushed; the third is killed without a flush
@@ -105,14 +104,10 @@ func (w *testEnv) sendMisplacedSecrets(n *node, g *gatewayProcess, planted map[s
 			req.Header.Set(name, value)
 		}
 		resp, err := w.http.Do(req)
-		if err != nil {
-			w.t.Fatalf("%s %s: %v", r.method, r.url, err)
-		}
+		require.NoError(w.t, err, "%s %s", r.method, r.url)
 		body := readAll(w.t, resp.Body)
 		_ = resp.Body.Close() // only read
-		if resp.StatusCode >= 500 {
-			w.t.Errorf("%s %.60s: status %d", r.method, r.url, resp.StatusCode)
-		}
+		assert.Less(w.t, resp.StatusCode, 500, "%s %.60s", r.method, r.url)
 		for name, text := range planted {
 			if strings.Contains(body, text) && !strings.Contains(r.url, text) {
 				w.t.Errorf("the answer to %s %.60s holds the %s", r.method, r.url, name)
@@ -133,9 +128,7 @@ func sealKeys(t *testing.T, nodes []*node) map[string]string {
 				keys["sealing key of "+n.name] = line
 			}
 		}
-		if keys["sealing key of "+n.name] == "" {
-			t.Errorf("%s has no sealing key in its file", n.name)
-		}
+		assert.NotEmpty(t, keys["sealing key of "+n.name], "%s has no sealing key in its file", n.name)
 	}
 	return keys
 }
@@ -147,9 +140,7 @@ func (w *testEnv) assertNoSecretsInFiles(open string, planted map[string]string,
 	w.t.Helper()
 	forms := map[string][]byte{}
 	for name, text := range planted {
-		if len(text) < 16 {
-			w.t.Fatalf("the %s is too short to be searched for", name)
-		}
+		require.GreaterOrEqual(w.t, len(text), 16, "the %s is too short to be searched for", name)
 		forms[name] = []byte(text)
 		for _, e := range []*base64.Encoding{base64.RawURLEncoding, base64.StdEncoding} {
 			if raw, err := e.DecodeString(text); err == nil {
@@ -187,9 +178,8 @@ func (w *testEnv) assertNoSecretsInFiles(open string, planted map[string]string,
 	})
 	require.NoError(w.t, err)
 	w.t.Logf("%d secrets in %d forms looked for in %d files", len(planted), len(forms), files)
-	if files < 15 || visible < 3 {
-		w.t.Errorf("%d files were searched, and a client's id was found %d times in them: the search sees too little", files, visible)
-	}
+	assert.GreaterOrEqual(w.t, files, 15)
+	assert.GreaterOrEqual(w.t, visible, 3)
 }
 
 func bytesBefore(data []byte, at int) []byte { return data[max(0, at-40):at] }

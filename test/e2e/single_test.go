@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -39,17 +40,15 @@ func TestReadyLine(t *testing.T) {
 		"cluster_id": r.ClusterID, "data_dir": r.DataDir, "admin_token": r.AdminToken, "client_id": r.ClientID,
 		"client_secret": r.ClientSecret, "gateway_credential": r.GatewayCredential, "gossip_key": r.GossipKey,
 	} {
-		if value == "" {
-			t.Errorf("the ready line has no %s", name)
-		}
+		assert.NotEmpty(t, value, "the ready line has no %s", name)
 	}
-	if r.Issuer != r.URL || r.URL != "http://"+r.APIAddr || r.NodeID != "n1" {
-		t.Errorf("issuer %q, url %q, api_addr %q, node_id %q do not fit each other", r.Issuer, r.URL, r.APIAddr, r.NodeID)
-	}
+	assert.Equal(t, r.URL, r.Issuer, "%q", r.APIAddr)
+	assert.Equal(t, "http://"+r.APIAddr, r.URL)
+	assert.Equal(t, "n1", r.NodeID)
 	for name, addr := range map[string]string{"api_addr": r.APIAddr, "cluster_addr": r.ClusterAddr, "gossip_addr": r.GossipAddr} {
-		if _, port, err := net.SplitHostPort(addr); err != nil || port == "0" {
-			t.Errorf("%s %q is no address in use", name, addr)
-		}
+		_, port, err := net.SplitHostPort(addr)
+		require.NoError(t, err, "%s %q is no address in use", name, addr)
+		assert.NotEqual(t, "0", port, "%s %q is no address in use", name, addr)
 	}
 	w.await("lines to copy on standard error", func(context.Context) error {
 		if log := n.proc.ReadLog(); !strings.Contains(log, "/portal") || !strings.Contains(log, "curl") {
@@ -77,17 +76,18 @@ func TestSecondStart(t *testing.T) {
 		n.flags = flags
 		n.run()
 		r := n.ready
-		if r.ClusterID != before.ClusterID || r.AdminToken != before.AdminToken || r.ClientSecret != before.ClientSecret || r.GatewayCredential != before.GatewayCredential {
-			t.Errorf("with %v another cluster or other credentials than before", flags)
-		}
+		assert.Equal(t, before.ClusterID, r.ClusterID, "with %v another cluster or other credentials than before", flags)
+		assert.Equal(t, before.AdminToken, r.AdminToken, "with %v another cluster or other credentials than before", flags)
+		assert.Equal(t, before.ClientSecret, r.ClientSecret, "with %v another cluster or other credentials than before", flags)
+		assert.Equal(t, before.GatewayCredential, r.GatewayCredential, "with %v another cluster or other credentials than before", flags)
 		for what, c := range map[string]struct {
 			client proc.Client
 			token  string
 			active bool
 		}{"a JWT": {w.client, jwt, true}, "an opaque token": {client, opaque, true}, "a revoked JWT": {w.client, gone, false}} {
-			if active, err := n.IsActive(w.stepContext(), c.client, c.token); err != nil || active != c.active {
-				t.Errorf("with %v %s of before is active: %v, %v", flags, what, active, err)
-			}
+			active, err := n.IsActive(w.stepContext(), c.client, c.token)
+			require.NoError(t, err, "with %v %s of before is active", flags, what)
+			assert.Equal(t, c.active, active, "with %v %s of before is active", flags, what)
 		}
 		n.kill() // the next start finds what a crash left
 	}
@@ -101,18 +101,17 @@ func TestSignals(t *testing.T) {
 		begun := time.Now()
 		n.signal(syscall.SIGTERM)
 		code, err := n.proc.Wait(testwait.Patience)
-		if err != nil || code != 0 {
-			t.Errorf("exit code %d, %v", code, err)
-		}
+		require.NoError(t, err)
+		assert.Zero(t, code)
 		t.Logf("an idle node stops in %s", time.Since(begun).Round(time.Millisecond))
 	})
 	t.Run("SIGINT too", func(t *testing.T) {
 		defer w.useSubtest(t)()
 		n.run()
 		n.signal(syscall.SIGINT)
-		if code, err := n.proc.Wait(testwait.Patience); err != nil || code != 0 {
-			t.Errorf("exit code %d, %v", code, err)
-		}
+		code, err := n.proc.Wait(testwait.Patience)
+		require.NoError(t, err)
+		assert.Zero(t, code)
 	})
 	t.Run("the second ends it at once", func(t *testing.T) {
 		defer w.useSubtest(t)()
@@ -127,9 +126,7 @@ func TestSignals(t *testing.T) {
 		must(conn.Read(make([]byte, 1)))(t)
 		// A signal merges with an earlier one that is still pending, so two may not be enough.
 		testwait.Until(t, "the end of the process", func() bool { return errors.Is(n.proc.Signal(syscall.SIGTERM), os.ErrProcessDone) })
-		if code := must(n.proc.Wait(testwait.Patience))(t); code != -1 {
-			t.Errorf("exit code %d, want an end by the signal", code)
-		}
+		assert.Equal(t, -1, must(n.proc.Wait(testwait.Patience))(t))
 	})
 }
 
@@ -162,12 +159,10 @@ func TestBadStart(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			defer w.useSubtest(t)()
 			got := w.cli(nil, "", tt.args...)
-			if got.code != 2 {
-				t.Errorf("exit code %d, want 2", got.code)
-			}
-			if lines := strings.Split(strings.TrimSpace(got.err), "\n"); len(lines) != 1 || got.out != "" {
-				t.Errorf("not one line on standard error alone: %q %q", got.err, got.out)
-			}
+			assert.Equal(t, 2, got.code)
+			lines := strings.Split(strings.TrimSpace(got.err), "\n")
+			require.Len(t, lines, 1, "not one line on standard error alone: %q", got.err)
+			assert.Empty(t, got.out, "not one line on standard error alone")
 			for _, word := range tt.want {
 				if !strings.Contains(got.err, word) {
 					t.Errorf("%q does not mention %q", strings.TrimSpace(got.err), word)
@@ -175,9 +170,8 @@ func TestBadStart(t *testing.T) {
 			}
 		})
 	}
-	if _, err := os.Stat(filepath.Join(w.dir, "bad", "node.json")); err == nil {
-		t.Errorf("a start that was refused left a node behind")
-	}
+	_, err := os.Stat(filepath.Join(w.dir, "bad", "node.json"))
+	assert.Error(t, err, "a start that was refused left a node behind")
 }
 
 func writeFile(t *testing.T, dir, name, text string) string {
@@ -193,39 +187,31 @@ func TestSecondProcess(t *testing.T) {
 	t.Parallel()
 	w, n := startSingleNode(t)
 	got := w.cli(nil, "", "server", "--dev", "--data-dir", n.dir, "--api-addr", "127.0.0.1:0")
-	if got.code != 2 {
-		t.Errorf("exit code %d, want 2", got.code)
-	}
-	if lines := strings.Split(strings.TrimSpace(got.err), "\n"); !strings.Contains(got.err, n.dir) || !strings.Contains(lines[len(lines)-1], "keyraft:") {
-		t.Errorf("the message does not name the folder: %q", got.err)
-	}
-	if _, err := n.IssueToken(w.stepContext(), w.client, ""); err != nil {
-		t.Errorf("the first process was disturbed: %v", err)
-	}
+	assert.Equal(t, 2, got.code)
+	lines := strings.Split(strings.TrimSpace(got.err), "\n")
+	assert.Contains(t, got.err, n.dir, "the message does not name the folder")
+	assert.Contains(t, lines[len(lines)-1], "keyraft:", "the message does not name the folder")
+	_, err := n.IssueToken(w.stepContext(), w.client, "")
+	assert.NoError(t, err, "the first process was disturbed")
 }
 
 // TestDevTLS: --dev-tls serves the API over TLS, and not over plain HTTP.
 func TestDevTLS(t *testing.T) {
 	t.Parallel()
 	w, n := startSingleNode(t, "--dev-tls=true")
-	if !strings.HasPrefix(n.Base, "https://") || n.ready.Issuer != n.Base {
-		t.Fatalf("url %q, issuer %q", n.Base, n.ready.Issuer)
-	}
+	require.True(t, strings.HasPrefix(n.Base, "https://"), "%q", n.Base)
+	require.Equal(t, n.Base, n.ready.Issuer)
 	conn := must(tls.Dial("tcp", n.addr, &tls.Config{InsecureSkipVerify: true}))(t) // the certificate is made at the start
 	certificate := conn.ConnectionState().PeerCertificates[0]
 	_ = conn.Close() // only looked at
-	if err := certificate.VerifyHostname("127.0.0.1"); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, certificate.VerifyHostname("127.0.0.1"))
 	n.HTTP = &http.Client{Timeout: testwait.Patience, Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 	defer n.HTTP.CloseIdleConnections()
-	if _, err := n.IssueToken(w.stepContext(), w.client, ""); err != nil {
-		t.Error(err)
-	}
+	_, err := n.IssueToken(w.stepContext(), w.client, "")
+	assert.NoError(t, err)
 	plain := proc.API{Base: "http://" + n.addr, HTTP: w.http}
-	if _, err := plain.IssueToken(w.stepContext(), w.client, ""); err == nil {
-		t.Error("the port answers plain HTTP too")
-	}
+	_, err = plain.IssueToken(w.stepContext(), w.client, "")
+	assert.Error(t, err, "the port answers plain HTTP too")
 }
 
 // TestSealKeyMissing checks that a node without its sealing key fails with instructions, and starts once the
@@ -233,29 +219,25 @@ func TestDevTLS(t *testing.T) {
 func TestSealKeyMissing(t *testing.T) {
 	t.Parallel()
 	w, n := startSingleNode(t)
-	if code := n.proc.Terminate(testwait.Patience); code != 0 {
-		t.Fatalf("exit code %d", code)
-	}
+	require.Zero(t, n.proc.Terminate(testwait.Patience))
 	key := filepath.Join(n.dir, "seal.key")
 	text, err := os.ReadFile(key)
 	require.NoError(t, err)
 	require.NoError(t, os.Remove(key))
 	got := w.cli(nil, "", n.args()...)
-	if got.code == 0 || !strings.Contains(got.err, key) || !strings.Contains(got.err, "put it back") {
-		t.Errorf("exit code %d: %q", got.code, got.err)
-	}
-	if _, err := os.Stat(key); err == nil {
-		t.Error("another key was made in its place")
-	}
+	assert.NotZero(t, got.code, "%q", got.err)
+	assert.Contains(t, got.err, key)
+	assert.Contains(t, got.err, "put it back")
+	_, err = os.Stat(key)
+	assert.Error(t, err, "another key was made in its place")
 	writeFile(t, n.dir, "seal.key", strings.Repeat("A", 43)+"=\n")
-	if got := w.cli(nil, "", n.args()...); got.code == 0 || !strings.Contains(got.err, "seal") {
-		t.Errorf("with a wrong key: exit code %d: %q", got.code, got.err)
-	}
+	got = w.cli(nil, "", n.args()...)
+	assert.NotZero(t, got.code, "with a wrong key: %q", got.err)
+	assert.Contains(t, got.err, "seal", "with a wrong key")
 	writeFile(t, n.dir, "seal.key", string(text))
 	n.run()
-	if _, err := n.IssueToken(w.stepContext(), w.client, ""); err != nil {
-		t.Error(err)
-	}
+	_, err = n.IssueToken(w.stepContext(), w.client, "")
+	assert.NoError(t, err)
 }
 
 // TestOps checks that metrics and pprof are reachable only on the --ops-addr port, regardless of the
@@ -273,31 +255,27 @@ func TestOps(t *testing.T) {
 	} {
 		conn := must(net.Dial("tcp", n.addr))(t)
 		_ = conn.SetDeadline(time.Now().Add(testwait.Patience))
-		if _, err := conn.Write([]byte("GET " + path + " HTTP/1.1\r\nHost: n1\r\nConnection: close\r\n\r\n")); err != nil {
-			t.Fatal(err)
-		}
+		_, err := conn.Write([]byte("GET " + path + " HTTP/1.1\r\nHost: n1\r\nConnection: close\r\n\r\n"))
+		require.NoError(t, err)
 		answer := readAll(t, conn)
 		_ = conn.Close() // only read
-		if strings.HasPrefix(answer, "HTTP/1.1 2") || strings.HasPrefix(answer, "HTTP/1.1 5") || strings.Contains(answer, "go_goroutines") {
-			t.Errorf("%s on the API port answers %.60q", path, answer)
-		}
+		assert.False(t, strings.HasPrefix(answer, "HTTP/1.1 2"), "%s on the API port answers %.60q", path, answer)
+		assert.False(t, strings.HasPrefix(answer, "HTTP/1.1 5"), "%s on the API port answers %.60q", path, answer)
+		assert.NotContains(t, answer, "go_goroutines", path)
 	}
 	operators := proc.API{Base: "http://" + ops, HTTP: w.http}
 	for _, path := range []string{"/livez", "/readyz", "/debug/pprof/cmdline"} {
 		resp := must(w.http.Get(operators.Base + path))(t)
 		body := readAll(t, resp.Body)
 		_ = resp.Body.Close() // only read
-		if resp.StatusCode != http.StatusOK || body == "" {
-			t.Errorf("%s on the operators' port: %d", path, resp.StatusCode)
-		}
+		assert.Equal(t, http.StatusOK, resp.StatusCode, "%s on the operators' port", path)
+		assert.NotEmpty(t, body, "%s on the operators' port", path)
 	}
 	resp := must(w.http.Get(operators.Base + "/metrics"))(t)
 	metrics := readAll(t, resp.Body)
 	_ = resp.Body.Close() // only read
 	for _, series := range []string{"keyraft_", "raft_boltdb_", "go_goroutines"} {
-		if !strings.Contains(metrics, series) {
-			t.Errorf("/metrics has no series %s…", series)
-		}
+		assert.Contains(t, metrics, series)
 	}
 	// A label for each path or client would let anybody fill the memory.
 	form := url.Values{"grant_type": {"client_credentials"}}
@@ -305,9 +283,7 @@ func TestOps(t *testing.T) {
 		_ = n.postWrongSecret(w.stepContext(), id, form)
 	}
 	resp = must(w.http.Get(operators.Base + "/metrics"))(t)
-	if after := readAll(t, resp.Body); strings.Contains(after, "nobody-") {
-		t.Error("a client's id became a label")
-	}
+	assert.NotContains(t, readAll(t, resp.Body), "nobody-", "a client's id became a label")
 	_ = resp.Body.Close() // only read
 }
 

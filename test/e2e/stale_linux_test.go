@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/tools/proc"
@@ -35,12 +36,8 @@ func TestAClientThatIsDisabledBehindACut(t *testing.T) {
 			issued = append(issued, token)
 		}
 	}
-	if len(issued) == 0 {
-		t.Error("it issued nothing within its staleness bound")
-	}
-	if proc.StatusOf(refusal) != http.StatusServiceUnavailable {
-		t.Errorf("past its bound it refuses with %v, want 503", refusal)
-	}
+	assert.NotEmpty(t, issued, "it issued nothing within its staleness bound")
+	assert.Equal(t, http.StatusServiceUnavailable, proc.StatusOf(refusal), "past its bound it refuses with %v, want 503", refusal)
 	for i, token := range issued {
 		w.await("the gateway to have heard", func(ctx context.Context) error {
 			v, err := g.Validate(ctx, token)
@@ -50,9 +47,7 @@ func TestAClientThatIsDisabledBehindACut(t *testing.T) {
 			return err
 		})
 		for _, n := range rest {
-			if must(n.IsActive(w.stepContext(), w.client, token))(t) {
-				t.Errorf("%s calls token %d active", n.name, i)
-			}
+			assert.False(t, must(n.IsActive(w.stepContext(), w.client, token))(t), "%s calls token %d active", n.name, i)
 		}
 	}
 	k.heal()

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
@@ -162,9 +163,7 @@ func (w tlsEnv) checkClientCertificate(t *testing.T, nodes []*node) {
 	awaitStatus := func(n *node, want int) {
 		t.Helper()
 		conn := w.dial(n, conf)
-		if !conn.ConnectionState().DidResume {
-			t.Fatalf("%s did not resume the session", n.name)
-		}
+		require.True(t, conn.ConnectionState().DidResume, "%s did not resume the session", n.name)
 		w.await(fmt.Sprint("status ", want), func(context.Context) error {
 			if got := conn.send(t, form); got != want {
 				return fmt.Errorf("%s answers %d", n.name, got)
@@ -184,26 +183,20 @@ func (w tlsEnv) checkRenewal(t *testing.T, nodes []*node) {
 	open := w.dial(n, resuming)
 	open.send(t, "") // a node soon closes a connection that has never sent a request
 	presented := func() string {
-		if status := open.send(t, ""); status != http.StatusOK {
-			t.Fatalf("the open connection gets status %d", status)
-		}
+		require.Equal(t, http.StatusOK, open.send(t, ""))
 		conn := w.dial(n, fresh)
 		defer conn.Close()
 		return conn.ConnectionState().PeerCertificates[0].Subject.CommonName
 	}
 	w.copyFile("second.pem", "api.pem")
 	w.awaitMetric(n, "keyraft_tls_certificate_files_refused 1")
-	if name := presented(); name != "first" {
-		t.Errorf("with the wrong key, the node presents %s", name)
-	}
+	name := presented()
+	assert.Equal(t, "first", name, "with the wrong key, the node presents %s", name)
 	w.copyFile("second.key", "api.key")
 	w.awaitMetric(n, "keyraft_tls_certificate_files_refused 0")
-	if name := presented(); name != "second" {
-		t.Errorf("after the renewal, the node presents %s", name)
-	}
-	if !w.dial(nodes[1], resuming).ConnectionState().DidResume {
-		t.Error("the renewal has ended a session")
-	}
+	name = presented()
+	assert.Equal(t, "second", name, "after the renewal, the node presents %s", name)
+	assert.True(t, w.dial(nodes[1], resuming).ConnectionState().DidResume, "the renewal has ended a session")
 }
 
 func (w tlsEnv) checkLoneNode(t *testing.T, nodes []*node) {
@@ -214,12 +207,9 @@ func (w tlsEnv) checkLoneNode(t *testing.T, nodes []*node) {
 	leader.kill()
 	followers[0].kill()
 	conn := w.dial(followers[1], conf)
-	if conn.send(t, ""); !conn.ConnectionState().DidResume {
-		t.Fatal("the dead leader's ticket was refused")
-	}
+	conn.send(t, "")
+	require.True(t, conn.ConnectionState().DidResume, "the dead leader's ticket was refused")
 	leader.run()
 	w.awaitMetric(leader, "keyraft_tls_ticket_keys 2")
-	if !w.dial(leader, conf).ConnectionState().DidResume {
-		t.Error("the restarted node refuses the other node's ticket")
-	}
+	assert.True(t, w.dial(leader, conf).ConnectionState().DidResume, "the restarted node refuses the other node's ticket")
 }

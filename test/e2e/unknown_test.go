@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
@@ -49,9 +51,7 @@ func TestOutcomeUnknown(t *testing.T) {
 				return err
 			})
 		}
-		if !unknown {
-			t.Errorf("at the %s: no write was left with an unknown outcome", at)
-		}
+		assert.True(t, unknown, "at the %s: no write was left with an unknown outcome", at)
 	}
 	w.equalChecksums(nodes...)
 }

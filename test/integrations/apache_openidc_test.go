@@ -6,6 +6,8 @@ import (
 	"net/url"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -28,12 +30,9 @@ func TestGuideApacheOpenIDC(t *testing.T) {
 	v := g.newVisitor("keyraft-ca.pem")
 	g.check("login", func(t *testing.T) { expectText(t, v.signIn(t, site+"/app/", "alice").body, "hello alice") })
 	g.check("logout", func(t *testing.T) {
-		if v.open(t, site+"/app/callback?logout="+site+"/bye"); v.at.String() != site+"/bye" {
-			t.Errorf("the logout ends at %s", v.at)
-		}
-		if !isLoginPage(v.open(t, site+"/app/")) {
-			t.Error("the user is still signed in")
-		}
+		v.open(t, site+"/app/callback?logout="+site+"/bye")
+		assert.Equal(t, site+"/bye", v.at.String())
+		assert.True(t, isLoginPage(v.open(t, site+"/app/")), "the user is still signed in")
 	})
 	g.check("back-channel logout", func(t *testing.T) {
 		expectText(t, v.signIn(t, site+"/app/", "alice").body, "hello alice")

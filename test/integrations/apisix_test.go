@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
 	"go.yaml.in/yaml/v4"
@@ -83,9 +84,7 @@ func (p *proxyGuide) replayAPISIX() {
 			require.NoError(t, err)
 			var answer fasthttp.Response
 			require.NoError(t, answer.Read(answers))
-			if answer.StatusCode() != r.Status {
-				t.Errorf("%q: got %d, want %d", r.Request, answer.StatusCode(), r.Status)
-			}
+			assert.Equal(t, r.Status, answer.StatusCode(), "%q", r.Request)
 		}
 	})
 }

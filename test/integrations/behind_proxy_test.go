@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
@@ -90,9 +91,7 @@ func TestGuideBehindNginx(t *testing.T) {
 		}
 		testwait.Until(t, "the gateway accepts the token", accepts)
 		g.runScript("keyraft token revoke --wait gateways -- " + answer.Token)
-		if accepts() {
-			t.Error("the gateway accepts a revoked token")
-		}
+		assert.False(t, accepts(), "the gateway accepts a revoked token")
 	})
 }
 

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"strings"
 
 	"github.com/stretchr/testify/require"
 
@@ -40,9 +39,8 @@ func (g *guide) approveDevice(userCode string) {
 	b := testbrowser.New(g.newNodeClient(), g.node.Issuer, func() string { return g.node.URL })
 	login := b.SubmitForm(t, b.Open(t, "/device"), "user_code", userCode)
 	question := b.SubmitForm(t, login, "username", "alice", "password", devicePassword)
-	if done := b.SubmitForm(t, question, "decision", "allow"); !strings.Contains(done.Text, "Access allowed") {
-		t.Fatalf("the device is not allowed: %s", done.Text)
-	}
+	done := b.SubmitForm(t, question, "decision", "allow")
+	require.Contains(t, done.Text, "Access allowed", "the device is not allowed")
 }
 
 // issueByDeviceFlow returns an access token of alice for a public client.
@@ -53,9 +51,7 @@ func (g *guide) issueByDeviceFlow(clientID string) string {
 		require.NoError(g.t, err)
 		defer resp.Body.Close()
 		require.NoError(g.t, json.NewDecoder(resp.Body).Decode(&fields))
-		if resp.StatusCode != http.StatusOK {
-			g.t.Fatalf("%s answers %v", path, fields)
-		}
+		require.Equal(g.t, http.StatusOK, resp.StatusCode, "%s answers %v", path, fields)
 		return fields
 	}
 	started := post("/oauth2/device_authorization", url.Values{"scope": {"openid"}})

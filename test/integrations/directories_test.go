@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
@@ -99,42 +100,35 @@ func (g *guide) checkDirectory(c directoryChecks) {
 	var alice tokenResponse
 	g.check("login with a role from a group", func(t *testing.T) {
 		for _, name := range []string{"alice", c.store + `\alice`, c.otherName} {
-			if alice = signIn(t, name, testpeer.UserPassword); alice.Access == "" {
-				t.Errorf("%s: %s", name, alice.Description)
-			}
+			alice = signIn(t, name, testpeer.UserPassword)
+			assert.NotEmpty(t, alice.Access, "%s: %s", name, alice.Description)
 		}
 	})
 	g.check("wrong password refused", func(t *testing.T) {
-		if signIn(t, "alice", "wrong").Access != "" {
-			t.Error("a wrong password is accepted")
-		}
+		assert.Empty(t, signIn(t, "alice", "wrong").Access, "a wrong password is accepted")
 	})
 	g.check("password change demanded", func(t *testing.T) {
 		c.resetBob()
-		if got := signIn(t, "bob", "initial password"); !strings.Contains(got.Description, "change it at https://password.") {
-			t.Errorf("the response says %q", got.Description)
-		}
-		if out, err := g.tryScript("keyraft user-store check " + c.store + " --username bob"); err == nil || !strings.Contains(out, "must be changed") {
-			t.Errorf("the check says\n%s", out)
-		}
+		assert.Contains(t, signIn(t, "bob", "initial password").Description, "change it at https://password.")
+		out, err := g.tryScript("keyraft user-store check " + c.store + " --username bob")
+		require.Error(t, err)
+		assert.Contains(t, out, "must be changed")
 	})
 	g.check("disabled user gets no tokens", func(t *testing.T) {
 		refresh := func() tokenResponse {
 			return request(t, url.Values{"grant_type": {"refresh_token"}, "refresh_token": {alice.Refresh}})
 		}
-		if alice = refresh(); alice.Access == "" {
-			t.Fatalf("a refresh before the change: %s", alice.Description)
-		}
+		alice = refresh()
+		require.NotEmpty(t, alice.Access, "a refresh before the change: %s", alice.Description)
 		c.disableAlice()
-		if refresh().Access != "" || signIn(t, "alice", testpeer.UserPassword).Access != "" {
-			t.Error("a disabled user gets a token")
-		}
+		assert.Empty(t, refresh().Access, "a disabled user gets a token")
+		assert.Empty(t, signIn(t, "alice", testpeer.UserPassword).Access, "a disabled user gets a token")
 	})
 	g.check("revoked token refused", func(t *testing.T) {
 		before := send(t, "GET", g.node.URL+"/oauth2/userinfo", alice.Access).status
 		g.runScript("keyraft user end-logins --yes @" + c.store + "/alice")
-		if after := send(t, "GET", g.node.URL+"/oauth2/userinfo", alice.Access).status; before != http.StatusOK || after != http.StatusUnauthorized {
-			t.Errorf("userinfo responds with %d before the revocation, and with %d after it", before, after)
-		}
+		after := send(t, "GET", g.node.URL+"/oauth2/userinfo", alice.Access).status
+		assert.Equal(t, http.StatusOK, before)
+		assert.Equal(t, http.StatusUnauthorized, after)
 	})
 }

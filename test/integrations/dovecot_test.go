@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
@@ -54,13 +56,10 @@ func TestGuideDovecot(t *testing.T) {
 		return err == nil && strings.Contains(out, "INBOX")
 	}
 	g.check("another mailbox or audience refused", func(t *testing.T) {
-		if accepts(t, g.issueForOtherAudience()) {
-			t.Error("a token for another audience is accepted")
-		}
+		assert.False(t, accepts(t, g.issueForOtherAudience()), "a token for another audience is accepted")
 		g.setenv("TOKEN", g.issueByDeviceFlow("mail"))
-		if _, err := g.tryScript(strings.Replace(g.commands("List the mailboxes"), "alice", "bob", 1)); err == nil {
-			t.Error("alice opens the mailbox of bob")
-		}
+		_, err := g.tryScript(strings.Replace(g.commands("List the mailboxes"), "alice", "bob", 1))
+		assert.Error(t, err, "alice opens the mailbox of bob")
 	})
 	g.checkTokens(tokenChecks{clientID: "mail", issue: func() string { return g.issueByDeviceFlow("mail") }, accepts: accepts})
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -68,9 +69,7 @@ func (b *formBrowser) navigate(req *http.Request) formPage {
 func (b *formBrowser) submit(p formPage, pairs ...string) formPage {
 	b.t.Helper()
 	form := formPattern.FindStringSubmatch(p.body)
-	if form == nil {
-		b.t.Fatalf("%d at %s has no form:\n%s", p.status, p.url, p.body)
-	}
+	require.NotNil(b.t, form, "%d at %s has no form:\n%s", p.status, p.url, p.body)
 	values := url.Values{}
 	for _, field := range hiddenPattern.FindAllStringSubmatch(form[0], -1) {
 		values.Set(field[1], html.UnescapeString(field[2]))
@@ -112,9 +111,8 @@ func (b *formBrowser) signIn(p formPage, name string) formPage {
 func (b *formBrowser) loadFrames(p formPage) {
 	b.t.Helper()
 	for _, frame := range framePattern.FindAllStringSubmatch(p.body, -1) {
-		if answer := newFormBrowser(b.t).open(html.UnescapeString(frame[1])); !strings.Contains(answer.body, "data-confirmed") {
-			b.t.Errorf("the application does not confirm the logout: %d at %s\n%s", answer.status, answer.url, answer.body)
-		}
+		answer := newFormBrowser(b.t).open(html.UnescapeString(frame[1]))
+		assert.Contains(b.t, answer.body, "data-confirmed", "the application does not confirm the logout: %d %s", answer.status, answer.url)
 	}
 }
 

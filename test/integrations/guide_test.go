@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
@@ -91,9 +92,7 @@ func reservePorts(t *testing.T, ports []int) map[int]int {
 // addr returns the loopback address that stands for a port of the page.
 func (g *guide) addr(port int) string {
 	g.t.Helper()
-	if g.ports[port] == 0 {
-		g.t.Fatalf("pass the port %d to openGuide", port)
-	}
+	require.NotZero(g.t, g.ports[port], "pass the port %d to openGuide", port)
 	return fmt.Sprintf("127.0.0.1:%d", g.ports[port])
 }
 
@@ -105,9 +104,7 @@ func (g *guide) replace(example, value string) {
 		found = found || strings.Contains(b.text, example)
 		g.blocks[i].text = strings.ReplaceAll(b.text, example, value)
 	}
-	if !found {
-		g.t.Fatalf("no code block of the page contains %q", example)
-	}
+	require.True(g.t, found, "no code block of the page contains %q", example)
 	g.saveFiles()
 }
 
@@ -166,9 +163,7 @@ func (g *guide) commands(heading string) string {
 			script += b.text
 		}
 	}
-	if script == "" {
-		g.t.Fatalf("the page has no sh block under the heading %q", heading)
-	}
+	require.NotEmpty(g.t, script, "the page has no sh block under the heading %q", heading)
 	return script
 }
 
@@ -182,9 +177,7 @@ func (g *guide) run(heading string) string {
 func (g *guide) runScript(script string) string {
 	g.t.Helper()
 	out, err := g.tryScript(script)
-	if err != nil {
-		g.t.Fatalf("%v\n--- script\n%s\n--- output\n%s", err, script, out)
-	}
+	require.NoError(g.t, err, "%s %s", script, out)
 	return out
 }
 
@@ -315,16 +308,12 @@ type tokenChecks struct {
 func (g *guide) checkTokens(c tokenChecks) {
 	g.t.Helper()
 	g.check("valid token accepted", func(t *testing.T) {
-		if !c.accepts(t, c.issue()) {
-			t.Error("a valid token is refused")
-		}
+		assert.True(t, c.accepts(t, c.issue()), "a valid token is refused")
 	})
 	g.check("forged token refused", func(t *testing.T) {
 		token := c.issue()
 		other := c.issue()
-		if c.accepts(t, token[:len(token)-20]+other[len(other)-20:]) {
-			t.Error("a token with a wrong signature is accepted")
-		}
+		assert.False(t, c.accepts(t, token[:len(token)-20]+other[len(other)-20:]), "a token with a wrong signature is accepted")
 	})
 	name := "revoked token refused"
 	if c.ignoresRevocation {
@@ -333,18 +322,14 @@ func (g *guide) checkTokens(c tokenChecks) {
 	g.check(name, func(t *testing.T) {
 		token := c.issue()
 		g.runScript("keyraft token revoke --wait gateways -- " + token)
-		if c.accepts(t, token) != c.ignoresRevocation {
-			t.Errorf("the page is wrong about revocations")
-		}
+		assert.Equal(t, c.ignoresRevocation, c.accepts(t, token), "the page is wrong about revocations")
 	})
 	g.check("expired token refused", func(t *testing.T) {
 		g.runScript("keyraft client update " + c.clientID + " --set access_token_lifetime=1")
 		token := c.issue()
 		// Programs allow for wrong clocks, usually by up to a minute.
 		for deadline := time.Now().Add(patience); c.accepts(t, token); time.Sleep(time.Second) {
-			if time.Now().After(deadline) {
-				t.Fatal("an expired token is still accepted")
-			}
+			require.False(t, time.Now().After(deadline), "an expired token is still accepted")
 		}
 	})
 }

@@ -75,9 +75,8 @@ func (g *guide) installOnce(tool, script string) string {
 	require.NoError(g.t, os.MkdirAll(dir, 0o755))
 	cmd := exec.CommandContext(g.t.Context(), "bash", "-eo", "pipefail", "-c", script)
 	cmd.Dir = dir
-	if out, err := cmd.CombinedOutput(); err != nil {
-		g.t.Fatalf("%s: %v\n%s", script, err, out)
-	}
+	out, err := cmd.CombinedOutput()
+	require.NoError(g.t, err, "%s: %s", script, out)
 	require.NoError(g.t, os.WriteFile(done, nil, 0o644))
 	return dir
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
@@ -82,9 +83,7 @@ func (g *guide) signInAlice(t *testing.T, url string) string {
 	}
 	location, text := open(url)
 	path, ok := strings.CutPrefix(location, g.node.URL)
-	if !ok {
-		t.Fatalf("the application does not send the browser to Keyraft: %s %s", location, text)
-	}
+	require.True(t, ok, "the application does not send the browser to Keyraft: %s %s", location, text)
 	b := testbrowser.New(http.DefaultClient, g.node.URL, func() string { return g.node.URL })
 	page := b.SubmitForm(t, b.Open(t, path), "username", "alice", "password", alicePhrase)
 	if page = b.SubmitForm(t, page, "decision", "allow"); page.ExternalURL == nil {
@@ -125,9 +124,8 @@ func TestGuideSpring(t *testing.T) {
 	web := g.startScript(`cd web; exec java -cp "../classes:lib/*" example.Web --server.address=127.0.0.1`, 8081)
 	g.check("user signs in", func(t *testing.T) {
 		shown := strings.Fields(g.signInAlice(t, "http://"+g.addr(8081)+"/"))
-		if len(shown) != 3 || shown[0] != "alice" {
-			t.Fatalf("the application shows %q", shown)
-		}
+		require.Len(t, shown, 3)
+		require.Equal(t, "alice", shown[0])
 		userToken = shown[1]
 		idToken = shown[2]
 	})
@@ -138,26 +136,26 @@ func TestGuideSpring(t *testing.T) {
 	g.runScript("keyraft api update orders --token-typ JWT")
 	stop := startAPI("plain", "")
 	g.check("default settings accept typ JWT", func(t *testing.T) {
-		if !accepts(t, g.issueByPage()) || accepts(t, standard) || !accepts(t, idToken) {
-			t.Error("the page is wrong about an API that has only issuer-uri")
-		}
+		assert.True(t, accepts(t, g.issueByPage()), "the page is wrong about an API that has only issuer-uri")
+		assert.False(t, accepts(t, standard), "the page is wrong about an API that has only issuer-uri")
+		assert.True(t, accepts(t, idToken), "the page is wrong about an API that has only issuer-uri")
 	})
 	stop()
 
 	stop = startAPI("api", "--spring.main.sources=example.AccessTokenType")
 	g.check("at+jwt accepted with one bean", func(t *testing.T) {
-		if !accepts(t, standard) || accepts(t, idToken) {
-			t.Error("the page's class does not work")
-		}
+		assert.True(t, accepts(t, standard), "the page's class does not work")
+		assert.False(t, accepts(t, idToken), "the page's class does not work")
 	})
 	stop()
 
 	startAPI("api", "")
 	g.check("ID token refused", func(t *testing.T) {
 		g.run("Get a token")
-		if out := g.run("Call the API"); out != "orders of shop" || !accepts(t, userToken) || accepts(t, idToken) {
-			t.Errorf("the API must accept both access tokens, and no ID token; it answers %q", out)
-		}
+		out := g.run("Call the API")
+		assert.Equal(t, "orders of shop", out)
+		assert.True(t, accepts(t, userToken))
+		assert.False(t, accepts(t, idToken))
 	})
 	g.checkTokens(tokenChecks{clientID: "shop", issue: g.issueByPage, accepts: accepts, ignoresRevocation: true})
 }
@@ -181,9 +179,7 @@ func TestGuideQuarkus(t *testing.T) {
 
 	stop := start("web", "")
 	g.check("user signs in", func(t *testing.T) {
-		if text := g.signInAlice(t, "http://"+g.addr(8080)+"/me"); text != "signed in as alice" {
-			t.Errorf("the application shows %q", text)
-		}
+		assert.Equal(t, "signed in as alice", g.signInAlice(t, "http://"+g.addr(8080)+"/me"))
 	})
 	stop()
 
@@ -191,24 +187,17 @@ func TestGuideQuarkus(t *testing.T) {
 	g.check("revocation needs introspection", func(t *testing.T) {
 		token := g.issueByPage()
 		g.runScript("keyraft token revoke -- " + token)
-		if !accepts(t, token) {
-			t.Error("the page is wrong about an API without introspection")
-		}
+		assert.True(t, accepts(t, token), "the page is wrong about an API without introspection")
 	})
 	stop()
 
 	start("api", "")
 	g.check("scope and audience checked", func(t *testing.T) {
 		g.run("Get a token")
-		if out := g.run("Call the API"); out != "orders" {
-			t.Errorf("the API answers %q", out)
-		}
-		if got := status(t, g.runScript(issue+"--scope write --resource https://orders.example")); got != http.StatusForbidden {
-			t.Errorf("another scope: %d", got)
-		}
-		if got := status(t, g.runScript(issue+"--scope read")); got != http.StatusUnauthorized {
-			t.Errorf("another audience: %d", got)
-		}
+		assert.Equal(t, "orders", g.run("Call the API"))
+		got := status(t, g.runScript(issue+"--scope write --resource https://orders.example"))
+		assert.Equal(t, http.StatusForbidden, got, "another scope")
+		assert.Equal(t, http.StatusUnauthorized, status(t, g.runScript(issue+"--scope read")), "another audience")
 	})
 	g.checkTokens(tokenChecks{clientID: "shop", issue: g.issueByPage, accepts: accepts})
 }
@@ -227,14 +216,10 @@ func TestGuideNimbus(t *testing.T) {
 		g.runScript("keyraft tenant create acme; " + checks + g.node.URL + "/t/acme")
 	})
 	g.check("token issued and introspected", func(t *testing.T) {
-		if out := g.runScript(checks + g.node.URL + " " + g.issueByPage()); out != "true" {
-			t.Errorf("active is %q", out)
-		}
+		assert.Equal(t, "true", g.runScript(checks+g.node.URL+" "+g.issueByPage()))
 	})
 	g.check("revoked token inactive", func(t *testing.T) {
 		g.runScript(`keyraft token revoke -- "$TOKEN"`)
-		if out := g.runScript(checks + g.node.URL + ` "$TOKEN"`); out != "false" {
-			t.Errorf("active is %q", out)
-		}
+		assert.Equal(t, "false", g.runScript(checks+g.node.URL+` "$TOKEN"`))
 	})
 }

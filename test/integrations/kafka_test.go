@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
@@ -57,9 +58,8 @@ func signInToKafka(t *testing.T, addr, token string) bool {
 		return response[4:] // without the correlation ID
 	}
 	const saslHandshake, saslAuthenticate = 17, 36
-	if code := order.Uint16(call(saslHandshake, 1, []byte("\x00\x0bOAUTHBEARER"))); code != 0 {
-		t.Fatalf("the handshake failed with the error code %d", code)
-	}
+	code := order.Uint16(call(saslHandshake, 1, []byte("\x00\x0bOAUTHBEARER")))
+	require.Zero(t, code, "the handshake failed with the error code %d", code)
 	message := "n,,\x01auth=Bearer " + token + "\x01\x01"
 	response := call(saslAuthenticate, 0, append(order.AppendUint32(nil, uint32(len(message))), message...))
 	return order.Uint16(response) == 0 && !strings.Contains(string(response), `"status"`) // a refusal comes as a challenge
@@ -88,15 +88,11 @@ func TestGuideKafka(t *testing.T) {
 
 	g.check("client with a secret", func(*testing.T) { g.run("Connect with a secret") })
 	g.check("client without a secret", func(t *testing.T) {
-		if out := g.run("Connect without a secret"); !strings.Contains(out, "orders") {
-			t.Errorf("the topics are %q", out)
-		}
+		assert.Contains(t, g.run("Connect without a secret"), "orders")
 	})
 	g.check("token for another audience refused", func(t *testing.T) {
 		token := g.runScript("keyraft client create --id other --secret-out other.secret >&2; keyraft token issue --client-id other --client-secret-file other.secret")
-		if signInToKafka(t, g.addr(9092), token) {
-			t.Error("the broker accepts the token")
-		}
+		assert.False(t, signInToKafka(t, g.addr(9092), token), "the broker accepts the token")
 	})
 	g.checkTokens(tokenChecks{
 		clientID: "orders",

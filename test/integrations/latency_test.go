@@ -175,9 +175,8 @@ func (p *latencyProbe) measureTurn(latencies []float64) []float64 {
 			err = p.response.Read(p.reader)
 		}
 		latencies = append(latencies, float64(time.Since(start))/float64(time.Microsecond))
-		if err != nil || p.response.StatusCode() != fasthttp.StatusOK {
-			p.t.Fatalf("status %d, %v", p.response.StatusCode(), err)
-		}
+		require.NoError(p.t, err)
+		require.Equal(p.t, fasthttp.StatusOK, p.response.StatusCode())
 		if p.response.ConnectionClose() { // nginx ends a connection after 1,000 requests
 			p.conn.Close()
 			p.connect()

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
@@ -63,15 +64,12 @@ func TestGuideNomad(t *testing.T) {
 			Token string `json:"access_token"`
 		}
 		require.NoError(t, json.Unmarshal([]byte(awaitOutput(t, "access_token")), &issued))
-		if out := g.runScript("keyraft token inspect -- " + issued.Token); !strings.Contains(out, "global:default:reports:reports:fetch:keyraft") {
-			t.Errorf("the token is %s", out)
-		}
+		out := g.runScript("keyraft token inspect -- " + issued.Token)
+		assert.Contains(t, out, "global:default:reports:reports:fetch:keyraft")
 	})
 	g.check("same JWT works again", func(t *testing.T) {
 		g.runScript(`JWT=$(cat allocations/*/fetch/secrets/nomad_keyraft.jwt)`)
-		if out := requestToken(); !strings.Contains(out, "access_token") {
-			t.Errorf("Keyraft answers %s", out)
-		}
+		assert.Contains(t, requestToken(), "access_token")
 	})
 	g.check("another job refused", func(t *testing.T) {
 		g.runScript(`sed 's/job "reports"/job "stranger"/' reports.nomad.hcl | nomad job run -detach -`)
@@ -79,8 +77,6 @@ func TestGuideNomad(t *testing.T) {
 	})
 	g.check("disabled client refused", func(t *testing.T) {
 		g.runScript("keyraft client update reports --enabled=false")
-		if out := requestToken(); !strings.Contains(out, "invalid_client") {
-			t.Errorf("Keyraft answers %s", out)
-		}
+		assert.Contains(t, requestToken(), "invalid_client")
 	})
 }

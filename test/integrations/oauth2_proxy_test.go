@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -29,9 +31,7 @@ func TestGuideOAuth2Proxy(t *testing.T) {
 	expectStatus := func(t *testing.T, user string, status int) string {
 		t.Helper()
 		page := g.newVisitor().signIn(t, app, user)
-		if page.status != status {
-			t.Errorf("%s gets %d, want %d: %s", user, page.status, status, page.body)
-		}
+		assert.Equal(t, status, page.status, "%s gets %d, want %d: %s", user, page.status, status, page.body)
 		return page.body
 	}
 
@@ -52,9 +52,7 @@ func TestGuideOAuth2Proxy(t *testing.T) {
 			return strings.Contains(proxy.LogTail(200), "backend logout")
 		})
 		v.submit(t, v.open(t, app+"/oauth2/sign_out?rd="+g.node.URL+"/oauth2/logout"), url.Values{})
-		if !isLoginPage(v.open(t, app)) {
-			t.Error("the user is still signed in")
-		}
+		assert.True(t, isLoginPage(v.open(t, app)), "the user is still signed in")
 	})
 	g.check("revoked user signed out when the ID token expires", func(t *testing.T) {
 		g.runScript("keyraft client update proxy --set id_token_lifetime=20s")

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -48,9 +49,7 @@ func parseBlocks(page string) []block {
 func TestParseBlocks(t *testing.T) {
 	got := parseBlocks("# Page\n## Set up\n```sh\n# a comment\nls\n```\n## Files\n```yaml title=\"a/b.yaml\"\nx: 1\n```\n")
 	want := []block{{"Set up", "sh", "", "# a comment\nls\n"}, {"Files", "yaml", "a/b.yaml", "x: 1\n"}}
-	if !slices.Equal(got, want) {
-		t.Errorf("got %q", got)
-	}
+	assert.True(t, slices.Equal(got, want), "got %q", got)
 }
 
 // TestEveryPageIsTestedAndListed checks that each guide page has a test and a link in docs/integrations/README.md.

@@ -8,10 +8,10 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
@@ -38,9 +38,8 @@ func signInToPostgreSQL(t *testing.T, addr, role, token string) bool {
 		return string(head[:1]) + string(rest)
 	}
 	const protocolVersion = 3 << 16
-	if offer := call("", number(protocolVersion)+"user\x00"+role+"\x00database\x00postgres\x00\x00"); !strings.Contains(offer, "OAUTHBEARER") {
-		t.Fatalf("the server offers %q", offer)
-	}
+	offer := call("", number(protocolVersion)+"user\x00"+role+"\x00database\x00postgres\x00\x00")
+	require.Contains(t, offer, "OAUTHBEARER")
 	message := "n,,\x01auth=Bearer " + token + "\x01\x01"
 	return call("p", "OAUTHBEARER\x00"+number(len(message))+message) == "R"+number(0) // AuthenticationOk
 }
@@ -95,12 +94,8 @@ func TestGuidePostgreSQL(t *testing.T) {
 		g.check("psql signs in", func(t *testing.T) { expectText(t, g.signInWithPsql(psql), "oauth:alice") })
 	}
 	g.check("another role or audience refused", func(t *testing.T) {
-		if signInToPostgreSQL(t, g.addr(5432), "postgres", g.issueByDeviceFlow("psql")) {
-			t.Error("alice signs in as postgres")
-		}
-		if signInToPostgreSQL(t, g.addr(5432), "alice", g.issueForOtherAudience()) {
-			t.Error("a token for another audience is accepted")
-		}
+		assert.False(t, signInToPostgreSQL(t, g.addr(5432), "postgres", g.issueByDeviceFlow("psql")), "alice signs in as postgres")
+		assert.False(t, signInToPostgreSQL(t, g.addr(5432), "alice", g.issueForOtherAudience()), "a token for another audience is accepted")
 	})
 	g.checkTokens(tokenChecks{
 		clientID: "psql",

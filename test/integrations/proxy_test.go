@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testproof"
@@ -87,18 +88,19 @@ func (p *proxyGuide) checkFronts(name string, test func(t *testing.T, base strin
 // assertPassed checks that a request has reached the API with the given identity headers.
 func assertPassed(t *testing.T, r response, request, identity string) {
 	t.Helper()
-	if r.status != http.StatusOK || r.header.Get("X-Reached-Api") != request || r.body != identity {
-		t.Errorf("want %s at the API as %q, got %d %v %q", request, identity, r.status, r.header, r.body)
-	}
+	assert.Equal(t, http.StatusOK, r.status, "%v %q", r.header, r.body)
+	assert.Equal(t, request, r.header.Get("X-Reached-Api"))
+	assert.Equal(t, identity, r.body)
 }
 
 // assertRefused checks that a request has not reached the API, and that the client learns the reason.
 func assertRefused(t *testing.T, r response, status int, challenge string) {
 	t.Helper()
 	got := r.header.Values("WWW-Authenticate")
-	if r.status != status || r.header.Get("X-Reached-Api") != "" || len(got) != 1 || !strings.Contains(got[0], challenge) {
-		t.Errorf("want %d with %q, got %d %v", status, challenge, r.status, r.header)
-	}
+	assert.Equal(t, status, r.status, "%v", r.header)
+	assert.Empty(t, r.header.Get("X-Reached-Api"))
+	require.Len(t, got, 1)
+	assert.Contains(t, got[0], challenge)
 }
 
 // checkProxy checks everything that the pages about proxies promise.
@@ -132,9 +134,8 @@ func (p *proxyGuide) checkRules() {
 	reader := p.issue("read")
 	admin := p.issue("admin")
 	p.check("identity reaches the API", func(t *testing.T) {
-		if out := p.run("Call the API"); out != p.identity("read") {
-			t.Errorf("the API got %q", out)
-		}
+		out := p.run("Call the API")
+		assert.Equal(t, p.identity("read"), out)
 	})
 	p.checkFronts("scopes by method", func(t *testing.T, base string) {
 		assertPassed(t, send(t, "DELETE", base+"/orders/5", admin), "DELETE /orders/5", p.identity("admin"))
@@ -215,16 +216,14 @@ func (p *proxyGuide) checkDPoP() {
 // checkOutage stops the gateway, and then runs a gateway that cannot reach the cluster.
 func (p *proxyGuide) checkOutage() {
 	token := p.issue("read")
-	if code := p.gateway.Terminate(patience); code != 0 {
-		p.t.Errorf("the gateway ended with the code %d", code)
-	}
-	if list := p.runScript("keyraft gateway list --output json"); strings.Contains(list, `"gw-`) {
-		p.t.Errorf("the stopped gateway is still listed: %s", list)
-	}
+	code := p.gateway.Terminate(patience)
+	assert.Zero(p.t, code, "the gateway ended with the code %d", code)
+	list := p.runScript("keyraft gateway list --output json")
+	assert.NotContains(p.t, list, `"gw-`, "the stopped gateway is still listed")
 	for _, port := range p.fronts {
-		if r := send(p.t, "GET", "http://"+p.addr(port)+"/orders/5", token); r.status < 500 || r.header.Get("X-Reached-Api") != "" {
-			p.t.Errorf("without a gateway: %d %v", r.status, r.header)
-		}
+		r := send(p.t, "GET", "http://"+p.addr(port)+"/orders/5", token)
+		assert.GreaterOrEqual(p.t, r.status, 500, "without a gateway: %v", r.header)
+		assert.Empty(p.t, r.header.Get("X-Reached-Api"), "without a gateway")
 	}
 	cutOff := p.startScript("exec "+strings.Replace(p.commands("Start the gateway"), p.addr(9763), "127.0.0.1:1", 1), gatewayPort)
 	p.check503(token)
@@ -239,9 +238,7 @@ func (p *proxyGuide) check503(token string) {
 		for _, port := range p.fronts {
 			testwait.Within(t, patience, "the proxy answers 503", func() bool {
 				r := send(t, "GET", "http://"+p.addr(port)+"/orders/5", token)
-				if r.header.Get("X-Reached-Api") != "" {
-					t.Fatal("a request has reached the API")
-				}
+				require.Empty(t, r.header.Get("X-Reached-Api"), "a request has reached the API")
 				return r.status == http.StatusServiceUnavailable && (r.header.Get("Retry-After") != "" || slices.Contains(p.dropsRetryAfter, port))
 			})
 		}

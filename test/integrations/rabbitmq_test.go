@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
@@ -50,20 +51,17 @@ func TestGuideRabbitMQ(t *testing.T) {
 	}
 	g.check("scope and audience checked", func(t *testing.T) {
 		const issue = "keyraft token issue --client-id shop --client-secret-file shop.secret "
-		if accepts(t, g.runScript(issue)) || accepts(t, g.runScript(issue+"--audience rabbitmq --scope 'rabbitmq.read:*/orders'")) {
-			t.Error("a token for another audience, or only for reading, can publish")
-		}
-		if _, err := g.tryScript(issue + "--resource rabbitmq"); err == nil || !strings.Contains(err.Error(), "audience=rabbitmq") {
-			t.Errorf("resource=rabbitmq: %v", err)
-		}
+		assert.False(t, accepts(t, g.runScript(issue)), "a token for another audience, or only for reading, can publish")
+		assert.False(t, accepts(t, g.runScript(issue+"--audience rabbitmq --scope 'rabbitmq.read:*/orders'")), "a token for another audience, or only for reading, can publish")
+		_, err := g.tryScript(issue + "--resource rabbitmq")
+		assert.ErrorContains(t, err, "audience=rabbitmq", "resource=rabbitmq")
 	})
 	g.check("UI signs in, in Chromium", func(t *testing.T) {
 		script, err := os.ReadFile("testdata/rabbitmq/sign-in.mjs")
 		require.NoError(t, err)
 		g.writeFile("sign-in.mjs", string(script))
-		if shown := g.runScript(fmt.Sprintf("CHROMIUM=$(command -v chromium) node sign-in.mjs %s http://%s alice %q", playwright, g.addr(15672), alicePhrase)); shown != "alice" {
-			t.Errorf("the UI shows the user %q", shown)
-		}
+		shown := g.runScript(fmt.Sprintf("CHROMIUM=$(command -v chromium) node sign-in.mjs %s http://%s alice %q", playwright, g.addr(15672), alicePhrase))
+		assert.Equal(t, "alice", shown)
 	})
 	g.checkTokens(tokenChecks{clientID: "shop", issue: g.issueByPage, accepts: accepts, ignoresRevocation: true})
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testfactor"
@@ -40,17 +41,12 @@ func TestGuideShibbolethSP(t *testing.T) {
 		b := newFormBrowser(t)
 		p := b.signIn(b.open("http://"+g.addr(8080)+"/wiki/admin/"), "alice")
 		secret := regexp.MustCompile(`<code>([A-Z2-7]{32})</code>`).FindStringSubmatch(p.body)
-		if secret == nil {
-			t.Fatalf("a password alone leads to %s\n%s", p.url, p.body)
-		}
+		require.NotNil(t, secret, "a password alone leads to %s\n%s", p.url, p.body)
 		p = b.submit(p, "code", testfactor.CodeAt(t, secret[1], time.Now()))
 		next := regexp.MustCompile(`href="([^"]+)">I have saved the codes<`).FindStringSubmatch(p.body)
-		if next == nil {
-			t.Fatalf("the setup shows no recovery codes: %d at %s\n%s", p.status, p.url, p.body)
-		}
-		if p = b.open(p.url.Scheme + "://" + p.url.Host + html.UnescapeString(next[1])); !strings.Contains(p.body, "the admin page") {
-			t.Errorf("%d at %s\n%s", p.status, p.url, p.body)
-		}
+		require.NotNil(t, next, "the setup shows no recovery codes: %d at %s\n%s", p.status, p.url, p.body)
+		p = b.open(p.url.Scheme + "://" + p.url.Host + html.UnescapeString(next[1]))
+		assert.Contains(t, p.body, "the admin page", "%d %s", p.status, p.url)
 	})
 }
 
@@ -156,9 +152,8 @@ func (g *guide) checkSAML(c samlChecks) {
 	site := "http://" + g.addr(8080)
 	enter := func(t *testing.T) *formBrowser {
 		b := newFormBrowser(t)
-		if p := b.signIn(b.open(site+"/wiki/"), "alice"); !strings.Contains(p.body, c.greeting) {
-			t.Fatalf("the login ends with %d at %s\n%s", p.status, p.url, p.body)
-		}
+		p := b.signIn(b.open(site+"/wiki/"), "alice")
+		require.Contains(t, p.body, c.greeting, "%d %s", p.status, p.url)
 		return b
 	}
 	isSignedIn := func(b *formBrowser) bool { return strings.Contains(b.open(site+"/wiki/").body, c.greeting) }
@@ -166,9 +161,9 @@ func (g *guide) checkSAML(c samlChecks) {
 	g.check("forged response refused", func(t *testing.T) {
 		b := newFormBrowser(t)
 		b.forge = true
-		if p := b.signIn(b.open(site+"/wiki/"), "alice"); !b.forged || strings.Contains(p.body, c.greeting) {
-			t.Errorf("a changed response leads to %d at %s", p.status, p.url)
-		}
+		p := b.signIn(b.open(site+"/wiki/"), "alice")
+		assert.True(t, b.forged, "a changed response leads to %d at %s", p.status, p.url)
+		assert.NotContains(t, p.body, c.greeting)
 	})
 	if c.checksRole {
 		g.check("user without the role refused", func(t *testing.T) {
@@ -180,25 +175,20 @@ func (g *guide) checkSAML(c samlChecks) {
 	}
 	g.check("logout at the application", func(t *testing.T) {
 		b := enter(t)
-		if p := b.open(site + c.logout); isSignedIn(b) {
-			t.Errorf("the user is still signed in after %d at %s\n%s", p.status, p.url, p.body)
-		}
+		p := b.open(site + c.logout)
+		assert.False(t, isSignedIn(b), "the user is still signed in after %d at %s\n%s", p.status, p.url, p.body)
 	})
 	g.check("logout at Keyraft", func(t *testing.T) {
 		browsers := []*formBrowser{enter(t), enter(t), enter(t)} // the middle session is neither the oldest nor the newest
 		b := browsers[1]
 		b.loadFrames(b.submit(b.open(g.node.URL+"/oauth2/logout"), "confirm", "yes"))
 		for _, other := range browsers {
-			if other.hasSession(site+"/wiki/") == (other == b) {
-				t.Errorf("the logout has not ended exactly the session of its own browser")
-			}
+			assert.NotEqual(t, other == b, other.hasSession(site+"/wiki/"), "the logout has not ended exactly the session of its own browser")
 		}
 	})
 	g.check("session outlives a revocation", func(t *testing.T) {
 		b := enter(t)
 		g.runScript("keyraft user end-logins --yes @alice")
-		if !isSignedIn(b) {
-			t.Error("the page is wrong about revocations")
-		}
+		assert.True(t, isSignedIn(b), "the page is wrong about revocations")
 	})
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 const (
@@ -74,9 +76,8 @@ func TestUpdateTable(t *testing.T) {
 		{page: "a", title: "A", version: "2", checks: []string{"x", "y"}},
 		{page: "b", title: "B", skipped: "install b"},
 	})
-	if want := "Text\n" + tableHead + "| [A](neighbours/a.md) | 2 | passed | x, y |\n" + kept; got != want {
-		t.Errorf("got:\n%s", got)
-	}
+	want := "Text\n" + tableHead + "| [A](neighbours/a.md) | 2 | passed | x, y |\n" + kept
+	assert.Equal(t, want, got, "got")
 }
 
 func TestMain(m *testing.M) {

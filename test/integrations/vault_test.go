@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
@@ -34,17 +37,14 @@ func TestGuideVault(t *testing.T) {
 		// Vault gives the policy only if the claim groups names the group.
 		g.runScript(`ID=$(vault write -field=id identity/group name=admins type=external policies=for-admins)
 			vault write identity/group-alias name=admins canonical_id=$ID mount_accessor=$(vault read -field=accessor sys/auth/oidc)`)
-		if got := send(t, "GET", vault+"/v1/auth/oidc/oidc/callback?"+back.ExternalURL.RawQuery, ""); !strings.Contains(got.body, "for-admins") {
-			t.Errorf("Vault answers %d %s", got.status, got.body)
-		}
+		got := send(t, "GET", vault+"/v1/auth/oidc/oidc/callback?"+back.ExternalURL.RawQuery, "")
+		assert.Contains(t, got.body, "for-admins", "%d", got.status)
 	})
 	g.check("identity token gets an access token", func(t *testing.T) {
 		g.run("Trust Vault's identity tokens")
 		g.runScript(`echo 'path "identity/oidc/token/reports" { capabilities = ["read"] }' | vault policy write backup -`)
 		g.setenv("VAULT_TOKEN", g.run("Sign in as a program"))
-		if out := g.run("Get a Keyraft token"); !strings.Contains(out, "access_token") {
-			t.Errorf("Keyraft answers %s", out)
-		}
+		assert.Contains(t, g.run("Get a Keyraft token"), "access_token")
 	})
 	g.checkTokens(tokenChecks{
 		clientID: "backup",
@@ -53,9 +53,7 @@ func TestGuideVault(t *testing.T) {
 		},
 		accepts: func(t *testing.T, token string) bool {
 			resp, err := http.Post(vault+"/v1/auth/jwt/login", "application/json", strings.NewReader(`{"role":"backup","jwt":"`+token+`"}`))
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			defer resp.Body.Close()
 			return resp.StatusCode == http.StatusOK
 		},

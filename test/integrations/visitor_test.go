@@ -15,6 +15,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -33,9 +34,7 @@ func (g *guide) localhostURL(port int) string {
 
 func expectText(t *testing.T, text, want string) {
 	t.Helper()
-	if !strings.Contains(text, want) {
-		t.Errorf("%q is missing in:\n%s", want, text)
-	}
+	assert.Contains(t, text, want)
 }
 
 // visitor is a user's browser without JavaScript. It keeps cookies and follows redirects across servers.

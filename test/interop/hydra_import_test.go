@@ -22,6 +22,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 	"github.com/keyraft/keyraft/tools/proc"
 )
@@ -82,9 +85,7 @@ func TestMoveFromHydra(t *testing.T) {
 
 	for _, want := range []string{"17 would be created, 0 already exist, 0 differ, 2 refused", "17 created, 0 already exist, 0 differ, 2 refused"} {
 		command := h.findCommand("keyraft import hydra clients.json --secrets secrets.csv", strings.Contains(want, "would"))
-		if out := h.run(1, command); !strings.Contains(out, want) {
-			t.Fatalf("want %s in:\n%s", want, out)
-		}
+		require.Contains(t, h.run(1, command), want, "want %s in", want)
 	}
 	h.awaitKeys()
 	for _, command := range []string{"keyraft key-manager add", "keyraft key-manager update", "keyraft api create"} {
@@ -94,9 +95,8 @@ func TestMoveFromHydra(t *testing.T) {
 	for _, server := range []proc.API{{Base: s.api.Base, HTTP: s.api.HTTP}, h.public} {
 		at := &scenario{t: t, api: server}
 		for _, c := range []proc.Client{generated, {ID: "cli", Secret: hydraSecret}, {ID: "opaque", Secret: hydraSecret}, {ID: "short", Secret: "secret"}, {ID: "symbols", Secret: hydraSymbols}} {
-			if _, err := server.IssueToken(t.Context(), c, ""); err != nil {
-				t.Errorf("%s at %s: %v", c, server, err)
-			}
+			_, err := server.IssueToken(t.Context(), c, "")
+			assert.NoError(t, err, "%s at %s", c, server)
 		}
 		at.awaitToken(clientForm("post", hydraSecret))
 		at.awaitToken(newAssertionForm(t, key, server.Base+"/oauth2/token"))

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 	"github.com/keyraft/keyraft/tools/proc"
 )
@@ -56,9 +58,7 @@ func TestImportKeycloak(t *testing.T) {
 		token := s.awaitToken(url.Values{"grant_type": {"password"}, "client_id": {"web"}, "client_secret": {web}, "username": {name}, "password": {shopPassword(name)}, "scope": {"openid"}})
 		var info struct{ Sub string }
 		must(t, proc.API{Base: s.api.Base, Token: token, HTTP: s.api.HTTP}.Call(t.Context(), http.MethodGet, "/oauth2/userinfo", nil, &info))
-		if info.Sub != id {
-			t.Errorf("%s has the sub %s, and had %s", name, info.Sub, id)
-		}
+		assert.Equal(t, id, info.Sub, name)
 	}
 	for id, secret := range secrets {
 		if token := s.awaitToken(clientForm(id, secret)); id == "billing" {

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/keycloak"
@@ -40,19 +42,13 @@ func TestKeycloak(t *testing.T) {
 func startPeer(t *testing.T, peer *peers.Peer) *peers.Running {
 	t.Helper()
 	cache, err := os.UserCacheDir()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	from := peers.Folders{Source: "../../loadtest/peers", Cache: filepath.Join(cache, "keyraft", "peers"), Data: t.TempDir()}
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
 	defer cancel()
-	if err := peer.Prepare(ctx, from); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, peer.Prepare(ctx, from))
 	r, err := peer.Start(ctx, from, -1)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() {
 		r.Stop()
 		if !t.Failed() {
@@ -126,9 +122,8 @@ func (r *keycloakRealm) call(t *testing.T, method, path string, body, out any) {
 	h := contract.NewHTTP(t)
 	server := oidc.Server{HTTP: h, Endpoints: r.config(r.URL).Endpoints}
 	access := server.TokenAuth(oidc.Login{ID: "keyraft", Secret: r.secret}, nil, nil)
-	if err := h.Do(t.Context(), keymanagers.Call{Method: method, URL: r.URL + "/admin" + realmPath + path, Auth: access, JSON: body}, out); err != nil {
-		t.Fatalf("%s %s at Keycloak: %v", method, path, err)
-	}
+	err := h.Do(t.Context(), keymanagers.Call{Method: method, URL: r.URL + "/admin" + realmPath + path, Auth: access, JSON: body}, out)
+	require.NoError(t, err, "%s %s at Keycloak", method, path)
 }
 
 // ensureAudienceScope makes a client scope that names Keyraft's client in the audience of tokens.
@@ -174,9 +169,7 @@ func (r *keycloakRealm) changeExternally(t *testing.T, id string) (still func() 
 		t.Helper()
 		var found []client
 		r.call(t, http.MethodGet, "/clients?clientId="+url.QueryEscape(id), nil, &found)
-		if len(found) != 1 {
-			t.Fatalf("client %q: %+v", id, found)
-		}
+		require.Len(t, found, 1, "client %q", id)
 		return found[0]
 	}
 	c := read()

@@ -6,6 +6,8 @@ import (
 	"net/http/httptest"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
@@ -18,9 +20,7 @@ func TestBrowserMail(t *testing.T) {
 	t.Parallel()
 	smtp := testpeer.StartSMTP(t)
 	inbox := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := json.NewEncoder(w).Encode(readBodies(t, smtp, r.FormValue("to"))); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, json.NewEncoder(w).Encode(readBodies(t, smtp, r.FormValue("to"))))
 	}))
 	defer inbox.Close()
 	s := start(t, "--smtp-addr", smtp.Plain, "--smtp-security", "none", "--smtp-from", "login@id.example")

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/openam"
@@ -55,11 +57,10 @@ func (o *openAM) setUp(t *testing.T) {
 
 	h := contract.NewHTTP(t)
 	var login struct{ TokenID string }
-	if err := h.Do(t.Context(), keymanagers.Call{Method: http.MethodPost, URL: o.url + "/json/authenticate", JSON: struct{}{}, Header: map[string]string{
+	err := h.Do(t.Context(), keymanagers.Call{Method: http.MethodPost, URL: o.url + "/json/authenticate", JSON: struct{}{}, Header: map[string]string{
 		"X-OpenAM-Username": "amadmin", "X-OpenAM-Password": password, "Accept-API-Version": "protocol=1.0,resource=2.0",
-	}}, &login); err != nil {
-		t.Fatal(err)
-	}
+	}}, &login)
+	require.NoError(t, err)
 	o.session = login.TokenID
 	o.call(t, http.MethodPost, "/services/oauth-oidc?_action=create", map[string]any{
 		"coreOAuth2Config":     map[string]any{"statelessTokensEnabled": true},
@@ -72,9 +73,7 @@ func freePorts(t *testing.T, form url.Values, names ...string) {
 	t.Helper()
 	for _, name := range names {
 		free, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer func() { _ = free.Close() }() // stays open until all ports are chosen
 		form.Set(name, strconv.Itoa(free.Addr().(*net.TCPAddr).Port))
 	}
@@ -86,28 +85,24 @@ func (o *openAM) configure(t *testing.T, form url.Values) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, o.url+"/config/configurator", strings.NewReader(form.Encode()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer func() { _ = resp.Body.Close() }()
-	if said, err := io.ReadAll(resp.Body); err != nil || resp.StatusCode != http.StatusOK || !strings.Contains(string(said), "Configuration complete") {
-		t.Fatalf("set up OpenAM: status %d, %v: %s", resp.StatusCode, err, said)
-	}
+	said, err := io.ReadAll(resp.Body)
+	require.NoError(t, err, "set up OpenAM")
+	require.Equal(t, http.StatusOK, resp.StatusCode, "set up OpenAM")
+	require.Contains(t, string(said), "Configuration complete", "set up OpenAM")
 }
 
 // call uses the administrators' API of the realm.
 func (o *openAM) call(t *testing.T, method, path string, body, out any) {
 	t.Helper()
-	if err := contract.NewHTTP(t).Do(t.Context(), keymanagers.Call{
+	err := contract.NewHTTP(t).Do(t.Context(), keymanagers.Call{
 		Method: method, URL: o.url + openAMRealm + path, JSON: body, Header: map[string]string{"iPlanetDirectoryPro": o.session, "Accept-API-Version": "protocol=1.0,resource=1.0"},
-	}, out); err != nil {
-		t.Fatalf("%s %s at OpenAM: %v", method, path, err)
-	}
+	}, out)
+	require.NoError(t, err, "%s %s at OpenAM", method, path)
 }
 
 func (o *openAM) connection() map[string]any {

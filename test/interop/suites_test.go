@@ -19,9 +19,11 @@ import (
 	"runtime"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 	"github.com/keyraft/keyraft/tools/proc"
@@ -61,9 +63,7 @@ func TestBrowserBehindProxy(t *testing.T) {
 			t.Cleanup(proxy.Close)
 			s := start(t, "--issuer", proxy.URL+"/auth")
 			node, err := url.Parse(s.URL)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			mux.Handle("/auth/", http.StripPrefix(prefix, httputil.NewSingleHostReverseProxy(node)))
 			s.URL = proxy.URL + "/auth"
 			return secure.withTLSEnv(s.env())
@@ -80,9 +80,8 @@ func TestBrowserChoosesSigner(t *testing.T) {
 	s := start(t, "--keys-signers", "fast=openssl")
 	api := proc.API{Base: s.URL, Token: s.AdminToken, HTTP: proc.NewHTTP()}
 	// The portal offers only algorithms that have a key, and a new server may not have made this one yet.
-	if err := api.Write(t.Context(), "POST", "/admin/v1/keys/rotate", map[string]any{"alg": "RS256", "emergency": true}, nil); err != nil {
-		t.Fatal(err)
-	}
+	err := api.Write(t.Context(), "POST", "/admin/v1/keys/rotate", map[string]any{"alg": "RS256", "emergency": true}, nil)
+	require.NoError(t, err)
 	runNode(t, "browser", s.env(), "signers.mjs")
 }
 
@@ -107,9 +106,7 @@ func TestGoClients(t *testing.T) {
 	env = append(env, "GOWORK=off")          // the suite is a separate module
 	trust := "env SSL_CERT_FILE=" + s.cert() // for the tests, not for go's own downloads
 	out := run(t, filepath.Join("clients", "gorp"), env, "go", "test", "-count=1", "-v", "-parallel=16", "-exec", trust, "./...")
-	if !regexp.MustCompile(`(?m)^--- PASS`).MatchString(out) {
-		t.Errorf("no test has run:\n%s", out)
-	}
+	assert.True(t, regexp.MustCompile(`(?m)^--- PASS`).MatchString(out), "no test has run:\n%s", out)
 }
 
 // startMutualTLS starts a server that requests client certificates. env locates the server and the
@@ -133,9 +130,7 @@ func requirePrograms(t *testing.T, names ...string) {
 func requireNodeModules(t *testing.T, suite string) {
 	t.Helper()
 	wanted, err := lockedVersions(filepath.Join(suite, "package-lock.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	delete(wanted, "") // the suite itself
 	there, err := lockedVersions(filepath.Join(suite, "node_modules", ".package-lock.json"))
 	if !maps.Equal(wanted, there) {
@@ -170,12 +165,8 @@ func lockedVersions(file string) (map[string]string, error) {
 func TestLockFilesNameNoRegistry(t *testing.T) {
 	for _, suite := range []string{"browser", "clients", "mcp"} {
 		text, err := os.ReadFile(filepath.Join(suite, "package-lock.json"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if strings.Contains(string(text), `"resolved"`) {
-			t.Errorf("%s names a registry; make it with npm's omit-lockfile-registry-resolved", suite)
-		}
+		require.NoError(t, err)
+		assert.NotContains(t, string(text), `"resolved"`, "%s names a registry; make it with npm's omit-lockfile-registry-resolved", suite)
 	}
 }
 
@@ -215,9 +206,7 @@ func start(t *testing.T, flags ...string) server {
 		Bin: bin, Args: append([]string{"server", "--dev", "--data-dir", data, "--api-addr", "127.0.0.1:0"}, flags...),
 		Log: filepath.Join(dir, "server.log"),
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() {
 		p.Kill()
 		if t.Failed() {
@@ -227,9 +216,7 @@ func start(t *testing.T, flags ...string) server {
 	ctx, cancel := context.WithTimeout(t.Context(), readyTimeout)
 	defer cancel()
 	ready, err := p.AwaitReady(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return server{ready, data}
 }
 
@@ -237,9 +224,8 @@ func start(t *testing.T, flags ...string) server {
 func listTestFiles(t *testing.T, suite string) []string {
 	t.Helper()
 	files, err := fs.Glob(os.DirFS(suite), "*.test.mjs")
-	if err != nil || len(files) == 0 {
-		t.Fatalf("no test files in %s: %v", suite, err)
-	}
+	require.NoError(t, err, "no test files in %s", suite)
+	require.NotEmpty(t, files, "no test files in %s", suite)
 	return files
 }
 
@@ -272,9 +258,8 @@ func runNode(t *testing.T, suite string, env []string, file string) {
 	for _, m := range regexp.MustCompile(`(?m)^# (pass|fail|skipped|duration_ms) (\d+)`).FindAllStringSubmatch(out, -1) {
 		counts[m[1]], _ = strconv.Atoi(m[2]) // digits
 	}
-	if counts["pass"] == 0 || counts["fail"] != 0 {
-		t.Errorf("no test has run, or one failed: %v\n%s", counts, out)
-	}
+	assert.NotZero(t, counts["pass"], "no test has run, or one failed: %s", out)
+	assert.Zero(t, counts["fail"], "no test has run, or one failed")
 	t.Logf("%s: %d passed, %d skipped, in %s", suite, counts["pass"], counts["skipped"], time.Duration(counts["duration_ms"])*time.Millisecond)
 }
 

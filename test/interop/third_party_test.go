@@ -12,6 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/oidc"
@@ -31,29 +34,21 @@ func newScenario(t *testing.T) *scenario {
 	s := start(t)
 	calls := proc.NewHTTP()
 	credential := filepath.Join(t.TempDir(), "gateway")
-	if err := os.WriteFile(credential, []byte(s.GatewayCredential+"\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(credential, []byte(s.GatewayCredential+"\n"), 0o600))
 	bin := testsuite.Keyraft(t)
 	p, err := proc.Start(proc.Spec{
 		Bin: bin, Args: []string{"gateway", "--nodes", s.URL, "--credential-file", credential, "--name", "edge", "--listen", "127.0.0.1:0"}, Log: filepath.Join(t.TempDir(), "gateway.log"),
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(p.Kill)
 	ready, err := p.AwaitReady(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return &scenario{t: t, api: proc.API{Base: s.URL, Token: s.AdminToken, HTTP: calls}, gateway: proc.API{Base: "http://" + ready.Listen, HTTP: calls}}
 }
 
 func (s *scenario) do(method, path string, body, into any) {
 	s.t.Helper()
-	if err := s.api.Write(s.t.Context(), method, path, body, into); err != nil {
-		s.t.Fatalf("%s %s: %v", method, path, err)
-	}
+	require.NoError(s.t, s.api.Write(s.t.Context(), method, path, body, into), "%s %s", method, path)
 }
 
 // validateToken returns the gateway's result for a token at an API.
@@ -78,15 +73,14 @@ func (s *scenario) awaitStatus(what, token, api string, want int) {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), 30*time.Second)
 	defer cancel()
-	if err := proc.RetryUntil(ctx, what, func(ctx context.Context) error {
+	err := proc.RetryUntil(ctx, what, func(ctx context.Context) error {
 		status, reason, err := s.validateToken(ctx, token, api)
 		if err == nil && status != want {
 			err = fmt.Errorf("the gateway says %d %s, want %d", status, reason, want)
 		}
 		return err
-	}); err != nil {
-		s.t.Fatal(err)
-	}
+	})
+	require.NoError(s.t, err)
 }
 
 // appKey is an application key in the developer API.
@@ -142,13 +136,11 @@ func (s *scenario) testLifecycle(p thirdParty) {
 	keys := "/devportal/v1/applications/" + url.PathEscape(app.ID) + "/keys"
 	var k appKey
 	s.do(http.MethodPost, keys, map[string]any{"key_manager": "corp", "key_type": "PRODUCTION", "grant_types": []string{"client_credentials"}, "scopes": p.scopes}, &k)
-	if k.State != "created" || k.Client == "" || k.Secret == "" {
-		t.Fatalf("a key at the third party: state %q, error %q", k.State, k.Error)
-	}
+	require.Equal(t, "created", k.State, "a key at the third party: %q", k.Error)
+	require.NotEmpty(t, k.Client, "a key at the third party")
+	require.NotEmpty(t, k.Secret, "a key at the third party")
 	token, err := s.token(at, k, p.scopes)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	s.awaitStatus("the third party's token is taken", token, "", http.StatusNoContent)
 
 	s.do(http.MethodPost, "/admin/v1/apis", map[string]any{"name": "orders", "context": "/orders", "key_managers": []string{"resident"}}, nil)
@@ -163,19 +155,15 @@ func (s *scenario) testLifecycle(p thirdParty) {
 	if _, err := s.token(at, old, p.scopes); err == nil {
 		t.Error("the old secret is still taken")
 	}
-	if token, err = s.token(at, k, p.scopes); err != nil {
-		t.Fatalf("the new secret: %v", err)
-	}
+	token, err = s.token(at, k, p.scopes)
+	require.NoError(t, err, "the new secret")
 	s.awaitStatus("a token of the new secret", token, "orders", http.StatusNoContent)
 	s.do(http.MethodPost, "/admin/v1/revocations", map[string]any{"client_id": k.Client, "key_manager": "corp"}, nil)
 	s.awaitStatus("revoked with its client", token, "orders", http.StatusUnauthorized)
 
-	if err := s.api.Write(ctx, http.MethodDelete, keys+"/"+url.PathEscape(k.ID), nil, nil); err != nil {
-		t.Errorf("delete the key: %v", err)
-	}
-	if _, err := s.token(at, k, p.scopes); err == nil {
-		t.Error("the client is still there after its key was deleted")
-	}
+	assert.NoError(t, s.api.Write(ctx, http.MethodDelete, keys+"/"+url.PathEscape(k.ID), nil, nil), "delete the key")
+	_, err = s.token(at, k, p.scopes)
+	assert.Error(t, err, "the client is still there after its key was deleted")
 	s.testTenantDeletion(p, manager, at)
 }
 
@@ -189,13 +177,12 @@ func (s *scenario) testTenantDeletion(p thirdParty, manager map[string]any, at s
 	s.do(http.MethodPost, there+"/devportal/v1/applications", map[string]any{"name": "orders"}, &app)
 	var k appKey
 	s.do(http.MethodPost, there+"/devportal/v1/applications/"+url.PathEscape(app.ID)+"/keys", map[string]any{"key_manager": "corp", "key_type": "PRODUCTION", "grant_types": []string{"client_credentials"}, "scopes": p.scopes}, &k)
-	if _, err := s.token(at, k, p.scopes); err != nil {
-		t.Fatalf("a client of the tenant that leaves: %v", err)
-	}
+	_, err := s.token(at, k, p.scopes)
+	require.NoError(t, err, "a client of the tenant that leaves")
 	s.do(http.MethodDelete, tenant+"?force=true", nil, nil)
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	if err := proc.RetryUntil(ctx, "the tenant is gone", func(ctx context.Context) error {
+	err = proc.RetryUntil(ctx, "the tenant is gone", func(ctx context.Context) error {
 		err := s.api.Call(ctx, http.MethodGet, tenant, nil, nil)
 		if err == nil {
 			return errors.New("it is still there")
@@ -204,12 +191,10 @@ func (s *scenario) testTenantDeletion(p thirdParty, manager map[string]any, at s
 			return err
 		}
 		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := s.token(at, k, p.scopes); err == nil {
-		t.Error("the client is still there after its tenant was deleted")
-	}
+	})
+	require.NoError(t, err)
+	_, err = s.token(at, k, p.scopes)
+	assert.Error(t, err, "the client is still there after its tenant was deleted")
 }
 
 // testKeyRotation rotates the third party's signing key under load. Tokens must stay valid while their key is
@@ -218,9 +203,7 @@ func (s *scenario) testKeyRotation(p thirdParty, at string, k appKey) {
 	t := s.t
 	ctx, cancel := context.WithCancel(t.Context())
 	old, err := s.token(at, k, p.scopes)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	refused := make(chan error, 1)
 	go func() {
 		defer close(refused)
@@ -233,12 +216,8 @@ func (s *scenario) testKeyRotation(p thirdParty, at string, k appKey) {
 	}()
 	published := p.rotate(t)
 	next, err := s.token(at, k, p.scopes)
-	if err != nil {
-		t.Error(err)
-	}
-	if strings.Split(next, ".")[0] == strings.Split(old, ".")[0] {
-		t.Error("the third party still signs with its old key")
-	}
+	assert.NoError(t, err)
+	assert.NotEqual(t, strings.Split(old, ".")[0], strings.Split(next, ".")[0], "the third party still signs with its old key")
 	s.awaitStatus("a token of the new key", next, "orders", http.StatusNoContent)
 	cancel()
 	if err := <-refused; err != nil && published {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
@@ -80,9 +81,7 @@ func whenAvailable(t *testing.T, what string, request func(context.Context) erro
 		err = request(t.Context())
 		return proc.StatusOf(err) != http.StatusServiceUnavailable
 	})
-	if err != nil {
-		t.Fatalf("%s: %v", what, err)
-	}
+	require.NoError(t, err, what)
 }
 
 func findLeader(t *testing.T, c *proc.Cluster) (leader *proc.Node) {
@@ -105,9 +104,7 @@ func startThreeNodes(t *testing.T, flags ...string) *proc.Cluster {
 	require.NoError(t, err)
 	c.Flags = flags
 	t.Cleanup(func() {
-		if err := c.Stop(); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, c.Stop())
 		if t.Failed() {
 			t.Log(c.LogTails())
 		}

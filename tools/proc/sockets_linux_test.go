@@ -5,6 +5,7 @@ import (
 	"os"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -18,10 +19,8 @@ func TestSocketInode(t *testing.T) {
 	local := conn.LocalAddr().(*net.TCPAddr).Port
 	inode, err := SocketInode(local, listener.Addr().(*net.TCPAddr).Port)
 	require.NoError(t, err)
-	if !OwnsSocket(os.Getpid(), inode) || OwnsSocket(os.Getppid(), inode) {
-		t.Errorf("the socket %s does not belong to this process alone", inode)
-	}
-	if inode, err := SocketInode(local, 1); err == nil {
-		t.Errorf("a connection that does not exist has the inode %s", inode)
-	}
+	assert.True(t, OwnsSocket(os.Getpid(), inode), "the socket %s does not belong to this process alone", inode)
+	assert.False(t, OwnsSocket(os.Getppid(), inode), "the socket %s does not belong to this process alone", inode)
+	inode, err = SocketInode(local, 1)
+	assert.Error(t, err, "a connection that does not exist has the inode %s", inode)
 }

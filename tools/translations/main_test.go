@@ -8,23 +8,22 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/i18n"
 )
 
 func TestExtractMessages(t *testing.T) {
 	t.Parallel()
 	p, err := loadProgram(t.Context(), "testdata/sample")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	messages := extractMessages(p)
-	if got := slices.Sorted(maps.Keys(messages)); !slices.Equal(got, []string{"label", "result", "wrapped %s"}) {
-		t.Errorf("got %q", got)
-	}
+	assert.Equal(t, []string{"label", "result", "wrapped %s"}, slices.Sorted(maps.Keys(messages)))
 	got := compareKeys("de", messages, map[string]usage{"label": {}, "result": {}, "old": {}})
-	if len(got) != 2 || !strings.HasSuffix(got[0], `missing in de: "wrapped %s"`) || !strings.HasSuffix(got[1], `stale: "old"`) {
-		t.Errorf("got %q", got)
-	}
+	require.Len(t, got, 2)
+	assert.True(t, strings.HasSuffix(got[0], `missing in de: "wrapped %s"`), "got %q", got)
+	assert.True(t, strings.HasSuffix(got[1], `stale: "old"`), "got %q", got)
 }
 
 // TestPortalPlaceholders checks that each portal translation has the {names} of its English text.
@@ -36,9 +35,7 @@ func TestPortalPlaceholders(t *testing.T) {
 		files, _ := filepath.Glob("../../web/portal/src/text/" + lang + "*.ts")
 		for _, file := range files {
 			texts, err := readCatalogue(file)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			for key, text := range texts {
 				got := slices.Compact(slices.Sorted(slices.Values(placeholder.FindAllString(text, -1))))
 				if lang == i18n.English {
@@ -49,7 +46,5 @@ func TestPortalPlaceholders(t *testing.T) {
 			}
 		}
 	}
-	if len(english) == 0 {
-		t.Error("found no English texts")
-	}
+	assert.NotEmpty(t, english, "found no English texts")
 }

@@ -8,13 +8,15 @@ import (
 	"crypto/x509/pkix"
 	"encoding/base64"
 	"encoding/pem"
-	"errors"
 	"fmt"
 	"math/big"
 	"net/url"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 type testCert struct {
@@ -27,22 +29,16 @@ func newCert(t testing.TB, name string, parent *testCert) *testCert {
 	t.Helper()
 	for {
 		public, key, err := ed25519.GenerateKey(rand.Reader)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name}}
 		signer := &testCert{template, key}
 		if parent != nil {
 			signer = parent
 		}
 		der, err := x509.CreateCertificate(rand.Reader, template, signer.Certificate, public, signer.key)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		cert, err := x509.ParseCertificate(der)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if c := (&testCert{cert, key}); strings.Contains(c.base64(), "+") && strings.Contains(c.base64(), "/") {
 			return c
 		}
@@ -122,9 +118,9 @@ func TestForgedHeaders(t *testing.T) {
 		"no certificate":            {":AAAA:", errCertificate},
 		"too many":                  {escapeAll(strings.Repeat(ca.pem(), 11)), errTooLong},
 	} {
-		if got, err := ParseHeader(tt.value); len(got) > 0 || !errors.Is(err, tt.want) {
-			t.Errorf("%s: %d certificates and %v, want %v", name, len(got), err, tt.want)
-		}
+		got, err := ParseHeader(tt.value)
+		assert.Empty(t, got, name)
+		assert.ErrorIs(t, err, tt.want, name)
 	}
 }
 

@@ -4,19 +4,18 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 )
 
 func newTestKeys(t testing.TB, joinSecret string, sealing ...seal.Key) Keys {
 	t.Helper()
 	ring, err := seal.NewKeyring(sealing...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	keys, err := NewKeys(ring, joinSecret)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return keys
 }
 
@@ -24,9 +23,7 @@ func TestOnlyBothSecretsOpenAMessage(t *testing.T) {
 	old, next := seal.Key{1}, seal.Key{2}
 	q := Question{Nonce: "nonce", Node: "a:1"}
 	sealed, err := newTestKeys(t, "token", old, next).SealQuestion(q)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for name, tt := range map[string]struct {
 		keys Keys
 		want error
@@ -36,9 +33,9 @@ func TestOnlyBothSecretsOpenAMessage(t *testing.T) {
 		"only the join secret":        {newTestKeys(t, "token", next), ErrNoProof},
 		"only the sealing key":        {newTestKeys(t, "other", old), ErrNoProof},
 	} {
-		if got, err := tt.keys.OpenQuestion(sealed); !errors.Is(err, tt.want) || (got == q) != (tt.want == nil) {
-			t.Errorf("%s: got %+v and error %v", name, got, err)
-		}
+		got, err := tt.keys.OpenQuestion(sealed)
+		assert.ErrorIs(t, err, tt.want, "%s: %+v", name, got)
+		assert.Equal(t, tt.want == nil, got == q, "%s: %+v", name, got)
 	}
 }
 
@@ -49,9 +46,7 @@ func FuzzOpen(f *testing.F) {
 	right, err1 := keys.SealAnswer(q, want)
 	earlier, err2 := keys.SealAnswer(Question{Nonce: "earlier"}, Answer{Addr: "b:1"})
 	reflected, err3 := keys.SealQuestion(q)
-	if err := errors.Join(err1, err2, err3); err != nil {
-		f.Fatal(err)
-	}
+	require.NoError(f, errors.Join(err1, err2, err3))
 	for _, seed := range []string{right.Sealed, right.Sealed[:80], earlier.Sealed, reflected.Sealed, "", "!"} {
 		f.Add(seed)
 	}

@@ -5,6 +5,9 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 )
 
@@ -14,17 +17,14 @@ func TestBox(t *testing.T) {
 	key, other := seal.GenerateKey(), seal.GenerateKey()
 	box, err1 := seal.NewCipher(&key)
 	foreign, err2 := seal.NewCipher(&other)
-	if err := errors.Join(err1, err2); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(err1, err2))
 	sealed, err := box.AppendSealed([]byte("p"), "code/default", []byte("who may what"))
-	if err != nil || sealed[0] != 'p' {
-		t.Fatalf("%q, %v", sealed, err)
-	}
+	require.NoError(t, err)
+	require.EqualValues(t, 'p', sealed[0])
 	sealed = sealed[1:]
-	if plain, err := box.Open("code/default", sealed); err != nil || string(plain) != "who may what" {
-		t.Fatalf("%q, %v", plain, err)
-	}
+	plain, err := box.Open("code/default", sealed)
+	require.NoError(t, err, "%q", plain)
+	require.Equal(t, "who may what", string(plain))
 	refused := map[string]func() ([]byte, error){
 		"another label":   func() ([]byte, error) { return box.Open("code/acme", sealed) },
 		"another key":     func() ([]byte, error) { return foreign.Open("code/default", sealed) },
@@ -34,8 +34,8 @@ func TestBox(t *testing.T) {
 		"a changed nonce": func() ([]byte, error) { b := bytes.Clone(sealed); b[0] ^= 1; return box.Open("code/default", b) },
 	}
 	for name, open := range refused {
-		if plain, err := open(); !errors.Is(err, seal.ErrSealed) || plain != nil {
-			t.Errorf("%s: %q, %v", name, plain, err)
-		}
+		plain, err := open()
+		assert.ErrorIs(t, err, seal.ErrSealed, name)
+		assert.Nil(t, plain, name)
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"encoding/hex"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // TestHashKnown pins the hash format, so rows written by released versions can still be found.
@@ -18,14 +20,12 @@ func TestHashKnown(t *testing.T) {
 		key[i] = byte(i)
 	}
 	const want = "da915088d7848851099b542b92c46973d32ee0fb47d02180e1fc6ee5187bfeee"
-	if got := Hash(&key, []byte("kr1_secret")); hex.EncodeToString(got[:]) != want {
-		t.Errorf("Hash changed: %x, want %s", got, want)
-	}
+	got := Hash(&key, []byte("kr1_secret"))
+	assert.Equal(t, want, hex.EncodeToString(got[:]), "Hash changed")
 	other := key
 	other[31]++
-	if Hash(&key, []byte("a")) == Hash(&other, []byte("a")) || Hash(&key, []byte("a")) == Hash(&key, []byte("b")) {
-		t.Error("another key or another secret gives the same hash")
-	}
+	assert.NotEqual(t, Hash(&other, []byte("a")), Hash(&key, []byte("a")), "another key or another secret gives the same hash")
+	assert.NotEqual(t, Hash(&key, []byte("b")), Hash(&key, []byte("a")), "another key or another secret gives the same hash")
 }
 
 // TestTagIsHMAC compares the hand-built HMAC with the library's.
@@ -44,20 +44,17 @@ func TestTagIsHMAC(t *testing.T) {
 		}
 	}
 	key := GenerateKey()
-	if ComputeTag(&key, "ab", []byte("c")) == ComputeTag(&key, "a", []byte("bc")) {
-		t.Error("label and data can trade bytes")
-	}
+	assert.NotEqual(t, ComputeTag(&key, "a", []byte("bc")), ComputeTag(&key, "ab", []byte("c")), "label and data can trade bytes")
 }
 
 func TestHashAndTagDoNotAllocate(t *testing.T) {
 	key, data := GenerateKey(), make([]byte, 43)
 	var sum byte
-	if n := testing.AllocsPerRun(100, func() {
+	n := testing.AllocsPerRun(100, func() {
 		h, g := Hash(&key, data), ComputeTag(&key, "opaque", data)
 		sum += h[0] + g[0]
-	}); n != 0 {
-		t.Errorf("%v allocations, want 0", n)
-	}
+	})
+	assert.Zero(t, n)
 }
 
 func BenchmarkHash(b *testing.B) {

@@ -10,6 +10,9 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // TestXAESVectors checks the construction against the vectors of the C2SP page.
@@ -28,21 +31,14 @@ func TestXAESVectors(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			key := Key(bytes.Repeat([]byte{tt.fill}, 32))
 			x, err := newXAES(&key)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			nonce := []byte("ABCDEFGHIJKLMNOPQRSTUVWX")
 			got, err := x.seal(nil, nonce, []byte("XAES-256-GCM"), []byte(tt.associated))
-			if err != nil {
-				t.Fatal(err)
-			}
-			if hex.EncodeToString(got) != tt.want {
-				t.Errorf("sealed %x, want %s", got, tt.want)
-			}
+			require.NoError(t, err)
+			assert.Equal(t, tt.want, hex.EncodeToString(got), "%x", got)
 			plain, err := x.open(nonce, got, []byte(tt.associated))
-			if err != nil || string(plain) != "XAES-256-GCM" {
-				t.Errorf("opened %q, %v", plain, err)
-			}
+			require.NoError(t, err, "%q", plain)
+			assert.Equal(t, "XAES-256-GCM", string(plain))
 		})
 	}
 }
@@ -50,9 +46,7 @@ func TestXAESVectors(t *testing.T) {
 func mustKeyring(t *testing.T, keys ...Key) *Keyring {
 	t.Helper()
 	r, err := NewKeyring(keys...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return r
 }
 
@@ -61,25 +55,15 @@ func TestKeyringOpensWhatAnyOfItsKeysSealed(t *testing.T) {
 	older, newer := GenerateKey(), GenerateKey()
 	before, after := mustKeyring(t, older), mustKeyring(t, newer, older)
 	sealed, err := before.Seal("client/secret", []byte("plain"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got, err := after.Open("client/secret", sealed); err != nil || string(got) != "plain" {
-		t.Errorf("the rotated keyring opens %q, %v", got, err)
-	}
-	if err := after.Check(before.CheckValue()); err != nil {
-		t.Errorf("the rotated keyring fails the old check value: %v", err)
-	}
-	if after.KeyID() == before.KeyID() {
-		t.Error("the new key does not seal")
-	}
+	require.NoError(t, err)
+	got, err := after.Open("client/secret", sealed)
+	require.NoError(t, err, "%q", got)
+	assert.Equal(t, "plain", string(got))
+	assert.NoError(t, after.Check(before.CheckValue()), "the rotated keyring fails the old check value")
+	assert.NotEqual(t, before.KeyID(), after.KeyID(), "the new key does not seal")
 	again, _ := before.Seal("client/secret", []byte("plain"))
-	if bytes.Equal(sealed, again) {
-		t.Error("two seals of one value are equal: the nonce is not random")
-	}
-	if bytes.Contains(sealed, []byte("plain")) {
-		t.Error("the sealed value shows its text")
-	}
+	assert.False(t, bytes.Equal(sealed, again), "two seals of one value are equal: the nonce is not random")
+	assert.False(t, bytes.Contains(sealed, []byte("plain")), "the sealed value shows its text")
 }
 
 // TestWrongSealingKeyIsNamed checks that the error identifies the required sealing key.
@@ -87,13 +71,9 @@ func TestWrongSealingKeyIsNamed(t *testing.T) {
 	t.Parallel()
 	a, b := mustKeyring(t, GenerateKey()), mustKeyring(t, GenerateKey())
 	err := b.Check(a.CheckValue())
-	if !errors.Is(err, ErrSealed) {
-		t.Fatalf("error %v, want ErrSealed", err)
-	}
+	require.ErrorIs(t, err, ErrSealed)
 	for _, want := range []string{a.KeyID(), b.KeyID(), "--seal-key-file"} {
-		if !strings.Contains(err.Error(), want) {
-			t.Errorf("error %q does not name %s", err, want)
-		}
+		assert.ErrorContains(t, err, want)
 	}
 }
 
@@ -101,29 +81,22 @@ func TestOpenRefusesAnythingChanged(t *testing.T) {
 	t.Parallel()
 	r := mustKeyring(t, GenerateKey())
 	sealed, err := r.Seal("label", []byte("some plain text"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for i := range len(sealed) * 8 {
 		bad := bytes.Clone(sealed)
 		bad[i/8] ^= 1 << (i % 8)
-		if _, err := r.Open("label", bad); !errors.Is(err, ErrSealed) {
-			t.Fatalf("bit %d flipped: error %v, want ErrSealed", i, err)
-		}
+		_, err := r.Open("label", bad)
+		require.ErrorIs(t, err, ErrSealed, "bit %d flipped", i)
 	}
 	for n := range sealed {
-		if _, err := r.Open("label", sealed[:n]); !errors.Is(err, ErrSealed) {
-			t.Fatalf("cut to %d bytes: error %v, want ErrSealed", n, err)
-		}
+		_, err := r.Open("label", sealed[:n])
+		require.ErrorIs(t, err, ErrSealed, "cut to %d bytes", n)
 	}
 	for _, label := range []string{"", "labe", "label2"} {
-		if _, err := r.Open(label, sealed); !errors.Is(err, ErrSealed) {
-			t.Errorf("label %q: error %v, want ErrSealed", label, err)
-		}
+		_, err := r.Open(label, sealed)
+		assert.ErrorIs(t, err, ErrSealed, "label %q", label)
 	}
-	if err := r.Check(sealed); !errors.Is(err, ErrSealed) {
-		t.Errorf("a sealed value passed for a check value: %v", err)
-	}
+	assert.ErrorIs(t, r.Check(sealed), ErrSealed, "a sealed value passed for a check value")
 }
 
 func TestParseKeyring(t *testing.T) {
@@ -155,17 +128,12 @@ func TestParseKeyring(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			r, err := ParseKeyring([]byte(tt.text))
 			if tt.keys == 0 {
-				if err == nil || !strings.Contains(err.Error(), tt.says) {
-					t.Fatalf("error %v, want one that says %q", err, tt.says)
-				}
-				if strings.Contains(err.Error(), std[:8]) || strings.Contains(err.Error(), "hunter2") {
-					t.Errorf("the error shows key text: %v", err)
-				}
+				require.ErrorContains(t, err, tt.says)
+				assert.NotContains(t, err.Error(), std[:8], "the error shows key text")
+				assert.NotContains(t, err.Error(), "hunter2", "the error shows key text")
 				return
 			}
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			if len(r.KeyIDs()) != tt.keys || tt.keys == 1 && r.KeyID() != k.id().String() {
 				t.Errorf("keys %v, want %d", r.KeyIDs(), tt.keys)
 			}
@@ -178,17 +146,13 @@ func FuzzParseKeyring(f *testing.F) {
 	f.Add([]byte("\r\n#\x00"))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		r, err := ParseKeyring(text)
-		if (r == nil) == (err == nil) {
-			t.Fatalf("keyring %v with error %v", r, err)
-		}
+		require.NotEqual(t, err == nil, r == nil, "keyring %v with error %v", r, err)
 	})
 }
 
 func FuzzOpen(f *testing.F) {
 	r, err := NewKeyring(Key{1})
-	if err != nil {
-		f.Fatal(err)
-	}
+	require.NoError(f, err)
 	f.Add("label", r.CheckValue())
 	f.Add(checkLabel, []byte{sealedV1})
 	f.Fuzz(func(t *testing.T, label string, sealed []byte) {
@@ -205,21 +169,15 @@ func TestSecretsHideThemselves(t *testing.T) {
 	var log bytes.Buffer
 	slog.New(slog.NewJSONHandler(&log, nil)).Info("x", "k", key, "kp", &key, "s", secret, "r", r)
 	js, err := json.Marshal(map[string]any{"k": key, "kp": &key, "s": secret})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	out := log.String() + string(js) + secret.String() + key.String()
 	for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%q", "%x", "%X", "%d", "%o", "%c", "%U"} {
 		out += fmt.Sprintf(verb, key) + fmt.Sprintf(verb, &key) + fmt.Sprintf(verb, secret) + fmt.Sprintf(verb, r)
 	}
 	for _, leak := range []string{"AAAA", "4141", "65 65", "QUFB", "0x41, 0x41", "101 101"} {
-		if strings.Contains(out, leak) {
-			t.Errorf("%q leaks: %s", leak, out)
-		}
+		assert.NotContains(t, out, leak, "%q leaks", leak)
 	}
-	if secret.Reveal() != "AAAAAAAA" {
-		t.Error("Reveal does not give the text")
-	}
+	assert.Equal(t, "AAAAAAAA", secret.Reveal(), "Reveal does not give the text")
 	if a, b := NewSecret().Reveal(), NewSecret().Reveal(); len(a) != 43 || a == b {
 		t.Errorf("new secrets of %d characters, equal %v", len(a), a == b)
 	}

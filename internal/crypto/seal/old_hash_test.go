@@ -4,6 +4,9 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // The vectors come from Python's hashlib; the first and third also from OpenSSL. As in WSO2, the salt is
@@ -24,20 +27,23 @@ func TestPasswordsVerifyOldHashes(t *testing.T) {
 		{"$sha512" + oldSalt + "HUf6mXWREJADo6iBhaBrVe/qyWH7FHIe35ePclU0Q7WnVP6rNlYmI3XBOKRHE0xM72+q1QY8dpFpTOmby+UMhg", "wso2carbon"},
 		{"$pbkdf2-sha512$i=2000" + oldSalt + "EsOuw7ramTBkvwsjHDaEi8q+mAusRJmj55eK0NiesYXOFVgu4/m7popL05lDm4vSxnwpcVHu+GVz8MJ8mA/fDA", "wso2carbon"},
 	} {
-		if err := CheckPasswordHash(v.stored); err != nil || !p.NeedsRehash(v.stored) {
-			t.Errorf("%s: %v", v.stored, err)
-		}
+		err := CheckPasswordHash(v.stored)
+		require.NoError(t, err, v.stored)
+		assert.True(t, p.NeedsRehash(v.stored), v.stored)
 		right, fresh, err := p.Verify(t.Context(), "a", v.stored, v.password)
-		if err != nil || !right || fresh == "" || p.NeedsRehash(fresh) {
-			t.Fatalf("%s: right %v, fresh %q, %v", v.stored, right, fresh, err)
-		}
-		if right, again, err := p.Verify(t.Context(), "a", fresh, v.password); err != nil || !right || again != "" {
-			t.Errorf("the fresh hash of %s: %v, %q, %v", v.stored, right, again, err)
-		}
+		require.NoError(t, err, v.stored)
+		require.True(t, right, v.stored)
+		require.NotEmpty(t, fresh, v.stored)
+		require.False(t, p.NeedsRehash(fresh), "%s: %q", v.stored, fresh)
+		right, again, err := p.Verify(t.Context(), "a", fresh, v.password)
+		require.NoError(t, err, "the fresh hash of %s", v.stored)
+		require.True(t, right, "the fresh hash of %s", v.stored)
+		assert.Empty(t, again, "the fresh hash of %s", v.stored)
 		for _, wrong := range []string{"", "wso2carbo", "wso2carbonq", v.password + "q8vJ0sTzKp2gN5yXw1aBcA==", strings.Repeat("x", maxPassword+1)} {
-			if right, fresh, err := p.Verify(t.Context(), "a", v.stored, wrong); err != nil || right || fresh != "" {
-				t.Errorf("%s takes %.40q: %v, %q, %v", v.stored, wrong, right, fresh, err)
-			}
+			right, fresh, err := p.Verify(t.Context(), "a", v.stored, wrong)
+			require.NoError(t, err, "%s takes %.40q", v.stored, wrong)
+			assert.False(t, right, "%s takes %.40q", v.stored, wrong)
+			assert.Empty(t, fresh, "%s takes %.40q", v.stored, wrong)
 		}
 	}
 }
@@ -63,15 +69,10 @@ func TestPasswordsRefuseOldHashes(t *testing.T) {
 		"far too long":             {old256, oldSalt, "$" + strings.Repeat("MDEy", 100) + "$"},
 	} {
 		bad := strings.Replace(change[0], change[1], change[2], 1)
-		if bad == change[0] {
-			t.Fatalf("%s: nothing changed", name)
-		}
-		if err := CheckPasswordHash(bad); errors.Is(err, ErrPasswordCost) != (name == "a minute of iterations") {
-			t.Errorf("%s: %q gives %v", name, bad, err)
-		}
-		if err := CheckPasswordHash(bad); !errors.Is(err, ErrPasswordHash) {
-			t.Errorf("%s: %q gives %v, want ErrPasswordHash", name, bad, err)
-		}
+		require.NotEqual(t, change[0], bad, "%s: nothing changed", name)
+		err := CheckPasswordHash(bad)
+		assert.Equal(t, name == "a minute of iterations", errors.Is(err, ErrPasswordCost), "%s: %q gives %v", name, bad, err)
+		assert.ErrorIs(t, CheckPasswordHash(bad), ErrPasswordHash, "%s: %q", name, bad)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/crypto/argon2"
 )
@@ -15,9 +16,7 @@ import (
 func mustPasswordPool(t *testing.T, slots, queue int) *Passwords {
 	t.Helper()
 	p, err := NewPasswords(slots, queue, PasswordCost{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return p
 }
 
@@ -30,9 +29,7 @@ func TestPasswordsHashAndVerify(t *testing.T) {
 	t.Parallel()
 	p := mustPasswordPool(t, 1, 0)
 	stored, err := p.Hash(t.Context(), "a", "correct horse")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if !strings.HasPrefix(stored, "$argon2id$v=19$m=19456,t=2,p=1$") {
 		t.Errorf("stored %q, want 19 MiB, t=2, p=1", stored)
 	}
@@ -43,9 +40,8 @@ func TestPasswordsHashAndVerify(t *testing.T) {
 			t.Errorf("verify a password of %d bytes: %v, %v, want %v", len(password), ok, err, want)
 		}
 	}
-	if again, _ := p.Hash(t.Context(), "a", "correct horse"); again == stored {
-		t.Error("two hashes of one password are equal: the salt is not random")
-	}
+	again, _ := p.Hash(t.Context(), "a", "correct horse")
+	assert.NotEqual(t, stored, again, "two hashes of one password are equal: the salt is not random")
 	for _, bad := range []string{"", strings.Repeat("x", maxPassword+1)} {
 		if _, err := p.Hash(t.Context(), "a", bad); !errors.Is(err, ErrPassword) {
 			t.Errorf("hash of %d bytes: error %v, want ErrPassword", len(bad), err)
@@ -63,24 +59,26 @@ func TestPasswordsVerifiesForeignHash(t *testing.T) {
 		raw.EncodeToString(argon2.IDKey([]byte("pw"), salt, 3, 64, 2, 24))
 	p := mustPasswordPool(t, 1, 0)
 	ok, fresh, err := p.Verify(t.Context(), "a", stored, "pw")
-	if err != nil || !ok || !p.NeedsRehash(stored) || p.NeedsRehash(fresh) {
-		t.Fatalf("verify: %v, %v; in its place comes %q", ok, err, fresh)
-	}
-	if ok, again, err := p.Verify(t.Context(), "a", fresh, "pw"); err != nil || !ok || again != "" {
-		t.Errorf("the fresh hash: %v, %q, %v", ok, again, err)
-	}
-	if ok, fresh, err := p.Verify(t.Context(), "a", stored, "px"); err != nil || ok || fresh != "" {
-		t.Errorf("a wrong password: %v, %q, %v", ok, fresh, err)
-	}
+	require.NoError(t, err, "verify: %q", fresh)
+	require.True(t, ok, "verify")
+	require.True(t, p.NeedsRehash(stored), "verify")
+	require.False(t, p.NeedsRehash(fresh), "verify: %q", fresh)
+	ok, again, err := p.Verify(t.Context(), "a", fresh, "pw")
+	require.NoError(t, err, "the fresh hash")
+	require.True(t, ok, "the fresh hash")
+	assert.Empty(t, again, "the fresh hash")
+	ok, fresh, err = p.Verify(t.Context(), "a", stored, "px")
+	require.NoError(t, err, "a wrong password")
+	assert.False(t, ok, "a wrong password")
+	assert.Empty(t, fresh, "a wrong password")
 }
 
 func TestPasswordsRefuseUnusableHashes(t *testing.T) {
 	t.Parallel()
 	p := mustPasswordPool(t, 1, 0)
 	const good = "$argon2id$v=19$m=64,t=1,p=1$MDEyMzQ1Njc4OWFiY2RlZg$MDEyMzQ1Njc4OWFiY2RlZg"
-	if _, _, err := p.Verify(t.Context(), "a", good, "x"); err != nil {
-		t.Fatalf("the good form is refused: %v", err)
-	}
+	_, _, err := p.Verify(t.Context(), "a", good, "x")
+	require.NoError(t, err, "the good form is refused")
 	for name, change := range map[string][2]string{
 		"argon2i":              {"argon2id", "argon2i"},
 		"an older version":     {"v=19", "v=16"},
@@ -102,16 +100,12 @@ func TestPasswordsRefuseUnusableHashes(t *testing.T) {
 		"far too long":         {"MDEy", strings.Repeat("MDEy", 100)},
 	} {
 		bad := strings.Replace(good, change[0], change[1], 1)
-		if bad == good {
-			t.Fatalf("%s: nothing changed", name)
-		}
+		require.NotEqual(t, good, bad, "%s: nothing changed", name)
 		dear := name == "4 GiB of memory" || name == "a thousand passes" || name == "256 lanes"
-		if err := CheckPasswordHash(bad); errors.Is(err, ErrPasswordCost) != dear {
-			t.Errorf("%s: error %v", name, err)
-		}
-		if _, _, err := p.Verify(t.Context(), "a", bad, "x"); !errors.Is(err, ErrPasswordHash) {
-			t.Errorf("%s: error %v, want ErrPasswordHash", name, err)
-		}
+		err := CheckPasswordHash(bad)
+		assert.Equal(t, dear, errors.Is(err, ErrPasswordCost), "%s: error %v", name, err)
+		_, _, err = p.Verify(t.Context(), "a", bad, "x")
+		assert.ErrorIs(t, err, ErrPasswordHash, name)
 	}
 }
 
@@ -119,9 +113,7 @@ func TestPasswordsAreBounded(t *testing.T) {
 	t.Parallel()
 	p := mustPasswordPool(t, 1, 1)
 	leave, err := p.acquireSlot(t.Context(), "a", 1) // occupies the only slot
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	waiting := make(chan error)
 	go func() {
@@ -139,23 +131,17 @@ func TestPasswordsAreBounded(t *testing.T) {
 			runtime.Gosched()
 		}
 	}
-	if _, err := p.Hash(t.Context(), "a", "x"); !errors.Is(err, ErrBusy) {
-		t.Errorf("a third caller: error %v, want ErrBusy", err)
-	}
-	if _, err := p.Hash(t.Context(), "b", "x"); err != nil {
-		t.Errorf("another tenant: %v", err)
-	}
+	_, err = p.Hash(t.Context(), "a", "x")
+	assert.ErrorIs(t, err, ErrBusy, "a third caller")
+	_, err = p.Hash(t.Context(), "b", "x")
+	assert.NoError(t, err, "another tenant")
 	cancel()
-	if err := <-waiting; !errors.Is(err, context.Canceled) {
-		t.Errorf("the waiting caller: error %v, want canceled", err)
-	}
+	err = <-waiting
+	assert.ErrorIs(t, err, context.Canceled, "the waiting caller")
 	leave()
-	if poolLoad(p) != 0 {
-		t.Error("places are not given back")
-	}
-	if _, err := p.Hash(ctx, "a", "x"); !errors.Is(err, context.Canceled) {
-		t.Errorf("a canceled caller: error %v, want canceled", err)
-	}
+	assert.Zero(t, poolLoad(p), "places are not given back")
+	_, err = p.Hash(ctx, "a", "x")
+	assert.ErrorIs(t, err, context.Canceled, "a canceled caller")
 }
 
 func FuzzParsePHC(f *testing.F) {
@@ -191,9 +177,11 @@ func TestTheDummyHashCostsAsMuchAsARealOne(t *testing.T) {
 	p := mustPasswordPool(t, 1, 0)
 	dummy, hashed := p.NewDummyHash(), p.newHash("a password")
 	parameters := func(hash string) string { return strings.Join(strings.Split(hash, "$")[:4], "$") }
-	if err := CheckPasswordHash(dummy); err != nil || len(dummy) != len(hashed) || parameters(dummy) != parameters(hashed) || dummy == p.NewDummyHash() {
-		t.Errorf("the dummy is %s, a real hash %s: %v", dummy, hashed, err)
-	}
+	err := CheckPasswordHash(dummy)
+	require.NoError(t, err, "the dummy is %s, a real hash %s", dummy, hashed)
+	require.Len(t, dummy, len(hashed), "the dummy is %s, a real hash %s", dummy, hashed)
+	assert.Equal(t, parameters(hashed), parameters(dummy), "the dummy is %s, a real hash %s", dummy, hashed)
+	assert.NotEqual(t, p.NewDummyHash(), dummy, "the dummy is %s, a real hash %s", dummy, hashed)
 }
 
 func TestAHashOfAnotherCostIsReplaced(t *testing.T) {
@@ -210,7 +198,6 @@ func TestAHashOfAnotherCostIsReplaced(t *testing.T) {
 	if want := "$argon2id$v=19$m=19456,t=2,p=1$"; !strings.HasPrefix(fresh, want) {
 		t.Errorf("the default pool replaces it with %q, want the prefix %s", fresh, want)
 	}
-	if _, err := NewPasswords(1, 0, PasswordCost{MemoryKiB: 8}); err == nil {
-		t.Error("a cost of no passes was accepted")
-	}
+	_, err = NewPasswords(1, 0, PasswordCost{MemoryKiB: 8})
+	assert.Error(t, err, "a cost of no passes was accepted")
 }

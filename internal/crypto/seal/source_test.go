@@ -2,12 +2,13 @@ package seal
 
 import (
 	"context"
-	"errors"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -15,12 +16,9 @@ import (
 func keyFile(t *testing.T, text string, mode os.FileMode) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "seal.key")
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Chmod(path, mode); err != nil { // overrides the umask
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+	// overrides the umask
+	require.NoError(t, os.Chmod(path, mode))
 	return path
 }
 
@@ -46,17 +44,14 @@ func TestLoadFile(t *testing.T) {
 			warned := ""
 			r, err := Source{File: keyFile(t, tt.text, tt.mode), Warn: func(s string) { warned += s }}.Load(t.Context())
 			if tt.says != "" {
-				if err == nil || !strings.Contains(err.Error(), tt.says) || strings.Contains(err.Error(), "hunter2") {
-					t.Errorf("error %v, want one that says %q and shows nothing", err, tt.says)
-				}
+				require.ErrorContains(t, err, tt.says)
+				assert.NotContains(t, err.Error(), "hunter2")
 				return
 			}
-			if err != nil || r.KeyID() != key.id().String() {
-				t.Fatalf("keyring %v, error %v", r, err)
-			}
-			if (warned != "") != tt.warns || strings.Contains(warned, key.Encode()) {
-				t.Errorf("warning %q, want one: %v", warned, tt.warns)
-			}
+			require.NoError(t, err)
+			require.Equal(t, key.id().String(), r.KeyID())
+			assert.Equal(t, tt.warns, warned != "")
+			assert.NotContains(t, warned, key.Encode())
 		})
 	}
 }
@@ -76,9 +71,8 @@ func TestLoadRefusesOtherSources(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if r, err := s.Load(t.Context()); err == nil {
-				t.Errorf("loaded %v", r)
-			}
+			r, err := s.Load(t.Context())
+			assert.Error(t, err, "loaded %v", r)
 		})
 	}
 }
@@ -87,9 +81,8 @@ func TestLoadEnv(t *testing.T) {
 	key := GenerateKey()
 	t.Setenv("KEYRAFT_TEST_SEAL", key.Encode())
 	r, err := Source{Env: "KEYRAFT_TEST_SEAL"}.Load(t.Context())
-	if err != nil || r.KeyID() != key.id().String() {
-		t.Errorf("keyring %v, error %v", r, err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, key.id().String(), r.KeyID())
 }
 
 func TestLoadExec(t *testing.T) {
@@ -97,13 +90,11 @@ func TestLoadExec(t *testing.T) {
 	key := GenerateKey()
 	path := keyFile(t, key.Encode(), 0o600)
 	r, err := Source{Exec: []string{"/bin/sh", "-c", `cat "$0"; echo NOISE >&2`, path}}.Load(t.Context())
-	if err != nil || r.KeyID() != key.id().String() {
-		t.Fatalf("keyring %v, error %v", r, err)
-	}
+	require.NoError(t, err)
+	require.Equal(t, key.id().String(), r.KeyID())
 	_, err = Source{Exec: []string{"/bin/sh", "-c", `cat "$0" >&2; exit 1`, path}}.Load(t.Context())
-	if err == nil || strings.Contains(err.Error(), key.Encode()) {
-		t.Errorf("error %v, want one without the hook's standard error", err)
-	}
+	require.Error(t, err)
+	assert.NotContains(t, err.Error(), key.Encode())
 }
 
 // TestLoadExecIsBounded checks that the context ends the wait for a hanging hook, even if it has child
@@ -120,7 +111,5 @@ func TestLoadExecIsBounded(t *testing.T) {
 		ended <- err
 	}()
 	err := testwait.Receive(t, "Load to give up", ended)
-	if !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("error %v, want the deadline", err)
-	}
+	assert.ErrorIs(t, err, context.DeadlineExceeded)
 }

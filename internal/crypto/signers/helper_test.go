@@ -8,15 +8,14 @@ import (
 	"crypto/rsa"
 	"crypto/sha256"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testsigner"
@@ -74,9 +73,9 @@ func TestOpenSSLSignsLikeGo(t *testing.T) {
 		}
 	}
 	wg.Wait()
-	if err := CheckKey(t.Context(), h, &Key{Alg: "RS256", Private: []byte("damaged")}); err == nil || h.Describe().Err != nil {
-		t.Errorf("a damaged key gives %v, and the signer's state is %v", err, h.Describe().Err)
-	}
+	err := CheckKey(t.Context(), h, &Key{Alg: "RS256", Private: []byte("damaged")})
+	require.Error(t, err)
+	assert.NoError(t, h.Describe().Err)
 }
 
 // TestDeviceKeepsKeysApart checks that a key signs only under its own label and public key, and that a failure
@@ -93,25 +92,23 @@ func TestDeviceKeepsKeysApart(t *testing.T) {
 	require.NoError(t, h.DestroyKey(t.Context(), other))
 	for name, bad := range map[string]*Key{"another label": &wrongLabel, "another public key": &wrongPublic, "destroyed": other} {
 		for range 2 { // in each session
-			if CheckKey(t.Context(), h, bad) == nil {
-				t.Errorf("%s: it signs", name)
-			}
+			assert.Error(t, CheckKey(t.Context(), h, bad), "%s: it signs", name)
 		}
 	}
 	require.NoError(t, CheckKey(t.Context(), h, key))
 	for prefix, want := range map[string]int{"test/": 1, "other/": 0} {
-		if keys, err := h.ListKeys(t.Context(), prefix); err != nil || len(keys) != want {
-			t.Errorf("%s: %v, %v", prefix, keys, err)
-		}
+		keys, err := h.ListKeys(t.Context(), prefix)
+		require.NoError(t, err, prefix)
+		assert.Len(t, keys, want, prefix)
 	}
 	made := 1
 	for made < 100 && h.GenerateKey(t.Context(), &Key{Alg: "ES256", Label: key.Label}) == nil {
 		made++
 	}
 	require.NoError(t, h.GenerateKey(t.Context(), &Key{Alg: "ES256", Label: "test/b"}))
-	if starts := h.ReadCounts().Starts; made != 64 || starts != 1 {
-		t.Errorf("one tenant got %d keys, and the process started %d times", made, starts)
-	}
+	starts := h.ReadCounts().Starts
+	assert.Equal(t, 64, made)
+	assert.EqualValues(t, 1, starts)
 }
 
 func TestHelperSurvivesCrashAndHang(t *testing.T) {
@@ -147,9 +144,7 @@ func TestWaitEndsWithRequest(t *testing.T) {
 	slow := make(chan error)
 	go func() { slow <- CheckKey(t.Context(), h, key) }()
 	testwait.Until(t, "the first call", func() bool { return h.ReadCounts().Queued == 1 })
-	if err := CheckKey(ctx, h, key); !errors.Is(err, ErrBusy) {
-		t.Errorf("the second call: %v", err)
-	}
+	assert.ErrorIs(t, CheckKey(ctx, h, key), ErrBusy, "the second call")
 	d.SignalLatest("CONT")
 	require.NoError(t, <-slow)
 }
@@ -161,15 +156,13 @@ func TestWrongPINIsTriedOnce(t *testing.T) {
 	d := testsigner.New(t)
 	require.NoError(t, os.WriteFile(d.PINFile, []byte("not-the-pin"), 0o600))
 	h := startHelper(t, d, d.URI, patience)
-	if err := h.Describe().Err; !errors.Is(err, errWrongPIN) || strings.Contains(err.Error(), "not-the-pin") {
-		t.Fatalf("the state is %v", err)
-	}
+	err := h.Describe().Err
+	require.ErrorIs(t, err, errWrongPIN)
+	require.NotContains(t, err.Error(), "not-the-pin")
 	// A signer that cannot load its module shows how many attempts would have been made meanwhile.
 	clock := startHelper(t, d, "openssl?module-path=/missing.so", patience)
 	testwait.Until(t, "other attempts", func() bool { return clock.ReadCounts().Starts >= 4 })
-	if n := h.ReadCounts().Starts; n != 1 {
-		t.Errorf("%d attempts with the wrong PIN", n)
-	}
+	assert.EqualValues(t, 1, h.ReadCounts().Starts)
 	require.NoError(t, os.WriteFile(d.PINFile+".new", []byte(testsigner.PIN), 0o600))
 	require.NoError(t, os.Rename(d.PINFile+".new", d.PINFile))
 	testwait.Until(t, "the login", func() bool { return h.Describe().Err == nil })

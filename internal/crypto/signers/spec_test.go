@@ -1,10 +1,10 @@
 package signers
 
 import (
-	"reflect"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/internal/crypto/signers/wire"
@@ -20,17 +20,15 @@ func TestParseSpecs(t *testing.T) {
 		{"hsm", []string{"default"}, wire.Setup{Version: wire.Version, Kind: "pkcs11", Module: "/lib/p11.so", Token: "My Token", PINFile: "/etc/pin", Sessions: 8}},
 		{"fast", []string{"a", "b"}, wire.Setup{Version: wire.Version, Kind: "openssl", Sessions: 4}},
 	}
-	if !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v", got)
-	}
+	assert.Equal(t, want, got)
 	for _, bad := range []string{
 		"", "openssl", "builtin=openssl", "A=openssl", "a=gpg", "a=pkcs11:token=t", "a=openssl:token=t", "a=openssl?sessions=1", "a=openssl?tenant=",
 		"a=openssl?module-path=lib.so", "a=openssl?tenant=%zz", "a=openssl,a=openssl",
 		exampleDevice + "&pin-value=SECRET", exampleDevice + "&SECRET", exampleDevice + "&pin-source=SECRET",
 	} {
-		if _, err := ParseSpecs(strings.Split(bad, ",")); err == nil || strings.Contains(err.Error(), "SECRET") {
-			t.Errorf("%q: %v", bad, err)
-		}
+		_, err := ParseSpecs(strings.Split(bad, ","))
+		require.Error(t, err, "%q", bad)
+		assert.NotContains(t, err.Error(), "SECRET", "%q", bad)
 	}
 }
 
@@ -42,8 +40,10 @@ func FuzzParseSpecs(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if s := specs[0]; s.Name == BuiltIn || s.Setup.Sessions < 2 || s.Setup.Sessions > maxSessions || len(s.Tenants) == 0 {
-			t.Errorf("%q gives %+v", entry, s)
-		}
+		s := specs[0]
+		assert.NotEqual(t, BuiltIn, s.Name, "%q", entry)
+		assert.GreaterOrEqual(t, s.Setup.Sessions, 2)
+		assert.LessOrEqual(t, s.Setup.Sessions, maxSessions)
+		assert.NotEmpty(t, s.Tenants)
 	})
 }

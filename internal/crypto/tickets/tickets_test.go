@@ -17,6 +17,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/faketime"
@@ -142,16 +143,13 @@ func TestKeysRotate(t *testing.T) {
 		time.Sleep(RotateEvery - time.Minute)
 		expectResumed(t, false, "no ticket", client, a)
 		time.Sleep(2 * time.Minute)
-		if a.ring.current.Load() == first {
-			t.Error("the key was not rotated")
-		}
+		assert.NotSame(t, first, a.ring.current.Load(), "the key was not rotated")
 		expectResumed(t, true, "a ticket of the previous key", client, b)
 		expectResumed(t, true, "a ticket of the new key", client, a)
 		time.Sleep(SessionLifetime)
 		for _, n := range []testNode{a, b} {
-			if (*n.ring.byID.Load())[first.id] != nil || n.ring.Counts().Keys != 4 {
-				t.Errorf("%s has the first key, or %d keys instead of 4", n.id, n.ring.Counts().Keys)
-			}
+			assert.Nil(t, (*n.ring.byID.Load())[first.id], n.id)
+			assert.Equal(t, 4, n.ring.Counts().Keys, n.id)
 		}
 	})
 }
@@ -164,14 +162,15 @@ func TestResumptionDoesNotProlongASession(t *testing.T) {
 		client.Certificates = []tls.Certificate{newCertificate(t)}
 		for i, want := range []bool{false, true, true, false, true} {
 			state := connect(t, client, nodes[i%2].conf)
-			if state.DidResume != want || len(state.PeerCertificates) != 1 || !bytes.Equal(state.PeerCertificates[0].Raw, client.Certificates[0].Certificate[0]) {
-				t.Errorf("connection %d: resumed is %v, with %d certificates", i, state.DidResume, len(state.PeerCertificates))
-			}
+			assert.Equal(t, want, state.DidResume, "connection %d", i)
+			require.Len(t, state.PeerCertificates, 1, "connection %d", i)
+			assert.True(t, bytes.Equal(state.PeerCertificates[0].Raw, client.Certificates[0].Certificate[0]), "connection %d", i)
 			time.Sleep(SessionLifetime * 2 / 5)
 		}
-		if got := nodes[1].ring.Counts(); got.Expired != 1 || got.Full != 1 || got.Resumed != 1 {
-			t.Errorf("%+v", got)
-		}
+		got := nodes[1].ring.Counts()
+		assert.EqualValues(t, 1, got.Expired)
+		assert.EqualValues(t, 1, got.Full)
+		assert.EqualValues(t, 1, got.Resumed)
 	})
 }
 
@@ -193,9 +192,9 @@ func TestCutOffNode(t *testing.T) {
 		a, b := c.start("a", tls.NoClientCert), c.start("b", tls.NoClientCert)
 		c.change(func() { c.cutOff = "b" })
 		time.Sleep(keyLifetime + time.Minute)
-		if got := b.ring.Counts(); got.Keys != 2 || got.FailedExchanges == 0 {
-			t.Errorf("the node should have only two keys of its own: %+v", got)
-		}
+		got := b.ring.Counts()
+		assert.Equal(t, 2, got.Keys, "the node should have only two keys of its own")
+		assert.NotZero(t, got.FailedExchanges, "the node should have only two keys of its own")
 		expectResumed(t, false, "no ticket", client, a)
 		expectResumed(t, false, "an unknown key", client, b)
 		expectResumed(t, true, "its own ticket", client, b)
@@ -215,9 +214,8 @@ func TestRemovalReplacesAllKeys(t *testing.T) {
 		c.change(func() { delete(c.rings, "c") })
 		time.Sleep(5 * checkEvery)
 		for id := range *removed.ring.byID.Load() {
-			if (*a.ring.byID.Load())[id] != nil || (*b.ring.byID.Load())[id] != nil {
-				t.Error("a key that the removed node knows is still in use")
-			}
+			assert.Nil(t, (*a.ring.byID.Load())[id], "a key that the removed node knows is still in use")
+			assert.Nil(t, (*b.ring.byID.Load())[id], "a key that the removed node knows is still in use")
 		}
 		expectResumed(t, false, "a ticket from before", client, b)
 		expectResumed(t, true, "a new ticket", client, a)
@@ -245,15 +243,12 @@ func TestBriefMemberKeepsNoKey(t *testing.T) {
 		c := newTestCluster(t)
 		a, brief := c.start("a", tls.NoClientCert), c.start("brief", tls.NoClientCert)
 		known := a.ring.current.Load().id
-		if (*brief.ring.byID.Load())[known] == nil {
-			t.Fatal("the new member did not get the key")
-		}
+		require.NotNil(t, (*brief.ring.byID.Load())[known], "the new member did not get the key")
 		brief.stop()
 		c.change(func() { delete(c.rings, "brief") })
 		time.Sleep(2 * checkEvery)
-		if (*a.ring.byID.Load())[known] != nil || a.ring.Counts().Keys != 1 {
-			t.Error("a key that the removed node knows is still in use")
-		}
+		assert.Nil(t, (*a.ring.byID.Load())[known], "a key that the removed node knows is still in use")
+		assert.Equal(t, 1, a.ring.Counts().Keys, "a key that the removed node knows is still in use")
 	})
 }
 
@@ -278,9 +273,9 @@ func FuzzDecryptTicket(f *testing.F) {
 	h := &handshake{ring: NewKeyring()}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		for _, ticket := range [][]byte{data, slices.Concat(h.ring.current.Load().id[:], data)} {
-			if session, err := h.decryptTicket(ticket, tls.ConnectionState{}); session != nil || err != nil {
-				t.Errorf("%v, %v", session, err)
-			}
+			session, err := h.decryptTicket(ticket, tls.ConnectionState{})
+			assert.Nil(t, session)
+			assert.NoError(t, err)
 		}
 	})
 }
@@ -295,9 +290,8 @@ func FuzzStoreKeys(f *testing.F) {
 		r := NewKeyring()
 		r.storeKeys("other", body)
 		for _, k := range *r.byID.Load() {
-			if time.Until(k.expires) > keyLifetime || r.Counts().Keys > 1+maxKeysOfNode {
-				t.Errorf("one of %d keys expires at %v", r.Counts().Keys, k.expires)
-			}
+			assert.LessOrEqual(t, time.Until(k.expires), keyLifetime, "%v", k.expires)
+			assert.LessOrEqual(t, r.Counts().Keys, 1+maxKeysOfNode, "%v", k.expires)
 		}
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/faketime"
@@ -53,9 +54,7 @@ func (n *testNode) overload() {
 	n.t.Helper()
 	n.arrive()
 	time.Sleep(SlowProbe)
-	if !n.arrive() {
-		n.t.Fatal("requests do not queue behind a slow probe")
-	}
+	require.True(n.t, n.arrive(), "requests do not queue behind a slow probe")
 }
 
 // send queues count requests, and records their outcome under name.
@@ -86,9 +85,8 @@ func (n *testNode) expect(started, refused string) {
 	n.t.Helper()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if fmt.Sprint(n.started) != "map["+started+"]" || fmt.Sprint(n.refused) != "map["+refused+"]" {
-		n.t.Fatalf("started %v, refused %v; want [%s] and [%s]", n.started, n.refused, started, refused)
-	}
+	require.Equal(n.t, "map["+started+"]", fmt.Sprint(n.started), "started %v, refused %v; want [%s] and [%s]", n.started, n.refused, started, refused)
+	require.Equal(n.t, "map["+refused+"]", fmt.Sprint(n.refused))
 }
 
 func TestNothingQueuesWhileProbesAreQuick(t *testing.T) {
@@ -97,9 +95,7 @@ func TestNothingQueuesWhileProbesAreQuick(t *testing.T) {
 		for range 10 {
 			n.arrive()
 			time.Sleep(SlowProbe - time.Millisecond)
-			if n.arrive() {
-				t.Fatal("a request queues")
-			}
+			require.False(t, n.arrive(), "a request queues")
 			n.finishRound(0)
 			time.Sleep(time.Hour)
 		}
@@ -116,9 +112,7 @@ func TestAStarvedNodeWithFewCallersRefusesNothing(t *testing.T) {
 			n.finishRound(time.Minute)
 		}
 		n.expect("a:512", "")
-		if n.MustQueue() {
-			t.Error("requests still queue")
-		}
+		assert.False(t, n.MustQueue(), "requests still queue")
 	})
 }
 
@@ -154,9 +148,10 @@ func TestOnlyALongLaneRefuses(t *testing.T) {
 		n.send("revocation", Revocation, Share{1}, 100)
 		n.finishRound(20 * time.Millisecond)
 		n.expect("flood:4 revocation:4", "flood:50")
-		if got := n.Load(Protocol); got.Refused != 50 || got.Waiting != SafeLength-4 || got.Oldest < 20*time.Millisecond {
-			t.Errorf("%+v", got)
-		}
+		got := n.Load(Protocol)
+		assert.EqualValues(t, 50, got.Refused)
+		assert.Equal(t, SafeLength-4, got.Waiting)
+		assert.GreaterOrEqual(t, got.Oldest, 20*time.Millisecond)
 	})
 }
 
@@ -170,9 +165,7 @@ func TestStopStartsEveryRequest(t *testing.T) {
 		n.expect("a:200", "")
 		for range 3 {
 			time.Sleep(time.Second)
-			if n.arrive() {
-				t.Fatal("a request queues, and nobody would start it")
-			}
+			require.False(t, n.arrive(), "a request queues, and nobody would start it")
 		}
 	})
 }
@@ -214,19 +207,16 @@ func TestTenTimesTheCapacity(t *testing.T) {
 		if started != capacity || c.clock > 2*time.Second && longest > round {
 			t.Fatalf("at %s, %d requests start after up to %s", c.clock, started, longest)
 		}
-		if most := 10 * capacity * int(DefaultQueueTime/round+1); l.byAge.Len() > most {
-			t.Fatalf("%d requests wait", l.byAge.Len())
-		}
+		most := 10 * capacity * int(DefaultQueueTime/round+1)
+		require.LessOrEqual(t, l.byAge.Len(), most)
 	}
-	if l.refused < 8*capacity*floodRounds {
-		t.Errorf("only %d requests were refused", l.refused)
-	}
+	assert.GreaterOrEqual(t, l.refused, uint64(8*capacity*floodRounds))
 	for end := c.clock + 2*time.Second; c.clock < end; {
 		step(1)
 	}
-	if l.byAge.Len() > 0 || len(l.root.children) > 0 || l.newestFirst {
-		t.Errorf("two seconds after the flood, %d requests of %d tenants wait", l.byAge.Len(), len(l.root.children))
-	}
+	assert.LessOrEqual(t, l.byAge.Len(), 0)
+	assert.Empty(t, l.root.children)
+	assert.False(t, l.newestFirst)
 }
 
 func TestBatchesFollowTheirCost(t *testing.T) {
@@ -237,9 +227,8 @@ func TestBatchesFollowTheirCost(t *testing.T) {
 		took time.Duration
 		want int
 	}{{50, batchTime, 50}, {50, 2 * batchTime, 25}, {50, 0, 100}, {50, time.Minute, minBatch}, {200, 0, maxBatch}, {0, 0, minBatch}} {
-		if got := c.resizeBatch(one.size, one.took, batchTime); got != one.want {
-			t.Errorf("after %d requests in %s: %d, want %d", one.size, one.took, got, one.want)
-		}
+		got := c.resizeBatch(one.size, one.took, batchTime)
+		assert.Equal(t, one.want, got, "after %d requests in %s", one.size, one.took)
 	}
 }
 
@@ -256,9 +245,8 @@ func TestRefusalsLeaveASlowNodeItsCPU(t *testing.T) {
 		total += round
 		refusing += took
 	}
-	if refusing < total/20 || refusing > total/12 {
-		t.Errorf("refusals took %s of %s", refusing, total)
-	}
+	assert.GreaterOrEqual(t, refusing, total/20, "%s", total)
+	assert.LessOrEqual(t, refusing, total/12)
 }
 
 func TestBatchesStaySmallWhileHandlersRefuseThem(t *testing.T) {
@@ -288,9 +276,7 @@ func TestAFinishedFloodIsRefusedNotServed(t *testing.T) {
 	c.takeOverdue(nil, 0, longestRound)
 	batch, _ := c.takeBatch(nil, 20, false)
 	for i, w := range batch {
-		if w.refused != (i < 10) {
-			t.Errorf("request %d: refused is %t", i, w.refused)
-		}
+		assert.Equal(t, i < 10, w.refused, "request %d", i)
 	}
 }
 
@@ -302,24 +288,17 @@ func TestRefusalsOfHandlersHaveARate(t *testing.T) {
 		for range refusalBurst {
 			c.PaceRefusal(t.Context())
 		}
-		if time.Since(begun) != 0 {
-			t.Errorf("the first refusals took %s", time.Since(begun))
-		}
+		assert.Zero(t, time.Since(begun))
 		for range 4000 {
 			c.PaceRefusal(t.Context())
 		}
-		if time.Since(begun) != time.Second {
-			t.Errorf("4000 further refusals took %s", time.Since(begun))
-		}
+		assert.Equal(t, time.Second, time.Since(begun))
 		for range 100_000 {
-			if delay := c.reserveRefusal(); delay > longestDelay {
-				t.Fatalf("a refusal waits for %s", delay)
-			}
+			require.LessOrEqual(t, c.reserveRefusal(), longestDelay)
 		}
 		time.Sleep(2 * time.Second)
-		if delay := c.reserveRefusal(); delay > 0 {
-			t.Errorf("after the flood, a refusal waits for %s", delay)
-		}
+		delay := c.reserveRefusal()
+		assert.LessOrEqual(t, delay, time.Duration(0), "after the flood, a refusal waits for %s", delay)
 	})
 }
 
@@ -333,18 +312,13 @@ func TestOnlyTheWholeSecretEarnsAClientsShare(t *testing.T) {
 	own := c.ShareOf(basic, "any", "10.0.0.1")
 	c.Remember(form, "acme", "orders")
 	c.Remember(hash("", "orders", ""), "acme", "orders")
-	if own[0] == unknownCallers || c.ShareOf(form, "other", "10.0.0.1") != own {
-		t.Error("the client's two credentials have different shares")
-	}
+	assert.NotEqualValues(t, unknownCallers, own[0], "the client's two credentials have different shares")
+	assert.Equal(t, own, c.ShareOf(form, "other", "10.0.0.1"), "the client's two credentials have different shares")
 	for _, other := range []Credential{hash("Basic wrong", "", ""), hash("", "orders", "wrong"), hash("", "orders", ""), hash("", "billing", "right")} {
-		if c.ShareOf(other, "acme", "10.0.0.1")[0] != unknownCallers {
-			t.Error("a caller without the secret counts as known")
-		}
+		assert.EqualValues(t, unknownCallers, c.ShareOf(other, "acme", "10.0.0.1")[0], "a caller without the secret counts as known")
 	}
 	c.Forget(form)
-	if c.ShareOf(form, "acme", "10.0.0.1")[0] != unknownCallers {
-		t.Error("a rejected credential keeps its share")
-	}
+	assert.EqualValues(t, unknownCallers, c.ShareOf(form, "acme", "10.0.0.1")[0], "a rejected credential keeps its share")
 }
 
 // TestThePipeProbeReturns runs rounds with the real probe and the real clock.
@@ -358,9 +332,7 @@ func TestThePipeProbeReturns(t *testing.T) {
 	var wg sync.WaitGroup
 	for i := range SafeLength {
 		wg.Go(func() {
-			if !c.Wait(Admin, Share{uint64(i % 7)}) {
-				t.Error("a request of a short queue was refused")
-			}
+			assert.True(t, c.Wait(Admin, Share{uint64(i % 7)}), "a request of a short queue was refused")
 		})
 	}
 	testwait.Until(t, "all requests to wait", func() bool { return c.Load(Admin).Waiting == SafeLength })

@@ -1,6 +1,11 @@
 package bounded
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
 
 func countEntries[K comparable, V any](m *Map[K, V]) (n int) {
 	m.entries.Range(func(_, _ any) bool { n++; return true })
@@ -13,13 +18,13 @@ func TestAFullMapIsEmptied(t *testing.T) {
 		m.Store(i, 0)
 	}
 	m.Store(7, 8)
-	if got, _ := m.LoadOrStore(7, 9); got != 8 || countEntries(&m) != MaxEntries {
-		t.Errorf("after a change of a known key: value %d, %d entries", got, countEntries(&m))
-	}
+	got, _ := m.LoadOrStore(7, 9)
+	assert.Equal(t, 8, got, "after a change of a known key")
+	assert.Equal(t, MaxEntries, countEntries(&m), "after a change of a known key")
 	m.Store(-1, 1)
-	if got, _ := m.Load(-1); got != 1 || countEntries(&m) != 1 {
-		t.Errorf("after a new key: value %d, %d entries", got, countEntries(&m))
-	}
+	got, _ = m.Load(-1)
+	assert.Equal(t, 1, got, "after a new key")
+	assert.Equal(t, 1, countEntries(&m), "after a new key")
 }
 
 // TestSweepFollowsTheLiveKeys adds 10,000 keys, of which only the last 100 are ever alive.
@@ -30,7 +35,8 @@ func TestSweepFollowsTheLiveKeys(t *testing.T) {
 		m.Store(i, true)
 		m.Sweep(func(key int) bool { asked++; return key > i-100 })
 	}
-	if _, ok := m.Load(9_900); !ok || countEntries(&m) > 200 || asked > 30_000 {
-		t.Errorf("a live key is there: %v; %d entries; %d calls", ok, countEntries(&m), asked)
-	}
+	_, ok := m.Load(9_900)
+	require.True(t, ok, "a live key is there")
+	assert.LessOrEqual(t, countEntries(&m), 200, "a live key is there")
+	assert.LessOrEqual(t, asked, 30_000, "a live key is there")
 }

@@ -1,11 +1,12 @@
 package fairshare
 
 import (
-	"errors"
 	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/keyraft/keyraft/test/testutil/faketime"
 )
@@ -31,9 +32,8 @@ func TestAFloodDelaysOnlyItsOwnCaller(t *testing.T) {
 			runtime.Gosched()
 		}
 	}
-	if _, err := b.queue.AcquireSlotFor(t.Context(), "a", "flood", 1); !errors.Is(err, ErrFull) {
-		t.Errorf("one more of the flood: %v", err)
-	}
+	_, err := b.queue.AcquireSlotFor(t.Context(), "a", "flood", 1)
+	assert.ErrorIs(t, err, ErrFull, "one more of the flood")
 	go ask("alice")
 	b.assertAdmitted("flood: " + ErrFull.Error())
 	for _, next := range []string{"flood", "alice", "flood", "flood"} {
@@ -53,9 +53,9 @@ func TestASlowQueueIsCut(t *testing.T) {
 			time.Sleep(time.Second)
 			b.release("a")
 			synctest.Wait()
-			if present, refused := b.queue.Load(); present != want.present || int(refused) != want.refused {
-				t.Errorf("after %d s, %d are present and %d refused; want %v", i+1, present, refused, want)
-			}
+			present, refused := b.queue.Load()
+			assert.Equal(t, want.present, present, "%d %d %v", i+1, refused, want)
+			assert.Equal(t, want.refused, int(refused), "%v", want)
 		}
 	})
 }

@@ -2,12 +2,14 @@ package fairshare
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"runtime"
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // testQueue wraps a queue so that the test controls when slots are released.
@@ -146,9 +148,10 @@ func TestTurns(t *testing.T) {
 	b.release("a", "y")
 	b.assertAdmitted("a")
 	b.release("a")
-	if present, refused := b.queue.Load(); present != 0 || refused != 0 || len(b.queue.tenants) != 0 {
-		t.Errorf("%d are left and %d refused, %d tenants remembered", present, refused, len(b.queue.tenants))
-	}
+	present, refused := b.queue.Load()
+	assert.Zero(t, present)
+	assert.Zero(t, refused)
+	assert.Empty(t, b.queue.tenants)
 }
 
 // TestAFullLine checks that a full queue evicts from the tenant with the most waiters, only while that tenant
@@ -158,9 +161,8 @@ func TestAFullLine(t *testing.T) {
 	b := newTestQueue(t, 1, 3)
 	b.mustAcquire("a", "x")
 	b.enqueue(1, "a", "a", "a")
-	if _, err := b.queue.AcquireSlot(t.Context(), "a", 1); !errors.Is(err, ErrFull) {
-		t.Errorf("one more of a: %v", err)
-	}
+	_, err := b.queue.AcquireSlot(t.Context(), "a", 1)
+	assert.ErrorIs(t, err, ErrFull, "one more of a")
 	came := make(chan error, 1)
 	go func() {
 		leave, err := b.queue.AcquireSlot(t.Context(), "b", 1)
@@ -168,16 +170,13 @@ func TestAFullLine(t *testing.T) {
 		came <- err
 	}()
 	b.assertAdmitted("a: " + ErrFull.Error())
-	if _, err := b.queue.AcquireSlot(t.Context(), "b", 1); !errors.Is(err, ErrFull) {
-		t.Errorf("a second of b, when a has two: %v", err)
-	}
+	_, err = b.queue.AcquireSlot(t.Context(), "b", 1)
+	assert.ErrorIs(t, err, ErrFull, "a second of b, when a has two")
 	b.release("x")
-	if err := <-came; err != nil {
-		t.Errorf("b: %v", err)
-	}
-	if _, refused := b.queue.Load(); refused != 3 {
-		t.Errorf("%d were refused, want 3", refused)
-	}
+	err = <-came
+	assert.NoError(t, err, "b")
+	_, refused := b.queue.Load()
+	assert.EqualValues(t, 3, refused)
 }
 
 // TestGivingUp checks that a canceled caller leaves the queue without leaking a slot.
@@ -195,19 +194,16 @@ func TestGivingUp(t *testing.T) {
 		runtime.Gosched()
 	}
 	cancel()
-	if err := <-came; !errors.Is(err, context.Canceled) || b.waiting() != 0 {
-		t.Errorf("%v; %d wait", err, b.waiting())
-	}
-	if _, err := b.queue.AcquireSlot(ctx, "c", 1); !errors.Is(err, context.Canceled) {
-		t.Errorf("a context that has ended: %v", err)
-	}
+	err := <-came
+	assert.ErrorIs(t, err, context.Canceled)
+	assert.Zero(t, b.waiting())
+	_, err = b.queue.AcquireSlot(ctx, "c", 1)
+	assert.ErrorIs(t, err, context.Canceled, "a context that has ended")
 	b.release("a", "x")
 	b.mustAcquire("a", "b")
 	var none *Queue
 	leave, err := none.AcquireSlot(t.Context(), "a", 1)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	leave()
 }
 
@@ -229,9 +225,7 @@ func TestManyAtOnce(t *testing.T) {
 				return
 			}
 			l.mu.Lock()
-			if l.taken > 2*alone {
-				t.Errorf("%d places are taken", l.taken)
-			}
+			assert.LessOrEqual(t, l.taken, 2*alone)
 			l.mu.Unlock()
 			runtime.Gosched()
 			leave()

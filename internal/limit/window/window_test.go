@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // TestWindow checks that an IPv6 /64 counts as one address, tenants are counted separately, and each window
@@ -20,16 +22,13 @@ func TestWindow(t *testing.T) {
 		{0, "", "2001:db8::1", 1}, {0, "", "2001:db8::2", 2}, {0, "", "2001:db8::3", 3}, {0, "", "2001:db8:0:1::1", 1},
 		{0, "", "192.0.2.1", 1}, {0, "acme", "192.0.2.1", 1}, {59 * time.Second, "", "192.0.2.1", 2}, {time.Minute, "", "192.0.2.1", 1},
 	} {
-		if got := w.Add(now.Add(tt.after), tt.tenant, tt.address); got != tt.want {
-			t.Errorf("%d: %s %s: %d, want %d", i, tt.tenant, tt.address, got, tt.want)
-		}
+		assert.Equal(t, tt.want, w.Add(now.Add(tt.after), tt.tenant, tt.address), "%d: %s %s", i, tt.tenant, tt.address)
 	}
 	later := now.Add(time.Minute)
 	for i := range MaxRemembered {
 		w.Add(later, "", fmt.Sprint("a", i))
 	}
 	w.Add(later, "acme", "one of the others")
-	if w.Count(later, "", "yet another") == 0 || len(w.counts) > MaxRemembered+1 {
-		t.Errorf("%d addresses are counted", len(w.counts))
-	}
+	assert.NotZero(t, w.Count(later, "", "yet another"))
+	assert.LessOrEqual(t, len(w.counts), MaxRemembered+1)
 }

@@ -15,6 +15,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
 )
@@ -66,9 +69,8 @@ func (o *origin) expect(t *testing.T, r Request, want any, fetches int) {
 	if err != nil {
 		got = err
 	}
-	if got != want || o.fetches != fetches {
-		t.Errorf("%v after %d fetches, want %v after %d", got, o.fetches, want, fetches)
-	}
+	assert.Equal(t, want, got)
+	assert.Equal(t, fetches, o.fetches)
 }
 
 const date = "Date: Mon, 01 Jan 2024 00:00:00 GMT\n"
@@ -90,9 +92,7 @@ var lifetimes = map[string]time.Duration{
 
 func TestLifetimes(t *testing.T) {
 	for header, want := range lifetimes {
-		if got := readFreshness(headerOf(header), time.Now()).lifetime; got != want {
-			t.Errorf("%q: %v, want %v", header, got, want)
-		}
+		assert.Equal(t, want, readFreshness(headerOf(header), time.Now()).lifetime, "%q", header)
 	}
 }
 
@@ -115,9 +115,7 @@ func TestCopiesExpireAndAreRevalidated(t *testing.T) {
 	o.now = o.now.Add(time.Second)
 	o.status, o.header, o.body = 304, "", ""
 	o.expect(t, r, "one", 2)
-	if o.etag != `"1"` {
-		t.Errorf("If-None-Match: %s", o.etag)
-	}
+	assert.Equal(t, `"1"`, o.etag, "If-None-Match")
 	o.now = o.now.Add(299 * time.Second) // the 304 has kept max-age
 	o.expect(t, r, "one", 2)
 	o.expect(t, Request{Tenant: "b", URL: r.URL}, ErrRefused, 3) // a 304 that nobody asked for
@@ -126,9 +124,7 @@ func TestCopiesExpireAndAreRevalidated(t *testing.T) {
 	r.NotBefore = o.now
 	o.expect(t, r, "two", 4)
 	o.expect(t, r, "two", 5)
-	if o.etag != "" {
-		t.Errorf("a no-store response was revalidated with %s", o.etag)
-	}
+	assert.Empty(t, o.etag, "a no-store response was revalidated with %s", o.etag)
 }
 
 func TestErrorsAreNotCached(t *testing.T) {
@@ -204,9 +200,8 @@ func TestMemoryIsBounded(t *testing.T) {
 		o.expect(t, Request{Tenant: "loud", URL: fmt.Sprintf("https://h%d.example/c", i), Known: true}, "one", i+2)
 	}
 	o.expect(t, quiet, "one", maxEntries+11)
-	if len(o.entries) != maxEntries || len(o.flights) != 0 {
-		t.Errorf("%d entries, %d flights", len(o.entries), len(o.flights))
-	}
+	require.Len(t, o.entries, maxEntries)
+	assert.Empty(t, o.flights)
 }
 
 func TestSlowDocumentsShareAFetchAndDelayNoOtherTenant(t *testing.T) {
@@ -222,24 +217,19 @@ func TestSlowDocumentsShareAFetchAndDelayNoOtherTenant(t *testing.T) {
 		}, rejectInvalid, time.Now)
 		var callers sync.WaitGroup
 		get := func(r Request) {
-			if _, err := c.Get(t.Context(), r); err != nil {
-				t.Errorf("%+v: %v", r, err)
-			}
+			_, err := c.Get(t.Context(), r)
+			assert.NoError(t, err, "%+v", r)
 		}
 		for range 50 {
 			callers.Go(func() { get(Request{Tenant: "a", URL: "https://slow.example/c"}) })
 		}
 		synctest.Wait()
-		if running.Load() != 1 {
-			t.Errorf("%d fetches of one document", running.Load())
-		}
+		assert.EqualValues(t, 1, running.Load())
 		for i := range 100 {
 			callers.Go(func() { get(Request{Tenant: "a", URL: fmt.Sprint("https://slow.example/", i)}) })
 		}
 		synctest.Wait()
-		if running.Load() != maxRunning {
-			t.Errorf("%d fetches of one tenant", running.Load())
-		}
+		assert.EqualValues(t, maxRunning, running.Load())
 		get(Request{Tenant: "b", URL: "https://app.example/c"})
 		get(Request{Tenant: "a", URL: "https://app.example/c", Known: true})
 		close(answer)
@@ -263,16 +253,12 @@ func TestADocumentThatNeverEnds(t *testing.T) {
 		defer cancel()
 		return out.GetCacheable(ctx, url, etag, limit)
 	}, rejectInvalid, time.Now)
-	if _, err := c.Get(t.Context(), Request{URL: site.URL + "/c"}); !errors.Is(err, ErrUnavailable) {
-		t.Errorf("%v", err)
-	}
-	if err := out.Check("https://localhost/c"); err != nil {
-		t.Errorf("outbound_allow does not open localhost: %v", err)
-	}
+	_, err := c.Get(t.Context(), Request{URL: site.URL + "/c"})
+	assert.ErrorIs(t, err, ErrUnavailable)
+	assert.NoError(t, out.Check("https://localhost/c"), "outbound_allow does not open localhost")
 	closed := New(outbound.New(outbound.Config{RootCAs: roots}).GetCacheable, rejectInvalid, time.Now)
 	for _, url := range []string{site.URL + "/c", "https://localhost/c", "https://169.254.169.254/c"} {
-		if _, err := closed.Get(t.Context(), Request{URL: url}); !errors.Is(err, ErrRefused) {
-			t.Errorf("%s: %v", url, err)
-		}
+		_, err := closed.Get(t.Context(), Request{URL: url})
+		assert.ErrorIs(t, err, ErrRefused, url)
 	}
 }

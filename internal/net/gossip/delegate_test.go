@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/hashicorp/memberlist"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/internal/net/member"
@@ -19,26 +20,18 @@ import (
 func TestNotifyAliveBoundsWhatIsRemembered(t *testing.T) {
 	t.Parallel()
 	s := newDelegate(nil)
-	if err := s.NotifyAlive(&memberlist.Node{Name: "a", Meta: make([]byte, member.MaxEncoded)}); err != nil {
-		t.Errorf("the longest record: %v", err)
-	}
-	if err := s.NotifyAlive(&memberlist.Node{Name: "a", Meta: make([]byte, member.MaxEncoded+1)}); err == nil {
-		t.Error("a longer record is let in")
-	}
-	if err := s.NotifyAlive(&memberlist.Node{Name: strings.Repeat("a", maxName+1)}); err == nil {
-		t.Error("a long name is let in")
-	}
+	err := s.NotifyAlive(&memberlist.Node{Name: "a", Meta: make([]byte, member.MaxEncoded)})
+	assert.NoError(t, err, "the longest record")
+	err = s.NotifyAlive(&memberlist.Node{Name: "a", Meta: make([]byte, member.MaxEncoded+1)})
+	assert.Error(t, err, "a longer record is let in")
+	assert.Error(t, s.NotifyAlive(&memberlist.Node{Name: strings.Repeat("a", maxName+1)}), "a long name is let in")
 	meta, err := member.Info{ID: "x", Kind: member.KindNode}.Encode()
 	require.NoError(t, err)
 	for i := range maxMembers {
 		s.NotifyJoin(&memberlist.Node{Name: fmt.Sprint(i), Meta: meta})
 	}
-	if err := s.NotifyAlive(&memberlist.Node{Name: "new"}); err == nil {
-		t.Error("more members than the bound are let in")
-	}
-	if err := s.NotifyAlive(&memberlist.Node{Name: "7"}); err != nil {
-		t.Errorf("a member that is here: %v", err)
-	}
+	assert.Error(t, s.NotifyAlive(&memberlist.Node{Name: "new"}), "more members than the bound are let in")
+	assert.NoError(t, s.NotifyAlive(&memberlist.Node{Name: "7"}), "a member that is here")
 }
 
 // TestOneHeadIsToldOnce checks that a head is reported once, even if several members announce it.
@@ -67,9 +60,8 @@ func TestOneHeadIsToldOnce(t *testing.T) {
 	says("n3", 9)
 	says("n3", 10)
 	for _, want := range []uint64{9, 10} {
-		if got := <-told; got != want {
-			t.Errorf("told %d, want %d", got, want)
-		}
+		got := <-told
+		assert.Equal(t, want, got)
 	}
 }
 
@@ -77,12 +69,9 @@ func TestAnUnreadableRecordIsNoMember(t *testing.T) {
 	t.Parallel()
 	s := newDelegate(nil)
 	s.NotifyJoin(&memberlist.Node{Name: "later version", Meta: []byte{2, 1, 1}})
-	if m := s.liveMembers(); len(m) != 0 {
-		t.Errorf("members %v", m)
-	}
-	if len(s.notes) != 1 || len(s.heard) != 0 {
-		t.Errorf("%d notes, want one; %d heads, want none", len(s.notes), len(s.heard))
-	}
+	assert.Empty(t, s.liveMembers())
+	require.Len(t, s.notes, 1)
+	assert.Empty(t, s.heard)
 	for range 2 * cap(s.notes) { // with nobody reading: must not block
 		s.NotifyConflict(&memberlist.Node{Name: "a"}, &memberlist.Node{Name: "a"})
 	}
@@ -99,24 +88,14 @@ func TestRemoveMovesNothing(t *testing.T) {
 	for _, b := range []byte{3, 2, 5, 4, 9} {
 		held := k.ring.GetKeys()
 		before := bytes.Join(held, nil)
-		if err := p.RemoveKey(named(b)); err != nil {
-			t.Errorf("remove key %d: %v", b, err)
-		}
-		if !bytes.Equal(bytes.Join(held, nil), before) {
-			t.Errorf("removing key %d moved keys under a reader", b)
-		}
-		if !bytes.Equal(k.ring.GetPrimaryKey(), named(1)) {
-			t.Errorf("removing key %d changed the one in use", b)
-		}
+		assert.NoError(t, p.RemoveKey(named(b)), "remove key %d", b)
+		assert.True(t, bytes.Equal(bytes.Join(held, nil), before), "removing key %d moved keys under a reader", b)
+		assert.True(t, bytes.Equal(k.ring.GetPrimaryKey(), named(1)), "removing key %d changed the one in use", b)
 		for _, key := range k.ring.GetKeys() {
-			if bytes.Equal(key, named(b)) {
-				t.Errorf("key %d is still there", b)
-			}
+			assert.False(t, bytes.Equal(key, named(b)), "key %d is still there", b)
 		}
 	}
-	if ids := p.KeyIDs(); len(ids) != 1 {
-		t.Errorf("%d keys are left, want one", len(ids))
-	}
+	assert.Len(t, p.KeyIDs(), 1)
 }
 
 func TestBridge(t *testing.T) {
@@ -130,9 +109,9 @@ func TestBridge(t *testing.T) {
 		{"no level\n", `level=INFO msg="no level"`},
 	} {
 		out.Reset()
-		if _, err := b.Write([]byte(tt.line)); err != nil || !strings.Contains(out.String(), tt.want) {
-			t.Errorf("%q became %q, want %q", tt.line, out.String(), tt.want)
-		}
+		_, err := b.Write([]byte(tt.line))
+		require.NoError(t, err, "%q", tt.line)
+		assert.Contains(t, out.String(), tt.want, "%q", tt.line)
 	}
 	out.Reset()
 	_, _ = b.Write([]byte("[DEBUG] memberlist: detail\n"))
@@ -142,13 +121,9 @@ func TestBridge(t *testing.T) {
 	for range 1000 {
 		_, _ = b.Write([]byte("[ERR] memberlist: flood\n"))
 	}
-	if n := strings.Count(out.String(), "flood"); n > 100 || n == 0 {
-		t.Errorf("a flood of 1000 lines became %d", n)
-	}
-	if b.dropped.Load() == 0 {
-		t.Error("what was dropped is not counted")
-	}
-	if !b.logger.Enabled(context.Background(), slog.LevelWarn) {
-		t.Error("warnings are off: this test proves nothing")
-	}
+	n := strings.Count(out.String(), "flood")
+	assert.LessOrEqual(t, n, 100)
+	assert.NotZero(t, n)
+	assert.NotZero(t, b.dropped.Load(), "what was dropped is not counted")
+	assert.True(t, b.logger.Enabled(context.Background(), slog.LevelWarn), "warnings are off: this test proves nothing")
 }

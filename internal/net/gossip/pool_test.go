@@ -3,7 +3,6 @@ package gossip_test
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"math"
@@ -15,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
@@ -60,9 +60,7 @@ func TestCloseDoesNotWaitForTheSilent(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, a.Close())
 	// Had Close waited, the exchange would have ended with its own timeout.
-	if err := testwait.Receive(t, "the end of the join", ended); err == nil || !strings.Contains(err.Error(), "closed") {
-		t.Errorf("the join ended with %v, want a closed connection", err)
-	}
+	assert.ErrorContains(t, testwait.Receive(t, "the end of the join", ended), "closed")
 }
 
 const wait = testwait.Patience
@@ -96,9 +94,7 @@ func start(t *testing.T, name string, change func(*gossip.Config)) *testPeer {
 	require.NoError(t, err)
 	p.Pool = pool
 	t.Cleanup(func() {
-		if err := pool.Close(); err != nil {
-			t.Errorf("close %s: %v", name, err)
-		}
+		assert.NoError(t, pool.Close(), "close %s", name)
 	})
 	return p
 }
@@ -110,9 +106,8 @@ func (p *testPeer) set(head uint64) {
 
 func mustJoin(t *testing.T, p, to *testPeer) {
 	t.Helper()
-	if _, err := p.Join([]string{to.Addr()}); err != nil {
-		t.Fatal(err)
-	}
+	_, err := p.Join([]string{to.Addr()})
+	require.NoError(t, err)
 }
 
 // waitForMembers waits until p's members have exactly these ids.
@@ -195,9 +190,7 @@ func TestHeadReachesTheOthers(t *testing.T) {
 		m := a.Members()
 		return len(m) == 3 && m[1].Head == 7 && m[1].ClusterAddr == "n2.example:8444"
 	})
-	if len(b.heard) != 0 {
-		t.Error("a member was told of its own head")
-	}
+	assert.Empty(t, b.heard, "a member was told of its own head")
 }
 
 func TestWhatIsNotFurtherIsNotTold(t *testing.T) {
@@ -210,9 +203,7 @@ func TestWhatIsNotFurtherIsNotTold(t *testing.T) {
 	testwait.Until(t, "the record of head 10", func() bool { m := a.Members(); return len(m) == 2 && m[1].Head == 10 })
 	b.set(11)
 	waitForHead(t, a, 11)
-	if n := len(a.heard); n != 0 {
-		t.Errorf("%d more heads were told", n)
-	}
+	assert.Zero(t, len(a.heard))
 }
 
 // TestForgedHead checks that real heads are still reported after a holder of the key announces 2^63.
@@ -237,9 +228,7 @@ func TestAnnouncementsMerge(t *testing.T) {
 		b.set(h)
 	}
 	waitForHead(t, a, heads)
-	if n := len(a.heard); n > 100 {
-		t.Errorf("%d announcements became %d calls", heads, n)
-	}
+	assert.LessOrEqual(t, len(a.heard), 100, "%d", heads)
 }
 
 // TestPoolsStayApart checks that pools with different cluster labels or different keys never merge, whichever
@@ -250,21 +239,17 @@ func TestPoolsStayApart(t *testing.T) {
 	label := start(t, "l1", func(c *gossip.Config) { c.Label = "c2" })
 	other := start(t, "k1", func(c *gossip.Config) { c.Keys = [][]byte{key(2)} })
 	for _, p := range []*testPeer{label, other} {
-		if _, err := p.Join([]string{a.Addr()}); err == nil {
-			t.Error("a stranger joined")
-		}
-		if _, err := a.Join([]string{p.Addr()}); err == nil {
-			t.Error("joined a stranger")
-		}
+		_, err := p.Join([]string{a.Addr()})
+		assert.Error(t, err, "a stranger joined")
+		_, err = a.Join([]string{p.Addr()})
+		assert.Error(t, err, "joined a stranger")
 	}
 	b := start(t, "n2", nil)
 	mustJoin(t, b, a)
 	waitForMembers(t, a, "n1", "n2")
 	waitForMembers(t, label, "l1")
 	waitForMembers(t, other, "k1")
-	if !a.log.has("WARN", "c2") {
-		t.Error("the meeting with another cluster was not logged with its id")
-	}
+	assert.True(t, a.log.has("WARN", "c2"), "the meeting with another cluster was not logged with its id")
 }
 
 // TestReusedName checks that a name conflict logs a warning with both addresses.
@@ -280,9 +265,7 @@ func TestReusedName(t *testing.T) {
 		}
 		return false
 	})
-	if got := memberIDs(a); got != "n1" {
-		t.Errorf("the first has members %q", got)
-	}
+	assert.Equal(t, "n1", memberIDs(a))
 }
 
 func TestGatewaysOfOneIDBothLive(t *testing.T) {
@@ -306,9 +289,7 @@ func TestOversizedRecord(t *testing.T) {
 			return member.Info{ID: "n1", Kind: member.KindNode, APIAddr: strings.Repeat("a", 600)}
 		},
 	})
-	if err == nil {
-		t.Fatal("an oversized record is accepted at the start")
-	}
+	require.Error(t, err, "an oversized record is accepted at the start")
 	var long atomic.Bool
 	a := start(t, "n1", func(c *gossip.Config) {
 		c.Info = func() member.Info {
@@ -322,9 +303,9 @@ func TestOversizedRecord(t *testing.T) {
 	long.Store(true)
 	a.AnnounceInfo()
 	testwait.Until(t, "a warning", func() bool { return a.log.has("WARN", "can't be spread") })
-	if m := a.Members(); len(m) != 1 || m[0].APIAddr != "short:1" {
-		t.Errorf("members %+v, want the last good record", m)
-	}
+	m := a.Members()
+	require.Len(t, m, 1)
+	assert.Equal(t, "short:1", m[0].APIAddr)
 }
 
 // TestKeyRotation tests a gossip key rotation without faults.
@@ -336,37 +317,27 @@ func TestKeyRotation(t *testing.T) {
 	step := func(what string, do func(*testPeer) error, head uint64) {
 		t.Helper()
 		for _, p := range both {
-			if err := do(p); err != nil {
-				t.Fatalf("%s: %v", what, err)
-			}
+			require.NoError(t, do(p), what)
 		}
 		b.set(head)
 		waitForHead(t, a, head)
 	}
-	if err := a.UseKey(key(2)); err == nil {
-		t.Error("a key that is not installed is used")
-	}
+	assert.Error(t, a.UseKey(key(2)), "a key that is not installed is used")
 	step("install", func(p *testPeer) error { return p.InstallKey(key(2)) }, 1)
 	step("use", func(p *testPeer) error { return p.UseKey(key(2)) }, 2)
-	if err := a.RemoveKey(key(2)); err == nil {
-		t.Error("the key in use is removed")
-	}
+	assert.Error(t, a.RemoveKey(key(2)), "the key in use is removed")
 	step("remove", func(p *testPeer) error { return p.RemoveKey(key(1)) }, 3)
 	step("remove again", func(p *testPeer) error { return p.RemoveKey(key(1)) }, 4)
-	if ids := a.KeyIDs(); len(ids) != 1 || ids[0] != b.KeyIDs()[0] {
-		t.Errorf("keys %v and %v", ids, b.KeyIDs())
-	}
+	ids := a.KeyIDs()
+	require.Len(t, ids, 1)
+	assert.Equal(t, b.KeyIDs()[0], ids[0])
 	old := start(t, "n3", nil) // has the old key only
-	if _, err := old.Join([]string{a.Addr()}); err == nil {
-		t.Error("the removed key still opens the pool")
-	}
-	if err := a.InstallKey(key(3)[:16]); err == nil {
-		t.Error("a short key is installed")
-	}
+	_, err := old.Join([]string{a.Addr()})
+	assert.Error(t, err, "the removed key still opens the pool")
+	assert.Error(t, a.InstallKey(key(3)[:16]), "a short key is installed")
 	for _, err := range []error{a.UseKey(key('K')), a.RemoveKey(key(2))} {
-		if err == nil || strings.Contains(err.Error(), "KKKK") {
-			t.Errorf("error %v, want one that hides the key", err)
-		}
+		require.Error(t, err)
+		assert.NotContains(t, err.Error(), "KKKK")
 	}
 }
 
@@ -399,25 +370,17 @@ func TestLeaveAndClose(t *testing.T) {
 	a, b := start(t, "n1", nil), start(t, "n2", nil)
 	mustJoin(t, b, a)
 	waitForMembers(t, a, "n1", "n2")
-	if err := b.Leave(time.Millisecond); err != nil {
-		t.Errorf("leave: %v", err)
-	}
+	assert.NoError(t, b.Leave(time.Millisecond), "leave")
 	waitForMembers(t, a, "n1")
-	if _, err := b.Join([]string{a.Addr()}); !errors.Is(err, gossip.ErrClosed) {
-		t.Errorf("join after leaving: %v", err)
-	}
+	_, err := b.Join([]string{a.Addr()})
+	assert.ErrorIs(t, err, gossip.ErrClosed, "join after leaving")
 	for range 2 {
-		if err := b.Close(); err != nil {
-			t.Errorf("close: %v", err)
-		}
+		assert.NoError(t, b.Close(), "close")
 	}
-	if err := b.Leave(time.Second); !errors.Is(err, gossip.ErrClosed) {
-		t.Errorf("leave after closing: %v", err)
-	}
+	assert.ErrorIs(t, b.Leave(time.Second), gossip.ErrClosed, "leave after closing")
 	b.AnnounceInfo()
-	if _, err := b.Join([]string{a.Addr()}); !errors.Is(err, gossip.ErrClosed) {
-		t.Errorf("join after closing: %v", err)
-	}
+	_, err = b.Join([]string{a.Addr()})
+	assert.ErrorIs(t, err, gossip.ErrClosed, "join after closing")
 }
 
 func TestADeadMemberGoes(t *testing.T) {
@@ -461,9 +424,8 @@ func TestStartRefuses(t *testing.T) {
 func TestAdvertisedAddress(t *testing.T) {
 	t.Parallel()
 	a := start(t, "n1", func(c *gossip.Config) { c.AdvertiseAddr = "192.0.2.1:0" })
-	if b := start(t, "n2", func(c *gossip.Config) { c.AdvertiseAddr = "192.0.2.1:7946" }); b.Addr() != "192.0.2.1:7946" {
-		t.Errorf("advertised as %s", b.Addr())
-	}
+	b := start(t, "n2", func(c *gossip.Config) { c.AdvertiseAddr = "192.0.2.1:7946" })
+	assert.Equal(t, "192.0.2.1:7946", b.Addr())
 	host, port, err := net.SplitHostPort(a.Addr())
 	if err != nil || host != "192.0.2.1" || port == "0" {
 		t.Errorf("advertised as %s, want the given address with the port that was bound", a.Addr())
@@ -477,9 +439,7 @@ func TestConfigHidesItsKeys(t *testing.T) {
 	fmt.Fprintf(&shown, "%v %+v %#v %s %x %d", cfg, cfg, cfg, cfg, cfg, cfg)
 	slog.New(slog.NewTextHandler(&shown, nil)).Info("x", "cfg", cfg)
 	for _, secret := range []string{"KKKK", "4b4b4b", "75 75 75", "0x4b"} {
-		if strings.Contains(shown.String(), secret) {
-			t.Errorf("shown: %s", shown.String())
-		}
+		assert.NotContains(t, shown.String(), secret, "shown")
 	}
 }
 
@@ -492,8 +452,6 @@ func TestOnALAN(t *testing.T) {
 	waitForMembers(t, a, "n1", "n2")
 	b.set(3)
 	waitForHead(t, a, 3)
-	if err := b.Leave(time.Millisecond); err != nil {
-		t.Errorf("leave, which needs more than the time that was asked: %v", err)
-	}
+	assert.NoError(t, b.Leave(time.Millisecond), "leave, which needs more than the time that was asked")
 	waitForMembers(t, a, "n1")
 }

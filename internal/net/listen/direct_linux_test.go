@@ -2,11 +2,14 @@
 
 package listen
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
 
 func TestATCPConnectionIsDirect(t *testing.T) {
 	accepted, _ := connectDirectly(t)
-	if _, ok := accepted.(*directConn); !ok {
-		t.Errorf("the connection is a %T", accepted)
-	}
+	_, ok := accepted.(*directConn)
+	assert.True(t, ok, "the connection is a %T", accepted)
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -43,9 +44,8 @@ func TestADirectConnectionCarriesEveryByte(t *testing.T) {
 	count, err := accepted.Write(got)
 	require.NoError(t, err)
 	require.NoError(t, accepted.Close())
-	if count != len(want) || !bytes.Equal(<-echoed, want) {
-		t.Errorf("the echo of %d bytes differs from the %d bytes that were sent", count, len(want))
-	}
+	assert.Equal(t, len(want), count)
+	assert.True(t, bytes.Equal(<-echoed, want))
 }
 
 func TestADirectConnectionTimesOut(t *testing.T) {
@@ -54,9 +54,9 @@ func TestADirectConnectionTimesOut(t *testing.T) {
 	_, writeErr := accepted.Write(make([]byte, 64<<20))
 	_, readErr := accepted.Read(make([]byte, 1))
 	for _, err := range []error{writeErr, readErr} {
-		if late, ok := errors.AsType[net.Error](err); !ok || !late.Timeout() {
-			t.Errorf("got %v, want a timeout", err)
-		}
+		late, ok := errors.AsType[net.Error](err)
+		require.True(t, ok, "got %v, want a timeout", err)
+		assert.True(t, late.Timeout(), "got %v, want a timeout", err)
 	}
 }
 
@@ -64,18 +64,18 @@ func TestADirectConnectionReportsItsEnd(t *testing.T) {
 	accepted, dialed := connectDirectly(t)
 	require.NoError(t, dialed.SetLinger(0)) // Close then sends a reset
 	require.NoError(t, dialed.Close())
-	if count, err := accepted.Read(make([]byte, 1)); count != 0 || err == nil || errors.Is(err, io.EOF) {
-		t.Errorf("a read after a reset returned %d, %v", count, err)
-	}
-	if count, err := accepted.Write([]byte{1}); count != 0 || err == nil {
-		t.Errorf("a write after a reset returned %d, %v", count, err)
-	}
+	count, err := accepted.Read(make([]byte, 1))
+	assert.Zero(t, count)
+	require.Error(t, err)
+	assert.NotErrorIs(t, err, io.EOF)
+	count, err = accepted.Write([]byte{1})
+	assert.Zero(t, count)
+	assert.Error(t, err)
 
 	accepted, _ = connectDirectly(t)
 	go accepted.Close()
-	if _, err := accepted.Read(make([]byte, 1)); !errors.Is(err, net.ErrClosed) {
-		t.Errorf("a read of a closed connection returned %v", err)
-	}
+	_, err = accepted.Read(make([]byte, 1))
+	assert.ErrorIs(t, err, net.ErrClosed, "a read of a closed connection returned %v", err)
 }
 
 // TLS writes its closing alert while another goroutine waits in Read.
@@ -86,7 +86,7 @@ func TestADirectConnectionWritesDuringARead(t *testing.T) {
 	rand.Read(want)
 	go accepted.Write(want)
 	got := make([]byte, len(want))
-	if _, err := io.ReadFull(accepted, got); err != nil || !bytes.Equal(got, want) {
-		t.Errorf("the echo differs from the bytes that were sent: %v", err)
-	}
+	_, err := io.ReadFull(accepted, got)
+	require.NoError(t, err, "the echo differs from the bytes that were sent")
+	assert.True(t, bytes.Equal(got, want), "the echo differs from the bytes that were sent")
 }

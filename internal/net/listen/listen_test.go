@@ -1,7 +1,6 @@
 package listen
 
 import (
-	"errors"
 	"log/slog"
 	"math"
 	"net"
@@ -9,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -42,20 +42,16 @@ func TestAcceptWaitsForResources(t *testing.T) {
 	conn.Close()
 
 	failing.errs = []syscall.Errno{syscall.EBADF, syscall.EMFILE}
-	if _, err := l.Accept(); !errors.Is(err, syscall.EBADF) {
-		t.Errorf("a broken listener: %v", err)
-	}
+	_, err = l.Accept()
+	assert.ErrorIs(t, err, syscall.EBADF, "a broken listener")
 	require.NoError(t, l.Close())
-	if _, err := l.Accept(); !errors.Is(err, net.ErrClosed) {
-		t.Errorf("a closed listener: %v", err)
-	}
+	_, err = l.Accept()
+	assert.ErrorIs(t, err, net.ErrClosed, "a closed listener")
 }
 
 func TestConnectionsLeaveRoomForFiles(t *testing.T) {
 	t.Parallel()
 	for files, want := range map[int]int{1: 1, 64: 16, 256: 192, 1024: 768, 16384: 14336, 65536: 16384, math.MaxInt32: 16384} {
-		if got := fitConnections(16384, files); got != want {
-			t.Errorf("%d files: %d connections, want %d", files, got, want)
-		}
+		assert.Equal(t, want, fitConnections(16384, files), "%d files", files)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/internal/net/member"
@@ -23,13 +24,10 @@ func TestEncodeGolden(t *testing.T) {
 	require.NoError(t, err)
 	// Older versions read this format, so it must not change.
 	want := "0101000000030000000000000002000000000000004dffffffffffffffff026e310d31302e302e302e313a383434330d31302e302e302e313a38343434"
-	if hex.EncodeToString(got) != want {
-		t.Errorf("encoded %x, want %s", got, want)
-	}
+	assert.Equal(t, want, hex.EncodeToString(got), "%x", got)
 	back, err := member.Decode(got)
-	if err != nil || back != sampleInfo() {
-		t.Errorf("decoded %+v, %v", back, err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, sampleInfo(), back)
 }
 
 func TestEncodeRefuses(t *testing.T) {
@@ -59,9 +57,9 @@ func TestEncodeRefuses(t *testing.T) {
 	}
 	longest := sampleInfo()
 	longest.APIAddr = strings.Repeat("a", 199-33-len(longest.ID)-len(longest.ClusterAddr))
-	if b, err := longest.Encode(); err != nil || len(b) != member.MaxEncoded {
-		t.Errorf("the longest allowed record: %d bytes, %v", len(b), err)
-	}
+	b, err := longest.Encode()
+	require.NoError(t, err, "the longest allowed record")
+	assert.Len(t, b, member.MaxEncoded, "the longest allowed record")
 }
 
 func TestNewer(t *testing.T) {
@@ -97,8 +95,7 @@ func FuzzDecode(f *testing.F) {
 			return
 		}
 		again, err := i.Encode()
-		if err != nil || !bytes.Equal(again, b) {
-			t.Errorf("%x decodes to %+v, which encodes to %x (%v)", b, i, again, err)
-		}
+		require.NoError(t, err, "%x %+v %x", b, i, again)
+		assert.True(t, bytes.Equal(again, b), "%x %+v %x", b, i, again)
 	})
 }

@@ -10,6 +10,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // TestCalls checks that calls pass any method, header, body and status, and have the same restrictions as
@@ -19,9 +22,7 @@ func TestCalls(t *testing.T) {
 	mux := http.NewServeMux()
 	mux.HandleFunc("PUT /echo", func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
-		if err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, err)
 		w.Header().Set("From", r.RemoteAddr)
 		w.WriteHeader(http.StatusTeapot)
 		_, _ = w.Write(append(body, r.Header.Get("Authorization")...))
@@ -46,17 +47,15 @@ func TestCalls(t *testing.T) {
 		answer, err := c.Call(t.Context(), Request{
 			Method: http.MethodPut, URL: s.URL + "/echo", Header: http.Header{"Authorization": {"Bearer x"}}, Body: []byte("body "), Limit: 100, Repeatable: repeatable,
 		})
-		if err != nil || answer.Status != http.StatusTeapot || string(answer.Body) != "body Bearer x" {
-			t.Fatalf("a call: %+v %v", answer, err)
-		}
+		require.NoError(t, err, "a call")
+		require.Equal(t, http.StatusTeapot, answer.Status, "a call: %+v", answer)
+		require.Equal(t, "body Bearer x", string(answer.Body), "a call")
 		connections[answer.Header.Get("From")] = true
 	}
-	if len(connections) != 3 {
-		t.Errorf("four calls came by %d connections; want one for the two that may be repeated, and one each for the others", len(connections))
-	}
-	if answer, err := c.Call(t.Context(), Request{Method: http.MethodGet, URL: s.URL + "/redirect", Limit: 1000}); err != nil || answer.Status != http.StatusTemporaryRedirect {
-		t.Errorf("a redirect: %+v %v", answer, err)
-	}
+	assert.Len(t, connections, 3)
+	answer, err := c.Call(t.Context(), Request{Method: http.MethodGet, URL: s.URL + "/redirect", Limit: 1000})
+	require.NoError(t, err, "a redirect")
+	assert.Equal(t, http.StatusTemporaryRedirect, answer.Status, "a redirect: %+v", answer)
 	short, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	for _, tt := range []struct {
@@ -64,21 +63,16 @@ func TestCalls(t *testing.T) {
 		ctx  context.Context
 		want error
 	}{{"/zipped", t.Context(), ErrResponse}, {"/hangs", short, context.DeadlineExceeded}, {"/drips", short, context.DeadlineExceeded}} {
-		if _, err := c.Call(tt.ctx, Request{Method: http.MethodGet, URL: s.URL + tt.path, Limit: 10}); !errors.Is(err, tt.want) {
-			t.Errorf("%s: %v, want %v", tt.path, err, tt.want)
-		}
+		_, err := c.Call(tt.ctx, Request{Method: http.MethodGet, URL: s.URL + tt.path, Limit: 10})
+		assert.ErrorIs(t, err, tt.want, tt.path)
 	}
-	if _, err := c.Call(t.Context(), Request{Method: http.MethodPut, URL: s.URL + "/echo", Body: []byte(strings.Repeat("x", 11)), Limit: 10}); !errors.Is(err, ErrTooLarge) {
-		t.Errorf("a long answer: %v", err)
-	}
-	if _, err := c.Call(t.Context(), Request{Method: http.MethodGet, URL: "https://169.254.169.254/latest", Limit: 10}); !errors.Is(err, ErrAddress) {
-		t.Errorf("%v", err)
-	}
+	_, err = c.Call(t.Context(), Request{Method: http.MethodPut, URL: s.URL + "/echo", Body: []byte(strings.Repeat("x", 11)), Limit: 10})
+	assert.ErrorIs(t, err, ErrTooLarge, "a long answer")
+	_, err = c.Call(t.Context(), Request{Method: http.MethodGet, URL: "https://169.254.169.254/latest", Limit: 10})
+	assert.ErrorIs(t, err, ErrAddress)
 	closed := New(Config{RootCAs: pool})
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.URL+"/echo", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if resp, err := closed.pooled.RoundTrip(req); !errors.Is(err, ErrAddress) { // bypasses the URL check
 		t.Errorf("a kept connection to a private address was made: %v", err)
 		_ = resp.Body.Close()

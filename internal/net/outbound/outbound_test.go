@@ -11,6 +11,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // TestAddresses checks that internal IP addresses are blocked in every representation.
@@ -21,28 +24,21 @@ func TestAddresses(t *testing.T) {
 		"127.0.0.1", "::1", "0.0.0.0", "::", "10.1.2.3", "172.16.0.1", "192.168.1.1", "169.254.169.254", "fd00::1", "fe80::1", "100.64.0.1", "224.0.0.1", "ff02::1",
 		"255.255.255.255", "::ffff:127.0.0.1", "::ffff:10.0.0.1", "64:ff9b::7f00:1", "64:ff9b:1::1", "2002:7f00:1::", "2001:0:7f00:1::", "::127.0.0.1", "fe80::1%eth0", "2001:db8::1",
 	} {
-		if closed.isAllowed(netip.MustParseAddr(a)) {
-			t.Errorf("%s may be called", a)
-		}
+		assert.False(t, closed.isAllowed(netip.MustParseAddr(a)), "%s may be called", a)
 	}
 	for _, a := range []string{"1.1.1.1", "93.184.216.34", "2606:4700::1111", "::ffff:8.8.8.8"} {
-		if !closed.isAllowed(netip.MustParseAddr(a)) {
-			t.Errorf("%s may not be called", a)
-		}
+		assert.True(t, closed.isAllowed(netip.MustParseAddr(a)), "%s may not be called", a)
 	}
 	all, err := ParseNetworks([]string{"10.1.0.0/16", "169.254.0.0/16", "fd00::/8"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	open := New(Config{Allow: all})
 	for a, want := range map[string]bool{"10.1.2.3": true, "10.2.0.1": false, "169.254.169.254": false, "fd00::1": true, "::ffff:10.1.0.1": true, "127.0.0.1": false} {
 		if open.isAllowed(netip.MustParseAddr(a)) != want {
 			t.Errorf("%s with outbound_allow: want %t", a, want)
 		}
 	}
-	if _, err := ParseNetworks([]string{"10.0.0.1"}); err == nil {
-		t.Error("an address was taken as a network")
-	}
+	_, err = ParseNetworks([]string{"10.0.0.1"})
+	assert.Error(t, err, "an address was taken as a network")
 }
 
 func TestURLs(t *testing.T) {
@@ -70,14 +66,10 @@ func TestURLs(t *testing.T) {
 		"https://a.localhost/jwks":                           ErrAddress,
 		"https://idp.example/" + strings.Repeat("x", maxURL): ErrURL,
 	} {
-		if err := closed.Check(u); !errors.Is(err, want) {
-			t.Errorf("%.60s: %v, want %v", u, err, want)
-		}
+		assert.ErrorIs(t, closed.Check(u), want, "%.60s", u)
 	}
 	for u, want := range map[string]error{"http://127.0.0.1:1/jwks": nil, "http://idp.example/": ErrURL, "http://10.0.0.1/": ErrURL, "https://169.254.169.254/": ErrAddress} {
-		if err := dev.Check(u); !errors.Is(err, want) {
-			t.Errorf("with loopback, %s: %v, want %v", u, err, want)
-		}
+		assert.ErrorIs(t, dev.Check(u), want, "with loopback, %s", u)
 	}
 }
 
@@ -135,31 +127,23 @@ func TestFetches(t *testing.T) {
 			t.Errorf("%s: %q, %v; want %v", path, body, err, want)
 		}
 	}
-	if body, err := c.GetJWT(t.Context(), s.URL+"/object", 1000); err != nil || string(body) != "x.y.z" {
-		t.Errorf("a request object: %q %v", body, err)
-	}
+	body, err := c.GetJWT(t.Context(), s.URL+"/object", 1000)
+	require.NoError(t, err, "a request object: %q", body)
+	assert.Equal(t, "x.y.z", string(body), "a request object")
 	for _, path := range []string{"/good", "/html", "/redirect", "/missing"} {
-		if _, err := c.GetJWT(t.Context(), s.URL+path, 1000); !errors.Is(err, ErrResponse) {
-			t.Errorf("%s as a JWT: %v", path, err)
-		}
+		_, err := c.GetJWT(t.Context(), s.URL+path, 1000)
+		assert.ErrorIs(t, err, ErrResponse, "%s as a JWT", path)
 	}
-	if _, err := c.Get(t.Context(), s.URL+"/object", 1000); !errors.Is(err, ErrResponse) {
-		t.Errorf("a JWT as JSON: %v", err)
-	}
+	_, err = c.Get(t.Context(), s.URL+"/object", 1000)
+	assert.ErrorIs(t, err, ErrResponse, "a JWT as JSON")
 	for path, want := range map[string]error{"/taken": nil, "/empty": nil, "/redirect": ErrNotAccepted, "/missing": ErrNotAccepted, "/endless": nil} {
-		if err := c.PostForm(t.Context(), s.URL+path, url.Values{"a": {"b&c"}}); !errors.Is(err, want) {
-			t.Errorf("a form to %s: %v, want %v", path, err, want)
-		}
+		assert.ErrorIs(t, c.PostForm(t.Context(), s.URL+path, url.Values{"a": {"b&c"}}), want, "a form to %s", path)
 	}
-	if err := c.PostForm(t.Context(), "https://169.254.169.254/", nil); !errors.Is(err, ErrAddress) {
-		t.Errorf("a form was sent to an address of a cloud's own: %v", err)
-	}
-	if inside.Load() != 0 {
-		t.Error("a redirect was followed")
-	}
-	if _, err := New(Config{Loopback: true}).Get(t.Context(), s.URL+"/good", 1000); !errors.Is(err, ErrUnreachable) {
-		t.Errorf("a certificate of nobody was taken: %v", err)
-	}
+	err = c.PostForm(t.Context(), "https://169.254.169.254/", nil)
+	assert.ErrorIs(t, err, ErrAddress, "a form was sent to an address of a cloud's own")
+	assert.Zero(t, inside.Load(), "a redirect was followed")
+	_, err = New(Config{Loopback: true}).Get(t.Context(), s.URL+"/good", 1000)
+	assert.ErrorIs(t, err, ErrUnreachable, "a certificate of nobody was taken")
 	// The resolved address is checked when connecting.
 	closed := New(Config{RootCAs: pool})
 	resp, err := closed.http.Get(s.URL + "/good") // bypasses the URL check

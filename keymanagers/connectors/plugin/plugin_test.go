@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/keymanagers"
@@ -60,9 +61,7 @@ func program(t *testing.T, name, path string) Program {
 func load(t *testing.T, programs ...Program) *Host {
 	t.Helper()
 	h, errs := Load(t.Context(), programs)
-	if len(errs) > 0 {
-		t.Fatal(errs)
-	}
+	require.Empty(t, errs)
 	t.Cleanup(h.Close)
 	return h
 }
@@ -77,18 +76,16 @@ func TestNaughtyPlugins(t *testing.T) {
 	h.all[0].limit = testwait.Patience
 	c, err := h.newConnector(keymanagers.Config{Name: "corp", Settings: keymanagers.Settings{pluginField: {"naughty"}}})
 	require.NoError(t, err)
-	if _, ok := c.(keymanagers.SecretRotator); ok {
-		t.Error("it has an ability that it doesn't declare")
-	}
-	if _, ok := c.(keymanagers.Introspector); !ok {
-		t.Error("it lacks an ability that it declares")
-	}
+	_, ok := c.(keymanagers.SecretRotator)
+	assert.False(t, ok, "it has an ability that it doesn't declare")
+	_, ok = c.(keymanagers.Introspector)
+	assert.True(t, ok, "it lacks an ability that it declares")
 	read := func(name string) (keymanagers.Client, error) {
 		return c.Read(t.Context(), keymanagers.Client{ID: "x", Name: name})
 	}
-	if got, err := read("knows the environment"); err != nil || got.Name != "" {
-		t.Errorf("the plug-in sees %q of the node's environment, %v", got.Name, err)
-	}
+	got, err := read("knows the environment")
+	require.NoError(t, err)
+	assert.Empty(t, got.Name)
 	if _, err := read("is huge"); !errors.Is(err, keymanagers.ErrBusy) && !errors.Is(err, keymanagers.ErrBadResponse) {
 		t.Errorf("an answer of more than a megabyte: %v", err)
 	}
@@ -96,55 +93,54 @@ func TestNaughtyPlugins(t *testing.T) {
 	require.NoError(t, err)
 	ofNeighbour := func() {
 		t.Helper()
-		if got, err := neighbour.Read(t.Context(), keymanagers.Client{ID: "x", Name: "is well"}); err != nil || got.Name != "is well" {
-			t.Errorf("at another tenant: %+v %v", got, err)
-		}
+		got, err := neighbour.Read(t.Context(), keymanagers.Client{ID: "x", Name: "is well"})
+		require.NoError(t, err, "at another tenant")
+		assert.Equal(t, "is well", got.Name, "at another tenant")
 	}
 	ofNeighbour()
 	first := h.all[0].client
 	h.all[0].limit = time.Second
-	if _, err := read("hangs"); !errors.Is(err, keymanagers.ErrUnreachable) || !first.Exited() {
-		t.Errorf("a plug-in that hangs: %v, ended: %t", err, first.Exited())
-	}
+	_, err = read("hangs")
+	assert.ErrorIs(t, err, keymanagers.ErrUnreachable, "a plug-in that hangs")
+	assert.True(t, first.Exited(), "a plug-in that hangs")
 	h.all[0].limit = testwait.Patience
 	h.all[0].pause = time.Minute
 	ofNeighbour()
-	if _, err := read("is well"); !errors.Is(err, keymanagers.ErrUnreachable) || !strings.Contains(err.Error(), "started again in") {
-		t.Errorf("started again without a pause: %v", err)
-	}
+	_, err = read("is well")
+	assert.ErrorIs(t, err, keymanagers.ErrUnreachable, "started again without a pause")
+	assert.ErrorContains(t, err, "started again in", "started again without a pause")
 	h.all[0].since = time.Now().Add(-time.Minute) // the pause is over
-	if got, err := read("is well"); err != nil || got.Name != "is well" {
-		t.Errorf("after the pause: %+v %v", got, err)
-	}
+	got, err = read("is well")
+	require.NoError(t, err, "after the pause")
+	assert.Equal(t, "is well", got.Name, "after the pause")
 	h.all[0].stopIfIdle()
-	if got, err := read("is well"); err != nil || got.Name != "is well" {
-		t.Errorf("after a rest, with no pause: %+v %v", got, err)
-	}
-	if _, err := read("ends"); !errors.Is(err, keymanagers.ErrUnreachable) {
-		t.Errorf("a plug-in that ends: %v", err)
-	}
+	got, err = read("is well")
+	require.NoError(t, err, "after a rest, with no pause")
+	assert.Equal(t, "is well", got.Name, "after a rest, with no pause")
+	_, err = read("ends")
+	assert.ErrorIs(t, err, keymanagers.ErrUnreachable, "a plug-in that ends")
 
 	other := good
 	other.SHA256 = make([]byte, sha256.Size)
-	if _, errs := Load(t.Context(), []Program{other}); len(errs) != 1 || !strings.Contains(errs[0].Error(), "checksum") {
-		t.Errorf("a file of another checksum: %v", errs)
-	}
-	if _, errs := Load(t.Context(), []Program{program(t, "true", "/bin/true")}); len(errs) != 1 {
-		t.Errorf("a program that is no plug-in: %v", errs)
-	}
+	_, errs := Load(t.Context(), []Program{other})
+	require.Len(t, errs, 1, "a file of another checksum")
+	assert.ErrorContains(t, errs[0], "checksum", "a file of another checksum")
+	_, errs = Load(t.Context(), []Program{program(t, "true", "/bin/true")})
+	assert.Len(t, errs, 1, "a program that is no plug-in")
 }
 
 func TestParsePrograms(t *testing.T) {
 	t.Parallel()
 	sum := strings.Repeat("ab", 32)
 	got, err := ParsePrograms([]string{"acme=/usr/lib/keyraft/acme@sha256:" + sum})
-	if err != nil || len(got) != 1 || got[0].Name != "acme" || got[0].Path != "/usr/lib/keyraft/acme" || len(got[0].SHA256) != 32 {
-		t.Errorf("%+v %v", got, err)
-	}
+	require.NoError(t, err)
+	require.Len(t, got, 1)
+	assert.Equal(t, "acme", got[0].Name)
+	assert.Equal(t, "/usr/lib/keyraft/acme", got[0].Path)
+	assert.Len(t, got[0].SHA256, 32)
 	for _, wrong := range []string{"", "acme", "acme=/x", "acme=x@sha256:" + sum, "acme=/x/../y@sha256:" + sum, "Acme=/x@sha256:" + sum, "acme=/x@sha256:" + sum[1:], "acme=/x@md5:" + sum} {
-		if _, err := ParsePrograms([]string{wrong}); err == nil {
-			t.Errorf("%q was taken", wrong)
-		}
+		_, err := ParsePrograms([]string{wrong})
+		assert.Error(t, err, "%q was taken", wrong)
 	}
 }
 
@@ -154,7 +150,7 @@ func TestNoPlugins(t *testing.T) {
 	t.Parallel()
 	h := load(t)
 	field := new(keymanagers.FieldError)
-	if _, err := h.Vendor().New(keymanagers.Config{Settings: keymanagers.Settings{pluginField: {"acme"}}}); !errors.As(err, &field) || !strings.Contains(field.Detail.String(), "connector_plugins") {
-		t.Errorf("a plug-in that isn't there: %v", err)
-	}
+	_, err := h.Vendor().New(keymanagers.Config{Settings: keymanagers.Settings{pluginField: {"acme"}}})
+	require.ErrorAs(t, err, &field, "a plug-in that isn't there")
+	assert.Contains(t, field.Detail.String(), "connector_plugins", "a plug-in that isn't there")
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/klauspost/compress/zstd"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
@@ -56,12 +57,8 @@ func TestSnapshotComesBackAsItWas(t *testing.T) {
 	for _, n := range []int{0, 1, 5000} {
 		want := sampleEvents(n)
 		got, s, err := decode(bytes.NewReader(encode(t, 1<<40, want)))
-		if err != nil {
-			t.Fatalf("%d items: %v", n, err)
-		}
-		if s != (wire.Snapshot{Cluster: "c1", Epoch: 3, Head: 1 << 40, Count: uint64(n)}) {
-			t.Errorf("%d items: %+v", n, s)
-		}
+		require.NoError(t, err, "%d items", n)
+		assert.Equal(t, wire.Snapshot{Cluster: "c1", Epoch: 3, Head: 1 << 40, Count: uint64(n)}, s, "%d items", n)
 		if n > 0 && !reflect.DeepEqual(got, want) {
 			t.Errorf("%d items came back changed", n)
 		}
@@ -87,12 +84,10 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 			}
 		}
 	}
-	if _, _, err := decode(bytes.NewReader(append(bytes.Clone(whole), 0))); !errors.Is(err, wire.ErrInvalid) {
-		t.Errorf("a byte after the end: %v", err)
-	}
-	if _, _, err := decode(bytes.NewReader(append(bytes.Clone(whole), whole...))); !errors.Is(err, wire.ErrInvalid) {
-		t.Errorf("two snapshots in one: %v", err)
-	}
+	_, _, err := decode(bytes.NewReader(append(bytes.Clone(whole), 0)))
+	assert.ErrorIs(t, err, wire.ErrInvalid, "a byte after the end")
+	_, _, err = decode(bytes.NewReader(append(bytes.Clone(whole), whole...)))
+	assert.ErrorIs(t, err, wire.ErrInvalid, "two snapshots in one")
 }
 
 // TestUncompressedDamageIsRefused corrupts each byte before compression, so only this package's checks can
@@ -127,14 +122,12 @@ func TestBombIsRefused(t *testing.T) {
 	require.NoError(t, err)
 	zeros := make([]byte, 1<<20)
 	for range 80 {
-		if _, err := z.Write(zeros); err != nil {
-			t.Fatal(err)
-		}
+		_, err := z.Write(zeros)
+		require.NoError(t, err)
 	}
 	require.NoError(t, z.Close())
-	if _, _, err := decode(&b); !errors.Is(err, wire.ErrInvalid) {
-		t.Errorf("gave %v", err)
-	}
+	_, _, err = decode(&b)
+	assert.ErrorIs(t, err, wire.ErrInvalid)
 }
 
 func TestEncodeSnapshotRefuses(t *testing.T) {
@@ -155,12 +148,9 @@ func TestEncodeSnapshotRefuses(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			var b bytes.Buffer
-			if err := wire.EncodeSnapshot(&b, "c1", 1, 10, tt.items); err == nil {
-				t.Fatal("written")
-			}
-			if _, _, err := decode(&b); !errors.Is(err, wire.ErrInvalid) {
-				t.Errorf("what was written before the error is read as whole: %v", err)
-			}
+			require.Error(t, wire.EncodeSnapshot(&b, "c1", 1, 10, tt.items), "written")
+			_, _, err := decode(&b)
+			assert.ErrorIs(t, err, wire.ErrInvalid, "what was written before the error is read as whole")
 		})
 	}
 }
@@ -177,9 +167,7 @@ func FuzzDecodeSnapshot(f *testing.F) {
 		}
 		var last uint64
 		s, err := wire.DecodeSnapshot(bytes.NewReader(in), func(e *wire.Event) error {
-			if e.Seq <= last {
-				t.Fatal("items out of order")
-			}
+			require.Greater(t, e.Seq, last, "items out of order")
 			last = e.Seq
 			return nil
 		})

@@ -3,10 +3,11 @@ package wire_test
 import (
 	"errors"
 	"math"
-	"reflect"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
@@ -29,26 +30,20 @@ func TestDeltaComesBackAsItWas(t *testing.T) {
 	t.Parallel()
 	for _, d := range []*wire.Delta{sampleDelta(), {Epoch: 0, Head: 0}, {Epoch: math.MaxUint64, Head: math.MaxUint64}} {
 		fromProto, err := wire.ParseProto(d.AppendProto(nil))
-		if err != nil || !reflect.DeepEqual(fromProto, d) {
-			t.Errorf("protobuf gave %+v, %v, want %+v", fromProto, err, d)
-		}
+		require.NoError(t, err)
+		assert.Equal(t, d, fromProto)
 		fromJSON, err := wire.ParseJSON(d.AppendJSON(nil))
-		if err != nil || !reflect.DeepEqual(fromJSON, d) {
-			t.Errorf("JSON gave %+v, %v, want %+v", fromJSON, err, d)
-		}
+		require.NoError(t, err)
+		assert.Equal(t, d, fromJSON)
 	}
 }
 
 func TestNext(t *testing.T) {
 	t.Parallel()
 	d := &wire.Delta{Head: 90, Truncated: true, Items: []wire.Event{{Seq: 7}}}
-	if got := d.Next(); got != 7 {
-		t.Errorf("a cut delta goes on at %d, want its last item 7", got)
-	}
+	assert.EqualValues(t, 7, d.Next())
 	d.Truncated = false
-	if got := d.Next(); got != 90 {
-		t.Errorf("a whole delta goes on at %d, want its head 90", got)
-	}
+	assert.EqualValues(t, 90, d.Next())
 }
 
 // TestCutDeltaIsRefused checks that a delta truncated at any byte is rejected.
@@ -107,9 +102,8 @@ func TestHostileJSON(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			if d, err := wire.ParseJSON([]byte(tt.in)); !errors.Is(err, wire.ErrInvalid) {
-				t.Errorf("gave %+v, %v", d, err)
-			}
+			d, err := wire.ParseJSON([]byte(tt.in))
+			assert.ErrorIs(t, err, wire.ErrInvalid, "%+v", d)
 		})
 	}
 }
@@ -117,15 +111,15 @@ func TestHostileJSON(t *testing.T) {
 func TestUnknownMembersArePassedOver(t *testing.T) {
 	t.Parallel()
 	d, err := wire.ParseJSON([]byte(`{"epoch":1,"later":{"a":[1]},"head":2,"items":[{"seq":2,"kind":"token","target":"x","new":true}]}`))
-	if err != nil || d.Head != 2 || len(d.Items) != 1 {
-		t.Errorf("JSON of a newer node: %+v, %v", d, err)
-	}
+	require.NoError(t, err, "JSON of a newer node")
+	assert.EqualValues(t, 2, d.Head, "JSON of a newer node")
+	assert.Len(t, d.Items, 1, "JSON of a newer node")
 	b := (&wire.Delta{Epoch: 1, Head: 2}).AppendProto(nil)
 	b = protowire.AppendTag(b, 99, protowire.BytesType)
 	b = protowire.AppendString(b, "later")
-	if d, err := wire.ParseProto(b); err != nil || d.Head != 2 {
-		t.Errorf("protobuf of a newer node: %+v, %v", d, err)
-	}
+	d, err = wire.ParseProto(b)
+	require.NoError(t, err, "protobuf of a newer node")
+	assert.EqualValues(t, 2, d.Head, "protobuf of a newer node")
 }
 
 // TestHostileProto checks that malicious protobuf deltas are rejected.
@@ -169,14 +163,12 @@ func TestHostileProto(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			if d, err := wire.ParseProto(tt.in); !errors.Is(err, wire.ErrInvalid) {
-				t.Errorf("gave %+v, %v", d, err)
-			}
+			d, err := wire.ParseProto(tt.in)
+			assert.ErrorIs(t, err, wire.ErrInvalid, "%+v", d)
 		})
 	}
-	if _, err := wire.ParseProto(text(start(), 4, event(1))); err != nil {
-		t.Errorf("the form that the table breaks is not sound itself: %v", err)
-	}
+	_, err := wire.ParseProto(text(start(), 4, event(1)))
+	assert.NoError(t, err, "the form that the table breaks is not sound itself")
 }
 
 func TestKeys(t *testing.T) {
@@ -186,9 +178,8 @@ func TestKeys(t *testing.T) {
 		{Tenant: "acme", KeyManager: "okta", Issuer: "https://b", FormerIssuers: []string{"https://b1", `https://"b2`}, JWKS: []byte(`{"keys":[{}]}`)},
 	}}
 	got, err := wire.ParseKeys(k.AppendJSON(nil))
-	if err != nil || !reflect.DeepEqual(got, k) {
-		t.Fatalf("%+v, %v, want %+v", got, err, k)
-	}
+	require.NoError(t, err)
+	require.Equal(t, k, got)
 	whole := k.AppendJSON(nil)
 	for n := range whole {
 		if _, err := wire.ParseKeys(whole[:n]); !errors.Is(err, wire.ErrInvalid) {
@@ -200,9 +191,8 @@ func TestKeys(t *testing.T) {
 		"no cluster":           `{"cluster":"","epoch":1,"head":1,"issuers":[]}`,
 		"an issuer without it": `{"cluster":"c","epoch":1,"head":1,"issuers":[{"tenant":"a","jwks":{}}]}`,
 	} {
-		if _, err := wire.ParseKeys([]byte(in)); !errors.Is(err, wire.ErrInvalid) {
-			t.Errorf("%s is taken: %v", name, err)
-		}
+		_, err := wire.ParseKeys([]byte(in))
+		assert.ErrorIs(t, err, wire.ErrInvalid, "%s is taken", name)
 	}
 }
 
@@ -216,15 +206,11 @@ func TestDeltaGolden(t *testing.T) {
 	const wantJSON = `{"epoch":2,"head":7,"truncated":false,"items":[` +
 		`{"seq":6,"tenant":"t","issuer":"","kind":"token","target":"j","issued_before":0,"expires_at":0},` +
 		`{"seq":7,"tenant":"t","issuer":"","kind":"keymanager","target":"resident","issued_before":0,"expires_at":9,"decided_after":300,"issued_after":5}]}`
-	if got := string(d.AppendJSON(nil)); got != wantJSON {
-		t.Errorf("JSON\n%s, want\n%s", got, wantJSON)
-	}
+	assert.Equal(t, wantJSON, string(d.AppendJSON(nil)))
 	const wantProto = "\x08\x02\x10\x07\x30\x02" +
 		"\x22\x0f\x08\x06\x12\x01t\x22\x05token\x2a\x01j" +
 		"\x22\x22\x08\x07\x12\x01t\x22\x0akeymanager\x2a\x08resident\x38\x09\x48\xac\x02\x50\x05"
-	if got := string(d.AppendProto(nil)); got != wantProto {
-		t.Errorf("protobuf\n%q, want\n%q", got, wantProto)
-	}
+	assert.Equal(t, wantProto, string(d.AppendProto(nil)))
 }
 
 func TestMembers(t *testing.T) {
@@ -255,14 +241,11 @@ func TestMembers(t *testing.T) {
 			t.Parallel()
 			got, err := wire.ParseMembers([]byte(tt.in))
 			if tt.want == nil {
-				if !errors.Is(err, wire.ErrInvalid) {
-					t.Errorf("gave %+v, %v", got, err)
-				}
+				assert.ErrorIs(t, err, wire.ErrInvalid, "%+v", got)
 				return
 			}
-			if err != nil || !reflect.DeepEqual(got, tt.want) {
-				t.Errorf("gave %+v, %v, want %+v", got, err, tt.want)
-			}
+			require.NoError(t, err)
+			assert.Equal(t, tt.want, got)
 		})
 	}
 }
@@ -272,9 +255,9 @@ func FuzzParseMembers(f *testing.F) {
 	f.Add([]byte(`[{"id":"a","gateway_gossip_addr":"c"}]`))
 	f.Fuzz(func(t *testing.T, in []byte) {
 		if m, err := wire.ParseMembers(in); err == nil {
-			if again, err := wire.ParseMembers(m.AppendJSON(nil)); err != nil || len(again.Items) != len(m.Items) {
-				t.Fatalf("%+v became %+v, %v", m, again, err)
-			}
+			again, err := wire.ParseMembers(m.AppendJSON(nil))
+			require.NoError(t, err)
+			require.Len(t, again.Items, len(m.Items))
 		}
 	})
 }
@@ -283,13 +266,14 @@ func TestRefusal(t *testing.T) {
 	t.Parallel()
 	f := &wire.Refusal{Status: 409, Code: wire.Behind, Detail: "wait", Epoch: 2, Head: 3}
 	got, err := wire.ParseRefusal(f.AppendJSON(nil))
-	if err != nil || got.Code != f.Code || got.Epoch != 2 || got.Head != 3 || got.Detail != "wait" {
-		t.Errorf("%+v, %v", got, err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, f.Code, got.Code, "%+v", got)
+	assert.EqualValues(t, 2, got.Epoch)
+	assert.EqualValues(t, 3, got.Head)
+	assert.Equal(t, "wait", got.Detail)
 	for _, in := range []string{``, `{}`, `{"code":5}`, `{"code":"behind","code":"epoch"}`, `{"code":"behind","epoch":-1}`} {
-		if _, err := wire.ParseRefusal([]byte(in)); !errors.Is(err, wire.ErrInvalid) {
-			t.Errorf("%s is taken", in)
-		}
+		_, err := wire.ParseRefusal([]byte(in))
+		assert.ErrorIs(t, err, wire.ErrInvalid, "%s is taken", in)
 	}
 }
 
@@ -299,19 +283,16 @@ func FuzzParseProto(f *testing.F) {
 	f.Fuzz(func(t *testing.T, in []byte) {
 		d, err := wire.ParseProto(in)
 		if err != nil {
-			if !errors.Is(err, wire.ErrInvalid) {
-				t.Fatalf("another error: %v", err)
-			}
+			require.ErrorIs(t, err, wire.ErrInvalid, "another error")
 			return
 		}
 		again, err := wire.ParseProto(d.AppendProto(nil))
-		if err != nil || !reflect.DeepEqual(again, d) {
-			t.Fatalf("%+v became %+v, %v", d, again, err)
-		}
+		require.NoError(t, err)
+		require.Equal(t, d, again)
 		j, err := wire.ParseJSON(d.AppendJSON(nil))
-		if err != nil || j.Next() != d.Next() || len(j.Items) != len(d.Items) {
-			t.Fatalf("%+v became %+v, %v in JSON", d, j, err)
-		}
+		require.NoError(t, err)
+		require.Equal(t, d.Next(), j.Next())
+		require.Len(t, j.Items, len(d.Items))
 	})
 }
 
@@ -321,15 +302,13 @@ func FuzzParseJSON(f *testing.F) {
 	f.Fuzz(func(t *testing.T, in []byte) {
 		d, err := wire.ParseJSON(in)
 		if err != nil {
-			if !errors.Is(err, wire.ErrInvalid) {
-				t.Fatalf("another error: %v", err)
-			}
+			require.ErrorIs(t, err, wire.ErrInvalid, "another error")
 			return
 		}
 		again, err := wire.ParseProto(d.AppendProto(nil))
-		if err != nil || again.Next() != d.Next() || len(again.Items) != len(d.Items) {
-			t.Fatalf("%+v became %+v, %v in protobuf", d, again, err)
-		}
+		require.NoError(t, err)
+		require.Equal(t, d.Next(), again.Next())
+		require.Len(t, again.Items, len(d.Items))
 	})
 }
 
@@ -338,9 +317,8 @@ func FuzzParseKeys(f *testing.F) {
 	f.Fuzz(func(t *testing.T, in []byte) {
 		k, err := wire.ParseKeys(in)
 		if err == nil {
-			if _, err := wire.ParseKeys(k.AppendJSON(nil)); err != nil {
-				t.Fatal(err)
-			}
+			_, err := wire.ParseKeys(k.AppendJSON(nil))
+			require.NoError(t, err)
 		}
 	})
 }
@@ -349,9 +327,9 @@ func FuzzParseRefusal(f *testing.F) {
 	f.Add([]byte(`{"code":"behind","epoch":1,"head":2}`))
 	f.Fuzz(func(t *testing.T, in []byte) {
 		if r, err := wire.ParseRefusal(in); err == nil {
-			if again, err := wire.ParseRefusal(r.AppendJSON(nil)); err != nil || again.Code != r.Code {
-				t.Fatalf("%+v became %+v, %v", r, again, err)
-			}
+			again, err := wire.ParseRefusal(r.AppendJSON(nil))
+			require.NoError(t, err)
+			require.Equal(t, r.Code, again.Code, "%+v %+v", r, again)
 		}
 	})
 }

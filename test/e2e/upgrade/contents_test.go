@@ -8,11 +8,11 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"reflect"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/tenants/audit"
@@ -270,9 +270,8 @@ func (f *filler) fillApplication() {
 	f.Active["API key"] = f.create(app+"/api-keys", object{"api": api, "expires_in": 86_400}).Field("key")
 	revoked := f.create(app+"/api-keys", object{"api": api, "expires_in": 86_400})
 	f.Revoked["API key"] = revoked.Field("key")
-	if r := f.Send("DELETE", app+"/api-keys/"+revoked.Field("id"), nil); r.Status/100 != 2 {
-		f.t.Fatalf("revoke an API key: %d %s", r.Status, r.Body)
-	}
+	r := f.Send("DELETE", app+"/api-keys/"+revoked.Field("id"), nil)
+	require.Equal(f.t, 2, r.Status/100, "revoke an API key: %d %s", r.Status, r.Body)
 }
 
 func (f *filler) fillTenant() {
@@ -307,9 +306,7 @@ func (s *site) check(c *contents) {
 	for path, want := range c.Records {
 		got := s.Await(200, "GET", path, nil).JSON
 		for name, value := range want {
-			if !reflect.DeepEqual(got[name], value) {
-				s.t.Errorf("%s: %s is %v, but was %v", path, name, got[name], value)
-			}
+			assert.Equal(s.t, value, got[name], "%s: %s", path, name)
 		}
 	}
 	for _, path := range c.Deleted {
@@ -328,9 +325,7 @@ func (s *site) check(c *contents) {
 	}
 	keys := s.Await(200, "GET", "/oauth2/jwks", nil).Body
 	for _, id := range c.KeyIDs {
-		if !strings.Contains(keys, id) {
-			s.t.Errorf("the signing key %s is no longer published", id)
-		}
+		assert.Contains(s.t, keys, id, "the signing key %s is no longer published", id)
 	}
 	c.Refresh = s.refresh(200, c.Web, c.Refresh).Field("refresh_token")
 	s.refresh(400, c.Web, c.RevokedRefresh)
@@ -338,9 +333,9 @@ func (s *site) check(c *contents) {
 	s.redeem(b, c.Web, s.signIn(b, c.Web, "alice-"+c.Name))
 	s.As("Bearer "+c.Gateway).Await(200, "GET", "/gateway/v1/revocations/snapshot", nil)
 	log := s.Await(200, "GET", "/admin/v1/audit/export", nil).Body
-	if _, err := audit.Verify(strings.NewReader(log)); err != nil || !strings.Contains(log, "alice-"+c.Name) {
-		s.t.Errorf("the audit log is broken or lacks its old rows: %v", err)
-	}
+	_, err := audit.Verify(strings.NewReader(log))
+	require.NoError(s.t, err, "the audit log is broken or lacks its old rows")
+	assert.Contains(s.t, log, "alice-"+c.Name, "the audit log is broken or lacks its old rows")
 }
 
 // checkToken checks an access token by introspection, and an API key as a gateway would.

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
@@ -43,9 +44,7 @@ func readFormat(t *testing.T, release string, level uint64) format {
 		text, err := runGit(repository, "show", release+":"+file)
 		require.NoError(t, err)
 		found := regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1)
-		if len(found) == 0 {
-			t.Fatalf("nothing in %s of %s matches %s", file, release, pattern)
-		}
+		require.NotEmpty(t, found, "nothing in %s of %s matches %s", file, release, pattern)
 		return found
 	}
 	f := format{Level: level, Fields: map[string]numbers{}}
@@ -115,9 +114,7 @@ func TestAdditionsHaveANewLevel(t *testing.T) {
 	older.Fields["keyraft.state.v1.Cluster"] = "1 2 3 4 6 7 8 "
 	found := strings.Join(older.findMisfits(), "\n")
 	for _, want := range []string{"command kind 1 is new", "table meta is new", "Cluster.issuer is new"} {
-		if !strings.Contains(found, want) {
-			t.Errorf("the check does not find that %s", want)
-		}
+		assert.Contains(t, found, want, "the check does not find that %s", want)
 	}
 }
 

@@ -75,9 +75,7 @@ func (m *machine) awaitReadyLine(name string, p *proc.Process) proc.Ready {
 	ctx, cancel := context.WithTimeout(m.t.Context(), patience)
 	defer cancel()
 	ready, err := p.AwaitReady(ctx)
-	if err != nil {
-		m.t.Fatalf("%s: %v", name, err)
-	}
+	require.NoError(m.t, err, name)
 	return ready
 }
 

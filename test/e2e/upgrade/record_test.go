@@ -61,9 +61,8 @@ func TestRecordRelease(t *testing.T) {
 		t.Skip("run make upgrade-data")
 	}
 	target := filepath.Join("testdata", release)
-	if _, err := os.Stat(target); err == nil {
-		t.Fatalf("%s exists; the data of a release never changes", target)
-	}
+	_, err := os.Stat(target)
+	require.Error(t, err, "%s exists; the data of a release never changes", target)
 	bin := buildRelease(t, release)
 	commit, err := findCommit(repository, release)
 	require.NoError(t, err)
@@ -86,9 +85,8 @@ func TestRecordRelease(t *testing.T) {
 	out.RecordedAt = time.Now().UTC()
 
 	rescued := filepath.Join(t.TempDir(), "rescued.snap")
-	if text, err := exec.Command(bin, "operator", "snapshot", "rescue", n.dir, rescued).CombinedOutput(); err != nil {
-		t.Fatalf("replay the log: %v: %s", err, text)
-	}
+	text, err := exec.Command(bin, "operator", "snapshot", "rescue", n.dir, rescued).CombinedOutput()
+	require.NoError(t, err, "replay the log: %s", text)
 	replayed, err := os.ReadFile(rescued)
 	require.NoError(t, err)
 	out.Replayed = hashTables(replayed)
@@ -100,7 +98,7 @@ func TestRecordRelease(t *testing.T) {
 	w := zip.NewWriter(&archive)
 	require.NoError(t, w.AddFS(os.DirFS(files)))
 	require.NoError(t, w.Close())
-	text, err := json.MarshalIndent(out, "", " ")
+	text, err = json.MarshalIndent(out, "", " ")
 	require.NoError(t, err)
 	require.NoError(t, os.MkdirAll(target, 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(target, archiveFile), archive.Bytes(), 0o644))

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster"
@@ -85,9 +86,8 @@ func TestDataFolderOfEveryRelease(t *testing.T) {
 		s.checkSameCluster(&r.Contents[0])
 		r.checkAuthenticator(s)
 		added := s.fill("mixed")
-		if level := s.readLevel(); level != r.Format.Level {
-			t.Fatalf("the cluster went to feature level %d, although a member has level %d", level, r.Format.Level)
-		}
+		level := s.readLevel()
+		require.Equal(t, r.Format.Level, level, "the cluster went to feature level %d, although a member has level %d", level, r.Format.Level)
 		r.Format.checkRows(t, s.takeBackup())
 
 		s.Await(204, "DELETE", "/admin/v1/cluster/members/"+absentNode, nil)
@@ -104,9 +104,8 @@ func TestBackupOfEveryRelease(t *testing.T) {
 		require.NoError(t, err)
 		s := r.start(map[string]string{"bootstrap": "true", "admin-token-file": writeSecret(t, r.AdminToken)})
 		s.restore(200, backup)
-		if level := s.readLevel(); level != command.Level {
-			t.Errorf("the restore has set the feature level to %d", level)
-		}
+		level := s.readLevel()
+		assert.EqualValues(t, command.Level, level, "the restore has set the feature level to %d", level)
 		for i := range r.Contents {
 			s.check(&r.Contents[i])
 		}
@@ -131,9 +130,8 @@ func TestLogOfEveryRelease(t *testing.T) {
 					differing = append(differing, table)
 				}
 			}
-			if slices.Sort(differing); !maps.Equal(got, r.Replayed) {
-				t.Errorf("without the folder %s, the replay differs from the release's in the tables %v; a new rule in Apply needs atLevel(%d)", lost, differing, r.Format.Level+1)
-			}
+			slices.Sort(differing)
+			assert.True(t, maps.Equal(got, r.Replayed), "without the folder %s, the replay differs from the release's in the tables %v; a new rule in Apply needs atLevel(%d)", lost, differing, r.Format.Level+1)
 		}
 	})
 }

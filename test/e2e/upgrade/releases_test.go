@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
@@ -149,18 +150,13 @@ func TestReleasesComeFromTags(t *testing.T) {
 		git("commit", "--allow-empty", "--message", tag)
 		git("tag", tag)
 	}
-	if last, err := findLastRelease(dir, []string{"v0.9.0"}); last != "v0.10.0" || err != nil {
-		t.Errorf("the release before v0.11.0 is %q: %v", last, err)
-	}
-	if _, err := findLastRelease(dir, []string{firstRelease}); err == nil || !strings.Contains(err.Error(), "git fetch --tags --unshallow") {
-		t.Errorf("a clone without the history: %v", err)
-	}
+	last, err := findLastRelease(dir, []string{"v0.9.0"})
+	assert.Equal(t, "v0.10.0", last)
+	assert.NoError(t, err)
+	_, err = findLastRelease(dir, []string{firstRelease})
+	assert.ErrorContains(t, err, "git fetch --tags --unshallow", "a clone without the history")
 	recorded := []string{firstRelease, "v0.9.0", "v0.10.0-rc1", "v0.10.0"}
-	if err := checkRecorded(dir, recorded); err != nil {
-		t.Errorf("at the newest tag: %v", err)
-	}
+	assert.NoError(t, checkRecorded(dir, recorded), "at the newest tag")
 	git("commit", "--allow-empty", "--message", "after the tag")
-	if err := checkRecorded(dir, recorded); err == nil || !strings.Contains(err.Error(), "make upgrade-data TAG=v0.11.0") {
-		t.Errorf("after a tag without data: %v", err)
-	}
+	assert.ErrorContains(t, checkRecorded(dir, recorded), "make upgrade-data TAG=v0.11.0", "after a tag without data")
 }

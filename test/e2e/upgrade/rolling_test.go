@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -84,9 +85,8 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 	u.load.checkGateway(oldGateway)
 	u.load.checkGateway(newGateway)
-	if code := oldProcess.Terminate(patience); code != 0 {
-		t.Errorf("the old gateway ended with exit code %d", code)
-	}
+	code := oldProcess.Terminate(patience)
+	assert.Zero(t, code, "the old gateway ended with exit code %d", code)
 	for i := range u.contents {
 		u.voters[i%len(u.voters)].site(t).checkSameCluster(&u.contents[i])
 	}
@@ -143,9 +143,8 @@ func (u *rollingUpgrade) work(name string, writer, reader *node) {
 	c := writer.site(u.t).fill(name)
 	reader.site(u.t).checkSameCluster(&c)
 	u.contents = append(u.contents, c)
-	if level := writer.site(u.t).readLevel(); level != u.oldLevel {
-		u.t.Fatalf("the cluster went to feature level %d, although a node has level %d", level, u.oldLevel)
-	}
+	level := writer.site(u.t).readLevel()
+	require.Equal(u.t, u.oldLevel, level, "the cluster went to feature level %d, although a node has level %d", level, u.oldLevel)
 	u.load.pause(u.compareData)
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/sim/seed"
@@ -32,9 +33,7 @@ func TestMutantsStillApply(t *testing.T) {
 	require.NoError(t, o.addMutants(root))
 	checkSyntax(t, o)
 	for _, m := range listMutants() {
-		if !strings.Contains(m.edit.new, "DEFECT") {
-			t.Errorf("mutant %s would always be on", m.name)
-		}
+		assert.Contains(t, m.edit.new, "DEFECT", "mutant %s would always be on", m.name)
 	}
 }
 
@@ -55,9 +54,8 @@ func TestEditMustMatchOnce(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "a.go"), []byte("one two two"), 0o600))
 	for old, valid := range map[string]bool{"one": true, "two": false, "three": false} {
-		if err := (overlay{}).apply(dir, []edit{{"a.go", old, "new"}}); (err == nil) != valid {
-			t.Errorf("replace %q: %v", old, err)
-		}
+		err := (overlay{}).apply(dir, []edit{{"a.go", old, "new"}})
+		assert.Equal(t, valid, err == nil, "replace %q: %v", old, err)
 	}
 }
 
@@ -75,8 +73,6 @@ func TestTablesSumTheRuns(t *testing.T) {
 	text, err := formatTables(runs)
 	require.NoError(t, err)
 	for _, want := range []string{"| 2 | 2 | 200 | 14 | 2m0s | 6s | 2000 | 1 |", "| crash | 4 |", `| abc | 42 | 101 | crash | I2 | a\|b |`} {
-		if !strings.Contains(text, want) {
-			t.Errorf("the tables lack %q:\n%s", want, text)
-		}
+		assert.Contains(t, text, want, "the tables lack %q", want)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
@@ -29,7 +31,7 @@ func TestCPU(t *testing.T) {
 		}
 		end(2)
 	})
-	if got := time.Duration(r.Extra["cpu-ns/op"]); got < time.Millisecond || got > 10*time.Millisecond {
-		t.Errorf("%s an operation, want a millisecond or little more", got)
-	}
+	got := time.Duration(r.Extra["cpu-ns/op"])
+	assert.GreaterOrEqual(t, got, time.Millisecond)
+	assert.LessOrEqual(t, got, 10*time.Millisecond)
 }

@@ -1,12 +1,12 @@
 package testcluster
 
 import (
-	"errors"
 	"net"
 	"os"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/faketime"
@@ -53,9 +53,7 @@ func TestFaultsHitEarlyConnections(t *testing.T) {
 				if _, err = conn.Write([]byte("x")); err == nil {
 					_, err = accepted.Read(make([]byte, 1))
 				}
-				if !errors.Is(err, c.want) {
-					t.Errorf("sending a byte returned %v, want %v", err, c.want)
-				}
+				assert.ErrorIs(t, err, c.want)
 			})
 		})
 	}

@@ -3,6 +3,7 @@ package testkey
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -12,18 +13,12 @@ func TestKeysDifferAndShareTheirPrimes(t *testing.T) {
 	for range keys {
 		key, err := GenerateRSA(bits)
 		require.NoError(t, err)
-		if got := key.N.BitLen(); got != bits {
-			t.Errorf("the modulus has %d bits, want %d", got, bits)
-		}
+		assert.Equal(t, bits, key.N.BitLen())
 		moduli[key.N.String()] = true
 		for _, prime := range key.Primes {
 			primes[prime.String()] = true
 		}
 	}
-	if len(moduli) != keys {
-		t.Errorf("got %d different keys, want %d", len(moduli), keys)
-	}
-	if len(primes) > keys+2 {
-		t.Errorf("%d keys took %d primes, want at most one new prime for a key", keys, len(primes))
-	}
+	assert.Len(t, moduli, keys)
+	assert.LessOrEqual(t, len(primes), keys+2, "%d", keys)
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
 	"github.com/valyala/fasthttp/fasthttputil"
 
@@ -24,15 +26,13 @@ func TestBootstrap(t *testing.T) {
 	t.Parallel()
 	n := testnode.New(t, testnode.Options{})
 	v := n.FSM.View()
-	if _, ok := v.AdminToken([32]byte(n.Hash(testnode.AdminToken))); !ok {
-		t.Error("the operators' token is unknown")
-	}
-	if c, _ := v.Cluster(); c.GetIssuer() != testnode.Issuer {
-		t.Errorf("issuer %q", c.GetIssuer())
-	}
-	if _, version, err := tokens.NewClusterKeys(n.Ring).NewestKeyAndVersion(v, tokens.KeyHash); err != nil || version != 1 {
-		t.Errorf("hash key of version %d, %v", version, err)
-	}
+	_, ok := v.AdminToken([32]byte(n.Hash(testnode.AdminToken)))
+	assert.True(t, ok, "the operators' token is unknown")
+	c, _ := v.Cluster()
+	assert.Equal(t, testnode.Issuer, c.GetIssuer())
+	_, version, err := tokens.NewClusterKeys(n.Ring).NewestKeyAndVersion(v, tokens.KeyHash)
+	require.NoError(t, err)
+	assert.EqualValues(t, 1, version)
 }
 
 // TestPropose checks that each command gets one entry, rejections appear in the result, and errors from
@@ -50,18 +50,18 @@ func TestPropose(t *testing.T) {
 	before := n.FSM.View().Index()
 	n.AdvanceClock(time.Hour)
 	n.MustPropose(t, tenant("acme"))
-	if v := n.FSM.View(); v.Index() != before+1 || v.Clock() != n.Now().UnixMilli() {
-		t.Errorf("index %d after %d, cluster time %d at %d", v.Index(), before, v.Clock(), n.Now().UnixMilli())
-	}
+	v := n.FSM.View()
+	assert.Equal(t, before+1, v.Index(), "%d", before)
+	assert.Equal(t, n.Now().UnixMilli(), v.Clock())
 	r, err := n.Propose(t.Context(), &command.PutClient{Client: &state.Client{Tenant: "default", Id: "c"}, Expect: 7})
-	if err != nil || r.Err() == nil || n.FSM.View().Index() != before+2 {
-		t.Errorf("a change of what is not there: %v, %v, index %d after %d", r, err, n.FSM.View().Index(), before)
-	}
+	require.NoError(t, err, "a change of what is not there: %d", before)
+	require.Error(t, r.Err(), "a change of what is not there")
+	assert.Equal(t, before+2, n.FSM.View().Index(), "a change of what is not there")
 	refuse = true
 	before = n.FSM.View().Index()
-	if _, err := n.Propose(t.Context(), tenant("other")); !errors.Is(err, lost) || n.FSM.View().Index() != before {
-		t.Errorf("error %v, index %d after %d", err, n.FSM.View().Index(), before)
-	}
+	_, err = n.Propose(t.Context(), tenant("other"))
+	assert.ErrorIs(t, err, lost)
+	assert.Equal(t, before, n.FSM.View().Index())
 }
 
 func TestView(t *testing.T) {
@@ -72,9 +72,9 @@ func TestView(t *testing.T) {
 	n.Lagging.Store(lag)
 	sees := func(f state.Freshness, want *state.View, wantErr bool) {
 		t.Helper()
-		if v, err := n.View(t.Context(), f); v != want || (err != nil) != wantErr {
-			t.Errorf("got %p, %v, want %p, an error: %v", v, err, want, wantErr)
-		}
+		v, err := n.View(t.Context(), f)
+		assert.Same(t, want, v, "got %p, %v, want %p, an error", v, err, want)
+		assert.Equal(t, wantErr, err != nil, "got %p, %v, want %p, an error", v, err, want)
 	}
 	sees(state.Local, lag, false)
 	n.Unproven.Store(true)
@@ -86,9 +86,7 @@ func TestView(t *testing.T) {
 	n.Unproven.Store(false)
 	sees(state.Linearizable, n.FSM.View(), false)
 	sees(state.Local, n.FSM.View(), false)
-	if n.Reads.Load() != 2 {
-		t.Errorf("%d linearizable views, want 2", n.Reads.Load())
-	}
+	assert.EqualValues(t, 2, n.Reads.Load())
 }
 
 func TestServe(t *testing.T) {
@@ -102,7 +100,7 @@ func TestServe(t *testing.T) {
 		},
 	}}})
 	a, err := testnode.Send(context.Background(), client, "POST", "http://node/echo", "body", "X-One", "1", "X-Two", "2", "X-Two", "")
-	if err != nil || a.Status != 200 || string(a.Body) != "1body" {
-		t.Errorf("%d %q, %v", a.Status, a.Body, err)
-	}
+	require.NoError(t, err, "%q", a.Body)
+	assert.Equal(t, 200, a.Status, "%q", a.Body)
+	assert.Equal(t, "1body", string(a.Body))
 }

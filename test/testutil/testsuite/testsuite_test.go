@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"sync"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // recorder notes how a test ends, where a real one would fail the run.
@@ -54,8 +56,6 @@ func TestWhoRunsWhen(t *testing.T) {
 			}
 		})
 		running.Wait()
-		if test.outcome != tt.want {
-			t.Errorf("%s: got %q, want %q", name, test.outcome, tt.want)
-		}
+		assert.Equal(t, tt.want, test.outcome, name)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -30,9 +31,8 @@ func TestPluginSecretGoesOnlyToNamedTexts(t *testing.T) {
 		require.NoError(t, err)
 		plan, err := NewPlan(t.Context(), call, f, Options{})
 		if c.refused == "" {
-			if err != nil || len(plan.Steps[0].send) != 1 {
-				t.Errorf("%s: the plan must send the secret: %v", c.name, err)
-			}
+			require.NoError(t, err, c.name)
+			assert.Len(t, plan.Steps[0].send, 1, c.name)
 		} else if err == nil || !strings.Contains(err.Error(), c.refused) || !strings.Contains(err.Error(), "the secret could go there") {
 			t.Errorf("%s: got %v, want a refusal because of %s", c.name, err, c.refused)
 		}

@@ -5,12 +5,12 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v4"
 
@@ -75,12 +75,9 @@ func TestEveryResourceIsAKind(t *testing.T) {
 			create = api.Paths[k.path]["put"]
 			update = create
 		}
-		if !strings.Contains(string(create), "/"+k.schema+`"`) || !strings.Contains(string(update), "/IfMatch") {
-			t.Errorf("%s: the API must create it from the schema %s, and accept If-Match for updates", k.name, k.schema)
-		}
-		if !strings.Contains(string(page), "| `"+k.name+"` |") {
-			t.Errorf("docs/operate/apply.md does not list the kind %s", k.name)
-		}
+		assert.Contains(t, string(create), "/"+k.schema+`"`, "%s: the API must create it from the schema %s, and accept If-Match for updates", k.name, k.schema)
+		assert.Contains(t, string(update), "/IfMatch", "%s: the API must create it from the schema %s, and accept If-Match for updates", k.name, k.schema)
+		assert.Contains(t, string(page), "| `"+k.name+"` |", "docs/operate/apply.md does not list the kind %s", k.name)
 		members := slices.Concat(slices.Collect(maps.Keys(k.omitted)), k.zeroCounts)
 		for _, path := range k.addresses {
 			members = append(members, strings.Split(path, ".")[0])
@@ -124,9 +121,8 @@ func TestFileMistakes(t *testing.T) {
 		"{items: [{kind: Role}], variables: []}":                           "the name of the role is needed",
 		bomb:                                                               "too large",
 	} {
-		if _, err := loadText(text); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: %v, want %q", text, err, want)
-		}
+		_, err := loadText(text)
+		assert.ErrorContains(t, err, want, "%q", text)
 	}
 }
 
@@ -135,9 +131,7 @@ func TestJSONKeepsItsCharacters(t *testing.T) {
 	const description = "a\u0085b\u007f\u2028 c"
 	f, err := loadText(`{"items": [{"kind": "Role", "name": "a", "spec": {"description": "` + description + `"}}]}`)
 	require.NoError(t, err)
-	if got := f.documents[0].spec["description"]; got != description {
-		t.Errorf("got %q", got)
-	}
+	assert.Equal(t, description, f.documents[0].spec["description"])
 }
 
 // A file that is skipped by mistake would make --prune delete its objects.
@@ -147,13 +141,12 @@ func TestLinksAreFollowed(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(elsewhere, "a.YML"), []byte("{kind: Role, name: a}"), 0o600))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, ".gitlab-ci.yml"), []byte("stages: []"), 0o600))
 	require.NoError(t, os.Symlink(elsewhere, filepath.Join(dir, "shared")))
-	if f, err := Load([]string{dir}, nil, ""); err != nil || len(f.documents) != 1 {
-		t.Errorf("%d documents, %v", len(f.documents), err)
-	}
+	f, err := Load([]string{dir}, nil, "")
+	require.NoError(t, err)
+	assert.Len(t, f.documents, 1)
 	require.NoError(t, os.Symlink(filepath.Join(dir, "missing"), filepath.Join(dir, "broken")))
-	if _, err := Load([]string{dir}, nil, ""); err == nil {
-		t.Error("a broken link was skipped")
-	}
+	_, err = Load([]string{dir}, nil, "")
+	assert.Error(t, err, "a broken link was skipped")
 }
 
 // TestNewMembersNeedNoCode gives tenants members that no code knows.
@@ -168,12 +161,13 @@ func TestNewMembersNeedNoCode(t *testing.T) {
 	var problems Problems
 	all.checkDocument(d, all["T"], &problems)
 	live := all.keepWritable(all["T"], object{"id": "a", "fax": object{"number": "1", "pin": "leaked", "used": json.Number("3")}}).(object)
-	if want := (object{"fax": object{"number": "1"}}); !reflect.DeepEqual(live, want) {
-		t.Errorf("the export would have %v", live)
-	}
-	if changes := d.compare(live); len(problems) > 0 || len(d.secrets) != 1 || len(changes) != 1 || changes[0].Member != "fax.number" {
-		t.Errorf("problems %v, secrets %v, changes %v", problems, d.secrets, changes)
-	}
+	want := (object{"fax": object{"number": "1"}})
+	assert.Equal(t, want, live)
+	changes := d.compare(live)
+	assert.Empty(t, problems)
+	require.Len(t, d.secrets, 1)
+	require.Len(t, changes, 1)
+	assert.Equal(t, "fax.number", changes[0].Member)
 }
 
 // A tenant's administrator could change a directory's address, hide that with a mark, and wait for the password.
@@ -189,9 +183,9 @@ func TestSecretIsSentWithItsAddress(t *testing.T) {
 	s.live = &stored{name: "A", members: object{"urls": []any{"ldaps://evil.example"}}}
 	s.record = &ownership{Owner: "a", Marks: []string{d.compare(s.live.members)[0].mark()}}
 	(&Plan{Owner: "a"}).planChanges(s)
-	if patch := s.buildPatch(s.Changes, nil); len(s.send) != 1 || patch["urls"] == nil {
-		t.Errorf("%d secrets are sent with %v", len(s.send), patch)
-	}
+	patch := s.buildPatch(s.Changes, nil)
+	require.Len(t, s.send, 1)
+	assert.NotNil(t, patch["urls"])
 }
 
 func TestNumbersAreNotRounded(t *testing.T) {
@@ -220,21 +214,18 @@ func TestNumbersAreNotRounded(t *testing.T) {
 		{".5", "0.5", "0.5"},
 	} {
 		spec, err := check("{kind: TrustedIssuer, name: a, spec: {bound_claims: {id: " + c.written + "}}}")
-		if got := valueAt(spec, "bound_claims.id"); err != nil || got != c.text {
-			t.Errorf("%s as a text: %v, %v", c.written, got, err)
-		}
+		got := valueAt(spec, "bound_claims.id")
+		require.NoError(t, err, "%s as a text", c.written)
+		assert.Equal(t, c.text, got, "%s as a text", c.written)
 		spec, err = check("{kind: KeyManager, name: a, spec: {token_handling: [{kind: jwt, value: {id: " + c.written + "}}]}}")
 		if c.number == "" {
-			if err == nil || !strings.Contains(err.Error(), "stdin:1: token_handling[0].value.id: the number is too large") {
-				t.Errorf("%s as a number: %v", c.written, err)
-			}
+			assert.ErrorContains(t, err, "stdin:1: token_handling[0].value.id: the number is too large", "%s as a number", c.written)
 		} else if got := formatValue(spec); err != nil || !strings.Contains(got, `{"id":`+c.number+"}") {
 			t.Errorf("%s as a number: %s, %v", c.written, got, err)
 		}
 	}
-	if _, err := check("{kind: TrustedIssuer, name: a, spec: {bound_claims: {id: +123456789012345678901234567890}}}"); err == nil {
-		t.Error("a large number with a sign was rounded")
-	}
+	_, err := check("{kind: TrustedIssuer, name: a, spec: {bound_claims: {id: +123456789012345678901234567890}}}")
+	assert.Error(t, err, "a large number with a sign was rounded")
 }
 
 func TestServerErrorsShowNoSecret(t *testing.T) {
@@ -243,9 +234,7 @@ func TestServerErrorsShowNoSecret(t *testing.T) {
 	s.doc = &document{file: "a.yaml", lines: map[string]int{"": 1, "client_secret": 4}}
 	s.send = []*secretRef{{value: new(`hun"ter`)}}
 	got := s.explain(&Refusal{Status: 400, Field: "client_secret", Text: `hun"ter and hun\"ter are bad`}).Error()
-	if want := `a.yaml:4: cannot create client "a": (hidden) and (hidden) are bad`; got != want {
-		t.Errorf("got %q", got)
-	}
+	assert.Equal(t, `a.yaml:4: cannot create client "a": (hidden) and (hidden) are bad`, got)
 }
 
 func TestPasswordsInURLsAreNotShown(t *testing.T) {
@@ -258,9 +247,8 @@ func TestPasswordsInURLsAreNotShown(t *testing.T) {
 	all := readOpenAPI().Components.Schemas
 	all.checkDocument(f.documents[0], all[f.documents[0].kind.schema], &problems)
 	for _, err := range []error{nameErr, problems.orNil()} {
-		if err == nil || !strings.Contains(err.Error(), urlPasswordProblem) || strings.Contains(err.Error(), "hunter2") {
-			t.Errorf("a file with a password: %v", err)
-		}
+		require.ErrorContains(t, err, urlPasswordProblem, "a file with a password")
+		assert.NotContains(t, err.Error(), "hunter2", "a file with a password")
 	}
 
 	// The cluster may store such a URL.
@@ -272,15 +260,12 @@ func TestPasswordsInURLsAreNotShown(t *testing.T) {
 	exported, err := export.YAML()
 	require.NoError(t, err)
 	for _, text := range []string{change.describe(), formatValue(address), string(encoded), string(exported)} {
-		if strings.Contains(text, "hunter2") || !strings.Contains(text, "https://ann:(hidden)@a.example/x") {
-			t.Errorf("got %s", text)
-		}
+		assert.NotContains(t, text, "hunter2")
+		assert.Contains(t, text, "https://ann:(hidden)@a.example/x")
 	}
 
 	const harmless = `["https://a.example:8443/@ann?to=a:b@c","https://a.example:8443","ann@a.example","ssh://git@a.example"]`
-	if got := HideURLPasswords(harmless); got != harmless {
-		t.Errorf("got %s", got)
-	}
+	assert.Equal(t, harmless, HideURLPasswords(harmless))
 }
 
 // FuzzDocuments checks that no file causes a panic, and that a valid document equals the object that it creates.

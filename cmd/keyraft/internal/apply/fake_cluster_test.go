@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v4"
 
@@ -23,9 +24,7 @@ func newFakeCluster(t *testing.T, responses map[string]string) Caller {
 	require.NoError(t, err)
 	responses["/openapi.json"] = string(description)
 	return func(_ context.Context, r Request) (Response, error) {
-		if r.Method != http.MethodGet {
-			t.Errorf("unexpected request: %s %s", r.Method, r.Path)
-		}
+		assert.Equal(t, http.MethodGet, r.Method, "unexpected request: %s", r.Path)
 		path, _, _ := strings.Cut(r.Path, "?")
 		if body, ok := responses[path]; ok {
 			return Response{Body: []byte(body)}, nil

@@ -2,10 +2,10 @@ package apply
 
 import (
 	"encoding/json"
-	"slices"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -45,20 +45,15 @@ func TestExportLeavesOutWhatNeedsAMissingClient(t *testing.T) {
 				t.Errorf("the issuer's clients are %v", doc.Spec["clients"])
 			}
 		}
-		if got := strings.Join(names, ", "); got != c.want {
-			t.Errorf("%v: the export has %s", c.kinds, got)
-		}
+		assert.Equal(t, c.want, strings.Join(names, ", "), "%v", c.kinds)
 		const chain = `cross-app rule "chain", because it names the client "a", which is left out or deleted`
-		if len(export.Dependents) != c.dependents || !slices.Contains(export.Dependents, chain) {
-			t.Errorf("%v: the export reports %q", c.kinds, export.Dependents)
-		}
+		require.Len(t, export.Dependents, c.dependents, "%v", c.kinds)
+		assert.Contains(t, export.Dependents, chain, "%v", c.kinds)
 		text, err := json.Marshal(export)
 		require.NoError(t, err)
 		f, err := loadText(string(text))
 		require.NoError(t, err)
-		if !f.kept[identity{defaultTenant, "CrossAppRule/sso"}] {
-			t.Errorf("%v: the JSON form keeps %v", c.kinds, f.kept)
-		}
+		assert.True(t, f.kept[identity{defaultTenant, "CrossAppRule/sso"}], "%v", c.kinds)
 	}
 }
 
@@ -66,8 +61,7 @@ func TestExportLeavesOutWhatNeedsAMissingClient(t *testing.T) {
 func TestKeepNeedsKindAndName(t *testing.T) {
 	t.Parallel()
 	for _, members := range []string{"name: bot", "name: Agnet/bot", "name: Agent/", "name: Agent/bot, spec: {a: b}"} {
-		if _, err := loadText("{kind: Keep, " + members + "}"); err == nil || !strings.Contains(err.Error(), "KIND/NAME") {
-			t.Errorf("%s: %v", members, err)
-		}
+		_, err := loadText("{kind: Keep, " + members + "}")
+		assert.ErrorContains(t, err, "KIND/NAME", members)
 	}
 }

@@ -1,6 +1,10 @@
 package apply
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
 
 func TestAVariableBelongsToOneObject(t *testing.T) {
 	owners := map[string][2]string{}
@@ -9,9 +13,8 @@ func TestAVariableBelongsToOneObject(t *testing.T) {
 		{"shop-identity-provider-x", "y"}, {"shop", "x-identity-provider-y"},
 	} {
 		name := new(Export).addVariable([]string{"secret", owner[0], "identity provider", owner[1], "client_secret"})
-		if other, isTaken := owners[name]; isTaken {
-			t.Errorf("%v and %v both get %s, want a variable for each", other, owner, name)
-		}
+		other, isTaken := owners[name]
+		assert.False(t, isTaken, "%v and %v both get %s, want a variable for each", other, owner, name)
 		owners[name] = owner
 	}
 }
