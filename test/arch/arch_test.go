@@ -169,7 +169,10 @@ type file struct {
 	generated bool
 	ast       *ast.File
 	text      []byte
+	positions *token.FileSet
 }
+
+func (f file) line(pos token.Pos) int { return f.positions.Position(pos).Line }
 
 func TestArchitecture(t *testing.T) {
 	files := parse(t)
@@ -227,7 +230,7 @@ func parse(t *testing.T) (out []file) {
 		rel = filepath.ToSlash(rel)
 		out = append(out, file{
 			path: rel, pkg: strings.TrimSuffix(filepath.ToSlash(filepath.Dir(rel)), "/"), test: strings.HasSuffix(rel, "_test.go"),
-			generated: ast.IsGenerated(parsed), ast: parsed, text: text,
+			generated: ast.IsGenerated(parsed), ast: parsed, text: text, positions: set,
 		})
 		return nil
 	})

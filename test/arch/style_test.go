@@ -1,0 +1,138 @@
+package arch
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"regexp"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+const (
+	maxColumns    = 140
+	maxConditions = 3
+	// stringColumns is the most that a string counts for. A message stays in one piece, so that a search finds it.
+	stringColumns = 30
+)
+
+var (
+	stringLiteral = regexp.MustCompile("`[^`]*`|\"(?:[^\"\\\\]|\\\\.)*\"")
+	// A row's label in the threat tables means nothing to a reader of the code. Only the invariants may be cited.
+	threatLabel = regexp.MustCompile(`(?:TOK|AUT|JWT|POP|INT|REV|BEA|REG|SAM|KRB|NTL|LDP|ADM|GW|CLU|SSR|WEB|HTT|MCP)-?\d\d` +
+		`|(?:MISS|Miss)-?[A-Z]\d|(?:[ (]|Test|Fault_)[CDEFGKMNOPRSTUY][1-3]?\d(?:[ ,.:;)(]|[A-Z][a-z]|$)`)
+)
+
+func TestLinesReadAtOnce(t *testing.T) {
+	for _, f := range parse(t) {
+		if f.generated {
+			continue
+		}
+		for _, line := range findLongLines(f) {
+			t.Errorf("%s:%d is wider than %d columns", f.path, line, maxColumns)
+		}
+		for _, line := range findLongConditions(f) {
+			t.Errorf("%s:%d joins more than %d conditions; give some of them a name", f.path, line, maxConditions)
+		}
+	}
+}
+
+func TestCodeCitesNoThreatLabel(t *testing.T) {
+	for _, f := range parse(t) {
+		for i, line := range strings.Split(string(f.text), "\n") {
+			if !strings.ContainsAny(line, "0123456789") { // most lines, and the pattern is slow
+				continue
+			}
+			if label := threatLabel.FindString(line); label != "" {
+				t.Errorf("%s:%d cites %q; say it in words", f.path, i+1, label)
+			}
+		}
+	}
+}
+
+func TestDenseLinesAreFound(t *testing.T) {
+	long := strings.Repeat("x", maxColumns)
+	for body, want := range map[string]int{
+		"if a && b || c {}":                 0,
+		"if a && !(b || c) && d {}":         1,
+		"if a && b &&\nc && d {}":           1,
+		"return a && b && c && d":           1,
+		"return a &&\nb &&\nc &&\nd":        0,
+		"f(" + long + ")":                   1,
+		`f("` + long + `")`:                 0,
+		"f(`\n" + long + long + "\n`)":      0,
+		"named := a && b &&\nc && d; f(ok)": 0,
+	} {
+		f := file{text: []byte("package p; func f() {" + body + "}"), positions: token.NewFileSet()}
+		var err error
+		f.ast, err = parser.ParseFile(f.positions, "", f.text, 0)
+		require.NoError(t, err)
+		assert.Len(t, append(findLongLines(f), findLongConditions(f)...), want, body)
+	}
+}
+
+// findLongLines returns the numbers of the lines that are too wide.
+func findLongLines(f file) (lines []int) {
+	inText := map[int]bool{}
+	for node := range ast.Preorder(f.ast) {
+		if literal, ok := node.(*ast.BasicLit); ok && strings.Contains(literal.Value, "\n") {
+			for line := f.line(literal.Pos()); line <= f.line(literal.End()); line++ {
+				inText[line] = true
+			}
+		}
+	}
+	for i, line := range strings.Split(string(f.text), "\n") {
+		if len(line) <= maxColumns || inText[i+1] {
+			continue
+		}
+		line = stringLiteral.ReplaceAllStringFunc(line, func(s string) string { return s[:min(len(s), stringColumns)] })
+		if utf8.RuneCountInString(line) > maxColumns {
+			lines = append(lines, i+1)
+		}
+	}
+	return lines
+}
+
+// findLongConditions returns the numbers of the lines that join too many conditions. An expression that is returned
+// or assigned has a name, so it may be a longer list over several lines.
+func findLongConditions(f file) (lines []int) {
+	ast.PreorderStack(f.ast, nil, func(node ast.Node, parents []ast.Node) bool {
+		expr, ok := node.(ast.Expr)
+		if !ok {
+			return true
+		}
+		conditions := splitConditions(expr)
+		if len(conditions) <= maxConditions {
+			return true
+		}
+		perLine := map[int]int{}
+		for _, condition := range conditions {
+			line := f.line(expr.Pos())
+			switch parents[len(parents)-1].(type) {
+			case *ast.ReturnStmt, *ast.AssignStmt:
+				line = f.line(condition.Pos())
+			}
+			if perLine[line]++; perLine[line] == maxConditions+1 {
+				lines = append(lines, line)
+			}
+		}
+		return false
+	})
+	return lines
+}
+
+func splitConditions(expr ast.Expr) []ast.Expr {
+	switch expr := ast.Unparen(expr).(type) {
+	case *ast.UnaryExpr:
+		return splitConditions(expr.X)
+	case *ast.BinaryExpr:
+		if expr.Op == token.LAND || expr.Op == token.LOR {
+			return append(splitConditions(expr.X), splitConditions(expr.Y)...)
+		}
+	}
+	return []ast.Expr{expr}
+}
