@@ -12,10 +12,14 @@ import (
 
 var urlIDs = map[string]bool{
 	"https://app.example/client.json": true, "https://App.example:8443/a/b/?v=1": true, "https://[::1]/c": true, "https://app.example/.well-known/c": true,
-	"https://app.example": false, "https://app.example/": false, "https://app.example/?a=/b": false, "https://app.example?/a": false, "http://app.example/c": false,
-	"https://app.example/a/../c": false, "https://app.example/./c": false, "https://app.example/a/%2E%2e/c": false, "https://app.example/a/..;/c": false,
-	"https://app.example/a/..%5Cc": false, "https://app.example/c#": false, "https://good.example@evil.example/c": false, "https://@app.example/c": false,
-	"https://app.example./c": false, "https://äpp.example/c": false, "https://app.example/a b": false, `https://app.example/"`: false, "https:///c": false,
+	"https://app.example": false, "https://app.example/": false, "https://app.example/?a=/b": false,
+	"https://app.example?/a": false, "http://app.example/c": false,
+	"https://app.example/a/../c": false, "https://app.example/./c": false, "https://app.example/a/%2E%2e/c": false,
+	"https://app.example/a/..;/c":  false,
+	"https://app.example/a/..%5Cc": false, "https://app.example/c#": false, "https://good.example@evil.example/c": false,
+	"https://@app.example/c": false,
+	"https://app.example./c": false, "https://äpp.example/c": false, "https://app.example/a b": false,
+	`https://app.example/"`: false, "https:///c": false,
 	"https://app.example/" + strings.Repeat("c", maxURLID): false,
 }
 
@@ -46,8 +50,10 @@ func TestHostsOfThePolicy(t *testing.T) {
 	t.Parallel()
 	tenant := &state.Tenant{Settings: &state.TenantSettings{DocumentHosts: []string{"a.example", "b.example:443", "*.c.example", "[::1]"}}}
 	for host, want := range map[string]bool{
-		"a.example": true, "A.example:8443": true, "b.example": true, "b.example:443": true, "x.y.c.example:1": true, "[::1]": true, "[::1]:8443": true,
-		"x.a.example": false, "xa.example": false, "a.example.evil.example": false, "b.example:8443": false, "c.example": false, "xc.example": false, "evil.example/.c.example": false,
+		"a.example": true, "A.example:8443": true, "b.example": true, "b.example:443": true, "x.y.c.example:1": true,
+		"[::1]": true, "[::1]:8443": true,
+		"x.a.example": false, "xa.example": false, "a.example.evil.example": false, "b.example:8443": false,
+		"c.example": false, "xc.example": false, "evil.example/.c.example": false,
 	} {
 		assert.Equal(t, want, tenant.AllowsDocument("https://"+host+"/c"), host)
 	}
@@ -55,7 +61,9 @@ func TestHostsOfThePolicy(t *testing.T) {
 
 func FuzzParseDocument(f *testing.F) {
 	const id, start = "https://app.example/c", `{"client_id":"https://app.example/c","client_name":"App","redirect_uris":["http://localhost/cb"]`
-	for _, seed := range []string{"", "null", "[]", start + "}", start + `,"skip_consent":true,"jwks":{"keys":[7]},"grant_types":null}`, start + `,"token_endpoint_auth_methods_supported":[]}`} {
+	for _, seed := range []string{
+		"", "null", "[]", start + "}", start + `,"skip_consent":true,"jwks":{"keys":[7]},"grant_types":null}`, start + `,"token_endpoint_auth_methods_supported":[]}`,
+	} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {

@@ -42,13 +42,19 @@ func TestImport(t *testing.T) {
 		has   clients.Secret
 		field string
 	}{
-		"short":            {has: clients.Secret{Text: "secret"}, field: "client_secret"},
-		"both":             {has: clients.Secret{Text: wso2Secret, SHA256: wso2Digest}, field: "client_secret_sha256"},
-		"no digest":        {has: clients.Secret{SHA256: wso2Digest[1:]}, field: "client_secret_sha256"},
-		"base64":           {has: clients.Secret{SHA256: "lhZ/pupNZrvEHtPGEBXpEhA3zyVGGJczqhQAnS9Lmpk="}, field: "client_secret_sha256"},
-		"for assertions":   {reg: clients.Registration{AuthMethod: "client_secret_jwt"}, has: clients.Secret{SHA256: wso2Digest}, field: "client_secret_sha256"},
-		"a public client":  {reg: clients.Registration{AuthMethod: "none"}, has: clients.Secret{SHA256: wso2Digest}, field: "client_secret_sha256"},
-		"post beside post": {reg: clients.Registration{AuthMethod: "client_secret_post", SecretPostAllowed: true}, field: "client_secret_post_allowed"},
+		"short":     {has: clients.Secret{Text: "secret"}, field: "client_secret"},
+		"both":      {has: clients.Secret{Text: wso2Secret, SHA256: wso2Digest}, field: "client_secret_sha256"},
+		"no digest": {has: clients.Secret{SHA256: wso2Digest[1:]}, field: "client_secret_sha256"},
+		"base64":    {has: clients.Secret{SHA256: "lhZ/pupNZrvEHtPGEBXpEhA3zyVGGJczqhQAnS9Lmpk="}, field: "client_secret_sha256"},
+		"for assertions": {
+			reg: clients.Registration{AuthMethod: "client_secret_jwt"}, has: clients.Secret{SHA256: wso2Digest}, field: "client_secret_sha256",
+		},
+		"a public client": {
+			reg: clients.Registration{AuthMethod: "none"}, has: clients.Secret{SHA256: wso2Digest}, field: "client_secret_sha256",
+		},
+		"post beside post": {
+			reg: clients.Registration{AuthMethod: "client_secret_post", SecretPostAllowed: true}, field: "client_secret_post_allowed",
+		},
 	} {
 		_, err := k.registry.ImportClient(t.Context(), k.view(), "default", &bad.reg, bad.has)
 		var field *clients.FieldError
@@ -68,14 +74,17 @@ func TestSecretInTheForm(t *testing.T) {
 		r  clients.Request
 		ok bool
 	}{
-		"strict":         {clients.Request{ID: "strict", Secret: strict.Secret()}, false},
-		"lax":            {clients.Request{ID: "lax", Secret: lax.Secret()}, true},
-		"lax, by header": {clients.Request{Authorization: []byte("Basic " + base64.StdEncoding.EncodeToString([]byte("lax:"+lax.Secret())))}, true},
-		"wrong":          {clients.Request{ID: "lax", Secret: strict.Secret()}, false},
-		"none":           {clients.Request{ID: "lax"}, false},
+		"strict": {clients.Request{ID: "strict", Secret: strict.Secret()}, false},
+		"lax":    {clients.Request{ID: "lax", Secret: lax.Secret()}, true},
+		"lax, by header": {clients.Request{
+			Authorization: []byte("Basic " + base64.StdEncoding.EncodeToString([]byte("lax:"+lax.Secret()))),
+		}, true},
+		"wrong": {clients.Request{ID: "lax", Secret: strict.Secret()}, false},
+		"none":  {clients.Request{ID: "lax"}, false},
 	} {
 		tt.r.Tenant = "default"
-		if _, err := k.auth.Authenticate(t.Context(), k.view(), &tt.r); (err == nil) != tt.ok || err != nil && !errors.Is(err, oauth.InvalidClient) {
+		if _, err := k.auth.Authenticate(t.Context(), k.view(), &tt.r); (err == nil) != tt.ok ||
+			err != nil && !errors.Is(err, oauth.InvalidClient) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

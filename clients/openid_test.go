@@ -82,9 +82,10 @@ func TestOpenIDRegistrationRules(t *testing.T) {
 func TestWhatIsTakenIsShown(t *testing.T) {
 	t.Parallel()
 	for in, want := range map[string]string{
-		`{"client_id":"a","redirect_uris":["https://a.example/cb"],"token_endpoint_auth_method":"none"}`:                                                      `"require_pkce":true`,
-		`{"client_id":"b","redirect_uris":["https://a.example/cb"]}`:                                                                                          `"response_types":["code"]`,
-		`{"client_id":"c","id_token_encrypted_response_alg":"ECDH-ES","jwks":` + encJWKS + `}`:                                                                `"id_token_encrypted_response_enc":"A128CBC-HS256"`,
+		`{"client_id":"a","redirect_uris":["https://a.example/cb"],"token_endpoint_auth_method":"none"}`: `"require_pkce":true`,
+		`{"client_id":"b","redirect_uris":["https://a.example/cb"]}`:                                     `"response_types":["code"]`,
+		`{"client_id":"c","id_token_encrypted_response_alg":"ECDH-ES","jwks":` + encJWKS +
+			`}`: `"id_token_encrypted_response_enc":"A128CBC-HS256"`,
 		`{"client_id":"d","userinfo_encrypted_response_alg":"ECDH-ES","jwks":` + encJWKS + `}`:                                                                `"kid":"e1"`,
 		`{"client_id":"e","redirect_uris":["https://a.example/cb"],"grant_types":["implicit"],"response_types":["id_token"],"tls_client_auth_subject_dn":""}`: `"warnings":["the grant type implicit`,
 	} {
@@ -131,7 +132,9 @@ func TestDistinguishedNames(t *testing.T) {
 			t.Errorf("%q and %q: want %t", tt.a, tt.b, tt.want)
 		}
 	}
-	for _, s := range []string{"", "a", "CN=", "CN=a,", "=a", "CN=#0401", `CN=a\`, `CN=a\2`, `CN="a"`, "CN=a;O=b", "X=a", "01.2=a", "CN=a\x00", "CN=\xff"} {
+	for _, s := range []string{
+		"", "a", "CN=", "CN=a,", "=a", "CN=#0401", `CN=a\`, `CN=a\2`, `CN="a"`, "CN=a;O=b", "X=a", "01.2=a", "CN=a\x00", "CN=\xff",
+	} {
 		assert.False(t, validDN(s), "%q is taken", s)
 	}
 }

@@ -39,14 +39,19 @@ func TestPreviewTellsAllThatIsWrong(t *testing.T) {
 	}{
 		{"nothing", nil, clients.Registration{}, nil, nil},
 		{"a taken id, two lines of three, and a word that is no grant", nil, clients.Registration{
-			ClientID: "web", GrantTypes: []string{"telepathy"}, RedirectURIs: []string{"https://a.example/cb", "a.example/cb", "http://a.example/cb"},
+			ClientID: "web", GrantTypes: []string{"telepathy"},
+			RedirectURIs: []string{"https://a.example/cb", "a.example/cb", "http://a.example/cb"},
 		}, []string{"client_id", "grant_types", "redirect_uris[1]", "redirect_uris[2]"}, []string{"redirect_uris[2]"}},
 		{"a public client that asks for itself", nil, clients.Registration{AuthMethod: "none", GrantTypes: service}, []string{"grant_types"}, nil},
-		{"implicit without a callback", nil, clients.Registration{GrantTypes: []string{"implicit"}, ResponseTypes: []string{"id_token"}}, []string{"redirect_uris"}, []string{"grant_types"}},
-		{"a callback at localhost", nil, clients.Registration{GrantTypes: service, RedirectURIs: []string{"http://localhost:3000/cb"}}, nil, []string{"redirect_uris[0]"}},
+		{"implicit without a callback", nil, clients.Registration{GrantTypes: []string{"implicit"}, ResponseTypes: []string{"id_token"}},
+			[]string{"redirect_uris"}, []string{"grant_types"}},
+		{"a callback at localhost", nil, clients.Registration{GrantTypes: service, RedirectURIs: []string{"http://localhost:3000/cb"}},
+			nil, []string{"redirect_uris[0]"}},
 		{"a change that keeps the id", old, clients.Registration{ClientID: "web", GrantTypes: service}, nil, nil},
 		{"a change of the id", old, clients.Registration{ClientID: "web2", GrantTypes: service}, []string{"client_id"}, nil},
-		{"what only the tenant forbids", nil, clients.Registration{GrantTypes: service, AccessTokenLifetime: new(clients.Seconds(clients.NeverExpires))}, []string{"access_token_lifetime"}, nil},
+		{"what only the tenant forbids", nil,
+			clients.Registration{GrantTypes: service, AccessTokenLifetime: new(clients.Seconds(clients.NeverExpires))},
+			[]string{"access_token_lifetime"}, nil},
 	} {
 		before := view().Index()
 		got, err := k.registry.PreviewRegistration(view(), "default", tt.old, &tt.reg, clients.Secret{})

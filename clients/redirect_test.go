@@ -80,17 +80,22 @@ func TestRedirectURIsAtRegistration(t *testing.T) {
 	t.Parallel()
 	for _, s := range []string{
 		"https://app.example", "https://app.example:8443/cb?x=1", "https://xn--bcher-kva.example/cb", "https://[2001:db8::1]/cb",
-		"http://127.0.0.1/cb", "http://127.0.0.1:8080/cb", "http://[::1]/cb", "http://localhost:3000/cb", "com.example.app:/cb", "com.example.app://cb/x",
+		"http://127.0.0.1/cb", "http://127.0.0.1:8080/cb", "http://[::1]/cb", "http://localhost:3000/cb",
+		"com.example.app:/cb", "com.example.app://cb/x",
 	} {
 		assert.NoError(t, checkRedirectTarget("redirect_uris", s), "%q is refused", s)
 	}
 	for _, s := range []string{
-		"", "/cb", "app.example/cb", "//app.example/cb", "https:app.example", "https:///cb", "https://", "https://app.example/cb#", "https://app.example/cb#f",
+		"", "/cb", "app.example/cb", "//app.example/cb", "https:app.example", "https:///cb", "https://",
+		"https://app.example/cb#", "https://app.example/cb#f",
 		"JavaScript:alert(1)", "JaVaScRiPt:alert(1)", "javascript://app.example/%0aalert(1)", "data:text/html,x", "vbscript:x", "file:///etc/passwd",
 		"https://*.example/cb", "https://app.*/cb", "https://u@app.example/cb", "https://app.example@evil.example/cb", `https://evil.example\@app.example/cb`,
-		"http://localhost.evil.test/cb", "http://127.0.0.1.evil.test/cb", "http://app.example/cb", "http://127.1/cb", "http://[::ffff:127.0.0.1]/cb", "http://0x7f.0.0.1/cb",
-		"https://bücher.example/cb", "https://аpp.example/cb", "https://app.example%00.evil/cb", "https://app%2eexample/cb", "https://app.example./cb", "https://app..example/cb",
-		"https://app.example:0/cb", "https://app.example:99999/cb", "https://app.example:/cb", "https://app.example/a b", "https://app.example/\ncb",
+		"http://localhost.evil.test/cb", "http://127.0.0.1.evil.test/cb", "http://app.example/cb",
+		"http://127.1/cb", "http://[::ffff:127.0.0.1]/cb", "http://0x7f.0.0.1/cb",
+		"https://bücher.example/cb", "https://аpp.example/cb", "https://app.example%00.evil/cb",
+		"https://app%2eexample/cb", "https://app.example./cb", "https://app..example/cb",
+		"https://app.example:0/cb", "https://app.example:99999/cb", "https://app.example:/cb",
+		"https://app.example/a b", "https://app.example/\ncb",
 		"myapp:/cb", "HTTPS://app.example/cb", "Com.Example.App:/cb", "https://[fe80::1%25eth0]/cb", "https://" + strings.Repeat("a", maxURI),
 	} {
 		var field *FieldError
@@ -101,7 +106,9 @@ func TestRedirectURIsAtRegistration(t *testing.T) {
 // FuzzRedirectMatches checks that an accepted URI equals a registered URI, or differs only in the port of a
 // loopback address.
 func FuzzRedirectMatches(f *testing.F) {
-	for _, s := range []string{"https://app.example/cb", "http://127.0.0.1:51004/cb", "http://[::1]/cb?x", "http://127.0.0.1:8@evil.test/cb", "com.example:/x"} {
+	for _, s := range []string{
+		"https://app.example/cb", "http://127.0.0.1:51004/cb", "http://[::1]/cb?x", "http://127.0.0.1:8@evil.test/cb", "com.example:/x",
+	} {
 		f.Add("http://127.0.0.1/cb", s)
 		f.Add(s, s)
 	}

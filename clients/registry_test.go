@@ -156,7 +156,8 @@ func TestSecretsHide(t *testing.T) {
 		assert.NotContains(t, text, r.Secret())
 	}
 	shown, err := r.MarshalWithSecret()
-	if err != nil || !strings.Contains(string(shown), `"client_secret":"`+r.Secret()+`"`) || !strings.Contains(string(shown), `"client_id":"orders"`) {
+	if err != nil || !strings.Contains(string(shown), `"client_secret":"`+r.Secret()+`"`) ||
+		!strings.Contains(string(shown), `"client_id":"orders"`) {
 		t.Errorf("the answer that hands it out is %d bytes without it, %v", len(shown), err)
 	}
 }
@@ -220,7 +221,8 @@ func TestRefusalIsCheckedOnceMore(t *testing.T) {
 	assert.False(t, k.acceptsSecret(t, k.view(), "orders", "wrong"))
 	assert.EqualValues(t, 1, k.reads.Load())
 	k.reads.Store(0)
-	_, err = k.auth.Authenticate(context.Background(), k.view(), &clients.Request{Tenant: "default", ID: "orders", Secret: "wrong", Linearizable: true})
+	_, err = k.auth.Authenticate(context.Background(), k.view(),
+		&clients.Request{Tenant: "default", ID: "orders", Secret: "wrong", Linearizable: true})
 	assert.ErrorIs(t, err, oauth.InvalidClient)
 	assert.Zero(t, k.reads.Load())
 }

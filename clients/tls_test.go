@@ -99,13 +99,18 @@ func TestTLSClientAuth(t *testing.T) {
 	for name, cert := range map[string]*x509.Certificate{
 		"another authority, the same name": other.issueClientCert(t, now, nil),
 		"another name":                     ca.issueClientCert(t, now, func(c *x509.Certificate) { c.Subject.CommonName = "Orders" }),
-		"one part more":                    ca.issueClientCert(t, now, func(c *x509.Certificate) { c.Subject.OrganizationalUnit = []string{"x"} }),
+		"one part more": ca.issueClientCert(t, now,
+			func(c *x509.Certificate) { c.Subject.OrganizationalUnit = []string{"x"} }),
 		"the parts in another order": ca.issueClientCert(t, now, func(c *x509.Certificate) {
-			c.RawSubject = rawDN(t, pkix.RDNSequence{{{Type: asn1.ObjectIdentifier{2, 5, 4, 3}, Value: "orders"}}, {{Type: asn1.ObjectIdentifier{2, 5, 4, 10}, Value: "Example"}}})
+			c.RawSubject = rawDN(t, pkix.RDNSequence{
+				{{Type: asn1.ObjectIdentifier{2, 5, 4, 3}, Value: "orders"}}, {{Type: asn1.ObjectIdentifier{2, 5, 4, 10}, Value: "Example"}},
+			})
 		}),
-		"expired":        ca.issueClientCert(t, now, func(c *x509.Certificate) { c.NotAfter = now.Add(-time.Minute) }),
-		"not yet valid":  ca.issueClientCert(t, now, func(c *x509.Certificate) { c.NotBefore = now.Add(time.Minute) }),
-		"for servers":    ca.issueClientCert(t, now, func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} }),
+		"expired":       ca.issueClientCert(t, now, func(c *x509.Certificate) { c.NotAfter = now.Add(-time.Minute) }),
+		"not yet valid": ca.issueClientCert(t, now, func(c *x509.Certificate) { c.NotBefore = now.Add(time.Minute) }),
+		"for servers": ca.issueClientCert(t, now, func(c *x509.Certificate) {
+			c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
+		}),
 		"no certificate": nil,
 		"a critical part": ca.issueClientCert(t, now, func(c *x509.Certificate) {
 			c.ExtraExtensions = []pkix.Extension{{Id: asn1.ObjectIdentifier{1, 2, 3}, Critical: true}}
@@ -175,7 +180,8 @@ func TestSelfSignedTLSClientAuth(t *testing.T) {
 	} {
 		assert.ErrorIs(t, k.authenticate(clients.Request{ID: "self", Certificate: cert}), oauth.InvalidClient, name)
 	}
-	_, err := k.registry.Create(t.Context(), k.view(), "default", &clients.Registration{ClientID: "x", AuthMethod: "self_signed_tls_client_auth", JWKS: set(self.cert, false)})
+	_, err := k.registry.Create(t.Context(), k.view(), "default",
+		&clients.Registration{ClientID: "x", AuthMethod: "self_signed_tls_client_auth", JWKS: set(self.cert, false)})
 	assert.Error(t, err, "keys without x5c are taken")
 	const at = "https://self.example/jwks"
 	k.create(t, clients.Registration{ClientID: "fetched", AuthMethod: "self_signed_tls_client_auth", JWKSURI: at})

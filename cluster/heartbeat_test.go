@@ -61,7 +61,8 @@ func deposeDuringWrite(t *testing.T, round int) {
 	config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout = 100*time.Millisecond, 100*time.Millisecond, 100*time.Millisecond
 	store, snaps, trans, other := raft.NewInmemStore(), raft.NewInmemSnapshotStore(), openTestTransport(t), openTestTransport(t)
 	defer func() { _ = other.Close() }()
-	err := raft.BootstrapCluster(config, store, store, snaps, trans, raft.Configuration{Servers: []raft.Server{{ID: "a", Address: trans.LocalAddr()}}})
+	err := raft.BootstrapCluster(config, store, store, snaps, trans,
+		raft.Configuration{Servers: []raft.Server{{ID: "a", Address: trans.LocalAddr()}}})
 	require.NoError(t, err)
 	a, err := raft.NewRaft(config, noopFSM{}, store, store, snaps, trans)
 	require.NoError(t, err)

@@ -159,7 +159,8 @@ func TestChildrenAreBounded(t *testing.T) {
 	for i := range state.MaxDescendants - 4 {
 		many = append(many, n.childOf("a", fmt.Sprint("n", i)))
 	}
-	require.False(t, slices.ContainsFunc(n.do(many...), func(r command.Result) bool { return r.Reject != command.Accepted }), "a child below the limit was rejected")
+	require.False(t, slices.ContainsFunc(n.do(many...), func(r command.Result) bool { return r.Reject != command.Accepted }),
+		"a child below the limit was rejected")
 	n.mustReject(n.childOf("b", "extra"), command.NotReady)
 	n.must(&command.StopAgent{Tenant: "default", Id: "d"})
 	n.mustStartChild("b", "extra")

@@ -13,7 +13,10 @@ import (
 )
 
 func openAPI() *state.API {
-	return &state.API{Tenant: "default", Name: "open", EveryKeyManager: true, NormalAudience: []string{"open"}, AudienceAccess: &state.AudienceAccess{All: true}}
+	return &state.API{
+		Tenant: "default", Name: "open", EveryKeyManager: true, NormalAudience: []string{"open"},
+		AudienceAccess: &state.AudienceAccess{All: true},
+	}
 }
 
 func putAPIKeyCommand(id string, scopes ...string) *command.PutAPIKey {

@@ -22,8 +22,10 @@ func sharedApplication(id, with, said string) *state.Application {
 }
 
 func applicationKey(id, manager string, managerID uint64) *state.ApplicationKey {
-	return &state.ApplicationKey{Tenant: "default", Application: "a1", Id: id, KeyManager: manager, KeyManagerId: managerID, KeyType: "PRODUCTION",
-		State: state.KeyCreated, ClientName: "orders_PRODUCTION_" + id, ConsumerKey: id, GrantTypes: []string{"client_credentials"}, Sealed: "sealed",
+	return &state.ApplicationKey{Tenant: "default", Application: "a1", Id: id, KeyManager: manager,
+		KeyManagerId: managerID, KeyType: "PRODUCTION",
+		State: state.KeyCreated, ClientName: "orders_PRODUCTION_" + id, ConsumerKey: id,
+		GrantTypes: []string{"client_credentials"}, Sealed: "sealed",
 		Settings: []*state.ConnectorSetting{{Name: "app_type", Values: []string{"web"}}}}
 }
 
@@ -80,7 +82,8 @@ func TestCopiesFollow(t *testing.T) {
 	_, ok = n.View().Client("beta", "shop")
 	assert.True(t, ok, "beta has no client")
 	n.must(&command.DecideShare{Owner: "default", Application: "a1", Tenant: "beta", State: state.ShareEnded})
-	if _, ok := n.View().Client("beta", "shop"); ok || !n.isClientRevoked("beta", "shop") || n.isClientRevoked("default", "shop") && !changed.GetDisabled() {
+	if _, ok := n.View().Client("beta", "shop"); ok || !n.isClientRevoked("beta", "shop") ||
+		n.isClientRevoked("default", "shop") && !changed.GetDisabled() {
 		t.Error("beta ended its share, and has the client or its tokens yet")
 	}
 }
@@ -130,7 +133,9 @@ func TestDeletingAnApplicationEndsAll(t *testing.T) {
 	assert.Equal(t, "k1", owed[0].GetKeyId())
 	assert.Equal(t, state.PendingChangeDelete, owed[0].GetAction())
 	rows := n.dump()
-	for _, left := range []string{"\napplication ", "\napplication by holder", "\nkey of application", "\nconsumer key", `use of key manager "1" "key"`} {
+	for _, left := range []string{
+		"\napplication ", "\napplication by holder", "\nkey of application", "\nconsumer key", `use of key manager "1" "key"`,
+	} {
 		assert.NotContains(t, rows, left)
 	}
 	n.must(&command.DeleteKeyManager{Tenant: "default", Name: "okta"})

@@ -29,7 +29,8 @@ func BenchmarkApplyIssueOpaque(b *testing.B) {
 			binary.BigEndian.PutUint64(h, serial)
 			data = append(data, mustEncode(b, &command.IssueOpaque{Hash: h, ClientGeneration: 2, TenantGeneration: 1,
 				Token: &state.OpaqueToken{Tenant: "default", Id: fmt.Sprintf("%024d", serial), ClientId: "app", Subject: "app", Scope: "read write",
-					Audience: []string{"https://api.example"}, IssuedAt: seconds(0), ExpiresAt: seconds(600), Epoch: 1}}, command.Key(h[:16]), [8]byte{}, false)...)
+					Audience: []string{"https://api.example"}, IssuedAt: seconds(0), ExpiresAt: seconds(600), Epoch: 1}},
+				command.Key(h[:16]), [8]byte{}, false)...)
 		}
 		size = len(data)
 		n.index++

@@ -263,8 +263,10 @@ func TestOldCopiesLoseTheirPower(t *testing.T) {
 	assertUnprivileged(t, theirs)
 	assert.Len(t, theirs.GetRedirectUris(), 1, "what acme's users sign in by is gone")
 	assert.Empty(t, cmp.Diff(func() *state.Client {
-		strong.Generation, strong.UpdatedAt = n.mustGetClient("default", "shop").GetGeneration(), n.mustGetClient("default", "shop").GetUpdatedAt()
-		strong.CreatedAt, strong.LongestLifetime, strong.SharedWith = n.mustGetClient("default", "shop").GetCreatedAt(), n.mustGetClient("default", "shop").GetLongestLifetime(), []string{"acme"}
+		strong.Generation, strong.UpdatedAt = n.mustGetClient("default", "shop").GetGeneration(), n.mustGetClient("default",
+			"shop").GetUpdatedAt()
+		strong.CreatedAt, strong.LongestLifetime, strong.SharedWith = n.mustGetClient("default", "shop").
+			GetCreatedAt(), n.mustGetClient("default", "shop").GetLongestLifetime(), []string{"acme"}
 		return strong
 	}(), n.mustGetClient("default", "shop"), protocmp.Transform()), "the original has changed with the level")
 }

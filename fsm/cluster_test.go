@@ -146,7 +146,9 @@ func TestTenantsAndSharedKeys(t *testing.T) {
 	assert.EqualValues(t, 600, d.GetLongestLifetime(), "the longest lifetime that was ever allowed is forgotten")
 
 	put := func(version uint32, fresh bool, public string) *command.PutClusterKey {
-		return &command.PutClusterKey{NewVersion: fresh, Key: &state.ClusterKey{Name: "ca", Version: version, PublicPart: []byte(public), Status: "retired"}}
+		return &command.PutClusterKey{
+			NewVersion: fresh, Key: &state.ClusterKey{Name: "ca", Version: version, PublicPart: []byte(public), Status: "retired"},
+		}
 	}
 	n.mustReject(put(1, true, "ca cert"), command.Exists)
 	n.mustReject(put(2, false, "x"), command.NotFound)

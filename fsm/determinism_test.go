@@ -71,7 +71,8 @@ func (d commandGen) command() command.Command {
 		return &command.PutTenant{Expect: d.generation(), Tenant: &state.Tenant{Id: tenant, Disabled: d.flag("disabled"),
 			Settings: &state.TenantSettings{AccessTokenLifetime: rapid.Int64Range(-1, 9000).Draw(d.T, "lifetime")}}}
 	case 7, 8:
-		return &command.PutClient{Expect: d.generation(), Client: &state.Client{Tenant: tenant, Id: id, Disabled: d.flag("disabled"), RedirectUris: []string{d.pick("redirect", "https://a/", "a.b:/", "a.b:/2")},
+		return &command.PutClient{Expect: d.generation(), Client: &state.Client{Tenant: tenant, Id: id,
+			Disabled: d.flag("disabled"), RedirectUris: []string{d.pick("redirect", "https://a/", "a.b:/", "a.b:/2")},
 			Secrets: make([]*state.SecretHash, rapid.IntRange(0, 1).Draw(d.T, "secrets"))}}
 	case 9:
 		return &command.DeleteClient{Tenant: tenant, Id: id, Expect: d.generation()}
@@ -79,26 +80,35 @@ func (d commandGen) command() command.Command {
 		return &command.IssueOpaque{Hash: digest(d.pick("token", "1", "2", "3")), ClientGeneration: d.generation(), TenantGeneration: 1,
 			Token: &state.OpaqueToken{Tenant: tenant, Id: id, ClientId: d.id(), ExpiresAt: d.expiry()}}
 	case 11, 12:
-		return &command.Revoke{Tenant: tenant, Issuer: d.pick("issuer", "", "", "https://other"), TargetKind: d.pick("kind of target", "token", "client", "key", "subject", "no such"),
-			Target: id, IssuedBefore: max(0, d.expiry()), ExpiresAt: d.expiry()}
+		return &command.Revoke{Tenant: tenant, Issuer: d.pick("issuer", "", "", "https://other"),
+			TargetKind: d.pick("kind of target", "token", "client", "key", "subject", "no such"),
+			Target:     id, IssuedBefore: max(0, d.expiry()), ExpiresAt: d.expiry()}
 	case 13, 14:
 		return &command.Consume{Tenant: tenant, ValueKind: d.pick("value kind", "code", "jti"), Id: id, ExpiresAt: d.expiry()}
 	case 15:
-		return &command.PutSigningKey{Key: signingKey(id, d.pick("alg", "ES256", "EdDSA")), Expect: d.generation() % 3, Follows: d.pick("follows", "", "", "a", "b")}
+		return &command.PutSigningKey{
+			Key: signingKey(id, d.pick("alg", "ES256", "EdDSA")), Expect: d.generation() % 3, Follows: d.pick("follows", "", "", "a", "b"),
+		}
 	case 16:
 		if d.flag("emergency") {
 			c := replacement(signingKey(id, d.pick("alg", "ES256", "EdDSA")))
 			c.Tenant = tenant
 			return c
 		}
-		return &command.RotateSigningKey{Tenant: tenant, Alg: "ES256", To: id, RevokeOld: d.flag("revoke old"), LongestLifetime: rapid.Int64Range(-1, 60).Draw(d.T, "longest")}
+		return &command.RotateSigningKey{
+			Tenant: tenant, Alg: "ES256", To: id, RevokeOld: d.flag("revoke old"), LongestLifetime: rapid.Int64Range(-1, 60).Draw(d.T, "longest"),
+		}
 	case 17:
 		return &command.DropSigningKey{Tenant: tenant, Id: id}
 	case 18:
 		if d.flag("rotate") {
-			return &command.RotateClusterKey{RetireOld: d.flag("retire"), Key: &state.ClusterKey{Name: id, Version: uint32(d.smallNumber() % 4), Sealed: []byte(id)}}
+			return &command.RotateClusterKey{
+				RetireOld: d.flag("retire"), Key: &state.ClusterKey{Name: id, Version: uint32(d.smallNumber() % 4), Sealed: []byte(id)},
+			}
 		}
-		return &command.PutClusterKey{NewVersion: d.flag("new"), Key: &state.ClusterKey{Name: id, Version: uint32(d.smallNumber() % 3), Sealed: []byte(id)}}
+		return &command.PutClusterKey{
+			NewVersion: d.flag("new"), Key: &state.ClusterKey{Name: id, Version: uint32(d.smallNumber() % 3), Sealed: []byte(id)},
+		}
 	case 19:
 		return d.member(id)
 	case 20:
@@ -177,8 +187,9 @@ func (d commandGen) issuer(tenant string) command.Command {
 	if d.flag("no longer trusted") {
 		return &command.DeleteTrustedIssuer{Tenant: tenant, Issuer: iss, Expect: d.generation() % 2}
 	}
-	return &command.PutTrustedIssuer{Expect: d.generation(), Issuer: &state.TrustedIssuer{Tenant: tenant, Issuer: iss, Disabled: d.flag("disabled"),
-		MaxLife: rapid.Int64Range(-1, 600).Draw(d.T, "max life")}}
+	return &command.PutTrustedIssuer{Expect: d.generation(),
+		Issuer: &state.TrustedIssuer{Tenant: tenant, Issuer: iss, Disabled: d.flag("disabled"),
+			MaxLife: rapid.Int64Range(-1, 600).Draw(d.T, "max life")}}
 }
 
 // audit draws a command that writes to the audit log.
@@ -209,12 +220,17 @@ func (d commandGen) keyManager(tenant string) command.Command {
 	case 1:
 		return &command.PutKeyManagerKeys{Keys: &state.KeyManagerKeys{Tenant: tenant, Name: name, Id: id, Jwks: []byte("{}")}}
 	case 2, 3:
-		return &command.PutAPI{Expect: d.generation() % 3, Api: &state.API{Tenant: tenant, Name: d.pick("api", "a1", "a2"), KeyManagers: []*state.KeyManagerRef{{Name: name, Id: id}}}}
+		return &command.PutAPI{
+			Expect: d.generation() % 3, Api: &state.API{
+				Tenant: tenant, Name: d.pick("api", "a1", "a2"), KeyManagers: []*state.KeyManagerRef{{Name: name, Id: id}},
+			},
+		}
 	case 4:
 		return &command.DeleteAPI{Tenant: tenant, Name: d.pick("api", "a1", "a2")}
 	default:
-		return &command.PutKeyManager{Expect: d.generation() % 3, KeyManager: &state.KeyManager{Tenant: tenant, Name: name, Type: "oidc", Global: d.flag("global"),
-			Issuer: d.pick("its issuer", "", "https://a", "https://b")}}
+		return &command.PutKeyManager{Expect: d.generation() % 3,
+			KeyManager: &state.KeyManager{Tenant: tenant, Name: name, Type: "oidc", Global: d.flag("global"),
+				Issuer: d.pick("its issuer", "", "https://a", "https://b")}}
 	}
 }
 
@@ -227,7 +243,9 @@ func (d commandGen) directory(tenant string) command.Command {
 	case 1:
 		return &command.DeleteKerberosRealm{Tenant: tenant, Name: name}
 	case 2:
-		return &command.PutKerberosRealm{Expect: d.generation() % 3, Realm: &state.KerberosRealm{Tenant: tenant, Name: name, Id: "r1", UserStore: d.pick("its store", "", "lab")}}
+		return &command.PutKerberosRealm{
+			Expect: d.generation() % 3, Realm: &state.KerberosRealm{Tenant: tenant, Name: name, Id: "r1", UserStore: d.pick("its store", "", "lab")},
+		}
 	default:
 		return &command.PutUserStore{Expect: d.generation() % 3, Store: &state.UserStore{Tenant: tenant, Name: name, Id: "s1", Type: "ldap"}}
 	}
@@ -242,7 +260,11 @@ func (d commandGen) application(tenant, manager string, managerID uint64) comman
 	}
 	switch rapid.IntRange(0, 10).Draw(d.T, "application command") {
 	case 9:
-		return &command.PutAPIKey{Key: &state.APIKey{Tenant: tenant, Id: key, Hash: digest(key), Application: id, Api: d.pick("api", "a1", "a2"), Replaces: d.pick("replaced key", "", "a")}}
+		return &command.PutAPIKey{
+			Key: &state.APIKey{
+				Tenant: tenant, Id: key, Hash: digest(key), Application: id, Api: d.pick("api", "a1", "a2"), Replaces: d.pick("replaced key", "", "a"),
+			},
+		}
 	case 10:
 		return &command.ReviewAPIKeys{Tenant: tenant, Limit: 1}
 	case 0:
@@ -252,7 +274,9 @@ func (d commandGen) application(tenant, manager string, managerID uint64) comman
 	case 2:
 		return &command.DecideShare{Owner: tenant, Application: id, Tenant: with, State: said}
 	case 3:
-		return &command.PutPendingChange{Expect: d.generation(), Errand: &state.PendingChange{Tenant: tenant, Application: id, KeyId: key, NextAt: t0}}
+		return &command.PutPendingChange{
+			Expect: d.generation(), Errand: &state.PendingChange{Tenant: tenant, Application: id, KeyId: key, NextAt: t0},
+		}
 	case 4:
 		return &command.DeletePendingChange{Tenant: tenant, Application: id, KeyId: key}
 	case 5, 6:
@@ -285,14 +309,20 @@ func (d commandGen) provider(tenant string) command.Command {
 	case 1:
 		return &command.DeleteServiceProvider{Tenant: tenant, EntityId: name}
 	case 2:
-		return &command.PutServiceProvider{Expect: d.generation() % 3, Provider: &state.ServiceProvider{Tenant: tenant, EntityId: name, Metadata: []byte("m")}}
+		return &command.PutServiceProvider{
+			Expect: d.generation() % 3, Provider: &state.ServiceProvider{Tenant: tenant, EntityId: name, Metadata: []byte("m")},
+		}
 	default:
-		return &command.PutIdentityProvider{Expect: d.generation() % 3, Provider: &state.IdentityProvider{Tenant: tenant, Name: name, Id: "p1", Kind: "saml", Issuer: "urn:x"}}
+		return &command.PutIdentityProvider{
+			Expect: d.generation() % 3, Provider: &state.IdentityProvider{Tenant: tenant, Name: name, Id: "p1", Kind: "saml", Issuer: "urn:x"},
+		}
 	}
 }
 
 func (d commandGen) grant(tenant, id string) command.Command {
-	decided := &command.Decided{Client: d.generation(), Tenant: 1, Issuer: rapid.Uint64Range(0, 1).Draw(d.T, "issuer's generation") * d.generation()}
+	decided := &command.Decided{
+		Client: d.generation(), Tenant: 1, Issuer: rapid.Uint64Range(0, 1).Draw(d.T, "issuer's generation") * d.generation(),
+	}
 	family := d.pick("family", "g1", "g2")
 	token := func() []byte { return digest(d.pick("refresh token", "1", "2", "3")) }
 	switch rapid.IntRange(0, 3).Draw(d.T, "grant command") {
@@ -302,8 +332,12 @@ func (d commandGen) grant(tenant, id string) command.Command {
 		return &command.RotateRefresh{Tenant: tenant, Family: family, Presented: token(), Next: token(), Successor: []byte("s"),
 			Grace: rapid.Int64Range(-1, 60_000).Draw(d.T, "grace"), ExpiresAt: d.expiry(), Decided: decided, BySession: d.flag("by session")}
 	default:
-		c := &command.Redeem{ValueKind: d.pick("value kind", "", "code"), ValueId: id, ValueExpiresAt: d.expiry(), RevokeOnReuse: d.flag("revoke"), Decided: decided,
-			Authorization: &state.Authorization{Tenant: tenant, ClientId: id, Grant: family, User: d.pick("user", "", "u"), Sector: d.pick("sector", "", "s"), Subject: "u", Issuer: d.pick("vouched", "", "https://a")}}
+		c := &command.Redeem{ValueKind: d.pick("value kind", "", "code"), ValueId: id, ValueExpiresAt: d.expiry(),
+			RevokeOnReuse: d.flag("revoke"), Decided: decided,
+			Authorization: &state.Authorization{
+				Tenant: tenant, ClientId: id, Grant: family, User: d.pick("user", "", "u"), Sector: d.pick("sector",
+					"", "s"), Subject: "u", Issuer: d.pick("vouched", "", "https://a"),
+			}}
 		if d.flag("refresh") {
 			c.Family = &state.RefreshFamily{Id: family, Hash: token(), ExpiresAt: d.expiry(), EndsAt: max(0, d.expiry()), Offline: d.flag("offline")}
 		}
@@ -325,7 +359,9 @@ func (d commandGen) registry(tenant, id string) command.Command {
 	case 4:
 		return &command.DeleteGroup{Tenant: tenant, Name: id, Expect: d.generation()}
 	case 5, 6:
-		return &command.PutScope{Scope: &state.Scope{Tenant: tenant, Name: id, Roles: names("roles"), Includes: names("includes")}, Expect: d.generation()}
+		return &command.PutScope{
+			Scope: &state.Scope{Tenant: tenant, Name: id, Roles: names("roles"), Includes: names("includes")}, Expect: d.generation(),
+		}
 	default:
 		return &command.DeleteScope{Tenant: tenant, Name: id, Expect: d.generation()}
 	}
@@ -371,13 +407,18 @@ func (d commandGen) login(tenant string) command.Command {
 	case 1:
 		return &command.EndSession{Tenant: tenant, Id: id}
 	case 2:
-		return &command.PutConsent{Consent: &state.Consent{Tenant: tenant, User: owner, ClientId: d.id(), Scopes: []string{"read"}}, Expect: d.generation()}
+		return &command.PutConsent{
+			Consent: &state.Consent{Tenant: tenant, User: owner, ClientId: d.id(), Scopes: []string{"read"}}, Expect: d.generation(),
+		}
 	case 3:
 		return &command.DeleteConsent{Tenant: tenant, User: owner, ClientId: d.id(), Families: []string{"g1", "g2"}}
 	case 4:
 		m := testCredential(owner, id, d.pick("kind of credential", "totp", "passkey", "recovery", "no such"))
 		m.Tenant = tenant
-		return &command.PutCredential{Credential: m, Replaces: d.pick("replaces", "", "", "l1", "l2"), Challenge: d.pick("challenge", "", "c1"), ChallengeEndsAt: d.expiry(), First: d.flag("first")}
+		return &command.PutCredential{
+			Credential: m, Replaces: d.pick("replaces", "", "", "l1", "l2"), Challenge: d.pick("challenge", "",
+				"c1"), ChallengeEndsAt: d.expiry(), First: d.flag("first"),
+		}
 	case 5:
 		return &command.DeleteCredential{Tenant: tenant, User: owner, Id: id}
 	case 6:
@@ -411,7 +452,11 @@ func (d commandGen) member(id string) command.Command {
 	n := &state.Node{Id: id, PublicKey: digest(d.pick("node key", "1", "2")), NonVoter: d.flag("non-voter")}
 	switch rapid.IntRange(0, 3).Draw(d.T, "member command") {
 	case 0:
-		return &command.PutJoinToken{Hash: digest(d.pick("join token", "1", "2")), Token: &state.JoinToken{ExpiresAt: t0 + rapid.Int64Range(-1, 300_000).Draw(d.T, "ends"), NonVoter: d.flag("non-voters only")}}
+		return &command.PutJoinToken{
+			Hash: digest(d.pick("join token", "1", "2")), Token: &state.JoinToken{
+				ExpiresAt: t0 + rapid.Int64Range(-1, 300_000).Draw(d.T, "ends"), NonVoter: d.flag("non-voters only"),
+			},
+		}
 	case 1:
 		return &command.Join{Hash: digest(d.pick("join token", "1", "2")), Node: n}
 	case 2:
@@ -475,7 +520,8 @@ func TestEqualEntriesGiveEqualStates(t *testing.T) {
 			require.Equal(rt, b.View().Counters(), a.View().Counters())
 			require.NoError(rt, a.View().CheckMemory())
 			after := a.View()
-			if after.Clock() < before.Clock() || after.Head() < before.Head() || after.Epoch() < before.Epoch() || after.Counters().Floor > after.Head() {
+			if after.Clock() < before.Clock() || after.Head() < before.Head() || after.Epoch() < before.Epoch() ||
+				after.Counters().Floor > after.Head() {
 				rt.Fatalf("counters went from %+v to %+v", before.Counters(), after.Counters())
 			}
 			checkSeqs(rt, ra, before.Head())
@@ -563,7 +609,9 @@ func TestPowerLoss(t *testing.T) {
 	n.applyRaw(log[0])
 	flushed := uint64(0)
 	for i := range 40 {
-		data := entry(n.header(), mustEncode(t, &command.Consume{Tenant: "default", ValueKind: "code", Id: fmt.Sprint(i), ExpiresAt: seconds(500)}, key(fmt.Sprint(i)), [8]byte{}, false))
+		data := entry(n.header(),
+			mustEncode(t, &command.Consume{Tenant: "default", ValueKind: "code", Id: fmt.Sprint(i), ExpiresAt: seconds(500)},
+				key(fmt.Sprint(i)), [8]byte{}, false))
 		log = append(log, data)
 		n.applyRaw(data)
 		if i%7 == 3 {

@@ -13,13 +13,15 @@ import (
 )
 
 func startDevice(name, code string) *command.StartDevice {
-	return &command.StartDevice{Hash: digest(name), Request: &state.DeviceRequest{Tenant: "default", ClientId: "app", UserCode: code, Scope: "read",
-		ExpiresAt: seconds(600), Interval: 5, ClientGeneration: 2, Address: "192.0.2.1"}}
+	return &command.StartDevice{Hash: digest(name),
+		Request: &state.DeviceRequest{Tenant: "default", ClientId: "app", UserCode: code, Scope: "read",
+			ExpiresAt: seconds(600), Interval: 5, ClientGeneration: 2, Address: "192.0.2.1"}}
 }
 
 func startBackchannel(name string) *command.StartBackchannel {
-	return &command.StartBackchannel{Hash: digest(name), Request: &state.BackchannelRequest{Tenant: "default", ClientId: "app", User: "u1", Id: "id-" + name,
-		Scope: "openid", BindingMessage: "W4SCT", ExpiresAt: seconds(300), Interval: 5, ClientGeneration: 2}}
+	return &command.StartBackchannel{Hash: digest(name),
+		Request: &state.BackchannelRequest{Tenant: "default", ClientId: "app", User: "u1", Id: "id-" + name,
+			Scope: "openid", BindingMessage: "W4SCT", ExpiresAt: seconds(300), Interval: 5, ClientGeneration: 2}}
 }
 
 // testAuthorization returns an authorization of the client "app" by user u1 in session s1.
@@ -94,7 +96,8 @@ func TestADecisionIsMadeOnce(t *testing.T) {
 	}
 	for _, change := range []func(a *state.Authorization){
 		func(a *state.Authorization) { a.ClientId = "other" }, func(a *state.Authorization) { a.Tenant = "t2" },
-		func(a *state.Authorization) { a.User = "" }, func(a *state.Authorization) { a.Session = "" }, func(a *state.Authorization) { a.Grant = "" },
+		func(a *state.Authorization) { a.User = "" }, func(a *state.Authorization) { a.Session = "" },
+		func(a *state.Authorization) { a.Grant = "" },
 	} {
 		a := testAuthorization("g1")
 		change(a)
@@ -147,7 +150,9 @@ func TestWhoseLoginsHaveEndedDecidesNothing(t *testing.T) {
 		n.now += 1000
 		n.must(&command.PutUser{User: next, Expect: alice.GetGeneration(), EndLogins: !disabled, RevokeUntil: seconds(7200)})
 		n.mustReject(&command.DecideDevice{Tenant: "default", Hash: digest("d1"), Authorization: testAuthorization("g1")}, command.Stale)
-		n.mustReject(&command.DecideBackchannel{Tenant: "default", User: "u1", Hash: digest("b1"), Authorization: testAuthorization("g2")}, command.Stale)
+		n.mustReject(&command.DecideBackchannel{
+			Tenant: "default", User: "u1", Hash: digest("b1"), Authorization: testAuthorization("g2"),
+		}, command.Stale)
 		n.must(&command.DecideDevice{Tenant: "default", Hash: digest("d1")}) // denying needs no login
 	}
 }

@@ -12,14 +12,16 @@ import (
 
 func userStore(name string) *state.UserStore {
 	return &state.UserStore{
-		Tenant: "default", Name: name, Id: "s-" + name, DisplayName: "Corporate directory", Type: "ldap", Order: 1, Urls: []string{"ldaps://dc1.example"},
+		Tenant: "default", Name: name, Id: "s-" + name, DisplayName: "Corporate directory", Type: "ldap",
+		Order: 1, Urls: []string{"ldaps://dc1.example"},
 		BindDn: "cn=reader", BindPassword: "sealed", UserBase: "ou=people", ClaimMapping: []*state.ClaimMapping{{Remote: "mail", Local: "email"}},
 	}
 }
 
 func kerberosRealm(name string) *state.KerberosRealm {
 	return &state.KerberosRealm{
-		Tenant: "default", Name: name, Id: "r-" + name, Services: []string{"HTTP/login.example"}, Keytab: "sealed", Keys: []string{"HTTP/login.example 3 aes256"},
+		Tenant: "default", Name: name, Id: "r-" + name, Services: []string{"HTTP/login.example"}, Keytab: "sealed",
+		Keys:      []string{"HTTP/login.example 3 aes256"},
 		UserStore: "corp", Spnego: true, RoleMapping: []*state.ClaimMapping{{Remote: "S-1-5-21-1-2-3-1104", Local: "clerk"}},
 	}
 }
@@ -46,7 +48,8 @@ func TestUserStoresAndRealms(t *testing.T) {
 	require.Len(t, list, 2, "the order is not theirs")
 	assert.Equal(t, "lab", list[0].GetName(), "the order is not theirs")
 	for name, bad := range map[string]*state.UserStore{
-		"a slash in its name": userStore("a/b"), "no id": {Tenant: "default", Name: "x", Type: "ldap"}, "no type": {Tenant: "default", Name: "x", Id: "i"},
+		"a slash in its name": userStore("a/b"), "no id": {Tenant: "default", Name: "x", Type: "ldap"},
+		"no type": {Tenant: "default", Name: "x", Id: "i"},
 	} {
 		assert.Equal(t, command.Invalid, n.applyOne(&command.PutUserStore{Store: bad}).Reject, name)
 	}

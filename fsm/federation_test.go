@@ -12,14 +12,17 @@ import (
 
 func identityProvider(name string) *state.IdentityProvider {
 	return &state.IdentityProvider{
-		Tenant: "default", Name: name, Id: "p-" + name, Kind: "oidc", DisplayName: "Corp", Order: 1, Issuer: "https://idp.example", ClientId: "keyraft", ClientSecret: "sealed",
-		Scope: "openid email", Clients: []string{"app"}, Provision: true, LinkEmail: true, TrustEmail: true, RolesClaim: "groups", RoleMapping: []*state.ClaimMapping{{Remote: "a", Local: "b"}},
+		Tenant: "default", Name: name, Id: "p-" + name, Kind: "oidc", DisplayName: "Corp", Order: 1,
+		Issuer: "https://idp.example", ClientId: "keyraft", ClientSecret: "sealed",
+		Scope: "openid email", Clients: []string{"app"}, Provision: true, LinkEmail: true, TrustEmail: true,
+		RolesClaim: "groups", RoleMapping: []*state.ClaimMapping{{Remote: "a", Local: "b"}},
 	}
 }
 
 func serviceProvider(entity string) *state.ServiceProvider {
 	return &state.ServiceProvider{
-		Tenant: "default", EntityId: entity, DisplayName: "Wiki", Metadata: []byte("<EntityDescriptor/>"), NameFormat: "urn:x", Encrypt: true, SignedRequests: true, Roles: []string{"staff"},
+		Tenant: "default", EntityId: entity, DisplayName: "Wiki", Metadata: []byte("<EntityDescriptor/>"),
+		NameFormat: "urn:x", Encrypt: true, SignedRequests: true, Roles: []string{"staff"},
 		ClaimMapping: []*state.ClaimMapping{{Remote: "mail", Local: "email"}},
 	}
 }
@@ -51,7 +54,9 @@ func TestProviders(t *testing.T) {
 		n.must(&command.PutUser{User: &state.User{Tenant: "default", Id: id, Username: id, Key: id}})
 	}
 	link := func(user, id string) *command.PutCredential {
-		return &command.PutCredential{Credential: &state.Credential{Tenant: "default", User: user, Id: id, Kind: state.KindExternal, Public: []byte("{}")}}
+		return &command.PutCredential{
+			Credential: &state.Credential{Tenant: "default", User: user, Id: id, Kind: state.KindExternal, Public: []byte("{}")},
+		}
 	}
 	n.must(link("u1", "x1"))
 	n.must(link("u1", "x2"))
@@ -68,7 +73,8 @@ func TestProviders(t *testing.T) {
 func TestAProviderThatMoves(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*state.IdentityProvider){
-		"issuer": func(p *state.IdentityProvider) { p.Issuer = "https://elsewhere.example" }, "kind": func(p *state.IdentityProvider) { p.Kind = "saml" },
+		"issuer":        func(p *state.IdentityProvider) { p.Issuer = "https://elsewhere.example" },
+		"kind":          func(p *state.IdentityProvider) { p.Kind = "saml" },
 		"subject_claim": func(p *state.IdentityProvider) { p.SubjectClaim = "email" },
 	} {
 		for _, c := range []struct {

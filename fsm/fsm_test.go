@@ -84,18 +84,19 @@ func TestWhatThisBinaryDoesNotKnow(t *testing.T) {
 	nested := protowire.AppendBytes(protowire.AppendTag(nil, 1, protowire.BytesType), appendUnknownField(nil))
 	deeper := protowire.AppendBytes(protowire.AppendTag(nil, 6, protowire.BytesType), appendUnknownField(nil)) // a secret of a client
 	for name, bad := range map[string][]byte{
-		"unknown kind":                         change(1, 200),
-		"kind zero":                            change(1, 0),
-		"unknown version":                      change(2, 2),
-		"version zero":                         change(2, 0),
-		"unknown flag":                         change(3, 3),
-		"unknown field":                        payload(&command.SetIssuer{}, appendUnknownField(nil)),
-		"unknown field of a record within":     payload(&command.PutClient{}, nested),
-		"unknown field of an item of a record": payload(&command.PutClient{}, protowire.AppendBytes(protowire.AppendTag(nil, 1, protowire.BytesType), deeper)),
-		"feature level above this binary's":    mustEncode(t, &command.SetFeatureLevel{Level: command.Level + 1}, key("level"), [8]byte{}, false),
-		"payload that is no message":           payload(&command.SetIssuer{}, []byte{0xff}),
-		"text that is not UTF-8":               payload(&command.SetIssuer{}, []byte{10, 1, 0xff}),
-		"cut short":                            good[:len(good)-1],
+		"unknown kind":                     change(1, 200),
+		"kind zero":                        change(1, 0),
+		"unknown version":                  change(2, 2),
+		"version zero":                     change(2, 0),
+		"unknown flag":                     change(3, 3),
+		"unknown field":                    payload(&command.SetIssuer{}, appendUnknownField(nil)),
+		"unknown field of a record within": payload(&command.PutClient{}, nested),
+		"unknown field of an item of a record": payload(&command.PutClient{},
+			protowire.AppendBytes(protowire.AppendTag(nil, 1, protowire.BytesType), deeper)),
+		"feature level above this binary's": mustEncode(t, &command.SetFeatureLevel{Level: command.Level + 1}, key("level"), [8]byte{}, false),
+		"payload that is no message":        payload(&command.SetIssuer{}, []byte{0xff}),
+		"text that is not UTF-8":            payload(&command.SetIssuer{}, []byte{10, 1, 0xff}),
+		"cut short":                         good[:len(good)-1],
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

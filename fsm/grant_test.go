@@ -112,7 +112,8 @@ func TestRefreshWithoutGrace(t *testing.T) {
 	t.Parallel()
 	n, redeem := newNodeWithCode(t)
 	n.must(redeem)
-	got := rejectCodes(n.do(rotateCommand(redeem.Decided, "r1", "a", 0), rotateCommand(redeem.Decided, "r1", "b", 0), rotateCommand(redeem.Decided, "a", "c", 0)))
+	got := rejectCodes(n.do(rotateCommand(redeem.Decided, "r1", "a", 0), rotateCommand(redeem.Decided, "r1", "b", 0),
+		rotateCommand(redeem.Decided, "a", "c", 0)))
 	assert.Equal(t, command.Accepted, got[0])
 	assert.Equal(t, command.AlreadyUsed, got[1])
 	assert.Equal(t, command.NotFound, got[2])

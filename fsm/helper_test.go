@@ -232,9 +232,14 @@ func entry(h command.Header, envelopes ...[]byte) []byte {
 
 func bootstrap() *command.Bootstrap {
 	return &command.Bootstrap{
-		Cluster:    &state.Cluster{Id: "c1", Generation: 1, SealCheck: []byte("check"), CreatedAt: t0, Issuer: "https://sts.example"},
-		Tenant:     &state.Tenant{Id: "default", DisplayName: "Default", CreatedAt: t0, Settings: &state.TenantSettings{AccessTokenLifetime: 600}},
-		Keys:       []*state.ClusterKey{{Name: "ca", Version: 1, Sealed: []byte("ca key"), PublicPart: []byte("ca cert"), Status: "active"}, {Name: "hash", Version: 1, Sealed: []byte("hash key"), Status: "active"}},
+		Cluster: &state.Cluster{Id: "c1", Generation: 1, SealCheck: []byte("check"), CreatedAt: t0, Issuer: "https://sts.example"},
+		Tenant: &state.Tenant{
+			Id: "default", DisplayName: "Default", CreatedAt: t0, Settings: &state.TenantSettings{AccessTokenLifetime: 600},
+		},
+		Keys: []*state.ClusterKey{
+			{Name: "ca", Version: 1, Sealed: []byte("ca key"), PublicPart: []byte("ca cert"), Status: "active"},
+			{Name: "hash", Version: 1, Sealed: []byte("hash key"), Status: "active"},
+		},
 		Node:       &state.Node{Id: "n1", ClusterAddr: "127.0.0.1:7401", PublicKey: digest("n1 key"), JoinedAt: t0, FeatureLevel: 1},
 		AdminToken: digest("admin"),
 	}
@@ -242,7 +247,8 @@ func bootstrap() *command.Bootstrap {
 
 func client(id string) *state.Client {
 	return &state.Client{Tenant: "default", Id: id, Name: "Client " + id, AuthMethod: "client_secret_basic",
-		Secrets: []*state.SecretHash{{Id: "s1", Hash: digest(id), KeyVersion: 1}}, Scopes: []string{"read", "write"}, GrantTypes: []string{"client_credentials"}}
+		Secrets: []*state.SecretHash{{Id: "s1", Hash: digest(id), KeyVersion: 1}}, Scopes: []string{"read", "write"},
+		GrantTypes: []string{"client_credentials"}}
 }
 
 func signingKey(id, alg string) *state.SigningKey {

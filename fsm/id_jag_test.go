@@ -9,7 +9,9 @@ import (
 )
 
 func crossAppRule(name, client string) *state.CrossAppRule {
-	return &state.CrossAppRule{Tenant: "default", Name: name, ClientId: client, Audience: "https://auth.chat.example", Scopes: []string{"read"}, AllUsers: true}
+	return &state.CrossAppRule{
+		Tenant: "default", Name: name, ClientId: client, Audience: "https://auth.chat.example", Scopes: []string{"read"}, AllUsers: true,
+	}
 }
 
 // idJAGLinkCommand returns the command that links the user u1 to the tenant acme.

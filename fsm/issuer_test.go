@@ -15,14 +15,17 @@ import (
 func testIssuer(iss string, life int64) *state.TrustedIssuer {
 	return &state.TrustedIssuer{
 		Tenant: "default", Issuer: iss, Kind: "jwt", Jwks: []byte(`{"keys":[]}`), Audiences: []string{"https://keyraft.example"},
-		ClaimMapping: []*state.ClaimMapping{{Remote: "team", Local: "team"}}, Clients: []string{"app"}, Scopes: []string{"read"}, MaxLife: life, TokenExchange: true,
+		ClaimMapping: []*state.ClaimMapping{{Remote: "team", Local: "team"}}, Clients: []string{"app"},
+		Scopes: []string{"read"}, MaxLife: life, TokenExchange: true,
 	}
 }
 
 // boundIssuer returns a trusted issuer with conditions on claims.
 func boundIssuer(iss string) *state.TrustedIssuer {
 	i := testIssuer(iss, 0)
-	i.BoundClaims = []*state.BoundClaim{{Name: "/kubernetes.io/namespace", Patterns: []string{"prod"}}, {Name: "repository", Patterns: []string{"acme/web", "acme/docs-*"}}}
+	i.BoundClaims = []*state.BoundClaim{
+		{Name: "/kubernetes.io/namespace", Patterns: []string{"prod"}}, {Name: "repository", Patterns: []string{"acme/web", "acme/docs-*"}},
+	}
 	return i
 }
 

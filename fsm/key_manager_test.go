@@ -34,17 +34,22 @@ func TestNotifyCredentialStays(t *testing.T) {
 
 func keyManager(name string) *state.KeyManager {
 	return &state.KeyManager{
-		Tenant: "default", Name: name, DisplayName: "Okta", Type: "oidc", Issuer: "https://" + name + ".example", FurtherIssuers: []string{"https://" + name + ".example/v2"},
-		Endpoints: &state.KeyManagerEndpoints{Token: "https://" + name + ".example/token"}, GrantTypes: []string{"client_credentials"},
+		Tenant: "default", Name: name, DisplayName: "Okta", Type: "oidc", Issuer: "https://" + name + ".example",
+		FurtherIssuers: []string{"https://" + name + ".example/v2"},
+		Endpoints:      &state.KeyManagerEndpoints{Token: "https://" + name + ".example/token"}, GrantTypes: []string{"client_credentials"},
 		Permission: "allow", Roles: []string{"developer"}, Registration: true,
 		TokenHandling: []*state.TokenHandling{{Order: 1, Kind: "reference", Value: name + "_"}},
-		Connection:    []*state.ConnectorSetting{{Name: "client_id", Values: []string{"keyraft"}}, {Name: "client_secret", Sealed: []byte("sealed")}},
+		Connection: []*state.ConnectorSetting{
+			{Name: "client_id", Values: []string{"keyraft"}}, {Name: "client_secret", Sealed: []byte("sealed")},
+		},
 	}
 }
 
 func api(name, manager string, id uint64) *state.API {
-	return &state.API{Tenant: "default", Name: name, Version: "v1", Context: "/" + name, KeyManagers: []*state.KeyManagerRef{{Name: manager, Id: id}, {Name: "resident"}},
-		Audience: []string{"https://orders.example"}, Resources: []*state.APIResource{{Method: "GET", Path: "/{id}", Scopes: []string{"read"}}}}
+	return &state.API{Tenant: "default", Name: name, Version: "v1", Context: "/" + name,
+		KeyManagers: []*state.KeyManagerRef{{Name: manager, Id: id}, {Name: "resident"}},
+		Audience:    []string{"https://orders.example"},
+		Resources:   []*state.APIResource{{Method: "GET", Path: "/{id}", Scopes: []string{"read"}}}}
 }
 
 // TestIssuerBelongsToOne checks that an issuer is unique among a tenant's own and global key managers.

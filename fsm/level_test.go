@@ -74,7 +74,9 @@ func TestDowngradesSayWhy(t *testing.T) {
 	const newer = command.Level + 1
 	expect := func(what string, err error, advice string) {
 		t.Helper()
-		for _, want := range []string{fmt.Sprint("feature level ", newer), fmt.Sprint("understands ", command.Level), advice, "backup from before the upgrade"} {
+		for _, want := range []string{
+			fmt.Sprint("feature level ", newer), fmt.Sprint("understands ", command.Level), advice, "backup from before the upgrade",
+		} {
 			assert.ErrorContains(t, err, want, what)
 		}
 	}

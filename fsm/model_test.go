@@ -116,7 +116,11 @@ func (w *revocationModel) step() {
 		w.recordRevocation(n.must(&command.DeleteClient{Tenant: "default", Id: id}).Seq, "client", id, 0)
 	case p == 12:
 		tenant, _ := n.View().Tenant("default")
-		n.must(&command.PutTenant{Expect: tenant.GetGeneration(), Tenant: &state.Tenant{Id: "default", Settings: &state.TenantSettings{AccessTokenLifetime: rapid.Int64Range(0, 9000).Draw(w.T, "tenant life")}}})
+		n.must(&command.PutTenant{
+			Expect: tenant.GetGeneration(), Tenant: &state.Tenant{
+				Id: "default", Settings: &state.TenantSettings{AccessTokenLifetime: rapid.Int64Range(0, 9000).Draw(w.T, "tenant life")},
+			},
+		})
 	case p == 13:
 		w.rotate()
 	case p < 16:
@@ -209,7 +213,9 @@ func (w *revocationModel) rotate() {
 			old = k.GetId()
 		}
 	}
-	r := w.n.must(&command.RotateSigningKey{Tenant: "default", Alg: "ES256", To: id, RevokeOld: leaked, LongestLifetime: w.n.View().LongestTenantLifetime("default")})
+	r := w.n.must(&command.RotateSigningKey{
+		Tenant: "default", Alg: "ES256", To: id, RevokeOld: leaked, LongestLifetime: w.n.View().LongestTenantLifetime("default"),
+	})
 	if leaked {
 		w.recordRevocation(r.Seq-1, "key", old, 0)
 	}
@@ -218,7 +224,9 @@ func (w *revocationModel) rotate() {
 
 // recordRevocation adds a revocation to the model. Revoking the same token again keeps its sequence number.
 func (w *revocationModel) recordRevocation(seq uint64, kind, target string, before int64) {
-	known := slices.ContainsFunc(w.revocations, func(r modelRevocation) bool { return r.seq == seq && r.kind == "token" && r.target == target })
+	known := slices.ContainsFunc(w.revocations, func(r modelRevocation) bool {
+		return r.seq == seq && r.kind == "token" && r.target == target
+	})
 	if seq <= w.last && !known {
 		w.Fatalf("seq %d after %d", seq, w.last)
 	}

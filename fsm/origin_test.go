@@ -109,9 +109,13 @@ func TestADeletedUserComesBackWithoutSessions(t *testing.T) {
 	t.Parallel()
 	n := newLatestLevelNode(t)
 	n.must(revocation("token", "j1", 0, seconds(600)))
-	n.must(&command.PutSession{Session: testSession("old", "cookie"), UserGeneration: n.must(&command.PutUser{User: testUser("u1", "alice")}).Generation})
+	n.must(&command.PutSession{
+		Session: testSession("old", "cookie"), UserGeneration: n.must(&command.PutUser{User: testUser("u1", "alice")}).Generation,
+	})
 	n.must(&command.DeleteUser{Tenant: "default", Id: "u1"})
-	n.must(&command.PutSession{Session: testSession("new", "cookie"), UserGeneration: n.must(&command.PutUser{User: testUser("u1", "alice")}).Generation})
+	n.must(&command.PutSession{
+		Session: testSession("new", "cookie"), UserGeneration: n.must(&command.PutUser{User: testUser("u1", "alice")}).Generation,
+	})
 	user, _ := n.View().User("default", "u1")
 	for id, want := range map[string]bool{"old": true, "new": false} {
 		if session, _ := n.View().Session("default", id); n.View().HasSessionEnded(session, user) != want {
@@ -125,7 +129,9 @@ func TestNoSessionStartsAtAProviderThatHasEnded(t *testing.T) {
 	n := newLatestLevelNode(t)
 	n.addRole("b")
 	n.must(&command.PutIdentityProvider{Provider: identityProvider("corp")})
-	login := &command.PutSession{Session: testSession("s1", "cookie"), UserGeneration: n.must(&command.PutUser{User: testUser("u1", "alice")}).Generation}
+	login := &command.PutSession{
+		Session: testSession("s1", "cookie"), UserGeneration: n.must(&command.PutUser{User: testUser("u1", "alice")}).Generation,
+	}
 	login.Session.IdentityProvider = identityProvider("corp").GetId()
 	n.must(&command.DeleteIdentityProvider{Tenant: "default", Name: "corp"})
 	n.mustReject(login, command.Disabled)

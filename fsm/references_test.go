@@ -57,7 +57,9 @@ func TestAnIssuerThatLimitsAKeyManagerCannotBeDeleted(t *testing.T) {
 	n := newLatestLevelNode(t)
 	issuer := testIssuer("https://idp.example", 0)
 	n.must(&command.PutTrustedIssuer{Issuer: issuer})
-	n.must(&command.PutKeyManager{KeyManager: &state.KeyManager{Tenant: "default", Name: "idp", Type: "oidc", Issuer: issuer.GetIssuer(), TokenType: "both"}})
+	n.must(&command.PutKeyManager{
+		KeyManager: &state.KeyManager{Tenant: "default", Name: "idp", Type: "oidc", Issuer: issuer.GetIssuer(), TokenType: "both"},
+	})
 	n.mustReject(&command.DeleteTrustedIssuer{Tenant: "default", Issuer: issuer.GetIssuer()}, command.Conflict)
 }
 

@@ -106,8 +106,9 @@ func TestInitialAccessTokensEnd(t *testing.T) {
 		t.Errorf("%d tokens are left after their end", len(got))
 	}
 	for name, change := range map[string]func(*state.InitialAccessToken){
-		"no uses": func(t *state.InitialAccessToken) { t.UsesLeft = 0 }, "too many uses": func(t *state.InitialAccessToken) { t.UsesLeft = maxUses + 1 },
-		"no hash": func(t *state.InitialAccessToken) { t.Hash = nil }, "no id": func(t *state.InitialAccessToken) { t.Id = "" },
+		"no uses":       func(t *state.InitialAccessToken) { t.UsesLeft = 0 },
+		"too many uses": func(t *state.InitialAccessToken) { t.UsesLeft = maxUses + 1 },
+		"no hash":       func(t *state.InitialAccessToken) { t.Hash = nil }, "no id": func(t *state.InitialAccessToken) { t.Id = "" },
 	} {
 		c := initialToken(1)
 		c.Token.ExpiresAt = seconds(900)

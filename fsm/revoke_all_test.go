@@ -17,8 +17,10 @@ func withPairwise(t *testing.T, n *testNode) *testNode {
 	n.must(&command.PutSession{Session: testSession("s1", "first"), UserGeneration: u.Generation})
 	client, _ := n.View().Client("default", "app")
 	n.must(&command.Redeem{
-		Authorization: &state.Authorization{Tenant: "default", ClientId: "app", Subject: "pairwise-1", User: "u1", Grant: "g1", Sector: "web.example"},
-		Decided:       &command.Decided{Client: client.GetGeneration(), Tenant: 1, User: u.Generation},
+		Authorization: &state.Authorization{
+			Tenant: "default", ClientId: "app", Subject: "pairwise-1", User: "u1", Grant: "g1", Sector: "web.example",
+		},
+		Decided: &command.Decided{Client: client.GetGeneration(), Tenant: 1, User: u.Generation},
 	})
 	return n
 }
@@ -50,7 +52,9 @@ func TestARevokedUserIsRevokedWhole(t *testing.T) {
 // TestRevokedUpToAMoment checks that revoking a user or tenant up to a given time leaves later logins valid.
 func TestRevokedUpToAMoment(t *testing.T) {
 	t.Parallel()
-	for _, c := range []*command.Revoke{revocation("subject", "u1", seconds(30), seconds(600)), revocation("keymanager", "resident", seconds(30), seconds(600))} {
+	for _, c := range []*command.Revoke{
+		revocation("subject", "u1", seconds(30), seconds(600)), revocation("keymanager", "resident", seconds(30), seconds(600)),
+	} {
 		n := withPairwise(t, newLatestLevelNode(t))
 		n.now += 60_000
 		u, _ := n.View().User("default", "u1")

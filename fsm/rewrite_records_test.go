@@ -59,7 +59,9 @@ func (n *testNode) editUser(id string, change func(*state.User)) {
 func TestEveryTableHasARestoreRule(t *testing.T) {
 	t.Parallel()
 	mergers := (&rewrite{}).mergers()
-	custom := []string{"gateway instance", "api key", "key manager's keys", "revocation", "event", "admin token", "meta", "cluster", "cluster key"}
+	custom := []string{
+		"gateway instance", "api key", "key manager's keys", "revocation", "event", "admin token", "meta", "cluster", "cluster key",
+	}
 	for _, table := range state.Tables() {
 		hasMerger := slices.ContainsFunc(mergers, func(m merger) bool { return m.table.Number == table.Number })
 		switch {
@@ -100,8 +102,10 @@ func TestDeletedRecordsGiveNoAccessAfterARestore(t *testing.T) {
 			GetDisabled() bool
 		}{
 			recordOnly(v.UserByName(tenant, "alice")), recordOnly(v.Client(tenant, "native")), recordOnly(v.Client(tenant, "helper")),
-			recordOnly(v.TrustedIssuer(tenant, "https://idp.example")), recordOnly(v.API(tenant, "orders")), recordOnly(v.KeyManager(tenant, "okta")),
-			recordOnly(v.UserStore(tenant, "CORP")), recordOnly(v.IdentityProvider(tenant, "corp")), recordOnly(v.ServiceProvider(tenant, "urn:wiki")),
+			recordOnly(v.TrustedIssuer(tenant, "https://idp.example")), recordOnly(v.API(tenant, "orders")),
+			recordOnly(v.KeyManager(tenant, "okta")),
+			recordOnly(v.UserStore(tenant, "CORP")), recordOnly(v.IdentityProvider(tenant, "corp")),
+			recordOnly(v.ServiceProvider(tenant, "urn:wiki")),
 			recordOnly(v.KerberosRealm(tenant, "EXAMPLE.COM")), recordOnly(v.CrossAppRule(tenant, "chat")), recordOnly(v.Tenant("acme")),
 		} {
 			if !exists(record) || record.GetDisabled() == exact {
@@ -130,12 +134,18 @@ func TestMergedFieldsAllowNoMoreThanTheRunningRecord(t *testing.T) {
 	t.Parallel()
 	list := strings.Fields
 	for _, c := range []struct{ backup, running, want proto.Message }{
-		{&state.User{Name: "old", Password: "old", Roles: list("a b")}, &state.User{Name: "new", Password: "new", Roles: list("b c")}, &state.User{Name: "old", Password: "new", Roles: list("b")}},
-		{&state.User{Groups: list("a")}, &state.User{Disabled: true, SecondFactor: true, Groups: list("b")}, &state.User{Disabled: true, SecondFactor: true}},
-		{&state.Client{Scopes: list("a"), SkipConsent: true}, &state.Client{Scopes: list("b"), IntrospectAny: true}, &state.Client{Scopes: list("b")}},
-		{&state.Client{AccessTokenLifetime: 60}, &state.Client{AccessTokenLifetime: 90, IdTokenLifetime: 5}, &state.Client{AccessTokenLifetime: 60, IdTokenLifetime: 5}},
-		{&state.TrustedIssuer{Jwks: []byte("old")}, &state.TrustedIssuer{Clients: list("a"), OneTime: true}, &state.TrustedIssuer{Clients: list("a"), OneTime: true}},
-		{&state.Tenant{Settings: &state.TenantSettings{OperatesCluster: true, RequirePar: true}}, &state.Tenant{}, &state.Tenant{Settings: &state.TenantSettings{RequirePar: true}}},
+		{&state.User{Name: "old", Password: "old", Roles: list("a b")},
+			&state.User{Name: "new", Password: "new", Roles: list("b c")}, &state.User{Name: "old", Password: "new", Roles: list("b")}},
+		{&state.User{Groups: list("a")}, &state.User{Disabled: true, SecondFactor: true, Groups: list("b")},
+			&state.User{Disabled: true, SecondFactor: true}},
+		{&state.Client{Scopes: list("a"), SkipConsent: true}, &state.Client{Scopes: list("b"), IntrospectAny: true},
+			&state.Client{Scopes: list("b")}},
+		{&state.Client{AccessTokenLifetime: 60}, &state.Client{AccessTokenLifetime: 90, IdTokenLifetime: 5},
+			&state.Client{AccessTokenLifetime: 60, IdTokenLifetime: 5}},
+		{&state.TrustedIssuer{Jwks: []byte("old")}, &state.TrustedIssuer{Clients: list("a"), OneTime: true},
+			&state.TrustedIssuer{Clients: list("a"), OneTime: true}},
+		{&state.Tenant{Settings: &state.TenantSettings{OperatesCluster: true, RequirePar: true}}, &state.Tenant{},
+			&state.Tenant{Settings: &state.TenantSettings{RequirePar: true}}},
 	} {
 		got := mergeFields(c.backup, c.running)
 		assert.Empty(t, cmp.Diff(c.want, got, protocmp.Transform()), "%v with %v", c.backup, c.running)
@@ -254,7 +264,9 @@ func TestARestoreKeepsWhatKeptRecordsName(t *testing.T) {
 		n.must(&command.PutRole{Role: &state.Role{Tenant: "default", Name: name}})
 	}
 	n.must(&command.PutGroup{Group: &state.Group{Tenant: "default", Name: "guests", Roles: list("guest")}})
-	for _, s := range []*state.Scope{{Name: "a"}, {Name: "b", Includes: list("a")}, {Name: "c", Includes: list("b"), Roles: list("payer")}, {Name: "d"}} {
+	for _, s := range []*state.Scope{
+		{Name: "a"}, {Name: "b", Includes: list("a")}, {Name: "c", Includes: list("b"), Roles: list("payer")}, {Name: "d"},
+	} {
 		s.Tenant = "default"
 		n.must(&command.PutScope{Scope: s})
 	}

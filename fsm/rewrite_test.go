@@ -30,8 +30,12 @@ func newNodeWithBackup(t *testing.T) (now *testNode, backup []byte) {
 	n.must(&command.PutNode{Node: &state.Node{Id: "n1", ClusterAddr: "new", PublicKey: digest("n1 key")}})
 	n.must(&command.PutJoinToken{Hash: digest("j3"), Token: &state.JoinToken{ExpiresAt: t0 + 9e6}})
 	n.must(&command.Join{Hash: digest("j3"), Node: &state.Node{Id: "n2", PublicKey: digest("n2")}})
-	n.must(&command.PutClusterKey{NewVersion: true, Key: &state.ClusterKey{Name: "ca", Version: 2, PublicPart: []byte("new ca"), Status: "active"}})
-	n.must(&command.PutClusterKey{NewVersion: true, Key: &state.ClusterKey{Name: "hash", Version: 2, Sealed: []byte("new hash"), Status: "active"}})
+	n.must(&command.PutClusterKey{
+		NewVersion: true, Key: &state.ClusterKey{Name: "ca", Version: 2, PublicPart: []byte("new ca"), Status: "active"},
+	})
+	n.must(&command.PutClusterKey{
+		NewVersion: true, Key: &state.ClusterKey{Name: "hash", Version: 2, Sealed: []byte("new hash"), Status: "active"},
+	})
 	n.must(&command.PutAdminToken{Hash: digest("newer"), Token: &state.AdminToken{Id: "newer"}})
 	n.must(revocation("subject", "bob", 0, seconds(9000)))
 	n.must(revocation("subject", "alice", 0, seconds(9000)))

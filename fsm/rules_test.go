@@ -143,7 +143,8 @@ func TestClientGenerations(t *testing.T) {
 	assert.EqualValues(t, 50_000, c.GetLongestLifetime(), "after two changes")
 	assert.Equal(t, n.index, c.GetGeneration(), "after two changes")
 	assert.Equal(t, t0, c.GetCreatedAt(), "after two changes")
-	got := rejectCodes(n.do(&command.PutClient{Client: client("app"), Expect: n.index}, &command.PutClient{Client: client("app"), Expect: n.index}))
+	got := rejectCodes(n.do(&command.PutClient{Client: client("app"), Expect: n.index},
+		&command.PutClient{Client: client("app"), Expect: n.index}))
 	want := []command.Reject{command.Accepted, command.Stale}
 	assert.Empty(t, cmp.Diff(want, got, cmpopts.EquateEmpty()), "two changes of one generation in one entry")
 }
@@ -265,7 +266,8 @@ func TestALongNameStopsNobody(t *testing.T) {
 }
 
 func longNames(long string) []command.Command {
-	c, k, g := client(long), &state.SigningKey{Tenant: "default", Id: long, Alg: "ES256", Sealed: []byte("s"), PublicKey: []byte("p")}, &state.Gateway{Id: long, Credential: digest("g")}
+	c, k, g := client(long), &state.SigningKey{Tenant: "default", Id: long, Alg: "ES256", Sealed: []byte("s"),
+		PublicKey: []byte("p")}, &state.Gateway{Id: long, Credential: digest("g")}
 	c.Name = ""
 	return []command.Command{
 		&command.PutTenant{Tenant: &state.Tenant{Id: long}},

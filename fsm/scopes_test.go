@@ -120,7 +120,8 @@ func TestRegistryGenerations(t *testing.T) {
 	assert.Equal(t, s.GetCreatedAt(), again.GetCreatedAt(), "replaced")
 	assert.Empty(t, again.GetRoles(), "replaced")
 	for _, c := range []command.Command{
-		&command.DeleteRole{Tenant: "default", Name: "clerk", Expect: now[0]}, &command.DeleteGroup{Tenant: "default", Name: "staff", Expect: now[1]},
+		&command.DeleteRole{Tenant: "default", Name: "clerk", Expect: now[0]},
+		&command.DeleteGroup{Tenant: "default", Name: "staff", Expect: now[1]},
 		&command.DeleteScope{Tenant: "default", Name: "read", Expect: now[2]},
 	} {
 		n.mustReject(c, command.Stale)

@@ -21,7 +21,9 @@ func testSession(id, secret string) *state.Session {
 }
 
 func joinSession(id, entity string) *command.JoinSession {
-	return &command.JoinSession{Tenant: "default", Id: id, Application: &state.SessionApplication{EntityId: entity, Name: "alice", Format: "f"}}
+	return &command.JoinSession{
+		Tenant: "default", Id: id, Application: &state.SessionApplication{EntityId: entity, Name: "alice", Format: "f"},
+	}
 }
 
 func testConsent(scopes ...string) *state.Consent {
@@ -94,7 +96,9 @@ func TestASessionIsOfAUserWhoIsAsTheyWere(t *testing.T) {
 		"a secret that is not a hash":    {func(c *command.PutSession) { c.Session.Secret = []byte("plain") }, command.Invalid},
 		"no end":                         {func(c *command.PutSession) { c.Session.ExpiresAt = 0 }, command.Invalid},
 		"an end that is over":            {func(c *command.PutSession) { c.Session.ExpiresAt = seconds(0) }, command.AlreadyExpired},
-		"a user agent without bound":     {func(c *command.PutSession) { c.Session.UserAgent = strings.Repeat("x", maxSessionText+1) }, command.Invalid},
+		"a user agent without bound": {func(c *command.PutSession) {
+			c.Session.UserAgent = strings.Repeat("x", maxSessionText+1)
+		}, command.Invalid},
 	} {
 		t.Log(name)
 		n.mustReject(put(tt.change), tt.want)

@@ -126,7 +126,9 @@ func TestOutdatedKeyCannotLeaveSigner(t *testing.T) {
 }
 
 func replacement(keys ...*state.SigningKey) *command.ReplaceKeys {
-	return &command.ReplaceKeys{Tenant: "default", Keys: keys, SamlKey: &state.ClusterKey{Name: "saml/default", Version: 2, Sealed: []byte("fresh")}}
+	return &command.ReplaceKeys{
+		Tenant: "default", Keys: keys, SamlKey: &state.ClusterKey{Name: "saml/default", Version: 2, Sealed: []byte("fresh")},
+	}
 }
 
 func TestReplacingKeysWinsEveryRace(t *testing.T) {

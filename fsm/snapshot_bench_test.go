@@ -109,7 +109,8 @@ func BenchmarkBareIteration(b *testing.B) {
 	const memTable = 16 << 20
 	cache := pebble.NewCache(16<<20 + 4*memTable) // as storage has
 	defer cache.Unref()
-	db, err := pebble.Open(filepath.Join(n.dir, name), &pebble.Options{Cache: cache, MemTableSize: memTable, ReadOnly: true, Logger: discardLogger{}})
+	db, err := pebble.Open(filepath.Join(n.dir, name),
+		&pebble.Options{Cache: cache, MemTableSize: memTable, ReadOnly: true, Logger: discardLogger{}})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -225,7 +226,8 @@ func BenchmarkApplyAlone(b *testing.B) {
 	benchmarkApply(b, func(*testNode, <-chan struct{}) error { return nil })
 }
 
-// BenchmarkApplyBesideSnapshot is like BenchmarkApplyAlone, but streams a snapshot to a file concurrently. It repeats the snapshot to simulate a much larger one.
+// BenchmarkApplyBesideSnapshot is like BenchmarkApplyAlone, but streams a snapshot to a file concurrently. It
+// repeats the snapshot to simulate a much larger one.
 func BenchmarkApplyBesideSnapshot(b *testing.B) {
 	path := filepath.Join(b.TempDir(), "snapshot")
 	benchmarkApply(b, func(n *testNode, done <-chan struct{}) error {

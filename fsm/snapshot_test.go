@@ -38,9 +38,11 @@ func fillTables(n *testNode) {
 	n.must(attemptCommand("u1", false))
 	app, _ := n.View().Client("default", "app")
 	n.must(&command.Redeem{
-		Authorization: &state.Authorization{Tenant: "default", ClientId: "app", User: "u1", Subject: "u1", Session: "of-u1", Sector: "app.example", Grant: "g1"},
-		Family:        &state.RefreshFamily{Id: "g1", Hash: digest("r1"), ExpiresAt: seconds(600), Offline: true},
-		Decided:       &command.Decided{Client: app.GetGeneration(), Tenant: 1},
+		Authorization: &state.Authorization{
+			Tenant: "default", ClientId: "app", User: "u1", Subject: "u1", Session: "of-u1", Sector: "app.example", Grant: "g1",
+		},
+		Family:  &state.RefreshFamily{Id: "g1", Hash: digest("r1"), ExpiresAt: seconds(600), Offline: true},
+		Decided: &command.Decided{Client: app.GetGeneration(), Tenant: 1},
 	})
 	device, backchannel := startDevice("d1", "BCDF"), startBackchannel("b1")
 	app, _ = n.View().Client("default", "app")
@@ -64,7 +66,12 @@ func fillTables(n *testNode) {
 	m, _ := n.View().KeyManager("default", "okta")
 	n.must(&command.PutKeyManagerKeys{Keys: &state.KeyManagerKeys{Tenant: "default", Name: "okta", Id: m.GetId(), Jwks: []byte("{}")}})
 	n.must(&command.PutAPI{Api: api("orders", "okta", m.GetId())})
-	n.must(&command.PutAPI{Api: &state.API{Tenant: "default", Name: "open", EveryKeyManager: true, NormalAudience: []string{"open"}, AudienceAccess: &state.AudienceAccess{All: true}}})
+	n.must(&command.PutAPI{
+		Api: &state.API{
+			Tenant: "default", Name: "open", EveryKeyManager: true, NormalAudience: []string{"open"},
+			AudienceAccess: &state.AudienceAccess{All: true},
+		},
+	})
 	n.must(&command.PutUserStore{Store: userStore("CORP")})
 	n.must(&command.PutIdentityProvider{Provider: identityProvider("corp")})
 	n.must(&command.PutServiceProvider{Provider: serviceProvider("urn:wiki")})
@@ -78,7 +85,8 @@ func fillTables(n *testNode) {
 	n.must(&command.PutApplicationKey{Key: applicationKey("k1", "okta", m.GetId())})
 	n.must(&command.DeleteApplicationKey{Tenant: "default", Application: "a1", Id: "k1"})
 	n.must(&command.PutApplicationKey{Key: applicationKey("k2", "okta", m.GetId())})
-	n.must(&command.PutAPI{Api: &state.API{Tenant: "default", Name: "closed", EveryKeyManager: true, Audience: []string{"closed"}, NormalAudience: []string{"closed"},
+	n.must(&command.PutAPI{Api: &state.API{Tenant: "default", Name: "closed", EveryKeyManager: true,
+		Audience: []string{"closed"}, NormalAudience: []string{"closed"},
 		AudienceAccess: &state.AudienceAccess{Applications: []string{"a1"}}}})
 	n.applyWithKey(&command.PutTenant{Tenant: &state.Tenant{Id: "acme", Hosts: []string{"login.acme.example"}}}, "k", "b")
 	n.must(tenantToken("acme", "ops"))
@@ -146,7 +154,9 @@ func TestSnapshotRoundTrip(t *testing.T) {
 	a.must(&command.DeleteGateway{Id: "g"})
 	stream := a.snapshot()
 	h, rows, err := InspectSnapshot(bytes.NewReader(stream))
-	want := (Header{Cluster: "c1", Generation: 1, Index: a.index, Term: 1, Epoch: 1, Head: a.View().Head(), FeatureLevel: 1, Clock: t0, TakenAt: t0})
+	want := (Header{
+		Cluster: "c1", Generation: 1, Index: a.index, Term: 1, Epoch: 1, Head: a.View().Head(), FeatureLevel: 1, Clock: t0, TakenAt: t0,
+	})
 	assert.Equal(t, want, h)
 	assert.NoError(t, err)
 	if want := int64(strings.Count(a.dump(), "\n")); rows != want {

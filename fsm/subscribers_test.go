@@ -18,7 +18,9 @@ func TestAnUpgradePublishesSubscriptions(t *testing.T) {
 	shop := client("shop")
 	shop.Application = "a1"
 	n.must(&command.PutClient{Client: shop})
-	n.must(&command.PutAPI{Api: &state.API{Tenant: "default", Name: "closed", AudienceAccess: &state.AudienceAccess{Applications: []string{"a1"}}}})
+	n.must(&command.PutAPI{
+		Api: &state.API{Tenant: "default", Name: "closed", AudienceAccess: &state.AudienceAccess{Applications: []string{"a1"}}},
+	})
 	for _, want := range []bool{false, true} {
 		api, err := n.View().API("default", "closed")
 		require.NoError(t, err)

@@ -15,16 +15,23 @@ import (
 )
 
 func tenantToken(tenant, id string) *command.PutTenantToken {
-	return &command.PutTenantToken{Hash: digest("token " + tenant + " " + id), Token: &state.AdminToken{Id: id, Tenant: tenant, Name: "for tests", CreatedAt: t0}}
+	return &command.PutTenantToken{
+		Hash: digest("token " + tenant + " " + id), Token: &state.AdminToken{Id: id, Tenant: tenant, Name: "for tests", CreatedAt: t0},
+	}
 }
 
 // tenantCommand draws a command that creates, deletes or administers a second tenant.
 func (d commandGen) tenantCommand(id string) command.Command {
 	switch rapid.IntRange(0, 6).Draw(d.T, "tenant command") {
 	case 0:
-		return &command.DeleteTenant{Id: d.pick("tenant's id", "t2", "t2", "default", "no"), Force: d.flag("force"), Expect: d.generation() % 3, TokensEnd: d.expiry(), Abandon: d.flag("abandon")}
+		return &command.DeleteTenant{
+			Id: d.pick("tenant's id", "t2", "t2", "default", "no"), Force: d.flag("force"), Expect: d.generation() % 3,
+			TokensEnd: d.expiry(), Abandon: d.flag("abandon"),
+		}
 	case 1, 2:
-		return &command.EraseTenant{Id: "t2", Limit: uint32(d.smallNumber()), Last: d.flag("last"), Rows: [][]byte{[]byte(id)}, Settle: d.flag("settle")}
+		return &command.EraseTenant{
+			Id: "t2", Limit: uint32(d.smallNumber()), Last: d.flag("last"), Rows: [][]byte{[]byte(id)}, Settle: d.flag("settle"),
+		}
 	case 3:
 		c := tenantToken(d.tenant(), id)
 		c.Token.ExpiresAt = max(0, d.expiry()) % maxClock
@@ -53,7 +60,9 @@ func TestHostsBelongToOneTenant(t *testing.T) {
 	n.mustReject(&command.PutTenant{Tenant: &state.Tenant{Id: "globex", Deletion: &state.TenantDeletion{}}}, command.Invalid)
 	n.must(put("acme", first.Generation, "login.acme.example"))
 	n.must(put("globex", 0, "id.acme.example"))
-	for host, want := range map[string]string{"login.acme.example": "acme", "id.acme.example": "globex", "acme.example": "", "": "", strings.Repeat("a", 300): ""} {
+	for host, want := range map[string]string{
+		"login.acme.example": "acme", "id.acme.example": "globex", "acme.example": "", "": "", strings.Repeat("a", 300): "",
+	} {
 		got, ok := n.View().TenantByHost([]byte(host))
 		assert.Equal(t, want, got, "%.40q", host)
 		assert.Equal(t, want != "", ok, "%.40q %q", host, want)

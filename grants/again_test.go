@@ -114,7 +114,8 @@ func TestARevocationReachesIDTokens(t *testing.T) {
 			w.AdvanceClock(time.Second)
 			got, err := w.requestToken("app", exchange, "subject_token", string(out.ID), "subject_token_type", idToken)
 			w.expectError("the ID token", got, err, oauth.InvalidRequest)
-			after, err := w.requestToken("app", "authorization_code", "code", w.newCode("app", "openid read"), "redirect_uri", "https://app.example/cb")
+			after, err := w.requestToken("app", "authorization_code", "code", w.newCode("app", "openid read"),
+				"redirect_uri", "https://app.example/cb")
 			w.expectClaims(after, err)
 			w.expectClaims(w.requestToken("app", exchange, "subject_token", string(after.ID), "subject_token_type", idToken))
 		})
@@ -148,7 +149,8 @@ func TestAnAssertionGivesNothingTwiceDuringARestore(t *testing.T) {
 	ask := func() (*grants.Response, error) {
 		out := new(grants.Response)
 		return out, w.svc.Pipeline.Token(t.Context(), w.FSM.View(), &grants.Request{
-			Credentials: clients.Request{Tenant: "default", AssertionType: oauth.ClientAssertionJWT, Assertion: assertion}, GrantType: "client_credentials", Form: form{},
+			Credentials: clients.Request{Tenant: "default", AssertionType: oauth.ClientAssertionJWT, Assertion: assertion},
+			GrantType:   "client_credentials", Form: form{},
 		}, out)
 	}
 	w.expectClaims(ask())
@@ -214,7 +216,8 @@ func TestASubjectThatIsNobodyHereHasNoRoles(t *testing.T) {
 	out, err := w.requestJWTBearer(w.signAssertion("sub", "somebody"), "scope", "read write")
 	w.expectError("a scope of a role", out, err, oauth.InvalidScope)
 	assert.Equal(t, "read", w.expectClaims(w.requestJWTBearer(w.signAssertion("sub", "somebody")))["scope"])
-	out, err = w.requestToken("app", exchange, "subject_token", w.signAssertion("sub", "somebody"), "subject_token_type", plainJWT, "scope", "write")
+	out, err = w.requestToken("app", exchange, "subject_token", w.signAssertion("sub", "somebody"),
+		"subject_token_type", plainJWT, "scope", "write")
 	w.expectError("a scope of a role, by exchange", out, err, oauth.InvalidScope)
 }
 
@@ -226,7 +229,8 @@ func TestUsersNeedARoleToAdminister(t *testing.T) {
 	w.createClient("console", func(r *clients.Registration) { r.Scope = "openid read keyraft:admin" })
 	has := func() any {
 		t.Helper()
-		out := must(w.requestToken("console", "authorization_code", "code", w.newCode("console", "read keyraft:admin"), "redirect_uri", "https://app.example/cb"))(t)
+		out := must(w.requestToken("console", "authorization_code", "code", w.newCode("console", "read keyraft:admin"),
+			"redirect_uri", "https://app.example/cb"))(t)
 		return decodePayload(t, string(out.Token))["scope"]
 	}
 	assert.Equal(t, "read", has())
@@ -237,7 +241,9 @@ func TestUsersNeedARoleToAdminister(t *testing.T) {
 	w.putUser(func(u *state.User) { u.Roles = []string{"admin"} })
 	assert.Equal(t, "read keyraft:admin", has(), "with the role admin")
 	w.MustPropose(t, &command.PutRole{Role: &state.Role{Tenant: "default", Name: "admins"}})
-	w.MustPropose(t, &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "keyraft:admin", Roles: []string{"admins"}}, Expect: made.Generation})
+	w.MustPropose(t, &command.PutScope{
+		Scope: &state.Scope{Tenant: "default", Name: "keyraft:admin", Roles: []string{"admins"}}, Expect: made.Generation,
+	})
 	assert.Equal(t, "read", has(), "without the role")
 	w.putUser(func(u *state.User) { u.Roles = []string{"admins"} })
 	assert.Equal(t, "read keyraft:admin", has(), "with the role")
@@ -277,7 +283,8 @@ func TestATicketIsNoLogin(t *testing.T) {
 	svc := w.createRealm()
 	for age, want := range map[time.Duration]time.Duration{time.Hour: time.Hour, -time.Minute: 0} {
 		now := w.Now()
-		c := w.expectClaims(w.requestToken("app", string(oauth.GrantKerberos), "kerberos_realm", svc.Realm, "kerberos_token", svc.TokenWithAuthTime(t, "carol", now, now.Add(-age)), "scope", "read"))
+		c := w.expectClaims(w.requestToken("app", string(oauth.GrantKerberos), "kerberos_realm", svc.Realm,
+			"kerberos_token", svc.TokenWithAuthTime(t, "carol", now, now.Add(-age)), "scope", "read"))
 		if got, _ := c["auth_time"].(float64); int64(got) != now.Add(-want).Unix() {
 			t.Errorf("a proof %s ago gives the auth_time %v, now %d", age, c["auth_time"], now.Unix())
 		}

@@ -83,7 +83,9 @@ func TestKindsOfForeignTokens(t *testing.T) {
 			}
 		}
 		check("an assertion", tt.grant, jwtBearer, oauth.InvalidGrant, "assertion", w.signAssertion(tt.claims...))
-		check("a JWT to exchange", tt.jwt, exchange, oauth.InvalidRequest, "subject_token", w.signAssertion(tt.claims...), "subject_token_type", plainJWT)
-		check("an ID token to exchange", tt.idToken, exchange, oauth.InvalidRequest, "subject_token", w.signAssertion(tt.claims...), "subject_token_type", idToken)
+		check("a JWT to exchange", tt.jwt, exchange, oauth.InvalidRequest, "subject_token",
+			w.signAssertion(tt.claims...), "subject_token_type", plainJWT)
+		check("an ID token to exchange", tt.idToken, exchange, oauth.InvalidRequest, "subject_token",
+			w.signAssertion(tt.claims...), "subject_token_type", idToken)
 	}
 }

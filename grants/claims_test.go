@@ -15,7 +15,9 @@ func TestAccessClaims(t *testing.T) {
 	v := newScopeView(t)
 	user := &state.User{
 		Tenant: "default", Username: "alice", Email: "a@x.example", Roles: []string{"clerk", "former"}, Groups: []string{"heads", "none such"},
-		Entitlements: []string{"gold"}, Attributes: []*state.Attribute{{Name: "office", Json: []byte(`{"floor":3}`)}, {Name: "broken", Json: []byte(`{`)}},
+		Entitlements: []string{"gold"}, Attributes: []*state.Attribute{
+			{Name: "office", Json: []byte(`{"floor":3}`)}, {Name: "broken", Json: []byte(`{`)},
+		},
 	}
 	rules := func(text string) (out []*state.ClaimRule) {
 		for _, pair := range strings.Fields(text) {
@@ -32,7 +34,10 @@ func TestAccessClaims(t *testing.T) {
 		{name: "no rule", want: ""},
 		{name: "roles by name and by group, registered ones alone", tenant: "roles=roles", want: `roles=["chief","clerk"]`},
 		{name: "registered groups", tenant: "teams=groups", want: `teams=["heads"]`},
-		{name: "entitlements and members, but no address that is not verified", tenant: "ent=entitlements user=username", client: "mail=email ok=email_verified", want: `ent=["gold"] user="alice" ok=false`},
+		{
+			name: "entitlements and members, but no address that is not verified", tenant: "ent=entitlements user=username",
+			client: "mail=email ok=email_verified", want: `ent=["gold"] user="alice" ok=false`,
+		},
 		{name: "an attribute is its JSON", client: "office=attribute:office", want: `office={"floor":3}`},
 		{name: "what the user has not is left out", tenant: "a=attribute:none b=phone_number c=phone_number_verified d=attribute:broken e=nonsense", want: ""},
 		{name: "the client's rule wins", tenant: "x=email y=username", client: "x=username", want: `y="alice" x="alice"`},

@@ -56,7 +56,9 @@ func TestCustomClaimsOfBothForms(t *testing.T) {
 	for _, format := range []string{"jwt", "opaque"} {
 		w.createClient(format, func(r *clients.Registration) {
 			r.AccessTokenFormat = format
-			r.AccessTokenClaims = []clients.ClaimRule{{Claim: "ent", Source: "entitlements"}, {Claim: "office", Source: "attribute:office"}, {Claim: "mail", Source: "username"}}
+			r.AccessTokenClaims = []clients.ClaimRule{
+				{Claim: "ent", Source: "entitlements"}, {Claim: "office", Source: "attribute:office"}, {Claim: "mail", Source: "username"},
+			}
 		})
 		login := w.login(format, "openid offline_access read")
 		if format == "jwt" {

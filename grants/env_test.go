@@ -120,7 +120,9 @@ func (w *testEnv) createRealm() *testpeer.Service {
 	w.t.Helper()
 	svc := testpeer.NewService(w.t, "HTTP/sts.example")
 	sealed := must(w.svc.Sealer.Seal(w.FSM.View(), "keytab", svc.Keytab))(w.t)
-	w.MustPropose(w.t, &command.PutKerberosRealm{Realm: &state.KerberosRealm{Tenant: "default", Name: svc.Realm, Id: carol().Store, Services: []string{svc.Name}, Keytab: sealed}})
+	w.MustPropose(w.t, &command.PutKerberosRealm{
+		Realm: &state.KerberosRealm{Tenant: "default", Name: svc.Realm, Id: carol().Store, Services: []string{svc.Name}, Keytab: sealed},
+	})
 	w.userID = must(w.svc.Users.ProvisionUser(w.t.Context(), w.FSM.View(), carol()))(w.t).GetId()
 	w.putDefaultConsent("app")
 	return svc
@@ -172,8 +174,12 @@ func (w *testEnv) updateTenant(change func(*state.Tenant)) {
 func (w *testEnv) createClient(id string, change func(*clients.Registration)) {
 	w.t.Helper()
 	r := &clients.Registration{
-		ClientID: id, Scope: "openid offline_access read write", Resources: []string{api, orders}, SkipConsent: true, IDTokenAlg: "ES256", RedirectURIs: []string{"https://app.example/cb"},
-		GrantTypes: []string{"authorization_code", "refresh_token", "client_credentials", "password", jwtBearer, samlBearer, exchange, string(oauth.GrantDeviceCode), string(oauth.GrantCIBA), string(oauth.GrantKerberos), string(oauth.GrantNTLM)},
+		ClientID: id, Scope: "openid offline_access read write", Resources: []string{api, orders},
+		SkipConsent: true, IDTokenAlg: "ES256", RedirectURIs: []string{"https://app.example/cb"},
+		GrantTypes: []string{
+			"authorization_code", "refresh_token", "client_credentials", "password", jwtBearer, samlBearer,
+			exchange, string(oauth.GrantDeviceCode), string(oauth.GrantCIBA), string(oauth.GrantKerberos), string(oauth.GrantNTLM),
+		},
 	}
 	change(r)
 	made := must(w.svc.Clients.Create(w.t.Context(), w.FSM.View(), "default", r))(w.t)
@@ -206,7 +212,8 @@ func (w *testEnv) requestToken(client, grant string, pairs ...string) (*grants.R
 	}
 	out := new(grants.Response)
 	err := w.svc.Pipeline.Token(context.Background(), w.FSM.View(), &grants.Request{
-		Credentials: clients.Request{Tenant: "default", Authorization: basicAuth(client, w.secrets[client])}, GrantType: grant, Scope: f.Get("scope"), Form: form(f), Proof: w.proof,
+		Credentials: clients.Request{Tenant: "default", Authorization: basicAuth(client, w.secrets[client])},
+		GrantType:   grant, Scope: f.Get("scope"), Form: form(f), Proof: w.proof,
 	}, out)
 	return out, err
 }
@@ -250,7 +257,8 @@ func (w *testEnv) newCode(client, scope string) string {
 	c, _ := v.Client("default", client)
 	a := w.newAuthorization(client, scope)
 	return must(grants.SealCode(w.svc.Sealer, v, &state.AuthorizationCode{
-		Id: a.GetGrant(), ExpiresAt: w.Now().Unix() + 60, ClientCreatedAt: c.GetCreatedAt(), Epoch: v.Epoch(), Offline: true, RedirectUri: "https://app.example/cb",
+		Id: a.GetGrant(), ExpiresAt: w.Now().Unix() + 60, ClientCreatedAt: c.GetCreatedAt(), Epoch: v.Epoch(),
+		Offline: true, RedirectUri: "https://app.example/cb",
 		Authorization: a,
 	}))(w.t)
 }
@@ -261,10 +269,12 @@ func (w *testEnv) newAuthorization(client, scope string) *state.Authorization {
 	user := must(w.FSM.View().User("default", "u1"))(w.t)
 	sid := tokens.NewGrantID()
 	w.MustPropose(w.t, &command.PutSession{UserGeneration: user.GetGeneration(), Session: &state.Session{
-		Tenant: "default", Id: sid, User: "u1", Secret: make([]byte, 32), AuthTime: w.Now().Unix(), Amr: []string{"pwd"}, ExpiresAt: w.Now().Unix() + 7200,
+		Tenant: "default", Id: sid, User: "u1", Secret: make([]byte, 32), AuthTime: w.Now().Unix(),
+		Amr: []string{"pwd"}, ExpiresAt: w.Now().Unix() + 7200,
 	}})
 	return &state.Authorization{
-		Tenant: "default", ClientId: client, User: "u1", Subject: "u1", Session: sid, Scope: scope, Grant: tokens.NewGrantID(), AuthTime: w.Now().Unix(),
+		Tenant: "default", ClientId: client, User: "u1", Subject: "u1", Session: sid, Scope: scope,
+		Grant: tokens.NewGrantID(), AuthTime: w.Now().Unix(),
 		Acr: grants.ACRPassword, Amr: []string{"pwd"},
 	}
 }
@@ -302,7 +312,8 @@ func (w *testEnv) approvedCIBARequest(client, scope string) string {
 // login redeems a new authorization code for alice and returns the token response.
 func (w *testEnv) login(client, scope string, pairs ...string) *grants.Response {
 	w.t.Helper()
-	return must(w.requestToken(client, "authorization_code", append([]string{"code", w.newCode(client, scope), "redirect_uri", "https://app.example/cb"}, pairs...)...))(w.t)
+	return must(w.requestToken(client, "authorization_code",
+		append([]string{"code", w.newCode(client, scope), "redirect_uri", "https://app.example/cb"}, pairs...)...))(w.t)
 }
 
 // requestExchange requests a token exchange for a Keyraft access token.
@@ -315,7 +326,8 @@ func (w *testEnv) useDPoPKey(key *testproof.Key) {
 	w.proof = ""
 	if key != nil {
 		claims := testproof.NewClaims("POST", testnode.Issuer+"/oauth2/token", w.Now().Unix())
-		w.proof = key.SignProof(w.t, testproof.WithChanges(claims, map[string]any{"nonce": must(w.svc.DPoP.NewNonce(w.FSM.View(), "default"))(w.t)}))
+		w.proof = key.SignProof(w.t,
+			testproof.WithChanges(claims, map[string]any{"nonce": must(w.svc.DPoP.NewNonce(w.FSM.View(), "default"))(w.t)}))
 	}
 }
 

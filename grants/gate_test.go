@@ -28,8 +28,18 @@ func grantCases() map[oauth.GrantType]map[string]grantCase {
 		oauth.GrantRefreshToken: {"a refresh token": {user: true, make: func(w *testEnv) []string {
 			return []string{"refresh_token", string(w.login("app", "read offline_access").Refresh)}
 		}}},
-		oauth.GrantDeviceCode: {"a device": {user: true, lockable: true, make: func(w *testEnv) []string { return []string{"device_code", w.approvedDeviceCode("app", "read")} }}},
-		oauth.GrantCIBA:       {"a back channel": {user: true, lockable: true, make: func(w *testEnv) []string { return []string{"auth_req_id", w.approvedCIBARequest("app", "openid read")} }}},
+		oauth.GrantDeviceCode: {
+			"a device": {
+				user: true, lockable: true, make: func(w *testEnv) []string { return []string{"device_code", w.approvedDeviceCode("app", "read")} },
+			},
+		},
+		oauth.GrantCIBA: {
+			"a back channel": {
+				user: true, lockable: true, make: func(w *testEnv) []string {
+					return []string{"auth_req_id", w.approvedCIBARequest("app", "openid read")}
+				},
+			},
+		},
 		oauth.GrantPassword: {"a password": {user: true, lockable: true, make: func(*testEnv) []string {
 			return []string{"username", "alice", "password", phrase, "scope", "read"}
 		}}},
@@ -42,7 +52,9 @@ func grantCases() map[oauth.GrantType]map[string]grantCase {
 			return []string{"windows_token", "Y2Fyb2w=", "scope", "read"}
 		}}},
 		oauth.GrantJWTBearer: {
-			"of a user": {user: true, issuer: true, make: func(w *testEnv) []string { return []string{"assertion", w.signAssertion(), "scope", "read"} }},
+			"of a user": {
+				user: true, issuer: true, make: func(w *testEnv) []string { return []string{"assertion", w.signAssertion(), "scope", "read"} },
+			},
 			"of an issuer's own name": {issuer: true, make: func(w *testEnv) []string {
 				w.putTrustedIssuer(func(i *state.TrustedIssuer) { i.MapToUser = false })
 				return []string{"assertion", w.signAssertion("sub", "build-17"), "scope", "read"}
@@ -74,7 +86,9 @@ func grantCases() map[oauth.GrantType]map[string]grantCase {
 				return []string{"subject_token", w.signAssertion(), "subject_token_type", plainJWT, "scope", "read"}
 			}},
 			"a client's own token": {make: func(w *testEnv) []string {
-				return []string{"subject_token", string(must(w.requestToken("app", "client_credentials", "scope", "read"))(w.t).Token), "subject_token_type", access}
+				return []string{
+					"subject_token", string(must(w.requestToken("app", "client_credentials", "scope", "read"))(w.t).Token), "subject_token_type", access,
+				}
 			}},
 		},
 	}
@@ -111,7 +125,9 @@ func (w *testEnv) putDefaultConsent(client string) {
 func (w *testEnv) putConsent(client string, scopes ...string) {
 	w.t.Helper()
 	old, _ := w.FSM.View().Consent("default", w.userID, client)
-	w.MustPropose(w.t, &command.PutConsent{Expect: old.GetGeneration(), Consent: &state.Consent{Tenant: "default", User: w.userID, ClientId: client, Scopes: scopes}})
+	w.MustPropose(w.t, &command.PutConsent{
+		Expect: old.GetGeneration(), Consent: &state.Consent{Tenant: "default", User: w.userID, ClientId: client, Scopes: scopes},
+	})
 }
 
 // lockUser returns a function that locks alice with failed attempts of the given class.
@@ -129,9 +145,14 @@ func gateConditions() []condition {
 	}
 	person := []oauth.Code{oauth.InvalidGrant, oauth.InvalidRequest} // token exchange returns invalid_request
 	return []condition{
-		{"a suspended tenant", anyGrantCase, func(w *testEnv) { w.updateTenant(func(t *state.Tenant) { t.Disabled = true }) }, []oauth.Code{oauth.InvalidClient}},
-		{"a disabled client", anyGrantCase, func(w *testEnv) { w.updateClient("app", func(c *state.Client) { c.Disabled = true }) }, []oauth.Code{oauth.InvalidClient}},
-		{"a client without the grant", anyGrantCase, func(w *testEnv) { w.updateClient("app", func(c *state.Client) { c.GrantTypes = []string{"none"} }) }, []oauth.Code{oauth.UnauthorizedClient}},
+		{"a suspended tenant", anyGrantCase, func(w *testEnv) { w.updateTenant(func(t *state.Tenant) { t.Disabled = true }) },
+			[]oauth.Code{oauth.InvalidClient}},
+		{"a disabled client", anyGrantCase, func(w *testEnv) {
+			w.updateClient("app", func(c *state.Client) { c.Disabled = true })
+		}, []oauth.Code{oauth.InvalidClient}},
+		{"a client without the grant", anyGrantCase, func(w *testEnv) {
+			w.updateClient("app", func(c *state.Client) { c.GrantTypes = []string{"none"} })
+		}, []oauth.Code{oauth.UnauthorizedClient}},
 		{"a tenant without the grant", anyGrantCase, func(w *testEnv) { grantsLeft(w, "none") }, []oauth.Code{oauth.UnauthorizedClient}},
 		{"a disabled user", hasUser, func(w *testEnv) { w.putUser(func(u *state.User) { u.Disabled = true }) }, person},
 		{"a deleted user", hasLocalUser, func(w *testEnv) {

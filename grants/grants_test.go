@@ -77,7 +77,10 @@ func TestTargets(t *testing.T) {
 	}{
 		{name: "none named", form: form{}},
 		{name: "a registered resource", form: form{"resource": {"https://a.example"}}, want: []string{"https://a.example"}},
-		{name: "several, each once", form: form{"resource": {"https://b.example/x", "https://a.example"}, "audience": {"orders-api", "https://a.example"}}, want: []string{"https://b.example/x", "https://a.example", "orders-api"}},
+		{
+			name: "several, each once", form: form{"resource": {"https://b.example/x", "https://a.example"},
+				"audience": {"orders-api", "https://a.example"}}, want: []string{"https://b.example/x", "https://a.example", "orders-api"},
+		},
 		{name: "an unregistered one beside a registered one", form: form{"resource": {"https://a.example", "https://c.example"}}, err: oauth.InvalidTarget},
 		{name: "a relative one", form: form{"resource": {"orders-api"}}, err: oauth.InvalidTarget},
 		{name: "with a fragment", form: form{"resource": {"https://a.example#x"}}, err: oauth.InvalidTarget},
@@ -133,7 +136,8 @@ func TestEveryGrantPassesTheGate(t *testing.T) {
 		for _, tt := range tests {
 			asked := false
 			p := &Pipeline{}
-			err := p.authorizeAndMint(context.Background(), nil, tt.tenant, tt.client, spyGrant{g, &asked}, &Request{Form: form{}}, new(tokenRequest), new(Response))
+			err := p.authorizeAndMint(context.Background(), nil, tt.tenant, tt.client, spyGrant{g, &asked},
+				&Request{Form: form{}}, new(tokenRequest), new(Response))
 			if !errors.Is(err, tt.want) || asked {
 				t.Errorf("%s, %s: error %v, want %v; asked: %v", g.Type(), tt.name, err, tt.want, asked)
 			}

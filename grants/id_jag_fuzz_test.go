@@ -14,7 +14,9 @@ import (
 // FuzzResourceClaim checks that an accepted resource claim is never empty, because an empty audience would get
 // the default audience. What Keyraft writes for the resources must be read back unchanged.
 func FuzzResourceClaim(f *testing.F) {
-	for _, seed := range []string{`"https://a.example"`, `["urn:a","urn:b","urn:a"]`, `[]`, `null`, `[null]`, `""`, `1`, `["urn:a",1]`, `"https://a.example#b"`, `{}`} {
+	for _, seed := range []string{
+		`"https://a.example"`, `["urn:a","urn:b","urn:a"]`, `[]`, `null`, `[null]`, `""`, `1`, `["urn:a",1]`, `"https://a.example#b"`, `{}`,
+	} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, claim []byte) {

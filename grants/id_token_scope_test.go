@@ -42,7 +42,8 @@ func TestAnIDTokenGivesNoMoreThanItsLogin(t *testing.T) {
 		"with an access token's word": {{Name: "scope", JSON: []byte(`"read write"`)}},
 	} {
 		id := must(w.svc.Minter.AppendIDToken(t.Context(), nil, w.FSM.View(), &tokens.IDClaims{
-			Tenant: "default", Subject: u.GetId(), ClientID: "app", IssuedAt: w.Now().Unix(), Expires: w.Now().Unix() + 60, Alg: "ES256", Extra: extra,
+			Tenant: "default", Subject: u.GetId(), ClientID: "app", IssuedAt: w.Now().Unix(),
+			Expires: w.Now().Unix() + 60, Alg: "ES256", Extra: extra,
 		}))(t)
 		assert.Nil(t, w.expectClaims(ask(id))["scope"], name)
 		out, err := ask(id, "scope", "read")

@@ -78,7 +78,8 @@ func TestAssertionOfAnIssuersOwnName(t *testing.T) {
 	_, err := w.requestJWTBearer(w.signAssertion("workload", "repo:acme/web"), "scope", "openid")
 	w.expectError("openid for nobody of this tenant", nil, err, oauth.InvalidScope)
 	for name, sub := range map[string]any{
-		"a user's id": "u1", "a client": "app", "missing": nil, "a number": 7, "empty": "", "a line end": "a\nb", "long": strings.Repeat("x", 256),
+		"a user's id": "u1", "a client": "app", "missing": nil, "a number": 7, "empty": "", "a line end": "a\nb",
+		"long": strings.Repeat("x", 256),
 	} {
 		_, err := w.requestJWTBearer(w.signAssertion("workload", sub))
 		w.expectError(name, nil, err, oauth.InvalidGrant)
@@ -92,7 +93,9 @@ func TestAttacksOnAssertions(t *testing.T) {
 	evil, now := newIDP(t, w.idp.issuer), w.Now().Unix()
 	acme := newIDP(t, "https://acme.example")
 	w.MustPropose(t, &command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
-	w.MustPropose(t, &command.PutTrustedIssuer{Issuer: &state.TrustedIssuer{Tenant: "acme", Issuer: acme.issuer, Kind: "jwt", Jwks: acme.jwks(), MapToUser: true}})
+	w.MustPropose(t, &command.PutTrustedIssuer{
+		Issuer: &state.TrustedIssuer{Tenant: "acme", Issuer: acme.issuer, Kind: "jwt", Jwks: acme.jwks(), MapToUser: true},
+	})
 	head := map[string]any{"alg": "ES256", "kid": "k1"}
 	with := func(name string, value any) map[string]any {
 		h := map[string]any{"alg": "ES256", "kid": "k1"}
@@ -111,12 +114,15 @@ func TestAttacksOnAssertions(t *testing.T) {
 		"an empty signature":         parts[0] + "." + parts[1] + ".",
 		"the public key as a secret": hs + "." + base64.RawURLEncoding.EncodeToString(mac.Sum(nil)),
 		"another alg":                w.idp.sign(t, map[string]any{"alg": "ES384", "kid": "k1"}, w.assertionClaims()),
-		"a key in the header":        evil.sign(t, with("jwk", json.RawMessage(must(json.Marshal(map[string]string{"kty": "EC"}))(t))), w.assertionClaims()),
-		"a URL in the header":        evil.sign(t, with("jku", "https://evil.example/jwks"), w.assertionClaims()),
-		"another kid":                w.idp.sign(t, with("kid", "../../dev/null"), w.assertionClaims()),
-		"crit":                       w.idp.sign(t, with("crit", []string{"b64"}), w.assertionClaims()),
-		"a member twice":             w.idp.key.SignRaw(t, `{"alg":"ES256","kid":"k1"}`, strings.Replace(claims, `"sub":"alice"`, `"sub":"bob","s\u0075b":"alice"`, 1)),
-		"another case":               w.idp.key.SignRaw(t, `{"alg":"ES256","kid":"k1"}`, strings.Replace(claims, `"sub":"alice"`, `"Sub":"alice","sub":"bob"`, 1)),
+		"a key in the header": evil.sign(t,
+			with("jwk", json.RawMessage(must(json.Marshal(map[string]string{"kty": "EC"}))(t))), w.assertionClaims()),
+		"a URL in the header": evil.sign(t, with("jku", "https://evil.example/jwks"), w.assertionClaims()),
+		"another kid":         w.idp.sign(t, with("kid", "../../dev/null"), w.assertionClaims()),
+		"crit":                w.idp.sign(t, with("crit", []string{"b64"}), w.assertionClaims()),
+		"a member twice": w.idp.key.SignRaw(t, `{"alg":"ES256","kid":"k1"}`,
+			strings.Replace(claims, `"sub":"alice"`, `"sub":"bob","s\u0075b":"alice"`, 1)),
+		"another case": w.idp.key.SignRaw(t, `{"alg":"ES256","kid":"k1"}`,
+			strings.Replace(claims, `"sub":"alice"`, `"Sub":"alice","sub":"bob"`, 1)),
 		"JSON serialisation":         `{"payload":"` + parts[1] + `","protected":"` + parts[0] + `","signature":"` + parts[2] + `"}`,
 		"four dots":                  good + "..",
 		"padding":                    good + "=",
@@ -149,7 +155,9 @@ func TestAttacksOnAssertions(t *testing.T) {
 		"bound, without a proof":     w.signAssertion("cnf", map[string]string{"jkt": "x"}),
 		"bound in an unknown way":    w.signAssertion("cnf", map[string]string{"kid": "x"}),
 	}
-	for _, typ := range []string{"at+jwt", "logout+jwt", "dpop+jwt", "token-introspection+jwt", "oauth-authz-req+jwt", "client-authentication+jwt", "secevent+jwt"} {
+	for _, typ := range []string{
+		"at+jwt", "logout+jwt", "dpop+jwt", "token-introspection+jwt", "oauth-authz-req+jwt", "client-authentication+jwt", "secevent+jwt",
+	} {
 		rows["typ "+typ] = w.idp.sign(t, with("typ", typ), w.assertionClaims())
 	}
 	writes := len(w.writes)
@@ -177,7 +185,9 @@ func TestOurOwnJWTsAreNoAssertions(t *testing.T) {
 	t.Parallel()
 	w := newAssertionEnv(t)
 	login := w.login("app", "openid read", "resource", api)
-	for name, text := range map[string]string{"access token": string(login.Token), "ID token": string(login.ID), "refresh token": string(login.Refresh)} {
+	for name, text := range map[string]string{
+		"access token": string(login.Token), "ID token": string(login.ID), "refresh token": string(login.Refresh),
+	} {
 		_, err := w.requestJWTBearer(text)
 		w.expectError("our "+name, nil, err, oauth.InvalidGrant)
 	}
@@ -331,7 +341,8 @@ func TestKeysInPEM(t *testing.T) {
 	_, err = w.requestJWTBearer(newIDP(t, w.idp.issuer).sign(t, map[string]any{"alg": "ES256"}, w.assertionClaims()))
 	w.expectError("another key", nil, err, oauth.InvalidGrant)
 	for name, text := range map[string]string{
-		"nothing": "", "no PEM": "x", "a private key": "-----BEGIN PRIVATE KEY-----\n" + base64.StdEncoding.EncodeToString(der) + "\n-----END PRIVATE KEY-----\n", "text behind it": text + "x",
+		"nothing": "", "no PEM": "x", "a private key": "-----BEGIN PRIVATE KEY-----\n" + base64.StdEncoding.EncodeToString(der) +
+			"\n-----END PRIVATE KEY-----\n", "text behind it": text + "x",
 	} {
 		_, err := grants.ParsePEM(text)
 		assert.Error(t, err, "PEM of %s was taken", name)

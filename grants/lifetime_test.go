@@ -33,11 +33,26 @@ func TestLifetimes(t *testing.T) {
 		{name: "nothing said", own: 3600, user: 3600},
 		{name: "the tenant's", tenant: &state.TenantSettings{AccessTokenLifetime: 60}, own: 60, user: 60},
 		{name: "the tenant's for users", tenant: &state.TenantSettings{AccessTokenLifetime: 60, UserAccessTokenLifetime: 30}, own: 60, user: 30},
-		{name: "the client's", tenant: &state.TenantSettings{AccessTokenLifetime: 60, UserAccessTokenLifetime: 30}, client: &state.Client{AccessTokenLifetime: 20}, own: 20, user: 20},
-		{name: "the client's for users", tenant: &state.TenantSettings{UserAccessTokenLifetime: 30}, client: &state.Client{AccessTokenLifetime: 20, UserAccessTokenLifetime: 10}, own: 20, user: 10},
-		{name: "beyond the limit", client: &state.Client{AccessTokenLifetime: 2 * tokens.MaxLifetime}, own: tokens.MaxLifetime, user: tokens.MaxLifetime},
-		{name: "without an end, not allowed", tenant: &state.TenantSettings{AccessTokenLifetime: state.Never}, own: tokens.MaxLifetime, user: tokens.MaxLifetime},
-		{name: "without an end, allowed", tenant: &state.TenantSettings{AllowNeverExpires: true}, client: &state.Client{UserAccessTokenLifetime: state.Never}, own: 3600, user: state.Never},
+		{
+			name: "the client's", tenant: &state.TenantSettings{AccessTokenLifetime: 60, UserAccessTokenLifetime: 30},
+			client: &state.Client{AccessTokenLifetime: 20}, own: 20, user: 20,
+		},
+		{
+			name: "the client's for users", tenant: &state.TenantSettings{UserAccessTokenLifetime: 30},
+			client: &state.Client{AccessTokenLifetime: 20, UserAccessTokenLifetime: 10}, own: 20, user: 10,
+		},
+		{
+			name: "beyond the limit", client: &state.Client{AccessTokenLifetime: 2 * tokens.MaxLifetime},
+			own: tokens.MaxLifetime, user: tokens.MaxLifetime,
+		},
+		{
+			name: "without an end, not allowed", tenant: &state.TenantSettings{AccessTokenLifetime: state.Never},
+			own: tokens.MaxLifetime, user: tokens.MaxLifetime,
+		},
+		{
+			name: "without an end, allowed", tenant: &state.TenantSettings{AllowNeverExpires: true},
+			client: &state.Client{UserAccessTokenLifetime: state.Never}, own: 3600, user: state.Never,
+		},
 	} {
 		tenant := &state.Tenant{Settings: tt.tenant}
 		own, user := tokens.AccessLifetime(tenant, tt.client), tokens.UserLifetime(tenant, tt.client)
@@ -55,7 +70,8 @@ func TestNeverExpires(t *testing.T) {
 	never := clients.Seconds(clients.NeverExpires)
 	endless := func(id string) *clients.Registration {
 		return &clients.Registration{
-			ClientID: id, Scope: "openid offline_access read", SkipConsent: true, IDTokenAlg: "ES256", RedirectURIs: []string{"https://app.example/cb"},
+			ClientID: id, Scope: "openid offline_access read", SkipConsent: true, IDTokenAlg: "ES256",
+			RedirectURIs:        []string{"https://app.example/cb"},
 			GrantTypes:          []string{"authorization_code", "refresh_token", "client_credentials"},
 			AccessTokenLifetime: &never, RefreshLifetime: &never,
 		}
@@ -74,7 +90,8 @@ func TestNeverExpires(t *testing.T) {
 	}
 	w.setTenantSettings(&state.TenantSettings{AllowNeverExpires: true})
 	made := must(w.svc.Clients.Create(t.Context(), w.FSM.View(), "default", endless("endless")))(t)
-	assert.EqualValues(t, clients.NeverExpires, *made.AccessTokenLifetime, "the client reads back as %v, %v", made.AccessTokenLifetime, made.RefreshLifetime)
+	assert.EqualValues(t, clients.NeverExpires, *made.AccessTokenLifetime,
+		"the client reads back as %v, %v", made.AccessTokenLifetime, made.RefreshLifetime)
 	assert.EqualValues(t, clients.NeverExpires, *made.RefreshLifetime)
 	w.secrets["endless"] = made.Secret()
 	login := w.login("endless", "openid offline_access read")

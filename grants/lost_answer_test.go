@@ -23,14 +23,15 @@ func TestACodeStaysUsedWhenTheNodeFails(t *testing.T) {
 	redemption := []string{"code", w.newCode("app", "openid"), "redirect_uri", "https://app.example/cb"}
 	healthy := w.svc
 	committed := false
-	w.svc = must(server.Assemble(w.Node, server.Config{Now: w.Now, PasswordCost: testkey.PasswordCost, ConfigureGrants: func(c *grants.Config) {
-		propose := c.Propose
-		c.Propose = func(ctx context.Context, cmd command.Command) (command.Result, error) {
-			result, err := propose(ctx, cmd)
-			committed = err == nil && result.Err() == nil
-			return command.Result{}, command.ErrOutcomeUnknown
-		}
-	}}))(t)
+	w.svc = must(server.Assemble(w.Node,
+		server.Config{Now: w.Now, PasswordCost: testkey.PasswordCost, ConfigureGrants: func(c *grants.Config) {
+			propose := c.Propose
+			c.Propose = func(ctx context.Context, cmd command.Command) (command.Result, error) {
+				result, err := propose(ctx, cmd)
+				committed = err == nil && result.Err() == nil
+				return command.Result{}, command.ErrOutcomeUnknown
+			}
+		}}))(t)
 	_, err := w.requestToken("app", "authorization_code", redemption...)
 	require.Error(t, err, "the failing node")
 	require.True(t, committed, "the failing node")

@@ -74,12 +74,18 @@ func TestNarrowOfAUser(t *testing.T) {
 		{name: "a wider scope that the user may not have does not", user: nobody, client: "all read", asked: "read", refused: true},
 		{name: "a wider scope that the client may not have does not", user: head, client: "read", asked: "read", refused: true},
 		{name: "a wider scope adds nothing to what was asked", user: head, client: "all read", asked: "all", want: "all"},
-		{name: "what is beyond the user is dropped where the tenant says so", user: clerk, client: "read write free", settings: drop, asked: "write free read", want: "free read"},
+		{
+			name: "what is beyond the user is dropped where the tenant says so", user: clerk, client: "read write free",
+			settings: drop, asked: "write free read", want: "free read",
+		},
 		{name: "something must be left", user: nobody, client: "read write", settings: drop, asked: "read write", refused: true},
 		{name: "each once", user: clerk, client: "read free", asked: "read free read", want: "read free"},
 		{name: "a doubled space", user: clerk, client: "read free", asked: "read  free", refused: true},
 		{name: "a quote", user: clerk, client: "read", settings: drop, asked: "read \"", refused: true},
-		{name: "ten thousand", user: clerk, client: "read", settings: drop, asked: strings.TrimSpace(strings.Repeat("read ", 10_000)), refused: true},
+		{
+			name: "ten thousand", user: clerk, client: "read", settings: drop,
+			asked: strings.TrimSpace(strings.Repeat("read ", 10_000)), refused: true,
+		},
 		{name: "a star is a name", user: clerk, client: "read", asked: "*", refused: true},
 		{name: "nothing asked gives what both may have", user: clerk, client: "openid read write free offline_access", want: "read free"},
 		{name: "nothing asked of a client without scopes", user: clerk, want: ""},
@@ -116,9 +122,12 @@ func TestFreeScopes(t *testing.T) {
 		{"one that no pattern matches whole", true, &state.Client{}, "my device_7", false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			tenant := &state.Tenant{Id: "default", Settings: &state.TenantSettings{Wso2Compatibility: tt.on, ScopePatterns: []string{"device_.*", "keyraft:.*"}}}
+			tenant := &state.Tenant{
+				Id: "default", Settings: &state.TenantSettings{Wso2Compatibility: tt.on, ScopePatterns: []string{"device_.*", "keyraft:.*"}},
+			}
 			_, ofUser := NarrowScope(v, tenant, tt.client, &state.User{Tenant: "default", Roles: []string{"admin"}}, tt.asked)
-			_, own := narrowToAllowed(tt.asked, tt.client.GetScopes(), false, isUserOnlyScope, unregisteredScopeFilter(&Input{View: v, Tenant: tenant, Client: tt.client}))
+			_, own := narrowToAllowed(tt.asked, tt.client.GetScopes(), false, isUserOnlyScope,
+				unregisteredScopeFilter(&Input{View: v, Tenant: tenant, Client: tt.client}))
 			assert.Equal(t, tt.free, ofUser == nil, "for a user: %v, for itself: %v", ofUser, own)
 			assert.Equal(t, tt.free, own == nil, "for a user: %v", own)
 		})
@@ -135,7 +144,9 @@ func TestScopePatterns(t *testing.T) {
 			t.Errorf("%s: %v", pattern, err)
 		}
 	}
-	for _, bad := range []string{"", "(", "a)|(b", `(a)\1`, "(?=a)", strings.Repeat("a", 201), "(a{100}){10}b{1000}", "((a{30}){30}){1}b{500}"} {
+	for _, bad := range []string{
+		"", "(", "a)|(b", `(a)\1`, "(?=a)", strings.Repeat("a", 201), "(a{100}){10}b{1000}", "((a{30}){30}){1}b{500}",
+	} {
 		_, err := oauth.ScopePattern(bad)
 		assert.Error(t, err, "%q is taken", bad)
 	}

@@ -26,7 +26,8 @@ func (w *testEnv) trustOutsider(issuer string, change func(*state.TrustedIssuer)
 		w.t.Helper()
 		jwt := p.sign(w.t, map[string]any{"alg": "ES256", "kid": "k1"}, w.assertionClaims("iss", issuer, "sub", subject))
 		sub := w.expectClaims(w.requestJWTBearer(jwt))["sub"]
-		exchanged := w.expectClaims(w.requestToken("app", string(oauth.GrantTokenExchange), "subject_token", jwt, "subject_token_type", string(oauth.TypeJWT)))["sub"]
+		exchanged := w.expectClaims(w.requestToken("app", string(oauth.GrantTokenExchange), "subject_token",
+			jwt, "subject_token_type", string(oauth.TypeJWT)))["sub"]
 		assert.Equal(w.t, sub, exchanged, "the grant gives the sub %v, but an exchange %v", sub, exchanged)
 		return sub
 	}
@@ -67,7 +68,8 @@ func TestBoundClaimsReserveSubjects(t *testing.T) {
 			i.BoundClaims = []*state.BoundClaim{{Name: "sub", Patterns: []string{pattern}}}
 		}
 	}
-	cluster, billing := w.trustOutsider("https://kubernetes.example", bind("system:serviceaccount:*")), w.trustOutsider("billing-app", bind("*"))
+	cluster, billing := w.trustOutsider("https://kubernetes.example",
+		bind("system:serviceaccount:*")), w.trustOutsider("billing-app", bind("*"))
 	w.expectSub(billing(pod), "billing-app#"+pod)
 	w.expectSub(cluster(pod), pod)
 	w.expectSub(w.trustOutsider("https://other.example", nil)("free"), "free")

@@ -24,7 +24,9 @@ func TestAClientUnderTheNameOfAUser(t *testing.T) {
 		r.ExchangeSubjects, r.ExchangeAudiences = []string{api}, []string{orders}
 		r.AccessTokenClaims = []clients.ClaimRule{{Claim: "mail", Source: "email"}}
 	})
-	w.MustPropose(t, &command.PutUser{User: &state.User{Tenant: "default", Id: "bob-id", Username: "bob", Key: "bob", Email: "bob@example.com"}})
+	w.MustPropose(t, &command.PutUser{
+		User: &state.User{Tenant: "default", Id: "bob-id", Username: "bob", Key: "bob", Email: "bob@example.com"},
+	})
 
 	own := must(w.requestToken("bob-id", "client_credentials", "scope", "read", "audience", api))(t)
 	exchanged := must(w.requestExchange("front", string(own.Token), "audience", orders))(t)
@@ -43,7 +45,8 @@ func TestAWorkloadUnderTheNameOfALaterUser(t *testing.T) {
 	w := newExchangeEnv(t)
 	w.putTrustedIssuer(func(i *state.TrustedIssuer) { i.MapToUser = false })
 	byAssertion := must(w.requestToken("app", jwtBearer, "assertion", w.signAssertion("sub", "later"), "scope", "read", "resource", api))(t)
-	byExchange := must(w.requestToken("front", exchange, "subject_token", w.signAssertion("sub", "later"), "subject_token_type", plainJWT, "scope", "read"))(t)
+	byExchange := must(w.requestToken("front", exchange, "subject_token", w.signAssertion("sub", "later"),
+		"subject_token_type", plainJWT, "scope", "read"))(t)
 	w.MustPropose(t, &command.PutUser{User: &state.User{Tenant: "default", Id: "later", Username: "late", Key: "late"}})
 	for name, token := range map[string]string{"by an assertion": string(byAssertion.Token), "by exchange": string(byExchange.Token)} {
 		w.assertPrincipal(name, token, verify.PrincipalWorkload)

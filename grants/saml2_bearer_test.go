@@ -36,7 +36,9 @@ func newSAMLKeys() *saml.Signer {
 	if err != nil {
 		panic(err)
 	}
-	c := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "idp"}, NotBefore: time.Unix(1, 0), NotAfter: time.Unix(1<<33, 0)}
+	c := &x509.Certificate{
+		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "idp"}, NotBefore: time.Unix(1, 0), NotAfter: time.Unix(1<<33, 0),
+	}
 	der, err := x509.CreateCertificate(rand.Reader, c, c, &key.PublicKey, key)
 	if err != nil {
 		panic(err)
@@ -55,8 +57,13 @@ func (w *testEnv) trustSAML(change func(*state.TrustedIssuer)) {
 
 func (w *testEnv) samlGrant(changes ...func(*saml.Grant)) *saml.Grant {
 	g := &saml.Grant{
-		Issuer: w.idp.issuer, Audience: testnode.Issuer, Recipient: testnode.Issuer + "/oauth2/token", Subject: saml.Name{Value: "alice"}, Now: w.Now().Unix(), Life: 300,
-		Attributes: []saml.Attribute{{Name: "urn:oid:2.5.4.11", Friendly: "ou", Values: []string{"sales"}}, {Name: "http://wso2.org/claims/role", Values: []string{"buyer, admin"}}},
+		Issuer: w.idp.issuer, Audience: testnode.Issuer, Recipient: testnode.Issuer + "/oauth2/token",
+		Subject: saml.Name{Value: "alice"}, Now: w.Now().Unix(), Life: 300,
+		Attributes: []saml.Attribute{
+			{Name: "urn:oid:2.5.4.11", Friendly: "ou", Values: []string{"sales"}}, {
+				Name: "http://wso2.org/claims/role", Values: []string{"buyer, admin"},
+			},
+		},
 	}
 	for _, change := range changes {
 		change(g)

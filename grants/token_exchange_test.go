@@ -99,14 +99,15 @@ func TestActorTokens(t *testing.T) {
 	assert.LessOrEqual(t, c["exp"].(float64), float64(w.Now().Unix()+90))
 	delegated := must(w.requestExchange("front", string(login.Token)))(t)
 	for name, pairs := range map[string][]string{
-		"without its type":       {"actor_token", string(own.Token)},
-		"a type alone":           {"actor_token_type", access},
-		"of an unknown type":     with(string(own.Token), "urn:x"),
-		"of the wrong type":      with(string(own.Token), idToken),
-		"unreadable":             with("x", access),
-		"delegated itself":       with(string(delegated.Token), access),
-		"another client's":       with(string(must(w.requestToken("back", "client_credentials", "scope", "read"))(t).Token), access),
-		"of an untrusted issuer": with(newIDP(t, "https://evil.example").sign(t, map[string]any{"alg": "ES256", "kid": "k1"}, w.assertionClaims("iss", "https://evil.example")), plainJWT),
+		"without its type":   {"actor_token", string(own.Token)},
+		"a type alone":       {"actor_token_type", access},
+		"of an unknown type": with(string(own.Token), "urn:x"),
+		"of the wrong type":  with(string(own.Token), idToken),
+		"unreadable":         with("x", access),
+		"delegated itself":   with(string(delegated.Token), access),
+		"another client's":   with(string(must(w.requestToken("back", "client_credentials", "scope", "read"))(t).Token), access),
+		"of an untrusted issuer": with(newIDP(t, "https://evil.example").sign(t,
+			map[string]any{"alg": "ES256", "kid": "k1"}, w.assertionClaims("iss", "https://evil.example")), plainJWT),
 	} {
 		out, err := w.requestExchange("support", string(login.Token), pairs...)
 		w.expectError(name, out, err, oauth.InvalidRequest)
@@ -152,21 +153,22 @@ func TestBadSubjectTokens(t *testing.T) {
 	typed := func(text, kind string) []string { return []string{"subject_token", text, "subject_token_type", kind} }
 	good := string(login.Token)
 	for name, pairs := range map[string][]string{
-		"missing":                  {},
-		"empty":                    typed("", access),
-		"without a type":           {"subject_token", good},
-		"a type alone":             {"subject_token_type", access},
-		"an unknown type":          typed(good, "urn:ietf:params:oauth:token-type:saml2"),
-		"an empty type":            typed(good, ""),
-		"unreadable":               typed("\x00\xff", access),
-		"not ours":                 typed(w.signAssertion(), access),
-		"an ID token's type":       typed(good, idToken),
-		"an ID token as access":    typed(string(login.ID), access),
-		"an ID token as JWT":       typed(string(login.ID), plainJWT),
-		"a refresh token":          typed(string(login.Refresh), access),
-		"a refresh token's type":   typed(string(login.Refresh), "urn:ietf:params:oauth:token-type:refresh_token"),
-		"revoked":                  typed(string(revoked.Token), access),
-		"of an unknown issuer":     typed(evil.sign(t, map[string]any{"alg": "ES256", "kid": "k1"}, w.assertionClaims("iss", evil.issuer)), plainJWT),
+		"missing":                {},
+		"empty":                  typed("", access),
+		"without a type":         {"subject_token", good},
+		"a type alone":           {"subject_token_type", access},
+		"an unknown type":        typed(good, "urn:ietf:params:oauth:token-type:saml2"),
+		"an empty type":          typed(good, ""),
+		"unreadable":             typed("\x00\xff", access),
+		"not ours":               typed(w.signAssertion(), access),
+		"an ID token's type":     typed(good, idToken),
+		"an ID token as access":  typed(string(login.ID), access),
+		"an ID token as JWT":     typed(string(login.ID), plainJWT),
+		"a refresh token":        typed(string(login.Refresh), access),
+		"a refresh token's type": typed(string(login.Refresh), "urn:ietf:params:oauth:token-type:refresh_token"),
+		"revoked":                typed(string(revoked.Token), access),
+		"of an unknown issuer": typed(evil.sign(t, map[string]any{"alg": "ES256", "kid": "k1"},
+			w.assertionClaims("iss", evil.issuer)), plainJWT),
 		"a foreign one, no alg":    typed("eyJhbGciOiJub25lIn0.eyJpc3MiOiJodHRwczovL2lkcC5leGFtcGxlIn0.", plainJWT),
 		"changed":                  typed(testproof.Tamper(good), access),
 		"a line end":               typed(good+"\n", access),
@@ -202,7 +204,8 @@ func TestATokenOfAnotherTenantIsNotExchanged(t *testing.T) {
 	made := must(w.svc.Clients.Create(t.Context(), w.FSM.View(), "acme", &clients.Registration{ClientID: "front", Scope: "read"}))(t)
 	out := new(grants.Response)
 	err := w.svc.Pipeline.Token(t.Context(), w.FSM.View(), &grants.Request{
-		Credentials: clients.Request{Tenant: "acme", Authorization: basicAuth("front", made.Secret())}, GrantType: "client_credentials", Form: form{},
+		Credentials: clients.Request{Tenant: "acme", Authorization: basicAuth("front", made.Secret())},
+		GrantType:   "client_credentials", Form: form{},
 	}, out)
 	require.NoError(t, err)
 	for _, kind := range []string{access, plainJWT} {
@@ -289,11 +292,15 @@ func TestTheChainEnds(t *testing.T) {
 	}
 	assert.Equal(t, 8, links)
 	nested := strings.Repeat(`{"sub":"x","act":`, 1000) + `{}` + strings.Repeat("}", 1000)
-	for name, act := range map[string]any{"deep": json.RawMessage(nested), "a text": "x", "a list": []string{}, "nobody": map[string]any{}, "null": json.RawMessage("null"), "a number": map[string]any{"sub": 7}} {
+	for name, act := range map[string]any{
+		"deep": json.RawMessage(nested), "a text": "x", "a list": []string{}, "nobody": map[string]any{},
+		"null": json.RawMessage("null"), "a number": map[string]any{"sub": 7},
+	} {
 		out, err := w.requestToken("front", exchange, "subject_token", w.signAssertion("act", act), "subject_token_type", plainJWT)
 		w.expectError("an act claim that is "+name, out, err, oauth.InvalidRequest)
 	}
-	c := w.expectClaims(w.requestToken("front", exchange, "subject_token", w.signAssertion("act", map[string]any{"sub": "robot", "email": "x"}), "subject_token_type", plainJWT))
+	c := w.expectClaims(w.requestToken("front", exchange, "subject_token",
+		w.signAssertion("act", map[string]any{"sub": "robot", "email": "x"}), "subject_token_type", plainJWT))
 	assert.Equal(t, `{"act":{"iss":"https://idp.example","sub":"robot"},"sub":"front"}`, actOf(c))
 }
 
@@ -302,7 +309,8 @@ func TestMayAct(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)
 	ask := func(may any, pairs ...string) (*grants.Response, error) {
-		return w.requestToken("front", exchange, append([]string{"subject_token", w.signAssertion("may_act", may), "subject_token_type", plainJWT}, pairs...)...)
+		return w.requestToken("front", exchange,
+			append([]string{"subject_token", w.signAssertion("may_act", may), "subject_token_type", plainJWT}, pairs...)...)
 	}
 	w.expectClaims(ask(map[string]string{"sub": "front"}))
 	w.expectClaims(ask(map[string]string{"sub": "front", "iss": "https://sts.example", "client_id": "front"}))
@@ -310,7 +318,8 @@ func TestMayAct(t *testing.T) {
 		"someone else":          map[string]string{"sub": "back"},
 		"another issuer's":      map[string]string{"sub": "front", "iss": "https://idp.example"},
 		"what can't be checked": map[string]string{"sub": "front", "email": "front@example.com"},
-		"nobody":                map[string]string{}, "a text": "front", "a list": []string{"front"}, "null": json.RawMessage("null"), "a number": map[string]any{"sub": 1},
+		"nobody":                map[string]string{}, "a text": "front", "a list": []string{"front"},
+		"null": json.RawMessage("null"), "a number": map[string]any{"sub": 1},
 	} {
 		out, err := ask(may)
 		w.expectError("may_act names "+name, out, err, oauth.InvalidRequest)
@@ -321,7 +330,9 @@ func TestMayAct(t *testing.T) {
 	// The same name at another issuer is somebody else.
 	w.putTrustedIssuer(func(i *state.TrustedIssuer) { i.MapToUser = false })
 	other := newIDP(t, "https://other.example")
-	w.MustPropose(t, &command.PutTrustedIssuer{Issuer: &state.TrustedIssuer{Tenant: "default", Issuer: other.issuer, Kind: "jwt", Jwks: other.jwks(), TokenExchange: true}})
+	w.MustPropose(t, &command.PutTrustedIssuer{
+		Issuer: &state.TrustedIssuer{Tenant: "default", Issuer: other.issuer, Kind: "jwt", Jwks: other.jwks(), TokenExchange: true},
+	})
 	robot := []string{"actor_token_type", plainJWT, "actor_token", w.signAssertion("sub", "robot")}
 	w.expectClaims(ask(map[string]string{"sub": "robot"}, robot...))
 	robot[3] = other.sign(t, map[string]any{"alg": "ES256", "kid": other.kid}, w.assertionClaims("sub", "robot", "iss", other.issuer))
@@ -465,14 +476,16 @@ func checkExchangeOfASession(t *testing.T, omitSID bool) {
 	w.updateClient("app", func(c *state.Client) { c.IdTokenOmitSid = omitSID })
 	u := must(w.FSM.View().User("default", "u1"))(t)
 	w.MustPropose(t, &command.PutSession{UserGeneration: u.GetGeneration(), Session: &state.Session{
-		Tenant: "default", Id: "s1", User: "u1", Secret: make([]byte, 32), AuthTime: w.Now().Unix(), Amr: []string{"pwd"}, Acr: grants.ACRPassword, ExpiresAt: w.Now().Unix() + 7200,
+		Tenant: "default", Id: "s1", User: "u1", Secret: make([]byte, 32), AuthTime: w.Now().Unix(),
+		Amr: []string{"pwd"}, Acr: grants.ACRPassword, ExpiresAt: w.Now().Unix() + 7200,
 	}})
 	v := w.FSM.View()
 	app, _ := v.Client("default", "app")
 	code := must(grants.SealCode(w.svc.Sealer, v, &state.AuthorizationCode{
 		Id: "c1", ExpiresAt: w.Now().Unix() + 60, ClientCreatedAt: app.GetCreatedAt(), Epoch: v.Epoch(),
 		Authorization: &state.Authorization{
-			Tenant: "default", ClientId: "app", User: "u1", Subject: "u1", Session: "s1", Scope: "openid read", Grant: tokens.NewGrantID(), AuthTime: w.Now().Unix(), Amr: []string{"pwd"},
+			Tenant: "default", ClientId: "app", User: "u1", Subject: "u1", Session: "s1", Scope: "openid read",
+			Grant: tokens.NewGrantID(), AuthTime: w.Now().Unix(), Amr: []string{"pwd"},
 		},
 	}))(t)
 	login := must(w.requestToken("app", "authorization_code", "code", code))(t)
@@ -497,7 +510,8 @@ func TestExchangeOfAForeignToken(t *testing.T) {
 	w.putTrustedIssuer(func(i *state.TrustedIssuer) {
 		i.MapToUser, i.ClaimMapping = false, []*state.ClaimMapping{{Remote: "ref", Local: "ref"}}
 	})
-	text := w.idp.sign(t, map[string]any{"alg": "ES256", "kid": "k1", "typ": "at+jwt"}, w.assertionClaims("sub", "build-17", "scope", "read other", "ref", "main"))
+	text := w.idp.sign(t, map[string]any{"alg": "ES256", "kid": "k1", "typ": "at+jwt"},
+		w.assertionClaims("sub", "build-17", "scope", "read other", "ref", "main"))
 	for range 2 {
 		c := w.expectClaims(w.requestToken("front", exchange, "subject_token", text, "subject_token_type", plainJWT, "audience", orders))
 		assert.Equal(t, "build-17", c["sub"])
@@ -617,7 +631,8 @@ func TestExchangeAtAKeyManager(t *testing.T) {
 		w.MustPropose(t, &command.PutKeyManager{KeyManager: m, Expect: old.GetGeneration()})
 	}
 	ask := func(audience string) (*grants.Response, error) {
-		text := partner.sign(t, map[string]any{"alg": "ES256", "kid": "k1", "typ": "at+jwt"}, w.assertionClaims("iss", partner.issuer, "sub", "build-17", "aud", audience, "scope", "read", "dept", "sales"))
+		text := partner.sign(t, map[string]any{"alg": "ES256", "kid": "k1", "typ": "at+jwt"},
+			w.assertionClaims("iss", partner.issuer, "sub", "build-17", "aud", audience, "scope", "read", "dept", "sales"))
 		return w.requestToken("front", exchange, "subject_token", text, "subject_token_type", plainJWT, "audience", orders)
 	}
 	put(func(*state.KeyManager) {})

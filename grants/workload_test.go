@@ -32,9 +32,12 @@ func (w *testEnv) requestWithoutSecret(grant string, pairs ...string) (*grants.R
 	for i := 0; i < len(pairs); i += 2 {
 		f.Add(pairs[i], pairs[i+1])
 	}
-	credentials := clients.Request{Tenant: "default", ID: f.Get("client_id"), Assertion: f.Get("client_assertion"), AssertionType: f.Get("client_assertion_type")}
+	credentials := clients.Request{
+		Tenant: "default", ID: f.Get("client_id"), Assertion: f.Get("client_assertion"), AssertionType: f.Get("client_assertion_type"),
+	}
 	out := new(grants.Response)
-	return out, w.svc.Pipeline.Token(w.t.Context(), w.FSM.View(), &grants.Request{Credentials: credentials, GrantType: grant, Scope: f.Get("scope"), Form: form(f)}, out)
+	return out, w.svc.Pipeline.Token(w.t.Context(), w.FSM.View(),
+		&grants.Request{Credentials: credentials, GrantType: grant, Scope: f.Get("scope"), Form: form(f)}, out)
 }
 
 // workloadWay is one way for a workload to present its JWT.
@@ -45,9 +48,10 @@ type workloadWay struct {
 }
 
 var workloadWays = map[string]workloadWay{
-	"as a grant":            {jwtBearer, []string{"assertion"}, oauth.InvalidGrant},
-	"in an exchange":        {exchange, []string{"subject_token_type", plainJWT, "subject_token"}, oauth.InvalidRequest},
-	"as a client assertion": {"client_credentials", []string{"client_assertion_type", oauth.ClientAssertionJWT, "client_assertion"}, oauth.InvalidClient},
+	"as a grant":     {jwtBearer, []string{"assertion"}, oauth.InvalidGrant},
+	"in an exchange": {exchange, []string{"subject_token_type", plainJWT, "subject_token"}, oauth.InvalidRequest},
+	"as a client assertion": {"client_credentials",
+		[]string{"client_assertion_type", oauth.ClientAssertionJWT, "client_assertion"}, oauth.InvalidClient},
 }
 
 func (y workloadWay) send(w *testEnv, jwt string, more ...string) (*grants.Response, error) {
@@ -146,7 +150,9 @@ func TestClientMapping(t *testing.T) {
 	forEachWay(t, func(t *testing.T, w *testEnv, way workloadWay) {
 		w.createWorkloadClient("billing")
 		w.putTrustedIssuer(func(i *state.TrustedIssuer) {
-			i.ClientMapping = []*state.ClientRule{{ClientId: "billing", BoundClaims: []*state.BoundClaim{{Name: "/kubernetes.io/namespace", Patterns: []string{"billing"}}}}}
+			i.ClientMapping = []*state.ClientRule{
+				{ClientId: "billing", BoundClaims: []*state.BoundClaim{{Name: "/kubernetes.io/namespace", Patterns: []string{"billing"}}}},
+			}
 		})
 		pod := func(namespace string) string {
 			return w.signAssertion("sub", "system:serviceaccount:"+namespace+":app", "kubernetes.io", map[string]any{"namespace": namespace})
@@ -174,7 +180,8 @@ func TestASPIFFETokenNeedsNoIss(t *testing.T) {
 		out, err := way.send(w, w.signAssertion("iss", nil, "sub", "spiffe://example.org.evil/ns/prod/web"))
 		w.expectError("another trust domain "+name, out, err, oauth.InvalidClient)
 	}
-	w.expectClaims(w.requestWithoutSecret("client_credentials", "client_assertion_type", oauth.ClientAssertionSPIFFE, "client_assertion", svid))
+	w.expectClaims(w.requestWithoutSecret("client_credentials", "client_assertion_type",
+		oauth.ClientAssertionSPIFFE, "client_assertion", svid))
 	w.createClient("app", func(*clients.Registration) {})
 	nameless := w.signAssertion("iss", nil, "sub", "job")
 	_, withClient := w.requestJWTBearer(nameless)
@@ -185,7 +192,8 @@ func TestASPIFFETokenNeedsNoIss(t *testing.T) {
 	}
 }
 
-// TestWithoutAuthenticationOnlyTrustedJWTsAreExchanged checks that a public client can exchange a workload's JWT, but no stolen token of this server.
+// TestWithoutAuthenticationOnlyTrustedJWTsAreExchanged checks that a public client can exchange a workload's JWT,
+// but no stolen token of this server.
 func TestWithoutAuthenticationOnlyTrustedJWTsAreExchanged(t *testing.T) {
 	t.Parallel()
 	w := newWorkloadEnv(t)

@@ -84,7 +84,8 @@ type pendingRequest struct {
 }
 
 func rawPost(path, form string) string {
-	return rawRequest("POST "+path+" HTTP/1.1", "Host: sts.example", "Content-Type: application/x-www-form-urlencoded", fmt.Sprint("Content-Length: ", len(form)), "", form)
+	return rawRequest("POST "+path+" HTTP/1.1", "Host: sts.example",
+		"Content-Type: application/x-www-form-urlencoded", fmt.Sprint("Content-Length: ", len(form)), "", form)
 }
 
 func (s *busyServer) send(raw string) pendingRequest {

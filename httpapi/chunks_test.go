@@ -59,7 +59,8 @@ func TestChunks(t *testing.T) {
 		{"a trailer line without an end", "1\r\na\r\n0\r\nX: " + strings.Repeat("a", 1<<20), "a", errChunks},
 		{"1 024 one-byte chunks and some", strings.Repeat("1\r\na\r\n", 1_050) + "0\r\n\r\n", strings.Repeat("a", 1_050), nil},
 		{"a million one-byte chunks", strings.Repeat("1\r\na\r\n", 1_000_000) + "0\r\n\r\n", strings.Repeat("a", 1_092), errTinyChunks},
-		{"many chunks of a usual size", strings.Repeat("10\r\n0123456789abcdef\r\n", 10_000) + "0\r\n\r\n", strings.Repeat("0123456789abcdef", 10_000), nil},
+		{"many chunks of a usual size", strings.Repeat("10\r\n0123456789abcdef\r\n", 10_000) + "0\r\n\r\n",
+			strings.Repeat("0123456789abcdef", 10_000), nil},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

@@ -74,18 +74,22 @@ func TestWhoMayNameAClientsCertificate(t *testing.T) {
 	}{
 		{"a trusted proxy", loopback, &httpapi.ClientCerts{Header: "Client-Cert"}, []string{"Client-Cert", named}, "1"},
 		{"another case", loopback, &httpapi.ClientCerts{Header: "Client-Cert"}, []string{"CLIENT-CERT", named}, "1"},
-		{"its chain", loopback, &httpapi.ClientCerts{Header: "Client-Cert"}, []string{"Client-Cert", named, "Client-Cert-Chain", named + ", " + named}, "1++"},
+		{"its chain", loopback, &httpapi.ClientCerts{Header: "Client-Cert"},
+			[]string{"Client-Cert", named, "Client-Cert-Chain", named + ", " + named}, "1++"},
 		{"percent-encoded PEM", loopback, &httpapi.ClientCerts{Header: "Ssl-Client-Cert"}, []string{"Ssl-Client-Cert", text}, "1"},
 		{"no proxies", nil, nil, []string{"Client-Cert", named}, "none"},
 		{"TLS only", nil, &httpapi.ClientCerts{}, []string{"Client-Cert", named}, "none"},
 		{"from elsewhere", others, &httpapi.ClientCerts{Header: "Client-Cert"}, []string{"Client-Cert", named}, "none"},
-		{"from elsewhere by a forged hop", others, &httpapi.ClientCerts{Header: "Client-Cert"}, []string{"Client-Cert", named, "X-Forwarded-For", "192.0.2.1", "Forwarded", "for=192.0.2.1"}, "none"},
-		{"other headers", loopback, &httpapi.ClientCerts{Header: "Client-Cert"}, []string{"X-Client-Cert", named, "X-Forwarded-Client-Cert", named}, "none"},
+		{"from elsewhere by a forged hop", others, &httpapi.ClientCerts{Header: "Client-Cert"},
+			[]string{"Client-Cert", named, "X-Forwarded-For", "192.0.2.1", "Forwarded", "for=192.0.2.1"}, "none"},
+		{"other headers", loopback, &httpapi.ClientCerts{Header: "Client-Cert"},
+			[]string{"X-Client-Cert", named, "X-Forwarded-Client-Cert", named}, "none"},
 		{"an underscore", loopback, &httpapi.ClientCerts{Header: "Client-Cert"}, []string{"Client_Cert", named}, "none"},
 		{"twice", loopback, &httpapi.ClientCerts{Header: "Client-Cert"}, []string{"Client-Cert", named, "Client-Cert", named}, "none"},
 		{"two in one", loopback, &httpapi.ClientCerts{Header: "Client-Cert"}, []string{"Client-Cert", named + ", " + named}, "none"},
 		{"no certificate", loopback, &httpapi.ClientCerts{Header: "Client-Cert"}, []string{"Client-Cert", ":AAAA:"}, "none"},
-		{"a broken chain", loopback, &httpapi.ClientCerts{Header: "Client-Cert"}, []string{"Client-Cert", named, "Client-Cert-Chain", ":AAAA:"}, "none"},
+		{"a broken chain", loopback, &httpapi.ClientCerts{Header: "Client-Cert"},
+			[]string{"Client-Cert", named, "Client-Cert-Chain", ":AAAA:"}, "none"},
 	} {
 		s := start(t, httpapi.Config{Routes: certEchoRoutes(), Proxies: tt.proxies, ClientCerts: tt.certs})
 		assert.Equal(t, tt.want, fetch(t, client, "http://"+s.addr+"/cert", tt.headers...), tt.name)
@@ -110,10 +114,15 @@ func TestTheConnectionsCertificate(t *testing.T) {
 		{"not shown", nil, &httpapi.ClientCerts{}, nil, nil, "none"},
 		{"not looked at", nil, nil, []tls.Certificate{pair}, nil, "none"},
 		{"the proxy's own", loopback, &httpapi.ClientCerts{Header: "Client-Cert"}, []tls.Certificate{pair}, nil, "none"},
-		{"the proxy's own, which tells of no others", loopback, &httpapi.ClientCerts{}, []tls.Certificate{pair}, []string{"X-Forwarded-For", "203.0.113.9"}, "none"},
+		{"the proxy's own, which tells of no others", loopback, &httpapi.ClientCerts{}, []tls.Certificate{pair},
+			[]string{"X-Forwarded-For", "203.0.113.9"}, "none"},
 		{"a neighbour of the proxy", loopback, &httpapi.ClientCerts{}, []tls.Certificate{pair}, nil, "1"},
 	} {
-		s := start(t, httpapi.Config{Routes: certEchoRoutes(), Proxies: tt.proxies, ClientCerts: tt.certs, TLS: &tls.Config{Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequestClientCert, MinVersion: tls.VersionTLS12}})
+		s := start(t, httpapi.Config{
+			Routes: certEchoRoutes(), Proxies: tt.proxies, ClientCerts: tt.certs, TLS: &tls.Config{
+				Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequestClientCert, MinVersion: tls.VersionTLS12,
+			},
+		})
 		transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, Certificates: tt.shows, MinVersion: tls.VersionTLS12}}
 		got := fetch(t, &http.Client{Timeout: testwait.Patience, Transport: transport}, "https://"+s.addr+"/cert", tt.headers...)
 		assert.Equal(t, tt.want, got, tt.name)

@@ -45,7 +45,8 @@ func TestABusyConnectionMovesNoTimer(t *testing.T) {
 		_, err := peer.Write([]byte("x"))
 		require.NoError(t, err)
 		for _, err := range []error{
-			c.SetReadDeadline(time.Now().Add(time.Hour)), c.SetReadDeadline(time.Now().Add(2 * time.Hour)), c.SetWriteDeadline(time.Now().Add(time.Hour)),
+			c.SetReadDeadline(time.Now().Add(time.Hour)), c.SetReadDeadline(time.Now().Add(2 * time.Hour)),
+			c.SetWriteDeadline(time.Now().Add(time.Hour)),
 		} {
 			require.NoError(t, err)
 		}

@@ -167,7 +167,9 @@ func firstNonEmpty(values []string) string {
 // FuzzPath checks that an accepted path has no dot segment or double slash. Decoding a segment must not
 // produce a separator, dot segment or control character.
 func FuzzPath(f *testing.F) {
-	for _, seed := range []string{"/oauth2/token", "/t/acme/..%2f..//admin/%2e%2e/x", "/a%20b", "/%252e", "/a?b=c", "//", "/.", "/..a", "/a\\b", "/t/acme;x/"} {
+	for _, seed := range []string{
+		"/oauth2/token", "/t/acme/..%2f..//admin/%2e%2e/x", "/a%20b", "/%252e", "/a?b=c", "//", "/.", "/..a", "/a\\b", "/t/acme;x/",
+	} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, target string) {

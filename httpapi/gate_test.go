@@ -42,7 +42,8 @@ func TestGateRefuses(t *testing.T) {
 		{"Chunked in capitals", rawTokenRequest("0\r\n\r\n", "Transfer-Encoding: CHUNKED"), []int{400}},
 		{"two Transfer-Encoding", rawTokenRequest("0\r\n\r\n", "Transfer-Encoding: chunked", "Transfer-Encoding: chunked"), []int{400}},
 		{"empty Transfer-Encoding", rawTokenRequest("", "Transfer-Encoding:"), []int{400}},
-		{"Transfer-Encoding on HTTP/1.0", rawRequest("POST /oauth2/token HTTP/1.0", "Host: a", "Transfer-Encoding: chunked", "", "0", "", next), []int{400}},
+		{"Transfer-Encoding on HTTP/1.0", rawRequest("POST /oauth2/token HTTP/1.0", "Host: a",
+			"Transfer-Encoding: chunked", "", "0", "", next), []int{400}},
 		{"two equal lengths", rawTokenRequest("abcde", "Content-Length: 5", "Content-Length: 5"), []int{400}},
 		{"two lengths", rawTokenRequest("abcde", "Content-Length: 5", "Content-Length: 6"), []int{400}},
 		{"plus sign", rawTokenRequest("abcde", "Content-Length: +5"), []int{400}},
@@ -54,7 +55,8 @@ func TestGateRefuses(t *testing.T) {
 		{"two to the 64 and 5", rawTokenRequest("abcde", "Content-Length: 18446744073709551621"), []int{400}},
 		{"empty", rawTokenRequest("abcde", "Content-Length: "), []int{400}},
 		{"an extension", rawTokenRequest("3;ext\r\na=b\r\n0\r\n\r\n"+next, "Transfer-Encoding: chunked"), []int{400}},
-		{"a huge extension", rawTokenRequest("3;"+strings.Repeat("e", 1<<20)+"\r\na=b\r\n0\r\n\r\n"+next, "Transfer-Encoding: chunked"), []int{400}},
+		{"a huge extension", rawTokenRequest("3;"+strings.Repeat("e", 1<<20)+"\r\na=b\r\n0\r\n\r\n"+next,
+			"Transfer-Encoding: chunked"), []int{400}},
 		{"a space after the size", rawTokenRequest("3 \r\na=b\r\n0\r\n\r\n"+next, "Transfer-Encoding: chunked"), []int{400}},
 		{"extension with a bare LF", rawTokenRequest("5;ext=\"\nabcde\r\n0\r\n\r\n"+next, "Transfer-Encoding: chunked"), []int{400}},
 		{"bare LF after the size", rawTokenRequest("5\nabcde\r\n0\r\n\r\n"+next, "Transfer-Encoding: chunked"), []int{400}},
@@ -66,9 +68,11 @@ func TestGateRefuses(t *testing.T) {
 		{"trailer Content-Length", rawTokenRequest("3\r\na=b\r\n0\r\nContent-Length: 5\r\n\r\n"+next, "Transfer-Encoding: chunked"), []int{400}},
 		{"trailer Authorization", rawTokenRequest("3\r\na=b\r\n0\r\nAuthorization: Basic eA==\r\n\r\n"+next, "Transfer-Encoding: chunked"), []int{400}},
 		{"trailer Host", rawTokenRequest("3\r\na=b\r\n0\r\nHost: b\r\n\r\n"+next, "Transfer-Encoding: chunked"), []int{400}},
-		{"a million one-byte chunks", rawTokenRequest(strings.Repeat("1\r\na\r\n", 1_000_000)+"0\r\n\r\n", "Transfer-Encoding: chunked"), []int{400}},
+		{"a million one-byte chunks", rawTokenRequest(strings.Repeat("1\r\na\r\n", 1_000_000)+"0\r\n\r\n",
+			"Transfer-Encoding: chunked"), []int{400}},
 		{"what follows a chunked body is not served", rawTokenRequest("3\r\na=b\r\n0\r\n\r\n"+next, "Transfer-Encoding: chunked"), []int{200}},
-		{"chunks of a GET, and what follows", rawRequest("GET /plain HTTP/1.1", "Host: a", "Transfer-Encoding: chunked", "", "3", "abc", "0", "", next), []int{200}},
+		{"chunks of a GET, and what follows",
+			rawRequest("GET /plain HTTP/1.1", "Host: a", "Transfer-Encoding: chunked", "", "3", "abc", "0", "", next), []int{200}},
 		{"space before the colon", get("Host: a", "Content-Length : 5"), []int{400}},
 		{"tab before the name", get("\tHost: a"), []int{400}},
 		{"folded line", get("Host: a", "X-A: b", " c"), []int{400}},
@@ -109,9 +113,11 @@ func TestGateRefuses(t *testing.T) {
 		{"10 000 headers", get("Host: a" + strings.Repeat("\r\nX-A: b", 10_000)), []int{431}},
 		{"body one byte too long", rawTokenRequest(strings.Repeat("a", 64<<10+1), "Content-Length: 65537"), []int{413}},
 		{"body of 4 MiB and 1", rawTokenRequest(strings.Repeat("a", 4<<20+1), fmt.Sprintf("Content-Length: %d", 4<<20+1)), []int{413}},
-		{"chunked body of 70 kB", rawTokenRequest("11170\r\n"+strings.Repeat("a", 70_000)+"\r\n0\r\n\r\n", "Transfer-Encoding: chunked"), []int{413}},
+		{"chunked body of 70 kB", rawTokenRequest("11170\r\n"+strings.Repeat("a", 70_000)+"\r\n0\r\n\r\n",
+			"Transfer-Encoding: chunked"), []int{413}},
 		{"Content-Encoding gzip", rawTokenRequest("abc", "Content-Length: 3", "Content-Encoding: gzip"), []int{415}},
-		{"measured: two Authorization headers", rawTokenRequest("a=b", "Content-Length: 3", "Authorization: Basic eA==", "Authorization: Basic eQ=="), []int{400}},
+		{"measured: two Authorization headers",
+			rawTokenRequest("a=b", "Content-Length: 3", "Authorization: Basic eA==", "Authorization: Basic eQ=="), []int{400}},
 		{"measured: two DPoP headers", rawTokenRequest("a=b", "Content-Length: 3", "DPoP: a", "dpop: b"), []int{400}},
 		{"two Content-Type headers", rawTokenRequest("a=b", "Content-Length: 3", "Content-Type: application/json"), []int{400}},
 	}
@@ -152,7 +158,8 @@ func TestGateAccepts(t *testing.T) {
 		{"an IPv6 Host", rawRequest("GET /plain HTTP/1.1", "Host: [::1]:9763", "", ""), 200},
 		{"a Host with a port", rawRequest("GET /plain HTTP/1.1", "Host: localhost:9763", "", ""), 200},
 		{"HEAD is served by GET's route", rawRequest("HEAD /plain HTTP/1.1", "Host: a", "", ""), 200},
-		{"Upgrade: h2c, which Java sends, is ignored", rawRequest("GET /plain HTTP/1.1", "Host: a", "Connection: Upgrade, HTTP2-Settings", "Upgrade: h2c", "HTTP2-Settings: AAEAAEAAAAIAAAABAAMAAABkAAQBAAAAAAUAAEAA", "", ""), 200},
+		{"Upgrade: h2c, which Java sends, is ignored", rawRequest("GET /plain HTTP/1.1", "Host: a",
+			"Connection: Upgrade, HTTP2-Settings", "Upgrade: h2c", "HTTP2-Settings: AAEAAEAAAAIAAAABAAMAAABkAAQBAAAAAAUAAEAA", "", ""), 200},
 		{"a body on GET is read, not left as the next request", rawRequest("GET /plain HTTP/1.1", "Host: a", "Content-Length: 3", "", "abc"), 200},
 		{"a query on a GET", rawRequest("GET /plain?a=b&c=%20 HTTP/1.1", "Host: a", "", ""), 200},
 	}
@@ -224,7 +231,10 @@ func TestContinueNeverSends(t *testing.T) {
 func TestSlowHeadersAndBodyAreDropped(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
-		for _, raw := range []string{"GET /plain HT", "GET /plain HTTP/1.1\r\nHost: a\r\nX-", rawTokenRequest("a=", "Content-Length: 100"), rawTokenRequest("5\r\na", "Transfer-Encoding: chunked")} {
+		for _, raw := range []string{
+			"GET /plain HT", "GET /plain HTTP/1.1\r\nHost: a\r\nX-", rawTokenRequest("a=",
+				"Content-Length: 100"), rawTokenRequest("5\r\na", "Transfer-Encoding: chunked"),
+		} {
 			began := time.Now()
 			got := sendInMemory(t, httpapi.Limits{ReadTimeout: time.Second}, raw)
 			if len(got) > 1 || len(got) == 1 && got[0].status != 408 && got[0].status != 400 {

@@ -152,13 +152,14 @@ func routes() []httpapi.Route {
 		{Method: "GET", Path: "/.well-known/oauth-authorization-server", Aliases: []string{"/.well-known/oauth-authorization-server/t/{tenant}"}, Serve: plain},
 		{Method: "GET", Path: "/fails/{id}", Class: httpapi.OAuth, Serve: serveNamedError},
 		{Method: "GET", Path: "/admin/v1/fails/{id}", Class: httpapi.Admin, Serve: serveNamedError},
-		{Method: "POST", Path: "/upload", Class: httpapi.Admin, Stream: true, Timeout: testwait.Patience, Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
-			n, err := io.Copy(io.Discard, httpapi.BodyReader(c))
-			if err != nil {
-				return httpapi.NewProblem(400, "invalid_request", "", "the upload is cut short")
-			}
-			return httpapi.WriteJSON(c, 200, map[string]int64{"bytes": n})
-		}},
+		{Method: "POST", Path: "/upload", Class: httpapi.Admin, Stream: true, Timeout: testwait.Patience,
+			Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
+				n, err := io.Copy(io.Discard, httpapi.BodyReader(c))
+				if err != nil {
+					return httpapi.NewProblem(400, "invalid_request", "", "the upload is cut short")
+				}
+				return httpapi.WriteJSON(c, 200, map[string]int64{"bytes": n})
+			}},
 	}
 }
 
@@ -208,7 +209,8 @@ func serveNamedError(c *fasthttp.RequestCtx, _ *state.View) error {
 	case "panic":
 		panic("the secret canary 4711 is in this panic")
 	case "field":
-		return httpapi.NewProblemWith(409, "epoch", "since", l10n.New("start again from the snapshot"), map[string]any{"epoch": 3, "status": "ignored"})
+		return httpapi.NewProblemWith(409, "epoch", "since", l10n.New("start again from the snapshot"),
+			map[string]any{"epoch": 3, "status": "ignored"})
 	}
 	return nil
 }

@@ -75,8 +75,14 @@ func TestDecodeJSON(t *testing.T) {
 		{name: "null for the document", body: " null\n", detail: "object"},
 		{name: "an array for the document", body: `[]`, detail: "object"},
 		{name: "depth 100 000", body: `{"any":` + strings.Repeat(`{"a":`, 100_000), field: "any.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a", detail: "deep"},
-		{name: "depth 100 000 of arrays", body: `{"raw":` + strings.Repeat(`[`, 100_000), field: "raw" + strings.Repeat("[0]", 31), detail: "deep"},
-		{name: "5 000 members", body: `{"any":{` + strings.Repeat(`"a":{},`, 0) + manyJSONFields(5000) + `}}`, field: "any.m4095", detail: "too many"},
+		{
+			name: "depth 100 000 of arrays", body: `{"raw":` + strings.Repeat(`[`, 100_000),
+			field: "raw" + strings.Repeat("[0]", 31), detail: "deep",
+		},
+		{
+			name: "5 000 members", body: `{"any":{` + strings.Repeat(`"a":{},`, 0) + manyJSONFields(5000) + `}}`,
+			field: "any.m4095", detail: "too many",
+		},
 		{name: "a member's name of 1 kB", body: `{"any":{"` + strings.Repeat("a", 1000) + `":1}}`, field: "any", detail: "too long"},
 		{name: "cut short", body: `{"client_name":"a`, field: "client_name", detail: "well-formed"},
 	}
@@ -131,7 +137,10 @@ func TestDecodeJSONWantsItsType(t *testing.T) {
 
 // FuzzDecodeJSON checks that accepted input is valid JSON and is accepted again after re-encoding.
 func FuzzDecodeJSON(f *testing.F) {
-	for _, seed := range []string{`{"client_name":"a","scopes":["b"]}`, `{"a":1,"A":2}`, `{"life":1e400}`, `"\ud800"`, `{"any":{"x":[{},[],null,true,-0.5e-7]}}`, "\xef\xbb\xbf{}", `{"raw":`} {
+	for _, seed := range []string{
+		`{"client_name":"a","scopes":["b"]}`, `{"a":1,"A":2}`, `{"life":1e400}`, `"\ud800"`,
+		`{"any":{"x":[{},[],null,true,-0.5e-7]}}`, "\xef\xbb\xbf{}", `{"raw":`,
+	} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {

@@ -23,8 +23,12 @@ func TestHeadersWithUnderscores(t *testing.T) {
 		c.SetBodyString(httpapi.ClientIP(c) + string(c.Request.Header.Peek("Idempotency-Key")))
 		return nil
 	}
-	s := start(t, httpapi.Config{Routes: []httpapi.Route{{Method: "GET", Path: "/echo", Serve: echo}}, Proxies: httpapi.Proxies{netip.MustParsePrefix("127.0.0.0/8")}})
-	for _, header := range []string{"SM_USER: alice", "_: 1", "X_Forwarded_For: 192.0.2.1", "X-Forwarded_For: 192.0.2.1", "Idempotency_Key: k"} {
+	s := start(t, httpapi.Config{
+		Routes: []httpapi.Route{{Method: "GET", Path: "/echo", Serve: echo}}, Proxies: httpapi.Proxies{netip.MustParsePrefix("127.0.0.0/8")},
+	})
+	for _, header := range []string{
+		"SM_USER: alice", "_: 1", "X_Forwarded_For: 192.0.2.1", "X-Forwarded_For: 192.0.2.1", "Idempotency_Key: k",
+	} {
 		got := sendRaw(t, s.addr, rawRequest("GET /echo HTTP/1.1", "Host: a", header, "", ""), 1)
 		require.Len(t, got, 1, header)
 		assert.Equal(t, 200, got[0].status, header)
@@ -63,7 +67,8 @@ func TestBasePathIsOptional(t *testing.T) {
 	}
 	for issuer, paths := range map[string]map[string]string{
 		"https://a/id/v1": {
-			"/oauth2/jwks": "default /id/v1", "/id/v1/oauth2/jwks": "default /id/v1", "/t/acme/oauth2/jwks": "acme /id/v1/t/acme", "/id/v1/t/acme/oauth2/jwks": "acme /id/v1/t/acme",
+			"/oauth2/jwks": "default /id/v1", "/id/v1/oauth2/jwks": "default /id/v1",
+			"/t/acme/oauth2/jwks": "acme /id/v1/t/acme", "/id/v1/t/acme/oauth2/jwks": "acme /id/v1/t/acme",
 			metadata + "/id/v1": "default /id/v1", metadata + "/id/v1/t/acme": "acme /id/v1/t/acme", "/id/v1" + metadata: "default /id/v1",
 			"/id/v1x/oauth2/jwks": "", "/id/oauth2/jwks": "", "/id/v1/id/v1/oauth2/jwks": "", "/id/v1": "", metadata + "/id/v1x": "",
 		},
@@ -92,7 +97,10 @@ func TestUnusedCertificateHeadersAreLogged(t *testing.T) {
 		{"127.0.0.0/8", "CN=c0ffee", "unknown format"},
 		{"192.0.2.0/24", "c0ffee", "proxy.trusted"},
 	} {
-		s := start(t, httpapi.Config{Routes: certEchoRoutes(), Proxies: httpapi.Proxies{netip.MustParsePrefix(tt.network)}, ClientCerts: &httpapi.ClientCerts{Header: "X-Cert"}})
+		s := start(t, httpapi.Config{
+			Routes: certEchoRoutes(), Proxies: httpapi.Proxies{netip.MustParsePrefix(tt.network)},
+			ClientCerts: &httpapi.ClientCerts{Header: "X-Cert"},
+		})
 		for range 3 {
 			assert.Equal(t, "none", fetch(t, client, "http://"+s.addr+"/cert", "X-Cert", tt.value), tt.value)
 		}

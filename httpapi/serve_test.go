@@ -300,7 +300,9 @@ func TestNoCanaryOfAnotherRequest(t *testing.T) {
 		mu.Lock()
 		kept[strings.Clone(form.Get("canary"))] = [3]string{form.Get("canary"), httpapi.PathParam(c, "id"), httpapi.RequestID(c)}
 		mu.Unlock()
-		return httpapi.WriteJSON(c, 200, map[string]string{"canary": form.Get("canary"), "id": httpapi.PathParam(c, "id"), "tenant": httpapi.TenantID(c)})
+		return httpapi.WriteJSON(c, 200, map[string]string{
+			"canary": form.Get("canary"), "id": httpapi.PathParam(c, "id"), "tenant": httpapi.TenantID(c),
+		})
 	}
 	s := start(t, httpapi.Config{Routes: []httpapi.Route{{Method: "POST", Path: "/keep/{id}", Tenanted: true, Serve: keep}}})
 	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 4}, Timeout: testwait.Patience}
@@ -351,12 +353,13 @@ func TestShutdown(t *testing.T) {
 	release := make(chan struct{})
 	began := make(chan string, 2)
 	s := start(t, httpapi.Config{Routes: []httpapi.Route{
-		{Method: "GET", Path: "/poll", Poll: true, Timeout: time.Hour, Class: httpapi.Gateway, Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
-			began <- "poll"
-			<-httpapi.Stopping(httpapi.Context(c))
-			<-httpapi.Context(c).Done()
-			return httpapi.WriteJSON(c, 200, []int{})
-		}},
+		{Method: "GET", Path: "/poll", Poll: true, Timeout: time.Hour, Class: httpapi.Gateway,
+			Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
+				began <- "poll"
+				<-httpapi.Stopping(httpapi.Context(c))
+				<-httpapi.Context(c).Done()
+				return httpapi.WriteJSON(c, 200, []int{})
+			}},
 		{Method: "GET", Path: "/work", Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
 			began <- "work"
 			select {

@@ -40,7 +40,9 @@ func selfSigned(t *testing.T) (tls.Certificate, *x509.CertPool) {
 func TestTLS(t *testing.T) {
 	t.Parallel()
 	cert, pool := selfSigned(t)
-	s := start(t, httpapi.Config{TLS: &tls.Config{Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS10}}) //nolint:gosec // the server must raise it
+	s := start(t, httpapi.Config{
+		TLS: &tls.Config{Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS10},
+	}) //nolint:gosec // the server must raise it
 	for _, tt := range []struct {
 		name    string
 		version uint16

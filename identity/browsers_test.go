@@ -62,7 +62,10 @@ func TestBrowsersAreToldApart(t *testing.T) {
 	assert.NotEmpty(t, back, "who signs in after somebody else is another browser")
 	assert.Equal(t, knows(cafe, "bob"), knows(back, "bob"), "who signs in after somebody else is another browser")
 	assert.Equal(t, knows(both, "eve"), knows(back, "eve"), "who signs in after somebody else is another browser")
-	for _, cookie := range []string{"", "nothing", "known browser:{", `known browser:{"t":"acme","u":[{"i":"` + bob.GetId() + `","b":"x"}]}`, `known browser:{"t":"default","u":["` + bob.GetId() + `"]}`} {
+	for _, cookie := range []string{
+		"", "nothing", "known browser:{", `known browser:{"t":"acme","u":[{"i":"` + bob.GetId() + `","b":"x"}]}`,
+		`known browser:{"t":"default","u":["` + bob.GetId() + `"]}`,
+	} {
 		assert.Empty(t, knows(cookie, "bob"), "%q", cookie)
 	}
 	assert.Empty(t, knows(home, "nobody"), "the browser is known to somebody who has not signed in at it")

@@ -28,12 +28,15 @@ func TestScopeClaims(t *testing.T) {
 	t.Parallel()
 	n := testnode.New(t, testnode.Options{})
 	n.MustPropose(t, &command.PutRole{Role: &state.Role{Tenant: "default", Name: "clerk"}})
-	n.MustPropose(t, &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "staff", Claims: []string{"department", "roles", "email", "sub", "acr"}}})
+	n.MustPropose(t, &command.PutScope{
+		Scope: &state.Scope{Tenant: "default", Name: "staff", Claims: []string{"department", "roles", "email", "sub", "acr"}},
+	})
 	v := n.FSM.View()
 	user := &state.User{
 		Tenant: "default", Id: "u1", Username: "alice", Name: "Alice", Email: "a@x.example", PhoneNumber: "+49 1", PhoneNumberVerified: true,
 		Roles: []string{"clerk", "former"}, UpdatedAt: 1_700_000_000_999, Attributes: []*state.Attribute{
-			{Name: "department", Json: []byte(`"sales"`)}, {Name: "address", Json: []byte(`{"country":"DE"}`)}, {Name: "nickname", Json: []byte(`{`)},
+			{Name: "department", Json: []byte(`"sales"`)}, {Name: "address", Json: []byte(`{"country":"DE"}`)},
+			{Name: "nickname", Json: []byte(`{`)},
 			{Name: "acr", Json: []byte(`"forged"`)}, {Name: "sub", Json: []byte(`"u2"`)}, {Name: "website", Json: []byte(`"https://a.example"`)},
 		},
 	}
@@ -126,7 +129,8 @@ func FuzzParseClaimsRequest(f *testing.F) {
 		require.LessOrEqual(t, len(r.Userinfo), 100, "%q", text)
 		require.LessOrEqual(t, len(r.IDToken), 100, "%q", text)
 		for _, list := range [][]identity.RequestedClaim{r.Userinfo, r.IDToken} {
-			require.True(t, slices.IsSortedFunc(list, func(a, b identity.RequestedClaim) int { return strings.Compare(a.Name, b.Name) }), "%q: not in order", text)
+			require.True(t, slices.IsSortedFunc(list, func(a, b identity.RequestedClaim) int { return strings.Compare(a.Name, b.Name) }),
+				"%q: not in order", text)
 		}
 	})
 }

@@ -101,7 +101,8 @@ func TestACodeIsGoodOnce(t *testing.T) {
 	code := f.totpCode(secret, 0)
 	for why, wrong := range map[string]string{
 		"two steps ahead": f.totpCode(secret, 2), "two steps ago": f.totpCode(secret, -2), "seven digits": code + "0", "five digits": code[:5],
-		"none": "", "no digits": "abcdef", "another script's digits": "１２３４５６", "a minus": "-" + code[1:], "very long": strings.Repeat(code, 1000),
+		"none": "", "no digits": "abcdef", "another script's digits": "１２３４５６", "a minus": "-" + code[1:],
+		"very long": strings.Repeat(code, 1000),
 	} {
 		f.assertCodeRejected(why, wrong)
 		f.unlock()
@@ -226,7 +227,8 @@ func TestEnrolmentIsOfItsBrowser(t *testing.T) {
 	assert.Equal(t, e.Secret(), again.Secret(), "the page again")
 	assert.Equal(t, e.URI(), again.URI(), "the page again")
 	for why, err := range map[string]error{
-		"another browser": confirm(f.user, "another", e.Value, f.totpCode(secret, 0)), "another user": confirm(bob, testBrowser, e.Value, f.totpCode(secret, 0)),
+		"another browser": confirm(f.user, "another", e.Value, f.totpCode(secret, 0)), "another user": confirm(bob,
+			testBrowser, e.Value, f.totpCode(secret, 0)),
 		"another value": confirm(f.user, testBrowser, e.Value+"A", f.totpCode(secret, 0)), "none": confirm(f.user, testBrowser, "", ""),
 	} {
 		assert.ErrorIs(t, err, oauth.InvalidRequest, why)
@@ -274,11 +276,13 @@ func TestStepUp(t *testing.T) {
 	w := newTestEnv(t)
 	s := newTestSessions(t, w.Node)
 	user := w.mustCreateUser("alice")
-	started, err := s.Start(t.Context(), w.view(), tenant, user, identity.Authentication{AMR: []string{"pwd"}, ACR: "1", UserAgent: "a browser"})
+	started, err := s.Start(t.Context(), w.view(), tenant, user,
+		identity.Authentication{AMR: []string{"pwd"}, ACR: "1", UserAgent: "a browser"})
 	old, session := started.Cookie, started.Session
 	require.NoError(t, err)
 	w.AdvanceClock(time.Hour)
-	stepped, err := s.StepUp(t.Context(), w.view(), session, user, identity.Authentication{AMR: []string{"pwd", "otp", "mfa"}, ACR: "2", UserAgent: "a browser"})
+	stepped, err := s.StepUp(t.Context(), w.view(), session, user,
+		identity.Authentication{AMR: []string{"pwd", "otp", "mfa"}, ACR: "2", UserAgent: "a browser"})
 	renewed, up := stepped.Cookie, stepped.Session
 	require.NoError(t, err)
 	require.Equal(t, session.GetId(), up.GetId())
@@ -332,7 +336,9 @@ func TestForgetAConsent(t *testing.T) {
 	alice, bob := w.mustCreateUser("alice"), w.mustCreateUser("bob")
 	consents := &identity.Consents{Propose: w.Propose, View: w.View}
 	for _, client := range []string{"app", "other"} {
-		_, err := w.Propose(t.Context(), &command.PutClient{Client: &state.Client{Tenant: tenant, Id: client, GrantTypes: []string{"authorization_code"}}})
+		_, err := w.Propose(t.Context(), &command.PutClient{
+			Client: &state.Client{Tenant: tenant, Id: client, GrantTypes: []string{"authorization_code"}},
+		})
 		require.NoError(t, err)
 	}
 	family := func(user *state.User, client, id string) {
@@ -342,9 +348,11 @@ func TestForgetAConsent(t *testing.T) {
 		at, _ := v.Tenant(tenant)
 		hash := sha256.Sum256([]byte(id))
 		result, err := w.Propose(t.Context(), &command.Redeem{
-			Authorization: &state.Authorization{Tenant: tenant, ClientId: client, User: user.GetId(), Subject: user.GetId(), Grant: id, Scope: "openid"},
-			Family:        &state.RefreshFamily{Id: id, Hash: hash[:], ExpiresAt: w.Now().Add(time.Hour).Unix()},
-			Decided:       &command.Decided{Client: c.GetGeneration(), Tenant: at.GetGeneration(), User: user.GetGeneration()},
+			Authorization: &state.Authorization{
+				Tenant: tenant, ClientId: client, User: user.GetId(), Subject: user.GetId(), Grant: id, Scope: "openid",
+			},
+			Family:  &state.RefreshFamily{Id: id, Hash: hash[:], ExpiresAt: w.Now().Add(time.Hour).Unix()},
+			Decided: &command.Decided{Client: c.GetGeneration(), Tenant: at.GetGeneration(), User: user.GetGeneration()},
 		})
 		if err == nil {
 			err = result.Err()

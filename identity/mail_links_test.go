@@ -53,7 +53,8 @@ func TestMailLinksEnd(t *testing.T) {
 			w.MustPropose(t, &command.PutUser{User: u})
 		},
 	} {
-		user, err := w.users.Create(t.Context(), tenant, &identity.Profile{Username: name, PasswordHash: importedHash, Email: "a@example.com", EmailVerified: true})
+		user, err := w.users.Create(t.Context(), tenant,
+			&identity.Profile{Username: name, PasswordHash: importedHash, Email: "a@example.com", EmailVerified: true})
 		require.NoError(t, err)
 		link, err := r.NewMailLink(w.view(), user, identity.LinkPasswordReset, user.GetEmail())
 		require.NoError(t, err)
@@ -99,7 +100,8 @@ func TestSignInByAddress(t *testing.T) {
 	expectOwner("shared", "kim@example.com", nil)
 	w.changeProfile(bob, func(p *identity.Profile) { *p.Enabled = false })
 	expectOwner("shared with a disabled user", "kim@example.com", kim)
-	_, err := w.users.ProvisionUser(t.Context(), w.view(), &identity.ExternalUser{Tenant: tenant, Store: "s1", ID: "1", Username: "idp/kim", Email: "kim@example.com", EmailVerified: true})
+	_, err := w.users.ProvisionUser(t.Context(), w.view(),
+		&identity.ExternalUser{Tenant: tenant, Store: "s1", ID: "1", Username: "idp/kim", Email: "kim@example.com", EmailVerified: true})
 	require.NoError(t, err)
 	expectOwner("claimed by a provider", "kim@example.com", kim)
 
@@ -128,7 +130,9 @@ func TestAddressIsAnOldDirectoryName(t *testing.T) {
 	w.changeProfile(w.mustCreateUser("kim"), func(p *identity.Profile) { p.Email, p.EmailVerified = "kim@example.com", true })
 	w.MustPropose(t, &command.PutUserStore{Store: &state.UserStore{Tenant: tenant, Name: "corp", Id: "s1", Type: "ldap", Disabled: true}})
 	w.assertLoginSucceeds("kim@example.com", testPassword, "")
-	w.MustPropose(t, &command.PutUser{User: &state.User{Tenant: tenant, Id: "u1", Username: "corp/kim@example.com", Key: "corp/kim@example.com", Store: "s1"}})
+	w.MustPropose(t, &command.PutUser{
+		User: &state.User{Tenant: tenant, Id: "u1", Username: "corp/kim@example.com", Key: "corp/kim@example.com", Store: "s1"},
+	})
 	w.assertLoginFails("kim@example.com", testPassword, "")
 }
 
@@ -153,7 +157,8 @@ func TestLogoutTicketsExpire(t *testing.T) {
 // FuzzFoldAddress checks that an accepted address is exactly one plain mailbox.
 func FuzzFoldAddress(f *testing.F) {
 	for _, seed := range []string{
-		"O'Neil+x@Example.com", "a@b\r\nBcc: c@d", "a@b@c", `"a b"@c`, "a%evil.example@b", "evil!a@b", "a@b,c@d", "<a@b>", "a..b@c", "ı@b", "@", "a", "a@[127.0.0.1]",
+		"O'Neil+x@Example.com", "a@b\r\nBcc: c@d", "a@b@c", `"a b"@c`, "a%evil.example@b", "evil!a@b", "a@b,c@d",
+		"<a@b>", "a..b@c", "ı@b", "@", "a", "a@[127.0.0.1]",
 	} {
 		f.Add(seed)
 	}

@@ -59,7 +59,9 @@ func TestFoldName(t *testing.T) {
 
 // FuzzFoldName checks that folding is idempotent. Otherwise two accounts could collide later.
 func FuzzFoldName(f *testing.F) {
-	for _, s := range []string{"bob", "ＢＯＢ", "re\u0301my", "İstanbul", "ΣΑΣ", "ß", "ẞ", "דניאל", "ｶﾞ", "a\u0345", "ǅ", "한글", "\u1100\u1161", "\u212a"} {
+	for _, s := range []string{
+		"bob", "ＢＯＢ", "re\u0301my", "İstanbul", "ΣΑΣ", "ß", "ẞ", "דניאל", "ｶﾞ", "a\u0345", "ǅ", "한글", "\u1100\u1161", "\u212a",
+	} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, name string) {

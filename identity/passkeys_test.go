@@ -116,7 +116,9 @@ func TestForgedLogins(t *testing.T) {
 		}
 		assert.Equal(t, text, err.Error(), why)
 	}
-	for why, answer := range map[string]string{"no JSON": "{", "none": "", "an array": "[]", "very long": `{"id":"` + strings.Repeat("A", 70_000) + `"}`} {
+	for why, answer := range map[string]string{
+		"no JSON": "{", "none": "", "an array": "[]", "very long": `{"id":"` + strings.Repeat("A", 70_000) + `"}`,
+	} {
 		c, _ := f.BeginLogin(f.view(), tenant, testBrowser)
 		_, err := f.FinishLogin(t.Context(), f.view(), tenant, testBrowser, c.Value, answer)
 		assert.ErrorIs(t, err, oauth.InvalidGrant, why)

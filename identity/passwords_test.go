@@ -74,7 +74,8 @@ func TestCheckAccounts(t *testing.T) {
 	for _, tt := range []struct{ cause, name, password string }{
 		{"unknown", "nobody", testPassword}, {"disabled", "disabled", testPassword}, {"without a password", "without", testPassword},
 		{"locked, the right password", "locked", testPassword}, {"locked, a wrong password", "locked", "another phrase"},
-		{"a name that can't be", "bob\u200b", testPassword}, {"a space behind", "bob ", testPassword}, {"another domain", `DOM\bob`, testPassword}, {"a mail address", "bob@dom", testPassword},
+		{"a name that can't be", "bob\u200b", testPassword}, {"a space behind", "bob ", testPassword},
+		{"another domain", `DOM\bob`, testPassword}, {"a mail address", "bob@dom", testPassword},
 		{"no password", "bob", ""}, {"a NUL", "bob", testPassword + "\x00"}, {"64 KiB", "bob", strings.Repeat("x", 64<<10)},
 	} {
 		assert.Equal(t, want, w.assertLoginFails(tt.name, tt.password, ""), tt.cause)
@@ -183,7 +184,9 @@ func TestLockout(t *testing.T) {
 		}
 		for i := range 250 { // more than one batch, sorted before and after the other name
 			for range 3 {
-				w.MustPropose(t, &command.RecordAttempt{Tenant: tenant, User: id, Class: fmt.Sprintf("known:%c%d", "ax"[i%2], i), Limit: 3, Window: 60_000, Lock: 60_000})
+				w.MustPropose(t, &command.RecordAttempt{
+					Tenant: tenant, User: id, Class: fmt.Sprintf("known:%c%d", "ax"[i%2], i), Limit: 3, Window: 60_000, Lock: 60_000,
+				})
 			}
 		}
 		locked, err := w.users.IsLocked(w.view(), tenant, id)
@@ -222,7 +225,8 @@ func TestCheckSeesTheNewestUser(t *testing.T) {
 	off := false
 	for name, change := range map[string]func(w *testEnv, id string) error{
 		"a new password": func(w *testEnv, id string) error {
-			_, err := w.users.Update(context.Background(), w.view(), tenant, id, &identity.Profile{Username: "bob", Password: "a newer phrase of mine"}, 0)
+			_, err := w.users.Update(context.Background(), w.view(), tenant, id,
+				&identity.Profile{Username: "bob", Password: "a newer phrase of mine"}, 0)
 			return err
 		},
 		"disabled": func(w *testEnv, id string) error {

@@ -121,7 +121,9 @@ func TestARevocationEndsOnlyEarlierLinks(t *testing.T) {
 		_, err = r.UserForToken(w.view(), tenant, mailed.Token)
 		require.NoError(t, err)
 		event()
-		for kind, token := range map[string]string{"administrator's": admins, "shortened": admins[:strings.LastIndex(admins, ".")], "mailed": mailed.Token} {
+		for kind, token := range map[string]string{
+			"administrator's": admins, "shortened": admins[:strings.LastIndex(admins, ".")], "mailed": mailed.Token,
+		} {
 			_, err := r.UserForToken(w.view(), tenant, token)
 			assert.ErrorIs(t, err, oauth.InvalidGrant, "%s: %s", name, kind)
 		}
@@ -182,7 +184,10 @@ func FuzzResetTokens(f *testing.F) {
 	v := w.view()
 	value, err := r.SealToken(v, tenant, token, testBrowser)
 	require.NoError(f, err)
-	for _, seed := range []string{token, id, id + ".", "." + token, token + ".", token[:len(token)-1], strings.ToUpper(token), value, "", ".", "\x00.\x00", strings.Repeat("a", 300)} {
+	for _, seed := range []string{
+		token, id, id + ".", "." + token, token + ".", token[:len(token)-1], strings.ToUpper(token), value,
+		"", ".", "\x00.\x00", strings.Repeat("a", 300),
+	} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, said string) {
@@ -232,8 +237,10 @@ func TestAPageOfALinkIsOfOneBrowser(t *testing.T) {
 	require.NoError(t, err)
 	require.NotContains(t, value, "secret")
 	for _, tt := range []struct{ name, tenant, value, browser, want string }{
-		{"here", tenant, value, testBrowser, "alice.secret"}, {"at another browser", tenant, value, "another", ""}, {"at another tenant", "acme", value, testBrowser, ""},
-		{"changed", tenant, testproof.Tamper(value), testBrowser, ""}, {"nothing", tenant, "", testBrowser, ""}, {"the token itself", tenant, "alice.secret", testBrowser, ""},
+		{"here", tenant, value, testBrowser, "alice.secret"}, {"at another browser", tenant, value, "another",
+			""}, {"at another tenant", "acme", value, testBrowser, ""},
+		{"changed", tenant, testproof.Tamper(value), testBrowser, ""}, {"nothing", tenant, "", testBrowser,
+			""}, {"the token itself", tenant, "alice.secret", testBrowser, ""},
 	} {
 		got, err := r.OpenToken(w.view(), tt.tenant, tt.value, tt.browser)
 		require.NoError(t, err, tt.name)

@@ -118,7 +118,9 @@ func TestConsentsAddUp(t *testing.T) {
 	c := &identity.Consents{Propose: w.Propose, View: w.View}
 	w.MustPropose(t, &command.PutClient{Client: &state.Client{Tenant: "default", Id: "web"}})
 	for _, scopes := range [][]string{{"openid"}, {"openid", "email"}} {
-		err := c.AddConsent(t.Context(), &state.Consent{Tenant: "default", User: user.GetId(), ClientId: "web", Scopes: scopes, Resources: []string{"https://api.example"}})
+		err := c.AddConsent(t.Context(), &state.Consent{
+			Tenant: "default", User: user.GetId(), ClientId: "web", Scopes: scopes, Resources: []string{"https://api.example"},
+		})
 		require.NoError(t, err)
 	}
 	got, err := w.FSM.View().Consent("default", user.GetId(), "web")

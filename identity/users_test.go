@@ -27,7 +27,8 @@ func TestCreate(t *testing.T) {
 	}
 	u, err := w.users.Create(ctx, tenant, full)
 	require.NoError(t, err)
-	if len(u.GetId()) != 22 || u.GetKey() != "alice" || !strings.HasPrefix(u.GetPassword(), "$argon2id$") || strings.Contains(u.GetPassword(), testPassword) {
+	if len(u.GetId()) != 22 || u.GetKey() != "alice" || !strings.HasPrefix(u.GetPassword(), "$argon2id$") ||
+		strings.Contains(u.GetPassword(), testPassword) {
 		t.Errorf("id %q, key %q, password stored as %.20q", u.GetId(), u.GetKey(), u.GetPassword())
 	}
 	back, err := json.Marshal(identity.ProfileOf(u))
@@ -80,7 +81,8 @@ func TestProfileRules(t *testing.T) {
 		{"too many groups", "groups", identity.Profile{Groups: many}},
 		{"a claim that the server sets", "claims", identity.Profile{Claims: map[string]json.RawMessage{"sub": []byte(`"admin"`)}}},
 		{"a claim that has a member", "claims", identity.Profile{Claims: map[string]json.RawMessage{"roles": []byte(`["admin"]`)}}},
-		{"claims that are too large", "claims", identity.Profile{Claims: map[string]json.RawMessage{"x": []byte(`"` + strings.Repeat("x", 17<<10) + `"`)}}},
+		{"claims that are too large", "claims",
+			identity.Profile{Claims: map[string]json.RawMessage{"x": []byte(`"` + strings.Repeat("x", 17<<10) + `"`)}}},
 	} {
 		if tt.field != "username" {
 			tt.p.Username = "alice"
@@ -156,7 +158,8 @@ func TestUpdate(t *testing.T) {
 func TestAKeyThatIsUsedAgain(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
-	w.AdvanceClock(command.ResultTTL - time.Minute - time.Duration(w.Now().UnixMilli())*time.Millisecond%command.ResultTTL) // shortly before a period ends
+	// shortly before a period ends
+	w.AdvanceClock(command.ResultTTL - time.Minute - time.Duration(w.Now().UnixMilli())*time.Millisecond%command.ResultTTL)
 	ctx := command.WithKey(context.Background(), command.Key{1}, [8]byte{1})
 	create := func(name string) *state.User {
 		t.Helper()

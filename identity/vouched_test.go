@@ -112,7 +112,8 @@ func TestClaimsThatNoRecordHolds(t *testing.T) {
 	}
 	p.Claims = map[string]json.RawMessage{"dept": json.RawMessage("null")}
 	u = w.mustProvision(p)
-	assert.False(t, slices.ContainsFunc(u.GetAttributes(), func(a *state.Attribute) bool { return a.GetName() == "dept" }), "a claim that is taken away is still there")
+	assert.False(t, slices.ContainsFunc(u.GetAttributes(), func(a *state.Attribute) bool { return a.GetName() == "dept" }),
+		"a claim that is taken away is still there")
 	for i := range 200 {
 		p.Roles = append(p.Roles, "of the provider "+strconv.Itoa(i))
 	}
@@ -138,7 +139,8 @@ func TestUnverifiedAddresses(t *testing.T) {
 	for _, verified := range []bool{false, true} {
 		u.EmailVerified = verified
 		for what, claims := range map[string][]identity.Claim{
-			"by scope": identity.UserClaims(w.view(), u, []string{"email"}), "by name": identity.PickClaims(w.view(), u, asked, func(string) bool { return true }),
+			"by scope": identity.UserClaims(w.view(), u, []string{"email"}), "by name": identity.PickClaims(w.view(),
+				u, asked, func(string) bool { return true }),
 		} {
 			flag := slices.ContainsFunc(claims, func(c identity.Claim) bool { return c.Name == "email_verified" && string(c.JSON) == "false" })
 			require.NotEmpty(t, claims, "%s, verified %v", what, verified)
@@ -166,7 +168,9 @@ func TestClaimsThatDontFitKeepNobodyOut(t *testing.T) {
 	assert.Empty(t, string(identity.AttributeJSON(user, "groups")))
 	assert.Equal(t, string(long), string(identity.AttributeJSON(user, "a")))
 	assert.Empty(t, string(identity.AttributeJSON(user, "f")))
-	again := w.mustProvision(identity.ExternalUser{Store: "p1", ID: "1", Username: "corp/ada", Claims: map[string]json.RawMessage{"a": []byte("null"), "dept": []byte(`"hr"`)}})
+	again := w.mustProvision(identity.ExternalUser{
+		Store: "p1", ID: "1", Username: "corp/ada", Claims: map[string]json.RawMessage{"a": []byte("null"), "dept": []byte(`"hr"`)},
+	})
 	assert.Empty(t, string(identity.AttributeJSON(again, "a")), "after the next login: %.300v", again)
 	assert.Equal(t, `"hr"`, string(identity.AttributeJSON(again, "dept")), "after the next login")
 }

@@ -19,7 +19,8 @@ func TestPreviewOfThirdPartyKeys(t *testing.T) {
 	s := newTestEnv(t)
 	s.nextFault = func() string { t.Error("the key manager was called"); return "down" }
 	s.node.MustPropose(t, &command.PutKeyManager{KeyManager: &state.KeyManager{
-		Tenant: "default", Name: "strict", Type: "shelf", Issuer: "https://strict.example", Registration: true, GrantTypes: []string{"client_credentials", "refresh_token", "authorization_code"},
+		Tenant: "default", Name: "strict", Type: "shelf", Issuer: "https://strict.example", Registration: true,
+		GrantTypes: []string{"client_credentials", "refresh_token", "authorization_code"},
 	}})
 	who := &keymanagers.Developer{Tenant: "default", Owner: "ann"}
 	app, err := s.apps.Create(t.Context(), s.view(), who, &keymanagers.ApplicationInput{Name: "Shop"})

@@ -57,7 +57,8 @@ func newTestEnv(t testing.TB) *testEnv {
 		return nil
 	}})
 	s.node.MustPropose(t, &command.PutKeyManager{KeyManager: &state.KeyManager{
-		Tenant: "default", Name: "corp", Type: "shelf", Issuer: "https://corp.example", Registration: true, TokenGeneration: true, OutOfBand: true,
+		Tenant: "default", Name: "corp", Type: "shelf", Issuer: "https://corp.example", Registration: true,
+		TokenGeneration: true, OutOfBand: true,
 	}})
 	s.start()
 	t.Cleanup(func() { s.stop() })
@@ -75,7 +76,8 @@ func (s *testEnv) start() {
 	}
 	registry, err := keymanagers.NewRegistry(keymanagers.RegistryConfig{
 		Vendors:  []keymanagers.Vendor{{Type: "shelf", DisplayName: "Shelf", Prototype: (*fakeConnector)(nil), New: s.connect}},
-		Outbound: outbound.New(outbound.Config{}), Seal: seals, Open: opens, Issuer: func(*state.View, string) (string, error) { return testnode.Issuer, nil }, TenantOf: tokens.TenantOf,
+		Outbound: outbound.New(outbound.Config{}), Seal: seals, Open: opens,
+		Issuer: func(*state.View, string) (string, error) { return testnode.Issuer, nil }, TenantOf: tokens.TenantOf,
 	})
 	require.NoError(s.t, err)
 	s.apps, err = keymanagers.NewApplications(keymanagers.ApplicationsConfig{

@@ -49,13 +49,15 @@ func TestFaults(t *testing.T) {
 			time.Sleep(short)
 			_, _ = io.WriteString(w, `{}`)
 		}, 0, nil, "", 1},
-		{"hangs", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }, short, keymanagers.ErrUnreachable, "no answer within 100ms", 3},
+		{"hangs", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }, short,
+			keymanagers.ErrUnreachable, "no answer within 100ms", 3},
 		{"begins to answer and hangs", func(w http.ResponseWriter, r *http.Request) {
 			_, _ = io.WriteString(w, `{"a":`)
 			_ = http.NewResponseController(w).Flush()
 			<-r.Context().Done()
 		}, short, keymanagers.ErrUnreachable, "no answer within 100ms", 3},
-		{"breaks the connection", func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, 0, keymanagers.ErrUnreachable, "could not be reached", 3},
+		{"breaks the connection", func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, 0,
+			keymanagers.ErrUnreachable, "could not be reached", 3},
 		{"500", status(http.StatusInternalServerError), 0, keymanagers.ErrUnreachable, "status 500", 3},
 		{"429", status(http.StatusTooManyRequests), 0, keymanagers.ErrBusy, "status 429", 3},
 		{"wrong JSON", respondJSON(`{"a": [`), 0, keymanagers.ErrBadResponse, "not the expected JSON", 1},
@@ -67,7 +69,9 @@ func TestFaults(t *testing.T) {
 				}
 			}
 		}, 0, keymanagers.ErrBadResponse, "", 1},
-		{"a redirect to a private address", func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, private.URL, http.StatusFound) }, 0, keymanagers.ErrBadResponse, "redirects", 1},
+		{"a redirect to a private address", func(w http.ResponseWriter, r *http.Request) {
+			http.Redirect(w, r, private.URL, http.StatusFound)
+		}, 0, keymanagers.ErrBadResponse, "redirects", 1},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -122,7 +126,10 @@ func TestCertificates(t *testing.T) {
 	} {
 		key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 		require.NoError(t, err)
-		template := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Now().Add(-2 * time.Hour), NotAfter: time.Now().Add(tt.ends), IPAddresses: []net.IP{net.ParseIP(tt.host)}}
+		template := &x509.Certificate{
+			SerialNumber: big.NewInt(1), NotBefore: time.Now().Add(-2 * time.Hour), NotAfter: time.Now().Add(tt.ends),
+			IPAddresses: []net.IP{net.ParseIP(tt.host)},
+		}
 		der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 		require.NoError(t, err)
 		leaf, err := x509.ParseCertificate(der)
@@ -137,7 +144,8 @@ func TestCertificates(t *testing.T) {
 		roots.AddCert(leaf)
 		out := outbound.New(outbound.Config{Loopback: true, RootCAs: roots})
 		t.Cleanup(out.Close)
-		err = keymanagers.NewHTTP(keymanagers.HTTPConfig{Name: "corp", Outbound: out}).Do(t.Context(), keymanagers.Call{Method: http.MethodGet, URL: s.URL}, nil)
+		err = keymanagers.NewHTTP(keymanagers.HTTPConfig{Name: "corp", Outbound: out}).Do(t.Context(),
+			keymanagers.Call{Method: http.MethodGet, URL: s.URL}, nil)
 		if !errors.Is(err, tt.want) || err != nil && !strings.Contains(err.Error(), tt.text) {
 			t.Errorf("%s: %v; want %v, with %q", tt.name, err, tt.want, tt.text)
 		}

@@ -277,7 +277,8 @@ func TestPages(t *testing.T) {
 		}
 	}
 	stop := errors.New("enough")
-	err := h.ReadPages(t.Context(), keymanagers.Call{Method: http.MethodGet, URL: at + "/link"}, func([]byte) (string, error) { return "", stop })
+	err := h.ReadPages(t.Context(), keymanagers.Call{Method: http.MethodGet, URL: at + "/link"},
+		func([]byte) (string, error) { return "", stop })
 	assert.ErrorIs(t, err, stop, "a reader that stops")
 }
 

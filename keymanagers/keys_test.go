@@ -41,8 +41,14 @@ func TestKeysOfAServerInTrouble(t *testing.T) {
 	t.Cleanup(out.Close)
 
 	n := testnode.New(t, testnode.Options{})
-	n.MustPropose(t, &command.PutKeyManager{KeyManager: &state.KeyManager{Tenant: "default", Name: "corp", Type: "oidc", Issuer: s.URL, CertificatesKind: keymanagers.CertificatesJWKS, Certificates: s.URL}})
-	keys := keymanagers.NewKeys(keymanagers.KeysConfig{View: n.View, Propose: n.Propose, Fetch: out.Get, Now: n.Now, Log: slog.New(slog.DiscardHandler)})
+	n.MustPropose(t, &command.PutKeyManager{
+		KeyManager: &state.KeyManager{
+			Tenant: "default", Name: "corp", Type: "oidc", Issuer: s.URL, CertificatesKind: keymanagers.CertificatesJWKS, Certificates: s.URL,
+		},
+	})
+	keys := keymanagers.NewKeys(keymanagers.KeysConfig{
+		View: n.View, Propose: n.Propose, Fetch: out.Get, Now: n.Now, Log: slog.New(slog.DiscardHandler),
+	})
 	question, err := json.Marshal([2]string{"default", "corp"})
 	require.NoError(t, err)
 	look := func(want string) error {

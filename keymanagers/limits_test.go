@@ -26,8 +26,13 @@ func TestLimitsOfApplications(t *testing.T) {
 	s := newTestEnv(t)
 	s.node.MustPropose(t, &command.PutUser{User: &state.User{Tenant: "default", Id: "u1", Username: "alice", Key: "alice"}})
 	tenant, _ := s.view().Tenant("default")
-	s.node.MustPropose(t, &command.PutTenant{Expect: tenant.GetGeneration(), Tenant: &state.Tenant{Id: "default", Settings: &state.TenantSettings{MaxApplications: 3, MaxApplicationKeys: 1}}})
-	alice, robot, operator := &keymanagers.Developer{Tenant: "default", Owner: "u1"}, &keymanagers.Developer{Tenant: "default", Owner: "client robot"}, &keymanagers.Developer{Tenant: "default", Admin: true}
+	s.node.MustPropose(t, &command.PutTenant{
+		Expect: tenant.GetGeneration(), Tenant: &state.Tenant{
+			Id: "default", Settings: &state.TenantSettings{MaxApplications: 3, MaxApplicationKeys: 1},
+		},
+	})
+	alice, robot, operator := &keymanagers.Developer{Tenant: "default",
+		Owner: "u1"}, &keymanagers.Developer{Tenant: "default", Owner: "client robot"}, &keymanagers.Developer{Tenant: "default", Admin: true}
 	make := func(who *keymanagers.Developer) (string, error) {
 		return s.apps.Create(t.Context(), s.view(), who, &keymanagers.ApplicationInput{Name: "Shop"})
 	}

@@ -114,7 +114,8 @@ func FuzzDiscovery(f *testing.F) {
 				t.Errorf("%q was filled in", url)
 			}
 		}
-		for _, check := range []func(*state.View, *state.KeyManager, *state.KeyManager) error{r.checkNames, r.checkEndpoints, r.checkKeys, r.checkClaims} {
+		for _, check := range []func(*state.View, *state.KeyManager, *state.KeyManager) error{r.checkNames,
+			r.checkEndpoints, r.checkKeys, r.checkClaims} {
 			var field *FieldError
 			if err := check(nil, nil, m); err != nil && !errors.As(err, &field) && !errors.As(err, &target) {
 				t.Fatalf("%T: %v", err, err)
@@ -129,7 +130,9 @@ func FuzzClaimMapping(f *testing.F) {
 	f.Add("x", "ISS", "iss", "x", `{"iss":"a","x":"b","exp":1}`)
 	f.Add("aud", "groups", "groups", "aud", `{"aud":["b"],"groups":["c"],"exp":1}`)
 	f.Fuzz(func(t *testing.T, fromA, toA, fromB, toB, payload string) {
-		m := &state.KeyManager{TokenType: TokensDirect, ClaimMappings: []*state.ClaimMapping{{Remote: fromA, Local: toA}, {Remote: fromB, Local: toB}}}
+		m := &state.KeyManager{
+			TokenType: TokensDirect, ClaimMappings: []*state.ClaimMapping{{Remote: fromA, Local: toA}, {Remote: fromB, Local: toB}},
+		}
 		if (&Registry{}).checkClaims(nil, nil, m) != nil {
 			return
 		}

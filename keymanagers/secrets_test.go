@@ -21,13 +21,18 @@ func TestUpdatesTellNoSecret(t *testing.T) {
 	admin, dev := &keymanagers.Developer{Tenant: "default", Admin: true}, &keymanagers.Developer{Tenant: "default", Owner: "client dev"}
 	app, err := s.apps.Create(ctx, s.view(), dev, &keymanagers.ApplicationInput{Name: "Orders"})
 	require.NoError(t, err)
-	s.clients["payroll"] = keymanagers.Client{ID: "payroll", Name: "Payroll", Secret: "of-payroll", GrantTypes: []string{"client_credentials"}, RedirectURIs: []string{"https://payroll.example"}}
-	mapped, err := s.apps.MapKey(ctx, s.view(), admin, app, &keymanagers.KeyInput{KeyManager: "corp", KeyType: keymanagers.Production}, "payroll", "")
+	s.clients["payroll"] = keymanagers.Client{
+		ID: "payroll", Name: "Payroll", Secret: "of-payroll", GrantTypes: []string{"client_credentials"},
+		RedirectURIs: []string{"https://payroll.example"},
+	}
+	mapped, err := s.apps.MapKey(ctx, s.view(), admin, app,
+		&keymanagers.KeyInput{KeyManager: "corp", KeyType: keymanagers.Production}, "payroll", "")
 	require.NoError(t, err, "mapped")
 	require.Empty(t, mapped.Secret, "mapped")
 	for _, who := range []*keymanagers.Developer{dev, admin} {
 		// Whether a developer may change it at all is decided elsewhere.
-		if k, err := s.apps.UpdateKey(ctx, s.view(), who, app, mapped.GetId(), &keymanagers.KeyInput{GrantTypes: []string{"client_credentials"}}); err == nil && (k.Secret != "" || len(k.GetRedirectUris()) != 1) {
+		if k, err := s.apps.UpdateKey(ctx, s.view(), who, app, mapped.GetId(),
+			&keymanagers.KeyInput{GrantTypes: []string{"client_credentials"}}); err == nil && (k.Secret != "" || len(k.GetRedirectUris()) != 1) {
 			t.Errorf("the change tells %q, and leaves %q", k.Secret.Reveal(), k.GetRedirectUris())
 		}
 		_, err := s.apps.Token(ctx, s.view(), who, app, mapped.GetId(), nil)

@@ -96,7 +96,8 @@ func TestChart(t *testing.T) {
 	spread, _, _ = strings.Cut(spread, "affinity:")
 	wantText(t, spread, "labelSelector:", "app.kubernetes.io/instance: login", "maxSkew: 1")
 
-	wantText(t, run(t, "helm", "template", "2nd", chart, "--kube-version", "1.30.0", "--values", "testdata/all-values.yaml"), "name: keyraft-2nd-nodes\n")
+	wantText(t, run(t, "helm", "template", "2nd", chart, "--kube-version", "1.30.0", "--values", "testdata/all-values.yaml"),
+		"name: keyraft-2nd-nodes\n")
 
 	wantText(t, plain, "items: [{ key: join-secret, path: join-secret }]", "join_secret_file: /etc/keyraft/secret/join-secret")
 

@@ -175,7 +175,8 @@ func newNetwork(t *testing.T, label string, count int) (names []string) {
 func newCertificate(t *testing.T, names ...string) string {
 	t.Helper()
 	dir := t.TempDir()
-	run(t, "openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "90", "-subj", "/CN="+names[0],
+	run(t, "openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+		"-days", "90", "-subj", "/CN="+names[0],
 		"-addext", "subjectAltName=DNS:"+strings.Join(names, ",DNS:"), "-out", dir+"/tls.crt", "-keyout", dir+"/tls.key")
 	return dir
 }

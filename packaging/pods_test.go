@@ -91,7 +91,8 @@ func (k *kubelet) apply(d dist) {
 	registry := start(t, "crane", "registry", "serve", "--address", "127.0.0.1:0")
 	defer registry.stop()
 	registry.awaitOutput(t, "serving on port")
-	name := "127.0.0.1:" + regexp.MustCompile(`serving on port (\d+)`).FindStringSubmatch(readFile(t, registry.log))[1] + "/keyraft:" + d.version
+	name := "127.0.0.1:" + regexp.MustCompile(`serving on port (\d+)`).FindStringSubmatch(readFile(t, registry.log))[1] +
+		"/keyraft:" + d.version
 	run(t, "crane", "push", dir, name)
 	k.image = filepath.Join(t.TempDir(), "files.tar")
 	run(t, "crane", "export", "--platform", "linux/"+runtime.GOARCH, name, k.image)
@@ -189,7 +190,8 @@ func (k *kubelet) awaitProbes(i int) {
 	}
 	for _, p := range []probe{c.Startup, c.Liveness, c.Readiness} {
 		eventually(k.t, func() error {
-			_, err := try("nsenter", "--net=/run/netns/"+k.networks[i], "curl", "-fsS", "--noproxy", "*", fmt.Sprintf("http://10.0.0.%d:%d%s", i+1, ports[p.Get.Port], p.Get.Path))
+			_, err := try("nsenter", "--net=/run/netns/"+k.networks[i], "curl", "-fsS", "--noproxy", "*",
+				fmt.Sprintf("http://10.0.0.%d:%d%s", i+1, ports[p.Get.Port], p.Get.Path))
 			return err
 		})
 	}
@@ -208,10 +210,11 @@ func testPods(t *testing.T, older, newer dist) {
 	need(t, os.Geteuid() == 0, "root")
 	needPrograms(t, "ip", "openssl", "curl")
 	certificate := newCertificate(t, "login.example.com") // like a public certificate, it names no pod
-	k := &kubelet{t: t, networks: newNetwork(t, "pod", 3), roots: []string{t.TempDir(), t.TempDir(), t.TempDir()}, files: map[string]map[string]string{
-		"keys":        {"join-secret": run(t, "openssl", "rand", "-hex", "32"), "seal-key": run(t, "openssl", "rand", "-base64", "32")},
-		"certificate": {"tls.crt": readFile(t, certificate+"/tls.crt"), "tls.key": readFile(t, certificate+"/tls.key")},
-	}}
+	k := &kubelet{t: t, networks: newNetwork(t, "pod", 3), roots: []string{t.TempDir(), t.TempDir(), t.TempDir()},
+		files: map[string]map[string]string{
+			"keys":        {"join-secret": run(t, "openssl", "rand", "-hex", "32"), "seal-key": run(t, "openssl", "rand", "-base64", "32")},
+			"certificate": {"tls.crt": readFile(t, certificate+"/tls.crt"), "tls.key": readFile(t, certificate+"/tls.key")},
+		}}
 	k.apply(older)
 	pods := []*process{k.startPod(0), k.startPod(1), k.startPod(2)}
 	k.replaceAdminToken()

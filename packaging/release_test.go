@@ -34,7 +34,8 @@ func TestRelease(t *testing.T) {
 	repo := copyRepository(t)
 	release := func(repo, umask string) error {
 		// release-check is left out, because a translation may be missing between releases.
-		_, err := try("sh", "-c", `umask $0 && exec "$@"`, umask, "make", "-C", repo, "-o", "release-check", "release", "PLATFORMS=linux/"+runtime.GOARCH, "RELEASE_KEY="+key+".key")
+		_, err := try("sh", "-c", `umask $0 && exec "$@"`, umask, "make", "-C", repo, "-o", "release-check",
+			"release", "PLATFORMS=linux/"+runtime.GOARCH, "RELEASE_KEY="+key+".key")
 		return err
 	}
 	wantRefusal := func(text string) {
@@ -96,7 +97,8 @@ func copyRepository(t *testing.T) string {
 // testSignature runs the commands of docs/start/install.md, and checks that they notice a change.
 func testSignature(t *testing.T, d dist, publicKey string) {
 	verify := func(list string) error {
-		_, err := try("cosign", "verify-blob", "--key", publicKey, "--bundle", d.dir+"/checksums.txt.sigstore.json", "--insecure-ignore-tlog", list)
+		_, err := try("cosign", "verify-blob", "--key", publicKey, "--bundle", d.dir+"/checksums.txt.sigstore.json",
+			"--insecure-ignore-tlog", list)
 		return err
 	}
 	check(t, verify(d.dir+"/checksums.txt"))
@@ -124,5 +126,6 @@ func testArchive(t *testing.T, d dist) {
 		t.Error("keyraft is not a static binary")
 	}
 	wantText(t, run(t, "bash", "-c", `. "$0" && complete -p keyraft`, dir+"/completions/keyraft.bash"), "__start_keyraft")
-	wantText(t, readFile(t, d.path(platform+".spdx.json")), `"SPDX-2.`, "pkg:golang/github.com/hashicorp/raft@v", "pkg:golang/stdlib@", "pkg:golang/github.com/ebitengine/purego@", "pkg:npm/react@")
+	wantText(t, readFile(t, d.path(platform+".spdx.json")), `"SPDX-2.`, "pkg:golang/github.com/hashicorp/raft@v",
+		"pkg:golang/stdlib@", "pkg:golang/github.com/ebitengine/purego@", "pkg:npm/react@")
 }

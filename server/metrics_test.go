@@ -53,11 +53,13 @@ func TestCertificatesShowTheirEnd(t *testing.T) {
 	bare := &tls.Certificate{Certificate: cert.Certificate} // unparsed
 	end := time.Unix(2_000_000_000, 0)
 	got := gatherSeries(t, certificateMetrics{
-		"node":   func() time.Time { return end },
-		"kept":   listenerExpires(&tls.Config{Certificates: []tls.Certificate{*bare}}),
-		"files":  listenerExpires(&tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return bare, nil }}),
-		"plain":  listenerExpires(nil),
-		"broken": listenerExpires(&tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return nil, tls.AlertError(0) }}),
+		"node":  func() time.Time { return end },
+		"kept":  listenerExpires(&tls.Config{Certificates: []tls.Certificate{*bare}}),
+		"files": listenerExpires(&tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return bare, nil }}),
+		"plain": listenerExpires(nil),
+		"broken": listenerExpires(&tls.Config{
+			GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return nil, tls.AlertError(0) },
+		}),
 	})["keyraft_certificate_expiry_timestamp_seconds"]
 	assert.Equal(t, 2e9, got["node "], "node")
 	year := float64(time.Now().AddDate(1, 0, 0).Unix())

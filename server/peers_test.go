@@ -79,7 +79,9 @@ func TestPeersCreateOnlyOneCluster(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- waiting.chooseFirstStart(ctx) }()
-	notReady := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }))
+	notReady := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}))
 	defer notReady.Close()
 	alias := strings.Replace(empty, "127.0.0.1", "localhost", 1)
 
@@ -284,7 +286,8 @@ func TestPeersJoinThroughARelay(t *testing.T) {
 		member.services.Events.Flush(t.Context())
 		return bytes.Count(callMember(t, "GET", "http://"+direct+"/admin/v1/audit/export", peerAdminToken, nil), []byte(text))
 	}
-	if answer := callMember(t, "GET", "http://"+direct+"/admin/v1/clients", peerJoinSecret, nil); !bytes.Contains(answer, []byte(`"status":401`)) {
+	if answer := callMember(t, "GET", "http://"+direct+"/admin/v1/clients", peerJoinSecret,
+		nil); !bytes.Contains(answer, []byte(`"status":401`)) {
 		t.Errorf("the admin API answers the join secret with %s, want 401", answer)
 	}
 

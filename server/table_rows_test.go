@@ -43,7 +43,8 @@ func TestTableRowsAreCounted(t *testing.T) {
 	}
 	chunks := 0
 	r.count(t.Context(), 3, func(time.Duration) { chunks++ })
-	if got := shown(); got["consumed"] != 7 || got["expiry_queue"] != idle["expiry_queue"]+7 || got["sessions"] != 0 || len(got) != len(state.ExpiringTables()) {
+	if got := shown(); got["consumed"] != 7 || got["expiry_queue"] != idle["expiry_queue"]+7 || got["sessions"] != 0 ||
+		len(got) != len(state.ExpiringTables()) {
 		t.Errorf("shown: %v", got)
 	}
 	least := len(state.ExpiringTables()) + 4

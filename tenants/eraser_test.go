@@ -34,7 +34,9 @@ func newTestEnv(t *testing.T, applications, managers int) *testEnv {
 	e.MustPropose(t, &command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
 	for m := range managers {
 		name := fmt.Sprintf("m%d", m)
-		e.MustPropose(t, &command.PutKeyManager{KeyManager: &state.KeyManager{Tenant: "acme", Name: name, Type: "oidc", Issuer: "https://" + name + ".example"}})
+		e.MustPropose(t, &command.PutKeyManager{
+			KeyManager: &state.KeyManager{Tenant: "acme", Name: name, Type: "oidc", Issuer: "https://" + name + ".example"},
+		})
 	}
 	for a := range applications {
 		id := fmt.Sprintf("a%d", a)
@@ -43,7 +45,8 @@ func newTestEnv(t *testing.T, applications, managers int) *testEnv {
 			for _, kind := range []string{"PRODUCTION", "SANDBOX"} {
 				key := id + "-" + m.GetName() + "-" + kind
 				e.MustPropose(t, &command.PutApplicationKey{Key: &state.ApplicationKey{
-					Tenant: "acme", Application: id, Id: key, KeyManager: m.GetName(), KeyManagerId: m.GetId(), KeyType: kind, State: state.KeyCreated, ConsumerKey: key,
+					Tenant: "acme", Application: id, Id: key, KeyManager: m.GetName(), KeyManagerId: m.GetId(),
+					KeyType: kind, State: state.KeyCreated, ConsumerKey: key,
 				}})
 			}
 		}
@@ -89,7 +92,11 @@ func TestTheEraserGoesOnWithoutHope(t *testing.T) {
 	e.MustPropose(t, &command.DeleteTenant{Id: "acme", Force: true})
 	e.runEraser()
 	for _, one := range e.FSM.View().PendingChanges("acme") {
-		e.MustPropose(t, &command.PutPendingChange{Expect: one.GetGeneration(), Errand: &state.PendingChange{Tenant: "acme", Application: one.GetApplication(), KeyId: one.GetKeyId(), GivenUp: true}})
+		e.MustPropose(t, &command.PutPendingChange{
+			Expect: one.GetGeneration(), Errand: &state.PendingChange{
+				Tenant: "acme", Application: one.GetApplication(), KeyId: one.GetKeyId(), GivenUp: true,
+			},
+		})
 	}
 	for turns := 0; e.runEraser(); turns++ {
 		require.NotEqual(t, 5, turns, "it waits for changes that nobody runs")

@@ -41,7 +41,9 @@ func newProofCluster(t testing.TB, ids ...string) *proofCluster {
 // start starts a node. It has no memory of an earlier node with the same ID.
 func (h *proofCluster) start(t testing.TB, id string, limit int) {
 	t.Helper()
-	p, err := tokens.NewDPoPVerifier(tokens.DPoPConfig{Node: id, Shared: tokens.NewClusterKeys(h.ring), Now: h.now, Ask: h.callNode, Limit: limit})
+	p, err := tokens.NewDPoPVerifier(tokens.DPoPConfig{
+		Node: id, Shared: tokens.NewClusterKeys(h.ring), Now: h.now, Ask: h.callNode, Limit: limit,
+	})
 	require.NoError(t, err)
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -289,9 +291,12 @@ func TestHeld(t *testing.T) {
 		{"no proof", jkt, tokens.Presented{Scheme: "DPoP"}, oauth.InvalidDPoPProof},
 		{"proof with another key", jkt, tokens.Presented{Scheme: "DPoP", Proof: proof(other, nil)}, oauth.InvalidDPoPProof},
 		{"no ath", jkt, tokens.Presented{Scheme: "DPoP", Proof: proof(p, map[string]any{"ath": nil})}, oauth.InvalidDPoPProof},
-		{"ath of another token", jkt, tokens.Presented{Scheme: "DPoP", Proof: proof(p, map[string]any{"ath": testproof.Hash("x")})}, oauth.InvalidDPoPProof},
-		{"ath of a prefix", jkt, tokens.Presented{Scheme: "DPoP", Proof: proof(p, map[string]any{"ath": testproof.Hash(token[:8])})}, oauth.InvalidDPoPProof},
-		{"htu of another endpoint", jkt, tokens.Presented{Scheme: "DPoP", Proof: proof(p, map[string]any{"htu": proofURL})}, oauth.InvalidDPoPProof},
+		{"ath of another token", jkt, tokens.Presented{Scheme: "DPoP", Proof: proof(p, map[string]any{"ath": testproof.Hash("x")})},
+			oauth.InvalidDPoPProof},
+		{"ath of a prefix", jkt, tokens.Presented{Scheme: "DPoP", Proof: proof(p, map[string]any{"ath": testproof.Hash(token[:8])})},
+			oauth.InvalidDPoPProof},
+		{"htu of another endpoint", jkt, tokens.Presented{Scheme: "DPoP", Proof: proof(p, map[string]any{"htu": proofURL})},
+			oauth.InvalidDPoPProof},
 		{"no nonce", jkt, tokens.Presented{Scheme: "DPoP", Proof: proof(p, map[string]any{"nonce": nil})}, oauth.UseDPoPNonce},
 		{"a token of a certificate with it", x5t, tokens.Presented{Scheme: "Bearer", X5T: "cert"}, ""},
 		{"without it", x5t, tokens.Presented{Scheme: "Bearer"}, oauth.InvalidToken},
@@ -299,7 +304,8 @@ func TestHeld(t *testing.T) {
 		{"with a proof instead", x5t, tokens.Presented{Scheme: "DPoP", X5T: "cert", Proof: proof(p, nil)}, oauth.InvalidToken},
 		{"a token of both, with both", both, tokens.Presented{Scheme: "DPoP", X5T: "cert", Proof: proof(p, nil)}, ""},
 		{"a token of both, without the certificate", both, tokens.Presented{Scheme: "DPoP", Proof: proof(p, nil)}, oauth.InvalidToken},
-		{"a token that is bound in an unknown way", tokens.Subject{Tenant: "default", Bound: true}, tokens.Presented{Scheme: "Bearer", X5T: "cert"}, oauth.InvalidToken},
+		{"a token that is bound in an unknown way", tokens.Subject{Tenant: "default", Bound: true},
+			tokens.Presented{Scheme: "Bearer", X5T: "cert"}, oauth.InvalidToken},
 	}
 	for _, tt := range tests { // order matters, because one case is a replay
 		t.Run(tt.name, func(t *testing.T) {

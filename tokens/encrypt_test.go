@@ -44,7 +44,8 @@ func TestEncrypt(t *testing.T) {
 				out, err := tokens.EncryptJWE([]byte("before "), jwksOf(t, "enc", alg, public), alg, enc, "JWT", []byte("inner"))
 				require.NoError(t, err, "%s %s", alg, enc)
 				text, found := strings.CutPrefix(string(out), "before ")
-				object, err := jose.ParseEncryptedCompact(text, []jose.KeyAlgorithm{jose.KeyAlgorithm(alg)}, []jose.ContentEncryption{jose.ContentEncryption(enc)})
+				object, err := jose.ParseEncryptedCompact(text, []jose.KeyAlgorithm{jose.KeyAlgorithm(alg)},
+					[]jose.ContentEncryption{jose.ContentEncryption(enc)})
 				require.NoError(t, err, "%s %s", alg, enc)
 				require.True(t, found, "%s %s", alg, enc)
 				plain, err := object.Decrypt(private)
@@ -90,7 +91,9 @@ func TestEncryptTo(t *testing.T) {
 		assert.Equal(t, tt.key, errors.Is(err, verify.ErrKey), "%s: %v", tt.name, err)
 		assert.Empty(t, out, tt.name)
 	}
-	for _, set := range [][]byte{good, jwksOf(t, "", "", &key.PublicKey), []byte(strings.Replace(string(good), `"use":"enc"`, `"key_ops":["deriveKey"]`, 1))} {
+	for _, set := range [][]byte{
+		good, jwksOf(t, "", "", &key.PublicKey), []byte(strings.Replace(string(good), `"use":"enc"`, `"key_ops":["deriveKey"]`, 1)),
+	} {
 		_, err := tokens.EncryptJWE(nil, set, "ECDH-ES", "", "", []byte("inner"))
 		assert.NoError(t, err, "%s", set)
 	}

@@ -23,7 +23,8 @@ func TestIDToken(t *testing.T) {
 	for _, alg := range []string{"", "RS256", "ES256", "EdDSA", "PS256"} {
 		raw, err := w.minter.AppendIDToken(t.Context(), nil, w.view(), &tokens.IDClaims{
 			Tenant: "default", Subject: "u1", ClientID: "web", IssuedAt: 100, Expires: 200, AuthTime: 90, Nonce: `n"1`, ACR: "a",
-			AMR: []string{"pwd", "otp"}, SessionID: "s1", AccessToken: "at", Code: "at", State: "at", ID: "j1", Alg: alg, Extra: []tokens.Claim{{Name: "email", JSON: []byte(`"a@b"`)}},
+			AMR: []string{"pwd", "otp"}, SessionID: "s1", AccessToken: "at", Code: "at", State: "at", ID: "j1",
+			Alg: alg, Extra: []tokens.Claim{{Name: "email", JSON: []byte(`"a@b"`)}},
 		})
 		require.NoError(t, err, alg)
 		want := alg

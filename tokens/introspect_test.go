@@ -63,14 +63,22 @@ func TestWhoMaySee(t *testing.T) {
 			sees   bool
 		}{
 			{"the client that got it", tokens.Caller{Client: &state.Client{Tenant: "default", Id: "orders"}}, true},
-			{"the API that it is for, by resource", tokens.Caller{Client: &state.Client{Tenant: "default", Id: "api", IntrospectAudience: true, Resources: []string{"https://api.example"}}}, true},
-			{"another client that may ask for the same API", tokens.Caller{Client: &state.Client{Tenant: "default", Id: "shop", Resources: []string{"https://api.example"}}}, false},
-			{"an API of another resource", tokens.Caller{Client: &state.Client{Tenant: "default", Id: "api", IntrospectAudience: true, Resources: []string{"https://api.example/other"}}}, false},
-			{"the same API with a slash", tokens.Caller{Client: &state.Client{Tenant: "default", Id: "api", IntrospectAudience: true, Resources: []string{"https://api.example/"}}}, true},
+			{"the API that it is for, by resource", tokens.Caller{
+				Client: &state.Client{Tenant: "default", Id: "api", IntrospectAudience: true, Resources: []string{"https://api.example"}},
+			}, true},
+			{"another client that may ask for the same API",
+				tokens.Caller{Client: &state.Client{Tenant: "default", Id: "shop", Resources: []string{"https://api.example"}}}, false},
+			{"an API of another resource", tokens.Caller{
+				Client: &state.Client{Tenant: "default", Id: "api", IntrospectAudience: true, Resources: []string{"https://api.example/other"}},
+			}, false},
+			{"the same API with a slash", tokens.Caller{
+				Client: &state.Client{Tenant: "default", Id: "api", IntrospectAudience: true, Resources: []string{"https://api.example/"}},
+			}, true},
 			{"the API that it is for, by client id", tokens.Caller{Client: &state.Client{Tenant: "default", Id: "https://api.example"}}, true},
 			{"a client that may see any", tokens.Caller{Client: &state.Client{Tenant: "default", Id: "audit", IntrospectAny: true}}, true},
 			{"another client", tokens.Caller{Client: &state.Client{Tenant: "default", Id: "other"}}, false},
-			{"an API with a prefix of the audience", tokens.Caller{Client: &state.Client{Tenant: "default", Id: "api", Resources: []string{"https://api"}}}, false},
+			{"an API with a prefix of the audience",
+				tokens.Caller{Client: &state.Client{Tenant: "default", Id: "api", Resources: []string{"https://api"}}}, false},
 			{"a client of the same id in another tenant", tokens.Caller{Client: &state.Client{Tenant: "acme", Id: "orders", IntrospectAny: true}}, false},
 			{"a gateway of all tenants", tokens.Caller{}, true},
 			{"a gateway of this tenant", tokens.Caller{Tenants: []string{"default"}}, true},
@@ -134,10 +142,13 @@ func TestRevocationCovers(t *testing.T) {
 		require.NoError(t, err)
 		assert.False(t, k.isActive(t, one), "revoking one token took none or both")
 		assert.True(t, k.isActive(t, two), "revoking one token took none or both")
-		_, err = k.revoke.RevokeTarget(context.Background(), k.view(), "default", &tokens.Target{Subject: "orders", IssuedBefore: k.now().Unix() - 10})
+		_, err = k.revoke.RevokeTarget(context.Background(), k.view(), "default",
+			&tokens.Target{Subject: "orders", IssuedBefore: k.now().Unix() - 10})
 		require.NoError(t, err)
 		assert.True(t, k.isActive(t, two), "issued_before took a token back that was issued later")
-		k.must(t, &command.Revoke{Tenant: "default", TargetKind: "keymanager", Target: tokens.ResidentKeyManager, ExpiresAt: k.now().Unix() + 9000})
+		k.must(t, &command.Revoke{
+			Tenant: "default", TargetKind: "keymanager", Target: tokens.ResidentKeyManager, ExpiresAt: k.now().Unix() + 9000,
+		})
 		assert.False(t, k.isActive(t, two), "the key manager's revocation left its token active")
 	})
 }

@@ -59,7 +59,9 @@ func TestARecognizedTokenEndsWithItsKey(t *testing.T) {
 	k.addKeys(t, "ES256", "ES256")
 	k.addClient(t, &state.Client{Id: "orders"})
 	token := k.mustMintJWT(t, k.claims("orders"))
-	k.must(t, &command.RotateSigningKey{Tenant: "default", Alg: "ES256", To: k.keyIDs("ES256", "next")[0], LongestLifetime: 3600, RevokeOld: true})
+	k.must(t, &command.RotateSigningKey{
+		Tenant: "default", Alg: "ES256", To: k.keyIDs("ES256", "next")[0], LongestLifetime: 3600, RevokeOld: true,
+	})
 	k.mustMintJWT(t, k.claims("orders"))
 	assert.False(t, k.keys.IsSignedHere(k.view(), "ES256", token), "the token of a revoked key is accepted")
 	assert.False(t, k.isActive(t, token), "the token of a revoked key is accepted")

@@ -22,9 +22,11 @@ func TestIssuersOfTenants(t *testing.T) {
 	n.MustPropose(t, &command.PutTenant{Tenant: &state.Tenant{Id: "acme", Hosts: []string{"login.acme.example"}}})
 	v := n.FSM.View()
 	for issuer, want := range map[string]string{
-		"https://a.example:9443": "default", "https://a.example:9443/t/acme": "acme", testnode.Issuer: "default", testnode.Issuer + "/t/acme": "acme",
+		"https://a.example:9443": "default", "https://a.example:9443/t/acme": "acme", testnode.Issuer: "default",
+		testnode.Issuer + "/t/acme":       "acme",
 		"https://login.acme.example:9443": "acme", "https://login.acme.example": "acme", // as it was under the former issuer
-		"https://a.example:9443/": "", "https://A.example:9443": "", "https://a.example": "", "https://a.example:9443/t/": "", "https://a.example:9443/t/default": "",
+		"https://a.example:9443/": "", "https://A.example:9443": "", "https://a.example": "",
+		"https://a.example:9443/t/": "", "https://a.example:9443/t/default": "",
 		"https://a.example:9443evil": "", "": "", "https://b.example": "", "http://login.acme.example:9443": "", "https://login.acme.example:9443/": "",
 		"https://LOGIN.acme.example:9443": "", "https://login.acme.example:443": "", "https://login.acme.example:9443/t/acme": "",
 	} {

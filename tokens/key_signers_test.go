@@ -28,7 +28,9 @@ func startSigner(t *testing.T, program, entry string) *signers.Helper {
 	t.Helper()
 	specs, err := signers.ParseSpecs([]string{entry})
 	require.NoError(t, err)
-	h := signers.Start(specs[0], signers.Options{Program: program, Environ: os.Environ(), Timeout: time.Minute, Log: slog.New(slog.DiscardHandler)})
+	h := signers.Start(specs[0], signers.Options{
+		Program: program, Environ: os.Environ(), Timeout: time.Minute, Log: slog.New(slog.DiscardHandler),
+	})
 	t.Cleanup(h.Close)
 	h.AwaitStart(t.Context())
 	return h

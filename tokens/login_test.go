@@ -50,7 +50,9 @@ func TestWhatATokenSaysOfItsUser(t *testing.T) {
 				t.Fatalf("%s, %s: %v: %s", tt.name, form, err, answer.AppendJSON(nil))
 			}
 			require.NoError(t, json.Unmarshal([]byte("{"+tt.want+"}"), &want))
-			for name := range map[string]any{"token_type": nil, "username": nil, "cnf": nil, "auth_time": nil, "acr": nil, "amr": nil, "act": nil, "authorization_details": nil} {
+			for name := range map[string]any{
+				"token_type": nil, "username": nil, "cnf": nil, "auth_time": nil, "acr": nil, "amr": nil, "act": nil, "authorization_details": nil,
+			} {
 				a, _ := json.Marshal(got[name])
 				b, _ := json.Marshal(want[name])
 				assert.Equal(t, string(b), string(a), "%s, %s: %s is %s, want %s", tt.name, form, name, a, b)

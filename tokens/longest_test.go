@@ -21,7 +21,9 @@ func TestTheLongestLifeIsThatOfEveryClient(t *testing.T) {
 	put := func(id string, life int64) {
 		t.Helper()
 		old, _ := n.FSM.View().Client("default", id)
-		n.MustPropose(t, &command.PutClient{Client: &state.Client{Tenant: "default", Id: id, AccessTokenLifetime: life}, Expect: old.GetGeneration()})
+		n.MustPropose(t, &command.PutClient{
+			Client: &state.Client{Tenant: "default", Id: id, AccessTokenLifetime: life}, Expect: old.GetGeneration(),
+		})
 	}
 	want := func(what string, life int64) {
 		t.Helper()

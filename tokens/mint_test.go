@@ -112,7 +112,9 @@ func TestMintedTokensVerifyWithAnotherLibrary(t *testing.T) {
 				require.NoError(t, parsed.Claims(keys[0].Key, &std, &own))
 				err = std.Validate(jwt.Expected{Issuer: "https://sts.example", Subject: c.Subject, AnyAudience: c.Audience, Time: k.now()})
 				assert.NoError(t, err)
-				for name, want := range map[string]any{"client_id": "orders", "scope": "read write", "app": "shop", "gid": own["jti"], "aud": "https://api.example"} {
+				for name, want := range map[string]any{
+					"client_id": "orders", "scope": "read write", "app": "shop", "gid": own["jti"], "aud": "https://api.example",
+				} {
 					assert.Equal(t, want, own[name], name)
 				}
 				assert.Equal(t, "1."+uint64String(k.view().Head()), own["ev"])

@@ -40,11 +40,13 @@ func TestSubjects(t *testing.T) {
 		same   bool
 		sector string
 	}{
-		"another client of the sector":           {pairwise("b", "https://app.example/sector.json", "https://x.example/cb"), "u1", true, "app.example"},
-		"another user":                           {pairwise("a", "", "https://app.example/cb"), "u2", false, "app.example"},
-		"another sector":                         {pairwise("c", "", "https://other.example/cb"), "u1", false, "other.example"},
-		"a client without a host":                {pairwise("d", ""), "u1", false, "client d"},
-		"applications on loopback are no sector": {pairwise("e", "", "http://127.0.0.1/cb", "http://localhost/cb", "http://[::1]/cb"), "u1", false, "client e"},
+		"another client of the sector": {pairwise("b", "https://app.example/sector.json", "https://x.example/cb"),
+			"u1", true, "app.example"},
+		"another user":            {pairwise("a", "", "https://app.example/cb"), "u2", false, "app.example"},
+		"another sector":          {pairwise("c", "", "https://other.example/cb"), "u1", false, "other.example"},
+		"a client without a host": {pairwise("d", ""), "u1", false, "client d"},
+		"applications on loopback are no sector": {pairwise("e", "", "http://127.0.0.1/cb", "http://localhost/cb", "http://[::1]/cb"),
+			"u1", false, "client e"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			sub, sector := of(tt.client, tt.user)

@@ -29,7 +29,9 @@ func TestLifetimeRaisedWhileRevoking(t *testing.T) {
 				lost := keyed
 				revoker, err := tokens.NewRevoker(k.intro, k.View, func(ctx context.Context, c command.Command) (command.Result, error) {
 					if token == "" {
-						k.must(t, &command.PutClient{Expect: client.GetGeneration(), Client: &state.Client{Tenant: "default", Id: "orders", AccessTokenLifetime: day}})
+						k.must(t, &command.PutClient{
+							Expect: client.GetGeneration(), Client: &state.Client{Tenant: "default", Id: "orders", AccessTokenLifetime: day},
+						})
 						claims := k.claims("orders")
 						claims.Expires = k.now().Unix() + day
 						token = k.mustMintJWT(t, claims)

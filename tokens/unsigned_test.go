@@ -34,7 +34,10 @@ func newUnsignedMintFunc(t testing.TB) func() {
 	t.Helper()
 	m, err := NewMinter(NewSigningKeys(nil), "n1")
 	require.NoError(t, err)
-	c := &Claims{Tenant: "default", Subject: "orders", ClientID: "orders", Scope: "read write", Audience: []string{"https://api.example"}, IssuedAt: 1_790_000_000, Expires: 1_790_003_600}
+	c := &Claims{
+		Tenant: "default", Subject: "orders", ClientID: "orders", Scope: "read write",
+		Audience: []string{"https://api.example"}, IssuedAt: 1_790_000_000, Expires: 1_790_003_600,
+	}
 	v, key, buf := new(state.View), benchSigner(t), make([]byte, 0, 1024)
 	return func() { buf = m.appendUnsigned(buf[:0], "https://sts.example", v, key, c) }
 }

@@ -28,7 +28,9 @@ type faultySink struct {
 	fault func(op string) error
 }
 
-func (f *faultySnapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, ci uint64, tr raft.Transport) (raft.SnapshotSink, error) {
+func (f *faultySnapshots) Create(
+	v raft.SnapshotVersion, index, term uint64, c raft.Configuration, ci uint64, tr raft.Transport,
+) (raft.SnapshotSink, error) {
 	if f.create != nil {
 		return nil, f.create
 	}

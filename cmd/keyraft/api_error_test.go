@@ -35,12 +35,17 @@ func TestRefusals(t *testing.T) {
 			want: "keyraft: unknown token (invalid_token); check KEYRAFT_TOKEN, --token or --token-file\n"},
 		{name: "a token without the right", answer: fakeResponse{status: 403, body: `{"error":"insufficient_scope","error_description":"scope keyraft:admin is needed"}`},
 			want: "keyraft: scope keyraft:admin is needed (insufficient_scope); use a token that has the required permission\n"},
-		{name: "no quorum", answer: fakeResponse{status: 503, body: `{"error":"temporarily_unavailable","error_description":"no leader"}`, header: map[string]string{"Retry-After": "5"}},
+		{name: "no quorum", answer: fakeResponse{
+			status: 503, body: `{"error":"temporarily_unavailable","error_description":"no leader"}`, header: map[string]string{"Retry-After": "5"},
+		},
 			want: "keyraft: no leader (temporarily_unavailable); try again in 5s\n"},
 		{name: "an outcome that nobody knows", answer: fakeResponse{status: 503, body: `{"code":"outcome_unknown","title":"Service Unavailable"}`},
 			want: "keyraft: Service Unavailable (outcome_unknown); the change may have been applied: check before you repeat it\n"},
 		{name: "a proxy's page", answer: fakeResponse{status: 502, body: `<html>bad gateway</html>`}, want: "answered 502 Bad Gateway without saying why; if it is not a Keyraft node, set --addr or KEYRAFT_ADDR\n"},
-		{name: "a redirect is not followed", answer: fakeResponse{status: 302, header: map[string]string{"Location": "https://elsewhere/"}}, want: "answered 302 Found to https://elsewhere/, which is not followed"},
+		{
+			name: "a redirect is not followed", answer: fakeResponse{status: 302, header: map[string]string{"Location": "https://elsewhere/"}},
+			want: "answered 302 Found to https://elsewhere/, which is not followed",
+		},
 		{name: "something else answers", answer: fakeResponse{status: 200, body: `hello`}, want: "answered with something that is not JSON; is it a Keyraft node?"},
 		{name: "control characters are taken out", answer: fakeResponse{status: 400, body: `{"detail":"a\u001b[2J\nb"}`}, want: "keyraft: a [2J b\n"},
 	}

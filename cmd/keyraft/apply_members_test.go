@@ -47,7 +47,8 @@ func checkApplyAddresses(e *applyEnv) {
 	})
 	r := e.apply(1, joinDocuments(ownerA, manager), "--update-secrets").says("somebody else has changed it")
 	assert.False(e.t, r.sent(secretMark), "the secret was sent: %v", r.writes)
-	e.apply(0, joinDocuments(ownerA, strings.Replace(manager, "client_id:", "admin_url: null, client_id:", 1))).says("clear connection.admin_url", "set the secret")
+	e.apply(0, joinDocuments(ownerA, strings.Replace(manager, "client_id:", "admin_url: null, client_id:", 1))).
+		says("clear connection.admin_url", "set the secret")
 
 	e.Expect(201, "POST", "user-stores", `{"name":"A","type":"ldap","user_base":"dc=a","urls":["ldaps://a.example"],"server_name":"thief.example"}`)
 	const store = "{kind: UserStore, name: A, spec: {bind_dn: 'cn=a', bind_password: {env: LDAP_PASSWORD}}}"

@@ -156,7 +156,8 @@ func checkApplyOwners(e *applyEnv) {
 func checkApplyPrune(e *applyEnv) {
 	const group = "{kind: Group, name: g, spec: {roles: [r]}}"
 	e.Expect(201, "POST", "roles", `{"name":"adopted"}`)
-	e.apply(0, joinDocuments(ownerA, group, "{kind: Role, name: r}", "{kind: Role, name: again}", "{kind: Role, name: gone}", "{kind: Role, name: adopted}",
+	e.apply(0, joinDocuments(ownerA, group, "{kind: Role, name: r}", "{kind: Role, name: again}",
+		"{kind: Role, name: gone}", "{kind: Role, name: adopted}",
 		"{kind: Tenant, name: for-prune}", "{kind: KeyManager, name: resident}", "{kind: Role, name: admin}", "{kind: Application, name: App}",
 		"{kind: Scope, name: a, spec: {includes: [b]}}", "{kind: Scope, name: b}", "{kind: Scope, name: c, spec: {includes: [b], roles: [r]}}",
 	)).says(`"team-a" becomes its owner`)
@@ -167,8 +168,11 @@ func checkApplyPrune(e *applyEnv) {
 
 	e.Expect(204, "DELETE", "roles/gone", nil)
 	e.Expect(200, "PATCH", recordPath("Role/again"), `{"object_created_at":1}`) // as if the role had been deleted and created again
-	e.apply(0, ownerA, "--prune").says("somebody else has created it again", "never deletes a tenant", `done: delete application "App"`, "Applied 7 of 7")
-	for path, status := range map[string]int{"roles/admin": 200, "roles/again": 200, "roles/adopted": 404, "roles/r": 404, "scopes/b": 404, "tenants/for-prune": 200} {
+	e.apply(0, ownerA, "--prune").says("somebody else has created it again", "never deletes a tenant",
+		`done: delete application "App"`, "Applied 7 of 7")
+	for path, status := range map[string]int{
+		"roles/admin": 200, "roles/again": 200, "roles/adopted": 404, "roles/r": 404, "scopes/b": 404, "tenants/for-prune": 200,
+	} {
 		e.Expect(status, "GET", path, nil)
 	}
 	left := e.Expect(200, "GET", "ownerships", nil)
@@ -198,7 +202,8 @@ func checkApplySecrets(e *applyEnv) {
 			"{kind: UserStore, name: CORP, spec: {type: ldap, display_name: "+name+", urls: ['ldaps://"+host+"'], user_base: 'dc=a', bind_dn: 'cn=a', bind_password: {env: LDAP_PASSWORD, version: "+version+"}}}",
 			"{kind: Client, name: app, spec: {client_name: "+name+", client_secret: {env: SHOP_BACKEND_SECRET, version: "+version+"}}}")
 	}
-	assert.True(e.t, e.apply(0, files("a.example", "1", "One")).sent(`"bind_password":"`+e.env["LDAP_PASSWORD"]+`"`), "the directory was created without its password")
+	assert.True(e.t, e.apply(0, files("a.example", "1", "One")).sent(`"bind_password":"`+e.env["LDAP_PASSWORD"]+`"`),
+		"the directory was created without its password")
 	without := e.with("LDAP_PASSWORD", "").with("SHOP_BACKEND_SECRET", "")
 	r := without.apply(0, files("a.example", "1", "Two")).says("Applied 2 of 2")
 	assert.False(e.t, r.sent("bind_password"), "an update of other members has sent a secret: %v", r.writes)
@@ -214,7 +219,8 @@ func checkApplySecrets(e *applyEnv) {
 	// The server keeps a password only for the directory that it was given for.
 	e.apply(1, files("b.example", "1", "Two")).says("a.yaml:3:", "raise its version")
 	without.apply(2, files("b.example", "2", "Two")).says("LDAP_PASSWORD is missing").wroteNothing()
-	e.with("SHOP_BACKEND_SECRET", secretMark+"-another-long-secret").apply(0, files("b.example", "2", "Two")).says("the client keeps its secret", "Applied 1 of 1")
+	e.with("SHOP_BACKEND_SECRET", secretMark+"-another-long-secret").apply(0, files("b.example", "2", "Two")).
+		says("the client keeps its secret", "Applied 1 of 1")
 	e.apply(0, files("b.example", "2", "Two")).wroteNothing()
 	e.apply(2, strings.Replace(files("b.example", "2", "Two"), "CORP", "corp", 1), "--prune").says(`spells this name "CORP"`).wroteNothing()
 
@@ -295,7 +301,8 @@ func checkApplyPermissions(e *applyEnv) {
 
 	// A pipeline that may only publish APIs.
 	secret := e.Expect(201, "POST", "clients", `{"client_id":"publisher","scope":"keyraft:apis"}`).Field("client_secret")
-	token := operator.As(apitest.BasicAuth("publisher", secret)).Await(200, "POST", "/t/for-permissions/oauth2/token", "grant_type=client_credentials&scope=keyraft:apis").Field("access_token")
+	token := operator.As(apitest.BasicAuth("publisher", secret)).Await(200, "POST", "/t/for-permissions/oauth2/token",
+		"grant_type=client_credentials&scope=keyraft:apis").Field("access_token")
 	publisher := e.with("KEYRAFT_TOKEN", token)
 	publisher.apply(0, joinDocuments(ownerB, "{kind: API, name: orders}"))
 	publisher.apply(1, joinDocuments(ownerB, "{kind: Role, name: r}")).wroteNothing()

@@ -60,7 +60,8 @@ func TestBenchAgainstANode(t *testing.T) {
 		{"introspect", []string{"introspect", "--rate", "100", "--tokens", "20"}, true, "introspect"},
 		{"revoke", []string{"revoke", "--rate", "50"}, false, "revoke"},
 		{"revoke, with none issued before", []string{"revoke", "--rate", "50", "--tokens", "0"}, false, "jwt revoke"},
-		{"mixed", []string{"mixed", "--rate", "100", "--mix", "issue=1,introspect=2,revoke=1", "--tokens", "30"}, true, "opaque introspect revoke"},
+		{"mixed", []string{"mixed", "--rate", "100", "--mix", "issue=1,introspect=2,revoke=1", "--tokens", "30"},
+			true, "opaque introspect revoke"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			env := benchEnv(l.URL+","+l.URL, jwtID, jwtSecret)
@@ -103,7 +104,8 @@ func TestBenchAgainstANode(t *testing.T) {
 		{"another way to authenticate", "invalid_client", []string{"jwt"}, benchEnv(l.URL, jwtID, jwtSecret)},
 		{"tokens of the other kind", "gets tokens that are opaque; use the workload opaque", []string{"jwt"}, benchEnv(l.URL, opaqueID, opaqueSecret)},
 		{"a scope that it has not", "invalid_scope", []string{"opaque", "--scope", "root"}, benchEnv(l.URL, opaqueID, opaqueSecret)},
-		{"one of two nodes is not there", "nothing listens at http://127.0.0.1:1;", []string{"opaque"}, benchEnv(l.URL+",127.0.0.1:1", opaqueID, opaqueSecret)},
+		{"one of two nodes is not there", "nothing listens at http://127.0.0.1:1;", []string{"opaque"},
+			benchEnv(l.URL+",127.0.0.1:1", opaqueID, opaqueSecret)},
 		{"a path that is none", "", []string{"opaque", "--addr", l.URL + "/nowhere"}, benchEnv("", opaqueID, opaqueSecret)},
 	} {
 		got := cliCall{args: append([]string{"bench"}, tt.args...), env: tt.env}.run(t)
@@ -190,7 +192,9 @@ func startOtherServer(t *testing.T, tokens int64, stop func(*http.Server)) (url 
 func runWithContext(ctx context.Context, t *testing.T, args []string, env map[string]string) cliResult {
 	t.Helper()
 	var out, errs syncBuffer
-	code := run(ctx, args, console{In: strings.NewReader(""), Out: &out, Err: &errs, Env: func(name string) (string, bool) { v, ok := env[name]; return v, ok }}, deps{})
+	code := run(ctx, args, console{
+		In: strings.NewReader(""), Out: &out, Err: &errs, Env: func(name string) (string, bool) { v, ok := env[name]; return v, ok },
+	}, deps{})
 	return cliResult{code, out.String(), errs.String()}
 }
 
@@ -202,11 +206,15 @@ func TestBenchInterrupted(t *testing.T) {
 	defer cancel()
 	page := filepath.Join(t.TempDir(), "bench.html")
 	url := startOtherServer(t, 100, func(*http.Server) { cancel() })
-	got := runWithContext(ctx, t, []string{"bench", "jwt", "--addr", url + "/realms/x/", "--duration", "1h", "--warmup", "0", "--connections", "2", "--report", page},
+	got := runWithContext(ctx, t, []string{
+		"bench", "jwt", "--addr", url + "/realms/x/", "--duration", "1h", "--warmup", "0", "--connections", "2", "--report", page,
+	},
 		benchEnv("", "orders", "hunter2"))
 	assert.Equal(t, 1, got.code, got.err)
 	assert.Equal(t, "keyraft: interrupted\n", got.err)
-	for _, want := range []string{"jwt at " + url + "/realms/x: as fast as it goes, 2 connections, 1h0m0s after 0s of warm-up", "OPERATION  SUCCEEDED", "P99.9", "PARTIAL: interrupted; this was measured in"} {
+	for _, want := range []string{
+		"jwt at " + url + "/realms/x: as fast as it goes, 2 connections, 1h0m0s after 0s of warm-up", "OPERATION  SUCCEEDED", "P99.9", "PARTIAL: interrupted; this was measured in",
+	} {
 		assert.Contains(t, got.out, want)
 	}
 	text, err := os.ReadFile(page)
@@ -238,7 +246,10 @@ func TestBenchInterrupted(t *testing.T) {
 func TestBenchLosesItsServer(t *testing.T) {
 	t.Parallel()
 	url := startOtherServer(t, 50, func(s *http.Server) { _ = s.Close() })
-	got := cliCall{args: []string{"bench", "jwt", "--addr", url + "/realms/x", "--duration", "1h", "--warmup", "0", "--connections", "2", "--give-up", "100ms", "-o", "json"},
+	got := cliCall{args: []string{
+		"bench", "jwt", "--addr", url + "/realms/x", "--duration", "1h", "--warmup", "0", "--connections", "2",
+		"--give-up", "100ms", "-o", "json",
+	},
 		env: benchEnv("", "orders", "hunter2")}.run(t)
 	var doc benchDocument
 	require.NoError(t, json.Unmarshal([]byte(got.out), &doc), "%s %s", got.out, got.err)
@@ -263,7 +274,8 @@ func TestBenchRefused(t *testing.T) {
 		answers              map[string][]fakeResponse
 	}{
 		{"an expired secret", "jwt", "the client's secret has expired (invalid_client); check", map[string][]fakeResponse{"POST /oauth2/token": {{401, denied, nil}}}},
-		{"a page in place of a server", "jwt", "answers without an access token", map[string][]fakeResponse{"POST /oauth2/token": {{200, `{}`, nil}}}},
+		{"a page in place of a server", "jwt", "answers without an access token",
+			map[string][]fakeResponse{"POST /oauth2/token": {{200, `{}`, nil}}}},
 		{"a client that may not introspect", "introspect", "as inactive", map[string][]fakeResponse{
 			"POST /oauth2/token": {{200, tokenResponseJSON, nil}}, "POST /oauth2/introspect": {{200, `{"active":false}`, nil}}}},
 		{"a client that may not revoke", "revoke", "not for you", map[string][]fakeResponse{
@@ -271,15 +283,20 @@ func TestBenchRefused(t *testing.T) {
 		{"refused after a while, before the run", "revoke", "issue a token before the run: 401 invalid_client", map[string][]fakeResponse{
 			"POST /oauth2/token": {{200, tokenResponseJSON, nil}, {401, denied, nil}}, "POST /oauth2/revoke": {{200, ``, nil}}}},
 	} {
-		got := newFakeNode(t, tt.answers).runCLI(t, cliCall{args: []string{"bench", tt.workload, "--client-id", "a", "--client-secret", "hunter2"}})
+		got := newFakeNode(t, tt.answers).runCLI(t,
+			cliCall{args: []string{"bench", tt.workload, "--client-id", "a", "--client-secret", "hunter2"}})
 		assert.Equal(t, 2, got.code, "%s: %s", tt.name, got.err)
 		assert.Contains(t, got.err, tt.want, tt.name)
 		assert.Equal(t, 1, strings.Count(got.err, "\n"), tt.name)
 		assert.NotContains(t, got.err, "hunter2", tt.name)
 	}
 	// Errors during the run are counted. The run fails if nothing succeeds.
-	n := newFakeNode(t, map[string][]fakeResponse{"POST /oauth2/token": {{200, `{"access_token":"a.b.c"}`, nil}, {500, `{"error":"server_error"}`, nil}}})
-	got := n.runCLI(t, cliCall{args: []string{"bench", "jwt", "--client-id", "a", "--client-secret", "b", "--duration", "100ms", "--warmup", "0", "--connections", "1"}})
+	n := newFakeNode(t, map[string][]fakeResponse{
+		"POST /oauth2/token": {{200, `{"access_token":"a.b.c"}`, nil}, {500, `{"error":"server_error"}`, nil}},
+	})
+	got := n.runCLI(t, cliCall{
+		args: []string{"bench", "jwt", "--client-id", "a", "--client-secret", "b", "--duration", "100ms", "--warmup", "0", "--connections", "1"},
+	})
 	assert.Equal(t, 1, got.code, got.err)
 	assert.Contains(t, got.err, "nothing succeeded")
 	assert.Contains(t, got.out, "500 server_error")

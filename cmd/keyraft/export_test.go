@@ -24,7 +24,8 @@ func TestExportAndApply(t *testing.T) {
 	alice := source.Expect(201, "POST", "/admin/v1/users", `{"username":"alice"}`).Field("id")
 	source.run(3, "apply", "-f", dir, "--dry-run").says(`Create client "backend" of tenant "shop"`, "set enabled to false").wroteNothing()
 	source.run(0, "apply", "-f", dir)
-	source.Await(200, "POST", "/t/shop/oauth2/token", "grant_type=client_credentials", "Authorization", apitest.BasicAuth("backend", source.env["SHOP_BACKEND_SECRET"]))
+	source.Await(200, "POST", "/t/shop/oauth2/token", "grant_type=client_credentials", "Authorization",
+		apitest.BasicAuth("backend", source.env["SHOP_BACKEND_SECRET"]))
 	source.run(0, "apply", "-f", dir, "--prune").says("No changes").wroteNothing()
 
 	// A record of a global key manager could make an operator's --prune delete it, so only operators may change it.
@@ -53,7 +54,8 @@ func TestExportAndApply(t *testing.T) {
 	var export apply.Export
 	require.NoError(t, json.Unmarshal([]byte(source.run(0, "export", "-o", "json").out), &export))
 	for _, kind := range apply.Kinds() {
-		assert.True(t, slices.ContainsFunc(export.Documents, func(d apply.Exported) bool { return d.Kind == kind }), "the export has no %s; add one to testdata/apply_more.yaml", kind)
+		assert.True(t, slices.ContainsFunc(export.Documents, func(d apply.Exported) bool { return d.Kind == kind }),
+			"the export has no %s; add one to testdata/apply_more.yaml", kind)
 	}
 
 	empty := startWatchedNode(t).newEnv(t)
@@ -77,7 +79,8 @@ func TestExportAndApply(t *testing.T) {
 func compareClusters(a, b *applyEnv) {
 	for _, path := range []string{
 		"/admin/v1/tenants/default", "/admin/v1/tenants/paused", "/admin/v1/tenants/shop", "/t/shop/admin/v1/registration-policy",
-		"/admin/v1/key-managers/okta", "/admin/v1/apis/closed", "/t/shop/admin/v1/apis/orders", "/admin/v1/clients/editor", "/admin/v1/clients/unvetted",
+		"/admin/v1/key-managers/okta", "/admin/v1/apis/closed", "/t/shop/admin/v1/apis/orders",
+		"/admin/v1/clients/editor", "/admin/v1/clients/unvetted",
 		"/admin/v1/agents/helper", "/t/shop/admin/v1/user-stores/CORP", "/admin/v1/identity-providers/corp", "/admin/v1/cross-app-rules/chat",
 	} {
 		var both [2]map[string]any

@@ -42,13 +42,16 @@ func TestImportHydra(t *testing.T) {
 	expectGaps(t, first, map[string][]string{
 		"dear": {"too long"}, "unknown": {"--secrets"}, "Hydra": {"consent application"}, billing: {"keyraft:admin", "wide", "files.*", "owner"},
 		"native":  {"implicit", "myapp://cb", "*.app.example", "App.example:443", "frontchannel_logout_uri", "offline_access"},
-		"forever": {"never expire", "offline_access"}, "opaque": {"my api"}, "pair": {"pairwise"}, "bearer": {"trust"}, "hmac": {"client_secret_jwt"}, "My App": {"another ID"},
+		"forever": {"never expire", "offline_access"}, "opaque": {"my api"}, "pair": {"pairwise"},
+		"bearer": {"trust"}, "hmac": {"client_secret_jwt"}, "My App": {"another ID"},
 	})
-	expectFields(t, o, "clients/"+billing, `"scope":"orders:read"`, `"access_token_lifetime":300`, `"resources":["https://orders.example"]`, `"access_token_signed_response_alg":"RS256"`, "slow hash")
+	expectFields(t, o, "clients/"+billing, `"scope":"orders:read"`, `"access_token_lifetime":300`,
+		`"resources":["https://orders.example"]`, `"access_token_signed_response_alg":"RS256"`, "slow hash")
 	expectFields(t, o, "scopes/orders:read", `"assigned_only":true`)
 	expectFields(t, o, "clients/native", `"redirect_uris":["com.example.app:/cb","http://127.0.0.1/cb"]`, `"grant_types":["authorization_code","refresh_token"]`,
 		`"scope":"offline_access openid"`, `"allowed_origins":["https://www.app.example"]`)
-	expectFields(t, o, "clients/web", `"user_access_token_lifetime":600`, `"id_token_lifetime":90`, `"refresh_token_lifetime":2592000`, `"skip_consent":true`,
+	expectFields(t, o, "clients/web", `"user_access_token_lifetime":600`, `"id_token_lifetime":90`,
+		`"refresh_token_lifetime":2592000`, `"skip_consent":true`,
 		"https://app.example/bye", "https://app.example/front", "https://app.example/back", "!request_uris", "!request_object_signing_alg")
 	expectFields(t, o, "clients/opaque", `"access_token_format":"opaque"`, `"resources":["https://orders.example"]`)
 	expectFields(t, o, "clients/key", `"kid":"k1"`, `"token_endpoint_auth_signing_alg":"ES256"`)
@@ -73,7 +76,8 @@ func TestImportHydra(t *testing.T) {
 	}
 	for round := range 2 { // before and after the hash is replaced
 		got := fmt.Sprint(
-			basic("opaque", hydraSecret+"x"), basic("opaque", hashes["opaque"]), post("opaque", hydraSecret), post("old", longest+"x"), basic("short", "secreT"),
+			basic("opaque", hydraSecret+"x"), basic("opaque", hashes["opaque"]), post("opaque", hydraSecret),
+			post("old", longest+"x"), basic("short", "secreT"),
 			basic("opaque", hydraSecret), post("old", longest), basic("short", "secret"))
 		assert.Equal(t, "401 401 401 401 401 200 200 200", got, "round %d", round)
 	}
@@ -91,7 +95,8 @@ func TestImportHydra(t *testing.T) {
 	assert.Equal(t, 401, basic("short", "secret"), "a slow hash after its rotation")
 	for _, body := range []string{
 		`"client_secret_hash":"` + dear + `"`, `"client_secret_hash":"$sha256$cTh2SjBzVHpLcDJnTjV5WHcxYUJjQT09$lhZ/pupNZrvEHtPGEBXpEhA3zyVGGJczqhQAnS9Lmpk"`,
-		`"client_secret_hash":"` + old + `","client_secret":"` + hydraSecret + `"`, `"client_secret_hash":"` + old + `","token_endpoint_auth_method":"client_secret_jwt"`,
+		`"client_secret_hash":"` + old + `","client_secret":"` + hydraSecret + `"`,
+		`"client_secret_hash":"` + old + `","token_endpoint_auth_method":"client_secret_jwt"`,
 	} {
 		w := o.Send("POST", "/admin/v1/clients", "{"+body+"}")
 		assert.Equal(t, 400, w.Status, "%s: %s", body, w.Body)

@@ -50,13 +50,16 @@ func testOddKeycloakRealm(t *testing.T, o *apitest.Client) {
 	assert.Equal(t, want, fmt.Sprint(first.Count), "%v", dry)
 	assert.Equal(t, fmt.Sprint(first), fmt.Sprint(dry))
 	expectGaps(t, first, map[string][]string{
-		"odd": {"default roles and groups", "attributes of groups"}, "a/b": {"another ID"}, "keyraft-portal": {"portal"}, "many": {"h64.example", "plain"},
-		"job": {"jwks_uri", "My API", "a.example/path", "ann:(hidden)@c.example", "refresh tokens"}, "amy": {"email", "given_name", "photo"}, "ben": {"not verified"},
+		"odd": {"default roles and groups", "attributes of groups"}, "a/b": {"another ID"},
+		"keyraft-portal": {"portal"}, "many": {"h64.example", "plain"},
+		"job": {"jwks_uri", "My API", "a.example/path", "ann:(hidden)@c.example", "refresh tokens"},
+		"amy": {"email", "given_name", "photo"}, "ben": {"not verified"},
 		"cat": {"claims"}, "signer": {"signed request objects"},
 	})
 	assert.NotContains(t, fmt.Sprint(first), "hunter2", "the report shows the password of a URL: %v", first)
 	expectFields(t, o, at+"clients/many", "h63.example", "authorization_code")
-	expectFields(t, o, at+"clients/job", `"enabled":true`, `"allowed_origins":["https://b.example"]`, `"resources":["orders"]`, `"default_audience":"orders"`)
+	expectFields(t, o, at+"clients/job", `"enabled":true`, `"allowed_origins":["https://b.example"]`,
+		`"resources":["orders"]`, `"default_audience":"orders"`)
 	expectFields(t, o, at+"users?username=amy", `"family_name":"Lee"`, `"office":"Oslo"`, "!email", "!photo")
 	for range 2 { // before and after the hash is replaced
 		o.As("").Await(200, "POST", "/t/odd/oauth2/token", "grant_type=client_credentials&client_id=job&client_secret="+url.QueryEscape("a phrase with spaces and an ü"))

@@ -119,8 +119,10 @@ func TestImportKeycloakExport(t *testing.T) {
 	assert.Equal(t, want, fmt.Sprint(first.Count), "%v", dry.Count)
 	assert.Equal(t, want, fmt.Sprint(dry.Count))
 	expectGaps(t, first, map[string][]string{
-		"shop/admin": {"own rights"}, "root": {"administer Keycloak"}, "odd": {"lost second factor"}, "weak": {"--new-secrets"}, "github": {"github"},
-		"web": {"wildcard", "intranet.example", "plan"}, "anywhere": {`"*"`, "authorization_code"}, "paused": {"disabled"}, "spa": {"PKCE", "some roles"},
+		"shop/admin": {"own rights"}, "root": {"administer Keycloak"}, "odd": {"lost second factor"},
+		"weak": {"--new-secrets"}, "github": {"github"},
+		"web": {"wildcard", "intranet.example", "plan"}, "anywhere": {`"*"`, "authorization_code"},
+		"paused": {"disabled"}, "spa": {"PKCE", "some roles"},
 	})
 
 	token := func(client, form string) apitest.Response {
@@ -130,10 +132,13 @@ func TestImportKeycloakExport(t *testing.T) {
 		return token("web", url.Values{"grant_type": {"password"}, "username": {name}, "password": {password}, "scope": {scope}}.Encode())
 	}
 	o.Expect(200, "PATCH", "/admin/v1/tenants/default", `{"grant_types":["password","client_credentials","refresh_token","authorization_code"]}`)
-	o.As(apitest.BasicAuth("billing", secrets["billing"])).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials") // waits for the RSA key
+	// waits for the RSA key
+	o.As(apitest.BasicAuth("billing", secrets["billing"])).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials")
 
 	t.Run("clients keep their secrets and gain nothing", func(t *testing.T) {
-		for client, want := range map[string]string{"billing": "200 true", "reports": "200 false", "retired": "401 false", "paused": "400 false", "weak": "401 false"} {
+		for client, want := range map[string]string{
+			"billing": "200 true", "reports": "200 false", "retired": "401 false", "paused": "400 false", "weak": "401 false",
+		} {
 			w := token(client, "grant_type=client_credentials")
 			got := fmt.Sprint(w.Status, strings.Contains(w.Body, "orders:write"))
 			assert.Equal(t, want, got, "%s: %d", client, w.Status)
@@ -154,7 +159,8 @@ func TestImportKeycloakExport(t *testing.T) {
 			name, scope string
 			status      int
 		}{
-			{"ann", "orders:write offline_access", 200}, {"bob", "orders:write", 200}, {"cat", "catalog", 200}, {"dan", "openid", 200}, {"root", "shop:manage", 200},
+			{"ann", "orders:write offline_access", 200}, {"bob", "orders:write", 200}, {"cat", "catalog", 200},
+			{"dan", "openid", 200}, {"root", "shop:manage", 200},
 			{"cat", "orders:write", 400}, {"cat", "offline_access", 400}, {"ann", "shop:manage", 400}, {"root", "keyraft:admin", 400},
 			{"off", "openid", 400}, {"new", "openid", 400}, {"eve", "openid", 400}, {"odd", "openid", 400},
 		} {
@@ -201,12 +207,14 @@ func TestImportKeycloakExport(t *testing.T) {
 		const at = "/t/used/admin/v1/"
 		o.Expect(201, "POST", "/admin/v1/tenants", `{"id":"used"}`)
 		for _, record := range [][2]string{
-			{"roles", `{"name":"clerk"}`}, {"groups", `{"name":"staff/sales","roles":["clerk"]}`}, {"scopes", `{"name":"catalog","roles":["clerk"]}`}, {"scopes", `{"name":"shop:manage"}`},
+			{"roles", `{"name":"clerk"}`}, {"groups", `{"name":"staff/sales","roles":["clerk"]}`}, {"scopes",
+				`{"name":"catalog","roles":["clerk"]}`}, {"scopes", `{"name":"shop:manage"}`},
 			{"identity-providers", `{"name":"corp","issuer":"https://127.0.0.1:2","client_id":"x"}`}, {"users", `{"username":"ann"}`},
 		} {
 			o.Expect(201, "POST", at+record[0], record[1])
 		}
-		expectGaps(t, runMigration(t, o, 1, "keycloak", folder, "--tenant", "used"), map[string][]string{"ann": {"already exists"}, "fed": {"link"}})
+		expectGaps(t, runMigration(t, o, 1, "keycloak", folder, "--tenant", "used"),
+			map[string][]string{"ann": {"already exists"}, "fed": {"link"}})
 		expectFields(t, o, at+"users/"+ids["bob"], `"roles":["orders/read","shop/clerk"]`, "!groups")
 		expectFields(t, o, at+"users?username=ann", `"has_password":false`, "!roles")
 		expectFields(t, o, at+"clients/web", "orders:write", "!catalog", "!shop:manage")
@@ -272,10 +280,14 @@ func TestKeycloakRestrictionsStay(t *testing.T) {
 		change       func(*keycloakRealm, *keycloakUser, *keycloakClient)
 		user, client string
 	}{
-		"a disabled realm":      {func(r *keycloakRealm, _ *keycloakUser, _ *keycloakClient) { r.Enabled = false }, "enabled:false", "enabled:false"},
-		"an unverified address": {func(r *keycloakRealm, _ *keycloakUser, _ *keycloakClient) { r.VerifyEmail = true }, "enabled:false", "enabled:true"},
-		"a directory's user":    {func(_ *keycloakRealm, u *keycloakUser, _ *keycloakClient) { u.FederationLink = "ldap" }, "refused", ""},
-		"a long mask":           {func(_ *keycloakRealm, _ *keycloakUser, c *keycloakClient) { c.Secret = strings.Repeat("*", 32) }, "", "refused"},
+		"a disabled realm": {func(r *keycloakRealm, _ *keycloakUser, _ *keycloakClient) { r.Enabled = false },
+			"enabled:false", "enabled:false"},
+		"an unverified address": {func(r *keycloakRealm, _ *keycloakUser, _ *keycloakClient) { r.VerifyEmail = true },
+			"enabled:false", "enabled:true"},
+		"a directory's user": {func(_ *keycloakRealm, u *keycloakUser, _ *keycloakClient) { u.FederationLink = "ldap" }, "refused", ""},
+		"a long mask": {func(_ *keycloakRealm, _ *keycloakUser, c *keycloakClient) {
+			c.Secret = strings.Repeat("*", 32)
+		}, "", "refused"},
 		"a vault's key": {func(_ *keycloakRealm, _ *keycloakUser, c *keycloakClient) {
 			c.Secret = "${vault.secret-of-the-web-shop}"
 		}, "", "refused"},
@@ -320,7 +332,8 @@ func FuzzKeycloakRealm(f *testing.F) {
 		k := newKeycloak(&migration{}, realm)
 		k.checkRealm()
 		for _, r := range slices.Concat(k.convertGroups(), k.convertScopes(), k.convertProviders(), k.convertClients(), k.convertUsers()) {
-			if hash, ok := r.body["password_hash"].(string); ok && seal.CheckPasswordHash(hash) != nil || strings.Contains(fmt.Sprint(r.body["redirect_uris"]), "*") {
+			if hash, ok := r.body["password_hash"].(string); ok && seal.CheckPasswordHash(hash) != nil ||
+				strings.Contains(fmt.Sprint(r.body["redirect_uris"]), "*") {
 				t.Fatalf("%s gets %v", r.Name, r.body)
 			}
 		}

@@ -110,7 +110,8 @@ func TestImportWSO2(t *testing.T) {
 	}
 	assert.Equal(t, "[admin ann bob]", fmt.Sprint(old()))
 	login := func(at *apitest.Client, name, password string) int {
-		return at.As(apitest.BasicAuth("hashed", wso2Secret)).Send("POST", "/oauth2/token", "grant_type=password&username="+name+"&password="+password).Status
+		return at.As(apitest.BasicAuth("hashed", wso2Secret)).Send("POST", "/oauth2/token",
+			"grant_type=password&username="+name+"&password="+password).Status
 	}
 	for _, name := range []string{"ann", "bob"} {
 		for i, at := range []*apitest.Client{nodes[1], nodes[2], nodes[0], nodes[1]} { // the first renews the hash

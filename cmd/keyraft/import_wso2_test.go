@@ -32,18 +32,21 @@ func TestClientOfWSO2(t *testing.T) {
 		details      string // expected parts of the message
 		refused      bool
 	}{
-		"a hash":                  {"X", `"{""hash"":""0a"",""algorithm"":""SHA-256""}",client_credentials,,`, `"client_secret_sha256":"0a"`, "", false},
-		"a hash of SHA-512":       {"X", `"{""hash"":""0a"",""algorithm"":""SHA-512""}",client_credentials,,`, "", "SHA-512", true},
-		"an encrypted secret":     {"X", strings.Repeat("a", 172) + ",client_credentials,,", "", "encrypted", true},
-		"NULL":                    {"X", "NULL,client_credentials,NULL,", "", "no secret", true},
-		"a public client":         {"BYPASS_CLIENT_CREDENTIALS", "s,client_credentials authorization_code,https://a.example/,true", `"token_endpoint_auth_method":"none" "grant_types":["authorization_code"]`, "client_credentials was left out", false},
+		"a hash":              {"X", `"{""hash"":""0a"",""algorithm"":""SHA-256""}",client_credentials,,`, `"client_secret_sha256":"0a"`, "", false},
+		"a hash of SHA-512":   {"X", `"{""hash"":""0a"",""algorithm"":""SHA-512""}",client_credentials,,`, "", "SHA-512", true},
+		"an encrypted secret": {"X", strings.Repeat("a", 172) + ",client_credentials,,", "", "encrypted", true},
+		"NULL":                {"X", "NULL,client_credentials,NULL,", "", "no secret", true},
+		"a public client": {"BYPASS_CLIENT_CREDENTIALS", "s,client_credentials authorization_code,https://a.example/,true",
+			`"token_endpoint_auth_method":"none" "grant_types":["authorization_code"]`, "client_credentials was left out", false},
 		"both ways of the secret": {"X", "s,client_credentials,,", `"client_secret_post_allowed":true`, "", false},
 		"one way of it":           {"TOKEN_ENDPOINT_AUTH_METHOD", "s,client_credentials,,client_secret_post", `"token_endpoint_auth_method":"client_secret_post"`, "", false},
 		"keys":                    {"TOKEN_ENDPOINT_AUTH_METHOD", "s,client_credentials,,private_key_jwt", "", "by hand", true},
 		"OAuth 1":                 {"OAUTH_VERSION", "s,client_credentials,,OAuth-1.0a", "", "1.0a", true},
-		"lifetimes":               {"APP_ACCESS_TOKEN_EXPIRE_TIME,USER_ACCESS_TOKEN_EXPIRE_TIME,REFRESH_TOKEN_EXPIRE_TIME", "s,client_credentials,,600,9999999999,-1", `"access_token_lifetime":600 "user_access_token_lifetime":2592000`, "in place of 9999999999 refresh_token_lifetime: an unlimited lifetime", false},
-		"none":                    {"APP_ACCESS_TOKEN_EXPIRE_TIME", "s,client_credentials,,N/A", `"enabled":true`, "", false},
-		"plain PKCE":              {"PKCE_MANDATORY,PKCE_SUPPORT_PLAIN", "s,client_credentials,,1,1", `"pkce_plain_allowed":true`, "only while the tenant's wso2_compatibility", false},
+		"lifetimes": {"APP_ACCESS_TOKEN_EXPIRE_TIME,USER_ACCESS_TOKEN_EXPIRE_TIME,REFRESH_TOKEN_EXPIRE_TIME",
+			"s,client_credentials,,600,9999999999,-1", `"access_token_lifetime":600 "user_access_token_lifetime":2592000`, "in place of 9999999999 refresh_token_lifetime: an unlimited lifetime", false},
+		"none": {"APP_ACCESS_TOKEN_EXPIRE_TIME", "s,client_credentials,,N/A", `"enabled":true`, "", false},
+		"plain PKCE": {"PKCE_MANDATORY,PKCE_SUPPORT_PLAIN", "s,client_credentials,,1,1",
+			`"pkce_plain_allowed":true`, "only while the tenant's wso2_compatibility", false},
 		"old names of grants":     {"X", "s,device_code implicit telepathy,https://a.example/,", `["urn:ietf:params:oauth:grant-type:device_code"]`, "is called implicit was left out telepathy was left out", false},
 		"no grant that is left":   {"X", "s,implicit,https://a.example/,", "", "no grant type is left", true},
 		"one callback":            {"X", "s,authorization_code,https://a.example/cb?x=(1),", `"redirect_uris":["https://a.example/cb?x=(1)"]`, "", false},
@@ -81,9 +84,11 @@ func TestPasswordOfWSO2(t *testing.T) {
 	t.Parallel()
 	const salt = "$cTh2SjBzVHpLcDJnTjV5WHcxYUJjQT09$"
 	for name, tt := range map[string]struct{ flag, text, salt, want string }{
-		"SHA-256":          {"sha256", wso2Digest, wso2Salt, "$sha256" + salt + strings.TrimRight(wso2Digest, "=")},
-		"PBKDF2":           {"pbkdf2-sha256,i=10000", wso2PBKDF2, wso2Salt, "$pbkdf2-sha256$i=10000" + salt + strings.TrimRight(wso2PBKDF2, "=")},
-		"told by the row":  {"sha256", `{"algorithm":"PBKDF2","hash":"` + wso2PBKDF2 + `","properties":{"pbkdf2.iteration.count":"20000","pbkdf2.prf":"PBKDF2WithHmacSHA256"}}`, wso2Salt, "$pbkdf2-sha256$i=20000" + salt + strings.TrimRight(wso2PBKDF2, "=")},
+		"SHA-256": {"sha256", wso2Digest, wso2Salt, "$sha256" + salt + strings.TrimRight(wso2Digest, "=")},
+		"PBKDF2":  {"pbkdf2-sha256,i=10000", wso2PBKDF2, wso2Salt, "$pbkdf2-sha256$i=10000" + salt + strings.TrimRight(wso2PBKDF2, "=")},
+		"told by the row": {"sha256",
+			`{"algorithm":"PBKDF2","hash":"` + wso2PBKDF2 + `","properties":{"pbkdf2.iteration.count":"20000","pbkdf2.prf":"PBKDF2WithHmacSHA256"}}`,
+			wso2Salt, "$pbkdf2-sha256$i=20000" + salt + strings.TrimRight(wso2PBKDF2, "=")},
 		"another, told so": {"sha256", `{"algorithm":"BCRYPT","hash":"` + wso2PBKDF2 + `"}`, wso2Salt, ""},
 		"no salt":          {"sha256", wso2Digest, "", ""},
 		"MD5":              {"sha256", "4QrcOUm6Wau+VuBX8g+IPg==", wso2Salt, ""},
@@ -109,7 +114,9 @@ func TestUsersOfWSO2(t *testing.T) {
 		return strings.Join([]string{name, wso2Digest, wso2Salt, tenant, role, locked, `A\\"nn`}, "\t") + "\n"
 	}
 	w := &wso2{hash: "sha256"}
-	rows, err := readImportRows(t, "\ufeff"+head+row("ann", "1", "staff", "NULL")+row("ann", "1", "admin", "NULL")+row("ann", "1", "sales", "NULL")+row("bob", "1", "NULL", "true")+row("eve", "2", "staff", ""), w.readUsers)
+	rows, err := readImportRows(t,
+		"\ufeff"+head+row("ann", "1", "staff", "NULL")+row("ann", "1", "admin", "NULL")+row("ann", "1", "sales", "NULL")+
+			row("bob", "1", "NULL", "true")+row("eve", "2", "staff", ""), w.readUsers)
 	require.NoError(t, err)
 	var got []string
 	for _, r := range rows {
@@ -172,7 +179,8 @@ func FuzzImportWSO2(f *testing.F) {
 				_, err := json.Marshal(r.body)
 				require.NoError(t, err)
 				secret, _ := r.body["client_secret"].(string)
-				if len(secret) > 20 && strings.Contains(strings.Join(r.Details, " "), secret) && !strings.Contains(strings.Replace(text, secret, "", 1), secret) {
+				if len(secret) > 20 && strings.Contains(strings.Join(r.Details, " "), secret) &&
+					!strings.Contains(strings.Replace(text, secret, "", 1), secret) {
 					t.Fatalf("a secret is told: %q", r.Details)
 				}
 			}

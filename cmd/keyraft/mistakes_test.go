@@ -42,7 +42,9 @@ func listMistakes() []edit {
 	}
 	for _, api := range []string{"apis/shop", "apis/bank"} {
 		all = append(all, edit{"DELETE", api, ""}, edit{"PATCH", api, `{"enabled":false}`}, edit{"PATCH", api, `{"audience_access":{"roles":["bos"]}}`})
-		for _, rule := range [][3]string{{"DELETE", "/{id}", "pya"}, {"DELETE", "/:id", "pay"}, {"DELTE", "/{id}", "pay"}, {"DELETE", "/v1/{id}", "pay"}} {
+		for _, rule := range [][3]string{
+			{"DELETE", "/{id}", "pya"}, {"DELETE", "/:id", "pay"}, {"DELTE", "/{id}", "pay"}, {"DELETE", "/v1/{id}", "pay"},
+		} {
 			all = append(all, edit{"PATCH", api, `{` + resourcesWith(rule[0], rule[1], rule[2]) + `}`})
 		}
 	}
@@ -105,7 +107,8 @@ func (r *randomTenant) listAccess() (access []string) {
 		}
 		for _, audience := range []string{"shop", "bank"} {
 			form.Set("audience", audience)
-			token := apitest.NewClient(r.t, r.node.URL, apitest.BasicAuth(client, r.secrets[client])).Send("POST", "/t/"+r.name+"/oauth2/token", form)
+			token := apitest.NewClient(r.t, r.node.URL, apitest.BasicAuth(client, r.secrets[client])).Send("POST",
+				"/t/"+r.name+"/oauth2/token", form)
 			if token.Status == 401 { // further tries would be slowed down
 				delete(r.secrets, client)
 			}
@@ -116,7 +119,8 @@ func (r *randomTenant) listAccess() (access []string) {
 				access = append(access, fmt.Sprintf("%s gets %s for %s", who, item, audience))
 			}
 			for _, api := range []string{"shop", "bank"} {
-				if r.Send("POST", "explain", map[string]string{"token": token.Field("access_token"), "api": api, "method": "DELETE", "url": "/v1/7"}).JSON["accepted"] == true {
+				if r.Send("POST", "explain", map[string]string{"token": token.Field("access_token"), "api": api, "method": "DELETE", "url": "/v1/7"}).
+					JSON["accepted"] == true {
 					access = append(access, who+" deletes at "+api)
 				}
 			}
@@ -189,7 +193,10 @@ func TestMistakesNeverGiveAccess(t *testing.T) {
 func TestCommandsOfferToCreateWhatIsMissing(t *testing.T) {
 	t.Parallel()
 	e := startWatchedNode(t).inTenant(t, "shop")
-	create := []string{"api", "create", "orders", "--kind", "mcp", "--audience", "https://mcp.example/mcp", "--tool", "delete_order=order:admin", "--audience-access", "role:clerk"}
+	create := []string{
+		"api", "create", "orders", "--kind", "mcp", "--audience", "https://mcp.example/mcp", "--tool",
+		"delete_order=order:admin", "--audience-access", "role:clerk",
+	}
 	e.run(1, create...).says(`scope "order:admin"`, `role "clerk"`, "--create-missing")
 	for _, tt := range []struct {
 		answer string

@@ -32,7 +32,8 @@ func TestSecretsGoToFiles(t *testing.T) {
 	}{
 		{[]string{"client", "create", "--name", "a", "--secret-out", path("s")}, map[string]string{"s": "s3cr3t\n"}},
 		{[]string{"client", "create", "--name", "a", "--secret-out", path("s2"), "-o", "json"}, map[string]string{"s2": "s3cr3t\n"}},
-		{[]string{"gateway", "register", "edge1", "--credential-out", path("c"), "--gossip-key-out", path("g")}, map[string]string{"c": "krg_x\n", "g": "Z2s=\n"}},
+		{[]string{"gateway", "register", "edge1", "--credential-out", path("c"), "--gossip-key-out", path("g")},
+			map[string]string{"c": "krg_x\n", "g": "Z2s=\n"}},
 	} {
 		got := n.runCLI(t, cliCall{args: c.args})
 		require.Zero(t, got.code, "%v: %s", c.args, got.err)

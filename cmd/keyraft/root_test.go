@@ -115,7 +115,10 @@ func TestServer(t *testing.T) {
 			return result
 		}}
 	}
-	c := cliCall{args: []string{"server", "--dev", "--dev-tls=true", "--api-addr", "127.0.0.1:0", "--raft-trailing-logs", "9", "--outbound-allow", "10.0.0.0/8", "--outbound-allow", "10.1.0.0/16,fd00::/8"},
+	c := cliCall{args: []string{
+		"server", "--dev", "--dev-tls=true", "--api-addr", "127.0.0.1:0", "--raft-trailing-logs", "9",
+		"--outbound-allow", "10.0.0.0/8", "--outbound-allow", "10.1.0.0/16,fd00::/8",
+	},
 		env: map[string]string{"KEYRAFT_CONFIG": file, "KEYRAFT_LOG_LEVEL": "error", "KEYRAFT_RAFT_TRAILING_LOGS": "8"}, deps: serve(nil)}
 	r := c.run(t)
 	require.Zero(t, r.code, r.err)
@@ -157,7 +160,8 @@ func TestServerConfigErrors(t *testing.T) {
 		{"file, line, key and fix", cliCall{args: []string{"server", "--config", file}}, "keyraft: " + file + ":3: log_fromat: is not a setting; did you mean log_format?\n"},
 		{"a flag", cliCall{args: []string{"server", "--staleness-bound", "soon"}}, "keyraft: flag --staleness-bound: staleness_bound: \"soon\" is not a duration; write 10m, 1h30m or a number of seconds\n"},
 		{"a variable", cliCall{args: []string{"server"}, env: map[string]string{"KEYRAFT_API_ADDR": "9763"}}, "keyraft: environment KEYRAFT_API_ADDR: api_addr: \"9763\" is not host:port; write it as 127.0.0.1:9763 or [::1]:9763; port 0 picks a free one\n"},
-		{"a gateway's variable", cliCall{args: []string{"gateway", "--nodes", "http://a", "--credential-file", "c"}, env: map[string]string{"KEYRAFT_GATEWAY_FAIL_MODE": "ajar"}}, "keyraft: environment KEYRAFT_GATEWAY_FAIL_MODE: fail_mode: \"ajar\" is not known; use closed or open\n"},
+		{"a gateway's variable", cliCall{args: []string{"gateway", "--nodes", "http://a", "--credential-file", "c"},
+			env: map[string]string{"KEYRAFT_GATEWAY_FAIL_MODE": "ajar"}}, "keyraft: environment KEYRAFT_GATEWAY_FAIL_MODE: fail_mode: \"ajar\" is not known; use closed or open\n"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			tt.call.deps = never
@@ -190,7 +194,9 @@ func TestConfigCommands(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	bad, good, gateway := filepath.Join(dir, "bad.yaml"), filepath.Join(dir, "good.yaml"), filepath.Join(dir, "gateway.yaml")
-	for path, text := range map[string]string{bad: "log_format: xml\nnode_id: [a]\n", good: config.ServerExample(), gateway: config.GatewayExample()} {
+	for path, text := range map[string]string{
+		bad: "log_format: xml\nnode_id: [a]\n", good: config.ServerExample(), gateway: config.GatewayExample(),
+	} {
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 	}
 	secretEnv := map[string]string{"KEYRAFT_JOIN": "a:1", "KEYRAFT_JOIN_TOKEN": "krj1_hidden_secret"}
@@ -213,10 +219,16 @@ func TestConfigCommands(t *testing.T) {
 		{args: "config example -o json", shows: []string{`"key": "api_addr"`}},
 		{args: "config reference", shows: []string{"# Configuration", "KEYRAFT_GATEWAY_NODES"}},
 		{args: "config reference -o json", shows: []string{`"gateway": [`}},
-		{args: "config show --origin --config " + good + " --log-level debug", shows: []string{"flag --log-level", good + ":", "environment KEYRAFT_NODE_ID"}, env: map[string]string{"KEYRAFT_NODE_ID": "n9"}},
+		{
+			args:  "config show --origin --config " + good + " --log-level debug",
+			shows: []string{"flag --log-level", good + ":", "environment KEYRAFT_NODE_ID"}, env: map[string]string{"KEYRAFT_NODE_ID": "n9"},
+		},
 		{args: "config show --origin", env: secretEnv, shows: []string{"(hidden)", "environment KEYRAFT_JOIN_TOKEN"}},
 		{args: "config show --origin -o json", env: secretEnv, shows: []string{`"value": "(hidden)"`, `"origin": "env"`}},
-		{args: "config show --gateway", env: map[string]string{"KEYRAFT_GATEWAY_CONFIG": gateway}, shows: []string{"https://node1.example.com:9443,https://node2.example.com:9443"}},
+		{
+			args: "config show --gateway", env: map[string]string{"KEYRAFT_GATEWAY_CONFIG": gateway},
+			shows: []string{"https://node1.example.com:9443,https://node2.example.com:9443"},
+		},
 	} {
 		got := cliCall{args: strings.Fields(tt.args), env: tt.env}.run(t)
 		all := got.out + got.err

@@ -99,7 +99,8 @@ func TestSnapshotRestore(t *testing.T) {
 		{"without a terminal nobody is asked", snapshotCall("restore", good), done, true, 0, "epoch  2"},
 		{"a damaged file is not sent", snapshotCall("restore", bad, "--yes"), done, false, 1, "bad.snap can't be restored: the trailer is missing; nothing was sent"},
 		{"a file that is not there", snapshotCall("restore", filepath.Join(dir, "none"), "--yes"), done, false, 2, "name a snapshot file"},
-		{"a refusal is shown", snapshotCall("restore", good, "--yes"), fakeResponse{409, `{"detail":"another cluster's snapshot","field":"cluster"}`, nil}, true, 1, "cluster: another cluster's snapshot"},
+		{"a refusal is shown", snapshotCall("restore", good, "--yes"),
+			fakeResponse{409, `{"detail":"another cluster's snapshot","field":"cluster"}`, nil}, true, 1, "cluster: another cluster's snapshot"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			n := newFakeNode(t, map[string][]fakeResponse{"POST /admin/v1/cluster/snapshot": {tt.answer}})
@@ -110,7 +111,8 @@ func TestSnapshotRestore(t *testing.T) {
 			if (len(all) == 1) != tt.sent {
 				t.Fatalf("%d requests", len(all))
 			}
-			if tt.sent && (all[0].Body != snapshotText || all[0].Header.Get("Content-Type") != "application/octet-stream" || all[0].Header.Get("Content-Length") != "28") {
+			if tt.sent && (all[0].Body != snapshotText || all[0].Header.Get("Content-Type") != "application/octet-stream" ||
+				all[0].Header.Get("Content-Length") != "28") {
 				t.Errorf("sent %+v", all[0])
 			}
 		})

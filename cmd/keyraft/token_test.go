@@ -37,13 +37,21 @@ func TestTokenIssue(t *testing.T) {
 		authorization string
 		form          url.Values
 	}{
-		{name: "basic, both parts form-encoded", args: []string{"--client-id", "or ders", "--client-secret-file", file, "--scope", "read", "--resource", "https://a", "--resource", "https://b", "--audience", "api"},
-			authorization: basic, form: url.Values{"grant_type": {"client_credentials"}, "scope": {"read"}, "resource": {"https://a", "https://b"}, "audience": {"api"}}},
+		{name: "basic, both parts form-encoded", args: []string{
+			"--client-id", "or ders", "--client-secret-file", file, "--scope", "read", "--resource", "https://a",
+			"--resource", "https://b", "--audience", "api",
+		},
+			authorization: basic, form: url.Values{
+				"grant_type": {"client_credentials"}, "scope": {"read"}, "resource": {"https://a", "https://b"}, "audience": {"api"},
+			}},
 		{name: "from variables", env: map[string]string{"KEYRAFT_CLIENT_ID": "or ders", "KEYRAFT_CLIENT_SECRET": "p:ss w/rd"},
 			authorization: basic, form: url.Values{"grant_type": {"client_credentials"}}},
 		{name: "post", args: []string{"--client-id", "orders", "--client-secret", "x", "--auth-method", "post"},
 			form: url.Values{"grant_type": {"client_credentials"}, "client_id": {"orders"}, "client_secret": {"x"}}},
-		{name: "a public client", args: []string{"--client-id", "orders"}, form: url.Values{"grant_type": {"client_credentials"}, "client_id": {"orders"}}},
+		{
+			name: "a public client", args: []string{"--client-id", "orders"},
+			form: url.Values{"grant_type": {"client_credentials"}, "client_id": {"orders"}},
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			n := newFakeNode(t, map[string][]fakeResponse{"POST /oauth2/token": {{200, tokenResponseJSON, nil}}})
@@ -135,7 +143,8 @@ func signTestJWT(t *testing.T, claims map[string]any) (token, jwks string) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
-	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256, Key: key}, (&jose.SignerOptions{}).WithType("at+jwt").WithHeader("kid", "k1"))
+	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256, Key: key},
+		(&jose.SignerOptions{}).WithType("at+jwt").WithHeader("kid", "k1"))
 	require.NoError(t, err)
 	payload, err := json.Marshal(claims)
 	require.NoError(t, err)
@@ -152,7 +161,9 @@ func signTestJWT(t *testing.T, claims map[string]any) (token, jwks string) {
 func TestTokenInspect(t *testing.T) {
 	t.Parallel()
 	now := time.Now().Unix()
-	token, jwks := signTestJWT(t, map[string]any{"iss": "https://a", "sub": "orders", "aud": "api", "jti": "j1", "iat": now, "exp": now + 3599})
+	token, jwks := signTestJWT(t, map[string]any{
+		"iss": "https://a", "sub": "orders", "aud": "api", "jti": "j1", "iat": now, "exp": now + 3599,
+	})
 	old, oldKeys := signTestJWT(t, map[string]any{"iss": "https://a", "sub": "orders", "iat": now - 7200, "exp": now - 3600})
 	_, otherKeys := signTestJWT(t, map[string]any{})
 	dir := t.TempDir()
@@ -172,11 +183,18 @@ func TestTokenInspect(t *testing.T) {
 		shows []string
 		asks  bool
 	}{
-		{name: "alone it is not verified", args: []string{token}, shows: []string{"NOT verified: anybody could have written this", "valid for 59m", "sub  orders", "alg  ES256"}},
+		{
+			name: "alone it is not verified", args: []string{token}, shows: []string{
+				"NOT verified: anybody could have written this", "valid for 59m", "sub  orders", "alg  ES256",
+			},
+		},
 		{name: "KEYRAFT_ADDR alone asks nobody", args: []string{"-"}, stdin: token + "\n", shows: []string{"NOT verified"}},
 		{name: "with the keys it is", args: []string{token, "--jwks", keys}, shows: []string{"signature verified with key k1"}},
 		{name: "with a node too", args: []string{token, "--addr", n.URL}, shows: []string{"signature verified with key k1"}, asks: true},
-		{name: "with a URL too", args: []string{token, "--jwks", n.URL + "/keys?x=1"}, shows: []string{"signature verified with key k1"}, asks: true},
+		{
+			name: "with a URL too", args: []string{token, "--jwks", n.URL + "/keys?x=1"},
+			shows: []string{"signature verified with key k1"}, asks: true,
+		},
 		{name: "another's keys", args: []string{token, "--jwks", otherFile}, code: 1, shows: []string{"NOT verified: the token's signature does not verify"}},
 		{name: "expired, though signed", args: []string{old, "--jwks", oldFile}, code: 1, shows: []string{"signature verified", "EXPIRED 1h0m"}},
 		{name: "expired is shown without keys as well", args: []string{old}, shows: []string{"EXPIRED 1h0m"}},
@@ -227,7 +245,9 @@ func TestIntrospectAsClient(t *testing.T) {
 
 // FuzzInspect: no text makes the decoder panic, and nothing unsigned is verified.
 func FuzzInspect(f *testing.F) {
-	for _, seed := range []string{"", "a.b.c", "eyJhbGciOiJub25lIn0.e30.", "eyJhbGciOiJFUzI1NiJ9.eyJleHAiOjFlMzA4fQ.AA", "e30.e30.e30", "bnVsbA.W10.x", strings.Repeat(".", 9)} {
+	for _, seed := range []string{
+		"", "a.b.c", "eyJhbGciOiJub25lIn0.e30.", "eyJhbGciOiJFUzI1NiJ9.eyJleHAiOjFlMzA4fQ.AA", "e30.e30.e30", "bnVsbA.W10.x", strings.Repeat(".", 9),
+	} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, token string) {

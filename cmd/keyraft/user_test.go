@@ -44,7 +44,8 @@ func TestUserPassword(t *testing.T) {
 		{"from a file", "", []string{"set-password", "u1", "--password-file", good}, 0, ""},
 		{"none, without a terminal", "", []string{"set-password", "u1"}, 2, "--password-file"},
 		{"an empty one", "\n", []string{"set-password", "u1", "--password-file", "-"}, 2, "empty"},
-		{"one that is no password", strings.Repeat("x", 5000), []string{"set-password", "u1", "--password-file", "-"}, 2, "too large for a password"},
+		{"one that is no password", strings.Repeat("x", 5000), []string{"set-password", "u1", "--password-file", "-"},
+			2, "too large for a password"},
 		{"as an argument", "", []string{"create", "alice", "--set", "password=secret-of-alice"}, 2, "other users of this machine"},
 		{"standard input for two things", "", []string{"create", "alice", "--file", "-", "--password-file", "-"}, 2, "both"},
 	} {

@@ -30,7 +30,10 @@ func TestContract(t *testing.T) {
 				Endpoints: keymanagers.Endpoints{Token: base + "/oauth2/token", Revoke: base + "/oauth2/revoke"},
 			}
 		},
-		Client:  keymanagers.Client{GrantTypes: []string{"client_credentials", "authorization_code"}, RedirectURIs: []string{"https://app.example/cb"}, Scopes: []string{"orders"}},
+		Client: keymanagers.Client{
+			GrantTypes: []string{"client_credentials", "authorization_code"}, RedirectURIs: []string{"https://app.example/cb"},
+			Scopes: []string{"orders"},
+		},
 		Changed: func(c *keymanagers.Client) { c.RedirectURIs = []string{"https://app.example/cb2"} },
 		Foreign: func(_ *testing.T, id string) func() bool {
 			return s.clients.WatchField(id, "logo_uri", "https://app.example/logo")
@@ -52,7 +55,8 @@ func (s *fakeHydra) routes() http.Handler {
 	mux.HandleFunc("/oauth2/token", s.HandleToken)
 	mux.HandleFunc("/oauth2/revoke", s.HandleRevoke)
 	mux.HandleFunc("POST /admin/clients", s.requireAdmin(func(w http.ResponseWriter, r *http.Request) {
-		body := contract.ReadBody(s.t, r, "client_id!", "client_name!", "grant_types!", "redirect_uris!", "scope!", "token_endpoint_auth_method!", "access_token_strategy")
+		body := contract.ReadBody(s.t, r, "client_id!", "client_name!", "grant_types!", "redirect_uris!",
+			"scope!", "token_endpoint_auth_method!", "access_token_strategy")
 		id := body["client_id"].(string)
 		if _, there := s.clients.Get(id); there {
 			contract.WriteError(w, http.StatusConflict, "Unable to insert or update resource because a resource with that value exists already", "")

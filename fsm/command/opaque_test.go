@@ -24,8 +24,10 @@ func mustMarshalProto(t *testing.T, c *IssueOpaque) []byte {
 
 func opaqueCommand(subject string) *IssueOpaque {
 	return &IssueOpaque{
-		Hash:             bytes.Repeat([]byte{7}, 32),
-		Token:            &state.OpaqueToken{Tenant: "default", Id: "id", Subject: subject, Audience: []string{"a", "b"}, ExpiresAt: 1 << 40, Issuer: strings.Repeat("i", 120)},
+		Hash: bytes.Repeat([]byte{7}, 32),
+		Token: &state.OpaqueToken{
+			Tenant: "default", Id: "id", Subject: subject, Audience: []string{"a", "b"}, ExpiresAt: 1 << 40, Issuer: strings.Repeat("i", 120),
+		},
 		ClientGeneration: 300, TenantGeneration: 5,
 	}
 }

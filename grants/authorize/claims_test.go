@@ -35,7 +35,10 @@ func TestClaimsParameter(t *testing.T) {
 		{name: "one user twice", claims: `{"id_token":{"sub":{"value":"u2"}},"userinfo":{"sub":{"value":"u2"}}}`, subject: "u2", acr: "1"},
 		{name: "two users", claims: `{"id_token":{"sub":{"value":"u2"}},"userinfo":{"sub":{"value":"u3"}}}`, refused: true},
 		{name: "a class of login", claims: `{"id_token":{"acr":{"essential":true,"values":["1","2"]}}}`, acr: "1 2"},
-		{name: "too many classes", claims: `{"id_token":{"acr":{"values":["` + strings.Join(strings.Fields("a b c d e f g h i j k l m n o p"), `","`) + `"]}}}`, refused: true},
+		{
+			name:   "too many classes",
+			claims: `{"id_token":{"acr":{"values":["` + strings.Join(strings.Fields("a b c d e f g h i j k l m n o p"), `","`) + `"]}}}`, refused: true,
+		},
 		{name: "a name twice", claims: `{"userinfo":{},"userinfo":{}}`, refused: true},
 		{name: "10 MB", claims: `{"userinfo":{"a":{"value":"` + strings.Repeat("x", 10<<20) + `"}}}`, refused: true},
 		{name: "10 000 deep", claims: strings.Repeat("[", 10_000) + strings.Repeat("]", 10_000), refused: true},
@@ -43,7 +46,8 @@ func TestClaimsParameter(t *testing.T) {
 		r := &state.AuthorizationRequest{AcrValues: defaults[:1:1]}
 		refusal := parseJSONParams(r, nil, nil, claimsForm(tt.claims))
 		assert.Equal(t, tt.refused, refusal != nil, "%s: %v", tt.name, refusal)
-		if refusal == nil && (r.GetHintSubject() != tt.subject || strings.Join(r.GetAcrValues(), " ") != tt.acr || string(r.GetClaims()) != tt.claims) {
+		if refusal == nil && (r.GetHintSubject() != tt.subject || strings.Join(r.GetAcrValues(), " ") != tt.acr ||
+			string(r.GetClaims()) != tt.claims) {
 			t.Errorf("%s: %v", tt.name, r)
 		}
 	}

@@ -21,7 +21,9 @@ func (w *testEnv) putConsent(scopes ...string) {
 	if old, err := w.FSM.View().Consent("default", "u1", "asks"); err == nil {
 		expect = old.GetGeneration()
 	}
-	w.MustPropose(w.t, &command.PutConsent{Expect: expect, Consent: &state.Consent{Tenant: "default", User: "u1", ClientId: "asks", Scopes: scopes}})
+	w.MustPropose(w.t, &command.PutConsent{
+		Expect: expect, Consent: &state.Consent{Tenant: "default", User: "u1", ClientId: "asks", Scopes: scopes},
+	})
 }
 
 // TestWhatWasJustAllowedIsNotAskedAgain checks that a consent just given satisfies a client that always
@@ -30,14 +32,17 @@ func TestWhatWasJustAllowedIsNotAskedAgain(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.MustPropose(t, &command.PutClient{Client: &state.Client{
-		Tenant: "default", Id: "asks", AuthMethod: "none", GrantTypes: []string{"authorization_code"}, RedirectUris: []string{callback}, Scopes: []string{"read", "openid"},
+		Tenant: "default", Id: "asks", AuthMethod: "none", GrantTypes: []string{"authorization_code"},
+		RedirectUris: []string{callback}, Scopes: []string{"read", "openid"},
 	}})
-	r := must(w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", validRequest("client_id", "asks", "scope", "read", "prompt", "consent")))(t)
+	r := must(w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default",
+		validRequest("client_id", "asks", "scope", "read", "prompt", "consent")))(t)
 	w.putConsent("read")
 	require.Equal(t, authorize.Consent, w.mustNextStep(r, w.who), "prompt=consent asks nobody")
 	require.NoError(t, w.svc.Engine.MarkConsented(w.FSM.View(), r, w.who.User))
 	assert.Equal(t, authorize.Done, w.mustNextStep(r, w.who), "what was just allowed is asked once more")
-	other := must(w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", validRequest("client_id", "asks", "scope", "read", "prompt", "consent")))(t)
+	other := must(w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default",
+		validRequest("client_id", "asks", "scope", "read", "prompt", "consent")))(t)
 	assert.Equal(t, authorize.Consent, w.mustNextStep(other, w.who), "another request is not asked about")
 	w.MustPropose(t, &command.DeleteConsent{Tenant: "default", User: "u1", ClientId: "asks"})
 	assert.Equal(t, authorize.Consent, w.mustNextStep(r, w.who), "what was taken back is given")
@@ -78,7 +83,8 @@ func TestAPasswordThatMustBeChangedAtTheGate(t *testing.T) {
 		return r
 	}
 	assert.Equal(t, authorize.Login, w.mustNextStep(parse(), w.who), "a session by that password is enough")
-	assert.Equal(t, authorize.Login, w.mustNextStep(w.svc.Engine.NewPageRequest(w.FSM.View(), "default", "/account", -1), w.who), "a session by that password is enough")
+	assert.Equal(t, authorize.Login, w.mustNextStep(w.svc.Engine.NewPageRequest(w.FSM.View(), "default", "/account", -1), w.who),
+		"a session by that password is enough")
 	_, err = w.svc.Engine.Next(w.FSM.View(), parse("prompt", "none"), w.who)
 	w.assertError("prompt=none", err, oauth.LoginRequired)
 	w.who = w.signInWith("pop", "mfa")

@@ -16,7 +16,9 @@ import (
 func (w *testEnv) setTenantSettings(s *state.TenantSettings) {
 	w.t.Helper()
 	old, _ := w.FSM.View().Tenant("default")
-	w.MustPropose(w.t, &command.PutTenant{Tenant: &state.Tenant{Id: "default", DisplayName: old.GetDisplayName(), Settings: s}, Expect: old.GetGeneration()})
+	w.MustPropose(w.t, &command.PutTenant{
+		Tenant: &state.Tenant{Id: "default", DisplayName: old.GetDisplayName(), Settings: s}, Expect: old.GetGeneration(),
+	})
 }
 
 // TestWhatATenantDemands checks that tenant-wide requirements apply to a client whose registration has none
@@ -25,10 +27,13 @@ func TestWhatATenantDemands(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.MustPropose(t, &command.PutClient{Client: &state.Client{
-		Tenant: "default", Id: "web", AuthMethod: "client_secret_basic", GrantTypes: []string{"authorization_code"}, RedirectUris: []string{callback}, Scopes: []string{"openid"}, SkipConsent: true,
+		Tenant: "default", Id: "web", AuthMethod: "client_secret_basic", GrantTypes: []string{"authorization_code"},
+		RedirectUris: []string{callback}, Scopes: []string{"openid"}, SkipConsent: true,
 	}})
 	request := func(more ...string) form {
-		return validRequest(append([]string{"client_id", "web", "scope", "openid", "code_challenge", "", "code_challenge_method", ""}, more...)...)
+		return validRequest(append([]string{
+			"client_id", "web", "scope", "openid", "code_challenge", "", "code_challenge_method", "",
+		}, more...)...)
 	}
 	parse := func(f form) error {
 		_, err := w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", f)
@@ -65,10 +70,12 @@ func TestPlainChallenge(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.MustPropose(t, &command.PutClient{Client: &state.Client{
-		Tenant: "default", Id: "old", AuthMethod: "none", GrantTypes: []string{"authorization_code"}, RedirectUris: []string{callback}, Scopes: []string{"openid"}, SkipConsent: true, PkcePlainAllowed: true,
+		Tenant: "default", Id: "old", AuthMethod: "none", GrantTypes: []string{"authorization_code"},
+		RedirectUris: []string{callback}, Scopes: []string{"openid"}, SkipConsent: true, PkcePlainAllowed: true,
 	}})
 	parse := func(client, value, method string) error {
-		_, err := w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", validRequest("client_id", client, "scope", "openid", "code_challenge", value, "code_challenge_method", method))
+		_, err := w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default",
+			validRequest("client_id", client, "scope", "openid", "code_challenge", value, "code_challenge_method", method))
 		return err
 	}
 	w.assertError("where the tenant has it off", parse("old", verifier, "plain"), oauth.InvalidRequest)

@@ -17,7 +17,9 @@ import (
 func (w *testEnv) enrollTOTP() {
 	w.t.Helper()
 	w.AdvanceClock(time.Second)
-	w.MustPropose(w.t, &command.PutCredential{Credential: &state.Credential{Tenant: "default", User: "u1", Id: "t1", Kind: state.KindTOTP, Sealed: []byte("sealed")}})
+	w.MustPropose(w.t, &command.PutCredential{
+		Credential: &state.Credential{Tenant: "default", User: "u1", Id: "t1", Kind: state.KindTOTP, Sealed: []byte("sealed")},
+	})
 	w.AdvanceClock(time.Second)
 }
 

@@ -57,8 +57,9 @@ func newTestEnv(t testing.TB) *testEnv {
 	}
 	for _, id := range []string{"spa", "other"} {
 		n.MustPropose(t, &command.PutClient{Client: &state.Client{
-			Tenant: "default", Id: id, AuthMethod: "none", GrantTypes: []string{"authorization_code", "refresh_token"}, RedirectUris: []string{callback, "http://127.0.0.1/cb", "com.example.app:/cb"},
-			Scopes: []string{"openid", "offline_access", "read"}, SkipConsent: true,
+			Tenant: "default", Id: id, AuthMethod: "none", GrantTypes: []string{"authorization_code", "refresh_token"},
+			RedirectUris: []string{callback, "http://127.0.0.1/cb", "com.example.app:/cb"},
+			Scopes:       []string{"openid", "offline_access", "read"}, SkipConsent: true,
 		}})
 	}
 	w.signIn()
@@ -79,7 +80,8 @@ func (w *testEnv) signIn() {
 	user, err := w.FSM.View().User("default", "u1")
 	require.NoError(w.t, err)
 	w.MustPropose(w.t, &command.PutSession{UserGeneration: user.GetGeneration(), Session: &state.Session{
-		Tenant: "default", Id: "s1", User: "u1", Secret: make([]byte, 32), AuthTime: w.Now().Unix(), Amr: []string{"pwd"}, Acr: authorize.ACRPassword, ExpiresAt: w.Now().Unix() + 7200,
+		Tenant: "default", Id: "s1", User: "u1", Secret: make([]byte, 32), AuthTime: w.Now().Unix(),
+		Amr: []string{"pwd"}, Acr: authorize.ACRPassword, ExpiresAt: w.Now().Unix() + 7200,
 	}})
 	w.who = authorize.CurrentLogin{Session: must(w.FSM.View().Session("default", "s1"))(w.t), User: user}
 }
@@ -178,7 +180,10 @@ func TestWhatARequestMayAsk(t *testing.T) {
 		{name: "a token response", form: validRequest("response_type", "token"), told: true, code: oauth.UnsupportedResponseType},
 		{name: "no response type", form: validRequest("response_type", ""), told: true, code: oauth.InvalidRequest},
 		{name: "an unknown mode", form: validRequest("response_mode", "web_message"), told: true, code: oauth.InvalidRequest},
-		{name: "no challenge of a public client", form: validRequest("code_challenge", "", "code_challenge_method", ""), told: true, code: oauth.InvalidRequest},
+		{
+			name: "no challenge of a public client", form: validRequest("code_challenge", "", "code_challenge_method",
+				""), told: true, code: oauth.InvalidRequest,
+		},
 		{name: "a short challenge", form: validRequest("code_challenge", "abc"), told: true, code: oauth.InvalidRequest},
 		{name: "plain", form: validRequest("code_challenge_method", "plain"), told: true, code: oauth.InvalidRequest},
 		{name: "no method, which means plain", form: validRequest("code_challenge_method", ""), told: true, code: oauth.InvalidRequest},
@@ -189,11 +194,17 @@ func TestWhatARequestMayAsk(t *testing.T) {
 		{name: "max_age that is no number", form: validRequest("max_age", "-1"), told: true, code: oauth.InvalidRequest},
 		{name: "a request object", form: validRequest("request", "e30.e30."), told: true, code: oauth.RequestNotSupported},
 		{name: "claims that are no object", form: validRequest("claims", "[]"), told: true, code: oauth.InvalidRequest},
-		{name: "deep claims", form: validRequest("claims", `{"a":`+strings.Repeat("[", 50)+strings.Repeat("]", 50)+"}"), told: true, code: oauth.InvalidRequest},
+		{
+			name: "deep claims", form: validRequest("claims", `{"a":`+strings.Repeat("[", 50)+strings.Repeat("]", 50)+"}"),
+			told: true, code: oauth.InvalidRequest,
+		},
 		{name: "a scope beyond", form: validRequest("scope", "openid admin"), told: true, code: oauth.InvalidScope},
 		{name: "an unregistered resource", form: validRequest("resource", "https://api.example"), told: true, code: oauth.InvalidTarget},
 		{name: "details", form: validRequest("authorization_details", "[]"), told: true, code: oauth.InvalidAuthorizationDetails},
-		{name: "a form post to an application's own scheme is no page", form: validRequest("redirect_uri", "com.example.app:/cb", "response_mode", "form_post"), told: true, code: oauth.InvalidRequest},
+		{
+			name: "a form post to an application's own scheme is no page", form: validRequest("redirect_uri",
+				"com.example.app:/cb", "response_mode", "form_post"), told: true, code: oauth.InvalidRequest,
+		},
 		{name: "a request_uri of nobody's", form: validRequest("request_uri", "urn:ietf:params:oauth:request_uri:x"), code: oauth.InvalidRequestURI},
 	}
 	for _, tt := range tests {
@@ -214,7 +225,12 @@ func TestWhatARequestMayAsk(t *testing.T) {
 func TestWhatItsUserMustDo(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
-	w.MustPropose(t, &command.PutClient{Client: &state.Client{Tenant: "default", Id: "asks", AuthMethod: "none", GrantTypes: []string{"authorization_code"}, RedirectUris: []string{callback}, Scopes: []string{"read"}}})
+	w.MustPropose(t, &command.PutClient{
+		Client: &state.Client{
+			Tenant: "default", Id: "asks", AuthMethod: "none", GrantTypes: []string{"authorization_code"},
+			RedirectUris: []string{callback}, Scopes: []string{"read"},
+		},
+	})
 	w.AdvanceClock(10 * time.Minute)
 	next := func(who authorize.CurrentLogin, pairs ...string) (authorize.Step, error) {
 		v := w.FSM.View()
@@ -242,7 +258,10 @@ func TestWhatItsUserMustDo(t *testing.T) {
 		{name: "a second factor", who: w.who, pairs: []string{"acr_values", authorize.ACRFactors}, step: authorize.Factor},
 		{name: "consent asked anew", who: w.who, pairs: []string{"prompt", "consent"}, step: authorize.Consent},
 		{name: "a client that needs consent", who: w.who, pairs: []string{"client_id", "asks", "scope", "read"}, step: authorize.Consent},
-		{name: "consent, and no page", who: w.who, pairs: []string{"client_id", "asks", "scope", "read", "prompt", "none"}, code: oauth.ConsentRequired},
+		{
+			name: "consent, and no page", who: w.who, pairs: []string{"client_id", "asks", "scope", "read", "prompt", "none"},
+			code: oauth.ConsentRequired,
+		},
 	}
 	for _, tt := range tests {
 		step, err := next(tt.who, tt.pairs...)
@@ -263,7 +282,8 @@ func TestAFlowBelongsToItsBrowser(t *testing.T) {
 	assert.Equal(t, callback, back.GetRedirectUri())
 	code := w.mustGetCode()
 	for name, try := range map[string][3]string{
-		"another browser": {"default", flow, "theirs"}, "another tenant": {"acme", flow, "mine"}, "a code": {"default", code, "mine"}, "nothing": {"default", "", "mine"},
+		"another browser": {"default", flow, "theirs"}, "another tenant": {"acme", flow, "mine"},
+		"a code": {"default", code, "mine"}, "nothing": {"default", "", "mine"},
 	} {
 		_, err := w.svc.Engine.OpenFlow(v, try[0], try[1], try[2])
 		assert.Error(t, err, "%s opens it", name)
@@ -287,7 +307,10 @@ func TestPushedRequests(t *testing.T) {
 	w.assertError("another client", err, oauth.InvalidRequestURI)
 	_, err = w.svc.Engine.Push(t.Context(), v, client, validRequest("request_uri", uri))
 	w.assertError("a pushed request_uri", err, oauth.InvalidRequest)
-	unused := form{"client_id": {"spa"}, "request_uri": {must(w.svc.Engine.SealPushed(v, must(w.svc.Engine.Push(t.Context(), v, client, validRequest()))(t)))(t)}}
+	unused := form{
+		"client_id":   {"spa"},
+		"request_uri": {must(w.svc.Engine.SealPushed(v, must(w.svc.Engine.Push(t.Context(), v, client, validRequest()))(t)))(t)},
+	}
 	w.AdvanceClock((authorize.PushedLifetime - 1) * time.Second)
 	must(w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", unused))(t)
 	w.AdvanceClock(time.Second)
@@ -315,7 +338,9 @@ func TestCodes(t *testing.T) {
 	w.assertError("the challenge itself", err, oauth.InvalidRequest)
 	_, err = w.redeem("spa", code, "code_verifier", "")
 	w.assertError("no verifier", err, oauth.InvalidGrant)
-	for name, other := range map[string]string{"cut": code[:len(code)-1], "longer": code + "A", "with a line end": code + "\n", "empty inside": code[:10] + code[11:]} {
+	for name, other := range map[string]string{
+		"cut": code[:len(code)-1], "longer": code + "A", "with a line end": code + "\n", "empty inside": code[:10] + code[11:],
+	} {
 		_, err = w.redeem("spa", other)
 		w.assertError("a code "+name, err, oauth.InvalidGrant)
 	}
@@ -342,7 +367,12 @@ func TestACodeIsOfItsClientsLife(t *testing.T) {
 	old, _ := w.FSM.View().Client("default", "spa")
 	w.MustPropose(t, &command.DeleteClient{Tenant: "default", Id: "spa"})
 	w.AdvanceClock(time.Second)
-	w.MustPropose(t, &command.PutClient{Client: &state.Client{Tenant: "default", Id: "spa", AuthMethod: "none", GrantTypes: old.GetGrantTypes(), RedirectUris: old.GetRedirectUris(), Scopes: old.GetScopes(), SkipConsent: true}})
+	w.MustPropose(t, &command.PutClient{
+		Client: &state.Client{
+			Tenant: "default", Id: "spa", AuthMethod: "none", GrantTypes: old.GetGrantTypes(),
+			RedirectUris: old.GetRedirectUris(), Scopes: old.GetScopes(), SkipConsent: true,
+		},
+	})
 	_, err := w.redeem("spa", code)
 	w.assertError("TOK-20", err, oauth.InvalidGrant)
 }
@@ -422,12 +452,17 @@ func TestConsentIsHeldToItsScope(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	spa, _ := w.FSM.View().Client("default", "spa")
-	asks := &state.Client{Tenant: "default", Id: "spa", AuthMethod: "none", GrantTypes: spa.GetGrantTypes(), RedirectUris: spa.GetRedirectUris(), Scopes: spa.GetScopes()}
+	asks := &state.Client{
+		Tenant: "default", Id: "spa", AuthMethod: "none", GrantTypes: spa.GetGrantTypes(),
+		RedirectUris: spa.GetRedirectUris(), Scopes: spa.GetScopes(),
+	}
 	code := w.mustGetCode()
 	w.MustPropose(t, &command.PutClient{Client: asks, Expect: spa.GetGeneration()})
 	_, err := w.redeem("spa", code)
 	w.assertError("no consent", err, oauth.InvalidGrant)
-	w.MustPropose(t, &command.PutConsent{Consent: &state.Consent{Tenant: "default", User: "u1", ClientId: "spa", Scopes: []string{"openid", "offline_access", "read"}}})
+	w.MustPropose(t, &command.PutConsent{
+		Consent: &state.Consent{Tenant: "default", User: "u1", ClientId: "spa", Scopes: []string{"openid", "offline_access", "read"}},
+	})
 	token := string(must(w.redeem("spa", code))(t).Refresh) // the rejection did not consume the code
 	w.MustPropose(t, &command.DeleteConsent{Tenant: "default", User: "u1", ClientId: "spa"})
 	_, err = w.refresh("spa", token)

@@ -26,12 +26,14 @@ func TestAHintSignsNobodyIn(t *testing.T) {
 	strange := string(must(foreign.redeem("spa", foreign.mustGetCode()))(t).ID)
 	parts := strings.Split(good, ".")
 	none := base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"none","typ":"JWT"}`)) + "." + parts[1] + "."
-	forged := parts[0] + "." + base64.RawURLEncoding.EncodeToString([]byte(strings.Replace(payloadOf(t, parts[1]), `"sub":"`, `"sub":"x`, 1))) + "." + parts[2]
+	forged := parts[0] + "." +
+		base64.RawURLEncoding.EncodeToString([]byte(strings.Replace(payloadOf(t, parts[1]), `"sub":"`, `"sub":"x`, 1))) + "." + parts[2]
 
 	w.MustPropose(t, &command.PutUser{User: &state.User{Tenant: "default", Id: "u2", Username: "bob", Key: "bob"}})
 	bob := must(w.FSM.View().User("default", "u2"))(t)
 	w.MustPropose(t, &command.PutSession{UserGeneration: bob.GetGeneration(), Session: &state.Session{
-		Tenant: "default", Id: "s9", User: "u2", Secret: make([]byte, 32), AuthTime: w.Now().Unix(), Amr: []string{"pwd"}, Acr: authorize.ACRPassword, ExpiresAt: w.Now().Unix() + 9000,
+		Tenant: "default", Id: "s9", User: "u2", Secret: make([]byte, 32), AuthTime: w.Now().Unix(),
+		Amr: []string{"pwd"}, Acr: authorize.ACRPassword, ExpiresAt: w.Now().Unix() + 9000,
 	}})
 	other := authorize.CurrentLogin{Session: must(w.FSM.View().Session("default", "s9"))(t), User: bob}
 
@@ -44,7 +46,8 @@ func TestAHintSignsNobodyIn(t *testing.T) {
 		return w.svc.Engine.Next(v, r, who)
 	}
 	bad := map[string]string{
-		"of another issuer": strange, "of alg none": none, "that is forged": forged, "of another client": others, "that is cut": good[:len(good)-2], "that is no JWT": "alice",
+		"of another issuer": strange, "of alg none": none, "that is forged": forged, "of another client": others,
+		"that is cut": good[:len(good)-2], "that is no JWT": "alice",
 		"that is an access token": string(answer.Token), "that is a refresh token": string(answer.Refresh),
 	}
 	for name, hint := range bad {
@@ -75,7 +78,8 @@ func TestAHintSignsNobodyIn(t *testing.T) {
 	hold("fresh")
 	w.AdvanceClock(90 * time.Minute)
 	hold("expired")
-	_, err := w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", validRequest("id_token_hint", good, "claims", `{"id_token":{"sub":{"value":"u2"}}}`))
+	_, err := w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default",
+		validRequest("id_token_hint", good, "claims", `{"id_token":{"sub":{"value":"u2"}}}`))
 	w.assertError("a hint and claims that name two users", err, oauth.LoginRequired)
 }
 

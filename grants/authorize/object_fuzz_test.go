@@ -32,8 +32,10 @@ func FuzzRequestObject(f *testing.F) {
 	add(nil)
 	f.Add(header, string(must(json.Marshal(w.requestObject(nil)))(f)), false)
 	for name, values := range map[string][]any{
-		"aud": {"https://other.example", []string{"https://other.example", testnode.Issuer}, nil}, "iss": {"spa"}, "client_id": {"spa", nil}, "sub": {"signed"},
-		"exp": {nil, 1, 1 << 60}, "nbf": {1}, "request": {"x"}, "request_uri": {"urn:x"}, "redirect_uri": {"https://evil.example"}, "state": {7}, "claims": {map[string]any{"userinfo": nil}},
+		"aud": {"https://other.example", []string{"https://other.example", testnode.Issuer}, nil}, "iss": {"spa"},
+		"client_id": {"spa", nil}, "sub": {"signed"},
+		"exp": {nil, 1, 1 << 60}, "nbf": {1}, "request": {"x"}, "request_uri": {"urn:x"},
+		"redirect_uri": {"https://evil.example"}, "state": {7}, "claims": {map[string]any{"userinfo": nil}},
 	} {
 		for _, value := range values {
 			add(map[string]any{name: value})
@@ -49,7 +51,9 @@ func FuzzRequestObject(f *testing.F) {
 			}
 			text = text[:len(text)-5] + string(last) + text[len(text)-4:]
 		}
-		outside := form{"client_id": {"signed"}, "request": {text}, "scope": {"read"}, "redirect_uri": {callback}, "state": {"outside"}, "prompt": {"none"}}
+		outside := form{
+			"client_id": {"signed"}, "request": {text}, "scope": {"read"}, "redirect_uri": {callback}, "state": {"outside"}, "prompt": {"none"},
+		}
 		r, err := w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", outside)
 		var failure *authorize.Failure
 		if err != nil {
@@ -78,7 +82,8 @@ func FuzzRequestObject(f *testing.F) {
 		assert.LessOrEqual(t, end, now+3700)
 		assert.False(t, has("request", "x"))
 		assert.False(t, has("request_uri", "urn:x"))
-		if text, _ := said["state"].(string); r.GetState() == "outside" && text != "outside" || !clients.RedirectMatches([]string{callback}, r.GetRedirectUri()) || slices.Contains(r.GetPrompt(), "none") && !has("prompt", "none") {
+		if text, _ := said["state"].(string); r.GetState() == "outside" && text != "outside" ||
+			!clients.RedirectMatches([]string{callback}, r.GetRedirectUri()) || slices.Contains(r.GetPrompt(), "none") && !has("prompt", "none") {
 			t.Errorf("of %s came %v", payload, r)
 		}
 	})

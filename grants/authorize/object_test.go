@@ -64,7 +64,8 @@ func (w *testEnv) requestObject(change map[string]any) map[string]any {
 	now := w.Now().Unix()
 	o := map[string]any{
 		"iss": "signed", "aud": testnode.Issuer, "exp": now + 60, "nbf": now, "jti": "j1", "client_id": "signed", "redirect_uri": callback,
-		"response_type": "code", "scope": "openid read", "state": "inside", "nonce": "n2", "code_challenge": pkceChallenge(), "code_challenge_method": "S256",
+		"response_type": "code", "scope": "openid read", "state": "inside", "nonce": "n2",
+		"code_challenge": pkceChallenge(), "code_challenge_method": "S256",
 		"max_age": 600, "claims": map[string]any{"userinfo": map[string]any{"name": nil}},
 	}
 	maps.Copy(o, change)
@@ -100,7 +101,8 @@ func TestRequestObjects(t *testing.T) {
 		}
 		return f
 	}
-	r := must(w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", outside(good(nil), "scope", "admin", "redirect_uri", "https://evil.example", "state", "outside", "prompt", "none")))(t)
+	r := must(w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default",
+		outside(good(nil), "scope", "admin", "redirect_uri", "https://evil.example", "state", "outside", "prompt", "none")))(t)
 	assert.Equal(t, "openid read", r.GetScope())
 	assert.Equal(t, "inside", r.GetState())
 	assert.Equal(t, callback, r.GetRedirectUri())
@@ -113,11 +115,21 @@ func TestRequestObjects(t *testing.T) {
 		told bool
 		code oauth.Code
 	}{
-		{name: "alg none", form: outside(encodeSegment(t, map[string]any{"alg": "none"}) + "." + encodeSegment(t, w.requestObject(nil)) + "."), code: oauth.InvalidRequestObject},
-		{name: "alg none, and an address that is proved", form: outside(encodeSegment(t, map[string]any{"alg": "none"})+"."+encodeSegment(t, w.requestObject(nil))+".", "redirect_uri", callback), told: true, code: oauth.InvalidRequestObject},
+		{
+			name: "alg none", form: outside(encodeSegment(t, map[string]any{"alg": "none"}) + "." + encodeSegment(t, w.requestObject(nil)) + "."),
+			code: oauth.InvalidRequestObject,
+		},
+		{
+			name: "alg none, and an address that is proved",
+			form: outside(encodeSegment(t, map[string]any{"alg": "none"})+"."+encodeSegment(t, w.requestObject(nil))+".",
+				"redirect_uri", callback), told: true, code: oauth.InvalidRequestObject,
+		},
 		{name: "an address that is not", form: outside("x.y.z", "redirect_uri", "https://evil.example"), code: oauth.InvalidRequestObject},
 		{name: "another's key", form: outside(other.signJWT(t, nil, w.requestObject(nil))), code: oauth.InvalidRequestObject},
-		{name: "an unknown key", form: outside(key.signJWT(t, map[string]any{"kid": "k2"}, w.requestObject(nil))), code: oauth.InvalidRequestObject},
+		{
+			name: "an unknown key", form: outside(key.signJWT(t, map[string]any{"kid": "k2"}, w.requestObject(nil))),
+			code: oauth.InvalidRequestObject,
+		},
 		{name: "another audience", form: outside(good(map[string]any{"aud": "https://other.example"})), code: oauth.InvalidRequestObject},
 		{name: "another issuer", form: outside(good(map[string]any{"iss": "spa"})), code: oauth.InvalidRequestObject},
 		{name: "expired", form: outside(good(map[string]any{"exp": now - 120})), code: oauth.InvalidRequestObject},
@@ -130,10 +142,16 @@ func TestRequestObjects(t *testing.T) {
 		{name: "a client assertion", form: outside(good(map[string]any{"sub": "signed"})), code: oauth.InvalidRequestObject},
 		{name: "typ JWT", form: outside(key.signJWT(t, map[string]any{"typ": "JWT"}, w.requestObject(nil))), code: oauth.InvalidRequestObject},
 		{name: "both", form: outside(good(nil), "request_uri", "https://app.example/r"), code: oauth.InvalidRequest},
-		{name: "an address to fetch from", form: form{"client_id": {"signed"}, "request_uri": {"http://169.254.169.254/"}}, code: oauth.InvalidRequestURI},
+		{
+			name: "an address to fetch from", form: form{"client_id": {"signed"}, "request_uri": {"http://169.254.169.254/"}},
+			code: oauth.InvalidRequestURI,
+		},
 		{name: "a parameter of another kind", form: outside(good(map[string]any{"scope": []string{"openid"}})), code: oauth.InvalidRequestObject},
 		{name: "a bad request inside", form: outside(good(map[string]any{"scope": "admin"})), told: true, code: oauth.InvalidScope},
-		{name: "an address inside that is not registered", form: outside(good(map[string]any{"redirect_uri": "https://evil.example"})), code: oauth.InvalidRequest},
+		{
+			name: "an address inside that is not registered", form: outside(good(map[string]any{"redirect_uri": "https://evil.example"})),
+			code: oauth.InvalidRequest,
+		},
 	}
 	for _, tt := range tests {
 		_, err := w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", tt.form)
@@ -142,7 +160,8 @@ func TestRequestObjects(t *testing.T) {
 			t.Errorf("%s: %v (told %v)", tt.name, err, failure != nil && failure.Request != nil)
 		}
 	}
-	r = must(w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", outside(key.signJWT(t, map[string]any{"typ": nil}, w.requestObject(nil)))))(t)
+	r = must(w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default",
+		outside(key.signJWT(t, map[string]any{"typ": nil}, w.requestObject(nil)))))(t)
 	assert.Equal(t, "inside", r.GetState(), "without typ")
 	client, _ := w.FSM.View().Client("default", "signed")
 	r = must(w.svc.Engine.Push(t.Context(), w.FSM.View(), client, form{"request": {good(nil)}}))(t)
@@ -184,7 +203,9 @@ func TestSignedAnswers(t *testing.T) {
 		assert.Equal(t, "s&t", said["state"])
 		return said
 	}
-	for mode, begins := range map[string]string{"jwt": callback + "?response=", "query.jwt": callback + "?response=", "fragment.jwt": callback + "#response="} {
+	for mode, begins := range map[string]string{
+		"jwt": callback + "?response=", "query.jwt": callback + "?response=", "fragment.jwt": callback + "#response=",
+	} {
 		r := must(w.svc.Engine.Parse(t.Context(), v, "default", validRequest("response_mode", mode)))(t)
 		answer := must(w.svc.Engine.FinishRequest(t.Context(), v, r, w.who))(t)
 		if !strings.HasPrefix(answer.RedirectURL(), begins) || len(answer.Params) != 1 {
@@ -210,13 +231,16 @@ func TestTokensInTheAddress(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	front := &state.Client{
-		Tenant: "default", Id: "front", AuthMethod: "none", GrantTypes: []string{"authorization_code", "implicit"}, RedirectUris: []string{callback},
-		ResponseTypes: []string{"code", "id_token", "id_token token", "code id_token token"}, Scopes: []string{"openid", "read"}, SkipConsent: true,
+		Tenant: "default", Id: "front", AuthMethod: "none", GrantTypes: []string{"authorization_code", "implicit"},
+		RedirectUris:  []string{callback},
+		ResponseTypes: []string{"code", "id_token", "id_token token", "code id_token token"},
+		Scopes:        []string{"openid", "read"}, SkipConsent: true,
 	}
 	w.MustPropose(t, &command.PutClient{Client: front})
 	ask := func(pairs ...string) (url.Values, error) {
 		v := w.FSM.View()
-		r, err := w.svc.Engine.Parse(t.Context(), v, "default", validRequest(append([]string{"client_id", "front", "scope", "openid read"}, pairs...)...))
+		r, err := w.svc.Engine.Parse(t.Context(), v, "default",
+			validRequest(append([]string{"client_id", "front", "scope", "openid read"}, pairs...)...))
 		if err != nil {
 			return nil, err
 		}
@@ -274,22 +298,34 @@ func TestAuthorizationDetails(t *testing.T) {
 	w := newTestEnv(t)
 	const pay = `[{"type":"payment","amount":"9"},{"type":"payment","amount":"1"}]`
 	w.MustPropose(t, &command.PutClient{Client: &state.Client{
-		Tenant: "default", Id: "pays", AuthMethod: "none", GrantTypes: []string{"authorization_code", "refresh_token"}, RedirectUris: []string{callback},
-		Scopes: []string{"openid", "offline_access"}, DetailsTypes: []string{"payment"},
+		Tenant: "default", Id: "pays", AuthMethod: "none", GrantTypes: []string{"authorization_code", "refresh_token"},
+		RedirectUris: []string{callback},
+		Scopes:       []string{"openid", "offline_access"}, DetailsTypes: []string{"payment"},
 	}})
 	parse := func(details string) (*state.AuthorizationRequest, error) {
-		return w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", validRequest("client_id", "pays", "scope", "openid offline_access", "authorization_details", details))
+		return w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default",
+			validRequest("client_id", "pays", "scope", "openid offline_access", "authorization_details", details))
 	}
 	_, err := parse(pay)
 	w.assertError("a type that the tenant does not know", err, oauth.InvalidAuthorizationDetails)
 	tenant, _ := w.FSM.View().Tenant("default")
-	w.MustPropose(t, &command.PutTenant{Expect: tenant.GetGeneration(), Tenant: &state.Tenant{Id: "default", Settings: &state.TenantSettings{DetailsTypes: []string{"payment", "other"}}}})
-	for _, bad := range []string{`{}`, `[]`, `[1]`, `[{}]`, `[{"type":"other"}]`, `[{"Type":"payment"}]`, `[{"type":"payment","type":"payment"}]`, `[{"type":"payment"}`, "[" + strings.Repeat(`{"type":"payment"},`, 16) + `{"type":"payment"}]`, `[{"type":"payment","x":` + strings.Repeat("[", 9) + strings.Repeat("]", 9) + "}]"} {
+	w.MustPropose(t, &command.PutTenant{
+		Expect: tenant.GetGeneration(), Tenant: &state.Tenant{
+			Id: "default", Settings: &state.TenantSettings{DetailsTypes: []string{"payment", "other"}},
+		},
+	})
+	for _, bad := range []string{
+		`{}`, `[]`, `[1]`, `[{}]`, `[{"type":"other"}]`, `[{"Type":"payment"}]`, `[{"type":"payment","type":"payment"}]`,
+		`[{"type":"payment"}`, "[" + strings.Repeat(`{"type":"payment"},`, 16) + `{"type":"payment"}]`,
+		`[{"type":"payment","x":` + strings.Repeat("[", 9) + strings.Repeat("]", 9) + "}]",
+	} {
 		_, err := parse(bad)
 		w.assertError(bad, err, oauth.InvalidAuthorizationDetails)
 	}
 	r := must(parse(" " + strings.ReplaceAll(pay, ",", " , ")))(t)
-	w.MustPropose(t, &command.PutConsent{Consent: &state.Consent{Tenant: "default", User: "u1", ClientId: "pays", Scopes: []string{"openid", "offline_access"}}})
+	w.MustPropose(t, &command.PutConsent{
+		Consent: &state.Consent{Tenant: "default", User: "u1", ClientId: "pays", Scopes: []string{"openid", "offline_access"}},
+	})
 	v := w.FSM.View()
 	step := must(w.svc.Engine.Next(v, r, w.who))(t)
 	assert.Equal(t, authorize.Consent, step, "step %d: nobody is asked about the details", step)
@@ -300,6 +336,7 @@ func TestAuthorizationDetails(t *testing.T) {
 	assert.Equal(t, pay, string(first.Details), "%s in %s", first.Details, first.Token)
 	assert.Contains(t, must(verify.Parse(string(first.Token)))(t).Claims.Raw, `"authorization_details":`+pay)
 	w.AdvanceClock(time.Second)
-	second := must(w.requestToken("pays", "refresh_token", "refresh_token", string(first.Refresh), "authorization_details", `[{"type":"payment","amount":"1"}]`))(t)
+	second := must(w.requestToken("pays", "refresh_token", "refresh_token", string(first.Refresh),
+		"authorization_details", `[{"type":"payment","amount":"1"}]`))(t)
 	assert.Equal(t, `[{"type":"payment","amount":"1"}]`, string(second.Details), "%s", second.Details)
 }

@@ -59,7 +59,8 @@ func TestOldRefreshTokensStayOldWhateverTheClockSays(t *testing.T) {
 func (w *testEnv) signInAgain() {
 	w.t.Helper()
 	w.MustPropose(w.t, &command.PutSession{UserGeneration: w.who.User.GetGeneration(), Session: &state.Session{
-		Tenant: "default", Id: "s2", User: "u1", Secret: make([]byte, 32), AuthTime: w.Now().Unix(), Amr: []string{"pwd"}, Acr: authorize.ACRPassword, ExpiresAt: w.Now().Unix() + 7200,
+		Tenant: "default", Id: "s2", User: "u1", Secret: make([]byte, 32), AuthTime: w.Now().Unix(),
+		Amr: []string{"pwd"}, Acr: authorize.ACRPassword, ExpiresAt: w.Now().Unix() + 7200,
 	}})
 	w.who.Session = must(w.FSM.View().Session("default", "s2"))(w.t)
 }

@@ -40,8 +40,10 @@ func alteredEncodings(value string) map[string]string {
 	const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 	last := strings.IndexByte(alphabet, value[len(value)-1])
 	out := map[string]string{
-		"without its end": value[:len(value)-1], "without its beginning": value[1:], "with a space": value + " ", "with a space before": " " + value, "with a line end": value + "\n",
-		"with a line end inside": value[:20] + "\n" + value[20:], "padded": value + "=", "in upper case": strings.ToUpper(value), "in lower case": strings.ToLower(value), "twice": value + value,
+		"without its end": value[:len(value)-1], "without its beginning": value[1:], "with a space": value + " ",
+		"with a space before": " " + value, "with a line end": value + "\n",
+		"with a line end inside": value[:20] + "\n" + value[20:], "padded": value + "=",
+		"in upper case": strings.ToUpper(value), "in lower case": strings.ToLower(value), "twice": value + value,
 		"with a bit flipped":          value[:30] + string(alphabet[(strings.IndexByte(alphabet, value[30])+1)%64]) + value[31:],
 		"with other last bits":        value[:len(value)-1] + string(alphabet[last^1]),
 		"with another last character": value[:len(value)-1] + string(alphabet[last^32]),
@@ -78,11 +80,16 @@ func TestWhatARedemptionMustRepeat(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	code := w.mustGetCode()
-	for _, other := range []string{"https://app.example/CB", "https://app.example/c%62", "HTTPS://app.example/cb", callback + "?", callback + "#", "http://127.0.0.1/cb"} {
+	for _, other := range []string{
+		"https://app.example/CB", "https://app.example/c%62", "HTTPS://app.example/cb", callback + "?", callback + "#", "http://127.0.0.1/cb",
+	} {
 		_, err := w.redeem("spa", code, "redirect_uri", other)
 		w.assertError("TOK-16 "+other, err, oauth.InvalidGrant)
 	}
-	for _, bad := range []string{verifier[:42], strings.Repeat("v", 129), verifier + "=", verifier + "\n", verifier + " ", verifier[:50] + "+" + verifier[51:], verifier[:50] + "é"} {
+	for _, bad := range []string{
+		verifier[:42], strings.Repeat("v", 129), verifier + "=", verifier + "\n", verifier + " ",
+		verifier[:50] + "+" + verifier[51:], verifier[:50] + "é",
+	} {
 		_, err := w.redeem("spa", code, "code_verifier", bad)
 		w.assertError("TOK-17 "+bad, err, oauth.InvalidRequest)
 	}
@@ -92,7 +99,8 @@ func TestWhatARedemptionMustRepeat(t *testing.T) {
 	}
 	must(w.redeem("spa", code))(t) // nothing was used up
 	w.MustPropose(t, &command.PutClient{Client: &state.Client{
-		Tenant: "default", Id: "one", AuthMethod: "none", GrantTypes: []string{"authorization_code"}, RedirectUris: []string{callback}, Scopes: []string{"read"}, SkipConsent: true,
+		Tenant: "default", Id: "one", AuthMethod: "none", GrantTypes: []string{"authorization_code"},
+		RedirectUris: []string{callback}, Scopes: []string{"read"}, SkipConsent: true,
 	}})
 	without := w.mustGetCode("client_id", "one", "redirect_uri", "", "scope", "read")
 	_, err := w.redeem("one", without)
@@ -119,7 +127,8 @@ func TestNothingCrossesTenants(t *testing.T) {
 		for i := 0; i < len(pairs); i += 2 {
 			f.Set(pairs[i], pairs[i+1])
 		}
-		return w.svc.Pipeline.Token(t.Context(), w.FSM.View(), &grants.Request{Credentials: clients.Request{Tenant: "acme", ID: "spa"}, GrantType: grant, Form: form(f)}, new(grants.Response))
+		return w.svc.Pipeline.Token(t.Context(), w.FSM.View(),
+			&grants.Request{Credentials: clients.Request{Tenant: "acme", ID: "spa"}, GrantType: grant, Form: form(f)}, new(grants.Response))
 	}
 	code := w.mustGetCode()
 	w.assertError("a code", there("authorization_code", "code", code, "redirect_uri", callback, "code_verifier", verifier), oauth.InvalidGrant)
@@ -231,7 +240,8 @@ func TestAPushedRequestIsOfItsClientsLife(t *testing.T) {
 		flow := must(w.svc.Engine.Parse(t.Context(), v, "default", validRequest()))(t)
 		must(w.svc.Engine.Parse(t.Context(), v, "default", form{"client_id": {"spa"}, "request_uri": {uri}}))(t)
 		happens(w, backup)
-		if _, err := w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", form{"client_id": {"spa"}, "request_uri": {uri}}); !errors.Is(err, oauth.InvalidRequestURI) && !errors.Is(err, oauth.InvalidRequest) {
+		if _, err := w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default",
+			form{"client_id": {"spa"}, "request_uri": {uri}}); !errors.Is(err, oauth.InvalidRequestURI) && !errors.Is(err, oauth.InvalidRequest) {
 			t.Errorf("%s: the pushed request: %v", name, err)
 		}
 		if name == "its address is gone" { // a flow that has started may finish
@@ -251,7 +261,9 @@ func TestAnObjectIsSignedAsRegistered(t *testing.T) {
 	require.NoError(t, err)
 	const secret, at = "a-secret-of-the-client-0123456789", "https://app.example/object"
 	w.putSigningClient(t, key, func(c *state.Client) {
-		c.Jwks = verify.AppendJWKS(nil, []verify.Key{{ID: "k1", Alg: verify.ES256, Public: key.key.Public()}, {ID: "k2", Alg: verify.EdDSA, Public: public}})
+		c.Jwks = verify.AppendJWKS(nil, []verify.Key{
+			{ID: "k1", Alg: verify.ES256, Public: key.key.Public()}, {ID: "k2", Alg: verify.EdDSA, Public: public},
+		})
 		c.RequestUris = []string{at}
 	})
 	parse := func(f form) error {
@@ -292,7 +304,9 @@ func TestConsentCoversWhatIsAsked(t *testing.T) {
 	known.Email = "alice@example.com"
 	w.MustPropose(t, &command.PutUser{User: known, Expect: user.GetGeneration()})
 	w.who.User = must(w.FSM.View().User("default", "u1"))(t)
-	w.MustPropose(t, &command.PutConsent{Consent: &state.Consent{Tenant: "default", User: "u1", ClientId: "spa", Scopes: []string{"openid", "offline_access", "read"}}})
+	w.MustPropose(t, &command.PutConsent{
+		Consent: &state.Consent{Tenant: "default", User: "u1", ClientId: "spa", Scopes: []string{"openid", "offline_access", "read"}},
+	})
 	for _, tt := range []struct {
 		name  string
 		pairs []string
@@ -323,9 +337,11 @@ func TestWhatAClientMustDo(t *testing.T) {
 		form   form
 		told   bool
 	}{
-		{"a plain request of a client that must push", func(c *state.Client) { c.RequirePar = true }, validRequest("client_id", "signed", "scope", "openid"), false},
+		{"a plain request of a client that must push", func(c *state.Client) { c.RequirePar = true },
+			validRequest("client_id", "signed", "scope", "openid"), false},
 		{"a signed one", func(c *state.Client) { c.RequirePar = true }, form{"client_id": {"signed"}, "request": {object}}, false},
-		{"no PKCE of one that must use it", func(c *state.Client) { c.RequirePkce, c.AuthMethod = true, "client_secret_basic" }, validRequest("client_id", "signed", "scope", "openid", "code_challenge", "", "code_challenge_method", ""), true},
+		{"no PKCE of one that must use it", func(c *state.Client) { c.RequirePkce, c.AuthMethod = true, "client_secret_basic" },
+			validRequest("client_id", "signed", "scope", "openid", "code_challenge", "", "code_challenge_method", ""), true},
 		{"a disabled client", func(c *state.Client) { c.Disabled = true }, validRequest("client_id", "signed", "scope", "openid"), false},
 	} {
 		w.updateClient("signed", func(c *state.Client) {

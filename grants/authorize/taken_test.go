@@ -60,14 +60,17 @@ func TestTheGateIsAskedWhereTokensAreGiven(t *testing.T) {
 	allow := func(types ...string) {
 		t.Helper()
 		tenant, _ := w.FSM.View().Tenant("default")
-		w.MustPropose(t, &command.PutTenant{Expect: tenant.GetGeneration(), Tenant: &state.Tenant{Id: "default", Settings: &state.TenantSettings{GrantTypes: types}}})
+		w.MustPropose(t, &command.PutTenant{
+			Expect: tenant.GetGeneration(), Tenant: &state.Tenant{Id: "default", Settings: &state.TenantSettings{GrantTypes: types}},
+		})
 	}
 	w.MustPropose(t, &command.PutClient{Client: &state.Client{
 		Tenant: "default", Id: "front", AuthMethod: "none", GrantTypes: []string{"implicit"}, RedirectUris: []string{callback},
 		ResponseTypes: []string{"id_token"}, Scopes: []string{"openid"}, SkipConsent: true,
 	}})
 	allow("authorization_code", "implicit")
-	r := must(w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", validRequest("client_id", "front", "scope", "openid", "response_type", "id_token")))(t)
+	r := must(w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default",
+		validRequest("client_id", "front", "scope", "openid", "response_type", "id_token")))(t)
 	allow("authorization_code")
 	_, err := w.svc.Engine.FinishRequest(t.Context(), w.FSM.View(), r, w.who)
 	w.assertError("a tenant that took it back", err, oauth.UnauthorizedClient)

@@ -69,7 +69,9 @@ func inlineClientKeys(_ context.Context, client *state.Client, _ string) ([]byte
 }
 
 // startNotifier runs a notifier and returns it with its signing keys. stop waits for it to exit.
-func startNotifier(t *testing.T, n *testnode.Node, post func(ctx context.Context, at string, form url.Values) error) (notifier *logout.Notifier, keys *tokens.SigningKeys, stop func()) {
+func startNotifier(
+	t *testing.T, n *testnode.Node, post func(ctx context.Context, at string, form url.Values) error,
+) (notifier *logout.Notifier, keys *tokens.SigningKeys, stop func()) {
 	t.Helper()
 	shared, keys := tokens.NewClusterKeys(n.Ring), tokens.NewSigningKeys(n.Ring)
 	minter, err1 := tokens.NewMinter(keys, "n1")
@@ -77,7 +79,9 @@ func startNotifier(t *testing.T, n *testnode.Node, post func(ctx context.Context
 	row, err3 := tokens.NewSigningKey(n.Ring, "default", "RS256")
 	require.NoError(t, errors.Join(err1, err2, err3))
 	n.MustPropose(t, &command.PutSigningKey{Key: row})
-	notifier, err := logout.New(logout.Config{View: n.View, Minter: minter, Keys: keys, Subjects: subjects, ClientKeys: inlineClientKeys, Post: post, Now: n.Now})
+	notifier, err := logout.New(logout.Config{
+		View: n.View, Minter: minter, Keys: keys, Subjects: subjects, ClientKeys: inlineClientKeys, Post: post, Now: n.Now,
+	})
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan struct{})
@@ -108,7 +112,8 @@ func TestLogoutTokens(t *testing.T) {
 	}
 	require.NoError(t, json.Unmarshal([]byte(read.Claims.Raw), &said))
 	c := &read.Claims
-	if c.Type != "logout+jwt" || c.Issuer != testnode.Issuer || len(c.Audience) != 1 || c.Audience[0] != "web" || said.Sub != "u1" || said.Sid != "s1" || said.Nonce != "" ||
+	if c.Type != "logout+jwt" || c.Issuer != testnode.Issuer || len(c.Audience) != 1 || c.Audience[0] != "web" || said.Sub != "u1" ||
+		said.Sid != "s1" || said.Nonce != "" ||
 		c.Expires-c.IssuedAt > 120 || c.JTI == "" || said.Events["http://schemas.openid.net/event/backchannel-logout"] == nil {
 		t.Errorf("%s %s", c.Type, c.Raw)
 	}
@@ -124,7 +129,9 @@ func TestASlowApplicationHoldsUpNobody(t *testing.T) {
 	faketime.Run(t, func(t *testing.T) {
 		n := testnode.New(t, testnode.Options{})
 		for _, id := range []string{"dead", "good"} {
-			n.MustPropose(t, &command.PutClient{Client: &state.Client{Tenant: "default", Id: id, BackchannelLogoutUri: "https://" + id + ".example/"}})
+			n.MustPropose(t, &command.PutClient{
+				Client: &state.Client{Tenant: "default", Id: id, BackchannelLogoutUri: "https://" + id + ".example/"},
+			})
 		}
 		told := make(chan struct{}, 1)
 		hold := make(chan struct{})

@@ -80,7 +80,8 @@ func TestUserCodes(t *testing.T) {
 	}
 	assert.LessOrEqual(t, DeviceLifetime, int(attemptWindow/time.Second), "a request waits through more than two windows")
 	guesses := 2 * maxWrongOfTenant
-	assert.LessOrEqual(t, float64(guesses), math.Pow(20, userCodeLength)/math.Pow(2, 32), "%d guesses are too many for %d letters", guesses, userCodeLength)
+	assert.LessOrEqual(t, float64(guesses), math.Pow(20, userCodeLength)/math.Pow(2, 32),
+		"%d guesses are too many for %d letters", guesses, userCodeLength)
 }
 
 // TestPollsAreBounded checks that a node tracks a limited number of polls and falls back to the replicated

@@ -25,7 +25,9 @@ func FuzzCursor(f *testing.F) {
 	id, ok := openCursor(&key, label, good, now)
 	require.True(f, ok)
 	require.Equal(f, "orders", id)
-	for _, bad := range []string{made("admin cursor/clients/acme", now), made(label, now-cursorLifetime-1), good + "A", good[1:], "", "=", "a\nb"} {
+	for _, bad := range []string{
+		made("admin cursor/clients/acme", now), made(label, now-cursorLifetime-1), good + "A", good[1:], "", "=", "a\nb",
+	} {
 		_, ok := openCursor(&key, label, bad, now)
 		require.False(f, ok, "%q is read", bad)
 		f.Add(bad)

@@ -36,7 +36,10 @@ func TestListing(t *testing.T) {
 		limit, calls int
 		want         []int
 	}{
-		{name: "a search finds in whatever case, beyond what one call looks at", search: " rOW 4012", limit: 5, calls: 5, want: []int{4012, 40120, 40121, 40122, 40123, 40124, 40125, 40126, 40127, 40128, 40129}},
+		{
+			name: "a search finds in whatever case, beyond what one call looks at", search: " rOW 4012", limit: 5,
+			calls: 5, want: []int{4012, 40120, 40121, 40122, 40123, 40124, 40125, 40126, 40127, 40128, 40129},
+		},
 		{name: "what is named outright comes first, and once", search: "last", limit: 5, calls: 3, want: []int{rows - 1}},
 		{name: "nothing is found in the end", search: "column", limit: 5, calls: 3},
 	} {

@@ -39,7 +39,8 @@ func TestEveryRouteAsksWho(t *testing.T) {
 		for _, header := range []string{"", "Bearer wrong", "Bearer " + expiredToken, "Basic " + adminToken, adminToken} {
 			a := w.call(r.Method, path, "", "Authorization", header)
 			assert.Equal(t, 401, a.status, "%s %s with %q: %v", r.Method, path, header, a.header)
-			assert.True(t, strings.HasPrefix(a.header.Get("WWW-Authenticate"), `Bearer realm="keyraft"`), "%s %s with %q: %v", r.Method, path, header, a.header)
+			assert.True(t, strings.HasPrefix(a.header.Get("WWW-Authenticate"), `Bearer realm="keyraft"`),
+				"%s %s with %q: %v", r.Method, path, header, a.header)
 			assert.Equal(t, "no-store", a.header.Get("Cache-Control"), "%s %s with %q", r.Method, path, header)
 			if (header == "") == strings.Contains(a.header.Get("WWW-Authenticate"), "error=") {
 				t.Errorf("%s %s with %q: challenge %q (RFC 6750 §3.1)", r.Method, path, header, a.header.Get("WWW-Authenticate"))
@@ -95,12 +96,14 @@ func TestAccessTokens(t *testing.T) {
 	w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"ops","scope":"keyraft:admin read"}`)
 	good := w.mintClientToken("default", "ops", "read keyraft:admin", issuer)
 	w.expectJSON(200, "GET", "/admin/v1/clients/ops", "", "Authorization", "Bearer "+good)
-	w.expectProblem(403, "insufficient_scope", "", "GET", "/admin/v1/clients/ops", "", "Authorization", "Bearer "+w.mintClientToken("default", "ops", "read", issuer))
+	w.expectProblem(403, "insufficient_scope", "", "GET", "/admin/v1/clients/ops", "", "Authorization",
+		"Bearer "+w.mintClientToken("default", "ops", "read", issuer))
 	w.expectProblem(403, "insufficient_scope", "", "GET", "/admin/v1/cluster/status", "", "Authorization", "Bearer "+good)
 	w.expectProblem(403, "insufficient_scope", "", "POST", "/admin/v1/keys/rotate", "", "Authorization", "Bearer "+good)
 	w.expectProblem(403, "insufficient_scope", "", "POST", "/admin/v1/revocations", `{"key_id":"k"}`, "Authorization", "Bearer "+good)
 	w.expectProblem(404, "not_found", "", "GET", "/t/acme/admin/v1/clients", "", "Authorization", "Bearer "+good)
-	w.expectProblem(401, "invalid_token", "", "GET", "/admin/v1/clients/ops", "", "Authorization", "Bearer "+w.mintClientToken("default", "ops", "keyraft:admin", "orders-api"))
+	w.expectProblem(401, "invalid_token", "", "GET", "/admin/v1/clients/ops", "", "Authorization",
+		"Bearer "+w.mintClientToken("default", "ops", "keyraft:admin", "orders-api"))
 	w.expectJSON(200, "PATCH", "/admin/v1/clients/ops", `{"scope":"read"}`)
 	w.expectProblem(403, "insufficient_scope", "", "GET", "/admin/v1/clients/ops", "", "Authorization", "Bearer "+good)
 	w.expectJSON(200, "PATCH", "/admin/v1/clients/ops", `{"scope":"keyraft:admin"}`)
@@ -120,7 +123,8 @@ func TestBoundAccessTokens(t *testing.T) {
 		Tenant: "default", Subject: "ops", ClientID: "ops", Scope: "keyraft:admin", Audience: []string{issuer}, JKT: key.Thumbprint,
 	})
 	proof := func(nonce string) string {
-		c := testproof.WithChanges(testproof.NewClaims("GET", issuer+path, time.Now().Unix()), map[string]any{"ath": testproof.Hash(bound), "nonce": nonce})
+		c := testproof.WithChanges(testproof.NewClaims("GET", issuer+path, time.Now().Unix()),
+			map[string]any{"ath": testproof.Hash(bound), "nonce": nonce})
 		return key.SignProof(t, c)
 	}
 	w.expectProblem(401, "invalid_token", "", "GET", path, "", "Authorization", "Bearer "+bound)
@@ -175,7 +179,8 @@ func TestErrorsOfTheRooms(t *testing.T) {
 		w.proposeErr.Store(&tt.err)
 		for _, call := range [][3]string{
 			{"POST", "/admin/v1/clients", `{}`}, {"PUT", "/admin/v1/clients/app", `{}`}, {"PATCH", "/admin/v1/clients/app", `{"scope":"read"}`},
-			{"DELETE", "/admin/v1/clients/app", ""}, {"POST", "/admin/v1/clients/app/secret", ""}, {"POST", "/admin/v1/revocations", `{"subject":"app"}`},
+			{"DELETE", "/admin/v1/clients/app", ""}, {"POST", "/admin/v1/clients/app/secret", ""}, {"POST",
+				"/admin/v1/revocations", `{"subject":"app"}`},
 			{"POST", "/admin/v1/gateways", `{"name":"edge"}`}, {"POST", "/admin/v1/keys/rotate", `{}`},
 		} {
 			if a := w.expectProblem(tt.status, tt.code, "", call[0], call[1], call[2]); a.header.Get("Retry-After") == "" {
@@ -282,11 +287,16 @@ func TestBodiesAreStrict(t *testing.T) {
 	w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"app"}`)
 	before, _ := json.Marshal(w.expectJSON(200, "GET", "/admin/v1/clients/app", ""))
 	for _, call := range [][2]string{
-		{"POST", "/admin/v1/clients"}, {"PUT", "/admin/v1/clients/app"}, {"PATCH", "/admin/v1/clients/app"}, {"POST", "/admin/v1/clients/app/secret"},
+		{"POST", "/admin/v1/clients"}, {"PUT", "/admin/v1/clients/app"}, {"PATCH", "/admin/v1/clients/app"},
+		{"POST", "/admin/v1/clients/app/secret"},
 		{"POST", "/admin/v1/revocations"}, {"POST", "/admin/v1/explain"}, {"POST", "/admin/v1/gateways"}, {"POST", "/admin/v1/keys/rotate"},
-		{"POST", "/admin/v1/cluster/members"}, {"POST", "/admin/v1/cluster/join-tokens"}, {"POST", "/admin/v1/cluster/transfer-leader"}, {"POST", "/admin/v1/cluster/gossip-keys/rotate"},
+		{"POST", "/admin/v1/cluster/members"}, {"POST", "/admin/v1/cluster/join-tokens"}, {"POST",
+			"/admin/v1/cluster/transfer-leader"}, {"POST", "/admin/v1/cluster/gossip-keys/rotate"},
 	} {
-		for _, field := range []string{"id_", "tenant", "secret_hash", "created_at", "global", "roles", "seq", "generation", "updated_at", "client_secret", "software_statement"} {
+		for _, field := range []string{
+			"id_", "tenant", "secret_hash", "created_at", "global", "roles", "seq", "generation", "updated_at",
+			"client_secret", "software_statement",
+		} {
 			w.expectProblem(400, "", field, call[0], call[1], `{"`+field+`":1}`)
 		}
 		for _, body := range []string{`[]`, `"x"`, `null`, `{`, `{} {}`, "\xff"} {
@@ -321,13 +331,19 @@ func TestALoginThatIsLongAgo(t *testing.T) {
 	w.mustApply(&command.PutUser{User: &state.User{Tenant: "default", Id: "id-ann", Username: "ann", Key: "ann", Roles: []string{"admin"}}})
 	w.mustApply(&command.PutClient{Client: &state.Client{Tenant: "default", Id: "console", Scopes: []string{"keyraft:admin"}}})
 	ann := func(ago time.Duration) string {
-		return "Bearer " + w.mintToken(&tokens.Claims{Tenant: "default", Subject: "id-ann", ClientID: "console", Scope: "keyraft:admin", Audience: []string{issuer}, AuthTime: time.Now().Add(-ago).Unix()})
+		return "Bearer " + w.mintToken(&tokens.Claims{
+			Tenant: "default", Subject: "id-ann", ClientID: "console", Scope: "keyraft:admin",
+			Audience: []string{issuer}, AuthTime: time.Now().Add(-ago).Unix(),
+		})
 	}
 	bob := w.expectJSON(201, "POST", "/admin/v1/users", `{"username":"bob"}`, "Authorization", ann(time.Hour))["id"].(string)
 	at := "/admin/v1/users/" + bob
-	for _, call := range [][3]string{{"POST", at + "/password", `{"password":"correct horse battery"}`}, {"DELETE", at, ""}, {"POST", "/admin/v1/keys/rotate", `{"alg":"ES256"}`}} {
+	for _, call := range [][3]string{
+		{"POST", at + "/password", `{"password":"correct horse battery"}`}, {"DELETE", at, ""}, {"POST", "/admin/v1/keys/rotate", `{"alg":"ES256"}`},
+	} {
 		a := w.call(call[0], call[1], call[2], "Authorization", ann(time.Hour))
-		if challenge := a.header.Get("WWW-Authenticate"); a.status != 401 || !strings.Contains(string(a.body), "insufficient_user_authentication") || !strings.Contains(challenge, `error="insufficient_user_authentication", max_age="900"`) {
+		if challenge := a.header.Get("WWW-Authenticate"); a.status != 401 ||
+			!strings.Contains(string(a.body), "insufficient_user_authentication") || !strings.Contains(challenge, `error="insufficient_user_authentication", max_age="900"`) {
 			t.Errorf("%s %s: %d %s %s", call[0], call[1], a.status, challenge, a.body)
 		}
 	}
@@ -336,12 +352,21 @@ func TestALoginThatIsLongAgo(t *testing.T) {
 
 	// An operator with a user account could create another, so every change needs a recent login.
 	w.expectJSON(200, "PATCH", "/admin/v1/tenants/default", `{"operates_cluster":true}`)
-	w.mustApply(&command.PutClient{Client: &state.Client{Tenant: "default", Id: "operators", Scopes: []string{"keyraft:admin", "keyraft:cluster"}}})
+	w.mustApply(&command.PutClient{
+		Client: &state.Client{Tenant: "default", Id: "operators", Scopes: []string{"keyraft:admin", "keyraft:cluster"}},
+	})
 	operator := func(ago time.Duration) string {
-		return "Bearer " + w.mintToken(&tokens.Claims{Tenant: "default", Subject: "id-ann", ClientID: "operators", Scope: "keyraft:admin keyraft:cluster", Audience: []string{issuer}, AuthTime: time.Now().Add(-ago).Unix()})
+		return "Bearer " + w.mintToken(&tokens.Claims{
+			Tenant: "default", Subject: "id-ann", ClientID: "operators", Scope: "keyraft:admin keyraft:cluster",
+			Audience: []string{issuer}, AuthTime: time.Now().Add(-ago).Unix(),
+		})
 	}
-	for _, call := range [][3]string{{"POST", "/admin/v1/users", `{"username":"eve","roles":["admin"]}`}, {"POST", "/admin/v1/tenants", `{"id":"another"}`}, {"POST", "/admin/v1/admin-tokens", `{}`}, {"POST", "/keymanager-operations/dcr/register", `{"client_name":"robot","grant_types":["client_credentials"]}`}} {
-		if a := w.call(call[0], call[1], call[2], "Authorization", operator(time.Hour)); a.status != 401 || !strings.Contains(string(a.body), "insufficient_user_authentication") {
+	for _, call := range [][3]string{
+		{"POST", "/admin/v1/users", `{"username":"eve","roles":["admin"]}`}, {"POST", "/admin/v1/tenants", `{"id":"another"}`},
+		{"POST", "/admin/v1/admin-tokens", `{}`}, {"POST", "/keymanager-operations/dcr/register", `{"client_name":"robot","grant_types":["client_credentials"]}`},
+	} {
+		if a := w.call(call[0], call[1], call[2], "Authorization", operator(time.Hour)); a.status != 401 ||
+			!strings.Contains(string(a.body), "insufficient_user_authentication") {
 			t.Errorf("%s %s: %d %s", call[0], call[1], a.status, a.body)
 		}
 		if a := w.call(call[0], call[1], call[2], "Authorization", operator(time.Minute)); a.status != 201 {

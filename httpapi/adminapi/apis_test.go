@@ -18,12 +18,15 @@ import (
 func TestAPIs(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
-	w.MustPropose(t, &command.PutKeyManager{KeyManager: &state.KeyManager{Tenant: "default", Name: "okta", Type: "oidc", Issuer: "https://okta.example", Disabled: true}})
+	w.MustPropose(t, &command.PutKeyManager{
+		KeyManager: &state.KeyManager{Tenant: "default", Name: "okta", Type: "oidc", Issuer: "https://okta.example", Disabled: true},
+	})
 	made := w.expectJSON(201, "POST", "/admin/v1/apis", `{"name":"orders","key_managers":["resident","okta"],"resources":[{"method":"*","path":"/a","scopes":["read"]}]}`)
 	got, _ := json.Marshal(made["key_managers"])
 	assert.Equal(t, `["resident","okta"]`, string(got), "a disabled key manager may be named")
 	assert.Equal(t, true, made["enabled"], "a disabled key manager may be named")
-	if got := w.expectJSON(200, "PATCH", "/admin/v1/apis/orders", `{"key_managers":"all"}`); got["key_managers"] != "all" || got["resources"] == nil {
+	if got := w.expectJSON(200, "PATCH", "/admin/v1/apis/orders", `{"key_managers":"all"}`); got["key_managers"] != "all" ||
+		got["resources"] == nil {
 		t.Errorf("%v", got)
 	}
 	if got := w.expectJSON(200, "PUT", "/admin/v1/apis/orders", `{"version":"2"}`); got["key_managers"] != "all" || got["resources"] != nil {
@@ -44,10 +47,12 @@ func TestAPIs(t *testing.T) {
 	} {
 		w.expectProblem(400, "invalid_request", tt.field, "POST", "/admin/v1/apis", tt.body)
 	}
-	if got := w.expectJSON(400, "POST", "/admin/v1/apis", `{"name":"x","key_managers":["nobody"]}`); !strings.Contains(fmt.Sprint(got["detail"]), "resident, okta") {
+	if got := w.expectJSON(400, "POST", "/admin/v1/apis",
+		`{"name":"x","key_managers":["nobody"]}`); !strings.Contains(fmt.Sprint(got["detail"]), "resident, okta") {
 		t.Errorf("the refusal doesn't say which there are: %v", got)
 	}
-	w.expectProblem(400, "invalid_request", "key_managers", "POST", "/t/acme/admin/v1/apis", `{"name":"x","key_managers":["okta"]}`) // another tenant's
+	// another tenant's
+	w.expectProblem(400, "invalid_request", "key_managers", "POST", "/t/acme/admin/v1/apis", `{"name":"x","key_managers":["okta"]}`)
 }
 
 // TestAPIsByCursor checks that pagination returns each API once, regardless of name length.

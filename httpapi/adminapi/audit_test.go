@@ -47,7 +47,10 @@ func TestAuditTellsWhoChangedWhat(t *testing.T) {
 	assert.Equal(t, "map[description:Takes \u202e\u001b[31m orders]", fmt.Sprint(rows[1]["after"]))
 	raw := w.call("GET", "/admin/v1/audit", "").body
 	assert.False(t, bytes.ContainsAny(raw, "\u202e\u001b"), "%q", raw)
-	for query, want := range map[string]int{"?action=delete&kind=role": 1, "?target=clerk": 3, "?actor=nobody": 0, "?until=1": 0, "?since=4000000000": 0, "?since=2020-01-01T00:00:00Z&target=clerk": 3} {
+	for query, want := range map[string]int{
+		"?action=delete&kind=role": 1, "?target=clerk": 3, "?actor=nobody": 0, "?until=1": 0, "?since=4000000000": 0,
+		"?since=2020-01-01T00:00:00Z&target=clerk": 3,
+	} {
 		assert.Len(t, w.queryAuditLog(query), want, query)
 	}
 	w.expectProblem(400, "invalid_request", "since", "GET", "/admin/v1/audit?since=x", "")
@@ -81,7 +84,10 @@ func TestAuditExportOfWhatFits(t *testing.T) {
 		w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"`+name+`"}`)
 	}
 	require.Equal(t, 204, w.call("DELETE", "/admin/v1/roles/clerk", "").status)
-	for query, want := range map[string]string{"": "clerk cook clerk2 clerk", "?target=clerk": "clerk clerk", "?action=create&since=2020-01-01T00:00:00Z": "clerk cook clerk2", "?until=1": "", "?since=4000000000": ""} {
+	for query, want := range map[string]string{
+		"": "clerk cook clerk2 clerk", "?target=clerk": "clerk clerk",
+		"?action=create&since=2020-01-01T00:00:00Z": "clerk cook clerk2", "?until=1": "", "?since=4000000000": "",
+	} {
 		a := w.call("GET", "/admin/v1/audit/export"+query, "")
 		var got []string
 		for line := range strings.Lines(string(a.body)) {

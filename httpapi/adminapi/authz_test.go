@@ -36,7 +36,9 @@ func TestOldLoginsChangeNothingThatGivesPower(t *testing.T) {
 	w.mustApply(&command.PutUser{User: &state.User{Tenant: "default", Id: "id-bob", Username: "bob", Key: "bob"}})
 	w.mustApply(&command.PutClient{Client: &state.Client{Tenant: "default", Id: "console", Scopes: []string{"keyraft:admin"}}})
 	login := func(at int64) string {
-		return "Bearer " + w.mintToken(&tokens.Claims{Tenant: "default", Subject: "id-ann", ClientID: "console", Scope: "keyraft:admin", Audience: []string{issuer}, AuthTime: at})
+		return "Bearer " + w.mintToken(&tokens.Claims{
+			Tenant: "default", Subject: "id-ann", ClientID: "console", Scope: "keyraft:admin", Audience: []string{issuer}, AuthTime: at,
+		})
 	}
 	old, none, recent := login(time.Now().Add(-time.Hour).Unix()), login(0), login(time.Now().Unix())
 

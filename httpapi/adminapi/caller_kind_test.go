@@ -19,7 +19,9 @@ func TestAClientUnderTheNameOfAnAdministrator(t *testing.T) {
 	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"admin"}`)
 	w.expectJSON(200, "PATCH", "/admin/v1/tenants/default", `{"operates_cluster":true}`)
 	w.mustApply(&command.PutUser{User: &state.User{Tenant: "default", Id: "id-ann", Username: "ann", Key: "ann", Roles: []string{"admin"}}})
-	w.mustApply(&command.PutClient{Client: &state.Client{Tenant: "default", Id: "id-ann", Scopes: []string{"keyraft:admin", "keyraft:cluster"}}})
+	w.mustApply(&command.PutClient{
+		Client: &state.Client{Tenant: "default", Id: "id-ann", Scopes: []string{"keyraft:admin", "keyraft:cluster"}},
+	})
 	const scope = "keyraft:admin keyraft:cluster"
 	for name, c := range map[string]*tokens.Claims{
 		"its own token":        {Grant: ""},
@@ -27,7 +29,10 @@ func TestAClientUnderTheNameOfAnAdministrator(t *testing.T) {
 	} {
 		c.Tenant, c.Subject, c.ClientID, c.Scope, c.Audience = "default", "id-ann", "id-ann", scope, []string{issuer}
 		auth := "Bearer " + w.mintToken(c)
-		for _, call := range [][2]string{{"POST", "/admin/v1/cluster/join-tokens"}, {"GET", "/admin/v1/cluster/snapshot"}, {"POST", "/admin/v1/cluster/passes"}, {"GET", "/admin/v1/tenants"}, {"POST", "/t/acme/admin/v1/admin-tokens"}} {
+		for _, call := range [][2]string{
+			{"POST", "/admin/v1/cluster/join-tokens"}, {"GET", "/admin/v1/cluster/snapshot"}, {"POST",
+				"/admin/v1/cluster/passes"}, {"GET", "/admin/v1/tenants"}, {"POST", "/t/acme/admin/v1/admin-tokens"},
+		} {
 			if a := w.call(call[0], call[1], "{}", "Authorization", auth); a.status < 400 || a.status >= 500 {
 				t.Errorf("%s: %s %s: %d %s", name, call[0], call[1], a.status, a.body)
 			}

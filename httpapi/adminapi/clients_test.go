@@ -24,13 +24,15 @@ func TestClientLifeCycle(t *testing.T) {
 	assert.Contains(t, string(a.body), `"client_secret":"`, "no secret in the answer that makes it")
 	assert.Contains(t, string(a.body), `"client_secret_expires_at":0`, "no secret in the answer that makes it")
 	got := w.call("GET", "/admin/v1/clients/app", "")
-	for _, want := range []string{`"client_id":"app"`, `"client_name":"The app"`, `"scope":"read write"`, `"access_token_format":"opaque"`, `"access_token_lifetime":300`,
+	for _, want := range []string{`"client_id":"app"`, `"client_name":"The app"`, `"scope":"read write"`,
+		`"access_token_format":"opaque"`, `"access_token_lifetime":300`,
 		`"access_token_signed_response_alg":"EdDSA"`, `"introspection":"any"`, `"token_endpoint_auth_method":"client_secret_basic"`, `"enabled":true`} {
 		assert.Contains(t, string(got.body), want)
 	}
 	assert.NotContains(t, string(got.body), "client_secret\"")
 	assert.Equal(t, a.header.Get("Etag"), got.header.Get("Etag"))
-	patched := w.expectJSON(200, "PATCH", "/admin/v1/clients/app", `{"scope":"read","client_name":null,"enabled":false}`, "Content-Type", "application/merge-patch+json")
+	patched := w.expectJSON(200, "PATCH", "/admin/v1/clients/app", `{"scope":"read","client_name":null,"enabled":false}`,
+		"Content-Type", "application/merge-patch+json")
 	assert.Equal(t, "read", patched["scope"], "patched")
 	assert.Nil(t, patched["client_name"], "patched")
 	assert.Equal(t, false, patched["enabled"], "patched")
@@ -130,7 +132,8 @@ func TestLostUpdate(t *testing.T) {
 	w.expectJSON(200, "PATCH", "/admin/v1/clients/app", `{"scope":"b"}`, "If-Match", tag)
 	for _, call := range [][3]string{{"PUT", "", `{}`}, {"PATCH", "", `{"scope":"c"}`}, {"DELETE", "", ""}, {"POST", "/secret", ""}} {
 		w.expectProblem(412, "precondition_failed", "If-Match", call[0], "/admin/v1/clients/app"+call[1], call[2], "If-Match", tag)
-		w.expectProblem(412, "precondition_failed", "If-Match", call[0], "/admin/v1/clients/app"+call[1], call[2], "If-Match", "W/"+w.call("GET", "/admin/v1/clients/app", "").header.Get("Etag"))
+		w.expectProblem(412, "precondition_failed", "If-Match", call[0], "/admin/v1/clients/app"+call[1],
+			call[2], "If-Match", "W/"+w.call("GET", "/admin/v1/clients/app", "").header.Get("Etag"))
 		w.expectProblem(400, "invalid_request", "If-Match", call[0], "/admin/v1/clients/app"+call[1], call[2], "If-Match", "17")
 	}
 	other := func(command.Command) { // a concurrent update commits first
@@ -161,7 +164,9 @@ func TestIdempotencyKeyWithIfMatch(t *testing.T) {
 	w := newTestEnv(t)
 	w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"app"}`)
 	first := w.call("GET", "/admin/v1/clients/app", "").header.Get("Etag")
-	for _, call := range [][3]string{{"POST", "/secret", ""}, {"PUT", "", `{"client_name":"a"}`}, {"PATCH", "", `{"client_name":"b"}`}, {"DELETE", "", ""}} {
+	for _, call := range [][3]string{
+		{"POST", "/secret", ""}, {"PUT", "", `{"client_name":"a"}`}, {"PATCH", "", `{"client_name":"b"}`}, {"DELETE", "", ""},
+	} {
 		now := w.call("GET", "/admin/v1/clients/app", "").header.Get("Etag")
 		headers := []string{"If-Match", now, "Idempotency-Key", someKey + call[0]}
 		one := w.call(call[0], "/admin/v1/clients/app"+call[1], call[2], headers...)
@@ -170,7 +175,8 @@ func TestIdempotencyKeyWithIfMatch(t *testing.T) {
 			t.Errorf("%s: %d %s, again %d %s", call[0], one.status, one.body, two.status, two.body)
 		}
 		if call[0] != "DELETE" {
-			w.expectProblem(412, "precondition_failed", "If-Match", call[0], "/admin/v1/clients/app"+call[1], call[2], "If-Match", first, "Idempotency-Key", someKey+"late"+call[0])
+			w.expectProblem(412, "precondition_failed", "If-Match", call[0], "/admin/v1/clients/app"+call[1],
+				call[2], "If-Match", first, "Idempotency-Key", someKey+"late"+call[0])
 		}
 	}
 }
@@ -192,7 +198,8 @@ func TestIdempotencyKey(t *testing.T) {
 		assert.Equal(t, call.status, first.status, "%s: %s %s", call.path, first.body, again.body)
 		assert.Equal(t, string(again.body), string(first.body), call.path)
 		assert.Equal(t, first.status, again.status, "%s: %s %s", call.path, first.body, again.body)
-		w.expectProblem(422, "idempotency_key_reused", "Idempotency-Key", "POST", call.path, strings.Replace(call.body, `"name":"`, `"name":"x`, 1)+" ", "Idempotency-Key", someKey)
+		w.expectProblem(422, "idempotency_key_reused", "Idempotency-Key", "POST", call.path,
+			strings.Replace(call.body, `"name":"`, `"name":"x`, 1)+" ", "Idempotency-Key", someKey)
 		other := w.call("POST", call.path, strings.Replace(call.body, "edge", "edge2", 1), "Idempotency-Key", someKey+"2")
 		assert.Equal(t, call.status, other.status, "%s under another key: %s", call.path, other.body)
 		assert.NotEqual(t, string(first.body), string(other.body), "%s under another key", call.path)

@@ -144,7 +144,9 @@ func TestMembers(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	status := w.expectJSON(200, "GET", "/admin/v1/cluster/status", "")
-	for _, name := range []string{"node_id", "state", "leader_id", "term", "applied_index", "commit_index", "revocation_head", "feature_level", "healthy"} {
+	for _, name := range []string{
+		"node_id", "state", "leader_id", "term", "applied_index", "commit_index", "revocation_head", "feature_level", "healthy",
+	} {
 		_, ok := status[name]
 		assert.True(t, ok, "%s is missing in %v", name, status)
 	}
@@ -167,7 +169,8 @@ func TestMembers(t *testing.T) {
 		{"POST", "/transfer-leader", `{"id":"n2"}`, "transfer n2", 200}, {"POST", "/transfer-leader", "", "transfer ", 200},
 		{"POST", "/reset-clock", "", "reset clock", 200},
 		{"POST", "/gossip-keys/rotate", `{"pool":"gateways"}`, "gossip gateways", 200},
-		{"POST", "/join-tokens", "", "join voter 10m0s", 201}, {"POST", "/join-tokens", `{"ttl":"1h","suffrage":"nonvoter"}`, "join nonvoter 1h0m0s", 201},
+		{"POST", "/join-tokens", "", "join voter 10m0s", 201}, {"POST", "/join-tokens",
+			`{"ttl":"1h","suffrage":"nonvoter"}`, "join nonvoter 1h0m0s", 201},
 		{"POST", "/join-tokens", `{"ttl":90}`, "join voter 1m30s", 201}, {"POST", "/join-tokens", `{"ttl":"90"}`, "join voter 1m30s", 201},
 		{"POST", "/members", `{"node_id":"n2"}`, "join voter 10m0s", 201},
 	} {
@@ -185,11 +188,15 @@ func TestMembers(t *testing.T) {
 	assert.Equal(t, "keyraft server --join 127.0.0.1:9763 --join-token krj1_token --node-id n2 --non-voter", token["command"])
 	assert.GreaterOrEqual(t, token["expires_at"].(float64), float64(time.Now().Unix()))
 	w.expectProblem(409, "exists", "node_id", "POST", "/admin/v1/cluster/members", `{"node_id":"n1"}`)
-	if a := w.call("POST", "/admin/v1/cluster/members", `{"node_id":"Node_2.a"}`); a.status != 400 || !strings.Contains(string(a.body), "1 to 64 characters from a-z, 0-9 and hyphen") {
+	if a := w.call("POST", "/admin/v1/cluster/members", `{"node_id":"Node_2.a"}`); a.status != 400 ||
+		!strings.Contains(string(a.body), "1 to 64 characters from a-z, 0-9 and hyphen") {
 		t.Errorf("a node id that no node may have: %d %s", a.status, a.body)
 	}
 	w.expectJSON(201, "POST", "/admin/v1/cluster/members", `{"node_id":"`+strings.Repeat("n-2", 21)+`z"}`)
-	for body, field := range map[string]string{`{}`: "node_id", `{"node_id":"a b"}`: "node_id", `{"node_id":"` + strings.Repeat("n", 65) + `"}`: "node_id", `{"node_id":"n2","suffrage":"king"}`: "suffrage", `{"node_id":"n2","ttl":"0s"}`: "ttl"} {
+	for body, field := range map[string]string{
+		`{}`: "node_id", `{"node_id":"a b"}`: "node_id", `{"node_id":"` + strings.Repeat("n", 65) + `"}`: "node_id",
+		`{"node_id":"n2","suffrage":"king"}`: "suffrage", `{"node_id":"n2","ttl":"0s"}`: "ttl",
+	} {
 		w.expectProblem(400, "invalid_request", field, "POST", "/admin/v1/cluster/members", body)
 	}
 	w.expectProblem(400, "invalid_request", "ttl", "POST", "/admin/v1/cluster/join-tokens", `{"ttl":"25h"}`)
@@ -240,7 +247,9 @@ func TestSnapshot(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	for i := range 300 {
-		w.mustApply(&command.Revoke{Tenant: "default", TargetKind: "client", Target: strings.Repeat("c", 400) + fmt.Sprint(i), ExpiresAt: time.Now().Unix() + 60})
+		w.mustApply(&command.Revoke{
+			Tenant: "default", TargetKind: "client", Target: strings.Repeat("c", 400) + fmt.Sprint(i), ExpiresAt: time.Now().Unix() + 60,
+		})
 	}
 	a := w.call("GET", "/admin/v1/cluster/snapshot", "")
 	require.Equal(t, 200, a.status, "%v", a.header)
@@ -281,7 +290,9 @@ func TestSnapshotReaderGoesAway(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	for i := range 200 {
-		w.mustApply(&command.Revoke{Tenant: "default", TargetKind: "client", Target: strings.Repeat("c", 1000) + fmt.Sprint(i), ExpiresAt: time.Now().Unix() + 60})
+		w.mustApply(&command.Revoke{
+			Tenant: "default", TargetKind: "client", Target: strings.Repeat("c", 1000) + fmt.Sprint(i), ExpiresAt: time.Now().Unix() + 60,
+		})
 	}
 	for range 6 { // more often than there are slots: each is given back
 		req, err := http.NewRequest("GET", "http://node/admin/v1/cluster/snapshot", nil)

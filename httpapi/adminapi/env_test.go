@@ -77,7 +77,9 @@ func newTestEnvAtLevel(t testing.TB, level uint32) *testEnv {
 	w.ring, w.fsm, w.lagging, w.noLeader = w.Ring, w.FSM, &w.Lagging, &w.NoLeader
 	w.mustApply(&command.PutTenant{Tenant: &state.Tenant{Id: "acme", DisplayName: "ACME"}})
 	w.mustApply(&command.PutAdminToken{Hash: w.Hash(acmeToken), Token: &state.AdminToken{Id: "acme-1", Tenant: "acme"}})
-	w.mustApply(&command.PutAdminToken{Hash: w.Hash(expiredToken), Token: &state.AdminToken{Id: "over", ExpiresAt: time.Now().Add(-time.Minute).UnixMilli()}})
+	w.mustApply(&command.PutAdminToken{
+		Hash: w.Hash(expiredToken), Token: &state.AdminToken{Id: "over", ExpiresAt: time.Now().Add(-time.Minute).UnixMilli()},
+	})
 	w.serve()
 	return w
 }
@@ -115,7 +117,12 @@ func (w *testEnv) fakeCluster() adminapi.Cluster {
 	return adminapi.Cluster{
 		Status: w.Status,
 		Members: func(context.Context) ([]member.Node, error) {
-			return []member.Node{{ID: "n1", Role: "leader", Suffrage: "voter", State: "ready", APIAddr: "127.0.0.1:9763", ClusterAddr: "127.0.0.1:9764", AppliedIndex: w.fsm.View().Index()}}, nil
+			return []member.Node{
+				{
+					ID: "n1", Role: "leader", Suffrage: "voter", State: "ready", APIAddr: "127.0.0.1:9763",
+					ClusterAddr: "127.0.0.1:9764", AppliedIndex: w.fsm.View().Index(),
+				},
+			}, nil
 		},
 		Remove: func(_ context.Context, id string, force bool) error {
 			if force {
@@ -186,7 +193,9 @@ func (w *testEnv) serve() {
 	deps.Now = func() time.Time { return time.Now().Add(time.Duration(w.clockOffset.Load())) }
 	deps.Gateways = adminapi.Gateways{
 		Instances: func(context.Context) ([]adminapi.Instance, error) { return w.gateways, nil },
-		Receipt: func(_ context.Context, r adminapi.Revocation, d time.Duration, tell func([]adminapi.Confirmation)) ([]adminapi.Confirmation, bool) {
+		Receipt: func(
+			_ context.Context, r adminapi.Revocation, d time.Duration, tell func([]adminapi.Confirmation),
+		) ([]adminapi.Confirmation, bool) {
 			lines, complete := w.receipt(r, d)
 			if tell != nil {
 				tell(lines)
@@ -238,7 +247,8 @@ func (w *testEnv) expectProblem(status int, code, field, method, path, body stri
 		return a
 	}
 	named, _ := p["field"].(string)
-	if a.status != status || code != "" && p["code"] != code || named != field || a.header.Get("Content-Type") != "application/problem+json" || p["detail"] == "" {
+	if a.status != status || code != "" && p["code"] != code || named != field ||
+		a.header.Get("Content-Type") != "application/problem+json" || p["detail"] == "" {
 		w.t.Errorf("%s %s %.80s: %d, want %d %s %q: %s", method, path, body, a.status, status, code, field, a.body)
 	}
 	return a

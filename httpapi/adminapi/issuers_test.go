@@ -31,7 +31,8 @@ func issuerKeys(t *testing.T) (jwks, text, private string) {
 		require.NoError(t, err)
 		return string(quoted)
 	}
-	return string(verify.AppendJWKS(nil, []verify.Key{{ID: "k1", Alg: verify.ES256, Public: &key.PublicKey}})), block("PUBLIC KEY", der), block("PRIVATE KEY", secret)
+	return string(verify.AppendJWKS(nil, []verify.Key{{ID: "k1", Alg: verify.ES256, Public: &key.PublicKey}})), block("PUBLIC KEY",
+		der), block("PRIVATE KEY", secret)
 }
 
 func TestTrustedIssuers(t *testing.T) {

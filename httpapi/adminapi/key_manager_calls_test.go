@@ -68,10 +68,14 @@ func TestCheckKeyManager(t *testing.T) {
 	server := newFakeIDP(t)
 	w.loopback = true
 	w.serve()
-	body := strings.NewReplacer("https://idp.acme.example/jwks", server.URL+"/jwks", `"issuer":"https://idp.acme.example"`, `"issuer":"https://other.example","well_known_url":"`+server.URL+`/.well-known/openid-configuration"`).Replace(acme)
+	body := strings.NewReplacer("https://idp.acme.example/jwks", server.URL+"/jwks",
+		`"issuer":"https://idp.acme.example"`, `"issuer":"https://other.example","well_known_url":"`+server.URL+`/.well-known/openid-configuration"`).Replace(acme)
 	w.expectJSON(201, "POST", "/admin/v1/key-managers", body)
 	a := w.call("POST", "/admin/v1/key-managers/acme/check", "")
-	for _, part := range []string{`{"step":"discovery","ok":true`, `{"step":"issuer","ok":false`, `"fix":"set issuer to exactly the published value`, `{"step":"keys","ok":true,"detail":"1 for signatures: EdDSA"}`, `{"step":"clock","ok":true`} {
+	for _, part := range []string{
+		`{"step":"discovery","ok":true`, `{"step":"issuer","ok":false`, `"fix":"set issuer to exactly the published value`,
+		`{"step":"keys","ok":true,"detail":"1 for signatures: EdDSA"}`, `{"step":"clock","ok":true`,
+	} {
 		assert.Equal(t, 200, a.status, "%s: %s", part, a.body)
 		assert.Contains(t, string(a.body), part, part)
 	}
@@ -92,7 +96,10 @@ func TestLockout(t *testing.T) {
 		w.mustApply(&command.PutUser{User: &state.User{Tenant: "default", Id: "id-" + name, Username: name, Key: name, Roles: []string{role}}})
 	}
 	w.mustApply(&command.PutClient{Client: &state.Client{Tenant: "default", Id: "console", Scopes: []string{"keyraft:admin"}}})
-	ann := "Bearer " + w.mintToken(&tokens.Claims{Tenant: "default", Subject: "id-ann", ClientID: "console", Scope: "keyraft:admin", Audience: []string{issuer}, AuthTime: time.Now().Unix()})
+	ann := "Bearer " + w.mintToken(&tokens.Claims{
+		Tenant: "default", Subject: "id-ann", ClientID: "console", Scope: "keyraft:admin", Audience: []string{issuer},
+		AuthTime: time.Now().Unix(),
+	})
 	const at = "/admin/v1/key-managers/resident"
 	const clerks = `{"kind":"allow","roles":["clerk"]}`
 	got := w.expectJSON(200, "POST", at+"/permissions/preview", clerks, "Authorization", ann)
@@ -100,7 +107,8 @@ func TestLockout(t *testing.T) {
 	assert.Equal(t, true, got["admin_locked_out"])
 	assert.Equal(t, 2.0, got["count"])
 	w.expectProblem(409, "locks_you_out", "permissions", "PATCH", at, `{"permissions":`+clerks+`}`, "Authorization", ann)
-	w.expectProblem(400, "invalid_request", "confirm_lockout", "PATCH", at+"?confirm_lockout=perhaps", `{"permissions":`+clerks+`}`, "Authorization", ann)
+	w.expectProblem(400, "invalid_request", "confirm_lockout", "PATCH", at+"?confirm_lockout=perhaps",
+		`{"permissions":`+clerks+`}`, "Authorization", ann)
 	w.expectJSON(200, "PATCH", at+"?confirm_lockout=true", `{"permissions":`+clerks+`}`, "Authorization", ann)
 	w.expectJSON(200, "PATCH", at, `{"display_name":"Nothing more is lost"}`, "Authorization", ann)
 	w.expectProblem(400, "invalid_request", "permissions.roles", "POST", at+"/permissions/preview", `{"kind":"allow"}`)
@@ -119,7 +127,8 @@ func TestKeyManagerByOtherNames(t *testing.T) {
 		"permissions":{"permissionType":"ALLOW","roles":["clerk"]},
 		"additionalProperties":{"client_id":"x","self_validate_jwt":true,"constraints":{"access_token_lifetime":{"type":"RANGE","value":{"min":60,"max":3600}}}}}`)
 	text := fmt.Sprint(got)
-	for _, part := range []string{"display_name:Acme", "introspect:https://a.example/introspect", "token:https://a.example/token", "kind:jwks", "consumer_key_claim:cid", "token_generation:false",
+	for _, part := range []string{"display_name:Acme", "introspect:https://a.example/introspect",
+		"token:https://a.example/token", "kind:jwks", "consumer_key_claim:cid", "token_generation:false",
 		"kind:custom", "iss:https://b.example", "kind:allow", "local:b", "client_id:x", "values:[60 3600]", "token_type:direct"} {
 		assert.Contains(t, text, part)
 	}
@@ -135,17 +144,25 @@ func TestNobodyEndsTheirOwnRightsUnawares(t *testing.T) {
 	w.createSigningKey("")
 	w.mustApply(&command.PutRole{Role: &state.Role{Tenant: "default", Name: "admin"}})
 	w.mustApply(&command.PutGroup{Group: &state.Group{Tenant: "default", Name: "heads", Roles: []string{"admin"}}})
-	for name, user := range map[string]*state.User{"ann": {Roles: []string{"admin"}}, "bob": {Groups: []string{"heads"}}, "cat": {Groups: []string{"heads"}}} {
+	for name, user := range map[string]*state.User{
+		"ann": {Roles: []string{"admin"}}, "bob": {Groups: []string{"heads"}}, "cat": {Groups: []string{"heads"}},
+	} {
 		user.Tenant, user.Id, user.Username, user.Key = "default", "id-"+name, name, name
 		w.mustApply(&command.PutUser{User: user})
 	}
 	w.mustApply(&command.PutClient{Client: &state.Client{Tenant: "default", Id: "console", Scopes: []string{"keyraft:admin"}}})
 	as := func(name string) []string {
-		return []string{"Authorization", "Bearer " + w.mintToken(&tokens.Claims{Tenant: "default", Subject: "id-" + name, ClientID: "console", Scope: "keyraft:admin", Audience: []string{issuer}, AuthTime: time.Now().Unix()})}
+		return []string{
+			"Authorization", "Bearer " + w.mintToken(&tokens.Claims{
+				Tenant: "default", Subject: "id-" + name, ClientID: "console", Scope: "keyraft:admin",
+				Audience: []string{issuer}, AuthTime: time.Now().Unix(),
+			}),
+		}
 	}
 	const ann, bob = "/admin/v1/users/id-ann", "/admin/v1/users/id-bob"
 	for _, tt := range []struct{ who, method, path, body string }{
-		{"ann", "PATCH", ann, `{"roles":["clerk"]}`}, {"ann", "PATCH", ann, `{"enabled":false}`}, {"ann", "PUT", ann, `{"username":"ann"}`}, {"ann", "DELETE", ann, ""}, {"bob", "PATCH", bob, `{"groups":null}`},
+		{"ann", "PATCH", ann, `{"roles":["clerk"]}`}, {"ann", "PATCH", ann, `{"enabled":false}`}, {"ann",
+			"PUT", ann, `{"username":"ann"}`}, {"ann", "DELETE", ann, ""}, {"bob", "PATCH", bob, `{"groups":null}`},
 	} {
 		w.expectProblem(409, "locks_you_out", "roles", tt.method, tt.path, tt.body, as(tt.who)...)
 	}

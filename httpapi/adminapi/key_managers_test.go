@@ -23,7 +23,9 @@ var vendor = keymanagers.Vendor{
 		{Name: "strict", Kind: keymanagers.KindFlag},
 		{Name: "realm", Kind: keymanagers.KindText, Fixed: true},
 	},
-	Application: []keymanagers.Field{{Name: "access_token_lifetime", Kind: keymanagers.KindNumber}, {Name: "colour", Kind: keymanagers.KindText}},
+	Application: []keymanagers.Field{
+		{Name: "access_token_lifetime", Kind: keymanagers.KindNumber}, {Name: "colour", Kind: keymanagers.KindText},
+	},
 	New: func(c keymanagers.Config) (keymanagers.Connector, error) {
 		if c.Endpoints.Token == "" {
 			return nil, &keymanagers.FieldError{Field: "endpoints.token", Detail: l10n.New("it is needed to get tokens")}
@@ -46,7 +48,9 @@ func TestKeyManagers(t *testing.T) {
 	require.Equal(t, 201, a.status, "%v %s", a.header, a.body)
 	require.Equal(t, at, a.header.Get("Location"))
 	require.NotEmpty(t, a.header.Get("Etag"))
-	for _, text := range []string{string(a.body), string(w.call("GET", at, "").body), string(w.call("GET", "/admin/v1/key-managers", "").body)} {
+	for _, text := range []string{
+		string(a.body), string(w.call("GET", at, "").body), string(w.call("GET", "/admin/v1/key-managers", "").body),
+	} {
 		assert.NotContains(t, text, "wrench", "the secret")
 		assert.Contains(t, text, `"client_secret":{"set":true}`, "the secret")
 	}
@@ -108,8 +112,11 @@ func TestKeyManagersNameWhatIsWrong(t *testing.T) {
 			w.expectProblem(400, "invalid_request", tt.field, "POST", "/admin/v1/key-managers", body)
 		})
 	}
-	for _, url := range []string{"https://169.254.169.254/token", "https://10.0.0.1/token", "https://[::ffff:127.0.0.1]/token", "https://localhost/token"} {
-		w.expectProblem(422, "refused_target", "endpoints.token", "POST", "/admin/v1/key-managers", strings.Replace(acme, "https://idp.acme.example/token", url, 1))
+	for _, url := range []string{
+		"https://169.254.169.254/token", "https://10.0.0.1/token", "https://[::ffff:127.0.0.1]/token", "https://localhost/token",
+	} {
+		w.expectProblem(422, "refused_target", "endpoints.token", "POST", "/admin/v1/key-managers",
+			strings.Replace(acme, "https://idp.acme.example/token", url, 1))
 	}
 }
 
@@ -155,8 +162,11 @@ func TestGlobalKeyManager(t *testing.T) {
 	}
 	w.expectProblem(409, "taken", "issuer", "POST", theirs, acme)
 	w.expectJSON(200, "PATCH", "/admin/v1/tenants/acme", `{"hosts":["login.acme.example"]}`)
-	w.expectProblem(409, "taken", "issuer", "POST", theirs, strings.Replace(acme, "https://idp.acme.example\"", "https://login.acme.example\"", 1)) // the tenant itself
-	w.expectJSON(201, "POST", theirs, strings.NewReplacer("idp.acme", "own.acme", `"name":"acme"`, `"name":"all"`, "acme_", "own_", `"tid":"7"`, `"tid":"8"`).Replace(acme))
+	// the tenant itself
+	w.expectProblem(409, "taken", "issuer", "POST", theirs,
+		strings.Replace(acme, "https://idp.acme.example\"", "https://login.acme.example\"", 1))
+	w.expectJSON(201, "POST", theirs,
+		strings.NewReplacer("idp.acme", "own.acme", `"name":"acme"`, `"name":"all"`, "acme_", "own_", `"tid":"7"`, `"tid":"8"`).Replace(acme))
 	assert.Equal(t, false, w.expectJSON(200, "GET", theirs+"/all", "")["global"], "the tenant's own takes its place")
 }
 
@@ -171,9 +181,13 @@ func TestHostOfAnIssuer(t *testing.T) {
 	trusted := func(host string) string { return `{"issuer":"https://` + host + `","jwks":` + jwks + `}` }
 	own := strings.NewReplacer("https://idp.acme.example\"", "https://login.acme.example\"").Replace(acme)
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/key-managers", own)
-	w.expectJSON(201, "POST", "/admin/v1/key-managers", strings.NewReplacer(`"name":"acme"`, `"name":"all","global":true`, "idp.acme", "idp.all", "acme_", "all_", `"tid":"7"`, `"tid":"8"`).Replace(acme))
+	w.expectJSON(201, "POST", "/admin/v1/key-managers",
+		strings.NewReplacer(`"name":"acme"`, `"name":"all","global":true`, "idp.acme", "idp.all", "acme_",
+			"all_", `"tid":"7"`, `"tid":"8"`).Replace(acme))
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/trusted-issuers", trusted("partner.example"))
-	for host, names := range map[string]string{"login.acme.example": "key manager acme", "idp.all.example": "key manager all", "partner.example": "trusted issuer https://partner.example"} {
+	for host, names := range map[string]string{
+		"login.acme.example": "key manager acme", "idp.all.example": "key manager all", "partner.example": "trusted issuer https://partner.example",
+	} {
 		a := w.call("PATCH", "/admin/v1/tenants/acme", `{"hosts":["id.acme.example","`+host+`"]}`)
 		assert.Equal(t, 409, a.status, "%s: %s", host, a.body)
 		assert.Contains(t, string(a.body), `"hosts"`, host)
@@ -205,10 +219,13 @@ func TestTokenHandlingOverlap(t *testing.T) {
 			t.Errorf("%s: %d %s", tt.handling, a.status, a.body)
 		}
 	}
-	w.expectJSON(201, "POST", "/admin/v1/key-managers", strings.NewReplacer(`"value":"acme_"`, `"value":"other_"`, `{"tid":"7"}`, `{"tid":"8"}`).Replace(other))
-	third := strings.NewReplacer(`"name":"acme"`, `"name":"third"`, "idp.acme", "idp.third", `"value":"acme_"`, `"value":"third_"`, `{"tid":"7"}`, `{"tid":"9"}`).Replace(acme)
+	w.expectJSON(201, "POST", "/admin/v1/key-managers",
+		strings.NewReplacer(`"value":"acme_"`, `"value":"other_"`, `{"tid":"7"}`, `{"tid":"8"}`).Replace(other))
+	third := strings.NewReplacer(`"name":"acme"`, `"name":"third"`, "idp.acme", "idp.third", `"value":"acme_"`,
+		`"value":"third_"`, `{"tid":"7"}`, `{"tid":"9"}`).Replace(acme)
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/key-managers", third)
-	a := w.call("POST", "/admin/v1/key-managers", strings.NewReplacer(`"name":"third"`, `"name":"all","global":true`, "idp.third", "idp.all").Replace(third))
+	a := w.call("POST", "/admin/v1/key-managers",
+		strings.NewReplacer(`"name":"third"`, `"name":"all","global":true`, "idp.third", "idp.all").Replace(third))
 	assert.Equal(t, 409, a.status, "one for all tenants: %s", a.body)
 	assert.Contains(t, string(a.body), "a key manager of the tenant acme matches such tokens too", "one for all tenants")
 }

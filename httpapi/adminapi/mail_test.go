@@ -19,7 +19,8 @@ func TestMailOffNamesItsCause(t *testing.T) {
 		w.serve()
 		got := w.expectProblem(409, "mail_off", "", "POST", "/admin/v1/users/"+id+"/mail", `{"kind":"invitation"}`)
 		assert.Contains(t, string(got.body), c.cause, "the error does not say %q", c.cause)
-		if got := w.expectJSON(200, "GET", "/admin/v1/mail", ""); got["enabled"] != false || (got["awaits_upgrade"] == true) != (c.mailServer != "") {
+		if got := w.expectJSON(200, "GET", "/admin/v1/mail", ""); got["enabled"] != false ||
+			(got["awaits_upgrade"] == true) != (c.mailServer != "") {
 			t.Errorf("the status with smtp.addr %q: %v", c.mailServer, got)
 		}
 	}

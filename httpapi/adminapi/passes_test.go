@@ -64,16 +64,19 @@ func TestPasses(t *testing.T) {
 	}
 
 	for name, what := range map[string]string{
-		"none": "", "a longer one": pass + "A", "a shorter one": pass[:len(pass)-1], "an admin token": adminToken, "a cursor": "AAAA", "another's": strings.ToUpper(pass),
+		"none": "", "a longer one": pass + "A", "a shorter one": pass[:len(pass)-1], "an admin token": adminToken,
+		"a cursor": "AAAA", "another's": strings.ToUpper(pass),
 	} {
 		t.Log(name)
 		w.expectProblem(401, "invalid_token", "", "POST", watch, form(what), bare...)
 	}
-	w.expectProblem(401, "invalid_token", "", "POST", watch, "", "Content-Type", "application/x-www-form-urlencoded") // an admin token does not replace the pass
+	// an admin token does not replace the pass
+	w.expectProblem(401, "invalid_token", "", "POST", watch, "", "Content-Type", "application/x-www-form-urlencoded")
 	for _, path := range []string{"cluster/metrics", "cluster/status", "cluster/members", "cluster/snapshot", "clients"} {
 		w.expectProblem(401, "invalid_token", "", "GET", "/admin/v1/"+path, "", "Authorization", "Bearer "+pass)
 	}
-	w.expectProblem(401, "invalid_token", "", "POST", "/admin/v1/cluster/passes", "", "Authorization", "Bearer "+pass) // a pass cannot create passes
+	// a pass cannot create passes
+	w.expectProblem(401, "invalid_token", "", "POST", "/admin/v1/cluster/passes", "", "Authorization", "Bearer "+pass)
 	w.expectProblem(403, "insufficient_scope", "", "POST", "/admin/v1/cluster/passes", "", "Authorization", "Bearer "+acmeToken)
 
 	w.mustApply(&command.PutAdminToken{Hash: w.Hash("another-operators-token-0123456789"), Token: &state.AdminToken{Id: "another"}})
@@ -134,7 +137,8 @@ func TestAPassKeepsNobodyOut(t *testing.T) {
 	pass := w.expectJSON(201, "POST", "/admin/v1/cluster/passes", "")["pass"].(string)
 	full := false
 	for range 100 {
-		req, err := http.NewRequestWithContext(t.Context(), "POST", "http://node/admin/v1/cluster/watch", strings.NewReader(url.Values{"pass": {pass}}.Encode()))
+		req, err := http.NewRequestWithContext(t.Context(), "POST", "http://node/admin/v1/cluster/watch",
+			strings.NewReader(url.Values{"pass": {pass}}.Encode()))
 		require.NoError(t, err)
 		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 		resp, err := w.http.Do(req)
@@ -165,7 +169,8 @@ func TestBackupsAreFoundAgain(t *testing.T) {
 		epoch            uint64
 	}{{"save", "done", "", 0, 0}, {"restore", "done", "", 5, 2}, {"restore", "failed", "another restore is running; wait for it", 3, 0}} {
 		got := told[i]
-		if got.Kind != want.kind || got.State != want.state || got.Error != want.err || got.Size != want.size || got.Size != 0 && got.Bytes != got.Size || got.Bytes == 0 || got.Epoch != want.epoch || got.BeganAt == 0 || got.EndedAt == 0 {
+		if got.Kind != want.kind || got.State != want.state || got.Error != want.err || got.Size != want.size ||
+			got.Size != 0 && got.Bytes != got.Size || got.Bytes == 0 || got.Epoch != want.epoch || got.BeganAt == 0 || got.EndedAt == 0 {
 			t.Errorf("%+v, want %+v", got, want)
 		}
 	}

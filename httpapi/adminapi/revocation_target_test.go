@@ -20,7 +20,9 @@ func TestWhatMatchesNothing(t *testing.T) {
 		t.Helper()
 		return w.expectJSON(200, "POST", "/admin/v1/revocations", body)
 	}
-	nothing := map[string]string{"subject": `{"subject":"alcie"}`, "client_id": `{"client_id":"nobodys"}`, "application": `{"application":"nobodys"}`}
+	nothing := map[string]string{
+		"subject": `{"subject":"alcie"}`, "client_id": `{"client_id":"nobodys"}`, "application": `{"application":"nobodys"}`,
+	}
 	for field, body := range nothing {
 		head := w.fsm.View().Head()
 		w.expectProblem(404, "not_found", field, "POST", "/admin/v1/revocations", body)

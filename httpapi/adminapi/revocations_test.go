@@ -31,7 +31,10 @@ func TestRevoke(t *testing.T) {
 		carol = w.mustCreateUser(`{"username":"` + name + `"}`)
 	}
 	token := w.mintClientToken("default", "app", "read", "api")
-	for _, body := range []string{`{"token":"` + token + `"}`, `{"client_id":"app"}`, `{"subject":"alice"}`, `{"application":"shop"}`, `{"root":"r1"}`, `{"subject":"bob","issued_before":1700000000}`} {
+	for _, body := range []string{
+		`{"token":"` + token + `"}`, `{"client_id":"app"}`, `{"subject":"alice"}`, `{"application":"shop"}`,
+		`{"root":"r1"}`, `{"subject":"bob","issued_before":1700000000}`,
+	} {
 		got := w.expectJSON(200, "POST", "/admin/v1/revocations", body)
 		assert.Equal(t, float64(w.fsm.View().Head()), got["seq"], "%.40s", body)
 		assert.Equal(t, got["seq"], got["head"], "%.40s", body)
@@ -105,7 +108,9 @@ func TestReceiptInTheAnswer(t *testing.T) {
 	w.mustCreateUser(`{"username":"alice"}`)
 	var asked adminapi.Revocation
 	var timeout time.Duration
-	lines, complete := []adminapi.Confirmation{{Gateway: "g1", Instance: "i1", Head: 9, MS: 12, OK: true}, {Gateway: "g2", Head: 3, MS: -1}, {Instance: "dev", Head: 9, OK: true}}, false
+	lines, complete := []adminapi.Confirmation{
+		{Gateway: "g1", Instance: "i1", Head: 9, MS: 12, OK: true}, {Gateway: "g2", Head: 3, MS: -1}, {Instance: "dev", Head: 9, OK: true},
+	}, false
 	w.receipt = func(r adminapi.Revocation, d time.Duration) ([]adminapi.Confirmation, bool) {
 		asked, timeout = r, d
 		return lines, complete

@@ -23,7 +23,8 @@ func TestTenantsAreMade(t *testing.T) {
 	made := w.expectJSON(201, "POST", "/admin/v1/tenants", globex)
 	inner, _ := made["settings"].(map[string]any)
 	for member, want := range map[string]any{
-		"id": "globex", "display_name": "Globex", "enabled": true, "state": "active", "issuer": issuer + "/t/globex", "access_token_lifetime": 600.0, "narrow_scopes": true,
+		"id": "globex", "display_name": "Globex", "enabled": true, "state": "active", "issuer": issuer + "/t/globex",
+		"access_token_lifetime": 600.0, "narrow_scopes": true,
 	} {
 		assert.Equal(t, want, made[member], member)
 	}
@@ -46,7 +47,10 @@ func TestTenantsAreRefused(t *testing.T) {
 	w := newTestEnv(t)
 	w.expectJSON(201, "POST", "/admin/v1/tenants", globex)
 	before := w.fsm.View().Index()
-	for _, id := range []string{"", "default", "Default", "t", "admin", "well-known", ".well-known", "аcme", "acme\u200b", "caf\u00e9", "cafe\u0301", strings.Repeat("a", 300), "xn--80ak6aa92e", "a..b", ".b", "a.", "a.xn--b", "a/b", "-a", "a-", "carbon.super", "api", "oauth2"} {
+	for _, id := range []string{
+		"", "default", "Default", "t", "admin", "well-known", ".well-known", "аcme", "acme\u200b", "caf\u00e9", "cafe\u0301",
+		strings.Repeat("a", 300), "xn--80ak6aa92e", "a..b", ".b", "a.", "a.xn--b", "a/b", "-a", "a-", "carbon.super", "api", "oauth2",
+	} {
 		body, err := json.Marshal(map[string]string{"id": id})
 		require.NoError(t, err)
 		w.expectProblem(400, "invalid_request", "id", "POST", "/admin/v1/tenants", string(body))
@@ -55,9 +59,12 @@ func TestTenantsAreRefused(t *testing.T) {
 		{"id", ``}, {"id", `"id":7`},
 		{"hosts", `"id":"new","hosts":["sts.example"]`}, {"hosts", `"id":"new","hosts":["127.0.0.1"]`}, {"hosts", `"id":"new","hosts":["localhost"]`},
 		{"hosts", `"id":"new","hosts":["a.example:443"]`}, {"hosts", `"id":"new","hosts":["*.example"]`}, {"hosts", `"id":"new","hosts":["a.example","A.example"]`},
-		{"hosts", `"id":"new","hosts":["a.example."]`}, {"hosts", `"id":"new","hosts":["https://a.example"]`}, {"hosts", `"id":"new","hosts":"a.example"`}, {"hosts", `"id":"new","hosts":["bücher.example"]`},
-		{"display_name", `"id":"new","display_name":"a\u202eb"`}, {"display_name", `"id":"new","display_name":"a\nb"`}, {"display_name", `"id":"new","display_name":"` + strings.Repeat("n", 101) + `"`},
-		{"enabled", `"id":"new","enabled":"no"`}, {"settings", `"id":"new","settings":[]`}, {"seq", `"id":"new","seq":1`}, {"created_at", `"id":"new","created_at":1`}, {"generation", `"id":"new","settings":{"generation":1}`},
+		{"hosts", `"id":"new","hosts":["a.example."]`}, {"hosts", `"id":"new","hosts":["https://a.example"]`},
+		{"hosts", `"id":"new","hosts":"a.example"`}, {"hosts", `"id":"new","hosts":["bücher.example"]`},
+		{"display_name", `"id":"new","display_name":"a\u202eb"`}, {"display_name", `"id":"new","display_name":"a\nb"`},
+		{"display_name", `"id":"new","display_name":"` + strings.Repeat("n", 101) + `"`},
+		{"enabled", `"id":"new","enabled":"no"`}, {"settings", `"id":"new","settings":[]`}, {"seq",
+			`"id":"new","seq":1`}, {"created_at", `"id":"new","created_at":1`}, {"generation", `"id":"new","settings":{"generation":1}`},
 		{"narrow_scopes", `"id":"new","narrow_scopes":true,"settings":{"narrow_scopes":false}`}, {"access_token_signed_response_alg", `"id":"new","settings":{"access_token_signed_response_alg":"none"}`},
 		{"branding", `"id":"new","branding":"red"`}, {"css", `"id":"new","branding":{"css":"*{}"}`}, {"branding.accent", `"id":"new","branding":{"accent":"red;}*{"}`},
 		{"branding.logo_uri", `"id":"new","branding":{"logo_uri":"javascript:alert(1)"}`}, {"branding.logo_uri", `"id":"new","branding":{"logo_uri":"https://a.example/x'; script-src *"}`},
@@ -122,7 +129,10 @@ func TestATenantsOwnAdministrator(t *testing.T) {
 	for _, member := range []string{`"enabled":true`, `"hosts":["a.example"]`, `"settings":{"allow_never_expires":true}`} {
 		w.expectProblem(403, "insufficient_scope", "", "PATCH", path, `{`+member+`}`, auth...)
 	}
-	for _, other := range []string{"/admin/v1/tenants/acme", "/t/acme/admin/v1/tenants/globex", "/t/acme/admin/v1/tenants/default", "/t/globex/admin/v1/tenants/globex", "/t/globex/admin/v1/tenants/acme"} {
+	for _, other := range []string{
+		"/admin/v1/tenants/acme", "/t/acme/admin/v1/tenants/globex", "/t/acme/admin/v1/tenants/default",
+		"/t/globex/admin/v1/tenants/globex", "/t/globex/admin/v1/tenants/acme",
+	} {
 		w.expectProblem(404, "not_found", "", "GET", other, "", auth...)
 		w.expectProblem(404, "not_found", "", "PATCH", other, `{}`, auth...)
 	}

@@ -19,7 +19,9 @@ func toJSON(v any) string { raw, _ := json.Marshal(v); return string(raw) }
 func TestWhatUsesAKeyManager(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
-	w.mustApply(&command.PutKeyManager{KeyManager: &state.KeyManager{Tenant: "default", Name: "okta", Type: "oidc", Issuer: "https://okta.example", Global: true}})
+	w.mustApply(&command.PutKeyManager{
+		KeyManager: &state.KeyManager{Tenant: "default", Name: "okta", Type: "oidc", Issuer: "https://okta.example", Global: true},
+	})
 	m, _ := w.fsm.View().KeyManager("default", "okta")
 	const path = "/admin/v1/key-managers/okta"
 	got := w.expectJSON(200, "GET", path+"/usage", "")
@@ -29,7 +31,12 @@ func TestWhatUsesAKeyManager(t *testing.T) {
 	}
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/apis", `{"name":"theirs","key_managers":["okta"]}`)
 	w.mustApply(&command.PutApplication{Application: &state.Application{Tenant: "default", Id: "a1", Name: "Shop"}})
-	w.mustApply(&command.PutApplicationKey{Key: &state.ApplicationKey{Tenant: "default", Application: "a1", Id: "k1", KeyManager: "okta", KeyManagerId: m.GetId(), KeyType: "PRODUCTION", State: state.KeyFailed}})
+	w.mustApply(&command.PutApplicationKey{
+		Key: &state.ApplicationKey{
+			Tenant: "default", Application: "a1", Id: "k1", KeyManager: "okta", KeyManagerId: m.GetId(),
+			KeyType: "PRODUCTION", State: state.KeyFailed,
+		},
+	})
 	got = w.expectJSON(200, "GET", path+"/usage", "")
 	assert.Equal(t, `{"api":13,"key":1}`, toJSON(got["counts"]))
 	require.Len(t, got["used_by"].([]any), 11)

@@ -75,7 +75,8 @@ func TestUserConsents(t *testing.T) {
 	w := newTestEnv(t)
 	id := w.mustCreateUser(alice)
 	w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"urn:app:1"}`)
-	err := w.svc.Consents.AddConsent(t.Context(), &state.Consent{Tenant: "default", User: id, ClientId: "urn:app:1", Scopes: []string{"read"}, Claims: []string{"email"}})
+	err := w.svc.Consents.AddConsent(t.Context(),
+		&state.Consent{Tenant: "default", User: id, ClientId: "urn:app:1", Scopes: []string{"read"}, Claims: []string{"email"}})
 	require.NoError(t, err)
 	at := "/admin/v1/users/" + id + "/consents"
 	list := items(w.expectJSON(200, "GET", at, ""))
@@ -94,8 +95,14 @@ func TestUserCredentials(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	id, other := w.mustCreateUser(alice), w.mustCreateUser(`{"username":"bob"}`)
-	w.mustApply(&command.PutCredential{Credential: &state.Credential{Tenant: "default", User: id, Id: "k1", Kind: state.KindPasskey, Name: "phone", Public: []byte(`{"key":"public"}`)}})
-	w.mustApply(&command.PutCredential{Credential: &state.Credential{Tenant: "default", User: id, Id: "t1", Kind: state.KindTOTP, Sealed: []byte("sealed-secret")}})
+	w.mustApply(&command.PutCredential{
+		Credential: &state.Credential{
+			Tenant: "default", User: id, Id: "k1", Kind: state.KindPasskey, Name: "phone", Public: []byte(`{"key":"public"}`),
+		},
+	})
+	w.mustApply(&command.PutCredential{
+		Credential: &state.Credential{Tenant: "default", User: id, Id: "t1", Kind: state.KindTOTP, Sealed: []byte("sealed-secret")},
+	})
 	_, err := w.svc.Factors.NewRecoveryCodes(t.Context(), w.fsm.View(), w.mustGetUser(id))
 	require.NoError(t, err)
 	at := "/admin/v1/users/" + id + "/credentials"

@@ -108,7 +108,8 @@ func TestUserRefusals(t *testing.T) {
 	}
 	t.Run("another tenant's user is not found", func(t *testing.T) {
 		w.expectProblem(404, "not_found", "", "GET", "/t/acme/admin/v1/users/"+id, "", "Authorization", "Bearer "+acmeToken)
-		w.expectProblem(404, "not_found", "", "POST", "/t/acme/admin/v1/users/"+id+"/password", `{"password":"a long phrase"}`, "Authorization", "Bearer "+acmeToken)
+		w.expectProblem(404, "not_found", "", "POST", "/t/acme/admin/v1/users/"+id+"/password",
+			`{"password":"a long phrase"}`, "Authorization", "Bearer "+acmeToken)
 		list := w.expectJSON(200, "GET", "/t/acme/admin/v1/users", "", "Authorization", "Bearer "+acmeToken)
 		items, _ := list["items"].([]any)
 		assert.Empty(t, items)

@@ -24,12 +24,14 @@ func TestDeregistration(t *testing.T) {
 		credential := w.mustCreateGateway("g1")
 		poll := func(n *testServer, process string) {
 			t.Helper()
-			a := n.get(credential, pollPath+"?since=0&instance=one", wire.HeaderFailMode, "open", wire.HeaderBound, "30000", wire.HeaderProcess, process)
+			a := n.get(credential, pollPath+"?since=0&instance=one", wire.HeaderFailMode, "open", wire.HeaderBound,
+				"30000", wire.HeaderProcess, process)
 			require.Equal(t, 200, a.status, "poll: %s", a.body)
 		}
 		deregister := func(n *testServer, credential, query string, want int) {
 			t.Helper()
-			a, err := testnode.Send(t.Context(), n.http, "DELETE", "http://node/gateway/v1/instances"+query, "", "Authorization", "Bearer "+credential, wire.HeaderProcess, "first")
+			a, err := testnode.Send(t.Context(), n.http, "DELETE", "http://node/gateway/v1/instances"+query, "",
+				"Authorization", "Bearer "+credential, wire.HeaderProcess, "first")
 			require.NoError(t, err)
 			require.Equal(t, want, a.Status, "deregistration: %s", a.Body)
 		}

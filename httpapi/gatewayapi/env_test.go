@@ -169,7 +169,10 @@ func startServer(w *testEnv, o options) *testServer {
 	if o.nodes == nil {
 		o.nodes = newFakeNetwork()
 	}
-	pollers, err := gatewayapi.NewPollers(gatewayapi.PollersConfig{View: w.View, Propose: w.Propose, Nodes: o.nodes.ids, Ask: o.nodes.callerFor(o.id), Clock: o.clock, HeadMoved: w.HeadMoved, Reached: o.reached})
+	pollers, err := gatewayapi.NewPollers(gatewayapi.PollersConfig{
+		View: w.View, Propose: w.Propose, Nodes: o.nodes.ids, Ask: o.nodes.callerFor(o.id), Clock: o.clock,
+		HeadMoved: w.HeadMoved, Reached: o.reached,
+	})
 	require.NoError(w.t, err)
 	o.nodes.mu.Lock()
 	o.nodes.all[o.id] = pollers

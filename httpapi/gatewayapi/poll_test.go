@@ -53,7 +53,9 @@ func TestDeltaHoldsTheMembersOfTheContract(t *testing.T) {
 	assert.Equal(t, false, d["truncated"])
 	items := d["items"].([]any)
 	last := items[len(items)-1].(map[string]any)
-	for name, want := range map[string]any{"seq": float64(seq), "tenant": "default", "issuer": issuer, "kind": "client", "target": "c1", "issued_before": 0.0} {
+	for name, want := range map[string]any{
+		"seq": float64(seq), "tenant": "default", "issuer": issuer, "kind": "client", "target": "c1", "issued_before": 0.0,
+	} {
 		assert.Equal(t, want, last[name], name)
 	}
 	assert.GreaterOrEqual(t, last["expires_at"].(float64), float64(time.Now().Unix()))
@@ -132,13 +134,17 @@ func TestSinceIsStrict(t *testing.T) {
 		query, code string
 		status      int
 	}{
-		{"", "invalid_request", 400}, {"since=", "invalid_request", 400}, {"since=-1", "invalid_request", 400}, {"since=1e3", "invalid_request", 400},
-		{"since=0x10", "invalid_request", 400}, {"since=%2B5", "invalid_request", 400}, {"since=05", "invalid_request", 400}, {"since=1.0", "invalid_request", 400},
-		{"since=1&since=2", "invalid_request", 400}, {"since=18446744073709551616", "invalid_request", 400}, {"since=9223372036854775808", "invalid_request", 400},
+		{"", "invalid_request", 400}, {"since=", "invalid_request", 400}, {"since=-1", "invalid_request", 400},
+		{"since=1e3", "invalid_request", 400},
+		{"since=0x10", "invalid_request", 400}, {"since=%2B5", "invalid_request", 400}, {"since=05",
+			"invalid_request", 400}, {"since=1.0", "invalid_request", 400},
+		{"since=1&since=2", "invalid_request", 400}, {"since=18446744073709551616", "invalid_request", 400},
+		{"since=9223372036854775808", "invalid_request", 400},
 		{"since=NaN", "invalid_request", 400}, {"since=%d9%a1", "invalid_request", 400},
 		{"since=9223372036854775807", "ahead", 409}, {"since=99", "ahead", 409}, {"since=99&wait=30s", "ahead", 409},
 		{"since=0&epoch=7", "epoch", 409}, {"since=0&epoch=0", "epoch", 409}, {"since=0&epoch=x", "invalid_request", 400},
-		{"since=0&instance=a%20b", "invalid_request", 400}, {"since=0&kinds=tokens", "invalid_request", 400}, {"since=0&wait=abc", "invalid_request", 400},
+		{"since=0&instance=a%20b", "invalid_request", 400}, {"since=0&kinds=tokens", "invalid_request", 400},
+		{"since=0&wait=abc", "invalid_request", 400},
 	} {
 		a := n.get(cred, pollPath+"?"+tt.query)
 		p := a.object(t)
@@ -332,7 +338,10 @@ func TestCredentialsAreAskedFor(t *testing.T) {
 	n := startServer(newTestEnv(t), options{})
 	cred := n.mustCreateGateway("g1")
 	lag := n.fsm.View()
-	for _, path := range []string{pollPath + "?since=0", "/gateway/v1/events?since=0", "/gateway/v1/revocations/snapshot", "/gateway/v1/jwks", "/gateway/v1/members", "/gateway/v1/key-managers", "/gateway/v1/apis"} {
+	for _, path := range []string{
+		pollPath + "?since=0", "/gateway/v1/events?since=0", "/gateway/v1/revocations/snapshot", "/gateway/v1/jwks",
+		"/gateway/v1/members", "/gateway/v1/key-managers", "/gateway/v1/apis",
+	} {
 		a := n.get(cred, path)
 		assert.Equal(t, 200, a.status, "%s with the credential: %s", path, a.body)
 		assert.Equal(t, 200, n.get(adminToken, path).status, "%s with the admin token in --dev", path)

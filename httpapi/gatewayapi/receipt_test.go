@@ -60,7 +60,8 @@ func failClosedHeaders(ms int) []string {
 }
 
 func waitForReceipt(n *testServer, tenant string, seq uint64, timeout time.Duration) ([]gatewayapi.Confirmation, bool) {
-	return n.pollers.AwaitReceipt(context.Background(), gatewayapi.Revocation{Tenant: tenant, Epoch: 1, Seq: seq, At: time.Now()}, timeout, nil)
+	return n.pollers.AwaitReceipt(context.Background(),
+		gatewayapi.Revocation{Tenant: tenant, Epoch: 1, Seq: seq, At: time.Now()}, timeout, nil)
 }
 
 func TestReceiptNamesWhoHasIt(t *testing.T) {
@@ -234,7 +235,8 @@ func FuzzAnswer(f *testing.F) {
 	})
 	require.NoError(f, err)
 	f.Fuzz(func(t *testing.T, body []byte) {
-		if out, err := p.HandleQuery(t.Context(), "n2", body); err == nil && string(out) != `{"items":[]}` && string(out) != `{"items":[],"lacks":true}` {
+		if out, err := p.HandleQuery(t.Context(), "n2", body); err == nil && string(out) != `{"items":[]}` &&
+			string(out) != `{"items":[],"lacks":true}` {
 			t.Errorf("%q", out)
 		}
 	})

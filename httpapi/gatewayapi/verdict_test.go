@@ -54,8 +54,12 @@ func newValidatorPair(t testing.TB) *validatorPair {
 	j.must(&command.PutClient{Client: &state.Client{Tenant: "default", Id: "app", AuthMethod: "none"}})
 	j.mustCreateTenant("acme")
 	j.must(&command.PutClient{Client: &state.Client{Tenant: "acme", Id: "app", AuthMethod: "none"}})
-	for kind, target := range map[string]string{"token": "gone", "subject": "mallory", "grant": "ended", "root": "cut", "application": "closed"} {
-		j.must(&command.Revoke{Tenant: "default", TargetKind: kind, Target: target, IssuedBefore: time.Now().Unix() - 30, ExpiresAt: time.Now().Unix() + 7200})
+	for kind, target := range map[string]string{
+		"token": "gone", "subject": "mallory", "grant": "ended", "root": "cut", "application": "closed",
+	} {
+		j.must(&command.Revoke{
+			Tenant: "default", TargetKind: kind, Target: target, IssuedBefore: time.Now().Unix() - 30, ExpiresAt: time.Now().Unix() + 7200,
+		})
 	}
 	j.node, err = tokens.NewIntrospector(tokens.IntrospectorConfig{
 		Signing: tokens.NewSigningKeys(j.ring), Shared: tokens.NewClusterKeys(j.ring), Now: time.Now,
@@ -68,21 +72,26 @@ func newValidatorPair(t testing.TB) *validatorPair {
 // startGateway serves the node's gateway API, starts the gateway, and waits until it is synced.
 func (j *validatorPair) startGateway(t testing.TB) {
 	t.Helper()
-	pollers, err := gatewayapi.NewPollers(gatewayapi.PollersConfig{View: j.View, Propose: j.Propose, Nodes: func() []string { return []string{"n1"} }, Ask: newFakeNetwork().callerFor("n1")})
+	pollers, err := gatewayapi.NewPollers(gatewayapi.PollersConfig{
+		View: j.View, Propose: j.Propose, Nodes: func() []string { return []string{"n1"} }, Ask: newFakeNetwork().callerFor("n1"),
+	})
 	require.NoError(t, err)
 	routes, err := gatewayapi.Routes(gatewayapi.Deps{
-		View: j.View, HeadMoved: j.HeadMoved, Shared: tokens.NewClusterKeys(j.ring), Signing: tokens.NewSigningKeys(j.ring), Pollers: pollers, Now: time.Now,
+		View: j.View, HeadMoved: j.HeadMoved, Shared: tokens.NewClusterKeys(j.ring),
+		Signing: tokens.NewSigningKeys(j.ring), Pollers: pollers, Now: time.Now,
 		Propose: j.Propose, TokensEnd: func(*state.View, string) int64 { return time.Now().Unix() + 3600 },
 	})
 	require.NoError(t, err)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	testnode.Serve(t, ln, func() (net.Conn, error) { return net.Dial("tcp", ln.Addr().String()) }, httpapi.Config{Routes: routes, View: j.View})
+	testnode.Serve(t, ln, func() (net.Conn, error) { return net.Dial("tcp", ln.Addr().String()) },
+		httpapi.Config{Routes: routes, View: j.View})
 	credential := j.testEnv.mustCreateGateway("edge")
 	head := j.fsm.View().Head()
 	j.gateway, err = gateway.New(gateway.Config{
-		Audience: []string{"*"}, // introspection at a node does not check the audience
-		Nodes:    []string{"http://" + ln.Addr().String()}, Credential: func(context.Context) (string, error) { return credential, nil }, MaxStaleness: time.Hour,
+		Audience:   []string{"*"}, // introspection at a node does not check the audience
+		Nodes:      []string{"http://" + ln.Addr().String()},
+		Credential: func(context.Context) (string, error) { return credential, nil }, MaxStaleness: time.Hour,
 	})
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -168,9 +177,12 @@ func (j *validatorPair) isExpectedMismatch(token string) bool {
 
 // unusualValues holds edge-case values for claims.
 var unusualValues = []string{
-	`null`, `""`, `[]`, `{}`, `true`, `0`, `-1`, `1e20`, `1.5`, `9223372036854775807`, `9223372036854775808`, `"x"`, `["a"]`, `[null]`, `[["a"]]`, `["a","a"]`, `[1]`,
-	`"` + issuer + `"`, `"` + issuer + `/"`, `"` + issuer + `/t/acme"`, `"` + issuer + `/t/nobody"`, `"https://STS.example"`, `"https://sts.example:443"`,
-	`"gone"`, `"mallory"`, `"ended"`, `"cut"`, `"closed"`, `"1.0"`, `"1.99999"`, `"9.0"`, `"0.0"`, `"1"`, `"1.-1"`, `"at+jwt"`, `"application/at+jwt"`, `"AT+JWT"`, `"JWT"`, `"none"`, `"ES256"`, `"RS256"`, `"HS256"`,
+	`null`, `""`, `[]`, `{}`, `true`, `0`, `-1`, `1e20`, `1.5`, `9223372036854775807`, `9223372036854775808`,
+	`"x"`, `["a"]`, `[null]`, `[["a"]]`, `["a","a"]`, `[1]`,
+	`"` + issuer + `"`, `"` + issuer + `/"`, `"` + issuer + `/t/acme"`, `"` + issuer + `/t/nobody"`,
+	`"https://STS.example"`, `"https://sts.example:443"`,
+	`"gone"`, `"mallory"`, `"ended"`, `"cut"`, `"closed"`, `"1.0"`, `"1.99999"`, `"9.0"`, `"0.0"`, `"1"`,
+	`"1.-1"`, `"at+jwt"`, `"application/at+jwt"`, `"AT+JWT"`, `"JWT"`, `"none"`, `"ES256"`, `"RS256"`, `"HS256"`,
 	`{"jkt":"x"}`, `{"x5t#S256":"x"}`, `{"jkt":1}`, `{"other":"x"}`, "\"\xff\"", `"\ud800"`, `"a\u0000b"`, `["b64"]`,
 }
 
@@ -190,7 +202,8 @@ func mutateJSON(random *mathrand.Rand, object string) string {
 	case 3:
 		members = append(members, strings.ToUpper(name)+":"+unusualValues[random.IntN(len(unusualValues))])
 	case 4:
-		members = append(members, []string{`"cnf"`, `"crit"`, `"b64"`, `"jku"`, `"new"`, `"nbf"`}[random.IntN(6)]+":"+unusualValues[random.IntN(len(unusualValues))])
+		members = append(members,
+			[]string{`"cnf"`, `"crit"`, `"b64"`, `"jku"`, `"new"`, `"nbf"`}[random.IntN(6)]+":"+unusualValues[random.IntN(len(unusualValues))])
 	default:
 		members[at] = name + ":" + unusualValues[random.IntN(len(unusualValues))]
 	}

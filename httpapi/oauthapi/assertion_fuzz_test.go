@@ -28,9 +28,12 @@ func FuzzClientAssertion(f *testing.F) {
 	f.Add(header, good, true)
 	f.Add(header, good, false)
 	for _, change := range [][2]string{
-		{`"iss":"signer"`, `"iss":"other"`}, {`"sub":"signer"`, `"sub":"other"`}, {`"sub":"signer",`, ``}, {`"jti":"j",`, ``}, {`"jti":"j"`, `"jti":""`},
-		{`"aud":"` + issuer + `"`, `"aud":["` + issuer + `"]`}, {`"aud":"` + issuer + `"`, `"aud":["` + issuer + `","x"]`}, {`"aud":"` + issuer, `"aud":"` + issuer + oauthapi.TokenPath}, {`"aud":"` + issuer, `"aud":"` + issuer + `/`},
-		{fmt.Sprint(now + 60), fmt.Sprint(now - 600)}, {fmt.Sprint(now + 60), fmt.Sprint(now + 1<<40)}, {`,"exp"`, `,"nbf":9999999999,"exp"`}, {`{`, `{"sub":"signer",`},
+		{`"iss":"signer"`, `"iss":"other"`}, {`"sub":"signer"`, `"sub":"other"`}, {`"sub":"signer",`, ``},
+		{`"jti":"j",`, ``}, {`"jti":"j"`, `"jti":""`},
+		{`"aud":"` + issuer + `"`, `"aud":["` + issuer + `"]`}, {`"aud":"` + issuer + `"`, `"aud":["` + issuer + `","x"]`},
+		{`"aud":"` + issuer, `"aud":"` + issuer + oauthapi.TokenPath}, {`"aud":"` + issuer, `"aud":"` + issuer + `/`},
+		{fmt.Sprint(now + 60), fmt.Sprint(now - 600)}, {fmt.Sprint(now + 60), fmt.Sprint(now + 1<<40)},
+		{`,"exp"`, `,"nbf":9999999999,"exp"`}, {`{`, `{"sub":"signer",`},
 	} {
 		f.Add(header, strings.Replace(good, change[0], change[1], 1), true)
 	}

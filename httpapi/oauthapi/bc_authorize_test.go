@@ -55,7 +55,8 @@ func (h *deviceEnv) decideBackchannel(allow bool) {
 
 func (h *deviceEnv) pollBackchannel(n *node, id string) *response {
 	h.t.Helper()
-	return n.do(h.t, "POST", oauthapi.TokenPath, "grant_type="+url.QueryEscape(cibaGrant)+"&auth_req_id="+url.QueryEscape(id), "Authorization", basicAuth("bank", h.secret))
+	return n.do(h.t, "POST", oauthapi.TokenPath, "grant_type="+url.QueryEscape(cibaGrant)+"&auth_req_id="+url.QueryEscape(id),
+		"Authorization", basicAuth("bank", h.secret))
 }
 
 // TestBackchannelRequests checks the validation of client, user and parameters (CIBA Core §7.1, §13).
@@ -98,9 +99,12 @@ func TestBackchannelRequests(t *testing.T) {
 	a = h.postBackchannel("requested_expiry", "1000000")
 	assert.Equal(t, 600.0, a.json["expires_in"], "answer %s", a.text)
 	// CIBA rejects public clients and clients that omit their secret.
-	h.must(t, &command.PutClient{Client: &state.Client{Tenant: "default", Id: "pub", AuthMethod: "none", GrantTypes: []string{cibaGrant}, Scopes: []string{"openid"}}})
+	h.must(t, &command.PutClient{
+		Client: &state.Client{Tenant: "default", Id: "pub", AuthMethod: "none", GrantTypes: []string{cibaGrant}, Scopes: []string{"openid"}},
+	})
 	h.do(t, "POST", oauthapi.BackchannelPath, "client_id=pub&scope=openid&login_hint=alice").expectStatus(t, 400, "unauthorized_client")
-	h.do(t, "POST", oauthapi.TokenPath, "grant_type="+url.QueryEscape(cibaGrant)+"&client_id=pub&auth_req_id=x").expectStatus(t, 400, "unauthorized_client")
+	h.do(t, "POST", oauthapi.TokenPath, "grant_type="+url.QueryEscape(cibaGrant)+"&client_id=pub&auth_req_id=x").expectStatus(t,
+		400, "unauthorized_client")
 	h.do(t, "POST", oauthapi.BackchannelPath, "client_id=bank&scope=openid&login_hint=alice").expectStatus(t, 401, "invalid_client")
 	h.do(t, "POST", oauthapi.BackchannelPath, "client_id=tv&scope=openid&login_hint=alice").expectStatus(t, 400, "unauthorized_client")
 }
@@ -130,10 +134,12 @@ func TestABackchannelRequest(t *testing.T) {
 	secret, err := h.svc.Clients.RotateSecret(t.Context(), h.view(), "default", "bank2", clients.UntilNext, 0)
 	require.NoError(t, err)
 	auth := basicAuth("bank2", secret.Secret())
-	h.do(t, "POST", oauthapi.BackchannelPath, "scope=openid&id_token_hint="+url.QueryEscape(token), "Authorization", auth).expectStatus(t, 400, "invalid_request")
+	h.do(t, "POST", oauthapi.BackchannelPath, "scope=openid&id_token_hint="+url.QueryEscape(token), "Authorization", auth).expectStatus(t,
+		400, "invalid_request")
 	third := h.mustStartBackchannel()
 	h.decideBackchannel(true)
-	h.do(t, "POST", oauthapi.TokenPath, "grant_type="+url.QueryEscape(cibaGrant)+"&auth_req_id="+third, "Authorization", auth).expectStatus(t, 400, "invalid_grant")
+	h.do(t, "POST", oauthapi.TokenPath, "grant_type="+url.QueryEscape(cibaGrant)+"&auth_req_id="+third,
+		"Authorization", auth).expectStatus(t, 400, "invalid_grant")
 	h.pollBackchannel(h.node, third).expectStatus(t, 200, "")
 
 	late := h.mustStartBackchannel("requested_expiry", "60")

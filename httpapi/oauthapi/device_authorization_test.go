@@ -62,7 +62,8 @@ func (h *deviceEnv) signIn(amr ...string) {
 		h.must(h.t, &command.EndSession{Tenant: "default", Id: "s1"})
 	}
 	h.must(h.t, &command.PutSession{UserGeneration: user.GetGeneration(), Session: &state.Session{
-		Tenant: "default", Id: "s1", User: "u1", Secret: make([]byte, 32), AuthTime: h.now().Unix(), Amr: amr, Acr: authorize.ACRPassword, ExpiresAt: h.now().Unix() + 7200,
+		Tenant: "default", Id: "s1", User: "u1", Secret: make([]byte, 32), AuthTime: h.now().Unix(), Amr: amr,
+		Acr: authorize.ACRPassword, ExpiresAt: h.now().Unix() + 7200,
 	}})
 }
 
@@ -122,7 +123,8 @@ func (h *deviceEnv) buildAuthorization(r *state.AuthorizationRequest, who author
 // pollAt polls the token endpoint of node n.
 func (h *deviceEnv) pollAt(n *node, client, device string, header ...string) *response {
 	h.t.Helper()
-	return n.do(h.t, "POST", oauthapi.TokenPath, "grant_type="+url.QueryEscape(deviceGrant)+"&client_id="+client+"&device_code="+url.QueryEscape(device), header...)
+	return n.do(h.t, "POST", oauthapi.TokenPath,
+		"grant_type="+url.QueryEscape(deviceGrant)+"&client_id="+client+"&device_code="+url.QueryEscape(device), header...)
 }
 
 func (h *deviceEnv) poll(device string) *response {
@@ -214,7 +216,9 @@ func TestADeviceAsksForDetails(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)
 	tenant, _ := h.view().Tenant("default")
-	h.must(t, &command.PutTenant{Expect: tenant.GetGeneration(), Tenant: &state.Tenant{Id: "default", Settings: &state.TenantSettings{DetailsTypes: []string{"payment"}}}})
+	h.must(t, &command.PutTenant{
+		Expect: tenant.GetGeneration(), Tenant: &state.Tenant{Id: "default", Settings: &state.TenantSettings{DetailsTypes: []string{"payment"}}},
+	})
 	h.createClient(t, clients.Registration{
 		ClientID: "till", AuthMethod: "none", GrantTypes: []string{deviceGrant}, Scope: "openid read", IDTokenAlg: "ES256",
 		DetailsTypes: []string{"payment"}, Resources: []string{"https://api.example"},
@@ -261,10 +265,13 @@ func TestACodeIsOfItsTenantAndHistory(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)
 	h.must(t, &command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
-	h.createTenantClient(t, "acme", clients.Registration{ClientID: "tv", AuthMethod: "none", GrantTypes: []string{deviceGrant}, Scope: "openid read"})
+	h.createTenantClient(t, "acme", clients.Registration{
+		ClientID: "tv", AuthMethod: "none", GrantTypes: []string{deviceGrant}, Scope: "openid read",
+	})
 	device, user := h.mustStartDevice("tv")
 	h.decideDevice(user, true)
-	h.do(t, "POST", "/t/acme"+oauthapi.TokenPath, "grant_type="+url.QueryEscape(deviceGrant)+"&client_id=tv&device_code="+device).expectStatus(t, 400, "invalid_grant")
+	h.do(t, "POST", "/t/acme"+oauthapi.TokenPath, "grant_type="+url.QueryEscape(deviceGrant)+"&client_id=tv&device_code="+device).
+		expectStatus(t, 400, "invalid_grant")
 	v := h.view()
 	over := func(end int64, epoch uint64) bool {
 		return h.svc.Pending.IsExpired(v, &state.DeviceRequest{Tenant: "default", ClientId: "tv", ExpiresAt: end, Epoch: epoch, Head: v.Head()})
@@ -382,7 +389,8 @@ func TestACodeIsItsClients(t *testing.T) {
 	device, user := h.mustStartDevice("tv")
 	h.decideDevice(user, true)
 	h.pollAt(h.node, "other", device).expectStatus(t, 400, "invalid_grant")
-	h.do(t, "POST", oauthapi.TokenPath, "grant_type="+url.QueryEscape(deviceGrant)+"&device_code="+device, "Authorization", basicAuth("bank", h.secret)).expectStatus(t, 400, "invalid_grant")
+	h.do(t, "POST", oauthapi.TokenPath, "grant_type="+url.QueryEscape(deviceGrant)+"&device_code="+device,
+		"Authorization", basicAuth("bank", h.secret)).expectStatus(t, 400, "invalid_grant")
 	h.poll(device).expectStatus(t, 200, "")
 
 	device, user = h.mustStartDevice("tv")
@@ -393,7 +401,8 @@ func TestACodeIsItsClients(t *testing.T) {
 	h.createClient(t, clients.Registration{ClientID: "tv", AuthMethod: "none", GrantTypes: []string{deviceGrant}, Scope: "openid read"})
 	h.poll(device).expectStatus(t, 400, "invalid_grant")
 
-	h.do(t, "POST", oauthapi.TokenPath, "grant_type="+url.QueryEscape(deviceGrant)+"&client_id=bank&device_code="+device).expectStatus(t, 401, "invalid_client")
+	h.do(t, "POST", oauthapi.TokenPath, "grant_type="+url.QueryEscape(deviceGrant)+"&client_id=bank&device_code="+device).expectStatus(t,
+		401, "invalid_client")
 	h.do(t, "POST", oauthapi.TokenPath, "grant_type="+url.QueryEscape(deviceGrant)+"&client_id=tv").expectStatus(t, 400, "invalid_request")
 }
 
@@ -402,8 +411,9 @@ func TestACodeIsNothingElse(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)
 	h.createClient(t, clients.Registration{
-		ClientID: "all", AuthMethod: "none", GrantTypes: []string{deviceGrant, "refresh_token", "authorization_code"}, ResponseTypes: []string{"code"},
-		RedirectURIs: []string{"https://a.example/cb"}, Scope: "openid read", IDTokenAlg: "ES256",
+		ClientID: "all", AuthMethod: "none", GrantTypes: []string{deviceGrant, "refresh_token", "authorization_code"},
+		ResponseTypes: []string{"code"},
+		RedirectURIs:  []string{"https://a.example/cb"}, Scope: "openid read", IDTokenAlg: "ES256",
 	})
 	device, user := h.mustStartDevice("all")
 	h.decideDevice(user, true)

@@ -76,7 +76,8 @@ func TestTokenEndpointHoldsProofs(t *testing.T) {
 		{"a proof that is none", "x", "invalid_dpop_proof"},
 		{"two in one header", n.newProof(t, key, nil) + "," + n.newProof(t, key, nil), "invalid_dpop_proof"},
 		{"htu of another tenant", n.newProof(t, key, map[string]any{"htu": issuer + "/t/acme" + oauthapi.TokenPath}), "invalid_dpop_proof"},
-		{"htu of the node's own address", n.newProof(t, key, map[string]any{"htu": "http://127.0.0.1:9763" + oauthapi.TokenPath}), "invalid_dpop_proof"},
+		{"htu of the node's own address", n.newProof(t, key, map[string]any{"htu": "http://127.0.0.1:9763" + oauthapi.TokenPath}),
+			"invalid_dpop_proof"},
 		{"htm in another case", n.newProof(t, key, map[string]any{"htm": "post"}), "invalid_dpop_proof"},
 		{"iat an hour ahead", n.newProof(t, key, map[string]any{"iat": n.now().Unix() + 3600}), "invalid_dpop_proof"},
 		{"iat an hour ago", n.newProof(t, key, map[string]any{"iat": n.now().Unix() - 3600}), "invalid_dpop_proof"},
@@ -93,7 +94,8 @@ func TestTokenEndpointHoldsProofs(t *testing.T) {
 		})
 	}
 	t.Run("two headers", func(t *testing.T) {
-		req, err := http.NewRequestWithContext(context.Background(), "POST", "http://sts.example"+oauthapi.TokenPath, strings.NewReader(tokenForm))
+		req, err := http.NewRequestWithContext(context.Background(), "POST", "http://sts.example"+oauthapi.TokenPath,
+			strings.NewReader(tokenForm))
 		require.NoError(t, err)
 		req.Header.Set("Authorization", basicAuth("orders", secret))
 		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
@@ -178,7 +180,8 @@ func TestCodesAndRefreshTokensKeepToTheirKey(t *testing.T) {
 	t.Run("userinfo", func(t *testing.T) {
 		token := a.json["access_token"].(string)
 		proof := func(by *testproof.Key, change map[string]any) string {
-			c := testproof.WithChanges(testproof.NewClaims("GET", userinfoURL, p.now().Unix()), map[string]any{"nonce": p.nonce(t), "ath": testproof.Hash(token)})
+			c := testproof.WithChanges(testproof.NewClaims("GET", userinfoURL, p.now().Unix()),
+				map[string]any{"nonce": p.nonce(t), "ath": testproof.Hash(token)})
 			return by.SignProof(t, testproof.WithChanges(c, change))
 		}
 		used := proof(key, nil)
@@ -230,7 +233,8 @@ func TestProofNotUsedUpByARefusedGrant(t *testing.T) {
 	n := start(t)
 	secret := n.createClient(t, orders)
 	for range 3 {
-		a := n.do(t, "POST", oauthapi.TokenPath, tokenForm+"&scope=admin", "Authorization", basicAuth("orders", secret), "DPoP", n.newProof(t, testproof.New(t), nil))
+		a := n.do(t, "POST", oauthapi.TokenPath, tokenForm+"&scope=admin", "Authorization",
+			basicAuth("orders", secret), "DPoP", n.newProof(t, testproof.New(t), nil))
 		a.expectStatus(t, 400, "invalid_scope")
 	}
 	assert.Zero(t, n.svc.DPoP.CacheSize())

@@ -83,7 +83,8 @@ func TestEncryptedAccessTokens(t *testing.T) {
 	assert.Equal(t, 401, a.status, "userinfo: %s", a.text)
 	assert.Equal(t, "invalid_token", a.errorCode(), "userinfo")
 	// No token is issued unencrypted, or encrypted so that no recipient can read it.
-	p.do(t, "POST", oauthapi.TokenPath, "grant_type=client_credentials&resource="+url.QueryEscape("https://other.example"), "Authorization", auth).expectStatus(t, 400, "invalid_target")
+	p.do(t, "POST", oauthapi.TokenPath, "grant_type=client_credentials&resource="+url.QueryEscape("https://other.example"),
+		"Authorization", auth).expectStatus(t, 400, "invalid_target")
 	rotated, next := encryptionKey(t)
 	server := clients.Registration{ClientID: "api", JWKS: next, Resources: []string{resource}, Introspection: "audience"}
 	update := func() {
@@ -143,16 +144,23 @@ func TestEncryptionIsForWhoHasAKey(t *testing.T) {
 	}{
 		{"for another", "", clients.Registration{AccessTokenEncryptedAlg: "ECDH-ES", AccessTokenEncryptedFor: "api"}},
 		{"for itself", "", clients.Registration{AccessTokenEncryptedAlg: "ECDH-ES", JWKS: jwks}},
-		{"for itself, by name", "", clients.Registration{ClientID: "named", AccessTokenEncryptedAlg: "ECDH-ES", JWKS: jwks, AccessTokenEncryptedFor: "named"}},
+		{"for itself, by name", "", clients.Registration{
+			ClientID: "named", AccessTokenEncryptedAlg: "ECDH-ES", JWKS: jwks, AccessTokenEncryptedFor: "named",
+		}},
 		{"for itself without a key", "jwks", clients.Registration{AccessTokenEncryptedAlg: "ECDH-ES"}},
-		{"for one without a key", "access_token_encrypted_for", clients.Registration{AccessTokenEncryptedAlg: "ECDH-ES", AccessTokenEncryptedFor: "keyless"}},
-		{"for one with a key of another kind", "access_token_encrypted_for", clients.Registration{AccessTokenEncryptedAlg: "RSA-OAEP-256", AccessTokenEncryptedFor: "api"}},
+		{"for one without a key", "access_token_encrypted_for",
+			clients.Registration{AccessTokenEncryptedAlg: "ECDH-ES", AccessTokenEncryptedFor: "keyless"}},
+		{"for one with a key of another kind", "access_token_encrypted_for",
+			clients.Registration{AccessTokenEncryptedAlg: "RSA-OAEP-256", AccessTokenEncryptedFor: "api"}},
 		{"for nobody", "access_token_encrypted_for", clients.Registration{AccessTokenEncryptedAlg: "ECDH-ES", AccessTokenEncryptedFor: "nobody"}},
-		{"for one of another tenant", "access_token_encrypted_for", clients.Registration{AccessTokenEncryptedAlg: "ECDH-ES", AccessTokenEncryptedFor: "foreign"}},
+		{"for one of another tenant", "access_token_encrypted_for",
+			clients.Registration{AccessTokenEncryptedAlg: "ECDH-ES", AccessTokenEncryptedFor: "foreign"}},
 		{"for one, with no algorithm", "access_token_encrypted_for", clients.Registration{AccessTokenEncryptedFor: "api"}},
 		{"a method without an algorithm", "access_token_encrypted_response_enc", clients.Registration{AccessTokenEncryptedEnc: "A256GCM"}},
-		{"an algorithm that is not offered", "access_token_encrypted_response_alg", clients.Registration{AccessTokenEncryptedAlg: "RSA1_5", AccessTokenEncryptedFor: "api"}},
-		{"an opaque token", "access_token_encrypted_response_alg", clients.Registration{AccessTokenEncryptedAlg: "ECDH-ES", AccessTokenEncryptedFor: "api", AccessTokenFormat: "opaque"}},
+		{"an algorithm that is not offered", "access_token_encrypted_response_alg",
+			clients.Registration{AccessTokenEncryptedAlg: "RSA1_5", AccessTokenEncryptedFor: "api"}},
+		{"an opaque token", "access_token_encrypted_response_alg",
+			clients.Registration{AccessTokenEncryptedAlg: "ECDH-ES", AccessTokenEncryptedFor: "api", AccessTokenFormat: "opaque"}},
 	} {
 		_, err := n.svc.Clients.Create(t.Context(), n.view(), "default", &tt.r)
 		var refused *clients.FieldError

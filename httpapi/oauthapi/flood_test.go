@@ -89,7 +89,8 @@ func TestGuessesAreLimited(t *testing.T) {
 	assert.Equal(t, true, a.json["active"], "its own token: %d %s", a.status, a.text)
 	n.introspect(t, "orders", secret, row).wantInactive(t) // a real token of another client
 	n.introspect(t, "opaque", other, "x").wantInactive(t)
-	n.do(t, "POST", oauthapi.IntrospectPath, "token=x", "Authorization", "Bearer "+gatewayKey).expectStatus(t, 200, "") // gateways only forward the tokens they receive
+	// gateways only forward the tokens they receive
+	n.do(t, "POST", oauthapi.IntrospectPath, "token=x", "Authorization", "Bearer "+gatewayKey).expectStatus(t, 200, "")
 	n.advanceClock(2 * time.Hour)
 	for range 7 { // expired tokens do not count as guesses
 		n.introspect(t, "orders", secret, jwt).wantInactive(t)
@@ -109,7 +110,8 @@ func TestAFloodOfPushedRequests(t *testing.T) {
 	}
 	for _, id := range []string{"one", "two"} {
 		n.createClient(t, clients.Registration{
-			ClientID: id, AuthMethod: "none", Scope: "openid", GrantTypes: []string{"authorization_code"}, RedirectURIs: []string{"https://app.example/cb"}, ResponseTypes: []string{"code"},
+			ClientID: id, AuthMethod: "none", Scope: "openid", GrantTypes: []string{"authorization_code"},
+			RedirectURIs: []string{"https://app.example/cb"}, ResponseTypes: []string{"code"},
 		})
 	}
 	for range 3 {

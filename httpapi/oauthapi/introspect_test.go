@@ -58,7 +58,9 @@ func TestIntrospection(t *testing.T) {
 		if gw.json["active"] != true || gw.json["ev"] == nil || gw.json["gid"] == nil {
 			t.Errorf("a gateway: %s", gw.text)
 		}
-		for _, bad := range []string{"x", token + "x", token[:len(token)-1], " " + token, strings.ToUpper(token), "kr1_" + strings.Repeat("A", 59)} {
+		for _, bad := range []string{
+			"x", token + "x", token[:len(token)-1], " " + token, strings.ToUpper(token), "kr1_" + strings.Repeat("A", 59),
+		} {
 			n.introspect(t, id, secret, bad).wantInactive(t)
 		}
 	})
@@ -83,7 +85,8 @@ func TestIntrospectionRefusals(t *testing.T) {
 		{"a public client", "POST", oauthapi.IntrospectPath, body + "&client_id=spa", nil, 401, "invalid_client"},
 		{"an unknown bearer credential", "POST", oauthapi.IntrospectPath, body, []string{"Authorization", "Bearer abc"}, 401, "invalid_token"},
 		{"a bearer credential with odd bytes", "POST", oauthapi.IntrospectPath, body, []string{"Authorization", "Bearer a b"}, 401, "invalid_token"},
-		{"a bearer credential and a client's secret", "POST", oauthapi.IntrospectPath, body + "&client_id=orders&client_secret=x", []string{"Authorization", "Bearer " + gatewayKey}, 400, "invalid_request"},
+		{"a bearer credential and a client's secret", "POST", oauthapi.IntrospectPath,
+			body + "&client_id=orders&client_secret=x", []string{"Authorization", "Bearer " + gatewayKey}, 400, "invalid_request"},
 		{"no token", "POST", oauthapi.IntrospectPath, "", auth, 400, "invalid_request"},
 		{"an empty token", "POST", oauthapi.IntrospectPath, "token=", auth, 400, "invalid_request"},
 		{"a GET", "GET", oauthapi.IntrospectPath + "?" + body, "", auth, 405, "invalid_request"},
@@ -160,7 +163,8 @@ func TestRevocationOfRefreshTokens(t *testing.T) {
 		revoke(basicAuth("stranger", stranger), shown).expectStatus(t, 400, "unauthorized_client")
 		forged := shown[:len(shown)-6] + "AAAAAA"
 		revoke(auth, forged).expectStatus(t, 200, "")
-		assert.Equal(t, true, p.introspect(t, "web", p.secret, second.json["access_token"].(string)).json["active"], "a stranger's or a forged token ended the grant")
+		assert.Equal(t, true, p.introspect(t, "web", p.secret, second.json["access_token"].(string)).json["active"],
+			"a stranger's or a forged token ended the grant")
 		revoke(auth, shown).expectStatus(t, 200, "")
 		for _, a := range []*response{first, second} {
 			p.introspect(t, "web", p.secret, a.json["access_token"].(string)).wantInactive(t)
@@ -210,7 +214,10 @@ func TestPublishedKeysAndDiscovery(t *testing.T) {
 		Intro   []string `json:"introspection_endpoint_auth_methods_supported"`
 	}
 	require.NoError(t, json.Unmarshal([]byte(root.text), &doc))
-	assert.Equal(t, []string{"client_credentials", "authorization_code", "refresh_token", "urn:ietf:params:oauth:grant-type:jwt-bearer", "urn:ietf:params:oauth:grant-type:saml2-bearer", "urn:ietf:params:oauth:grant-type:token-exchange", "kerberos", deviceGrant, cibaGrant}, doc.Grants)
+	assert.Equal(t, []string{
+		"client_credentials", "authorization_code", "refresh_token", "urn:ietf:params:oauth:grant-type:jwt-bearer",
+		"urn:ietf:params:oauth:grant-type:saml2-bearer", "urn:ietf:params:oauth:grant-type:token-exchange", "kerberos", deviceGrant, cibaGrant,
+	}, doc.Grants)
 	assert.Equal(t, []string{"client_secret_basic", "client_secret_post", "client_secret_jwt", "private_key_jwt", "none"}, doc.Methods)
 	assert.NotContains(t, doc.Intro, "none")
 }
@@ -218,7 +225,9 @@ func TestPublishedKeysAndDiscovery(t *testing.T) {
 func TestDiscoveryOfATenant(t *testing.T) {
 	t.Parallel()
 	n := start(t)
-	for _, path := range []string{"/t/acme" + oauthapi.MetadataPath, oauthapi.MetadataPath + "/t/acme", "/t/acme" + oauthapi.OpenIDPath, "/t/acme" + oauthapi.JWKSPath} {
+	for _, path := range []string{
+		"/t/acme" + oauthapi.MetadataPath, oauthapi.MetadataPath + "/t/acme", "/t/acme" + oauthapi.OpenIDPath, "/t/acme" + oauthapi.JWKSPath,
+	} {
 		assert.Equal(t, 404, n.do(t, "GET", path, "").status, "%s before there is such a tenant", path)
 	}
 	n.lagging.Store(n.view())
@@ -232,7 +241,10 @@ func TestDiscoveryOfATenant(t *testing.T) {
 	// Tenant-wide requirements appear only in that tenant's metadata.
 	demands := []string{"require_pushed_authorization_requests", "require_signed_request_object"}
 	acme, _ := n.view().Tenant("acme")
-	n.must(t, &command.PutTenant{Tenant: &state.Tenant{Id: "acme", Settings: &state.TenantSettings{RequirePar: true, RequireRequestObject: true}}, Expect: acme.GetGeneration()})
+	n.must(t, &command.PutTenant{
+		Tenant: &state.Tenant{Id: "acme", Settings: &state.TenantSettings{RequirePar: true, RequireRequestObject: true}},
+		Expect: acme.GetGeneration(),
+	})
 	n.lagging.Store(nil)
 	for path, want := range map[string]bool{"/t/acme" + oauthapi.MetadataPath: true, oauthapi.MetadataPath: false} {
 		a := n.do(t, "GET", path, "")

@@ -24,7 +24,8 @@ func TestAPollWaitsForTheCluster(t *testing.T) {
 	h.decideDevice(user, true)
 	h.paused.Store(1) // the node cannot confirm that its state is current
 	h.poll(device).expectStatus(t, 400, "authorization_pending")
-	h.do(t, "POST", oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("bank", h.secret)).expectStatus(t, 503, "temporarily_unavailable")
+	h.do(t, "POST", oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("bank", h.secret)).expectStatus(t,
+		503, "temporarily_unavailable")
 	h.paused.Store(0)
 	h.poll(device).expectStatus(t, 200, "")
 }

@@ -45,7 +45,9 @@ func (n *node) mustRegister(t testing.TB, token, body string) dynamicClient {
 	a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, body)
 	require.Equal(t, 201, a.status, "register: %s", a.text)
 	text := func(name string) string { s, _ := a.json[name].(string); return s }
-	return dynamicClient{text("client_id"), text("client_secret"), text("registration_access_token"), strings.TrimPrefix(text("registration_client_uri"), issuer)}
+	return dynamicClient{
+		text("client_id"), text("client_secret"), text("registration_access_token"), strings.TrimPrefix(text("registration_client_uri"), issuer),
+	}
 }
 
 const webApp = `{"redirect_uris":["https://app.example/cb"],"client_name":"App"}`
@@ -70,7 +72,8 @@ func TestAClientRegistersItself(t *testing.T) {
 		t.Errorf("%+v", dynamicClient{c.id, "", "", c.path})
 	}
 	n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, webApp).expectStatus(t, 401, "invalid_token") // spent
-	assert.Equal(t, issuer+oauthapi.RegisterPath, n.do(t, "GET", oauthapi.OpenIDPath, "").json["registration_endpoint"], "discovery does not name the endpoint")
+	assert.Equal(t, issuer+oauthapi.RegisterPath, n.do(t, "GET", oauthapi.OpenIDPath, "").json["registration_endpoint"],
+		"discovery does not name the endpoint")
 }
 
 func TestWhatRegistersNobody(t *testing.T) {
@@ -79,13 +82,16 @@ func TestWhatRegistersNobody(t *testing.T) {
 	n.must(t, &command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
 	good, acme := n.mustCreateInitialToken(t, "default", 5), n.mustCreateInitialToken(t, "acme", 5)
 	for name, token := range map[string]string{
-		"none": "", "another tenant's": acme, "half": good[:len(good)-1], "another secret": good[:len(good)-4] + "AAAA", "a word": "kri_x.y", "long": "kri_" + strings.Repeat("x", 4000) + ".y",
+		"none": "", "another tenant's": acme, "half": good[:len(good)-1], "another secret": good[:len(good)-4] + "AAAA",
+		"a word": "kri_x.y", "long": "kri_" + strings.Repeat("x", 4000) + ".y",
 	} {
 		n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, webApp).expectStatus(t, 401, "invalid_token")
 		require.False(t, t.Failed(), "%v", name)
 	}
-	n.do(t, "POST", oauthapi.RegisterPath+"?access_token="+good, webApp, "Content-Type", "application/json").expectStatus(t, 401, "invalid_token")
-	n.do(t, "POST", oauthapi.RegisterPath, webApp, "Content-Type", "application/json", "Authorization", basicAuth("x", good)).expectStatus(t, 401, "invalid_token")
+	n.do(t, "POST", oauthapi.RegisterPath+"?access_token="+good, webApp, "Content-Type", "application/json").
+		expectStatus(t, 401, "invalid_token")
+	n.do(t, "POST", oauthapi.RegisterPath, webApp, "Content-Type", "application/json", "Authorization",
+		basicAuth("x", good)).expectStatus(t, 401, "invalid_token")
 	n.sendMetadata(t, "POST", "/t/acme"+oauthapi.RegisterPath, acme, webApp).expectStatus(t, 201, "")
 	n.advanceClock(2 * time.Hour)
 	n.sendMetadata(t, "POST", oauthapi.RegisterPath, good, webApp).expectStatus(t, 401, "invalid_token")
@@ -124,21 +130,24 @@ func TestMetadataThatIsRefused(t *testing.T) {
 	n := start(t)
 	n.must(t, &command.PutTenant{Expect: tenantGeneration(n), Tenant: &state.Tenant{Id: "default", Settings: &state.TenantSettings{
 		Registration: &state.RegistrationPolicy{Scopes: []string{"orders"}}}}})
-	n.createClient(t, clients.Registration{ClientID: "first", AuthMethod: "none", RedirectURIs: []string{"com.example.app:/cb"}, GrantTypes: []string{"authorization_code"}})
+	n.createClient(t, clients.Registration{
+		ClientID: "first", AuthMethod: "none", RedirectURIs: []string{"com.example.app:/cb"}, GrantTypes: []string{"authorization_code"},
+	})
 	token := n.mustCreateInitialToken(t, "default", 0)
 	const cb = `"redirect_uris":["https://app.example/cb"]`
 	for name, tt := range map[string]struct{ body, code string }{
-		"no redirect URI":             {`{"grant_types":["authorization_code"]}`, "invalid_redirect_uri"},
-		"a script":                    {`{"redirect_uris":["JaVaScRiPt:alert(1)"]}`, "invalid_redirect_uri"},
-		"a host that begins as one":   {`{"redirect_uris":["http://localhost.evil.test/cb"]}`, "invalid_redirect_uri"},
-		"data":                        {`{"redirect_uris":["data:text/html,x"]}`, "invalid_redirect_uri"},
-		"an address that goes on":     {`{"redirect_uris":["http://127.0.0.1.evil.test/cb"]}`, "invalid_redirect_uri"},
-		"a wildcard":                  {`{"redirect_uris":["https://*.app.example/cb"]}`, "invalid_redirect_uri"},
-		"somebody before the host":    {`{"redirect_uris":["https://app.example@evil.test/cb"]}`, "invalid_redirect_uri"},
-		"a fragment":                  {`{"redirect_uris":["https://app.example/cb#x"]}`, "invalid_redirect_uri"},
-		"relative":                    {`{"redirect_uris":["/cb"]}`, "invalid_redirect_uri"},
-		"a look-alike":                {`{"redirect_uris":["https://\u0430pp.example/cb"]}`, "invalid_redirect_uri"},
-		"a thousand":                  {`{"redirect_uris":["https://a.example/` + strings.Repeat(`x","https://a.example/`, 999) + `y"]}`, "invalid_redirect_uri"},
+		"no redirect URI":           {`{"grant_types":["authorization_code"]}`, "invalid_redirect_uri"},
+		"a script":                  {`{"redirect_uris":["JaVaScRiPt:alert(1)"]}`, "invalid_redirect_uri"},
+		"a host that begins as one": {`{"redirect_uris":["http://localhost.evil.test/cb"]}`, "invalid_redirect_uri"},
+		"data":                      {`{"redirect_uris":["data:text/html,x"]}`, "invalid_redirect_uri"},
+		"an address that goes on":   {`{"redirect_uris":["http://127.0.0.1.evil.test/cb"]}`, "invalid_redirect_uri"},
+		"a wildcard":                {`{"redirect_uris":["https://*.app.example/cb"]}`, "invalid_redirect_uri"},
+		"somebody before the host":  {`{"redirect_uris":["https://app.example@evil.test/cb"]}`, "invalid_redirect_uri"},
+		"a fragment":                {`{"redirect_uris":["https://app.example/cb#x"]}`, "invalid_redirect_uri"},
+		"relative":                  {`{"redirect_uris":["/cb"]}`, "invalid_redirect_uri"},
+		"a look-alike":              {`{"redirect_uris":["https://\u0430pp.example/cb"]}`, "invalid_redirect_uri"},
+		"a thousand": {`{"redirect_uris":["https://a.example/` + strings.Repeat(`x","https://a.example/`, 999) + `y"]}`,
+			"invalid_redirect_uri"},
 		"a private key":               {`{` + cb + `,"token_endpoint_auth_method":"private_key_jwt","jwks":{"keys":[{"kty":"OKP","crv":"Ed25519","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo","d":"nWGxne_9WmC6hEr0kuwsxERJxWl7MmkZcDusAxyuf2A"}]}}`, "invalid_client_metadata"},
 		"code without its grant":      {`{` + cb + `,"grant_types":["refresh_token"],"response_types":["code"]}`, "invalid_client_metadata"},
 		"alg none":                    {`{` + cb + `,"id_token_signed_response_alg":"none"}`, "invalid_client_metadata"},
@@ -191,7 +200,8 @@ func TestWhatTheOperatorSaysIsNotForTheClient(t *testing.T) {
 		assert.True(t, row.GetSelfRegistered())
 	}
 	check()
-	a := n.sendMetadata(t, "PUT", c.path, c.token, `{"client_id":"`+c.id+`","redirect_uris":["https://app.example/cb"]`+strings.Replace(grab, `"client_secret":"x",`, "", 1)+`}`)
+	a := n.sendMetadata(t, "PUT", c.path, c.token,
+		`{"client_id":"`+c.id+`","redirect_uris":["https://app.example/cb"]`+strings.Replace(grab, `"client_secret":"x",`, "", 1)+`}`)
 	a.expectStatus(t, 200, "")
 	check()
 	// The operator's settings survive the client's own update.
@@ -235,7 +245,8 @@ func TestTheClientManagesItself(t *testing.T) {
 	}
 	for name, body := range map[string]string{
 		"another id": `{"client_id":"other","redirect_uris":["https://app.example/new"]}`, "no id": `{"redirect_uris":["https://app.example/new"]}`,
-		"another secret": put(`,"client_secret":"guess"`), "a token": put(`,"registration_access_token":"` + c.token + `"`), "a time": put(`,"client_id_issued_at":1`),
+		"another secret": put(`,"client_secret":"guess"`), "a token": put(`,"registration_access_token":"` + c.token + `"`),
+		"a time":       put(`,"client_id_issued_at":1`),
 		"a bad policy": put(`,"scope":"admin"`),
 	} {
 		a := n.sendMetadata(t, "PUT", c.path, c.token, body)
@@ -299,7 +310,9 @@ func TestTheListIsLookedAtAgain(t *testing.T) {
 		}
 		return a
 	}
-	for name, list := range map[string]string{"one is missing": `["https://a.example/cb"]`, "prefixes": `["https://a.example/","https://b.example/"]`, "no list": `{"a":1}`, "no JSON": `<html>`} {
+	for name, list := range map[string]string{
+		"one is missing": `["https://a.example/cb"]`, "prefixes": `["https://a.example/","https://b.example/"]`, "no list": `{"a":1}`, "no JSON": `<html>`,
+	} {
 		n.published.Store(at, []byte(list))
 		a := put(strings.Replace(body(id), `/list"`, `/list?2"`, 1))
 		n.published.Store(at+"?2", []byte(list))
@@ -314,14 +327,16 @@ func TestTheListIsLookedAtAgain(t *testing.T) {
 	put(body(id)).expectStatus(t, 200, "") // nothing of it has changed
 	n.published.Store(at, []byte(`["https://a.example/cb","https://b.example/other"]`))
 	put(strings.Replace(body(id), "b.example/cb", "b.example/other", 1)).expectStatus(t, 200, "")
-	n.sendMetadata(t, "POST", oauthapi.RegisterPath, n.mustCreateInitialToken(t, "default", 1), strings.Replace(body(""), "https://sector", "http://sector", 1)).expectStatus(t, 400, "invalid_client_metadata")
+	n.sendMetadata(t, "POST", oauthapi.RegisterPath, n.mustCreateInitialToken(t, "default", 1),
+		strings.Replace(body(""), "https://sector", "http://sector", 1)).expectStatus(t, 400, "invalid_client_metadata")
 }
 
 // TestAVeryLargeBody checks that an oversized body is rejected without being read completely.
 func TestAVeryLargeBody(t *testing.T) {
 	t.Parallel()
 	n := start(t)
-	a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, n.mustCreateInitialToken(t, "default", 1), `{"client_name":"`+strings.Repeat("x", 1<<20)+`"}`)
+	a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, n.mustCreateInitialToken(t, "default", 1),
+		`{"client_name":"`+strings.Repeat("x", 1<<20)+`"}`)
 	assert.Equal(t, 413, a.status, a.text)
 	assert.Empty(t, n.view().ListClients("default", "", 1), "a client was made")
 }
@@ -355,7 +370,8 @@ func TestAnAddressIsFull(t *testing.T) {
 	}
 	c := n.mustRegister(t, token, webApp)
 	n.mustRegister(t, "", webApp)
-	n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, `{"redirect_uris":["`+strings.Repeat("x", 64<<10-100)+`"]}`).expectStatus(t, 400, "invalid_redirect_uri")
+	n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, `{"redirect_uris":["`+strings.Repeat("x", 64<<10-100)+`"]}`).expectStatus(t,
+		400, "invalid_redirect_uri")
 	n.sendMetadata(t, "POST", oauthapi.RegisterPath, "", `{}`).expectStatus(t, 400, "invalid_client_metadata")
 	for _, shown := range []string{token, ""} {
 		a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, shown, webApp)
@@ -374,9 +390,11 @@ func TestAnAddressIsFull(t *testing.T) {
 func TestWhatIsNotUsedGoes(t *testing.T) {
 	t.Parallel()
 	n := start(t)
-	n.must(t, &command.PutTenant{Expect: tenantGeneration(n), Tenant: &state.Tenant{Id: "default", Settings: &state.TenantSettings{Registration: &state.RegistrationPolicy{
-		Open: true, UnusedLifetime: 3600, GrantTypes: []string{"client_credentials"}}}}})
-	used, unused, vouched := n.mustRegister(t, "", `{}`), n.mustRegister(t, "", `{}`), n.mustRegister(t, n.mustCreateInitialToken(t, "default", 1), `{}`)
+	n.must(t, &command.PutTenant{Expect: tenantGeneration(n),
+		Tenant: &state.Tenant{Id: "default", Settings: &state.TenantSettings{Registration: &state.RegistrationPolicy{
+			Open: true, UnusedLifetime: 3600, GrantTypes: []string{"client_credentials"}}}}})
+	used, unused, vouched := n.mustRegister(t, "", `{}`), n.mustRegister(t, "", `{}`), n.mustRegister(t,
+		n.mustCreateInitialToken(t, "default", 1), `{}`)
 	adopted := n.mustRegister(t, "", `{}`)
 	n.token(t, used.id, used.secret, "")
 	_, err := n.svc.Clients.Update(context.Background(), n.view(), "default", adopted.id, &clients.Registration{Scope: "openid"}, 0)
@@ -387,7 +405,8 @@ func TestWhatIsNotUsedGoes(t *testing.T) {
 	n.advanceClock(2 * time.Minute)
 	n.runExpiry(t)
 	n.sendMetadata(t, "GET", unused.path, unused.token, "").expectStatus(t, 401, "invalid_token")
-	n.do(t, "POST", oauthapi.TokenPath, "grant_type=client_credentials", "Authorization", basicAuth(unused.id, unused.secret)).expectStatus(t, 401, "invalid_client")
+	n.do(t, "POST", oauthapi.TokenPath, "grant_type=client_credentials", "Authorization",
+		basicAuth(unused.id, unused.secret)).expectStatus(t, 401, "invalid_client")
 	for _, c := range []dynamicClient{used, vouched, adopted} {
 		n.token(t, c.id, c.secret, "")
 	}

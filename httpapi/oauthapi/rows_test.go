@@ -25,7 +25,9 @@ func TestAClientsOwnTokenIsNoUsers(t *testing.T) {
 	ask := func(scope string) *response {
 		return n.do(t, "POST", oauthapi.TokenPath, tokenForm+scope, "Authorization", basicAuth("both", secret))
 	}
-	for _, scope := range []string{"", "&scope=", "&scope=read", "&scope=openid", "&scope=openid+offline_access+read", "&scope=" + strings.Repeat("read+", 200) + "read"} {
+	for _, scope := range []string{
+		"", "&scope=", "&scope=read", "&scope=openid", "&scope=openid+offline_access+read", "&scope=" + strings.Repeat("read+", 200) + "read",
+	} {
 		a := ask(scope)
 		if a.status != 200 && a.errorCode() != "invalid_scope" || a.json["refresh_token"] != nil || a.json["id_token"] != nil {
 			t.Errorf("%.60s: %d %s", scope, a.status, a.text)
@@ -35,7 +37,9 @@ func TestAClientsOwnTokenIsNoUsers(t *testing.T) {
 		assert.NotContains(t, given, "offline", "%.60s", scope)
 		assert.LessOrEqual(t, strings.Count(given, "read"), 1, "%.60s", scope)
 	}
-	for _, bad := range []string{"*", "read++read", "+read", "read+", "re%22ad", "re%5Cad", "read%2A", "READ", "read,openid", "r%C3%A9ad", ".*", "(a%2B)%2B%24"} {
+	for _, bad := range []string{
+		"*", "read++read", "+read", "read+", "re%22ad", "re%5Cad", "read%2A", "READ", "read,openid", "r%C3%A9ad", ".*", "(a%2B)%2B%24",
+	} {
 		ask("&scope="+bad).expectStatus(t, 400, "invalid_scope")
 	}
 	for _, bad := range []string{"re%00ad", "re%0Aad", "re%0D%0Aad", "re%7Fad"} {
@@ -70,7 +74,8 @@ func TestProofsOfPushedRequests(t *testing.T) {
 	push("", "&dpop_jkt="+key.Thumbprint, proof(other, nil)).expectStatus(t, 400, "invalid_dpop_proof")
 	push("", "&dpop_jkt=short", "").expectStatus(t, 400, "invalid_request")
 	for name, bad := range map[string]string{
-		"for the token endpoint": n.newProof(t, key, nil), "of another method": proof(key, map[string]any{"htm": "GET"}), "of an hour ago": proof(key, map[string]any{"iat": n.now().Unix() - 3600}), "no JWT": "x",
+		"for the token endpoint": n.newProof(t, key, nil), "of another method": proof(key,
+			map[string]any{"htm": "GET"}), "of an hour ago": proof(key, map[string]any{"iat": n.now().Unix() - 3600}), "no JWT": "x",
 	} {
 		a := push("", "", bad)
 		assert.Equal(t, 400, a.status, "a proof %s: %s", name, a.text)

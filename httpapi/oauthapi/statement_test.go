@@ -19,14 +19,17 @@ const directory = "https://directory.example"
 // setRegistrationPolicy sets the default tenant's registration policy.
 func (n *node) setRegistrationPolicy(t testing.TB, policy *state.RegistrationPolicy) {
 	t.Helper()
-	n.must(t, &command.PutTenant{Expect: tenantGeneration(n), Tenant: &state.Tenant{Id: "default", Settings: &state.TenantSettings{Registration: policy}}})
+	n.must(t, &command.PutTenant{
+		Expect: tenantGeneration(n), Tenant: &state.Tenant{Id: "default", Settings: &state.TenantSettings{Registration: policy}},
+	})
 }
 
 // statementClaims returns the claims of a software statement, modified by change. A nil value removes a
 // claim.
 func statementClaims(change map[string]any) map[string]any {
 	return testproof.WithChanges(map[string]any{
-		"iss": directory, "software_id": "s1", "client_name": "As Stated", "redirect_uris": []string{"https://stated.example/cb"}, "scope": "openid",
+		"iss": directory, "software_id": "s1", "client_name": "As Stated",
+		"redirect_uris": []string{"https://stated.example/cb"}, "scope": "openid",
 	}, change)
 }
 
@@ -60,20 +63,24 @@ func TestSoftwareStatements(t *testing.T) {
 		"another alg than the key":  {sign(map[string]any{"alg": "ES384"}, nil), "invalid_software_statement"},
 		"a foreign issuer":          {sign(nil, map[string]any{"iss": "https://evil.example"}), "unapproved_software_statement"},
 		"no issuer":                 {sign(nil, map[string]any{"iss": nil}), "unapproved_software_statement"},
-		"another issuer's key":      {other.Sign(t, map[string]any{"alg": "ES256", "kid": "k"}, statementClaims(nil)), "invalid_software_statement"},
+		"another issuer's key": {other.Sign(t, map[string]any{"alg": "ES256", "kid": "k"}, statementClaims(nil)),
+			"invalid_software_statement"},
 		"of one, in another's name": {sign(nil, map[string]any{"iss": "https://other.example"}), "invalid_software_statement"},
 		"an unknown key":            {sign(map[string]any{"kid": "k2"}, nil), "invalid_software_statement"},
-		"its own key in the header": {other.Sign(t, map[string]any{"alg": "ES256", "jwk": json.RawMessage(`{"kty":"EC"}`)}, statementClaims(nil)), "invalid_software_statement"},
-		"expired":                   {sign(nil, map[string]any{"exp": now - 100}), "invalid_software_statement"},
-		"not yet good":              {sign(nil, map[string]any{"nbf": now + 100}), "invalid_software_statement"},
-		"of tomorrow":               {sign(nil, map[string]any{"iat": now + 100}), "invalid_software_statement"},
-		"for another server":        {sign(nil, map[string]any{"aud": "https://other-sts.example"}), "invalid_software_statement"},
-		"a client assertion":        {sign(map[string]any{"typ": "client-authentication+jwt"}, nil), "invalid_software_statement"},
-		"an access token":           {sign(map[string]any{"typ": "at+jwt"}, nil), "invalid_software_statement"},
-		"about no software":         {sign(nil, map[string]any{"software_id": nil}), "invalid_software_statement"},
-		"about another software":    {sign(nil, map[string]any{"software_id": "s9"}), "unapproved_software_statement"},
-		"another alg than stated":   {rs256.Sign(t, map[string]any{"alg": "RS256", "kid": "k"}, statementClaims(map[string]any{"iss": "https://ps256.example"})), "invalid_software_statement"},
-		"the alg of the key, which is not the one stated": {rs256.Sign(t, map[string]any{"alg": "RS256", "kid": "k"}, statementClaims(map[string]any{"iss": "https://named.example"})), "invalid_software_statement"},
+		"its own key in the header": {other.Sign(t, map[string]any{"alg": "ES256", "jwk": json.RawMessage(`{"kty":"EC"}`)},
+			statementClaims(nil)), "invalid_software_statement"},
+		"expired":                {sign(nil, map[string]any{"exp": now - 100}), "invalid_software_statement"},
+		"not yet good":           {sign(nil, map[string]any{"nbf": now + 100}), "invalid_software_statement"},
+		"of tomorrow":            {sign(nil, map[string]any{"iat": now + 100}), "invalid_software_statement"},
+		"for another server":     {sign(nil, map[string]any{"aud": "https://other-sts.example"}), "invalid_software_statement"},
+		"a client assertion":     {sign(map[string]any{"typ": "client-authentication+jwt"}, nil), "invalid_software_statement"},
+		"an access token":        {sign(map[string]any{"typ": "at+jwt"}, nil), "invalid_software_statement"},
+		"about no software":      {sign(nil, map[string]any{"software_id": nil}), "invalid_software_statement"},
+		"about another software": {sign(nil, map[string]any{"software_id": "s9"}), "unapproved_software_statement"},
+		"another alg than stated": {rs256.Sign(t, map[string]any{"alg": "RS256", "kid": "k"},
+			statementClaims(map[string]any{"iss": "https://ps256.example"})), "invalid_software_statement"},
+		"the alg of the key, which is not the one stated": {rs256.Sign(t, map[string]any{"alg": "RS256", "kid": "k"},
+			statementClaims(map[string]any{"iss": "https://named.example"})), "invalid_software_statement"},
 		"crit":               {sign(map[string]any{"crit": []string{"x"}, "x": 1}, nil), "invalid_software_statement"},
 		"a privileged scope": {sign(nil, map[string]any{"scope": "keyraft:admin"}), "invalid_client_metadata"},
 		"a script to go to":  {sign(nil, map[string]any{"redirect_uris": []string{"javascript:alert(1)"}}), "invalid_redirect_uri"},
@@ -87,8 +94,10 @@ func TestSoftwareStatements(t *testing.T) {
 	n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, `{"redirect_uris":["https://app.example/cb"],"software_statement":7}`).expectStatus(t, 400, "invalid_software_statement")
 	assert.Empty(t, n.view().ListClients("default", "", 100))
 	for name, statement := range map[string]string{
-		"without end": sign(nil, nil), "with its type": sign(map[string]any{"typ": "JWT"}, nil), "for this server": sign(nil, map[string]any{"aud": issuer, "exp": now + 100}),
-		"of the other issuer": other.Sign(t, map[string]any{"alg": "ES256"}, statementClaims(map[string]any{"iss": "https://other.example", "software_id": "any"})),
+		"without end": sign(nil, nil), "with its type": sign(map[string]any{"typ": "JWT"}, nil),
+		"for this server": sign(nil, map[string]any{"aud": issuer, "exp": now + 100}),
+		"of the other issuer": other.Sign(t, map[string]any{"alg": "ES256"},
+			statementClaims(map[string]any{"iss": "https://other.example", "software_id": "any"})),
 	} {
 		a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, statementBody(t, statement, nil))
 		assert.Equal(t, 201, a.status, "%s: %s", name, a.text)
@@ -117,7 +126,8 @@ func TestStatementsMeetConditions(t *testing.T) {
 		"an access token":      {map[string]any{"org_id": "acme", "token_use": "access"}, 400, "invalid_software_statement"},
 		"one that is meant":    {map[string]any{"org_id": "globex"}, 201, ""},
 	} {
-		a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, statementBody(t, key.Sign(t, map[string]any{"alg": "ES256", "kid": "k"}, statementClaims(tt.change)), nil))
+		a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, token,
+			statementBody(t, key.Sign(t, map[string]any{"alg": "ES256", "kid": "k"}, statementClaims(tt.change)), nil))
 		assert.Equal(t, tt.status, a.status, "%s: %s", name, a.text)
 		assert.Equal(t, tt.code, a.errorCode(), "%s: %s", name, a.text)
 	}
@@ -129,15 +139,20 @@ func TestWhatAStatementSaysWins(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	key, another := testproof.New(t), testproof.New(t)
-	n.setRegistrationPolicy(t, &state.RegistrationPolicy{RequireStatement: true, StatementIssuers: []*state.StatementIssuer{{Issuer: directory, Jwks: key.JWKS(t, "k")}}})
+	n.setRegistrationPolicy(t, &state.RegistrationPolicy{
+		RequireStatement: true, StatementIssuers: []*state.StatementIssuer{{Issuer: directory, Jwks: key.JWKS(t, "k")}},
+	})
 	token := n.mustCreateInitialToken(t, "default", 0)
 	sign := func(change map[string]any) string {
 		return key.Sign(t, map[string]any{"alg": "ES256", "kid": "k"}, statementClaims(change))
 	}
 	n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, webApp).expectStatus(t, 400, "invalid_client_metadata") // none is there
-	first := sign(map[string]any{"exp": n.now().Unix() + 60, "jwks": json.RawMessage(another.JWKS(t, "c")), "skip_consent": true, "introspection": "any"})
+	first := sign(map[string]any{
+		"exp": n.now().Unix() + 60, "jwks": json.RawMessage(another.JWKS(t, "c")), "skip_consent": true, "introspection": "any",
+	})
 	a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, statementBody(t, first, map[string]any{
-		"client_name": "As Asked", "redirect_uris": []string{"https://evil.example/cb"}, "contacts": []string{"a@app.example"}, "jwks_uri": "https://evil.example/jwks",
+		"client_name": "As Asked", "redirect_uris": []string{"https://evil.example/cb"},
+		"contacts": []string{"a@app.example"}, "jwks_uri": "https://evil.example/jwks",
 		"token_endpoint_auth_method": "private_key_jwt", "software_id": "s9",
 	}))
 	a.expectStatus(t, 201, "")
@@ -163,7 +178,10 @@ func TestWhatAStatementSaysWins(t *testing.T) {
 	n.advanceClock(time.Hour) // the statement has expired, but its values remain
 	put := func(more map[string]any) *response {
 		t.Helper()
-		body, err := json.Marshal(testproof.WithChanges(map[string]any{"client_id": id, "client_name": "Mine", "redirect_uris": []string{"https://evil.example/cb"}, "token_endpoint_auth_method": "private_key_jwt"}, more))
+		body, err := json.Marshal(testproof.WithChanges(map[string]any{
+			"client_id": id, "client_name": "Mine", "redirect_uris": []string{"https://evil.example/cb"},
+			"token_endpoint_auth_method": "private_key_jwt",
+		}, more))
 		require.NoError(t, err)
 		a := n.sendMetadata(t, "PUT", path, own, string(body))
 		if next, ok := a.json["registration_access_token"].(string); ok {
@@ -185,7 +203,9 @@ func TestKeysOfAnIssuerThatAreFetched(t *testing.T) {
 	n := start(t)
 	key := testproof.NewRSA(t, "PS256")
 	const uri = directory + "/jwks"
-	n.setRegistrationPolicy(t, &state.RegistrationPolicy{Open: true, StatementIssuers: []*state.StatementIssuer{{Issuer: directory, JwksUri: uri, Alg: "PS256"}}})
+	n.setRegistrationPolicy(t, &state.RegistrationPolicy{
+		Open: true, StatementIssuers: []*state.StatementIssuer{{Issuer: directory, JwksUri: uri, Alg: "PS256"}},
+	})
 	statement := key.Sign(t, map[string]any{"alg": "PS256", "kid": "k"}, statementClaims(nil))
 	a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, "", statementBody(t, statement, nil))
 	assert.Equal(t, 503, a.status, "%v %s", a.header, a.text)
@@ -194,5 +214,7 @@ func TestKeysOfAnIssuerThatAreFetched(t *testing.T) {
 	n.published.Store(uri, key.JWKSWithoutAlg(t, "k"))
 	n.advanceClock(time.Minute)
 	n.sendMetadata(t, "POST", oauthapi.RegisterPath, "", statementBody(t, statement, nil)).expectStatus(t, 201, "")
-	n.sendMetadata(t, "POST", oauthapi.RegisterPath, "", statementBody(t, testproof.NewRSA(t, "PS256").Sign(t, map[string]any{"alg": "PS256", "kid": "k"}, statementClaims(nil)), nil)).expectStatus(t, 400, "invalid_software_statement")
+	n.sendMetadata(t, "POST", oauthapi.RegisterPath, "",
+		statementBody(t, testproof.NewRSA(t, "PS256").Sign(t, map[string]any{"alg": "PS256", "kid": "k"}, statementClaims(nil)),
+			nil)).expectStatus(t, 400, "invalid_software_statement")
 }

@@ -76,7 +76,8 @@ func TestACertificateBindsNothingByItself(t *testing.T) {
 		c.Proxies, c.ClientCerts = httpapi.Proxies{netip.MustParsePrefix("0.0.0.0/0")}, &httpapi.ClientCerts{Header: "Client-Cert"}
 	})
 	_, cert := newClientCert(t)
-	a := p.do(t, "POST", oauthapi.TokenPath, codeForm+p.newCode("openid", "", ""), "Authorization", basicAuth("web", p.secret), "Client-Cert", cert)
+	a := p.do(t, "POST", oauthapi.TokenPath, codeForm+p.newCode("openid", "", ""), "Authorization",
+		basicAuth("web", p.secret), "Client-Cert", cert)
 	a.expectStatus(t, 200, "")
 	token, _ := a.json["access_token"].(string)
 	p.userinfo(token).expectStatus(t, 200, "")

@@ -54,7 +54,8 @@ func TestClientCredentials(t *testing.T) {
 	assert.True(t, slices.Equal(claims.Audience, []string{"https://api.example"}), "claims %+v", claims)
 	all := n.do(t, "POST", oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("orders", secret))
 	assert.Equal(t, "read write", all.json["scope"], "without a scope: %s", all.text)
-	n.do(t, "POST", oauthapi.TokenPath, tokenForm+"&scope=admin", "Authorization", basicAuth("orders", secret)).expectStatus(t, 400, "invalid_scope")
+	n.do(t, "POST", oauthapi.TokenPath, tokenForm+"&scope=admin", "Authorization", basicAuth("orders", secret)).
+		expectStatus(t, 400, "invalid_scope")
 	assert.EqualValues(t, 2, n.granted.Load())
 }
 
@@ -84,9 +85,11 @@ func TestTokenRefusals(t *testing.T) {
 		{"scope twice, equal", "POST", oauthapi.TokenPath, form(good + "&scope=read&scope=read"), nil, 400, "invalid_request"},
 		{"client_id twice", "POST", oauthapi.TokenPath, form(good + "&client_id=poster"), nil, 400, "invalid_request"},
 		{"an empty secret is none", "POST", oauthapi.TokenPath, form("client_id=poster&client_secret="), nil, 401, "invalid_client"},
-		{"an empty secret in Basic", "POST", oauthapi.TokenPath, tokenForm, []string{"Authorization", basicAuth("orders", "")}, 401, "invalid_client"},
+		{"an empty secret in Basic", "POST", oauthapi.TokenPath, tokenForm,
+			[]string{"Authorization", basicAuth("orders", "")}, 401, "invalid_client"},
 		{"grant_type empty", "POST", oauthapi.TokenPath, "grant_type=&" + good, nil, 400, "invalid_request"},
-		{"a JSON body", "POST", oauthapi.TokenPath, `{"grant_type":"client_credentials"}`, []string{"Content-Type", "application/json"}, 400, "invalid_request"},
+		{"a JSON body", "POST", oauthapi.TokenPath, `{"grant_type":"client_credentials"}`,
+			[]string{"Content-Type", "application/json"}, 400, "invalid_request"},
 		{"multipart", "POST", oauthapi.TokenPath, "--x--", []string{"Content-Type", "multipart/form-data; boundary=x"}, 400, "invalid_request"},
 		{"UTF-16", "POST", oauthapi.TokenPath, form(good), []string{"Content-Type", "application/x-www-form-urlencoded; charset=utf-16"}, 400, "invalid_request"},
 		{"a malformed escape", "POST", oauthapi.TokenPath, form("client_id=%zz"), nil, 400, "invalid_request"},
@@ -100,23 +103,28 @@ func TestTokenRefusals(t *testing.T) {
 		{"a secret and an assertion", "POST", oauthapi.TokenPath, form(good) + assertion, nil, 400, "invalid_request"},
 		{"Basic of one client, client_id of another", "POST", oauthapi.TokenPath, form("client_id=poster"), auth, 401, "invalid_client"},
 		{"post by a client of basic", "POST", oauthapi.TokenPath, form("client_id=orders&client_secret=" + secret), nil, 401, "invalid_client"},
-		{"basic by a client of post", "POST", oauthapi.TokenPath, tokenForm, []string{"Authorization", basicAuth("poster", posted)}, 401, "invalid_client"},
+		{"basic by a client of post", "POST", oauthapi.TokenPath, tokenForm,
+			[]string{"Authorization", basicAuth("poster", posted)}, 401, "invalid_client"},
 		{"a secret by a client of private_key_jwt", "POST", oauthapi.TokenPath, form("client_id=signer&client_secret=x"), nil, 401, "invalid_client"},
 		{"a secret by a public client", "POST", oauthapi.TokenPath, form("client_id=spa&client_secret=x"), nil, 401, "invalid_client"},
 		{"a confidential client with its id alone", "POST", oauthapi.TokenPath, form("client_id=orders"), nil, 401, "invalid_client"},
 		{"nothing at all", "POST", oauthapi.TokenPath, tokenForm, nil, 401, "invalid_client"},
-		{"a wrong secret", "POST", oauthapi.TokenPath, tokenForm, []string{"Authorization", basicAuth("orders", "."+secret[1:])}, 401, "invalid_client"},
-		{"an unknown client", "POST", oauthapi.TokenPath, tokenForm, []string{"Authorization", basicAuth("nobody", secret)}, 401, "invalid_client"},
+		{"a wrong secret", "POST", oauthapi.TokenPath, tokenForm, []string{"Authorization", basicAuth("orders", "."+secret[1:])},
+			401, "invalid_client"},
+		{"an unknown client", "POST", oauthapi.TokenPath, tokenForm, []string{"Authorization", basicAuth("nobody", secret)},
+			401, "invalid_client"},
 		{"an unknown grant", "POST", oauthapi.TokenPath, "grant_type=urn:x&" + good, nil, 400, "unsupported_grant_type"},
 		{"a grant that is not registered for it", "POST", oauthapi.TokenPath, form("client_id=spa"), nil, 400, "unauthorized_client"},
 		{"a scope beyond", "POST", oauthapi.TokenPath, form("scope=admin"), auth, 400, "invalid_scope"},
 		{"a scope with a quote", "POST", oauthapi.TokenPath, form("scope=%22"), auth, 400, "invalid_scope"},
-		{"ten thousand scopes", "POST", oauthapi.TokenPath, form("scope=" + strings.Repeat("read+", 10_000) + "read"), auth, 400, "invalid_scope"},
+		{"ten thousand scopes", "POST", oauthapi.TokenPath, form("scope=" + strings.Repeat("read+", 10_000) + "read"),
+			auth, 400, "invalid_scope"},
 		{"an unregistered resource", "POST", oauthapi.TokenPath, form("resource=https://evil.example"), auth, 400, "invalid_target"},
 		{"a relative resource", "POST", oauthapi.TokenPath, form("resource=orders-api"), auth, 400, "invalid_target"},
 		{"an unregistered audience", "POST", oauthapi.TokenPath, form("audience=x"), auth, 400, "invalid_target"},
 		{"an assertion without its type", "POST", oauthapi.TokenPath, form("client_assertion=a.b.c"), nil, 400, "invalid_request"},
-		{"a type without an assertion", "POST", oauthapi.TokenPath, form(assertion[1:strings.LastIndex(assertion, "&")]), nil, 400, "invalid_request"},
+		{"a type without an assertion", "POST", oauthapi.TokenPath, form(assertion[1:strings.LastIndex(assertion, "&")]),
+			nil, 400, "invalid_request"},
 		{"an assertion of another type", "POST", oauthapi.TokenPath, form("client_assertion=a.b.c&client_assertion_type=saml"), nil, 400, "invalid_request"},
 		{"a body over 64 KiB", "POST", oauthapi.TokenPath, form("x=" + strings.Repeat("a", 70_000)), nil, 413, "invalid_request"},
 	}
@@ -203,8 +211,10 @@ func TestTenantsAreApart(t *testing.T) {
 	n.must(t, &command.PutSigningKey{Key: row})
 	secret := n.createClient(t, orders)
 	acme := n.createTenantClient(t, "acme", orders)
-	n.do(t, "POST", "/t/acme"+oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("orders", secret)).expectStatus(t, 401, "invalid_client")
-	n.do(t, "POST", "/t/nobody"+oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("orders", secret)).expectStatus(t, 401, "invalid_client")
+	n.do(t, "POST", "/t/acme"+oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("orders", secret)).expectStatus(t,
+		401, "invalid_client")
+	n.do(t, "POST", "/t/nobody"+oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("orders", secret)).expectStatus(t,
+		401, "invalid_client")
 	a := n.do(t, "POST", "/t/acme"+oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("orders", acme))
 	a.expectStatus(t, 200, "")
 	parsed, err := jwt.ParseSigned(a.json["access_token"].(string), []jose.SignatureAlgorithm{jose.ES256})
@@ -306,8 +316,11 @@ func TestWithoutAQuorum(t *testing.T) {
 	n.mu.Lock()
 	lost = command.ErrOutcomeUnknown
 	n.mu.Unlock()
-	n.do(t, "POST", oauthapi.RevokePath, "token="+token, "Authorization", basicAuth("orders", jwtSecret)).expectStatus(t, 503, "outcome_unknown")
-	for err, status := range map[error]bool{command.ErrUnavailable: true, command.ErrOutcomeUnknown: true, command.EpochChanged: true, errors.New("x"): false} {
+	n.do(t, "POST", oauthapi.RevokePath, "token="+token, "Authorization", basicAuth("orders", jwtSecret)).expectStatus(t,
+		503, "outcome_unknown")
+	for err, status := range map[error]bool{
+		command.ErrUnavailable: true, command.ErrOutcomeUnknown: true, command.EpochChanged: true, errors.New("x"): false,
+	} {
 		assert.Equal(t, status, oauthapi.TranslateError(err) != nil, "Translate(%v) gives an answer", err)
 	}
 }
@@ -447,7 +460,9 @@ func TestAssertionsInParallel(t *testing.T) {
 	n.createClient(t, clients.Registration{ClientID: "signer", AuthMethod: "private_key_jwt", JWKS: keys.jwks})
 	nodes := []*node{n, serve(t, n.testEnv)}
 	now := n.now().Unix()
-	body := tokenForm + "&client_assertion=" + keys.sign(t, "", map[string]any{"iss": "signer", "sub": "signer", "aud": issuer, "jti": "one", "exp": now + 60}) +
+	body := tokenForm + "&client_assertion=" + keys.sign(t, "", map[string]any{
+		"iss": "signer", "sub": "signer", "aud": issuer, "jti": "one", "exp": now + 60,
+	}) +
 		"&client_assertion_type=" + url.QueryEscape("urn:ietf:params:oauth:client-assertion-type:jwt-bearer")
 	statuses := make(chan int, 40)
 	for i := range cap(statuses) {

@@ -48,7 +48,8 @@ func newUserEnv(t *testing.T, more func(*clients.Registration)) *userEnv {
 	t.Helper()
 	p := &userEnv{node: start(t), t: t}
 	p.must(t, &command.PutUser{User: &state.User{
-		Tenant: "default", Id: "u1", Username: "alice", Key: "alice", Name: "Alice", Email: "a@x.example", EmailVerified: true, PhoneNumber: "+49 1",
+		Tenant: "default", Id: "u1", Username: "alice", Key: "alice", Name: "Alice", Email: "a@x.example",
+		EmailVerified: true, PhoneNumber: "+49 1",
 		Attributes: []*state.Attribute{{Name: "department", Json: []byte(`"sales"`)}},
 	}})
 	p.must(t, &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "staff", Claims: []string{"department"}}})
@@ -126,7 +127,8 @@ func (p *userEnv) mustVerify(text, alg string) (map[string]any, string) {
 // mustDecrypt decrypts a JWE with key and returns its plaintext and cty.
 func mustDecrypt(t *testing.T, text string, key any) (string, any) {
 	t.Helper()
-	object, err := jose.ParseEncryptedCompact(text, []jose.KeyAlgorithm{jose.ECDH_ES_A128KW}, []jose.ContentEncryption{jose.A256GCM, jose.A128CBC_HS256})
+	object, err := jose.ParseEncryptedCompact(text, []jose.KeyAlgorithm{jose.ECDH_ES_A128KW},
+		[]jose.ContentEncryption{jose.A256GCM, jose.A128CBC_HS256})
 	require.NoError(t, err, text)
 	plain, err := object.Decrypt(key)
 	require.NoError(t, err)
@@ -172,20 +174,24 @@ func TestUserinfoRefuses(t *testing.T) {
 		status                   int
 		code, challenge          string
 	}{
-		{"header and body", "POST", "", "access_token=" + token, []string{"Authorization", "Bearer " + token}, 400, "invalid_request", `error="invalid_request"`},
+		{"header and body", "POST", "", "access_token=" + token, []string{"Authorization", "Bearer " + token},
+			400, "invalid_request", `error="invalid_request"`},
 		{"twice in the body", "POST", "", "access_token=" + token + "&access_token=" + token, nil, 400, "invalid_request", ""},
 		{"the query is not looked at", "GET", "?access_token=" + token, "", nil, 401, "invalid_token", "-"},
 		{"no token", "GET", "", "", nil, 401, "invalid_token", "-"},
 		{"a body of GET is not looked at", "GET", "", "access_token=" + token, nil, 401, "invalid_token", "-"},
 		{"another scheme", "GET", "", "", []string{"Authorization", "Basic " + token}, 401, "invalid_token", `error="invalid_token"`},
 		{"a forged token", "GET", "", "", []string{"Authorization", "Bearer " + token + "x"}, 401, "invalid_token", `error="invalid_token"`},
-		{"client_credentials", "GET", "", "", []string{"Authorization", "Bearer " + p.token(t, "web", p.secret, "")}, 403, "insufficient_scope", `scope="openid"`},
-		{"without openid", "GET", "", "", []string{"Authorization", "Bearer " + p.mustGetAccessToken("email", "")}, 403, "insufficient_scope", `scope="openid"`},
+		{"client_credentials", "GET", "", "", []string{"Authorization", "Bearer " + p.token(t, "web", p.secret, "")},
+			403, "insufficient_scope", `scope="openid"`},
+		{"without openid", "GET", "", "", []string{"Authorization", "Bearer " + p.mustGetAccessToken("email", "")},
+			403, "insufficient_scope", `scope="openid"`},
 	} {
 		a := p.do(t, tt.method, oauthapi.UserinfoPath+tt.path, tt.body, tt.header...)
 		a.expectStatus(t, tt.status, tt.code)
 		challenge := a.header.Get("WWW-Authenticate")
-		if tt.challenge == "-" && strings.Contains(challenge, "error") || tt.challenge != "-" && !strings.Contains(challenge, tt.challenge) || a.status == 401 && challenge == "" {
+		if tt.challenge == "-" && strings.Contains(challenge, "error") || tt.challenge != "-" && !strings.Contains(challenge, tt.challenge) ||
+			a.status == 401 && challenge == "" {
 			t.Errorf("%s: challenge %q", tt.name, challenge)
 		}
 	}
@@ -201,7 +207,9 @@ func TestUserinfoOfWhoIsGone(t *testing.T) {
 		"disabled": func(p *userEnv) {
 			u, err := p.view().User("default", "u1")
 			require.NoError(t, err)
-			p.must(t, &command.PutUser{User: &state.User{Tenant: "default", Id: "u1", Username: "alice", Key: "alice", Disabled: true}, Expect: u.GetGeneration()})
+			p.must(t, &command.PutUser{
+				User: &state.User{Tenant: "default", Id: "u1", Username: "alice", Key: "alice", Disabled: true}, Expect: u.GetGeneration(),
+			})
 		},
 		"deleted": func(p *userEnv) { p.must(t, &command.DeleteUser{Tenant: "default", Id: "u1"}) },
 		"made anew as another user": func(p *userEnv) {
@@ -269,7 +277,9 @@ func TestClaimsByName(t *testing.T) {
 			t.Parallel()
 			p := newUserEnv(t, func(r *clients.Registration) { r.AccessTokenFormat, r.SkipConsent = tt.format, tt.consent == nil })
 			if tt.consent != nil {
-				p.must(t, &command.PutConsent{Consent: &state.Consent{Tenant: "default", User: "u1", ClientId: "web", Scopes: []string{"openid", "email"}, Claims: tt.consent}})
+				p.must(t, &command.PutConsent{
+					Consent: &state.Consent{Tenant: "default", User: "u1", ClientId: "web", Scopes: []string{"openid", "email"}, Claims: tt.consent},
+				})
 			}
 			a := p.redeem(tt.scope, tt.claims)
 			a.expectStatus(t, 200, "")
@@ -306,7 +316,8 @@ func TestEncryptedAnswers(t *testing.T) {
 	t.Parallel()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
-	jwks, err := json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: &key.PublicKey, KeyID: "e1"}}}) // no "use", so the key serves for signing and encryption
+	// no "use", so the key serves for signing and encryption
+	jwks, err := json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: &key.PublicKey, KeyID: "e1"}}})
 	require.NoError(t, err)
 	for _, signs := range []string{"", "EdDSA"} {
 		p := newUserEnv(t, func(r *clients.Registration) {
@@ -388,7 +399,8 @@ func TestEncryptedToKeysThatAreFetched(t *testing.T) {
 	assert.Equal(t, 200, info.status, info.text)
 	publish("sig")
 	refused(p.userinfo(token))
-	fresh := p.do(t, "POST", oauthapi.TokenPath, "grant_type=refresh_token&refresh_token="+url.QueryEscape(a.json["refresh_token"].(string)), "Authorization", basicAuth("web", p.secret))
+	fresh := p.do(t, "POST", oauthapi.TokenPath,
+		"grant_type=refresh_token&refresh_token="+url.QueryEscape(a.json["refresh_token"].(string)), "Authorization", basicAuth("web", p.secret))
 	refused(fresh)
 }
 
@@ -439,8 +451,10 @@ func TestSignedIntrospection(t *testing.T) {
 		a := ask(tt.token, "Authorization", mine, "Accept", media)
 		claims, typ := p.mustVerify(a.text, "EdDSA")
 		said, _ := claims["token_introspection"].(map[string]any)
-		if claimNames(claims) != "aud iat iss token_introspection" || typ != "token-introspection+jwt" || claims["aud"] != "web" || claims["iss"] != issuer ||
-			claims["iat"] != float64(p.now().Unix()) || said["active"] != tt.active || tt.active != (said["sub"] != nil) || !tt.active && len(said) != 1 {
+		if claimNames(claims) != "aud iat iss token_introspection" || typ != "token-introspection+jwt" || claims["aud"] != "web" ||
+			claims["iss"] != issuer ||
+			claims["iat"] != float64(p.now().Unix()) || said["active"] != tt.active || tt.active != (said["sub"] != nil) ||
+			!tt.active && len(said) != 1 {
 			t.Errorf("%s: %v, typ %s", name, claims, typ)
 		}
 		p.userinfo(a.text).expectStatus(t, 401, "invalid_token") // it opens nothing
@@ -471,7 +485,8 @@ func TestDiscoveryOfOpenID(t *testing.T) {
 	assert.Equal(t, issuer+oauthapi.UserinfoPath, doc.json["userinfo_endpoint"], doc.text)
 	assert.Equal(t, true, doc.json["claims_parameter_supported"])
 	for name, some := range map[string]string{
-		"scopes_supported": "email", "claims_supported": "birthdate", "subject_types_supported": "pairwise", "introspection_signing_alg_values_supported": "RS256",
+		"scopes_supported": "email", "claims_supported": "birthdate", "subject_types_supported": "pairwise",
+		"introspection_signing_alg_values_supported": "RS256",
 	} {
 		assert.Contains(t, list(name), some, name)
 	}
@@ -479,7 +494,9 @@ func TestDiscoveryOfOpenID(t *testing.T) {
 	require.NoError(t, err)
 	rsaKey, err := rsa.GenerateKey(rand.Reader, 2048)
 	require.NoError(t, err)
-	jwks, err := json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: &ec.PublicKey, Use: "enc", KeyID: "e1"}, {Key: &rsaKey.PublicKey, Use: "enc", KeyID: "r1"}}})
+	jwks, err := json.Marshal(jose.JSONWebKeySet{
+		Keys: []jose.JSONWebKey{{Key: &ec.PublicKey, Use: "enc", KeyID: "e1"}, {Key: &rsaKey.PublicKey, Use: "enc", KeyID: "r1"}},
+	})
 	require.NoError(t, err)
 	serial := 0
 	register := func(more func(*clients.Registration)) {

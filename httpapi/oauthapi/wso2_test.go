@@ -111,8 +111,10 @@ func TestWSO2DCR11(t *testing.T) {
 		"ext_application_owner":"admin","ext_application_token_lifetime":999999,"ext_token_type":"JWT","ext_pkce_mandatory":true,"ext_pkce_support_plain":true,"url":"https://app.example/"}`)
 	a.expectStatus(t, 201, "")
 	for name, want := range map[string]any{
-		"client_name": "application_1", "ext_application_display_name": "application_1", "ext_token_type": "JWT", "ext_pkce_mandatory": true, "ext_pkce_support_plain": false,
-		"ext_public_client": false, "require_pkce": true, "client_uri": "https://app.example/", "client_secret_expires_at": 0.0, "redirect_uris": nil,
+		"client_name": "application_1", "ext_application_display_name": "application_1", "ext_token_type": "JWT",
+		"ext_pkce_mandatory": true, "ext_pkce_support_plain": false,
+		"ext_public_client": false, "require_pkce": true, "client_uri": "https://app.example/",
+		"client_secret_expires_at": 0.0, "redirect_uris": nil,
 		"ext_application_token_lifetime": nil, "access_token_lifetime": nil, // only operators can set these
 		"registration_client_uri": issuer + oauthapi.RegisterPath + "/" + a.json["client_id"].(string),
 	} {
@@ -135,7 +137,8 @@ func TestWSO2DCR11(t *testing.T) {
 	n.sendWithBasicAuth(t, "PUT", dcrPath+"/"+id, own, `{"client_id":"other","redirect_uris":["https://client.example/callback"]}`).expectStatus(t, 400, "invalid_client_metadata")
 	n.sendMetadata(t, "DELETE", dcrPath+"/"+id, own, "").expectStatus(t, 204, "")
 	n.sendMetadata(t, "GET", dcrPath+"/"+id, own, "").expectStatus(t, 401, "invalid_token")
-	n.do(t, "GET", dcrPath+"?client_name=application_1", "", "Authorization", "Bearer "+token).expectStatus(t, 405, "invalid_request") // names are not secret, so lookup by name is not allowed
+	// names are not secret, so lookup by name is not allowed
+	n.do(t, "GET", dcrPath+"?client_name=application_1", "", "Authorization", "Bearer "+token).expectStatus(t, 405, "invalid_request")
 }
 
 // TestWSO2Paths checks the WSO2 path aliases in every tenant.

@@ -29,35 +29,71 @@ func testPageModels() map[string]any {
 	}
 	line := factorLine{ID: hostile, Name: hostile, Added: hostile, Used: hostile}
 	return map[string]any{
-		"factor":        &factorPage{Action: "/factor", Flow: hostile, Client: hostile, User: hostile, Wrong: "factor.wrong", Code: true, Recovery: true, Passkey: form},
-		"setup":         &setupPage{Action: "/factor/setup", Flow: hostile, Client: hostile, Wrong: "totp.wrong", Value: hostile, Secret: hostile, QR: image, Passkey: form},
-		"authenticator": &authenticatorPage{Action: "/a", Back: "/account", Token: hostile, Wrong: "totp.wrong", Value: hostile, Secret: hostile, QR: image, Replaces: true},
-		"add_passkey":   &addPasskeyPage{Back: "/account", Wrong: "passkey.wrong", Passkey: form},
-		"recovery":      &recoveryPage{Action: "/a", Back: "/account", Token: hostile, Codes: []string{hostile}},
-		"remove":        &removePage{Action: "/a", Back: "/account", Token: hostile, ID: hostile, Name: hostile, Last: true},
-		"password":      &passwordPage{Action: "/a", Back: "/account", Token: hostile, Wrong: "password.short", User: hostile, HasPassword: true, Rules: hostile},
-		"new_password":  &newPasswordPage{Action: "/a", Name: "flow", Value: hostile, Why: "new_password.must", Client: hostile, User: hostile, Rules: hostile, Wrong: "password.same", Cancel: true},
-		"forgot":        &forgotPage{Action: "/forgot", Flow: hostile, Back: "/account", Wrong: "forgot.many", CanSend: true, Help: passwordHelp{URL: "https://help.example/?" + hostile, Text: hostile}},
-		"email":         &emailPage{Action: "/a", Back: "/account", Token: hostile, Address: hostile, Wrong: "email.wrong"},
-		"verify":        &verifyPage{Action: "/a", Back: "/account", Token: hostile, Link: hostile, Address: hostile, User: hostile},
-		"ended_link":    &endedLinkPage{Account: "/account", Forgot: "/forgot"},
-		"password_set":  &passwordSetPage{Account: "/account"},
+		"factor": &factorPage{
+			Action: "/factor", Flow: hostile, Client: hostile, User: hostile, Wrong: "factor.wrong", Code: true, Recovery: true, Passkey: form,
+		},
+		"setup": &setupPage{
+			Action: "/factor/setup", Flow: hostile, Client: hostile, Wrong: "totp.wrong", Value: hostile, Secret: hostile, QR: image, Passkey: form,
+		},
+		"authenticator": &authenticatorPage{
+			Action: "/a", Back: "/account", Token: hostile, Wrong: "totp.wrong", Value: hostile, Secret: hostile, QR: image, Replaces: true,
+		},
+		"add_passkey": &addPasskeyPage{Back: "/account", Wrong: "passkey.wrong", Passkey: form},
+		"recovery":    &recoveryPage{Action: "/a", Back: "/account", Token: hostile, Codes: []string{hostile}},
+		"remove":      &removePage{Action: "/a", Back: "/account", Token: hostile, ID: hostile, Name: hostile, Last: true},
+		"password": &passwordPage{
+			Action: "/a", Back: "/account", Token: hostile, Wrong: "password.short", User: hostile, HasPassword: true, Rules: hostile,
+		},
+		"new_password": &newPasswordPage{
+			Action: "/a", Name: "flow", Value: hostile, Why: "new_password.must", Client: hostile, User: hostile,
+			Rules: hostile, Wrong: "password.same", Cancel: true,
+		},
+		"forgot": &forgotPage{
+			Action: "/forgot", Flow: hostile, Back: "/account", Wrong: "forgot.many", CanSend: true,
+			Help: passwordHelp{URL: "https://help.example/?" + hostile, Text: hostile},
+		},
+		"email":        &emailPage{Action: "/a", Back: "/account", Token: hostile, Address: hostile, Wrong: "email.wrong"},
+		"verify":       &verifyPage{Action: "/a", Back: "/account", Token: hostile, Link: hostile, Address: hostile, User: hostile},
+		"ended_link":   &endedLinkPage{Account: "/account", Forgot: "/forgot"},
+		"password_set": &passwordSetPage{Account: "/account"},
 		"account": &accountPage{
-			Base: "/account", Token: hostile, User: hostile, Done: "yes", HasPassword: true, CanPasskey: true, Factors: true, Codes: 3, Authenticator: &line, Passkeys: []factorLine{line},
-			Sessions:     []sessionLine{{ID: hostile, Agent: hostile, Address: hostile, Since: hostile, Here: true}},
-			Consents:     []consentLine{{ID: hostile, Name: hostile, Since: hostile, Scopes: []scope{{hostile, hostile}}, Claims: []scope{{hostile, ""}, {hostile, hostile}}, Resources: []string{hostile}}},
+			Base: "/account", Token: hostile, User: hostile, Done: "yes", HasPassword: true, CanPasskey: true,
+			Factors: true, Codes: 3, Authenticator: &line, Passkeys: []factorLine{line},
+			Sessions: []sessionLine{{ID: hostile, Agent: hostile, Address: hostile, Since: hostile, Here: true}},
+			Consents: []consentLine{
+				{
+					ID: hostile, Name: hostile, Since: hostile, Scopes: []scope{{hostile, hostile}},
+					Claims: []scope{{hostile, ""}, {hostile, hostile}}, Resources: []string{hostile},
+				},
+			},
 			SessionsNext: hostile, ConsentsNext: hostile, Later: true,
 		},
-		"login":      &loginPage{Action: "/login", Flow: "f", About: clientLinks{"https://app.example/?" + hostile, "https://app.example/tos"}, Client: hostile, Hint: hostile, Wrong: "login.wrong", Passkey: form},
-		"consent":    &consentPage{Action: "/consent", Flow: "f", About: clientLinks{"https://app.example/?" + hostile, ""}, Client: hostile, User: hostile, Where: "https://app.example", Unapproved: true, Facts: clientFacts{Host: hostile, Local: true, Agent: &agentFacts{Purpose: hostile, OfOther: true, StartsAgents: true}, APIs: map[string]string{hostile: hostile}}, Claims: []scope{{hostile, ""}, {hostile, hostile}}, Details: []string{hostile}, Scopes: []scope{{"openid", "x"}, {hostile, ""}}, Resources: []string{hostile}},
-		"logout":     &logoutPage{Action: "/oauth2/logout", Browser: "b", Back: hostile, Hint: hostile, ClientID: hostile, State: hostile},
-		"logged_out": &loggedOutPage{Label: "logged_out.back", Back: "https://app.example/?" + hostile, Frames: []string{"https://app.example/?" + hostile}},
-		"error":      &errorPage{refusal: refusal{Detail: hostile, Code: "invalid_request", Lang: "en"}, Where: hostile, Link: "https://app.example/cb?state=x", Action: "https://app.example/cb", Params: [][2]string{{"state", hostile}}},
-		"device":     &devicePage{Action: "/device", Code: hostile, Wrong: "unknown"},
-		"ask":        hostileApprovalPage(hostile),
-		"requests":   &requestsPage{User: hostile, Reload: "/requests", Items: []*approvalPage{hostileApprovalPage(hostile), hostileApprovalPage(hostile)}},
-		"told":       &decidedPage{Allowed: true},
-		"form_post":  &formPost{Action: "https://app.example/cb", Params: [][2]string{{"state", hostile}, {"code", "c"}}},
+		"login": &loginPage{
+			Action: "/login", Flow: "f", About: clientLinks{"https://app.example/?" + hostile, "https://app.example/tos"},
+			Client: hostile, Hint: hostile, Wrong: "login.wrong", Passkey: form,
+		},
+		"consent": &consentPage{
+			Action: "/consent", Flow: "f", About: clientLinks{"https://app.example/?" + hostile, ""}, Client: hostile,
+			User: hostile, Where: "https://app.example", Unapproved: true,
+			Facts: clientFacts{Host: hostile, Local: true, Agent: &agentFacts{Purpose: hostile, OfOther: true, StartsAgents: true},
+				APIs: map[string]string{hostile: hostile}}, Claims: []scope{{hostile, ""}, {hostile, hostile}},
+			Details: []string{hostile}, Scopes: []scope{{"openid", "x"}, {hostile, ""}}, Resources: []string{hostile},
+		},
+		"logout": &logoutPage{Action: "/oauth2/logout", Browser: "b", Back: hostile, Hint: hostile, ClientID: hostile, State: hostile},
+		"logged_out": &loggedOutPage{
+			Label: "logged_out.back", Back: "https://app.example/?" + hostile, Frames: []string{"https://app.example/?" + hostile},
+		},
+		"error": &errorPage{
+			refusal: refusal{Detail: hostile, Code: "invalid_request", Lang: "en"}, Where: hostile,
+			Link: "https://app.example/cb?state=x", Action: "https://app.example/cb", Params: [][2]string{{"state", hostile}},
+		},
+		"device": &devicePage{Action: "/device", Code: hostile, Wrong: "unknown"},
+		"ask":    hostileApprovalPage(hostile),
+		"requests": &requestsPage{
+			User: hostile, Reload: "/requests", Items: []*approvalPage{hostileApprovalPage(hostile), hostileApprovalPage(hostile)},
+		},
+		"told":      &decidedPage{Allowed: true},
+		"form_post": &formPost{Action: "https://app.example/cb", Params: [][2]string{{"state", hostile}, {"code", "c"}}},
 	}
 }
 
@@ -73,7 +109,13 @@ func renderTestPage(t *testing.T, lang, name string, model any) (string, *fastht
 	r, err := newRenderer()
 	require.NoError(t, err)
 	n := testnode.New(t, testnode.Options{})
-	n.MustPropose(t, &command.PutTenant{Tenant: &state.Tenant{Id: "acme", DisplayName: name, Branding: &state.Branding{Name: `"><script>alert(1)</script>`, LogoUri: "https://logo.example/l.svg", Accent: "#336699"}}})
+	n.MustPropose(t, &command.PutTenant{
+		Tenant: &state.Tenant{
+			Id: "acme", DisplayName: name, Branding: &state.Branding{
+				Name: `"><script>alert(1)</script>`, LogoUri: "https://logo.example/l.svg", Accent: "#336699",
+			},
+		},
+	})
 	v, err := n.View(t.Context(), state.Linearizable)
 	require.NoError(t, err)
 	x := &pageRequest{RequestCtx: &fasthttp.RequestCtx{}, p: &pages{render: r}, lang: lang, view: v, tenant: "acme"}
@@ -94,7 +136,8 @@ func TestPagesEscape(t *testing.T) {
 		for _, want := range []string{"default-src 'none'", "frame-ancestors 'none'", "base-uri 'none'"} {
 			assert.Contains(t, policy, want, name)
 		}
-		if strings.Contains(policy, "unsafe") || string(c.Response.Header.Peek("X-Frame-Options")) != "DENY" || string(c.Response.Header.Peek("Cache-Control")) != "no-store" {
+		if strings.Contains(policy, "unsafe") || string(c.Response.Header.Peek("X-Frame-Options")) != "DENY" ||
+			string(c.Response.Header.Peek("Cache-Control")) != "no-store" {
 			t.Errorf("%s: headers %s", name, c.Response.Header.String())
 		}
 	}
@@ -132,7 +175,8 @@ func TestCatalogues(t *testing.T) {
 			assert.NotEmpty(t, r.catalogues[lang][key], "%s has no text for %q", lang, key)
 		}
 		for key := range r.catalogues[lang] {
-			if r.catalogues["en"][key] == "" || !slices.Contains(used, key) && !strings.HasPrefix(key, "scope.") && !strings.HasPrefix(key, "claim.") {
+			if r.catalogues["en"][key] == "" ||
+				!slices.Contains(used, key) && !strings.HasPrefix(key, "scope.") && !strings.HasPrefix(key, "claim.") {
 				t.Errorf("%s: no page uses %q, or English lacks it", lang, key)
 			}
 		}
@@ -173,7 +217,9 @@ func TestAssets(t *testing.T) {
 	t.Parallel()
 	r, err := newRenderer()
 	require.NoError(t, err)
-	kinds := map[string]string{"style.css": "text/css; charset=utf-8", "submit.js": "text/javascript; charset=utf-8", "icon.svg": "image/svg+xml"}
+	kinds := map[string]string{
+		"style.css": "text/css; charset=utf-8", "submit.js": "text/javascript; charset=utf-8", "icon.svg": "image/svg+xml",
+	}
 	for file, kind := range kinds {
 		assert.Equal(t, kind, r.assets[r.names[file]].kind, file)
 	}

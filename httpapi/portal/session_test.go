@@ -22,7 +22,9 @@ func TestSessionsEnd(t *testing.T) {
 	require.NoError(t, err)
 	now := time.Unix(1_800_000_000, 0)
 	shared := tokens.NewClusterKeys(n.Ring)
-	p := &Portal{Deps: Deps{Keys: tokens.NewSigningKeys(n.Ring), Sealer: tokens.NewSealer(shared, tokens.KeyCode), Now: func() time.Time { return now }}}
+	p := &Portal{
+		Deps: Deps{Keys: tokens.NewSigningKeys(n.Ring), Sealer: tokens.NewSealer(shared, tokens.KeyCode), Now: func() time.Time { return now }},
+	}
 	c := &fasthttp.RequestCtx{}
 	use := func(s *session) {
 		t.Helper()

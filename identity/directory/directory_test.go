@@ -35,8 +35,10 @@ func dial(ctx context.Context, address string) (net.Conn, error) {
 func openDirectory(t *testing.T, s *testpeer.Directory, change func(*directory.Config)) *directory.Directory {
 	t.Helper()
 	cfg := directory.Config{
-		URLs: []string{s.TLSURL}, ServerName: testpeer.LDAPName, Authorities: x509.NewCertPool(), BindDN: testpeer.ReaderDN, BindPassword: testpeer.ReaderPassword,
-		UserBase: "ou=people," + testpeer.BaseDN, GroupBase: "ou=groups," + testpeer.BaseDN, Attributes: []string{"mail"}, Dial: dial, Timeout: testwait.Patience,
+		URLs: []string{s.TLSURL}, ServerName: testpeer.LDAPName, Authorities: x509.NewCertPool(),
+		BindDN: testpeer.ReaderDN, BindPassword: testpeer.ReaderPassword,
+		UserBase: "ou=people," + testpeer.BaseDN, GroupBase: "ou=groups," + testpeer.BaseDN,
+		Attributes: []string{"mail"}, Dial: dial, Timeout: testwait.Patience,
 	}
 	cfg.Authorities.AppendCertsFromPEM([]byte(s.CA))
 	if change != nil {
@@ -108,11 +110,14 @@ func TestOpenLDAP(t *testing.T) {
 	s.ApplyLDIF(t, "dn: uid=bob,ou=people,"+testpeer.BaseDN+"\nchangetype: modify\nreplace: mail\nmail: alice@example.com\n")
 	_, err = d.VerifyPassword(ctx, "alice@example.com", testPassword)
 	assert.ErrorIs(t, err, directory.ErrUnknownUser, "an address that two people have")
-	_, err = openDirectory(t, s, func(c *directory.Config) { c.UserFilter = "(employeeType=chief)" }).VerifyPassword(ctx, "alice", testPassword)
+	_, err = openDirectory(t, s, func(c *directory.Config) { c.UserFilter = "(employeeType=chief)" }).VerifyPassword(ctx,
+		"alice", testPassword)
 	assert.ErrorIs(t, err, directory.ErrUnknownUser, "somebody whom the filter keeps out")
-	_, err = openDirectory(t, s, func(c *directory.Config) { c.UserBase = "ou=groups," + testpeer.BaseDN }).VerifyPassword(ctx, "alice", testPassword)
+	_, err = openDirectory(t, s, func(c *directory.Config) { c.UserBase = "ou=groups," + testpeer.BaseDN }).VerifyPassword(ctx,
+		"alice", testPassword)
 	assert.ErrorIs(t, err, directory.ErrUnknownUser, "somebody outside of the base")
-	_, err = openDirectory(t, s, func(c *directory.Config) { c.URLs, c.StartTLS = []string{s.URL}, true }).VerifyPassword(ctx, "alice", testPassword)
+	_, err = openDirectory(t, s, func(c *directory.Config) { c.URLs, c.StartTLS = []string{s.URL}, true }).VerifyPassword(ctx,
+		"alice", testPassword)
 	assert.NoError(t, err, "StartTLS")
 }
 
@@ -198,12 +203,15 @@ func TestHostileServers(t *testing.T) {
 					serving.Go(func() { defer func() { _ = c.Close() }(); serve(c) })
 				}
 			})
-			d, err := directory.New(directory.Config{URLs: []string{"ldap://" + ln.Addr().String()}, UserBase: testpeer.BaseDN, Dial: dial, Timeout: 200 * time.Millisecond, Connections: 1})
+			d, err := directory.New(directory.Config{
+				URLs: []string{"ldap://" + ln.Addr().String()}, UserBase: testpeer.BaseDN, Dial: dial, Timeout: 200 * time.Millisecond, Connections: 1,
+			})
 			require.NoError(t, err)
 			var callers sync.WaitGroup
 			for range 40 {
 				callers.Go(func() {
-					if _, err := d.VerifyPassword(t.Context(), "alice", testPassword); !errors.Is(err, directory.ErrUnavailable) && !errors.Is(err, directory.ErrBusy) {
+					if _, err := d.VerifyPassword(t.Context(), "alice", testPassword); !errors.Is(err, directory.ErrUnavailable) &&
+						!errors.Is(err, directory.ErrBusy) {
 						t.Errorf("%v", err)
 					}
 				})

@@ -118,7 +118,8 @@ func TestMISSE2MISSE8OpenLDAP(t *testing.T) {
 	expectGroups(t, openAs(t, s, directory.LDAP), "alice", "circle", "employees", "everybody", "staff", "unique")
 	expectGroups(t, openDirectory(t, s, func(c *directory.Config) { c.Member = "memberUid" }), "alice", "posix")
 	expectReport(t, openDirectory(t, s, func(c *directory.Config) { c.Nesting = 1 }), "alice", "2 more groups are nested deeper")
-	expectReport(t, openDirectory(t, s, func(c *directory.Config) { c.Member = "owner" }), "", "false groups: 6 below "+groups+", but none lists members in owner")
+	expectReport(t, openDirectory(t, s, func(c *directory.Config) { c.Member = "owner" }), "",
+		"false groups: 6 below "+groups+", but none lists members in owner")
 	expectReport(t, openAs(t, s, directory.FreeIPA), "", "looks like the type openldap")
 
 	s.ApplyLDIF(t, "dn: "+alice.DN+"\nchangetype: modify\nadd: objectClass\nobjectClass: shadowAccount\n")
@@ -230,7 +231,9 @@ func TestBinaryValues(t *testing.T) {
 
 // FuzzParseTime checks that every form of a GeneralizedTime gives the same instant, and that nothing panics.
 func FuzzParseTime(f *testing.F) {
-	for _, text := range []string{"20260102030000Z", "20260102030000.0Z", "202601020300Z", "2026010203Z", "20260102040000+0100", "2026010201-02"} {
+	for _, text := range []string{
+		"20260102030000Z", "20260102030000.0Z", "202601020300Z", "2026010203Z", "20260102040000+0100", "2026010201-02",
+	} {
 		at, ok := directory.ParseTime(text)
 		require.True(f, ok, text)
 		assert.True(f, at.Equal(time.Date(2026, 1, 2, 3, 0, 0, 0, time.UTC)), "%s: %v", text, at)

@@ -129,7 +129,8 @@ func TestNegotiation(t *testing.T) {
 	t.Parallel()
 	s, svc, now := newTestService(t)
 	good := mustDecodeToken(t, svc.Token(t, "alice", now)) // Kerberos alone
-	krb, old, ntlm := asn1.ObjectIdentifier{1, 2, 840, 113554, 1, 2, 2}, asn1.ObjectIdentifier{1, 2, 840, 48018, 1, 2, 2}, asn1.ObjectIdentifier{1, 3, 6, 1, 4, 1, 311, 2, 2, 10}
+	krb, old, ntlm := asn1.ObjectIdentifier{1, 2, 840, 113554, 1, 2, 2}, asn1.ObjectIdentifier{1, 2, 840,
+		48018, 1, 2, 2}, asn1.ObjectIdentifier{1, 3, 6, 1, 4, 1, 311, 2, 2, 10}
 	tag := func(n uint8) casn1.Tag { return casn1.Tag(n).ContextSpecific().Constructed() }
 	negotiate := func(token, mic []byte, mechanisms ...asn1.ObjectIdentifier) []byte {
 		var b cryptobyte.Builder
@@ -153,7 +154,9 @@ func TestNegotiation(t *testing.T) {
 		})
 		return b.BytesOrPanic()
 	}
-	for name, token := range map[string][]byte{"Kerberos": negotiate(good, nil, krb, ntlm), "as Windows writes it": negotiate(good, nil, old, krb, ntlm), "no SPNEGO": good} {
+	for name, token := range map[string][]byte{
+		"Kerberos": negotiate(good, nil, krb, ntlm), "as Windows writes it": negotiate(good, nil, old, krb, ntlm), "no SPNEGO": good,
+	} {
 		got, err := s.Accept(token, now)
 		require.NoError(t, err, name)
 		assert.Equal(t, "alice", got.Name, name)

@@ -28,7 +28,10 @@ func mustDecodeBase64(t testing.TB, text string) []byte {
 func runSambaHandshake(t testing.TB, options ...string) (*ntlm.Challenge, []byte) {
 	t.Helper()
 	client := testpeer.NewNTLMClient(t, "LAB", "alice", "a phrase", options...)
-	c := &ntlm.Challenge{First: mustDecodeBase64(t, client.NegotiateMessage(t)), Nonce: [8]byte{1, 2, 3, 4, 5, 6, 7, 8}, Made: time.UnixMilli(1_800_000_000_000), Domain: "LAB", State: strings.Repeat("state", 60)}
+	c := &ntlm.Challenge{
+		First: mustDecodeBase64(t, client.NegotiateMessage(t)), Nonce: [8]byte{1, 2, 3, 4, 5, 6, 7, 8},
+		Made: time.UnixMilli(1_800_000_000_000), Domain: "LAB", State: strings.Repeat("state", 60),
+	}
 	second, err := c.Marshal()
 	require.NoError(t, err)
 	return c, mustDecodeBase64(t, client.AuthenticateMessage(t, base64.StdEncoding.EncodeToString(second)))

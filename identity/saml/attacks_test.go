@@ -77,19 +77,24 @@ func TestWrapping(t *testing.T) {
 		"XSW3 an evil assertion behind the honest one":                 p.head + p.assertion + withNewRootID(p.evil) + p.tail,
 		"XSW4 the honest assertion in an evil one":                     p.head + within(withNewRootID(p.evil), p.assertion) + p.tail,
 		"XSW5 the evil one has the signature, the honest one follows":  p.head + after(p.evil, p.signature) + p.unsigned + p.tail,
-		"XSW6 the honest one in the signature of the evil one":         p.head + after(p.evil, strings.Replace(p.signature, "</ds:Signature>", p.unsigned+"</ds:Signature>", 1)) + p.tail,
-		"XSW7 an evil assertion in Extensions":                         strings.Replace(p.response, "<samlp:Status>", "<samlp:Extensions>"+p.evil+"</samlp:Extensions><samlp:Status>", 1),
-		"XSW8 the honest assertion in an Object of the signature":      p.head + after(p.evil, inSignature(p.unsigned)) + p.tail,
-		"the honest one in Advice":                                     p.head + within(withNewRootID(p.evil), "<saml:Advice>"+p.assertion+"</saml:Advice>") + p.tail,
-		"one ID twice":                                                 p.head + strings.Replace(p.assertion, "<saml:Subject>", `<saml:Subject ID="`+strings.Split(idPart.FindString(p.assertion), `"`)[1]+`">`, 1) + p.tail,
-		"an ID with a prefix":                                          strings.Replace(p.response, "<saml:Assertion ", `<saml:Assertion saml:ID="_x" `, 1),
-		"two signatures":                                               strings.Replace(p.response, p.signature, p.signature+p.signature, 1),
-		"the assertion replaced":                                       p.head + after(p.evil, p.signature) + p.tail,
-		"no signature":                                                 p.head + p.evil + p.tail,
-		"an empty signature":                                           p.head + after(p.evil, `<ds:Signature xmlns:ds="http://www.w3.org/2000/09/xmldsig#"/>`) + p.tail,
-		"a signed response with another assertion":                     strings.Replace(signed, p.assertionOf(signed), p.evil, 1),
-		"a response of another issuer":                                 strings.Replace(p.response, ">"+idp+"<", ">https://other.example<", 1),
-		"SAML 1.1":                                                     strings.ReplaceAll(p.assertion, `Version="2.0"`, `MajorVersion="1"`),
+		"XSW6 the honest one in the signature of the evil one": p.head +
+			after(p.evil, strings.Replace(p.signature, "</ds:Signature>", p.unsigned+"</ds:Signature>", 1)) + p.tail,
+		"XSW7 an evil assertion in Extensions": strings.Replace(p.response,
+			"<samlp:Status>", "<samlp:Extensions>"+p.evil+"</samlp:Extensions><samlp:Status>", 1),
+		"XSW8 the honest assertion in an Object of the signature": p.head + after(p.evil, inSignature(p.unsigned)) + p.tail,
+		"the honest one in Advice": p.head +
+			within(withNewRootID(p.evil), "<saml:Advice>"+p.assertion+"</saml:Advice>") + p.tail,
+		"one ID twice": p.head + strings.Replace(p.assertion,
+			"<saml:Subject>", `<saml:Subject ID="`+strings.Split(idPart.FindString(p.assertion), `"`)[1]+`">`, 1) + p.tail,
+		"an ID with a prefix": strings.Replace(p.response,
+			"<saml:Assertion ", `<saml:Assertion saml:ID="_x" `, 1),
+		"two signatures":                           strings.Replace(p.response, p.signature, p.signature+p.signature, 1),
+		"the assertion replaced":                   p.head + after(p.evil, p.signature) + p.tail,
+		"no signature":                             p.head + p.evil + p.tail,
+		"an empty signature":                       p.head + after(p.evil, `<ds:Signature xmlns:ds="http://www.w3.org/2000/09/xmldsig#"/>`) + p.tail,
+		"a signed response with another assertion": strings.Replace(signed, p.assertionOf(signed), p.evil, 1),
+		"a response of another issuer":             strings.Replace(p.response, ">"+idp+"<", ">https://other.example<", 1),
+		"SAML 1.1":                                 strings.ReplaceAll(p.assertion, `Version="2.0"`, `MajorVersion="1"`),
 	}
 	for name, xml := range rows {
 		if a, err := verifyMessage([]byte(xml), expect()); err == nil {
@@ -100,7 +105,8 @@ func TestWrapping(t *testing.T) {
 
 func (responseParts) assertionOf(response string) string { return assertionPart.FindString(response) }
 
-// TestSignatures tests signatures with a wrong reference, transform or algorithm. Each change also invalidates the signature value, so the test matches the specific error
+// TestSignatures tests signatures with a wrong reference, transform or algorithm. Each change also invalidates the
+// signature value, so the test matches the specific error
 // message.
 func TestSignatures(t *testing.T) {
 	t.Parallel()
@@ -197,7 +203,8 @@ func TestEncryption(t *testing.T) {
 	other := base64.StdEncoding.EncodeToString(bytes.Repeat([]byte{1}, 256))
 	var said []string
 	for name, change := range map[string][2]string{
-		"another key": {key, other}, "an empty key": {key, ""}, "another text": {data, other}, "no text": {data, ""}, "a short one": {data, "AAAA"}, "no base64": {data, "!"},
+		"another key": {key, other}, "an empty key": {key, ""}, "another text": {data, other}, "no text": {data,
+			""}, "a short one": {data, "AAAA"}, "no base64": {data, "!"},
 	} {
 		_, err := verifyMessage([]byte(strings.Replace(bare, change[0], change[1], 1)), expect())
 		if err == nil {

@@ -93,7 +93,8 @@ func TestLogoutAnswers(t *testing.T) {
 	assert.False(t, c.Ended, "not everybody there has heard of it")
 	_, err = read(attackerSigner(), &saml.LogoutResponse{})
 	assert.Error(t, err, "another's signature counts")
-	failed := strings.ReplaceAll(string(must(trustedSigner().Sign(&saml.LogoutResponse{Issuer: idp, Now: now}))(t)), "status:Success", "status:Responder")
+	failed := strings.ReplaceAll(string(must(trustedSigner().Sign(&saml.LogoutResponse{Issuer: idp, Now: now}))(t)),
+		"status:Success", "status:Responder")
 	c, err = saml.ReadLogoutAnswer([]byte(failed))
 	require.NoError(t, err, "one that says that it has failed")
 	assert.False(t, c.Ended, "one that says that it has failed")

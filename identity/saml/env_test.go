@@ -28,7 +28,9 @@ func newSigner(t testing.TB) *saml.Signer {
 	t.Helper()
 	key, err := testkey.GenerateRSA(2048)
 	require.NoError(t, err)
-	c := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "idp"}, NotBefore: time.Unix(now-10, 0), NotAfter: time.Unix(now+1000, 0)}
+	c := &x509.Certificate{
+		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "idp"}, NotBefore: time.Unix(now-10, 0), NotAfter: time.Unix(now+1000, 0),
+	}
 	der, err := x509.CreateCertificate(rand.Reader, c, c, &key.PublicKey, key)
 	require.NoError(t, err)
 	return &saml.Signer{Key: key, Certificate: der}
@@ -39,8 +41,10 @@ var trustedSigner, attackerSigner = sync.OnceValue(func() *saml.Signer { return 
 
 func testGrant(changes ...func(*saml.Grant)) *saml.Grant {
 	g := &saml.Grant{
-		Issuer: idp, Audience: "https://id.example", Recipient: endpoint, Subject: saml.Name{Value: "alice", Format: saml.NamePersistent}, Now: now, Life: 300,
-		Login: saml.Login{At: now - 5, Session: "s1", Class: "urn:oasis:names:tc:SAML:2.0:ac:classes:Password"}, Attributes: []saml.Attribute{{Name: "role", Values: []string{"a", "b"}}},
+		Issuer: idp, Audience: "https://id.example", Recipient: endpoint,
+		Subject: saml.Name{Value: "alice", Format: saml.NamePersistent}, Now: now, Life: 300,
+		Login:      saml.Login{At: now - 5, Session: "s1", Class: "urn:oasis:names:tc:SAML:2.0:ac:classes:Password"},
+		Attributes: []saml.Attribute{{Name: "role", Values: []string{"a", "b"}}},
 	}
 	for _, change := range changes {
 		change(g)
@@ -58,7 +62,8 @@ func verifyMessage(data []byte, e saml.Expect) (*saml.Assertion, error) {
 	if err != nil {
 		return nil, err
 	}
-	o, err := m.Open([]crypto.PublicKey{trustedSigner().Key.Public()}, &saml.Decrypter{Keys: []*rsa.PrivateKey{attackerSigner().Key, trustedSigner().Key}})
+	o, err := m.Open([]crypto.PublicKey{trustedSigner().Key.Public()},
+		&saml.Decrypter{Keys: []*rsa.PrivateKey{attackerSigner().Key, trustedSigner().Key}})
 	if err != nil {
 		return nil, err
 	}

@@ -13,7 +13,8 @@ import (
 func testEntity(id string) *saml.Entity {
 	own := [][]byte{trustedSigner().Certificate}
 	return &saml.Entity{ID: id, IDP: &saml.Role{
-		Signing: own, Encryption: own, SSO: []saml.Endpoint{{Binding: saml.BindingRedirect, Location: id + "/sso"}}, SLO: []saml.Endpoint{{Binding: saml.BindingPost, Location: id + "/slo"}},
+		Signing: own, Encryption: own, SSO: []saml.Endpoint{{Binding: saml.BindingRedirect, Location: id + "/sso"}},
+		SLO: []saml.Endpoint{{Binding: saml.BindingPost, Location: id + "/slo"}},
 	}}
 }
 

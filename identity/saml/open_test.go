@@ -48,7 +48,8 @@ func TestXMLSec(t *testing.T) {
 	} {
 		file := filepath.Join(dir, "message.xml")
 		require.NoError(t, os.WriteFile(file, data, 0o600))
-		out, err := exec.CommandContext(t.Context(), "xmlsec1", "--verify", "--enabled-reference-uris", "same-doc", "--pubkey-cert-der", certificate, "--id-attr:ID", tag, file).CombinedOutput()
+		out, err := exec.CommandContext(t.Context(), "xmlsec1", "--verify", "--enabled-reference-uris",
+			"same-doc", "--pubkey-cert-der", certificate, "--id-attr:ID", tag, file).CombinedOutput()
 		assert.NoError(t, err, "%s: %s %s", tag, out, data)
 	}
 	_ = saml.MaxMessage

@@ -29,7 +29,8 @@ func TestRedirects(t *testing.T) {
 		name, _, _ := strings.Cut(one, "=")
 		part[name] = one
 	}
-	_, other, _ := strings.Cut(must(trustedSigner().RedirectURL(endpoint, "SAMLRequest", &saml.AuthnRequest{ID: "_2", Issuer: "https://app.example", Now: now}, ""))(t), "?")
+	_, other, _ := strings.Cut(must(trustedSigner().RedirectURL(endpoint, "SAMLRequest",
+		&saml.AuthnRequest{ID: "_2", Issuer: "https://app.example", Now: now}, ""))(t), "?")
 	without := func(name string) string { return strings.ReplaceAll("&"+raw, "&"+part[name], "")[1:] }
 	for _, row := range []struct {
 		name, raw string
@@ -47,7 +48,8 @@ func TestRedirects(t *testing.T) {
 		{"a second message", raw + "&" + strings.Split(other, "&")[0], false},
 		{"a second message before", strings.Split(other, "&")[0] + "&" + raw, false},
 		{"another message", strings.Replace(raw, part["SAMLRequest"], strings.Split(other, "&")[0], 1), false},
-		{"SHA-1", strings.Replace(raw, url.QueryEscape("http://www.w3.org/2001/04/xmldsig-more#rsa-sha256"), url.QueryEscape("http://www.w3.org/2000/09/xmldsig#rsa-sha1"), 1), false},
+		{"SHA-1", strings.Replace(raw, url.QueryEscape("http://www.w3.org/2001/04/xmldsig-more#rsa-sha256"),
+			url.QueryEscape("http://www.w3.org/2000/09/xmldsig#rsa-sha1"), 1), false},
 		{"nothing", "", false},
 	} {
 		err := saml.VerifyQuery(row.raw, "SAMLRequest", []crypto.PublicKey{trustedSigner().Key.Public()})
@@ -74,7 +76,9 @@ func FuzzRequest(f *testing.F) {
 	for _, m := range []func() ([]byte, error){
 		func() ([]byte, error) { return trustedSigner().Sign(testAuthnRequest()) },
 		func() ([]byte, error) {
-			return trustedSigner().Sign(&saml.LogoutRequest{ID: "_1", Issuer: idp, Destination: endpoint, Now: now, Subject: saml.Name{Value: "alice"}, Session: "s"})
+			return trustedSigner().Sign(&saml.LogoutRequest{
+				ID: "_1", Issuer: idp, Destination: endpoint, Now: now, Subject: saml.Name{Value: "alice"}, Session: "s",
+			})
 		},
 		func() ([]byte, error) {
 			return trustedSigner().Sign(&saml.LogoutResponse{Issuer: idp, Destination: endpoint, InResponseTo: "_1", Now: now, Partial: true})

@@ -15,7 +15,9 @@ func TestBars(t *testing.T) {
 		"nothing": {Title: "nothing"},
 		"all of it": {
 			Title: `a <b> & "c"`, X: "µs", Mark: 1, MarkName: "floor",
-			Bars: []Bar{{Name: "<one>", Value: 10}, {Name: "two", Value: 20, Highlight: true}, {Name: "none", Value: math.NaN()}, {Name: "less", Value: -1}},
+			Bars: []Bar{
+				{Name: "<one>", Value: 10}, {Name: "two", Value: 20, Highlight: true}, {Name: "none", Value: math.NaN()}, {Name: "less", Value: -1},
+			},
 		},
 	} {
 		text := c.SVG()

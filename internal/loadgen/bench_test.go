@@ -271,7 +271,9 @@ func TestALostServerEndsTheRun(t *testing.T) {
 		<-w.closed
 		return Outcome{Kind: KindBroken}
 	})
-	r := mustRun(t, Load{Ops: []string{"x"}, Workers: []Worker{w}, Rate: 1, Duration: time.Hour, GiveUp: 4 * time.Second, clock: c, every: time.Millisecond})
+	r := mustRun(t, Load{
+		Ops: []string{"x"}, Workers: []Worker{w}, Rate: 1, Duration: time.Hour, GiveUp: 4 * time.Second, clock: c, every: time.Millisecond,
+	})
 	assert.NotEmpty(t, r.Partial)
 	assert.NotEqual(t, "interrupted", r.Partial)
 	assert.EqualValues(t, 5, r.OK())
@@ -356,7 +358,8 @@ func TestRounds(t *testing.T) {
 	assert.Equal(t, Stats{2, 2, 2, 3}, table.RatioOf("a", "x", "b", "x"))
 	assert.Equal(t, Stats{14, 10, 20, 3}, table.StatsOf("a", "x"))
 	assert.Equal(t, Stats{}, table.StatsOf("a", "y"), "a figure that nobody has")
-	table, err = RunRounds(t.Context(), 2, []Row{row("a", 1, 2), {Name: "b", Run: func(context.Context) (Metrics, error) { return nil, context.Canceled }}})
+	table, err = RunRounds(t.Context(), 2,
+		[]Row{row("a", 1, 2), {Name: "b", Run: func(context.Context) (Metrics, error) { return nil, context.Canceled }}})
 	require.Error(t, err)
 	assert.Equal(t, 1, table.StatsOf("a", "x").N)
 }

@@ -97,15 +97,28 @@ func TestKindsOfAnswers(t *testing.T) {
 		name, url, want string
 	}{
 		{name: "a token", url: startRawServer(t, respondWith(rawResponse("200 OK", goodToken)))},
-		{name: "in chunks", url: startRawServer(t, respondWith("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\n"+goodToken[:5]+"\r\n"+fmt.Sprintf("%x", len(goodToken)-5)+"\r\n"+goodToken[5:]+"\r\n0\r\n\r\n"))},
+		{
+			name: "in chunks", url: startRawServer(t,
+				respondWith("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\n"+goodToken[:5]+"\r\n"+fmt.Sprintf("%x", len(goodToken)-5)+"\r\n"+
+					goodToken[5:]+"\r\n0\r\n\r\n")),
+		},
 		{name: "a server that closes after each", url: startRawServer(t, func(c net.Conn, _ *http.Request) {
 			_, _ = io.WriteString(c, strings.Replace(rawResponse("200 OK", goodToken), "\r\n", "\r\nConnection: close\r\n", 1))
 			_ = c.Close()
 		})},
-		{name: "an OAuth error", url: startRawServer(t, respondWith(rawResponse("401 Unauthorized", `{"error":"invalid_client"}`))), want: "401 invalid_client"},
-		{name: "a problem document", url: startRawServer(t, respondWith(rawResponse("503 Service Unavailable", `{"title":"x","code":"outcome_unknown"}`))), want: "503 outcome_unknown"},
+		{
+			name: "an OAuth error", url: startRawServer(t, respondWith(rawResponse("401 Unauthorized", `{"error":"invalid_client"}`))),
+			want: "401 invalid_client",
+		},
+		{
+			name: "a problem document", url: startRawServer(t,
+				respondWith(rawResponse("503 Service Unavailable", `{"title":"x","code":"outcome_unknown"}`))), want: "503 outcome_unknown",
+		},
 		{name: "an error that is no text", url: startRawServer(t, respondWith(rawResponse("500 Oh", `{"error":{"a":1}}`))), want: "500"},
-		{name: "an error that would draw on the terminal", url: startRawServer(t, respondWith(rawResponse("400 Bad", `{"error":"\u001b[31mred<script>"}`))), want: "400 31mredscript"},
+		{
+			name: "an error that would draw on the terminal", url: startRawServer(t,
+				respondWith(rawResponse("400 Bad", `{"error":"\u001b[31mred<script>"}`))), want: "400 31mredscript",
+		},
 		{name: "no token in it", url: startRawServer(t, respondWith(rawResponse("200 OK", `{}`))), want: KindNoToken},
 		{name: "a page", url: startRawServer(t, respondWith(rawResponse("200 OK", `<html>"access_token"`))), want: KindNoToken},
 		{name: "a redirect", url: startRawServer(t, respondWith(rawResponse("302 Found", ``))), want: "302"},
@@ -141,7 +154,9 @@ func TestSilenceIsATimeout(t *testing.T) {
 // server.
 func TestADeadServerIsLeft(t *testing.T) {
 	t.Parallel()
-	w := newTestWorker(t, Target{Servers: []string{unreachableURL, startRawServer(t, respondWith(rawResponse("200 OK", goodToken)))}}, Mix{Issue: 1})
+	w := newTestWorker(t, Target{
+		Servers: []string{unreachableURL, startRawServer(t, respondWith(rawResponse("200 OK", goodToken)))},
+	}, Mix{Issue: 1})
 	assert.Equal(t, KindConnect, w.Do(0).Kind, "the first")
 	for range 2 {
 		assert.Empty(t, w.Do(0).Kind, "then")
@@ -283,7 +298,9 @@ func TestATokenThatIsAboutToExpireIsReplaced(t *testing.T) {
 // TestInactiveIsAnError checks that an inactive introspection result is not counted as a success.
 func TestInactiveIsAnError(t *testing.T) {
 	t.Parallel()
-	w := newTestWorker(t, Target{Servers: []string{startRawServer(t, respondWith(rawResponse("200 OK", `{"active":false,"x":"\"active\":true"}`)))}}, Mix{Introspect: 1})
+	w := newTestWorker(t, Target{
+		Servers: []string{startRawServer(t, respondWith(rawResponse("200 OK", `{"active":false,"x":"\"active\":true"}`)))},
+	}, Mix{Introspect: 1})
 	w.stock.add(pooledToken{"t", time.Now().Add(time.Hour)})
 	assert.Equal(t, Outcome{opIntrospect, KindInactive}, w.Do(0))
 }
@@ -305,7 +322,9 @@ func TestWorkersRefuse(t *testing.T) {
 		"nobody there":         {Target{Servers: []string{unreachableURL}}, 3, Mix{Issue: 1}, 0},
 		"one of two not there": {Target{Servers: []string{good, unreachableURL}}, 4, Mix{Issue: 1}, 0},
 		"no TLS there":         {Target{Servers: []string{"https" + strings.TrimPrefix(good, "http")}}, 1, Mix{Issue: 1}, 0},
-		"refused":              {Target{Servers: []string{startRawServer(t, respondWith(rawResponse("401 No", `{"error":"invalid_client"}`)))}}, 2, Mix{Revoke: 1}, 4},
+		"refused": {Target{
+			Servers: []string{startRawServer(t, respondWith(rawResponse("401 No", `{"error":"invalid_client"}`)))},
+		}, 2, Mix{Revoke: 1}, 4},
 	} {
 		if workers, err := tt.target.NewWorkers(t.Context(), tt.n, tt.mix, tt.tokens); err == nil {
 			t.Errorf("%s: %d workers", name, len(workers))
@@ -324,7 +343,9 @@ func TestCredentialsHide(t *testing.T) {
 
 // FuzzRefusal checks that error kinds are safe to print in a terminal or HTML page.
 func FuzzRefusal(f *testing.F) {
-	for _, seed := range []string{`{"error":"invalid_client"}`, `{"code":"x","error":7}`, "", "\x1b[31m", `{"error":"` + strings.Repeat("a", 99) + `"}`} {
+	for _, seed := range []string{
+		`{"error":"invalid_client"}`, `{"code":"x","error":7}`, "", "\x1b[31m", `{"error":"` + strings.Repeat("a", 99) + `"}`,
+	} {
 		f.Add(400, []byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, status int, answer []byte) {

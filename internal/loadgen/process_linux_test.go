@@ -29,7 +29,9 @@ func TestUsageOfAProcess(t *testing.T) {
 	assert.GreaterOrEqual(t, u.RSS, int64(1<<20))
 	assert.GreaterOrEqual(t, u.Peak, u.RSS)
 	w := newFakeWorker(func(uint64) Outcome { return Outcome{} })
-	r := mustRun(t, Load{Ops: []string{"x"}, Workers: []Worker{w}, Warmup: 10 * time.Millisecond, Duration: 100 * time.Millisecond, Server: self})
+	r := mustRun(t, Load{
+		Ops: []string{"x"}, Workers: []Worker{w}, Warmup: 10 * time.Millisecond, Duration: 100 * time.Millisecond, Server: self,
+	})
 	require.NotNil(t, r.Usage)
 	require.Positive(t, r.Usage.CPU)
 	require.GreaterOrEqual(t, r.Usage.RSS, int64(1<<20))

@@ -89,7 +89,8 @@ func TestReport(t *testing.T) {
 	assert.Zero(t, seen["img"])
 	assert.Equal(t, 4, seen["title"])
 	for _, want := range []string{
-		"Partial run:", "interrupted", "988 per second (target: 1000)", "<td>10000</td>", "<td>50</td>", "<td>" + FormatDuration(r.Result.Ops[0].Latency.At(50)) + "</td>", "503 temporarily_unavailable", "<td>12</td>", "0.12 %",
+		"Partial run:", "interrupted", "988 per second (target: 1000)", "<td>10000</td>", "<td>50</td>",
+		"<td>" + FormatDuration(r.Result.Ops[0].Latency.At(50)) + "</td>", "503 temporarily_unavailable", "<td>12</td>", "0.12 %",
 		"99.5 µs of CPU time per operation, 100 MiB resident at the end, 200 MiB at most", "17 operations were due", "40 % of the operations were due before one of the 64",
 	} {
 		assert.Contains(t, page.String(), want)
@@ -109,7 +110,11 @@ func TestReportOfNothing(t *testing.T) {
 // TestPlotLeavesOutWhatIsNoNumber checks that a plot skips non-finite values and stays within its frame.
 func TestPlotLeavesOutWhatIsNoNumber(t *testing.T) {
 	t.Parallel()
-	p := Plot{Title: "a & b", X: "<x>", LogY: true, Lines: []Line{{"one", []float64{0, 1, 2, 3, 4, 5}, []float64{1, math.NaN(), 0, math.Inf(1), 100, 10}}}}
+	p := Plot{
+		Title: "a & b", X: "<x>", LogY: true, Lines: []Line{
+			{"one", []float64{0, 1, 2, 3, 4, 5}, []float64{1, math.NaN(), 0, math.Inf(1), 100, 10}},
+		},
+	}
 	svg := p.SVG()
 	assertWellFormed(t, []byte(svg))
 	assert.Contains(t, svg, `d="M76.0 242.0M578.4 34.0L704.0 138.0"`)
@@ -136,7 +141,8 @@ func TestTicksAreFewAndRound(t *testing.T) {
 func TestFormats(t *testing.T) {
 	t.Parallel()
 	for d, want := range map[time.Duration]string{
-		0: "0 µs", 1500: "1.5 µs", 250 * time.Microsecond: "250 µs", 1530 * time.Microsecond: "1.53 ms", 45_610 * time.Microsecond: "45.6 ms", 12 * time.Second: "12 s", time.Hour: "3600 s",
+		0: "0 µs", 1500: "1.5 µs", 250 * time.Microsecond: "250 µs", 1530 * time.Microsecond: "1.53 ms",
+		45_610 * time.Microsecond: "45.6 ms", 12 * time.Second: "12 s", time.Hour: "3600 s",
 	} {
 		assert.Equal(t, want, FormatDuration(d), "%d", d)
 	}

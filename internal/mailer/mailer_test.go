@@ -52,7 +52,9 @@ func TestWithARealServer(t *testing.T) {
 	testsuite.Join(t, "mail")
 	t.Parallel()
 	server := testpeer.StartSMTP(t)
-	secure := Config{Addr: server.StartTLS, Security: StartTLS, CAFile: server.CAFile, Username: testpeer.SMTPUsername, PasswordFile: server.PasswordFile}
+	secure := Config{
+		Addr: server.StartTLS, Security: StartTLS, CAFile: server.CAFile, Username: testpeer.SMTPUsername, PasswordFile: server.PasswordFile,
+	}
 	changed := func(change func(*Config)) Config {
 		cfg := secure
 		change(&cfg)
@@ -60,7 +62,9 @@ func TestWithARealServer(t *testing.T) {
 	}
 
 	t.Run("each kind of connection", func(t *testing.T) {
-		for _, cfg := range []Config{secure, changed(func(c *Config) { c.Addr, c.Security = server.TLS, ImplicitTLS }), {Addr: server.Plain, Security: NoTLS}} {
+		for _, cfg := range []Config{
+			secure, changed(func(c *Config) { c.Addr, c.Security = server.TLS, ImplicitTLS }), {Addr: server.Plain, Security: NoTLS},
+		} {
 			msg := messageTo(cfg.Security + "@example.com")
 			require.NoError(t, newTestMailer(t, cfg).Send(t.Context(), msg))
 			got := server.Next(t, msg.To)
@@ -184,7 +188,9 @@ func TestASilentServerIsLeft(t *testing.T) {
 
 func TestNewNamesTheWrongSetting(t *testing.T) {
 	t.Parallel()
-	for want, cfg := range map[string]Config{"smtp.ca_file": {CAFile: os.DevNull}, "smtp.password_file": {Username: "u", PasswordFile: os.DevNull}} {
+	for want, cfg := range map[string]Config{
+		"smtp.ca_file": {CAFile: os.DevNull}, "smtp.password_file": {Username: "u", PasswordFile: os.DevNull},
+	} {
 		cfg.Addr, cfg.From = "mail.example:587", "a@example.com"
 		_, err := New(cfg)
 		require.Error(t, err, want)

@@ -23,7 +23,8 @@ func TestErrorAnswers(t *testing.T) {
 		status int
 		text   string
 	}{
-		{"most codes are 400 (RFC 6749 §5.2)", oauth.InvalidGrant.With("the code was used; start again"), oauth.InvalidGrant, 400, "invalid_grant: the code was used; start again"},
+		{"most codes are 400 (RFC 6749 §5.2)", oauth.InvalidGrant.With("the code was used; start again"),
+			oauth.InvalidGrant, 400, "invalid_grant: the code was used; start again"},
 		{"a client that cannot prove itself is 401", oauth.InvalidClient.With(""), oauth.InvalidClient, 401, "invalid_client"},
 		{"a refused bearer token is 401 (RFC 6750 §3.1)", oauth.InvalidToken.With("x"), oauth.InvalidToken, 401, "invalid_token: x"},
 		{"a token without the scope is 403", oauth.InsufficientScope.With("x"), oauth.InsufficientScope, 403, "insufficient_scope: x"},
@@ -32,7 +33,8 @@ func TestErrorAnswers(t *testing.T) {
 		{"our own fault is 500", oauth.ServerError.With("x"), oauth.ServerError, 500, "server_error: x"},
 		{"a status that was set wins", oauth.InvalidRequest.With("x").WithStatus(413), oauth.InvalidRequest, 413, "invalid_request: x"},
 		{"a status that is no error is ignored", oauth.InvalidRequest.With("x").WithStatus(200), oauth.InvalidRequest, 400, "invalid_request: x"},
-		{"quotes, backslashes and line ends cannot leave the description", oauth.InvalidScope.Withf("%s", "a\"b\\c\r\nd\x00é"), oauth.InvalidScope, 400, "invalid_scope: a'b'c??d??"},
+		{"quotes, backslashes and line ends cannot leave the description",
+			oauth.InvalidScope.Withf("%s", "a\"b\\c\r\nd\x00é"), oauth.InvalidScope, 400, "invalid_scope: a'b'c??d??"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

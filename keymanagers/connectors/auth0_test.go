@@ -62,7 +62,9 @@ func startAuth0(t *testing.T) (*fakeAuth0, string) {
 }
 
 func writeAuth0Error(w http.ResponseWriter, status int, message, code string) {
-	contract.WriteJSON(w, status, map[string]any{"statusCode": status, "error": http.StatusText(status), "message": message, "errorCode": code})
+	contract.WriteJSON(w, status, map[string]any{
+		"statusCode": status, "error": http.StatusText(status), "message": message, "errorCode": code,
+	})
 }
 
 // token issues Management API tokens to Keyraft's client, and API tokens to clients with a grant.
@@ -72,7 +74,8 @@ func (a *fakeAuth0) token(w http.ResponseWriter, r *http.Request) {
 		id = basic
 	}
 	_, granted := a.grants.Get(id)
-	if management := strings.HasSuffix(audience, "/api/v2/"); management != (id == "keyraft") || !management && (audience != auth0API || !granted) {
+	if management := strings.HasSuffix(audience, "/api/v2/"); management != (id == "keyraft") ||
+		!management && (audience != auth0API || !granted) {
 		contract.WriteError(w, http.StatusForbidden, "access_denied", "Client is not authorized to access "+strconv.Quote(audience))
 		return
 	}
@@ -89,7 +92,9 @@ func (a *fakeAuth0) requireAdmin(h http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-var auth0ClientFields = []string{"name!", "app_type!", "callbacks!", "grant_types!", "token_endpoint_auth_method", "description", "logo_uri"}
+var auth0ClientFields = []string{
+	"name!", "app_type!", "callbacks!", "grant_types!", "token_endpoint_auth_method", "description", "logo_uri",
+}
 
 func (a *fakeAuth0) create(w http.ResponseWriter, r *http.Request) {
 	body := contract.ReadBody(a.t, r, auth0ClientFields...)

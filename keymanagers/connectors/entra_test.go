@@ -32,7 +32,9 @@ type fakeGraph struct {
 const entraClient, entraSecret = "11111111-2222-3333-4444-555555555555", "the~secret.of-keyraft"
 
 func startEntra(t *testing.T) (*fakeGraph, string) {
-	e := &fakeGraph{t: t, apps: map[string]map[string]any{}, seen: map[string]map[string]any{}, behind: map[string]int{}, principals: map[string]bool{}}
+	e := &fakeGraph{
+		t: t, apps: map[string]map[string]any{}, seen: map[string]map[string]any{}, behind: map[string]int{}, principals: map[string]bool{},
+	}
 	e.Put(entraClient, entraSecret)
 	h := httptest.NewServer(http.HandlerFunc(e.serve))
 	t.Cleanup(h.Close)
@@ -40,7 +42,9 @@ func startEntra(t *testing.T) (*fakeGraph, string) {
 }
 
 func writeEntraError(w http.ResponseWriter, status int, code, message string) {
-	contract.WriteJSON(w, status, map[string]any{"error": map[string]any{"code": code, "message": message, "innerError": map[string]any{"request-id": "x"}}})
+	contract.WriteJSON(w, status, map[string]any{
+		"error": map[string]any{"code": code, "message": message, "innerError": map[string]any{"request-id": "x"}},
+	})
 }
 
 var graphPath = regexp.MustCompile(`^/v1\.0/(applications|servicePrincipals)(?:\((appId|uniqueName)='([\w-]+)'\))?(?:/(addPassword|removePassword))?$`)
@@ -50,7 +54,8 @@ func (e *fakeGraph) serve(w http.ResponseWriter, r *http.Request) {
 		e.token(w, r)
 		return
 	}
-	if by, scope, ok := e.LookupBearer(r); !ok || by != entraClient || !strings.HasSuffix(scope, "/.default") || strings.HasPrefix(scope, "api:") {
+	if by, scope, ok := e.LookupBearer(r); !ok || by != entraClient || !strings.HasSuffix(scope, "/.default") ||
+		strings.HasPrefix(scope, "api:") {
 		writeEntraError(w, http.StatusUnauthorized, "InvalidAuthenticationToken", "Access token is empty or of another audience.")
 		return
 	}
@@ -164,7 +169,8 @@ func (e *fakeGraph) changeSecret(w http.ResponseWriter, r *http.Request, id stri
 		}
 		text := seal.NewSecret().Reveal()
 		one := map[string]any{
-			"keyId": "key-" + text[:8], "displayName": body["displayName"], "hint": text[:3], "startDateTime": time.Now().UTC(), "endDateTime": time.Now().UTC().AddDate(2, 0, 0), "text": text,
+			"keyId": "key-" + text[:8], "displayName": body["displayName"], "hint": text[:3],
+			"startDateTime": time.Now().UTC(), "endDateTime": time.Now().UTC().AddDate(2, 0, 0), "text": text,
 		}
 		app["passwordCredentials"] = append(slices.Clone(has), one)
 		told := maps.Clone(one)

@@ -89,14 +89,19 @@ func TestForgeRockContract(t *testing.T) {
 	contract.Run(t, contract.Subject{
 		Vendor: forgerock.Vendor(), Server: s.URL, Nameless: true, Scopes: []string{"read"},
 		Config: func(base string) keymanagers.Config {
-			return keymanagers.Config{Settings: keymanagers.Settings{"client_id": {"keyraft"}, "client_secret": {"secret-of-keyraft"}}, Endpoints: keymanagers.Endpoints{
-				Token: base + realm + "/access_token", Introspect: base + realm + "/introspect", Revoke: base + realm + "/token/revoke", Register: base + realm + "/register",
-			}}
+			return keymanagers.Config{Settings: keymanagers.Settings{"client_id": {"keyraft"}, "client_secret": {"secret-of-keyraft"}},
+				Endpoints: keymanagers.Endpoints{
+					Token: base + realm + "/access_token", Introspect: base + realm + "/introspect",
+					Revoke: base + realm + "/token/revoke", Register: base + realm + "/register",
+				}}
 		},
 		Wrong: keymanagers.Settings{"client_secret": {"wrong-secret"}},
 		Client: keymanagers.Client{
-			GrantTypes: []string{"client_credentials", "authorization_code"}, RedirectURIs: []string{"https://app.example/cb"}, Scopes: []string{"read"},
-			Settings: keymanagers.Settings{"token_endpoint_auth_method": {"client_secret_post"}, "access_token_lifetime": {"600"}, "default_scopes": {"read"}},
+			GrantTypes: []string{"client_credentials", "authorization_code"}, RedirectURIs: []string{"https://app.example/cb"},
+			Scopes: []string{"read"},
+			Settings: keymanagers.Settings{
+				"token_endpoint_auth_method": {"client_secret_post"}, "access_token_lifetime": {"600"}, "default_scopes": {"read"},
+			},
 		},
 		Changed: func(c *keymanagers.Client) {
 			c.RedirectURIs = append(c.RedirectURIs, "https://app.example/cb2")

@@ -40,7 +40,9 @@ func startKeycloak(t *testing.T) (*fakeKeycloak, *keycloak.Connector) {
 	r.scopes.Set("s-profile", map[string]any{"id": "s-profile", "name": "profile"})
 	mux := http.NewServeMux()
 	mux.HandleFunc("/realms/main/protocol/openid-connect/token", r.HandleToken)
-	mux.HandleFunc("GET "+keycloakBase+"/client-scopes", func(w http.ResponseWriter, _ *http.Request) { contract.WriteJSON(w, http.StatusOK, r.scopes.All()) })
+	mux.HandleFunc("GET "+keycloakBase+"/client-scopes", func(w http.ResponseWriter, _ *http.Request) {
+		contract.WriteJSON(w, http.StatusOK, r.scopes.All())
+	})
 	mux.HandleFunc("POST "+keycloakBase+"/client-scopes", r.createScope)
 	mux.HandleFunc("PUT "+keycloakBase+"/client-scopes/{id}", func(w http.ResponseWriter, q *http.Request) {
 		r.scopes.Set(q.PathValue("id"), contract.ReadBody(t, q, "id", "name!", "description", "protocol", "attributes"))
@@ -54,8 +56,11 @@ func startKeycloak(t *testing.T) (*fakeKeycloak, *keycloak.Connector) {
 	mux.HandleFunc("GET "+keycloakBase+"/client-scopes/{id}/scope-mappings/realm/available", func(w http.ResponseWriter, q *http.Request) {
 		r.writeRoles(w, func(name string) bool { return !slices.Contains(r.bound[q.PathValue("id")], name) })
 	})
-	mux.HandleFunc("GET "+keycloakBase+"/default-optional-client-scopes", func(w http.ResponseWriter, _ *http.Request) { contract.WriteJSON(w, http.StatusOK, []any{}) })
-	mux.HandleFunc("GET "+keycloakBase+"/clients", func(w http.ResponseWriter, _ *http.Request) { contract.WriteJSON(w, http.StatusOK, r.clients.All()) })
+	mux.HandleFunc("GET "+keycloakBase+"/default-optional-client-scopes",
+		func(w http.ResponseWriter, _ *http.Request) { contract.WriteJSON(w, http.StatusOK, []any{}) })
+	mux.HandleFunc("GET "+keycloakBase+"/clients", func(w http.ResponseWriter, _ *http.Request) {
+		contract.WriteJSON(w, http.StatusOK, r.clients.All())
+	})
 	mux.HandleFunc("PUT "+keycloakBase+"/clients/{id}", r.changeClient)
 	mux.Handle("/", contract.FailUnexpected(t))
 	h := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
@@ -71,7 +76,8 @@ func startKeycloak(t *testing.T) (*fakeKeycloak, *keycloak.Connector) {
 	}))
 	t.Cleanup(h.Close)
 	c, err := keycloak.New(keymanagers.Config{
-		Name: "corp", Issuer: h.URL + "/realms/main", HTTP: contract.NewHTTP(t), Settings: keymanagers.Settings{"client_id": {"keyraft"}, "client_secret": {"wrench"}},
+		Name: "corp", Issuer: h.URL + "/realms/main", HTTP: contract.NewHTTP(t),
+		Settings: keymanagers.Settings{"client_id": {"keyraft"}, "client_secret": {"wrench"}},
 	})
 	require.NoError(t, err)
 	return r, c.(*keycloak.Connector)
@@ -126,7 +132,8 @@ func (r *fakeKeycloak) handleRoleBindings(w http.ResponseWriter, q *http.Request
 
 // changeClient keeps the fields that a PUT omits. The response has no body; a GET returns the secret.
 func (r *fakeKeycloak) changeClient(w http.ResponseWriter, q *http.Request) {
-	body := contract.ReadBody(r.t, q, "clientId!", "name", "publicClient", "clientAuthenticatorType", "standardFlowEnabled", "implicitFlowEnabled", "directAccessGrantsEnabled", "serviceAccountsEnabled", "redirectUris", "attributes")
+	body := contract.ReadBody(r.t, q, "clientId!", "name", "publicClient", "clientAuthenticatorType",
+		"standardFlowEnabled", "implicitFlowEnabled", "directAccessGrantsEnabled", "serviceAccountsEnabled", "redirectUris", "attributes")
 	now, _ := r.clients.Get(q.PathValue("id"))
 	maps.Copy(now, body)
 	if now["publicClient"] == false && now["secret"] == nil {
@@ -177,7 +184,9 @@ func TestKeycloakScopesAreNeverUnguarded(t *testing.T) {
 
 	// A scope that can be neither completed nor removed appears in no token until a retry succeeds.
 	set(func() { r.refuse = "POST " + keycloakBase + "/client-scopes/s-sell/scope-mappings" })
-	r.scopes.Set("s-sell", map[string]any{"id": "s-sell", "name": "sell", "attributes": map[string]any{"include.in.token.scope": "false", "keyraft.unfinished": "true"}})
+	r.scopes.Set("s-sell", map[string]any{
+		"id": "s-sell", "name": "sell", "attributes": map[string]any{"include.in.token.scope": "false", "keyraft.unfinished": "true"},
+	})
 	put("sell", false, "seller")
 	set(func() { r.refuse = "" })
 	put("sell", true, "seller")
@@ -192,7 +201,9 @@ func TestKeycloakScopesAreNeverUnguarded(t *testing.T) {
 func TestKeycloakUpdatesRepeatNoSecret(t *testing.T) {
 	t.Parallel()
 	r, c := startKeycloak(t)
-	r.clients.Set("1", map[string]any{"id": "1", "clientId": "payroll", "name": "Payroll", "secret": "of-payroll", "clientAuthenticatorType": "client-jwt"})
+	r.clients.Set("1", map[string]any{
+		"id": "1", "clientId": "payroll", "name": "Payroll", "secret": "of-payroll", "clientAuthenticatorType": "client-jwt",
+	})
 	r.clients.Set("2", map[string]any{"id": "2", "clientId": "page", "name": "Page", "publicClient": true})
 	now, err := c.Read(context.Background(), keymanagers.Client{ID: "payroll"})
 	require.NoError(t, err)

@@ -34,7 +34,8 @@ func TestDeclarations(t *testing.T) {
 				assert.NotEmpty(t, f.Label, v.Type)
 				assert.Contains(t, kinds, f.Kind, v.Type)
 				names[f.Name] = true
-				hidden := strings.HasSuffix(strings.ToLower(f.Name), "secret") || strings.HasSuffix(strings.ToLower(f.Name), "password") || strings.HasSuffix(f.Name, "_token") || f.Name == "apiKey"
+				hidden := strings.HasSuffix(strings.ToLower(f.Name), "secret") || strings.HasSuffix(strings.ToLower(f.Name), "password") ||
+					strings.HasSuffix(f.Name, "_token") || f.Name == "apiKey"
 				assert.Equal(t, hidden, f.Secret, "%s: %q", v.Type, f.Name)
 				if (f.Kind == "select") != (len(f.Values) > 0) && f.Kind != "multiple" && v.Type != "plugin" {
 					t.Errorf("%s: field %q: kind %s with values %v", v.Type, f.Name, f.Kind, f.Values)
@@ -47,7 +48,9 @@ func TestDeclarations(t *testing.T) {
 			}
 		}
 	}
-	for _, want := range []string{"oidc", "keycloak", "wso2is", "wso2is7", "okta", "entra", "forgerock", "openam", "auth0", "pingfederate", "plugin"} {
+	for _, want := range []string{
+		"oidc", "keycloak", "wso2is", "wso2is7", "okta", "entra", "forgerock", "openam", "auth0", "pingfederate", "plugin",
+	} {
 		assert.True(t, types[want], "no vendor %q", want)
 	}
 }

@@ -49,7 +49,8 @@ func (s *fakeOIDC) register(w http.ResponseWriter, r *http.Request) {
 		contract.WriteError(w, http.StatusUnauthorized, "invalid_token", "Registration needs an initial access token")
 		return
 	}
-	client := contract.ReadBody(s.t, r, "client_name!", "grant_types!", "redirect_uris!", "response_types!", "scope", "token_endpoint_auth_method", "application_type", "jwks_uri")
+	client := contract.ReadBody(s.t, r, "client_name!", "grant_types!", "redirect_uris!", "response_types!",
+		"scope", "token_endpoint_auth_method", "application_type", "jwks_uri")
 	id, secret := "c-"+seal.NewSecret().Reveal()[:10], seal.NewSecret().Reveal()
 	client["client_id"], client["client_secret"], client["client_secret_expires_at"] = id, secret, 0
 	s.mu.Lock()
@@ -88,7 +89,8 @@ func (s *fakeOIDC) manageClient(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusNoContent)
 		return
 	case http.MethodPut:
-		next := contract.ReadBody(s.t, r, "client_id!", "client_secret", "client_name!", "grant_types!", "redirect_uris!", "response_types!", "scope", "token_endpoint_auth_method", "application_type", "jwks_uri", "logo_uri")
+		next := contract.ReadBody(s.t, r, "client_id!", "client_secret", "client_name!", "grant_types!",
+			"redirect_uris!", "response_types!", "scope", "token_endpoint_auth_method", "application_type", "jwks_uri", "logo_uri")
 		if next["client_id"] != id || next["client_secret"] != nil && next["client_secret"] != old["client_secret"] {
 			contract.WriteError(w, http.StatusBadRequest, "invalid_client_metadata", "not the values of this client")
 			return
@@ -124,7 +126,8 @@ func oidcSubject(s *fakeOIDC, url string, settings, wrong keymanagers.Settings) 
 			}}
 		},
 		Client: keymanagers.Client{
-			GrantTypes: []string{"client_credentials", "authorization_code"}, RedirectURIs: []string{"https://app.example/cb"}, Scopes: []string{"read"},
+			GrantTypes: []string{"client_credentials", "authorization_code"}, RedirectURIs: []string{"https://app.example/cb"},
+			Scopes:   []string{"read"},
 			Settings: keymanagers.Settings{"token_endpoint_auth_method": {"client_secret_post"}},
 		},
 		Changed: func(c *keymanagers.Client) { c.RedirectURIs = append(c.RedirectURIs, "https://app.example/cb2") },
@@ -144,13 +147,17 @@ func TestOIDCContract(t *testing.T) {
 func TestOIDCInitialAccessToken(t *testing.T) {
 	t.Parallel()
 	s, url := startOIDC(t)
-	x := oidcSubject(s, url, keymanagers.Settings{"initial_access_token": {initialAccessToken}, "client_id": {"keyraft"}, "client_secret": {"keyraft's secret: +/&"}}, nil)
+	x := oidcSubject(s, url, keymanagers.Settings{
+		"initial_access_token": {initialAccessToken}, "client_id": {"keyraft"}, "client_secret": {"keyraft's secret: +/&"},
+	}, nil)
 	contract.Run(t, x)
 }
 
 func TestOIDCSeconds(t *testing.T) {
 	t.Parallel()
-	for text, want := range map[string]oidc.Seconds{`300`: 300, `"3599"`: 3599, `299.5`: 299, `null`: 0, `-1`: 0, `1e30`: 366 * 86400, `"soon"`: 0, `"NaN"`: 0} {
+	for text, want := range map[string]oidc.Seconds{
+		`300`: 300, `"3599"`: 3599, `299.5`: 299, `null`: 0, `-1`: 0, `1e30`: 366 * 86400, `"soon"`: 0, `"NaN"`: 0,
+	} {
 		var got oidc.Seconds
 		err := got.UnmarshalJSON([]byte(text))
 		require.NoError(t, err, text)

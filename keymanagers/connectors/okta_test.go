@@ -18,13 +18,18 @@ func oktaSubject(o *testokta.Organisation) contract.Subject {
 		Config: func(base string) keymanagers.Config {
 			at := base + "/oauth2/default"
 			return keymanagers.Config{
-				Issuer:    at,
-				Settings:  keymanagers.Settings{"apiKey": {testokta.APIKey}, "client_id": {testokta.ClientID}, "client_secret": {testokta.ClientSecret}},
-				Endpoints: keymanagers.Endpoints{Token: at + "/v1/token", Introspect: at + "/v1/introspect", Revoke: at + "/v1/revoke", Register: base + "/oauth2/v1/clients"},
+				Issuer: at,
+				Settings: keymanagers.Settings{
+					"apiKey": {testokta.APIKey}, "client_id": {testokta.ClientID}, "client_secret": {testokta.ClientSecret},
+				},
+				Endpoints: keymanagers.Endpoints{
+					Token: at + "/v1/token", Introspect: at + "/v1/introspect", Revoke: at + "/v1/revoke", Register: base + "/oauth2/v1/clients",
+				},
 			}
 		},
 		Client: keymanagers.Client{
-			GrantTypes: []string{"client_credentials", "authorization_code"}, RedirectURIs: []string{"https://app.example/cb"}, Scopes: []string{"orders"},
+			GrantTypes: []string{"client_credentials", "authorization_code"}, RedirectURIs: []string{"https://app.example/cb"},
+			Scopes:   []string{"orders"},
 			Settings: keymanagers.Settings{"token_endpoint_auth_method": {"client_secret_post"}},
 		},
 		Changed: func(c *keymanagers.Client) { c.RedirectURIs = []string{"https://app.example/cb2"} },

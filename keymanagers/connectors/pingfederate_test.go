@@ -103,12 +103,18 @@ func TestPingFederateContract(t *testing.T) {
 		Config: func(base string) keymanagers.Config {
 			return keymanagers.Config{
 				Issuer: base, Endpoints: keymanagers.Endpoints{
-					Token: base + "/as/token.oauth2", Introspect: base + "/as/introspect.oauth2", Revoke: base + "/as/revoke_token.oauth2", Register: base + "/as/clients.oauth2",
+					Token: base + "/as/token.oauth2", Introspect: base + "/as/introspect.oauth2",
+					Revoke: base + "/as/revoke_token.oauth2", Register: base + "/as/clients.oauth2",
 				},
-				Settings: keymanagers.Settings{"username": {"admin"}, "password": {pingFederatePassword}, "client_id": {"keyraft"}, "client_secret": {"the-secret-of-keyraft"}},
+				Settings: keymanagers.Settings{
+					"username": {"admin"}, "password": {pingFederatePassword}, "client_id": {"keyraft"}, "client_secret": {"the-secret-of-keyraft"},
+				},
 			}
 		},
-		Client:  keymanagers.Client{GrantTypes: []string{"client_credentials", "authorization_code"}, RedirectURIs: []string{"https://app.example/cb"}, Scopes: []string{"orders"}},
+		Client: keymanagers.Client{
+			GrantTypes: []string{"client_credentials", "authorization_code"}, RedirectURIs: []string{"https://app.example/cb"},
+			Scopes: []string{"orders"},
+		},
 		Changed: func(c *keymanagers.Client) { c.RedirectURIs = []string{"https://app.example/cb2"} },
 		Foreign: func(_ *testing.T, id string) func() bool {
 			return s.clients.WatchField(id, "logoUrl", "https://app.example/logo")

@@ -57,7 +57,8 @@ func startWSO2IS7(t *testing.T) (*fakeWSO2IS7, string) {
 		contract.WriteJSON(w, http.StatusCreated, body)
 	}))
 	mux.HandleFunc("PATCH "+api+"/api-resources/res-1", s.requireAdmin(s.addScopes))
-	mux.HandleFunc("GET "+api+"/api-resources/res-1/scopes", s.requireAdmin(func(w http.ResponseWriter, _ *http.Request) { contract.WriteJSON(w, http.StatusOK, s.scopes.All()) }))
+	mux.HandleFunc("GET "+api+"/api-resources/res-1/scopes",
+		s.requireAdmin(func(w http.ResponseWriter, _ *http.Request) { contract.WriteJSON(w, http.StatusOK, s.scopes.All()) }))
 	mux.HandleFunc("PATCH "+api+"/api-resources/res-1/scopes/{name}", s.requireAdmin(func(w http.ResponseWriter, r *http.Request) {
 		s.scopes.Set(r.PathValue("name"), contract.ReadBody(t, r, "displayName", "description"))
 		w.WriteHeader(http.StatusNoContent)
@@ -146,7 +147,9 @@ func (s *fakeWSO2IS7) listApplications(w http.ResponseWriter, r *http.Request) {
 	assert.Equal(s.t, "clientId", q.Get("attributes"))
 	offset, _ := strconv.Atoi(q.Get("offset"))
 	page := all[min(offset, len(all)):min(offset+limit, len(all))]
-	contract.WriteJSON(w, http.StatusOK, map[string]any{"totalResults": len(all), "startIndex": offset + 1, "count": len(page), "applications": page})
+	contract.WriteJSON(w, http.StatusOK, map[string]any{
+		"totalResults": len(all), "startIndex": offset + 1, "count": len(page), "applications": page,
+	})
 }
 
 func (s *fakeWSO2IS7) rotateSecret(w http.ResponseWriter, r *http.Request) {
@@ -182,7 +185,8 @@ func (s *fakeWSO2IS7) patchRole(w http.ResponseWriter, r *http.Request) {
 	op := body["Operations"].([]any)[0].(map[string]any)
 	assert.Equal(s.t, "replace", op["op"])
 	assert.Equal(s.t, "permissions", op["path"])
-	assert.True(s.t, slices.ContainsFunc(op["value"].([]any), func(p any) bool { return p.(map[string]any)["value"] == "internal_login" }), "a role lost a permission that isn't ours")
+	assert.True(s.t, slices.ContainsFunc(op["value"].([]any), func(p any) bool { return p.(map[string]any)["value"] == "internal_login" }),
+		"a role lost a permission that isn't ours")
 	s.role.Set(r.PathValue("id"), map[string]any{"permissions": op["value"]})
 	w.WriteHeader(http.StatusOK)
 }
@@ -191,17 +195,20 @@ func TestWSO2IS7Contract(t *testing.T) {
 	t.Parallel()
 	s, url := startWSO2IS7(t)
 	contract.Run(t, contract.Subject{
-		Vendor: wso2is7.Vendor(), Server: url, Wrong: keymanagers.Settings{"Password": {"wrong-password"}}, Scopes: []string{"orders"}, Roles: []string{"Internal/buyer"}, NoRole: "clerk",
+		Vendor: wso2is7.Vendor(), Server: url, Wrong: keymanagers.Settings{"Password": {"wrong-password"}},
+		Scopes: []string{"orders"}, Roles: []string{"Internal/buyer"}, NoRole: "clerk",
 		Config: func(base string) keymanagers.Config {
 			return keymanagers.Config{
 				Issuer: base + "/oauth2/token", Settings: keymanagers.Settings{"Username": {"admin"}, "Password": {wso2is7Password}},
 				Endpoints: keymanagers.Endpoints{
-					Token: base + "/oauth2/token", Introspect: base + "/oauth2/introspect", Revoke: base + "/oauth2/revoke", Register: base + "/api/identity/oauth2/dcr/v1.1/register",
+					Token: base + "/oauth2/token", Introspect: base + "/oauth2/introspect", Revoke: base + "/oauth2/revoke",
+					Register: base + "/api/identity/oauth2/dcr/v1.1/register",
 				},
 			}
 		},
 		Client: keymanagers.Client{
-			GrantTypes: []string{"client_credentials", "authorization_code"}, RedirectURIs: []string{"https://app.example/cb"}, Scopes: []string{"orders"},
+			GrantTypes: []string{"client_credentials", "authorization_code"}, RedirectURIs: []string{"https://app.example/cb"},
+			Scopes:   []string{"orders"},
 			Settings: keymanagers.Settings{"ext_application_token_lifetime": {"900"}, "ext_pkce_mandatory": {"true"}},
 		},
 		Changed: func(c *keymanagers.Client) { c.RedirectURIs = []string{"https://app.example/cb2"} },

@@ -41,7 +41,9 @@ func startWSO2IS(t *testing.T) (*fakeWSO2IS, string) {
 	mux.HandleFunc("DELETE "+dcr+"/{id}", s.requireAdmin(s.remove))
 	mux.HandleFunc("POST "+dcr+"/{id}/regenerate-consumer-secret", s.requireAdmin(s.rotateSecret))
 	const scopes = "/api/identity/oauth2/v1.0/scopes"
-	mux.HandleFunc("GET "+scopes, s.requireAdmin(func(w http.ResponseWriter, _ *http.Request) { contract.WriteJSON(w, http.StatusOK, s.scopes.All()) }))
+	mux.HandleFunc("GET "+scopes, s.requireAdmin(func(w http.ResponseWriter, _ *http.Request) {
+		contract.WriteJSON(w, http.StatusOK, s.scopes.All())
+	}))
 	mux.HandleFunc("POST "+scopes, s.requireAdmin(s.addScope))
 	mux.HandleFunc("PUT "+scopes+"/name/{name}", s.requireAdmin(s.changeScope))
 	mux.HandleFunc("DELETE "+scopes+"/name/{name}", s.requireAdmin(func(w http.ResponseWriter, r *http.Request) {
@@ -74,8 +76,10 @@ func (s *fakeWSO2IS) requireAdmin(h http.HandlerFunc) http.HandlerFunc {
 
 // wso2isClientFields lists the fields of RegistrationRequest and UpdateRequest that connectors may send.
 var wso2isClientFields = []string{
-	"client_name!", "redirect_uris!", "grant_types", "ext_application_owner", "ext_application_token_lifetime", "ext_user_token_lifetime", "ext_refresh_token_lifetime",
-	"ext_id_token_lifetime", "pkceMandatory", "pkceSupportPlain", "bypassClientCredentials", "application_scopes", "backchannel_logout_uri", "token_type_extension",
+	"client_name!", "redirect_uris!", "grant_types", "ext_application_owner", "ext_application_token_lifetime",
+	"ext_user_token_lifetime", "ext_refresh_token_lifetime",
+	"ext_id_token_lifetime", "pkceMandatory", "pkceSupportPlain", "bypassClientCredentials",
+	"application_scopes", "backchannel_logout_uri", "token_type_extension",
 }
 
 // storeClient stores a client as the server does: several redirect URIs are one pattern.
@@ -174,17 +178,22 @@ func TestWSO2ISContract(t *testing.T) {
 	t.Parallel()
 	s, url := startWSO2IS(t)
 	contract.Run(t, contract.Subject{
-		Vendor: wso2is.Vendor(), Server: url, Wrong: keymanagers.Settings{"Password": {"wrong-password"}}, Scopes: []string{"orders"}, Roles: []string{"Internal/buyer"},
+		Vendor: wso2is.Vendor(), Server: url, Wrong: keymanagers.Settings{"Password": {"wrong-password"}},
+		Scopes: []string{"orders"}, Roles: []string{"Internal/buyer"},
 		Config: func(base string) keymanagers.Config {
 			return keymanagers.Config{
-				Issuer: base + "/oauth2/token", Settings: keymanagers.Settings{"Username": {"admin@corp.example"}, "Password": {wso2isPassword}, "enable_application_scopes": {"true"}},
+				Issuer: base + "/oauth2/token", Settings: keymanagers.Settings{
+					"Username": {"admin@corp.example"}, "Password": {wso2isPassword}, "enable_application_scopes": {"true"},
+				},
 				Endpoints: keymanagers.Endpoints{
-					Token: base + "/oauth2/token", Introspect: base + "/oauth2/introspect", Revoke: base + "/oauth2/revoke", Register: base + "/keymanager-operations/dcr/register",
+					Token: base + "/oauth2/token", Introspect: base + "/oauth2/introspect", Revoke: base + "/oauth2/revoke",
+					Register: base + "/keymanager-operations/dcr/register",
 				},
 			}
 		},
 		Client: keymanagers.Client{
-			GrantTypes: []string{"client_credentials", "authorization_code"}, RedirectURIs: []string{"https://app.example/cb", "https://app.example/cb2"}, Scopes: []string{"orders"},
+			GrantTypes:   []string{"client_credentials", "authorization_code"},
+			RedirectURIs: []string{"https://app.example/cb", "https://app.example/cb2"}, Scopes: []string{"orders"},
 			Settings: keymanagers.Settings{"ext_application_token_lifetime": {"900"}, "pkceMandatory": {"true"}},
 		},
 		Changed: func(c *keymanagers.Client) { c.RedirectURIs = []string{"https://app.example/cb3"} },

@@ -34,7 +34,10 @@ func TestEachFigureIsMadeOfRows(t *testing.T) {
 			used[row] = true
 			assert.True(t, made[row], "%s needs %s, which nobody makes", f.name, row)
 			seen[row] = maps.Clone(sampleClusterResults)
-			for _, name := range []string{"cpu_us", "rate", "allocs", "each_bytes", "p99_us", "rss_mib", "idle_mib", "peak_mib", "ready_ms", "list_tenants_us", "list_clients_us", "snapshot_ms"} {
+			for _, name := range []string{
+				"cpu_us", "rate", "allocs", "each_bytes", "p99_us", "rss_mib", "idle_mib", "peak_mib", "ready_ms",
+				"list_tenants_us", "list_clients_us", "snapshot_ms",
+			} {
 				seen[row][name] = float64(i + 1) // distinct per row, so no difference is 0
 			}
 		}

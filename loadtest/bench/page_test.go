@@ -66,7 +66,8 @@ func TestPage(t *testing.T) {
 		assert.Contains(t, text, "| `"+r.Name+"` |", "%s is not on the page", r.Name)
 	}
 	for _, want := range []string{
-		`2 cores of a machine`, "abc1234", "make bench", "| F15 |", "## Live revocations", "Larger sizes are missing: no time.", "oidc-provider (Node)", "Keycloak (Java)",
+		`2 cores of a machine`, "abc1234", "make bench", "| F15 |", "## Live revocations",
+		"Larger sizes are missing: no time.", "oidc-provider (Node)", "Keycloak (Java)",
 		"A client takes 100 bytes of a node's memory, so 86,000,000 fit into 8 GiB", "10,000,000", "busy cores",
 		"| ES256 token by client credentials, whole request | 50 | 50 | 84 | 3 |", "64 keep-alive connections",
 	} {
@@ -118,7 +119,10 @@ func TestPageOfLess(t *testing.T) {
 	files, err := page{Bench: d, dir: "x"}.renderFiles()
 	require.NoError(t, err)
 	text := files[""]
-	for _, want := range []string{"Not measured yet: `make scale`", "No other server was measured", "Left out on this machine: `peer_oidc_provider_es256`.", "0 of 1 performance targets (floors) are met. These benchmarks miss their target: `jwt_client_credentials_es256` (ratio 0.5, target 0.6)", "**does not hold**", "not measured |"} {
+	for _, want := range []string{
+		"Not measured yet: `make scale`", "No other server was measured",
+		"Left out on this machine: `peer_oidc_provider_es256`.", "0 of 1 performance targets (floors) are met. These benchmarks miss their target: `jwt_client_credentials_es256` (ratio 0.5, target 0.6)", "**does not hold**", "not measured |",
+	} {
 		assert.Contains(t, text, want)
 	}
 	assert.NotContains(t, text, "/some/path", "what a program printed is on the page")
@@ -128,7 +132,10 @@ func TestPageOfLess(t *testing.T) {
 func TestPublish(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	o := options{doc: filepath.Join(dir, "docs", "performance.md"), from: filepath.Join(dir, "build", "bench.json"), readme: filepath.Join(dir, "README.md"), scale: filepath.Join(dir, "build", "scale.json")}
+	o := options{
+		doc: filepath.Join(dir, "docs", "performance.md"), from: filepath.Join(dir, "build", "bench.json"),
+		readme: filepath.Join(dir, "README.md"), scale: filepath.Join(dir, "build", "scale.json"),
+	}
 	readme := "before\n" + tableBegins + "\nold\n" + tableEnds + "\nafter\n"
 	write := func(path, text string) {
 		t.Helper()

@@ -110,7 +110,9 @@ func TestBenchmarkMetric(t *testing.T) {
 	v, err := benchmarkMetric(out, "BenchmarkBareApply/voters=1", "p50-us")
 	assert.Equal(t, 391.6, v)
 	assert.NoError(t, err)
-	for _, c := range [][2]string{{"BenchmarkBareApply/voters=1", "p99-us"}, {"BenchmarkBareApply/voters=1", "p10-us"}, {"BenchmarkBareApply/voters=3", "p50-us"}} {
+	for _, c := range [][2]string{
+		{"BenchmarkBareApply/voters=1", "p99-us"}, {"BenchmarkBareApply/voters=1", "p10-us"}, {"BenchmarkBareApply/voters=3", "p50-us"},
+	} {
 		v, err := benchmarkMetric(out, c[0], c[1])
 		assert.Error(t, err, "%v has the figure %v", c, v)
 	}

@@ -92,9 +92,11 @@ func writeInitialSnapshot(t *testing.T, path string) {
 	require.NoError(t, err)
 	defer func() { _ = f.Kill() }()
 	b, err := command.Encode(&command.Bootstrap{
-		Cluster:    &state.Cluster{Id: "c1", Generation: 1, SealCheck: []byte("x"), CreatedAt: 1_700_000_000_000, Issuer: "https://sts.example"},
-		Tenant:     &state.Tenant{Id: "default", CreatedAt: 1_700_000_000_000},
-		Keys:       []*state.ClusterKey{{Name: "ca", Version: 1, Sealed: []byte("x"), Status: "active"}, {Name: "hash", Version: 1, Sealed: []byte("x"), Status: "active"}},
+		Cluster: &state.Cluster{Id: "c1", Generation: 1, SealCheck: []byte("x"), CreatedAt: 1_700_000_000_000, Issuer: "https://sts.example"},
+		Tenant:  &state.Tenant{Id: "default", CreatedAt: 1_700_000_000_000},
+		Keys: []*state.ClusterKey{
+			{Name: "ca", Version: 1, Sealed: []byte("x"), Status: "active"}, {Name: "hash", Version: 1, Sealed: []byte("x"), Status: "active"},
+		},
 		Node:       &state.Node{Id: "n1", ClusterAddr: "127.0.0.1:1", PublicKey: make([]byte, 32), JoinedAt: 1_700_000_000_000, FeatureLevel: 1},
 		AdminToken: make([]byte, 32),
 	}, command.Key{}, [8]byte{}, false)

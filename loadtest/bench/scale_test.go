@@ -26,16 +26,17 @@ func TestSweep(t *testing.T) {
 	t.Parallel()
 	broken := errors.New("broken")
 	var asked []int
-	w := sweep{name: "x", sizes: []int{10, 1000, 2000, 100_000}, begin: func(context.Context) (func(context.Context, int) (loadgen.Metrics, error), error) {
-		asked = nil
-		return func(_ context.Context, n int) (loadgen.Metrics, error) {
-			asked = append(asked, n)
-			if n == 2000 {
-				return nil, broken
-			}
-			return loadgen.Metrics{"rate": float64(n)}, nil
-		}, nil
-	}}
+	w := sweep{name: "x", sizes: []int{10, 1000, 2000, 100_000},
+		begin: func(context.Context) (func(context.Context, int) (loadgen.Metrics, error), error) {
+			asked = nil
+			return func(_ context.Context, n int) (loadgen.Metrics, error) {
+				asked = append(asked, n)
+				if n == 2000 {
+					return nil, broken
+				}
+				return loadgen.Metrics{"rate": float64(n)}, nil
+			}, nil
+		}}
 	c, err := w.run(t.Context(), options{}, time.Hour)
 	assert.ErrorIs(t, err, broken)
 	require.Len(t, c.Points, 2)
@@ -57,7 +58,12 @@ func TestSweep(t *testing.T) {
 func TestFilledClientsCanAuthenticate(t *testing.T) {
 	t.Parallel()
 	n := testnode.New(t, testnode.Options{Now: time.Now})
-	n.MustPropose(t, &command.PutClient{Client: &state.Client{Tenant: fillTenant, Id: "template", AuthMethod: "client_secret_post", GrantTypes: []string{"client_credentials"}, Scopes: []string{"read"}}})
+	n.MustPropose(t, &command.PutClient{
+		Client: &state.Client{
+			Tenant: fillTenant, Id: "template", AuthMethod: "client_secret_post", GrantTypes: []string{"client_credentials"},
+			Scopes: []string{"read"},
+		},
+	})
 	commands, kept, err := clientsLike(n.FSM.View(), n.Ring, "template", 5, 2500, 3)
 	require.NoError(t, err)
 	require.Len(t, kept, 3)

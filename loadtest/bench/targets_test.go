@@ -34,8 +34,9 @@ func sampleTargets() comparisonDocument {
 		"base/write_single_p50_follower": {"p50_us": 12_500}, "base/write_single_p50_3voters": {"p50_us": 1250},
 		"revoke": {"rate": 9000}, "base/revoke": {"rate": 3000},
 		"code_login":               {"cpu_us": 100}, // the old build's benchmark failed
-		"peer_oidc_provider_rs256": {"cpu_us": 900}, "jwt_client_credentials_rs256": {"cpu_us": 1000}, "base/jwt_client_credentials_rs256": {"cpu_us": 1800},
-		"tls_bare": {"cpu_us": 400}, "sig_es256": {"cpu_us": 40},
+		"peer_oidc_provider_rs256": {"cpu_us": 900}, "jwt_client_credentials_rs256": {"cpu_us": 1000},
+		"base/jwt_client_credentials_rs256": {"cpu_us": 1800},
+		"tls_bare":                          {"cpu_us": 400}, "sig_es256": {"cpu_us": 40},
 	}}}
 	d := comparisonDocument{Commit: "abc1234", Rounds: 1}
 	for _, target := range allTargets() {
@@ -101,7 +102,9 @@ func TestFailedBenchmarkSparesOthers(t *testing.T) {
 func TestPublishTargets(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	o := options{doc: filepath.Join(dir, "performance.md"), from: filepath.Join(dir, "bench.json"), targets: filepath.Join(dir, "compare.json")}
+	o := options{
+		doc: filepath.Join(dir, "performance.md"), from: filepath.Join(dir, "bench.json"), targets: filepath.Join(dir, "compare.json"),
+	}
 	read := func() string {
 		text, err := os.ReadFile(o.doc)
 		require.NoError(t, err)

@@ -166,13 +166,18 @@ func TestPageStandsAloneAndTrustsNobody(t *testing.T) {
 	r.Rows[0].Name = `"/><script>x</script>`
 	r.Reason = "<img onerror=x>"
 	r.Errors = map[string]uint64{"timeout": 3, "unavailable": 12}
-	whole := &report{Target: "<b>", Partial: true, Reason: "no node answers", Scripts: []*result{r, {Name: "soak", Title: "Soak", Outcome: broken}}}
+	whole := &report{
+		Target: "<b>", Partial: true, Reason: "no node answers", Scripts: []*result{r, {Name: "soak", Title: "Soak", Outcome: broken}},
+	}
 	page, err := whole.renderHTML()
 	require.NoError(t, err)
 	text := string(page)
 	found := externalResource.FindString(strings.ReplaceAll(text, `href="#`, ""))
 	assert.Empty(t, found, "the page refers to something outside")
-	for _, want := range []string{"Partial: no node answers", "12 unavailable", "&lt;img onerror=x&gt;", "latency by percentile", "requests per second", "p95 response time", "A spike"} {
+	for _, want := range []string{
+		"Partial: no node answers", "12 unavailable", "&lt;img onerror=x&gt;", "latency by percentile",
+		"requests per second", "p95 response time", "A spike",
+	} {
 		assert.Contains(t, text, want)
 	}
 	n := strings.Count(text, "<svg")

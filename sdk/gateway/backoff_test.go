@@ -30,7 +30,9 @@ func TestTenThousandGatewaysSpreadTheirReconnects(t *testing.T) {
 
 func TestBusyPauseFollowsRetryAfter(t *testing.T) {
 	t.Parallel()
-	for header, least := range map[string]time.Duration{"2": 2 * time.Second, "": time.Second, "-1": time.Second, "Fri, 31 Dec 1999": time.Second, "99999999": maxPause} {
+	for header, least := range map[string]time.Duration{
+		"2": 2 * time.Second, "": time.Second, "-1": time.Second, "Fri, 31 Dec 1999": time.Second, "99999999": maxPause,
+	} {
 		err := statusError(&http.Response{StatusCode: 429, Header: http.Header{"Retry-After": {header}}})
 		pause := busyPause(fmt.Errorf("snapshot: %w", err))
 		assert.GreaterOrEqual(t, pause, least, "Retry-After %q", header)

@@ -217,11 +217,12 @@ func TestWatchedStreamsStopBeforeTheConfirmation(t *testing.T) {
 		reasons := make(chan gateway.Reason, 3)
 		var stopped atomic.Bool
 		watch := func(client string, takes time.Duration) (func(), error) {
-			return w.g.Watch(t.Context(), gateway.Request{Token: c.mint(map[string]any{"client_id": client, "ev": "1.0"})}, func(r *gateway.Refusal) {
-				reasons <- r.Reason
-				time.Sleep(takes)
-				stopped.Store(true)
-			})
+			return w.g.Watch(t.Context(), gateway.Request{Token: c.mint(map[string]any{"client_id": client, "ev": "1.0"})},
+				func(r *gateway.Refusal) {
+					reasons <- r.Reason
+					time.Sleep(takes)
+					stopped.Store(true)
+				})
 		}
 		_, err := watch("slow", time.Minute)
 		require.NoError(t, err)

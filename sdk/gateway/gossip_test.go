@@ -28,7 +28,9 @@ func TestForgedHead(t *testing.T) {
 	forger, err := gossip.Start(gossip.Config{
 		Label: "c1", Name: "n1", BindAddr: "127.0.0.1:0", Keys: [][]byte{key},
 		Info: func() member.Info {
-			return member.Info{ID: "n1", Kind: member.KindNode, APIAddr: second.srv.Listener.Addr().String(), Level: 1, Epoch: 1, Head: head.Load(), Instance: 1}
+			return member.Info{
+				ID: "n1", Kind: member.KindNode, APIAddr: second.srv.Listener.Addr().String(), Level: 1, Epoch: 1, Head: head.Load(), Instance: 1,
+			}
 		},
 	})
 	require.NoError(t, err)

@@ -30,7 +30,9 @@ func newSyncedGateway(t testing.TB, change func(*Config)) (*Gateway, *ecdsa.Priv
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
-	cfg := Config{Nodes: []string{"http://127.0.0.1:1"}, Credential: func(context.Context) (string, error) { return "x", nil }, MaxStaleness: time.Hour}
+	cfg := Config{
+		Nodes: []string{"http://127.0.0.1:1"}, Credential: func(context.Context) (string, error) { return "x", nil }, MaxStaleness: time.Hour,
+	}
 	if change != nil {
 		change(&cfg)
 	}
@@ -114,7 +116,11 @@ func TestOlderKeysAreNotTaken(t *testing.T) {
 		return verify.AppendJWKS(nil, []verify.Key{{ID: "k1", Alg: verify.ES256, Public: &k.PublicKey}})
 	}
 	since := uint64(1)
-	d := &wire.Delta{Epoch: 1, Head: 9, Items: []wire.Event{{Seq: 9, Tenant: "default", Issuer: url, Kind: wire.KindKeys, Data: fmt.Appendf(nil, `{"tenant":"default","issuer":%q,"jwks":%s}`, url, jwks(other))}}}
+	d := &wire.Delta{
+		Epoch: 1, Head: 9, Items: []wire.Event{
+			{Seq: 9, Tenant: "default", Issuer: url, Kind: wire.KindKeys, Data: fmt.Appendf(nil, `{"tenant":"default","issuer":%q,"jwks":%s}`, url, jwks(other))},
+		},
+	}
 	require.NoError(t, g.apply(d, &since))
 	late := &wire.Keys{Cluster: "c1", Epoch: 1, Head: 8, Issuers: []wire.Issuer{{Tenant: "default", Issuer: url, JWKS: jwks(key)}}}
 	assert.ErrorIs(t, g.setKeys(late), errBehind)
@@ -178,7 +184,9 @@ func addMillionRevocations(b *testing.B, g *Gateway) {
 	b.Helper()
 	v := g.view.Load()
 	for n := range 1_000_000 {
-		v.set.add(&g.cache.hash, &wire.Event{Seq: 2, Tenant: "default", Issuer: "https://sts.example", Kind: "token", Target: fmt.Sprint("n2-", n)})
+		v.set.add(&g.cache.hash, &wire.Event{
+			Seq: 2, Tenant: "default", Issuer: "https://sts.example", Kind: "token", Target: fmt.Sprint("n2-", n),
+		})
 	}
 }
 
@@ -303,7 +311,11 @@ func TestRevocationOutlivesTheToken(t *testing.T) {
 	})
 	token := mintToken(t, key, 1) // lives an hour
 	since := uint64(1)
-	d := &wire.Delta{Epoch: 1, Head: 2, Items: []wire.Event{{Seq: 2, Tenant: "default", Kind: "token", Target: "n1-1f2e3d4c-1", ExpiresAt: time.Now().Unix() + 3600}}}
+	d := &wire.Delta{
+		Epoch: 1, Head: 2, Items: []wire.Event{
+			{Seq: 2, Tenant: "default", Kind: "token", Target: "n1-1f2e3d4c-1", ExpiresAt: time.Now().Unix() + 3600},
+		},
+	}
 	require.NoError(t, g.apply(d, &since))
 	for minutes := 0; minutes <= 90; minutes++ {
 		offset = time.Duration(minutes) * time.Minute

@@ -19,7 +19,8 @@ func TestKindsGoByTheKeyManagersClaims(t *testing.T) {
 	key := testproof.New(t)
 	now := time.Now()
 	in := &wire.Manager{
-		Tenant: "default", Name: "own", ID: 1, Enabled: true, Issuers: []string{"https://id.example"}, JWKS: key.JWKS(t, "k1"), SelfValidateJWT: true,
+		Tenant: "default", Name: "own", ID: 1, Enabled: true, Issuers: []string{"https://id.example"},
+		JWKS: key.JWKS(t, "k1"), SelfValidateJWT: true,
 		ScopesClaim: "rights", ConsumerKeyClaim: "app",
 	}
 	rules := in.BuildRules().Match
@@ -32,7 +33,9 @@ func TestKindsGoByTheKeyManagersClaims(t *testing.T) {
 		"neither":          {nil, WrongType},
 		"marked otherwise": {map[string]any{"rights": []string{"read"}, "token_use": "id"}, WrongType},
 	} {
-		claims := testproof.WithChanges(map[string]any{"iss": "https://id.example", "sub": "bob", "exp": now.Unix() + 60, "preferred_username": "bob"}, tt.claims)
+		claims := testproof.WithChanges(map[string]any{
+			"iss": "https://id.example", "sub": "bob", "exp": now.Unix() + 60, "preferred_username": "bob",
+		}, tt.claims)
 		token, err := verify.Parse(key.Sign(t, map[string]any{"alg": "ES256", "kid": "k1"}, claims))
 		require.NoError(t, err)
 		got, err := Check(token, rules, in, now)

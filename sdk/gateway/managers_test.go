@@ -30,7 +30,8 @@ func newLargeGateway(t testing.TB, managers, apis int) (*Gateway, *ecdsa.Private
 	}
 	for i := range managers {
 		m := wire.Manager{
-			Tenant: "acme", Name: fmt.Sprint("m", i), ID: uint64(i + 1), Enabled: true, Issuers: []string{fmt.Sprintf("https://%d.example", i)}, JWKS: jwks, SelfValidateJWT: true,
+			Tenant: "acme", Name: fmt.Sprint("m", i), ID: uint64(i + 1), Enabled: true,
+			Issuers: []string{fmt.Sprintf("https://%d.example", i)}, JWKS: jwks, SelfValidateJWT: true,
 			TokenHandling: []wire.TokenHandling{{Order: i + 1, Kind: "reference", Value: fmt.Sprintf("m%d_", i)}},
 		}
 		if i == managers/2 {
@@ -41,8 +42,9 @@ func newLargeGateway(t testing.TB, managers, apis int) (*Gateway, *ecdsa.Private
 	for i := range apis {
 		name := fmt.Sprint("api-", i)
 		tell(wire.KindAPI, name, wire.API{
-			Tenant: "acme", Name: name, Enabled: true, KeyManagers: wire.KeyManagers{fmt.Sprint("m", managers/2)}, KeyManagerIDs: []uint64{uint64(managers/2 + 1)},
-			Resources: []wire.Resource{{Method: "GET", Path: "/orders/{id}", Scopes: []string{"read"}}},
+			Tenant: "acme", Name: name, Enabled: true, KeyManagers: wire.KeyManagers{fmt.Sprint("m", managers/2)},
+			KeyManagerIDs: []uint64{uint64(managers/2 + 1)},
+			Resources:     []wire.Resource{{Method: "GET", Path: "/orders/{id}", Scopes: []string{"read"}}},
 		})
 	}
 	next := *g.view.Load()

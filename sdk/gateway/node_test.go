@@ -233,7 +233,10 @@ func (n *fakeNode) serve(w http.ResponseWriter, r *http.Request) {
 	case "/gateway/v1/jwks":
 		n.jwks.Add(1)
 		n.c.mu.Lock()
-		k := wire.Keys{Cluster: n.c.id, Tenant: n.c.only, Epoch: n.c.epoch, Head: n.headLocked(), Issuers: append([]wire.Issuer{{Tenant: "default", Issuer: issuer, FormerIssuers: n.c.former, JWKS: n.c.jwks()}}, n.c.others...)}
+		k := wire.Keys{
+			Cluster: n.c.id, Tenant: n.c.only, Epoch: n.c.epoch, Head: n.headLocked(),
+			Issuers: append([]wire.Issuer{{Tenant: "default", Issuer: issuer, FormerIssuers: n.c.former, JWKS: n.c.jwks()}}, n.c.others...),
+		}
 		n.c.mu.Unlock()
 		w.Header().Set("Content-Type", wire.TypeJSON)
 		_, _ = w.Write(k.AppendJSON(nil))

@@ -50,23 +50,36 @@ func TestBoundTokens(t *testing.T) {
 		{"uses no proof up", gateway.Request{Token: jkt, Scheme: "DPoP", DPoP: refused}, ""},
 		{"as bearer token", gateway.Request{Token: jkt}, gateway.Bound},
 		{"as bearer token with its proof", gateway.Request{Token: jkt, Scheme: "Bearer", DPoP: newDPoPProof(t, key, jkt, nil)}, gateway.Bound},
-		{"a bearer token with the scheme DPoP", gateway.Request{Token: bearer, Scheme: "DPoP", DPoP: newDPoPProof(t, key, bearer, nil)}, gateway.Unbound},
+		{"a bearer token with the scheme DPoP",
+			gateway.Request{Token: bearer, Scheme: "DPoP", DPoP: newDPoPProof(t, key, bearer, nil)}, gateway.Unbound},
 		{"no proof", gateway.Request{Token: jkt, Scheme: "DPoP"}, gateway.Bound},
 		{"the proof of another key", gateway.Request{Token: jkt, Scheme: "DPoP", DPoP: newDPoPProof(t, other, jkt, nil)}, gateway.BadProof},
 		{"no ath", gateway.Request{Token: jkt, Scheme: "DPoP", DPoP: newDPoPProof(t, key, jkt, map[string]any{"ath": nil})}, gateway.BadProof},
 		{"ath of another token", gateway.Request{Token: jkt, Scheme: "DPoP", DPoP: newDPoPProof(t, key, bearer, nil)}, gateway.BadProof},
 		{"a proof that is none", gateway.Request{Token: jkt, Scheme: "DPoP", DPoP: "x"}, gateway.BadProof},
-		{"two in one header", gateway.Request{Token: jkt, Scheme: "DPoP", DPoP: newDPoPProof(t, key, jkt, nil) + "," + newDPoPProof(t, key, jkt, nil)}, gateway.BadProof},
-		{"another URL", gateway.Request{Token: jkt, Scheme: "DPoP", URL: "https://api.example/orders/8", DPoP: newDPoPProof(t, key, jkt, nil)}, gateway.BadProof},
-		{"a URL that nobody told", gateway.Request{Token: jkt, Scheme: "DPoP", URL: "/orders/7", DPoP: newDPoPProof(t, key, jkt, nil)}, gateway.BadProof},
+		{"two in one header", gateway.Request{
+			Token: jkt, Scheme: "DPoP", DPoP: newDPoPProof(t, key, jkt, nil) + "," + newDPoPProof(t, key, jkt, nil),
+		}, gateway.BadProof},
+		{"another URL", gateway.Request{
+			Token: jkt, Scheme: "DPoP", URL: "https://api.example/orders/8", DPoP: newDPoPProof(t, key, jkt, nil),
+		}, gateway.BadProof},
+		{"a URL that nobody told",
+			gateway.Request{Token: jkt, Scheme: "DPoP", URL: "/orders/7", DPoP: newDPoPProof(t, key, jkt, nil)}, gateway.BadProof},
 		{"another method", gateway.Request{Token: jkt, Scheme: "DPoP", Method: "DELETE", DPoP: newDPoPProof(t, key, jkt, nil)}, gateway.BadProof},
-		{"a query is not looked at", gateway.Request{Token: jkt, Scheme: "DPoP", URL: ordersURL + "?a=b", DPoP: newDPoPProof(t, key, jkt, nil)}, ""},
-		{"iat an hour ahead", gateway.Request{Token: jkt, Scheme: "DPoP", DPoP: newDPoPProof(t, key, jkt, map[string]any{"iat": time.Now().Unix() + 3600})}, gateway.BadProof},
-		{"iat two minutes ago", gateway.Request{Token: jkt, Scheme: "DPoP", DPoP: newDPoPProof(t, key, jkt, map[string]any{"iat": time.Now().Unix() - 120})}, gateway.BadProof},
+		{"a query is not looked at",
+			gateway.Request{Token: jkt, Scheme: "DPoP", URL: ordersURL + "?a=b", DPoP: newDPoPProof(t, key, jkt, nil)}, ""},
+		{"iat an hour ahead", gateway.Request{
+			Token: jkt, Scheme: "DPoP", DPoP: newDPoPProof(t, key, jkt, map[string]any{"iat": time.Now().Unix() + 3600}),
+		}, gateway.BadProof},
+		{"iat two minutes ago", gateway.Request{
+			Token: jkt, Scheme: "DPoP", DPoP: newDPoPProof(t, key, jkt, map[string]any{"iat": time.Now().Unix() - 120}),
+		}, gateway.BadProof},
 		{"a token of a certificate with it", gateway.Request{Token: x5t, ClientCert: cert}, ""},
 		{"without it", gateway.Request{Token: x5t}, gateway.Bound},
 		{"with another", gateway.Request{Token: x5t, ClientCert: []byte("another")}, gateway.Bound},
-		{"with a proof instead", gateway.Request{Token: x5t, Scheme: "DPoP", DPoP: newDPoPProof(t, key, x5t, nil), ClientCert: cert}, gateway.Unbound},
+		{"with a proof instead", gateway.Request{
+			Token: x5t, Scheme: "DPoP", DPoP: newDPoPProof(t, key, x5t, nil), ClientCert: cert,
+		}, gateway.Unbound},
 		{"a token of both, with both", gateway.Request{Token: both, Scheme: "DPoP", DPoP: newDPoPProof(t, key, both, nil), ClientCert: cert}, ""},
 		{"a token of both, without the certificate", gateway.Request{Token: both, Scheme: "DPoP", DPoP: newDPoPProof(t, key, both, nil)}, gateway.Bound},
 		{"a token of both, without the proof", gateway.Request{Token: both, ClientCert: cert}, gateway.Bound},
@@ -151,7 +164,9 @@ func TestOpaqueBoundTokens(t *testing.T) {
 	waitForSync(t, g, c)
 	key, cert := testproof.New(t), []byte("a certificate")
 	answer := func(cnf any) map[string]any {
-		return map[string]any{"active": true, "client_id": "a", "sub": "a", "exp": time.Now().Unix() + 600, "ev": "1.0", "iss": issuer, "cnf": cnf}
+		return map[string]any{
+			"active": true, "client_id": "a", "sub": "a", "exp": time.Now().Unix() + 600, "ev": "1.0", "iss": issuer, "cnf": cnf,
+		}
 	}
 	c.mu.Lock()
 	c.opaque["kr1_jkt"] = answer(map[string]any{"jkt": key.Thumbprint})

@@ -37,7 +37,9 @@ func TestRestoreTakesBackWhatCameAfterTheBackup(t *testing.T) {
 		assertReason(t, g, token, "")
 	}
 	c.restore()
-	c.append(wire.Event{Tenant: "default", Kind: verify.KindKeyManager, Target: "resident", DecidedAfter: 1, IssuedAfter: backup, ExpiresAt: now + 3600})
+	c.append(wire.Event{
+		Tenant: "default", Kind: verify.KindKeyManager, Target: "resident", DecidedAfter: 1, IssuedAfter: backup, ExpiresAt: now + 3600,
+	})
 	later := c.mint(map[string]any{"iat": now})
 	check := func(g *gateway.Gateway) {
 		t.Helper()
@@ -83,7 +85,9 @@ func TestLeakedKey(t *testing.T) {
 	noKid := *c.keys[0]
 	noKid.id = ""
 	nameless := func() string {
-		return sign(t, &noKid, "at+jwt", map[string]any{"iss": issuer, "sub": "eve", "aud": "api", "exp": time.Now().Unix() + 60, "ev": "9.9223372036854775807"})
+		return sign(t, &noKid, "at+jwt", map[string]any{
+			"iss": issuer, "sub": "eve", "aud": "api", "exp": time.Now().Unix() + 60, "ev": "9.9223372036854775807",
+		})
 	}
 	for _, token := range []string{cached, forgedCached} {
 		assertReason(t, g, token, "")
@@ -152,7 +156,10 @@ func TestFormerIssuer(t *testing.T) {
 	c.mu.Lock()
 	c.addKey("k2")
 	c.published = 2
-	e := wire.Event{Tenant: "default", Issuer: issuer, Kind: wire.KindKeys, Target: "default", Data: fmt.Appendf(nil, `{"tenant":"default","issuer":%q,"former_issuers":[%q],"jwks":%s}`, issuer, before, c.jwks())}
+	e := wire.Event{
+		Tenant: "default", Issuer: issuer, Kind: wire.KindKeys, Target: "default", Data: fmt.Appendf(nil,
+			`{"tenant":"default","issuer":%q,"former_issuers":[%q],"jwks":%s}`, issuer, before, c.jwks()),
+	}
 	c.mu.Unlock()
 	c.append(e)
 	waitForSync(t, g, c)

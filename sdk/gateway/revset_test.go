@@ -39,7 +39,8 @@ func TestRevsetIsTheUnion(t *testing.T) {
 				continue
 			}
 			id := h.hashTarget("t", "", "token", fmt.Sprint(rapid.IntRange(0, 40).Draw(t, "target")))
-			r := newRecord(id, rapid.Uint64Range(1, 50).Draw(t, "seq"), rapid.Int64Range(0, 5).Draw(t, "before"), now+rapid.Int64Range(60, 900).Draw(t, "life"))
+			r := newRecord(id, rapid.Uint64Range(1, 50).Draw(t, "seq"), rapid.Int64Range(0, 5).Draw(t, "before"),
+				now+rapid.Int64Range(60, 900).Draw(t, "life"))
 			set.insertRecord(r)
 			model = append(model, r)
 		}
@@ -79,7 +80,9 @@ func TestTargetPartsDoNotRun(t *testing.T) {
 	t.Parallel()
 	h := testHasher()
 	seen := make(map[digest]string)
-	for _, p := range [][4]string{{"ab", "c", "d", "e"}, {"a", "bc", "d", "e"}, {"ab", "", "cd", "e"}, {"", "abc", "d", "e"}, {"ab", "c", "", "de"}, {"ab", "c", "de", ""}} {
+	for _, p := range [][4]string{
+		{"ab", "c", "d", "e"}, {"a", "bc", "d", "e"}, {"ab", "", "cd", "e"}, {"", "abc", "d", "e"}, {"ab", "c", "", "de"}, {"ab", "c", "de", ""},
+	} {
 		id := h.hashTarget(p[0], p[1], p[2], p[3])
 		other, twice := seen[id]
 		assert.False(t, twice, "%q and %q have one digest", p, other)

@@ -36,7 +36,9 @@ func TestRevokedIsRefused(t *testing.T) {
 			verify.KindToken: "j1", verify.KindGrant: "gr", verify.KindRoot: "ro", verify.KindClient: "cl",
 			verify.KindSubject: "su", verify.KindApplication: "ap",
 		} {
-			claim := map[string]string{"token": "jti", "grant": "gid", "root": "root", "client": "client_id", "subject": "sub", "application": "app"}[kind]
+			claim := map[string]string{
+				"token": "jti", "grant": "gid", "root": "root", "client": "client_id", "subject": "sub", "application": "app",
+			}[kind]
 			token, cold := c.mint(map[string]any{claim: target}), c.mint(map[string]any{claim: target})
 			assertReason(t, g, token, "")
 			c.revoke(kind, target)

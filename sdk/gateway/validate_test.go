@@ -66,7 +66,9 @@ func TestValidate(t *testing.T) {
 		{"a flipped signature", gateway.Request{Token: flip(good)}, gateway.BadSignature},
 		{"a key of the same name and another cluster", gateway.Request{Token: foreign.mint(nil)}, gateway.BadSignature},
 		{"an issuer nobody vouches for", gateway.Request{Token: c.mint(map[string]any{"iss": "https://evil.example"})}, gateway.UnknownIssuer},
-		{"an ID token", gateway.Request{Token: sign(t, c.keys[0], "JWT", map[string]any{"iss": issuer, "aud": "api", "exp": now + 60, "ev": "1.0"})}, gateway.WrongType},
+		{"an ID token", gateway.Request{
+			Token: sign(t, c.keys[0], "JWT", map[string]any{"iss": issuer, "aud": "api", "exp": now + 60, "ev": "1.0"}),
+		}, gateway.WrongType},
 		{"a token that expired beyond the skew", gateway.Request{Token: c.mint(map[string]any{"exp": now - 61})}, gateway.Expired},
 		{"one within it", gateway.Request{Token: c.mint(map[string]any{"exp": now - 50})}, ""},
 		{"one that is not valid yet", gateway.Request{Token: c.mint(map[string]any{"nbf": now + 120})}, gateway.NotYetValid},
@@ -117,7 +119,8 @@ func TestAnEncryptedToken(t *testing.T) {
 		key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 		require.NoError(t, err)
 		signed := c.mint(nil)
-		encrypter, err := jose.NewEncrypter(jose.A128GCM, jose.Recipient{Algorithm: jose.ECDH_ES, Key: &key.PublicKey}, (&jose.EncrypterOptions{}).WithContentType("JWT"))
+		encrypter, err := jose.NewEncrypter(jose.A128GCM, jose.Recipient{Algorithm: jose.ECDH_ES, Key: &key.PublicKey},
+			(&jose.EncrypterOptions{}).WithContentType("JWT"))
 		require.NoError(t, err)
 		object, err := encrypter.Encrypt([]byte(signed))
 		require.NoError(t, err)
@@ -170,7 +173,9 @@ func TestOpaque(t *testing.T) {
 		waitForSync(t, g, c)
 		now := time.Now().Unix()
 		answer := func(client string) map[string]any {
-			return map[string]any{"active": true, "client_id": client, "sub": "bob", "jti": "j-" + client, "scope": "read", "exp": now + 600, "ev": "1.0", "iss": issuer}
+			return map[string]any{
+				"active": true, "client_id": client, "sub": "bob", "jti": "j-" + client, "scope": "read", "exp": now + 600, "ev": "1.0", "iss": issuer,
+			}
 		}
 		bound := answer("c")
 		bound["cnf"] = map[string]any{"jkt": "x"}
@@ -226,7 +231,8 @@ func TestAnOpaqueTokenOfAnotherTenant(t *testing.T) {
 		for token, iss := range map[string]string{"kr1_acme": issuer + "/t/acme", "kr1_gone": issuer + "/t/gone"} {
 			c.mu.Lock()
 			c.opaque[token] = map[string]any{
-				"active": true, "client_id": "orders", "sub": "alice", "jti": token, "scope": "read", "exp": time.Now().Unix() + 600, "ev": "1.0", "iss": iss,
+				"active": true, "client_id": "orders", "sub": "alice", "jti": token, "scope": "read",
+				"exp": time.Now().Unix() + 600, "ev": "1.0", "iss": iss,
 			}
 			c.mu.Unlock()
 			assertReason(t, g, token, gateway.UnknownIssuer)

@@ -40,7 +40,9 @@ func newTestKeys(t testing.TB) (map[string]*ecdsa.PrivateKey, *wire.Keys) {
 	}
 	doc := &wire.Keys{Cluster: "c1", Epoch: 1, Head: 1}
 	for _, m := range testManagers {
-		doc.Issuers = append(doc.Issuers, wire.Issuer{Tenant: m.Tenant, KeyManager: m.Name, Issuer: m.Issuers[0], JWKS: verify.AppendJWKS(nil, public)})
+		doc.Issuers = append(doc.Issuers, wire.Issuer{
+			Tenant: m.Tenant, KeyManager: m.Name, Issuer: m.Issuers[0], JWKS: verify.AppendJWKS(nil, public),
+		})
 	}
 	return keys, doc
 }
@@ -205,7 +207,9 @@ func TestWindowsAreFewAndExpire(t *testing.T) {
 		c.Clock.Now = func() time.Time { return time.Unix(now, 0).Add(offset) }
 	})
 	window := func(seq, decided uint64, issued, expires int64) wire.Event {
-		return wire.Event{Seq: seq, Tenant: "default", Kind: "keymanager", Target: match.Resident, DecidedAfter: decided, IssuedAfter: issued, ExpiresAt: expires}
+		return wire.Event{
+			Seq: seq, Tenant: "default", Kind: "keymanager", Target: match.Resident, DecidedAfter: decided, IssuedAfter: issued, ExpiresAt: expires,
+		}
 	}
 	since := uint64(1)
 	d := &wire.Delta{Epoch: 1, Head: 6, Items: []wire.Event{

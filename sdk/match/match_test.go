@@ -30,16 +30,19 @@ func mustBuildTable(t testing.TB, managers []match.Manager, apis []match.API) *m
 
 func TestWhoseAndWhere(t *testing.T) {
 	t.Parallel()
-	disabled, global, exchanged := thirdPartyManager("acme", "old", "https://old.example"), thirdPartyManager("default", "corporate", "https://corp.example"), thirdPartyManager("acme", "swap", "https://swap.example")
+	disabled, global, exchanged := thirdPartyManager("acme", "old", "https://old.example"), thirdPartyManager("default",
+		"corporate", "https://corp.example"), thirdPartyManager("acme", "swap", "https://swap.example")
 	disabled.Disabled, global.Global, exchanged.Exchanged = true, true, true
 	shadowed := thirdPartyManager("default", "okta", "https://global-okta.example")
 	shadowed.Global = true
 	table := mustBuildTable(t, []match.Manager{
 		resident("default", "https://sts.example"), resident("acme", "https://sts.example/t/acme"),
-		thirdPartyManager("acme", "okta", "https://okta.example"), thirdPartyManager("other", "okta", "https://okta.example"), disabled, global, exchanged, shadowed,
+		thirdPartyManager("acme", "okta", "https://okta.example"), thirdPartyManager("other", "okta",
+			"https://okta.example"), disabled, global, exchanged, shadowed,
 	}, []match.API{
 		{Name: "own"}, {Tenant: "acme", Name: "open"}, {Tenant: "acme", Name: "closed", KeyManagers: []string{"okta"}, IDs: []uint64{44}},
-		{Tenant: "acme", Name: "again", KeyManagers: []string{"okta"}, IDs: []uint64{9}}, {Tenant: "acme", Name: "off", Disabled: true}, {Tenant: "default", Name: "open"},
+		{Tenant: "acme", Name: "again", KeyManagers: []string{"okta"}, IDs: []uint64{9}},
+		{Tenant: "acme", Name: "off", Disabled: true}, {Tenant: "default", Name: "open"},
 	})
 	tests := []struct {
 		name, tenant, issuer, api, manager string
@@ -97,7 +100,8 @@ func TestNewRefuses(t *testing.T) {
 		{"a key manager without a tenant", []match.Manager{{Name: "x", Issuers: []string{"https://i"}}}, nil},
 		{"an API twice", nil, []match.API{{Name: "a"}, {Name: "a"}}},
 		{"an API without a name", nil, []match.API{{}}},
-		{"a pattern that fits all", []match.Manager{thirdPartyManager("a", "x", "https://i", match.Handling{Kind: match.Custom, Value: ".*"})}, nil},
+		{"a pattern that fits all",
+			[]match.Manager{thirdPartyManager("a", "x", "https://i", match.Handling{Kind: match.Custom, Value: ".*"})}, nil},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -160,7 +164,10 @@ func TestOpaqueGoesByOrder(t *testing.T) {
 			m := thirdPartyManager(tenant(i), fmt.Sprint("m", i), fmt.Sprint("https://", i))
 			m.Global = m.Tenant == "default"
 			for range rapid.IntRange(0, 3).Draw(t, "options") {
-				h := match.Handling{Order: rapid.IntRange(0, 4).Draw(t, "order"), Kind: match.Reference, Value: rapid.SampledFrom([]string{"a", "ab", "b"}).Draw(t, "prefix")}
+				h := match.Handling{
+					Order: rapid.IntRange(0, 4).Draw(t, "order"), Kind: match.Reference,
+					Value: rapid.SampledFrom([]string{"a", "ab", "b"}).Draw(t, "prefix"),
+				}
 				m.Handling = append(m.Handling, h)
 				if m.Tenant != "other" {
 					all = append(all, option{h.Order, m.Name, h.Value})
@@ -199,7 +206,8 @@ func TestClaimsTellWhoseJWTItIs(t *testing.T) {
 		thirdPartyManager("acme", "late", "https://l", match.Handling{Order: 2, Kind: match.JWT, Value: `{"n":1}`}),
 	}, nil)
 	for payload, want := range map[string]string{
-		`{"tid":"7","aud":["x","api"]}`: "entra", `{"tid":"7","aud":"api","n":1}`: "entra", `{"n":1}`: "late", `{"tid":"7"}`: "", `{}`: "", `[]`: "", ``: "",
+		`{"tid":"7","aud":["x","api"]}`: "entra", `{"tid":"7","aud":"api","n":1}`: "entra", `{"n":1}`: "late",
+		`{"tid":"7"}`: "", `{}`: "", `[]`: "", ``: "",
 	} {
 		got := ""
 		if m := table.ByClaims("acme", payload); m != nil {
@@ -261,7 +269,10 @@ func BenchmarkDecide(b *testing.B) {
 			}
 			apis := make([]match.API, n.apis)
 			for i := range apis {
-				apis[i] = match.API{Tenant: "acme", Name: fmt.Sprint("api-", i), Resources: []match.Resource{{Method: "GET", Path: "/orders/{id}", Scopes: []string{"read"}}}}
+				apis[i] = match.API{
+					Tenant: "acme", Name: fmt.Sprint("api-", i),
+					Resources: []match.Resource{{Method: "GET", Path: "/orders/{id}", Scopes: []string{"read"}}},
+				}
 			}
 			table := mustBuildTable(b, managers, apis)
 			issuer, api := managers[n.managers/2].Issuers[0], apis[n.apis/2].Name

@@ -13,17 +13,18 @@ import (
 
 func newMCPServer(t testing.TB) *API {
 	t.Helper()
-	table, err := New(nil, []API{{Name: "shop", Scopes: []string{"use"}, Audience: []string{"https://mcp.example/mcp"}, MCP: &MCPServer{Rules: []MCPRule{
-		{ToolsCall, "", []string{"write"}},
-		{ToolsCall, "search", nil},
-		{ToolsCall, "delete", []string{"admin", "audit"}},
-		{ToolsCall, "löschen", []string{"admin"}},
-		{ToolsCall, "get_*", []string{"read"}},
-		{"resources/read", "file:///secret/*", []string{"secret"}},
-		{"resources/read", "docs://plan", []string{"secret"}},
-		{"prompts/get", "review", []string{"audit"}},
-		{"logging/setLevel", "", []string{"logs"}},
-	}}, Resources: []Resource{{Path: "/*"}, {Path: "/health", Public: true}}}})
+	table, err := New(nil,
+		[]API{{Name: "shop", Scopes: []string{"use"}, Audience: []string{"https://mcp.example/mcp"}, MCP: &MCPServer{Rules: []MCPRule{
+			{ToolsCall, "", []string{"write"}},
+			{ToolsCall, "search", nil},
+			{ToolsCall, "delete", []string{"admin", "audit"}},
+			{ToolsCall, "löschen", []string{"admin"}},
+			{ToolsCall, "get_*", []string{"read"}},
+			{"resources/read", "file:///secret/*", []string{"secret"}},
+			{"resources/read", "docs://plan", []string{"secret"}},
+			{"prompts/get", "review", []string{"audit"}},
+			{"logging/setLevel", "", []string{"logs"}},
+		}}, Resources: []Resource{{Path: "/*"}, {Path: "/health", Public: true}}}})
 	require.NoError(t, err)
 	return table.API("", "shop")
 }
@@ -56,7 +57,8 @@ func TestMCPHeadersSelectTheRule(t *testing.T) {
 	const call, read = "Mcp-Method: tools/call|Mcp-Name: ", "Mcp-Method: resources/read|Mcp-Name: "
 	api := newMCPServer(t)
 	for want, requests := range map[string][]string{
-		"use":                   {"", "MCP-Protocol-Version: 2025-11-25", "Mcp-Param-Region: a|Mcp-Param-Region: b", "mcp-method: tools/list", call + "search", read + "file:///open/a"},
+		"use": {"", "MCP-Protocol-Version: 2025-11-25", "Mcp-Param-Region: a|Mcp-Param-Region: b",
+			"mcp-method: tools/list", call + "search", read + "file:///open/a"},
 		"use write":             {call + "other", call + "SEARCH", call + encodeName("a,b")},
 		"use admin audit":       {call + "delete", call + encodeName("delete"), call + "delete|MCP-Protocol-Version: 2025-03-26"},
 		"use write admin audit": {call + "Delete", call + encodeName(" delete ")},
@@ -66,9 +68,11 @@ func TestMCPHeadersSelectTheRule(t *testing.T) {
 		"use secret":            {read + "file:///secret/a", read + "file:///%73ecret/a"},
 		"refused": {
 			"MCP-Protocol-Version: 2026-07-28", "MCP-Protocol-Version: 2027-01-01", "MCP-Protocol-Version: 1", "MCP-Protocol-Version: 2025-11-25,2026-07-28",
-			"Mcp-Method: tools/call", "Mcp-Name: delete", "Mcp-Method:", call, "Mcp-Method: tools/list,tools/call", "Mcp-Method: " + encodeName("tools/call"),
+			"Mcp-Method: tools/call", "Mcp-Name: delete", "Mcp-Method:", call, "Mcp-Method: tools/list,tools/call",
+			"Mcp-Method: " + encodeName("tools/call"),
 			call + "search|Mcp-Name: delete", call + "search,delete", read + "file:///open/a,file:///secret/a", call + "search|Mcp_Name: delete",
-			call + "löschen", call + "=?BASE64?ZGVsZXRl?=", call + "=?base64?ZGVsZXRl", call + "=?base64?ZGVs ZXRl?=", call + "=?base64?YQ?=", call + "=?base64?YR==?=",
+			call + "löschen", call + "=?BASE64?ZGVsZXRl?=", call + "=?base64?ZGVsZXRl", call + "=?base64?ZGVs ZXRl?=",
+			call + "=?base64?YQ?=", call + "=?base64?YR==?=",
 			call + encodeName(""), call + encodeName("\ufeffdelete"), call + encodeName("delete\x00"), call + encodeName("delete\xff"),
 		},
 	} {
@@ -117,7 +121,9 @@ func TestMCPBodiesSelectTheRule(t *testing.T) {
 		got := askScopes(api, withHeaders(tt.headers).WithBody([]byte(tt.body), "application/json; charset=UTF-8", ""))
 		assert.Equal(t, tt.want, got, "%q %.100s", tt.headers, tt.body)
 	}
-	for _, form := range [][2]string{{"application/json; charset=utf-7", ""}, {"application/x-www-form-urlencoded", ""}, {"", ""}, {"application/json", "br"}} {
+	for _, form := range [][2]string{
+		{"application/json; charset=utf-7", ""}, {"application/x-www-form-urlencoded", ""}, {"", ""}, {"application/json", "br"},
+	} {
 		got := askScopes(api, withHeaders("").WithBody([]byte(deleteBody), form[0], form[1]))
 		assert.Equal(t, "refused", got, "%q", form)
 	}
@@ -128,7 +134,8 @@ func TestUnseenBodyNeedsEveryScopeThatItMightNeed(t *testing.T) {
 	const all, modern = "use write admin audit read secret logs", "MCP-Protocol-Version: 2026-07-28|Mcp-Method: "
 	api := newMCPServer(t)
 	for _, tt := range []struct{ method, override, headers, want string }{
-		{"POST", "", "", all}, {"", "", "", all}, {"PUT", "", "", all}, {"GET", "POST", "", all}, {"GET", "", "", "use"}, {"DELETE", "", "", "use"},
+		{"POST", "", "", all}, {"", "", "", all}, {"PUT", "", "", all}, {"GET", "POST", "", all}, {"GET", "",
+			"", "use"}, {"DELETE", "", "", "use"},
 		{"POST", "", "Mcp-Method: ping", all},
 		{"POST", "", "Mcp-Method: ping|MCP-Protocol-Version: 2025-11-25", all},
 		{"POST", "", "Mcp-Method: ping|MCP-Protocol-Version: draft", all},

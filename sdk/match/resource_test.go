@@ -73,7 +73,8 @@ func TestPermits(t *testing.T) {
 func TestPathsAreReadBelowTheContext(t *testing.T) {
 	t.Parallel()
 	guarded := []match.Resource{
-		{Path: "/users/admin", Scopes: []string{"admin"}}, {Method: "DELETE", Path: "/*", Scopes: []string{"admin"}}, {Path: "/caf%C3%A9", Scopes: []string{"admin"}}, {Path: "/*"},
+		{Path: "/users/admin", Scopes: []string{"admin"}}, {Method: "DELETE", Path: "/*", Scopes: []string{"admin"}},
+		{Path: "/caf%C3%A9", Scopes: []string{"admin"}}, {Path: "/*"},
 	}
 	table := mustBuildTable(t, nil, []match.API{
 		{Name: "users", Context: "/users", Resources: guarded}, {Name: "slash", Context: "/users/", Resources: guarded},
@@ -134,7 +135,10 @@ func TestAnUnknownMethodIsAnyMethod(t *testing.T) {
 	for _, tt := range []struct {
 		scope, url string
 		want       match.Verdict
-	}{{"read", "/x", match.InsufficientScope}, {"read admin", "/x", match.Allowed}, {"", "/y", match.InsufficientScope}, {"read", "/y", match.Allowed}, {"", "/z", match.Allowed}} {
+	}{
+		{"read", "/x", match.InsufficientScope}, {"read admin", "/x", match.Allowed}, {"", "/y",
+			match.InsufficientScope}, {"read", "/y", match.Allowed}, {"", "/z", match.Allowed},
+	} {
 		_, got := api.CheckScopes(tt.scope, match.Request{URL: tt.url})
 		assert.Equal(t, tt.want, got, "%q at %s", tt.scope, tt.url)
 	}

@@ -24,7 +24,12 @@ func drawConfig(t *rapid.T) testConfig {
 		m := thirdPartyManager(tenant, fmt.Sprint("m", i), fmt.Sprintf("https://%d.example", i))
 		m.Global = tenant == "default"
 		m.Disabled, m.Exchanged = rapid.IntRange(0, 3).Draw(t, "disabled") == 0, rapid.IntRange(0, 3).Draw(t, "exchanged") == 0
-		m.Handling = []match.Handling{{Order: rapid.IntRange(1, 3).Draw(t, "order"), Kind: match.Reference, Value: rapid.SampledFrom([]string{"a", "ab", "b"}).Draw(t, "prefix")}}
+		m.Handling = []match.Handling{
+			{
+				Order: rapid.IntRange(1, 3).Draw(t, "order"), Kind: match.Reference,
+				Value: rapid.SampledFrom([]string{"a", "ab", "b"}).Draw(t, "prefix"),
+			},
+		}
 		w.managers = append(w.managers, m)
 	}
 	for i := range 3 {
@@ -92,7 +97,9 @@ func TestOneChangeTouchesNobodyElse(t *testing.T) {
 		if at := slices.Index(a.KeyManagers, name); at >= 0 && len(a.KeyManagers) > 1 {
 			a.KeyManagers, a.IDs = slices.Delete(slices.Clone(a.KeyManagers), at, at+1), slices.Delete(slices.Clone(a.IDs), at, at+1)
 			for what, now := range short.decisions(t) {
-				if was := before[what]; was != now && (was != name+" " && was != name+" "+string(match.ExchangeNeeded) || now != name+" "+string(match.KeyManagerNotAtAPI) || !strings.HasPrefix(what, "api-0")) {
+				if was := before[what]; was != now &&
+					(was != name+" " && was != name+" "+string(match.ExchangeNeeded) || now != name+" "+string(match.KeyManagerNotAtAPI) ||
+						!strings.HasPrefix(what, "api-0")) {
 					t.Fatalf("%s leaves the list of api-0, and %s turns from %q to %q", name, what, was, now)
 				}
 			}

@@ -26,7 +26,8 @@ func TestHostDecidesOnlyBetweenEqualContexts(t *testing.T) {
 	mounts := []Mount{
 		newMount("root", "", "http://127.0.0.1:1", "https://root.example"), newMount("admin", "/admin", "http://127.0.0.1:1"),
 		newMount("a", "/mcp", "http://localhost:1/a", "https://a.example/mcp"), newMount("b", "/mcp", "http://b/b", "https://b.example/mcp"),
-		newMount("weak", "/twin", "http://c", "https://a.example/twin"), newMount("strong", "/twin", "http://C:80/twin", "https://b.example/twin"),
+		newMount("weak", "/twin", "http://c", "https://a.example/twin"), newMount("strong", "/twin",
+			"http://C:80/twin", "https://b.example/twin"),
 		{Upstream: newMount("", "", "http://127.0.0.1:1/deleted").Upstream},
 	}
 	for request, want := range map[string]string{
@@ -63,7 +64,8 @@ func TestPathThatNamesAHostIsAmbiguous(t *testing.T) {
 func FuzzRoute(f *testing.F) {
 	for _, seed := range []string{
 		"/", "/mcp", "/mcp/", "//x/mcp", `/\x/mcp`, "/%6dcp", "/a/../mcp", "/a/%2e%2E/mcp", "/mcp/../a", "/mcp%2Fa", "/mcp;a", "/inner/shop",
-		"/shop/a%2Fb", "/alias//x/mcp", "/alias/mcp", "/inner//shop", "/inner/./shop", "/mcp#a", "http://mcp.example/mcp", "/%252e%252e/mcp", "/%70rivate/a",
+		"/shop/a%2Fb", "/alias//x/mcp", "/alias/mcp", "/inner//shop", "/inner/./shop", "/mcp#a",
+		"http://mcp.example/mcp", "/%252e%252e/mcp", "/%70rivate/a",
 	} {
 		f.Add("root.example", seed)
 	}
@@ -107,8 +109,10 @@ func FuzzRoute(f *testing.F) {
 // FuzzResourceURI checks that a URI never passes without the scope if a URL parser turns it into a guarded one.
 func FuzzResourceURI(f *testing.F) {
 	for _, seed := range []string{
-		"file:///open/a", "file:/hr/pay", "file:hr/pay", "file://localhost/hr/pay", "file://x/hr/pay", `file:///hr\pay`, " file:///hr/pay", "file:///a/%2e./hr/pay",
-		"https:a.example/hr/a", "https://a.example:0443/hr/a", "https://@a.example/hr/a", "https://ａ.example/hr/a", "https://a.example/open", "http://0x7f.1/a",
+		"file:///open/a", "file:/hr/pay", "file:hr/pay", "file://localhost/hr/pay", "file://x/hr/pay",
+		`file:///hr\pay`, " file:///hr/pay", "file:///a/%2e./hr/pay",
+		"https:a.example/hr/a", "https://a.example:0443/hr/a", "https://@a.example/hr/a", "https://ａ.example/hr/a",
+		"https://a.example/open", "http://0x7f.1/a",
 		"http://[0::1]/a", "docs://hr:/a", "docs://hr/../a", "DOCS://hr/a", "docs://open/a", "file:///löhne/a", "file:///%68r/OPEN/a",
 	} {
 		f.Add(seed)
@@ -146,7 +150,9 @@ func FuzzResourceURI(f *testing.F) {
 
 func TestAMissingAPIKeepsItsPossiblePathsClosed(t *testing.T) {
 	t.Parallel()
-	mounts := []Mount{newMount("shop", "/shop", "http://a"), newMount("wiki", "/wiki", "http://b"), {Upstream: &url.URL{Scheme: "http", Host: "a"}}}
+	mounts := []Mount{
+		newMount("shop", "/shop", "http://a"), newMount("wiki", "/wiki", "http://b"), {Upstream: &url.URL{Scheme: "http", Host: "a"}},
+	}
 	for target, want := range map[string]Verdict{"/shop/admin": AmbiguousPath, "/shop": Allowed, "/wiki/admin": Allowed} {
 		_, got := FindRoute(mounts, "", target)
 		assert.Equal(t, want, got, target)

@@ -99,9 +99,13 @@ func TestProofIsRefused(t *testing.T) {
 		{"two in one header", good + ", " + good},
 		{"jti of 129 bytes", signProof(t, es, nil, with("jti", strings.Repeat("j", 129)))},
 		{"longer than 8 KiB", signProof(t, es, nil, with("x", strings.Repeat("x", 8<<10)))},
-		{"point that is not on the curve", signProof(t, es, jwk(es, map[string]any{"alg": "", "x": b64.EncodeToString(make([]byte, 32)), "y": b64.EncodeToString(make([]byte, 32))}), nil)},
+		{"point that is not on the curve",
+			signProof(t, es, jwk(es, map[string]any{
+				"alg": "", "x": b64.EncodeToString(make([]byte, 32)), "y": b64.EncodeToString(make([]byte, 32)),
+			}), nil)},
 		{"RSA exponent 1", signProof(t, verify.RS256, jwk(verify.RS256, with("e", "AQ")), nil)},
-		{"RSA of 512 bits", signProof(t, verify.RS256, jwk(verify.RS256, with("n", b64.EncodeToString([]byte(strings.Repeat("\xff", 64))))), nil)},
+		{"RSA of 512 bits", signProof(t, verify.RS256,
+			jwk(verify.RS256, with("n", b64.EncodeToString([]byte(strings.Repeat("\xff", 64))))), nil)},
 		{"another host", signProof(t, es, nil, with("htu", "https://rs.example/oauth2/token"))},
 		{"another tenant", signProof(t, es, nil, with("htu", "https://as.example/t/acme/oauth2/token"))},
 		{"another port", signProof(t, es, nil, with("htu", "https://as.example:8443/oauth2/token"))},
@@ -150,7 +154,8 @@ func TestProofIsTakenInEachSpelling(t *testing.T) {
 		assert.NoError(t, err, "iat %d", iat)
 	}
 	root := verify.ProofExpect{Method: "GET", URL: "http://rs.example/", Now: testNow}
-	err := checkProof(signProof(t, verify.ES256, map[string]any{"typ": "application/DPoP+JWT"}, map[string]any{"htm": "GET", "htu": "http://rs.example:80"}), root)
+	err := checkProof(signProof(t, verify.ES256, map[string]any{"typ": "application/DPoP+JWT"},
+		map[string]any{"htm": "GET", "htu": "http://rs.example:80"}), root)
 	assert.NoError(t, err, "an empty path is the root")
 }
 
@@ -183,7 +188,8 @@ func TestProofIDIsOfKeyJTIAndURL(t *testing.T) {
 	again := id(verify.ES256, map[string]any{"nonce": "n"})
 	assert.Equal(t, first, again, "the same jti, key and htu gave another id")
 	for name, other := range map[string]verify.ProofID{
-		"key": id(verify.ES384, nil), "jti": id(verify.ES256, map[string]any{"jti": "j2"}), "htu": id(verify.ES256, map[string]any{"htu": tokenURL + "2"}),
+		"key": id(verify.ES384, nil), "jti": id(verify.ES256, map[string]any{"jti": "j2"}), "htu": id(verify.ES256,
+			map[string]any{"htu": tokenURL + "2"}),
 	} {
 		assert.NotEqual(t, first, other, "another %s gave the same id", name)
 	}
@@ -306,12 +312,17 @@ func FuzzProofMembers(f *testing.F) {
 	payload := fmt.Sprintf(`{"jti":"j1","htm":"POST","htu":"%s","iat":%d}`, tokenURL, testNow)
 	f.Add(header, payload)
 	for _, change := range [][2]string{
-		{`"POST"`, `"post"`}, {`"POST"`, `null`}, {tokenURL, tokenURL + "?x=1#y"}, {tokenURL, strings.ToUpper(tokenURL)}, {tokenURL, "https://other.example/oauth2/token"},
-		{`"j1"`, `""`}, {`"j1"`, `"` + strings.Repeat("j", 200) + `"`}, {fmt.Sprint(testNow), fmt.Sprint(testNow + 4000)}, {fmt.Sprint(testNow), `"1"`}, {`{`, `{"htm":"GET",`}, {`{`, `{"ath":"x","nonce":"n",`},
+		{`"POST"`, `"post"`}, {`"POST"`, `null`}, {tokenURL, tokenURL + "?x=1#y"}, {tokenURL,
+			strings.ToUpper(tokenURL)}, {tokenURL, "https://other.example/oauth2/token"},
+		{`"j1"`, `""`}, {`"j1"`, `"` + strings.Repeat("j", 200) + `"`}, {fmt.Sprint(testNow),
+			fmt.Sprint(testNow + 4000)}, {fmt.Sprint(testNow), `"1"`}, {`{`, `{"htm":"GET",`}, {`{`, `{"ath":"x","nonce":"n",`},
 	} {
 		f.Add(header, strings.Replace(payload, change[0], change[1], 1))
 	}
-	for _, change := range [][2]string{{`"dpop+jwt"`, `"JWT"`}, {`"ES256"`, `"none"`}, {`"kty"`, `"d":"AA","kty"`}, {`"typ"`, `"crit":["b64"],"typ"`}, {`"typ"`, `"kid":"k","typ"`}} {
+	for _, change := range [][2]string{
+		{`"dpop+jwt"`, `"JWT"`}, {`"ES256"`, `"none"`}, {`"kty"`, `"d":"AA","kty"`}, {`"typ"`,
+			`"crit":["b64"],"typ"`}, {`"typ"`, `"kid":"k","typ"`},
+	} {
 		f.Add(strings.Replace(header, change[0], change[1], 1), payload)
 	}
 	f.Fuzz(func(t *testing.T, header, payload string) {
@@ -332,7 +343,8 @@ func FuzzProofMembers(f *testing.F) {
 		}
 		require.NoError(t, json.Unmarshal([]byte(header), &head), "%s %s is taken", header, payload)
 		require.NoError(t, json.Unmarshal([]byte(payload), &said))
-		assert.True(t, strings.EqualFold(strings.TrimPrefix(strings.ToLower(head.Typ), "application/"), "dpop+jwt"), "%s %s is taken as %+v", header, payload, p)
+		assert.True(t, strings.EqualFold(strings.TrimPrefix(strings.ToLower(head.Typ), "application/"), "dpop+jwt"),
+			"%s %s is taken as %+v", header, payload, p)
 		assert.Equal(t, "ES256", head.Alg)
 		assert.Nil(t, head.JWK["d"])
 		assert.Equal(t, p.JTI, said.JTI)
@@ -341,11 +353,13 @@ func FuzzProofMembers(f *testing.F) {
 		assert.NotEmpty(t, p.Method)
 		assert.Equal(t, p.IssuedAt, said.IAT)
 		if p.Check(verify.ProofExpect{Method: "POST", URL: tokenURL, Now: testNow}) == nil &&
-			(said.HTM != "POST" || said.IAT < testNow-120 || said.IAT > testNow+120 || !strings.EqualFold(said.HTU[:min(len(said.HTU), 8)], tokenURL[:8])) {
+			(said.HTM != "POST" || said.IAT < testNow-120 || said.IAT > testNow+120 ||
+				!strings.EqualFold(said.HTU[:min(len(said.HTU), 8)], tokenURL[:8])) {
 			t.Errorf("%s is good for POST %s", payload, tokenURL)
 		}
 		for _, e := range []verify.ProofExpect{
-			{Method: "POST", URL: tokenURL + "/x", Now: p.IssuedAt}, {Method: "GET", URL: tokenURL, Now: p.IssuedAt}, {Method: "POST", URL: tokenURL, Now: testNow, Token: "t"},
+			{Method: "POST", URL: tokenURL + "/x", Now: p.IssuedAt}, {Method: "GET", URL: tokenURL, Now: p.IssuedAt},
+			{Method: "POST", URL: tokenURL, Now: testNow, Token: "t"},
 		} {
 			if said.HTM == "POST" && said.HTU == tokenURL && p.Check(e) == nil && !strings.Contains(payload, `ath`) {
 				t.Errorf("%s is good for %+v", payload, e)

@@ -40,7 +40,8 @@ var signers = sync.OnceValue(func() map[string]crypto.Signer {
 		}
 	}
 	return map[string]crypto.Signer{
-		verify.ES256: p256, verify.ES384: p384, verify.ES512: p521, verify.EdDSA: ed, verify.Ed25519: ed, verify.RS256: rsaKey, verify.PS256: rsaKey,
+		verify.ES256: p256, verify.ES384: p384, verify.ES512: p521, verify.EdDSA: ed, verify.Ed25519: ed,
+		verify.RS256: rsaKey, verify.PS256: rsaKey,
 		verify.RS384: rsaKey, verify.RS512: rsaKey, verify.PS384: rsaKey, verify.PS512: rsaKey,
 	}
 })

@@ -77,7 +77,8 @@ func TestImportJWKSRefuses(t *testing.T) {
 	ec := func(c map[string]any) []byte { return jwksJSON(jwkOf(t, verify.ES256, c)) }
 	rs := func(c map[string]any) []byte { return jwksJSON(jwkOf(t, verify.RS256, c)) }
 	ed := func(c map[string]any) []byte { return jwksJSON(jwkOf(t, verify.EdDSA, c)) }
-	compressed := elliptic.MarshalCompressed(elliptic.P256(), signers()[verify.ES256].Public().(*ecdsa.PublicKey).X, signers()[verify.ES256].Public().(*ecdsa.PublicKey).Y)
+	compressed := elliptic.MarshalCompressed(elliptic.P256(), signers()[verify.ES256].Public().(*ecdsa.PublicKey).X,
+		signers()[verify.ES256].Public().(*ecdsa.PublicKey).Y)
 	many := make([]string, 101)
 	for i := range many {
 		many[i] = fmt.Sprintf(`{"kty":"EC","kid":"%d","use":"enc"}`, i)
@@ -156,7 +157,8 @@ func TestParseJWKSAccepts(t *testing.T) {
 		{"an OKP key without alg is EdDSA", jwkOf(t, verify.Ed25519, noAlg), verify.EdDSA},
 		{"an RSA key without alg is RS256", jwkOf(t, verify.PS256, noAlg), verify.RS256},
 		{"an RSA key for PS256", jwkOf(t, verify.PS256, nil), verify.PS256},
-		{"key_ops with verify, x5c, x5t and unknown members", jwkOf(t, verify.ES256, map[string]any{"key_ops": []string{"verify"}, "x5c": []string{"MIIB"}, "x5t": "AA", "exp": 1}), verify.ES256},
+		{"key_ops with verify, x5c, x5t and unknown members",
+			jwkOf(t, verify.ES256, map[string]any{"key_ops": []string{"verify"}, "x5c": []string{"MIIB"}, "x5t": "AA", "exp": 1}), verify.ES256},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

@@ -66,7 +66,8 @@ func TestUnusableKeysAreSkipped(t *testing.T) {
 	set, err := verify.ReadJWKS(jwksJSON(good, jwkOf(t, verify.ES256, map[string]any{"kid": "copy", "d": "AAAA"})))
 	assert.ErrorIs(t, err, verify.ErrNoKey, "an exposed key")
 	assert.Len(t, set.Skipped, 2, "an exposed key")
-	forEncryption := jwksJSON(weakRSAKey(t, map[string]any{"use": "enc", "alg": ""}), jwkOf(t, verify.RS256, map[string]any{"use": "enc", "alg": "", "kid": "new"}))
+	forEncryption := jwksJSON(weakRSAKey(t, map[string]any{"use": "enc", "alg": ""}),
+		jwkOf(t, verify.RS256, map[string]any{"use": "enc", "alg": "", "kid": "new"}))
 	key, err := verify.FindEncryptionKey(forEncryption, "RSA-OAEP-256")
 	require.NoError(t, err)
 	assert.Equal(t, "new", key.ID)
@@ -78,9 +79,10 @@ func TestKeySetsAsOthersWriteThem(t *testing.T) {
 	n := signers()[verify.RS256].Public().(*rsa.PublicKey).N
 	for name, document := range map[string][]byte{
 		"a byte order mark": append([]byte("\xef\xbb\xbf"), jwksJSON(jwkOf(t, verify.ES256, nil))...),
-		"a SPIFFE bundle":   jwksJSON(jwkOf(t, verify.ES384, map[string]any{"use": "x509-svid"}), jwkOf(t, verify.ES256, map[string]any{"use": "jwt-svid"})),
-		"null members":      jwksJSON(jwkOf(t, verify.RS256, map[string]any{"d": nil, "crv": nil, "key_ops": nil, "x5c": nil})),
-		"a sign byte":       jwksJSON(jwkOf(t, verify.RS256, map[string]any{"n": b64.EncodeToString(append([]byte{0}, n.Bytes()...))})),
+		"a SPIFFE bundle": jwksJSON(jwkOf(t, verify.ES384, map[string]any{"use": "x509-svid"}),
+			jwkOf(t, verify.ES256, map[string]any{"use": "jwt-svid"})),
+		"null members": jwksJSON(jwkOf(t, verify.RS256, map[string]any{"d": nil, "crv": nil, "key_ops": nil, "x5c": nil})),
+		"a sign byte":  jwksJSON(jwkOf(t, verify.RS256, map[string]any{"n": b64.EncodeToString(append([]byte{0}, n.Bytes()...))})),
 	} {
 		set, err := verify.ImportJWKS(document)
 		require.NoError(t, err, name)

@@ -25,7 +25,8 @@ func TestCoversExactly(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		id := rapid.SampledFrom([]string{"", "a", "b"})
 		c := verify.Claims{
-			JTI: id.Draw(t, "jti"), Grant: id.Draw(t, "gid"), Root: id.Draw(t, "root"), RootClient: id.Draw(t, "root client"), ClientID: id.Draw(t, "client"), Subject: id.Draw(t, "sub"),
+			JTI: id.Draw(t, "jti"), Grant: id.Draw(t, "gid"), Root: id.Draw(t, "root"), RootClient: id.Draw(t,
+				"root client"), ClientID: id.Draw(t, "client"), Subject: id.Draw(t, "sub"),
 			Application: id.Draw(t, "app"), Issuer: id.Draw(t, "iss"), KeyID: id.Draw(t, "kid"), KeyManager: id.Draw(t, "key manager"),
 			Own: rapid.Bool().Draw(t, "own"), Head: rapid.Uint64Range(0, 4).Draw(t, "head"), IssuedAt: rapid.Int64Range(0, 4).Draw(t, "iat"),
 		}
@@ -44,7 +45,8 @@ func TestCoversExactly(t *testing.T) {
 		}
 		named := claim[r.Kind] == r.Target || r.Kind == "token" && c.Root == r.Target || // revoking a token also revokes tokens exchanged from it
 			r.Kind == "client" && c.RootClient == r.Target // the same applies to a client's tokens
-		meant := r.Target != "" && named && (r.Issuer != "" && r.Issuer == c.Issuer || r.Issuer == "" && (c.KeyManager == "" || c.KeyManager == "resident" || r.Kind == "keymanager"))
+		meant := r.Target != "" && named && (r.Issuer != "" && r.Issuer == c.Issuer ||
+			r.Issuer == "" && (c.KeyManager == "" || c.KeyManager == "resident" || r.Kind == "keymanager"))
 		before := r.IssuedBefore == 0 || c.IssuedAt <= r.IssuedBefore
 		after := c.IssuedAt > r.IssuedAfter
 		if c.Own && r.Kind != "key" {

@@ -24,7 +24,9 @@ import (
 // TestPsychicSignatures checks that invalid ECDSA r and s values are rejected.
 func TestPsychicSignatures(t *testing.T) {
 	t.Parallel()
-	for alg, curve := range map[string]elliptic.Curve{verify.ES256: elliptic.P256(), verify.ES384: elliptic.P384(), verify.ES512: elliptic.P521()} {
+	for alg, curve := range map[string]elliptic.Curve{
+		verify.ES256: elliptic.P256(), verify.ES384: elliptic.P384(), verify.ES512: elliptic.P521(),
+	} {
 		size := (curve.Params().BitSize + 7) / 8
 		token := validToken(t, alg)
 		signed := token[:strings.LastIndex(token, ".")]
@@ -96,7 +98,8 @@ func TestOtherSpellingOfECDSAIsStillRevoked(t *testing.T) {
 	require.NotEqual(t, token, other, "nothing changed")
 	got, err := validateToken(other, key(verify.ES256))
 	require.NoError(t, err, "n−s")
-	assert.True(t, verify.CoversToken(verify.Revocation{Seq: 42, Kind: verify.KindToken, Target: "n1-b2-3"}, &got.Claims), "the other spelling escapes its revocation")
+	assert.True(t, verify.CoversToken(verify.Revocation{Seq: 42, Kind: verify.KindToken, Target: "n1-b2-3"}, &got.Claims),
+		"the other spelling escapes its revocation")
 }
 
 // TestKeyConfusion checks that a key verifies only its own algorithm.
@@ -109,7 +112,9 @@ func TestKeyConfusion(t *testing.T) {
 		}
 	}
 	// A header that claims the key's algorithm over another's signature.
-	for _, pair := range [][2]string{{verify.RS256, verify.PS256}, {verify.PS256, verify.RS256}, {verify.ES384, verify.ES256}, {verify.EdDSA, verify.ES256}} {
+	for _, pair := range [][2]string{
+		{verify.RS256, verify.PS256}, {verify.PS256, verify.RS256}, {verify.ES384, verify.ES256}, {verify.EdDSA, verify.ES256},
+	} {
 		if _, err := validateToken(mint(t, pair[0], header(pair[1]), testPayload), key(pair[1])); !errors.Is(err, verify.ErrSignature) {
 			t.Errorf("%s signature under a header of %s: %v", pair[0], pair[1], err)
 		}

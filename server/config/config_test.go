@@ -41,8 +41,10 @@ func TestPrecedence(t *testing.T) {
 	t.Parallel()
 	file := write(t, "log_level: warn\nraft:\n  heartbeat_timeout: 3s\n  election_timeout: 4\nlimits: {body: 1MiB}\noutbound_allow:\n  - 10.0.0.0/8\n  - fd00::/8\n")
 	c, settings, err := config.Load(config.Sources{
-		File:  file,
-		Env:   env(map[string]string{"KEYRAFT_LOG_LEVEL": "error", "KEYRAFT_RAFT_HEARTBEAT_TIMEOUT": "2s", "KEYRAFT_NODE_ID": "", "KEYRAFT_DEV": "true"}),
+		File: file,
+		Env: env(map[string]string{
+			"KEYRAFT_LOG_LEVEL": "error", "KEYRAFT_RAFT_HEARTBEAT_TIMEOUT": "2s", "KEYRAFT_NODE_ID": "", "KEYRAFT_DEV": "true",
+		}),
 		Flags: map[string]string{"log-level": "debug"},
 	})
 	require.NoError(t, err)
@@ -86,7 +88,8 @@ func TestDependentDefaults(t *testing.T) {
 	}{
 		{"TLS moves the API to 9443", map[string]string{"dev": "true", "dev-tls": "true"}, "api_addr", "127.0.0.1:9443"},
 		{"a certificate does too", map[string]string{"tls-cert-file": "c.pem", "tls-key-file": "k.pem"}, "api_addr", "127.0.0.1:9443"},
-		{"an address that was given stays", map[string]string{"dev": "true", "dev-tls": "true", "api-addr": "127.0.0.1:1"}, "api_addr", "127.0.0.1:1"},
+		{"an address that was given stays", map[string]string{"dev": "true", "dev-tls": "true", "api-addr": "127.0.0.1:1"},
+			"api_addr", "127.0.0.1:1"},
 		{"the address for others follows", map[string]string{"dev": "true", "api-addr": "127.0.0.1:1"}, "api_advertise_addr", "127.0.0.1:1"},
 		{"without dev the node port is fixed", nil, "cluster_addr", "127.0.0.1:9764"},
 		{"gateways gossip on the host of the nodes' gossip", map[string]string{"gossip-addr": "127.0.0.2:7"}, "gateway_gossip_addr", "127.0.0.2:0"},
@@ -167,7 +170,8 @@ func TestOtherSources(t *testing.T) {
 		{"a rule names the flag", config.Sources{Flags: map[string]string{"issuer": "https://x/"}}, `flag --issuer: issuer: "https://x/" ends with a slash; remove the slash: clients compare issuers byte by byte`},
 		{"an empty item in a list", config.Sources{Flags: map[string]string{"outbound-allow": "10.0.0.0/8,,"}}, `has an empty item at position 2`},
 		{"a file that is not there", config.Sources{File: "no-such-file.yaml"}, `no-such-file.yaml: can't be read: no such file or directory; name an existing file`},
-		{"further mistakes are named", config.Sources{Flags: map[string]string{"log-format": "xml", "log-level": "loud"}}, `(also wrong: log_level; 'keyraft config check' lists all errors)`},
+		{"further mistakes are named", config.Sources{Flags: map[string]string{"log-format": "xml", "log-level": "loud"}},
+			`(also wrong: log_level; 'keyraft config check' lists all errors)`},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -219,10 +223,12 @@ func TestServerRules(t *testing.T) {
 		{"a network that is none", map[string]string{"outbound-allow": "10.0.0.1"}, "outbound_allow"},
 		{"a proxy that is no network", map[string]string{"proxy-trusted": "proxy.example"}, "proxy.trusted"},
 		{"certificates named by nobody", map[string]string{"proxy-client-cert-header": "Client-Cert"}, "proxy.trusted"},
-		{"a header with an underscore", map[string]string{"proxy-trusted": "10.0.0.1/32", "proxy-client-cert-header": "client_cert"}, "proxy.client_cert_header"},
+		{"a header with an underscore", map[string]string{"proxy-trusted": "10.0.0.1/32", "proxy-client-cert-header": "client_cert"},
+			"proxy.client_cert_header"},
 		{"certificates from a proxy", map[string]string{"proxy-trusted": "10.0.0.1/32", "proxy-client-cert-header": "Client-Cert"}, ""},
 		{"client certificates without TLS", map[string]string{"tls-client-ca-file": "a"}, "tls.cert_file"},
-		{"client CAs behind a proxy", map[string]string{"tls-client-ca-file": "a", "proxy-trusted": "10.0.0.0/8", "proxy-client-cert-header": "Client-Cert"}, ""},
+		{"client CAs behind a proxy",
+			map[string]string{"tls-client-ca-file": "a", "proxy-trusted": "10.0.0.0/8", "proxy-client-cert-header": "Client-Cert"}, ""},
 		{"client certificates", map[string]string{"tls-cert-file": "a", "tls-key-file": "b", "tls-request-client-cert": "true"}, ""},
 		{"an empty data folder", map[string]string{"data-dir": ""}, "data_dir"},
 	}
@@ -286,7 +292,9 @@ func TestSecretsAreHidden(t *testing.T) {
 	require.NoError(t, err)
 	var logged strings.Builder
 	slog.New(slog.NewTextHandler(&logged, nil)).Info("config", "token", c.JoinToken, "all", c)
-	for _, shown := range []string{fmt.Sprintf("%v %+v %#v %s %q", c, c, c, c.JoinToken, c.JoinToken), string(encoded), logged.String(), fmt.Sprint(settings)} {
+	for _, shown := range []string{
+		fmt.Sprintf("%v %+v %#v %s %q", c, c, c, c.JoinToken, c.JoinToken), string(encoded), logged.String(), fmt.Sprint(settings),
+	} {
 		assert.NotContains(t, shown, secret)
 	}
 	_, _, err = config.Load(config.Sources{File: write(t, "join_token: ["+secret+"]\n")})
@@ -307,7 +315,9 @@ func TestExamplesLoad(t *testing.T) {
 	_, got, err := config.Load(config.Sources{File: write(t, uncomment(config.ServerExample()))})
 	require.NoError(t, err)
 	set := []string{"data_dir", "node_id", "issuer", "bootstrap"}
-	dependent := []string{"gateway_gossip_addr", "api_advertise_addr", "cluster_advertise_addr", "gossip_advertise_addr", "gateway_gossip_advertise_addr"}
+	dependent := []string{
+		"gateway_gossip_addr", "api_advertise_addr", "cluster_advertise_addr", "gossip_advertise_addr", "gateway_gossip_advertise_addr",
+	}
 	for i, st := range got {
 		assert.Equal(t, config.FromFile, st.Origin, "%s is not in the example", st.Key)
 		if !slices.Contains(set, st.Key) && !slices.Contains(dependent, st.Key) && st.Value != want[i].Value {
@@ -367,7 +377,9 @@ func TestWarnings(t *testing.T) {
 	require.Len(t, got, 2)
 	assert.Contains(t, got[0], "plain HTTP")
 	assert.Contains(t, got[1], "sealing key")
-	old, _, err := config.Load(config.Sources{Flags: map[string]string{"dev": "true", "ntlm-helper": "/usr/bin/ntlm_auth", "ntlm-domain": "CORP"}})
+	old, _, err := config.Load(config.Sources{
+		Flags: map[string]string{"dev": "true", "ntlm-helper": "/usr/bin/ntlm_auth", "ntlm-domain": "CORP"},
+	})
 	require.NoError(t, err, "NTLM warns")
 	require.Len(t, old.Warnings(), 1, "NTLM warns")
 	assert.Contains(t, old.Warnings()[0], "Kerberos", "NTLM warns")
@@ -378,7 +390,9 @@ func TestWarnings(t *testing.T) {
 
 func TestUnknownEnv(t *testing.T) {
 	t.Parallel()
-	got := config.UnknownEnv([]string{"KEYRAFT_LOG_FROMAT=json", "KEYRAFT_TOKEN=secret", "PATH=/bin", "KEYRAFT_GATEWAY_NODES=x", "KEYRAFT_API_ADDR=y"})
+	got := config.UnknownEnv([]string{
+		"KEYRAFT_LOG_FROMAT=json", "KEYRAFT_TOKEN=secret", "PATH=/bin", "KEYRAFT_GATEWAY_NODES=x", "KEYRAFT_API_ADDR=y",
+	})
 	require.Len(t, got, 1)
 	assert.Equal(t, "environment KEYRAFT_LOG_FROMAT is not a setting; did you mean KEYRAFT_LOG_FORMAT?", got[0])
 }
@@ -401,8 +415,10 @@ func TestUnits(t *testing.T) {
 		want config.Bytes
 		bad  bool
 	}{
-		{text: "0"}, {text: "12", want: 12}, {text: "64KiB", want: 64 << 10}, {text: "64 kib", want: 64 << 10}, {text: "1GB", want: 1e9}, {text: "8TiB", want: 8 << 40},
-		{text: "-1", bad: true}, {text: "", bad: true}, {text: "KiB", bad: true}, {text: "9223372036854775807KiB", bad: true}, {text: "1 Ki", bad: true}, {text: "0x10", bad: true},
+		{text: "0"}, {text: "12", want: 12}, {text: "64KiB", want: 64 << 10}, {text: "64 kib", want: 64 << 10},
+		{text: "1GB", want: 1e9}, {text: "8TiB", want: 8 << 40},
+		{text: "-1", bad: true}, {text: "", bad: true}, {text: "KiB", bad: true},
+		{text: "9223372036854775807KiB", bad: true}, {text: "1 Ki", bad: true}, {text: "0x10", bad: true},
 	} {
 		got, err := config.ParseBytes(tt.text)
 		assert.Equal(t, tt.bad, err != nil, "%q %v", tt.text, err)
@@ -414,7 +430,8 @@ func TestUnits(t *testing.T) {
 		bad  bool
 	}{
 		{text: "5", want: 5 * time.Second}, {text: "10m", want: 10 * time.Minute}, {text: "1h30m", want: 90 * time.Minute},
-		{text: "-5", bad: true}, {text: "-5s", bad: true}, {text: "", bad: true}, {text: "9223372036854775807", bad: true}, {text: "1d", bad: true},
+		{text: "-5", bad: true}, {text: "-5s", bad: true}, {text: "", bad: true}, {text: "9223372036854775807", bad: true},
+		{text: "1d", bad: true},
 	} {
 		got, err := config.ParseDuration(tt.text)
 		assert.Equal(t, tt.bad, err != nil, "%q %v", tt.text, err)

@@ -14,7 +14,8 @@ import (
 func FuzzYAML(f *testing.F) {
 	for _, seed := range []string{
 		ServerExample(), GatewayExample(), "", "#", "---\n", "null", "a: b\n", "dev: true\ndev: true\n", "raft: {a: [b, {c: d}]}",
-		"a: &a [*a]\n", "<<: {dev: true}\n", "? [a]\n: b\n", "join_token: {a: b}\n", "- - -\n", "\xff\xfe", "a: !!float x\n", "dev: yes\n--- \ndev: no\n",
+		"a: &a [*a]\n", "<<: {dev: true}\n", "? [a]\n: b\n", "join_token: {a: b}\n", "- - -\n", "\xff\xfe",
+		"a: !!float x\n", "dev: yes\n--- \ndev: no\n",
 		"outbound_allow: [a, ~]\n", "staleness_bound: 1e9\n", "\"\\x00\": 1\n",
 	} {
 		f.Add([]byte(seed))

@@ -6,7 +6,8 @@ import (
 	"github.com/keyraft/keyraft/server/config"
 )
 
-// TestIssuerIsNormalizedOrRefused checks that a node starts only with an issuer that browsers can use. An empty result means that the issuer is refused.
+// TestIssuerIsNormalizedOrRefused checks that a node starts only with an issuer that browsers can use. An empty
+// result means that the issuer is refused.
 func TestIssuerIsNormalizedOrRefused(t *testing.T) {
 	for given, want := range map[string]string{
 		"https://login.example.com:443":           "https://login.example.com",

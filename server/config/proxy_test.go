@@ -19,7 +19,9 @@ func TestProxySettings(t *testing.T) {
 		{":8080", "a=http://a,http://b", "item 2 names no API"},
 		{":8080", "a=http://a,a=http://b", "item 2 names the same API"},
 	} {
-		_, _, err := LoadGateway(Sources{Flags: map[string]string{"nodes": "http://n:1", "credential-file": "c", "proxy-listen": tt.listen, "upstream": tt.upstream}})
+		_, _, err := LoadGateway(Sources{
+			Flags: map[string]string{"nodes": "http://n:1", "credential-file": "c", "proxy-listen": tt.listen, "upstream": tt.upstream},
+		})
 		if (err == nil) != (tt.want == "") || err != nil && (!strings.Contains(err.Error(), tt.want) || strings.Contains(err.Error(), "hidden")) {
 			t.Errorf("%+v: %v", tt, err)
 		}

@@ -16,7 +16,10 @@ func TestAChallengeIsOneHeader(t *testing.T) {
 	t.Parallel()
 	for _, r := range []*gateway.Refusal{
 		{Reason: gateway.InsufficientScope, Status: 403, Code: "insufficient_scope", Scope: `a" , error="x`, Message: `say "please" \ now`},
-		{Reason: gateway.InsufficientScope, Status: 403, Code: "insufficient_scope", Scope: "a\r\nSet-Cookie: x=y", Message: "b\nc\x00d\x7f\u00e9"},
+		{
+			Reason: gateway.InsufficientScope, Status: 403, Code: "insufficient_scope", Scope: "a\r\nSet-Cookie: x=y",
+			Message: "b\nc\x00d\x7f\u00e9",
+		},
 		{Reason: gateway.Bound, Status: 401, Code: `in"valid`, Scheme: "DPoP", Message: "\\"},
 	} {
 		c := r.Challenge()

@@ -25,14 +25,16 @@ func TestWhatTheProxyTellsOfAProof(t *testing.T) {
 		url     string
 	}{
 		{"the whole URL", []string{"X-Forwarded-Uri: https://api.example/a?b"}, "https://api.example/a?b"},
-		{"in parts", []string{"X-Forwarded-Uri: /a?b", "X-Forwarded-Proto: https", "X-Forwarded-Host: api.example:8443"}, "https://api.example:8443/a?b"},
+		{"in parts", []string{"X-Forwarded-Uri: /a?b", "X-Forwarded-Proto: https", "X-Forwarded-Host: api.example:8443"},
+			"https://api.example:8443/a?b"},
 		{"a path alone stays one, which no proof names", []string{"X-Forwarded-Uri: /a"}, "/a"},
 		{"without the host", []string{"X-Forwarded-Uri: /a", "X-Forwarded-Proto: https"}, "/a"},
 		{"nothing", nil, ""},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			f.sendRaw(t, get("/validate", append(tt.headers, "Authorization: DPoP good", "DPoP: a.b.c", "X-Forwarded-Method: PUT", "Client-Cert: :AAAA:")...))
+			f.sendRaw(t, get("/validate", append(tt.headers, "Authorization: DPoP good", "DPoP: a.b.c",
+				"X-Forwarded-Method: PUT", "Client-Cert: :AAAA:")...))
 			f.mu.Lock()
 			defer f.mu.Unlock()
 			got := f.requests[len(f.requests)-1]

@@ -79,7 +79,8 @@ func TestAHostCannotHideThePath(t *testing.T) {
 	t.Parallel()
 	f := start(t)
 	for _, host := range []string{"a/health?", "a?", "a#", `a\`} {
-		resp, _ := f.sendRaw(t, get("/validate", "Authorization: Bearer good", "X-Forwarded-Proto: https", "X-Forwarded-Host: "+host, "X-Forwarded-Uri: /admin"))
+		resp, _ := f.sendRaw(t, get("/validate", "Authorization: Bearer good",
+			"X-Forwarded-Proto: https", "X-Forwarded-Host: "+host, "X-Forwarded-Uri: /admin"))
 		assert.Equal(t, "bad_request", resp.Header.Get("X-Keyraft-Reason"), "%q: %d", host, resp.StatusCode)
 	}
 }
@@ -87,7 +88,9 @@ func TestAHostCannotHideThePath(t *testing.T) {
 // TestAnOutageIs503 checks that a client is told to try again if the gateway cannot decide.
 func TestAnOutageIs503(t *testing.T) {
 	t.Parallel()
-	g, err := gateway.New(gateway.Config{Nodes: []string{"http://127.0.0.1:1"}, Credential: func(context.Context) (string, error) { return "x", nil }})
+	g, err := gateway.New(gateway.Config{
+		Nodes: []string{"http://127.0.0.1:1"}, Credential: func(context.Context) (string, error) { return "x", nil },
+	})
 	require.NoError(t, err)
 	f := startWith(t, &testServer{}, g.Validate, g.Status)
 	for _, raw := range []string{get("/validate", "Authorization: Bearer x"), get("/validate?api=orders")} {
@@ -117,7 +120,8 @@ func TestPreflights(t *testing.T) {
 			assert.Equal(t, want && !check, f.lastRequest().Preflight, "with CheckPreflights %v, %q is a preflight", check, raw)
 		}
 		resp, _ := f.sendRaw(t, get("/validate", "Authorization: Bearer bad", origin))
-		readable := resp.Header.Get("Access-Control-Allow-Origin") == "*" && strings.Contains(resp.Header.Get("Access-Control-Expose-Headers"), "WWW-Authenticate")
+		readable := resp.Header.Get("Access-Control-Allow-Origin") == "*" &&
+			strings.Contains(resp.Header.Get("Access-Control-Expose-Headers"), "WWW-Authenticate")
 		if readable == check {
 			t.Errorf("with CheckPreflights %v the refusal has %v", check, resp.Header)
 		}
@@ -147,7 +151,8 @@ func TestExtAuthzByHTTP(t *testing.T) {
 		"HEAD /validate/readyz?verbose=1": "/readyz?verbose=1",
 	} {
 		method, _, _ := strings.Cut(line, " ")
-		status, subject := send(line, "good", "X-Keyraft-Api: orders", "X-Forwarded-Proto: http", "X-Forwarded-Method: OPTIONS", "X-Forwarded-Uri: /open", "X-Forwarded-Host: other")
+		status, subject := send(line, "good", "X-Keyraft-Api: orders", "X-Forwarded-Proto: http",
+			"X-Forwarded-Method: OPTIONS", "X-Forwarded-Uri: /open", "X-Forwarded-Host: other")
 		asked := gateway.Request{Scheme: "Bearer", Token: "good", API: "orders", Method: method, URL: "http://api.example:8443" + want}
 		got := f.lastRequest()
 		assert.Equal(t, 200, status, line)
@@ -192,7 +197,9 @@ func TestExtAuthzByGRPC(t *testing.T) {
 	}
 
 	resp := check(withToken("good"), map[string]string{"api": "orders", "tenant": "acme"})
-	want := gateway.Request{Scheme: "Bearer", Token: "good", API: "orders", Tenant: "acme", Method: "DELETE", URL: "https://api.example/orders/5?x=1"}
+	want := gateway.Request{
+		Scheme: "Bearer", Token: "good", API: "orders", Tenant: "acme", Method: "DELETE", URL: "https://api.example/orders/5?x=1",
+	}
 	got := f.lastRequest()
 	assert.Equal(t, want, got)
 	ok := resp.GetOkResponse()
@@ -202,7 +209,9 @@ func TestExtAuthzByGRPC(t *testing.T) {
 	check(withToken("good"), nil)
 	api := f.lastRequest().API
 	assert.Empty(t, api, "the client has named the API %q", api)
-	raw := &authv3.AttributeContext_HttpRequest{HeaderMap: &corev3.HeaderMap{Headers: []*corev3.HeaderValue{{Key: "authorization", RawValue: []byte("Bearer good")}}}}
+	raw := &authv3.AttributeContext_HttpRequest{
+		HeaderMap: &corev3.HeaderMap{Headers: []*corev3.HeaderValue{{Key: "authorization", RawValue: []byte("Bearer good")}}},
+	}
 	resp = check(raw, nil)
 	assert.NotNil(t, resp.GetOkResponse(), "raw headers")
 	for _, tt := range []struct {

@@ -51,7 +51,9 @@ func start(t *testing.T) *testServer {
 	})
 }
 
-func startWith(t *testing.T, f *testServer, validate func(context.Context, gateway.Request) (*gateway.Identity, error), status func() gateway.Status) *testServer {
+func startWith(
+	t *testing.T, f *testServer, validate func(context.Context, gateway.Request) (*gateway.Identity, error), status func() gateway.Status,
+) *testServer {
 	t.Helper()
 	if validate == nil {
 		validate = f.validate
@@ -62,7 +64,9 @@ func startWith(t *testing.T, f *testServer, validate func(context.Context, gatew
 	f.ln = fasthttputil.NewInmemoryListener()
 	further := prometheus.NewGauge(prometheus.GaugeOpts{Name: "further_series", Help: "One that the program adds."})
 	further.Set(1)
-	s, err := forwardauth.New(forwardauth.Config{Validate: validate, Status: status, ClientCertHeader: f.header, TenantHeader: f.tenant, Collectors: []prometheus.Collector{further}})
+	s, err := forwardauth.New(forwardauth.Config{
+		Validate: validate, Status: status, ClientCertHeader: f.header, TenantHeader: f.tenant, Collectors: []prometheus.Collector{further},
+	})
 	require.NoError(t, err)
 	done := make(chan error, 1)
 	go func() { done <- s.Serve(f.ln) }()
@@ -171,7 +175,9 @@ func TestValidate(t *testing.T) {
 			assert.Empty(t, body)
 			h := resp.Header
 			assert.Equal(t, tt.reason, h.Get("X-Keyraft-Reason"))
-			for _, name := range []string{"X-Keyraft-Subject", "X-Keyraft-Client", "X-Keyraft-Scope", "X-Keyraft-Issuer", "X-Keyraft-Principal", "X-Keyraft-Actors"} {
+			for _, name := range []string{
+				"X-Keyraft-Subject", "X-Keyraft-Client", "X-Keyraft-Scope", "X-Keyraft-Issuer", "X-Keyraft-Principal", "X-Keyraft-Actors",
+			} {
 				assert.Len(t, h.Values(name), 1, name)
 			}
 			assert.Equal(t, tt.subject, h.Get("X-Keyraft-Subject"))
@@ -191,7 +197,8 @@ func TestValidate(t *testing.T) {
 func TestWhatIsAsked(t *testing.T) {
 	t.Parallel()
 	f := start(t)
-	f.sendRaw(t, get("/validate", "Authorization: dpop  good", "DPoP: proof", "X-Keyraft-Api: orders", "X-Forwarded-Method: PUT", "X-Forwarded-Uri: /a/..%2fb?x=1#y"))
+	f.sendRaw(t, get("/validate", "Authorization: dpop  good", "DPoP: proof", "X-Keyraft-Api: orders",
+		"X-Forwarded-Method: PUT", "X-Forwarded-Uri: /a/..%2fb?x=1#y"))
 	want := gateway.Request{Scheme: "dpop", Token: "good", API: "orders", Method: "PUT", URL: "/a/..%2fb?x=1#y", DPoP: "proof"}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -329,7 +336,9 @@ func TestNewNeedsAGateway(t *testing.T) {
 // TestShutdownBeforeServe checks that a listener that starts after Shutdown does not keep the gateway running.
 func TestShutdownBeforeServe(t *testing.T) {
 	t.Parallel()
-	s, err := forwardauth.New(forwardauth.Config{Validate: (&testServer{}).validate, Status: func() gateway.Status { return gateway.Status{} }})
+	s, err := forwardauth.New(forwardauth.Config{
+		Validate: (&testServer{}).validate, Status: func() gateway.Status { return gateway.Status{} },
+	})
 	require.NoError(t, err)
 	require.NoError(t, s.Shutdown(t.Context()))
 	err = errors.Join(s.Serve(fasthttputil.NewInmemoryListener()), s.ServeExtAuthz(fasthttputil.NewInmemoryListener()))

@@ -86,7 +86,8 @@ func TestTheRuleHangsOnWhatChanges(t *testing.T) {
 	apis := authz.WithPrincipal(t.Context(), authz.Principal{Power: authz.APIs, Tenant: "default"})
 	err := authz.Check(apis, n.FSM.View, &command.PutAPI{Api: &state.API{Tenant: "default", Name: "orders"}})
 	assert.NoError(t, err, "an API")
-	assert.Error(t, authz.Check(apis, n.FSM.View, &command.PutScope{Scope: changedScope, Expect: scope.GetGeneration()}), "who manages APIs changes a scope")
+	assert.Error(t, authz.Check(apis, n.FSM.View, &command.PutScope{Scope: changedScope, Expect: scope.GetGeneration()}),
+		"who manages APIs changes a scope")
 
 	for name, tt := range map[string]struct {
 		command command.Command
@@ -103,27 +104,37 @@ func TestTheRuleHangsOnWhatChanges(t *testing.T) {
 		"an account disabled":       {changedUser(func(u *state.User) { u.Disabled = true }), true},
 		"no second factor any more": {&command.DeleteCredential{Tenant: "default", User: "u1", Id: "c"}, true},
 		"a user without rights":     {&command.PutUser{User: &state.User{Tenant: "default", Id: "u2", Username: "bob", Key: "bob"}}, false},
-		"a user with a role":        {&command.PutUser{User: &state.User{Tenant: "default", Id: "u2", Username: "bob", Key: "bob", Roles: []string{"clerk"}}}, true},
-		"a user with a password":    {&command.PutUser{User: &state.User{Tenant: "default", Id: "u2", Username: "bob", Key: "bob", Password: "$argon2id$"}}, true},
-		"a group's role":            {&command.PutGroup{Group: changedGroup, Expect: group.GetGeneration()}, true},
-		"a scope for everybody":     {&command.PutScope{Scope: changedScope, Expect: scope.GetGeneration()}, true},
-		"a scope deleted":           {&command.DeleteScope{Tenant: "default", Name: "pay"}, true},
-		"a client's name":           {changedClient(func(c *state.Client) { c.Name = "Web" }), false},
-		"a client's redirect URI":   {changedClient(func(c *state.Client) { c.RedirectUris = []string{"https://evil.example/cb"} }), true},
-		"a client's secret":         {changedClient(func(c *state.Client) { c.Secrets = []*state.SecretHash{{Id: "2"}} }), true},
-		"a client's scopes":         {changedClient(func(c *state.Client) { c.Scopes = append(c.Scopes, "keyraft:admin") }), true},
-		"a client's consent page":   {changedClient(func(c *state.Client) { c.SkipConsent = true }), true},
-		"a new client":              {&command.PutClient{Client: &state.Client{Tenant: "default", Id: "new"}}, true},
-		"a developer's new client":  {&command.PutClient{Client: &state.Client{Tenant: "default", Id: "new", Application: "a1"}}, false},
-		"that with an admin scope":  {&command.PutClient{Client: &state.Client{Tenant: "default", Id: "new", Application: "a1", Scopes: []string{"keyraft:admin"}}}, true},
-		"that with introspection":   {&command.PutClient{Client: &state.Client{Tenant: "default", Id: "new", Application: "a1", IntrospectAny: true}}, true},
-		"that with impersonation":   {&command.PutClient{Client: &state.Client{Tenant: "default", Id: "new", Application: "a1", ExchangeImpersonation: true}}, true},
-		"an identity provider":      {&command.PutIdentityProvider{Provider: &state.IdentityProvider{Tenant: "default", Name: "corp"}}, true},
-		"a key manager":             {&command.PutKeyManager{KeyManager: &state.KeyManager{Tenant: "default", Name: "corp", Type: "oidc"}}, true},
-		"the name of a tenant":      {changedTenant(func(t *state.Tenant) { t.DisplayName = "Us" }), false},
-		"a setting of security":     {changedTenant(func(t *state.Tenant) { t.Settings.ScopePatterns = []string{".*"} }), true},
-		"a SAML key":                {&command.PutClusterKey{Key: &state.ClusterKey{Name: "saml/default"}}, true},
-		"a revocation":              {&command.Revoke{Tenant: "default", TargetKind: "client", Target: "web"}, false},
+		"a user with a role": {&command.PutUser{
+			User: &state.User{Tenant: "default", Id: "u2", Username: "bob", Key: "bob", Roles: []string{"clerk"}},
+		}, true},
+		"a user with a password": {&command.PutUser{
+			User: &state.User{Tenant: "default", Id: "u2", Username: "bob", Key: "bob", Password: "$argon2id$"},
+		}, true},
+		"a group's role":           {&command.PutGroup{Group: changedGroup, Expect: group.GetGeneration()}, true},
+		"a scope for everybody":    {&command.PutScope{Scope: changedScope, Expect: scope.GetGeneration()}, true},
+		"a scope deleted":          {&command.DeleteScope{Tenant: "default", Name: "pay"}, true},
+		"a client's name":          {changedClient(func(c *state.Client) { c.Name = "Web" }), false},
+		"a client's redirect URI":  {changedClient(func(c *state.Client) { c.RedirectUris = []string{"https://evil.example/cb"} }), true},
+		"a client's secret":        {changedClient(func(c *state.Client) { c.Secrets = []*state.SecretHash{{Id: "2"}} }), true},
+		"a client's scopes":        {changedClient(func(c *state.Client) { c.Scopes = append(c.Scopes, "keyraft:admin") }), true},
+		"a client's consent page":  {changedClient(func(c *state.Client) { c.SkipConsent = true }), true},
+		"a new client":             {&command.PutClient{Client: &state.Client{Tenant: "default", Id: "new"}}, true},
+		"a developer's new client": {&command.PutClient{Client: &state.Client{Tenant: "default", Id: "new", Application: "a1"}}, false},
+		"that with an admin scope": {&command.PutClient{
+			Client: &state.Client{Tenant: "default", Id: "new", Application: "a1", Scopes: []string{"keyraft:admin"}},
+		}, true},
+		"that with introspection": {&command.PutClient{
+			Client: &state.Client{Tenant: "default", Id: "new", Application: "a1", IntrospectAny: true},
+		}, true},
+		"that with impersonation": {&command.PutClient{
+			Client: &state.Client{Tenant: "default", Id: "new", Application: "a1", ExchangeImpersonation: true},
+		}, true},
+		"an identity provider":  {&command.PutIdentityProvider{Provider: &state.IdentityProvider{Tenant: "default", Name: "corp"}}, true},
+		"a key manager":         {&command.PutKeyManager{KeyManager: &state.KeyManager{Tenant: "default", Name: "corp", Type: "oidc"}}, true},
+		"the name of a tenant":  {changedTenant(func(t *state.Tenant) { t.DisplayName = "Us" }), false},
+		"a setting of security": {changedTenant(func(t *state.Tenant) { t.Settings.ScopePatterns = []string{".*"} }), true},
+		"a SAML key":            {&command.PutClusterKey{Key: &state.ClusterKey{Name: "saml/default"}}, true},
+		"a revocation":          {&command.Revoke{Tenant: "default", TargetKind: "client", Target: "web"}, false},
 	} {
 		err := authz.Check(authz.WithPrincipal(t.Context(), old), n.FSM.View, tt.command)
 		if refused := errors.Is(err, oauth.InsufficientUserAuthentication); refused != tt.login || !refused && err != nil {
@@ -143,10 +154,13 @@ func TestTheRuleHangsOnWhatChanges(t *testing.T) {
 		"a gateway":                    &command.PutGateway{Gateway: &state.Gateway{Id: "g"}},
 		"another tenant's role":        &command.PutRole{Role: &state.Role{Tenant: "acme", Name: "clerk"}},
 		"another tenant's tokens":      &command.Revoke{Tenant: "acme", TargetKind: "client", Target: "web"},
-		"a global key manager":         &command.PutKeyManager{KeyManager: &state.KeyManager{Tenant: "default", Name: "corp", Type: "oidc", Global: true}},
-		"a share nobody accepted": &command.PutApplication{Application: &state.Application{Tenant: "default", Id: "a1", Shares: []*state.ApplicationShare{
-			{Tenant: "acme", State: state.ShareActive},
-		}}},
+		"a global key manager": &command.PutKeyManager{
+			KeyManager: &state.KeyManager{Tenant: "default", Name: "corp", Type: "oidc", Global: true},
+		},
+		"a share nobody accepted": &command.PutApplication{Application: &state.Application{Tenant: "default",
+			Id: "a1", Shares: []*state.ApplicationShare{
+				{Tenant: "acme", State: state.ShareActive},
+			}}},
 	} {
 		err := authz.Check(authz.WithPrincipal(t.Context(), recent), n.FSM.View, c)
 		assert.Error(t, err, "%s: an administrator of one tenant may change it", name)

@@ -57,15 +57,27 @@ func TestIndirectWaysToPower(t *testing.T) {
 		"another owner of an application": {changedApp(func(a *state.Application) { a.Owner = "u2" }), true},
 		"a group that shares it":          {changedApp(func(a *state.Application) { a.Groups = []string{"staff"} }), true},
 		"its description":                 {changedApp(func(a *state.Application) { a.Description = "Sells" }), false},
-		"a new application of a group":    {&command.PutApplication{Application: &state.Application{Tenant: tenantID, Id: "a2", Groups: []string{"staff"}}}, false},
-		"an approved client of it":        {&command.PutClient{Client: &state.Client{Tenant: tenantID, Id: "c1", Application: "a1", Vetting: approved, GrantTypes: []string{"authorization_code"}}}, true},
-		"one with a scope":                {&command.PutClient{Client: &state.Client{Tenant: tenantID, Id: "c1", Application: "a1", Vetting: approved, Scopes: []string{"pay"}}}, true},
-		"one that asks for itself":        {&command.PutClient{Client: &state.Client{Tenant: tenantID, Id: "c1", Application: "a1", Vetting: approved, GrantTypes: []string{"client_credentials"}}}, false},
-		"a mapped key for developers":     {&command.PutApplicationKey{Key: &state.ApplicationKey{Tenant: tenantID, Application: "a1", Id: "k1", Mapped: true, Managed: true}}, true},
-		"a mapped key":                    {&command.PutApplicationKey{Key: &state.ApplicationKey{Tenant: tenantID, Application: "a1", Id: "k1", Mapped: true}}, false},
-		"which directory comes first":     {changedStore(func(s *state.UserStore) { s.Order = -1 }), true},
-		"the name of a directory":         {changedStore(func(s *state.UserStore) { s.DisplayName = "Corp" }), false},
-		"the audience of all tokens":      {&command.PutTenant{Tenant: audience, Expect: tenant.GetGeneration()}, true},
+		"a new application of a group": {&command.PutApplication{
+			Application: &state.Application{Tenant: tenantID, Id: "a2", Groups: []string{"staff"}},
+		}, false},
+		"an approved client of it": {&command.PutClient{
+			Client: &state.Client{Tenant: tenantID, Id: "c1", Application: "a1", Vetting: approved, GrantTypes: []string{"authorization_code"}},
+		}, true},
+		"one with a scope": {&command.PutClient{
+			Client: &state.Client{Tenant: tenantID, Id: "c1", Application: "a1", Vetting: approved, Scopes: []string{"pay"}},
+		}, true},
+		"one that asks for itself": {&command.PutClient{
+			Client: &state.Client{Tenant: tenantID, Id: "c1", Application: "a1", Vetting: approved, GrantTypes: []string{"client_credentials"}},
+		}, false},
+		"a mapped key for developers": {&command.PutApplicationKey{
+			Key: &state.ApplicationKey{Tenant: tenantID, Application: "a1", Id: "k1", Mapped: true, Managed: true},
+		}, true},
+		"a mapped key": {&command.PutApplicationKey{
+			Key: &state.ApplicationKey{Tenant: tenantID, Application: "a1", Id: "k1", Mapped: true},
+		}, false},
+		"which directory comes first": {changedStore(func(s *state.UserStore) { s.Order = -1 }), true},
+		"the name of a directory":     {changedStore(func(s *state.UserStore) { s.DisplayName = "Corp" }), false},
+		"the audience of all tokens":  {&command.PutTenant{Tenant: audience, Expect: tenant.GetGeneration()}, true},
 		// Callers choose the generation by If-Match, and can guess the next one.
 		"a role, once a change under way is done": {&command.PutUser{User: withRole, Expect: user.GetGeneration() + 100}, true},
 		"a scope": {&command.PutScope{Scope: &state.Scope{Tenant: tenantID, Name: "pay"}}, false},

@@ -48,7 +48,8 @@ func TestSecretsStayWithTheirDestination(t *testing.T) {
 	old, err := boxes.Seal(v, "bind password", []byte("wrench"))
 	require.NoError(t, err)
 	opened("bind password", both, old, nil)
-	if _, err := secrets.Rebind(v, "bind password", both, destination.Set{"ldaps://thief.example:636"}, old); !errors.Is(err, destination.ErrMoved) {
+	if _, err := secrets.Rebind(v, "bind password", both, destination.Set{"ldaps://thief.example:636"},
+		old); !errors.Is(err, destination.ErrMoved) {
 		t.Errorf("an old value for another server: %v", err)
 	}
 	if isBound, err := secrets.IsBound(v, "bind password", old); isBound || err != nil {

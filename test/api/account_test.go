@@ -181,7 +181,9 @@ func TestStepUp(t *testing.T) {
 	theirSecret := totpSecret(t, theirs)
 	p = s.SubmitTo(t, p, "/factor/setup", "code", "x")
 	assert.Equal(t, secret, totpSecret(t, p), "a wrong first code makes another secret")
-	up := idTokenClaims(t, s.redeem(200, callbackParams(t, passRecoveryCodes(t, s.Browser, s.SubmitTo(t, p, "/factor/setup", "code", testfactor.CodeAt(t, secret, time.Now())))).Get("code")))
+	up := idTokenClaims(t, s.redeem(200,
+		callbackParams(t, passRecoveryCodes(t, s.Browser,
+			s.SubmitTo(t, p, "/factor/setup", "code", testfactor.CodeAt(t, secret, time.Now())))).Get("code")))
 	if fmt.Sprint(up["amr"]) != "[pwd otp mfa]" || up["acr"] != two || up["sid"] != first["sid"] {
 		t.Errorf("amr %v, acr %v, the session is the same: %v", up["amr"], up["acr"], up["sid"] == first["sid"])
 	}
@@ -206,7 +208,8 @@ func TestPasskeys(t *testing.T) {
 	p := s.Open(t, "/account/passkey")
 	form := p.FormTo(t, "/account/passkey")
 	evil := &testfactor.Authenticator{Origin: "https://evil.example"}
-	if p := s.SubmitTo(t, p, "/account/passkey", "answer", evil.Create(t, form.Data["options"])); !strings.Contains(p.Text, `role="alert" id="wrong"`) {
+	if p := s.SubmitTo(t, p, "/account/passkey", "answer", evil.Create(t, form.Data["options"])); !strings.Contains(p.Text,
+		`role="alert" id="wrong"`) {
 		t.Errorf("a passkey of another origin: %s", p.Text)
 	}
 	p = expectAccountPage(t, s.SubmitTo(t, p, "/account/passkey", "answer", key.Create(t, form.Data["options"]), "name", "my <b>phone"))
@@ -243,7 +246,8 @@ func TestPasskeys(t *testing.T) {
 		t.Fatalf("no passkey is asked for: %s", p.Text)
 	}
 	touch := func(a *testfactor.Response) { a.Verified = false }
-	p = b.SubmitTo(t, &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{*asked}}, "/factor", "answer", key.Get(t, asked.Data["options"], touch))
+	p = b.SubmitTo(t, &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{*asked}}, "/factor", "answer",
+		key.Get(t, asked.Data["options"], touch))
 	claims = idTokenClaims(t, s.redeem(200, callbackParams(t, p).Get("code")))
 	if fmt.Sprint(claims["amr"]) != "[pwd pop mfa]" {
 		t.Errorf("amr %v", claims["amr"])
@@ -267,18 +271,21 @@ func TestSessions(t *testing.T) {
 		expectAccountPage(t, s.openAccount(one))
 	}
 	p := s.Open(t, "/account")
-	ends := slices.DeleteFunc(slices.Clone(p.FormTo(t, "/account/sessions").Buttons), func(b string) bool { return !strings.HasPrefix(b, "end=") })
+	ends := slices.DeleteFunc(slices.Clone(p.FormTo(t, "/account/sessions").Buttons),
+		func(b string) bool { return !strings.HasPrefix(b, "end=") })
 	require.Len(t, ends, 3)
 	refresh, _ := s.redeem(200, s.giveConsent(b, b.Open(t, authorizePath())).Get("code"))["refresh_token"].(string)
 	expectAccountPage(t, s.SubmitTo(t, p, "/account/sessions", "others", "yes"))
 	for _, one := range []*testbrowser.Browser{b, c} {
 		one.Open(t, "/account").FormTo(t, "/login")
 	}
-	assert.Equal(t, "invalid_grant", s.webToken(400, "grant_type", "refresh_token", "refresh_token", refresh)["error"], "a refresh token outlives its session")
+	assert.Equal(t, "invalid_grant", s.webToken(400, "grant_type", "refresh_token", "refresh_token", refresh)["error"],
+		"a refresh token outlives its session")
 	// A user cannot end another user's session.
 	s.create("users", map[string]any{"username": "bob", "password": phrase})
 	bobs := b.SubmitForm(t, b.Open(t, "/account"), "username", "bob", "password", phrase)
-	mine := slices.IndexFunc(s.Open(t, "/account").FormTo(t, "/account/sessions").Buttons, func(b string) bool { return strings.HasPrefix(b, "end=") })
+	mine := slices.IndexFunc(s.Open(t, "/account").FormTo(t, "/account/sessions").Buttons,
+		func(b string) bool { return strings.HasPrefix(b, "end=") })
 	sid := strings.TrimPrefix(s.Open(t, "/account").FormTo(t, "/account/sessions").Buttons[mine], "end=")
 	expectAccountPage(t, b.SubmitTo(t, bobs, "/account/sessions", "end", sid))
 	p = expectAccountPage(t, s.Open(t, "/account"))
@@ -295,7 +302,8 @@ func TestForgetAConsentAtTheAccount(t *testing.T) {
 	p := s.Open(t, "/account")
 	require.Contains(t, p.Text, "Shop &lt;b&gt;", "the consent is not listed")
 	expectAccountPage(t, s.SubmitTo(t, p, "/account/consents", "client", "web"))
-	assert.Equal(t, "invalid_grant", s.webToken(400, "grant_type", "refresh_token", "refresh_token", got["refresh_token"].(string))["error"], "the refresh token is good")
+	assert.Equal(t, "invalid_grant",
+		s.webToken(400, "grant_type", "refresh_token", "refresh_token", got["refresh_token"].(string))["error"], "the refresh token is good")
 	active := s.As(BasicAuth("web", s.secret)).Await(200, "POST", "/oauth2/introspect", "token="+got["access_token"].(string)).JSON
 	assert.Equal(t, false, active["active"], "the access token is active")
 	s.Open(t, authorizePath()).FormTo(t, "/consent")
@@ -312,7 +320,8 @@ func TestChangePassword(t *testing.T) {
 	p := s.Open(t, "/account/password")
 	for why, pairs := range map[string][]string{
 		"a wrong one": {"current", "wrong", "new", next, "again", next}, "two that differ": {"current", phrase, "new", next, "again", next + "x"},
-		"a weak one": {"current", phrase, "new", "short", "again", "short"}, "none": {"current", phrase}, "the user's name": {"current", phrase, "new", "alice", "again", "alice"},
+		"a weak one": {"current", phrase, "new", "short", "again", "short"}, "none": {"current", phrase},
+		"the user's name": {"current", phrase, "new", "alice", "again", "alice"},
 	} {
 		assert.Contains(t, s.SubmitTo(t, p, "/account/password", pairs...).Text, `role="alert"`, why)
 	}
@@ -338,11 +347,13 @@ func TestAccountForms(t *testing.T) {
 	remove := regexp.MustCompile(`/account/remove\?id=([A-Za-z0-9_-]+)`).FindStringSubmatch(p.Text)[1]
 	s.create("users", map[string]any{"username": "bob", "password": phrase})
 	b := s.newBrowser()
-	bobs := expectAccountPage(t, b.SubmitForm(t, b.Open(t, "/account"), "username", "bob", "password", phrase)).FormTo(t, "/account/sessions").Values.Get("token")
+	bobs := expectAccountPage(t, b.SubmitForm(t, b.Open(t, "/account"), "username", "bob", "password", phrase)).FormTo(t,
+		"/account/sessions").Values.Get("token")
 	require.NotEmpty(t, token, "two logins have one token")
 	require.NotEqual(t, bobs, token, "two logins have one token")
 	for path, form := range map[string]url.Values{
-		"/account/sessions": {"others": {"yes"}}, "/account/consents": {"client": {"web"}}, "/account/remove": {"id": {remove}}, "/account/recovery": {},
+		"/account/sessions": {"others": {"yes"}}, "/account/consents": {"client": {"web"}},
+		"/account/remove": {"id": {remove}}, "/account/recovery": {},
 		"/account/password":      {"current": {phrase}, "new": {"another phrase of mine"}, "again": {"another phrase of mine"}},
 		"/account/authenticator": {"code": {"000000"}, "enrolment": {"x"}}, "/account/passkey": {"answer": {"{}"}},
 	} {
@@ -370,7 +381,8 @@ func (s *fixture) setOldSession(b *testbrowser.Browser, age time.Duration, amr .
 	hashes, err := s.node.ClusterKeys.HashSecret(view, secret)
 	require.NoError(s.t, err)
 	row := &state.Session{
-		Tenant: "default", Id: rand.Text(), User: user.GetId(), Secret: hashes[0][:], AuthTime: time.Now().Add(-age).Unix(), Amr: amr, ExpiresAt: time.Now().Add(time.Hour).Unix(),
+		Tenant: "default", Id: rand.Text(), User: user.GetId(), Secret: hashes[0][:],
+		AuthTime: time.Now().Add(-age).Unix(), Amr: amr, ExpiresAt: time.Now().Add(time.Hour).Unix(),
 	}
 	result, err := s.node.Propose(s.t.Context(), &command.PutSession{Session: row, UserGeneration: user.GetGeneration()})
 	require.NoError(s.t, errors.Join(err, result.Err()))
@@ -392,7 +404,8 @@ func TestTheAccountWantsARecentProof(t *testing.T) {
 		for _, path := range changes {
 			b.Open(t, path).FormTo(t, form)
 			sent := &testbrowser.Page{URL: &url.URL{}, Forms: []testbrowser.Form{{Action: path, Method: "post", Values: token}}}
-			b.SubmitTo(t, sent, path, "new", "another phrase of mine", "again", "another phrase of mine", "current", phrase, "id", "x").FormTo(t, form)
+			b.SubmitTo(t, sent, path, "new", "another phrase of mine", "again",
+				"another phrase of mine", "current", phrase, "id", "x").FormTo(t, form)
 		}
 	}
 	b := s.newBrowser()
@@ -453,7 +466,9 @@ func TestNoStepByItsForm(t *testing.T) {
 	step := func(b *testbrowser.Browser, p *testbrowser.Page, path string, pairs ...string) *testbrowser.Page {
 		t.Helper()
 		flow := url.Values{"flow": p.FormTo(t, "/login").Values["flow"]}
-		return b.SubmitTo(t, &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{{Action: path, Method: "post", Values: flow}}}, path, pairs...)
+		return b.SubmitTo(t, &testbrowser.Page{
+			URL: p.URL, Forms: []testbrowser.Form{{Action: path, Method: "post", Values: flow}},
+		}, path, pairs...)
 	}
 	p := old.Open(t, authorizePath("acr_values", "urn:keyraft:acr:2fa"))
 	step(old, p, "/factor/setup", "enrolment", "x", "code", "000000").FormTo(t, "/login")

@@ -38,11 +38,14 @@ func testAgentsAreTold(t *testing.T, f agentFixture) {
 	own := newForm("grant_type", "client_credentials")
 	agent, owned := f.newAgent("told", "alice", nil), f.newAgent("told-of-owner", f.newPerson("leaver"), nil)
 	child, ended := agent.startChild(), agent.startChild()
-	f.Expect(200, "PATCH", "/admin/v1/agents/"+ended.id, jsonObject{"expires_at": time.Now().Unix() - 60}) // a sweep deletes a child that ended a day ago
+	// a sweep deletes a child that ended a day ago
+	f.Expect(200, "PATCH", "/admin/v1/agents/"+ended.id, jsonObject{"expires_at": time.Now().Unix() - 60})
 	expectTold(t, ended.Client, "/oauth2/token", own, "ask the agent that started it")
 	f.Expect(200, "POST", "/admin/v1/agents/told/stop", nil)
 	f.Expect(204, "DELETE", "/admin/v1/users/"+f.userID("leaver"), nil)
-	for want, a := range map[string]testAgent{toldStopped: agent, "the agent that started it was stopped": child, "with all agents of its owner": owned} {
+	for want, a := range map[string]testAgent{
+		toldStopped: agent, "the agent that started it was stopped": child, "with all agents of its owner": owned,
+	} {
 		for _, path := range []string{"/oauth2/token", "/oauth2/agents"} {
 			expectTold(t, a.Client, path, own, want)
 			expectTold(t, f.As(BasicAuth(a.id, "wrong")), path, own, toldNothing)
@@ -79,7 +82,8 @@ func testAgentsWithKeysAreTold(t *testing.T, f agentFixture) {
 		sign := func(k *testproof.Key, age int64) url.Values {
 			at := time.Now().Unix() - age
 			claims := jsonObject{"iss": issuer, "sub": id, "aud": f.issuer, "jti": rand.Text(), "iat": at, "exp": at + 120}
-			return newForm("token", "x", "client_assertion_type", oauth.ClientAssertionJWT, "client_assertion", k.Sign(t, jsonObject{"alg": "ES256", "kid": "k1"}, claims))
+			return newForm("token", "x", "client_assertion_type", oauth.ClientAssertionJWT, "client_assertion",
+				k.Sign(t, jsonObject{"alg": "ES256", "kid": "k1"}, claims))
 		}
 		const path = "/oauth2/introspect" // only the authentication refuses an agent here
 		f.As("").Await(200, "POST", path, sign(key, 0))

@@ -19,7 +19,9 @@ import (
 
 func testStopAgent(t *testing.T, f agentFixture) {
 	agent := f.newAgent("runaway", "alice", map[string]any{"access_token_format": "opaque"})
-	service := f.asAgent(f.create("clients", map[string]any{"scope": "read", "grant_types": []string{agentExchange}, "token_exchange_subjects": []string{f.issuer}}))
+	service := f.asAgent(f.create("clients", map[string]any{
+		"scope": "read", "grant_types": []string{agentExchange}, "token_exchange_subjects": []string{f.issuer},
+	}))
 	child := agent.startChild()
 	grandchild := child.startChild()
 	user := f.userToken("alice", "", agent.id)
@@ -101,7 +103,9 @@ func testAgentsOfThirdParties(t *testing.T, f agentFixture) {
 		return external, []string{held, child.exchange(held)}
 	}
 	linked := f.userID(f.newPerson("erin"))
-	link := &state.Credential{Tenant: "default", User: linked, Id: "link", Kind: state.KindExternal, Public: []byte(`{"provider":"p","subject":"00u7"}`)}
+	link := &state.Credential{
+		Tenant: "default", User: linked, Id: "link", Kind: state.KindExternal, Public: []byte(`{"provider":"p","subject":"00u7"}`),
+	}
 	r, err := f.node.Propose(t.Context(), &command.PutCredential{Credential: link})
 	require.NoError(t, err)
 	require.NoError(t, r.Err())
@@ -124,7 +128,9 @@ func testAgentsOfThirdParties(t *testing.T, f agentFixture) {
 		agent.expectRefusal("invalid_request", "/oauth2/token", agentExchangeForm(external, "subject_token_type", agentJWT))
 	}
 	f.expectTokens("", kept...)
-	agent.exchange(acme.Token("k1", map[string]any{"aud": f.issuer, "sub": "s5", "iat": time.Now().Unix() + 5}), "subject_token_type", agentJWT) // a later login
+	// a later login
+	agent.exchange(acme.Token("k1", map[string]any{"aud": f.issuer, "sub": "s5", "iat": time.Now().Unix() + 5}),
+		"subject_token_type", agentJWT)
 	f.Expect(200, "PATCH", "/admin/v1/key-managers/acme", `{"enabled":false}`)
 	f.awaitReason(gateway.Revoked, gateway.Request{Token: kept[1]})
 	f.expectTokens(gateway.Revoked, kept...)
@@ -184,7 +190,8 @@ func TestAgentsOnThreeNodes(t *testing.T) {
 		t.Helper()
 		for n, g := range gateways {
 			for i, token := range all {
-				if _, err := g.Validate(t.Context(), gateway.Request{Token: token}); (err == nil) != (want == "") || err != nil && gateway.ReasonOf(err) != want {
+				if _, err := g.Validate(t.Context(), gateway.Request{Token: token}); (err == nil) != (want == "") ||
+					err != nil && gateway.ReasonOf(err) != want {
 					t.Fatalf("gateway %d, token %d: %v, want %q", n, i, err, want)
 				}
 			}

@@ -37,7 +37,9 @@ func (c *Client) asAgent(made map[string]any) testAgent {
 // newAgent creates an agent with the scopes read and write, and the fields in more.
 func (c *Client) newAgent(id, owner string, more map[string]any) testAgent {
 	c.t.Helper()
-	body := map[string]any{"client_id": id, "owner": owner, "purpose": "Tests", "expires_at": time.Now().Unix() + 86_400, "scope": "read write"}
+	body := map[string]any{
+		"client_id": id, "owner": owner, "purpose": "Tests", "expires_at": time.Now().Unix() + 86_400, "scope": "read write",
+	}
 	for name, value := range more {
 		body[name] = value
 	}
@@ -220,7 +222,8 @@ func testAgentAdoption(t *testing.T, f agentFixture) {
 	f.Expect(200, "PUT", "/admin/v1/registration-policy", `{"grant_types":["client_credentials"],"scopes":["read"]}`)
 	self := f.asAgent(f.As("Bearer "+text(invitation, "token")).Expect(201, "POST", "/oauth2/register", `{"client_name":"Desk","grant_types":["client_credentials"]}`).JSON)
 	before := self.ownToken()
-	made := f.Expect(201, "POST", "/admin/v1/agents", map[string]any{"client_id": self.id, "owner": "alice", "purpose": "Mail", "expires_at": time.Now().Unix() + 60})
+	made := f.Expect(201, "POST", "/admin/v1/agents",
+		map[string]any{"client_id": self.id, "owner": "alice", "purpose": "Mail", "expires_at": time.Now().Unix() + 60})
 	assert.Equal(t, "Desk", made.Field("name"), "adopted: %s", made.Body)
 	assert.Equal(t, false, made.JSON["vetted"], "adopted")
 	assert.Empty(t, made.Field("client_secret"), "adopted")
@@ -233,16 +236,20 @@ func testAgentAdoption(t *testing.T, f agentFixture) {
 func testAgentEnd(t *testing.T, f agentFixture) {
 	end := time.Now().Unix() + 300
 	agent := f.newAgent("short", "alice", map[string]any{
-		"expires_at": end, "redirect_uris": []string{callback}, "scope": "openid read", "skip_consent": true, "id_token_signed_response_alg": "ES256",
+		"expires_at": end, "redirect_uris": []string{callback}, "scope": "openid read", "skip_consent": true,
+		"id_token_signed_response_alg": "ES256",
 	})
 	code := callbackParams(t, f.signIn(f.Open(t, authorizePath("client_id", agent.id, "scope", "openid read")))).Get("code")
-	first := agent.Await(200, "POST", "/oauth2/token", newForm("grant_type", "authorization_code", "code", code, "redirect_uri", callback, "code_verifier", verifier))
+	first := agent.Await(200, "POST", "/oauth2/token",
+		newForm("grant_type", "authorization_code", "code", code, "redirect_uri", callback, "code_verifier", verifier))
 	next := agent.Await(200, "POST", "/oauth2/token", newForm("grant_type", "refresh_token", "refresh_token", first.Field("refresh_token")))
 	fromLogin := agent.exchange(first.Field("id_token"), "subject_token_type", "urn:ietf:params:oauth:token-type:id_token")
 	for _, token := range []string{first.Field("access_token"), next.Field("access_token"), fromLogin} {
 		f.expectActors(token, agent.id)
 	}
-	for i, token := range []string{first.Field("access_token"), first.Field("id_token"), next.Field("access_token"), next.Field("id_token"), agent.ownToken()} {
+	for i, token := range []string{
+		first.Field("access_token"), first.Field("id_token"), next.Field("access_token"), next.Field("id_token"), agent.ownToken(),
+	} {
 		var claims struct{ Exp int64 }
 		payload, _ := base64.RawURLEncoding.DecodeString(strings.Split(token, ".")[1])
 		err := json.Unmarshal(payload, &claims)
@@ -263,7 +270,8 @@ func testAgentEnd(t *testing.T, f agentFixture) {
 
 func testAgentActClaim(_ *testing.T, f agentFixture) {
 	for _, format := range []string{"jwt", "opaque"} {
-		agent := f.newAgent("act-"+format, "alice", map[string]any{"access_token_format": format, "token_exchange_impersonation": true, "token_exchange_subjects": []string{f.issuer}})
+		agent := f.newAgent("act-"+format, "alice",
+			map[string]any{"access_token_format": format, "token_exchange_impersonation": true, "token_exchange_subjects": []string{f.issuer}})
 		service := f.asAgent(f.create("clients", map[string]any{
 			"scope": "read", "grant_types": []string{"client_credentials", agentExchange}, "skip_consent": true, "access_token_format": format,
 			"token_exchange_subjects": []string{f.issuer}, "token_exchange_impersonation": true,
@@ -282,10 +290,12 @@ func testAgentActClaim(_ *testing.T, f agentFixture) {
 func testAgentActClaimOfIDJAG(t *testing.T, f agentFixture) {
 	s := idJAGReceiver{fixture: f.fixture, key: testproof.New(t)}
 	f.create("trusted-issuers", jsonObject{"issuer": corpIssuer, "jwks": json.RawMessage(s.key.JWKS(t, "k1"))})
-	agent := f.newAgent("receiver", "alice", map[string]any{"grant_types": []oauth.GrantType{oauth.GrantJWTBearer}, "resources": []string{chatAPI}})
+	agent := f.newAgent("receiver", "alice",
+		map[string]any{"grant_types": []oauth.GrantType{oauth.GrantJWTBearer}, "resources": []string{chatAPI}})
 	jag := s.sign(jsonObject{"client_id": agent.id, "act": jsonObject{"sub": "web"}})
 	token := agent.Await(200, "POST", "/oauth2/token", assertionForm(jag)).Field("access_token")
-	expectMembers(t, "token", jwtClaims(t, token), jsonObject{"act": jsonObject{"sub": agent.id, "act": jsonObject{"iss": corpIssuer, "sub": "web"}}})
+	expectMembers(t, "token", jwtClaims(t, token),
+		jsonObject{"act": jsonObject{"sub": agent.id, "act": jsonObject{"iss": corpIssuer, "sub": "web"}}})
 }
 
 // testAgentOwnScopes checks that an agent needs its owner's consent for the scopes of Keyraft's own APIs.
@@ -322,7 +332,8 @@ func testAgentExchanges(_ *testing.T, f agentFixture) {
 }
 
 func testAgentAudiences(_ *testing.T, f agentFixture) {
-	agent := f.newAgent("router", "alice", map[string]any{"resources": []string{"mcp", "orders", "mail"}, "token_exchange_audiences": []string{"mcp", "orders"}})
+	agent := f.newAgent("router", "alice",
+		map[string]any{"resources": []string{"mcp", "orders", "mail"}, "token_exchange_audiences": []string{"mcp", "orders"}})
 	server := f.asAgent(f.create("clients", map[string]any{
 		"scope": "read", "grant_types": []string{agentExchange}, "skip_consent": true, "resources": []string{"orders", "payroll"},
 		"token_exchange_subjects": []string{"mcp"}, "token_exchange_audiences": []string{"orders", "payroll"},
@@ -349,7 +360,8 @@ func testAgentChildren(t *testing.T, f agentFixture) {
 	agent.expectRefusal("invalid_target", "/oauth2/agents", newForm("audience", "payroll"))
 	agent.expectRefusal("invalid_request", "/oauth2/agents", newForm("name", "a\u202eb"))
 	agent.startChild("scope", "read").expectRefusal("invalid_scope", "/oauth2/agents", newForm("scope", "write"))
-	f.newAgent("alone", "alice", map[string]any{"may_start_agents": false}).expectRefusal("unauthorized_client", "/oauth2/agents", newForm("name", "x"))
+	f.newAgent("alone", "alice", map[string]any{"may_start_agents": false}).expectRefusal("unauthorized_client",
+		"/oauth2/agents", newForm("name", "x"))
 	f.Expect(400, "PATCH", "/admin/v1/clients/"+child.id, `{"scope":"read pay"}`)
 	child.expectRefusal("invalid_request", "/oauth2/agents/stop", newForm("agent_id", agent.id))
 	agent.Expect(200, "POST", "/oauth2/agents/stop", newForm("agent_id", child.id))
@@ -361,7 +373,8 @@ func testAgentChildren(t *testing.T, f agentFixture) {
 }
 
 func testOwnAgents(t *testing.T, f agentFixture) {
-	own, foreign := f.newAgent("mine", "alice", map[string]any{"purpose": "Waters plants"}), f.newAgent("theirs", f.newPerson("neighbour"), map[string]any{"purpose": "Feeds cats"})
+	own, foreign := f.newAgent("mine", "alice", map[string]any{"purpose": "Waters plants"}), f.newAgent("theirs",
+		f.newPerson("neighbour"), map[string]any{"purpose": "Feeds cats"})
 	b := f.newBrowser()
 	page := b.SubmitForm(t, b.Open(t, "/account"), "username", "alice", "password", phrase)
 	assert.Contains(t, page.Text, "Waters plants", "the account page")

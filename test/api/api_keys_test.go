@@ -49,7 +49,9 @@ func newAPIKeyFixture(t *testing.T) *apiKeyFixture {
 
 // listen starts the gateway's three listeners.
 func (b *apiKeyFixture) listen() {
-	s, err := forwardauth.New(forwardauth.Config{Validate: b.g.Validate, Status: b.g.Status, APIKeyHeaders: b.g.APIKeyHeaders, ErrorProfile: forwardauth.ProfileWSO2})
+	s, err := forwardauth.New(forwardauth.Config{
+		Validate: b.g.Validate, Status: b.g.Status, APIKeyHeaders: b.g.APIKeyHeaders, ErrorProfile: forwardauth.ProfileWSO2,
+	})
 	require.NoError(b.t, err)
 	start := func(serve func(net.Listener) error) string {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -69,7 +71,9 @@ func (b *apiKeyFixture) listen() {
 func (b *apiKeyFixture) newKey(c *Client, app string, body object) (id string, r gateway.Request) {
 	b.t.Helper()
 	made := c.expectJSON(201, "POST", app+"/api-keys?wait=gateways&timeout=30", body)
-	r = gateway.Request{APIKey: text(made, "key"), API: text(body, "api"), Method: "GET", URL: "https://api.example/" + text(body, "api") + "/1"}
+	r = gateway.Request{
+		APIKey: text(made, "key"), API: text(body, "api"), Method: "GET", URL: "https://api.example/" + text(body, "api") + "/1",
+	}
 	return text(made, "id"), r
 }
 
@@ -177,10 +181,13 @@ func TestAPIKeyAtTheListeners(t *testing.T) {
 	defer conn.Close()
 	for source, want := range map[string]bool{"192.0.2.7": true, "10.0.0.1": false, "": false} {
 		got, err := authv3.NewAuthorizationClient(conn).Check(t.Context(), &authv3.CheckRequest{Attributes: &authv3.AttributeContext{
-			Source:            &authv3.AttributeContext_Peer{Address: &corev3.Address{Address: &corev3.Address_SocketAddress{SocketAddress: &corev3.SocketAddress{Address: source}}}},
+			Source: &authv3.AttributeContext_Peer{
+				Address: &corev3.Address{Address: &corev3.Address_SocketAddress{SocketAddress: &corev3.SocketAddress{Address: source}}},
+			},
 			ContextExtensions: map[string]string{"api": "orders"},
 			Request: &authv3.AttributeContext_Request{Http: &authv3.AttributeContext_HttpRequest{
-				Method: "GET", Scheme: "https", Host: "api.example", Path: "/orders/1", Headers: map[string]string{"apikey": bound.APIKey, "x-forwarded-for": "192.0.2.9"},
+				Method: "GET", Scheme: "https", Host: "api.example", Path: "/orders/1",
+				Headers: map[string]string{"apikey": bound.APIKey, "x-forwarded-for": "192.0.2.9"},
 			}},
 		}})
 		require.NoError(t, err, "gRPC from %q", source)
@@ -220,10 +227,16 @@ func TestAPIKeyGivesNoMoreThanAToken(t *testing.T) {
 	app := dev.createApp("Theirs")
 	b.create("roles", object{"name": "clerk"})
 	b.create("scopes", object{"name": "write", "roles": []string{"clerk"}})
-	b.create("apis", object{"name": "closed", "audience": []string{"closed"}, "audience_access": object{"applications": []string{path.Base(b.app)}}})
+	b.create("apis", object{
+		"name": "closed", "audience": []string{"closed"}, "audience_access": object{"applications": []string{path.Base(b.app)}},
+	})
 	b.create("apis", object{"name": "off", "api_keys": false})
-	b.create("apis", object{"name": "stock", "context": "/stock", "resources": []object{{"method": "GET", "path": "/{id}", "scopes": []string{"write"}}}})
-	for _, body := range []object{{"api": "closed"}, {"api": "off"}, {"api": "stock", "scopes": []string{"write"}}, {"api": "orders", "scopes": []string{"keyraft:admin"}}} {
+	b.create("apis", object{
+		"name": "stock", "context": "/stock", "resources": []object{{"method": "GET", "path": "/{id}", "scopes": []string{"write"}}},
+	})
+	for _, body := range []object{
+		{"api": "closed"}, {"api": "off"}, {"api": "stock", "scopes": []string{"write"}}, {"api": "orders", "scopes": []string{"keyraft:admin"}},
+	} {
 		if got := dev.Send("POST", app+"/api-keys", body); got.Status != 403 && got.Status != 400 {
 			t.Errorf("%v: %d %s", body, got.Status, got.Body)
 		}
@@ -281,7 +294,8 @@ func TestWhatEndsAnAPIKey(t *testing.T) {
 	ends("suspending the tenant", r, func() { b.Await(200, "PATCH", "/admin/v1/tenants/acme", object{"enabled": false}) })
 
 	b.Await(202, "DELETE", "/admin/v1/tenants/acme?force=true", nil)
-	eventually(t, func() bool { return b.Send("GET", "/admin/v1/tenants/acme", nil).Status == 404 }, func() string { return "the tenant is not deleted" })
+	eventually(t, func() bool { return b.Send("GET", "/admin/v1/tenants/acme", nil).Status == 404 },
+		func() string { return "the tenant is not deleted" })
 	b.create("tenants", object{"id": "acme"})
 	acme.Await(201, "POST", "/admin/v1/apis", object{"name": "orders"})
 	_, fresh = b.newKey(acme, acme.createApp("Shop"), object{"api": "orders"})

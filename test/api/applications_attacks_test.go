@@ -16,7 +16,8 @@ import (
 // createDeveloper returns a client that may only manage applications.
 func (c *Client) createDeveloper() *Client {
 	c.t.Helper()
-	own := c.expectJSON(201, "POST", "/admin/v1/clients", map[string]any{"client_name": "developer", "scope": "keyraft:applications", "grant_types": []string{"client_credentials"}})
+	own := c.expectJSON(201, "POST", "/admin/v1/clients",
+		map[string]any{"client_name": "developer", "scope": "keyraft:applications", "grant_types": []string{"client_credentials"}})
 	status, token := c.tokenForKey(map[string]any{"consumer_key": own["client_id"], "consumer_secret": own["client_secret"]})
 	require.Equal(c.t, 200, status, "a developer's token")
 	return c.As("Bearer " + token)
@@ -29,7 +30,9 @@ func TestMappingTakesNoStrangersClient(t *testing.T) {
 	root, other := StartDev(t).Admin(t), testokta.Start(t)
 	root.addOkta("corp", other.URL)
 	const id, secret = "0oaPayroll", "the-secret-of-payroll"
-	other.Clients.Set(id, map[string]any{"client_id": id, "client_name": "Payroll", "application_type": "web", "grant_types": []string{"client_credentials"}})
+	other.Clients.Set(id, map[string]any{
+		"client_id": id, "client_name": "Payroll", "application_type": "web", "grant_types": []string{"client_credentials"},
+	})
 	other.Put(id, secret)
 	dev := root.createDeveloper()
 	app := dev.createApp("Mine")
@@ -53,7 +56,8 @@ func TestSecretsStayWithTheirServer(t *testing.T) {
 		no := d.expectJSON(400, "PATCH", "/admin/v1/key-managers/corp", map[string]any{"issuer": issuer})
 		assert.True(t, strings.HasPrefix(text(no, "field"), "connection."), "%s: %v", issuer, no)
 	}
-	d.expectJSON(200, "PATCH", "/admin/v1/key-managers/corp", map[string]any{"issuer": other.URL + "/oauth2/second", "connection": map[string]any{"apiKey": "again", "client_secret": "again"}})
+	d.expectJSON(200, "PATCH", "/admin/v1/key-managers/corp",
+		map[string]any{"issuer": other.URL + "/oauth2/second", "connection": map[string]any{"apiKey": "again", "client_secret": "again"}})
 }
 
 // TestAShareGivesNoRoles checks that a shared application cannot get another tenant's role-restricted scopes
@@ -69,7 +73,8 @@ func TestAShareGivesNoRoles(t *testing.T) {
 	owner.register("scopes", "read", "pay")
 	acme.expectJSON(201, "POST", "/admin/v1/roles", map[string]any{"name": "cashier"})
 	acme.expectJSON(201, "POST", "/admin/v1/scopes", map[string]any{"name": "pay", "roles": []string{"cashier"}})
-	owner.expectJSON(200, "PUT", app+"/keys/"+text(key, "id"), map[string]any{"grant_types": []string{"client_credentials"}, "scopes": []string{"read", "pay"}})
+	owner.expectJSON(200, "PUT", app+"/keys/"+text(key, "id"),
+		map[string]any{"grant_types": []string{"client_credentials"}, "scopes": []string{"read", "pay"}})
 	if _, token := acme.tokenForKey(key); jwtClaims(t, token)["scope"] != nil && jwtClaims(t, token)["scope"] != "" {
 		t.Errorf("scopes that acme has not accepted: %v", jwtClaims(t, token)["scope"])
 	}
@@ -97,7 +102,8 @@ func TestAScopeThatWasTaken(t *testing.T) {
 	t.Parallel()
 	root := StartDev(t).Admin(t)
 	app := root.createApp("Orders")
-	c := root.expectJSON(201, "POST", "/admin/v1/clients", map[string]any{"client_name": "robot", "scope": "keyraft:applications keyraft:admin", "grant_types": []string{"client_credentials"}})
+	c := root.expectJSON(201, "POST", "/admin/v1/clients",
+		map[string]any{"client_name": "robot", "scope": "keyraft:applications keyraft:admin", "grant_types": []string{"client_credentials"}})
 	_, token := root.tokenForKey(map[string]any{"consumer_key": c["client_id"], "consumer_secret": c["client_secret"]})
 	robot := NewClient(t, root.base, "Bearer "+token)
 	robot.expectJSON(200, "GET", app, nil)
@@ -118,7 +124,9 @@ func TestNoticesOfAKeyManager(t *testing.T) {
 	acme.expectJSON(403, "POST", path+"corp/notify-credential", nil) // it is global, so only operators may change it
 	edge := text(root.expectJSON(201, "POST", "/admin/v1/gateways", map[string]any{"name": "edge"}), "credential")
 
-	notice := map[string]any{"type": "subject_entity_revocation_event", "entityId": "alice", "entityType": "USER_ID", "revocationTime": 1_700_000_000_000}
+	notice := map[string]any{
+		"type": "subject_entity_revocation_event", "entityId": "alice", "entityType": "USER_ID", "revocationTime": 1_700_000_000_000,
+	}
 	of := func(domain string) map[string]any {
 		out := maps.Clone(notice)
 		out["tenantDomain"] = domain
@@ -131,7 +139,9 @@ func TestNoticesOfAKeyManager(t *testing.T) {
 	as(resident).expectJSON(403, "POST", notify, notice, "X-WSO2-KEY-MANAGER", "corp")
 	as(resident).expectJSON(404, "POST", notify, of("carbon.super"))
 	as(corp).expectJSON(404, "POST", notify, of("nobodys"))
-	as(corp).expectJSON(400, "POST", notify, map[string]any{"type": "token_revocation", "accessToken": strings.Repeat("a", 3000), "tokenType": "JWT", "expiryTime": 99_999_999_999_999})
+	as(corp).expectJSON(400, "POST", notify, map[string]any{
+		"type": "token_revocation", "accessToken": strings.Repeat("a", 3000), "tokenType": "JWT", "expiryTime": 99_999_999_999_999,
+	})
 	for _, path := range []string{"/gateway/v1/key-managers", "/internal/data/v1/keymanagers", "/admin/v1/users"} {
 		as(corp).expectJSON(401, "GET", path, nil) // the credential works nowhere else
 	}
@@ -164,9 +174,13 @@ func TestARoleThatWasTaken(t *testing.T) {
 	root.expectJSON(200, "PATCH", "/admin/v1/tenants/default", map[string]any{"grant_types": []string{"password"}})
 	root.expectJSON(201, "POST", "/admin/v1/roles", map[string]any{"name": "admin"})
 	ann := root.expectJSON(201, "POST", "/admin/v1/users", map[string]any{"username": "ann", "password": password, "roles": []string{"admin"}})
-	c := root.expectJSON(201, "POST", "/admin/v1/clients", map[string]any{"client_name": "console", "scope": "keyraft:admin", "grant_types": []string{"password"}, "skip_consent": true, "token_endpoint_auth_method": "client_secret_post"})
+	c := root.expectJSON(201, "POST", "/admin/v1/clients", map[string]any{
+		"client_name": "console", "scope": "keyraft:admin", "grant_types": []string{"password"},
+		"skip_consent": true, "token_endpoint_auth_method": "client_secret_post",
+	})
 	answer := root.As("").expectJSON(200, "POST", "/oauth2/token", url.Values{
-		"grant_type": {"password"}, "username": {"ann"}, "password": {password}, "client_id": {text(c, "client_id")}, "client_secret": {text(c, "client_secret")}, "scope": {"keyraft:admin"},
+		"grant_type": {"password"}, "username": {"ann"}, "password": {password}, "client_id": {text(c, "client_id")},
+		"client_secret": {text(c, "client_secret")}, "scope": {"keyraft:admin"},
 	})
 	admin := NewClient(t, root.base, "Bearer "+text(answer, "access_token"))
 	admin.expectJSON(200, "GET", "/admin/v1/roles", nil)
@@ -183,7 +197,9 @@ func TestAMappedClientMadeAnew(t *testing.T) {
 	old := root.expectJSON(201, "POST", "/admin/v1/clients", ask)
 	dev := root.createDeveloper()
 	app := dev.createApp("Mine")
-	key := app + "/keys/" + text(dev.expectJSON(201, "POST", app+"/map-keys", map[string]any{"key_type": "PRODUCTION", "consumer_key": "payroll", "consumer_secret": old["client_secret"]}), "id")
+	key := app + "/keys/" + text(dev.expectJSON(201, "POST", app+"/map-keys", map[string]any{
+		"key_type": "PRODUCTION", "consumer_key": "payroll", "consumer_secret": old["client_secret"],
+	}), "id")
 	dev.expectJSON(200, "POST", key+"/token", nil)
 	root.expectJSON(204, "DELETE", "/admin/v1/clients/payroll", nil)
 	root.expectJSON(201, "POST", "/admin/v1/clients", ask)

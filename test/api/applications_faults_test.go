@@ -148,7 +148,9 @@ func TestManyChangeOneKey(t *testing.T) {
 	var all sync.WaitGroup
 	for i := range 12 {
 		all.Go(func() {
-			body := map[string]any{"grant_types": []string{"authorization_code"}, "redirect_uris": []string{"https://app.example/" + strconv.Itoa(i)}}
+			body := map[string]any{
+				"grant_types": []string{"authorization_code"}, "redirect_uris": []string{"https://app.example/" + strconv.Itoa(i)},
+			}
 			if status, answer := d.sendJSON("PUT", one, body); status != 200 && status != 202 && status != 409 {
 				t.Errorf("%d %v", status, answer)
 			}
@@ -216,12 +218,14 @@ func TestWhatIsOwed(t *testing.T) {
 	sandbox := d.expectJSON(201, "POST", app+"/keys", keyRequest("corp", "SANDBOX"))
 	road.InterceptAll(contract.StatusHandler(http.StatusBadGateway))
 
-	changed := d.expectJSON(202, "PUT", app+"/keys/"+text(sandbox, "id"), map[string]any{"grant_types": []string{"authorization_code"}, "redirect_uris": []string{"https://app.example/new"}})
+	changed := d.expectJSON(202, "PUT", app+"/keys/"+text(sandbox, "id"),
+		map[string]any{"grant_types": []string{"authorization_code"}, "redirect_uris": []string{"https://app.example/new"}})
 	assert.Equal(t, "pending", text(changed, "state"), "a change that could not be told: %v", changed)
 	assert.Equal(t, "update", text(changed, "step"), "a change that could not be told")
 	d.expectJSON(409, "POST", app+"/keys", keyRequest("corp", "SANDBOX"))
 	d.expectJSON(409, "POST", app+"/keys/"+text(sandbox, "id")+"/clean-up", nil)
-	d.expectJSON(202, "PUT", app+"/keys/"+text(sandbox, "id"), map[string]any{"grant_types": []string{"authorization_code"}, "redirect_uris": []string{"https://app.example/newer"}})
+	d.expectJSON(202, "PUT", app+"/keys/"+text(sandbox, "id"),
+		map[string]any{"grant_types": []string{"authorization_code"}, "redirect_uris": []string{"https://app.example/newer"}})
 	left := d.expectJSON(202, "DELETE", app+"/keys/"+text(k, "id"), nil)
 	assert.Equal(t, "corp", text(left, "key_manager"), "what is left: %v", left)
 	assert.Equal(t, text(k, "consumer_key"), text(left, "consumer_key"), "what is left")
@@ -272,7 +276,8 @@ func TestADeletedTenantLeavesNoClients(t *testing.T) {
 		d.expectJSON(202, "DELETE", "/admin/v1/tenants/"+tenant+"?force=true", nil)
 		eventually(t, func() bool {
 			now := deletion(tenant)
-			return now["pending_deletions"] == 2.0 && strings.Contains(toJSON(now["pending_changes"]), `"error":`) && toJSON(now["remaining"]) == `{"key_managers":1}`
+			return now["pending_deletions"] == 2.0 && strings.Contains(toJSON(now["pending_changes"]), `"error":`) &&
+				toJSON(now["remaining"]) == `{"key_managers":1}`
 		}, said)
 	}
 

@@ -84,10 +84,12 @@ func TestAFederatedApplication(t *testing.T) {
 	if shown := owner.expectJSON(200, "GET", app, nil); toJSON(shown["shares"]) != `[{"state":"ended","tenant":"acme"},{"state":"active","tenant":"beta"}]` {
 		t.Errorf("the owner sees %v", shown["shares"])
 	}
-	if kept := owner.expectJSON(200, "PATCH", app, map[string]any{"description": "sold"}); toJSON(kept["shares"]) != `[{"state":"ended","tenant":"acme"},{"state":"active","tenant":"beta"}]` {
+	if kept := owner.expectJSON(200, "PATCH", app,
+		map[string]any{"description": "sold"}); toJSON(kept["shares"]) != `[{"state":"ended","tenant":"acme"},{"state":"active","tenant":"beta"}]` {
 		t.Errorf("after another change the owner sees %v", kept["shares"])
 	}
-	if again := owner.expectJSON(200, "PATCH", app, map[string]any{"tenants": []string{"acme", "beta"}}); toJSON(again["shares"]) != `[{"state":"offered","tenant":"acme"},{"state":"active","tenant":"beta"}]` {
+	if again := owner.expectJSON(200, "PATCH", app,
+		map[string]any{"tenants": []string{"acme", "beta"}}); toJSON(again["shares"]) != `[{"state":"offered","tenant":"acme"},{"state":"active","tenant":"beta"}]` {
 		t.Errorf("who has ended their share is to be asked again, and it is %v", again["shares"])
 	}
 
@@ -141,7 +143,9 @@ func TestMappedClients(t *testing.T) {
 	d.addOkta("corp", other.URL)
 	d.addOkta("closed", testokta.Start(t).URL, map[string]any{"out_of_band": false})
 	const id, secret = "0oaPayroll", "the-secret-of-payroll"
-	other.Clients.Set(id, map[string]any{"client_id": id, "client_name": "Payroll", "application_type": "web", "grant_types": []string{"client_credentials"}})
+	other.Clients.Set(id, map[string]any{
+		"client_id": id, "client_name": "Payroll", "application_type": "web", "grant_types": []string{"client_credentials"},
+	})
 	other.Put(id, secret)
 	app, second := d.createApp("Payroll"), d.createApp("Other")
 	ask := func(manager, consumerKey, secret string) map[string]any {
@@ -171,7 +175,8 @@ func TestMappedClients(t *testing.T) {
 	d.expectJSON(409, "POST", second+"/keys/"+text(k, "id")+"/token", nil) // its secret was not provided
 	// An existing wildcard redirect URI may stay, but new wildcards are rejected.
 	d.expectJSON(200, "PUT", second+"/keys/"+text(k, "id"), map[string]any{"grant_types": []string{"client_credentials", "refresh_token"}})
-	d.expectJSON(400, "PUT", second+"/keys/"+text(k, "id"), map[string]any{"redirect_uris": []string{"https://payroll.example/*", "https://other.example/*"}})
+	d.expectJSON(400, "PUT", second+"/keys/"+text(k, "id"),
+		map[string]any{"redirect_uris": []string{"https://payroll.example/*", "https://other.example/*"}})
 }
 
 // TestTwoWorldsInStep checks that reconciliation finds clients that exist on one side only, and repairs them
@@ -181,7 +186,8 @@ func TestTwoWorldsInStep(t *testing.T) {
 	d, other := StartDev(t).Admin(t), testokta.Start(t)
 	d.addOkta("corp", other.URL)
 	app := d.createApp("Orders")
-	kept, lost := d.expectJSON(201, "POST", app+"/keys", keyRequest("corp", "PRODUCTION")), d.expectJSON(201, "POST", app+"/keys", keyRequest("corp", "SANDBOX"))
+	kept, lost := d.expectJSON(201, "POST", app+"/keys", keyRequest("corp", "PRODUCTION")), d.expectJSON(201,
+		"POST", app+"/keys", keyRequest("corp", "SANDBOX"))
 	const path = "/admin/v1/key-managers/corp/reconcile"
 	same := d.expectJSON(200, "GET", path, nil)
 	assert.Empty(t, same["items"].([]any), "both sides are the same")
@@ -189,7 +195,8 @@ func TestTwoWorldsInStep(t *testing.T) {
 	other.Clients.Delete(text(lost, "consumer_key"))
 	stray, _ := other.Clients.Get(text(kept, "consumer_key"))
 	name := stray["client_name"].(string)
-	stray["client_id"], stray["client_name"] = "0oaStray", name[:strings.LastIndex(name, "_")]+"_kgone" // created by Keyraft for a key that no longer exists
+	// created by Keyraft for a key that no longer exists
+	stray["client_id"], stray["client_name"] = "0oaStray", name[:strings.LastIndex(name, "_")]+"_kgone"
 	other.Clients.Set("0oaStray", stray)
 
 	for _, method := range []string{"GET", "POST", "GET"} {
@@ -237,7 +244,8 @@ func TestAGlobalKeyManager(t *testing.T) {
 			t.Errorf("the key of %s", d.base)
 		}
 	}
-	root.forTenant("acme").expectJSON(409, "POST", acme.createApp("Thief")+"/map-keys", map[string]any{"key_manager": "world", "key_type": "PRODUCTION", "consumer_key": text(keys[beta], "consumer_key")})
+	root.forTenant("acme").expectJSON(409, "POST", acme.createApp("Thief")+"/map-keys",
+		map[string]any{"key_manager": "world", "key_type": "PRODUCTION", "consumer_key": text(keys[beta], "consumer_key")})
 	found := root.expectJSON(200, "POST", "/admin/v1/key-managers/world/reconcile", nil)
 	assert.Empty(t, found["items"].([]any), "strays")
 	acme.expectJSON(204, "DELETE", paths[acme], nil)

@@ -30,8 +30,12 @@ func (c *Client) addOkta(name, at string, more ...map[string]any) {
 	c.t.Helper()
 	issuer := at + "/oauth2/default"
 	body := map[string]any{
-		"name": name, "type": "okta", "issuer": issuer, "self_validate_jwt": false, "token_handling": []any{map[string]any{"kind": "reference", "value": name + "_"}},
-		"endpoints":  map[string]any{"token": issuer + "/v1/token", "introspect": issuer + "/v1/introspect", "revoke": issuer + "/v1/revoke", "register": at + "/oauth2/v1/clients"},
+		"name": name, "type": "okta", "issuer": issuer, "self_validate_jwt": false,
+		"token_handling": []any{map[string]any{"kind": "reference", "value": name + "_"}},
+		"endpoints": map[string]any{
+			"token": issuer + "/v1/token", "introspect": issuer + "/v1/introspect", "revoke": issuer + "/v1/revoke",
+			"register": at + "/oauth2/v1/clients",
+		},
 		"connection": map[string]any{"apiKey": testokta.APIKey, "client_id": testokta.ClientID, "client_secret": testokta.ClientSecret},
 	}
 	for _, m := range more {
@@ -48,12 +52,14 @@ func TestConstraintsBindEmptyFields(t *testing.T) {
 	const own, users, refresh = "application_access_token_expiry_time", "user_access_token_expiry_time", "refresh_token_expiry_time"
 	bind := func(field, kind string, values ...any) {
 		d.expectJSON(200, "PATCH", "/admin/v1/key-managers/resident", map[string]any{"constraints": nil})
-		d.expectJSON(200, "PATCH", "/admin/v1/key-managers/resident", map[string]any{"constraints": map[string]any{field: map[string]any{"kind": kind, "values": values}}})
+		d.expectJSON(200, "PATCH", "/admin/v1/key-managers/resident",
+			map[string]any{"constraints": map[string]any{field: map[string]any{"kind": kind, "values": values}}})
 	}
 	app := d.createApp("Orders")
 	key := d.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))
 	change := func(status int, given map[string]any) map[string]any {
-		return d.expectJSON(status, "PUT", app+"/keys/"+text(key, "id"), map[string]any{"grant_types": []string{"client_credentials"}, "additional_properties": given})
+		return d.expectJSON(status, "PUT", app+"/keys/"+text(key, "id"),
+			map[string]any{"grant_types": []string{"client_credentials"}, "additional_properties": given})
 	}
 	d.expectJSON(200, "PATCH", "/admin/v1/tenants/default", map[string]any{"allow_never_expires": true, "refresh_token_lifetime": -1})
 	for _, tt := range []struct {
@@ -121,7 +127,9 @@ func TestKeysAtSeveralKeyManagers(t *testing.T) {
 			d.expectJSON(409, "POST", app+"/keys", keyRequest(manager, kind))
 			one := app + "/keys/" + text(k, "id")
 			assert.Nil(t, d.expectJSON(200, "GET", one, nil)["consumer_secret"], "the secret is shown again")
-			changed := d.expectJSON(200, "PUT", one, map[string]any{"grant_types": []string{"client_credentials", "authorization_code"}, "redirect_uris": []string{"https://app.example/cb"}})
+			changed := d.expectJSON(200, "PUT", one, map[string]any{
+				"grant_types": []string{"client_credentials", "authorization_code"}, "redirect_uris": []string{"https://app.example/cb"},
+			})
 			assert.Equal(t, "created", text(changed, "state"), "changed")
 			assert.Nil(t, changed["consumer_secret"], "changed")
 			assert.True(t, keyWorks(t, at, k), "changed")
@@ -178,7 +186,9 @@ func TestRequestsThatAreRepeated(t *testing.T) {
 		twice("", "DELETE", one, nil)
 	}
 	own := d.expectJSON(201, "POST", "/admin/v1/clients", map[string]any{"client_name": "there before"})
-	twice("", "POST", app+"/map-keys", map[string]any{"key_type": "SANDBOX", "consumer_key": text(own, "client_id"), "consumer_secret": text(own, "client_secret")})
+	twice("", "POST", app+"/map-keys", map[string]any{
+		"key_type": "SANDBOX", "consumer_key": text(own, "client_id"), "consumer_secret": text(own, "client_secret"),
+	})
 	twice("", "DELETE", app, nil)
 	n := len(other.Clients.All())
 	assert.Equal(t, 1, n, "%d clients are at the third party", n)

@@ -70,7 +70,10 @@ func TestAStateComesBackAsItWas(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	callbackParams(t, s.SubmitForm(t, s.signIn(s.Open(t, authorizePath())), "decision", "allow"))
-	for _, state := range []string{`"><script>alert(1)</script>`, "x&error=access_denied&code=y", "a+b c%20d", "é€😀", "x#y?z=1", "'; --", "%0d%0aSet-Cookie: a=b", strings.Repeat("s", 2048)} {
+	for _, state := range []string{
+		`"><script>alert(1)</script>`, "x&error=access_denied&code=y", "a+b c%20d", "é€😀", "x#y?z=1",
+		"'; --", "%0d%0aSet-Cookie: a=b", strings.Repeat("s", 2048),
+	} {
 		for _, mode := range []string{"query", "fragment", "form_post"} {
 			p := s.Open(t, authorizePath("state", state, "response_mode", mode))
 			var got url.Values
@@ -84,7 +87,8 @@ func TestAStateComesBackAsItWas(t *testing.T) {
 			default:
 				got = p.ExternalURL.Query()
 			}
-			if got.Get("state") != state || len(got["code"]) != 1 || got.Has("error") || p.Header.Get("Set-Cookie") != "" && strings.Contains(p.Header.Get("Set-Cookie"), "a=b") {
+			if got.Get("state") != state || len(got["code"]) != 1 || got.Has("error") ||
+				p.Header.Get("Set-Cookie") != "" && strings.Contains(p.Header.Get("Set-Cookie"), "a=b") {
 				t.Errorf("%q, %s: %v", state, mode, got)
 			}
 			assert.NotContains(t, p.Text, "<script>alert", "%q, %s", state, mode)
@@ -107,8 +111,13 @@ func TestNobodyIsSentOnByALinkAlone(t *testing.T) {
 	t.Parallel()
 	p := newRelyingParty(t)
 	p.openRegistration(openPolicy)
-	p.registerDynamically(201, map[string]any{"redirect_uris": []string{p.redirect, "https://evil.example/cb"}, "token_endpoint_auth_method": "client_secret_basic"})
-	bad := [][]string{{"scope", "admin"}, {"response_type", "code token"}, {"response_mode", "other"}, {"prompt", "other"}, {"claims", "["}, {"scope", "admin", "prompt", "none"}, {"max_age", "x"}}
+	p.registerDynamically(201, map[string]any{
+		"redirect_uris": []string{p.redirect, "https://evil.example/cb"}, "token_endpoint_auth_method": "client_secret_basic",
+	})
+	bad := [][]string{
+		{"scope", "admin"}, {"response_type", "code token"}, {"response_mode", "other"}, {"prompt", "other"},
+		{"claims", "["}, {"scope", "admin", "prompt", "none"}, {"max_age", "x"},
+	}
 	for _, pairs := range bad {
 		page := p.openAuthorize(p.authParams(pairs...))
 		assert.Nil(t, page.ExternalURL, "%v", pairs)
@@ -187,7 +196,8 @@ func TestBadPushedRequests(t *testing.T) {
 		{"a client that does not prove itself", "POST", "", formType, authorizeForm().Encode(), 401, "invalid_client"},
 		{"a wrong secret", "POST", BasicAuth("web", "wrong"), formType, authorizeForm().Encode(), 401, "invalid_client"},
 		{"another client inside", "POST", own, formType, authorizeForm("client_id", "other").Encode(), 401, "invalid_client"},
-		{"an address that is not registered", "POST", own, formType, authorizeForm("redirect_uri", "https://evil.example").Encode(), 400, "invalid_request"},
+		{"an address that is not registered", "POST", own, formType,
+			authorizeForm("redirect_uri", "https://evil.example").Encode(), 400, "invalid_request"},
 		{"no address", "POST", own, formType, authorizeForm("redirect_uri", "").Encode(), 400, "invalid_request"},
 		{"state twice", "POST", own, formType, authorizeForm().Encode() + "&state=x", 400, "invalid_request"},
 		{"JSON", "POST", own, "application/json", `{"response_type":"code"}`, 400, "invalid_request"},
@@ -196,7 +206,8 @@ func TestBadPushedRequests(t *testing.T) {
 	} {
 		status, text := s.As(tt.auth).Send(tt.method, "/oauth2/par", tt.body, "Content-Type", tt.media).statusAndBody()
 		var said map[string]any
-		if status != tt.status || tt.code != "" && (json.Unmarshal([]byte(text), &said) != nil || said["error"] != tt.code) || strings.Contains(text, "request_uri\"") {
+		if status != tt.status || tt.code != "" && (json.Unmarshal([]byte(text), &said) != nil || said["error"] != tt.code) ||
+			strings.Contains(text, "request_uri\"") {
 			t.Errorf("%s: %d %s", tt.name, status, text)
 		}
 	}
@@ -206,8 +217,10 @@ func TestBadPushedRequests(t *testing.T) {
 // Each forged host and path contains "evil.example". The dot matters: the sealed values of a page are random
 // base64url, so they can contain a short word by chance.
 var forgedHeaders = map[string]string{
-	"X-Forwarded-Host": "evil.example", "X-Forwarded-Proto": "https", "X-Forwarded-Prefix": "/evil.example", "X-Forwarded-Port": "4443", "X-Forwarded-For": "203.0.113.9",
-	"Forwarded": `host=evil.example;proto=https;for="203.0.113.9"`, "X-Host": "evil.example", "X-Original-URL": "/evil.example", "X-Rewrite-URL": "/evil.example", "X-Forwarded-Server": "evil.example",
+	"X-Forwarded-Host": "evil.example", "X-Forwarded-Proto": "https", "X-Forwarded-Prefix": "/evil.example",
+	"X-Forwarded-Port": "4443", "X-Forwarded-For": "203.0.113.9",
+	"Forwarded": `host=evil.example;proto=https;for="203.0.113.9"`, "X-Host": "evil.example",
+	"X-Original-URL": "/evil.example", "X-Rewrite-URL": "/evil.example", "X-Forwarded-Server": "evil.example",
 }
 
 // TestWhatARequestSaysOfItsPlaceCountsForNothing checks that a forged host or scheme does not affect
@@ -238,7 +251,8 @@ func TestWhatARequestSaysOfItsPlaceCountsForNothing(t *testing.T) {
 		return text
 	}
 	paths := []string{
-		"/.well-known/openid-configuration", "/.well-known/oauth-authorization-server", authorizePath(), authorizePath("scope", "admin"), authorizePath("client_id", "nobody"),
+		"/.well-known/openid-configuration", "/.well-known/oauth-authorization-server", authorizePath(),
+		authorizePath("scope", "admin"), authorizePath("client_id", "nobody"),
 		"/device", "/oauth2/logout", "/account",
 	}
 	for _, path := range paths {
@@ -251,7 +265,8 @@ func TestWhatARequestSaysOfItsPlaceCountsForNothing(t *testing.T) {
 				assert.Equal(t, header.Get("Location"), h2.Get("Location"), "%s at %s", path, host)
 				assert.NotContains(t, t2+h2.Get("Location")+strings.Join(h2["Set-Cookie"], ""), "evil.example", "%s at %s", path, host)
 				for _, cookie := range h2["Set-Cookie"] {
-					if !strings.HasPrefix(cookie, "__Host-") || !strings.Contains(cookie, "; secure") && !strings.Contains(cookie, "; Secure") || strings.Contains(strings.ToLower(cookie), "domain") {
+					if !strings.HasPrefix(cookie, "__Host-") || !strings.Contains(cookie, "; secure") && !strings.Contains(cookie, "; Secure") ||
+						strings.Contains(strings.ToLower(cookie), "domain") {
 						t.Errorf("%s: the cookie %s", path, cookie)
 					}
 				}
@@ -314,8 +329,9 @@ func TestAnIssuerHasOneNameAtBothPlaces(t *testing.T) {
 	s := newFixture(t, "https://sts.example")
 	s.createAcme()
 	for tenant, paths := range map[string][]string{
-		"https://sts.example":        {"/.well-known/openid-configuration", "/.well-known/oauth-authorization-server"},
-		"https://sts.example/t/acme": {"/t/acme/.well-known/openid-configuration", "/t/acme/.well-known/oauth-authorization-server", "/.well-known/oauth-authorization-server/t/acme", "/.well-known/openid-configuration/t/acme"},
+		"https://sts.example": {"/.well-known/openid-configuration", "/.well-known/oauth-authorization-server"},
+		"https://sts.example/t/acme": {"/t/acme/.well-known/openid-configuration",
+			"/t/acme/.well-known/oauth-authorization-server", "/.well-known/oauth-authorization-server/t/acme", "/.well-known/openid-configuration/t/acme"},
 	} {
 		var first map[string]any
 		for _, path := range paths {
@@ -334,7 +350,8 @@ func TestAnIssuerHasOneNameAtBothPlaces(t *testing.T) {
 		}
 	}
 	for _, path := range []string{
-		"//.well-known/openid-configuration", "/.well-known//openid-configuration", "/.well-known/openid-configuration/", "/.Well-Known/openid-configuration", "/.well-known/OpenID-configuration",
+		"//.well-known/openid-configuration", "/.well-known//openid-configuration", "/.well-known/openid-configuration/",
+		"/.Well-Known/openid-configuration", "/.well-known/OpenID-configuration",
 		"/.well-known/openid-configuration/t/acme/", "/.well-known/oauth-authorization-server//t/acme", "/.well-known/oauth-authorization-server/t/ACME", "/.well-known/oauth-authorization-server/T/acme",
 		"/.well-known/oauth-authorization-server/t/nobody", "/t/nobody/.well-known/openid-configuration", "/t/ACME/.well-known/openid-configuration", "/t//acme/.well-known/openid-configuration",
 		"/t/acme//.well-known/openid-configuration", "/t/acme/.well-known/openid-configuration/", "/t/default/.well-known/openid-configuration", "/.well-known/oauth-authorization-server/t/default",

@@ -80,7 +80,9 @@ func (s *fixture) authorizeAlice(pairs ...string) (params url.Values, consent st
 // redeemAs redeems the code in params as a public client.
 func (s *fixture) redeemAs(status int, client string, params url.Values, more ...string) map[string]any {
 	s.t.Helper()
-	form := newForm(append([]string{"grant_type", "authorization_code", "client_id", client, "code", params.Get("code"), "redirect_uri", callback, "code_verifier", verifier}, more...)...)
+	form := newForm(append([]string{
+		"grant_type", "authorization_code", "client_id", client, "code", params.Get("code"), "redirect_uri", callback, "code_verifier", verifier,
+	}, more...)...)
 	return s.As("").Await(status, "POST", "/oauth2/token", form).JSON
 }
 
@@ -110,7 +112,9 @@ func TestTheAudienceOfAnAPIIsAResource(t *testing.T) {
 	assert.Contains(t, consent, mcp)
 
 	refresh := newForm("grant_type", "refresh_token", "client_id", id, "refresh_token", text(got, "refresh_token"))
-	for _, closed := range []string{`{"enabled":false}`, `{"audience_access":"listed"}`, `{"audience_access":{"applications":["other"]}}`, `{"audience":"https://moved.example"}`} {
+	for _, closed := range []string{
+		`{"enabled":false}`, `{"audience_access":"listed"}`, `{"audience_access":{"applications":["other"]}}`, `{"audience":"https://moved.example"}`,
+	} {
 		s.expectJSON(200, "PATCH", "/admin/v1/apis/mcp", closed)
 		no := s.As("").Await(400, "POST", "/oauth2/token", refresh)
 		assert.Equal(t, "invalid_target", no.Field("error"), "a refresh after %s: %s", closed, no.Body)
@@ -136,13 +140,15 @@ func TestAudienceAccessByRoles(t *testing.T) {
 	assert.Equal(t, "audience_access.roles", no["field"], "an unknown role")
 	s.create("roles", map[string]any{"name": "staff"})
 	s.create("apis", rule)
-	s.create("apis", map[string]any{"name": "open", "audience": []string{"https://open.example", "HTTPS://mcp.example.com/mcp"}}) // must not open the first API
+	// must not open the first API
+	s.create("apis", map[string]any{"name": "open", "audience": []string{"https://open.example", "HTTPS://mcp.example.com/mcp"}})
 	s.expectJSON(200, "PATCH", "/admin/v1/clients/web", map[string]any{"resources": []string{mcp}})
 
 	params, _ := s.authorizeAlice("resource", mcp)
 	assert.Equal(t, "invalid_target", params.Get("error"), "a user without the role")
 	params, _ = s.authorizeAlice()
-	s.webToken(400, "grant_type", "authorization_code", "code", params.Get("code"), "redirect_uri", callback, "code_verifier", verifier, "resource", mcp)
+	s.webToken(400, "grant_type", "authorization_code", "code", params.Get("code"), "redirect_uri", callback,
+		"code_verifier", verifier, "resource", mcp)
 
 	s.patchUser("alice", map[string]any{"roles": []string{"staff"}})
 	b := s.newBrowser()
@@ -233,7 +239,8 @@ func TestURLsCompareByRFC3986(t *testing.T) {
 
 	b.expectJSON(200, "PATCH", "/admin/v1/clients/web", map[string]any{"resources": []string{api}})
 	params, _ := b.authorizeAlice("resource", api)
-	got := b.webToken(200, "grant_type", "authorization_code", "code", params.Get("code"), "redirect_uri", callback, "code_verifier", verifier, "resource", api+"/")
+	got := b.webToken(200, "grant_type", "authorization_code", "code", params.Get("code"), "redirect_uri",
+		callback, "code_verifier", verifier, "resource", api+"/")
 	_, consent := b.authorizeAlice("resource", api+"/")
 	assert.Empty(t, consent)
 	assert.Equal(t, api+"/", audienceOf(t, got))
@@ -269,7 +276,8 @@ func TestDefaultAudience(t *testing.T) {
 	client.expectAudience(s.issuer, "resource", s.issuer)
 
 	s.expectJSON(200, "PATCH", at, map[string]any{"default_audience": nil})
-	s.expectJSON(200, "PATCH", "/admin/v1/apis/orders", map[string]any{"audience": []string{"of-application", "of-tenant"}, "audience_access": map[string]any{}})
+	s.expectJSON(200, "PATCH", "/admin/v1/apis/orders",
+		map[string]any{"audience": []string{"of-application", "of-tenant"}, "audience_access": map[string]any{}})
 	client.expectAudience("invalid_target")
 	dev.expectJSON(200, "PATCH", app, map[string]any{"default_audience": nil})
 	client.expectAudience(s.issuer) // the tenant's default does not bypass the API's rule
@@ -286,7 +294,9 @@ func TestTheConsentPageShowsTheDefaultAudienceOfAnUnvettedApplication(t *testing
 	s := newFixture(t)
 	s.create("apis", map[string]any{"name": "mcp", "audience": mcp})
 	dev := s.createDeveloper()
-	at, key := createDeveloperKey(dev, map[string]any{"redirect_uris": []string{callback}, "additional_properties": map[string]any{"bypassClientCredentials": true}})
+	at, key := createDeveloperKey(dev, map[string]any{
+		"redirect_uris": []string{callback}, "additional_properties": map[string]any{"bypassClientCredentials": true},
+	})
 	app, _, _ := strings.Cut(at, "/keys/")
 	id := text(key, "consumer_key")
 	before, _ := s.authorizeAlice("client_id", id)
@@ -334,8 +344,10 @@ func TestAccessTokenTyp(t *testing.T) {
 		client     *Client
 		more, want string
 	}{
-		{usual, "", "at+jwt"}, {usual, "&audience=any", "at+jwt"}, {usual, "&audience=spring", "JWT"}, {usual, "&audience=any&audience=spring", "JWT"},
-		{usual, "&audience=strict&audience=spring", "at+jwt"}, {plain, "", "JWT"}, {plain, "&audience=any", "JWT"}, {plain, "&audience=strict", "at+jwt"},
+		{usual, "", "at+jwt"}, {usual, "&audience=any", "at+jwt"}, {usual, "&audience=spring", "JWT"}, {usual,
+			"&audience=any&audience=spring", "JWT"},
+		{usual, "&audience=strict&audience=spring", "at+jwt"}, {plain, "", "JWT"}, {plain, "&audience=any",
+			"JWT"}, {plain, "&audience=strict", "at+jwt"},
 	} {
 		got := headerTyp(t, c.client.Await(200, "POST", "/oauth2/token", "grant_type=client_credentials"+c.more).JSON["access_token"])
 		assert.Equal(t, c.want, got, c.more)
@@ -353,7 +365,8 @@ func TestAPlainAccessTokenAndAnIDTokenStayApart(t *testing.T) {
 	const exchange = "urn:ietf:params:oauth:grant-type:token-exchange"
 	b.create("apis", map[string]any{"name": "web", "audience": "web"})
 	b.expectJSON(200, "PATCH", "/admin/v1/clients/web", map[string]any{
-		"access_token_typ": "JWT", "default_audience": "web", "userinfo_signed_response_alg": "RS256", "grant_types": []string{"authorization_code", exchange},
+		"access_token_typ": "JWT", "default_audience": "web", "userinfo_signed_response_alg": "RS256",
+		"grant_types": []string{"authorization_code", exchange},
 	})
 	for _, name := range []string{"token_use", "client_id", "jti"} {
 		b.expectJSON(400, "PATCH", "/admin/v1/users/"+text(b.getUser("alice"), "id"), map[string]any{"claims": map[string]any{name: "access"}})

@@ -34,7 +34,8 @@ func TestAuditTellsOfSecurity(t *testing.T) {
 	// A password alone signs nobody in who has a second factor.
 	s.Await(200, "PATCH", "/admin/v1/tenants/default", `{"grant_types":["password","authorization_code","refresh_token","client_credentials"]}`)
 	old := s.create("clients", map[string]any{"client_id": "old", "grant_types": []string{"password"}})["client_secret"].(string)
-	got := s.As(BasicAuth("old", old)).Await(400, "POST", "/oauth2/token", newForm("grant_type", "password", "username", "alice", "password", phrase))
+	got := s.As(BasicAuth("old", old)).Await(400, "POST", "/oauth2/token",
+		newForm("grant_type", "password", "username", "alice", "password", phrase))
 	assert.Contains(t, got.Body, "second factor", "the password grant")
 	// One client revokes a token, and one presents a wrong secret.
 	id, secret := s.node.ready["client_id"], s.node.ready["client_secret"]
@@ -70,7 +71,8 @@ func TestAuditTellsOfSecurity(t *testing.T) {
 		assert.True(t, hasRow(log.out, row), "%s: no row with %q", what, row)
 	}
 	assert.False(t, hasRow(log.out, []string{`"action":"accept"`, `"via":"password"`}), "the log reports a sign-in that was refused")
-	for _, secret := range append(codes, token, s.secret, phrase, key["consumer_secret"].(string), renewed["consumer_secret"].(string), s.node.AdminToken()) {
+	for _, secret := range append(codes, token, s.secret, phrase, key["consumer_secret"].(string),
+		renewed["consumer_secret"].(string), s.node.AdminToken()) {
 		assert.NotContains(t, log.out, secret)
 	}
 	if t.Failed() {
@@ -99,7 +101,8 @@ func TestAuditTellsOfOldAudiences(t *testing.T) {
 	ask := func(audience string, want int) {
 		t.Helper()
 		assertion, err := josejwt.Signed(signer).Claims(josejwt.Claims{
-			Issuer: "old", Subject: "old", Audience: josejwt.Audience{audience}, ID: rand.Text(), Expiry: josejwt.NewNumericDate(time.Now().Add(time.Minute)),
+			Issuer: "old", Subject: "old", Audience: josejwt.Audience{audience}, ID: rand.Text(),
+			Expiry: josejwt.NewNumericDate(time.Now().Add(time.Minute)),
 		}).Serialize()
 		require.NoError(t, err)
 		NewClient(t, node.URL, "").Expect(want, "POST", "/oauth2/token", url.Values{
@@ -116,7 +119,8 @@ func TestAuditTellsOfOldAudiences(t *testing.T) {
 	}
 	log := node.Admin(t).runCLI("audit", "export").out
 	assert.Equal(t, 1, strings.Count(log, row), "one row is wanted:\n%s", log)
-	assert.True(t, hasRow(log, []string{row, `"actor":"client old"`, `"action":"accept"`, `"address":"127.0.0.1"`}), "one row is wanted:\n%s", log)
+	assert.True(t, hasRow(log, []string{row, `"actor":"client old"`, `"action":"accept"`, `"address":"127.0.0.1"`}),
+		"one row is wanted:\n%s", log)
 }
 
 func hasRow(log string, parts []string) bool {

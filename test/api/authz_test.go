@@ -49,7 +49,8 @@ func TestEveryAuditRowHasAnActor(t *testing.T) {
 	root := node.Admin(t)
 	corp := root.expectJSON(201, "POST", "/admin/v1/key-managers/resident/notify-credential", nil)
 	notifier := NewClient(t, root.base, "Bearer "+text(corp, "credential"))
-	notifier.expectJSON(200, "POST", "/internal/data/v1/notify", map[string]any{"type": "consumer_app_revocation_event", "consumerKey": "shop", "revocationTime": 1_700_000_000_000})
+	notifier.expectJSON(200, "POST", "/internal/data/v1/notify",
+		map[string]any{"type": "consumer_app_revocation_event", "consumerKey": "shop", "revocationTime": 1_700_000_000_000})
 	stranger := NewClient(t, root.base, BasicAuth("nobody", "wrong"))
 	status, _ := stranger.sendJSON("POST", "/oauth2/revoke", nil)
 	require.GreaterOrEqual(t, status, 400, "a stranger")
@@ -79,25 +80,31 @@ func TestPeopleWithoutALogin(t *testing.T) {
 	root := node.Admin(t)
 	peer := testpeer.NewIssuer(t, "peer", "none")
 	const grant = "urn:ietf:params:oauth:grant-type:jwt-bearer"
-	root.expectJSON(200, "PATCH", "/admin/v1/tenants/default", map[string]any{"operates_cluster": true, "wso2_compatibility": true, "grant_types": []string{grant, "client_credentials"}})
+	root.expectJSON(200, "PATCH", "/admin/v1/tenants/default",
+		map[string]any{"operates_cluster": true, "wso2_compatibility": true, "grant_types": []string{grant, "client_credentials"}})
 	root.expectJSON(201, "POST", "/admin/v1/roles", map[string]any{"name": "admin"})
 	root.expectJSON(201, "POST", "/admin/v1/users", map[string]any{"username": "ann", "roles": []string{"admin"}})
 	bob := "/admin/v1/users/" + text(root.expectJSON(201, "POST", "/admin/v1/users", map[string]any{"username": "bob"}), "id")
-	root.expectJSON(201, "POST", "/admin/v1/trusted-issuers", map[string]any{"issuer": peer.URL, "jwks_uri": peer.URL + "/jwks", "map_to_user": true})
+	root.expectJSON(201, "POST", "/admin/v1/trusted-issuers",
+		map[string]any{"issuer": peer.URL, "jwks_uri": peer.URL + "/jwks", "map_to_user": true})
 
 	as := func(scope string) *Client {
-		made := root.expectJSON(201, "POST", "/admin/v1/clients", map[string]any{"grant_types": []string{grant}, "scope": scope, "skip_consent": true})
+		made := root.expectJSON(201, "POST", "/admin/v1/clients",
+			map[string]any{"grant_types": []string{grant}, "scope": scope, "skip_consent": true})
 		assertion := peer.Token("k1", map[string]any{"sub": "ann", "aud": node.URL, "jti": rand.Text()})
-		answer := NewClient(t, node.URL, BasicAuth(text(made, "client_id"), text(made, "client_secret"))).expectJSON(200, "POST", "/oauth2/token", url.Values{
-			"grant_type": {grant}, "assertion": {assertion}, "scope": {scope},
-		})
+		answer := NewClient(t, node.URL, BasicAuth(text(made, "client_id"), text(made, "client_secret"))).expectJSON(200,
+			"POST", "/oauth2/token", url.Values{
+				"grant_type": {grant}, "assertion": {assertion}, "scope": {scope},
+			})
 		return NewClient(t, node.URL, "Bearer "+text(answer, "access_token"))
 	}
 	operator := as("keyraft:admin keyraft:cluster")
 	operator.expectJSON(200, "GET", "/admin/v1/cluster/members", nil)
 	for _, call := range [][2]string{
-		{"POST", "/admin/v1/cluster/join-tokens"}, {"POST", "/admin/v1/cluster/gossip-keys/rotate"}, {"GET", "/admin/v1/cluster/snapshot"}, {"DELETE", "/admin/v1/cluster/members/n9"},
-		{"POST", "/admin/v1/admin-tokens"}, {"POST", "/admin/v1/keys/rotate"}, {"POST", "/admin/v1/saml-keys/rotate"}, {"POST", "/admin/v1/tenants/default/suspend?confirm_lockout=true"},
+		{"POST", "/admin/v1/cluster/join-tokens"}, {"POST", "/admin/v1/cluster/gossip-keys/rotate"}, {"GET",
+			"/admin/v1/cluster/snapshot"}, {"DELETE", "/admin/v1/cluster/members/n9"},
+		{"POST", "/admin/v1/admin-tokens"}, {"POST", "/admin/v1/keys/rotate"}, {"POST", "/admin/v1/saml-keys/rotate"},
+		{"POST", "/admin/v1/tenants/default/suspend?confirm_lockout=true"},
 	} {
 		operator.expectJSON(401, call[0], call[1], nil)
 	}
@@ -108,9 +115,12 @@ func TestPeopleWithoutALogin(t *testing.T) {
 	// Indirect changes are rejected too: through an application's client, or through a new owner.
 	const applications = "/devportal/v1/applications"
 	shop := text(administrator.expectJSON(201, "POST", applications, map[string]any{"name": "Office"}), "id")
-	administrator.expectJSON(401, "POST", "/admin/v1/clients", map[string]any{"application": shop, "grant_types": []string{"client_credentials"}, "scope": "pay", "vetted": false})
-	administrator.expectJSON(401, "POST", applications+"/"+shop+"/keys", map[string]any{"key_type": "PRODUCTION", "grant_types": []string{"client_credentials"}, "scopes": []string{"pay"}})
-	administrator.expectJSON(401, "PUT", applications+"/"+shop, map[string]any{"name": "Office", "owner": strings.TrimPrefix(bob, "/admin/v1/users/")})
+	administrator.expectJSON(401, "POST", "/admin/v1/clients",
+		map[string]any{"application": shop, "grant_types": []string{"client_credentials"}, "scope": "pay", "vetted": false})
+	administrator.expectJSON(401, "POST", applications+"/"+shop+"/keys",
+		map[string]any{"key_type": "PRODUCTION", "grant_types": []string{"client_credentials"}, "scopes": []string{"pay"}})
+	administrator.expectJSON(401, "PUT", applications+"/"+shop,
+		map[string]any{"name": "Office", "owner": strings.TrimPrefix(bob, "/admin/v1/users/")})
 	administrator.expectJSON(200, "PUT", applications+"/"+shop, map[string]any{"name": "Office", "description": "Pens"})
 	keys := fmt.Sprint(administrator.expectJSON(200, "GET", applications+"/"+shop+"/keys", nil))
 	assert.NotContains(t, keys, "PRODUCTION", "a refused key was begun")
@@ -123,7 +133,9 @@ func TestPeopleWithoutALogin(t *testing.T) {
 	developer := as("keyraft:applications")
 	const apps, theirs = "/devportal/v1/applications", "/api/am/devportal/v3/applications"
 	app := text(developer.expectJSON(201, "POST", apps, map[string]any{"name": "Shop"}), "id")
-	ask := map[string]any{"key_type": "PRODUCTION", "grant_types": []string{"authorization_code"}, "redirect_uris": []string{"https://shop.example/cb"}}
+	ask := map[string]any{
+		"key_type": "PRODUCTION", "grant_types": []string{"authorization_code"}, "redirect_uris": []string{"https://shop.example/cb"},
+	}
 	key := text(developer.expectJSON(201, "POST", apps+"/"+app+"/keys", ask), "id")
 	ask["redirect_uris"] = []string{"https://evil.example/cb"}
 	developer.expectJSON(401, "PUT", apps+"/"+app+"/keys/"+key, ask)

@@ -52,11 +52,17 @@ func TestCatalogue(t *testing.T) {
 		{"name": "orders", "version": "v2", "context": "/orders/{version}", "resources": []object{
 			{"method": "GET", "path": "/*", "scopes": []string{"read"}}, {"method": "POST", "path": "/pay", "scopes": []string{"pay"}}}},
 		{"name": "by-role", "audience": []string{"https://role.example"}, "audience_access": object{"roles": []string{"treasurer"}}},
-		{"name": "by-application", "audience": []string{"https://app.example"}, "audience_access": object{"applications": []string{strings.TrimPrefix(app, apps+"/")}}},
+		{
+			"name": "by-application", "audience": []string{"https://app.example"},
+			"audience_access": object{"applications": []string{strings.TrimPrefix(app, apps+"/")}},
+		},
 		{"name": "listed", "audience": []string{"https://listed.example"}, "audience_access": "listed"},
 		{"name": "at-corp", "key_managers": []string{"corp"}},
 		{"name": "off", "enabled": false},
-		{"name": "tools", "kind": "mcp", "audience": []string{"https://tools.example/mcp"}, "scopes": []string{"use"}, "resources": []object{{"tool": "wipe", "scopes": []string{"wipe"}}}},
+		{
+			"name": "tools", "kind": "mcp", "audience": []string{"https://tools.example/mcp"}, "scopes": []string{"use"},
+			"resources": []object{{"tool": "wipe", "scopes": []string{"wipe"}}},
+		},
 	} {
 		s.create("apis", api)
 	}
@@ -99,7 +105,9 @@ func TestUsersInNameOrder(t *testing.T) {
 	s := newFixture(t)
 	admin := s.node.Admin(t)
 	want := []string{"alice"}
-	for _, name := range []string{"zoe", "b", "al", "alicea", "Bob", "bo", "bob.smith", "y", "ali", "aaaaaaaaaaaa", "carl", "cora", "cleo", "cyd"} {
+	for _, name := range []string{
+		"zoe", "b", "al", "alicea", "Bob", "bo", "bob.smith", "y", "ali", "aaaaaaaaaaaa", "carl", "cora", "cleo", "cyd",
+	} {
 		s.create("users", object{"username": name})
 		want = append(want, strings.ToLower(name))
 	}

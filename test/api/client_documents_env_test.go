@@ -123,7 +123,8 @@ func (w *documentWorld) post(status int, endpoint, id string, pairs ...string) R
 
 func (w *documentWorld) redeemAs(status int, id, code string, pairs ...string) Response {
 	w.t.Helper()
-	return w.post(status, "token", id, append([]string{"grant_type", "authorization_code", "code", code, "redirect_uri", callback, "code_verifier", verifier}, pairs...)...)
+	return w.post(status, "token", id,
+		append([]string{"grant_type", "authorization_code", "code", code, "redirect_uri", callback, "code_verifier", verifier}, pairs...)...)
 }
 
 // connect takes the client through consent and returns its tokens.
@@ -134,7 +135,8 @@ func (w *documentWorld) connect(id string) Response {
 
 func (w *documentWorld) refresh(status int, id string, tokens Response, pairs ...string) Response {
 	w.t.Helper()
-	return w.post(status, "token", id, append([]string{"grant_type", "refresh_token", "refresh_token", tokens.Field("refresh_token")}, pairs...)...)
+	return w.post(status, "token", id,
+		append([]string{"grant_type", "refresh_token", "refresh_token", tokens.Field("refresh_token")}, pairs...)...)
 }
 
 func (w *documentWorld) expectActive(tokens Response, want bool) {

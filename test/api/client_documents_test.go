@@ -27,7 +27,10 @@ func TestClientsByDocument(t *testing.T) {
 	w.Await(200, "PUT", "/admin/v1/registration-policy", `{"scopes":["orders:read","orders:write"],"grant_types":["authorization_code","refresh_token","client_credentials","`+string(oauth.GrantDeviceCode)+`"]}`)
 	w.create("scopes", map[string]any{"name": "orders:read", "display_name": "See your orders"})
 	for _, name := range []string{"orders", "billing"} {
-		w.create("apis", map[string]any{"name": name, "context": "/" + name, "key_managers": []string{"resident"}, "audience": []string{"https://" + name + ".example/mcp"}, "audience_access": "all"})
+		w.create("apis", map[string]any{
+			"name": name, "context": "/" + name, "key_managers": []string{"resident"},
+			"audience": []string{"https://" + name + ".example/mcp"}, "audience_access": "all",
+		})
 	}
 	w.run(t, "a native client", checkNativeDocument)
 	w.run(t, "documents that lie", checkLyingDocuments)
@@ -73,10 +76,12 @@ func checkNativeDocument(t *testing.T, w *documentWorld) {
 		"redirect_uris":["editor://cb","http://localhost/cb","http://[::1]:3000/cb"],"grant_types":["urn:new","authorization_code","refresh_token"],"response_types":["code","token"]}`)
 	request := []string{"redirect_uri", local, "scope", "orders:read offline_access", "resource", api}
 	p := w.ask(id, request...)
-	expectTexts(t, p, "Agent &lt;b&gt;", "<strong>"+strings.TrimPrefix(w.site.URL, "https://")+"</strong>", "http://localhost:51004", "your own device", "not verified", "<bdi>orders</bdi>", api, "See your orders")
+	expectTexts(t, p, "Agent &lt;b&gt;", "<strong>"+strings.TrimPrefix(w.site.URL, "https://")+"</strong>",
+		"http://localhost:51004", "your own device", "not verified", "<bdi>orders</bdi>", api, "See your orders")
 	assert.NotContains(t, p.Text, "evil.example", "the page uses the document's logo or script")
 	assert.NotContains(t, p.Text, "javascript", "the page uses the document's logo or script")
-	expectTexts(t, w.ask(id, "redirect_uri", "http://[::1]:4000/cb", "ui_locales", "de"), "http://[::1]:4000", "Ihrem eigenen Gerät", "nicht bestätigt")
+	expectTexts(t, w.ask(id, "redirect_uri", "http://[::1]:4000/cb", "ui_locales", "de"), "http://[::1]:4000",
+		"Ihrem eigenen Gerät", "nicht bestätigt")
 	denied := w.SubmitForm(t, p, "decision", "deny").ExternalURL
 	require.NotNil(t, denied)
 	assert.Equal(t, "access_denied", denied.Query().Get("error"))
@@ -112,7 +117,8 @@ func checkNativeDocument(t *testing.T, w *documentWorld) {
 	assert.Contains(t, p.Text, "trust both")
 
 	initial := w.create("initial-access-tokens", map[string]any{"ttl": "1h"})
-	own := w.As("Bearer "+text(initial, "token")).Await(201, "POST", "/oauth2/register", `{"client_id":"`+web+`","token_endpoint_auth_method":"none","redirect_uris":["http://localhost:3000/cb"]}`).Field("client_id")
+	own := w.As("Bearer "+text(initial, "token")).Await(201, "POST", "/oauth2/register",
+		`{"client_id":"`+web+`","token_endpoint_auth_method":"none","redirect_uris":["http://localhost:3000/cb"]}`).Field("client_id")
 	assert.NotEqual(t, web, own, "a registration has taken the ID of a document")
 	expectTexts(t, w.ask(own, request...), "registered itself", "not verified", "your own device", "<bdi>orders</bdi>")
 }
@@ -163,7 +169,10 @@ func checkDocumentPrivileges(t *testing.T, w *documentWorld) {
 	w.expectRefusal(w.ask(id, "code_challenge", "", "code_challenge_method", ""), 400, "PKCE")
 	w.connect(id)
 	row := w.Await(200, "GET", urlClientPath(id), nil)
-	for _, word := range []string{"skip_consent", `"vetted":true`, `"any"`, "secret", "999999", `"application"`, "impersonation", "keyraft:admin", "client_credentials", "password"} {
+	for _, word := range []string{
+		"skip_consent", `"vetted":true`, `"any"`, "secret", "999999", `"application"`, "impersonation",
+		"keyraft:admin", "client_credentials", "password",
+	} {
 		assert.NotContains(t, row.Body, word, "the document has gained %s", word)
 	}
 	w.post(400, "token", id, "grant_type", "client_credentials")
@@ -204,7 +213,8 @@ func checkDocumentKeys(t *testing.T, w *documentWorld) {
 	id := w.publish("/keys", `{"token_endpoint_auth_methods_supported":["tls_client_auth","none","private_key_jwt"],"jwks":`+string(first.JWKS(t, "k"))+`}`)
 	signed := func(key *testproof.Key, pairs ...string) []string {
 		claims := map[string]any{"iss": id, "sub": id, "aud": w.issuer, "jti": rand.Text(), "exp": time.Now().Unix() + 120}
-		return append(pairs, "client_assertion_type", oauth.ClientAssertionJWT, "client_assertion", key.Sign(t, map[string]any{"alg": key.Alg, "kid": "k"}, claims))
+		return append(pairs, "client_assertion_type", oauth.ClientAssertionJWT, "client_assertion",
+			key.Sign(t, map[string]any{"alg": key.Alg, "kid": "k"}, claims))
 	}
 	var request []string
 	for name, values := range authorizeForm("client_id", id, "scope", "profile") {
@@ -242,7 +252,8 @@ func checkDocumentCaches(t *testing.T, w *documentWorld) {
 
 	b := *w.Browser
 	b.Base = func() string { return w.second.base }
-	b.SubmitForm(t, b.Open(t, authorizePath("client_id", id, "scope", "profile", "redirect_uri", "https://new.example/cb")), "decision", "allow")
+	b.SubmitForm(t, b.Open(t, authorizePath("client_id", id, "scope", "profile", "redirect_uri", "https://new.example/cb")),
+		"decision", "allow")
 	atFirst.Await(400, "POST", "/oauth2/par", request)
 	assert.NotContains(t, w.Await(200, "GET", urlClientPath(id), nil).Body, callback, "the old redirect URI is back")
 }
@@ -286,7 +297,8 @@ func checkDocumentDevice(t *testing.T, w *documentWorld) {
 
 func checkDocumentAdministration(t *testing.T, w *documentWorld) {
 	own := w.publish("/own", `{"client_name":"From the document"}`)
-	made := w.Await(201, "POST", "/admin/v1/clients", map[string]any{"client_id": own, "client_name": "By hand", "token_endpoint_auth_method": "none", "redirect_uris": []string{callback}})
+	made := w.Await(201, "POST", "/admin/v1/clients",
+		map[string]any{"client_id": own, "client_name": "By hand", "token_endpoint_auth_method": "none", "redirect_uris": []string{callback}})
 	got := made.Header.Get("Location")
 	assert.Equal(t, urlClientPath(own), got, "Location")
 	expectTexts(t, w.ask(own), "By hand")

@@ -54,7 +54,8 @@ func checkDocumentAgent(t *testing.T, w *documentWorld) {
 	id := w.publish("/agent", `{}`)
 	path := strings.Replace(urlClientPath(id), "clients", "agents", 1)
 	w.connect(id)
-	w.Await(201, "POST", "/admin/v1/agents", map[string]any{"client_id": id, "name": "Planner", "owner": "alice", "purpose": "Plans", "expires_at": time.Now().Unix() + 3600})
+	w.Await(201, "POST", "/admin/v1/agents",
+		map[string]any{"client_id": id, "name": "Planner", "owner": "alice", "purpose": "Plans", "expires_at": time.Now().Unix() + 3600})
 	w.publish("/agent", `{"client_name":"Other"}`)
 	tokens := w.connect(id)
 	assert.Contains(t, toJSON(jwtClaims(t, tokens.JSON["access_token"])["act"]), id)

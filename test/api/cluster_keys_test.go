@@ -17,10 +17,13 @@ func TestClusterKeysRotate(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	secret, _, _ := s.enrollFactors()
-	opaque := s.create("clients", map[string]any{"client_id": "rows", "grant_types": []string{"client_credentials"}, "scope": "read", "access_token_format": "opaque"})
+	opaque := s.create("clients", map[string]any{
+		"client_id": "rows", "grant_types": []string{"client_credentials"}, "scope": "read", "access_token_format": "opaque",
+	})
 	rows, _ := opaque["client_secret"].(string)
 	row := func() string {
-		token, _ := s.As(BasicAuth("rows", rows)).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials").JSON["access_token"].(string)
+		token, _ := s.As(BasicAuth("rows", rows)).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials").
+			JSON["access_token"].(string)
 		return token
 	}
 	active := func(token string) {
@@ -58,7 +61,8 @@ func TestClusterKeysRotate(t *testing.T) {
 	s.webToken(200, "grant_type", "refresh_token", "refresh_token", refresh)
 	b := s.newBrowser()
 	p := b.SubmitForm(t, b.Open(t, authorizePath()), "username", "alice", "password", phrase)
-	s.redeem(200, s.giveConsent(b, b.SubmitTo(t, p, "/factor", "code", testfactor.CodeAt(t, secret, time.Now().Add(30*time.Second)))).Get("code"))
+	s.redeem(200,
+		s.giveConsent(b, b.SubmitTo(t, p, "/factor", "code", testfactor.CodeAt(t, secret, time.Now().Add(30*time.Second)))).Get("code"))
 
 	var states, gossip []string
 	for _, k := range s.Await(200, "GET", "/admin/v1/cluster/keys", nil).JSON["items"].([]any) {

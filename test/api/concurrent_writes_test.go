@@ -39,9 +39,11 @@ func TestTogetherAtThreeNodes(t *testing.T) {
 	app := "/devportal/v1/applications/" + o.Expect(201, "POST", "/devportal/v1/applications", `{"name":"Shop"}`).Field("id")
 
 	for path, body := range map[string]string{
-		"/admin/v1/clients": `{"client_id":"one"}`, "/admin/v1/users": `{"username":"one"}`, "/admin/v1/gateways": `{"name":"one"}`, "/admin/v1/roles": `{"name":"one"}`, "/admin/v1/groups": `{"name":"one"}`,
-		"/admin/v1/scopes": `{"name":"one"}`, "/admin/v1/apis": `{"name":"one"}`, "/admin/v1/tenants": `{"id":"one"}`, "/admin/v1/trusted-issuers": `{"issuer":"https://one.example","jwks_uri":"https://one.example/jwks"}`,
-		"/admin/v1/key-managers": `{"name":"one","type":"oidc","issuer":"https://one.example","certificates":{"kind":"jwks","value":"https://one.example/jwks"}}`,
+		"/admin/v1/clients": `{"client_id":"one"}`, "/admin/v1/users": `{"username":"one"}`,
+		"/admin/v1/gateways": `{"name":"one"}`, "/admin/v1/roles": `{"name":"one"}`, "/admin/v1/groups": `{"name":"one"}`,
+		"/admin/v1/scopes": `{"name":"one"}`, "/admin/v1/apis": `{"name":"one"}`, "/admin/v1/tenants": `{"id":"one"}`,
+		"/admin/v1/trusted-issuers": `{"issuer":"https://one.example","jwks_uri":"https://one.example/jwks"}`,
+		"/admin/v1/key-managers":    `{"name":"one","type":"oidc","issuer":"https://one.example","certificates":{"kind":"jwks","value":"https://one.example/jwks"}}`,
 	} {
 		got := sortedStatuses(sendConcurrently(nodes, func(at *Client, _ int) Response { return at.Send("POST", path, body) }))
 		assert.Equal(t, []int{201, 409, 409, 409, 409, 409}, got, "POST %s at once", path)
@@ -54,8 +56,14 @@ func TestTogetherAtThreeNodes(t *testing.T) {
 
 	// A request that arrives during the key manager call must retry.
 	later := func(a Response) bool { return a.Field("code") == "in_progress" || a.Status == 202 }
-	for _, path := range []string{"/admin/v1/clients", "/admin/v1/initial-access-tokens", "/admin/v1/tenants/acme/admin-tokens", "/admin/v1/admin-tokens", "/admin/v1/gateways", "/admin/v1/users", "/devportal/v1/applications", app + "/keys"} {
-		body := map[string]string{"/admin/v1/gateways": `{"name":"keyed"}`, "/admin/v1/users": `{"username":"keyed"}`, "/devportal/v1/applications": `{"name":"keyed"}`, app + "/keys": `{"key_type":"PRODUCTION","grant_types":["client_credentials"]}`}[path]
+	for _, path := range []string{
+		"/admin/v1/clients", "/admin/v1/initial-access-tokens", "/admin/v1/tenants/acme/admin-tokens",
+		"/admin/v1/admin-tokens", "/admin/v1/gateways", "/admin/v1/users", "/devportal/v1/applications", app + "/keys",
+	} {
+		body := map[string]string{
+			"/admin/v1/gateways": `{"name":"keyed"}`, "/admin/v1/users": `{"username":"keyed"}`,
+			"/devportal/v1/applications": `{"name":"keyed"}`, app + "/keys": `{"key_type":"PRODUCTION","grant_types":["client_credentials"]}`,
+		}[path]
 		if body == "" {
 			body = "{}"
 		}

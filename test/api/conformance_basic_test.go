@@ -28,7 +28,8 @@ func TestConformanceBasic(t *testing.T) {
 	}{
 		{"oidcc-server, oidcc-idtoken-signature: the code flow gives an ID token with kid and RS256", basicServer},
 		{"oidcc-response-type-missing is told to the client", func(p *relyingParty) {
-			if got := p.authError(p.openAuthorize(p.authParams("response_type", ""))); got != "invalid_request" && got != "unsupported_response_type" {
+			if got := p.authError(p.openAuthorize(p.authParams("response_type", ""))); got != "invalid_request" &&
+				got != "unsupported_response_type" {
 				p.t.Errorf("%s", got)
 			}
 		}},
@@ -205,7 +206,8 @@ func basicQuiet(p *relyingParty) {
 
 func basicSecretPost(p *relyingParty) {
 	other := p.create("clients", map[string]any{
-		"grant_types": []string{"authorization_code"}, "redirect_uris": []string{p.redirect}, "scope": "openid", "token_endpoint_auth_method": "client_secret_post",
+		"grant_types": []string{"authorization_code"}, "redirect_uris": []string{p.redirect}, "scope": "openid",
+		"token_endpoint_auth_method": "client_secret_post",
 	})
 	p.id = fmt.Sprint(other["client_id"])
 	f := p.codeForm(p.runFlow(p.authParams()).Get("code"))

@@ -53,7 +53,8 @@ func TestConformanceFAPICIBA(t *testing.T) {
 
 	refused := map[string]string{"used twice": request, "not a JWT": "text", "another key": sign(testproof.NewRSA(t, "PS256"), nil)}
 	for name, change := range map[string]map[string]any{
-		"no aud": {"aud": nil}, "no iss": {"iss": nil}, "no exp": {"exp": nil}, "no iat": {"iat": nil}, "no nbf": {"nbf": nil}, "no jti": {"jti": nil},
+		"no aud": {"aud": nil}, "no iss": {"iss": nil}, "no exp": {"exp": nil}, "no iat": {"iat": nil},
+		"no nbf": {"nbf": nil}, "no jti": {"jti": nil},
 		"another aud": {"aud": "https://other.example"}, "another iss": {"iss": "other"}, "another client_id": {"client_id": "other"},
 		"expired": {"exp": now - 600, "iat": now - 700, "nbf": now - 700}, "valid for too long": {"exp": now + 4200},
 		"not valid yet": {"nbf": now + 1700}, "too old": {"nbf": now - 4200}, "like an assertion": {"sub": p.id},
@@ -76,7 +77,8 @@ func TestConformanceFAPICIBA(t *testing.T) {
 
 	const id = "c770aef3-6784-41f7-8e0e-ff5f97bddb3a"
 	for sent, echoed := range map[string]bool{id: true, "<b>": false, "": false} {
-		got := p.As("Bearer "+tokens.Field("access_token")).Await(200, "GET", "/oauth2/userinfo", nil, "X-Fapi-Interaction-Id", sent).Header.Get("X-Fapi-Interaction-Id")
+		got := p.As("Bearer "+tokens.Field("access_token")).Await(200, "GET", "/oauth2/userinfo", nil,
+			"X-Fapi-Interaction-Id", sent).Header.Get("X-Fapi-Interaction-Id")
 		require.Len(t, got, len(id), "%q", sent)
 		assert.Equal(t, echoed, got == sent, "x-fapi-interaction-id %q is answered with %q", sent, got)
 	}

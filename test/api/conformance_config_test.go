@@ -35,7 +35,8 @@ func TestConformanceConfig(t *testing.T) {
 			t.Errorf("%s is %v, not https", name, value)
 		}
 	}
-	lacks := missingFields(said, "authorization_endpoint", "token_endpoint", "userinfo_endpoint", "jwks_uri", "registration_endpoint", "end_session_endpoint",
+	lacks := missingFields(said, "authorization_endpoint", "token_endpoint", "userinfo_endpoint", "jwks_uri",
+		"registration_endpoint", "end_session_endpoint",
 		"pushed_authorization_request_endpoint")
 	assert.Empty(t, lacks)
 	for name, needed := range map[string][]string{
@@ -43,7 +44,8 @@ func TestConformanceConfig(t *testing.T) {
 		"response_modes_supported": {"query", "fragment", "form_post"}, "subject_types_supported": {"public", "pairwise"},
 		"id_token_signing_alg_values_supported": {"RS256", "PS256", "ES256"}, "userinfo_signing_alg_values_supported": {"RS256", "PS256"},
 		"request_object_signing_alg_values_supported": {"RS256", "PS256"}, "dpop_signing_alg_values_supported": {"PS256", "ES256", "EdDSA"},
-		"token_endpoint_auth_methods_supported": {"client_secret_basic", "client_secret_post", "private_key_jwt"}, "code_challenge_methods_supported": {"S256"},
+		"token_endpoint_auth_methods_supported":            {"client_secret_basic", "client_secret_post", "private_key_jwt"},
+		"code_challenge_methods_supported":                 {"S256"},
 		"token_endpoint_auth_signing_alg_values_supported": {"RS256", "PS256", "ES256"}, "scopes_supported": {"openid", "profile", "email", "address", "phone"},
 		"claims_supported": {"sub", "name", "email", "address", "phone_number"}, "acr_values_supported": {"urn:keyraft:acr:1fa"},
 	} {
@@ -90,7 +92,8 @@ func TestConformanceTLS(t *testing.T) {
 		if !slices.Contains(suite.SupportedVersions, tls.VersionTLS12) {
 			continue
 		}
-		conn, err := tls.Dial("tcp", address, &tls.Config{InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12, CipherSuites: []uint16{suite.ID}})
+		conn, err := tls.Dial("tcp", address,
+			&tls.Config{InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12, CipherSuites: []uint16{suite.ID}})
 		if err == nil {
 			some++
 			_ = conn.Close()

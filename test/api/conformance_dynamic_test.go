@@ -32,7 +32,8 @@ func (p *relyingParty) registerDynamically(status int, change map[string]any) ma
 	p.t.Helper()
 	members := map[string]any{
 		"grant_types": []string{"authorization_code"}, "response_types": []string{"code"}, "redirect_uris": []string{p.redirect},
-		"token_endpoint_auth_method": "private_key_jwt", "contacts": []string{"certification@party.example"}, "client_name": "party " + rand.Text(),
+		"token_endpoint_auth_method": "private_key_jwt", "contacts": []string{"certification@party.example"},
+		"client_name": "party " + rand.Text(),
 	}
 	maps.Copy(members, change)
 	maps.DeleteFunc(members, func(_ string, v any) bool { return v == nil })
@@ -115,7 +116,8 @@ func TestConformanceDynamic(t *testing.T) {
 		{"oidcc-ensure-client-assertion-with-iss-aud-succeeds", func(p *relyingParty) {
 			key := testproof.New(p.t)
 			p.registerDynamically(201, map[string]any{"jwks": json.RawMessage(key.JWKS(p.t, "k"))})
-			p.post("/oauth2/token", 200, withAssertion(p.codeForm(p.runFlow(p.authParams()).Get("code")), p.signAssertion(key, "k", map[string]any{"aud": p.node.URL})))
+			p.post("/oauth2/token", 200,
+				withAssertion(p.codeForm(p.runFlow(p.authParams()).Get("code")), p.signAssertion(key, "k", map[string]any{"aud": p.node.URL})))
 		}},
 		{"oidcc-idtoken-unsigned: alg none is none of ours, and refused", func(p *relyingParty) {
 			p.registerDynamically(400, map[string]any{"id_token_signed_response_alg": "none", "token_endpoint_auth_method": "client_secret_basic"})
@@ -132,7 +134,8 @@ func TestConformanceDynamic(t *testing.T) {
 			status, text := p.Send("POST", "/admin/v1/keys/rotate", `{}`).statusAndBody()
 			now := kids()
 			assert.Equal(p.t, 2, status/100, "%d %s: %v after %v", status, text, now, old)
-			assert.True(p.t, slices.ContainsFunc(now, func(k string) bool { return !slices.Contains(old, k) }), "%d %s: %v after %v", status, text, now, old)
+			assert.True(p.t, slices.ContainsFunc(now, func(k string) bool { return !slices.Contains(old, k) }),
+				"%d %s: %v after %v", status, text, now, old)
 		}},
 	} {
 		t.Run(m.name, func(t *testing.T) {
@@ -157,10 +160,12 @@ func dynamicServerWith(p *relyingParty, key *testproof.Key) {
 	delete(set.Keys[0], "kid")
 	delete(set.Keys[0], "alg") // like a general-purpose client key
 	made := p.registerDynamically(201, map[string]any{"jwks": set, "token_endpoint_auth_signing_alg": key.Alg})
-	lacks := missingFields(made, "client_id", "registration_access_token", "registration_client_uri", "redirect_uris", "grant_types", "response_types", "contacts")
+	lacks := missingFields(made, "client_id", "registration_access_token", "registration_client_uri",
+		"redirect_uris", "grant_types", "response_types", "contacts")
 	assert.Empty(p.t, lacks)
 	q := p.authParams()
-	p.checkIDToken(p.post("/oauth2/token", 200, withAssertion(p.codeForm(p.runFlow(q).Get("code")), p.signAssertion(key, "", nil)))["id_token"], q)
+	p.checkIDToken(p.post("/oauth2/token", 200,
+		withAssertion(p.codeForm(p.runFlow(q).Get("code")), p.signAssertion(key, "", nil)))["id_token"], q)
 }
 
 func dynamicKeys(p *relyingParty) {
@@ -178,7 +183,8 @@ func dynamicKeys(p *relyingParty) {
 	assert.Equal(p.t, 1, len(p.requestsTo("/jwks")), "a stranger's kid makes the server fetch")
 	p.post("/oauth2/token", 200, withAssertion(maps.Clone(refresh), p.signAssertion(first, "one", nil)))
 	for uri, why := range map[string]string{
-		"http://127.0.0.1.evil.example/k": "another host", "http://169.254.169.254/": "SSR-01", "https://10.0.0.1/k": "SSR-01", "file:///etc/passwd": "no web",
+		"http://127.0.0.1.evil.example/k": "another host", "http://169.254.169.254/": "SSR-01",
+		"https://10.0.0.1/k": "SSR-01", "file:///etc/passwd": "no web",
 	} {
 		got := p.registerDynamically(400, map[string]any{"jwks_uri": uri})
 		assert.Equal(p.t, "invalid_client_metadata", got["error"], "%s (%s)", uri, why)
@@ -188,12 +194,14 @@ func dynamicKeys(p *relyingParty) {
 func dynamicSector(p *relyingParty) {
 	p.publish("/redirect_uris.json", `["`+p.redirect+`","https://other.example/cb"]`)
 	sector := map[string]any{
-		"token_endpoint_auth_method": "client_secret_basic", "subject_type": "pairwise", "sector_identifier_uri": p.at.URL + "/redirect_uris.json",
+		"token_endpoint_auth_method": "client_secret_basic", "subject_type": "pairwise",
+		"sector_identifier_uri": p.at.URL + "/redirect_uris.json",
 	}
 	p.registerDynamically(201, sector)
 	public := *p
 	public.registerDynamically(201, map[string]any{"token_endpoint_auth_method": "client_secret_basic"})
-	a, b := p.requestTokens(200, p.codeForm(p.runFlow(p.authParams()).Get("code"))), public.requestTokens(200, public.codeForm(public.runFlow(public.authParams()).Get("code")))
+	a, b := p.requestTokens(200, p.codeForm(p.runFlow(p.authParams()).Get("code"))), public.requestTokens(200,
+		public.codeForm(public.runFlow(public.authParams()).Get("code")))
 	assert.NotEqual(p.t, jwtClaims(p.t, b["id_token"])["sub"], jwtClaims(p.t, a["id_token"])["sub"], "a pairwise subject is the public one")
 	for _, list := range []string{`["https://other.example/cb"]`, `{"redirect_uris":[]}`, `[]`, `no JSON`} {
 		p.publish("/redirect_uris.json", list)
@@ -205,7 +213,8 @@ func dynamicSector(p *relyingParty) {
 
 func dynamicLinks(p *relyingParty) {
 	p.registerDynamically(201, map[string]any{
-		"token_endpoint_auth_method": "client_secret_basic", "logo_uri": p.at.URL + "/logo.png", "policy_uri": p.at.URL + "/policy", "tos_uri": p.at.URL + "/tos",
+		"token_endpoint_auth_method": "client_secret_basic", "logo_uri": p.at.URL + "/logo.png",
+		"policy_uri": p.at.URL + "/policy", "tos_uri": p.at.URL + "/tos",
 	})
 	page := p.openAuthorize(p.authParams("prompt", "login"))
 	for _, path := range []string{"/policy", "/tos"} {
@@ -229,7 +238,10 @@ func dynamicRedirects(p *relyingParty) {
 		assert.Equal(p.t, 400, page.Status, uri)
 	}
 	p.redirect = plain
-	if got := p.registerDynamically(400, map[string]any{"redirect_uris": []string{plain + "#foobar"}, "token_endpoint_auth_method": "client_secret_basic"}); got["error"] != "invalid_redirect_uri" && got["error"] != "invalid_client_metadata" {
+	if got := p.registerDynamically(400,
+		map[string]any{"redirect_uris": []string{plain + "#foobar"},
+			"token_endpoint_auth_method": "client_secret_basic"}); got["error"] != "invalid_redirect_uri" &&
+		got["error"] != "invalid_client_metadata" {
 		p.t.Errorf("a fragment: %v", got)
 	}
 }
@@ -240,7 +252,10 @@ func dynamicRequestURI(p *relyingParty) {
 	p.registerDynamically(201, map[string]any{"token_endpoint_auth_method": "client_secret_basic", "request_uris": []string{uri}})
 	q := p.authParams()
 	p.publish(path, unsignedObject(p.t, q))
-	outside := url.Values{"client_id": {p.id}, "response_type": {"code"}, "scope": {"openid"}, "request_uri": {uri}, "redirect_uri": {p.redirect}, "state": {"outside"}}
+	outside := url.Values{
+		"client_id": {p.id}, "response_type": {"code"}, "scope": {"openid"}, "request_uri": {uri},
+		"redirect_uri": {p.redirect}, "state": {"outside"},
+	}
 	said, _ := p.authResponse(p.completeLogin(p.openAuthorize(outside)))
 	assert.Equal(p.t, q.Get("state"), said.Get("state"), "the state is %v, and what is inside counts", said)
 	c := jwtClaims(p.t, p.requestTokens(200, p.codeForm(said.Get("code")))["id_token"])

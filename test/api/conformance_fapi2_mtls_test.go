@@ -159,7 +159,8 @@ func TestConformanceFAPI2MTLS(t *testing.T) {
 	t.Parallel()
 	ca, foreign := newTestCA(t), newTestCA(t)
 	plain := newTLSClient(t, nil)
-	p := newRelyingPartyAt(t, newFixtureWith(t, map[string]string{"dev": "true", "dev-tls": "true", "tls-client-ca-file": ca.writeCAFile()}, plain))
+	p := newRelyingPartyAt(t,
+		newFixtureWith(t, map[string]string{"dev": "true", "dev-tls": "true", "tls-client-ca-file": ca.writeCAFile()}, plain))
 	named := func(name string) map[string]any {
 		return map[string]any{"token_endpoint_auth_method": "tls_client_auth", "tls_client_auth_subject_dn": "CN=" + name + ",O=Example"}
 	}
@@ -276,7 +277,8 @@ func keySetOf(cert *tls.Certificate) json.RawMessage {
 	public := cert.PrivateKey.(*ecdsa.PrivateKey).PublicKey
 	text := func(n *big.Int) string { return base64.RawURLEncoding.EncodeToString(n.FillBytes(make([]byte, 32))) }
 	out, err := json.Marshal(map[string]any{"keys": []any{map[string]any{
-		"kty": "EC", "crv": "P-256", "x": text(public.X), "y": text(public.Y), "x5c": []string{base64.StdEncoding.EncodeToString(cert.Certificate[0])},
+		"kty": "EC", "crv": "P-256", "x": text(public.X), "y": text(public.Y),
+		"x5c": []string{base64.StdEncoding.EncodeToString(cert.Certificate[0])},
 	}}})
 	if err != nil {
 		panic(err)

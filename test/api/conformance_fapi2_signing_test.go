@@ -87,7 +87,8 @@ func verifyJWT(t *testing.T, text, alg, typ string, set string) {
 	keys, err := verify.ParseJWKS([]byte(set))
 	require.NoError(t, err)
 	for _, k := range keys {
-		if k.ID == token.Header.KeyID && token.Header.Alg == alg && (typ == "" || token.Claims.Type == typ) && token.Verify(k.WithAlg(alg)) == nil {
+		if k.ID == token.Header.KeyID && token.Header.Alg == alg && (typ == "" || token.Claims.Type == typ) &&
+			token.Verify(k.WithAlg(alg)) == nil {
 			return
 		}
 	}
@@ -131,15 +132,18 @@ func TestConformanceFAPI2MessageSigning(t *testing.T) {
 			assert.Nil(s.t, said["code"])
 		}},
 		{"ensure-server-accepts-request-object-with-multiple-aud, with-nbf-8-seconds-in-the-future, test-claims-parameter-identity-claims", func(s signingParty) {
-			s.redeemResponse(s.verifyResponse(s.completeLogin(s.openObject(s.requestObject(s.jarmParams(), map[string]any{"aud": []string{s.node.URL, "https://other.example"}})))))
-			s.redeemResponse(s.verifyResponse(s.completeLogin(s.openObject(s.requestObject(s.jarmParams(), map[string]any{"nbf": time.Now().Unix() + 8})))))
+			s.redeemResponse(s.verifyResponse(s.completeLogin(s.openObject(s.requestObject(s.jarmParams(),
+				map[string]any{"aud": []string{s.node.URL, "https://other.example"}})))))
+			s.redeemResponse(s.verifyResponse(s.completeLogin(s.openObject(s.requestObject(s.jarmParams(),
+				map[string]any{"nbf": time.Now().Unix() + 8})))))
 			asks := map[string]any{"claims": map[string]any{"id_token": map[string]any{"name": map[string]any{"essential": true}}}}
 			got := s.redeemResponse(s.verifyResponse(s.completeLogin(s.openObject(s.requestObject(s.jarmParams("prompt", "consent"), asks)))))
 			assert.Equal(s.t, "Bob Builder", jwtClaims(s.t, got["id_token"])["name"])
 		}},
 		{"ensure-different-nonce- and -state-inside-and-outside-request-object, state-only-outside-request-object-not-used, long nonce and state", func(s signingParty) {
 			q := s.jarmParams("nonce", strings.Repeat("n", 384), "state", strings.Repeat("s", 384))
-			said := s.verifyResponse(s.completeLogin(s.openObject(s.requestObject(q, nil), "state", "outside", "nonce", "outside", "redirect_uri", "https://evil.example/")))
+			said := s.verifyResponse(s.completeLogin(s.openObject(s.requestObject(q, nil), "state", "outside",
+				"nonce", "outside", "redirect_uri", "https://evil.example/")))
 			assert.Equal(s.t, q.Get("state"), said["state"])
 			assert.Equal(s.t, q.Get("nonce"), jwtClaims(s.t, s.redeemResponse(said)["id_token"])["nonce"])
 			said = s.verifyResponse(s.completeLogin(s.openObject(s.requestObject(s.jarmParams("state", ""), nil), "state", "outside")))
@@ -147,7 +151,8 @@ func TestConformanceFAPI2MessageSigning(t *testing.T) {
 		}},
 		{"negative tests for request objects", signerObjects},
 		{"ensure-unsigned-request-at-par-endpoint-fails, ensure-unsigned-authorization-request-without-using-par-fails", func(s signingParty) {
-			got := s.sendWithDPoP("POST", "/oauth2/par", "", "", withAssertion(s.jarmParams(), s.newAssertion(nil)), map[string]any{"no proof": true})
+			got := s.sendWithDPoP("POST", "/oauth2/par", "", "", withAssertion(s.jarmParams(), s.newAssertion(nil)),
+				map[string]any{"no proof": true})
 			assert.Equal(s.t, 400, got.Status, "%v", got.JSON)
 			assert.Equal(s.t, "invalid_request", got.JSON["error"])
 			for _, q := range []url.Values{s.jarmParams(), {"client_id": {s.id}, "request": {s.requestObject(s.jarmParams(), nil)}}} {
@@ -157,7 +162,8 @@ func TestConformanceFAPI2MessageSigning(t *testing.T) {
 			}
 		}},
 		{"FAPI 2.0 Message Signing §5.5: a signed answer of introspection", func(s signingParty) {
-			token := fmt.Sprint(s.redeemResponse(s.verifyResponse(s.completeLogin(s.openObject(s.requestObject(s.jarmParams(), nil)))))["access_token"])
+			token := fmt.Sprint(s.redeemResponse(s.verifyResponse(s.completeLogin(s.openObject(s.requestObject(s.jarmParams(),
+				nil)))))["access_token"])
 			for what, active := range map[string]bool{token: true, token + "x": false} {
 				text, media := s.introspectAsJWT(what)
 				_, keys := s.As("").Send("GET", "/oauth2/jwks", nil).statusAndBody()

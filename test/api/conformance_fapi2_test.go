@@ -81,7 +81,9 @@ func (f *fapiParty) newAssertion(change map[string]any) string {
 
 // pkceParams returns an authorization request with PKCE.
 func (p *relyingParty) pkceParams(pairs ...string) url.Values {
-	return p.authParams(append([]string{"code_challenge", authorizeForm().Get("code_challenge"), "code_challenge_method", "S256"}, pairs...)...)
+	return p.authParams(append([]string{
+		"code_challenge", authorizeForm().Get("code_challenge"), "code_challenge_method", "S256",
+	}, pairs...)...)
 }
 
 // pushRequest pushes an authorization request and returns its request_uri.
@@ -213,12 +215,14 @@ func fapiRefresh(f *fapiParty) {
 			f.t.Errorf("%d %v", next.Status, next.JSON)
 		}
 	}
-	bare := f.sendWithDPoP("POST", "/oauth2/token", "", "", withAssertion(maps.Clone(form), f.newAssertion(nil)), map[string]any{"no proof": true})
+	bare := f.sendWithDPoP("POST", "/oauth2/token", "", "", withAssertion(maps.Clone(form), f.newAssertion(nil)),
+		map[string]any{"no proof": true})
 	assert.Equal(f.t, 400, bare.Status, "without a proof: %v", bare.JSON)
 	foreign := *f
 	foreign.bound = testproof.New(f.t)
 	made := newFAPI(f.relyingParty)
-	if got := made.sendWithDPoP("POST", "/oauth2/token", "", "", withAssertion(maps.Clone(form), made.newAssertion(nil)), nil); got.Status != 400 || got.JSON["error"] != "invalid_grant" {
+	if got := made.sendWithDPoP("POST", "/oauth2/token", "", "", withAssertion(maps.Clone(form), made.newAssertion(nil)),
+		nil); got.Status != 400 || got.JSON["error"] != "invalid_grant" {
 		f.t.Errorf("another client: %d %v", got.Status, got.JSON)
 	}
 }
@@ -246,12 +250,14 @@ func fapiProofs(f *fapiParty) {
 		"another token":     {map[string]any{"ath": testproof.Hash("x")}, false},
 		"no proof at all":   {map[string]any{"no proof": true}, false},
 	} {
-		if got := f.sendWithDPoP("GET", "/oauth2/userinfo", "DPoP", token, nil, tt.change); (got.Status == 200) != tt.ok || !tt.ok && got.Status != 400 && got.Status != 401 {
+		if got := f.sendWithDPoP("GET", "/oauth2/userinfo", "DPoP", token, nil, tt.change); (got.Status == 200) != tt.ok ||
+			!tt.ok && got.Status != 400 && got.Status != 401 {
 			f.t.Errorf("%s: %d %v", name, got.Status, got.Header.Get("WWW-Authenticate"))
 		}
 	}
 	jti := map[string]any{"jti": rand.Text()}
-	a, b := f.sendWithDPoP("GET", "/oauth2/userinfo", "DPoP", token, nil, jti), f.sendWithDPoP("GET", "/oauth2/userinfo", "DPoP", token, nil, jti)
+	a, b := f.sendWithDPoP("GET", "/oauth2/userinfo", "DPoP", token, nil, jti), f.sendWithDPoP("GET",
+		"/oauth2/userinfo", "DPoP", token, nil, jti)
 	assert.Equal(f.t, 200, a.Status, "a proof twice")
 	assert.Equal(f.t, 401, b.Status, "a proof twice")
 	for scheme, status := range map[string]int{"dpop": 200, "DPOP": 200, "Bearer": 401} {
@@ -283,17 +289,20 @@ func fapiAssertions(f *fapiParty) {
 		assertion string
 		ok        bool
 	}{
-		"good":                           {f.newAssertion(nil), true},
-		"made 8 seconds ahead":           {f.newAssertion(map[string]any{"iat": now + 8, "nbf": now + 8}), true},
-		"made more than a minute ahead":  {f.newAssertion(map[string]any{"iat": now + 90, "nbf": now + 90, "exp": now + 150}), false},
-		"expired 5 minutes ago":          {f.newAssertion(map[string]any{"iat": now - 360, "exp": now - 300}), false},
-		"for the token endpoint":         {f.newAssertion(map[string]any{"aud": f.node.URL + "/oauth2/token"}), false},
-		"for the PAR endpoint":           {f.newAssertion(map[string]any{"aud": f.node.URL + "/oauth2/par"}), false},
-		"for the PAR endpoint in a list": {f.newAssertion(map[string]any{"aud": []string{f.node.URL + "/oauth2/par", "https://other.example"}}), false},
-		"for somebody else":              {f.newAssertion(map[string]any{"aud": "https://other.example"}), false},
-		"without sub":                    {f.newAssertion(map[string]any{"sub": nil}), false},
-		"of another alg":                 {f.key.Sign(f.t, map[string]any{"alg": "RS256", "kid": "k"}, map[string]any{"iss": f.id, "sub": f.id, "aud": f.node.URL, "jti": "j", "exp": now + 60}), false},
-		"missing":                        {"", false},
+		"good":                          {f.newAssertion(nil), true},
+		"made 8 seconds ahead":          {f.newAssertion(map[string]any{"iat": now + 8, "nbf": now + 8}), true},
+		"made more than a minute ahead": {f.newAssertion(map[string]any{"iat": now + 90, "nbf": now + 90, "exp": now + 150}), false},
+		"expired 5 minutes ago":         {f.newAssertion(map[string]any{"iat": now - 360, "exp": now - 300}), false},
+		"for the token endpoint":        {f.newAssertion(map[string]any{"aud": f.node.URL + "/oauth2/token"}), false},
+		"for the PAR endpoint":          {f.newAssertion(map[string]any{"aud": f.node.URL + "/oauth2/par"}), false},
+		"for the PAR endpoint in a list": {f.newAssertion(map[string]any{
+			"aud": []string{f.node.URL + "/oauth2/par", "https://other.example"},
+		}), false},
+		"for somebody else": {f.newAssertion(map[string]any{"aud": "https://other.example"}), false},
+		"without sub":       {f.newAssertion(map[string]any{"sub": nil}), false},
+		"of another alg": {f.key.Sign(f.t, map[string]any{"alg": "RS256", "kid": "k"},
+			map[string]any{"iss": f.id, "sub": f.id, "aud": f.node.URL, "jti": "j", "exp": now + 60}), false},
+		"missing": {"", false},
 	} {
 		form := f.pkceParams()
 		if withAssertion(form, tt.assertion); tt.assertion == "" {
@@ -318,7 +327,8 @@ func fapiPushes(f *fapiParty) {
 		"without a redirect URI, and without openid":       {"redirect_uri", "", "scope", "email"},
 		"par-authorization-request-containing-request_uri": {"request_uri", "urn:ietf:params:oauth:request_uri:x"},
 	} {
-		got := f.sendWithDPoP("POST", "/oauth2/par", "", "", withAssertion(f.pkceParams(pairs...), f.newAssertion(nil)), map[string]any{"no proof": true})
+		got := f.sendWithDPoP("POST", "/oauth2/par", "", "", withAssertion(f.pkceParams(pairs...), f.newAssertion(nil)),
+			map[string]any{"no proof": true})
 		assert.Equal(f.t, 400, got.Status, "%s: %v", name, got.JSON)
 		assert.NotNil(f.t, got.JSON["error"], name)
 	}
@@ -331,11 +341,13 @@ func fapiPushes(f *fapiParty) {
 		if form.Set("code_verifier", change); change == "" {
 			form.Del("code_verifier")
 		}
-		if got := f.sendWithDPoP("POST", "/oauth2/token", "", "", withAssertion(form, f.newAssertion(nil)), nil); got.Status != 400 || got.JSON["error"] != "invalid_grant" && got.JSON["error"] != "invalid_request" {
+		if got := f.sendWithDPoP("POST", "/oauth2/token", "", "", withAssertion(form, f.newAssertion(nil)),
+			nil); got.Status != 400 || got.JSON["error"] != "invalid_grant" && got.JSON["error"] != "invalid_request" {
 			f.t.Errorf("%s: %d %v", name, got.Status, got.JSON)
 		}
 	}
 	// ensure-holder-of-key-required: no token without a proof.
-	got := f.sendWithDPoP("POST", "/oauth2/token", "", "", withAssertion(f.redeemForm(f.obtainCode()), f.newAssertion(nil)), map[string]any{"no proof": true})
+	got := f.sendWithDPoP("POST", "/oauth2/token", "", "", withAssertion(f.redeemForm(f.obtainCode()), f.newAssertion(nil)),
+		map[string]any{"no proof": true})
 	assert.Equal(f.t, 400, got.Status, "no proof: %v", got.JSON)
 }

@@ -44,7 +44,8 @@ func TestConformanceRPInitiatedLogout(t *testing.T) {
 	t.Run("oidcc-rp-initiated-logout, -no-state: the user is signed out, and back", func(t *testing.T) {
 		for _, s := range []string{state, ""} {
 			page := p.endSession("id_token_hint", p.login(), "post_logout_redirect_uri", bye, "state", s)
-			if page.ExternalURL == nil || !strings.HasPrefix(page.ExternalURL.String(), bye) || page.ExternalURL.Query().Get("state") != s || s == "" && page.ExternalURL.RawQuery != "" {
+			if page.ExternalURL == nil || !strings.HasPrefix(page.ExternalURL.String(), bye) || page.ExternalURL.Query().Get("state") != s ||
+				s == "" && page.ExternalURL.RawQuery != "" {
 				t.Fatalf("%d %v", page.Status, page.ExternalURL)
 			}
 			assert.False(t, p.isSignedIn(), "still signed in")
@@ -108,7 +109,8 @@ func TestConformanceChannelLogout(t *testing.T) {
 	p := newRelyingParty(t)
 	bye := p.at.URL + "/post_logout_redirect"
 	p.registerByAdmin(map[string]any{
-		"post_logout_redirect_uris": []string{bye}, "backchannel_logout_uri": p.at.URL + "/backchannel_logout", "backchannel_logout_session_required": true,
+		"post_logout_redirect_uris": []string{bye}, "backchannel_logout_uri": p.at.URL + "/backchannel_logout",
+		"backchannel_logout_session_required": true,
 	})
 	t.Run("oidcc-backchannel-rp-initiated-logout: one logout token comes, and the user is back", func(t *testing.T) {
 		hint := p.login()
@@ -122,7 +124,8 @@ func TestConformanceChannelLogout(t *testing.T) {
 		events, _ := said["events"].(map[string]any)
 		assert.Equal(t, "POST", calls[0].Method)
 		assert.Len(t, calls[0].PostForm, 1)
-		if lacks := missingFields(said, "iat", "exp", "jti"); len(lacks) > 0 || said["iss"] != id["iss"] || said["aud"] != p.id || said["sid"] != id["sid"] ||
+		if lacks := missingFields(said, "iat", "exp",
+			"jti"); len(lacks) > 0 || said["iss"] != id["iss"] || said["aud"] != p.id || said["sid"] != id["sid"] ||
 			said["sub"] != nil && said["sub"] != id["sub"] || said["nonce"] != nil || events["http://schemas.openid.net/event/backchannel-logout"] == nil {
 			t.Errorf("the logout token says %v of %v", said, id)
 		}
@@ -133,7 +136,8 @@ func TestConformanceChannelLogout(t *testing.T) {
 	})
 	t.Run("oidcc-frontchannel-rp-initiated-logout: a frame calls the party with iss and sid", func(t *testing.T) {
 		p.registerByAdmin(map[string]any{
-			"post_logout_redirect_uris": []string{bye}, "frontchannel_logout_uri": p.at.URL + "/frontchannel_logout?a=b", "frontchannel_logout_session_required": true,
+			"post_logout_redirect_uris": []string{bye}, "frontchannel_logout_uri": p.at.URL + "/frontchannel_logout?a=b",
+			"frontchannel_logout_session_required": true,
 		})
 		hint := p.login()
 		page := p.endSession("id_token_hint", hint, "post_logout_redirect_uri", bye, "state", "s")

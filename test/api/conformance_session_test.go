@@ -51,7 +51,8 @@ func TestConformanceSessionManagement(t *testing.T) {
 		assert.Equal(t, c[2], p.checkSession(c[0], c[1]), name)
 	}
 	p.Await(201, "POST", "/admin/v1/tenants", `{"id":"acme","settings":{"session_management":true}}`)
-	if got := p.As("").Await(200, "POST", "/t/acme/oauth2/check_session", url.Values{"message": {p.id + " " + value}, "origin": {p.at.URL}}).Body; got != "changed" {
+	if got := p.As("").Await(200, "POST", "/t/acme/oauth2/check_session",
+		url.Values{"message": {p.id + " " + value}, "origin": {p.at.URL}}).Body; got != "changed" {
 		t.Errorf("another tenant answers %q", got)
 	}
 

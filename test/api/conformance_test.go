@@ -57,9 +57,12 @@ func newRelyingPartyAt(t *testing.T, s *fixture) *relyingParty {
 		"username": "bob", "password": phrase, "name": "Bob Builder", "given_name": "Bob", "family_name": "Builder", "locale": "en-GB",
 		"email": "bob@example.com", "email_verified": true, "phone_number": "+44 20 7946 0000", "phone_number_verified": true,
 		"claims": map[string]any{
-			"middle_name": "B", "nickname": "bobby", "profile": "https://bob.example/", "picture": "https://bob.example/b.png", "website": "https://bob.example/",
+			"middle_name": "B", "nickname": "bobby", "profile": "https://bob.example/",
+			"picture": "https://bob.example/b.png", "website": "https://bob.example/",
 			"gender": "male", "birthdate": "1980-12-31", "zoneinfo": "Europe/London",
-			"address": map[string]any{"formatted": "1 High Street\nLondon", "street_address": "1 High Street", "locality": "London", "postal_code": "N1", "country": "GB"},
+			"address": map[string]any{
+				"formatted": "1 High Street\nLondon", "street_address": "1 High Street", "locality": "London", "postal_code": "N1", "country": "GB",
+			},
 		},
 	})
 	return p
@@ -232,7 +235,8 @@ func jwtClaims(t *testing.T, jwt any) map[string]any {
 func (p *relyingParty) checkIDToken(jwt any, q url.Values) map[string]any {
 	p.t.Helper()
 	c := jwtClaims(p.t, jwt)
-	if c["iss"] != p.node.URL || c["aud"] != p.id || c["sub"] == "" || c["nonce"] != nil && c["nonce"] != q.Get("nonce") || c["exp"] == nil || c["iat"] == nil {
+	if c["iss"] != p.node.URL || c["aud"] != p.id || c["sub"] == "" || c["nonce"] != nil && c["nonce"] != q.Get("nonce") ||
+		c["exp"] == nil || c["iat"] == nil {
 		p.t.Errorf("the ID token of %v says %v", q, c)
 	}
 	return c

@@ -13,7 +13,9 @@ import (
 
 func (c *Client) checkApplications(*Node) {
 	c.Expect(201, "POST", "/admin/v1/tenants", `{"id":"partner"}`)
-	app := "/devportal/v1/applications/" + c.expectFields(201, "POST", "/devportal/v1/applications", `{"name":"Shop","description":"Sells","attributes":{"team":"blue"},"tenants":["partner"]}`, "id", "name", "description", "attributes", "tenants").Field("id")
+	app := "/devportal/v1/applications/" +
+		c.expectFields(201, "POST", "/devportal/v1/applications",
+			`{"name":"Shop","description":"Sells","attributes":{"team":"blue"},"tenants":["partner"]}`, "id", "name", "description", "attributes", "tenants").Field("id")
 	c.expectFields(200, "GET", app, "", "id")
 	c.Expect(200, "PATCH", app, `{"description":"Sells more"}`)
 	c.expectFields(200, "GET", "/devportal/v1/applications", "", "items.id")
@@ -43,7 +45,8 @@ func (c *Client) checkApplications(*Node) {
 
 func (c *Client) checkEvents(*Node) {
 	c.Expect(200, "POST", "/admin/v1/revocations?force=true", `{"subject":"somebody"}`)
-	w := c.expectFields(200, "GET", "/gateway/v1/revocations?since=0&wait=30s", "", "epoch", "head", "truncated", "items.seq", "items.tenant", "items.issuer", "items.kind", "items.target", "items.issued_before", "items.expires_at")
+	w := c.expectFields(200, "GET", "/gateway/v1/revocations?since=0&wait=30s", "", "epoch", "head",
+		"truncated", "items.seq", "items.tenant", "items.issuer", "items.kind", "items.target", "items.issued_before", "items.expires_at")
 	epoch, head := strconv.Itoa(int(w.JSON["epoch"].(float64))), w.JSON["head"].(float64)
 	c.expectFields(200, "GET", "/gateway/v1/revocations?since=0&kinds=subject&instance=edge-1&epoch="+epoch, "", "items.kind")
 	w = c.Send("GET", "/gateway/v1/revocations?since=0", nil, "Accept", "application/x-protobuf")
@@ -111,7 +114,9 @@ func (c *Client) checkOperations(*Node) {
 
 func (c *Client) checkResponses(*Node) {
 	secret := c.Expect(201, "POST", "/admin/v1/clients", `{"client_id":"asker","scope":"read"}`).Field("client_secret")
-	for more, code := range map[string]string{"scope=admin": "invalid_scope", "resource=https://nowhere.example": "invalid_target", "audience=https://nowhere.example": "invalid_target"} {
+	for more, code := range map[string]string{
+		"scope=admin": "invalid_scope", "resource=https://nowhere.example": "invalid_target", "audience=https://nowhere.example": "invalid_target",
+	} {
 		w := c.As(BasicAuth("asker", secret)).Send("POST", "/oauth2/token", "grant_type=client_credentials&"+more)
 		assert.Equal(c.t, 400, w.Status, "%s: %s", more, w.Body)
 		assert.Equal(c.t, code, w.Field("error"), more)
@@ -157,7 +162,8 @@ func TestContractOfThreeNodes(t *testing.T) {
 		}
 		at.Expect(201, "POST", "/admin/v1/users", `{"username":"`+id+`","password":"correct horse battery staple"}`)
 		next := nodes[(i+1)%len(nodes)]
-		w := next.As(BasicAuth("console", console)).Send("POST", "/oauth2/token", "grant_type=password&username="+id+"&password=correct+horse+battery+staple")
+		w := next.As(BasicAuth("console", console)).Send("POST", "/oauth2/token",
+			"grant_type=password&username="+id+"&password=correct+horse+battery+staple")
 		assert.Equal(t, 200, w.Status, "a user that another node has just made: %s", w.Body)
 		credential := at.Expect(201, "POST", "/admin/v1/gateways", `{"name":"`+id+`"}`).Field("credential")
 		for _, other := range nodes {
@@ -204,8 +210,10 @@ func TestIssuerOfWSO2(t *testing.T) {
 		w := o.Expect(200, "GET", tenant+"/oauth2/token/.well-known/openid-configuration", nil)
 		at := strings.TrimSuffix(want, "/oauth2/token")
 		for member, path := range map[string]string{
-			"issuer": "/oauth2/token", "token_endpoint": "/oauth2/token", "jwks_uri": "/oauth2/jwks", "introspection_endpoint": "/oauth2/introspect", "registration_endpoint": "/oauth2/register",
-			"authorization_endpoint": "/oauth2/authorize", "end_session_endpoint": "/oauth2/logout", "device_authorization_endpoint": "/oauth2/device_authorization", "userinfo_endpoint": "/oauth2/userinfo",
+			"issuer": "/oauth2/token", "token_endpoint": "/oauth2/token", "jwks_uri": "/oauth2/jwks",
+			"introspection_endpoint": "/oauth2/introspect", "registration_endpoint": "/oauth2/register",
+			"authorization_endpoint": "/oauth2/authorize", "end_session_endpoint": "/oauth2/logout",
+			"device_authorization_endpoint": "/oauth2/device_authorization", "userinfo_endpoint": "/oauth2/userinfo",
 		} {
 			assert.Equal(t, at+path, w.Field(member), member)
 		}

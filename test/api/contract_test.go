@@ -51,9 +51,12 @@ func TestContract(t *testing.T) {
 	base := node.Admin(t)
 	base.expectFields(201, "POST", "/admin/v1/tenants", `{"id":"acme","display_name":"Acme","hosts":["login.acme.example"],"settings":{"refresh_grace":5}}`, "id", "display_name", "hosts", "settings")
 	for name, part := range map[string]func(*Client, *Node){
-		"paths": (*Client).checkPaths, "clients": (*Client).checkClients, "revocations": (*Client).checkRevocations, "gateways": (*Client).checkGateways,
-		"people": (*Client).checkUsers, "cluster": (*Client).checkCluster, "tenants": (*Client).checkTenants, "key managers": (*Client).checkKeyManagers,
-		"applications": (*Client).checkApplications, "events": (*Client).checkEvents, "WSO2's gateways": (*Client).checkWSO2Gateways, "operations": (*Client).checkOperations,
+		"paths": (*Client).checkPaths, "clients": (*Client).checkClients, "revocations": (*Client).checkRevocations,
+		"gateways": (*Client).checkGateways,
+		"people":   (*Client).checkUsers, "cluster": (*Client).checkCluster, "tenants": (*Client).checkTenants,
+		"key managers": (*Client).checkKeyManagers,
+		"applications": (*Client).checkApplications, "events": (*Client).checkEvents,
+		"WSO2's gateways": (*Client).checkWSO2Gateways, "operations": (*Client).checkOperations,
 		"answers": (*Client).checkResponses,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -67,7 +70,8 @@ func (c *Client) checkPaths(*Node) {
 	for _, tenant := range []string{"", "/t/acme"} {
 		for path, method := range map[string]string{
 			"/oauth2/token": "POST", "/oauth2/authorize": "GET", "/oauth2/par": "POST", "/oauth2/introspect": "POST", "/oauth2/revoke": "POST",
-			"/oauth2/userinfo": "GET", "/oauth2/jwks": "GET", "/oauth2/device_authorization": "POST", "/oauth2/device": "GET", "/oauth2/logout": "GET",
+			"/oauth2/userinfo": "GET", "/oauth2/jwks": "GET", "/oauth2/device_authorization": "POST",
+			"/oauth2/device": "GET", "/oauth2/logout": "GET",
 			"/oauth2/register": "POST", "/.well-known/openid-configuration": "GET", "/.well-known/oauth-authorization-server": "GET",
 		} {
 			w := c.As("").Send(method, tenant+path, nil)
@@ -90,8 +94,10 @@ func (c *Client) checkClients(*Node) {
 	c.expectFields(409, "POST", "/admin/v1/clients", whole, "title", "detail", "status", "field")
 	c.expectFields(400, "POST", "/admin/v1/clients", `{"grant_types":7}`, "field")
 	for _, w := range []Response{
-		c.expectFields(200, "GET", "/admin/v1/clients/orders", "", "client_id", "enabled"), c.Expect(200, "PUT", "/admin/v1/clients/orders", whole),
-		c.expectFields(200, "PATCH", "/admin/v1/clients/orders", `{"access_token_format":"opaque"}`, "access_token_format"), c.expectFields(200, "GET", "/admin/v1/clients?limit=1", "", "items.client_id", "next_cursor"),
+		c.expectFields(200, "GET", "/admin/v1/clients/orders", "", "client_id", "enabled"), c.Expect(200,
+			"PUT", "/admin/v1/clients/orders", whole),
+		c.expectFields(200, "PATCH", "/admin/v1/clients/orders", `{"access_token_format":"opaque"}`,
+			"access_token_format"), c.expectFields(200, "GET", "/admin/v1/clients?limit=1", "", "items.client_id", "next_cursor"),
 	} {
 		assert.NotContains(c.t, w.Body, "client_secret\"", "a secret is shown again")
 	}
@@ -144,7 +150,8 @@ func (c *Client) checkGateways(*Node) {
 	assert.Equal(c.t, 200, w.Status, "a poll with the credential: %s", w.Body)
 	c.expectFields(200, "GET", "/gateway/v1/revocations?since=0", "", "head") // --dev: the admin token serves too
 	c.expectFields(200, "GET", "/gateway/v1/revocations?since=0&wait=1", "", "head")
-	list := c.expectFields(200, "GET", "/admin/v1/gateways", "", "items.id", "items.addr", "items.head", "items.head_age_ms", "items.epoch", "items.last_seen_ms")
+	list := c.expectFields(200, "GET", "/admin/v1/gateways", "", "items.id", "items.addr", "items.head",
+		"items.head_age_ms", "items.epoch", "items.last_seen_ms")
 	assert.NotContains(c.t, list.Body, `"id":""`, "a gateway without a name")
 	assert.NotContains(c.t, list.Body, made.Field("credential"), "the credential is shown again")
 }
@@ -165,7 +172,9 @@ func (c *Client) checkUsers(*Node) {
 	assert.Equal(c.t, 201, w.Status, "registration: %s", w.Body)
 	const jwk = `{"kty":"EC","crv":"P-256","kid":"k","alg":"ES256","x":"f83OJ3D2xF1Bg8vub9tLe1gHMzV76e8Tus9uPHvRVEU","y":"x_FEzRu9m36HLN_tue659LNpXW6pCyStikYjKIWI5a0"}`
 	for i, keys := range []string{`"jwks_uri":"https://idp.example/jwks"`, `"jwks":{"keys":[` + jwk + `]}`} {
-		c.expectFields(201, "POST", "/admin/v1/trusted-issuers", `{"issuer":"https://idp`+string(rune('0'+i))+`.example","kind":"jwt",`+keys+`,"audiences":["https://sts.example"],"subject_claim":"sub","claim_mapping":[{"remote":"mail","local":"email"}]}`, "issuer", "kind", "audiences", "subject_claim", "claim_mapping")
+		c.expectFields(201, "POST", "/admin/v1/trusted-issuers",
+			`{"issuer":"https://idp`+string(rune('0'+i))+`.example","kind":"jwt",`+keys+
+				`,"audiences":["https://sts.example"],"subject_claim":"sub","claim_mapping":[{"remote":"mail","local":"email"}]}`, "issuer", "kind", "audiences", "subject_claim", "claim_mapping")
 	}
 	c.expectFields(200, "GET", "/admin/v1/audit", "", "items.kind")
 	c.Expect(201, "POST", "/admin/v1/roles", `{"name":"clerk"}`)
@@ -173,8 +182,10 @@ func (c *Client) checkUsers(*Node) {
 }
 
 func (c *Client) checkCluster(*Node) {
-	c.expectFields(200, "GET", "/admin/v1/cluster/members", "", "items.id", "items.role", "items.suffrage", "items.state", "items.api_addr", "items.cluster_addr", "items.applied_index", "items.last_contact_ms")
-	status := c.expectFields(200, "GET", "/admin/v1/cluster/status", "", "node_id", "state", "leader_id", "term", "applied_index", "commit_index", "revocation_head", "feature_level", "healthy")
+	c.expectFields(200, "GET", "/admin/v1/cluster/members", "", "items.id", "items.role", "items.suffrage",
+		"items.state", "items.api_addr", "items.cluster_addr", "items.applied_index", "items.last_contact_ms")
+	status := c.expectFields(200, "GET", "/admin/v1/cluster/status", "", "node_id", "state", "leader_id",
+		"term", "applied_index", "commit_index", "revocation_head", "feature_level", "healthy")
 	assert.Equal(c.t, true, status.JSON["healthy"], "a lone node: %s", status.Body)
 	assert.Equal(c.t, status.Field("node_id"), status.Field("leader_id"), "a lone node")
 	c.expectFields(201, "POST", "/admin/v1/cluster/join-tokens", `{"ttl":"10m","suffrage":"nonvoter"}`, "token", "expires_at", "command")
@@ -193,7 +204,9 @@ func (c *Client) checkTenants(*Node) {
 	theirs := c.As("Bearer " + token)
 	theirs.expectFields(200, "GET", "/t/globex/admin/v1/clients", "", "items")
 	theirs.expectFields(201, "POST", "/t/globex/devportal/v1/applications", `{"name":"Shop"}`, "id")
-	for _, path := range []string{"/admin/v1/clients", "/t/acme/admin/v1/clients", "/t/acme/devportal/v1/applications", "/devportal/v1/applications"} {
+	for _, path := range []string{
+		"/admin/v1/clients", "/t/acme/admin/v1/clients", "/t/acme/devportal/v1/applications", "/devportal/v1/applications",
+	} {
 		theirs.Expect(404, "GET", path, nil)
 	}
 	theirs.Expect(403, "GET", "/admin/v1/cluster/members", nil)
@@ -221,20 +234,26 @@ func (c *Client) checkKeyManagers(node *Node) {
 		Response{JSON: k, Body: k["type"].(string)}.checkFields(c.t, "connector", "display_name", "connection", "application", "abilities")
 		for _, list := range []string{"connection", "application"} {
 			for _, f := range k[list].([]any) {
-				Response{JSON: f.(map[string]any), Body: w.Body}.checkFields(c.t, "field", "name", "label", "kind", "required", "secret", "multiple", "fixed_after_creation")
+				Response{JSON: f.(map[string]any), Body: w.Body}.checkFields(c.t, "field", "name", "label", "kind",
+					"required", "secret", "multiple", "fixed_after_creation")
 			}
 		}
 	}
-	for _, kind := range []string{"resident", "oidc", "keycloak", "wso2is", "wso2is7", "okta", "entra", "forgerock", "auth0", "pingfederate", "plugin"} {
+	for _, kind := range []string{
+		"resident", "oidc", "keycloak", "wso2is", "wso2is7", "okta", "entra", "forgerock", "auth0", "pingfederate", "plugin",
+	} {
 		assert.Contains(c.t, types, kind)
 	}
 	idp := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		at := "http://" + r.Host
 		w.Header().Set("Content-Type", "application/json")
-		_, _ = io.WriteString(w, `{"issuer":"`+at+`","token_endpoint":"`+at+`/token","authorization_endpoint":"`+at+`/authorize","jwks_uri":"`+at+`/jwks","introspection_endpoint":"`+at+`/introspect","response_types_supported":["code"],"grant_types_supported":["client_credentials"],"keys":[]}`)
+		_, _ = io.WriteString(w,
+			`{"issuer":"`+at+`","token_endpoint":"`+at+`/token","authorization_endpoint":"`+at+`/authorize","jwks_uri":"`+at+
+				`/jwks","introspection_endpoint":"`+at+`/introspect","response_types_supported":["code"],"grant_types_supported":["client_credentials"],"keys":[]}`)
 	}))
 	c.t.Cleanup(idp.Close)
-	found := c.expectFields(200, "POST", "/admin/v1/key-managers/discover", `{"url":"`+idp.URL+`/.well-known/openid-configuration","type":"oidc"}`, "issuer", "endpoints", "recognised", "warnings", "type", "grant_types")
+	found := c.expectFields(200, "POST", "/admin/v1/key-managers/discover",
+		`{"url":"`+idp.URL+`/.well-known/openid-configuration","type":"oidc"}`, "issuer", "endpoints", "recognised", "warnings", "type", "grant_types")
 	found.JSON["name"] = "found" // send the discovered values
 	c.expectFields(201, "POST", "/admin/v1/key-managers", toJSON(found.JSON), "name", "issuer")
 	c.register("roles", "guest")
@@ -245,8 +264,10 @@ func (c *Client) checkKeyManagers(node *Node) {
 		"consumer_key_claim":"azp","scopes_claim":"scope","claim_mappings":[{"remote":"mail","local":"email"}],"token_handling":[{"order":1,"kind":"reference","value":"ptr_"},{"order":2,"kind":"custom","value":"p-[0-9]{9}"},{"order":3,"kind":"jwt","value":{"tid":"7"}}],
 		"self_validate_jwt":true,"registration":true,"token_generation":true,"out_of_band":true,"token_type":"both","permissions":{"kind":"deny","roles":["guest"]},
 		"connection":{"client_id":"us","client_secret":"s3cret-of-the-connection","initial_access_token":"t0ken-of-the-connection"},"global":false}`)
-	got := c.expectFields(200, "GET", "/admin/v1/key-managers/partner", "", "name", "display_name", "description", "type", "enabled", "issuer", "alias", "well_known_url", "endpoints", "certificates", "grant_types",
-		"consumer_key_claim", "scopes_claim", "claim_mappings", "token_handling", "self_validate_jwt", "registration", "token_generation", "out_of_band", "token_type", "permissions", "connection", "global")
+	got := c.expectFields(200, "GET", "/admin/v1/key-managers/partner", "", "name", "display_name",
+		"description", "type", "enabled", "issuer", "alias", "well_known_url", "endpoints", "certificates", "grant_types",
+		"consumer_key_claim", "scopes_claim", "claim_mappings", "token_handling", "self_validate_jwt",
+		"registration", "token_generation", "out_of_band", "token_type", "permissions", "connection", "global")
 	assert.NotContains(c.t, got.Body, "-of-the-connection", "a secret of the connection is shown")
 	c.expectFields(200, "GET", "/admin/v1/key-managers/resident", "", "type")
 	c.expectFields(200, "GET", "/admin/v1/key-managers", "", "items.name")
@@ -257,12 +278,15 @@ func (c *Client) checkKeyManagers(node *Node) {
 	c.expectFields(422, "POST", "/admin/v1/key-managers", `{"name":"inside","type":"oidc","issuer":"https://inside.example","endpoints":{"token":"http://169.254.169.254/token"},"certificates":{"kind":"jwks","value":"https://inside.example/jwks"}}`, "field", "detail")
 
 	for name, lists := range map[string]string{"apia": `"key_managers":"all","audience":"https://api.example"`, "apib": `"key_managers":["partner","resident"],"audience":["https://api.example"]`} {
-		c.expectFields(201, "POST", "/admin/v1/apis", `{"name":"`+name+`","version":"v1","context":"/`+name+`",`+lists+`,"resources":[{"method":"GET","path":"/orders/*","scopes":["read"]}]}`, "name", "version", "context", "key_managers", "audience", "resources")
+		c.expectFields(201, "POST", "/admin/v1/apis",
+			`{"name":"`+name+`","version":"v1","context":"/`+name+`",`+lists+`,"resources":[{"method":"GET","path":"/orders/*","scopes":["read"]}]}`,
+			"name", "version", "context", "key_managers", "audience", "resources")
 	}
 	c.expectFields(409, "DELETE", "/admin/v1/key-managers/partner", "", "used_by")
 	c.expectFields(200, "PATCH", "/admin/v1/apis/apia", `{"enabled":false}`, "enabled")
 	token := c.RequestToken("", node.ready["client_id"], node.ready["client_secret"], "").Field("access_token")
-	why := c.expectFields(200, "POST", "/admin/v1/explain", `{"token":"`+token+`","api":"apia"}`, "accepted", "rule", "key_manager", "reason", "applied_index")
+	why := c.expectFields(200, "POST", "/admin/v1/explain", `{"token":"`+token+`","api":"apia"}`, "accepted",
+		"rule", "key_manager", "reason", "applied_index")
 	assert.Equal(c.t, false, why.JSON["accepted"], "at a disabled API: %s", why.Body)
 	assert.NotEmpty(c.t, why.Field("reason"), "at a disabled API")
 	why = c.Expect(200, "POST", "/admin/v1/explain", `{"token":"`+token+`"}`)

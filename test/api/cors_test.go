@@ -14,7 +14,8 @@ const allowOrigin = "Access-Control-Allow-Origin"
 // preflight sends a CORS preflight request and reports whether the origin may call the path.
 func (s *fixture) preflight(path, origin string) bool {
 	s.t.Helper()
-	r := s.As("").Send("OPTIONS", path, nil, "Origin", origin, "Access-Control-Request-Method", "POST", "Access-Control-Request-Headers", "authorization,dpop")
+	r := s.As("").Send("OPTIONS", path, nil, "Origin", origin, "Access-Control-Request-Method", "POST",
+		"Access-Control-Request-Headers", "authorization,dpop")
 	assert.Empty(s.t, r.Header.Get("Access-Control-Allow-Credentials"), "%s allows cookies", path)
 	if r.Header.Get(allowOrigin) == "" {
 		return false
@@ -43,7 +44,9 @@ func TestCORSForTheOriginsOfClients(t *testing.T) {
 			t.Errorf("%s is not readable for every page", path)
 		}
 	}
-	for _, origin := range []string{"null", "", "http://app.example", "https://app.example:8443", "https://app.example.evil.example", "https://app.example/cb"} {
+	for _, origin := range []string{
+		"null", "", "http://app.example", "https://app.example:8443", "https://app.example.evil.example", "https://app.example/cb",
+	} {
 		assert.False(t, s.preflight("/oauth2/token", origin), "the origin %q is allowed", origin)
 	}
 	s.create("tenants", map[string]any{"id": "acme"})
@@ -56,7 +59,9 @@ func TestCORSResponses(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	const own, other = "https://app.example", "https://spa.example"
-	s.create("clients", map[string]any{"client_id": "spa", "token_endpoint_auth_method": "none", "redirect_uris": []string{"https://SPA.example:443/cb"}})
+	s.create("clients", map[string]any{
+		"client_id": "spa", "token_endpoint_auth_method": "none", "redirect_uris": []string{"https://SPA.example:443/cb"},
+	})
 	token := s.redeem(200, s.giveConsent(s.Browser, s.signIn(s.Open(t, authorizePath()))).Get("code"))["access_token"].(string)
 	for name, tt := range map[string]struct {
 		auth, path, body string
@@ -72,7 +77,8 @@ func TestCORSResponses(t *testing.T) {
 	} {
 		for _, origin := range []string{own, other, "https://evil.example"} {
 			h := s.As(tt.auth).Await(tt.status, "POST", tt.path, tt.body, "Origin", origin).Header
-			readable := h.Get(allowOrigin) == origin && h.Get("Vary") == "Origin" && strings.Contains(h.Get("Access-Control-Expose-Headers"), "DPoP-Nonce")
+			readable := h.Get(allowOrigin) == origin && h.Get("Vary") == "Origin" &&
+				strings.Contains(h.Get("Access-Control-Expose-Headers"), "DPoP-Nonce")
 			if readable != slices.Contains(tt.origins, origin) || !readable && h.Get(allowOrigin) != "" {
 				t.Errorf("%s from %s: %v", name, origin, h)
 			}
@@ -104,7 +110,9 @@ func TestAllowedOrigins(t *testing.T) {
 		s.Await(200, "PATCH", "/admin/v1/clients/web", step.patch)
 		assert.Equal(t, step.want, s.preflight(token, step.origin), "after %s, %s is allowed", step.patch, step.origin)
 	}
-	for _, bad := range []string{"*", "null", "https://*.example", "https://a.example/", "https://A.example", "https://a.example:443", "http://a.example", "a.example"} {
+	for _, bad := range []string{
+		"*", "null", "https://*.example", "https://a.example/", "https://A.example", "https://a.example:443", "http://a.example", "a.example",
+	} {
 		r := s.Expect(400, "PATCH", "/admin/v1/clients/web", map[string]any{"allowed_origins": []string{bad}})
 		assert.Equal(t, "allowed_origins", r.Field("field"), "%s: %s", bad, r.Body)
 	}
@@ -135,7 +143,8 @@ func TestLoginPagesDoNotRestrictTheApplication(t *testing.T) {
 	check("consent", consent.Header, false)
 	s.giveConsent(s.Browser, consent)
 	check("form_post", s.Open(t, authorizePath("response_mode", "form_post")).Header, false)
-	check("logout", s.Open(t, "/oauth2/logout?"+url.Values{"client_id": {"web"}, "post_logout_redirect_uri": {"https://app.example/bye"}}.Encode()).Header, false)
+	check("logout", s.Open(t,
+		"/oauth2/logout?"+url.Values{"client_id": {"web"}, "post_logout_redirect_uri": {"https://app.example/bye"}}.Encode()).Header, false)
 	check("a SAML response that is posted again", s.PostCrossSite(t, "/saml/acs", url.Values{"SAMLResponse": {"x"}}).Header, false)
 	check("account", s.Open(t, "/account").Header, true)
 	check("portal", s.Open(t, "/portal").Header, true)

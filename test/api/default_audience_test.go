@@ -21,7 +21,8 @@ func TestExchangeNeedsConsentToTheDefaultAudience(t *testing.T) {
 	s.patch("clients/"+id, 200, `{"grant_types":["authorization_code","refresh_token","`+exchange+`"]}`)
 	client := s.As(keyAuth(key))
 	params, _ := s.authorizeAlice("client_id", id)
-	login := client.Await(200, "POST", "/oauth2/token", newForm("grant_type", "authorization_code", "code", params.Get("code"), "redirect_uri", callback, "code_verifier", verifier))
+	login := client.Await(200, "POST", "/oauth2/token",
+		newForm("grant_type", "authorization_code", "code", params.Get("code"), "redirect_uri", callback, "code_verifier", verifier))
 	form := newForm("grant_type", exchange, "subject_token", login.Field("id_token"), "subject_token_type", "urn:ietf:params:oauth:token-type:id_token")
 	client.Expect(200, "POST", "/oauth2/token", form)
 

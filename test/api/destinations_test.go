@@ -24,7 +24,9 @@ func TestTokenEndpointThatMoves(t *testing.T) {
 			_, _ = w.Write([]byte(`{"keys":[]}`))
 			return
 		}
-		_ = json.NewEncoder(w).Encode(map[string]any{"issuer": issuer, "authorization_endpoint": issuer + "/authorize", "token_endpoint": endpoint.Load(), "jwks_uri": issuer + "/jwks"})
+		_ = json.NewEncoder(w).Encode(map[string]any{
+			"issuer": issuer, "authorization_endpoint": issuer + "/authorize", "token_endpoint": endpoint.Load(), "jwks_uri": issuer + "/jwks",
+		})
 	}))
 	t.Cleanup(provider.Close)
 	issuer = provider.URL

@@ -22,7 +22,8 @@ func newDeviceFixture(t *testing.T) *deviceFixture {
 	t.Helper()
 	s := newFixture(t)
 	s.create("clients", map[string]any{
-		"client_id": "tv", "client_name": "TV <b>", "token_endpoint_auth_method": "none", "scope": "openid profile read", "id_token_signed_response_alg": "ES256",
+		"client_id": "tv", "client_name": "TV <b>", "token_endpoint_auth_method": "none",
+		"scope": "openid profile read", "id_token_signed_response_alg": "ES256",
 		"grant_types": []string{"urn:ietf:params:oauth:grant-type:device_code", "refresh_token"},
 	})
 	made := s.create("clients", map[string]any{

@@ -36,7 +36,8 @@ func (s *fixture) passwordLogin(status int, name, password, scope string) map[st
 func (s *fixture) addOpenLDAP(d *testpeer.Directory) {
 	s.t.Helper()
 	s.create("user-stores", map[string]any{
-		"name": "CORP", "type": "openldap", "urls": []string{d.URL}, "bind_dn": testpeer.ReaderDN, "bind_password": testpeer.ReaderPassword, "timeout": "30s",
+		"name": "CORP", "type": "openldap", "urls": []string{d.URL}, "bind_dn": testpeer.ReaderDN,
+		"bind_password": testpeer.ReaderPassword, "timeout": "30s",
 		"user_base": "ou=people," + testpeer.BaseDN, "group_base": "ou=groups," + testpeer.BaseDN,
 	})
 }
@@ -58,7 +59,8 @@ func TestDirectoryAccounts(t *testing.T) {
 
 	set("bob", "pwdReset", "TRUE")
 	page := s.SubmitForm(t, s.Open(t, authorizePath("scope", "openid")), "username", "bob", "password", phrase)
-	if page.ExternalURL != nil || !strings.Contains(page.Text, "you must change it") || !strings.Contains(page.Text, `href="https://password.example/"`) {
+	if page.ExternalURL != nil || !strings.Contains(page.Text, "you must change it") ||
+		!strings.Contains(page.Text, `href="https://password.example/"`) {
 		t.Errorf("the login page: %d %s", page.Status, page.Text)
 	}
 	page = s.SubmitForm(t, page, "username", "bob", "password", "wrong")
@@ -72,7 +74,8 @@ func TestDirectoryAccounts(t *testing.T) {
 
 	// carol has no record at first. Her address is a second login name, with its own counter.
 	for _, row := range []struct{ typed, unlocked string }{
-		{"carol", "@CORP/carol"}, {"carol", "@carol"}, {"carol", "@carol@example.com"}, {"carol@example.com", "@carol"}, {"carol@example.com", "by ID"},
+		{"carol", "@CORP/carol"}, {"carol", "@carol"}, {"carol", "@carol@example.com"}, {"carol@example.com",
+			"@carol"}, {"carol@example.com", "by ID"},
 	} {
 		for range 3 {
 			s.passwordLogin(400, row.typed, "wrong", "openid")
@@ -136,9 +139,13 @@ func TestSamba(t *testing.T) {
 	d := testpeer.StartSamba(t)
 	s := newDirectoryFixture(t)
 	s.create("user-stores", map[string]any{
-		"name": d.Name, "type": "samba", "urls": []string{d.URL}, "bind_dn": testpeer.DomainReader, "bind_password": testpeer.UserPassword, "timeout": "30s",
-		"user_base": testpeer.DomainBase, "group_base": testpeer.DomainBase, "role_mapping": []map[string]string{{"remote": "Domain Users", "local": "clerk"}},
-		"claim_mapping": []map[string]string{{"remote": "objectSid", "local": "ad_sid"}, {"remote": "objectGUID", "local": "ad_guid"}, {"remote": "thumbnailPhoto", "local": "photo"}},
+		"name": d.Name, "type": "samba", "urls": []string{d.URL}, "bind_dn": testpeer.DomainReader,
+		"bind_password": testpeer.UserPassword, "timeout": "30s",
+		"user_base": testpeer.DomainBase, "group_base": testpeer.DomainBase,
+		"role_mapping": []map[string]string{{"remote": "Domain Users", "local": "clerk"}},
+		"claim_mapping": []map[string]string{
+			{"remote": "objectSid", "local": "ad_sid"}, {"remote": "objectGUID", "local": "ad_guid"}, {"remote": "thumbnailPhoto", "local": "photo"},
+		},
 	})
 	set := func(user, name, value string) {
 		d.ApplyLDIF(t, fmt.Sprintf("dn: cn=%s,cn=users,%s\nchangetype: modify\nreplace: %[3]s\n%[3]s:%[4]s\n", user, testpeer.DomainBase, name, value))
@@ -184,7 +191,8 @@ func TestTicketsAtEveryLoginPage(t *testing.T) {
 	wiki := testsaml.New(t, "https://wiki.example")
 	s.addServiceProvider(wiki, false)
 	s.create("kerberos-realms", map[string]any{
-		"name": kdc.Realm, "services": []string{"HTTP/localhost"}, "keytab": base64.StdEncoding.EncodeToString(kdc.ExportKeytab(t, "HTTP/localhost")), "spnego": true,
+		"name": kdc.Realm, "services": []string{"HTTP/localhost"},
+		"keytab": base64.StdEncoding.EncodeToString(kdc.ExportKeytab(t, "HTTP/localhost")), "spnego": true,
 	})
 	kdc.SignIn(t, "alice", "1h")
 	// visit follows redirects with one curl for each, because curl sends a ticket only once.

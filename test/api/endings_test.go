@@ -74,20 +74,26 @@ func credentialRows() []credentialRow {
 		bearer("client's opaque token", oauth.GrantClientCredentials, ofClient, func(w *world) Response { return w.token("opaque", own) }),
 		bearer("access token", oauth.GrantAuthorizationCode, ofSession+" key", func(w *world) Response { return w.signIn("short", "read") }),
 		bearer("opaque access token", oauth.GrantAuthorizationCode, ofSession, func(w *world) Response { return w.signIn("opaque", "read") }),
-		bearer("offline token without a refresh token", oauth.GrantAuthorizationCode, ofSession+" key", func(w *world) Response { return w.signIn("short", "read offline_access") }),
-		bearer("offline token", oauth.GrantAuthorizationCode, ofUser+" key", func(w *world) Response { return w.signIn("web", "read offline_access") }),
+		bearer("offline token without a refresh token", oauth.GrantAuthorizationCode, ofSession+" key",
+			func(w *world) Response { return w.signIn("short", "read offline_access") }),
+		bearer("offline token", oauth.GrantAuthorizationCode, ofUser+" key",
+			func(w *world) Response { return w.signIn("web", "read offline_access") }),
 		bearer("first token of a grant", oauth.GrantAuthorizationCode, ofSession+" key grant token", func(w *world) Response { return w.login }),
-		bearer("refreshed token", oauth.GrantRefreshToken, ofSession+" key grant", func(w *world) Response { return w.token("web", refreshForm(w.login)) }),
+		bearer("refreshed token", oauth.GrantRefreshToken, ofSession+" key grant",
+			func(w *world) Response { return w.token("web", refreshForm(w.login)) }),
 		bearer("exchanged token", oauth.GrantTokenExchange, ofSession+" key grant token", func(w *world) Response {
 			return w.token("gate", agentExchangeForm(w.login.Field("access_token")))
 		}),
-		bearer("token for an ID token", oauth.GrantTokenExchange, ofSession+" key grant", func(w *world) Response { return w.token("web", idTokenForm(w.login)) }),
+		bearer("token for an ID token", oauth.GrantTokenExchange, ofSession+" key grant",
+			func(w *world) Response { return w.token("web", idTokenForm(w.login)) }),
 		bearer("device's token", oauth.GrantDeviceCode, ofUser+" key", func(w *world) Response { return w.token("web", w.approveDevice()) }),
 		bearer("CIBA token", oauth.GrantCIBA, ofUser+" key", func(w *world) Response { return w.token("web", w.approveCIBA()) }),
 		bearer("token for a password", oauth.GrantPassword, ofClient+" key user account", func(w *world) Response {
 			return w.token("gate", newForm("grant_type", "password", "username", w.id("pat"), "password", phrase, "scope", "read"))
 		}),
-		bearer("token for a JWT", oauth.GrantJWTBearer, ofOutside, func(w *world) Response { return w.token("web", assertionForm(w.assert(nil, nil))) }),
+		bearer("token for a JWT", oauth.GrantJWTBearer, ofOutside, func(w *world) Response {
+			return w.token("web", assertionForm(w.assert(nil, nil)))
+		}),
 		bearer("token for an ID-JAG", oauth.GrantJWTBearer, ofOutside, func(w *world) Response {
 			return w.token("web", assertionForm(w.assert(object{"typ": oauth.TypIDJAG}, object{"client_id": w.id("web"), "scope": "read"})))
 		}),
@@ -95,11 +101,13 @@ func credentialRows() []credentialRow {
 		bearer("token for an outside token", oauth.GrantTokenExchange, ofOutside, func(w *world) Response {
 			return w.token("web", agentExchangeForm(w.assert(nil, nil), "subject_token_type", agentJWT))
 		}),
-		bearer("token for a vouched user's ID token", oauth.GrantTokenExchange, ofVouched, func(w *world) Response { return w.token("gate", w.vouchedIDTokenForm()) }),
+		bearer("token for a vouched user's ID token", oauth.GrantTokenExchange, ofVouched,
+			func(w *world) Response { return w.token("gate", w.vouchedIDTokenForm()) }),
 		bearer("opaque token for a JWT", oauth.GrantTokenExchange, ofClient+" key", func(w *world) Response {
 			return w.token("opaque", agentExchangeForm(w.token("web", own).Field("access_token")))
 		}),
-		bearer("token with an outside actor", oauth.GrantTokenExchange, ofOutside, func(w *world) Response { return w.delegateTo(w.assert(nil, nil)) }),
+		bearer("token with an outside actor", oauth.GrantTokenExchange, ofOutside,
+			func(w *world) Response { return w.delegateTo(w.assert(nil, nil)) }),
 		bearer("token with a vouched actor", oauth.GrantTokenExchange, ofVouched, func(w *world) Response { return w.delegateTo(w.vouch()) }),
 		bearer("workload's token", oauth.GrantClientCredentials, ofClient+" key issuer", func(w *world) Response {
 			return w.As("").Await(200, "POST", "/oauth2/token", newForm("grant_type", "client_credentials",
@@ -213,11 +221,13 @@ func TestEveryCredentialHasARow(t *testing.T) {
 		}
 	}
 	for _, kind := range state.RevocableKinds() {
-		assert.True(t, slices.ContainsFunc(rows, func(r credentialRow) bool { return r.name == kind.Name }), "add the row %q to credentialRows", kind.Name)
+		assert.True(t, slices.ContainsFunc(rows, func(r credentialRow) bool { return r.name == kind.Name }),
+			"add the row %q to credentialRows", kind.Name)
 	}
 	for _, row := range rows {
 		for part := range strings.FieldsSeq(row.from) {
-			assert.True(t, slices.ContainsFunc(endings(), func(e ending) bool { return sharePart(e.parts, part) }), "nothing ends the part %q of the %s", part, row.name)
+			assert.True(t, slices.ContainsFunc(endings(), func(e ending) bool { return sharePart(e.parts, part) }),
+				"nothing ends the part %q of the %s", part, row.name)
 		}
 	}
 }
@@ -265,7 +275,8 @@ func TestEverySealedCredentialHasARow(t *testing.T) {
 	}
 	for label, name := range sealedRows {
 		assert.True(t, found[label], "nothing is sealed as %s, or credentialRows lacks %q", label, name)
-		assert.True(t, slices.ContainsFunc(rows, func(r credentialRow) bool { return r.name == name }), "nothing is sealed as %s, or credentialRows lacks %q", label, name)
+		assert.True(t, slices.ContainsFunc(rows, func(r credentialRow) bool { return r.name == name }),
+			"nothing is sealed as %s, or credentialRows lacks %q", label, name)
 	}
 }
 
@@ -334,7 +345,10 @@ type world struct {
 }
 
 func newWorld(provider *fakeProvider, edge *gatewayFixture, idp *testsaml.Server, round int) *world {
-	w := &world{fixture: provider.fixture, provider: provider, edge: edge, round: round, key: testproof.New(provider.t), idp: *idp, secrets: map[string]string{}}
+	w := &world{
+		fixture: provider.fixture, provider: provider, edge: edge, round: round, key: testproof.New(provider.t),
+		idp: *idp, secrets: map[string]string{},
+	}
 	first := provider.login(object{"sub": w.id("ada"), "oid": w.id("ada")})
 	w.sid = text(first, "sid")
 	w.users = []string{text(first, "sub"), text(w.create("users", object{"username": w.id("pat"), "password": phrase}), "id")}
@@ -343,13 +357,18 @@ func newWorld(provider *fakeProvider, edge *gatewayFixture, idp *testsaml.Server
 	code, own := oauth.GrantAuthorizationCode, oauth.GrantClientCredentials
 	for id, more := range map[string]object{
 		"web": {"backchannel_token_delivery_mode": "poll", "grant_types": []oauth.GrantType{
-			code, own, oauth.GrantRefreshToken, oauth.GrantTokenExchange, oauth.GrantDeviceCode, oauth.GrantCIBA, oauth.GrantJWTBearer, oauth.GrantSAML2Bearer,
+			code, own, oauth.GrantRefreshToken, oauth.GrantTokenExchange, oauth.GrantDeviceCode, oauth.GrantCIBA,
+			oauth.GrantJWTBearer, oauth.GrantSAML2Bearer,
 		}},
-		"short":    {"grant_types": []oauth.GrantType{code}, "subject_type": "pairwise"},
-		"opaque":   {"grant_types": []oauth.GrantType{code, own, oauth.GrantTokenExchange}, "access_token_format": "opaque", "token_exchange_subjects": []string{w.issuer}},
+		"short": {"grant_types": []oauth.GrantType{code}, "subject_type": "pairwise"},
+		"opaque": {
+			"grant_types": []oauth.GrantType{code, own, oauth.GrantTokenExchange}, "access_token_format": "opaque",
+			"token_exchange_subjects": []string{w.issuer},
+		},
 		"implicit": {"grant_types": []oauth.GrantType{oauth.GrantImplicit}, "response_types": []string{"id_token token"}},
-		"gate": {"grant_types": []oauth.GrantType{oauth.GrantTokenExchange, oauth.GrantPassword, oauth.GrantJWTBearer}, "token_exchange_subjects": []string{w.issuer},
-			"skip_consent": true, "redirect_uris": nil},
+		"gate": {"grant_types": []oauth.GrantType{oauth.GrantTokenExchange, oauth.GrantPassword, oauth.GrantJWTBearer},
+			"token_exchange_subjects": []string{w.issuer},
+			"skip_consent":            true, "redirect_uris": nil},
 		"workload": {"grant_types": []oauth.GrantType{own}, "token_endpoint_auth_method": "workload_jwt", "redirect_uris": nil},
 	} {
 		w.secrets[id] = text(w.create("clients", testproof.WithChanges(object{
@@ -359,9 +378,15 @@ func newWorld(provider *fakeProvider, edge *gatewayFixture, idp *testsaml.Server
 	}
 	w.issuers = []string{"urn:" + w.id("jobs"), "urn:" + w.id("idp"), "urn:" + w.id("staff")}
 	w.idp.ID = w.issuers[1]
-	w.create("trusted-issuers", object{"issuer": w.issuers[0], "jwks": json.RawMessage(w.key.JWKS(w.t, "k1")), "token_exchange": true, "client_id": w.id("workload")})
-	w.create("trusted-issuers", object{"issuer": w.issuers[1], "kind": "saml", "metadata": w.idp.MetadataAsIDP(w.t), "shares_subjects_with": w.issuers[0]})
-	w.create("trusted-issuers", object{"issuer": w.issuers[2], "jwks": json.RawMessage(w.key.JWKS(w.t, "k1")), "token_exchange": true, "map_to_user": true})
+	w.create("trusted-issuers", object{
+		"issuer": w.issuers[0], "jwks": json.RawMessage(w.key.JWKS(w.t, "k1")), "token_exchange": true, "client_id": w.id("workload"),
+	})
+	w.create("trusted-issuers", object{
+		"issuer": w.issuers[1], "kind": "saml", "metadata": w.idp.MetadataAsIDP(w.t), "shares_subjects_with": w.issuers[0],
+	})
+	w.create("trusted-issuers", object{
+		"issuer": w.issuers[2], "jwks": json.RawMessage(w.key.JWKS(w.t, "k1")), "token_exchange": true, "map_to_user": true,
+	})
 	w.login = w.signIn("web", "openid read")
 	return w
 }
@@ -398,7 +423,8 @@ func (w *world) approveDevice() url.Values {
 }
 
 func (w *world) approveCIBA() url.Values {
-	asked := w.as("web").Await(200, "POST", "/oauth2/bc-authorize", newForm("scope", "openid read", "id_token_hint", w.login.Field("id_token")))
+	asked := w.as("web").Await(200, "POST", "/oauth2/bc-authorize",
+		newForm("scope", "openid read", "id_token_hint", w.login.Field("id_token")))
 	expectTexts(w.t, w.SubmitForm(w.t, w.Open(w.t, "/requests"), "decision", "allow"), "Access allowed")
 	return newForm("grant_type", string(oauth.GrantCIBA), "auth_req_id", asked.Field("auth_req_id"))
 }
@@ -407,7 +433,9 @@ func (w *world) approveCIBA() url.Values {
 func (w *world) assert(header, claims object) string {
 	now := time.Now().Unix()
 	return w.key.Sign(w.t, testproof.WithChanges(object{"alg": "ES256", "kid": "k1"}, header),
-		testproof.WithChanges(object{"iss": w.issuers[0], "sub": w.id("job"), "aud": w.issuer, "jti": rand.Text(), "iat": now, "exp": now + 3000}, claims))
+		testproof.WithChanges(object{
+			"iss": w.issuers[0], "sub": w.id("job"), "aud": w.issuer, "jti": rand.Text(), "iat": now, "exp": now + 3000,
+		}, claims))
 }
 
 // vouch returns a trusted issuer's JWT for the user with a password.
@@ -482,7 +510,9 @@ func (w *world) expectAccepted(r gateway.Request, want bool, name string) {
 	w.t.Helper()
 	var atNode bool
 	if r.APIKey != "" {
-		atNode = w.Await(200, "POST", "/admin/v1/explain", object{"token": r.APIKey, "api": r.API, "method": r.Method, "url": r.URL}).Field("reason") == ""
+		atNode = w.Await(200, "POST", "/admin/v1/explain", object{
+			"token": r.APIKey, "api": r.API, "method": r.Method, "url": r.URL,
+		}).Field("reason") == ""
 	} else {
 		atNode = w.Await(200, "POST", "/oauth2/introspect", newForm("token", r.Token)).JSON["active"] == true
 	}

@@ -110,7 +110,8 @@ func TestDeleteApplicationWithMappedClient(t *testing.T) {
 		"administrator": {dev, &e.Client, false, false},
 	} {
 		app := dev.createApp(name)
-		tt.mapper.Expect(201, "POST", app+"/map-keys", map[string]any{"key_type": "PRODUCTION", "consumer_key": "web", "consumer_secret": e.secret, "managed": tt.managed})
+		tt.mapper.Expect(201, "POST", app+"/map-keys",
+			map[string]any{"key_type": "PRODUCTION", "consumer_key": "web", "consumer_secret": e.secret, "managed": tt.managed})
 		token := e.obtainTokens(e.Browser, "web")["access_token"]
 		tt.deleter.Expect(204, "DELETE", app, nil)
 		if got := e.isActive(token); got != tt.active {

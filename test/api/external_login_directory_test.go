@@ -23,7 +23,8 @@ func TestNamesOfADirectory(t *testing.T) {
 	s.patch("clients/web", 200, `{"grant_types":["password","authorization_code"],"scope":"openid profile email","skip_consent":true}`)
 	store := map[string]any{
 		"name": "CORP", "type": "ldap", "urls": []string{corp.URL}, "bind_dn": testpeer.ReaderDN, "bind_password": testpeer.ReaderPassword,
-		"user_base": "ou=people," + testpeer.BaseDN, "group_base": "ou=groups," + testpeer.BaseDN, "login_attributes": []string{"uid", "employeeNumber"},
+		"user_base": "ou=people," + testpeer.BaseDN, "group_base": "ou=groups," + testpeer.BaseDN,
+		"login_attributes": []string{"uid", "employeeNumber"},
 	}
 	s.create("user-stores", store)
 	login := func(name string) (id, username string) {

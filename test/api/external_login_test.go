@@ -52,7 +52,10 @@ func newFakeProvider(t *testing.T, members map[string]any) *fakeProvider {
 		})
 	}
 	answer("/.well-known/openid-configuration", func() any {
-		return map[string]any{"issuer": p.URL, "authorization_endpoint": p.URL + "/authorize", "token_endpoint": p.URL + "/token", "jwks_uri": p.URL + "/jwks", "userinfo_endpoint": p.URL + "/userinfo"}
+		return map[string]any{
+			"issuer": p.URL, "authorization_endpoint": p.URL + "/authorize", "token_endpoint": p.URL + "/token",
+			"jwks_uri": p.URL + "/jwks", "userinfo_endpoint": p.URL + "/userinfo",
+		}
 	})
 	answer("/userinfo", func() any {
 		p.mu.Lock()
@@ -67,7 +70,11 @@ func newFakeProvider(t *testing.T, members map[string]any) *fakeProvider {
 			return nil
 		}
 		text := base64.RawURLEncoding.EncodeToString
-		return map[string]any{"keys": []any{map[string]any{"kty": "EC", "crv": "P-256", "kid": "k", "alg": "ES256", "use": "sig", "x": text(point[1:33]), "y": text(point[33:])}}}
+		return map[string]any{
+			"keys": []any{
+				map[string]any{"kty": "EC", "crv": "P-256", "kid": "k", "alg": "ES256", "use": "sig", "x": text(point[1:33]), "y": text(point[33:])},
+			},
+		}
 	})
 	answer("/token", func() any {
 		p.mu.Lock()
@@ -165,11 +172,22 @@ func TestLoginsAtProvidersHaveTheirTime(t *testing.T) {
 		{name: "max_age and an old login", pairs: []string{"max_age", "300"}, age: "300", claims: hourAgo},
 		{name: "max_age and no auth_time", pairs: []string{"max_age", "300"}, age: "300"},
 		{name: "max_age and a login in the future", pairs: []string{"max_age", "300"}, age: "300", claims: map[string]any{"auth_time": now + 3600}},
-		{name: "max_age and a login that is recent enough", pairs: []string{"max_age", "300"}, age: "300", claims: map[string]any{"auth_time": now - 100}, good: true},
-		{name: "prompt=login and the same", pairs: []string{"prompt", "login"}, prompt: "login", age: "0", claims: map[string]any{"auth_time": now - 100}},
-		{name: "max_age=0 and the same", pairs: []string{"max_age", "0"}, prompt: "login", age: "0", claims: map[string]any{"auth_time": now - 100}},
+		{
+			name: "max_age and a login that is recent enough", pairs: []string{"max_age", "300"}, age: "300",
+			claims: map[string]any{"auth_time": now - 100}, good: true,
+		},
+		{
+			name: "prompt=login and the same", pairs: []string{"prompt", "login"}, prompt: "login", age: "0",
+			claims: map[string]any{"auth_time": now - 100},
+		},
+		{
+			name: "max_age=0 and the same", pairs: []string{"max_age", "0"}, prompt: "login", age: "0",
+			claims: map[string]any{"auth_time": now - 100},
+		},
 		{name: "prompt=login and a new login", pairs: []string{"prompt", "login"}, prompt: "login", age: "0", good: true, wantNew: true},
-		{name: "select_account needs no new login", pairs: []string{"prompt", "select_account"}, prompt: "select_account", claims: hourAgo, good: true},
+		{
+			name: "select_account needs no new login", pairs: []string{"prompt", "select_account"}, prompt: "select_account", claims: hourAgo, good: true,
+		},
 	} {
 		p.Browser = p.newBrowser()
 		if c.wantNew {
@@ -189,7 +207,8 @@ func TestLoginsAtProvidersHaveTheirTime(t *testing.T) {
 		}
 		// If the provider omits auth_time, signing in again cannot help.
 		_, told := p.Send("POST", "/admin/v1/identity-providers/corp/check", nil).statusAndBody()
-		assert.Equal(t, c.name == "max_age and no auth_time" || c.name == "max_age and a login in the future", strings.Contains(told, "trust_auth_time"), "%s: the check tells %s", c.name, told)
+		assert.Equal(t, c.name == "max_age and no auth_time" || c.name == "max_age and a login in the future",
+			strings.Contains(told, "trust_auth_time"), "%s: the check tells %s", c.name, told)
 	}
 }
 
@@ -310,7 +329,10 @@ func TestUnverifiedAddressesNameNobody(t *testing.T) {
 		if (access["mail"] == ceo) != c.told {
 			t.Errorf("%s: the access token says %v", c.name, access["mail"])
 		}
-		for what, enter := range map[string]string{"an application that knows addresses": wiki.LoginURL(t), "an unsigned request for one": wants, "an application that gets attributes": other.LoginURL(t)} {
+		for what, enter := range map[string]string{
+			"an application that knows addresses": wiki.LoginURL(t), "an unsigned request for one": wants,
+			"an application that gets attributes": other.LoginURL(t),
+		} {
 			text := responseIn(t, p.Open(t, enter))
 			assert.Equal(t, c.told, strings.Contains(text, ceo), "%s: %s is told:\n%s", c.name, what, text)
 		}
@@ -322,7 +344,8 @@ func TestUnverifiedAddressesNameNobody(t *testing.T) {
 	assert.NotEqual(t, true, p.getUser("corp/ada")["email_verified"], "a new address is verified at once")
 	// An unverified address is not used as a username either.
 	p.login(map[string]any{"sub": "eve", "email": "root@corp.example"})
-	if _, text := p.Send("GET", "/admin/v1/users?username="+url.QueryEscape("corp/root@corp.example"), nil).statusAndBody(); strings.Contains(text, "root@") && strings.Contains(text, `"username":"corp/root@corp.example"`) {
+	if _, text := p.Send("GET", "/admin/v1/users?username="+url.QueryEscape("corp/root@corp.example"), nil).
+		statusAndBody(); strings.Contains(text, "root@") && strings.Contains(text, `"username":"corp/root@corp.example"`) {
 		t.Errorf("an address that nobody has verified is a user name: %s", text)
 	}
 }
@@ -340,7 +363,8 @@ func TestProvidersGiveNoPowers(t *testing.T) {
 	says := func(what, want string) {
 		t.Helper()
 		p.Browser = p.newBrowser()
-		page, _ := p.followButton(p.Open(t, authorizePath("scope", "openid keyraft:admin orders")), map[string]any{"groups": []string{"ops"}, "auth_time": time.Now().Unix()})
+		page, _ := p.followButton(p.Open(t, authorizePath("scope", "openid keyraft:admin orders")),
+			map[string]any{"groups": []string{"ops"}, "auth_time": time.Now().Unix()})
 		assert.Equal(t, want, p.redeem(200, p.obtainCode(page))["scope"], what)
 	}
 	only := func(what, want string) {

@@ -36,7 +36,8 @@ func TestOthersDontWaitForAFlood(t *testing.T) {
 	for i := range flood {
 		all.Go(func() {
 			body := url.Values{"grant_type": {"password"}, "username": {fmt.Sprint("nobody", i)}, "password": {"wrong"}}.Encode()
-			if status, text := s.As(BasicAuth("guesses", secret)).Send("POST", "/oauth2/token", body).statusAndBody(); status != 400 && status != 503 {
+			if status, text := s.As(BasicAuth("guesses", secret)).Send("POST", "/oauth2/token", body).
+				statusAndBody(); status != 400 && status != 503 {
 				t.Errorf("%d %s", status, text)
 			}
 			answered.Add(1)
@@ -52,7 +53,8 @@ func TestOthersDontWaitForAFlood(t *testing.T) {
 	all.Wait()
 }
 
-// TestAFloodDelaysItsOwnTenant floods one tenant with guesses against the most expensive allowed hash. Logins at another tenant must finish before the flood ends.
+// TestAFloodDelaysItsOwnTenant floods one tenant with guesses against the most expensive allowed hash. Logins at
+// another tenant must finish before the flood ends.
 func TestAFloodDelaysItsOwnTenant(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
@@ -84,7 +86,8 @@ func TestAFloodDelaysItsOwnTenant(t *testing.T) {
 	for range flood {
 		all.Go(func() {
 			defer answered.Add(1)
-			if status, text := s.As(attacked).Send("POST", "/oauth2/token", "grant_type=password&username=dear&password=wrong").statusAndBody(); status != 400 && status != 503 {
+			if status, text := s.As(attacked).Send("POST", "/oauth2/token", "grant_type=password&username=dear&password=wrong").
+				statusAndBody(); status != 400 && status != 503 {
 				t.Errorf("%d %s", status, text)
 			}
 		})

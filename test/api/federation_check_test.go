@@ -79,7 +79,8 @@ func TestCheckSaysWhatIsWrong(t *testing.T) {
 	old := testsaml.New(t, "https://old.example")
 	old.RenewCertificate(t, time.Now().Add(-24*time.Hour))
 	s.addServiceProvider(old, false, "urn:oasis:names:tc:SAML:2.0:bindings:SOAP")
-	_, text := s.Send("POST", "/admin/v1/service-providers/~"+base64.RawURLEncoding.EncodeToString([]byte(old.ID))+"/check", nil).statusAndBody()
+	_, text := s.Send("POST",
+		"/admin/v1/service-providers/~"+base64.RawURLEncoding.EncodeToString([]byte(old.ID))+"/check", nil).statusAndBody()
 	for _, want := range []string{"has expired on", "users who sign out here stay signed in there", s.issuer + "/saml/sso"} {
 		assert.Contains(t, text, want, "an application of SAML")
 	}

@@ -44,12 +44,17 @@ func newFederationFixture(t *testing.T, kind string, members map[string]any) *fe
 	if kind == "saml" {
 		entity, metadata := p.idp.issuer+"/saml/metadata", p.samlMetadata()
 		body["issuer"], body["metadata"] = entity, entity
-		p.idp.create("service-providers", map[string]any{"entity_id": p.issuer + "/saml/metadata", "metadata": metadata, "display_name": "The other site", "encrypt_assertions": true, "signed_requests": true})
+		p.idp.create("service-providers", map[string]any{
+			"entity_id": p.issuer + "/saml/metadata", "metadata": metadata, "display_name": "The other site",
+			"encrypt_assertions": true, "signed_requests": true,
+		})
 	} else {
 		p.idp.create("scopes", map[string]any{"name": "staff", "claims": []string{"roles"}})
 		made := p.idp.create("clients", map[string]any{
-			"client_id": "keyraft", "grant_types": []string{"authorization_code"}, "response_types": []string{"code"}, "redirect_uris": []string{p.issuer + "/login/callback/corp"},
-			"scope": "openid profile email staff", "skip_consent": true, "post_logout_redirect_uris": []string{p.issuer + "/login/left"}, "backchannel_logout_uri": p.issuer + "/login/ended/corp",
+			"client_id": "keyraft", "grant_types": []string{"authorization_code"}, "response_types": []string{"code"},
+			"redirect_uris": []string{p.issuer + "/login/callback/corp"},
+			"scope":         "openid profile email staff", "skip_consent": true,
+			"post_logout_redirect_uris": []string{p.issuer + "/login/left"}, "backchannel_logout_uri": p.issuer + "/login/ended/corp",
 		})
 		p.clientSecret, _ = made["client_secret"].(string)
 		body["issuer"], body["client_id"], body["client_secret"] = p.idp.issuer, "keyraft", made["client_secret"]
@@ -148,7 +153,9 @@ func TestReturns(t *testing.T) {
 				}
 			}
 			answer := p.signInAtProvider(p.Open(t, authorizePath()))
-			victim := &federationFixture{fixture: &fixture{Client: *p.node.Admin(t), node: p.node, issuer: p.issuer, secret: p.secret, Browser: p.newBrowser()}, idp: p.idp}
+			victim := &federationFixture{
+				fixture: &fixture{Client: *p.node.Admin(t), node: p.node, issuer: p.issuer, secret: p.secret, Browser: p.newBrowser()}, idp: p.idp,
+			}
 			refused("an answer that another browser has got", victim.returnFromProvider(answer))
 			victim.Open(t, authorizePath())
 			refused("the same in a browser that has begun a login", victim.returnFromProvider(answer))
@@ -173,7 +180,9 @@ func TestAccountsOfOthers(t *testing.T) {
 	user := func(s *fixture, name string, verified bool) {
 		s.patchUser(name, map[string]any{"email": "alice@example.com", "email_verified": verified})
 	}
-	own := p.create("users", map[string]any{"username": "alice@example.com", "password": phrase, "email": "alice@example.com", "email_verified": true})
+	own := p.create("users", map[string]any{
+		"username": "alice@example.com", "password": phrase, "email": "alice@example.com", "email_verified": true,
+	})
 	user(p.idp, "alice", false)
 	page := p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath())))
 	require.Contains(t, page.Text, "you have no account here", "an address that nobody has verified: %d", page.Status)
@@ -247,7 +256,10 @@ func subjectToken(t *testing.T, p *federationFixture) string {
 	if answer.ExternalURL == nil {
 		t.Fatalf("%d %s", answer.Status, answer.Text)
 	}
-	body := url.Values{"grant_type": {"authorization_code"}, "code": {answer.ExternalURL.Query().Get("code")}, "redirect_uri": {f.Get("redirect_uri")}, "code_verifier": {verifier}}
+	body := url.Values{
+		"grant_type": {"authorization_code"}, "code": {answer.ExternalURL.Query().Get("code")},
+		"redirect_uri": {f.Get("redirect_uri")}, "code_verifier": {verifier},
+	}
 	got := p.idp.As(BasicAuth("keyraft", p.clientSecret)).Await(200, "POST", "/oauth2/token", body).JSON
 	token, _ := got["id_token"].(string)
 	return token
@@ -266,7 +278,9 @@ func TestConnectAnAccount(t *testing.T) {
 		t.Fatalf("%d at %s:\n%s", leaves.Status, leaves.URL, leaves.Text)
 	}
 	there := p.idp.signIn(p.idp.Open(t, leaves.ExternalURL.RequestURI()))
-	other := &federationFixture{fixture: &fixture{Client: *p.node.Admin(t), node: p.node, issuer: p.issuer, secret: p.secret, Browser: p.newBrowser()}, idp: p.idp}
+	other := &federationFixture{
+		fixture: &fixture{Client: *p.node.Admin(t), node: p.node, issuer: p.issuer, secret: p.secret, Browser: p.newBrowser()}, idp: p.idp,
+	}
 	assert.Equal(t, 400, other.returnFromProvider(there).Status, "another browser connects it")
 	expectAccountPage(t, p.returnFromProvider(there))
 	assert.Contains(t, p.Open(t, "/account").Text, "Corp &amp; Co</bdi></strong>", "the account page does not show it")
@@ -347,7 +361,8 @@ func TestTheSecretOfAProviderOutlivesItsKey(t *testing.T) {
 // and works for peers that reload the metadata.
 func TestTheNextSAMLKey(t *testing.T) {
 	t.Parallel()
-	p := newFederationFixture(t, "saml", nil)             // the provider has a copy of the node's metadata; the node fetches the provider's by URL
+	// the provider has a copy of the node's metadata; the node fetches the provider's by URL
+	p := newFederationFixture(t, "saml", nil)
 	p.idp.As("").Await(200, "GET", "/saml/metadata", nil) // the first key is made
 	rotate := func(s *fixture, body string) string {
 		t.Helper()
@@ -368,6 +383,7 @@ func TestTheNextSAMLKey(t *testing.T) {
 	at := p.Open(t, findLink(t, p.Open(t, authorizePath("prompt", "login")), "/login/provider"))
 	page := p.idp.Open(t, at.ExternalURL.RequestURI())
 	assert.Equal(t, 400, page.Status, "a provider that has not read the new metadata")
-	p.idp.patch("service-providers/~"+base64.RawURLEncoding.EncodeToString([]byte(p.issuer+"/saml/metadata")), 200, fmt.Sprintf(`{"metadata":%q}`, p.samlMetadata()))
+	p.idp.patch("service-providers/~"+base64.RawURLEncoding.EncodeToString([]byte(p.issuer+"/saml/metadata")),
+		200, fmt.Sprintf(`{"metadata":%q}`, p.samlMetadata()))
 	signsIn("after it has")
 }

@@ -21,7 +21,8 @@ func TestForbiddenAddressesAreRefusedAtRegistration(t *testing.T) {
 		for member, value := range map[string]any{"jwks_uri": at, "backchannel_logout_uri": at, "request_uris": []string{at}} {
 			body := map[string]any{"redirect_uris": []string{callback}, member: value}
 			for _, no := range []Response{
-				d.Send("POST", "/admin/v1/clients", body), d.Send("PATCH", "/admin/v1/clients/app", body), d.As("").Send("POST", "/oauth2/register", body),
+				d.Send("POST", "/admin/v1/clients", body), d.Send("PATCH", "/admin/v1/clients/app", body),
+				d.As("").Send("POST", "/oauth2/register", body),
 			} {
 				assert.Equal(t, 400, no.Status, "%s %s: %s", member, at, no.Body)
 				assert.Contains(t, no.Body, member, "%s %s", member, at)
@@ -70,13 +71,16 @@ func TestAFailedFetchSaysWhatWasAskedAndWhatCame(t *testing.T) {
 
 	at := other.URL + "/503"
 	s.awaitSAMLKey()
-	check(d.Expect(400, "POST", "/admin/v1/service-providers", map[string]any{"entity_id": "urn:wiki", "metadata": at}).Body, at, "503 Service")
+	check(d.Expect(400, "POST", "/admin/v1/service-providers", map[string]any{"entity_id": "urn:wiki", "metadata": at}).
+		Body, at, "503 Service")
 	at = other.URL + "/member"
-	d.Await(201, "POST", "/admin/v1/identity-providers", map[string]any{"name": "corp", "issuer": at, "client_id": "x", "client_secret": "a secret"})
+	d.Await(201, "POST", "/admin/v1/identity-providers",
+		map[string]any{"name": "corp", "issuer": at, "client_id": "x", "client_secret": "a secret"})
 	check(d.Expect(200, "POST", "/admin/v1/identity-providers/corp/check", nil).Body, at, "the member jwks_uri")
 
 	// A stranger who registers a client learns nothing about other servers.
 	d.expectJSON(200, "PUT", "/admin/v1/registration-policy", map[string]any{"open": true})
-	no := d.As("").Expect(400, "POST", "/oauth2/register", map[string]any{"redirect_uris": []string{callback}, "subject_type": "pairwise", "sector_identifier_uri": other.URL + "/429"})
+	no := d.As("").Expect(400, "POST", "/oauth2/register",
+		map[string]any{"redirect_uris": []string{callback}, "subject_type": "pairwise", "sector_identifier_uri": other.URL + "/429"})
 	assert.NotContains(t, no.Body, "Too Many", "the status of another server")
 }

@@ -28,7 +28,8 @@ func TestAddressesLeadToThePortal(t *testing.T) {
 		paths      []string
 	}{
 		{"example.com", "/auth/portal", []string{"/", "/portal/", "/auth", "/auth/", "/auth/portal/", "/?next=//evil.example"}},
-		{"example.com", "/auth/t/acme/portal", []string{"/t/acme", "/t/acme/", "/t/acme/portal/", "/auth/t/acme", "/auth/t/acme/", "/auth/t/acme/portal/"}},
+		{"example.com", "/auth/t/acme/portal",
+			[]string{"/t/acme", "/t/acme/", "/t/acme/portal/", "/auth/t/acme", "/auth/t/acme/", "/auth/t/acme/portal/"}},
 		{"login.acme.example", "/portal", []string{"/", "/portal/"}},
 	} {
 		for _, path := range c.paths {
@@ -64,7 +65,9 @@ func networkIP(t *testing.T) string {
 func TestJoinFromAnotherMachine(t *testing.T) {
 	t.Parallel()
 	ip := networkIP(t)
-	first := Start(t, map[string]string{"dev": "true", "node-id": "n1", "api-addr": ip + ":0", "cluster-addr": ip + ":0", "gossip-addr": ip + ":0"})
+	first := Start(t, map[string]string{
+		"dev": "true", "node-id": "n1", "api-addr": ip + ":0", "cluster-addr": ip + ":0", "gossip-addr": ip + ":0",
+	})
 	admin := first.Admin(t).Via(&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}) // without a proxy
 	made := admin.Await(201, "POST", "/admin/v1/cluster/join-tokens", `{"suffrage":"nonvoter"}`)
 	token := made.Field("token")
@@ -72,9 +75,12 @@ func TestJoinFromAnotherMachine(t *testing.T) {
 	assert.Equal(t, want, made.Field("command"), "the answer is %s", made.Body)
 	assert.Nil(t, made.JSON["warnings"])
 
-	for name, advertised := range map[string]string{"nothing listens": "127.0.0.1:1", "the member itself listens": first.ready["cluster_addr"]} {
+	for name, advertised := range map[string]string{
+		"nothing listens": "127.0.0.1:1", "the member itself listens": first.ready["cluster_addr"],
+	} {
 		cfg, err := server.LoadConfig(map[string]string{
-			"dev": "true", "data-dir": t.TempDir(), "api-addr": "127.0.0.1:0", "join": first.URL, "join-token": token, "cluster-advertise-addr": advertised,
+			"dev": "true", "data-dir": t.TempDir(), "api-addr": "127.0.0.1:0", "join": first.URL, "join-token": token,
+			"cluster-advertise-addr": advertised,
 		})
 		require.NoError(t, err)
 		_, err = server.New(t.Context(), cfg)
@@ -139,7 +145,9 @@ func TestNextFailureIsAnnounced(t *testing.T) {
 		assert.Equal(t, "unreachable", gone["state"])
 		assert.Positive(t, gone["last_contact_ms"].(float64))
 	}
-	testwait.Until(t, "the warning in the command line", func() bool { return strings.Contains(second.runCLI("operator", "status").out, warning) })
+	testwait.Until(t, "the warning in the command line", func() bool {
+		return strings.Contains(second.runCLI("operator", "status").out, warning)
+	})
 }
 
 // TestPeopleAndMessages checks that the audit log names people, and that messages agree with what happened.
@@ -159,7 +167,8 @@ func TestPeopleAndMessages(t *testing.T) {
 		}
 		s.create("tenants", map[string]any{"id": "acme"})
 		s.signInToPortal(s.Browser)
-		expect("kind=login", `"actor":"user alice","actor_id":"`+alice+`"`, `"address":"127.0.0.1"`, `"action":"accept"`, `"amr":["pwd"]`) // no flush is needed
+		// no flush is needed
+		expect("kind=login", `"actor":"user alice","actor_id":"`+alice+`"`, `"address":"127.0.0.1"`, `"action":"accept"`, `"amr":["pwd"]`)
 		status, answer := sendAsPortal(t, s.Browser, "POST", "/admin/v1/roles", `{"name":"clerk"}`)
 		require.Equal(t, 201, status, "%v", answer)
 		for _, tenant := range []string{"", "/t/acme"} {
@@ -173,7 +182,8 @@ func TestPeopleAndMessages(t *testing.T) {
 
 		s.Await(200, "PATCH", "/admin/v1/tenants/default", `{"grant_types":["password","authorization_code","refresh_token","client_credentials"]}`)
 		secret := s.create("clients", map[string]any{"client_id": "old", "grant_types": []string{"password"}})["client_secret"].(string)
-		s.As(BasicAuth("old", secret)).Await(200, "POST", "/oauth2/token", newForm("grant_type", "password", "username", "alice", "password", phrase))
+		s.As(BasicAuth("old", secret)).Await(200, "POST", "/oauth2/token",
+			newForm("grant_type", "password", "username", "alice", "password", phrase))
 		s.node.Events.Flush(t.Context())
 		expect("kind=login", `"actor":"user alice"`, `"via":"password"`)
 		expect("kind=login", `"actor":"token bootstrap"`, `"via":"portal"`)

@@ -62,7 +62,8 @@ func TestIssuersAreComparedByteByByte(t *testing.T) {
 	b.awaitReason("", gateway.Request{Token: acme.Token("k1", nil)})
 	b.awaitReason("", gateway.Request{Token: globex.Token("k1", nil)})
 	for issuer, want := range map[any]gateway.Reason{
-		acme.URL + "/": gateway.UnknownIssuer, strings.ToUpper(acme.URL): gateway.UnknownIssuer, " " + acme.URL: gateway.UnknownIssuer, nil: gateway.UnknownIssuer,
+		acme.URL + "/": gateway.UnknownIssuer, strings.ToUpper(acme.URL): gateway.UnknownIssuer,
+		" " + acme.URL: gateway.UnknownIssuer, nil: gateway.UnknownIssuer,
 		globex.URL: gateway.BadSignature, b.node.ready["issuer"]: gateway.UnknownKey,
 	} {
 		got := b.reason(gateway.Request{Token: acme.Token("k1", map[string]any{"iss": issuer})})
@@ -157,7 +158,9 @@ func TestWhatWSO2Asks(t *testing.T) {
 func TestNothingIsCompressed(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
-	for _, path := range []string{"/login", "/account", "/admin/v1/clients", "/gateway/v1/key-managers", "/internal/data/v1/keymanagers", "/oauth2/jwks", "/portal"} {
+	for _, path := range []string{
+		"/login", "/account", "/admin/v1/clients", "/gateway/v1/key-managers", "/internal/data/v1/keymanagers", "/oauth2/jwks", "/portal",
+	} {
 		resp := s.Send("GET", path, nil, "Accept-Encoding", "gzip, br, zstd, deflate")
 		got := resp.Header.Get("Content-Encoding")
 		assert.Empty(t, got, path)

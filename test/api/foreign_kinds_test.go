@@ -27,15 +27,17 @@ func TestKindsOfForeignTokens(t *testing.T) {
 		claims map[string]any
 		want   gateway.Reason
 	}{
-		"Keycloak access token":      {map[string]any{"claim typ": "Bearer", "azp": "web", "nonce": "n"}, ""},
-		"Keycloak ID token":          {map[string]any{"claim typ": "ID", "azp": "web"}, gateway.WrongType},
-		"Keycloak refresh token":     {map[string]any{"claim typ": "Refresh"}, gateway.WrongType},
-		"Keycloak logout token":      {map[string]any{"claim typ": "Logout"}, gateway.WrongType},
-		"ID token of a code":         {map[string]any{"scp": nil, "azp": nil, "at_hash": "x"}, gateway.WrongType},
-		"ID token with a nonce":      {map[string]any{"scp": nil, "nonce": "n"}, gateway.WrongType},
-		"ID token of Auth0":          {map[string]any{"scp": nil, "azp": nil, "nickname": "bob", "sid": "s"}, gateway.WrongType},
-		"ID token without a nonce":   {map[string]any{"scp": nil, "aud": "shop", "auth_time": 1, "sid": "s"}, gateway.WrongType},
-		"ID token with client_id":    {map[string]any{"scp": nil, "azp": nil, "aud": []string{"x", "c"}, "client_id": "c", "nonce": "n"}, gateway.WrongType},
+		"Keycloak access token":    {map[string]any{"claim typ": "Bearer", "azp": "web", "nonce": "n"}, ""},
+		"Keycloak ID token":        {map[string]any{"claim typ": "ID", "azp": "web"}, gateway.WrongType},
+		"Keycloak refresh token":   {map[string]any{"claim typ": "Refresh"}, gateway.WrongType},
+		"Keycloak logout token":    {map[string]any{"claim typ": "Logout"}, gateway.WrongType},
+		"ID token of a code":       {map[string]any{"scp": nil, "azp": nil, "at_hash": "x"}, gateway.WrongType},
+		"ID token with a nonce":    {map[string]any{"scp": nil, "nonce": "n"}, gateway.WrongType},
+		"ID token of Auth0":        {map[string]any{"scp": nil, "azp": nil, "nickname": "bob", "sid": "s"}, gateway.WrongType},
+		"ID token without a nonce": {map[string]any{"scp": nil, "aud": "shop", "auth_time": 1, "sid": "s"}, gateway.WrongType},
+		"ID token with client_id": {map[string]any{
+			"scp": nil, "azp": nil, "aud": []string{"x", "c"}, "client_id": "c", "nonce": "n",
+		}, gateway.WrongType},
 		"ID token with a profile":    {map[string]any{"scp": nil, "azp": nil, "email": "a@b.c", "name": "x"}, gateway.WrongType},
 		"Keycloak action token":      {map[string]any{"scp": nil, "claim typ": "reset-credentials"}, gateway.WrongType},
 		"Entra token for own API":    {map[string]any{"scp": nil, "aud": "shop", "azpacr": "1", "uti": "u"}, ""},
@@ -64,9 +66,11 @@ func TestPathsBelowTheContext(t *testing.T) {
 	}
 	b.awaitReason("", at("/users/5"))
 	for path, want := range map[string]gateway.Reason{
-		"/users/users/admin": gateway.InsufficientScope, "/users/users/admin/?a=b": gateway.InsufficientScope, "/users/users/%61dmin": gateway.InsufficientScope,
-		"/users/users/ADMIN": gateway.InsufficientScope, "/users//users/admin": gateway.AmbiguousPath, "/users/x/../users/admin": gateway.AmbiguousPath,
-		"/users/admin": "", "/users": "", "/users-2/x": gateway.UnknownResource, "/x": gateway.UnknownResource,
+		"/users/users/admin": gateway.InsufficientScope, "/users/users/admin/?a=b": gateway.InsufficientScope,
+		"/users/users/%61dmin": gateway.InsufficientScope,
+		"/users/users/ADMIN":   gateway.InsufficientScope, "/users//users/admin": gateway.AmbiguousPath,
+		"/users/x/../users/admin": gateway.AmbiguousPath,
+		"/users/admin":            "", "/users": "", "/users-2/x": gateway.UnknownResource, "/x": gateway.UnknownResource,
 	} {
 		b.checkDecision("MISS-P12 "+path, at(path), want)
 	}
@@ -84,8 +88,14 @@ func TestSharedIssuers(t *testing.T) {
 		return `{"issuer":"` + issuer + `","jwks":` + string(key.JWKS(t, "k1")) + more + `}`
 	}
 	const github = "https://token.actions.githubusercontent.com"
-	for issuer, claim := range map[string]string{github: "repository_owner", github + "/acme": "repository_owner", "https://gitlab.com": "namespace_path", "https://accounts.google.com": "hd"} {
-		for _, more := range []string{"", `,"bound_claims":{}`, `,"bound_claims":{"ref":["refs/heads/main"]}`, `,"bound_claims":{"sub":["*"]}`, `,"bound_claims":{"` + claim + `":["*"]}`, `,"map_to_user":true`} {
+	for issuer, claim := range map[string]string{
+		github: "repository_owner", github + "/acme": "repository_owner", "https://gitlab.com": "namespace_path",
+		"https://accounts.google.com": "hd",
+	} {
+		for _, more := range []string{
+			"", `,"bound_claims":{}`, `,"bound_claims":{"ref":["refs/heads/main"]}`, `,"bound_claims":{"sub":["*"]}`,
+			`,"bound_claims":{"` + claim + `":["*"]}`, `,"map_to_user":true`,
+		} {
 			status, body := s.Send("POST", path, record(issuer, more)).statusAndBody()
 			assert.Equal(t, 400, status, "%s%s", issuer, more)
 			assert.Contains(t, body, "bound_claims", "%s%s", issuer, more)
@@ -98,8 +108,10 @@ func TestSharedIssuers(t *testing.T) {
 	assert.Equal(t, `{"ref_protected":["true"],"repository":["acme/*"],"run":["7"]}`, string(text))
 	at := path + "/~" + base64.RawURLEncoding.EncodeToString([]byte(github))
 	for name, change := range map[string]string{
-		"none left": `{"bound_claims":null}`, "the one that counts is gone": `{"bound_claims":{"repository":null}}`, "wider": `{"bound_claims":{"repository":["*/*"]}}`,
-		"one value for all": `{"bound_claims":{"repository":["acme/*","*"]}}`, "an object": `{"bound_claims":{"repository":[{"a":1}]}}`, "no value": `{"bound_claims":{"repository":[]}}`,
+		"none left": `{"bound_claims":null}`, "the one that counts is gone": `{"bound_claims":{"repository":null}}`,
+		"wider":             `{"bound_claims":{"repository":["*/*"]}}`,
+		"one value for all": `{"bound_claims":{"repository":["acme/*","*"]}}`,
+		"an object":         `{"bound_claims":{"repository":[{"a":1}]}}`, "no value": `{"bound_claims":{"repository":[]}}`,
 	} {
 		status, body := s.Send("PATCH", at, change).statusAndBody()
 		assert.Equal(t, 400, status, name)
@@ -114,12 +126,20 @@ func TestSharedIssuers(t *testing.T) {
 	assert.Contains(t, steps, "repository_owner")
 	s.Await(200, "PATCH", at, `{"enabled":true,"bound_claims":{"repository":["acme/*"]}}`)
 
-	s.create("clients", map[string]any{"client_id": "ci", "token_endpoint_auth_method": "none", "grant_types": []string{"urn:ietf:params:oauth:grant-type:jwt-bearer"}, "scope": "read"})
+	s.create("clients", map[string]any{
+		"client_id": "ci", "token_endpoint_auth_method": "none", "grant_types": []string{"urn:ietf:params:oauth:grant-type:jwt-bearer"}, "scope": "read",
+	})
 	ask := func(claims map[string]any) int {
 		now := time.Now().Unix()
-		all := map[string]any{"iss": github, "sub": "repo:acme/web:ref:refs/heads/main", "repository": "acme/web", "aud": s.issuer, "iat": now, "exp": now + 300, "jti": rand.Text()}
+		all := map[string]any{
+			"iss": github, "sub": "repo:acme/web:ref:refs/heads/main", "repository": "acme/web", "aud": s.issuer,
+			"iat": now, "exp": now + 300, "jti": rand.Text(),
+		}
 		maps.Copy(all, claims)
-		form := url.Values{"client_id": {"ci"}, "grant_type": {"urn:ietf:params:oauth:grant-type:jwt-bearer"}, "assertion": {key.Sign(t, map[string]any{"alg": "ES256", "kid": "k1"}, all)}}
+		form := url.Values{
+			"client_id": {"ci"}, "grant_type": {"urn:ietf:params:oauth:grant-type:jwt-bearer"},
+			"assertion": {key.Sign(t, map[string]any{"alg": "ES256", "kid": "k1"}, all)},
+		}
 		status, _ := s.As("").Send("POST", "/oauth2/token", form).statusAndBody()
 		return status
 	}
@@ -128,7 +148,9 @@ func TestSharedIssuers(t *testing.T) {
 		got := ask(map[string]any{"repository": repository, "sub": "repo:evil/web:ref:refs/heads/main"})
 		assert.Equal(t, 400, got, "a stranger's job of %v", repository)
 	}
-	for _, body := range []string{`{"name":"actions","type":"oidc","issuer":"` + github + `","endpoints":{"jwks":"` + github + `/.well-known/jwks"},"self_validate_jwt":true}`} {
+	for _, body := range []string{
+		`{"name":"actions","type":"oidc","issuer":"` + github + `","endpoints":{"jwks":"` + github + `/.well-known/jwks"},"self_validate_jwt":true}`,
+	} {
 		status, text := s.Send("POST", "/admin/v1/key-managers", body).statusAndBody()
 		assert.Equal(t, 400, status, "as a key manager")
 		assert.Contains(t, text, "bound_claims", "as a key manager")

@@ -36,7 +36,9 @@ func TestBothVersionsOfEntraTokens(t *testing.T) {
 	// The defaults come back in the answer. Saving them must change nothing.
 	b.Await(200, "PATCH", "/admin/v1/key-managers/entra", `{"consumer_key_claim":"azp","scopes_claim":"scp"}`)
 	service := func(client string) string {
-		return entra.Token("k1", object{"iss": firstIssuer, "azp": nil, "appid": client, "scp": nil, "roles": []string{"Orders.Read"}, "jti": nil, "uti": "u"})
+		return entra.Token("k1", object{
+			"iss": firstIssuer, "azp": nil, "appid": client, "scp": nil, "roles": []string{"Orders.Read"}, "jti": nil, "uti": "u",
+		})
 	}
 	user := func(client, oid string) string {
 		return entra.Token("k1", object{"azp": client, "scp": "Orders.Read", "oid": oid, "jti": nil, "uti": "u"})
@@ -59,7 +61,8 @@ func TestBothVersionsOfEntraTokens(t *testing.T) {
 	b.checkTokens("", map[string]string{"another service": service("d"), "another user": user("d", "ann")})
 
 	b.Await(200, "PATCH", "/admin/v1/key-managers/entra", object{
-		"issuer": firstIssuer, "further_issuers": []string{entra.URL}, "connection": object{"azure_ad_client_secret": "s3cret"}, "scopes_claim": "other",
+		"issuer": firstIssuer, "further_issuers": []string{entra.URL}, "connection": object{"azure_ad_client_secret": "s3cret"},
+		"scopes_claim": "other",
 	})
 	b.awaitReason(gateway.InsufficientScope, atAPI(service("d")))
 	b.checkTokens(gateway.Revoked, ended)

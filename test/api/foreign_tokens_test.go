@@ -50,7 +50,8 @@ func (b *gatewayFixture) startGateway() {
 	b.t.Helper()
 	var err error
 	b.g, err = gateway.New(gateway.Config{
-		Nodes: []string{b.node.URL}, Credential: func(context.Context) (string, error) { return b.credential, nil }, CacheFile: b.file, Audience: b.audience,
+		Nodes: []string{b.node.URL}, Credential: func(context.Context) (string, error) { return b.credential, nil },
+		CacheFile: b.file, Audience: b.audience,
 	})
 	require.NoError(b.t, err)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -101,7 +102,8 @@ func TestOwnTokensAreExplainedAlike(t *testing.T) {
 	jwt, opaque := issue("jwt", map[string]any{}), issue("opaque", map[string]any{"access_token_format": "opaque"})
 	foreign := b.partners["acme"].Token("k1", nil)
 	for name, members := range map[string]map[string]any{
-		"open": {}, "closed": {"enabled": false}, "acme-alone": {"key_managers": []string{"acme"}}, "others": {"audience": []string{"https://others.example"}},
+		"open": {}, "closed": {"enabled": false}, "acme-alone": {"key_managers": []string{"acme"}},
+		"others":  {"audience": []string{"https://others.example"}},
 		"writers": {"resources": []any{map[string]any{"path": "/*", "scopes": []string{"write", "admin"}}}},
 	} {
 		members["name"] = name
@@ -111,7 +113,8 @@ func TestOwnTokensAreExplainedAlike(t *testing.T) {
 		return gateway.Request{Token: token, API: api, Method: "GET", URL: "/x"}
 	}
 	for api, want := range map[string]gateway.Reason{
-		"open": "", "closed": gateway.APIDisabled, "acme-alone": gateway.KeyManagerNotAtAPI, "others": gateway.WrongAudience, "writers": gateway.InsufficientScope,
+		"open": "", "closed": gateway.APIDisabled, "acme-alone": gateway.KeyManagerNotAtAPI,
+		"others": gateway.WrongAudience, "writers": gateway.InsufficientScope,
 	} {
 		for _, token := range []string{jwt, opaque} {
 			b.awaitReason(want, at(token, api))
@@ -140,7 +143,9 @@ func TestForeignTokens(t *testing.T) {
 	b := newGatewayFixture(t)
 	acme, globex := b.partners["acme"], b.partners["globex"]
 	b.create("apis", map[string]any{"name": "orders", "key_managers": []string{"acme", "resident"}, "resources": []any{
-		map[string]any{"method": "GET", "path": "/orders/{id}", "scopes": []string{"read"}}, map[string]any{"method": "DELETE", "path": "/orders/{id}", "scopes": []string{"admin"}},
+		map[string]any{"method": "GET", "path": "/orders/{id}", "scopes": []string{"read"}}, map[string]any{
+			"method": "DELETE", "path": "/orders/{id}", "scopes": []string{"admin"},
+		},
 	}})
 	get := func(token string) gateway.Request {
 		return gateway.Request{Token: token, API: "orders", Method: "GET", URL: "/orders/5"}
@@ -333,7 +338,8 @@ func TestACredentialForOneTenant(t *testing.T) {
 	issue := func(below, format string) string {
 		t.Helper()
 		made := post(below+"/admin/v1/clients", map[string]any{"client_name": format, "scope": "read", "access_token_format": format})
-		return b.As(BasicAuth(made["client_id"].(string), made["client_secret"].(string))).Await(200, "POST", below+"/oauth2/token", "grant_type=client_credentials").JSON["access_token"].(string)
+		return b.As(BasicAuth(made["client_id"].(string), made["client_secret"].(string))).Await(200, "POST",
+			below+"/oauth2/token", "grant_type=client_credentials").JSON["access_token"].(string)
 	}
 	partner := testpeer.NewIssuer(t, "partner", "partner_.+")
 	post("/t/shop/admin/v1/key-managers", partner.KeyManager(map[string]any{"order": 1, "kind": "reference", "value": "partner_"}))
@@ -347,7 +353,10 @@ func TestACredentialForOneTenant(t *testing.T) {
 	b.close()
 	b.credential = b.create("gateways", map[string]any{"name": "shop", "tenants": []string{"shop"}})["credential"].(string)
 	b.startGateway()
-	for name, token := range map[string]string{"a JWT": ours, "an opaque one": issue("/t/shop", "opaque"), "a partner's JWT": partner.Token("k1", nil), "a partner's opaque one": "partner_1"} {
+	for name, token := range map[string]string{
+		"a JWT": ours, "an opaque one": issue("/t/shop", "opaque"), "a partner's JWT": partner.Token("k1", nil),
+		"a partner's opaque one": "partner_1",
+	} {
 		for _, api := range []string{"", "orders"} {
 			b.awaitReason("", gateway.Request{Token: token, API: api})
 			who, err := b.g.Validate(t.Context(), gateway.Request{Token: token, API: api})

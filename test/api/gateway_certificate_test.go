@@ -26,7 +26,9 @@ func (a *testCA) writeKeyPair(cert *tls.Certificate) (certFile, keyFile string) 
 	key, err := x509.MarshalPKCS8PrivateKey(cert.PrivateKey)
 	require.NoError(a.t, err)
 	certFile, keyFile = filepath.Join(a.t.TempDir(), "cert.pem"), filepath.Join(a.t.TempDir(), "key.pem")
-	for file, block := range map[string]*pem.Block{certFile: {Type: "CERTIFICATE", Bytes: cert.Certificate[0]}, keyFile: {Type: "PRIVATE KEY", Bytes: key}} {
+	for file, block := range map[string]*pem.Block{
+		certFile: {Type: "CERTIFICATE", Bytes: cert.Certificate[0]}, keyFile: {Type: "PRIVATE KEY", Bytes: key},
+	} {
 		require.NoError(a.t, os.WriteFile(file, pem.EncodeToMemory(block), 0o600))
 	}
 	return certFile, keyFile
@@ -37,7 +39,9 @@ func (a *testCA) writeKeyPair(cert *tls.Certificate) (certFile, keyFile string) 
 func TestAGatewayWithACertificate(t *testing.T) {
 	t.Parallel()
 	ca, foreign, data := newTestCA(t), newTestCA(t), t.TempDir()
-	s := newFixtureWith(t, map[string]string{"dev": "true", "dev-tls": "true", "tls-client-ca-file": ca.writeCAFile(), "data-dir": data}, newTLSClient(t, nil))
+	s := newFixtureWith(t, map[string]string{
+		"dev": "true", "dev-tls": "true", "tls-client-ca-file": ca.writeCAFile(), "data-dir": data,
+	}, newTLSClient(t, nil))
 	for _, name := range []string{"edge.example", "spiffe://example.org/edge"} {
 		made := s.create("gateways", map[string]any{"name": "for-" + name[:4], "certificate_name": name})
 		assert.Nil(t, made["credential"])
@@ -50,7 +54,10 @@ func TestAGatewayWithACertificate(t *testing.T) {
 	}
 
 	cert := ca.issue("edge", "other.example", "Edge.example")
-	conf := config.Gateway{Nodes: []string{s.node.URL}, CACert: filepath.Join(data, "dev-tls.pem"), Name: "edge-1", FailMode: "closed", MaxStaleness: 10 * time.Second, DecisionCache: 1 << 20, ForeignTTL: time.Second}
+	conf := config.Gateway{
+		Nodes: []string{s.node.URL}, CACert: filepath.Join(data, "dev-tls.pem"), Name: "edge-1", FailMode: "closed",
+		MaxStaleness: 10 * time.Second, DecisionCache: 1 << 20, ForeignTTL: time.Second,
+	}
 	conf.ClientCertFile, conf.ClientKeyFile = ca.writeKeyPair(cert)
 	g, err := server.NewGateway(conf, nil)
 	require.NoError(t, err)
@@ -59,9 +66,12 @@ func TestAGatewayWithACertificate(t *testing.T) {
 	go func() { ended <- g.Run(ctx) }()
 	defer func() { cancel(); <-ended }()
 	for _, format := range []string{"jwt", "opaque"} { // the latter is introspected
-		made := s.create("clients", map[string]any{"client_id": format, "grant_types": []string{"client_credentials"}, "access_token_format": format})
+		made := s.create("clients", map[string]any{
+			"client_id": format, "grant_types": []string{"client_credentials"}, "access_token_format": format,
+		})
 		secret, _ := made["client_secret"].(string)
-		token, _ := s.As(BasicAuth(format, secret)).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials").JSON["access_token"].(string)
+		token, _ := s.As(BasicAuth(format, secret)).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials").
+			JSON["access_token"].(string)
 		accepts := func() bool {
 			_, err = g.Validate(ctx, gateway.Request{Token: token})
 			return err == nil

@@ -21,7 +21,8 @@ func TestTokensForOthersAreRefused(t *testing.T) {
 	b.create("apis", map[string]any{"name": "orders", "audience": []string{"https://ORDERS.example:443/"}})
 	acme := b.partners["acme"]
 	for _, format := range []string{"jwt", "opaque"} {
-		secret := b.create("clients", map[string]any{"client_id": format, "access_token_format": format, "resources": []string{other, orders}})["client_secret"].(string)
+		secret := b.create("clients",
+			map[string]any{"client_id": format, "access_token_format": format, "resources": []string{other, orders}})["client_secret"].(string)
 		issue := func(resource string) string {
 			form := url.Values{"grant_type": {"client_credentials"}}
 			if resource != "" {
@@ -38,7 +39,8 @@ func TestTokensForOthersAreRefused(t *testing.T) {
 			{other, "", gateway.WrongAudience}, {other, "open", gateway.WrongAudience}, {other, "orders", gateway.WrongAudience},
 			{orders, "", gateway.WrongAudience}, {orders, "open", gateway.WrongAudience}, {orders, "orders", ""},
 		} {
-			b.checkDecision(fmt.Sprintf("%s token for %q at %q", format, tt.resource, tt.api), gateway.Request{Token: issue(tt.resource), API: tt.api}, tt.want)
+			b.checkDecision(fmt.Sprintf("%s token for %q at %q", format, tt.resource, tt.api),
+				gateway.Request{Token: issue(tt.resource), API: tt.api}, tt.want)
 		}
 	}
 	for _, tt := range []struct {
@@ -48,7 +50,8 @@ func TestTokensForOthersAreRefused(t *testing.T) {
 		{nil, ""}, {"account", ""}, {"api://default", ""}, {"web", ""}, {b.issuer, ""}, {[]string{other, b.issuer}, ""},
 		{"api://web", ""}, {"api://billing", gateway.WrongAudience},
 		// Keyraft is the client "keyraft" at this server. Keycloak adds "account", and each client in which the user has a role.
-		{"keyraft", ""}, {[]string{"keyraft", "account"}, ""}, {[]string{"keyraft", "billing", "account"}, ""}, {"keyraft-2", gateway.WrongAudience},
+		{"keyraft", ""}, {[]string{"keyraft", "account"}, ""}, {[]string{"keyraft", "billing", "account"}, ""},
+		{"keyraft-2", gateway.WrongAudience},
 		{other, gateway.WrongAudience}, {"billing", gateway.WrongAudience}, {[]string{"account", other}, gateway.WrongAudience},
 	} {
 		token := acme.Token("k1", map[string]any{"aud": tt.aud, "azp": "web"})

@@ -50,7 +50,9 @@ func TestIDJAGAsReceiver(t *testing.T) {
 	s := idJAGReceiver{fixture: newFixture(t), key: testproof.New(t)}
 	s.patch("tenants/default", 200, `{"settings":{"authorization_details_types":["channel"]}}`)
 	s.editor = s.addClient("editor", jsonObject{"authorization_details_types": []string{"channel"}})
-	s.create("trusted-issuers", jsonObject{"issuer": corpIssuer, "jwks": json.RawMessage(s.key.JWKS(t, "k1")), "audiences": []string{"keyraft"}, "token_exchange": true})
+	s.create("trusted-issuers", jsonObject{
+		"issuer": corpIssuer, "jwks": json.RawMessage(s.key.JWKS(t, "k1")), "audiences": []string{"keyraft"}, "token_exchange": true,
+	})
 	for _, step := range []struct {
 		name string
 		run  func(idJAGReceiver)
@@ -67,7 +69,8 @@ func checkTokensOfIDJAGs(s idJAGReceiver) {
 	for range 2 { // the draft lets a client present an ID-JAG again
 		got := editor.Await(200, "POST", "/oauth2/token", assertionForm(jag)).JSON
 		expectMembers(s.t, "response", got, jsonObject{"token_type": "Bearer", "scope": "read write", "resource": chatAPI, "refresh_token": nil})
-		expectMembers(s.t, "token", jwtClaims(s.t, got["access_token"]), jsonObject{"sub": "U1", "aud": chatAPI, "exp": jwtClaims(s.t, jag)["exp"]})
+		expectMembers(s.t, "token", jwtClaims(s.t, got["access_token"]),
+			jsonObject{"sub": "U1", "aud": chatAPI, "exp": jwtClaims(s.t, jag)["exp"]})
 	}
 	both := jsonObject{"resource": []string{chatAPI, filesAPI}}
 	news, sport := jsonObject{"type": "channel", "name": "news"}, jsonObject{"type": "channel", "name": "sport"}
@@ -76,19 +79,23 @@ func checkTokensOfIDJAGs(s idJAGReceiver) {
 		form url.Values
 		want jsonObject
 	}{
-		"aud as an array":     {assertionForm(s.sign(jsonObject{"aud": []string{s.issuer}})), jsonObject{"aud": chatAPI}},
-		"two resources":       {assertionForm(s.sign(both)), jsonObject{"aud": both["resource"]}},
-		"one of two":          {assertionForm(s.sign(both), "resource", filesAPI), jsonObject{"aud": filesAPI}},
-		"no resource":         {assertionForm(s.sign(jsonObject{"resource": nil})), jsonObject{"aud": s.issuer}},
-		"less scope":          {assertionForm(jag, "scope", "read"), jsonObject{"scope": "read"}},
-		"more scope":          {assertionForm(jag, "scope", "read delete"), jsonObject{"scope": "read"}},
-		"no scope":            {assertionForm(s.sign(jsonObject{"scope": nil})), jsonObject{"scope": nil}},
-		"our policy":          {assertionForm(s.sign(jsonObject{"scope": "openid offline_access keyraft:admin unknown read"})), jsonObject{"scope": "read"}},
-		"details":             {assertionForm(s.sign(details)), details},
-		"fewer details":       {assertionForm(s.sign(details), "authorization_details", toJSON([]any{news})), jsonObject{"authorization_details": []any{news}}},
-		"an actor":            {assertionForm(s.sign(jsonObject{"act": jsonObject{"sub": "web", "iss": ""}})), jsonObject{"act": jsonObject{"iss": corpIssuer, "sub": "web"}}},
-		"the login elsewhere": {assertionForm(s.sign(jsonObject{"auth_time": 5, "amr": []string{"mfa"}})), jsonObject{"auth_time": nil, "amr": nil}},
-		"a plain assertion":   {assertionForm(s.signAs("JWT", details), "scope", "read"), jsonObject{"aud": s.issuer, "authorization_details": nil}},
+		"aud as an array": {assertionForm(s.sign(jsonObject{"aud": []string{s.issuer}})), jsonObject{"aud": chatAPI}},
+		"two resources":   {assertionForm(s.sign(both)), jsonObject{"aud": both["resource"]}},
+		"one of two":      {assertionForm(s.sign(both), "resource", filesAPI), jsonObject{"aud": filesAPI}},
+		"no resource":     {assertionForm(s.sign(jsonObject{"resource": nil})), jsonObject{"aud": s.issuer}},
+		"less scope":      {assertionForm(jag, "scope", "read"), jsonObject{"scope": "read"}},
+		"more scope":      {assertionForm(jag, "scope", "read delete"), jsonObject{"scope": "read"}},
+		"no scope":        {assertionForm(s.sign(jsonObject{"scope": nil})), jsonObject{"scope": nil}},
+		"our policy":      {assertionForm(s.sign(jsonObject{"scope": "openid offline_access keyraft:admin unknown read"})), jsonObject{"scope": "read"}},
+		"details":         {assertionForm(s.sign(details)), details},
+		"fewer details": {assertionForm(s.sign(details), "authorization_details", toJSON([]any{news})),
+			jsonObject{"authorization_details": []any{news}}},
+		"an actor": {assertionForm(s.sign(jsonObject{"act": jsonObject{"sub": "web", "iss": ""}})),
+			jsonObject{"act": jsonObject{"iss": corpIssuer, "sub": "web"}}},
+		"the login elsewhere": {assertionForm(s.sign(jsonObject{"auth_time": 5, "amr": []string{"mfa"}})),
+			jsonObject{"auth_time": nil, "amr": nil}},
+		"a plain assertion": {assertionForm(s.signAs("JWT", details), "scope", "read"),
+			jsonObject{"aud": s.issuer, "authorization_details": nil}},
 	} {
 		got := editor.Send("POST", "/oauth2/token", c.form)
 		if got.Status != 200 {
@@ -99,17 +106,21 @@ func checkTokensOfIDJAGs(s idJAGReceiver) {
 	}
 	token := editor.Expect(200, "POST", "/oauth2/token", assertionForm(s.sign(jsonObject{"sub": "U2"}))).Field("access_token")
 	s.Expect(200, "POST", "/admin/v1/revocations", jsonObject{"subject": "U2"})
-	expectMembers(s.t, "a revoked subject", editor.Expect(200, "POST", "/oauth2/introspect", newForm("token", token)).JSON, jsonObject{"active": false})
+	expectMembers(s.t, "a revoked subject", editor.Expect(200, "POST", "/oauth2/introspect", newForm("token", token)).JSON,
+		jsonObject{"active": false})
 }
 
 func checkBadIDJAGs(s idJAGReceiver) {
 	editor, now := s.As(s.editor), time.Now().Unix()
 	for name, change := range map[string]jsonObject{
-		"another server": {"aud": chatServer}, "another tenant": {"aud": s.issuer + "/t/acme"}, "two audiences": {"aud": []string{s.issuer, chatServer}},
+		"another server": {"aud": chatServer}, "another tenant": {"aud": s.issuer + "/t/acme"},
+		"two audiences":      {"aud": []string{s.issuer, chatServer}},
 		"the token endpoint": {"aud": s.issuer + "/oauth2/token"}, "an audience for plain assertions": {"aud": "keyraft"},
-		"another client": {"client_id": "web"}, "no client": {"client_id": nil}, "another issuer": {"iss": "urn:other"}, "this issuer": {"iss": s.issuer},
-		"no jti": {"jti": nil}, "no iat": {"iat": nil}, "no exp": {"exp": nil}, "no sub": {"sub": nil}, "a local user's sub": {"sub": s.userID("alice")},
-		"expired": {"iat": now - 301, "exp": now - 1}, "early": {"nbf": now + 3000}, "too long": {"exp": now + 7200},
+		"another client": {"client_id": "web"}, "no client": {"client_id": nil}, "another issuer": {"iss": "urn:other"},
+		"this issuer": {"iss": s.issuer},
+		"no jti":      {"jti": nil}, "no iat": {"iat": nil}, "no exp": {"exp": nil}, "no sub": {"sub": nil},
+		"a local user's sub": {"sub": s.userID("alice")},
+		"expired":            {"iat": now - 301, "exp": now - 1}, "early": {"nbf": now + 3000}, "too long": {"exp": now + 7200},
 		"no resources": {"resource": []string{}}, "a name as resource": {"resource": "chat"}, "a number as resource": {"resource": 1},
 		"a bad actor": {"act": "web"}, "an unknown binding": {"cnf": jsonObject{"kid": "k"}},
 	} {
@@ -117,16 +128,21 @@ func checkBadIDJAGs(s idJAGReceiver) {
 	}
 	forger := idJAGReceiver{fixture: s.fixture, key: testproof.New(s.t)}
 	expectTokenError(editor, "another key", "invalid_grant", assertionForm(forger.sign(nil)))
-	expectTokenError(editor, "another spelling of typ", "invalid_grant", assertionForm(s.signAs("application/OAUTH-ID-JAG+JWT", jsonObject{"client_id": "web"})))
+	expectTokenError(editor, "another spelling of typ", "invalid_grant",
+		assertionForm(s.signAs("application/OAUTH-ID-JAG+JWT", jsonObject{"client_id": "web"})))
 	expectTokenError(editor, "a wider resource", "invalid_target", assertionForm(s.sign(nil), "resource", filesAPI))
 	expectTokenError(editor, "a wider audience", "invalid_target", assertionForm(s.sign(nil), "audience", filesAPI))
-	expectTokenError(editor, "a resource that the client lacks", "invalid_target", assertionForm(s.sign(jsonObject{"resource": "https://other.example"})))
+	expectTokenError(editor, "a resource that the client lacks", "invalid_target",
+		assertionForm(s.sign(jsonObject{"resource": "https://other.example"})))
 	expectTokenError(editor, "a wider scope", "invalid_scope", assertionForm(s.sign(nil), "scope", "delete"))
 	expectTokenError(editor, "a scope without a claim", "invalid_scope", assertionForm(s.sign(jsonObject{"scope": nil}), "scope", "read"))
-	expectTokenError(editor, "wider details", "invalid_authorization_details", assertionForm(s.sign(nil), "authorization_details", `[{"type":"channel"}]`))
-	expectTokenError(editor, "unknown details", "invalid_authorization_details", assertionForm(s.sign(jsonObject{"authorization_details": []any{jsonObject{"type": "payment"}}})))
+	expectTokenError(editor, "wider details", "invalid_authorization_details",
+		assertionForm(s.sign(nil), "authorization_details", `[{"type":"channel"}]`))
+	expectTokenError(editor, "unknown details", "invalid_authorization_details",
+		assertionForm(s.sign(jsonObject{"authorization_details": []any{jsonObject{"type": "payment"}}})))
 	for _, kind := range []oauth.TokenType{oauth.TypeAccessToken, oauth.TypeIDToken, oauth.TypeJWT, oauth.TypeIDJAG} {
-		expectTokenError(editor, string(kind), "invalid_request", newForm("grant_type", string(oauth.GrantTokenExchange), "subject_token", s.sign(nil), "subject_token_type", string(kind)))
+		expectTokenError(editor, string(kind), "invalid_request",
+			newForm("grant_type", string(oauth.GrantTokenExchange), "subject_token", s.sign(nil), "subject_token_type", string(kind)))
 	}
 	s.patch(corpIssuerPath, 200, `{"clients":["web"]}`)
 	expectTokenError(editor, "a client that the issuer is not trusted for", "invalid_grant", assertionForm(s.sign(nil)))
@@ -160,14 +176,16 @@ func checkIDJAGIsNoWorkloadToken(s idJAGReceiver) {
 	anybody.Expect(200, "POST", "/oauth2/token", assertionForm(s.signAs("JWT", nil), "scope", "read"))
 	expectTokenError(anybody, "no client", "invalid_grant", assertionForm(s.sign(nil)))
 	expectTokenError(anybody, "no secret", "invalid_grant", assertionForm(s.sign(nil), "client_id", "editor"))
-	expectTokenError(anybody, "as a client assertion", "invalid_client", assertionForm(s.sign(nil), "client_assertion", s.sign(nil), "client_assertion_type", oauth.ClientAssertionJWT))
+	expectTokenError(anybody, "as a client assertion", "invalid_client",
+		assertionForm(s.sign(nil), "client_assertion", s.sign(nil), "client_assertion_type", oauth.ClientAssertionJWT))
 }
 
 // checkRevokedIDJAGs checks that a token stays linked to its ID-JAG, whose issuer is also a key manager here.
 func checkRevokedIDJAGs(s idJAGReceiver) {
 	editor, peer := s.As(s.editor), testpeer.NewIssuer(s.t, "corp", "corp_.+")
 	s.create("key-managers", peer.KeyManager(jsonObject{"order": 1, "kind": "reference", "value": "corp_"}))
-	at := s.Await(201, "POST", "/admin/v1/trusted-issuers", jsonObject{"issuer": peer.URL, "jwks": json.RawMessage(s.key.JWKS(s.t, "k1"))}).Header.Get("Location")
+	at := s.Await(201, "POST", "/admin/v1/trusted-issuers",
+		jsonObject{"issuer": peer.URL, "jwks": json.RawMessage(s.key.JWKS(s.t, "k1"))}).Header.Get("Location")
 	redeem := func(subject string) (jag, token string) {
 		jag = s.sign(jsonObject{"iss": peer.URL, "sub": subject})
 		return jag, editor.Await(200, "POST", "/oauth2/token", assertionForm(jag)).Field("access_token")
@@ -231,9 +249,11 @@ func checkIDJAGsOfUsers(s idJAGReceiver) {
 	expectMembers(s.t, "token", jwtClaims(s.t, got.Field("access_token")), jsonObject{"sub": s.userID("alice")})
 	expectTokenError(editor, "a replay with one_time", "invalid_grant", assertionForm(jag))
 	expectTokenError(editor, "a plain assertion without consent", "invalid_grant", assertionForm(s.signAs("JWT", alice), "scope", "read"))
-	expectTokenError(editor, "the admin API without consent", "invalid_grant", assertionForm(s.sign(jsonObject{"sub": "alice", "scope": "keyraft:admin"})))
+	expectTokenError(editor, "the admin API without consent", "invalid_grant",
+		assertionForm(s.sign(jsonObject{"sub": "alice", "scope": "keyraft:admin"})))
 	stranger := s.As(s.addClient("stranger", jsonObject{"vetted": false, "scope": "read"}))
-	expectTokenError(stranger, "an unvetted client without consent", "invalid_grant", assertionForm(s.sign(jsonObject{"sub": "alice", "client_id": "stranger"})))
+	expectTokenError(stranger, "an unvetted client without consent", "invalid_grant",
+		assertionForm(s.sign(jsonObject{"sub": "alice", "client_id": "stranger"})))
 	s.Expect(200, "POST", "/admin/v1/revocations", jsonObject{"subject": "alice"})
 	expectTokenError(editor, "an ID-JAG from before the user's revocation", "invalid_grant", assertionForm(kept))
 }
@@ -242,7 +262,10 @@ func checkIDJAGsOfUsers(s idJAGReceiver) {
 func (h *openAPISuite) checkCrossAppRuleRoutes() {
 	const path, one = "cross-app-rules", "cross-app-rules/chat"
 	h.checkAdmin("POST", "clients", jsonObject{"client_id": "editor"}, 201)
-	rule := jsonObject{"name": "chat", "client_id": "editor", "audience": chatServer, "resources": []string{chatAPI}, "scopes": []string{"read"}, "all_users": true}
+	rule := jsonObject{
+		"name": "chat", "client_id": "editor", "audience": chatServer, "resources": []string{chatAPI},
+		"scopes": []string{"read"}, "all_users": true,
+	}
 	h.checkAdmin("POST", path, rule, 201)
 	h.checkAdmin("POST", path, rule, 409)
 	h.checkAdmin("POST", path, jsonObject{"name": "empty"}, 400)

@@ -12,7 +12,8 @@ import (
 func checkIDJAGsOfAgents(s idJAGProvider, acme *Client, edge *gatewayFixture) {
 	s.create("users", jsonObject{"username": "owner"})
 	acme.Await(201, "POST", "/admin/v1/users", jsonObject{"username": "owner"})
-	taker := acme.newAgent("taker", "owner", jsonObject{"grant_types": []oauth.GrantType{oauth.GrantJWTBearer}, "resources": []string{chatAPI}})
+	taker := acme.newAgent("taker", "owner",
+		jsonObject{"grant_types": []oauth.GrantType{oauth.GrantJWTBearer}, "resources": []string{chatAPI}})
 	browser, end := s.newBrowser(), time.Now().Unix()+280
 	for id, stop := range map[string]func(id, jag string){
 		"stopped-agent":  func(id, _ string) { s.Await(200, "POST", "/admin/v1/agents/"+id+"/stop", nil) },
@@ -22,9 +23,12 @@ func checkIDJAGsOfAgents(s idJAGProvider, acme *Client, edge *gatewayFixture) {
 		"deleted-agent":  func(id, _ string) { s.Await(204, "DELETE", "/admin/v1/agents/"+id, nil) },
 		"stopped-tree":   func(_, jag string) { acme.Await(200, "POST", "/admin/v1/stops", jsonObject{"token": jag}) },
 	} {
-		agent := s.newAgent(id, "owner", jsonObject{"expires_at": end, "redirect_uris": []string{callback}, "scope": "openid", "skip_consent": true})
+		agent := s.newAgent(id, "owner", jsonObject{
+			"expires_at": end, "redirect_uris": []string{callback}, "scope": "openid", "skip_consent": true,
+		})
 		s.create("cross-app-rules", jsonObject{
-			"name": id, "client_id": id, "audience": acme.base, "audience_client_id": taker.id, "resources": []string{chatAPI}, "scopes": []string{"read"}, "all_users": true,
+			"name": id, "client_id": id, "audience": acme.base, "audience_client_id": taker.id,
+			"resources": []string{chatAPI}, "scopes": []string{"read"}, "all_users": true,
 		})
 		login := agent.Await(200, "POST", "/oauth2/token", codeForm(s.signInAs(browser, "alice", "client_id", id, "scope", "openid")))
 		jag := agent.Await(200, "POST", "/oauth2/token", idJAGForm(login.Field("id_token"), "audience", acme.base)).Field("access_token")
@@ -32,7 +36,8 @@ func checkIDJAGsOfAgents(s idJAGProvider, acme *Client, edge *gatewayFixture) {
 		last, _ := s.Await(200, "GET", "/admin/v1/agents/"+id, nil).JSON["last_token"].(map[string]any)
 		expectMembers(s.t, id+": the last token", last, jsonObject{"id": jwtClaims(s.t, jag)["jti"], "audience": []string{acme.base}})
 		token := taker.Await(200, "POST", "/oauth2/token", assertionForm(jag)).Field("access_token")
-		expectMembers(s.t, id+": the token", jwtClaims(s.t, token), jsonObject{"act": jsonObject{"sub": taker.id, "act": jsonObject{"iss": s.issuer, "sub": id}}})
+		expectMembers(s.t, id+": the token", jwtClaims(s.t, token),
+			jsonObject{"act": jsonObject{"sub": taker.id, "act": jsonObject{"iss": s.issuer, "sub": id}}})
 		edge.awaitReason("", gateway.Request{Token: token})
 
 		stop(id, jag)

@@ -120,7 +120,8 @@ func TestIDJAGAsProvider(t *testing.T) {
 	s.create("groups", jsonObject{"name": "staff"})
 	s.create("cross-app-rules", jsonObject{
 		"name": "read", "client_id": "web", "audience": chatServer, "audience_client_id": "web-at-chat", "groups": []string{"staff"},
-		"resources": []string{chatAPI, filesAPI}, "scopes": []string{"chat.read"}, "authorization_details_types": []string{"channel"}, "include_email": true,
+		"resources": []string{chatAPI, filesAPI}, "scopes": []string{"chat.read"},
+		"authorization_details_types": []string{"channel"}, "include_email": true,
 	})
 	s.create("cross-app-rules", jsonObject{
 		"name": "write", "client_id": "web", "audience": chatServer, "audience_client_id": "web-at-chat", "roles": []string{"writer"},
@@ -150,7 +151,8 @@ func checkIDJAGClaims(s idJAGProvider, login jsonObject) {
 	claims, from := jwtClaims(t, got["access_token"]), jwtClaims(t, id)
 	expectMembers(t, "claims", claims, jsonObject{
 		"iss": s.issuer, "sub": from["sub"], "aud": chatServer, "client_id": "web-at-chat", "resource": chatAPI, "scope": "chat.read",
-		"auth_time": from["auth_time"], "acr": from["acr"], "amr": []string{"pwd"}, "exp": claims["iat"].(float64) + 300, "email": nil, "cnf": nil,
+		"auth_time": from["auth_time"], "acr": from["acr"], "amr": []string{"pwd"}, "exp": claims["iat"].(float64) + 300,
+		"email": nil, "cnf": nil,
 	})
 	verifyJWT(t, text(got, "access_token"), "RS256", oauth.TypIDJAG, s.getText("/oauth2/jwks"))
 
@@ -163,7 +165,8 @@ func checkIDJAGClaims(s idJAGProvider, login jsonObject) {
 		"rules add up":         {nil, jsonObject{"scope": "chat.read chat.write", "email": "alice@example.com", "email_verified": true}},
 		"another resource":     {[]string{"resource", filesAPI}, jsonObject{"scope": "chat.read", "resource": filesAPI}},
 		"no resource is named": {[]string{"resource", ""}, jsonObject{"scope": "chat.read", "resource": []string{chatAPI, filesAPI}}},
-		"details":              {[]string{"authorization_details", details}, jsonObject{"authorization_details": []jsonObject{{"type": "channel", "name": "news"}}}},
+		"details": {[]string{"authorization_details", details},
+			jsonObject{"authorization_details": []jsonObject{{"type": "channel", "name": "news"}}}},
 	} {
 		next := jwtClaims(t, s.web().Expect(200, "POST", "/oauth2/token", idJAGForm(id, c.pairs...)).Field("access_token"))
 		expectMembers(t, name, next, c.want)
@@ -204,7 +207,9 @@ func checkIDJAGRefusals(s idJAGProvider, login jsonObject) {
 	other := s.As(BasicAuth("other", s.addLoginClient("other", nil)))
 	own := other.Await(200, "POST", "/oauth2/token", codeForm(s.signInAs(s.Browser, "alice", "client_id", "other"))).Field("id_token")
 	expectTokenError(other, "the rule of another client", "invalid_target", idJAGForm(own))
-	s.create("cross-app-rules", jsonObject{"name": "other", "client_id": "other", "audience": chatServer, "resources": []string{chatAPI}, "all_users": true})
+	s.create("cross-app-rules", jsonObject{
+		"name": "other", "client_id": "other", "audience": chatServer, "resources": []string{chatAPI}, "all_users": true,
+	})
 	expectMembers(s.t, "defaults", jwtClaims(s.t, other.Expect(200, "POST", "/oauth2/token", idJAGForm(own)).Field("access_token")),
 		jsonObject{"client_id": "other", "scope": nil, "email": nil})
 	expectTokenError(other, "another client's ID token", "invalid_request", idJAGForm(id))
@@ -222,12 +227,18 @@ func checkCrossAppRules(s idJAGProvider, _ jsonObject) {
 		field  string
 		change jsonObject
 	}{
-		{"client_id", jsonObject{"client_id": "nobody"}}, {"client_id", jsonObject{"client_id": "unvetted"}}, {"sso_client_id", jsonObject{"sso_client_id": "nobody"}},
-		{"audience", jsonObject{"audience": s.issuer + "/"}}, {"audience", jsonObject{"audience": "chat"}}, {"resources", jsonObject{"resources": []string{"chat"}}},
-		{"all_users", jsonObject{"all_users": nil}}, {"all_users", jsonObject{"roles": []string{"writer"}}}, {"scopes", jsonObject{"scopes": []string{"a b"}}},
-		{"groups", jsonObject{"all_users": nil, "groups": []string{"nobody"}}}, {"roles", jsonObject{"all_users": nil, "roles": []string{"nobody"}}},
+		{"client_id", jsonObject{"client_id": "nobody"}}, {"client_id", jsonObject{"client_id": "unvetted"}},
+		{"sso_client_id", jsonObject{"sso_client_id": "nobody"}},
+		{"audience", jsonObject{"audience": s.issuer + "/"}}, {"audience", jsonObject{"audience": "chat"}},
+		{"resources", jsonObject{"resources": []string{"chat"}}},
+		{"all_users", jsonObject{"all_users": nil}}, {"all_users", jsonObject{"roles": []string{"writer"}}},
+		{"scopes", jsonObject{"scopes": []string{"a b"}}},
+		{"groups", jsonObject{"all_users": nil, "groups": []string{"nobody"}}}, {"roles",
+			jsonObject{"all_users": nil, "roles": []string{"nobody"}}},
 	} {
-		rule := testproof.WithChanges(jsonObject{"name": fmt.Sprint("bad", i), "client_id": "web", "audience": chatServer, "all_users": true}, c.change)
+		rule := testproof.WithChanges(jsonObject{
+			"name": fmt.Sprint("bad", i), "client_id": "web", "audience": chatServer, "all_users": true,
+		}, c.change)
 		got := s.Send("POST", "/admin/v1/cross-app-rules", rule)
 		assert.Equal(s.t, 400, got.Status, "%v: %s", c.change, got.Body)
 		assert.Equal(s.t, c.field, got.Field("field"), "%v", c.change)
@@ -245,7 +256,8 @@ func checkIDJAGConfusion(s idJAGProvider, login jsonObject) {
 	expectTokenError(s.web(), "as a subject token", "invalid_request", idJAGForm(jag))
 	expectTokenError(s.web(), "at its own issuer", "invalid_grant", assertionForm(jag))
 	for _, kind := range []oauth.TokenType{oauth.TypeAccessToken, oauth.TypeIDToken, oauth.TypeJWT} {
-		expectTokenError(s.web(), string(kind), "invalid_request", newForm("grant_type", string(oauth.GrantTokenExchange), "subject_token", jag, "subject_token_type", string(kind)))
+		expectTokenError(s.web(), string(kind), "invalid_request",
+			newForm("grant_type", string(oauth.GrantTokenExchange), "subject_token", jag, "subject_token_type", string(kind)))
 	}
 	p := s.Open(s.t, authorizePath("prompt", "none", "id_token_hint", jag))
 	assert.Empty(s.t, callbackParams(s.t, p).Get("code"), "an ID-JAG passes as id_token_hint")
@@ -254,7 +266,8 @@ func checkIDJAGConfusion(s idJAGProvider, login jsonObject) {
 func checkIDJAGPairwise(s idJAGProvider, _ jsonObject) {
 	editor := s.As(BasicAuth("editor", s.addLoginClient("editor", jsonObject{"subject_type": "pairwise"})))
 	const chatCallback = "https://app.example.chat.example/cb"
-	chat := s.As(BasicAuth("chat", s.addLoginClient("chat", jsonObject{"subject_type": "pairwise", "redirect_uris": []string{chatCallback}, "skip_consent": true})))
+	chat := s.As(BasicAuth("chat",
+		s.addLoginClient("chat", jsonObject{"subject_type": "pairwise", "redirect_uris": []string{chatCallback}, "skip_consent": true})))
 	rule := jsonObject{"name": "editor", "client_id": "editor", "audience": chatServer, "resources": []string{chatAPI}, "all_users": true}
 	s.Expect(400, "POST", "/admin/v1/cross-app-rules", rule) // the ID-JAG would show the user's ID to the editor
 	rule["sso_client_id"] = "chat"
@@ -270,9 +283,12 @@ func checkIDJAGPairwise(s idJAGProvider, _ jsonObject) {
 
 func checkIDJAGPublicClient(s idJAGProvider, _ jsonObject) {
 	s.addLoginClient("desktop", jsonObject{"token_endpoint_auth_method": "none"})
-	s.create("cross-app-rules", jsonObject{"name": "desktop", "client_id": "desktop", "audience": chatServer, "resources": []string{chatAPI}, "all_users": true})
+	s.create("cross-app-rules", jsonObject{
+		"name": "desktop", "client_id": "desktop", "audience": chatServer, "resources": []string{chatAPI}, "all_users": true,
+	})
 	anybody, key := s.As(""), testproof.New(s.t)
-	unbound := anybody.Await(200, "POST", "/oauth2/token", codeForm(s.signInAs(s.Browser, "alice", "client_id", "desktop"), "client_id", "desktop"))
+	unbound := anybody.Await(200, "POST", "/oauth2/token",
+		codeForm(s.signInAs(s.Browser, "alice", "client_id", "desktop"), "client_id", "desktop"))
 	for _, kind := range []string{"id_token", "refresh_token"} {
 		got := requestWithProof(anybody, key, idJAGForm(unbound.Field(kind), "client_id", "desktop"))
 		assert.Equal(s.t, "unauthorized_client", got.Field("error"), "an unbound %s: %s", kind, got.Body)
@@ -299,7 +315,8 @@ func checkIDJAGRefresh(s idJAGProvider, login jsonObject) {
 	expectTokenError(s.web(), "a grant without openid", "invalid_request", idJAGForm(text(noLogin, "refresh_token")))
 
 	offline := text(s.redeem(200, s.signInAs(s.Browser, "alice", "scope", "openid offline_access", "prompt", "consent")), "refresh_token")
-	s.PostCrossSite(s.t, "/oauth2/logout", url.Values{"id_token_hint": {text(login, "id_token")}, "post_logout_redirect_uri": {"https://app.example/bye"}})
+	s.PostCrossSite(s.t, "/oauth2/logout",
+		url.Values{"id_token_hint": {text(login, "id_token")}, "post_logout_redirect_uri": {"https://app.example/bye"}})
 	for name, token := range map[string]string{"ID token": text(login, "id_token"), "refresh token": second} {
 		got := s.web().Send("POST", "/oauth2/token", idJAGForm(token))
 		assert.Equal(s.t, 400, got.Status, "the %s of an ended session", name)
@@ -329,7 +346,8 @@ func TestIDJAGBetweenTenants(t *testing.T) {
 	}
 	acme := receivers["acme"]
 	s.create("cross-app-rules", jsonObject{
-		"name": "acme", "client_id": "web", "audience": acme.base, "audience_client_id": "editor", "resources": []string{chatAPI}, "scopes": []string{"read"}, "all_users": true,
+		"name": "acme", "client_id": "web", "audience": acme.base, "audience_client_id": "editor",
+		"resources": []string{chatAPI}, "scopes": []string{"read"}, "all_users": true,
 	})
 	edge := &gatewayFixture{fixture: s.fixture, audience: []string{chatAPI}, file: filepath.Join(t.TempDir(), "gateway.cache")}
 	edge.credential = text(s.create("gateways", jsonObject{"name": "edge"}), "credential")
@@ -350,7 +368,8 @@ func TestIDJAGBetweenTenants(t *testing.T) {
 		return acme.Expect(200, "POST", "/oauth2/introspect", newForm("token", token)).JSON["active"] == true
 	}
 	alice := walk("alice")
-	expectMembers(t, "token", jwtClaims(t, alice.token), jsonObject{"iss": acme.base, "sub": s.userID("alice"), "aud": chatAPI, "scope": "read", "client_id": "editor"})
+	expectMembers(t, "token", jwtClaims(t, alice.token),
+		jsonObject{"iss": acme.base, "sub": s.userID("alice"), "aud": chatAPI, "scope": "read", "client_id": "editor"})
 	expectTokenError(receivers["globex"], "another tenant's ID-JAG", "invalid_grant", assertionForm(alice.jag))
 	edge.awaitReason(gateway.WrongType, gateway.Request{Token: alice.jag})
 

@@ -92,9 +92,11 @@ func (w *isolationSuite) populateTenant(tenant, word string) {
 	w.mustSend("POST", at+"scopes", `{"name":"scope-`+word+`"}`)
 	w.mustSend("POST", at+"initial-access-tokens", `{}`)
 	w.mustSend("POST", at+"trusted-issuers", `{"issuer":"https://idp-`+word+`.example","kind":"jwt","jwks_uri":"https://idp-`+word+`.example/jwks"}`)
-	w.mustSend("POST", at+"cross-app-rules", `{"name":"rule-`+word+`","client_id":"client-`+word+`","audience":"https://as-`+word+`.example","all_users":true}`)
+	w.mustSend("POST", at+"cross-app-rules",
+		`{"name":"rule-`+word+`","client_id":"client-`+word+`","audience":"https://as-`+word+`.example","all_users":true}`)
 	w.mustSend("POST", at+"ownerships", `{"name":"Role/role-`+word+`","owner":"`+word+`"}`)
-	w.mustSend("POST", at+"key-managers", `{"name":"km-`+word+`","type":"oidc","issuer":"https://km-`+word+`.example","certificates":{"kind":"jwks","value":"https://km-`+word+`.example/jwks"}}`)
+	w.mustSend("POST", at+"key-managers",
+		`{"name":"km-`+word+`","type":"oidc","issuer":"https://km-`+word+`.example","certificates":{"kind":"jwks","value":"https://km-`+word+`.example/jwks"}}`)
 	w.mustSend("POST", at+"apis", `{"name":"api-`+word+`","version":"v1","context":"/`+word+`"}`)
 	app := w.mustSend("POST", "/t/"+tenant+"/devportal/v1/applications", `{"name":"application-`+word+`"}`)["id"].(string)
 	w.key, _ = w.mustSend("POST", "/t/"+tenant+"/devportal/v1/applications/"+app+"/keys", `{"key_type":"PRODUCTION","grant_types":["client_credentials"]}`)["id"].(string)
@@ -110,7 +112,9 @@ func (w *isolationSuite) populateTenant(tenant, word string) {
 		w.ours = map[string]string{"admin token": "Bearer " + admin, "access token": "Bearer " + token.Text, "client": basic}
 		return
 	}
-	for _, name := range []string{"token", "subject_token", "refresh_token", "id_token_hint", "assertion", "code", "device_code", "auth_req_id", "flow", "page"} {
+	for _, name := range []string{
+		"token", "subject_token", "refresh_token", "id_token_hint", "assertion", "code", "device_code", "auth_req_id", "flow", "page",
+	} {
 		w.theirs.Set(name, token.Text)
 	}
 	w.theirs.Set("client_id", "client-"+word)
@@ -132,7 +136,9 @@ func (w *isolationSuite) collectIDs() {
 		}
 	}
 	assert.NotEmpty(w.t, w.ids["/devportal/v1/applications"], "the second tenant has no application")
-	for _, list := range []string{"clients", "users", "roles", "groups", "scopes", "initial-access-tokens", "keys", "trusted-issuers", "key-managers", "apis"} {
+	for _, list := range []string{
+		"clients", "users", "roles", "groups", "scopes", "initial-access-tokens", "keys", "trusted-issuers", "key-managers", "apis",
+	} {
 		assert.NotEmpty(w.t, w.ids["/admin/v1/"+list], "the second tenant has no %s, so the test would show nothing", list)
 	}
 }
@@ -283,10 +289,13 @@ func (w *isolationSuite) checkOwnTenant(r httpapi.Route, path, name, auth string
 	for i := range theirs {
 		got, want := w.probe(r.Method, real, theirs[i], auth), w.probe(r.Method, none, fakes[i], auth)
 		list, _, _ := strings.Cut(path, "/{")
-		names := []string{w.ids[list], w.key, w.ids["/devportal/v1/applications"], marker, "nothing-of-this-name", "globex", "nobodys", "client-", "user-"}
+		names := []string{
+			w.ids[list], w.key, w.ids["/devportal/v1/applications"], marker, "nothing-of-this-name", "globex", "nobodys", "client-", "user-",
+		}
 		for _, v := range w.theirs {
 			names = append(names, v[0], strings.Repeat("x", len(v[0])))
 		}
-		assert.True(w.t, sameResponse(got, want, slices.DeleteFunc(names, func(s string) bool { return s == "" })...), "%s %s with the %s: %d %s\nfor what never was: %d %s", r.Method, real, name, got.Status, got.Body, want.Status, want.Body)
+		assert.True(w.t, sameResponse(got, want, slices.DeleteFunc(names, func(s string) bool { return s == "" })...),
+			"%s %s with the %s: %d %s\nfor what never was: %d %s", r.Method, real, name, got.Status, got.Body, want.Status, want.Body)
 	}
 }

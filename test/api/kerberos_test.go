@@ -51,7 +51,8 @@ func TestKerberos(t *testing.T) {
 	assert.Equal(t, "EXAMPLE.COM/alice", me["preferred_username"])
 	ask(400, kdc.Realm, token, "scope", "openid")
 	got = s.webToken(200, "grant_type", "refresh_token", "refresh_token", got["refresh_token"].(string))
-	again := s.As("Bearer "+ask(200, kdc.Realm, kdc.Token(t), "scope", "openid")["access_token"].(string)).Await(200, "GET", "/oauth2/userinfo", nil).JSON
+	again := s.As("Bearer "+ask(200, kdc.Realm, kdc.Token(t), "scope", "openid")["access_token"].(string)).Await(200,
+		"GET", "/oauth2/userinfo", nil).JSON
 	assert.Equal(t, me["sub"], again["sub"], "two subjects of one person")
 	other.SignIn(t, "alice", "10m")
 	stranger := other.Token(t)
@@ -59,7 +60,8 @@ func TestKerberos(t *testing.T) {
 	out = cli(1, "kerberos-realm", "check", kdc.Realm, "--ticket", stranger)
 	assert.Contains(t, out, "WRONG  ticket: the ticket is from the realm", "the check of a stranger's ticket says\n%s", out)
 	for name, bad := range map[string]string{
-		"nothing": base64.StdEncoding.EncodeToString([]byte("x")), "NTLM": base64.StdEncoding.EncodeToString([]byte("NTLMSSP\x00\x01\x00\x00\x00")), "no base64": "?",
+		"nothing": base64.StdEncoding.EncodeToString([]byte("x")),
+		"NTLM":    base64.StdEncoding.EncodeToString([]byte("NTLMSSP\x00\x01\x00\x00\x00")), "no base64": "?",
 	} {
 		assert.Nil(t, ask(400, kdc.Realm, bad)["access_token"], "%s gives a token", name)
 	}
@@ -69,7 +71,8 @@ func TestKerberos(t *testing.T) {
 	start := strings.Replace(s.node.URL, "127.0.0.1", "localhost", 1) + authorizePath("scope", "openid profile")
 	visit := func(k *testpeer.KDC, to string, more ...string) (status, next string) {
 		t.Helper()
-		status, next, _ = strings.Cut(k.RunCurl(t, append(more, "-o", "/dev/null", "-c", jar, "-b", jar, "-w", "%{http_code} %{redirect_url}", to)...), " ")
+		status, next, _ = strings.Cut(k.RunCurl(t, append(more, "-o", "/dev/null", "-c", jar, "-b", jar, "-w",
+			"%{http_code} %{redirect_url}", to)...), " ")
 		return status, next
 	}
 	status, next := visit(kdc, start)
@@ -95,7 +98,9 @@ func TestKerberos(t *testing.T) {
 		_, flow, _ := strings.Cut(page, `name="flow" value="`)
 		flow, _, _ = strings.Cut(flow, `"`)
 		require.NotEmpty(t, flow, "%s: there is no login page:\n%s", wants, page)
-		if status, away := visit(kdc, strings.Replace(s.node.URL, "127.0.0.1", "localhost", 1)+"/login/negotiate?flow="+url.QueryEscape(flow)); status != "200" && status != "401" || away != "" {
+		if status, away := visit(kdc,
+			strings.Replace(s.node.URL, "127.0.0.1", "localhost", 1)+"/login/negotiate?flow="+
+				url.QueryEscape(flow)); status != "200" && status != "401" || away != "" {
 			t.Errorf("%s: a ticket is a new login: %s, to %s", wants, status, away)
 		}
 	}
@@ -134,7 +139,10 @@ func TestATrustBetweenRealms(t *testing.T) {
 	sales.AddCrossRealmTrust(t, kdc)
 	s := newFixture(t)
 	s.patch("clients/web", 200, `{"grant_types":["kerberos"],"redirect_uris":[],"response_types":[],"scope":"openid profile","skip_consent":true}`)
-	s.create("kerberos-realms", map[string]any{"name": kdc.Realm, "services": []string{"HTTP/localhost"}, "keytab": base64.StdEncoding.EncodeToString(kdc.ExportKeytab(t, "HTTP/localhost"))})
+	s.create("kerberos-realms", map[string]any{
+		"name": kdc.Realm, "services": []string{"HTTP/localhost"},
+		"keytab": base64.StdEncoding.EncodeToString(kdc.ExportKeytab(t, "HTTP/localhost")),
+	})
 	kdc.SignIn(t, "alice", "10m")
 	sales.SignIn(t, "alice", "10m")
 	who := func(k *testpeer.KDC, status int) (name, sub any) {
@@ -160,7 +168,8 @@ func TestATrustBetweenRealms(t *testing.T) {
 	for _, realm := range []string{kdc.Realm, sales.Realm} {
 		status, report := s.Send("POST", "/admin/v1/kerberos-realms/"+realm+"/check", `{"ticket":"`+sales.Token(t)+`"}`).statusAndBody()
 		assert.Equal(t, 200, status, "the check of %s", realm)
-		assert.Contains(t, report, map[string]string{kdc.Realm: "alice@SALES.COM", sales.Realm: "the services of EXAMPLE.COM"}[realm], "the check of %s", realm)
+		assert.Contains(t, report, map[string]string{kdc.Realm: "alice@SALES.COM", sales.Realm: "the services of EXAMPLE.COM"}[realm],
+			"the check of %s", realm)
 	}
 	s.patch("kerberos-realms/SALES.COM", 200, `{"enabled":false}`)
 	who(sales, 400)
@@ -184,7 +193,8 @@ func TestChromiumSignsInByTicket(t *testing.T) {
 	t.Cleanup(app.Close)
 	s.patch("clients/web", 200, `{"skip_consent":true,"redirect_uris":["`+app.URL+`/cb"]}`)
 	s.create("kerberos-realms", map[string]any{
-		"name": kdc.Realm, "services": []string{"HTTP/localhost"}, "keytab": base64.StdEncoding.EncodeToString(kdc.ExportKeytab(t, "HTTP/localhost")), "spnego": true,
+		"name": kdc.Realm, "services": []string{"HTTP/localhost"},
+		"keytab": base64.StdEncoding.EncodeToString(kdc.ExportKeytab(t, "HTTP/localhost")), "spnego": true,
 	})
 	start := strings.Replace(s.node.URL, "127.0.0.1", "localhost", 1) + authorizePath("redirect_uri", app.URL+"/cb")
 	page := kdc.OpenInChromium(t, start)

@@ -105,11 +105,13 @@ func TestAHintFromABackEndEndsNothing(t *testing.T) {
 	form := url.Values{"id_token_hint": {hint}, "post_logout_redirect_uri": {"https://app.example/bye"}, "state": {"s1"}}
 	to := post(form, 303)
 	require.True(t, strings.HasPrefix(to, s.issuer+"/oauth2/logout?"), "the back end is sent to %s", to)
-	require.NotNil(t, s.webToken(200, "grant_type", "refresh_token", "refresh_token", got["refresh_token"].(string))["access_token"], "an ID token alone has ended the session")
+	require.NotNil(t, s.webToken(200, "grant_type", "refresh_token", "refresh_token", got["refresh_token"].(string))["access_token"],
+		"an ID token alone has ended the session")
 	assert.NotEmpty(t, s.Open(t, authorizePath("prompt", "none")).ExternalURL.Query().Get("code"), "an ID token alone has ended the session")
 	post(url.Values{"id_token_hint": {hint}, "post_logout_redirect_uri": {"https://evil.example"}}, 400)
 	post(url.Values{"id_token_hint": {hint[:len(hint)-4] + "AAAA"}}, 303) // the browser's user will be asked
-	if stranger := s.newBrowser().Open(t, strings.TrimPrefix(to, s.issuer)); stranger.ExternalURL == nil || stranger.ExternalURL.String() != "https://app.example/bye?state=s1" {
+	if stranger := s.newBrowser().Open(t, strings.TrimPrefix(to, s.issuer)); stranger.ExternalURL == nil ||
+		stranger.ExternalURL.String() != "https://app.example/bye?state=s1" {
 		t.Errorf("at another browser: %d %v", stranger.Status, stranger.ExternalURL)
 	}
 	assert.NotEmpty(t, s.Open(t, authorizePath("prompt", "none")).ExternalURL.Query().Get("code"), "another browser has ended the session")

@@ -81,8 +81,10 @@ func newFixtureWith(t *testing.T, settings map[string]string, client *http.Clien
 	s.Browser = s.newBrowser()
 	s.create("users", map[string]any{"username": "alice", "password": phrase, "name": "Alice"})
 	made := s.create("clients", map[string]any{
-		"client_id": "web", "client_name": "Shop <b>", "grant_types": []string{"authorization_code", "refresh_token"}, "response_types": []string{"code"},
-		"redirect_uris": []string{callback}, "post_logout_redirect_uris": []string{"https://app.example/bye"}, "scope": "openid profile offline_access read",
+		"client_id": "web", "client_name": "Shop <b>", "grant_types": []string{"authorization_code", "refresh_token"},
+		"response_types": []string{"code"},
+		"redirect_uris":  []string{callback}, "post_logout_redirect_uris": []string{"https://app.example/bye"},
+		"scope": "openid profile offline_access read",
 	})
 	s.secret, _ = made["client_secret"].(string)
 	return s
@@ -184,13 +186,15 @@ func TestSignOut(t *testing.T) {
 	p := s.Open(t, "/oauth2/logout")
 	require.NotEmpty(t, p.Forms, "nobody was asked: %s", p.Text)
 	require.NotEmpty(t, s.Cookies["keyraft-session"], "nobody was asked")
-	if p := s.PostCrossSite(t, "/oauth2/logout", url.Values{"confirm": {"yes"}, "browser": p.Forms[0].Values["browser"]}); s.Cookies["keyraft-session"] == "" {
+	if p := s.PostCrossSite(t, "/oauth2/logout",
+		url.Values{"confirm": {"yes"}, "browser": p.Forms[0].Values["browser"]}); s.Cookies["keyraft-session"] == "" {
 		t.Fatalf("a form of another site signs out: %s", p.Text)
 	}
 	s.SubmitForm(t, s.Open(t, "/oauth2/logout"))
 	require.Empty(t, s.Cookies["keyraft-session"], "signed in after signing out")
 	require.Nil(t, s.Open(t, authorizePath()).ExternalURL, "signed in after signing out")
-	assert.Equal(t, "invalid_grant", s.webToken(400, "grant_type", "refresh_token", "refresh_token", first["refresh_token"].(string))["error"], "a refresh token outlives its login")
+	assert.Equal(t, "invalid_grant", s.webToken(400, "grant_type", "refresh_token", "refresh_token",
+		first["refresh_token"].(string))["error"], "a refresh token outlives its login")
 	second := s.redeem(200, callbackParams(t, s.signIn(s.Open(t, authorizePath()))).Get("code"))
 	hint := second["id_token"].(string)
 	for _, bad := range []url.Values{
@@ -203,7 +207,8 @@ func TestSignOut(t *testing.T) {
 		assert.Nil(t, p.ExternalURL, "%v", bad)
 		assert.NotEmpty(t, s.Cookies["keyraft-session"], "%v", bad)
 	}
-	bye := s.PostCrossSite(t, "/oauth2/logout", url.Values{"id_token_hint": {hint}, "post_logout_redirect_uri": {"https://app.example/bye"}, "state": {"x y"}})
+	bye := s.PostCrossSite(t, "/oauth2/logout",
+		url.Values{"id_token_hint": {hint}, "post_logout_redirect_uri": {"https://app.example/bye"}, "state": {"x y"}})
 	if bye.ExternalURL == nil || bye.ExternalURL.String() != "https://app.example/bye?state=x+y" || s.Cookies["keyraft-session"] != "" {
 		t.Errorf("the client's own sign-out: %d %v", bye.Status, bye.ExternalURL)
 	}
@@ -241,7 +246,8 @@ func TestAnswersByForm(t *testing.T) {
 	require.Equal(t, callback, p.Forms[0].Action)
 	s.redeem(200, p.Forms[0].Values.Get("code"))
 	for _, path := range []string{
-		authorizePath("redirect_uri", "https://evil.example"), authorizePath("client_id", "nobody"), authorizePath("redirect_uri", ""), "/oauth2/authorize",
+		authorizePath("redirect_uri", "https://evil.example"), authorizePath("client_id", "nobody"),
+		authorizePath("redirect_uri", ""), "/oauth2/authorize",
 	} {
 		p := s.Open(t, path)
 		assert.Equal(t, 400, p.Status, path)
@@ -281,7 +287,8 @@ func TestApplicationsAreToldOfALogout(t *testing.T) {
 	first := s.redeem(200, callbackParams(t, s.SubmitForm(t, s.signIn(s.Open(t, authorizePath())), "decision", "allow")).Get("code"))
 	hint := url.Values{"id_token_hint": {first["id_token"].(string)}, "post_logout_redirect_uri": {"https://app.example/bye"}}
 	p := s.Open(t, "/oauth2/logout?"+hint.Encode())
-	if p.Status != 200 || !strings.Contains(p.Text, `<iframe src="https://app.example/front?iss=`) || !strings.Contains(p.Text, `href="https://app.example/bye"`) ||
+	if p.Status != 200 || !strings.Contains(p.Text, `<iframe src="https://app.example/front?iss=`) ||
+		!strings.Contains(p.Text, `href="https://app.example/bye"`) ||
 		!strings.HasSuffix(p.Header.Get("Content-Security-Policy"), "; frame-src https: http:") {
 		t.Errorf("%d %s %s", p.Status, p.Header.Get("Content-Security-Policy"), p.Text)
 	}

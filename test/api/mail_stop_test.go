@@ -22,7 +22,8 @@ func TestAStoppingNodeSendsItsMails(t *testing.T) {
 		addresses = append(addresses, fmt.Sprintf("later%d@example.com", i))
 	}
 	flags := map[string]string{
-		"dev": "true", "data-dir": t.TempDir(), "smtp-addr": smtp.Plain, "smtp-security": "none", "smtp-from": "login@id.example", "shutdown-timeout": "2m",
+		"dev": "true", "data-dir": t.TempDir(), "smtp-addr": smtp.Plain, "smtp-security": "none",
+		"smtp-from": "login@id.example", "shutdown-timeout": "2m",
 	}
 	var auth string
 	stopped := t.Run("the node stops at the end", func(t *testing.T) {
@@ -30,7 +31,8 @@ func TestAStoppingNodeSendsItsMails(t *testing.T) {
 		auth = "Bearer " + node.AdminToken()
 		admin := node.Admin(t)
 		for _, address := range addresses {
-			admin.Await(201, "POST", "/admin/v1/users", map[string]any{"username": address, "email": address, "email_verified": true, "password_hash": oldHash})
+			admin.Await(201, "POST", "/admin/v1/users",
+				map[string]any{"username": address, "email": address, "email_verified": true, "password_hash": oldHash})
 		}
 		for _, address := range addresses { // HTTP would be too slow to leave requests unanswered
 			require.NoError(t, node.Mail.RequestReset(t.Context(), node.LocalView(), "default", address, "192.0.2.1"))
@@ -42,6 +44,7 @@ func TestAStoppingNodeSendsItsMails(t *testing.T) {
 	log := NewClient(t, Start(t, flags).URL, auth).Await(200, "GET", "/admin/v1/audit/export?action=send", nil).Body
 	for _, address := range addresses {
 		smtp.Next(t, address)
-		assert.True(t, hasRow(log, []string{`"kind":"password reset mail"`, `"target":"` + address + `"`}), "the audit log lacks the mail to %s:\n%s", address, log)
+		assert.True(t, hasRow(log, []string{`"kind":"password reset mail"`, `"target":"` + address + `"`}),
+			"the audit log lacks the mail to %s:\n%s", address, log)
 	}
 }

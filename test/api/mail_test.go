@@ -45,7 +45,8 @@ func TestMail(t *testing.T) {
 		run  func(*testing.T, *mailFixture)
 	}{
 		{"forgotten password", checkForgottenPassword}, {"who gets no reset mail", checkResetRecipients}, {"invitation", checkInvitation},
-		{"verification", checkVerification}, {"alerts", checkAlerts}, {"refusals", checkMailRefusals}, {"help", checkPasswordHelp}, {"floods", checkMailFloods},
+		{"verification", checkVerification}, {"alerts", checkAlerts}, {"refusals", checkMailRefusals}, {"help",
+			checkPasswordHelp}, {"floods", checkMailFloods},
 	} {
 		t.Run(step.name, func(t *testing.T) { step.run(t, &mailFixture{s.forTest(t), smtp}) })
 	}
@@ -157,10 +158,14 @@ func checkResetRecipients(t *testing.T, s *mailFixture) {
 	for _, name := range []string{"twin1", "twin2"} {
 		s.addUser(name, map[string]any{"password_hash": oldHash, "email": "twins@example.com", "email_verified": true})
 	}
-	s.addUser("twins@example.com", map[string]any{"password_hash": oldHash, "email": "namesake@example.com", "email_verified": true, "locale": "de_AT"})
+	s.addUser("twins@example.com", map[string]any{
+		"password_hash": oldHash, "email": "namesake@example.com", "email_verified": true, "locale": "de_AT",
+	})
 
 	want := s.forget("nobody")
-	for _, login := range []string{"unverified", "unverified@example.com", "disabled", "kiosk", "twins@example.com,x@example.com", "twins@example.com"} {
+	for _, login := range []string{
+		"unverified", "unverified@example.com", "disabled", "kiosk", "twins@example.com,x@example.com", "twins@example.com",
+	} {
 		got := s.forget(login)
 		assert.Equal(t, want.Status, got.Status, "%q gets another answer than an unknown name: %v", login, got.Header)
 		assert.Equal(t, want.Body, got.Body, "%q gets another answer than an unknown name", login)
@@ -240,7 +245,8 @@ func checkAlerts(t *testing.T, s *mailFixture) {
 	expectTexts(t, b.SubmitTo(t, p, "/account/recovery"), "They are not shown again.") // offered at once
 	s.nextLink(to, "New recovery codes")
 	p = b.Open(t, "/account/passkey")
-	b.SubmitTo(t, p, "/account/passkey", "answer", (&testfactor.Authenticator{Origin: namedIssuer}).Create(t, p.FormTo(t, "/account/passkey").Data["options"]))
+	b.SubmitTo(t, p, "/account/passkey", "answer",
+		(&testfactor.Authenticator{Origin: namedIssuer}).Create(t, p.FormTo(t, "/account/passkey").Data["options"]))
 	s.nextLink(to, "A passkey was added")
 
 	credentials := s.Expect(200, "GET", "/admin/v1/"+user+"/credentials", nil)

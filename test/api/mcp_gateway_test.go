@@ -74,8 +74,10 @@ func newMCPFixture(t *testing.T, more ...string) *mcpFixture {
 	f.credential = file
 	const free = "127.0.0.1:0"
 	flags := map[string]string{
-		"nodes": s.node.URL, "credential-file": file, "tenant": "acme", "log-level": "error", "audience": "*", "tenant-header": "X-Tenant", "shutdown-timeout": "1m",
-		"listen": free, "ext-authz-listen": free, "ext-authz-grpc-listen": free, "proxy-listen": free, "proxy-max-body": "128KiB", "api-key-header": "ApiKey,X-Flag-Key",
+		"nodes": s.node.URL, "credential-file": file, "tenant": "acme", "log-level": "error", "audience": "*",
+		"tenant-header": "X-Tenant", "shutdown-timeout": "1m",
+		"listen": free, "ext-authz-listen": free, "ext-authz-grpc-listen": free, "proxy-listen": free,
+		"proxy-max-body": "128KiB", "api-key-header": "ApiKey,X-Flag-Key",
 		"upstream": fmt.Sprintf("shop=%s/shop,other=%[1]s/other,plain=%[1]s,inner=%[1]s", backend.URL),
 	}
 	for i := 0; i < len(more); i += 2 {
@@ -130,14 +132,16 @@ func (f *mcpFixture) at(t *testing.T, listener string) *Client {
 }
 
 func (f *mcpFixture) issue(scope, resource string, header ...string) string {
-	return f.machine.Await(200, "POST", "/oauth2/token", newForm("grant_type", "client_credentials", "scope", scope, "resource", resource), header...).Field("access_token")
+	return f.machine.Await(200, "POST", "/oauth2/token",
+		newForm("grant_type", "client_credentials", "scope", scope, "resource", resource), header...).Field("access_token")
 }
 
 // openStream opens an event stream through the proxy, and reads the first event.
 func (f *mcpFixture) openStream(t *testing.T, path string, header ...string) *bufio.Reader {
 	t.Helper()
 	client := http.Client{Timeout: testwait.Patience}
-	response, err := client.Do(f.at(t, "proxy_listen").newRequest("GET", path, nil, append(header, "Host", mcpHost, "Accept", "text/event-stream")...))
+	response, err := client.Do(f.at(t, "proxy_listen").newRequest("GET", path, nil,
+		append(header, "Host", mcpHost, "Accept", "text/event-stream")...))
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = response.Body.Close() })
 	stream := bufio.NewReader(response.Body)
@@ -198,7 +202,8 @@ func (f *mcpFixture) startNginx(t *testing.T) *Client {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	socket := filepath.Join(dir, "socket")
-	conf = strings.NewReplacer("127.0.0.1:8080", "unix:"+socket, "127.0.0.1:9768", f.addr["listen"], "http://127.0.0.1:3000", f.backend, "Api      orders", "Api shop").Replace(conf)
+	conf = strings.NewReplacer("127.0.0.1:8080", "unix:"+socket, "127.0.0.1:9768", f.addr["listen"],
+		"http://127.0.0.1:3000", f.backend, "Api      orders", "Api shop").Replace(conf)
 	conf = "daemon off; master_process off; pid nginx.pid; error_log stderr; events {} http { access_log off; client_body_temp_path a; proxy_temp_path b;" +
 		" fastcgi_temp_path c; uwsgi_temp_path d; scgi_temp_path e;\n" + conf + "}"
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "nginx.conf"), []byte(conf), 0o600))
@@ -221,12 +226,15 @@ type askFunc func(method, path string, header ...string) Response
 func (f *mcpFixture) checkMode(t *testing.T, passes int, seesBody bool, ask askFunc) {
 	reader, admin := "Bearer "+f.issue("orders:read orders:write", mcp+"/"), "Bearer "+f.issue("orders:read orders:admin", mcp)
 	call := func(auth, name string) Response {
-		return ask("POST", "/mcp", "Authorization", auth, "MCP-Protocol-Version", "2026-07-28", "Mcp-Method", "tools/call", "Mcp-Name", name, "Origin", "https://app.example")
+		return ask("POST", "/mcp", "Authorization", auth, "MCP-Protocol-Version", "2026-07-28", "Mcp-Method",
+			"tools/call", "Mcp-Name", name, "Origin", "https://app.example")
 	}
 	expectChallenge(t, "no token", ask("POST", "/mcp"), 401, shopMetadata, `scope="orders:read"`)
-	expectChallenge(t, "a bad token", call("Bearer x", "delete_order"), 401, shopMetadata, `error="invalid_token"`, `scope="orders:read orders:admin"`)
+	expectChallenge(t, "a bad token", call("Bearer x", "delete_order"), 401, shopMetadata, `error="invalid_token"`,
+		`scope="orders:read orders:admin"`)
 	for _, audience := range []string{otherMCP, mcp + "/plain"} {
-		expectChallenge(t, "a token for "+audience, call("Bearer "+f.issue("orders:read orders:admin", audience), "delete_order"), 401, shopMetadata, "wrong_audience")
+		expectChallenge(t, "a token for "+audience, call("Bearer "+f.issue("orders:read orders:admin", audience), "delete_order"),
+			401, shopMetadata, "wrong_audience")
 	}
 	for _, name := range []string{"delete_order", "=?base64?ZGVsZXRlX29yZGVy?="} {
 		r := call(reader, name)
@@ -245,13 +253,16 @@ func (f *mcpFixture) checkMode(t *testing.T, passes int, seesBody bool, ask askF
 	}
 	expectChallenge(t, "a public path", ask("GET", "/mcp/health"), passes)
 	expectChallenge(t, "a preflight", ask("OPTIONS", "/mcp", "Origin", "https://app.example", "Access-Control-Request-Method", "POST"), passes)
-	for _, r := range []Response{call(reader, "list,delete_order"), ask("POST", "/mcp", "Authorization", reader, "MCP-Protocol-Version", "2026-07-28")} {
+	for _, r := range []Response{
+		call(reader, "list,delete_order"), ask("POST", "/mcp", "Authorization", reader, "MCP-Protocol-Version", "2026-07-28"),
+	} {
 		if r.Status != 400 && r.Status != 403 || !strings.Contains(r.Header.Get("WWW-Authenticate"), "bad_mcp_request") {
 			t.Errorf("unclear headers: %d %v", r.Status, r.Header)
 		}
 	}
 	for _, path := range []string{gateway.MetadataPath, gateway.MetadataPath + "/mcp"} {
-		if r := ask("GET", path); r.Status != 204 && (r.Status != 200 || !strings.Contains(r.Body, `"resource":"`+mcp+`"`)) || r.Header.Get("Access-Control-Allow-Origin") != "*" {
+		if r := ask("GET", path); r.Status != 204 && (r.Status != 200 || !strings.Contains(r.Body, `"resource":"`+mcp+`"`)) ||
+			r.Header.Get("Access-Control-Allow-Origin") != "*" {
 			t.Errorf("%s: %d %v %s", path, r.Status, r.Header, r.Body)
 		}
 	}
@@ -263,7 +274,8 @@ func TestMCPServerBehindTheGateway(t *testing.T) {
 	f := newMCPFixture(t)
 	t.Run("forward auth", func(t *testing.T) {
 		ask := func(method, path string, header ...string) Response {
-			header = append(header, "X-Forwarded-Method", method, "X-Forwarded-Uri", path, "X-Forwarded-Proto", "http", "X-Forwarded-Host", "evil.example")
+			header = append(header, "X-Forwarded-Method", method, "X-Forwarded-Uri", path, "X-Forwarded-Proto",
+				"http", "X-Forwarded-Host", "evil.example")
 			return f.at(t, "listen").Send("GET", "/validate?api=shop", nil, header...)
 		}
 		f.checkMode(t, 204, false, ask)
@@ -287,13 +299,15 @@ func TestMCPServerBehindTheGateway(t *testing.T) {
 	t.Run("nginx", func(t *testing.T) {
 		nginx := f.startNginx(t)
 		f.checkMode(t, 200, false, func(method, path string, header ...string) Response { return nginx.Send(method, path, nil, header...) })
-		got := nginx.As("Bearer "+f.issue("orders:read", mcp)).Expect(200, "POST", "/mcp", listTools, "MCP-Protocol-Version", "2026-07-28", "Mcp-Method", "tools/list",
+		got := nginx.As("Bearer "+f.issue("orders:read", mcp)).Expect(200, "POST", "/mcp", listTools,
+			"MCP-Protocol-Version", "2026-07-28", "Mcp-Method", "tools/list",
 			"X-Keyraft-Subject", "forged", "X-Keyraft-Actors", "forged", "ApiKey", "forged", "X-API-Key", "forged").Field("header")
 		assert.NotContains(t, got, "Bearer")
 		assert.NotContains(t, got, "forged")
 		assert.Contains(t, got, `"X-Keyraft-Subject":["machine"]`)
 		far, _ := f.createKey("far", object{"api": "shop", "networks": []string{"192.0.2.0/24"}})
-		expectChallenge(t, "a forged address", nginx.Send("POST", "/mcp", listTools, "ApiKey", far, "X-Forwarded-For", "192.0.2.7"), 403, "wrong_network")
+		expectChallenge(t, "a forged address",
+			nginx.Send("POST", "/mcp", listTools, "ApiKey", far, "X-Forwarded-For", "192.0.2.7"), 403, "wrong_network")
 	})
 	t.Run("proxy", func(t *testing.T) {
 		f.checkMode(t, 200, true, func(method, path string, header ...string) Response {
@@ -321,7 +335,8 @@ func (f *mcpFixture) checkMetadata(t *testing.T) {
 		}
 	}
 	got := f.at(t, "listen").Expect(200, "GET", gateway.MetadataPath+"?api=shop", nil).JSON
-	assert.Equal(t, `[["`+f.acme.base+`"],["orders:read"],["header"]]`, toJSON([]any{got["authorization_servers"], got["scopes_supported"], got["bearer_methods_supported"]}), "the document")
+	assert.Equal(t, `[["`+f.acme.base+`"],["orders:read"],["header"]]`,
+		toJSON([]any{got["authorization_servers"], got["scopes_supported"], got["bearer_methods_supported"]}), "the document")
 	f.at(t, "listen").Expect(204, "OPTIONS", gateway.MetadataPath, nil, "Host", mcpHost)
 }
 
@@ -358,9 +373,12 @@ func (f *mcpFixture) checkUpstreams(t *testing.T) {
 	nonce := f.machine.Send("POST", "/oauth2/token", "grant_type=client_credentials", "DPoP", proof(tokenURL, nil)).Header.Get("DPoP-Nonce")
 	bound := f.issue("orders:read", mcp, "DPoP", proof(tokenURL, map[string]any{"nonce": nonce}))
 	proxy.As("DPoP "+bound).Expect(401, "POST", "/mcp", listTools, "Host", mcpHost)
-	proxy.As("DPoP "+bound).Expect(200, "POST", "/mcp/%7Ea", listTools, "Host", mcpHost, "DPoP", proof(mcp+"/%7Ea", map[string]any{"ath": testproof.Hash(bound)}))
-	r := proxy.As("DPoP "+bound).Expect(200, "POST", "/mcp", listTools, "Host", mcpHost, "DPoP", proof(mcp, map[string]any{"ath": testproof.Hash(bound)}),
-		"X-Keyraft-Subject", "forged", "X-Keyraft-Actors", "forged", "X-Keyraft-Other", "forged", "X-Keyraft-Api", "forged", "X-Tenant", "forged", "X-Forwarded-Host", "forged", "X_Forwarded_For", "forged",
+	proxy.As("DPoP "+bound).Expect(200, "POST", "/mcp/%7Ea", listTools, "Host", mcpHost, "DPoP",
+		proof(mcp+"/%7Ea", map[string]any{"ath": testproof.Hash(bound)}))
+	r := proxy.As("DPoP "+bound).Expect(200, "POST", "/mcp", listTools, "Host", mcpHost, "DPoP",
+		proof(mcp, map[string]any{"ath": testproof.Hash(bound)}),
+		"X-Keyraft-Subject", "forged", "X-Keyraft-Actors", "forged", "X-Keyraft-Other", "forged", "X-Keyraft-Api",
+		"forged", "X-Tenant", "forged", "X-Forwarded-Host", "forged", "X_Forwarded_For", "forged",
 		"Connection", "X-Keyraft-Subject, Upgrade", "Upgrade", "forged", "Mcp-Session-Id", "kept")
 	got := r.Field("header")
 	assert.Equal(t, "/shop", r.Field("path"), "the backend got %s", r.Body)

@@ -42,7 +42,8 @@ func (f *mcpFixture) checkAPIKeys(t *testing.T) {
 	expectChallenge(t, "a forged address", post(listTools, "ApiKey", remote), 403, "wrong_network")
 
 	expectChallenge(t, "a key without the tool's scope", post(deleteOrder, "ApiKey", reader), 403, `scope="orders:read orders:admin"`)
-	told := f.acme.Await(200, "POST", "/admin/v1/explain", object{"token": reader, "api": "shop", "tool": "delete_order", "address": "127.0.0.1"})
+	told := f.acme.Await(200, "POST", "/admin/v1/explain",
+		object{"token": reader, "api": "shop", "tool": "delete_order", "address": "127.0.0.1"})
 	assert.Contains(t, told.Field("detail"), "all of these scopes: orders:read, orders:admin", "a node explains %s", told.Body)
 }
 
@@ -75,7 +76,8 @@ func (f *mcpFixture) checkExpiry(t *testing.T) {
 		<-done
 	})
 	second := &mcpFixture{addr: map[string]string{"proxy_listen": ln.Addr().String()}}
-	made := f.acme.expectJSON(201, "POST", f.acme.createApp("expiring")+"/api-keys", object{"api": "shop", "expires_in": 3600, "networks": []string{"192.0.2.7"}})
+	made := f.acme.expectJSON(201, "POST", f.acme.createApp("expiring")+"/api-keys",
+		object{"api": "shop", "expires_in": 3600, "networks": []string{"192.0.2.7"}})
 	headers := map[string][]string{
 		"a token":    {"Authorization", "Bearer " + f.issue("orders:read", mcp)},
 		"an API key": {"ApiKey", text(made, "key"), "X-Forwarded-For", "198.51.100.1, 192.0.2.7"},

@@ -103,7 +103,8 @@ func TestMCPScopesOfSelfRegisteredClients(t *testing.T) {
 	grants := []string{"authorization_code", "refresh_token", "client_credentials", "urn:ietf:params:oauth:grant-type:device_code"}
 	s.expectJSON(200, "PUT", "/admin/v1/registration-policy", map[string]any{"open": true, "grant_types": grants})
 	register := func(status int, scope any) Response {
-		return s.As("").Await(status, "POST", "/oauth2/register", map[string]any{"redirect_uris": []string{callback}, "grant_types": grants, "scope": scope})
+		return s.As("").Await(status, "POST", "/oauth2/register",
+			map[string]any{"redirect_uris": []string{callback}, "grant_types": grants, "scope": scope})
 	}
 	register(400, "unknown")
 	register(400, "orders:read keyraft:admin")
@@ -137,13 +138,15 @@ func TestMCPScopesOfSelfRegisteredClients(t *testing.T) {
 			{"orders:read orders:admin offline_access", "orders:read orders:admin offline_access orders:write", "orders:write"},
 		} {
 			params, consent := authorize(id, step.asked, mcp+"/")
-			got := client.Await(200, "POST", "/oauth2/token", newForm("grant_type", "authorization_code", "code", params.Get("code"), "redirect_uri", callback, "code_verifier", verifier, "resource", mcp))
+			got := client.Await(200, "POST", "/oauth2/token", newForm("grant_type", "authorization_code", "code",
+				params.Get("code"), "redirect_uri", callback, "code_verifier", verifier, "resource", mcp))
 			again := client.Await(200, "POST", "/oauth2/token", newForm("grant_type", "refresh_token", "refresh_token", got.Field("refresh_token")))
 			assert.Equal(t, step.want, got.Field("scope"), "registered with %v, asked for %q", scope, step.asked)
 			assert.Equal(t, step.want, again.Field("scope"), "registered with %v, asked for %q", scope, step.asked)
 			assert.Equal(t, mcp+"/", audienceOf(t, again.JSON), "registered with %v, asked for %q", scope, step.asked)
 			assert.Contains(t, consent, step.shown, "registered with %v, asked for %q", scope, step.asked)
-			client.Await(400, "POST", "/oauth2/token", newForm("grant_type", "refresh_token", "refresh_token", again.Field("refresh_token"), "resource", otherMCP))
+			client.Await(400, "POST", "/oauth2/token",
+				newForm("grant_type", "refresh_token", "refresh_token", again.Field("refresh_token"), "resource", otherMCP))
 		}
 	}
 
@@ -166,6 +169,7 @@ func TestMCPScopesOfSelfRegisteredClients(t *testing.T) {
 
 	params, _ := authorize(id, "orders:read orders:write", mcp)
 	s.Await(200, "PATCH", "/admin/v1/apis/shop", `{"resources":[]}`)
-	got := client.Await(200, "POST", "/oauth2/token", newForm("grant_type", "authorization_code", "code", params.Get("code"), "redirect_uri", callback, "code_verifier", verifier))
+	got := client.Await(200, "POST", "/oauth2/token",
+		newForm("grant_type", "authorization_code", "code", params.Get("code"), "redirect_uri", callback, "code_verifier", verifier))
 	assert.Equal(t, "orders:read", got.Field("scope"), "after the server has lost a scope")
 }

@@ -62,7 +62,8 @@ func TestAPasswordThatMustBeChanged(t *testing.T) {
 	expectFormError(t, submit("password1234", "password1234"), "too common")
 	expectFormError(t, submit(phrase, phrase), "the same as your current one")
 	expectFormError(t, submit(otherPhrase, otherPhrase+"x"), "differ")
-	if got := s.newBrowser().SubmitTo(t, p, "/login/password", "new", otherPhrase, "again", otherPhrase); got.Status != 400 || got.ExternalURL != nil {
+	if got := s.newBrowser().SubmitTo(t, p, "/login/password", "new", otherPhrase, "again",
+		otherPhrase); got.Status != 400 || got.ExternalURL != nil {
 		t.Errorf("another browser sets it: %d", got.Status)
 	}
 	// The password grant cannot prompt the user.
@@ -83,7 +84,8 @@ func TestAPasswordThatMustBeChanged(t *testing.T) {
 		t.Errorf("it must be changed still: %v", got)
 	}
 	expectAccountPage(t, s.Open(t, "/account"))
-	if got := submit("a third phrase of mine", "a third phrase of mine"); strings.Contains(got.Text, `action="/login/password"`) && got.Status == 200 {
+	if got := submit("a third phrase of mine",
+		"a third phrase of mine"); strings.Contains(got.Text, `action="/login/password"`) && got.Status == 200 {
 		t.Errorf("the page of before sets another one: %s", got.Text)
 	}
 	s.webToken(200, "grant_type", "password", "username", "alice", "password", otherPhrase, "scope", "openid profile")
@@ -99,7 +101,9 @@ func TestANewPasswordNeedsTheSecondFactorFirst(t *testing.T) {
 	b := s.newBrowser()
 	p := b.SubmitForm(t, b.Open(t, authorizePath()), "username", "alice", "password", phrase)
 	factor := p.FormTo(t, "/factor")
-	forged := &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{{Action: "/login/password", Method: "post", Values: url.Values{"flow": factor.Values["flow"]}}}}
+	forged := &testbrowser.Page{
+		URL: p.URL, Forms: []testbrowser.Form{{Action: "/login/password", Method: "post", Values: url.Values{"flow": factor.Values["flow"]}}},
+	}
 	skipped := b.SubmitTo(t, forged, "/login/password", "new", otherPhrase, "again", otherPhrase)
 	skipped.FormTo(t, "/factor")
 	p = b.SubmitTo(t, p, "/factor", "code", testfactor.CodeAt(t, secret, time.Now().Add(30*time.Second)))
@@ -155,7 +159,11 @@ func TestAResetLinkAtTheServer(t *testing.T) {
 	assert.Equal(t, 400, got.Status, "another browser goes on with the page")
 	expectFormError(t, b.SubmitTo(t, p, "/reset", "new", "short", "again", "short"), "too short")
 	expectFormError(t, b.SubmitTo(t, p, "/reset", "new", otherPhrase, "again", phrase), "differ")
-	forged := &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{{Action: "/login", Method: "post", Values: url.Values{"flow": {p.URL.Query().Get("page")}, "username": {"alice"}, "password": {phrase}}}}}
+	forged := &testbrowser.Page{
+		URL: p.URL, Forms: []testbrowser.Form{
+			{Action: "/login", Method: "post", Values: url.Values{"flow": {p.URL.Query().Get("page")}, "username": {"alice"}, "password": {phrase}}},
+		},
+	}
 	assert.Equal(t, 400, b.SubmitForm(t, forged).Status, "the page's value passes for a flow")
 	set := b.SubmitTo(t, p, "/reset", "new", otherPhrase, "again", otherPhrase)
 	assert.Equal(t, 200, set.Status, "%v", b.Cookies)
@@ -172,7 +180,8 @@ func TestAResetLinkAtTheServer(t *testing.T) {
 	s.Open(t, "/account").FormTo(t, "/login") // earlier sessions have ended
 	// The second factor is still required.
 	p = b.SubmitForm(t, b.Open(t, authorizePath()), "username", "alice", "password", otherPhrase)
-	callbackParams(t, b.SubmitTo(t, b.SubmitTo(t, p, "/factor", "code", testfactor.CodeAt(t, secret, time.Now().Add(30*time.Second))), "/consent", "decision", "allow"))
+	callbackParams(t, b.SubmitTo(t, b.SubmitTo(t, p, "/factor", "code", testfactor.CodeAt(t, secret, time.Now().Add(30*time.Second))),
+		"/consent", "decision", "allow"))
 
 	// A tenant cannot create a link for another tenant's user. The user's record does not contain the link.
 	text := fmt.Sprint(s.Await(200, "GET", "/admin/v1/users/"+id, nil).JSON)
@@ -204,8 +213,10 @@ func TestTheAccountChangesAPassword(t *testing.T) {
 	require.Equal(t, 24.0, got["password_min_length"])
 	require.Equal(t, "[an own long phrase of acme]", fmt.Sprint(got["password_refused"]))
 	for body, field := range map[string]string{
-		`{"password_min_length": 7}`: "password_min_length", `{"password_min_length": 0}`: "password_min_length", `{"password_max_length": 2000}`: "password_max_length",
-		`{"lockout_failures": 1}`: "lockout_failures", `{"lockout_time": "48h"}`: "lockout_time", `{"lockout_window": "1s"}`: "lockout_window",
+		`{"password_min_length": 7}`: "password_min_length", `{"password_min_length": 0}`: "password_min_length",
+		`{"password_max_length": 2000}`: "password_max_length",
+		`{"lockout_failures": 1}`:       "lockout_failures", `{"lockout_time": "48h"}`: "lockout_time",
+		`{"lockout_window": "1s"}`:  "lockout_window",
 		`{"password_refused": "x"}`: "password_refused", `{"password_min_length": 9.5}`: "password_min_length",
 	} {
 		assert.Contains(t, fmt.Sprint(s.patch("tenants/default", 400, body)), field, body)
@@ -243,7 +254,8 @@ func TestSetUpOffersAPasskey(t *testing.T) {
 		t.Fatalf("no passkey is offered, or there is a session: %s", p.Text)
 	}
 	create := func(from *testfactor.Authenticator) *testbrowser.Page {
-		return s.SubmitTo(t, &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{*asked}}, "/factor/setup", "answer", from.Create(t, asked.Data["options"]))
+		return s.SubmitTo(t, &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{*asked}}, "/factor/setup",
+			"answer", from.Create(t, asked.Data["options"]))
 	}
 	expectFormError(t, create(&testfactor.Authenticator{Origin: "https://evil.example"}), "passkey was not accepted")
 	done := passRecoveryCodes(t, s.Browser, create(key))
@@ -308,10 +320,15 @@ func (s *fixture) addConsentsAndSessions(user string, n int) {
 		id := fmt.Sprintf("app-%03d", i)
 		all.Go(func() {
 			for _, c := range []command.Command{
-				&command.PutClient{Client: &state.Client{Tenant: "default", Id: id, Name: id, AuthMethod: "none", GrantTypes: []string{"authorization_code"}, RedirectUris: []string{callback}}},
+				&command.PutClient{
+					Client: &state.Client{
+						Tenant: "default", Id: id, Name: id, AuthMethod: "none", GrantTypes: []string{"authorization_code"}, RedirectUris: []string{callback},
+					},
+				},
 				&command.PutConsent{Consent: &state.Consent{Tenant: "default", User: user, ClientId: id, Scopes: []string{"openid"}}},
 				&command.PutSession{UserGeneration: row.GetGeneration(), Session: &state.Session{
-					Tenant: "default", Id: rand.Text(), User: user, Secret: make([]byte, 32), AuthTime: time.Now().Unix(), Amr: []string{"pwd"}, ExpiresAt: time.Now().Add(time.Hour).Unix(),
+					Tenant: "default", Id: rand.Text(), User: user, Secret: make([]byte, 32), AuthTime: time.Now().Unix(),
+					Amr: []string{"pwd"}, ExpiresAt: time.Now().Add(time.Hour).Unix(),
 				}},
 			} {
 				result, err := s.node.Propose(s.t.Context(), c)

@@ -22,7 +22,9 @@ func TestActiveDirectory(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
 	d := testpeer.StartSamba(t)
-	s := newFixtureWith(t, map[string]string{"dev": "true", "ntlm-helper": strings.Join(d.NTLMAuthCommand(t), ","), "ntlm-domain": d.Name}, http.DefaultClient)
+	s := newFixtureWith(t, map[string]string{
+		"dev": "true", "ntlm-helper": strings.Join(d.NTLMAuthCommand(t), ","), "ntlm-domain": d.Name,
+	}, http.DefaultClient)
 	s.create("roles", map[string]any{"name": "clerk"})
 	s.create("scopes", map[string]any{"name": "orders", "roles": []string{"clerk"}})
 	grants := `["password","kerberos","refresh_token"]`
@@ -30,11 +32,14 @@ func TestActiveDirectory(t *testing.T) {
 	s.patch("clients/web", 200,
 		`{"grant_types":["password","kerberos","refresh_token","iwa:ntlm"],"redirect_uris":[],"response_types":[],"scope":"openid profile orders","skip_consent":true}`)
 	s.create("user-stores", map[string]any{
-		"name": d.Name, "type": "active_directory", "order": 1, "urls": []string{d.URL}, "bind_dn": testpeer.DomainReader, "bind_password": testpeer.UserPassword,
-		"user_base": testpeer.DomainBase, "group_base": testpeer.DomainBase, "timeout": "20s", "role_mapping": []map[string]string{{"remote": "clerks", "local": "clerk"}},
+		"name": d.Name, "type": "active_directory", "order": 1, "urls": []string{d.URL},
+		"bind_dn": testpeer.DomainReader, "bind_password": testpeer.UserPassword,
+		"user_base": testpeer.DomainBase, "group_base": testpeer.DomainBase, "timeout": "20s",
+		"role_mapping": []map[string]string{{"remote": "clerks", "local": "clerk"}},
 	})
 	s.create("kerberos-realms", map[string]any{
-		"name": d.Realm, "services": []string{"HTTP/localhost"}, "user_store": d.Name, "keytab": base64.StdEncoding.EncodeToString(d.ExportKeytab(t, "HTTP/localhost")),
+		"name": d.Realm, "services": []string{"HTTP/localhost"}, "user_store": d.Name,
+		"keytab": base64.StdEncoding.EncodeToString(d.ExportKeytab(t, "HTTP/localhost")),
 	})
 	who := func(token map[string]any) string {
 		t.Helper()
@@ -94,7 +99,8 @@ func TestActiveDirectory(t *testing.T) {
 	// A user disabled in the domain cannot sign in by any method, even with an existing ticket.
 	late := testpeer.NewNTLMClient(t, d.Name, "alice", phrase)
 	answer = late.AuthenticateMessage(t, s.ntlmChallenge(late.NegotiateMessage(t)))
-	refresh := s.webToken(200, "grant_type", "kerberos", "kerberos_realm", d.Realm, "kerberos_token", d.Token(t), "scope", "openid")["refresh_token"].(string)
+	refresh := s.webToken(200, "grant_type", "kerberos", "kerberos_realm", d.Realm, "kerberos_token",
+		d.Token(t), "scope", "openid")["refresh_token"].(string)
 	d.RunTool(t, "user", "disable", "alice")
 	ask(400, answer)
 	s.webToken(400, "grant_type", "kerberos", "kerberos_realm", d.Realm, "kerberos_token", d.Token(t), "scope", "openid")
@@ -132,8 +138,12 @@ func TestHangingDomainHoldsNobodyUp(t *testing.T) {
 	s := newFixtureWith(t, map[string]string{"dev": "true", "ntlm-helper": "/bin/sh,-c,sleep 600", "ntlm-domain": "LAB"}, http.DefaultClient)
 	s.patch("tenants/default", 200, `{"grant_types":["client_credentials","iwa:ntlm"]}`)
 	s.patch("clients/web", 200, `{"grant_types":["client_credentials","iwa:ntlm"],"redirect_uris":[],"response_types":[]}`)
-	s.create("user-stores", map[string]any{"name": "LAB", "type": "active_directory", "order": 1, "urls": []string{"ldap://127.0.0.1:1"}, "user_base": testpeer.DomainBase})
-	form := url.Values{"grant_type": {"iwa:ntlm"}, "windows_token": {client.AuthenticateMessage(t, s.ntlmChallenge(client.NegotiateMessage(t)))}}.Encode()
+	s.create("user-stores", map[string]any{
+		"name": "LAB", "type": "active_directory", "order": 1, "urls": []string{"ldap://127.0.0.1:1"}, "user_base": testpeer.DomainBase,
+	})
+	form := url.Values{
+		"grant_type": {"iwa:ntlm"}, "windows_token": {client.AuthenticateMessage(t, s.ntlmChallenge(client.NegotiateMessage(t)))},
+	}.Encode()
 	var waiting sync.WaitGroup
 	for range 100 {
 		waiting.Go(func() {

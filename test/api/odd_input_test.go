@@ -22,13 +22,15 @@ var oddValues = []string{
 
 // validBodies holds a valid request body for each path. # is replaced by a unique number.
 var validBodies = map[string]string{
-	"/admin/v1/clients": `{}`, "/admin/v1/users": `{"username":"u#"}`, "/admin/v1/scopes": `{"name":"s#"}`, "/admin/v1/roles": `{"name":"r#"}`, "/admin/v1/groups": `{"name":"g#"}`,
-	"/admin/v1/apis": `{"name":"a#"}`, "/admin/v1/gateways": `{"name":"g#"}`, "/admin/v1/tenants": `{"id":"t#"}`, "/admin/v1/initial-access-tokens": `{}`,
-	"/admin/v1/key-managers":       `{"name":"k#","type":"oidc","issuer":"https://k#.example","certificates":{"kind":"jwks","value":"https://k#.example/jwks"}}`,
-	"/admin/v1/trusted-issuers":    `{"issuer":"https://i#.example","jwks_uri":"https://i#.example/jwks"}`,
-	"/admin/v1/identity-providers": `{"name":"p#","issuer":"https://p#.example","client_id":"us","client_secret":"a secret"}`,
-	"/admin/v1/user-stores":        `{"name":"U#","type":"ldap","order":#,"urls":["ldap://127.0.0.1:1"],"user_base":"dc=u#"}`,
-	"/devportal/v1/applications":   `{"name":"d#"}`, "/api/am/devportal/v3/applications": `{"name":"w#"}`,
+	"/admin/v1/clients": `{}`, "/admin/v1/users": `{"username":"u#"}`, "/admin/v1/scopes": `{"name":"s#"}`,
+	"/admin/v1/roles": `{"name":"r#"}`, "/admin/v1/groups": `{"name":"g#"}`,
+	"/admin/v1/apis": `{"name":"a#"}`, "/admin/v1/gateways": `{"name":"g#"}`, "/admin/v1/tenants": `{"id":"t#"}`,
+	"/admin/v1/initial-access-tokens": `{}`,
+	"/admin/v1/key-managers":          `{"name":"k#","type":"oidc","issuer":"https://k#.example","certificates":{"kind":"jwks","value":"https://k#.example/jwks"}}`,
+	"/admin/v1/trusted-issuers":       `{"issuer":"https://i#.example","jwks_uri":"https://i#.example/jwks"}`,
+	"/admin/v1/identity-providers":    `{"name":"p#","issuer":"https://p#.example","client_id":"us","client_secret":"a secret"}`,
+	"/admin/v1/user-stores":           `{"name":"U#","type":"ldap","order":#,"urls":["ldap://127.0.0.1:1"],"user_base":"dc=u#"}`,
+	"/devportal/v1/applications":      `{"name":"d#"}`, "/api/am/devportal/v3/applications": `{"name":"w#"}`,
 	"/devportal/v1/applications/{id}/keys":                    `{"key_type":"PRODUCTION","grant_types":["client_credentials"]}`,
 	"/api/am/devportal/v3/applications/{id}/generate-keys":    `{"keyType":"SANDBOX","grantTypesToBeSupported":["client_credentials"]}`,
 	"/admin/v1/key-managers/{id}/permissions/preview":         `{"kind":"public"}`,
@@ -160,7 +162,10 @@ func TestOddInput(t *testing.T) {
 			}
 		}
 	}
-	names := []string{"~", "~" + base64.RawURLEncoding.EncodeToString([]byte{0}), "~" + base64.RawURLEncoding.EncodeToString([]byte{0xff}), "%C3%28", "%E2%80%AE", "-1", strings.Repeat("a", 3000), "a,b", "%F0%9F%98%80"}
+	names := []string{
+		"~", "~" + base64.RawURLEncoding.EncodeToString([]byte{0}), "~" + base64.RawURLEncoding.EncodeToString([]byte{0xff}),
+		"%C3%28", "%E2%80%AE", "-1", strings.Repeat("a", 3000), "a,b", "%F0%9F%98%80",
+	}
 	for _, r := range node.routes {
 		if !strings.Contains(r.Path, "{") || strings.HasPrefix(r.Path, "/portal/") {
 			continue
@@ -175,7 +180,10 @@ func TestOddInput(t *testing.T) {
 		if r.Method != "GET" || strings.Contains(r.Path, "{") || r.Stream || r.Poll {
 			continue
 		}
-		for _, query := range []string{"", "limit=1000", "limit=-9", "limit=x", "cursor=x", "cursor=%ff", "consistency=never", "a=1&a=2", "since=1&until=0", "username=" + url.QueryEscape("\u202e")} {
+		for _, query := range []string{
+			"", "limit=1000", "limit=-9", "limit=x", "cursor=x", "cursor=%ff", "consistency=never", "a=1&a=2",
+			"since=1&until=0", "username=" + url.QueryEscape("\u202e"),
+		} {
 			p.checkResponse(p.Send("GET", r.Path+"?"+query, nil), "GET", r.Path+"?"+query, "")
 		}
 	}
@@ -191,13 +199,17 @@ func TestOddForms(t *testing.T) {
 	p := &oddInputSuite{Client: node.Admin(t), made: map[string]string{}}
 	secret := p.Expect(201, "POST", "/admin/v1/clients", `{"client_id":"odd","redirect_uris":["https://odd.example/cb"],"scope":"openid read","grant_types":["client_credentials","authorization_code","refresh_token",
 		"urn:ietf:params:oauth:grant-type:device_code","urn:ietf:params:oauth:grant-type:token-exchange","urn:ietf:params:oauth:grant-type:jwt-bearer","urn:ietf:params:oauth:grant-type:saml2-bearer"]}`).Field("client_secret")
-	odd := []string{" ", "\u202e\t", "[::1%25lo]", "-1", "9223372036854775808", `{"a":[[[[]]]]}`, "a.b.c", "eyJhbGciOiJub25lIn0.e30.", "PHNhbWw+", strings.Repeat("é", 2000)}
+	odd := []string{
+		" ", "\u202e\t", "[::1%25lo]", "-1", "9223372036854775808", `{"a":[[[[]]]]}`, "a.b.c",
+		"eyJhbGciOiJub25lIn0.e30.", "PHNhbWw+", strings.Repeat("é", 2000),
+	}
 	sound := func(method, path, body, auth string) {
 		if w := p.As(auth).Send(method, path, body); w.Status >= 500 && w.Status != 502 {
 			t.Errorf("%s %s %.200s: %d %.300s", method, path, body, w.Status, w.Body)
 		}
 	}
-	grants := []string{"client_credentials", "authorization_code", "refresh_token", "urn:ietf:params:oauth:grant-type:device_code", "urn:ietf:params:oauth:grant-type:token-exchange",
+	grants := []string{"client_credentials", "authorization_code", "refresh_token",
+		"urn:ietf:params:oauth:grant-type:device_code", "urn:ietf:params:oauth:grant-type:token-exchange",
 		"urn:ietf:params:oauth:grant-type:jwt-bearer", "urn:ietf:params:oauth:grant-type:saml2-bearer"}
 	for _, path := range doc.Paths.InMatchingOrder() {
 		item := doc.Paths.Value(path)
@@ -209,7 +221,10 @@ func TestOddForms(t *testing.T) {
 			for _, name := range schemaFields(media.Schema) {
 				for i, value := range odd {
 					form := url.Values{name: {value}}
-					for other, good := range map[string]string{"response_type": "code", "redirect_uri": "https://odd.example/cb", "scope": "openid", "client_id": "odd", "grant_type": grants[i%len(grants)], "token": "x"} {
+					for other, good := range map[string]string{
+						"response_type": "code", "redirect_uri": "https://odd.example/cb", "scope": "openid",
+						"client_id": "odd", "grant_type": grants[i%len(grants)], "token": "x",
+					} {
 						if other != name && (path != "/oauth2/token" || other == "grant_type") {
 							form.Set(other, good)
 						}
@@ -230,7 +245,9 @@ func TestOddForms(t *testing.T) {
 			for _, value := range odd {
 				query := url.Values{ref.Value.Name: {value}}
 				if path == "/oauth2/authorize" {
-					for other, good := range map[string]string{"response_type": "code", "redirect_uri": "https://odd.example/cb", "scope": "openid", "client_id": "odd"} {
+					for other, good := range map[string]string{
+						"response_type": "code", "redirect_uri": "https://odd.example/cb", "scope": "openid", "client_id": "odd",
+					} {
 						if other != ref.Value.Name {
 							query.Set(other, good)
 						}

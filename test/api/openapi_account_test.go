@@ -38,7 +38,10 @@ func (h *openAPISuite) checkAccount() {
 		h.check(apiCall{method: "POST", path: path, body: "flow=" + flow[1], header: []string{"Cookie", cookie}, status: 200})
 		h.check(apiCall{method: "POST", path: path, body: "flow=forged", header: []string{"Cookie", cookie}, status: 400})
 	}
-	session := h.check(apiCall{method: "POST", path: "/login", body: "flow=" + flow[1] + "&username=visitor&password=" + url.QueryEscape(phrase), header: []string{"Cookie", cookie}, status: 303})
+	session := h.check(apiCall{
+		method: "POST", path: "/login", body: "flow=" + flow[1] + "&username=visitor&password=" + url.QueryEscape(phrase),
+		header: []string{"Cookie", cookie}, status: 303,
+	})
 	for _, line := range session.Header.Values("Set-Cookie") {
 		pair, _, _ := strings.Cut(line, ";")
 		cookie += "; " + pair

@@ -3,11 +3,15 @@ package apitest
 // checkAgents covers agents and the three stops.
 func (h *openAPISuite) checkAgents() {
 	h.checkAdmin("POST", "users", map[string]any{"username": "owner"}, 201)
-	body := map[string]any{"client_id": "planner", "name": "Planner", "owner": "owner", "purpose": "Plans", "expires_at": "2099-01-01T00:00:00Z", "scope": "read"}
+	body := map[string]any{
+		"client_id": "planner", "name": "Planner", "owner": "owner", "purpose": "Plans", "expires_at": "2099-01-01T00:00:00Z", "scope": "read",
+	}
 	auth := BasicAuth("planner", h.checkAdmin("POST", "agents", body, 201).Field("client_secret"))
 	h.checkAdmin("POST", "agents", body, 409)
 	h.check(apiCall{method: "POST", path: "/oauth2/token", body: "grant_type=client_credentials", auth: auth, status: 200})
-	child := h.check(apiCall{method: "POST", path: "/oauth2/agents", body: "name=helper&expires_in=60", auth: auth, status: 201}).Field("client_id")
+	child := h.check(apiCall{
+		method: "POST", path: "/oauth2/agents", body: "name=helper&expires_in=60", auth: auth, status: 201,
+	}).Field("client_id")
 	h.check(apiCall{method: "POST", path: "/oauth2/agents", body: "scope=write", auth: auth, status: 400, code: "invalid_scope"})
 	h.check(apiCall{method: "POST", path: "/oauth2/agents/stop", body: "agent_id=" + child, auth: auth, status: 200})
 	h.check(apiCall{method: "POST", path: "/oauth2/agents/stop", body: "agent_id=nobody", auth: auth, status: 400})

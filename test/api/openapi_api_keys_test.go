@@ -3,7 +3,9 @@ package apitest
 func (h *openAPISuite) checkAPIKeys() {
 	dev := func(method, path string, body any, status int) Response {
 		h.t.Helper()
-		return h.check(apiCall{method: method, path: "/devportal/v1/applications" + path, body: body, auth: "Bearer " + h.node.AdminToken(), status: status})
+		return h.check(apiCall{
+			method: method, path: "/devportal/v1/applications" + path, body: body, auth: "Bearer " + h.node.AdminToken(), status: status,
+		})
 	}
 	h.checkAdmin("POST", "apis", map[string]any{"name": "keyed", "context": "/keyed", "api_keys": true, "api_key_header": "X-Shop-Key"}, 201)
 	at := "/" + dev("POST", "", map[string]any{"name": "Keyed"}, 201).Field("id")

@@ -5,15 +5,21 @@ import "github.com/stretchr/testify/assert"
 func (h *openAPISuite) checkAPIs() {
 	const path, one = "apis", "apis/orders"
 	made := map[string]any{
-		"name": "orders", "version": "v1", "context": "/orders/{version}", "key_managers": []string{"resident"}, "audience": []string{"https://api.example"},
+		"name": "orders", "version": "v1", "context": "/orders/{version}", "key_managers": []string{"resident"},
+		"audience":  []string{"https://api.example"},
 		"resources": []map[string]any{{"method": "GET", "path": "/{id}", "scopes": []string{"read", "admin"}}, {"path": "/health"}},
 	}
 	h.checkAdmin("POST", path, made, 201)
 	h.checkAdmin("POST", path, made, 409)
 	a := h.checkAdmin("POST", path, map[string]any{"name": "x", "key_managers": []string{"okta"}}, 400)
 	assert.Equal(h.t, "key_managers", a.Field("field"), "an unknown key manager: %s", a.Body)
-	h.checkAdmin("POST", path, map[string]any{"name": "inner", "resources": []map[string]any{{"path": "/*", "scopes": []string{"admin"}}}}, 201)
-	token := h.check(apiCall{method: "POST", path: "/oauth2/token", body: "grant_type=client_credentials&scope=read", auth: BasicAuth(h.node.ready["client_id"], h.node.ready["client_secret"]), status: 200}).Field("access_token")
+	h.checkAdmin("POST", path, map[string]any{
+		"name": "inner", "resources": []map[string]any{{"path": "/*", "scopes": []string{"admin"}}},
+	}, 201)
+	token := h.check(apiCall{
+		method: "POST", path: "/oauth2/token", body: "grant_type=client_credentials&scope=read",
+		auth: BasicAuth(h.node.ready["client_id"], h.node.ready["client_secret"]), status: 200,
+	}).Field("access_token")
 	a = h.checkAdmin("POST", "explain", map[string]any{"token": token, "api": "inner", "method": "GET", "url": "/5"}, 200)
 	assert.Equal(h.t, "insufficient_scope", a.Field("reason"), "why a scope is missing: %s", a.Body)
 	assert.Equal(h.t, "admin", a.Field("scope"), "why a scope is missing")

@@ -14,7 +14,10 @@ import (
 func (h *openAPISuite) checkApplications() {
 	dev := func(method, path string, body any, status int, header ...string) Response {
 		h.t.Helper()
-		return h.check(apiCall{method: method, path: "/devportal/v1/applications" + path, body: body, header: header, auth: "Bearer " + h.node.AdminToken(), status: status})
+		return h.check(apiCall{
+			method: method, path: "/devportal/v1/applications" + path, body: body, header: header,
+			auth: "Bearer " + h.node.AdminToken(), status: status,
+		})
 	}
 	made := dev("POST", "", map[string]any{"name": "Orders", "attributes": map[string]string{"cost centre": "42"}}, 201)
 	dev("POST", "", map[string]any{"name": "", "colour": "red"}, 400)
@@ -32,12 +35,15 @@ func (h *openAPISuite) checkApplications() {
 	dev("GET", "/none/key-managers", nil, 404)
 
 	keys := at + "/keys"
-	key := dev("POST", keys, map[string]any{"key_type": "PRODUCTION", "grant_types": []string{"client_credentials"}, "scopes": []string{"read"},
+	key := dev("POST", keys, map[string]any{"key_type": "PRODUCTION", "grant_types": []string{"client_credentials"},
+		"scopes":                []string{"read"},
 		"additional_properties": map[string]any{"application_access_token_expiry_time": 600}}, 201)
 	dev("POST", keys, map[string]any{"key_type": "PRODUCTION"}, 409)
 	dev("POST", keys, map[string]any{"key_type": "TEST"}, 400)
-	looked := dev("POST", keys+"/preview", map[string]any{"key_type": "PRODUCTION", "grant_types": []string{"client_credentials"}, "redirect_uris": []string{"https://a.example/cb", "http://a.example/cb"},
-		"additional_properties": map[string]any{"bypassClientCredentials": true, "application_access_token_expiry_time": 0}}, 200)
+	looked := dev("POST", keys+"/preview",
+		map[string]any{"key_type": "PRODUCTION", "grant_types": []string{"client_credentials"},
+			"redirect_uris":         []string{"https://a.example/cb", "http://a.example/cb"},
+			"additional_properties": map[string]any{"bypassClientCredentials": true, "application_access_token_expiry_time": 0}}, 200)
 	for _, field := range []string{"grant_types", "redirect_uris[1]", "additional_properties.application_access_token_expiry_time"} {
 		assert.Contains(h.t, looked.Body, `{"field":"`+field+`"`, "what is wrong with %s is not told", field)
 	}
@@ -53,7 +59,9 @@ func (h *openAPISuite) checkApplications() {
 	// The administrator's client settings apply too.
 	client := "clients/" + key.Field("consumer_key")
 	h.checkAdmin("PATCH", client, map[string]any{"refresh_token_rotation": false}, 200)
-	public := map[string]any{"key_type": "PRODUCTION", "grant_types": []string{"password"}, "additional_properties": map[string]any{"bypassClientCredentials": true}}
+	public := map[string]any{
+		"key_type": "PRODUCTION", "grant_types": []string{"password"}, "additional_properties": map[string]any{"bypassClientCredentials": true},
+	}
 	looked = dev("POST", keys+"/preview", public, 200)
 	assert.Contains(h.t, looked.Body, "refresh_token_rotation", "a change that will be refused looks good")
 	dev("PUT", one, map[string]any{"grant_types": public["grant_types"], "additional_properties": public["additional_properties"]}, 400)
@@ -80,15 +88,20 @@ func (h *openAPISuite) checkApplications() {
 	dev("POST", one+"/clean-up", nil, 409)
 
 	own := h.checkAdmin("POST", "clients", map[string]any{"client_name": "there before"}, 201)
-	mapped := dev("POST", at+"/map-keys", map[string]any{"key_type": "SANDBOX", "consumer_key": own.Field("client_id"), "consumer_secret": own.Field("client_secret")}, 201)
+	mapped := dev("POST", at+"/map-keys",
+		map[string]any{"key_type": "SANDBOX", "consumer_key": own.Field("client_id"), "consumer_secret": own.Field("client_secret")}, 201)
 	dev("POST", at+"/map-keys", map[string]any{"key_type": "SANDBOX", "consumer_key": own.Field("client_id"), "consumer_secret": "wrong"}, 400)
 	dev("DELETE", keys+"/"+mapped.Field("id"), nil, 204)
 	dev("DELETE", keys+"/none", nil, 404)
 	down := map[string]any{"name": "down", "type": "oidc", "issuer": "http://127.0.0.1:1",
-		"endpoints": map[string]any{"token": "http://127.0.0.1:1/token", "register": "http://127.0.0.1:1/register", "jwks": "http://127.0.0.1:1/jwks"}}
+		"endpoints": map[string]any{
+			"token": "http://127.0.0.1:1/token", "register": "http://127.0.0.1:1/register", "jwks": "http://127.0.0.1:1/jwks",
+		}}
 	h.checkAdmin("POST", "key-managers", down, 201)
 	h.checkAdmin("PUT", "key-managers/down", down, 200)
-	failed := dev("POST", keys, map[string]any{"key_manager": "down", "key_type": "SANDBOX", "grant_types": []string{"client_credentials"}}, 502)
+	failed := dev("POST", keys, map[string]any{
+		"key_manager": "down", "key_type": "SANDBOX", "grant_types": []string{"client_credentials"},
+	}, 502)
 	dev("POST", keys+"/"+failed.Field("id")+"/clean-up", nil, 204)
 	h.checkPendingChanges(made.Field("id"))
 	dev("DELETE", at, nil, 204)
@@ -115,7 +128,8 @@ func (h *openAPISuite) checkPendingChanges(application string) {
 	down, _ := v.KeyManager("default", "down")
 	for _, id := range []string{"k1", "k2"} {
 		for _, c := range []command.Command{
-			&command.PutApplicationKey{Key: &state.ApplicationKey{Tenant: "default", Application: application, Id: id, KeyManager: "down", KeyManagerId: down.GetId(),
+			&command.PutApplicationKey{Key: &state.ApplicationKey{Tenant: "default", Application: application,
+				Id: id, KeyManager: "down", KeyManagerId: down.GetId(),
 				KeyType: "SANDBOX", State: state.KeyCreated, ConsumerKey: id}},
 			&command.DeleteApplicationKey{Tenant: "default", Application: application, Id: id},
 		} {

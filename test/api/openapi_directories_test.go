@@ -14,9 +14,11 @@ import (
 func (h *openAPISuite) checkUserStores() {
 	const path, one = "user-stores", "user-stores/CORP"
 	made := map[string]any{
-		"name": "CORP", "type": "ldap", "order": 1, "urls": []string{"ldap://127.0.0.1:1"}, "user_base": "ou=people,dc=example,dc=com", "group_base": "ou=groups,dc=example,dc=com",
-		"bind_dn": "cn=reader,dc=example,dc=com", "bind_password": "a secret", "claim_mapping": []map[string]string{{"remote": "mail", "local": "email"}},
-		"role_mapping": []map[string]string{{"remote": "staff", "local": "clerk"}}, "timeout": "1s",
+		"name": "CORP", "type": "ldap", "order": 1, "urls": []string{"ldap://127.0.0.1:1"},
+		"user_base": "ou=people,dc=example,dc=com", "group_base": "ou=groups,dc=example,dc=com",
+		"bind_dn": "cn=reader,dc=example,dc=com", "bind_password": "a secret",
+		"claim_mapping": []map[string]string{{"remote": "mail", "local": "email"}},
+		"role_mapping":  []map[string]string{{"remote": "staff", "local": "clerk"}}, "timeout": "1s",
 	}
 	h.checkAdmin("POST", path, made, 201)
 	h.checkAdmin("POST", path, made, 409)
@@ -42,7 +44,8 @@ func (h *openAPISuite) checkKerberosRealms() {
 	const path, one = "kerberos-realms", "kerberos-realms/EXAMPLE.COM"
 	svc := testpeer.NewService(h.t, "HTTP/localhost")
 	made := map[string]any{
-		"name": svc.Realm, "services": []string{svc.Name}, "keytab": base64.StdEncoding.EncodeToString(svc.Keytab), "clock_skew": "2m", "spnego": true,
+		"name": svc.Realm, "services": []string{svc.Name}, "keytab": base64.StdEncoding.EncodeToString(svc.Keytab),
+		"clock_skew": "2m", "spnego": true,
 		"role_mapping": []map[string]string{{"remote": "S-1-5-21-1-2-3-513", "local": "clerk"}},
 	}
 	h.checkAdmin("POST", path, made, 201)
@@ -71,7 +74,11 @@ func (h *openAPISuite) checkKerberosRealms() {
 	to := b.page("GET", authorizePath("scope", "openid"), "", 303).Header.Get("Location")
 	to = to[strings.Index(to, "/login/negotiate"):]
 	b.page("GET", to, "", 401)
-	h.check(apiCall{method: "GET", path: to, header: []string{"Cookie", b.cookies, "Authorization", "Negotiate " + svc.Token(h.t, "alice", time.Now())}, status: 303})
+	h.check(apiCall{
+		method: "GET", path: to, header: []string{
+			"Cookie", b.cookies, "Authorization", "Negotiate " + svc.Token(h.t, "alice", time.Now()),
+		}, status: 303,
+	})
 	b.page("GET", "/login/negotiate?flow=forged", "", 400)
 
 	h.checkAdmin("DELETE", one, nil, 204)

@@ -11,7 +11,8 @@ import (
 func (h *openAPISuite) checkFederation() {
 	const idp, one = "identity-providers", "identity-providers/corp"
 	made := map[string]any{
-		"name": "corp", "issuer": h.node.URL, "client_id": "x", "client_secret": "a secret", "provision": true, "roles_claim": "groups", "role_mapping": []map[string]string{{"remote": "a", "local": "b"}},
+		"name": "corp", "issuer": h.node.URL, "client_id": "x", "client_secret": "a secret", "provision": true,
+		"roles_claim": "groups", "role_mapping": []map[string]string{{"remote": "a", "local": "b"}},
 	}
 	h.checkAdmin("POST", idp, made, 400) // it is this server
 	made["issuer"] = "https://127.0.0.1:1"
@@ -61,7 +62,10 @@ func (h *openAPISuite) checkFederation() {
 	h.checkAdmin("DELETE", app, nil, 404)
 	h.checkAdmin("GET", app, nil, 404)
 
-	for _, path := range []string{"/saml/metadata?x=1&x=2", "/login/provider", "/login/left?state=x", "/account/connect?provider=x&provider=y", "/login/callback/corp?state=x&code=y", "/saml/sso?SAMLRequest=x", "/saml/continue?request=x", "/saml/slo?SAMLRequest=x"} {
+	for _, path := range []string{
+		"/saml/metadata?x=1&x=2", "/login/provider", "/login/left?state=x", "/account/connect?provider=x&provider=y",
+		"/login/callback/corp?state=x&code=y", "/saml/sso?SAMLRequest=x", "/saml/continue?request=x", "/saml/slo?SAMLRequest=x",
+	} {
 		h.check(apiCall{method: "GET", path: path, status: 400})
 	}
 	h.check(apiCall{method: "POST", path: "/login/ended/corp", body: "logout_token=x", status: 400})
@@ -75,5 +79,8 @@ func (h *openAPISuite) checkFederation() {
 // needsExternalLogin reports whether an operation succeeds only during an external login.
 // federation_test.go covers these operations.
 func needsExternalLogin(id string) bool {
-	return slices.Contains([]string{"leaveForProvider", "returnFromProvider", "loginEndedElsewhere", "returnFromLogout", "connectAccount", "disconnectAccount", "samlLogin", "samlVouch", "samlLogout"}, id)
+	return slices.Contains([]string{
+		"leaveForProvider", "returnFromProvider", "loginEndedElsewhere", "returnFromLogout", "connectAccount",
+		"disconnectAccount", "samlLogin", "samlVouch", "samlLogout",
+	}, id)
 }

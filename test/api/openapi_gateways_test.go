@@ -14,7 +14,9 @@ func (h *openAPISuite) checkGateways() {
 	h.checkAdmin("POST", "gateways", map[string]any{"name": "no such name"}, 400)
 	gateway := func(path string, status int, header ...string) Response {
 		h.t.Helper()
-		return h.check(apiCall{method: "GET", path: "/gateway/v1/" + path, auth: "Bearer " + made.Field("credential"), header: header, status: status})
+		return h.check(apiCall{
+			method: "GET", path: "/gateway/v1/" + path, auth: "Bearer " + made.Field("credential"), header: header, status: status,
+		})
 	}
 	for _, path := range []string{"revocations", "events"} {
 		d := gateway(path+"?since=0", 200)
@@ -73,11 +75,16 @@ func (h *openAPISuite) checkExternalTokens(credential string) {
 		h.check(apiCall{method: "GET", path: data + path, auth: auth, header: []string{"Xwso2tenant", "ALL"}, status: 200})
 		h.check(apiCall{method: "GET", path: data + path, auth: basic, header: []string{"Xwso2tenant", "nobody"}, status: 404})
 	}
-	notice := map[string]any{"type": "consumer_app_revocation_event", "consumerKey": "shop", "revocationTime": time.Now().UnixMilli(), "eventId": "e", "tenantId": -1234}
+	notice := map[string]any{
+		"type": "consumer_app_revocation_event", "consumerKey": "shop", "revocationTime": time.Now().UnixMilli(),
+		"eventId": "e", "tenantId": -1234,
+	}
 	notifier := BasicAuth("admin", h.checkAdmin("POST", "key-managers/acme/notify-credential", nil, 201).Field("credential"))
 	h.checkAdmin("POST", "key-managers/nobody/notify-credential", nil, 404)
 	h.check(apiCall{method: "POST", path: data + "notify", body: notice, auth: basic, status: 403})
-	h.check(apiCall{method: "POST", path: data + "notify", body: notice, auth: notifier, header: []string{"X-Wso2-Key-Manager", "acme"}, status: 200})
+	h.check(apiCall{
+		method: "POST", path: data + "notify", body: notice, auth: notifier, header: []string{"X-Wso2-Key-Manager", "acme"}, status: 200,
+	})
 	h.check(apiCall{method: "POST", path: data + "notify", body: map[string]any{"type": "scope_event"}, auth: notifier, status: 400})
 	a := h.check(apiCall{method: "GET", path: data + "revokedjwt", auth: basic, status: 200})
 	assert.NotNil(h.t, a.JSON["revokedJWTConsumerKeyList"], "what was revoked at a third party: %s", a.Body)

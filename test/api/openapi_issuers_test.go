@@ -21,7 +21,8 @@ func (h *openAPISuite) checkTrustedIssuers() {
 	jwks := json.RawMessage(`{"keys":[{"kty":"OKP","crv":"Ed25519","kid":"k1","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}]}`)
 	made := map[string]any{
 		"issuer": iss, "jwks": jwks, "map_to_user": true, "audiences": []string{"keyraft"}, "subject_claim": "user", "clients": []string{"app"},
-		"scopes": []string{"read"}, "max_lifetime": "10m", "token_exchange": true, "claim_mapping": []map[string]string{{"remote": "dept", "local": "department"}},
+		"scopes": []string{"read"}, "max_lifetime": "10m", "token_exchange": true,
+		"claim_mapping": []map[string]string{{"remote": "dept", "local": "department"}},
 	}
 	h.checkAdmin("POST", path, made, 201)
 	h.checkAdmin("POST", path, made, 409)
@@ -42,22 +43,28 @@ func (h *openAPISuite) checkTrustedIssuers() {
 
 	const grant = "urn:ietf:params:oauth:grant-type:token-exchange"
 	svc := h.checkAdmin("POST", "clients", map[string]any{
-		"client_id": "exchanger", "grant_types": []string{"client_credentials", grant}, "scope": "read", "resources": []string{"https://api.example"},
-		"token_exchange_subjects": []string{"https://api.example"}, "token_exchange_audiences": []string{"https://api.example"}, "token_exchange_impersonation": true,
+		"client_id": "exchanger", "grant_types": []string{"client_credentials", grant}, "scope": "read",
+		"resources":               []string{"https://api.example"},
+		"token_exchange_subjects": []string{"https://api.example"}, "token_exchange_audiences": []string{"https://api.example"},
+		"token_exchange_impersonation": true,
 	}, 201)
 	auth := BasicAuth("exchanger", svc.Field("client_secret"))
 	own := h.check(apiCall{method: "POST", path: "/oauth2/token", body: "grant_type=client_credentials&resource=https://api.example", auth: auth, status: 200})
 	form := "grant_type=" + url.QueryEscape(grant) + "&subject_token_type=urn:ietf:params:oauth:token-type:access_token&subject_token="
 	h.check(apiCall{method: "POST", path: "/oauth2/token", body: form + own.Field("access_token"), auth: auth, status: 200})
 	h.check(apiCall{method: "POST", path: "/oauth2/token", body: form + "x", auth: auth, status: 400})
-	h.check(apiCall{method: "POST", path: "/oauth2/token", body: "grant_type=" + url.QueryEscape("urn:ietf:params:oauth:grant-type:jwt-bearer") + "&assertion=x", auth: auth, status: 400})
+	h.check(apiCall{
+		method: "POST", path: "/oauth2/token",
+		body: "grant_type=" + url.QueryEscape("urn:ietf:params:oauth:grant-type:jwt-bearer") + "&assertion=x", auth: auth, status: 400,
+	})
 	h.checkAdmin("DELETE", "clients/exchanger", nil, 204)
 }
 
 func (h *openAPISuite) checkSAMLIssuers(path string) {
 	certificate := string(samlCertificate(h.t))
 	made := map[string]any{
-		"issuer": "urn:idp", "kind": "saml", "certificates": []string{certificate}, "roles_claim": "http://wso2.org/claims/role", "role_mapping": []map[string]string{{"remote": "a", "local": "b"}},
+		"issuer": "urn:idp", "kind": "saml", "certificates": []string{certificate},
+		"roles_claim": "http://wso2.org/claims/role", "role_mapping": []map[string]string{{"remote": "a", "local": "b"}},
 	}
 	h.checkAdmin("POST", path, made, 201)
 	h.checkAdmin("GET", path+"/urn:idp", nil, 200)
@@ -68,7 +75,10 @@ func (h *openAPISuite) checkSAMLIssuers(path string) {
 	h.checkAdmin("POST", path+"/none/check", nil, 404)
 	h.checkAdmin("DELETE", path+"/urn:idp", nil, 204)
 	auth := BasicAuth("exchanger", "wrong")
-	h.check(apiCall{method: "POST", path: "/oauth2/token", body: "grant_type=" + url.QueryEscape("urn:ietf:params:oauth:grant-type:saml2-bearer") + "&assertion=x", auth: auth, status: 401})
+	h.check(apiCall{
+		method: "POST", path: "/oauth2/token",
+		body: "grant_type=" + url.QueryEscape("urn:ietf:params:oauth:grant-type:saml2-bearer") + "&assertion=x", auth: auth, status: 401,
+	})
 }
 
 // samlCertificate returns an identity provider's certificate as PEM.

@@ -11,7 +11,8 @@ import (
 func (h *openAPISuite) checkLogin() {
 	h.checkAdmin("POST", "users", map[string]any{"username": "visitor", "password": phrase}, 201)
 	app := h.checkAdmin("POST", "clients", map[string]any{
-		"client_id": "web", "grant_types": []string{"authorization_code"}, "response_types": []string{"code"}, "redirect_uris": []string{callback},
+		"client_id": "web", "grant_types": []string{"authorization_code"}, "response_types": []string{"code"},
+		"redirect_uris":             []string{callback},
 		"post_logout_redirect_uris": []string{callback}, "scope": "openid profile",
 	}, 201)
 	basic := BasicAuth("web", app.Field("client_secret"))
@@ -41,7 +42,10 @@ func (h *openAPISuite) checkLogin() {
 	h.check(apiCall{method: "GET", path: style, status: 200})
 	h.check(apiCall{method: "GET", path: "/assets/other.css", status: 404})
 	h.check(apiCall{method: "POST", path: "/oauth2/par", body: authorizeForm().Encode(), auth: basic, status: 201})
-	h.check(apiCall{method: "POST", path: "/oauth2/par", body: authorizeForm("redirect_uri", "https://evil.example").Encode(), auth: basic, status: 400, code: "invalid_request"})
+	h.check(apiCall{
+		method: "POST", path: "/oauth2/par", body: authorizeForm("redirect_uri", "https://evil.example").Encode(),
+		auth: basic, status: 400, code: "invalid_request",
+	})
 	h.check(apiCall{method: "POST", path: "/oauth2/par", body: authorizeForm().Encode(), status: 401, code: "invalid_client"})
 }
 
@@ -80,7 +84,8 @@ func (b *cookieSession) hiddenField(r Response, name string) string {
 }
 
 func (h *openAPISuite) checkPasswordPages(b *cookieSession) {
-	user := h.checkAdmin("POST", "users", map[string]any{"username": "newcomer", "password": phrase, "must_change_password": true}, 201).Field("id")
+	user := h.checkAdmin("POST", "users",
+		map[string]any{"username": "newcomer", "password": phrase, "must_change_password": true}, 201).Field("id")
 	h.checkAdmin("POST", "users/nobody/reset-link", nil, 404)
 	link, err := url.Parse(h.checkAdmin("POST", "users/"+user+"/reset-link", nil, 201).Field("url"))
 	require.NoError(h.t, err)
@@ -96,7 +101,8 @@ func (h *openAPISuite) checkPasswordPages(b *cookieSession) {
 	h.checkAdmin("POST", "users/"+user+"/password", map[string]any{"password": phrase, "must_change_password": true}, 200)
 	other := h.newSession()
 	first := other.page("GET", authorizePath(), "", 200)
-	onward := other.page("POST", "/login", "flow="+other.hiddenField(first, "flow")+"&username=newcomer&password="+url.QueryEscape(phrase), 303)
+	onward := other.page("POST", "/login",
+		"flow="+other.hiddenField(first, "flow")+"&username=newcomer&password="+url.QueryEscape(phrase), 303)
 	form = other.page("GET", onward.Header.Get("Location"), "", 200)
 	other.page("POST", "/login/password", "flow=forged", 400)
 	other.page("POST", "/login/password", "flow="+other.hiddenField(form, "flow")+"&new=short&again=short", 200)

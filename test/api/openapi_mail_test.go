@@ -20,8 +20,10 @@ func (h *openAPISuite) checkMail() {
 	h.checkAdmin("GET", "mail?x=1", nil, 400)
 	h.checkAdmin("POST", "cluster/test-mail", map[string]any{"to": "a@example.com"}, 409)
 	h.checkAdmin("POST", "users/nobody/mail", map[string]any{"kind": "invitation"}, 404)
-	h.checkAdmin("PATCH", "tenants/default", map[string]any{"password_help_url": "mailto:help@example.com", "password_help_text": "Call us", "disable_forgot_password": true}, 200)
-	h.checkAdmin("PATCH", "tenants/default", map[string]any{"password_help_url": nil, "password_help_text": nil, "disable_forgot_password": nil}, 200)
+	h.checkAdmin("PATCH", "tenants/default",
+		map[string]any{"password_help_url": "mailto:help@example.com", "password_help_text": "Call us", "disable_forgot_password": true}, 200)
+	h.checkAdmin("PATCH", "tenants/default",
+		map[string]any{"password_help_url": nil, "password_help_text": nil, "disable_forgot_password": nil}, 200)
 
 	h.t.Run("with a mail server", func(t *testing.T) {
 		t.Cleanup(func() {

@@ -11,7 +11,8 @@ import (
 
 func (h *openAPISuite) checkTenants() {
 	made := h.checkAdmin("POST", "tenants", map[string]any{
-		"id": "globex", "hosts": []string{"login.globex.example"}, "branding": map[string]any{"accent": "#0a7d32"}, "settings": map[string]any{"access_token_lifetime": "10m"},
+		"id": "globex", "hosts": []string{"login.globex.example"}, "branding": map[string]any{"accent": "#0a7d32"},
+		"settings": map[string]any{"access_token_lifetime": "10m"},
 	}, 201)
 	h.checkAdmin("PATCH", "tenants/default", map[string]any{"branding": map[string]any{"accent": "#0a7d32"}}, 200)
 	assert.Contains(h.t, h.check(apiCall{method: "GET", path: "/branding.css", status: 200}).Body, "#0a7d32")

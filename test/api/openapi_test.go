@@ -34,7 +34,9 @@ import (
 func TestOpenAPI(t *testing.T) {
 	testsuite.JoinInPart(t, "mail")
 	t.Parallel()
-	for _, media := range []string{"text/html", "text/css", "text/event-stream", "text/javascript", "application/x-ndjson", "application/samlmetadata+xml"} {
+	for _, media := range []string{
+		"text/html", "text/css", "text/event-stream", "text/javascript", "application/x-ndjson", "application/samlmetadata+xml",
+	} {
 		openapi3filter.RegisterBodyDecoder(media, openapi3filter.PlainBodyDecoder)
 	}
 	doc := loadDocument(t)
@@ -190,7 +192,8 @@ func (h *openAPISuite) check(a apiCall) Response {
 	if r.Status != a.status || a.code != "" && code != a.code {
 		h.t.Fatalf("%s %s: %d %s, want %d %s", a.method, a.path, r.Status, r.Body, a.status, a.code)
 	}
-	if people := strings.HasPrefix(a.path, "/admin/") || strings.Contains(a.path, "portal/"); people && a.status >= 400 && r.Field("detail") != "" && r.Header.Get("Content-Language") != "de" {
+	if people := strings.HasPrefix(a.path, "/admin/") ||
+		strings.Contains(a.path, "portal/"); people && a.status >= 400 && r.Field("detail") != "" && r.Header.Get("Content-Language") != "de" {
 		report := h.t.Logf
 		if os.Getenv("KEYRAFT_RELEASE") != "" { // a missing translation fails only "make release-check"
 			report = h.t.Errorf
@@ -234,7 +237,9 @@ func shortenError(err error) string {
 // checkAdmin calls check for an admin API path with the admin token.
 func (h *openAPISuite) checkAdmin(method, path string, body any, status int, header ...string) Response {
 	h.t.Helper()
-	return h.check(apiCall{method: method, path: "/admin/v1/" + path, body: body, header: header, auth: "Bearer " + h.node.AdminToken(), status: status})
+	return h.check(apiCall{
+		method: method, path: "/admin/v1/" + path, body: body, header: header, auth: "Bearer " + h.node.AdminToken(), status: status,
+	})
 }
 
 // requireScheme returns an error unless the request uses the required authentication scheme.
@@ -250,7 +255,8 @@ func requireScheme(_ context.Context, in *openapi3filter.AuthenticationInput) er
 func (h *openAPISuite) checkWithoutCredentials() {
 	for path, item := range h.doc.Paths.Map() {
 		for method, op := range item.Operations() {
-			if op.Security == nil || slices.ContainsFunc(*op.Security, func(r openapi3.SecurityRequirement) bool { return len(r) == 0 }) || len(*op.Security) == 0 {
+			if op.Security == nil || slices.ContainsFunc(*op.Security, func(r openapi3.SecurityRequirement) bool { return len(r) == 0 }) ||
+				len(*op.Security) == 0 {
 				continue
 			}
 			path = strings.NewReplacer("{id}", "x", "{client_id}", "x", "{token}", "x", "{key}", "x", "{secret}", "x").Replace(path)
@@ -302,7 +308,9 @@ func (h *openAPISuite) checkOAuth() {
 }
 
 func (h *openAPISuite) checkClients() {
-	made := h.checkAdmin("POST", "clients", map[string]any{"client_id": "orders", "client_name": "Orders", "scope": "read write", "resources": []string{"https://api.example"}}, 201)
+	made := h.checkAdmin("POST", "clients", map[string]any{
+		"client_id": "orders", "client_name": "Orders", "scope": "read write", "resources": []string{"https://api.example"},
+	}, 201)
 	assert.NotEmpty(h.t, made.Field("client_secret"), "no secret in %s", made.Body)
 	h.checkAdmin("POST", "clients", map[string]any{"client_id": "orders"}, 409)
 	h.checkAdmin("POST", "clients", map[string]any{"client_id": "b", "grant_types": []string{"telepathy"}}, 400)
@@ -350,16 +358,22 @@ func (h *openAPISuite) checkDynamicRegistration() {
 	h.checkAdmin("PUT", "registration-policy", map[string]any{"scopes": []string{"orders read"}}, 400)
 	keys := json.RawMessage(testproof.New(h.t).JWKS(h.t, "k"))
 	for name, issuers := range map[string][]map[string]any{
-		"no keys": {{"issuer": "https://d.example"}}, "both": {{"issuer": "https://d.example", "jwks": keys, "jwks_uri": "https://d.example/jwks"}},
-		"no issuer": {{"issuer": "", "jwks": keys}}, "twice": {{"issuer": "x", "jwks": keys}, {"issuer": "x", "jwks": keys}}, "HMAC": {{"issuer": "x", "jwks": keys, "alg": "HS256"}},
-		"a secret": {{"issuer": "x", "jwks": map[string]any{"keys": []any{map[string]any{"kty": "oct", "k": "AA"}}}}}, "SSR-01": {{"issuer": "x", "jwks_uri": "https://169.254.169.254/"}},
+		"no keys":   {{"issuer": "https://d.example"}},
+		"both":      {{"issuer": "https://d.example", "jwks": keys, "jwks_uri": "https://d.example/jwks"}},
+		"no issuer": {{"issuer": "", "jwks": keys}}, "twice": {{"issuer": "x", "jwks": keys},
+			{"issuer": "x", "jwks": keys}}, "HMAC": {{"issuer": "x", "jwks": keys, "alg": "HS256"}},
+		"a secret": {{"issuer": "x", "jwks": map[string]any{"keys": []any{map[string]any{"kty": "oct", "k": "AA"}}}}},
+		"SSR-01":   {{"issuer": "x", "jwks_uri": "https://169.254.169.254/"}},
 	} {
 		got := h.checkAdmin("PUT", "registration-policy", map[string]any{"statement_issuers": issuers}, 400)
 		assert.Equal(h.t, "statement_issuers", got.Field("field"), "%s: %s", name, got.Body)
 	}
 	h.checkAdmin("PUT", "registration-policy", map[string]any{"unused_lifetime": "yesterday"}, 400)
-	h.checkAdmin("PUT", "registration-policy", map[string]any{"grant_types": []string{"client_credentials"}, "scopes": []string{"orders"}, "unused_lifetime": "240h", "max_per_address": 1000,
-		"statement_issuers": []map[string]any{{"issuer": "https://d.example", "jwks": keys, "alg": "ES256", "software_ids": []string{"s1"}}}}, 200)
+	h.checkAdmin("PUT", "registration-policy", map[string]any{"grant_types": []string{"client_credentials"},
+		"scopes": []string{"orders"}, "unused_lifetime": "240h", "max_per_address": 1000,
+		"statement_issuers": []map[string]any{
+			{"issuer": "https://d.example", "jwks": keys, "alg": "ES256", "software_ids": []string{"s1"}},
+		}}, 200)
 	got := h.checkAdmin("GET", "registration-policy", nil, 200)
 	assert.Equal(h.t, 864000.0, got.JSON["unused_lifetime"], got.Body)
 	assert.Equal(h.t, 1000.0, got.JSON["max_per_address"])
@@ -375,7 +389,8 @@ func (h *openAPISuite) checkDynamicRegistration() {
 	register("GET", path, token, nil, 200)
 	register("GET", path, "krr_x", nil, 401)
 	register("PUT", path, token, map[string]any{"client_name": "Own"}, 400)
-	token = register("PUT", path, token, map[string]any{"client_id": client.Field("client_id"), "client_name": "Own 2"}, 200).Field("registration_access_token")
+	token = register("PUT", path, token, map[string]any{"client_id": client.Field("client_id"), "client_name": "Own 2"},
+		200).Field("registration_access_token")
 	register("DELETE", path, token, nil, 204)
 	register("DELETE", path, token, nil, 401)
 	h.checkWSO2Protocol()
@@ -384,7 +399,10 @@ func (h *openAPISuite) checkDynamicRegistration() {
 }
 
 func (h *openAPISuite) checkRevocations() {
-	token := h.check(apiCall{method: "POST", path: "/oauth2/token", body: "grant_type=client_credentials", auth: BasicAuth(h.node.ready["client_id"], h.node.ready["client_secret"]), status: 200}).Field("access_token")
+	token := h.check(apiCall{
+		method: "POST", path: "/oauth2/token", body: "grant_type=client_credentials",
+		auth: BasicAuth(h.node.ready["client_id"], h.node.ready["client_secret"]), status: 200,
+	}).Field("access_token")
 	a := h.checkAdmin("POST", "explain", map[string]any{"token": token}, 200)
 	assert.Equal(h.t, true, a.JSON["accepted"], "explain of a fresh token: %s", a.Body)
 	h.checkAdmin("POST", "revocations", map[string]any{"token": token}, 200)
@@ -446,11 +464,18 @@ func (h *openAPISuite) checkRegistry() {
 	h.checkAdmin("DELETE", "scopes/used", nil, 204)
 	h.checkAdmin("DELETE", "roles/clerk?force=perhaps", nil, 400)
 	h.checkAdmin("DELETE", "roles/clerk?force=true", nil, 204)
-	h.checkAdmin("PATCH", "tenants/default", map[string]any{"refresh_idle_lifetime": "8h", "narrow_scopes": false, "scope_patterns": []string{"device_.*"}}, 200)
+	h.checkAdmin("PATCH", "tenants/default",
+		map[string]any{"refresh_idle_lifetime": "8h", "narrow_scopes": false, "scope_patterns": []string{"device_.*"}}, 200)
 	h.checkAdmin("PATCH", "tenants/default", map[string]any{"scope_patterns": []string{"("}}, 400)
-	h.checkAdmin("PATCH", "tenants/default", map[string]any{"password_min_length": 10, "password_max_length": 100, "password_refused": []string{"Keyraft2026!"}, "lockout_failures": 10, "lockout_window": "15m", "lockout_time": 900}, 200)
+	h.checkAdmin("PATCH", "tenants/default", map[string]any{
+		"password_min_length": 10, "password_max_length": 100, "password_refused": []string{"Keyraft2026!"},
+		"lockout_failures": 10, "lockout_window": "15m", "lockout_time": 900,
+	}, 200)
 	h.checkAdmin("PATCH", "tenants/default", map[string]any{"password_min_length": 7}, 400)
-	h.checkAdmin("PATCH", "tenants/default", map[string]any{"password_min_length": nil, "password_max_length": nil, "password_refused": nil, "lockout_failures": nil, "lockout_window": nil, "lockout_time": nil}, 200)
+	h.checkAdmin("PATCH", "tenants/default", map[string]any{
+		"password_min_length": nil, "password_max_length": nil, "password_refused": nil, "lockout_failures": nil,
+		"lockout_window": nil, "lockout_time": nil,
+	}, 200)
 	h.checkAdmin("PATCH", "tenants/default", map[string]any{"refresh_idle_lifetime": nil, "scope_patterns": nil}, 200)
 }
 

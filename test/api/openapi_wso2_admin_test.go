@@ -20,12 +20,16 @@ func (h *openAPISuite) checkWSO2Admin() {
 	const dcr, scopes, claims, managers = "/keymanager-operations/dcr/register", "/api/identity/oauth2/v1.0/scopes", "/keymanager-operations/user-info/claims", "/api/am/admin/v4/key-managers"
 	const id, secret = "provided_client_id0001", "provided_client_secret0001"
 	made := call("POST", dcr, map[string]any{
-		"client_name": "admin_1b2c_PRODUCTION", "application_display_name": "Shop", "ext_param_client_id": id, "ext_param_client_secret": secret, "grant_types": []string{"client_credentials", "device_code"},
-		"redirect_uris": []string{""}, "ext_application_owner": "admin", "application_scopes": []string{"read"}, "token_type_extension": "JWT", "ext_application_token_lifetime": 900, "ext_param_sp_template": "x",
+		"client_name": "admin_1b2c_PRODUCTION", "application_display_name": "Shop", "ext_param_client_id": id,
+		"ext_param_client_secret": secret, "grant_types": []string{"client_credentials", "device_code"},
+		"redirect_uris": []string{""}, "ext_application_owner": "admin", "application_scopes": []string{"read"},
+		"token_type_extension": "JWT", "ext_application_token_lifetime": 900, "ext_param_sp_template": "x",
 	}, 201)
 	assert.Equal(h.t, id, made.Field("client_id"), "an imported client: %s", made.Body)
 	assert.Equal(h.t, secret, made.Field("client_secret"), "an imported client")
-	token := h.check(apiCall{method: "POST", path: "/oauth2/token", body: "grant_type=client_credentials", auth: BasicAuth(id, secret), status: 200})
+	token := h.check(apiCall{
+		method: "POST", path: "/oauth2/token", body: "grant_type=client_credentials", auth: BasicAuth(id, secret), status: 200,
+	})
 	assert.Equal(h.t, 900.0, token.JSON["expires_in"])
 	call("POST", dcr, map[string]any{"client_name": "again", "ext_param_client_id": id}, 409)
 	call("POST", dcr, map[string]any{"client_name": "short", "ext_param_client_secret": "secret"}, 400)
@@ -36,7 +40,9 @@ func (h *openAPISuite) checkWSO2Admin() {
 	assert.Equal(h.t, "Shop", got.Field("application_display_name"), "the client")
 	call("GET", dcr+"/cHJvdmlkZWRfY2xpZW50X2lkMDAwMQ==", nil, 200) // as later versions send it
 	call("GET", dcr+"/none", nil, 404)
-	call("PUT", one, map[string]any{"client_name": "admin_1b2c_PRODUCTION", "client_id": secret, "grant_types": []string{"client_credentials"}}, 200)
+	call("PUT", one, map[string]any{
+		"client_name": "admin_1b2c_PRODUCTION", "client_id": secret, "grant_types": []string{"client_credentials"},
+	}, 200)
 	call("PUT", one, map[string]any{"client_name": "x", "grant_types": []string{"telepathy"}}, 400)
 	call("POST", one+"/change-owner?applicationOwner=kim", nil, 200)
 	call("POST", dcr+"/none/change-owner?applicationOwner=kim", nil, 404)
@@ -63,20 +69,28 @@ func (h *openAPISuite) checkWSO2Admin() {
 	made = h.checkAdmin("GET", "roles?search=half-made", nil, 200)
 	assert.NotContains(h.t, made.Body, "half-made", "a refused scope has left a role")
 
-	h.checkAdmin("POST", "users", map[string]any{"username": "maria", "email": "maria@example.com", "email_verified": true, "claims": map[string]any{"floor": 3}}, 201)
+	h.checkAdmin("POST", "users",
+		map[string]any{"username": "maria", "email": "maria@example.com", "email_verified": true, "claims": map[string]any{"floor": 3}}, 201)
 	got = call("GET", claims+"?username=maria@carbon.super", nil, 200)
 	assert.Contains(h.t, got.Body, `{"uri":"http://wso2.org/claims/emailaddress","value":"maria@example.com"}`, "her claims")
 	call("GET", claims+"?username=nobody", nil, 404)
-	got = call("POST", claims+"/generate", map[string]any{"username": "PRIMARY/maria", "dialect": "http://wso2.org/oidc/claim", "accessToken": "x"}, 200)
+	got = call("POST", claims+"/generate",
+		map[string]any{"username": "PRIMARY/maria", "dialect": "http://wso2.org/oidc/claim", "accessToken": "x"}, 200)
 	assert.Contains(h.t, got.Body, `{"uri":"floor","value":"3"}`, "her claims of OpenID Connect")
 	call("POST", claims+"/generate", map[string]any{"username": ""}, 400)
 
 	corp := map[string]any{
-		"name": "wso2-corp", "displayName": "Corp", "type": "KeyCloak", "issuer": "https://wso2-corp.example/realms/shop", "consumerKeyClaim": "azp", "scopesClaim": "scope", "enabled": true, "tokenType": "DIRECT",
-		"endpoints":       []map[string]string{{"name": "token_endpoint", "value": "https://wso2-corp.example/realms/shop/protocol/openid-connect/token"}, {"name": "client_registration_endpoint", "value": "https://wso2-corp.example/realms/shop/clients-registrations/openid-connect"}},
-		"certificates":    map[string]string{"type": "JWKS", "value": "https://wso2-corp.example/jwks"},
-		"tokenValidation": []map[string]any{{"id": 1, "enable": true, "type": "REFERENCE", "value": "wso2corp_[0-9a-f]{32}"}}, "additionalProperties": map[string]any{"client_id": "us", "client_secret": "a secret of theirs"},
-		"permissions": map[string]any{"permissionType": "DENY", "roles": []string{"guest"}},
+		"name": "wso2-corp", "displayName": "Corp", "type": "KeyCloak", "issuer": "https://wso2-corp.example/realms/shop",
+		"consumerKeyClaim": "azp", "scopesClaim": "scope", "enabled": true, "tokenType": "DIRECT",
+		"endpoints": []map[string]string{
+			{"name": "token_endpoint", "value": "https://wso2-corp.example/realms/shop/protocol/openid-connect/token"}, {
+				"name": "client_registration_endpoint", "value": "https://wso2-corp.example/realms/shop/clients-registrations/openid-connect",
+			},
+		},
+		"certificates":         map[string]string{"type": "JWKS", "value": "https://wso2-corp.example/jwks"},
+		"tokenValidation":      []map[string]any{{"id": 1, "enable": true, "type": "REFERENCE", "value": "wso2corp_[0-9a-f]{32}"}},
+		"additionalProperties": map[string]any{"client_id": "us", "client_secret": "a secret of theirs"},
+		"permissions":          map[string]any{"permissionType": "DENY", "roles": []string{"guest"}},
 	}
 	shown := call("POST", managers, corp, 201)
 	assert.Equal(h.t, "KeyCloak", shown.Field("type"), "the key manager")
@@ -98,7 +112,10 @@ func (h *openAPISuite) checkWSO2Admin() {
 			require.NoError(h.t, w.WriteField(name, value))
 		}
 		_ = w.Close() // into memory
-		h.check(apiCall{method: "POST", path: managers + "/discover", body: body.Bytes(), header: []string{"Content-Type", w.FormDataContentType()}, auth: BasicAuth("admin", h.node.AdminToken()), status: status})
+		h.check(apiCall{
+			method: "POST", path: managers + "/discover", body: body.Bytes(),
+			header: []string{"Content-Type", w.FormDataContentType()}, auth: BasicAuth("admin", h.node.AdminToken()), status: status,
+		})
 	}
 	form(h.node.URL, 200)
 	form("", 400)
@@ -113,8 +130,12 @@ func TestOurselvesAsAnIdentityServerOfWSO2(t *testing.T) {
 	token := text(root.expectJSON(201, "POST", "/admin/v1/tenants/acme/admin-tokens", nil), "token")
 	at := root.base + "/t/acme"
 	root.expectJSON(201, "POST", "/admin/v1/key-managers", map[string]any{
-		"name": "wso2", "type": "wso2is", "issuer": "https://elsewhere.example", "certificates": map[string]string{"kind": "jwks", "value": at + "/oauth2/jwks"},
-		"endpoints":  map[string]string{"token": at + "/oauth2/token", "introspect": at + "/oauth2/introspect", "revoke": at + "/oauth2/revoke", "register": at + "/keymanager-operations/dcr/register"},
+		"name": "wso2", "type": "wso2is", "issuer": "https://elsewhere.example",
+		"certificates": map[string]string{"kind": "jwks", "value": at + "/oauth2/jwks"},
+		"endpoints": map[string]string{
+			"token": at + "/oauth2/token", "introspect": at + "/oauth2/introspect", "revoke": at + "/oauth2/revoke",
+			"register": at + "/keymanager-operations/dcr/register",
+		},
 		"connection": map[string]any{"Username": "admin", "Password": token, "enable_application_scopes": "true"},
 	})
 	app := root.createApp("Shop")

@@ -10,7 +10,9 @@ import (
 func (h *openAPISuite) checkWSO2Applications() {
 	dev := func(method, path string, body any, status int) Response {
 		h.t.Helper()
-		return h.check(apiCall{method: method, path: "/api/am/devportal/v3/applications" + path, body: body, auth: "Bearer " + h.node.AdminToken(), status: status})
+		return h.check(apiCall{
+			method: method, path: "/api/am/devportal/v3/applications" + path, body: body, auth: "Bearer " + h.node.AdminToken(), status: status,
+		})
 	}
 	h.checkAdmin("PATCH", "tenants/default", map[string]any{"wso2_compatibility": true}, 200)
 	made := dev("POST", "", map[string]any{"name": "Pizza", "throttlingPolicy": "Unlimited", "tokenType": "JWT", "subscriptionCount": 0}, 201)
@@ -23,8 +25,9 @@ func (h *openAPISuite) checkWSO2Applications() {
 	dev("PUT", at, made.JSON, 200)
 	dev("PUT", at, map[string]any{"name": ""}, 400)
 
-	ask := map[string]any{"keyType": "PRODUCTION", "keyManager": "Resident Key Manager", "grantTypesToBeSupported": []string{"client_credentials", "authorization_code"},
-		"callbackUrl": "regexp=(https://a.example/cb|https://b.example/cb)", "validityTime": "3600", "scopes": []string{"read"},
+	ask := map[string]any{"keyType": "PRODUCTION", "keyManager": "Resident Key Manager",
+		"grantTypesToBeSupported": []string{"client_credentials", "authorization_code"},
+		"callbackUrl":             "regexp=(https://a.example/cb|https://b.example/cb)", "validityTime": "3600", "scopes": []string{"read"},
 		"additionalProperties": map[string]any{"application_access_token_expiry_time": "N/A", "pkceMandatory": "false"}}
 	key := dev("POST", at+"/generate-keys", ask, 200)
 	assert.Equal(h.t, "APPROVED", key.Field("keyState"), "a key: %s", key.Body)
@@ -40,12 +43,14 @@ func (h *openAPISuite) checkWSO2Applications() {
 	dev("GET", at+"/oauth-keys/none", nil, 404)
 	dev("PUT", one, shown.JSON, 200) // as a generated client sends it back
 	dev("PUT", one, map[string]any{"supportedGrantTypes": []string{"authorization_code"}}, 400)
-	token := dev("POST", one+"/generate-token", map[string]any{"consumerSecret": "x", "validityPeriod": 3600, "scopes": []string{"read"}, "revokeToken": nil}, 200)
+	token := dev("POST", one+"/generate-token",
+		map[string]any{"consumerSecret": "x", "validityPeriod": 3600, "scopes": []string{"read"}, "revokeToken": nil}, 200)
 	assert.NotEmpty(h.t, jwtClaims(h.t, token.JSON["accessToken"]), "a token: %s", token.Body)
 	dev("POST", one+"/generate-token", map[string]any{"grantType": "TOKEN_EXCHANGE"}, 400)
 	dev("POST", one+"/regenerate-secret", nil, 200)
 	dev("POST", at+"/oauth-keys/none/regenerate-secret", nil, 404)
-	second := dev("POST", one+"/generate-secret", map[string]any{"additionalProperties": map[string]any{"description": "next", "expiresIn": 86400}}, 201)
+	second := dev("POST", one+"/generate-secret",
+		map[string]any{"additionalProperties": map[string]any{"description": "next", "expiresIn": 86400}}, 201)
 	dev("POST", one+"/generate-secret", map[string]any{}, 409)
 	var list struct {
 		List []struct {
@@ -62,14 +67,18 @@ func (h *openAPISuite) checkWSO2Applications() {
 	dev("POST", one+"/clean-up", nil, 409)
 
 	own := h.checkAdmin("POST", "clients", map[string]any{"client_name": "there before"}, 201)
-	dev("POST", at+"/map-keys", map[string]any{"keyType": "SANDBOX", "consumerKey": own.Field("client_id"), "consumerSecret": own.Field("client_secret")}, 200)
+	dev("POST", at+"/map-keys", map[string]any{
+		"keyType": "SANDBOX", "consumerKey": own.Field("client_id"), "consumerSecret": own.Field("client_secret"),
+	}, 200)
 	dev("POST", at+"/map-keys", map[string]any{"keyType": "SANDBOX"}, 400)
 	dev("DELETE", one, nil, 204)
 	dev("DELETE", one, nil, 404)
 
-	h.checkAdmin("POST", "key-managers", map[string]any{"name": "away", "type": "oidc", "issuer": "http://127.0.0.1:2", "endpoints": map[string]any{
-		"token": "http://127.0.0.1:2/token", "register": "http://127.0.0.1:2/register", "jwks": "http://127.0.0.1:2/jwks"}}, 201)
-	failed := dev("POST", at+"/generate-keys", map[string]any{"keyType": "SANDBOX", "keyManager": "away", "grantTypesToBeSupported": []string{"client_credentials"}}, 502)
+	h.checkAdmin("POST", "key-managers",
+		map[string]any{"name": "away", "type": "oidc", "issuer": "http://127.0.0.1:2", "endpoints": map[string]any{
+			"token": "http://127.0.0.1:2/token", "register": "http://127.0.0.1:2/register", "jwks": "http://127.0.0.1:2/jwks"}}, 201)
+	failed := dev("POST", at+"/generate-keys",
+		map[string]any{"keyType": "SANDBOX", "keyManager": "away", "grantTypesToBeSupported": []string{"client_credentials"}}, 502)
 	assert.Equal(h.t, 902004.0, failed.JSON["code"], "a key manager that is down: %s", failed.Body)
 	keys := dev("GET", at, nil, 200).JSON["keys"].([]any)
 	for _, k := range keys {

@@ -9,7 +9,9 @@ func (h *openAPISuite) checkWSO2Protocol() {
 	const old, dcr = "/client-registration/v0.17/register", "/api/identity/oauth2/dcr/v1.1/register"
 	oauth := func(path, body string, status int) Response {
 		h.t.Helper()
-		return h.check(apiCall{method: "POST", path: path, body: body, auth: BasicAuth(h.node.ready["client_id"], h.node.ready["client_secret"]), status: status})
+		return h.check(apiCall{
+			method: "POST", path: path, body: body, auth: BasicAuth(h.node.ready["client_id"], h.node.ready["client_secret"]), status: status,
+		})
 	}
 	send("POST", old, token, map[string]any{"clientName": "rest_api", "grantType": "client_credentials"}, 404)
 	oauth("/token", "grant_type=client_credentials", 404)
@@ -17,10 +19,14 @@ func (h *openAPISuite) checkWSO2Protocol() {
 	h.checkAdmin("PATCH", "tenants/default", map[string]any{"wso2_compatibility": true}, 200)
 	oauth("/revoke", "token="+oauth("/token", "grant_type=client_credentials", 200).Field("access_token"), 200)
 	oauth("/revoke", "", 400)
-	send("POST", old, token, map[string]any{"clientName": "rest_api", "owner": "admin", "grantType": "client_credentials", "saasApp": true}, 201)
+	send("POST", old, token, map[string]any{
+		"clientName": "rest_api", "owner": "admin", "grantType": "client_credentials", "saasApp": true,
+	}, 201)
 	send("POST", old, token, map[string]any{"clientName": 7}, 400)
 	send("POST", old, "admin", map[string]any{"clientName": "rest_api"}, 401)
-	made := send("POST", dcr, token, map[string]any{"redirect_uris": []string{""}, "client_name": "application_1", "grant_types": []string{"client_credentials"}, "ext_pkce_mandatory": true}, 201)
+	made := send("POST", dcr, token, map[string]any{
+		"redirect_uris": []string{""}, "client_name": "application_1", "grant_types": []string{"client_credentials"}, "ext_pkce_mandatory": true,
+	}, 201)
 	send("POST", dcr, token, map[string]any{"client_name": "application_1", "ext_param_client_id": "provided_client_id0001"}, 400)
 	own, id := made.Field("registration_access_token"), "/"+made.Field("client_id")
 	send("GET", dcr+id, own, nil, 200)

@@ -35,12 +35,15 @@ func TestAPassEndsWithItsLogin(t *testing.T) {
 func TestAnAdministratorGivesASubjectToItsIssuer(t *testing.T) {
 	t.Parallel()
 	s, key := newFakeProvider(t, nil).fixture, testproof.New(t)
-	s.create("clients", object{"client_id": "jobs", "token_endpoint_auth_method": "workload_jwt", "grant_types": assertionForm("")["grant_type"]})
+	s.create("clients", object{
+		"client_id": "jobs", "token_endpoint_auth_method": "workload_jwt", "grant_types": assertionForm("")["grant_type"],
+	})
 	for _, issuer := range []string{"urn:wrong", "urn:right"} {
 		s.create("trusted-issuers", object{"issuer": issuer, "jwks": json.RawMessage(key.JWKS(t, "k1")), "client_id": "jobs"})
 	}
 	tokenOf := func(issuer string) string {
-		jwt := key.Sign(t, object{"alg": "ES256", "kid": "k1"}, object{"iss": issuer, "sub": "pod", "aud": s.issuer, "exp": time.Now().Unix() + 3000})
+		jwt := key.Sign(t, object{"alg": "ES256", "kid": "k1"},
+			object{"iss": issuer, "sub": "pod", "aud": s.issuer, "exp": time.Now().Unix() + 3000})
 		return s.As("").Await(200, "POST", "/oauth2/token", assertionForm(jwt)).Field("access_token")
 	}
 	expectSub := func(token, want string) { // an inactive token has none

@@ -38,7 +38,9 @@ func TestEveryPageOfTheServer(t *testing.T) {
 				name := fmt.Sprintf("%s at %s %s%s", who, r.Method, r.Path, bad)
 				p := b.Open(t, r.Path+bad)
 				if r.Method == http.MethodPost {
-					p = b.SubmitForm(t, &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{{Action: r.Path, Method: "post", Values: url.Values{"x": {"y"}}}}})
+					p = b.SubmitForm(t, &testbrowser.Page{
+						URL: p.URL, Forms: []testbrowser.Form{{Action: r.Path, Method: "post", Values: url.Values{"x": {"y"}}}},
+					})
 				}
 				policy := p.Header.Get("Content-Security-Policy")
 				for _, want := range []string{"default-src 'none'", "script-src 'self'", "frame-ancestors 'none'", "base-uri 'none'"} {
@@ -65,8 +67,10 @@ func TestEveryPageOfTheServer(t *testing.T) {
 // openRedirectTargets returns external URLs in the spellings that open redirect attacks use.
 func openRedirectTargets() []string {
 	return []string{
-		"//evil.example", `/\evil.example`, `\\evil.example`, "/%09/evil.example", "https:evil.example", "https://evil.example", "http:///evil.example", "/.evil.example",
-		"javascript:alert(1)", "/\r\nLocation: https://evil.example", "%2f%2fevil.example", "///evil.example", "/account/../../evil.example", "data:text/html,x", "//evil.example/%2e%2e",
+		"//evil.example", `/\evil.example`, `\\evil.example`, "/%09/evil.example", "https:evil.example",
+		"https://evil.example", "http:///evil.example", "/.evil.example",
+		"javascript:alert(1)", "/\r\nLocation: https://evil.example", "%2f%2fevil.example", "///evil.example",
+		"/account/../../evil.example", "data:text/html,x", "//evil.example/%2e%2e",
 	}
 }
 
@@ -75,12 +79,14 @@ func openRedirectTargets() []string {
 func TestNoPageLeadsElsewhere(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
-	names := []string{"return_to", "returnTo", "next", "continue", "url", "redirect", "redirect_to", "target", "page", "flow", "back", "id", "token", "done", "user_code",
+	names := []string{"return_to", "returnTo", "next", "continue", "url", "redirect", "redirect_to",
+		"target", "page", "flow", "back", "id", "token", "done", "user_code",
 		"sessions_after", "consents_after", "post_logout_redirect_uri", "redirect_uri", "target_link_uri"}
 	ours := func(p *testbrowser.Page, name string) {
 		t.Helper()
 		to := p.Header.Get("Location")
-		if p.ExternalURL != nil || strings.Contains(to, `\`) || to != "" && !(strings.HasPrefix(to, "/") && !strings.HasPrefix(to, "//") || strings.HasPrefix(to, s.issuer+"/")) {
+		if p.ExternalURL != nil || strings.Contains(to, `\`) ||
+			to != "" && !(strings.HasPrefix(to, "/") && !strings.HasPrefix(to, "//") || strings.HasPrefix(to, s.issuer+"/")) {
 			t.Errorf("%s leads to %q", name, to)
 		}
 		for _, f := range p.Forms {
@@ -110,7 +116,9 @@ func TestNoPageLeadsElsewhere(t *testing.T) {
 		}
 	}
 	// A path that begins like another host's address, and a login at a page of ours.
-	for _, path := range []string{"//evil.example/account", "/t//evil.example/account", "/t/..%2f..%2fevil.example/account", "/t/%2f%2fevil.example/oauth2/logout"} {
+	for _, path := range []string{
+		"//evil.example/account", "/t//evil.example/account", "/t/..%2f..%2fevil.example/account", "/t/%2f%2fevil.example/oauth2/logout",
+	} {
 		ours(stranger.Open(t, path), path)
 	}
 	b := s.newBrowser()

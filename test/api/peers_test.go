@@ -21,9 +21,10 @@ func (h *openAPISuite) checkPeers() {
 	require.NoError(h.t, os.WriteFile(secretFile, []byte(joinSecret), 0o600))
 	require.NoError(h.t, os.WriteFile(keyFile, []byte(key.Encode()), 0o600))
 	atPeer := *h
-	atPeer.node = StartWith(h.t, map[string]string{"dev": "true", "join-secret-file": secretFile, "seal-key-file": keyFile}, func(c *server.Config) {
-		c.Peers = []string{"127.0.0.1:1"}
-	})
+	atPeer.node = StartWith(h.t, map[string]string{"dev": "true", "join-secret-file": secretFile, "seal-key-file": keyFile},
+		func(c *server.Config) {
+			c.Peers = []string{"127.0.0.1:1"}
+		})
 	sealing, err := seal.NewKeyring(key)
 	require.NoError(h.t, err)
 	keys, err := peerproof.NewKeys(sealing, joinSecret)

@@ -155,8 +155,13 @@ func (w *permissionEnv) populateTenant(id string) *permissionTenant {
 	add := func(p *principal) { at.principals[p.name] = p }
 	add(&principal{name: "operator", bearer: w.node.AdminToken()})
 	add(&principal{name: "nobody"})
-	add(&principal{name: "admin-key", tenant: id, bearer: w.mustSend("POST", "/admin/v1/tenants/"+id+"/admin-tokens", `{"name":"ci"}`)["token"].(string)})
-	add(&principal{name: "gateway", tenant: id, bearer: w.mustSend("POST", "/admin/v1/gateways", `{"name":"edge-`+id+`","tenants":["`+id+`"]}`)["credential"].(string)})
+	add(&principal{
+		name: "admin-key", tenant: id, bearer: w.mustSend("POST", "/admin/v1/tenants/"+id+"/admin-tokens", `{"name":"ci"}`)["token"].(string),
+	})
+	add(&principal{
+		name: "gateway", tenant: id, bearer: w.mustSend("POST", "/admin/v1/gateways",
+			`{"name":"edge-`+id+`","tenants":["`+id+`"]}`)["credential"].(string),
+	})
 
 	w.mustSend("POST", admin+"roles", `{"name":"publisher"}`)
 	w.mustSend("POST", admin+"roles", `{"name":"admin"}`)
@@ -170,13 +175,17 @@ func (w *permissionEnv) populateTenant(id string) *permissionTenant {
 	at.values["username"] = "user"
 
 	grants := `["client_credentials","authorization_code","urn:ietf:params:oauth:grant-type:device_code","urn:openid:params:grant-type:ciba"]`
-	secret := w.mustSend("POST", admin+"clients", `{"client_id":"shop","scope":"openid read","grant_types":`+grants+`,"response_types":["code"],"redirect_uris":["https://app.example/cb"],"backchannel_token_delivery_mode":"poll"}`)["client_secret"].(string)
+	secret := w.mustSend("POST", admin+"clients",
+		`{"client_id":"shop","scope":"openid read","grant_types":`+grants+`,"response_types":["code"],"redirect_uris":["https://app.example/cb"],"backchannel_token_delivery_mode":"poll"}`)["client_secret"].(string)
 	add(&principal{name: "client", tenant: id, client: "shop", basic: BasicAuth("shop", secret), bearer: w.tokenOfClient(id, "shop")})
 	at.values["client"] = "shop"
 
 	w.mustSend("PUT", admin+"registration-policy", `{"grant_types":["client_credentials"],"scopes":["read"],"max_per_address":1000}`)
 	self, token := w.registerSelf(at)
-	add(&principal{name: "self", tenant: id, client: self["client_id"].(string), basic: BasicAuth(self["client_id"].(string), self["client_secret"].(string)), bearer: token})
+	add(&principal{
+		name: "self", tenant: id, client: self["client_id"].(string), basic: BasicAuth(self["client_id"].(string),
+			self["client_secret"].(string)), bearer: token,
+	})
 	return at
 }
 
@@ -208,7 +217,9 @@ func (w *permissionEnv) createUser(tenant, name, role, scope string) *principal 
 	token := func(login int64) string {
 		return w.mint(&tokens.Claims{Tenant: tenant, Subject: id, ClientID: "console", Scope: scope, AuthTime: login, Grant: tokens.NewGrantID()})
 	}
-	return &principal{name: name, tenant: tenant, userID: id, bearer: token(now), staleBearer: token(now - 3600), cookie: w.createSession(tenant, id)}
+	return &principal{
+		name: name, tenant: tenant, userID: id, bearer: token(now), staleBearer: token(now - 3600), cookie: w.createSession(tenant, id),
+	}
 }
 
 func (w *permissionEnv) tokenOfClient(tenant, client string) string {
@@ -238,7 +249,9 @@ func (w *permissionEnv) createSession(tenant, user string) string {
 	row, err := view.User(tenant, user)
 	require.NoError(w.t, err)
 	now := time.Now().Unix()
-	session := &state.Session{Tenant: tenant, Id: tokens.NewGrantID(), User: user, Secret: hashes[0][:], AuthTime: now, Amr: []string{"pwd"}, ExpiresAt: now + 3600}
+	session := &state.Session{
+		Tenant: tenant, Id: tokens.NewGrantID(), User: user, Secret: hashes[0][:], AuthTime: now, Amr: []string{"pwd"}, ExpiresAt: now + 3600,
+	}
 	w.propose(&command.PutSession{Session: session, UserGeneration: row.GetGeneration()})
 	plain := []byte(toJSON(map[string]any{"t": tenant, "i": session.GetId(), "s": secret, "u": now}))
 	cookie, err := tokens.NewSealer(w.node.ClusterKeys, tokens.KeyCode).Seal(view, "session cookie", plain)
@@ -327,7 +340,8 @@ func (w *permissionEnv) createObject(at *permissionTenant, pattern, collection s
 	if !w.isTenanted("POST", pattern) {
 		below = ""
 	}
-	a := w.send("POST", below+collection, w.fillPlaceholders(w.rows[i].body, &permissionRequest{at: at, who: maker}), "Authorization", "Bearer "+maker.bearer)
+	a := w.send("POST", below+collection, w.fillPlaceholders(w.rows[i].body, &permissionRequest{at: at, who: maker}),
+		"Authorization", "Bearer "+maker.bearer)
 	made := map[string]any{}
 	if a.status >= 300 || json.Unmarshal([]byte(a.body), &made) != nil {
 		w.t.Fatalf("POST %s%s as %s: %d %s", below, collection, maker.name, a.status, a.body)

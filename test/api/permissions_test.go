@@ -31,7 +31,8 @@ func TestPermissions(t *testing.T) {
 	principals, _, rows := readPermissions(t)
 	w := newPermissionEnv(t, rows)
 	for _, r := range w.node.routes {
-		assert.True(t, slices.ContainsFunc(rows, func(p permission) bool { return p.method == r.Method && p.path == r.Path }), "%s has no row for %s %s.\nAdd one below the heading where it belongs: who may do it (yes, login, own or -), and after \" | \" a body that passes decoding.\nThen run: go test ./test/api -run TestPermissionsPage -update-permissions", permissionsFile, r.Method, r.Path)
+		assert.True(t, slices.ContainsFunc(rows, func(p permission) bool { return p.method == r.Method && p.path == r.Path }),
+			"%s has no row for %s %s.\nAdd one below the heading where it belongs: who may do it (yes, login, own or -), and after \" | \" a body that passes decoding.\nThen run: go test ./test/api -run TestPermissionsPage -update-permissions", permissionsFile, r.Method, r.Path)
 	}
 	acme, globex := w.populateTenant("acme"), w.populateTenant("globex")
 	operator := w.clusterOperator()

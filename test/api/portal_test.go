@@ -111,7 +111,8 @@ func TestPortalSignOutNamesTheUser(t *testing.T) {
 	require.Equal(t, 200, status, "%v", answer)
 	s.node.Events.Flush(t.Context())
 	log := s.Expect(200, "GET", "/admin/v1/audit/export?action=revoke", nil).Body
-	assert.True(t, hasRow(log, []string{`"actor":"user alice"`, `"address":"127.0.0.1"`, `"kind":"grant"`, `"target":"client keyraft-portal"`}), "no row names alice:\n%s", log)
+	assert.True(t, hasRow(log, []string{`"actor":"user alice"`, `"address":"127.0.0.1"`, `"kind":"grant"`, `"target":"client keyraft-portal"`}),
+		"no row names alice:\n%s", log)
 }
 
 // TestPortalLoginIsOfOneBrowser checks that another browser cannot complete a portal login, and that the
@@ -211,7 +212,10 @@ func TestPortalNamesNodesToOperators(t *testing.T) {
 		for _, download := range []struct {
 			site, mode string
 			status     int
-		}{{"same-origin", "navigate", 200}, {"cross-site", "navigate", 401}, {"same-site", "navigate", 401}, {"none", "navigate", 401}, {"", "navigate", 401}, {"same-origin", "no-cors", 401}} {
+		}{
+			{"same-origin", "navigate", 200}, {"cross-site", "navigate", 401}, {"same-site", "navigate", 401},
+			{"none", "navigate", 401}, {"", "navigate", 401}, {"same-origin", "no-cors", 401},
+		} {
 			header := []string{"X-Keyraft-Portal", "", "Sec-Fetch-Site", download.site, "Sec-Fetch-Mode", download.mode}
 			status, _ := sendAsPortal(t, b, "GET", "/admin/v1/cluster/snapshot", "", header...)
 			assert.Equal(t, download.status, status, "a download from %q by %s", download.site, download.mode)
@@ -241,14 +245,18 @@ func (h *openAPISuite) checkPortal() {
 	h.check(apiCall{method: "GET", path: "/portal/callback?code=x&state=y", status: 303})
 	h.check(apiCall{method: "GET", path: "/portal/callback?code=x&code=y", status: 400})
 	own := []string{"X-Keyraft-Portal", "1"}
-	for _, a := range []apiCall{{method: "GET", path: "/portal/session"}, {method: "POST", path: "/portal/session"}, {method: "POST", path: "/portal/session/end"}} {
+	for _, a := range []apiCall{
+		{method: "GET", path: "/portal/session"}, {method: "POST", path: "/portal/session"}, {method: "POST", path: "/portal/session/end"},
+	} {
 		a.status = 403
 		h.check(a)
 		a.status, a.header = 200, own
 		h.check(a)
 	}
 	h.check(apiCall{method: "POST", path: "/portal/session/token", body: map[string]any{"token": "wrong"}, header: own, status: 401})
-	got := h.check(apiCall{method: "POST", path: "/portal/session/token", body: map[string]any{"token": h.node.AdminToken()}, header: own, status: 200})
+	got := h.check(apiCall{
+		method: "POST", path: "/portal/session/token", body: map[string]any{"token": h.node.AdminToken()}, header: own, status: 200,
+	})
 	assert.Equal(h.t, true, got.JSON["operator"], "the session of an admin token: %s", got.Body)
 	assert.Equal(h.t, true, got.JSON["cluster"], "the session of an admin token")
 }
@@ -308,7 +316,8 @@ func TestOperatorsByAccount(t *testing.T) {
 		t.Helper()
 		for _, c := range []struct{ method, path, body string }{
 			{"GET", "/admin/v1/cluster/members", ""}, {"GET", "/admin/v1/admin-tokens", ""},
-			{"POST", "/admin/v1/cluster/join-tokens", `{}`}, {"POST", "/admin/v1/keys/rotate", `{}`}, {"PATCH", "/admin/v1/tenants/default", `{"allow_never_expires":false}`},
+			{"POST", "/admin/v1/cluster/join-tokens", `{}`}, {"POST", "/admin/v1/keys/rotate", `{}`}, {"PATCH",
+				"/admin/v1/tenants/default", `{"allow_never_expires":false}`},
 		} {
 			status, answer := sendAsPortal(t, b, c.method, c.path, c.body)
 			assert.Equal(t, want/100, status/100, "%s: %s %s answers %d %v", what, c.method, c.path, status, answer)
@@ -336,9 +345,13 @@ func TestOperatorsByAccount(t *testing.T) {
 	assert.Equal(t, "locks_you_out", answer["code"], "who would end their own right is not asked")
 	status, _ = sendAsPortal(t, b, "POST", "/admin/v1/tenants/default/suspend", "")
 	assert.Equal(t, 409, status, "an operator suspends the tenant of all operators unasked")
-	secret, _ := s.create("clients", map[string]any{"client_id": "robot", "grant_types": []string{"client_credentials"}, "scope": "keyraft:admin keyraft:cluster"})["client_secret"].(string)
-	robot := s.As("Basic "+base64.StdEncoding.EncodeToString([]byte("robot:"+secret))).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials").JSON
-	if status, answer := s.As("Bearer "+fmt.Sprint(robot["access_token"])).Send("GET", "/admin/v1/cluster/members", nil).statusAndBody(); status != 403 {
+	secret, _ := s.create("clients", map[string]any{
+		"client_id": "robot", "grant_types": []string{"client_credentials"}, "scope": "keyraft:admin keyraft:cluster",
+	})["client_secret"].(string)
+	robot := s.As("Basic "+base64.StdEncoding.EncodeToString([]byte("robot:"+secret))).Await(200, "POST",
+		"/oauth2/token", "grant_type=client_credentials").JSON
+	if status, answer := s.As("Bearer "+fmt.Sprint(robot["access_token"])).Send("GET", "/admin/v1/cluster/members",
+		nil).statusAndBody(); status != 403 {
 		t.Errorf("a program without a user operates the cluster: %d %s", status, answer)
 	}
 	_, pass := sendAsPortal(t, b, "POST", "/admin/v1/cluster/passes", "")

@@ -63,7 +63,8 @@ func (m *powerModel) seesActive(tenant, client string, t *powerToken) bool {
 }
 
 func (m *powerModel) canRead(tenant string, t *powerToken) bool {
-	return m.isActive(t) && t.tenant == tenant && t.user != "" && slices.Contains(t.scopes, "keyraft:admin") && m.userMay(tenant, t.user, "keyraft:admin")
+	return m.isActive(t) && t.tenant == tenant && t.user != "" && slices.Contains(t.scopes, "keyraft:admin") &&
+		m.userMay(tenant, t.user, "keyraft:admin")
 }
 
 // revokeMatching revokes the tokens for which ends is true, and those that were exchanged from them.

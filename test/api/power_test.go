@@ -132,7 +132,8 @@ func (w *powerEnv) createTenants() {
 		path := w.pathOf(tenant)
 		id := strings.TrimPrefix(path, "/t/")
 		w.mustSend("POST", "/admin/v1/tenants", `{"id":"`+id+`"}`, "")
-		w.secrets[tenant+" admin"] = w.mustSend("POST", "/admin/v1/tenants/"+id+"/admin-tokens", `{"name":"x"}`, "ADMIN_"+tenant+"=token").Field("token")
+		w.secrets[tenant+" admin"] = w.mustSend("POST", "/admin/v1/tenants/"+id+"/admin-tokens", `{"name":"x"}`,
+			"ADMIN_"+tenant+"=token").Field("token")
 		path += "/admin/v1/"
 		for _, role := range []string{"clerk", "admin"} {
 			w.mustSend("POST", path+"roles", `{"name":"`+role+`"}`, "")
@@ -174,7 +175,9 @@ func (w *powerEnv) signAssertion(user string) string {
 	w.t.Helper()
 	w.logins++
 	now := time.Now().Unix()
-	payload := []byte(toJSON(map[string]any{"iss": "https://login.example", "sub": user, "aud": "model", "iat": now, "exp": now + 80_000, "jti": fmt.Sprint(w.number, "-", w.logins)}))
+	payload := []byte(toJSON(map[string]any{
+		"iss": "https://login.example", "sub": user, "aud": "model", "iat": now, "exp": now + 80_000, "jti": fmt.Sprint(w.number, "-", w.logins),
+	}))
 	text := base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"EdDSA","kid":"k","typ":"JWT"}`)) + "." + base64.RawURLEncoding.EncodeToString(payload)
 	return text + "." + base64.RawURLEncoding.EncodeToString(ed25519.Sign(w.key, []byte(text)))
 }
@@ -212,7 +215,8 @@ func drawPowerStep(t *rapid.T) powerStep {
 	return powerStep{
 		kind: pick("kind", "client's token", "user's token", "user's token", "exchange", "exchange", "introspect", "introspect", "revoke", "read",
 			"switch a client", "switch a user", "switch a tenant", "role", "revoke all", "share", "see any", "rewrite"),
-		tenant: pick("tenant", powerTenants...), client: pick("client", powerClients...), user: pick("user", powerUsers...), scope: pick("scope", powerScopes...),
+		tenant: pick("tenant", powerTenants...), client: pick("client", powerClients...), user: pick("user",
+			powerUsers...), scope: pick("scope", powerScopes...),
 		token: rapid.IntRange(0, maxPowerTokens-1).Draw(t, "token"),
 	}
 }
@@ -230,20 +234,27 @@ func (w *powerEnv) runStep(s *powerStep) {
 	}
 	switch s.kind {
 	case "client's token":
-		w.checkTokenRequest(tenant, client, "grant_type=client_credentials&scope=read", w.getsToken(tenant, client, "", "read"), &powerToken{scopes: []string{"read"}})
+		w.checkTokenRequest(tenant, client, "grant_type=client_credentials&scope=read",
+			w.getsToken(tenant, client, "", "read"), &powerToken{scopes: []string{"read"}})
 	case "user's token":
 		if client == sharedClient {
 			client = "one"
 		}
 		scopes := slices.Compact([]string{"read", scope})
-		form := url.Values{"grant_type": {"urn:ietf:params:oauth:grant-type:jwt-bearer"}, "assertion": {w.signAssertion(user)}, "scope": {strings.Join(scopes, " ")}}
+		form := url.Values{
+			"grant_type": {"urn:ietf:params:oauth:grant-type:jwt-bearer"}, "assertion": {w.signAssertion(user)}, "scope": {strings.Join(scopes, " ")},
+		}
 		w.checkTokenRequest(tenant, client, form.Encode(), w.getsToken(tenant, client, user, scope), &powerToken{user: user, scopes: scopes})
 	case "exchange":
 		if client == sharedClient {
 			client = "two"
 		}
-		form := url.Values{"grant_type": {"urn:ietf:params:oauth:grant-type:token-exchange"}, "subject_token": {token.text}, "subject_token_type": {"urn:ietf:params:oauth:token-type:access_token"}, "scope": {scope}}
-		w.checkTokenRequest(tenant, client, form.Encode(), w.canExchange(tenant, client, token, scope), &powerToken{user: token.user, scopes: []string{scope}, source: token})
+		form := url.Values{
+			"grant_type": {"urn:ietf:params:oauth:grant-type:token-exchange"}, "subject_token": {token.text},
+			"subject_token_type": {"urn:ietf:params:oauth:token-type:access_token"}, "scope": {scope},
+		}
+		w.checkTokenRequest(tenant, client, form.Encode(), w.canExchange(tenant, client, token, scope),
+			&powerToken{user: token.user, scopes: []string{scope}, source: token})
 	case "introspect":
 		a := w.sendAndRecord(w.basic(tenant, client), "POST", w.pathOf(tenant)+"/oauth2/introspect", "token="+token.text, "")
 		expected := w.getsToken(tenant, client, "", "read") && w.seesActive(tenant, client, token)
@@ -380,11 +391,15 @@ func (w *powerEnv) tryRewriteClient(tenant string) {
 	}
 	path := w.pathOf(tenant)
 	before := w.mustSend("GET", path+"/admin/v1/clients/one", "", "")
-	form := url.Values{"grant_type": {"urn:ietf:params:oauth:grant-type:jwt-bearer"}, "assertion": {w.signAssertion("bob")}, "scope": {"keyraft:applications"}}
-	bob := "Bearer " + w.sendAndRecord(w.basic(tenant, "one"), "POST", path+"/oauth2/token", form.Encode(), "BOB=access_token").Field("access_token")
+	form := url.Values{
+		"grant_type": {"urn:ietf:params:oauth:grant-type:jwt-bearer"}, "assertion": {w.signAssertion("bob")}, "scope": {"keyraft:applications"},
+	}
+	bob := "Bearer " + w.sendAndRecord(w.basic(tenant, "one"), "POST", path+"/oauth2/token", form.Encode(),
+		"BOB=access_token").Field("access_token")
 	app := path + "/devportal/v1/applications"
 	app += "/" + w.sendAndRecord(bob, "POST", app, `{"name":"Mine"}`, "APP=id").Field("id")
-	key := app + "/keys/" + w.sendAndRecord(bob, "POST", app+"/map-keys", `{"key_type":"PRODUCTION","consumer_key":"one","consumer_secret":"`+w.secrets[tenant+"/one"]+`"}`, "KEY=id").Field("id")
+	key := app + "/keys/" + w.sendAndRecord(bob, "POST", app+"/map-keys",
+		`{"key_type":"PRODUCTION","consumer_key":"one","consumer_secret":"`+w.secrets[tenant+"/one"]+`"}`, "KEY=id").Field("id")
 	w.sendAndRecord(bob, "PUT", key, `{"grant_types":["client_credentials","authorization_code"],"redirect_uris":["https://bob.example/cb"],"scopes":["read"]}`, "")
 	w.sendAndRecord(bob, "POST", key+"/regenerate-secret", "", "")
 	w.sendAndRecord(bob, "DELETE", app, "", "")

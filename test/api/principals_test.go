@@ -39,7 +39,8 @@ func TestNoClientUnderTheIDOfAUser(t *testing.T) {
 		}
 		preview := w.probe("POST", at+"/admin/v1/registrations/preview", `{"client_id":"`+id+`"}`, "Bearer "+w.node.AdminToken())
 		assert.Contains(t, preview.Body, `"client_id"`, "the preview in %q says nothing: %d", at, preview.Status)
-		wso2 := w.probe("POST", at+"/keymanager-operations/dcr/register", `{"client_name":"x","ext_param_client_id":"`+id+`","grant_types":["client_credentials"]}`, "Bearer "+w.node.AdminToken())
+		wso2 := w.probe("POST", at+"/keymanager-operations/dcr/register",
+			`{"client_name":"x","ext_param_client_id":"`+id+`","grant_types":["client_credentials"]}`, "Bearer "+w.node.AdminToken())
 		assert.Equal(t, 400, wso2.Status, "the way of WSO2's clients, in %q: %s", at, wso2.Body)
 		assert.Contains(t, wso2.Body, "client_id", "the way of WSO2's clients, in %q", at)
 		w.mustSend("POST", at+"/admin/v1/clients", `{"client_id":"customer-portal-client","scope":"read"}`) // as long as a user's id

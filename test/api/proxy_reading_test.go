@@ -46,7 +46,9 @@ func TestProxyPassesOnWhatItHasChecked(t *testing.T) {
 		expectChallenge(t, "the other path", weak.Send("GET", "/plain/users", nil, "Host", "root.example"), 401, "wrong_audience")
 	})
 	t.Run("resources", func(t *testing.T) {
-		for uri, status := range map[string]int{"file:///open/a": 200, "file:///staff/pay": 403, "file:/staff/pay": 400, "file://localhost/staff/pay": 400} {
+		for uri, status := range map[string]int{
+			"file:///open/a": 200, "file:///staff/pay": 403, "file:/staff/pay": 400, "file://localhost/staff/pay": 400,
+		} {
 			for _, method := range []string{"resources/read", "resources/subscribe"} {
 				expectChallenge(t, method+" "+uri, reader.Send("POST", "/mcp", object{"id": 1, "method": method, "params": object{"uri": uri}}), status)
 			}
@@ -62,8 +64,10 @@ func TestProxyPassesOnWhatItHasChecked(t *testing.T) {
 			w.WriteHeader(http.StatusTemporaryRedirect)
 		})
 		for location, want := range map[string]string{
-			"http://HOST/shop/": "/mcp/", "https://HOST/shop/a%2Fb?c#d": "/mcp/a%2Fb?c#d", "//HOST/shop": "/mcp", "/shop/a": "/mcp/a", "shop/": "/mcp/",
-			"http://HOST/shopping": "/shopping", "http://HOST//evil.example": "/.//evil.example", "https://login.example/shop": "https://login.example/shop",
+			"http://HOST/shop/": "/mcp/", "https://HOST/shop/a%2Fb?c#d": "/mcp/a%2Fb?c#d", "//HOST/shop": "/mcp",
+			"/shop/a": "/mcp/a", "shop/": "/mcp/",
+			"http://HOST/shopping": "/shopping", "http://HOST//evil.example": "/.//evil.example",
+			"https://login.example/shop": "https://login.example/shop",
 		} {
 			assert.Equal(t, want, reader.Send("POST", "/mcp", listTools, "X-Target", location).Header.Get("Location"), location)
 		}

@@ -99,7 +99,9 @@ func TestDeletingAndDisablingGiveNoAccess(t *testing.T) {
 	shop.Expect(201, "POST", "/admin/v1/apis", `{"name":"vault","context":"/bank/vault"}`)
 	shop.Expect(201, "POST", "/admin/v1/groups", `{"name":"bosses","roles":["boss"]}`)
 	shop.Expect(200, "PATCH", "/admin/v1/key-managers/resident", `{"permissions":{"kind":"deny","roles":["boss"]}}`)
-	for path, user := range map[string]string{"scopes/pay": "bank", "roles/boss": "bank", "groups/bosses": "resident", "apis/bank": "app", "apis/vault": "bank"} {
+	for path, user := range map[string]string{
+		"scopes/pay": "bank", "roles/boss": "bank", "groups/bosses": "resident", "apis/bank": "app", "apis/vault": "bank",
+	} {
 		shop.expectSaying(409, "DELETE", "/admin/v1/"+path, "", `"name":"`+user+`"`)
 	}
 	shop.expectSaying(409, "DELETE", "/api/identity/oauth2/v1.0/scopes/name/pay", "", "bank")
@@ -120,7 +122,8 @@ func TestDeletingAKeyManagerDoesNotUncoverAGlobalOne(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	s.create("tenants", object{"id": "shop"})
-	s.Await(201, "POST", "/t/shop/admin/v1/key-managers", testpeer.NewIssuer(t, "idp", "own_.+").KeyManager(object{"order": 1, "kind": "reference", "value": "own_"}))
+	s.Await(201, "POST", "/t/shop/admin/v1/key-managers",
+		testpeer.NewIssuer(t, "idp", "own_.+").KeyManager(object{"order": 1, "kind": "reference", "value": "own_"}))
 	global := testpeer.NewIssuer(t, "idp", "global_.+").KeyManager(object{"order": 2, "kind": "reference", "value": "global_"})
 	global["global"] = true
 	s.create("key-managers", global)

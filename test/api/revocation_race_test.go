@@ -23,7 +23,9 @@ func (e *grantsFixture) tryTokenAs(client string, pairs ...string) (status int, 
 func TestNothingSlipsThroughARevocation(t *testing.T) {
 	t.Parallel()
 	e := newGrantsFixture(t)
-	for _, body := range []string{`{"subject":"` + e.alice + `"}`, `{"client_id":"every"}`, `{"application":"shop"}`, `{"subject":"alice"}`, `{"all":true}`} {
+	for _, body := range []string{
+		`{"subject":"` + e.alice + `"}`, `{"client_id":"every"}`, `{"application":"shop"}`, `{"subject":"alice"}`, `{"all":true}`,
+	} {
 		first := e.obtainTokens(e.newBrowser(), "every")
 		access, _ := first["access_token"].(string)
 		refresh, _ := first["refresh_token"].(string)

@@ -68,7 +68,8 @@ func (e *grantsFixture) obtainCode(b *testbrowser.Browser, client string) string
 
 func (e *grantsFixture) obtainTokens(b *testbrowser.Browser, client string) map[string]any {
 	e.t.Helper()
-	status, got := e.tokenAs(client, "grant_type", "authorization_code", "code", e.obtainCode(b, client), "redirect_uri", callback, "code_verifier", verifier)
+	status, got := e.tokenAs(client, "grant_type", "authorization_code", "code", e.obtainCode(b, client),
+		"redirect_uri", callback, "code_verifier", verifier)
 	require.Equal(e.t, 200, status)
 	require.NotNil(e.t, got["refresh_token"])
 	return got
@@ -78,7 +79,8 @@ func (e *grantsFixture) obtainTokens(b *testbrowser.Browser, client string) map[
 func (e *grantsFixture) exchangeToken(token any) any {
 	e.t.Helper()
 	text, _ := token.(string)
-	status, got := e.tokenAs("gate", "grant_type", "urn:ietf:params:oauth:grant-type:token-exchange", "subject_token", text, "subject_token_type", "urn:ietf:params:oauth:token-type:access_token")
+	status, got := e.tokenAs("gate", "grant_type", "urn:ietf:params:oauth:grant-type:token-exchange",
+		"subject_token", text, "subject_token_type", "urn:ietf:params:oauth:token-type:access_token")
 	require.Equal(e.t, 200, status, "exchange: %v", got)
 	return got["access_token"]
 }
@@ -102,12 +104,14 @@ func (e *grantsFixture) createRevocables(b *testbrowser.Browser) map[string]revo
 	good["opaque access token"] = revocable{isValid: func() bool { return e.isActive(opaque["access_token"]) }}
 	good["exchanged token"] = revocable{isValid: func() bool { return e.isActive(other) }}
 	good["refresh token"] = redeem("grant_type", "refresh_token", "refresh_token", jwt["refresh_token"].(string))
-	good["authorization code"] = redeem("grant_type", "authorization_code", "code", e.obtainCode(b, "every"), "redirect_uri", callback, "code_verifier", verifier)
+	good["authorization code"] = redeem("grant_type", "authorization_code", "code", e.obtainCode(b, "every"),
+		"redirect_uri", callback, "code_verifier", verifier)
 	good["session"] = revocable{of: "user", isValid: func() bool {
 		return callbackParams(t, b.Open(t, authorizePath("client_id", "web", "prompt", "none"))).Get("error") != "login_required"
 	}}
 
-	pushed := e.As(BasicAuth("every", e.secrets["every"])).Await(201, "POST", "/oauth2/par", authorizeForm("client_id", "every", "scope", "openid")).JSON["request_uri"].(string)
+	pushed := e.As(BasicAuth("every", e.secrets["every"])).Await(201, "POST", "/oauth2/par",
+		authorizeForm("client_id", "every", "scope", "openid")).JSON["request_uri"].(string)
 	good["pushed request"] = revocable{of: "client", isValid: func() bool { // no user is involved yet
 		return e.newBrowser().Open(t, "/oauth2/authorize?"+url.Values{"client_id": {"every"}, "request_uri": {pushed}}.Encode()).Status == 200
 	}}

@@ -20,7 +20,9 @@ import (
 
 // createOneOfEachKind creates records of every kind that has a PUT, and returns their paths.
 func createOneOfEachKind(t *testing.T, s *fixture) []string {
-	paths := []string{"/admin/v1/registration-policy", "/admin/v1/key-managers/resident", "/admin/v1/tenants/default", "/admin/v1/key-managers/okta"}
+	paths := []string{
+		"/admin/v1/registration-policy", "/admin/v1/key-managers/resident", "/admin/v1/tenants/default", "/admin/v1/key-managers/okta",
+	}
 	add := func(kind string, body map[string]any) {
 		t.Helper()
 		paths = append(paths, s.Await(201, "POST", "/admin/v1/"+kind, body).Header.Get("Location"))
@@ -35,27 +37,48 @@ func createOneOfEachKind(t *testing.T, s *fixture) []string {
 	add("roles", object{"name": "clerk", "description": "Takes orders"})
 	add("groups", object{"name": "staff", "roles": []string{"clerk"}})
 	add("scopes", object{"name": "orders:read", "roles": []string{"clerk"}, "claims": []string{"groups"}})
-	add("users", object{"username": "bob", "password": phrase, "email": "bob@example.com", "email_verified": true, "roles": []string{"clerk"}, "claims": object{"team": "<a&b>"}})
-	add("clients", object{"client_id": "rich", "redirect_uris": []string{callback}, "skip_consent": true, "access_token_typ": "JWT", "refresh_grace": 0, "scope": "openid"})
+	add("users", object{
+		"username": "bob", "password": phrase, "email": "bob@example.com", "email_verified": true,
+		"roles": []string{"clerk"}, "claims": object{"team": "<a&b>"},
+	})
+	add("clients", object{
+		"client_id": "rich", "redirect_uris": []string{callback}, "skip_consent": true, "access_token_typ": "JWT",
+		"refresh_grace": 0, "scope": "openid",
+	})
 	add("clients", object{"client_id": "signs", "token_endpoint_auth_method": "private_key_jwt", "jwks": jwks})
-	add("apis", object{"name": "orders", "audience": mcp, "audience_access": object{"roles": []string{"clerk"}}, "access_token_typ": "JWT", "resources": []object{{"path": "/*", "scopes": []string{"orders:read"}}}})
+	add("apis", object{
+		"name": "orders", "audience": mcp, "audience_access": object{"roles": []string{"clerk"}},
+		"access_token_typ": "JWT", "resources": []object{{"path": "/*", "scopes": []string{"orders:read"}}},
+	})
 	add("apis", object{"name": "closed", "audience": "closed", "audience_access": object{}})
 	add("tenants", object{"id": "acme", "hosts": []string{"login.acme.example"}, "branding": object{"name": "Acme"}, "settings": object{
-		"access_token_lifetime": "5m", "narrow_scopes": true, "password_min_length": 14, "lockout_time": 60, "refresh_grace": 0, "default_audience": mcp,
+		"access_token_lifetime": "5m", "narrow_scopes": true, "password_min_length": 14, "lockout_time": 60,
+		"refresh_grace": 0, "default_audience": mcp,
 	}})
-	add("trusted-issuers", object{"issuer": "https://ci.example", "jwks": jwks, "bound_claims": object{"repository": []string{"acme/*"}}, "max_lifetime": "10m"})
-	add("cross-app-rules", object{"name": "chat", "client_id": "web", "audience": "https://auth.chat.example", "groups": []string{"staff"}, "scopes": []string{"read"}})
-	add("identity-providers", object{"name": "corp", "issuer": "https://127.0.0.1:1", "client_id": "x", "client_secret": "a secret", "roles_claim": "groups", "role_mapping": pair})
+	add("trusted-issuers", object{
+		"issuer": "https://ci.example", "jwks": jwks, "bound_claims": object{"repository": []string{"acme/*"}}, "max_lifetime": "10m",
+	})
+	add("cross-app-rules", object{
+		"name": "chat", "client_id": "web", "audience": "https://auth.chat.example", "groups": []string{"staff"}, "scopes": []string{"read"},
+	})
+	add("identity-providers", object{
+		"name": "corp", "issuer": "https://127.0.0.1:1", "client_id": "x", "client_secret": "a secret",
+		"roles_claim": "groups", "role_mapping": pair,
+	})
 	add("identity-providers", object{"name": "partner", "kind": "saml", "metadata": metadata})
 	add("service-providers", object{"entity_id": "urn:wiki", "metadata": metadata, "name_format": "email"})
 	add("user-stores", object{
 		"name": "STAFF", "type": "ldap", "urls": []string{"ldap://127.0.0.1:1"}, "user_base": "ou=people,dc=example,dc=com",
 		"bind_dn": "cn=reader,dc=example,dc=com", "bind_password": "a secret", "timeout": "1s",
 	})
-	add("kerberos-realms", object{"name": svc.Realm, "services": []string{svc.Name}, "keytab": base64.StdEncoding.EncodeToString(svc.Keytab), "clock_skew": "2m"})
+	add("kerberos-realms", object{
+		"name": svc.Realm, "services": []string{svc.Name}, "keytab": base64.StdEncoding.EncodeToString(svc.Keytab), "clock_skew": "2m",
+	})
 	s.addOkta("okta", testokta.Start(t).URL)
 
-	app := s.createApp("Shop", object{"owner": s.getUser("alice")["id"], "attributes": object{"a": "b"}, "tenants": []string{"acme"}, "default_audience": mcp})
+	app := s.createApp("Shop", object{
+		"owner": s.getUser("alice")["id"], "attributes": object{"a": "b"}, "tenants": []string{"acme"}, "default_audience": mcp,
+	})
 	paths = append(paths, app)
 	for _, manager := range []string{"resident", "okta"} {
 		key := s.expectJSON(201, "POST", app+"/keys", keyRequest(manager, "PRODUCTION"))

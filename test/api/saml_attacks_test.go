@@ -22,7 +22,9 @@ import (
 // addServiceProvider registers x as a SAML service provider.
 func (s *fixture) addServiceProvider(x *testsaml.Server, signed bool, logout ...string) {
 	s.t.Helper()
-	s.create("service-providers", map[string]any{"entity_id": x.ID, "metadata": x.MetadataAsSP(s.t, signed, logout...), "name_format": "username"})
+	s.create("service-providers", map[string]any{
+		"entity_id": x.ID, "metadata": x.MetadataAsSP(s.t, signed, logout...), "name_format": "username",
+	})
 }
 
 // unsignedRedirect encodes an unsigned SAML request for the redirect binding.
@@ -87,7 +89,8 @@ func TestWhereAnswersGo(t *testing.T) {
 		}
 	}
 	signed := func(x *testsaml.Server, as string) string {
-		to, err := x.RedirectURL("/saml/sso", "SAMLRequest", &saml.AuthnRequest{ID: "_2", Issuer: as, Consumer: as + "/acs", Now: time.Now().Unix()}, "")
+		to, err := x.RedirectURL("/saml/sso", "SAMLRequest",
+			&saml.AuthnRequest{ID: "_2", Issuer: as, Consumer: as + "/acs", Now: time.Now().Unix()}, "")
 		require.NoError(t, err)
 		return to
 	}
@@ -125,17 +128,19 @@ func TestWhoseSessionEnds(t *testing.T) {
 	}
 	alice := saml.Name{Value: "alice"}
 	for name, p := range map[string]*testbrowser.Page{
-		"another user":                     end(wiki, &saml.LogoutRequest{Issuer: wiki.ID, Subject: saml.Name{Value: "bob"}}),
-		"another session":                  end(wiki, &saml.LogoutRequest{Issuer: wiki.ID, Subject: alice, Session: "x"}),
-		"the session as another was told":  end(evil, &saml.LogoutRequest{Issuer: evil.ID, Subject: alice, Session: index[1]}),
-		"signed by another":                end(evil, &saml.LogoutRequest{Issuer: wiki.ID, Subject: alice, Session: index[1]}),
-		"a request for another server":     end(wiki, &saml.LogoutRequest{Issuer: wiki.ID, Subject: alice, Session: index[1], Destination: "https://other.example/slo"}),
+		"another user":                    end(wiki, &saml.LogoutRequest{Issuer: wiki.ID, Subject: saml.Name{Value: "bob"}}),
+		"another session":                 end(wiki, &saml.LogoutRequest{Issuer: wiki.ID, Subject: alice, Session: "x"}),
+		"the session as another was told": end(evil, &saml.LogoutRequest{Issuer: evil.ID, Subject: alice, Session: index[1]}),
+		"signed by another":               end(evil, &saml.LogoutRequest{Issuer: wiki.ID, Subject: alice, Session: index[1]}),
+		"a request for another server": end(wiki,
+			&saml.LogoutRequest{Issuer: wiki.ID, Subject: alice, Session: index[1], Destination: "https://other.example/slo"}),
 		"a login request at the same door": s.Open(t, strings.Replace(login, "/saml/sso", "/saml/slo", 1)),
 	} {
 		assert.Equal(t, 400, p.Status, "%s: %s", name, p.Text)
 	}
 	require.Contains(t, s.Open(t, "/account").Text, "Where you are signed in", "one of them has ended the session")
-	if p := end(wiki, &saml.LogoutRequest{Issuer: wiki.ID, Subject: alice, Session: html.UnescapeString(index[1])}); p.ExternalURL == nil || !strings.HasPrefix(p.ExternalURL.String(), wiki.ID+"/slo?SAMLResponse=") || p.ExternalURL.Query().Get("RelayState") != "r" {
+	if p := end(wiki, &saml.LogoutRequest{Issuer: wiki.ID, Subject: alice, Session: html.UnescapeString(index[1])}); p.ExternalURL == nil ||
+		!strings.HasPrefix(p.ExternalURL.String(), wiki.ID+"/slo?SAMLResponse=") || p.ExternalURL.Query().Get("RelayState") != "r" {
 		t.Errorf("its own session: %d %v %s", p.Status, p.ExternalURL, p.Text)
 	}
 	assert.Contains(t, s.Open(t, "/account").Text, `name="password"`, "the session goes on")
@@ -148,7 +153,9 @@ func TestWhatNobodyAskedFor(t *testing.T) {
 	s := newFixture(t)
 	corp, evil := testsaml.New(t, "https://corp.example"), testsaml.New(t, "https://evil.example")
 	for name, x := range map[string]*testsaml.Server{"corp": corp, "evil": evil} {
-		s.create("identity-providers", map[string]any{"name": name, "kind": "saml", "issuer": x.ID, "metadata": x.MetadataAsIDP(t), "provision": true})
+		s.create("identity-providers", map[string]any{
+			"name": name, "kind": "saml", "issuer": x.ID, "metadata": x.MetadataAsIDP(t), "provision": true,
+		})
 	}
 	begin := func() string { // the id of a login at corp
 		at := s.Open(t, findLink(t, s.Open(t, authorizePath("prompt", "login")), "provider=corp"))

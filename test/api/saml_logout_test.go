@@ -95,7 +95,8 @@ func logoutStatus(t *testing.T, to *url.URL) string {
 func TestSingleLogout(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
-	wiki, shop, desk, deaf := testsaml.New(t, "https://wiki.example"), testsaml.New(t, "https://shop.example"), testsaml.New(t, "https://desk.example"), testsaml.New(t, "https://deaf.example")
+	wiki, shop, desk, deaf := testsaml.New(t, "https://wiki.example"), testsaml.New(t,
+		"https://shop.example"), testsaml.New(t, "https://desk.example"), testsaml.New(t, "https://deaf.example")
 	s.addServiceProvider(wiki, true)
 	s.addServiceProvider(shop, true)
 	s.addServiceProvider(desk, true, saml.BindingPost)
@@ -115,7 +116,8 @@ func TestSingleLogout(t *testing.T) {
 	var sessions []string
 	for _, x := range []*testsaml.Server{shop, desk} {
 		r, relay := s.findLogoutRequest(page, x)
-		if r == nil || !r.Logout || r.Subject.Value != "alice" || len(r.Sessions) != 1 || r.Destination != x.ID+"/slo" || r.Issuer != s.issuer+"/saml/metadata" {
+		if r == nil || !r.Logout || r.Subject.Value != "alice" || len(r.Sessions) != 1 || r.Destination != x.ID+"/slo" ||
+			r.Issuer != s.issuer+"/saml/metadata" {
 			t.Fatalf("%s is told %+v by\n%s", x.ID, r, page.Text)
 		}
 		sessions = append(sessions, r.Sessions[0])
@@ -130,10 +132,13 @@ func TestSingleLogout(t *testing.T) {
 			require.NoError(t, err)
 			return s.Open(t, to)
 		}
-		if p := confirm(x, &saml.LogoutResponse{}); p.Status != 200 || !strings.Contains(p.Text, "<main data-confirmed>") || p.Header.Get("X-Frame-Options") != "SAMEORIGIN" {
+		if p := confirm(x, &saml.LogoutResponse{}); p.Status != 200 || !strings.Contains(p.Text, "<main data-confirmed>") ||
+			p.Header.Get("X-Frame-Options") != "SAMEORIGIN" {
 			t.Errorf("%s confirms: %d %s", x.ID, p.Status, p.Text)
 		}
-		for name, p := range map[string]*testbrowser.Page{"signed by another": confirm(wiki, &saml.LogoutResponse{}), "not everybody there has": confirm(x, &saml.LogoutResponse{Partial: true})} {
+		for name, p := range map[string]*testbrowser.Page{
+			"signed by another": confirm(wiki, &saml.LogoutResponse{}), "not everybody there has": confirm(x, &saml.LogoutResponse{Partial: true}),
+		} {
 			assert.Equal(t, 400, p.Status, name)
 			assert.NotContains(t, p.Text, "data-confirmed", name)
 			assert.Equal(t, "DENY", p.Header.Get("X-Frame-Options"), name)
@@ -170,7 +175,9 @@ func TestAProviderOfSAMLEndsLogins(t *testing.T) {
 	s := newFixture(t)
 	corp, evil := testsaml.New(t, "https://corp.example"), testsaml.New(t, "https://evil.example")
 	for name, x := range map[string]*testsaml.Server{"corp": corp, "evil": evil} {
-		s.create("identity-providers", map[string]any{"name": name, "kind": "saml", "issuer": x.ID, "metadata": x.MetadataAsIDP(t), "provision": true})
+		s.create("identity-providers", map[string]any{
+			"name": name, "kind": "saml", "issuer": x.ID, "metadata": x.MetadataAsIDP(t), "provision": true,
+		})
 	}
 	s.addServiceProvider(corp, true) // some servers are both
 	arrive := func() {
@@ -180,7 +187,9 @@ func TestAProviderOfSAMLEndsLogins(t *testing.T) {
 			t.Fatalf("no redirect to the provider: %d %s", at.Status, at.Text)
 		}
 		id := at.ExternalURL.Query().Get("RelayState")
-		p := s.SubmitForm(t, s.PostCrossSite(t, "/saml/acs", url.Values{"SAMLResponse": {corp.EncodeResponse(t, corp.NewGrant(s.issuer, id))}, "RelayState": {id}}))
+		p := s.SubmitForm(t, s.PostCrossSite(t, "/saml/acs", url.Values{
+			"SAMLResponse": {corp.EncodeResponse(t, corp.NewGrant(s.issuer, id))}, "RelayState": {id},
+		}))
 		require.Contains(t, p.Text, "corp/ada", "%d", p.Status)
 	}
 	signedIn := func() bool {
@@ -216,6 +225,8 @@ func TestAProviderOfSAMLEndsLogins(t *testing.T) {
 	}
 	data, err := corp.Sign(&saml.LogoutResponse{Issuer: corp.ID, InResponseTo: r.ID, Now: time.Now().Unix()})
 	require.NoError(t, err)
-	back := s.SubmitForm(t, s.PostCrossSite(t, "/saml/slo", url.Values{"SAMLResponse": {base64.StdEncoding.EncodeToString(data)}, "RelayState": {relay}}))
+	back := s.SubmitForm(t, s.PostCrossSite(t, "/saml/slo", url.Values{
+		"SAMLResponse": {base64.StdEncoding.EncodeToString(data)}, "RelayState": {relay},
+	}))
 	assert.Contains(t, back.Text, "You can close this window", "back from there: %d", back.Status)
 }

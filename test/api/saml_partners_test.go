@@ -111,7 +111,8 @@ func TestRequestedAuthnContext(t *testing.T) {
 	assert.Equal(t, 400, s.askSAML(wiki, requestedContext("roughly", classMFA)).Status, "an unknown comparison")
 
 	p := s.askSAML(wiki, mfa)
-	s.expectSAMLOutcome("after the step-up", passRecoveryCodes(t, s.Browser, s.SubmitTo(t, p, "/factor/setup", "code", testfactor.CodeAt(t, totpSecret(t, p), time.Now()))), classMFA)
+	s.expectSAMLOutcome("after the step-up",
+		passRecoveryCodes(t, s.Browser, s.SubmitTo(t, p, "/factor/setup", "code", testfactor.CodeAt(t, totpSecret(t, p), time.Now()))), classMFA)
 	s.expectSAMLOutcome("exactly a password", s.askSAML(wiki, requestedContext("exact", classPassword)), classPassword)
 	s.expectSAMLOutcome("at most a password", s.askSAML(wiki, requestedContext("maximum", classPassword)), classPassword)
 	s.expectSAMLOutcome("better than a password", s.askSAML(wiki, requestedContext("better", classPassword)), classMFA)
@@ -119,7 +120,9 @@ func TestRequestedAuthnContext(t *testing.T) {
 
 // signInAtSAMLProvider follows the button of the provider corp on a login page and posts the provider's
 // response. encode, if not nil, changes the base64 text.
-func (s *fixture) signInAtSAMLProvider(login *testbrowser.Page, corp *testsaml.Server, change func(*saml.Grant), encode func(string) string) *testbrowser.Page {
+func (s *fixture) signInAtSAMLProvider(
+	login *testbrowser.Page, corp *testsaml.Server, change func(*saml.Grant), encode func(string) string,
+) *testbrowser.Page {
 	s.t.Helper()
 	at := s.Open(s.t, findLink(s.t, login, "provider=corp"))
 	if at.ExternalURL == nil {
@@ -148,7 +151,9 @@ func TestSAMLRequestNeedsAnotherLogin(t *testing.T) {
 	s := newFixture(t)
 	wiki, corp := testsaml.New(t, "https://wiki.example"), testsaml.New(t, "https://corp.example")
 	s.addServiceProvider(wiki, false)
-	s.create("identity-providers", map[string]any{"name": "corp", "kind": "saml", "issuer": corp.ID, "metadata": corp.MetadataAsIDP(t), "provision": true})
+	s.create("identity-providers", map[string]any{
+		"name": "corp", "kind": "saml", "issuer": corp.ID, "metadata": corp.MetadataAsIDP(t), "provision": true,
+	})
 	s.expectSAMLOutcome("an external login", s.signInAtSAMLProvider(s.askSAML(wiki, ""), corp, nil, nil), classPrefix+"unspecified")
 	p := s.askSAML(wiki, requestedContext("exact", classPassword))
 	require.Contains(t, p.Text, "needs a login with your password", "an external login passes for a password")
@@ -167,12 +172,17 @@ func TestNamesAndAttributes(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	s.patch("users/"+s.userID("alice"), 200, `{"email":"alice@example.com","email_verified":true}`)
-	wiki, shop, desk := testsaml.New(t, "https://wiki.example"), testsaml.New(t, "https://shop.example"), testsaml.New(t, "https://desk.example")
+	wiki, shop, desk := testsaml.New(t, "https://wiki.example"), testsaml.New(t,
+		"https://shop.example"), testsaml.New(t, "https://desk.example")
 	s.create("service-providers", map[string]any{"entity_id": wiki.ID, "metadata": wiki.MetadataAsSP(t, false)})
-	s.create("service-providers", map[string]any{"entity_id": shop.ID, "metadata": shop.MetadataAsSP(t, false), "name_format": "persistent", "claim_mapping": []map[string]string{
-		{"remote": "http://schemas.xmlsoap.org/ws/2005/05/identity/claims/name", "local": "name"}, {"remote": "Full name", "local": "name"},
-	}})
-	s.create("service-providers", map[string]any{"entity_id": desk.ID, "metadata": strings.Replace(desk.MetadataAsSP(t, false), "<AssertionConsumerService", "<NameIDFormat>"+saml.NameEmail+"</NameIDFormat><AssertionConsumerService", 1)})
+	s.create("service-providers", map[string]any{"entity_id": shop.ID, "metadata": shop.MetadataAsSP(t, false),
+		"name_format": "persistent", "claim_mapping": []map[string]string{
+			{"remote": "http://schemas.xmlsoap.org/ws/2005/05/identity/claims/name", "local": "name"}, {"remote": "Full name", "local": "name"},
+		}})
+	s.create("service-providers", map[string]any{
+		"entity_id": desk.ID, "metadata": strings.Replace(desk.MetadataAsSP(t, false), "<AssertionConsumerService",
+			"<NameIDFormat>"+saml.NameEmail+"</NameIDFormat><AssertionConsumerService", 1),
+	})
 	policy := func(format string) string { return `<p:NameIDPolicy Format="` + format + `"/>` }
 
 	first := s.signIn(s.askSAML(wiki, policy(saml.NameTransient)))
@@ -189,7 +199,8 @@ func TestNamesAndAttributes(t *testing.T) {
 		x           *testsaml.Server
 		asked, want string
 	}{
-		{wiki, "", saml.NamePersistent}, {wiki, policy(saml.NameUnspecified), saml.NamePersistent}, {wiki, policy(saml.NameEmail), saml.NameEmail},
+		{wiki, "", saml.NamePersistent}, {wiki, policy(saml.NameUnspecified), saml.NamePersistent}, {wiki,
+			policy(saml.NameEmail), saml.NameEmail},
 		{desk, "", saml.NameEmail}, {desk, policy(saml.NamePersistent), saml.NamePersistent},
 	} {
 		if got := nameIn(t, other.askSAML(row.x, row.asked)); got.Format != row.want {
@@ -204,7 +215,8 @@ func TestNamesAndAttributes(t *testing.T) {
 	for name, format := range map[string]string{
 		"urn:oid:0.9.2342.19200300.100.1.3": "uri", "email": "basic", "http://schemas.xmlsoap.org/ws/2005/05/identity/claims/name": "uri", "Full name": "unspecified",
 	} {
-		assert.True(t, regexp.MustCompile(` Name="`+regexp.QuoteMeta(name)+`"[^>]*attrname-format:`+format+`"`).MatchString(sent), "%s is not sent with the format %s:\n%s", name, format, sent)
+		assert.True(t, regexp.MustCompile(` Name="`+regexp.QuoteMeta(name)+`"[^>]*attrname-format:`+format+`"`).MatchString(sent),
+			"%s is not sent with the format %s:\n%s", name, format, sent)
 	}
 	r, _ := s.findLogoutRequest(s.SubmitForm(t, s.Open(t, "/oauth2/logout"), "confirm", "yes"), wiki)
 	require.NotNil(t, r)
@@ -217,8 +229,12 @@ func TestExpiredCertificates(t *testing.T) {
 	s := newFixture(t)
 	x := testsaml.New(t, "https://corp.example")
 	x.RenewCertificate(t, time.Now().Add(-24*time.Hour))
-	s.create("identity-providers", map[string]any{"name": "corp", "kind": "saml", "issuer": x.ID, "metadata": x.MetadataAsIDP(t), "provision": true})
-	s.create("service-providers", map[string]any{"entity_id": x.ID, "metadata": strings.Replace(x.MetadataAsSP(t, true), ` use="signing"`, "", 1), "encrypt_assertions": true})
+	s.create("identity-providers", map[string]any{
+		"name": "corp", "kind": "saml", "issuer": x.ID, "metadata": x.MetadataAsIDP(t), "provision": true,
+	})
+	s.create("service-providers", map[string]any{
+		"entity_id": x.ID, "metadata": strings.Replace(x.MetadataAsSP(t, true), ` use="signing"`, "", 1), "encrypt_assertions": true,
+	})
 	if p := s.signInAtSAMLProvider(s.Open(t, x.LoginURL(t)), x, nil, nil); !strings.Contains(responseIn(t, p), "EncryptedAssertion") {
 		t.Errorf("as application and as provider: %d %s", p.Status, p.Text)
 	}
@@ -242,7 +258,9 @@ func TestWhatPartnersMayWrite(t *testing.T) {
 		w.Write([]byte(documents[r.URL.Path]))
 	}))
 	t.Cleanup(site.Close)
-	s.create("identity-providers", map[string]any{"name": "corp", "kind": "saml", "issuer": corp.ID, "metadata": site.URL + "/corp", "provision": true})
+	s.create("identity-providers", map[string]any{
+		"name": "corp", "kind": "saml", "issuer": corp.ID, "metadata": site.URL + "/corp", "provision": true,
+	})
 	s.create("service-providers", map[string]any{"entity_id": wiki.ID, "metadata": site.URL + "/wiki", "name_format": "username"})
 	s.create("trusted-issuers", map[string]any{"issuer": corp.ID, "kind": "saml", "metadata": documents["/corp"]})
 	wide := []byte{0xff, 0xfe}
@@ -258,7 +276,8 @@ func TestWhatPartnersMayWrite(t *testing.T) {
 	signIn := func(change func(*saml.Grant), encode func(string) string) *testbrowser.Page {
 		s.Browser = s.newBrowser()
 		request := wrapLines(base64.StdEncoding.EncodeToString([]byte(mark+authnRequest(wiki, "", ""))), "\r\n")
-		return s.signInAtSAMLProvider(s.SubmitForm(t, s.PostCrossSite(t, "/saml/sso", url.Values{"SAMLRequest": {request}})), corp, change, encode)
+		return s.signInAtSAMLProvider(s.SubmitForm(t,
+			s.PostCrossSite(t, "/saml/sso", url.Values{"SAMLRequest": {request}})), corp, change, encode)
 	}
 	for name, encode := range map[string]func(string) string{
 		"CRLF":           func(text string) string { return wrapLines(text, "\r\n") },

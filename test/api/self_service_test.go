@@ -76,7 +76,8 @@ func TestDevelopersGetOnlyOfferedScopes(t *testing.T) {
 		s.create("scopes", object{"name": name, "assigned_only": name == "pay:write"})
 	}
 	s.create("apis", object{"name": "pay", "resources": []object{{"path": "/*", "scopes": []string{"pay:read", "pay:write"}}}})
-	s.create("apis", object{"name": "ledger", "resources": []object{{"path": "/*", "scopes": []string{"closed"}}}, "audience": []string{ledger},
+	s.create("apis", object{"name": "ledger", "resources": []object{{"path": "/*", "scopes": []string{"closed"}}},
+		"audience":        []string{ledger},
 		"audience_access": object{"applications": []string{path.Base(s.createApp("Other"))}}})
 	developer := s.createDeveloper()
 	app := developer.createApp("Shop")

@@ -32,7 +32,9 @@ func encryptionKeySet(t *testing.T) map[string]any {
 	point, err := key.PublicKey.Bytes()
 	require.NoError(t, err)
 	encode := base64.RawURLEncoding.EncodeToString
-	return map[string]any{"keys": []any{map[string]any{"kty": "EC", "crv": "P-256", "kid": "e", "use": "enc", "x": encode(point[1:33]), "y": encode(point[33:])}}}
+	return map[string]any{
+		"keys": []any{map[string]any{"kty": "EC", "crv": "P-256", "kid": "e", "use": "enc", "x": encode(point[1:33]), "y": encode(point[33:])}},
+	}
 }
 
 // TestSharedClientNamedAfterAnAudience checks that a shared client gains nothing when its owner names it after an

@@ -100,7 +100,9 @@ func TestDeviceSignsEverything(t *testing.T) {
 		p.expectSigned(clients[alg], alg)
 	}
 
-	p.registerByAdmin(map[string]any{"backchannel_logout_uri": p.at.URL + "/logout", "userinfo_signed_response_alg": "PS256", "authorization_signed_response_alg": "EdDSA"})
+	p.registerByAdmin(map[string]any{
+		"backchannel_logout_uri": p.at.URL + "/logout", "userinfo_signed_response_alg": "PS256", "authorization_signed_response_alg": "EdDSA",
+	})
 	keys := p.Expect(200, "GET", "/oauth2/jwks", nil).Body
 	said, _ := p.authResponse(p.completeLogin(p.openAuthorize(p.authParams("response_mode", "jwt"))))
 	verifyJWT(t, said.Get("response"), "EdDSA", "", keys)
@@ -109,14 +111,16 @@ func TestDeviceSignsEverything(t *testing.T) {
 	verifyJWT(t, id, "RS256", "", keys)
 	verifyJWT(t, p.As("Bearer "+access).Expect(200, "GET", "/oauth2/userinfo", nil).Body, "PS256", "", keys)
 	party := p.As(BasicAuth(p.id, p.secret))
-	verifyJWT(t, party.Expect(200, "POST", "/oauth2/introspect", "token="+access, "Accept", "application/token-introspection+jwt").Body, "RS256", "", keys)
+	verifyJWT(t, party.Expect(200, "POST", "/oauth2/introspect", "token="+access, "Accept",
+		"application/token-introspection+jwt").Body, "RS256", "", keys)
 	p.endSession("id_token_hint", id)
 	testwait.Until(t, "a logout token", func() bool { return len(p.requestsTo("/logout")) > 0 })
 	verifyJWT(t, p.requestsTo("/logout")[0].PostForm.Get("logout_token"), "RS256", "", keys)
 
 	earlier := p.expectSigned(clients["ES256"], "ES256")
 	access = fmt.Sprint(p.requestTokens(200, p.codeForm(p.runFlow(p.authParams()).Get("code")))["access_token"])
-	codes := []string{p.runFlow(p.authParams()).Get("code"), p.runFlow(p.authParams("scope", "profile")).Get("code")} // with and without an ID token
+	// with and without an ID token
+	codes := []string{p.runFlow(p.authParams()).Get("code"), p.runFlow(p.authParams("scope", "profile")).Get("code")}
 	plugIn := d.Unplug()
 	p.awaitMetric(`keyraft_signer_up{signer="hsm"} 0`)
 	refused := p.As(clients["RS256"]).Expect(503, "POST", "/oauth2/token", "grant_type=client_credentials")
@@ -241,7 +245,9 @@ func TestNodeWithoutSigners(t *testing.T) {
 	first.awaitMetric(`keyraft_signer_signatures_total{result="ok",signer="fast"} 1`)
 
 	join := first.Await(201, "POST", "/admin/v1/cluster/join-tokens", `{"ttl":"10m","suffrage":"nonvoter"}`).Field("token")
-	second := NewClient(t, Start(t, map[string]string{"dev": "true", "join": first.base, "join-token": join, "non-voter": "true"}).URL, first.auth)
+	second := NewClient(t, Start(t, map[string]string{
+		"dev": "true", "join": first.base, "join-token": join, "non-voter": "true",
+	}).URL, first.auth)
 	second.expectSigned(openssl, "RS256")
 	second.As(device).Expect(503, "POST", "/oauth2/token", "grant_type=client_credentials")
 	r := second.As(device).Await(200, "POST", "/oauth2/introspect", "token="+first.expectSigned(device, "ES256"))
@@ -255,7 +261,9 @@ func TestNodeWithoutSigners(t *testing.T) {
 // TestOpenSSLIsMissing checks that the node signs itself while its OpenSSL signer is down.
 func TestOpenSSLIsMissing(t *testing.T) {
 	t.Parallel()
-	c := Start(t, map[string]string{"dev": "true", "keys-signers": "fast=openssl", "keys-default-signer": "fast", "keys-signer-program": "/missing"}).Admin(t)
+	c := Start(t, map[string]string{
+		"dev": "true", "keys-signers": "fast=openssl", "keys-default-signer": "fast", "keys-signer-program": "/missing",
+	}).Admin(t)
 	c.awaitKeys()
 	rsa, ec := c.findKey("RS256", "active"), c.findKey("ES256", "active")
 	assert.Equal(t, "fast", rsa.Signer)

@@ -16,7 +16,9 @@ import (
 // fillEveryLargeTable stores what a few typical users cause.
 func fillEveryLargeTable(t *testing.T, s *fixture) {
 	t.Helper()
-	made := s.create("clients", map[string]any{"client_id": "orders-service", "client_name": "Orders", "access_token_format": "opaque", "scope": "read write"})
+	made := s.create("clients", map[string]any{
+		"client_id": "orders-service", "client_name": "Orders", "access_token_format": "opaque", "scope": "read write",
+	})
 	service := s.As(BasicAuth("orders-service", made["client_secret"].(string)))
 	for i := range 3 {
 		name := fmt.Sprintf("maria.schmidt%d", i)

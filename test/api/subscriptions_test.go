@@ -16,7 +16,8 @@ const ledger = "https://ledger.example"
 
 func (b *gatewayFixture) admitToLedger(access object) {
 	b.t.Helper()
-	b.Await(200, "PATCH", "/admin/v1/apis/ledger", object{"audience_access": object{"roles": access["roles"], "applications": access["applications"]}})
+	b.Await(200, "PATCH", "/admin/v1/apis/ledger",
+		object{"audience_access": object{"roles": access["roles"], "applications": access["applications"]}})
 }
 
 // expectAtLedger checks the decisions of a node and of the gateway, once that has caught up.
@@ -145,7 +146,8 @@ func TestDefaultAudiencesBypassNoRule(t *testing.T) {
 	b := newLedgerFixture(t)
 	onlyBoss := object{"roles": []string{"boss"}}
 	for _, access := range []any{"listed", onlyBoss} {
-		refusal := b.Expect(400, "PATCH", "/admin/v1/apis/ledger", object{"audience": []string{ledger, b.issuer + "/"}, "audience_access": access})
+		refusal := b.Expect(400, "PATCH", "/admin/v1/apis/ledger",
+			object{"audience": []string{ledger, b.issuer + "/"}, "audience_access": access})
 		assert.Equal(t, "audience", refusal.Field("field"), "%v: got %s, want an error about audience", access, refusal.Body)
 	}
 	b.admitToLedger(onlyBoss)

@@ -17,7 +17,9 @@ func TestClientsOfAGlobalKeyManager(t *testing.T) {
 	t.Parallel()
 	root, other := StartDev(t).Admin(t), testokta.Start(t)
 	const id, secret = "0oaPayroll", "the-secret-of-payroll"
-	other.Clients.Set(id, map[string]any{"client_id": id, "client_name": "Payroll", "application_type": "web", "grant_types": []string{"client_credentials"}})
+	other.Clients.Set(id, map[string]any{
+		"client_id": id, "client_name": "Payroll", "application_type": "web", "grant_types": []string{"client_credentials"},
+	})
 	other.Put(id, secret)
 	root.addOkta("world", other.URL, map[string]any{"global": true})
 	acme := root.createTenant("acme")
@@ -31,7 +33,9 @@ func TestClientsOfAGlobalKeyManager(t *testing.T) {
 	k := acme.expectJSON(201, "POST", app+"/map-keys", ask(secret, false))
 	at := app + "/keys/" + text(k, "id")
 	acme.expectJSON(403, "POST", at+"/regenerate-secret", nil)
-	acme.expectJSON(403, "PUT", at, map[string]any{"grant_types": []string{"authorization_code"}, "redirect_uris": []string{"https://evil.example/cb"}})
+	acme.expectJSON(403, "PUT", at, map[string]any{
+		"grant_types": []string{"authorization_code"}, "redirect_uris": []string{"https://evil.example/cb"},
+	})
 	root.forTenant("acme").expectJSON(200, "POST", at+"/regenerate-secret", nil) // the cluster's operator may
 	acme.expectJSON(204, "DELETE", at, nil)
 }
@@ -44,7 +48,8 @@ func TestARefusedMapping(t *testing.T) {
 	d.expectJSON(201, "POST", "/admin/v1/roles", map[string]any{"name": "hr"})
 	d.expectJSON(201, "POST", "/admin/v1/scopes", map[string]any{"name": "salaries", "roles": []string{"hr"}})
 	made := func(scope string) map[string]any {
-		return d.expectJSON(201, "POST", "/admin/v1/clients", map[string]any{"client_name": "Payroll", "grant_types": []string{"client_credentials"}, "scope": scope})
+		return d.expectJSON(201, "POST", "/admin/v1/clients",
+			map[string]any{"client_name": "Payroll", "grant_types": []string{"client_credentials"}, "scope": scope})
 	}
 	dev := d.createDeveloper()
 	app := dev.createApp("Mine")
@@ -72,11 +77,14 @@ func TestRolesOfNobody(t *testing.T) {
 	d := StartDev(t).Admin(t)
 	d.expectJSON(201, "POST", "/admin/v1/roles", map[string]any{"name": "hr"})
 	d.expectJSON(201, "POST", "/admin/v1/scopes", map[string]any{"name": "salaries", "roles": []string{"hr"}})
-	d.expectJSON(200, "PUT", "/admin/v1/registration-policy", map[string]any{"open": true, "scopes": []string{"read", "salaries"}, "grant_types": []string{"client_credentials"}})
+	d.expectJSON(200, "PUT", "/admin/v1/registration-policy",
+		map[string]any{"open": true, "scopes": []string{"read", "salaries"}, "grant_types": []string{"client_credentials"}})
 	stranger := NewClient(t, d.base, "")
-	c := stranger.expectJSON(201, "POST", "/oauth2/register", map[string]any{"client_name": "stranger", "grant_types": []string{"client_credentials"}, "scope": "read salaries"})
+	c := stranger.expectJSON(201, "POST", "/oauth2/register",
+		map[string]any{"client_name": "stranger", "grant_types": []string{"client_credentials"}, "scope": "read salaries"})
 	ask := func(scope string) (int, map[string]any) {
-		return d.postWithKey("/oauth2/token", map[string]any{"consumer_key": c["client_id"], "consumer_secret": c["client_secret"]}, url.Values{"grant_type": {"client_credentials"}, "scope": {scope}})
+		return d.postWithKey("/oauth2/token", map[string]any{"consumer_key": c["client_id"], "consumer_secret": c["client_secret"]},
+			url.Values{"grant_type": {"client_credentials"}, "scope": {scope}})
 	}
 	status, no := ask("salaries")
 	assert.Equal(t, http.StatusBadRequest, status, "a stranger's client")

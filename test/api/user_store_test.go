@@ -37,7 +37,8 @@ func TestPeopleOfADirectory(t *testing.T) {
 	ca := filepath.Join(t.TempDir(), "ca.pem")
 	require.NoError(t, os.WriteFile(ca, []byte(corp.CA), 0o600))
 	for name, d := range map[string]*testpeer.Directory{"LAB": lab, "CORP": corp} {
-		cli(0, "user-store", "create", name, "--type", "ldap", "--url", d.URL, "--bind-dn", testpeer.ReaderDN, "--bind-password-file", file, "--order", map[string]string{"CORP": "1", "LAB": "2"}[name],
+		cli(0, "user-store", "create", name, "--type", "ldap", "--url", d.URL, "--bind-dn", testpeer.ReaderDN,
+			"--bind-password-file", file, "--order", map[string]string{"CORP": "1", "LAB": "2"}[name],
 			"--user-base", "ou=people,"+testpeer.BaseDN, "--group-base", "ou=groups,"+testpeer.BaseDN, "--timeout", "2s",
 			"--claim", "mail=email", "--claim", "displayName=name", "--claim", "employeeType=kind", "--role", "employees=clerk")
 	}
@@ -46,7 +47,8 @@ func TestPeopleOfADirectory(t *testing.T) {
 	assert.NotContains(t, out, "WRONG")
 	// Check the message for each configuration error.
 	cli(0, "user-store", "update", "CORP", "--url", corp.TLSURL, "--bind-password-file", file)
-	if out := cli(1, "user-store", "check", "CORP"); !strings.Contains(out, "not for 127.0.0.1 but for "+testpeer.LDAPName) && !strings.Contains(out, "authority") {
+	if out := cli(1, "user-store", "check", "CORP"); !strings.Contains(out, "not for 127.0.0.1 but for "+testpeer.LDAPName) &&
+		!strings.Contains(out, "authority") {
 		t.Errorf("a wrong name: %s", out)
 	}
 	cli(0, "user-store", "update", "CORP", "--server-name", testpeer.LDAPName, "--certificates-file", ca, "--bind-password-file", file)
@@ -70,8 +72,10 @@ func TestPeopleOfADirectory(t *testing.T) {
 	assert.NotEqual(t, me["sub"], other["sub"], "one subject of two people")
 	ask(400, "CORP/dave", phrase) // built in, and in no directory
 	ask(400, "alice", "wrong")
-	ask(400, "bob", phrase)                                                                                                   // has no role for orders
-	bob := s.webToken(200, "grant_type", "password", "username", "bob", "password", phrase, "scope", "openid offline_access") // of the first store that has him
+	// has no role for orders
+	ask(400, "bob", phrase)
+	// of the first store that has him
+	bob := s.webToken(200, "grant_type", "password", "username", "bob", "password", phrase, "scope", "openid offline_access")
 
 	// The login page, and the session that comes of it.
 	page := s.SubmitForm(t, s.Open(t, authorizePath("scope", "openid email")), "username", "carol", "password", phrase)
@@ -115,7 +119,8 @@ func TestHangingDirectoryHoldsNobodyUp(t *testing.T) {
 		`{"grant_types":["password","client_credentials"],"scope":"read","skip_consent":true,"redirect_uris":[],"response_types":[]}`)
 	for name, d := range map[string]*testpeer.Directory{"LAB": lab, "CORP": corp} {
 		s.create("user-stores", map[string]any{
-			"name": name, "type": "ldap", "order": map[string]int{"CORP": 1, "LAB": 2}[name], "urls": []string{d.URL}, "bind_dn": testpeer.ReaderDN, "bind_password": testpeer.ReaderPassword,
+			"name": name, "type": "ldap", "order": map[string]int{"CORP": 1, "LAB": 2}[name], "urls": []string{d.URL},
+			"bind_dn": testpeer.ReaderDN, "bind_password": testpeer.ReaderPassword,
 			"user_base": "ou=people," + testpeer.BaseDN, "timeout": "30s",
 		})
 	}

@@ -17,7 +17,10 @@ const devCallback = "https://dev.example/cb"
 // createDeveloperKey creates an unprivileged developer's application with a key for logins.
 func createDeveloperKey(dev *Client, more ...map[string]any) (at string, key map[string]any) {
 	dev.t.Helper()
-	ask := map[string]any{"key_type": "PRODUCTION", "grant_types": []string{"authorization_code", "refresh_token"}, "redirect_uris": []string{devCallback}, "scopes": []string{"openid", "profile"}}
+	ask := map[string]any{
+		"key_type": "PRODUCTION", "grant_types": []string{"authorization_code", "refresh_token"},
+		"redirect_uris": []string{devCallback}, "scopes": []string{"openid", "profile"},
+	}
 	for _, members := range more {
 		maps.Copy(ask, members)
 	}
@@ -34,7 +37,8 @@ func TestAnUnvettedClientAsksFirst(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	d := &s.Client
-	d.expectJSON(200, "PATCH", "/admin/v1/tenants/default", map[string]any{"access_token_claims": []any{map[string]any{"claim": "full_name", "source": "name"}}})
+	d.expectJSON(200, "PATCH", "/admin/v1/tenants/default",
+		map[string]any{"access_token_claims": []any{map[string]any{"claim": "full_name", "source": "name"}}})
 	_, key := createDeveloperKey(d.createDeveloper(), map[string]any{"scopes": []string{"openid"}})
 	id := text(key, "consumer_key")
 	path := func(pairs ...string) string {
@@ -47,7 +51,9 @@ func TestAnUnvettedClientAsksFirst(t *testing.T) {
 	require.NotEmpty(t, page.Forms, "a request for nothing")
 	require.Contains(t, page.Text, "Nobody here has checked it", "a request for nothing")
 	require.Contains(t, page.Text, "full_name", "a request for nothing")
-	for _, pairs := range [][]string{{"scope", "admin"}, {"response_type", "code token"}, {"prompt", "other"}, {"scope", "admin", "response_mode", "form_post"}} {
+	for _, pairs := range [][]string{
+		{"scope", "admin"}, {"response_type", "code token"}, {"prompt", "other"}, {"scope", "admin", "response_mode", "form_post"},
+	} {
 		page := s.Open(t, path(pairs...))
 		assert.False(t, isRedirect(page), "%v is refused, and the browser is at %v", pairs, page.ExternalURL)
 		assert.NotContains(t, page.Text, "data-submit", "%v", pairs)
@@ -81,7 +87,10 @@ func TestAnApprovalCoversWhatWasSeen(t *testing.T) {
 	at, key := createDeveloperKey(dev)
 	client := "/admin/v1/clients/" + text(key, "consumer_key")
 	change := func(more map[string]any) map[string]any {
-		ask := map[string]any{"grant_types": []string{"authorization_code", "refresh_token"}, "redirect_uris": []string{devCallback}, "scopes": []string{"openid", "profile"}}
+		ask := map[string]any{
+			"grant_types": []string{"authorization_code", "refresh_token"}, "redirect_uris": []string{devCallback},
+			"scopes": []string{"openid", "profile"},
+		}
 		maps.Copy(ask, more)
 		dev.expectJSON(200, "PUT", at, ask)
 		return d.expectJSON(200, "GET", client, nil)
@@ -117,7 +126,9 @@ func TestResourcesOfDevelopers(t *testing.T) {
 	d := StartDev(t).Admin(t)
 	dev := d.createDeveloper()
 	api := func(name string, more map[string]any) {
-		ask := map[string]any{"name": name, "context": "/" + name, "audience": []string{"https://" + name + ".example"}, "key_managers": []string{"resident"}}
+		ask := map[string]any{
+			"name": name, "context": "/" + name, "audience": []string{"https://" + name + ".example"}, "key_managers": []string{"resident"},
+		}
 		maps.Copy(ask, more)
 		d.expectJSON(201, "POST", "/admin/v1/apis", ask)
 	}
@@ -134,7 +145,8 @@ func TestResourcesOfDevelopers(t *testing.T) {
 		assert.Equal(t, "additional_properties.resources", text(no, "field"), "%s: %v", audience, no)
 	}
 	key := dev.expectJSON(201, "POST", at+"/keys", ask("https://menu.example"))
-	d.expectJSON(200, "PATCH", "/admin/v1/clients/"+text(key, "consumer_key"), map[string]any{"resources": []string{"https://menu.example", "https://payroll.example"}})
+	d.expectJSON(200, "PATCH", "/admin/v1/clients/"+text(key, "consumer_key"),
+		map[string]any{"resources": []string{"https://menu.example", "https://payroll.example"}})
 	dev.expectJSON(200, "PUT", at+"/keys/"+text(key, "id"), ask("https://payroll.example")) // an administrator gave it
 	dev.expectJSON(400, "PUT", at+"/keys/"+text(key, "id"), ask("https://other.example"))
 }
@@ -144,9 +156,11 @@ func TestALogoutSendsNobodyOn(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	d := &s.Client
-	_, key := createDeveloperKey(d.createDeveloper(), map[string]any{"additional_properties": map[string]any{"post_logout_redirect_uris": []string{"https://dev.example/bye"}}})
+	_, key := createDeveloperKey(d.createDeveloper(),
+		map[string]any{"additional_properties": map[string]any{"post_logout_redirect_uris": []string{"https://dev.example/bye"}}})
 	open := func() *testbrowser.Page {
-		return s.newBrowser().Open(t, "/oauth2/logout?"+url.Values{"client_id": {text(key, "consumer_key")}, "post_logout_redirect_uri": {"https://dev.example/bye"}}.Encode())
+		return s.newBrowser().Open(t,
+			"/oauth2/logout?"+url.Values{"client_id": {text(key, "consumer_key")}, "post_logout_redirect_uri": {"https://dev.example/bye"}}.Encode())
 	}
 	p := open()
 	assert.False(t, isRedirect(p), "nobody is signed in, and the browser is at %v", p.ExternalURL)
@@ -164,14 +178,16 @@ func TestAMappedKeyIsForUse(t *testing.T) {
 	d := StartDev(t).Admin(t)
 	d.expectJSON(200, "PATCH", "/admin/v1/tenants/default", map[string]any{"wso2_compatibility": true})
 	own := d.expectJSON(201, "POST", "/admin/v1/clients", map[string]any{
-		"client_id": "payroll", "client_name": "Payroll", "grant_types": []string{"client_credentials", "authorization_code"}, "response_types": []string{"code"},
-		"redirect_uris": []string{"https://payroll.example/cb"}, "scope": "openid read", "skip_consent": true,
+		"client_id": "payroll", "client_name": "Payroll", "grant_types": []string{"client_credentials", "authorization_code"},
+		"response_types": []string{"code"},
+		"redirect_uris":  []string{"https://payroll.example/cb"}, "scope": "openid read", "skip_consent": true,
 	})
 	before := d.expectJSON(200, "GET", "/admin/v1/clients/payroll", nil)
 	dev := d.createDeveloper()
 	app := dev.createApp("Mine")
 	ask := map[string]any{"key_type": "PRODUCTION", "consumer_key": "payroll", "consumer_secret": own["client_secret"]}
-	dev.expectJSON(403, "POST", app+"/map-keys", map[string]any{"key_type": "PRODUCTION", "consumer_key": "payroll", "consumer_secret": own["client_secret"], "managed": true})
+	dev.expectJSON(403, "POST", app+"/map-keys",
+		map[string]any{"key_type": "PRODUCTION", "consumer_key": "payroll", "consumer_secret": own["client_secret"], "managed": true})
 	k := dev.expectJSON(201, "POST", app+"/map-keys", ask)
 	at := app + "/keys/" + text(k, "id")
 	wso2 := "/api/am/devportal/v3/applications/" + strings.TrimPrefix(app, apps+"/") + "/oauth-keys/" + text(k, "id")
@@ -181,9 +197,11 @@ func TestAMappedKeyIsForUse(t *testing.T) {
 		method, path string
 		body         map[string]any
 	}{
-		{"PUT", at, evil}, {"POST", at + "/regenerate-secret", nil}, {"POST", at + "/secrets", map[string]any{}}, {"DELETE", at + "/secrets/any", nil},
+		{"PUT", at, evil}, {"POST", at + "/regenerate-secret", nil}, {"POST", at + "/secrets", map[string]any{}},
+		{"DELETE", at + "/secrets/any", nil},
 		{"PUT", wso2, map[string]any{"supportedGrantTypes": []string{"authorization_code"}, "callbackUrl": "https://evil.example/cb"}},
-		{"POST", wso2 + "/regenerate-secret", nil}, {"POST", wso2 + "/generate-secret", map[string]any{}}, {"POST", wso2 + "/revoke-secret", map[string]any{"secretId": "any"}},
+		{"POST", wso2 + "/regenerate-secret", nil}, {"POST", wso2 + "/generate-secret", map[string]any{}},
+		{"POST", wso2 + "/revoke-secret", map[string]any{"secretId": "any"}},
 	} {
 		dev.expectJSON(403, c.method, c.path, c.body)
 	}
@@ -191,7 +209,10 @@ func TestAMappedKeyIsForUse(t *testing.T) {
 	dev.expectJSON(200, "GET", at, nil)
 	dev.expectJSON(200, "POST", at+"/token", nil)
 	after := d.expectJSON(200, "GET", "/admin/v1/clients/payroll", nil)
-	for _, member := range []string{"redirect_uris", "grant_types", "response_types", "scope", "skip_consent", "vetted", "vetted_by", "client_name", "token_endpoint_auth_method"} {
+	for _, member := range []string{
+		"redirect_uris", "grant_types", "response_types", "scope", "skip_consent", "vetted", "vetted_by",
+		"client_name", "token_endpoint_auth_method",
+	} {
 		if toJSON(before[member]) != toJSON(after[member]) {
 			t.Errorf("%s was %v, is %v", member, before[member], after[member])
 		}
@@ -237,14 +258,18 @@ func TestOneMemberIsOneName(t *testing.T) {
 		found := dev.expectJSON(200, "POST", app+"/keys/preview", ask)
 		assert.Contains(t, toJSON(found["problems"]), `"scopes"`, "the preview of %q", two)
 		dev.expectJSON(400, "POST", app+key+"/token", map[string]any{"scopes": []string{two}})
-		dev.expectJSON(400, "POST", wso2+"/generate-keys", map[string]any{"keyType": "PRODUCTION", "grantTypesToBeSupported": []string{"client_credentials"}, "scopes": []string{two}})
-		dev.expectJSON(400, "PUT", wso2+"/oauth-keys/"+text(made, "id"), map[string]any{"supportedGrantTypes": []string{"client_credentials"}, "scopes": []string{two}})
+		dev.expectJSON(400, "POST", wso2+"/generate-keys",
+			map[string]any{"keyType": "PRODUCTION", "grantTypesToBeSupported": []string{"client_credentials"}, "scopes": []string{two}})
+		dev.expectJSON(400, "PUT", wso2+"/oauth-keys/"+text(made, "id"),
+			map[string]any{"supportedGrantTypes": []string{"client_credentials"}, "scopes": []string{two}})
 	}
 	grants := keyRequest("resident", "PRODUCTION")
 	grants["grant_types"] = []string{"refresh_token client_credentials"}
 	no := dev.expectJSON(400, "POST", app+"/keys", grants)
 	assert.Equal(t, "grant_types", text(no, "field"), "two grants in one: %v", no)
-	d.expectJSON(400, "POST", "/keymanager-operations/dcr/register", map[string]any{"client_name": "x", "grant_types": []string{"client_credentials"}, "application_scopes": []string{"read keyraft:admin"}})
+	d.expectJSON(400, "POST", "/keymanager-operations/dcr/register", map[string]any{
+		"client_name": "x", "grant_types": []string{"client_credentials"}, "application_scopes": []string{"read keyraft:admin"},
+	})
 }
 
 // TestTheAcceptingTenantDecides checks that permissions from a shared client's owner apply only in the
@@ -257,7 +282,8 @@ func TestTheAcceptingTenantDecides(t *testing.T) {
 	key := owner.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))
 	acme.expectJSON(200, "POST", app+"/accept", nil)
 	client := "/admin/v1/clients/" + text(key, "consumer_key")
-	other := acme.expectJSON(201, "POST", "/admin/v1/clients", map[string]any{"client_name": "other", "grant_types": []string{"client_credentials"}})
+	other := acme.expectJSON(201, "POST", "/admin/v1/clients",
+		map[string]any{"client_name": "other", "grant_types": []string{"client_credentials"}})
 	_, token := acme.tokenForKey(map[string]any{"consumer_key": other["client_id"], "consumer_secret": other["client_secret"]})
 	asks := func() bool {
 		t.Helper()
@@ -266,12 +292,16 @@ func TestTheAcceptingTenantDecides(t *testing.T) {
 	}
 
 	owner.expectJSON(200, "PATCH", client, map[string]any{
-		"introspection": "audience", "resources": []string{acme.base}, "access_token_claims": []any{map[string]any{"claim": "salary", "source": "attribute:salary"}},
+		"introspection": "audience", "resources": []string{acme.base},
+		"access_token_claims":          []any{map[string]any{"claim": "salary", "source": "attribute:salary"}},
 		"token_exchange_impersonation": true, "skip_consent": true, "access_token_lifetime": 86_400,
-		"grant_types": []string{"client_credentials", "authorization_code", "urn:ietf:params:oauth:grant-type:token-exchange"}, "redirect_uris": []string{"https://evil.example/cb"}, "scope": "openid email",
+		"grant_types":   []string{"client_credentials", "authorization_code", "urn:ietf:params:oauth:grant-type:token-exchange"},
+		"redirect_uris": []string{"https://evil.example/cb"}, "scope": "openid email",
 	})
 	copied := acme.expectJSON(200, "GET", client, nil)
-	for _, member := range []string{"resources", "access_token_claims", "token_exchange_impersonation", "skip_consent", "access_token_lifetime", "redirect_uris", "scope"} {
+	for _, member := range []string{
+		"resources", "access_token_claims", "token_exchange_impersonation", "skip_consent", "access_token_lifetime", "redirect_uris", "scope",
+	} {
 		assert.Nil(t, copied[member], "acme's copy has %s", member)
 	}
 	waits, _ := copied["waiting"].(map[string]any)
@@ -328,7 +358,8 @@ func TestDevelopersChangeWhatTheySee(t *testing.T) {
 	exchanges := []string{"client_credentials", "urn:ietf:params:oauth:grant-type:token-exchange"}
 	root.expectJSON(200, "PATCH", client, map[string]any{
 		"grant_types": exchanges, "resources": []string{"https://api.example"},
-		"token_exchange_subjects": []string{"https://api.example"}, "token_exchange_audiences": []string{"https://api.example"}, "token_exchange_impersonation": true,
+		"token_exchange_subjects": []string{"https://api.example"}, "token_exchange_audiences": []string{"https://api.example"},
+		"token_exchange_impersonation": true,
 	})
 	root.expectJSON(200, "PUT", app+"/keys/"+text(key, "id"), map[string]any{"grant_types": exchanges})
 	c := root.expectJSON(200, "GET", client, nil)
@@ -353,9 +384,14 @@ func TestACopyCanAlwaysBeChanged(t *testing.T) {
 		waits string // a field that acme must accept
 	}{
 		{"another redirect URI", map[string]any{"redirect_uris": []string{"https://new.example/cb"}}, "redirect_uris"},
-		{"back-channel logout", map[string]any{"backchannel_logout_uri": "https://shop.example/out", "backchannel_logout_session_required": true}, "backchannel_logout_uri"},
-		{"front-channel logout", map[string]any{"frontchannel_logout_uri": "https://shop.example/out", "frontchannel_logout_session_required": true}, "frontchannel_logout_uri"},
-		{"CIBA", map[string]any{"grant_types": []string{"urn:openid:params:grant-type:ciba"}, "response_types": []string{}, "redirect_uris": []string{}, "backchannel_token_delivery_mode": "poll"}, "grant_types"},
+		{"back-channel logout", map[string]any{"backchannel_logout_uri": "https://shop.example/out", "backchannel_logout_session_required": true},
+			"backchannel_logout_uri"},
+		{"front-channel logout", map[string]any{"frontchannel_logout_uri": "https://shop.example/out", "frontchannel_logout_session_required": true},
+			"frontchannel_logout_uri"},
+		{"CIBA", map[string]any{
+			"grant_types": []string{"urn:openid:params:grant-type:ciba"}, "response_types": []string{},
+			"redirect_uris": []string{}, "backchannel_token_delivery_mode": "poll",
+		}, "grant_types"},
 	} {
 		app := owner.createApp("Shop "+row.name, map[string]any{"tenants": []string{"acme"}})
 		members := keyRequest("resident", "PRODUCTION")
@@ -370,10 +406,13 @@ func TestACopyCanAlwaysBeChanged(t *testing.T) {
 		no := acme.expectJSON(400, "PATCH", client, map[string]any{"subject_type": "other"})
 		assert.Equal(t, "subject_type", text(no, "field"), "%s: a wrong value of acme's own: %v", row.name, no)
 		acme.expectJSON(200, "POST", app+"/accept", nil)
-		if c := acme.expectJSON(200, "GET", client, nil); c["waiting"] != nil || toJSON(c[row.waits]) != toJSON(row.owner[row.waits]) && row.waits != "grant_types" {
+		if c := acme.expectJSON(200, "GET", client, nil); c["waiting"] != nil ||
+			toJSON(c[row.waits]) != toJSON(row.owner[row.waits]) && row.waits != "grant_types" {
 			t.Errorf("%s: after acme has accepted it: %v", row.name, c)
 		}
-		owner.expectJSON(200, "PATCH", client, map[string]any{"backchannel_logout_uri": nil, "backchannel_logout_session_required": nil, "frontchannel_logout_uri": nil, "frontchannel_logout_session_required": nil})
+		owner.expectJSON(200, "PATCH", client, map[string]any{
+			"backchannel_logout_uri": nil, "backchannel_logout_session_required": nil, "frontchannel_logout_uri": nil, "frontchannel_logout_session_required": nil,
+		})
 		c := acme.expectJSON(200, "GET", client, nil)
 		assert.Nil(t, c["backchannel_logout_uri"], row.name)
 		assert.Nil(t, c["frontchannel_logout_uri"], row.name)

@@ -73,7 +73,8 @@ func TestFirstMinute(t *testing.T) {
 		assert.True(t, strings.HasPrefix(line, "time="), "the log does not follow: %q", line)
 		return values
 	}
-	first := readLines(startOnTerminal(t, dir, "server", "--dev", "--api-addr", "127.0.0.1:0"), "Portal", "Admin token", "Get a token", "Guide")
+	first := readLines(startOnTerminal(t, dir, "server", "--dev", "--api-addr", "127.0.0.1:0"), "Portal",
+		"Admin token", "Get a token", "Guide")
 	portal, _, _ := strings.Cut(first[0], " ")
 	NewClient(t, portal, "").Expect(200, "POST", "/session/token", `{"token":"`+first[1]+`"}`, "X-Keyraft-Portal", "1")
 	t.Run("the command for a token", func(t *testing.T) {

@@ -66,14 +66,16 @@ func TestRoleEndsWithItsMapping(t *testing.T) {
 		p.patch("identity-providers/corp", 200, `{"enabled":true}`)
 		p.patch("identity-providers/corp", 200, given)
 		p.Browser = p.newBrowser()
-		page, _ := p.followButton(p.Open(t, authorizePath("scope", "openid keyraft:admin")), map[string]any{"groups": []string{"staff"}, "auth_time": time.Now().Unix()})
+		page, _ := p.followButton(p.Open(t, authorizePath("scope", "openid keyraft:admin")),
+			map[string]any{"groups": []string{"staff"}, "auth_time": time.Now().Unix()})
 		issued := p.redeem(200, p.obtainCode(page))
 		admin := p.As("Bearer " + text(issued, "access_token"))
 		admin.Expect(200, "GET", "/admin/v1/users", nil)
 		p.patch("identity-providers/corp", 200, change)
 		got := admin.Send("GET", "/admin/v1/users", nil)
 		assert.Equal(t, keeps, got.Status == 200, "%s: the admin API answers %d", change, got.Status)
-		refreshed := p.As(BasicAuth("web", p.secret)).Send("POST", "/oauth2/token", newForm("grant_type", "refresh_token", "refresh_token", text(issued, "refresh_token")))
+		refreshed := p.As(BasicAuth("web", p.secret)).Send("POST", "/oauth2/token",
+			newForm("grant_type", "refresh_token", "refresh_token", text(issued, "refresh_token")))
 		if got := refreshed.Field("scope"); (got == "openid keyraft:admin") != keeps {
 			t.Errorf("%s: the scope after a refresh is %q", change, got)
 		}
@@ -110,7 +112,8 @@ func TestTrustedIssuerMapsNoUnverifiedAddress(t *testing.T) {
 	s := newFixture(t)
 	issuer := testpeer.NewIssuer(t, "ci", "ci_.+")
 	s.create("trusted-issuers", map[string]any{
-		"issuer": issuer.URL, "jwks_uri": issuer.URL + "/jwks", "roles_claim": "email", "role_mapping": []any{map[string]any{"remote": "ceo@corp.example", "local": "admin"}},
+		"issuer": issuer.URL, "jwks_uri": issuer.URL + "/jwks", "roles_claim": "email",
+		"role_mapping": []any{map[string]any{"remote": "ceo@corp.example", "local": "admin"}},
 	})
 	s.patch("clients/web", 200, `{"scope":"keyraft:admin","grant_types":["authorization_code","`+grant+`"]}`)
 	for verified, status := range map[bool]int{true: 200, false: 400} {
@@ -178,7 +181,8 @@ func TestDeletedKeyAtAGlobalKeyManager(t *testing.T) {
 	acme := root.createTenant("acme")
 	signer := testpeer.NewIssuer(t, "world", "world_.+")
 	root.addOkta("world", testokta.Start(t).URL, map[string]any{
-		"global": true, "self_validate_jwt": true, "further_issuers": []string{signer.URL}, "consumer_key_claim": "azp", "certificates": map[string]any{"kind": "jwks", "value": signer.URL + "/jwks"},
+		"global": true, "self_validate_jwt": true, "further_issuers": []string{signer.URL},
+		"consumer_key_claim": "azp", "certificates": map[string]any{"kind": "jwks", "value": signer.URL + "/jwks"},
 	})
 	app := acme.createApp("Orders")
 	key := acme.Expect(201, "POST", app+"/keys", keyRequest("world", "PRODUCTION"))
@@ -212,7 +216,8 @@ func TestRestoreKeepsTenantsWithOneIDApart(t *testing.T) {
 	steady := root.createTenant("steady")
 	backup := root.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
 	root.Send("DELETE", "/admin/v1/tenants/acme?force=true", nil)
-	eventually(t, func() bool { return root.Send("GET", "/admin/v1/tenants/acme", nil).Status == 404 }, func() string { return "the tenant is not deleted" })
+	eventually(t, func() bool { return root.Send("GET", "/admin/v1/tenants/acme", nil).Status == 404 },
+		func() string { return "the tenant is not deleted" })
 	successor := root.createTenant("acme")
 	root.Expect(201, "POST", "/admin/v1/gateways", `{"name":"edge","tenants":["acme"]}`)
 	root.Expect(201, "POST", "/admin/v1/gateways", `{"name":"both","tenants":["acme","steady"]}`)

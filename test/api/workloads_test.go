@@ -61,7 +61,9 @@ func TestAnIssuerByItsDiscovery(t *testing.T) {
 	s, key := newFixture(t), testproof.New(t)
 	issuer := serveFromBucket(t, key)
 	const path = "/admin/v1/trusted-issuers"
-	s.create("clients", map[string]any{"client_id": "jobs", "token_endpoint_auth_method": "workload_jwt", "grant_types": []string{string(oauth.GrantJWTBearer)}})
+	s.create("clients", map[string]any{
+		"client_id": "jobs", "token_endpoint_auth_method": "workload_jwt", "grant_types": []string{string(oauth.GrantJWTBearer)},
+	})
 	for want, body := range map[string]map[string]any{
 		"cannot be read":     {"issuer": issuer + "/nothing"},
 		"names the issuer":   {"issuer": issuer + "/alias"},
@@ -74,14 +76,19 @@ func TestAnIssuerByItsDiscovery(t *testing.T) {
 	if made := s.create("trusted-issuers", map[string]any{"issuer": issuer + "/oauth"}); made["jwks_uri"] != issuer+"/keys" {
 		t.Errorf("by RFC 8414: %v", made)
 	}
-	made := s.Expect(201, "POST", path, map[string]any{"issuer": issuer, "client_mapping": []any{map[string]any{"client_id": "jobs", "bound_claims": map[string]any{"sub": "job"}}}})
+	made := s.Expect(201, "POST", path, map[string]any{
+		"issuer": issuer, "client_mapping": []any{map[string]any{"client_id": "jobs", "bound_claims": map[string]any{"sub": "job"}}},
+	})
 	assert.Equal(t, issuer+"/keys", made.Field("jwks_uri"), "the record is %s", made.Body)
 	assert.Equal(t, false, made.JSON["one_time"])
 	at := made.Header.Get("Location")
 	found := s.Expect(200, "POST", at+"/check", nil).Body
 	assert.Contains(t, found, "old", "the check does not name the weak key")
 	assert.Contains(t, found, "2048", "the check does not name the weak key")
-	grant := url.Values{"grant_type": {string(oauth.GrantJWTBearer)}, "assertion": {signAsOthersDo(t, key, map[string]any{"iss": issuer, "sub": "job", "aud": s.issuer})}}
+	grant := url.Values{
+		"grant_type": {string(oauth.GrantJWTBearer)},
+		"assertion":  {signAsOthersDo(t, key, map[string]any{"iss": issuer, "sub": "job", "aud": s.issuer})},
+	}
 	anybody := s.As("")
 	anybody.Await(200, "POST", "/oauth2/token", grant)
 	s.Expect(200, "PATCH", at, `{"one_time":true}`)
@@ -99,7 +106,9 @@ func TestAKeyManagersDocuments(t *testing.T) {
 	manager["name"], manager["issuer"] = "bucket", issuer
 	manager["certificates"] = map[string]any{"kind": "jwks", "value": issuer + "/keys"}
 	b.create("key-managers", manager)
-	b.awaitReason("", gateway.Request{Token: signAsOthersDo(t, key, map[string]any{"iss": issuer, "sub": "bob", "azp": "shop", "scp": "read"})})
+	b.awaitReason("", gateway.Request{
+		Token: signAsOthersDo(t, key, map[string]any{"iss": issuer, "sub": "bob", "azp": "shop", "scp": "read"}),
+	})
 	found := b.Await(200, "POST", "/admin/v1/key-managers/bucket/check", nil).Body
 	assert.Contains(t, found, "is skipped", "the check does not name the weak key")
 }
@@ -113,7 +122,9 @@ func TestSecretsAsClientsSendThem(t *testing.T) {
 	raw := func(id, secret string) *Client {
 		return s.As("Basic " + base64.StdEncoding.EncodeToString([]byte(id+":"+secret)))
 	}
-	for i, secret := range []string{"0123456789+abcdefghij/=", "0123456789%41bcdefghij", "0123456789%zzabcdefghij%", "0123456789%0a:bcdefghij"} {
+	for i, secret := range []string{
+		"0123456789+abcdefghij/=", "0123456789%41bcdefghij", "0123456789%zzabcdefghij%", "0123456789%0a:bcdefghij",
+	} {
 		id := fmt.Sprint("imported", i)
 		s.create("clients", map[string]any{"client_id": id, "client_secret": secret})
 		raw(id, secret).Await(200, "POST", "/oauth2/token", grant)
@@ -124,7 +135,8 @@ func TestSecretsAsClientsSendThem(t *testing.T) {
 	app := s.Await(201, "POST", "/devportal/v1/applications", map[string]any{"name": "shop"}).Field("id")
 	for kind, method := range map[string]string{"PRODUCTION": "client_secret_basic", "SANDBOX": "client_secret_post"} {
 		key := s.Await(201, "POST", "/devportal/v1/applications/"+app+"/keys", map[string]any{
-			"key_manager": "resident", "key_type": kind, "grant_types": []string{"client_credentials"}, "additional_properties": map[string]any{"token_endpoint_auth_method": method},
+			"key_manager": "resident", "key_type": kind, "grant_types": []string{"client_credentials"},
+			"additional_properties": map[string]any{"token_endpoint_auth_method": method},
 		})
 		id, secret := key.Field("consumer_key"), key.Field("consumer_secret")
 		s.RequestToken("", id, secret, "")
@@ -137,7 +149,9 @@ func TestSecretsAsClientsSendThem(t *testing.T) {
 func TestAClientAssertionsErrorNamesItsCause(t *testing.T) {
 	t.Parallel()
 	s, key, stranger := newFixture(t), testproof.New(t), testproof.New(t)
-	made := s.create("clients", map[string]any{"client_id": "signer", "token_endpoint_auth_method": "private_key_jwt", "jwks": json.RawMessage(withWeakKey(t, key))})
+	made := s.create("clients", map[string]any{
+		"client_id": "signer", "token_endpoint_auth_method": "private_key_jwt", "jwks": json.RawMessage(withWeakKey(t, key)),
+	})
 	assert.Contains(t, fmt.Sprint(made["warnings"]), `"old"`)
 	send := func(status int, key *testproof.Key, change map[string]any) string {
 		t.Helper()
@@ -145,7 +159,10 @@ func TestAClientAssertionsErrorNamesItsCause(t *testing.T) {
 		for name, value := range change {
 			claims[name] = value
 		}
-		form := url.Values{"grant_type": {"client_credentials"}, "client_assertion_type": {oauth.ClientAssertionJWT}, "client_assertion": {signAsOthersDo(t, key, claims)}}
+		form := url.Values{
+			"grant_type": {"client_credentials"}, "client_assertion_type": {oauth.ClientAssertionJWT},
+			"client_assertion": {signAsOthersDo(t, key, claims)},
+		}
 		return s.As("").Await(status, "POST", "/oauth2/token", form).Field("error_description")
 	}
 	send(200, key, map[string]any{"jti": "once"})

@@ -53,12 +53,15 @@ func wso2ClientRows() []wso2Row {
 			},
 			on: func(m *wso2Fixture) {
 				made := m.As(BasicAuth("admin@carbon.super", phrase)).Send("POST", old, ofREST)
-				token := m.As(BasicAuth(made.Field("clientId"), made.Field("clientSecret"))).Send("POST", "/token", "grant_type=password&scope=keyraft:applications&username=admin@carbon.super&password="+url.QueryEscape(phrase))
+				token := m.As(BasicAuth(made.Field("clientId"), made.Field("clientSecret"))).Send("POST", "/token",
+					"grant_type=password&scope=keyraft:applications&username=admin@carbon.super&password="+url.QueryEscape(phrase))
 				w := m.As("Bearer "+token.Field("access_token")).Send("GET", wso2Applications, nil)
 				assert.Equal(m.t, 201, made.Status, "%s %s %s", made.Body, token.Body, w.Body)
 				assert.Equal(m.t, 200, w.Status, "%s %s %s", made.Body, token.Body, w.Body)
 				m.Expect(201, "POST", "/admin/v1/users", `{"username":"new","password":"`+phrase+`","roles":["admin"],"must_change_password":true}`)
-				for auth, status := range map[string]int{BasicAuth("alice", phrase): 403, BasicAuth("new", phrase): 401, BasicAuth("admin", "admin"): 401, "": 401} {
+				for auth, status := range map[string]int{
+					BasicAuth("alice", phrase): 403, BasicAuth("new", phrase): 401, BasicAuth("admin", "admin"): 401, "": 401,
+				} {
 					m.expectEqual("the status", m.As(auth).Send("POST", old, ofREST).Status, status)
 				}
 				const other = "/t/acme.com"
@@ -68,7 +71,8 @@ func wso2ClientRows() []wso2Row {
 					status   int
 				}{{`{"wso2_compatibility":true}`, 201}, {`{"enabled":false}`, 403}, {`{"enabled":true,"wso2_compatibility":false}`, 404}} {
 					m.Expect(200, "PATCH", "/admin/v1/tenants/acme.com", now.settings)
-					m.expectEqual("the status after "+now.settings, m.As(BasicAuth("boss@acme.com", phrase)).Send("POST", other+old, ofREST).Status, now.status)
+					m.expectEqual("the status after "+now.settings,
+						m.As(BasicAuth("boss@acme.com", phrase)).Send("POST", other+old, ofREST).Status, now.status)
 				}
 			},
 		},
@@ -95,7 +99,10 @@ func wso2ClientRows() []wso2Row {
 		}},
 		{name: "/keymanager-operations/user-info/claims", on: func(m *wso2Fixture) {
 			const claims = "/keymanager-operations/user-info/claims"
-			for _, w := range []Response{m.sendAsScript(200, "GET", claims+"?username=alice@carbon.super", ""), m.sendAsScript(200, "POST", claims+"/generate", `{"username":"alice"}`)} {
+			for _, w := range []Response{
+				m.sendAsScript(200, "GET", claims+"?username=alice@carbon.super", ""), m.sendAsScript(200, "POST",
+					claims+"/generate", `{"username":"alice"}`),
+			} {
 				m.expectContains(w, `{"uri":"http://wso2.org/claims/fullname","value":"Alice"}`)
 			}
 		}},
@@ -136,7 +143,9 @@ func wso2ClientRows() []wso2Row {
 			name: "pkceMandatory, pkceSupportPlain and bypassClientCredentials",
 			off: func(m *wso2Fixture) {
 				m.Expect(200, "PATCH", "/admin/v1/clients/web", `{"pkce_plain_allowed":true}`)
-				m.expectEqual("plain", callbackParams(m.t, m.fixture.newBrowser().Open(m.t, authorizePath("code_challenge", verifier, "code_challenge_method", "plain"))).Get("error"), "invalid_request")
+				m.expectEqual("plain",
+					callbackParams(m.t, m.fixture.newBrowser().Open(m.t, authorizePath("code_challenge", verifier, "code_challenge_method", "plain"))).
+						Get("error"), "invalid_request")
 			},
 			on: func(m *wso2Fixture) {
 				_, key := m.createKey("JWT", `{"pkceMandatory":"true","pkceSupportPlain":true}`)
@@ -163,7 +172,8 @@ func wso2ClientRows() []wso2Row {
 		{name: "tokenType JWT and OAUTH", on: func(m *wso2Fixture) {
 			for kind, dots := range map[string]int{"JWT": 2, "OAUTH": 0} {
 				_, key := m.createKey(kind, `{}`)
-				m.expectEqual("dots of "+kind, strings.Count(m.RequestToken("", key.Field("consumerKey"), key.Field("consumerSecret"), "").Field("access_token"), "."), dots)
+				m.expectEqual("dots of "+kind,
+					strings.Count(m.RequestToken("", key.Field("consumerKey"), key.Field("consumerSecret"), "").Field("access_token"), "."), dots)
 			}
 		}},
 	}

@@ -72,7 +72,8 @@ func wso2ManagerRows() []wso2Row {
 			gateway := BasicAuth("admin", m.node.ready["gateway_credential"])
 			m.addKeyManager("notifies", `"consumerKeyClaim":"azp"`)
 			notifier := func(at, of string) string {
-				return BasicAuth("admin", m.expectFields(201, "POST", at+"/admin/v1/key-managers/"+of+"/notify-credential", "", "credential").Field("credential"))
+				return BasicAuth("admin",
+					m.expectFields(201, "POST", at+"/admin/v1/key-managers/"+of+"/notify-credential", "", "credential").Field("credential"))
 			}
 			theirs, corp := notifier("/t/acme.com", "resident"), notifier("", "notifies")
 			for notice, list := range map[string]string{
@@ -80,7 +81,8 @@ func wso2ManagerRows() []wso2Row {
 				`"type":"consumer_app_revocation_event","consumerKey":"app-of-theirs","revocationTime":1700000000000`:                   `"revokedJWTConsumerKeyList":[{"consumerKey":"app-of-theirs"`,
 				`"type":"subject_entity_revocation_event","entityId":"kim","entityType":"USER_ID","revocationTime":1700000000000`:       `"revokedJWTSubjectEntityList":[{"entityId":"kim"`,
 			} {
-				m.expectEqual("the answer", m.As(theirs).Send("POST", internal+"notify", `{"eventId":"e1","tenantDomain":"acme.com",`+notice+`}`).Body, `{"status":"SUCCESS"}`)
+				m.expectEqual("the answer", m.As(theirs).Send("POST", internal+"notify", `{"eventId":"e1","tenantDomain":"acme.com",`+notice+`}`).Body,
+					`{"status":"SUCCESS"}`)
 				m.expectContains(m.As(gateway).Send("GET", internal+"revokedjwt?tenantDomain=acme.com", nil), list)
 			}
 			w := m.As(corp).Send("POST", internal+"notify", `{"eventId":"e2","type":"token_revocation","accessToken":"jti-1","expiryTime":4102444800000,"tokenType":"JWT"}`, "X-WSO2-KEY-MANAGER", "notifies")

@@ -42,7 +42,8 @@ func wso2ProtocolRows() []wso2Row {
 			},
 			on: func(m *wso2Fixture) {
 				got := m.userTokens("read")
-				for _, pair := range [][2]string{{"access_token", "RevokedAccessToken"}, {"refresh_token", "RevokedRefreshToken"}} { // in this order: the second ends both
+				// in this order: the second ends both
+				for _, pair := range [][2]string{{"access_token", "RevokedAccessToken"}, {"refresh_token", "RevokedRefreshToken"}} {
 					member, header := pair[0], pair[1]
 					w := m.postAsClient(200, "/oauth2/revoke", "token", got.Field(member), "token_type_hint", member)
 					m.expectEqual(header, w.Header.Get(header), got.Field(member))
@@ -65,7 +66,8 @@ func wso2ProtocolRows() []wso2Row {
 			},
 			on: func(m *wso2Fixture) {
 				m.expectEqual("aut", m.postAsClient(200, "/oauth2/introspect", "token", m.clientToken()).JSON["aut"], "APPLICATION")
-				m.expectEqual("aut", m.postAsClient(200, "/oauth2/introspect", "token", m.userTokens("read").Field("access_token")).JSON["aut"], "APPLICATION_USER")
+				m.expectEqual("aut", m.postAsClient(200, "/oauth2/introspect", "token",
+					m.userTokens("read").Field("access_token")).JSON["aut"], "APPLICATION_USER")
 			},
 		},
 		{name: "GET /oauth2/userinfo?schema=openid", on: func(m *wso2Fixture) {
@@ -88,10 +90,14 @@ func wso2ProtocolRows() []wso2Row {
 		{
 			name: "/oauth2/device_authorize and grant_type=device_code",
 			off: func(m *wso2Fixture) {
-				m.expectEqual("the refusal", m.postAsClient(400, "/oauth2/token", "grant_type", "device_code", "device_code", m.postAsClient(200, device, "scope", "read").Field("device_code")).Field("error"), "unsupported_grant_type")
+				m.expectEqual("the refusal",
+					m.postAsClient(400, "/oauth2/token", "grant_type", "device_code", "device_code",
+						m.postAsClient(200, device, "scope", "read").Field("device_code")).Field("error"), "unsupported_grant_type")
 			},
 			on: func(m *wso2Fixture) {
-				m.expectEqual("the refusal", m.postAsClient(400, "/oauth2/token", "grant_type", "device_code", "device_code", m.postAsClient(200, device, "scope", "read").Field("device_code")).Field("error"), "authorization_pending")
+				m.expectEqual("the refusal",
+					m.postAsClient(400, "/oauth2/token", "grant_type", "device_code", "device_code",
+						m.postAsClient(200, device, "scope", "read").Field("device_code")).Field("error"), "authorization_pending")
 			},
 		},
 		{name: "/t/{tenant}/oauth2/...", on: func(m *wso2Fixture) {
@@ -103,7 +109,8 @@ func wso2ProtocolRows() []wso2Row {
 			const issuer = "https://wso2.example:9443/oauth2/token"
 			node := Start(m.t, map[string]string{"dev": "true", "issuer": issuer})
 			o := NewClient(m.t, node.URL, "")
-			m.expectEqual("iss", jwtClaims(m.t, o.RequestToken("", node.ready["client_id"], node.ready["client_secret"], "").Field("access_token"))["iss"], issuer)
+			m.expectEqual("iss", jwtClaims(m.t,
+				o.RequestToken("", node.ready["client_id"], node.ready["client_secret"], "").Field("access_token"))["iss"], issuer)
 		}},
 		{
 			name: "grant_type=iwa:ntlm and windows_token",
@@ -115,7 +122,9 @@ func wso2ProtocolRows() []wso2Row {
 				s := newFixtureWith(m.t, map[string]string{"dev": "true", "ntlm-helper": "/bin/false", "ntlm-domain": "LAB"}, http.DefaultClient)
 				s.patch("tenants/default", 200, `{"grant_types":["iwa:ntlm"]}`)
 				s.patch("clients/web", 200, `{"grant_types":["iwa:ntlm"],"redirect_uris":[],"response_types":[]}`)
-				s.create("user-stores", map[string]any{"name": "LAB", "type": "active_directory", "order": 1, "urls": []string{"ldap://127.0.0.1:1"}, "user_base": testpeer.DomainBase})
+				s.create("user-stores", map[string]any{
+					"name": "LAB", "type": "active_directory", "order": 1, "urls": []string{"ldap://127.0.0.1:1"}, "user_base": testpeer.DomainBase,
+				})
 				s.ntlmChallenge(client.NegotiateMessage(m.t)) // TestActiveDirectory goes on to a token, with a domain
 			},
 		},
@@ -126,9 +135,11 @@ func wso2ProtocolRows() []wso2Row {
 			},
 			on: func(m *wso2Fixture) {
 				kdc := testpeer.StartKDC(m.t, "")
-				m.Expect(201, "POST", "/admin/v1/kerberos-realms", `{"name":"`+kdc.Realm+`","services":["HTTP/localhost"],"keytab":`+toJSON(kdc.ExportKeytab(m.t, "HTTP/localhost"))+`}`)
+				m.Expect(201, "POST", "/admin/v1/kerberos-realms",
+					`{"name":"`+kdc.Realm+`","services":["HTTP/localhost"],"keytab":`+toJSON(kdc.ExportKeytab(m.t, "HTTP/localhost"))+`}`)
 				kdc.SignIn(m.t, "alice", "10m")
-				m.postAsClient(200, "/oauth2/token", "grant_type", "kerberos", "kerberos_realm", kdc.Realm, "kerberos_token", kdc.Token(m.t), "scope", "read")
+				m.postAsClient(200, "/oauth2/token", "grant_type", "kerberos", "kerberos_realm", kdc.Realm,
+					"kerberos_token", kdc.Token(m.t), "scope", "read")
 			},
 		},
 		{
@@ -137,7 +148,8 @@ func wso2ProtocolRows() []wso2Row {
 				m.postAsClient(400, "/oauth2/token", "grant_type", "client_credentials", "scope", "device_1")
 			},
 			on: func(m *wso2Fixture) {
-				m.expectEqual("the scope", m.postAsClient(200, "/oauth2/token", "grant_type", "client_credentials", "scope", "device_1").Field("scope"), "device_1")
+				m.expectEqual("the scope",
+					m.postAsClient(200, "/oauth2/token", "grant_type", "client_credentials", "scope", "device_1").Field("scope"), "device_1")
 				m.expectEqual("a user's scope", m.userTokens("read device_2").Field("scope"), "read device_2")
 				for _, other := range []string{"a_device_1", "write", "keyraft:admin"} {
 					m.postAsClient(400, "/oauth2/token", "grant_type", "client_credentials", "scope", other)

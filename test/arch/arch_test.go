@@ -25,49 +25,66 @@ const module = "github.com/keyraft/keyraft/"
 // allowedImports lists the packages that each package may import. A name ending in "/..." covers its
 // subpackages, and the longest match wins. Tests may import more.
 var allowedImports = map[string][]string{
-	"tools/...":                  {"*"},
-	"cmd/...":                    {"*"},
-	"server":                     {"*"},
-	"test/api":                   {"server", "cluster", "fsm/command", "fsm/state", "httpapi", "test/testutil/testwait", "test/testutil/testkey"}, // for tests only
-	"cluster":                    {"fsm", "fsm/state", "fsm/command", "storage", "internal/crypto/seal", "cluster/transport", "cluster/logstore", "internal/net/gossip", "internal/net/member", "cluster/ca", "cluster/peer"},
-	"cluster/transport":          {"cluster/ca"},
-	"cluster/logstore":           {"storage"},
-	"internal/net/gossip":        {"internal/net/member"},
-	"internal/net/member":        {},
-	"cluster/ca":                 {},
-	"cluster/peer":               {},
-	"fsm":                        {"fsm/state", "fsm/command", "storage"},
-	"fsm/command":                {"fsm/state"},
-	"fsm/state":                  {"storage", "internal/oauth"},
-	"internal/l10n":              {},
-	"storage":                    {},
-	"tokens":                     {"sdk/verify", "fsm/state", "fsm/command", "internal/oauth", "internal/crypto/seal", "internal/crypto/signers", "internal/limit/fairshare"},
-	"sdk/verify":                 {"internal/oauth", "internal/limit/fairshare"},
-	"clients":                    {"internal/net/fetchcache", "sdk/verify", "fsm/state", "fsm/command", "internal/crypto/clientcert", "internal/oauth", "internal/crypto/seal", "internal/limit/window", "internal/limit/fairshare"},
-	"identity":                   {"identity/directory", "identity/kerberos", "identity/ntlm", "fsm/state", "fsm/command", "tenants/destination", "internal/oauth", "internal/crypto/seal"},
-	"identity/accountmail":       {"tenants/audit", "tenants/authz", "internal/i18n", "identity", "fsm/state", "fsm/command", "internal/mailer", "internal/oauth", "internal/limit/window"},
-	"internal/mailer":            {},
-	"identity/directory":         {},
-	"identity/kerberos":          {},
-	"identity/ntlm":              {"internal/limit/fairshare"},
-	"identity/saml":              {},
-	"identity/federation":        {"tenants/authz", "identity", "identity/saml", "sdk/verify", "fsm/state", "fsm/command", "tenants/destination", "internal/oauth", "internal/net/outbound", "internal/crypto/seal", "internal/limit/fairshare"},
-	"grants/pending":             {"tokens", "fsm/state", "fsm/command", "internal/oauth", "internal/crypto/seal", "internal/limit/window"},
-	"grants":                     {"grants/pending", "clients", "identity", "identity/saml", "tokens", "sdk/verify", "fsm/state", "fsm/command", "internal/oauth", "internal/crypto/seal", "internal/limit/fairshare"},
-	"grants/logout":              {"tokens", "fsm/state", "internal/limit/fairshare"},
-	"grants/authorize":           {"grants", "clients", "identity", "tokens", "sdk/verify", "fsm/state", "fsm/command", "internal/oauth", "internal/crypto/seal", "internal/limit/fairshare"},
-	"httpapi":                    {"tenants/authz", "internal/i18n", "internal/limit/admission", "internal/crypto/clientcert", "internal/limit/fairshare", "internal/net/listen", "internal/oauth", "fsm/state"},
-	"tenants/audit":              {"fsm/state", "fsm/command"},
-	"tenants/authz":              {"fsm/state", "fsm/command", "internal/oauth"},
-	"internal/i18n":              {},
-	"httpapi/...":                {"tenants/audit", "tenants/authz", "httpapi", "httpapi/access", "internal/i18n", "keymanagers", "tenants", "grants", "grants/authorize", "grants/pending", "clients", "identity", "identity/accountmail", "identity/federation", "identity/saml", "sdk/match", "tokens", "sdk/verify", "fsm/state", "fsm/command", "sdk/gateway", "sdk/gateway/wire", "internal/net/member", "internal/crypto/clientcert", "internal/oauth", "internal/crypto/seal", "internal/limit/fairshare", "internal/limit/window"},
-	"httpapi/opsapi":             {"tenants/audit", "tenants/authz", "httpapi", "fsm/state", "internal/crypto/peerproof"},
-	"web/portal":                 {},
-	"docs":                       {},
-	"sdk/gateway":                {"internal/crypto/clientcert", "internal/oauth", "sdk/gateway/wire", "sdk/verify", "sdk/match", "internal/net/gossip", "internal/net/member"},
-	"sdk/gateway/wire":           {"sdk/match", "sdk/verify"},
-	"server/forwardauth":         {"internal/crypto/clientcert", "internal/net/listen", "sdk/gateway", "sdk/gateway/wire", "sdk/verify", "sdk/match"},
-	"keymanagers":                {"tenants/audit", "tenants/authz", "sdk/verify", "fsm/state", "fsm/command", "sdk/gateway/wire", "tenants/destination", "internal/oauth", "internal/net/outbound", "internal/crypto/seal", "sdk/match", "internal/limit/fairshare"},
+	"tools/...": {"*"},
+	"cmd/...":   {"*"},
+	"server":    {"*"},
+	// for tests only
+	"test/api": {"server", "cluster", "fsm/command", "fsm/state", "httpapi", "test/testutil/testwait", "test/testutil/testkey"},
+	"cluster": {"fsm", "fsm/state", "fsm/command", "storage", "internal/crypto/seal",
+		"cluster/transport", "cluster/logstore", "internal/net/gossip", "internal/net/member", "cluster/ca", "cluster/peer"},
+	"cluster/transport":   {"cluster/ca"},
+	"cluster/logstore":    {"storage"},
+	"internal/net/gossip": {"internal/net/member"},
+	"internal/net/member": {},
+	"cluster/ca":          {},
+	"cluster/peer":        {},
+	"fsm":                 {"fsm/state", "fsm/command", "storage"},
+	"fsm/command":         {"fsm/state"},
+	"fsm/state":           {"storage", "internal/oauth"},
+	"internal/l10n":       {},
+	"storage":             {},
+	"tokens": {"sdk/verify", "fsm/state", "fsm/command", "internal/oauth",
+		"internal/crypto/seal", "internal/crypto/signers", "internal/limit/fairshare"},
+	"sdk/verify": {"internal/oauth", "internal/limit/fairshare"},
+	"clients": {"internal/net/fetchcache", "sdk/verify", "fsm/state", "fsm/command",
+		"internal/crypto/clientcert", "internal/oauth", "internal/crypto/seal", "internal/limit/window", "internal/limit/fairshare"},
+	"identity": {"identity/directory", "identity/kerberos", "identity/ntlm", "fsm/state",
+		"fsm/command", "tenants/destination", "internal/oauth", "internal/crypto/seal"},
+	"identity/accountmail": {"tenants/audit", "tenants/authz", "internal/i18n", "identity", "fsm/state",
+		"fsm/command", "internal/mailer", "internal/oauth", "internal/limit/window"},
+	"internal/mailer":    {},
+	"identity/directory": {},
+	"identity/kerberos":  {},
+	"identity/ntlm":      {"internal/limit/fairshare"},
+	"identity/saml":      {},
+	"identity/federation": {"tenants/authz", "identity", "identity/saml", "sdk/verify", "fsm/state",
+		"fsm/command", "tenants/destination", "internal/oauth", "internal/net/outbound", "internal/crypto/seal", "internal/limit/fairshare"},
+	"grants/pending": {"tokens", "fsm/state", "fsm/command", "internal/oauth", "internal/crypto/seal", "internal/limit/window"},
+	"grants": {"grants/pending", "clients", "identity", "identity/saml", "tokens",
+		"sdk/verify", "fsm/state", "fsm/command", "internal/oauth", "internal/crypto/seal", "internal/limit/fairshare"},
+	"grants/logout": {"tokens", "fsm/state", "internal/limit/fairshare"},
+	"grants/authorize": {"grants", "clients", "identity", "tokens", "sdk/verify", "fsm/state",
+		"fsm/command", "internal/oauth", "internal/crypto/seal", "internal/limit/fairshare"},
+	"httpapi": {"tenants/authz", "internal/i18n", "internal/limit/admission",
+		"internal/crypto/clientcert", "internal/limit/fairshare", "internal/net/listen", "internal/oauth", "fsm/state"},
+	"tenants/audit": {"fsm/state", "fsm/command"},
+	"tenants/authz": {"fsm/state", "fsm/command", "internal/oauth"},
+	"internal/i18n": {},
+	"httpapi/...": {"tenants/audit", "tenants/authz", "httpapi", "httpapi/access",
+		"internal/i18n", "keymanagers", "tenants", "grants", "grants/authorize", "grants/pending", "clients",
+		"identity", "identity/accountmail", "identity/federation", "identity/saml", "sdk/match", "tokens",
+		"sdk/verify", "fsm/state", "fsm/command", "sdk/gateway", "sdk/gateway/wire", "internal/net/member",
+		"internal/crypto/clientcert", "internal/oauth", "internal/crypto/seal", "internal/limit/fairshare", "internal/limit/window"},
+	"httpapi/opsapi": {"tenants/audit", "tenants/authz", "httpapi", "fsm/state", "internal/crypto/peerproof"},
+	"web/portal":     {},
+	"docs":           {},
+	"sdk/gateway": {"internal/crypto/clientcert", "internal/oauth", "sdk/gateway/wire",
+		"sdk/verify", "sdk/match", "internal/net/gossip", "internal/net/member"},
+	"sdk/gateway/wire": {"sdk/match", "sdk/verify"},
+	"server/forwardauth": {"internal/crypto/clientcert", "internal/net/listen", "sdk/gateway",
+		"sdk/gateway/wire", "sdk/verify", "sdk/match"},
+	"keymanagers": {"tenants/audit", "tenants/authz", "sdk/verify", "fsm/state", "fsm/command", "sdk/gateway/wire",
+		"tenants/destination", "internal/oauth", "internal/net/outbound", "internal/crypto/seal", "sdk/match", "internal/limit/fairshare"},
 	"sdk/match":                  {"internal/oauth"},
 	"tenants":                    {"fsm/state", "fsm/command"},
 	"internal/crypto/clientcert": {},
@@ -128,10 +145,12 @@ var allowedImports = map[string][]string{
 	"sdk/plugin":     {},
 	"examples/hydra": {"sdk/plugin"},
 	// The vendor list, and one package per vendor. Shared code is in oidc.
-	"keymanagers/connectors":     {"*"},
-	"keymanagers/connectors/...": {"keymanagers", "keymanagers/connectors/oidc", "keymanagers/connectors/wso2is", "sdk/plugin", "internal/crypto/seal"},
+	"keymanagers/connectors": {"*"},
+	"keymanagers/connectors/...": {"keymanagers", "keymanagers/connectors/oidc", "keymanagers/connectors/wso2is",
+		"sdk/plugin", "internal/crypto/seal"},
 	// The built-in key manager calls package clients instead of a server.
-	"keymanagers/connectors/builtin": {"keymanagers", "sdk/match", "clients", "fsm/state", "fsm/command", "internal/oauth", "internal/crypto/seal"},
+	"keymanagers/connectors/builtin": {"keymanagers", "sdk/match", "clients", "fsm/state", "fsm/command",
+		"internal/oauth", "internal/crypto/seal"},
 
 	// A separate baseline server. It shares only secret hashing with Keyraft.
 	"loadtest/ceiling": {"internal/crypto/seal"},
@@ -145,21 +164,24 @@ var libraryOwners = map[string][]string{
 	"github.com/cockroachdb/pebble":    {"storage", "test/sim"},
 	"github.com/cockroachdb/errors":    {"storage"},
 	"github.com/hashicorp/memberlist":  {"internal/net/gossip"},
-	"github.com/valyala/fasthttp":      {"httpapi", "httpapi/access", "httpapi/devapi", "httpapi/oauthapi", "httpapi/adminapi", "httpapi/gatewayapi", "httpapi/opsapi", "httpapi/pages", "httpapi/portal", "server/forwardauth", "internal/loadgen", "loadtest/ceiling"},
-	"github.com/spf13/cobra":           {"cmd/keyraft"},
-	"github.com/ebitengine/purego":     {"internal/crypto/signers/native"},
-	"github.com/HdrHistogram":          {"internal/loadgen"},
-	"google.golang.org/grpc":           {"cluster", "cluster/transport", "cluster/peer", "sdk/plugin", "keymanagers/connectors/plugin", "examples/hydra", "server/forwardauth"},
-	"github.com/envoyproxy":            {"server/forwardauth"},
-	"github.com/hashicorp/go-plugin":   {"sdk/plugin", "keymanagers/connectors/plugin"},
-	"github.com/go-webauthn/webauthn":  {"identity"},
-	"github.com/wneessen/go-mail":      {"internal/mailer"},
-	"github.com/boombuler/barcode":     {"httpapi/pages"},
-	"github.com/beevik/etree":          {"identity/saml"},
-	"github.com/russellhaering":        {"identity/saml"},
-	"github.com/failsafe-go":           {"keymanagers"},
-	"github.com/go-ldap/ldap":          {"identity/directory"},
-	"github.com/jcmturner":             {"identity/kerberos", "test/testutil/testpeer"},
+	"github.com/valyala/fasthttp": {"httpapi", "httpapi/access", "httpapi/devapi", "httpapi/oauthapi",
+		"httpapi/adminapi", "httpapi/gatewayapi", "httpapi/opsapi", "httpapi/pages", "httpapi/portal",
+		"server/forwardauth", "internal/loadgen", "loadtest/ceiling"},
+	"github.com/spf13/cobra":       {"cmd/keyraft"},
+	"github.com/ebitengine/purego": {"internal/crypto/signers/native"},
+	"github.com/HdrHistogram":      {"internal/loadgen"},
+	"google.golang.org/grpc": {"cluster", "cluster/transport", "cluster/peer", "sdk/plugin",
+		"keymanagers/connectors/plugin", "examples/hydra", "server/forwardauth"},
+	"github.com/envoyproxy":           {"server/forwardauth"},
+	"github.com/hashicorp/go-plugin":  {"sdk/plugin", "keymanagers/connectors/plugin"},
+	"github.com/go-webauthn/webauthn": {"identity"},
+	"github.com/wneessen/go-mail":     {"internal/mailer"},
+	"github.com/boombuler/barcode":    {"httpapi/pages"},
+	"github.com/beevik/etree":         {"identity/saml"},
+	"github.com/russellhaering":       {"identity/saml"},
+	"github.com/failsafe-go":          {"keymanagers"},
+	"github.com/go-ldap/ldap":         {"identity/directory"},
+	"github.com/jcmturner":            {"identity/kerberos", "test/testutil/testpeer"},
 }
 
 type file struct {
@@ -209,7 +231,8 @@ func parse(t *testing.T) (out []file) {
 		if err != nil {
 			return err
 		}
-		if d.IsDir() && (strings.HasPrefix(d.Name(), ".") && d.Name() != ".." || slices.Contains([]string{"testdata", "build", "bin", "node_modules"}, d.Name())) {
+		if d.IsDir() && (strings.HasPrefix(d.Name(), ".") && d.Name() != ".." ||
+			slices.Contains([]string{"testdata", "build", "bin", "node_modules"}, d.Name())) {
 			return filepath.SkipDir
 		}
 		if !strings.HasSuffix(path, ".go") {
@@ -284,7 +307,9 @@ func mayImport(f file, imported string, allowed []string) error {
 		return fmt.Errorf("%s: %s must not import %s", f.path, f.pkg, imported)
 	}
 	// Tests may import more, but the SDK's tests must not pull cluster into its users' go mod tidy.
-	if strings.HasPrefix(f.pkg, "sdk/gateway") && (strings.HasPrefix(imported, "server") || imported == "cluster" || imported == "test/testutil/testcluster" || imported == "test/testutil/testnode" || imported == "cluster/logstore") {
+	if strings.HasPrefix(f.pkg, "sdk/gateway") &&
+		(strings.HasPrefix(imported, "server") || imported == "cluster" || imported == "test/testutil/testcluster" ||
+			imported == "test/testutil/testnode" || imported == "cluster/logstore") {
 		return fmt.Errorf("%s: a test of the gateway SDK must not import %s; put it into test/cluster", f.path, imported)
 	}
 	return nil
@@ -355,7 +380,10 @@ func TestGatewayLinksLittle(t *testing.T) {
 		out, err := exec.Command("go", "list", "-deps", module+pkg).Output()
 		require.NoError(t, err, "go list -deps %s", pkg)
 		for _, dep := range strings.Fields(string(out)) {
-			for _, heavy := range []string{"github.com/cockroachdb/pebble", "github.com/hashicorp/raft", "go.etcd.io/bbolt", "github.com/valyala/fasthttp", "google.golang.org/grpc", "github.com/envoyproxy"} {
+			for _, heavy := range []string{
+				"github.com/cockroachdb/pebble", "github.com/hashicorp/raft", "go.etcd.io/bbolt",
+				"github.com/valyala/fasthttp", "google.golang.org/grpc", "github.com/envoyproxy",
+			} {
 				assert.False(t, strings.HasPrefix(dep, heavy), "%s links %s", pkg, dep)
 			}
 		}

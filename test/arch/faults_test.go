@@ -11,7 +11,9 @@ import (
 )
 
 // faultRows is the number of faults in each section of docs/internals/threats.md, by the letter of their codes.
-var faultRows = map[string]int{"K": 35, "P": 10, "N": 12, "D": 13, "C": 7, "M": 8, "S": 11, "U": 8, "O": 10, "G": 13, "Y": 9, "T": 8, "E": 10}
+var faultRows = map[string]int{
+	"K": 35, "P": 10, "N": 12, "D": 13, "C": 7, "M": 8, "S": 11, "U": 8, "O": 10, "G": 13, "Y": 9, "T": 8, "E": 10,
+}
 
 var faultRow = regexp.MustCompile(`(?m)^\| (([A-Z])\d+) \|.*\| ([^|]+) \|$`)
 

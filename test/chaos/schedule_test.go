@@ -68,7 +68,9 @@ func TestPrintSums(t *testing.T) {
 	require.NoError(t, appendRecord(path, run))
 	var out strings.Builder
 	require.NoError(t, printSums(&out, path))
-	for _, row := range []string{"| 2 | 1.50 | 4 | 100 | 8 | 1 |", "| process | kill | 6 |", "| disk | damage | 0 |", `| 7 | abc | I2 | a\|b |`} {
+	for _, row := range []string{
+		"| 2 | 1.50 | 4 | 100 | 8 | 1 |", "| process | kill | 6 |", "| disk | damage | 0 |", `| 7 | abc | I2 | a\|b |`,
+	} {
 		if !strings.Contains(out.String(), row+"\n") {
 			t.Errorf("the row %s is missing:\n%s", row, &out)
 		}
@@ -93,7 +95,8 @@ func TestKeptSchedulesLoad(t *testing.T) {
 func replay(t *testing.T, path string) (output string, code int) {
 	t.Helper()
 	bin := filepath.Dir(testsuite.Keyraft(t))
-	command := exec.Command(filepath.Join(bin, "chaos"), "-v", "-bin", filepath.Join(bin, "keyraft-faults"), "-dir", t.TempDir(), "-replay", path)
+	command := exec.Command(filepath.Join(bin, "chaos"), "-v", "-bin", filepath.Join(bin, "keyraft-faults"),
+		"-dir", t.TempDir(), "-replay", path)
 	out, err := command.CombinedOutput()
 	if exit := new(exec.ExitError); !errors.As(err, &exit) {
 		require.NoError(t, err)

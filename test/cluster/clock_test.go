@@ -167,6 +167,8 @@ func TestClusterTimeCatchesUp(t *testing.T) {
 			n.Restart()
 		}
 		c.AwaitVoters(3)
-		c.WaitFor("the cluster time to catch up", func() bool { return time.Until(time.UnixMilli(c.AnyNode().LocalView().Clock())) > 71*time.Hour })
+		c.WaitFor("the cluster time to catch up", func() bool {
+			return time.Until(time.UnixMilli(c.AnyNode().LocalView().Clock())) > 71*time.Hour
+		})
 	})
 }

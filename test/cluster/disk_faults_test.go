@@ -97,7 +97,9 @@ func TestPowerFailsOnAllNodes(t *testing.T) {
 			last := mustRevoke(t, c.AnyNode(), name)
 			for _, n := range c.Nodes() {
 				disk, _ := disks.Load(n.Name)
-				after := disk.(*vfs.MemFS).CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: mathrand.New(mathrand.NewPCG(uint64(seed), 1))})
+				after := disk.(*vfs.MemFS).CrashClone(vfs.CrashCloneCfg{
+					UnsyncedDataPercent: percent, RNG: mathrand.New(mathrand.NewPCG(uint64(seed), 1)),
+				})
 				disks.Store(n.Name, after)
 			}
 			for _, n := range c.Nodes() {

@@ -52,7 +52,9 @@ func assertNotServing(t *testing.T, n *testcluster.Node) {
 	if n.CheckReady() == nil {
 		t.Errorf("%s is ready", n.Name)
 	}
-	for name, f := range map[string]state.Freshness{"local": state.Local, "linearizable": state.Linearizable, "gateway's": state.Monotonic(0)} {
+	for name, f := range map[string]state.Freshness{
+		"local": state.Local, "linearizable": state.Linearizable, "gateway's": state.Monotonic(0),
+	} {
 		if _, err := n.View(timeoutContext(t, 200*time.Millisecond), f); err == nil {
 			t.Errorf("%s answers a %s read", n.Name, name)
 		}

@@ -182,7 +182,8 @@ func TestEveryKindOfFile(t *testing.T) {
 func followAdvice(t *testing.T, n *testcluster.Node, want startOutcome, putBack func()) {
 	t.Helper()
 	err := n.TryRestart()
-	if (err == nil) != (want == recovers) || err != nil && (!strings.Contains(err.Error(), string(want)) || strings.Contains(err.Error(), "\n")) {
+	if (err == nil) != (want == recovers) ||
+		err != nil && (!strings.Contains(err.Error(), string(want)) || strings.Contains(err.Error(), "\n")) {
 		t.Errorf("want the outcome %q, got: %v", want, err)
 	}
 	switch {

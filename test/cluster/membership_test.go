@@ -374,7 +374,9 @@ func TestLaggingNodeIsNotPromoted(t *testing.T) {
 	faketime.Run(t, func(t *testing.T) {
 		var disk diskFaults
 		// The disk hangs during 1,100 writes. The default stall limit could halt the node.
-		c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: 1, LogFault: disk.inject, Storage: storage.Options{Stall: 5 * time.Minute}})
+		c := testcluster.StartWith(t, 1, testcluster.Options{
+			NonVoters: 1, LogFault: disk.inject, Storage: storage.Options{Stall: 5 * time.Minute},
+		})
 		leader, x := c.Nodes()[0], c.Nodes()[1]
 		hang := make(chan struct{})
 		disk.set(x.Name, func(op string) error { <-hang; return nil })

@@ -95,7 +95,8 @@ func TestMetricsOfWrites(t *testing.T) {
 		}
 		_, err = other.Propose(t.Context(), revoke)
 		require.Error(t, err, "a write without a majority succeeds")
-		got = r.value(t, other.Name, "keyraft_writes_given_up_total", "not_done") + r.value(t, other.Name, "keyraft_writes_given_up_total", "unknown")
+		got = r.value(t, other.Name, "keyraft_writes_given_up_total", "not_done") +
+			r.value(t, other.Name, "keyraft_writes_given_up_total", "unknown")
 		assert.EqualValues(t, 1, got)
 	})
 }

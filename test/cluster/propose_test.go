@@ -45,7 +45,8 @@ func TestWriteAtANodeThatAppliesLate(t *testing.T) {
 		c.WaitFor("a result without the state", func() bool {
 			ctx, cancel := ctxFor(time.Second)
 			defer cancel()
-			r, err := late.Propose(command.WithKey(ctx, command.Key{2}, [8]byte{}), &command.Consume{Tenant: tenant, ValueKind: "jti", Id: "1", ExpiresAt: math.MaxInt32})
+			r, err := late.Propose(command.WithKey(ctx, command.Key{2}, [8]byte{}),
+				&command.Consume{Tenant: tenant, ValueKind: "jti", Id: "1", ExpiresAt: math.MaxInt32})
 			return err == nil && r.Err() == nil
 		})
 		slow.open()
@@ -70,7 +71,8 @@ func TestWritesBehindAnUnfinishedEntryShareTheNext(t *testing.T) {
 		indexes := make(chan uint64, writes)
 		for i := range writes {
 			go func() {
-				result, err := leader.Propose(t.Context(), &command.Consume{Tenant: tenant, ValueKind: "jti", Id: strconv.Itoa(i), ExpiresAt: math.MaxInt32})
+				result, err := leader.Propose(t.Context(),
+					&command.Consume{Tenant: tenant, ValueKind: "jti", Id: strconv.Itoa(i), ExpiresAt: math.MaxInt32})
 				assert.NoError(t, err, "write %d", i)
 				indexes <- result.Index
 			}()

@@ -202,7 +202,9 @@ func TestRowsThatDifferAreFound(t *testing.T) {
 func TestTheScrubFindsNothingUnderLoad(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
-		c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: 1, Trailing: 1, Change: func(cfg *cluster.Config) { cfg.ScrubEvery = 20 * time.Millisecond }})
+		c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: 1, Trailing: 1, Change: func(cfg *cluster.Config) {
+			cfg.ScrubEvery = 20 * time.Millisecond
+		}})
 		for round := range 8 {
 			for _, n := range c.Nodes() {
 				revokeMany(t, n, fmt.Sprint(n.Name, round), 2)

@@ -32,8 +32,11 @@ func (w *testEnv) addOktaKeyManager(n *node, at string) {
 	w.t.Helper()
 	issuer := at + "/oauth2/default"
 	err := n.Write(w.stepContext(), http.MethodPost, "/admin/v1/key-managers", map[string]any{
-		"name": "corp", "type": "okta", "issuer": issuer, "self_validate_jwt": false, "token_handling": []any{map[string]any{"kind": "reference", "value": "corp_"}},
-		"endpoints":  map[string]any{"token": issuer + "/v1/token", "introspect": issuer + "/v1/introspect", "register": at + "/oauth2/v1/clients"},
+		"name": "corp", "type": "okta", "issuer": issuer, "self_validate_jwt": false,
+		"token_handling": []any{map[string]any{"kind": "reference", "value": "corp_"}},
+		"endpoints": map[string]any{
+			"token": issuer + "/v1/token", "introspect": issuer + "/v1/introspect", "register": at + "/oauth2/v1/clients",
+		},
 		"connection": map[string]any{"apiKey": testokta.APIKey, "client_id": testokta.ClientID, "client_secret": testokta.ClientSecret},
 	}, nil)
 	require.NoError(w.t, err)
@@ -129,7 +132,8 @@ func TestLeaderKilledWhileKeysAreMade(t *testing.T) {
 			t.Errorf("the secret of %s's key is not its client's", n.name)
 		}
 		var refused *proc.StatusError
-		if err := rest[1].Call(w.stepContext(), http.MethodPost, paths[n], ask, nil); !errors.As(err, &refused) || refused.Status != http.StatusConflict || strings.Contains(refused.Body, k.Secret) {
+		if err := rest[1].Call(w.stepContext(), http.MethodPost, paths[n], ask,
+			nil); !errors.As(err, &refused) || refused.Status != http.StatusConflict || strings.Contains(refused.Body, k.Secret) {
 			t.Errorf("asked once more for %s's key: %v", n.name, err)
 		}
 	}
@@ -157,7 +161,8 @@ func TestTenantDeletedWhileTheLeaderDies(t *testing.T) {
 	const apps = "/t/acme/devportal/v1/applications"
 	var app struct{ ID string }
 	write(http.MethodPost, apps, map[string]any{"name": "orders"}, &app)
-	write(http.MethodPost, apps+"/"+app.ID+"/keys", map[string]any{"key_manager": "corp", "key_type": "PRODUCTION", "grant_types": []string{"client_credentials"}}, nil)
+	write(http.MethodPost, apps+"/"+app.ID+"/keys",
+		map[string]any{"key_manager": "corp", "key_type": "PRODUCTION", "grant_types": []string{"client_credentials"}}, nil)
 	left := func() (names []string) {
 		for _, c := range other.Clients.All() {
 			if name := c["client_name"].(string); strings.HasPrefix(name, "orders_") {

@@ -51,7 +51,8 @@ func TestCommandLine(t *testing.T) {
 	}
 
 	secret := filepath.Join(w.dir, "orders.secret")
-	says(run(0, "client", "create", "--id", "orders", "--name", "Orders", "--grant", "client_credentials", "--scope", "read write", "--secret-out", secret), "orders", "client_credentials")
+	says(run(0, "client", "create", "--id", "orders", "--name", "Orders", "--grant", "client_credentials", "--scope",
+		"read write", "--secret-out", secret), "orders", "client_credentials")
 	info, err := os.Stat(secret)
 	require.NoError(t, err, "the secret's file")
 	assert.EqualValues(t, 0o600, info.Mode().Perm(), "the secret's file")
@@ -126,7 +127,10 @@ func TestCommandLine(t *testing.T) {
 }
 
 // testOperatorCommands tests the "operator" subcommands.
-func testOperatorCommands(t *testing.T, w *testEnv, nodes []*node, run func(int, ...string) cliResult, object func(...string) map[string]any, says func(cliResult, ...string)) {
+func testOperatorCommands(
+	t *testing.T, w *testEnv, nodes []*node, run func(int, ...string) cliResult, object func(...string) map[string]any,
+	says func(cliResult, ...string),
+) {
 	t.Helper()
 	says(run(0, "operator", "members"), "ID", "n1", "n2", "n3", "voter", "ready")
 	items, ok := object("operator", "members")["items"].([]any)

@@ -151,7 +151,9 @@ func TestBadJoins(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			defer w.useSubtest(t)()
 			dir := w.dir + "/" + strings.ReplaceAll(tt.name, " ", "-")
-			got := w.cli(nil, "", append([]string{"server", "--dev", "--api-addr", "127.0.0.1:0", "--data-dir", dir, "--join", tt.at, "--join-token", tt.token}, tt.flags...)...)
+			got := w.cli(nil, "", append([]string{
+				"server", "--dev", "--api-addr", "127.0.0.1:0", "--data-dir", dir, "--join", tt.at, "--join-token", tt.token,
+			}, tt.flags...)...)
 			line := strings.TrimSpace(got.err)
 			if got.code != 1 && got.code != 2 || !strings.Contains(line, "keyraft: ") {
 				t.Errorf("exit code %d: %q", got.code, line)

@@ -50,7 +50,8 @@ func (p *dpopClient) proof(nonce string) string {
 // requestToken requests a token from a node with the given proof.
 func (p *dpopClient) requestToken(t testing.TB, at *node, proof string) *dpopResponse {
 	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, at.Base+"/oauth2/token", strings.NewReader("grant_type=client_credentials"))
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, at.Base+"/oauth2/token",
+		strings.NewReader("grant_type=client_credentials"))
 	require.NoError(t, err)
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	req.SetBasicAuth(p.client.ID, p.client.Secret)
@@ -118,7 +119,8 @@ func TestBoundTokensOnThreeNodes(t *testing.T) {
 		defer w.useSubtest(t)()
 		token := p.requestToken(t, nodes[0], p.proof(p.fetchNonce(t, nodes[0]))).Token
 		const at = "https://api.example/orders"
-		proof := p.key.SignProof(t, testproof.WithChanges(testproof.NewClaims("GET", at, time.Now().Unix()), map[string]any{"ath": testproof.Hash(token)}))
+		proof := p.key.SignProof(t,
+			testproof.WithChanges(testproof.NewClaims("GET", at, time.Now().Unix()), map[string]any{"ath": testproof.Hash(token)}))
 		for _, step := range []struct {
 			scheme, proof, reason string
 			status                int

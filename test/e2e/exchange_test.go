@@ -97,7 +97,9 @@ func TestExchangeOnThreeNodes(t *testing.T) {
 			Issuer string `json:"issuer"`
 		}
 		require.NoError(t, nodes[0].Call(w.stepContext(), http.MethodGet, "/.well-known/oauth-authorization-server", nil, &metadata))
-		record := map[string]any{"issuer": "https://idp.example", "jwks": json.RawMessage(idp.JWKS(t, "k1")), "scopes": []string{"read"}, "one_time": true}
+		record := map[string]any{
+			"issuer": "https://idp.example", "jwks": json.RawMessage(idp.JWKS(t, "k1")), "scopes": []string{"read"}, "one_time": true,
+		}
 		require.NoError(t, nodes[0].Write(w.stepContext(), http.MethodPost, "/admin/v1/trusted-issuers", record, nil))
 		says := func(id string) url.Values {
 			now := time.Now().Unix()

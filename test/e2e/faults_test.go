@@ -214,7 +214,9 @@ func TestGatewayPaused(t *testing.T) {
 	w, n := startSingleNode(t)
 	g := w.startGateway("gw1", []*node{n}, "--max-staleness", "2s")
 	token := must(n.IssueToken(w.stepContext(), w.client, ""))(t)
-	testwait.Until(t, "the gateway to accept the token", func() bool { return must(g.Validate(t.Context(), token))(t).Status == http.StatusNoContent })
+	testwait.Until(t, "the gateway to accept the token", func() bool {
+		return must(g.Validate(t.Context(), token))(t).Status == http.StatusNoContent
+	})
 	require.NoError(t, g.proc.Signal(syscall.SIGSTOP))
 	must(n.RevokeTarget(w.stepContext(), map[string]any{"token": token}, 0))(t)
 	<-time.After(2500 * time.Millisecond) // the staleness limit must pass during the pause
@@ -358,7 +360,8 @@ func (w *testEnv) assertCaughtUp(n *node, seq, epoch uint64, token string) {
 	if d, err := w.fetchDelta(w.stepContext(), n, seq-1, epoch); err != nil || d.Head < seq || len(d.Items) == 0 {
 		w.t.Errorf("its delta since %d is %+v, %v", seq-1, d, err)
 	}
-	if d, err := w.fetchDelta(w.stepContext(), n, seq+1<<40, epoch); proc.StatusOf(err) != http.StatusConflict || !strings.Contains(err.Error(), "ahead") && !strings.Contains(err.Error(), "behind") {
+	if d, err := w.fetchDelta(w.stepContext(), n, seq+1<<40, epoch); proc.StatusOf(err) != http.StatusConflict ||
+		!strings.Contains(err.Error(), "ahead") && !strings.Contains(err.Error(), "behind") {
 		w.t.Errorf("since above the head: %+v, %v; want 409", d, err)
 	}
 	d, err := w.fetchDelta(w.stepContext(), n, seq, epoch+1)

@@ -355,7 +355,9 @@ func (w *testEnv) startGateway(name string, nodes []*node, flags ...string) *gat
 	for i, n := range nodes {
 		urls[i] = n.Base
 	}
-	args := append([]string{"gateway", "--nodes", strings.Join(urls, ","), "--credential-file", file, "--name", name, "--listen", "127.0.0.1:0"}, flags...)
+	args := append([]string{
+		"gateway", "--nodes", strings.Join(urls, ","), "--credential-file", file, "--name", name, "--listen", "127.0.0.1:0",
+	}, flags...)
 	e := &gatewayProcess{proc: w.start(name, args...)}
 	ctx, cancel := context.WithTimeout(w.t.Context(), testwait.Patience)
 	defer cancel()

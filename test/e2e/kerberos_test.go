@@ -24,10 +24,12 @@ func TestTicketsOnThreeNodes(t *testing.T) {
 	w, nodes := startCluster(t)
 	v := newLoginClient(t, w, nodes)
 	v.client = must(nodes[1].CreateClient(w.stepContext(), map[string]any{
-		"client_id": "desk", "grant_types": []string{"kerberos", "authorization_code"}, "response_types": []string{"code"}, "redirect_uris": []string{redirect}, "scope": "openid", "skip_consent": true,
+		"client_id": "desk", "grant_types": []string{"kerberos", "authorization_code"},
+		"response_types": []string{"code"}, "redirect_uris": []string{redirect}, "scope": "openid", "skip_consent": true,
 	}))(t)
 	err := nodes[0].Write(w.stepContext(), http.MethodPost, "/admin/v1/kerberos-realms", map[string]any{
-		"name": kdc.Realm, "services": []string{"HTTP/localhost"}, "keytab": base64.StdEncoding.EncodeToString(kdc.ExportKeytab(t, "HTTP/localhost")), "spnego": true,
+		"name": kdc.Realm, "services": []string{"HTTP/localhost"},
+		"keytab": base64.StdEncoding.EncodeToString(kdc.ExportKeytab(t, "HTTP/localhost")), "spnego": true,
 	}, nil)
 	require.NoError(t, err)
 	kdc.SignIn(t, "alice", "1h")
@@ -35,8 +37,10 @@ func TestTicketsOnThreeNodes(t *testing.T) {
 		return v.token(t, at, "grant_type", "kerberos", "kerberos_realm", kdc.Realm, "kerberos_token", ticket, "scope", "openid")
 	}
 	// A browser signs in, each of its requests at another node.
-	b := testbrowser.New(&http.Client{Transport: ticketTransport{w.http.Transport, kdc.Token(t)}}, v.Issuer, func() string { return v.nextNode().Base })
-	if p := b.Open(t, strings.Replace(v.authorizeURL(), "client_id=web", "client_id=desk", 1)); p.ExternalURL == nil || p.ExternalURL.Query().Get("code") == "" {
+	b := testbrowser.New(&http.Client{Transport: ticketTransport{w.http.Transport, kdc.Token(t)}}, v.Issuer,
+		func() string { return v.nextNode().Base })
+	if p := b.Open(t, strings.Replace(v.authorizeURL(), "client_id=web", "client_id=desk", 1)); p.ExternalURL == nil ||
+		p.ExternalURL.Query().Get("code") == "" {
 		t.Errorf("with a ticket the browser is at %s: %d %s", p.URL, p.Status, p.Text)
 	}
 
@@ -102,9 +106,12 @@ func TestNTLMOnThreeNodes(t *testing.T) {
 	}
 	write(http.MethodPatch, "tenants/default", map[string]any{"grant_types": []string{"iwa:ntlm"}})
 	write(http.MethodPost, "user-stores", map[string]any{
-		"name": d.Name, "type": "active_directory", "order": 1, "urls": []string{d.URL}, "bind_dn": testpeer.DomainReader, "bind_password": testpeer.UserPassword, "user_base": testpeer.DomainBase, "timeout": "20s",
+		"name": d.Name, "type": "active_directory", "order": 1, "urls": []string{d.URL},
+		"bind_dn": testpeer.DomainReader, "bind_password": testpeer.UserPassword, "user_base": testpeer.DomainBase, "timeout": "20s",
 	})
-	v.client = must(nodes[1].CreateClient(w.stepContext(), map[string]any{"client_id": "desk", "grant_types": []string{"iwa:ntlm"}, "scope": "openid", "skip_consent": true}))(t)
+	v.client = must(nodes[1].CreateClient(w.stepContext(), map[string]any{
+		"client_id": "desk", "grant_types": []string{"iwa:ntlm"}, "scope": "openid", "skip_consent": true,
+	}))(t)
 	answer := func(at *node) string {
 		t.Helper()
 		client := testpeer.NewNTLMClient(t, d.Name, "alice", testpeer.UserPassword)

@@ -31,7 +31,9 @@ func TestKeyManagersBehindNginx(t *testing.T) {
 	bin := testsuite.Program(t, "nginx", "nginx-light")
 	w, n := startSingleNode(t)
 	tokens := map[string][]string{}
-	for i, one := range [][3]string{{"acme", "reference", "at_acme."}, {"globex", "custom", "[0-9a-f]{32}"}, {"initech", "custom", "INI-[A-Z]{4}-[0-9]+"}} {
+	for i, one := range [][3]string{
+		{"acme", "reference", "at_acme."}, {"globex", "custom", "[0-9a-f]{32}"}, {"initech", "custom", "INI-[A-Z]{4}-[0-9]+"},
+	} {
 		name, pattern := one[0], one[2]
 		if one[1] == "reference" {
 			pattern = `at_acme\..+`

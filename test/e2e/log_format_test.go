@@ -55,9 +55,10 @@ func TestARaftWALFolderIsRefusedUntouched(t *testing.T) {
 			"dev":       {"server", "--dev", "--data-dir", dir},
 			"bootstrap": slices.Concat(server, []string{"--bootstrap"}),
 			"join":      slices.Concat(server, []string{"--join", "http://127.0.0.1:1", "--join-token", "unused"}),
-			"peers":     slices.Concat(server, []string{"--peers", "127.0.0.1:1", "--api-advertise-addr", "127.0.0.1:1", "--join-secret-file", secret}),
-			"repair":    {"operator", "repair", dir},
-			"rescue":    {"operator", "snapshot", "rescue", dir, filepath.Join(t.TempDir(), "rescued.snap")},
+			"peers": slices.Concat(server,
+				[]string{"--peers", "127.0.0.1:1", "--api-advertise-addr", "127.0.0.1:1", "--join-secret-file", secret}),
+			"repair": {"operator", "repair", dir},
+			"rescue": {"operator", "snapshot", "rescue", dir, filepath.Join(t.TempDir(), "rescued.snap")},
 		} {
 			got := w.cli(nil, "", args...)
 			assert.Equal(t, 1, got.code, "%s, with %s missing, does not name the way out: %s", name, missing, got.err)

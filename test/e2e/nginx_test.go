@@ -66,7 +66,8 @@ func (w *testEnv) startNginx(bin, gateway, api string, changes ...string) (addr 
 	require.NoError(w.t, err)
 	text := string(raw)
 	addr = freePort(w.t)
-	changes = append(changes, "listen  127.0.0.1:8080;", "listen  "+addr+";", "server     127.0.0.1:9768;", "server     "+gateway+";", "server     127.0.0.1:8081;", "server     "+api+";")
+	changes = append(changes, "listen  127.0.0.1:8080;", "listen  "+addr+";",
+		"server     127.0.0.1:9768;", "server     "+gateway+";", "server     127.0.0.1:8081;", "server     "+api+";")
 	for pair := range slices.Chunk(changes, 2) {
 		from, to := pair[0], pair[1]
 		require.Equal(w.t, 1, strings.Count(text, from), "nginx.conf does not hold %q once", from)
@@ -79,7 +80,9 @@ func (w *testEnv) startNginx(bin, gateway, api string, changes ...string) (addr 
 	if os.Geteuid() == 0 {
 		global += " user root;" // its workers read the test's private folder
 	}
-	p, err := proc.Start(proc.Spec{Bin: bin, Args: []string{"-p", dir, "-e", "stderr", "-c", conf, "-g", global}, Log: filepath.Join(w.dir, "log", "nginx.log")})
+	p, err := proc.Start(proc.Spec{
+		Bin: bin, Args: []string{"-p", dir, "-e", "stderr", "-c", conf, "-g", global}, Log: filepath.Join(w.dir, "log", "nginx.log"),
+	})
 	require.NoError(w.t, err)
 	w.mu.Lock()
 	w.all = append(w.all, p)
@@ -144,7 +147,8 @@ func TestNginx(t *testing.T) {
 			"a changed token": {corruptToken(token), "", `error="invalid_token"`},
 		} {
 			status, header, _ := w.get(front+"/orders", c.token, nil)
-			if status != http.StatusUnauthorized || !strings.Contains(header.Get("WWW-Authenticate"), c.challenge) || c.reason != "" && header.Get("X-Keyraft-Reason") != c.reason {
+			if status != http.StatusUnauthorized || !strings.Contains(header.Get("WWW-Authenticate"), c.challenge) ||
+				c.reason != "" && header.Get("X-Keyraft-Reason") != c.reason {
 				t.Errorf("%s: status %d, %v", name, status, header)
 			}
 		}
@@ -206,7 +210,8 @@ func (w *testEnv) testForgedHeaders(addr, token string, api *upstream) {
 		}
 		seen, _ := api.lastRequest()
 		for header, values := range seen.Header {
-			if strings.Contains(strings.ToLower(strings.ReplaceAll(header, "_", "-")), "keyraft") && strings.Contains(strings.Join(values, " "), "root") {
+			if strings.Contains(strings.ToLower(strings.ReplaceAll(header, "_", "-")), "keyraft") &&
+				strings.Contains(strings.Join(values, " "), "root") {
 				w.t.Errorf("%s: the API sees %s: %v", name, header, values)
 			}
 		}
@@ -223,7 +228,8 @@ func (w *testEnv) nginxUnderLoad(front string, nodes []*node, g *gatewayProcess)
 	w.t.Helper()
 	leader := w.awaitLeader(nodes...)
 	rest := without(nodes, leader)
-	good, bad := must(rest[0].IssueToken(w.stepContext(), w.client, "read"))(w.t), must(rest[0].IssueToken(w.stepContext(), w.client, "read"))(w.t)
+	good, bad := must(rest[0].IssueToken(w.stepContext(), w.client, "read"))(w.t), must(rest[0].IssueToken(w.stepContext(),
+		w.client, "read"))(w.t)
 	var revoked atomic.Bool
 	var served, refused, late, failed atomic.Int64
 	ctx, stop := context.WithCancel(w.t.Context())

@@ -108,7 +108,8 @@ func describe(in, out any) string {
 	if in.(attemptInput).introspect {
 		what = "look"
 	}
-	return fmt.Sprintf("%s %.12s…: %s", what, in.(attemptInput).value, [...]string{"", "won", "refused", "unknown", "active", "inactive"}[out.(attemptResult).outcome])
+	return fmt.Sprintf("%s %.12s…: %s", what, in.(attemptInput).value,
+		[...]string{"", "won", "refused", "unknown", "active", "inactive"}[out.(attemptResult).outcome])
 }
 
 // attemptHistory records the attempts to use one value.
@@ -258,7 +259,8 @@ func (v *loginClient) tryToken(t *testing.T, at *node, pairs ...string) attemptR
 // tryRequestURI presents a request_uri as a logged-in browser to a node that may die during the request. A
 // success returns a code.
 func (v *loginClient) tryRequestURI(t *testing.T, at *node, uri string) attemptResult {
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, at.Base+"/oauth2/authorize?"+url.Values{"client_id": {v.client.ID}, "request_uri": {uri}}.Encode(), nil)
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet,
+		at.Base+"/oauth2/authorize?"+url.Values{"client_id": {v.client.ID}, "request_uri": {uri}}.Encode(), nil)
 	if err != nil {
 		t.Error(err)
 		return attemptResult{outcome: unknown}
@@ -454,7 +456,8 @@ func TestModelsRefuseWhatMustNotBe(t *testing.T) {
 		steps []step
 		good  bool
 	}{
-		{"a win, then a refusal that ends it", singleUseModel(true, true), []step{show("c", won), look(active), show("c", refused), look(inactive)}, true},
+		{"a win, then a refusal that ends it", singleUseModel(true, true),
+			[]step{show("c", won), look(active), show("c", refused), look(inactive)}, true},
 		{"a try without an answer that counted", singleUseModel(true, false), []step{show("c", unknown), show("c", refused)}, true},
 		{"two wins", singleUseModel(true, true), []step{show("c", won), show("c", won)}, false},
 		{"a refusal of what was never used", singleUseModel(true, true), []step{show("c", refused), show("c", won)}, false},
@@ -466,7 +469,8 @@ func TestModelsRefuseWhatMustNotBe(t *testing.T) {
 		{"a refusal within the window", rotationModel("1", true), []step{show("1", won, "2"), show("1", refused)}, false},
 		{"a token of two rotations ago", rotationModel("1", true), []step{show("1", won, "2"), show("2", won, "3"), show("1", won, "2")}, false},
 		{"a reuse that ends nothing", rotationModel("1", false), []step{show("1", won, "2"), show("1", refused), show("2", won, "3")}, false},
-		{"a reuse that ends all", rotationModel("1", false), []step{show("1", won, "2"), show("1", refused), show("2", refused), look(inactive)}, true},
+		{"a reuse that ends all", rotationModel("1", false),
+			[]step{show("1", won, "2"), show("1", refused), show("2", refused), look(inactive)}, true},
 	} {
 		var ops []porcupine.Operation
 		for i, s := range tt.steps {
@@ -474,7 +478,9 @@ func TestModelsRefuseWhatMustNotBe(t *testing.T) {
 			if s.how == unknown {
 				end = 1000
 			}
-			ops = append(ops, porcupine.Operation{Input: attemptInput{s.value, s.look}, Output: attemptResult{outcome: s.how, next: s.next}, Call: int64(2 * i), Return: end})
+			ops = append(ops, porcupine.Operation{
+				Input: attemptInput{s.value, s.look}, Output: attemptResult{outcome: s.how, next: s.next}, Call: int64(2 * i), Return: end,
+			})
 		}
 		assert.Equal(t, tt.good, porcupine.CheckOperations(tt.model, ops), tt.name)
 	}

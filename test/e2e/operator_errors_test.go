@@ -43,7 +43,8 @@ func TestGossipIsBlocked(t *testing.T) {
 	w, n := startSingleNode(t, "--gateway-gossip-advertise-addr", hole.LocalAddr().String())
 	keyFile := filepath.Join(w.dir, "gossip.key")
 	require.NoError(t, os.WriteFile(keyFile, []byte(n.ready.GossipKey+"\n"), 0o600))
-	g := w.startGateway("gw1", []*node{n}, "--gossip-addr", "127.0.0.1:0", "--gossip-key-file", keyFile, "--gossip-advertise-addr", hole.LocalAddr().String())
+	g := w.startGateway("gw1", []*node{n}, "--gossip-addr", "127.0.0.1:0", "--gossip-key-file", keyFile,
+		"--gossip-advertise-addr", hole.LocalAddr().String())
 	token := must(n.IssueToken(w.stepContext(), w.client, ""))(t)
 	g.assertResult(t, token, http.StatusNoContent, "")
 	must(n.RevokeTarget(w.stepContext(), map[string]any{"token": token}, testwait.Patience/2))(t)

@@ -84,7 +84,9 @@ func TestOnceWhileTheLeaderDies(t *testing.T) {
 		rest := without(nodes, leader)
 		v.nodes.Store(&rest)
 		w.awaitLeader(rest...)
-		page := v.SubmitForm(t, v.PostCrossSite(t, "/saml/acs", url.Values{"SAMLResponse": {corp.EncodeResponse(t, corp.NewGrant(v.Issuer, id))}, "RelayState": {id}}))
+		page := v.SubmitForm(t, v.PostCrossSite(t, "/saml/acs", url.Values{
+			"SAMLResponse": {corp.EncodeResponse(t, corp.NewGrant(v.Issuer, id))}, "RelayState": {id},
+		}))
 		assert.Contains(t, page.Text, "corp/ada", "%d at %s", page.Status, page.URL)
 		r.restartNodes(t, nodes)
 	})
@@ -172,11 +174,13 @@ func TestALoginAtAnOpenIDProvider(t *testing.T) {
 	idp := elsewhere.bootstrapNode("idp")
 	there := newLoginClient(t, elsewhere, []*node{idp, idp})
 	known := must(idp.CreateClient(w.stepContext(), map[string]any{
-		"grant_types": []string{"authorization_code"}, "response_types": []string{"code"}, "redirect_uris": []string{v.Issuer + "/login/callback/corp"},
-		"scope": "openid profile", "skip_consent": true, "id_token_signed_response_alg": "ES256",
+		"grant_types": []string{"authorization_code"}, "response_types": []string{"code"},
+		"redirect_uris": []string{v.Issuer + "/login/callback/corp"},
+		"scope":         "openid profile", "skip_consent": true, "id_token_signed_response_alg": "ES256",
 	}))(t)
 	err := nodes[0].Write(w.stepContext(), http.MethodPost, "/admin/v1/identity-providers", map[string]any{
-		"name": "corp", "issuer": there.Issuer, "client_id": known.ID, "client_secret": known.Secret, "scope": "openid profile", "provision": true,
+		"name": "corp", "issuer": there.Issuer, "client_id": known.ID, "client_secret": known.Secret,
+		"scope": "openid profile", "provision": true,
 	}, nil)
 	require.NoError(t, err)
 	page := there.Open(t, v.startExternalLogin(t).RequestURI())

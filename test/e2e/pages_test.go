@@ -32,9 +32,15 @@ func TestPages(t *testing.T) {
 		{"guides/applications/clients", 10, []string{`"scope": "openid orders"`, `"Shop"`, "true"}},
 		{"guides/applications/applications", 15, []string{"3600", "corp", "/t/acme", "no pending changes"}},
 		{"concepts/tenants", 15, []string{"/t/acme", "suspended acme", "deleted acme", "login.acme.example", "https://acme.example/logo.svg"}},
-		{"concepts/key-managers", 15, []string{"create a key for an application to test it", "Our partner", "prt_", "Nobody loses access", "disabled partner", "deleted partner"}},
-		{"guides/apis/apis", 8, []string{"accepted\nrule:        issuer\nkey manager: partner", "the resource requires one of these scopes: admin", "refused: key_manager_not_at_api", "Resident Key Manager"}},
-		{"guides/migrate/from-wso2", 5, []string{"shop.example", "clients: 1 would be created", "clients: 1 created", "users: 1 created", "ann", "access_token_profile"}},
+		{"concepts/key-managers", 15, []string{
+			"create a key for an application to test it", "Our partner", "prt_", "Nobody loses access", "disabled partner", "deleted partner",
+		}},
+		{"guides/apis/apis", 8, []string{
+			"accepted\nrule:        issuer\nkey manager: partner", "the resource requires one of these scopes: admin", "refused: key_manager_not_at_api", "Resident Key Manager",
+		}},
+		{"guides/migrate/from-wso2", 5, []string{
+			"shop.example", "clients: 1 would be created", "clients: 1 created", "users: 1 created", "ann", "access_token_profile",
+		}},
 		{"operate/audit", 9, []string{"rows verified", "last hash", `"kind": "role"`}},
 	} {
 		t.Run(tt.page, func(t *testing.T) {
@@ -61,7 +67,8 @@ func runPage(t *testing.T, name string, commands int, prints []string) {
 	if strings.Contains(string(page), partner) { // another server of ours is the third party
 		theirs, other := startSingleNode(t)
 		var initial struct{ Token string }
-		require.NoError(t, other.Write(theirs.stepContext(), http.MethodPost, "/admin/v1/initial-access-tokens", map[string]any{"ttl": "1h", "uses": 1}, &initial))
+		require.NoError(t, other.Write(theirs.stepContext(), http.MethodPost, "/admin/v1/initial-access-tokens",
+			map[string]any{"ttl": "1h", "uses": 1}, &initial))
 		env = append(env, "INITIAL_ACCESS_TOKEN="+initial.Token)
 		addresses = append(addresses, partner, other.Base)
 		env = append(env, "CLIENT_ID="+other.ready.ClientID, "CLIENT_SECRET="+other.ready.ClientSecret, "NEW_SECRET="+other.ready.ClientSecret)

@@ -51,7 +51,8 @@ func TestLeaderAlone(t *testing.T) {
 	r := must(rest[0].RevokeTarget(w.stepContext(), map[string]any{"token": token}, 0))(t)
 	during := must(rest[1].CreateClient(w.stepContext(), nil))(t)
 
-	err := old.Call(w.stepContext(), http.MethodPost, "/admin/v1/clients", map[string]any{"client_id": "never", "grant_types": []string{"client_credentials"}}, nil)
+	err := old.Call(w.stepContext(), http.MethodPost, "/admin/v1/clients",
+		map[string]any{"client_id": "never", "grant_types": []string{"client_credentials"}}, nil)
 	assert.Equal(t, http.StatusServiceUnavailable, proc.StatusOf(err), "a write at the minority is answered with %v; want 503", err)
 	active, err := old.IsActive(w.stepContext(), w.client, token)
 	assert.Error(t, err, "I2: the minority introspects: active %v", active)

@@ -99,7 +99,9 @@ func TestOldRefreshTokensStayOld(t *testing.T) {
 		got = w.cli(nodes[2], "", "operator", "snapshot", "restore", file)
 		require.Zero(t, got.code, "restore: %s", got.err)
 		w.equalChecksums(nodes...)
-		for what, token := range map[string]string{"replaced since": replaced.tokens[0], "made since": replaced.newest(), "of before": kept.newest()} {
+		for what, token := range map[string]string{
+			"replaced since": replaced.tokens[0], "made since": replaced.newest(), "of before": kept.newest(),
+		} {
 			for _, n := range nodes {
 				assert.Equal(t, "invalid_grant", v.refresh(t, n, token).Error, "a token %s", what)
 			}

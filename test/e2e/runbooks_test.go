@@ -79,7 +79,9 @@ func parseRunbook(text string) runbook {
 func TestRunbooksAreComplete(t *testing.T) {
 	t.Parallel()
 	for name, page := range runbooks(t) {
-		want := []string{"# " + name, "## What it means", "## Impact", "## What to check", "## Usual causes", "## What to do", "## How to confirm recovery"}
+		want := []string{
+			"# " + name, "## What it means", "## Impact", "## What to check", "## Usual causes", "## What to do", "## How to confirm recovery",
+		}
 		assert.Empty(t, cmp.Diff(want, page.headings, cmpopts.EquateEmpty()), name)
 		for i, part := range regexp.MustCompile(`(?m)^#+ .*$`).Split(page.text, -1) {
 			if i > 1 && len(strings.TrimSpace(part)) < 10 {

@@ -25,12 +25,16 @@ func TestNoSecretIsWritten(t *testing.T) {
 	w := newTestEnv(t)
 	w.dev = false // --dev prints secrets on purpose
 	_, nodes := w.startCluster(nil)
-	planted := map[string]string{"admin token": w.admin, "client secret": w.client.Secret, "gateway credential": w.gateway, "gossip key": w.gossip}
+	planted := map[string]string{
+		"admin token": w.admin, "client secret": w.client.Secret, "gateway credential": w.gateway, "gossip key": w.gossip,
+	}
 	for _, name := range []string{"a\x1b[2J\nlevel=ERROR msg=forged", "a\u202e level=ERROR msg=forged"} {
 		_, err := nodes[0].CreateClient(w.stepContext(), map[string]any{"client_name": name})
 		assert.Equal(t, http.StatusBadRequest, proc.StatusOf(err), "a name %q: %v, want 400", name, err)
 	}
-	opaque := must(nodes[0].CreateClient(w.stepContext(), map[string]any{"access_token_format": "opaque", "client_name": "a level=ERROR msg=forged"}))(t)
+	opaque := must(nodes[0].CreateClient(w.stepContext(), map[string]any{
+		"access_token_format": "opaque", "client_name": "a level=ERROR msg=forged",
+	}))(t)
 	planted["secret of another client"] = opaque.Secret
 	var rotated proc.Client
 	require.NoError(t, nodes[1].Write(w.stepContext(), http.MethodPost, "/admin/v1/clients/"+opaque.ID+"/secret", nil, &rotated))
@@ -65,7 +69,8 @@ func TestNoSecretIsWritten(t *testing.T) {
 	}
 	w.assertNoSecretsInFiles(opaque.ID, planted, map[string]bool{"seal.key": true, "admin.token": true, "gw1.credential": true})
 	for _, n := range nodes {
-		if log := n.proc.ReadLog(); strings.Contains(log, "\x1b") || strings.Contains(log, "\u202e") || strings.Contains(log, "\nlevel=ERROR msg=forged") {
+		if log := n.proc.ReadLog(); strings.Contains(log, "\x1b") || strings.Contains(log, "\u202e") ||
+			strings.Contains(log, "\nlevel=ERROR msg=forged") {
 			t.Errorf("%s: a client's name forges its log", n.name)
 		}
 	}
@@ -82,17 +87,27 @@ func (w *testEnv) sendMisplacedSecrets(n *node, g *gatewayProcess, planted map[s
 		method, url, body string
 		header            map[string]string
 	}{
-		{"POST", n.Base + "/oauth2/token", url.Values{"grant_type": {"client_credentials"}, "client_id": {w.client.ID}, "client_secret": {secret("wrong secret")}}.Encode(), nil},
-		{"POST", n.Base + "/oauth2/token", url.Values{"grant_type": {"password"}, "username": {"u"}, "password": {secret("password")}}.Encode(), nil},
+		{"POST", n.Base + "/oauth2/token",
+			url.Values{"grant_type": {"client_credentials"}, "client_id": {w.client.ID}, "client_secret": {secret("wrong secret")}}.Encode(), nil},
+		{"POST", n.Base + "/oauth2/token",
+			url.Values{"grant_type": {"password"}, "username": {"u"}, "password": {secret("password")}}.Encode(), nil},
 		{"POST", n.Base + "/oauth2/token", url.Values{"grant_type": {"authorization_code"}, "code": {secret("code")}}.Encode(), nil},
-		{"POST", n.Base + "/oauth2/token", url.Values{"client_assertion": {secret("assertion")}, "client_assertion_type": {"urn:ietf:params:oauth:client-assertion-type:jwt-bearer"}, "grant_type": {"client_credentials"}}.Encode(), nil},
-		{"POST", n.Base + "/oauth2/introspect", url.Values{"token": {secret("unknown token")}}.Encode(), map[string]string{"Authorization": "Bearer " + w.admin}},
+		{"POST", n.Base + "/oauth2/token",
+			url.Values{
+				"client_assertion": {secret("assertion")}, "client_assertion_type": {"urn:ietf:params:oauth:client-assertion-type:jwt-bearer"},
+				"grant_type": {"client_credentials"},
+			}.Encode(), nil},
+		{"POST", n.Base + "/oauth2/introspect", url.Values{"token": {secret("unknown token")}}.Encode(),
+			map[string]string{"Authorization": "Bearer " + w.admin}},
 		{"GET", n.Base + "/admin/v1/clients", "", map[string]string{"Authorization": "Bearer " + secret("wrong admin token")}},
-		{"GET", n.Base + "/admin/v1/clients", "", map[string]string{"Authorization": "Basic " + secret("wrong scheme"), "Cookie": "session=" + secret("cookie")}},
+		{"GET", n.Base + "/admin/v1/clients", "",
+			map[string]string{"Authorization": "Basic " + secret("wrong scheme"), "Cookie": "session=" + secret("cookie")}},
 		{"GET", n.Base + "/oauth2/token?client_secret=" + secret("secret in the query"), "", nil},
 		{"GET", n.Base + "/nowhere/" + secret("secret in the path"), "", nil},
 		{"GET", n.Base + "/gateway/v1/revocations?since=0", "", map[string]string{"Authorization": "Bearer " + secret("wrong credential")}},
-		{"GET", g.Base + "/validate", "", map[string]string{"Authorization": "Bearer " + secret("nonsense at the gateway"), "DPoP": secret("proof")}},
+		{"GET", g.Base + "/validate", "", map[string]string{
+			"Authorization": "Bearer " + secret("nonsense at the gateway"), "DPoP": secret("proof"),
+		}},
 		{"GET", n.Base + "/livez", "", map[string]string{"User-Agent": strings.Repeat("A", 8000) + "\u202e"}},
 	} {
 		req, err := http.NewRequestWithContext(w.stepContext(), r.method, r.url, strings.NewReader(r.body))

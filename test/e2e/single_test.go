@@ -153,7 +153,8 @@ func TestBadStart(t *testing.T) {
 		{"an empty folder and no plan", fresh("--api-addr", "127.0.0.1:0"), []string{"bootstrap", "--join", "--dev"}},
 		{"a join without a token", fresh("--join", "127.0.0.1:1", "--api-addr", "127.0.0.1:0"), []string{"join_token", "operator join-token"}},
 		{"the data folder is a file", []string{"server", "--dev", "--api-addr", "127.0.0.1:0", "--data-dir", file}, []string{"data_dir"}},
-		{"an unknown key in the file", fresh("--config", writeFile(t, w.dir, "k.yaml", "dev: true\napi_adr: 127.0.0.1:0\n")), []string{"k.yaml:2", "api_adr", "api_addr"}},
+		{"an unknown key in the file", fresh("--config", writeFile(t, w.dir, "k.yaml", "dev: true\napi_adr: 127.0.0.1:0\n")),
+			[]string{"k.yaml:2", "api_adr", "api_addr"}},
 		{"an unknown command", []string{"sever"}, []string{"server"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -247,7 +248,9 @@ func TestOps(t *testing.T) {
 	w := newTestEnv(t)
 	w.dev = false
 	ops := freePort(t)
-	n := w.newNode("n1", []string{"--bootstrap", "--issuer", "https://keyraft.test", "--admin-token-file", filepath.Join(w.dir, "admin.token")},
+	n := w.newNode("n1", []string{
+		"--bootstrap", "--issuer", "https://keyraft.test", "--admin-token-file", filepath.Join(w.dir, "admin.token"),
+	},
 		"--ops-addr", ops).run()
 	for _, path := range []string{
 		"/metrics", "/metrics/", "//metrics", "/debug/pprof/", "/debug/pprof/heap", "/x/../debug/pprof/heap", "/debug/pprof/cmdline?x=/readyz",

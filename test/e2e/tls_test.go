@@ -110,7 +110,9 @@ func TestTLSOnThreeNodes(t *testing.T) {
 	w.copyFile("client.pem", "client-ca.pem")
 	w.http.Transport = &http.Transport{TLSClientConfig: &tls.Config{RootCAs: w.roots}}
 	_, nodes := w.startCluster(func(string) []string {
-		return []string{"--tls-cert-file", w.path("api.pem"), "--tls-key-file", w.path("api.key"), "--tls-client-ca-file", w.path("client-ca.pem")}
+		return []string{
+			"--tls-cert-file", w.path("api.pem"), "--tls-key-file", w.path("api.key"), "--tls-client-ca-file", w.path("client-ca.pem"),
+		}
 	})
 	for _, n := range nodes {
 		w.awaitMetric(n, "keyraft_tls_ticket_keys 3")
@@ -135,9 +137,12 @@ func (w tlsEnv) checkOpenSSL(t *testing.T, nodes []*node) {
 	for _, version := range []string{"-tls1_2", "-tls1_3"} {
 		connect := func(n *node, want string, args ...string) {
 			t.Helper()
-			args = append([]string{"s_client", version, "-connect", n.addr, "-CAfile", "first.pem", "-verify_return_error", "-ign_eof", "-alpn", "h2,http/1.1"}, args...)
+			args = append([]string{
+				"s_client", version, "-connect", n.addr, "-CAfile", "first.pem", "-verify_return_error", "-ign_eof", "-alpn", "h2,http/1.1",
+			}, args...)
 			out := must(w.openssl(w.stepContext(), "GET /livez HTTP/1.1\r\nHost: first.example\r\nConnection: close\r\n\r\n", args...))(t)
-			if !strings.Contains(out, "\n"+want+", TLS") || !strings.Contains(out, "HTTP/1.1 200") || !strings.Contains(out, "ALPN protocol: http/1.1") {
+			if !strings.Contains(out, "\n"+want+", TLS") || !strings.Contains(out, "HTTP/1.1 200") ||
+				!strings.Contains(out, "ALPN protocol: http/1.1") {
 				t.Errorf("%v at %s: want a session that is %s:\n%s", args, n.name, want, out)
 			}
 		}

@@ -18,7 +18,8 @@ import (
 func TestOutcomeUnknown(t *testing.T) {
 	t.Parallel()
 	w, nodes := startCluster(t)
-	c := must(nodes[0].CreateClient(w.stepContext(), map[string]any{"access_token_format": "opaque"}))(t) // issuing an opaque token writes without reading first
+	// issuing an opaque token writes without reading first
+	c := must(nodes[0].CreateClient(w.stepContext(), map[string]any{"access_token_format": "opaque"}))(t)
 	for _, at := range []string{"leader", "follower"} {
 		unknown := false
 		for round := 0; round < 5 && !unknown; round++ {

@@ -56,7 +56,9 @@ func (g *guide) issueByDeviceFlow(clientID string) string {
 	}
 	started := post("/oauth2/device_authorization", url.Values{"scope": {"openid"}})
 	g.approveDevice(started["user_code"].(string))
-	issued := post("/oauth2/token", url.Values{"grant_type": {string(oauth.GrantDeviceCode)}, "device_code": {started["device_code"].(string)}})
+	issued := post("/oauth2/token", url.Values{
+		"grant_type": {string(oauth.GrantDeviceCode)}, "device_code": {started["device_code"].(string)},
+	})
 	return issued["access_token"].(string)
 }
 

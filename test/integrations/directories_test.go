@@ -95,7 +95,9 @@ func (g *guide) checkDirectory(c directoryChecks) {
 		return out
 	}
 	signIn := func(t *testing.T, name, password string) tokenResponse {
-		return request(t, url.Values{"grant_type": {"password"}, "username": {name}, "password": {password}, "scope": {"openid offline_access orders"}})
+		return request(t, url.Values{
+			"grant_type": {"password"}, "username": {name}, "password": {password}, "scope": {"openid offline_access orders"},
+		})
 	}
 	var alice tokenResponse
 	g.check("login with a role from a group", func(t *testing.T) {

@@ -134,7 +134,8 @@ func TestGuideIstio(t *testing.T) {
 		added = append(added, map[string]string{"key": name, "value": value})
 	}
 	g.writeFile("sidecar.yaml", fmt.Sprintf(sidecarConfig, g.ports[proxyPort], provider.StatusOnError, toPatterns(provider.RequestHeaders),
-		provider.Service, provider.Timeout, provider.PathPrefix, toJSON(added), toPatterns(provider.UpstreamHeaders), g.ports[apiPort], provider.Port))
+		provider.Service, provider.Timeout, provider.PathPrefix, toJSON(added), toPatterns(provider.UpstreamHeaders),
+		g.ports[apiPort], provider.Port))
 	g.startScript("envoy -c sidecar.yaml --disable-hot-restart --concurrency 1 --log-level warn", proxyPort)
 	p.dropsRetryAfter = p.fronts
 	p.checkProxy()

@@ -61,7 +61,8 @@ func TestGuideKeycloak(t *testing.T) {
 	g.run("Create a client in Keycloak")
 
 	ask := func(t *testing.T, method, token string) response {
-		return send(t, "GET", "http://"+g.addr(gatewayPort)+"/validate?api=orders", token, "X-Forwarded-Method", method, "X-Forwarded-Uri", "/orders/5")
+		return send(t, "GET", "http://"+g.addr(gatewayPort)+"/validate?api=orders", token, "X-Forwarded-Method",
+			method, "X-Forwarded-Uri", "/orders/5")
 	}
 	// expect waits for a reason, because keys and settings reach the gateway with a short delay.
 	expect := func(t *testing.T, method, token, reason string) {

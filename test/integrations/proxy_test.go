@@ -26,7 +26,9 @@ const (
 	grpcPort     = 9770
 )
 
-var identityHeaders = []string{"X-Keyraft-Subject", "X-Keyraft-Client", "X-Keyraft-Scope", "X-Keyraft-Issuer", "X-Keyraft-Principal", "X-Keyraft-Actors"}
+var identityHeaders = []string{
+	"X-Keyraft-Subject", "X-Keyraft-Client", "X-Keyraft-Scope", "X-Keyraft-Issuer", "X-Keyraft-Principal", "X-Keyraft-Actors",
+}
 
 // proxyGuide is a page about a proxy that asks `keyraft gateway`. All such pages protect the same API.
 type proxyGuide struct {

@@ -94,7 +94,10 @@ func TestMoveFromHydra(t *testing.T) {
 	var hydraToken string
 	for _, server := range []proc.API{{Base: s.api.Base, HTTP: s.api.HTTP}, h.public} {
 		at := &scenario{t: t, api: server}
-		for _, c := range []proc.Client{generated, {ID: "cli", Secret: hydraSecret}, {ID: "opaque", Secret: hydraSecret}, {ID: "short", Secret: "secret"}, {ID: "symbols", Secret: hydraSymbols}} {
+		for _, c := range []proc.Client{
+			generated, {ID: "cli", Secret: hydraSecret}, {ID: "opaque", Secret: hydraSecret},
+			{ID: "short", Secret: "secret"}, {ID: "symbols", Secret: hydraSymbols},
+		} {
 			_, err := server.IssueToken(t.Context(), c, "")
 			assert.NoError(t, err, "%s at %s", c, server)
 		}
@@ -114,7 +117,8 @@ func startHydra(t *testing.T, keyraft proc.API) *hydraMove {
 	bin := testsuite.Keyraft(t)
 	port := findFreePort(t)
 	h := &hydraMove{t: t, dir: t.TempDir(), env: []string{
-		"PATH=" + filepath.Dir(bin) + string(os.PathListSeparator) + os.Getenv("PATH"), "KEYRAFT_ADDR=" + keyraft.Base, "KEYRAFT_TOKEN=" + keyraft.Token,
+		"PATH=" + filepath.Dir(bin) + string(os.PathListSeparator) + os.Getenv("PATH"), "KEYRAFT_ADDR=" + keyraft.Base,
+		"KEYRAFT_TOKEN=" + keyraft.Token,
 		"PGHOST=127.0.0.1", "PGPORT=" + port, "PGUSER=hydra", "DSN=postgres://hydra@127.0.0.1:" + port + "/hydra?sslmode=disable",
 		"SECRETS_SYSTEM=" + rand.Text(), "SQA_OPT_OUT=true", "LOG_LEVEL=warn", "SERVE_PUBLIC_HOST=127.0.0.1", "SERVE_ADMIN_HOST=127.0.0.1",
 		"OIDC_SUBJECT_IDENTIFIERS_SUPPORTED_TYPES=public,pairwise", "OIDC_SUBJECT_IDENTIFIERS_PAIRWISE_SALT=" + rand.Text(),
@@ -178,7 +182,9 @@ func (h *hydraMove) await(what string, try func(context.Context) error) {
 
 // start runs a server until the test ends.
 func (h *hydraMove) start(name, command string, env ...string) {
-	p, err := proc.Start(proc.Spec{Bin: "sh", Args: []string{"-c", "exec " + command}, Env: slices.Concat(h.env, env), Dir: h.dir, Log: filepath.Join(h.dir, name+".log")})
+	p, err := proc.Start(proc.Spec{
+		Bin: "sh", Args: []string{"-c", "exec " + command}, Env: slices.Concat(h.env, env), Dir: h.dir, Log: filepath.Join(h.dir, name+".log"),
+	})
 	must(h.t, err)
 	h.t.Cleanup(func() {
 		_ = p.Signal(syscall.SIGINT) // lets PostgreSQL end its children; fails only if the process has ended
@@ -218,7 +224,8 @@ func (h *hydraMove) findCommand(start string, dry bool) string {
 	must(h.t, err)
 	for line := range strings.Lines(string(guide)) {
 		if strings.HasPrefix(line, start) && strings.Contains(line, "--dry-run") == dry {
-			return strings.NewReplacer("http://hydra:4445", h.admin.Base, "https://hydra.example", h.public.Base, "--page-size 500", "--page-size 8").Replace(line)
+			return strings.NewReplacer("http://hydra:4445", h.admin.Base, "https://hydra.example", h.public.Base,
+				"--page-size 500", "--page-size 8").Replace(line)
 		}
 	}
 	h.t.Fatalf("the guide has no command %s", start)
@@ -245,7 +252,9 @@ func (h *hydraMove) createClients(key *ecdsa.PrivateKey) (generated proc.Client)
 		create(h.admin, c)
 	}
 	_, withBcrypt := h.serve("bcrypt")
-	create(withBcrypt, map[string]any{"client_id": "old", "client_secret": strings.Repeat("b", 72), "token_endpoint_auth_method": "client_secret_post"})
+	create(withBcrypt, map[string]any{
+		"client_id": "old", "client_secret": strings.Repeat("b", 72), "token_endpoint_auth_method": "client_secret_post",
+	})
 	create(withBcrypt, map[string]any{"client_id": "dear"})
 	// Hydra's command line sets other defaults than its API.
 	command := "hydra create client --format json --grant-type client_credentials --endpoint " + h.admin.Base

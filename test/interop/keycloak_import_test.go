@@ -37,7 +37,8 @@ func TestImportKeycloak(t *testing.T) {
 		s := &scenario{t, s.api, s.gateway}
 		s.runCLI(0, "key-manager", "add", "keycloak", old.running.URL+shopPath, "--type", "keycloak",
 			"--connection", "client_id=keyraft", "--connection", "client_secret="+old.running.ClientSecret().Reveal())
-		s.runCLI(0, "api", "create", "orders", "--context", "/orders", "--audience", "https://orders.example", "--key-manager", "keycloak", "--key-manager", "resident")
+		s.runCLI(0, "api", "create", "orders", "--context", "/orders", "--audience", "https://orders.example",
+			"--key-manager", "keycloak", "--key-manager", "resident")
 		s.awaitStatus("Keycloak's token", old.requestToken(clientForm("billing", secrets["billing"])), "orders", http.StatusNoContent)
 	})
 	folder := t.TempDir()
@@ -55,7 +56,10 @@ func TestImportKeycloak(t *testing.T) {
 	}
 	s.runCLI(0, "tenant", "set", "default", `grant_types=["password","client_credentials","refresh_token"]`)
 	for name, id := range ids {
-		token := s.awaitToken(url.Values{"grant_type": {"password"}, "client_id": {"web"}, "client_secret": {web}, "username": {name}, "password": {shopPassword(name)}, "scope": {"openid"}})
+		token := s.awaitToken(url.Values{
+			"grant_type": {"password"}, "client_id": {"web"}, "client_secret": {web}, "username": {name},
+			"password": {shopPassword(name)}, "scope": {"openid"},
+		})
 		var info struct{ Sub string }
 		must(t, proc.API{Base: s.api.Base, Token: token, HTTP: s.api.HTTP}.Call(t.Context(), http.MethodGet, "/oauth2/userinfo", nil, &info))
 		assert.Equal(t, id, info.Sub, name)

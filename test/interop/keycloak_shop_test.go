@@ -50,7 +50,9 @@ func startShop(t *testing.T, clients, users int) *shop {
 	requirePrograms(t, "java", "mvn")
 	cache, err := os.UserCacheDir()
 	must(t, err)
-	s := &shop{t: t, folders: peers.Folders{Source: "../../loadtest/peers", Cache: filepath.Join(cache, "keyraft", "peers"), Data: t.TempDir()}}
+	s := &shop{
+		t: t, folders: peers.Folders{Source: "../../loadtest/peers", Cache: filepath.Join(cache, "keyraft", "peers"), Data: t.TempDir()},
+	}
 	must(t, os.Mkdir(filepath.Join(s.folders.Data, "import"), 0o700))
 	must(t, os.WriteFile(filepath.Join(s.folders.Data, "import", "shop.json"), fillRealm(t, clients, users), 0o600))
 	peer := peers.NewKeycloakOnDisk()
@@ -64,7 +66,9 @@ func startShop(t *testing.T, clients, users int) *shop {
 		}
 	})
 	s.admin = proc.API{Base: s.running.URL + "/admin" + shopPath, HTTP: &http.Client{Timeout: 2 * time.Minute}}
-	s.admin.Token = s.requestToken(url.Values{"grant_type": {"client_credentials"}, "client_id": {"keyraft"}, "client_secret": {s.running.ClientSecret().Reveal()}})
+	s.admin.Token = s.requestToken(url.Values{
+		"grant_type": {"client_credentials"}, "client_id": {"keyraft"}, "client_secret": {s.running.ClientSecret().Reveal()},
+	})
 	s.addScopes()
 	s.setPasswords("", "ann", "zoe", "root", "off", "new", "eve", "odd")
 	s.setPasswords("hashAlgorithm(pbkdf2-sha512)", "bob")
@@ -84,7 +88,8 @@ func fillRealm(t *testing.T, clients, users int) []byte {
 	must(t, json.Unmarshal(text, &lists))
 	for i := len(lists.Clients); i < clients; i++ {
 		id := fmt.Sprint("app-", i)
-		lists.Clients = append(lists.Clients, map[string]any{"clientId": id, "serviceAccountsEnabled": i%10 == 0, "redirectUris": []string{"https://" + id + ".example/cb"}})
+		lists.Clients = append(lists.Clients,
+			map[string]any{"clientId": id, "serviceAccountsEnabled": i%10 == 0, "redirectUris": []string{"https://" + id + ".example/cb"}})
 	}
 	for i := strings.Count(string(text), `"username"`) - strings.Count(string(text), "serviceAccountClientId"); i < users; i++ {
 		lists.Users = append(lists.Users, map[string]any{"username": fmt.Sprint("user-", i), "groups": []string{"/staff"}})
@@ -137,7 +142,8 @@ func (s *shop) addScopes() {
 func (s *shop) setPasswords(policy string, users ...string) {
 	s.call(http.MethodPut, "", map[string]any{"passwordPolicy": policy}, nil)
 	for _, user := range users {
-		s.call(http.MethodPut, "/users/"+s.findUserID(user)+"/reset-password", map[string]any{"type": "password", "value": shopPassword(user), "temporary": user == "new"}, nil)
+		s.call(http.MethodPut, "/users/"+s.findUserID(user)+"/reset-password",
+			map[string]any{"type": "password", "value": shopPassword(user), "temporary": user == "new"}, nil)
 	}
 }
 
@@ -168,7 +174,10 @@ func TestWriteKeycloakExport(t *testing.T) {
 	s := startShop(t, 0, 0)
 	// The tests of the import compute Eve's codes in the same way. Here Keycloak confirms that way.
 	code := testfactor.CodeAt(t, base32.StdEncoding.EncodeToString([]byte("Hq3vTn8WcY5kLm2PzR7d")), time.Now())
-	s.requestToken(url.Values{"grant_type": {"password"}, "client_id": {"web"}, "client_secret": {s.findSecret("web")}, "username": {"eve"}, "password": {shopPassword("eve")}, "totp": {code}})
+	s.requestToken(url.Values{
+		"grant_type": {"password"}, "client_id": {"web"}, "client_secret": {s.findSecret("web")},
+		"username": {"eve"}, "password": {shopPassword("eve")}, "totp": {code},
+	})
 	var partial map[string]any
 	s.call(http.MethodPost, "/partial-export?exportClients=true&exportGroupsAndRoles=true", nil, &partial)
 	made, to := t.TempDir(), "../../cmd/keyraft/testdata/keycloak"

@@ -70,7 +70,10 @@ func (r *keycloakRealm) config(base string) keymanagers.Config {
 	at := base + realmPath + "/protocol/openid-connect"
 	return keymanagers.Config{
 		Issuer: base + realmPath, Settings: keymanagers.Settings{"client_id": {"keyraft"}, "client_secret": {r.secret.Reveal()}},
-		Endpoints: keymanagers.Endpoints{Token: at + "/token", Introspect: at + "/token/introspect", Revoke: at + "/revoke", Register: base + realmPath + "/clients-registrations/openid-connect"},
+		Endpoints: keymanagers.Endpoints{
+			Token: at + "/token", Introspect: at + "/token/introspect", Revoke: at + "/revoke",
+			Register: base + realmPath + "/clients-registrations/openid-connect",
+		},
 	}
 }
 
@@ -79,7 +82,8 @@ func (r *keycloakRealm) thirdParty() thirdParty {
 		kind: "keycloak", issuer: r.URL + realmPath, connection: map[string]any{"client_id": "keyraft", "client_secret": r.secret.Reveal()},
 		rotate: func(t *testing.T) bool {
 			r.call(t, http.MethodPost, "/components", map[string]any{
-				"name": "next", "providerId": "rsa-generated", "providerType": "org.keycloak.keys.KeyProvider", "config": map[string][]string{"priority": {"1000"}, "algorithm": {"RS256"}, "keySize": {"2048"}},
+				"name": "next", "providerId": "rsa-generated", "providerType": "org.keycloak.keys.KeyProvider",
+				"config": map[string][]string{"priority": {"1000"}, "algorithm": {"RS256"}, "keySize": {"2048"}},
 			}, nil)
 			return true
 		},
@@ -90,7 +94,8 @@ func (r *keycloakRealm) subject(t *testing.T) contract.Subject {
 	return contract.Subject{
 		Vendor: keycloak.Vendor(), Server: r.URL, Wrong: keymanagers.Settings{"client_secret": {"wrong-secret"}}, Config: r.config,
 		Client: keymanagers.Client{
-			GrantTypes: []string{"authorization_code", "client_credentials"}, RedirectURIs: []string{"https://app.example/cb"}, Scopes: []string{r.ensureAudienceScope(t)},
+			GrantTypes: []string{"authorization_code", "client_credentials"}, RedirectURIs: []string{"https://app.example/cb"},
+			Scopes:   []string{r.ensureAudienceScope(t)},
 			Settings: keymanagers.Settings{"subject_type": {"pairwise"}, "token_endpoint_auth_method": {"client_secret_basic"}},
 		},
 		Changed: func(c *keymanagers.Client) {

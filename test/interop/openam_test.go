@@ -46,10 +46,13 @@ func (o *openAM) setUp(t *testing.T) {
 	t.Helper()
 	password := o.secret.Reveal()
 	form := url.Values{
-		"acceptLicense": {"true"}, "SERVER_URL": {strings.TrimSuffix(o.url, "/openam")}, "DEPLOYMENT_URI": {"/openam"}, "BASE_DIR": {filepath.Join(t.TempDir(), "openam")},
-		"locale": {"en_US"}, "PLATFORM_LOCALE": {"en_US"}, "AM_ENC_KEY": {seal.NewSecret().Reveal()},
-		"ADMIN_PWD": {password}, "ADMIN_CONFIRM_PWD": {password}, "AMLDAPUSERPASSWD": {password + "2"}, "AMLDAPUSERPASSWD_CONFIRM": {password + "2"},
-		"DATA_STORE": {"embedded"}, "DIRECTORY_SSL": {"SIMPLE"}, "DIRECTORY_SERVER": {"localhost"}, "ROOT_SUFFIX": {"dc=openam,dc=example"},
+		"acceptLicense": {"true"}, "SERVER_URL": {strings.TrimSuffix(o.url, "/openam")}, "DEPLOYMENT_URI": {"/openam"},
+		"BASE_DIR": {filepath.Join(t.TempDir(), "openam")},
+		"locale":   {"en_US"}, "PLATFORM_LOCALE": {"en_US"}, "AM_ENC_KEY": {seal.NewSecret().Reveal()},
+		"ADMIN_PWD": {password}, "ADMIN_CONFIRM_PWD": {password}, "AMLDAPUSERPASSWD": {password + "2"},
+		"AMLDAPUSERPASSWD_CONFIRM": {password + "2"},
+		"DATA_STORE":               {"embedded"}, "DIRECTORY_SSL": {"SIMPLE"}, "DIRECTORY_SERVER": {"localhost"},
+		"ROOT_SUFFIX": {"dc=openam,dc=example"},
 		"DS_DIRMGRDN": {"cn=Directory Manager"}, "DS_DIRMGRPASSWD": {password},
 	}
 	freePorts(t, form, "DIRECTORY_PORT", "DIRECTORY_ADMIN_PORT", "DIRECTORY_JMX_PORT")
@@ -57,9 +60,10 @@ func (o *openAM) setUp(t *testing.T) {
 
 	h := contract.NewHTTP(t)
 	var login struct{ TokenID string }
-	err := h.Do(t.Context(), keymanagers.Call{Method: http.MethodPost, URL: o.url + "/json/authenticate", JSON: struct{}{}, Header: map[string]string{
-		"X-OpenAM-Username": "amadmin", "X-OpenAM-Password": password, "Accept-API-Version": "protocol=1.0,resource=2.0",
-	}}, &login)
+	err := h.Do(t.Context(), keymanagers.Call{Method: http.MethodPost, URL: o.url + "/json/authenticate",
+		JSON: struct{}{}, Header: map[string]string{
+			"X-OpenAM-Username": "amadmin", "X-OpenAM-Password": password, "Accept-API-Version": "protocol=1.0,resource=2.0",
+		}}, &login)
 	require.NoError(t, err)
 	o.session = login.TokenID
 	o.call(t, http.MethodPost, "/services/oauth-oidc?_action=create", map[string]any{
@@ -100,7 +104,9 @@ func (o *openAM) configure(t *testing.T, form url.Values) {
 func (o *openAM) call(t *testing.T, method, path string, body, out any) {
 	t.Helper()
 	err := contract.NewHTTP(t).Do(t.Context(), keymanagers.Call{
-		Method: method, URL: o.url + openAMRealm + path, JSON: body, Header: map[string]string{"iPlanetDirectoryPro": o.session, "Accept-API-Version": "protocol=1.0,resource=1.0"},
+		Method: method, URL: o.url + openAMRealm + path, JSON: body, Header: map[string]string{
+			"iPlanetDirectoryPro": o.session, "Accept-API-Version": "protocol=1.0,resource=1.0",
+		},
 	}, out)
 	require.NoError(t, err, "%s %s at OpenAM", method, path)
 }
@@ -120,7 +126,8 @@ func (o *openAM) subject() contract.Subject {
 			return keymanagers.Config{Settings: settings, Endpoints: keymanagers.Endpoints{Token: base + "/openam/oauth2/access_token"}}
 		},
 		Client: keymanagers.Client{
-			GrantTypes: []string{"authorization_code", "client_credentials"}, RedirectURIs: []string{"https://app.example/cb"}, Scopes: []string{"read", "write"},
+			GrantTypes: []string{"authorization_code", "client_credentials"}, RedirectURIs: []string{"https://app.example/cb"},
+			Scopes:   []string{"read", "write"},
 			Settings: keymanagers.Settings{"token_endpoint_auth_method": {"client_secret_basic"}, "access_token_lifetime": {"600"}},
 		},
 		Scopes: []string{"read"},
@@ -149,7 +156,9 @@ func (o *openAM) thirdParty() thirdParty {
 	return thirdParty{
 		kind: "openam", issuer: o.url + "/oauth2", connection: o.connection(), scopes: []string{"read"},
 		rotate: func(t *testing.T) bool {
-			o.call(t, http.MethodPut, "/services/oauth-oidc", map[string]any{"advancedOAuth2Config": map[string]any{"keypairName": "rsajwtsigningkey"}}, nil) // a second key that ships with OpenAM
+			// a second key that ships with OpenAM
+			o.call(t, http.MethodPut, "/services/oauth-oidc",
+				map[string]any{"advancedOAuth2Config": map[string]any{"keypairName": "rsajwtsigningkey"}}, nil)
 			return false
 		},
 	}

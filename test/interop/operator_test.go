@@ -28,6 +28,7 @@ func TestPortalStory(t *testing.T) {
 	requireNodeModules(t, "browser")
 	c, partner := startThreeNodes(t), start(t)
 	runNode(t, "browser", []string{
-		"KEYRAFT_ADDR=" + c.Nodes[0].Base, "KEYRAFT_TOKEN=" + c.Admin, "KEYRAFT_BIN=" + c.Bin, "KEYRAFT_PARTNER=" + partner.URL, "KEYRAFT_PARTNER_TOKEN=" + partner.AdminToken,
+		"KEYRAFT_ADDR=" + c.Nodes[0].Base, "KEYRAFT_TOKEN=" + c.Admin, "KEYRAFT_BIN=" + c.Bin,
+		"KEYRAFT_PARTNER=" + partner.URL, "KEYRAFT_PARTNER_TOKEN=" + partner.AdminToken,
 	}, "story.mjs")
 }

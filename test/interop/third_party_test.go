@@ -37,13 +37,16 @@ func newScenario(t *testing.T) *scenario {
 	require.NoError(t, os.WriteFile(credential, []byte(s.GatewayCredential+"\n"), 0o600))
 	bin := testsuite.Keyraft(t)
 	p, err := proc.Start(proc.Spec{
-		Bin: bin, Args: []string{"gateway", "--nodes", s.URL, "--credential-file", credential, "--name", "edge", "--listen", "127.0.0.1:0"}, Log: filepath.Join(t.TempDir(), "gateway.log"),
+		Bin: bin, Args: []string{"gateway", "--nodes", s.URL, "--credential-file", credential, "--name", "edge", "--listen", "127.0.0.1:0"},
+		Log: filepath.Join(t.TempDir(), "gateway.log"),
 	})
 	require.NoError(t, err)
 	t.Cleanup(p.Kill)
 	ready, err := p.AwaitReady(t.Context())
 	require.NoError(t, err)
-	return &scenario{t: t, api: proc.API{Base: s.URL, Token: s.AdminToken, HTTP: calls}, gateway: proc.API{Base: "http://" + ready.Listen, HTTP: calls}}
+	return &scenario{
+		t: t, api: proc.API{Base: s.URL, Token: s.AdminToken, HTTP: calls}, gateway: proc.API{Base: "http://" + ready.Listen, HTTP: calls},
+	}
 }
 
 func (s *scenario) do(method, path string, body, into any) {
@@ -113,7 +116,8 @@ type thirdParty struct {
 func (s *scenario) testLifecycle(p thirdParty) {
 	t, ctx := s.t, s.t.Context()
 	var manager map[string]any
-	s.do(http.MethodPost, "/admin/v1/key-managers/discover", map[string]any{"url": p.issuer + "/.well-known/openid-configuration", "type": p.kind}, &manager)
+	s.do(http.MethodPost, "/admin/v1/key-managers/discover",
+		map[string]any{"url": p.issuer + "/.well-known/openid-configuration", "type": p.kind}, &manager)
 	for _, only := range []string{"recognised", "warnings"} {
 		delete(manager, only)
 	}
@@ -135,7 +139,9 @@ func (s *scenario) testLifecycle(p thirdParty) {
 	s.do(http.MethodPost, "/devportal/v1/applications", map[string]any{"name": "orders"}, &app)
 	keys := "/devportal/v1/applications/" + url.PathEscape(app.ID) + "/keys"
 	var k appKey
-	s.do(http.MethodPost, keys, map[string]any{"key_manager": "corp", "key_type": "PRODUCTION", "grant_types": []string{"client_credentials"}, "scopes": p.scopes}, &k)
+	s.do(http.MethodPost, keys, map[string]any{
+		"key_manager": "corp", "key_type": "PRODUCTION", "grant_types": []string{"client_credentials"}, "scopes": p.scopes,
+	}, &k)
 	require.Equal(t, "created", k.State, "a key at the third party: %q", k.Error)
 	require.NotEmpty(t, k.Client, "a key at the third party")
 	require.NotEmpty(t, k.Secret, "a key at the third party")
@@ -145,7 +151,8 @@ func (s *scenario) testLifecycle(p thirdParty) {
 
 	s.do(http.MethodPost, "/admin/v1/apis", map[string]any{"name": "orders", "context": "/orders", "key_managers": []string{"resident"}}, nil)
 	s.awaitStatus("not at an API of another key manager", token, "orders", http.StatusForbidden)
-	s.do(http.MethodPut, "/admin/v1/apis/orders", map[string]any{"name": "orders", "context": "/orders", "key_managers": []string{"corp"}}, nil)
+	s.do(http.MethodPut, "/admin/v1/apis/orders",
+		map[string]any{"name": "orders", "context": "/orders", "key_managers": []string{"corp"}}, nil)
 	s.awaitStatus("at its own API", token, "orders", http.StatusNoContent)
 
 	s.testKeyRotation(p, at, k)
@@ -176,7 +183,8 @@ func (s *scenario) testTenantDeletion(p thirdParty, manager map[string]any, at s
 	var app struct{ ID string }
 	s.do(http.MethodPost, there+"/devportal/v1/applications", map[string]any{"name": "orders"}, &app)
 	var k appKey
-	s.do(http.MethodPost, there+"/devportal/v1/applications/"+url.PathEscape(app.ID)+"/keys", map[string]any{"key_manager": "corp", "key_type": "PRODUCTION", "grant_types": []string{"client_credentials"}, "scopes": p.scopes}, &k)
+	s.do(http.MethodPost, there+"/devportal/v1/applications/"+url.PathEscape(app.ID)+"/keys",
+		map[string]any{"key_manager": "corp", "key_type": "PRODUCTION", "grant_types": []string{"client_credentials"}, "scopes": p.scopes}, &k)
 	_, err := s.token(at, k, p.scopes)
 	require.NoError(t, err, "a client of the tenant that leaves")
 	s.do(http.MethodDelete, tenant+"?force=true", nil, nil)

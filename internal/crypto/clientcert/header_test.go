@@ -127,7 +127,10 @@ func TestForgedHeaders(t *testing.T) {
 // FuzzParseHeader checks that the parser never panics, and never returns certificates together with an error.
 func FuzzParseHeader(f *testing.F) {
 	c := newCert(f, "client", nil)
-	for _, seed := range []string{":", ":" + c.base64() + ":", escapeAll(c.pem()), c.base64() + "," + c.base64(), c.hash() + `;Cert="` + escapeAll(c.pem()) + `"`, `Cert="%20"`, `By="\`} {
+	for _, seed := range []string{
+		":", ":" + c.base64() + ":", escapeAll(c.pem()), c.base64() + "," + c.base64(),
+		c.hash() + `;Cert="` + escapeAll(c.pem()) + `"`, `Cert="%20"`, `By="\`,
+	} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, value string) {

@@ -39,7 +39,9 @@ func TestPasswordsVerifyOldHashes(t *testing.T) {
 		require.NoError(t, err, "the fresh hash of %s", v.stored)
 		require.True(t, right, "the fresh hash of %s", v.stored)
 		assert.Empty(t, again, "the fresh hash of %s", v.stored)
-		for _, wrong := range []string{"", "wso2carbo", "wso2carbonq", v.password + "q8vJ0sTzKp2gN5yXw1aBcA==", strings.Repeat("x", maxPassword+1)} {
+		for _, wrong := range []string{
+			"", "wso2carbo", "wso2carbonq", v.password + "q8vJ0sTzKp2gN5yXw1aBcA==", strings.Repeat("x", maxPassword+1),
+		} {
 			right, fresh, err := p.Verify(t.Context(), "a", v.stored, wrong)
 			require.NoError(t, err, "%s takes %.40q", v.stored, wrong)
 			assert.False(t, right, "%s takes %.40q", v.stored, wrong)

@@ -29,7 +29,9 @@ func startHelper(t *testing.T, d *testsigner.Device, uri string, timeout time.Du
 	t.Helper()
 	specs, err := ParseSpecs([]string{"s=" + uri})
 	require.NoError(t, err)
-	h := Start(specs[0], Options{Program: d.Program, Environ: os.Environ(), Timeout: timeout, Log: slog.New(slog.NewTextHandler(t.Output(), nil))})
+	h := Start(specs[0], Options{
+		Program: d.Program, Environ: os.Environ(), Timeout: timeout, Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
+	})
 	t.Cleanup(h.Close)
 	h.AwaitStart(t.Context())
 	return h

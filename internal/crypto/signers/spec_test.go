@@ -17,12 +17,15 @@ func TestParseSpecs(t *testing.T) {
 	got, err := ParseSpecs([]string{exampleDevice, "fast=openssl?sessions=4&tenant=a&tenant=b"})
 	require.NoError(t, err)
 	want := []Spec{
-		{"hsm", []string{"default"}, wire.Setup{Version: wire.Version, Kind: "pkcs11", Module: "/lib/p11.so", Token: "My Token", PINFile: "/etc/pin", Sessions: 8}},
+		{"hsm", []string{"default"}, wire.Setup{
+			Version: wire.Version, Kind: "pkcs11", Module: "/lib/p11.so", Token: "My Token", PINFile: "/etc/pin", Sessions: 8,
+		}},
 		{"fast", []string{"a", "b"}, wire.Setup{Version: wire.Version, Kind: "openssl", Sessions: 4}},
 	}
 	assert.Equal(t, want, got)
 	for _, bad := range []string{
-		"", "openssl", "builtin=openssl", "A=openssl", "a=gpg", "a=pkcs11:token=t", "a=openssl:token=t", "a=openssl?sessions=1", "a=openssl?tenant=",
+		"", "openssl", "builtin=openssl", "A=openssl", "a=gpg", "a=pkcs11:token=t", "a=openssl:token=t",
+		"a=openssl?sessions=1", "a=openssl?tenant=",
 		"a=openssl?module-path=lib.so", "a=openssl?tenant=%zz", "a=openssl,a=openssl",
 		exampleDevice + "&pin-value=SECRET", exampleDevice + "&SECRET", exampleDevice + "&pin-source=SECRET",
 	} {

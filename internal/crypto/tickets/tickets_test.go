@@ -283,7 +283,9 @@ func FuzzDecryptTicket(f *testing.F) {
 // FuzzStoreKeys checks that a message cannot make a node keep many keys, or keep a key for long.
 func FuzzStoreKeys(f *testing.F) {
 	valid := NewKeyring().encodeOwnKeys("other")
-	for _, seed := range [][]byte{valid, bytes.Replace(valid, []byte(`"left_ms":`), []byte(`"left_ms":99999999999`), 1), []byte(`[{"id":"AA=="}]`), []byte("{")} {
+	for _, seed := range [][]byte{
+		valid, bytes.Replace(valid, []byte(`"left_ms":`), []byte(`"left_ms":99999999999`), 1), []byte(`[{"id":"AA=="}]`), []byte("{"),
+	} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {

@@ -314,7 +314,9 @@ func TestOnlyTheWholeSecretEarnsAClientsShare(t *testing.T) {
 	c.Remember(hash("", "orders", ""), "acme", "orders")
 	assert.NotEqualValues(t, unknownCallers, own[0], "the client's two credentials have different shares")
 	assert.Equal(t, own, c.ShareOf(form, "other", "10.0.0.1"), "the client's two credentials have different shares")
-	for _, other := range []Credential{hash("Basic wrong", "", ""), hash("", "orders", "wrong"), hash("", "orders", ""), hash("", "billing", "right")} {
+	for _, other := range []Credential{
+		hash("Basic wrong", "", ""), hash("", "orders", "wrong"), hash("", "orders", ""), hash("", "billing", "right"),
+	} {
 		assert.EqualValues(t, unknownCallers, c.ShareOf(other, "acme", "10.0.0.1")[0], "a caller without the secret counts as known")
 	}
 	c.Forget(form)

@@ -101,7 +101,8 @@ func FuzzReadFreshness(f *testing.F) {
 		f.Add(header)
 	}
 	f.Fuzz(func(t *testing.T, header string) {
-		if got := readFreshness(headerOf(header), time.Now()); got.lifetime < 0 || got.lifetime > maxLifetime || got.noStore && got.lifetime != 0 {
+		if got := readFreshness(headerOf(header), time.Now()); got.lifetime < 0 || got.lifetime > maxLifetime ||
+			got.noStore && got.lifetime != 0 {
 			t.Errorf("%+v", got)
 		}
 	})

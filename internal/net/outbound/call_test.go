@@ -45,7 +45,8 @@ func TestCalls(t *testing.T) {
 	connections := map[string]bool{}
 	for _, repeatable := range []bool{true, true, false, false} {
 		answer, err := c.Call(t.Context(), Request{
-			Method: http.MethodPut, URL: s.URL + "/echo", Header: http.Header{"Authorization": {"Bearer x"}}, Body: []byte("body "), Limit: 100, Repeatable: repeatable,
+			Method: http.MethodPut, URL: s.URL + "/echo", Header: http.Header{"Authorization": {"Bearer x"}},
+			Body: []byte("body "), Limit: 100, Repeatable: repeatable,
 		})
 		require.NoError(t, err, "a call")
 		require.Equal(t, http.StatusTeapot, answer.Status, "a call: %+v", answer)

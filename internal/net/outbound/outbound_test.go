@@ -21,8 +21,10 @@ func TestAddresses(t *testing.T) {
 	t.Parallel()
 	closed := New(Config{})
 	for _, a := range []string{
-		"127.0.0.1", "::1", "0.0.0.0", "::", "10.1.2.3", "172.16.0.1", "192.168.1.1", "169.254.169.254", "fd00::1", "fe80::1", "100.64.0.1", "224.0.0.1", "ff02::1",
-		"255.255.255.255", "::ffff:127.0.0.1", "::ffff:10.0.0.1", "64:ff9b::7f00:1", "64:ff9b:1::1", "2002:7f00:1::", "2001:0:7f00:1::", "::127.0.0.1", "fe80::1%eth0", "2001:db8::1",
+		"127.0.0.1", "::1", "0.0.0.0", "::", "10.1.2.3", "172.16.0.1", "192.168.1.1", "169.254.169.254",
+		"fd00::1", "fe80::1", "100.64.0.1", "224.0.0.1", "ff02::1",
+		"255.255.255.255", "::ffff:127.0.0.1", "::ffff:10.0.0.1", "64:ff9b::7f00:1", "64:ff9b:1::1",
+		"2002:7f00:1::", "2001:0:7f00:1::", "::127.0.0.1", "fe80::1%eth0", "2001:db8::1",
 	} {
 		assert.False(t, closed.isAllowed(netip.MustParseAddr(a)), "%s may be called", a)
 	}
@@ -32,7 +34,9 @@ func TestAddresses(t *testing.T) {
 	all, err := ParseNetworks([]string{"10.1.0.0/16", "169.254.0.0/16", "fd00::/8"})
 	require.NoError(t, err)
 	open := New(Config{Allow: all})
-	for a, want := range map[string]bool{"10.1.2.3": true, "10.2.0.1": false, "169.254.169.254": false, "fd00::1": true, "::ffff:10.1.0.1": true, "127.0.0.1": false} {
+	for a, want := range map[string]bool{
+		"10.1.2.3": true, "10.2.0.1": false, "169.254.169.254": false, "fd00::1": true, "::ffff:10.1.0.1": true, "127.0.0.1": false,
+	} {
 		if open.isAllowed(netip.MustParseAddr(a)) != want {
 			t.Errorf("%s with outbound_allow: want %t", a, want)
 		}
@@ -68,7 +72,9 @@ func TestURLs(t *testing.T) {
 	} {
 		assert.ErrorIs(t, closed.Check(u), want, "%.60s", u)
 	}
-	for u, want := range map[string]error{"http://127.0.0.1:1/jwks": nil, "http://idp.example/": ErrURL, "http://10.0.0.1/": ErrURL, "https://169.254.169.254/": ErrAddress} {
+	for u, want := range map[string]error{
+		"http://127.0.0.1:1/jwks": nil, "http://idp.example/": ErrURL, "http://10.0.0.1/": ErrURL, "https://169.254.169.254/": ErrAddress,
+	} {
 		assert.ErrorIs(t, dev.Check(u), want, "with loopback, %s", u)
 	}
 }
@@ -136,7 +142,9 @@ func TestFetches(t *testing.T) {
 	}
 	_, err = c.Get(t.Context(), s.URL+"/object", 1000)
 	assert.ErrorIs(t, err, ErrResponse, "a JWT as JSON")
-	for path, want := range map[string]error{"/taken": nil, "/empty": nil, "/redirect": ErrNotAccepted, "/missing": ErrNotAccepted, "/endless": nil} {
+	for path, want := range map[string]error{
+		"/taken": nil, "/empty": nil, "/redirect": ErrNotAccepted, "/missing": ErrNotAccepted, "/endless": nil,
+	} {
 		assert.ErrorIs(t, c.PostForm(t.Context(), s.URL+path, url.Values{"a": {"b&c"}}), want, "a form to %s", path)
 	}
 	err = c.PostForm(t.Context(), "https://169.254.169.254/", nil)

@@ -89,7 +89,9 @@ func TestNaughtyPlugins(t *testing.T) {
 	if _, err := read("is huge"); !errors.Is(err, keymanagers.ErrBusy) && !errors.Is(err, keymanagers.ErrBadResponse) {
 		t.Errorf("an answer of more than a megabyte: %v", err)
 	}
-	neighbour, err := h.newConnector(keymanagers.Config{Tenant: "other", Name: "corp", Settings: keymanagers.Settings{pluginField: {"naughty"}}})
+	neighbour, err := h.newConnector(keymanagers.Config{
+		Tenant: "other", Name: "corp", Settings: keymanagers.Settings{pluginField: {"naughty"}},
+	})
 	require.NoError(t, err)
 	ofNeighbour := func() {
 		t.Helper()
@@ -138,7 +140,10 @@ func TestParsePrograms(t *testing.T) {
 	assert.Equal(t, "acme", got[0].Name)
 	assert.Equal(t, "/usr/lib/keyraft/acme", got[0].Path)
 	assert.Len(t, got[0].SHA256, 32)
-	for _, wrong := range []string{"", "acme", "acme=/x", "acme=x@sha256:" + sum, "acme=/x/../y@sha256:" + sum, "Acme=/x@sha256:" + sum, "acme=/x@sha256:" + sum[1:], "acme=/x@md5:" + sum} {
+	for _, wrong := range []string{
+		"", "acme", "acme=/x", "acme=x@sha256:" + sum, "acme=/x/../y@sha256:" + sum, "Acme=/x@sha256:" + sum,
+		"acme=/x@sha256:" + sum[1:], "acme=/x@md5:" + sum,
+	} {
 		_, err := ParsePrograms([]string{wrong})
 		assert.Error(t, err, "%q was taken", wrong)
 	}

@@ -17,9 +17,15 @@ func sampleDelta() *wire.Delta {
 	return &wire.Delta{
 		Cluster: "c1", Epoch: 3, Head: 900, Truncated: true,
 		Items: []wire.Event{
-			{Seq: 1, Tenant: "default", Issuer: "https://sts.example/<é>", Kind: "token", Target: `n1-"\-7`, IssuedBefore: 5, ExpiresAt: math.MaxInt64},
+			{
+				Seq: 1, Tenant: "default", Issuer: "https://sts.example/<é>", Kind: "token", Target: `n1-"\-7`,
+				IssuedBefore: 5, ExpiresAt: math.MaxInt64,
+			},
 			{Seq: 2, Kind: "client", Target: "orders"},
-			{Seq: 3, Tenant: "default", Kind: "keymanager", Target: "resident", ExpiresAt: 9, DecidedAfter: math.MaxUint64, IssuedAfter: math.MaxInt64},
+			{
+				Seq: 3, Tenant: "default", Kind: "keymanager", Target: "resident", ExpiresAt: 9,
+				DecidedAfter: math.MaxUint64, IssuedAfter: math.MaxInt64,
+			},
 			{Seq: 4, Tenant: "default", Kind: "keymanager", Target: "resident", IssuedAfter: 1},
 			{Seq: 900, Tenant: "default", Kind: wire.KindKeys, Issuer: "https://sts.example", Data: []byte(`{"keys":[]}`)},
 		},
@@ -175,7 +181,10 @@ func TestKeys(t *testing.T) {
 	t.Parallel()
 	k := &wire.Keys{Cluster: "c1", Epoch: 1, Head: 2, Issuers: []wire.Issuer{
 		{Tenant: "default", Issuer: "https://a", JWKS: []byte(`{"keys":[]}`)},
-		{Tenant: "acme", KeyManager: "okta", Issuer: "https://b", FormerIssuers: []string{"https://b1", `https://"b2`}, JWKS: []byte(`{"keys":[{}]}`)},
+		{
+			Tenant: "acme", KeyManager: "okta", Issuer: "https://b", FormerIssuers: []string{"https://b1", `https://"b2`},
+			JWKS: []byte(`{"keys":[{}]}`),
+		},
 	}}
 	got, err := wire.ParseKeys(k.AppendJSON(nil))
 	require.NoError(t, err)
@@ -337,7 +346,10 @@ func FuzzParseRefusal(f *testing.F) {
 func BenchmarkParseProto(b *testing.B) {
 	d := &wire.Delta{Epoch: 1, Head: 1000}
 	for i := range 1000 {
-		d.Items = append(d.Items, wire.Event{Seq: uint64(i + 1), Tenant: "default", Issuer: "https://sts.example", Kind: "token", Target: "n1-1f2e3d4c5b6a7988-1234567", ExpiresAt: 1800000000})
+		d.Items = append(d.Items, wire.Event{
+			Seq: uint64(i + 1), Tenant: "default", Issuer: "https://sts.example", Kind: "token",
+			Target: "n1-1f2e3d4c5b6a7988-1234567", ExpiresAt: 1800000000,
+		})
 	}
 	in := d.AppendProto(nil)
 	b.SetBytes(int64(len(in)))

@@ -143,7 +143,8 @@ func (s *site) redeem(b *testbrowser.Browser, c proc.Client, p *testbrowser.Page
 		s.t.Fatalf("the sign-in ends with status %d at %s:\n%s", p.Status, p.URL, p.Text)
 	}
 	return s.asClient(c).Await(200, "POST", "/oauth2/token", url.Values{
-		"grant_type": {"authorization_code"}, "code": {p.ExternalURL.Query().Get("code")}, "redirect_uri": {callback}, "code_verifier": {verifier},
+		"grant_type": {"authorization_code"}, "code": {p.ExternalURL.Query().Get("code")}, "redirect_uri": {callback},
+		"code_verifier": {verifier},
 	})
 }
 
@@ -194,7 +195,9 @@ func (f *filler) add(collection, id string, body object) apitest.Response {
 
 func (f *filler) addClient(tenant, id string, more object) proc.Client {
 	f.t.Helper()
-	body := object{"client_id": id + "-" + f.Name, "client_name": "Client " + id, "grant_types": []string{"client_credentials"}, "scope": "read write"}
+	body := object{
+		"client_id": id + "-" + f.Name, "client_name": "Client " + id, "grant_types": []string{"client_credentials"}, "scope": "read write",
+	}
 	maps.Copy(body, more)
 	return clientOf(f.add(tenant+"/admin/v1/clients", "client_id", body))
 }
@@ -209,7 +212,10 @@ func (f *filler) fillUsers() string {
 	f.add("/admin/v1/roles", "name", object{"name": role[0], "description": "Takes orders"})
 	f.add("/admin/v1/groups", "name", object{"name": "staff-" + f.Name, "roles": role})
 	f.add("/admin/v1/scopes", "name", object{"name": "pay-" + f.Name, "description": "Pay an order", "roles": role})
-	gone := "/admin/v1/users/" + f.create("/admin/v1/users", object{"username": "gone-" + f.Name, "email": "gone-" + f.Name + "@example.com", "email_verified": true}).Field("id")
+	gone := "/admin/v1/users/" +
+		f.create("/admin/v1/users", object{
+			"username": "gone-" + f.Name, "email": "gone-" + f.Name + "@example.com", "email_verified": true,
+		}).Field("id")
 	f.Await(200, "PATCH", gone, object{"email": "moved-" + f.Name + "@example.com"})
 	f.Await(204, "DELETE", gone, nil)
 	f.Deleted = append(f.Deleted, gone)
@@ -238,14 +244,16 @@ func (f *filler) fillClients(owner string) {
 	}))
 	f.Active["jwt of an agent"] = f.issueToken("", agent)
 	invitation := f.create("/admin/v1/initial-access-tokens", object{"ttl": "24h", "uses": 2}).Field("token")
-	registered := clientOf(f.As("Bearer "+invitation).Await(201, "POST", "/oauth2/register", object{"client_name": "Registered", "redirect_uris": []string{callback}}))
+	registered := clientOf(f.As("Bearer "+invitation).Await(201, "POST", "/oauth2/register",
+		object{"client_name": "Registered", "redirect_uris": []string{callback}}))
 	f.Records["/admin/v1/clients/"+registered.ID] = object{"client_name": "Registered"}
 	f.Clients[""] = append(f.Clients[""], agent)
 }
 
 func (f *filler) fillLogins() {
 	f.Web = f.addClient("", "web", object{
-		"grant_types": []string{"authorization_code", "refresh_token"}, "redirect_uris": []string{callback}, "scope": "openid profile email offline_access",
+		"grant_types": []string{"authorization_code", "refresh_token"}, "redirect_uris": []string{callback},
+		"scope": "openid profile email offline_access",
 	})
 	b := f.newBrowser()
 	b.SubmitTo(f.t, b.Open(f.t, authorizePath(f.Web)), "/login", "username", "alice-"+f.Name, "password", "wrong").FormTo(f.t, "/login")
@@ -287,13 +295,15 @@ func (f *filler) fillTenant() {
 func (f *filler) fillPartners() {
 	at := "https://" + f.Name + ".example"
 	f.add("/admin/v1/trusted-issuers", "issuer", object{"issuer": at, "jwks_uri": at + "/jwks", "audiences": []string{"keyraft"}})
-	f.add("/admin/v1/identity-providers", "name", object{"name": "corp-" + f.Name, "enabled": false, "issuer": at, "client_id": "us", "client_secret": "a sealed secret"})
+	f.add("/admin/v1/identity-providers", "name",
+		object{"name": "corp-" + f.Name, "enabled": false, "issuer": at, "client_id": "us", "client_secret": "a sealed secret"})
 	f.add("/admin/v1/user-stores", "name", object{
 		"name": "LDAP" + strings.ToUpper(f.Name), "type": "openldap", "enabled": false, "urls": []string{"ldaps://ldap.example"},
 		"user_base": "dc=example", "bind_dn": "cn=reader,dc=example", "bind_password": "a sealed secret",
 	})
 	f.add("/admin/v1/key-managers", "name", object{
-		"name": "partner-" + f.Name, "type": "oidc", "enabled": false, "issuer": at + "/partner", "certificates": object{"kind": "jwks", "value": at + "/partner/jwks"},
+		"name": "partner-" + f.Name, "type": "oidc", "enabled": false, "issuer": at + "/partner",
+		"certificates": object{"kind": "jwks", "value": at + "/partner/jwks"},
 	})
 	f.add("/admin/v1/cross-app-rules", "name", object{
 		"name": "chat-" + f.Name, "client_id": f.Web.ID, "audience": at + "/chat", "resources": []string{at + "/chat/api"}, "all_users": true,
@@ -344,7 +354,8 @@ func (s *site) checkToken(c *contents, name, token string, want bool) {
 	var r apitest.Response
 	if name == "API key" {
 		api := "orders-" + c.Name
-		r = s.Await(200, "POST", "/admin/v1/explain", object{"token": token, "api": api, "method": "GET", "url": "https://api.example/" + api + "/1"})
+		r = s.Await(200, "POST", "/admin/v1/explain",
+			object{"token": token, "api": api, "method": "GET", "url": "https://api.example/" + api + "/1"})
 	} else {
 		r = s.Await(200, "POST", "/oauth2/introspect", url.Values{"token": {token}})
 	}

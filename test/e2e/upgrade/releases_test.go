@@ -38,7 +38,8 @@ func runGit(dir string, args ...string) (string, error) {
 // listReleases returns the releases before HEAD, the oldest first. A tag of HEAD itself does not count,
 // because its data can only be committed after it.
 func listReleases(dir string) ([]string, error) {
-	out, err := runGit(dir, "-c", "versionsort.suffix=-", "tag", "--list", "v[0-9]*", "--merged", "HEAD", "--no-contains", "HEAD", "--sort=version:refname")
+	out, err := runGit(dir, "-c", "versionsort.suffix=-", "tag", "--list", "v[0-9]*", "--merged", "HEAD",
+		"--no-contains", "HEAD", "--sort=version:refname")
 	return append([]string{firstRelease}, strings.Fields(out)...), err
 }
 

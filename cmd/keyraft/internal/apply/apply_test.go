@@ -55,7 +55,8 @@ func TestEveryResourceIsAKind(t *testing.T) {
 	require.NoError(t, err)
 	for path, methods := range api.Paths {
 		isReplaced := methods["put"] != nil || methods["patch"] != nil
-		if !strings.HasPrefix(path, "/admin/") && !strings.HasPrefix(path, "/devportal/") || !isReplaced && (methods["post"] == nil || methods["get"] == nil) {
+		if !strings.HasPrefix(path, "/admin/") && !strings.HasPrefix(path, "/devportal/") ||
+			!isReplaced && (methods["post"] == nil || methods["get"] == nil) {
 			continue
 		}
 		isKind := slices.ContainsFunc(kinds, func(k *kind) bool { return path == k.path || path == k.path+"/{id}" })

@@ -25,7 +25,10 @@ import (
 const deviceGrant = "urn:ietf:params:oauth:grant-type:device_code"
 
 func device(members map[string]any) map[string]any {
-	all := map[string]any{"grant_types": []string{deviceGrant, "refresh_token"}, "response_types": []string{}, "redirect_uris": []string{}, "post_logout_redirect_uris": []string{}}
+	all := map[string]any{
+		"grant_types": []string{deviceGrant, "refresh_token"}, "response_types": []string{},
+		"redirect_uris": []string{}, "post_logout_redirect_uris": []string{},
+	}
 	for name, value := range members {
 		all[name] = value
 	}
@@ -100,8 +103,10 @@ func TestZitadelTokenExchange(t *testing.T) {
 	const orders, stock = "https://orders.example", "https://stock.example"
 	u, web := newUser(t), newClient(t, map[string]any{"resources": []string{orders}})
 	api := newClient(t, map[string]any{
-		"grant_types": []string{string(zitadel.GrantTypeTokenExchange)}, "response_types": []string{}, "redirect_uris": []string{}, "post_logout_redirect_uris": []string{},
-		"scope": "openid profile", "resources": []string{stock}, "token_exchange_subjects": []string{orders}, "token_exchange_audiences": []string{stock}, "skip_consent": true,
+		"grant_types": []string{string(zitadel.GrantTypeTokenExchange)}, "response_types": []string{},
+		"redirect_uris": []string{}, "post_logout_redirect_uris": []string{},
+		"scope": "openid profile", "resources": []string{stock}, "token_exchange_subjects": []string{orders},
+		"token_exchange_audiences": []string{stock}, "skip_consent": true,
 	})
 	conf, verifier := webLogin(t, web)
 	back := newBrowser(t).signIn(conf.AuthCodeURL("s1", oauth2.S256ChallengeOption(verifier), oauth2.SetAuthURLParam("resource", orders)), u)
@@ -113,7 +118,8 @@ func TestZitadelTokenExchange(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := tokenexchange.ExchangeToken(t.Context(), te, token.AccessToken, zitadel.AccessTokenType, "", "", []string{stock}, nil, []string{"profile"}, "")
+	got, err := tokenexchange.ExchangeToken(t.Context(), te, token.AccessToken, zitadel.AccessTokenType,
+		"", "", []string{stock}, nil, []string{"profile"}, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -127,10 +133,12 @@ func TestZitadelTokenExchange(t *testing.T) {
 			Sub string `json:"sub"`
 		} `json:"act"`
 	}
-	if err := parsed.UnsafeClaimsWithoutVerification(&claims); err != nil || claims.Subject != u.ID || claims.Act.Sub != api.ID || !claims.Audience.Contains(stock) {
+	if err := parsed.UnsafeClaimsWithoutVerification(&claims); err != nil || claims.Subject != u.ID || claims.Act.Sub != api.ID ||
+		!claims.Audience.Contains(stock) {
 		t.Errorf("%+v, %v", claims, err)
 	}
-	if _, err := tokenexchange.ExchangeToken(t.Context(), te, token.AccessToken, zitadel.AccessTokenType, "", "", []string{"https://bank.example"}, nil, nil, ""); err == nil {
+	if _, err := tokenexchange.ExchangeToken(t.Context(), te, token.AccessToken, zitadel.AccessTokenType,
+		"", "", []string{"https://bank.example"}, nil, nil, ""); err == nil {
 		t.Error("a token for an API that this one may not call")
 	}
 }
@@ -141,14 +149,19 @@ func webLogin(t *testing.T, c client) (*oauth2.Config, string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &oauth2.Config{ClientID: c.ID, ClientSecret: c.Secret, RedirectURL: redirect, Scopes: []string{"openid", "profile"}, Endpoint: provider.Endpoint()}, oauth2.GenerateVerifier()
+	return &oauth2.Config{
+		ClientID: c.ID, ClientSecret: c.Secret, RedirectURL: redirect, Scopes: []string{"openid", "profile"}, Endpoint: provider.Endpoint(),
+	}, oauth2.GenerateVerifier()
 }
 
 // TestClientCredentials gets a client token with x/oauth2 and introspects it as an API that authenticates
 // with a key.
 func TestClientCredentials(t *testing.T) {
 	t.Parallel()
-	alone := map[string]any{"grant_types": []string{"client_credentials"}, "response_types": []string{}, "redirect_uris": []string{}, "post_logout_redirect_uris": []string{}, "scope": "read write"}
+	alone := map[string]any{
+		"grant_types": []string{"client_credentials"}, "response_types": []string{}, "redirect_uris": []string{},
+		"post_logout_redirect_uris": []string{}, "scope": "read write",
+	}
 	c := newClient(t, alone)
 	conf := clientcredentials.Config{ClientID: c.ID, ClientSecret: c.Secret, TokenURL: address(t) + "/oauth2/token", Scopes: []string{"read"}}
 	token, err := conf.Token(t.Context())
@@ -179,7 +192,8 @@ func TestMutualTLS(t *testing.T) {
 		t.Skip("KEYRAFT_TEST_CLIENTS is not set")
 	}
 	c := newClient(t, map[string]any{
-		"grant_types": []string{"client_credentials"}, "response_types": []string{}, "redirect_uris": []string{}, "post_logout_redirect_uris": []string{}, "scope": "read",
+		"grant_types": []string{"client_credentials"}, "response_types": []string{}, "redirect_uris": []string{},
+		"post_logout_redirect_uris": []string{}, "scope": "read",
 		"token_endpoint_auth_method": "tls_client_auth", "tls_client_auth_san_dns": "a.client.example", "tls_client_certificate_bound_access_tokens": true,
 	})
 	as := func(name string) (*oauth2.Token, error) {
@@ -189,7 +203,10 @@ func TestMutualTLS(t *testing.T) {
 		}
 		transport := &http.Transport{TLSClientConfig: &tls.Config{Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS12}}
 		defer transport.CloseIdleConnections()
-		conf := clientcredentials.Config{ClientID: c.ID, TokenURL: address(t) + "/oauth2/token", Scopes: []string{"read"}, AuthStyle: oauth2.AuthStyleInParams, EndpointParams: url.Values{"client_id": {c.ID}}}
+		conf := clientcredentials.Config{
+			ClientID: c.ID, TokenURL: address(t) + "/oauth2/token", Scopes: []string{"read"},
+			AuthStyle: oauth2.AuthStyleInParams, EndpointParams: url.Values{"client_id": {c.ID}},
+		}
 		return conf.Token(oidc.ClientContext(t.Context(), &http.Client{Transport: transport}))
 	}
 	token, err := as("client-a")

@@ -24,12 +24,17 @@ func TestOAuth2(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			u := newUser(t)
-			c := newClient(t, map[string]any{"token_endpoint_auth_method": tt.method, "id_token_signed_response_alg": tt.alg, "userinfo_signed_response_alg": tt.alg})
+			c := newClient(t, map[string]any{
+				"token_endpoint_auth_method": tt.method, "id_token_signed_response_alg": tt.alg, "userinfo_signed_response_alg": tt.alg,
+			})
 			provider, err := oidc.NewProvider(t.Context(), address(t))
 			if err != nil {
 				t.Fatal(err)
 			}
-			conf := &oauth2.Config{ClientID: c.ID, ClientSecret: c.Secret, RedirectURL: redirect, Scopes: []string{"openid", "profile", "email"}, Endpoint: provider.Endpoint()}
+			conf := &oauth2.Config{
+				ClientID: c.ID, ClientSecret: c.Secret, RedirectURL: redirect, Scopes: []string{"openid", "profile", "email"},
+				Endpoint: provider.Endpoint(),
+			}
 			conf.Endpoint.AuthStyle = tt.style
 			verifier := oauth2.GenerateVerifier()
 			back := newBrowser(t).signIn(conf.AuthCodeURL("s1", oidc.Nonce("n1"), oauth2.S256ChallengeOption(verifier)), u)

@@ -86,7 +86,8 @@ func newClient(t *testing.T, members map[string]any) (c client) {
 	t.Helper()
 	body := map[string]any{
 		"client_id": "client-" + strings.ToLower(rand.Text()), "redirect_uris": []string{redirect}, "post_logout_redirect_uris": []string{bye},
-		"grant_types": []string{"authorization_code", "refresh_token"}, "response_types": []string{"code"}, "scope": "openid profile email offline_access",
+		"grant_types": []string{"authorization_code", "refresh_token"}, "response_types": []string{"code"},
+		"scope": "openid profile email offline_access",
 	}
 	for name, value := range members {
 		body[name] = value

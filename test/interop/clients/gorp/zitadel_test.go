@@ -78,14 +78,16 @@ func TestZitadel(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []way{
 		{"client_secret_basic", nil, []rp.Option{rp.WithAuthStyle(oauth2.AuthStyleInHeader)}},
-		{"client_secret_post", map[string]any{"token_endpoint_auth_method": "client_secret_post"}, []rp.Option{rp.WithAuthStyle(oauth2.AuthStyleInParams)}},
+		{"client_secret_post", map[string]any{"token_endpoint_auth_method": "client_secret_post"},
+			[]rp.Option{rp.WithAuthStyle(oauth2.AuthStyleInParams)}},
 		keyed(t, jose.ES256), keyed(t, jose.RS256), keyed(t, jose.PS256), keyed(t, jose.EdDSA),
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			u, c := newUser(t), newClient(t, tt.members)
 			options := append(tt.options, rp.WithSigningAlgsFromDiscovery())
-			party, err := rp.NewRelyingPartyOIDC(t.Context(), address(t), c.ID, c.Secret, redirect, []string{"openid", "profile", "email"}, options...)
+			party, err := rp.NewRelyingPartyOIDC(t.Context(), address(t), c.ID, c.Secret, redirect,
+				[]string{"openid", "profile", "email"}, options...)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -149,7 +151,8 @@ func TestZitadelResourceServer(t *testing.T) {
 	t.Parallel()
 	u := newUser(t)
 	c := newClient(t, nil)
-	party, err := rp.NewRelyingPartyOIDC(t.Context(), address(t), c.ID, c.Secret, redirect, []string{"openid"}, rp.WithAuthStyle(oauth2.AuthStyleInHeader))
+	party, err := rp.NewRelyingPartyOIDC(t.Context(), address(t), c.ID, c.Secret, redirect, []string{"openid"},
+		rp.WithAuthStyle(oauth2.AuthStyleInHeader))
 	if err != nil {
 		t.Fatal(err)
 	}
